@@ -9,8 +9,8 @@ package fstest
 import (
 	"context"
 	"errors"
-	"runtime"
 	"testing"
+	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 )
@@ -244,14 +244,21 @@ func (e *env) sync(ino fabric.Ino) {
 // it up on their own time, and until then it may be seen.
 func (e *env) gone(ino fabric.Ino) {
 	e.Helper()
-	for range 100_000 {
-		if _, err := e.as(root).Stat(e.ctx, ino); err != nil {
-			e.want("an inode without names", err, fabric.Stale)
-			return
+	e.want("an inode without names", while(fabric.OK, func() error {
+		_, err := e.as(root).Stat(e.ctx, ino)
+		return err
+	}), fabric.Stale)
+}
+
+// while repeats f as long as it answers code, and gives its first other answer. Only the time limit of
+// the test ends it: how long others take to clean up depends on the machine.
+func while(code fabric.Code, f func() error) error {
+	for {
+		if err := f(); fabric.CodeOf(err) != code {
+			return err
 		}
-		runtime.Gosched()
+		time.Sleep(time.Millisecond)
 	}
-	e.Error("an inode without names is still there")
 }
 
 // changed reports what of an inode does not move with a change of it.

@@ -155,15 +155,7 @@ func testLockWaits(e *env) {
 // eventually repeats what may fail with Locked while others clean up behind them.
 func (e *env) eventually(what string, f func() error) {
 	e.Helper()
-	err := f()
-	for range 100_000 {
-		if fabric.CodeOf(err) != fabric.Locked {
-			break
-		}
-		runtime.Gosched()
-		err = f()
-	}
-	e.want(what, err, fabric.OK)
+	e.want(what, while(fabric.Locked, f), fabric.OK)
 }
 
 // testLocksGuard: who has the lock reads what the last one wrote, wherever that was.

@@ -2,11 +2,11 @@ package spoke
 
 import (
 	"context"
+	"time"
 
 	"github.com/spokefs/spokefs/cache/journal"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
-	"github.com/spokefs/spokefs/fabric/rights"
 )
 
 // touched names the directories of an op, and its names in them.
@@ -47,7 +47,7 @@ func (s *Spoke) unsure(ops []namespace.Op) {
 }
 
 // digest lays the results of a command over what is known. mu is held.
-func (s *Spoke) digest(ss *session, before map[fabric.Ino]uint64, ops []namespace.Op, res namespace.Result) {
+func (s *Spoke) digest(ss *session, before map[fabric.Ino]*directory, ops []namespace.Op, res namespace.Result) {
 	if ss != s.sess {
 		return
 	}
@@ -81,7 +81,7 @@ func (s *Spoke) digest(ss *session, before map[fabric.Ino]uint64, ops []namespac
 			if d == nil {
 				continue
 			}
-			if before[t.dir] != d.seq {
+			if before[t.dir] != d {
 				delete(s.dirs, t.dir) // it began to be known while the command was on its way
 				continue
 			}
@@ -114,7 +114,7 @@ func (s *Spoke) digest(ss *session, before map[fabric.Ino]uint64, ops []namespac
 // refresh takes newer attributes of an inode whose state is kept. mu is held.
 func (s *Spoke) refresh(a *fabric.Attr) {
 	n := s.inodes[a.Ino]
-	if a.Ino == 0 || n == nil || !n.known || n.state.Iver >= a.Iver {
+	if a.Ino == 0 || !s.sess.ivers.current(a) || n == nil || !n.known || n.state.Iver >= a.Iver {
 		return
 	}
 	if n.state.Type == fabric.TypeFile && (a.Size != n.state.Size) && n.file == nil {
@@ -130,9 +130,7 @@ func (s *Spoke) refresh(a *fabric.Attr) {
 // learnMade keeps an inode that was just made, if W came with it. mu is held.
 func (s *Spoke) learnMade(ss *session, m *namespace.Make, r *namespace.OpResult) {
 	st := namespace.Inode{Attr: r.Attr, Target: m.Spec.Target, Verifier: m.Spec.Verifier, Content: m.Content, Xattrs: m.Xattrs}
-	if right, seq := ss.held.Right(r.Attr.Ino); right&(rights.R|rights.W) != 0 {
-		s.learn(&st, seq)
-	}
+	s.learn(ss, &st)
 	if m.Name == "" {
 		n := s.get(r.Attr.Ino)
 		n.held, n.fresh = true, true
@@ -181,17 +179,21 @@ func (s *Spoke) release(ino fabric.Ino) {
 }
 
 // unhold forgets what is held here of an inode without a name, unless it is open or waits for Replace.
+// If it did, dropHold must follow.
 func (s *Spoke) unhold(ino fabric.Ino) bool {
 	s.mu.Lock()
 	n := s.inodes[ino]
+	var f *file
 	free := ino != 0 && n != nil && n.held && n.opens == 0 && !n.fresh
 	if free {
 		n.held, n.known = false, false // it is gone: who asks is told by the hub
 		delete(s.dirty, ino)
+		add(s.flights.holds, ino, 1)
+		f = n.file
 	}
 	s.mu.Unlock()
-	if free && n.file != nil {
-		n.file.abandon()
+	if f != nil {
+		f.abandon()
 	}
 	return free
 }
@@ -200,10 +202,26 @@ func (s *Spoke) dropHold(ctx context.Context, ino fabric.Ino) error {
 	_, err := s.change(ctx, &namespace.DropHold{Inos: []fabric.Ino{ino}})
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	add(s.flights.holds, ino, -1)
 	if n := s.inodes[ino]; n != nil {
 		n.known = false // who asked while it was on its way learnt what is no more
 	}
 	return err
+}
+
+// unheld waits while a hold on an inode is being given up: the hub would let it be opened, and free it then.
+func (s *Spoke) unheld(ctx context.Context, ino fabric.Ino) error {
+	for {
+		s.mu.Lock()
+		going := s.flights.holds[ino] > 0
+		s.mu.Unlock()
+		if !going {
+			return nil
+		}
+		if err := pauseFor(ctx, time.Millisecond); err != nil {
+			return err
+		}
+	}
 }
 
 // Discard implements fabric.FS.

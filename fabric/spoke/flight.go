@@ -12,10 +12,11 @@ type flights struct {
 	names map[touched]int
 	dirs  map[fabric.Ino]int // a name in it
 	attrs map[fabric.Ino]int // mode, owner, times, links, extended attributes
+	holds map[fabric.Ino]int // it has no name, and is being given up
 }
 
 func newFlights() flights {
-	return flights{names: map[touched]int{}, dirs: map[fabric.Ino]int{}, attrs: map[fabric.Ino]int{}}
+	return flights{names: map[touched]int{}, dirs: map[fabric.Ino]int{}, attrs: map[fabric.Ino]int{}, holds: map[fabric.Ino]int{}}
 }
 
 // count adds one to all that a command may change, or takes one away.
@@ -39,12 +40,12 @@ func add[K comparable](m map[K]int, k K, by int) {
 type sent struct {
 	names  []touched
 	attrs  []fabric.Ino
-	before map[fabric.Ino]uint64 // the D grants held: a result is laid over what came with them only
+	before map[fabric.Ino]*directory // a result is laid over these only
 }
 
 // sending notes a command that is about to be sent. mu is held.
 func (s *Spoke) sending(ops []namespace.Op) sent {
-	t := sent{before: map[fabric.Ino]uint64{}}
+	t := sent{before: map[fabric.Ino]*directory{}}
 	for _, o := range ops {
 		for _, n := range names(o) {
 			t.names = append(t.names, n)
@@ -52,7 +53,7 @@ func (s *Spoke) sending(ops []namespace.Op) sent {
 			if d == nil {
 				continue
 			}
-			t.before[n.dir] = d.seq
+			t.before[n.dir] = d
 			d.changes++
 			if e := d.entries[n.name]; e.ino != 0 { // one that may lose this name, or gain another
 				t.attrs = append(t.attrs, e.ino)

@@ -30,6 +30,8 @@ type lateHub struct {
 	skip   atomic.Int64  // what the spoke's clock is ahead, in ns
 	portal fabric.Portal // the spoke's
 	cut    atomic.Bool   // no renewal is answered
+	// meanwhile is called, once, between the next answer to a question being made and its arrival.
+	meanwhile atomic.Pointer[func()]
 
 	mu    sync.Mutex // guards what follows
 	state kv.Mem
@@ -58,6 +60,12 @@ func (h *lateHub) lease() rights.Lease {
 	return rights.Lease{Epoch: h.ticket.Epoch, Term: 1, Length: time.Hour}
 }
 
+func (h *lateHub) delay() {
+	if f := h.meanwhile.Swap(nil); f != nil {
+		(*f)()
+	}
+}
+
 // grant grants a right; mu is held.
 func (h *lateHub) grant(ino fabric.Ino, r rights.Right) rights.Grant {
 	h.seq++
@@ -76,6 +84,7 @@ func (h *lateHub) Renew(context.Context, fabric.Term, []fabric.Ino) (rights.Leas
 }
 
 func (h *lateHub) Acquire(_ context.Context, wants []rights.Want) (gs []rights.Grant, out []namespace.Inode, _ error) {
+	defer h.delay()
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, w := range wants {
@@ -86,6 +95,7 @@ func (h *lateHub) Acquire(_ context.Context, wants []rights.Want) (gs []rights.G
 }
 
 func (h *lateHub) Lookup(_ context.Context, dir fabric.Ino, path []string, _ int) (gs []rights.Grant, out []namespace.Found, _ error) {
+	defer h.delay()
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	at, _ := namespace.GetInode(&h.state, dir)
@@ -106,6 +116,7 @@ func (h *lateHub) Lookup(_ context.Context, dir fabric.Ino, path []string, _ int
 }
 
 func (h *lateHub) List(_ context.Context, dir fabric.Ino, from fabric.Pos, n int) ([]rights.Grant, []namespace.Dirent, bool, error) {
+	defer h.delay()
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	page, eof := namespace.ListByCookie(&h.state, dir, from.After, n)
@@ -275,5 +286,25 @@ func TestCommandOnItsWayIsSeen(t *testing.T) {
 	made.Wait()
 	if n := names(); len(n) != 2 {
 		t.Error("listed", n)
+	}
+}
+
+// An answer that a change of our own has overtaken is not kept, though a right comes with it.
+func TestOvertakenAnswerIsNotKept(t *testing.T) {
+	h := newLateHub()
+	fs, ctx := serve(t, h), t.Context()
+	dir, _, err := fs.Make(ctx, fs.Root(), "dir", fabric.NodeSpec{Type: fabric.TypeDir, Mode: 0o755})
+	if err != nil {
+		t.Fatal(err)
+	}
+	h.meanwhile.Store(new(func() {
+		if _, _, err := fs.Make(ctx, dir.Ino, "sub", fabric.NodeSpec{Type: fabric.TypeDir}); err != nil {
+			t.Error(err)
+		}
+	}))
+	for _, links := range []uint32{2, 3} {
+		if a, err := fs.Stat(ctx, dir.Ino); err != nil || a.Nlink < links {
+			t.Errorf("%d links, want %d: %v", a.Nlink, links, err)
+		}
 	}
 }

@@ -45,7 +45,11 @@ func (v *view) Open(ctx context.Context, ino fabric.Ino, m fabric.OpenMode) (fab
 	}
 	s := v.s
 	s.opening(ino, 1) // before the right is asked for: an unlink elsewhere asks who has it open
-	st, err := s.full(ctx, ino, true)
+	var st namespace.Inode
+	err := s.unheld(ctx, ino)
+	if err == nil {
+		st, err = s.full(ctx, ino, true)
+	}
 	if err == nil {
 		err = v.mayOpen(&st.Attr, m)
 	}

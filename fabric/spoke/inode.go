@@ -14,7 +14,6 @@ import (
 type inode struct {
 	ino   fabric.Ino
 	known bool            // state is what R or W protects
-	seq   uint64          // of the grant that state came with
 	state namespace.Inode // as the hub has it; Partial: content or xattrs are missing
 	opens int             // open files here
 	held  bool            // it has no name, and is held for this session (A30)
@@ -29,9 +28,9 @@ type inode struct {
 	file    *file  // once it was written here
 }
 
-// directory is what is known of one directory's entries under D.
+// directory is what is known of one directory's entries under D. What was asked or sent while one
+// record stood says nothing about the next, under the same grant either.
 type directory struct {
-	seq      uint64 // of the D grant
 	entries  map[string]entry
 	complete bool   // what is not in entries is not there
 	changes  uint64 // of our own
@@ -149,21 +148,30 @@ func (s *Spoke) grant(ss *session, g rights.Grant) bool {
 	return false
 }
 
-// learn keeps the state of an inode that came with a grant of R or W, or may be kept under one
-// held already. mu is held.
-func (s *Spoke) learn(state *namespace.Inode, seq uint64) *inode {
+// learn keeps the state of an inode if R or W is held on it and no newer one was seen, and gives its
+// attributes as clients see them. mu is held.
+func (s *Spoke) learn(ss *session, state *namespace.Inode) fabric.Attr {
+	current := ss.ivers.current(&state.Attr)
+	if right, _ := ss.held.Right(state.Ino); ss != s.sess || right&(rights.R|rights.W) == 0 {
+		return state.Attr
+	}
 	n := s.get(state.Ino)
-	if n.known && n.state.Iver > state.Iver {
-		return n // a change of our own was faster
+	switch {
+	case n.known && (!current || n.state.Iver > state.Iver): // a change of our own was faster
+	case n.known && n.state.Iver == state.Iver && state.Partial && !n.state.Partial:
+	case !current:
+		a := state.Attr
+		if n.file != nil {
+			n.file.overlayAttr(&a)
+		}
+		return a
+	default:
+		n.known, n.leaving, n.state = true, false, *state
+		if n.file != nil {
+			n.file.rebase(&n.state)
+		}
 	}
-	if n.known && n.state.Iver == state.Iver && state.Partial && !n.state.Partial {
-		return n
-	}
-	n.known, n.leaving, n.seq, n.state = true, false, seq, *state
-	if n.file != nil {
-		n.file.rebase(&n.state)
-	}
-	return n
+	return s.attrOf(n)
 }
 
 // attrOf gives an inode's attributes as clients see them: with what is written here and not
@@ -260,16 +268,10 @@ func (s *Spoke) acquireSome(ctx context.Context, wants []rights.Want) ([]namespa
 				}
 				continue
 			}
-			right, seq := ss.held.Right(st.Ino)
-			if s.grant(ss, grants[i]) {
-				right, seq = ss.held.Right(st.Ino)
-			}
-			if right&(rights.R|rights.W) != 0 && ss == s.sess {
-				n := s.learn(st, seq)
-				st.Attr = s.attrOf(n)
-			}
-			if right&rights.D != 0 {
-				s.openDir(st.Ino, seq)
+			s.grant(ss, grants[i])
+			st.Attr = s.learn(ss, st)
+			if right, _ := ss.held.Right(st.Ino); right&rights.D != 0 {
+				s.openDir(st.Ino)
 			}
 		}
 		return states, nil
@@ -277,11 +279,11 @@ func (s *Spoke) acquireSome(ctx context.Context, wants []rights.Want) ([]namespa
 }
 
 // openDir begins to know a directory's entries under a D grant. mu is held.
-func (s *Spoke) openDir(ino fabric.Ino, seq uint64) *directory {
+func (s *Spoke) openDir(ino fabric.Ino) *directory {
 	d := s.dirs[ino]
 	if d == nil {
 		// A change of our own that was answered before D came may be later than what came with D.
-		d = &directory{seq: seq, entries: map[string]entry{}, changed: s.answers}
+		d = &directory{entries: map[string]entry{}, changed: s.answers}
 		s.dirs[ino] = d
 	}
 	s.clock++
@@ -377,13 +379,11 @@ func (s *Spoke) find(ctx context.Context, dir fabric.Ino, path []string, want in
 		s.mu.Lock()
 		for _, g := range grants {
 			if s.grant(ss, g) && g.Right&rights.D != 0 {
-				s.openDir(g.Ino, g.Seq)
+				s.openDir(g.Ino)
 			}
 		}
 		if ss == s.sess {
-			for i := range found {
-				s.learnFound(ss, &found[i], asked)
-			}
+			s.learnFound(ss, found, asked)
 		}
 		s.mu.Unlock()
 		for i := range found {
@@ -397,17 +397,18 @@ func (s *Spoke) find(ctx context.Context, dir fabric.Ino, path []string, want in
 	})
 }
 
-// learnFound keeps one step of a lookup, as far as rights cover it. asked is what Spoke.answers was
+// learnFound keeps the steps of a lookup, as far as rights cover them. asked is what Spoke.answers was
 // when the hub was asked: a change of our own that was answered since knows better. mu is held.
-func (s *Spoke) learnFound(ss *session, f *namespace.Found, asked uint64) {
-	if d := s.dir(f.Dir); d != nil && f.Name != "" && f.Name != fabric.SnapshotDir && d.changed <= asked {
-		d.set(f.Name, entry{ino: f.Inode.Ino, cookie: f.Cookie})
-	}
-	if f.Inode.Ino == 0 {
-		return
-	}
-	if right, seq := ss.held.Right(f.Inode.Ino); right&(rights.R|rights.W) != 0 {
-		n := s.learn(&f.Inode, seq)
-		f.Inode.Attr = s.attrOf(n)
+func (s *Spoke) learnFound(ss *session, found []namespace.Found, asked uint64) {
+	current := false // the directory of the step, which is the step before
+	for i := range found {
+		f := &found[i]
+		if d := s.dir(f.Dir); d != nil && current && f.Name != fabric.SnapshotDir && d.changed <= asked {
+			d.set(f.Name, entry{ino: f.Inode.Ino, cookie: f.Cookie})
+		}
+		if f.Inode.Ino != 0 {
+			current = ss.ivers.current(&f.Inode.Attr)
+			f.Inode.Attr = s.learn(ss, &f.Inode)
+		}
 	}
 }

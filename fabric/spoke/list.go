@@ -17,8 +17,8 @@ type listing struct {
 	pos     fabric.Pos
 	known   []listed // what is left of a complete directory as it was at the start; nobody changes it
 	eof     bool
-	seq     uint64 // of the D held since before the first page, 0 if none
-	changes uint64 // of our own in the directory, at the start
+	under   *directory // what was known under D before the first page, nil if nothing
+	changes uint64     // of our own in the directory, at the start
 	seen    map[string]entry
 }
 
@@ -41,7 +41,7 @@ func (s *Spoke) list(ctx context.Context, dir fabric.Ino, from fabric.Pos) (*lis
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if d := s.dir(dir); d != nil && from.After < fabric.FirstCookie && !from.ByName {
-		l.seq, l.changes, l.seen = d.seq, d.changes, map[string]entry{}
+		l.under, l.changes, l.seen = d, d.changes, map[string]entry{}
 	}
 	return l, nil
 }
@@ -168,8 +168,8 @@ func (l *listing) fetch(ctx context.Context) ([]fabric.Entry, error) {
 	for i := range a.page {
 		e := &a.page[i]
 		attr := e.Inode.Attr
-		if right, seq := a.ss.held.Right(e.Inode.Ino); a.ss == s.sess && right&(rights.R|rights.W) != 0 && e.Inode.Type != fabric.TypeNone {
-			attr = s.attrOf(s.learn(&e.Inode, seq))
+		if e.Inode.Type != fabric.TypeNone {
+			attr = s.learn(a.ss, &e.Inode)
 		}
 		out = append(out, fabric.Entry{Name: e.Name, Cookie: e.Cookie, Attr: attr})
 		if l.seen != nil {
@@ -188,7 +188,7 @@ func (l *listing) fetch(ctx context.Context) ([]fabric.Entry, error) {
 // between (A16). mu is held.
 func (l *listing) finish() {
 	d := l.s.dir(l.dir)
-	if d == nil || l.seen == nil || d.seq != l.seq || d.changes != l.changes {
+	if d == nil || d != l.under || d.changes != l.changes {
 		return
 	}
 	d.entries, d.complete = l.seen, true

@@ -15,6 +15,7 @@ import (
 type session struct {
 	link   Link
 	held   *rights.Held // Spoke.mu guards it
+	ivers  ivers
 	slots  *slots
 	ctx    context.Context // ends with the session
 	cancel context.CancelFunc
@@ -74,7 +75,7 @@ func (s *Spoke) connect(ctx context.Context, old namespace.Ticket) (link Link, s
 func (s *Spoke) start(link Link, sent fabric.Instant) *session {
 	ss := &session{
 		link: link, held: rights.NewHeld(link.Lease.Epoch, rights.HeldConfig{}),
-		slots: newSlots(), gone: make(chan struct{}), change: make(chan struct{}),
+		ivers: ivers{limit: 64 << 10}, slots: newSlots(), gone: make(chan struct{}), change: make(chan struct{}),
 	}
 	ss.ctx, ss.cancel = context.WithCancel(s.ctx)
 	s.cache.SetBlobs(link.Blobs)

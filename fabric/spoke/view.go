@@ -443,9 +443,8 @@ func (v *view) Xattr(ctx context.Context, ino fabric.Ino, name string, p []byte)
 // described leaves out the description of a content that has changed here.
 func (s *Spoke) described(ino fabric.Ino, x []namespace.Xattr) []namespace.Xattr {
 	s.mu.Lock()
-	n := s.inodes[ino]
-	s.mu.Unlock()
-	if n != nil && n.file != nil && !n.file.idle() {
+	defer s.mu.Unlock()
+	if n := s.inodes[ino]; n != nil && n.file != nil && !n.file.idle() {
 		return withoutDescription(x)
 	}
 	return x
