@@ -1,6 +1,7 @@
 package cache
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -161,12 +162,18 @@ func (s *Store) land(f *flight, b storage.Blob, err error, class storage.Class) 
 // Fill brings all of refs that are missing, in few round trips, and returns when they are here or
 // one has failed.
 func (s *Store) Fill(ctx context.Context, class storage.Class, refs []storage.Ref) error {
-	s.start(refs, class)
+	flights := map[storage.Ref]*flight{} // ours may have failed already, and would not be found any more
+	for _, f := range s.start(refs, class) {
+		flights[f.ref] = f
+	}
+	s.mu.Lock()
+	for _, ref := range refs {
+		flights[ref] = cmp.Or(flights[ref], s.flights[ref])
+	}
+	s.mu.Unlock()
 	var errs []error
 	for _, ref := range refs {
-		s.mu.Lock()
-		f := s.flights[ref]
-		s.mu.Unlock()
+		f := flights[ref]
 		if f == nil {
 			continue
 		}
