@@ -1,6 +1,7 @@
 package fuse
 
 import (
+	"context"
 	"iter"
 	"syscall"
 
@@ -31,27 +32,22 @@ func (f *files) file(fh uint64) *openFile {
 	return f.open[fh]
 }
 
-// opened opens an inode and fills the answer.
-func (f *files) opened(cancel <-chan struct{}, h *fuse.InHeader, a *fabric.Attr, flags uint32, creating bool, out *fuse.OpenOut) fuse.Status {
-	var m fabric.OpenMode
+// opened opens an inode as the flags of open(2) say, beside those of m, and fills the answer.
+func (f *files) opened(ctx context.Context, fs fabric.FS, a *fabric.Attr, flags uint32, m fabric.OpenMode, out *fuse.OpenOut) error {
 	switch flags & syscall.O_ACCMODE {
 	case syscall.O_RDONLY:
-		m = fabric.OpenRead
+		m |= fabric.OpenRead
 	case syscall.O_WRONLY:
-		m = fabric.OpenWrite
+		m |= fabric.OpenWrite
 	case syscall.O_RDWR:
-		m = fabric.OpenRead | fabric.OpenWrite
+		m |= fabric.OpenRead | fabric.OpenWrite
 	default:
-		return fuse.EINVAL
+		return fabric.Invalid
 	}
 	o := &openFile{write: m&fabric.OpenWrite != 0, append: flags&syscall.O_APPEND != 0}
-	if creating {
-		m |= fabric.OpenOwner
-	}
-	fs := f.as(h)
-	file, err := fs.Open(request{cancel}, a.Ino, m)
+	file, err := fs.Open(ctx, a.Ino, m)
 	if err != nil {
-		return status(err)
+		return err
 	}
 	o.file = file
 	switch {
@@ -70,44 +66,72 @@ func (f *files) opened(cancel <-chan struct{}, h *fuse.InHeader, a *fabric.Attr,
 	f.next++
 	out.Fh = f.next
 	f.open[out.Fh] = o
-	return fuse.OK
+	return nil
 }
 
-// Create implements fuse.RawFileSystem. The mode bits do not bind the open that creates (N14).
+// Create implements fuse.RawFileSystem. It starts over if another site removes the file before it is open.
 func (f *files) Create(cancel <-chan struct{}, in *fuse.CreateIn, name string, out *fuse.CreateOut) fuse.Status {
-	spec := fabric.NodeSpec{Type: fabric.TypeFile, Mode: uint16(in.Mode) & fabric.ModeAll}
-	a, st := f.make(cancel, &in.InHeader, name, spec, &out.EntryOut)
-	if st == fuse.Status(syscall.EEXIST) && in.Flags&syscall.O_EXCL == 0 {
-		if st = f.Lookup(cancel, &in.InHeader, name, &out.EntryOut); st != fuse.OK {
-			return st
+	ctx := f.begin(cancel)
+	defer ctx.end()
+	for range maxRaces {
+		if err := f.create(ctx, in, name, out); fabric.CodeOf(err) != fabric.Stale {
+			return status(err)
 		}
-		var o fuse.OpenOut
-		st = f.Open(cancel, &fuse.OpenIn{InHeader: fuse.InHeader{NodeId: out.NodeId, Caller: in.Caller}, Flags: in.Flags}, &o)
-		out.OpenOut = o
-		return st
 	}
-	if st != fuse.OK {
-		return st
+	return status(fabric.Stale)
+}
+
+// create makes and opens a file. The mode bits do not bind the open that creates (N14).
+func (f *files) create(ctx context.Context, in *fuse.CreateIn, name string, out *fuse.CreateOut) error {
+	fs, dir, m := f.as(&in.InHeader), f.ino(in.NodeId), fabric.OpenOwner
+	a, _, err := fs.Make(ctx, dir, name, fabric.NodeSpec{Type: fabric.TypeFile, Mode: uint16(in.Mode) & fabric.ModeAll})
+	taken := fabric.CodeOf(err) == fabric.Exist && in.Flags&syscall.O_EXCL == 0
+	if taken { // by another site, since the kernel looked
+		m = 0
+		if a, err = fs.Lookup(ctx, dir, name); fabric.CodeOf(err) == fabric.NotExist {
+			err = fabric.Stale
+		}
 	}
-	return f.opened(cancel, &in.InHeader, &a, in.Flags, true, &out.OpenOut)
+	if err == nil {
+		err = f.opened(ctx, fs, &a, in.Flags, m, &out.OpenOut)
+	}
+	if err != nil {
+		return err
+	}
+	if taken && in.Flags&syscall.O_TRUNC != 0 { // the kernel takes the file for new, and will not ask
+		cut, err := fs.SetAttr(ctx, a.Ino, fabric.SetAttr{Set: fabric.SetSize})
+		if err != nil {
+			f.Release(nil, &fuse.ReleaseIn{Fh: out.Fh})
+			return err
+		}
+		a = cut.After
+	}
+	f.entry(&a, &out.EntryOut)
+	return nil
 }
 
 // Open implements fuse.RawFileSystem.
 func (f *files) Open(cancel <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.Status {
-	a, err := f.as(&in.InHeader).Stat(request{cancel}, f.ino(in.NodeId))
-	if err != nil {
-		return status(err)
+	ctx := f.begin(cancel)
+	defer ctx.end()
+	fs := f.as(&in.InHeader)
+	a, err := fs.Stat(ctx, f.ino(in.NodeId))
+	if err == nil {
+		err = f.opened(ctx, fs, &a, in.Flags, 0, out)
 	}
-	return f.opened(cancel, &in.InHeader, &a, in.Flags, false, out)
+	f.retries.end(in.Pid)
+	return f.retries.status(in.Pid, err)
 }
 
 // Read implements fuse.RawFileSystem.
 func (f *files) Read(cancel <-chan struct{}, in *fuse.ReadIn, buf []byte) (fuse.ReadResult, fuse.Status) {
+	ctx := f.begin(cancel)
+	defer ctx.end()
 	o := f.file(in.Fh)
 	if o == nil {
 		return nil, fuse.EBADF
 	}
-	n, err := o.file.ReadAt(request{cancel}, buf[:min(int(in.Size), len(buf))], int64(in.Offset))
+	n, err := o.file.ReadAt(ctx, buf[:min(int(in.Size), len(buf))], int64(in.Offset))
 	if err != nil {
 		return nil, status(err)
 	}
@@ -117,31 +141,37 @@ func (f *files) Read(cancel <-chan struct{}, in *fuse.ReadIn, buf []byte) (fuse.
 // Write implements fuse.RawFileSystem. Written-back pages of a shared map come here too, and go
 // where they belong also in a file opened with O_APPEND.
 func (f *files) Write(cancel <-chan struct{}, in *fuse.WriteIn, data []byte) (uint32, fuse.Status) {
+	ctx := f.begin(cancel)
+	defer ctx.end()
 	o := f.file(in.Fh)
 	if o == nil {
 		return 0, fuse.EBADF
 	}
 	if o.append && in.WriteFlags&fuse.WRITE_CACHE == 0 {
-		if _, _, err := o.file.Append(request{cancel}, data); err != nil {
+		if _, _, err := o.file.Append(ctx, data); err != nil {
 			return 0, status(err)
 		}
 		return uint32(len(data)), fuse.OK
 	}
-	n, _, err := o.file.WriteAt(request{cancel}, data, int64(in.Offset))
+	n, _, err := o.file.WriteAt(ctx, data, int64(in.Offset))
 	return uint32(n), status(err)
 }
 
 // Fsync implements fuse.RawFileSystem.
 func (f *files) Fsync(cancel <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
+	ctx := f.begin(cancel)
+	defer ctx.end()
 	o := f.file(in.Fh)
 	if o == nil {
 		return fuse.EBADF
 	}
-	return status(o.file.Sync(request{cancel}))
+	return status(o.file.Sync(ctx))
 }
 
 // Release implements fuse.RawFileSystem.
 func (f *files) Release(cancel <-chan struct{}, in *fuse.ReleaseIn) {
+	ctx := f.begin(cancel)
+	defer ctx.end()
 	f.mu.Lock()
 	o := f.open[in.Fh]
 	delete(f.open, in.Fh)
@@ -150,17 +180,19 @@ func (f *files) Release(cancel <-chan struct{}, in *fuse.ReleaseIn) {
 		f.unlock(cancel, in.NodeId, fabric.LockFlock, in.LockOwner)
 	}
 	if o != nil {
-		o.file.Close(request{cancel})
+		o.file.Close(ctx)
 	}
 }
 
 // Lseek implements fuse.RawFileSystem: SEEK_DATA and SEEK_HOLE.
 func (f *files) Lseek(cancel <-chan struct{}, in *fuse.LseekIn, out *fuse.LseekOut) fuse.Status {
+	ctx := f.begin(cancel)
+	defer ctx.end()
 	o := f.file(in.Fh)
 	if o == nil {
 		return fuse.EBADF
 	}
-	a, err := o.file.Stat(request{cancel})
+	a, err := o.file.Stat(ctx)
 	if err != nil {
 		return status(err)
 	}
@@ -168,7 +200,7 @@ func (f *files) Lseek(cancel <-chan struct{}, in *fuse.LseekIn, out *fuse.LseekO
 	if off >= a.Size {
 		return fuse.Status(syscall.ENXIO)
 	}
-	start, end, err := o.file.NextData(request{cancel}, off)
+	start, end, err := o.file.NextData(ctx, off)
 	if err != nil {
 		return status(err)
 	}
@@ -191,11 +223,12 @@ func (f *files) Lseek(cancel <-chan struct{}, in *fuse.LseekIn, out *fuse.LseekO
 // Fallocate implements fuse.RawFileSystem: holes can be punched, and a file grows as asked. Space is
 // not set aside: it is credit at the hub, not blocks.
 func (f *files) Fallocate(cancel <-chan struct{}, in *fuse.FallocateIn) fuse.Status {
+	ctx := f.begin(cancel)
+	defer ctx.end()
 	o := f.file(in.Fh)
 	if o == nil {
 		return fuse.EBADF
 	}
-	ctx := request{cancel}
 	switch in.Mode {
 	case unix.FALLOC_FL_PUNCH_HOLE | unix.FALLOC_FL_KEEP_SIZE:
 		_, err := o.file.Punch(ctx, int64(in.Offset), int64(in.Length))
@@ -217,8 +250,10 @@ func (f *files) Fallocate(cancel <-chan struct{}, in *fuse.FallocateIn) fuse.Sta
 
 // OpenDir implements fuse.RawFileSystem.
 func (f *files) OpenDir(cancel <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.Status {
+	ctx := f.begin(cancel)
+	defer ctx.end()
 	fs := f.as(&in.InHeader)
-	got, err := fs.Access(request{cancel}, f.ino(in.NodeId), fabric.PermRead)
+	got, err := fs.Access(ctx, f.ino(in.NodeId), fabric.PermRead)
 	if err == nil && got == 0 {
 		err = fabric.Denied
 	}
@@ -246,9 +281,6 @@ func (f *files) ReleaseDir(in *fuse.ReleaseIn) {
 
 // FsyncDir implements fuse.RawFileSystem: a change of names is durable when it is answered.
 func (f *files) FsyncDir(<-chan struct{}, *fuse.FsyncIn) fuse.Status { return fuse.OK }
-
-// forever is the context of a listing, which outlives the request that starts it.
-var forever = request{make(chan struct{})}
 
 // ReadDir implements fuse.RawFileSystem.
 func (f *files) ReadDir(_ <-chan struct{}, in *fuse.ReadIn, out *fuse.DirEntryList) fuse.Status {
@@ -289,7 +321,7 @@ func (f *files) listed(in *fuse.ReadIn, add func(e *fabric.Entry, d fuse.DirEntr
 			d.stop()
 		}
 		from := fabric.Pos{After: fabric.Cookie(at)}
-		d.next, d.stop = iter.Pull2(f.as(&in.InHeader).ReadDir(forever, f.ino(in.NodeId), from))
+		d.next, d.stop = iter.Pull2(f.as(&in.InHeader).ReadDir(context.Background(), f.ino(in.NodeId), from)) // it outlives this request
 		d.at, d.held = at, nil
 	}
 	for {

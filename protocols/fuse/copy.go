@@ -18,11 +18,12 @@ const (
 
 // CopyFileRange implements fuse.RawFileSystem. It may copy less than it was asked to.
 func (f *files) CopyFileRange(cancel <-chan struct{}, in *fuse.CopyFileRangeIn) (uint32, fuse.Status) {
+	ctx := f.begin(cancel)
+	defer ctx.end()
 	from, to := f.file(in.FhIn), f.file(in.FhOut)
 	if from == nil || to == nil {
 		return 0, fuse.EBADF
 	}
-	ctx := request{cancel}
 	a, err := from.file.Stat(ctx)
 	if err != nil {
 		return 0, status(err)

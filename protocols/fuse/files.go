@@ -23,6 +23,8 @@ type files struct {
 	readOnly           bool
 	server             *fuse.Server
 	from               fabric.Watcher
+	grace              time.Duration
+	retries            retries
 
 	mu     sync.Mutex // guards what follows
 	next   uint64
@@ -38,37 +40,16 @@ type groups struct {
 	at   time.Time
 }
 
-func newFiles(p fabric.Portal) *files {
+func newFiles(cfg Config, p fabric.Portal) *files {
 	return &files{
 		RawFileSystem: fuse.NewDefaultRawFileSystem(), portal: p, root: p.As(fabric.Root()).Root(), readOnly: p.Policy().ReadOnly,
+		grace: cfg.Grace, retries: retries{by: map[uint32]*retry{}},
 		open: map[uint64]*openFile{}, dirs: map[uint64]*openDir{}, known: map[uint64]uint64{}, groups: map[uint32]groups{},
 	}
 }
 
 // String implements fuse.RawFileSystem.
 func (f *files) String() string { return "spokefs:" + f.portal.Name() }
-
-// request is the context of one request: it ends when the kernel interrupts it.
-type request struct{ cancel <-chan struct{} }
-
-// Deadline implements context.Context.
-func (request) Deadline() (time.Time, bool) { return time.Time{}, false }
-
-// Done implements context.Context.
-func (r request) Done() <-chan struct{} { return r.cancel }
-
-// Err implements context.Context.
-func (r request) Err() error {
-	select {
-	case <-r.cancel:
-		return context.Canceled
-	default:
-		return nil
-	}
-}
-
-// Value implements context.Context.
-func (request) Value(any) any { return nil }
 
 // ino is the inode of a node id: the kernel calls the root 1.
 func (f *files) ino(node uint64) fabric.Ino {

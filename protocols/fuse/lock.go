@@ -37,7 +37,9 @@ func lockStatus(err error) fuse.Status {
 
 // GetLk implements fuse.RawFileSystem.
 func (f *files) GetLk(cancel <-chan struct{}, in *fuse.LkIn, out *fuse.LkOut) fuse.Status {
-	l, free, err := f.locker().TestLock(request{cancel}, f.ino(in.NodeId), f.lock(in))
+	ctx := f.begin(cancel)
+	defer ctx.end()
+	l, free, err := f.locker().TestLock(ctx, f.ino(in.NodeId), f.lock(in))
 	if err != nil {
 		return lockStatus(err)
 	}
@@ -53,10 +55,12 @@ func (f *files) GetLk(cancel <-chan struct{}, in *fuse.LkIn, out *fuse.LkOut) fu
 
 // SetLk implements fuse.RawFileSystem.
 func (f *files) SetLk(cancel <-chan struct{}, in *fuse.LkIn) fuse.Status {
+	ctx := f.begin(cancel)
+	defer ctx.end()
 	if in.Lk.Typ == syscall.F_UNLCK {
-		return lockStatus(f.locker().Unlock(request{cancel}, f.ino(in.NodeId), f.lock(in)))
+		return lockStatus(f.locker().Unlock(ctx, f.ino(in.NodeId), f.lock(in)))
 	}
-	return lockStatus(f.locker().TryLock(request{cancel}, f.ino(in.NodeId), f.lock(in)))
+	return lockStatus(f.locker().TryLock(ctx, f.ino(in.NodeId), f.lock(in)))
 }
 
 // SetLkw implements fuse.RawFileSystem: it waits until the kernel interrupts it.
@@ -64,15 +68,19 @@ func (f *files) SetLkw(cancel <-chan struct{}, in *fuse.LkIn) fuse.Status {
 	if in.Lk.Typ == syscall.F_UNLCK {
 		return f.SetLk(cancel, in)
 	}
-	return lockStatus(f.locker().Lock(request{cancel}, f.ino(in.NodeId), f.lock(in)))
+	ctx := &request{interrupt: cancel} // no grace: a signal is how this wait is meant to be ended
+	defer ctx.end()
+	return lockStatus(f.locker().Lock(ctx, f.ino(in.NodeId), f.lock(in)))
 }
 
 // unlock frees all that an owner has of a file.
 func (f *files) unlock(cancel <-chan struct{}, node uint64, kind fabric.LockKind, owner uint64) fuse.Status {
+	ctx := f.begin(cancel)
+	defer ctx.end()
 	if f.readOnly {
 		return fuse.OK // locks there are the kernel's own
 	}
-	return lockStatus(f.locker().Unlock(request{cancel}, f.ino(node), fabric.Lock{Kind: kind, End: fabric.LockEnd, Owner: owner}))
+	return lockStatus(f.locker().Unlock(ctx, f.ino(node), fabric.Lock{Kind: kind, End: fabric.LockEnd, Owner: owner}))
 }
 
 // Flush implements fuse.RawFileSystem. A process that closes any descriptor of a file loses its fcntl

@@ -27,6 +27,9 @@ type Config struct {
 	MaxBackground int
 	// ReadAheadKiB is the kernel's read-ahead window. Default 1024: few requests for a stream.
 	ReadAheadKiB int
+	// Grace is how long a request goes on after its caller got a signal; then it answers EINTR. Waits for
+	// locks end at once. Default fabric.Stuck, which outlasts a change of the hub's leader.
+	Grace time.Duration
 	// Debug prints every request to standard error.
 	Debug bool
 }
@@ -38,6 +41,9 @@ func (c Config) WithDefaults() Config {
 	}
 	if c.ReadAheadKiB == 0 {
 		c.ReadAheadKiB = 1024
+	}
+	if c.Grace == 0 {
+		c.Grace = fabric.Stuck
 	}
 	return c
 }
@@ -95,7 +101,7 @@ func New(cfg Config, portal fabric.Portal, dir string) (*Mount, error) {
 	if err != nil {
 		return nil, fmt.Errorf("fuse: %w", err)
 	}
-	fs := newFiles(portal)
+	fs := newFiles(cfg, portal)
 	root := os.Geteuid() == 0
 	server, err := fuse.NewServer(fs, dir, &fuse.MountOptions{
 		AllowOther: root, DirectMountStrict: root, DirectMount: root,

@@ -12,19 +12,29 @@ import (
 
 // Lookup implements fuse.RawFileSystem.
 func (f *files) Lookup(cancel <-chan struct{}, h *fuse.InHeader, name string, out *fuse.EntryOut) fuse.Status {
-	a, err := f.as(h).Lookup(request{cancel}, f.ino(h.NodeId), name)
-	if err != nil {
-		return status(err)
+	ctx := f.begin(cancel)
+	defer ctx.end()
+	fs := f.as(h)
+	for range maxRaces {
+		a, err := fs.Lookup(ctx, f.ino(h.NodeId), name)
+		if err != nil {
+			return status(err)
+		}
+		if _, again := f.retries.of(h.Pid); !again || fabric.CodeOf(f.retries.pin(ctx, fs, h.Pid, &a)) != fabric.Stale {
+			f.entry(&a, out)
+			return fuse.OK
+		}
 	}
-	f.entry(&a, out)
-	return fuse.OK
+	return status(fabric.Stale)
 }
 
 // GetAttr implements fuse.RawFileSystem.
 func (f *files) GetAttr(cancel <-chan struct{}, in *fuse.GetAttrIn, out *fuse.AttrOut) fuse.Status {
-	a, err := f.as(&in.InHeader).Stat(request{cancel}, f.ino(in.NodeId))
+	ctx := f.begin(cancel)
+	defer ctx.end()
+	a, err := f.as(&in.InHeader).Stat(ctx, f.ino(in.NodeId))
 	if err != nil {
-		return status(err)
+		return f.retries.status(in.Pid, err)
 	}
 	f.attr(&a, &out.Attr)
 	out.SetTimeout(a.Fresh)
@@ -37,6 +47,8 @@ func clock(sec uint64, nsec uint32) fabric.Time {
 
 // SetAttr implements fuse.RawFileSystem.
 func (f *files) SetAttr(cancel <-chan struct{}, in *fuse.SetAttrIn, out *fuse.AttrOut) fuse.Status {
+	ctx := f.begin(cancel)
+	defer ctx.end()
 	var s fabric.SetAttr
 	has := func(bit uint32, set fabric.SetBits) {
 		if in.Valid&bit != 0 {
@@ -66,11 +78,11 @@ func (f *files) SetAttr(cancel <-chan struct{}, in *fuse.SetAttrIn, out *fuse.At
 	fs := f.as(&in.InHeader)
 	if h := f.file(in.Fh); in.Valid&fuse.FATTR_FH != 0 && h != nil && h.write && s.Set == fabric.SetSize {
 		// ftruncate goes by what the open was allowed, and not by the mode bits of now.
-		if a, err := fs.Stat(request{cancel}, f.ino(in.NodeId)); err == nil {
+		if a, err := fs.Stat(ctx, f.ino(in.NodeId)); err == nil {
 			fs = f.portal.As(fabric.Cred{UID: a.UID, GID: a.GID, From: f.from})
 		}
 	}
-	c, err := fs.SetAttr(request{cancel}, f.ino(in.NodeId), s)
+	c, err := fs.SetAttr(ctx, f.ino(in.NodeId), s)
 	if err != nil {
 		return status(err)
 	}
@@ -80,13 +92,15 @@ func (f *files) SetAttr(cancel <-chan struct{}, in *fuse.SetAttrIn, out *fuse.At
 }
 
 // make creates an inode and answers as a lookup does.
-func (f *files) make(cancel <-chan struct{}, h *fuse.InHeader, name string, spec fabric.NodeSpec, out *fuse.EntryOut) (fabric.Attr, fuse.Status) {
-	a, _, err := f.as(h).Make(request{cancel}, f.ino(h.NodeId), name, spec)
+func (f *files) make(cancel <-chan struct{}, h *fuse.InHeader, name string, spec fabric.NodeSpec, out *fuse.EntryOut) fuse.Status {
+	ctx := f.begin(cancel)
+	defer ctx.end()
+	a, _, err := f.as(h).Make(ctx, f.ino(h.NodeId), name, spec)
 	if err != nil {
-		return a, status(err)
+		return status(err)
 	}
 	f.entry(&a, out)
-	return a, fuse.OK
+	return fuse.OK
 }
 
 // Mknod implements fuse.RawFileSystem.
@@ -99,31 +113,35 @@ func (f *files) Mknod(cancel <-chan struct{}, in *fuse.MknodIn, name string, out
 	}
 	dev := uint64(in.Rdev)
 	spec.Rdev = uint64(unix.Major(dev))<<32 | uint64(unix.Minor(dev))
-	_, st := f.make(cancel, &in.InHeader, name, spec, out)
-	return st
+	return f.make(cancel, &in.InHeader, name, spec, out)
 }
 
 // Mkdir implements fuse.RawFileSystem.
 func (f *files) Mkdir(cancel <-chan struct{}, in *fuse.MkdirIn, name string, out *fuse.EntryOut) fuse.Status {
-	_, st := f.make(cancel, &in.InHeader, name, fabric.NodeSpec{Type: fabric.TypeDir, Mode: uint16(in.Mode) & fabric.ModeAll}, out)
-	return st
+	return f.make(cancel, &in.InHeader, name, fabric.NodeSpec{Type: fabric.TypeDir, Mode: uint16(in.Mode) & fabric.ModeAll}, out)
 }
 
 // Symlink implements fuse.RawFileSystem.
 func (f *files) Symlink(cancel <-chan struct{}, h *fuse.InHeader, target, name string, out *fuse.EntryOut) fuse.Status {
-	_, st := f.make(cancel, h, name, fabric.NodeSpec{Type: fabric.TypeSymlink, Target: target, Mode: fabric.ModePerm}, out)
-	return st
+	return f.make(cancel, h, name, fabric.NodeSpec{Type: fabric.TypeSymlink, Target: target, Mode: fabric.ModePerm}, out)
 }
 
 // Readlink implements fuse.RawFileSystem.
 func (f *files) Readlink(cancel <-chan struct{}, h *fuse.InHeader) ([]byte, fuse.Status) {
-	target, err := f.as(h).ReadLink(request{cancel}, f.ino(h.NodeId))
-	return []byte(target), status(err)
+	if p, _ := f.retries.of(h.Pid); p.ino == f.ino(h.NodeId) {
+		return []byte(p.target), fuse.OK
+	}
+	ctx := f.begin(cancel)
+	defer ctx.end()
+	target, err := f.as(h).ReadLink(ctx, f.ino(h.NodeId))
+	return []byte(target), f.retries.status(h.Pid, err)
 }
 
 // Link implements fuse.RawFileSystem.
 func (f *files) Link(cancel <-chan struct{}, in *fuse.LinkIn, name string, out *fuse.EntryOut) fuse.Status {
-	a, _, err := f.as(&in.InHeader).Link(request{cancel}, f.ino(in.Oldnodeid), f.ino(in.NodeId), name)
+	ctx := f.begin(cancel)
+	defer ctx.end()
+	a, _, err := f.as(&in.InHeader).Link(ctx, f.ino(in.Oldnodeid), f.ino(in.NodeId), name)
 	if err != nil {
 		return status(err)
 	}
@@ -133,18 +151,24 @@ func (f *files) Link(cancel <-chan struct{}, in *fuse.LinkIn, name string, out *
 
 // Unlink implements fuse.RawFileSystem.
 func (f *files) Unlink(cancel <-chan struct{}, h *fuse.InHeader, name string) fuse.Status {
-	_, err := f.as(h).Remove(request{cancel}, f.ino(h.NodeId), name, fabric.RemoveFile, fabric.Cond{})
+	ctx := f.begin(cancel)
+	defer ctx.end()
+	_, err := f.as(h).Remove(ctx, f.ino(h.NodeId), name, fabric.RemoveFile, fabric.Cond{})
 	return status(err)
 }
 
 // Rmdir implements fuse.RawFileSystem.
 func (f *files) Rmdir(cancel <-chan struct{}, h *fuse.InHeader, name string) fuse.Status {
-	_, err := f.as(h).Remove(request{cancel}, f.ino(h.NodeId), name, fabric.RemoveDir, fabric.Cond{})
+	ctx := f.begin(cancel)
+	defer ctx.end()
+	_, err := f.as(h).Remove(ctx, f.ino(h.NodeId), name, fabric.RemoveDir, fabric.Cond{})
 	return status(err)
 }
 
 // Rename implements fuse.RawFileSystem.
 func (f *files) Rename(cancel <-chan struct{}, in *fuse.RenameIn, old, name string) fuse.Status {
+	ctx := f.begin(cancel)
+	defer ctx.end()
 	var m fabric.RenameMode
 	switch in.Flags {
 	case 0:
@@ -155,14 +179,16 @@ func (f *files) Rename(cancel <-chan struct{}, in *fuse.RenameIn, old, name stri
 	default:
 		return fuse.EINVAL
 	}
-	_, _, err := f.as(&in.InHeader).Rename(request{cancel}, f.ino(in.NodeId), old, f.ino(in.Newdir), name, m)
+	_, _, err := f.as(&in.InHeader).Rename(ctx, f.ino(in.NodeId), old, f.ino(in.Newdir), name, m)
 	return status(err)
 }
 
 // Access implements fuse.RawFileSystem.
 func (f *files) Access(cancel <-chan struct{}, in *fuse.AccessIn) fuse.Status {
+	ctx := f.begin(cancel)
+	defer ctx.end()
 	want := fabric.Perm(in.Mask) & (fabric.PermRead | fabric.PermWrite | fabric.PermExec)
-	got, err := f.as(&in.InHeader).Access(request{cancel}, f.ino(in.NodeId), want)
+	got, err := f.as(&in.InHeader).Access(ctx, f.ino(in.NodeId), want)
 	if err == nil && got != want {
 		err = fabric.Denied
 	}
@@ -175,15 +201,17 @@ const system = "system."
 
 // GetXAttr implements fuse.RawFileSystem.
 func (f *files) GetXAttr(cancel <-chan struct{}, h *fuse.InHeader, name string, dest []byte) (uint32, fuse.Status) {
+	ctx := f.begin(cancel)
+	defer ctx.end()
 	if strings.HasPrefix(name, system) {
 		return 0, fuse.Status(syscall.EOPNOTSUPP)
 	}
 	if len(dest) == 0 {
 		dest = nil
 	}
-	n, err := f.as(h).Xattr(request{cancel}, f.ino(h.NodeId), name, dest)
+	n, err := f.as(h).Xattr(ctx, f.ino(h.NodeId), name, dest)
 	if fabric.CodeOf(err) == fabric.Invalid {
-		n, err = f.as(h).Xattr(request{cancel}, f.ino(h.NodeId), name, nil)
+		n, err = f.as(h).Xattr(ctx, f.ino(h.NodeId), name, nil)
 		if err == nil {
 			return uint32(n), fuse.Status(syscall.ERANGE)
 		}
@@ -193,7 +221,9 @@ func (f *files) GetXAttr(cancel <-chan struct{}, h *fuse.InHeader, name string, 
 
 // ListXAttr implements fuse.RawFileSystem.
 func (f *files) ListXAttr(cancel <-chan struct{}, h *fuse.InHeader, dest []byte) (uint32, fuse.Status) {
-	names, err := f.as(h).ListXattr(request{cancel}, f.ino(h.NodeId))
+	ctx := f.begin(cancel)
+	defer ctx.end()
+	names, err := f.as(h).ListXattr(ctx, f.ino(h.NodeId))
 	if err != nil {
 		return 0, status(err)
 	}
@@ -209,6 +239,8 @@ func (f *files) ListXAttr(cancel <-chan struct{}, h *fuse.InHeader, dest []byte)
 
 // SetXAttr implements fuse.RawFileSystem.
 func (f *files) SetXAttr(cancel <-chan struct{}, in *fuse.SetXAttrIn, name string, value []byte) fuse.Status {
+	ctx := f.begin(cancel)
+	defer ctx.end()
 	if strings.HasPrefix(name, system) {
 		return fuse.Status(syscall.EOPNOTSUPP)
 	}
@@ -219,17 +251,21 @@ func (f *files) SetXAttr(cancel <-chan struct{}, in *fuse.SetXAttrIn, name strin
 	case unix.XATTR_REPLACE:
 		m = fabric.XattrReplace
 	}
-	return status(f.as(&in.InHeader).SetXattr(request{cancel}, f.ino(in.NodeId), name, append([]byte(nil), value...), m))
+	return status(f.as(&in.InHeader).SetXattr(ctx, f.ino(in.NodeId), name, append([]byte(nil), value...), m))
 }
 
 // RemoveXAttr implements fuse.RawFileSystem.
 func (f *files) RemoveXAttr(cancel <-chan struct{}, h *fuse.InHeader, name string) fuse.Status {
-	return status(f.as(h).RemoveXattr(request{cancel}, f.ino(h.NodeId), name))
+	ctx := f.begin(cancel)
+	defer ctx.end()
+	return status(f.as(h).RemoveXattr(ctx, f.ino(h.NodeId), name))
 }
 
 // StatFs implements fuse.RawFileSystem.
 func (f *files) StatFs(cancel <-chan struct{}, h *fuse.InHeader, out *fuse.StatfsOut) fuse.Status {
-	u, err := f.as(h).StatFS(request{cancel})
+	ctx := f.begin(cancel)
+	defer ctx.end()
+	u, err := f.as(h).StatFS(ctx)
 	if err != nil {
 		return status(err)
 	}
