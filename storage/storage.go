@@ -29,7 +29,7 @@ var (
 )
 
 // Ref names content: keyed BLAKE3-256 of the raw bytes, and their count. The zero Ref names
-// nothing (a hole, an empty file).
+// nothing (a hole, an empty file). An External one names a part of an imported object.
 type Ref struct {
 	Sum [32]byte
 	Len uint32

@@ -27,6 +27,8 @@ type cli struct {
 	Ls        lsCmd        `cmd:"" help:"List a directory of a portal."`
 	Cat       catCmd       `cmd:"" help:"Print a file of a portal."`
 	Cp        cpCmd        `cmd:"" help:"Copy files and trees into or out of a portal."`
+	Import    importCmd    `cmd:"" help:"Make files of the objects in an S3 bucket, without copying them."`
+	Imports   importsCmd   `cmd:"" help:"List the imports of a namespace, and how far they are."`
 	Snapshot  snapshotCmd  `cmd:"" help:"Create, list, remove and schedule snapshots, and restore from them."`
 	History   historyCmd   `cmd:"" help:"List the versions that snapshots have of a file."`
 	Quota     quotaCmd     `cmd:"" help:"Limit namespaces and directories."`

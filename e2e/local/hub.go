@@ -58,6 +58,8 @@ func (s *state) View() (kv.View, func()) {
 
 // Hub is a hub with one namespace. It ends with the test, after the spokes, and is then checked.
 type Hub struct {
+	Source mem.Source // is every bucket that is imported from
+
 	t      testing.TB
 	engine *hub.Namespace
 	state  *state
@@ -78,9 +80,11 @@ func NewHub(t testing.TB) *Hub {
 	info := namespace.Info{ID: 1, Name: "main", History: 1, DigestKey: [32]byte{1}, HandleKey: [32]byte{2},
 		Chunking: namespace.Chunking{Algorithm: p.Algorithm, Min: p.Min, Mean: p.Mean, Max: p.Max}}
 	h.state.apply(0, namespace.AppendCommand(nil, &namespace.Command{Wall: 1, Ops: []namespace.Op{&namespace.Init{Info: info, Mode: 0o777}}}))
+	hasher := chunk.New(info.DigestKey)
 	packs := pack.New(pack.Config{Namespace: "main", Incarnation: "t"}, pack.Deps{
-		Bucket: &mem.Bucket{}, Index: hub.NewIndex(log, h.state, time.Now), Hasher: chunk.New(info.DigestKey), Wall: time.Now, Rand: rand.Reader})
+		Bucket: &mem.Bucket{}, Index: hub.NewIndex(log, h.state, time.Now), Hasher: hasher, Wall: time.Now, Rand: rand.Reader})
 	h.engine = hub.New(hub.Config{}, hub.Deps{Log: log, State: h.state, Packs: packs, Rand: rand.Reader,
+		Source: func(string) (storage.Source, error) { return &h.Source, nil }, Hasher: hasher,
 		Boot: boot, Wall: time.Now, Slog: slog.New(slog.DiscardHandler)})
 	h.done.Go(func() { _ = packs.Run(ctx) })
 	h.done.Go(func() { _ = h.engine.Run(ctx) })

@@ -57,6 +57,7 @@ func Handler(n Node) http.Handler {
 	files(mux, n)
 	snapshots(mux, n)
 	quotas(mux, n)
+	imports(mux, n)
 	backups(mux, n)
 	return mux
 }

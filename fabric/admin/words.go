@@ -110,6 +110,7 @@ type File struct {
 type Node interface {
 	Snapshots
 	Quotas
+	Importer
 	Backups
 	Status(ctx context.Context) (Status, error)
 	// CreateNamespace makes an empty namespace, served when the call returns.

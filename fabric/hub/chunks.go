@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"iter"
+	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/kv"
@@ -92,7 +93,7 @@ func (r replica) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref)
 func (r replica) FetchRange(ctx context.Context, c storage.Class, root storage.Ref, off, n int64) iter.Seq2[storage.Blob, error] {
 	known := false
 	r.n.view(func(v kv.View) { _, known = namespace.Locate(v, root) })
-	if !known && !root.IsZero() { // a root that is here has all that it names here
+	if !known && !root.IsZero() && !root.External() { // a root that is here has all that it names here
 		if err := r.log.Barrier(ctx); err != nil {
 			return failed(storage.ErrUnavailable)
 		}
@@ -127,12 +128,15 @@ func (b blobs) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) i
 	if len(refs) > storage.MaxBatch {
 		return failed(storage.ErrInvalid)
 	}
-	return b.n.deps.Packs.Fetch(ctx, c, refs)
+	return b.n.fetch(ctx, c, refs)
 }
 
 func (b blobs) FetchRange(ctx context.Context, c storage.Class, root storage.Ref, off, n int64) iter.Seq2[storage.Blob, error] {
 	if err := b.check(false); err != nil {
 		return failed(err)
+	}
+	if root.External() {
+		return b.n.fetchExternalRange(ctx, c, root, off, n)
 	}
 	return b.n.deps.Packs.FetchRange(ctx, c, root, off, n)
 }
@@ -141,7 +145,8 @@ func (b blobs) Put(ctx context.Context, c storage.Class, list []storage.Blob) er
 	if err := b.check(true); err != nil {
 		return err
 	}
-	if len(list) > storage.MaxBatch {
+	// A spoke has the key, and could tag any bytes as those of an external Ref.
+	if len(list) > storage.MaxBatch || slices.ContainsFunc(list, func(b storage.Blob) bool { return b.Ref.External() }) {
 		return storage.ErrInvalid
 	}
 	n := b.n

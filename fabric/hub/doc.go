@@ -20,7 +20,7 @@
 //
 // # Goroutines and locks
 //
-// [Namespace.Run] owns the goroutines: leadership, the tick, the barrier and the clerk, who logs
+// [Namespace.Run] owns the goroutines: leadership, the tick, the barrier, the importer and the clerk, who logs
 // what the table asks for. Requests run on their callers' goroutines. Namespace.mu guards the
 // table and everything that its effects are delivered to; it is never held across I/O.
 package hub

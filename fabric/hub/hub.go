@@ -13,6 +13,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/chunk"
 	"github.com/spokefs/spokefs/storage/pack"
 )
 
@@ -57,7 +58,7 @@ type Config struct {
 	// ListWait is how long a List waits for files that others write (A11). Default 5 s.
 	ListWait time.Duration
 	// Upkeep is the time between looks at what is due by itself: snapshots of the schedule, quotas
-	// that are not all counted. Default 10 s.
+	// that are not all counted, imports that have failed. Default 10 s.
 	Upkeep time.Duration
 	// FlushWait is how long a snapshot of the schedule waits for what is written at spokes; one that
 	// does not answer is left out. Default 30 s.
@@ -67,6 +68,9 @@ type Config struct {
 	MaxLockWaits int
 	// Turn is how long a lock is kept for who has waited for it. Default 2 s: a far node answers in less.
 	Turn time.Duration
+	// SourceReads is how many GETs one fetch of imported content, or a migration, has under way. Default 16:
+	// each has a buffer of 1 MiB, in a migration 8 MiB.
+	SourceReads int
 	// Races is how often a request that raced with changes starts over. Default 32.
 	Races int
 }
@@ -99,6 +103,7 @@ func (c Config) WithDefaults() Config {
 	set(&c.MaxPage, 1024)
 	set(&c.MaxFirst, 1<<20)
 	set(&c.MaxMessages, 64<<10)
+	set(&c.SourceReads, 16)
 	set(&c.Races, 32)
 	set(&c.MaxLockWaits, 8192)
 	if c.Turn == 0 {
@@ -112,6 +117,9 @@ type Deps struct {
 	Log Log
 	// Anywhere proposes at whichever node leads; nil where there is one node.
 	Anywhere Log
+	// Source gives a bucket to import from, and Hasher is the namespace's; both nil: nothing can be imported.
+	Source func(bucket string) (storage.Source, error)
+	Hasher *chunk.Hasher
 
 	State State
 	Packs Packs
@@ -128,6 +136,7 @@ type Namespace struct {
 	asks    chan ask      // for a barrier; unbuffered: who comes during a round waits for the next
 	changes chan struct{} // one per command under way
 	visits  chan struct{} // the hub's own session: one at a time
+	imports chan struct{} // wakes the importer; room for one
 	uploads uploads
 
 	mu sync.Mutex // guards all below
@@ -168,6 +177,7 @@ func New(cfg Config, deps Deps) *Namespace {
 		asks:    make(chan ask),
 		changes: make(chan struct{}, cfg.MaxChanges),
 		visits:  make(chan struct{}, 1),
+		imports: make(chan struct{}, 1),
 		ready:   make(chan struct{}),
 		wake:    make(chan struct{}, 1),
 		table:   rights.NewTable(cfg.Rights),
@@ -226,6 +236,9 @@ func (n *Namespace) serve(ctx context.Context, term fabric.Term, changed <-chan 
 	}
 	defer n.depose()
 	wg.Go(func() { n.clerk(reign) })
+	if n.deps.Source != nil {
+		wg.Go(func() { n.importer(reign) })
+	}
 	tick := time.NewTicker(n.cfg.Tick)
 	defer tick.Stop()
 	for {

@@ -115,7 +115,7 @@ func (s *Session) covered(ctx context.Context, met []namespace.Found, wants []ri
 func (s *Session) first(ctx context.Context, met []namespace.Found, want int) []namespace.Found {
 	last := &met[len(met)-1]
 	c := last.Inode.Content
-	if want == 0 || last.Inode.Type != fabric.TypeFile || c.Root.IsZero() || s.n.deps.Packs == nil {
+	if want == 0 || last.Inode.Type != fabric.TypeFile || c.Root.IsZero() || c.Root.External() || s.n.deps.Packs == nil {
 		return met
 	}
 	n := min(int64(want), int64(s.n.cfg.MaxFirst), c.Size)

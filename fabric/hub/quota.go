@@ -69,7 +69,7 @@ func (s *Session) adopt(ctx context.Context, q *namespace.Quota) error {
 }
 
 // alone commits an op of the hub's while no node has a right on what it changes.
-func (s *Session) alone(ctx context.Context, marks []rights.Mark, op namespace.Op) error {
+func (s *Session) alone(ctx context.Context, marks []rights.Mark, op namespace.Op, victims ...victim) error {
 	n := s.n
 	id, err := s.mark(ctx, marks)
 	if err != nil {
@@ -77,6 +77,14 @@ func (s *Session) alone(ctx context.Context, marks []rights.Mark, op namespace.O
 	}
 	n.mu.Lock()
 	reign := n.reign
+	if s.code != fabric.OK { // the marks may be those of an earlier term
+		n.mu.Unlock()
+		s.unmark(id)
+		return s.over()
+	}
+	for _, v := range victims {
+		*v.holders = n.table.Holders(v.ino)
+	}
 	n.mu.Unlock()
 	res, err := n.own(reign, op)
 	n.mu.Lock()

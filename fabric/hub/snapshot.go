@@ -158,7 +158,12 @@ func (n *Namespace) visit(ctx context.Context, f func(ctx context.Context, s *Se
 	case <-ctx.Done():
 		return fabric.Canceled
 	}
-	s, _, _, lease, err := n.Open(ctx, "(hub)", false, namespace.Ticket{})
+	return n.visitAs(ctx, "(hub)", f)
+}
+
+// visitAs is visit for a caller who alone uses that name of a node.
+func (n *Namespace) visitAs(ctx context.Context, node string, f func(ctx context.Context, s *Session) error) error {
+	s, _, _, lease, err := n.Open(ctx, node, false, namespace.Ticket{})
 	if err != nil {
 		return err
 	}

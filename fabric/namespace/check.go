@@ -156,6 +156,10 @@ func (c *checker) content(n *node) {
 	if n.Content.Root.IsZero() {
 		return
 	}
+	if n.Content.Root.External() {
+		c.external(n)
+		return
+	}
 	if l, ok := Locate(c.v, n.Content.Root); !ok || l.Sum != uint64(n.Size) {
 		c.report(n.Ino, "root %v is not stored, or covers %d bytes of %d", n.Content.Root, l.Sum, n.Size)
 	}

@@ -158,7 +158,7 @@ func (m *machine) clone(o *Clone) (res OpResult) {
 	if n == nil {
 		return res
 	}
-	if res.Code = m.checkContent(&o.Content); res.Code != fabric.OK {
+	if res.Code = m.checkClone(o); res.Code != fabric.OK {
 		return res
 	}
 	if res.Code = m.grows(n.Tree, o.Content.Used-n.Used); res.Code != fabric.OK {
@@ -188,4 +188,18 @@ func (m *machine) clone(o *Clone) (res OpResult) {
 	m.unpin(o.Content.Root)
 	res.Attr = n.Attr
 	return res
+}
+
+// checkClone is checkContent for a clone. An imported object can only be cloned whole, and the clone takes
+// the root that its source has now: it may have been migrated.
+func (m *machine) checkClone(o *Clone) fabric.Code {
+	if !o.Content.Root.External() || len(o.Sources) != 1 {
+		return m.checkContent(&o.Content)
+	}
+	src, ok := getNode(WithPast(m.v), o.Sources[0].Ino)
+	if !ok || src.Content.Root.IsZero() {
+		return fabric.Precondition
+	}
+	o.Content = src.Content
+	return fabric.OK
 }

@@ -15,6 +15,9 @@ const (
 	keyTouched  byte = 'C' // sum of a node -> its ref's rest: named anew while a collection marks
 	keyDoomed   byte = 'D' // sum of a node that nothing names
 	keyCollect  byte = 'G' // -> Collection
+	keyImport   byte = 'I' // import -> Import
+	keyListed   byte = 'J' // import, key -> object, ino
+	keyObject   byte = 'M' // object -> Object
 	keyBlob     byte = 'K' // first half of a sum -> where it is
 	keyInfo     byte = 'a' // -> Info
 	keyCookie   byte = 'c' // dir, cookie -> name

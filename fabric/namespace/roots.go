@@ -26,10 +26,14 @@ func KeptRoots(v kv.View) iter.Seq2[fabric.Ino, storage.Ref] {
 	}
 }
 
+// rootOf gives the root that an inode's record has in packs; zero if there is none.
 func rootOf(key, record []byte) (fabric.Ino, storage.Ref) {
 	n, err := take(record, "inode's record", (*reader).node)
 	if err != nil {
 		damaged(key)
+	}
+	if n.Content.Root.External() {
+		n.Content.Root = storage.Ref{}
 	}
 	return fabric.Ino(binary.BigEndian.Uint64(key[1:])), n.Content.Root
 }

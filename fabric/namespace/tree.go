@@ -93,6 +93,14 @@ func newTreeOp(code Opcode) Op {
 		return &Adopt{}
 	case opReserve:
 		return &Reserve{}
+	case opStartImport:
+		return &StartImport{}
+	case opHaltImport:
+		return &HaltImport{}
+	case opImportPage:
+		return &ImportPage{}
+	case opMigrate:
+		return &Migrate{}
 	case opReborn:
 		return &Reborn{}
 	case opConfirm:
@@ -119,6 +127,14 @@ func (m *machine) applyTree(o Op) OpResult {
 		return m.dropQuota(o)
 	case *Adopt:
 		return m.adopt(o)
+	case *StartImport:
+		return m.startImport(o)
+	case *HaltImport:
+		return m.haltImport(o)
+	case *ImportPage:
+		return m.importPage(o)
+	case *Migrate:
+		return m.migrate(o)
 	case *Reborn:
 		return m.reborn(o)
 	case *Confirm:

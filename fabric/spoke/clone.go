@@ -49,7 +49,7 @@ func (s *Spoke) compose(ctx context.Context, op *namespace.Clone, parts []fabric
 			return nil
 		}
 		if err := c.take(b, &st.Content, p.Off, p.Len); err != nil {
-			return fmt.Errorf("part %d: %w", i, err)
+			return &fabric.Error{Op: fmt.Sprint("clone of part ", i), Ino: p.Ino, Code: storageCode(err), Err: err}
 		}
 	}
 	content, err := c.joined(b)
@@ -99,6 +99,9 @@ func (c *cutting) take(b *manifest.Builder, content *namespace.Content, off, n i
 	}
 	if content.Root.IsZero() {
 		return b.Add(storage.Ref{}, 0, n)
+	}
+	if content.Root.External() {
+		return c.copyUp(b, content, off, n)
 	}
 	var failed error
 	err := manifest.Walk(c.src, content.Root, content.Size, off, n, func(e manifest.Extent) bool {

@@ -167,6 +167,9 @@ func (f *file) written() (n int64) {
 func (f *file) left() int64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if f.base.Root.External() {
+		return max(1, f.size-f.sent.Load())
+	}
 	return max(1, f.written()-f.sent.Load())
 }
 

@@ -126,6 +126,9 @@ func (s *Spoke) flushLocked(ctx context.Context, f *file, drop bool, store store
 	}
 
 	res, err := s.offer(ctx, ss, &v, op, store)
+	if errors.Is(err, storage.ErrChanged) { // as if another had written it
+		return s.refused(f, fabric.Fenced)
+	}
 	if err != nil {
 		return err
 	}
@@ -248,7 +251,7 @@ func storageCode(err error) fabric.Code {
 		return fabric.OK
 	case errors.Is(err, storage.ErrUnavailable), errors.Is(err, storage.ErrNotExist):
 		return fabric.Unavailable
-	case errors.Is(err, storage.ErrCorrupt), errors.Is(err, io.ErrUnexpectedEOF):
+	case errors.Is(err, storage.ErrCorrupt), errors.Is(err, storage.ErrChanged), errors.Is(err, io.ErrUnexpectedEOF):
 		return fabric.Corrupt
 	case errors.Is(err, storage.ErrNoSpace), errors.Is(err, journal.ErrFull):
 		return fabric.NoSpace

@@ -8,6 +8,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/storage"
 )
 
 // park sets a file's dirty content aside under another name, since the file itself is another's
@@ -20,6 +21,10 @@ func (s *Spoke) park(ctx context.Context, f *file) error {
 		return err
 	}
 	content, err := s.upload(ctx, &v, s.atOnce)
+	if errors.Is(err, storage.ErrChanged) { // the imported bytes under the writes are gone: holes take their place
+		v.base = namespace.Content{}
+		content, err = s.upload(ctx, &v, s.atOnce)
+	}
 	if err != nil {
 		return err
 	}

@@ -147,7 +147,7 @@ func (s *Spoke) settle(ctx context.Context, u *unpublished) error {
 		return nil
 	}
 	same, err := s.sameAs(ctx, u.file, &state)
-	if err != nil {
+	if err != nil && !errors.Is(err, storage.ErrChanged) {
 		return err
 	}
 	if !same {

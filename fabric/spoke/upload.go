@@ -21,7 +21,7 @@ func (s *Spoke) upload(ctx context.Context, v *version, store storer) (namespace
 		c := namespace.Content{Size: v.size, Used: v.size, Inline: make([]byte, v.size)}
 		return c, s.read(ctx, v, c.Inline, 0, storage.Upload)
 	}
-	c, err := s.chunks(ctx, v, store, v.whole || v.base.Inline != nil) // nothing of it is in chunks, or none of them may be there
+	c, err := s.chunks(ctx, v, store, v.whole || v.base.Inline != nil || v.base.Root.External()) // nothing of it is in chunks, or none of them may be there
 	if errors.Is(err, storage.ErrInvalid) && !v.base.Root.IsZero() {
 		// The base was replaced by another site long ago, and is collected: nothing may lean on it.
 		c, err = s.chunks(ctx, v, store, true)
@@ -279,13 +279,9 @@ func (s *Spoke) atOnce(ctx context.Context, blobs []storage.Blob, _ bool) error 
 
 // store uploads what the hub does not have of blobs, again while it cannot.
 func (s *Spoke) store(ctx context.Context, blobs []storage.Blob) error {
-	refs := make([]storage.Ref, len(blobs))
-	for i := range blobs {
-		refs[i] = blobs[i].Ref
-	}
 	var pause time.Duration
 	for {
-		err := s.put(ctx, blobs, refs)
+		err := s.put(ctx, blobs)
 		if err == nil {
 			s.taken.Add(1)
 		}
@@ -298,25 +294,10 @@ func (s *Spoke) store(ctx context.Context, blobs []storage.Blob) error {
 	}
 }
 
-func (s *Spoke) put(ctx context.Context, blobs []storage.Blob, refs []storage.Ref) error {
+func (s *Spoke) put(ctx context.Context, blobs []storage.Blob) error {
 	ss, err := s.session(ctx)
 	if err != nil {
 		return err
 	}
-	missing, err := ss.link.Blobs.Missing(ctx, refs, nil)
-	if err != nil || len(missing) == 0 {
-		return err
-	}
-	want := make(map[storage.Ref]bool, len(missing))
-	for _, r := range missing {
-		want[r] = true
-	}
-	var out []storage.Blob
-	for _, b := range blobs {
-		if want[b.Ref] {
-			out = append(out, b)
-			delete(want, b.Ref) // the same content twice goes once
-		}
-	}
-	return ss.link.Blobs.Put(ctx, storage.Upload, out)
+	return storage.PutMissing(ctx, ss.link.Blobs, blobs)
 }

@@ -90,6 +90,9 @@ func (h *Hasher) Verify(b storage.Blob, dst []byte) (raw []byte, err error) {
 	if b.Kind != storage.Chunk && b.Kind != storage.Node {
 		return nil, corrupt(b.Ref, "is of kind %d", b.Kind)
 	}
+	if b.Ref.External() {
+		return h.verifyExternal(b, dst)
+	}
 	if raw, err = h.codec.Decompress(b, dst); err != nil {
 		return nil, err
 	}

@@ -78,6 +78,8 @@ type HubConfig struct {
 	// Lease is L: how long a spoke may serve what it holds without an answer; 5s to 60s. Default 15s.
 	Lease  Duration     `toml:"lease"`
 	Bucket BucketConfig `toml:"bucket"`
+	// Sources are buckets to import from that are not reached like Bucket. All nodes need the same.
+	Sources []SourceConfig `toml:"source"`
 	// Collect is the time between collections of garbage. Default 24h.
 	Collect Duration `toml:"collect"`
 	// Orphan is how long content that nothing names stays in the bucket, where undelete-pack can take it
@@ -269,6 +271,9 @@ func (c *HubConfig) validate() error {
 	}
 	if c.Data == "" {
 		errs = append(errs, errors.New("hub.data: the folder of the hub's state is needed"))
+	}
+	for _, s := range c.Sources {
+		errs = append(errs, s.validate())
 	}
 	if c.Lease.Duration < 5*time.Second || c.Lease.Duration > 60*time.Second {
 		errs = append(errs, fmt.Errorf("hub.lease: %v is not within 5s and 60s", c.Lease.Duration))

@@ -45,6 +45,8 @@ type Hub struct {
 	done   sync.WaitGroup
 	failed chan error // why it cannot go on; room for one
 
+	sources sync.Map // name of a bucket -> storage.Source
+
 	opening sync.Mutex // one namespace at a time begins to be served
 	mu      sync.Mutex // guards served
 	served  map[string]*served
@@ -224,14 +226,16 @@ func (h *Hub) serve(ctx context.Context, n system.Namespace) error {
 	}
 	var incarnation [8]byte
 	rand.Read(incarnation[:])
+	hasher := chunk.New(info.DigestKey)
 	s.packs = pack.New(pack.Config{
 		Namespace: packsOf(info), Incarnation: hex.EncodeToString(incarnation[:]),
 	}, pack.Deps{
 		Bucket: h.bucket, Index: hub.NewIndex(consensus.Anywhere{Log: s.group.log}, s.group.state, time.Now),
-		Hasher: chunk.New(info.DigestKey), Wall: time.Now, Rand: rand.Reader,
+		Hasher: hasher, Wall: time.Now, Rand: rand.Reader,
 	})
 	s.engine = hub.New(hub.Config{Rights: rights.Config{Lease: h.cfg.Lease.Duration}}, hub.Deps{
 		Log: s.group.log, Anywhere: consensus.Anywhere{Log: s.group.log}, State: s.group.state, Packs: packs{s.packs},
+		Source: h.source, Hasher: hasher,
 		Boot: boot, Wall: time.Now, Rand: rand.Reader, Slog: h.slog.With("namespace", info.Name),
 	})
 	if err := h.collect(s, dir); err != nil {

@@ -1,0 +1,159 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/namespace"
+)
+
+type importCmd struct {
+	target
+	Source  string `arg:"" help:"s3://bucket or s3://bucket/prefix."`
+	Into    string `arg:"" help:"NAMESPACE, or NAMESPACE:/path, which is made if need be."`
+	Migrate bool   `help:"Then copy the bytes into the hub's own bucket, in the background. Holds for later runs too."`
+	Wait    bool   `help:"Stay until the migration is over."`
+	Pause   bool   `help:"Let this import rest until it is run again."`
+	UID     uint32 `help:"Owner of new files and directories."`
+	GID     uint32 `help:"Their group."`
+}
+
+// Help implements kong's HelpProvider.
+func (*importCmd) Help() string {
+	return `Each object becomes a file with its size and time. No byte is copied: the hub reads the object when
+somebody reads the file. The source is never written.
+
+The hub does the work, and goes on where it was after a restart. This command only watches: Ctrl-C leaves
+the import running, and 'spokefs imports' shows it.
+
+Run it again to pick up new, changed and deleted objects. Until then a file whose object has changed fails
+with an I/O error where it is not cached. Files that were written here are left alone.
+
+The hub reaches the source with the endpoint and credentials of its own bucket, unless a [[hub.source]]
+in its file says otherwise.`
+}
+
+func (c *importCmd) request() (admin.ImportRequest, error) {
+	rest, ok := strings.CutPrefix(c.Source, "s3://")
+	bucket, prefix, _ := strings.Cut(rest, "/")
+	if !ok || bucket == "" {
+		return admin.ImportRequest{}, fmt.Errorf("%q is not s3://bucket/prefix", c.Source)
+	}
+	into, ok := parsePlace(c.Into)
+	if !ok {
+		into = place{c.Into, "/"}
+	}
+	folder := func(p string) string {
+		if p == "" {
+			return p
+		}
+		return strings.TrimSuffix(p, "/") + "/"
+	}
+	return admin.ImportRequest{Namespace: into.portal, Pause: c.Pause, Spec: namespace.ImportSpec{
+		Bucket: bucket, Prefix: folder(prefix), Path: folder(into.path[1:]), UID: c.UID, GID: c.GID, Migrate: c.Migrate,
+	}}, nil
+}
+
+// Run implements the command.
+func (c *importCmd) Run(ctx context.Context) error {
+	r, err := c.request()
+	if err != nil {
+		return err
+	}
+	node := c.node()
+	if err := node.Import(ctx, r); err != nil || c.Pause {
+		return err
+	}
+	job, err := c.watch(ctx, node, &r)
+	if err != nil {
+		return fmt.Errorf("%w; the hub goes on with the import, see 'spokefs imports %s'", err, r.Namespace)
+	}
+	fmt.Println(importProgress(&job))
+	for _, note := range job.Notes {
+		fmt.Println("skipped", note)
+	}
+	switch {
+	case job.Error != "":
+		return fmt.Errorf("%s; the hub keeps trying, unless told to --pause", job.Error)
+	case job.Paused:
+		return errors.New("somebody has paused the import")
+	case job.Unreadable > 0:
+		return fmt.Errorf("%d files could not be migrated; the hub's log has their keys and the reasons", job.Unreadable)
+	case job.Active():
+		fmt.Printf("the files can be used; 'spokefs imports %s' shows how the migration goes\n", r.Namespace)
+	}
+	return nil
+}
+
+// watch shows progress until there is nothing to wait for: on a terminal in one line, else a line in 5 s.
+func (c *importCmd) watch(ctx context.Context, node *admin.Client, r *admin.ImportRequest) (namespace.Import, error) {
+	const poll, erase = 200 * time.Millisecond, "\r\x1b[K"
+	format, every := "%s\n", 25
+	if st, err := os.Stderr.Stat(); err == nil && st.Mode()&os.ModeCharDevice != 0 {
+		format, every = erase+"%s", 1
+		defer fmt.Fprint(os.Stderr, erase)
+	}
+	for n := 1; ; n++ {
+		all, err := node.Imports(ctx, r.Namespace)
+		if err != nil {
+			return namespace.Import{}, err
+		}
+		at := slices.IndexFunc(all, func(i namespace.Import) bool { return i.ID() == r.Spec.ID() })
+		if at < 0 {
+			return namespace.Import{}, errors.New("the hub does not list it")
+		}
+		job := all[at]
+		if !job.Active() || job.Error != "" || job.Stage == namespace.ImportMigrating && !c.Wait {
+			return job, nil
+		}
+		if n%every == 0 {
+			fmt.Fprintf(os.Stderr, format, importProgress(&job))
+		}
+		time.Sleep(poll)
+	}
+}
+
+// importProgress says in a line how far an import is. A bucket does not tell how many objects it has.
+func importProgress(i *namespace.Import) string {
+	line := fmt.Sprintf("%s: %d objects, %s", i.Stage, i.Listed, size(i.Bytes))
+	if i.Paused {
+		line = "paused while " + line
+	}
+	for _, c := range []struct {
+		n    int64
+		what string
+	}{
+		{i.Added, "added"}, {i.Updated, "updated"}, {i.Removed, "removed"}, {i.Skipped, "skipped"},
+		{i.Migrated, "migrated (" + size(i.MigratedBytes) + ")"}, {i.Unreadable, "unreadable"},
+	} {
+		if c.n > 0 {
+			line += fmt.Sprintf(", %d %s", c.n, c.what)
+		}
+	}
+	return line
+}
+
+type importsCmd struct {
+	target
+	Namespace string `arg:"" help:"Namespace to look at."`
+}
+
+// Run implements the command.
+func (c *importsCmd) Run(ctx context.Context) error {
+	all, err := c.node().Imports(ctx, c.Namespace)
+	if err != nil {
+		return err
+	}
+	rows := [][]string{{"SOURCE", "PATH", "LAST RUN", "ERROR"}}
+	for _, i := range all {
+		rows = append(rows, []string{"s3://" + i.Bucket + "/" + i.Prefix, "/" + i.Path, importProgress(&i), i.Error})
+	}
+	table(rows)
+	return nil
+}

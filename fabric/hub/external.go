@@ -1,0 +1,160 @@
+package hub
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"slices"
+	"sync"
+
+	"github.com/spokefs/spokefs/fabric/kv"
+	"github.com/spokefs/spokefs/fabric/manifest"
+	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/storage"
+)
+
+// fetch is Fetch of blobs in packs and of external ones. Those the hub reads from their source, since
+// spokes have no credentials (A55).
+func (n *Namespace) fetch(ctx context.Context, c storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
+	if !slices.ContainsFunc(refs, storage.Ref.External) {
+		return n.deps.Packs.Fetch(ctx, c, refs)
+	}
+	return func(yield func(storage.Blob, error) bool) {
+		for b, err := range n.deps.Packs.Fetch(ctx, c, slices.DeleteFunc(slices.Clone(refs), storage.Ref.External)) {
+			if !yield(b, err) || b.Ref.IsZero() {
+				return
+			}
+		}
+		n.fetchExternal(ctx, c, slices.DeleteFunc(slices.Clone(refs), func(r storage.Ref) bool { return !r.External() }), yield)
+	}
+}
+
+// fetchExternal yields external blobs in order, and reads Config.SourceReads of them at a time.
+func (n *Namespace) fetchExternal(ctx context.Context, c storage.Class, refs []storage.Ref, yield func(storage.Blob, error) bool) {
+	for some := range slices.Chunk(refs, n.cfg.SourceReads) {
+		blobs, errs := make([]storage.Blob, len(some)), make([]error, len(some))
+		var wg sync.WaitGroup
+		for i, ref := range some {
+			wg.Go(func() { blobs[i], errs[i] = n.externalBlob(ctx, c, ref) })
+		}
+		wg.Wait()
+		for i := range some {
+			if !yield(blobs[i], errs[i]) {
+				return
+			}
+		}
+	}
+}
+
+// fetchExternalRange is FetchRange under an external root. ErrInvalid: over MaxBatch blobs.
+func (n *Namespace) fetchExternalRange(ctx context.Context, c storage.Class, root storage.Ref, off, length int64) iter.Seq2[storage.Blob, error] {
+	o, err := n.object(ctx, root)
+	if err != nil {
+		return failed(err)
+	}
+	var nodes, chunks []storage.Ref
+	noting := func(ref storage.Ref) (manifest.Node, error) {
+		nodes = append(nodes, ref)
+		return o.tree.Node(ref)
+	}
+	err = manifest.Walk(noting, root, o.Size, off, length, func(e manifest.Extent) bool {
+		chunks = append(chunks, e.Ref)
+		return len(chunks) <= storage.MaxBatch
+	})
+	if err != nil || len(chunks) > storage.MaxBatch {
+		return failed(storage.ErrInvalid)
+	}
+	return n.fetch(ctx, c, append(nodes, chunks...))
+}
+
+// externalBlob computes a node, or reads a chunk. The blob has its Ref whatever the error.
+func (n *Namespace) externalBlob(ctx context.Context, c storage.Class, ref storage.Ref) (storage.Blob, error) {
+	o, err := n.object(ctx, ref)
+	if err != nil {
+		return storage.Blob{Ref: ref}, err
+	}
+	off, ok := o.tree.Offset(ref)
+	if !ok {
+		return storage.Blob{Ref: ref}, storage.ErrInvalid
+	}
+	if ref.Address().Height > 0 {
+		node, _ := o.tree.Node(ref) // Offset has found it
+		return n.deps.Hasher.SealExternal(ref, storage.Node, node.Bytes()), nil
+	}
+	raw := make([]byte, ref.Len)
+	if err := o.read(ctx, c, raw, off); err != nil {
+		return storage.Blob{Ref: ref}, err
+	}
+	return n.deps.Hasher.SealExternal(ref, storage.Chunk, raw), nil
+}
+
+// object is an imported object that can be read.
+type object struct {
+	namespace.Object
+	n    *Namespace
+	from namespace.ImportSpec
+	tree manifest.External
+}
+
+// object finds the one that an external Ref is of. ErrChanged: a listing has found it changed or gone.
+func (n *Namespace) object(ctx context.Context, ref storage.Ref) (*object, error) {
+	id, o, known := ref.Address().Object, &object{n: n}, false
+	find := func(v kv.View) {
+		o.Object, known = namespace.GetObject(v, id)
+		job, _ := namespace.GetImport(v, o.Import)
+		o.from, o.tree = job.ImportSpec, manifest.External{Object: id, Size: o.Size}
+	}
+	if n.view(find); !known && n.deps.Anywhere != nil { // this node may lag
+		if err := n.deps.Anywhere.Barrier(ctx); err != nil {
+			return nil, storage.ErrUnavailable
+		}
+		n.view(find)
+	}
+	if !known {
+		return nil, storage.ErrChanged
+	}
+	return o, nil
+}
+
+// read fills p from off of the object: from packs if it was migrated and not collected since, else from
+// its source. A failure is logged too, for only its kind reaches a spoke, and only an errno the user.
+func (o *object) read(ctx context.Context, c storage.Class, p []byte, off int64) error {
+	if !o.Root.IsZero() && o.readMigrated(ctx, c, p, off) == nil {
+		return nil
+	}
+	key := o.from.Prefix + o.Key
+	src, err := o.n.deps.Source(o.from.Bucket)
+	if err == nil {
+		err = src.Get(ctx, key, o.ETag, off, p)
+	}
+	if err != nil && ctx.Err() == nil {
+		o.n.deps.Slog.Warn("an imported object cannot be read", "bucket", o.from.Bucket, "key", key, "err", err)
+	}
+	return err
+}
+
+func (o *object) readMigrated(ctx context.Context, c storage.Class, p []byte, off int64) error {
+	raw := map[storage.Ref][]byte{}
+	for b, err := range o.n.deps.Packs.FetchRange(ctx, c, o.Root, off, int64(len(p))) {
+		if err != nil {
+			return err
+		}
+		data, err := o.n.deps.Hasher.Verify(b, nil)
+		if err != nil {
+			return err
+		}
+		raw[b.Ref] = slices.Clone(data)
+	}
+	nodes := func(ref storage.Ref) (manifest.Node, error) { return manifest.Decode(raw[ref]) }
+	err := manifest.Walk(nodes, o.Root, o.Size, off, int64(len(p)), func(e manifest.Extent) bool {
+		data, ok := raw[e.Ref]
+		if ok {
+			p = p[copy(p[:e.Len], data[e.At:]):]
+		}
+		return ok
+	})
+	if err == nil && len(p) > 0 {
+		err = fmt.Errorf("a chunk under %s did not come: %w", o.Root, storage.ErrUnavailable)
+	}
+	return err
+}

@@ -1,0 +1,126 @@
+package hub
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/spokefs/spokefs/fabric/manifest"
+	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/chunk"
+)
+
+// Sizes of a migration's transfers, in bytes.
+const (
+	migrateRead   = 8 << 20  // one GET of the source
+	migrateUpload = 16 << 20 // one Put: small files share a pack
+)
+
+// migrate moves the next files of an import into packs.
+func (s *Session) migrate(ctx context.Context, job *namespace.Import) error {
+	v, done := s.n.deps.State.View()
+	op := namespace.PlanMigration(v, job)
+	done()
+	op.Session = s.id
+
+	cut := make(chan []storage.Blob)
+	both, copying := errgroup.WithContext(ctx)
+	both.Go(func() error { return s.upload(copying, cut) })
+	both.Go(func() error {
+		defer close(cut)
+		return s.n.cutFiles(copying, op.Files, cut)
+	})
+	if err := both.Wait(); err != nil {
+		return err
+	}
+	// Nodes must learn the new roots, and who writes one of the files must publish first.
+	var marks []rights.Mark
+	for _, f := range op.Files {
+		if f.Kept == 0 && !f.To.IsZero() {
+			marks = append(marks, rights.Mark{Ino: f.Ino})
+		}
+	}
+	return s.alone(ctx, marks, op)
+}
+
+// cutFiles sends the blobs of files to out, and fills To of those that can be read.
+func (n *Namespace) cutFiles(ctx context.Context, files []namespace.Migration, out chan<- []storage.Blob) error {
+	readers, ctx := errgroup.WithContext(ctx)
+	readers.SetLimit(n.cfg.SourceReads)
+	for i := range files {
+		readers.Go(func() (err error) {
+			if files[i].To, err = n.cutObject(ctx, files[i].From, out); unreadable(err) {
+				return nil // it is counted, and the others go on
+			}
+			return err
+		})
+	}
+	return readers.Wait()
+}
+
+// unreadable says whether it is of no use to ask a source for that object again.
+func unreadable(err error) bool {
+	return errors.Is(err, storage.ErrChanged) || errors.Is(err, storage.ErrDenied) || errors.Is(err, storage.ErrInvalid)
+}
+
+// cutObject cuts an imported object where a spoke would cut the same bytes, sends its blobs to out,
+// children first, and gives their root.
+func (n *Namespace) cutObject(ctx context.Context, from storage.Ref, out chan<- []storage.Blob) (root storage.Ref, err error) {
+	o, err := n.object(ctx, from)
+	if err != nil {
+		return root, err
+	}
+	info, _ := n.info()
+	hasher := n.deps.Hasher
+	cutter, tree := hasher.Cutter(chunk.Params(info.Chunking)), manifest.NewBuilder(hasher)
+	var rest []byte // read and not cut off yet
+	for off := int64(0); off < o.Size; {
+		more := min(migrateRead, o.Size-off)
+		rest = append(slices.Clip(rest), make([]byte, more)...) // new memory: blobs refer to the old
+		if err := o.read(ctx, storage.Upload, rest[int64(len(rest))-more:], off); err != nil {
+			return storage.Ref{}, err
+		}
+		off += more
+		var blobs []storage.Blob
+		for len(rest) > 0 && (off == o.Size || len(rest) >= int(info.Chunking.Max)) {
+			size, _ := cutter.Next(rest)
+			b := hasher.Seal(storage.Chunk, rest[:size], nil)
+			if err := tree.Add(b.Ref, 0, int64(size)); err != nil {
+				return storage.Ref{}, err
+			}
+			blobs, rest = append(blobs, b), rest[size:]
+		}
+		if blobs = append(blobs, tree.Take()...); off == o.Size {
+			t := tree.Done()
+			blobs, root = append(blobs, t.Nodes...), t.Root
+		}
+		select {
+		case out <- blobs:
+		case <-ctx.Done():
+			return storage.Ref{}, ctx.Err()
+		}
+	}
+	return root, nil
+}
+
+// upload stores and pins what comes, in order.
+func (s *Session) upload(ctx context.Context, in <-chan []storage.Blob) error {
+	var batch []storage.Blob
+	bytes := 0
+	for blobs := range in {
+		for _, b := range blobs {
+			if bytes += int(b.Ref.Len); bytes > migrateUpload || len(batch) == storage.MaxBatch {
+				if err := storage.PutMissing(ctx, s.Blobs(), batch); err != nil {
+					return err
+				}
+				batch, bytes = nil, int(b.Ref.Len)
+			}
+			batch = append(batch, b)
+		}
+	}
+	return storage.PutMissing(ctx, s.Blobs(), batch)
+}

@@ -1,0 +1,90 @@
+package manifest
+
+import (
+	"encoding/binary"
+
+	"github.com/spokefs/spokefs/storage"
+)
+
+// The shape of an External tree. Values are part of the format.
+const (
+	externalChunk  = 1 << 20  // bytes of each chunk but the last: one ranged GET
+	externalFanOut = MinItems // the most for which no item ends a node by what it is
+)
+
+// External is the manifest of an imported object. It follows from the size alone, so it is computed when
+// asked for and stored nowhere (docs/formats/external.md).
+type External struct {
+	Object storage.ObjectID
+	Size   int64 // bytes, 0 to 2⁵⁰
+}
+
+// reach is the bytes of file under a full blob of a height.
+func reach(height uint8) int64 {
+	n := int64(externalChunk)
+	for range height {
+		n *= externalFanOut
+	}
+	return n
+}
+
+// height is the root's.
+func (e External) height() uint8 {
+	h := uint8(1)
+	for reach(h) < e.Size {
+		h++
+	}
+	return h
+}
+
+// Root is the tree's; zero if the object is empty.
+func (e External) Root() storage.Ref {
+	if e.Size == 0 {
+		return storage.Ref{}
+	}
+	return e.item(e.height(), 0).Ref
+}
+
+// item describes the blob of a height that begins at off.
+func (e External) item(height uint8, off int64) Item {
+	n := min(reach(height), e.Size-off)
+	length := n
+	if height > 0 {
+		width := int64(innerItem)
+		if height == 1 {
+			width = leafItem
+		}
+		length = headLen + width*(1+(n-1)/reach(height-1))
+	}
+	at := storage.Address{Object: e.Object, Height: height, Index: uint32(off / reach(height))}
+	return Item{Len: n, Used: n, Ref: at.Ref(uint32(length))}
+}
+
+// Offset is where in the object a blob begins; ok is false if ref is none of this tree.
+func (e External) Offset(ref storage.Ref) (off int64, ok bool) {
+	a := ref.Address()
+	if e.Size == 0 || a.Height > e.height() || int64(a.Index) > (e.Size-1)/reach(a.Height) {
+		return 0, false
+	}
+	off = int64(a.Index) * reach(a.Height)
+	return off, e.item(a.Height, off).Ref == ref
+}
+
+// Node is a Source of the tree's nodes. ErrCorrupt: ref is none of them.
+func (e External) Node(ref storage.Ref) (Node, error) {
+	off, ok := e.Offset(ref)
+	height := ref.Address().Height
+	if !ok || height == 0 {
+		return Node{}, bad("%s is no node of an object of %d bytes", ref, e.Size)
+	}
+	level := height - 1
+	raw := append(make([]byte, 0, ref.Len), 'M', version, level, 0, 0, 0, 0, 0)
+	var items uint16
+	for sum := int64(0); len(raw) < int(ref.Len); items++ {
+		it := e.item(level, off+sum)
+		raw = appendItem(raw, int(level), it, sum, sum)
+		sum += it.Len
+	}
+	binary.LittleEndian.PutUint16(raw[4:], items)
+	return Node{raw}, nil
+}

@@ -1,0 +1,328 @@
+package namespace
+
+import (
+	"cmp"
+	"encoding/binary"
+	"iter"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/kv"
+	"github.com/spokefs/spokefs/storage"
+)
+
+// maxObjectChanges bounds an ImportPage, so that it fits into a command with the longest keys.
+const maxObjectChanges = 512
+
+// listed is what a key was when it was last imported, and the file that it became.
+type listed struct {
+	object storage.ObjectID
+	ino    fabric.Ino
+}
+
+func listedKey(id ImportID, key string) []byte { return append(importKey(keyListed, id), key...) }
+
+func getListed(v kv.View, id ImportID, key string) (listed, bool) {
+	p, ok := v.Get(listedKey(id, key))
+	if !ok {
+		return listed{}, false
+	}
+	return listed{storage.ObjectID(p[:16]), fabric.Ino(binary.BigEndian.Uint64(p[16:]))}, true
+}
+
+// nameable says whether each part of a path can be an entry. A '/' at its end makes it a directory's.
+func nameable(p string) bool {
+	if p == "" {
+		return true
+	}
+	for name := range strings.SplitSeq(strings.TrimSuffix(p, "/"), "/") {
+		if fabric.CheckName(name) != fabric.OK || name == fabric.SnapshotDir {
+			return false
+		}
+	}
+	return true
+}
+
+// PlanPage compares the source's objects that follow an import's cursor, in order, with what was imported
+// before; last says that the source has no others. The op stands for the first Listed of them. The caller
+// fills the Holders.
+func PlanPage(v kv.View, i *Import, objects []ObjectChange, last bool) *ImportPage {
+	id := i.ID()
+	op := &ImportPage{ID: id, Step: i.Step, After: i.After}
+	base := importKey(keyListed, id)
+	next, stop := iter.Pull2(v.Scan(listedKey(id, i.After+"\x00"), after(base)))
+	defer stop()
+	k, was, more := next()
+	for len(op.Changes) < maxObjectChanges && (len(objects) > 0 || last && more) {
+		if more && (len(objects) == 0 || string(k[len(base):]) < objects[0].Key) {
+			op.After = string(k[len(base):])
+			op.Changes = append(op.Changes, ObjectChange{Key: op.After, Gone: true})
+			k, was, more = next()
+			continue
+		}
+		o, same := objects[0], false
+		if more && string(k[len(base):]) == o.Key {
+			same = storage.ObjectID(was[:16]) == id.Object(o.Key, o.ETag, o.Size)
+			k, was, more = next()
+		}
+		if !same {
+			op.Changes = append(op.Changes, o)
+		}
+		op.After, op.Listed, op.Bytes, objects = o.Key, op.Listed+1, op.Bytes+o.Size, objects[1:]
+	}
+	op.Last = last && len(objects) == 0 && !more
+	for _, ino := range affected(v, i, op.Changes) {
+		op.Marked = append(op.Marked, Marked{Ino: ino})
+	}
+	return op
+}
+
+// affected lists, in order, the inodes that are there and that changes may touch.
+func affected(v kv.View, i *Import, changes []ObjectChange) (inos []fabric.Ino) {
+	id, walked := i.ID(), map[string]bool{}
+	for _, c := range changes {
+		if !nameable(c.Key) {
+			continue
+		}
+		if was, ok := getListed(v, id, c.Key); ok {
+			inos = append(inos, was.ino)
+		}
+		if folder, _ := path.Split(i.Path + c.Key); !walked[folder] {
+			walked[folder] = true
+			dir, obstacle, _ := descend(v, folder)
+			if inos = append(inos, dir); obstacle != 0 {
+				inos = append(inos, obstacle)
+			}
+		}
+	}
+	slices.Sort(inos)
+	return slices.Compact(inos)
+}
+
+// descend follows a path that is empty or ends in '/' as far as it has directories. rest is what is left of
+// it, and obstacle what stands in the place of the next directory, if anything.
+func descend(v kv.View, folder string) (dir, obstacle fabric.Ino, rest string) {
+	for dir = fabric.RootIno; folder != ""; {
+		name, below, _ := strings.Cut(folder, "/")
+		ino, _, _ := GetDentry(v, dir, name)
+		if a, ok := GetAttr(v, ino); !ok || a.Type != fabric.TypeDir {
+			return dir, ino, folder
+		}
+		dir, folder = ino, below
+	}
+	return dir, 0, ""
+}
+
+// importing is one application of an ImportPage.
+type importing struct {
+	*machine
+	op   *ImportPage
+	job  Import
+	dirs map[string]fabric.Ino // by path
+}
+
+func (m *machine) importPage(o *ImportPage) OpResult {
+	job, ok := GetImport(m.v, o.ID)
+	if !ok || job.Step != o.Step {
+		return OpResult{Code: fabric.Precondition}
+	}
+	for _, ino := range affected(m.v, &job, o.Changes) {
+		if o.marked(ino) == nil {
+			return OpResult{Code: fabric.Precondition}
+		}
+	}
+	p := importing{machine: m, op: o, job: job, dirs: map[string]fabric.Ino{}}
+	defer m.advance(&p.job)
+	for i := range o.Changes {
+		if code := p.change(&o.Changes[i]); code == fabric.Quota {
+			p.job.Skipped, p.job.Notes = job.Skipped, job.Notes // they come again
+			return OpResult{Code: code}
+		} else if code != fabric.OK {
+			p.job.skip(o.Changes[i].Key, whySkipped(code))
+		}
+	}
+	p.job.Listed, p.job.Bytes, p.job.After, p.job.Error = job.Listed+o.Listed, job.Bytes+o.Bytes, o.After, ""
+	if o.Last {
+		if p.job.Stage, p.job.After = ImportDone, ""; job.Migrate {
+			p.job.Stage = ImportMigrating
+		}
+	}
+	return OpResult{}
+}
+
+func (o *ImportPage) marked(ino fabric.Ino) *Marked {
+	at, ok := slices.BinarySearchFunc(o.Marked, ino, func(m Marked, ino fabric.Ino) int { return cmp.Compare(m.Ino, ino) })
+	if !ok {
+		return nil
+	}
+	return &o.Marked[at]
+}
+
+func whySkipped(code fabric.Code) string {
+	switch code {
+	case fabric.Invalid:
+		return "no file can have this path"
+	case fabric.Exist:
+		return "its name is taken"
+	case fabric.NotDir:
+		return "a file is where its directory would be"
+	case fabric.Precondition:
+		return "its file was written since it was imported"
+	}
+	return code.String()
+}
+
+// change carries out one change, or says why not.
+func (p *importing) change(c *ObjectChange) fabric.Code {
+	if c.Gone {
+		p.gone(c.Key)
+		return fabric.OK
+	}
+	folder, name := path.Split(p.job.Path + c.Key)
+	if !nameable(c.Key) || name == "" && c.Size > 0 {
+		return fabric.Invalid
+	}
+	was, known := getListed(p.v, p.op.ID, c.Key)
+	if known {
+		if n, ok := getNode(p.v, was.ino); ok && n.Nlink > 0 {
+			return p.update(n, was, c)
+		}
+		p.forgetKey(c.Key, was)
+	}
+	dir, code := p.directory(folder)
+	if code != fabric.OK || name == "" {
+		return code
+	}
+	n, code := p.create(dir, name, fabric.NodeSpec{Type: fabric.TypeFile, Mode: 0o644}, c.Size)
+	if code == fabric.OK {
+		p.refer(n, c)
+		p.job.Added++
+	}
+	return code
+}
+
+// create makes and names an inode that is to have size bytes; the caller stores it. The operator asks, so
+// mode bits forbid nothing.
+func (p *importing) create(in fabric.Ino, name string, spec fabric.NodeSpec, size int64) (*node, fabric.Code) {
+	if _, _, taken := GetDentry(p.v, in, name); taken {
+		return nil, fabric.Exist
+	}
+	dir, _ := getNode(p.v, in)
+	if code := p.room(dir.Tree, size, 1); code != fabric.OK {
+		return nil, code
+	}
+	if spec.Type == fabric.TypeDir {
+		if dir.Nlink++; dir.Nlink > fabric.MaxLinks {
+			return nil, fabric.TooManyLinks
+		}
+	}
+	n := p.newNode(&Make{Name: name, Spec: spec, Who: fabric.Cred{UID: p.job.UID, GID: p.job.GID}}, dir)
+	p.bind(dir, name, n.Ino)
+	p.changed(dir, &fabric.Change{})
+	return n, fabric.OK
+}
+
+// directory finds or makes one. A bucket may have both "a" and "a/b": then the directory wins.
+func (p *importing) directory(folder string) (fabric.Ino, fabric.Code) {
+	if dir, ok := p.dirs[folder]; ok {
+		return dir, fabric.OK
+	}
+	dir, obstacle, rest := descend(p.v, folder)
+	if obstacle != 0 {
+		name, _, _ := strings.Cut(rest, "/")
+		key, ours := strings.CutPrefix(strings.TrimSuffix(folder, rest)+name, p.job.Path)
+		if !ours || !p.withdraw(key) {
+			return 0, fabric.NotDir
+		}
+		p.job.skip(key, whySkipped(fabric.Exist))
+	}
+	for name := range strings.FieldsFuncSeq(rest, func(r rune) bool { return r == '/' }) {
+		n, code := p.create(dir, name, fabric.NodeSpec{Type: fabric.TypeDir, Mode: 0o755}, 0)
+		if code != fabric.OK {
+			return 0, code
+		}
+		p.put(n)
+		dir = n.Ino
+	}
+	p.dirs[folder] = dir
+	return dir, fabric.OK
+}
+
+// update gives a file the new version of its object, wherever it has been moved to.
+func (p *importing) update(n *node, was listed, c *ObjectChange) fabric.Code {
+	if !p.unwritten(n, was) {
+		return fabric.Precondition
+	}
+	if code := p.room(n.Tree, c.Size-n.Used, 0); code != fabric.OK {
+		return code
+	}
+	p.forgetKey(c.Key, was)
+	p.dropDescription(n)
+	killPriv(n)
+	p.touch(n)
+	p.refer(n, c)
+	p.job.Updated++
+	return fabric.OK
+}
+
+// unwritten says whether a file still has the bytes that it was imported with.
+func (p *importing) unwritten(n *node, was listed) bool {
+	root := n.Content.Root
+	if root.External() {
+		return root.Address().Object == was.object
+	}
+	o, _ := GetObject(p.v, was.object)
+	return n.Size == o.Size && (n.Size == 0 || !root.IsZero() && root == o.Root)
+}
+
+// refer makes an object a file's content, and stores the file.
+func (p *importing) refer(n *node, c *ObjectChange) {
+	id := p.op.ID.Object(c.Key, c.ETag, c.Size)
+	n.Mtime = c.Mtime
+	p.store(n, Content{Size: c.Size, Used: c.Size, Root: c.Root})
+	p.putObject(id, &Object{Import: p.op.ID, Key: c.Key, ETag: c.ETag, Size: c.Size})
+	p.v.Set(listedKey(p.op.ID, c.Key), binary.BigEndian.AppendUint64(id[:], uint64(n.Ino)))
+}
+
+// forgetKey forgets what a key was. The record of a migrated object stays: rights on the files of snapshots
+// are never recalled, so nodes may go on asking for it by its external Ref.
+func (p *importing) forgetKey(key string, was listed) {
+	p.v.Delete(listedKey(p.op.ID, key))
+	if o, _ := GetObject(p.v, was.object); o.Root.IsZero() {
+		p.v.Delete(objectKey(was.object))
+	}
+}
+
+// gone handles a key that the source no longer has. Who migrates may empty the source afterwards, and
+// must lose nothing by that, not even the empty files.
+func (p *importing) gone(key string) {
+	was, _ := getListed(p.v, p.op.ID, key)
+	a, _ := GetAttr(p.v, was.ino)
+	if p.job.Migrate && a.Size == 0 || !p.withdraw(key) {
+		p.forgetKey(key, was)
+	}
+}
+
+// withdraw removes the file of a key, if it is where it was put and holds no bytes of its own.
+func (p *importing) withdraw(key string) bool {
+	was, _ := getListed(p.v, p.op.ID, key)
+	folder, name := path.Split(p.job.Path + key)
+	in, _, rest := descend(p.v, folder)
+	dir, _ := getNode(p.v, in)
+	n, cookie, ok := p.child(dir, name)
+	if rest != "" || !ok || n.Ino != was.ino || !p.unwritten(n, was) || n.Size > 0 && !n.Content.Root.External() {
+		return false
+	}
+	var holders []fabric.SessionID
+	if m := p.op.marked(n.Ino); m != nil { // else this op has made it
+		holders = m.Holders
+	}
+	p.unbind(dir, name, cookie)
+	p.changed(dir, &fabric.Change{})
+	p.unlink(n, holders, &OpResult{})
+	p.forgetKey(key, was)
+	p.job.Removed++
+	return true
+}

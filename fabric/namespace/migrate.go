@@ -1,0 +1,135 @@
+package namespace
+
+import (
+	"encoding/binary"
+	"iter"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/kv"
+)
+
+// A migration goes over inodes and not over keys, since clones and snapshots refer to objects too. Those
+// may come into being behind the cursor, so it ends with a pass that finds nothing to move.
+
+// Bounds of one Migrate.
+const (
+	migrateRecords = 64 << 10 // inodes looked at
+	migrateFiles   = 1024
+	migrateBytes   = 256 << 20 // exceeded by the last file
+)
+
+// PlanMigration finds the next files whose content is at an import's source. The caller fills Session, and To
+// of each. v is the plain view of a state.
+func PlanMigration(v kv.View, i *Import) *Migrate {
+	op := &Migrate{ID: i.ID(), Step: i.Step}
+	records, bytes := 0, int64(0)
+	for k, f := range versions(v, i.After) {
+		if f.From.External() {
+			if o, ok := GetObject(v, f.From.Address().Object); ok && o.Import == op.ID {
+				op.Files, bytes = append(op.Files, f), bytes+o.Size
+			}
+		}
+		if records++; records == migrateRecords || len(op.Files) == migrateFiles || bytes >= migrateBytes {
+			op.After = string(k)
+			break
+		}
+	}
+	return op
+}
+
+// versions gives the records of inodes after a key, those that snapshots keep and the live ones.
+func versions(v kv.View, cursor string) iter.Seq2[[]byte, Migration] {
+	return func(yield func([]byte, Migration) bool) {
+		for _, kind := range [][]byte{{keyKept, keyInode}, {keyInode}} { // in the order of keys
+			from, to := max(string(kind), cursor+"\x00"), after(kind)
+			if from >= string(to) {
+				continue
+			}
+			for k, p := range v.Scan([]byte(from), to) {
+				key, f := k, Migration{}
+				if k[0] == keyKept {
+					key, f.Kept = splitKept(k)
+				}
+				f.Ino = fabric.Ino(binary.BigEndian.Uint64(key[1:]))
+				if n := f.decode(p); n != nil {
+					f.From = n.Content.Root
+				}
+				if !yield(k, f) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// key is that of the file's record.
+func (f *Migration) key() []byte {
+	if f.Kept != 0 {
+		return keptKey(inoKey(keyInode, f.Ino), f.Kept)
+	}
+	return inoKey(keyInode, f.Ino)
+}
+
+// decode reads the value of that record; nil if there is no inode.
+func (f *Migration) decode(p []byte) *node {
+	if len(p) == 0 {
+		return nil
+	}
+	if f.Kept != 0 {
+		p = p[1:]
+	}
+	n, err := take(p, "inode's record", (*reader).node)
+	if err != nil {
+		damaged(f.key())
+	}
+	return n
+}
+
+func (m *machine) migrate(o *Migrate) OpResult {
+	job, ok := GetImport(m.v, o.ID)
+	if !ok || job.Step != o.Step {
+		return OpResult{Code: fabric.Precondition}
+	}
+	for i := range o.Files {
+		f := &o.Files[i]
+		if f.To.IsZero() {
+			job.Unreadable++
+			continue
+		}
+		job.moved = true // or the next pass tries again
+		if size, ok := m.reroot(f, o.Session); ok {
+			job.Migrated, job.MigratedBytes = job.Migrated+1, job.MigratedBytes+size
+		}
+	}
+	switch job.After, job.Error = o.After, ""; {
+	case o.After != "":
+	case job.moved:
+		job.moved, job.Unreadable = false, 0
+	default:
+		job.Stage = ImportDone
+	}
+	m.advance(&job)
+	return OpResult{}
+}
+
+// reroot carries out one Migration. The bytes stay the same, so no snapshot needs the old record.
+func (m *machine) reroot(f *Migration, by fabric.SessionID) (size int64, ok bool) {
+	p, _ := m.raw.Get(f.key())
+	n := f.decode(p)
+	if n == nil || n.Content.Root != f.From || !Pinned(m.v, by, f.To) {
+		return 0, false
+	}
+	if n.Content.Root = f.To; m.checkContent(&n.Content) != fabric.OK {
+		return 0, false
+	}
+	if p = one(nil, func(w *writer) { w.node(n) }); f.Kept != 0 {
+		p = keptValue(p, true)
+	}
+	m.raw.Set(f.key(), p)
+	id := f.From.Address().Object
+	if o, ok := GetObject(m.v, id); ok {
+		o.Root = f.To
+		m.putObject(id, &o)
+	}
+	return n.Size, true
+}

@@ -1,0 +1,61 @@
+package storage
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"time"
+)
+
+// ErrChanged says that an object of a Source is no longer the version that was asked for.
+var ErrChanged = errors.New("the imported object was changed or deleted at its source; run 'spokefs import' again")
+
+// Source is somebody else's bucket. It is only read, and its objects may change at any time. Calls may
+// overlap.
+type Source interface {
+	// List gives the next objects whose key starts with prefix and is greater than after, in byte
+	// order. more says that others may follow; then the page is not empty.
+	List(ctx context.Context, prefix, after string) (page []SourceObject, more bool, err error)
+	// Get fills p from offset off of the object that has that ETag, or fails with ErrChanged.
+	Get(ctx context.Context, key, etag string, off int64, p []byte) error
+}
+
+// SourceObject is one entry of a Source's listing.
+type SourceObject struct {
+	Key      string
+	ETag     string
+	Size     int64
+	Modified time.Time
+}
+
+// ObjectID names one version of one imported object, for ever.
+type ObjectID [16]byte
+
+// Address names a blob of an imported object by where it is: nobody has read it, so it has no digest
+// (docs/formats/external.md).
+type Address struct {
+	Object ObjectID
+	Height uint8  // 0: a chunk; else a manifest node of level Height−1
+	Index  uint32 // among the blobs of that height
+}
+
+// externalMark ends the Sum of an external Ref. One digest in 2⁸⁸ does.
+const externalMark = "\x00external\x00\x01"
+
+// Ref is the external Ref of the blob at a, which has n bytes.
+func (a Address) Ref(n uint32) Ref {
+	r := Ref{Len: n}
+	copy(r.Sum[:], a.Object[:])
+	r.Sum[16] = a.Height
+	binary.BigEndian.PutUint32(r.Sum[17:], a.Index)
+	copy(r.Sum[21:], externalMark)
+	return r
+}
+
+// External says whether r holds an Address instead of a digest. Such a blob is never in a pack.
+func (r Ref) External() bool { return string(r.Sum[21:]) == externalMark }
+
+// Address is that of an external Ref.
+func (r Ref) Address() Address {
+	return Address{Object: ObjectID(r.Sum[:16]), Height: r.Sum[16], Index: binary.BigEndian.Uint32(r.Sum[17:])}
+}
