@@ -1,6 +1,7 @@
 package fuse
 
 import (
+	"context"
 	"strings"
 	"syscall"
 
@@ -83,12 +84,28 @@ func (f *files) SetAttr(cancel <-chan struct{}, in *fuse.SetAttrIn, out *fuse.At
 		}
 	}
 	c, err := fs.SetAttr(ctx, f.ino(in.NodeId), s)
+	if fabric.CodeOf(err) == fabric.NotOwner && killsPrivileges(ctx, fs, f.ino(in.NodeId), &s) {
+		s.Set = s.Set&^fabric.SetMode | fabric.SetKillPriv
+		c, err = fs.SetAttr(ctx, f.ino(in.NodeId), s)
+	}
 	if err != nil {
 		return status(err)
 	}
 	f.attr(&c.After, &out.Attr)
 	out.SetTimeout(c.After.Fresh)
 	return fuse.OK
+}
+
+// killsPrivileges recognises the chmod by which the kernel drops setuid and setgid before a change of
+// content. It comes in the name of the writer, who need not be the owner.
+func killsPrivileges(ctx context.Context, fs fabric.FS, ino fabric.Ino, s *fabric.SetAttr) bool {
+	a, err := fs.Stat(ctx, ino)
+	dropped := a.Mode &^ s.Mode & (fabric.ModeSetuid | fabric.ModeSetgid)
+	if err != nil || s.Set&fabric.SetMode == 0 || a.Type != fabric.TypeFile || dropped == 0 || s.Mode|dropped != a.Mode {
+		return false
+	}
+	may, _ := fs.Access(ctx, ino, fabric.PermWrite)
+	return may != 0
 }
 
 // make creates an inode and answers as a lookup does.
