@@ -191,7 +191,7 @@ func (l *Log) start(store durable, snaps *snapshots, logger hclogger) error {
 	conf := raft.DefaultConfig()
 	conf.LocalID = raft.ServerID(l.cfg.Node)
 	conf.HeartbeatTimeout, conf.ElectionTimeout = l.cfg.Election, l.cfg.Election
-	conf.LeaderLeaseTimeout = l.cfg.Election / 2
+	conf.LeaderLeaseTimeout = l.cfg.Election // it proves nothing here (A3), so a busy leader need not be hasty
 	conf.BatchApplyCh, conf.MaxAppendEntries = true, 512
 	conf.SnapshotThreshold, conf.TrailingLogs = l.cfg.SnapshotEvery, l.cfg.Trailing
 	conf.SnapshotInterval = 30 * time.Second
@@ -280,6 +280,9 @@ func (l *Log) Barrier(ctx context.Context) error { return l.enqueue(ctx, nil).er
 func (l *Log) enqueue(ctx context.Context, cmd []byte) answer {
 	failed := func(code fabric.Code, err error) answer {
 		return answer{err: &fabric.Error{Op: "propose", Code: code, Err: err}}
+	}
+	if err := ctx.Err(); err != nil {
+		return failed(fabric.Canceled, err)
 	}
 	p := &proposal{cmd: cmd, answer: make(chan answer, 1)}
 	select {

@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -36,6 +37,20 @@ func (l *Log) Voters() ([]Voter, error) {
 		}
 	}
 	return out, nil
+}
+
+// servers are the group's members, as far as this node knows.
+func (l *Log) servers() []raft.Server { return l.raft.GetConfiguration().Configuration().Servers }
+
+// Removed says whether the group goes on without this node, which has been a member. One that was away then
+// gets no entry any more that could tell it, so it asks those that it knew.
+func (l *Log) Removed(ctx context.Context) bool {
+	if l.relay == nil || l.Leader().ID != "" {
+		return false
+	}
+	return slices.ContainsFunc(l.servers(), func(s raft.Server) bool {
+		return string(s.ID) != l.cfg.Node && fabric.CodeOf(l.relay.call(ctx, string(s.Address), askMember, []byte(l.cfg.Node)).err) == fabric.NotExist
+	})
 }
 
 // Settle makes one step towards the members that are wanted, if this node leads: call it again and

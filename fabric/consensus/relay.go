@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -21,6 +22,7 @@ const (
 	askCommand byte = 1 // propose this
 	askBarrier byte = 2 // propose an entry without a command
 	askReached byte = 3 // which entry has been applied there
+	askMember  byte = 4 // whether a node is a member
 )
 
 // Limits of relays.
@@ -258,6 +260,12 @@ func (r *relay) do(kind byte, cmd []byte) answer {
 		return answer{index: seen}
 	case kind == askBarrier && len(cmd) == 0:
 		return r.log.enqueue(ctx, nil)
+	case kind == askMember:
+		a := answer{err: Anywhere{r.log}.Barrier(ctx)} // a node that lags may not know the newest members
+		if a.err == nil && !slices.ContainsFunc(r.log.servers(), func(s raft.Server) bool { return string(s.ID) == string(cmd) }) {
+			a.err = fabric.NotExist
+		}
+		return a
 	case kind == askCommand && len(cmd) > 0:
 		return r.log.enqueue(ctx, cmd)
 	}

@@ -191,7 +191,7 @@ func (h *Hub) tend(ctx context.Context) error {
 	for {
 		all, self, known := h.members()
 		switch {
-		case self.Removed:
+		case self.Removed || known && h.system.log.Removed(ctx):
 			return fmt.Errorf("node %s was removed from the hub; an empty data folder can join again", h.cfg.Name)
 		case !known && !h.who.Joined || known && self != h.me():
 			h.attempt(ctx, "tell the hub who this node is", func(ctx context.Context) error {
