@@ -15,10 +15,11 @@ import (
 
 // rawNFS sends what it is told to, right or wrong.
 type rawNFS struct {
-	t   *testing.T
-	c   net.Conn
-	xid uint32
-	uid uint32
+	t      *testing.T
+	c      net.Conn
+	xid    uint32
+	uid    uint32
+	groups []uint32
 }
 
 func (s *nfsSite) raw(t *testing.T, uid uint32) *rawNFS {
@@ -61,7 +62,13 @@ type raw []byte
 // noAttrs is a sattr3 that sets nothing.
 var noAttrs = raw(make([]byte, 24))
 
-func (r *rawNFS) sys() []byte { return x(0, "host", r.uid, r.uid, 0) }
+func (r *rawNFS) sys() []byte {
+	p := x(0, "host", r.uid, r.uid, len(r.groups))
+	for _, g := range r.groups {
+		p = append(p, x(g)...)
+	}
+	return p
+}
 
 func (r *rawNFS) send(record []byte) {
 	r.t.Helper()

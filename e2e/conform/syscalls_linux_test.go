@@ -2,12 +2,11 @@ package conform
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"iter"
-	"os"
 	"runtime"
-	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -17,43 +16,35 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/fabric/fstest"
 )
 
 // What system calls on a mount cannot say of fabric.FS.
 const (
-	noReplace  fstest.Cannot = "no system call puts a file over another name and leaves its own"
-	noClone    fstest.Cannot = "a FUSE mount has no clone of several files"
-	noSeveral  fstest.Cannot = "chmod, truncate and utimensat change one thing each"
-	noKillPriv fstest.Cannot = "only a write drops setuid"
-	noSpecial  fstest.Cannot = "the kernel has rules of its own for setuid and setgid bits"
-	noNothing  fstest.Cannot = "the kernel refuses to punch or write nothing"
-	noParent   fstest.Cannot = "the kernel answers .. by itself"
-	noLinkAttr fstest.Cannot = "the kernel keeps extended attributes off symbolic links"
-	noStranger fstest.Cannot = "the kernel lets nobody link what is another's (protected_hardlinks)"
+	noSeveral  cannot = "chmod, truncate and utimensat change one thing each"
+	noSpecial  cannot = "the kernel has rules of its own for setuid and setgid bits"
+	noNothing  cannot = "the kernel refuses to punch or write nothing"
+	noName     cannot = "the kernel has its own answer to what is no name"
+	noLinkAttr cannot = "the kernel keeps extended attributes off symbolic links"
+	noStranger cannot = "the kernel lets nobody link what is another's (protected_hardlinks)"
 )
 
-// mounted is a fabric.Portal made of system calls on a mount. Inodes that it has answered are held by
+// mounted is a client made of system calls on a mount. Inodes that it has answered are held by
 // a descriptor each, so that calls go by inode, as the interface wants it.
 type mounted struct {
-	fabric.Portal // of the rest nothing is asked
-	t             *testing.T
-	dir           string
+	t   *testing.T
+	dir string
 
 	mu     sync.Mutex // guards both
 	held   map[fabric.Ino]int
-	root   fabric.Ino
 	people map[uint32]chan func() // a thread per user
 }
 
 func overMount(t *testing.T, dir string) *mounted {
 	m := &mounted{t: t, dir: dir, held: map[fabric.Ino]int{}, people: map[uint32]chan func(){}}
 	old := unix.Umask(0)
-	a, err := m.hold(unix.AT_FDCWD, dir)
-	if err != nil {
+	if _, err := m.hold(unix.AT_FDCWD, dir); err != nil {
 		t.Fatal(err)
 	}
-	m.root = a.Ino
 	t.Cleanup(func() {
 		unix.Umask(old)
 		for _, fd := range m.held {
@@ -66,7 +57,8 @@ func overMount(t *testing.T, dir string) *mounted {
 	return m
 }
 
-// As implements fabric.Portal.
+func (m *mounted) reaches(ino fabric.Ino) bool { return m.fd(ino) >= 0 }
+
 func (m *mounted) As(who fabric.Cred) fabric.FS { return &caller{m: m, who: who} }
 
 // fd is the descriptor of an inode, which can name it and no more.
@@ -162,12 +154,13 @@ var codes = map[syscall.Errno]fabric.Code{
 	unix.EACCES: fabric.Denied, unix.EPERM: fabric.NotOwner, unix.EROFS: fabric.ReadOnly, unix.EINVAL: fabric.Invalid, unix.ENAMETOOLONG: fabric.NameTooLong,
 	unix.EFBIG: fabric.TooBig, unix.ELOOP: fabric.Loop, unix.EMLINK: fabric.TooManyLinks, unix.EOPNOTSUPP: fabric.Unsupported, unix.ENODATA: fabric.NoXattr,
 	unix.ESTALE: fabric.Stale, unix.ENOSPC: fabric.NoSpace, unix.EIO: fabric.Unavailable, unix.EINTR: fabric.Canceled, unix.EBADF: fabric.Denied,
+	unix.ERANGE: fabric.Invalid, unix.E2BIG: fabric.TooBig,
 }
 
 // code is an errno in fabric's words.
 func code(err error) error {
 	var e syscall.Errno
-	if errors.As(err, &e) {
+	if errors.As(err, &e) && codes[e] != fabric.OK {
 		return codes[e]
 	}
 	return err
@@ -175,7 +168,10 @@ func code(err error) error {
 
 // in makes system calls in a directory. A directory that was removed has no names: fabric says that it
 // is gone.
-func (c *caller) in(dir fabric.Ino, f func(fd int) error) error {
+func (c *caller) in(dir fabric.Ino, name string, f func(fd int) error) error {
+	if fabric.CheckName(name) == fabric.Invalid {
+		return noName
+	}
 	fd := c.m.fd(dir)
 	err := c.do(func() error { return f(fd) })
 	if err != nil {
@@ -189,13 +185,8 @@ func (c *caller) in(dir fabric.Ino, f func(fd int) error) error {
 // found gives the attributes of a name, as root: who made it need not be able to.
 func (c *caller) found(dir fabric.Ino, name string) (fabric.Attr, error) {
 	a, err := c.m.hold(c.m.fd(dir), name)
-	if a.Type == fabric.TypeDir {
-		a.Parent = dir
-	}
 	return a, code(err)
 }
-
-func (c *caller) Root() fabric.Ino { return c.m.root }
 
 func (c *caller) Stat(_ context.Context, ino fabric.Ino) (fabric.Attr, error) {
 	a, err := statFD(c.m.fd(ino))
@@ -203,36 +194,33 @@ func (c *caller) Stat(_ context.Context, ino fabric.Ino) (fabric.Attr, error) {
 }
 
 func (c *caller) Lookup(ctx context.Context, dir fabric.Ino, name string) (a fabric.Attr, err error) {
-	if name == ".." {
-		return a, noParent
-	}
-	err = c.in(dir, func(fd int) error {
+	err = c.in(dir, name, func(fd int) error {
 		a, err = c.m.hold(fd, name)
 		return err
 	})
-	if a.Type == fabric.TypeDir {
-		a.Parent = dir
-	}
 	return a, err
-}
-
-func (c *caller) Walk(ctx context.Context, dir fabric.Ino, path []string) (out []fabric.Attr, err error) {
-	for _, name := range path {
-		a, err := c.Lookup(ctx, dir, name)
-		if err != nil {
-			return out, err
-		}
-		out, dir = append(out, a), a.Ino
-	}
-	return out, nil
 }
 
 func (c *caller) Make(_ context.Context, dir fabric.Ino, name string, spec fabric.NodeSpec) (fabric.Attr, fabric.Change, error) {
 	if spec.Mode&(fabric.ModeSetuid|fabric.ModeSetgid) != 0 {
 		return fabric.Attr{}, fabric.Change{}, noSpecial
 	}
-	err := c.in(dir, func(fd int) error {
+	var kind uint16
+	for bits, t := range fileTypes {
+		if t == spec.Type {
+			kind = bits
+		}
+	}
+	switch {
+	case kind == 0 || spec.Type == fabric.TypeSymlink && spec.Target == "":
+		return fabric.Attr{}, fabric.Change{}, noNode
+	case spec.Verifier != 0 || spec.Rdev != 0:
+		return fabric.Attr{}, fabric.Change{}, cannot("the kernel has no verifiers, and lets no user make a device")
+	}
+	err := c.in(dir, name, func(fd int) error {
 		switch spec.Type {
+		case fabric.TypeFifo, fabric.TypeSocket:
+			return unix.Mknodat(fd, name, uint32(kind|spec.Mode), 0)
 		case fabric.TypeDir:
 			return unix.Mkdirat(fd, name, uint32(spec.Mode))
 		case fabric.TypeSymlink:
@@ -256,7 +244,7 @@ func (c *caller) Link(_ context.Context, ino, dir fabric.Ino, name string) (fabr
 		return fabric.Attr{}, fabric.Change{}, noStranger
 	}
 	from := c.m.path(ino)
-	err := c.in(dir, func(fd int) error { return unix.Linkat(unix.AT_FDCWD, from, fd, name, unix.AT_SYMLINK_FOLLOW) })
+	err := c.in(dir, name, func(fd int) error { return unix.Linkat(unix.AT_FDCWD, from, fd, name, unix.AT_SYMLINK_FOLLOW) })
 	if err != nil {
 		return fabric.Attr{}, fabric.Change{}, err
 	}
@@ -264,18 +252,13 @@ func (c *caller) Link(_ context.Context, ino, dir fabric.Ino, name string) (fabr
 	return a, fabric.Change{}, err
 }
 
-func (c *caller) Replace(context.Context, fabric.Ino, fabric.Ino, string, fabric.Cond) (fabric.Attr, fabric.Change, error) {
-	return fabric.Attr{}, fabric.Change{}, noReplace
-}
-
-func (c *caller) Clone(context.Context, fabric.Ino, []fabric.Part) (fabric.Change, error) {
-	return fabric.Change{}, noClone
-}
-
 func (c *caller) Rename(_ context.Context, from fabric.Ino, old string, to fabric.Ino, name string, m fabric.RenameMode) (src, dst fabric.Change, err error) {
+	if fabric.CheckName(name) == fabric.Invalid {
+		return src, dst, noName
+	}
 	flags := [...]uint{0, unix.RENAME_NOREPLACE, unix.RENAME_EXCHANGE}[m]
 	b := c.m.fd(to)
-	err = c.in(from, func(a int) error { return unix.Renameat2(a, old, b, name, flags) })
+	err = c.in(from, old, func(a int) error { return unix.Renameat2(a, old, b, name, flags) })
 	if a, e := statFD(b); err != nil && (e != nil || a.Nlink == 0) {
 		err = fabric.Stale
 	}
@@ -292,7 +275,7 @@ func (c *caller) Remove(ctx context.Context, dir fabric.Ino, name string, k fabr
 	if k == fabric.RemoveDir {
 		flags = unix.AT_REMOVEDIR
 	}
-	return ch, c.in(dir, func(fd int) error { return unix.Unlinkat(fd, name, flags) })
+	return ch, c.in(dir, name, func(fd int) error { return unix.Unlinkat(fd, name, flags) })
 }
 
 func (c *caller) SetAttr(_ context.Context, ino fabric.Ino, set fabric.SetAttr) (ch fabric.Change, err error) {
@@ -326,45 +309,46 @@ func (c *caller) SetAttr(_ context.Context, ino fabric.Ino, set fabric.SetAttr) 
 }
 
 func (c *caller) ReadDir(_ context.Context, dir fabric.Ino, from fabric.Pos) iter.Seq2[fabric.Entry, error] {
-	return func(yield func(fabric.Entry, error) bool) {
-		var list []os.DirEntry
-		path := c.m.path(dir)
-		err := c.do(func() error {
-			f, err := os.Open(path)
-			if err != nil {
-				return err
-			}
-			defer f.Close()
-			list, err = f.ReadDir(-1)
-			return err
-		})
-		if err != nil {
-			yield(fabric.Entry{}, err)
-			return
-		}
-		if from.ByName {
-			slices.SortFunc(list, func(a, b os.DirEntry) int { return strings.Compare(a.Name(), b.Name()) })
-		}
-		for _, e := range list {
-			info, err := e.Info()
-			d := fabric.Entry{Name: e.Name()}
-			if err == nil {
-				d.Attr.Ino = fabric.Ino(info.Sys().(*syscall.Stat_t).Ino)
-			}
-			if !errors.Is(err, os.ErrNotExist) && !yield(d, err) {
-				return
-			}
-		}
+	if from.ByName {
+		return listing(nil, noOrder)
 	}
+	var list []fabric.Entry
+	path := c.m.path(dir)
+	err := c.do(func() error {
+		fd, err := unix.Open(path, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
+		if err != nil {
+			return err
+		}
+		defer unix.Close(fd)
+		_, err = unix.Seek(fd, int64(from.After), unix.SEEK_SET)
+		page := make([]byte, 1024)
+		for n := 1; n > 0 && err == nil; {
+			n, err = unix.Getdents(fd, page)
+			for p := page[:max(n, 0)]; len(p) > 0; p = p[binary.NativeEndian.Uint16(p[16:]):] { // linux_dirent64
+				e := fabric.Entry{Name: unix.ByteSliceToString(p[19:]), Cookie: fabric.Cookie(binary.NativeEndian.Uint64(p[8:]))}
+				if e.Attr.Ino = fabric.Ino(binary.NativeEndian.Uint64(p)); e.Cookie >= fabric.FirstCookie {
+					list = append(list, e)
+				}
+			}
+		}
+		return err
+	})
+	return listing(list, err)
 }
 
 func (c *caller) ReadLink(_ context.Context, ino fabric.Ino) (string, error) {
+	if !c.isLink(ino) {
+		return "", cannot("the kernel asks only symbolic links for a target")
+	}
 	p := make([]byte, fabric.MaxTarget+1)
 	n, err := unix.Readlinkat(c.m.fd(ino), "", p)
 	return string(p[:max(n, 0)]), code(err)
 }
 
 func (c *caller) Xattr(_ context.Context, ino fabric.Ino, name string, p []byte) (n int, err error) {
+	if c.isLink(ino) {
+		return 0, noLinkAttr
+	}
 	path := c.m.path(ino)
 	err = c.do(func() error { n, err = unix.Getxattr(path, name, p); return err })
 	return n, err
@@ -385,6 +369,9 @@ func (c *caller) SetXattr(_ context.Context, ino fabric.Ino, name string, value 
 	if c.isLink(ino) {
 		return noLinkAttr
 	}
+	if len(name) > fabric.MaxXattrName {
+		return noName
+	}
 	path, flags := c.m.path(ino), [...]int{0, unix.XATTR_CREATE, unix.XATTR_REPLACE}[m]
 	return c.do(func() error { return unix.Setxattr(path, name, value, flags) })
 }
@@ -404,8 +391,8 @@ func (c *caller) RemoveXattr(_ context.Context, ino fabric.Ino, name string) err
 
 func (c *caller) Open(_ context.Context, ino fabric.Ino, m fabric.OpenMode) (fabric.File, error) {
 	flags := [...]int{fabric.OpenRead: unix.O_RDONLY, fabric.OpenWrite: unix.O_WRONLY, fabric.OpenRead | fabric.OpenWrite: unix.O_RDWR}[m]
-	if a, err := statFD(c.m.fd(ino)); err == nil && a.Type == fabric.TypeDir {
-		return nil, fabric.IsDir // the kernel opens it
+	if a, err := statFD(c.m.fd(ino)); err == nil && a.Type != fabric.TypeFile {
+		return nil, noOpen
 	}
 	path := c.m.path(ino)
 	f := &openFile{c: c, ino: ino}
@@ -450,7 +437,8 @@ func (f *openFile) after(err error) (ch fabric.Change, _ error) {
 }
 
 func (f *openFile) WriteAt(_ context.Context, p []byte, off int64) (int, fabric.Change, error) {
-	n, err := unix.Pwrite(f.fd, p, off)
+	var n int
+	err := f.c.do(func() (err error) { n, err = unix.Pwrite(f.fd, p, off); return err })
 	ch, err := f.after(err)
 	return n, ch, err
 }
@@ -459,7 +447,8 @@ func (f *openFile) Append(_ context.Context, p []byte) (int64, fabric.Change, er
 	if f.end == 0 {
 		return 0, fabric.Change{}, fabric.Denied
 	}
-	n, err := unix.Write(f.end, p)
+	var n int
+	err := f.c.do(func() (err error) { n, err = unix.Write(f.end, p); return err })
 	if err != nil {
 		return 0, fabric.Change{}, code(err)
 	}
@@ -472,16 +461,19 @@ func (f *openFile) Punch(_ context.Context, off, n int64) (fabric.Change, error)
 	if n == 0 {
 		return fabric.Change{}, noNothing
 	}
-	return f.after(unix.Fallocate(f.fd, unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, off, n))
+	return f.after(f.c.do(func() error { return unix.Fallocate(f.fd, unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, off, n) }))
 }
 
 func (f *openFile) NextData(_ context.Context, off int64) (start, end int64, err error) {
+	if off < 0 {
+		return 0, 0, noSign
+	}
 	a, err := statFD(f.fd)
 	if err != nil {
 		return 0, 0, code(err)
 	}
 	if start, err = unix.Seek(f.fd, off, unix.SEEK_DATA); errors.Is(err, unix.ENXIO) {
-		return max(off, a.Size), max(off, a.Size), nil
+		return a.Size, a.Size, nil
 	} else if err != nil {
 		return 0, 0, code(err)
 	}

@@ -2,31 +2,22 @@ package harness
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"net"
 	"path/filepath"
 	"time"
 )
 
-// free gives an address of the loopback that nobody listens at now. Nodes of a hub must know theirs
-// before they start.
-func free() (string, error) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return "", err
-	}
-	defer l.Close()
-	return l.Addr().String(), nil
-}
-
-// settle gives a hub node its addresses.
+// settle gives a node the addresses that it keeps over restarts.
 func (n *Node) settle() (err error) {
-	if n.cluster, err = free(); err != nil {
-		return err
+	n.endpoints = map[string]string{}
+	for _, protocol := range []string{"hub", "nfs", "s3"} {
+		if n.endpoints[protocol], err = FreeAddr(); err != nil {
+			return err
+		}
 	}
-	at, err := free()
-	n.endpoints = map[string]string{"hub": at}
+	if n.hub && n.spec.Cluster {
+		n.cluster, err = FreeAddr()
+	}
 	return err
 }
 
@@ -49,46 +40,39 @@ func (w *World) Hubs() []*Node { return append([]*Node{w.Hub}, w.hubs...) }
 // Leader is the node that leads the namespace, and the others. It waits until all that run agree.
 func (w *World) Leader(ctx context.Context) (leader *Node, rest []*Node, err error) {
 	for {
-		names := map[string]bool{}
-		for _, n := range w.Hubs() {
-			if !n.Running() {
-				continue
-			}
-			s, err := n.Admin.Status(ctx)
-			if err != nil || len(s.Namespaces) == 0 {
-				names[""] = true
-				continue
-			}
-			names[s.Namespaces[0].Leader] = true
-		}
-		if len(names) == 1 && !names[""] {
-			break
+		if leader, rest := w.agreed(ctx); leader != nil {
+			return leader, rest, nil
 		}
 		select {
 		case <-time.After(50 * time.Millisecond):
 		case <-ctx.Done():
 			return nil, nil, fmt.Errorf("the hub's nodes do not agree on a leader: %w", ctx.Err())
 		}
-		leader = nil
 	}
+}
+
+// agreed gives the leader if all that run name it, and all nodes vote.
+func (w *World) agreed(ctx context.Context) (leader *Node, rest []*Node) {
+	names := map[string]bool{}
 	for _, n := range w.Hubs() {
 		if !n.Running() {
 			continue
 		}
 		s, err := n.Admin.Status(ctx)
-		if err != nil {
-			return nil, nil, err
+		if err != nil || len(s.Namespaces) == 0 || s.Namespaces[0].Voters < len(w.Hubs()) {
+			return nil, nil
 		}
-		if s.Namespaces[0].Leading && leader == nil {
+		names[s.Namespaces[0].Leader] = true
+		if s.Namespaces[0].Leading {
 			leader = n
 		} else {
 			rest = append(rest, n)
 		}
 	}
-	if leader == nil {
-		return nil, nil, errors.New("the leader went away while it was looked for")
+	if len(names) != 1 {
+		return nil, nil
 	}
-	return leader, rest, nil
+	return leader, rest
 }
 
 // bucket is the folder that the nodes of a hub share, where they have no S3.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -45,14 +44,8 @@ func OpenMinIO(t TB) *MinIO {
 			t.Error(err)
 		}
 	})
-	// It cannot be asked to take a free port and tell: another process may be faster.
-	for range 3 {
-		if m, err = newMinIO(bin, dir); err == nil {
-			err = m.Start(t.Context())
-		}
-		if err == nil || t.Context().Err() != nil {
-			break
-		}
+	if m, err = newMinIO(bin, dir); err == nil {
+		err = m.Start(t.Context())
 	}
 	if err == nil {
 		_, err = m.Client().CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &m.Bucket})
@@ -64,12 +57,10 @@ func OpenMinIO(t TB) *MinIO {
 }
 
 func newMinIO(bin, dir string) (*MinIO, error) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	addr, err := FreeAddr()
 	if err != nil {
 		return nil, err
 	}
-	addr := l.Addr().String()
-	l.Close()
 	m := &MinIO{Endpoint: "http://" + addr, Access: "testadmin", Secret: "testsecret", Bucket: "packs"}
 	m.Process = Process{
 		name: "minio", log: filepath.Join(dir, "log"),
@@ -84,7 +75,7 @@ func (m *MinIO) Start(ctx context.Context) error {
 	if err := m.start(func(string) {}); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, hung)
 	defer cancel()
 	ready := make(chan struct{})
 	go func() {

@@ -223,3 +223,18 @@ func Root(t TB) {
 		Lacking(t, errors.New("changing the user needs root"))
 	}
 }
+
+// hung is when a wait is taken for a hang, however slow the machine.
+const hung = 3 * time.Minute
+
+// Eventually waits until check has no objection. A test that hangs there ends with the last one.
+func Eventually(t TB, what string, check func() error) {
+	t.Helper()
+	began := time.Now()
+	for err := check(); err != nil; err = check() {
+		if time.Since(began) > hung {
+			t.Fatal(fmt.Sprintf("never: %s: %v", what, err))
+		}
+		time.Sleep(20 * time.Millisecond)
+	}
+}

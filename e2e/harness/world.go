@@ -119,11 +119,9 @@ func (w *World) node(ctx context.Context, name string, spec Spec, verb ...string
 	n.Process = Process{name: name, log: n.file("log"), args: append(append([]string{w.binary}, verb...), n.file("toml"))}
 	n.free = n.endRequests
 	n.Admin = admin.Dial(n.Socket())
-	if n.hub && spec.Cluster {
-		n.bucket = w.bucket()
-		if err := n.settle(); err != nil {
-			return nil, err
-		}
+	n.bucket = w.bucket()
+	if err := n.settle(); err != nil {
+		return nil, err
 	}
 	return n, n.Start(ctx)
 }
@@ -246,13 +244,7 @@ func (n *Node) file(kind string) string { return n.data + "." + kind }
 func (n *Node) configure() error {
 	var b strings.Builder
 	say := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
-	listen := func(protocol string) {
-		addr := strings.TrimPrefix(n.endpoints[protocol], "http://")
-		if addr == "" {
-			addr = "127.0.0.1:0"
-		}
-		say("listen = %q", addr)
-	}
+	listen := func(protocol string) { say("listen = %q", strings.TrimPrefix(n.endpoints[protocol], "http://")) }
 	front := n.data
 	if n.hub {
 		front += "-home"

@@ -28,19 +28,10 @@ type World struct {
 	// AnyError: of several reasons to refuse a call the client may name another than the FS would.
 	// Kernels look names up before they ask whether the caller may change them.
 	AnyError bool
-	// Cannot is what the client that shows the namespace has no words for. Its FS answers such a call
-	// with the Cannot and changes nothing; Random passes over the operation, and tells how often.
-	Cannot []Cannot
 	// Shake, if not nil, is called by Random from time to time, when no file is open: it may drop
 	// caches or start sites anew. It gives the portals to go on with.
 	Shake func(t *testing.T) []fabric.Portal
 }
-
-// Cannot names something that a protocol or its client cannot say, and why. It is an error.
-type Cannot string
-
-// Error implements error.
-func (c Cannot) Error() string { return "the client cannot: " + string(c) }
 
 // The callers of the cases. Owner and member share the group 2000.
 var (
@@ -89,6 +80,7 @@ var cases = []struct {
 	name string
 	run  func(e *env)
 }{
+	{"usage", testUsage}, // first: what other cases leave is freed and published behind them
 	{"lookup", testLookup}, {"walk", testWalk}, {"make", testMake}, {"make errors", testMakeErrors},
 	{"exclusive", testExclusive}, {"link", testLink}, {"remove", testRemove}, {"sticky", testSticky},
 	{"conditions", testConditions}, {"unnamed", testUnnamed}, {"discard", testDiscard}, {"replace errors", testReplaceErrors},
@@ -100,7 +92,7 @@ var cases = []struct {
 	{"read and write", testReadWrite}, {"append", testAppend}, {"truncate", testTruncate}, {"holes", testHoles},
 	{"open errors", testOpenErrors}, {"file errors", testFileErrors}, {"open owner", testOpenOwner},
 	{"fixed", testFixed}, {"unlinked", testUnlinked}, {"privileges", testPrivileges}, {"privileges given", testPrivilegesGiven},
-	{"clone", testClone}, {"clone errors", testCloneErrors}, {"clone parts", testCloneParts}, {"usage", testUsage}, {"changes", testChanges},
+	{"clone", testClone}, {"clone errors", testCloneErrors}, {"clone parts", testCloneParts}, {"changes", testChanges},
 	{"handles", testHandles}, {"observers", testObservers}, {"read-only", testReadOnly}, {"locks", testLocks},
 	{"lock ranges", testLockRanges}, {"lock waits", testLockWaits}, {"locks guard", testLocksGuard},
 }

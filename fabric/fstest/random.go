@@ -2,10 +2,8 @@ package fstest
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"strings"
 	"testing"
 
@@ -16,7 +14,7 @@ import (
 // attributes, listings, extended attributes and content. got may have several sites; the sequence
 // has no concurrency. After a difference it prints all that was done. The same seed does the same.
 func Random(t *testing.T, got, want World, seed uint64, steps int) {
-	p := &pair{t: t, ctx: t.Context(), passed: map[Cannot]int{}, w: got, ref: want.Portals[0], rng: rand.New(rand.NewPCG(seed, 0))}
+	p := &pair{t: t, ctx: t.Context(), w: got, ref: want.Portals[0], rng: rand.New(rand.NewPCG(seed, 0))}
 	name := fmt.Sprint("random ", seed)
 	spec := fabric.NodeSpec{Type: fabric.TypeDir, Mode: 0o1777}
 	a, _, err := p.w.Portals[0].As(root).Make(p.ctx, p.w.Portals[0].As(root).Root(), name, spec)
@@ -42,9 +40,6 @@ func Random(t *testing.T, got, want World, seed uint64, steps int) {
 	}
 	p.closeAll()
 	p.compareAll()
-	for why, n := range p.passed {
-		t.Logf("%d operations passed over: %s", n, string(why))
-	}
 	if t.Failed() {
 		t.Fatalf("seed %d, at the end, after:\n%s", seed, strings.Join(p.trail, "\n"))
 	}
@@ -60,22 +55,6 @@ type pair struct {
 	nodes []*twin
 	open  []twoFiles
 	trail []string
-	// passed counts what the client that is tested cannot do.
-	passed map[Cannot]int
-}
-
-// cannot says whether an operation was not done since the client has no words for it, as declared.
-func (p *pair) cannot(err error) bool {
-	var c Cannot
-	if !errors.As(err, &c) {
-		return false
-	}
-	if !slices.Contains(p.w.Cannot, c) {
-		p.t.Errorf("%v, which is not declared", err)
-	}
-	p.say("    passed over: %v", err)
-	p.passed[c]++
-	return true
 }
 
 // twin is one inode in both.
@@ -222,9 +201,6 @@ func (p *pair) makeOne(who fabric.Cred, got, want fabric.FS) {
 	}
 	p.say("make %d in %#x %q type %d mode %o", who.UID, dir.got, name, spec.Type, spec.Mode)
 	a, _, err := got.Make(p.ctx, dir.got, name, spec)
-	if p.cannot(err) {
-		return
-	}
 	b, _, errRef := want.Make(p.ctx, dir.want, name, spec)
 	if p.errs(err, errRef) {
 		p.know(a.Ino, b.Ino, spec.Type)
@@ -240,9 +216,6 @@ func (p *pair) linkOne(who fabric.Cred, got, want fabric.FS) {
 	if p.rng.IntN(2) == 0 {
 		p.say("replace %d %#x in %#x %q", who.UID, n.got, dir.got, name)
 		a, _, err := got.Replace(p.ctx, n.got, dir.got, name, fabric.Cond{})
-		if p.cannot(err) {
-			return
-		}
 		b, _, errRef := want.Replace(p.ctx, n.want, dir.want, name, fabric.Cond{})
 		if p.errs(err, errRef) {
 			p.attr(a, b)
@@ -251,9 +224,6 @@ func (p *pair) linkOne(who fabric.Cred, got, want fabric.FS) {
 	}
 	p.say("link %d %#x in %#x %q", who.UID, n.got, dir.got, name)
 	a, _, err := got.Link(p.ctx, n.got, dir.got, name)
-	if p.cannot(err) {
-		return
-	}
 	b, _, errRef := want.Link(p.ctx, n.want, dir.want, name)
 	if p.errs(err, errRef) {
 		p.attr(a, b)
@@ -265,9 +235,6 @@ func (p *pair) renameOne(who fabric.Cred, got, want fabric.FS) {
 	mode := fabric.RenameMode(max(0, p.rng.IntN(6)-3))
 	p.say("rename %d %#x %q to %#x %q mode %d", who.UID, from.got, old, to.got, name, mode)
 	_, _, err := got.Rename(p.ctx, from.got, old, to.got, name, mode)
-	if p.cannot(err) {
-		return
-	}
 	_, _, errRef := want.Rename(p.ctx, from.want, old, to.want, name, mode)
 	p.errs(err, errRef)
 }
@@ -276,9 +243,6 @@ func (p *pair) removeOne(who fabric.Cred, got, want fabric.FS) {
 	dir, name, kind := p.any(fabric.TypeDir), p.name(), fabric.RemoveKind(p.rng.IntN(3))
 	p.say("remove %d in %#x %q kind %d", who.UID, dir.got, name, kind)
 	_, err := got.Remove(p.ctx, dir.got, name, kind, fabric.Cond{})
-	if p.cannot(err) {
-		return
-	}
 	_, errRef := want.Remove(p.ctx, dir.want, name, kind, fabric.Cond{})
 	p.errs(err, errRef)
 }
@@ -296,9 +260,6 @@ func (p *pair) setOne(who fabric.Cred, got, want fabric.FS) {
 	}
 	p.say("setattr %d %#x set %x mode %o size %d times %d %d", who.UID, n.got, set.Set, set.Mode, set.Size, set.Atime, set.Mtime)
 	_, err := got.SetAttr(p.ctx, n.got, set)
-	if p.cannot(err) {
-		return
-	}
 	_, errRef := want.SetAttr(p.ctx, n.want, set)
 	p.errs(err, errRef)
 }
@@ -318,16 +279,12 @@ func (p *pair) xattrOne(who fabric.Cred, got, want fabric.FS) {
 	n, name, mode := p.live(), "user."+p.name(), fabric.XattrMode(p.rng.IntN(3))
 	if p.rng.IntN(3) == 0 {
 		p.say("removexattr %d %#x %s", who.UID, n.got, name)
-		if err := got.RemoveXattr(p.ctx, n.got, name); !p.cannot(err) {
-			p.errs(err, want.RemoveXattr(p.ctx, n.want, name))
-		}
+		p.errs(got.RemoveXattr(p.ctx, n.got, name), want.RemoveXattr(p.ctx, n.want, name))
 		return
 	}
 	value := p.fill(p.rng.Int64N(200))
 	p.say("setxattr %d %#x %s mode %d", who.UID, n.got, name, mode)
-	if err := got.SetXattr(p.ctx, n.got, name, value, mode); !p.cannot(err) {
-		p.errs(err, want.SetXattr(p.ctx, n.want, name, value, mode))
-	}
+	p.errs(got.SetXattr(p.ctx, n.got, name, value, mode), want.SetXattr(p.ctx, n.want, name, value, mode))
 }
 
 func (p *pair) lookOne(who fabric.Cred, got, want fabric.FS) {
@@ -335,9 +292,6 @@ func (p *pair) lookOne(who fabric.Cred, got, want fabric.FS) {
 	path := []string{p.name(), p.name(), p.name()}[:1+p.rng.IntN(3)]
 	p.say("walk %d from %#x %q", who.UID, dir.got, path)
 	a, err := got.Walk(p.ctx, dir.got, path)
-	if p.cannot(err) {
-		return
-	}
 	b, errRef := want.Walk(p.ctx, dir.want, path)
 	p.errs(err, errRef)
 	if len(a) != len(b) {
@@ -348,9 +302,6 @@ func (p *pair) lookOne(who fabric.Cred, got, want fabric.FS) {
 		p.attr(a[i], b[i])
 	}
 	up, err := got.Lookup(p.ctx, dir.got, "..")
-	if p.cannot(err) {
-		return
-	}
 	upRef, errRef := want.Lookup(p.ctx, dir.want, "..")
 	if p.errs(err, errRef) && p.twinOf(upRef.Ino) != nil {
 		p.attr(up, upRef)

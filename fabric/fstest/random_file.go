@@ -31,9 +31,6 @@ func (p *pair) openOne(who fabric.Cred, got, want fabric.FS) {
 	}
 	p.say("open %d %#x mode %d", who.UID, n.got, mode)
 	f, err := got.Open(p.ctx, n.got, mode)
-	if p.cannot(err) {
-		return
-	}
 	g, errRef := want.Open(p.ctx, n.want, mode)
 	if p.errs(err, errRef) {
 		p.open = append(p.open, twoFiles{n, f, g})
@@ -62,18 +59,12 @@ func (p *pair) useOne(f twoFiles) {
 		data := p.fill(max(n, 1))
 		p.say("write %#x %d bytes at %d", f.twin.got, len(data), off)
 		_, ch, err = f.got.WriteAt(p.ctx, data, off)
-		if p.cannot(err) {
-			return
-		}
 		_, chRef, errRef = f.want.WriteAt(p.ctx, data, off)
 	case 2:
 		data := p.fill(max(n, 1))
 		p.say("append %#x %d bytes", f.twin.got, len(data))
 		var at, atRef int64
 		at, ch, err = f.got.Append(p.ctx, data)
-		if p.cannot(err) {
-			return
-		}
 		atRef, chRef, errRef = f.want.Append(p.ctx, data)
 		if at != atRef {
 			p.t.Errorf("append at %d, want %d", at, atRef)
@@ -81,9 +72,6 @@ func (p *pair) useOne(f twoFiles) {
 	case 3:
 		p.say("punch %#x %d bytes at %d", f.twin.got, n, off)
 		ch, err = f.got.Punch(p.ctx, off, n)
-		if p.cannot(err) {
-			return
-		}
 		chRef, errRef = f.want.Punch(p.ctx, off, n)
 	case 4:
 		p.say("sync %#x", f.twin.got)
@@ -130,9 +118,6 @@ func (p *pair) cloneOne(who fabric.Cred, got, want fabric.FS) {
 	}
 	p.say("clone %d %#x of %v", who.UID, dst.got, parts)
 	_, err := got.Clone(p.ctx, dst.got, parts)
-	if p.cannot(err) {
-		return
-	}
 	_, errRef := want.Clone(p.ctx, dst.want, partsRef)
 	p.errs(err, errRef)
 }
@@ -226,9 +211,6 @@ func (p *pair) compareInode(got, want fabric.FS, n *twin) {
 
 func (p *pair) compareContent(got, want fabric.FS, n *twin) {
 	f, err := got.Open(p.ctx, n.got, fabric.OpenRead)
-	if p.cannot(err) {
-		return
-	}
 	g, errRef := want.Open(p.ctx, n.want, fabric.OpenRead)
 	if !p.errs(err, errRef) {
 		return

@@ -115,6 +115,7 @@ func testRenameErrors(e *env) {
 	e.makeIn(root, d, "in", fabric.NodeSpec{Type: fabric.TypeFile})
 	e.make(root, "empty", fabric.TypeDir, 0o777)
 	closed := e.make(root, "closed", fabric.TypeDir, 0o755)
+	e.makeIn(root, closed, "x", fabric.NodeSpec{Type: fabric.TypeFile})
 	for _, c := range []struct {
 		what string
 		from fabric.Ino
