@@ -10,6 +10,8 @@ import (
 type faults struct {
 	// far is the longest way of a message, one way. Nothing may depend on it.
 	far time.Duration
+	// near is the shortest, where time is measured.
+	near time.Duration
 	// lost is the share of messages that come only when they are sent again, some 200 ms to 2 s later.
 	lost float64
 	// late is the share of requests that the hub carries out though who sent them has given up, up to

@@ -46,7 +46,7 @@ type process struct {
 func newNode(w *world, i int) *node {
 	name := fmt.Sprint("spoke", i)
 	return &node{w: w, i: i, name: name, clock: newClock(w.rng, w.start), disk: disk.NewMem(), started: make(chan struct{}),
-		link: &wan{w: w, name: name, turned: make(chan struct{})}}
+		link: &wan{w: w, name: name, calls: map[string]int{}, turned: make(chan struct{})}}
 }
 
 // tickets keeps tickets for one process; it implements spoke.Tickets.
@@ -88,7 +88,7 @@ func (n *node) begin() error {
 		return fmt.Errorf("%s: %w", n.name, err)
 	}
 	log := n.w.slog(n.name)
-	p.spoke, err = spoke.New(ctx, spoke.Config{Page: 8}, spoke.Deps{
+	p.spoke, err = spoke.New(ctx, n.w.config, spoke.Deps{
 		Connector: &conn{l: n.link, node: n, life: ctx}, Tickets: tickets{p}, Journal: j,
 		OpenCache: func(h *chunk.Hasher, blobs storage.Blobs) (*cache.Store, error) {
 			return cache.Open(cache.Config{Capacity: 4 << 20}, cache.Deps{Disk: sub("cache"), Blobs: blobs, Verify: h.Verify, Slog: log})

@@ -28,7 +28,8 @@ type wan struct {
 	mu        sync.Mutex // guards what follows
 	out, back bool       // cut towards the hubs, and from them
 	turned    chan struct{}
-	hub       int // that answered last
+	hub       int            // that answered last
+	calls     map[string]int // by kind
 }
 
 func (l *wan) cut(out, back bool) {
@@ -42,7 +43,7 @@ func (l *wan) cut(out, back bool) {
 // travel is one way of one message; false if the connection broke or ctx ended.
 func (l *wan) travel(ctx context.Context, r *rand.Rand, outward bool) bool {
 	f := l.w.faults
-	d := between(r, 50*time.Microsecond, f.far+time.Millisecond)
+	d := between(r, f.near+50*time.Microsecond, f.far+time.Millisecond)
 	if l.w.faulty() && r.Float64() < f.lost {
 		d += between(r, 200*time.Millisecond, 2*time.Second)
 	}
@@ -125,6 +126,7 @@ func call[T any](ctx context.Context, l *wan, what string, args any, f func(ctx 
 	}
 	l.mu.Lock()
 	to := l.hub
+	l.calls[what]++
 	l.mu.Unlock()
 	engine, life := l.w.hubs.nodes[to].process()
 	there, cancel := context.WithCancel(context.WithValue(life, lifeKey{}, life))

@@ -17,6 +17,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/spoke"
 )
 
 const (
@@ -34,6 +35,7 @@ type world struct {
 	seed   uint64
 	rng    *rand.Rand // for setting up, on one goroutine
 	faults faults
+	config spoke.Config
 	chance *chance
 	start  time.Time
 	ctx    context.Context
@@ -90,7 +92,7 @@ func run(t *testing.T, seed uint64) outcome {
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(1 << 30))
 	runtime.GC()
-	w := &world{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 11)), chance: newChance(seed)}
+	w := &world{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 11)), chance: newChance(seed), config: spoke.Config{Page: 8}}
 	if os.Getenv("SPOKEFS_TRACE") != "" {
 		w.chance.trace = func(line string) { t.Log(line) }
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/kv"
@@ -123,6 +124,7 @@ func (s *Session) attempt(ctx context.Context, c *namespace.Command) ([]rights.G
 		return nil, namespace.Result{}, raced, err
 	}
 	grants, err := s.took(c, id, creation, res)
+	n.push()
 	s.locked(c.Ops, res.Ops)
 	return grants, res, false, err
 }
@@ -295,7 +297,7 @@ func (s *Session) resolve(ops []namespace.Op) ([]rights.Mark, []victim) {
 	out := m.list[:0]
 	for _, x := range m.list {
 		if k := len(out); k > 0 && out[k-1].Ino == x.Ino {
-			out[k-1].Dir = out[k-1].Dir || x.Dir
+			out[k-1] = out[k-1].With(x)
 			continue
 		}
 		out = append(out, x)
@@ -307,24 +309,24 @@ func (m *marks) op(op namespace.Op) {
 	switch op := op.(type) {
 	case *namespace.Make:
 		if op.Name != "" {
-			m.dir(op.Dir)
+			m.entry(op.Dir, op.Name)
 		}
 	case *namespace.Link:
-		m.dir(op.Dir)
+		m.entry(op.Dir, op.Name)
 		m.ino(op.Ino)
 	case *namespace.Replace:
-		m.dir(op.Dir)
+		m.entry(op.Dir, op.Name)
 		m.ino(op.Ino)
 		op.Expect = m.name(op.Dir, op.Name)
 		m.loses(op.Expect.Ino, &op.Holders)
 	case *namespace.Rename:
-		m.dir(op.From)
-		m.dir(op.To)
+		m.entry(op.From, op.Old)
+		m.entry(op.To, op.Name)
 		op.Src, op.Dst = m.name(op.From, op.Old), m.name(op.To, op.Name)
 		m.ino(op.Src.Ino)
 		m.loses(op.Dst.Ino, &op.Holders)
 	case *namespace.Remove:
-		m.dir(op.Dir)
+		m.entry(op.Dir, op.Name)
 		op.Expect = m.name(op.Dir, op.Name)
 		m.loses(op.Expect.Ino, &op.Holders)
 	case *namespace.SetAttr:
@@ -340,7 +342,14 @@ func (m *marks) op(op namespace.Op) {
 	}
 }
 
-func (m *marks) dir(ino fabric.Ino) { m.list = append(m.list, rights.Mark{Ino: ino, Dir: true}) }
+// entry marks one name of a directory. What can be no entry is passed on to nobody.
+func (m *marks) entry(dir fabric.Ino, name string) {
+	mark := rights.Mark{Ino: dir, Dir: true}
+	if fabric.CheckName(name) == fabric.OK && name != fabric.SnapshotDir {
+		mark.Names = []string{strings.Clone(name)} // it outlives the call
+	}
+	m.list = append(m.list, mark)
+}
 
 func (m *marks) ino(ino fabric.Ino) {
 	if ino != 0 {

@@ -161,8 +161,9 @@ type Namespace struct {
 	counts    Counts
 }
 
-// chores is what the table wants logged.
+// chores is what the table wants logged, or read and sent.
 type chores struct {
+	pushes   []rights.PushEffect
 	drops    []rights.DropWEffect
 	forget   []rights.ForgetEffect
 	expire   []rights.Expire

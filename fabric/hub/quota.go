@@ -61,7 +61,7 @@ func (s *Session) adopt(ctx context.Context, q *namespace.Quota) error {
 			marks[i].Ino = ino
 		}
 		slices.SortFunc(marks, func(a, b rights.Mark) int { return cmp.Compare(a.Ino, b.Ino) })
-		marks = slices.Compact(marks) // two names of one file
+		marks = slices.CompactFunc(marks, func(a, b rights.Mark) bool { return a.Ino == b.Ino }) // two names of one file
 		if err := s.alone(ctx, marks, op); err != nil || op.Done {
 			return err
 		}

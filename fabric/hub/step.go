@@ -102,6 +102,10 @@ func (n *Namespace) apply(e rights.Event) {
 		case rights.RecallEffect:
 			n.counts.Recalls++
 			n.send(e.Session, &e.Recall)
+		case rights.InvalidateEffect:
+			n.send(e.Session, &e.Invalidation)
+		case rights.PushEffect:
+			n.chores.pushes = append(n.chores.pushes, e)
 		case rights.WaitingEffect:
 			n.send(e.Session, &rights.Waiting{Ino: e.Ino})
 		case rights.Expire:

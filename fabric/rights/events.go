@@ -21,6 +21,17 @@ type Owned struct {
 type Mark struct {
 	Ino fabric.Ino
 	Dir bool
+	// Names, if any, are all that the change does to the directory: holders of D may keep it.
+	Names []string
+}
+
+// With is the one mark that stands for two on the same inode.
+func (m Mark) With(other Mark) Mark {
+	both := Mark{Ino: m.Ino, Dir: m.Dir || other.Dir}
+	if m.Names != nil && other.Names != nil {
+		both.Names = append(m.Names, other.Names...)
+	}
+	return both
 }
 
 // Events of sessions. An event of an unknown session or another epoch is answered with Fenced
@@ -207,6 +218,19 @@ type (
 		Session fabric.SessionID
 		Recall  Recall
 	}
+	// InvalidateEffect is to be sent to the session, once.
+	InvalidateEffect struct {
+		Session      fabric.SessionID
+		Invalidation Invalidation
+	}
+	// PushEffect asks for a Push to the session, of the state as it is after this step or later.
+	PushEffect struct {
+		Session fabric.SessionID
+		Ino     fabric.Ino
+		Names   []string
+		Change  uint64
+		Term    fabric.Term
+	}
 	// WaitingEffect: a want or change of this session waits for other nodes.
 	WaitingEffect struct {
 		Session fabric.SessionID
@@ -237,11 +261,13 @@ type (
 	}
 )
 
-func (LeaseEffect) effect()   {}
-func (GrantEffect) effect()   {}
-func (RecallEffect) effect()  {}
-func (WaitingEffect) effect() {}
-func (Proceed) effect()       {}
-func (Expire) effect()        {}
-func (ForgetEffect) effect()  {}
-func (DropWEffect) effect()   {}
+func (LeaseEffect) effect()      {}
+func (GrantEffect) effect()      {}
+func (RecallEffect) effect()     {}
+func (WaitingEffect) effect()    {}
+func (InvalidateEffect) effect() {}
+func (PushEffect) effect()       {}
+func (Proceed) effect()          {}
+func (Expire) effect()           {}
+func (ForgetEffect) effect()     {}
+func (DropWEffect) effect()      {}

@@ -50,7 +50,7 @@ func (t *Table) changing(now fabric.Instant, e Changing, out []Effect) []Effect 
 		t.suspect(i)
 		n := len(out)
 		for _, h := range i.holders {
-			if h.s != s && h.right != 0 {
+			if h.s != s && h.right != 0 && !h.takesDelta(m) {
 				out = t.recall(now, h, Take, out)
 			}
 		}
@@ -58,7 +58,7 @@ func (t *Table) changing(now fabric.Instant, e Changing, out []Effect) []Effect 
 			t.heat(now, i)
 		}
 	}
-	return t.proceed(now, c, out)
+	return t.proceed(now, c, t.invalidate(now, c, e.Marks, out))
 }
 
 // heat counts recalls of a directory's rights; a hot one rests (A18).
@@ -87,6 +87,12 @@ func (t *Table) proceed(now fabric.Instant, c *change, out []Effect) []Effect {
 	var waits *inode
 	for _, i := range c.inodes {
 		for _, h := range i.holders {
+			if v := c.sentTo(h); v != nil {
+				if !v.acked && h.right != 0 {
+					waits = i
+				}
+				continue
+			}
 			if h.s != c.s && h.right != 0 {
 				// Asked again: one that gave up W when it was asked to share has R now (seed 130).
 				out = t.recall(now, h, Take, out)
@@ -109,6 +115,7 @@ func (t *Table) unmark(now fabric.Instant, id uint64, out []Effect) []Effect {
 		return out
 	}
 	delete(t.changes, id)
+	out = t.unpushed(now, c, out)
 	for _, i := range c.inodes {
 		i.changes = slices.DeleteFunc(i.changes, func(x *change) bool { return x == c })
 	}

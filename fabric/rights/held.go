@@ -114,6 +114,8 @@ type Held struct {
 	// later is discarded (A15). floor stands for all entries that were dropped to bound it.
 	revoked map[fabric.Ino]uint64
 	floor   uint64
+	// suspended has, per directory, the changes of others that are under way, oldest first.
+	suspended map[fabric.Ino][]suspension
 }
 
 // held is what is held on one inode, or what is being given back. recalled: the recall asked has
@@ -147,7 +149,7 @@ func (c HeldConfig) WithDefaults() HeldConfig {
 // NewHeld is a node's side of a session of that epoch: Lapsed, holding nothing.
 func NewHeld(epoch uint64, cfg HeldConfig) *Held {
 	return &Held{cfg: cfg.WithDefaults(), epoch: epoch,
-		inodes: map[fabric.Ino]held{}, revoked: map[fabric.Ino]uint64{}}
+		inodes: map[fabric.Ino]held{}, revoked: map[fabric.Ino]uint64{}, suspended: map[fabric.Ino][]suspension{}}
 }
 
 // Valid says whether all of r may be used on ino at now. W includes R and D. Ask before the work
@@ -157,7 +159,7 @@ func (h *Held) Valid(now fabric.Instant, ino fabric.Ino, r Right) bool {
 		return false
 	}
 	x, ok := h.inodes[ino]
-	if !ok {
+	if !ok || r&R != 0 && h.Suspended(ino) {
 		return false
 	}
 	return r&^x.usable() == 0
@@ -229,6 +231,12 @@ func (h *Held) Step(now fabric.Instant, e HeldEvent, out []HeldEffect) []HeldEff
 		out = h.granted(e.Grant, out)
 	case Recalled:
 		out = h.recalled(e.Recall, out)
+	case Invalidated:
+		out = h.invalidated(now, e.Invalidation, out)
+	case Pushed:
+		out = h.pushed(e.Push, out)
+	case Passed:
+		out = h.gaps(now, out)
 	case Stopped:
 		if x, ok := h.inodes[e.Ino]; ok && x.recalled {
 			x.stopped = true
@@ -290,6 +298,7 @@ func (h *Held) meet(t fabric.Term, out []HeldEffect) []HeldEffect {
 		}
 		h.inodes[ino] = x
 	}
+	clear(h.suspended)
 	return append(out, NewTerm{Term: t})
 }
 
@@ -300,6 +309,9 @@ func (h *Held) granted(g Grant, out []HeldEffect) []HeldEffect {
 	out = h.meet(g.Term, out)
 	if g.Right == 0 || g.Seq <= h.floor || g.Seq <= h.revoked[g.Ino] {
 		return append(out, Discarded{Grant: g})
+	}
+	if g.Right&W != 0 && h.liftUpTo(g.Ino, g.Seq) {
+		out = append(out, Gap{Ino: g.Ino})
 	}
 	x := h.inodes[g.Ino]
 	if x.recalled {
@@ -317,6 +329,9 @@ func (h *Held) recalled(r Recall, out []HeldEffect) []HeldEffect {
 		return out // its leader is gone, and so is what it granted but W, which the new one recalls
 	}
 	out = h.meet(r.Term, out)
+	if r.Kind == Take {
+		h.liftUpTo(r.Ino, r.Seq)
+	}
 	x, ok := h.inodes[r.Ino]
 	if r.Kind != RecallPublish || !ok || x.right&W == 0 {
 		h.revoke(r.Ino, r.Seq)

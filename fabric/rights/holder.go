@@ -13,6 +13,9 @@ func (t *Table) acked(now fabric.Instant, e Acked, out []Effect) []Effect {
 	if s == nil {
 		return out
 	}
+	if e.Ack.Change != 0 {
+		return t.invalidated(now, s, e.Ack, out)
+	}
 	if e.Ack.Left > 0 {
 		t.reported(now, s, e.Ack)
 		return out

@@ -26,6 +26,8 @@ const (
 	// PublishWithin is how long who asks for attributes waits for another to publish them; then the
 	// last published ones are the answer (A11).
 	PublishWithin = 5 * time.Second
+	// InvalidateWithin is how long an Invalidation may be unanswered before D is recalled instead.
+	InvalidateWithin = time.Second
 	// Courtesy is how long a silent session that nobody waits for is kept (A8).
 	Courtesy = 24 * time.Hour
 	// Advice is how long a front end tells clients to stay away (JUKEBOX, Retry-After).
@@ -53,6 +55,10 @@ func AckWithin(l time.Duration) time.Duration { return l }
 // ProgressWithin is how long such reports may tell of no progress: a batch of uploads of 8 MiB passes
 // at 280 KB/s.
 func ProgressWithin(l time.Duration) time.Duration { return 2 * l }
+
+// PushWithin is how long a node waits for a Push before it gives D up: the change may have to wait for the
+// lease of a third node.
+func PushWithin(l time.Duration) time.Duration { return 2 * l }
 
 // ReportEvery is the time between reports.
 func ReportEvery(l time.Duration) time.Duration { return l / 15 }

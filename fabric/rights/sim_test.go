@@ -96,6 +96,7 @@ type sim struct {
 	reopened                 int           // sessions that outlived their process
 	peeked                   int           // publishes that left W where it was
 	revoked                  int           // W that was taken from who could not flush
+	survived                 int           // D that was held through a change of another
 	uses                     int           // instants at which a right was usable
 }
 
@@ -293,6 +294,10 @@ func (s *sim) step(e Event) {
 					n.step(Recalled{Recall: r})
 				}
 			})
+		case InvalidateEffect:
+			s.toNode(e.Session, func(n *simNode) { n.step(Invalidated{e.Invalidation}) })
+		case PushEffect:
+			s.toNode(e.Session, func(n *simNode) { n.step(Pushed{Push{Ino: e.Ino, Change: e.Change, Term: e.Term}}) })
 		case Expire:
 			if !s.expiring[e.Session] {
 				s.expiring[e.Session] = true
@@ -523,6 +528,8 @@ func (n *simNode) step(e HeldEvent) {
 		switch e := e.(type) {
 		case Give:
 			n.give(e)
+		case Suspend:
+			n.suspend(e.Invalidation)
 		case NewTerm:
 			id := n.id
 			s.after(s.between(time.Millisecond, 3*time.Second), func() { // kernels
@@ -535,6 +542,23 @@ func (n *simNode) step(e HeldEvent) {
 			})
 		}
 	}
+}
+
+// suspend answers an Invalidation when kernels have been told.
+func (n *simNode) suspend(v Invalidation) {
+	s, id, epoch := n.s, n.id, n.epoch
+	ack := Ack{Ino: v.Ino, Seq: v.Seq, Change: v.Change, Kept: []Right{0, D, D, D}[s.rng.IntN(4)]}
+	s.after(s.between(time.Millisecond, 200*time.Millisecond), func() {
+		if !n.alive || n.id != id || n.epoch != epoch {
+			return
+		}
+		delete(n.kernel, v.Ino)
+		s.send(func() {
+			if s.up {
+				s.step(Acked{Session: id, Epoch: epoch, Ack: ack})
+			}
+		})
+	})
 }
 
 // give carries out a recall: observers, flush, sometimes a publish that drops W, Ack.
@@ -816,7 +840,11 @@ func (s *sim) checkChange(id fabric.SessionID, marks []Mark) {
 				s.t.Fatalf("seed %d at %v: a kernel at node %d shows %d while a change of %x commits", s.seed, s.now, n.name, m.Ino, id[:3])
 			}
 			for _, r := range []Right{R, D, W} {
-				if n.held.Valid(n.clock.at(s.now), m.Ino, r) {
+				switch {
+				case !n.held.Valid(n.clock.at(s.now), m.Ino, r):
+				case r == D && m.Names != nil && n.held.NameSuspended(m.Ino, m.Names[0]):
+					s.survived++
+				default:
 					s.t.Fatalf("seed %d at %v: node %d uses %s on %d while a change of %x commits", s.seed, s.now, n.name, showRight(r), m.Ino, id[:3])
 				}
 			}
@@ -878,6 +906,14 @@ func (n *simNode) act() {
 	if n.held.Valid(n.clock.at(s.now), i, R) {
 		n.kernel[i] = n.held.Until() // a stat
 	}
+	if s.seed%4 == 1 && s.rng.IntN(8) > 0 { // names alone, mostly: D lives long enough to meet several changes
+		if s.rng.IntN(3) > 0 {
+			n.acquire(Want{Ino: i, Right: R | D})
+		} else {
+			n.change([]Mark{{Ino: i, Dir: true, Names: []string{"ab"[s.rng.IntN(2):]}}})
+		}
+		return
+	}
 	switch s.rng.IntN(8) {
 	case 0, 1, 2:
 		n.acquire(Want{Ino: ino(), Right: []Right{R, D, R | D}[s.rng.IntN(3)], Wait: s.rng.IntN(2) == 0})
@@ -904,7 +940,7 @@ func (n *simNode) act() {
 		}
 	default:
 		a, b := ino(), ino()
-		marks := []Mark{{Ino: a, Dir: true}}
+		marks := []Mark{{Ino: a, Dir: true, Names: [][]string{nil, {"a"}, {"b"}}[s.rng.IntN(3)]}}
 		if a != b {
 			marks = append(marks, Mark{Ino: b})
 		}
@@ -952,6 +988,11 @@ func (s *sim) run() {
 	if st := s.table.Stats(); st.Waiting != 0 || st.Changes != 0 || len(s.grants) != 0 || len(s.proceeds) != 0 {
 		s.t.Errorf("seed %d: after healing something still waits: %+v", s.seed, st)
 	}
+	for _, n := range s.nodes {
+		if n.held != nil && len(n.held.suspended) > 0 {
+			s.t.Errorf("seed %d: after healing node %d has names suspended: %+v", s.seed, n.name, n.held.suspended)
+		}
+	}
 	if s.served == 0 || s.uses == 0 {
 		s.t.Errorf("seed %d: nothing happened: %d changes, %d uses", s.seed, s.served, s.uses)
 	}
@@ -993,16 +1034,16 @@ func TestSim(t *testing.T) {
 	for seed := range uint64(seeds) {
 		list = append(list, seed)
 	}
-	reopened, revoked := 0, 0
+	reopened, revoked, survived := 0, 0, 0
 	defer func() {
-		if !t.Failed() && (reopened == 0 || revoked == 0) {
-			t.Errorf("%d sessions were reopened, %d W revoked", reopened, revoked)
+		if !t.Failed() && (reopened == 0 || revoked == 0 || survived == 0) {
+			t.Errorf("%d sessions were reopened, %d W revoked, %d D kept", reopened, revoked, survived)
 		}
 	}()
 	for _, seed := range list {
 		s := newSim(t, seed)
 		s.run()
-		reopened, revoked = reopened+s.reopened, revoked+s.revoked
+		reopened, revoked, survived = reopened+s.reopened, revoked+s.revoked, survived+s.survived
 		if t.Failed() {
 			return
 		}

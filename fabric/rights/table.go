@@ -74,6 +74,8 @@ type Table struct {
 	resting  []*inode  // hot directories: kept until their rest is over
 	ticked   fabric.Instant
 	granted  int // inodes × sessions with rights
+
+	unanswered []*invalidation // oldest first; the others leave at the next tick
 }
 
 // session is one node's standing.
@@ -161,6 +163,8 @@ type change struct {
 	inodes    []*inode
 	proceeded bool
 	told      bool
+
+	invalidations []*invalidation
 }
 
 // NewTable is a table that does not lead yet.
@@ -222,7 +226,7 @@ func (t *Table) Step(now fabric.Instant, e Event, out []Effect) []Effect {
 	case Changing:
 		return t.changing(now, e, out)
 	case Applied:
-		return t.unmark(now, e.ID, out)
+		return t.applied(now, e.ID, out)
 	case Failed:
 		return t.unmark(now, e.ID, out)
 	}
@@ -347,6 +351,7 @@ func (t *Table) tick(now fabric.Instant, stalled bool, out []Effect) []Effect {
 		h.listed = h.recalled || h.publishing
 		return !h.listed
 	})
+	out = t.escalate(now, out)
 	out = t.chase(now, stalled, out)
 	out = t.hurry(now, out)
 	for _, s := range t.order {

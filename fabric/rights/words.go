@@ -45,7 +45,7 @@ const (
 	RecallPublish                   // flush, publish, keep W, or R alone where nothing is being written
 )
 
-// Message is what the hub tells a spoke node unasked: *Recall, *Waiting or *Push.
+// Message is what the hub tells a spoke node unasked: *Recall, *Invalidation, *Push, *Waiting or *Turn.
 type Message interface{ message() }
 
 // Recall asks a right back. Seq is the newest grant on Ino that it revokes: a grant that arrives
@@ -62,12 +62,36 @@ type Recall struct {
 // Waiting says that a call of this node waits for other nodes.
 type Waiting struct{ Ino fabric.Ino }
 
-// Push is reserved: the new value after a change (A12).
-type Push struct{ Ino fabric.Ino }
+// Invalidation tells a holder of D that some names are about to change (A16). It is answered by an Ack with
+// its Seq and Change, and followed by a Push or a Recall.
+type Invalidation struct {
+	Ino    fabric.Ino
+	Names  []string
+	Change uint64 // not 0; unique in the term
+	Seq    uint64 // the newest grant on Ino
+	Term   fabric.Term
+}
 
-func (*Recall) message()  {}
-func (*Waiting) message() {}
-func (*Push) message()    {}
+// Push tells what the names of an Invalidation are at some moment after its change (A12).
+type Push struct {
+	Ino     fabric.Ino
+	Change  uint64
+	Term    fabric.Term
+	Dir     fabric.Attr // at that moment; zero if it is gone
+	Entries []Dentry
+}
+
+// Dentry is a name of a Push; Ino 0: there is none such.
+type Dentry struct {
+	Name   string
+	Ino    fabric.Ino
+	Cookie fabric.Cookie
+}
+
+func (*Recall) message()       {}
+func (*Invalidation) message() {}
+func (*Waiting) message()      {}
+func (*Push) message()         {}
 
 // Ack answers a Recall. Kept is what the node still uses (R or D after Shared, else 0). Open says
 // that a process of it has the file open (A30). Left > 0 means not done yet: so many bytes are
@@ -78,6 +102,9 @@ type Ack struct {
 	Kept Right
 	Open bool
 	Left int64
+	// Change, if not 0, says that it answers that Invalidation. Without D in Kept the node would rather
+	// be recalled than told of more.
+	Change uint64
 }
 
 // Lease is the answer to a renewal.

@@ -36,13 +36,15 @@ type directory struct {
 	changes  uint64 // of our own
 	changed  uint64 // Spoke.answers at the last of them
 	used     uint64
+	since    uint64 // nothing in it was learnt before this iver of the directory
+	unused   int    // changes by others since the last use
 	// order are the entries' names by cookie and by name, made when first wanted after a change.
 	byCookie []listed
 	byName   []listed
 }
 
 // entry is a name, or the knowledge that there is none (ino 0). ver is the directory's iver that
-// it was learnt at from a change of our own.
+// it was learnt at; 0 if from a listing.
 type entry struct {
 	ino    fabric.Ino
 	cookie fabric.Cookie
@@ -196,7 +198,8 @@ func (s *Spoke) stat(ctx context.Context, ino fabric.Ino) (fabric.Attr, error) {
 // before a change of a name in it that is on its way.
 func (s *Spoke) attributes(ctx context.Context, ino fabric.Ino, exact bool) (fabric.Attr, error) {
 	s.mu.Lock()
-	if n := s.inodes[ino]; n != nil && n.alive() && s.flights.attrs[ino] == 0 && !(exact && s.flights.dirs[ino] > 0) && s.valid(ino, rights.R) {
+	if n := s.inodes[ino]; n != nil && n.alive() && s.flights.attrs[ino] == 0 && s.searchable(ino) &&
+		!(exact && (s.flights.dirs[ino] > 0 || s.sess.held.Suspended(ino))) {
 		s.clock++
 		n.used = s.clock
 		a := s.attrOf(n)
@@ -283,7 +286,7 @@ func (s *Spoke) openDir(ino fabric.Ino) *directory {
 	d := s.dirs[ino]
 	if d == nil {
 		// A change of our own that was answered before D came may be later than what came with D.
-		d = &directory{entries: map[string]entry{}, changed: s.answers}
+		d = &directory{entries: map[string]entry{}, changed: s.answers, since: s.sess.ivers.newest(ino)}
 		s.dirs[ino] = d
 	}
 	s.clock++
@@ -298,7 +301,7 @@ func (s *Spoke) dir(ino fabric.Ino) *directory {
 		return nil
 	}
 	s.clock++
-	d.used = s.clock
+	d.used, d.unused = s.clock, 0
 	return d
 }
 
@@ -317,12 +320,12 @@ func (s *Spoke) lookup(ctx context.Context, dir fabric.Ino, name string) (fabric
 		return s.snapshots(ctx, dir)
 	}
 	s.mu.Lock()
-	if d := s.dir(dir); d != nil && s.flights.names[touched{dir, name}] == 0 {
+	if d := s.dir(dir); d != nil && !s.changing(dir, name) {
 		e, ok := d.entries[name]
 		if ok && e.ino != 0 {
 			s.mu.Unlock()
 			a, err := s.stat(ctx, e.ino)
-			if err != nil && fabric.CodeOf(err) != fabric.Stale || err == nil && s.named(dir, name, e.ino) {
+			if err != nil && fabric.CodeOf(err) != fabric.Stale || err == nil && s.named(dir, name, e) {
 				return a, err
 			}
 		} else if ok || d.complete {
@@ -351,11 +354,11 @@ func (s *Spoke) lookup(ctx context.Context, dir fabric.Ino, name string) (fabric
 
 // named says whether a directory is still known to have an inode under a name. If not, attributes that were
 // asked for meanwhile may be from after a change that took the name away.
-func (s *Spoke) named(dir fabric.Ino, name string, ino fabric.Ino) bool {
+func (s *Spoke) named(dir fabric.Ino, name string, e entry) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	d := s.dir(dir)
-	return d != nil && d.entries[name].ino == ino
+	return d != nil && d.entries[name].ino == e.ino && d.entries[name].cookie == e.cookie && !s.sess.held.NameSuspended(dir, name)
 }
 
 // firstBytes is how much of a file comes with the lookup of a name that no listing brought: who
@@ -404,7 +407,7 @@ func (s *Spoke) learnFound(ss *session, found []namespace.Found, asked uint64) {
 	for i := range found {
 		f := &found[i]
 		if d := s.dir(f.Dir); d != nil && current && f.Name != fabric.SnapshotDir && d.changed <= asked {
-			d.set(f.Name, entry{ino: f.Inode.Ino, cookie: f.Cookie})
+			d.set(f.Name, entry{ino: f.Inode.Ino, cookie: f.Cookie, ver: found[i-1].Inode.Iver})
 		}
 		if f.Inode.Ino != 0 {
 			current = ss.ivers.current(&f.Inode.Attr)

@@ -12,7 +12,7 @@ type ivers struct {
 
 // current takes note of attributes, and says whether no newer ones were seen before.
 func (v *ivers) current(a *fabric.Attr) bool {
-	if a.Iver < max(v.young[a.Ino], v.aged[a.Ino]) {
+	if a.Iver < v.newest(a.Ino) {
 		return false
 	}
 	if v.young == nil || len(v.young) >= v.limit {
@@ -21,3 +21,6 @@ func (v *ivers) current(a *fabric.Attr) bool {
 	v.young[a.Ino] = a.Iver
 	return true
 }
+
+// newest is the newest version seen of an inode lately; 0 if none.
+func (v *ivers) newest(ino fabric.Ino) uint64 { return max(v.young[ino], v.aged[ino]) }

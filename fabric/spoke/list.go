@@ -2,6 +2,7 @@ package spoke
 
 import (
 	"context"
+	"maps"
 	"sort"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -26,7 +27,7 @@ type listing struct {
 func (s *Spoke) list(ctx context.Context, dir fabric.Ino, from fabric.Pos) (*listing, error) {
 	l := &listing{s: s, dir: dir, pos: from}
 	s.mu.Lock()
-	if d := s.dir(dir); d != nil && d.complete && s.flights.dirs[dir] == 0 {
+	if d := s.dir(dir); d != nil && d.complete && s.flights.dirs[dir] == 0 && !s.sess.held.Suspended(dir) {
 		l.known, l.eof = d.after(from), true
 		s.mu.Unlock()
 		return l, nil
@@ -191,6 +192,7 @@ func (l *listing) finish() {
 	if d == nil || d != l.under || d.changes != l.changes {
 		return
 	}
+	maps.Copy(l.seen, d.entries) // what was pushed meanwhile may be newer than its page
 	d.entries, d.complete = l.seen, true
 	d.byCookie, d.byName = nil, nil
 }

@@ -23,6 +23,10 @@ func (s *Spoke) events(ss *session) {
 			switch m := m.(type) {
 			case *rights.Recall:
 				s.recall(ss, *m)
+			case *rights.Invalidation:
+				s.step(ss, rights.Invalidated{Invalidation: *m})
+			case *rights.Push:
+				s.step(ss, rights.Pushed{Push: *m})
 			case *rights.Turn:
 				s.turn(m.Ino, m.Kind, m.Owner)
 			}

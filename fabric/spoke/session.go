@@ -100,7 +100,9 @@ func (s *Spoke) age(ss *session) {
 	for {
 		select {
 		case <-t.C:
-			s.step(ss, rights.Passed{})
+			s.mu.Lock()
+			s.carryOut(ss, s.stepLocked(ss, rights.Passed{}))
+			s.mu.Unlock()
 		case <-ss.ctx.Done():
 			return
 		}
@@ -201,6 +203,13 @@ func (s *Spoke) stepLocked(ss *session, e rights.HeldEvent) []rights.HeldEffect 
 				s.mu.Unlock()
 				s.renew(ss) // others wait for it; a failure is made good by the next one
 			})
+		case rights.Suspend:
+			s.suspend(ss, f.Invalidation)
+		case rights.Resume:
+			s.resume(ss, &f.Push)
+		case rights.Gap:
+			delete(s.dirs, f.Ino)
+			s.get(f.Ino).known = false
 		case rights.Changed:
 			s.deps.Slog.Info("lease", "state", f.To.String())
 			if f.To != rights.Live { // at the lapse again: what was served in between is there

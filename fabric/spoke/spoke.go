@@ -45,6 +45,9 @@ type Config struct {
 	Ahead int
 	// Nodes bounds the manifest nodes kept in memory. Default 4096.
 	Nodes int
+	// IdleDeltas is how many changes by others a directory that is not used here is kept through, and one more
+	// for each Page of it. Default 8: each costs the writer a round trip to this node.
+	IdleDeltas int
 	// Page is how many entries are asked for at a time. Default 512.
 	Page int
 	// FullWait is how long a writer waits on a full journal while no flush progresses. Default 10 s (A25).
@@ -65,6 +68,7 @@ func (c Config) WithDefaults() Config {
 	set(&c.Bundles, 4)
 	set(&c.Ahead, 64)
 	set(&c.Nodes, 4096)
+	set(&c.IdleDeltas, 8)
 	set(&c.Page, 512)
 	if c.Quiet == 0 {
 		c.Quiet = 500 * time.Millisecond

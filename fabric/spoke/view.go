@@ -106,10 +106,10 @@ func (s *Spoke) knows(dir fabric.Ino, name string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if name == "" {
-		return s.valid(dir, rights.R)
+		return s.searchable(dir)
 	}
 	d := s.dir(dir)
-	if d == nil || s.flights.names[touched{dir, name}] > 0 {
+	if d == nil || s.changing(dir, name) {
 		return false
 	}
 	e, ok := d.entries[name]

@@ -67,11 +67,11 @@ func getWant(w *pb.Want) rights.Want {
 }
 
 func putAck(a rights.Ack) *pb.Ack {
-	return &pb.Ack{Ino: uint64(a.Ino), Seq: a.Seq, Kept: uint32(a.Kept), Open: a.Open, Left: a.Left}
+	return &pb.Ack{Ino: uint64(a.Ino), Seq: a.Seq, Kept: uint32(a.Kept), Open: a.Open, Left: a.Left, Change: a.Change}
 }
 
 func getAck(a *pb.Ack) rights.Ack {
-	return rights.Ack{Ino: fabric.Ino(a.GetIno()), Seq: a.GetSeq(), Kept: getRight(a.GetKept()), Open: a.GetOpen(), Left: a.GetLeft()}
+	return rights.Ack{Ino: fabric.Ino(a.GetIno()), Seq: a.GetSeq(), Kept: getRight(a.GetKept()), Open: a.GetOpen(), Left: a.GetLeft(), Change: a.GetChange()}
 }
 
 func putLease(l rights.Lease) *pb.Lease {
@@ -93,7 +93,9 @@ func putMessage(m rights.Message) *pb.Event {
 	case *rights.Waiting:
 		return &pb.Event{Message: &pb.Event_Waiting{Waiting: uint64(m.Ino)}}
 	case *rights.Push:
-		return &pb.Event{Message: &pb.Event_Push{Push: uint64(m.Ino)}}
+		return &pb.Event{Message: &pb.Event_Push{Push: putPush(m)}}
+	case *rights.Invalidation:
+		return &pb.Event{Message: &pb.Event_Invalidation{Invalidation: putInvalidation(m)}}
 	case *rights.Turn:
 		return &pb.Event{Message: &pb.Event_Turn{Turn: &pb.Turn{Ino: uint64(m.Ino), Kind: uint32(m.Kind), Owner: m.Owner}}}
 	}
@@ -114,7 +116,9 @@ func getMessage(e *pb.Event) rights.Message {
 	case *pb.Event_Waiting:
 		return &rights.Waiting{Ino: fabric.Ino(m.Waiting)}
 	case *pb.Event_Push:
-		return &rights.Push{Ino: fabric.Ino(m.Push)}
+		return getPush(m.Push)
+	case *pb.Event_Invalidation:
+		return getInvalidation(m.Invalidation)
 	case *pb.Event_Turn:
 		return &rights.Turn{Ino: fabric.Ino(m.Turn.GetIno()), Kind: getLockKind(m.Turn.GetKind()), Owner: m.Turn.GetOwner()}
 	}

@@ -83,7 +83,7 @@ func TestCalls(t *testing.T) {
 	n, err = c.Peek(ctx, []fabric.Ino{8})
 	same(t, "Peek", []any{n, err, s.asked}, []any{s.inodes, nil, []any{"peek", []fabric.Ino{8}}})
 	same(t, "Release", []any{c.Release(ctx, s.grants), s.asked}, []any{nil, []any{"release", s.grants}})
-	acks := []rights.Ack{{Ino: 5, Seq: 6, Kept: rights.R, Open: true, Left: 1 << 40}}
+	acks := []rights.Ack{{Ino: 5, Seq: 6, Kept: rights.R, Open: true, Left: 1 << 40, Change: 9}}
 	same(t, "Ack", []any{c.Ack(ctx, acks), s.asked}, []any{nil, []any{"ack", acks}})
 	cmd := namespace.Command{From: namespace.Origin{Session: fabric.SessionID{1, 2}, Epoch: 7, Slot: 3, Seq: 4}, Wall: 11,
 		Ops: []namespace.Op{&namespace.Link{Ino: 5, Dir: 1, Name: bad}}}
@@ -99,7 +99,9 @@ func TestCalls(t *testing.T) {
 func TestEvents(t *testing.T) {
 	w := newWorld(t, Config{})
 	c, s := w.connect(t), w.hub.session
-	s.events = []rights.Message{&rights.Recall{Ino: 5, Kind: rights.Shared, Seq: 6, Term: 3, Name: "x\xff"}, &rights.Waiting{Ino: 7}, &rights.Push{Ino: 8},
+	s.events = []rights.Message{&rights.Recall{Ino: 5, Kind: rights.Shared, Seq: 6, Term: 3, Name: "x\xff"}, &rights.Waiting{Ino: 7},
+		&rights.Invalidation{Ino: 8, Names: []string{"a", "\xff"}, Change: 9, Seq: 6, Term: 3},
+		&rights.Push{Ino: 8, Change: 9, Term: 3, Dir: fabric.Attr{Ino: 8, Iver: 2}, Entries: []rights.Dentry{{Name: "a", Ino: 4, Cookie: 5}, {Name: "\xff"}}},
 		&rights.Turn{Ino: 9, Kind: fabric.LockPosix, Owner: 1 << 63}}
 	var got []rights.Message
 	for m, err := range c.Events(t.Context()) {

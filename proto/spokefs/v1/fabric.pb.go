@@ -1513,14 +1513,227 @@ func (x *Recall) GetName() []byte {
 	return nil
 }
 
+type Invalidation struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Ino           uint64                 `protobuf:"varint,1,opt,name=ino,proto3" json:"ino,omitempty"`
+	Names         [][]byte               `protobuf:"bytes,2,rep,name=names,proto3" json:"names,omitempty"`
+	Change        uint64                 `protobuf:"varint,3,opt,name=change,proto3" json:"change,omitempty"`
+	Seq           uint64                 `protobuf:"varint,4,opt,name=seq,proto3" json:"seq,omitempty"`
+	Term          uint64                 `protobuf:"varint,5,opt,name=term,proto3" json:"term,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Invalidation) Reset() {
+	*x = Invalidation{}
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Invalidation) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Invalidation) ProtoMessage() {}
+
+func (x *Invalidation) ProtoReflect() protoreflect.Message {
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Invalidation.ProtoReflect.Descriptor instead.
+func (*Invalidation) Descriptor() ([]byte, []int) {
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *Invalidation) GetIno() uint64 {
+	if x != nil {
+		return x.Ino
+	}
+	return 0
+}
+
+func (x *Invalidation) GetNames() [][]byte {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
+func (x *Invalidation) GetChange() uint64 {
+	if x != nil {
+		return x.Change
+	}
+	return 0
+}
+
+func (x *Invalidation) GetSeq() uint64 {
+	if x != nil {
+		return x.Seq
+	}
+	return 0
+}
+
+func (x *Invalidation) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+type Dentry struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          []byte                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Ino           uint64                 `protobuf:"varint,2,opt,name=ino,proto3" json:"ino,omitempty"` // 0: there is none
+	Cookie        uint64                 `protobuf:"varint,3,opt,name=cookie,proto3" json:"cookie,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Dentry) Reset() {
+	*x = Dentry{}
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Dentry) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Dentry) ProtoMessage() {}
+
+func (x *Dentry) ProtoReflect() protoreflect.Message {
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Dentry.ProtoReflect.Descriptor instead.
+func (*Dentry) Descriptor() ([]byte, []int) {
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *Dentry) GetName() []byte {
+	if x != nil {
+		return x.Name
+	}
+	return nil
+}
+
+func (x *Dentry) GetIno() uint64 {
+	if x != nil {
+		return x.Ino
+	}
+	return 0
+}
+
+func (x *Dentry) GetCookie() uint64 {
+	if x != nil {
+		return x.Cookie
+	}
+	return 0
+}
+
+type Push struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Ino           uint64                 `protobuf:"varint,1,opt,name=ino,proto3" json:"ino,omitempty"`
+	Change        uint64                 `protobuf:"varint,2,opt,name=change,proto3" json:"change,omitempty"`
+	Term          uint64                 `protobuf:"varint,3,opt,name=term,proto3" json:"term,omitempty"`
+	Dir           []byte                 `protobuf:"bytes,4,opt,name=dir,proto3" json:"dir,omitempty"` // an inode with its attributes alone
+	Entries       []*Dentry              `protobuf:"bytes,5,rep,name=entries,proto3" json:"entries,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Push) Reset() {
+	*x = Push{}
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Push) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Push) ProtoMessage() {}
+
+func (x *Push) ProtoReflect() protoreflect.Message {
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Push.ProtoReflect.Descriptor instead.
+func (*Push) Descriptor() ([]byte, []int) {
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{30}
+}
+
+func (x *Push) GetIno() uint64 {
+	if x != nil {
+		return x.Ino
+	}
+	return 0
+}
+
+func (x *Push) GetChange() uint64 {
+	if x != nil {
+		return x.Change
+	}
+	return 0
+}
+
+func (x *Push) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+func (x *Push) GetDir() []byte {
+	if x != nil {
+		return x.Dir
+	}
+	return nil
+}
+
+func (x *Push) GetEntries() []*Dentry {
+	if x != nil {
+		return x.Entries
+	}
+	return nil
+}
+
 type Event struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Message:
 	//
 	//	*Event_Recall
 	//	*Event_Waiting
-	//	*Event_Push
 	//	*Event_Turn
+	//	*Event_Invalidation
+	//	*Event_Push
 	Message       isEvent_Message `protobuf_oneof:"message"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1528,7 +1741,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[28]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1540,7 +1753,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[28]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1553,7 +1766,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{28}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Event) GetMessage() isEvent_Message {
@@ -1581,19 +1794,28 @@ func (x *Event) GetWaiting() uint64 {
 	return 0
 }
 
-func (x *Event) GetPush() uint64 {
-	if x != nil {
-		if x, ok := x.Message.(*Event_Push); ok {
-			return x.Push
-		}
-	}
-	return 0
-}
-
 func (x *Event) GetTurn() *Turn {
 	if x != nil {
 		if x, ok := x.Message.(*Event_Turn); ok {
 			return x.Turn
+		}
+	}
+	return nil
+}
+
+func (x *Event) GetInvalidation() *Invalidation {
+	if x != nil {
+		if x, ok := x.Message.(*Event_Invalidation); ok {
+			return x.Invalidation
+		}
+	}
+	return nil
+}
+
+func (x *Event) GetPush() *Push {
+	if x != nil {
+		if x, ok := x.Message.(*Event_Push); ok {
+			return x.Push
 		}
 	}
 	return nil
@@ -1611,21 +1833,27 @@ type Event_Waiting struct {
 	Waiting uint64 `protobuf:"varint,2,opt,name=waiting,proto3,oneof"` // inode
 }
 
-type Event_Push struct {
-	Push uint64 `protobuf:"varint,3,opt,name=push,proto3,oneof"` // reserved
-}
-
 type Event_Turn struct {
 	Turn *Turn `protobuf:"bytes,4,opt,name=turn,proto3,oneof"`
+}
+
+type Event_Invalidation struct {
+	Invalidation *Invalidation `protobuf:"bytes,5,opt,name=invalidation,proto3,oneof"`
+}
+
+type Event_Push struct {
+	Push *Push `protobuf:"bytes,6,opt,name=push,proto3,oneof"`
 }
 
 func (*Event_Recall) isEvent_Message() {}
 
 func (*Event_Waiting) isEvent_Message() {}
 
-func (*Event_Push) isEvent_Message() {}
-
 func (*Event_Turn) isEvent_Message() {}
+
+func (*Event_Invalidation) isEvent_Message() {}
+
+func (*Event_Push) isEvent_Message() {}
 
 type Lock struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1640,7 +1868,7 @@ type Lock struct {
 
 func (x *Lock) Reset() {
 	*x = Lock{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[29]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1652,7 +1880,7 @@ func (x *Lock) String() string {
 func (*Lock) ProtoMessage() {}
 
 func (x *Lock) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[29]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1665,7 +1893,7 @@ func (x *Lock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lock.ProtoReflect.Descriptor instead.
 func (*Lock) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{29}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Lock) GetKind() uint32 {
@@ -1713,7 +1941,7 @@ type AwaitRequest struct {
 
 func (x *AwaitRequest) Reset() {
 	*x = AwaitRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[30]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1725,7 +1953,7 @@ func (x *AwaitRequest) String() string {
 func (*AwaitRequest) ProtoMessage() {}
 
 func (x *AwaitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[30]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1738,7 +1966,7 @@ func (x *AwaitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitRequest.ProtoReflect.Descriptor instead.
 func (*AwaitRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{30}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *AwaitRequest) GetIno() uint64 {
@@ -1766,7 +1994,7 @@ type Turn struct {
 
 func (x *Turn) Reset() {
 	*x = Turn{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[31]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1778,7 +2006,7 @@ func (x *Turn) String() string {
 func (*Turn) ProtoMessage() {}
 
 func (x *Turn) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[31]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1791,7 +2019,7 @@ func (x *Turn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Turn.ProtoReflect.Descriptor instead.
 func (*Turn) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{31}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Turn) GetIno() uint64 {
@@ -1822,13 +2050,14 @@ type Ack struct {
 	Kept          uint32                 `protobuf:"varint,3,opt,name=kept,proto3" json:"kept,omitempty"`
 	Open          bool                   `protobuf:"varint,4,opt,name=open,proto3" json:"open,omitempty"`
 	Left          int64                  `protobuf:"varint,5,opt,name=left,proto3" json:"left,omitempty"`
+	Change        uint64                 `protobuf:"varint,6,opt,name=change,proto3" json:"change,omitempty"` // of the Invalidation that it answers
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[32]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1840,7 +2069,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[32]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1853,7 +2082,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{32}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Ack) GetIno() uint64 {
@@ -1891,6 +2120,13 @@ func (x *Ack) GetLeft() int64 {
 	return 0
 }
 
+func (x *Ack) GetChange() uint64 {
+	if x != nil {
+		return x.Change
+	}
+	return 0
+}
+
 type AckRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Acks          []*Ack                 `protobuf:"bytes,1,rep,name=acks,proto3" json:"acks,omitempty"`
@@ -1900,7 +2136,7 @@ type AckRequest struct {
 
 func (x *AckRequest) Reset() {
 	*x = AckRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[33]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1912,7 +2148,7 @@ func (x *AckRequest) String() string {
 func (*AckRequest) ProtoMessage() {}
 
 func (x *AckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[33]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1925,7 +2161,7 @@ func (x *AckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AckRequest.ProtoReflect.Descriptor instead.
 func (*AckRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{33}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *AckRequest) GetAcks() []*Ack {
@@ -1944,7 +2180,7 @@ type ApplyRequest struct {
 
 func (x *ApplyRequest) Reset() {
 	*x = ApplyRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[34]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1956,7 +2192,7 @@ func (x *ApplyRequest) String() string {
 func (*ApplyRequest) ProtoMessage() {}
 
 func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[34]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1969,7 +2205,7 @@ func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyRequest.ProtoReflect.Descriptor instead.
 func (*ApplyRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{34}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ApplyRequest) GetCommand() []byte {
@@ -1989,7 +2225,7 @@ type ApplyReply struct {
 
 func (x *ApplyReply) Reset() {
 	*x = ApplyReply{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[35]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2001,7 +2237,7 @@ func (x *ApplyReply) String() string {
 func (*ApplyReply) ProtoMessage() {}
 
 func (x *ApplyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[35]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2014,7 +2250,7 @@ func (x *ApplyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyReply.ProtoReflect.Descriptor instead.
 func (*ApplyReply) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{35}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ApplyReply) GetGrants() []*Grant {
@@ -2040,7 +2276,7 @@ type StatFSRequest struct {
 
 func (x *StatFSRequest) Reset() {
 	*x = StatFSRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[36]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2052,7 +2288,7 @@ func (x *StatFSRequest) String() string {
 func (*StatFSRequest) ProtoMessage() {}
 
 func (x *StatFSRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[36]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2065,7 +2301,7 @@ func (x *StatFSRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatFSRequest.ProtoReflect.Descriptor instead.
 func (*StatFSRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{36}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *StatFSRequest) GetDir() uint64 {
@@ -2087,7 +2323,7 @@ type StatFSReply struct {
 
 func (x *StatFSReply) Reset() {
 	*x = StatFSReply{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[37]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2099,7 +2335,7 @@ func (x *StatFSReply) String() string {
 func (*StatFSReply) ProtoMessage() {}
 
 func (x *StatFSReply) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[37]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2112,7 +2348,7 @@ func (x *StatFSReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatFSReply.ProtoReflect.Descriptor instead.
 func (*StatFSReply) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{37}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *StatFSReply) GetBytes() int64 {
@@ -2151,7 +2387,7 @@ type CloseRequest struct {
 
 func (x *CloseRequest) Reset() {
 	*x = CloseRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[38]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2163,7 +2399,7 @@ func (x *CloseRequest) String() string {
 func (*CloseRequest) ProtoMessage() {}
 
 func (x *CloseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[38]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2176,7 +2412,7 @@ func (x *CloseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseRequest.ProtoReflect.Descriptor instead.
 func (*CloseRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{38}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{41}
 }
 
 type FetchRequest struct {
@@ -2189,7 +2425,7 @@ type FetchRequest struct {
 
 func (x *FetchRequest) Reset() {
 	*x = FetchRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[39]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2201,7 +2437,7 @@ func (x *FetchRequest) String() string {
 func (*FetchRequest) ProtoMessage() {}
 
 func (x *FetchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[39]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2214,7 +2450,7 @@ func (x *FetchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchRequest.ProtoReflect.Descriptor instead.
 func (*FetchRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{39}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *FetchRequest) GetClass() uint32 {
@@ -2243,7 +2479,7 @@ type FetchRangeRequest struct {
 
 func (x *FetchRangeRequest) Reset() {
 	*x = FetchRangeRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[40]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2255,7 +2491,7 @@ func (x *FetchRangeRequest) String() string {
 func (*FetchRangeRequest) ProtoMessage() {}
 
 func (x *FetchRangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[40]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2268,7 +2504,7 @@ func (x *FetchRangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchRangeRequest.ProtoReflect.Descriptor instead.
 func (*FetchRangeRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{40}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *FetchRangeRequest) GetClass() uint32 {
@@ -2313,7 +2549,7 @@ type Frame struct {
 
 func (x *Frame) Reset() {
 	*x = Frame{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[41]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2325,7 +2561,7 @@ func (x *Frame) String() string {
 func (*Frame) ProtoMessage() {}
 
 func (x *Frame) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[41]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2338,7 +2574,7 @@ func (x *Frame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Frame.ProtoReflect.Descriptor instead.
 func (*Frame) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{41}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Frame) GetRef() []byte {
@@ -2387,7 +2623,7 @@ type PutFrame struct {
 
 func (x *PutFrame) Reset() {
 	*x = PutFrame{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[42]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2399,7 +2635,7 @@ func (x *PutFrame) String() string {
 func (*PutFrame) ProtoMessage() {}
 
 func (x *PutFrame) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[42]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2412,7 +2648,7 @@ func (x *PutFrame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutFrame.ProtoReflect.Descriptor instead.
 func (*PutFrame) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{42}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *PutFrame) GetClass() uint32 {
@@ -2445,7 +2681,7 @@ type MissingRequest struct {
 
 func (x *MissingRequest) Reset() {
 	*x = MissingRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[43]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2457,7 +2693,7 @@ func (x *MissingRequest) String() string {
 func (*MissingRequest) ProtoMessage() {}
 
 func (x *MissingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[43]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2470,7 +2706,7 @@ func (x *MissingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingRequest.ProtoReflect.Descriptor instead.
 func (*MissingRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{43}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *MissingRequest) GetRefs() []byte {
@@ -2489,7 +2725,7 @@ type MissingReply struct {
 
 func (x *MissingReply) Reset() {
 	*x = MissingReply{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[44]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2501,7 +2737,7 @@ func (x *MissingReply) String() string {
 func (*MissingReply) ProtoMessage() {}
 
 func (x *MissingReply) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[44]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2514,7 +2750,7 @@ func (x *MissingReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingReply.ProtoReflect.Descriptor instead.
 func (*MissingReply) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{44}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *MissingReply) GetRefs() []byte {
@@ -2618,13 +2854,30 @@ const file_spokefs_v1_fabric_proto_rawDesc = "" +
 	"\x04kind\x18\x02 \x01(\rR\x04kind\x12\x10\n" +
 	"\x03seq\x18\x03 \x01(\x04R\x03seq\x12\x12\n" +
 	"\x04term\x18\x04 \x01(\x04R\x04term\x12\x12\n" +
-	"\x04name\x18\x05 \x01(\fR\x04name\"\x9a\x01\n" +
+	"\x04name\x18\x05 \x01(\fR\x04name\"t\n" +
+	"\fInvalidation\x12\x10\n" +
+	"\x03ino\x18\x01 \x01(\x04R\x03ino\x12\x14\n" +
+	"\x05names\x18\x02 \x03(\fR\x05names\x12\x16\n" +
+	"\x06change\x18\x03 \x01(\x04R\x06change\x12\x10\n" +
+	"\x03seq\x18\x04 \x01(\x04R\x03seq\x12\x12\n" +
+	"\x04term\x18\x05 \x01(\x04R\x04term\"F\n" +
+	"\x06Dentry\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\fR\x04name\x12\x10\n" +
+	"\x03ino\x18\x02 \x01(\x04R\x03ino\x12\x16\n" +
+	"\x06cookie\x18\x03 \x01(\x04R\x06cookie\"\x84\x01\n" +
+	"\x04Push\x12\x10\n" +
+	"\x03ino\x18\x01 \x01(\x04R\x03ino\x12\x16\n" +
+	"\x06change\x18\x02 \x01(\x04R\x06change\x12\x12\n" +
+	"\x04term\x18\x03 \x01(\x04R\x04term\x12\x10\n" +
+	"\x03dir\x18\x04 \x01(\fR\x03dir\x12,\n" +
+	"\aentries\x18\x05 \x03(\v2\x12.spokefs.v1.DentryR\aentries\"\xf2\x01\n" +
 	"\x05Event\x12,\n" +
 	"\x06recall\x18\x01 \x01(\v2\x12.spokefs.v1.RecallH\x00R\x06recall\x12\x1a\n" +
-	"\awaiting\x18\x02 \x01(\x04H\x00R\awaiting\x12\x14\n" +
-	"\x04push\x18\x03 \x01(\x04H\x00R\x04push\x12&\n" +
-	"\x04turn\x18\x04 \x01(\v2\x10.spokefs.v1.TurnH\x00R\x04turnB\t\n" +
-	"\amessage\"v\n" +
+	"\awaiting\x18\x02 \x01(\x04H\x00R\awaiting\x12&\n" +
+	"\x04turn\x18\x04 \x01(\v2\x10.spokefs.v1.TurnH\x00R\x04turn\x12>\n" +
+	"\finvalidation\x18\x05 \x01(\v2\x18.spokefs.v1.InvalidationH\x00R\finvalidation\x12&\n" +
+	"\x04push\x18\x06 \x01(\v2\x10.spokefs.v1.PushH\x00R\x04pushB\t\n" +
+	"\amessageJ\x04\b\x03\x10\x04\"v\n" +
 	"\x04Lock\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\rR\x04kind\x12\x1c\n" +
 	"\texclusive\x18\x02 \x01(\bR\texclusive\x12\x14\n" +
@@ -2637,13 +2890,14 @@ const file_spokefs_v1_fabric_proto_rawDesc = "" +
 	"\x04Turn\x12\x10\n" +
 	"\x03ino\x18\x01 \x01(\x04R\x03ino\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\rR\x04kind\x12\x14\n" +
-	"\x05owner\x18\x03 \x01(\x04R\x05owner\"e\n" +
+	"\x05owner\x18\x03 \x01(\x04R\x05owner\"}\n" +
 	"\x03Ack\x12\x10\n" +
 	"\x03ino\x18\x01 \x01(\x04R\x03ino\x12\x10\n" +
 	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12\x12\n" +
 	"\x04kept\x18\x03 \x01(\rR\x04kept\x12\x12\n" +
 	"\x04open\x18\x04 \x01(\bR\x04open\x12\x12\n" +
-	"\x04left\x18\x05 \x01(\x03R\x04left\"1\n" +
+	"\x04left\x18\x05 \x01(\x03R\x04left\x12\x16\n" +
+	"\x06change\x18\x06 \x01(\x04R\x06change\"1\n" +
 	"\n" +
 	"AckRequest\x12#\n" +
 	"\x04acks\x18\x01 \x03(\v2\x0f.spokefs.v1.AckR\x04acks\"(\n" +
@@ -2723,7 +2977,7 @@ func file_spokefs_v1_fabric_proto_rawDescGZIP() []byte {
 	return file_spokefs_v1_fabric_proto_rawDescData
 }
 
-var file_spokefs_v1_fabric_proto_msgTypes = make([]protoimpl.MessageInfo, 45)
+var file_spokefs_v1_fabric_proto_msgTypes = make([]protoimpl.MessageInfo, 48)
 var file_spokefs_v1_fabric_proto_goTypes = []any{
 	(*Problem)(nil),           // 0: spokefs.v1.Problem
 	(*Empty)(nil),             // 1: spokefs.v1.Empty
@@ -2753,23 +3007,26 @@ var file_spokefs_v1_fabric_proto_goTypes = []any{
 	(*ReleaseRequest)(nil),    // 25: spokefs.v1.ReleaseRequest
 	(*EventsRequest)(nil),     // 26: spokefs.v1.EventsRequest
 	(*Recall)(nil),            // 27: spokefs.v1.Recall
-	(*Event)(nil),             // 28: spokefs.v1.Event
-	(*Lock)(nil),              // 29: spokefs.v1.Lock
-	(*AwaitRequest)(nil),      // 30: spokefs.v1.AwaitRequest
-	(*Turn)(nil),              // 31: spokefs.v1.Turn
-	(*Ack)(nil),               // 32: spokefs.v1.Ack
-	(*AckRequest)(nil),        // 33: spokefs.v1.AckRequest
-	(*ApplyRequest)(nil),      // 34: spokefs.v1.ApplyRequest
-	(*ApplyReply)(nil),        // 35: spokefs.v1.ApplyReply
-	(*StatFSRequest)(nil),     // 36: spokefs.v1.StatFSRequest
-	(*StatFSReply)(nil),       // 37: spokefs.v1.StatFSReply
-	(*CloseRequest)(nil),      // 38: spokefs.v1.CloseRequest
-	(*FetchRequest)(nil),      // 39: spokefs.v1.FetchRequest
-	(*FetchRangeRequest)(nil), // 40: spokefs.v1.FetchRangeRequest
-	(*Frame)(nil),             // 41: spokefs.v1.Frame
-	(*PutFrame)(nil),          // 42: spokefs.v1.PutFrame
-	(*MissingRequest)(nil),    // 43: spokefs.v1.MissingRequest
-	(*MissingReply)(nil),      // 44: spokefs.v1.MissingReply
+	(*Invalidation)(nil),      // 28: spokefs.v1.Invalidation
+	(*Dentry)(nil),            // 29: spokefs.v1.Dentry
+	(*Push)(nil),              // 30: spokefs.v1.Push
+	(*Event)(nil),             // 31: spokefs.v1.Event
+	(*Lock)(nil),              // 32: spokefs.v1.Lock
+	(*AwaitRequest)(nil),      // 33: spokefs.v1.AwaitRequest
+	(*Turn)(nil),              // 34: spokefs.v1.Turn
+	(*Ack)(nil),               // 35: spokefs.v1.Ack
+	(*AckRequest)(nil),        // 36: spokefs.v1.AckRequest
+	(*ApplyRequest)(nil),      // 37: spokefs.v1.ApplyRequest
+	(*ApplyReply)(nil),        // 38: spokefs.v1.ApplyReply
+	(*StatFSRequest)(nil),     // 39: spokefs.v1.StatFSRequest
+	(*StatFSReply)(nil),       // 40: spokefs.v1.StatFSReply
+	(*CloseRequest)(nil),      // 41: spokefs.v1.CloseRequest
+	(*FetchRequest)(nil),      // 42: spokefs.v1.FetchRequest
+	(*FetchRangeRequest)(nil), // 43: spokefs.v1.FetchRangeRequest
+	(*Frame)(nil),             // 44: spokefs.v1.Frame
+	(*PutFrame)(nil),          // 45: spokefs.v1.PutFrame
+	(*MissingRequest)(nil),    // 46: spokefs.v1.MissingRequest
+	(*MissingReply)(nil),      // 47: spokefs.v1.MissingReply
 }
 var file_spokefs_v1_fabric_proto_depIdxs = []int32{
 	13, // 0: spokefs.v1.ConnectReply.lease:type_name -> spokefs.v1.Lease
@@ -2778,61 +3035,64 @@ var file_spokefs_v1_fabric_proto_depIdxs = []int32{
 	14, // 3: spokefs.v1.LookupReply.grants:type_name -> spokefs.v1.Grant
 	14, // 4: spokefs.v1.ListReply.grants:type_name -> spokefs.v1.Grant
 	14, // 5: spokefs.v1.ReleaseRequest.grants:type_name -> spokefs.v1.Grant
-	27, // 6: spokefs.v1.Event.recall:type_name -> spokefs.v1.Recall
-	31, // 7: spokefs.v1.Event.turn:type_name -> spokefs.v1.Turn
-	29, // 8: spokefs.v1.AwaitRequest.locks:type_name -> spokefs.v1.Lock
-	32, // 9: spokefs.v1.AckRequest.acks:type_name -> spokefs.v1.Ack
-	14, // 10: spokefs.v1.ApplyReply.grants:type_name -> spokefs.v1.Grant
-	41, // 11: spokefs.v1.PutFrame.blob:type_name -> spokefs.v1.Frame
-	2,  // 12: spokefs.v1.Fabric.Hello:input_type -> spokefs.v1.HelloRequest
-	4,  // 13: spokefs.v1.Fabric.Join:input_type -> spokefs.v1.JoinRequest
-	6,  // 14: spokefs.v1.Fabric.JoinHub:input_type -> spokefs.v1.JoinHubRequest
-	8,  // 15: spokefs.v1.Fabric.Site:input_type -> spokefs.v1.SiteRequest
-	10, // 16: spokefs.v1.Fabric.Connect:input_type -> spokefs.v1.ConnectRequest
-	12, // 17: spokefs.v1.Fabric.Resume:input_type -> spokefs.v1.ResumeRequest
-	16, // 18: spokefs.v1.Fabric.Renew:input_type -> spokefs.v1.RenewRequest
-	17, // 19: spokefs.v1.Fabric.Acquire:input_type -> spokefs.v1.AcquireRequest
-	19, // 20: spokefs.v1.Fabric.Lookup:input_type -> spokefs.v1.LookupRequest
-	21, // 21: spokefs.v1.Fabric.List:input_type -> spokefs.v1.ListRequest
-	23, // 22: spokefs.v1.Fabric.Peek:input_type -> spokefs.v1.PeekRequest
-	25, // 23: spokefs.v1.Fabric.Release:input_type -> spokefs.v1.ReleaseRequest
-	26, // 24: spokefs.v1.Fabric.Events:input_type -> spokefs.v1.EventsRequest
-	33, // 25: spokefs.v1.Fabric.Ack:input_type -> spokefs.v1.AckRequest
-	34, // 26: spokefs.v1.Fabric.Apply:input_type -> spokefs.v1.ApplyRequest
-	30, // 27: spokefs.v1.Fabric.Await:input_type -> spokefs.v1.AwaitRequest
-	36, // 28: spokefs.v1.Fabric.StatFS:input_type -> spokefs.v1.StatFSRequest
-	38, // 29: spokefs.v1.Fabric.Close:input_type -> spokefs.v1.CloseRequest
-	39, // 30: spokefs.v1.Chunks.Fetch:input_type -> spokefs.v1.FetchRequest
-	40, // 31: spokefs.v1.Chunks.FetchRange:input_type -> spokefs.v1.FetchRangeRequest
-	42, // 32: spokefs.v1.Chunks.Put:input_type -> spokefs.v1.PutFrame
-	43, // 33: spokefs.v1.Chunks.Missing:input_type -> spokefs.v1.MissingRequest
-	3,  // 34: spokefs.v1.Fabric.Hello:output_type -> spokefs.v1.HelloReply
-	5,  // 35: spokefs.v1.Fabric.Join:output_type -> spokefs.v1.JoinReply
-	7,  // 36: spokefs.v1.Fabric.JoinHub:output_type -> spokefs.v1.JoinHubReply
-	9,  // 37: spokefs.v1.Fabric.Site:output_type -> spokefs.v1.SiteReply
-	11, // 38: spokefs.v1.Fabric.Connect:output_type -> spokefs.v1.ConnectReply
-	1,  // 39: spokefs.v1.Fabric.Resume:output_type -> spokefs.v1.Empty
-	13, // 40: spokefs.v1.Fabric.Renew:output_type -> spokefs.v1.Lease
-	18, // 41: spokefs.v1.Fabric.Acquire:output_type -> spokefs.v1.AcquireReply
-	20, // 42: spokefs.v1.Fabric.Lookup:output_type -> spokefs.v1.LookupReply
-	22, // 43: spokefs.v1.Fabric.List:output_type -> spokefs.v1.ListReply
-	24, // 44: spokefs.v1.Fabric.Peek:output_type -> spokefs.v1.PeekReply
-	1,  // 45: spokefs.v1.Fabric.Release:output_type -> spokefs.v1.Empty
-	28, // 46: spokefs.v1.Fabric.Events:output_type -> spokefs.v1.Event
-	1,  // 47: spokefs.v1.Fabric.Ack:output_type -> spokefs.v1.Empty
-	35, // 48: spokefs.v1.Fabric.Apply:output_type -> spokefs.v1.ApplyReply
-	1,  // 49: spokefs.v1.Fabric.Await:output_type -> spokefs.v1.Empty
-	37, // 50: spokefs.v1.Fabric.StatFS:output_type -> spokefs.v1.StatFSReply
-	1,  // 51: spokefs.v1.Fabric.Close:output_type -> spokefs.v1.Empty
-	41, // 52: spokefs.v1.Chunks.Fetch:output_type -> spokefs.v1.Frame
-	41, // 53: spokefs.v1.Chunks.FetchRange:output_type -> spokefs.v1.Frame
-	1,  // 54: spokefs.v1.Chunks.Put:output_type -> spokefs.v1.Empty
-	44, // 55: spokefs.v1.Chunks.Missing:output_type -> spokefs.v1.MissingReply
-	34, // [34:56] is the sub-list for method output_type
-	12, // [12:34] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	29, // 6: spokefs.v1.Push.entries:type_name -> spokefs.v1.Dentry
+	27, // 7: spokefs.v1.Event.recall:type_name -> spokefs.v1.Recall
+	34, // 8: spokefs.v1.Event.turn:type_name -> spokefs.v1.Turn
+	28, // 9: spokefs.v1.Event.invalidation:type_name -> spokefs.v1.Invalidation
+	30, // 10: spokefs.v1.Event.push:type_name -> spokefs.v1.Push
+	32, // 11: spokefs.v1.AwaitRequest.locks:type_name -> spokefs.v1.Lock
+	35, // 12: spokefs.v1.AckRequest.acks:type_name -> spokefs.v1.Ack
+	14, // 13: spokefs.v1.ApplyReply.grants:type_name -> spokefs.v1.Grant
+	44, // 14: spokefs.v1.PutFrame.blob:type_name -> spokefs.v1.Frame
+	2,  // 15: spokefs.v1.Fabric.Hello:input_type -> spokefs.v1.HelloRequest
+	4,  // 16: spokefs.v1.Fabric.Join:input_type -> spokefs.v1.JoinRequest
+	6,  // 17: spokefs.v1.Fabric.JoinHub:input_type -> spokefs.v1.JoinHubRequest
+	8,  // 18: spokefs.v1.Fabric.Site:input_type -> spokefs.v1.SiteRequest
+	10, // 19: spokefs.v1.Fabric.Connect:input_type -> spokefs.v1.ConnectRequest
+	12, // 20: spokefs.v1.Fabric.Resume:input_type -> spokefs.v1.ResumeRequest
+	16, // 21: spokefs.v1.Fabric.Renew:input_type -> spokefs.v1.RenewRequest
+	17, // 22: spokefs.v1.Fabric.Acquire:input_type -> spokefs.v1.AcquireRequest
+	19, // 23: spokefs.v1.Fabric.Lookup:input_type -> spokefs.v1.LookupRequest
+	21, // 24: spokefs.v1.Fabric.List:input_type -> spokefs.v1.ListRequest
+	23, // 25: spokefs.v1.Fabric.Peek:input_type -> spokefs.v1.PeekRequest
+	25, // 26: spokefs.v1.Fabric.Release:input_type -> spokefs.v1.ReleaseRequest
+	26, // 27: spokefs.v1.Fabric.Events:input_type -> spokefs.v1.EventsRequest
+	36, // 28: spokefs.v1.Fabric.Ack:input_type -> spokefs.v1.AckRequest
+	37, // 29: spokefs.v1.Fabric.Apply:input_type -> spokefs.v1.ApplyRequest
+	33, // 30: spokefs.v1.Fabric.Await:input_type -> spokefs.v1.AwaitRequest
+	39, // 31: spokefs.v1.Fabric.StatFS:input_type -> spokefs.v1.StatFSRequest
+	41, // 32: spokefs.v1.Fabric.Close:input_type -> spokefs.v1.CloseRequest
+	42, // 33: spokefs.v1.Chunks.Fetch:input_type -> spokefs.v1.FetchRequest
+	43, // 34: spokefs.v1.Chunks.FetchRange:input_type -> spokefs.v1.FetchRangeRequest
+	45, // 35: spokefs.v1.Chunks.Put:input_type -> spokefs.v1.PutFrame
+	46, // 36: spokefs.v1.Chunks.Missing:input_type -> spokefs.v1.MissingRequest
+	3,  // 37: spokefs.v1.Fabric.Hello:output_type -> spokefs.v1.HelloReply
+	5,  // 38: spokefs.v1.Fabric.Join:output_type -> spokefs.v1.JoinReply
+	7,  // 39: spokefs.v1.Fabric.JoinHub:output_type -> spokefs.v1.JoinHubReply
+	9,  // 40: spokefs.v1.Fabric.Site:output_type -> spokefs.v1.SiteReply
+	11, // 41: spokefs.v1.Fabric.Connect:output_type -> spokefs.v1.ConnectReply
+	1,  // 42: spokefs.v1.Fabric.Resume:output_type -> spokefs.v1.Empty
+	13, // 43: spokefs.v1.Fabric.Renew:output_type -> spokefs.v1.Lease
+	18, // 44: spokefs.v1.Fabric.Acquire:output_type -> spokefs.v1.AcquireReply
+	20, // 45: spokefs.v1.Fabric.Lookup:output_type -> spokefs.v1.LookupReply
+	22, // 46: spokefs.v1.Fabric.List:output_type -> spokefs.v1.ListReply
+	24, // 47: spokefs.v1.Fabric.Peek:output_type -> spokefs.v1.PeekReply
+	1,  // 48: spokefs.v1.Fabric.Release:output_type -> spokefs.v1.Empty
+	31, // 49: spokefs.v1.Fabric.Events:output_type -> spokefs.v1.Event
+	1,  // 50: spokefs.v1.Fabric.Ack:output_type -> spokefs.v1.Empty
+	38, // 51: spokefs.v1.Fabric.Apply:output_type -> spokefs.v1.ApplyReply
+	1,  // 52: spokefs.v1.Fabric.Await:output_type -> spokefs.v1.Empty
+	40, // 53: spokefs.v1.Fabric.StatFS:output_type -> spokefs.v1.StatFSReply
+	1,  // 54: spokefs.v1.Fabric.Close:output_type -> spokefs.v1.Empty
+	44, // 55: spokefs.v1.Chunks.Fetch:output_type -> spokefs.v1.Frame
+	44, // 56: spokefs.v1.Chunks.FetchRange:output_type -> spokefs.v1.Frame
+	1,  // 57: spokefs.v1.Chunks.Put:output_type -> spokefs.v1.Empty
+	47, // 58: spokefs.v1.Chunks.Missing:output_type -> spokefs.v1.MissingReply
+	37, // [37:59] is the sub-list for method output_type
+	15, // [15:37] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_spokefs_v1_fabric_proto_init() }
@@ -2840,11 +3100,12 @@ func file_spokefs_v1_fabric_proto_init() {
 	if File_spokefs_v1_fabric_proto != nil {
 		return
 	}
-	file_spokefs_v1_fabric_proto_msgTypes[28].OneofWrappers = []any{
+	file_spokefs_v1_fabric_proto_msgTypes[31].OneofWrappers = []any{
 		(*Event_Recall)(nil),
 		(*Event_Waiting)(nil),
-		(*Event_Push)(nil),
 		(*Event_Turn)(nil),
+		(*Event_Invalidation)(nil),
+		(*Event_Push)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -2852,7 +3113,7 @@ func file_spokefs_v1_fabric_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_spokefs_v1_fabric_proto_rawDesc), len(file_spokefs_v1_fabric_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   45,
+			NumMessages:   48,
 			NumExtensions: 0,
 			NumServices:   2,
 		},
