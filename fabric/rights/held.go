@@ -196,6 +196,12 @@ func (h *Held) Taken(ino fabric.Ino) bool {
 	return x.recalled && x.kind == Take
 }
 
+// Overtakes says whether a recall is of a grant that has not arrived, on an inode that is not under W here.
+func (h *Held) Overtakes(r Recall) bool {
+	x := h.inodes[r.Ino]
+	return r.Term == h.term && x.right&W == 0 && r.Seq > max(x.seq, h.revoked[r.Ino], h.floor)
+}
+
 // Len is the number of inodes on which something is held.
 func (h *Held) Len() int { return len(h.inodes) }
 

@@ -63,6 +63,14 @@ func PushWithin(l time.Duration) time.Duration { return 2 * l }
 // ReportEvery is the time between reports.
 func ReportEvery(l time.Duration) time.Duration { return l / 15 }
 
+// Quantum is how long a node that has waited for W may keep it against a recall, and after how long a pause of
+// its writers it gives way before. With half of the wait, two sites come to write for two thirds of the time,
+// whatever a handover costs on their links; and where nobody competes it is half a round trip.
+func Quantum(waited, most time.Duration) (length, idle time.Duration) {
+	length = min(waited/2, most)
+	return length, length / 8
+}
+
 // CallTimeout is when a call that waits for nobody is given up and made again.
 func CallTimeout(rtt time.Duration) time.Duration { return 3*rtt + 500*time.Millisecond }
 

@@ -26,6 +26,7 @@ type inode struct {
 	reads   uint64
 	used    uint64 // Spoke.clock at the last use
 	file    *file  // once it was written here
+	quantum quantum
 }
 
 // directory is what is known of one directory's entries under D. What was asked or sent while one
@@ -144,6 +145,7 @@ func (s *Spoke) grant(ss *session, g rights.Grant) bool {
 	}
 	for _, e := range s.stepLocked(ss, rights.Granted{Grant: g}) {
 		if _, ok := e.(rights.Accepted); ok {
+			s.beginQuantum(g)
 			return true
 		}
 	}

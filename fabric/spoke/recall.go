@@ -22,7 +22,7 @@ func (s *Spoke) events(ss *session) {
 			pause = 0
 			switch m := m.(type) {
 			case *rights.Recall:
-				s.recall(ss, *m)
+				s.recalled(ss, *m)
 			case *rights.Invalidation:
 				s.step(ss, rights.Invalidated{Invalidation: *m})
 			case *rights.Push:

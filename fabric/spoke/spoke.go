@@ -25,6 +25,9 @@ type Config struct {
 	// Linger is how long a write waits for more before it is flushed, unless it is synced, closed
 	// or recalled. Default 1 s.
 	Linger time.Duration
+	// Quantum is the longest that W is kept for writers here while another site waits; far below the lease.
+	// Default 1 s; negative: it is given back at once.
+	Quantum time.Duration
 	// Flushes bounds the files cut at once. Default 8.
 	Flushes int
 	// UploadBatch is how many stored bytes are cut before they are uploaded. Default 15.5 MiB: the
@@ -72,6 +75,9 @@ func (c Config) WithDefaults() Config {
 	set(&c.Page, 512)
 	if c.Quiet == 0 {
 		c.Quiet = 500 * time.Millisecond
+	}
+	if c.Quantum == 0 {
+		c.Quantum = time.Second
 	}
 	if c.Linger == 0 {
 		c.Linger = time.Second

@@ -45,7 +45,7 @@ func (s *Spoke) writable(ctx context.Context, ino fabric.Ino) (*inode, *file, er
 			}
 			continue
 		}
-		st, err := s.acquire(ctx, rights.Want{Ino: ino, Right: rights.W, Wait: true})
+		st, err := s.acquireW(ctx, ino)
 		if err != nil {
 			return nil, nil, err
 		}
