@@ -14,6 +14,7 @@ var kept = []uint64{
 	2090, // a recall that met a file just being parked
 	2097, // a new session that waited for its own recall
 	1202, // an fsync that succeeded after what it was for had been parked
+	376,  // a lookup with a name from before a removal, and attributes from after it
 }
 
 // number reads a number from the environment.

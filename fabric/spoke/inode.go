@@ -360,7 +360,7 @@ func (s *Spoke) named(dir fabric.Ino, name string, e entry) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	d := s.dir(dir)
-	return d != nil && d.entries[name].ino == e.ino && d.entries[name].cookie == e.cookie && !s.sess.held.NameSuspended(dir, name)
+	return d != nil && d.entries[name].ino == e.ino && d.entries[name].cookie == e.cookie && !s.changing(dir, name)
 }
 
 // firstBytes is how much of a file comes with the lookup of a name that no listing brought: who
@@ -387,10 +387,16 @@ func (s *Spoke) find(ctx context.Context, dir fabric.Ino, path []string, want in
 				s.openDir(g.Ino)
 			}
 		}
+		last := &found[len(found)-1].Inode
+		links := last.Nlink
 		if ss == s.sess {
 			s.learnFound(ss, found, asked)
 		}
+		torn := last.Type != fabric.TypeDir && last.Nlink != links && s.answers != asked
 		s.mu.Unlock()
+		if torn { // the name is from before a change of our own, the attributes from after it: ask again
+			return nil, fabric.Unavailable
+		}
 		for i := range found {
 			for _, b := range found[i].Blobs {
 				if err := s.cache.Take(b); err != nil {
