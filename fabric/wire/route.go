@@ -13,7 +13,7 @@ import (
 	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
 )
 
-// Elsewhere is the error of a hub node that does not lead a namespace and knows who does. It is
+// Elsewhere is the error of a hub node that does not lead a namespace and names who does, or may. It is
 // Unavailable to whoever does not look closer.
 type Elsewhere struct{ Hub string } // where spokes reach that node
 

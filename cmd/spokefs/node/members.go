@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	mathrand "math/rand/v2"
 	"net"
 	"slices"
 	"time"
@@ -325,9 +326,13 @@ func (p *Process) RemoveMember(ctx context.Context, name string) error {
 	return p.set(ctx, "remove node "+name, system.Command{RemoveMember: name})
 }
 
-// leads is where spokes reach the node that leads a group; "" if it is not known, or this one.
+// leads is where spokes reach the node that leads a group; "" if that is this one. A node that knows of no
+// leader may be cut off from one, and names any other.
 func (h *Hub) leads(g *group) string {
 	id := g.log.Leader().ID
+	if all, _, _ := h.members(); id == "" && len(all) > 0 {
+		id = all[mathrand.N(len(all))].ID
+	}
 	if id == "" || id == h.who.ID {
 		return ""
 	}
