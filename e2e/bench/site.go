@@ -7,38 +7,30 @@ import (
 	"net"
 	"os"
 	"os/exec"
-	"runtime"
-	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/spokefs/spokefs/e2e/harness"
 )
 
-// site is a network namespace of ours, or (nil) the machine's own. It has no name, so that nothing
-// is left of it when we are gone.
+// site is a network namespace with the end of a link, or (nil) the machine's own.
 type site struct {
-	jobs chan func()
-	addr string // of its end of the link
-	tun  *os.File
+	*harness.Host
+	tun *os.File
 }
 
 // newSite makes a namespace with its loopback and the end of a link: a TUN device wan0 with the
 // address 10.80.n.1, whose packets come out of tun.
 func newSite(n int) (*site, error) {
-	s := &site{jobs: make(chan func()), addr: fmt.Sprintf("10.80.%d.1", n)}
-	made := make(chan error)
-	// A namespace belongs to a thread. This one is never unlocked: it ends with its goroutine.
-	go func() {
-		runtime.LockOSThread()
-		made <- unix.Unshare(unix.CLONE_NEWNET)
-		for f := range s.jobs {
-			f()
-		}
-	}()
-	if err := <-made; err != nil {
-		s.close()
-		return nil, fmt.Errorf("network namespace: %w", err)
+	host, err := harness.NewHost(fmt.Sprintf("10.80.%d.1", n))
+	if err != nil {
+		return nil, err
 	}
-	if err := s.do(s.open); err != nil {
+	s := &site{Host: host}
+	if err = s.do(s.open); err == nil {
+		err = s.IP("addr add "+s.Addr+"/24 dev wan0", "link set wan0 up mtu 1500 txqueuelen 10000", "route add 10.80.0.0/16 dev wan0")
+	}
+	if err != nil {
 		s.close()
 		return nil, err
 	}
@@ -57,16 +49,6 @@ func (s *site) open() (err error) {
 	if err := unix.IoctlIfreq(int(s.tun.Fd()), unix.TUNSETIFF, req); err != nil {
 		return fmt.Errorf("TUNSETIFF: %w", err)
 	}
-	for _, args := range []string{
-		"link set lo up",
-		"addr add " + s.addr + "/24 dev wan0",
-		"link set wan0 up mtu 1500 txqueuelen 10000",
-		"route add 10.80.0.0/16 dev wan0",
-	} {
-		if out, err := exec.Command("ip", strings.Fields(args)...).CombinedOutput(); err != nil {
-			return fmt.Errorf("ip %s: %w: %s", args, err, out)
-		}
-	}
 	return nil
 }
 
@@ -75,9 +57,7 @@ func (s *site) do(f func() error) error {
 	if s == nil {
 		return f()
 	}
-	err := make(chan error)
-	s.jobs <- func() { err <- f() }
-	return <-err
+	return s.Do(f)
 }
 
 // dial is net.Dialer.DialContext from within.
@@ -94,7 +74,7 @@ func (s *site) close() error {
 	if s == nil {
 		return nil
 	}
-	close(s.jobs)
+	s.Close()
 	if s.tun != nil {
 		return s.tun.Close()
 	}

@@ -112,7 +112,7 @@ func (b *bench) sites() (err error) {
 func (b *bench) startHub(ctx context.Context) error {
 	listen := "127.0.0.1:0"
 	if b.home != nil {
-		listen = b.home.addr + ":7070"
+		listen = b.home.Addr + ":7070"
 	}
 	hub, err := run(ctx, b.cfg.Binary, b.dir, "hub", b.home, fmt.Sprintf("[hub]\ndata = %q\nlisten = %q\n[spoke]\ndata = %q\n",
 		filepath.Join(b.dir, "hub"), listen, filepath.Join(b.dir, "home")), "hub")

@@ -1,34 +1,28 @@
 package cluster
 
 import (
-	"bytes"
-	"os"
 	"path/filepath"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/spokefs/spokefs/e2e/harness"
-	"github.com/spokefs/spokefs/protocols/fuse"
 )
 
 // three is a hub of three nodes and two spokes with a FUSE mount each.
-func three(t *testing.T) (w *harness.World, mounts []string) {
+func three(t *testing.T, hub harness.Spec) (w *harness.World, spokes []*harness.Node, mounts []string) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("kills processes and takes a while")
-	}
-	if err := fuse.Available(); err != nil {
-		harness.Lacking(t, err)
-	}
-	w = harness.Open(t, harness.Spec{Lease: 5 * time.Second, Cluster: true})
+	needsFUSE(t)
+	w = harness.Open(t, hub)
 	for _, name := range []string{"hub-b", "hub-c"} {
 		if _, err := w.JoinHub(t.Context(), name); err != nil {
 			t.Fatal(err)
 		}
 	}
+	_, _, err := w.Leader(t.Context())
+	must(t, err)
 	for _, name := range []string{"west", "east"} {
-		n, err := w.Join(t.Context(), name, harness.Spec{Wan: wan})
+		n, err := w.Join(t.Context(), name, harness.Spec{Wan: wan, Net: hub.Net, Disk: hub.Disk})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -36,16 +30,16 @@ func three(t *testing.T) (w *harness.World, mounts []string) {
 		if err := n.Mount(t.Context(), dir); err != nil {
 			t.Fatal(err)
 		}
-		mounts = append(mounts, dir)
+		spokes, mounts = append(spokes, n), append(mounts, dir)
 	}
-	return w, mounts
+	return w, spokes, mounts
 }
 
 // The node that leads is killed, one after another, while files are written with fsync at two spokes: no
 // write fails, and every file is whole at both after.
 func TestHubLeaderIsKilled(t *testing.T) {
 	t.Parallel()
-	w, mounts := three(t)
+	w, _, mounts := three(t, harness.Spec{Lease: 5 * time.Second, Cluster: true})
 	var mu sync.Mutex // guards what follows
 	written := 0
 	more := sync.NewCond(&mu)
@@ -100,15 +94,11 @@ func TestHubLeaderIsKilled(t *testing.T) {
 	for i, end := range count {
 		for n := i; n < end; n += len(count) {
 			for _, dir := range mounts {
-				if got, err := os.ReadFile(filepath.Join(dir, name(n))); err != nil || !bytes.Equal(got, content(n)) {
-					t.Errorf("file %d was acknowledged; %s has %d bytes of %d, %v", n, dir, len(got), len(content(n)), err)
-				}
+				must(t, intact(dir, n))
 			}
 		}
 	}
 	for _, n := range w.Hubs() {
-		if out, err := w.Spokefs("fsck", "--socket", n.Socket()); err != nil || string(out) != "clean\n" {
-			t.Errorf("fsck: %v: %s", err, out)
-		}
+		fsck(t, w, n)
 	}
 }

@@ -3,6 +3,7 @@ package cluster
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -25,11 +26,23 @@ func content(i int) []byte {
 
 // write writes one file with fsync; an error is a file that nobody was promised.
 func write(dir string, i int) error {
-	f, err := os.Create(filepath.Join(dir, name(i)))
+	return writeSynced(filepath.Join(dir, name(i)), os.O_CREATE|os.O_TRUNC, content(i))
+}
+
+// intact objects to a file that is not what write wrote.
+func intact(dir string, i int) error {
+	if got, err := os.ReadFile(filepath.Join(dir, name(i))); err != nil || !bytes.Equal(got, content(i)) {
+		return fmt.Errorf("file %d was acknowledged; %s has %d bytes of %d, %v", i, dir, len(got), len(content(i)), err)
+	}
+	return nil
+}
+
+func writeSynced(path string, flags int, p []byte) error {
+	f, err := os.OpenFile(path, os.O_WRONLY|flags, 0o644)
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(content(i))
+	_, err = f.Write(p)
 	if err == nil {
 		err = f.Sync()
 	}
@@ -82,16 +95,14 @@ func (p *pair) check() {
 		wg.Go(func() {
 			for i := r / 2; i < files; i += 8 {
 				dir := []string{p.home, p.away}[r%2]
-				if got, err := os.ReadFile(filepath.Join(dir, name(i))); err != nil || !bytes.Equal(got, content(i)) {
-					p.t.Errorf("file %d was acknowledged; %s has %d bytes of %d, %v", i, dir, len(got), len(content(i)), err)
+				if err := intact(dir, i); err != nil {
+					p.t.Error(err)
 				}
 			}
 		})
 	}
 	wg.Wait()
-	if out, err := p.world.Spokefs("fsck", "--socket", p.world.Hub.Socket()); err != nil || string(out) != "clean\n" {
-		p.t.Errorf("fsck: %v: %s", err, out)
-	}
+	fsck(p.t, p.world, p.world.Hub)
 }
 
 // wipe makes a spoke forget cache and journal; it stays the node that it was.

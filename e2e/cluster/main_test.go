@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -27,12 +28,7 @@ type pair struct {
 // start makes a pair; the hub keeps packs in store, or in a folder if that is nil.
 func start(t *testing.T, store *harness.MinIO) *pair {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("kills processes and takes a while")
-	}
-	if err := fuse.Available(); err != nil {
-		harness.Lacking(t, err)
-	}
+	needsFUSE(t)
 	w := harness.Open(t, harness.Spec{Lease: 5 * time.Second, Store: store})
 	spoke, err := w.Join(t.Context(), "far", harness.Spec{Wan: wan})
 	if err != nil {
@@ -56,3 +52,35 @@ func start(t *testing.T, store *harness.MinIO) *pair {
 
 // name is file i's.
 func name(i int) string { return fmt.Sprint("f", i) }
+
+func needsFUSE(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("kills processes and takes a while")
+	}
+	if err := fuse.Available(); err != nil {
+		harness.Lacking(t, err)
+	}
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// duration is how long a test goes on: what a variable of the environment says, or short.
+func duration(t *testing.T, variable string, short time.Duration) time.Duration {
+	d, err := time.ParseDuration(cmp.Or(os.Getenv(variable), short.String()))
+	must(t, err)
+	return d
+}
+
+// fsck must find nothing at a node of the hub.
+func fsck(t *testing.T, w *harness.World, n *harness.Node) {
+	t.Helper()
+	if out, err := w.Spokefs("fsck", "--socket", n.Socket()); err != nil || string(out) != "clean\n" {
+		t.Errorf("fsck: %v: %s", err, out)
+	}
+}

@@ -7,18 +7,23 @@ import (
 	"time"
 )
 
-// settle gives a node the addresses that it keeps over restarts.
+// settle gives a node its host, and the addresses that it keeps over restarts.
 func (n *Node) settle() (err error) {
+	if n.host, err = n.spec.Net.host(); err != nil {
+		return err
+	}
 	n.endpoints = map[string]string{}
-	for _, protocol := range []string{"hub", "nfs", "s3"} {
-		if n.endpoints[protocol], err = FreeAddr(); err != nil {
+	for i, protocol := range []string{"hub", "cluster", "nfs", "s3"} {
+		if n.host != nil {
+			n.endpoints[protocol] = fmt.Sprint(n.host.Addr, ":", 7070+i)
+		} else if n.endpoints[protocol], err = FreeAddr(); err != nil {
 			return err
 		}
 	}
 	if n.hub && n.spec.Cluster {
-		n.cluster, err = FreeAddr()
+		n.cluster = n.endpoints["cluster"]
 	}
-	return err
+	return nil
 }
 
 // JoinHub starts one more node of the hub, which was started with Spec.Cluster.
@@ -27,11 +32,12 @@ func (w *World) JoinHub(ctx context.Context, name string) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	n, err := w.node(ctx, name, w.Hub.spec, "hub", "--join", token)
-	if err == nil {
-		w.hubs = append(w.hubs, n)
+	n, err := w.node(name, w.Hub.spec, "hub", "--join", token)
+	if err != nil {
+		return nil, err
 	}
-	return n, err
+	w.hubs = append(w.hubs, n)
+	return n, n.Start(ctx)
 }
 
 // Hubs are the hub's nodes.

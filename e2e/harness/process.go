@@ -14,23 +14,28 @@ import (
 	"time"
 )
 
-// built is the folder of the binary, "" before it is built.
-var built string
+// built has the folders of the binaries as its keys.
+var built sync.Map
 
 // Binary gives the path of spokefs, built from this work tree at the first call in this process.
 // Main removes it.
-var Binary = sync.OnceValues(func() (string, error) {
+var Binary = sync.OnceValues(func() (string, error) { return build("") })
+
+// jumping is Binary for Spec.Jumps.
+var jumping = sync.OnceValues(func() (string, error) { return build("jumps") })
+
+func build(tags string) (string, error) {
 	dir, err := os.MkdirTemp("", "spokefs-bin-")
 	if err != nil {
 		return "", err
 	}
-	built = dir
+	built.Store(dir, nil)
 	bin := filepath.Join(dir, "spokefs")
-	if out, err := exec.Command("go", "build", "-o", bin, "github.com/spokefs/spokefs/cmd/spokefs").CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "build", "-tags="+tags, "-ldflags=-w", "-o", bin, "github.com/spokefs/spokefs/cmd/spokefs").CombinedOutput(); err != nil {
 		return "", fmt.Errorf("go build: %w: %s", err, out)
 	}
 	return bin, nil
-})
+}
 
 // Main is what TestMain of a package that uses Binary or a Guest exits with.
 func Main(m interface{ Run() int }) int {
@@ -42,8 +47,8 @@ func Main(m interface{ Run() int }) int {
 		return 0
 	}
 	code := m.Run()
-	if built != "" {
-		os.RemoveAll(built)
+	for dir := range built.Range {
+		os.RemoveAll(dir.(string))
 	}
 	return code
 }
@@ -55,6 +60,7 @@ type Process struct {
 	log  string // file of its standard error; it grows over starts
 	env  []string
 	args []string
+	host *Host  // where it runs
 	free func() // frees the killed program from what keeps it from ending; nil: nothing does
 
 	*run // the last start; nil before the first
@@ -82,7 +88,7 @@ func (p *Process) start(line func(string)) error {
 	if err != nil {
 		return err
 	}
-	if err := cmd.Start(); err != nil {
+	if err := p.host.Do(cmd.Start); err != nil {
 		return err
 	}
 	r := &run{cmd: cmd, ended: make(chan struct{})}
@@ -191,6 +197,12 @@ func (p *Process) Explain(err error) error {
 	return fmt.Errorf("%w\n%s: %s", err, p.name, strings.Join(lines[max(0, len(lines)-15):], "\n"+p.name+": "))
 }
 
+// Logged says whether the program's log has a text.
+func (p *Process) Logged(text string) bool {
+	log, _ := os.ReadFile(p.log)
+	return strings.Contains(string(log), text)
+}
+
 // Require is the setting that makes a missing tool a failure; CI sets it.
 const Require = "SPOKEFS_REQUIRE_TOOLS"
 
@@ -225,7 +237,7 @@ func Root(t TB) {
 }
 
 // hung is when a wait is taken for a hang, however slow the machine.
-const hung = 3 * time.Minute
+const hung = 2 * time.Minute
 
 // Eventually waits until check has no objection. A test that hangs there ends with the last one.
 func Eventually(t TB, what string, check func() error) {

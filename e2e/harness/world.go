@@ -30,6 +30,7 @@ type World struct {
 	binary string
 	hubs   []*Node // but the first
 	spokes []*Node
+	disks  []func() error // unmount them
 }
 
 // Spec says what a node is. Ports are free ones of the loopback, and stay over restarts.
@@ -40,6 +41,10 @@ type Spec struct {
 	Lease     time.Duration // of a hub; 0: the default
 	Cluster   bool          // of a hub: others can join it
 	Store     *MinIO        // packs of a hub are kept there; nil: in a folder
+	Net       *Net          // the node gets a host of its own there; nil: the loopback
+	Jumps     bool          // of the hub that is given to Open: SIGUSR1 and SIGUSR2 move the clocks of all nodes
+	// Disk, if not nil, mounts something on the node's data folder.
+	Disk func(dir string) (unmount func() error, err error)
 }
 
 // NewWorld makes a folder. binary is spokefs; name is that of its one namespace, its portal and its
@@ -59,7 +64,11 @@ func NewWorld(binary, name string) (*World, error) {
 // what the nodes logged.
 func Open(t TB, hub Spec) *World {
 	t.Helper()
-	bin, err := Binary()
+	binary := Binary
+	if hub.Jumps {
+		binary = jumping
+	}
+	bin, err := binary()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,11 +92,14 @@ func Open(t TB, hub Spec) *World {
 
 // StartHub starts the hub and makes namespace, portal and key.
 func (w *World) StartHub(ctx context.Context, spec Spec) error {
-	n, err := w.node(ctx, "hub", spec, "hub")
+	n, err := w.node("hub", spec, "hub")
 	if err != nil {
 		return err
 	}
 	w.Hub = n
+	if err := n.Start(ctx); err != nil {
+		return err
+	}
 	if err := n.Admin.CreateNamespace(ctx, w.name); err != nil {
 		return err
 	}
@@ -103,18 +115,20 @@ func (w *World) Join(ctx context.Context, name string, spec Spec) (*Node, error)
 	if err != nil {
 		return nil, err
 	}
-	if out, err := w.Spokefs("spoke", "join", token, "--data", filepath.Join(w.Dir, name)); err != nil {
+	n, err := w.node(name, spec, "spoke", "run")
+	if err != nil {
+		return nil, err
+	}
+	var out []byte
+	if err := n.host.Do(func() error { out, err = w.Spokefs("spoke", "join", token, "--data", n.data); return err }); err != nil {
 		return nil, fmt.Errorf("join: %w: %s", err, out)
 	}
-	n, err := w.node(ctx, name, spec, "spoke", "run")
-	if err == nil {
-		w.spokes = append(w.spokes, n)
-	}
-	return n, err
+	w.spokes = append(w.spokes, n)
+	return n, n.Start(ctx)
 }
 
-// node starts a node for the first time. verb is what of spokefs it is.
-func (w *World) node(ctx context.Context, name string, spec Spec, verb ...string) (*Node, error) {
+// node makes a node, and does not start it. verb is what of spokefs it is.
+func (w *World) node(name string, spec Spec, verb ...string) (*Node, error) {
 	n := &Node{spec: spec, hub: verb[0] == "hub", data: filepath.Join(w.Dir, name), portal: w.name}
 	n.Process = Process{name: name, log: n.file("log"), args: append(append([]string{w.binary}, verb...), n.file("toml"))}
 	n.free = n.endRequests
@@ -123,7 +137,17 @@ func (w *World) node(ctx context.Context, name string, spec Spec, verb ...string
 	if err := n.settle(); err != nil {
 		return nil, err
 	}
-	return n, n.Start(ctx)
+	if spec.Disk == nil {
+		return n, nil
+	}
+	if err := os.Mkdir(n.data, 0o700); err != nil {
+		return nil, err
+	}
+	unmount, err := spec.Disk(n.data)
+	if err == nil {
+		w.disks = append(w.disks, unmount)
+	}
+	return n, err
 }
 
 // endRequests makes all requests to the node's mounts fail: the kernel does not end a process of which
@@ -163,6 +187,9 @@ func (w *World) Close() error {
 	}
 	if w.Hub != nil {
 		errs = append(errs, w.Hub.Stop())
+	}
+	for _, unmount := range w.disks {
+		errs = append(errs, unmount())
 	}
 	return errors.Join(errs...)
 }

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -22,7 +23,14 @@ func boot() fabric.Instant {
 	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &ts); err != nil {
 		panic(fmt.Sprintf("node: CLOCK_BOOTTIME: %v", err)) // Linux has it
 	}
-	return fabric.Instant(ts.Nano())
+	_, jump := jumped()
+	return fabric.Instant(ts.Nano()).Add(jump)
+}
+
+// wallClock is the time of day, which decides nothing.
+func wallClock() time.Time {
+	jump, _ := jumped()
+	return time.Now().Add(jump)
 }
 
 // placeOf names the one place where a process that holds a data folder's lock can be: this boot of this

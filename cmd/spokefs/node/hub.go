@@ -232,7 +232,7 @@ func (h *Hub) serve(ctx context.Context, n system.Namespace) error {
 	})
 	s.engine = hub.New(hub.Config{Rights: rights.Config{Lease: h.cfg.Lease.Duration}}, hub.Deps{
 		Log: s.group.log, Anywhere: consensus.Anywhere{Log: s.group.log}, State: s.group.state, Packs: packs{s.packs},
-		Boot: boot, Wall: time.Now, Rand: rand.Reader, Slog: h.slog.With("namespace", info.Name),
+		Boot: boot, Wall: wallClock, Rand: rand.Reader, Slog: h.slog.With("namespace", info.Name),
 	})
 	if err := h.collect(s, dir); err != nil {
 		s.group.close()

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
-	"time"
 
 	"github.com/spokefs/spokefs/cache"
 	"github.com/spokefs/spokefs/cache/journal"
@@ -116,7 +115,7 @@ func (s *Spoke) Attach(ctx context.Context, name string) error {
 		OpenCache: func(h *chunk.Hasher, blobs storage.Blobs) (*cache.Store, error) {
 			return cache.Open(cache.Config{Capacity: s.cfg.Cache.Bytes}, cache.Deps{Disk: cacheDir, Blobs: blobs, Verify: h.Verify, Slog: s.slog})
 		},
-		Boot: boot, Wall: time.Now, Slog: s.slog.With("namespace", name),
+		Boot: boot, Wall: wallClock, Slog: s.slog.With("namespace", name),
 	})
 	if err != nil {
 		return errors.Join(fmt.Errorf("namespace %s: %w", name, err), a.journal.Close())

@@ -1,0 +1,309 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"net/http/httputil"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/spokefs/spokefs/e2e/crashfs"
+	"github.com/spokefs/spokefs/e2e/harness"
+)
+
+// The sites of a rig. Faults strike west.
+const west, east = 0, 1
+
+const lease = 5 * time.Second
+
+// rig is three hub nodes on MinIO and two spokes with a FUSE mount. Each node is a process with a network
+// namespace, a disk and clocks of its own, all of which can fail.
+type rig struct {
+	*harness.World
+	net    *harness.Net
+	spokes []*harness.Node
+	mounts []string
+	disks  map[string]*crashfs.Disk // by data folder
+	store  *harness.MinIO
+	// hinder, if set, comes before each request to the store; false: it has answered.
+	hinder atomic.Pointer[func(w http.ResponseWriter) bool]
+	chance *rand.Rand
+	rounds int
+}
+
+// bystanders is how many files there are that west never touches.
+const bystanders = 10
+
+func openRig(t *testing.T) *rig {
+	needsFUSE(t)
+	seed := rand.Uint64()
+	t.Log("seed", seed)
+	r := &rig{net: harness.OpenNet(t), store: harness.OpenMinIO(t), disks: map[string]*crashfs.Disk{}, chance: rand.New(rand.NewPCG(seed, 0))}
+	spec := harness.Spec{Lease: lease, Cluster: true, Store: r.proxy(t), Net: r.net, Jumps: true}
+	spec.Disk = func(dir string) (unmount func() error, err error) {
+		r.disks[dir], err = crashfs.Mount(dir)
+		return r.disks[dir].Unmount, err
+	}
+	r.World, r.spokes, r.mounts = three(t, spec)
+	must(t, os.Mkdir(filepath.Join(r.mounts[east], "bystanders"), 0o755))
+	for i := range bystanders {
+		must(t, write(filepath.Join(r.mounts[east], "bystanders"), i))
+	}
+	return r
+}
+
+// proxy shows the store in the rig's network.
+func (r *rig) proxy(t *testing.T) *harness.MinIO {
+	to, err := url.Parse(r.store.Endpoint)
+	must(t, err)
+	proxy := httputil.NewSingleHostReverseProxy(to)
+	proxy.ErrorHandler = func(http.ResponseWriter, *http.Request, error) { panic(http.ErrAbortHandler) }
+	var l net.Listener
+	must(t, r.net.Switch.Do(func() (err error) {
+		l, err = net.Listen("tcp", r.net.Switch.Addr+":0")
+		return err
+	}))
+	srv := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+		if hinder := r.hinder.Load(); hinder == nil || (*hinder)(w) {
+			proxy.ServeHTTP(w, req)
+		}
+	})}
+	go srv.Serve(l)
+	t.Cleanup(func() { srv.Close() })
+	return &harness.MinIO{Endpoint: "http://" + l.Addr().String(), Access: r.store.Access, Secret: r.store.Secret, Bucket: r.store.Bucket}
+}
+
+// round is one fault under load.
+type round struct {
+	*rig
+	*load
+}
+
+// fault is something that goes wrong, and is right again when it returns.
+type fault struct {
+	name   string
+	strike func(r round)
+	// unseen: no call of a client may fail.
+	unseen bool
+}
+
+var faults = []fault{
+	{"nothing", func(round) {}, true},
+	{"rolling restart", round.rollingRestart, true},
+	{"leader killed", func(r round) { r.kill(r.leader()) }, true},
+	{"leader stopped", func(r round) { r.stop(r.leader(), west, east) }, false},
+	{"leader cut off", func(r round) { r.partition([]*harness.Node{r.leader()}, r.Hubs(), bothWays, west, east) }, false},
+	{"leader cut off one way", func(r round) { r.partition([]*harness.Node{r.leader()}, r.Hubs(), oneWay, west, east) }, false},
+	{"spoke killed", func(r round) { r.kill(r.spokes[west]) }, false},
+	{"spoke stopped beyond its lease", func(r round) { r.stop(r.spokes[west], east) }, false},
+	{"spoke cut off", func(r round) { r.partition(r.spokes[:1], r.Hubs(), bothWays, east) }, false},
+	{"spoke not heard", func(r round) { r.partition(r.spokes[:1], r.Hubs(), oneWay, east) }, false},
+	{"spoke hears nothing", func(r round) { r.partition(r.Hubs(), r.spokes[:1], oneWay, east) }, false},
+	{"link flaps", round.flap, false},
+	{"clocks jump", round.jump, true},
+	{"disk of a spoke full", round.fillSpoke, false},
+	{"disk of the leader full", round.fillLeader, false},
+	{"power lost at a spoke", func(r round) { r.blackout(r.spokes[west]) }, false},
+	{"power lost at the leader", func(r round) { r.blackout(r.leader()) }, true},
+	{"power lost at all hub nodes", func(r round) { r.blackout(r.Hubs()...) }, false},
+	{"store stopped", round.stopStore, false},
+	{"store slow", func(r round) { r.hinderStore(func(http.ResponseWriter) bool { time.Sleep(time.Second); return true }) }, true},
+	{"store answers 503", func(r round) {
+		r.hinderStore(func(w http.ResponseWriter) bool { w.WriteHeader(http.StatusServiceUnavailable); return false })
+	}, false},
+}
+
+// TestChaos lets each fault strike once.
+func TestChaos(t *testing.T) {
+	r := openRig(t)
+	for _, f := range faults {
+		r.run(t, f)
+	}
+}
+
+// TestRandomKills kills any node, again and again, for SPOKEFS_KILLS.
+func TestRandomKills(t *testing.T) {
+	r := openRig(t)
+	nodes := slices.Concat(r.Hubs(), r.spokes)
+	for end := time.Now().Add(duration(t, "SPOKEFS_KILLS", 15*time.Second)); time.Now().Before(end); {
+		n := nodes[r.chance.IntN(len(nodes))]
+		r.run(t, fault{name: filepath.Base(n.Data()), strike: func(r round) { r.kill(n) }})
+	}
+	t.Log(r.rounds, "kills")
+}
+
+// run makes one round. After it nothing acknowledged is lost, no read was stale, and fsck finds nothing.
+func (r *rig) run(t *testing.T, f fault) {
+	r.rounds++
+	ok := t.Run(f.name, func(t *testing.T) {
+		l := startLoad(t, r.mounts, fmt.Sprint("round-", r.rounds))
+		l.progress(west, east)
+		f.strike(round{r, l})
+		l.progress(west, east)
+		l.check()
+		if errs := l.failures(); f.unseen && len(errs) > 0 {
+			t.Errorf("%d calls failed, first: %v", len(errs), errs[0])
+		}
+		fsck(t, r.World, round{r, l}.leader())
+	})
+	if !ok {
+		t.FailNow() // the rig is in no state for another
+	}
+}
+
+func (r round) leader() *harness.Node {
+	n, _, err := r.Leader(r.t.Context())
+	must(r.t, err)
+	return n
+}
+
+// outlast lets a fault last beyond a lease, and until some sites have got on in spite of it. All the while east
+// can read what west has not touched.
+func (r round) outlast(sites ...int) {
+	r.t.Helper()
+	read := make(chan error, 1)
+	go func() {
+		var err error
+		for end := time.Now().Add(lease + 2*time.Second); err == nil && time.Now().Before(end); time.Sleep(pace) {
+			err = intact(filepath.Join(r.mounts[east], "bystanders"), rand.N(bystanders))
+		}
+		read <- err
+	}()
+	harness.Eventually(r.t, "east reads what west has not touched", func() error {
+		if len(read) == 0 {
+			return errors.New("a read hangs")
+		}
+		return nil
+	})
+	must(r.t, <-read)
+	r.progress(sites...)
+}
+
+// kill kills a node, which is back at once or within two seconds.
+func (r round) kill(n *harness.Node) {
+	n.Kill()
+	time.Sleep(time.Duration(r.chance.IntN(3)) * time.Second)
+	must(r.t, n.Start(r.t.Context()))
+}
+
+func (r round) rollingRestart() {
+	for _, n := range r.Hubs() {
+		must(r.t, errors.Join(n.Stop(), n.Start(r.t.Context())))
+		r.progress(west, east)
+	}
+}
+
+func (r round) stop(n *harness.Node, goOn ...int) {
+	must(r.t, n.Signal(syscall.SIGSTOP))
+	defer n.Signal(syscall.SIGCONT)
+	r.outlast(goOn...)
+}
+
+// ways says whether a cut takes the answers too.
+type ways bool
+
+const oneWay, bothWays ways = false, true
+
+func (r round) cut(from, to []*harness.Node, w ways) {
+	for _, a := range from {
+		for _, b := range to {
+			must(r.t, r.net.Cut(a, b))
+		}
+	}
+	if w == bothWays {
+		r.cut(to, from, oneWay)
+	}
+}
+
+func (r round) partition(from, to []*harness.Node, w ways, goOn ...int) {
+	r.cut(from, to, w)
+	defer func() { must(r.t, r.net.Heal()) }()
+	r.outlast(goOn...)
+}
+
+func (r round) flap() {
+	for range 8 {
+		r.cut(r.spokes[:1], r.Hubs(), bothWays)
+		time.Sleep(time.Second)
+		must(r.t, r.net.Heal())
+		time.Sleep(time.Second)
+	}
+}
+
+// jump sets wall clocks an hour ahead, an hour behind and right again, and has west wake from a suspend each time.
+func (r round) jump() {
+	for _, n := range []*harness.Node{r.spokes[west], r.leader()} {
+		for range 3 {
+			must(r.t, errors.Join(n.Signal(syscall.SIGUSR1), r.spokes[west].Signal(syscall.SIGUSR2)))
+			r.progress(west, east)
+		}
+	}
+}
+
+func (r round) fillSpoke() {
+	full := &r.disks[r.spokes[west].Data()].Full
+	full.Store(true)
+	defer full.Store(false)
+	harness.Eventually(r.t, "a writer is told", func() error {
+		if !errors.Is(errors.Join(r.failures()...), syscall.ENOSPC) {
+			return errors.New("no ENOSPC")
+		}
+		return nil
+	})
+	r.progress(east)
+}
+
+// fillLeader: a node that cannot write its log ends (A28), and the others go on.
+func (r round) fillLeader() {
+	n := r.leader()
+	full := &r.disks[n.Data()].Full
+	full.Store(true)
+	harness.Eventually(r.t, "the node ends", func() error {
+		if n.Running() {
+			return errors.New("it runs")
+		}
+		return nil
+	})
+	r.progress(west, east)
+	full.Store(false)
+	must(r.t, n.Start(r.t.Context()))
+}
+
+func (r round) blackout(nodes ...*harness.Node) {
+	for _, n := range nodes {
+		must(r.t, n.Signal(syscall.SIGKILL))
+	}
+	for _, n := range nodes {
+		n.Kill()
+		must(r.t, r.disks[n.Data()].Cut(r.chance))
+	}
+	errs := make([]error, len(nodes))
+	var started sync.WaitGroup
+	for i, n := range nodes {
+		started.Go(func() { errs[i] = n.Start(r.t.Context()) })
+	}
+	started.Wait()
+	must(r.t, errors.Join(errs...))
+}
+
+func (r round) stopStore() {
+	r.store.Kill()
+	r.outlast()
+	must(r.t, r.store.Start(r.t.Context()))
+}
+
+func (r round) hinderStore(hinder func(http.ResponseWriter) bool) {
+	r.hinder.Store(&hinder)
+	defer r.hinder.Store(nil)
+	r.outlast()
+}
