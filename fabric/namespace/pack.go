@@ -115,15 +115,20 @@ func (m *machine) packEnd(o *PackEnd) OpResult {
 	x := m.references()
 	p.State, p.Size, p.Gen = PackWhole, o.Size, x.c.Gen
 	m.putPack(&p)
+	live := false // the entry's session; most packs have one
 	for i := range o.Entries {
-		x.index(&p, &o.Entries[i])
+		e := &o.Entries[i]
+		if i == 0 || e.For != o.Entries[i-1].For {
+			_, live = GetSession(m.v, e.For)
+		}
+		x.index(&p, e, live || e.For == Hub)
 	}
 	x.done()
 	return OpResult{}
 }
 
 // index takes one entry of a finished pack. A first location stays, unless another is better (A41).
-func (x *references) index(p *Pack, e *PackEntry) {
+func (x *references) index(p *Pack, e *PackEntry, pin bool) {
 	for _, c := range e.Children {
 		if !x.namable(c) {
 			return
@@ -135,11 +140,13 @@ func (x *references) index(p *Pack, e *PackEntry) {
 	if x.replaceable(e.Ref) {
 		s := stored{pack: p.Number, kind: e.Kind, form: e.Form, raw: e.Ref.Len, off: e.Off, len: e.Len, sum: e.Sum}
 		x.m.v.Set(blobKey(SumOf(e.Ref)), s.append(nil))
-		x.spare(SumOf(e.Ref))
+		if e.Kind == storage.Node { // chunks are never doomed
+			x.spare(SumOf(e.Ref))
+		}
 	} else {
 		x.touch(e.Ref)
 	}
-	if _, live := GetSession(x.m.v, e.For); live || e.For == Hub {
+	if pin {
 		x.m.v.Set(pinKey(e.For, e.Ref), binary.BigEndian.AppendUint32(nil, e.Ref.Len))
 		for _, c := range e.Children { // the node's pin covers them
 			x.m.v.Delete(pinKey(e.For, c))

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"syscall"
 	"testing"
 	"time"
 
@@ -31,26 +32,27 @@ func chunkOf(n int) (r storage.Ref) {
 }
 
 // TestIndexIsSmallAndFlat loads chunks into the index as a hub does: at most 60 bytes each on disk, and
-// finding one among many takes no more than among few. SPOKEFS_CHUNKS says how many; `make index`
-// loads ten million.
+// finding one reads about one block from disk however many there are. SPOKEFS_CHUNKS says how many;
+// `make index` loads ten million.
 func TestIndexIsSmallAndFlat(t *testing.T) {
-	n := 60_000
+	n, cfg := 60_000, state.Config{Cache: 1 << 20, MemTable: 512 << 10} // so that few do not fit either
 	if s, err := strconv.Atoi(os.Getenv("SPOKEFS_CHUNKS")); err == nil {
-		n = s
+		n, cfg = s, state.Config{}
 	}
 	path := t.TempDir()
 	dir, err := disk.OS(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	m, err := state.Open(state.Config{Apply: func(v kv.View, index uint64, cmd []byte) []byte {
+	cfg.Apply = func(v kv.View, index uint64, cmd []byte) []byte {
 		c, err := namespace.DecodeCommand(cmd)
 		if err != nil {
 			t.Fatal(err)
 		}
 		res := namespace.Apply(v, index, c)
 		return namespace.AppendResult(nil, &res)
-	}}, dir)
+	}
+	m, err := state.Open(cfg, dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,7 +65,7 @@ func TestIndexIsSmallAndFlat(t *testing.T) {
 			t.Fatal(res, err)
 		}
 	}
-	var few time.Duration
+	next := n / 100
 	for at := 0; at < n; at += perPack {
 		end := &namespace.PackEnd{Key: "main-0123456789abcdef/7f/01KD0000000000000000000000-0123456789abcdef-" + strconv.Itoa(at), Size: 16 << 20}
 		for i := range perPack {
@@ -72,11 +74,11 @@ func TestIndexIsSmallAndFlat(t *testing.T) {
 		}
 		apply(&namespace.PackBegin{Key: end.Key})
 		apply(end)
-		if few == 0 && at >= n/10 {
-			few = lookup(t, m, at)
+		if at+perPack >= next {
+			lookup(t, m, next)
+			next *= 10
 		}
 	}
-	many := lookup(t, m, n)
 	if err := m.Checkpoint("measured"); err != nil {
 		t.Fatal(err)
 	}
@@ -94,26 +96,49 @@ func TestIndexIsSmallAndFlat(t *testing.T) {
 		t.Fatal(err)
 	}
 	each := float64(size) / float64(n)
-	t.Logf("%d chunks: %.1f bytes each; a look-up takes %v among a tenth of them, %v among all", n, each, few, many)
+	t.Logf("%d chunks: %.1f bytes each", n, each)
 	if each > 60 || each < 16 {
 		t.Errorf("%.1f bytes for a chunk, want at most 60", each)
 	}
 }
 
-// lookup is how long it takes to find a chunk among the first n.
-func lookup(t *testing.T, m *state.Machine, n int) time.Duration {
+// lookup measures what it costs to find a chunk among the first n, once they are on disk.
+func lookup(t *testing.T, m *state.Machine, n int) {
+	if err := m.Checkpoint("flushed"); err != nil {
+		t.Fatal(err)
+	}
+	defer m.Forget("flushed")
+	for m.Compacting() {
+		time.Sleep(time.Millisecond)
+	}
 	v, done := m.View()
 	defer done()
-	const tries = 5000
-	refs := make([]storage.Ref, tries)
-	for i := range refs {
-		refs[i] = chunkOf(i * 7919 % n)
-	}
-	began := time.Now()
-	for _, r := range refs {
-		if _, ok := namespace.Locate(v, r); !ok {
-			t.Fatalf("chunk %s is lost", r)
+	const tries = 10_000
+	find := func(from int) {
+		for i := from; i < from+tries; i++ {
+			if _, ok := namespace.Locate(v, chunkOf(i*7919%n)); !ok {
+				t.Fatalf("chunk %d is lost", i*7919%n)
+			}
 		}
 	}
-	return time.Since(began) / tries
+	find(0) // others first, which brings filters and index blocks into the cache
+	touched0, read0 := m.Blocks()
+	began := cpu(t)
+	find(tries)
+	took := (cpu(t) - began) / tries
+	touched, read := m.Blocks()
+	each := float64(read-read0) / tries
+	t.Logf("%d chunks: a look-up reads %.2f blocks from disk, looks at %.1f, takes %v of CPU", n, each, float64(touched-touched0)/tries, took)
+	if each > 2 {
+		t.Errorf("%.2f blocks are read for a look-up, want at most 2", each)
+	}
+}
+
+// cpu is the processor time that this process has used.
+func cpu(t *testing.T) time.Duration {
+	var u syscall.Rusage
+	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
+		t.Fatal(err)
+	}
+	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }

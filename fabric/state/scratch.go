@@ -34,7 +34,7 @@ func OpenScratch(dir disk.Dir, name string) (*Scratch, error) {
 		return nil, fmt.Errorf("scratch: %w", err)
 	}
 	vfs, path := sub.VFS()
-	cache := pebble.NewCache(scratchMemory)
+	cache := newCache(scratchMemory, scratchMemory)
 	defer cache.Unref()
 	o := &pebble.Options{FS: vfs, Cache: cache, MemTableSize: scratchMemory, DisableWAL: true,
 		FormatMajorVersion: pebble.FormatValueSeparation, Logger: quiet{}}

@@ -99,7 +99,7 @@ func (m *Machine) open(generation int) (*store, uint64, error) {
 		return failed(err)
 	}
 	vfs, path := sub.VFS()
-	cache := pebble.NewCache(m.cfg.Cache)
+	cache := newCache(m.cfg.Cache, m.cfg.MemTable)
 	defer cache.Unref()
 	o := &pebble.Options{
 		FS: vfs, Cache: cache, MemTableSize: m.cfg.MemTable, DisableWAL: true,
@@ -126,6 +126,12 @@ func (m *Machine) open(generation int) (*store, uint64, error) {
 	}
 	defer closer.Close()
 	return s, binary.BigEndian.Uint64(p), nil
+}
+
+// newCache makes a cache with room for so many bytes of blocks. Pebble takes the size of its memtables,
+// of which it keeps two, off the cache.
+func newCache(blocks int64, memTable uint64) *pebble.Cache {
+	return pebble.NewCache(blocks + 2*int64(memTable))
 }
 
 // quiet drops Pebble's chatter; what fails comes back as an error.
