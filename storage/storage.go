@@ -120,7 +120,7 @@ type Blobs interface {
 // Object is one entry of a Bucket's listing.
 type Object struct {
 	Key  string
-	Size int64
+	Size int64 // bytes that it takes in the store
 }
 
 // Bucket keeps objects under keys that are written once. Calls may overlap.

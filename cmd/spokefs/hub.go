@@ -54,6 +54,9 @@ type hubCmd struct {
 	Backup  hubBackup  `cmd:"" help:"Save the metadata to the bucket now; a hub does it by itself every hour."`
 	Restore hubRestore `cmd:"" help:"Make a hub whose disks are lost anew, from its bucket alone."`
 	Confirm hubConfirm `cmd:"" help:"After a restore: all is in order, and the bucket may be cleaned again."`
+
+	Keys   hubKeys   `cmd:"" help:"List the keys that the bucket is encrypted with."`
+	Rotate hubRotate `cmd:"" help:"Replace a data key, or the master key."`
 }
 
 type hubRun struct {
@@ -77,6 +80,7 @@ func (hubRun) Help() string {
   credentials = "/etc/spokefs/s3"
 
 Without [hub.bucket] packs are kept in a folder of data. Unknown keys are refused.
+Whether the bucket is encrypted is chosen before the first start: see 'spokefs hub keys --help'.
 
 A hub that survives the loss of a node has three of them, or five. Each has a file of its own with
 

@@ -53,6 +53,9 @@ func (c *statusCmd) Run(ctx context.Context) error {
 	if r := s.Bucket; r.All() > 0 {
 		fmt.Printf("bucket %d PUT, %d GET, %d other requests\n", r.Puts, r.Gets, r.All()-r.Puts-r.Gets)
 	}
+	if s.Bucket.Fault != "" {
+		fmt.Println("the bucket fails:", s.Bucket.Fault)
+	}
 	fmt.Printf("wan   %s received, %s sent; clients read %s\n", size(s.Wan.Received), size(s.Wan.Sent), size(s.Wan.Asked))
 	return nil
 }

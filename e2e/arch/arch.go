@@ -44,6 +44,7 @@ var table = map[string]rule{
 	"storage/s3":             {imports: []string{"storage"}},
 	"storage/pack":           {imports: []string{"storage", "storage/chunk", "fabric/manifest"}},
 	"storage/backup":         {imports: []string{"storage", "storage/disk"}},
+	"storage/crypt":          {imports: []string{"storage"}},
 	"storage/retry":          {imports: []string{"storage"}},
 	"storage/limit":          {imports: []string{"storage"}},
 	"cache":                  {imports: []string{"storage", "storage/disk", "storage/chunk", "cache/evict"}},

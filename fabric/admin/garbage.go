@@ -68,6 +68,8 @@ type Requests struct {
 	Heads   int64 `json:"heads"`
 	Deletes int64 `json:"deletes"`
 	Lists   int64 `json:"lists"`
+	// Fault is why the last PUT or GET failed, and what to do; empty if they did not.
+	Fault string `json:"fault,omitempty"`
 }
 
 // All is their number.

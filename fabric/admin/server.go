@@ -54,6 +54,7 @@ func Handler(n Node) http.Handler {
 	post(mux, "/v1/mounts/remove", func(ctx context.Context, dir *string) (any, error) { return nil, n.Unmount(ctx, *dir) })
 
 	collecting(mux, n)
+	encryption(mux, n)
 	files(mux, n)
 	snapshots(mux, n)
 	quotas(mux, n)

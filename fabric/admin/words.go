@@ -133,6 +133,7 @@ type Node interface {
 	RemoveMember(ctx context.Context, name string) error
 	Fsck(ctx context.Context) ([]Problem, error)
 	Collector
+	Encryption
 	// Mount mounts a portal on a directory of this machine, which is made if it is not there;
 	// Unmount takes it away. They end with the node.
 	Mount(ctx context.Context, m Mount) error

@@ -139,6 +139,33 @@ func (c *Collector) delete(ctx context.Context, key string) error {
 	return err
 }
 
+// Rewrite lets the next collection copy all packs that are in use now, as if they were thin.
+func (c *Collector) Rewrite(ctx context.Context) error {
+	end, err := c.begin()
+	if err != nil {
+		return err
+	}
+	defer end()
+	for part := range slices.Chunk(c.packs(namespace.PackWhole, namespace.PackWhole), c.cfg.Batch) {
+		if _, err := c.propose(ctx, &namespace.SetPacks{Packs: numbers(part), State: namespace.PackWorn}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// packs lists, by their numbers, those whose state is from first to last.
+func (c *Collector) packs(first, last namespace.PackState) (out []namespace.Pack) {
+	c.view(func(v kv.View) {
+		for p := range namespace.Packs(v) {
+			if p.State >= first && p.State <= last {
+				out = append(out, p)
+			}
+		}
+	})
+	return out
+}
+
 // compact copies what is alive in packs that hold little of it (A44). A worn pack's locations give way
 // to those of the copies; the next collection finds it empty.
 func (c *Collector) compact(ctx context.Context, m *collect.Marker, thin []namespace.Pack) error {

@@ -63,9 +63,9 @@ func told(err error) error {
 	case errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("%w: %w", storage.ErrNotExist, err)
 	case errors.Is(err, disk.ErrNoSpace):
-		return fmt.Errorf("%w: %w", storage.ErrNoSpace, err)
+		return fmt.Errorf("%w (make room on its disk): %w", storage.ErrNoSpace, err)
 	case errors.Is(err, fs.ErrPermission):
-		return fmt.Errorf("%w: %w", storage.ErrDenied, err)
+		return fmt.Errorf("%w (check the folder's owner and mode): %w", storage.ErrDenied, err)
 	}
 	return err
 }
@@ -185,12 +185,12 @@ func (b *Bucket) Delete(_ context.Context, key string) error {
 	return nil
 }
 
-// List implements storage.Bucket. It reads the names of the whole bucket first.
+// List implements storage.Bucket. It reads the names of all that has the prefix first.
 func (b *Bucket) List(ctx context.Context, prefix, after string) iter.Seq2[storage.Object, error] {
 	return func(yield func(storage.Object, error) bool) {
 		var all []storage.Object
 		err := filepath.WalkDir(b.path, func(path string, d fs.DirEntry, err error) error {
-			if err != nil || d.IsDir() || strings.HasPrefix(d.Name(), temporary) {
+			if err != nil || path == b.path || strings.HasPrefix(d.Name(), temporary) {
 				return err
 			}
 			rel, err := filepath.Rel(b.path, path)
@@ -198,7 +198,10 @@ func (b *Bucket) List(ctx context.Context, prefix, after string) iter.Seq2[stora
 				return err
 			}
 			key, err := url.PathUnescape(filepath.ToSlash(rel))
-			if err != nil || !strings.HasPrefix(key, prefix) || key <= after {
+			if d.IsDir() && !strings.HasPrefix(key, prefix) && !strings.HasPrefix(prefix, key+"/") {
+				return fs.SkipDir
+			}
+			if err != nil || d.IsDir() || !strings.HasPrefix(key, prefix) || key <= after {
 				return nil // not ours, or not asked for
 			}
 			st, err := d.Info()

@@ -8,13 +8,16 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
+// OwnerKey is the object that says whose a prefix is.
+const OwnerKey = "OWNER"
+
 // Own claims prefix in a bucket for a hub cluster, or sees that it has it (A40): it must succeed
 // before anything else is written there. ErrDenied: another cluster has it; the error names it.
 // ErrCorrupt: the OWNER object is not one.
 func Own(ctx context.Context, b storage.Bucket, prefix, cluster string) error {
-	key := "OWNER"
+	key := OwnerKey
 	if prefix != "" {
-		key = prefix + "/OWNER"
+		key = prefix + "/" + OwnerKey
 	}
 	err := b.Put(ctx, key, []byte(ownerHead+cluster+"\n"))
 	if err == nil {

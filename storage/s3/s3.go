@@ -9,12 +9,14 @@ import (
 	"bytes"
 	"context"
 	"crypto/md5"
+	"encoding/base64"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
 	"iter"
 	"net/http"
+	"os"
 	"strings"
 	"time"
 
@@ -24,6 +26,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/config"
 	"github.com/aws/aws-sdk-go-v2/credentials"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/spokefs/spokefs/storage"
 )
@@ -40,11 +43,19 @@ type Config struct {
 	Region string
 	// AccessKey and Secret; empty: as the AWS SDK finds them.
 	AccessKey, Secret string
+	// CredentialsFile has them instead, and maybe a session token, a line each. It is read for each
+	// request: those that expire are replaced without a restart.
+	CredentialsFile string
+	// SSE and SSEKey go with each PUT as x-amz-server-side-encryption and its KMS key id, if not empty.
+	SSE, SSEKey string
 	// Attempts bounds how often a request is made. Default 4.
 	Attempts int
 	// Timeout bounds one attempt. Default 60 s: 16 MiB at 300 kB/s.
 	Timeout time.Duration
 }
+
+// maxBackoff bounds the wait between two attempts. Callers try again too, and wait longer.
+const maxBackoff = 250 * time.Millisecond
 
 // Bucket implements storage.Bucket.
 type Bucket struct {
@@ -86,38 +97,29 @@ func New(ctx context.Context, cfg Config) (*Bucket, error) {
 		}
 		o.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired
 		o.ResponseChecksumValidation = aws.ResponseChecksumValidationWhenRequired
-		o.Retryer = retry.NewStandard(func(r *retry.StandardOptions) { r.MaxAttempts = cfg.Attempts })
+		o.Retryer = retry.NewStandard(func(r *retry.StandardOptions) { r.MaxAttempts, r.MaxBackoff = cfg.Attempts, maxBackoff })
+		if cfg.CredentialsFile != "" {
+			o.Credentials = credentialsFile(cfg.CredentialsFile)
+		}
 	})
 	return &Bucket{cfg: cfg, client: client}, nil
 }
 
-// told says what failed, where, and maps it once.
-func (b *Bucket) told(op, key string, err error) error {
-	if err == nil {
-		return nil
+// credentialsFile is the path of Config.CredentialsFile.
+type credentialsFile string
+
+// Retrieve implements aws.CredentialsProvider.
+func (f credentialsFile) Retrieve(context.Context) (aws.Credentials, error) {
+	p, err := os.ReadFile(string(f))
+	if err != nil {
+		return aws.Credentials{}, err
 	}
-	kind := storage.ErrUnavailable
-	var resp *awshttp.ResponseError
-	if errors.As(err, &resp) {
-		switch code := resp.HTTPStatusCode(); {
-		case code == http.StatusNotFound:
-			kind = storage.ErrNotExist
-		case code == http.StatusPreconditionFailed:
-			kind = storage.ErrExist
-		case code == http.StatusForbidden || code == http.StatusUnauthorized:
-			kind = storage.ErrDenied
-		case code == http.StatusInsufficientStorage:
-			kind = storage.ErrNoSpace
-		case code == http.StatusRequestedRangeNotSatisfiable:
-			kind = storage.ErrCorrupt
-		case code == http.StatusBadRequest:
-			kind = storage.ErrInvalid
-		}
+	lines := strings.Fields(string(p))
+	if len(lines) != 2 && len(lines) != 3 {
+		return aws.Credentials{}, fmt.Errorf("%s: want the access key, the secret and maybe a session token, a line each", f)
 	}
-	if errors.Is(err, context.Canceled) {
-		return err
-	}
-	return fmt.Errorf("s3: %s %s/%s%s: %w: %w", op, b.cfg.Bucket, b.cfg.Prefix, key, kind, err)
+	lines = append(lines, "")
+	return aws.Credentials{AccessKeyID: lines[0], SecretAccessKey: lines[1], SessionToken: lines[2]}, nil
 }
 
 func (b *Bucket) key(key string) (*string, error) {
@@ -133,10 +135,16 @@ func (b *Bucket) Put(ctx context.Context, key string, body []byte) error {
 	if err != nil {
 		return err
 	}
-	_, err = b.client.PutObject(ctx, &s3.PutObjectInput{
+	sum := md5.Sum(body) // the one checksum that every store verifies
+	in := &s3.PutObjectInput{
 		Bucket: &b.cfg.Bucket, Key: k, Body: bytes.NewReader(body), IfNoneMatch: aws.String("*"),
-		ContentLength: aws.Int64(int64(len(body))),
-	})
+		ContentLength: aws.Int64(int64(len(body))), ContentMD5: aws.String(base64.StdEncoding.EncodeToString(sum[:])),
+		ServerSideEncryption: types.ServerSideEncryption(b.cfg.SSE),
+	}
+	if b.cfg.SSEKey != "" {
+		in.SSEKMSKeyId = &b.cfg.SSEKey
+	}
+	_, err = b.client.PutObject(ctx, in)
 	if err = b.told("put", key, err); errors.Is(err, storage.ErrExist) {
 		return b.compare(ctx, key, body, err)
 	}
@@ -180,7 +188,7 @@ func (b *Bucket) Get(ctx context.Context, key string, off int64, p []byte) error
 	}
 	defer got.Body.Close()
 	if n := aws.ToInt64(got.ContentLength); n < int64(len(p)) {
-		return fmt.Errorf("s3: get %s/%s%s: %d bytes at %d, want %d: %w", b.cfg.Bucket, b.cfg.Prefix, key, n, off, len(p), storage.ErrCorrupt)
+		return b.told("get", key, fmt.Errorf("%w: %d bytes at %d, want %d", errShort, n, off, len(p)))
 	}
 	if _, err := io.ReadFull(got.Body, p); err != nil {
 		return b.told("read", key, err)

@@ -143,7 +143,7 @@ func RestoreHub(ctx context.Context, cfg HubConfig, name string, log *slog.Logge
 			return m, fmt.Errorf("%s is not empty: it has %s", cfg.Data, e.Name)
 		}
 	}
-	b, err := openBucket(ctx, cfg.Bucket)
+	b, err := openPlain(ctx, cfg)
 	if err != nil {
 		return m, err
 	}

@@ -84,6 +84,8 @@ type HubConfig struct {
 	// back. Default 24h.
 	Orphan Duration     `toml:"orphan"`
 	Backup BackupConfig `toml:"backup"`
+	// Encryption of all that is in the bucket. Default: none.
+	Encryption EncryptionConfig `toml:"encryption"`
 }
 
 // BackupConfig says how often the metadata is saved to the bucket: what was changed since is lost with
@@ -109,9 +111,14 @@ type BucketConfig struct {
 	Prefix string `toml:"prefix"`
 	// Region defaults to "us-east-1".
 	Region string `toml:"region"`
-	// Credentials is a file with the access key on its first line and the secret on its second,
-	// readable by its owner alone; empty: the environment, as the AWS SDK has it.
+	// Credentials is a file with the access key on its first line, the secret on its second and maybe a
+	// session token on its third, readable by its owner alone. It is read for each request, so it can be
+	// replaced at any time. Empty: the environment, as the AWS SDK has it.
 	Credentials string `toml:"credentials"`
+	// SSE asks the store to encrypt: "AES256", "aws:kms" or "aws:kms:dsse". Empty: as the bucket is set.
+	SSE string `toml:"sse"`
+	// SSEKey is the id of the store's KMS key. Empty: its default.
+	SSEKey string `toml:"sse_key"`
 }
 
 // SpokeConfig configures a spoke node.
@@ -276,6 +283,7 @@ func (c *HubConfig) validate() error {
 	if c.Backup.Every.Duration < time.Minute || c.Backup.Keep < 1 {
 		errs = append(errs, errors.New("hub.backup: every needs 1m and keep 1 at the least"))
 	}
+	errs = append(errs, c.Encryption.validate(), c.Bucket.validateSSE())
 	switch c.Bucket.Kind {
 	case "folder":
 	case "s3":
@@ -289,6 +297,19 @@ func (c *HubConfig) validate() error {
 		errs = append(errs, fmt.Errorf("hub.bucket.kind: %q is neither \"folder\" nor \"s3\"", c.Bucket.Kind))
 	}
 	return errors.Join(errs...)
+}
+
+func (c *BucketConfig) validateSSE() error {
+	kms := c.SSE == "aws:kms" || c.SSE == "aws:kms:dsse"
+	switch {
+	case c.SSE != "" && c.Kind != "s3":
+		return errors.New("hub.bucket.sse: a folder does not encrypt; see [hub.encryption]")
+	case c.SSE != "" && c.SSE != "AES256" && !kms:
+		return fmt.Errorf("hub.bucket.sse: %q is none of AES256, aws:kms, aws:kms:dsse", c.SSE)
+	case c.SSEKey != "" && !kms:
+		return errors.New(`hub.bucket.sse_key: it needs sse = "aws:kms"`)
+	}
+	return nil
 }
 
 // checkSecret refuses a file that others than its owner may read (D57).

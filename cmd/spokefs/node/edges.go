@@ -48,17 +48,15 @@ func openBucket(ctx context.Context, c BucketConfig) (storage.Bucket, error) {
 		}
 		return folder.New(dir)
 	}
-	cfg := s3.Config{Endpoint: c.Endpoint, Bucket: c.Bucket, Prefix: c.Prefix, Region: c.Region}
-	if c.Credentials != "" {
-		p, err := os.ReadFile(c.Credentials)
-		if err != nil {
-			return nil, err
-		}
-		lines := strings.Fields(string(p))
-		if len(lines) != 2 {
-			return nil, fmt.Errorf("%s: want the access key and the secret, a line each", c.Credentials)
-		}
-		cfg.AccessKey, cfg.Secret = lines[0], lines[1]
+	return s3.New(ctx, s3.Config{Endpoint: c.Endpoint, Bucket: c.Bucket, Prefix: c.Prefix, Region: c.Region,
+		CredentialsFile: c.Credentials, SSE: c.SSE, SSEKey: c.SSEKey})
+}
+
+// openPlain opens the plain text of the bucket of a hub that does not run. It writes nothing.
+func openPlain(ctx context.Context, c HubConfig) (storage.Bucket, error) {
+	stored, err := openBucket(ctx, c.Bucket)
+	if err != nil {
+		return nil, err
 	}
-	return s3.New(ctx, cfg)
+	return c.Encryption.unlock(ctx, stored)
 }

@@ -40,24 +40,13 @@ func (h *Hub) collect(s *served, dir disk.Dir) error {
 	return nil
 }
 
-func (p *Process) garbage(op, name string) (*hub.Collector, error) {
-	if err := p.onlyHub(op); err != nil {
-		return nil, err
-	}
-	s, err := p.hub.namespace(name)
-	if err != nil {
-		return nil, err
-	}
-	return s.garbage, nil
-}
-
 // Garbage implements admin.Node.
 func (p *Process) Garbage(ctx context.Context, name string) (out admin.Garbage, err error) {
-	c, err := p.garbage("gc", name)
+	s, err := p.served(ctx, "gc", name)
 	if err != nil {
 		return out, err
 	}
-	r, err := c.Report(ctx)
+	r, err := s.garbage.Report(ctx)
 	if err != nil {
 		return out, &fabric.Error{Op: "gc", Code: fabric.Unavailable, Err: err}
 	}
@@ -71,17 +60,17 @@ func (p *Process) Garbage(ctx context.Context, name string) (out admin.Garbage, 
 
 // Collect implements admin.Node. That the last collection still waits is no error.
 func (p *Process) Collect(ctx context.Context, name string) error {
-	c, err := p.garbage("gc", name)
+	s, err := p.led(ctx, "gc", name)
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancel(ctx) // the hub does not wait for an operator
 	defer cancel()
 	defer context.AfterFunc(p.hub.ctx, cancel)()
-	if err := c.Reap(ctx); err != nil {
+	if err := s.garbage.Reap(ctx); err != nil {
 		return err
 	}
-	if err := c.Collect(ctx); err != nil && !errors.Is(err, fabric.Precondition) {
+	if err := s.garbage.Collect(ctx); err != nil && !errors.Is(err, fabric.Precondition) {
 		return err
 	}
 	return nil
@@ -89,9 +78,9 @@ func (p *Process) Collect(ctx context.Context, name string) error {
 
 // Undelete implements admin.Node.
 func (p *Process) Undelete(ctx context.Context, u admin.Undelete) (int, error) {
-	c, err := p.garbage("undelete", u.Namespace)
+	s, err := p.led(ctx, "undelete", u.Namespace)
 	if err != nil {
 		return 0, err
 	}
-	return c.Undelete(ctx, u.Packs)
+	return s.garbage.Undelete(ctx, u.Packs)
 }

@@ -32,7 +32,8 @@ type Hub struct {
 	cfg    HubConfig
 	dir    disk.Dir
 	unlock func() error
-	bucket *counted
+	stored *counted       // the bucket as the store has it
+	bucket storage.Bucket // its plain text
 	slog   *slog.Logger
 	who    standing
 	peers  *peers // nil: the hub has one node
@@ -80,16 +81,7 @@ func (h *Hub) open(ctx context.Context) error {
 	if h.who, err = standingOf(h.dir, h.cfg.Name); err != nil {
 		return err
 	}
-	bucket, err := openBucket(ctx, h.cfg.Bucket)
-	if err != nil {
-		return err
-	}
-	h.bucket = &counted{Bucket: bucket}
-	id, err := h.clusterID()
-	if err != nil {
-		return err
-	}
-	if err := pack.Own(ctx, h.bucket, "", id); err != nil {
+	if err := h.ownBucket(ctx); err != nil {
 		return err
 	}
 	caDir, err := h.dir.Dir("ca")
@@ -120,6 +112,27 @@ func (h *Hub) open(ctx context.Context) error {
 		return err
 	}
 	return h.serveAll(ctx)
+}
+
+// ownBucket opens the bucket, and sees that it is this hub's and can be read.
+func (h *Hub) ownBucket(ctx context.Context) error {
+	bucket, err := openBucket(ctx, h.cfg.Bucket)
+	if err != nil {
+		return err
+	}
+	h.stored = &counted{Bucket: bucket, slog: h.slog}
+	id, err := h.clusterID()
+	if err != nil {
+		return err
+	}
+	if err := h.cfg.Encryption.initialize(ctx, h.stored); err != nil {
+		return err
+	}
+	if err := pack.Own(ctx, h.stored, "", id); err != nil {
+		return err
+	}
+	h.bucket, err = h.cfg.Encryption.unlock(ctx, h.stored)
+	return err
 }
 
 // first are the members that begin a group, as this node may do: those that were agreed on if it is

@@ -1,0 +1,172 @@
+package node
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/storage"
+)
+
+var discard = slog.New(slog.DiscardHandler)
+
+func noError(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// hubOn is the configuration of a hub with an empty data folder; bucket follows [hub.bucket].
+func hubOn(t *testing.T, bucket string, args ...any) HubConfig {
+	t.Helper()
+	c, err := Parse("test", fmt.Appendf(nil, "[hub]\ndata = %q\n[hub.bucket]\n%s", filepath.Join(t.TempDir(), "hub"), fmt.Sprintf(bucket, args...)))
+	noError(t, err)
+	return *c.Hub
+}
+
+// operated is a site with the namespace "main", and the operator's verbs.
+type operated struct {
+	*site
+	verbs  *Process
+	spokes []*Spoke
+}
+
+func operate(t *testing.T, cfg HubConfig) *operated {
+	t.Helper()
+	dir := t.TempDir()
+	h, err := OpenHub(t.Context(), cfg, discard)
+	noError(t, err)
+	o := &operated{site: &site{t: t, dir: dir, hub: h}, verbs: &Process{hub: h, saver: saver{hub: h}}}
+	t.Cleanup(func() {
+		if o.hub != nil {
+			noError(t, h.Close())
+		}
+	})
+	if err := h.CreateNamespace(t.Context(), "main"); fabric.CodeOf(err) != fabric.Exist {
+		noError(t, err)
+	}
+	return o
+}
+
+// cold is root's view at a new spoke.
+func (o *operated) cold() fabric.FS {
+	p, sp := o.join(fmt.Sprint("spoke", len(o.spokes)))
+	o.spokes = append(o.spokes, sp)
+	return p.As(fabric.Root())
+}
+
+// stop ends spokes and hub before the test ends.
+func (o *operated) stop() {
+	for _, sp := range o.spokes {
+		noError(o.t, sp.Close(o.t.Context()))
+	}
+	noError(o.t, o.hub.Close())
+	o.hub = nil
+}
+
+// objects reads what the store has under a prefix.
+func (o *operated) objects(prefix string) map[string][]byte {
+	all := map[string][]byte{}
+	for x, err := range o.hub.stored.List(o.t.Context(), prefix, "") {
+		noError(o.t, err)
+		all[x.Key] = make([]byte, x.Size)
+		noError(o.t, o.hub.stored.Get(o.t.Context(), x.Key, 0, all[x.Key]))
+	}
+	return all
+}
+
+func synced(t *testing.T, fs fabric.FS, name string, data []byte) fabric.Ino {
+	t.Helper()
+	ino := write(t, fs, fs.Root(), name, data)
+	noError(t, fs.Sync(t.Context(), ino))
+	return ino
+}
+
+func has(t *testing.T, fs fabric.FS, name string, want []byte) {
+	t.Helper()
+	if got := read(t, fs, fs.Root(), name); !bytes.Equal(got, want) {
+		t.Errorf("%s has %d bytes that are not the %d written", name, len(got), len(want))
+	}
+}
+
+func TestAnEncryptedBucketShowsNothing(t *testing.T) {
+	t.Setenv("MASTER", strings.Repeat("1", 64))
+	large, small, secret := noise(1, 200_000), noise(2, 100), "Zq7LmT2xWv9RbK4nYc8HdJ3sPf6G"
+	for table, shown := range map[string]bool{"": true, "[hub.encryption]\nkey_env = \"MASTER\"": false} {
+		o := operate(t, hubOn(t, "%s", table))
+		fs := o.cold()
+		synced(t, fs, "large", large)
+		synced(t, fs, "small", small)
+		_, err := o.hub.change(t.Context(), "key", system.Command{SetKey: &system.Key{Access: "someone", Secret: secret}})
+		noError(t, err)
+		_, err = o.verbs.Backup(t.Context())
+		noError(t, err)
+		var all []byte
+		for _, p := range o.objects("") {
+			all = append(all, p...)
+		}
+		for what, p := range map[string][]byte{"content": large[:16], "inline content": small[40:56],
+			"an S3 secret": []byte(secret[8:20]), "the authority's key": []byte("PRIVATE KEY")} {
+			if bytes.Contains(all, p) != shown {
+				t.Errorf("with %q the bucket shows %s: %v", table, what, !shown)
+			}
+		}
+	}
+}
+
+// Data key and master key are replaced while the hub runs. The bucket and the new master key are
+// enough then, even without the old data key.
+func TestRestoreAfterRotation(t *testing.T) {
+	bucket, file := filepath.Join(t.TempDir(), "bucket"), filepath.Join(t.TempDir(), "master")
+	older, newer := strings.Repeat("1", 64), strings.Repeat("2", 64)
+	with := func(keys string) HubConfig {
+		noError(t, os.WriteFile(file, []byte(keys), 0o600))
+		return hubOn(t, "path = %q\n[hub.encryption]\nkey_file = %q", bucket, file)
+	}
+	o := operate(t, with(older))
+	fs := o.cold()
+	synced(t, fs, "before", noise(1, 200_000))
+	noError(t, o.verbs.Rotate(t.Context(), admin.Rotation{Namespace: "main", Rewrite: true}))
+	noError(t, o.verbs.Collect(t.Context(), "main"))
+	synced(t, fs, "after", noise(2, 200_000))
+	_, err := o.verbs.Backup(t.Context())
+	noError(t, err)
+	with(newer + "\n" + older)
+	noError(t, o.verbs.Rewrap(t.Context()))
+	o.stop()
+	first, _ := filepath.Glob(filepath.Join(bucket, "keys/main-*/00000001*"))
+	noError(t, os.RemoveAll(first[0]))
+
+	for _, cfg := range []HubConfig{hubOn(t, "path = %q", bucket), with(older)} {
+		if _, err := RestoreHub(t.Context(), cfg, "", discard); !errors.Is(err, storage.ErrDenied) || !strings.Contains(err.Error(), "master key") {
+			t.Errorf("restore with %+v: %v", cfg.Encryption, err)
+		}
+	}
+	cfg := with(newer)
+	_, err = RestoreHub(t.Context(), cfg, "", discard)
+	noError(t, err)
+	fs = operate(t, cfg).cold()
+	has(t, fs, "before", noise(1, 200_000))
+	has(t, fs, "after", noise(2, 200_000))
+}
+
+func TestEncryptionIsChosenOnce(t *testing.T) {
+	t.Setenv("MASTER", strings.Repeat("1", 64))
+	for first, then := range map[string]string{"": "MASTER", "MASTER": ""} {
+		cfg := hubOn(t, "[hub.encryption]\nkey_env = %q", first)
+		operate(t, cfg).stop()
+		cfg.Encryption.KeyEnv = then
+		if _, err := OpenHub(t.Context(), cfg, discard); err == nil || !strings.Contains(err.Error(), "[hub.encryption]") {
+			t.Fatalf("key %q after %q: %v", then, first, err)
+		}
+	}
+}

@@ -1,0 +1,153 @@
+// Package crypt is a storage.Bucket that encrypts what it keeps in another one, with AES-256-GCM.
+//
+// An object is a row of segments of one size, each of which can be opened by itself: a ranged read
+// is one ranged GET. The first element of an object's key is its scope, a namespace or the backups.
+// Each scope has data keys of its own. They are kept in the same bucket, wrapped by a KMS, so that the
+// bucket and the master key are enough to read all of it. The formats are in docs/formats/encryption.md.
+//
+// No goroutines. Calls may overlap, from several processes too.
+package crypt
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/cipher"
+	"errors"
+	"fmt"
+	"iter"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spokefs/spokefs/storage"
+)
+
+// Bucket implements storage.Bucket. ErrDenied also means that the KMS does not unwrap a data key.
+type Bucket struct {
+	next storage.Bucket
+	kms  KMS
+
+	mu     sync.Mutex // guards both; not held across I/O
+	keys   map[keyName][]byte
+	newest map[string]choice // by scope
+}
+
+// choice is the data key for new objects of a scope.
+type choice struct {
+	id    uint64
+	asked time.Time
+}
+
+var _ storage.Bucket = (*Bucket)(nil)
+
+// New encrypts what goes into next. It makes no request.
+func New(next storage.Bucket, kms KMS) *Bucket {
+	return &Bucket{next: next, kms: kms, keys: map[keyName][]byte{}, newest: map[string]choice{}}
+}
+
+func scopeOf(key string) string {
+	scope, _, _ := strings.Cut(key, "/")
+	return scope
+}
+
+// cipherOf gives the cipher of an object under a data key of its scope.
+func (b *Bucket) cipherOf(ctx context.Context, key string, id uint64) (cipher.AEAD, error) {
+	secret, err := b.dataKey(ctx, keyName{scopeOf(key), id})
+	if err != nil {
+		return nil, err
+	}
+	return newGCM(derive(secret, "spokefs object "+key)), nil
+}
+
+// Put implements storage.Bucket. The first object of a scope makes its first data key.
+func (b *Bucket) Put(ctx context.Context, key string, body []byte) error {
+	if scopeOf(key) == "" || len(key) > storage.MaxKeyLen || strings.HasPrefix(key, prefix) {
+		return fmt.Errorf("encrypt %q: %w", key, storage.ErrInvalid)
+	}
+	id, err := b.current(ctx, scopeOf(key))
+	if err != nil {
+		return fmt.Errorf("encrypt %s: %w", key, err)
+	}
+	gcm, err := b.cipherOf(ctx, key, id)
+	if err != nil {
+		return fmt.Errorf("encrypt %s: %w", key, err)
+	}
+	taken := b.next.Put(ctx, key, seal(gcm, id, body))
+	if !errors.Is(taken, storage.ErrExist) {
+		return taken
+	}
+	// Nonces are random: the same body put again is another object, and only its plain text tells.
+	if size, err := b.Size(ctx, key); err != nil || size != int64(len(body)) {
+		return cmp.Or(err, taken)
+	}
+	there := make([]byte, len(body))
+	if err := b.Get(ctx, key, 0, there); err != nil || bytes.Equal(there, body) {
+		return err
+	}
+	return taken
+}
+
+// Get implements storage.Bucket. With ErrCorrupt, p still has the bytes of all segments that are intact.
+func (b *Bucket) Get(ctx context.Context, key string, off int64, p []byte) error {
+	if off < 0 {
+		return fmt.Errorf("decrypt %s at %d: %w", key, off, storage.ErrInvalid)
+	}
+	if len(p) == 0 {
+		return nil
+	}
+	size, err := b.read(ctx, key, off, p)
+	if err == nil && off+int64(len(p)) > size {
+		err = fmt.Errorf("decrypt %s: it has only %d bytes: %w", key, size, storage.ErrCorrupt)
+	}
+	return err
+}
+
+// read fills p, which is not empty and may reach into the padding, and gives the object's size.
+func (b *Bucket) read(ctx context.Context, key string, off int64, p []byte) (size int64, damage error) {
+	first, last := off/payloadLen, (off+int64(len(p))-1)/payloadLen
+	stored := make([]byte, (last-first+1)*segmentLen)
+	if err := b.next.Get(ctx, key, first*segmentLen, stored); err != nil {
+		return 0, err
+	}
+	var gcm cipher.AEAD // all segments of an object have the same
+	plain := make([]byte, 0, payloadLen)
+	for n := first; n <= last; n++ {
+		s := segment(stored[(n-first)*segmentLen:][:segmentLen])
+		if gcm == nil && s.known() {
+			var err error
+			if gcm, err = b.cipherOf(ctx, key, s.keyID()); errors.Is(err, storage.ErrCorrupt) {
+				damage = fmt.Errorf("decrypt %s: %w", key, err)
+			} else if err != nil {
+				return 0, fmt.Errorf("decrypt %s: %w", key, err)
+			}
+		}
+		if gcm != nil && s.open(gcm, n, plain) {
+			at := n*payloadLen - off
+			copy(p[max(at, 0):], plain[max(-at, 0):payloadLen])
+			size = s.size()
+		} else if damage == nil {
+			damage = fmt.Errorf("decrypt %s: segment %d is not authentic: %w", key, n, storage.ErrCorrupt)
+		}
+	}
+	return size, damage
+}
+
+// Size implements storage.Bucket: the length of the plain text. It reads the first segment.
+func (b *Bucket) Size(ctx context.Context, key string) (int64, error) {
+	return b.read(ctx, key, 0, make([]byte, 1))
+}
+
+// Delete implements storage.Bucket.
+func (b *Bucket) Delete(ctx context.Context, key string) error { return b.next.Delete(ctx, key) }
+
+// List implements storage.Bucket. Sizes are those of the encrypted objects; data keys are left out.
+func (b *Bucket) List(ctx context.Context, start, after string) iter.Seq2[storage.Object, error] {
+	return func(yield func(storage.Object, error) bool) {
+		for o, err := range b.next.List(ctx, start, after) {
+			if !strings.HasPrefix(o.Key, prefix) && !yield(o, err) {
+				return
+			}
+		}
+	}
+}

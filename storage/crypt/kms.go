@@ -1,0 +1,77 @@
+package crypt
+
+import (
+	"context"
+	"encoding/hex"
+	"fmt"
+	"strings"
+
+	"github.com/spokefs/spokefs/storage"
+)
+
+// KMS wraps data keys by master keys that it does not give away. It is asked once per data key and
+// process. Its errors are storage's: ErrUnavailable may be tried again. Calls may overlap.
+type KMS interface {
+	// Wrap encrypts a data key under the current master key, bound to label, into at most 4 KiB. master
+	// names that master key in at most 64 letters, digits and hyphens.
+	Wrap(ctx context.Context, key []byte, label string) (master string, wrapped []byte, err error)
+	// Unwrap is the reverse. ErrDenied: there is no such master key. ErrCorrupt: wrapped is not authentic.
+	Unwrap(ctx context.Context, master string, wrapped []byte, label string) ([]byte, error)
+}
+
+// MasterKeys is the KMS of a text, such as a file's: keys of 64 hexadecimal digits with white space
+// between them. The first wraps, all unwrap. The text is asked for at each use, so it may change.
+type MasterKeys func() (string, error)
+
+var _ KMS = MasterKeys(nil)
+
+// parse gives one key at least. Its errors show nothing of the text.
+func (m MasterKeys) parse() (keys [][]byte, err error) {
+	text, err := m()
+	if err != nil {
+		return nil, fmt.Errorf("master key: %w: %w", storage.ErrDenied, err)
+	}
+	for i, word := range strings.Fields(text) {
+		key, err := hex.DecodeString(word)
+		if err != nil || len(key) != keyLen {
+			return nil, fmt.Errorf("master key %d is not %d hexadecimal digits: %w", i+1, 2*keyLen, storage.ErrDenied)
+		}
+		keys = append(keys, key)
+	}
+	if len(keys) == 0 {
+		return nil, fmt.Errorf("the master key is empty: %w", storage.ErrDenied)
+	}
+	return keys, nil
+}
+
+func fingerprint(master []byte) string {
+	return hex.EncodeToString(derive(master, "spokefs fingerprint")[:8])
+}
+
+// Wrap implements KMS.
+func (m MasterKeys) Wrap(_ context.Context, key []byte, label string) (string, []byte, error) {
+	keys, err := m.parse()
+	if err != nil {
+		return "", nil, err
+	}
+	return fingerprint(keys[0]), newGCM(derive(keys[0], "spokefs wrap")).Seal(nil, nil, key, []byte(label)), nil
+}
+
+// Unwrap implements KMS.
+func (m MasterKeys) Unwrap(_ context.Context, master string, wrapped []byte, label string) ([]byte, error) {
+	keys, err := m.parse()
+	if err != nil {
+		return nil, err
+	}
+	for _, k := range keys {
+		if fingerprint(k) != master {
+			continue
+		}
+		key, err := newGCM(derive(k, "spokefs wrap")).Open(nil, nil, wrapped, []byte(label))
+		if err != nil {
+			return nil, fmt.Errorf("%w: %w", storage.ErrCorrupt, err)
+		}
+		return key, nil
+	}
+	return nil, fmt.Errorf("the master key with fingerprint %s is needed, and not among the %d given: %w", master, len(keys), storage.ErrDenied)
+}

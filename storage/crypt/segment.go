@@ -1,0 +1,69 @@
+package crypt
+
+import (
+	"crypto/aes"
+	"crypto/cipher"
+	"crypto/hkdf"
+	"crypto/sha256"
+	"encoding/binary"
+)
+
+// The format of docs/formats/encryption.md, in bytes.
+const (
+	magic      = "SPC\x01"
+	keyLen     = 32
+	segmentLen = 16 << 10
+	headLen    = 20
+	payloadLen = segmentLen - headLen - 12 - 16 // nonce and tag
+)
+
+// segment is segmentLen bytes of an object. Its head can be trusted once it has opened.
+type segment []byte
+
+func (s segment) known() bool   { return string(s[:4]) == magic }
+func (s segment) keyID() uint64 { return binary.BigEndian.Uint64(s[4:]) }
+func (s segment) size() int64   { return int64(binary.BigEndian.Uint64(s[12:])) }
+
+// open decrypts the nth segment of an object into the capacity of dst; false: it is not that.
+func (s segment) open(gcm cipher.AEAD, n int64, dst []byte) bool {
+	_, err := gcm.Open(dst[:0], nil, s[headLen:], associated(s, n))
+	return err == nil
+}
+
+// associated binds a segment to its head and its place.
+func associated(head []byte, n int64) []byte {
+	return binary.BigEndian.AppendUint64(head[:headLen:headLen], uint64(n))
+}
+
+// seal encrypts a whole object. The last segment is padded: a reader need not know where that is.
+func seal(gcm cipher.AEAD, keyID uint64, body []byte) []byte {
+	head := binary.BigEndian.AppendUint64([]byte(magic), keyID)
+	head = binary.BigEndian.AppendUint64(head, uint64(len(body)))
+	count := max(1, (len(body)+payloadLen-1)/payloadLen)
+	out := make([]byte, 0, count*segmentLen)
+	for n := range count {
+		plain := body[n*payloadLen:]
+		if len(plain) < payloadLen {
+			plain = append(make([]byte, 0, payloadLen), plain...)
+		}
+		out = gcm.Seal(append(out, head...), nil, plain[:payloadLen], associated(head, int64(n)))
+	}
+	return out
+}
+
+// derive makes a key for one purpose from a random secret.
+func derive(secret []byte, purpose string) []byte {
+	return must(hkdf.Expand(sha256.New, secret, purpose, keyLen))
+}
+
+func newGCM(key []byte) cipher.AEAD {
+	return must(cipher.NewGCMWithRandomNonce(must(aes.NewCipher(key))))
+}
+
+// must is for calls that fail only for a key length other than keyLen.
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
