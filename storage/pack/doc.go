@@ -14,8 +14,9 @@
 // # Fetching
 //
 // Blobs that lie near each other in a pack come with one ranged GET; recent packs are kept in a
-// bounded cache. What is handed out was verified against its Ref (A47).
+// bounded cache. A node comes with all that follow it. What is handed out was verified against its
+// Ref (A47); what fails that is read a second time.
 //
 // Store.Run owns the writers; a Fetch has its readers, which end with it. One mutex guards the
-// open pack, one the cache, one the random source; none is held across I/O of disk or network.
+// open pack, one each cache, one the random source; none is held across I/O of disk or network.
 package pack

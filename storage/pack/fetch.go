@@ -44,7 +44,7 @@ type place struct {
 type run []place
 
 // Fetch implements storage.Blobs.
-func (s *Store) Fetch(ctx context.Context, _ storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
+func (s *Store) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
 	return func(yield func(storage.Blob, error) bool) {
 		if err := ctx.Err(); err != nil {
 			yield(storage.Blob{}, err)
@@ -79,7 +79,7 @@ func (s *Store) Fetch(ctx context.Context, _ storage.Class, refs []storage.Ref) 
 				return
 			}
 		}
-		s.get(ctx, s.runs(places), yield)
+		s.get(ctx, c, s.runs(places), yield)
 	}
 }
 
@@ -111,7 +111,7 @@ type result struct {
 }
 
 // get reads runs, a few at a time, and yields their blobs.
-func (s *Store) get(ctx context.Context, runs []run, yield func(storage.Blob, error) bool) {
+func (s *Store) get(ctx context.Context, c storage.Class, runs []run, yield func(storage.Blob, error) bool) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -122,7 +122,7 @@ func (s *Store) get(ctx context.Context, runs []run, yield func(storage.Blob, er
 		wg.Go(func() {
 			for i := next.Add(1) - 1; int(i) < len(runs); i = next.Add(1) - 1 {
 				r := result{run: runs[i]}
-				r.data, r.err = s.read(ctx, r.run)
+				r.data, r.err = s.read(ctx, c, r.run)
 				select {
 				case results <- r:
 				case <-ctx.Done():
@@ -138,7 +138,11 @@ func (s *Store) get(ctx context.Context, runs []run, yield func(storage.Blob, er
 			for _, p := range r.run {
 				var b storage.Blob
 				var err error
-				if b, scratch, err = s.unpack(p, r, scratch); !yield(b, err) {
+				b, scratch, err = s.unpack(p, r, scratch)
+				if errors.Is(err, storage.ErrCorrupt) && !errors.Is(err, errGone) {
+					b, scratch, err = s.unpack(p, s.reread(ctx, p), scratch)
+				}
+				if !yield(b, err) {
 					return
 				}
 			}
@@ -169,26 +173,14 @@ func (s *Store) unpack(p place, r result, scratch []byte) (storage.Blob, []byte,
 	return b, scratch, nil
 }
 
-// read gives a run's bytes, from the cache or the bucket.
-func (s *Store) read(ctx context.Context, r run) ([]byte, error) {
-	first, end := r[0], int64(0)
-	for _, p := range r {
-		end = max(end, int64(p.Off)+int64(p.Len))
-	}
-	if body := s.cache.get(first.Key); int64(len(body)) >= end {
-		return body[first.Off:end], nil
-	}
-	if s.worth(first, end) {
-		if body := s.readWhole(ctx, first.Key, first.Size); body != nil {
-			return body[first.Off:end], nil
-		}
-	}
-	data := make([]byte, end-int64(first.Off))
-	err := s.deps.Bucket.Get(ctx, first.Key, int64(first.Off), data)
-	if errors.Is(err, storage.ErrNotExist) { // an indexed blob whose pack is gone
-		err = fmt.Errorf("pack %s is gone: %w", first.Key, storage.ErrCorrupt)
-	}
-	return data, err
+// reread reads a blob that did not verify once more, alone and past the caches: the damage may have
+// been on the way, or in a neighbour.
+func (s *Store) reread(ctx context.Context, p place) result {
+	s.cache.drop(p.Key)
+	s.tails.drop(p.Key)
+	r := result{run: run{p}}
+	r.data, r.err = s.ranged(ctx, p.Key, int64(p.Off), int64(p.Off)+int64(p.Len))
+	return r
 }
 
 // FetchRange implements storage.Blobs; nodes are fetched level by level.
@@ -276,146 +268,4 @@ func (f *ranger) chunks(extents []manifest.Extent) {
 			}
 		}
 	}
-}
-
-// flights are the packs that are being read whole.
-type flights struct {
-	mu   sync.Mutex // guards all
-	now  map[string]chan struct{}
-	seen map[string]bool // something larger was read of it
-}
-
-// worth says whether all of a pack should be read: much of it is wanted, or a reader that goes through
-// a large file comes to its beginning, or comes again.
-func (s *Store) worth(first place, end int64) bool {
-	want := int(end - int64(first.Off))
-	if want < s.cfg.Whole/8 || end > first.Size || first.Size > int64(2*s.cfg.Target) {
-		return false
-	}
-	f := &s.whole
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	again := f.seen[first.Key]
-	if f.seen == nil || len(f.seen) >= maxSeen {
-		f.seen = map[string]bool{}
-	}
-	f.seen[first.Key] = true
-	return again || want >= s.cfg.Whole || first.Off == headLen
-}
-
-// maxSeen bounds the packs that are remembered as read from.
-const maxSeen = 1024
-
-// maxWhole bounds the packs read whole at once, and so the memory.
-const maxWhole = 4
-
-// readWhole reads a pack into the cache, once for all who want it. Nil: it failed, or too many are
-// under way; the caller reads what it needs, and has its own error.
-func (s *Store) readWhole(ctx context.Context, key string, size int64) []byte {
-	f := &s.whole
-	f.mu.Lock()
-	if done := f.now[key]; done != nil {
-		f.mu.Unlock()
-		select {
-		case <-done:
-		case <-ctx.Done():
-		}
-		return s.cache.get(key)
-	}
-	if body := s.cache.get(key); body != nil || len(f.now) >= maxWhole {
-		f.mu.Unlock()
-		return body
-	}
-	if f.now == nil {
-		f.now = map[string]chan struct{}{}
-	}
-	done := make(chan struct{})
-	f.now[key] = done
-	f.mu.Unlock()
-	body := make([]byte, size)
-	err := s.deps.Bucket.Get(ctx, key, 0, body)
-	if err == nil {
-		s.cache.add(key, body)
-	}
-	f.mu.Lock()
-	delete(f.now, key)
-	f.mu.Unlock()
-	close(done)
-	if err != nil {
-		return nil
-	}
-	return body
-}
-
-// cache keeps the objects last written, or read whole: they are what is read next.
-type cache struct {
-	limit int
-
-	mu      sync.Mutex // guards all below; bodies do not change
-	objects []object   // oldest first
-	bytes   int
-}
-
-type object struct {
-	key  string
-	body []byte
-}
-
-func (c *cache) add(key string, body []byte) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.objects = append(c.objects, object{key, body})
-	c.bytes += cap(body)
-	for c.bytes > c.limit && len(c.objects) > 0 {
-		c.bytes -= cap(c.objects[0].body)
-		c.objects[0] = object{}
-		c.objects = c.objects[1:]
-	}
-}
-
-func (c *cache) get(key string) []byte {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for i := len(c.objects) - 1; i >= 0; i-- {
-		if c.objects[i].key == key {
-			return c.objects[i].body
-		}
-	}
-	return nil
-}
-
-// maxNodes is how many nodes each half of the cache of nodes keeps: 26 MiB at the most.
-const maxNodes = 2048
-
-// nodes keeps verified nodes: each range of a file needs those above it again.
-type nodes struct {
-	mu       sync.Mutex // guards all; blobs do not change
-	now, old map[storage.Ref]storage.Blob
-}
-
-func (c *nodes) get(r storage.Ref) (storage.Blob, bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if b, ok := c.now[r]; ok {
-		return b, true
-	}
-	b, ok := c.old[r]
-	if ok {
-		c.addLocked(b)
-	}
-	return b, ok
-}
-
-func (c *nodes) add(b storage.Blob) {
-	b.Data = slices.Clone(b.Data)
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.addLocked(b)
-}
-
-func (c *nodes) addLocked(b storage.Blob) {
-	if c.now == nil || len(c.now) >= maxNodes {
-		c.now, c.old = make(map[storage.Ref]storage.Blob), c.now
-	}
-	c.now[b.Ref] = b
 }

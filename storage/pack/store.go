@@ -63,7 +63,7 @@ type Config struct {
 	// of a large file is asked for next. An eighth of it will do at a pack's beginning, and the second
 	// time. Default 1 MiB.
 	Whole int
-	// Cache is how many bytes of recently written packs are kept. Default 64 MiB.
+	// Cache is how many bytes of recent packs are kept; a quarter more is for their nodes. Default 64 MiB.
 	Cache int
 	// Attempts at a PUT or a log entry before the pack is given up. Default 6.
 	Attempts int
@@ -120,9 +120,10 @@ type Store struct {
 
 	randMu sync.Mutex // guards deps.Rand, which need not allow overlapping calls
 
-	cache cache
-	whole flights
-	nodes nodes
+	cache   cache // packs last written, or read whole: they are what is read next
+	tails   cache // the nodes of packs
+	history history
+	nodes   nodes
 }
 
 var _ storage.Blobs = (*Store)(nil)
@@ -133,7 +134,7 @@ func New(cfg Config, deps Deps) *Store {
 	return &Store{
 		cfg: cfg, deps: deps,
 		queue: make(chan *batch, cfg.Writers+1), slots: make(chan struct{}, cfg.Writers+1), lone: make(chan struct{}, 1), ended: make(chan struct{}),
-		cache: cache{limit: cfg.Cache},
+		cache: cache{limit: cfg.Cache}, tails: cache{limit: cfg.Cache / 4},
 	}
 }
 
@@ -197,9 +198,9 @@ func (s *Store) write(ctx context.Context, b *batch) error {
 		return fmt.Errorf("pack %s: register: %w", key, err)
 	}
 	if err := s.try(ctx, func() error { return s.deps.Bucket.Put(ctx, key, body) }); err != nil {
-		return fmt.Errorf("pack %s: %w", key, err)
+		return fmt.Errorf("pack %s: %w", key, ofBucket(err))
 	}
-	s.cache.add(key, body)
+	s.cache.add(key, 0, body)
 	if err := s.try(ctx, func() error { return s.deps.Index.End(ctx, key, int64(len(body)), entries) }); err != nil {
 		return fmt.Errorf("pack %s: index: %w", key, err)
 	}

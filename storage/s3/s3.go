@@ -180,20 +180,27 @@ func (b *Bucket) Get(ctx context.Context, key string, off int64, p []byte) error
 	if err != nil {
 		return err
 	}
+	for n := 1; ; n++ { // the SDK does not try again once the body has begun
+		if broken, err := b.get(ctx, k, off, p); !broken || n >= b.cfg.Attempts {
+			return b.told("get", key, err)
+		}
+	}
+}
+
+// get is one GET; broken: its body ended early.
+func (b *Bucket) get(ctx context.Context, k *string, off int64, p []byte) (broken bool, err error) {
 	got, err := b.client.GetObject(ctx, &s3.GetObjectInput{
 		Bucket: &b.cfg.Bucket, Key: k, Range: aws.String(fmt.Sprintf("bytes=%d-%d", off, off+int64(len(p))-1)),
 	})
 	if err != nil {
-		return b.told("get", key, err)
+		return false, err
 	}
 	defer got.Body.Close()
 	if n := aws.ToInt64(got.ContentLength); n < int64(len(p)) {
-		return b.told("get", key, fmt.Errorf("%w: %d bytes at %d, want %d", errShort, n, off, len(p)))
+		return false, fmt.Errorf("%w: %d bytes at %d, want %d", errShort, n, off, len(p))
 	}
-	if _, err := io.ReadFull(got.Body, p); err != nil {
-		return b.told("read", key, err)
-	}
-	return nil
+	_, err = io.ReadFull(got.Body, p)
+	return err != nil, err
 }
 
 // Size implements storage.Bucket.
