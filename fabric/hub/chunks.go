@@ -147,7 +147,7 @@ func (b blobs) Put(ctx context.Context, c storage.Class, list []storage.Blob) er
 	n := b.n
 	n.uploads.begin(n.deps.Boot())
 	err := n.deps.Packs.PutFor(ctx, c, pack.Owner(b.id), list)
-	n.uploads.end(!errors.Is(err, storage.ErrUnavailable), n.deps.Boot())
+	n.uploads.end(!errors.Is(err, storage.ErrUnavailable) && !errors.Is(err, storage.ErrNoSpace), n.deps.Boot())
 	return err
 }
 

@@ -1,6 +1,7 @@
 package hub
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -39,6 +40,14 @@ type CollectConfig struct {
 	// Rounds is how often a collection marks again because something dead was named meanwhile.
 	// Default 8; then the next collection tries.
 	Rounds int
+	// DrainAfter is how long inline content rests before it moves into a pack, and the time between
+	// looks for it. Default 1 h: what is soon changed, or read elsewhere, is cheaper inline.
+	DrainAfter time.Duration
+	// DrainLeast is the size from which it moves, in bytes. Default 256: below it, its root and two
+	// records in the index would save little.
+	DrainLeast int
+	// MaxListed bounds the files to drain, and the blobs to heal, that are in memory. Default 1 M.
+	MaxListed int
 }
 
 // WithDefaults fills fields that are 0.
@@ -60,6 +69,9 @@ func (c CollectConfig) WithDefaults() CollectConfig {
 	if c.ScrubBytes == 0 {
 		c.ScrubBytes = 1 << 30
 	}
+	c.DrainAfter = cmp.Or(c.DrainAfter, time.Hour)
+	c.DrainLeast = cmp.Or(c.DrainLeast, 256)
+	c.MaxListed = cmp.Or(c.MaxListed, 1<<20)
 	if c.Rounds == 0 {
 		c.Rounds = 8
 	}
@@ -95,6 +107,8 @@ type Collector struct {
 	heard  fabric.Instant
 	closed bool
 	scrub  scrubbed
+
+	nextDrain fabric.Instant // Run's own
 }
 
 // NewCollector makes a Collector. It does nothing until Run, or until asked.
@@ -119,16 +133,29 @@ func (c *Collector) Run(ctx context.Context) error {
 			continue
 		}
 		if err := c.turn(ctx); err != nil && ctx.Err() == nil {
-			c.deps.Slog.Warn("the collection of garbage stopped, and goes on later", "err", err)
+			c.deps.Slog.Warn("the upkeep of the bucket stopped, and goes on later", "err", err)
 		}
 	}
 }
 
-// turn does what is due.
+// turn does what is due. One chore that fails does not hold up the others: a full bucket takes no
+// drain, and needs the collection.
 func (c *Collector) turn(ctx context.Context) error {
-	if err := c.Scrub(ctx); err != nil {
-		return err
+	return errors.Join(c.Scrub(ctx), c.drainIfDue(ctx), c.collectIfDue(ctx))
+}
+
+func (c *Collector) drainIfDue(ctx context.Context) error {
+	if c.deps.Boot() < c.nextDrain {
+		return nil
 	}
+	more, err := c.Drain(ctx)
+	if !more {
+		c.nextDrain = c.deps.Boot().Add(c.cfg.DrainAfter)
+	}
+	return err
+}
+
+func (c *Collector) collectIfDue(ctx context.Context) error {
 	if err := c.Reap(ctx); err != nil {
 		return err
 	}

@@ -278,7 +278,12 @@ func (w *writer) step() {
 		return
 	}
 	f := all[w.y.rng.IntN(len(all))]
-	switch w.y.rng.IntN(8) {
+	switch w.y.rng.IntN(9) {
+	case 8:
+		name := fmt.Sprint("s", w.y.rng.IntN(2))
+		if w.y.apply(&namespace.TakeSnapshot{Name: name, Root: fabric.RootIno}).Ops[0].Code == fabric.Exist {
+			w.y.apply(&namespace.DropSnapshot{Name: name}, &namespace.SweepSnapshot{Max: 1000})
+		}
 	case 0:
 		page, _ := namespace.ListByName(&w.y.kv, fabric.RootIno, "", 1)
 		w.do(&namespace.Remove{Dir: fabric.RootIno, Name: page[0].Name, Expect: namespace.Expect{Unchecked: true}})
@@ -286,7 +291,8 @@ func (w *writer) step() {
 		src := all[w.y.rng.IntN(len(all))]
 		w.do(&namespace.Clone{Dst: f.Ino, Base: f.Iver, Content: src.Content, Sources: []namespace.Source{{Ino: src.Ino, Iver: src.Iver}}})
 	case 2:
-		w.do(&namespace.Publish{Ino: f.Ino, Base: f.Iver, Content: namespace.Content{Inline: []byte{}}})
+		text := bytes.Repeat([]byte{byte(w.y.rng.IntN(12))}, 20) // a letter, once it is drained
+		w.do(&namespace.Publish{Ino: f.Ino, Base: f.Iver, Content: namespace.Content{Size: 20, Used: 20, Inline: text}})
 	case 3, 4:
 		w.edit(f)
 	default:
@@ -394,15 +400,15 @@ func newYard(t *testing.T, seed uint64, log slog.Handler) (*yard, *hub.Collector
 		y.clients = append(y.clients, w)
 	}
 	now := func() fabric.Instant { return fabric.Instant(y.clock) }
-	return y, hub.NewCollector(hub.CollectConfig{Batch: 1 + y.rng.IntN(5), Orphan: time.Hour}, hub.CollectDeps{
+	return y, hub.NewCollector(hub.CollectConfig{Batch: 1 + y.rng.IntN(5), Orphan: time.Hour, DrainAfter: 1, DrainLeast: 1}, hub.CollectDeps{
 		Log: y, State: y, Packs: y, Bucket: deletes{&y.bucket, y}, Hasher: y.hasher, Marks: &kv.Mem{},
 		Renewed: func() fabric.Instant { return now() + 1 }, Boot: now,
 		Wall: func() time.Time { return time.Unix(0, int64(y.clock)) }, Slog: slog.New(log),
 	})
 }
 
-// TestSimCollect: uploads, deduplicated and not, edits, clones, removals and fenced sessions race with
-// the collector at each of its steps; nothing that a file names is ever missing, and once all are
+// TestSimCollect: uploads, deduplicated and not, edits, clones, snapshots, removals and fenced sessions race with
+// drain and collector at each of its steps; nothing that a file names is ever missing, and once all are
 // quiet, everything else goes. SPOKEFS_SEED replays one seed, SPOKEFS_SEEDS says how many to run.
 func TestSimCollect(t *testing.T) {
 	first, n := uint64(1), uint64(5)
@@ -424,6 +430,9 @@ func TestSimCollect(t *testing.T) {
 					t.Fatal(err)
 				}
 				y.clock += time.Duration(y.rng.IntN(int(2 * time.Hour)))
+				if _, err := c.Drain(t.Context()); err != nil {
+					t.Fatal(err)
+				}
 				if err := c.Reap(t.Context()); err != nil {
 					t.Fatal(err)
 				}

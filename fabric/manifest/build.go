@@ -194,3 +194,14 @@ func Build(h *chunk.Hasher, size int64, extents []Extent) (Tree, error) {
 	}
 	return b.Done(), nil
 }
+
+// Single gives 1 to storage.MaxRaw bytes as one chunk under one node: what inline content becomes in a
+// pack. The chunk may share p's memory.
+func Single(h *chunk.Hasher, p []byte) (data, root storage.Blob) {
+	data = h.Seal(storage.Chunk, p, nil)
+	tree, err := Build(h, int64(len(p)), []Extent{{Len: int64(len(p)), Ref: data.Ref}})
+	if err != nil { // one extent that is all of the file
+		panic(err)
+	}
+	return data, tree.Nodes[0]
+}

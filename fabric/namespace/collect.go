@@ -322,24 +322,6 @@ func (m *machine) setPacks(o *SetPacks) OpResult {
 	return m.eachPack(o.Packs, o.State, func(p *Pack) bool { return p.State >= PackWhole && p.State <= PackBad })
 }
 
-// drain gives files whose content is inline the root that has the same bytes (A49): neither version
-// nor times move. Files that changed, or whose root is not the hub's, stay as they are.
-func (m *machine) drain(o *Drain) OpResult {
-	for _, f := range o.Files {
-		n, ok := getNode(m.v, f.Ino)
-		if ok && n.Type == fabric.TypeFile && n.Iver == f.Iver && n.Content.Inline != nil && Pinned(m.v, Hub, f.Root) {
-			c := Content{Size: n.Size, Used: n.Used, Root: f.Root}
-			if m.checkContent(&c) == fabric.OK {
-				m.store(n, c)
-			}
-		}
-	}
-	for _, f := range o.Files { // several may share a root
-		m.v.Delete(pinKey(Hub, f.Root))
-	}
-	return OpResult{}
-}
-
 func (m *machine) collect(o Op) OpResult {
 	switch o := o.(type) {
 	case *MarkBegin:

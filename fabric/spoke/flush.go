@@ -149,7 +149,7 @@ func (s *Spoke) moved(f *file) bool {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return !sameContent(&n.state.Content, &f.base)
+	return !s.sameContent(&n.state.Content, &f.base)
 }
 
 // offerTries is how often a content is offered whose root was not pinned any more. Each failure means

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/manifest"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/storage"
@@ -49,7 +50,7 @@ func (s *Spoke) ashore(ctx context.Context, f *file) error {
 	}
 	s.mu.Unlock()
 	f.mu.Lock()
-	same := there.Ino != 0 && there.Iver == f.iver && sameContent(&there.Content, &f.base)
+	same := there.Ino != 0 && there.Iver == f.iver && s.sameContent(&there.Content, &f.base)
 	if same {
 		f.adrift, f.urgent = false, true
 	}
@@ -70,6 +71,14 @@ func (s *Spoke) ashore(ctx context.Context, f *file) error {
 	return err
 }
 
-func sameContent(a, b *namespace.Content) bool {
+// sameContent also knows inline content after the hub has moved it into a pack (A49).
+func (s *Spoke) sameContent(a, b *namespace.Content) bool {
+	if len(b.Inline) > 0 {
+		a, b = b, a
+	}
+	if len(a.Inline) > 0 && a.Size == b.Size && !b.Root.IsZero() {
+		_, root := manifest.Single(s.hasher, a.Inline)
+		return root.Ref == b.Root
+	}
 	return a.Size == b.Size && a.Root == b.Root && (a.Inline == nil) == (b.Inline == nil) && bytes.Equal(a.Inline, b.Inline)
 }

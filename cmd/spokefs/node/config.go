@@ -78,6 +78,8 @@ type HubConfig struct {
 	// Lease is L: how long a spoke may serve what it holds without an answer; 5s to 60s. Default 15s.
 	Lease  Duration     `toml:"lease"`
 	Bucket BucketConfig `toml:"bucket"`
+	// Drain is how long a small file rests in the metadata before it moves into the bucket. Default 1h.
+	Drain Duration `toml:"drain"`
 	// Collect is the time between collections of garbage. Default 24h.
 	Collect Duration `toml:"collect"`
 	// Orphan is how long content that nothing names stays in the bucket, where undelete-pack can take it

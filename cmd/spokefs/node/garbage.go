@@ -25,7 +25,8 @@ func (h *Hub) collect(s *served, dir disk.Dir) error {
 	if err != nil {
 		return err
 	}
-	s.garbage = hub.NewCollector(hub.CollectConfig{Every: h.cfg.Collect.Duration, Orphan: h.cfg.Orphan.Duration}, hub.CollectDeps{
+	cfg := hub.CollectConfig{Every: h.cfg.Collect.Duration, Orphan: h.cfg.Orphan.Duration, DrainAfter: h.cfg.Drain.Duration}
+	s.garbage = hub.NewCollector(cfg, hub.CollectDeps{
 		Log: s.group.log, State: s.group.state, Packs: packs{s.packs}, Bucket: h.bucket, Prefix: packsOf(s.info),
 		Hasher: chunk.New(s.info.DigestKey), Marks: marks, Renewed: s.engine.Heard, Boot: boot, Wall: time.Now,
 		Slog: h.slog.With("namespace", s.info.Name),

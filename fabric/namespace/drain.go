@@ -1,0 +1,73 @@
+package namespace
+
+import (
+	"encoding/binary"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/kv"
+	"github.com/spokefs/spokefs/storage"
+)
+
+// Drainable lists files with at least least bytes of inline content that have not changed after a
+// time, at most limit of them: directory by directory, and by name in each. It reads all entries of
+// the namespace if there is such a file.
+func Drainable(v kv.View, least int, before fabric.Time, limit int) (inos []fabric.Ino) {
+	due := map[fabric.Ino]bool{}
+	for k, p := range v.Scan([]byte{keyInline}, []byte{keyInline + 1}) {
+		if len(due) == limit {
+			break
+		}
+		if len(p) < least {
+			continue
+		}
+		if a, ok := GetAttr(v, fabric.Ino(number(k[1:]))); ok && a.Nlink > 0 && a.Ctime <= before {
+			due[a.Ino] = true
+		}
+	}
+	for _, p := range v.Scan([]byte{keyDentry}, []byte{keyDentry + 1}) {
+		if len(due) == 0 {
+			break
+		}
+		if ino := fabric.Ino(number(p)); due[ino] {
+			delete(due, ino)
+			inos = append(inos, ino)
+		}
+	}
+	return inos
+}
+
+// drain gives files whose content is inline the root that has the same bytes (A49): neither version
+// nor times move. Files that changed, or whose root is not the hub's, stay as they are.
+func (m *machine) drain(o *Drain) OpResult {
+	for _, f := range o.Files {
+		n, ok := getNode(m.v, f.Ino)
+		if !ok || n.Type != fabric.TypeFile || n.Iver != f.Iver || n.Content.Inline == nil || !Pinned(m.v, Hub, f.Root) {
+			continue
+		}
+		if n.Content = (Content{Size: n.Size, Used: n.Used, Root: f.Root}); m.checkContent(&n.Content) != fabric.OK {
+			continue
+		}
+		// Snapshots that see the live inode follow it, and need no copy of the bytes. One that keeps
+		// an older inode may share the inline record.
+		v, key := m.raw, inoKey(keyInode, n.Ino)
+		for range m.v.Scan(keptKey(key, 0), keptKey(key, ^uint32(0))) {
+			v = m.v
+			break
+		}
+		v.Delete(inoKey(keyInline, n.Ino))
+		save(v, key, func(w *writer) { w.node(n) })
+	}
+	for _, f := range o.Files { // several may share a root
+		m.v.Delete(pinKey(Hub, f.Root))
+	}
+	return OpResult{}
+}
+
+// HubPins lists the blobs that the Hub has pinned.
+func HubPins(v kv.View) (refs []storage.Ref) {
+	from := sessionKey(keyPin, Hub)
+	for k, p := range v.Scan(from, after(from)) {
+		refs = append(refs, storage.Ref{Sum: [32]byte(k[len(from):]), Len: binary.BigEndian.Uint32(p)})
+	}
+	return refs
+}
