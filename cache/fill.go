@@ -247,6 +247,21 @@ func (s *Store) Take(b storage.Blob) error {
 	return nil
 }
 
+// Peek gives the bytes of a blob that is here and intact, else nil. It fetches nothing.
+func (s *Store) Peek(ref storage.Ref) ([]byte, storage.Kind) {
+	s.mu.Lock()
+	at := s.index[ref]
+	s.mu.Unlock()
+	if at == nil {
+		return nil, 0
+	}
+	raw := make([]byte, ref.Len)
+	if !s.hit(ref, raw, 0) {
+		return nil, 0
+	}
+	return raw, at.kind
+}
+
 // warming is one blob to fetch before it is asked for.
 type warming struct {
 	ref   storage.Ref

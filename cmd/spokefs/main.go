@@ -32,6 +32,7 @@ type cli struct {
 	Quota     quotaCmd     `cmd:"" help:"Limit namespaces and directories."`
 	Fsck      fsckCmd      `cmd:"" help:"Check the hub's metadata and its packs' index; prints each finding."`
 	GC        gcCmd        `cmd:"" name:"gc" help:"Explain every byte in the bucket, and collect garbage."`
+	Scrub     scrubCmd     `cmd:"" help:"Read and verify all packs of a namespace now, and heal the bad ones."`
 	Undelete  undeleteCmd  `cmd:"" name:"undelete-pack" help:"Take back packs that are condemned and not deleted yet."`
 	Version   versionCmd   `cmd:"" help:"Print the version."`
 }

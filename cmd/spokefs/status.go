@@ -45,8 +45,8 @@ func (c *statusCmd) Run(ctx context.Context) error {
 	}
 	table(rows)
 	for _, n := range s.Namespaces {
-		if n.BadPacks > 0 {
-			fmt.Printf("%s has lost %d packs in the bucket: the hub's log names the files\n", n.Name, n.BadPacks)
+		if n.Lost > 0 {
+			fmt.Printf("%s lacks %d blobs in the bucket: 'spokefs scrub --bad %[1]s' names the files\n", n.Name, n.Lost)
 		}
 	}
 	fmt.Printf("cache %s of %s, %d hits, %d misses, %d corrupt\n", size(s.Cache.Bytes), size(s.Cache.Limit), s.Cache.Hits, s.Cache.Misses, s.Cache.Corrupt)

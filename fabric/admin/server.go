@@ -55,6 +55,7 @@ func Handler(n Node) http.Handler {
 
 	collecting(mux, n)
 	encryption(mux, n)
+	scrubbing(mux, n)
 	files(mux, n)
 	snapshots(mux, n)
 	quotas(mux, n)

@@ -41,7 +41,8 @@ type Namespace struct {
 	Bytes    int64        `json:"dirty_bytes,omitempty"`
 	Parked   int          `json:"parked,omitempty"`
 	Scrubbed int64        `json:"scrubbed,omitempty"`  // hub: bytes of packs verified since it started
-	BadPacks int64        `json:"bad_packs,omitempty"` // hub: of them missing or damaged; the log names the files
+	BadPacks int64        `json:"bad_packs,omitempty"` // hub: of them missing or damaged
+	Lost     int64        `json:"lost,omitempty"`      // hub: blobs in use that are not healed yet
 	Usage    fabric.Usage `json:"usage"`
 }
 
@@ -134,6 +135,7 @@ type Node interface {
 	Fsck(ctx context.Context) ([]Problem, error)
 	Collector
 	Encryption
+	Scrubber
 	// Mount mounts a portal on a directory of this machine, which is made if it is not there;
 	// Unmount takes it away. They end with the node.
 	Mount(ctx context.Context, m Mount) error

@@ -127,22 +127,25 @@ func (b blobs) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) i
 	if len(refs) > storage.MaxBatch {
 		return failed(storage.ErrInvalid)
 	}
-	return b.n.deps.Packs.Fetch(ctx, c, refs)
+	return b.recovering(ctx, b.n.deps.Packs.Fetch(ctx, c, refs))
 }
 
 func (b blobs) FetchRange(ctx context.Context, c storage.Class, root storage.Ref, off, n int64) iter.Seq2[storage.Blob, error] {
 	if err := b.check(false); err != nil {
 		return failed(err)
 	}
-	return b.n.deps.Packs.FetchRange(ctx, c, root, off, n)
+	return b.recovering(ctx, b.n.deps.Packs.FetchRange(ctx, c, root, off, n))
 }
 
 func (b blobs) Put(ctx context.Context, c storage.Class, list []storage.Blob) error {
-	if err := b.check(true); err != nil {
+	if err := b.check(c != storage.Scrub); err != nil {
 		return err
 	}
 	if len(list) > storage.MaxBatch {
 		return storage.ErrInvalid
+	}
+	if c == storage.Scrub {
+		return b.takeBack(ctx, list)
 	}
 	n := b.n
 	n.uploads.begin(n.deps.Boot())

@@ -13,7 +13,6 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/collect"
 	"github.com/spokefs/spokefs/fabric/kv"
-	"github.com/spokefs/spokefs/fabric/manifest"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
@@ -89,6 +88,8 @@ type CollectDeps struct {
 	Marks  kv.View // its own, on disk: state.Scratch
 	// Renewed is the earliest moment at which one of the live sessions was last heard.
 	Renewed func() fabric.Instant
+	// Recover asks the nodes for blobs of bad packs: Namespace.Recover.
+	Recover func(ctx context.Context, refs []storage.Ref)
 	Boot    func() fabric.Instant
 	Wall    func() time.Time
 	Slog    *slog.Logger
@@ -104,9 +105,10 @@ type Collector struct {
 	busy sync.Mutex // held for one step: a collection, a look at what is due, a report
 	// heard is when this collector last knew that something was condemned, or began: sessions must
 	// be heard after it before anything is deleted.
-	heard  fabric.Instant
-	closed bool
-	scrub  scrubbed
+	heard   fabric.Instant
+	closed  bool
+	scrub   scrubbed
+	healing healing
 
 	nextDrain fabric.Instant // Run's own
 }
@@ -128,7 +130,8 @@ func (c *Collector) Run(ctx context.Context) error {
 		}
 		if _, ours, _ := c.deps.Log.Leading(); !ours {
 			c.busy.Lock()
-			c.heard = c.deps.Boot()
+			c.heard, c.scrub.begun, c.healing = c.deps.Boot(), false, healing{}
+			c.scrub.lost.Store(0)
 			c.busy.Unlock()
 			continue
 		}
@@ -141,7 +144,9 @@ func (c *Collector) Run(ctx context.Context) error {
 // turn does what is due. One chore that fails does not hold up the others: a full bucket takes no
 // drain, and needs the collection.
 func (c *Collector) turn(ctx context.Context) error {
-	return errors.Join(c.Scrub(ctx), c.drainIfDue(ctx), c.collectIfDue(ctx))
+	scrubErr := c.Scrub(ctx)
+	_, healErr := c.Heal(ctx)
+	return errors.Join(scrubErr, healErr, c.drainIfDue(ctx), c.collectIfDue(ctx))
 }
 
 func (c *Collector) drainIfDue(ctx context.Context) error {
@@ -294,14 +299,7 @@ func (c *Collector) follow(ctx context.Context, m *collect.Marker, unread func(e
 			return nil
 		}
 		for b, err := range c.deps.Packs.Fetch(ctx, storage.Scrub, nodes) {
-			var raw []byte
-			if err == nil {
-				raw, err = c.deps.Hasher.Verify(b, nil)
-			}
-			var sum manifest.Summary
-			if err == nil {
-				sum, err = manifest.Summarize(raw)
-			}
+			sum, err := c.summarize(b, err)
 			if err != nil {
 				if err := unread(fmt.Errorf("read node %s: %w", b.Ref, err)); err != nil {
 					return err

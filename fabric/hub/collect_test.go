@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"os"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -42,6 +43,7 @@ type yard struct {
 	quiet   bool // none may
 	hurt    bool // something is damaged, so files are
 	deleted int
+	asked   int // times that nodes were, for lost blobs
 }
 
 func (y *yard) apply(ops ...namespace.Op) namespace.Result {
@@ -402,7 +404,7 @@ func newYard(t *testing.T, seed uint64, log slog.Handler) (*yard, *hub.Collector
 	now := func() fabric.Instant { return fabric.Instant(y.clock) }
 	return y, hub.NewCollector(hub.CollectConfig{Batch: 1 + y.rng.IntN(5), Orphan: time.Hour, DrainAfter: 1, DrainLeast: 1}, hub.CollectDeps{
 		Log: y, State: y, Packs: y, Bucket: deletes{&y.bucket, y}, Hasher: y.hasher, Marks: &kv.Mem{},
-		Renewed: func() fabric.Instant { return now() + 1 }, Boot: now,
+		Renewed: func() fabric.Instant { return now() + 1 }, Boot: now, Recover: func(context.Context, []storage.Ref) { y.asked++ },
 		Wall: func() time.Time { return time.Unix(0, int64(y.clock)) }, Slog: slog.New(log),
 	})
 }
@@ -494,21 +496,8 @@ func (y *yard) settle(c *hub.Collector) {
 func TestScrubFindsAndHeals(t *testing.T) {
 	var log bytes.Buffer
 	y, c := newYard(t, 1, slog.NewTextHandler(&log, nil))
-	w := y.clients[0]
-	parts := map[string][]storage.Blob{}
-	upload := func(name string) {
-		page, _ := namespace.ListByName(&y.kv, fabric.RootIno, name, 1)
-		f, _ := namespace.GetInode(&y.kv, page[0].Inode.Ino)
-		for w.upload(f, parts[name], true); w.next != nil; {
-			next := w.next
-			w.next = nil
-			next()
-		}
-	}
 	for i, name := range []string{"a", "b", "c"} {
-		w.do(&namespace.Make{Dir: fabric.RootIno, Name: name, Spec: fabric.NodeSpec{Type: fabric.TypeFile, Mode: 0o666}})
-		parts[name] = []storage.Blob{y.hasher.Seal(storage.Chunk, bytes.Repeat([]byte{byte(i)}, 20), nil)}
-		upload(name)
+		y.publish(name, byte(i))
 	}
 	size, _ := y.bucket.Size(t.Context(), "pack2")
 	object := make([]byte, size)
@@ -528,10 +517,83 @@ func TestScrubFindsAndHeals(t *testing.T) {
 	if s := c.Scrubbed(); s.Bad != 1 || s.Bytes < 3*size || s.Bytes > 4*size {
 		t.Errorf("%+v of three packs with %d bytes", s, size)
 	}
+	for range 3 {
+		if left, err := c.Heal(t.Context()); err != nil || left.Blobs != 1 {
+			t.Errorf("left %+v, want the chunk and not its node: %v", left, err)
+		}
+	}
+	if n := strings.Count(log.String(), "files need packs"); n != 1 || y.asked < 3 {
+		t.Errorf("the index was read %d times while nodes were asked %d times", n, y.asked)
+	}
 	if p, _ := namespace.FindPack(&y.kv, "pack2"); p.State != namespace.PackBad || !strings.Contains(log.String(), "files=[/b]") {
 		t.Errorf("pack is %+v, log says %s", p, log.String())
 	}
-	upload("b")
+	again := y.hasher.Seal(storage.Chunk, bytes.Repeat([]byte{1}, 20), nil)
+	if w := y.clients[0]; len(w.missing(again.Ref)) == 1 { // a spoke asks about every blob that it has cut
+		y.put(w.id, []storage.Blob{again})
+	}
+	if left, err := c.Heal(t.Context()); err != nil || left.Blobs != 0 {
+		t.Errorf("left %+v: %v", left, err)
+	}
 	y.hurt = false
 	y.check()
+}
+
+// publish makes a file of chunks, each 20 times one byte, in one pack.
+func (y *yard) publish(name string, letters ...byte) {
+	w := y.clients[0]
+	w.do(&namespace.Make{Dir: fabric.RootIno, Name: name, Spec: fabric.NodeSpec{Type: fabric.TypeFile, Mode: 0o666}})
+	ino, _, _ := namespace.GetDentry(&y.kv, fabric.RootIno, name)
+	f, _ := namespace.GetInode(&y.kv, ino)
+	var parts []storage.Blob
+	for _, l := range letters {
+		parts = append(parts, y.hasher.Seal(storage.Chunk, bytes.Repeat([]byte{l}, 20), nil))
+	}
+	for w.upload(f, parts, true); w.next != nil; {
+		next := w.next
+		w.next = nil
+		next()
+	}
+}
+
+func TestScrubReadsEachPackOncePerPeriod(t *testing.T) {
+	for _, packs := range []int64{1, 2, 45} {
+		y, c := newYard(t, 1, slog.DiscardHandler)
+		for i := range packs {
+			y.publish(fmt.Sprint(i), byte(i))
+		}
+		total := int64(0)
+		for p := range namespace.Packs(&y.kv) {
+			total += p.Size
+		}
+		for range 61 {
+			if err := c.Scrub(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			y.clock += 24 * time.Hour
+		}
+		if got := c.Scrubbed().Bytes; got != 2*total {
+			t.Errorf("%d bytes read in two periods of %d packs with %d", got, packs, total)
+		}
+	}
+}
+
+// A44: what lives in three thin packs goes into one, and no file notices.
+func TestThinPacksBecomeOne(t *testing.T) {
+	y, c := newYard(t, 1, slog.DiscardHandler)
+	for i := byte(0); i < 30; i += 10 {
+		y.publish(fmt.Sprint(i), i, i+1, i+2, i+3, i+4)
+		y.publish(fmt.Sprint(i), i)
+	}
+	before := y.files()
+	y.settle(c)
+	keys := map[string]bool{}
+	for _, f := range y.files() {
+		chunks, _ := y.content(f.Content.Root)
+		l, _ := namespace.Locate(&y.kv, chunks[0])
+		keys[l.Key] = true
+	}
+	if len(keys) != 1 || y.deleted != 3 || !reflect.DeepEqual(before, y.files()) {
+		t.Errorf("chunks are in %v, %d packs deleted; files %+v became %+v", keys, y.deleted, before, y.files())
+	}
 }

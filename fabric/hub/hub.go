@@ -67,6 +67,8 @@ type Config struct {
 	MaxLockWaits int
 	// Turn is how long a lock is kept for who has waited for it. Default 2 s: a far node answers in less.
 	Turn time.Duration
+	// RecoverWait is how long a read waits for nodes to bring a blob that the bucket has lost. Default 5 s.
+	RecoverWait time.Duration
 	// Races is how often a request that raced with changes starts over. Default 32.
 	Races int
 }
@@ -101,6 +103,9 @@ func (c Config) WithDefaults() Config {
 	set(&c.MaxMessages, 64<<10)
 	set(&c.Races, 32)
 	set(&c.MaxLockWaits, 8192)
+	if c.RecoverWait == 0 {
+		c.RecoverWait = 5 * time.Second
+	}
 	if c.Turn == 0 {
 		c.Turn = 2 * time.Second
 	}

@@ -59,6 +59,7 @@ type world struct {
 	state *state
 	hub   *hub.Namespace
 
+	bucket mem.Bucket
 	hasher *chunk.Hasher
 	start  time.Time
 	bg     sync.WaitGroup // ends with ctx
@@ -74,8 +75,8 @@ func run(t *testing.T, cfg model.Config, f func(w *world)) {
 		w.start = start
 		log := &slowLog{Log: w.log, rng: rand.New(rand.NewPCG(cfg.Seed, 3))}
 		w.hasher = chunk.New([32]byte{1})
-		packs := pack.New(pack.Config{Namespace: "n", Incarnation: "t"}, pack.Deps{
-			Bucket: &mem.Bucket{}, Index: hub.NewIndex(log, st, time.Now), Hasher: w.hasher, Wall: time.Now,
+		packs := pack.New(pack.Config{Namespace: "n", Incarnation: "t", Cache: 1}, pack.Deps{
+			Bucket: &w.bucket, Index: hub.NewIndex(log, st, time.Now), Hasher: w.hasher, Wall: time.Now,
 			Rand: chance{rand.NewChaCha8([32]byte{1, byte(cfg.Seed)})}})
 		w.hub = hub.New(hub.Config{}, hub.Deps{
 			Log: log, State: st, Packs: packs, Rand: chance{rand.NewChaCha8([32]byte{byte(cfg.Seed)})},

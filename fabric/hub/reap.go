@@ -139,21 +139,6 @@ func (c *Collector) delete(ctx context.Context, key string) error {
 	return err
 }
 
-// Rewrite lets the next collection copy all packs that are in use now, as if they were thin.
-func (c *Collector) Rewrite(ctx context.Context) error {
-	end, err := c.begin()
-	if err != nil {
-		return err
-	}
-	defer end()
-	for part := range slices.Chunk(c.packs(namespace.PackWhole, namespace.PackWhole), c.cfg.Batch) {
-		if _, err := c.propose(ctx, &namespace.SetPacks{Packs: numbers(part), State: namespace.PackWorn}); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // packs lists, by their numbers, those whose state is from first to last.
 func (c *Collector) packs(first, last namespace.PackState) (out []namespace.Pack) {
 	c.view(func(v kv.View) {
@@ -166,48 +151,24 @@ func (c *Collector) packs(first, last namespace.PackState) (out []namespace.Pack
 	return out
 }
 
-// compact copies what is alive in packs that hold little of it (A44). A worn pack's locations give way
-// to those of the copies; the next collection finds it empty.
-func (c *Collector) compact(ctx context.Context, m *collect.Marker, thin []namespace.Pack) error {
-	for _, p := range thin {
-		if p.State == namespace.PackWhole {
-			if _, err := c.propose(ctx, &namespace.SetPacks{Packs: []uint64{p.Number}, State: namespace.PackWorn}); err != nil {
-				return err
-			}
-		}
-		err := c.copyLive(ctx, m, p)
-		if errors.Is(err, storage.ErrCorrupt) || errors.Is(err, storage.ErrNotExist) {
-			err = c.verify(ctx, p) // says so, and the next collection saves what is good
+// Confirm ends the caution after a restore (A46). The packs that the lost hub wrote after its backup are
+// registered as uploads that nobody finished, so that they go as those do.
+func (c *Collector) Confirm(ctx context.Context, anywhere Log) error {
+	restored := false
+	c.view(func(v kv.View) { restored = namespace.Restored(v) != 0 })
+	if !restored {
+		return nil
+	}
+	for o, err := range c.deps.Bucket.List(ctx, c.deps.Prefix+"/", "") {
+		known := false
+		c.view(func(v kv.View) { _, known = namespace.FindPack(v, o.Key) })
+		if err == nil && !known && pack.IsKey(o.Key) {
+			_, err = own(ctx, anywhere, c.deps.Wall(), &namespace.PackBegin{Key: o.Key})
 		}
 		if err != nil {
-			return fmt.Errorf("compact: %w", err)
-		}
-	}
-	return nil
-}
-
-func (c *Collector) copyLive(ctx context.Context, m *collect.Marker, p namespace.Pack) error {
-	object := make([]byte, p.Size)
-	err := c.deps.Bucket.Get(ctx, p.Key, 0, object)
-	var blobs []storage.Blob
-	if err == nil {
-		blobs, err = c.good(object)
-	}
-	if err != nil && p.State != namespace.PackBad { // scrub looks at it; of a bad pack this saves what is good
-		return fmt.Errorf("pack %s: %w", p.Key, err)
-	}
-	var live []storage.Blob
-	c.view(func(v kv.View) {
-		for _, b := range blobs {
-			if l, ok := namespace.Locate(v, b.Ref); ok && l.Key == p.Key && m.Alive(namespace.SumOf(b.Ref)) {
-				live = append(live, b)
-			}
-		}
-	})
-	for part := range slices.Chunk(live, storage.MaxBatch) {
-		if err := c.deps.Packs.PutFor(ctx, storage.Scrub, pack.Owner{}, part); err != nil {
 			return err
 		}
 	}
-	return nil
+	_, err := own(ctx, anywhere, c.deps.Wall(), &namespace.Confirm{})
+	return err
 }

@@ -28,7 +28,7 @@ type Report struct {
 	Packs [collect.Finish + 1]Tally // by their fate
 	// Unknown objects are under the namespace's keys and registered nowhere.
 	Unknown Tally
-	// Keys names some of the unknown objects, and Missing some of the packs that are not in the
+	// Keys names some of the unknown objects, and Missing some of the packs in use that are not in the
 	// bucket, at most maxNamed each.
 	Keys, Missing []string
 	MissingPacks  int
@@ -82,7 +82,7 @@ func (c *Collector) Report(ctx context.Context) (*Report, error) {
 			r.Packs[collect.Judge(rules, next, c.now(), &p, u)].add(o.Size, u.LiveBytes)
 		}
 		for p := range namespace.Packs(v) {
-			if !there[p.Number] && p.State >= namespace.PackWhole && p.State < namespace.PackCondemned {
+			if !there[p.Number] && p.State >= namespace.PackWhole && p.State < namespace.PackCondemned && uses[p.Number].Live > 0 {
 				if r.MissingPacks++; len(r.Missing) < maxNamed {
 					r.Missing = append(r.Missing, p.Key)
 				}

@@ -2,15 +2,11 @@ package hub
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"slices"
+	"sort"
 	"sync/atomic"
 	"time"
 
-	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/fabric/collect"
-	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/pack"
@@ -21,20 +17,23 @@ import (
 
 // scrubbed is what scrub did since the Collector started.
 type scrubbed struct {
-	last  uint64 // pack number; 0: not begun. The rest is read without a lock
-	bytes atomic.Int64
-	bad   atomic.Int64
+	begun bool
+	round int64  // the period that it is in
+	last  uint64 // pack number
+
+	bytes, bad, lost atomic.Int64 // read without a lock
 }
 
 // Scrubbed is how far scrub is.
 type Scrubbed struct {
 	Bytes int64 // read since this node started
 	Bad   int64 // packs found missing or damaged since then
+	Lost  int64 // blobs in use that are not healed yet
 }
 
 // Scrubbed tells how far scrub is.
 func (c *Collector) Scrubbed() Scrubbed {
-	return Scrubbed{c.scrub.bytes.Load(), c.scrub.bad.Load()}
+	return Scrubbed{c.scrub.bytes.Load(), c.scrub.bad.Load(), c.scrub.lost.Load()}
 }
 
 // Scrub reads and verifies the packs that are due since the last call, within a budget of bytes. What
@@ -45,73 +44,105 @@ func (c *Collector) Scrub(ctx context.Context) error {
 		return err
 	}
 	defer end()
-	var all []namespace.Pack
-	c.view(func(v kv.View) {
-		for p := range namespace.Packs(v) {
-			if p.State >= namespace.PackWhole && p.State <= namespace.PackBad {
-				all = append(all, p)
-			}
-		}
-	})
+	all := c.packs(namespace.PackWhole, namespace.PackBad)
 	if len(all) == 0 {
 		return nil
 	}
-	slices.SortFunc(all, func(a, b namespace.Pack) int { return int(int64(a.Number) - int64(b.Number)) })
-	at := float64(time.Duration(c.now())%c.cfg.ScrubEvery) / float64(c.cfg.ScrubEvery)
-	due := all[int(at*float64(len(all)))].Number
-	if c.scrub.last == 0 {
-		c.scrub.last = due
+	now := time.Duration(c.now())
+	round := int64(now / c.cfg.ScrubEvery)
+	due := int(float64(now%c.cfg.ScrubEvery) / float64(c.cfg.ScrubEvery) * float64(len(all)-1))
+	s := &c.scrub
+	if !s.begun {
+		s.begun, s.round, s.last = true, round, all[due].Number
 	}
-	budget := c.cfg.ScrubBytes
-	for _, p := range fromTo(all, c.scrub.last, due) {
-		if budget -= p.Size; budget < 0 {
-			c.deps.Slog.Warn("scrub does not keep up: more than its budget is due", "pack", p.Number, "due", due)
+	for budget := c.cfg.ScrubBytes; ; {
+		next := after(all, s.last)
+		if next == len(all) && s.round < round {
+			s.round, s.last, next = round, 0, 0
+		}
+		if next > due && s.round >= round {
 			return nil
 		}
-		if err := c.verify(ctx, p); err != nil {
+		p := all[next]
+		if budget <= 0 {
+			c.deps.Slog.Warn("scrub does not keep up: more than its budget is due", "pack", p.Number, "due", all[due].Number)
+			return nil
+		}
+		if _, _, err := c.verify(ctx, p, namespace.PackWhole); err != nil {
 			return err
 		}
-		c.scrub.last = p.Number
+		s.last, budget = p.Number, budget-p.Size
 	}
-	return nil
 }
 
-// fromTo gives the packs after last up to due, around the end if due is before last.
-func fromTo(all []namespace.Pack, last, due uint64) []namespace.Pack {
-	after := func(n uint64) int {
-		return slices.IndexFunc(append(slices.Clone(all), namespace.Pack{Number: ^uint64(0)}), func(p namespace.Pack) bool { return p.Number > n })
-	}
-	if due >= last {
-		return all[after(last):after(due)]
-	}
-	return append(slices.Clone(all[after(last):]), all[:after(due)]...)
+// after is the place of the first pack with a greater number.
+func after(all []namespace.Pack, number uint64) int {
+	return sort.Search(len(all), func(i int) bool { return all[i].Number > number })
 }
 
-// verify reads one pack, and logs what became of it.
-func (c *Collector) verify(ctx context.Context, p namespace.Pack) error {
+// Verified is what one call of Verify did.
+type Verified struct {
+	Last       uint64   // number of the pack after which the next call goes on
+	Read, Left int64    // bytes
+	Bad        []string // keys
+}
+
+// Verify is scrub out of turn: it reads the packs after last, ScrubBytes of them.
+func (c *Collector) Verify(ctx context.Context, last uint64, onlyBad bool) (v Verified, err error) {
+	end, err := c.begin()
+	if err != nil {
+		return v, err
+	}
+	defer end()
+	all := c.packs(namespace.PackWhole, namespace.PackBad)
+	for _, p := range all[after(all, last):] {
+		if onlyBad && p.State != namespace.PackBad {
+			continue
+		}
+		if v.Read >= c.cfg.ScrubBytes {
+			v.Left += p.Size
+			continue
+		}
+		_, bad, err := c.verify(ctx, p, namespace.PackWhole)
+		if err != nil {
+			return v, err
+		}
+		if v.Last, v.Read = p.Number, v.Read+p.Size; bad {
+			v.Bad = append(v.Bad, p.Key)
+		}
+	}
+	return v, nil
+}
+
+// verify reads one pack, gives its intact blobs, and logs that it is bad, or else in the state ifGood;
+// a worn one stays worn. An error says nothing of the pack.
+func (c *Collector) verify(ctx context.Context, p namespace.Pack, ifGood namespace.PackState) (blobs []storage.Blob, bad bool, err error) {
 	object := make([]byte, p.Size)
-	err := c.deps.Bucket.Get(ctx, p.Key, 0, object)
-	if err == nil {
-		_, err = c.good(object)
+	for range 2 { // the damage may have been on the way
+		if err = c.deps.Bucket.Get(ctx, p.Key, 0, object); err == nil {
+			blobs, err = c.good(object)
+		}
+		if bad = damaged(err); !bad {
+			break
+		}
+	}
+	if err != nil && !bad {
+		return nil, false, err
 	}
 	c.scrub.bytes.Add(p.Size)
-	switch bad := errors.Is(err, storage.ErrNotExist) || errors.Is(err, storage.ErrCorrupt); {
-	case err != nil && !bad:
-		return err // the bucket cannot be reached: that says nothing of the pack
+	state := ifGood
+	switch {
 	case bad && p.State != namespace.PackBad:
+		state = namespace.PackBad
 		c.scrub.bad.Add(1)
-		if _, err := c.propose(ctx, &namespace.SetPacks{Packs: []uint64{p.Number}, State: namespace.PackBad}); err != nil {
-			return err
-		}
-		paths, more := c.needing(ctx, p.Number)
-		c.deps.Slog.Error("a pack is missing or damaged: files need it. It is healed by whoever writes the same content again; or bring the object back, from a version or a copy of the bucket",
-			"pack", p.Key, "err", err, "files", paths, "more", more)
-	case !bad && p.State == namespace.PackBad:
+		c.deps.Slog.Error("a pack is missing or damaged", "pack", p.Key, "err", err)
+	case bad, p.State == ifGood, p.State == namespace.PackWorn:
+		return blobs, bad, nil
+	case p.State == namespace.PackBad:
 		c.deps.Slog.Info("a pack is good again", "pack", p.Key)
-		_, err := c.propose(ctx, &namespace.SetPacks{Packs: []uint64{p.Number}, State: namespace.PackWhole})
-		return err
 	}
-	return nil
+	_, err = c.propose(ctx, &namespace.SetPacks{Packs: []uint64{p.Number}, State: state})
+	return blobs, bad, err
 }
 
 // good gives the blobs of an object that are what their refs say; the error is for the others.
@@ -134,35 +165,4 @@ func (c *Collector) good(object []byte) (blobs []storage.Blob, bad error) {
 		blobs = append(blobs, b)
 	}
 	return blobs, bad
-}
-
-// needing names files that need a pack, at most maxNamed; more says that there are others.
-func (c *Collector) needing(ctx context.Context, number uint64) (paths []string, more bool) {
-	m := collect.NewMarker(c.deps.Marks)
-	// What cannot be read is in the pack itself, or in another that scrub will find.
-	_ = c.markRoots(ctx, m, func(error) error { return nil })
-	c.view(func(v kv.View) {
-		lost := map[namespace.Sum]bool{}
-		for b := range namespace.Index(v) {
-			if b.Pack == number {
-				lost[b.Sum] = true
-			}
-		}
-		collect.Above(c.deps.Marks, lost)
-		inos := map[fabric.Ino]bool{}
-		for r := range namespace.Roots(v) {
-			if r.Ino == 0 || !lost[namespace.SumOf(r.Ref)] {
-				continue
-			}
-			if more = len(inos) == maxNamed; more {
-				break
-			}
-			inos[fabric.Ino(r.Ino)] = true
-		}
-		for _, p := range namespace.Paths(v, inos) {
-			paths = append(paths, p)
-		}
-	})
-	slices.Sort(paths)
-	return paths, more
 }

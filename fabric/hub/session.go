@@ -358,6 +358,9 @@ func (s *Session) Close(context.Context) error {
 // send queues a message for the stream; mu is held. A notice is left out where there are many: a
 // recall must not be lost for it.
 func (s *Session) send(m rights.Message) {
+	if _, large := m.(*rights.Plea); large && len(s.messages) >= maxPleas {
+		return
+	}
 	if _, notice := m.(*rights.Waiting); notice && len(s.messages) >= s.n.cfg.MaxMessages/2 {
 		return
 	}

@@ -13,6 +13,7 @@ import (
 // come again then.
 func (s *Spoke) events(ss *session) {
 	var pause time.Duration
+	donations := make(chan struct{}, maxDonations)
 	for ss.ctx.Err() == nil {
 		s.sayAll() // the hub may have a new leader
 		for m, err := range ss.link.Hub.Events(ss.ctx) {
@@ -23,6 +24,8 @@ func (s *Spoke) events(ss *session) {
 			switch m := m.(type) {
 			case *rights.Recall:
 				s.recall(ss, *m)
+			case *rights.Plea:
+				s.wanted(ss, m, donations)
 			case *rights.Turn:
 				s.turn(m.Ino, m.Kind, m.Owner)
 			}

@@ -94,6 +94,8 @@ func putMessage(m rights.Message) *pb.Event {
 		return &pb.Event{Message: &pb.Event_Waiting{Waiting: uint64(m.Ino)}}
 	case *rights.Push:
 		return &pb.Event{Message: &pb.Event_Push{Push: uint64(m.Ino)}}
+	case *rights.Plea:
+		return &pb.Event{Message: &pb.Event_Plea{Plea: m.Refs}}
 	case *rights.Turn:
 		return &pb.Event{Message: &pb.Event_Turn{Turn: &pb.Turn{Ino: uint64(m.Ino), Kind: uint32(m.Kind), Owner: m.Owner}}}
 	}
@@ -115,6 +117,8 @@ func getMessage(e *pb.Event) rights.Message {
 		return &rights.Waiting{Ino: fabric.Ino(m.Waiting)}
 	case *pb.Event_Push:
 		return &rights.Push{Ino: fabric.Ino(m.Push)}
+	case *pb.Event_Plea:
+		return &rights.Plea{Refs: m.Plea}
 	case *pb.Event_Turn:
 		return &rights.Turn{Ino: fabric.Ino(m.Turn.GetIno()), Kind: getLockKind(m.Turn.GetKind()), Owner: m.Turn.GetOwner()}
 	}

@@ -100,7 +100,7 @@ func TestEvents(t *testing.T) {
 	w := newWorld(t, Config{})
 	c, s := w.connect(t), w.hub.session
 	s.events = []rights.Message{&rights.Recall{Ino: 5, Kind: rights.Shared, Seq: 6, Term: 3, Name: "x\xff"}, &rights.Waiting{Ino: 7}, &rights.Push{Ino: 8},
-		&rights.Turn{Ino: 9, Kind: fabric.LockPosix, Owner: 1 << 63}}
+		&rights.Turn{Ino: 9, Kind: fabric.LockPosix, Owner: 1 << 63}, &rights.Plea{Refs: storage.Ref{Len: 1}.Append(nil)}}
 	var got []rights.Message
 	for m, err := range c.Events(t.Context()) {
 		if err != nil {

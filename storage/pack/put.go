@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric/manifest"
@@ -257,6 +258,11 @@ func (s *Store) key() (string, error) {
 	}
 	return fmt.Sprintf("%s/%02x/%s-%s", s.cfg.Namespace, id[15], ulid(id), s.cfg.Incarnation), nil
 }
+
+var keyForm = regexp.MustCompile(`/[0-9a-f]{2}/[0-9A-Z]{26}-\w+$`)
+
+// IsKey says whether a key has the form that those of packs have.
+func IsKey(key string) bool { return keyForm.MatchString(key) }
 
 // ulid writes 128 bits as 26 characters of five: two zero bits come first.
 func ulid(id [16]byte) string {

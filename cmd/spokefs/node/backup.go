@@ -1,17 +1,21 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"path"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/consensus"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/state"
 	"github.com/spokefs/spokefs/fabric/system"
@@ -97,16 +101,17 @@ func (s *saver) save(ctx context.Context) (string, error) {
 	return name, h.everywhere(ctx, &namespace.Saved{Oldest: fabric.Time(oldest.UnixNano())})
 }
 
+// allServed lists the namespaces at work, by name.
+func (h *Hub) allServed() []*served {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return slices.SortedFunc(maps.Values(h.served), func(a, b *served) int { return cmp.Compare(a.info.Name, b.info.Name) })
+}
+
 // everywhere commits an op in each namespace.
 func (h *Hub) everywhere(ctx context.Context, op namespace.Op) error {
-	h.mu.Lock()
-	var all []*served
-	for _, s := range h.served {
-		all = append(all, s)
-	}
-	h.mu.Unlock()
 	c := namespace.Command{Wall: wall(), Ops: []namespace.Op{op}}
-	for _, s := range all {
+	for _, s := range h.allServed() {
 		if _, err := s.group.propose(ctx, namespace.AppendCommand(nil, &c)); err != nil {
 			return err
 		}
@@ -231,5 +236,13 @@ func (p *Process) Confirm(ctx context.Context) error {
 	if err := p.onlyHub("confirm"); err != nil {
 		return err
 	}
-	return p.hub.everywhere(ctx, &namespace.Confirm{})
+	for _, s := range p.hub.allServed() {
+		if err := s.group.sync(ctx); err != nil {
+			return err
+		}
+		if err := s.garbage.Confirm(ctx, consensus.Anywhere{Log: s.group.log}); err != nil {
+			return named(s.info.Name, err)
+		}
+	}
+	return nil
 }

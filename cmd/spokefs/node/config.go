@@ -80,6 +80,10 @@ type HubConfig struct {
 	Bucket BucketConfig `toml:"bucket"`
 	// Drain is how long a small file rests in the metadata before it moves into the bucket. Default 1h.
 	Drain Duration `toml:"drain"`
+	// Scrub is the time in which every pack is read and verified. Default 720h.
+	Scrub Duration `toml:"scrub"`
+	// ScrubBudget is how much that may read in a minute, per namespace. Default 1GiB.
+	ScrubBudget Size `toml:"scrub_budget"`
 	// Collect is the time between collections of garbage. Default 24h.
 	Collect Duration `toml:"collect"`
 	// Orphan is how long content that nothing names stays in the bucket, where undelete-pack can take it

@@ -25,11 +25,12 @@ func (h *Hub) collect(s *served, dir disk.Dir) error {
 	if err != nil {
 		return err
 	}
-	cfg := hub.CollectConfig{Every: h.cfg.Collect.Duration, Orphan: h.cfg.Orphan.Duration, DrainAfter: h.cfg.Drain.Duration}
+	cfg := hub.CollectConfig{Every: h.cfg.Collect.Duration, Orphan: h.cfg.Orphan.Duration, DrainAfter: h.cfg.Drain.Duration,
+		ScrubEvery: h.cfg.Scrub.Duration, ScrubBytes: h.cfg.ScrubBudget.Bytes}
 	s.garbage = hub.NewCollector(cfg, hub.CollectDeps{
 		Log: s.group.log, State: s.group.state, Packs: packs{s.packs}, Bucket: h.bucket, Prefix: packsOf(s.info),
 		Hasher: chunk.New(s.info.DigestKey), Marks: marks, Renewed: s.engine.Heard, Boot: boot, Wall: time.Now,
-		Slog: h.slog.With("namespace", s.info.Name),
+		Recover: s.engine.Recover, Slog: h.slog.With("namespace", s.info.Name),
 	})
 	h.done.Go(func() {
 		s.garbage.Run(h.ctx)
@@ -84,4 +85,24 @@ func (p *Process) Undelete(ctx context.Context, u admin.Undelete) (int, error) {
 		return 0, err
 	}
 	return s.garbage.Undelete(ctx, u.Packs)
+}
+
+// Verify implements admin.Node.
+func (p *Process) Verify(ctx context.Context, step admin.ScrubStep) (admin.Verified, error) {
+	s, err := p.led(ctx, "scrub", step.Namespace)
+	if err != nil {
+		return admin.Verified{}, err
+	}
+	v, err := s.garbage.Verify(ctx, step.After, step.OnlyBad)
+	return admin.Verified(v), err
+}
+
+// Heal implements admin.Node.
+func (p *Process) Heal(ctx context.Context, name string) (admin.Damage, error) {
+	s, err := p.led(ctx, "scrub", name)
+	if err != nil {
+		return admin.Damage{}, err
+	}
+	d, err := s.garbage.Heal(ctx)
+	return admin.Damage(d), err
 }

@@ -85,7 +85,7 @@ func (h *Hub) describe(n *admin.Namespace) {
 		n.Sessions = append(n.Sessions, s.Node)
 	}
 	scrubbed := served.garbage.Scrubbed()
-	n.Scrubbed, n.BadPacks = scrubbed.Bytes, scrubbed.Bad
+	n.Scrubbed, n.BadPacks, n.Lost = scrubbed.Bytes, scrubbed.Bad, scrubbed.Lost
 	v, done := served.group.state.View()
 	defer done()
 	n.Usage = namespace.Usage(v, fabric.RootIno)

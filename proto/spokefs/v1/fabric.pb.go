@@ -1521,6 +1521,7 @@ type Event struct {
 	//	*Event_Waiting
 	//	*Event_Push
 	//	*Event_Turn
+	//	*Event_Plea
 	Message       isEvent_Message `protobuf_oneof:"message"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1599,6 +1600,15 @@ func (x *Event) GetTurn() *Turn {
 	return nil
 }
 
+func (x *Event) GetPlea() []byte {
+	if x != nil {
+		if x, ok := x.Message.(*Event_Plea); ok {
+			return x.Plea
+		}
+	}
+	return nil
+}
+
 type isEvent_Message interface {
 	isEvent_Message()
 }
@@ -1619,6 +1629,10 @@ type Event_Turn struct {
 	Turn *Turn `protobuf:"bytes,4,opt,name=turn,proto3,oneof"`
 }
 
+type Event_Plea struct {
+	Plea []byte `protobuf:"bytes,9,opt,name=plea,proto3,oneof"` // refs of blobs that the bucket has lost
+}
+
 func (*Event_Recall) isEvent_Message() {}
 
 func (*Event_Waiting) isEvent_Message() {}
@@ -1626,6 +1640,8 @@ func (*Event_Waiting) isEvent_Message() {}
 func (*Event_Push) isEvent_Message() {}
 
 func (*Event_Turn) isEvent_Message() {}
+
+func (*Event_Plea) isEvent_Message() {}
 
 type Lock struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2618,12 +2634,13 @@ const file_spokefs_v1_fabric_proto_rawDesc = "" +
 	"\x04kind\x18\x02 \x01(\rR\x04kind\x12\x10\n" +
 	"\x03seq\x18\x03 \x01(\x04R\x03seq\x12\x12\n" +
 	"\x04term\x18\x04 \x01(\x04R\x04term\x12\x12\n" +
-	"\x04name\x18\x05 \x01(\fR\x04name\"\x9a\x01\n" +
+	"\x04name\x18\x05 \x01(\fR\x04name\"\xb0\x01\n" +
 	"\x05Event\x12,\n" +
 	"\x06recall\x18\x01 \x01(\v2\x12.spokefs.v1.RecallH\x00R\x06recall\x12\x1a\n" +
 	"\awaiting\x18\x02 \x01(\x04H\x00R\awaiting\x12\x14\n" +
 	"\x04push\x18\x03 \x01(\x04H\x00R\x04push\x12&\n" +
-	"\x04turn\x18\x04 \x01(\v2\x10.spokefs.v1.TurnH\x00R\x04turnB\t\n" +
+	"\x04turn\x18\x04 \x01(\v2\x10.spokefs.v1.TurnH\x00R\x04turn\x12\x14\n" +
+	"\x04plea\x18\t \x01(\fH\x00R\x04pleaB\t\n" +
 	"\amessage\"v\n" +
 	"\x04Lock\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\rR\x04kind\x12\x1c\n" +
@@ -2845,6 +2862,7 @@ func file_spokefs_v1_fabric_proto_init() {
 		(*Event_Waiting)(nil),
 		(*Event_Push)(nil),
 		(*Event_Turn)(nil),
+		(*Event_Plea)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -1,0 +1,198 @@
+package hub
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/collect"
+	"github.com/spokefs/spokefs/fabric/kv"
+	"github.com/spokefs/spokefs/fabric/manifest"
+	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/storage"
+)
+
+// healing is what the collector remembers of bad packs, so that it reads the index once when a pack
+// goes bad, and not each time it asks the nodes. A new leader finds it anew.
+type healing struct {
+	packs []uint64 // that were bad at the survey
+	gen   uint64   // of the collection then: the next one may find that files are gone
+	// wanted are the blobs in use that are in bad packs, in the order they are asked for. Nothing below
+	// the nodes in unread was looked at.
+	wanted []storage.Ref
+	unread map[storage.Ref]bool
+	seen   map[storage.Ref]bool // was wanted at some time
+	files  []string             // that needed the packs, at most maxNamed
+}
+
+// Damage is what is left after Heal.
+type Damage struct {
+	Blobs int      // in use, and neither in the bucket nor at a node; those below a lost node not counted
+	Files []string // some of those that needed the bad packs
+}
+
+// Heal copies what is in use of bad packs into new ones: from what is intact of the objects, else from
+// the caches of nodes. It asks for about Look at the most; the next call goes on.
+func (c *Collector) Heal(ctx context.Context) (Damage, error) {
+	end, err := c.begin()
+	if err != nil {
+		return Damage{}, err
+	}
+	defer end()
+	h := &c.healing
+	bad, gen := c.packs(namespace.PackBad, namespace.PackBad), c.last().Gen
+	switch {
+	case len(bad) == 0:
+		*h = healing{}
+	case gen != h.gen || !slices.Equal(numbers(bad), h.packs) || len(h.wanted) == 0 && len(h.seen) == c.cfg.MaxListed:
+		*h = healing{packs: numbers(bad), gen: gen, unread: map[storage.Ref]bool{}, seen: map[storage.Ref]bool{}}
+		err = c.survey(ctx, bad)
+	}
+	if err == nil {
+		err = c.ask(ctx)
+	}
+	if err != nil {
+		*h = healing{}
+		return Damage{}, err
+	}
+	c.scrub.lost.Store(int64(len(h.wanted)))
+	return Damage{len(h.wanted), h.files}, nil
+}
+
+// survey finds the files that need bad packs, and their blobs in them.
+func (c *Collector) survey(ctx context.Context, bad []namespace.Pack) error {
+	h := &c.healing
+	if err := c.markRoots(ctx, collect.NewMarker(c.deps.Marks), unlessDamaged); err != nil {
+		return err
+	}
+	v, done := c.deps.State.View()
+	defer done()
+	lost := map[namespace.Sum]bool{}
+	for b := range namespace.Index(v) {
+		if _, in := slices.BinarySearch(h.packs, b.Pack); in {
+			lost[b.Sum] = true
+		}
+	}
+	collect.Above(c.deps.Marks, lost)
+	var roots []storage.Ref
+	inos := map[fabric.Ino]bool{}
+	for r := range namespace.Roots(v) {
+		if r.Kind != storage.Node || !lost[namespace.SumOf(r.Ref)] {
+			continue
+		}
+		if roots = append(roots, r.Ref); r.Ino != 0 && len(inos) < maxNamed {
+			inos[fabric.Ino(r.Ino)] = true
+		}
+	}
+	if len(roots) == 0 {
+		return nil
+	}
+	h.files = slices.Sorted(maps.Values(namespace.Paths(v, inos)))
+	c.deps.Slog.Error("files need packs that are missing or damaged. Spokes are asked for the content; else bring the objects back from a version or a copy of the bucket, or write the files again",
+		"packs", len(bad), "first", bad[0].Key, "files", h.files, "all", len(roots))
+	return c.descend(ctx, roots)
+}
+
+// damaged says whether a read failed for the object, and not for the way to it.
+func damaged(err error) bool {
+	return errors.Is(err, storage.ErrCorrupt) || errors.Is(err, storage.ErrNotExist)
+}
+
+func unlessDamaged(err error) error {
+	if damaged(err) {
+		return nil
+	}
+	return err
+}
+
+// descend adds to wanted what is in bad packs of nodes and all below them, and saves what can be read of it.
+// The index has half digests: whole ones, by which nodes are asked, are in the manifests alone.
+func (c *Collector) descend(ctx context.Context, nodes []storage.Ref) error {
+	h := &c.healing
+	known := len(h.wanted)
+	want := func(refs []storage.Ref) {
+		for _, r := range unhealed(c.deps.State, refs) {
+			if !h.seen[r] && len(h.seen) < c.cfg.MaxListed {
+				h.seen[r], h.wanted = true, append(h.wanted, r)
+			}
+		}
+	}
+	for len(nodes) > 0 {
+		rest := max(len(nodes)-c.cfg.Batch, 0)
+		part := slices.Clone(nodes[rest:])
+		nodes = nodes[:rest]
+		want(part)
+		for b, err := range c.deps.Packs.Fetch(ctx, storage.Scrub, part) {
+			switch sum, err := c.summarize(b, err); {
+			case damaged(err):
+				h.unread[b.Ref] = true
+			case err != nil:
+				return err
+			case sum.Level == 0:
+				want(sum.Children)
+			default:
+				nodes = append(nodes, sum.Children...)
+			}
+		}
+	}
+	return c.salvage(ctx, h.wanted[known:])
+}
+
+// summarize reads a node as Fetch has yielded it.
+func (c *Collector) summarize(b storage.Blob, err error) (manifest.Summary, error) {
+	var raw []byte
+	if err == nil {
+		raw, err = c.deps.Hasher.Verify(b, nil)
+	}
+	if err != nil {
+		return manifest.Summary{}, err
+	}
+	return manifest.Summarize(raw)
+}
+
+// salvage copies those blobs that can still be read.
+func (c *Collector) salvage(ctx context.Context, refs []storage.Ref) error {
+	out := copier{packs: c.deps.Packs}
+	for part := range slices.Chunk(refs, c.cfg.Batch) {
+		for b, err := range c.deps.Packs.Fetch(ctx, storage.Scrub, part) {
+			if err == nil {
+				err = out.add(ctx, b)
+			}
+			if err := unlessDamaged(err); err != nil {
+				return err
+			}
+		}
+	}
+	return out.flush(ctx)
+}
+
+// ask asks the nodes for each wanted blob once, as long as there is time.
+func (c *Collector) ask(ctx context.Context) error {
+	h := &c.healing
+	var left []storage.Ref
+	for until := c.deps.Boot().Add(c.cfg.Look); len(h.wanted) > 0 && c.deps.Boot() < until && ctx.Err() == nil; {
+		part := h.wanted[:min(len(h.wanted), c.cfg.Batch)]
+		h.wanted = h.wanted[len(part):]
+		c.deps.Recover(ctx, part)
+		var back []storage.Ref // nodes that can be read now
+		c.view(func(v kv.View) {
+			for _, r := range part {
+				if inBadPack(v, r) {
+					left = append(left, r)
+				} else if h.unread[r] {
+					back = append(back, r)
+				}
+			}
+		})
+		if err := c.descend(ctx, back); err != nil {
+			return err
+		}
+		if len(h.wanted)+len(left) == 0 {
+			c.deps.Slog.Info("what files need of bad packs is in new ones", "blobs", len(h.seen))
+		}
+	}
+	h.wanted = append(h.wanted, left...)
+	return ctx.Err()
+}

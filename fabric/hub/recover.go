@@ -1,0 +1,142 @@
+package hub
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"slices"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric/kv"
+	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/pack"
+)
+
+// maxPleas is how many messages may wait for a node that is asked for blobs: recalls must not wait for long.
+const maxPleas = 64
+
+// inBadPack says whether a blob is indexed in a pack that is missing or damaged.
+func inBadPack(v kv.View, r storage.Ref) bool {
+	l, _ := namespace.Locate(v, r)
+	if !l.Gone {
+		return false
+	}
+	p, _ := namespace.FindPack(v, l.Key)
+	return p.State == namespace.PackBad
+}
+
+// unhealed gives those of refs that are in bad packs.
+func unhealed(s State, refs []storage.Ref) []storage.Ref {
+	v, done := s.View()
+	defer done()
+	return slices.DeleteFunc(slices.Clone(refs), func(r storage.Ref) bool { return !inBadPack(v, r) })
+}
+
+// Recover asks all nodes for those of at most storage.MaxBatch blobs that are in bad packs. It returns
+// when all are in new packs, or none has come for RecoverWait.
+func (n *Namespace) Recover(ctx context.Context, refs []storage.Ref) {
+	if refs = unhealed(n.deps.State, refs); len(refs) == 0 {
+		return
+	}
+	wanted := &rights.Plea{}
+	for _, r := range refs {
+		wanted.Refs = r.Append(wanted.Refs)
+	}
+	n.mu.Lock()
+	for _, s := range n.sessions {
+		s.send(wanted)
+	}
+	asked := len(n.sessions)
+	n.mu.Unlock()
+	for quiet := time.Duration(0); asked > 0 && len(refs) > 0 && quiet < n.cfg.RecoverWait; quiet += n.cfg.Tick {
+		select {
+		case <-time.After(n.cfg.Tick):
+		case <-ctx.Done():
+			return
+		}
+		if left := unhealed(n.deps.State, refs); len(left) < len(refs) {
+			refs, quiet = left, 0
+		}
+	}
+}
+
+// takeBack stores a node's answer to a Plea. A read-only node may give one: only what a bad pack held
+// is taken, it is verified like any upload, and nothing is pinned.
+func (b blobs) takeBack(ctx context.Context, list []storage.Blob) error {
+	b.n.view(func(v kv.View) {
+		list = slices.DeleteFunc(slices.Clone(list), func(x storage.Blob) bool { return !inBadPack(v, x.Ref) })
+	})
+	return b.n.deps.Packs.PutFor(ctx, storage.Scrub, pack.Owner{}, list)
+}
+
+// recovering yields what fetch does. Blobs that the bucket has lost are asked of the nodes, and fetch is
+// made again for as long as that brings some back.
+func (b blobs) recovering(ctx context.Context, fetch iter.Seq2[storage.Blob, error]) iter.Seq2[storage.Blob, error] {
+	return func(yield func(storage.Blob, error) bool) {
+		yielded := map[storage.Ref]bool{}
+		for round := 1; ; round++ {
+			var lost []storage.Ref
+			var cause error
+			for blob, err := range fetch {
+				switch {
+				case yielded[blob.Ref]:
+				case !blob.Ref.IsZero() && errors.Is(err, storage.ErrCorrupt) && len(lost) < storage.MaxBatch:
+					lost, cause = append(lost, blob.Ref), err
+				case !yield(blob, err) || blob.Ref.IsZero():
+					return
+				default:
+					yielded[blob.Ref] = true
+				}
+			}
+			if len(lost) > 0 && round < b.n.cfg.Races && b.recover(ctx, lost, cause) {
+				continue
+			}
+			for _, r := range lost {
+				if !yield(storage.Blob{Ref: r}, cause) {
+					break
+				}
+			}
+			return
+		}
+	}
+}
+
+// recover logs that the packs of blobs are bad, and says whether any of the blobs can be read after
+// the nodes were asked.
+func (b blobs) recover(ctx context.Context, lost []storage.Ref, cause error) bool {
+	before := map[storage.Ref]namespace.Pack{}
+	b.n.view(func(v kv.View) {
+		for _, r := range lost {
+			l, _ := namespace.Locate(v, r)
+			before[r], _ = namespace.FindPack(v, l.Key)
+		}
+	})
+	// Another reader may have healed them meanwhile, and their new packs must not be blamed.
+	op := &namespace.SetPacks{State: namespace.PackBad}
+	for blob, err := range b.n.deps.Packs.Fetch(ctx, storage.Scrub, lost) {
+		if err == nil {
+			return true
+		}
+		p := before[blob.Ref]
+		if errors.Is(err, storage.ErrCorrupt) && p.Key != "" && p.State < namespace.PackBad && !slices.Contains(op.Packs, p.Number) {
+			op.Packs = append(op.Packs, p.Number)
+		}
+	}
+	if len(op.Packs) > 0 {
+		b.n.deps.Slog.Warn("a read met a missing or damaged pack: spokes are asked for its content", "err", cause)
+		if _, err := own(ctx, b.log, b.n.deps.Wall(), op); err != nil {
+			return false
+		}
+	}
+	b.n.Recover(ctx, lost)
+	moved := false
+	b.n.view(func(v kv.View) {
+		moved = slices.ContainsFunc(lost, func(r storage.Ref) bool {
+			l, _ := namespace.Locate(v, r)
+			return l.Key != before[r].Key
+		})
+	})
+	return moved
+}
