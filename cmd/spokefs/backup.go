@@ -37,12 +37,9 @@ Then start the hub, look whether all is there, and run 'spokefs hub confirm'.`
 
 // Run implements the command.
 func (c *hubRestore) Run(ctx context.Context) error {
-	cfg, err := node.Load(c.Config)
+	cfg, err := loadHub(c.Config)
 	if err != nil {
 		return err
-	}
-	if cfg.Hub == nil {
-		return fmt.Errorf("%s has no [hub] table", c.Config)
 	}
 	m, err := node.RestoreHub(ctx, *cfg.Hub, c.Backup, c.logger())
 	if err != nil {

@@ -93,12 +93,9 @@ and 'spokefs hub FILE --join TOKEN' there.`
 
 // Run implements the command.
 func (c *hubRun) Run(ctx context.Context) error {
-	cfg, err := node.Load(c.Config)
+	cfg, err := loadHub(c.Config)
 	if err != nil {
 		return err
-	}
-	if cfg.Hub == nil {
-		return fmt.Errorf("%s has no [hub] table", c.Config)
 	}
 	if c.Join != "" {
 		if err := node.JoinHub(ctx, *cfg.Hub, c.Join); err != nil {
@@ -106,6 +103,15 @@ func (c *hubRun) Run(ctx context.Context) error {
 		}
 	}
 	return serve(ctx, cfg, c.logger(), announce)
+}
+
+// loadHub reads a config file that must be a hub's.
+func loadHub(path string) (node.Config, error) {
+	cfg, err := node.Load(path)
+	if err == nil && cfg.Hub == nil {
+		err = fmt.Errorf("%s has no [hub] table", path)
+	}
+	return cfg, err
 }
 
 // announce tells whoever started this process where things are.

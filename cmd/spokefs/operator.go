@@ -190,24 +190,6 @@ type keyRemove struct {
 // Run implements the command.
 func (c *keyRemove) Run(ctx context.Context) error { return c.node().RemoveKey(ctx, c.Key) }
 
-type fsckCmd struct{ target }
-
-// Run implements the command.
-func (c *fsckCmd) Run(ctx context.Context) error {
-	found, err := c.node().Fsck(ctx)
-	if err != nil {
-		return err
-	}
-	for _, p := range found {
-		fmt.Printf("%s: inode %#x: %s\n", p.Namespace, uint64(p.Ino), p.What)
-	}
-	if len(found) > 0 {
-		return fmt.Errorf("fsck: %d problems", len(found))
-	}
-	fmt.Println("clean")
-	return nil
-}
-
 // tokenFor asks a hub for a join token that lets a spoke work in namespaces, read and write but
 // for those after a "ro:".
 func tokenFor(ctx context.Context, n *admin.Client, spoke string, namespaces []string, ttl time.Duration, uses int) (string, error) {

@@ -151,8 +151,9 @@ func (c *Client) RemoveMember(ctx context.Context, name string) error {
 }
 
 // Fsck implements Node.
-func (c *Client) Fsck(ctx context.Context) ([]Problem, error) {
-	return get[[]Problem](ctx, c, "/v1/fsck")
+func (c *Client) Fsck(ctx context.Context, f Fsck) (found []Problem, err error) {
+	err = c.post(ctx, "/v1/fsck", f, into(&found))
+	return found, err
 }
 
 // Mount implements Node.

@@ -37,8 +37,8 @@ func Handler(n Node) http.Handler {
 	get("/v1/spokes", func(ctx context.Context) (any, error) { return n.Spokes(ctx) })
 	get("/v1/keys", func(ctx context.Context) (any, error) { return n.Keys(ctx) })
 	get("/v1/members", func(ctx context.Context) (any, error) { return n.Members(ctx) })
-	get("/v1/fsck", func(ctx context.Context) (any, error) { return n.Fsck(ctx) })
 
+	post(mux, "/v1/fsck", func(ctx context.Context, f *Fsck) (any, error) { return n.Fsck(ctx, *f) })
 	post(mux, "/v1/namespaces", func(ctx context.Context, name *string) (any, error) {
 		return nil, n.CreateNamespace(ctx, *name)
 	})

@@ -94,11 +94,18 @@ type Mount struct {
 	Dir    string `json:"dir"`
 }
 
+// Fsck says what to check.
+type Fsck struct {
+	Namespace string `json:"namespace"` // empty: all
+	Repair    bool   `json:"repair"`    // at the node that leads it
+}
+
 // Problem is one finding of fsck.
 type Problem struct {
 	Namespace string     `json:"namespace"`
 	Ino       fabric.Ino `json:"ino"`
 	What      string     `json:"what"`
+	Repaired  string     `json:"repaired,omitempty"` // what was done about it
 }
 
 // File is one entry of `spokefs ls`.
@@ -132,7 +139,8 @@ type Node interface {
 	HubToken(ctx context.Context, ttl time.Duration) (token string, err error)
 	// RemoveMember takes a node out of the hub; it may be dead. The last one stays.
 	RemoveMember(ctx context.Context, name string) error
-	Fsck(ctx context.Context) ([]Problem, error)
+	// Fsck gives, per namespace, the repairs that it made and the problems that are left.
+	Fsck(ctx context.Context, f Fsck) ([]Problem, error)
 	Collector
 	Encryption
 	Scrubber

@@ -18,6 +18,7 @@ const (
 type Marker struct {
 	marks kv.View
 	queue []storage.Ref // marked nodes whose parts are not
+	count int
 }
 
 // NewMarker starts without a mark. What marks knows of nodes from before is used.
@@ -41,8 +42,12 @@ func (m *Marker) mark(s namespace.Sum) (fresh bool) {
 		return false
 	}
 	m.marks.Set(k, nil)
+	m.count++
 	return true
 }
+
+// Len is how many blobs are marked.
+func (m *Marker) Len() int { return m.count }
 
 // Alive says whether a blob was marked.
 func (m *Marker) Alive(s namespace.Sum) bool {

@@ -263,6 +263,10 @@ func (c *Collector) Collect(ctx context.Context) error {
 func (c *Collector) markRoots(ctx context.Context, m *collect.Marker, unread func(error) error) error {
 	v, done := c.deps.State.View()
 	defer done()
+	return c.markFrom(ctx, v, m, unread)
+}
+
+func (c *Collector) markFrom(ctx context.Context, v kv.View, m *collect.Marker, unread func(error) error) error {
 	n := 0
 	for r := range namespace.Roots(v) {
 		m.Mark(r.Ref, r.Kind)

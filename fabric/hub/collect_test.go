@@ -435,6 +435,9 @@ func TestSimCollect(t *testing.T) {
 				if _, err := c.Drain(t.Context()); err != nil {
 					t.Fatal(err)
 				}
+				if found, err := c.CheckPacks(t.Context(), false); err != nil || len(found) > 0 {
+					t.Fatal("fsck: ", found, err)
+				}
 				if err := c.Reap(t.Context()); err != nil {
 					t.Fatal(err)
 				}

@@ -16,11 +16,13 @@ import (
 type copier struct {
 	packs Packs
 	blobs []storage.Blob
-	bytes int
+	bytes int // of blobs
+	added int // blobs in all
 }
 
 // add keeps nothing of b's memory.
 func (c *copier) add(ctx context.Context, b storage.Blob) error {
+	c.added++
 	b.Data = slices.Clone(b.Data)
 	c.blobs, c.bytes = append(c.blobs, b), c.bytes+len(b.Data)
 	if c.bytes < packLoad && len(c.blobs) < storage.MaxBatch {
@@ -56,9 +58,12 @@ func (c *Collector) copyLive(ctx context.Context, m *collect.Marker, p namespace
 		return err
 	}
 	c.view(func(v kv.View) {
+		seen := map[storage.Ref]bool{} // uploads that raced put a blob twice; such a copy would be thin again
 		blobs = slices.DeleteFunc(blobs, func(b storage.Blob) bool {
 			l, ok := namespace.Locate(v, b.Ref)
-			return ok && l.Key != p.Key || !m.Alive(namespace.SumOf(b.Ref))
+			twice := seen[b.Ref]
+			seen[b.Ref] = true
+			return twice || ok && l.Key != p.Key || !m.Alive(namespace.SumOf(b.Ref))
 		})
 	})
 	for _, b := range blobs {

@@ -10,8 +10,9 @@ import (
 
 // Problem is one thing that Check found wrong.
 type Problem struct {
-	Ino  fabric.Ino // 0 if it is no inode's
-	What string
+	Ino    fabric.Ino // 0 if it is no inode's
+	What   string
+	Repair *Repair // nil: there is none, or it follows from another problem
 }
 
 // checker collects what Check knows; memory grows with the number of inodes.
@@ -41,32 +42,75 @@ func Check(v kv.View) []Problem {
 }
 
 func (c *checker) report(ino fabric.Ino, format string, args ...any) {
-	c.out = append(c.out, Problem{ino, fmt.Sprintf(format, args...)})
+	c.out = append(c.out, Problem{Ino: ino, What: fmt.Sprintf(format, args...)})
+}
+
+// mend gives the problem just reported its repair.
+func (c *checker) mend(r Repair) { c.out[len(c.out)-1].Repair = &r }
+
+// mendInode is mend by a new value in an inode.
+func (c *checker) mendInode(n *node, fix Fix, value uint64) {
+	c.mend(Repair{Fix: fix, Ino: n.Ino, Iver: n.Iver, Value: value})
+}
+
+// mendByUnlink is mend by removing the first entry in dir that is ino.
+func (c *checker) mendByUnlink(dir, ino fabric.Ino) {
+	from := inoKey(keyDentry, dir)
+	for k, p := range c.v.Scan(from, after(from)) {
+		if len(p) == 16 && fabric.Ino(number(p)) == ino {
+			c.mend(Repair{Fix: FixDropEntry, Ino: dir, Name: string(k[9:]), Value: uint64(ino)})
+			return
+		}
+	}
 }
 
 func (c *checker) dentries() {
 	from := []byte{keyDentry}
+	var in fabric.Attr // the directory of the entry
 	for k, p := range c.v.Scan(from, after(from)) {
 		dir, name := fabric.Ino(binary.BigEndian.Uint64(k[1:])), string(k[9:])
 		if len(p) != 16 {
 			c.report(dir, "entry %q does not decode", name)
+			c.mend(Repair{Fix: FixDropEntry, Ino: dir, Name: name})
 			continue
 		}
 		ino, cookie := fabric.Ino(binary.BigEndian.Uint64(p)), fabric.Cookie(binary.BigEndian.Uint64(p[8:]))
 		if back, ok := c.v.Get(cookieKey(dir, cookie)); !ok || string(back) != name {
 			c.report(dir, "entry %q has cookie %d, which is %q", name, cookie, back)
+			c.mend(Repair{Fix: FixNewCookie, Ino: dir, Name: name})
 		}
-		a, ok := GetAttr(c.v, ino)
-		if !ok {
-			c.report(dir, "entry %q is inode %#x, which is not there", name, uint64(ino))
-			continue
+		if in.Ino != dir {
+			in, _ = GetAttr(c.v, dir)
 		}
-		c.names[ino]++
-		if a.Type == fabric.TypeDir {
-			c.subs[dir]++
-			c.up[ino] = dir
+		if wrong := c.named(&in, ino); wrong != "" {
+			c.report(dir, "entry %q is inode %#x, %s", name, uint64(ino), wrong)
+			c.mend(Repair{Fix: FixDropEntry, Ino: dir, Name: name, Value: uint64(ino)})
 		}
 	}
+}
+
+// named counts a name of ino in dir, or says why there can be none. Of several names of a directory the
+// one in its parent stays.
+func (c *checker) named(dir *fabric.Attr, ino fabric.Ino) (wrong string) {
+	a, ok := GetAttr(c.v, ino)
+	other, twice := c.up[ino]
+	switch {
+	case !ok:
+		return "which is not there"
+	case dir.Type != fabric.TypeDir:
+		return "but this is no directory"
+	case ino == fabric.RootIno || twice && (a.Parent != dir.Ino || other == dir.Ino):
+		return "a directory that has another name"
+	case twice:
+		c.report(ino, "directory has another name, in %#x", uint64(other))
+		c.mendByUnlink(other, ino)
+	}
+	c.names[ino]++
+	if a.Type == fabric.TypeDir {
+		c.subs[dir.Ino]++
+		c.up[ino] = dir.Ino
+	}
+	return ""
 }
 
 func (c *checker) cookies() {
@@ -75,6 +119,7 @@ func (c *checker) cookies() {
 		dir, cookie := fabric.Ino(binary.BigEndian.Uint64(k[1:])), fabric.Cookie(binary.BigEndian.Uint64(k[9:]))
 		if _, back, ok := GetDentry(c.v, dir, string(name)); !ok || back != cookie {
 			c.report(dir, "cookie %d is %q, whose entry says %d", cookie, name, back)
+			c.mend(Repair{Fix: FixDropCookie, Ino: dir, Name: string(name), Value: uint64(cookie)})
 		}
 	}
 }
@@ -100,26 +145,22 @@ func (c *checker) inodes() {
 	counted, _ := load(c.v, []byte{keyCounters}, (*reader).counters)
 	if counted.inodes != count || counted.bytes != bytes {
 		c.report(0, "counted %d inodes and %d bytes, there are %d and %d", counted.inodes, counted.bytes, count, bytes)
+		c.mend(Repair{Fix: FixCounts, Bytes: bytes - counted.bytes, Inodes: count - counted.inodes})
 	}
 }
 
 func (c *checker) links(n *node) {
 	want := c.names[n.Ino]
 	if n.Type == fabric.TypeDir && (want > 0 || n.Ino == fabric.RootIno) {
-		if want > 1 {
-			c.report(n.Ino, "directory has %d names", want)
-		}
 		want = 2 + c.subs[n.Ino]
 	}
-	if n.Nlink != want {
+	switch {
+	case want == 0 && (n.Nlink != 0 || !(&machine{v: c.v}).isHeld(n.Ino)):
+		c.report(n.Ino, "has no name, and is not an open file that was removed")
+		c.mendInode(n, FixReconnect, 0)
+	case n.Nlink != want:
 		c.report(n.Ino, "nlink is %d, names say %d", n.Nlink, want)
-	}
-	if n.Nlink == 0 {
-		from := inoKey(keyHold, n.Ino)
-		for range c.v.Scan(from, after(from)) {
-			return
-		}
-		c.report(n.Ino, "has neither name nor hold")
+		c.mendInode(n, FixNlink, uint64(want))
 	}
 }
 
@@ -130,8 +171,9 @@ func (c *checker) parent(n *node) {
 	}
 	if up, ok := c.up[n.Ino]; ok && up != n.Parent {
 		c.report(n.Ino, "parent is %#x, its entry is in %#x", uint64(n.Parent), uint64(up))
+		c.mendInode(n, FixParent, uint64(up))
 	}
-	ino := n.Ino
+	ino, least := n.Ino, n.Ino
 	for range fabric.MaxDepth + 1 {
 		up, ok := c.up[ino]
 		if !ok {
@@ -141,7 +183,12 @@ func (c *checker) parent(n *node) {
 		if up == fabric.RootIno {
 			return
 		}
-		ino = up
+		if up == n.Ino && least == n.Ino { // a cycle is cut once
+			c.report(n.Ino, "is its own ancestor")
+			c.mendByUnlink(c.up[n.Ino], n.Ino)
+			return
+		}
+		ino, least = up, min(least, up)
 	}
 	c.report(n.Ino, "is in a cycle, or too deep")
 }
@@ -150,6 +197,7 @@ func (c *checker) content(n *node) {
 	if n.Content.Inline != nil {
 		if p, ok := c.v.Get(inoKey(keyInline, n.Ino)); !ok || int64(len(p)) != n.Size {
 			c.report(n.Ino, "size is %d, its inline content has %d bytes", n.Size, len(p))
+			c.mendInode(n, FixSize, uint64(len(p)))
 		}
 		return
 	}
@@ -158,6 +206,9 @@ func (c *checker) content(n *node) {
 	}
 	if l, ok := Locate(c.v, n.Content.Root); !ok || l.Sum != uint64(n.Size) {
 		c.report(n.Ino, "root %v is not stored, or covers %d bytes of %d", n.Content.Root, l.Sum, n.Size)
+		if ok {
+			c.mendInode(n, FixSize, l.Sum)
+		}
 	}
 }
 
@@ -168,9 +219,10 @@ func (c *checker) holds() {
 		a, ok := GetAttr(c.v, ino)
 		if !ok || a.Nlink != 0 {
 			c.report(ino, "is held, but gone or named")
-		}
-		if _, live := GetSession(c.v, id); !live {
+			c.mend(Repair{Fix: FixHolds, Ino: ino})
+		} else if _, live := GetSession(c.v, id); !live {
 			c.report(ino, "is held by a session that is gone")
+			c.mend(Repair{Fix: FixHolds, Ino: ino})
 		}
 	}
 }
@@ -217,6 +269,7 @@ func (c *checker) quotas() {
 	for q := range Quotas(c.v) {
 		if in := c.trees[q.Tree]; in.Bytes != q.Used || in.Inodes != q.UsedInodes {
 			c.report(q.Tree, "its quota counts %d inodes and %d bytes, there are %d and %d", q.UsedInodes, q.Used, in.Inodes, in.Bytes)
+			c.mend(Repair{Fix: FixCounts, Ino: q.Tree, Bytes: in.Bytes - q.Used, Inodes: in.Inodes - q.UsedInodes})
 		}
 		if q.credit != promised[q.Tree] {
 			c.report(q.Tree, "its quota has promised %d bytes, sessions have %d", q.credit, promised[q.Tree])

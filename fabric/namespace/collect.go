@@ -346,6 +346,8 @@ func (m *machine) collect(o Op) OpResult {
 		return m.setPacks(o)
 	case *Drain:
 		return m.drain(o)
+	case *Repair:
+		return m.repair(o)
 	}
 	return OpResult{Code: fabric.Unsupported}
 }

@@ -83,6 +83,8 @@ func newCollectOp(code Opcode) Op {
 		return &SetPacks{}
 	case opDrain:
 		return &Drain{}
+	case opRepair:
+		return &Repair{}
 	}
 	return nil
 }

@@ -16,6 +16,7 @@ const (
 	keyDoomed   byte = 'D' // sum of a node that nothing names
 	keyCollect  byte = 'G' // -> Collection
 	keyBlob     byte = 'K' // first half of a sum -> where it is
+	keyRepairs  byte = 'L' // -> how many fsck has made
 	keyInfo     byte = 'a' // -> Info
 	keyCookie   byte = 'c' // dir, cookie -> name
 	keyDentry   byte = 'd' // dir, name -> ino, cookie

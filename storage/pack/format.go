@@ -1,6 +1,7 @@
 package pack
 
 import (
+	"context"
 	"encoding/binary"
 	"fmt"
 
@@ -19,6 +20,7 @@ const (
 	headMagic = "SPKP"
 
 	cipherNone = 0
+	maxEntries = 4096
 )
 
 // Entry is one blob in a pack.
@@ -76,21 +78,39 @@ func Read(object []byte) ([]Entry, error) {
 	if object[5] != cipherNone || binary.LittleEndian.Uint32(object[8:]) != 0 {
 		return nil, bad("cipher %d, key version %d", object[5], binary.LittleEndian.Uint32(object[8:]))
 	}
-	foot := object[len(object)-footLen:]
+	return readTail(object[:headLen], object, int64(len(object)))
+}
+
+// ReadIndex is Read of a pack in a bucket, by one GET of its end.
+func ReadIndex(ctx context.Context, b storage.Bucket, key string, size int64) ([]Entry, error) {
+	if size < headLen+footLen {
+		return nil, bad("no pack")
+	}
+	tail := make([]byte, min(size, maxEntries*entryLen+footLen))
+	if err := b.Get(ctx, key, size-int64(len(tail)), tail); err != nil {
+		return nil, err
+	}
+	return readTail(appendHead(nil), tail, size)
+}
+
+// readTail reads index and foot from the last bytes of an object of that size.
+func readTail(head, tail []byte, size int64) ([]Entry, error) {
+	foot, skipped := tail[len(tail)-footLen:], size-int64(len(tail))
 	if string(foot[44:]) != footMagic || foot[40] != headLen || foot[41] != version || foot[42] != 0 || foot[43] != 0 {
 		return nil, bad("no foot")
 	}
 	at, n := int64(binary.LittleEndian.Uint32(foot)), int64(binary.LittleEndian.Uint32(foot[4:]))
-	if at < headLen || at+n*entryLen+footLen != int64(len(object)) {
-		return nil, bad("%d entries at %d in %d bytes", n, at, len(object))
+	if at < max(headLen, skipped) || at+n*entryLen+footLen != size {
+		return nil, bad("%d entries at %d in %d bytes", n, at, size)
 	}
-	if checksum(object[:headLen], object[at:len(object)-footLen+8]) != [32]byte(foot[8:40]) {
+	index := tail[at-skipped : len(tail)-footLen+8]
+	if checksum(head, index) != [32]byte(foot[8:40]) {
 		return nil, bad("checksum")
 	}
 	entries := make([]Entry, n)
 	end := int64(headLen)
 	for i := range entries {
-		p := object[at+int64(i)*entryLen:]
+		p := index[i*entryLen:]
 		e := &entries[i]
 		e.Ref, _ = storage.DecodeRef(p)
 		e.Kind, e.Form = storage.Kind(p[36]), storage.Form(p[37])

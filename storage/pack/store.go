@@ -47,7 +47,7 @@ type Config struct {
 	Target int
 	// Linger is how long a pack waits for company. Default 4 ms: below a bucket's PUT by far.
 	Linger time.Duration
-	// MaxEntries of a pack. Default 4096: with MaxChildren, its command stays below 1 MiB.
+	// MaxEntries of a pack. Default and at most 4096: with MaxChildren, its command stays below 1 MiB.
 	MaxEntries int
 	// MaxChildren of all nodes in a pack. Default 16,384 (576 KiB in the command).
 	MaxChildren int
@@ -79,7 +79,7 @@ func (c Config) WithDefaults() Config {
 		}
 	}
 	set(&c.Target, 16<<20)
-	set(&c.MaxEntries, 4096)
+	set(&c.MaxEntries, maxEntries)
 	set(&c.MaxChildren, 16<<10)
 	set(&c.Writers, 8)
 	set(&c.Gap, 64<<10)

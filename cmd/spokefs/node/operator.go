@@ -210,27 +210,6 @@ func (p *Process) Keys(ctx context.Context) ([]system.Key, error) {
 	return keys, err
 }
 
-// Fsck implements admin.Node.
-func (p *Process) Fsck(ctx context.Context) ([]admin.Problem, error) {
-	if err := p.onlyHub("fsck"); err != nil {
-		return nil, err
-	}
-	out := []admin.Problem{}
-	p.hub.mu.Lock()
-	defer p.hub.mu.Unlock()
-	for name, s := range p.hub.served {
-		if err := s.group.sync(ctx); err != nil {
-			return nil, err
-		}
-		v, done := s.group.state.View()
-		for _, x := range namespace.Check(v) {
-			out = append(out, admin.Problem{Namespace: name, Ino: x.Ino, What: x.What})
-		}
-		done()
-	}
-	return out, nil
-}
-
 // Mount implements admin.Node.
 func (p *Process) Mount(_ context.Context, m admin.Mount) error {
 	return p.fronts.mount(p.spoke.Site, m.Portal, m.Dir)

@@ -1,0 +1,109 @@
+package node
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/kv"
+	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/state"
+	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/disk"
+)
+
+// tamper changes the records of a stopped hub, which then begins a new log.
+func tamper(t *testing.T, cfg HubConfig, change func(v kv.View)) {
+	t.Helper()
+	all, err := disk.OS(filepath.Join(cfg.Data, "namespaces"))
+	noError(t, err)
+	stale, _ := filepath.Glob(filepath.Join(all.Path(), "main", "state", "*"))
+	for _, path := range append(stale, filepath.Join(all.Path(), "main", "log")) {
+		if !strings.HasPrefix(filepath.Base(path), "live") {
+			noError(t, os.RemoveAll(path))
+		}
+	}
+	apply := func(v kv.View, _ uint64, _ []byte) []byte { change(v); return nil }
+	noError(t, renew(all, "main", state.Config{Apply: apply}, func(m *state.Machine) error {
+		m.Apply([]uint64{m.Applied() + 1}, [][]byte{nil})
+		return nil
+	}))
+}
+
+func mentions(t *testing.T, found []admin.Problem, wanted ...string) {
+	t.Helper()
+	for _, w := range wanted {
+		if !strings.Contains(fmt.Sprint(found), w) {
+			t.Errorf("%q is not in %+v", w, found)
+		}
+	}
+}
+
+// A file loses its name, one of its chunks its record, and another its place (docs/formats/records.md).
+func TestFsckRepairs(t *testing.T) {
+	for _, offline := range []bool{true, false} {
+		cfg := hubOn(t, "")
+		o := operate(t, cfg)
+		ino := synced(t, o.cold(), "f", noise(1, 600_000))
+		o.stop()
+		fsck := func(f admin.Fsck) ([]admin.Problem, error) { return FsckOffline(t.Context(), cfg, f, discard) }
+		if found, err := fsck(admin.Fsck{}); err != nil || len(found) > 0 {
+			t.Fatal(found, err)
+		}
+		tamper(t, cfg, func(v kv.View) {
+			v.DeleteRange([]byte("c"), []byte("e"))
+			chunks := slices.DeleteFunc(slices.Collect(namespace.Index(v)), func(b namespace.Indexed) bool { return b.Kind != storage.Chunk })
+			v.Delete(append([]byte("K"), chunks[0].Sum[:]...))
+			key := append([]byte("K"), chunks[1].Sum[:]...)
+			record, _ := v.Get(key)
+			record[len(record)-1]++
+			v.Set(key, record)
+		})
+		var fs fabric.FS
+		if !offline {
+			o = operate(t, cfg)
+			fs, fsck = o.cold(), func(f admin.Fsck) ([]admin.Problem, error) { return o.verbs.Fsck(t.Context(), f) }
+			if _, err := fs.Lookup(t.Context(), fs.Root(), namespace.LostAndFound); fabric.CodeOf(err) != fabric.NotExist {
+				t.Fatal(err) // which the spoke now keeps
+			}
+		}
+		found, err := fsck(admin.Fsck{})
+		noError(t, err)
+		mentions(t, found, "has no name", "1 blobs that are not in the index", "lacks 1", "has 1 at a wrong place")
+		found, err = fsck(admin.Fsck{Repair: true})
+		mentions(t, found, "into a new pack", "/lost+found/")
+		if err != nil || slices.ContainsFunc(found, func(p admin.Problem) bool { return p.Repaired == "" }) {
+			t.Errorf("not all is repaired: %+v, %v", found, err)
+		}
+		if offline {
+			fs = operate(t, cfg).cold()
+		}
+		dir, err := fs.Lookup(t.Context(), fs.Root(), namespace.LostAndFound)
+		noError(t, err)
+		if !slices.Equal(read(t, fs, dir.Ino, fmt.Sprintf("%x", uint64(ino))), noise(1, 600_000)) {
+			t.Error("the file has other bytes")
+		}
+	}
+}
+
+func TestFsckSaysWhatItCannotRepair(t *testing.T) {
+	cfg := hubOn(t, "")
+	o := operate(t, cfg)
+	synced(t, o.cold(), "f", noise(1, 100_000))
+	for key, p := range o.objects("main-") {
+		o.overwrite(key, p[:len(p)/2])
+	}
+	o.stop()
+	found, err := FsckOffline(t.Context(), cfg, admin.Fsck{Repair: true}, discard)
+	noError(t, err)
+	mentions(t, found, "marked it as bad", "cannot be read", "shorter than")
+	tamper(t, cfg, func(v kv.View) { v.Set([]byte("m"), []byte("junk")) })
+	found, err = FsckOffline(t.Context(), cfg, admin.Fsck{}, discard)
+	noError(t, err)
+	mentions(t, found, "does not decode")
+}

@@ -1,0 +1,215 @@
+package hub
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/collect"
+	"github.com/spokefs/spokefs/fabric/kv"
+	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/storage/pack"
+)
+
+// Finding is one thing that fsck found wrong.
+type Finding struct {
+	Ino      fabric.Ino // 0 if it is no inode's
+	What     string
+	Repaired string // what was done about it; empty: nothing
+}
+
+// CheckTree checks the records of a state against each other.
+func CheckTree(s State) (found []Finding) {
+	for _, p := range problems(s) {
+		found = append(found, Finding{Ino: p.Ino, What: p.What})
+	}
+	return found
+}
+
+func problems(s State) []namespace.Problem {
+	v, done := s.View()
+	defer done()
+	return namespace.Check(v)
+}
+
+// maxPasses bounds how often RepairTree checks: each pass makes one kind of repair, and may uncover another.
+const maxPasses = 32
+
+// RepairTree mends what it can of CheckTree's findings while clients go on, and gives each repair, with
+// an error too. Nodes give up what they know of an inode before it is repaired.
+func (n *Namespace) RepairTree(ctx context.Context) (made []Finding, err error) {
+	err = n.visit(ctx, func(ctx context.Context, s *Session) error {
+		for range maxPasses {
+			before := len(made)
+			for _, p := range namespace.Repairable(problems(n.deps.State)) {
+				if err := s.repair(ctx, p.Repair); err == nil {
+					made = append(made, Finding{p.Ino, p.What, p.Repair.String()})
+				} else if !errors.Is(err, fabric.Precondition) {
+					return err
+				}
+			}
+			if len(made) == before {
+				break
+			}
+		}
+		return nil
+	})
+	return made, err
+}
+
+func (s *Session) repair(ctx context.Context, op *namespace.Repair) error {
+	var marks []rights.Mark
+	s.n.view(func(v kv.View) {
+		op.Serial = namespace.Repairs(v) + 1
+		inos := []fabric.Ino{op.Ino}
+		if op.Fix == namespace.FixReconnect {
+			found, _, _ := namespace.GetDentry(v, fabric.RootIno, namespace.LostAndFound)
+			inos = append(inos, fabric.RootIno, found)
+		}
+		slices.Sort(inos)
+		for _, ino := range inos {
+			if a, ok := namespace.GetAttr(v, ino); ok {
+				marks = append(marks, rights.Mark{Ino: ino, Dir: a.Type == fabric.TypeDir})
+			}
+		}
+	})
+	return s.alone(ctx, marks, op)
+}
+
+// packCheck is one comparison of the index with the packs.
+type packCheck struct {
+	c     *Collector
+	v     kv.View
+	marks *collect.Marker
+	uses  map[uint64]collect.Use
+}
+
+// checkers is how many packs' indexes are read at once.
+const checkers = 16
+
+// CheckPacks compares the index with the one at the end of each pack, a GET each, and sees that all that
+// files name is in it. Chunks are not read: scrub does that. With repair, in the leader, what is in use
+// and intact of a pack that differs is copied into a new one, which the index then names.
+func (c *Collector) CheckPacks(ctx context.Context, repair bool) (found []Finding, err error) {
+	end, err := c.begin()
+	if err != nil {
+		return nil, err
+	}
+	defer end()
+	v, done := c.deps.State.View()
+	defer done()
+	k := packCheck{c: c, v: v, marks: collect.NewMarker(c.deps.Marks)}
+	if found, err = k.mark(ctx); err != nil {
+		return found, err
+	}
+	for part := range slices.Chunk(slices.Collect(namespace.Packs(v)), checkers) {
+		wrong, err := k.compare(ctx, part)
+		if err != nil {
+			return found, err
+		}
+		for i, p := range part {
+			if wrong[i] == "" {
+				continue
+			}
+			f := Finding{What: fmt.Sprintf("pack %s: %s", p.Key, wrong[i])}
+			if repair {
+				f.Repaired, err = k.replace(ctx, p)
+			}
+			if found = append(found, f); err != nil {
+				return found, err
+			}
+		}
+	}
+	return found, nil
+}
+
+// mark finds what is in use, and what of that the index lacks.
+func (k *packCheck) mark(ctx context.Context) (found []Finding, err error) {
+	unread, first := 0, error(nil)
+	err = k.c.markFrom(ctx, k.v, k.marks, func(err error) error {
+		unread, first = unread+1, cmp.Or(first, err)
+		return unlessDamaged(err)
+	})
+	if err != nil {
+		return nil, err
+	}
+	if unread > 0 {
+		found = append(found, Finding{What: fmt.Sprintf("%d nodes of files cannot be read; the first: %v", unread, first)})
+	}
+	k.uses = k.c.uses(k.marks, k.v)
+	lacking := k.marks.Len()
+	for _, number := range slices.Sorted(maps.Keys(k.uses)) {
+		lacking -= k.uses[number].Live
+		if p, ok := namespace.GetPack(k.v, number); !ok || p.State >= namespace.PackCondemned && k.uses[number].Live > 0 {
+			found = append(found, Finding{What: fmt.Sprintf("pack %d %s is in use, but condemned or unknown: see undelete-pack", number, p.Key)})
+		}
+	}
+	if lacking > 0 {
+		found = append(found, Finding{What: fmt.Sprintf("files name %d blobs that are not in the index", lacking)})
+	}
+	return found, nil
+}
+
+// compare says of each pack what is wrong with it, or "".
+func (k *packCheck) compare(ctx context.Context, packs []namespace.Pack) ([]string, error) {
+	entries, errs, wrong := make([][]pack.Entry, len(packs)), make([]error, len(packs)), make([]string, len(packs))
+	var wg sync.WaitGroup
+	for i, p := range packs {
+		if p.State >= namespace.PackWhole && p.State <= namespace.PackBad {
+			wg.Go(func() { entries[i], errs[i] = pack.ReadIndex(ctx, k.c.deps.Bucket, p.Key, p.Size) })
+		}
+	}
+	wg.Wait()
+	for i, p := range packs {
+		switch live := k.uses[p.Number].Live; {
+		case unlessDamaged(errs[i]) != nil:
+			return nil, errs[i]
+		case live > 0 && (errs[i] != nil || p.State == namespace.PackBad):
+			wrong[i] = fmt.Sprintf("%d blobs in use: %v", live, cmp.Or(errs[i], errors.New("it is known as bad")))
+		case entries[i] != nil:
+			wrong[i] = k.differs(p, entries[i])
+		}
+	}
+	return wrong, nil
+}
+
+func (k *packCheck) differs(p namespace.Pack, entries []pack.Entry) string {
+	misplaced, unindexed := k.uses[p.Number].Live, 0
+	for _, e := range entries {
+		if !k.marks.Alive(namespace.SumOf(e.Ref)) {
+			continue
+		}
+		if l, ok := namespace.Locate(k.v, e.Ref); !ok {
+			unindexed++
+		} else if l.Key == p.Key && l.Off == e.Off && l.Len == e.Len && l.Kind == e.Kind && l.Form == e.Form {
+			misplaced--
+		}
+	}
+	if misplaced+unindexed == 0 {
+		return ""
+	}
+	return fmt.Sprintf("of its blobs in use the index lacks %d, and has %d at a wrong place", unindexed, misplaced)
+}
+
+// replace copies what it can of a pack, and says what it did; nothing, if that was all done before.
+func (k *packCheck) replace(ctx context.Context, p namespace.Pack) (did string, err error) {
+	out := copier{packs: k.c.deps.Packs}
+	if err := errors.Join(k.c.copyLive(ctx, k.marks, p, &out), out.flush(ctx)); err != nil {
+		return "", err
+	}
+	if out.added > 0 {
+		return fmt.Sprintf("copied %d blobs into a new pack", out.added), nil
+	}
+	k.c.view(func(v kv.View) {
+		if now, _ := namespace.GetPack(v, p.Number); now.State == namespace.PackBad && p.State != now.State {
+			did = "marked it as bad: spokes will be asked for its content"
+		}
+	})
+	return did, nil
+}
