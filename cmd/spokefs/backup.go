@@ -23,6 +23,7 @@ type hubRestore struct {
 	logging
 	Config string `arg:"" type:"existingfile" help:"The hub's config file: its bucket, and a data folder that is empty."`
 	Backup string `help:"Which backup. Default: the newest." placeholder:"NAME"`
+	List   bool   `help:"Only list the backups; a name begins with its time in UTC."`
 }
 
 // Help is shown by --help.
@@ -39,6 +40,13 @@ Then start the hub, look whether all is there, and run 'spokefs hub confirm'.`
 func (c *hubRestore) Run(ctx context.Context) error {
 	cfg, err := loadHub(c.Config)
 	if err != nil {
+		return err
+	}
+	if c.List {
+		names, err := node.Backups(ctx, *cfg.Hub)
+		for _, name := range names {
+			fmt.Println(name)
+		}
 		return err
 	}
 	m, err := node.RestoreHub(ctx, *cfg.Hub, c.Backup, c.logger())

@@ -208,7 +208,12 @@ func (l *Log) start(store durable, snaps *snapshots, logger hclogger) error {
 		for _, v := range l.cfg.Voters {
 			first.Servers = append(first.Servers, raft.Server{ID: raft.ServerID(v.ID), Address: raft.ServerAddress(v.Addr)})
 		}
-		if err := raft.BootstrapCluster(conf, store, store, snaps, l.transport, first); err != nil {
+		if l.fsm.machine.Applied() > 0 && len(first.Servers) == 1 {
+			err = l.inherit(snaps, first)
+		} else {
+			err = raft.BootstrapCluster(conf, store, store, snaps, l.transport, first)
+		}
+		if err != nil {
 			return err
 		}
 	}

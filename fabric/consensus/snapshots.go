@@ -139,6 +139,21 @@ func (s *snapshots) mend() error {
 	return s.machine.Checkpoint(newest.Checkpoint)
 }
 
+// inherit begins a group whose state came out of a backup. Its log begins after a snapshot: a member
+// that joins could not make that state from entries, and is sent it.
+func (l *Log) inherit(snaps *snapshots, first raft.Configuration) error {
+	state, err := l.fsm.Snapshot()
+	if err != nil {
+		return err
+	}
+	index := l.fsm.machine.Applied()
+	sink, err := snaps.Create(raft.SnapshotVersionMax, index, 1, first, index, l.transport)
+	if err != nil {
+		return err
+	}
+	return state.Persist(sink)
+}
+
 // sink takes a snapshot: of this node, which is a line, or of a leader's, with files after it.
 type sink struct {
 	raft.SnapshotSink

@@ -63,19 +63,9 @@ type Source struct {
 
 // Save uploads what the last backup does not have, and then the manifest. It gives the backup's name.
 func Save(ctx context.Context, b storage.Bucket, cluster string, now time.Time, from []Source) (string, error) {
-	known := map[string]File{}
-	names, err := List(ctx, b)
+	known, err := reusable(ctx, b)
 	if err != nil {
 		return "", err
-	}
-	if len(names) > 0 {
-		last, err := Read(ctx, b, names[len(names)-1])
-		if err != nil {
-			return "", err
-		}
-		for _, f := range last.Files {
-			known[f.Sum] = f
-		}
 	}
 	var id [8]byte
 	rand.Read(id[:])
@@ -105,6 +95,36 @@ func Save(ctx context.Context, b storage.Bucket, cluster string, now time.Time, 
 		return "", fmt.Errorf("backup: manifest: %w", err)
 	}
 	return name, nil
+}
+
+// reusable gives, by their sums, the files of the last backup that are still in the bucket. A backup
+// that has lost objects, or whose manifest is damaged, must not spoil those after it.
+func reusable(ctx context.Context, b storage.Bucket) (map[string]File, error) {
+	known := map[string]File{}
+	names, err := List(ctx, b)
+	if err != nil || len(names) == 0 {
+		return known, err
+	}
+	last, err := Read(ctx, b, names[len(names)-1])
+	if errors.Is(err, storage.ErrCorrupt) {
+		return known, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	byKey := map[string]File{}
+	for _, f := range last.Files {
+		byKey[f.Key] = f
+	}
+	for o, err := range b.List(ctx, files, "") {
+		if err != nil {
+			return nil, fmt.Errorf("backup: list: %w", err)
+		}
+		if f, ok := byKey[o.Key]; ok && o.Size >= f.Size {
+			known[f.Sum] = f
+		}
+	}
+	return known, nil
 }
 
 // save uploads one file, unless its content is in the bucket.

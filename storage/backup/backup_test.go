@@ -166,3 +166,20 @@ func TestBadBackups(t *testing.T) {
 		t.Errorf("version 2: %v", err)
 	}
 }
+
+func TestDamageIsNotInherited(t *testing.T) {
+	for _, prefix := range []string{files, manifests} {
+		b, src := &mem.Bucket{}, open(t)
+		write(t, src, "a", "unchanged")
+		from := []Source{{Path: "p", Dir: src}}
+		_, err := Save(t.Context(), b, "c", time.Unix(1, 0), from)
+		for o := range b.List(t.Context(), prefix, "") {
+			err = errors.Join(err, b.Delete(t.Context(), o.Key), b.Put(t.Context(), o.Key, []byte("cut")))
+		}
+		name, saveErr := Save(t.Context(), b, "c", time.Unix(2, 0), from)
+		m, readErr := Read(t.Context(), b, name)
+		if err := errors.Join(err, saveErr, readErr, Restore(t.Context(), b, m, open(t))); err != nil {
+			t.Errorf("after damage in %s: %v", prefix, err)
+		}
+	}
+}

@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/spokefs/spokefs/fabric/manifest"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
 	"github.com/spokefs/spokefs/storage/mem"
@@ -39,7 +40,7 @@ func (x *index) Begin(_ context.Context, key string) error {
 	return nil
 }
 
-func (x *index) End(_ context.Context, key string, _ int64, entries []Entry) error {
+func (x *index) End(_ context.Context, key string, size int64, entries []Entry) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for _, e := range entries {
@@ -49,7 +50,7 @@ func (x *index) End(_ context.Context, key string, _ int64, entries []Entry) err
 			}
 		}
 		if _, ok := x.at[e.Ref]; !ok {
-			x.at[e.Ref] = Location{Key: key, Kind: e.Kind, Form: e.Form, Off: e.Off, Len: e.Len, Sum: e.Sum}
+			x.at[e.Ref] = Location{Key: key, Size: size, Kind: e.Kind, Form: e.Form, Off: e.Off, Len: e.Len, Sum: e.Sum}
 		}
 		x.owner[e.Ref] = e.Owner
 	}
@@ -193,6 +194,33 @@ func TestNeighboursComeWithOneGet(t *testing.T) {
 	}
 	if n != 20 || b.gets != 1 {
 		t.Errorf("%d blobs with %d GETs", n, b.gets)
+	}
+}
+
+// Small files that are read one after the other cost a few GETs, not two each; one alone is read by range.
+func TestFilesInOrderShareGets(t *testing.T) {
+	s, b, _ := start(t, Config{}, testHasher)
+	var blobs []storage.Blob
+	for i := range uint64(100) {
+		data, root := manifest.Single(testHasher, noise(i, 2000).Data)
+		blobs = append(blobs, data, root)
+	}
+	if err := s.Put(t.Context(), storage.Upload, blobs); err != nil {
+		t.Fatal(err)
+	}
+	cold := New(s.cfg, s.deps)
+	for i := 1; i < len(blobs); i += 2 {
+		for _, err := range cold.FetchRange(t.Context(), storage.Demand, blobs[i].Ref, 0, 2000) {
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		if i == 1 && cold.cache.bytes > 0 {
+			t.Error("all of the pack was read for one file")
+		}
+	}
+	if b.gets != 1+inOrder {
+		t.Errorf("%d GETs, want one for all nodes and %d for the chunks", b.gets, inOrder)
 	}
 }
 

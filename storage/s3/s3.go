@@ -22,6 +22,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/aws/retry"
+	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	"github.com/aws/aws-sdk-go-v2/config"
 	"github.com/aws/aws-sdk-go-v2/credentials"
@@ -99,7 +100,7 @@ func New(ctx context.Context, cfg Config) (*Bucket, error) {
 		o.ResponseChecksumValidation = aws.ResponseChecksumValidationWhenRequired
 		o.Retryer = retry.NewStandard(func(r *retry.StandardOptions) { r.MaxAttempts, r.MaxBackoff = cfg.Attempts, maxBackoff })
 		if cfg.CredentialsFile != "" {
-			o.Credentials = credentialsFile(cfg.CredentialsFile)
+			o.Credentials, o.HTTPSignerV4 = credentialsFile(cfg.CredentialsFile), freshSigner{}
 		}
 	})
 	return &Bucket{cfg: cfg, client: client}, nil
@@ -120,6 +121,15 @@ func (f credentialsFile) Retrieve(context.Context) (aws.Credentials, error) {
 	}
 	lines = append(lines, "")
 	return aws.Credentials{AccessKeyID: lines[0], SecretAccessKey: lines[1], SessionToken: lines[2]}, nil
+}
+
+// freshSigner keeps nothing. The SDK's keeps the signing key of an access key until midnight, and would miss
+// a new secret.
+type freshSigner struct{}
+
+// SignHTTP implements s3.HTTPSignerV4.
+func (freshSigner) SignHTTP(ctx context.Context, c aws.Credentials, r *http.Request, hash, service, region string, at time.Time, opts ...func(*v4.SignerOptions)) error {
+	return v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true }).SignHTTP(ctx, c, r, hash, service, region, at, opts...)
 }
 
 func (b *Bucket) key(key string) (*string, error) {

@@ -6,6 +6,9 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -48,6 +51,9 @@ func TestBadAnswers(t *testing.T) {
 			w.Header().Set("Content-Length", "100")
 			w.Write([]byte("short"))
 		}, storage.ErrUnavailable},
+		"expired":   {coded(400, "ExpiredToken"), storage.ErrDenied},
+		"quota":     {coded(400, "XMinioAdminBucketQuotaExceeded"), storage.ErrNoSpace},
+		"no bucket": {coded(404, "NoSuchBucket"), storage.ErrUnavailable},
 		"too short": {func(w http.ResponseWriter, _ *http.Request) { w.Write([]byte("short")) }, storage.ErrCorrupt},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -61,12 +67,42 @@ func TestBadAnswers(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if err := b.Get(t.Context(), "key", 0, make([]byte, 100)); !errors.Is(err, c.want) {
+			if err := b.Get(t.Context(), "key", 0, make([]byte, 100)); !errors.Is(err, c.want) || !strings.Contains(err.Error(), "b/key") {
 				t.Errorf("%v, want %v", err, c.want)
 			}
 			if calls.Load() > 2 {
 				t.Errorf("%d requests, 2 are the most", calls.Load())
 			}
 		})
+	}
+}
+
+func coded(status int, code string) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(status)
+		fmt.Fprintf(w, "<Error><Code>%s</Code></Error>", code)
+	}
+}
+
+// A PUT has its checksum, its condition, the SSE settings, and the credentials that the file has now.
+func TestPutHeaders(t *testing.T) {
+	var last atomic.Pointer[http.Header]
+	srv := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { last.Store(new(r.Header.Clone())) }))
+	defer srv.Close()
+	file := filepath.Join(t.TempDir(), "credentials")
+	b, err := New(t.Context(), Config{Endpoint: srv.URL, Bucket: "b", CredentialsFile: file, SSE: "aws:kms", SSEKey: "id"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, token := range []string{"first", "renewed"} {
+		if err := errors.Join(os.WriteFile(file, []byte("k\ns\n"+token), 0o600), b.Put(t.Context(), "key", []byte("a"))); err != nil {
+			t.Fatal(err)
+		}
+		for name, want := range map[string]string{"Content-Md5": "DMF1ucDxtqgxw5niaXcmYQ==", "If-None-Match": "*", "X-Amz-Security-Token": token,
+			"X-Amz-Server-Side-Encryption": "aws:kms", "X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id": "id"} {
+			if got := last.Load().Get(name); got != want {
+				t.Errorf("%s: %q, want %q", name, got, want)
+			}
+		}
 	}
 }

@@ -80,6 +80,9 @@ func (s *saver) save(ctx context.Context) (string, error) {
 	h.mu.Unlock()
 	for _, at := range order {
 		g := groups[at]
+		if err := g.sync(ctx); err != nil { // another node may lead it, and be ahead
+			return "", err
+		}
 		if err := g.state.Checkpoint(saved); err != nil {
 			return "", err
 		}
@@ -129,6 +132,15 @@ func subfolder(dir disk.Dir, at string) (disk.Dir, error) {
 	return dir, nil
 }
 
+// Backups gives the names of those in a hub's bucket, oldest first.
+func Backups(ctx context.Context, cfg HubConfig) ([]string, error) {
+	b, err := openPlain(ctx, cfg)
+	if err != nil {
+		return nil, err
+	}
+	return backup.List(ctx, b)
+}
+
 // RestoreHub fills an empty data folder from a backup in the bucket, the newest if name is "". The hub
 // that made it must be gone for good. Its files come back as they were then; sessions of spokes begin
 // anew.
@@ -175,7 +187,7 @@ func RestoreHub(ctx context.Context, cfg HubConfig, name string, log *slog.Logge
 	return m, writeFile(dir, "cluster", []byte(m.Cluster))
 }
 
-// restart makes restored states those of new logs, and begins a new history of each namespace.
+// restart begins a new history of each restored namespace, and forgets the lost hub's nodes.
 func restart(dir disk.Dir) error {
 	all, err := dir.Dir("namespaces")
 	if err != nil {
@@ -217,10 +229,7 @@ func renew(dir disk.Dir, name string, cfg state.Config, change func(m *state.Mac
 	if err != nil {
 		return err
 	}
-	if err = change(m); err == nil {
-		err = m.Restart()
-	}
-	return errors.Join(err, m.Close())
+	return errors.Join(change(m), m.Close())
 }
 
 // Backup implements admin.Node.

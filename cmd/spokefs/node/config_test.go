@@ -23,6 +23,8 @@ func TestConfigErrorsNameTheLine(t *testing.T) {
 		{"doubled", "[hub]\ndata = \"/d\"\ndata = \"/e\"\n", "f.toml:3"},
 		{"no data", "[hub]\n", "hub.data"},
 		{"lease too long", "[hub]\ndata = \"/d\"\nlease = \"2m\"\n", "hub.lease"},
+		{"sse of a folder", "[hub]\ndata = \"/d\"\n[hub.bucket]\nsse = \"AES256\"\n", "hub.bucket.sse"},
+		{"master key for all to read", "[hub]\ndata = \"/d\"\n[hub.encryption]\nkey_file = \"" + secret + "\"\n", "chmod 600"},
 		{"unknown bucket", "[hub]\ndata = \"/d\"\n[hub.bucket]\nkind = \"tape\"\n", "hub.bucket.kind"},
 		{"secret for all to read", "[hub]\ndata = \"/d\"\n[hub.bucket]\nkind = \"s3\"\nbucket = \"abc\"\ncredentials = \"" + secret + "\"\n", "chmod 600"},
 		{"mount without dir", "[spoke]\ndata = \"/d\"\n[[spoke.fuse]]\nportal = \"main\"\n", "spoke.fuse[0]"},

@@ -22,12 +22,7 @@ func tamper(t *testing.T, cfg HubConfig, change func(v kv.View)) {
 	t.Helper()
 	all, err := disk.OS(filepath.Join(cfg.Data, "namespaces"))
 	noError(t, err)
-	stale, _ := filepath.Glob(filepath.Join(all.Path(), "main", "state", "*"))
-	for _, path := range append(stale, filepath.Join(all.Path(), "main", "log")) {
-		if !strings.HasPrefix(filepath.Base(path), "live") {
-			noError(t, os.RemoveAll(path))
-		}
-	}
+	noError(t, os.RemoveAll(filepath.Join(all.Path(), "main", "log")))
 	apply := func(v kv.View, _ uint64, _ []byte) []byte { change(v); return nil }
 	noError(t, renew(all, "main", state.Config{Apply: apply}, func(m *state.Machine) error {
 		m.Apply([]uint64{m.Applied() + 1}, [][]byte{nil})

@@ -1,0 +1,27 @@
+package hub_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric/consensus/model"
+	"github.com/spokefs/spokefs/fabric/namespace"
+)
+
+func TestTheScheduleTakesAndDropsSnapshots(t *testing.T) {
+	run(t, model.Config{}, func(w *world) {
+		if err := w.hub.SetSchedule(w.ctx, []namespace.Tier{{Every: time.Minute, Keep: 3}}); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(10*time.Minute + 45*time.Second)
+		v, done := w.state.View()
+		defer done()
+		minutes := map[int]bool{}
+		for s := range namespace.Snapshots(v) {
+			minutes[int(time.Unix(0, int64(s.Taken)).Sub(w.start).Minutes())] = true
+		}
+		if len(minutes) != 3 || !minutes[8] || !minutes[9] || !minutes[10] || namespace.Unswept(v) {
+			t.Errorf("snapshots of minutes %v; unswept: %v", minutes, namespace.Unswept(v))
+		}
+	})
+}
