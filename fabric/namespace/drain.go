@@ -10,7 +10,7 @@ import (
 
 // Drainable lists files with at least least bytes of inline content that have not changed after a
 // time, at most limit of them: directory by directory, and by name in each. It reads all entries of
-// the namespace if there is such a file.
+// the namespace if there is such a file. What is damaged it leaves to fsck.
 func Drainable(v kv.View, least int, before fabric.Time, limit int) (inos []fabric.Ino) {
 	due := map[fabric.Ino]bool{}
 	for k, p := range v.Scan([]byte{keyInline}, []byte{keyInline + 1}) {
@@ -20,13 +20,16 @@ func Drainable(v kv.View, least int, before fabric.Time, limit int) (inos []fabr
 		if len(p) < least {
 			continue
 		}
-		if a, ok := GetAttr(v, fabric.Ino(number(k[1:]))); ok && a.Nlink > 0 && a.Ctime <= before {
+		if a, ok := GetAttr(v, fabric.Ino(number(k[1:]))); ok && a.Size == int64(len(p)) && a.Nlink > 0 && a.Ctime <= before {
 			due[a.Ino] = true
 		}
 	}
 	for _, p := range v.Scan([]byte{keyDentry}, []byte{keyDentry + 1}) {
 		if len(due) == 0 {
 			break
+		}
+		if len(p) != 16 {
+			continue
 		}
 		if ino := fabric.Ino(number(p)); due[ino] {
 			delete(due, ino)

@@ -9,37 +9,40 @@ import (
 	"github.com/spokefs/spokefs/fabric/system"
 )
 
-// A hub of two nodes loses all its disks. One node is restored, two join it, and they go on without it.
-func TestNodesJoinARestoredHub(t *testing.T) {
+// A restored hub has forgotten its other node, and one that joins gets all of its state.
+func TestANodeJoinsARestoredHub(t *testing.T) {
 	if testing.Short() {
-		t.Skip("starts five nodes")
+		t.Skip("starts three nodes")
 	}
 	dir := t.TempDir()
 	first := startNode(t, dir, 1, "")
-	join := func(i int) *hubNode {
-		token, err := first.HubToken(t.Context(), time.Hour)
-		noError(t, err)
-		return startNode(t, dir, i, token)
-	}
 	noError(t, first.CreateNamespace(t.Context(), "main"))
 	noError(t, first.SetPortal(t.Context(), system.Portal{Name: "main", Namespace: "main", Path: "/"}))
-	second := join(2)
-	synced(t, second.root(t), "saved", noise(1, 100_000))
-	_, err := first.Backup(t.Context())
+	synced(t, first.root(t), "saved", noise(1, 100_000))
+	other := &system.Member{ID: "lost", Name: "hub-2", Addr: freePort(t), Cluster: freePort(t)}
+	_, err := first.hub.change(t.Context(), "join", system.Command{SetMember: other})
 	noError(t, err)
-	for _, n := range []*hubNode{second, first} {
-		n.stop()
-		noError(t, os.RemoveAll(n.cfg.Hub.Data))
-	}
+	_, err = first.Backup(t.Context())
+	noError(t, err)
+	first.stop()
+	noError(t, os.RemoveAll(first.cfg.Hub.Data))
 
 	_, err = RestoreHub(t.Context(), *first.cfg.Hub, "", discard)
 	noError(t, err)
 	first.start(t)
 	has(t, first.root(t), "saved", noise(1, 100_000))
-	nodes := []*hubNode{first, join(2), join(3)}
-	voteThree(t, nodes)
-	first.stop()
-	has(t, nodes[2].root(t), "saved", noise(1, 100_000))
+	token, err := first.HubToken(t.Context(), time.Hour)
+	noError(t, err)
+	second := startNode(t, dir, 2, token)
+	eventually(t, "the new node votes, and has the same state", func() bool {
+		theirs := second.hub.groups()
+		for name, g := range first.hub.groups() {
+			if voters, _ := g.log.Voters(); len(voters) != 2 || theirs[name] == nil || theirs[name].state.Hash() != g.state.Hash() {
+				return false
+			}
+		}
+		return true
+	})
 }
 
 // What the lost hub wrote after its backup is left alone until the restore is confirmed; an object that
