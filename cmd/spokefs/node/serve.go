@@ -44,7 +44,7 @@ func (g gate) Join(ctx context.Context, secretHash [32]byte, spokeName, node str
 func (g gate) Site(ctx context.Context, p identity.Peer) ([]byte, error) {
 	v, done, err := g.h.view(ctx)
 	if err != nil {
-		return nil, err
+		return nil, g.elsewhere(g.h.system, err)
 	}
 	defer done()
 	s, ok := system.GetSpoke(v, p.Spoke)
@@ -85,9 +85,9 @@ func (g gate) granted(p identity.Peer, ns string) (*served, bool, error) {
 }
 
 // elsewhere tells who is refused because this node does not lead where to go.
-func (g gate) elsewhere(n *served, err error) error {
+func (g gate) elsewhere(led *group, err error) error {
 	if fabric.CodeOf(err) == fabric.Unavailable {
-		if addr := g.h.leads(n.group); addr != "" {
+		if addr := g.h.leads(led); addr != "" {
 			return &wire.Elsewhere{Hub: addr}
 		}
 	}
@@ -105,7 +105,7 @@ func (g gate) Open(ctx context.Context, p identity.Peer, ns string, old namespac
 	}
 	s, t, info, lease, err := n.engine.Open(ctx, nodeName(p), readOnly, old)
 	if err != nil {
-		return nil, t, info, lease, g.elsewhere(n, err)
+		return nil, t, info, lease, g.elsewhere(n.group, err)
 	}
 	return s, t, info, lease, nil
 }
@@ -118,7 +118,7 @@ func (g gate) Resume(ctx context.Context, p identity.Peer, ns string, t namespac
 	}
 	s, err := n.engine.Resume(ctx, nodeName(p), t)
 	if err != nil {
-		return nil, g.elsewhere(n, err)
+		return nil, g.elsewhere(n.group, err)
 	}
 	return s, nil
 }
