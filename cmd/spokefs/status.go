@@ -45,13 +45,16 @@ func (c *statusCmd) Run(ctx context.Context) error {
 	}
 	table(rows)
 	for _, n := range s.Namespaces {
-		if n.BadPacks > 0 {
-			fmt.Printf("%s has lost %d packs in the bucket: the hub's log names the files\n", n.Name, n.BadPacks)
+		if n.Lost > 0 {
+			fmt.Printf("%s lacks %d blobs in the bucket: 'spokefs scrub --bad %[1]s' names the files\n", n.Name, n.Lost)
 		}
 	}
 	fmt.Printf("cache %s of %s, %d hits, %d misses, %d corrupt\n", size(s.Cache.Bytes), size(s.Cache.Limit), s.Cache.Hits, s.Cache.Misses, s.Cache.Corrupt)
 	if r := s.Bucket; r.All() > 0 {
 		fmt.Printf("bucket %d PUT, %d GET, %d other requests\n", r.Puts, r.Gets, r.All()-r.Puts-r.Gets)
+	}
+	if s.Bucket.Fault != "" {
+		fmt.Println("the bucket fails:", s.Bucket.Fault)
 	}
 	fmt.Printf("wan   %s received, %s sent; clients read %s\n", size(s.Wan.Received), size(s.Wan.Sent), size(s.Wan.Asked))
 	return nil

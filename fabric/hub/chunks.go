@@ -128,7 +128,7 @@ func (b blobs) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) i
 	if len(refs) > storage.MaxBatch {
 		return failed(storage.ErrInvalid)
 	}
-	return b.n.fetch(ctx, c, refs)
+	return b.recovering(ctx, b.n.fetch(ctx, c, refs))
 }
 
 func (b blobs) FetchRange(ctx context.Context, c storage.Class, root storage.Ref, off, n int64) iter.Seq2[storage.Blob, error] {
@@ -138,21 +138,24 @@ func (b blobs) FetchRange(ctx context.Context, c storage.Class, root storage.Ref
 	if root.External() {
 		return b.n.fetchExternalRange(ctx, c, root, off, n)
 	}
-	return b.n.deps.Packs.FetchRange(ctx, c, root, off, n)
+	return b.recovering(ctx, b.n.deps.Packs.FetchRange(ctx, c, root, off, n))
 }
 
 func (b blobs) Put(ctx context.Context, c storage.Class, list []storage.Blob) error {
-	if err := b.check(true); err != nil {
+	if err := b.check(c != storage.Scrub); err != nil {
 		return err
 	}
 	// A spoke has the key, and could tag any bytes as those of an external Ref.
 	if len(list) > storage.MaxBatch || slices.ContainsFunc(list, func(b storage.Blob) bool { return b.Ref.External() }) {
 		return storage.ErrInvalid
 	}
+	if c == storage.Scrub {
+		return b.takeBack(ctx, list)
+	}
 	n := b.n
 	n.uploads.begin(n.deps.Boot())
 	err := n.deps.Packs.PutFor(ctx, c, pack.Owner(b.id), list)
-	n.uploads.end(!errors.Is(err, storage.ErrUnavailable), n.deps.Boot())
+	n.uploads.end(!errors.Is(err, storage.ErrUnavailable) && !errors.Is(err, storage.ErrNoSpace), n.deps.Boot())
 	return err
 }
 

@@ -1,6 +1,7 @@
 package hub
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,7 +13,6 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/collect"
 	"github.com/spokefs/spokefs/fabric/kv"
-	"github.com/spokefs/spokefs/fabric/manifest"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
@@ -39,6 +39,14 @@ type CollectConfig struct {
 	// Rounds is how often a collection marks again because something dead was named meanwhile.
 	// Default 8; then the next collection tries.
 	Rounds int
+	// DrainAfter is how long inline content rests before it moves into a pack, and the time between
+	// looks for it. Default 1 h: what is soon changed, or read elsewhere, is cheaper inline.
+	DrainAfter time.Duration
+	// DrainLeast is the size from which it moves, in bytes. Default 256: below it, its root and two
+	// records in the index would save little.
+	DrainLeast int
+	// MaxListed bounds the files to drain, and the blobs to heal, that are in memory. Default 1 M.
+	MaxListed int
 }
 
 // WithDefaults fills fields that are 0.
@@ -60,6 +68,9 @@ func (c CollectConfig) WithDefaults() CollectConfig {
 	if c.ScrubBytes == 0 {
 		c.ScrubBytes = 1 << 30
 	}
+	c.DrainAfter = cmp.Or(c.DrainAfter, time.Hour)
+	c.DrainLeast = cmp.Or(c.DrainLeast, 256)
+	c.MaxListed = cmp.Or(c.MaxListed, 1<<20)
 	if c.Rounds == 0 {
 		c.Rounds = 8
 	}
@@ -77,6 +88,8 @@ type CollectDeps struct {
 	Marks  kv.View // its own, on disk: state.Scratch
 	// Renewed is the earliest moment at which one of the live sessions was last heard.
 	Renewed func() fabric.Instant
+	// Recover asks the nodes for blobs of bad packs: Namespace.Recover.
+	Recover func(ctx context.Context, refs []storage.Ref)
 	Boot    func() fabric.Instant
 	Wall    func() time.Time
 	Slog    *slog.Logger
@@ -92,9 +105,12 @@ type Collector struct {
 	busy sync.Mutex // held for one step: a collection, a look at what is due, a report
 	// heard is when this collector last knew that something was condemned, or began: sessions must
 	// be heard after it before anything is deleted.
-	heard  fabric.Instant
-	closed bool
-	scrub  scrubbed
+	heard   fabric.Instant
+	closed  bool
+	scrub   scrubbed
+	healing healing
+
+	nextDrain fabric.Instant // Run's own
 }
 
 // NewCollector makes a Collector. It does nothing until Run, or until asked.
@@ -114,21 +130,37 @@ func (c *Collector) Run(ctx context.Context) error {
 		}
 		if _, ours, _ := c.deps.Log.Leading(); !ours {
 			c.busy.Lock()
-			c.heard = c.deps.Boot()
+			c.heard, c.scrub.begun, c.healing = c.deps.Boot(), false, healing{}
+			c.scrub.lost.Store(0)
 			c.busy.Unlock()
 			continue
 		}
 		if err := c.turn(ctx); err != nil && ctx.Err() == nil {
-			c.deps.Slog.Warn("the collection of garbage stopped, and goes on later", "err", err)
+			c.deps.Slog.Warn("the upkeep of the bucket stopped, and goes on later", "err", err)
 		}
 	}
 }
 
-// turn does what is due.
+// turn does what is due. One chore that fails does not hold up the others: a full bucket takes no
+// drain, and needs the collection.
 func (c *Collector) turn(ctx context.Context) error {
-	if err := c.Scrub(ctx); err != nil {
-		return err
+	scrubErr := c.Scrub(ctx)
+	_, healErr := c.Heal(ctx)
+	return errors.Join(scrubErr, healErr, c.drainIfDue(ctx), c.collectIfDue(ctx))
+}
+
+func (c *Collector) drainIfDue(ctx context.Context) error {
+	if c.deps.Boot() < c.nextDrain {
+		return nil
 	}
+	more, err := c.Drain(ctx)
+	if !more {
+		c.nextDrain = c.deps.Boot().Add(c.cfg.DrainAfter)
+	}
+	return err
+}
+
+func (c *Collector) collectIfDue(ctx context.Context) error {
 	if err := c.Reap(ctx); err != nil {
 		return err
 	}
@@ -231,6 +263,10 @@ func (c *Collector) Collect(ctx context.Context) error {
 func (c *Collector) markRoots(ctx context.Context, m *collect.Marker, unread func(error) error) error {
 	v, done := c.deps.State.View()
 	defer done()
+	return c.markFrom(ctx, v, m, unread)
+}
+
+func (c *Collector) markFrom(ctx context.Context, v kv.View, m *collect.Marker, unread func(error) error) error {
 	n := 0
 	for r := range namespace.Roots(v) {
 		m.Mark(r.Ref, r.Kind)
@@ -267,14 +303,7 @@ func (c *Collector) follow(ctx context.Context, m *collect.Marker, unread func(e
 			return nil
 		}
 		for b, err := range c.deps.Packs.Fetch(ctx, storage.Scrub, nodes) {
-			var raw []byte
-			if err == nil {
-				raw, err = c.deps.Hasher.Verify(b, nil)
-			}
-			var sum manifest.Summary
-			if err == nil {
-				sum, err = manifest.Summarize(raw)
-			}
+			sum, err := c.summarize(b, err)
 			if err != nil {
 				if err := unread(fmt.Errorf("read node %s: %w", b.Ref, err)); err != nil {
 					return err

@@ -71,6 +71,8 @@ type Config struct {
 	// SourceReads is how many GETs one fetch of imported content, or a migration, has under way. Default 16:
 	// each has a buffer of 1 MiB, in a migration 8 MiB.
 	SourceReads int
+	// RecoverWait is how long a read waits for nodes to bring a blob that the bucket has lost. Default 5 s.
+	RecoverWait time.Duration
 	// Races is how often a request that raced with changes starts over. Default 32.
 	Races int
 }
@@ -106,6 +108,9 @@ func (c Config) WithDefaults() Config {
 	set(&c.SourceReads, 16)
 	set(&c.Races, 32)
 	set(&c.MaxLockWaits, 8192)
+	if c.RecoverWait == 0 {
+		c.RecoverWait = 5 * time.Second
+	}
 	if c.Turn == 0 {
 		c.Turn = 2 * time.Second
 	}

@@ -19,6 +19,7 @@ const (
 	keyListed   byte = 'J' // import, key -> object, ino
 	keyObject   byte = 'M' // object -> Object
 	keyBlob     byte = 'K' // first half of a sum -> where it is
+	keyRepairs  byte = 'L' // -> how many fsck has made
 	keyInfo     byte = 'a' // -> Info
 	keyCookie   byte = 'c' // dir, cookie -> name
 	keyDentry   byte = 'd' // dir, name -> ino, cookie

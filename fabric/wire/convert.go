@@ -96,6 +96,8 @@ func putMessage(m rights.Message) *pb.Event {
 		return &pb.Event{Message: &pb.Event_Push{Push: putPush(m)}}
 	case *rights.Invalidation:
 		return &pb.Event{Message: &pb.Event_Invalidation{Invalidation: putInvalidation(m)}}
+	case *rights.Plea:
+		return &pb.Event{Message: &pb.Event_Plea{Plea: m.Refs}}
 	case *rights.Turn:
 		return &pb.Event{Message: &pb.Event_Turn{Turn: &pb.Turn{Ino: uint64(m.Ino), Kind: uint32(m.Kind), Owner: m.Owner}}}
 	}
@@ -119,6 +121,8 @@ func getMessage(e *pb.Event) rights.Message {
 		return getPush(m.Push)
 	case *pb.Event_Invalidation:
 		return getInvalidation(m.Invalidation)
+	case *pb.Event_Plea:
+		return &rights.Plea{Refs: m.Plea}
 	case *pb.Event_Turn:
 		return &rights.Turn{Ino: fabric.Ino(m.Turn.GetIno()), Kind: getLockKind(m.Turn.GetKind()), Owner: m.Turn.GetOwner()}
 	}

@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"net/url"
 	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
+	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
@@ -57,11 +59,15 @@ func (s Source) Get(ctx context.Context, key, etag string, off int64, p []byte) 
 	got, err := s.b.client.GetObject(ctx, &s3.GetObjectInput{
 		Bucket: &s.b.cfg.Bucket, Key: &key, IfMatch: aws.String(`"` + etag + `"`), Range: aws.String("bytes=" + span),
 	})
-	switch err := s.b.told("get", key, err); {
-	case errors.Is(err, storage.ErrNotExist), errors.Is(err, storage.ErrExist), errors.Is(err, storage.ErrCorrupt): // 404, 412, 416
-		return failed(storage.ErrChanged)
-	case err != nil:
-		return err
+	var refusal *awshttp.ResponseError
+	if errors.As(err, &refusal) {
+		switch refusal.HTTPStatusCode() {
+		case http.StatusNotFound, http.StatusPreconditionFailed, http.StatusRequestedRangeNotSatisfiable:
+			return failed(storage.ErrChanged)
+		}
+	}
+	if err != nil {
+		return s.b.told("get", key, err)
 	}
 	defer got.Body.Close()
 	if unquoted(got.ETag) != etag {

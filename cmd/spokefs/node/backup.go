@@ -1,17 +1,21 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"path"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/consensus"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/state"
 	"github.com/spokefs/spokefs/fabric/system"
@@ -76,6 +80,9 @@ func (s *saver) save(ctx context.Context) (string, error) {
 	h.mu.Unlock()
 	for _, at := range order {
 		g := groups[at]
+		if err := g.sync(ctx); err != nil { // another node may lead it, and be ahead
+			return "", err
+		}
 		if err := g.state.Checkpoint(saved); err != nil {
 			return "", err
 		}
@@ -97,16 +104,17 @@ func (s *saver) save(ctx context.Context) (string, error) {
 	return name, h.everywhere(ctx, &namespace.Saved{Oldest: fabric.Time(oldest.UnixNano())})
 }
 
+// allServed lists the namespaces at work, by name.
+func (h *Hub) allServed() []*served {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return slices.SortedFunc(maps.Values(h.served), func(a, b *served) int { return cmp.Compare(a.info.Name, b.info.Name) })
+}
+
 // everywhere commits an op in each namespace.
 func (h *Hub) everywhere(ctx context.Context, op namespace.Op) error {
-	h.mu.Lock()
-	var all []*served
-	for _, s := range h.served {
-		all = append(all, s)
-	}
-	h.mu.Unlock()
 	c := namespace.Command{Wall: wall(), Ops: []namespace.Op{op}}
-	for _, s := range all {
+	for _, s := range h.allServed() {
 		if _, err := s.group.propose(ctx, namespace.AppendCommand(nil, &c)); err != nil {
 			return err
 		}
@@ -122,6 +130,15 @@ func subfolder(dir disk.Dir, at string) (disk.Dir, error) {
 		}
 	}
 	return dir, nil
+}
+
+// Backups gives the names of those in a hub's bucket, oldest first.
+func Backups(ctx context.Context, cfg HubConfig) ([]string, error) {
+	b, err := openPlain(ctx, cfg)
+	if err != nil {
+		return nil, err
+	}
+	return backup.List(ctx, b)
 }
 
 // RestoreHub fills an empty data folder from a backup in the bucket, the newest if name is "". The hub
@@ -143,7 +160,7 @@ func RestoreHub(ctx context.Context, cfg HubConfig, name string, log *slog.Logge
 			return m, fmt.Errorf("%s is not empty: it has %s", cfg.Data, e.Name)
 		}
 	}
-	b, err := openBucket(ctx, cfg.Bucket)
+	b, err := openPlain(ctx, cfg)
 	if err != nil {
 		return m, err
 	}
@@ -170,7 +187,7 @@ func RestoreHub(ctx context.Context, cfg HubConfig, name string, log *slog.Logge
 	return m, writeFile(dir, "cluster", []byte(m.Cluster))
 }
 
-// restart makes restored states those of new logs, and begins a new history of each namespace.
+// restart begins a new history of each restored namespace, and forgets the lost hub's nodes.
 func restart(dir disk.Dir) error {
 	all, err := dir.Dir("namespaces")
 	if err != nil {
@@ -212,10 +229,7 @@ func renew(dir disk.Dir, name string, cfg state.Config, change func(m *state.Mac
 	if err != nil {
 		return err
 	}
-	if err = change(m); err == nil {
-		err = m.Restart()
-	}
-	return errors.Join(err, m.Close())
+	return errors.Join(change(m), m.Close())
 }
 
 // Backup implements admin.Node.
@@ -231,5 +245,13 @@ func (p *Process) Confirm(ctx context.Context) error {
 	if err := p.onlyHub("confirm"); err != nil {
 		return err
 	}
-	return p.hub.everywhere(ctx, &namespace.Confirm{})
+	for _, s := range p.hub.allServed() {
+		if err := s.group.sync(ctx); err != nil {
+			return err
+		}
+		if err := s.garbage.Confirm(ctx, consensus.Anywhere{Log: s.group.log}); err != nil {
+			return named(s.info.Name, err)
+		}
+	}
+	return nil
 }

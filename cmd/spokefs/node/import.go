@@ -55,11 +55,11 @@ func (h *Hub) source(bucket string) (storage.Source, error) {
 		return src.(storage.Source), nil
 	}
 	c := h.cfg.source(bucket)
-	b, err := openBucket(h.ctx, BucketConfig{Kind: "s3", Bucket: bucket, Endpoint: c.Endpoint, Region: c.Region, Credentials: c.Credentials})
+	b, err := s3.New(h.ctx, s3.Config{Bucket: bucket, Endpoint: c.Endpoint, Region: c.Region, CredentialsFile: c.Credentials})
 	if err != nil {
 		return nil, err
 	}
-	src := b.(*s3.Bucket).Source()
+	src := b.Source()
 	h.sources.Store(bucket, src)
 	return src, nil
 }

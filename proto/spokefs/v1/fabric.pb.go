@@ -1734,6 +1734,7 @@ type Event struct {
 	//	*Event_Turn
 	//	*Event_Invalidation
 	//	*Event_Push
+	//	*Event_Plea
 	Message       isEvent_Message `protobuf_oneof:"message"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1821,6 +1822,15 @@ func (x *Event) GetPush() *Push {
 	return nil
 }
 
+func (x *Event) GetPlea() []byte {
+	if x != nil {
+		if x, ok := x.Message.(*Event_Plea); ok {
+			return x.Plea
+		}
+	}
+	return nil
+}
+
 type isEvent_Message interface {
 	isEvent_Message()
 }
@@ -1845,6 +1855,10 @@ type Event_Push struct {
 	Push *Push `protobuf:"bytes,6,opt,name=push,proto3,oneof"`
 }
 
+type Event_Plea struct {
+	Plea []byte `protobuf:"bytes,9,opt,name=plea,proto3,oneof"` // refs of blobs that the bucket has lost
+}
+
 func (*Event_Recall) isEvent_Message() {}
 
 func (*Event_Waiting) isEvent_Message() {}
@@ -1854,6 +1868,8 @@ func (*Event_Turn) isEvent_Message() {}
 func (*Event_Invalidation) isEvent_Message() {}
 
 func (*Event_Push) isEvent_Message() {}
+
+func (*Event_Plea) isEvent_Message() {}
 
 type Lock struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2870,13 +2886,14 @@ const file_spokefs_v1_fabric_proto_rawDesc = "" +
 	"\x06change\x18\x02 \x01(\x04R\x06change\x12\x12\n" +
 	"\x04term\x18\x03 \x01(\x04R\x04term\x12\x10\n" +
 	"\x03dir\x18\x04 \x01(\fR\x03dir\x12,\n" +
-	"\aentries\x18\x05 \x03(\v2\x12.spokefs.v1.DentryR\aentries\"\xf2\x01\n" +
+	"\aentries\x18\x05 \x03(\v2\x12.spokefs.v1.DentryR\aentries\"\x88\x02\n" +
 	"\x05Event\x12,\n" +
 	"\x06recall\x18\x01 \x01(\v2\x12.spokefs.v1.RecallH\x00R\x06recall\x12\x1a\n" +
 	"\awaiting\x18\x02 \x01(\x04H\x00R\awaiting\x12&\n" +
 	"\x04turn\x18\x04 \x01(\v2\x10.spokefs.v1.TurnH\x00R\x04turn\x12>\n" +
 	"\finvalidation\x18\x05 \x01(\v2\x18.spokefs.v1.InvalidationH\x00R\finvalidation\x12&\n" +
-	"\x04push\x18\x06 \x01(\v2\x10.spokefs.v1.PushH\x00R\x04pushB\t\n" +
+	"\x04push\x18\x06 \x01(\v2\x10.spokefs.v1.PushH\x00R\x04push\x12\x14\n" +
+	"\x04plea\x18\t \x01(\fH\x00R\x04pleaB\t\n" +
 	"\amessageJ\x04\b\x03\x10\x04\"v\n" +
 	"\x04Lock\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\rR\x04kind\x12\x1c\n" +
@@ -3106,6 +3123,7 @@ func file_spokefs_v1_fabric_proto_init() {
 		(*Event_Turn)(nil),
 		(*Event_Invalidation)(nil),
 		(*Event_Push)(nil),
+		(*Event_Plea)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

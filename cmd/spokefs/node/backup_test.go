@@ -1,0 +1,70 @@
+package node
+
+import (
+	"os"
+	"testing"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric/collect"
+	"github.com/spokefs/spokefs/fabric/system"
+)
+
+// A restored hub has forgotten its other node, and one that joins gets all of its state.
+func TestANodeJoinsARestoredHub(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts three nodes")
+	}
+	dir := t.TempDir()
+	first := startNode(t, dir, 1, "")
+	noError(t, first.CreateNamespace(t.Context(), "main"))
+	noError(t, first.SetPortal(t.Context(), system.Portal{Name: "main", Namespace: "main", Path: "/"}))
+	synced(t, first.root(t), "saved", noise(1, 100_000))
+	other := &system.Member{ID: "lost", Name: "hub-2", Addr: freePort(t), Cluster: freePort(t)}
+	_, err := first.hub.change(t.Context(), "join", system.Command{SetMember: other})
+	noError(t, err)
+	_, err = first.Backup(t.Context())
+	noError(t, err)
+	first.stop()
+	noError(t, os.RemoveAll(first.cfg.Hub.Data))
+
+	_, err = RestoreHub(t.Context(), *first.cfg.Hub, "", discard)
+	noError(t, err)
+	first.start(t)
+	has(t, first.root(t), "saved", noise(1, 100_000))
+	token, err := first.HubToken(t.Context(), time.Hour)
+	noError(t, err)
+	second := startNode(t, dir, 2, token)
+	eventually(t, "the new node votes, and has the same state", func() bool {
+		theirs := second.hub.groups()
+		for name, g := range first.hub.groups() {
+			if voters, _ := g.log.Voters(); len(voters) != 2 || theirs[name] == nil || theirs[name].state.Hash() != g.state.Hash() {
+				return false
+			}
+		}
+		return true
+	})
+}
+
+// What the lost hub wrote after its backup is left alone until the restore is confirmed; an object that
+// is no pack, for ever.
+func TestConfirmRegistersLaterPacks(t *testing.T) {
+	bucket := t.TempDir()
+	o := operate(t, hubOn(t, "path = %q", bucket))
+	_, err := o.verbs.Backup(t.Context())
+	noError(t, err)
+	synced(t, o.cold(), "later", noise(1, 100_000))
+	packs := len(o.objects("main-"))
+	o.overwrite(packsOf(o.hub.served["main"].info)+"/README", []byte("somebody's"))
+	o.stop()
+	cfg := hubOn(t, "path = %q", bucket)
+	_, err = RestoreHub(t.Context(), cfg, "", discard)
+	noError(t, err)
+	o = operate(t, cfg)
+	for _, registered := range []int{0, packs} {
+		r, err := o.hub.served["main"].garbage.Report(t.Context())
+		if err != nil || r.Packs[collect.Upload].Objects != registered || r.Unknown.Objects != 1+packs-registered {
+			t.Errorf("want %d packs registered: %+v, %v", registered, r, err)
+		}
+		noError(t, o.verbs.Confirm(t.Context()))
+	}
+}
