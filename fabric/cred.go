@@ -12,7 +12,23 @@ type Cred struct {
 	From Watcher
 	// Op is the front end's key for a request that may come again (A34); zero: none.
 	Op [16]byte
+	// Commit is when the caller needs its changes to be durable.
+	Commit Commit
 }
+
+// Commit is what a protocol promises of durability (A23).
+type Commit uint8
+
+// The promises.
+const (
+	// CommitHub: names and attributes are durable at the hub when their change returns, data when Sync does,
+	// whatever the portal says. That is S3.
+	CommitHub Commit = iota
+	// CommitReply: the same, but as durable as the portal says. That is NFSv3.
+	CommitReply
+	// CommitSync: names, attributes and data are as durable as the portal says when Sync returns. That is POSIX.
+	CommitSync
+)
 
 // Root is the caller that mode bits do not bind.
 func Root() Cred { return Cred{} }

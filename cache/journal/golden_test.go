@@ -22,12 +22,15 @@ var goldenRecords = []struct {
 	{Record{Type: Punch, Ino: 3, Base: 10, Off: 1, Len: 3, Seq: 3, At: 3}, ""},
 	{Record{Type: Published, Ino: 3, Base: 11, Seq: 3}, ""},
 	{Record{Type: Write, Ino: 3, Base: 11, Off: 0, Len: 3, Seq: 4, At: 4}, "abc"},
+	// From version 3 on:
+	{Record{Type: Promised, Ino: 3, Seq: 4}, ""},
+	{Record{Type: Step, Len: 4, Seq: 5}, "step"},
 }
 
 // TestGolden holds docs/formats/journal.md: a journal that exists must stay readable, and what is
 // written must be what the page says.
 func TestGolden(t *testing.T) {
-	const name = "testdata/segment-v2.golden"
+	const name = "testdata/segment-v3.golden"
 	d := disk.NewMem()
 	j, err := Open(Config{}, d, "node")
 	if err != nil {
@@ -35,7 +38,7 @@ func TestGolden(t *testing.T) {
 	}
 	for _, g := range goldenRecords {
 		r := g.rec
-		if r.Type != Published {
+		if !note(&r) {
 			r.Seq = 0 // Append sets it
 		}
 		if _, _, err := j.Append(r, []byte(g.data)); err != nil {
@@ -58,16 +61,18 @@ func TestGolden(t *testing.T) {
 	if !bytes.Equal(got, want) {
 		t.Errorf("%s differs; if the format changed on purpose, it needs a new version:\n%x", name, got)
 	}
-	readGolden(t, want)
-	v1, err := os.ReadFile("testdata/segment-v1.golden")
-	if err != nil {
-		t.Fatal(err)
+	readGolden(t, want, len(goldenRecords))
+	for _, v := range []string{"v1", "v2"} {
+		old, err := os.ReadFile("testdata/segment-" + v + ".golden")
+		if err != nil {
+			t.Fatal(err)
+		}
+		readGolden(t, old, 5)
 	}
-	readGolden(t, v1)
 }
 
 // readGolden reads the file as a journal of an earlier run.
-func readGolden(t *testing.T, segment []byte) {
+func readGolden(t *testing.T, segment []byte, records int) {
 	d := disk.NewMem()
 	f, err := d.Open(segmentName(1), disk.Create)
 	if err != nil {
@@ -82,10 +87,10 @@ func readGolden(t *testing.T, segment []byte) {
 		t.Fatal(err)
 	}
 	defer j.Close()
-	if len(j.old) != len(goldenRecords) {
+	if len(j.old) != records {
 		t.Fatalf("%d records", len(j.old))
 	}
-	for i, g := range goldenRecords {
+	for i, g := range goldenRecords[:records] {
 		p := make([]byte, len(g.data))
 		if err := j.ReadAt(j.old[i].place, p, 0); err != nil || j.old[i].rec != g.rec || string(p) != g.data {
 			t.Errorf("record %d is %+v with %q, %v", i, j.old[i].rec, p, err)

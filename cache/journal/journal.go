@@ -20,6 +20,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"io/fs"
 	"sync"
 
 	"github.com/spokefs/spokefs/storage/disk"
@@ -71,16 +72,18 @@ type segment struct {
 
 // Journal is the journal of one namespace at one node. Calls may overlap.
 type Journal struct {
-	cfg    Config
-	dir    disk.Dir
-	old    []found    // of earlier runs, until Replay
-	syncMu sync.Mutex // one fsync at a time; taken before mu
+	cfg     Config
+	dir     disk.Dir
+	old     []found    // of earlier runs, until Replay
+	syncMu  sync.Mutex // one fsync at a time; taken before mu
+	durable uint64     // appended, as of the last fsync; syncMu guards it
 
 	mu       sync.Mutex // guards what follows; held across the write of one record, which keeps them in order
 	segments []*segment
 	live     int64
 	seq      uint64
 	marked   uint64 // the seq of the last synced record
+	appended uint64 // counts records, and notes but synced; what earlier runs left is one
 	head     [headLen]byte
 	failed   error
 }
@@ -90,7 +93,7 @@ func segmentName(n uint64) string { return fmt.Sprintf("%016x%s", n, suffix) }
 // Open opens the journal in dir, or makes it. owner names the node and the namespace; a journal
 // made for another is ErrForeign, and left as it is.
 func Open(cfg Config, dir disk.Dir, owner string) (*Journal, error) {
-	j := &Journal{cfg: cfg.WithDefaults(), dir: dir}
+	j := &Journal{cfg: cfg.WithDefaults(), dir: dir, appended: 1}
 	if err := j.own(owner); err != nil {
 		return nil, fmt.Errorf("journal: %w", err)
 	}
@@ -100,7 +103,7 @@ func Open(cfg Config, dir disk.Dir, owner string) (*Journal, error) {
 	return j, nil
 }
 
-// Append writes a record; data has r.Len bytes if it is a Write. ErrFull changes nothing. The
+// Append writes a record; data has r.Len bytes if it is a Write or a Step. ErrFull changes nothing. The
 // record's Seq and Place are returned. 0 allocations.
 func (j *Journal) Append(r Record, data []byte) (Place, uint64, error) {
 	j.mu.Lock()
@@ -109,7 +112,7 @@ func (j *Journal) Append(r Record, data []byte) (Place, uint64, error) {
 }
 
 // note says whether a record is about others: it has no number of its own and takes no room.
-func note(r *Record) bool { return r.Type == Published || r.Type == synced }
+func note(r *Record) bool { return r.Type == Published || r.Type == Promised || r.Type == synced }
 
 // append is Append; mu is held.
 func (j *Journal) append(r Record, data []byte) (Place, uint64, error) {
@@ -141,6 +144,9 @@ func (j *Journal) append(r Record, data []byte) (Place, uint64, error) {
 	j.seq = max(j.seq, r.Seq)
 	p := Place{s.number, s.size, int32(n)}
 	s.size += n
+	if r.Type != synced {
+		j.appended++
+	}
 	if !note(&r) {
 		s.live += n
 		j.live += n
@@ -207,7 +213,7 @@ func (j *Journal) roll() (*segment, error) {
 	return s, nil
 }
 
-// ReadAt reads the data of a Write record, from offset off of it.
+// ReadAt reads the data of a record, from offset off of it.
 func (j *Journal) ReadAt(p Place, dst []byte, off int64) error {
 	j.mu.Lock()
 	var f disk.File
@@ -261,25 +267,32 @@ func (j *Journal) trim() {
 
 // Sync makes all records appended before the call durable. One fsync serves all who wait.
 func (j *Journal) Sync() error {
+	j.mu.Lock()
+	want := j.appended
+	j.mu.Unlock()
 	j.syncMu.Lock()
 	defer j.syncMu.Unlock()
 	j.mu.Lock()
-	err, seq := j.failed, j.seq
+	err, seq, appended := j.failed, j.seq, j.appended
 	var f disk.File
 	if len(j.segments) > 0 {
 		f = j.segments[len(j.segments)-1].file
 	}
 	j.mu.Unlock()
-	if err != nil || f == nil {
+	if err != nil || f == nil || want <= j.durable {
 		return err
 	}
 	err = f.Sync()
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if err != nil {
+	if err != nil && !errors.Is(err, fs.ErrClosed) {
 		j.failed = fmt.Errorf("journal: fsync: %w", err)
 		return j.failed
 	}
+	if err != nil && f == j.segments[len(j.segments)-1].file { // else it was synced, done and removed meanwhile
+		return fmt.Errorf("journal: fsync: %w", err)
+	}
+	j.durable = appended
 	if seq > j.marked {
 		// It tells damage from what a power loss tore. It is durable with the next fsync, or when the
 		// kernel writes; without room there is none.

@@ -192,7 +192,7 @@ func (j *Journal) syncedAfter(s *segment, size int64) (bool, error) {
 }
 
 // Replay gives the records of earlier runs that are not known to be at the hub, in order, and
-// forgets the rest. Call it once, before the first Append of a run that has any.
+// forgets the rest. A Promised among them needs no Done. Call it once, before the first Append of a run that has any.
 func (j *Journal) Replay(yield func(r Record, p Place) error) error {
 	j.mu.Lock()
 	old := j.old
@@ -214,6 +214,9 @@ func (j *Journal) Replay(yield func(r Record, p Place) error) error {
 		}
 		if ok {
 			f.rec.Base = max(f.rec.Base, p.base)
+		}
+		if f.rec.Type == Promised {
+			j.Done(f.place)
 		}
 		if err := yield(f.rec, f.place); err != nil {
 			return err

@@ -10,13 +10,15 @@ import (
 // Type is the kind of a record. Values are part of the format.
 type Type uint8
 
-// The types. 16 to 31 are reserved for names (A26).
+// The types. 17 to 31 are reserved for names (A26).
 const (
-	Write     Type = 1 // Len bytes at Off
-	Truncate  Type = 2 // the size is Off
-	Punch     Type = 3 // Len bytes at Off are a hole
-	Published Type = 4 // what this file has up to Seq is at the hub, whose version of it is Base
-	synced    Type = 5 // all records up to Seq were durable before this was written
+	Write     Type = 1  // Len bytes at Off
+	Truncate  Type = 2  // the size is Off
+	Punch     Type = 3  // Len bytes at Off are a hole
+	Published Type = 4  // what this file has up to Seq is at the hub, whose version of it is Base
+	synced    Type = 5  // all records up to Seq were durable before this was written
+	Promised  Type = 6  // what this file has up to Seq is acknowledged as durable
+	Step      Type = 16 // a change of names, in Len bytes; Ino is 0, and so is that of its Published
 )
 
 // Record is what is known of one write beside its data.
@@ -26,7 +28,7 @@ type Record struct {
 	Base uint64 // the inode's iver when W was taken, or after the last publish
 	Off  int64
 	Len  int64
-	Seq  uint64      // grows with each record of the journal; set by Append, but for Published
+	Seq  uint64      // grows with each record of the journal; set by Append, but for notes
 	At   fabric.Time // the file's mtime after it
 }
 
@@ -35,7 +37,7 @@ type Record struct {
 const (
 	headLen = 84
 	magic   = 0x4c4a4b53 // "SKJL"
-	version = 2          // 1 has no synced, and is read
+	version = 3          // 1 has no synced, 2 no Promised and Step; both are read
 	// MaxData bounds the data of one record, in bytes.
 	MaxData = 4 << 20
 	suffix  = ".journal"
@@ -44,7 +46,7 @@ const (
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 func dataLen(r *Record) int64 {
-	if r.Type == Write {
+	if r.Type == Write || r.Type == Step {
 		return r.Len
 	}
 	return 0
@@ -74,6 +76,6 @@ func decodeHead(p []byte) (r Record, sum uint32, ok bool) {
 		Type: Type(p[5]), Ino: fabric.Ino(le.Uint64(p[8:])), Base: le.Uint64(p[16:]),
 		Off: int64(le.Uint64(p[24:])), Len: int64(le.Uint64(p[32:])), Seq: le.Uint64(p[40:]), At: fabric.Time(le.Uint64(p[48:])),
 	}
-	ok = r.Type >= Write && r.Type <= synced && r.Off >= 0 && r.Len >= 0 && (r.Type != Write || r.Len <= MaxData)
+	ok = (r.Type >= Write && r.Type <= Promised || r.Type == Step) && r.Off >= 0 && r.Len >= 0 && dataLen(&r) <= MaxData
 	return r, le.Uint32(p[72:]), ok
 }

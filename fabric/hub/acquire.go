@@ -30,8 +30,17 @@ func (s *Session) Acquire(ctx context.Context, wants []rights.Want) ([]rights.Gr
 			for i, w := range wants {
 				inodes[i], _ = namespace.GetInode(v, w.Ino)
 				young = s.young(v, w.Ino, settled, young)
+				if code := s.lag(v, w.Ino); code != fabric.OK {
+					if w.Wait && s.dirtyElsewhere(v, w.Ino) {
+						err = &fabric.Error{Op: "acquire", Ino: w.Ino, Code: code}
+					}
+					grants[i].Right = 0
+				}
 			}
 		})
+		if err != nil {
+			return nil, nil, err
+		}
 		if len(young) == 0 {
 			return s.without(grants, inodes), inodes, nil
 		}
@@ -71,7 +80,7 @@ func (s *Session) check(wants []rights.Want) error {
 				return
 			}
 			// A type never changes. What is not there yet may be soon, and is checked by GrantW.
-			if a, ok := namespace.GetAttr(v, x.Ino); ok && a.Type != fabric.TypeFile {
+			if a, ok := namespace.GetAttr(v, x.Ino); ok && a.Type != fabric.TypeFile && (a.Type != fabric.TypeDir || x.Right&rights.D == 0) {
 				code = fabric.Invalid
 			}
 		}
@@ -131,8 +140,8 @@ func (s *Session) ask(wants []rights.Want) (*wait, error) {
 	if len(wants) == 0 {
 		close(w.done)
 	}
-	if len(n.creations) > 0 {
-		w.settled = n.creations[0].base
+	for _, c := range n.creations {
+		w.settled = min(w.settled, c.base)
 	}
 	for i, x := range wants {
 		if !n.lists.covers(x.Ino) {

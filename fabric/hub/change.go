@@ -56,7 +56,8 @@ func (s *Session) admit(c *namespace.Command) error {
 	for _, op := range c.Ops {
 		switch op.(type) {
 		case *namespace.Make, *namespace.Link, *namespace.Replace, *namespace.Rename, *namespace.Remove,
-			*namespace.SetAttr, *namespace.SetXattr, *namespace.RemoveXattr, *namespace.Publish, *namespace.Clone, *namespace.Lock, *namespace.Unlock, *namespace.TestLock:
+			*namespace.SetAttr, *namespace.SetXattr, *namespace.RemoveXattr, *namespace.Publish, *namespace.Clone, *namespace.Lock, *namespace.Unlock, *namespace.TestLock,
+			*namespace.MarkDirty, *namespace.MarkClean, *namespace.KeepMarks, *namespace.Allot, *namespace.NextCookie, *namespace.Reintegrate:
 			if s.readOnly {
 				return fabric.ReadOnly
 			}
@@ -198,6 +199,11 @@ func (s *Session) prepare(c *namespace.Command, id uint64, victims []victim) (co
 	}
 	s.yield(c.Ops)
 	c.Wall = fabric.Time(n.deps.Wall().UnixNano())
+	if made := madeBy(c.Ops); len(made) > 0 {
+		cr := n.startCreation()
+		cr.base = min(cr.base, slices.Min(made)-1)
+		return n.reign, cr, nil
+	}
 	var cr *creation
 	for _, op := range c.Ops {
 		if m, ok := op.(*namespace.Make); ok && m.WantW {
@@ -213,9 +219,10 @@ func (s *Session) prepare(c *namespace.Command, id uint64, victims []victim) (co
 func (s *Session) took(c *namespace.Command, id uint64, cr *creation, res namespace.Result) ([]rights.Grant, error) {
 	n := s.n
 	owns, dropped := s.ownership(c, res)
-	w := newWait(len(owns))
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	owns = append(owns, s.inherited(c.Ops)...)
+	w := newWait(len(owns))
 	n.counts.Applied++
 	for _, r := range res.Ops {
 		n.highest = max(n.highest, r.Attr.Ino)
@@ -337,6 +344,8 @@ func (m *marks) op(op namespace.Op) {
 		m.content(op.Ino)
 	case *namespace.Clone:
 		m.content(op.Dst)
+	case *namespace.Reintegrate:
+		m.steps(op)
 	}
 }
 

@@ -1,6 +1,7 @@
 package hub
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -24,7 +25,7 @@ func (s *Session) List(ctx context.Context, dir fabric.Ino, from fabric.Pos, n i
 		return nil, nil, false, fabric.Invalid
 	}
 	n = min(n, s.n.cfg.MaxPage)
-	page, _, err := s.n.page(dir, from, n)
+	page, _, err := s.page(ctx, dir, from, n, nil)
 	if err != nil {
 		return nil, nil, false, err
 	}
@@ -37,7 +38,7 @@ func (s *Session) List(ctx context.Context, dir fabric.Ino, from fabric.Pos, n i
 			return nil, nil, false, err
 		}
 		var eof bool
-		if page, eof, err = s.n.page(dir, from, n); err != nil {
+		if page, eof, err = s.page(ctx, dir, from, n, granted); err != nil {
 			return nil, nil, false, err
 		}
 		young, missing := s.uncovered(page, granted, settled)
@@ -56,25 +57,32 @@ func (s *Session) List(ctx context.Context, dir fabric.Ino, from fabric.Pos, n i
 	panic("unreachable")
 }
 
-// page reads entries of the committed state.
-func (n *Namespace) page(dir fabric.Ino, from fabric.Pos, max int) (page []namespace.Dirent, eof bool, err error) {
-	n.view(func(v kv.View) {
+// page reads entries of the committed state, and takes the rights out of granted that may not be given.
+func (s *Session) page(ctx context.Context, dir fabric.Ino, from fabric.Pos, max int, granted map[fabric.Ino]rights.Grant) (page []namespace.Dirent, eof bool, err error) {
+	behind := s.current(ctx, func(v kv.View) []fabric.Ino {
 		d, ok := namespace.GetAttr(v, dir)
 		switch {
 		case !ok:
 			err = fabric.Stale
+			return nil
 		case d.Type != fabric.TypeDir:
 			err = fabric.NotDir
+			return nil
 		case from.ByName:
 			page, eof = namespace.ListByName(v, dir, from.At, max)
 		default:
 			page, eof = namespace.ListByCookie(v, dir, from.After, max)
 		}
 		for i := range page {
-			page[i].Inode, _ = namespace.GetPartial(v, page[i].Inode.Ino)
+			ino := page[i].Inode.Ino
+			page[i].Inode, _ = namespace.GetPartial(v, ino)
+			if granted[ino].Right != 0 && s.dirtyElsewhere(v, ino) {
+				granted[ino] = rights.Grant{}
+			}
 		}
+		return []fabric.Ino{dir}
 	})
-	return page, eof, err
+	return page, eof, cmp.Or(behind, err)
 }
 
 // cover asks R on the entries not asked for yet, and waits for who writes them while patience

@@ -26,14 +26,19 @@ func (s *Session) Lookup(ctx context.Context, dir fabric.Ino, path []string, wan
 			return nil, nil, c
 		}
 	}
-	met := s.n.walk(dir, path)
+	met, err := s.walk(ctx, dir, path, nil)
+	if err != nil {
+		return nil, nil, err
+	}
 	for range s.n.cfg.Races {
 		wants := wantsOf(met)
 		grants, settled, err := s.rights(ctx, wants)
 		if err != nil {
 			return nil, nil, err
 		}
-		met = s.n.walk(dir, path)
+		if met, err = s.walk(ctx, dir, path, grants); err != nil {
+			return nil, nil, err
+		}
 		ok, err := s.covered(ctx, met, wants, settled)
 		if err != nil {
 			return nil, nil, err
@@ -45,30 +50,37 @@ func (s *Session) Lookup(ctx context.Context, dir fabric.Ino, path []string, wan
 	return nil, nil, &fabric.Error{Op: "lookup", Ino: dir, Code: fabric.Unavailable}
 }
 
-// walk follows path in the committed state.
-func (n *Namespace) walk(dir fabric.Ino, path []string) (met []namespace.Found) {
-	n.view(func(v kv.View) {
-		at, ok := namespace.GetInode(v, dir)
-		if !ok {
-			met = append(met, namespace.Found{})
-			return
+// walk follows path in the committed state, and takes the rights out of grants that may not be given.
+func (s *Session) walk(ctx context.Context, dir fabric.Ino, path []string, grants []rights.Grant) (met []namespace.Found, err error) {
+	err = s.current(ctx, func(v kv.View) (dirs []fabric.Ino) {
+		met = follow(v, dir, path)
+		for _, f := range met[1:] {
+			dirs = append(dirs, f.Dir)
 		}
-		met = append(met, namespace.Found{Inode: at})
-		for _, name := range path {
-			if at.Type != fabric.TypeDir {
-				return
-			}
-			f := namespace.Found{Dir: at.Ino, Name: name}
-			if ino, cookie, ok := namespace.GetDentry(v, at.Ino, name); ok {
-				f.Cookie = cookie
-				f.Inode, _ = namespace.GetInode(v, ino)
-			}
-			met = append(met, f)
-			if at = f.Inode; at.Ino == 0 {
-				return
+		for i, g := range grants {
+			if s.dirtyElsewhere(v, g.Ino) {
+				grants[i].Right = 0
 			}
 		}
+		return dirs
 	})
+	return met, err
+}
+
+func follow(v kv.View, dir fabric.Ino, path []string) []namespace.Found {
+	at, _ := namespace.GetInode(v, dir)
+	met := []namespace.Found{{Inode: at}}
+	for _, name := range path {
+		if at.Type != fabric.TypeDir {
+			break
+		}
+		f := namespace.Found{Dir: at.Ino, Name: name}
+		if ino, cookie, ok := namespace.GetDentry(v, at.Ino, name); ok {
+			f.Cookie = cookie
+			f.Inode, _ = namespace.GetInode(v, ino)
+		}
+		met, at = append(met, f), f.Inode
+	}
 	return met
 }
 

@@ -16,7 +16,9 @@ const adoptStep = 512
 
 // SetQuota limits a directory, and returns when all below it is counted.
 func (n *Namespace) SetQuota(ctx context.Context, op *namespace.SetQuota) error {
-	if err := n.administer(ctx, op); err != nil {
+	// Who has W on the directory makes names in it that no quota may refuse.
+	set := func(ctx context.Context, s *Session) error { return s.alone(ctx, []rights.Mark{{Ino: op.Dir}}, op) }
+	if err := n.visit(ctx, set); err != nil {
 		return err
 	}
 	return n.adoptions(ctx)

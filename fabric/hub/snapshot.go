@@ -101,8 +101,8 @@ func (n *Namespace) upkeep(ctx context.Context) {
 		if !leads {
 			continue
 		}
-		if err := errors.Join(n.scheduled(ctx), n.sweep(ctx), n.adoptions(ctx)); err != nil && ctx.Err() == nil {
-			n.deps.Slog.Warn("snapshots or quotas are behind", "err", err)
+		if err := errors.Join(n.holds(ctx), n.scheduled(ctx), n.sweep(ctx), n.adoptions(ctx)); err != nil && ctx.Err() == nil {
+			n.deps.Slog.Warn("held files, snapshots or quotas are behind", "err", err)
 		}
 	}
 }
@@ -196,16 +196,31 @@ func (s *Session) giveWay(ctx context.Context) {
 
 // published returns once all that was written under W before the call is here. Writers go on: what
 // they write meanwhile is in the snapshot or not, file by file.
+// What is held stays as it is.
 func (s *Session) published(ctx context.Context) error {
-	var wants []rights.Want
-	s.n.view(func(v kv.View) {
-		for ino := range namespace.WRights(v) {
-			wants = append(wants, rights.Want{Ino: ino, Right: rights.R, Wait: true})
-		}
-	})
-	for some := range slices.Chunk(wants, s.n.cfg.MaxWants) {
-		if _, _, err := s.Acquire(ctx, some); err != nil {
+	asked := map[fabric.Ino]bool{}
+	for range s.n.cfg.Races {
+		var wants []rights.Want
+		more := false // a directory's recall brings the inodes made in it, which are under W again
+		s.n.view(func(v kv.View) {
+			for ino := range namespace.WRights(v) {
+				if !asked[ino] {
+					a, _ := namespace.GetAttr(v, ino)
+					asked[ino], more = true, more || a.Type == fabric.TypeDir
+					wants = append(wants, rights.Want{Ino: ino, Right: rights.R, Wait: true})
+				}
+			}
+		})
+		if err := s.grown(ctx); err != nil {
 			return err
+		}
+		for some := range slices.Chunk(wants, s.n.cfg.MaxWants) {
+			if _, _, err := s.rights(ctx, some); err != nil {
+				return err
+			}
+		}
+		if !more {
+			break
 		}
 	}
 	return nil

@@ -147,6 +147,9 @@ func (m *machine) apply(o Op, mine bool) OpResult {
 	if _, ok := o.(*DropHold); m.sess.ReadOnly && !ok {
 		return OpResult{Code: fabric.ReadOnly}
 	}
+	if withheld(m.v, m.sess.Node, Subjects(o)...) {
+		return OpResult{Code: fabric.Held}
+	}
 	if frozen(o) {
 		return OpResult{Code: fabric.ReadOnly}
 	}
@@ -180,7 +183,7 @@ func (m *machine) apply(o Op, mine bool) OpResult {
 	case *TestLock:
 		return m.testLock(o)
 	}
-	return OpResult{Code: fabric.Unsupported}
+	return m.applyWriteBack(o)
 }
 
 func (m *machine) applyOwn(o Op) OpResult {
@@ -211,6 +214,8 @@ func (m *machine) applyOwn(o Op) OpResult {
 			m.dropW(o.Session, ino)
 		}
 		return OpResult{}
+	case *AcceptLoss:
+		return m.acceptLoss(o)
 	case *PackBegin:
 		return m.packBegin(o)
 	case *PackEnd:

@@ -37,6 +37,7 @@ func Check(v kv.View) []Problem {
 	c.kept()
 	c.quotas()
 	c.locks()
+	c.dirtyMarks()
 	return c.out
 }
 

@@ -39,10 +39,14 @@ func setAll(v reflect.Value, n *uint64) {
 		for i := range v.Len() {
 			setAll(v.Index(i), n)
 		}
+	case reflect.Interface: // the op of a step
+		o := &Rename{}
+		setAll(reflect.ValueOf(o).Elem(), n)
+		v.Set(reflect.ValueOf(o))
 	case reflect.Struct:
 		for i := range v.NumField() {
 			name := v.Type().Field(i).Name
-			local := name == "From" && v.Type() == reflect.TypeFor[fabric.Cred]() || name == "Fresh" || name == "File"
+			local := (name == "From" || name == "Commit") && v.Type() == reflect.TypeFor[fabric.Cred]() || name == "Fresh" || name == "File"
 			if !local { // a Watcher, a time left and an open file mean something at one node only
 				setAll(v.Field(i), n)
 			}
@@ -133,6 +137,7 @@ func TestValuesSurviveTheirEncoding(t *testing.T) {
 	survives(t, &text, AppendInfo, DecodeInfo)
 	survives(t, &text, AppendTicket, DecodeTicket)
 	survives(t, &text, AppendResult, DecodeResult)
+	survives(t, &text, AppendStep, DecodeStep)
 	golden(t, "values-v1.golden", text.String())
 }
 

@@ -108,7 +108,7 @@ func newOp(code Opcode) Op {
 	case opUnpin:
 		return &Unpin{}
 	}
-	return newTreeOp(code)
+	return newWriteBackOp(code)
 }
 
 func (o *Make) put(w *writer) {

@@ -99,7 +99,7 @@ func (m *machine) publish(o *Publish) (res OpResult) {
 	if n == nil {
 		return res
 	}
-	if o.Unheld && o.Base != n.Iver {
+	if o.Unheld && o.Base != n.Iver && !m.ownsMark(n.Ino) {
 		res.Code = fabric.Fenced
 		return res
 	}

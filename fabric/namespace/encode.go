@@ -131,6 +131,7 @@ const (
 	hasCredit
 	hasLock
 	hasAgain
+	hasNumber
 	hasEnd
 )
 
@@ -154,6 +155,7 @@ func (w *writer) opResult(o *OpResult) {
 	set(hasCredit, o.Credit != 0)
 	set(hasLock, o.Lock.Token != 0)
 	set(hasAgain, o.Again)
+	set(hasNumber, o.Number != 0)
 	w.uint(has)
 	w.u8(uint8(o.Code))
 	if has&hasAttr != 0 {
@@ -182,6 +184,9 @@ func (w *writer) opResult(o *OpResult) {
 	}
 	if has&hasLock != 0 {
 		w.held(&o.Lock)
+	}
+	if has&hasNumber != 0 {
+		w.uint(o.Number)
 	}
 }
 
@@ -217,6 +222,9 @@ func (r *reader) opResult() (o OpResult) {
 	}
 	if has&hasLock != 0 {
 		o.Lock = r.held()
+	}
+	if has&hasNumber != 0 {
+		o.Number = r.uint()
 	}
 	o.Held, o.W, o.Raced, o.Again = has&hasHeld != 0, has&hasW != 0, has&hasRaced != 0, has&hasAgain != 0
 	return o

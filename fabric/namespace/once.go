@@ -19,9 +19,9 @@ const (
 	MaxKept = 1 << 20
 )
 
-// requestOf gives the caller's key for an op that must not have its effect twice; ok is false if
+// RequestOf gives the caller's key for an op that must not have its effect twice; ok is false if
 // there is none.
-func requestOf(o Op) (key [16]byte, ok bool) {
+func RequestOf(o Op) (key [16]byte, ok bool) {
 	switch o := o.(type) {
 	case *Make:
 		key = o.Who.Op
@@ -49,7 +49,7 @@ func onceKey(bucket uint64, request [16]byte, code Opcode) []byte {
 
 // once carries out an op, unless a caller's request for it was carried out already.
 func (m *machine) once(o Op, mine bool) OpResult {
-	request, ok := requestOf(o)
+	request, ok := RequestOf(o)
 	if !ok || !mine {
 		return m.apply(o, mine)
 	}
@@ -66,7 +66,9 @@ func (m *machine) once(o Op, mine bool) OpResult {
 		return res
 	}
 	res := m.apply(o, mine)
-	m.keep(now, onceKey(now, request, o.opcode()), &res)
+	if res.Code != fabric.Held { // that tells the caller to come again
+		m.keep(now, onceKey(now, request, o.opcode()), &res)
+	}
 	return res
 }
 

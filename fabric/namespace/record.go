@@ -38,6 +38,8 @@ const (
 	keyOwned    byte = 'v' // session, ino
 	keyW        byte = 'w' // ino -> session
 	keyXattrs   byte = 'x' // ino -> xattrs
+	keyDirty    byte = 'y' // ino -> dirty mark
+	keyLedger   byte = 'z' // node -> how far its steps have come
 	keyCredit   byte = 'B' // session, tree -> bytes
 	keyQuota    byte = 'Q' // tree -> quota
 	keySnapshot byte = 'S' // -> shelf; number -> snapshot

@@ -52,4 +52,6 @@ type OpResult struct {
 	Lock Held
 	// Again: a caller's request was carried out before, and this is what came of it then (A34).
 	Again bool
+	// Number is the answer of KeepMarks, Allot and Reintegrate.
+	Number uint64
 }

@@ -106,6 +106,9 @@ func (m *machine) grantW(o *GrantW) OpResult {
 	if s.ReadOnly {
 		return OpResult{Code: fabric.ReadOnly}
 	}
+	if withheld(m.v, s.Node, o.Inos...) {
+		return OpResult{Code: fabric.Held}
+	}
 	for _, ino := range o.Inos {
 		if _, ok := m.v.Get(inoKey(keyInode, ino)); ok {
 			m.setW(o.Session, ino)
@@ -125,14 +128,20 @@ func (m *machine) dropW(id fabric.SessionID, ino fabric.Ino) {
 	if owner, ok := GetW(m.v, ino); ok && owner == id {
 		m.v.Delete(inoKey(keyW, ino))
 		m.v.Delete(sessionInoKey(keyOwned, id, ino))
+		if d, ok := GetDirtyMark(m.v, ino); ok {
+			m.putMark(ino, d.Node, d.Hold) // held from now on
+		}
 	}
 }
 
 // mayWrite says whether this session may change the content of an inode whose version it thinks is
-// base: it has W, or nobody has and nothing changed (A22).
+// base: it has W or the dirty mark, or nobody has and nothing changed (A22).
 func (m *machine) mayWrite(n *node, base uint64) bool {
 	if owner, ok := GetW(m.v, n.Ino); ok {
 		return owner == m.sess.ID
+	}
+	if d, ok := GetDirtyMark(m.v, n.Ino); ok {
+		return d.Node == m.sess.Node
 	}
 	return base == n.Iver
 }
@@ -189,6 +198,9 @@ func (m *machine) free(n *node) {
 	}
 	if owner, ok := GetW(m.v, n.Ino); ok {
 		m.dropW(owner, n.Ino)
+	}
+	if _, ok := GetDirtyMark(m.v, n.Ino); ok {
+		m.v.Delete(inoKey(keyDirty, n.Ino))
 	}
 	if n.Tree == n.Ino {
 		m.dropQuota(&DropQuota{Dir: n.Ino})

@@ -45,20 +45,27 @@ type (
 	// Then kernels are told; then comes Answered, and the Release, with the seq that Right gave just
 	// before. A recall that comes meanwhile is answered by that.
 	Given struct{ Ino fabric.Ino }
+	// Made: the node has made an inode by itself, under W on its directory, and has W on it from now on (A23).
+	// A recall of that W may overtake the hub's grant, which may never come.
+	Made struct{ Ino fabric.Ino }
+	// Downgraded: W on a directory, which is not recalled, is about to be released unasked. R and D stay.
+	Downgraded struct{ Ino fabric.Ino }
 	// Cleared: kernels have nothing left from before Term: what a NewTerm asked for is done.
 	Cleared struct{ Term fabric.Term }
 	// Passed: time went on. Call it a few times a second.
 	Passed struct{}
 )
 
-func (Leased) heldEvent()   {}
-func (Granted) heldEvent()  {}
-func (Recalled) heldEvent() {}
-func (Stopped) heldEvent()  {}
-func (Answered) heldEvent() {}
-func (Given) heldEvent()    {}
-func (Cleared) heldEvent()  {}
-func (Passed) heldEvent()   {}
+func (Leased) heldEvent()     {}
+func (Granted) heldEvent()    {}
+func (Recalled) heldEvent()   {}
+func (Stopped) heldEvent()    {}
+func (Answered) heldEvent()   {}
+func (Given) heldEvent()      {}
+func (Made) heldEvent()       {}
+func (Downgraded) heldEvent() {}
+func (Cleared) heldEvent()    {}
+func (Passed) heldEvent()     {}
 
 // HeldEffect is what the node's engine has to do.
 type HeldEffect interface{ heldEffect() }
@@ -233,6 +240,13 @@ func (h *Held) Step(now fabric.Instant, e HeldEvent, out []HeldEffect) []HeldEff
 		if x, ok := h.inodes[e.Ino]; ok && x.recalled {
 			x.stopped = true
 			h.inodes[e.Ino] = x
+		}
+	case Made:
+		h.inodes[e.Ino] = held{right: W}
+	case Downgraded:
+		if x := h.inodes[e.Ino]; x.right&W != 0 && !x.recalled {
+			h.revoke(e.Ino, x.seq) // as for Given
+			h.inodes[e.Ino] = held{right: R | D, seq: x.seq}
 		}
 	case Cleared:
 		h.clean = max(h.clean, e.Term)

@@ -1,0 +1,166 @@
+package namespace
+
+import (
+	"iter"
+	"slices"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/kv"
+)
+
+// DirtyMark says that a node may have acknowledged changes of an inode that the hub does not have (A26). It
+// belongs to the node and outlives its sessions. While it stands no other node changes the inode; while the
+// node does not have W, so that it cannot be asked for the changes, the inode is held.
+type DirtyMark struct {
+	Ino   fabric.Ino
+	Node  string
+	Hold  time.Duration // how long it may be held; 0: no limit
+	Held  bool
+	Since fabric.Time // when it came to be held
+}
+
+// Overdue says whether the inode has been held for as long as it may be.
+func (d *DirtyMark) Overdue(now fabric.Time) bool {
+	return d.Held && d.Hold > 0 && time.Duration(now-d.Since) >= d.Hold
+}
+
+// GetDirtyMark reads an inode's mark.
+func GetDirtyMark(v kv.View, ino fabric.Ino) (DirtyMark, bool) {
+	d, ok := load(v, inoKey(keyDirty, ino), func(r *reader) DirtyMark {
+		return DirtyMark{Ino: ino, Node: r.str(), Hold: time.Duration(r.int()), Since: fabric.Time(r.int())}
+	})
+	if ok {
+		_, written := GetW(v, ino) // no other node gets W
+		d.Held = !written
+	}
+	return d, ok
+}
+
+// DirtyMarks lists all marks, by inode.
+func DirtyMarks(v kv.View) iter.Seq[DirtyMark] { return marksOn(v, 0, ^fabric.Ino(0)) }
+
+func marksOn(v kv.View, first, last fabric.Ino) iter.Seq[DirtyMark] {
+	return func(yield func(DirtyMark) bool) {
+		for k := range v.Scan(inoKey(keyDirty, first), after(inoKey(keyDirty, last))) {
+			if d, _ := GetDirtyMark(v, fabric.Ino(number(k[1:]))); !yield(d) {
+				return
+			}
+		}
+	}
+}
+
+// putMark stores a mark with the time of now, which counts if it is held.
+func (m *machine) putMark(ino fabric.Ino, node string, hold time.Duration) {
+	save(m.v, inoKey(keyDirty, ino), func(w *writer) {
+		w.str(node)
+		w.int(int64(hold))
+		w.int(int64(m.c.wall))
+	})
+}
+
+// ownsMark says whether an inode has a mark of this session's node.
+func (m *machine) ownsMark(ino fabric.Ino) bool {
+	d, ok := GetDirtyMark(m.v, ino)
+	return ok && d.Node == m.sess.Node
+}
+
+// withheld says whether one of the inodes has the mark of another node than that.
+func withheld(v kv.View, node string, inos ...fabric.Ino) bool {
+	return slices.ContainsFunc(inos, func(ino fabric.Ino) bool {
+		d, ok := GetDirtyMark(v, ino)
+		return ok && d.Node != node
+	})
+}
+
+func (m *machine) hasW(ino fabric.Ino) bool {
+	owner, ok := GetW(m.v, ino)
+	return ok && owner == m.sess.ID
+}
+
+func (m *machine) markDirty(o *MarkDirty) OpResult {
+	if o.Hold < 0 {
+		return OpResult{Code: fabric.Invalid}
+	}
+	if slices.ContainsFunc(o.Inos, func(ino fabric.Ino) bool { return !m.hasW(ino) }) {
+		return OpResult{Code: fabric.Fenced}
+	}
+	for _, ino := range o.Inos {
+		m.putMark(ino, m.sess.Node, o.Hold)
+	}
+	return OpResult{}
+}
+
+func (m *machine) markClean(inos []fabric.Ino) OpResult {
+	for _, ino := range inos {
+		if m.ownsMark(ino) {
+			m.v.Delete(inoKey(keyDirty, ino))
+		}
+	}
+	return OpResult{}
+}
+
+func (m *machine) keepMarks(o *KeepMarks) (res OpResult) {
+	if o.First > o.Last || !slices.IsSorted(o.Keep) {
+		return OpResult{Code: fabric.Invalid}
+	}
+	for _, d := range collect(marksOn(m.v, o.First, o.Last)) {
+		switch _, keep := slices.BinarySearch(o.Keep, d.Ino); {
+		case d.Node != m.sess.Node:
+		case keep:
+			res.Number++
+		default:
+			m.v.Delete(inoKey(keyDirty, d.Ino))
+		}
+	}
+	return res
+}
+
+func (m *machine) acceptLoss(o *AcceptLoss) OpResult {
+	for _, ino := range o.Inos {
+		if d, _ := GetDirtyMark(m.v, ino); d.Held {
+			m.v.Delete(inoKey(keyDirty, ino))
+		}
+	}
+	return OpResult{}
+}
+
+// Subjects lists the inodes whose entries or attributes an op changes, as far as they exist before it. Its
+// Expects say what its names stand for.
+func Subjects(o Op) []fabric.Ino {
+	var all []fabric.Ino
+	switch o := o.(type) {
+	case *Make:
+		if o.Name != "" {
+			all = []fabric.Ino{o.Dir}
+		}
+	case *Link:
+		all = []fabric.Ino{o.Dir, o.Ino}
+	case *Replace:
+		all = []fabric.Ino{o.Dir, o.Ino, o.Expect.Ino}
+	case *Rename:
+		all = []fabric.Ino{o.From, o.To, o.Src.Ino, o.Dst.Ino}
+	case *Remove:
+		all = []fabric.Ino{o.Dir, o.Expect.Ino}
+	case *SetAttr:
+		all = []fabric.Ino{o.Ino}
+	case *SetXattr:
+		all = []fabric.Ino{o.Ino}
+	case *RemoveXattr:
+		all = []fabric.Ino{o.Ino}
+	}
+	return slices.Compact(slices.DeleteFunc(all, func(ino fabric.Ino) bool { return ino == 0 }))
+}
+
+// dirtyMarks checks that marks are on inodes that exist, and that no other node writes those.
+func (c *checker) dirtyMarks() {
+	for d := range DirtyMarks(c.v) {
+		if _, ok := GetAttr(c.v, d.Ino); !ok {
+			c.report(d.Ino, "is dirty at %s, but gone", d.Node)
+		}
+		owner, _ := GetW(c.v, d.Ino)
+		if s, ok := GetSession(c.v, owner); ok && s.Node != d.Node {
+			c.report(d.Ino, "is dirty at %s, and written at %s", d.Node, s.Node)
+		}
+	}
+}

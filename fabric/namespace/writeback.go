@@ -1,0 +1,164 @@
+package namespace
+
+import (
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+)
+
+// Opcodes of write-back: dirty marks (dirty.go), and names that a node changed by itself (step.go).
+const (
+	opMarkDirty   Opcode = 17
+	opMarkClean   Opcode = 18
+	opKeepMarks   Opcode = 19
+	opAllot       Opcode = 20
+	opNextCookie  Opcode = 21
+	opReintegrate Opcode = 22
+	opAcceptLoss  Opcode = 41
+)
+
+// Ops of write-back. They are a session's, but for AcceptLoss.
+type (
+	// MarkDirty says that the node may have acknowledged changes of an inode that only it has (A26). Fenced
+	// without W. Hold is how long the inode is held once W is lost; 0: until the node is back.
+	MarkDirty struct {
+		Inos []fabric.Ino
+		Hold time.Duration
+	}
+	// MarkClean ends marks of the node.
+	MarkClean struct{ Inos []fabric.Ino }
+	// KeepMarks ends the node's marks on the inodes First to Last, except those on Keep, which is sorted. The
+	// result's Number is how many are left there.
+	KeepMarks struct {
+		First, Last fabric.Ino
+		Keep        []fabric.Ino
+	}
+	// AcceptLoss ends the marks of those inodes that are held.
+	AcceptLoss struct{ Inos []fabric.Ino }
+
+	// Allot sets Allotment numbers aside for steps of the node, from the result's Number on.
+	Allot struct{}
+	// NextCookie changes nothing: the result's Cookie is that of the directory's next entry.
+	NextCookie struct{ Dir fabric.Ino }
+	// Reintegrate carries out steps in order, each once whatever session sends it (A23, A33). The result's
+	// Number is how many met a conflict; of steps that came before, only the last conflict is counted.
+	Reintegrate struct{ Steps []Step }
+)
+
+func (*MarkDirty) opcode() Opcode   { return opMarkDirty }
+func (*MarkClean) opcode() Opcode   { return opMarkClean }
+func (*KeepMarks) opcode() Opcode   { return opKeepMarks }
+func (*AcceptLoss) opcode() Opcode  { return opAcceptLoss }
+func (*Allot) opcode() Opcode       { return opAllot }
+func (*NextCookie) opcode() Opcode  { return opNextCookie }
+func (*Reintegrate) opcode() Opcode { return opReintegrate }
+
+// newWriteBackOp gives an empty op of that opcode; nil if there is none.
+func newWriteBackOp(code Opcode) Op {
+	switch code {
+	case opMarkDirty:
+		return &MarkDirty{}
+	case opMarkClean:
+		return &MarkClean{}
+	case opKeepMarks:
+		return &KeepMarks{}
+	case opAcceptLoss:
+		return &AcceptLoss{}
+	case opAllot:
+		return &Allot{}
+	case opNextCookie:
+		return &NextCookie{}
+	case opReintegrate:
+		return &Reintegrate{}
+	}
+	return newTreeOp(code)
+}
+
+func (m *machine) applyWriteBack(o Op) (res OpResult) {
+	switch o := o.(type) {
+	case *MarkDirty:
+		return m.markDirty(o)
+	case *MarkClean:
+		return m.markClean(o.Inos)
+	case *KeepMarks:
+		return m.keepMarks(o)
+	case *Allot:
+		return m.allot()
+	case *NextCookie:
+		dir, code := m.dir(o.Dir, &fabric.Change{})
+		if code != fabric.OK {
+			return OpResult{Code: code}
+		}
+		return OpResult{Cookie: dir.next}
+	case *Reintegrate:
+		return m.reintegrate(o)
+	}
+	return OpResult{Code: fabric.Unsupported}
+}
+
+func (o *MarkDirty) put(w *writer)  { w.inos(o.Inos); w.int(int64(o.Hold)) }
+func (o *MarkDirty) get(r *reader)  { o.Inos, o.Hold = r.inos(), time.Duration(r.int()) }
+func (o *MarkClean) put(w *writer)  { w.inos(o.Inos) }
+func (o *MarkClean) get(r *reader)  { o.Inos = r.inos() }
+func (o *AcceptLoss) put(w *writer) { w.inos(o.Inos) }
+func (o *AcceptLoss) get(r *reader) { o.Inos = r.inos() }
+func (*Allot) put(*writer)          {}
+func (*Allot) get(*reader)          {}
+func (o *NextCookie) put(w *writer) { w.uint(uint64(o.Dir)) }
+func (o *NextCookie) get(r *reader) { o.Dir = fabric.Ino(r.uint()) }
+
+func (o *KeepMarks) put(w *writer) {
+	w.uint(uint64(o.First))
+	w.uint(uint64(o.Last))
+	w.inos(o.Keep)
+}
+
+func (o *KeepMarks) get(r *reader) {
+	o.First, o.Last, o.Keep = fabric.Ino(r.uint()), fabric.Ino(r.uint()), r.inos()
+}
+
+func (o *Reintegrate) put(w *writer) {
+	w.uint(uint64(len(o.Steps)))
+	for i := range o.Steps {
+		w.step(&o.Steps[i])
+	}
+}
+
+func (o *Reintegrate) get(r *reader) {
+	n := r.count(1)
+	if n > MaxSteps {
+		r.fail()
+		return
+	}
+	for range n {
+		o.Steps = append(o.Steps, r.step())
+	}
+}
+
+// AppendStep encodes a step, for the journal of its node.
+func AppendStep(dst []byte, s *Step) []byte { return one(dst, func(w *writer) { w.step(s) }) }
+
+// DecodeStep is the reverse; Invalid if p is anything else.
+func DecodeStep(p []byte) (Step, error) { return take(p, "step", (*reader).step) }
+
+func (w *writer) step(s *Step) {
+	w.uint(s.Number)
+	w.int(int64(s.At))
+	w.uint(s.Base)
+	w.bool(s.Open)
+	w.bool(s.Marked)
+	w.u8(uint8(s.Op.opcode()))
+	s.Op.put(w)
+}
+
+func (r *reader) step() Step {
+	s := Step{Number: r.uint(), At: fabric.Time(r.int()), Base: r.uint(), Open: r.bool(), Marked: r.bool()}
+	switch code := Opcode(r.u8()); code {
+	case opMake, opLink, opRename, opRemove, opSetAttr:
+		s.Op = newOp(code)
+		s.Op.get(r)
+	default:
+		r.fail()
+	}
+	return s
+}
