@@ -37,8 +37,14 @@ type Policy struct {
 	NoRootSquash bool
 	// SquashUID and SquashGID are who a squashed caller becomes; 0 means 65534.
 	SquashUID, SquashGID uint32
-	// FailAfter turns waiting on Unavailable and Held into an error after this time; 0: wait.
+	// FailAfter turns waiting on Unavailable into an error after this time; 0: wait.
 	FailAfter time.Duration
+	// DurableAtSpoke lets Sync return once the node's journal has the changes, and not the hub (A26).
+	DurableAtSpoke bool
+	// HoldMax is how long other sites are kept from such a file when its node is cut off; 0: until it is back.
+	HoldMax time.Duration
+	// StaleOK is for how long after the lease has lapsed what is cached may still be read; 0: not at all.
+	StaleOK time.Duration
 }
 
 // Portal is one exported subtree under one policy. All methods may be called at any time.
@@ -57,7 +63,14 @@ type Portal interface {
 	Verifier() uint64
 	// ID is a stable number for st_dev and NFS's fsid, equal at every site.
 	ID() uint64
+	// Stale says whether reads are answered from what was cached when the lease lapsed (Policy.StaleOK), and
+	// how long ago that was.
+	Stale() (age time.Duration, ok bool)
 }
+
+// StaleXattr is an extended attribute that every inode has while its portal is Stale: the age in whole seconds,
+// in decimal. It is not listed, so that no copy takes it along.
+const StaleXattr = "user.spokefs.stale"
 
 // KeyKind says what of an inode a Key names.
 type KeyKind uint8
@@ -146,7 +159,8 @@ type FS interface {
 	TestLock(ctx context.Context, ino Ino, l Lock) (holder Lock, free bool, err error)
 	// Unlock frees what l.Owner has of l's range; nothing is no error.
 	Unlock(ctx context.Context, ino Ino, l Lock) error
-	// Sync makes a file or directory as durable as the portal says.
+	// Sync makes a file or directory, and all changes of names before it, as durable as portal and caller
+	// say (Cred.Commit). Fenced: some of it is parked.
 	Sync(ctx context.Context, ino Ino) error
 }
 

@@ -30,6 +30,7 @@ type cli struct {
 	Snapshot  snapshotCmd  `cmd:"" help:"Create, list, remove and schedule snapshots, and restore from them."`
 	History   historyCmd   `cmd:"" help:"List the versions that snapshots have of a file."`
 	Quota     quotaCmd     `cmd:"" help:"Limit namespaces and directories."`
+	Revoke    revokeCmd    `cmd:"" help:"Release files that are held for a spoke that is cut off."`
 	Fsck      fsckCmd      `cmd:"" help:"Check the hub's metadata and its packs' index; prints each finding."`
 	GC        gcCmd        `cmd:"" name:"gc" help:"Explain every byte in the bucket, and collect garbage."`
 	Undelete  undeleteCmd  `cmd:"" name:"undelete-pack" help:"Take back packs that are condemned and not deleted yet."`

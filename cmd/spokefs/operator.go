@@ -79,6 +79,10 @@ type portalCreate struct {
 	Protocols    []string `help:"Protocols that may show it: nfs, fuse, s3. Default: all."`
 	Clients      []string `help:"Networks that may mount it over NFS, such as 10.0.0.0/8. Default: loopback only."`
 	NoRootSquash bool     `help:"Let uid 0 of NFS clients be root."`
+
+	Durable string        `help:"Where data is when fsync returns. hub: in the bucket. spoke: on that spoke's disk alone; if it is cut off then, the file is held at other sites." enum:"hub,spoke" default:"hub"`
+	HoldMax time.Duration `help:"With --durable=spoke: how long a file is held before others go on without its last writes, such as 1h. Default: until the spoke is back."`
+	StaleOK time.Duration `name:"stale-ok" help:"For how long a spoke that has lost the hub goes on serving what it has cached, marked as stale, such as 10m. Default: not at all."`
 }
 
 // Run implements the command.
@@ -86,6 +90,7 @@ func (c *portalCreate) Run(ctx context.Context) error {
 	p := system.Portal{
 		Name: c.Name, Namespace: c.Namespace, Path: c.Path,
 		ReadOnly: c.ReadOnly, Protocols: c.Protocols, NoRootSquash: c.NoRootSquash,
+		DurableAtSpoke: c.Durable == "spoke", HoldMax: c.HoldMax, StaleOK: c.StaleOK,
 	}
 	for _, s := range c.Clients {
 		n, err := netip.ParsePrefix(s)
@@ -110,6 +115,15 @@ func (c *portalList) Run(ctx context.Context) error {
 		mode, protocols := "rw", "all"
 		if p.ReadOnly {
 			mode = "ro"
+		}
+		if p.DurableAtSpoke {
+			mode += ",durable=spoke"
+		}
+		if p.HoldMax > 0 {
+			mode += ",hold-max=" + p.HoldMax.String()
+		}
+		if p.StaleOK > 0 {
+			mode += ",stale-ok=" + p.StaleOK.String()
 		}
 		if len(p.Protocols) > 0 {
 			protocols = strings.Join(p.Protocols, ",")

@@ -45,6 +45,7 @@ func (c *statusCmd) Run(ctx context.Context) error {
 	}
 	table(rows)
 	for _, n := range s.Namespaces {
+		printWriteBack(&n)
 		if n.BadPacks > 0 {
 			fmt.Printf("%s has lost %d packs in the bucket: the hub's log names the files\n", n.Name, n.BadPacks)
 		}

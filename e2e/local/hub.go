@@ -65,12 +65,14 @@ type Hub struct {
 	addr   string          // where it serves the wire, once it does
 	ctx    context.Context // ends with the hub
 	done   sync.WaitGroup
+
+	started time.Time
 }
 
 // NewHub starts a hub, whose root directory all may change.
 func NewHub(t testing.TB) *Hub {
 	t.Helper()
-	h := &Hub{t: t, state: &state{}}
+	h := &Hub{t: t, state: &state{}, started: time.Now()}
 	ctx, stop := context.WithCancel(context.Background())
 	h.ctx = ctx
 	log := model.New(model.Config{}, h.state.apply)
@@ -81,7 +83,7 @@ func NewHub(t testing.TB) *Hub {
 	packs := pack.New(pack.Config{Namespace: "main", Incarnation: "t"}, pack.Deps{
 		Bucket: &mem.Bucket{}, Index: hub.NewIndex(log, h.state, time.Now), Hasher: chunk.New(info.DigestKey), Wall: time.Now, Rand: rand.Reader})
 	h.engine = hub.New(hub.Config{}, hub.Deps{Log: log, State: h.state, Packs: packs, Rand: rand.Reader,
-		Boot: boot, Wall: time.Now, Slog: slog.New(slog.DiscardHandler)})
+		Boot: h.boot, Wall: time.Now, Slog: slog.New(slog.DiscardHandler)})
 	h.done.Go(func() { _ = packs.Run(ctx) })
 	h.done.Go(func() { _ = h.engine.Run(ctx) })
 	t.Cleanup(func() {
@@ -94,10 +96,8 @@ func NewHub(t testing.TB) *Hub {
 	return h
 }
 
-var started = time.Now()
-
 // boot is a clock that goes on evenly.
-func boot() fabric.Instant { return fabric.Instant(time.Since(started)) }
+func (h *Hub) boot() fabric.Instant { return fabric.Instant(time.Since(h.started)) }
 
 // serve serves the wire on the loopback, once.
 func (h *Hub) serve() {
@@ -171,3 +171,9 @@ func (g gate) Resume(ctx context.Context, p identity.Peer, _ string, t namespace
 
 // Engine is the hub of the namespace, for what operators do.
 func (h *Hub) Engine() *hub.Namespace { return h.engine }
+
+// State is the namespace as the log has it now.
+func (h *Hub) State() kv.View {
+	v, _ := h.state.View()
+	return v
+}

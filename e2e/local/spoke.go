@@ -124,7 +124,7 @@ func (h *Hub) On(dir disk.Dir, name string, cfg spoke.Config) *Spoke {
 }
 
 // Cut cuts the power of a Volatile spoke and starts it anew. Of what was not synced each piece is there
-// with a chance of keep percent.
+// with a chance of keep percent. A Link that was severed is healed in between.
 func (s *Spoke) Cut(r *rand.Rand, keep int) {
 	s.hub.t.Helper()
 	left := s.dir.(*disk.Mem).Crash(r, keep)
@@ -133,6 +133,9 @@ func (s *Spoke) Cut(r *rand.Rand, keep int) {
 	s.Close(now) // what it still publishes went out just before
 	s.journal.Close()
 	s.dir = left
+	if l, ok := s.connector.(*Link); ok {
+		l.Heal()
+	}
 	s.hub.must(s.start())
 }
 
@@ -214,7 +217,7 @@ func (s *Spoke) start() error {
 		OpenCache: func(hs *chunk.Hasher, blobs storage.Blobs) (*cache.Store, error) {
 			return cache.Open(cache.Config{Capacity: 64 << 20}, cache.Deps{Disk: sub("cache"), Blobs: blobs, Verify: hs.Verify, Slog: log})
 		},
-		Boot: boot, Wall: time.Now, Slog: log,
+		Boot: s.hub.boot, Wall: time.Now, Slog: log,
 	})
 	if err != nil {
 		return errors.Join(err, s.journal.Close())

@@ -132,7 +132,7 @@ func (c *client) at() (*process, fabric.FS) {
 	if p == nil {
 		return nil, nil
 	}
-	who := fabric.Root()
+	who := fabric.Cred{Commit: c.commit()}
 	if c.manner == likeFUSE {
 		if c.kernel == nil || c.kernel.p != p {
 			c.kernel = newKernel(p)
@@ -146,12 +146,20 @@ func (c *client) at() (*process, fabric.FS) {
 // hang.
 func (c *client) begin(key string, in input) *event {
 	e := &event{key: key, client: c.number, node: c.node.i, loss: c.node.loss(), in: in, start: time.Since(c.w.start)}
+	e.deferred = in.verb.changesNames() && (c.commit() == fabric.CommitSync || c.w.writeBack == durableAtSpoke)
 	c.w.add(e)
 	return e
 }
 
 // done notes how it ended. Answers of a process that has died did not reach anybody.
 func (c *client) done(p *process, e *event, out output, err error) {
+	e.lossAtEnd = c.node.loss()
+	if err == nil && c.manner == likeNFS && e.loss == e.lossAtEnd {
+		e.deferred = false
+	}
+	if p.spoke.Status().Steps == 0 {
+		defer c.namesDurable(p, time.Since(c.w.start), e.loss)
+	}
 	c.w.history.mu.Lock()
 	defer c.w.history.mu.Unlock()
 	e.end, e.out = time.Since(c.w.start), out
@@ -188,6 +196,8 @@ func (c *client) act() {
 		c.append(p, fs)
 	case x < 12:
 		c.object(p, fs, c.rng.IntN(objects))
+	case x >= 16 && c.w.writeBack != dataOnly:
+		c.burst(p, fs)
 	default:
 		c.names(p, fs, c.rng.IntN(len(c.w.dirs)))
 	}
@@ -400,8 +410,7 @@ func (c *client) names(p *process, fs fabric.FS, d int) {
 	switch x := c.rng.IntN(12); {
 	case x < 3:
 		e := c.begin(key, input{verb: create, v: c.version(), name: a})
-		who := fabric.Root()
-		who.GID = e.in.v
+		who := fabric.Cred{GID: e.in.v, Commit: c.commit()}
 		if c.kernel != nil {
 			who.From = c.kernel.from
 		}
@@ -461,6 +470,14 @@ func (w *world) last(c *client, n *node) error {
 	}
 	for i := range objects {
 		c.object(p, fs, i)
+	}
+	for i, tree := range w.trees() {
+		if i%len(w.nodes) != n.i {
+			continue
+		}
+		if err := c.visit(p, fs, tree); err != nil {
+			return err
+		}
 	}
 	return w.counted(p, fs)
 }

@@ -27,6 +27,9 @@ type event struct {
 	open bool
 	// synced: an fsync after it was acknowledged.
 	synced bool
+	// deferred: a change of names that its spoke alone may have.
+	deferred  bool
+	lossAtEnd loss
 }
 
 // loss changes at a node when data that was written and not synced there may be gone.
@@ -54,6 +57,7 @@ type input struct {
 	verb        verb
 	v           uint32
 	name, other uint8
+	parked      bool // the file may have a name among the parked, too
 }
 
 type output struct {
@@ -116,7 +120,7 @@ var directory = porcupine.Model{
 			if d[i.name] == 0 {
 				return o.code == fabric.NotExist, d
 			}
-			return o.code == fabric.OK && o.v == d[i.name] && o.links == d.links(o.v), d
+			return o.code == fabric.OK && o.v == d[i.name] && (i.parked || o.links == d.links(o.v)), d
 		case unlink:
 			if code = fabric.NotExist; d[i.name] != 0 {
 				code, d[i.name] = fabric.OK, 0
@@ -130,6 +134,10 @@ var directory = porcupine.Model{
 			}
 		case link:
 			switch {
+			case i.parked && o.code != fabric.Stale && d[i.other] == 0:
+				d[i.other] = i.v
+			case i.parked && o.code == fabric.Exist:
+				code = fabric.Exist
 			case d.links(i.v) == 0 && (o.code != fabric.OK || d[i.other] != 0): // OK: its node holds it open
 				code = fabric.Stale
 			case d[i.other] != 0:
@@ -204,7 +212,7 @@ func (h *history) check(now map[int]loss) (wrong []string, undecided int) {
 	for _, k := range names {
 		model := register
 		if strings.HasPrefix(k, "dir") {
-			model = directory
+			model, keys[k] = directory, doubted(keys[k], now)
 		}
 		ops := judged(keys[k], now)
 		switch porcupine.CheckOperationsTimeout(model, ops, 10*time.Second) {

@@ -88,7 +88,7 @@ func (n *node) begin() error {
 		return fmt.Errorf("%s: %w", n.name, err)
 	}
 	log := n.w.slog(n.name)
-	p.spoke, err = spoke.New(ctx, spoke.Config{Page: 8}, spoke.Deps{
+	p.spoke, err = spoke.New(ctx, spoke.Config{Page: 8, Idle: 2 * time.Second, Shared: time.Second}, spoke.Deps{
 		Connector: &conn{l: n.link, node: n, life: ctx}, Tickets: tickets{p}, Journal: j,
 		OpenCache: func(h *chunk.Hasher, blobs storage.Blobs) (*cache.Store, error) {
 			return cache.Open(cache.Config{Capacity: 4 << 20}, cache.Deps{Disk: sub("cache"), Blobs: blobs, Verify: h.Verify, Slog: log})
@@ -99,7 +99,7 @@ func (n *node) begin() error {
 		return fmt.Errorf("%s: %w", n.name, err)
 	}
 	site := spoke.NewSite()
-	site.Set("main", p.spoke, "/", fabric.Policy{})
+	site.Set("main", p.spoke, "/", fabric.Policy{DurableAtSpoke: n.w.writeBack == durableAtSpoke})
 	if p.portal, err = site.Portal("main"); err != nil {
 		return fmt.Errorf("%s: %w", n.name, err)
 	}

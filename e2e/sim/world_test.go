@@ -45,6 +45,8 @@ type world struct {
 	dirs  [2]fabric.Ino
 	log   appended
 
+	writeBack writeBack
+
 	mu     sync.Mutex // guards what follows
 	wrong  []string
 	healed bool
@@ -90,7 +92,7 @@ func run(t *testing.T, seed uint64) outcome {
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(1 << 30))
 	runtime.GC()
-	w := &world{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 11)), chance: newChance(seed)}
+	w := &world{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 11)), chance: newChance(seed), writeBack: writeBack(seed % uint64(writeBacks))}
 	if os.Getenv("SPOKEFS_TRACE") != "" {
 		w.chance.trace = func(line string) { t.Log(line) }
 	}
@@ -213,6 +215,9 @@ func (w *world) same() {
 		if !reflect.DeepEqual(first, dump(&h.state.kv)) {
 			w.wrong = append(w.wrong, fmt.Sprintf("the replicas of hub 0 and %d differ", h.i))
 		}
+	}
+	for d := range namespace.DirtyMarks(&w.hubs.nodes[0].state.kv) {
+		w.wrong = append(w.wrong, fmt.Sprintf("a dirty mark is left: %+v", d))
 	}
 	for _, p := range namespace.Check(&w.hubs.nodes[0].state.kv) {
 		w.wrong = append(w.wrong, fmt.Sprintf("fsck: inode %#x: %s", uint64(p.Ino), p.What))

@@ -57,6 +57,7 @@ func Handler(n Node) http.Handler {
 	files(mux, n)
 	snapshots(mux, n)
 	quotas(mux, n)
+	post(mux, "/v1/held/revoke", func(ctx context.Context, l *Loss) (any, error) { return n.AcceptLoss(ctx, *l) })
 	backups(mux, n)
 	return mux
 }

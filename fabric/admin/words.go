@@ -43,6 +43,12 @@ type Namespace struct {
 	Scrubbed int64        `json:"scrubbed,omitempty"`  // hub: bytes of packs verified since it started
 	BadPacks int64        `json:"bad_packs,omitempty"` // hub: of them missing or damaged; the log names the files
 	Usage    fabric.Usage `json:"usage"`
+
+	Lapsed     time.Duration `json:"lapsed_ns,omitempty"`   // spoke: how long ago the lease lapsed
+	Steps      int           `json:"steps,omitempty"`       // spoke: changes of names not yet published
+	Journal    string        `json:"journal,omitempty"`     // spoke: "single-copy" if a portal has durable=spoke
+	SingleCopy int           `json:"single_copy,omitempty"` // spoke: inodes whose durability rests on that journal now
+	Held       []Held        `json:"held,omitempty"`        // hub
 }
 
 // Endpoint is where a protocol is served.
@@ -131,6 +137,8 @@ type Node interface {
 	HubToken(ctx context.Context, ttl time.Duration) (token string, err error)
 	// RemoveMember takes a node out of the hub; it may be dead. The last one stays.
 	RemoveMember(ctx context.Context, name string) error
+	// AcceptLoss lets all sites use held files as they were last published; NotExist if l names none.
+	AcceptLoss(ctx context.Context, l Loss) (released []Held, err error)
 	Fsck(ctx context.Context) ([]Problem, error)
 	Collector
 	// Mount mounts a portal on a directory of this machine, which is made if it is not there;

@@ -171,6 +171,9 @@ func (p *portal) Verifier() uint64 { return binary.BigEndian.Uint64(p.s.key[:]) 
 // ID implements fabric.Portal.
 func (p *portal) ID() uint64 { return p.id }
 
+// Stale implements fabric.Portal: it has no lease to lose.
+func (p *portal) Stale() (time.Duration, bool) { return 0, false }
+
 // Watch implements fabric.Portal.
 func (p *portal) Watch(o fabric.Observer) (from fabric.Watcher, stop func()) {
 	s := p.s

@@ -131,6 +131,9 @@ func (s *Spoke) refresh(a *fabric.Attr) {
 func (s *Spoke) learnMade(ss *session, m *namespace.Make, r *namespace.OpResult) {
 	st := namespace.Inode{Attr: r.Attr, Target: m.Spec.Target, Verifier: m.Spec.Verifier, Content: m.Content, Xattrs: m.Xattrs}
 	s.learn(ss, &st)
+	if st.Type == fabric.TypeDir { // it is made to be filled
+		s.get(st.Ino).demand.warm = s.deps.Boot().Add(s.cfg.Idle)
+	}
 	if m.Name == "" {
 		n := s.get(r.Attr.Ino)
 		n.held, n.fresh = true, true
@@ -144,17 +147,21 @@ func (s *Spoke) run(ctx context.Context, op namespace.Op, skip fabric.Watcher) (
 	if err != nil {
 		return namespace.OpResult{}, err
 	}
-	r := res[0]
+	return res[0], s.conclude(ctx, op, &res[0], skip)
+}
+
+// conclude does what is left of an op once its result is known here, and gives its code as the error.
+func (s *Spoke) conclude(ctx context.Context, op namespace.Op, r *namespace.OpResult, skip fabric.Watcher) error {
 	s.note(&r.Attr)
 	s.note(&r.Lost)
 	if r.Code == fabric.OK {
-		s.tell(ctx, op, &r, skip)
+		s.tell(ctx, op, r, skip)
 	}
 	s.release(r.Lost.Ino)
 	if r.Code != fabric.OK {
-		return r, r.Code
+		return r.Code
 	}
-	return r, nil
+	return nil
 }
 
 // note tells the journal that a file with unpublished writes has another version by a change of our

@@ -52,6 +52,7 @@ type file struct {
 	tree      fabric.Ino // whose quota it counts for
 	owes      int64      // credit of the tree that its unpublished writes take, in bytes
 	fenced    bool       // written under a lock that was lost: to be parked (A36)
+	promised  uint64     // seq of the newest record that Sync has acknowledged from the journal (A26)
 }
 
 // record is a journal record that is not done.
@@ -307,9 +308,16 @@ func (f *file) apply(r journal.Record, place journal.Place, seq uint64) {
 	}
 }
 
-// lingered says whether the file should be flushed at now.
-func (f *file) lingered(now fabric.Instant, linger time.Duration) bool {
+// lingered says whether the file should be flushed at now. named: it has no steps to wait for.
+func (f *file) lingered(now fabric.Instant, linger time.Duration, named bool) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.dirty && !f.adrift && !f.unsettled && (f.urgent || now.Sub(f.since) >= linger)
+	return f.dirty && !f.adrift && !f.unsettled && (f.urgent && named || now.Sub(f.since) >= linger)
+}
+
+// inline says whether the file's content travels in its publish.
+func (f *file) inline() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.size <= fabric.MaxInline
 }

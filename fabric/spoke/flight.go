@@ -1,6 +1,9 @@
 package spoke
 
 import (
+	"context"
+	"slices"
+
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 )
@@ -13,10 +16,15 @@ type flights struct {
 	dirs  map[fabric.Ino]int // a name in it
 	attrs map[fabric.Ino]int // mode, owner, times, links, extended attributes
 	holds map[fabric.Ino]int // it has no name, and is being given up
+	// These only keep steps away.
+	contents     map[fabric.Ino]int // it is being published
+	blind        int                // commands that take a name away: the hub alone knows of what
+	begun, ended uint64             // commands and publishes so far
 }
 
 func newFlights() flights {
-	return flights{names: map[touched]int{}, dirs: map[fabric.Ino]int{}, attrs: map[fabric.Ino]int{}, holds: map[fabric.Ino]int{}}
+	return flights{names: map[touched]int{}, dirs: map[fabric.Ino]int{}, attrs: map[fabric.Ino]int{}, holds: map[fabric.Ino]int{},
+		contents: map[fabric.Ino]int{}}
 }
 
 // count adds one to all that a command may change, or takes one away.
@@ -40,6 +48,7 @@ func add[K comparable](m map[K]int, k K, by int) {
 type sent struct {
 	names  []touched
 	attrs  []fabric.Ino
+	blind  int
 	before map[fabric.Ino]*directory // a result is laid over these only
 }
 
@@ -70,11 +79,45 @@ func (s *Spoke) sending(ops []namespace.Op) sent {
 			t.attrs = append(t.attrs, o.Ino)
 		case *namespace.Replace:
 			t.attrs = append(t.attrs, o.Ino)
+			t.blind = 1
+		case *namespace.Rename, *namespace.Remove:
+			t.blind = 1
+		case *namespace.Clone:
+			t.attrs = append(t.attrs, o.Dst)
 		}
 	}
 	s.flights.count(t.names, t.attrs, 1)
+	s.flights.blind += t.blind
+	s.flights.begun++
 	return t
 }
 
 // landed takes a command's answer, or that there will be none. mu is held.
-func (s *Spoke) landed(t sent) { s.flights.count(t.names, t.attrs, -1) }
+func (s *Spoke) landed(t sent) {
+	s.flights.count(t.names, t.attrs, -1)
+	s.flights.blind -= t.blind
+	s.flights.ended++
+	s.announce()
+}
+
+// cross says whether a command on its way may change what an op touches.
+func (f *flights) cross(op namespace.Op) bool {
+	return f.blind > 0 || slices.ContainsFunc(namespace.Subjects(op), func(ino fabric.Ino) bool {
+		return f.dirs[ino]+f.attrs[ino]+f.contents[ino] > 0
+	})
+}
+
+// publishing keeps steps away from a file until done is called, and waits for those that it has had.
+func (s *Spoke) publishing(ctx context.Context, ino fabric.Ino) (done func(), err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	add(s.flights.contents, ino, 1)
+	s.flights.begun++
+	return func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		add(s.flights.contents, ino, -1)
+		s.flights.ended++
+		s.announce()
+	}, s.drainTo(ctx, s.backlog.last[ino])
+}

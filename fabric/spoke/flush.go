@@ -30,7 +30,7 @@ func (s *Spoke) flusher() {
 		s.mu.Lock()
 		var due []*file
 		for _, n := range s.dirty {
-			if n.file.lingered(now, s.cfg.Linger) {
+			if n.file.lingered(now, s.cfg.Linger, s.backlog.last[n.ino] == 0) {
 				due = append(due, n.file)
 			}
 		}
@@ -39,14 +39,18 @@ func (s *Spoke) flusher() {
 			if !f.flush.TryLock() {
 				continue // it is being flushed
 			}
+			places := s.flushing
+			if f.inline() {
+				places = s.inlining
+			}
 			select {
-			case s.flushing <- struct{}{}:
+			case places <- struct{}{}:
 			case <-s.ctx.Done():
 				f.flush.Unlock()
 				return
 			}
 			s.done.Go(func() {
-				leave := sync.OnceFunc(func() { <-s.flushing })
+				leave := sync.OnceFunc(func() { <-places })
 				defer leave()
 				defer f.flush.Unlock()
 				together := func(ctx context.Context, blobs []storage.Blob, last bool) error {
@@ -77,7 +81,7 @@ func (s *Spoke) FlushAll(ctx context.Context) error {
 		all = append(all, n.file)
 	}
 	s.mu.Unlock()
-	var errs []error
+	errs := []error{s.drain(ctx)}
 	for _, f := range all {
 		errs = append(errs, s.flushFile(ctx, f, false))
 	}
@@ -118,21 +122,27 @@ func (s *Spoke) flushLocked(ctx context.Context, f *file, drop bool, store store
 	f.sent.Store(0)
 	op := &namespace.Publish{Ino: f.ino, Base: f.seen, Mtime: f.mtime, Atime: f.atime, Ctime: f.ctime, Changes: max(1, f.local),
 		KillPriv: f.kill, DropW: drop, Unheld: right&rights.W == 0}
-	seq, fenced := f.seq, f.fenced || moved
+	seq, fenced := f.seq, f.fenced
 	f.out, f.local = op, op.Changes
 	f.mu.Unlock()
+	if moved && !fenced {
+		ours, err := s.stillMarked(ctx, f.ino)
+		if err != nil {
+			return err
+		}
+		fenced = !ours
+	}
 	if fenced {
 		return s.refused(f, fabric.Fenced)
 	}
 
-	res, err := s.offer(ctx, ss, &v, op, store)
+	res, err := s.offer(ctx, ss, &v, op, store, func(a fabric.Attr) { s.published(f, op, a, seq) })
 	if err != nil {
 		return err
 	}
 	if res.Code != fabric.OK {
 		return s.refused(f, res.Code)
 	}
-	s.published(f, op, res.Attr, seq)
 	f.mu.Lock()
 	left := f.written()
 	f.mu.Unlock()
@@ -157,13 +167,21 @@ func (s *Spoke) moved(f *file) bool {
 const offerTries = 10
 
 // offer uploads a version and publishes it by op. Two files that get the same content at once share the
-// pin of its root, which ends with the first publish (A41): the other one asks for it again.
-func (s *Spoke) offer(ctx context.Context, ss *session, v *version, op *namespace.Publish, store storer) (res namespace.OpResult, err error) {
+// pin of its root, which ends with the first publish (A41): the other one asks for it again. taken is called
+// if the hub takes it, before any further step touches the file.
+func (s *Spoke) offer(ctx context.Context, ss *session, v *version, op *namespace.Publish, store storer, taken func(fabric.Attr)) (res namespace.OpResult, err error) {
 	for range offerTries {
 		if op.Content, err = s.upload(ctx, v, store); err != nil {
 			return res, &fabric.Error{Op: "flush", Ino: op.Ino, Code: storageCode(err), Err: err}
 		}
-		res, err = s.publishOp(ss, op.Ino, op)
+		var done func()
+		if done, err = s.publishing(ctx, op.Ino); err == nil {
+			res, err = s.publishOp(ss, op.Ino, op)
+		}
+		if err == nil && res.Code == fabric.OK {
+			taken(res.Attr)
+		}
+		done()
 		if err != nil || res.Code != fabric.Invalid || op.Content.Root.IsZero() {
 			break
 		}
@@ -225,15 +243,15 @@ func withoutDescription(x []namespace.Xattr) []namespace.Xattr {
 // refused handles a publish that the hub will never take: the inode is gone, or another changed
 // it after W was lost. What is dirty is parked, unless nobody can want it.
 func (s *Spoke) refused(f *file, code fabric.Code) error {
-	if code == fabric.Stale {
+	if code == fabric.Stale && !f.hasPromised() {
 		s.mu.Lock()
 		delete(s.dirty, f.ino)
 		s.mu.Unlock()
 		f.abandon()
 		return nil
 	}
-	if code == fabric.Fenced {
-		if err := s.park(s.ctx, f); err != nil {
+	if code == fabric.Fenced || code == fabric.Stale {
+		if err := s.parkRest(s.ctx, f); err != nil {
 			return err
 		}
 		return fabric.Fenced

@@ -33,9 +33,10 @@ type handle struct {
 
 // Open implements fabric.FS.
 func (v *view) Open(ctx context.Context, ino fabric.Ino, m fabric.OpenMode) (fabric.File, error) {
-	ctx, cancel := v.p.bounded(ctx)
+	ctx, cancel := v.p.reading(ctx)
 	defer cancel()
 	if m&fabric.OpenWrite != 0 {
+		ctx = strict(ctx)
 		if err := v.writes(ino); err != nil {
 			return nil, err
 		}
@@ -141,7 +142,7 @@ func (h *handle) ReadAt(ctx context.Context, p []byte, off int64) (int, error) {
 	if off < 0 {
 		return 0, fabric.Invalid
 	}
-	ctx, cancel := h.v.p.bounded(ctx)
+	ctx, cancel := h.v.p.reading(ctx)
 	defer cancel()
 	for range 64 {
 		n, ok, err := h.read(ctx, p, off)
@@ -295,7 +296,7 @@ func (s *Spoke) cut(ctx context.Context, ino fabric.Ino, size int64, kill bool, 
 
 // NextData implements fabric.File.
 func (h *handle) NextData(ctx context.Context, off int64) (start, end int64, err error) {
-	ctx, cancel := h.v.p.bounded(ctx)
+	ctx, cancel := h.v.p.reading(ctx)
 	defer cancel()
 	v := h.fixed
 	if v == nil {
@@ -379,14 +380,14 @@ func (h *handle) Close(context.Context) error {
 	}
 	ss := s.sess
 	right, _ := ss.held.Right(h.ino)
-	f := n.file
+	f, named := n.file, s.backlog.last[h.ino] == 0
 	s.mu.Unlock()
 	if f != nil {
 		f.mu.Lock()
 		f.urgent = f.dirty
 		urgent := f.dirty
 		f.mu.Unlock()
-		if urgent {
+		if urgent && named { // else when the hub has its name
 			s.wake()
 		}
 	}

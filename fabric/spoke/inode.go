@@ -26,6 +26,10 @@ type inode struct {
 	reads   uint64
 	used    uint64 // Spoke.clock at the last use
 	file    *file  // once it was written here
+
+	native   bool   // a step made it, and W has been here ever since
+	conflict bool   // of a directory: a step in it may have been parked or left out, and no Sync has said so
+	demand   demand // of a directory
 }
 
 // directory is what is known of one directory's entries under D. What was asked or sent while one
@@ -36,6 +40,11 @@ type directory struct {
 	changes  uint64 // of our own
 	changed  uint64 // Spoke.answers at the last of them
 	used     uint64
+	next     fabric.Cookie // of the next entry, if numbered
+	numbered bool
+	// private: it was as good as empty when steps began in it. Only such a directory gets a dirty mark, since
+	// one that is held keeps other sites from all below it.
+	private bool
 	// order are the entries' names by cookie and by name, made when first wanted after a change.
 	byCookie []listed
 	byName   []listed
@@ -83,7 +92,7 @@ func (s *Spoke) forgetSome() {
 	}
 	var idle []use
 	for ino, n := range s.inodes {
-		if n.opens == 0 && !n.held && (n.file == nil || n.file.idle()) {
+		if n.opens == 0 && !n.held && (n.file == nil || n.file.idle()) && !s.owed(ino) {
 			idle = append(idle, use{ino, n.used})
 		}
 	}
@@ -220,7 +229,12 @@ func (s *Spoke) full(ctx context.Context, ino fabric.Ino, wait bool) (namespace.
 		return state, nil
 	}
 	s.mu.Unlock()
-	return s.acquire(ctx, rights.Want{Ino: ino, Right: rights.R, Wait: wait})
+	want := rights.Want{Ino: ino, Right: rights.R, Wait: wait}
+	state, err := s.acquire(ctx, want)
+	if state.Partial { // only what is stale can be
+		return s.acquire(strict(ctx), want)
+	}
+	return state, err
 }
 
 // acquire asks the hub for one right and gives the inode as clients see it. Stale if it is gone.
@@ -238,7 +252,7 @@ func (s *Spoke) acquire(ctx context.Context, w rights.Want) (namespace.Inode, er
 // acquireAll asks for several rights at once; the answer is in the order of wants, and Ino is 0 for
 // what is gone. What was granted is learned, and so not lost, if a later call for the rest fails.
 func (s *Spoke) acquireAll(ctx context.Context, wants []rights.Want) (all []namespace.Inode, err error) {
-	for len(all) < len(wants) {
+	for all = s.staleInodes(ctx, wants); len(all) < len(wants); {
 		some, err := s.acquireSome(ctx, wants[len(all):])
 		if err != nil {
 			return nil, err
@@ -304,6 +318,7 @@ func (s *Spoke) dir(ino fabric.Ino) *directory {
 
 // set learns an entry, under a copy of its name. mu is held.
 func (d *directory) set(name string, e entry) {
+	d.next = max(d.next, e.cookie+1)
 	if old, ok := d.entries[name]; ok && old.ver > e.ver && e.ver != 0 {
 		return
 	}
@@ -365,6 +380,9 @@ const firstBytes = 64 << 10
 // find follows a path at the hub in one call and learns all that it brings. The first Found is dir
 // itself.
 func (s *Spoke) find(ctx context.Context, dir fabric.Ino, path []string, want int) ([]namespace.Found, error) {
+	if found := s.stalePath(ctx, dir, path); found != nil {
+		return found, nil
+	}
 	return call(ctx, s, func(ctx context.Context, ss *session) ([]namespace.Found, error) {
 		s.mu.Lock()
 		asked := s.answers

@@ -24,6 +24,9 @@ type listing struct {
 
 // list starts a listing. The caller has checked permissions.
 func (s *Spoke) list(ctx context.Context, dir fabric.Ino, from fabric.Pos) (*listing, error) {
+	if l := s.staleListing(ctx, dir, from); l != nil {
+		return l, nil
+	}
 	l := &listing{s: s, dir: dir, pos: from}
 	s.mu.Lock()
 	if d := s.dir(dir); d != nil && d.complete && s.flights.dirs[dir] == 0 {

@@ -51,21 +51,18 @@ func (s *Spoke) park(ctx context.Context, f *file) error {
 	s.stepLocked(ss, rights.Answered{Ack: rights.Ack{Ino: res.Attr.Ino, Seq: seq}})
 	s.mu.Unlock()
 	f.abandon()
-	s.deps.Slog.Warn("unflushed data of a file that another changed is parked", "ino", f.ino, "as", parkName+"/"+name)
+	s.deps.Slog.Warn("unflushed data of a file that another changed is parked", "ino", f.ino, "as", namespace.ParkName+"/"+name)
 	return nil
 }
 
-// parkName is the directory in the root for parked files.
-const parkName = ".spokefs-parked"
-
 func (s *Spoke) parkDir(ctx context.Context) (fabric.Ino, error) {
-	a, err := s.lookup(ctx, fabric.RootIno, parkName)
+	a, err := s.lookup(ctx, fabric.RootIno, namespace.ParkName)
 	if err == nil {
 		return a.Ino, nil
 	}
-	res, err := s.run(ctx, &namespace.Make{Dir: fabric.RootIno, Name: parkName, Spec: fabric.NodeSpec{Type: fabric.TypeDir, Mode: 0o700}, Who: fabric.Root()}, 0)
+	res, err := s.run(ctx, &namespace.Make{Dir: fabric.RootIno, Name: namespace.ParkName, Spec: fabric.NodeSpec{Type: fabric.TypeDir, Mode: 0o700}, Who: fabric.Root()}, 0)
 	if errors.Is(err, fabric.Exist) {
-		a, err = s.lookup(ctx, fabric.RootIno, parkName)
+		a, err = s.lookup(ctx, fabric.RootIno, namespace.ParkName)
 		return a.Ino, err
 	}
 	return res.Attr.Ino, err

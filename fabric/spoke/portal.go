@@ -75,6 +75,18 @@ func (t *Site) Names() []string {
 	return out
 }
 
+// DurableAt says whether a portal of s takes its journal for durable (A26).
+func (t *Site) DurableAt(s *Spoke) bool {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	for _, p := range t.portals {
+		if p.s == s && p.policy.DurableAtSpoke && !p.policy.ReadOnly {
+			return true
+		}
+	}
+	return false
+}
+
 // Resolve implements fabric.Portals.
 func (t *Site) Resolve(h []byte) (fabric.Portal, fabric.Ino, error) {
 	if len(h) != fabric.HandleLen || h[0] != handleVersion {

@@ -58,9 +58,15 @@ func (s *Spoke) carryOut(ss *session, out []rights.HeldEffect) {
 			s.done.Go(func() { s.show(ss, r, f) })
 			continue
 		}
+		if n := s.inodes[r.Ino]; n != nil {
+			n.native, n.demand.warm = false, 0
+			if give.Had&rights.W != 0 {
+				n.demand.shared = s.deps.Boot().Add(s.cfg.Shared)
+			}
+		}
 		if give.Had&rights.W == 0 {
 			if n := s.inodes[r.Ino]; n != nil {
-				n.leaving = n.known && give.Had&rights.R != 0
+				n.leaving = n.known && give.Had&rights.R != 0 || n.leaving // two recalls may overlap
 				n.known = false
 			}
 			if r.Kind == rights.Take || give.Had&rights.D == 0 {
@@ -74,6 +80,9 @@ func (s *Spoke) carryOut(ss *session, out []rights.HeldEffect) {
 // show publishes a file that is being written here, for somebody who wants its attributes. W stays
 // (A11).
 func (s *Spoke) show(ss *session, r rights.Recall, f *file) {
+	if s.drain(ss.ctx) != nil {
+		return
+	}
 	var pause time.Duration
 	for {
 		err := s.flushFile(ss.ctx, f, false)
@@ -117,13 +126,18 @@ func (s *Spoke) give(ss *session, g rights.Give) {
 	if g.Had&rights.W != 0 {
 		s.stepLocked(ss, rights.Stopped{Ino: ino})
 		s.mu.Unlock()
-		if !s.giveW(ss, g.Recall) {
+		if s.drain(ss.ctx) != nil || !s.giveW(ss, g.Recall) {
 			return
 		}
 		if g.Recall.Kind == rights.Shared {
 			ack.Kept = rights.R
 		}
 		s.mu.Lock()
+		if s.await(ss.ctx, func() bool { return !s.markClean(ss, ino) }) != nil { // else it would be held
+			s.mu.Unlock()
+			return
+		}
+		delete(s.dirs, ino)
 	} else if g.Recall.Kind == rights.Shared {
 		ack.Kept = g.Had
 	}

@@ -17,11 +17,12 @@ import (
 
 // unpublished is what an earlier process wrote to a file and did not publish.
 type unpublished struct {
-	ino     fabric.Ino
-	base    uint64 // iver under the newest record
-	records []journal.Record
-	places  []journal.Place
-	file    *file // once it is laid over the hub's state; its flush is locked until it is settled
+	ino      fabric.Ino
+	base     uint64 // iver under the newest record
+	records  []journal.Record
+	places   []journal.Place
+	promised uint64 // seq up to which they were acknowledged
+	file     *file  // once it is laid over the hub's state; its flush is locked until it is settled
 }
 
 // replay takes up what an earlier process wrote and did not publish, before anything is served (A10,
@@ -29,6 +30,12 @@ type unpublished struct {
 // for it gets it after the publish.
 func (s *Spoke) replay(ctx context.Context, ss *session, same bool) error {
 	todo, err := s.leftover()
+	if err == nil {
+		err = s.drain(ctx)
+	}
+	if err == nil {
+		err = s.replayMarks(ctx, todo)
+	}
 	if err != nil {
 		return fmt.Errorf("spoke: replay: %w", err)
 	}
@@ -49,11 +56,20 @@ func (s *Spoke) replay(ctx context.Context, ss *session, same bool) error {
 	return nil
 }
 
-// leftover reads the journal.
+// leftover reads the journal. Steps go into the backlog.
 func (s *Spoke) leftover() (todo []*unpublished, err error) {
 	files := map[fabric.Ino]*unpublished{}
 	err = s.jrn.Replay(func(r journal.Record, p journal.Place) error {
+		if r.Type == journal.Step {
+			return s.replayStep(r, p)
+		}
 		u := files[r.Ino]
+		if r.Type == journal.Promised {
+			if u != nil {
+				u.promised = r.Seq
+			}
+			return nil
+		}
 		if u == nil {
 			u = &unpublished{ino: r.Ino}
 			files[r.Ino] = u
@@ -113,11 +129,12 @@ func (s *Spoke) lay(u *unpublished, f *file) {
 	for i, r := range u.records {
 		f.apply(r, u.places[i], r.Seq)
 	}
-	f.urgent, f.unsettled = true, true
+	f.urgent, f.unsettled, f.promised = true, true, u.promised
 	f.mu.Unlock()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.dirty[u.ino] = s.inodes[u.ino]
+	s.replayed(u.ino)
 }
 
 // settle decides on one file, and lets it be flushed again. What was written is the flusher's if its
@@ -126,11 +143,17 @@ func (s *Spoke) lay(u *unpublished, f *file) {
 func (s *Spoke) settle(ctx context.Context, u *unpublished) error {
 	if u.file == nil {
 		_, f, err := s.writable(ctx, u.ino)
-		if fabric.CodeOf(err) == fabric.Stale { // removed meanwhile, and nobody had it open
+		if fabric.CodeOf(err) == fabric.Stale && u.promised == 0 { // removed meanwhile, and nobody had it open
 			for _, p := range u.places {
 				s.jrn.Done(p)
 			}
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			s.replayed(u.ino)
 			return nil
+		}
+		if code := fabric.CodeOf(err); code == fabric.Held || code == fabric.Stale {
+			return s.parkLeftover(ctx, u)
 		}
 		if err != nil {
 			return err
@@ -141,7 +164,14 @@ func (s *Spoke) settle(ctx context.Context, u *unpublished) error {
 	s.mu.Lock()
 	state := s.dirty[u.ino].state
 	s.mu.Unlock()
-	if state.Iver == u.base {
+	ours := state.Iver == u.base
+	if !ours {
+		var err error
+		if ours, err = s.stillMarked(ctx, u.ino); err != nil {
+			return err
+		}
+	}
+	if ours {
 		u.file.settled()
 		s.wake()
 		return nil
@@ -159,6 +189,22 @@ func (s *Spoke) settle(ctx context.Context, u *unpublished) error {
 	u.file.abandon()
 	u.file.settled()
 	return nil
+}
+
+// parkLeftover parks what the last run wrote to a file that another site holds, or has removed.
+func (s *Spoke) parkLeftover(ctx context.Context, u *unpublished) error {
+	state, err := s.full(ctx, u.ino, false)
+	if err != nil && fabric.CodeOf(err) != fabric.Stale {
+		return err
+	}
+	s.mu.Lock()
+	n := s.get(u.ino)
+	n.state = state
+	f := s.newFile(n)
+	s.mu.Unlock()
+	s.lay(u, f)
+	defer f.flush.Unlock()
+	return s.park(ctx, f)
 }
 
 func (f *file) settled() {
@@ -230,12 +276,12 @@ func (s *Spoke) regain(ctx context.Context, f *file) {
 		return
 	}
 	s.mu.Lock()
-	moved := s.moved(f)
+	moved := s.moved(f) && s.marks[f.ino] == nil // under a mark the flush asks who moved it
 	s.mu.Unlock()
 	switch {
 	case fabric.CodeOf(err) == fabric.Stale:
 		s.refused(f, fabric.Stale)
-	case err != nil:
+	case err != nil && fabric.CodeOf(err) != fabric.Held: // then the publish is refused, and parks
 		s.deps.Slog.Error("dirty data of a lost session cannot be published yet", "ino", f.ino, "err", err)
 	case moved:
 		if err := s.park(ctx, f); err != nil {

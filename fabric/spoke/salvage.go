@@ -58,10 +58,15 @@ func (s *Spoke) ashore(ctx context.Context, f *file) error {
 		s.wake()
 		return nil
 	}
-	err = s.park(ctx, f)
+	return s.parkRest(ctx, f)
+}
+
+// parkRest is park for a file whose base may be gone.
+func (s *Spoke) parkRest(ctx context.Context, f *file) error {
+	err := s.park(ctx, f)
 	if errors.Is(err, storage.ErrNotExist) {
 		// Neither the hub nor this cache has all that was under the writes: they are kept without it.
-		s.deps.Slog.Error("a file from before the restore is lost but for what was not published", "ino", f.ino)
+		s.deps.Slog.Error("a file is lost but for what was not published", "ino", f.ino)
 		f.mu.Lock()
 		f.base = namespace.Content{}
 		f.mu.Unlock()

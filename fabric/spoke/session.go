@@ -26,6 +26,11 @@ type session struct {
 	named   fabric.Term
 	// change is closed and replaced when the lease or the rights change, for those who wait.
 	change chan struct{}
+
+	// For reintegrate; Spoke.mu guards them.
+	numbers         numbers
+	toMark, toClean []fabric.Ino
+	swept           fabric.Instant
 }
 
 func (ss *session) end() { ss.cancel() }
@@ -82,6 +87,8 @@ func (s *Spoke) start(link Link, sent fabric.Instant) *session {
 	s.credits.lost()
 	s.mu.Lock()
 	s.sess = ss
+	s.backlog.uncovered = s.backlog.tail
+	s.announce()
 	s.stepLocked(ss, rights.Leased{Sent: sent, Lease: link.Lease})
 	s.mu.Unlock()
 	s.done.Go(func() { s.renewals(ss) })
@@ -217,7 +224,7 @@ func (s *Spoke) stepLocked(ss *session, e rights.HeldEvent) []rights.HeldEffect 
 func (s *Spoke) forgetNames() {
 	clear(s.dirs)
 	for _, n := range s.inodes {
-		n.known, n.leaving = false, false
+		n.known, n.leaving, n.native = false, false, false
 	}
 }
 
@@ -275,12 +282,16 @@ func ended(ctx context.Context) error {
 	return fabric.Canceled
 }
 
-// call makes a call of the hub that changes nothing, again while it is unavailable.
+// call makes a call of the hub that changes nothing, again while it is unavailable. The hub has all
+// earlier steps by then.
 func call[T any](ctx context.Context, s *Spoke, f func(ctx context.Context, ss *session) (T, error)) (T, error) {
 	var pause time.Duration
 	for {
 		var zero T
 		ss, err := s.session(ctx)
+		if err == nil {
+			err = s.drain(ctx)
+		}
 		if err != nil {
 			return zero, err
 		}

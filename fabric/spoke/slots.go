@@ -7,11 +7,13 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 )
 
-// The slots of a session (A33): most for changes of names and attributes, the rest for publishes,
-// which must never wait for those (A12). A slot has one command at a time, so its seqs have no gap.
+// The slots of a session (A33): most for changes of names and attributes, one for the backlog and the
+// rest for publishes, which must never wait for those (A12). A slot has one command at a time,
+// so its seqs have no gap.
 const (
 	publishSlots = 64
-	changeSlots  = namespace.Slots - publishSlots
+	changeSlots  = namespace.Slots - publishSlots - 1
+	backlogSlot  = namespace.Slots - 1
 )
 
 // slots hands out the slots of one session.
@@ -62,7 +64,7 @@ func (s *Spoke) change(ctx context.Context, ops ...namespace.Op) ([]namespace.Op
 
 // publishOp sends a publish on a slot of its own; those of one file are in order.
 func (s *Spoke) publishOp(ss *session, ino fabric.Ino, op namespace.Op) (namespace.OpResult, error) {
-	i := uint64(ino) % publishSlots
+	i := uint64(ino) * 0x9e3779b97f4a7c15 >> 32 % publishSlots // the numbers of files may have any stride
 	ss.slots.mu[i].Lock()
 	defer ss.slots.mu[i].Unlock()
 	res, err := s.send(ss, uint16(changeSlots+i), []namespace.Op{op})
@@ -72,17 +74,33 @@ func (s *Spoke) publishOp(ss *session, ino fabric.Ino, op namespace.Op) (namespa
 	return res[0], nil
 }
 
-// send gives a command its place in a slot and repeats it until it is answered.
-func (s *Spoke) send(ss *session, slot uint16, ops []namespace.Op) ([]namespace.OpResult, error) {
+// command gives ops their place in a slot.
+func (ss *session) command(slot uint16, ops []namespace.Op) namespace.Command {
 	ss.slots.seq[slot]++
-	c := namespace.Command{
+	return namespace.Command{
 		From: namespace.Origin{Session: ss.link.Ticket.Session, Epoch: ss.link.Ticket.Epoch, Slot: slot, Seq: ss.slots.seq[slot]},
 		Ops:  ops,
 	}
+}
+
+// send sends a command, a change after all earlier steps, and repeats it until it is answered.
+func (s *Spoke) send(ss *session, slot uint16, ops []namespace.Op) ([]namespace.OpResult, error) {
+	err := s.syncBefore(ops)
+	if err != nil {
+		return nil, err
+	}
 	s.mu.Lock()
 	t := s.sending(ops)
+	if slot < changeSlots {
+		err = s.drainTo(ss.ctx, s.backlog.tail)
+	}
 	s.mu.Unlock()
-	res, err := s.outcome(ss, c)
+	var res namespace.Result
+	if err == nil {
+		res, err = s.outcome(ss, ss.command(slot, ops))
+	} else if ss.ctx.Err() != nil {
+		err = fabric.Fenced
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.landed(t)

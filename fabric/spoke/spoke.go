@@ -1,6 +1,7 @@
 package spoke
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -23,7 +24,7 @@ type Config struct {
 	// 262,144: about 200 MB.
 	Inodes int
 	// Linger is how long a write waits for more before it is flushed, unless it is synced, closed
-	// or recalled. Default 1 s.
+	// or recalled; a change of names waits a twentieth of it. Default 1 s.
 	Linger time.Duration
 	// Flushes bounds the files cut at once. Default 8.
 	Flushes int
@@ -49,6 +50,13 @@ type Config struct {
 	Page int
 	// FullWait is how long a writer waits on a full journal while no flush progresses. Default 10 s (A25).
 	FullWait time.Duration
+	// Backlog bounds the changes of names that are answered and not at the hub, in bytes: about 70 each. A recall
+	// waits for all of them. Default 1 MiB; negative: every change of names goes to the hub at once.
+	Backlog int
+	// Idle is how long W on a directory, and a dirty mark, is kept after it was last needed. Default 5 s.
+	Idle time.Duration
+	// Shared is how long W is not asked for again on a directory that another site wanted. Default 1 min (A24).
+	Shared time.Duration
 }
 
 // WithDefaults returns c with its zero fields filled.
@@ -66,6 +74,8 @@ func (c Config) WithDefaults() Config {
 	set(&c.Ahead, 64)
 	set(&c.Nodes, 4096)
 	set(&c.Page, 512)
+	set(&c.Backlog, 1<<20)
+	c.Idle, c.Shared = cmp.Or(c.Idle, 5*time.Second), cmp.Or(c.Shared, time.Minute)
 	if c.Quiet == 0 {
 		c.Quiet = 500 * time.Millisecond
 	}
@@ -117,7 +127,7 @@ type Spoke struct {
 	done   sync.WaitGroup
 
 	// mu guards the session, what is held, and all that is known of names and attributes. It is
-	// never held across I/O. The order of locks is in file.go.
+	// never held across I/O, but for short records of the journal. The order of locks is in file.go.
 	mu       sync.Mutex
 	sess     *session
 	inodes   map[fabric.Ino]*inode
@@ -128,6 +138,7 @@ type Spoke struct {
 	watchers map[fabric.Watcher]*watcher
 	watcher  fabric.Watcher
 	skew     fabric.Time // hub's wall clock minus ours
+	stamp    fabric.Time // the last time given out
 	parked   int
 	answers  uint64 // to changes of our own
 	flights  flights
@@ -135,13 +146,19 @@ type Spoke struct {
 	locks    *locks // of the session
 	walk     walks
 
+	backlog   backlog
+	marks     map[fabric.Ino]*mark
+	delegated map[fabric.Ino]fabric.Instant // directories under W, and when it was last needed
+	requests  requests
+	news      chan struct{} // closed by announce; nil while nobody awaits
+
 	nodes    nodeCache
 	kick     chan struct{} // wakes the flusher; room for one
 	flushing chan struct{}
+	inlining chan struct{} // the same for files so small that they are not cut
 	gather   *gather
 	ahead    chan aheadOf
 	asked    atomic.Int64 // bytes that clients have read
-	stamp    atomic.Int64 // the last mtime given out
 	taken    atomic.Int64 // batches of blobs that the hub has taken or had: flushes progress
 }
 
@@ -153,6 +170,8 @@ func New(ctx context.Context, cfg Config, deps Deps) (*Spoke, error) {
 		inodes: map[fabric.Ino]*inode{}, dirs: map[fabric.Ino]*directory{}, dirty: map[fabric.Ino]*inode{}, flights: newFlights(), locks: newLocks(),
 		watchers: map[fabric.Watcher]*watcher{}, kick: make(chan struct{}, 1), ahead: make(chan aheadOf, 64),
 		verifier: uint64(deps.Wall().UnixNano()),
+		backlog:  backlog{last: map[fabric.Ino]uint64{}, kick: make(chan struct{}, 1)}, requests: requests{limit: 64 << 10},
+		marks: map[fabric.Ino]*mark{}, delegated: map[fabric.Ino]fabric.Instant{}, inlining: make(chan struct{}, 4*publishSlots),
 	}
 	s.flushing = make(chan struct{}, s.cfg.Flushes)
 	s.gather = newGather(s)
@@ -174,6 +193,7 @@ func New(ctx context.Context, cfg Config, deps Deps) (*Spoke, error) {
 	}
 	ss := s.start(link, sent)
 	s.done.Go(s.flusher)
+	s.done.Go(s.reintegrate)
 	for range aheadWorkers {
 		s.done.Go(s.fetchAhead)
 	}
@@ -189,6 +209,9 @@ func (s *Spoke) Close(ctx context.Context) error {
 	stop := context.AfterFunc(ctx, s.cancel) // what waits for the hub may hold what a flush waits for
 	defer stop()
 	err := s.FlushAll(ctx)
+	if err == nil {
+		err = s.unmarkAll(ctx)
+	}
 	s.cancel()
 	s.mu.Lock()
 	sess := s.sess
@@ -223,13 +246,16 @@ func (s *Spoke) Asked() int64 { return s.asked.Load() }
 
 // Status is how the spoke is at one moment.
 type Status struct {
-	State   string // live, jeopardy or lapsed
-	Epoch   uint64
-	Term    fabric.Term
-	Rights  int
-	Dirty   int   // files not yet published
-	Journal int64 // bytes not yet published
-	Parked  int   // files set aside since the start (A27)
+	State      string // live, jeopardy or lapsed
+	Epoch      uint64
+	Term       fabric.Term
+	Rights     int
+	Dirty      int           // files and directories not yet published
+	Journal    int64         // bytes not yet published
+	Parked     int           // files and changes of names set aside since the start (A27)
+	Steps      int           // changes of names not yet published
+	SingleCopy int           // inodes of which this journal alone may have what Sync has acknowledged (A26)
+	Lapsed     time.Duration // since when, if State says so
 }
 
 // Status tells how the spoke is.
@@ -237,10 +263,21 @@ func (s *Spoke) Status() Status {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	live, _ := s.jrn.Live()
-	st := Status{State: "lapsed", Dirty: len(s.dirty), Journal: live, Parked: s.parked}
+	st := Status{State: "lapsed", Dirty: len(s.dirty), Journal: live, Parked: s.parked + s.backlog.conflicts, Steps: len(s.backlog.steps)}
+	for ino := range s.backlog.last {
+		if s.dirty[ino] == nil {
+			st.Dirty++
+		}
+	}
+	for ino := range s.marks {
+		if s.dirty[ino] != nil || s.backlog.last[ino] != 0 {
+			st.SingleCopy++
+		}
+	}
 	if s.sess != nil {
 		h := s.sess.held
 		st.State, st.Epoch, st.Term, st.Rights = h.State(s.deps.Boot()).String(), h.Epoch(), h.Term(), h.Len()
+		st.Lapsed = max(0, s.deps.Boot().Sub(h.Until()))
 	}
 	return st
 }
@@ -248,15 +285,13 @@ func (s *Spoke) Status() Status {
 // now is the hub's wall clock as we guess it, and later than any time given out before (1.8).
 func (s *Spoke) now() fabric.Time {
 	s.mu.Lock()
-	t := int64(s.deps.Wall().UnixNano()) + int64(s.skew)
-	s.mu.Unlock()
-	for {
-		last := s.stamp.Load()
-		t = max(t, last+1)
-		if s.stamp.CompareAndSwap(last, t) {
-			return fabric.Time(t)
-		}
-	}
+	defer s.mu.Unlock()
+	return s.nowLocked()
+}
+
+func (s *Spoke) nowLocked() fabric.Time {
+	s.stamp = max(fabric.Time(s.deps.Wall().UnixNano())+s.skew, s.stamp+1)
+	return s.stamp
 }
 
 // nodeCache keeps decoded manifest nodes; when full it starts anew, which costs one read each.

@@ -3,8 +3,6 @@ package spoke
 import (
 	"context"
 	"iter"
-	"slices"
-	"sort"
 	"strings"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -46,7 +44,7 @@ func (v *view) search(ctx context.Context, dir fabric.Ino) (fabric.Attr, error) 
 
 // Lookup implements fabric.FS.
 func (v *view) Lookup(ctx context.Context, dir fabric.Ino, name string) (fabric.Attr, error) {
-	ctx, cancel := v.p.bounded(ctx)
+	ctx, cancel := v.p.reading(ctx)
 	defer cancel()
 	if !v.s.knows(dir, "") && fabric.CheckName(name) == fabric.OK {
 		// Nothing is known of the directory: one call brings it and the name.
@@ -72,7 +70,7 @@ func (v *view) Lookup(ctx context.Context, dir fabric.Ino, name string) (fabric.
 
 // Walk implements fabric.FS. What is known here is not asked for; the rest is one call.
 func (v *view) Walk(ctx context.Context, dir fabric.Ino, path []string) ([]fabric.Attr, error) {
-	ctx, cancel := v.p.bounded(ctx)
+	ctx, cancel := v.p.reading(ctx)
 	defer cancel()
 	for _, name := range path {
 		if c := fabric.CheckName(name); c != fabric.OK {
@@ -118,14 +116,14 @@ func (s *Spoke) knows(dir fabric.Ino, name string) bool {
 
 // Stat implements fabric.FS.
 func (v *view) Stat(ctx context.Context, ino fabric.Ino) (fabric.Attr, error) {
-	ctx, cancel := v.p.bounded(ctx)
+	ctx, cancel := v.p.reading(ctx)
 	defer cancel()
 	return v.s.stat(ctx, ino)
 }
 
 // Access implements fabric.FS.
 func (v *view) Access(ctx context.Context, ino fabric.Ino, want fabric.Perm) (fabric.Perm, error) {
-	ctx, cancel := v.p.bounded(ctx)
+	ctx, cancel := v.p.reading(ctx)
 	defer cancel()
 	a, err := v.s.stat(ctx, ino)
 	if err != nil {
@@ -151,138 +149,6 @@ func (v *view) writes(inos ...fabric.Ino) error {
 	return nil
 }
 
-// SetAttr implements fabric.FS. A size is content and is cut here, under W; the rest is the hub's.
-func (v *view) SetAttr(ctx context.Context, ino fabric.Ino, set fabric.SetAttr) (ch fabric.Change, err error) {
-	if err := v.writes(ino); err != nil {
-		return ch, err
-	}
-	ctx, cancel := v.p.bounded(ctx)
-	defer cancel()
-	a, err := v.s.stat(ctx, ino)
-	if err != nil {
-		return ch, err
-	}
-	ch.Before, ch.After = a.Version(), a
-	once := set.Set&fabric.SetGuard != 0 && v.who.Op != [16]byte{}
-	if set.Set&fabric.SetGuard != 0 && set.Guard != a.Ctime {
-		if once {
-			return v.setBefore(ctx, ino, set)
-		}
-		return ch, fabric.Precondition
-	}
-	if err := v.maySet(&a, &set); err != nil {
-		return ch, err
-	}
-	if set.Set&fabric.SetSize != 0 {
-		cut, err := v.s.cut(ctx, ino, set.Size, v.kills(&a), v.who.From)
-		if err != nil {
-			return ch, err
-		}
-		ch.After = cut.After
-	}
-	if set.Set &^= fabric.SetSize | fabric.SetGuard; set.Set == 0 && !once {
-		return ch, nil
-	}
-	if !once {
-		if c, ok, err := v.times(ctx, &ch.After, set); ok || err != nil {
-			return c, err
-		}
-	}
-	if v.s.overtakes(ino, set.Set) {
-		if err := v.s.sync(ctx, ino); err != nil {
-			return ch, err
-		}
-	}
-	r, err := v.s.run(ctx, &namespace.SetAttr{Ino: ino, Set: set, Who: v.who}, v.who.From)
-	if err != nil {
-		return ch, err
-	}
-	ch.After = v.s.afterSet(ino, set, &r.Attr)
-	return ch, nil
-}
-
-// times sets the times of a file that has unpublished writes; ok is false for all else.
-func (v *view) times(ctx context.Context, a *fabric.Attr, set fabric.SetAttr) (ch fabric.Change, ok bool, err error) {
-	const only = fabric.SetAtime | fabric.SetMtime | fabric.SetAtimeNow | fabric.SetMtimeNow
-	if set.Set&^only != 0 || !v.who.Owns(a) {
-		return ch, false, nil
-	}
-	v.s.mu.Lock()
-	n := v.s.inodes[a.Ino]
-	var f *file
-	if n != nil {
-		f = n.file
-	}
-	v.s.mu.Unlock()
-	if f == nil {
-		return ch, false, nil
-	}
-	if ch, ok, err = v.s.setTimes(n, f, set); ok {
-		v.s.invalidate(ctx, []fabric.Key{{Kind: fabric.KeyAttr, Ino: a.Ino}}, v.who.From)
-	}
-	return ch, ok, err
-}
-
-// afterSet lets explicit times win over those of writes that are not published yet (case F4).
-func (s *Spoke) afterSet(ino fabric.Ino, set fabric.SetAttr, a *fabric.Attr) fabric.Attr {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	n := s.inodes[ino]
-	if n == nil || n.file == nil {
-		return *a
-	}
-	if set.Set&(fabric.SetMtime|fabric.SetMtimeNow) != 0 {
-		n.file.mu.Lock()
-		n.file.mtime = a.Mtime
-		n.file.mu.Unlock()
-	}
-	out := *a
-	n.file.overlayAttr(&out)
-	return out
-}
-
-// maySet refuses all of a change if a part of it is not allowed: the size is set here, the rest at
-// the hub, and an error must change nothing.
-func (v *view) maySet(a *fabric.Attr, set *fabric.SetAttr) error {
-	if set.Set&fabric.SetSize == 0 {
-		return nil // the hub checks the rest
-	}
-	switch {
-	case a.Type == fabric.TypeDir:
-		return fabric.IsDir
-	case a.Type != fabric.TypeFile || set.Size < 0:
-		return fabric.Invalid
-	case set.Size > fabric.MaxFileSize:
-		return fabric.TooBig
-	case v.who.May(a, fabric.PermWrite) == 0 && !v.who.Owns(a):
-		return fabric.Denied
-	}
-	if c := namespace.MaySet(&v.who, a, set); c != fabric.OK {
-		return c
-	}
-	return nil
-}
-
-// overtakes says whether a publish that is to come, or is under way, would undo what is set at the
-// hub now: it carries times, and takes privileges away.
-func (s *Spoke) overtakes(ino fabric.Ino, set fabric.SetBits) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	n := s.inodes[ino]
-	if n == nil || n.file == nil {
-		return false
-	}
-	n.file.mu.Lock()
-	defer n.file.mu.Unlock()
-	const times = fabric.SetAtime | fabric.SetMtime | fabric.SetAtimeNow | fabric.SetMtimeNow
-	return n.file.dirty && (set&times != 0 || set&fabric.SetMode != 0 && n.file.kill)
-}
-
-// kills says whether a change of content by this caller drops setuid and setgid.
-func (v *view) kills(a *fabric.Attr) bool {
-	return v.who.UID != 0 && a.Mode&(fabric.ModeSetuid|fabric.ModeSetgid) != 0
-}
-
 // Make implements fabric.FS.
 func (v *view) Make(ctx context.Context, dir fabric.Ino, name string, spec fabric.NodeSpec) (fabric.Attr, fabric.Change, error) {
 	if err := v.writes(dir); err != nil {
@@ -300,7 +166,7 @@ func (v *view) Make(ctx context.Context, dir fabric.Ino, name string, spec fabri
 	if spec.Type == fabric.TypeFile {
 		op.Content.Inline = []byte{}
 	}
-	r, err := v.s.run(ctx, op, v.who.From)
+	r, err := v.run(ctx, op)
 	if err != nil {
 		return fabric.Attr{}, r.Dir, err
 	}
@@ -324,7 +190,7 @@ func (v *view) Link(ctx context.Context, ino, dir fabric.Ino, name string) (fabr
 	}
 	ctx, cancel := v.p.bounded(ctx)
 	defer cancel()
-	r, err := v.s.run(ctx, &namespace.Link{Ino: ino, Dir: dir, Name: strings.Clone(name), Who: v.who}, v.who.From)
+	r, err := v.run(ctx, &namespace.Link{Ino: ino, Dir: dir, Name: strings.Clone(name), Who: v.who})
 	return v.s.told(&r), r.Dir, err
 }
 
@@ -349,7 +215,7 @@ func (v *view) Rename(ctx context.Context, from fabric.Ino, old string, to fabri
 	}
 	ctx, cancel := v.p.bounded(ctx)
 	defer cancel()
-	r, err := v.s.run(ctx, &namespace.Rename{From: from, Old: strings.Clone(old), To: to, Name: strings.Clone(name), Mode: m, Who: v.who}, v.who.From)
+	r, err := v.run(ctx, &namespace.Rename{From: from, Old: strings.Clone(old), To: to, Name: strings.Clone(name), Mode: m, Who: v.who})
 	return r.Dir, r.Dir2, err
 }
 
@@ -360,14 +226,14 @@ func (v *view) Remove(ctx context.Context, dir fabric.Ino, name string, k fabric
 	}
 	ctx, cancel := v.p.bounded(ctx)
 	defer cancel()
-	r, err := v.s.run(ctx, &namespace.Remove{Dir: dir, Name: strings.Clone(name), Kind: k, Cond: cond, Who: v.who}, v.who.From)
+	r, err := v.run(ctx, &namespace.Remove{Dir: dir, Name: strings.Clone(name), Kind: k, Cond: cond, Who: v.who})
 	return r.Dir, err
 }
 
 // ReadDir implements fabric.FS.
 func (v *view) ReadDir(ctx context.Context, dir fabric.Ino, from fabric.Pos) iter.Seq2[fabric.Entry, error] {
 	return func(yield func(fabric.Entry, error) bool) {
-		ctx, cancel := v.p.bounded(ctx)
+		ctx, cancel := v.p.reading(ctx)
 		defer cancel()
 		a, err := v.s.stat(ctx, dir)
 		switch {
@@ -400,7 +266,7 @@ func (v *view) ReadDir(ctx context.Context, dir fabric.Ino, from fabric.Pos) ite
 
 // ReadLink implements fabric.FS.
 func (v *view) ReadLink(ctx context.Context, ino fabric.Ino) (string, error) {
-	ctx, cancel := v.p.bounded(ctx)
+	ctx, cancel := v.p.reading(ctx)
 	defer cancel()
 	st, err := v.s.full(ctx, ino, false)
 	if err == nil && st.Type != fabric.TypeSymlink {
@@ -420,97 +286,18 @@ func (v *view) Clone(ctx context.Context, dst fabric.Ino, parts []fabric.Part) (
 	return v.s.clone(ctx, dst, parts, v)
 }
 
-// Xattr implements fabric.FS.
-func (v *view) Xattr(ctx context.Context, ino fabric.Ino, name string, p []byte) (int, error) {
-	ctx, cancel := v.p.bounded(ctx)
-	defer cancel()
-	st, err := v.s.full(ctx, ino, false)
-	if err != nil {
-		return 0, err
-	}
-	x := v.s.described(ino, st.Xattrs)
-	i := sort.Search(len(x), func(i int) bool { return x[i].Name >= name })
-	if i == len(x) || x[i].Name != name {
-		return 0, fabric.NoXattr
-	}
-	if p != nil && len(p) < len(x[i].Value) {
-		return 0, fabric.Invalid
-	}
-	copy(p, x[i].Value)
-	return len(x[i].Value), nil
-}
-
-// described leaves out the description of a content that has changed here.
-func (s *Spoke) described(ino fabric.Ino, x []namespace.Xattr) []namespace.Xattr {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if n := s.inodes[ino]; n != nil && n.file != nil && !n.file.idle() {
-		return withoutDescription(x)
-	}
-	return x
-}
-
-// ListXattr implements fabric.FS.
-func (v *view) ListXattr(ctx context.Context, ino fabric.Ino) ([]string, error) {
-	ctx, cancel := v.p.bounded(ctx)
-	defer cancel()
-	st, err := v.s.full(ctx, ino, false)
-	if err != nil {
-		return nil, err
-	}
-	var out []string
-	for _, x := range v.s.described(ino, st.Xattrs) {
-		out = append(out, x.Name)
-	}
-	return out, nil
-}
-
-// SetXattr implements fabric.FS.
-func (v *view) SetXattr(ctx context.Context, ino fabric.Ino, name string, value []byte, m fabric.XattrMode) error {
-	if err := v.writes(ino); err != nil {
-		return err
-	}
-	ctx, cancel := v.p.bounded(ctx)
-	defer cancel()
-	if name == fabric.ContentXattr { // it describes the content that is here now
-		if err := v.s.sync(ctx, ino); err != nil {
-			return err
-		}
-	}
-	_, err := v.s.run(ctx, &namespace.SetXattr{Ino: ino, Name: strings.Clone(name), Value: slices.Clone(value), Mode: m, Who: v.who}, v.who.From)
-	if err == nil {
-		v.s.askXattrs(ino)
-	}
-	return err
-}
-
-// RemoveXattr implements fabric.FS.
-func (v *view) RemoveXattr(ctx context.Context, ino fabric.Ino, name string) error {
-	if err := v.writes(ino); err != nil {
-		return err
-	}
-	ctx, cancel := v.p.bounded(ctx)
-	defer cancel()
-	_, err := v.s.run(ctx, &namespace.RemoveXattr{Ino: ino, Name: strings.Clone(name), Who: v.who}, v.who.From)
-	if err == nil {
-		v.s.askXattrs(ino)
-	}
-	return err
-}
-
-// askXattrs makes the next look at an inode's extended attributes ask the hub, after a change of our
-// own: two at once may come back in either order.
-func (s *Spoke) askXattrs(ino fabric.Ino) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if n := s.inodes[ino]; n != nil && n.known {
-		n.state.Partial = true
-	}
-}
-
-// Sync implements fabric.FS. Names are durable when their change is answered.
+// Sync implements fabric.FS.
 func (v *view) Sync(ctx context.Context, ino fabric.Ino) error {
 	ctx, cancel := v.p.bounded(ctx)
 	defer cancel()
-	return v.s.sync(ctx, ino)
+	if err := v.commit(ctx, ino); err != nil {
+		return err
+	}
+	v.s.mu.Lock()
+	defer v.s.mu.Unlock()
+	if n := v.s.inodes[ino]; n != nil && n.conflict {
+		n.conflict = false
+		return fabric.Fenced
+	}
+	return nil
 }

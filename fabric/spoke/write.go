@@ -208,6 +208,7 @@ func (s *Spoke) setTimes(n *inode, f *file, set fabric.SetAttr) (ch fabric.Chang
 // hurry wakes the flusher, and tells it not to linger.
 func (s *Spoke) hurry() {
 	s.mu.Lock()
+	s.backlog.hurry(s.backlog.tail)
 	for _, n := range s.dirty {
 		n.file.mu.Lock()
 		n.file.urgent = true

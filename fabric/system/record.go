@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"path"
 	"strings"
+	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
@@ -58,6 +59,10 @@ type Portal struct {
 	NoRootSquash bool           `json:",omitempty"`
 	SquashUID    uint32         `json:",omitempty"`
 	SquashGID    uint32         `json:",omitempty"`
+	// As in fabric.Policy; durations in ns.
+	DurableAtSpoke bool          `json:",omitempty"`
+	HoldMax        time.Duration `json:",omitempty"`
+	StaleOK        time.Duration `json:",omitempty"`
 }
 
 // check says whether m makes sense by itself.
@@ -135,6 +140,7 @@ func (p *Portal) Policy() fabric.Policy {
 	return fabric.Policy{
 		ReadOnly: p.ReadOnly, Protocols: p.Protocols, Clients: p.Clients,
 		NoRootSquash: p.NoRootSquash, SquashUID: p.SquashUID, SquashGID: p.SquashGID,
+		DurableAtSpoke: p.DurableAtSpoke, HoldMax: p.HoldMax, StaleOK: p.StaleOK,
 	}
 }
 

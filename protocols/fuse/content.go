@@ -279,8 +279,12 @@ func (f *files) ReleaseDir(in *fuse.ReleaseIn) {
 	}
 }
 
-// FsyncDir implements fuse.RawFileSystem: a change of names is durable when it is answered.
-func (f *files) FsyncDir(<-chan struct{}, *fuse.FsyncIn) fuse.Status { return fuse.OK }
+// FsyncDir implements fuse.RawFileSystem.
+func (f *files) FsyncDir(cancel <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
+	ctx := f.begin(cancel)
+	defer ctx.end()
+	return status(f.as(&in.InHeader).Sync(ctx, f.ino(in.NodeId)))
+}
 
 // ReadDir implements fuse.RawFileSystem.
 func (f *files) ReadDir(_ <-chan struct{}, in *fuse.ReadIn, out *fuse.DirEntryList) fuse.Status {

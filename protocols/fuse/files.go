@@ -68,7 +68,7 @@ func (f *files) node(ino fabric.Ino) uint64 {
 
 // as gives the caller's view.
 func (f *files) as(h *fuse.InHeader) fabric.FS {
-	who := fabric.Cred{UID: h.Uid, GID: h.Gid, From: f.from}
+	who := fabric.Cred{UID: h.Uid, GID: h.Gid, From: f.from, Commit: fabric.CommitSync}
 	if h.Uid != 0 {
 		who.Groups = f.groupsOf(h.Pid)
 	}

@@ -67,6 +67,7 @@ func (s *Server) resolve(r *request, h []byte) (o object, err error) {
 		return o, fabric.Denied
 	}
 	o.who = under(r.who, &o.policy)
+	o.who.Commit = fabric.CommitReply
 	if r.once {
 		o.who.Op = r.key(o.portal)
 	}

@@ -46,6 +46,7 @@ func (f *fake) Name() string                                   { return "fake" }
 func (f *fake) Policy() fabric.Policy                          { return f.policy }
 func (f *fake) Watch(fabric.Observer) (fabric.Watcher, func()) { return 0, func() {} }
 func (f *fake) Verifier() uint64                               { return f.verifier.Load() }
+func (f *fake) Stale() (time.Duration, bool)                   { return 0, false }
 func (f *fake) ID() uint64                                     { return 7 }
 func (f *fake) Root() fabric.Ino                               { return 1 }
 func (f *fake) As(who fabric.Cred) fabric.FS                   { f.who.Store(&who); return f }

@@ -6,7 +6,9 @@ import (
 	"encoding/hex"
 	"fmt"
 	"net"
+	"strconv"
 
+	"github.com/valyala/fasthttp"
 	"github.com/versity/versitygw/auth"
 	"github.com/versity/versitygw/backend"
 	"github.com/versity/versitygw/embedgw"
@@ -191,8 +193,20 @@ func (s *store) open(ctx context.Context, bucket string) (*view, error) {
 	if err != nil || !shows(p) {
 		return nil, s3err.GetBucketErr(s3err.ErrNoSuchBucket, bucket)
 	}
+	markStale(ctx, p)
 	who := cred(ctx)
 	return &view{FS: p.As(who), portal: p, bucket: bucket, who: who}, nil
+}
+
+// staleHeader has the seconds since the lease lapsed, in answers of a portal that serves what is stale.
+const staleHeader = "x-spokefs-stale"
+
+// markStale sets that header. The gateway hands the request itself to its backend, as the context.
+func markStale(ctx context.Context, p fabric.Portal) {
+	request, ok := ctx.(*fasthttp.RequestCtx)
+	if age, stale := p.Stale(); ok && stale {
+		request.Response.Header.Set(staleHeader, strconv.Itoa(int(age.Seconds())))
+	}
 }
 
 func contains(list []string, s string) bool {

@@ -2,13 +2,14 @@ package s3
 
 import (
 	"errors"
+	"net/http"
 
 	"github.com/versity/versitygw/s3err"
 
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// statuses maps every fabric.Code to S3's error; a test proves that none is missing.
+// statuses maps every fabric.Code but Held to S3's error; a test proves that none is missing.
 var statuses = map[fabric.Code]s3err.ErrorCode{
 	fabric.NotExist:     s3err.ErrNoSuchKey,
 	fabric.Exist:        s3err.ErrPreconditionFailed,
@@ -34,13 +35,16 @@ var statuses = map[fabric.Code]s3err.ErrorCode{
 	fabric.NoSpace:      s3err.ErrNoSpaceLeftOnDevice,
 	fabric.Quota:        s3err.ErrQuotaExceeded,
 	fabric.Unavailable:  s3err.ErrSlowDown,
-	fabric.Held:         s3err.ErrSlowDown,
 	fabric.Fenced:       s3err.ErrInternalError,
 	fabric.Unknown:      s3err.ErrInternalError,
 	fabric.Corrupt:      s3err.ErrInternalError,
 	fabric.Canceled:     s3err.ErrSlowDown,
 	fabric.Internal:     s3err.ErrInternalError,
 }
+
+// errHeld is ours: S3 has no such error, and SlowDown would make clients try again for what may take days.
+var errHeld = s3err.APIError{Code: "FileHeld", HTTPStatusCode: http.StatusConflict,
+	Description: "The newest version of the object is at a site that cannot be reached."}
 
 // failed turns an error of the FS into one of S3. One that is S3's already stays.
 func failed(err error) error {
@@ -50,6 +54,9 @@ func failed(err error) error {
 	var mine s3err.S3Error
 	if errors.As(err, &mine) {
 		return err
+	}
+	if fabric.CodeOf(err) == fabric.Held {
+		return errHeld
 	}
 	if fabric.CodeOf(err) == fabric.Precondition {
 		return s3err.GetPreconditionFailedErr(s3err.ConditionIfMatch)

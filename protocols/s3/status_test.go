@@ -11,7 +11,7 @@ import (
 
 func TestEveryCodeHasAnError(t *testing.T) {
 	for c := fabric.OK + 1; int(c) < fabric.Codes; c++ {
-		if _, ok := statuses[c]; !ok {
+		if _, ok := statuses[c]; !ok && c != fabric.Held {
 			t.Errorf("%v has no S3 error", c)
 		}
 	}

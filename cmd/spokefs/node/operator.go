@@ -44,7 +44,10 @@ func (p *Process) Status(ctx context.Context) (admin.Status, error) {
 		st := a.spoke.Status()
 		n := admin.Namespace{
 			Name: name, ID: a.spoke.Info().ID, State: st.State, Term: st.Term,
-			Dirty: st.Dirty, Bytes: st.Journal, Parked: st.Parked,
+			Dirty: st.Dirty, Bytes: st.Journal, Parked: st.Parked, Lapsed: st.Lapsed, Steps: st.Steps, SingleCopy: st.SingleCopy,
+		}
+		if st.SingleCopy > 0 || p.spoke.Site.DurableAt(a.spoke) {
+			n.Journal = "single-copy" // a spoke has one node
 		}
 		if p.hub != nil {
 			p.hub.describe(&n)
@@ -89,6 +92,7 @@ func (h *Hub) describe(n *admin.Namespace) {
 	v, done := served.group.state.View()
 	defer done()
 	n.Usage = namespace.Usage(v, fabric.RootIno)
+	n.Held = heldIn(v)
 }
 
 // CreateNamespace implements admin.Node.

@@ -1,0 +1,59 @@
+package node
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/kv"
+	"github.com/spokefs/spokefs/fabric/namespace"
+)
+
+// heldIn lists what is held in a namespace, by path. If there is any, it reads all entries.
+func heldIn(v kv.View) (all []admin.Held) {
+	inos := map[fabric.Ino]bool{}
+	for d := range namespace.DirtyMarks(v) {
+		if !d.Held {
+			continue
+		}
+		h := admin.Held{Ino: d.Ino, Node: d.Node, Since: time.Unix(0, int64(d.Since))}
+		if d.Hold > 0 {
+			h.Until = h.Since.Add(d.Hold)
+		}
+		all, inos[d.Ino] = append(all, h), true
+	}
+	if len(all) == 0 {
+		return nil
+	}
+	paths := namespace.Paths(v, inos)
+	for i := range all {
+		all[i].Path = paths[all[i].Ino]
+	}
+	slices.SortFunc(all, func(a, b admin.Held) int { return strings.Compare(a.Path, b.Path) })
+	return all
+}
+
+// AcceptLoss implements admin.Node.
+func (p *Process) AcceptLoss(ctx context.Context, l admin.Loss) (released []admin.Held, err error) {
+	s, err := p.led(ctx, "revoke", l.Namespace)
+	if err != nil {
+		return nil, err
+	}
+	v, done := s.group.state.View()
+	all := heldIn(v)
+	done()
+	var inos []fabric.Ino
+	top := segments(l.Path)
+	for _, h := range all {
+		if path := segments(h.Path); len(path) >= len(top) && slices.Equal(path[:len(top)], top) {
+			released, inos = append(released, h), append(inos, h.Ino)
+		}
+	}
+	if len(inos) == 0 {
+		return nil, &fabric.Error{Op: "held file at or below " + l.Path, Code: fabric.NotExist}
+	}
+	return released, s.engine.AcceptLoss(ctx, inos)
+}

@@ -1,0 +1,129 @@
+package local
+
+import (
+	"context"
+	"iter"
+	"sync/atomic"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/fabric/spoke"
+	"github.com/spokefs/spokefs/storage/disk"
+)
+
+// Link is the way of a spoke's metadata to the hub, which takes time and can be severed; chunks travel at once.
+// It is meant for a testing/synctest bubble, where leases run out at no cost. It implements spoke.Connector.
+type Link struct {
+	beside
+	rtt     time.Duration
+	severed atomic.Bool
+}
+
+// Far starts a Volatile spoke behind a Link.
+func (h *Hub) Far(name string, cfg spoke.Config, rtt time.Duration) (*Spoke, *Link) {
+	h.t.Helper()
+	l := &Link{beside: beside{h, name}, rtt: rtt}
+	s := h.joinOn(disk.NewMem(), cfg, l)
+	h.t.Cleanup(l.Heal)
+	return s, l
+}
+
+// Sever loses all messages, those on their way too, until Heal.
+func (l *Link) Sever() { l.severed.Store(true) }
+
+// Heal ends that.
+func (l *Link) Heal() { l.severed.Store(false) }
+
+// cross takes one message over the link.
+func (l *Link) cross() error {
+	if time.Sleep(l.rtt / 2); l.severed.Load() {
+		return fabric.Unavailable
+	}
+	return nil
+}
+
+// trip makes a call at the other end.
+func (l *Link) trip(call func() error) error {
+	if err := l.cross(); err != nil {
+		return err
+	}
+	err := call()
+	if lost := l.cross(); lost != nil {
+		return lost
+	}
+	return err
+}
+
+// Connect implements spoke.Connector.
+func (l *Link) Connect(ctx context.Context, old namespace.Ticket) (link spoke.Link, err error) {
+	err = l.trip(func() error { link, err = l.beside.Connect(ctx, old); return err })
+	link.Hub = farHub{link.Hub, l}
+	return link, err
+}
+
+// farHub is a session behind a Link.
+type farHub struct {
+	spoke.Hub
+	l *Link
+}
+
+// Renew implements spoke.Hub.
+func (h farHub) Renew(ctx context.Context, dropped fabric.Term, open []fabric.Ino) (lease rights.Lease, err error) {
+	err = h.l.trip(func() error { lease, err = h.Hub.Renew(ctx, dropped, open); return err })
+	return lease, err
+}
+
+// Acquire implements spoke.Hub.
+func (h farHub) Acquire(ctx context.Context, w []rights.Want) (g []rights.Grant, n []namespace.Inode, err error) {
+	err = h.l.trip(func() error { g, n, err = h.Hub.Acquire(ctx, w); return err })
+	return g, n, err
+}
+
+// Lookup implements spoke.Hub.
+func (h farHub) Lookup(ctx context.Context, dir fabric.Ino, path []string, want int) (g []rights.Grant, f []namespace.Found, err error) {
+	err = h.l.trip(func() error { g, f, err = h.Hub.Lookup(ctx, dir, path, want); return err })
+	return g, f, err
+}
+
+// List implements spoke.Hub.
+func (h farHub) List(ctx context.Context, dir fabric.Ino, from fabric.Pos, n int) (g []rights.Grant, page []namespace.Dirent, eof bool, err error) {
+	err = h.l.trip(func() error { g, page, eof, err = h.Hub.List(ctx, dir, from, n); return err })
+	return g, page, eof, err
+}
+
+// Apply implements spoke.Hub.
+func (h farHub) Apply(ctx context.Context, c namespace.Command) (g []rights.Grant, res namespace.Result, err error) {
+	err = h.l.trip(func() error { g, res, err = h.Hub.Apply(ctx, c); return err })
+	return g, res, err
+}
+
+// Release implements spoke.Hub.
+func (h farHub) Release(ctx context.Context, g []rights.Grant) error {
+	return h.l.trip(func() error { return h.Hub.Release(ctx, g) })
+}
+
+// Ack implements spoke.Hub.
+func (h farHub) Ack(ctx context.Context, a []rights.Ack) error {
+	return h.l.trip(func() error { return h.Hub.Ack(ctx, a) })
+}
+
+// Close implements spoke.Hub.
+func (h farHub) Close(ctx context.Context) error {
+	return h.l.trip(func() error { return h.Hub.Close(ctx) })
+}
+
+// Events implements spoke.Hub. They take no time.
+func (h farHub) Events(ctx context.Context) iter.Seq2[rights.Message, error] {
+	return func(yield func(rights.Message, error) bool) {
+		for m, err := range h.Hub.Events(ctx) {
+			if h.l.severed.Load() {
+				err = fabric.Unavailable
+			}
+			if !yield(m, err) || err != nil {
+				return
+			}
+		}
+	}
+}
