@@ -48,7 +48,7 @@ func TestRun(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := []string{"F1", "F2", "F3", "F4", "F5", "F6", "F7", "F8", "F10", "F15"}
+	want := []string{"F1", "F2", "F3", "F4", "F5", "F6", "F7", "F8", "F10", "F11", "F15"}
 	var got []string
 	for _, l := range r.Lines() {
 		if !form.MatchString(l) {

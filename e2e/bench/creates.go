@@ -17,16 +17,15 @@ func (b *bench) creates(ctx context.Context) error {
 	b.report.tables = append(b.report.tables, t)
 	t.add(fmt.Sprintf("below the front ends, %d callers", makers), number(b.made))
 	for _, x := range []struct{ name, dir string }{
-		{fmt.Sprintf("FUSE at the hub, %d callers", writers), b.mount(b.hub)},
+		{fmt.Sprintf("FUSE at the hub, each with fsync of file and folder, %d callers", writers), b.mount(b.hub)},
 		{fmt.Sprintf("the local file system, each with fsync of file and folder, %d callers", writers), b.local},
 	} {
 		dir := filepath.Join(x.dir, "made")
 		if err := os.Mkdir(dir, 0o755); err != nil {
 			return err
 		}
-		sync := x.dir == b.local
 		rate, err := perSecondOf(ctx, b.cfg.Least, writers, func(_ context.Context, i int) error {
-			return create(filepath.Join(dir, fmt.Sprint("f", i)), sync)
+			return create(filepath.Join(dir, fmt.Sprint("f", i)))
 		})
 		if err != nil {
 			return err
@@ -36,8 +35,8 @@ func (b *bench) creates(ctx context.Context) error {
 	return nil
 }
 
-// create makes an empty file; sync makes it durable where the answer alone does not.
-func create(name string, sync bool) error {
+// create makes an empty file, durably.
+func create(name string) error {
 	fd, err := again(func() (int, error) {
 		return unix.Open(name, unix.O_CREAT|unix.O_EXCL|unix.O_WRONLY|unix.O_CLOEXEC, 0o644)
 	})
@@ -45,10 +44,7 @@ func create(name string, sync bool) error {
 		return fmt.Errorf("create %s: %w", name, err)
 	}
 	defer unix.Close(fd)
-	if !sync {
-		return nil
-	}
-	if err := unix.Fsync(fd); err != nil {
+	if err := fsync(fd); err != nil {
 		return err
 	}
 	dir, err := open(filepath.Dir(name))
@@ -56,5 +52,10 @@ func create(name string, sync bool) error {
 		return err
 	}
 	defer unix.Close(dir)
-	return unix.Fsync(dir)
+	return fsync(dir)
+}
+
+func fsync(fd int) error {
+	_, err := again(func() (int, error) { return 0, unix.Fsync(fd) })
+	return err
 }

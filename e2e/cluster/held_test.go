@@ -1,0 +1,130 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"github.com/spokefs/spokefs/e2e/harness"
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/protocols/fuse"
+)
+
+// policed is a hub and a spoke that serve all protocols, of a portal with options.
+type policed struct {
+	*harness.World
+	t          *testing.T
+	spoke      *harness.Node
+	home, away string // mounts
+}
+
+func withPolicy(t *testing.T, options ...string) *policed {
+	if testing.Short() {
+		t.Skip("kills processes and waits for leases")
+	}
+	if err := fuse.Available(); err != nil {
+		harness.Lacking(t, err)
+	}
+	w := harness.Open(t, harness.Spec{NFS: true, S3: true, Lease: 5 * time.Second})
+	p := &policed{World: w, t: t, home: filepath.Join(w.Dir, "home-mnt"), away: filepath.Join(w.Dir, "far-mnt")}
+	p.says(w.Hub, "", append([]string{"portal", "create", "main", "--namespace=main", "--no-root-squash"}, options...)...)
+	var err error
+	p.spoke, err = w.Join(t.Context(), "far", harness.Spec{NFS: true, S3: true, Wan: wan})
+	p.must(err)
+	p.must(errors.Join(w.Hub.Mount(t.Context(), p.home), p.spoke.Mount(t.Context(), p.away)))
+	return p
+}
+
+func (p *policed) must(err error) {
+	p.t.Helper()
+	if err != nil {
+		p.t.Fatal(err)
+	}
+}
+
+// says runs a verb of the operator, which must print a text.
+func (p *policed) says(n *harness.Node, text string, args ...string) {
+	p.t.Helper()
+	if out, err := p.Spokefs(append(args, "--socket", n.Socket())...); err != nil || !strings.Contains(string(out), text) {
+		p.t.Fatalf("%s does not say %q: %v\n%s", args, text, err, out)
+	}
+}
+
+// A spoke is killed after fsyncs under durable=spoke. Each protocol tells that its files are held, until the
+// operator releases one, and the spoke brings the other.
+func TestHeldFiles(t *testing.T) {
+	p := withPolicy(t, "--durable=spoke")
+	p.says(p.spoke, "single-copy", "status")
+	read := func(name string) harness.FileOp { return harness.FileOp{Kind: harness.ReadFile, Path: name} }
+	harness.Eventually(t, "files are held", func() error { // a slow machine may end the marks before the kill
+		for _, name := range []string{"kept", "released"} {
+			p.must(harness.FileOp{Kind: harness.Overwrite, Path: name, Data: []byte("synced"), Sync: true}.Do(p.away).Err())
+		}
+		p.spoke.Kill()
+		if a, b := read("kept").Do(p.home), read("released").Do(p.home); a.Errno != syscall.EIO || b.Errno != syscall.EIO {
+			p.must(p.spoke.Start(t.Context()))
+			return fmt.Errorf("FUSE: %+v, %+v", a, b)
+		}
+		return nil
+	})
+	if r := dialS3(t, p.World, p.Hub).do(read("kept")); !strings.Contains(r.Error, "409") || !strings.Contains(r.Error, "FileHeld") {
+		t.Errorf("S3: %+v", r)
+	}
+	if err := dialNFS(t, p.Hub).c.FS().Remove("/kept"); err != os.ErrInvalid { // what this client makes of JUKEBOX
+		t.Errorf("NFS: %v", err)
+	}
+	p.says(p.Hub, "/kept", "status")
+	if out, err := p.Spokefs("revoke", "main", "--socket", p.Hub.Socket()); err == nil {
+		t.Errorf("without --accept-loss: %s", out)
+	}
+	p.says(p.Hub, "released main:/released", "revoke", "--accept-loss", "main:/released")
+	p.must(read("released").Do(p.home).Err())
+	p.says(p.Hub, "1 held", "status")
+
+	p.must(p.spoke.Start(t.Context()))
+	harness.Eventually(t, "the file is held no more", func() error { return read("kept").Do(p.home).Err() })
+	if r := read("kept").Do(p.home); string(r.Data) != "synced" {
+		t.Errorf("%+v", r)
+	}
+	p.says(p.Hub, "", "fsck")
+}
+
+// Without its hub a spoke serves what it has by all protocols, and says that it is stale.
+func TestStaleOK(t *testing.T) {
+	p := withPolicy(t, "--stale-ok=1h")
+	p.must(p.spoke.Admin.Write(t.Context(), "main", "/file", strings.NewReader("cached")))
+	objects := dialS3(t, p.World, p.spoke)
+	clients := []protocol{mounted(p.away), dialNFS(t, p.spoke), objects}
+	readAll := func() {
+		for _, c := range clients {
+			if r := c.do(harness.FileOp{Kind: harness.ReadFile, Path: "file"}); string(r.Data) != "cached" {
+				t.Errorf("%T: %+v", c, r)
+			}
+		}
+	}
+	readAll()
+	p.Hub.Kill()
+	harness.Eventually(t, "the mount says that it is stale", func() error {
+		_, err := syscall.Getxattr(p.away, fabric.StaleXattr, nil)
+		return err
+	})
+	readAll()
+	p.says(p.spoke, "lapsed", "status")
+	request, err := s3.NewPresignClient(objects.c).PresignHeadObject(t.Context(), &s3.HeadObjectInput{Bucket: bucket, Key: aws.String("file")})
+	p.must(err)
+	answer, err := http.Head(request.URL)
+	p.must(err)
+	if answer.Body.Close(); answer.StatusCode != http.StatusOK || answer.Header.Get("x-spokefs-stale") == "" {
+		t.Errorf("%s, %v", answer.Status, answer.Header)
+	}
+	p.must(p.Hub.Start(t.Context()))
+}
