@@ -159,7 +159,8 @@ func (u unpacking) overNFS(ctx context.Context, spoke *harness.Node, dir string)
 mount -t nfs -o vers=3,tcp,nolock,port=$PORT,mountport=$PORT $SERVER:/durable /mnt
 began=$(date +%s%N)
 tar xf /host/program -C /mnt/`+dir+`
-echo took $(($(date +%s%N) - began))ns`)
+echo took $(($(date +%s%N) - began))ns
+umount /mnt`)
 	if err != nil {
 		return 0, fmt.Errorf("%w: %s", err, out)
 	}
