@@ -272,5 +272,6 @@ func FuzzDecodeValues(f *testing.F) {
 		again(t, p, AppendInfo, DecodeInfo)
 		again(t, p, AppendTicket, DecodeTicket)
 		again(t, p, AppendResult, DecodeResult)
+		again(t, p, AppendStep, DecodeStep)
 	})
 }

@@ -215,7 +215,7 @@ func (m *machine) setAside(s *Step) {
 		return
 	}
 	for _, ino := range Subjects(s.Op) {
-		if n, ok := getNode(m.v, ino); ok {
+		if n, ok := getNode(m.v, ino); ok && ino.Snapshot() == 0 {
 			m.touch(n)
 			m.put(n)
 		}
