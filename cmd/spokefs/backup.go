@@ -23,6 +23,7 @@ type hubRestore struct {
 	logging
 	Config string `arg:"" type:"existingfile" help:"The hub's config file: its bucket, and a data folder that is empty."`
 	Backup string `help:"Which backup. Default: the newest." placeholder:"NAME"`
+	List   bool   `help:"Only list the backups; a name begins with its time in UTC."`
 }
 
 // Help is shown by --help.
@@ -37,12 +38,16 @@ Then start the hub, look whether all is there, and run 'spokefs hub confirm'.`
 
 // Run implements the command.
 func (c *hubRestore) Run(ctx context.Context) error {
-	cfg, err := node.Load(c.Config)
+	cfg, err := loadHub(c.Config)
 	if err != nil {
 		return err
 	}
-	if cfg.Hub == nil {
-		return fmt.Errorf("%s has no [hub] table", c.Config)
+	if c.List {
+		names, err := node.Backups(ctx, *cfg.Hub)
+		for _, name := range names {
+			fmt.Println(name)
+		}
+		return err
 	}
 	m, err := node.RestoreHub(ctx, *cfg.Hub, c.Backup, c.logger())
 	if err != nil {

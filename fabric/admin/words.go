@@ -41,7 +41,8 @@ type Namespace struct {
 	Bytes    int64        `json:"dirty_bytes,omitempty"`
 	Parked   int          `json:"parked,omitempty"`
 	Scrubbed int64        `json:"scrubbed,omitempty"`  // hub: bytes of packs verified since it started
-	BadPacks int64        `json:"bad_packs,omitempty"` // hub: of them missing or damaged; the log names the files
+	BadPacks int64        `json:"bad_packs,omitempty"` // hub: of them missing or damaged
+	Lost     int64        `json:"lost,omitempty"`      // hub: blobs in use that are not healed yet
 	Usage    fabric.Usage `json:"usage"`
 
 	Lapsed     time.Duration `json:"lapsed_ns,omitempty"`   // spoke: how long ago the lease lapsed
@@ -99,11 +100,18 @@ type Mount struct {
 	Dir    string `json:"dir"`
 }
 
+// Fsck says what to check.
+type Fsck struct {
+	Namespace string `json:"namespace"` // empty: all
+	Repair    bool   `json:"repair"`    // at the node that leads it
+}
+
 // Problem is one finding of fsck.
 type Problem struct {
 	Namespace string     `json:"namespace"`
 	Ino       fabric.Ino `json:"ino"`
 	What      string     `json:"what"`
+	Repaired  string     `json:"repaired,omitempty"` // what was done about it
 }
 
 // File is one entry of `spokefs ls`.
@@ -139,8 +147,11 @@ type Node interface {
 	RemoveMember(ctx context.Context, name string) error
 	// AcceptLoss lets all sites use held files as they were last published; NotExist if l names none.
 	AcceptLoss(ctx context.Context, l Loss) (released []Held, err error)
-	Fsck(ctx context.Context) ([]Problem, error)
+	// Fsck gives, per namespace, the repairs that it made and the problems that are left.
+	Fsck(ctx context.Context, f Fsck) ([]Problem, error)
 	Collector
+	Encryption
+	Scrubber
 	// Mount mounts a portal on a directory of this machine, which is made if it is not there;
 	// Unmount takes it away. They end with the node.
 	Mount(ctx context.Context, m Mount) error

@@ -135,7 +135,7 @@ func (s *Spoke) markable(ino fabric.Ino) bool {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return !f.fenced && !f.adrift && !f.unsettled && sameContent(&n.state.Content, &f.base)
+	return !f.fenced && !f.adrift && !f.unsettled && s.sameContent(&n.state.Content, &f.base)
 }
 
 // markDirty tries to have a mark logged; isMarked tells whether it is. mu is held, but for the waiting.

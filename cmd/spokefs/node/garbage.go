@@ -25,10 +25,12 @@ func (h *Hub) collect(s *served, dir disk.Dir) error {
 	if err != nil {
 		return err
 	}
-	s.garbage = hub.NewCollector(hub.CollectConfig{Every: h.cfg.Collect.Duration, Orphan: h.cfg.Orphan.Duration}, hub.CollectDeps{
+	cfg := hub.CollectConfig{Every: h.cfg.Collect.Duration, Orphan: h.cfg.Orphan.Duration, DrainAfter: h.cfg.Drain.Duration,
+		ScrubEvery: h.cfg.Scrub.Duration, ScrubBytes: h.cfg.ScrubBudget.Bytes}
+	s.garbage = hub.NewCollector(cfg, hub.CollectDeps{
 		Log: s.group.log, State: s.group.state, Packs: packs{s.packs}, Bucket: h.bucket, Prefix: packsOf(s.info),
 		Hasher: chunk.New(s.info.DigestKey), Marks: marks, Renewed: s.engine.Heard, Boot: boot, Wall: time.Now,
-		Slog: h.slog.With("namespace", s.info.Name),
+		Recover: s.engine.Recover, Slog: h.slog.With("namespace", s.info.Name),
 	})
 	h.done.Go(func() {
 		s.garbage.Run(h.ctx)
@@ -40,24 +42,13 @@ func (h *Hub) collect(s *served, dir disk.Dir) error {
 	return nil
 }
 
-func (p *Process) garbage(op, name string) (*hub.Collector, error) {
-	if err := p.onlyHub(op); err != nil {
-		return nil, err
-	}
-	s, err := p.hub.namespace(name)
-	if err != nil {
-		return nil, err
-	}
-	return s.garbage, nil
-}
-
 // Garbage implements admin.Node.
 func (p *Process) Garbage(ctx context.Context, name string) (out admin.Garbage, err error) {
-	c, err := p.garbage("gc", name)
+	s, err := p.served(ctx, "gc", name)
 	if err != nil {
 		return out, err
 	}
-	r, err := c.Report(ctx)
+	r, err := s.garbage.Report(ctx)
 	if err != nil {
 		return out, &fabric.Error{Op: "gc", Code: fabric.Unavailable, Err: err}
 	}
@@ -71,17 +62,17 @@ func (p *Process) Garbage(ctx context.Context, name string) (out admin.Garbage, 
 
 // Collect implements admin.Node. That the last collection still waits is no error.
 func (p *Process) Collect(ctx context.Context, name string) error {
-	c, err := p.garbage("gc", name)
+	s, err := p.led(ctx, "gc", name)
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancel(ctx) // the hub does not wait for an operator
 	defer cancel()
 	defer context.AfterFunc(p.hub.ctx, cancel)()
-	if err := c.Reap(ctx); err != nil {
+	if err := s.garbage.Reap(ctx); err != nil {
 		return err
 	}
-	if err := c.Collect(ctx); err != nil && !errors.Is(err, fabric.Precondition) {
+	if err := s.garbage.Collect(ctx); err != nil && !errors.Is(err, fabric.Precondition) {
 		return err
 	}
 	return nil
@@ -89,9 +80,29 @@ func (p *Process) Collect(ctx context.Context, name string) error {
 
 // Undelete implements admin.Node.
 func (p *Process) Undelete(ctx context.Context, u admin.Undelete) (int, error) {
-	c, err := p.garbage("undelete", u.Namespace)
+	s, err := p.led(ctx, "undelete", u.Namespace)
 	if err != nil {
 		return 0, err
 	}
-	return c.Undelete(ctx, u.Packs)
+	return s.garbage.Undelete(ctx, u.Packs)
+}
+
+// Verify implements admin.Node.
+func (p *Process) Verify(ctx context.Context, step admin.ScrubStep) (admin.Verified, error) {
+	s, err := p.led(ctx, "scrub", step.Namespace)
+	if err != nil {
+		return admin.Verified{}, err
+	}
+	v, err := s.garbage.Verify(ctx, step.After, step.OnlyBad)
+	return admin.Verified(v), err
+}
+
+// Heal implements admin.Node.
+func (p *Process) Heal(ctx context.Context, name string) (admin.Damage, error) {
+	s, err := p.led(ctx, "scrub", name)
+	if err != nil {
+		return admin.Damage{}, err
+	}
+	d, err := s.garbage.Heal(ctx)
+	return admin.Damage(d), err
 }

@@ -88,7 +88,7 @@ func (h *Hub) describe(n *admin.Namespace) {
 		n.Sessions = append(n.Sessions, s.Node)
 	}
 	scrubbed := served.garbage.Scrubbed()
-	n.Scrubbed, n.BadPacks = scrubbed.Bytes, scrubbed.Bad
+	n.Scrubbed, n.BadPacks, n.Lost = scrubbed.Bytes, scrubbed.Bad, scrubbed.Lost
 	v, done := served.group.state.View()
 	defer done()
 	n.Usage = namespace.Usage(v, fabric.RootIno)
@@ -212,27 +212,6 @@ func (p *Process) Keys(ctx context.Context) ([]system.Key, error) {
 		keys[i].Secret = ""
 	}
 	return keys, err
-}
-
-// Fsck implements admin.Node.
-func (p *Process) Fsck(ctx context.Context) ([]admin.Problem, error) {
-	if err := p.onlyHub("fsck"); err != nil {
-		return nil, err
-	}
-	out := []admin.Problem{}
-	p.hub.mu.Lock()
-	defer p.hub.mu.Unlock()
-	for name, s := range p.hub.served {
-		if err := s.group.sync(ctx); err != nil {
-			return nil, err
-		}
-		v, done := s.group.state.View()
-		for _, x := range namespace.Check(v) {
-			out = append(out, admin.Problem{Namespace: name, Ino: x.Ino, What: x.What})
-		}
-		done()
-	}
-	return out, nil
 }
 
 // Mount implements admin.Node.
