@@ -165,7 +165,9 @@ func (c *client) done(p *process, e *event, out output, err error) {
 	e.end, e.out = time.Since(c.w.start), out
 	e.out.code = code(err)
 	switch e.out.code {
-	case fabric.OK, fabric.Exist, fabric.NotExist, fabric.Stale:
+	case fabric.OK, fabric.Exist, fabric.NotExist:
+	case fabric.Stale: // an object without a name goes with its session
+		e.open = e.in.verb == write && e.loss != e.lossAtEnd
 	default:
 		e.open = true
 	}

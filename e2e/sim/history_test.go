@@ -179,14 +179,15 @@ func judged(events []*event, now map[int]loss) []porcupine.Operation {
 			lost[e.in.v] = e.node + 1
 		}
 	}
+	safe := map[uint32]time.Duration{} // version -> when it was written again, and synced
 	for _, e := range events {
 		if e.in.verb == write && e.synced {
-			delete(lost, e.in.v) // it was written again
+			safe[e.in.v] = e.end
 		}
 	}
 	var ops []porcupine.Operation
 	for _, e := range events {
-		if e.in.verb == read && lost[e.out.v] == e.node+1 {
+		if since, ok := safe[e.out.v]; e.in.verb == read && lost[e.out.v] == e.node+1 && (!ok || e.start < since) {
 			continue
 		}
 		end, out := int64(e.end), e.out

@@ -23,15 +23,20 @@ import (
 
 // replica is the committed state at one hub node.
 type replica struct {
-	mu   sync.Mutex // guards both
-	kv   kv.Mem
-	view *kv.Mem // a copy of kv; nil once that has changed
+	mu sync.Mutex // guards what follows
+	kv kv.Mem
+	// view shares its memory with kv, which is copied before a change if view has readers.
+	view    *kv.Mem
+	readers int
 }
 
 func (s *replica) apply(index uint64, cmd []byte) []byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.view = nil
+	if s.readers > 0 {
+		s.kv = *s.kv.Clone()
+	}
+	s.view, s.readers = nil, 0
 	c, err := namespace.DecodeCommand(cmd)
 	if err != nil {
 		return namespace.AppendResult(nil, &namespace.Result{Verdict: namespace.Refused})
@@ -45,9 +50,17 @@ func (s *replica) View() (kv.View, func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.view == nil {
-		s.view = s.kv.Clone()
+		s.view = new(s.kv)
 	}
-	return s.view, func() {}
+	v := s.view
+	s.readers++
+	return v, func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if s.view == v {
+			s.readers--
+		}
+	}
 }
 
 // essence names a command by what it does: not by what goroutines that run at one instant may get in

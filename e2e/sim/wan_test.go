@@ -381,7 +381,7 @@ func (c *conn) Events(ctx context.Context) iter.Seq2[rights.Message, error] {
 		}
 		there, cancel := context.WithCancel(s.life)
 		defer cancel()
-		stream, ended := make(chan rights.Message, 1<<16), make(chan struct{})
+		stream, ended := make(chan rights.Message, 1<<10), make(chan struct{})
 		c.l.w.bg.Go(func() {
 			defer close(ended)
 			for m, err := range s.Events(there) {

@@ -2,6 +2,7 @@ package kv
 
 import (
 	"iter"
+	"maps"
 	"slices"
 	"sort"
 )
@@ -75,9 +76,5 @@ func (m *Mem) DeleteRange(from, to []byte) {
 
 // Clone is an independent copy; values are shared, as they are never changed.
 func (m *Mem) Clone() *Mem {
-	c := &Mem{keys: slices.Clone(m.keys), values: make(map[string][]byte, len(m.values))}
-	for k, v := range m.values {
-		c.values[k] = v
-	}
-	return c
+	return &Mem{keys: slices.Clone(m.keys), values: maps.Clone(m.values)}
 }

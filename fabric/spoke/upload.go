@@ -144,7 +144,7 @@ const holeMin = 64 << 10
 func (c *cutting) region(off int64) (int64, error) {
 	cutter := c.s.hasher.Cutter(chunk.Params(c.s.info.Chunking))
 	max := int64(c.s.info.Chunking.Max)
-	buf := make([]byte, 0, 2*max)
+	buf := make([]byte, 0, min(max, c.v.size))
 	start := off // of buf
 	for {
 		if len(buf) == 0 {
