@@ -99,7 +99,7 @@ func (n *node) begin() error {
 		return fmt.Errorf("%s: %w", n.name, err)
 	}
 	site := spoke.NewSite()
-	site.Set("main", p.spoke, "/", fabric.Policy{})
+	site.Set("main", p.spoke, "/", fabric.Policy{DurableAtSpoke: n.w.writeBack == durableAtSpoke})
 	if p.portal, err = site.Portal("main"); err != nil {
 		return fmt.Errorf("%s: %w", n.name, err)
 	}

@@ -60,6 +60,7 @@ func Handler(n Node) http.Handler {
 	snapshots(mux, n)
 	quotas(mux, n)
 	imports(mux, n)
+	post(mux, "/v1/held/revoke", func(ctx context.Context, l *Loss) (any, error) { return n.AcceptLoss(ctx, *l) })
 	backups(mux, n)
 	return mux
 }

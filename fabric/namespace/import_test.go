@@ -52,6 +52,10 @@ func TestOvertakenImportPageChangesNothing(t *testing.T) {
 	s.expect(fabric.Precondition, page)
 
 	page = s.plan(spec, "d/f")
+	dir := page.Marked[0].Ino
+	(&machine{v: s.v}).putMark(dir, "away", 0)
+	s.expect(fabric.Held, page)
+	s.expect(fabric.OK, &AcceptLoss{Inos: []fabric.Ino{dir}})
 	s.expect(fabric.OK, page)
 	s.expect(fabric.Precondition, page) // proposed twice
 }

@@ -14,7 +14,8 @@ const (
 )
 
 // Ops of imports, all the hub's own. Those with a Step answer Precondition, and change nothing, unless
-// the import is at that step: so each is carried out once, and none after an operator has spoken.
+// the import is at that step: so each is carried out once, and none after an operator has spoken. They answer
+// Held if an inode of theirs is dirty at a node that is cut off (A26).
 type (
 	// StartImport begins a listing of the source, or goes on with the one that is unfinished. Invalid:
 	// the spec makes no sense; TooBig: there are MaxImports others.

@@ -129,8 +129,11 @@ func (m *machine) importPage(o *ImportPage) OpResult {
 		return OpResult{Code: fabric.Precondition}
 	}
 	for _, ino := range affected(m.v, &job, o.Changes) {
-		if o.marked(ino) == nil {
+		if _, written := GetW(m.v, ino); written || o.marked(ino) == nil { // a new inode's W may not have been recalled
 			return OpResult{Code: fabric.Precondition}
+		}
+		if withheld(m.v, "", ino) {
+			return OpResult{Code: fabric.Held}
 		}
 	}
 	p := importing{machine: m, op: o, job: job, dirs: map[string]fabric.Ino{}}

@@ -3,6 +3,7 @@ package namespace
 import (
 	"encoding/binary"
 	"iter"
+	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/kv"
@@ -89,6 +90,9 @@ func (m *machine) migrate(o *Migrate) OpResult {
 	job, ok := GetImport(m.v, o.ID)
 	if !ok || job.Step != o.Step {
 		return OpResult{Code: fabric.Precondition}
+	}
+	if slices.ContainsFunc(o.Files, func(f Migration) bool { return withheld(m.v, "", f.Ino) }) {
+		return OpResult{Code: fabric.Held}
 	}
 	for i := range o.Files {
 		f := &o.Files[i]

@@ -9,8 +9,9 @@ import (
 // this node, so D is kept only while the directory is used here, and longer if it is dear to list. mu is held.
 func (s *Spoke) suspend(ss *session, v rights.Invalidation) {
 	ack := rights.Ack{Ino: v.Ino, Seq: v.Seq, Change: v.Change}
-	if d := s.dirs[v.Ino]; d != nil && len(d.entries) < s.cfg.Inodes {
-		if d.unused++; d.unused <= s.cfg.IdleDeltas+len(d.entries)/s.cfg.Page {
+	if d := s.dirs[v.Ino]; d != nil {
+		d.numbered, d.private = false, false // the other may use up cookies that no Push shows
+		if d.unused++; d.unused <= s.cfg.IdleDeltas+len(d.entries)/s.cfg.Page && len(d.entries) < s.cfg.Inodes {
 			ack.Kept = rights.R | rights.D
 		}
 	}
