@@ -86,6 +86,8 @@ func (a Anywhere) ask(ctx context.Context, cmd []byte) ([]byte, error) {
 	if cmd == nil {
 		kind = askBarrier
 	}
+	ctx, cancel := a.whileLeads(ctx, leader)
+	defer cancel()
 	x := a.relay.call(ctx, leader.Addr, kind, cmd)
 	if x.err == nil {
 		if err := a.fsm.await(ctx, x.index); err != nil {
@@ -93,6 +95,22 @@ func (a Anywhere) ask(ctx context.Context, cmd []byte) ([]byte, error) {
 		}
 	}
 	return x.result, x.err
+}
+
+// whileLeads ends a context when this node no longer takes a member for the leader: one that is frozen or cut
+// off neither answers nor hangs up.
+func (l *Log) whileLeads(ctx context.Context, leader Voter) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	go func() {
+		defer cancel()
+		for ctx.Err() == nil && l.Leader() == leader {
+			select {
+			case <-time.After(l.cfg.Election):
+			case <-ctx.Done():
+			}
+		}
+	}()
+	return ctx, cancel
 }
 
 // reached asks a node which entry it has applied.
