@@ -45,6 +45,7 @@ func (c *statusCmd) Run(ctx context.Context) error {
 	}
 	table(rows)
 	for _, n := range s.Namespaces {
+		printWriteBack(&n)
 		if n.Lost > 0 {
 			fmt.Printf("%s lacks %d blobs in the bucket: 'spokefs scrub --bad %[1]s' names the files\n", n.Name, n.Lost)
 		}

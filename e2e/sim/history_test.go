@@ -27,6 +27,9 @@ type event struct {
 	open bool
 	// synced: an fsync after it was acknowledged.
 	synced bool
+	// deferred: a change of names that its spoke alone may have.
+	deferred  bool
+	lossAtEnd loss
 }
 
 // loss changes at a node when data that was written and not synced there may be gone.
@@ -54,6 +57,7 @@ type input struct {
 	verb        verb
 	v           uint32
 	name, other uint8
+	parked      bool // the file may have a name among the parked, too
 }
 
 type output struct {
@@ -116,7 +120,7 @@ var directory = porcupine.Model{
 			if d[i.name] == 0 {
 				return o.code == fabric.NotExist, d
 			}
-			return o.code == fabric.OK && o.v == d[i.name] && o.links == d.links(o.v), d
+			return o.code == fabric.OK && o.v == d[i.name] && (i.parked || o.links == d.links(o.v)), d
 		case unlink:
 			if code = fabric.NotExist; d[i.name] != 0 {
 				code, d[i.name] = fabric.OK, 0
@@ -130,6 +134,10 @@ var directory = porcupine.Model{
 			}
 		case link:
 			switch {
+			case i.parked && o.code != fabric.Stale && d[i.other] == 0:
+				d[i.other] = i.v
+			case i.parked && o.code == fabric.Exist:
+				code = fabric.Exist
 			case d.links(i.v) == 0 && (o.code != fabric.OK || d[i.other] != 0): // OK: its node holds it open
 				code = fabric.Stale
 			case d[i.other] != 0:
@@ -171,14 +179,15 @@ func judged(events []*event, now map[int]loss) []porcupine.Operation {
 			lost[e.in.v] = e.node + 1
 		}
 	}
+	safe := map[uint32]time.Duration{} // version -> when it was written again, and synced
 	for _, e := range events {
 		if e.in.verb == write && e.synced {
-			delete(lost, e.in.v) // it was written again
+			safe[e.in.v] = e.end
 		}
 	}
 	var ops []porcupine.Operation
 	for _, e := range events {
-		if e.in.verb == read && lost[e.out.v] == e.node+1 {
+		if since, ok := safe[e.out.v]; e.in.verb == read && lost[e.out.v] == e.node+1 && (!ok || e.start < since) {
 			continue
 		}
 		end, out := int64(e.end), e.out
@@ -204,7 +213,7 @@ func (h *history) check(now map[int]loss) (wrong []string, undecided int) {
 	for _, k := range names {
 		model := register
 		if strings.HasPrefix(k, "dir") {
-			model = directory
+			model, keys[k] = directory, doubted(keys[k], now)
 		}
 		ops := judged(keys[k], now)
 		switch porcupine.CheckOperationsTimeout(model, ops, 10*time.Second) {

@@ -44,6 +44,12 @@ type Namespace struct {
 	BadPacks int64        `json:"bad_packs,omitempty"` // hub: of them missing or damaged
 	Lost     int64        `json:"lost,omitempty"`      // hub: blobs in use that are not healed yet
 	Usage    fabric.Usage `json:"usage"`
+
+	Lapsed     time.Duration `json:"lapsed_ns,omitempty"`   // spoke: how long ago the lease lapsed
+	Steps      int           `json:"steps,omitempty"`       // spoke: changes of names not yet published
+	Journal    string        `json:"journal,omitempty"`     // spoke: "single-copy" if a portal has durable=spoke
+	SingleCopy int           `json:"single_copy,omitempty"` // spoke: inodes whose durability rests on that journal now
+	Held       []Held        `json:"held,omitempty"`        // hub
 }
 
 // Endpoint is where a protocol is served.
@@ -139,6 +145,8 @@ type Node interface {
 	HubToken(ctx context.Context, ttl time.Duration) (token string, err error)
 	// RemoveMember takes a node out of the hub; it may be dead. The last one stays.
 	RemoveMember(ctx context.Context, name string) error
+	// AcceptLoss lets all sites use held files as they were last published; NotExist if l names none.
+	AcceptLoss(ctx context.Context, l Loss) (released []Held, err error)
 	// Fsck gives, per namespace, the repairs that it made and the problems that are left.
 	Fsck(ctx context.Context, f Fsck) ([]Problem, error)
 	Collector
