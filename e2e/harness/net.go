@@ -3,9 +3,11 @@ package harness
 import (
 	"errors"
 	"fmt"
+	"net/netip"
 	"os/exec"
 	"runtime"
 	"strings"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -72,6 +74,7 @@ func (h *Host) Close() { close(h.jobs) }
 type Net struct {
 	Switch *Host
 	hosts  []*Host
+	cuts   map[[2]*Host]bool // from, to
 }
 
 // OpenNet makes a network that ends with the test.
@@ -81,7 +84,7 @@ func OpenNet(t TB) *Net {
 	if err != nil {
 		Lacking(t, err)
 	}
-	n := &Net{Switch: s, hosts: []*Host{s}}
+	n := &Net{Switch: s, hosts: []*Host{s}, cuts: map[[2]*Host]bool{}}
 	t.Cleanup(func() {
 		for _, h := range n.hosts {
 			h.Close()
@@ -112,13 +115,41 @@ func (n *Net) host() (*Host, error) {
 // Cut makes the packets from one node to another vanish, without a word to either: they go to a hardware
 // address that nobody has.
 func (n *Net) Cut(from, to *Node) error {
-	return from.host.IP("neigh replace " + to.host.Addr + " lladdr 02:00:00:00:00:00 dev lan nud permanent")
+	n.cuts[[2]*Host{from.host, to.host}] = true
+	return from.host.arp(unix.SIOCSARP, to.host)
 }
 
 // Heal ends all cuts.
 func (n *Net) Heal() (err error) {
-	for _, h := range n.hosts {
-		err = errors.Join(err, h.IP("neigh flush dev lan nud permanent"))
+	for cut := range n.cuts {
+		err = errors.Join(err, cut[0].arp(unix.SIOCDARP, cut[1]))
 	}
+	clear(n.cuts)
 	return err
+}
+
+// arp sets or deletes the false entry for another host. It does not run ip(8): a child closes the files that
+// we have open, and waits for their mounts, which may wait for the network.
+func (h *Host) arp(request uintptr, to *Host) error {
+	const permanent = 0x02 | 0x04 // ATF_COM, ATF_PERM
+	entry := struct {             // arpreq of arp(7)
+		addr     unix.RawSockaddrInet4
+		hardware unix.RawSockaddr
+		flags    int32
+		_        unix.RawSockaddr
+		device   [unix.IFNAMSIZ]byte
+	}{addr: unix.RawSockaddrInet4{Family: unix.AF_INET, Addr: netip.MustParseAddr(to.Addr).As4()}, flags: permanent}
+	entry.hardware.Family, entry.hardware.Data[0] = unix.ARPHRD_ETHER, 2
+	copy(entry.device[:], "lan")
+	return h.Do(func() error {
+		fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
+		if err != nil {
+			return err
+		}
+		defer unix.Close(fd)
+		if _, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(fd), request, uintptr(unsafe.Pointer(&entry))); errno != 0 {
+			return fmt.Errorf("ARP entry of %s at %s: %w", to.Addr, h.Addr, errno)
+		}
+		return nil
+	})
 }
