@@ -35,6 +35,9 @@ func chunkOf(n int) (r storage.Ref) {
 // finding one reads about one block from disk however many there are. SPOKEFS_CHUNKS says how many;
 // `make index` loads ten million.
 func TestIndexIsSmallAndFlat(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes minutes under the race detector, where Pebble checks itself at each read")
+	}
 	n, cfg := 60_000, state.Config{Cache: 1 << 20, MemTable: 512 << 10} // so that few do not fit either
 	if s, err := strconv.Atoi(os.Getenv("SPOKEFS_CHUNKS")); err == nil {
 		n, cfg = s, state.Config{}
