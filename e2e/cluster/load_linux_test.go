@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/anishathalye/porcupine"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/spokefs/spokefs/e2e/harness"
 )
@@ -111,13 +112,15 @@ type load struct {
 	records []int                            // that were acknowledged
 	files   []int                            // that were acknowledged
 	errs    []error
+	longest map[string]time.Duration // by kind of operation
 }
 
 // pace is the time between a client's operations, on average.
 const pace = 40 * time.Millisecond
 
 func startLoad(t *testing.T, mounts []string, dir string) *load {
-	l := &load{t: t, began: time.Now(), history: map[string][]porcupine.Operation{}, done: make([][]*atomic.Int64, len(mounts))}
+	l := &load{t: t, began: time.Now(), history: map[string][]porcupine.Operation{}, longest: map[string]time.Duration{},
+		done: make([][]*atomic.Int64, len(mounts))}
 	for _, m := range mounts {
 		l.dirs = append(l.dirs, filepath.Join(m, dir))
 	}
@@ -128,29 +131,31 @@ func startLoad(t *testing.T, mounts []string, dir string) *load {
 	t.Cleanup(func() { l.stopped.Store(true) })
 	for site, dir := range l.dirs {
 		for _, r := range registers {
-			l.client(site, func() error { return l.access(site, r, true) })
-			l.client(site, func() error { return l.access(site, r, false) })
+			l.client(site, "write "+r.name, func() error { return l.access(site, r, true) })
+			l.client(site, "read "+r.name, func() error { return l.access(site, r, false) })
 		}
-		l.client(site, l.numbered(&l.files, func(i int) error { return write(filepath.Join(dir, "files"), i) }))
-		l.client(site, l.numbered(&l.records, func(i int) error {
+		l.client(site, "new file", l.numbered(&l.files, func(i int) error { return write(filepath.Join(dir, "files"), i) }))
+		l.client(site, "append", l.numbered(&l.records, func(i int) error {
 			return writeSynced(filepath.Join(dir, "log"), os.O_CREATE|os.O_APPEND, fmt.Appendln(nil, i))
 		}))
 	}
 	return l
 }
 
-func (l *load) client(site int, op func() error) {
+func (l *load) client(site int, what string, op func() error) {
 	done := new(atomic.Int64)
 	l.done[site] = append(l.done[site], done)
 	l.clients.Go(func() {
 		for !l.stopped.Load() {
-			if err := op(); err == nil {
+			began := time.Now()
+			err := op()
+			l.mu.Lock()
+			if l.longest[what] = max(l.longest[what], time.Since(began).Round(time.Millisecond)); err == nil {
 				done.Add(1)
 			} else {
-				l.mu.Lock()
 				l.errs = append(l.errs, err)
-				l.mu.Unlock()
 			}
+			l.mu.Unlock()
 			time.Sleep(rand.N(2 * pace))
 		}
 	})
@@ -222,9 +227,12 @@ func (l *load) check() {
 		for _, r := range registers {
 			must(l.t, l.access(site, r, false))
 		}
+		var readers errgroup.Group
+		readers.SetLimit(16)
 		for _, i := range l.files {
-			must(l.t, intact(filepath.Join(dir, "files"), i))
+			readers.Go(func() error { return intact(filepath.Join(dir, "files"), i) })
 		}
+		must(l.t, readers.Wait())
 		l.checkLog(filepath.Join(dir, "log"))
 	}
 	accesses := 0
@@ -234,7 +242,7 @@ func (l *load) check() {
 			l.t.Errorf("%s is not linearizable; since %v:\n%s", name, l.began, tell(ops))
 		}
 	}
-	l.t.Logf("%d accesses, %d files, %d records; %d calls failed", accesses, len(l.files), len(l.records), len(l.errs))
+	l.t.Logf("%d accesses, %d files, %d records; %d calls failed; the longest: %v", accesses, len(l.files), len(l.records), len(l.errs), l.longest)
 }
 
 func (l *load) checkLog(path string) {
