@@ -86,6 +86,7 @@ type Store struct {
 	stats   [12]atomic.Int64
 	scratch sync.Pool
 	warm    chan warming
+	warming atomic.Int64  // bytes in warm, or being fetched from there
 	slots   chan struct{} // of fetches that somebody waits for
 	ahead   chan struct{} // of others
 	ctx     context.Context

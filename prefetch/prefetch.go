@@ -1,9 +1,9 @@
 // Package prefetch holds the words of the prefetch cache: what was read (Access), what a model
 // offers to fetch (Bid), what became of it (Outcome), and the Predictor interface of a model.
 //
-// A model is a pure step machine: no goroutine, clock, lock or I/O. The spoke runs all of them
-// on one goroutine, feeds them from a ring that loses rather than waits, prices their bids
-// against a budget and tells them the outcome. Nothing here changes what a client reads, only
+// A model is a pure step machine: no goroutine, clock, lock or I/O. The spoke shows each access
+// to all of them, one at a time, through a gate that holds their bids to a budget and tells them what it has
+// refused. Nothing here changes what a client reads, only
 // when the bytes arrive.
 package prefetch
 
@@ -47,12 +47,13 @@ type Access struct {
 
 // Bid is an offer to fetch a range of a file.
 type Bid struct {
-	Ino   fabric.Ino
-	Off   int64
-	Len   int64
-	Due   fabric.Instant // when it will be asked for, by the model's guess
-	Use   float32        // probability that it is used, 0 to 1
-	Model uint8          // who bids; set by the caller
+	Stream uint32 // for whom; 0: nobody in particular
+	Ino    fabric.Ino
+	Off    int64
+	Len    int64
+	Due    fabric.Instant // when it will be asked for, by the model's guess
+	Use    float32        // probability that it is used, 0 to 1
+	Model  uint8          // who bids; set by the caller
 }
 
 // Outcome is what became of a bid.
@@ -73,7 +74,7 @@ const (
 	Cancelled
 )
 
-// Predictor is one model: pure, on one goroutine.
+// Predictor is one model: pure, and called by one at a time.
 type Predictor interface {
 	Observe(a *Access)
 	Bid(now fabric.Instant, dst []Bid) []Bid

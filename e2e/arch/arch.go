@@ -36,6 +36,7 @@ var table = map[string]rule{
 	"fabric/collect":   {imports: []string{"fabric", "fabric/kv", "fabric/namespace", "storage"}, pure: true},
 	"fabric/system":    {imports: []string{"fabric", "fabric/kv", "fabric/namespace", "storage"}, pure: true},
 	"prefetch/stream":  {imports: []string{"fabric", "prefetch"}, pure: true},
+	"prefetch/listing": {imports: []string{"fabric", "prefetch"}, pure: true},
 	"prefetch/gate":    {imports: []string{"fabric", "prefetch"}, pure: true},
 
 	// 2 engine
@@ -61,7 +62,7 @@ var table = map[string]rule{
 
 	// 3 role
 	"fabric/hub":     {imports: []string{"fabric", "fabric/collect", "fabric/kv", "fabric/namespace", "fabric/system", "fabric/rights", "fabric/manifest", "storage", "storage/chunk", "storage/pack"}},
-	"fabric/spoke":   {imports: []string{"fabric", "fabric/namespace", "fabric/rights", "fabric/manifest", "cache", "cache/journal", "prefetch", "prefetch/gate", "storage", "storage/chunk"}},
+	"fabric/spoke":   {imports: []string{"fabric", "fabric/namespace", "fabric/rights", "fabric/manifest", "cache", "cache/journal", "prefetch", "prefetch/gate", "prefetch/listing", "prefetch/stream", "storage", "storage/chunk"}},
 	"fabric/wire":    {imports: []string{"fabric", "fabric/namespace", "fabric/system", "fabric/rights", "fabric/identity", "storage", "proto/..."}},
 	"fabric/admin":   {imports: []string{"fabric", "fabric/namespace", "fabric/system", "fabric/rights", "fabric/identity", "storage", "proto/..."}},
 	"fabric/observe": {imports: []string{"fabric", "storage"}},
@@ -96,7 +97,5 @@ var doors = map[string][]string{
 var planned = map[string]bool{
 	"cache/evict":            true,
 	"fabric/observe":         true,
-	"prefetch/gate":          true,
-	"prefetch/stream":        true,
 	"protocols/internal/...": true,
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/manifest"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -16,14 +17,10 @@ import (
 // follow one in its directory.
 type aheadOf struct {
 	content namespace.Content
-	off, n  int64
-	files   []fabric.Ino
+	off, n  int64 // n: of files too, in all
+	files   []prefetch.Bid
 	dirs    []fabric.Ino
 }
-
-// maxAheadFile is the size up to which a file that comes next is fetched whole, in bytes; of a
-// larger one that much.
-const maxAheadFile = 1 << 20
 
 // aheadWorkers is how many things are fetched ahead at once: each is a few round trips in a row.
 const aheadWorkers = 8
@@ -43,6 +40,7 @@ func (s *Spoke) fetchAhead() {
 				s.warm(ctx, &a.content, a.off, a.n, storage.ReadAhead)
 			}
 			cancel()
+			s.prefetch.queued.Add(-a.n)
 		case <-s.ctx.Done():
 			return
 		}
@@ -53,6 +51,7 @@ func (s *Spoke) fetchAhead() {
 func (s *Spoke) later(a aheadOf) {
 	select {
 	case s.ahead <- a:
+		s.prefetch.queued.Add(a.n)
 	default:
 	}
 }
@@ -116,12 +115,12 @@ func (s *Spoke) warm(ctx context.Context, c *namespace.Content, off, n int64, cl
 }
 
 // warmFiles brings the states of files in one call, then their nodes and chunks in a batch each.
-func (s *Spoke) warmFiles(ctx context.Context, files []fabric.Ino) {
+func (s *Spoke) warmFiles(ctx context.Context, files []prefetch.Bid) {
 	var wants []rights.Want
 	s.mu.Lock()
-	for _, ino := range files {
-		if n := s.inodes[ino]; n == nil || !n.known || n.state.Partial || !s.valid(ino, rights.R) {
-			wants = append(wants, rights.Want{Ino: ino, Right: rights.R})
+	for _, b := range files {
+		if n := s.inodes[b.Ino]; n == nil || !n.known || n.state.Partial || !s.valid(b.Ino, rights.R) {
+			wants = append(wants, rights.Want{Ino: b.Ino, Right: rights.R})
 		}
 	}
 	s.mu.Unlock()
@@ -130,12 +129,12 @@ func (s *Spoke) warmFiles(ctx context.Context, files []fabric.Ino) {
 			return
 		}
 	}
-	var contents []namespace.Content
+	var ranges []aheadOf
 	var roots []storage.Ref
 	s.mu.Lock()
-	for _, ino := range files {
-		if n := s.inodes[ino]; n != nil && n.known && !n.state.Content.Root.IsZero() {
-			contents = append(contents, n.state.Content)
+	for _, b := range files {
+		if n := s.inodes[b.Ino]; n != nil && n.known && !n.state.Content.Root.IsZero() {
+			ranges = append(ranges, aheadOf{content: n.state.Content, off: b.Off, n: b.Len})
 			if !s.cache.Has(n.state.Content.Root) {
 				roots = append(roots, n.state.Content.Root)
 			}
@@ -145,21 +144,7 @@ func (s *Spoke) warmFiles(ctx context.Context, files []fabric.Ino) {
 	if len(roots) > 0 {
 		s.cache.Fill(ctx, storage.Prefetch, roots)
 	}
-	for i := range contents {
-		s.warm(ctx, &contents[i], 0, maxAheadFile, storage.Prefetch)
-	}
-}
-
-// opened sees a file opened. If files are opened in the order of their directory, those that come
-// next are fetched.
-func (s *Spoke) opened(ino fabric.Ino) {
-	if s.cfg.Ahead < 0 {
-		return
-	}
-	s.mu.Lock()
-	next := s.walk.opened(ino, s.cfg.Ahead)
-	s.mu.Unlock()
-	if len(next) > 0 {
-		s.later(aheadOf{files: next})
+	for _, r := range ranges {
+		s.warm(ctx, &r.content, r.off, r.n, storage.Prefetch)
 	}
 }

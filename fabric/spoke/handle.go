@@ -2,7 +2,6 @@ package spoke
 
 import (
 	"context"
-	"sync"
 	"sync/atomic"
 
 	"github.com/spokefs/spokefs/cache/journal"
@@ -10,6 +9,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/manifest"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -24,11 +24,8 @@ type handle struct {
 	attr  fabric.Attr // of fixed
 	parks uint64      // the inode's, as far as this file's user knows; Spoke.mu guards it
 
-	mu     sync.Mutex // guards what follows
-	closed bool
-	next   int64 // where a sequential reader reads next
-	window int64 // how far ahead of it is fetched
-	ahead  int64 // up to where it has been
+	stream uint32 // its number for the prefetcher
+	closed atomic.Bool
 }
 
 // Open implements fabric.FS.
@@ -58,7 +55,7 @@ func (v *view) Open(ctx context.Context, ino fabric.Ino, m fabric.OpenMode) (fab
 		s.opening(ino, -1)
 		return nil, err
 	}
-	h := &handle{v: v, s: s, ino: ino, mode: m}
+	h := &handle{v: v, s: s, ino: ino, mode: m, stream: s.prefetch.streams.Add(1)}
 	if m&fabric.OpenFixed != 0 {
 		h.fixed = s.versionOf(ino, &st)
 		h.attr = st.Attr
@@ -66,7 +63,7 @@ func (v *view) Open(ctx context.Context, ino fabric.Ino, m fabric.OpenMode) (fab
 	s.mu.Lock()
 	h.parks = s.get(ino).parks
 	s.mu.Unlock()
-	s.opened(ino)
+	s.observe(prefetch.Access{Op: prefetch.Open, Stream: h.stream, Ino: ino, Size: st.Size}, nil)
 	return h, nil
 }
 
@@ -201,34 +198,10 @@ func (h *handle) from(ctx context.Context, v *version, p []byte, off int64) (int
 		return 0, nil
 	}
 	p = p[:min(int64(len(p)), v.size-off)]
-	h.readAhead(ctx, v, off, int64(len(p)))
+	if !v.base.Root.IsZero() {
+		h.s.observe(prefetch.Access{Op: prefetch.Read, Stream: h.stream, Ino: h.ino, Off: off, Len: int64(len(p)), Size: v.base.Size}, &v.base)
+	}
 	return len(p), h.s.read(ctx, v, p, off, storage.Demand)
-}
-
-// readAhead grows a window while reads are sequential, and warms what lies in it.
-func (h *handle) readAhead(ctx context.Context, v *version, off, n int64) {
-	if v.base.Root.IsZero() {
-		return
-	}
-	h.mu.Lock()
-	sequential := off == h.next || off > h.next && off-h.next <= 256<<10
-	h.next = off + n
-	if !sequential {
-		h.window, h.ahead = 0, 0
-		h.mu.Unlock()
-		return
-	}
-	h.window = min(max(2*h.window, 1<<20), h.s.cfg.ReadAhead)
-	from, to := max(h.ahead, off+n), min(off+n+h.window, v.base.Size)
-	if to-from < min(h.window/2, v.base.Size-from) || to <= from {
-		h.mu.Unlock()
-		return
-	}
-	h.ahead = to
-	h.mu.Unlock()
-	if h.s.lacks(&v.base, from, to-from) {
-		h.s.later(aheadOf{content: v.base, off: from, n: to - from})
-	}
 }
 
 // WriteAt implements fabric.File.
@@ -362,14 +335,11 @@ func (h *handle) Sync(ctx context.Context) error {
 
 // Close implements fabric.File: the flush of what is dirty starts, and is not waited for.
 func (h *handle) Close(context.Context) error {
-	h.mu.Lock()
-	was := h.closed
-	h.closed = true
-	h.mu.Unlock()
-	if was {
+	if h.closed.Swap(true) {
 		return fabric.Invalid
 	}
 	s := h.s
+	s.observe(prefetch.Access{Op: prefetch.Close, Stream: h.stream, Ino: h.ino}, nil)
 	s.mu.Lock()
 	n := s.get(h.ino)
 	n.opens--

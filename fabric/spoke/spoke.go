@@ -44,6 +44,8 @@ type Config struct {
 	Quiet time.Duration
 	// ReadAhead is the most that is fetched ahead of a sequential reader, in bytes. Default 16 MiB.
 	ReadAhead int64
+	// Prefetch bounds the bytes that are being fetched before they are asked for. Default 256 MiB.
+	Prefetch int64
 	// Ahead is how many of the next files of a listing are fetched when files are opened in its
 	// order. Default 64; negative: none.
 	Ahead int
@@ -91,6 +93,9 @@ func (c Config) WithDefaults() Config {
 	}
 	if c.Linger == 0 {
 		c.Linger = time.Second
+	}
+	if c.Prefetch == 0 {
+		c.Prefetch = 256 << 20
 	}
 	if c.ReadAhead == 0 {
 		c.ReadAhead = 16 << 20
@@ -154,7 +159,6 @@ type Spoke struct {
 	flights  flights
 	credits  credits
 	locks    *locks // of the session
-	walk     walks
 
 	backlog   backlog
 	marks     map[fabric.Ino]*mark
@@ -168,6 +172,7 @@ type Spoke struct {
 	inlining chan struct{} // the same for files so small that they are not cut
 	gather   *gather
 	ahead    chan aheadOf
+	prefetch *prefetcher
 	asked    atomic.Int64 // bytes that clients have read
 	taken    atomic.Int64 // batches of blobs that the hub has taken or had: flushes progress
 }
@@ -184,7 +189,7 @@ func New(ctx context.Context, cfg Config, deps Deps) (*Spoke, error) {
 		marks: map[fabric.Ino]*mark{}, delegated: map[fabric.Ino]fabric.Instant{}, inlining: make(chan struct{}, 4*publishSlots),
 	}
 	s.flushing = make(chan struct{}, s.cfg.Flushes)
-	s.gather = newGather(s)
+	s.gather, s.prefetch = newGather(s), newPrefetcher(&s.cfg)
 	s.nodes.limit = s.cfg.Nodes
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	old, err := deps.Tickets.Load()
