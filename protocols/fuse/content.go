@@ -20,10 +20,11 @@ type openFile struct {
 
 // openDir is a directory that the kernel is listing.
 type openDir struct {
-	next func() (fabric.Entry, error, bool)
-	stop func()
-	at   uint64        // the offset that next goes on from
-	held *fabric.Entry // did not fit the last answer
+	next  func() (fabric.Entry, error, bool)
+	stop  func()
+	at    uint64        // the offset that next goes on from
+	held  *fabric.Entry // did not fit the last answer
+	asked uint64        // files.drops when next began: it keeps a page from one request to another
 }
 
 func (f *files) file(fh uint64) *openFile {
@@ -288,25 +289,25 @@ func (f *files) FsyncDir(cancel <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
 
 // ReadDir implements fuse.RawFileSystem.
 func (f *files) ReadDir(_ <-chan struct{}, in *fuse.ReadIn, out *fuse.DirEntryList) fuse.Status {
-	return f.listed(in, func(e *fabric.Entry, d fuse.DirEntry) bool { return out.AddDirEntry(d) })
+	return f.listed(in, func(e *fabric.Entry, d fuse.DirEntry, _ uint64) bool { return out.AddDirEntry(d) })
 }
 
 // ReadDirPlus implements fuse.RawFileSystem.
 func (f *files) ReadDirPlus(_ <-chan struct{}, in *fuse.ReadIn, out *fuse.DirEntryList) fuse.Status {
-	return f.listed(in, func(e *fabric.Entry, d fuse.DirEntry) bool {
+	return f.listed(in, func(e *fabric.Entry, d fuse.DirEntry, asked uint64) bool {
 		o := out.AddDirLookupEntry(d)
 		if o == nil {
 			return false
 		}
 		if e != nil && e.Attr.Type != fabric.TypeNone {
-			f.entry(&e.Attr, o)
+			f.found(in.NodeId, e.Name, e.Attr, asked, o)
 		}
 		return true
 	})
 }
 
 // listed answers one page of a listing. Offsets are the entries' cookies; . and .. are 1 and 2.
-func (f *files) listed(in *fuse.ReadIn, add func(e *fabric.Entry, d fuse.DirEntry) bool) fuse.Status {
+func (f *files) listed(in *fuse.ReadIn, add func(e *fabric.Entry, d fuse.DirEntry, asked uint64) bool) fuse.Status {
 	f.mu.Lock()
 	d := f.dirs[in.Fh]
 	f.mu.Unlock()
@@ -316,7 +317,7 @@ func (f *files) listed(in *fuse.ReadIn, add func(e *fabric.Entry, d fuse.DirEntr
 	at := in.Offset
 	for ; at < 2; at++ {
 		name := [...]string{".", ".."}[at]
-		if !add(nil, fuse.DirEntry{Name: name, Ino: in.NodeId, Mode: syscall.S_IFDIR, Off: at + 1}) {
+		if !add(nil, fuse.DirEntry{Name: name, Ino: in.NodeId, Mode: syscall.S_IFDIR, Off: at + 1}, 0) {
 			return fuse.OK
 		}
 	}
@@ -326,7 +327,7 @@ func (f *files) listed(in *fuse.ReadIn, add func(e *fabric.Entry, d fuse.DirEntr
 		}
 		from := fabric.Pos{After: fabric.Cookie(at)}
 		d.next, d.stop = iter.Pull2(f.as(&in.InHeader).ReadDir(context.Background(), f.ino(in.NodeId), from)) // it outlives this request
-		d.at, d.held = at, nil
+		d.at, d.held, d.asked = at, nil, f.drops.Load()
 	}
 	for {
 		e := d.held
@@ -343,7 +344,7 @@ func (f *files) listed(in *fuse.ReadIn, add func(e *fabric.Entry, d fuse.DirEntr
 			e = &got
 		}
 		d.held = nil
-		if !add(e, fuse.DirEntry{Name: e.Name, Ino: uint64(e.Attr.Ino), Mode: typeBits[e.Attr.Type], Off: uint64(e.Cookie)}) {
+		if !add(e, fuse.DirEntry{Name: e.Name, Ino: uint64(e.Attr.Ino), Mode: typeBits[e.Attr.Type], Off: uint64(e.Cookie)}, d.asked) {
 			d.held = e
 			return fuse.OK
 		}

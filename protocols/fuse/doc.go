@@ -7,7 +7,7 @@
 // reading, dropped by recalls and by other front ends' changes (the mount is an Observer); files
 // opened for writing bypass the page cache. Names not at all on read-write portals, where a
 // notification about a name can wait for a request that waits for it (A14); on read-only ones as
-// long as attributes.
+// long as attributes, those of directories for a moment (entry.go).
 //
 // # Locks and goroutines
 //

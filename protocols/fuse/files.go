@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"context"
 	"os"
+	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -25,13 +27,15 @@ type files struct {
 	from               fabric.Watcher
 	grace              time.Duration
 	retries            retries
+	drops              atomic.Uint64 // invalidations begun
 
 	mu     sync.Mutex // guards what follows
 	next   uint64
 	open   map[uint64]*openFile
 	dirs   map[uint64]*openDir
-	known  map[uint64]uint64 // lookups of nodes that the kernel has
-	groups map[uint32]groups // by process
+	known  map[uint64]uint64   // lookups of nodes that the kernel has
+	names  map[uint64]keptName // of those nodes, on a read-only portal
+	groups map[uint32]groups   // by process
 }
 
 // groups are the supplementary groups of a process, for a moment.
@@ -43,7 +47,7 @@ type groups struct {
 func newFiles(cfg Config, p fabric.Portal) *files {
 	return &files{
 		RawFileSystem: fuse.NewDefaultRawFileSystem(), portal: p, root: p.As(fabric.Root()).Root(), readOnly: p.Policy().ReadOnly,
-		grace: cfg.Grace, retries: retries{by: map[uint32]*retry{}},
+		grace: cfg.Grace, retries: retries{by: map[uint32]*retry{}}, names: map[uint64]keptName{},
 		open: map[uint64]*openFile{}, dirs: map[uint64]*openDir{}, known: map[uint64]uint64{}, groups: map[uint32]groups{},
 	}
 }
@@ -139,9 +143,6 @@ func (f *files) entry(a *fabric.Attr, out *fuse.EntryOut) {
 	out.NodeId, out.Generation = f.node(a.Ino), 1
 	f.attr(a, &out.Attr)
 	out.SetAttrTimeout(a.Fresh)
-	if f.readOnly {
-		out.SetEntryTimeout(a.Fresh)
-	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.known[out.NodeId]++
@@ -153,6 +154,7 @@ func (f *files) Forget(node, n uint64) {
 	defer f.mu.Unlock()
 	if f.known[node] <= n {
 		delete(f.known, node)
+		delete(f.names, node)
 	} else {
 		f.known[node] -= n
 	}
@@ -161,11 +163,19 @@ func (f *files) Forget(node, n uint64) {
 // Invalidate implements fabric.Observer. The kernel may make us wait for requests in flight, so
 // each notification is sent from a goroutine that ctx does not hold up.
 func (f *files) Invalidate(ctx context.Context, keys []fabric.Key) error {
-	done := make(chan struct{})
+	drops, done := f.drops.Add(1), make(chan struct{})
 	go func() {
 		defer close(done)
 		for _, k := range keys {
 			f.drop(k)
+		}
+		// Keys with entries are those of one change, and say themselves which names go.
+		if f.readOnly && !slices.ContainsFunc(keys, func(k fabric.Key) bool { return k.Kind == fabric.KeyEntry }) {
+			nodes := make([]uint64, len(keys))
+			for i, k := range keys {
+				nodes[i] = f.node(k.Ino)
+			}
+			f.dropNames(ctx, nodes, drops)
 		}
 	}()
 	select {
@@ -196,6 +206,7 @@ const notifies = 256
 
 // InvalidateAll implements fabric.Observer.
 func (f *files) InvalidateAll(ctx context.Context) error {
+	drops := f.drops.Add(1)
 	f.mu.Lock()
 	nodes := make([]uint64, 0, len(f.known)+1)
 	nodes = append(nodes, fuse.FUSE_ROOT_ID)
@@ -206,6 +217,7 @@ func (f *files) InvalidateAll(ctx context.Context) error {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
+		defer f.dropNames(ctx, nodes, drops) // last: a lookup that waits for the hub holds it up
 		var wg sync.WaitGroup
 		defer wg.Wait()
 		slots := make(chan struct{}, notifies)

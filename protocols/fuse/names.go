@@ -17,12 +17,13 @@ func (f *files) Lookup(cancel <-chan struct{}, h *fuse.InHeader, name string, ou
 	defer ctx.end()
 	fs := f.as(h)
 	for range maxRaces {
+		asked := f.drops.Load()
 		a, err := fs.Lookup(ctx, f.ino(h.NodeId), name)
 		if err != nil {
 			return status(err)
 		}
 		if _, again := f.retries.of(h.Pid); !again || fabric.CodeOf(f.retries.pin(ctx, fs, h.Pid, &a)) != fabric.Stale {
-			f.entry(&a, out)
+			f.found(h.NodeId, name, a, asked, out)
 			return fuse.OK
 		}
 	}
