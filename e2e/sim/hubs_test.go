@@ -133,6 +133,15 @@ func newHubs(w *world) *hubs {
 	return h
 }
 
+// term is the newest that any node has been elected for.
+func (h *hubs) term() (newest fabric.Term) {
+	for i := range h.nodes {
+		term, _, _ := h.group.Node(i).Leading()
+		newest = max(newest, term)
+	}
+	return newest
+}
+
 // disk is the time a hub's disk takes for an entry.
 func (w *world) disk(r *rand.Rand) time.Duration {
 	if w.faulty() && w.faults.leaders && r.IntN(20) == 0 {

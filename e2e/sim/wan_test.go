@@ -244,7 +244,12 @@ func session[T any](ctx context.Context, c *conn, what string, args any, f func(
 // Renew implements spoke.Hub.
 func (c *conn) Renew(ctx context.Context, dropped fabric.Term, open []fabric.Ino) (rights.Lease, error) {
 	return session(ctx, c, "renew", dropped, func(ctx context.Context, s *hub.Session) (rights.Lease, error) {
-		return s.Renew(ctx, dropped, open)
+		term := c.l.w.hubs.term()
+		lease, err := s.Renew(ctx, dropped, open)
+		if err == nil && lease.Term < term {
+			c.l.w.fail("the leader of term %d answered a renewal that came in term %d (A3)", lease.Term, term)
+		}
+		return lease, err
 	})
 }
 

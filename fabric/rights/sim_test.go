@@ -630,7 +630,7 @@ func (n *simNode) give(e Give) {
 		}
 		// The hub may have granted W anew if it had asked for no more than a publish.
 		if e.Recall.Name == "" && s.rng.IntN(2) == 0 {
-			n.publish(e.Recall.Ino, still, answer)
+			n.publish(e.Recall, still, answer)
 			return
 		}
 		s.after(s.between(time.Millisecond, time.Second), answer)
@@ -681,8 +681,8 @@ func (n *simNode) stuck(r Recall, still func(func()) func(), answer func()) {
 
 // publish drops W by a command, sent until it is answered and carried out once; then comes the Ack.
 // One that was carried out is answered each time it comes (A33).
-func (n *simNode) publish(ino fabric.Ino, still func(func()) func(), answer func()) {
-	s, id, epoch := n.s, n.id, n.epoch
+func (n *simNode) publish(r Recall, still func(func()) func(), answer func()) {
+	s, id, epoch, ino := n.s, n.id, n.epoch, r.Ino
 	var proposed fabric.Term // the term of the last proposal: a new leader may not know of it
 	carried, done := false, false
 	reply := func() {
@@ -701,7 +701,7 @@ func (n *simNode) publish(ino fabric.Ino, still func(func()) func(), answer func
 		s.send(func() {
 			switch {
 			case !s.up || !s.live(id, epoch):
-			case carried:
+			case carried, s.term != r.Term: // a leader that has not recalled W may have granted it anew: it is left to the Ack
 				reply()
 			case proposed != s.term:
 				proposed = s.term
@@ -728,7 +728,7 @@ func (n *simNode) renew() {
 			return
 		}
 		s.step(Renewed{Session: id, Epoch: epoch, Dropped: dropped})
-		e := s.lease
+		e, received := s.lease, s.now
 		s.barrier(func() {
 			s.send(func() {
 				if !n.alive || n.id != id || n.epoch != epoch {
@@ -736,7 +736,7 @@ func (n *simNode) renew() {
 				}
 				switch e.Code {
 				case fabric.OK:
-					n.step(Leased{Sent: b0, Lease: e.Lease})
+					n.leased(Leased{Sent: b0, Lease: e.Lease}, received)
 				case fabric.Fenced:
 					n.start()
 				}
@@ -749,6 +749,17 @@ func (n *simNode) renew() {
 			s.step(Reconnected{Session: id, Epoch: epoch})
 		}
 	})
+}
+
+// leased checks the arithmetic of each renewal (A2, A4): in true time, what it adds to the lease ends before a
+// leader with the fastest clock could expire the session. That both meet by chance is too rare to wait for.
+func (n *simNode) leased(e Leased, received time.Duration) {
+	before := n.held.Until()
+	n.step(e)
+	expiry := received + time.Duration(float64(ExpireAfter(DefaultLease))/(1+1.0/rhoInverse))
+	if until := n.held.Until(); until > before && until > n.clock.at(expiry) {
+		n.s.t.Fatalf("seed %d at %v: the lease of node %d outlasts its session by %v", n.s.seed, n.s.now, n.name, until.Sub(n.clock.at(expiry)))
+	}
 }
 
 func (n *simNode) acquire(w Want) {
@@ -861,6 +872,9 @@ func (s *sim) check() {
 				continue
 			}
 			now := n.clock.at(s.now)
+			if n.held.Valid(now, ino, R) && s.overlooks(n, ino) {
+				s.t.Fatalf("seed %d at %v: node %d uses R on %d, which nobody would recall", s.seed, s.now, n.name, ino)
+			}
 			switch {
 			case n.held.Valid(now, ino, W):
 				if writer >= 0 {
@@ -877,6 +891,12 @@ func (s *sim) check() {
 			s.t.Fatalf("seed %d at %v: node %d uses W on %d, node %d R or D", s.seed, s.now, writer, ino, reader)
 		}
 	}
+}
+
+// overlooks says whether the leader would let an inode be changed now without asking a node.
+func (s *sim) overlooks(n *simNode, ino fabric.Ino) bool {
+	known := s.table.session(n.id, n.epoch)
+	return known != nil && known.named && s.table.Has(n.id, ino) == 0
 }
 
 func (s *sim) loop(every time.Duration, do func()) {
