@@ -44,8 +44,8 @@ race: ## the race detector on everything short
 
 sim: ## seeded simulation and random operations; SEED=n replays one seed, SEEDS=n runs that many
 	SPOKEFS_SEED=$(SEED) SPOKEFS_SEEDS=$(SEEDS) $(GO) test -count=1 -v -run 'TestSim' ./fabric/rights ./fabric/namespace
-	SPOKEFS_SEED=$(SEED) SPOKEFS_SEEDS=$(SEEDS) $(GO) test -count=1 -timeout 1h -v -run 'TestSim' ./e2e/sim
-	SPOKEFS_SEED=$(SEED) SPOKEFS_SEEDS=$(SEEDS) $(GO) test -count=1 -run 'TestRandom|TestRace' ./fabric/memfs ./fabric/spoke
+	SPOKEFS_SEED=$(SEED) SPOKEFS_SEEDS=$(SEEDS) SPOKEFS_REPLAY=1 $(GO) test -count=1 -timeout 1h -v -run 'TestSim|TestReplay' ./e2e/sim
+	SPOKEFS_SEED=$(SEED) SPOKEFS_SEEDS=$(SEEDS) $(GO) test -count=1 -run 'TestRandom|TestRace|TestStepsAre' ./fabric/memfs ./fabric/spoke
 	SPOKEFS_SEED=$(SEED) SPOKEFS_SEEDS=$(SEEDS) $(GO) test -count=1 -timeout 1h -run 'TestSimCollect' ./fabric/hub
 
 index: ## ten million chunks in the index of the hub: bytes on disk for each, and time to find one

@@ -66,8 +66,11 @@ func TestSim(t *testing.T) {
 
 // TestReplay: one seed, one history. With a new source of chance in hub, spoke or simulation no two runs are
 // the same. On a busy machine a run may differ because the scheduler took a goroutine's turn away: a few are
-// allowed to.
+// allowed to, and it is not among the tests that must always pass.
 func TestReplay(t *testing.T) {
+	if os.Getenv("SPOKEFS_REPLAY") == "" {
+		t.Skip("needs a machine that is not overloaded: make sim")
+	}
 	for seed := range uint64(4) {
 		hashes := map[uint64]bool{}
 		for range 8 {

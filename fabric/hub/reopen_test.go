@@ -65,3 +65,20 @@ func TestReopen(t *testing.T) {
 		}
 	})
 }
+
+// A call of Open that was given up arrives after the one that took its place.
+func TestLateReopenFencesNobody(t *testing.T) {
+	run(t, model.Config{}, func(w *world) {
+		old := w.open("a", nil).ticket
+		s, ticket, _, _, err := w.hub.Open(w.ctx, "a", false, old)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, late, _, _, err := w.hub.Open(w.ctx, "a", false, old); err != nil || late != ticket {
+			t.Errorf("epoch %d after %d, %v", late.Epoch, ticket.Epoch, err)
+		}
+		if _, err := s.Renew(w.ctx, 1, nil); err != nil {
+			t.Error(err)
+		}
+	})
+}

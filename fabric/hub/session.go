@@ -148,7 +148,9 @@ func (n *Namespace) Open(ctx context.Context, node string, readOnly bool, old na
 }
 
 // reopen goes on with the session of a process that is gone; nil if there is none, or it has other
-// rights. The ticket may be of an epoch before the last: the answer to an earlier call was lost.
+// rights. A ticket of an epoch before the last gets the session as it is. Either the answer to an earlier call was
+// lost, and nobody has used that epoch, since a node saves its ticket first; or this call comes late, and must not
+// fence a process that serves under its lease.
 func (n *Namespace) reopen(reign context.Context, term fabric.Term, node string, readOnly bool, old namespace.Ticket) (*Session, error) {
 	n.mu.Lock()
 	was := n.sessions[old.Session]
@@ -160,6 +162,9 @@ func (n *Namespace) reopen(reign context.Context, term fabric.Term, node string,
 		return nil, fabric.Denied
 	case was.readOnly != readOnly:
 		return nil, was.Close(reign)
+	case was.epoch > old.Epoch:
+		_, err := was.Renew(reign, 0, nil)
+		return was, err
 	}
 	// Not under the caller's ctx: once proposed, its outcome must be known.
 	res, err := n.own(reign, &namespace.Reopen{ID: was.id, Epoch: was.epoch})

@@ -152,9 +152,10 @@ func (s *Spoke) owns(ino fabric.Ino) bool {
 	return d != nil && d.complete && d.numbered
 }
 
-// exclusive says whether W may be used, and is not asked back. mu is held.
+// exclusive says whether W may be used, and is not asked back. R is not valid while the Push of
+// another's last change is missing. mu is held.
 func (s *Spoke) exclusive(ino fabric.Ino) bool {
-	return s.sess.ctx.Err() == nil && s.valid(ino, rights.W) && !s.sess.held.Recalled(ino)
+	return s.sess.ctx.Err() == nil && s.valid(ino, rights.R|rights.W) && !s.sess.held.Recalled(ino)
 }
 
 // step carries out an op that is local: in the journal, in what is known, and into the backlog, all at one
