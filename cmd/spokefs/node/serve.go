@@ -67,8 +67,26 @@ func (g gate) Site(ctx context.Context, p identity.Peer) ([]byte, error) {
 	return json.Marshal(doc)
 }
 
-// granted gives a namespace and whether the peer may only read it.
-func (g gate) granted(p identity.Peer, ns string) (*served, bool, error) {
+// granted gives a namespace and whether the peer may only read it. A node that lags, as after a crash, may know
+// of neither yet: it refuses only after it has caught up.
+func (g gate) granted(ctx context.Context, p identity.Peer, ns string) (*served, bool, error) {
+	if n, readOnly, err := g.grantedHere(p, ns); err == nil {
+		return n, readOnly, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, tendEvery)
+	defer cancel()
+	if v, done, err := g.h.view(ctx); err == nil {
+		defer done()
+		_, exists := system.GetNamespace(v, ns)
+		if n, readOnly, err := g.grantedHere(p, ns); !exists || fabric.CodeOf(err) != fabric.NotExist {
+			return n, readOnly, err
+		}
+	}
+	return nil, false, g.elsewhere(g.h.system, fabric.Unavailable)
+}
+
+// grantedHere is granted by what this node knows.
+func (g gate) grantedHere(p identity.Peer, ns string) (*served, bool, error) {
 	if p.Spoke == system.HomeSpoke { // of another node of this hub, which signed its certificate
 		n, err := g.h.namespace(ns)
 		return n, false, err
@@ -99,7 +117,7 @@ func nodeName(p identity.Peer) string { return p.Spoke + "/" + p.Node }
 
 // Open implements wire.Deps.
 func (g gate) Open(ctx context.Context, p identity.Peer, ns string, old namespace.Ticket) (wire.Session, namespace.Ticket, namespace.Info, rights.Lease, error) {
-	n, readOnly, err := g.granted(p, ns)
+	n, readOnly, err := g.granted(ctx, p, ns)
 	if err != nil {
 		return nil, namespace.Ticket{}, namespace.Info{}, rights.Lease{}, err
 	}
@@ -112,7 +130,7 @@ func (g gate) Open(ctx context.Context, p identity.Peer, ns string, old namespac
 
 // Resume implements wire.Deps.
 func (g gate) Resume(ctx context.Context, p identity.Peer, ns string, t namespace.Ticket) (wire.Session, error) {
-	n, _, err := g.granted(p, ns)
+	n, _, err := g.granted(ctx, p, ns)
 	if err != nil {
 		return nil, err
 	}
@@ -124,8 +142,8 @@ func (g gate) Resume(ctx context.Context, p identity.Peer, ns string, t namespac
 }
 
 // Content implements wire.Deps.
-func (g gate) Content(_ context.Context, p identity.Peer, ns string, t namespace.Ticket) (storage.Blobs, error) {
-	n, _, err := g.granted(p, ns)
+func (g gate) Content(ctx context.Context, p identity.Peer, ns string, t namespace.Ticket) (storage.Blobs, error) {
+	n, _, err := g.granted(ctx, p, ns)
 	if err != nil {
 		return nil, err
 	}
