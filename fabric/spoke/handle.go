@@ -177,8 +177,8 @@ func (h *handle) read(ctx context.Context, p []byte, off int64) (n int, ok bool,
 	s.mu.Unlock()
 	if !held {
 		// What came without a grant is right as of the call, and is used once.
-		st, err := s.full(ctx, h.ino, true)
-		if err != nil {
+		st, ok, err := s.askToRead(ctx, h.ino)
+		if !ok {
 			return 0, false, err
 		}
 		n, err := h.from(ctx, s.versionOf(h.ino, &st), p, off)
@@ -190,6 +190,24 @@ func (h *handle) read(ctx context.Context, p []byte, off int64) (n int, ok bool,
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return n, s.readable(s.inodes[h.ino]), nil
+}
+
+// askToRead is full for a read. It gives up, with no error, if the file can be read here after all, under a right
+// that is asked back: the hub would answer after the Ack, which waits for the kernel, which waits for the read (A14).
+func (s *Spoke) askToRead(ctx context.Context, ino fabric.Ino) (st namespace.Inode, ok bool, err error) {
+	asking, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if s.await(asking, func() bool { return s.sess.held.Recalled(ino) && s.readable(s.inodes[ino]) }) == nil {
+			cancel()
+		}
+	}()
+	if st, err = s.full(asking, ino, true); err != nil && asking.Err() != nil && ctx.Err() == nil {
+		return st, false, nil
+	}
+	return st, err == nil, err
 }
 
 // from reads from one version and fetches ahead of a sequential reader.

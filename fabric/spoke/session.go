@@ -143,9 +143,11 @@ func (s *Spoke) renewals(ss *session) {
 		if ss.named != ss.dropped {
 			wait = 0 // name the new term at once: others wait for it
 		}
+		change := ss.change
 		s.mu.Unlock()
 		t := time.NewTimer(max(wait, 0))
 		select {
+		case <-change: // timers stand still while the machine is suspended, and the lease does not
 		case <-t.C:
 		case <-ss.ctx.Done():
 		}
@@ -201,7 +203,7 @@ func (s *Spoke) stepLocked(ss *session, e rights.HeldEvent) []rights.HeldEffect 
 		switch f := f.(type) {
 		case rights.NewTerm:
 			s.deps.Slog.Info("a new leader at the hub: names are asked for again", "term", f.Term)
-			s.forgetNames()
+			s.forgetShared(ss)
 			s.done.Go(func() {
 				s.invalidateAll(ss.ctx)
 				s.mu.Lock()
@@ -222,6 +224,7 @@ func (s *Spoke) stepLocked(ss *session, e rights.HeldEvent) []rights.HeldEffect 
 			if f.To != rights.Live { // at the lapse again: what was served in between is there
 				s.done.Go(func() { s.invalidateAll(ss.ctx) })
 			}
+			s.announce()
 			close(ss.change)
 			ss.change = make(chan struct{})
 		}
@@ -229,7 +232,17 @@ func (s *Spoke) stepLocked(ss *session, e rights.HeldEvent) []rights.HeldEffect 
 	return out
 }
 
-// forgetNames drops all that R and D protected; what is under W stays. mu is held.
+// forgetShared is forgetNames but for the files under W, which outlasts a term. Their readers could not ask the
+// hub again while W is asked back (A14). mu is held.
+func (s *Spoke) forgetShared(ss *session) {
+	clear(s.dirs)
+	for ino, n := range s.inodes {
+		right, _ := ss.held.Right(ino)
+		n.known, n.leaving, n.native = n.known && right&rights.W != 0 && n.state.Type == fabric.TypeFile, false, false
+	}
+}
+
+// forgetNames drops all that is known of names and attributes. mu is held.
 func (s *Spoke) forgetNames() {
 	clear(s.dirs)
 	for _, n := range s.inodes {
