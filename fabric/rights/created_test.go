@@ -28,3 +28,23 @@ func TestCreatedTwice(t *testing.T) {
 		t.Errorf("the change goes on with %+v", out)
 	}
 }
+
+// W is asked to be shared, then for all of it, and the second answer overtakes the first. The node has nothing
+// more to say: a table that waited for its R would end its session.
+func TestAcksOvertakeEachOther(t *testing.T) {
+	a, b := fabric.SessionID{1}, fabric.SessionID{2}
+	table := NewTable(Config{})
+	for _, e := range []Event{
+		Led{Term: 1, Sessions: []Known{{a, 1}, {b, 2}}, W: []Owned{{a, 7}}},
+		Wanted{ID: 1, Session: b, Epoch: 2, Want: Want{Ino: 7, Right: R, Wait: true}},
+		Changing{ID: 2, Session: b, Epoch: 2, Marks: []Mark{{Ino: 7}}},
+		Acked{Session: a, Epoch: 1, Ack: Ack{Ino: 7, Seq: 1 << 32}},
+		Acked{Session: a, Epoch: 1, Ack: Ack{Ino: 7, Seq: 1 << 32, Kept: R}},
+		Dropped{Session: a, Ino: 7},
+	} {
+		table.Step(0, e, nil)
+	}
+	if left := table.Has(a, 7); left != 0 {
+		t.Errorf("the table waits for right %v", left)
+	}
+}

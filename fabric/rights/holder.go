@@ -73,11 +73,11 @@ func (t *Table) reduce(now fabric.Instant, h *holder, kept Right, out []Effect) 
 		t.setRight(h, kept)
 		return t.gaveWay(now, h, out)
 	}
-	h.kept = kept
 	if h.dropping {
+		h.kept &= kept // answers overtake each other, and nothing was granted in between
 		return out
 	}
-	h.dropping = true
+	h.dropping, h.kept = true, kept
 	if h.logging > 0 {
 		return out // the DropW must come after the GrantW: Logged sends it
 	}
