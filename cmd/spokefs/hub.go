@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"runtime/debug"
 	"strings"
 	"time"
 
@@ -30,6 +31,9 @@ const closeTime = 60 * time.Second
 
 // serve runs a configuration until ctx ends, and calls ready when it serves.
 func serve(ctx context.Context, cfg node.Config, log *slog.Logger, ready func(p *node.Process) error) error {
+	if cfg.Hub == nil && cfg.Spoke != nil && cfg.Spoke.Memory.Bytes > 0 {
+		debug.SetMemoryLimit(cfg.Spoke.Memory.Bytes)
+	}
 	p, err := node.Start(ctx, cfg, version(), log)
 	if err != nil {
 		return err

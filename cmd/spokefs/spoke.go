@@ -39,6 +39,7 @@ func (spokeRun) Help() string {
   portal = "data"
   dir = "/mnt/data"
 
+memory = "2GiB" in [spoke] is what the process aims to stay within.
 Each front end is served only if it is named. Unknown keys are refused.
 
 After a kill -9, start it again: it takes away the dead mounts of the killed process, also if that waits for

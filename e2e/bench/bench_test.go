@@ -26,7 +26,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-var form = regexp.MustCompile(`^figure F[0-9]+ (-|[0-9.]+) [a-z/]+ target(<=|>=)[0-9.]+ (ok|short|unmeasured: .+)( [a-z]+=[0-9]+)*( peer absent)?$`)
+var form = regexp.MustCompile(`^figure F[0-9]+ (-|[0-9.]+) [A-Za-z/]+ target(<=|>=)[0-9.]+ (ok|short|unmeasured: .+)( [a-z]+=[0-9]+)*( peer absent)?$`)
 
 // The whole benchmark on a tiny data set: all lines are there and well formed; what is read is held
 // against its hash within.
@@ -48,7 +48,7 @@ func TestRun(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := []string{"F1", "F2", "F3", "F4", "F5", "F6", "F7", "F8", "F10", "F11", "F15"}
+	want := []string{"F1", "F2", "F3", "F4", "F5", "F6", "F7", "F8", "F10", "F11", "F13", "F14", "F15", "F16", "F17"}
 	var got []string
 	for _, l := range r.Lines() {
 		if !form.MatchString(l) {
@@ -61,7 +61,7 @@ func TestRun(t *testing.T) {
 	}
 	for _, f := range r.figures {
 		for _, c := range f.conditions {
-			if c.absent == "" && c.value <= 0 && f.id != "F1" {
+			if c.absent == "" && c.value <= 0 && c.target != 0 || f.id == "F14" && c.value != 0 {
 				t.Errorf("%s, %s: %v", f.id, c.what, c.value)
 			}
 		}
@@ -214,5 +214,20 @@ func TestReplace(t *testing.T) {
 	}
 	if s := string(got); !strings.HasPrefix(s, "before\n"+beginMark+"a machine") || !strings.HasSuffix(s, endMark+"after\n") || strings.Contains(s, "old") {
 		t.Errorf("the page is %q", s)
+	}
+}
+
+func TestLostFsyncsAreCounted(t *testing.T) {
+	site, fs, err := openSite(t.Context(), t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer site.Close(t.Context())
+	name, size := syncedFile(1)
+	if err := errors.Join(storeSynced(t.Context(), fs, 0), store(t.Context(), fs, name, size, 99)); err != nil {
+		t.Fatal(err)
+	}
+	if lost, err := (&fsyncs{acked: []int{0, 1, 2}}).lost(t.Context(), fs); lost != 2 || err != nil {
+		t.Errorf("%d lost of one that is whole, one with other bytes and one that is missing: %v", lost, err)
 	}
 }

@@ -2,6 +2,7 @@ package bench
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path"
@@ -18,16 +19,17 @@ const (
 	longRTT  = 150 * time.Millisecond
 )
 
-// distant measures what crosses a link: F6 to F8.
+// distant measures what crosses a link: F6 to F8, and F16.
 func (b *bench) distant(ctx context.Context) error {
 	f6 := figure{id: "F6", what: "first copy over the WAN, FUSE, 16 readers in the order of the listing"}
 	f7 := figure{id: "F7", what: "second, edited version over the WAN, as a tree of its own"}
 	f8 := figure{id: "F8", what: "cold first byte at 40 ms RTT, one path component"}
+	f16 := figure{id: "F16", what: "F4's second epoch with the hub 40 ms away", conditions: []condition{{what: "against a spoke beside the hub", unit: "ratio", target: 0.95}}}
 	if b.unlinked != nil {
 		f6.conditions = []condition{{what: "bytes against unique compressed chunks", unit: "ratio", target: 1.03, most: true}}
 		f7.conditions = []condition{{what: "bytes against new unique compressed chunks", unit: "ratio", target: 1.1, most: true}}
 		f8.conditions = []condition{{what: "names leased", unit: "ms", target: 55, most: true}}
-		for _, f := range []figure{f6, f7, f8} {
+		for _, f := range []figure{f6, f7, f8, f16} {
 			f.conditions[0].absent = b.unlinked.Error()
 			b.report.figure(f)
 		}
@@ -57,6 +59,9 @@ func (b *bench) distant(ctx context.Context) error {
 			return err
 		}
 		c, err := b.copy(ctx, far, part)
+		if err == nil {
+			err = b.resident(far, fmt.Sprintf("F6, %v RTT", rtt))
+		}
 		if err != nil {
 			return err
 		}
@@ -69,10 +74,44 @@ func (b *bench) distant(ctx context.Context) error {
 	if err := b.second(ctx, far, bound, part, t, &f7); err != nil {
 		return err
 	}
-	if err := b.retire(far); err != nil {
+	if err := errors.Join(b.farEpochs(ctx, far, f16), b.retire(far)); err != nil {
 		return err
 	}
 	return b.firstBytes(ctx, &f8)
+}
+
+// farEpochs is F16: shuffled epochs over the small files that crossed the link, there and at a spoke
+// beside the hub in turns, pages dropped. The first of each does not count.
+func (b *bench) farEpochs(ctx context.Context, far *process, f16 figure) error {
+	b.say("epochs, far and near")
+	near, err := b.spoke(ctx, b.home)
+	if err != nil {
+		return err
+	}
+	small := refs(b.data.small[:len(b.data.small)/4])
+	var rates [2][]float64
+	for round := range uint64(1 + rounds) {
+		for i, n := range []*process{far, near} {
+			m := mounted{b.mount(n), 1 << 20, n.data}
+			if err := forget(m, small); err != nil {
+				return err
+			}
+			p, err := readAll(ctx, m, shuffled(small, round), 8)
+			if err != nil {
+				return err
+			}
+			rates[i] = append(rates[i], p.rate())
+		}
+	}
+	rate := median(rates[0][1:])
+	f16.conditions[0].value = rate / median(rates[1][1:])
+	rclone := condition{what: "against rclone mount beside its store, as for F4", unit: "ratio", target: 5, peer: true, absent: noPeer}
+	if b.rcloneFiles > 0 {
+		rclone.absent, rclone.value = "", rate/b.rcloneFiles
+	}
+	f16.conditions = append(f16.conditions, condition{what: "against JuiceFS", unit: "ratio", target: 50, peer: true, absent: noPeer}, rclone)
+	b.report.figure(f16)
+	return b.retire(near)
 }
 
 // copied is what a copy over the link took.

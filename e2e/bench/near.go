@@ -24,8 +24,6 @@ type near struct {
 	nfs   *nfsReader
 	s3    *object
 	reads *table
-
-	rcloneMB, rcloneFiles float64 // per second, as for F2 and F4; 0: there is none
 }
 
 // nearby measures warm and cold reads through each front end: F1 to F5.
@@ -52,7 +50,7 @@ func (b *bench) nearby(ctx context.Context) error {
 		}
 	}
 	w.s3.idle()
-	return b.retire(n)
+	return errors.Join(b.resident(n, "F1 to F5"), b.retire(n))
 }
 
 // readOnly mounts a portal that nobody writes by, as training data has: the kernel may keep its names.

@@ -1,8 +1,10 @@
 package bench
 
 import (
+	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -147,7 +149,11 @@ func (r *Report) Lines() []string {
 	return out
 }
 
-func (r *Report) figure(f figure) { r.figures = append(r.figures, f) }
+// figure adds one, in the order of their numbers.
+func (r *Report) figure(f figure) {
+	r.figures = append(r.figures, f)
+	slices.SortFunc(r.figures, func(a, b figure) int { return cmp.Or(len(a.id)-len(b.id), cmp.Compare(a.id, b.id)) })
+}
 
 // WriteTo writes the report as a part of a Markdown page.
 func (r *Report) WriteTo(w io.Writer) (int64, error) {

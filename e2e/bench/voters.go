@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,13 +12,14 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/cmd/spokefs/node"
+	"github.com/spokefs/spokefs/e2e/harness"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/system"
 )
 
-// failovers is how often the leader is killed for F13.
-const failovers = 9
+// maxFailovers is how often the leader is killed for F13; less below a tenth of the full scale.
+const maxFailovers = 9
 
 // cluster is a hub of three processes, and a spoke in this one that reaches it over the wire.
 type cluster struct {
@@ -30,7 +30,7 @@ type cluster struct {
 	spoke *node.Remote
 }
 
-// voters measures what a hub of three nodes does: F10 and F13.
+// voters measures what a hub of three nodes does: F10, F13 and F14.
 func (b *bench) voters(ctx context.Context) (err error) {
 	b.say("a hub of three nodes")
 	c := &cluster{b: b, dir: filepath.Join(b.dir, "v")}
@@ -50,7 +50,30 @@ func (b *bench) voters(ctx context.Context) (err error) {
 		{what: fmt.Sprintf("over the wire, %d callers", makers), value: made, unit: "creates/s", target: 8000},
 		{what: "against JuiceFS on its fastest durable engine", unit: "ratio", target: 2, peer: true, absent: noPeer},
 	}})
-	return c.failover(ctx, fs)
+	writers := startFsyncs(ctx, fs)
+	defer writers.stop()
+	if err := c.failover(ctx, fs, writers); err != nil {
+		return err
+	}
+	return c.survivors(ctx, writers)
+}
+
+// survivors is F14: the spoke that wrote goes, and a new one reads all that was acknowledged.
+func (c *cluster) survivors(ctx context.Context, writers *fsyncs) error {
+	old := c.spoke
+	c.spoke = nil
+	if err := old.Close(ctx); err != nil {
+		return err
+	}
+	fs, err := c.join(ctx, "fresh")
+	if err != nil {
+		return err
+	}
+	lost, err := writers.lost(ctx, fs)
+	c.b.report.figure(figure{id: "F14", what: "acknowledged fsyncs lost", conditions: []condition{
+		{what: fmt.Sprintf("of %d during the kills of F13, read at a new spoke", len(writers.acked)), value: float64(lost), unit: "files", most: true},
+	}})
+	return err
 }
 
 // start runs the i-th node; join is its token the first time.
@@ -72,12 +95,10 @@ func (c *cluster) open(ctx context.Context) (fabric.FS, error) {
 	for i := range 3 {
 		var at [2]string
 		for j := range at {
-			l, err := net.Listen("tcp", "127.0.0.1:0")
-			if err != nil {
+			var err error
+			if at[j], err = harness.FreeAddr(); err != nil {
 				return nil, err
 			}
-			at[j] = l.Addr().String()
-			l.Close()
 		}
 		c.confs = append(c.confs, fmt.Sprintf("[hub]\nname = \"hub-%d\"\ndata = %q\nlisten = %q\ncluster = %q\n[hub.bucket]\npath = %q\n",
 			i, filepath.Join(c.dir, fmt.Sprint("hub-", i)), at[0], at[1], filepath.Join(c.dir, "bucket")))
@@ -97,11 +118,16 @@ func (c *cluster) open(ctx context.Context) (fabric.FS, error) {
 	if err := errors.Join(first.CreateNamespace(ctx, portal), first.SetPortal(ctx, system.Portal{Name: portal, Namespace: portal, Path: "/"})); err != nil {
 		return nil, err
 	}
-	token, err := first.Token(ctx, admin.Join{Spoke: "bench", Grants: []system.Grant{{Namespace: portal}}, TTL: time.Minute, Uses: 1})
+	return c.join(ctx, "writer")
+}
+
+// join makes a new spoke the cluster's.
+func (c *cluster) join(ctx context.Context, name string) (fabric.FS, error) {
+	token, err := c.nodes[0].admin.Token(ctx, admin.Join{Spoke: name, Grants: []system.Grant{{Namespace: portal}}, TTL: time.Minute, Uses: 1})
 	if err != nil {
 		return nil, err
 	}
-	conf := (&node.SpokeConfig{Data: filepath.Join(c.dir, "spoke")}).WithDefaults()
+	conf := (&node.SpokeConfig{Data: filepath.Join(c.dir, name)}).WithDefaults()
 	if err := node.JoinSpoke(ctx, conf.Data, token); err != nil {
 		return nil, err
 	}
@@ -141,22 +167,21 @@ func (c *cluster) settled(ctx context.Context) error {
 	}
 }
 
-// leader is the node that leads the namespace.
+// leader is the node that leads the namespace; it waits while leadership moves.
 func (c *cluster) leader(ctx context.Context) (int, error) {
-	for i, n := range c.nodes {
-		s, err := n.admin.Status(ctx)
-		if err != nil {
-			return 0, err
-		}
-		if s.Namespaces[0].Leading {
-			return i, nil
+	for ; ; time.Sleep(10 * time.Millisecond) {
+		for i, n := range c.nodes {
+			s, err := n.admin.Status(ctx)
+			if err != nil || s.Namespaces[0].Leading {
+				return i, err
+			}
 		}
 	}
-	return 0, errors.New("no node leads")
 }
 
 // failover kills the leader again and again, and times the first operation that begins after.
-func (c *cluster) failover(ctx context.Context, fs fabric.FS) error {
+func (c *cluster) failover(ctx context.Context, fs fabric.FS, writers *fsyncs) error {
+	failovers := min(max(int(c.b.cfg.Scale*10*maxFailovers), 1), maxFailovers)
 	c.b.say("its leader is killed %d times", failovers)
 	var waits []float64
 	failed := 0
@@ -171,16 +196,17 @@ func (c *cluster) failover(ctx context.Context, fs fabric.FS) error {
 			failed++
 		}
 		waits = append(waits, time.Since(began).Seconds())
-		<-c.nodes[at].done
+		c.nodes[at].done <- <-c.nodes[at].done // close reads it too, if the node does not start again
 		if err := errors.Join(c.start(ctx, at), c.settled(ctx)); err != nil {
 			return err
 		}
 	}
+	writers.stop()
 	slices.Sort(waits)
 	c.b.report.figure(figure{id: "F13", what: "the hub's leader killed: the first operation after, a create", conditions: []condition{
 		{what: fmt.Sprintf("median of %d", failovers), value: waits[len(waits)/2], unit: "s", target: 3, most: true},
 		{what: "the longest", value: waits[len(waits)-1], unit: "s", target: 5, most: true},
-		{what: "operations that failed", value: float64(failed), unit: "errors", target: 0, most: true},
+		{what: "operations that failed, those of F14's writers too", value: float64(failed + writers.failed), unit: "errors", target: 0, most: true},
 	}})
 	return nil
 }
@@ -192,7 +218,7 @@ func (c *cluster) close(ctx context.Context) error {
 		errs = append(errs, c.spoke.Close(ctx))
 	}
 	for _, n := range c.nodes {
-		errs = append(errs, n.stop())
+		errs = append(errs, n.kill()) // the last ones would wait for a majority
 	}
 	return errors.Join(errs...)
 }

@@ -24,7 +24,7 @@ type Config struct {
 	Spokes int           // cold ones whose first bytes are timed, at most 5
 	Keep   bool          // leave the folder
 	Log    io.Writer     // what is under way
-	Steps  []string      // of "in", "near", "far", "creates", "unpack", "cost", "voters"; empty: all
+	Steps  []string      // of "in", "near", "far", "memory", "creates", "unpack", "cost", "voters"; empty: all
 	Peers  bool          // compare with other servers where they are installed
 	// GoNFS is a program "gonfs ADDR DIR", a go-nfs server to compare with; empty: none.
 	GoNFS string
@@ -47,8 +47,11 @@ type bench struct {
 	key       system.Key
 	all       []*process // to stop, the last first
 	spokes    int
-	allocs    float64 // of F1, below the front ends
-	made      float64 // creates a second, below the front ends
+	allocs    float64     // of F1, below the front ends
+	made      float64     // creates a second, below the front ends
+	peaks     []condition // of F17
+
+	rcloneMB, rcloneFiles float64 // per second, as for F2 and F4; 0: there is none
 }
 
 // Run measures everything and leaves nothing behind.
@@ -60,24 +63,18 @@ func Run(ctx context.Context, cfg Config) (r *Report, err error) {
 	b := &bench{cfg: cfg, dir: dir, local: filepath.Join(dir, "disk", "local"), report: &Report{}}
 	defer func() { err = errors.Join(err, b.close()) }()
 	b.data = newData(cfg.Scale, 1)
-	all := b.data.all()
 	b.report.machine = machine(dir)
 	b.report.data = fmt.Sprintf("Data: %d files of %.1f MB in folders, %d shards of %.0f MiB; scale %s.", len(b.data.small), float64(bytesOf(refs(b.data.small)))/1e6,
 		len(b.data.shards), float64(b.data.shards[0].size)/(1<<20), number(cfg.Scale))
-	b.say("writing %d files, %.2f GB", len(all), float64(bytesOf(all))/1e9)
-	if err := write(b.local, all); err != nil {
-		return nil, err
-	}
-	if err := b.sites(); err != nil {
-		return nil, err
-	}
-	if err := b.startHub(ctx); err != nil {
-		return nil, err
+	if len(cfg.Steps) == 0 || slices.ContainsFunc(cfg.Steps, func(s string) bool { return s != "cost" && s != "voters" }) { // those have their own hubs
+		if err := b.prepare(ctx); err != nil {
+			return nil, err
+		}
 	}
 	for _, s := range []struct {
 		name string
 		run  func(context.Context) error
-	}{{"in", b.inProcess}, {"near", b.nearby}, {"far", b.distant}, {"creates", b.creates}, {"unpack", b.unpack}, {"cost", b.cost}, {"voters", b.voters}} {
+	}{{"in", b.inProcess}, {"near", b.nearby}, {"far", b.distant}, {"memory", b.memory}, {"creates", b.creates}, {"unpack", b.unpack}, {"cost", b.cost}, {"voters", b.voters}} {
 		if len(cfg.Steps) > 0 && !slices.Contains(cfg.Steps, s.name) {
 			continue
 		}
@@ -86,6 +83,19 @@ func Run(ctx context.Context, cfg Config) (r *Report, err error) {
 		}
 	}
 	return b.report, nil
+}
+
+// prepare writes the data set, and starts a hub that has it.
+func (b *bench) prepare(ctx context.Context) error {
+	all := b.data.all()
+	b.say("writing %d files, %.2f GB", len(all), float64(bytesOf(all))/1e9)
+	if err := write(b.local, all); err != nil {
+		return err
+	}
+	if err := b.sites(); err != nil {
+		return err
+	}
+	return b.startHub(ctx)
 }
 
 func (b *bench) say(format string, args ...any) {
@@ -201,7 +211,7 @@ func (b *bench) spoke(ctx context.Context, at *site) (*process, error) {
 	if err := join.cmd.Wait(); err != nil {
 		return nil, errors.Join(fmt.Errorf("join: %w", err), join.tail())
 	}
-	n, err := run(ctx, b.cfg.Binary, b.dir, name, at, fmt.Sprintf("[spoke]\ndata = %q\n[spoke.nfs]\nlisten = \"127.0.0.1:0\"\n[spoke.s3]\nlisten = \"127.0.0.1:0\"\n", data), "spoke", "run")
+	n, err := run(ctx, b.cfg.Binary, b.dir, name, at, fmt.Sprintf("[spoke]\ndata = %q\nmemory = \"%dMiB\"\n[spoke.nfs]\nlisten = \"127.0.0.1:0\"\n[spoke.s3]\nlisten = \"127.0.0.1:0\"\n", data, spokeMiB), "spoke", "run")
 	if err != nil {
 		return nil, err
 	}

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/pprof"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -52,6 +53,9 @@ func Handler(n Node) http.Handler {
 	post(mux, "/v1/keys/remove", func(ctx context.Context, access *string) (any, error) { return nil, n.RemoveKey(ctx, *access) })
 	post(mux, "/v1/mounts", func(ctx context.Context, m *Mount) (any, error) { return nil, n.Mount(ctx, *m) })
 	post(mux, "/v1/mounts/remove", func(ctx context.Context, dir *string) (any, error) { return nil, n.Unmount(ctx, *dir) })
+
+	mux.HandleFunc("GET /debug/pprof/", pprof.Index)
+	mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
 
 	collecting(mux, n)
 	encryption(mux, n)

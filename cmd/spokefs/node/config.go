@@ -138,6 +138,10 @@ type SpokeConfig struct {
 	Cache Size `toml:"cache"`
 	// Journal bounds the writes not yet at the hub. Default 4GiB.
 	Journal Size `toml:"journal"`
+	// Memory is what a spoke's process aims to stay within; 512MiB at the least. It keeps an inode per 4 KiB
+	// of it for each namespace, and the Go runtime collects and gives back memory as it comes near. Beside a
+	// hub it bounds the inodes alone. Default: no limit, and 262,144 inodes.
+	Memory Size `toml:"memory"`
 	// Wan shapes the link to the hub, as "40ms,200mbit"; empty: as it is. For trying things out.
 	Wan string `toml:"wan"`
 	// Prefetch switches read-ahead beyond what is asked for. Default true.
@@ -359,6 +363,9 @@ func (c *SpokeConfig) validate() error {
 		if m.Portal == "" || m.Dir == "" {
 			errs = append(errs, fmt.Errorf("spoke.fuse[%d]: portal and dir are needed", i))
 		}
+	}
+	if c.Memory.Bytes != 0 && c.Memory.Bytes < 512<<20 {
+		errs = append(errs, errors.New("spoke.memory needs 512MiB at the least"))
 	}
 	if c.Cache.Bytes < 64<<20 || c.Journal.Bytes < 16<<20 {
 		errs = append(errs, errors.New("spoke.cache needs 64MiB, spoke.journal 16MiB at the least"))

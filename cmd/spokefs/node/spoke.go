@@ -106,7 +106,7 @@ func (s *Spoke) Attach(ctx context.Context, name string) error {
 	if a.journal, err = journal.Open(journal.Config{Quota: s.cfg.Journal.Bytes}, journalDir, name); err != nil {
 		return err
 	}
-	conf := spoke.Config{}
+	conf := spoke.Config{Inodes: int(s.cfg.Memory.Bytes / (4 << 10))}
 	if s.cfg.Prefetch != nil && !*s.cfg.Prefetch {
 		conf.Ahead = -1
 	}
