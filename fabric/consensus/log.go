@@ -61,8 +61,8 @@ type Config struct {
 	MaxEntry int
 	// MaxQueue bounds the proposals waiting; more wait at the door. Default 4096.
 	MaxQueue int
-	// MaxInFlight bounds the entries proposed and not committed. Default 4: while they are written
-	// the next gathers commands.
+	// MaxInFlight bounds the entries proposed and not committed. Default 2: while they are written
+	// the next gathers commands. More make smaller entries, each with a sync at every node.
 	MaxInFlight int
 	// SnapshotEvery is the number of entries between snapshots. Default 50,000.
 	SnapshotEvery uint64
@@ -84,7 +84,7 @@ func (c Config) WithDefaults() Config {
 		c.MaxQueue = 4096
 	}
 	if c.MaxInFlight == 0 {
-		c.MaxInFlight = 4
+		c.MaxInFlight = 2
 	}
 	if c.SnapshotEvery == 0 {
 		c.SnapshotEvery = 50_000
@@ -217,7 +217,11 @@ func (l *Log) start(store durable, snaps *snapshots, logger hclogger) error {
 			return err
 		}
 	}
-	r, err := raft.NewRaft(conf, l.fsm, store, store, snaps, l.transport)
+	recent, err := raft.NewLogCache(16*l.cfg.MaxInFlight, store) // else each entry is read back to be sent, and applied
+	if err != nil {
+		return err
+	}
+	r, err := raft.NewRaft(conf, l.fsm, recent, store, snaps, l.transport)
 	if err != nil {
 		return err
 	}

@@ -26,6 +26,8 @@ type store struct {
 	db         *pebble.DB
 	generation int
 	views      sync.WaitGroup // who reads from it
+	now        *shared        // of what is applied; nil: nobody has asked
+	hot        hot
 }
 
 func folderOf(generation int) string {
@@ -121,6 +123,7 @@ func (m *Machine) Restore(name string) error {
 	}
 	m.mu.Lock()
 	old := m.store
+	old.outdate()
 	m.store, m.applied = s, applied
 	m.mu.Unlock()
 	old.views.Wait()

@@ -22,6 +22,7 @@ import (
 	"iter"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
@@ -116,7 +117,7 @@ func (m *Machine) open(generation int) (*store, uint64, error) {
 	if err != nil {
 		return failed(err)
 	}
-	s := &store{db: db, generation: generation}
+	s := &store{db: db, generation: generation, hot: hot{}}
 	p, closer, err := db.Get(appliedKey)
 	if errors.Is(err, pebble.ErrNotFound) {
 		return s, 0, nil
@@ -155,9 +156,9 @@ func (m *Machine) Applied() uint64 {
 // write ends the process: the log says it happened, and the state could not.
 func (m *Machine) Apply(indexes []uint64, cmds [][]byte) [][]byte {
 	m.mu.RLock()
-	db, before := m.store.db, m.applied // Restore, which replaces it, is called by our caller
+	s, before := m.store, m.applied // Restore, which replaces it, is called by our caller
 	m.mu.RUnlock()
-	v := &view{r: db.NewIndexedBatch()}
+	v := &view{r: s.db.NewIndexedBatch(), hot: s.hot}
 	v.w = v.r.(*pebble.Batch)
 	out := make([][]byte, len(cmds))
 	last := before
@@ -182,19 +183,46 @@ func (m *Machine) Apply(indexes []uint64, cmds [][]byte) [][]byte {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.applied = last
+	s.outdate()
 	return out
 }
 
 // View is a consistent view of what is applied now; it must not be written. done frees it.
 func (m *Machine) View() (kv.View, func()) {
-	m.mu.RLock()
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	from := m.store
+	if from.now == nil {
+		from.now = &shared{Snapshot: from.db.NewSnapshot()}
+		from.now.users.Store(1)
+	}
+	s := from.now
+	s.users.Add(1)
 	from.views.Add(1)
-	s := from.db.NewSnapshot()
-	m.mu.RUnlock()
-	return &view{r: s}, func() {
-		s.Close()
+	return &view{r: s.Snapshot}, func() {
+		s.release()
 		from.views.Done()
+	}
+}
+
+// shared is the one snapshot of all views between two batches: to close one makes Pebble look for a
+// compaction.
+type shared struct {
+	*pebble.Snapshot
+	users atomic.Int64 // views, and the store while it is the newest
+}
+
+func (s *shared) release() {
+	if s.users.Add(-1) == 0 {
+		s.Close()
+	}
+}
+
+// outdate makes the next view take a new snapshot. Machine.mu is held.
+func (s *store) outdate() {
+	if s.now != nil {
+		s.now.release()
+		s.now = nil
 	}
 }
 
@@ -203,6 +231,7 @@ type view struct {
 	r   pebble.Reader
 	w   *pebble.Batch // nil for a snapshot
 	err error         // the first failed read sticks
+	hot hot           // nil for a snapshot
 	buf []byte
 }
 
@@ -222,8 +251,12 @@ func (v *view) failed(err error) {
 
 // Get implements kv.View.
 func (v *view) Get(k []byte) ([]byte, bool) {
+	if r := v.hot[string(k)]; r != nil {
+		return slices.Clone(r.value), r.exists
+	}
 	p, closer, err := v.r.Get(v.key(k))
 	if errors.Is(err, pebble.ErrNotFound) {
+		v.hot.read(k, nil, false)
 		return nil, false
 	}
 	if err != nil {
@@ -232,6 +265,7 @@ func (v *view) Get(k []byte) ([]byte, bool) {
 	}
 	out := slices.Clone(p)
 	closer.Close()
+	v.hot.read(k, out, true)
 	return out, true
 }
 
@@ -261,13 +295,20 @@ func (v *view) Scan(from, to []byte) iter.Seq2[[]byte, []byte] {
 }
 
 // Set implements kv.View.
-func (v *view) Set(k, value []byte) { v.wrote(v.w.Set(v.key(k), value, nil)) }
+func (v *view) Set(k, value []byte) {
+	v.hot.written(k, value, true)
+	v.wrote(v.w.Set(v.key(k), value, nil))
+}
 
 // Delete implements kv.View.
-func (v *view) Delete(k []byte) { v.wrote(v.w.Delete(v.key(k), nil)) }
+func (v *view) Delete(k []byte) {
+	v.hot.written(k, nil, false)
+	v.wrote(v.w.Delete(v.key(k), nil))
+}
 
 // DeleteRange implements kv.View.
 func (v *view) DeleteRange(from, to []byte) {
+	clear(v.hot)
 	end := []byte{prefix + 1}
 	if to != nil {
 		end = append([]byte{prefix}, to...)
@@ -302,5 +343,6 @@ func field(h hash.Hash, p []byte) {
 func (m *Machine) Close() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	m.store.outdate()
 	return errors.Join(m.store.db.Flush(), m.store.db.Close())
 }

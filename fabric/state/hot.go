@@ -1,0 +1,39 @@
+package state
+
+import "slices"
+
+// Bounds of what hot keeps.
+const (
+	maxHot      = 4096 // records
+	maxHotValue = 512  // bytes
+)
+
+// hot keeps what commands have read lately, absences too. Every command reads the same few records
+// (counters, its session, a directory), and each read of Pebble's searches all its levels. It is the
+// applying goroutine's, through which all writes go. A nil one keeps nothing.
+type hot map[string]*record
+
+type record struct {
+	value  []byte
+	exists bool
+}
+
+// read keeps the result of a read. When full it starts over: what is hot is back at once.
+func (h hot) read(key, value []byte, exists bool) {
+	if h == nil || len(value) > maxHotValue {
+		return
+	}
+	if len(h) == maxHot {
+		clear(h)
+	}
+	h[string(key)] = &record{slices.Clone(value), exists}
+}
+
+// written follows a write of a record, if it is kept.
+func (h hot) written(key, value []byte, exists bool) {
+	if len(value) > maxHotValue {
+		delete(h, string(key))
+	} else if r := h[string(key)]; r != nil {
+		*r = record{slices.Clone(value), exists}
+	}
+}
