@@ -143,7 +143,8 @@ func (s *Spoke) lay(u *unpublished, f *file) {
 func (s *Spoke) settle(ctx context.Context, u *unpublished) error {
 	if u.file == nil {
 		_, f, err := s.writable(ctx, u.ino)
-		if fabric.CodeOf(err) == fabric.Stale && u.promised == 0 { // removed meanwhile, and nobody had it open
+		restored := s.deps.History != 0 && s.deps.History != s.history.Load()   // the hub may have lost it (A46)
+		if fabric.CodeOf(err) == fabric.Stale && u.promised == 0 && !restored { // removed meanwhile, and nobody had it open
 			for _, p := range u.places {
 				s.jrn.Done(p)
 			}

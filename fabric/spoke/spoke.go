@@ -103,6 +103,8 @@ type Tickets interface {
 type Deps struct {
 	Connector Connector
 	Tickets   Tickets
+	// History is the namespace's when the journal was last replayed; 0: not known.
+	History uint64
 	// OpenCache makes the chunk cache once the namespace's digest key is known.
 	OpenCache func(h *chunk.Hasher, blobs storage.Blobs) (*cache.Store, error)
 	Journal   *journal.Journal
@@ -217,6 +219,8 @@ func (s *Spoke) Close(ctx context.Context) error {
 	sess := s.sess
 	s.mu.Unlock()
 	if sess != nil && err == nil {
+		ctx, cancel := context.WithTimeout(ctx, sess.link.Lease.Length) // by then it ends by itself
+		defer cancel()
 		if e := sess.link.Hub.Close(ctx); e == nil {
 			err = s.deps.Tickets.Save(namespace.Ticket{})
 		}

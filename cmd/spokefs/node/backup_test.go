@@ -1,10 +1,12 @@
 package node
 
 import (
+	"bytes"
 	"os"
 	"testing"
 	"time"
 
+	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/collect"
 	"github.com/spokefs/spokefs/fabric/system"
 )
@@ -67,4 +69,37 @@ func TestConfirmRegistersLaterPacks(t *testing.T) {
 		}
 		noError(t, o.verbs.Confirm(t.Context()))
 	}
+}
+
+// A spoke is stopped with unpublished writes to a file that the backup does not have.
+func TestASpokeThatWasDownParksAfterARestore(t *testing.T) {
+	bucket := t.TempDir()
+	o := operate(t, hubOn(t, "path = %q", bucket))
+	_, err := o.verbs.Backup(t.Context())
+	noError(t, err)
+	obstacle := packsOf(o.hub.served["main"].info) // a file where the folder of packs would be
+	o.overwrite(obstacle, []byte("x"))
+	fs := o.cold()
+	write(t, fs, fs.Root(), "later", noise(1, 100_000))
+	if err := o.spokes[0].Close(t.Context()); err == nil {
+		t.Fatal("the file was published")
+	}
+	noError(t, o.hub.stored.Delete(t.Context(), obstacle))
+	o.spokes = nil
+	o.stop()
+
+	cfg := hubOn(t, "path = %q", bucket)
+	_, err = RestoreHub(t.Context(), cfg, "", discard)
+	noError(t, err)
+	next := operate(t, cfg)
+	next.dir = o.dir
+	fs = next.cold()
+	parked, err := fs.Lookup(t.Context(), fs.Root(), ".spokefs-parked")
+	noError(t, err)
+	for e, err := range fs.ReadDir(t.Context(), parked.Ino, fabric.Pos{}) {
+		if noError(t, err); bytes.Equal(read(t, fs, parked.Ino, e.Name), noise(1, 100_000)) {
+			return
+		}
+	}
+	t.Error("what was written is not parked")
 }

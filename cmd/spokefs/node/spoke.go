@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strconv"
 	"sync"
 
 	"github.com/spokefs/spokefs/cache"
@@ -102,6 +103,11 @@ func (s *Spoke) Attach(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
+	seen, err := readFile(dir, "history")
+	if err != nil {
+		return err
+	}
+	history, _ := strconv.ParseUint(string(seen), 16, 64) // none at the first start
 	a := &attached{}
 	if a.journal, err = journal.Open(journal.Config{Quota: s.cfg.Journal.Bytes}, journalDir, name); err != nil {
 		return err
@@ -111,7 +117,7 @@ func (s *Spoke) Attach(ctx context.Context, name string) error {
 		conf.Ahead = -1
 	}
 	a.spoke, err = spoke.New(ctx, conf, spoke.Deps{
-		Connector: s.connector(name), Tickets: tickets{dir, s.place}, Journal: a.journal,
+		Connector: s.connector(name), Tickets: tickets{dir, s.place}, Journal: a.journal, History: history,
 		OpenCache: func(h *chunk.Hasher, blobs storage.Blobs) (*cache.Store, error) {
 			return cache.Open(cache.Config{Capacity: s.cfg.Cache.Bytes}, cache.Deps{Disk: cacheDir, Blobs: blobs, Verify: h.Verify, Slog: s.slog})
 		},
@@ -121,6 +127,9 @@ func (s *Spoke) Attach(ctx context.Context, name string) error {
 		return errors.Join(fmt.Errorf("namespace %s: %w", name, err), a.journal.Close())
 	}
 	s.spokes[name] = a
+	if now := a.spoke.Info().History; now != history {
+		return writeFile(dir, "history", strconv.AppendUint(nil, now, 16))
+	}
 	return nil
 }
 
