@@ -158,7 +158,8 @@ func (c *client) done(p *process, e *event, out output, err error) {
 		e.deferred = false
 	}
 	if p.spoke.Status().Steps == 0 {
-		defer c.namesDurable(p, time.Since(c.w.start), e.loss)
+		now := time.Since(c.w.start)
+		defer c.namesDurable(p, now, e.loss)
 	}
 	c.w.history.mu.Lock()
 	defer c.w.history.mu.Unlock()

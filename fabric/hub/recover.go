@@ -82,7 +82,7 @@ func (b blobs) recovering(ctx context.Context, fetch iter.Seq2[storage.Blob, err
 			for blob, err := range fetch {
 				switch {
 				case yielded[blob.Ref]:
-				case !blob.Ref.IsZero() && errors.Is(err, storage.ErrCorrupt) && len(lost) < storage.MaxBatch:
+				case !blob.Ref.IsZero() && !blob.Ref.External() && errors.Is(err, storage.ErrCorrupt) && len(lost) < storage.MaxBatch:
 					lost, cause = append(lost, blob.Ref), err
 				case !yield(blob, err) || blob.Ref.IsZero():
 					return

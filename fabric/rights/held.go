@@ -121,6 +121,8 @@ type Held struct {
 	// later is discarded (A15). floor stands for all entries that were dropped to bound it.
 	revoked map[fabric.Ino]uint64
 	floor   uint64
+	// suspended has, per directory, the changes of others that are under way, oldest first.
+	suspended map[fabric.Ino][]suspension
 }
 
 // held is what is held on one inode, or what is being given back. recalled: the recall asked has
@@ -154,7 +156,7 @@ func (c HeldConfig) WithDefaults() HeldConfig {
 // NewHeld is a node's side of a session of that epoch: Lapsed, holding nothing.
 func NewHeld(epoch uint64, cfg HeldConfig) *Held {
 	return &Held{cfg: cfg.WithDefaults(), epoch: epoch,
-		inodes: map[fabric.Ino]held{}, revoked: map[fabric.Ino]uint64{}}
+		inodes: map[fabric.Ino]held{}, revoked: map[fabric.Ino]uint64{}, suspended: map[fabric.Ino][]suspension{}}
 }
 
 // Valid says whether all of r may be used on ino at now. W includes R and D. Ask before the work
@@ -164,7 +166,7 @@ func (h *Held) Valid(now fabric.Instant, ino fabric.Ino, r Right) bool {
 		return false
 	}
 	x, ok := h.inodes[ino]
-	if !ok {
+	if !ok || r&R != 0 && h.Suspended(ino) {
 		return false
 	}
 	return r&^x.usable() == 0
@@ -199,6 +201,12 @@ func (h *Held) Recalled(ino fabric.Ino) bool { return h.inodes[ino].recalled }
 func (h *Held) Taken(ino fabric.Ino) bool {
 	x := h.inodes[ino]
 	return x.recalled && x.kind == Take
+}
+
+// Overtakes says whether a recall is of a grant that has not arrived, on an inode that is not under W here.
+func (h *Held) Overtakes(r Recall) bool {
+	x := h.inodes[r.Ino]
+	return r.Term == h.term && x.right&W == 0 && r.Seq > max(x.seq, h.revoked[r.Ino], h.floor)
 }
 
 // Len is the number of inodes on which something is held.
@@ -236,6 +244,12 @@ func (h *Held) Step(now fabric.Instant, e HeldEvent, out []HeldEffect) []HeldEff
 		out = h.granted(e.Grant, out)
 	case Recalled:
 		out = h.recalled(e.Recall, out)
+	case Invalidated:
+		out = h.invalidated(now, e.Invalidation, out)
+	case Pushed:
+		out = h.pushed(e.Push, out)
+	case Passed:
+		out = h.gaps(now, out)
 	case Stopped:
 		if x, ok := h.inodes[e.Ino]; ok && x.recalled {
 			x.stopped = true
@@ -304,6 +318,7 @@ func (h *Held) meet(t fabric.Term, out []HeldEffect) []HeldEffect {
 		}
 		h.inodes[ino] = x
 	}
+	clear(h.suspended)
 	return append(out, NewTerm{Term: t})
 }
 
@@ -314,6 +329,9 @@ func (h *Held) granted(g Grant, out []HeldEffect) []HeldEffect {
 	out = h.meet(g.Term, out)
 	if g.Right == 0 || g.Seq <= h.floor || g.Seq <= h.revoked[g.Ino] {
 		return append(out, Discarded{Grant: g})
+	}
+	if g.Right&W != 0 && h.liftUpTo(g.Ino, g.Seq) {
+		out = append(out, Gap{Ino: g.Ino})
 	}
 	x := h.inodes[g.Ino]
 	if x.recalled {
@@ -331,6 +349,9 @@ func (h *Held) recalled(r Recall, out []HeldEffect) []HeldEffect {
 		return out // its leader is gone, and so is what it granted but W, which the new one recalls
 	}
 	out = h.meet(r.Term, out)
+	if r.Kind == Take {
+		h.liftUpTo(r.Ino, r.Seq)
+	}
 	x, ok := h.inodes[r.Ino]
 	if r.Kind != RecallPublish || !ok || x.right&W == 0 {
 		h.revoke(r.Ino, r.Seq)

@@ -26,6 +26,8 @@ const (
 	// PublishWithin is how long who asks for attributes waits for another to publish them; then the
 	// last published ones are the answer (A11).
 	PublishWithin = 5 * time.Second
+	// InvalidateWithin is how long an Invalidation may be unanswered before D is recalled instead.
+	InvalidateWithin = time.Second
 	// Courtesy is how long a silent session that nobody waits for is kept (A8).
 	Courtesy = 24 * time.Hour
 	// Advice is how long a front end tells clients to stay away (JUKEBOX, Retry-After).
@@ -54,8 +56,20 @@ func AckWithin(l time.Duration) time.Duration { return l }
 // at 280 KB/s.
 func ProgressWithin(l time.Duration) time.Duration { return 2 * l }
 
+// PushWithin is how long a node waits for a Push before it gives D up: the change may have to wait for the
+// lease of a third node.
+func PushWithin(l time.Duration) time.Duration { return 2 * l }
+
 // ReportEvery is the time between reports.
 func ReportEvery(l time.Duration) time.Duration { return l / 15 }
+
+// Quantum is how long a node that has waited for W may keep it against a recall, and after how long a pause of
+// its writers it gives way before. With half of the wait, two sites come to write for two thirds of the time,
+// whatever a handover costs on their links; and where nobody competes it is half a round trip.
+func Quantum(waited, most time.Duration) (length, idle time.Duration) {
+	length = min(waited/2, most)
+	return length, length / 8
+}
 
 // CallTimeout is when a call that waits for nobody is given up and made again.
 func CallTimeout(rtt time.Duration) time.Duration { return 3*rtt + 500*time.Millisecond }

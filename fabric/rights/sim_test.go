@@ -96,6 +96,7 @@ type sim struct {
 	reopened                 int           // sessions that outlived their process
 	peeked                   int           // publishes that left W where it was
 	revoked                  int           // W that was taken from who could not flush
+	survived                 int           // D that was held through a change of another
 	uses                     int           // instants at which a right was usable
 }
 
@@ -293,6 +294,10 @@ func (s *sim) step(e Event) {
 					n.step(Recalled{Recall: r})
 				}
 			})
+		case InvalidateEffect:
+			s.toNode(e.Session, func(n *simNode) { n.step(Invalidated{e.Invalidation}) })
+		case PushEffect:
+			s.toNode(e.Session, func(n *simNode) { n.step(Pushed{Push{Ino: e.Ino, Change: e.Change, Term: e.Term}}) })
 		case Expire:
 			if !s.expiring[e.Session] {
 				s.expiring[e.Session] = true
@@ -523,6 +528,8 @@ func (n *simNode) step(e HeldEvent) {
 		switch e := e.(type) {
 		case Give:
 			n.give(e)
+		case Suspend:
+			n.suspend(e.Invalidation)
 		case NewTerm:
 			id := n.id
 			s.after(s.between(time.Millisecond, 3*time.Second), func() { // kernels
@@ -535,6 +542,23 @@ func (n *simNode) step(e HeldEvent) {
 			})
 		}
 	}
+}
+
+// suspend answers an Invalidation when kernels have been told.
+func (n *simNode) suspend(v Invalidation) {
+	s, id, epoch := n.s, n.id, n.epoch
+	ack := Ack{Ino: v.Ino, Seq: v.Seq, Change: v.Change, Kept: []Right{0, D, D, D}[s.rng.IntN(4)]}
+	s.after(s.between(time.Millisecond, 200*time.Millisecond), func() {
+		if !n.alive || n.id != id || n.epoch != epoch {
+			return
+		}
+		delete(n.kernel, v.Ino)
+		s.send(func() {
+			if s.up {
+				s.step(Acked{Session: id, Epoch: epoch, Ack: ack})
+			}
+		})
+	})
 }
 
 // give carries out a recall: observers, flush, sometimes a publish that drops W, Ack.
@@ -606,7 +630,7 @@ func (n *simNode) give(e Give) {
 		}
 		// The hub may have granted W anew if it had asked for no more than a publish.
 		if e.Recall.Name == "" && s.rng.IntN(2) == 0 {
-			n.publish(e.Recall.Ino, still, answer)
+			n.publish(e.Recall, still, answer)
 			return
 		}
 		s.after(s.between(time.Millisecond, time.Second), answer)
@@ -657,8 +681,8 @@ func (n *simNode) stuck(r Recall, still func(func()) func(), answer func()) {
 
 // publish drops W by a command, sent until it is answered and carried out once; then comes the Ack.
 // One that was carried out is answered each time it comes (A33).
-func (n *simNode) publish(ino fabric.Ino, still func(func()) func(), answer func()) {
-	s, id, epoch := n.s, n.id, n.epoch
+func (n *simNode) publish(r Recall, still func(func()) func(), answer func()) {
+	s, id, epoch, ino := n.s, n.id, n.epoch, r.Ino
 	var proposed fabric.Term // the term of the last proposal: a new leader may not know of it
 	carried, done := false, false
 	reply := func() {
@@ -677,7 +701,7 @@ func (n *simNode) publish(ino fabric.Ino, still func(func()) func(), answer func
 		s.send(func() {
 			switch {
 			case !s.up || !s.live(id, epoch):
-			case carried:
+			case carried, s.term != r.Term: // a leader that has not recalled W may have granted it anew: it is left to the Ack
 				reply()
 			case proposed != s.term:
 				proposed = s.term
@@ -704,7 +728,7 @@ func (n *simNode) renew() {
 			return
 		}
 		s.step(Renewed{Session: id, Epoch: epoch, Dropped: dropped})
-		e := s.lease
+		e, received := s.lease, s.now
 		s.barrier(func() {
 			s.send(func() {
 				if !n.alive || n.id != id || n.epoch != epoch {
@@ -712,7 +736,7 @@ func (n *simNode) renew() {
 				}
 				switch e.Code {
 				case fabric.OK:
-					n.step(Leased{Sent: b0, Lease: e.Lease})
+					n.leased(Leased{Sent: b0, Lease: e.Lease}, received)
 				case fabric.Fenced:
 					n.start()
 				}
@@ -725,6 +749,17 @@ func (n *simNode) renew() {
 			s.step(Reconnected{Session: id, Epoch: epoch})
 		}
 	})
+}
+
+// leased checks the arithmetic of each renewal (A2, A4): in true time, what it adds to the lease ends before a
+// leader with the fastest clock could expire the session. That both meet by chance is too rare to wait for.
+func (n *simNode) leased(e Leased, received time.Duration) {
+	before := n.held.Until()
+	n.step(e)
+	expiry := received + time.Duration(float64(ExpireAfter(DefaultLease))/(1+1.0/rhoInverse))
+	if until := n.held.Until(); until > before && until > n.clock.at(expiry) {
+		n.s.t.Fatalf("seed %d at %v: the lease of node %d outlasts its session by %v", n.s.seed, n.s.now, n.name, until.Sub(n.clock.at(expiry)))
+	}
 }
 
 func (n *simNode) acquire(w Want) {
@@ -816,7 +851,11 @@ func (s *sim) checkChange(id fabric.SessionID, marks []Mark) {
 				s.t.Fatalf("seed %d at %v: a kernel at node %d shows %d while a change of %x commits", s.seed, s.now, n.name, m.Ino, id[:3])
 			}
 			for _, r := range []Right{R, D, W} {
-				if n.held.Valid(n.clock.at(s.now), m.Ino, r) {
+				switch {
+				case !n.held.Valid(n.clock.at(s.now), m.Ino, r):
+				case r == D && m.Names != nil && n.held.NameSuspended(m.Ino, m.Names[0]):
+					s.survived++
+				default:
 					s.t.Fatalf("seed %d at %v: node %d uses %s on %d while a change of %x commits", s.seed, s.now, n.name, showRight(r), m.Ino, id[:3])
 				}
 			}
@@ -833,6 +872,9 @@ func (s *sim) check() {
 				continue
 			}
 			now := n.clock.at(s.now)
+			if n.held.Valid(now, ino, R) && s.overlooks(n, ino) {
+				s.t.Fatalf("seed %d at %v: node %d uses R on %d, which nobody would recall", s.seed, s.now, n.name, ino)
+			}
 			switch {
 			case n.held.Valid(now, ino, W):
 				if writer >= 0 {
@@ -849,6 +891,12 @@ func (s *sim) check() {
 			s.t.Fatalf("seed %d at %v: node %d uses W on %d, node %d R or D", s.seed, s.now, writer, ino, reader)
 		}
 	}
+}
+
+// overlooks says whether the leader would let an inode be changed now without asking a node.
+func (s *sim) overlooks(n *simNode, ino fabric.Ino) bool {
+	known := s.table.session(n.id, n.epoch)
+	return known != nil && known.named && s.table.Has(n.id, ino) == 0
 }
 
 func (s *sim) loop(every time.Duration, do func()) {
@@ -878,6 +926,14 @@ func (n *simNode) act() {
 	if n.held.Valid(n.clock.at(s.now), i, R) {
 		n.kernel[i] = n.held.Until() // a stat
 	}
+	if s.seed%4 == 1 && s.rng.IntN(8) > 0 { // names alone, mostly: D lives long enough to meet several changes
+		if s.rng.IntN(3) > 0 {
+			n.acquire(Want{Ino: i, Right: R | D})
+		} else {
+			n.change([]Mark{{Ino: i, Dir: true, Names: []string{"ab"[s.rng.IntN(2):]}}})
+		}
+		return
+	}
 	switch s.rng.IntN(8) {
 	case 0, 1, 2:
 		n.acquire(Want{Ino: ino(), Right: []Right{R, D, R | D}[s.rng.IntN(3)], Wait: s.rng.IntN(2) == 0})
@@ -904,7 +960,7 @@ func (n *simNode) act() {
 		}
 	default:
 		a, b := ino(), ino()
-		marks := []Mark{{Ino: a, Dir: true}}
+		marks := []Mark{{Ino: a, Dir: true, Names: [][]string{nil, {"a"}, {"b"}}[s.rng.IntN(3)]}}
 		if a != b {
 			marks = append(marks, Mark{Ino: b})
 		}
@@ -952,6 +1008,11 @@ func (s *sim) run() {
 	if st := s.table.Stats(); st.Waiting != 0 || st.Changes != 0 || len(s.grants) != 0 || len(s.proceeds) != 0 {
 		s.t.Errorf("seed %d: after healing something still waits: %+v", s.seed, st)
 	}
+	for _, n := range s.nodes {
+		if n.held != nil && len(n.held.suspended) > 0 {
+			s.t.Errorf("seed %d: after healing node %d has names suspended: %+v", s.seed, n.name, n.held.suspended)
+		}
+	}
 	if s.served == 0 || s.uses == 0 {
 		s.t.Errorf("seed %d: nothing happened: %d changes, %d uses", s.seed, s.served, s.uses)
 	}
@@ -993,16 +1054,16 @@ func TestSim(t *testing.T) {
 	for seed := range uint64(seeds) {
 		list = append(list, seed)
 	}
-	reopened, revoked := 0, 0
+	reopened, revoked, survived := 0, 0, 0
 	defer func() {
-		if !t.Failed() && (reopened == 0 || revoked == 0) {
-			t.Errorf("%d sessions were reopened, %d W revoked", reopened, revoked)
+		if !t.Failed() && (reopened == 0 || revoked == 0 || survived == 0) {
+			t.Errorf("%d sessions were reopened, %d W revoked, %d D kept", reopened, revoked, survived)
 		}
 	}()
 	for _, seed := range list {
 		s := newSim(t, seed)
 		s.run()
-		reopened, revoked = reopened+s.reopened, revoked+s.revoked
+		reopened, revoked, survived = reopened+s.reopened, revoked+s.revoked, survived+s.survived
 		if t.Failed() {
 			return
 		}

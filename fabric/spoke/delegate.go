@@ -84,13 +84,16 @@ func (v *view) takeDir(ctx context.Context, dir fabric.Ino) error {
 	s.mu.Lock()
 	s.refill()
 	d.private = d.private || dir != fabric.RootIno && d.count() <= 1 && a.Nlink == 2
-	numbered, has := d.numbered, s.exclusive(dir)
+	has := s.exclusive(dir)
 	s.mu.Unlock()
 	if !has {
 		if _, err := s.acquire(ctx, rights.Want{Ino: dir, Right: rights.R | rights.D | rights.W, Wait: true}); err != nil {
 			return err
 		}
 	}
+	s.mu.Lock()
+	numbered := d.numbered // until W came, others could make names
+	s.mu.Unlock()
 	var res []namespace.OpResult
 	if !numbered {
 		res, err = s.change(ctx, &namespace.NextCookie{Dir: dir})
@@ -99,7 +102,7 @@ func (v *view) takeDir(ctx context.Context, dir fabric.Ino) error {
 	defer s.mu.Unlock()
 	s.inUse(dir, s.deps.Boot())
 	s.backlog.wake() // to give it back in time
-	if len(res) > 0 && res[0].Code == fabric.OK {
+	if len(res) > 0 && res[0].Code == fabric.OK && s.exclusive(dir) {
 		d.next, d.numbered = max(d.next, res[0].Cookie), true // if D was lost meanwhile, d is not used any more
 	}
 	return err

@@ -26,6 +26,7 @@ type inode struct {
 	reads   uint64
 	used    uint64 // Spoke.clock at the last use
 	file    *file  // once it was written here
+	quantum quantum
 
 	native   bool   // a step made it, and W has been here ever since
 	conflict bool   // of a directory: a step in it may have been parked or left out, and no Sync has said so
@@ -40,6 +41,8 @@ type directory struct {
 	changes  uint64 // of our own
 	changed  uint64 // Spoke.answers at the last of them
 	used     uint64
+	since    uint64        // nothing in it was learnt before this iver of the directory
+	unused   int           // changes by others since the last use
 	next     fabric.Cookie // of the next entry, if numbered
 	numbered bool
 	// private: it was as good as empty when steps began in it. Only such a directory gets a dirty mark, since
@@ -51,7 +54,7 @@ type directory struct {
 }
 
 // entry is a name, or the knowledge that there is none (ino 0). ver is the directory's iver that
-// it was learnt at from a change of our own.
+// it was learnt at; 0 if from a listing.
 type entry struct {
 	ino    fabric.Ino
 	cookie fabric.Cookie
@@ -151,6 +154,7 @@ func (s *Spoke) grant(ss *session, g rights.Grant) bool {
 	}
 	for _, e := range s.stepLocked(ss, rights.Granted{Grant: g}) {
 		if _, ok := e.(rights.Accepted); ok {
+			s.beginQuantum(g)
 			return true
 		}
 	}
@@ -205,7 +209,8 @@ func (s *Spoke) stat(ctx context.Context, ino fabric.Ino) (fabric.Attr, error) {
 // before a change of a name in it that is on its way.
 func (s *Spoke) attributes(ctx context.Context, ino fabric.Ino, exact bool) (fabric.Attr, error) {
 	s.mu.Lock()
-	if n := s.inodes[ino]; n != nil && n.alive() && s.flights.attrs[ino] == 0 && !(exact && s.flights.dirs[ino] > 0) && s.valid(ino, rights.R) {
+	if n := s.inodes[ino]; n != nil && n.alive() && s.flights.attrs[ino] == 0 && s.searchable(ino) &&
+		!(exact && (s.flights.dirs[ino] > 0 || s.sess.held.Suspended(ino))) {
 		s.clock++
 		n.used = s.clock
 		a := s.attrOf(n)
@@ -297,7 +302,7 @@ func (s *Spoke) openDir(ino fabric.Ino) *directory {
 	d := s.dirs[ino]
 	if d == nil {
 		// A change of our own that was answered before D came may be later than what came with D.
-		d = &directory{entries: map[string]entry{}, changed: s.answers}
+		d = &directory{entries: map[string]entry{}, changed: s.answers, since: s.sess.ivers.newest(ino)}
 		s.dirs[ino] = d
 	}
 	s.clock++
@@ -312,7 +317,7 @@ func (s *Spoke) dir(ino fabric.Ino) *directory {
 		return nil
 	}
 	s.clock++
-	d.used = s.clock
+	d.used, d.unused = s.clock, 0
 	return d
 }
 
@@ -332,12 +337,12 @@ func (s *Spoke) lookup(ctx context.Context, dir fabric.Ino, name string) (fabric
 		return s.snapshots(ctx, dir)
 	}
 	s.mu.Lock()
-	if d := s.dir(dir); d != nil && s.flights.names[touched{dir, name}] == 0 {
+	if d := s.dir(dir); d != nil && !s.changing(dir, name) {
 		e, ok := d.entries[name]
 		if ok && e.ino != 0 {
 			s.mu.Unlock()
 			a, err := s.stat(ctx, e.ino)
-			if err != nil && fabric.CodeOf(err) != fabric.Stale || err == nil && s.named(dir, name, e.ino) {
+			if err != nil && fabric.CodeOf(err) != fabric.Stale || err == nil && s.named(dir, name, e) {
 				return a, err
 			}
 		} else if ok || d.complete {
@@ -366,11 +371,11 @@ func (s *Spoke) lookup(ctx context.Context, dir fabric.Ino, name string) (fabric
 
 // named says whether a directory is still known to have an inode under a name. If not, attributes that were
 // asked for meanwhile may be from after a change that took the name away.
-func (s *Spoke) named(dir fabric.Ino, name string, ino fabric.Ino) bool {
+func (s *Spoke) named(dir fabric.Ino, name string, e entry) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	d := s.dir(dir)
-	return d != nil && d.entries[name].ino == ino
+	return d != nil && d.entries[name].ino == e.ino && d.entries[name].cookie == e.cookie && !s.changing(dir, name)
 }
 
 // firstBytes is how much of a file comes with the lookup of a name that no listing brought: who
@@ -400,10 +405,16 @@ func (s *Spoke) find(ctx context.Context, dir fabric.Ino, path []string, want in
 				s.openDir(g.Ino)
 			}
 		}
+		last := &found[len(found)-1].Inode
+		links := last.Nlink
 		if ss == s.sess {
 			s.learnFound(ss, found, asked)
 		}
+		torn := last.Type != fabric.TypeDir && last.Nlink != links && s.answers != asked
 		s.mu.Unlock()
+		if torn { // the name is from before a change of our own, the attributes from after it: ask again
+			return nil, fabric.Unavailable
+		}
 		for i := range found {
 			for _, b := range found[i].Blobs {
 				if err := s.cache.Take(b); err != nil {
@@ -422,7 +433,7 @@ func (s *Spoke) learnFound(ss *session, found []namespace.Found, asked uint64) {
 	for i := range found {
 		f := &found[i]
 		if d := s.dir(f.Dir); d != nil && current && f.Name != fabric.SnapshotDir && d.changed <= asked {
-			d.set(f.Name, entry{ino: f.Inode.Ino, cookie: f.Cookie})
+			d.set(f.Name, entry{ino: f.Inode.Ino, cookie: f.Cookie, ver: found[i-1].Inode.Iver})
 		}
 		if f.Inode.Ino != 0 {
 			current = ss.ivers.current(&f.Inode.Attr)

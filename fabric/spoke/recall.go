@@ -23,7 +23,11 @@ func (s *Spoke) events(ss *session) {
 			pause = 0
 			switch m := m.(type) {
 			case *rights.Recall:
-				s.recall(ss, *m)
+				s.recalled(ss, *m)
+			case *rights.Invalidation:
+				s.step(ss, rights.Invalidated{Invalidation: *m})
+			case *rights.Push:
+				s.step(ss, rights.Pushed{Push: *m})
 			case *rights.Plea:
 				s.wanted(ss, m, donations)
 			case *rights.Turn:

@@ -26,6 +26,9 @@ type Config struct {
 	// Linger is how long a write waits for more before it is flushed, unless it is synced, closed
 	// or recalled; a change of names waits a twentieth of it. Default 1 s.
 	Linger time.Duration
+	// Quantum is the longest that W is kept for writers here while another site waits; far below the lease.
+	// Default 1 s; negative: it is given back at once.
+	Quantum time.Duration
 	// Flushes bounds the files cut at once. Default 8.
 	Flushes int
 	// UploadBatch is how many stored bytes are cut before they are uploaded. Default 15.5 MiB: the
@@ -41,11 +44,16 @@ type Config struct {
 	Quiet time.Duration
 	// ReadAhead is the most that is fetched ahead of a sequential reader, in bytes. Default 16 MiB.
 	ReadAhead int64
+	// Prefetch bounds the bytes that are being fetched before they are asked for. Default 256 MiB.
+	Prefetch int64
 	// Ahead is how many of the next files of a listing are fetched when files are opened in its
 	// order. Default 64; negative: none.
 	Ahead int
 	// Nodes bounds the manifest nodes kept in memory. Default 4096.
 	Nodes int
+	// IdleDeltas is how many changes by others a directory that is not used here is kept through, and one more
+	// for each Page of it. Default 8: each costs the writer a round trip to this node.
+	IdleDeltas int
 	// Page is how many entries are asked for at a time. Default 512.
 	Page int
 	// FullWait is how long a writer waits on a full journal while no flush progresses. Default 10 s (A25).
@@ -73,14 +81,21 @@ func (c Config) WithDefaults() Config {
 	set(&c.Bundles, 4)
 	set(&c.Ahead, 64)
 	set(&c.Nodes, 4096)
+	set(&c.IdleDeltas, 8)
 	set(&c.Page, 512)
 	set(&c.Backlog, 1<<20)
 	c.Idle, c.Shared = cmp.Or(c.Idle, 5*time.Second), cmp.Or(c.Shared, time.Minute)
 	if c.Quiet == 0 {
 		c.Quiet = 500 * time.Millisecond
 	}
+	if c.Quantum == 0 {
+		c.Quantum = time.Second
+	}
 	if c.Linger == 0 {
 		c.Linger = time.Second
+	}
+	if c.Prefetch == 0 {
+		c.Prefetch = 256 << 20
 	}
 	if c.ReadAhead == 0 {
 		c.ReadAhead = 16 << 20
@@ -146,7 +161,6 @@ type Spoke struct {
 	flights  flights
 	credits  credits
 	locks    *locks // of the session
-	walk     walks
 
 	backlog   backlog
 	marks     map[fabric.Ino]*mark
@@ -160,6 +174,7 @@ type Spoke struct {
 	inlining chan struct{} // the same for files so small that they are not cut
 	gather   *gather
 	ahead    chan aheadOf
+	prefetch *prefetcher
 	asked    atomic.Int64 // bytes that clients have read
 	taken    atomic.Int64 // batches of blobs that the hub has taken or had: flushes progress
 }
@@ -176,7 +191,7 @@ func New(ctx context.Context, cfg Config, deps Deps) (*Spoke, error) {
 		marks: map[fabric.Ino]*mark{}, delegated: map[fabric.Ino]fabric.Instant{}, inlining: make(chan struct{}, 4*publishSlots),
 	}
 	s.flushing = make(chan struct{}, s.cfg.Flushes)
-	s.gather = newGather(s)
+	s.gather, s.prefetch = newGather(s), newPrefetcher(&s.cfg)
 	s.nodes.limit = s.cfg.Nodes
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	old, err := deps.Tickets.Load()

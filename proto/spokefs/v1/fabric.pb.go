@@ -1513,14 +1513,227 @@ func (x *Recall) GetName() []byte {
 	return nil
 }
 
+type Invalidation struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Ino           uint64                 `protobuf:"varint,1,opt,name=ino,proto3" json:"ino,omitempty"`
+	Names         [][]byte               `protobuf:"bytes,2,rep,name=names,proto3" json:"names,omitempty"`
+	Change        uint64                 `protobuf:"varint,3,opt,name=change,proto3" json:"change,omitempty"`
+	Seq           uint64                 `protobuf:"varint,4,opt,name=seq,proto3" json:"seq,omitempty"`
+	Term          uint64                 `protobuf:"varint,5,opt,name=term,proto3" json:"term,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Invalidation) Reset() {
+	*x = Invalidation{}
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Invalidation) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Invalidation) ProtoMessage() {}
+
+func (x *Invalidation) ProtoReflect() protoreflect.Message {
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Invalidation.ProtoReflect.Descriptor instead.
+func (*Invalidation) Descriptor() ([]byte, []int) {
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *Invalidation) GetIno() uint64 {
+	if x != nil {
+		return x.Ino
+	}
+	return 0
+}
+
+func (x *Invalidation) GetNames() [][]byte {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
+func (x *Invalidation) GetChange() uint64 {
+	if x != nil {
+		return x.Change
+	}
+	return 0
+}
+
+func (x *Invalidation) GetSeq() uint64 {
+	if x != nil {
+		return x.Seq
+	}
+	return 0
+}
+
+func (x *Invalidation) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+type Dentry struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          []byte                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Ino           uint64                 `protobuf:"varint,2,opt,name=ino,proto3" json:"ino,omitempty"` // 0: there is none
+	Cookie        uint64                 `protobuf:"varint,3,opt,name=cookie,proto3" json:"cookie,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Dentry) Reset() {
+	*x = Dentry{}
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Dentry) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Dentry) ProtoMessage() {}
+
+func (x *Dentry) ProtoReflect() protoreflect.Message {
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Dentry.ProtoReflect.Descriptor instead.
+func (*Dentry) Descriptor() ([]byte, []int) {
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *Dentry) GetName() []byte {
+	if x != nil {
+		return x.Name
+	}
+	return nil
+}
+
+func (x *Dentry) GetIno() uint64 {
+	if x != nil {
+		return x.Ino
+	}
+	return 0
+}
+
+func (x *Dentry) GetCookie() uint64 {
+	if x != nil {
+		return x.Cookie
+	}
+	return 0
+}
+
+type Push struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Ino           uint64                 `protobuf:"varint,1,opt,name=ino,proto3" json:"ino,omitempty"`
+	Change        uint64                 `protobuf:"varint,2,opt,name=change,proto3" json:"change,omitempty"`
+	Term          uint64                 `protobuf:"varint,3,opt,name=term,proto3" json:"term,omitempty"`
+	Dir           []byte                 `protobuf:"bytes,4,opt,name=dir,proto3" json:"dir,omitempty"` // an inode with its attributes alone
+	Entries       []*Dentry              `protobuf:"bytes,5,rep,name=entries,proto3" json:"entries,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Push) Reset() {
+	*x = Push{}
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Push) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Push) ProtoMessage() {}
+
+func (x *Push) ProtoReflect() protoreflect.Message {
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Push.ProtoReflect.Descriptor instead.
+func (*Push) Descriptor() ([]byte, []int) {
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{30}
+}
+
+func (x *Push) GetIno() uint64 {
+	if x != nil {
+		return x.Ino
+	}
+	return 0
+}
+
+func (x *Push) GetChange() uint64 {
+	if x != nil {
+		return x.Change
+	}
+	return 0
+}
+
+func (x *Push) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+func (x *Push) GetDir() []byte {
+	if x != nil {
+		return x.Dir
+	}
+	return nil
+}
+
+func (x *Push) GetEntries() []*Dentry {
+	if x != nil {
+		return x.Entries
+	}
+	return nil
+}
+
 type Event struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Message:
 	//
 	//	*Event_Recall
 	//	*Event_Waiting
-	//	*Event_Push
 	//	*Event_Turn
+	//	*Event_Invalidation
+	//	*Event_Push
 	//	*Event_Plea
 	Message       isEvent_Message `protobuf_oneof:"message"`
 	unknownFields protoimpl.UnknownFields
@@ -1529,7 +1742,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[28]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1541,7 +1754,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[28]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1554,7 +1767,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{28}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Event) GetMessage() isEvent_Message {
@@ -1582,19 +1795,28 @@ func (x *Event) GetWaiting() uint64 {
 	return 0
 }
 
-func (x *Event) GetPush() uint64 {
-	if x != nil {
-		if x, ok := x.Message.(*Event_Push); ok {
-			return x.Push
-		}
-	}
-	return 0
-}
-
 func (x *Event) GetTurn() *Turn {
 	if x != nil {
 		if x, ok := x.Message.(*Event_Turn); ok {
 			return x.Turn
+		}
+	}
+	return nil
+}
+
+func (x *Event) GetInvalidation() *Invalidation {
+	if x != nil {
+		if x, ok := x.Message.(*Event_Invalidation); ok {
+			return x.Invalidation
+		}
+	}
+	return nil
+}
+
+func (x *Event) GetPush() *Push {
+	if x != nil {
+		if x, ok := x.Message.(*Event_Push); ok {
+			return x.Push
 		}
 	}
 	return nil
@@ -1621,12 +1843,16 @@ type Event_Waiting struct {
 	Waiting uint64 `protobuf:"varint,2,opt,name=waiting,proto3,oneof"` // inode
 }
 
-type Event_Push struct {
-	Push uint64 `protobuf:"varint,3,opt,name=push,proto3,oneof"` // reserved
-}
-
 type Event_Turn struct {
 	Turn *Turn `protobuf:"bytes,4,opt,name=turn,proto3,oneof"`
+}
+
+type Event_Invalidation struct {
+	Invalidation *Invalidation `protobuf:"bytes,5,opt,name=invalidation,proto3,oneof"`
+}
+
+type Event_Push struct {
+	Push *Push `protobuf:"bytes,6,opt,name=push,proto3,oneof"`
 }
 
 type Event_Plea struct {
@@ -1637,9 +1863,11 @@ func (*Event_Recall) isEvent_Message() {}
 
 func (*Event_Waiting) isEvent_Message() {}
 
-func (*Event_Push) isEvent_Message() {}
-
 func (*Event_Turn) isEvent_Message() {}
+
+func (*Event_Invalidation) isEvent_Message() {}
+
+func (*Event_Push) isEvent_Message() {}
 
 func (*Event_Plea) isEvent_Message() {}
 
@@ -1656,7 +1884,7 @@ type Lock struct {
 
 func (x *Lock) Reset() {
 	*x = Lock{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[29]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1668,7 +1896,7 @@ func (x *Lock) String() string {
 func (*Lock) ProtoMessage() {}
 
 func (x *Lock) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[29]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1681,7 +1909,7 @@ func (x *Lock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lock.ProtoReflect.Descriptor instead.
 func (*Lock) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{29}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Lock) GetKind() uint32 {
@@ -1729,7 +1957,7 @@ type AwaitRequest struct {
 
 func (x *AwaitRequest) Reset() {
 	*x = AwaitRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[30]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1741,7 +1969,7 @@ func (x *AwaitRequest) String() string {
 func (*AwaitRequest) ProtoMessage() {}
 
 func (x *AwaitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[30]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1754,7 +1982,7 @@ func (x *AwaitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitRequest.ProtoReflect.Descriptor instead.
 func (*AwaitRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{30}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *AwaitRequest) GetIno() uint64 {
@@ -1782,7 +2010,7 @@ type Turn struct {
 
 func (x *Turn) Reset() {
 	*x = Turn{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[31]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1794,7 +2022,7 @@ func (x *Turn) String() string {
 func (*Turn) ProtoMessage() {}
 
 func (x *Turn) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[31]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1807,7 +2035,7 @@ func (x *Turn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Turn.ProtoReflect.Descriptor instead.
 func (*Turn) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{31}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Turn) GetIno() uint64 {
@@ -1838,13 +2066,14 @@ type Ack struct {
 	Kept          uint32                 `protobuf:"varint,3,opt,name=kept,proto3" json:"kept,omitempty"`
 	Open          bool                   `protobuf:"varint,4,opt,name=open,proto3" json:"open,omitempty"`
 	Left          int64                  `protobuf:"varint,5,opt,name=left,proto3" json:"left,omitempty"`
+	Change        uint64                 `protobuf:"varint,6,opt,name=change,proto3" json:"change,omitempty"` // of the Invalidation that it answers
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[32]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1856,7 +2085,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[32]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1869,7 +2098,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{32}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Ack) GetIno() uint64 {
@@ -1907,6 +2136,13 @@ func (x *Ack) GetLeft() int64 {
 	return 0
 }
 
+func (x *Ack) GetChange() uint64 {
+	if x != nil {
+		return x.Change
+	}
+	return 0
+}
+
 type AckRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Acks          []*Ack                 `protobuf:"bytes,1,rep,name=acks,proto3" json:"acks,omitempty"`
@@ -1916,7 +2152,7 @@ type AckRequest struct {
 
 func (x *AckRequest) Reset() {
 	*x = AckRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[33]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1928,7 +2164,7 @@ func (x *AckRequest) String() string {
 func (*AckRequest) ProtoMessage() {}
 
 func (x *AckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[33]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1941,7 +2177,7 @@ func (x *AckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AckRequest.ProtoReflect.Descriptor instead.
 func (*AckRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{33}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *AckRequest) GetAcks() []*Ack {
@@ -1960,7 +2196,7 @@ type ApplyRequest struct {
 
 func (x *ApplyRequest) Reset() {
 	*x = ApplyRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[34]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1972,7 +2208,7 @@ func (x *ApplyRequest) String() string {
 func (*ApplyRequest) ProtoMessage() {}
 
 func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[34]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1985,7 +2221,7 @@ func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyRequest.ProtoReflect.Descriptor instead.
 func (*ApplyRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{34}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ApplyRequest) GetCommand() []byte {
@@ -2005,7 +2241,7 @@ type ApplyReply struct {
 
 func (x *ApplyReply) Reset() {
 	*x = ApplyReply{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[35]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2017,7 +2253,7 @@ func (x *ApplyReply) String() string {
 func (*ApplyReply) ProtoMessage() {}
 
 func (x *ApplyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[35]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2030,7 +2266,7 @@ func (x *ApplyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyReply.ProtoReflect.Descriptor instead.
 func (*ApplyReply) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{35}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ApplyReply) GetGrants() []*Grant {
@@ -2056,7 +2292,7 @@ type StatFSRequest struct {
 
 func (x *StatFSRequest) Reset() {
 	*x = StatFSRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[36]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2068,7 +2304,7 @@ func (x *StatFSRequest) String() string {
 func (*StatFSRequest) ProtoMessage() {}
 
 func (x *StatFSRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[36]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2081,7 +2317,7 @@ func (x *StatFSRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatFSRequest.ProtoReflect.Descriptor instead.
 func (*StatFSRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{36}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *StatFSRequest) GetDir() uint64 {
@@ -2103,7 +2339,7 @@ type StatFSReply struct {
 
 func (x *StatFSReply) Reset() {
 	*x = StatFSReply{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[37]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2115,7 +2351,7 @@ func (x *StatFSReply) String() string {
 func (*StatFSReply) ProtoMessage() {}
 
 func (x *StatFSReply) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[37]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2128,7 +2364,7 @@ func (x *StatFSReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatFSReply.ProtoReflect.Descriptor instead.
 func (*StatFSReply) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{37}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *StatFSReply) GetBytes() int64 {
@@ -2167,7 +2403,7 @@ type CloseRequest struct {
 
 func (x *CloseRequest) Reset() {
 	*x = CloseRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[38]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2179,7 +2415,7 @@ func (x *CloseRequest) String() string {
 func (*CloseRequest) ProtoMessage() {}
 
 func (x *CloseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[38]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2192,7 +2428,7 @@ func (x *CloseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseRequest.ProtoReflect.Descriptor instead.
 func (*CloseRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{38}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{41}
 }
 
 type FetchRequest struct {
@@ -2205,7 +2441,7 @@ type FetchRequest struct {
 
 func (x *FetchRequest) Reset() {
 	*x = FetchRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[39]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2217,7 +2453,7 @@ func (x *FetchRequest) String() string {
 func (*FetchRequest) ProtoMessage() {}
 
 func (x *FetchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[39]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2230,7 +2466,7 @@ func (x *FetchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchRequest.ProtoReflect.Descriptor instead.
 func (*FetchRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{39}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *FetchRequest) GetClass() uint32 {
@@ -2259,7 +2495,7 @@ type FetchRangeRequest struct {
 
 func (x *FetchRangeRequest) Reset() {
 	*x = FetchRangeRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[40]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2271,7 +2507,7 @@ func (x *FetchRangeRequest) String() string {
 func (*FetchRangeRequest) ProtoMessage() {}
 
 func (x *FetchRangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[40]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2284,7 +2520,7 @@ func (x *FetchRangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchRangeRequest.ProtoReflect.Descriptor instead.
 func (*FetchRangeRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{40}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *FetchRangeRequest) GetClass() uint32 {
@@ -2329,7 +2565,7 @@ type Frame struct {
 
 func (x *Frame) Reset() {
 	*x = Frame{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[41]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2341,7 +2577,7 @@ func (x *Frame) String() string {
 func (*Frame) ProtoMessage() {}
 
 func (x *Frame) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[41]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2354,7 +2590,7 @@ func (x *Frame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Frame.ProtoReflect.Descriptor instead.
 func (*Frame) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{41}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Frame) GetRef() []byte {
@@ -2403,7 +2639,7 @@ type PutFrame struct {
 
 func (x *PutFrame) Reset() {
 	*x = PutFrame{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[42]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2415,7 +2651,7 @@ func (x *PutFrame) String() string {
 func (*PutFrame) ProtoMessage() {}
 
 func (x *PutFrame) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[42]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2428,7 +2664,7 @@ func (x *PutFrame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutFrame.ProtoReflect.Descriptor instead.
 func (*PutFrame) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{42}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *PutFrame) GetClass() uint32 {
@@ -2461,7 +2697,7 @@ type MissingRequest struct {
 
 func (x *MissingRequest) Reset() {
 	*x = MissingRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[43]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2473,7 +2709,7 @@ func (x *MissingRequest) String() string {
 func (*MissingRequest) ProtoMessage() {}
 
 func (x *MissingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[43]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2486,7 +2722,7 @@ func (x *MissingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingRequest.ProtoReflect.Descriptor instead.
 func (*MissingRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{43}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *MissingRequest) GetRefs() []byte {
@@ -2505,7 +2741,7 @@ type MissingReply struct {
 
 func (x *MissingReply) Reset() {
 	*x = MissingReply{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[44]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2517,7 +2753,7 @@ func (x *MissingReply) String() string {
 func (*MissingReply) ProtoMessage() {}
 
 func (x *MissingReply) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[44]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2530,7 +2766,7 @@ func (x *MissingReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingReply.ProtoReflect.Descriptor instead.
 func (*MissingReply) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{44}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *MissingReply) GetRefs() []byte {
@@ -2634,14 +2870,31 @@ const file_spokefs_v1_fabric_proto_rawDesc = "" +
 	"\x04kind\x18\x02 \x01(\rR\x04kind\x12\x10\n" +
 	"\x03seq\x18\x03 \x01(\x04R\x03seq\x12\x12\n" +
 	"\x04term\x18\x04 \x01(\x04R\x04term\x12\x12\n" +
-	"\x04name\x18\x05 \x01(\fR\x04name\"\xb0\x01\n" +
+	"\x04name\x18\x05 \x01(\fR\x04name\"t\n" +
+	"\fInvalidation\x12\x10\n" +
+	"\x03ino\x18\x01 \x01(\x04R\x03ino\x12\x14\n" +
+	"\x05names\x18\x02 \x03(\fR\x05names\x12\x16\n" +
+	"\x06change\x18\x03 \x01(\x04R\x06change\x12\x10\n" +
+	"\x03seq\x18\x04 \x01(\x04R\x03seq\x12\x12\n" +
+	"\x04term\x18\x05 \x01(\x04R\x04term\"F\n" +
+	"\x06Dentry\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\fR\x04name\x12\x10\n" +
+	"\x03ino\x18\x02 \x01(\x04R\x03ino\x12\x16\n" +
+	"\x06cookie\x18\x03 \x01(\x04R\x06cookie\"\x84\x01\n" +
+	"\x04Push\x12\x10\n" +
+	"\x03ino\x18\x01 \x01(\x04R\x03ino\x12\x16\n" +
+	"\x06change\x18\x02 \x01(\x04R\x06change\x12\x12\n" +
+	"\x04term\x18\x03 \x01(\x04R\x04term\x12\x10\n" +
+	"\x03dir\x18\x04 \x01(\fR\x03dir\x12,\n" +
+	"\aentries\x18\x05 \x03(\v2\x12.spokefs.v1.DentryR\aentries\"\x88\x02\n" +
 	"\x05Event\x12,\n" +
 	"\x06recall\x18\x01 \x01(\v2\x12.spokefs.v1.RecallH\x00R\x06recall\x12\x1a\n" +
-	"\awaiting\x18\x02 \x01(\x04H\x00R\awaiting\x12\x14\n" +
-	"\x04push\x18\x03 \x01(\x04H\x00R\x04push\x12&\n" +
-	"\x04turn\x18\x04 \x01(\v2\x10.spokefs.v1.TurnH\x00R\x04turn\x12\x14\n" +
+	"\awaiting\x18\x02 \x01(\x04H\x00R\awaiting\x12&\n" +
+	"\x04turn\x18\x04 \x01(\v2\x10.spokefs.v1.TurnH\x00R\x04turn\x12>\n" +
+	"\finvalidation\x18\x05 \x01(\v2\x18.spokefs.v1.InvalidationH\x00R\finvalidation\x12&\n" +
+	"\x04push\x18\x06 \x01(\v2\x10.spokefs.v1.PushH\x00R\x04push\x12\x14\n" +
 	"\x04plea\x18\t \x01(\fH\x00R\x04pleaB\t\n" +
-	"\amessage\"v\n" +
+	"\amessageJ\x04\b\x03\x10\x04\"v\n" +
 	"\x04Lock\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\rR\x04kind\x12\x1c\n" +
 	"\texclusive\x18\x02 \x01(\bR\texclusive\x12\x14\n" +
@@ -2654,13 +2907,14 @@ const file_spokefs_v1_fabric_proto_rawDesc = "" +
 	"\x04Turn\x12\x10\n" +
 	"\x03ino\x18\x01 \x01(\x04R\x03ino\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\rR\x04kind\x12\x14\n" +
-	"\x05owner\x18\x03 \x01(\x04R\x05owner\"e\n" +
+	"\x05owner\x18\x03 \x01(\x04R\x05owner\"}\n" +
 	"\x03Ack\x12\x10\n" +
 	"\x03ino\x18\x01 \x01(\x04R\x03ino\x12\x10\n" +
 	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12\x12\n" +
 	"\x04kept\x18\x03 \x01(\rR\x04kept\x12\x12\n" +
 	"\x04open\x18\x04 \x01(\bR\x04open\x12\x12\n" +
-	"\x04left\x18\x05 \x01(\x03R\x04left\"1\n" +
+	"\x04left\x18\x05 \x01(\x03R\x04left\x12\x16\n" +
+	"\x06change\x18\x06 \x01(\x04R\x06change\"1\n" +
 	"\n" +
 	"AckRequest\x12#\n" +
 	"\x04acks\x18\x01 \x03(\v2\x0f.spokefs.v1.AckR\x04acks\"(\n" +
@@ -2740,7 +2994,7 @@ func file_spokefs_v1_fabric_proto_rawDescGZIP() []byte {
 	return file_spokefs_v1_fabric_proto_rawDescData
 }
 
-var file_spokefs_v1_fabric_proto_msgTypes = make([]protoimpl.MessageInfo, 45)
+var file_spokefs_v1_fabric_proto_msgTypes = make([]protoimpl.MessageInfo, 48)
 var file_spokefs_v1_fabric_proto_goTypes = []any{
 	(*Problem)(nil),           // 0: spokefs.v1.Problem
 	(*Empty)(nil),             // 1: spokefs.v1.Empty
@@ -2770,23 +3024,26 @@ var file_spokefs_v1_fabric_proto_goTypes = []any{
 	(*ReleaseRequest)(nil),    // 25: spokefs.v1.ReleaseRequest
 	(*EventsRequest)(nil),     // 26: spokefs.v1.EventsRequest
 	(*Recall)(nil),            // 27: spokefs.v1.Recall
-	(*Event)(nil),             // 28: spokefs.v1.Event
-	(*Lock)(nil),              // 29: spokefs.v1.Lock
-	(*AwaitRequest)(nil),      // 30: spokefs.v1.AwaitRequest
-	(*Turn)(nil),              // 31: spokefs.v1.Turn
-	(*Ack)(nil),               // 32: spokefs.v1.Ack
-	(*AckRequest)(nil),        // 33: spokefs.v1.AckRequest
-	(*ApplyRequest)(nil),      // 34: spokefs.v1.ApplyRequest
-	(*ApplyReply)(nil),        // 35: spokefs.v1.ApplyReply
-	(*StatFSRequest)(nil),     // 36: spokefs.v1.StatFSRequest
-	(*StatFSReply)(nil),       // 37: spokefs.v1.StatFSReply
-	(*CloseRequest)(nil),      // 38: spokefs.v1.CloseRequest
-	(*FetchRequest)(nil),      // 39: spokefs.v1.FetchRequest
-	(*FetchRangeRequest)(nil), // 40: spokefs.v1.FetchRangeRequest
-	(*Frame)(nil),             // 41: spokefs.v1.Frame
-	(*PutFrame)(nil),          // 42: spokefs.v1.PutFrame
-	(*MissingRequest)(nil),    // 43: spokefs.v1.MissingRequest
-	(*MissingReply)(nil),      // 44: spokefs.v1.MissingReply
+	(*Invalidation)(nil),      // 28: spokefs.v1.Invalidation
+	(*Dentry)(nil),            // 29: spokefs.v1.Dentry
+	(*Push)(nil),              // 30: spokefs.v1.Push
+	(*Event)(nil),             // 31: spokefs.v1.Event
+	(*Lock)(nil),              // 32: spokefs.v1.Lock
+	(*AwaitRequest)(nil),      // 33: spokefs.v1.AwaitRequest
+	(*Turn)(nil),              // 34: spokefs.v1.Turn
+	(*Ack)(nil),               // 35: spokefs.v1.Ack
+	(*AckRequest)(nil),        // 36: spokefs.v1.AckRequest
+	(*ApplyRequest)(nil),      // 37: spokefs.v1.ApplyRequest
+	(*ApplyReply)(nil),        // 38: spokefs.v1.ApplyReply
+	(*StatFSRequest)(nil),     // 39: spokefs.v1.StatFSRequest
+	(*StatFSReply)(nil),       // 40: spokefs.v1.StatFSReply
+	(*CloseRequest)(nil),      // 41: spokefs.v1.CloseRequest
+	(*FetchRequest)(nil),      // 42: spokefs.v1.FetchRequest
+	(*FetchRangeRequest)(nil), // 43: spokefs.v1.FetchRangeRequest
+	(*Frame)(nil),             // 44: spokefs.v1.Frame
+	(*PutFrame)(nil),          // 45: spokefs.v1.PutFrame
+	(*MissingRequest)(nil),    // 46: spokefs.v1.MissingRequest
+	(*MissingReply)(nil),      // 47: spokefs.v1.MissingReply
 }
 var file_spokefs_v1_fabric_proto_depIdxs = []int32{
 	13, // 0: spokefs.v1.ConnectReply.lease:type_name -> spokefs.v1.Lease
@@ -2795,61 +3052,64 @@ var file_spokefs_v1_fabric_proto_depIdxs = []int32{
 	14, // 3: spokefs.v1.LookupReply.grants:type_name -> spokefs.v1.Grant
 	14, // 4: spokefs.v1.ListReply.grants:type_name -> spokefs.v1.Grant
 	14, // 5: spokefs.v1.ReleaseRequest.grants:type_name -> spokefs.v1.Grant
-	27, // 6: spokefs.v1.Event.recall:type_name -> spokefs.v1.Recall
-	31, // 7: spokefs.v1.Event.turn:type_name -> spokefs.v1.Turn
-	29, // 8: spokefs.v1.AwaitRequest.locks:type_name -> spokefs.v1.Lock
-	32, // 9: spokefs.v1.AckRequest.acks:type_name -> spokefs.v1.Ack
-	14, // 10: spokefs.v1.ApplyReply.grants:type_name -> spokefs.v1.Grant
-	41, // 11: spokefs.v1.PutFrame.blob:type_name -> spokefs.v1.Frame
-	2,  // 12: spokefs.v1.Fabric.Hello:input_type -> spokefs.v1.HelloRequest
-	4,  // 13: spokefs.v1.Fabric.Join:input_type -> spokefs.v1.JoinRequest
-	6,  // 14: spokefs.v1.Fabric.JoinHub:input_type -> spokefs.v1.JoinHubRequest
-	8,  // 15: spokefs.v1.Fabric.Site:input_type -> spokefs.v1.SiteRequest
-	10, // 16: spokefs.v1.Fabric.Connect:input_type -> spokefs.v1.ConnectRequest
-	12, // 17: spokefs.v1.Fabric.Resume:input_type -> spokefs.v1.ResumeRequest
-	16, // 18: spokefs.v1.Fabric.Renew:input_type -> spokefs.v1.RenewRequest
-	17, // 19: spokefs.v1.Fabric.Acquire:input_type -> spokefs.v1.AcquireRequest
-	19, // 20: spokefs.v1.Fabric.Lookup:input_type -> spokefs.v1.LookupRequest
-	21, // 21: spokefs.v1.Fabric.List:input_type -> spokefs.v1.ListRequest
-	23, // 22: spokefs.v1.Fabric.Peek:input_type -> spokefs.v1.PeekRequest
-	25, // 23: spokefs.v1.Fabric.Release:input_type -> spokefs.v1.ReleaseRequest
-	26, // 24: spokefs.v1.Fabric.Events:input_type -> spokefs.v1.EventsRequest
-	33, // 25: spokefs.v1.Fabric.Ack:input_type -> spokefs.v1.AckRequest
-	34, // 26: spokefs.v1.Fabric.Apply:input_type -> spokefs.v1.ApplyRequest
-	30, // 27: spokefs.v1.Fabric.Await:input_type -> spokefs.v1.AwaitRequest
-	36, // 28: spokefs.v1.Fabric.StatFS:input_type -> spokefs.v1.StatFSRequest
-	38, // 29: spokefs.v1.Fabric.Close:input_type -> spokefs.v1.CloseRequest
-	39, // 30: spokefs.v1.Chunks.Fetch:input_type -> spokefs.v1.FetchRequest
-	40, // 31: spokefs.v1.Chunks.FetchRange:input_type -> spokefs.v1.FetchRangeRequest
-	42, // 32: spokefs.v1.Chunks.Put:input_type -> spokefs.v1.PutFrame
-	43, // 33: spokefs.v1.Chunks.Missing:input_type -> spokefs.v1.MissingRequest
-	3,  // 34: spokefs.v1.Fabric.Hello:output_type -> spokefs.v1.HelloReply
-	5,  // 35: spokefs.v1.Fabric.Join:output_type -> spokefs.v1.JoinReply
-	7,  // 36: spokefs.v1.Fabric.JoinHub:output_type -> spokefs.v1.JoinHubReply
-	9,  // 37: spokefs.v1.Fabric.Site:output_type -> spokefs.v1.SiteReply
-	11, // 38: spokefs.v1.Fabric.Connect:output_type -> spokefs.v1.ConnectReply
-	1,  // 39: spokefs.v1.Fabric.Resume:output_type -> spokefs.v1.Empty
-	13, // 40: spokefs.v1.Fabric.Renew:output_type -> spokefs.v1.Lease
-	18, // 41: spokefs.v1.Fabric.Acquire:output_type -> spokefs.v1.AcquireReply
-	20, // 42: spokefs.v1.Fabric.Lookup:output_type -> spokefs.v1.LookupReply
-	22, // 43: spokefs.v1.Fabric.List:output_type -> spokefs.v1.ListReply
-	24, // 44: spokefs.v1.Fabric.Peek:output_type -> spokefs.v1.PeekReply
-	1,  // 45: spokefs.v1.Fabric.Release:output_type -> spokefs.v1.Empty
-	28, // 46: spokefs.v1.Fabric.Events:output_type -> spokefs.v1.Event
-	1,  // 47: spokefs.v1.Fabric.Ack:output_type -> spokefs.v1.Empty
-	35, // 48: spokefs.v1.Fabric.Apply:output_type -> spokefs.v1.ApplyReply
-	1,  // 49: spokefs.v1.Fabric.Await:output_type -> spokefs.v1.Empty
-	37, // 50: spokefs.v1.Fabric.StatFS:output_type -> spokefs.v1.StatFSReply
-	1,  // 51: spokefs.v1.Fabric.Close:output_type -> spokefs.v1.Empty
-	41, // 52: spokefs.v1.Chunks.Fetch:output_type -> spokefs.v1.Frame
-	41, // 53: spokefs.v1.Chunks.FetchRange:output_type -> spokefs.v1.Frame
-	1,  // 54: spokefs.v1.Chunks.Put:output_type -> spokefs.v1.Empty
-	44, // 55: spokefs.v1.Chunks.Missing:output_type -> spokefs.v1.MissingReply
-	34, // [34:56] is the sub-list for method output_type
-	12, // [12:34] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	29, // 6: spokefs.v1.Push.entries:type_name -> spokefs.v1.Dentry
+	27, // 7: spokefs.v1.Event.recall:type_name -> spokefs.v1.Recall
+	34, // 8: spokefs.v1.Event.turn:type_name -> spokefs.v1.Turn
+	28, // 9: spokefs.v1.Event.invalidation:type_name -> spokefs.v1.Invalidation
+	30, // 10: spokefs.v1.Event.push:type_name -> spokefs.v1.Push
+	32, // 11: spokefs.v1.AwaitRequest.locks:type_name -> spokefs.v1.Lock
+	35, // 12: spokefs.v1.AckRequest.acks:type_name -> spokefs.v1.Ack
+	14, // 13: spokefs.v1.ApplyReply.grants:type_name -> spokefs.v1.Grant
+	44, // 14: spokefs.v1.PutFrame.blob:type_name -> spokefs.v1.Frame
+	2,  // 15: spokefs.v1.Fabric.Hello:input_type -> spokefs.v1.HelloRequest
+	4,  // 16: spokefs.v1.Fabric.Join:input_type -> spokefs.v1.JoinRequest
+	6,  // 17: spokefs.v1.Fabric.JoinHub:input_type -> spokefs.v1.JoinHubRequest
+	8,  // 18: spokefs.v1.Fabric.Site:input_type -> spokefs.v1.SiteRequest
+	10, // 19: spokefs.v1.Fabric.Connect:input_type -> spokefs.v1.ConnectRequest
+	12, // 20: spokefs.v1.Fabric.Resume:input_type -> spokefs.v1.ResumeRequest
+	16, // 21: spokefs.v1.Fabric.Renew:input_type -> spokefs.v1.RenewRequest
+	17, // 22: spokefs.v1.Fabric.Acquire:input_type -> spokefs.v1.AcquireRequest
+	19, // 23: spokefs.v1.Fabric.Lookup:input_type -> spokefs.v1.LookupRequest
+	21, // 24: spokefs.v1.Fabric.List:input_type -> spokefs.v1.ListRequest
+	23, // 25: spokefs.v1.Fabric.Peek:input_type -> spokefs.v1.PeekRequest
+	25, // 26: spokefs.v1.Fabric.Release:input_type -> spokefs.v1.ReleaseRequest
+	26, // 27: spokefs.v1.Fabric.Events:input_type -> spokefs.v1.EventsRequest
+	36, // 28: spokefs.v1.Fabric.Ack:input_type -> spokefs.v1.AckRequest
+	37, // 29: spokefs.v1.Fabric.Apply:input_type -> spokefs.v1.ApplyRequest
+	33, // 30: spokefs.v1.Fabric.Await:input_type -> spokefs.v1.AwaitRequest
+	39, // 31: spokefs.v1.Fabric.StatFS:input_type -> spokefs.v1.StatFSRequest
+	41, // 32: spokefs.v1.Fabric.Close:input_type -> spokefs.v1.CloseRequest
+	42, // 33: spokefs.v1.Chunks.Fetch:input_type -> spokefs.v1.FetchRequest
+	43, // 34: spokefs.v1.Chunks.FetchRange:input_type -> spokefs.v1.FetchRangeRequest
+	45, // 35: spokefs.v1.Chunks.Put:input_type -> spokefs.v1.PutFrame
+	46, // 36: spokefs.v1.Chunks.Missing:input_type -> spokefs.v1.MissingRequest
+	3,  // 37: spokefs.v1.Fabric.Hello:output_type -> spokefs.v1.HelloReply
+	5,  // 38: spokefs.v1.Fabric.Join:output_type -> spokefs.v1.JoinReply
+	7,  // 39: spokefs.v1.Fabric.JoinHub:output_type -> spokefs.v1.JoinHubReply
+	9,  // 40: spokefs.v1.Fabric.Site:output_type -> spokefs.v1.SiteReply
+	11, // 41: spokefs.v1.Fabric.Connect:output_type -> spokefs.v1.ConnectReply
+	1,  // 42: spokefs.v1.Fabric.Resume:output_type -> spokefs.v1.Empty
+	13, // 43: spokefs.v1.Fabric.Renew:output_type -> spokefs.v1.Lease
+	18, // 44: spokefs.v1.Fabric.Acquire:output_type -> spokefs.v1.AcquireReply
+	20, // 45: spokefs.v1.Fabric.Lookup:output_type -> spokefs.v1.LookupReply
+	22, // 46: spokefs.v1.Fabric.List:output_type -> spokefs.v1.ListReply
+	24, // 47: spokefs.v1.Fabric.Peek:output_type -> spokefs.v1.PeekReply
+	1,  // 48: spokefs.v1.Fabric.Release:output_type -> spokefs.v1.Empty
+	31, // 49: spokefs.v1.Fabric.Events:output_type -> spokefs.v1.Event
+	1,  // 50: spokefs.v1.Fabric.Ack:output_type -> spokefs.v1.Empty
+	38, // 51: spokefs.v1.Fabric.Apply:output_type -> spokefs.v1.ApplyReply
+	1,  // 52: spokefs.v1.Fabric.Await:output_type -> spokefs.v1.Empty
+	40, // 53: spokefs.v1.Fabric.StatFS:output_type -> spokefs.v1.StatFSReply
+	1,  // 54: spokefs.v1.Fabric.Close:output_type -> spokefs.v1.Empty
+	44, // 55: spokefs.v1.Chunks.Fetch:output_type -> spokefs.v1.Frame
+	44, // 56: spokefs.v1.Chunks.FetchRange:output_type -> spokefs.v1.Frame
+	1,  // 57: spokefs.v1.Chunks.Put:output_type -> spokefs.v1.Empty
+	47, // 58: spokefs.v1.Chunks.Missing:output_type -> spokefs.v1.MissingReply
+	37, // [37:59] is the sub-list for method output_type
+	15, // [15:37] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_spokefs_v1_fabric_proto_init() }
@@ -2857,11 +3117,12 @@ func file_spokefs_v1_fabric_proto_init() {
 	if File_spokefs_v1_fabric_proto != nil {
 		return
 	}
-	file_spokefs_v1_fabric_proto_msgTypes[28].OneofWrappers = []any{
+	file_spokefs_v1_fabric_proto_msgTypes[31].OneofWrappers = []any{
 		(*Event_Recall)(nil),
 		(*Event_Waiting)(nil),
-		(*Event_Push)(nil),
 		(*Event_Turn)(nil),
+		(*Event_Invalidation)(nil),
+		(*Event_Push)(nil),
 		(*Event_Plea)(nil),
 	}
 	type x struct{}
@@ -2870,7 +3131,7 @@ func file_spokefs_v1_fabric_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_spokefs_v1_fabric_proto_rawDesc), len(file_spokefs_v1_fabric_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   45,
+			NumMessages:   48,
 			NumExtensions: 0,
 			NumServices:   2,
 		},
