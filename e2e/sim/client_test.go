@@ -154,9 +154,6 @@ func (c *client) begin(key string, in input) *event {
 // done notes how it ended. Answers of a process that has died did not reach anybody.
 func (c *client) done(p *process, e *event, out output, err error) {
 	e.lossAtEnd = c.node.loss()
-	if err == nil && c.manner == likeNFS && e.loss == e.lossAtEnd {
-		e.deferred = false
-	}
 	if p.spoke.Status().Steps == 0 {
 		now := time.Since(c.w.start)
 		defer c.namesDurable(p, now, e.loss)
@@ -164,6 +161,9 @@ func (c *client) done(p *process, e *event, out output, err error) {
 	c.w.history.mu.Lock()
 	defer c.w.history.mu.Unlock()
 	e.end, e.out = time.Since(c.w.start), out
+	if err == nil && c.manner == likeNFS && e.loss == e.lossAtEnd {
+		e.deferred = false
+	}
 	e.out.code = code(err)
 	switch e.out.code {
 	case fabric.OK, fabric.Exist, fabric.NotExist:
@@ -458,59 +458,4 @@ func (c *client) names(p *process, fs fabric.FS, d int) {
 		_, _, err = fs.Link(p.ctx, at.Ino, dir, name(b))
 		c.done(p, e, output{}, err)
 	}
-}
-
-// last syncs and reads everything at a node, as any other client would.
-func (w *world) last(c *client, n *node) error {
-	p, fs := c.at()
-	for _, f := range w.files {
-		if err := fs.Sync(p.ctx, f.ino); err != nil {
-			return err
-		}
-	}
-	for _, f := range w.files {
-		c.read(p, fs, f)
-	}
-	for i := range objects {
-		c.object(p, fs, i)
-	}
-	for i, tree := range w.trees() {
-		if i%len(w.nodes) != n.i {
-			continue
-		}
-		if err := c.visit(p, fs, tree); err != nil {
-			return err
-		}
-	}
-	return w.counted(p, fs)
-}
-
-// counted looks whether each record that was synced is in the log, and none twice (I3, I5).
-func (w *world) counted(p *process, fs fabric.FS) error {
-	h, err := fs.Open(p.ctx, w.log.ino, fabric.OpenRead)
-	if err != nil {
-		return err
-	}
-	defer h.Close(p.ctx)
-	data := make([]byte, 64<<10)
-	n, err := h.ReadAt(p.ctx, data, 0)
-	if err != nil {
-		return err
-	}
-	times := map[uint64]int{}
-	for at := 0; at+8 <= n; at += 8 {
-		times[binary.LittleEndian.Uint64(data[at:])]++
-	}
-	w.log.mu.Lock()
-	defer w.log.mu.Unlock()
-	for record, synced := range w.log.all {
-		if n := times[record]; n > 1 || synced && n == 0 {
-			w.fail("record %x, synced %v, is in the log %d times", record, synced, n)
-		}
-		delete(times, record)
-	}
-	if len(times) > 0 || n%8 != 0 {
-		w.fail("the log has %d bytes, and %d records that nobody wrote", n, len(times))
-	}
-	return nil
 }
