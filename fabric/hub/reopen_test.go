@@ -2,6 +2,7 @@ package hub_test
 
 import (
 	"errors"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -79,6 +80,25 @@ func TestLateReopenFencesNobody(t *testing.T) {
 		}
 		if _, err := s.Renew(w.ctx, 1, nil); err != nil {
 			t.Error(err)
+		}
+	})
+}
+
+// Two calls of Open wait for the same old session: the table must not keep one that the log has ended.
+func TestTwoOpensAtOnceLeaveOneSession(t *testing.T) {
+	run(t, model.Config{}, func(w *world) {
+		w.open("a", nil)
+		var calls sync.WaitGroup
+		for range 2 {
+			calls.Go(func() {
+				if _, _, _, _, err := w.hub.Open(w.ctx, "a", false, namespace.Ticket{}); err != nil && !errors.Is(err, fabric.Unavailable) {
+					t.Error(err)
+				}
+			})
+		}
+		calls.Wait()
+		if all := w.hub.Status().Sessions; len(all) != 1 {
+			t.Errorf("sessions: %+v", all)
 		}
 	})
 }
