@@ -8,6 +8,8 @@ import (
 	"sync"
 	"testing"
 
+	"google.golang.org/grpc/connectivity"
+
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/namespace"
@@ -147,6 +149,9 @@ func TestSessionsOutliveServers(t *testing.T) {
 	}
 	if _, err := c.StatFS(t.Context(), fabric.RootIno); !errors.Is(err, fabric.Unavailable) {
 		t.Errorf("no server, and %v", err)
+	}
+	for _, cc := range w.client.nodes[0].conns {
+		cc.WaitForStateChange(t.Context(), connectivity.Ready) // each has to see the end for itself
 	}
 	serve(t, Config{}, hub, addr)
 	for _, cc := range w.client.nodes[0].conns {
