@@ -14,7 +14,7 @@ export SPOKEFS_REQUIRE_TOOLS = 1
 endif
 export CGO_ENABLED ?= 0
 
-.PHONY: help build up demo test e2e race sim index import soak explore mutants fuzz bench lint clean
+.PHONY: help build up demo test e2e chaos race sim index import soak explore mutants fuzz bench lint clean
 
 help: ## this list
 	@grep -hE '^[a-z0-9]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 12
@@ -28,8 +28,7 @@ up: build ## build and run a hub and a spoke in one process (UP="--wan 40ms,200m
 demo: build ## load a tree at a hub, read it at a spoke, check every byte (DEMO="DIR --json")
 	./bin/spokefs demo $(DEMO)
 
-# The suites with processes that are killed, kernel clients and other people's programs. Their last run did not
-# end within an hour, and it is not known whether they are slow or one hangs: until then CI does not run them.
+# The suites with processes that are killed, kernel clients and other people's programs.
 SLOW = /e2e/(cluster|conform|bench|demo)(/|$$)
 
 test: build ## install what the tests need, run all but the end-to-end suites
@@ -38,6 +37,9 @@ test: build ## install what the tests need, run all but the end-to-end suites
 # -count=1: the cache of go test does not see the program that these build.
 e2e: build ## real processes, mounts and clients
 	tools=$$(e2e/tools.sh) && eval "$$tools" && $(GO) test -count=1 -p 1 -timeout 1h $$($(GO) list ./... | grep -E '$(SLOW)')
+
+chaos: ## the long runs between real processes: random kills for 20 minutes, two sites in one directory for 10
+	tools=$$(e2e/tools.sh) && eval "$$tools" && SPOKEFS_KILLS=20m SPOKEFS_STORM=10m $(GO) test -count=1 -v -timeout 1h -run 'TestRandomKills|TestStorm' ./e2e/cluster
 
 race: ## the race detector on everything short
 	CGO_ENABLED=1 $(GO) test -race -short -timeout 30m ./fabric/... ./cache/... ./storage/... ./prefetch/... ./protocols/... ./cmd/...
