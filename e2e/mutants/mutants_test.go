@@ -170,9 +170,19 @@ func (m *mutant) run(t *testing.T) string {
 		return "not caught"
 	}
 	if seeds := seedOf.FindAllSubmatch(out, -1); seeds != nil {
-		return "seed " + string(seeds[len(seeds)-1][1])
+		return m.control(string(seeds[len(seeds)-1][1]))
 	}
 	return fmt.Sprintf("fails without a seed: %.300s", out)
+}
+
+// control runs the seed that failed without the bug: if it fails then too, it has caught nothing.
+func (m *mutant) control(seed string) string {
+	sim := exec.Command("go", "test", "-vet=off", "-run", "^TestSim$", "./"+sims[m.sim])
+	sim.Dir, sim.Env = root, append(os.Environ(), "SPOKEFS_SEED="+seed)
+	if sim.Run() != nil {
+		return "the simulation fails without it too, at " + seed
+	}
+	return "seed " + seed
 }
 
 // write puts the table into its place in the page.

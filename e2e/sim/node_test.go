@@ -12,6 +12,7 @@ import (
 	"github.com/spokefs/spokefs/cache/journal"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
@@ -197,9 +198,27 @@ func (n *node) cuts(r *rand.Rand) {
 		for range times {
 			n.w.chance.happened(n.name, "cut", out, back)
 			n.link.cut(out, back)
-			pause(n.w.ctx, long)
+			if pause(n.w.ctx, long) && long > rights.DefaultLease {
+				n.servesNothing()
+			}
 			n.link.cut(false, false)
 			pause(n.w.ctx, between(r, long/2, long))
+		}
+	}
+}
+
+// servesNothing checks a node that has been cut off for longer than a lease (A7). Its clients would seldom
+// notice: by then they all wait for the hub.
+func (n *node) servesNothing() {
+	now, cancel := context.WithCancel(n.w.ctx)
+	cancel()
+	p := n.running(now)
+	if p == nil {
+		return
+	}
+	for _, f := range n.w.files {
+		if _, err := p.portal.As(fabric.Root()).Stat(now, f.ino); err == nil {
+			n.w.fail("%s answers for inode %#x after its lease has lapsed", n.name, uint64(f.ino))
 		}
 	}
 }

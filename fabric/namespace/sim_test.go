@@ -71,6 +71,7 @@ func (w *world) apply(c Command) Result {
 	w.index++
 	c.Wall = fabric.Time(w.index * 10)
 	p := AppendCommand(nil, &c)
+	outdated := w.outdated(&c)
 	var res [2]Result
 	for i, v := range []*kv.Mem{w.v, w.twin} {
 		d, err := DecodeCommand(p)
@@ -82,12 +83,27 @@ func (w *world) apply(c Command) Result {
 	if !reflect.DeepEqual(res[0], res[1]) {
 		w.t.Fatalf("replicas answer %+v and %+v", res[0], res[1])
 	}
+	if r := res[0]; outdated && r.Index == w.index && len(r.Ops) > 0 && r.Ops[0].Code == fabric.OK {
+		w.t.Fatalf("%+v is published over a change that its node has not seen (A22)", c.Ops[0])
+	}
 	q := AppendResult(nil, &res[0])
 	again, err := DecodeResult(q)
 	if err != nil || !bytes.Equal(AppendResult(nil, &again), q) {
 		w.t.Fatalf("result %+v does not survive its encoding: %v", res[0], err)
 	}
 	return res[0]
+}
+
+// outdated says whether a command begins with a Publish of an old version, by a node without W or dirty mark.
+func (w *world) outdated(c *Command) bool {
+	p, ok := c.Ops[0].(*Publish)
+	if !ok {
+		return false
+	}
+	a, _ := GetAttr(w.v, p.Ino)
+	owner, _ := GetW(w.v, p.Ino)
+	_, marked := GetDirtyMark(w.v, p.Ino)
+	return a.Iver != p.Base && owner != c.From.Session && !marked
 }
 
 func (w *world) open(i int) {

@@ -85,6 +85,7 @@ type sim struct {
 	w                        map[fabric.Ino]fabric.SessionID
 	interest                 map[fabric.SessionID]map[uint16]bool
 	next                     uint64
+	recalled                 map[Owned]time.Duration // when a recall was last sent
 	grants                   map[uint64]func(GrantEffect)
 	proceeds                 map[uint64]func(Proceed)
 	flight                   []*proposal
@@ -130,7 +131,7 @@ func newSim(t *testing.T, seed uint64) *sim {
 	s := &sim{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 7)), hash: 14695981039346656037,
 		written: map[fabric.Ino]int{}, published: map[fabric.Ino]int{}, lost: map[fabric.Ino]int{},
 		w: map[fabric.Ino]fabric.SessionID{}, table: NewTable(Config{InterestRest: 300 * time.Millisecond}), interest: map[fabric.SessionID]map[uint16]bool{}, grants: map[uint64]func(GrantEffect){},
-		proceeds: map[uint64]func(Proceed){}, expiring: map[fabric.SessionID]bool{}}
+		proceeds: map[uint64]func(Proceed){}, expiring: map[fabric.SessionID]bool{}, recalled: map[Owned]time.Duration{}}
 	for i := range simNodes {
 		n := &simNode{s: s, name: i, clock: s.newClock()}
 		s.nodes = append(s.nodes, n)
@@ -285,6 +286,7 @@ func (s *sim) step(e Event) {
 				do(e)
 			}
 		case RecallEffect:
+			s.recalled[Owned{e.Session, e.Recall.Ino}] = s.now
 			s.toNode(e.Session, func(n *simNode) {
 				r := e.Recall
 				if r.Kind == RecallPublish && s.rng.IntN(3) == 0 {
@@ -307,9 +309,11 @@ func (s *sim) step(e Event) {
 			s.forget(e)
 		case DropWEffect:
 			s.drop(e.Session, 0, e.Ino, func() {
+				if e.Revoked { // though its node may have another session by now
+					s.park(e.Ino)
+				}
 				for _, n := range s.nodes {
 					if e.Revoked && n.id == e.Session {
-						s.park(e.Ino)
 						delete(n.dirty, e.Ino) // it is parked
 						s.revoked++
 					}
@@ -709,6 +713,11 @@ func (n *simNode) publish(r Recall, still func(func()) func(), answer func()) {
 					delete(n.dirty, ino)
 					s.published[ino] = s.written[ino]
 					carried = true
+					if r.Kind == Shared && s.up && s.faulty() { // the leader falls before it answers
+						s.depose()
+						s.after(100*time.Millisecond, s.elect)
+						return
+					}
 					reply()
 				})
 			}
@@ -747,6 +756,11 @@ func (n *simNode) renew() {
 		if s.up && n.listens && n.id == id && n.epoch == epoch {
 			n.stream = true
 			s.step(Reconnected{Session: id, Epoch: epoch})
+			for _, h := range s.table.recalls { // else a lost one would cost the session, which looks like any other loss
+				if h.s == s.table.session(id, epoch) && h.recalled && !h.dropping && s.recalled[Owned{id, h.i.ino}] != s.now {
+					s.t.Fatalf("seed %d at %v: node %d owes an answer for %d, and its new stream does not say so", s.seed, s.now, n.name, h.i.ino)
+				}
+			}
 		}
 	})
 }
