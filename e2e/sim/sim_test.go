@@ -15,6 +15,7 @@ var kept = []uint64{
 	2097, // a new session that waited for its own recall
 	1202, // an fsync that succeeded after what it was for had been parked
 	376,  // a lookup with a name from before a removal, and attributes from after it
+	104,  // two Connects of one node at once: a session that renewed, and whose commands were fenced
 }
 
 // number reads a number from the environment.

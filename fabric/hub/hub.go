@@ -143,6 +143,7 @@ type Namespace struct {
 	visits  chan struct{} // the hub's own session: one at a time
 	imports chan struct{} // wakes the importer; room for one
 	uploads uploads
+	opening sync.Map // nodes for which a session is being started
 
 	mu sync.Mutex // guards all below
 	// term is the term that is led and was read into the table; 0: none. reign ends with it.

@@ -137,6 +137,11 @@ func (n *Namespace) Open(ctx context.Context, node string, readOnly bool, old na
 		old.Epoch = s.epoch
 		return s, old, info, n.leaseOf(s), nil
 	}
+	// One at a time: of two, the later would end the other's session in the log, unknown to the table.
+	if _, busy := n.opening.LoadOrStore(node, nil); busy {
+		return fail(fabric.Unavailable)
+	}
+	defer n.opening.Delete(node)
 	if err := n.outlive(ctx, node); err != nil {
 		return fail(err)
 	}
