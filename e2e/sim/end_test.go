@@ -2,6 +2,7 @@ package sim
 
 import (
 	"encoding/binary"
+	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 )
@@ -24,7 +25,11 @@ func (w *world) last(c *client, n *node) error {
 		if i%len(w.nodes) != n.i {
 			continue
 		}
-		if err := c.visit(p, fs, tree); err != nil {
+		err := c.visit(p, fs, tree)
+		for code(err) == fabric.Unavailable && pause(p.ctx, time.Second) { // a fetch went to a hub that does not lead
+			err = c.visit(p, fs, tree)
+		}
+		if err != nil {
 			return err
 		}
 	}

@@ -86,7 +86,7 @@ func (k *kernel) drop(ctx context.Context, ino fabric.Ino) error {
 		select {
 		case <-c:
 		case <-ctx.Done():
-			if k.p.ctx.Err() == nil && !k.p.node.w.faulty() {
+			if k.p.ctx.Err() == nil && !k.p.node.w.faulty() && !k.p.node.w.anyCut() {
 				k.p.node.w.fail("%s: an invalidation of inode %#x waits for a request that waits for it (A14)", k.p.node.name, uint64(ino))
 			}
 			return ctx.Err()

@@ -9,6 +9,7 @@ import (
 	"reflect"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -76,6 +77,15 @@ func (w *world) faulty() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return !w.healed
+}
+
+// anyCut says whether a link is dead. The last cut outlasts the first phase, and a request may wait for that site.
+func (w *world) anyCut() bool {
+	return slices.ContainsFunc(w.nodes, func(n *node) bool {
+		n.link.mu.Lock()
+		defer n.link.mu.Unlock()
+		return n.link.out || n.link.back
+	})
 }
 
 // slog is silent unless SPOKEFS_TRACE is set.
