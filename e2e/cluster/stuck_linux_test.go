@@ -58,7 +58,7 @@ func TestRestartAfterAKillThatDidNotEnd(t *testing.T) {
 	if err := reader.Start(); err != nil {
 		t.Fatal(err)
 	}
-	f.Close() // else the next child of this process closes it at its exec, and waits for the dead mount
+	f.Close()                   // else the next child of this process closes it at its exec, and waits for the dead mount
 	for seen := 0; seen < 20; { // a thread may also wait for a disk, for a moment
 		time.Sleep(10 * time.Millisecond)
 		if seen++; !stuck(p.spoke) {

@@ -26,8 +26,8 @@ func (p *pair) fileOne(who fabric.Cred, got, want fabric.FS) {
 
 func (p *pair) openOne(who fabric.Cred, got, want fabric.FS) {
 	n, mode := p.any(fabric.TypeFile), fabric.OpenMode(1+p.rng.IntN(3))
-	if _, err := want.Stat(p.ctx, n.want); err != nil {
-		return
+	if a, err := want.Stat(p.ctx, n.want); err != nil || a.Nlink == 0 {
+		return // a file without names can be opened again only where it is open
 	}
 	p.say("open %d %#x mode %d", who.UID, n.got, mode)
 	f, err := got.Open(p.ctx, n.got, mode)

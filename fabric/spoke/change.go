@@ -2,7 +2,6 @@ package spoke
 
 import (
 	"context"
-	"time"
 
 	"github.com/spokefs/spokefs/cache/journal"
 	"github.com/spokefs/spokefs/fabric"
@@ -210,25 +209,30 @@ func (s *Spoke) dropHold(ctx context.Context, ino fabric.Ino) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	add(s.flights.holds, ino, -1)
+	s.announce()
 	if n := s.inodes[ino]; n != nil {
 		n.known = false // who asked while it was on its way learnt what is no more
 	}
 	return err
 }
 
-// unheld waits while a hold on an inode is being given up: the hub would let it be opened, and free it then.
-func (s *Spoke) unheld(ctx context.Context, ino fabric.Ino) error {
-	for {
+// closing keeps opens of an inode waiting until told is called, without mu. mu is held.
+func (s *Spoke) closing(ino fabric.Ino) (told func()) {
+	add(s.flights.holds, ino, 1)
+	return func() {
 		s.mu.Lock()
-		going := s.flights.holds[ino] > 0
-		s.mu.Unlock()
-		if !going {
-			return nil
-		}
-		if err := pauseFor(ctx, time.Millisecond); err != nil {
-			return err
-		}
+		defer s.mu.Unlock()
+		add(s.flights.holds, ino, -1)
+		s.announce()
 	}
+}
+
+// unheld waits while the hub is being told that an inode is not open here: it would let it be opened, and then
+// believe that (A30).
+func (s *Spoke) unheld(ctx context.Context, ino fabric.Ino) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.await(ctx, func() bool { return s.flights.holds[ino] == 0 })
 }
 
 // Discard implements fabric.FS.

@@ -15,7 +15,7 @@ type flights struct {
 	names map[touched]int
 	dirs  map[fabric.Ino]int // a name in it
 	attrs map[fabric.Ino]int // mode, owner, times, links, extended attributes
-	holds map[fabric.Ino]int // it has no name, and is being given up
+	holds map[fabric.Ino]int // the word that it is not open here
 	// These only keep steps away.
 	contents     map[fabric.Ino]int // it is being published
 	blind        int                // commands that take a name away: the hub alone knows of what

@@ -51,6 +51,9 @@ func (v *view) Open(ctx context.Context, ino fabric.Ino, m fabric.OpenMode) (fab
 	if err == nil {
 		err = v.mayOpen(&st.Attr, m)
 	}
+	if err == nil && !s.keep(&st.Attr) {
+		err = fabric.Stale
+	}
 	if err != nil {
 		s.opening(ino, -1)
 		return nil, err
@@ -90,6 +93,16 @@ func (v *view) mayOpen(a *fabric.Attr, m fabric.OpenMode) error {
 		return fabric.Denied
 	}
 	return nil
+}
+
+// keep says whether a file that is being opened will last until it is closed. One without a name that other
+// nodes alone hold goes with their last close (A30).
+func (s *Spoke) keep(a *fabric.Attr) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	n := s.get(a.Ino)
+	n.kept = n.kept || n.held || a.Nlink > 0
+	return n.kept
 }
 
 // opening counts an open file, in or out.
@@ -364,10 +377,12 @@ func (h *handle) Close(context.Context) error {
 	last := n.opens == 0
 	told := last && n.told
 	if last {
-		n.told = false
+		n.told, n.kept = false, false
 	}
 	ss := s.sess
-	right, _ := ss.held.Right(h.ino)
+	if told {
+		s.closed(ss, h.ino)
+	}
 	f, named := n.file, s.backlog.last[h.ino] == 0
 	s.mu.Unlock()
 	if f != nil {
@@ -382,9 +397,30 @@ func (h *handle) Close(context.Context) error {
 	if last {
 		s.release(h.ino)
 	}
-	if told && right == 0 {
-		g := rights.Grant{Ino: h.ino, Epoch: ss.link.Ticket.Epoch}
-		s.done.Go(func() { ss.link.Hub.Release(ss.ctx, []rights.Grant{g}) }) // a lost one costs a hold
-	}
 	return nil
+}
+
+// closed takes back an Ack's word that a file is open here. If another node has removed it since, it was held for
+// this one. A call that is lost costs a hold until the session ends. mu is held.
+func (s *Spoke) closed(ss *session, ino fabric.Ino) {
+	n := s.inodes[ino]
+	if right, _ := ss.held.Right(ino); right != 0 && n.known { // the next Ack tells
+		n.held = n.held || n.state.Nlink == 0
+		return
+	}
+	told := s.closing(ino)
+	s.done.Go(func() {
+		ss.link.Hub.Release(ss.ctx, []rights.Grant{{Ino: ino, Epoch: ss.link.Ticket.Epoch}})
+		told()
+		now, _ := ss.link.Hub.Peek(ss.ctx, []fabric.Ino{ino})
+		if len(now) == 0 || now[0].Ino == 0 || now[0].Nlink > 0 {
+			return
+		}
+		s.mu.Lock()
+		if n := s.get(ino); n.opens == 0 {
+			n.held = true
+		}
+		s.mu.Unlock()
+		s.release(ino)
+	})
 }

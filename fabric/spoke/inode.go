@@ -18,6 +18,7 @@ type inode struct {
 	opens int             // open files here
 	held  bool            // it has no name, and is held for this session (A30)
 	fresh bool            // it was made without a name and waits for Replace
+	kept  bool            // an open has succeeded since the last close
 	told  bool            // an Ack said that it is open here
 	parks uint64          // how often what was written here has been parked
 	// leaving: R on it is being given back, and state was known until then: reads go by it until the Ack,

@@ -159,6 +159,9 @@ func (s *Spoke) give(ss *session, g rights.Give) {
 		n.leaving = false
 	}
 	next := s.stepLocked(ss, rights.Answered{Ack: ack})
+	if !ack.Open && ack.Kept == 0 {
+		defer s.closing(ino)()
+	}
 	s.mu.Unlock()
 	if !s.acknowledge(ss, ack) {
 		return
