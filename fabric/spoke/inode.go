@@ -166,14 +166,15 @@ func (s *Spoke) grant(ss *session, g rights.Grant) bool {
 // attributes as clients see them. mu is held.
 func (s *Spoke) learn(ss *session, state *namespace.Inode) fabric.Attr {
 	current := ss.ivers.current(&state.Attr)
-	if right, _ := ss.held.Right(state.Ino); ss != s.sess || right&(rights.R|rights.W) == 0 {
+	right, _ := ss.held.Right(state.Ino)
+	if ss != s.sess || right&(rights.R|rights.W) == 0 {
 		return state.Attr
 	}
 	n := s.get(state.Ino)
 	switch {
 	case n.known && (!current || n.state.Iver > state.Iver): // a change of our own was faster
 	case n.known && n.state.Iver == state.Iver && state.Partial && !n.state.Partial:
-	case !current:
+	case !current, n.known && state.Partial && right&rights.W != 0: // under W a read must not need the hub (A14)
 		a := state.Attr
 		if n.file != nil {
 			n.file.overlayAttr(&a)

@@ -71,7 +71,7 @@ func (s *Spoke) carryOut(ss *session, out []rights.HeldEffect) {
 				n.demand.shared = s.deps.Boot().Add(s.cfg.Shared)
 			}
 		}
-		if give.Had&rights.W == 0 {
+		if give.Had&rights.W == 0 && !ss.writesSince(r) {
 			if n := s.inodes[r.Ino]; n != nil {
 				n.leaving = n.known && give.Had&rights.R != 0 || n.leaving // two recalls may overlap
 				n.known = false
@@ -82,6 +82,13 @@ func (s *Spoke) carryOut(ss *session, out []rights.HeldEffect) {
 		}
 		s.done.Go(func() { s.give(ss, give) })
 	}
+}
+
+// writesSince says whether W was granted after what a recall asks back. What came with it must stay known: its
+// readers could not ask the hub again while it is asked back in turn (A14). Spoke.mu is held.
+func (ss *session) writesSince(r rights.Recall) bool {
+	right, seq := ss.held.Right(r.Ino)
+	return right&rights.W != 0 && seq > r.Seq && !ss.held.Recalled(r.Ino)
 }
 
 // show publishes a file that is being written here, for somebody who wants its attributes. W stays
@@ -152,7 +159,7 @@ func (s *Spoke) give(ss *session, g rights.Give) {
 	if ack.Open = n != nil && n.opens > 0; ack.Open {
 		n.told = true
 	}
-	if n != nil && ack.Kept == 0 {
+	if n != nil && ack.Kept == 0 && !ss.writesSince(g.Recall) {
 		n.known = false
 	}
 	if n != nil {
