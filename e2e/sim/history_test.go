@@ -136,7 +136,7 @@ var directory = porcupine.Model{
 			switch {
 			case i.parked && o.code != fabric.Stale && d[i.other] == 0:
 				d[i.other] = i.v
-			case i.parked && o.code == fabric.Exist:
+			case o.code == fabric.Exist && d[i.other] != 0: // also of a file without a name that its node holds
 				code = fabric.Exist
 			case d.links(i.v) == 0 && (o.code != fabric.OK || d[i.other] != 0): // OK: its node holds it open
 				code = fabric.Stale

@@ -153,7 +153,6 @@ type Namespace struct {
 	table    *rights.Table
 	effects  []rights.Effect
 	sessions map[fabric.SessionID]*Session
-	starting []string // nodes whose new session is on its way into the log
 	next     uint64
 	waits    map[uint64]*wait
 	lease    rights.LeaseEffect // of the step just made

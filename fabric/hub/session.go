@@ -7,7 +7,6 @@ import (
 	"encoding/hex"
 	"io"
 	"iter"
-	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/kv"
@@ -203,7 +202,12 @@ func (s *Session) owns(t namespace.Ticket) bool {
 func (n *Namespace) outlive(ctx context.Context, node string) error {
 	for {
 		n.mu.Lock()
-		other := n.sessionOf(node)
+		var other *Session
+		for _, s := range n.sessions { // any one: all must go
+			if s.node == node {
+				other = s
+			}
+		}
 		if other != nil {
 			n.apply(rights.Retired{Session: other.id, Epoch: other.epoch})
 		}
@@ -226,40 +230,9 @@ func (n *Namespace) outlive(ctx context.Context, node string) error {
 	}
 }
 
-// claim lets one call at a time start a session of a node that has none, until release. The log would end the
-// first of two at once, unknown to the table, which would go on renewing its lease.
-func (n *Namespace) claim(node string) (release func(), ok bool) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if slices.Contains(n.starting, node) || n.sessionOf(node) != nil {
-		return nil, false
-	}
-	n.starting = append(n.starting, node)
-	return func() {
-		n.mu.Lock()
-		defer n.mu.Unlock()
-		n.starting = slices.DeleteFunc(n.starting, func(x string) bool { return x == node })
-	}, true
-}
-
-// sessionOf finds the session of a node, or nil; mu is held.
-func (n *Namespace) sessionOf(node string) *Session {
-	for _, s := range n.sessions { // order does not matter: there is one at most
-		if s.node == node {
-			return s
-		}
-	}
-	return nil
-}
-
 // start logs a new session.
 func (n *Namespace) start(reign context.Context, term fabric.Term, node string, readOnly bool) (*Session, namespace.Ticket, error) {
 	var t namespace.Ticket
-	release, ok := n.claim(node)
-	if !ok {
-		return nil, t, &fabric.Error{Op: "open session", Code: fabric.Unavailable}
-	}
-	defer release()
 	if _, err := io.ReadFull(n.deps.Rand, t.Session[:]); err != nil {
 		return nil, t, &fabric.Error{Op: "open session", Code: fabric.Internal, Err: err}
 	}
