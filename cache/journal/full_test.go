@@ -121,3 +121,31 @@ func TestNumbersDoNotComeAgain(t *testing.T) {
 		t.Errorf("%d records replayed; one synced write was appended and not published", n)
 	}
 }
+
+// A failed fsync is fatal, and is never tried again (A28).
+func TestFailedFsyncIsFatal(t *testing.T) {
+	dir, err := disk.OS(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	broken, opened, fatal := errors.New("broken"), false, 0
+	j, err := Open(Config{Fatal: func(error) { fatal++ }}, disk.Faulty(dir, func(op disk.Op, _ string) error {
+		if op == disk.OpSync && opened && fatal == 0 {
+			return broken
+		}
+		return nil
+	}), "n")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer j.Close()
+	if _, _, err := j.Append(Record{Type: Truncate, Ino: 2}, nil); err != nil {
+		t.Fatal(err)
+	}
+	opened = true
+	for range 2 {
+		if err := j.Sync(); !errors.Is(err, broken) || fatal != 1 {
+			t.Errorf("%v, fatal %d times", err, fatal)
+		}
+	}
+}

@@ -39,6 +39,8 @@ type Config struct {
 	Quota int64
 	// Segment is the size at which a file is full. Default 64 MiB.
 	Segment int64
+	// Fatal, if not nil, is called when an fsync has failed, to end the process (A28). It must not call the journal.
+	Fatal func(error)
 }
 
 // WithDefaults returns c with its zero fields filled.
@@ -192,7 +194,7 @@ func (j *Journal) roll() (*segment, error) {
 	if len(j.segments) > 0 {
 		last := j.segments[len(j.segments)-1]
 		if err := last.file.Sync(); err != nil { // Sync has only the newest to care for
-			j.failed = fmt.Errorf("journal: fsync: %w", err)
+			j.fsyncFailed(err)
 			return nil, j.failed
 		}
 		number = last.number + 1
@@ -259,7 +261,7 @@ func (j *Journal) trim() {
 		j.segments = j.segments[1:]
 		// A power loss must not bring back this one without the next, which may go soon.
 		if err := j.dir.Sync(); err != nil {
-			j.failed = fmt.Errorf("journal: fsync: %w", err)
+			j.fsyncFailed(err)
 			return
 		}
 	}
@@ -286,7 +288,7 @@ func (j *Journal) Sync() error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if err != nil && !errors.Is(err, fs.ErrClosed) {
-		j.failed = fmt.Errorf("journal: fsync: %w", err)
+		j.fsyncFailed(err)
 		return j.failed
 	}
 	if err != nil && f == j.segments[len(j.segments)-1].file { // else it was synced, done and removed meanwhile
@@ -319,4 +321,12 @@ func (j *Journal) Close() error {
 		errs = append(errs, s.file.Close())
 	}
 	return errors.Join(errs...)
+}
+
+// fsyncFailed ends all use of the journal: the kernel may have dropped what it could not write. mu is held.
+func (j *Journal) fsyncFailed(err error) {
+	j.failed = fmt.Errorf("journal: fsync: %w", err)
+	if j.cfg.Fatal != nil {
+		j.cfg.Fatal(j.failed)
+	}
 }

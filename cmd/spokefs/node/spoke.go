@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"strconv"
 	"sync"
 
@@ -109,7 +110,7 @@ func (s *Spoke) Attach(ctx context.Context, name string) error {
 	}
 	history, _ := strconv.ParseUint(string(seen), 16, 64) // none at the first start
 	a := &attached{}
-	if a.journal, err = journal.Open(journal.Config{Quota: s.cfg.Journal.Bytes}, journalDir, name); err != nil {
+	if a.journal, err = journal.Open(journal.Config{Quota: s.cfg.Journal.Bytes, Fatal: s.fatal}, journalDir, name); err != nil {
 		return err
 	}
 	conf := spoke.Config{Inodes: int(s.cfg.Memory.Bytes / (4 << 10))}
@@ -131,6 +132,12 @@ func (s *Spoke) Attach(ctx context.Context, name string) error {
 		return writeFile(dir, "history", strconv.AppendUint(nil, now, 16))
 	}
 	return nil
+}
+
+// fatal ends the process (A28). It does not panic, which a front end might recover from.
+func (s *Spoke) fatal(err error) {
+	s.slog.Error("the spoke cannot go on: check its disk, then start it again", "folder", s.cfg.Data, "err", err)
+	os.Exit(1)
 }
 
 // Show makes the portals those that are given, of the namespaces that are attached.
