@@ -412,6 +412,9 @@ func (f *footprint) visit(v reflect.Value) {
 // most states.
 func TestExplore(t *testing.T) {
 	l := exploringLimits{inos: 1, asks: 2, flight: 6, states: 15_000}
+	if testing.Short() {
+		l.states /= 10
+	}
 	if set := os.Getenv("SPOKEFS_EXPLORE"); set != "" {
 		if _, err := fmt.Sscan(set, &l.inos, &l.asks, &l.lost, &l.states); err != nil || l.inos > maxExplored {
 			t.Fatalf("%q is no world: %v", set, err)

@@ -1061,6 +1061,9 @@ func TestSim(t *testing.T) {
 		return
 	}
 	seeds := 200
+	if testing.Short() {
+		seeds /= 10
+	}
 	if many, err := strconv.Atoi(os.Getenv("SPOKEFS_SEEDS")); err == nil {
 		seeds = many
 	}
