@@ -16,6 +16,8 @@ var kept = []uint64{
 	1202, // an fsync that succeeded after what it was for had been parked
 	376,  // a lookup with a name from before a removal, and attributes from after it
 	104,  // two Connects of one node at once: a session that renewed, and whose commands were fenced
+	7451, // an fsync from the journal while a publish of a lost session was being refused
+	8219, // a node whose Connects were not answered for a lease under a new leader never came back
 }
 
 // number reads a number from the environment.

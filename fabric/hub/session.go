@@ -167,8 +167,10 @@ func (n *Namespace) reopen(reign context.Context, term fabric.Term, node string,
 	case was.readOnly != readOnly:
 		return nil, was.Close(reign)
 	case was.epoch > old.Epoch:
-		_, err := was.Renew(reign, 0, nil)
-		return was, err
+		if _, err := was.Renew(reign, 0, nil); err != nil {
+			return nil, n.still(term) // it gets no lease any more, and has to be outlived
+		}
+		return was, nil
 	}
 	// Not under the caller's ctx: once proposed, its outcome must be known.
 	res, err := n.own(reign, &namespace.Reopen{ID: was.id, Epoch: was.epoch})

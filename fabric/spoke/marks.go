@@ -135,7 +135,8 @@ func (s *Spoke) markable(ino fabric.Ino) bool {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return !f.fenced && !f.adrift && !f.unsettled && s.sameContent(&n.state.Content, &f.base)
+	doubtful := f.out != nil && f.out.Unheld // it may be refused, and what was written since parked with it
+	return !doubtful && !f.fenced && !f.adrift && !f.unsettled && s.sameContent(&n.state.Content, &f.base)
 }
 
 // markDirty tries to have a mark logged; isMarked tells whether it is. mu is held, but for the waiting.
