@@ -67,12 +67,22 @@ func (b *bench) manyStreams(ctx context.Context, m mounted) error {
 		share := f.size / int64(openStreams/len(shards)+1)
 		got, want := make([]byte, min(share, 128<<10)), make([]byte, min(share, 128<<10))
 		for from, done := int64(i/len(shards))*share, int64(0); done < share; done += int64(len(got)) {
-			n, err := again(func() (int, error) { return unix.Pread(fds[i][0], got, from+done) })
-			k, localErr := again(func() (int, error) { return unix.Pread(fds[i][1], want, from+done) })
+			n, err := b.pread(fds[i][0], got, from+done)
+			k, localErr := b.pread(fds[i][1], want, from+done)
 			if err != nil || localErr != nil || !bytes.Equal(got[:n], want[:k]) {
 				return errors.Join(fmt.Errorf("%s at %d is not what was written", f.path, from+done), err, localErr)
 			}
 		}
 		return nil
 	})
+}
+
+// pread fills p, but at the end of the file. A signal cuts a read short that has been waiting for long.
+func (b *bench) pread(fd int, p []byte, off int64) (n int, err error) {
+	for k := 1; n < len(p) && k > 0 && err == nil; n += k {
+		if k, err = again(func() (int, error) { return unix.Pread(fd, p[n:], off+int64(n)) }); n > 0 && k > 0 {
+			b.say("a read at %d was cut short after %d bytes", off, n)
+		}
+	}
+	return n, err
 }
