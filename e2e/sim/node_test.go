@@ -2,7 +2,6 @@ package sim
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"sync"
@@ -170,7 +169,7 @@ func (n *node) trouble(r *rand.Rand) {
 	}
 }
 
-// restart starts the process until it serves, as a supervisor does: it may give up while the hub or its
+// restart starts the process until it serves, as a node does: it may give up while the hub or its
 // bucket cannot be had, or if its session is lost before it serves.
 func (n *node) restart(r *rand.Rand) {
 	for n.w.ctx.Err() == nil {
@@ -178,7 +177,7 @@ func (n *node) restart(r *rand.Rand) {
 		if err == nil {
 			return
 		}
-		if !errors.Is(err, fabric.Unavailable) && !errors.Is(err, fabric.Fenced) && !errors.Is(err, storage.ErrUnavailable) && n.w.ctx.Err() == nil {
+		if fabric.CodeOf(err) != fabric.Unavailable && n.w.ctx.Err() == nil {
 			n.w.fail("a node does not start again on its disk: %v", err)
 			return
 		}

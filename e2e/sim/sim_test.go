@@ -8,16 +8,18 @@ import (
 
 // kept are seeds that found something; docs/correctness.md says what.
 var kept = []uint64{
-	1,    // a read, its recall and a kernel's invalidation waited for each other
-	5,    // a journal in pieces after a power loss; a replay that published over another's change
-	46,   // a spoke that did not end while the hub was away
-	2090, // a recall that met a file just being parked
-	2097, // a new session that waited for its own recall
-	1202, // an fsync that succeeded after what it was for had been parked
-	376,  // a lookup with a name from before a removal, and attributes from after it
-	104,  // two Connects of one node at once: a session that renewed, and whose commands were fenced
-	7451, // an fsync from the journal while a publish of a lost session was being refused
-	8219, // a node whose Connects were not answered for a lease under a new leader never came back
+	1,     // a read, its recall and a kernel's invalidation waited for each other
+	5,     // a journal in pieces after a power loss; a replay that published over another's change
+	46,    // a spoke that did not end while the hub was away
+	2090,  // a recall that met a file just being parked
+	2097,  // a new session that waited for its own recall
+	1202,  // an fsync that succeeded after what it was for had been parked
+	376,   // a lookup with a name from before a removal, and attributes from after it
+	104,   // two Connects of one node at once: a session that renewed, and whose commands were fenced
+	7451,  // an fsync from the journal while a publish of a lost session was being refused
+	8219,  // a node whose Connects were not answered for a lease under a new leader never came back
+	6313,  // a read that waited at the hub while a recall of W, ahead of its grant, waited for the kernel
+	17150, // a session lost during the replay ended the start for good
 }
 
 // number reads a number from the environment.

@@ -171,7 +171,7 @@ func (t *Table) try(now fabric.Instant, w *want, blocked bool, out []Effect) (bo
 		}
 		return done, out
 	}
-	if own != nil && own.recalled && own.right&W == 0 && writer == nil && w.want.Right&W == 0 {
+	if own != nil && own.recalled && (own.right&W == 0 || w.want.Urgent) && writer == nil && w.want.Right&W == 0 {
 		// The Ack waits for kernels to drop pages, and they for the reads under way, of which this may be one.
 		return true, t.answer(w, 0, out)
 	}

@@ -23,6 +23,9 @@ type Want struct {
 	Ino   fabric.Ino
 	Right Right
 	Wait  bool
+	// Urgent: the node's own Ack may be waiting for this answer (A14). While its W on Ino is asked back it
+	// gets what is committed, without a grant, and lays over that what it has not published.
+	Urgent bool
 }
 
 // Grant gives Right on Ino; Right 0 means none is given, and what came with it may be used once

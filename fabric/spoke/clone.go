@@ -175,7 +175,7 @@ func (s *Spoke) cloneOver(ctx context.Context, n *inode, f *file, op *namespace.
 		return ch, false, err
 	}
 	s.mu.Lock()
-	n.known = false // its content is another now
+	n.known, n.state.Partial = false, true // its content is another now
 	s.mu.Unlock()
 	return fabric.Change{Before: r.Before, After: r.Attr}, true, nil
 }

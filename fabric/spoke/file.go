@@ -83,6 +83,13 @@ func (f *file) idle() bool {
 	return !f.dirty
 }
 
+// covers says whether the content here is that of a version at the hub, or a later one.
+func (f *file) covers(iver uint64) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.dirty || f.iver >= iver
+}
+
 // rebase takes the hub's state of a file that is clean here. Spoke.mu is held.
 func (f *file) rebase(state *namespace.Inode) {
 	f.mu.Lock()

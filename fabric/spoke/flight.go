@@ -16,6 +16,7 @@ type flights struct {
 	dirs  map[fabric.Ino]int // a name in it
 	attrs map[fabric.Ino]int // mode, owner, times, links, extended attributes
 	holds map[fabric.Ino]int // the word that it is not open here
+	drops map[fabric.Ino]int // to the observers, not the hub: invalidations that an Ack waits for
 	// These only keep steps away.
 	contents     map[fabric.Ino]int // it is being published
 	blind        int                // commands that take a name away: the hub alone knows of what
@@ -24,7 +25,7 @@ type flights struct {
 
 func newFlights() flights {
 	return flights{names: map[touched]int{}, dirs: map[fabric.Ino]int{}, attrs: map[fabric.Ino]int{}, holds: map[fabric.Ino]int{},
-		contents: map[fabric.Ino]int{}}
+		drops: map[fabric.Ino]int{}, contents: map[fabric.Ino]int{}}
 }
 
 // count adds one to all that a command may change, or takes one away.

@@ -116,11 +116,15 @@ func (s *Spoke) opening(ino fabric.Ino, d int) {
 func (s *Spoke) versionOf(ino fabric.Ino, st *namespace.Inode) *version {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if n := s.inodes[ino]; n != nil && (n.state.Iver >= st.Iver || n.file != nil && !n.file.idle()) && !n.state.Partial {
-		v := n.content()
-		return &v // a publish may have been answered since st was
+	v := version{base: st.Content, size: st.Content.Size}
+	switch n := s.inodes[ino]; { // a publish may have been answered since st was
+	case n == nil:
+	case n.state.Iver >= st.Iver && !n.state.Partial:
+		v = n.content()
+	case n.file != nil && n.file.covers(st.Iver):
+		v = n.file.snapshot()
 	}
-	return &version{base: st.Content, size: st.Content.Size}
+	return &v
 }
 
 // content gives what a file that is known has now: as it was published last, or with what is written since.
@@ -205,15 +209,23 @@ func (h *handle) read(ctx context.Context, p []byte, off int64) (n int, ok bool,
 	return n, s.readable(s.inodes[h.ino]), nil
 }
 
-// askToRead is full for a read. It gives up, with no error, if the file can be read here after all, under a right
-// that is asked back: the hub would answer after the Ack, which waits for the kernel, which waits for the read (A14).
+// askToRead is full for a read, which must not wait at the hub while observers are told to drop the file: the hub
+// would answer after the Ack, which waits for the kernel, which waits for the read (A14). If that begins
+// meanwhile, it gives up with no error.
 func (s *Spoke) askToRead(ctx context.Context, ino fabric.Ino) (st namespace.Inode, ok bool, err error) {
+	s.mu.Lock()
+	urgent := s.flights.drops[ino] > 0
+	s.mu.Unlock()
+	if urgent {
+		st, err = s.acquireFull(ctx, rights.Want{Ino: ino, Right: rights.R, Wait: true, Urgent: true})
+		return st, err == nil, err
+	}
 	asking, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if s.await(asking, func() bool { return s.sess.held.Recalled(ino) && s.readable(s.inodes[ino]) }) == nil {
+		if s.await(asking, func() bool { return s.flights.drops[ino] > 0 }) == nil {
 			cancel()
 		}
 	}()

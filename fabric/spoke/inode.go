@@ -236,7 +236,11 @@ func (s *Spoke) full(ctx context.Context, ino fabric.Ino, wait bool) (namespace.
 		return state, nil
 	}
 	s.mu.Unlock()
-	want := rights.Want{Ino: ino, Right: rights.R, Wait: wait}
+	return s.acquireFull(ctx, rights.Want{Ino: ino, Right: rights.R, Wait: wait})
+}
+
+// acquireFull is acquire for who needs all of the inode.
+func (s *Spoke) acquireFull(ctx context.Context, want rights.Want) (namespace.Inode, error) {
 	state, err := s.acquire(ctx, want)
 	if state.Partial { // only what is stale can be
 		return s.acquire(strict(ctx), want)

@@ -186,6 +186,8 @@ const dropRounds = 64
 // for the invalidations, so that no read began between the last of them and its return.
 func (s *Spoke) dropAt(ss *session, ino fabric.Ino, keys []fabric.Key) {
 	n := s.get(ino)
+	add(s.flights.drops, ino, 1)
+	defer add(s.flights.drops, ino, -1)
 	s.announce() // to reads that wait for the hub
 	for range dropRounds {
 		before := n.reads

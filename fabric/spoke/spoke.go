@@ -3,6 +3,7 @@ package spoke
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"sync"
@@ -180,7 +181,8 @@ type Spoke struct {
 }
 
 // New connects to the hub, replays the journal and starts to serve. It waits for the hub until
-// ctx ends.
+// ctx ends. Unavailable: that, or the session or the bucket was lost during the replay; the journal has
+// all that is left, and the next call goes on with it.
 func New(ctx context.Context, cfg Config, deps Deps) (*Spoke, error) {
 	s := &Spoke{
 		cfg: cfg.WithDefaults(), deps: deps, jrn: deps.Journal,
@@ -216,6 +218,9 @@ func New(ctx context.Context, cfg Config, deps Deps) (*Spoke, error) {
 	}
 	if err := s.replay(ctx, ss, old.Epoch != 0 && link.Ticket.Session == old.Session); err != nil {
 		s.Close(ctx)
+		if code := fabric.CodeOf(err); code == fabric.Unknown || code == fabric.Fenced || errors.Is(err, storage.ErrUnavailable) {
+			err = &fabric.Error{Op: "start", Code: fabric.Unavailable, Err: err}
+		}
 		return nil, err
 	}
 	return s, nil

@@ -3,6 +3,8 @@ package wire
 import (
 	"context"
 	"iter"
+	"sync"
+	"sync/atomic"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
@@ -23,6 +25,10 @@ type Conn struct {
 	fabric  pb.FabricClient // the other calls
 	ticket  string
 	ns      string
+
+	applying atomic.Int32 // calls of Apply under way
+	mu       sync.Mutex   // guards pipe
+	pipe     *pipeline
 }
 
 func (c *Client) conn(ns string, t namespace.Ticket) *Conn {
@@ -179,7 +185,7 @@ func (s *Conn) Ack(ctx context.Context, a []rights.Ack) error {
 
 // Apply implements spoke.Hub.
 func (s *Conn) Apply(ctx context.Context, c namespace.Command) ([]rights.Grant, namespace.Result, error) {
-	r, err := s.fabric.Apply(s.with(ctx), &pb.ApplyRequest{Command: namespace.AppendCommand(nil, &c)})
+	r, err := s.apply(ctx, namespace.AppendCommand(nil, &c))
 	if err != nil {
 		return nil, namespace.Result{}, fromStatus(ctx, "apply", err)
 	}

@@ -59,11 +59,11 @@ func getGrant(g *pb.Grant) rights.Grant {
 func getRight(r uint32) rights.Right { return rights.Right(r) & (rights.R | rights.D | rights.W) }
 
 func putWant(w rights.Want) *pb.Want {
-	return &pb.Want{Ino: uint64(w.Ino), Right: uint32(w.Right), Wait: w.Wait}
+	return &pb.Want{Ino: uint64(w.Ino), Right: uint32(w.Right), Wait: w.Wait, Urgent: w.Urgent}
 }
 
 func getWant(w *pb.Want) rights.Want {
-	return rights.Want{Ino: fabric.Ino(w.GetIno()), Right: getRight(w.GetRight()), Wait: w.GetWait()}
+	return rights.Want{Ino: fabric.Ino(w.GetIno()), Right: getRight(w.GetRight()), Wait: w.GetWait(), Urgent: w.GetUrgent()}
 }
 
 func putAck(a rights.Ack) *pb.Ack {

@@ -21,6 +21,7 @@ import (
 // fakeSession answers as told and keeps what it was asked.
 type fakeSession struct {
 	blobs storage.Blobs
+	apply func(context.Context, namespace.Command) (namespace.Result, error) // if set, it answers commands
 
 	mu     sync.Mutex // guards what follows
 	asked  []any
@@ -85,7 +86,11 @@ func (f *fakeSession) Events(ctx context.Context) iter.Seq2[rights.Message, erro
 
 func (f *fakeSession) Ack(_ context.Context, a []rights.Ack) error { return f.ask("ack", a) }
 
-func (f *fakeSession) Apply(_ context.Context, c namespace.Command) ([]rights.Grant, namespace.Result, error) {
+func (f *fakeSession) Apply(ctx context.Context, c namespace.Command) ([]rights.Grant, namespace.Result, error) {
+	if f.apply != nil {
+		res, err := f.apply(ctx, c)
+		return nil, res, err
+	}
 	return f.grants, f.result, f.ask("apply", c)
 }
 

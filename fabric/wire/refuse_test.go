@@ -73,6 +73,13 @@ var everyCall = map[string]func(ctx context.Context, c *Conn) error{
 		_, _, err := c.Apply(ctx, namespace.Command{})
 		return err
 	},
+	pb.Fabric_Pipeline_FullMethodName: func(ctx context.Context, c *Conn) error {
+		stream, err := c.fabric.Pipeline(c.with(ctx))
+		if err == nil {
+			_, err = stream.Recv()
+		}
+		return fromStatus(ctx, "pipeline", err)
+	},
 	pb.Fabric_Await_FullMethodName: func(ctx context.Context, c *Conn) error { return c.Await(ctx, 1, nil) },
 	pb.Fabric_StatFS_FullMethodName: func(ctx context.Context, c *Conn) error {
 		_, err := c.StatFS(ctx, fabric.RootIno)

@@ -165,6 +165,7 @@ var methods = map[string]role{
 	pb.Fabric_Events_FullMethodName:     owner,
 	pb.Fabric_Ack_FullMethodName:        owner,
 	pb.Fabric_Apply_FullMethodName:      owner,
+	pb.Fabric_Pipeline_FullMethodName:   owner,
 	pb.Fabric_Await_FullMethodName:      owner,
 	pb.Fabric_StatFS_FullMethodName:     owner,
 	pb.Fabric_Close_FullMethodName:      owner,
@@ -372,23 +373,15 @@ func (s *Server) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo,
 	return res, nil
 }
 
-func (s *Server) stream(_ any, ss grpc.ServerStream, info *grpc.StreamServerInfo, h grpc.StreamHandler) error {
-	blobs := info.FullMethod != pb.Fabric_Events_FullMethodName
+func (s *Server) stream(service any, ss grpc.ServerStream, info *grpc.StreamServerInfo, h grpc.StreamHandler) error {
+	blobs := strings.HasPrefix(info.FullMethod, chunksPrefix)
 	ctx, err := s.admit(ss.Context(), info.FullMethod)
 	if err != nil {
 		return toStatus(err, blobs)
 	}
-	err = h(s.serviceOf(info.FullMethod), &admitted{ServerStream: ss, ctx: ctx})
+	err = h(service, &admitted{ServerStream: ss, ctx: ctx})
 	s.after(ctx, err)
 	return toStatus(err, blobs)
-}
-
-// serviceOf is what implements a stream's method.
-func (s *Server) serviceOf(method string) any {
-	if method == pb.Fabric_Events_FullMethodName {
-		return fabricServer{s: s}
-	}
-	return chunksServer{s: s}
 }
 
 // admitted is a stream whose context knows the caller.

@@ -818,6 +818,7 @@ type Want struct {
 	Ino           uint64                 `protobuf:"varint,1,opt,name=ino,proto3" json:"ino,omitempty"`
 	Right         uint32                 `protobuf:"varint,2,opt,name=right,proto3" json:"right,omitempty"`
 	Wait          bool                   `protobuf:"varint,3,opt,name=wait,proto3" json:"wait,omitempty"`
+	Urgent        bool                   `protobuf:"varint,4,opt,name=urgent,proto3" json:"urgent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -869,6 +870,13 @@ func (x *Want) GetRight() uint32 {
 func (x *Want) GetWait() bool {
 	if x != nil {
 		return x.Wait
+	}
+	return false
+}
+
+func (x *Want) GetUrgent() bool {
+	if x != nil {
+		return x.Urgent
 	}
 	return false
 }
@@ -2283,6 +2291,148 @@ func (x *ApplyReply) GetResult() []byte {
 	return nil
 }
 
+// Commands are calls of Apply, numbered over the stream from 0 on.
+type Commands struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Commands      [][]byte               `protobuf:"bytes,1,rep,name=commands,proto3" json:"commands,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Commands) Reset() {
+	*x = Commands{}
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[39]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Commands) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Commands) ProtoMessage() {}
+
+func (x *Commands) ProtoReflect() protoreflect.Message {
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[39]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Commands.ProtoReflect.Descriptor instead.
+func (*Commands) Descriptor() ([]byte, []int) {
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{39}
+}
+
+func (x *Commands) GetCommands() [][]byte {
+	if x != nil {
+		return x.Commands
+	}
+	return nil
+}
+
+// Outcomes answer them, in any order.
+type Outcomes struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Outcomes      []*Outcome             `protobuf:"bytes,1,rep,name=outcomes,proto3" json:"outcomes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Outcomes) Reset() {
+	*x = Outcomes{}
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[40]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Outcomes) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Outcomes) ProtoMessage() {}
+
+func (x *Outcomes) ProtoReflect() protoreflect.Message {
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[40]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Outcomes.ProtoReflect.Descriptor instead.
+func (*Outcomes) Descriptor() ([]byte, []int) {
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{40}
+}
+
+func (x *Outcomes) GetOutcomes() []*Outcome {
+	if x != nil {
+		return x.Outcomes
+	}
+	return nil
+}
+
+type Outcome struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Number        uint64                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
+	Reply         *ApplyReply            `protobuf:"bytes,2,opt,name=reply,proto3" json:"reply,omitempty"` // none: it failed, and a call of Apply tells why
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Outcome) Reset() {
+	*x = Outcome{}
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[41]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Outcome) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Outcome) ProtoMessage() {}
+
+func (x *Outcome) ProtoReflect() protoreflect.Message {
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[41]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
+func (*Outcome) Descriptor() ([]byte, []int) {
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{41}
+}
+
+func (x *Outcome) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *Outcome) GetReply() *ApplyReply {
+	if x != nil {
+		return x.Reply
+	}
+	return nil
+}
+
 type StatFSRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Dir           uint64                 `protobuf:"varint,1,opt,name=dir,proto3" json:"dir,omitempty"`
@@ -2292,7 +2442,7 @@ type StatFSRequest struct {
 
 func (x *StatFSRequest) Reset() {
 	*x = StatFSRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[39]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2304,7 +2454,7 @@ func (x *StatFSRequest) String() string {
 func (*StatFSRequest) ProtoMessage() {}
 
 func (x *StatFSRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[39]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2317,7 +2467,7 @@ func (x *StatFSRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatFSRequest.ProtoReflect.Descriptor instead.
 func (*StatFSRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{39}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *StatFSRequest) GetDir() uint64 {
@@ -2339,7 +2489,7 @@ type StatFSReply struct {
 
 func (x *StatFSReply) Reset() {
 	*x = StatFSReply{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[40]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2351,7 +2501,7 @@ func (x *StatFSReply) String() string {
 func (*StatFSReply) ProtoMessage() {}
 
 func (x *StatFSReply) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[40]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2364,7 +2514,7 @@ func (x *StatFSReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatFSReply.ProtoReflect.Descriptor instead.
 func (*StatFSReply) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{40}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *StatFSReply) GetBytes() int64 {
@@ -2403,7 +2553,7 @@ type CloseRequest struct {
 
 func (x *CloseRequest) Reset() {
 	*x = CloseRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[41]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2415,7 +2565,7 @@ func (x *CloseRequest) String() string {
 func (*CloseRequest) ProtoMessage() {}
 
 func (x *CloseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[41]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2428,7 +2578,7 @@ func (x *CloseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseRequest.ProtoReflect.Descriptor instead.
 func (*CloseRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{41}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{44}
 }
 
 type FetchRequest struct {
@@ -2441,7 +2591,7 @@ type FetchRequest struct {
 
 func (x *FetchRequest) Reset() {
 	*x = FetchRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[42]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2453,7 +2603,7 @@ func (x *FetchRequest) String() string {
 func (*FetchRequest) ProtoMessage() {}
 
 func (x *FetchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[42]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2466,7 +2616,7 @@ func (x *FetchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchRequest.ProtoReflect.Descriptor instead.
 func (*FetchRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{42}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *FetchRequest) GetClass() uint32 {
@@ -2495,7 +2645,7 @@ type FetchRangeRequest struct {
 
 func (x *FetchRangeRequest) Reset() {
 	*x = FetchRangeRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[43]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2507,7 +2657,7 @@ func (x *FetchRangeRequest) String() string {
 func (*FetchRangeRequest) ProtoMessage() {}
 
 func (x *FetchRangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[43]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2520,7 +2670,7 @@ func (x *FetchRangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchRangeRequest.ProtoReflect.Descriptor instead.
 func (*FetchRangeRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{43}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *FetchRangeRequest) GetClass() uint32 {
@@ -2565,7 +2715,7 @@ type Frame struct {
 
 func (x *Frame) Reset() {
 	*x = Frame{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[44]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2577,7 +2727,7 @@ func (x *Frame) String() string {
 func (*Frame) ProtoMessage() {}
 
 func (x *Frame) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[44]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2590,7 +2740,7 @@ func (x *Frame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Frame.ProtoReflect.Descriptor instead.
 func (*Frame) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{44}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Frame) GetRef() []byte {
@@ -2639,7 +2789,7 @@ type PutFrame struct {
 
 func (x *PutFrame) Reset() {
 	*x = PutFrame{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[45]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2651,7 +2801,7 @@ func (x *PutFrame) String() string {
 func (*PutFrame) ProtoMessage() {}
 
 func (x *PutFrame) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[45]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2664,7 +2814,7 @@ func (x *PutFrame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutFrame.ProtoReflect.Descriptor instead.
 func (*PutFrame) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{45}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *PutFrame) GetClass() uint32 {
@@ -2697,7 +2847,7 @@ type MissingRequest struct {
 
 func (x *MissingRequest) Reset() {
 	*x = MissingRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[46]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2709,7 +2859,7 @@ func (x *MissingRequest) String() string {
 func (*MissingRequest) ProtoMessage() {}
 
 func (x *MissingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[46]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2722,7 +2872,7 @@ func (x *MissingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingRequest.ProtoReflect.Descriptor instead.
 func (*MissingRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{46}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *MissingRequest) GetRefs() []byte {
@@ -2741,7 +2891,7 @@ type MissingReply struct {
 
 func (x *MissingReply) Reset() {
 	*x = MissingReply{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[47]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2753,7 +2903,7 @@ func (x *MissingReply) String() string {
 func (*MissingReply) ProtoMessage() {}
 
 func (x *MissingReply) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[47]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2766,7 +2916,7 @@ func (x *MissingReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingReply.ProtoReflect.Descriptor instead.
 func (*MissingReply) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{47}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *MissingReply) GetRefs() []byte {
@@ -2828,11 +2978,12 @@ const file_spokefs_v1_fabric_proto_rawDesc = "" +
 	"\x05right\x18\x02 \x01(\rR\x05right\x12\x10\n" +
 	"\x03seq\x18\x03 \x01(\x04R\x03seq\x12\x14\n" +
 	"\x05epoch\x18\x04 \x01(\x04R\x05epoch\x12\x12\n" +
-	"\x04term\x18\x05 \x01(\x04R\x04term\"B\n" +
+	"\x04term\x18\x05 \x01(\x04R\x04term\"Z\n" +
 	"\x04Want\x12\x10\n" +
 	"\x03ino\x18\x01 \x01(\x04R\x03ino\x12\x14\n" +
 	"\x05right\x18\x02 \x01(\rR\x05right\x12\x12\n" +
-	"\x04wait\x18\x03 \x01(\bR\x04wait\"<\n" +
+	"\x04wait\x18\x03 \x01(\bR\x04wait\x12\x16\n" +
+	"\x06urgent\x18\x04 \x01(\bR\x06urgent\"<\n" +
 	"\fRenewRequest\x12\x18\n" +
 	"\adropped\x18\x01 \x01(\x04R\adropped\x12\x12\n" +
 	"\x04open\x18\x02 \x03(\x04R\x04open\"8\n" +
@@ -2923,7 +3074,14 @@ const file_spokefs_v1_fabric_proto_rawDesc = "" +
 	"\n" +
 	"ApplyReply\x12)\n" +
 	"\x06grants\x18\x01 \x03(\v2\x11.spokefs.v1.GrantR\x06grants\x12\x16\n" +
-	"\x06result\x18\x02 \x01(\fR\x06result\"!\n" +
+	"\x06result\x18\x02 \x01(\fR\x06result\"&\n" +
+	"\bCommands\x12\x1a\n" +
+	"\bcommands\x18\x01 \x03(\fR\bcommands\";\n" +
+	"\bOutcomes\x12/\n" +
+	"\boutcomes\x18\x01 \x03(\v2\x13.spokefs.v1.OutcomeR\boutcomes\"O\n" +
+	"\aOutcome\x12\x16\n" +
+	"\x06number\x18\x01 \x01(\x04R\x06number\x12,\n" +
+	"\x05reply\x18\x02 \x01(\v2\x16.spokefs.v1.ApplyReplyR\x05reply\"!\n" +
 	"\rStatFSRequest\x12\x10\n" +
 	"\x03dir\x18\x01 \x01(\x04R\x03dir\"{\n" +
 	"\vStatFSReply\x12\x14\n" +
@@ -2955,7 +3113,7 @@ const file_spokefs_v1_fabric_proto_rawDesc = "" +
 	"\x0eMissingRequest\x12\x12\n" +
 	"\x04refs\x18\x01 \x01(\fR\x04refs\"\"\n" +
 	"\fMissingReply\x12\x12\n" +
-	"\x04refs\x18\x01 \x01(\fR\x04refs2\x9d\b\n" +
+	"\x04refs\x18\x01 \x01(\fR\x04refs2\xd9\b\n" +
 	"\x06Fabric\x129\n" +
 	"\x05Hello\x12\x18.spokefs.v1.HelloRequest\x1a\x16.spokefs.v1.HelloReply\x126\n" +
 	"\x04Join\x12\x17.spokefs.v1.JoinRequest\x1a\x15.spokefs.v1.JoinReply\x12?\n" +
@@ -2971,7 +3129,8 @@ const file_spokefs_v1_fabric_proto_rawDesc = "" +
 	"\aRelease\x12\x1a.spokefs.v1.ReleaseRequest\x1a\x11.spokefs.v1.Empty\x128\n" +
 	"\x06Events\x12\x19.spokefs.v1.EventsRequest\x1a\x11.spokefs.v1.Event0\x01\x120\n" +
 	"\x03Ack\x12\x16.spokefs.v1.AckRequest\x1a\x11.spokefs.v1.Empty\x129\n" +
-	"\x05Apply\x12\x18.spokefs.v1.ApplyRequest\x1a\x16.spokefs.v1.ApplyReply\x124\n" +
+	"\x05Apply\x12\x18.spokefs.v1.ApplyRequest\x1a\x16.spokefs.v1.ApplyReply\x12:\n" +
+	"\bPipeline\x12\x14.spokefs.v1.Commands\x1a\x14.spokefs.v1.Outcomes(\x010\x01\x124\n" +
 	"\x05Await\x12\x18.spokefs.v1.AwaitRequest\x1a\x11.spokefs.v1.Empty\x12<\n" +
 	"\x06StatFS\x12\x19.spokefs.v1.StatFSRequest\x1a\x17.spokefs.v1.StatFSReply\x124\n" +
 	"\x05Close\x12\x18.spokefs.v1.CloseRequest\x1a\x11.spokefs.v1.Empty2\xf5\x01\n" +
@@ -2994,7 +3153,7 @@ func file_spokefs_v1_fabric_proto_rawDescGZIP() []byte {
 	return file_spokefs_v1_fabric_proto_rawDescData
 }
 
-var file_spokefs_v1_fabric_proto_msgTypes = make([]protoimpl.MessageInfo, 48)
+var file_spokefs_v1_fabric_proto_msgTypes = make([]protoimpl.MessageInfo, 51)
 var file_spokefs_v1_fabric_proto_goTypes = []any{
 	(*Problem)(nil),           // 0: spokefs.v1.Problem
 	(*Empty)(nil),             // 1: spokefs.v1.Empty
@@ -3035,15 +3194,18 @@ var file_spokefs_v1_fabric_proto_goTypes = []any{
 	(*AckRequest)(nil),        // 36: spokefs.v1.AckRequest
 	(*ApplyRequest)(nil),      // 37: spokefs.v1.ApplyRequest
 	(*ApplyReply)(nil),        // 38: spokefs.v1.ApplyReply
-	(*StatFSRequest)(nil),     // 39: spokefs.v1.StatFSRequest
-	(*StatFSReply)(nil),       // 40: spokefs.v1.StatFSReply
-	(*CloseRequest)(nil),      // 41: spokefs.v1.CloseRequest
-	(*FetchRequest)(nil),      // 42: spokefs.v1.FetchRequest
-	(*FetchRangeRequest)(nil), // 43: spokefs.v1.FetchRangeRequest
-	(*Frame)(nil),             // 44: spokefs.v1.Frame
-	(*PutFrame)(nil),          // 45: spokefs.v1.PutFrame
-	(*MissingRequest)(nil),    // 46: spokefs.v1.MissingRequest
-	(*MissingReply)(nil),      // 47: spokefs.v1.MissingReply
+	(*Commands)(nil),          // 39: spokefs.v1.Commands
+	(*Outcomes)(nil),          // 40: spokefs.v1.Outcomes
+	(*Outcome)(nil),           // 41: spokefs.v1.Outcome
+	(*StatFSRequest)(nil),     // 42: spokefs.v1.StatFSRequest
+	(*StatFSReply)(nil),       // 43: spokefs.v1.StatFSReply
+	(*CloseRequest)(nil),      // 44: spokefs.v1.CloseRequest
+	(*FetchRequest)(nil),      // 45: spokefs.v1.FetchRequest
+	(*FetchRangeRequest)(nil), // 46: spokefs.v1.FetchRangeRequest
+	(*Frame)(nil),             // 47: spokefs.v1.Frame
+	(*PutFrame)(nil),          // 48: spokefs.v1.PutFrame
+	(*MissingRequest)(nil),    // 49: spokefs.v1.MissingRequest
+	(*MissingReply)(nil),      // 50: spokefs.v1.MissingReply
 }
 var file_spokefs_v1_fabric_proto_depIdxs = []int32{
 	13, // 0: spokefs.v1.ConnectReply.lease:type_name -> spokefs.v1.Lease
@@ -3060,56 +3222,60 @@ var file_spokefs_v1_fabric_proto_depIdxs = []int32{
 	32, // 11: spokefs.v1.AwaitRequest.locks:type_name -> spokefs.v1.Lock
 	35, // 12: spokefs.v1.AckRequest.acks:type_name -> spokefs.v1.Ack
 	14, // 13: spokefs.v1.ApplyReply.grants:type_name -> spokefs.v1.Grant
-	44, // 14: spokefs.v1.PutFrame.blob:type_name -> spokefs.v1.Frame
-	2,  // 15: spokefs.v1.Fabric.Hello:input_type -> spokefs.v1.HelloRequest
-	4,  // 16: spokefs.v1.Fabric.Join:input_type -> spokefs.v1.JoinRequest
-	6,  // 17: spokefs.v1.Fabric.JoinHub:input_type -> spokefs.v1.JoinHubRequest
-	8,  // 18: spokefs.v1.Fabric.Site:input_type -> spokefs.v1.SiteRequest
-	10, // 19: spokefs.v1.Fabric.Connect:input_type -> spokefs.v1.ConnectRequest
-	12, // 20: spokefs.v1.Fabric.Resume:input_type -> spokefs.v1.ResumeRequest
-	16, // 21: spokefs.v1.Fabric.Renew:input_type -> spokefs.v1.RenewRequest
-	17, // 22: spokefs.v1.Fabric.Acquire:input_type -> spokefs.v1.AcquireRequest
-	19, // 23: spokefs.v1.Fabric.Lookup:input_type -> spokefs.v1.LookupRequest
-	21, // 24: spokefs.v1.Fabric.List:input_type -> spokefs.v1.ListRequest
-	23, // 25: spokefs.v1.Fabric.Peek:input_type -> spokefs.v1.PeekRequest
-	25, // 26: spokefs.v1.Fabric.Release:input_type -> spokefs.v1.ReleaseRequest
-	26, // 27: spokefs.v1.Fabric.Events:input_type -> spokefs.v1.EventsRequest
-	36, // 28: spokefs.v1.Fabric.Ack:input_type -> spokefs.v1.AckRequest
-	37, // 29: spokefs.v1.Fabric.Apply:input_type -> spokefs.v1.ApplyRequest
-	33, // 30: spokefs.v1.Fabric.Await:input_type -> spokefs.v1.AwaitRequest
-	39, // 31: spokefs.v1.Fabric.StatFS:input_type -> spokefs.v1.StatFSRequest
-	41, // 32: spokefs.v1.Fabric.Close:input_type -> spokefs.v1.CloseRequest
-	42, // 33: spokefs.v1.Chunks.Fetch:input_type -> spokefs.v1.FetchRequest
-	43, // 34: spokefs.v1.Chunks.FetchRange:input_type -> spokefs.v1.FetchRangeRequest
-	45, // 35: spokefs.v1.Chunks.Put:input_type -> spokefs.v1.PutFrame
-	46, // 36: spokefs.v1.Chunks.Missing:input_type -> spokefs.v1.MissingRequest
-	3,  // 37: spokefs.v1.Fabric.Hello:output_type -> spokefs.v1.HelloReply
-	5,  // 38: spokefs.v1.Fabric.Join:output_type -> spokefs.v1.JoinReply
-	7,  // 39: spokefs.v1.Fabric.JoinHub:output_type -> spokefs.v1.JoinHubReply
-	9,  // 40: spokefs.v1.Fabric.Site:output_type -> spokefs.v1.SiteReply
-	11, // 41: spokefs.v1.Fabric.Connect:output_type -> spokefs.v1.ConnectReply
-	1,  // 42: spokefs.v1.Fabric.Resume:output_type -> spokefs.v1.Empty
-	13, // 43: spokefs.v1.Fabric.Renew:output_type -> spokefs.v1.Lease
-	18, // 44: spokefs.v1.Fabric.Acquire:output_type -> spokefs.v1.AcquireReply
-	20, // 45: spokefs.v1.Fabric.Lookup:output_type -> spokefs.v1.LookupReply
-	22, // 46: spokefs.v1.Fabric.List:output_type -> spokefs.v1.ListReply
-	24, // 47: spokefs.v1.Fabric.Peek:output_type -> spokefs.v1.PeekReply
-	1,  // 48: spokefs.v1.Fabric.Release:output_type -> spokefs.v1.Empty
-	31, // 49: spokefs.v1.Fabric.Events:output_type -> spokefs.v1.Event
-	1,  // 50: spokefs.v1.Fabric.Ack:output_type -> spokefs.v1.Empty
-	38, // 51: spokefs.v1.Fabric.Apply:output_type -> spokefs.v1.ApplyReply
-	1,  // 52: spokefs.v1.Fabric.Await:output_type -> spokefs.v1.Empty
-	40, // 53: spokefs.v1.Fabric.StatFS:output_type -> spokefs.v1.StatFSReply
-	1,  // 54: spokefs.v1.Fabric.Close:output_type -> spokefs.v1.Empty
-	44, // 55: spokefs.v1.Chunks.Fetch:output_type -> spokefs.v1.Frame
-	44, // 56: spokefs.v1.Chunks.FetchRange:output_type -> spokefs.v1.Frame
-	1,  // 57: spokefs.v1.Chunks.Put:output_type -> spokefs.v1.Empty
-	47, // 58: spokefs.v1.Chunks.Missing:output_type -> spokefs.v1.MissingReply
-	37, // [37:59] is the sub-list for method output_type
-	15, // [15:37] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	41, // 14: spokefs.v1.Outcomes.outcomes:type_name -> spokefs.v1.Outcome
+	38, // 15: spokefs.v1.Outcome.reply:type_name -> spokefs.v1.ApplyReply
+	47, // 16: spokefs.v1.PutFrame.blob:type_name -> spokefs.v1.Frame
+	2,  // 17: spokefs.v1.Fabric.Hello:input_type -> spokefs.v1.HelloRequest
+	4,  // 18: spokefs.v1.Fabric.Join:input_type -> spokefs.v1.JoinRequest
+	6,  // 19: spokefs.v1.Fabric.JoinHub:input_type -> spokefs.v1.JoinHubRequest
+	8,  // 20: spokefs.v1.Fabric.Site:input_type -> spokefs.v1.SiteRequest
+	10, // 21: spokefs.v1.Fabric.Connect:input_type -> spokefs.v1.ConnectRequest
+	12, // 22: spokefs.v1.Fabric.Resume:input_type -> spokefs.v1.ResumeRequest
+	16, // 23: spokefs.v1.Fabric.Renew:input_type -> spokefs.v1.RenewRequest
+	17, // 24: spokefs.v1.Fabric.Acquire:input_type -> spokefs.v1.AcquireRequest
+	19, // 25: spokefs.v1.Fabric.Lookup:input_type -> spokefs.v1.LookupRequest
+	21, // 26: spokefs.v1.Fabric.List:input_type -> spokefs.v1.ListRequest
+	23, // 27: spokefs.v1.Fabric.Peek:input_type -> spokefs.v1.PeekRequest
+	25, // 28: spokefs.v1.Fabric.Release:input_type -> spokefs.v1.ReleaseRequest
+	26, // 29: spokefs.v1.Fabric.Events:input_type -> spokefs.v1.EventsRequest
+	36, // 30: spokefs.v1.Fabric.Ack:input_type -> spokefs.v1.AckRequest
+	37, // 31: spokefs.v1.Fabric.Apply:input_type -> spokefs.v1.ApplyRequest
+	39, // 32: spokefs.v1.Fabric.Pipeline:input_type -> spokefs.v1.Commands
+	33, // 33: spokefs.v1.Fabric.Await:input_type -> spokefs.v1.AwaitRequest
+	42, // 34: spokefs.v1.Fabric.StatFS:input_type -> spokefs.v1.StatFSRequest
+	44, // 35: spokefs.v1.Fabric.Close:input_type -> spokefs.v1.CloseRequest
+	45, // 36: spokefs.v1.Chunks.Fetch:input_type -> spokefs.v1.FetchRequest
+	46, // 37: spokefs.v1.Chunks.FetchRange:input_type -> spokefs.v1.FetchRangeRequest
+	48, // 38: spokefs.v1.Chunks.Put:input_type -> spokefs.v1.PutFrame
+	49, // 39: spokefs.v1.Chunks.Missing:input_type -> spokefs.v1.MissingRequest
+	3,  // 40: spokefs.v1.Fabric.Hello:output_type -> spokefs.v1.HelloReply
+	5,  // 41: spokefs.v1.Fabric.Join:output_type -> spokefs.v1.JoinReply
+	7,  // 42: spokefs.v1.Fabric.JoinHub:output_type -> spokefs.v1.JoinHubReply
+	9,  // 43: spokefs.v1.Fabric.Site:output_type -> spokefs.v1.SiteReply
+	11, // 44: spokefs.v1.Fabric.Connect:output_type -> spokefs.v1.ConnectReply
+	1,  // 45: spokefs.v1.Fabric.Resume:output_type -> spokefs.v1.Empty
+	13, // 46: spokefs.v1.Fabric.Renew:output_type -> spokefs.v1.Lease
+	18, // 47: spokefs.v1.Fabric.Acquire:output_type -> spokefs.v1.AcquireReply
+	20, // 48: spokefs.v1.Fabric.Lookup:output_type -> spokefs.v1.LookupReply
+	22, // 49: spokefs.v1.Fabric.List:output_type -> spokefs.v1.ListReply
+	24, // 50: spokefs.v1.Fabric.Peek:output_type -> spokefs.v1.PeekReply
+	1,  // 51: spokefs.v1.Fabric.Release:output_type -> spokefs.v1.Empty
+	31, // 52: spokefs.v1.Fabric.Events:output_type -> spokefs.v1.Event
+	1,  // 53: spokefs.v1.Fabric.Ack:output_type -> spokefs.v1.Empty
+	38, // 54: spokefs.v1.Fabric.Apply:output_type -> spokefs.v1.ApplyReply
+	40, // 55: spokefs.v1.Fabric.Pipeline:output_type -> spokefs.v1.Outcomes
+	1,  // 56: spokefs.v1.Fabric.Await:output_type -> spokefs.v1.Empty
+	43, // 57: spokefs.v1.Fabric.StatFS:output_type -> spokefs.v1.StatFSReply
+	1,  // 58: spokefs.v1.Fabric.Close:output_type -> spokefs.v1.Empty
+	47, // 59: spokefs.v1.Chunks.Fetch:output_type -> spokefs.v1.Frame
+	47, // 60: spokefs.v1.Chunks.FetchRange:output_type -> spokefs.v1.Frame
+	1,  // 61: spokefs.v1.Chunks.Put:output_type -> spokefs.v1.Empty
+	50, // 62: spokefs.v1.Chunks.Missing:output_type -> spokefs.v1.MissingReply
+	40, // [40:63] is the sub-list for method output_type
+	17, // [17:40] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_spokefs_v1_fabric_proto_init() }
@@ -3131,7 +3297,7 @@ func file_spokefs_v1_fabric_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_spokefs_v1_fabric_proto_rawDesc), len(file_spokefs_v1_fabric_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   48,
+			NumMessages:   51,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

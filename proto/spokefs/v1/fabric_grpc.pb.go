@@ -21,24 +21,25 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Fabric_Hello_FullMethodName   = "/spokefs.v1.Fabric/Hello"
-	Fabric_Join_FullMethodName    = "/spokefs.v1.Fabric/Join"
-	Fabric_JoinHub_FullMethodName = "/spokefs.v1.Fabric/JoinHub"
-	Fabric_Site_FullMethodName    = "/spokefs.v1.Fabric/Site"
-	Fabric_Connect_FullMethodName = "/spokefs.v1.Fabric/Connect"
-	Fabric_Resume_FullMethodName  = "/spokefs.v1.Fabric/Resume"
-	Fabric_Renew_FullMethodName   = "/spokefs.v1.Fabric/Renew"
-	Fabric_Acquire_FullMethodName = "/spokefs.v1.Fabric/Acquire"
-	Fabric_Lookup_FullMethodName  = "/spokefs.v1.Fabric/Lookup"
-	Fabric_List_FullMethodName    = "/spokefs.v1.Fabric/List"
-	Fabric_Peek_FullMethodName    = "/spokefs.v1.Fabric/Peek"
-	Fabric_Release_FullMethodName = "/spokefs.v1.Fabric/Release"
-	Fabric_Events_FullMethodName  = "/spokefs.v1.Fabric/Events"
-	Fabric_Ack_FullMethodName     = "/spokefs.v1.Fabric/Ack"
-	Fabric_Apply_FullMethodName   = "/spokefs.v1.Fabric/Apply"
-	Fabric_Await_FullMethodName   = "/spokefs.v1.Fabric/Await"
-	Fabric_StatFS_FullMethodName  = "/spokefs.v1.Fabric/StatFS"
-	Fabric_Close_FullMethodName   = "/spokefs.v1.Fabric/Close"
+	Fabric_Hello_FullMethodName    = "/spokefs.v1.Fabric/Hello"
+	Fabric_Join_FullMethodName     = "/spokefs.v1.Fabric/Join"
+	Fabric_JoinHub_FullMethodName  = "/spokefs.v1.Fabric/JoinHub"
+	Fabric_Site_FullMethodName     = "/spokefs.v1.Fabric/Site"
+	Fabric_Connect_FullMethodName  = "/spokefs.v1.Fabric/Connect"
+	Fabric_Resume_FullMethodName   = "/spokefs.v1.Fabric/Resume"
+	Fabric_Renew_FullMethodName    = "/spokefs.v1.Fabric/Renew"
+	Fabric_Acquire_FullMethodName  = "/spokefs.v1.Fabric/Acquire"
+	Fabric_Lookup_FullMethodName   = "/spokefs.v1.Fabric/Lookup"
+	Fabric_List_FullMethodName     = "/spokefs.v1.Fabric/List"
+	Fabric_Peek_FullMethodName     = "/spokefs.v1.Fabric/Peek"
+	Fabric_Release_FullMethodName  = "/spokefs.v1.Fabric/Release"
+	Fabric_Events_FullMethodName   = "/spokefs.v1.Fabric/Events"
+	Fabric_Ack_FullMethodName      = "/spokefs.v1.Fabric/Ack"
+	Fabric_Apply_FullMethodName    = "/spokefs.v1.Fabric/Apply"
+	Fabric_Pipeline_FullMethodName = "/spokefs.v1.Fabric/Pipeline"
+	Fabric_Await_FullMethodName    = "/spokefs.v1.Fabric/Await"
+	Fabric_StatFS_FullMethodName   = "/spokefs.v1.Fabric/StatFS"
+	Fabric_Close_FullMethodName    = "/spokefs.v1.Fabric/Close"
 )
 
 // FabricClient is the client API for Fabric service.
@@ -63,6 +64,7 @@ type FabricClient interface {
 	Events(ctx context.Context, in *EventsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[Event], error)
 	Ack(ctx context.Context, in *AckRequest, opts ...grpc.CallOption) (*Empty, error)
 	Apply(ctx context.Context, in *ApplyRequest, opts ...grpc.CallOption) (*ApplyReply, error)
+	Pipeline(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[Commands, Outcomes], error)
 	Await(ctx context.Context, in *AwaitRequest, opts ...grpc.CallOption) (*Empty, error)
 	StatFS(ctx context.Context, in *StatFSRequest, opts ...grpc.CallOption) (*StatFSReply, error)
 	Close(ctx context.Context, in *CloseRequest, opts ...grpc.CallOption) (*Empty, error)
@@ -235,6 +237,19 @@ func (c *fabricClient) Apply(ctx context.Context, in *ApplyRequest, opts ...grpc
 	return out, nil
 }
 
+func (c *fabricClient) Pipeline(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[Commands, Outcomes], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &Fabric_ServiceDesc.Streams[1], Fabric_Pipeline_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[Commands, Outcomes]{ClientStream: stream}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Fabric_PipelineClient = grpc.BidiStreamingClient[Commands, Outcomes]
+
 func (c *fabricClient) Await(ctx context.Context, in *AwaitRequest, opts ...grpc.CallOption) (*Empty, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(Empty)
@@ -287,6 +302,7 @@ type FabricServer interface {
 	Events(*EventsRequest, grpc.ServerStreamingServer[Event]) error
 	Ack(context.Context, *AckRequest) (*Empty, error)
 	Apply(context.Context, *ApplyRequest) (*ApplyReply, error)
+	Pipeline(grpc.BidiStreamingServer[Commands, Outcomes]) error
 	Await(context.Context, *AwaitRequest) (*Empty, error)
 	StatFS(context.Context, *StatFSRequest) (*StatFSReply, error)
 	Close(context.Context, *CloseRequest) (*Empty, error)
@@ -344,6 +360,9 @@ func (UnimplementedFabricServer) Ack(context.Context, *AckRequest) (*Empty, erro
 }
 func (UnimplementedFabricServer) Apply(context.Context, *ApplyRequest) (*ApplyReply, error) {
 	return nil, status.Error(codes.Unimplemented, "method Apply not implemented")
+}
+func (UnimplementedFabricServer) Pipeline(grpc.BidiStreamingServer[Commands, Outcomes]) error {
+	return status.Error(codes.Unimplemented, "method Pipeline not implemented")
 }
 func (UnimplementedFabricServer) Await(context.Context, *AwaitRequest) (*Empty, error) {
 	return nil, status.Error(codes.Unimplemented, "method Await not implemented")
@@ -638,6 +657,13 @@ func _Fabric_Apply_Handler(srv interface{}, ctx context.Context, dec func(interf
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Fabric_Pipeline_Handler(srv interface{}, stream grpc.ServerStream) error {
+	return srv.(FabricServer).Pipeline(&grpc.GenericServerStream[Commands, Outcomes]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Fabric_PipelineServer = grpc.BidiStreamingServer[Commands, Outcomes]
+
 func _Fabric_Await_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(AwaitRequest)
 	if err := dec(in); err != nil {
@@ -773,6 +799,12 @@ var Fabric_ServiceDesc = grpc.ServiceDesc{
 			StreamName:    "Events",
 			Handler:       _Fabric_Events_Handler,
 			ServerStreams: true,
+		},
+		{
+			StreamName:    "Pipeline",
+			Handler:       _Fabric_Pipeline_Handler,
+			ServerStreams: true,
+			ClientStreams: true,
 		},
 	},
 	Metadata: "spokefs/v1/fabric.proto",
