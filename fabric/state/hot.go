@@ -29,11 +29,11 @@ func (h hot) read(key, value []byte, exists bool) {
 	h[string(key)] = &record{slices.Clone(value), exists}
 }
 
-// written follows a write of a record, if it is kept.
-func (h hot) written(key, value []byte, exists bool) {
-	if len(value) > maxHotValue {
-		delete(h, string(key))
-	} else if r := h[string(key)]; r != nil {
-		*r = record{slices.Clone(value), exists}
+// written follows a write of a record, if it is kept. It takes the value's memory.
+func (h hot) written(key string, now record) {
+	if len(now.value) > maxHotValue {
+		delete(h, key)
+	} else if r := h[key]; r != nil {
+		*r = now
 	}
 }

@@ -3,6 +3,7 @@ package state_test
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"testing"
 
@@ -10,6 +11,13 @@ import (
 	"github.com/spokefs/spokefs/fabric/state"
 	"github.com/spokefs/spokefs/storage/disk"
 )
+
+func all(v kv.View) (text string) {
+	for k, p := range v.Scan(nil, nil) {
+		text += fmt.Sprintf("%x=%x ", k, p)
+	}
+	return text
+}
 
 // Commands read what the reference does, over writes of all kinds and sizes, batches, and a restore.
 func TestCommandsReadWhatWasWritten(t *testing.T) {
@@ -20,6 +28,9 @@ func TestCommandsReadWhatWasWritten(t *testing.T) {
 			if p, there := want.Get([]byte{k}); ok != there || !bytes.Equal(got, p) {
 				t.Fatalf("key %d at %d is %x, %v; want %x, %v", k, index, got, ok, p, there)
 			}
+		}
+		if index%3 == 0 && all(v) != all(want) {
+			t.Fatalf("a scan at %d gives %s, want %s", index, all(v), all(want))
 		}
 		k, what := byte(rng.IntN(4)), rng.IntN(6)
 		for _, v := range []kv.View{v, want} {

@@ -20,6 +20,7 @@ import (
 	"fmt"
 	"hash"
 	"iter"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -158,8 +159,9 @@ func (m *Machine) Apply(indexes []uint64, cmds [][]byte) [][]byte {
 	m.mu.RLock()
 	s, before := m.store, m.applied // Restore, which replaces it, is called by our caller
 	m.mu.RUnlock()
-	v := &view{r: s.db.NewIndexedBatch(), hot: s.hot}
+	v := &view{r: s.db.NewIndexedBatch(), hot: s.hot, pending: make(map[string]record, 4*len(cmds))}
 	v.w = v.r.(*pebble.Batch)
+	defer v.w.Close()
 	out := make([][]byte, len(cmds))
 	last := before
 	for i, c := range cmds {
@@ -173,12 +175,14 @@ func (m *Machine) Apply(indexes []uint64, cmds [][]byte) [][]byte {
 		}
 	}
 	if last == before {
-		v.w.Close()
 		return out
 	}
-	v.w.Set(appliedKey, binary.BigEndian.AppendUint64(nil, last), nil)
-	if err := v.w.Commit(pebble.NoSync); err != nil {
-		panic(fmt.Sprintf("state: write at index %d: %v", last, err))
+	v.wrote(v.w.Set(appliedKey, binary.BigEndian.AppendUint64(nil, last), nil))
+	if v.spill(); v.err == nil {
+		v.wrote(v.w.Commit(pebble.NoSync))
+	}
+	if v.err != nil {
+		panic(fmt.Sprintf("state: write at index %d: %v", last, v.err))
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -233,6 +237,23 @@ type view struct {
 	err error         // the first failed read sticks
 	hot hot           // nil for a snapshot
 	buf []byte
+	// pending is what was written and is not in w yet. Commands write the same few records again and again, and
+	// the last value alone has to be stored.
+	pending map[string]record
+}
+
+// spill moves what is pending into the batch, in the order of keys: each insertion begins where the last ended.
+func (v *view) spill() {
+	for _, k := range slices.Sorted(maps.Keys(v.pending)) {
+		r, key := v.pending[k], v.key([]byte(k))
+		v.hot.written(k, r)
+		if r.exists {
+			v.wrote(v.w.Set(key, r.value, nil))
+		} else {
+			v.wrote(v.w.Delete(key, nil))
+		}
+	}
+	clear(v.pending)
 }
 
 func (v *view) key(k []byte) []byte {
@@ -251,6 +272,9 @@ func (v *view) failed(err error) {
 
 // Get implements kv.View.
 func (v *view) Get(k []byte) ([]byte, bool) {
+	if r, ok := v.pending[string(k)]; ok {
+		return slices.Clone(r.value), r.exists
+	}
 	if r := v.hot[string(k)]; r != nil {
 		return slices.Clone(r.value), r.exists
 	}
@@ -272,6 +296,9 @@ func (v *view) Get(k []byte) ([]byte, bool) {
 // Scan implements kv.View.
 func (v *view) Scan(from, to []byte) iter.Seq2[[]byte, []byte] {
 	return func(yield func([]byte, []byte) bool) {
+		if len(v.pending) > 0 {
+			v.spill()
+		}
 		o := &pebble.IterOptions{LowerBound: append([]byte{prefix}, from...), UpperBound: []byte{prefix + 1}}
 		if to != nil {
 			o.UpperBound = append([]byte{prefix}, to...)
@@ -295,19 +322,14 @@ func (v *view) Scan(from, to []byte) iter.Seq2[[]byte, []byte] {
 }
 
 // Set implements kv.View.
-func (v *view) Set(k, value []byte) {
-	v.hot.written(k, value, true)
-	v.wrote(v.w.Set(v.key(k), value, nil))
-}
+func (v *view) Set(k, value []byte) { v.pending[string(k)] = record{slices.Clone(value), true} }
 
 // Delete implements kv.View.
-func (v *view) Delete(k []byte) {
-	v.hot.written(k, nil, false)
-	v.wrote(v.w.Delete(v.key(k), nil))
-}
+func (v *view) Delete(k []byte) { v.pending[string(k)] = record{} }
 
 // DeleteRange implements kv.View.
 func (v *view) DeleteRange(from, to []byte) {
+	v.spill()
 	clear(v.hot)
 	end := []byte{prefix + 1}
 	if to != nil {
