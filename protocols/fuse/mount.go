@@ -103,8 +103,12 @@ func New(cfg Config, portal fabric.Portal, dir string) (*Mount, error) {
 	}
 	fs := newFiles(cfg, portal)
 	root := os.Geteuid() == 0
+	var options []string
+	if fs.readOnly { // we are not asked about a way whose names the kernel keeps, so it has to check the mode bits
+		options = []string{"default_permissions"}
+	}
 	server, err := fuse.NewServer(fs, dir, &fuse.MountOptions{
-		AllowOther: root, DirectMountStrict: root, DirectMount: root,
+		AllowOther: root, DirectMountStrict: root, DirectMount: root, Options: options,
 		FsName: "spokefs:" + portal.Name(), Name: "spokefs",
 		MaxWrite: 1 << 20, MaxReadAhead: 1 << 20, MaxBackground: cfg.MaxBackground,
 		DisableSplice: true, Debug: cfg.Debug, Logger: log.New(io.Discard, "", 0),
