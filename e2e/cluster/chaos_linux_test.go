@@ -26,7 +26,7 @@ const west, east = 0, 1
 
 const lease = 5 * time.Second
 
-// rig is three hub nodes on MinIO and two spokes with a FUSE mount. Each node is a process with a network
+// rig is the nodes of a hub on MinIO and two spokes with a FUSE mount. Each node is a process with a network
 // namespace, a disk and clocks of its own, all of which can fail.
 type rig struct {
 	*harness.World
@@ -44,7 +44,7 @@ type rig struct {
 // bystanders is how many files there are that west never touches.
 const bystanders = 10
 
-func openRig(t *testing.T) *rig {
+func openRig(t *testing.T, voters int) *rig {
 	needsFUSE(t)
 	seed := rand.Uint64()
 	t.Log("seed", seed)
@@ -54,7 +54,7 @@ func openRig(t *testing.T) *rig {
 		r.disks[dir], err = crashfs.Mount(dir)
 		return r.disks[dir].Unmount, err
 	}
-	r.World, r.spokes, r.mounts = three(t, spec)
+	r.World, r.spokes, r.mounts = openCluster(t, voters, spec)
 	must(t, os.Mkdir(filepath.Join(r.mounts[east], "bystanders"), 0o755))
 	for i := range bystanders {
 		must(t, write(filepath.Join(r.mounts[east], "bystanders"), i))
@@ -125,15 +125,45 @@ var faults = []fault{
 
 // TestChaos lets each fault strike once.
 func TestChaos(t *testing.T) {
-	r := openRig(t)
+	r := openRig(t, 3)
 	for _, f := range faults {
 		r.run(t, f)
 	}
 }
 
+// A hub of five goes on without any two of its nodes, the leader among them.
+func TestFiveVoters(t *testing.T) {
+	r := openRig(t, 5)
+	r.run(t, fault{"two killed", func(r round) {
+		two, _ := r.minority()
+		for _, n := range two {
+			n.Kill()
+		}
+		r.progress(west, east)
+		for _, n := range two {
+			must(r.t, n.Start(r.t.Context()))
+		}
+	}, true})
+	r.run(t, fault{"two cut off from three", func(r round) {
+		two, three := r.minority()
+		r.partition(two, three, bothWays, west, east)
+	}, false})
+	r.run(t, fault{"power lost at three", func(r round) {
+		two, three := r.minority()
+		r.blackout(append(two, three[0])...)
+	}, false})
+}
+
+// minority is the leader with one other node, and the rest.
+func (r round) minority() (two, rest []*harness.Node) {
+	leader, rest, err := r.Leader(r.t.Context())
+	must(r.t, err)
+	return []*harness.Node{leader, rest[0]}, rest[1:]
+}
+
 // TestRandomKills kills any node, again and again, for SPOKEFS_KILLS.
 func TestRandomKills(t *testing.T) {
-	r := openRig(t)
+	r := openRig(t, 3)
 	nodes := slices.Concat(r.Hubs(), r.spokes)
 	for end := time.Now().Add(duration(t, "SPOKEFS_KILLS", 15*time.Second)); time.Now().Before(end); {
 		n := nodes[r.chance.IntN(len(nodes))]

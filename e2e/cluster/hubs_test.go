@@ -9,12 +9,12 @@ import (
 	"github.com/spokefs/spokefs/e2e/harness"
 )
 
-// three is a hub of three nodes and two spokes with a FUSE mount each.
-func three(t *testing.T, hub harness.Spec) (w *harness.World, spokes []*harness.Node, mounts []string) {
+// openCluster starts a hub of so many nodes, and two spokes with a FUSE mount each.
+func openCluster(t *testing.T, voters int, hub harness.Spec) (w *harness.World, spokes []*harness.Node, mounts []string) {
 	t.Helper()
 	needsFUSE(t)
 	w = harness.Open(t, hub)
-	for _, name := range []string{"hub-b", "hub-c"} {
+	for _, name := range []string{"hub-b", "hub-c", "hub-d", "hub-e"}[:voters-1] {
 		if _, err := w.JoinHub(t.Context(), name); err != nil {
 			t.Fatal(err)
 		}
@@ -39,7 +39,7 @@ func three(t *testing.T, hub harness.Spec) (w *harness.World, spokes []*harness.
 // write fails, and every file is whole at both after.
 func TestHubLeaderIsKilled(t *testing.T) {
 	t.Parallel()
-	w, _, mounts := three(t, harness.Spec{Lease: 5 * time.Second, Cluster: true})
+	w, _, mounts := openCluster(t, 3, harness.Spec{Lease: 5 * time.Second, Cluster: true})
 	var mu sync.Mutex // guards what follows
 	written := 0
 	more := sync.NewCond(&mu)
