@@ -2,6 +2,7 @@ package namespace
 
 import (
 	"encoding/binary"
+	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 )
@@ -14,6 +15,8 @@ const (
 	// onceTime is the log time that a bucket of results is for; the last two whole ones are kept, so
 	// that a result lives for 120 to 180 s.
 	onceTime = fabric.Time(60e9)
+	// RequestLife is the longest that a request is known when it comes again.
+	RequestLife = 3 * time.Duration(onceTime)
 	// MaxKept bounds the results of one bucket: 17,000 marked ops a second. What comes beyond is
 	// carried out again if it is sent again.
 	MaxKept = 1 << 20

@@ -131,7 +131,8 @@ func (s *Spoke) learnMade(ss *session, m *namespace.Make, r *namespace.OpResult)
 	st := namespace.Inode{Attr: r.Attr, Target: m.Spec.Target, Verifier: m.Spec.Verifier, Content: m.Content, Xattrs: m.Xattrs}
 	s.learn(ss, &st)
 	if st.Type == fabric.TypeDir { // it is made to be filled
-		s.get(st.Ino).demand.warm = s.deps.Boot().Add(s.cfg.Idle)
+		n := s.get(st.Ino)
+		n.made, n.demand.warm = true, s.deps.Boot().Add(s.cfg.Idle)
 	}
 	if m.Name == "" {
 		n := s.get(r.Attr.Ino)

@@ -29,6 +29,7 @@ type inode struct {
 	file    *file  // once it was written here
 	quantum quantum
 
+	made     bool   // of a directory: this process made it, as a step or at the hub
 	native   bool   // a step made it, and W has been here ever since
 	conflict bool   // of a directory: a step in it may have been parked or left out, and no Sync has said so
 	demand   demand // of a directory

@@ -80,7 +80,7 @@ func (s *Spoke) connect(ctx context.Context, old namespace.Ticket) (link Link, s
 func (s *Spoke) start(link Link, sent fabric.Instant) *session {
 	ss := &session{
 		link: link, held: rights.NewHeld(link.Lease.Epoch, rights.HeldConfig{}),
-		ivers: ivers{limit: 64 << 10}, slots: newSlots(), gone: make(chan struct{}), change: make(chan struct{}),
+		ivers: newIvers(), slots: newSlots(), gone: make(chan struct{}), change: make(chan struct{}),
 	}
 	ss.ctx, ss.cancel = context.WithCancel(s.ctx)
 	s.cache.SetBlobs(link.Blobs)

@@ -166,8 +166,9 @@ type Spoke struct {
 	backlog   backlog
 	marks     map[fabric.Ino]*mark
 	delegated map[fabric.Ino]fabric.Instant // directories under W, and when it was last needed
-	requests  requests
-	news      chan struct{} // closed by announce; nil while nobody awaits
+	requests  recent[request, bool]         // those that came lately
+	began     fabric.Instant                // to serve: the hub had all steps of earlier processes by then
+	news      chan struct{}                 // closed by announce; nil while nobody awaits
 
 	nodes    nodeCache
 	kick     chan struct{} // wakes the flusher; room for one
@@ -189,7 +190,7 @@ func New(ctx context.Context, cfg Config, deps Deps) (*Spoke, error) {
 		inodes: map[fabric.Ino]*inode{}, dirs: map[fabric.Ino]*directory{}, dirty: map[fabric.Ino]*inode{}, flights: newFlights(), locks: newLocks(),
 		watchers: map[fabric.Watcher]*watcher{}, kick: make(chan struct{}, 1), ahead: make(chan aheadOf, 64),
 		verifier: uint64(deps.Wall().UnixNano()),
-		backlog:  backlog{last: map[fabric.Ino]uint64{}, kick: make(chan struct{}, 1)}, requests: requests{limit: 64 << 10},
+		backlog:  backlog{last: map[fabric.Ino]uint64{}, kick: make(chan struct{}, 1)}, requests: recent[request, bool]{limit: 64 << 10},
 		marks: map[fabric.Ino]*mark{}, delegated: map[fabric.Ino]fabric.Instant{}, inlining: make(chan struct{}, 4*publishSlots),
 	}
 	s.flushing = make(chan struct{}, s.cfg.Flushes)
@@ -223,6 +224,7 @@ func New(ctx context.Context, cfg Config, deps Deps) (*Spoke, error) {
 		}
 		return nil, err
 	}
+	s.began = deps.Boot()
 	return s, nil
 }
 

@@ -65,7 +65,7 @@ func (v *view) run(ctx context.Context, op namespace.Op) (namespace.OpResult, er
 // but for the waiting.
 func (v *view) tryStep(ctx context.Context, op namespace.Op) (r namespace.OpResult, ok bool, err error) {
 	s, b := v.s, &v.s.backlog
-	if s.requests.again(op) {
+	if s.mayRepeat(op) {
 		return r, false, nil
 	}
 	if m, ok := op.(*namespace.Make); ok && m.Name != "" {
@@ -237,32 +237,4 @@ func (s *Spoke) freed(n *inode) {
 	if n.file != nil {
 		n.file.abandon()
 	}
-}
-
-// requests remembers the marked requests (A34) that came lately. One that comes again is sent to the hub, which
-// has its first answer by then. Spoke.mu guards it.
-type requests struct {
-	limit       int // of a generation
-	young, aged map[request]bool
-}
-
-// request is one op of a marked request: a CREATE has a Make and a SetAttr.
-type request struct {
-	key     [16]byte
-	setAttr bool
-}
-
-// again takes note of an op, and says whether it has come before.
-func (q *requests) again(op namespace.Op) bool {
-	key, marked := namespace.RequestOf(op)
-	_, setAttr := op.(*namespace.SetAttr)
-	r := request{key, setAttr}
-	if !marked || q.young[r] || q.aged[r] {
-		return marked
-	}
-	if q.young == nil || len(q.young) >= q.limit {
-		q.young, q.aged = map[request]bool{}, q.young
-	}
-	q.young[r] = true
-	return false
 }

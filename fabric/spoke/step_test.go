@@ -319,3 +319,38 @@ func TestRequestThatWasAStepHasOneEffect(t *testing.T) {
 		a.sees("d", "{file:second}")
 	})
 }
+
+// A34: by the time that the request comes again, the next process has the directory and could make a step of it.
+func TestRequestOfAnEarlierProcessHasOneEffect(t *testing.T) {
+	twoSites(t, durable, func(t *testing.T, _ *local.Hub, a, _ *farSite) {
+		remove := func(request byte, p string) int {
+			a.who.Op = [16]byte{request}
+			defer func() { a.who.Op = [16]byte{} }()
+			return trips(func() { a.must(a.remove(p)) })
+		}
+		a.who.Commit = fabric.CommitReply
+		a.mkdir("d")
+		a.add("d/file", "first")
+		remove(1, "d/file")
+		a.Sever()
+		a.crash(0)
+		a.add("d/other", "")
+		a.add("d/file", "second")
+		remove(1, "d/file")
+		a.sees("d", "{file:second other:}")
+
+		a.mkdir("new")
+		a.add("new/file", "")
+		if n := remove(2, "new/file"); n > 0 {
+			t.Errorf("%d round trips in a directory that no earlier process knew", n)
+		}
+		a.mkdir("old")
+		a.crash(0)
+		time.Sleep(namespace.RequestLife)
+		a.add("old/other", "")
+		a.add("old/file", "")
+		if n := remove(3, "old/file"); n > 0 {
+			t.Errorf("%d round trips when all earlier requests are over", n)
+		}
+	})
+}
