@@ -96,7 +96,7 @@ func testMake(e *env) {
 		before := e.stat(e.dir)
 		a, ch, err := e.as(owner).Make(e.ctx, e.dir, name, spec)
 		e.must(err)
-		want := fabric.Attr{Type: spec.Type, Mode: spec.Mode, UID: owner.UID, GID: owner.GID, Nlink: 1, Rdev: spec.Rdev}
+		want := fabric.Attr{Type: spec.Type, Mode: spec.Mode, UID: owner.UID, GID: owner.GID, Nlink: 1, Rdev: spec.Rdev, Tree: before.Tree}
 		links := before.Nlink
 		switch spec.Type {
 		case fabric.TypeDir:

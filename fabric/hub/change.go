@@ -58,7 +58,8 @@ func (s *Session) admit(c *namespace.Command) error {
 		switch op.(type) {
 		case *namespace.Make, *namespace.Link, *namespace.Replace, *namespace.Rename, *namespace.Remove,
 			*namespace.SetAttr, *namespace.SetXattr, *namespace.RemoveXattr, *namespace.Publish, *namespace.Clone, *namespace.Lock, *namespace.Unlock, *namespace.TestLock,
-			*namespace.MarkDirty, *namespace.MarkClean, *namespace.KeepMarks, *namespace.Allot, *namespace.NextCookie, *namespace.Reintegrate:
+			*namespace.MarkDirty, *namespace.MarkClean, *namespace.KeepMarks, *namespace.Allot, *namespace.NextCookie, *namespace.Reintegrate,
+			*namespace.ReserveInodes:
 			if s.readOnly {
 				return fabric.ReadOnly
 			}

@@ -16,6 +16,8 @@ type machine struct {
 	c     counters
 	from  Origin
 	sess  Session // of from; zero for the hub itself
+
+	stepping bool // the op is that of a step
 }
 
 // Apply carries out a committed command and gives one result on every replica. A command whose
@@ -193,7 +195,7 @@ func (m *machine) applyOwn(o Op) OpResult {
 	case *OpenSession:
 		return m.openSession(o)
 	case *CloseSession:
-		return m.endSession(o.ID, o.Epoch)
+		return m.closeSession(o)
 	case *ExpireSession:
 		return m.endSession(o.ID, o.Epoch)
 	case *Reopen:

@@ -105,7 +105,7 @@ func (m *machine) make(o *Make) (res OpResult) {
 		res.Code = fabric.TooManyLinks
 		return res
 	}
-	if res.Code = m.room(dir.Tree, o.Content.Used, 1); res.Code != fabric.OK {
+	if res.Code = m.roomToMake(dir.Tree, o.Content.Used); res.Code != fabric.OK {
 		return res
 	}
 	n := m.newNode(o, dir)

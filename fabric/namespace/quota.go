@@ -96,15 +96,15 @@ func (m *machine) limits(tree fabric.Ino) (out []Quota) {
 // room says whether so much more fits into a tree.
 func (m *machine) room(tree fabric.Ino, bytes, inodes int64) fabric.Code {
 	for _, q := range m.limits(tree) {
-		if !q.fits(bytes, inodes) {
+		if !m.fits(&q, bytes, inodes) {
 			return fabric.Quota
 		}
 	}
 	return fabric.OK
 }
 
-func (q *Quota) fits(bytes, inodes int64) bool {
-	return (bytes <= 0 || q.Bytes == 0 || bytes <= q.left()) && (inodes <= 0 || q.Inodes == 0 || q.UsedInodes+inodes <= q.Inodes)
+func (m *machine) fits(q *Quota, bytes, inodes int64) bool {
+	return (bytes <= 0 || q.Bytes == 0 || bytes <= q.left()) && (inodes <= 0 || q.Inodes == 0 || inodes <= m.inodesLeft(q))
 }
 
 // left is what nobody uses or was promised.
@@ -227,6 +227,7 @@ func (m *machine) setQuota(o *SetQuota) OpResult {
 	}
 	q.Path, q.Bytes, q.Inodes = o.Path, o.Bytes, o.Inodes
 	m.putQuota(&q)
+	m.reclaim(o.Dir)
 	if !old {
 		m.move(dir, o.Dir)
 	}
@@ -306,7 +307,7 @@ func (m *machine) crosses(n, dir *node, moves bool) fabric.Code {
 	}
 	for _, q := range m.limits(dir.Tree) {
 		counted := q.Tree == fabric.RootIno && n.Tree != 0 // wherever it is
-		if !counted && !q.fits(n.Used, 1) {
+		if !counted && !m.fits(&q, n.Used, 1) {
 			return fabric.Quota
 		}
 	}
@@ -340,6 +341,7 @@ type Adoption struct {
 	of, tree fabric.Ino
 	dirs     []fabric.Ino // still to be listed, the last one next
 	from     fabric.Cookie
+	begun    bool
 }
 
 // Adopting starts an Adoption of a quota that is Counting.
@@ -365,10 +367,11 @@ func (a *Adoption) Next(v kv.View, n int) *Adopt {
 		return op
 	}
 	dir, top := a.dirs[len(a.dirs)-1], len(a.dirs)-1
-	if dir == a.of {
-		op.Inos = append(op.Inos, dir)
+	if !a.begun { // a directory is listed after its own move, which brings in the steps made in it
+		a.begun, op.Inos = true, []fabric.Ino{dir}
+		return op
 	}
-	page, eof := ListByCookie(v, dir, a.from, n-1)
+	page, eof := ListByCookie(v, dir, a.from, n)
 	for _, e := range page {
 		a.from = e.Cookie
 		c, ok := GetAttr(v, e.Inode.Ino)

@@ -21,6 +21,7 @@ func (m *machine) reborn(o *Reborn) OpResult {
 	for _, s := range collect(Sessions(m.v)) {
 		m.endSession(s.ID, s.Epoch)
 	}
+	m.reclaim(fabric.RootIno)
 	m.c.nextIno += lostInos
 	sh, _ := load(m.v, []byte{keySnapshot}, (*reader).shelf)
 	sh.restored = m.c.wall

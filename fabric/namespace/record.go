@@ -44,6 +44,7 @@ const (
 	keyXattrs   byte = 'x' // ino -> xattrs
 	keyDirty    byte = 'y' // ino -> dirty mark
 	keyLedger   byte = 'z' // node -> how far its steps have come
+	keyPromises byte = 'A' // -> credit of nodes for inodes
 	keyCredit   byte = 'B' // session, tree -> bytes
 	keyQuota    byte = 'Q' // tree -> quota
 	keySnapshot byte = 'S' // -> shelf; number -> snapshot

@@ -57,6 +57,14 @@ func (m *machine) reopen(o *Reopen) OpResult {
 	return OpResult{Epoch: s.Epoch}
 }
 
+// closeSession ends the session of a node that will send no more steps, and so needs no credit for them.
+func (m *machine) closeSession(o *CloseSession) OpResult {
+	if s, ok := GetSession(m.v, o.ID); ok && s.Epoch == o.Epoch {
+		m.endPromises(s.Node)
+	}
+	return m.endSession(o.ID, o.Epoch)
+}
+
 // endSession fences a session: from here on its epoch is refused, and its W, holds, pins and
 // results are gone.
 func (m *machine) endSession(id fabric.SessionID, epoch uint64) OpResult {

@@ -71,7 +71,7 @@ func (sc *Scene) Bind(dir fabric.Ino, name string, ino fabric.Ino) {
 }
 
 // Predict gives the result that a step will have at the hub, and uses the scene up. The step must not move a
-// directory, nor touch a tree with a quota: those depend on more than a scene has.
+// directory, nor touch two trees, nor make an inode in one without credit: those depend on more than a scene has.
 func (sc *Scene) Predict(s *Step) OpResult {
 	m := machine{v: &sc.v, raw: &sc.v}
 	m.sess.ID[0] = 1
@@ -83,8 +83,8 @@ func (sc *Scene) Predict(s *Step) OpResult {
 // enter sets clock and next inode number to those of a step, until leave.
 func (m *machine) enter(s *Step) (leave func()) {
 	wall, next := m.c.wall, m.c.nextIno
-	m.c.wall, m.c.nextIno = s.At, s.Number
-	return func() { m.c.wall, m.c.nextIno = wall, next }
+	m.c.wall, m.c.nextIno, m.stepping = s.At, s.Number, true
+	return func() { m.c.wall, m.c.nextIno, m.stepping = wall, next, false }
 }
 
 // opOf gives the op of a step as it is to be applied.

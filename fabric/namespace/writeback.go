@@ -8,13 +8,14 @@ import (
 
 // Opcodes of write-back: dirty marks (dirty.go), and names that a node changed by itself (step.go).
 const (
-	opMarkDirty   Opcode = 17
-	opMarkClean   Opcode = 18
-	opKeepMarks   Opcode = 19
-	opAllot       Opcode = 20
-	opNextCookie  Opcode = 21
-	opReintegrate Opcode = 22
-	opAcceptLoss  Opcode = 41
+	opMarkDirty     Opcode = 17
+	opMarkClean     Opcode = 18
+	opKeepMarks     Opcode = 19
+	opAllot         Opcode = 20
+	opNextCookie    Opcode = 21
+	opReintegrate   Opcode = 22
+	opReserveInodes Opcode = 23
+	opAcceptLoss    Opcode = 41
 )
 
 // Ops of write-back. They are a session's, but for AcceptLoss.
@@ -43,15 +44,22 @@ type (
 	// Reintegrate carries out steps in order, each once whatever session sends it (A23, A33). The result's
 	// Number is how many met a conflict; of steps that came before, only the last conflict is counted.
 	Reintegrate struct{ Steps []Step }
+	// ReserveInodes lets the node's steps from here on make Inodes in a tree (A25). The result has the Credit that
+	// it got, maybe less. Tree 0 ends its credit in all trees.
+	ReserveInodes struct {
+		Tree   fabric.Ino
+		Inodes int64
+	}
 )
 
-func (*MarkDirty) opcode() Opcode   { return opMarkDirty }
-func (*MarkClean) opcode() Opcode   { return opMarkClean }
-func (*KeepMarks) opcode() Opcode   { return opKeepMarks }
-func (*AcceptLoss) opcode() Opcode  { return opAcceptLoss }
-func (*Allot) opcode() Opcode       { return opAllot }
-func (*NextCookie) opcode() Opcode  { return opNextCookie }
-func (*Reintegrate) opcode() Opcode { return opReintegrate }
+func (*MarkDirty) opcode() Opcode     { return opMarkDirty }
+func (*MarkClean) opcode() Opcode     { return opMarkClean }
+func (*KeepMarks) opcode() Opcode     { return opKeepMarks }
+func (*AcceptLoss) opcode() Opcode    { return opAcceptLoss }
+func (*Allot) opcode() Opcode         { return opAllot }
+func (*NextCookie) opcode() Opcode    { return opNextCookie }
+func (*Reintegrate) opcode() Opcode   { return opReintegrate }
+func (*ReserveInodes) opcode() Opcode { return opReserveInodes }
 
 // newWriteBackOp gives an empty op of that opcode; nil if there is none.
 func newWriteBackOp(code Opcode) Op {
@@ -70,6 +78,8 @@ func newWriteBackOp(code Opcode) Op {
 		return &NextCookie{}
 	case opReintegrate:
 		return &Reintegrate{}
+	case opReserveInodes:
+		return &ReserveInodes{}
 	}
 	return newTreeOp(code)
 }
@@ -92,6 +102,8 @@ func (m *machine) applyWriteBack(o Op) (res OpResult) {
 		return OpResult{Cookie: dir.next}
 	case *Reintegrate:
 		return m.reintegrate(o)
+	case *ReserveInodes:
+		return m.reserveInodes(o)
 	}
 	return OpResult{Code: fabric.Unsupported}
 }
@@ -106,6 +118,9 @@ func (*Allot) put(*writer)          {}
 func (*Allot) get(*reader)          {}
 func (o *NextCookie) put(w *writer) { w.uint(uint64(o.Dir)) }
 func (o *NextCookie) get(r *reader) { o.Dir = fabric.Ino(r.uint()) }
+
+func (o *ReserveInodes) put(w *writer) { w.uint(uint64(o.Tree)); w.int(o.Inodes) }
+func (o *ReserveInodes) get(r *reader) { o.Tree, o.Inodes = fabric.Ino(r.uint()), r.int() }
 
 func (o *KeepMarks) put(w *writer) {
 	w.uint(uint64(o.First))

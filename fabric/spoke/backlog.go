@@ -34,8 +34,9 @@ type backlog struct {
 type pending struct {
 	namespace.Step
 	record
-	bytes int
-	since fabric.Instant
+	bytes  int
+	since  fabric.Instant
+	credit *allowance // that its inode came out of, if any
 }
 
 // inodes lists what a step touches or makes.
@@ -166,7 +167,7 @@ const batchBytes = 256 << 10
 // mu is held.
 func (s *Spoke) batch(ss *session) (ops []namespace.Op, rest time.Duration) {
 	b := &s.backlog
-	if len(b.steps)+len(s.marks)+len(s.delegated) > 0 {
+	if len(b.steps)+len(s.marks)+len(s.delegated)+len(s.allowances) > 0 {
 		rest = sweepEvery
 	}
 	if len(b.steps) > 0 {
@@ -180,6 +181,7 @@ func (s *Spoke) batch(ss *session) (ops []namespace.Op, rest time.Duration) {
 		}
 	}
 	ops = append(ops, s.markOps(ss)...)
+	ops = append(ops, s.allowanceOps()...)
 	if ss.numbers.wanted {
 		ops = append(ops, &namespace.Allot{})
 	}
@@ -213,6 +215,8 @@ func (s *Spoke) sendBatch(ss *session, ops []namespace.Op) error {
 			s.marked(ss, op.Inos, r.Code == fabric.OK)
 		case *namespace.MarkClean:
 			s.unmarked(ss, op.Inos)
+		case *namespace.ReserveInodes:
+			s.allowed(ss, op, r.Credit)
 		case *namespace.Allot:
 			ss.numbers.wanted = false
 			if r.Code == fabric.OK {
@@ -233,6 +237,9 @@ func (s *Spoke) reintegrated(n int) {
 		p := &b.steps[i]
 		s.jrn.Done(p.place)
 		b.bytes -= p.bytes
+		if p.credit != nil {
+			p.credit.unsent--
+		}
 		for _, ino := range p.inodes() {
 			if b.last[ino] == p.seq {
 				delete(b.last, ino)

@@ -74,8 +74,6 @@ func (v *view) takeDir(ctx context.Context, dir fabric.Ino) error {
 		return err
 	case v.who.May(&a, fabric.PermWrite) == 0:
 		return nil
-	case a.Tree != 0: // the hub counts inodes, and could not refuse one that is answered
-		return fabric.Quota
 	}
 	d, err := s.listAll(ctx, dir)
 	if err != nil {

@@ -36,6 +36,9 @@ func (s *Spoke) replay(ctx context.Context, ss *session, same bool) error {
 	if err == nil {
 		err = s.replayMarks(ctx, todo)
 	}
+	if err == nil && !s.info.ReadOnly {
+		err = s.endOldAllowances(ctx)
+	}
 	if err != nil {
 		return fmt.Errorf("spoke: replay: %w", err)
 	}

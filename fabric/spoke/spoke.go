@@ -62,7 +62,9 @@ type Config struct {
 	// Backlog bounds the changes of names that are answered and not at the hub, in bytes: about 70 each. A recall
 	// waits for all of them. Default 1 MiB; negative: every change of names goes to the hub at once.
 	Backlog int
-	// Idle is how long W on a directory, and a dirty mark, is kept after it was last needed. Default 5 s.
+	// InodeCredit is how many inodes are asked for ahead of their creation in a tree with a quota (A25). Default 1024.
+	InodeCredit int
+	// Idle is how long W on a directory, a dirty mark or credit for inodes is kept after it was last needed. Default 5 s.
 	Idle time.Duration
 	// Shared is how long W is not asked for again on a directory that another site wanted. Default 1 min (A24).
 	Shared time.Duration
@@ -85,6 +87,7 @@ func (c Config) WithDefaults() Config {
 	set(&c.IdleDeltas, 8)
 	set(&c.Page, 512)
 	set(&c.Backlog, 1<<20)
+	set(&c.InodeCredit, 1024)
 	c.Idle, c.Shared = cmp.Or(c.Idle, 5*time.Second), cmp.Or(c.Shared, time.Minute)
 	if c.Quiet == 0 {
 		c.Quiet = 500 * time.Millisecond
@@ -163,12 +166,13 @@ type Spoke struct {
 	credits  credits
 	locks    *locks // of the session
 
-	backlog   backlog
-	marks     map[fabric.Ino]*mark
-	delegated map[fabric.Ino]fabric.Instant // directories under W, and when it was last needed
-	requests  recent[request, bool]         // those that came lately
-	began     fabric.Instant                // to serve: the hub had all steps of earlier processes by then
-	news      chan struct{}                 // closed by announce; nil while nobody awaits
+	backlog    backlog
+	marks      map[fabric.Ino]*mark
+	delegated  map[fabric.Ino]fabric.Instant // directories under W, and when it was last needed
+	allowances map[fabric.Ino]*allowance     // by tree
+	requests   recent[request, bool]         // those that came lately
+	began      fabric.Instant                // to serve: the hub had all steps of earlier processes by then
+	news       chan struct{}                 // closed by announce; nil while nobody awaits
 
 	nodes    nodeCache
 	kick     chan struct{} // wakes the flusher; room for one
@@ -192,6 +196,7 @@ func New(ctx context.Context, cfg Config, deps Deps) (*Spoke, error) {
 		verifier: uint64(deps.Wall().UnixNano()),
 		backlog:  backlog{last: map[fabric.Ino]uint64{}, kick: make(chan struct{}, 1)}, requests: recent[request, bool]{limit: 64 << 10},
 		marks: map[fabric.Ino]*mark{}, delegated: map[fabric.Ino]fabric.Instant{}, inlining: make(chan struct{}, 4*publishSlots),
+		allowances: map[fabric.Ino]*allowance{},
 	}
 	s.flushing = make(chan struct{}, s.cfg.Flushes)
 	s.gather, s.prefetch = newGather(s), newPrefetcher(&s.cfg)

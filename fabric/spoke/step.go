@@ -76,13 +76,13 @@ func (v *view) tryStep(ctx context.Context, op namespace.Op) (r namespace.OpResu
 	if !s.local(op) {
 		return r, false, nil
 	}
-	ss := s.sess
+	ss, credit := s.sess, s.allowanceFor(op)
 	s.refill()
 	if b.bytes >= s.cfg.Backlog {
 		b.hurry(b.tail)
 	}
 	err = s.await(ctx, func() bool {
-		return b.err != nil || ss != s.sess || b.bytes < s.cfg.Backlog && (ss.numbers.left > 0 || !ss.numbers.wanted)
+		return b.err != nil || ss != s.sess || b.bytes < s.cfg.Backlog && (ss.numbers.left > 0 || !ss.numbers.wanted) && !credit.awaited()
 	})
 	if err != nil {
 		return r, false, err
@@ -142,7 +142,7 @@ func (s *Spoke) local(op namespace.Op) bool {
 // that a step made under the W that it still has, so that no other node has it open. mu is held.
 func (s *Spoke) owns(ino fabric.Ino) bool {
 	n := s.inodes[ino]
-	if n == nil || !n.known || n.state.Nlink == 0 || n.state.Tree != 0 || !s.exclusive(ino) {
+	if n == nil || !n.known || n.state.Nlink == 0 || !s.exclusive(ino) {
 		return false
 	}
 	if n.state.Type != fabric.TypeDir {
@@ -163,6 +163,10 @@ func (s *Spoke) exclusive(ino fabric.Ino) bool {
 func (v *view) step(op namespace.Op) (r namespace.OpResult, ok bool) {
 	s, ss, now := v.s, v.s.sess, v.s.deps.Boot()
 	subjects := namespace.Subjects(op)
+	credit := s.allowanceFor(op)
+	if credit != nil && credit.left <= 0 || !s.oneTree(subjects) {
+		return r, false // the hub alone knows whether there is room
+	}
 	covered := v.durableHere() && s.mayMark() && !slices.ContainsFunc(subjects, func(ino fabric.Ino) bool { return !s.isMarked(ino) })
 	step := namespace.Step{Number: ss.numbers.next, At: s.nowLocked(), Op: op, Marked: covered}
 	if n := s.inodes[step.Target()]; n != nil {
@@ -179,7 +183,11 @@ func (v *view) step(op namespace.Op) (r namespace.OpResult, ok bool) {
 	}
 	ss.numbers.next++
 	ss.numbers.left--
-	p := pending{Step: step, record: record{seq, place}, bytes: len(data), since: now}
+	if credit != nil {
+		credit.left--
+		credit.unsent++
+	}
+	p := pending{Step: step, record: record{seq, place}, bytes: len(data), since: now, credit: credit}
 	s.backlog.push(p)
 	if !covered {
 		s.backlog.uncovered = seq
@@ -195,6 +203,11 @@ func (v *view) step(op namespace.Op) (r namespace.OpResult, ok bool) {
 		s.freed(s.inodes[r.Lost.Ino])
 	}
 	return r, true
+}
+
+// oneTree says whether inodes that are known count for the same quota, or all for none. mu is held.
+func (s *Spoke) oneTree(inos []fabric.Ino) bool {
+	return !slices.ContainsFunc(inos, func(ino fabric.Ino) bool { return s.inodes[ino].state.Tree != s.inodes[inos[0]].state.Tree })
 }
 
 // scene gives what an op that is local touches, and the directories whose entries it changes. mu is held.

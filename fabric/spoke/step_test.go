@@ -68,6 +68,12 @@ func TestStepsAreAFileSystem(t *testing.T) {
 		"lingering": one(fabric.Policy{}, spoke.Config{Linger: time.Hour, Idle: time.Hour}),
 		"short":     one(fabric.Policy{}, spoke.Config{Backlog: 200, Inodes: 8}),
 		"durable":   one(durable, spoke.Config{}),
+		"quota": func(h *local.Hub) fstest.World {
+			if err := h.Engine().SetQuota(t.Context(), &namespace.SetQuota{Dir: fabric.RootIno, Path: "/", Inodes: 1 << 20}); err != nil {
+				t.Error(err)
+			}
+			return one(fabric.Policy{}, spoke.Config{InodeCredit: 4})(h)
+		},
 		"two": func(h *local.Hub) fstest.World {
 			eager := spoke.Config{Shared: time.Nanosecond}
 			return deferringWorld(fabric.Policy{}, h.Remote("a", eager), h.Volatile("b", eager))
@@ -282,7 +288,7 @@ func TestSnapshotHasTheStepsBeforeIt(t *testing.T) {
 	})
 }
 
-func TestQuotaCountsStepsAndEndsThem(t *testing.T) {
+func TestNewQuotaCountsSteps(t *testing.T) {
 	twoSites(t, fabric.Policy{}, func(t *testing.T, h *local.Hub, a, _ *farSite) {
 		dir := a.mkdir("d")
 		a.unpack("d/sub", 2)
