@@ -19,11 +19,15 @@ func (t *Table) wanted(now fabric.Instant, e Wanted, out []Effect) []Effect {
 		return append(out, GrantEffect{ID: e.ID, Session: s.id, Grant: Grant{Ino: i.ino}, Code: fabric.Unavailable})
 	}
 	if e.Want.Right&W != 0 {
+		t.unfoldOthers(i, s)
 		t.suspect(i)
 	}
+	t.unfold(i.ino, s)
 	t.wants[w.id] = w
 	i.queue = append(i.queue, w)
-	return t.settle(now, i, out)
+	out = t.settle(now, i, out)
+	t.fold(i, s)
+	return out
 }
 
 func (t *Table) withdrawn(now fabric.Instant, id uint64, out []Effect) []Effect {
@@ -47,6 +51,7 @@ func (t *Table) changing(now fabric.Instant, e Changing, out []Effect) []Effect 
 		i := t.inode(m.Ino)
 		i.changes = append(i.changes, c)
 		c.inodes = append(c.inodes, i)
+		t.unfoldOthers(i, s)
 		t.suspect(i)
 		n := len(out)
 		for _, h := range i.holders {

@@ -202,17 +202,16 @@ func (t *Table) inode(ino fabric.Ino) *inode {
 	return i
 }
 
+// find gives what s has on an inode, out of its span if need be; nil if nothing.
 func (t *Table) find(ino fabric.Ino, s *session) *holder {
-	i := t.inodes[ino]
-	if i == nil {
-		return nil
-	}
-	for _, h := range i.holders {
-		if h.s == s {
-			return h
+	if i := t.inodes[ino]; i != nil {
+		for _, h := range i.holders {
+			if h.s == s {
+				return h
+			}
 		}
 	}
-	return nil
+	return t.unfold(ino, s)
 }
 
 func (t *Table) holder(i *inode, s *session) *holder {
@@ -221,6 +220,13 @@ func (t *Table) holder(i *inode, s *session) *holder {
 			return h
 		}
 	}
+	if h := t.unfold(i.ino, s); h != nil {
+		return h
+	}
+	return t.newHolder(i, s)
+}
+
+func (t *Table) newHolder(i *inode, s *session) *holder {
 	h := &holder{s: s, i: i}
 	i.holders = append(i.holders, h)
 	s.held[i.ino.Bucket()]++

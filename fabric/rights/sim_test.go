@@ -127,10 +127,22 @@ type simNode struct {
 	dirty map[fabric.Ino]bool
 }
 
+// simConfig keeps every R in a span in a quarter of the seeds; in some of those, sessions are full too.
+func simConfig(seed uint64) Config {
+	cfg := Config{InterestRest: 300 * time.Millisecond}
+	if seed%8 == 5 || seed%8 == 6 {
+		cfg.SpanFrom = 1
+	}
+	if seed%16 == 14 {
+		cfg.MaxRights, cfg.EvictPerTick = 3, 1
+	}
+	return cfg
+}
+
 func newSim(t *testing.T, seed uint64) *sim {
 	s := &sim{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 7)), hash: 14695981039346656037,
 		written: map[fabric.Ino]int{}, published: map[fabric.Ino]int{}, lost: map[fabric.Ino]int{},
-		w: map[fabric.Ino]fabric.SessionID{}, table: NewTable(Config{InterestRest: 300 * time.Millisecond}), interest: map[fabric.SessionID]map[uint16]bool{}, grants: map[uint64]func(GrantEffect){},
+		w: map[fabric.Ino]fabric.SessionID{}, table: NewTable(simConfig(seed)), interest: map[fabric.SessionID]map[uint16]bool{}, grants: map[uint64]func(GrantEffect){},
 		proceeds: map[uint64]func(Proceed){}, expiring: map[fabric.SessionID]bool{}, recalled: map[Owned]time.Duration{}}
 	for i := range simNodes {
 		n := &simNode{s: s, name: i, clock: s.newClock()}

@@ -2,6 +2,7 @@ package rights
 
 import (
 	"bytes"
+	"container/list"
 	"slices"
 	"time"
 
@@ -12,11 +13,14 @@ import (
 type Config struct {
 	// Lease is L, for all sessions. Default 15 s.
 	Lease time.Duration
-	// MaxRights is on how many inodes a session may hold rights; the oldest are asked back, and
+	// MaxRights is on how many inodes or spans a session may hold rights; the oldest are asked back, and
 	// none are granted meanwhile (A18). Default 1 M: coherence.md 1.10.
 	MaxRights int
+	// SpanFrom is from how many rights of a session on its new R are kept in spans of 2^SpanBits inodes, at most
+	// 2^10. Defaults 65,536 and 8: a full span has 2 KiB.
+	SpanFrom, SpanBits int
 	// EvictPerTick is how many rights over MaxRights are asked back of a session in one tick, so
-	// that a full session does not flood its node. Default 64.
+	// that a full session does not flood its node; as many again of its spans. Default 64.
 	EvictPerTick int
 	// A directory whose rights were recalled HotRecalls times within HotWindow grants none for
 	// HotRest (A18). Defaults 8, 1 s, 5 s.
@@ -45,6 +49,9 @@ func (c Config) WithDefaults() Config {
 	}
 	dur(&c.Lease, DefaultLease)
 	set(&c.MaxRights, 1<<20)
+	set(&c.SpanFrom, 64<<10)
+	set(&c.SpanBits, 8)
+	c.SpanBits = min(c.SpanBits, maxSpanBits)
 	set(&c.EvictPerTick, 64)
 	set(&c.HotRecalls, 8)
 	dur(&c.HotWindow, time.Second)
@@ -66,6 +73,7 @@ type Table struct {
 	order    []*session // by id: what is done for all is done in this order
 	unnamed  int        // sessions that have not named this term, and may have older rights (A5)
 	inodes   map[fabric.Ino]*inode
+	spans    map[fabric.Ino][]*span // by their first inode
 	wants    map[uint64]*want
 	changes  map[uint64]*change
 	recalls  []*holder // with a recall out, oldest first; settled ones leave at the next tick
@@ -90,8 +98,8 @@ type session struct {
 	expiring bool // an Expire is out: nothing more is granted or renewed
 	awaited  bool // since the last tick: a recall of it is out
 	overdue  int  // recalls not answered in time: renewals are refused (A13)
-	rights   int  // inodes with right != 0
-	// interest is what the log has, held how many inodes of a bucket are in the list of holders.
+	rights   int  // inodes with right != 0, and spans
+	// interest is what the log has, held how many of its holders and spans are in a bucket.
 	// leaving, if not nil, are buckets that the log is to forget, which it was asked at swept.
 	interest buckets
 	held     [fabric.Buckets]uint32
@@ -99,6 +107,7 @@ type session struct {
 	swept    fabric.Instant
 	// oldest and newest are the ends of the list of its holders, by last grant.
 	oldest, newest *holder
+	spans          list.List // of *span, by last grant too
 }
 
 // holder is what one session has on one inode: right may be 0 while open or recalled.
@@ -177,7 +186,7 @@ func NewTable(cfg Config) *Table {
 func (t *Table) reset() {
 	*t = Table{cfg: t.cfg, term: t.term,
 		sessions: map[fabric.SessionID]*session{}, inodes: map[fabric.Ino]*inode{},
-		wants: map[uint64]*want{}, changes: map[uint64]*change{}}
+		wants: map[uint64]*want{}, changes: map[uint64]*change{}, spans: map[fabric.Ino][]*span{}}
 }
 
 // Step tells t what happened and appends what is to be done, in order.
@@ -322,6 +331,9 @@ func (t *Table) remove(now fabric.Instant, s *session, out []Effect) (more []Eff
 		t.setRight(h, 0)
 		t.forget(h)
 	}
+	for s.spans.Len() > 0 {
+		t.dropSpan(s.oldestSpan())
+	}
 	return out, touched
 }
 
@@ -384,16 +396,19 @@ func (t *Table) evict(now fabric.Instant, s *session, out []Effect) []Effect {
 		}
 		n--
 	}
-	return out
+	return t.evictSpans(now, s, out)
 }
 
 // Holders are the sessions that hold a right on ino or have it open, by what this table knows.
 func (t *Table) Holders(ino fabric.Ino) []fabric.SessionID {
+	var out []fabric.SessionID
+	for _, s := range t.folded(ino) {
+		out = append(out, s.id)
+	}
 	i := t.inodes[ino]
 	if i == nil {
-		return nil
+		return out
 	}
-	var out []fabric.SessionID
 	for _, h := range i.holders {
 		if h.right != 0 || h.open {
 			out = append(out, h.s.id)
@@ -404,6 +419,9 @@ func (t *Table) Holders(ino fabric.Ino) []fabric.SessionID {
 
 // Has is what a session holds on ino.
 func (t *Table) Has(id fabric.SessionID, ino fabric.Ino) Right {
+	if _, ok := t.spanOf(ino, t.sessions[id]).search(ino); ok {
+		return R
+	}
 	i := t.inodes[ino]
 	if i == nil {
 		return 0
