@@ -108,6 +108,7 @@ func (s *Spoke) digest(ss *session, before map[fabric.Ino]*directory, ops []name
 			d.set(t.name, e)
 		}
 	}
+	s.boundEntries(2 * len(ops))
 }
 
 // refresh takes newer attributes of an inode whose state is kept. mu is held.

@@ -19,6 +19,22 @@ type demand struct {
 	warm   fabric.Instant // until then a creation in it is one of a run
 	shared fabric.Instant // until then W is not asked for (A24)
 	asking bool
+	made   int // creations of this run that found the directory not taken
+	tried  int // pages that were listed for this run, and were not all
+}
+
+// A run of creations may have listPages listed for the sake of steps, or a page for each createsPerPage of it.
+const (
+	listPages      = 4
+	createsPerPage = 16
+)
+
+// pages is how long a listing the run has paid for; 0 until that is twice what was too little.
+func (d *demand) pages() int {
+	if n := max(listPages, d.made/createsPerPage); n >= 2*d.tried {
+		return n
+	}
+	return 0
 }
 
 // delegate prepares the directory of a Make for steps, if that is worth it. The error is that of ctx: all others
@@ -43,6 +59,12 @@ func (v *view) wantDir(ctx context.Context, op *namespace.Make) error {
 	d, now := &s.get(op.Dir).demand, s.deps.Boot()
 	run := now < d.warm && now >= d.shared
 	if d.warm = now.Add(s.cfg.Idle); !run {
+		d.made, d.tried = 0, 0
+		return nil
+	}
+	d.made++
+	pages := d.pages()
+	if known := s.dirs[op.Dir]; pages == 0 && (known == nil || !known.complete) {
 		return nil
 	}
 	s.outwait(ctx, op) // a command that lands during the listing spoils it
@@ -51,14 +73,16 @@ func (v *view) wantDir(ctx context.Context, op *namespace.Make) error {
 	}
 	d.asking = true
 	s.mu.Unlock()
-	err := v.takeDir(ctx, op.Dir)
+	err := v.takeDir(ctx, op.Dir, pages)
 	s.mu.Lock()
 	d.asking = false
 	s.announce()
 	if ctx.Err() != nil {
 		return ended(ctx)
 	}
-	if err != nil {
+	if fabric.CodeOf(err) == fabric.TooBig {
+		d.tried, d.warm = max(d.tried, pages), s.deps.Boot().Add(s.cfg.Idle) // the listing was no pause of the run
+	} else if err != nil {
 		s.deps.Slog.Debug("names in a directory are made at the hub", "ino", op.Dir, "err", err)
 		d.shared = s.deps.Boot().Add(s.cfg.Shared)
 	}
@@ -66,7 +90,7 @@ func (v *view) wantDir(ctx context.Context, op *namespace.Make) error {
 }
 
 // takeDir gets what steps in a directory need: all its entries, W, and its next cookie.
-func (v *view) takeDir(ctx context.Context, dir fabric.Ino) error {
+func (v *view) takeDir(ctx context.Context, dir fabric.Ino, pages int) error {
 	s := v.s
 	a, err := v.search(ctx, dir)
 	switch {
@@ -75,7 +99,7 @@ func (v *view) takeDir(ctx context.Context, dir fabric.Ino) error {
 	case v.who.May(&a, fabric.PermWrite) == 0:
 		return nil
 	}
-	d, err := s.listAll(ctx, dir)
+	d, err := s.listAll(ctx, dir, pages)
 	if err != nil {
 		return err
 	}
@@ -106,14 +130,12 @@ func (v *view) takeDir(ctx context.Context, dir fabric.Ino) error {
 	return err
 }
 
-// listPages bounds what is listed for the sake of steps, in pages.
-const listPages = 4
-
-// listAll makes all entries of a directory known. TooBig: they are too many; Unavailable: they are changing.
-func (s *Spoke) listAll(ctx context.Context, dir fabric.Ino) (*directory, error) {
+// listAll makes all entries of a directory known. TooBig: that takes more than so many pages; Unavailable: they
+// are changing, or cannot be kept.
+func (s *Spoke) listAll(ctx context.Context, dir fabric.Ino, pages int) (*directory, error) {
 	l, err := s.list(ctx, dir, fabric.Pos{})
-	for pages := 0; err == nil && !l.eof && l.under != nil; pages++ {
-		if pages == listPages {
+	for ; err == nil && !l.eof && l.under != nil; pages-- {
+		if pages == 0 {
 			return nil, fabric.TooBig
 		}
 		_, err = l.fetch(ctx)

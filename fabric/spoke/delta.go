@@ -36,6 +36,7 @@ func (s *Spoke) resume(ss *session, p *rights.Push) {
 		for _, e := range p.Entries {
 			d.set(e.Name, entry{ino: e.Ino, cookie: e.Cookie, ver: p.Dir.Iver})
 		}
+		s.boundEntries(len(p.Entries))
 	}
 }
 

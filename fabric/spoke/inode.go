@@ -447,4 +447,5 @@ func (s *Spoke) learnFound(ss *session, found []namespace.Found, asked uint64) {
 			f.Inode.Attr = s.learn(ss, &f.Inode)
 		}
 	}
+	s.boundEntries(len(found))
 }

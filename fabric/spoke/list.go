@@ -30,8 +30,7 @@ func (s *Spoke) list(ctx context.Context, dir fabric.Ino, from fabric.Pos) (*lis
 	}
 	l := &listing{s: s, dir: dir, pos: from}
 	s.mu.Lock()
-	if d := s.dir(dir); d != nil && d.complete && s.flights.dirs[dir] == 0 && !s.sess.held.Suspended(dir) {
-		l.known, l.eof = d.after(from), true
+	if l.fromKnown() {
 		s.mu.Unlock()
 		return l, nil
 	}
@@ -48,6 +47,17 @@ func (s *Spoke) list(ctx context.Context, dir fabric.Ino, from fabric.Pos) (*lis
 		l.under, l.changes, l.seen = d, d.changes, map[string]entry{}
 	}
 	return l, nil
+}
+
+// fromKnown takes the rest of a listing from what is known, if that is all and none of it is changing. mu is held.
+func (l *listing) fromKnown() bool {
+	s := l.s
+	d := s.dir(l.dir)
+	if d == nil || !d.complete || s.flights.dirs[l.dir] != 0 || s.sess.held.Suspended(l.dir) {
+		return false
+	}
+	l.known, l.eof = d.after(l.pos), true
+	return true
 }
 
 // after gives the entries of a complete directory from a place on. mu is held.
@@ -93,6 +103,11 @@ func (d *directory) sort() {
 
 // next gives the next page; empty at the end.
 func (l *listing) next(ctx context.Context) ([]fabric.Entry, error) {
+	if !l.eof { // it may have begun at the hub for the sake of one change, which is over
+		l.s.mu.Lock()
+		l.fromKnown()
+		l.s.mu.Unlock()
+	}
 	var page []fabric.Entry
 	var err error
 	switch n := min(len(l.known), l.s.cfg.Page); {
@@ -181,6 +196,9 @@ func (l *listing) fetch(ctx context.Context) ([]fabric.Entry, error) {
 		}
 		l.pos.After, l.pos.At = e.Cookie, e.Name+"\x00"
 	}
+	if len(l.seen) > s.cfg.Entries {
+		l.under, l.seen = nil, nil // it could not be kept
+	}
 	l.eof = a.eof
 	if l.eof {
 		l.finish()
@@ -198,4 +216,5 @@ func (l *listing) finish() {
 	maps.Copy(l.seen, d.entries) // what was pushed meanwhile may be newer than its page
 	d.entries, d.complete = l.seen, true
 	d.byCookie, d.byName = nil, nil
+	l.s.boundEntries(len(d.entries))
 }

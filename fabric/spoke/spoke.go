@@ -24,6 +24,8 @@ type Config struct {
 	// Inodes bounds the inodes whose state is kept; beyond, the least used are released. Default
 	// 262,144: about 200 MB.
 	Inodes int
+	// Entries bounds the names and absences that are known, of all directories together. Default 4 × Inodes.
+	Entries int
 	// Linger is how long a write waits for more before it is flushed, unless it is synced, closed
 	// or recalled; a change of names waits a twentieth of it. Default 1 s.
 	Linger time.Duration
@@ -78,6 +80,7 @@ func (c Config) WithDefaults() Config {
 		}
 	}
 	set(&c.Inodes, 256<<10)
+	set(&c.Entries, 4*c.Inodes)
 	set(&c.Flushes, 8)
 	set(&c.UploadBatch, 31<<19)
 	set(&c.Bundle, 31<<19)
@@ -165,6 +168,8 @@ type Spoke struct {
 	flights  flights
 	credits  credits
 	locks    *locks // of the session
+
+	uncounted int // entries learnt since boundEntries counted them
 
 	backlog    backlog
 	marks      map[fabric.Ino]*mark
