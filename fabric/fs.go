@@ -45,6 +45,11 @@ type Policy struct {
 	HoldMax time.Duration
 	// StaleOK is for how long after the lease has lapsed what is cached may still be read; 0: not at all.
 	StaleOK time.Duration
+	// SyncOnClose makes a FUSE close of a file that is open for writing wait as Sync does, and tell its error.
+	SyncOnClose bool
+	// OrphanHold is how long NFS keeps a file open after a READ, so that its readers go on if it loses its last
+	// name (A30); 0: they get Stale.
+	OrphanHold time.Duration
 }
 
 // Portal is one exported subtree under one policy. All methods may be called at any time.

@@ -83,6 +83,9 @@ type portalCreate struct {
 	Durable string        `help:"Where data is when fsync returns. hub: in the bucket. spoke: on that spoke's disk alone; if it is cut off then, the file is held at other sites." enum:"hub,spoke" default:"hub"`
 	HoldMax time.Duration `help:"With --durable=spoke: how long a file is held before others go on without its last writes, such as 1h. Default: until the spoke is back."`
 	StaleOK time.Duration `name:"stale-ok" help:"For how long a spoke that has lost the hub goes on serving what it has cached, marked as stale, such as 10m. Default: not at all."`
+
+	SyncOnClose bool          `help:"Let close on a FUSE mount wait as fsync does, and report its errors."`
+	OrphanHold  time.Duration `help:"Let NFS clients go on reading a file that is removed or replaced, until they pause for so long, such as 60s. Default: they get ESTALE."`
 }
 
 // Run implements the command.
@@ -90,7 +93,7 @@ func (c *portalCreate) Run(ctx context.Context) error {
 	p := system.Portal{
 		Name: c.Name, Namespace: c.Namespace, Path: c.Path,
 		ReadOnly: c.ReadOnly, Protocols: c.Protocols, NoRootSquash: c.NoRootSquash,
-		DurableAtSpoke: c.Durable == "spoke", HoldMax: c.HoldMax, StaleOK: c.StaleOK,
+		DurableAtSpoke: c.Durable == "spoke", HoldMax: c.HoldMax, StaleOK: c.StaleOK, SyncOnClose: c.SyncOnClose, OrphanHold: c.OrphanHold,
 	}
 	for _, s := range c.Clients {
 		n, err := netip.ParsePrefix(s)
@@ -124,6 +127,12 @@ func (c *portalList) Run(ctx context.Context) error {
 		}
 		if p.StaleOK > 0 {
 			mode += ",stale-ok=" + p.StaleOK.String()
+		}
+		if p.SyncOnClose {
+			mode += ",sync-on-close"
+		}
+		if p.OrphanHold > 0 {
+			mode += ",orphan-hold=" + p.OrphanHold.String()
 		}
 		if len(p.Protocols) > 0 {
 			protocols = strings.Join(p.Protocols, ",")

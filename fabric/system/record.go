@@ -63,6 +63,8 @@ type Portal struct {
 	DurableAtSpoke bool          `json:",omitempty"`
 	HoldMax        time.Duration `json:",omitempty"`
 	StaleOK        time.Duration `json:",omitempty"`
+	SyncOnClose    bool          `json:",omitempty"`
+	OrphanHold     time.Duration `json:",omitempty"`
 }
 
 // check says whether m makes sense by itself.
@@ -140,7 +142,7 @@ func (p *Portal) Policy() fabric.Policy {
 	return fabric.Policy{
 		ReadOnly: p.ReadOnly, Protocols: p.Protocols, Clients: p.Clients,
 		NoRootSquash: p.NoRootSquash, SquashUID: p.SquashUID, SquashGID: p.SquashGID,
-		DurableAtSpoke: p.DurableAtSpoke, HoldMax: p.HoldMax, StaleOK: p.StaleOK,
+		DurableAtSpoke: p.DurableAtSpoke, HoldMax: p.HoldMax, StaleOK: p.StaleOK, SyncOnClose: p.SyncOnClose, OrphanHold: p.OrphanHold,
 	}
 }
 

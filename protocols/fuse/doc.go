@@ -18,5 +18,5 @@
 // they are the kernel's own, for this mount alone.
 //
 // A close frees fcntl locks (FLUSH), starts the flush and does not wait for it: that, and the end of
-// flock locks, comes with RELEASE.
+// flock locks, comes with RELEASE. Under Policy.SyncOnClose it waits as fsync does.
 package fuse

@@ -1,6 +1,7 @@
 package fuse
 
 import (
+	"cmp"
 	"math"
 	"syscall"
 
@@ -84,7 +85,12 @@ func (f *files) unlock(cancel <-chan struct{}, node uint64, kind fabric.LockKind
 }
 
 // Flush implements fuse.RawFileSystem. A process that closes any descriptor of a file loses its fcntl
-// locks on it; what was written is flushed by the release.
+// locks on it; what was written is flushed by the release, unless the portal wants that before.
 func (f *files) Flush(cancel <-chan struct{}, in *fuse.FlushIn) fuse.Status {
-	return f.unlock(cancel, in.NodeId, fabric.LockPosix, in.LockOwner)
+	synced := fuse.OK
+	if o := f.file(in.Fh); o != nil && o.write && f.portal.Policy().SyncOnClose {
+		synced = f.Fsync(cancel, &fuse.FsyncIn{Fh: in.Fh})
+	}
+	unlocked := f.unlock(cancel, in.NodeId, fabric.LockPosix, in.LockOwner) // a close that fails has closed too
+	return cmp.Or(synced, unlocked)
 }

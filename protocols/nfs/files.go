@@ -16,6 +16,7 @@ type fileKey struct {
 	ino    fabric.Ino
 	who    uint64 // a hash of the credentials, under a seed of this process
 	mode   fabric.OpenMode
+	hold   time.Duration // it stays open for so long at least after a call
 }
 
 // openFile is a fabric.File in use or kept for the next call.
@@ -134,18 +135,18 @@ func (f *files) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case now := <-t.C:
-			f.sweep(now.Add(-f.idle))
+			f.sweep(func(o *openFile) bool { return now.Sub(o.last) >= max(f.idle, o.key.hold) })
 		}
 	}
 }
 
-// sweep closes what has been idle since before a time. Closing may wait (a portal can make it do
+// sweep closes what no call uses and is due. Closing may wait (a portal can make it do
 // so); it happens with no lock held.
-func (f *files) sweep(before time.Time) {
+func (f *files) sweep(due func(*openFile) bool) {
 	var out []*openFile
 	f.mu.Lock()
 	for key, o := range f.set {
-		if o.refs == 0 && !o.last.After(before) {
+		if o.refs == 0 && due(o) {
 			o.kept = false
 			delete(f.set, key)
 			out = append(out, o)
@@ -160,5 +161,5 @@ func (f *files) sweep(before time.Time) {
 
 // closeAll closes what no call uses; of the others the last call does it.
 func (f *files) closeAll() {
-	f.sweep(time.Now().Add(time.Hour))
+	f.sweep(func(*openFile) bool { return true })
 }

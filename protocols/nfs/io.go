@@ -11,11 +11,13 @@ import (
 // client checked them when the file was opened or made (case N14); who may execute may read, for
 // that is how a client runs a program.
 func (s *Server) open(ctx context.Context, o *object, mode fabric.OpenMode) (*openFile, error) {
-	want := fabric.PermRead
+	want, key := fabric.PermRead, s.files.key(o.portal.Name(), o.ino, &o.who, mode)
 	if mode == fabric.OpenWrite {
 		want = fabric.PermWrite
+	} else {
+		key.hold = o.policy.OrphanHold
 	}
-	f, fresh, err := s.files.get(ctx, s.files.key(o.portal.Name(), o.ino, &o.who, mode), func() (fabric.File, error) {
+	f, fresh, err := s.files.get(ctx, key, func() (fabric.File, error) {
 		if _, err := o.live(ctx); err != nil {
 			return nil, err
 		}

@@ -109,10 +109,11 @@ func (o *object) stat(ctx context.Context) *fabric.Attr {
 }
 
 // live gives an object's attributes; Stale if it has no name left. Its inode may be there yet, held
-// by whoever had it open, but an NFS client cannot hold a file open that another removed.
+// by whoever had it open, but an NFS client cannot hold a file open that another removed, unless the
+// portal has OrphanHold.
 func (o *object) live(ctx context.Context) (fabric.Attr, error) {
 	a, err := o.fs.Stat(ctx, o.ino)
-	if err == nil && a.Nlink == 0 {
+	if err == nil && a.Nlink == 0 && (o.policy.OrphanHold == 0 || a.Type != fabric.TypeFile) {
 		err = fabric.Stale
 	}
 	return a, err

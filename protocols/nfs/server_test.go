@@ -28,6 +28,7 @@ type fake struct {
 	opened   atomic.Int64
 	closed   atomic.Int64
 	running  atomic.Int64
+	removed  atomic.Bool // files have no name, and are there while one is open
 	gate     chan struct{}
 	big      bool // files are as long as any READ
 	who      atomic.Pointer[fabric.Cred]
@@ -77,6 +78,10 @@ func (f *fake) attr(ino fabric.Ino) (a fabric.Attr, err error) {
 	switch {
 	case ino == 1:
 		return fabric.Attr{Ino: 1, Type: fabric.TypeDir, Mode: 0o777, Nlink: 2, Parent: 1}, nil
+	case f.removed.Load():
+		if f.opened.Load() > f.closed.Load() {
+			return fabric.Attr{Ino: ino, Type: fabric.TypeFile, Mode: 0o666, Size: 6}, nil
+		}
 	case ino >= 10:
 		return fabric.Attr{Ino: ino, Type: fabric.TypeFile, Mode: 0o666, Nlink: 1, Size: 6}, nil
 	}
@@ -284,6 +289,29 @@ func TestFilesStayOpenForAWhile(t *testing.T) {
 		synctest.Wait()
 		want(3, 3)
 	})
+}
+
+// A30: a file is removed between two READs.
+func TestOrphanHold(t *testing.T) {
+	const stale = 70
+	for _, c := range []struct {
+		hold, pause time.Duration
+		want        uint32
+	}{{0, 0, stale}, {time.Minute, 55 * time.Second, 0}, {time.Minute, 65 * time.Second, stale}} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFake()
+			f.policy.OrphanHold = c.hold
+			conn := pipe(t, Config{}, f)
+			for _, want := range []uint32{0, c.want, c.want} {
+				sendTo(conn, readOf(1, 20))
+				if _, p := recvFrom(t, conn); binary.BigEndian.Uint32(p) != want {
+					t.Errorf("%+v: status %d, want %d", c, binary.BigEndian.Uint32(p), want)
+				}
+				f.removed.Store(true)
+				time.Sleep(c.pause)
+			}
+		})
+	}
 }
 
 func TestSquash(t *testing.T) {
