@@ -25,7 +25,7 @@ type credits struct {
 
 // account is one tree's.
 type account struct {
-	ask sync.Mutex // one question to the hub at a time; taken before mu
+	ask latch // one question to the hub at a time; taken before mu
 
 	mu   sync.Mutex // guards what follows; nothing is called under it
 	has  int64      // promised by the hub
