@@ -36,7 +36,7 @@ type pending struct {
 	record
 	bytes  int
 	since  fabric.Instant
-	credit *allowance // that its inode came out of, if any
+	credit *inodeCredit // that its inode came out of, if any
 }
 
 // inodes lists what a step touches or makes.
@@ -167,7 +167,7 @@ const batchBytes = 256 << 10
 // mu is held.
 func (s *Spoke) batch(ss *session) (ops []namespace.Op, rest time.Duration) {
 	b := &s.backlog
-	if len(b.steps)+len(s.marks)+len(s.delegated)+len(s.allowances) > 0 {
+	if len(b.steps)+len(s.marks)+len(s.delegated)+len(s.inodeCredits) > 0 {
 		rest = sweepEvery
 	}
 	if len(b.steps) > 0 {
@@ -181,7 +181,7 @@ func (s *Spoke) batch(ss *session) (ops []namespace.Op, rest time.Duration) {
 		}
 	}
 	ops = append(ops, s.markOps(ss)...)
-	ops = append(ops, s.allowanceOps()...)
+	ops = append(ops, s.inodeCreditOps()...)
 	if ss.numbers.wanted {
 		ops = append(ops, &namespace.Allot{})
 	}
@@ -216,7 +216,7 @@ func (s *Spoke) sendBatch(ss *session, ops []namespace.Op) error {
 		case *namespace.MarkClean:
 			s.unmarked(ss, op.Inos)
 		case *namespace.ReserveInodes:
-			s.allowed(ss, op, r.Credit)
+			s.credited(ss, op, r.Credit)
 		case *namespace.Allot:
 			ss.numbers.wanted = false
 			if r.Code == fabric.OK {

@@ -37,7 +37,7 @@ func (s *Spoke) replay(ctx context.Context, ss *session, same bool) error {
 		err = s.replayMarks(ctx, todo)
 	}
 	if err == nil && !s.info.ReadOnly {
-		err = s.endOldAllowances(ctx)
+		err = s.endOldInodeCredits(ctx)
 	}
 	if err != nil {
 		return fmt.Errorf("spoke: replay: %w", err)

@@ -171,13 +171,13 @@ type Spoke struct {
 
 	uncounted int // entries learnt since boundEntries counted them
 
-	backlog    backlog
-	marks      map[fabric.Ino]*mark
-	delegated  map[fabric.Ino]fabric.Instant // directories under W, and when it was last needed
-	allowances map[fabric.Ino]*allowance     // by tree
-	requests   recent[request, bool]         // those that came lately
-	began      fabric.Instant                // to serve: the hub had all steps of earlier processes by then
-	news       chan struct{}                 // closed by announce; nil while nobody awaits
+	backlog      backlog
+	marks        map[fabric.Ino]*mark
+	delegated    map[fabric.Ino]fabric.Instant // directories under W, and when it was last needed
+	inodeCredits map[fabric.Ino]*inodeCredit   // by tree
+	requests     recent[request, bool]         // those that came lately
+	began        fabric.Instant                // to serve: the hub had all steps of earlier processes by then
+	news         chan struct{}                 // closed by announce; nil while nobody awaits
 
 	nodes    nodeCache
 	kick     chan struct{} // wakes the flusher; room for one
@@ -201,7 +201,7 @@ func New(ctx context.Context, cfg Config, deps Deps) (*Spoke, error) {
 		verifier: uint64(deps.Wall().UnixNano()),
 		backlog:  backlog{last: map[fabric.Ino]uint64{}, kick: make(chan struct{}, 1)}, requests: recent[request, bool]{limit: 64 << 10},
 		marks: map[fabric.Ino]*mark{}, delegated: map[fabric.Ino]fabric.Instant{}, inlining: make(chan struct{}, 4*publishSlots),
-		allowances: map[fabric.Ino]*allowance{},
+		inodeCredits: map[fabric.Ino]*inodeCredit{},
 	}
 	s.flushing = make(chan struct{}, s.cfg.Flushes)
 	s.gather, s.prefetch = newGather(s), newPrefetcher(&s.cfg)

@@ -76,7 +76,7 @@ func (v *view) tryStep(ctx context.Context, op namespace.Op) (r namespace.OpResu
 	if !s.local(op) {
 		return r, false, nil
 	}
-	ss, credit := s.sess, s.allowanceFor(op)
+	ss, credit := s.sess, s.inodeCreditFor(op)
 	s.refill()
 	if b.bytes >= s.cfg.Backlog {
 		b.hurry(b.tail)
@@ -163,7 +163,7 @@ func (s *Spoke) exclusive(ino fabric.Ino) bool {
 func (v *view) step(op namespace.Op) (r namespace.OpResult, ok bool) {
 	s, ss, now := v.s, v.s.sess, v.s.deps.Boot()
 	subjects := namespace.Subjects(op)
-	credit := s.allowanceFor(op)
+	credit := s.inodeCreditFor(op)
 	if credit != nil && credit.left <= 0 || !s.oneTree(subjects) {
 		return r, false // the hub alone knows whether there is room
 	}

@@ -9,9 +9,9 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 )
 
-// allowance is the node's credit for inodes in one tree with a quota (A25). It is asked for and given back in the
+// inodeCredit is the node's credit for inodes in one tree with a quota (A25). It is asked for and given back in the
 // commands of the backlog, so that an answer has its place among the steps. Spoke.mu guards it.
-type allowance struct {
+type inodeCredit struct {
 	under   *session // that the hub answered; between two sessions it may take credit away
 	granted int64    // by that answer
 	left    int64    // for new steps
@@ -23,18 +23,18 @@ type allowance struct {
 // treesPerBatch keeps the results of a batch within namespace.MaxResult.
 const treesPerBatch = 16
 
-// allowanceFor gives the credit that an op needs which is local; nil if it needs none. More is asked for when half is
+// inodeCreditFor gives the credit that an op needs which is local; nil if it needs none. More is asked for when half is
 // used. mu is held.
-func (s *Spoke) allowanceFor(op namespace.Op) *allowance {
+func (s *Spoke) inodeCreditFor(op namespace.Op) *inodeCredit {
 	m, ok := op.(*namespace.Make)
 	if !ok || s.inodes[m.Dir].state.Tree == 0 {
 		return nil
 	}
 	tree := s.inodes[m.Dir].state.Tree
-	a := s.allowances[tree]
+	a := s.inodeCredits[tree]
 	if a == nil {
-		a = &allowance{}
-		s.allowances[tree] = a
+		a = &inodeCredit{}
+		s.inodeCredits[tree] = a
 	}
 	if a.under != s.sess {
 		a.left = 0
@@ -51,12 +51,12 @@ func (s *Spoke) allowanceFor(op namespace.Op) *allowance {
 }
 
 // awaited says whether there is no credit, and some may be about to come. a may be nil.
-func (a *allowance) awaited() bool { return a != nil && a.left <= 0 && a.wanted }
+func (a *inodeCredit) awaited() bool { return a != nil && a.left <= 0 && a.wanted }
 
-// allowanceOps asks for credit that is wanted, and gives back what is idle. mu is held.
-func (s *Spoke) allowanceOps() (ops []namespace.Op) {
-	for _, tree := range slices.Sorted(maps.Keys(s.allowances)) {
-		switch a := s.allowances[tree]; {
+// inodeCreditOps asks for credit that is wanted, and gives back what is idle. mu is held.
+func (s *Spoke) inodeCreditOps() (ops []namespace.Op) {
+	for _, tree := range slices.Sorted(maps.Keys(s.inodeCredits)) {
+		switch a := s.inodeCredits[tree]; {
 		case len(ops) == treesPerBatch:
 			return ops
 		case a.wanted:
@@ -69,18 +69,18 @@ func (s *Spoke) allowanceOps() (ops []namespace.Op) {
 	return ops
 }
 
-// allowed takes the hub's answer. The steps before it have left the backlog. mu is held.
-func (s *Spoke) allowed(ss *session, op *namespace.ReserveInodes, credit int64) {
-	switch a := s.allowances[op.Tree]; {
+// credited takes the hub's answer. The steps before it have left the backlog. mu is held.
+func (s *Spoke) credited(ss *session, op *namespace.ReserveInodes, credit int64) {
+	switch a := s.inodeCredits[op.Tree]; {
 	case op.Inodes != 0:
 		a.under, a.granted, a.left, a.wanted = ss, credit, credit-a.unsent, false
 	case !a.wanted:
-		delete(s.allowances, op.Tree)
+		delete(s.inodeCredits, op.Tree)
 	}
 }
 
-// endOldAllowances gives back the credit of earlier processes, once the hub has their steps.
-func (s *Spoke) endOldAllowances(ctx context.Context) error {
+// endOldInodeCredits gives back the credit of earlier processes, once the hub has their steps.
+func (s *Spoke) endOldInodeCredits(ctx context.Context) error {
 	_, err := call(ctx, s, func(_ context.Context, ss *session) (namespace.OpResult, error) {
 		return s.publishOp(ss, 0, &namespace.ReserveInodes{})
 	})
