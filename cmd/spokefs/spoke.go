@@ -60,7 +60,7 @@ func (c *spokeRun) Run(ctx context.Context) error {
 
 type spokeJoin struct {
 	Token string `arg:"" help:"The token that 'spokefs spoke token' printed at the hub. It works once, within an hour."`
-	Data  string `help:"Data folder of the node." required:"" type:"path"`
+	Data  string `help:"Data folder of the node. One that has joined this spoke before keeps its name and journal." required:"" type:"path"`
 }
 
 // Run implements the command.
@@ -75,7 +75,7 @@ func (c *spokeJoin) Run(ctx context.Context) error {
 type spokeToken struct {
 	target
 	Spoke     string        `arg:"" help:"The spoke's name."`
-	Namespace []string      `help:"Namespaces that it may use; ro:NAME to read only." required:""`
+	Namespace []string      `help:"Namespaces that it may use; ro:NAME to read only. Default: what it is granted now."`
 	TTL       time.Duration `help:"How long the token is good." default:"1h"`
 	Uses      int           `help:"How many nodes may use it." default:"1"`
 }

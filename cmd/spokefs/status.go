@@ -7,6 +7,8 @@ import (
 	"os"
 	"strings"
 	"time"
+
+	"github.com/spokefs/spokefs/fabric/admin"
 )
 
 type statusCmd struct {
@@ -29,6 +31,7 @@ func (c *statusCmd) Run(ctx context.Context) error {
 	for _, e := range s.Endpoints {
 		fmt.Printf("  %-5s %s  %s\n", e.Protocol, e.Address, e.Note)
 	}
+	printStanding(&s)
 	rows := [][]string{{"NAMESPACE", "STATE", "SESSIONS", "DIRTY", "PARKED", "BYTES", "FILES"}}
 	for _, n := range s.Namespaces {
 		state := n.State
@@ -59,4 +62,16 @@ func (c *statusCmd) Run(ctx context.Context) error {
 	}
 	fmt.Printf("wan   %s received, %s sent; clients read %s\n", size(s.Wan.Received), size(s.Wan.Sent), size(s.Wan.Asked))
 	return nil
+}
+
+// printStanding tells on what terms the node works with the others.
+func printStanding(s *admin.Status) {
+	what := "authority"
+	if s.Role == "spoke" {
+		what = "certificate"
+	}
+	fmt.Printf("%s valid until %s\n", what, s.Expires.Local().Format(time.DateTime))
+	if s.Renewal != "" {
+		fmt.Println("its renewal fails:", s.Renewal)
+	}
 }

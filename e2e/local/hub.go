@@ -147,6 +147,11 @@ func (gate) JoinHub(context.Context, [32]byte, []byte) ([]byte, string, error) {
 	return nil, "", fabric.Unsupported
 }
 
+// Certify implements wire.Deps.
+func (gate) Certify(context.Context, identity.Renewal) ([]byte, error) {
+	return nil, fabric.Unsupported
+}
+
 // Content implements wire.Deps.
 func (gate) Content(context.Context, identity.Peer, string, namespace.Ticket) (storage.Blobs, error) {
 	return nil, fabric.Unavailable

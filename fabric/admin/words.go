@@ -23,6 +23,9 @@ type Status struct {
 	Wan        Wan           `json:"wan"`
 	Cache      Cache         `json:"cache"`
 	Bucket     Requests      `json:"bucket"` // hub
+
+	Expires time.Time `json:"expires"`           // spoke: its certificate; hub: the authority
+	Renewal string    `json:"renewal,omitempty"` // spoke: why the last one failed
 }
 
 // Namespace is one namespace as the node sees it. Hub fields are zero at a spoke and the other
@@ -132,7 +135,8 @@ type Node interface {
 	Portals(ctx context.Context) ([]system.Portal, error)
 	SetPortal(ctx context.Context, p system.Portal) error
 	RemovePortal(ctx context.Context, name string) error
-	// Token makes a spoke known, with exactly these grants, and a token for it.
+	// Token makes a spoke known, with exactly these grants, and a token for it. Without grants the spoke
+	// must be known, and stays as it is.
 	Token(ctx context.Context, j Join) (token string, err error)
 	Spokes(ctx context.Context) ([]system.Spoke, error)
 	Revoke(ctx context.Context, spoke string) error

@@ -25,8 +25,10 @@ const (
 	caFile = "ca.pem"
 	// caLife is how long the authority lives; there is no rollover yet.
 	caLife = 20 * 365 * 24 * time.Hour
-	// CertLife is how long the certificate of a spoke node, or of a hub, lives (A56).
-	CertLife = 90 * 24 * time.Hour
+	// CertLife is how long the certificate of a spoke node lives (A56).
+	CertLife = 24 * time.Hour
+	// hubLife is the same for a hub node. A short one would protect nothing: the node has the authority's key.
+	hubLife = 90 * 24 * time.Hour
 	// skew allows for clocks that are behind the hub's.
 	skew = 10 * time.Minute
 	// maxCSR bounds a request for a certificate, in bytes.
@@ -133,6 +135,9 @@ func (ca *CA) Domain() string { return ca.domain }
 // Cert is the authority's own certificate, DER. Do not change it.
 func (ca *CA) Cert() []byte { return ca.cert.Raw }
 
+// Expires is when the authority ends, and with it all that it has signed.
+func (ca *CA) Expires() time.Time { return ca.cert.NotAfter }
+
 // Pin is what a join token says of the authority.
 func (ca *CA) Pin() [32]byte { return sha256.Sum256(ca.cert.Raw) }
 
@@ -144,7 +149,7 @@ func (ca *CA) Server(hosts ...string) (tls.Certificate, error) {
 	if len(hosts) > 0 {
 		name = hosts[0]
 	}
-	t := ca.template("hub", name)
+	t := ca.template(hubLife, "hub", name)
 	t.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
 	t.DNSNames = []string{serverName(ca.domain)}
 	for _, h := range hosts {
@@ -186,7 +191,7 @@ func (ca *CA) Sign(csrDER []byte, spoke, node string) ([]byte, error) {
 	if !ok || public.Curve != elliptic.P256() {
 		return nil, failed("sign", fabric.Invalid, errors.New("the key is not ECDSA P-256"))
 	}
-	t := ca.template("spoke", spoke, node)
+	t := ca.template(CertLife, "spoke", spoke, node)
 	t.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}
 	der, err := sign(t, ca.cert, public, ca.key)
 	if err != nil {
@@ -196,11 +201,11 @@ func (ca *CA) Sign(csrDER []byte, spoke, node string) ([]byte, error) {
 }
 
 // template is a certificate for spiffe://domain/path.
-func (ca *CA) template(path ...string) *x509.Certificate {
+func (ca *CA) template(life time.Duration, path ...string) *x509.Certificate {
 	now := ca.now()
 	return &x509.Certificate{
 		Subject:   pkix.Name{CommonName: strings.Join(path, "/")},
-		NotBefore: now.Add(-skew), NotAfter: now.Add(CertLife),
+		NotBefore: now.Add(-skew), NotAfter: now.Add(life),
 		URIs:     []*url.URL{{Scheme: "spiffe", Host: ca.domain, Path: "/" + strings.Join(path, "/")}},
 		KeyUsage: x509.KeyUsageDigitalSignature, BasicConstraintsValid: true,
 	}

@@ -213,7 +213,7 @@ func (h *hubCert) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	now := h.ca.now()
-	if age := now.Sub(h.made); h.cert != nil && age >= 0 && age < CertLife/2 {
+	if age := now.Sub(h.made); h.cert != nil && age >= 0 && age < hubLife/2 {
 		return h.cert, nil
 	}
 	cert, err := h.ca.Server(h.hosts...)
@@ -269,7 +269,7 @@ func verifyPinned(chain []*x509.Certificate, pin [32]byte) error {
 // Fits says whether this is the identity that token was to give node: signed by the authority of
 // its pin, under these names. Invalid if not.
 func (id *Identity) Fits(token Token, node string) error {
-	if sha256.Sum256(id.CA.Raw) != token.Pin {
+	if id.Pin() != token.Pin {
 		return failed("identity", fabric.Invalid, errors.New("the authority is not the token's"))
 	}
 	if p := id.Peer(); p.Spoke != token.Spoke || p.Node != node {

@@ -98,7 +98,7 @@ func TestHandshake(t *testing.T) {
 		t.Fatal(err)
 	}
 	id := newIdentity(t, ca, "branch", "n1")
-	past := func() time.Time { return time.Now().Add(-CertLife - 2*skew) }
+	past := func() time.Time { return time.Now().Add(-hubLife - 2*skew) }
 	ca.Now = past
 	expired := newIdentity(t, ca, "branch", "n1")
 	expiredCert, err := ca.Server()
@@ -179,7 +179,7 @@ func TestHubsRenewTheirCertificate(t *testing.T) {
 	for i, step := range []struct {
 		d     time.Duration
 		fresh bool
-	}{{0, true}, {CertLife/2 - 1, false}, {1, true}, {time.Hour, false}, {-2 * time.Hour, true}} {
+	}{{0, true}, {hubLife/2 - 1, false}, {1, true}, {time.Hour, false}, {-2 * time.Hour, true}} {
 		now = now.Add(step.d)
 		c, err := h.get(nil)
 		if err != nil {

@@ -5,6 +5,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -29,6 +30,9 @@ type Config struct {
 
 	// Handshake is the time a server gives a connection's TLS handshake: 10 s.
 	Handshake time.Duration
+	// MaxAge is when a server asks for a connection to be replaced: 4 h. So none outlives
+	// a certificate that is renewed in time.
+	MaxAge time.Duration
 	// MaxConns bounds a server's connections, of which a node has 2 + ContentConns: 4096.
 	MaxConns int
 	// MaxStrangers bounds those of them that show no certificate: 64. Each lasts 30 s at most.
@@ -63,6 +67,7 @@ func (c Config) WithDefaults() Config {
 	set(&c.Buffer, 256<<10)
 	set(&c.Keepalive, 10*time.Second)
 	set(&c.Handshake, 10*time.Second)
+	set(&c.MaxAge, identity.CertLife/6)
 	set(&c.MaxConns, 4096)
 	set(&c.MaxStrangers, 64)
 	set(&c.MaxSessions, 4096)
@@ -100,6 +105,8 @@ const (
 	maxHubs = 16
 	// maxStreams bounds the calls under way on one connection.
 	maxStreams = 256
+	// ageGrace is how long calls may go on over a connection that is being replaced.
+	ageGrace = time.Hour
 
 	// The versions of the protocol that this code speaks.
 	minVersion = 2

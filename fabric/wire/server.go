@@ -57,6 +57,9 @@ type Deps interface {
 	// JoinHub takes in a node of the hub itself, which member describes as JSON, and gives it the hub's
 	// authority, key and all, and the name under which the hub owns its bucket. Denied: as with Join.
 	JoinHub(ctx context.Context, secretHash [32]byte, member []byte) (authority []byte, cluster string, err error)
+	// Certify makes the next certificate of a node. Nothing of r is verified yet. Denied: it is no node, or no
+	// longer.
+	Certify(ctx context.Context, r identity.Renewal) (cert []byte, err error)
 	// Site is what the peer's spoke may show, as JSON.
 	Site(ctx context.Context, p identity.Peer) ([]byte, error)
 	// Open starts a session of p with a namespace; old is as in spoke.Connector.
@@ -75,6 +78,7 @@ type Server struct {
 	cfg  Config
 	deps Deps
 	grpc *grpc.Server
+	now  func() time.Time // the clock by which certificates expire
 
 	mu    sync.Mutex // guards known
 	known map[sessionKey]*known
@@ -102,7 +106,10 @@ type known struct {
 // method (A52).
 func NewServer(cfg Config, tlsConfig *tls.Config, deps Deps) (*Server, error) {
 	cfg = cfg.WithDefaults()
-	s := &Server{cfg: cfg, deps: deps, known: map[sessionKey]*known{}}
+	s := &Server{cfg: cfg, deps: deps, now: tlsConfig.Time, known: map[sessionKey]*known{}}
+	if s.now == nil {
+		s.now = time.Now
+	}
 	s.grpc = grpc.NewServer(
 		grpc.Creds(newDoorman(credentials.NewTLS(tlsConfig), cfg.MaxStrangers)),
 		grpc.UnaryInterceptor(s.unary), grpc.StreamInterceptor(s.stream),
@@ -112,7 +119,8 @@ func NewServer(cfg Config, tlsConfig *tls.Config, deps Deps) (*Server, error) {
 		grpc.MaxHeaderListSize(maxHeader), grpc.MaxConcurrentStreams(maxStreams),
 		grpc.ConnectionTimeout(cfg.Handshake),
 		grpc.NumStreamWorkers(maxStreams/2), // they keep their grown stacks; further calls get goroutines
-		grpc.KeepaliveParams(keepalive.ServerParameters{Time: cfg.Keepalive, Timeout: cfg.Keepalive}),
+		grpc.KeepaliveParams(keepalive.ServerParameters{Time: cfg.Keepalive, Timeout: cfg.Keepalive,
+			MaxConnectionAge: cfg.MaxAge, MaxConnectionAgeGrace: ageGrace}),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: cfg.Keepalive / 2, PermitWithoutStream: true}),
 	)
 	pb.RegisterFabricServer(s.grpc, fabricServer{s: s})
@@ -153,6 +161,7 @@ var methods = map[string]role{
 	pb.Fabric_Hello_FullMethodName:      anyone,
 	pb.Fabric_Join_FullMethodName:       anyone,
 	pb.Fabric_JoinHub_FullMethodName:    anyone,
+	pb.Fabric_Certify_FullMethodName:    anyone,
 	pb.Fabric_Site_FullMethodName:       node,
 	pb.Fabric_Connect_FullMethodName:    node,
 	pb.Fabric_Resume_FullMethodName:     owner,
@@ -213,7 +222,7 @@ func (s *Server) admit(ctx context.Context, method string) (context.Context, err
 	if role == 0 {
 		return nil, fabric.Denied
 	}
-	p, err := peerOf(ctx)
+	p, err := s.peerOf(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -237,7 +246,7 @@ func (s *Server) admit(ctx context.Context, method string) (context.Context, err
 }
 
 // peerOf is the spoke node at the other end, whose certificate is valid now.
-func peerOf(ctx context.Context) (identity.Peer, error) {
+func (s *Server) peerOf(ctx context.Context) (identity.Peer, error) {
 	denied := func(err error) (identity.Peer, error) {
 		return identity.Peer{}, &fabric.Error{Op: "call", Code: fabric.Denied, Err: err}
 	}
@@ -245,16 +254,17 @@ func peerOf(ctx context.Context) (identity.Peer, error) {
 	if p == nil {
 		return denied(errors.New("no peer"))
 	}
-	info, ok := p.AuthInfo.(credentials.TLSInfo)
+	info, ok := p.AuthInfo.(certified)
 	if !ok {
-		return denied(errors.New("no TLS"))
+		return denied(errors.New("no certificate"))
 	}
 	who, err := identity.PeerOf(info.State)
 	if err != nil {
 		return denied(err)
 	}
-	if time.Now().After(info.State.PeerCertificates[0].NotAfter) { // connections live long
-		return denied(errors.New("the certificate has expired"))
+	if s.now().After(info.State.PeerCertificates[0].NotAfter) {
+		info.conn.Close() // the node may have a newer one, which only a new connection can show
+		return identity.Peer{}, fabric.Unavailable
 	}
 	return who, nil
 }

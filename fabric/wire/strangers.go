@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/credentials"
 )
 
-// Who shows no certificate may call Hello and Join, and gets no more of a connection than those
+// Who shows no certificate may call Hello, Join and Certify, and gets no more of a connection than those
 // need: windows and messages of nodes would let anyone have our memory.
 const (
 	// strangerBytes is what a stranger may send on a connection, TLS not counted: a join takes 2 KiB.
@@ -45,7 +45,7 @@ func (d *doorman) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo,
 		return nil, nil, err
 	}
 	if t, ok := info.(credentials.TLSInfo); ok && len(t.State.PeerCertificates) > 0 {
-		return conn, info, nil
+		return conn, certified{t, raw}, nil
 	}
 	select {
 	case d.places <- struct{}{}:
@@ -56,6 +56,12 @@ func (d *doorman) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo,
 	s := &stranger{Conn: conn, left: strangerBytes, leave: sync.OnceFunc(func() { <-d.places })}
 	s.timer = time.AfterFunc(strangerTime, func() { s.end() })
 	return s, info, nil
+}
+
+// certified is what calls know of a connection that has shown a certificate.
+type certified struct {
+	credentials.TLSInfo
+	conn net.Conn
 }
 
 // stranger is a connection of somebody without a certificate.

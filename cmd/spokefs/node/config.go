@@ -75,6 +75,9 @@ type HubConfig struct {
 	// Cluster is where the hub's other nodes reach this one, "10.0.0.1:7071"; they all need it. Empty:
 	// the hub has one node.
 	Cluster string `toml:"cluster"`
+	// Absence is for how long after its certificate has expired a spoke node gets the next one without a token.
+	// Default 720h.
+	Absence Duration `toml:"absence"`
 	// Lease is L: how long a spoke may serve what it holds without an answer; 5s to 60s. Default 15s.
 	Lease  Duration     `toml:"lease"`
 	Bucket BucketConfig `toml:"bucket"`

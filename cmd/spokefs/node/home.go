@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -20,11 +21,11 @@ import (
 type home struct {
 	h    *Hub
 	node string // the spoke's node in sessions and certificates
+	id   atomic.Pointer[identity.Identity]
 
 	mu     sync.Mutex   // guards all below
 	client *wire.Client // nil while the hub has one node
 	hubs   []string
-	made   time.Time // the client's certificate
 }
 
 func newHome(h *Hub) *home { return &home{h: h, node: system.HomeSpoke + "/" + h.cfg.Name} }
@@ -37,37 +38,39 @@ func (o *home) know(all []system.Member) {
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.client != nil && time.Since(o.made) < identity.CertLife/2 {
-		if !slices.Equal(hubs, o.hubs) && o.client.SetHubs(hubs) == nil {
-			o.hubs = hubs
-		}
-		return
+	err := o.certify(time.Now())
+	switch {
+	case err != nil:
+	case o.client == nil:
+		o.client, err = wire.Dial(wire.Config{}, identity.RenewingTLS(o.id.Load), hubs...)
+	case !slices.Equal(hubs, o.hubs):
+		err = o.client.SetHubs(hubs)
 	}
-	client, err := o.dial(hubs)
 	if err != nil {
 		o.h.slog.Error("the spoke beside this hub node cannot reach the others", "err", err)
 		return
 	}
-	if o.client != nil {
-		o.client.Close() // sessions are resumed by the new one
-	}
-	o.client, o.hubs, o.made = client, hubs, time.Now()
+	o.hubs = hubs
 }
 
-func (o *home) dial(hubs []string) (*wire.Client, error) {
+// certify signs the spoke's certificate, if it has none or is due for the next.
+func (o *home) certify(now time.Time) error {
+	if id := o.id.Load(); id != nil && !id.Due(now) {
+		return nil
+	}
 	key, csr, err := identity.NewKeyAndCSR()
 	if err != nil {
-		return nil, err
+		return err
 	}
 	cert, err := o.h.ca.Sign(csr, system.HomeSpoke, o.h.cfg.Name)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	id, err := identity.New(key, cert, o.h.ca.Cert())
-	if err != nil {
-		return nil, err
+	if err == nil {
+		o.id.Store(id)
 	}
-	return wire.Dial(wire.Config{}, identity.ClientTLS(id), hubs...)
+	return err
 }
 
 // remote is the way over the wire; Unavailable until the hub's nodes are known.

@@ -36,7 +36,7 @@ func (p *Process) Status(ctx context.Context) (admin.Status, error) {
 	}
 	if p.hub != nil {
 		s.Role, s.Node = "hub+spoke", p.hub.cfg.Name
-		s.Bucket = p.hub.Requests()
+		s.Bucket, s.Expires = p.hub.Requests(), p.hub.ca.Expires()
 	}
 	p.spoke.mu.Lock()
 	defer p.spoke.mu.Unlock()
@@ -69,6 +69,10 @@ func (p *Process) Status(ctx context.Context) (admin.Status, error) {
 		w := p.remote.client.Stats()
 		s.Wan.Sent, s.Wan.Received = w.Sent, w.Received
 		s.Node = p.remote.name
+		var fault error
+		if s.Expires, fault = p.remote.cert.status(); fault != nil {
+			s.Renewal = fault.Error()
+		}
 	}
 	return s, nil
 }
@@ -154,19 +158,26 @@ func (p *Process) Spokes(ctx context.Context) ([]system.Spoke, error) {
 	return list(ctx, p, "list spokes", func(v kv.View) func(func(system.Spoke) bool) { return system.Spokes(v) })
 }
 
-// Revoke implements admin.Node. It acts at the spoke's next renewal.
-func (p *Process) Revoke(ctx context.Context, name string) error {
+// spokeNamed reads a spoke; one that is not known has its name and nothing else.
+func (p *Process) spokeNamed(ctx context.Context, name string) (s system.Spoke, known bool, err error) {
 	all, err := p.Spokes(ctx)
+	if i := slices.IndexFunc(all, func(s system.Spoke) bool { return s.Name == name }); i >= 0 {
+		return all[i], true, nil
+	}
+	return system.Spoke{Name: name}, false, err
+}
+
+// Revoke implements admin.Node.
+func (p *Process) Revoke(ctx context.Context, name string) error {
+	s, known, err := p.spokeNamed(ctx, name)
 	if err != nil {
 		return err
 	}
-	for _, s := range all {
-		if s.Name == name {
-			s.Revoked = true
-			return p.set(ctx, "revoke spoke", system.Command{SetSpoke: &s})
-		}
+	if !known {
+		return &fabric.Error{Op: "revoke spoke " + name, Code: fabric.NotExist}
 	}
-	return &fabric.Error{Op: "revoke spoke " + name, Code: fabric.NotExist}
+	s.Revoked = true
+	return p.set(ctx, "revoke spoke", system.Command{SetSpoke: &s})
 }
 
 // maxTokenTime bounds a token that can be used once (A56).
@@ -177,7 +188,15 @@ func (p *Process) Token(ctx context.Context, j admin.Join) (string, error) {
 	if j.Uses < 1 || j.TTL <= 0 || j.Uses == 1 && j.TTL > maxTokenTime {
 		return "", &fabric.Error{Op: "token", Code: fabric.Invalid, Err: fmt.Errorf("a token needs a use, and one for a single use at most %v", maxTokenTime)}
 	}
-	if err := p.set(ctx, "set spoke", system.Command{SetSpoke: &system.Spoke{Name: j.Spoke, Grants: j.Grants}}); err != nil {
+	s, known, err := p.spokeNamed(ctx, j.Spoke)
+	switch {
+	case err != nil:
+	case len(j.Grants) > 0:
+		err = p.set(ctx, "set spoke", system.Command{SetSpoke: &system.Spoke{Name: j.Spoke, Grants: j.Grants}})
+	case !known || s.Revoked:
+		err = &fabric.Error{Op: "token", Code: fabric.NotExist, Err: fmt.Errorf("spoke %s is new or revoked: name its namespaces", j.Spoke)}
+	}
+	if err != nil {
 		return "", err
 	}
 	return p.token(ctx, j.Spoke, j.TTL, j.Uses)

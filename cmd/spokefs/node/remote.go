@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"net"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -51,7 +52,8 @@ func wireConfig(wan string) (wire.Config, error) {
 }
 
 // JoinSpoke makes a data folder a node of the spoke that a token is for: it gets a certificate from
-// the hub, which redeems the token. A folder that has one keeps it, and the token stays good.
+// the hub, which redeems the token. A folder that is a node of that spoke stays the same node, under whose name
+// the hub knows its steps and dirty marks. One of another spoke is refused, and the token stays good.
 func JoinSpoke(ctx context.Context, data, token string) error {
 	t, err := identity.ParseToken(token)
 	if err != nil {
@@ -62,14 +64,17 @@ func JoinSpoke(ctx context.Context, data, token string) error {
 		return err
 	}
 	defer unlock()
-	if _, err := identity.Load(dir); err == nil {
-		return fmt.Errorf("%s has joined a hub already", data)
+	var random [4]byte
+	rand.Read(random[:])
+	node := "n" + hex.EncodeToString(random[:])
+	if old, err := identity.Load(dir); err == nil {
+		if node = old.Peer().Node; old.Fits(t, node) != nil {
+			return fmt.Errorf("%s has joined already, as %s: the token is for another spoke or hub", data, old.Peer())
+		}
 	} else if fabric.CodeOf(err) != fabric.NotExist {
 		return err
 	}
-	var node [4]byte
-	rand.Read(node[:])
-	id, err := wire.Join(ctx, wire.Config{}, t, "n"+hex.EncodeToString(node[:]))
+	id, err := wire.Join(ctx, wire.Config{}, t, node)
 	if err != nil {
 		return err
 	}
@@ -86,6 +91,10 @@ type Remote struct {
 	client *wire.Client
 	keys   keyring
 	hubs   string // the hub's nodes as they were told last; "" if the configuration says
+
+	cert certificate
+	stop context.CancelFunc // ends its renewals
+	done sync.WaitGroup
 }
 
 // OpenRemote opens a spoke's data folder and dials its hub. It waits for nothing; Refresh begins to
@@ -106,7 +115,8 @@ func OpenRemote(cfg SpokeConfig, log *slog.Logger) (*Remote, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &Remote{name: nodeName(id.Peer())}
+	r := &Remote{name: nodeName(id.Peer()), cert: certificate{dir: dir}}
+	r.cert.id.Store(id)
 	hub := cfg.Hub
 	if hub == "" {
 		p, err := readFile(dir, "hub")
@@ -115,13 +125,16 @@ func OpenRemote(cfg SpokeConfig, log *slog.Logger) (*Remote, error) {
 		}
 		hub, r.hubs = string(p), string(p)
 	}
-	if r.client, err = wire.Dial(wc, identity.ClientTLS(id), strings.Split(hub, ",")...); err != nil {
+	if r.client, err = wire.Dial(wc, identity.RenewingTLS(r.cert.id.Load), strings.Split(hub, ",")...); err != nil {
 		return nil, err
 	}
 	if r.Spoke, err = OpenSpoke(cfg, func(ns string) spoke.Connector { return &remote{r.client, ns} }, log); err != nil {
 		r.client.Close()
 		return nil, err
 	}
+	ctx, stop := context.WithCancel(context.Background())
+	r.stop = stop
+	r.done.Go(func() { r.cert.keep(ctx, r.client, log) })
 	return r, nil
 }
 
@@ -131,6 +144,9 @@ func (r *Remote) Refresh(ctx context.Context) error {
 	for {
 		err := r.refresh(ctx)
 		if fabric.CodeOf(err) != fabric.Unavailable {
+			return err
+		}
+		if err := r.cert.lockedOut(); err != nil {
 			return err
 		}
 		select {
@@ -175,5 +191,7 @@ func (r *Remote) know(hubs []string) error {
 
 // Close publishes what is dirty, as long as ctx lasts, and leaves the hub.
 func (r *Remote) Close(ctx context.Context) error {
+	r.stop()
+	r.done.Wait()
 	return errors.Join(r.Spoke.Close(ctx), r.client.Close())
 }

@@ -441,6 +441,111 @@ func (x *JoinHubReply) GetCluster() string {
 	return ""
 }
 
+// Certify renews the certificate of a spoke node, also one that has expired.
+type CertifyRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Cert          []byte                 `protobuf:"bytes,1,opt,name=cert,proto3" json:"cert,omitempty"`   // the last one, DER
+	Csr           []byte                 `protobuf:"bytes,2,opt,name=csr,proto3" json:"csr,omitempty"`     // DER
+	Proof         []byte                 `protobuf:"bytes,3,opt,name=proof,proto3" json:"proof,omitempty"` // docs/formats/token.md
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CertifyRequest) Reset() {
+	*x = CertifyRequest{}
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CertifyRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CertifyRequest) ProtoMessage() {}
+
+func (x *CertifyRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CertifyRequest.ProtoReflect.Descriptor instead.
+func (*CertifyRequest) Descriptor() ([]byte, []int) {
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *CertifyRequest) GetCert() []byte {
+	if x != nil {
+		return x.Cert
+	}
+	return nil
+}
+
+func (x *CertifyRequest) GetCsr() []byte {
+	if x != nil {
+		return x.Csr
+	}
+	return nil
+}
+
+func (x *CertifyRequest) GetProof() []byte {
+	if x != nil {
+		return x.Proof
+	}
+	return nil
+}
+
+type CertifyReply struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Cert          []byte                 `protobuf:"bytes,1,opt,name=cert,proto3" json:"cert,omitempty"` // DER
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CertifyReply) Reset() {
+	*x = CertifyReply{}
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CertifyReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CertifyReply) ProtoMessage() {}
+
+func (x *CertifyReply) ProtoReflect() protoreflect.Message {
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CertifyReply.ProtoReflect.Descriptor instead.
+func (*CertifyReply) Descriptor() ([]byte, []int) {
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *CertifyReply) GetCert() []byte {
+	if x != nil {
+		return x.Cert
+	}
+	return nil
+}
+
 type SiteRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -449,7 +554,7 @@ type SiteRequest struct {
 
 func (x *SiteRequest) Reset() {
 	*x = SiteRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[8]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -461,7 +566,7 @@ func (x *SiteRequest) String() string {
 func (*SiteRequest) ProtoMessage() {}
 
 func (x *SiteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[8]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -474,7 +579,7 @@ func (x *SiteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteRequest.ProtoReflect.Descriptor instead.
 func (*SiteRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{8}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{10}
 }
 
 type SiteReply struct {
@@ -486,7 +591,7 @@ type SiteReply struct {
 
 func (x *SiteReply) Reset() {
 	*x = SiteReply{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[9]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -498,7 +603,7 @@ func (x *SiteReply) String() string {
 func (*SiteReply) ProtoMessage() {}
 
 func (x *SiteReply) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[9]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -511,7 +616,7 @@ func (x *SiteReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteReply.ProtoReflect.Descriptor instead.
 func (*SiteReply) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{9}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *SiteReply) GetSite() []byte {
@@ -531,7 +636,7 @@ type ConnectRequest struct {
 
 func (x *ConnectRequest) Reset() {
 	*x = ConnectRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[10]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -543,7 +648,7 @@ func (x *ConnectRequest) String() string {
 func (*ConnectRequest) ProtoMessage() {}
 
 func (x *ConnectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[10]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -556,7 +661,7 @@ func (x *ConnectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectRequest.ProtoReflect.Descriptor instead.
 func (*ConnectRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{10}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ConnectRequest) GetNamespace() string {
@@ -584,7 +689,7 @@ type ConnectReply struct {
 
 func (x *ConnectReply) Reset() {
 	*x = ConnectReply{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[11]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -596,7 +701,7 @@ func (x *ConnectReply) String() string {
 func (*ConnectReply) ProtoMessage() {}
 
 func (x *ConnectReply) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[11]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -609,7 +714,7 @@ func (x *ConnectReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectReply.ProtoReflect.Descriptor instead.
 func (*ConnectReply) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{11}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ConnectReply) GetTicket() []byte {
@@ -641,7 +746,7 @@ type ResumeRequest struct {
 
 func (x *ResumeRequest) Reset() {
 	*x = ResumeRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[12]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -653,7 +758,7 @@ func (x *ResumeRequest) String() string {
 func (*ResumeRequest) ProtoMessage() {}
 
 func (x *ResumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[12]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -666,7 +771,7 @@ func (x *ResumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeRequest.ProtoReflect.Descriptor instead.
 func (*ResumeRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{12}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{14}
 }
 
 type Lease struct {
@@ -681,7 +786,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[13]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -693,7 +798,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[13]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -706,7 +811,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{13}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Lease) GetEpoch() uint64 {
@@ -750,7 +855,7 @@ type Grant struct {
 
 func (x *Grant) Reset() {
 	*x = Grant{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[14]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -762,7 +867,7 @@ func (x *Grant) String() string {
 func (*Grant) ProtoMessage() {}
 
 func (x *Grant) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[14]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -775,7 +880,7 @@ func (x *Grant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Grant.ProtoReflect.Descriptor instead.
 func (*Grant) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{14}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Grant) GetIno() uint64 {
@@ -825,7 +930,7 @@ type Want struct {
 
 func (x *Want) Reset() {
 	*x = Want{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[15]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -837,7 +942,7 @@ func (x *Want) String() string {
 func (*Want) ProtoMessage() {}
 
 func (x *Want) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[15]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -850,7 +955,7 @@ func (x *Want) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Want.ProtoReflect.Descriptor instead.
 func (*Want) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{15}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Want) GetIno() uint64 {
@@ -891,7 +996,7 @@ type RenewRequest struct {
 
 func (x *RenewRequest) Reset() {
 	*x = RenewRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[16]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -903,7 +1008,7 @@ func (x *RenewRequest) String() string {
 func (*RenewRequest) ProtoMessage() {}
 
 func (x *RenewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[16]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -916,7 +1021,7 @@ func (x *RenewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRequest.ProtoReflect.Descriptor instead.
 func (*RenewRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{16}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *RenewRequest) GetDropped() uint64 {
@@ -942,7 +1047,7 @@ type AcquireRequest struct {
 
 func (x *AcquireRequest) Reset() {
 	*x = AcquireRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[17]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -954,7 +1059,7 @@ func (x *AcquireRequest) String() string {
 func (*AcquireRequest) ProtoMessage() {}
 
 func (x *AcquireRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[17]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -967,7 +1072,7 @@ func (x *AcquireRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireRequest.ProtoReflect.Descriptor instead.
 func (*AcquireRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{17}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *AcquireRequest) GetWants() []*Want {
@@ -987,7 +1092,7 @@ type AcquireReply struct {
 
 func (x *AcquireReply) Reset() {
 	*x = AcquireReply{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[18]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -999,7 +1104,7 @@ func (x *AcquireReply) String() string {
 func (*AcquireReply) ProtoMessage() {}
 
 func (x *AcquireReply) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[18]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1012,7 +1117,7 @@ func (x *AcquireReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireReply.ProtoReflect.Descriptor instead.
 func (*AcquireReply) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{18}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *AcquireReply) GetGrants() []*Grant {
@@ -1040,7 +1145,7 @@ type LookupRequest struct {
 
 func (x *LookupRequest) Reset() {
 	*x = LookupRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[19]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1052,7 +1157,7 @@ func (x *LookupRequest) String() string {
 func (*LookupRequest) ProtoMessage() {}
 
 func (x *LookupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[19]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1065,7 +1170,7 @@ func (x *LookupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupRequest.ProtoReflect.Descriptor instead.
 func (*LookupRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{19}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *LookupRequest) GetDir() uint64 {
@@ -1099,7 +1204,7 @@ type LookupReply struct {
 
 func (x *LookupReply) Reset() {
 	*x = LookupReply{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[20]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1111,7 +1216,7 @@ func (x *LookupReply) String() string {
 func (*LookupReply) ProtoMessage() {}
 
 func (x *LookupReply) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[20]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1124,7 +1229,7 @@ func (x *LookupReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupReply.ProtoReflect.Descriptor instead.
 func (*LookupReply) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{20}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *LookupReply) GetGrants() []*Grant {
@@ -1154,7 +1259,7 @@ type ListRequest struct {
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[21]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1166,7 +1271,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[21]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1179,7 +1284,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{21}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ListRequest) GetDir() uint64 {
@@ -1228,7 +1333,7 @@ type ListReply struct {
 
 func (x *ListReply) Reset() {
 	*x = ListReply{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[22]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1240,7 +1345,7 @@ func (x *ListReply) String() string {
 func (*ListReply) ProtoMessage() {}
 
 func (x *ListReply) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[22]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1253,7 +1358,7 @@ func (x *ListReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReply.ProtoReflect.Descriptor instead.
 func (*ListReply) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{22}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ListReply) GetGrants() []*Grant {
@@ -1286,7 +1391,7 @@ type PeekRequest struct {
 
 func (x *PeekRequest) Reset() {
 	*x = PeekRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[23]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1298,7 +1403,7 @@ func (x *PeekRequest) String() string {
 func (*PeekRequest) ProtoMessage() {}
 
 func (x *PeekRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[23]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1311,7 +1416,7 @@ func (x *PeekRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeekRequest.ProtoReflect.Descriptor instead.
 func (*PeekRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{23}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *PeekRequest) GetInos() []uint64 {
@@ -1330,7 +1435,7 @@ type PeekReply struct {
 
 func (x *PeekReply) Reset() {
 	*x = PeekReply{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[24]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1342,7 +1447,7 @@ func (x *PeekReply) String() string {
 func (*PeekReply) ProtoMessage() {}
 
 func (x *PeekReply) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[24]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1355,7 +1460,7 @@ func (x *PeekReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeekReply.ProtoReflect.Descriptor instead.
 func (*PeekReply) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{24}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *PeekReply) GetInodes() [][]byte {
@@ -1374,7 +1479,7 @@ type ReleaseRequest struct {
 
 func (x *ReleaseRequest) Reset() {
 	*x = ReleaseRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[25]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1386,7 +1491,7 @@ func (x *ReleaseRequest) String() string {
 func (*ReleaseRequest) ProtoMessage() {}
 
 func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[25]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1399,7 +1504,7 @@ func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{25}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ReleaseRequest) GetGrants() []*Grant {
@@ -1417,7 +1522,7 @@ type EventsRequest struct {
 
 func (x *EventsRequest) Reset() {
 	*x = EventsRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[26]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1429,7 +1534,7 @@ func (x *EventsRequest) String() string {
 func (*EventsRequest) ProtoMessage() {}
 
 func (x *EventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[26]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1442,7 +1547,7 @@ func (x *EventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventsRequest.ProtoReflect.Descriptor instead.
 func (*EventsRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{26}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{28}
 }
 
 type Recall struct {
@@ -1458,7 +1563,7 @@ type Recall struct {
 
 func (x *Recall) Reset() {
 	*x = Recall{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[27]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1470,7 +1575,7 @@ func (x *Recall) String() string {
 func (*Recall) ProtoMessage() {}
 
 func (x *Recall) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[27]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1483,7 +1588,7 @@ func (x *Recall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recall.ProtoReflect.Descriptor instead.
 func (*Recall) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{27}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Recall) GetIno() uint64 {
@@ -1534,7 +1639,7 @@ type Invalidation struct {
 
 func (x *Invalidation) Reset() {
 	*x = Invalidation{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[28]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1546,7 +1651,7 @@ func (x *Invalidation) String() string {
 func (*Invalidation) ProtoMessage() {}
 
 func (x *Invalidation) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[28]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1559,7 +1664,7 @@ func (x *Invalidation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Invalidation.ProtoReflect.Descriptor instead.
 func (*Invalidation) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{28}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Invalidation) GetIno() uint64 {
@@ -1608,7 +1713,7 @@ type Dentry struct {
 
 func (x *Dentry) Reset() {
 	*x = Dentry{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[29]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1620,7 +1725,7 @@ func (x *Dentry) String() string {
 func (*Dentry) ProtoMessage() {}
 
 func (x *Dentry) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[29]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1633,7 +1738,7 @@ func (x *Dentry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dentry.ProtoReflect.Descriptor instead.
 func (*Dentry) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{29}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Dentry) GetName() []byte {
@@ -1670,7 +1775,7 @@ type Push struct {
 
 func (x *Push) Reset() {
 	*x = Push{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[30]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1682,7 +1787,7 @@ func (x *Push) String() string {
 func (*Push) ProtoMessage() {}
 
 func (x *Push) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[30]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1695,7 +1800,7 @@ func (x *Push) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Push.ProtoReflect.Descriptor instead.
 func (*Push) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{30}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Push) GetIno() uint64 {
@@ -1750,7 +1855,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[31]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1762,7 +1867,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[31]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1775,7 +1880,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{31}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Event) GetMessage() isEvent_Message {
@@ -1892,7 +1997,7 @@ type Lock struct {
 
 func (x *Lock) Reset() {
 	*x = Lock{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[32]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1904,7 +2009,7 @@ func (x *Lock) String() string {
 func (*Lock) ProtoMessage() {}
 
 func (x *Lock) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[32]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1917,7 +2022,7 @@ func (x *Lock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lock.ProtoReflect.Descriptor instead.
 func (*Lock) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{32}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Lock) GetKind() uint32 {
@@ -1965,7 +2070,7 @@ type AwaitRequest struct {
 
 func (x *AwaitRequest) Reset() {
 	*x = AwaitRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[33]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1977,7 +2082,7 @@ func (x *AwaitRequest) String() string {
 func (*AwaitRequest) ProtoMessage() {}
 
 func (x *AwaitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[33]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1990,7 +2095,7 @@ func (x *AwaitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitRequest.ProtoReflect.Descriptor instead.
 func (*AwaitRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{33}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *AwaitRequest) GetIno() uint64 {
@@ -2018,7 +2123,7 @@ type Turn struct {
 
 func (x *Turn) Reset() {
 	*x = Turn{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[34]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2030,7 +2135,7 @@ func (x *Turn) String() string {
 func (*Turn) ProtoMessage() {}
 
 func (x *Turn) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[34]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2043,7 +2148,7 @@ func (x *Turn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Turn.ProtoReflect.Descriptor instead.
 func (*Turn) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{34}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Turn) GetIno() uint64 {
@@ -2081,7 +2186,7 @@ type Ack struct {
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[35]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2093,7 +2198,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[35]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2106,7 +2211,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{35}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Ack) GetIno() uint64 {
@@ -2160,7 +2265,7 @@ type AckRequest struct {
 
 func (x *AckRequest) Reset() {
 	*x = AckRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[36]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2172,7 +2277,7 @@ func (x *AckRequest) String() string {
 func (*AckRequest) ProtoMessage() {}
 
 func (x *AckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[36]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2185,7 +2290,7 @@ func (x *AckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AckRequest.ProtoReflect.Descriptor instead.
 func (*AckRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{36}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *AckRequest) GetAcks() []*Ack {
@@ -2204,7 +2309,7 @@ type ApplyRequest struct {
 
 func (x *ApplyRequest) Reset() {
 	*x = ApplyRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[37]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2216,7 +2321,7 @@ func (x *ApplyRequest) String() string {
 func (*ApplyRequest) ProtoMessage() {}
 
 func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[37]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2229,7 +2334,7 @@ func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyRequest.ProtoReflect.Descriptor instead.
 func (*ApplyRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{37}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ApplyRequest) GetCommand() []byte {
@@ -2249,7 +2354,7 @@ type ApplyReply struct {
 
 func (x *ApplyReply) Reset() {
 	*x = ApplyReply{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[38]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2261,7 +2366,7 @@ func (x *ApplyReply) String() string {
 func (*ApplyReply) ProtoMessage() {}
 
 func (x *ApplyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[38]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2274,7 +2379,7 @@ func (x *ApplyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyReply.ProtoReflect.Descriptor instead.
 func (*ApplyReply) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{38}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ApplyReply) GetGrants() []*Grant {
@@ -2301,7 +2406,7 @@ type Commands struct {
 
 func (x *Commands) Reset() {
 	*x = Commands{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[39]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2313,7 +2418,7 @@ func (x *Commands) String() string {
 func (*Commands) ProtoMessage() {}
 
 func (x *Commands) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[39]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2326,7 +2431,7 @@ func (x *Commands) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Commands.ProtoReflect.Descriptor instead.
 func (*Commands) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{39}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Commands) GetCommands() [][]byte {
@@ -2346,7 +2451,7 @@ type Outcomes struct {
 
 func (x *Outcomes) Reset() {
 	*x = Outcomes{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[40]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2358,7 +2463,7 @@ func (x *Outcomes) String() string {
 func (*Outcomes) ProtoMessage() {}
 
 func (x *Outcomes) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[40]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2371,7 +2476,7 @@ func (x *Outcomes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcomes.ProtoReflect.Descriptor instead.
 func (*Outcomes) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{40}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Outcomes) GetOutcomes() []*Outcome {
@@ -2391,7 +2496,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[41]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2403,7 +2508,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[41]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2416,7 +2521,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{41}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Outcome) GetNumber() uint64 {
@@ -2442,7 +2547,7 @@ type StatFSRequest struct {
 
 func (x *StatFSRequest) Reset() {
 	*x = StatFSRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[42]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2454,7 +2559,7 @@ func (x *StatFSRequest) String() string {
 func (*StatFSRequest) ProtoMessage() {}
 
 func (x *StatFSRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[42]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2467,7 +2572,7 @@ func (x *StatFSRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatFSRequest.ProtoReflect.Descriptor instead.
 func (*StatFSRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{42}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *StatFSRequest) GetDir() uint64 {
@@ -2489,7 +2594,7 @@ type StatFSReply struct {
 
 func (x *StatFSReply) Reset() {
 	*x = StatFSReply{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[43]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2501,7 +2606,7 @@ func (x *StatFSReply) String() string {
 func (*StatFSReply) ProtoMessage() {}
 
 func (x *StatFSReply) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[43]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2514,7 +2619,7 @@ func (x *StatFSReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatFSReply.ProtoReflect.Descriptor instead.
 func (*StatFSReply) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{43}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *StatFSReply) GetBytes() int64 {
@@ -2553,7 +2658,7 @@ type CloseRequest struct {
 
 func (x *CloseRequest) Reset() {
 	*x = CloseRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[44]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2565,7 +2670,7 @@ func (x *CloseRequest) String() string {
 func (*CloseRequest) ProtoMessage() {}
 
 func (x *CloseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[44]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2578,7 +2683,7 @@ func (x *CloseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseRequest.ProtoReflect.Descriptor instead.
 func (*CloseRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{44}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{46}
 }
 
 type FetchRequest struct {
@@ -2591,7 +2696,7 @@ type FetchRequest struct {
 
 func (x *FetchRequest) Reset() {
 	*x = FetchRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[45]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2603,7 +2708,7 @@ func (x *FetchRequest) String() string {
 func (*FetchRequest) ProtoMessage() {}
 
 func (x *FetchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[45]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2616,7 +2721,7 @@ func (x *FetchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchRequest.ProtoReflect.Descriptor instead.
 func (*FetchRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{45}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *FetchRequest) GetClass() uint32 {
@@ -2645,7 +2750,7 @@ type FetchRangeRequest struct {
 
 func (x *FetchRangeRequest) Reset() {
 	*x = FetchRangeRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[46]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2657,7 +2762,7 @@ func (x *FetchRangeRequest) String() string {
 func (*FetchRangeRequest) ProtoMessage() {}
 
 func (x *FetchRangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[46]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2670,7 +2775,7 @@ func (x *FetchRangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchRangeRequest.ProtoReflect.Descriptor instead.
 func (*FetchRangeRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{46}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *FetchRangeRequest) GetClass() uint32 {
@@ -2715,7 +2820,7 @@ type Frame struct {
 
 func (x *Frame) Reset() {
 	*x = Frame{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[47]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2727,7 +2832,7 @@ func (x *Frame) String() string {
 func (*Frame) ProtoMessage() {}
 
 func (x *Frame) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[47]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2740,7 +2845,7 @@ func (x *Frame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Frame.ProtoReflect.Descriptor instead.
 func (*Frame) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{47}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Frame) GetRef() []byte {
@@ -2789,7 +2894,7 @@ type PutFrame struct {
 
 func (x *PutFrame) Reset() {
 	*x = PutFrame{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[48]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2801,7 +2906,7 @@ func (x *PutFrame) String() string {
 func (*PutFrame) ProtoMessage() {}
 
 func (x *PutFrame) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[48]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2814,7 +2919,7 @@ func (x *PutFrame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutFrame.ProtoReflect.Descriptor instead.
 func (*PutFrame) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{48}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *PutFrame) GetClass() uint32 {
@@ -2847,7 +2952,7 @@ type MissingRequest struct {
 
 func (x *MissingRequest) Reset() {
 	*x = MissingRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[49]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2859,7 +2964,7 @@ func (x *MissingRequest) String() string {
 func (*MissingRequest) ProtoMessage() {}
 
 func (x *MissingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[49]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2872,7 +2977,7 @@ func (x *MissingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingRequest.ProtoReflect.Descriptor instead.
 func (*MissingRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{49}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *MissingRequest) GetRefs() []byte {
@@ -2891,7 +2996,7 @@ type MissingReply struct {
 
 func (x *MissingReply) Reset() {
 	*x = MissingReply{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[50]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2903,7 +3008,7 @@ func (x *MissingReply) String() string {
 func (*MissingReply) ProtoMessage() {}
 
 func (x *MissingReply) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[50]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2916,7 +3021,7 @@ func (x *MissingReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingReply.ProtoReflect.Descriptor instead.
 func (*MissingReply) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{50}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *MissingReply) GetRefs() []byte {
@@ -2956,7 +3061,13 @@ const file_spokefs_v1_fabric_proto_rawDesc = "" +
 	"\x06member\x18\x02 \x01(\fR\x06member\"F\n" +
 	"\fJoinHubReply\x12\x1c\n" +
 	"\tauthority\x18\x01 \x01(\fR\tauthority\x12\x18\n" +
-	"\acluster\x18\x02 \x01(\tR\acluster\"\r\n" +
+	"\acluster\x18\x02 \x01(\tR\acluster\"L\n" +
+	"\x0eCertifyRequest\x12\x12\n" +
+	"\x04cert\x18\x01 \x01(\fR\x04cert\x12\x10\n" +
+	"\x03csr\x18\x02 \x01(\fR\x03csr\x12\x14\n" +
+	"\x05proof\x18\x03 \x01(\fR\x05proof\"\"\n" +
+	"\fCertifyReply\x12\x12\n" +
+	"\x04cert\x18\x01 \x01(\fR\x04cert\"\r\n" +
 	"\vSiteRequest\"\x1f\n" +
 	"\tSiteReply\x12\x12\n" +
 	"\x04site\x18\x01 \x01(\fR\x04site\"@\n" +
@@ -3113,11 +3224,12 @@ const file_spokefs_v1_fabric_proto_rawDesc = "" +
 	"\x0eMissingRequest\x12\x12\n" +
 	"\x04refs\x18\x01 \x01(\fR\x04refs\"\"\n" +
 	"\fMissingReply\x12\x12\n" +
-	"\x04refs\x18\x01 \x01(\fR\x04refs2\xd9\b\n" +
+	"\x04refs\x18\x01 \x01(\fR\x04refs2\x9a\t\n" +
 	"\x06Fabric\x129\n" +
 	"\x05Hello\x12\x18.spokefs.v1.HelloRequest\x1a\x16.spokefs.v1.HelloReply\x126\n" +
 	"\x04Join\x12\x17.spokefs.v1.JoinRequest\x1a\x15.spokefs.v1.JoinReply\x12?\n" +
-	"\aJoinHub\x12\x1a.spokefs.v1.JoinHubRequest\x1a\x18.spokefs.v1.JoinHubReply\x126\n" +
+	"\aJoinHub\x12\x1a.spokefs.v1.JoinHubRequest\x1a\x18.spokefs.v1.JoinHubReply\x12?\n" +
+	"\aCertify\x12\x1a.spokefs.v1.CertifyRequest\x1a\x18.spokefs.v1.CertifyReply\x126\n" +
 	"\x04Site\x12\x17.spokefs.v1.SiteRequest\x1a\x15.spokefs.v1.SiteReply\x12?\n" +
 	"\aConnect\x12\x1a.spokefs.v1.ConnectRequest\x1a\x18.spokefs.v1.ConnectReply\x126\n" +
 	"\x06Resume\x12\x19.spokefs.v1.ResumeRequest\x1a\x11.spokefs.v1.Empty\x124\n" +
@@ -3153,7 +3265,7 @@ func file_spokefs_v1_fabric_proto_rawDescGZIP() []byte {
 	return file_spokefs_v1_fabric_proto_rawDescData
 }
 
-var file_spokefs_v1_fabric_proto_msgTypes = make([]protoimpl.MessageInfo, 51)
+var file_spokefs_v1_fabric_proto_msgTypes = make([]protoimpl.MessageInfo, 53)
 var file_spokefs_v1_fabric_proto_goTypes = []any{
 	(*Problem)(nil),           // 0: spokefs.v1.Problem
 	(*Empty)(nil),             // 1: spokefs.v1.Empty
@@ -3163,116 +3275,120 @@ var file_spokefs_v1_fabric_proto_goTypes = []any{
 	(*JoinReply)(nil),         // 5: spokefs.v1.JoinReply
 	(*JoinHubRequest)(nil),    // 6: spokefs.v1.JoinHubRequest
 	(*JoinHubReply)(nil),      // 7: spokefs.v1.JoinHubReply
-	(*SiteRequest)(nil),       // 8: spokefs.v1.SiteRequest
-	(*SiteReply)(nil),         // 9: spokefs.v1.SiteReply
-	(*ConnectRequest)(nil),    // 10: spokefs.v1.ConnectRequest
-	(*ConnectReply)(nil),      // 11: spokefs.v1.ConnectReply
-	(*ResumeRequest)(nil),     // 12: spokefs.v1.ResumeRequest
-	(*Lease)(nil),             // 13: spokefs.v1.Lease
-	(*Grant)(nil),             // 14: spokefs.v1.Grant
-	(*Want)(nil),              // 15: spokefs.v1.Want
-	(*RenewRequest)(nil),      // 16: spokefs.v1.RenewRequest
-	(*AcquireRequest)(nil),    // 17: spokefs.v1.AcquireRequest
-	(*AcquireReply)(nil),      // 18: spokefs.v1.AcquireReply
-	(*LookupRequest)(nil),     // 19: spokefs.v1.LookupRequest
-	(*LookupReply)(nil),       // 20: spokefs.v1.LookupReply
-	(*ListRequest)(nil),       // 21: spokefs.v1.ListRequest
-	(*ListReply)(nil),         // 22: spokefs.v1.ListReply
-	(*PeekRequest)(nil),       // 23: spokefs.v1.PeekRequest
-	(*PeekReply)(nil),         // 24: spokefs.v1.PeekReply
-	(*ReleaseRequest)(nil),    // 25: spokefs.v1.ReleaseRequest
-	(*EventsRequest)(nil),     // 26: spokefs.v1.EventsRequest
-	(*Recall)(nil),            // 27: spokefs.v1.Recall
-	(*Invalidation)(nil),      // 28: spokefs.v1.Invalidation
-	(*Dentry)(nil),            // 29: spokefs.v1.Dentry
-	(*Push)(nil),              // 30: spokefs.v1.Push
-	(*Event)(nil),             // 31: spokefs.v1.Event
-	(*Lock)(nil),              // 32: spokefs.v1.Lock
-	(*AwaitRequest)(nil),      // 33: spokefs.v1.AwaitRequest
-	(*Turn)(nil),              // 34: spokefs.v1.Turn
-	(*Ack)(nil),               // 35: spokefs.v1.Ack
-	(*AckRequest)(nil),        // 36: spokefs.v1.AckRequest
-	(*ApplyRequest)(nil),      // 37: spokefs.v1.ApplyRequest
-	(*ApplyReply)(nil),        // 38: spokefs.v1.ApplyReply
-	(*Commands)(nil),          // 39: spokefs.v1.Commands
-	(*Outcomes)(nil),          // 40: spokefs.v1.Outcomes
-	(*Outcome)(nil),           // 41: spokefs.v1.Outcome
-	(*StatFSRequest)(nil),     // 42: spokefs.v1.StatFSRequest
-	(*StatFSReply)(nil),       // 43: spokefs.v1.StatFSReply
-	(*CloseRequest)(nil),      // 44: spokefs.v1.CloseRequest
-	(*FetchRequest)(nil),      // 45: spokefs.v1.FetchRequest
-	(*FetchRangeRequest)(nil), // 46: spokefs.v1.FetchRangeRequest
-	(*Frame)(nil),             // 47: spokefs.v1.Frame
-	(*PutFrame)(nil),          // 48: spokefs.v1.PutFrame
-	(*MissingRequest)(nil),    // 49: spokefs.v1.MissingRequest
-	(*MissingReply)(nil),      // 50: spokefs.v1.MissingReply
+	(*CertifyRequest)(nil),    // 8: spokefs.v1.CertifyRequest
+	(*CertifyReply)(nil),      // 9: spokefs.v1.CertifyReply
+	(*SiteRequest)(nil),       // 10: spokefs.v1.SiteRequest
+	(*SiteReply)(nil),         // 11: spokefs.v1.SiteReply
+	(*ConnectRequest)(nil),    // 12: spokefs.v1.ConnectRequest
+	(*ConnectReply)(nil),      // 13: spokefs.v1.ConnectReply
+	(*ResumeRequest)(nil),     // 14: spokefs.v1.ResumeRequest
+	(*Lease)(nil),             // 15: spokefs.v1.Lease
+	(*Grant)(nil),             // 16: spokefs.v1.Grant
+	(*Want)(nil),              // 17: spokefs.v1.Want
+	(*RenewRequest)(nil),      // 18: spokefs.v1.RenewRequest
+	(*AcquireRequest)(nil),    // 19: spokefs.v1.AcquireRequest
+	(*AcquireReply)(nil),      // 20: spokefs.v1.AcquireReply
+	(*LookupRequest)(nil),     // 21: spokefs.v1.LookupRequest
+	(*LookupReply)(nil),       // 22: spokefs.v1.LookupReply
+	(*ListRequest)(nil),       // 23: spokefs.v1.ListRequest
+	(*ListReply)(nil),         // 24: spokefs.v1.ListReply
+	(*PeekRequest)(nil),       // 25: spokefs.v1.PeekRequest
+	(*PeekReply)(nil),         // 26: spokefs.v1.PeekReply
+	(*ReleaseRequest)(nil),    // 27: spokefs.v1.ReleaseRequest
+	(*EventsRequest)(nil),     // 28: spokefs.v1.EventsRequest
+	(*Recall)(nil),            // 29: spokefs.v1.Recall
+	(*Invalidation)(nil),      // 30: spokefs.v1.Invalidation
+	(*Dentry)(nil),            // 31: spokefs.v1.Dentry
+	(*Push)(nil),              // 32: spokefs.v1.Push
+	(*Event)(nil),             // 33: spokefs.v1.Event
+	(*Lock)(nil),              // 34: spokefs.v1.Lock
+	(*AwaitRequest)(nil),      // 35: spokefs.v1.AwaitRequest
+	(*Turn)(nil),              // 36: spokefs.v1.Turn
+	(*Ack)(nil),               // 37: spokefs.v1.Ack
+	(*AckRequest)(nil),        // 38: spokefs.v1.AckRequest
+	(*ApplyRequest)(nil),      // 39: spokefs.v1.ApplyRequest
+	(*ApplyReply)(nil),        // 40: spokefs.v1.ApplyReply
+	(*Commands)(nil),          // 41: spokefs.v1.Commands
+	(*Outcomes)(nil),          // 42: spokefs.v1.Outcomes
+	(*Outcome)(nil),           // 43: spokefs.v1.Outcome
+	(*StatFSRequest)(nil),     // 44: spokefs.v1.StatFSRequest
+	(*StatFSReply)(nil),       // 45: spokefs.v1.StatFSReply
+	(*CloseRequest)(nil),      // 46: spokefs.v1.CloseRequest
+	(*FetchRequest)(nil),      // 47: spokefs.v1.FetchRequest
+	(*FetchRangeRequest)(nil), // 48: spokefs.v1.FetchRangeRequest
+	(*Frame)(nil),             // 49: spokefs.v1.Frame
+	(*PutFrame)(nil),          // 50: spokefs.v1.PutFrame
+	(*MissingRequest)(nil),    // 51: spokefs.v1.MissingRequest
+	(*MissingReply)(nil),      // 52: spokefs.v1.MissingReply
 }
 var file_spokefs_v1_fabric_proto_depIdxs = []int32{
-	13, // 0: spokefs.v1.ConnectReply.lease:type_name -> spokefs.v1.Lease
-	15, // 1: spokefs.v1.AcquireRequest.wants:type_name -> spokefs.v1.Want
-	14, // 2: spokefs.v1.AcquireReply.grants:type_name -> spokefs.v1.Grant
-	14, // 3: spokefs.v1.LookupReply.grants:type_name -> spokefs.v1.Grant
-	14, // 4: spokefs.v1.ListReply.grants:type_name -> spokefs.v1.Grant
-	14, // 5: spokefs.v1.ReleaseRequest.grants:type_name -> spokefs.v1.Grant
-	29, // 6: spokefs.v1.Push.entries:type_name -> spokefs.v1.Dentry
-	27, // 7: spokefs.v1.Event.recall:type_name -> spokefs.v1.Recall
-	34, // 8: spokefs.v1.Event.turn:type_name -> spokefs.v1.Turn
-	28, // 9: spokefs.v1.Event.invalidation:type_name -> spokefs.v1.Invalidation
-	30, // 10: spokefs.v1.Event.push:type_name -> spokefs.v1.Push
-	32, // 11: spokefs.v1.AwaitRequest.locks:type_name -> spokefs.v1.Lock
-	35, // 12: spokefs.v1.AckRequest.acks:type_name -> spokefs.v1.Ack
-	14, // 13: spokefs.v1.ApplyReply.grants:type_name -> spokefs.v1.Grant
-	41, // 14: spokefs.v1.Outcomes.outcomes:type_name -> spokefs.v1.Outcome
-	38, // 15: spokefs.v1.Outcome.reply:type_name -> spokefs.v1.ApplyReply
-	47, // 16: spokefs.v1.PutFrame.blob:type_name -> spokefs.v1.Frame
+	15, // 0: spokefs.v1.ConnectReply.lease:type_name -> spokefs.v1.Lease
+	17, // 1: spokefs.v1.AcquireRequest.wants:type_name -> spokefs.v1.Want
+	16, // 2: spokefs.v1.AcquireReply.grants:type_name -> spokefs.v1.Grant
+	16, // 3: spokefs.v1.LookupReply.grants:type_name -> spokefs.v1.Grant
+	16, // 4: spokefs.v1.ListReply.grants:type_name -> spokefs.v1.Grant
+	16, // 5: spokefs.v1.ReleaseRequest.grants:type_name -> spokefs.v1.Grant
+	31, // 6: spokefs.v1.Push.entries:type_name -> spokefs.v1.Dentry
+	29, // 7: spokefs.v1.Event.recall:type_name -> spokefs.v1.Recall
+	36, // 8: spokefs.v1.Event.turn:type_name -> spokefs.v1.Turn
+	30, // 9: spokefs.v1.Event.invalidation:type_name -> spokefs.v1.Invalidation
+	32, // 10: spokefs.v1.Event.push:type_name -> spokefs.v1.Push
+	34, // 11: spokefs.v1.AwaitRequest.locks:type_name -> spokefs.v1.Lock
+	37, // 12: spokefs.v1.AckRequest.acks:type_name -> spokefs.v1.Ack
+	16, // 13: spokefs.v1.ApplyReply.grants:type_name -> spokefs.v1.Grant
+	43, // 14: spokefs.v1.Outcomes.outcomes:type_name -> spokefs.v1.Outcome
+	40, // 15: spokefs.v1.Outcome.reply:type_name -> spokefs.v1.ApplyReply
+	49, // 16: spokefs.v1.PutFrame.blob:type_name -> spokefs.v1.Frame
 	2,  // 17: spokefs.v1.Fabric.Hello:input_type -> spokefs.v1.HelloRequest
 	4,  // 18: spokefs.v1.Fabric.Join:input_type -> spokefs.v1.JoinRequest
 	6,  // 19: spokefs.v1.Fabric.JoinHub:input_type -> spokefs.v1.JoinHubRequest
-	8,  // 20: spokefs.v1.Fabric.Site:input_type -> spokefs.v1.SiteRequest
-	10, // 21: spokefs.v1.Fabric.Connect:input_type -> spokefs.v1.ConnectRequest
-	12, // 22: spokefs.v1.Fabric.Resume:input_type -> spokefs.v1.ResumeRequest
-	16, // 23: spokefs.v1.Fabric.Renew:input_type -> spokefs.v1.RenewRequest
-	17, // 24: spokefs.v1.Fabric.Acquire:input_type -> spokefs.v1.AcquireRequest
-	19, // 25: spokefs.v1.Fabric.Lookup:input_type -> spokefs.v1.LookupRequest
-	21, // 26: spokefs.v1.Fabric.List:input_type -> spokefs.v1.ListRequest
-	23, // 27: spokefs.v1.Fabric.Peek:input_type -> spokefs.v1.PeekRequest
-	25, // 28: spokefs.v1.Fabric.Release:input_type -> spokefs.v1.ReleaseRequest
-	26, // 29: spokefs.v1.Fabric.Events:input_type -> spokefs.v1.EventsRequest
-	36, // 30: spokefs.v1.Fabric.Ack:input_type -> spokefs.v1.AckRequest
-	37, // 31: spokefs.v1.Fabric.Apply:input_type -> spokefs.v1.ApplyRequest
-	39, // 32: spokefs.v1.Fabric.Pipeline:input_type -> spokefs.v1.Commands
-	33, // 33: spokefs.v1.Fabric.Await:input_type -> spokefs.v1.AwaitRequest
-	42, // 34: spokefs.v1.Fabric.StatFS:input_type -> spokefs.v1.StatFSRequest
-	44, // 35: spokefs.v1.Fabric.Close:input_type -> spokefs.v1.CloseRequest
-	45, // 36: spokefs.v1.Chunks.Fetch:input_type -> spokefs.v1.FetchRequest
-	46, // 37: spokefs.v1.Chunks.FetchRange:input_type -> spokefs.v1.FetchRangeRequest
-	48, // 38: spokefs.v1.Chunks.Put:input_type -> spokefs.v1.PutFrame
-	49, // 39: spokefs.v1.Chunks.Missing:input_type -> spokefs.v1.MissingRequest
-	3,  // 40: spokefs.v1.Fabric.Hello:output_type -> spokefs.v1.HelloReply
-	5,  // 41: spokefs.v1.Fabric.Join:output_type -> spokefs.v1.JoinReply
-	7,  // 42: spokefs.v1.Fabric.JoinHub:output_type -> spokefs.v1.JoinHubReply
-	9,  // 43: spokefs.v1.Fabric.Site:output_type -> spokefs.v1.SiteReply
-	11, // 44: spokefs.v1.Fabric.Connect:output_type -> spokefs.v1.ConnectReply
-	1,  // 45: spokefs.v1.Fabric.Resume:output_type -> spokefs.v1.Empty
-	13, // 46: spokefs.v1.Fabric.Renew:output_type -> spokefs.v1.Lease
-	18, // 47: spokefs.v1.Fabric.Acquire:output_type -> spokefs.v1.AcquireReply
-	20, // 48: spokefs.v1.Fabric.Lookup:output_type -> spokefs.v1.LookupReply
-	22, // 49: spokefs.v1.Fabric.List:output_type -> spokefs.v1.ListReply
-	24, // 50: spokefs.v1.Fabric.Peek:output_type -> spokefs.v1.PeekReply
-	1,  // 51: spokefs.v1.Fabric.Release:output_type -> spokefs.v1.Empty
-	31, // 52: spokefs.v1.Fabric.Events:output_type -> spokefs.v1.Event
-	1,  // 53: spokefs.v1.Fabric.Ack:output_type -> spokefs.v1.Empty
-	38, // 54: spokefs.v1.Fabric.Apply:output_type -> spokefs.v1.ApplyReply
-	40, // 55: spokefs.v1.Fabric.Pipeline:output_type -> spokefs.v1.Outcomes
-	1,  // 56: spokefs.v1.Fabric.Await:output_type -> spokefs.v1.Empty
-	43, // 57: spokefs.v1.Fabric.StatFS:output_type -> spokefs.v1.StatFSReply
-	1,  // 58: spokefs.v1.Fabric.Close:output_type -> spokefs.v1.Empty
-	47, // 59: spokefs.v1.Chunks.Fetch:output_type -> spokefs.v1.Frame
-	47, // 60: spokefs.v1.Chunks.FetchRange:output_type -> spokefs.v1.Frame
-	1,  // 61: spokefs.v1.Chunks.Put:output_type -> spokefs.v1.Empty
-	50, // 62: spokefs.v1.Chunks.Missing:output_type -> spokefs.v1.MissingReply
-	40, // [40:63] is the sub-list for method output_type
-	17, // [17:40] is the sub-list for method input_type
+	8,  // 20: spokefs.v1.Fabric.Certify:input_type -> spokefs.v1.CertifyRequest
+	10, // 21: spokefs.v1.Fabric.Site:input_type -> spokefs.v1.SiteRequest
+	12, // 22: spokefs.v1.Fabric.Connect:input_type -> spokefs.v1.ConnectRequest
+	14, // 23: spokefs.v1.Fabric.Resume:input_type -> spokefs.v1.ResumeRequest
+	18, // 24: spokefs.v1.Fabric.Renew:input_type -> spokefs.v1.RenewRequest
+	19, // 25: spokefs.v1.Fabric.Acquire:input_type -> spokefs.v1.AcquireRequest
+	21, // 26: spokefs.v1.Fabric.Lookup:input_type -> spokefs.v1.LookupRequest
+	23, // 27: spokefs.v1.Fabric.List:input_type -> spokefs.v1.ListRequest
+	25, // 28: spokefs.v1.Fabric.Peek:input_type -> spokefs.v1.PeekRequest
+	27, // 29: spokefs.v1.Fabric.Release:input_type -> spokefs.v1.ReleaseRequest
+	28, // 30: spokefs.v1.Fabric.Events:input_type -> spokefs.v1.EventsRequest
+	38, // 31: spokefs.v1.Fabric.Ack:input_type -> spokefs.v1.AckRequest
+	39, // 32: spokefs.v1.Fabric.Apply:input_type -> spokefs.v1.ApplyRequest
+	41, // 33: spokefs.v1.Fabric.Pipeline:input_type -> spokefs.v1.Commands
+	35, // 34: spokefs.v1.Fabric.Await:input_type -> spokefs.v1.AwaitRequest
+	44, // 35: spokefs.v1.Fabric.StatFS:input_type -> spokefs.v1.StatFSRequest
+	46, // 36: spokefs.v1.Fabric.Close:input_type -> spokefs.v1.CloseRequest
+	47, // 37: spokefs.v1.Chunks.Fetch:input_type -> spokefs.v1.FetchRequest
+	48, // 38: spokefs.v1.Chunks.FetchRange:input_type -> spokefs.v1.FetchRangeRequest
+	50, // 39: spokefs.v1.Chunks.Put:input_type -> spokefs.v1.PutFrame
+	51, // 40: spokefs.v1.Chunks.Missing:input_type -> spokefs.v1.MissingRequest
+	3,  // 41: spokefs.v1.Fabric.Hello:output_type -> spokefs.v1.HelloReply
+	5,  // 42: spokefs.v1.Fabric.Join:output_type -> spokefs.v1.JoinReply
+	7,  // 43: spokefs.v1.Fabric.JoinHub:output_type -> spokefs.v1.JoinHubReply
+	9,  // 44: spokefs.v1.Fabric.Certify:output_type -> spokefs.v1.CertifyReply
+	11, // 45: spokefs.v1.Fabric.Site:output_type -> spokefs.v1.SiteReply
+	13, // 46: spokefs.v1.Fabric.Connect:output_type -> spokefs.v1.ConnectReply
+	1,  // 47: spokefs.v1.Fabric.Resume:output_type -> spokefs.v1.Empty
+	15, // 48: spokefs.v1.Fabric.Renew:output_type -> spokefs.v1.Lease
+	20, // 49: spokefs.v1.Fabric.Acquire:output_type -> spokefs.v1.AcquireReply
+	22, // 50: spokefs.v1.Fabric.Lookup:output_type -> spokefs.v1.LookupReply
+	24, // 51: spokefs.v1.Fabric.List:output_type -> spokefs.v1.ListReply
+	26, // 52: spokefs.v1.Fabric.Peek:output_type -> spokefs.v1.PeekReply
+	1,  // 53: spokefs.v1.Fabric.Release:output_type -> spokefs.v1.Empty
+	33, // 54: spokefs.v1.Fabric.Events:output_type -> spokefs.v1.Event
+	1,  // 55: spokefs.v1.Fabric.Ack:output_type -> spokefs.v1.Empty
+	40, // 56: spokefs.v1.Fabric.Apply:output_type -> spokefs.v1.ApplyReply
+	42, // 57: spokefs.v1.Fabric.Pipeline:output_type -> spokefs.v1.Outcomes
+	1,  // 58: spokefs.v1.Fabric.Await:output_type -> spokefs.v1.Empty
+	45, // 59: spokefs.v1.Fabric.StatFS:output_type -> spokefs.v1.StatFSReply
+	1,  // 60: spokefs.v1.Fabric.Close:output_type -> spokefs.v1.Empty
+	49, // 61: spokefs.v1.Chunks.Fetch:output_type -> spokefs.v1.Frame
+	49, // 62: spokefs.v1.Chunks.FetchRange:output_type -> spokefs.v1.Frame
+	1,  // 63: spokefs.v1.Chunks.Put:output_type -> spokefs.v1.Empty
+	52, // 64: spokefs.v1.Chunks.Missing:output_type -> spokefs.v1.MissingReply
+	41, // [41:65] is the sub-list for method output_type
+	17, // [17:41] is the sub-list for method input_type
 	17, // [17:17] is the sub-list for extension type_name
 	17, // [17:17] is the sub-list for extension extendee
 	0,  // [0:17] is the sub-list for field type_name
@@ -3283,7 +3399,7 @@ func file_spokefs_v1_fabric_proto_init() {
 	if File_spokefs_v1_fabric_proto != nil {
 		return
 	}
-	file_spokefs_v1_fabric_proto_msgTypes[31].OneofWrappers = []any{
+	file_spokefs_v1_fabric_proto_msgTypes[33].OneofWrappers = []any{
 		(*Event_Recall)(nil),
 		(*Event_Waiting)(nil),
 		(*Event_Turn)(nil),
@@ -3297,7 +3413,7 @@ func file_spokefs_v1_fabric_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_spokefs_v1_fabric_proto_rawDesc), len(file_spokefs_v1_fabric_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   51,
+			NumMessages:   53,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -24,6 +24,7 @@ const (
 	Fabric_Hello_FullMethodName    = "/spokefs.v1.Fabric/Hello"
 	Fabric_Join_FullMethodName     = "/spokefs.v1.Fabric/Join"
 	Fabric_JoinHub_FullMethodName  = "/spokefs.v1.Fabric/JoinHub"
+	Fabric_Certify_FullMethodName  = "/spokefs.v1.Fabric/Certify"
 	Fabric_Site_FullMethodName     = "/spokefs.v1.Fabric/Site"
 	Fabric_Connect_FullMethodName  = "/spokefs.v1.Fabric/Connect"
 	Fabric_Resume_FullMethodName   = "/spokefs.v1.Fabric/Resume"
@@ -52,6 +53,7 @@ type FabricClient interface {
 	Hello(ctx context.Context, in *HelloRequest, opts ...grpc.CallOption) (*HelloReply, error)
 	Join(ctx context.Context, in *JoinRequest, opts ...grpc.CallOption) (*JoinReply, error)
 	JoinHub(ctx context.Context, in *JoinHubRequest, opts ...grpc.CallOption) (*JoinHubReply, error)
+	Certify(ctx context.Context, in *CertifyRequest, opts ...grpc.CallOption) (*CertifyReply, error)
 	Site(ctx context.Context, in *SiteRequest, opts ...grpc.CallOption) (*SiteReply, error)
 	Connect(ctx context.Context, in *ConnectRequest, opts ...grpc.CallOption) (*ConnectReply, error)
 	Resume(ctx context.Context, in *ResumeRequest, opts ...grpc.CallOption) (*Empty, error)
@@ -102,6 +104,16 @@ func (c *fabricClient) JoinHub(ctx context.Context, in *JoinHubRequest, opts ...
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(JoinHubReply)
 	err := c.cc.Invoke(ctx, Fabric_JoinHub_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *fabricClient) Certify(ctx context.Context, in *CertifyRequest, opts ...grpc.CallOption) (*CertifyReply, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CertifyReply)
+	err := c.cc.Invoke(ctx, Fabric_Certify_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -290,6 +302,7 @@ type FabricServer interface {
 	Hello(context.Context, *HelloRequest) (*HelloReply, error)
 	Join(context.Context, *JoinRequest) (*JoinReply, error)
 	JoinHub(context.Context, *JoinHubRequest) (*JoinHubReply, error)
+	Certify(context.Context, *CertifyRequest) (*CertifyReply, error)
 	Site(context.Context, *SiteRequest) (*SiteReply, error)
 	Connect(context.Context, *ConnectRequest) (*ConnectReply, error)
 	Resume(context.Context, *ResumeRequest) (*Empty, error)
@@ -324,6 +337,9 @@ func (UnimplementedFabricServer) Join(context.Context, *JoinRequest) (*JoinReply
 }
 func (UnimplementedFabricServer) JoinHub(context.Context, *JoinHubRequest) (*JoinHubReply, error) {
 	return nil, status.Error(codes.Unimplemented, "method JoinHub not implemented")
+}
+func (UnimplementedFabricServer) Certify(context.Context, *CertifyRequest) (*CertifyReply, error) {
+	return nil, status.Error(codes.Unimplemented, "method Certify not implemented")
 }
 func (UnimplementedFabricServer) Site(context.Context, *SiteRequest) (*SiteReply, error) {
 	return nil, status.Error(codes.Unimplemented, "method Site not implemented")
@@ -444,6 +460,24 @@ func _Fabric_JoinHub_Handler(srv interface{}, ctx context.Context, dec func(inte
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(FabricServer).JoinHub(ctx, req.(*JoinHubRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Fabric_Certify_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CertifyRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(FabricServer).Certify(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Fabric_Certify_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(FabricServer).Certify(ctx, req.(*CertifyRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -736,6 +770,10 @@ var Fabric_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "JoinHub",
 			Handler:    _Fabric_JoinHub_Handler,
+		},
+		{
+			MethodName: "Certify",
+			Handler:    _Fabric_Certify_Handler,
 		},
 		{
 			MethodName: "Site",

@@ -1,0 +1,100 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/identity"
+	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/fabric/wire"
+	"github.com/spokefs/spokefs/storage/disk"
+)
+
+const (
+	// defaultAbsence is that of HubConfig.Absence.
+	defaultAbsence = 30 * 24 * time.Hour
+	// certifyEvery is how often a spoke node looks at its certificate. One long timer would stand still while the
+	// machine is suspended.
+	certifyEvery = 10 * time.Second
+)
+
+// Certify implements wire.Deps. It reads the current state, so a node that lags renews nothing revoked.
+func (g gate) Certify(ctx context.Context, r identity.Renewal) ([]byte, error) {
+	p, err := g.h.ca.Applicant(r, cmp.Or(g.h.cfg.Absence.Duration, defaultAbsence))
+	if err != nil {
+		return nil, err
+	}
+	v, done, err := g.h.view(ctx)
+	if err != nil {
+		return nil, g.elsewhere(g.h.system, err)
+	}
+	defer done()
+	if s, ok := system.GetSpoke(v, p.Spoke); !ok || s.Revoked {
+		return nil, &fabric.Error{Op: "renew", Code: fabric.Denied, Err: fmt.Errorf("spoke %s is revoked", p.Spoke)}
+	}
+	g.h.slog.Info("renewing a certificate", "node", nodeName(p))
+	return g.h.ca.Sign(r.CSR, p.Spoke, p.Node)
+}
+
+// certificate is a spoke node's identity, which renews itself (A56).
+type certificate struct {
+	dir disk.Dir
+	id  atomic.Pointer[identity.Identity]
+
+	mu    sync.Mutex // guards fault
+	fault error      // of the last attempt to renew
+}
+
+// keep renews the certificate whenever it is due, until ctx ends.
+func (c *certificate) keep(ctx context.Context, hub *wire.Client, log *slog.Logger) {
+	for {
+		if c.id.Load().Due(time.Now()) {
+			err := c.renew(ctx, hub)
+			if err != nil && ctx.Err() == nil {
+				log.Warn("cannot renew the certificate", "expires", c.id.Load().Cert.NotAfter, "err", err)
+			}
+			c.mu.Lock()
+			c.fault = err
+			c.mu.Unlock()
+		}
+		select {
+		case <-time.After(certifyEvery):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// renew makes one attempt. The old identity stays good, so a crash at any point leaves one that works.
+func (c *certificate) renew(ctx context.Context, hub *wire.Client) error {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	next, err := hub.Certify(ctx, c.id.Load())
+	if err != nil {
+		return err
+	}
+	c.id.Store(next) // also if the disk is full: it takes the hub to empty the journal
+	return next.Save(c.dir)
+}
+
+// status tells when the certificate expires, and why the last renewal failed, if it did.
+func (c *certificate) status() (time.Time, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.id.Load().Cert.NotAfter, c.fault
+}
+
+// lockedOut tells the operator what to do if the certificate has expired and the hub gives no other; else nil.
+func (c *certificate) lockedOut() error {
+	expires, fault := c.status()
+	if fabric.CodeOf(fault) != fabric.Denied || time.Now().Before(expires) {
+		return nil
+	}
+	return fmt.Errorf("%w; run 'spokefs spoke join' on this data folder with a new token: the node keeps its name and its journal", fault)
+}
