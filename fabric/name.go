@@ -13,3 +13,6 @@ func CheckName(name string) Code {
 	}
 	return OK
 }
+
+// HiddenDir is the directory in a portal's root where front ends keep what is their own.
+const HiddenDir = ".spokefs"

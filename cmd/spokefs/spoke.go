@@ -10,11 +10,13 @@ import (
 )
 
 type spokeCmd struct {
-	Start  spokeRun    `cmd:"" name:"run" help:"Run a spoke node from a config file."`
-	Join   spokeJoin   `cmd:"" help:"Make a data folder of this machine a node of a spoke, by a token from the hub."`
-	Token  spokeToken  `cmd:"" help:"At the hub: make a spoke known and print a token for one node of it."`
-	List   spokeList   `cmd:"" help:"At the hub: list the spokes and what they are granted."`
-	Revoke spokeRevoke `cmd:"" help:"At the hub: let a spoke in no more."`
+	Start    spokeRun      `cmd:"" name:"run" help:"Run a spoke node from a config file."`
+	Join     spokeJoin     `cmd:"" help:"Make a data folder of this machine a node of a spoke, by a token from the hub."`
+	Token    spokeToken    `cmd:"" help:"At the hub: make a spoke known and print a token for one node of it."`
+	List     spokeList     `cmd:"" help:"At the hub: list the spokes and what they are granted."`
+	Grant    spokeGrant    `cmd:"" help:"At the hub: say what a spoke may do in a namespace."`
+	Withdraw spokeWithdraw `cmd:"" help:"At the hub: take a namespace from a spoke."`
+	Revoke   spokeRevoke   `cmd:"" help:"At the hub: let a spoke in no more."`
 }
 
 type spokeRun struct {
@@ -101,11 +103,7 @@ func (c *spokeList) Run(ctx context.Context) error {
 	for _, s := range all {
 		var grants []string
 		for _, g := range s.Grants {
-			if g.ReadOnly {
-				grants = append(grants, "ro:"+g.Namespace)
-			} else {
-				grants = append(grants, g.Namespace)
-			}
+			grants = append(grants, grantText(&g))
 		}
 		state := "admitted"
 		if s.Revoked {

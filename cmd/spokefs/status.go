@@ -4,7 +4,9 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -49,6 +51,9 @@ func (c *statusCmd) Run(ctx context.Context) error {
 	table(rows)
 	for _, n := range s.Namespaces {
 		printWriteBack(&n)
+		for _, spoke := range slices.Sorted(maps.Keys(n.Added)) {
+			fmt.Printf("%s: spoke %s has used %s of its grant\n", n.Name, spoke, size(n.Added[spoke]))
+		}
 		if n.Lost > 0 {
 			fmt.Printf("%s lacks %d blobs in the bucket: 'spokefs scrub --bad %[1]s' names the files\n", n.Name, n.Lost)
 		}

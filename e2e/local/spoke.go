@@ -97,6 +97,17 @@ func (h *Hub) Beside(name string, cfg spoke.Config) *Spoke {
 	return h.join(cfg, beside{h, name})
 }
 
+// Confined starts a spoke beside the hub that is granted one id, as user and as group.
+func (h *Hub) Confined(name string, id uint32) *Spoke {
+	h.t.Helper()
+	ids := namespace.IDs{{First: id, Last: id}}
+	l := namespace.Limits{UIDs: ids, GIDs: ids}
+	h.must(h.engine.SetLimits(h.ctx, &namespace.SetLimits{Spoke: name, Limits: l}))
+	s := h.Beside(name, spoke.Config{})
+	s.Limit(l, false)
+	return s
+}
+
 // Remote starts a spoke that reaches the hub by gRPC and TLS over the loopback.
 func (h *Hub) Remote(name string, cfg spoke.Config) *Spoke {
 	h.t.Helper()

@@ -53,6 +53,8 @@ type Namespace struct {
 	Journal    string        `json:"journal,omitempty"`     // spoke: "single-copy" if a portal has durable=spoke
 	SingleCopy int           `json:"single_copy,omitempty"` // spoke: inodes whose durability rests on that journal now
 	Held       []Held        `json:"held,omitempty"`        // hub
+
+	Added map[string]int64 `json:"added,omitempty"` // hub: bytes, by spoke whose grant limits them
 }
 
 // Endpoint is where a protocol is served.
@@ -136,9 +138,11 @@ type Node interface {
 	SetPortal(ctx context.Context, p system.Portal) error
 	RemovePortal(ctx context.Context, name string) error
 	// Token makes a spoke known, with exactly these grants, and a token for it. Without grants the spoke
-	// must be known, and stays as it is.
+	// must be known, and stays as it is. A namespace that it has keeps its limits and protocols.
 	Token(ctx context.Context, j Join) (token string, err error)
 	Spokes(ctx context.Context) ([]system.Spoke, error)
+	// SetGrant replaces or withdraws one grant of a spoke, which it makes known if need be.
+	SetGrant(ctx context.Context, g Grant) error
 	Revoke(ctx context.Context, spoke string) error
 	// SetKey creates or replaces an S3 key; RemoveKey removes it.
 	SetKey(ctx context.Context, k system.Key) error

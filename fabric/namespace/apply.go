@@ -152,6 +152,9 @@ func (m *machine) apply(o Op, mine bool) OpResult {
 	if withheld(m.v, m.sess.Node, Subjects(o)...) {
 		return OpResult{Code: fabric.Held}
 	}
+	if !m.permitted(o) {
+		return OpResult{Code: fabric.Denied}
+	}
 	if frozen(o) {
 		return OpResult{Code: fabric.ReadOnly}
 	}

@@ -267,7 +267,7 @@ func (c *checker) quotas() {
 	for k, p := range c.v.Scan([]byte{keyCredit}, []byte{keyCredit + 1}) {
 		tree, credit := fabric.Ino(binary.BigEndian.Uint64(k[17:])), int64(binary.BigEndian.Uint64(p))
 		promised[tree] += credit
-		if tree != fabric.RootIno {
+		if tree != fabric.RootIno && tree != 0 {
 			promised[fabric.RootIno] += credit
 		}
 	}

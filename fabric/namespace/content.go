@@ -88,6 +88,11 @@ func (m *machine) file(ino fabric.Ino, base uint64, res *OpResult) *node {
 		res.Code = fabric.Fenced
 		return nil
 	}
+	if m.barred(&m.sess, ino) {
+		res.Code = fabric.Fenced // so that what was acknowledged under wider limits is parked
+		return nil
+	}
+	m.disarm(n)
 	return n
 }
 

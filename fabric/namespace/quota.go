@@ -43,7 +43,7 @@ func (r *reader) quota() Quota {
 		Counting: r.bool(), Gone: r.bool()}
 }
 
-// creditKey is where a session's credit in a tree is.
+// creditKey is where a session's credit in a tree is. In tree 0 it is against its spoke's Limits alone.
 func creditKey(id fabric.SessionID, tree fabric.Ino) []byte {
 	return sessionInoKey(keyCredit, id, tree)
 }
@@ -93,8 +93,11 @@ func (m *machine) limits(tree fabric.Ino) (out []Quota) {
 	return out
 }
 
-// room says whether so much more fits into a tree.
+// room says whether so much more fits into a tree, and into the limits of the session's spoke.
 func (m *machine) room(tree fabric.Ino, bytes, inodes int64) fabric.Code {
+	if m.affordable(bytes) < bytes {
+		return fabric.Quota
+	}
 	for _, q := range m.limits(tree) {
 		if !m.fits(&q, bytes, inodes) {
 			return fabric.Quota
@@ -113,7 +116,7 @@ func (q *Quota) left() int64 { return max(q.Bytes-q.Used-q.credit, 0) }
 // grows says whether this session may make a file larger by so much: by its credit, or by what is
 // left.
 func (m *machine) grows(tree fabric.Ino, bytes int64) fabric.Code {
-	if tree == 0 || bytes <= 0 {
+	if tree == 0 && !m.sess.Limited || bytes <= 0 {
 		return fabric.OK
 	}
 	return m.room(tree, bytes-min(bytes, m.credit(tree)), 0)
@@ -138,7 +141,7 @@ func (m *machine) setCredit(id fabric.SessionID, tree fabric.Ino, was, now int64
 		m.v.Set(creditKey(id, tree), binary.BigEndian.AppendUint64(nil, uint64(now)))
 	}
 	trees := []fabric.Ino{tree}
-	if tree != fabric.RootIno {
+	if tree != fabric.RootIno && tree != 0 {
 		trees = append(trees, fabric.RootIno)
 	}
 	for _, t := range trees {
@@ -153,9 +156,10 @@ func (m *machine) setCredit(id fabric.SessionID, tree fabric.Ino, was, now int64
 func (m *machine) charge(tree fabric.Ino, bytes, inodes int64) {
 	m.c.bytes += bytes
 	m.c.inodes += inodes
-	if tree == 0 || bytes == 0 && inodes == 0 {
+	if tree == 0 && !m.sess.Limited || bytes == 0 && inodes == 0 {
 		return
 	}
+	m.spend(bytes)
 	if had := m.credit(tree); bytes > 0 && had > 0 {
 		m.setCredit(m.sess.ID, tree, had, had-min(had, bytes))
 	}
@@ -180,13 +184,17 @@ func (m *machine) reserve(o *Reserve) (res OpResult) {
 	had := m.credit(o.Tree)
 	want := max(o.Bytes, 0)
 	if want > had {
+		if a := m.allowance(&m.sess); a.Bytes > 0 {
+			left := m.affordable(a.Bytes)
+			want = min(want, had+left, max(o.Least, had+left/8))
+		}
 		for _, q := range m.limits(o.Tree) {
 			if q.Bytes > 0 && want > had {
 				want = min(want, had+q.left(), max(o.Least, had+q.left()/8))
 			}
 		}
 	}
-	if _, ok := getQuota(m.v, o.Tree); ok {
+	if _, ok := getQuota(m.v, o.Tree); ok || o.Tree == 0 && (want < had || m.allowance(&m.sess).Bytes > 0) {
 		m.setCredit(m.sess.ID, o.Tree, had, want)
 	}
 	return OpResult{Credit: want}

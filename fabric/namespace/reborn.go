@@ -22,6 +22,7 @@ func (m *machine) reborn(o *Reborn) OpResult {
 		m.endSession(s.ID, s.Epoch)
 	}
 	m.reclaim(fabric.RootIno)
+	m.rewindLimits()
 	m.c.nextIno += lostInos
 	sh, _ := load(m.v, []byte{keySnapshot}, (*reader).shelf)
 	sh.restored = m.c.wall

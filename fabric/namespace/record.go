@@ -50,6 +50,7 @@ const (
 	keySnapshot byte = 'S' // -> shelf; number -> snapshot
 	keyKept     byte = 'U' // record's key, snapshot -> its value then
 	keyKeptBy   byte = 'V' // snapshot, record's key
+	keyLimits   byte = 'Z' // spoke -> Allowance
 )
 
 func inoKey(kind byte, ino fabric.Ino) []byte {
@@ -225,6 +226,8 @@ type Session struct {
 	Node       string
 	SecretHash [32]byte
 	ReadOnly   bool
+	Limited    bool   // its spoke has Limits
+	Version    uint32 // the highest that its node speaks; 0: it has not said
 }
 
 func (w *writer) sessionRecord(s *Session) {
@@ -232,8 +235,16 @@ func (w *writer) sessionRecord(s *Session) {
 	w.str(s.Node)
 	w.raw(s.SecretHash[:])
 	w.bool(s.ReadOnly)
+	if s.Limited || s.Version != 0 {
+		w.bool(s.Limited)
+		w.uint(uint64(s.Version))
+	}
 }
 
 func (r *reader) sessionRecord() Session {
-	return Session{Epoch: r.uint(), Node: r.str(), SecretHash: r.key(), ReadOnly: r.bool()}
+	s := Session{Epoch: r.uint(), Node: r.str(), SecretHash: r.key(), ReadOnly: r.bool()}
+	if len(r.p) > 0 {
+		s.Limited, s.Version = r.bool(), r.u32()
+	}
+	return s
 }

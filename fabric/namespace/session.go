@@ -2,6 +2,7 @@ package namespace
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/kv"
@@ -30,6 +31,7 @@ func (m *machine) openSession(o *OpenSession) OpResult {
 	}
 	m.c.epoch++
 	s := Session{Epoch: m.c.epoch, Node: o.Node, SecretHash: o.SecretHash, ReadOnly: o.ReadOnly}
+	s.Limited = !GetAllowance(m.v, SpokeOf(o.Node)).None()
 	save(m.v, sessionKey(keySession, o.ID), func(w *writer) { w.sessionRecord(&s) })
 	return OpResult{Epoch: s.Epoch}
 }
@@ -113,6 +115,9 @@ func (m *machine) grantW(o *GrantW) OpResult {
 	}
 	if s.ReadOnly {
 		return OpResult{Code: fabric.ReadOnly}
+	}
+	if slices.ContainsFunc(o.Inos, func(ino fabric.Ino) bool { return m.barred(&s, ino) }) {
+		return OpResult{Code: fabric.Denied}
 	}
 	if withheld(m.v, s.Node, o.Inos...) {
 		return OpResult{Code: fabric.Held}

@@ -225,6 +225,7 @@ func (m *machine) setAside(s *Step) {
 		if fabric.CheckName(o.Name) != fabric.OK || checkSpec(o) != fabric.OK {
 			return
 		}
+		o = m.confined(o)
 		dir := m.parkDir()
 		leave := m.enter(s)
 		n := m.newNode(o, dir)

@@ -105,6 +105,8 @@ func newTreeOp(code Opcode) Op {
 		return &Reborn{}
 	case opConfirm:
 		return &Confirm{}
+	case opSetLimits:
+		return &SetLimits{}
 	case opSaved:
 		return &Saved{}
 	}
@@ -139,6 +141,8 @@ func (m *machine) applyTree(o Op) OpResult {
 		return m.reborn(o)
 	case *Confirm:
 		return m.confirm()
+	case *SetLimits:
+		return m.setLimits(o)
 	case *Saved:
 		return m.saved(o)
 	}

@@ -17,7 +17,8 @@ const creditStep = 64 << 20
 const creditIdle = 10 * time.Second
 
 // credits are what this node may write into trees with a quota before it publishes it, so that a
-// full tree is met by the write and not by a later fsync.
+// full tree is met by the write and not by a later fsync. If the grant limits bytes, tree 0 stands for all
+// that is in none.
 type credits struct {
 	mu    sync.Mutex // guards trees; nothing is called under it
 	trees map[fabric.Ino]*account
@@ -76,7 +77,7 @@ func (s *Spoke) afford(ctx context.Context, n *inode, f *file, c *change) (paid 
 	s.mu.Lock()
 	tree := n.state.Tree
 	s.mu.Unlock()
-	if tree == 0 || c.record.Type != journal.Write {
+	if tree == 0 && s.allowed.Load().Bytes == 0 || c.record.Type != journal.Write {
 		return 0, nil
 	}
 	adds := int64(len(c.data))
@@ -127,7 +128,7 @@ func (s *Spoke) spent(f *file, left, grown int64) {
 	tree, gone := f.tree, f.owes-min(f.owes, left)
 	f.owes -= gone
 	f.mu.Unlock()
-	if tree == 0 || gone == 0 && grown == 0 {
+	if gone == 0 && (tree == 0 || grown == 0) {
 		return
 	}
 	a := s.credits.of(tree)

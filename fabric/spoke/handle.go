@@ -291,6 +291,9 @@ func (h *handle) modify(ctx context.Context, c change) (int64, fabric.Change, er
 	if h.mode&fabric.OpenWrite == 0 {
 		return 0, fabric.Change{}, fabric.Denied
 	}
+	if err := h.v.granted(); err != nil {
+		return 0, fabric.Change{}, err
+	}
 	ctx, cancel := h.v.p.bounded(ctx)
 	defer cancel()
 	if h.v.who.UID != 0 {

@@ -29,7 +29,7 @@ func NewSite() *Site { return &Site{portals: map[string]*portal{}} }
 // subtree's root, which need not exist yet.
 func (t *Site) Set(name string, s *Spoke, dir string, policy fabric.Policy) {
 	p := &portal{name: name, s: s, policy: policy, id: xxh3.HashString(name)}
-	if s.info.ReadOnly {
+	if s.allowed.Load().readOnly {
 		p.policy.ReadOnly = true
 	}
 	for _, seg := range strings.Split(path.Clean(dir), "/") {
@@ -152,7 +152,7 @@ func (p *portal) Name() string { return p.name }
 func (p *portal) Policy() fabric.Policy { return p.policy }
 
 // As implements fabric.Portal.
-func (p *portal) As(who fabric.Cred) fabric.FS { return &view{p: p, s: p.s, who: who} }
+func (p *portal) As(who fabric.Cred) fabric.FS { return &view{p: p, s: p.s, who: p.s.within(who)} }
 
 // Watch implements fabric.Portal.
 func (p *portal) Watch(o fabric.Observer) (fabric.Watcher, func()) { return p.s.watch(o) }

@@ -156,7 +156,7 @@ func (s *Spoke) settle(ctx context.Context, u *unpublished) error {
 			s.replayed(u.ino)
 			return nil
 		}
-		if code := fabric.CodeOf(err); code == fabric.Held || code == fabric.Stale {
+		if code := fabric.CodeOf(err); code == fabric.Held || code == fabric.Stale || code == fabric.Denied {
 			return s.parkLeftover(ctx, u)
 		}
 		if err != nil {
@@ -195,7 +195,8 @@ func (s *Spoke) settle(ctx context.Context, u *unpublished) error {
 	return nil
 }
 
-// parkLeftover parks what the last run wrote to a file that another site holds, or has removed.
+// parkLeftover parks what the last run wrote to a file that another site holds or has removed, or that
+// the grant covers no more.
 func (s *Spoke) parkLeftover(ctx context.Context, u *unpublished) error {
 	state, err := s.full(ctx, u.ino, false)
 	if err != nil && fabric.CodeOf(err) != fabric.Stale {

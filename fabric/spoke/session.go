@@ -250,6 +250,9 @@ func (s *Spoke) forgetNames() {
 	}
 }
 
+// deniedPause is the time between attempts of a node whose grant was withdrawn.
+const deniedPause = 5 * time.Second
+
 // reborn opens a new session after the old one was lost. Chunks stay; names are asked for again;
 // what is dirty is published if nobody changed it meanwhile, else parked (A6, A27).
 func (s *Spoke) reborn() {
@@ -260,6 +263,12 @@ func (s *Spoke) reborn() {
 	s.mu.Unlock()
 	s.invalidateAll(s.ctx)
 	link, sent, err := s.connect(s.ctx, namespace.Ticket{}) // the old one is fenced, by whomever
+	for fabric.CodeOf(err) == fabric.Denied {
+		s.deps.Slog.Warn("the namespace is not granted: waiting until it is", "err", err)
+		if err = pauseFor(s.ctx, deniedPause); err == nil {
+			link, sent, err = s.connect(s.ctx, namespace.Ticket{})
+		}
+	}
 	if err != nil {
 		if s.ctx.Err() == nil {
 			s.deps.Slog.Error("cannot open a session again", "err", err)

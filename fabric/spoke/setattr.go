@@ -12,6 +12,9 @@ func (v *view) SetAttr(ctx context.Context, ino fabric.Ino, set fabric.SetAttr) 
 	if err := v.writes(ino); err != nil {
 		return ch, err
 	}
+	if !v.s.allowed.Load().Gives(&set) {
+		return ch, fabric.Denied
+	}
 	ctx, cancel := v.p.bounded(ctx)
 	defer cancel()
 	if ch, err = v.setAttr(ctx, ino, set); err == nil && v.who.Commit == fabric.CommitReply && set.Set&(fabric.SetSize|setTimes) != 0 {

@@ -144,6 +144,7 @@ type Spoke struct {
 	cache  *cache.Store
 	// history is the namespace's; another than before says that the hub came out of a backup.
 	history atomic.Uint64
+	allowed atomic.Pointer[allowed]
 	jrn     *journal.Journal
 
 	ctx    context.Context // ends with Close
@@ -216,6 +217,7 @@ func New(ctx context.Context, cfg Config, deps Deps) (*Spoke, error) {
 		return nil, err
 	}
 	s.info = link.Info
+	s.Limit(namespace.Limits{}, link.Info.ReadOnly)
 	s.history.Store(link.Info.History)
 	s.hasher = chunk.New(link.Info.DigestKey)
 	if s.cache, err = deps.OpenCache(s.hasher, link.Blobs); err != nil {

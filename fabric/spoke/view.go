@@ -136,7 +136,7 @@ func (v *view) Access(ctx context.Context, ino fabric.Ino, want fabric.Perm) (fa
 	return got, nil
 }
 
-// writes refuses a change on a read-only portal, or of inodes of a snapshot.
+// writes refuses a change on a read-only portal, of inodes of a snapshot, or beyond the grant.
 func (v *view) writes(inos ...fabric.Ino) error {
 	if v.p.policy.ReadOnly {
 		return fabric.ReadOnly
@@ -146,7 +146,7 @@ func (v *view) writes(inos ...fabric.Ino) error {
 			return fabric.ReadOnly
 		}
 	}
-	return nil
+	return v.granted()
 }
 
 // Make implements fabric.FS.

@@ -206,6 +206,9 @@ func setSpoke(v kv.View, s *Spoke) Result {
 		return fail(fabric.Invalid, "%q is what the hub itself is called", s.Name)
 	}
 	for _, g := range s.Grants {
+		if !g.Valid() || checkProtocols(g.Protocols) != fabric.OK {
+			return fail(fabric.Invalid, "grant of %q: bad ids, bytes or protocol", g.Namespace)
+		}
 		if _, ok := GetNamespace(v, g.Namespace); !ok {
 			return fail(fabric.NotExist, "namespace %q does not exist", g.Namespace)
 		}

@@ -3,6 +3,7 @@ package system
 import (
 	"net/netip"
 	"path"
+	"slices"
 	"strings"
 	"time"
 
@@ -82,6 +83,25 @@ func (m *Member) check() fabric.Code {
 type Grant struct {
 	Namespace string
 	ReadOnly  bool `json:",omitempty"`
+	namespace.Limits
+	// Protocols are those by which the spoke may show it; empty: all.
+	Protocols []string `json:",omitempty"`
+}
+
+// Shows says whether the grant allows a protocol.
+func (g *Grant) Shows(protocol string) bool {
+	return len(g.Protocols) == 0 || slices.Contains(g.Protocols, protocol)
+}
+
+// Narrow gives a portal as the grant lets it be shown; ok is false if no protocol is left.
+func (g *Grant) Narrow(p Portal) (_ Portal, ok bool) {
+	p.ReadOnly = p.ReadOnly || g.ReadOnly
+	if len(p.Protocols) == 0 {
+		p.Protocols = g.Protocols
+		return p, true
+	}
+	p.Protocols = slices.DeleteFunc(slices.Clone(p.Protocols), func(s string) bool { return !g.Shows(s) })
+	return p, len(p.Protocols) > 0
 }
 
 // Spoke is a site that may join.
@@ -129,7 +149,11 @@ func (p *Portal) check() fabric.Code {
 	if !path.IsAbs(p.Path) || path.Clean(p.Path) != p.Path {
 		return fabric.Invalid
 	}
-	for _, proto := range p.Protocols {
+	return checkProtocols(p.Protocols)
+}
+
+func checkProtocols(all []string) fabric.Code {
+	for _, proto := range all {
 		if proto != "nfs" && proto != "fuse" && proto != "s3" {
 			return fabric.Invalid
 		}

@@ -11,7 +11,7 @@ import (
 )
 
 // hidden is the directory at a bucket's root that no key reaches.
-const hidden = ".spokefs"
+const hidden = fabric.HiddenDir
 
 // path is a key as the tree has it.
 type path struct {

@@ -119,6 +119,9 @@ func (f *fronts) mount(portals fabric.Portals, portal, dir string) error {
 	if err != nil {
 		return fmt.Errorf("portal %s: %w", portal, err)
 	}
+	if by := p.Policy().Protocols; len(by) > 0 && !slices.Contains(by, "fuse") {
+		return &fabric.Error{Op: "mount " + portal, Code: fabric.Denied, Err: fmt.Errorf("it may be shown by %v only", by)}
+	}
 	if err := os.MkdirAll(dir, 0o755); err != nil && !errors.Is(err, os.ErrExist) {
 		f.log.Debug("mount point", "dir", dir, "err", err) // a dead mount of an earlier process: New clears it
 	}

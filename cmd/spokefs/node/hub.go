@@ -257,6 +257,7 @@ func (h *Hub) serve(ctx context.Context, n system.Namespace) error {
 	}
 	h.done.Go(func() { s.packs.Run(h.ctx) })
 	h.done.Go(func() { s.engine.Run(h.ctx) })
+	h.done.Go(func() { (&warden{h: h, n: s}).run(h.ctx) })
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.served[info.Name] = s

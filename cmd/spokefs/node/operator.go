@@ -96,7 +96,7 @@ func (h *Hub) describe(n *admin.Namespace) {
 	v, done := served.group.state.View()
 	defer done()
 	n.Usage = namespace.Usage(v, fabric.RootIno)
-	n.Held = heldIn(v)
+	n.Held, n.Added = heldIn(v), h.added(v)
 }
 
 // CreateNamespace implements admin.Node.
@@ -192,7 +192,7 @@ func (p *Process) Token(ctx context.Context, j admin.Join) (string, error) {
 	switch {
 	case err != nil:
 	case len(j.Grants) > 0:
-		err = p.set(ctx, "set spoke", system.Command{SetSpoke: &system.Spoke{Name: j.Spoke, Grants: j.Grants}})
+		err = p.set(ctx, "set spoke", system.Command{SetSpoke: &system.Spoke{Name: j.Spoke, Grants: keepLimits(j.Grants, s.Grants)}})
 	case !known || s.Revoked:
 		err = &fabric.Error{Op: "token", Code: fabric.NotExist, Err: fmt.Errorf("spoke %s is new or revoked: name its namespaces", j.Spoke)}
 	}

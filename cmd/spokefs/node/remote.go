@@ -159,6 +159,10 @@ func (r *Remote) Refresh(ctx context.Context) error {
 
 func (r *Remote) refresh(ctx context.Context) error {
 	p, err := r.client.Site(ctx)
+	if fabric.CodeOf(err) == fabric.Denied { // revoked
+		r.limit(nil)
+		r.Show(nil)
+	}
 	if err != nil {
 		return err
 	}
@@ -171,6 +175,7 @@ func (r *Remote) refresh(ctx context.Context) error {
 			return err
 		}
 	}
+	r.limit(doc.Grants)
 	r.keys.set(doc.Keys)
 	r.Show(doc.Portals)
 	return r.know(doc.Hubs)

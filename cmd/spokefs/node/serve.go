@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/identity"
@@ -54,12 +55,13 @@ func (g gate) Site(ctx context.Context, p identity.Peer) ([]byte, error) {
 	doc := siteDoc{Version: 1, Grants: s.Grants}
 	for portal := range system.Portals(v) {
 		if grant, ok := s.Granted(portal.Namespace); ok {
-			portal.ReadOnly = portal.ReadOnly || grant.ReadOnly
-			doc.Portals = append(doc.Portals, portal)
+			if portal, ok := grant.Narrow(portal); ok {
+				doc.Portals = append(doc.Portals, portal)
+			}
 		}
 	}
-	for k := range system.Keys(v) {
-		doc.Keys = append(doc.Keys, k)
+	if slices.ContainsFunc(s.Grants, func(g system.Grant) bool { return g.Shows("s3") }) {
+		doc.Keys = slices.Collect(system.Keys(v))
 	}
 	for m := range system.Members(v) {
 		doc.Hubs = append(doc.Hubs, m.Addr)
@@ -118,6 +120,9 @@ func nodeName(p identity.Peer) string { return p.Spoke + "/" + p.Node }
 // Open implements wire.Deps.
 func (g gate) Open(ctx context.Context, p identity.Peer, ns string, old namespace.Ticket) (wire.Session, namespace.Ticket, namespace.Info, rights.Lease, error) {
 	n, readOnly, err := g.granted(ctx, p, ns)
+	if err == nil {
+		err = g.elsewhere(n.group, g.h.copyLimits(ctx, n, p.Spoke))
+	}
 	if err != nil {
 		return nil, namespace.Ticket{}, namespace.Info{}, rights.Lease{}, err
 	}

@@ -1,0 +1,92 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/spokefs/spokefs/cmd/spokefs/node"
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/system"
+)
+
+type spokeGrant struct {
+	target
+	Spoke     string    `arg:"" help:"The spoke's name."`
+	Namespace string    `arg:""`
+	ReadOnly  bool      `help:"Refuse every change."`
+	UIDs      []string  `name:"uids" help:"Users in whose name it may make changes, such as 1000-1999,65534. Default: all."`
+	GIDs      []string  `name:"gids" help:"The same for groups."`
+	Bytes     node.Size `help:"How much it may add to the namespace, such as 500GiB. Default: no limit."`
+	Protocols []string  `help:"Protocols by which it may show the namespace: nfs, fuse, s3. Default: all."`
+}
+
+// Help is shown by --help.
+func (spokeGrant) Help() string {
+	return `The grant is replaced as a whole: what is not named is not limited. It holds for running nodes too.
+Ids limit changes, not reading: a spoke can read all of a namespace that it is granted.`
+}
+
+// Run implements the command.
+func (c *spokeGrant) Run(ctx context.Context) (err error) {
+	g := system.Grant{Namespace: c.Namespace, ReadOnly: c.ReadOnly, Protocols: c.Protocols}
+	g.Bytes = c.Bytes.Bytes
+	if g.UIDs, err = parseIDs(c.UIDs); err != nil {
+		return err
+	}
+	if g.GIDs, err = parseIDs(c.GIDs); err != nil {
+		return err
+	}
+	return c.node().SetGrant(ctx, admin.Grant{Spoke: c.Spoke, Grant: g})
+}
+
+type spokeWithdraw struct {
+	target
+	Spoke     string `arg:""`
+	Namespace string `arg:""`
+}
+
+// Run implements the command.
+func (c *spokeWithdraw) Run(ctx context.Context) error {
+	return c.node().SetGrant(ctx, admin.Grant{Spoke: c.Spoke, Grant: system.Grant{Namespace: c.Namespace}, Withdraw: true})
+}
+
+func parseIDs(ranges []string) (ids namespace.IDs, err error) {
+	for _, text := range ranges {
+		from, to, both := strings.Cut(text, "-")
+		if !both {
+			to = from
+		}
+		first, err1 := strconv.ParseUint(from, 10, 32)
+		last, err2 := strconv.ParseUint(to, 10, 32)
+		if err1 != nil || err2 != nil || first > last {
+			return nil, fmt.Errorf("%q is neither an id nor a range such as 1000-1999", text)
+		}
+		ids = append(ids, namespace.IDRange{First: uint32(first), Last: uint32(last)})
+	}
+	return ids, nil
+}
+
+// grantText is a grant for people.
+func grantText(g *system.Grant) string {
+	var limits []string
+	for _, r := range g.UIDs {
+		limits = append(limits, fmt.Sprintf("uids %d-%d", r.First, r.Last))
+	}
+	for _, r := range g.GIDs {
+		limits = append(limits, fmt.Sprintf("gids %d-%d", r.First, r.Last))
+	}
+	if g.Bytes > 0 {
+		limits = append(limits, size(g.Bytes))
+	}
+	text := g.Namespace
+	if g.ReadOnly {
+		text = "ro:" + text
+	}
+	if limits = append(limits, g.Protocols...); len(limits) > 0 {
+		text += " (" + strings.Join(limits, ", ") + ")"
+	}
+	return text
+}

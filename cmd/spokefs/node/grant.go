@@ -1,0 +1,159 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/kv"
+	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/system"
+)
+
+// SetGrant implements admin.Node.
+func (p *Process) SetGrant(ctx context.Context, g admin.Grant) error {
+	s, _, err := p.spokeNamed(ctx, g.Spoke)
+	if err != nil {
+		return err
+	}
+	had := len(s.Grants)
+	s.Grants = slices.DeleteFunc(s.Grants, func(old system.Grant) bool { return old.Namespace == g.Grant.Namespace })
+	if !g.Withdraw {
+		s.Grants = append(s.Grants, g.Grant)
+	} else if len(s.Grants) == had {
+		return &fabric.Error{Op: fmt.Sprintf("grant of %s for %s", g.Grant.Namespace, g.Spoke), Code: fabric.NotExist}
+	}
+	return p.set(ctx, "set grant", system.Command{SetSpoke: &s})
+}
+
+// keepLimits gives the grants of a token with the limits of the old ones: one more node must not lift them.
+func keepLimits(grants, old []system.Grant) (out []system.Grant) {
+	for _, g := range grants {
+		if i := slices.IndexFunc(old, func(o system.Grant) bool { return o.Namespace == g.Namespace }); i >= 0 {
+			g.Limits, g.Protocols = old[i].Limits, old[i].Protocols
+		}
+		out = append(out, g)
+	}
+	return out
+}
+
+// grantOf reads a grant as this node knows it, which is at least as of that index of the system group.
+func (h *Hub) grantOf(spoke, ns string) (g system.Grant, index uint64, ok bool) {
+	index = h.system.state.Applied()
+	v, done := h.system.state.View()
+	defer done()
+	s, _ := system.GetSpoke(v, spoke)
+	g, ok = s.Granted(ns)
+	return g, index, ok
+}
+
+// copyLimits brings a spoke's limits into a namespace that this node leads.
+func (h *Hub) copyLimits(ctx context.Context, n *served, spoke string) error {
+	g, index, ok := h.grantOf(spoke, n.info.Name)
+	if !ok {
+		return nil
+	}
+	return n.engine.SetLimits(ctx, &namespace.SetLimits{Spoke: spoke, Index: index, Limits: g.Limits})
+}
+
+// added is what the spokes have used whose bytes in a namespace are limited.
+func (h *Hub) added(ns kv.View) map[string]int64 {
+	v, done := h.system.state.View()
+	defer done()
+	all := map[string]int64{}
+	for s := range system.Spokes(v) {
+		if a := namespace.GetAllowance(ns, s.Name); a.Bytes > 0 {
+			all[s.Name] = a.Used
+		}
+	}
+	return all
+}
+
+// guests lists the sessions of spokes that have joined: not the hub's own, nor those beside its nodes.
+func (h *Hub) guests(n *served) []namespace.Session {
+	v, done := n.group.state.View()
+	defer done()
+	sys, doneSys := h.system.state.View()
+	defer doneSys()
+	return slices.DeleteFunc(slices.Collect(namespace.Sessions(v)), func(s namespace.Session) bool {
+		_, joined := system.GetSpoke(sys, namespace.SpokeOf(s.Node))
+		return !joined
+	})
+}
+
+// warden holds the live sessions of a namespace to their grants. The check at each renewal is not enough: a
+// node that means harm need not renew.
+type warden struct {
+	h *Hub
+	n *served
+	// writers is since when sessions that may write have a grant that may not.
+	writers map[fabric.SessionID]time.Time
+}
+
+// run makes a round twice a second while this node leads, until ctx ends.
+func (w *warden) run(ctx context.Context) {
+	t := time.NewTicker(tendEvery)
+	defer t.Stop()
+	for {
+		select {
+		case now := <-t.C:
+			if w.n.engine.Leads() {
+				w.h.attempt(ctx, "hold sessions to their grants", func(ctx context.Context) error { return w.round(ctx, now) })
+			}
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (w *warden) round(ctx context.Context, now time.Time) error {
+	var errs []error
+	for _, s := range w.h.guests(w.n) {
+		errs = append(errs, w.h.copyLimits(ctx, w.n, namespace.SpokeOf(s.Node)))
+	}
+	if len(w.unfit(now)) > 0 {
+		// This node may lag behind the one that let them in.
+		if err := w.h.system.sync(ctx); err != nil {
+			return err
+		}
+		for _, s := range w.unfit(now) {
+			w.n.engine.Retire(s.ID, s.Epoch)
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// unfit lists the sessions that have to end. One that may write no more has a lease's time to publish what it
+// has acknowledged.
+func (w *warden) unfit(now time.Time) (all []namespace.Session) {
+	writers := map[fabric.SessionID]time.Time{}
+	for _, s := range w.h.guests(w.n) {
+		g, _, ok := w.h.grantOf(namespace.SpokeOf(s.Node), w.n.info.Name)
+		switch {
+		case !ok, s.ReadOnly && !g.ReadOnly:
+			all = append(all, s)
+		case g.ReadOnly && !s.ReadOnly:
+			if writers[s.ID] = cmp.Or(w.writers[s.ID], now); now.Sub(writers[s.ID]) >= w.h.cfg.Lease.Duration {
+				all = append(all, s)
+			}
+		}
+	}
+	w.writers = writers
+	return all
+}
+
+// limit tells each attached namespace its grant; one without takes no more changes.
+func (s *Spoke) limit(grants []system.Grant) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	site := system.Spoke{Grants: grants}
+	for name, a := range s.spokes {
+		g, ok := site.Granted(name)
+		a.spoke.Limit(g.Limits, g.ReadOnly || !ok)
+	}
+}

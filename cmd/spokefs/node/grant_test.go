@@ -1,0 +1,81 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/system"
+)
+
+func (n *hubNode) grant(t *testing.T, g system.Grant) {
+	t.Helper()
+	g.Namespace = "main"
+	must(t, n.SetGrant(t.Context(), admin.Grant{Spoke: "west", Grant: g}))
+}
+
+func (n *hubNode) main(t *testing.T) *served {
+	t.Helper()
+	s, err := n.hub.namespace("main")
+	must(t, err)
+	return s
+}
+
+func TestGrantChangesUnderARunningSpoke(t *testing.T) {
+	t.Parallel()
+	h := hubWithMain(t, t.TempDir())
+	s := h.west(t)
+	h.grant(t, system.Grant{ReadOnly: true})
+	s.start(t)
+	made := 0
+	mkdir := func(want fabric.Code) {
+		eventually(t, "mkdir answers "+want.String(), func() bool {
+			made++
+			_, _, err := s.root(t).Make(t.Context(), fabric.RootIno, fmt.Sprint(made), fabric.NodeSpec{Type: fabric.TypeDir})
+			return fabric.CodeOf(err) == want
+		})
+	}
+	mkdir(fabric.ReadOnly)
+	h.grant(t, system.Grant{})
+	mkdir(fabric.OK)
+
+	must(t, h.SetKey(t.Context(), system.Key{Access: "key", Secret: "a secret"}))
+	h.grant(t, system.Grant{Limits: namespace.Limits{UIDs: namespace.IDs{{First: 5, Last: 5}}}, Protocols: []string{"nfs"}})
+	h.tokenOf(t, "west", 1, system.Grant{Namespace: "main"}) // lifts nothing
+	mkdir(fabric.Denied)
+	eventually(t, "the portal is for NFS alone", func() bool {
+		p, err := s.spoke.Site.Portal("main")
+		return err == nil && slices.Equal(p.Policy().Protocols, []string{"nfs"})
+	})
+	if err := s.Mount(t.Context(), admin.Mount{Portal: "main", Dir: t.TempDir()}); !errors.Is(err, fabric.Denied) {
+		t.Errorf("mount: %v", err)
+	}
+	if _, ok := s.keys.Key("key"); ok {
+		t.Error("the spoke has a key for S3")
+	}
+
+	must(t, h.SetGrant(t.Context(), admin.Grant{Spoke: "west", Grant: system.Grant{Namespace: "main"}, Withdraw: true}))
+	eventually(t, "session and portal end", func() bool { return len(h.hub.guests(h.main(t)))+len(s.spoke.Site.Names()) == 0 })
+	h.grant(t, system.Grant{})
+	mkdir(fabric.OK)
+}
+
+func TestWriterHasALeaseToPublish(t *testing.T) {
+	h := hubWithMain(t, t.TempDir())
+	h.stop()
+	h.cfg.Hub.Lease.Duration = time.Hour // the hub's own warden shall not come first
+	h.start(t)
+	h.west(t).start(t)
+	h.grant(t, system.Grant{ReadOnly: true})
+	w, now := warden{h: h.hub, n: h.main(t)}, time.Now()
+	for i, after := range []time.Duration{0, time.Hour - 1, time.Hour} {
+		if n := len(w.unfit(now.Add(after))); n != i/2 {
+			t.Errorf("after %v, %d sessions end", after, n)
+		}
+	}
+}

@@ -1,0 +1,19 @@
+package admin
+
+import (
+	"context"
+
+	"github.com/spokefs/spokefs/fabric/system"
+)
+
+// Grant changes what a spoke may do in one namespace.
+type Grant struct {
+	Spoke    string       `json:"spoke"`
+	Grant    system.Grant `json:"grant"`
+	Withdraw bool         `json:"withdraw,omitempty"` // nothing at all
+}
+
+// SetGrant implements Node.
+func (c *Client) SetGrant(ctx context.Context, g Grant) error {
+	return c.post(ctx, "/v1/spokes/grant", g, nil)
+}

@@ -1,0 +1,159 @@
+package namespace
+
+import (
+	"encoding/binary"
+	"strings"
+
+	"github.com/spokefs/spokefs/fabric"
+)
+
+// This file holds a session to the Limits of its spoke.
+
+// callerOf is in whose name an op is made; nil if it names nobody.
+func callerOf(o Op) *fabric.Cred {
+	switch o := o.(type) {
+	case *Make:
+		return &o.Who
+	case *Link:
+		return &o.Who
+	case *Replace:
+		return &o.Who
+	case *Rename:
+		return &o.Who
+	case *Remove:
+		return &o.Who
+	case *SetAttr:
+		return &o.Who
+	case *SetXattr:
+		return &o.Who
+	case *RemoveXattr:
+		return &o.Who
+	}
+	return nil
+}
+
+// permitted says whether the ids in an op are the session's to use.
+func (m *machine) permitted(o Op) bool {
+	if !m.sess.Limited {
+		return true
+	}
+	who, l := callerOf(o), m.allowance(&m.sess)
+	if set, ok := o.(*SetAttr); ok && !l.Gives(&set.Set) {
+		return false
+	}
+	if r, ok := o.(*Rename); ok && !l.UIDs.Has(0) && m.disguises(r) {
+		return false
+	}
+	return who == nil || l.Admits(who) || who.UID == 0 && who.GID == 0 && m.housekeeping(o)
+}
+
+// housekeeping says whether an op is one that every spoke makes as root: to park a file (A27), or to keep the
+// parts of an S3 upload (A39).
+func (m *machine) housekeeping(o Op) bool {
+	switch o := o.(type) {
+	case *Make:
+		dir := o.Spec.Type == fabric.TypeDir
+		if o.Spec.Mode&^0o755 != 0 || !dir && o.Spec.Type != fabric.TypeFile {
+			return false
+		}
+		parked, _ := ParkDir(m.v)
+		return o.Dir == parked || m.hidden(o.Dir) || dir && (o.Name == fabric.HiddenDir || o.Name == ParkName && o.Dir == fabric.RootIno)
+	case *SetXattr:
+		return m.hidden(o.Ino) || m.unnamed(o.Ino)
+	case *Replace:
+		return m.hidden(o.Dir) && m.unnamed(o.Ino)
+	case *Remove:
+		return m.hidden(o.Dir)
+	}
+	return false
+}
+
+// disguises says whether a rename gives a directory a name that would open it to housekeeping.
+func (m *machine) disguises(o *Rename) bool {
+	becomes := func(dir fabric.Ino, old, name string) bool {
+		ino, _, _ := GetDentry(m.v, dir, old)
+		a, _ := GetAttr(m.v, ino)
+		return a.Type == fabric.TypeDir && (name == fabric.HiddenDir || strings.HasPrefix(name, ParkName))
+	}
+	return becomes(o.From, o.Old, o.Name) || o.Mode == fabric.RenameExchange && becomes(o.To, o.Name, o.Old)
+}
+
+// hidden says whether an inode is one of root's directories .spokefs, .spokefs/uploads, .spokefs/uploads/ID.
+func (m *machine) hidden(ino fabric.Ino) bool {
+	for range 3 {
+		a, ok := GetAttr(m.v, ino)
+		if !ok || a.Type != fabric.TypeDir || a.UID != 0 {
+			return false
+		}
+		if named, _, _ := GetDentry(m.v, a.Parent, fabric.HiddenDir); named == ino {
+			return true
+		}
+		ino = a.Parent
+	}
+	return false
+}
+
+// unnamed says whether the session holds an inode that has no name.
+func (m *machine) unnamed(ino fabric.Ino) bool {
+	_, held := m.v.Get(holdKey(ino, m.sess.ID))
+	return held
+}
+
+// barred says whether a session's limits keep it from the content of a file. W that it has stays good: writes
+// were acknowledged under it.
+func (m *machine) barred(s *Session, ino fabric.Ino) bool {
+	if !s.Limited {
+		return false
+	}
+	if owner, ok := GetW(m.v, ino); ok && owner == s.ID {
+		return false
+	}
+	a, ok := GetAttr(m.v, ino)
+	return ok && a.Type == fabric.TypeFile && !m.allowance(s).writes(&a)
+}
+
+// disarm takes setuid and setgid from a file that a session writes, unless it could have set them itself.
+func (m *machine) disarm(n *node) {
+	if l := m.allowance(&m.sess); !l.UIDs.Has(0) && !(l.UIDs.Has(n.UID) && l.GIDs.Has(n.GID)) {
+		killPriv(n)
+	}
+}
+
+// confined gives the Make of a step that is parked, within the session's limits: a conflict is no way round them.
+func (m *machine) confined(o *Make) *Make {
+	c, l := *o, m.allowance(&m.sess)
+	if !l.Admits(&o.Who) {
+		c.Who = fabric.Cred{UID: l.UIDs.or(o.Who.UID), GID: l.GIDs.or(o.Who.GID)}
+		c.Spec.Mode &= fabric.ModePerm
+	}
+	if m.affordable(c.Content.Used) < c.Content.Used { // a spoke's own steps make empty files
+		c.Content = Content{}
+	}
+	return &c
+}
+
+// affordable is how many of these bytes the session's spoke may add, beyond all credit of its sessions.
+func (m *machine) affordable(bytes int64) int64 {
+	if bytes <= 0 {
+		return bytes
+	}
+	a := m.allowance(&m.sess)
+	if a.Bytes == 0 {
+		return bytes
+	}
+	left := max(a.Bytes-a.Used, 0)
+	for k, p := range m.v.Scan([]byte{keyCredit}, []byte{keyCredit + 1}) {
+		if s, _ := GetSession(m.v, fabric.SessionID(k[1:17])); SpokeOf(s.Node) == SpokeOf(m.sess.Node) {
+			left = max(left-int64(binary.BigEndian.Uint64(p)), 0)
+		}
+	}
+	return min(bytes, left)
+}
+
+// spend counts what the session adds or frees against its spoke.
+func (m *machine) spend(bytes int64) {
+	if a := m.allowance(&m.sess); a.Bytes > 0 && bytes != 0 {
+		a.Used = max(a.Used+bytes, 0)
+		m.putAllowance(SpokeOf(m.sess.Node), &a)
+	}
+}
