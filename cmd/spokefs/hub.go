@@ -54,6 +54,7 @@ type hubCmd struct {
 	Token  hubToken  `cmd:"" help:"Print a token with which one more node can join the hub."`
 	Nodes  hubNodes  `cmd:"" help:"List the hub's nodes, and which groups each leads."`
 	Remove hubRemove `cmd:"" help:"Take a node out of the hub, dead or alive."`
+	Raise  hubRaise  `cmd:"" help:"After all nodes were upgraded: work at the new version. There is no way back."`
 
 	Backup  hubBackup  `cmd:"" help:"Save the metadata to the bucket now; a hub does it by itself every hour."`
 	Restore hubRestore `cmd:"" help:"Make a hub whose disks are lost anew, from its bucket alone."`
@@ -174,3 +175,8 @@ removing it and joining another with an empty data folder, which may have the sa
 
 // Run implements the command.
 func (c *hubRemove) Run(ctx context.Context) error { return c.node().RemoveMember(ctx, c.Name) }
+
+type hubRaise struct{ target }
+
+// Run implements the command.
+func (c *hubRaise) Run(ctx context.Context) error { return c.node().Raise(ctx) }

@@ -71,6 +71,7 @@ func (c *statusCmd) Run(ctx context.Context) error {
 
 // printStanding tells on what terms the node works with the others.
 func printStanding(s *admin.Status) {
+	fmt.Printf("speaks %v; the hub works at level %d\n", s.Speaks, s.Level)
 	what := "authority"
 	if s.Role == "spoke" {
 		what = "certificate"

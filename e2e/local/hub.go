@@ -161,7 +161,7 @@ func (gate) Content(context.Context, identity.Peer, string, namespace.Ticket) (s
 func (g gate) Site(context.Context, identity.Peer) ([]byte, error) { return nil, fabric.Unsupported }
 
 // Open implements wire.Deps.
-func (g gate) Open(ctx context.Context, p identity.Peer, _ string, old namespace.Ticket) (wire.Session, namespace.Ticket, namespace.Info, rights.Lease, error) {
+func (g gate) Open(ctx context.Context, p identity.Peer, _ fabric.Versions, _ string, old namespace.Ticket) (wire.Session, namespace.Ticket, namespace.Info, rights.Lease, error) {
 	s, t, info, lease, err := g.engine.Open(ctx, p.Spoke, false, old)
 	if err != nil {
 		return nil, t, info, lease, err

@@ -188,3 +188,6 @@ func (c *Client) Write(ctx context.Context, portal, path string, r io.Reader) er
 func (c *Client) MakeDir(ctx context.Context, portal, path string) error {
 	return c.call(ctx, http.MethodPut, at("/v1/dir", portal, path), nil, nil)
 }
+
+// Raise implements Node.
+func (c *Client) Raise(ctx context.Context) error { return c.post(ctx, "/v1/raise", struct{}{}, nil) }

@@ -24,8 +24,10 @@ type Status struct {
 	Cache      Cache         `json:"cache"`
 	Bucket     Requests      `json:"bucket"` // hub
 
-	Expires time.Time `json:"expires"`           // spoke: its certificate; hub: the authority
-	Renewal string    `json:"renewal,omitempty"` // spoke: why the last one failed
+	Expires time.Time       `json:"expires"`           // spoke: its certificate; hub: the authority
+	Renewal string          `json:"renewal,omitempty"` // spoke: why the last one failed
+	Speaks  fabric.Versions `json:"speaks"`
+	Level   uint32          `json:"level"` // the version that the hub works at
 }
 
 // Namespace is one namespace as the node sees it. Hub fields are zero at a spoke and the other
@@ -154,6 +156,8 @@ type Node interface {
 	HubToken(ctx context.Context, ttl time.Duration) (token string, err error)
 	// RemoveMember takes a node out of the hub; it may be dead. The last one stays.
 	RemoveMember(ctx context.Context, name string) error
+	// Raise lets the hub work at this node's highest version. Unsupported names a node that does not speak it.
+	Raise(ctx context.Context) error
 	// AcceptLoss lets all sites use held files as they were last published; NotExist if l names none.
 	AcceptLoss(ctx context.Context, l Loss) (released []Held, err error)
 	// Fsck gives, per namespace, the repairs that it made and the problems that are left.

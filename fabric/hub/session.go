@@ -113,6 +113,11 @@ func (n *Namespace) leading(ctx context.Context) (fabric.Term, context.Context, 
 // Open wait until it has expired (A4), and stops its renewals. Unavailable: not the leader, or the
 // other one still lives at the end of ctx; Denied: old is not this node's.
 func (n *Namespace) Open(ctx context.Context, node string, readOnly bool, old namespace.Ticket) (*Session, namespace.Ticket, namespace.Info, rights.Lease, error) {
+	return n.OpenSpeaking(ctx, node, fabric.Spoken().Max, readOnly, old)
+}
+
+// OpenSpeaking is Open for a node that runs another program: version is the highest that it speaks (A58).
+func (n *Namespace) OpenSpeaking(ctx context.Context, node string, version uint32, readOnly bool, old namespace.Ticket) (*Session, namespace.Ticket, namespace.Info, rights.Lease, error) {
 	fail := func(err error) (*Session, namespace.Ticket, namespace.Info, rights.Lease, error) {
 		return nil, namespace.Ticket{}, namespace.Info{}, rights.Lease{}, err
 	}
@@ -128,7 +133,7 @@ func (n *Namespace) Open(ctx context.Context, node string, readOnly bool, old na
 		return fail(&fabric.Error{Op: "open session", Code: fabric.Unavailable})
 	}
 	info.ReadOnly = info.ReadOnly || readOnly
-	s, err := n.reopen(reign, term, node, readOnly, old)
+	s, err := n.reopen(reign, term, node, version, readOnly, old)
 	if err != nil {
 		return fail(err)
 	}
@@ -144,7 +149,7 @@ func (n *Namespace) Open(ctx context.Context, node string, readOnly bool, old na
 	if err := n.outlive(ctx, node); err != nil {
 		return fail(err)
 	}
-	s, t, err := n.start(reign, term, node, readOnly)
+	s, t, err := n.start(reign, term, node, version, readOnly)
 	if err != nil {
 		return fail(err)
 	}
@@ -155,7 +160,7 @@ func (n *Namespace) Open(ctx context.Context, node string, readOnly bool, old na
 // rights. A ticket of an epoch before the last gets the session as it is. Either the answer to an earlier call was
 // lost, and nobody has used that epoch, since a node saves its ticket first; or this call comes late, and must not
 // fence a process that serves under its lease.
-func (n *Namespace) reopen(reign context.Context, term fabric.Term, node string, readOnly bool, old namespace.Ticket) (*Session, error) {
+func (n *Namespace) reopen(reign context.Context, term fabric.Term, node string, version uint32, readOnly bool, old namespace.Ticket) (*Session, error) {
 	n.mu.Lock()
 	was := n.sessions[old.Session]
 	n.mu.Unlock()
@@ -173,7 +178,7 @@ func (n *Namespace) reopen(reign context.Context, term fabric.Term, node string,
 		return was, nil
 	}
 	// Not under the caller's ctx: once proposed, its outcome must be known.
-	res, err := n.own(reign, &namespace.Reopen{ID: was.id, Epoch: was.epoch})
+	res, err := n.own(reign, &namespace.Reopen{ID: was.id, Epoch: was.epoch}, &namespace.Announce{Session: was.id, Version: version})
 	if err != nil {
 		return nil, err
 	}
@@ -233,7 +238,7 @@ func (n *Namespace) outlive(ctx context.Context, node string) error {
 }
 
 // start logs a new session.
-func (n *Namespace) start(reign context.Context, term fabric.Term, node string, readOnly bool) (*Session, namespace.Ticket, error) {
+func (n *Namespace) start(reign context.Context, term fabric.Term, node string, version uint32, readOnly bool) (*Session, namespace.Ticket, error) {
 	var t namespace.Ticket
 	if _, err := io.ReadFull(n.deps.Rand, t.Session[:]); err != nil {
 		return nil, t, &fabric.Error{Op: "open session", Code: fabric.Internal, Err: err}
@@ -242,7 +247,8 @@ func (n *Namespace) start(reign context.Context, term fabric.Term, node string, 
 		return nil, t, &fabric.Error{Op: "open session", Code: fabric.Internal, Err: err}
 	}
 	hash := sha256.Sum256(t.Secret[:])
-	res, err := n.own(reign, &namespace.OpenSession{ID: t.Session, Node: node, SecretHash: hash, ReadOnly: readOnly})
+	res, err := n.own(reign, &namespace.OpenSession{ID: t.Session, Node: node, SecretHash: hash, ReadOnly: readOnly},
+		&namespace.Announce{Session: t.Session, Version: version})
 	if err != nil {
 		return nil, t, err
 	}

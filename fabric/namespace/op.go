@@ -84,7 +84,7 @@ const (
 	opSetPacks       Opcode = 61
 	opDrain          Opcode = 62
 	opInit           Opcode = 64
-	// 65 to 75: tree.go; 84 to 87: importop.go; 255: limits.go
+	// 65 to 75: tree.go; 84 to 87: importop.go; 254: announce.go; 255: limits.go
 )
 
 // Expect is the inode that the hub found a name to be (0: absent) when it took its marks. Apply

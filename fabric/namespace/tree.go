@@ -107,6 +107,8 @@ func newTreeOp(code Opcode) Op {
 		return &Confirm{}
 	case opSetLimits:
 		return &SetLimits{}
+	case opAnnounce:
+		return &Announce{}
 	case opSaved:
 		return &Saved{}
 	}
@@ -143,6 +145,8 @@ func (m *machine) applyTree(o Op) OpResult {
 		return m.confirm()
 	case *SetLimits:
 		return m.setLimits(o)
+	case *Announce:
+		return m.announce(o)
 	case *Saved:
 		return m.saved(o)
 	}

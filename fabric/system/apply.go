@@ -17,11 +17,12 @@ const (
 	kindToken     byte = 't'
 	kindKey       byte = 'k'
 	kindMember    byte = 'm' // by ID
+	kindLevel     byte = 'v' // without a name
 )
 
 // record is any stored type.
 type record interface {
-	Namespace | Portal | Spoke | Token | Key | Member
+	Namespace | Portal | Spoke | Token | Key | Member | level
 }
 
 func key(kind byte, name string) []byte { return append([]byte{kind}, name...) }
@@ -138,6 +139,8 @@ func apply(v kv.View, c *Command) Result {
 		return setMember(v, c.SetMember)
 	case c.RemoveMember != "":
 		return removeMember(v, c.RemoveMember)
+	case c.Raise != 0:
+		return raise(v, c.Raise)
 	case c.Reborn:
 		return reborn(v)
 	}
@@ -272,13 +275,16 @@ func setKey(v kv.View, k *Key) Result {
 	return Result{}
 }
 
-// setMember takes a node in, or its new addresses.
+// setMember takes a node in, or its new addresses and versions.
 func setMember(v kv.View, m *Member) Result {
 	if code := m.check(); code != fabric.OK {
 		return fail(code, "node %q: a name has 3 to %d of a-z, 0-9, -, and both addresses are needed", m.Name, MaxName)
 	}
 	if old, ok := GetMember(v, m.ID); ok && old.Removed {
 		return fail(fabric.Denied, "node %s was removed; start it with an empty data folder to join again", old.Name)
+	}
+	if r := Fits(v, m.Name, m.versions()); r.Code != fabric.OK {
+		return r
 	}
 	n := 0
 	for other := range Members(v) {

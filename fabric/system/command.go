@@ -30,6 +30,7 @@ type Command struct {
 	RemoveKey       string     `json:",omitempty"`
 	SetMember       *Member    `json:",omitempty"` // creates or replaces
 	RemoveMember    string     `json:",omitempty"` // its name
+	Raise           uint32     `json:",omitempty"` // the Level, to at least this
 	// Reborn forgets the hub's nodes, and which of them began what: they are gone, and this state was
 	// restored to go on without them.
 	Reborn bool `json:",omitempty"`

@@ -46,6 +46,8 @@ type Member struct {
 	Addr    string // where spokes reach it
 	Cluster string // where the hub's other nodes do
 	Removed bool   `json:",omitempty"`
+
+	Speaks fabric.Versions `json:",omitzero"`
 }
 
 // Portal is a subtree that spokes show under one policy.

@@ -2,6 +2,7 @@ package wire
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/identity"
@@ -23,10 +24,15 @@ func (f fabricServer) bounded(n int) error {
 	return nil
 }
 
+func getVersions(r *pb.HelloRequest) fabric.Versions {
+	return fabric.Versions{Min: r.GetMin(), Max: r.GetMax()}
+}
+
 func (f fabricServer) Hello(_ context.Context, r *pb.HelloRequest) (*pb.HelloReply, error) {
-	v := min(r.Max, maxVersion)
-	if v < minVersion || v < r.Min {
-		return nil, &fabric.Error{Op: "hello", Code: fabric.Unsupported}
+	ours, theirs := f.s.cfg.Speaks, getVersions(r)
+	v := min(theirs.Max, ours.Max)
+	if !ours.Has(v) || !theirs.Has(v) {
+		return nil, &fabric.Error{Op: "hello", Code: fabric.Unsupported, Err: fmt.Errorf("the node speaks %v and the hub %v: upgrade the older one", theirs, ours)}
 	}
 	return &pb.HelloReply{Version: v}, nil
 }
@@ -64,7 +70,7 @@ func (f fabricServer) Connect(ctx context.Context, r *pb.ConnectRequest) (*pb.Co
 		}
 	}
 	p := callerOf(ctx).peer
-	session, t, info, lease, err := f.s.deps.Open(ctx, p, r.Namespace, old)
+	session, t, info, lease, err := f.s.deps.Open(ctx, p, getVersions(r.Speaks), r.Namespace, old)
 	if err != nil {
 		return nil, err
 	}

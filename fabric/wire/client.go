@@ -121,7 +121,7 @@ func (l *lane) leave() { l.busy.Add(-1) }
 
 // dial makes a node with its connections.
 func (c *Client) dial(addr string) (*hubNode, error) {
-	n := &hubNode{addr: addr}
+	n := &hubNode{addr: addr, ours: c.cfg.Speaks}
 	for range content + c.cfg.ContentConns {
 		cc, err := c.newConn(addr)
 		if err != nil {
@@ -218,7 +218,7 @@ func (c *Client) Connect(ctx context.Context, ns string, old namespace.Ticket) (
 	fail := func(err error) (*Conn, namespace.Info, namespace.Ticket, rights.Lease, error) {
 		return nil, namespace.Info{}, namespace.Ticket{}, rights.Lease{}, err
 	}
-	req := &pb.ConnectRequest{Namespace: ns}
+	req := &pb.ConnectRequest{Namespace: ns, Speaks: &pb.HelloRequest{Min: c.cfg.Speaks.Min, Max: c.cfg.Speaks.Max}}
 	if old.Epoch != 0 {
 		req.Old = namespace.AppendTicket(nil, &old)
 	}

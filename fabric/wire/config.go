@@ -5,6 +5,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -14,6 +15,8 @@ type DialFunc func(ctx context.Context, addr string) (net.Conn, error)
 
 // Config is both ends' settings. Zero fields have defaults.
 type Config struct {
+	// Speaks are the versions that this end announces: fabric.Spoken.
+	Speaks fabric.Versions
 	// Window is the flow control window of a stream and of a connection, in bytes, and so the most
 	// that a peer can make us keep of either: 16 MiB, as much as gRPC would ever choose itself. With
 	// ContentConns it bounds a transfer: connections × Window a round trip, 1.3 Gbit/s each at 100 ms.
@@ -62,6 +65,7 @@ type Config struct {
 
 // WithDefaults fills the fields that are zero.
 func (c Config) WithDefaults() Config {
+	set(&c.Speaks, fabric.Spoken())
 	set(&c.Window, 16<<20)
 	set(&c.ContentConns, 2)
 	set(&c.Buffer, 256<<10)
@@ -107,10 +111,6 @@ const (
 	maxStreams = 256
 	// ageGrace is how long calls may go on over a connection that is being replaced.
 	ageGrace = time.Hour
-
-	// The versions of the protocol that this code speaks.
-	minVersion = 2
-	maxVersion = 2
 
 	// Keys of the metadata of a session's calls.
 	ticketKey    = "spokefs-ticket-bin"

@@ -152,7 +152,7 @@ func (h *fakeHub) Site(_ context.Context, p identity.Peer) ([]byte, error) {
 	return []byte(`{"spoke":"` + p.Spoke + `"}`), nil
 }
 
-func (h *fakeHub) Open(_ context.Context, p identity.Peer, ns string, old namespace.Ticket) (Session, namespace.Ticket, namespace.Info, rights.Lease, error) {
+func (h *fakeHub) Open(_ context.Context, p identity.Peer, _ fabric.Versions, ns string, old namespace.Ticket) (Session, namespace.Ticket, namespace.Info, rights.Lease, error) {
 	if ns != testNamespace {
 		return nil, namespace.Ticket{}, namespace.Info{}, rights.Lease{}, fabric.Denied
 	}

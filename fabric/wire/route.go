@@ -28,7 +28,8 @@ type hubNode struct {
 	addr    string
 	conns   []*grpc.ClientConn // for control, for other calls, and one per lane
 	lanes   []*lane            // content
-	greeted atomic.Bool        // it speaks our version
+	ours    fabric.Versions
+	greeted atomic.Bool // it speaks our version
 }
 
 // The connections of a hubNode; from content on there is one per lane.
@@ -55,11 +56,11 @@ func (n *hubNode) greet(ctx context.Context) error {
 	if n.greeted.Load() {
 		return nil
 	}
-	r, err := pb.NewFabricClient(n.conns[calls]).Hello(ctx, &pb.HelloRequest{Min: minVersion, Max: maxVersion})
+	r, err := pb.NewFabricClient(n.conns[calls]).Hello(ctx, &pb.HelloRequest{Min: n.ours.Min, Max: n.ours.Max})
 	if err != nil {
 		return err
 	}
-	if r.Version < minVersion || r.Version > maxVersion {
+	if !n.ours.Has(r.Version) {
 		return toStatus(&fabric.Error{Op: "hello", Code: fabric.Unsupported}, false)
 	}
 	n.greeted.Store(true)

@@ -62,8 +62,9 @@ type Deps interface {
 	Certify(ctx context.Context, r identity.Renewal) (cert []byte, err error)
 	// Site is what the peer's spoke may show, as JSON.
 	Site(ctx context.Context, p identity.Peer) ([]byte, error)
-	// Open starts a session of p with a namespace; old is as in spoke.Connector.
-	Open(ctx context.Context, p identity.Peer, ns string, old namespace.Ticket) (Session, namespace.Ticket, namespace.Info, rights.Lease, error)
+	// Open starts a session of p with a namespace; old is as in spoke.Connector. Unsupported: p does not speak
+	// the version that the hub works at.
+	Open(ctx context.Context, p identity.Peer, speaks fabric.Versions, ns string, old namespace.Ticket) (Session, namespace.Ticket, namespace.Info, rights.Lease, error)
 	// Resume gives the session of a ticket. Denied: the ticket is not p's, or not granted any more;
 	// Fenced: the session has ended. It is asked at each renewal too, so a grant that was taken back
 	// ends there at the latest.

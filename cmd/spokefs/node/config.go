@@ -61,6 +61,7 @@ type Config struct {
 
 // HubConfig configures a hub node.
 type HubConfig struct {
+	release
 	// Name of this node among the hub's. Default "hub-1".
 	Name string `toml:"name"`
 	// Domain is the trust domain in certificates. Default "spokefs".
@@ -134,6 +135,7 @@ type BucketConfig struct {
 
 // SpokeConfig configures a spoke node.
 type SpokeConfig struct {
+	release
 	// Data is the folder of cache, journal and certificate. Needed; one process at a time.
 	Data string `toml:"data"`
 	// Hub is where to reach the hub: its nodes' addresses, with a comma between them. Empty: what the

@@ -131,11 +131,12 @@ func (w *warden) round(ctx context.Context, now time.Time) error {
 // unfit lists the sessions that have to end. One that may write no more has a lease's time to publish what it
 // has acknowledged.
 func (w *warden) unfit(now time.Time) (all []namespace.Session) {
+	level := w.h.level() // a session may have opened while it was being raised
 	writers := map[fabric.SessionID]time.Time{}
 	for _, s := range w.h.guests(w.n) {
 		g, _, ok := w.h.grantOf(namespace.SpokeOf(s.Node), w.n.info.Name)
 		switch {
-		case !ok, s.ReadOnly && !g.ReadOnly:
+		case !ok, s.ReadOnly && !g.ReadOnly, versionOf(&s) < level:
 			all = append(all, s)
 		case g.ReadOnly && !s.ReadOnly:
 			if writers[s.ID] = cmp.Or(w.writers[s.ID], now); now.Sub(writers[s.ID]) >= w.h.cfg.Lease.Duration {

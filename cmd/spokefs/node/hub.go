@@ -113,6 +113,9 @@ func (h *Hub) open(ctx context.Context) error {
 	if err := h.system.sync(ctx); err != nil {
 		return err
 	}
+	if err := h.fits(ctx, h.cfg.Name, h.cfg.versions()); err != nil {
+		return err
+	}
 	return h.serveAll(ctx)
 }
 
@@ -302,8 +305,12 @@ func (h *Hub) namespace(name string) (*served, error) {
 	return nil, &fabric.Error{Op: "namespace " + name, Code: fabric.NotExist}
 }
 
-// change proposes a command of the system group. Those that can be said again are, when no answer came.
+// change proposes a command of the system group, once the hub works at the level that it needs.
+// Those that can be said again are, when no answer came.
 func (h *Hub) change(ctx context.Context, op string, c system.Command) (system.Result, error) {
+	if err := h.raise(ctx, c.Needs()); err != nil {
+		return system.Result{}, fmt.Errorf("%s: %w", op, err)
+	}
 	c.Wall = wall()
 	p, err := h.system.propose(ctx, c.Encode())
 	for fabric.CodeOf(err) == fabric.Unknown && c.RedeemToken == nil && ctx.Err() == nil {

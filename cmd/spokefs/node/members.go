@@ -99,11 +99,11 @@ func JoinHub(ctx context.Context, cfg HubConfig, token string) error {
 		return err
 	}
 	s := standing{ID: newID(cfg.Name), Joined: true}
-	member, err := json.Marshal(system.Member{ID: s.ID, Name: cfg.Name, Addr: cfg.advertised(), Cluster: cfg.Cluster})
+	member, err := json.Marshal(system.Member{ID: s.ID, Name: cfg.Name, Addr: cfg.advertised(), Cluster: cfg.Cluster, Speaks: cfg.versions()})
 	if err != nil {
 		return err
 	}
-	authority, cluster, err := wire.JoinHub(ctx, wire.Config{}, t, member)
+	authority, cluster, err := wire.JoinHub(ctx, wire.Config{Speaks: cfg.versions()}, t, member)
 	if err != nil {
 		return err
 	}
@@ -168,7 +168,7 @@ func openPeers(ca *identity.CA, addr string) (*peers, error) {
 
 // me is this node as the others know it.
 func (h *Hub) me() system.Member {
-	return system.Member{ID: h.who.ID, Name: h.cfg.Name, Addr: h.cfg.advertised(), Cluster: h.peers.addr}
+	return system.Member{ID: h.who.ID, Name: h.cfg.Name, Addr: h.cfg.advertised(), Cluster: h.peers.addr, Speaks: h.cfg.versions()}
 }
 
 func voter(m system.Member) consensus.Voter { return consensus.Voter{ID: m.ID, Addr: m.Cluster} }
@@ -191,6 +191,9 @@ func (h *Hub) tend(ctx context.Context) error {
 	spread := time.Now()
 	for {
 		all, self, known := h.members()
+		if err := h.fits(ctx, h.cfg.Name, h.cfg.versions()); errors.Is(err, fabric.Unsupported) {
+			return err
+		}
 		switch {
 		case self.Removed || known && h.system.log.Removed(ctx):
 			return fmt.Errorf("node %s was removed from the hub; an empty data folder can join again", h.cfg.Name)

@@ -37,6 +37,7 @@ func (p *Process) Status(ctx context.Context) (admin.Status, error) {
 	if p.hub != nil {
 		s.Role, s.Node = "hub+spoke", p.hub.cfg.Name
 		s.Bucket, s.Expires = p.hub.Requests(), p.hub.ca.Expires()
+		s.Speaks, s.Level = p.hub.cfg.versions(), p.hub.level()
 	}
 	p.spoke.mu.Lock()
 	defer p.spoke.mu.Unlock()
@@ -68,7 +69,7 @@ func (p *Process) Status(ctx context.Context) (admin.Status, error) {
 	if p.remote != nil {
 		w := p.remote.client.Stats()
 		s.Wan.Sent, s.Wan.Received = w.Sent, w.Received
-		s.Node = p.remote.name
+		s.Node, s.Speaks, s.Level = p.remote.name, p.remote.cfg.versions(), p.remote.level.Load()
 		var fault error
 		if s.Expires, fault = p.remote.cert.status(); fault != nil {
 			s.Renewal = fault.Error()

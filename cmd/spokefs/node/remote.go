@@ -11,6 +11,7 @@ import (
 	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -90,7 +91,8 @@ type Remote struct {
 	name   string // of this node in its certificate
 	client *wire.Client
 	keys   keyring
-	hubs   string // the hub's nodes as they were told last; "" if the configuration says
+	hubs   string        // the hub's nodes as they were told last; "" if the configuration says
+	level  atomic.Uint32 // the hub's, as it was told last
 
 	cert certificate
 	stop context.CancelFunc // ends its renewals
@@ -115,6 +117,7 @@ func OpenRemote(cfg SpokeConfig, log *slog.Logger) (*Remote, error) {
 	if err != nil {
 		return nil, err
 	}
+	wc.Speaks = cfg.versions()
 	r := &Remote{name: nodeName(id.Peer()), cert: certificate{dir: dir}}
 	r.cert.id.Store(id)
 	hub := cfg.Hub
@@ -175,6 +178,7 @@ func (r *Remote) refresh(ctx context.Context) error {
 			return err
 		}
 	}
+	r.level.Store(doc.Level)
 	r.limit(doc.Grants)
 	r.keys.set(doc.Keys)
 	r.Show(doc.Portals)

@@ -20,6 +20,7 @@ import (
 // siteDoc is what a hub tells a spoke that it may show (docs/protocols/wire.md).
 type siteDoc struct {
 	Version int             `json:"version"`
+	Level   uint32          `json:"level"`
 	Grants  []system.Grant  `json:"grants"`
 	Portals []system.Portal `json:"portals"`
 	Keys    []system.Key    `json:"keys"`
@@ -52,7 +53,7 @@ func (g gate) Site(ctx context.Context, p identity.Peer) ([]byte, error) {
 	if !ok || s.Revoked {
 		return nil, &fabric.Error{Op: "site of " + p.Spoke, Code: fabric.Denied}
 	}
-	doc := siteDoc{Version: 1, Grants: s.Grants}
+	doc := siteDoc{Version: 1, Level: system.Level(v), Grants: s.Grants}
 	for portal := range system.Portals(v) {
 		if grant, ok := s.Granted(portal.Namespace); ok {
 			if portal, ok := grant.Narrow(portal); ok {
@@ -118,15 +119,18 @@ func (g gate) elsewhere(led *group, err error) error {
 func nodeName(p identity.Peer) string { return p.Spoke + "/" + p.Node }
 
 // Open implements wire.Deps.
-func (g gate) Open(ctx context.Context, p identity.Peer, ns string, old namespace.Ticket) (wire.Session, namespace.Ticket, namespace.Info, rights.Lease, error) {
+func (g gate) Open(ctx context.Context, p identity.Peer, speaks fabric.Versions, ns string, old namespace.Ticket) (wire.Session, namespace.Ticket, namespace.Info, rights.Lease, error) {
 	n, readOnly, err := g.granted(ctx, p, ns)
+	if err == nil {
+		err = g.h.fits(ctx, nodeName(p), speaks)
+	}
 	if err == nil {
 		err = g.elsewhere(n.group, g.h.copyLimits(ctx, n, p.Spoke))
 	}
 	if err != nil {
 		return nil, namespace.Ticket{}, namespace.Info{}, rights.Lease{}, err
 	}
-	s, t, info, lease, err := n.engine.Open(ctx, nodeName(p), readOnly, old)
+	s, t, info, lease, err := n.engine.OpenSpeaking(ctx, nodeName(p), speaks.Max, readOnly, old)
 	if err != nil {
 		return nil, t, info, lease, g.elsewhere(n.group, err)
 	}
@@ -171,7 +175,7 @@ func (h *Hub) Listen() (addr string, err error) {
 	if err != nil {
 		return "", errors.Join(err, l.Close())
 	}
-	s, err := wire.NewServer(wire.Config{}, tls, gate{h})
+	s, err := wire.NewServer(wire.Config{Speaks: h.cfg.versions()}, tls, gate{h})
 	if err != nil {
 		return "", errors.Join(err, l.Close())
 	}

@@ -629,7 +629,8 @@ func (x *SiteReply) GetSite() []byte {
 type ConnectRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	Old           []byte                 `protobuf:"bytes,2,opt,name=old,proto3" json:"old,omitempty"` // ticket of a session to go on with, empty if none
+	Old           []byte                 `protobuf:"bytes,2,opt,name=old,proto3" json:"old,omitempty"`       // ticket of a session to go on with, empty if none
+	Speaks        *HelloRequest          `protobuf:"bytes,3,opt,name=speaks,proto3" json:"speaks,omitempty"` // as in Hello: the session keeps it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -674,6 +675,13 @@ func (x *ConnectRequest) GetNamespace() string {
 func (x *ConnectRequest) GetOld() []byte {
 	if x != nil {
 		return x.Old
+	}
+	return nil
+}
+
+func (x *ConnectRequest) GetSpeaks() *HelloRequest {
+	if x != nil {
+		return x.Speaks
 	}
 	return nil
 }
@@ -3070,10 +3078,11 @@ const file_spokefs_v1_fabric_proto_rawDesc = "" +
 	"\x04cert\x18\x01 \x01(\fR\x04cert\"\r\n" +
 	"\vSiteRequest\"\x1f\n" +
 	"\tSiteReply\x12\x12\n" +
-	"\x04site\x18\x01 \x01(\fR\x04site\"@\n" +
+	"\x04site\x18\x01 \x01(\fR\x04site\"r\n" +
 	"\x0eConnectRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x10\n" +
-	"\x03old\x18\x02 \x01(\fR\x03old\"c\n" +
+	"\x03old\x18\x02 \x01(\fR\x03old\x120\n" +
+	"\x06speaks\x18\x03 \x01(\v2\x18.spokefs.v1.HelloRequestR\x06speaks\"c\n" +
 	"\fConnectReply\x12\x16\n" +
 	"\x06ticket\x18\x01 \x01(\fR\x06ticket\x12\x12\n" +
 	"\x04info\x18\x02 \x01(\fR\x04info\x12'\n" +
@@ -3322,76 +3331,77 @@ var file_spokefs_v1_fabric_proto_goTypes = []any{
 	(*MissingReply)(nil),      // 52: spokefs.v1.MissingReply
 }
 var file_spokefs_v1_fabric_proto_depIdxs = []int32{
-	15, // 0: spokefs.v1.ConnectReply.lease:type_name -> spokefs.v1.Lease
-	17, // 1: spokefs.v1.AcquireRequest.wants:type_name -> spokefs.v1.Want
-	16, // 2: spokefs.v1.AcquireReply.grants:type_name -> spokefs.v1.Grant
-	16, // 3: spokefs.v1.LookupReply.grants:type_name -> spokefs.v1.Grant
-	16, // 4: spokefs.v1.ListReply.grants:type_name -> spokefs.v1.Grant
-	16, // 5: spokefs.v1.ReleaseRequest.grants:type_name -> spokefs.v1.Grant
-	31, // 6: spokefs.v1.Push.entries:type_name -> spokefs.v1.Dentry
-	29, // 7: spokefs.v1.Event.recall:type_name -> spokefs.v1.Recall
-	36, // 8: spokefs.v1.Event.turn:type_name -> spokefs.v1.Turn
-	30, // 9: spokefs.v1.Event.invalidation:type_name -> spokefs.v1.Invalidation
-	32, // 10: spokefs.v1.Event.push:type_name -> spokefs.v1.Push
-	34, // 11: spokefs.v1.AwaitRequest.locks:type_name -> spokefs.v1.Lock
-	37, // 12: spokefs.v1.AckRequest.acks:type_name -> spokefs.v1.Ack
-	16, // 13: spokefs.v1.ApplyReply.grants:type_name -> spokefs.v1.Grant
-	43, // 14: spokefs.v1.Outcomes.outcomes:type_name -> spokefs.v1.Outcome
-	40, // 15: spokefs.v1.Outcome.reply:type_name -> spokefs.v1.ApplyReply
-	49, // 16: spokefs.v1.PutFrame.blob:type_name -> spokefs.v1.Frame
-	2,  // 17: spokefs.v1.Fabric.Hello:input_type -> spokefs.v1.HelloRequest
-	4,  // 18: spokefs.v1.Fabric.Join:input_type -> spokefs.v1.JoinRequest
-	6,  // 19: spokefs.v1.Fabric.JoinHub:input_type -> spokefs.v1.JoinHubRequest
-	8,  // 20: spokefs.v1.Fabric.Certify:input_type -> spokefs.v1.CertifyRequest
-	10, // 21: spokefs.v1.Fabric.Site:input_type -> spokefs.v1.SiteRequest
-	12, // 22: spokefs.v1.Fabric.Connect:input_type -> spokefs.v1.ConnectRequest
-	14, // 23: spokefs.v1.Fabric.Resume:input_type -> spokefs.v1.ResumeRequest
-	18, // 24: spokefs.v1.Fabric.Renew:input_type -> spokefs.v1.RenewRequest
-	19, // 25: spokefs.v1.Fabric.Acquire:input_type -> spokefs.v1.AcquireRequest
-	21, // 26: spokefs.v1.Fabric.Lookup:input_type -> spokefs.v1.LookupRequest
-	23, // 27: spokefs.v1.Fabric.List:input_type -> spokefs.v1.ListRequest
-	25, // 28: spokefs.v1.Fabric.Peek:input_type -> spokefs.v1.PeekRequest
-	27, // 29: spokefs.v1.Fabric.Release:input_type -> spokefs.v1.ReleaseRequest
-	28, // 30: spokefs.v1.Fabric.Events:input_type -> spokefs.v1.EventsRequest
-	38, // 31: spokefs.v1.Fabric.Ack:input_type -> spokefs.v1.AckRequest
-	39, // 32: spokefs.v1.Fabric.Apply:input_type -> spokefs.v1.ApplyRequest
-	41, // 33: spokefs.v1.Fabric.Pipeline:input_type -> spokefs.v1.Commands
-	35, // 34: spokefs.v1.Fabric.Await:input_type -> spokefs.v1.AwaitRequest
-	44, // 35: spokefs.v1.Fabric.StatFS:input_type -> spokefs.v1.StatFSRequest
-	46, // 36: spokefs.v1.Fabric.Close:input_type -> spokefs.v1.CloseRequest
-	47, // 37: spokefs.v1.Chunks.Fetch:input_type -> spokefs.v1.FetchRequest
-	48, // 38: spokefs.v1.Chunks.FetchRange:input_type -> spokefs.v1.FetchRangeRequest
-	50, // 39: spokefs.v1.Chunks.Put:input_type -> spokefs.v1.PutFrame
-	51, // 40: spokefs.v1.Chunks.Missing:input_type -> spokefs.v1.MissingRequest
-	3,  // 41: spokefs.v1.Fabric.Hello:output_type -> spokefs.v1.HelloReply
-	5,  // 42: spokefs.v1.Fabric.Join:output_type -> spokefs.v1.JoinReply
-	7,  // 43: spokefs.v1.Fabric.JoinHub:output_type -> spokefs.v1.JoinHubReply
-	9,  // 44: spokefs.v1.Fabric.Certify:output_type -> spokefs.v1.CertifyReply
-	11, // 45: spokefs.v1.Fabric.Site:output_type -> spokefs.v1.SiteReply
-	13, // 46: spokefs.v1.Fabric.Connect:output_type -> spokefs.v1.ConnectReply
-	1,  // 47: spokefs.v1.Fabric.Resume:output_type -> spokefs.v1.Empty
-	15, // 48: spokefs.v1.Fabric.Renew:output_type -> spokefs.v1.Lease
-	20, // 49: spokefs.v1.Fabric.Acquire:output_type -> spokefs.v1.AcquireReply
-	22, // 50: spokefs.v1.Fabric.Lookup:output_type -> spokefs.v1.LookupReply
-	24, // 51: spokefs.v1.Fabric.List:output_type -> spokefs.v1.ListReply
-	26, // 52: spokefs.v1.Fabric.Peek:output_type -> spokefs.v1.PeekReply
-	1,  // 53: spokefs.v1.Fabric.Release:output_type -> spokefs.v1.Empty
-	33, // 54: spokefs.v1.Fabric.Events:output_type -> spokefs.v1.Event
-	1,  // 55: spokefs.v1.Fabric.Ack:output_type -> spokefs.v1.Empty
-	40, // 56: spokefs.v1.Fabric.Apply:output_type -> spokefs.v1.ApplyReply
-	42, // 57: spokefs.v1.Fabric.Pipeline:output_type -> spokefs.v1.Outcomes
-	1,  // 58: spokefs.v1.Fabric.Await:output_type -> spokefs.v1.Empty
-	45, // 59: spokefs.v1.Fabric.StatFS:output_type -> spokefs.v1.StatFSReply
-	1,  // 60: spokefs.v1.Fabric.Close:output_type -> spokefs.v1.Empty
-	49, // 61: spokefs.v1.Chunks.Fetch:output_type -> spokefs.v1.Frame
-	49, // 62: spokefs.v1.Chunks.FetchRange:output_type -> spokefs.v1.Frame
-	1,  // 63: spokefs.v1.Chunks.Put:output_type -> spokefs.v1.Empty
-	52, // 64: spokefs.v1.Chunks.Missing:output_type -> spokefs.v1.MissingReply
-	41, // [41:65] is the sub-list for method output_type
-	17, // [17:41] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	2,  // 0: spokefs.v1.ConnectRequest.speaks:type_name -> spokefs.v1.HelloRequest
+	15, // 1: spokefs.v1.ConnectReply.lease:type_name -> spokefs.v1.Lease
+	17, // 2: spokefs.v1.AcquireRequest.wants:type_name -> spokefs.v1.Want
+	16, // 3: spokefs.v1.AcquireReply.grants:type_name -> spokefs.v1.Grant
+	16, // 4: spokefs.v1.LookupReply.grants:type_name -> spokefs.v1.Grant
+	16, // 5: spokefs.v1.ListReply.grants:type_name -> spokefs.v1.Grant
+	16, // 6: spokefs.v1.ReleaseRequest.grants:type_name -> spokefs.v1.Grant
+	31, // 7: spokefs.v1.Push.entries:type_name -> spokefs.v1.Dentry
+	29, // 8: spokefs.v1.Event.recall:type_name -> spokefs.v1.Recall
+	36, // 9: spokefs.v1.Event.turn:type_name -> spokefs.v1.Turn
+	30, // 10: spokefs.v1.Event.invalidation:type_name -> spokefs.v1.Invalidation
+	32, // 11: spokefs.v1.Event.push:type_name -> spokefs.v1.Push
+	34, // 12: spokefs.v1.AwaitRequest.locks:type_name -> spokefs.v1.Lock
+	37, // 13: spokefs.v1.AckRequest.acks:type_name -> spokefs.v1.Ack
+	16, // 14: spokefs.v1.ApplyReply.grants:type_name -> spokefs.v1.Grant
+	43, // 15: spokefs.v1.Outcomes.outcomes:type_name -> spokefs.v1.Outcome
+	40, // 16: spokefs.v1.Outcome.reply:type_name -> spokefs.v1.ApplyReply
+	49, // 17: spokefs.v1.PutFrame.blob:type_name -> spokefs.v1.Frame
+	2,  // 18: spokefs.v1.Fabric.Hello:input_type -> spokefs.v1.HelloRequest
+	4,  // 19: spokefs.v1.Fabric.Join:input_type -> spokefs.v1.JoinRequest
+	6,  // 20: spokefs.v1.Fabric.JoinHub:input_type -> spokefs.v1.JoinHubRequest
+	8,  // 21: spokefs.v1.Fabric.Certify:input_type -> spokefs.v1.CertifyRequest
+	10, // 22: spokefs.v1.Fabric.Site:input_type -> spokefs.v1.SiteRequest
+	12, // 23: spokefs.v1.Fabric.Connect:input_type -> spokefs.v1.ConnectRequest
+	14, // 24: spokefs.v1.Fabric.Resume:input_type -> spokefs.v1.ResumeRequest
+	18, // 25: spokefs.v1.Fabric.Renew:input_type -> spokefs.v1.RenewRequest
+	19, // 26: spokefs.v1.Fabric.Acquire:input_type -> spokefs.v1.AcquireRequest
+	21, // 27: spokefs.v1.Fabric.Lookup:input_type -> spokefs.v1.LookupRequest
+	23, // 28: spokefs.v1.Fabric.List:input_type -> spokefs.v1.ListRequest
+	25, // 29: spokefs.v1.Fabric.Peek:input_type -> spokefs.v1.PeekRequest
+	27, // 30: spokefs.v1.Fabric.Release:input_type -> spokefs.v1.ReleaseRequest
+	28, // 31: spokefs.v1.Fabric.Events:input_type -> spokefs.v1.EventsRequest
+	38, // 32: spokefs.v1.Fabric.Ack:input_type -> spokefs.v1.AckRequest
+	39, // 33: spokefs.v1.Fabric.Apply:input_type -> spokefs.v1.ApplyRequest
+	41, // 34: spokefs.v1.Fabric.Pipeline:input_type -> spokefs.v1.Commands
+	35, // 35: spokefs.v1.Fabric.Await:input_type -> spokefs.v1.AwaitRequest
+	44, // 36: spokefs.v1.Fabric.StatFS:input_type -> spokefs.v1.StatFSRequest
+	46, // 37: spokefs.v1.Fabric.Close:input_type -> spokefs.v1.CloseRequest
+	47, // 38: spokefs.v1.Chunks.Fetch:input_type -> spokefs.v1.FetchRequest
+	48, // 39: spokefs.v1.Chunks.FetchRange:input_type -> spokefs.v1.FetchRangeRequest
+	50, // 40: spokefs.v1.Chunks.Put:input_type -> spokefs.v1.PutFrame
+	51, // 41: spokefs.v1.Chunks.Missing:input_type -> spokefs.v1.MissingRequest
+	3,  // 42: spokefs.v1.Fabric.Hello:output_type -> spokefs.v1.HelloReply
+	5,  // 43: spokefs.v1.Fabric.Join:output_type -> spokefs.v1.JoinReply
+	7,  // 44: spokefs.v1.Fabric.JoinHub:output_type -> spokefs.v1.JoinHubReply
+	9,  // 45: spokefs.v1.Fabric.Certify:output_type -> spokefs.v1.CertifyReply
+	11, // 46: spokefs.v1.Fabric.Site:output_type -> spokefs.v1.SiteReply
+	13, // 47: spokefs.v1.Fabric.Connect:output_type -> spokefs.v1.ConnectReply
+	1,  // 48: spokefs.v1.Fabric.Resume:output_type -> spokefs.v1.Empty
+	15, // 49: spokefs.v1.Fabric.Renew:output_type -> spokefs.v1.Lease
+	20, // 50: spokefs.v1.Fabric.Acquire:output_type -> spokefs.v1.AcquireReply
+	22, // 51: spokefs.v1.Fabric.Lookup:output_type -> spokefs.v1.LookupReply
+	24, // 52: spokefs.v1.Fabric.List:output_type -> spokefs.v1.ListReply
+	26, // 53: spokefs.v1.Fabric.Peek:output_type -> spokefs.v1.PeekReply
+	1,  // 54: spokefs.v1.Fabric.Release:output_type -> spokefs.v1.Empty
+	33, // 55: spokefs.v1.Fabric.Events:output_type -> spokefs.v1.Event
+	1,  // 56: spokefs.v1.Fabric.Ack:output_type -> spokefs.v1.Empty
+	40, // 57: spokefs.v1.Fabric.Apply:output_type -> spokefs.v1.ApplyReply
+	42, // 58: spokefs.v1.Fabric.Pipeline:output_type -> spokefs.v1.Outcomes
+	1,  // 59: spokefs.v1.Fabric.Await:output_type -> spokefs.v1.Empty
+	45, // 60: spokefs.v1.Fabric.StatFS:output_type -> spokefs.v1.StatFSReply
+	1,  // 61: spokefs.v1.Fabric.Close:output_type -> spokefs.v1.Empty
+	49, // 62: spokefs.v1.Chunks.Fetch:output_type -> spokefs.v1.Frame
+	49, // 63: spokefs.v1.Chunks.FetchRange:output_type -> spokefs.v1.Frame
+	1,  // 64: spokefs.v1.Chunks.Put:output_type -> spokefs.v1.Empty
+	52, // 65: spokefs.v1.Chunks.Missing:output_type -> spokefs.v1.MissingReply
+	42, // [42:66] is the sub-list for method output_type
+	18, // [18:42] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_spokefs_v1_fabric_proto_init() }

@@ -1,0 +1,82 @@
+package node
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/system"
+)
+
+// Hub nodes and a spoke are upgraded one by one. They work together all along, and the level waits for the last.
+func TestRollingUpgrade(t *testing.T) {
+	t.Parallel()
+	old, now := fabric.Versions{Min: 1, Max: 2}, fabric.Versions{Min: 2, Max: 3}
+	dir := t.TempDir()
+	hubs := []*hubNode{hubWithMain(t, dir)}
+	h, s := hubs[0], hubs[0].west(t)
+	for i := 2; i <= 3; i++ {
+		token, err := h.HubToken(t.Context(), time.Hour)
+		must(t, err)
+		hubs = append(hubs, startNode(t, dir, i, token))
+	}
+	voteThree(t, hubs)
+	last := hubs[2]
+	hubAt := func(v fabric.Versions) {
+		last.stop()
+		last.cfg.Hub.speaks = v
+		last.start(t)
+		eventually(t, "the node announces itself", func() bool { _, self, _ := last.hub.members(); return self.Speaks == v })
+	}
+	spokeAt := func(v fabric.Versions) {
+		s.stop()
+		s.cfg.Spoke.speaks = v
+		s.start(t)
+		write(t, s.root(t), fabric.RootIno, v.String(), []byte("x"))
+		expect(t, last.root(t), v.String(), "x")
+	}
+	limited := system.Grant{Namespace: "main", Protocols: []string{"nfs"}}
+	waitsFor := func(node string) {
+		err := h.SetGrant(t.Context(), admin.Grant{Spoke: "west", Grant: limited})
+		if !errors.Is(err, fabric.Unsupported) || !strings.Contains(err.Error(), node) {
+			t.Fatalf("while %s is old: %v", node, err)
+		}
+		if g, _, _ := h.hub.grantOf("west", "main"); g.Protocols != nil || h.hub.level() != 2 {
+			t.Fatalf("level %d, %+v", h.hub.level(), g)
+		}
+	}
+	hubAt(old)
+	spokeAt(old)
+	waitsFor("west/")
+	spokeAt(now)
+	waitsFor("hub-3")
+	hubAt(now)
+	h.grant(t, limited)
+	for _, n := range append(hubs, s) {
+		eventually(t, "status shows the level", func() bool { st, _ := n.Status(t.Context()); return st.Level == 3 })
+	}
+	s.stop()
+	last.stop()
+	last.cfg.Hub.speaks = old
+	last.start(t)
+	if err := <-last.hub.Failed(); !errors.Is(err, fabric.Unsupported) {
+		t.Errorf("the old program again: %v", err)
+	}
+}
+
+func TestVersionsThatDoNotFit(t *testing.T) {
+	h := hubWithMain(t, t.TempDir())
+	s := h.west(t)
+	s.cfg.Spoke.speaks = fabric.Versions{Min: 4, Max: 5}
+	s.refused(t, "speaks versions 4 to 5 and the hub versions 2 to 3")
+	s.cfg.Spoke.speaks = fabric.Versions{Min: 3, Max: 4}
+	s.refused(t, "spokefs hub raise")
+	must(t, h.Raise(t.Context()))
+	s.start(t)
+	s.stop()
+	s.cfg.Spoke.speaks = fabric.Versions{Min: 1, Max: 2}
+	s.refused(t, "upgrade the node")
+}
