@@ -111,3 +111,10 @@ func CodeOf(err error) Code {
 	}
 	return Internal
 }
+
+// OpID names a command whose outcome a node could not learn; the hub can tell it (A35). It is the cause of the
+// error that the caller gets, where errors.As finds it.
+type OpID string
+
+// Error makes an OpID a cause.
+func (id OpID) Error() string { return "operation " + string(id) }

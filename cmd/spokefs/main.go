@@ -33,6 +33,7 @@ type cli struct {
 	History   historyCmd   `cmd:"" help:"List the versions that snapshots have of a file."`
 	Quota     quotaCmd     `cmd:"" help:"Limit namespaces and directories."`
 	Revoke    revokeCmd    `cmd:"" help:"Release files that are held for a spoke that is cut off."`
+	Outcome   outcomeCmd   `cmd:"" help:"At the hub: tell what became of a change whose outcome was unknown."`
 	Fsck      fsckCmd      `cmd:"" help:"Check the hub's metadata and its packs' index; prints each finding."`
 	GC        gcCmd        `cmd:"" name:"gc" help:"Explain every byte in the bucket, and collect garbage."`
 	Scrub     scrubCmd     `cmd:"" help:"Read and verify all packs of a namespace now, and heal the bad ones."`

@@ -19,6 +19,7 @@ type Link struct {
 	beside
 	rtt     time.Duration
 	severed atomic.Bool
+	denied  atomic.Bool
 }
 
 // Far starts a Volatile spoke behind a Link.
@@ -36,10 +37,16 @@ func (l *Link) Sever() { l.severed.Store(true) }
 // Heal ends that.
 func (l *Link) Heal() { l.severed.Store(false) }
 
+// Deny says whether Denied takes the place of all messages, as when a grant is withdrawn.
+func (l *Link) Deny(on bool) { l.denied.Store(on) }
+
 // cross takes one message over the link.
 func (l *Link) cross() error {
 	if time.Sleep(l.rtt / 2); l.severed.Load() {
 		return fabric.Unavailable
+	}
+	if l.denied.Load() {
+		return fabric.Denied
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/system"
 )
 
@@ -191,3 +192,9 @@ func (c *Client) MakeDir(ctx context.Context, portal, path string) error {
 
 // Raise implements Node.
 func (c *Client) Raise(ctx context.Context) error { return c.post(ctx, "/v1/raise", struct{}{}, nil) }
+
+// Outcome implements Node.
+func (c *Client) Outcome(ctx context.Context, id fabric.OpID) (o namespace.Outcome, err error) {
+	err = c.post(ctx, "/v1/outcome", id, into(&o))
+	return o, err
+}

@@ -51,6 +51,7 @@ func Handler(n Node) http.Handler {
 	post(mux, "/v1/spokes/revoke", func(ctx context.Context, name *string) (any, error) { return nil, n.Revoke(ctx, *name) })
 	post(mux, "/v1/spokes/grant", func(ctx context.Context, g *Grant) (any, error) { return nil, n.SetGrant(ctx, *g) })
 	post(mux, "/v1/raise", func(ctx context.Context, _ *struct{}) (any, error) { return nil, n.Raise(ctx) })
+	post(mux, "/v1/outcome", func(ctx context.Context, id *fabric.OpID) (any, error) { return n.Outcome(ctx, *id) })
 	post(mux, "/v1/keys", func(ctx context.Context, k *system.Key) (any, error) { return nil, n.SetKey(ctx, *k) })
 	post(mux, "/v1/keys/remove", func(ctx context.Context, access *string) (any, error) { return nil, n.RemoveKey(ctx, *access) })
 	post(mux, "/v1/mounts", func(ctx context.Context, m *Mount) (any, error) { return nil, n.Mount(ctx, *m) })

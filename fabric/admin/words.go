@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/system"
 )
 
@@ -158,6 +159,8 @@ type Node interface {
 	RemoveMember(ctx context.Context, name string) error
 	// Raise lets the hub work at this node's highest version. Unsupported names a node that does not speak it.
 	Raise(ctx context.Context) error
+	// Outcome tells what became of a change whose caller was told that this is unknown.
+	Outcome(ctx context.Context, id fabric.OpID) (namespace.Outcome, error)
 	// AcceptLoss lets all sites use held files as they were last published; NotExist if l names none.
 	AcceptLoss(ctx context.Context, l Loss) (released []Held, err error)
 	// Fsck gives, per namespace, the repairs that it made and the problems that are left.

@@ -50,6 +50,8 @@ const (
 	keySnapshot byte = 'S' // -> shelf; number -> snapshot
 	keyKept     byte = 'U' // record's key, snapshot -> its value then
 	keyKeptBy   byte = 'V' // snapshot, record's key
+	keyEnded    byte = 'X' // -> first and next number; number -> when which epoch ended
+	keyEpitaph  byte = 'Y' // session, epoch -> codes of its last commands
 	keyLimits   byte = 'Z' // spoke -> Allowance
 )
 

@@ -37,8 +37,7 @@ func (m *machine) openSession(o *OpenSession) OpResult {
 }
 
 // reopen fences an epoch of a session, which goes on under the next one. The files that the dead
-// process had open are open no more; nobody will ask for the results of its commands, since that
-// takes its epoch.
+// process had open are open no more; of the results of its commands an epitaph is left.
 func (m *machine) reopen(o *Reopen) OpResult {
 	s, ok := GetSession(m.v, o.ID)
 	switch {
@@ -49,6 +48,7 @@ func (m *machine) reopen(o *Reopen) OpResult {
 	}
 	m.endHolds(o.ID)
 	m.dropLocks(o.ID) // those who had them are gone with the process
+	m.bury(&s)
 	m.endRecords(o.ID, keySlot, keyResult, keyInterest)
 	for _, ino := range OwnedBy(m.v, o.ID) {
 		m.interest(o.ID, ino)
@@ -80,6 +80,7 @@ func (m *machine) endSession(id fabric.SessionID, epoch uint64) OpResult {
 	m.endHolds(id)
 	m.forgive(id)
 	m.dropLocks(id)
+	m.bury(&s)
 	m.endRecords(id, keyPin, keySlot, keyResult, keyInterest, keySession)
 	return OpResult{}
 }

@@ -2,6 +2,7 @@ package spoke
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
@@ -112,14 +113,28 @@ func (s *Spoke) send(ss *session, slot uint16, ops []namespace.Op) ([]namespace.
 	return res.Ops, nil
 }
 
-// outcome repeats a command until its verdict is known.
+// outcome is repeat, with the command's id in an error that leaves open whether it was carried out (A35). Fenced
+// is one: it may be the answer to a repetition.
 func (s *Spoke) outcome(ss *session, c namespace.Command) (namespace.Result, error) {
+	res, err := s.repeat(ss, c)
+	if code := fabric.CodeOf(err); code == fabric.Unknown || code == fabric.Fenced {
+		id := namespace.NameOf(s.info.Name, &c)
+		s.deps.Slog.Warn("the outcome of a change is unknown: 'spokefs outcome' at the hub tells it",
+			"op", string(id), "inodes", namespace.Subjects(c.Ops[0]), "names", fmt.Sprint(names(c.Ops[0])), "err", err)
+		err = &fabric.Error{Op: "change", Code: code, Err: id}
+	}
+	return res, err
+}
+
+// repeat sends a command until its verdict is known. Denied is none: the grant may have been withdrawn between
+// two attempts.
+func (s *Spoke) repeat(ss *session, c namespace.Command) (namespace.Result, error) {
 	pause := retryPause
 	for {
 		grants, res, err := ss.link.Hub.Apply(ss.ctx, c)
 		switch code := fabric.CodeOf(err); {
 		case err == nil:
-		case code == fabric.Unavailable, code == fabric.Unknown:
+		case code == fabric.Unavailable, code == fabric.Unknown, code == fabric.Denied:
 			if !backoff(ss.ctx, &pause) {
 				return res, &fabric.Error{Op: "change", Code: fabric.Unknown, Err: err}
 			}

@@ -38,7 +38,7 @@ func (s *store) ListBuckets(ctx context.Context, in s3response.ListBucketsInput)
 		}
 		a, err := v.Stat(ctx, v.Root())
 		if err != nil {
-			return out, failed(err)
+			return out, failed(ctx, err)
 		}
 		out.Buckets.Bucket = append(out.Buckets.Bucket, s3response.ListAllMyBucketsEntry{Name: name, CreationDate: wall(a.Btime)})
 	}
@@ -66,13 +66,13 @@ func (s *store) CreateBucket(ctx context.Context, in *s3.CreateBucketInput, acl 
 		if errors.Is(err, fabric.Exist) {
 			return s3err.GetBucketErr(s3err.ErrBucketAlreadyOwnedByYou, name)
 		}
-		return failed(err)
+		return failed(ctx, err)
 	}
 	v, err := s.open(ctx, name)
 	if err != nil {
 		return err
 	}
-	return failed(v.asRoot().SetXattr(ctx, v.Root(), aclXattr, acl, fabric.XattrAny))
+	return failed(ctx, v.asRoot().SetXattr(ctx, v.Root(), aclXattr, acl, fabric.XattrAny))
 }
 
 // DeleteBucket implements backend.Backend.
@@ -91,7 +91,7 @@ func (s *store) DeleteBucket(ctx context.Context, bucket string) error {
 	if len(page.objects) > 0 {
 		return s3err.GetBucketErr(s3err.ErrBucketNotEmpty, bucket)
 	}
-	return failed(s.buckets.DeleteBucket(ctx, strings.Clone(bucket)))
+	return failed(ctx, s.buckets.DeleteBucket(ctx, strings.Clone(bucket)))
 }
 
 // rootValue reads an attribute of a bucket's root; nil if it has none.
@@ -105,11 +105,11 @@ func (s *store) rootValue(ctx context.Context, bucket, name string) ([]byte, err
 		return nil, nil
 	}
 	if err != nil {
-		return nil, failed(err)
+		return nil, failed(ctx, err)
 	}
 	p := make([]byte, n)
 	n, err = v.Xattr(ctx, v.Root(), name, p)
-	return p[:n], failed(err)
+	return p[:n], failed(ctx, err)
 }
 
 // GetBucketAcl implements backend.Backend. The gateway asks for it with every request.
@@ -123,7 +123,7 @@ func (s *store) PutBucketAcl(ctx context.Context, bucket string, data []byte) er
 	if err != nil {
 		return err
 	}
-	return failed(v.SetXattr(ctx, v.Root(), aclXattr, data, fabric.XattrAny))
+	return failed(ctx, v.SetXattr(ctx, v.Root(), aclXattr, data, fabric.XattrAny))
 }
 
 // What follows is not kept by spokefs: there is none, which is what each of these says.
@@ -196,7 +196,7 @@ func (s *store) PutBucketTagging(ctx context.Context, bucket string, tags map[st
 		return v.save(ctx, v.Root(), tagsXattr, tags)
 	}
 	if err := v.RemoveXattr(ctx, v.Root(), tagsXattr); err != nil && !errors.Is(err, fabric.NoXattr) {
-		return failed(err)
+		return failed(ctx, err)
 	}
 	return nil
 }

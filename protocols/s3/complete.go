@@ -133,11 +133,11 @@ func composeSum(c content, parts []part) (string, error) {
 	if c.Kind == types.ChecksumTypeComposite {
 		r, err := utils.NewCompositeChecksumReader(utils.HashType(c.By))
 		if err != nil {
-			return "", failed(err)
+			return "", toS3(err)
 		}
 		for _, p := range parts {
 			if err := r.Process(p.content.Sum); err != nil {
-				return "", failed(err)
+				return "", toS3(err)
 			}
 		}
 		return fmt.Sprintf("%s-%d", r.Sum(), len(parts)), nil
@@ -168,7 +168,7 @@ func (v *view) join(ctx context.Context, p path, u *upload, parts []part, c cont
 	}
 	a, _, err := v.Make(ctx, dir, "", fabric.NodeSpec{Type: fabric.TypeFile, Mode: 0o644})
 	if err != nil {
-		return failed(err)
+		return failed(ctx, err)
 	}
 	pieces := make([]fabric.Part, len(parts))
 	for i, p := range parts {
@@ -177,7 +177,7 @@ func (v *view) join(ctx context.Context, p path, u *upload, parts []part, c cont
 	// The parts are the gateway's, so it is the gateway that reads them.
 	if _, err := v.asRoot().Clone(ctx, a.Ino, pieces); err != nil {
 		v.discard(ctx, a.Ino)
-		return failed(err)
+		return failed(ctx, err)
 	}
 	return v.publish(ctx, a.Ino, dir, name, u.head.Meta, c, cond)
 }

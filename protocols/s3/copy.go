@@ -66,7 +66,7 @@ func (s *store) CopyObject(ctx context.Context, in s3response.CopyObjectInput) (
 	}
 	now, err := to.Stat(ctx, ino)
 	if err != nil {
-		return none, failed(err)
+		return none, failed(ctx, err)
 	}
 	mtime := wall(now.Mtime)
 	sum := c.checksum()
@@ -102,7 +102,7 @@ func (v *view) copyDir(ctx context.Context, p path, m meta) (s3response.CopyObje
 		return s3response.CopyObjectOutput{}, err
 	}
 	if err := v.SetXattr(ctx, dir, dirXattr, []byte(markKey), fabric.XattrAny); err != nil {
-		return s3response.CopyObjectOutput{}, failed(err)
+		return s3response.CopyObjectOutput{}, failed(ctx, err)
 	}
 	etag := emptyETag
 	return s3response.CopyObjectOutput{CopyObjectResult: &s3response.CopyObjectResult{ETag: &etag}}, v.save(ctx, dir, metaXattr, m)
@@ -118,17 +118,17 @@ func (v *view) clone(ctx context.Context, dir fabric.Ino, from *view, o *object)
 	if from.portal.ID() == v.portal.ID() && o.content.Sum != "" {
 		a, _, err := v.Make(ctx, dir, "", fabric.NodeSpec{Type: fabric.TypeFile, Mode: 0o644})
 		if err != nil {
-			return 0, content{}, failed(err)
+			return 0, content{}, failed(ctx, err)
 		}
 		part := fabric.Part{Ino: o.attr.Ino, Len: -1, Cond: fabric.Cond{Ino: o.attr.Ino, Iver: o.attr.Iver}}
 		if _, err = v.Clone(ctx, a.Ino, []fabric.Part{part}); err != nil {
 			v.discard(ctx, a.Ino)
 		}
-		return a.Ino, o.content, failed(err)
+		return a.Ino, o.content, failed(ctx, err)
 	}
 	f, err := from.Open(ctx, o.attr.Ino, fabric.OpenRead|fabric.OpenFixed)
 	if err != nil {
-		return 0, content{}, failed(err)
+		return 0, content{}, failed(ctx, err)
 	}
 	body := newBody(f, 0, o.attr.Size)
 	defer body.Close()

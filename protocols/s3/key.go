@@ -66,7 +66,7 @@ func (v *view) find(ctx context.Context, key string) (path, fabric.Attr, error) 
 	}
 	attrs, err := v.Walk(ctx, v.Root(), p.segments)
 	if err != nil {
-		return p, fabric.Attr{}, failed(err)
+		return p, fabric.Attr{}, failed(ctx, err)
 	}
 	a := attrs[len(attrs)-1]
 	if (a.Type == fabric.TypeDir) != p.dir || (a.Type != fabric.TypeDir && a.Type != fabric.TypeFile) {
@@ -94,7 +94,7 @@ func (v *view) dirs(ctx context.Context, names []string) (fabric.Ino, error) {
 		if errors.Is(err, fabric.NotDir) {
 			return 0, s3err.GetAPIError(s3err.ErrObjectParentIsFile)
 		}
-		return 0, failed(err)
+		return 0, failed(ctx, err)
 	}
 	dir := v.Root()
 	if len(attrs) > 0 {
@@ -123,15 +123,15 @@ func (v *view) mkdir(ctx context.Context, dir fabric.Ino, name, mark string) (fa
 			return 0, s3err.GetAPIError(s3err.ErrObjectParentIsFile)
 		}
 		if err != nil {
-			return 0, failed(err)
+			return 0, failed(ctx, err)
 		}
 		return a.Ino, nil
 	}
 	if err != nil {
-		return 0, failed(err)
+		return 0, failed(ctx, err)
 	}
 	if err := v.SetXattr(ctx, a.Ino, dirXattr, []byte(mark), fabric.XattrAny); err != nil {
-		return 0, failed(err)
+		return 0, failed(ctx, err)
 	}
 	return a.Ino, nil
 }

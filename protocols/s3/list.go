@@ -54,7 +54,7 @@ func (v *view) list(ctx context.Context, l listing) (page, error) {
 	}
 	err := w.dir(ctx, v.Root(), "")
 	if err != nil && !errors.Is(err, errPageFull) {
-		return w.page, failed(err)
+		return w.page, failed(ctx, err)
 	}
 	return w.page, nil
 }
@@ -252,7 +252,7 @@ func (v *view) entry(ctx context.Context, i *item, out *s3response.Object) error
 	if a.Type == fabric.TypeNone { // a listing need not bring attributes
 		var err error
 		if a, err = v.Stat(ctx, a.Ino); err != nil {
-			return failed(err)
+			return failed(ctx, err)
 		}
 	}
 	c, err := v.describe(ctx, &a)

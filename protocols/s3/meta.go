@@ -57,7 +57,7 @@ func (v *view) load(ctx context.Context, ino fabric.Ino, name string, out any) (
 	case errors.Is(err, fabric.NoXattr), errors.Is(err, fabric.Unsupported):
 		return false, nil
 	case err != nil:
-		return false, failed(err)
+		return false, failed(ctx, err)
 	}
 	return json.Unmarshal(p[:n], out) == nil, nil
 }
@@ -66,9 +66,9 @@ func (v *view) load(ctx context.Context, ino fabric.Ino, name string, out any) (
 func (v *view) save(ctx context.Context, ino fabric.Ino, name string, in any) error {
 	p, err := json.Marshal(in)
 	if err != nil {
-		return failed(&fabric.Error{Op: "encode metadata", Ino: ino, Code: fabric.Internal, Err: err})
+		return failed(ctx, &fabric.Error{Op: "encode metadata", Ino: ino, Code: fabric.Internal, Err: err})
 	}
-	return failed(v.SetXattr(ctx, ino, name, p, fabric.XattrAny))
+	return failed(ctx, v.SetXattr(ctx, ino, name, p, fabric.XattrAny))
 }
 
 // describe gives the content of a file: what was stored with it, or a tag made from its version.

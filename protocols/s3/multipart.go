@@ -62,7 +62,7 @@ func (v *view) uploads(ctx context.Context) (fabric.Ino, error) {
 			}
 		}
 		if err != nil {
-			return 0, failed(err)
+			return 0, failed(ctx, err)
 		}
 		dir = a.Ino
 	}
@@ -84,7 +84,7 @@ func (v *view) upload(ctx context.Context, key, id string) (upload, error) {
 		if errors.Is(err, fabric.NotExist) {
 			return u, s3err.GetNoSuchUploadErr(id)
 		}
-		return u, failed(err)
+		return u, failed(ctx, err)
 	}
 	u.dir = u.attr.Ino
 	ok, err := root.load(ctx, u.dir, uploadXattr, &u.head)
@@ -129,7 +129,7 @@ func (s *store) CreateMultipartUpload(ctx context.Context, in s3response.CreateM
 	root := v.asRoot()
 	a, _, err := root.Make(ctx, dir, hex.EncodeToString(id[:]), fabric.NodeSpec{Type: fabric.TypeDir, Mode: 0o700})
 	if err != nil {
-		return out, failed(err)
+		return out, failed(ctx, err)
 	}
 	out.Bucket, out.Key, out.UploadId = str(in.Bucket), str(in.Key), hex.EncodeToString(id[:])
 	return out, root.save(ctx, a.Ino, uploadXattr, head)
@@ -213,7 +213,7 @@ func (s *store) UploadPartCopy(ctx context.Context, in *s3.UploadPartCopyInput) 
 	}
 	f, err := from.Open(ctx, o.attr.Ino, fabric.OpenRead|fabric.OpenFixed)
 	if err != nil {
-		return out, failed(err)
+		return out, failed(ctx, err)
 	}
 	b := newBody(f, off, size)
 	defer b.Close()
@@ -232,7 +232,7 @@ func (s *store) UploadPartCopy(ctx context.Context, in *s3.UploadPartCopyInput) 
 		ETag: &c.ETag, LastModified: wall(a.Mtime),
 		ChecksumCRC32: sum.CRC32, ChecksumCRC32C: sum.CRC32C, ChecksumCRC64NVME: sum.CRC64NVME,
 		ChecksumSHA1: sum.SHA1, ChecksumSHA256: sum.SHA256,
-	}, failed(err)
+	}, failed(ctx, err)
 }
 
 // part is one stored part.
@@ -247,7 +247,7 @@ func (v *view) parts(ctx context.Context, u *upload, after int32, n int) ([]part
 	var out []part
 	for e, err := range v.ReadDir(ctx, u.dir, fabric.Pos{ByName: true, At: partName(after + 1)}) {
 		if err != nil {
-			return nil, failed(err)
+			return nil, failed(ctx, err)
 		}
 		number, err := strconv.ParseInt(e.Name, 10, 32)
 		if err != nil {
@@ -258,7 +258,7 @@ func (v *view) parts(ctx context.Context, u *upload, after int32, n int) ([]part
 		}
 		p := part{number: int32(number)}
 		if p.attr, err = v.Stat(ctx, e.Attr.Ino); err != nil {
-			return nil, failed(err)
+			return nil, failed(ctx, err)
 		}
 		if p.content, err = v.describe(ctx, &p.attr); err != nil {
 			return nil, err
@@ -324,7 +324,7 @@ func (s *store) ListMultipartUploads(ctx context.Context, in *s3.ListMultipartUp
 	var all []s3response.Upload
 	for e, err := range root.ReadDir(ctx, dir, fabric.Pos{}) {
 		if err != nil {
-			return out, failed(err)
+			return out, failed(ctx, err)
 		}
 		var head uploadHead
 		if ok, err := root.load(ctx, e.Attr.Ino, uploadXattr, &head); err != nil || !ok {
@@ -380,10 +380,10 @@ func (v *view) drop(ctx context.Context, u *upload) error {
 	for range 8 {
 		for e, err := range v.ReadDir(ctx, u.dir, fabric.Pos{}) {
 			if err != nil {
-				return failed(err)
+				return failed(ctx, err)
 			}
 			if _, err := v.Remove(ctx, u.dir, e.Name, fabric.RemoveFile, fabric.Cond{}); err != nil && !errors.Is(err, fabric.NotExist) {
-				return failed(err)
+				return failed(ctx, err)
 			}
 		}
 		_, err = v.Remove(ctx, dir, u.id, fabric.RemoveDir, fabric.Cond{})
@@ -394,5 +394,5 @@ func (v *view) drop(ctx context.Context, u *upload) error {
 	if errors.Is(err, fabric.NotExist) {
 		return nil
 	}
-	return failed(err)
+	return failed(ctx, err)
 }

@@ -162,7 +162,7 @@ func (s *store) GetObject(ctx context.Context, in *s3.GetObjectInput) (*s3.GetOb
 	}
 	f, err := v.Open(ctx, a.Ino, fabric.OpenRead|fabric.OpenFixed)
 	if err != nil {
-		return nil, failed(err)
+		return nil, failed(ctx, err)
 	}
 	now, err := f.Stat(ctx)
 	if err == nil && now.Size != a.Size {
@@ -170,7 +170,7 @@ func (s *store) GetObject(ctx context.Context, in *s3.GetObjectInput) (*s3.GetOb
 	}
 	if err != nil {
 		f.Close(ctx)
-		return nil, failed(err)
+		return nil, failed(ctx, err)
 	}
 	var off int64
 	if out.ContentRange != nil {
@@ -276,7 +276,7 @@ func (s *store) DeleteObject(ctx context.Context, in *s3.DeleteObjectInput) (*s3
 	if len(dirs) > 0 {
 		attrs, err := v.Walk(ctx, v.Root(), dirs)
 		if err != nil {
-			return nil, failed(err)
+			return nil, failed(ctx, err)
 		}
 		parent = attrs[len(attrs)-1].Ino
 	}
@@ -284,10 +284,10 @@ func (s *store) DeleteObject(ctx context.Context, in *s3.DeleteObjectInput) (*s3
 	switch {
 	case p.dir && errors.Is(err, fabric.NotEmpty):
 		// The key goes; the directory stays for what is below it.
-		return &s3.DeleteObjectOutput{}, failed(v.SetXattr(ctx, a.Ino, dirXattr, []byte(markImplicit), fabric.XattrAny))
+		return &s3.DeleteObjectOutput{}, failed(ctx, v.SetXattr(ctx, a.Ino, dirXattr, []byte(markImplicit), fabric.XattrAny))
 	case errors.Is(err, fabric.NotExist):
 	case err != nil:
-		return nil, failed(err)
+		return nil, failed(ctx, err)
 	}
 	v.prune(ctx, dirs)
 	return &s3.DeleteObjectOutput{}, nil

@@ -82,7 +82,7 @@ func (v *view) putDir(ctx context.Context, p path, m meta, in s3response.PutObje
 		return none, err
 	}
 	if err := v.SetXattr(ctx, dir, dirXattr, []byte(markKey), fabric.XattrAny); err != nil {
-		return none, failed(err)
+		return none, failed(ctx, err)
 	}
 	return s3response.PutObjectOutput{ETag: emptyETag}, v.save(ctx, dir, metaXattr, m)
 }
@@ -95,7 +95,7 @@ func (v *view) condition(ctx context.Context, p path, ifMatch, ifNoneMatch *stri
 	attrs, err := v.Walk(ctx, v.Root(), p.segments)
 	exists := err == nil
 	if err != nil && !errors.Is(err, fabric.NotExist) {
-		return fabric.Cond{}, failed(err)
+		return fabric.Cond{}, failed(ctx, err)
 	}
 	var etag string
 	var a fabric.Attr
@@ -165,18 +165,18 @@ func (v *view) receive(ctx context.Context, dir fabric.Ino, r io.Reader, want su
 	var c content
 	a, _, err := v.Make(ctx, dir, "", fabric.NodeSpec{Type: fabric.TypeFile, Mode: 0o644})
 	if err != nil {
-		return 0, 0, c, failed(err)
+		return 0, 0, c, failed(ctx, err)
 	}
 	f, err := v.Open(ctx, a.Ino, fabric.OpenWrite|fabric.OpenOwner)
 	if err != nil {
 		v.discard(ctx, a.Ino)
-		return 0, 0, c, failed(err)
+		return 0, 0, c, failed(ctx, err)
 	}
 	size, c, err := fill(ctx, f, r, want)
 	if err == nil {
-		err = failed(f.Sync(ctx))
+		err = failed(ctx, f.Sync(ctx))
 	}
-	if e := failed(f.Close(context.WithoutCancel(ctx))); err == nil {
+	if e := failed(ctx, f.Close(context.WithoutCancel(ctx))); err == nil {
 		err = e
 	}
 	if err != nil {
@@ -212,7 +212,7 @@ func fill(ctx context.Context, f fabric.File, r io.Reader, want sum) (int64, con
 		n, err := fillBuffer(body, *buf)
 		if n > 0 {
 			if _, _, werr := f.WriteAt(ctx, (*buf)[:n], size); werr != nil {
-				return size, content{}, failed(werr)
+				return size, content{}, failed(ctx, werr)
 			}
 			size += int64(n)
 		}
@@ -273,5 +273,5 @@ func (v *view) bind(ctx context.Context, ino, dir fabric.Ino, name string, m met
 	if errors.Is(err, fabric.Precondition) && cond.Absent {
 		return s3err.GetPreconditionFailedErr(s3err.ConditionIfNoneMatch)
 	}
-	return failed(err)
+	return failed(ctx, err)
 }

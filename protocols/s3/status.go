@@ -1,9 +1,11 @@
 package s3
 
 import (
+	"context"
 	"errors"
 	"net/http"
 
+	"github.com/valyala/fasthttp"
 	"github.com/versity/versitygw/s3err"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -46,11 +48,23 @@ var statuses = map[fabric.Code]s3err.ErrorCode{
 var errHeld = s3err.APIError{Code: "FileHeld", HTTPStatusCode: http.StatusConflict,
 	Description: "The newest version of the object is at a site that cannot be reached."}
 
-// failed turns an error of the FS into one of S3. One that is S3's already stays.
-func failed(err error) error {
+// opHeader has the id of a change whose outcome is unknown (A35).
+const opHeader = "x-spokefs-op-id"
+
+// failed is toS3 for the request that ctx is, whose answer gets that header.
+func failed(ctx context.Context, err error) error {
 	if err == nil {
 		return nil
 	}
+	var id fabric.OpID
+	if request, ok := ctx.(*fasthttp.RequestCtx); ok && errors.As(err, &id) {
+		request.Response.Header.Set(opHeader, string(id))
+	}
+	return toS3(err)
+}
+
+// toS3 turns an error of the FS into one of S3. One that is S3's already stays.
+func toS3(err error) error {
 	var mine s3err.S3Error
 	if errors.As(err, &mine) {
 		return err

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/valyala/fasthttp"
+
 	"github.com/spokefs/spokefs/fabric"
 )
 
@@ -32,3 +34,11 @@ func TestACutBodyIsNoEnd(t *testing.T) {
 type failing struct{}
 
 func (failing) Read([]byte) (int, error) { return 0, io.ErrUnexpectedEOF }
+
+func TestUnknownOutcomeHasItsID(t *testing.T) {
+	var request fasthttp.RequestCtx
+	err := failed(&request, &fabric.Error{Op: "change", Code: fabric.Unknown, Err: fabric.OpID("an id")})
+	if got := request.Response.Header.Peek("x-spokefs-op-id"); err == nil || string(got) != "an id" {
+		t.Errorf("%q, %v", got, err)
+	}
+}

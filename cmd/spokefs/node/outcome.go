@@ -1,0 +1,23 @@
+package node
+
+import (
+	"context"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/namespace"
+)
+
+// Outcome implements admin.Node.
+func (p *Process) Outcome(ctx context.Context, id fabric.OpID) (namespace.Outcome, error) {
+	name, from, err := namespace.ParseOpID(id)
+	if err != nil {
+		return namespace.Outcome{}, err
+	}
+	s, err := p.served(ctx, "outcome", name)
+	if err != nil {
+		return namespace.Outcome{}, err
+	}
+	v, done := s.group.state.View()
+	defer done()
+	return namespace.OutcomeOf(v, from), nil
+}
