@@ -173,6 +173,7 @@ func (r *Remote) refresh(ctx context.Context) error {
 	if err := json.Unmarshal(p, &doc); err != nil || doc.Version != 1 {
 		return fmt.Errorf("the hub's list of portals is not one of version 1: %w", errors.Join(err, fabric.Unsupported))
 	}
+	r.limit(doc.Grants) // now too: a new namespace may take long to attach, or fail
 	for _, g := range doc.Grants {
 		if err := r.Attach(ctx, g.Namespace); err != nil {
 			return err
