@@ -37,7 +37,10 @@ func TestLimitsRefuseEarly(t *testing.T) {
 		if _, _, err := root.Make(t.Context(), dir, "g", fabric.NodeSpec{Type: fabric.TypeFile}); !errors.Is(err, fabric.Denied) {
 			t.Errorf("root makes a file: %v", err)
 		}
+		lock := fabric.Lock{Owner: 1}
+		a.must(a.fs().Lock(t.Context(), f.Ino(), lock))
 		a.Limit(staff, true)
+		a.must(a.fs().Unlock(t.Context(), f.Ino(), lock))
 		if _, _, err := f.Append(t.Context(), []byte("y")); !errors.Is(err, fabric.ReadOnly) {
 			t.Errorf("a write to an open file: %v", err)
 		}

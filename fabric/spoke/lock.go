@@ -9,6 +9,9 @@ import (
 
 // TryLock implements fabric.FS.
 func (v *view) TryLock(ctx context.Context, ino fabric.Ino, l fabric.Lock) error {
+	if err := v.writes(); err != nil {
+		return err
+	}
 	through, _ := l.File.(*handle)
 	return v.locking(ctx, ino, l, func(o *owner, l fabric.Lock) (undo []namespace.Op, err error) {
 		res, err := v.s.change(v.s.ctx, &namespace.Lock{Ino: ino, Lock: l})
@@ -123,9 +126,6 @@ func (s *Spoke) ours(h *namespace.Held) bool {
 // locking runs a command about an owner's locks, one at a time. It goes on when the caller gives up:
 // what it then brings is undone before the owner's next one.
 func (v *view) locking(ctx context.Context, ino fabric.Ino, l fabric.Lock, do func(o *owner, l fabric.Lock) (undo []namespace.Op, err error)) error {
-	if err := v.writes(); err != nil {
-		return err
-	}
 	if c := l.Check(); c != fabric.OK {
 		return c
 	}
