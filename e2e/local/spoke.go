@@ -35,8 +35,16 @@ type Spoke struct {
 
 // tickets keeps a ticket in memory; it implements spoke.Tickets.
 type tickets struct {
-	mu     sync.Mutex // guards ticket
+	mu     sync.Mutex // guards what follows
 	ticket namespace.Ticket
+	fault  error
+}
+
+// FailTickets makes the saving of tickets fail with err; nil ends that.
+func (s *Spoke) FailTickets(err error) {
+	s.tickets.mu.Lock()
+	defer s.tickets.mu.Unlock()
+	s.tickets.fault = err
 }
 
 // Load implements spoke.Tickets.
@@ -50,8 +58,10 @@ func (t *tickets) Load() (namespace.Ticket, error) {
 func (t *tickets) Save(ticket namespace.Ticket) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.ticket = ticket
-	return nil
+	if t.fault == nil {
+		t.ticket = ticket
+	}
+	return t.fault
 }
 
 // beside joins by pointer; it implements spoke.Connector.

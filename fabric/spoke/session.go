@@ -250,8 +250,9 @@ func (s *Spoke) forgetNames() {
 	}
 }
 
-// deniedPause is the time between attempts of a node whose grant was withdrawn.
-const deniedPause = 5 * time.Second
+// refusedPause is the time between attempts of a node that cannot have a session: its grant was withdrawn, or its
+// disk has no room for the ticket.
+const refusedPause = 5 * time.Second
 
 // reborn opens a new session after the old one was lost. Chunks stay; names are asked for again;
 // what is dirty is published if nobody changed it meanwhile, else parked (A6, A27).
@@ -263,17 +264,14 @@ func (s *Spoke) reborn() {
 	s.mu.Unlock()
 	s.invalidateAll(s.ctx)
 	link, sent, err := s.connect(s.ctx, namespace.Ticket{}) // the old one is fenced, by whomever
-	for fabric.CodeOf(err) == fabric.Denied {
-		s.deps.Slog.Warn("the namespace is not granted: waiting until it is", "err", err)
-		if err = pauseFor(s.ctx, deniedPause); err == nil {
-			link, sent, err = s.connect(s.ctx, namespace.Ticket{})
-		}
-	}
-	if err != nil {
+	for err != nil {
 		if s.ctx.Err() == nil {
-			s.deps.Slog.Error("cannot open a session again", "err", err)
+			s.deps.Slog.Error("cannot open a session; trying again", "err", err)
 		}
-		return
+		if pauseFor(s.ctx, refusedPause) != nil {
+			return
+		}
+		link, sent, err = s.connect(s.ctx, link.Ticket) // that of a session that was opened and never used, if any
 	}
 	if was := s.history.Swap(link.Info.History); was != link.Info.History {
 		s.deps.Slog.Warn("the hub came out of a backup: what it does not have is parked", "was", was, "is", link.Info.History)
