@@ -1,6 +1,7 @@
 package system
 
 import (
+	"bytes"
 	"fmt"
 	"iter"
 	"slices"
@@ -126,7 +127,7 @@ func apply(v kv.View, c *Command) Result {
 	case c.RemovePortal != "":
 		return remove(v, kindPortal, c.RemovePortal)
 	case c.SetSpoke != nil:
-		return setSpoke(v, c.SetSpoke)
+		return setSpoke(v, c.SetSpoke, c.Was)
 	case c.CreateToken != nil:
 		return createToken(v, c.CreateToken, c.Wall)
 	case c.RedeemToken != nil:
@@ -201,7 +202,10 @@ func setPortal(v kv.View, p *Portal) Result {
 	return Result{}
 }
 
-func setSpoke(v kv.View, s *Spoke) Result {
+func setSpoke(v kv.View, s, was *Spoke) Result {
+	if now, ok := v.Get(key(kindSpoke, s.Name)); ok && was != nil && !bytes.Equal(now, encode(was)) && !bytes.Equal(now, encode(s)) {
+		return fail(fabric.Stale, "spoke %s was changed meanwhile: look at it, and try again", s.Name)
+	}
 	if code := checkName(s.Name); code != fabric.OK {
 		return fail(code, "a spoke's name has 3 to %d of a-z, 0-9, -", MaxName)
 	}

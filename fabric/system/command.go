@@ -15,7 +15,7 @@ const Version = 1
 // MaxCommand bounds an encoded command, in bytes.
 const MaxCommand = 64 << 10
 
-// Command is one administrative change: exactly one field but Version and Wall is set.
+// Command is one administrative change: exactly one field but Version, Wall and Was is set.
 type Command struct {
 	Version int
 	Wall    fabric.Time // the proposer's stamp; decides when tokens expire
@@ -34,6 +34,9 @@ type Command struct {
 	// Reborn forgets the hub's nodes, and which of them began what: they are gone, and this state was
 	// restored to go on without them.
 	Reborn bool `json:",omitempty"`
+
+	// Was, beside SetSpoke, is the spoke that the new one was made from. Stale: it has changed since.
+	Was *Spoke `json:",omitempty"`
 }
 
 // Redeem uses a token once.

@@ -169,6 +169,17 @@ func TestRevokedSpokeHasNoGrant(t *testing.T) {
 	}
 }
 
+func TestGrantDoesNotUndoARevocation(t *testing.T) {
+	v := seeded(t)
+	was, granted := &Spoke{Name: "south"}, &Spoke{Name: "south", Grants: []Grant{{Namespace: "data"}}}
+	want(t, do(t, v, Command{SetSpoke: was}), fabric.OK)
+	for range 2 { // the second time because the answer was lost
+		want(t, do(t, v, Command{SetSpoke: granted, Was: was}), fabric.OK)
+	}
+	want(t, do(t, v, Command{SetSpoke: &Spoke{Name: "south", Revoked: true}}), fabric.OK)
+	want(t, do(t, v, Command{SetSpoke: granted, Was: was}), fabric.Stale)
+}
+
 func TestCommandGolden(t *testing.T) {
 	got := Command{Wall: 3, CreateNamespace: data()}.Encode()
 	const file = "testdata/command-v1.golden"

@@ -21,14 +21,14 @@ func (p *Process) SetGrant(ctx context.Context, g admin.Grant) error {
 	if err != nil {
 		return err
 	}
-	had := len(s.Grants)
-	s.Grants = slices.DeleteFunc(s.Grants, func(old system.Grant) bool { return old.Namespace == g.Grant.Namespace })
+	was := s
+	s.Grants = slices.DeleteFunc(slices.Clone(s.Grants), func(old system.Grant) bool { return old.Namespace == g.Grant.Namespace })
 	if !g.Withdraw {
 		s.Grants = append(s.Grants, g.Grant)
-	} else if len(s.Grants) == had {
+	} else if len(s.Grants) == len(was.Grants) {
 		return &fabric.Error{Op: fmt.Sprintf("grant of %s for %s", g.Grant.Namespace, g.Spoke), Code: fabric.NotExist}
 	}
-	return p.set(ctx, "set grant", system.Command{SetSpoke: &s})
+	return p.set(ctx, "set grant", system.Command{SetSpoke: &s, Was: &was})
 }
 
 // keepLimits gives the grants of a token with the limits of the old ones: one more node must not lift them.

@@ -193,7 +193,7 @@ func (p *Process) Token(ctx context.Context, j admin.Join) (string, error) {
 	switch {
 	case err != nil:
 	case len(j.Grants) > 0:
-		err = p.set(ctx, "set spoke", system.Command{SetSpoke: &system.Spoke{Name: j.Spoke, Grants: keepLimits(j.Grants, s.Grants)}})
+		err = p.set(ctx, "set spoke", system.Command{SetSpoke: &system.Spoke{Name: j.Spoke, Grants: keepLimits(j.Grants, s.Grants)}, Was: &s})
 	case !known || s.Revoked:
 		err = &fabric.Error{Op: "token", Code: fabric.NotExist, Err: fmt.Errorf("spoke %s is new or revoked: name its namespaces", j.Spoke)}
 	}
