@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"runtime"
 	"runtime/debug"
 	"strings"
 	"time"
@@ -29,10 +30,17 @@ func (l logging) logger() *slog.Logger {
 // closeTime is how long a stop may take to publish what is dirty.
 const closeTime = 60 * time.Second
 
+// minProcs is the least GOMAXPROCS of a node. A goroutine that waits for the disk or for /dev/fuse keeps its
+// processor until the runtime notices, and with two of those the cores stand idle.
+const minProcs = 8
+
 // serve runs a configuration until ctx ends, and calls ready when it serves.
 func serve(ctx context.Context, cfg node.Config, log *slog.Logger, ready func(p *node.Process) error) error {
 	if cfg.Hub == nil && cfg.Spoke != nil && cfg.Spoke.Memory.Bytes > 0 {
 		debug.SetMemoryLimit(cfg.Spoke.Memory.Bytes)
+	}
+	if os.Getenv("GOMAXPROCS") == "" && runtime.GOMAXPROCS(0) < minProcs {
+		runtime.GOMAXPROCS(minProcs)
 	}
 	p, err := node.Start(ctx, cfg, version(), log)
 	if err != nil {

@@ -16,6 +16,9 @@ func invalid(what string) error {
 
 // one encodes a value behind its version.
 func one(dst []byte, put func(w *writer)) []byte {
+	if dst == nil {
+		dst = make([]byte, 0, 192) // most values fit, and need not grow step by step
+	}
 	w := writer{p: append(dst, formatVersion)}
 	put(&w)
 	return w.p

@@ -52,7 +52,7 @@ type Config struct {
 	// Ahead is how many of the next files of a listing are fetched when files are opened in its
 	// order. Default 64; negative: none.
 	Ahead int
-	// Nodes bounds the manifest nodes kept in memory. Default 4096.
+	// Nodes bounds the manifest nodes kept in memory, in bytes. Default 256 × Inodes: a small file has one of that size.
 	Nodes int
 	// IdleDeltas is how many changes by others a directory that is not used here is kept through, and one more
 	// for each Page of it. Default 8: each costs the writer a round trip to this node.
@@ -86,7 +86,7 @@ func (c Config) WithDefaults() Config {
 	set(&c.Bundle, 31<<19)
 	set(&c.Bundles, 4)
 	set(&c.Ahead, 64)
-	set(&c.Nodes, 4096)
+	set(&c.Nodes, 256*c.Inodes)
 	set(&c.IdleDeltas, 8)
 	set(&c.Page, 512)
 	set(&c.Backlog, 1<<20)
@@ -334,8 +334,9 @@ func (s *Spoke) nowLocked() fabric.Time {
 
 // nodeCache keeps decoded manifest nodes; when full it starts anew, which costs one read each.
 type nodeCache struct {
-	mu    sync.Mutex // guards nodes
-	limit int
+	limit int        // bytes
+	mu    sync.Mutex // guards what follows
+	bytes int
 	nodes map[storage.Ref]manifest.Node
 }
 
@@ -349,9 +350,11 @@ func (c *nodeCache) get(ref storage.Ref) (manifest.Node, bool) {
 func (c *nodeCache) put(ref storage.Ref, n manifest.Node) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.nodes == nil || len(c.nodes) >= c.limit {
-		c.nodes = make(map[storage.Ref]manifest.Node)
+	if c.nodes == nil || c.bytes >= c.limit {
+		c.nodes, c.bytes = map[storage.Ref]manifest.Node{}, 0
 	}
+	const entry = 128 // what the map takes for one
+	c.bytes += entry + int(ref.Len)
 	c.nodes[ref] = n
 }
 

@@ -159,7 +159,7 @@ func (m *Machine) Apply(indexes []uint64, cmds [][]byte) [][]byte {
 	m.mu.RLock()
 	s, before := m.store, m.applied // Restore, which replaces it, is called by our caller
 	m.mu.RUnlock()
-	v := &view{r: s.db.NewIndexedBatch(), hot: s.hot, pending: make(map[string]record, 4*len(cmds))}
+	v := &view{r: s.db.NewIndexedBatch(), hot: s.hot, pending: make(map[string]record, 8*len(cmds))}
 	v.w = v.r.(*pebble.Batch)
 	defer v.w.Close()
 	out := make([][]byte, len(cmds))
@@ -244,7 +244,9 @@ type view struct {
 
 // spill moves what is pending into the batch, in the order of keys: each insertion begins where the last ended.
 func (v *view) spill() {
-	for _, k := range slices.Sorted(maps.Keys(v.pending)) {
+	keys := slices.AppendSeq(make([]string, 0, len(v.pending)), maps.Keys(v.pending))
+	slices.Sort(keys)
+	for _, k := range keys {
 		r, key := v.pending[k], v.key([]byte(k))
 		v.hot.written(k, r)
 		if r.exists {
@@ -273,10 +275,10 @@ func (v *view) failed(err error) {
 // Get implements kv.View.
 func (v *view) Get(k []byte) ([]byte, bool) {
 	if r, ok := v.pending[string(k)]; ok {
-		return slices.Clone(r.value), r.exists
+		return slices.Clip(r.value), r.exists
 	}
 	if r := v.hot[string(k)]; r != nil {
-		return slices.Clone(r.value), r.exists
+		return slices.Clip(r.value), r.exists
 	}
 	p, closer, err := v.r.Get(v.key(k))
 	if errors.Is(err, pebble.ErrNotFound) {

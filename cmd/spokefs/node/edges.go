@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 
@@ -20,7 +21,8 @@ import (
 // boot is CLOCK_BOOTTIME: it goes on while the machine sleeps, as other machines do (1.2).
 func boot() fabric.Instant {
 	var ts unix.Timespec
-	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &ts); err != nil {
+	// Raw: it never blocks, and each check of a right asks.
+	if _, _, err := unix.RawSyscall(unix.SYS_CLOCK_GETTIME, unix.CLOCK_BOOTTIME, uintptr(unsafe.Pointer(&ts)), 0); err != 0 {
 		panic(fmt.Sprintf("node: CLOCK_BOOTTIME: %v", err)) // Linux has it
 	}
 	_, jump := jumped()
