@@ -235,3 +235,6 @@ func (f *file) intact(p []byte) error {
 	}
 	return nil
 }
+
+// quarter is the small files that cross the link, and that peers are given.
+func (d *data) quarter() []*file { return refs(d.small[:len(d.small)/4]) }

@@ -88,7 +88,7 @@ func (b *bench) farEpochs(ctx context.Context, far *process, f16 figure) error {
 	if err != nil {
 		return err
 	}
-	small := refs(b.data.small[:len(b.data.small)/4])
+	small := b.data.quarter()
 	var rates [2][]float64
 	for round := range uint64(1 + rounds) {
 		for i, n := range []*process{far, near} {
@@ -105,11 +105,7 @@ func (b *bench) farEpochs(ctx context.Context, far *process, f16 figure) error {
 	}
 	rate := median(rates[0][1:])
 	f16.conditions[0].value = rate / median(rates[1][1:])
-	rclone := condition{what: "against rclone mount beside its store, as for F4", unit: "ratio", target: 5, peer: true, absent: noPeer}
-	if b.rcloneFiles > 0 {
-		rclone.absent, rclone.value = "", rate/b.rcloneFiles
-	}
-	f16.conditions = append(f16.conditions, condition{what: "against JuiceFS", unit: "ratio", target: 50, peer: true, absent: noPeer}, rclone)
+	f16.conditions = append(f16.conditions, versus("JuiceFS as far away", rate, b.juice.far, 50), versus("rclone mount beside its store, as for F4", rate, b.rcloneFiles, 5))
 	b.report.figure(f16)
 	return b.retire(near)
 }

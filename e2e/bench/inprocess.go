@@ -36,7 +36,7 @@ func (b *bench) inProcess(ctx context.Context) (err error) {
 	if b.allocs, err = allocations(ctx, fs); err != nil {
 		return err
 	}
-	b.made, err = b.makes(ctx, fs)
+	b.made, err = b.makes(ctx, p, fabric.CommitHub)
 	return err
 }
 
@@ -72,21 +72,26 @@ func allocations(ctx context.Context, fs fabric.FS) (n float64, err error) {
 	return n, errors.Join(err, f.Close(ctx))
 }
 
-// makers is how many create at once.
-const makers = 64
+// So many create at once, in so many directories.
+const makers, makerDirs = 64, 16
 
-// makes counts the files that are created in a second, each durable when it is answered.
-func (b *bench) makes(ctx context.Context, fs fabric.FS) (perSecond float64, err error) {
-	var dirs [16]fabric.Ino
+// makes counts the files that are created in a second, each durable at the hub before its caller goes on: by the
+// answer, or under CommitSync by a Sync.
+func (b *bench) makes(ctx context.Context, p fabric.Portal, commit fabric.Commit) (perSecond float64, err error) {
+	fs := p.As(fabric.Cred{Commit: commit})
+	var dirs [makerDirs]fabric.Ino
 	for i := range dirs {
-		a, _, err := fs.Make(ctx, fs.Root(), fmt.Sprint("d", i), fabric.NodeSpec{Type: fabric.TypeDir, Mode: 0o755})
+		a, _, err := fs.Make(ctx, fs.Root(), fmt.Sprint("d", commit, i), fabric.NodeSpec{Type: fabric.TypeDir, Mode: 0o755})
 		if err != nil {
 			return 0, err
 		}
 		dirs[i] = a.Ino
 	}
 	return perSecondOf(ctx, b.cfg.Least, makers, func(ctx context.Context, i int) error {
-		_, _, err := fs.Make(ctx, dirs[i%len(dirs)], fmt.Sprint("f", i), fabric.NodeSpec{Type: fabric.TypeFile, Mode: 0o644})
+		a, _, err := fs.Make(ctx, dirs[i%len(dirs)], fmt.Sprint("f", i), fabric.NodeSpec{Type: fabric.TypeFile, Mode: 0o644})
+		if err == nil && commit == fabric.CommitSync {
+			err = fs.Sync(ctx, a.Ino)
+		}
 		return err
 	})
 }

@@ -179,6 +179,25 @@ func (w *near) compare(ctx context.Context, r reader, files []*file, workers int
 	return median(got[0]), median(got[1]), nil
 }
 
+// warmRate fills the cache of a mount, and reads the files again with their pages dropped.
+func warmRate(ctx context.Context, m mounted, files []*file, workers int, rate func(pass) float64) (float64, error) {
+	if _, err := readAll(ctx, m, files, workers); err != nil {
+		return 0, err
+	}
+	var got []float64
+	for round := range uint64(rounds) {
+		if err := forget(m, files); err != nil {
+			return 0, err
+		}
+		p, err := readAll(ctx, m, shuffledIf(files, workers > 1, round), workers)
+		if err != nil {
+			return 0, err
+		}
+		got = append(got, rate(p))
+	}
+	return median(got), nil
+}
+
 func shuffledIf(files []*file, yes bool, epoch uint64) []*file {
 	if !yes {
 		return files
@@ -232,10 +251,7 @@ func (w *near) streams(ctx context.Context) error {
 		return err
 	}
 	w.row("FUSE, shards in sequence, warm, pages dropped", l, f, "MB/s")
-	peer := condition{what: "against rclone mount (of the FUSE peers the one that a package installs)", unit: "ratio", target: 2, peer: true, absent: noPeer}
-	if w.rcloneMB > 0 {
-		peer.absent, peer.value = "", f/w.rcloneMB
-	}
+	peer := versus("rclone mount (of the FUSE peers the one that a package installs)", f, w.rcloneMB, 2)
 	w.report.figure(figure{id: "F2", what: "warm FUSE sequential read, page cache dropped for both", conditions: []condition{
 		{what: "against the local file system", value: f / l, unit: "ratio", target: 0.9}, peer,
 	}})
@@ -257,7 +273,7 @@ func (w *near) epochs(ctx context.Context) error {
 	w.say("small files")
 	small := refs(w.data.small)
 	const eight = 8
-	peer := condition{what: "against rclone mount, read-write portal", unit: "ratio", target: 6, peer: true, absent: noPeer}
+	var peers []condition
 	f4 := figure{id: "F4", what: "warm small files over FUSE, 8 readers, page cache dropped for both"}
 	for _, x := range []struct {
 		name string
@@ -267,15 +283,13 @@ func (w *near) epochs(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if x.r == w.fuse && w.rcloneFiles > 0 {
-			peer.absent, peer.value = "", f/w.rcloneFiles
+		if x.r == w.fuse {
+			peers = []condition{versus("JuiceFS, "+x.name, f, w.juice.near, 3), versus("rclone mount, "+x.name, f, w.rcloneFiles, 6)}
 		}
 		w.row("FUSE, "+x.name+", small files, 8 readers, warm, pages dropped", l, f, "files/s")
 		f4.conditions = append(f4.conditions, condition{what: "against the local file system, " + x.name, value: f / l, unit: "ratio", target: 0.7})
 	}
-	f4.conditions = append(f4.conditions,
-		condition{what: "against JuiceFS", unit: "ratio", target: 3, peer: true, absent: noPeer},
-		peer)
+	f4.conditions = append(f4.conditions, peers...)
 	w.report.figure(f4)
 	for _, x := range []struct {
 		name string

@@ -34,9 +34,9 @@ func reachable(ctx context.Context, n *process, addr string) error {
 	}
 }
 
-// peer starts another server and waits for its port. What it says is not read.
-func (b *bench) peer(ctx context.Context, name string, env []string, addr, program string, args ...string) (*process, error) {
-	n, out, err := launch(b.dir, name, b.home, env, program, args...)
+// start starts another program. What it says is not read.
+func (b *bench) start(name string, at *site, env []string, program string, args ...string) (*process, error) {
+	n, out, err := launch(b.dir, name, at, env, program, args...)
 	if err != nil {
 		return nil, err
 	}
@@ -45,6 +45,15 @@ func (b *bench) peer(ctx context.Context, name string, env []string, addr, progr
 		}
 		n.done <- n.cmd.Wait()
 	}()
+	return n, nil
+}
+
+// peer starts another server and waits for its port.
+func (b *bench) peer(ctx context.Context, name string, env []string, addr, program string, args ...string) (*process, error) {
+	n, err := b.start(name, b.home, env, program, args...)
+	if err != nil {
+		return nil, err
+	}
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	if err := reachable(ctx, n, addr); err != nil {

@@ -39,7 +39,7 @@ func (w *near) rclone(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, gw.kill()) }()
-	n, out, err := launch(w.dir, "rclone-mount", w.home, []string{"AWS_CA_BUNDLE="}, program, "mount", ":s3:local", dir,
+	n, err := w.start("rclone-mount", w.home, []string{"AWS_CA_BUNDLE="}, program, "mount", ":s3:local", dir,
 		"--config", "/dev/null", "--s3-provider", "Other", "--s3-endpoint", "http://"+addr, "--s3-region", "us-east-1",
 		"--s3-access-key-id", peerCred, "--s3-secret-access-key", peerCred, "--read-only",
 		"--vfs-cache-mode", "full", "--cache-dir", cache, "--vfs-cache-max-size", "100G", "--vfs-cache-max-age", "1000h",
@@ -47,11 +47,6 @@ func (w *near) rclone(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	go func() {
-		for out.Scan() {
-		}
-		n.done <- n.cmd.Wait()
-	}()
 	defer func() {
 		unix.Unmount(dir, unix.MNT_DETACH)
 		err = errors.Join(err, n.kill())
@@ -71,23 +66,12 @@ func (w *near) rcloneReads(ctx context.Context, m mounted) error {
 		what    string
 	}{
 		{refs(w.data.shards)[:1], 1, pass.mb, &w.rcloneMB, "rclone mount, one shard, warm, pages dropped, MB/s"},
-		{refs(w.data.small[:len(w.data.small)/4]), 8, pass.rate, &w.rcloneFiles, "rclone mount, a quarter of the small files, 8 readers, warm, pages dropped, files/s"},
+		{w.data.quarter(), 8, pass.rate, &w.rcloneFiles, "rclone mount, a quarter of the small files, 8 readers, warm, pages dropped, files/s"},
 	} {
-		if _, err := readAll(ctx, m, x.files, x.workers); err != nil { // fills
+		var err error
+		if *x.to, err = warmRate(ctx, m, x.files, x.workers, x.rate); err != nil {
 			return fmt.Errorf("rclone mount: %w", err)
 		}
-		var got []float64
-		for round := range rounds {
-			if err := forget(m, x.files); err != nil {
-				return err
-			}
-			p, err := readAll(ctx, m, shuffledIf(x.files, x.workers > 1, uint64(round)), x.workers)
-			if err != nil {
-				return fmt.Errorf("rclone mount: %w", err)
-			}
-			got = append(got, x.rate(p))
-		}
-		*x.to = median(got)
 		w.reads.add(x.what, "", number(*x.to), "")
 	}
 	return nil
@@ -112,9 +96,9 @@ func (n *process) appears(ctx context.Context, name string) error {
 	}
 }
 
-// kill ends a server that is compared with, whatever it thinks of it.
+// kill ends a server that is compared with, and its children, whatever it thinks of it.
 func (n *process) kill() error {
-	n.cmd.Process.Kill()
+	unix.Kill(-n.cmd.Process.Pid, unix.SIGKILL)
 	<-n.done
 	return nil
 }

@@ -23,6 +23,15 @@ type condition struct {
 	absent string // why it could not be measured; "": it was
 }
 
+// versus is the condition that our rate be so many times a peer's, which is 0 if the peer is absent.
+func versus(peer string, ours, theirs, times float64) condition {
+	c := condition{what: "against " + peer, unit: "ratio", target: times, peer: true, absent: noPeer}
+	if theirs > 0 {
+		c.absent, c.value = "", ours/theirs
+	}
+	return c
+}
+
 // miss is how far the value is from the target, as a share of the target; 0 and less: reached.
 func (c condition) miss() float64 {
 	d := c.target - c.value

@@ -38,18 +38,24 @@ func (b *bench) voters(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, c.close(ctx)) }()
-	fs, err := c.open(ctx)
+	p, err := c.open(ctx)
 	if err != nil {
 		return err
 	}
-	made, err := b.makes(ctx, fs)
+	made, err := b.makes(ctx, p, fabric.CommitHub)
+	if err != nil {
+		return err
+	}
+	synced, err := b.makes(ctx, p, fabric.CommitSync)
 	if err != nil {
 		return err
 	}
 	b.report.figure(figure{id: "F10", what: "creates per second, one group, durable, three voters on this machine", conditions: []condition{
-		{what: fmt.Sprintf("over the wire, %d callers", makers), value: made, unit: "creates/s", target: 8000},
-		{what: "against JuiceFS on its fastest durable engine", unit: "ratio", target: 2, peer: true, absent: noPeer},
+		{what: fmt.Sprintf("over the wire, %d callers, a command each", makers), value: made, unit: "creates/s", target: 8000},
+		{what: "the same under W on the directories, an fsync each", value: synced, unit: "creates/s", target: 8000},
+		versus("JuiceFS through its mount, on one Redis that syncs each change", made, b.juice.creates, 2),
 	}})
+	fs := p.As(fabric.Root())
 	writers := startFsyncs(ctx, fs)
 	defer writers.stop()
 	if err := c.failover(ctx, fs, writers); err != nil {
@@ -65,11 +71,11 @@ func (c *cluster) survivors(ctx context.Context, writers *fsyncs) error {
 	if err := old.Close(ctx); err != nil {
 		return err
 	}
-	fs, err := c.join(ctx, "fresh")
+	p, err := c.join(ctx, "fresh")
 	if err != nil {
 		return err
 	}
-	lost, err := writers.lost(ctx, fs)
+	lost, err := writers.lost(ctx, p.As(fabric.Root()))
 	c.b.report.figure(figure{id: "F14", what: "acknowledged fsyncs lost", conditions: []condition{
 		{what: fmt.Sprintf("of %d during the kills of F13, read at a new spoke", len(writers.acked)), value: float64(lost), unit: "files", most: true},
 	}})
@@ -91,7 +97,7 @@ func (c *cluster) start(ctx context.Context, i int, join ...string) error {
 }
 
 // open starts the nodes and the spoke.
-func (c *cluster) open(ctx context.Context) (fabric.FS, error) {
+func (c *cluster) open(ctx context.Context) (fabric.Portal, error) {
 	for i := range 3 {
 		var at [2]string
 		for j := range at {
@@ -122,7 +128,7 @@ func (c *cluster) open(ctx context.Context) (fabric.FS, error) {
 }
 
 // join makes a new spoke the cluster's.
-func (c *cluster) join(ctx context.Context, name string) (fabric.FS, error) {
+func (c *cluster) join(ctx context.Context, name string) (fabric.Portal, error) {
 	token, err := c.nodes[0].admin.Token(ctx, admin.Join{Spoke: name, Grants: []system.Grant{{Namespace: portal}}, TTL: time.Minute, Uses: 1})
 	if err != nil {
 		return nil, err
@@ -141,7 +147,7 @@ func (c *cluster) join(ctx context.Context, name string) (fabric.FS, error) {
 	if err != nil {
 		return nil, err
 	}
-	return p.As(fabric.Root()), c.settled(ctx)
+	return p, c.settled(ctx)
 }
 
 // settled waits until all nodes agree on a leader, who has two others to vote.

@@ -24,7 +24,7 @@ type Config struct {
 	Spokes int           // cold ones whose first bytes are timed, at most 5
 	Keep   bool          // leave the folder
 	Log    io.Writer     // what is under way
-	Steps  []string      // of "in", "near", "far", "memory", "creates", "unpack", "cost", "voters"; empty: all
+	Steps  []string      // of "in", "juicefs", "near", "far", "memory", "creates", "unpack", "cost", "voters"; empty: all
 	Peers  bool          // compare with other servers where they are installed
 	// GoNFS is a program "gonfs ADDR DIR", a go-nfs server to compare with; empty: none.
 	GoNFS string
@@ -52,6 +52,7 @@ type bench struct {
 	peaks     []condition // of F17
 
 	rcloneMB, rcloneFiles float64 // per second, as for F2 and F4; 0: there is none
+	juice                 juiceRates
 }
 
 // Run measures everything and leaves nothing behind.
@@ -74,7 +75,7 @@ func Run(ctx context.Context, cfg Config) (r *Report, err error) {
 	for _, s := range []struct {
 		name string
 		run  func(context.Context) error
-	}{{"in", b.inProcess}, {"near", b.nearby}, {"far", b.distant}, {"memory", b.memory}, {"creates", b.creates}, {"unpack", b.unpack}, {"cost", b.cost}, {"voters", b.voters}} {
+	}{{"in", b.inProcess}, {"juicefs", b.juiceFS}, {"near", b.nearby}, {"far", b.distant}, {"memory", b.memory}, {"creates", b.creates}, {"unpack", b.unpack}, {"cost", b.cost}, {"voters", b.voters}} {
 		if len(cfg.Steps) > 0 && !slices.Contains(cfg.Steps, s.name) {
 			continue
 		}
@@ -165,18 +166,21 @@ const writers = 16
 // load copies files to the mount at the hub and waits until all is published.
 func (b *bench) load(ctx context.Context, files []*file) (seconds float64, err error) {
 	began := time.Now()
-	to := b.mount(b.hub)
-	err = each(ctx, writers, len(files), func(_ context.Context, _, i int) error {
+	if err = b.copyTo(ctx, b.mount(b.hub), files); err == nil {
+		err = b.hub.settled(ctx)
+	}
+	return time.Since(began).Seconds(), err
+}
+
+// copyTo copies files of the data set below a folder.
+func (b *bench) copyTo(ctx context.Context, to string, files []*file) error {
+	return each(ctx, writers, len(files), func(_ context.Context, _, i int) error {
 		name := filepath.FromSlash(files[i].path)
 		if err := os.MkdirAll(filepath.Dir(filepath.Join(to, name)), 0o755); err != nil {
 			return err
 		}
 		return copyFile(filepath.Join(to, name), filepath.Join(b.local, name))
 	})
-	if err == nil {
-		err = b.hub.settled(ctx)
-	}
-	return time.Since(began).Seconds(), err
 }
 
 func copyFile(to, from string) error {
