@@ -104,7 +104,7 @@ func refs(fs []file) []*file {
 
 // part is what is copied over the link: the first quarter of the folders and of the shards.
 func (d *data) part() []*file {
-	return append(refs(d.small[:len(d.small)/4]), refs(d.shards[:max(len(d.shards)/4, 1)])...)
+	return append(d.quarter(), refs(d.shards[:max(len(d.shards)/4, 1)])...)
 }
 
 func bytesOf(fs []*file) (n int64) {

@@ -81,7 +81,8 @@ func (b *bench) distant(ctx context.Context) error {
 }
 
 // farEpochs is F16: shuffled epochs over the small files that crossed the link, there and at a spoke
-// beside the hub in turns, pages dropped. The first of each does not count.
+// beside the hub in turns, pages dropped. The first of each does not count. They are many, since
+// the difference to be told is smaller than that of two epochs at one spoke.
 func (b *bench) farEpochs(ctx context.Context, far *process, f16 figure) error {
 	b.say("epochs, far and near")
 	near, err := b.spoke(ctx, b.home)
@@ -90,7 +91,7 @@ func (b *bench) farEpochs(ctx context.Context, far *process, f16 figure) error {
 	}
 	small := b.data.quarter()
 	var rates [2][]float64
-	for round := range uint64(1 + rounds) {
+	for round := range uint64(1 + 3*rounds) {
 		for i, n := range []*process{far, near} {
 			m := mounted{b.mount(n), 1 << 20, n.data}
 			if err := forget(m, small); err != nil {

@@ -87,13 +87,20 @@ func (b *bench) makes(ctx context.Context, p fabric.Portal, commit fabric.Commit
 		}
 		dirs[i] = a.Ino
 	}
-	return perSecondOf(ctx, b.cfg.Least, makers, func(ctx context.Context, i int) error {
-		a, _, err := fs.Make(ctx, dirs[i%len(dirs)], fmt.Sprint("f", i), fabric.NodeSpec{Type: fabric.TypeFile, Mode: 0o644})
-		if err == nil && commit == fabric.CommitSync {
-			err = fs.Sync(ctx, a.Ino)
+	rates := make([]float64, rounds)
+	for round := range rates {
+		rates[round], err = perSecondOf(ctx, b.cfg.Least, makers, func(ctx context.Context, i int) error {
+			a, _, err := fs.Make(ctx, dirs[i%len(dirs)], fmt.Sprint("f", round, i), fabric.NodeSpec{Type: fabric.TypeFile, Mode: 0o644})
+			if err == nil && commit == fabric.CommitSync {
+				err = fs.Sync(ctx, a.Ino)
+			}
+			return err
+		})
+		if err != nil {
+			return 0, err
 		}
-		return err
-	})
+	}
+	return median(rates), nil
 }
 
 // perSecondOf calls f by several workers for a time and gives how often a second.
