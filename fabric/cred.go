@@ -1,5 +1,7 @@
 package fabric
 
+import "time"
+
 // Watcher names a registered Observer; 0 is nobody.
 type Watcher uint32
 
@@ -14,6 +16,8 @@ type Cred struct {
 	Op [16]byte
 	// Commit is when the caller needs its changes to be durable.
 	Commit Commit
+	// FailAfter stands in for Policy.FailAfter where that is 0; 0: the caller waits until the hub is back.
+	FailAfter time.Duration
 }
 
 // Commit is what a protocol promises of durability (A23).

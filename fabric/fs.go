@@ -37,7 +37,8 @@ type Policy struct {
 	NoRootSquash bool
 	// SquashUID and SquashGID are who a squashed caller becomes; 0 means 65534.
 	SquashUID, SquashGID uint32
-	// FailAfter turns waiting on Unavailable into an error after this time; 0: wait.
+	// FailAfter is for how long after the lease has lapsed calls wait for the hub; then they are Unavailable.
+	// 0: as Cred.FailAfter says.
 	FailAfter time.Duration
 	// DurableAtSpoke lets Sync return once the node's journal has the changes, and not the hub (A26).
 	DurableAtSpoke bool
@@ -68,6 +69,8 @@ type Portal interface {
 	Verifier() uint64
 	// ID is a stable number for st_dev and NFS's fsid, equal at every site.
 	ID() uint64
+	// Lapsed says whether the lease of this node has run out, and how long ago.
+	Lapsed() (age time.Duration, ok bool)
 	// Stale says whether reads are answered from what was cached when the lease lapsed (Policy.StaleOK), and
 	// how long ago that was.
 	Stale() (age time.Duration, ok bool)

@@ -84,6 +84,7 @@ type portalCreate struct {
 	HoldMax time.Duration `help:"With --durable=spoke: how long a file is held before others go on without its last writes, such as 1h. Default: until the spoke is back."`
 	StaleOK time.Duration `name:"stale-ok" help:"For how long a spoke that has lost the hub goes on serving what it has cached, marked as stale, such as 10m. Default: not at all."`
 
+	FailAfter   time.Duration `help:"Let calls at a spoke fail, with EIO or 503, once its lease has been over for so long, such as 1m. Default: FUSE and NFS wait for the hub, S3 for 5s."`
 	SyncOnClose bool          `help:"Let close on a FUSE mount wait as fsync does, and report its errors."`
 	OrphanHold  time.Duration `help:"Let NFS clients go on reading a file that is removed or replaced, until they pause for so long, such as 60s. Default: they get ESTALE."`
 }
@@ -93,7 +94,8 @@ func (c *portalCreate) Run(ctx context.Context) error {
 	p := system.Portal{
 		Name: c.Name, Namespace: c.Namespace, Path: c.Path,
 		ReadOnly: c.ReadOnly, Protocols: c.Protocols, NoRootSquash: c.NoRootSquash,
-		DurableAtSpoke: c.Durable == "spoke", HoldMax: c.HoldMax, StaleOK: c.StaleOK, SyncOnClose: c.SyncOnClose, OrphanHold: c.OrphanHold,
+		DurableAtSpoke: c.Durable == "spoke", HoldMax: c.HoldMax, StaleOK: c.StaleOK, FailAfter: c.FailAfter,
+		SyncOnClose: c.SyncOnClose, OrphanHold: c.OrphanHold,
 	}
 	for _, s := range c.Clients {
 		n, err := netip.ParsePrefix(s)
@@ -127,6 +129,9 @@ func (c *portalList) Run(ctx context.Context) error {
 		}
 		if p.StaleOK > 0 {
 			mode += ",stale-ok=" + p.StaleOK.String()
+		}
+		if p.FailAfter > 0 {
+			mode += ",fail-after=" + p.FailAfter.String()
 		}
 		if p.SyncOnClose {
 			mode += ",sync-on-close"

@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/spokefs/spokefs/e2e/harness"
@@ -59,6 +58,17 @@ func (p *policed) says(n *harness.Node, text string, args ...string) {
 	}
 }
 
+// head asks the spoke for an object, once.
+func (p *policed) head(key string) *http.Response {
+	p.t.Helper()
+	request, err := s3.NewPresignClient(dialS3(p.t, p.World, p.spoke).c).PresignHeadObject(p.t.Context(), &s3.HeadObjectInput{Bucket: bucket, Key: &key})
+	p.must(err)
+	answer, err := http.Head(request.URL)
+	p.must(err)
+	p.must(answer.Body.Close())
+	return answer
+}
+
 // A spoke is killed after fsyncs under durable=spoke. Each protocol tells that its files are held, until the
 // operator releases one, and the spoke brings the other.
 func TestHeldFiles(t *testing.T) {
@@ -102,8 +112,7 @@ func TestHeldFiles(t *testing.T) {
 func TestStaleOK(t *testing.T) {
 	p := withPolicy(t, "--stale-ok=1h")
 	p.must(p.spoke.Admin.Write(t.Context(), "main", "/file", strings.NewReader("cached")))
-	objects := dialS3(t, p.World, p.spoke)
-	clients := []protocol{mounted(p.away), dialNFS(t, p.spoke), objects}
+	clients := []protocol{mounted(p.away), dialNFS(t, p.spoke), dialS3(t, p.World, p.spoke)}
 	readAll := func() {
 		for _, c := range clients {
 			if r := c.do(harness.FileOp{Kind: harness.ReadFile, Path: "file"}); string(r.Data) != "cached" {
@@ -119,12 +128,40 @@ func TestStaleOK(t *testing.T) {
 	})
 	readAll()
 	p.says(p.spoke, "lapsed", "status")
-	request, err := s3.NewPresignClient(objects.c).PresignHeadObject(t.Context(), &s3.HeadObjectInput{Bucket: bucket, Key: aws.String("file")})
-	p.must(err)
-	answer, err := http.Head(request.URL)
-	p.must(err)
-	if answer.Body.Close(); answer.StatusCode != http.StatusOK || answer.Header.Get("x-spokefs-stale") == "" {
+	if answer := p.head("file"); answer.StatusCode != http.StatusOK || answer.Header.Get("x-spokefs-stale") == "" {
 		t.Errorf("%s, %v", answer.Status, answer.Header)
 	}
+	if answer := p.head("never-asked"); answer.StatusCode != http.StatusServiceUnavailable || answer.Header.Get("Retry-After") == "" {
+		t.Errorf("what is not cached: %s, %v", answer.Status, answer.Header)
+	}
 	p.must(p.Hub.Start(t.Context()))
+}
+
+// Under fail-after a spoke without its hub answers with errors, and keeps what it could not sync. The close
+// has one because of sync-on-close.
+func TestFailAfter(t *testing.T) {
+	p := withPolicy(t, "--fail-after=1s", "--sync-on-close")
+	f, err := os.Create(filepath.Join(p.away, "file"))
+	p.must(err)
+	defer f.Close()
+	_, err = f.WriteString("synced")
+	p.must(errors.Join(err, f.Sync()))
+	p.Hub.Kill()
+	_, err = f.WriteString(" and kept")
+	p.must(err)
+	for call, err := range map[string]error{"fsync": f.Sync(), "close": f.Close(), "mkdir": os.Mkdir(filepath.Join(p.away, "d"), 0o755)} {
+		if !errors.Is(err, syscall.EIO) {
+			t.Errorf("%s: %v", call, err)
+		}
+	}
+	if answer := p.head("file"); answer.StatusCode != http.StatusServiceUnavailable {
+		t.Errorf("S3: %s", answer.Status)
+	}
+	p.must(p.Hub.Start(t.Context()))
+	harness.Eventually(t, "the hub has the file", func() error {
+		if r := dialS3(t, p.World, p.Hub).do(harness.FileOp{Kind: harness.ReadFile, Path: "file"}); string(r.Data) != "synced and kept" {
+			return fmt.Errorf("%+v", r)
+		}
+		return nil
+	})
 }

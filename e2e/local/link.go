@@ -94,6 +94,12 @@ func (h farHub) Lookup(ctx context.Context, dir fabric.Ino, path []string, want 
 	return g, f, err
 }
 
+// StatFS implements spoke.Hub.
+func (h farHub) StatFS(ctx context.Context, dir fabric.Ino) (u fabric.Usage, err error) {
+	err = h.l.trip(func() error { u, err = h.Hub.StatFS(ctx, dir); return err })
+	return u, err
+}
+
 // List implements spoke.Hub.
 func (h farHub) List(ctx context.Context, dir fabric.Ino, from fabric.Pos, n int) (g []rights.Grant, page []namespace.Dirent, eof bool, err error) {
 	err = h.l.trip(func() error { g, page, eof, err = h.Hub.List(ctx, dir, from, n); return err })

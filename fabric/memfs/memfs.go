@@ -174,6 +174,9 @@ func (p *portal) ID() uint64 { return p.id }
 // Stale implements fabric.Portal: it has no lease to lose.
 func (p *portal) Stale() (time.Duration, bool) { return 0, false }
 
+// Lapsed implements fabric.Portal: it needs no lease.
+func (p *portal) Lapsed() (time.Duration, bool) { return 0, false }
+
 // Watch implements fabric.Portal.
 func (p *portal) Watch(o fabric.Observer) (from fabric.Watcher, stop func()) {
 	s := p.s

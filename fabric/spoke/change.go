@@ -250,6 +250,8 @@ func (v *view) Discard(ctx context.Context, ino fabric.Ino) error {
 	if !v.s.unhold(ino) {
 		return nil // the last Close does it
 	}
+	ctx, cancel := v.bounded(ctx)
+	defer cancel()
 	return v.s.dropHold(ctx, ino)
 }
 

@@ -159,7 +159,9 @@ func (s *Spoke) publishClone(ctx context.Context, op *namespace.Clone, v *view) 
 
 // cloneOver sends the clone; ok is false if its target was written again.
 func (s *Spoke) cloneOver(ctx context.Context, n *inode, f *file, op *namespace.Clone, v *view) (ch fabric.Change, ok bool, err error) {
-	f.flush.Lock()
+	if err := f.flush.Acquire(ctx); err != nil {
+		return ch, false, err
+	}
 	defer f.flush.Unlock()
 	f.writing.Lock()
 	defer f.writing.Unlock()

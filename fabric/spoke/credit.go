@@ -89,7 +89,9 @@ func (s *Spoke) afford(ctx context.Context, n *inode, f *file, c *change) (paid 
 		f.owe(tree, adds)
 		return adds, nil
 	}
-	a.ask.Lock()
+	if err := a.ask.Acquire(ctx); err != nil {
+		return 0, err
+	}
 	defer a.ask.Unlock()
 	if !a.take(adds, s.deps.Boot()) { // another may have asked meanwhile
 		a.mu.Lock()

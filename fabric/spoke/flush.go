@@ -90,14 +90,22 @@ func (s *Spoke) FlushAll(ctx context.Context) error {
 
 // flushFile publishes what is dirty of a file now (fsync), and gives W back with it if drop.
 func (s *Spoke) flushFile(ctx context.Context, f *file, drop bool) error {
-	if !f.flush.TryLock() {
-		f.wanted.Add(1)
-		s.gather.hurry()
-		f.flush.Lock()
-		f.wanted.Add(-1)
+	if err := s.turnToFlush(ctx, f); err != nil {
+		return err
 	}
 	defer f.flush.Unlock()
 	return s.flushLocked(ctx, f, drop, s.atOnce)
+}
+
+// turnToFlush takes f.flush, and hurries the flush that has it.
+func (s *Spoke) turnToFlush(ctx context.Context, f *file) error {
+	if f.flush.TryLock() {
+		return nil
+	}
+	f.wanted.Add(1)
+	defer f.wanted.Add(-1)
+	s.gather.hurry()
+	return f.flush.Acquire(ctx)
 }
 
 // flushLocked makes the content of a moment the hub's: upload, then publish. f.flush is held.
@@ -267,7 +275,7 @@ func storageCode(err error) fabric.Code {
 	switch {
 	case err == nil:
 		return fabric.OK
-	case errors.Is(err, storage.ErrUnavailable), errors.Is(err, storage.ErrNotExist):
+	case errors.Is(err, storage.ErrUnavailable), errors.Is(err, storage.ErrNotExist), errors.Is(err, context.DeadlineExceeded):
 		return fabric.Unavailable
 	case errors.Is(err, storage.ErrCorrupt), errors.Is(err, storage.ErrChanged), errors.Is(err, io.ErrUnexpectedEOF):
 		return fabric.Corrupt
@@ -279,7 +287,8 @@ func storageCode(err error) fabric.Code {
 	return fabric.CodeOf(err)
 }
 
-// sync makes a file durable at the hub (1.5).
+// sync makes a file durable at the hub (1.5). A caller that gives up leaves the flush to go on: a publish is sent
+// until its outcome is known, which takes as long as the node is cut off.
 func (s *Spoke) sync(ctx context.Context, ino fabric.Ino) error {
 	s.mu.Lock()
 	n := s.inodes[ino]
@@ -291,5 +300,19 @@ func (s *Spoke) sync(ctx context.Context, ino fabric.Ino) error {
 	if f == nil {
 		return nil
 	}
-	return s.flushFile(ctx, f, false)
+	if err := s.turnToFlush(ctx, f); err != nil {
+		return err
+	}
+	done := make(chan error, 1)
+	s.done.Go(func() {
+		err := s.flushLocked(s.ctx, f, false, s.atOnce)
+		f.flush.Unlock()
+		done <- err
+	})
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return ended(ctx)
+	}
 }

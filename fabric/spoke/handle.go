@@ -30,7 +30,7 @@ type handle struct {
 
 // Open implements fabric.FS.
 func (v *view) Open(ctx context.Context, ino fabric.Ino, m fabric.OpenMode) (fabric.File, error) {
-	ctx, cancel := v.p.reading(ctx)
+	ctx, cancel := v.reading(ctx)
 	defer cancel()
 	if m&fabric.OpenWrite != 0 {
 		ctx = strict(ctx)
@@ -156,7 +156,7 @@ func (h *handle) ReadAt(ctx context.Context, p []byte, off int64) (int, error) {
 	if off < 0 {
 		return 0, fabric.Invalid
 	}
-	ctx, cancel := h.v.p.reading(ctx)
+	ctx, cancel := h.v.reading(ctx)
 	defer cancel()
 	for range 64 {
 		n, ok, err := h.read(ctx, p, off)
@@ -294,7 +294,7 @@ func (h *handle) modify(ctx context.Context, c change) (int64, fabric.Change, er
 	if err := h.v.granted(); err != nil {
 		return 0, fabric.Change{}, err
 	}
-	ctx, cancel := h.v.p.bounded(ctx)
+	ctx, cancel := h.v.bounded(ctx)
 	defer cancel()
 	if h.v.who.UID != 0 {
 		a, err := h.s.stat(ctx, h.ino)
@@ -315,7 +315,7 @@ func (s *Spoke) cut(ctx context.Context, ino fabric.Ino, size int64, kill bool, 
 
 // NextData implements fabric.File.
 func (h *handle) NextData(ctx context.Context, off int64) (start, end int64, err error) {
-	ctx, cancel := h.v.p.reading(ctx)
+	ctx, cancel := h.v.reading(ctx)
 	defer cancel()
 	v := h.fixed
 	if v == nil {

@@ -1,6 +1,9 @@
 package spoke
 
-import "sync"
+import (
+	"context"
+	"sync"
+)
 
 // latch is a mutex for what may last: it is held across calls of the hub. Who waits for it waits as on a
 // channel, which a testing/synctest bubble sees; who waits for a sync.Mutex stops the bubble's clock, by
@@ -20,6 +23,29 @@ func (l *latch) Lock() {
 		l.free.Wait()
 	}
 	l.held = true
+}
+
+// Acquire is Lock for a caller who may give up: after an error it does not have the latch.
+func (l *latch) Acquire(ctx context.Context) error {
+	if l.TryLock() {
+		return nil
+	}
+	defer context.AfterFunc(ctx, func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.free.Broadcast()
+	})()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.free.L = &l.mu
+	for l.held {
+		if ctx.Err() != nil {
+			return ended(ctx)
+		}
+		l.free.Wait()
+	}
+	l.held = true
+	return nil
 }
 
 // TryLock takes it if it is free.

@@ -28,6 +28,8 @@ func (v *view) TryLock(ctx context.Context, ino fabric.Ino, l fabric.Lock) error
 // Lock implements fabric.FS. What is waited for is the hub's word that the lock may be had; it is
 // taken as TryLock does, so whoever gives up has nothing to give back that the hub might not know of.
 func (v *view) Lock(ctx context.Context, ino fabric.Ino, l fabric.Lock) error {
+	ctx, cancel := v.bounded(ctx)
+	defer cancel()
 	for {
 		if err := v.TryLock(ctx, ino, l); fabric.CodeOf(err) != fabric.Locked {
 			return err
@@ -92,7 +94,7 @@ func (v *view) TestLock(ctx context.Context, ino fabric.Ino, l fabric.Lock) (fab
 	if err := v.writes(); err != nil {
 		return fabric.Lock{}, false, err
 	}
-	ctx, cancel := v.p.bounded(ctx)
+	ctx, cancel := v.bounded(ctx)
 	defer cancel()
 	l.File = nil
 	res, err := v.s.change(ctx, &namespace.TestLock{Ino: ino, Lock: l})
@@ -129,7 +131,7 @@ func (v *view) locking(ctx context.Context, ino fabric.Ino, l fabric.Lock, do fu
 	if c := l.Check(); c != fabric.OK {
 		return c
 	}
-	ctx, cancel := v.p.bounded(ctx)
+	ctx, cancel := v.bounded(ctx)
 	defer cancel()
 	t := v.s.lockTable()
 	o, err := t.enter(ctx, ownerKey{ino, l.Kind, l.Owner})

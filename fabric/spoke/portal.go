@@ -1,7 +1,6 @@
 package spoke
 
 import (
-	"context"
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/binary"
@@ -201,12 +200,4 @@ func (p *portal) Resolve(h []byte) (fabric.Ino, error) {
 		return 0, fabric.Stale
 	}
 	return fabric.Ino(binary.BigEndian.Uint64(h[16:])), nil
-}
-
-// bounded gives the context of one call: a portal may turn waiting into an error.
-func (p *portal) bounded(ctx context.Context) (context.Context, context.CancelFunc) {
-	if d := p.policy.FailAfter; d > 0 {
-		return context.WithTimeout(ctx, d)
-	}
-	return ctx, func() {}
 }

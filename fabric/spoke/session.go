@@ -326,6 +326,9 @@ func call[T any](ctx context.Context, s *Spoke, f func(ctx context.Context, ss *
 		}
 		v, err := f(ctx, ss)
 		code := fabric.CodeOf(err)
+		if code == fabric.Canceled {
+			return zero, ended(ctx)
+		}
 		if err == nil || code != fabric.Unavailable && code != fabric.Fenced && code != fabric.Unknown {
 			return v, err
 		}

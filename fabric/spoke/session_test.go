@@ -10,7 +10,7 @@ import (
 
 // A6: a node that loses its session while its disk is full has a new one once there is room.
 func TestRebornAfterAFullDisk(t *testing.T) {
-	twoSites(t, fabric.Policy{FailAfter: expiry}, func(_ *testing.T, _ *local.Hub, a, b *farSite) {
+	twoSites(t, fabric.Policy{FailAfter: 5 * expiry}, func(_ *testing.T, _ *local.Hub, a, b *farSite) {
 		a.sync(a.add("f", "a"))
 		a.Sever()
 		b.sync(b.add("f", "b")) // waits until a is expired

@@ -15,7 +15,7 @@ func (v *view) SetAttr(ctx context.Context, ino fabric.Ino, set fabric.SetAttr) 
 	if !v.s.allowed.Load().Gives(&set) {
 		return ch, fabric.Denied
 	}
-	ctx, cancel := v.p.bounded(ctx)
+	ctx, cancel := v.bounded(ctx)
 	defer cancel()
 	if ch, err = v.setAttr(ctx, ino, set); err == nil && v.who.Commit == fabric.CommitReply && set.Set&(fabric.SetSize|setTimes) != 0 {
 		err = v.commit(ctx, ino) // they may have been set as a write is made

@@ -17,21 +17,19 @@ func (p *portal) Stale() (age time.Duration, ok bool) {
 	if p.policy.StaleOK <= 0 {
 		return 0, false
 	}
-	p.s.mu.Lock()
-	defer p.s.mu.Unlock()
-	age = p.s.deps.Boot().Sub(p.s.sess.held.Until())
-	return age, age >= 0 && age < p.policy.StaleOK
+	age, ok = p.Lapsed()
+	return age, ok && age < p.policy.StaleOK
 }
 
 // staleKey is that of the portal in the context of a call that may be answered with what is stale.
 type staleKey struct{}
 
 // reading is bounded for a call that changes nothing.
-func (p *portal) reading(ctx context.Context) (context.Context, context.CancelFunc) {
-	if p.policy.StaleOK > 0 {
-		ctx = context.WithValue(ctx, staleKey{}, p)
+func (v *view) reading(ctx context.Context) (context.Context, func()) {
+	if v.p.policy.StaleOK > 0 {
+		ctx = context.WithValue(ctx, staleKey{}, v.p)
 	}
-	return p.bounded(ctx)
+	return v.bounded(ctx)
 }
 
 // strict is the context of a call that only the hub can answer.

@@ -24,6 +24,8 @@ func (v *view) Root() fabric.Ino { return v.p.root }
 
 // StatFS implements fabric.FS.
 func (v *view) StatFS(ctx context.Context) (fabric.Usage, error) {
+	ctx, cancel := v.bounded(ctx)
+	defer cancel()
 	return call(ctx, v.s, func(ctx context.Context, ss *session) (fabric.Usage, error) { return ss.link.Hub.StatFS(ctx, v.p.root) })
 }
 
@@ -44,7 +46,7 @@ func (v *view) search(ctx context.Context, dir fabric.Ino) (fabric.Attr, error) 
 
 // Lookup implements fabric.FS.
 func (v *view) Lookup(ctx context.Context, dir fabric.Ino, name string) (fabric.Attr, error) {
-	ctx, cancel := v.p.reading(ctx)
+	ctx, cancel := v.reading(ctx)
 	defer cancel()
 	if !v.s.knows(dir, "") && fabric.CheckName(name) == fabric.OK {
 		// Nothing is known of the directory: one call brings it and the name.
@@ -70,7 +72,7 @@ func (v *view) Lookup(ctx context.Context, dir fabric.Ino, name string) (fabric.
 
 // Walk implements fabric.FS. What is known here is not asked for; the rest is one call.
 func (v *view) Walk(ctx context.Context, dir fabric.Ino, path []string) ([]fabric.Attr, error) {
-	ctx, cancel := v.p.reading(ctx)
+	ctx, cancel := v.reading(ctx)
 	defer cancel()
 	for _, name := range path {
 		if c := fabric.CheckName(name); c != fabric.OK {
@@ -116,14 +118,14 @@ func (s *Spoke) knows(dir fabric.Ino, name string) bool {
 
 // Stat implements fabric.FS.
 func (v *view) Stat(ctx context.Context, ino fabric.Ino) (fabric.Attr, error) {
-	ctx, cancel := v.p.reading(ctx)
+	ctx, cancel := v.reading(ctx)
 	defer cancel()
 	return v.s.stat(ctx, ino)
 }
 
 // Access implements fabric.FS.
 func (v *view) Access(ctx context.Context, ino fabric.Ino, want fabric.Perm) (fabric.Perm, error) {
-	ctx, cancel := v.p.reading(ctx)
+	ctx, cancel := v.reading(ctx)
 	defer cancel()
 	a, err := v.s.stat(ctx, ino)
 	if err != nil {
@@ -159,7 +161,7 @@ func (v *view) Make(ctx context.Context, dir fabric.Ino, name string, spec fabri
 			return fabric.Attr{}, fabric.Change{}, c
 		}
 	}
-	ctx, cancel := v.p.bounded(ctx)
+	ctx, cancel := v.bounded(ctx)
 	defer cancel()
 	spec.Target = strings.Clone(spec.Target)
 	op := &namespace.Make{Dir: dir, Name: strings.Clone(name), Spec: spec, Who: v.who, WantW: spec.Type == fabric.TypeFile}
@@ -188,7 +190,7 @@ func (v *view) Link(ctx context.Context, ino, dir fabric.Ino, name string) (fabr
 	if err := v.writes(ino, dir); err != nil {
 		return fabric.Attr{}, fabric.Change{}, err
 	}
-	ctx, cancel := v.p.bounded(ctx)
+	ctx, cancel := v.bounded(ctx)
 	defer cancel()
 	r, err := v.run(ctx, &namespace.Link{Ino: ino, Dir: dir, Name: strings.Clone(name), Who: v.who})
 	return v.s.told(&r), r.Dir, err
@@ -199,7 +201,7 @@ func (v *view) Replace(ctx context.Context, ino, dir fabric.Ino, name string, co
 	if err := v.writes(ino, dir); err != nil {
 		return fabric.Attr{}, fabric.Change{}, err
 	}
-	ctx, cancel := v.p.bounded(ctx)
+	ctx, cancel := v.bounded(ctx)
 	defer cancel()
 	if err := v.s.sync(ctx, ino); err != nil {
 		return fabric.Attr{}, fabric.Change{}, err
@@ -213,7 +215,7 @@ func (v *view) Rename(ctx context.Context, from fabric.Ino, old string, to fabri
 	if err := v.writes(from, to); err != nil {
 		return src, dst, err
 	}
-	ctx, cancel := v.p.bounded(ctx)
+	ctx, cancel := v.bounded(ctx)
 	defer cancel()
 	r, err := v.run(ctx, &namespace.Rename{From: from, Old: strings.Clone(old), To: to, Name: strings.Clone(name), Mode: m, Who: v.who})
 	return r.Dir, r.Dir2, err
@@ -224,7 +226,7 @@ func (v *view) Remove(ctx context.Context, dir fabric.Ino, name string, k fabric
 	if err := v.writes(dir); err != nil {
 		return fabric.Change{}, err
 	}
-	ctx, cancel := v.p.bounded(ctx)
+	ctx, cancel := v.bounded(ctx)
 	defer cancel()
 	r, err := v.run(ctx, &namespace.Remove{Dir: dir, Name: strings.Clone(name), Kind: k, Cond: cond, Who: v.who})
 	return r.Dir, err
@@ -233,7 +235,7 @@ func (v *view) Remove(ctx context.Context, dir fabric.Ino, name string, k fabric
 // ReadDir implements fabric.FS.
 func (v *view) ReadDir(ctx context.Context, dir fabric.Ino, from fabric.Pos) iter.Seq2[fabric.Entry, error] {
 	return func(yield func(fabric.Entry, error) bool) {
-		ctx, cancel := v.p.reading(ctx)
+		ctx, cancel := v.reading(ctx)
 		defer cancel()
 		a, err := v.s.stat(ctx, dir)
 		switch {
@@ -266,7 +268,7 @@ func (v *view) ReadDir(ctx context.Context, dir fabric.Ino, from fabric.Pos) ite
 
 // ReadLink implements fabric.FS.
 func (v *view) ReadLink(ctx context.Context, ino fabric.Ino) (string, error) {
-	ctx, cancel := v.p.reading(ctx)
+	ctx, cancel := v.reading(ctx)
 	defer cancel()
 	st, err := v.s.full(ctx, ino, false)
 	if err == nil && st.Type != fabric.TypeSymlink {
@@ -281,14 +283,14 @@ func (v *view) Clone(ctx context.Context, dst fabric.Ino, parts []fabric.Part) (
 	if err := v.writes(dst); err != nil {
 		return fabric.Change{}, err
 	}
-	ctx, cancel := v.p.bounded(ctx)
+	ctx, cancel := v.bounded(ctx)
 	defer cancel()
 	return v.s.clone(ctx, dst, parts, v)
 }
 
 // Sync implements fabric.FS.
 func (v *view) Sync(ctx context.Context, ino fabric.Ino) error {
-	ctx, cancel := v.p.bounded(ctx)
+	ctx, cancel := v.bounded(ctx)
 	defer cancel()
 	if err := v.commit(ctx, ino); err != nil {
 		return err

@@ -19,7 +19,7 @@ func (v *view) Xattr(ctx context.Context, ino fabric.Ino, name string, p []byte)
 		}
 		return 0, fabric.NoXattr
 	}
-	ctx, cancel := v.p.reading(ctx)
+	ctx, cancel := v.reading(ctx)
 	defer cancel()
 	st, err := v.s.full(ctx, ino, false)
 	if err != nil {
@@ -53,7 +53,7 @@ func (s *Spoke) described(ino fabric.Ino, x []namespace.Xattr) []namespace.Xattr
 
 // ListXattr implements fabric.FS.
 func (v *view) ListXattr(ctx context.Context, ino fabric.Ino) ([]string, error) {
-	ctx, cancel := v.p.reading(ctx)
+	ctx, cancel := v.reading(ctx)
 	defer cancel()
 	st, err := v.s.full(ctx, ino, false)
 	if err != nil {
@@ -71,7 +71,7 @@ func (v *view) SetXattr(ctx context.Context, ino fabric.Ino, name string, value 
 	if err := v.writes(ino); err != nil {
 		return err
 	}
-	ctx, cancel := v.p.bounded(ctx)
+	ctx, cancel := v.bounded(ctx)
 	defer cancel()
 	if name == fabric.ContentXattr { // it describes the content that is here now
 		if err := v.s.sync(ctx, ino); err != nil {
@@ -90,7 +90,7 @@ func (v *view) RemoveXattr(ctx context.Context, ino fabric.Ino, name string) err
 	if err := v.writes(ino); err != nil {
 		return err
 	}
-	ctx, cancel := v.p.bounded(ctx)
+	ctx, cancel := v.bounded(ctx)
 	defer cancel()
 	_, err := v.s.run(ctx, &namespace.RemoveXattr{Ino: ino, Name: strings.Clone(name), Who: v.who}, v.who.From)
 	if err == nil {

@@ -189,8 +189,8 @@ func setPortal(v kv.View, p *Portal) Result {
 	if code := p.check(); code != fabric.OK {
 		return fail(code, "portal %q: bad name, path or protocol", p.Name)
 	}
-	if p.StaleOK < 0 || p.OrphanHold < 0 || p.HoldMax < 0 || p.HoldMax > 0 && !p.DurableAtSpoke {
-		return fail(fabric.Invalid, "portal %q: hold-max, stale-ok and orphan-hold cannot be negative, and hold-max needs durable=spoke", p.Name)
+	if min(p.StaleOK, p.OrphanHold, p.HoldMax, p.FailAfter) < 0 || p.HoldMax > 0 && !p.DurableAtSpoke {
+		return fail(fabric.Invalid, "portal %q: no duration can be negative, and hold-max needs durable=spoke", p.Name)
 	}
 	if _, ok := GetNamespace(v, p.Namespace); !ok {
 		return fail(fabric.NotExist, "namespace %q does not exist", p.Namespace)

@@ -68,6 +68,7 @@ type Portal struct {
 	StaleOK        time.Duration `json:",omitempty"`
 	SyncOnClose    bool          `json:",omitempty"`
 	OrphanHold     time.Duration `json:",omitempty"`
+	FailAfter      time.Duration `json:",omitempty"`
 }
 
 // check says whether m makes sense by itself.
@@ -168,7 +169,8 @@ func (p *Portal) Policy() fabric.Policy {
 	return fabric.Policy{
 		ReadOnly: p.ReadOnly, Protocols: p.Protocols, Clients: p.Clients,
 		NoRootSquash: p.NoRootSquash, SquashUID: p.SquashUID, SquashGID: p.SquashGID,
-		DurableAtSpoke: p.DurableAtSpoke, HoldMax: p.HoldMax, StaleOK: p.StaleOK, SyncOnClose: p.SyncOnClose, OrphanHold: p.OrphanHold,
+		DurableAtSpoke: p.DurableAtSpoke, HoldMax: p.HoldMax, StaleOK: p.StaleOK, FailAfter: p.FailAfter,
+		SyncOnClose: p.SyncOnClose, OrphanHold: p.OrphanHold,
 	}
 }
 

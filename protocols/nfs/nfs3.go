@@ -62,7 +62,7 @@ func (s *Server) resolve(r *request, h []byte) (o object, err error) {
 	if err != nil {
 		return o, err
 	}
-	o.policy = o.portal.Policy()
+	r.portal, o.policy = o.portal, o.portal.Policy()
 	if !admits(&o.policy, r.from) {
 		return o, fabric.Denied
 	}
@@ -87,9 +87,19 @@ func statusFor(err error) nfsv3.Nfsstat3 {
 	return st
 }
 
+// givenUp says whether a portal's clients are no longer to wait for the hub (Policy.FailAfter).
+func givenUp(p fabric.Portal) bool {
+	age, lapsed := p.Lapsed()
+	limit := p.Policy().FailAfter
+	return lapsed && limit > 0 && age >= limit
+}
+
 // fail appends the status of an error, and logs those that are our own fault.
 func (s *Server) fail(r *request, err error) {
 	st := statusFor(err)
+	if st == nfsv3.NFS3ERR_JUKEBOX && r.portal != nil && givenUp(r.portal) {
+		st = nfsv3.NFS3ERR_IO
+	}
 	if st == nfsv3.NFS3ERR_SERVERFAULT {
 		s.log.Error("nfs: internal error", "procedure", r.proc, "client", r.from, "error", err)
 	}

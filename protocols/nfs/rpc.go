@@ -29,6 +29,8 @@ type request struct {
 	in   dec
 	out  enc // a record mark, the header and the results
 
+	portal fabric.Portal // of the last handle that was resolved, if any
+
 	data    *block // holds payload
 	payload []byte // goes after out, padded
 }

@@ -28,6 +28,7 @@ type fake struct {
 	opened   atomic.Int64
 	closed   atomic.Int64
 	running  atomic.Int64
+	lapsed   time.Duration
 	removed  atomic.Bool // files have no name, and are there while one is open
 	gate     chan struct{}
 	big      bool // files are as long as any READ
@@ -47,6 +48,7 @@ func (f *fake) Name() string                                   { return "fake" }
 func (f *fake) Policy() fabric.Policy                          { return f.policy }
 func (f *fake) Watch(fabric.Observer) (fabric.Watcher, func()) { return 0, func() {} }
 func (f *fake) Verifier() uint64                               { return f.verifier.Load() }
+func (f *fake) Lapsed() (time.Duration, bool)                  { return f.lapsed, f.lapsed > 0 }
 func (f *fake) Stale() (time.Duration, bool)                   { return 0, false }
 func (f *fake) ID() uint64                                     { return 7 }
 func (f *fake) Root() fabric.Ino                               { return 1 }
@@ -227,16 +229,25 @@ func TestSlowReadsDoNotBlock(t *testing.T) {
 	})
 }
 
+// The client is told to come back, unless the node has been cut off for longer than the portal wants it to wait.
 func TestStuckCallsAreJukebox(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := pipe(t, Config{}, newFake())
-		start := time.Now()
-		sendTo(c, readOf(1, 11))
-		_, p := recvFrom(t, c)
-		if st := binary.BigEndian.Uint32(p); st != 10008 || time.Since(start) != fabric.Stuck {
-			t.Fatalf("status %d after %v", st, time.Since(start))
-		}
-	})
+	const jukebox, ioError = 10008, 5
+	for _, x := range []struct {
+		failAfter, lapsed time.Duration
+		want              uint32
+	}{{0, 0, jukebox}, {0, time.Hour, jukebox}, {time.Minute, time.Second, jukebox}, {time.Minute, time.Minute, ioError}} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFake()
+			f.policy.FailAfter, f.lapsed = x.failAfter, x.lapsed
+			c := pipe(t, Config{}, f)
+			start := time.Now()
+			sendTo(c, readOf(1, 11))
+			_, p := recvFrom(t, c)
+			if st := binary.BigEndian.Uint32(p); st != x.want || time.Since(start) != fabric.Stuck {
+				t.Fatalf("%+v: status %d after %v", x, st, time.Since(start))
+			}
+		})
+	}
 }
 
 func TestOutstandingCallsAreBounded(t *testing.T) {

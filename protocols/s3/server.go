@@ -195,6 +195,7 @@ func (s *store) open(ctx context.Context, bucket string) (*view, error) {
 	}
 	markStale(ctx, p)
 	who := cred(ctx)
+	who.FailAfter = fabric.Stuck // a client that hangs up is not noticed: its request would keep its place
 	return &view{FS: p.As(who), portal: p, bucket: bucket, who: who}, nil
 }
 
@@ -226,5 +227,6 @@ func shows(p fabric.Portal) bool {
 
 // asRoot is the same bucket without mode bits in the way, for what is the gateway's own.
 func (v *view) asRoot() *view {
-	return &view{FS: v.portal.As(fabric.Root()), portal: v.portal, bucket: v.bucket}
+	root := fabric.Cred{FailAfter: v.who.FailAfter}
+	return &view{FS: v.portal.As(root), portal: v.portal, bucket: v.bucket, who: root}
 }

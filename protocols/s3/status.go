@@ -51,14 +51,22 @@ var errHeld = s3err.APIError{Code: "FileHeld", HTTPStatusCode: http.StatusConfli
 // opHeader has the id of a change whose outcome is unknown (A35).
 const opHeader = "x-spokefs-op-id"
 
-// failed is toS3 for the request that ctx is, whose answer gets that header.
+// retryAfter is when a client should ask again for what is unavailable, in seconds.
+const retryAfter = "5"
+
+// failed is toS3 for the request that ctx is, whose answer gets those headers.
 func failed(ctx context.Context, err error) error {
 	if err == nil {
 		return nil
 	}
-	var id fabric.OpID
-	if request, ok := ctx.(*fasthttp.RequestCtx); ok && errors.As(err, &id) {
-		request.Response.Header.Set(opHeader, string(id))
+	if request, ok := ctx.(*fasthttp.RequestCtx); ok {
+		var id fabric.OpID
+		if errors.As(err, &id) {
+			request.Response.Header.Set(opHeader, string(id))
+		}
+		if fabric.CodeOf(err) == fabric.Unavailable {
+			request.Response.Header.Set(fasthttp.HeaderRetryAfter, retryAfter)
+		}
 	}
 	return toS3(err)
 }

@@ -1,0 +1,83 @@
+package spoke
+
+import (
+	"cmp"
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// A node that is cut off makes its callers wait (1.6), unless the portal or the protocol wants an error. That is
+// counted from the end of the lease and not from the call: a long upload, or a wait for another site, is no fault.
+
+// Lapsed implements fabric.Portal.
+func (p *portal) Lapsed() (age time.Duration, ok bool) {
+	p.s.mu.Lock()
+	defer p.s.mu.Unlock()
+	age = p.s.deps.Boot().Sub(p.s.sess.held.Until())
+	return age, age >= 0
+}
+
+// bounded gives the context of one call, and what to call when it returns.
+func (v *view) bounded(ctx context.Context) (context.Context, func()) {
+	limit := cmp.Or(v.p.policy.FailAfter, v.who.FailAfter)
+	if limit <= 0 {
+		return ctx, func() {}
+	}
+	c := &cutoff{Context: ctx, p: v.p, limit: limit}
+	return c, c.end
+}
+
+// cutoff is a context whose deadline is a time after the end of the lease, wherever renewals move that.
+type cutoff struct {
+	context.Context
+	p     *portal
+	limit time.Duration
+
+	watch    sync.Once // makes the two below, if somebody waits: most calls never do
+	done     chan struct{}
+	returned chan struct{}
+	exceeded atomic.Bool
+}
+
+// Done implements context.Context.
+func (c *cutoff) Done() <-chan struct{} {
+	c.watch.Do(func() {
+		c.done, c.returned = make(chan struct{}), make(chan struct{})
+		go c.await(c.Context.Done())
+	})
+	return c.done
+}
+
+// await looks after a first pause, which is for what can be answered without the hub.
+func (c *cutoff) await(parent <-chan struct{}) {
+	for !c.exceeded.Load() {
+		select {
+		case <-c.returned:
+			return
+		case <-parent:
+			close(c.done)
+			return
+		case <-time.After(ageEvery):
+			age, _ := c.p.Lapsed()
+			c.exceeded.Store(age >= c.limit)
+		}
+	}
+	close(c.done)
+}
+
+// Err implements context.Context.
+func (c *cutoff) Err() error {
+	if c.exceeded.Load() {
+		return context.DeadlineExceeded
+	}
+	return c.Context.Err()
+}
+
+func (c *cutoff) end() {
+	c.watch.Do(func() {})
+	if c.returned != nil {
+		close(c.returned)
+	}
+}
