@@ -14,7 +14,7 @@ export SPOKEFS_REQUIRE_TOOLS = 1
 endif
 export CGO_ENABLED ?= 0
 
-.PHONY: help build up demo test e2e chaos race sim index import soak explore mutants fuzz bench lint clean
+.PHONY: help build up demo test e2e faults chaos race sim index import soak explore mutants fuzz bench lint clean
 
 help: ## this list
 	@grep -hE '^[a-z0-9]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 12
@@ -37,6 +37,11 @@ test: build ## install what the tests need, run all but the end-to-end suites
 # -count=1: the cache of go test does not see the program that these build.
 e2e: build ## real processes, mounts and clients
 	tools=$$(e2e/tools.sh) && eval "$$tools" && $(GO) test -count=1 -p 1 -timeout 1h $$($(GO) list ./... | grep -E '$(SLOW)')
+
+FAULTS = Chaos|FiveVoters|RandomKills|Storm|HubLeaderIsKilled|HeldFiles|StaleOK|FailAfter|FUSELocks|NFSRequestsAgain
+
+faults: ## the part of e2e that CI has time for: hub nodes and spokes under faults, locks, requests sent again
+	tools=$$(e2e/tools.sh) && eval "$$tools" && $(GO) test -count=1 -p 1 -timeout 20m -run '^Test($(FAULTS))' ./e2e/cluster ./e2e/conform
 
 chaos: ## the long runs between real processes: random kills for 20 minutes, two sites in one directory for 10
 	tools=$$(e2e/tools.sh) && eval "$$tools" && SPOKEFS_KILLS=20m SPOKEFS_STORM=10m $(GO) test -count=1 -v -timeout 1h -run 'TestRandomKills|TestStorm' ./e2e/cluster
