@@ -1,6 +1,7 @@
 package conform
 
 import (
+	"log/slog"
 	"os"
 	"os/exec"
 	"syscall"
@@ -20,7 +21,7 @@ func TestFUSEUnmountOfACopied(t *testing.T) {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
-	m, err := fuse.New(fuse.Config{}, p, dir)
+	m, err := fuse.New(fuse.Config{}, p, dir, slog.Default())
 	if err != nil {
 		t.Fatal(err)
 	}

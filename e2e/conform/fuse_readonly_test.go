@@ -2,6 +2,7 @@ package conform
 
 import (
 	"errors"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"testing"
@@ -72,7 +73,7 @@ func mountReadOnly(t *testing.T) (other fabric.FS, dir string) {
 		harness.Lacking(t, err)
 	}
 	h, dir := sites.NewHub(t), t.TempDir()
-	m, err := fuse.New(fuse.Config{}, h.Beside("reader", spoke.Config{}).Portal("read-only"), dir)
+	m, err := fuse.New(fuse.Config{}, h.Beside("reader", spoke.Config{}).Portal("read-only"), dir, slog.Default())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -49,7 +49,7 @@ func mount(t *testing.T, sp *node.Spoke) string {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
-	m, err := fuse.New(fuse.Config{Debug: os.Getenv("SPOKEFS_FUSE_DEBUG") != ""}, p, dir)
+	m, err := fuse.New(fuse.Config{Debug: os.Getenv("SPOKEFS_FUSE_DEBUG") != ""}, p, dir, slog.Default())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -2,6 +2,8 @@ package fuse
 
 import (
 	"context"
+	"log/slog"
+	"syscall"
 	"testing"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
@@ -19,8 +21,8 @@ func TestSyncOnClose(t *testing.T) {
 	for _, c := range []struct {
 		option, write bool
 		want          fuse.Status
-	}{{true, true, status(fabric.NoSpace)}, {true, false, fuse.OK}, {false, true, fuse.OK}} {
-		f := newFiles(Config{}.WithDefaults(), memfs.New(0o777, nil).Show("main", fabric.RootIno, fabric.Policy{SyncOnClose: c.option}))
+	}{{true, true, fuse.Status(syscall.ENOSPC)}, {true, false, fuse.OK}, {false, true, fuse.OK}} {
+		f := newFiles(Config{}.WithDefaults(), memfs.New(0o777, nil).Show("main", fabric.RootIno, fabric.Policy{SyncOnClose: c.option}), slog.Default())
 		f.open[1] = &openFile{file: unsyncable{}, write: c.write}
 		if got := f.Flush(nil, &fuse.FlushIn{InHeader: inRoot, Fh: 1}); got != c.want {
 			t.Errorf("%+v: %v", c, got)

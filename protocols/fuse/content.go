@@ -76,10 +76,10 @@ func (f *files) Create(cancel <-chan struct{}, in *fuse.CreateIn, name string, o
 	defer ctx.end()
 	for range maxRaces {
 		if err := f.create(ctx, in, name, out); fabric.CodeOf(err) != fabric.Stale {
-			return status(err)
+			return f.status(err)
 		}
 	}
-	return status(fabric.Stale)
+	return f.status(fabric.Stale)
 }
 
 // create makes and opens a file. The mode bits do not bind the open that creates (N14).
@@ -121,7 +121,7 @@ func (f *files) Open(cancel <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut)
 		err = f.opened(ctx, fs, &a, in.Flags, 0, out)
 	}
 	f.retries.end(in.Pid)
-	return f.retries.status(in.Pid, err)
+	return f.status(f.retries.expect(in.Pid, err))
 }
 
 // Read implements fuse.RawFileSystem.
@@ -134,7 +134,7 @@ func (f *files) Read(cancel <-chan struct{}, in *fuse.ReadIn, buf []byte) (fuse.
 	}
 	n, err := o.file.ReadAt(ctx, buf[:min(int(in.Size), len(buf))], int64(in.Offset))
 	if err != nil {
-		return nil, status(err)
+		return nil, f.status(err)
 	}
 	return fuse.ReadResultData(buf[:n]), fuse.OK
 }
@@ -150,12 +150,12 @@ func (f *files) Write(cancel <-chan struct{}, in *fuse.WriteIn, data []byte) (ui
 	}
 	if o.append && in.WriteFlags&fuse.WRITE_CACHE == 0 {
 		if _, _, err := o.file.Append(ctx, data); err != nil {
-			return 0, status(err)
+			return 0, f.status(err)
 		}
 		return uint32(len(data)), fuse.OK
 	}
 	n, _, err := o.file.WriteAt(ctx, data, int64(in.Offset))
-	return uint32(n), status(err)
+	return uint32(n), f.status(err)
 }
 
 // Fsync implements fuse.RawFileSystem.
@@ -166,7 +166,7 @@ func (f *files) Fsync(cancel <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
 	if o == nil {
 		return fuse.EBADF
 	}
-	return status(o.file.Sync(ctx))
+	return f.status(o.file.Sync(ctx))
 }
 
 // Release implements fuse.RawFileSystem.
@@ -195,7 +195,7 @@ func (f *files) Lseek(cancel <-chan struct{}, in *fuse.LseekIn, out *fuse.LseekO
 	}
 	a, err := o.file.Stat(ctx)
 	if err != nil {
-		return status(err)
+		return f.status(err)
 	}
 	off := int64(in.Offset)
 	if off >= a.Size {
@@ -203,7 +203,7 @@ func (f *files) Lseek(cancel <-chan struct{}, in *fuse.LseekIn, out *fuse.LseekO
 	}
 	start, end, err := o.file.NextData(ctx, off)
 	if err != nil {
-		return status(err)
+		return f.status(err)
 	}
 	switch in.Whence {
 	case unix.SEEK_DATA:
@@ -233,7 +233,7 @@ func (f *files) Fallocate(cancel <-chan struct{}, in *fuse.FallocateIn) fuse.Sta
 	switch in.Mode {
 	case unix.FALLOC_FL_PUNCH_HOLE | unix.FALLOC_FL_KEEP_SIZE:
 		_, err := o.file.Punch(ctx, int64(in.Offset), int64(in.Length))
-		return status(err)
+		return f.status(err)
 	case unix.FALLOC_FL_KEEP_SIZE:
 		return fuse.OK
 	case 0:
@@ -246,7 +246,7 @@ func (f *files) Fallocate(cancel <-chan struct{}, in *fuse.FallocateIn) fuse.Sta
 		fs := f.portal.As(fabric.Cred{UID: a.UID, GID: a.GID, From: f.from})
 		_, err = fs.SetAttr(ctx, a.Ino, fabric.SetAttr{Set: fabric.SetSize, Size: size})
 	}
-	return status(err)
+	return f.status(err)
 }
 
 // OpenDir implements fuse.RawFileSystem.
@@ -259,7 +259,7 @@ func (f *files) OpenDir(cancel <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenO
 		err = fabric.Denied
 	}
 	if err != nil {
-		return status(err)
+		return f.status(err)
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -284,7 +284,7 @@ func (f *files) ReleaseDir(in *fuse.ReleaseIn) {
 func (f *files) FsyncDir(cancel <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
 	ctx := f.begin(cancel)
 	defer ctx.end()
-	return status(f.as(&in.InHeader).Sync(ctx, f.ino(in.NodeId)))
+	return f.status(f.as(&in.InHeader).Sync(ctx, f.ino(in.NodeId)))
 }
 
 // ReadDir implements fuse.RawFileSystem.
@@ -339,7 +339,7 @@ func (f *files) listed(in *fuse.ReadIn, add func(e *fabric.Entry, d fuse.DirEntr
 			if err != nil {
 				d.stop()
 				d.next, d.stop = nil, nil
-				return status(err)
+				return f.status(err)
 			}
 			e = &got
 		}

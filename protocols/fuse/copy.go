@@ -26,7 +26,7 @@ func (f *files) CopyFileRange(cancel <-chan struct{}, in *fuse.CopyFileRangeIn) 
 	}
 	a, err := from.file.Stat(ctx)
 	if err != nil {
-		return 0, status(err)
+		return 0, f.status(err)
 	}
 	src := fabric.Part{Ino: a.Ino, Off: int64(in.OffIn)}
 	if src.Len = min(int64(min(in.Len, maxCopy)), a.Size-src.Off); src.Len <= 0 {
@@ -40,7 +40,7 @@ func (f *files) CopyFileRange(cancel <-chan struct{}, in *fuse.CopyFileRangeIn) 
 	if err == nil {
 		n, _, err = to.file.WriteAt(ctx, p[:n], int64(in.OffOut))
 	}
-	return uint32(n), status(err)
+	return uint32(n), f.status(err)
 }
 
 // clone puts a part of a file into another, or the same, at an offset. It fails where the mode bits

@@ -3,6 +3,7 @@ package fuse
 import (
 	"bytes"
 	"context"
+	"log/slog"
 	"os"
 	"slices"
 	"strconv"
@@ -26,16 +27,18 @@ type files struct {
 	server             *fuse.Server
 	from               fabric.Watcher
 	grace              time.Duration
+	log                *slog.Logger
 	retries            retries
 	drops              atomic.Uint64 // invalidations begun
 
-	mu     sync.Mutex // guards what follows
-	next   uint64
-	open   map[uint64]*openFile
-	dirs   map[uint64]*openDir
-	known  map[uint64]uint64   // lookups of nodes that the kernel has
-	names  map[uint64]keptName // of those nodes, on a read-only portal
-	groups map[uint32]groups   // by process
+	mu        sync.Mutex // guards what follows
+	next      uint64
+	open      map[uint64]*openFile
+	dirs      map[uint64]*openDir
+	known     map[uint64]uint64   // lookups of nodes that the kernel has
+	names     map[uint64]keptName // of those nodes, on a read-only portal
+	groups    map[uint32]groups   // by process
+	explained time.Time           // when the log was last told of an EIO
 }
 
 // groups are the supplementary groups of a process, for a moment.
@@ -44,10 +47,10 @@ type groups struct {
 	at   time.Time
 }
 
-func newFiles(cfg Config, p fabric.Portal) *files {
+func newFiles(cfg Config, p fabric.Portal, log *slog.Logger) *files {
 	return &files{
 		RawFileSystem: fuse.NewDefaultRawFileSystem(), portal: p, root: p.As(fabric.Root()).Root(), readOnly: p.Policy().ReadOnly,
-		grace: cfg.Grace, retries: retries{by: map[uint32]*retry{}}, names: map[uint64]keptName{},
+		grace: cfg.Grace, log: log, retries: retries{by: map[uint32]*retry{}}, names: map[uint64]keptName{},
 		open: map[uint64]*openFile{}, dirs: map[uint64]*openDir{}, known: map[uint64]uint64{}, groups: map[uint32]groups{},
 	}
 }

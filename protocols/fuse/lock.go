@@ -26,14 +26,14 @@ func (f *files) lock(in *fuse.LkIn) fabric.Lock {
 }
 
 // lockStatus differs from status where fcntl has errors of its own.
-func lockStatus(err error) fuse.Status {
+func (f *files) lockStatus(err error) fuse.Status {
 	switch fabric.CodeOf(err) {
 	case fabric.NoSpace:
 		return fuse.Status(syscall.ENOLCK)
 	case fabric.Loop:
 		return fuse.Status(syscall.EDEADLK)
 	}
-	return status(err)
+	return f.status(err)
 }
 
 // GetLk implements fuse.RawFileSystem.
@@ -42,7 +42,7 @@ func (f *files) GetLk(cancel <-chan struct{}, in *fuse.LkIn, out *fuse.LkOut) fu
 	defer ctx.end()
 	l, free, err := f.locker().TestLock(ctx, f.ino(in.NodeId), f.lock(in))
 	if err != nil {
-		return lockStatus(err)
+		return f.lockStatus(err)
 	}
 	out.Lk = fuse.FileLock{Typ: syscall.F_UNLCK}
 	if !free {
@@ -59,9 +59,9 @@ func (f *files) SetLk(cancel <-chan struct{}, in *fuse.LkIn) fuse.Status {
 	ctx := f.begin(cancel)
 	defer ctx.end()
 	if in.Lk.Typ == syscall.F_UNLCK {
-		return lockStatus(f.locker().Unlock(ctx, f.ino(in.NodeId), f.lock(in)))
+		return f.lockStatus(f.locker().Unlock(ctx, f.ino(in.NodeId), f.lock(in)))
 	}
-	return lockStatus(f.locker().TryLock(ctx, f.ino(in.NodeId), f.lock(in)))
+	return f.lockStatus(f.locker().TryLock(ctx, f.ino(in.NodeId), f.lock(in)))
 }
 
 // SetLkw implements fuse.RawFileSystem: it waits until the kernel interrupts it.
@@ -71,7 +71,7 @@ func (f *files) SetLkw(cancel <-chan struct{}, in *fuse.LkIn) fuse.Status {
 	}
 	ctx := &request{interrupt: cancel} // no grace: a signal is how this wait is meant to be ended
 	defer ctx.end()
-	return lockStatus(f.locker().Lock(ctx, f.ino(in.NodeId), f.lock(in)))
+	return f.lockStatus(f.locker().Lock(ctx, f.ino(in.NodeId), f.lock(in)))
 }
 
 // unlock frees all that an owner has of a file.
@@ -81,7 +81,7 @@ func (f *files) unlock(cancel <-chan struct{}, node uint64, kind fabric.LockKind
 	if f.readOnly {
 		return fuse.OK // locks there are the kernel's own
 	}
-	return lockStatus(f.locker().Unlock(ctx, f.ino(node), fabric.Lock{Kind: kind, End: fabric.LockEnd, Owner: owner}))
+	return f.lockStatus(f.locker().Unlock(ctx, f.ino(node), fabric.Lock{Kind: kind, End: fabric.LockEnd, Owner: owner}))
 }
 
 // Flush implements fuse.RawFileSystem. A process that closes any descriptor of a file loses its fcntl

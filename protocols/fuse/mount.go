@@ -4,8 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"log"
+	"log/slog"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -78,7 +77,7 @@ type Mount struct {
 
 // New mounts a portal on dir, which must be a directory, and serves it until Unmount. Dead mounts
 // that earlier processes left there are taken away first (case F8).
-func New(cfg Config, portal fabric.Portal, dir string) (*Mount, error) {
+func New(cfg Config, portal fabric.Portal, dir string, log *slog.Logger) (*Mount, error) {
 	if err := Available(); err != nil {
 		return nil, fmt.Errorf("fuse: %w", err)
 	}
@@ -101,7 +100,7 @@ func New(cfg Config, portal fabric.Portal, dir string) (*Mount, error) {
 	if err != nil {
 		return nil, fmt.Errorf("fuse: %w", err)
 	}
-	fs := newFiles(cfg, portal)
+	fs := newFiles(cfg, portal, log)
 	root := os.Geteuid() == 0
 	var options []string
 	if fs.readOnly { // we are not asked about a way whose names the kernel keeps, so it has to check the mode bits
@@ -111,7 +110,7 @@ func New(cfg Config, portal fabric.Portal, dir string) (*Mount, error) {
 		AllowOther: root, DirectMountStrict: root, DirectMount: root, Options: options,
 		FsName: "spokefs:" + portal.Name(), Name: "spokefs",
 		MaxWrite: 1 << 20, MaxReadAhead: 1 << 20, MaxBackground: cfg.MaxBackground,
-		DisableSplice: true, Debug: cfg.Debug, Logger: log.New(io.Discard, "", 0),
+		DisableSplice: true, Debug: cfg.Debug, Logger: slog.NewLogLogger(slog.DiscardHandler, slog.LevelDebug),
 		ExtraCapabilities: fuse.CAP_DIRECT_IO_ALLOW_MMAP, EnableLocks: !fs.readOnly,
 	})
 	if err != nil {

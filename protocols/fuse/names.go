@@ -20,14 +20,14 @@ func (f *files) Lookup(cancel <-chan struct{}, h *fuse.InHeader, name string, ou
 		asked := f.drops.Load()
 		a, err := fs.Lookup(ctx, f.ino(h.NodeId), name)
 		if err != nil {
-			return status(err)
+			return f.status(err)
 		}
 		if _, again := f.retries.of(h.Pid); !again || fabric.CodeOf(f.retries.pin(ctx, fs, h.Pid, &a)) != fabric.Stale {
 			f.found(h.NodeId, name, a, asked, out)
 			return fuse.OK
 		}
 	}
-	return status(fabric.Stale)
+	return f.status(fabric.Stale)
 }
 
 // GetAttr implements fuse.RawFileSystem.
@@ -36,7 +36,7 @@ func (f *files) GetAttr(cancel <-chan struct{}, in *fuse.GetAttrIn, out *fuse.At
 	defer ctx.end()
 	a, err := f.as(&in.InHeader).Stat(ctx, f.ino(in.NodeId))
 	if err != nil {
-		return f.retries.status(in.Pid, err)
+		return f.status(f.retries.expect(in.Pid, err))
 	}
 	f.attr(&a, &out.Attr)
 	out.SetTimeout(a.Fresh)
@@ -90,7 +90,7 @@ func (f *files) SetAttr(cancel <-chan struct{}, in *fuse.SetAttrIn, out *fuse.At
 		c, err = fs.SetAttr(ctx, f.ino(in.NodeId), s)
 	}
 	if err != nil {
-		return status(err)
+		return f.status(err)
 	}
 	f.attr(&c.After, &out.Attr)
 	out.SetTimeout(c.After.Fresh)
@@ -115,7 +115,7 @@ func (f *files) make(cancel <-chan struct{}, h *fuse.InHeader, name string, spec
 	defer ctx.end()
 	a, _, err := f.as(h).Make(ctx, f.ino(h.NodeId), name, spec)
 	if err != nil {
-		return status(err)
+		return f.status(err)
 	}
 	f.entry(&a, out)
 	return fuse.OK
@@ -152,7 +152,7 @@ func (f *files) Readlink(cancel <-chan struct{}, h *fuse.InHeader) ([]byte, fuse
 	ctx := f.begin(cancel)
 	defer ctx.end()
 	target, err := f.as(h).ReadLink(ctx, f.ino(h.NodeId))
-	return []byte(target), f.retries.status(h.Pid, err)
+	return []byte(target), f.status(f.retries.expect(h.Pid, err))
 }
 
 // Link implements fuse.RawFileSystem.
@@ -161,7 +161,7 @@ func (f *files) Link(cancel <-chan struct{}, in *fuse.LinkIn, name string, out *
 	defer ctx.end()
 	a, _, err := f.as(&in.InHeader).Link(ctx, f.ino(in.Oldnodeid), f.ino(in.NodeId), name)
 	if err != nil {
-		return status(err)
+		return f.status(err)
 	}
 	f.entry(&a, out)
 	return fuse.OK
@@ -172,7 +172,7 @@ func (f *files) Unlink(cancel <-chan struct{}, h *fuse.InHeader, name string) fu
 	ctx := f.begin(cancel)
 	defer ctx.end()
 	_, err := f.as(h).Remove(ctx, f.ino(h.NodeId), name, fabric.RemoveFile, fabric.Cond{})
-	return status(err)
+	return f.status(err)
 }
 
 // Rmdir implements fuse.RawFileSystem.
@@ -180,7 +180,7 @@ func (f *files) Rmdir(cancel <-chan struct{}, h *fuse.InHeader, name string) fus
 	ctx := f.begin(cancel)
 	defer ctx.end()
 	_, err := f.as(h).Remove(ctx, f.ino(h.NodeId), name, fabric.RemoveDir, fabric.Cond{})
-	return status(err)
+	return f.status(err)
 }
 
 // Rename implements fuse.RawFileSystem.
@@ -198,7 +198,7 @@ func (f *files) Rename(cancel <-chan struct{}, in *fuse.RenameIn, old, name stri
 		return fuse.EINVAL
 	}
 	_, _, err := f.as(&in.InHeader).Rename(ctx, f.ino(in.NodeId), old, f.ino(in.Newdir), name, m)
-	return status(err)
+	return f.status(err)
 }
 
 // Access implements fuse.RawFileSystem.
@@ -210,7 +210,7 @@ func (f *files) Access(cancel <-chan struct{}, in *fuse.AccessIn) fuse.Status {
 	if err == nil && got != want {
 		err = fabric.Denied
 	}
-	return status(err)
+	return f.status(err)
 }
 
 // system starts the names of attributes that mean something to the kernel, such as ACLs: kept as
@@ -234,7 +234,7 @@ func (f *files) GetXAttr(cancel <-chan struct{}, h *fuse.InHeader, name string, 
 			return uint32(n), fuse.Status(syscall.ERANGE)
 		}
 	}
-	return uint32(n), status(err)
+	return uint32(n), f.status(err)
 }
 
 // ListXAttr implements fuse.RawFileSystem.
@@ -243,7 +243,7 @@ func (f *files) ListXAttr(cancel <-chan struct{}, h *fuse.InHeader, dest []byte)
 	defer ctx.end()
 	names, err := f.as(h).ListXattr(ctx, f.ino(h.NodeId))
 	if err != nil {
-		return 0, status(err)
+		return 0, f.status(err)
 	}
 	var all []byte
 	for _, n := range names {
@@ -269,14 +269,14 @@ func (f *files) SetXAttr(cancel <-chan struct{}, in *fuse.SetXAttrIn, name strin
 	case unix.XATTR_REPLACE:
 		m = fabric.XattrReplace
 	}
-	return status(f.as(&in.InHeader).SetXattr(ctx, f.ino(in.NodeId), name, append([]byte(nil), value...), m))
+	return f.status(f.as(&in.InHeader).SetXattr(ctx, f.ino(in.NodeId), name, append([]byte(nil), value...), m))
 }
 
 // RemoveXAttr implements fuse.RawFileSystem.
 func (f *files) RemoveXAttr(cancel <-chan struct{}, h *fuse.InHeader, name string) fuse.Status {
 	ctx := f.begin(cancel)
 	defer ctx.end()
-	return status(f.as(h).RemoveXattr(ctx, f.ino(h.NodeId), name))
+	return f.status(f.as(h).RemoveXattr(ctx, f.ino(h.NodeId), name))
 }
 
 // StatFs implements fuse.RawFileSystem.
@@ -285,7 +285,7 @@ func (f *files) StatFs(cancel <-chan struct{}, h *fuse.InHeader, out *fuse.Statf
 	defer ctx.end()
 	u, err := f.as(h).StatFS(ctx)
 	if err != nil {
-		return status(err)
+		return f.status(err)
 	}
 	const block = 4096
 	out.Bsize, out.Frsize, out.NameLen = block, block, fabric.MaxName

@@ -1,6 +1,7 @@
 package fuse
 
 import (
+	"log/slog"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -13,7 +14,7 @@ import (
 )
 
 func inMemory() *files {
-	return newFiles(Config{}.WithDefaults(), memfs.New(0o777, nil).Show("main", fabric.RootIno, fabric.Policy{}))
+	return newFiles(Config{}.WithDefaults(), memfs.New(0o777, nil).Show("main", fabric.RootIno, fabric.Policy{}), slog.Default())
 }
 
 // A signal does not end a request, unless that is stuck.

@@ -5,8 +5,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hanwen/go-fuse/v2/fuse"
-
 	"github.com/spokefs/spokefs/fabric"
 )
 
@@ -45,8 +43,8 @@ func (p pinned) close() {
 	}
 }
 
-// status is the answer to a request that follows a lookup. After ESTALE the thread's second walk is awaited.
-func (r *retries) status(thread uint32, err error) fuse.Status {
+// expect passes on the error of a request that follows a lookup. After Stale the thread's second walk is awaited.
+func (r *retries) expect(thread uint32, err error) error {
 	if fabric.CodeOf(err) == fabric.Stale {
 		r.end(thread)
 		r.mu.Lock()
@@ -55,7 +53,7 @@ func (r *retries) status(thread uint32, err error) fuse.Status {
 			r.by[thread] = &retry{expiry: time.AfterFunc(fabric.Stuck, func() { r.end(thread) })}
 		}
 	}
-	return status(err)
+	return err
 }
 
 // of gives what a thread has found last; ok says whether it is on its second walk.

@@ -2,6 +2,7 @@ package fuse
 
 import (
 	"syscall"
+	"time"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
 
@@ -42,10 +43,27 @@ var statuses = map[fabric.Code]syscall.Errno{
 	fabric.Internal:     syscall.EIO,
 }
 
-// status is the kernel's word for an error.
-func status(err error) fuse.Status {
+// explainEvery is the least time between two lines of the log about EIO: a program may try again without end.
+const explainEvery = time.Second
+
+// status is the kernel's word for an error. EIO stands for many causes, so the log has the one that it was.
+func (f *files) status(err error) fuse.Status {
 	if err == nil {
 		return fuse.OK
 	}
-	return fuse.Status(statuses[fabric.CodeOf(err)])
+	errno := statuses[fabric.CodeOf(err)]
+	if errno == syscall.EIO && f.mayExplain() {
+		f.log.Warn("fuse: a call fails with EIO", "portal", f.portal.Name(), "err", err)
+	}
+	return fuse.Status(errno)
+}
+
+func (f *files) mayExplain() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if time.Since(f.explained) < explainEvery {
+		return false
+	}
+	f.explained = time.Now()
+	return true
 }

@@ -125,7 +125,7 @@ func (f *fronts) mount(portals fabric.Portals, portal, dir string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil && !errors.Is(err, os.ErrExist) {
 		f.log.Debug("mount point", "dir", dir, "err", err) // a dead mount of an earlier process: New clears it
 	}
-	m, err := fuse.New(fuse.Config{}, p, dir)
+	m, err := fuse.New(fuse.Config{}, p, dir, f.log)
 	if err != nil {
 		return err
 	}
