@@ -25,12 +25,16 @@ var errStorage = [...]error{
 // unexpected is the number of an error that carries none of storage's.
 const unexpected = 255
 
-// storageNumber is the number of err.
+// storageNumber is the number of err. If work was broken off and the caller still hears of it, the node is going
+// down: another one can do it.
 func storageNumber(err error) uint32 {
 	for i, e := range errStorage {
 		if errors.Is(err, e) {
 			return uint32(i + 1)
 		}
+	}
+	if fabric.CodeOf(err) == fabric.Canceled {
+		return storageNumber(storage.ErrUnavailable)
 	}
 	return unexpected
 }

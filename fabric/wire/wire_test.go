@@ -141,6 +141,9 @@ func TestCodesCrossTheWire(t *testing.T) {
 			t.Errorf("%v came as %v, broken %v", e, err, broken)
 		}
 	}
+	if err, _ := fromBlobs(t.Context(), toStatus(fmt.Errorf("put: %w", context.Canceled), true)); !errors.Is(err, storage.ErrUnavailable) {
+		t.Errorf("a transfer that the node broke off came as %v", err)
+	}
 }
 
 func TestBlobs(t *testing.T) {

@@ -254,6 +254,28 @@ func TestPutsEndWithTheStore(t *testing.T) {
 	}
 }
 
+// hanging is a bucket whose PUTs end with their context, and say so.
+type hanging struct{ mem.Bucket }
+
+func (*hanging) Put(ctx context.Context, _ string, _ []byte) error {
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+func TestAPutUnderWayEndsWithTheStore(t *testing.T) {
+	for range 32 { // the Put hears of the end in one of two ways
+		synctest.Test(t, func(t *testing.T) {
+			s := New(Config{Namespace: "n", Incarnation: "i"}, Deps{Bucket: &hanging{}, Index: newIndex(), Hasher: testHasher, Wall: time.Now, Rand: seeded{rand.New(rand.NewPCG(1, 2))}})
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			go s.Run(ctx)
+			if err := s.Put(t.Context(), storage.Upload, []storage.Blob{noise(1, 100)}); !errors.Is(err, storage.ErrUnavailable) {
+				t.Error(err)
+			}
+		})
+	}
+}
+
 func TestDamageInTheBucketIsSeen(t *testing.T) {
 	s, b, x := start(t, Config{Cache: 1}, testHasher)
 	blob, whole := noise(1, 1000), noise(2, 1000)

@@ -180,7 +180,9 @@ func (s *Store) finish(ctx context.Context, b *batch) {
 		s.open = nil
 	}
 	s.mu.Unlock()
-	b.err = s.write(ctx, b)
+	if b.err = s.write(ctx, b); b.err != nil && ctx.Err() != nil {
+		b.err = errEnded // whatever the bucket made of that
+	}
 	close(b.done)
 	<-s.slots
 }
