@@ -101,6 +101,17 @@ func (r replica) FetchRange(ctx context.Context, c storage.Class, root storage.R
 	return r.blobs.FetchRange(ctx, c, root, off, n)
 }
 
+// Put implements storage.Blobs. A node may name what another node of the hub has stored a moment ago.
+func (r replica) Put(ctx context.Context, c storage.Class, list []storage.Blob) error {
+	if err := r.blobs.Put(ctx, c, list); !errors.Is(err, storage.ErrInvalid) {
+		return err
+	}
+	if err := r.log.Barrier(ctx); err != nil {
+		return storage.ErrUnavailable
+	}
+	return r.blobs.Put(ctx, c, list)
+}
+
 // blobs implements storage.Blobs for one session.
 type blobs struct {
 	n      *Namespace

@@ -3,6 +3,7 @@ package hub_test
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"errors"
 	"testing"
 	"time"
@@ -10,10 +11,12 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/consensus/model"
 	"github.com/spokefs/spokefs/fabric/hub"
+	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/manifest"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
+	"github.com/spokefs/spokefs/storage/pack"
 )
 
 // file cuts content into one chunk and its tree: what to Put, and what to publish.
@@ -134,4 +137,51 @@ func TestIndexNeedsALeader(t *testing.T) {
 			t.Error(err)
 		}
 	}
+}
+
+// follower is the log at a node that learns what is committed only when it has proposed something itself.
+type follower struct {
+	hub.Log
+	leader *state
+	state  state
+}
+
+func (f *follower) catchUp() {
+	v, _ := f.leader.View()
+	f.state.mu.Lock()
+	defer f.state.mu.Unlock()
+	f.state.kv = *v.(*kv.Mem)
+}
+
+func (f *follower) Propose(ctx context.Context, cmd []byte) ([]byte, error) {
+	defer f.catchUp()
+	return f.Log.Propose(ctx, cmd)
+}
+
+func (f *follower) Barrier(ctx context.Context) error {
+	defer f.catchUp()
+	return f.Log.Barrier(ctx)
+}
+
+// An upload that moves to another node in mid-file goes on there, though that one has not heard of its first part.
+func TestUploadGoesOnAtANodeThatLags(t *testing.T) {
+	run(t, model.Config{}, func(w *world) {
+		a := w.open("a", nil)
+		f := &follower{Log: w.log, leader: w.state}
+		f.catchUp()
+		packs := pack.New(pack.Config{Namespace: "n", Incarnation: "f"}, pack.Deps{
+			Bucket: &w.bucket, Index: hub.NewIndex(f, &f.state, time.Now), Hasher: w.hasher, Wall: time.Now, Rand: rand.Reader})
+		w.bg.Go(func() { _ = packs.Run(w.ctx) })
+		there, err := hub.New(hub.Config{}, hub.Deps{Anywhere: f, State: &f.state, Packs: packs, Boot: func() fabric.Instant { return 1 }}).Replica("a", a.ticket)
+		if err != nil {
+			t.Fatal(err)
+		}
+		blobs, _ := file(t, w.hasher, []byte("content"))
+		if err := there.Put(w.ctx, storage.Upload, blobs[1:]); !errors.Is(err, storage.ErrInvalid) {
+			t.Error("a node whose chunk is nowhere:", err)
+		}
+		if err := errors.Join(a.Blobs().Put(w.ctx, storage.Upload, blobs[:1]), there.Put(w.ctx, storage.Upload, blobs[1:])); err != nil {
+			t.Error(err)
+		}
+	})
 }
