@@ -116,11 +116,11 @@ var faults = []fault{
 	{"power lost at a spoke", func(r round) { r.blackout(r.spokes[west]) }, false},
 	{"power lost at the leader", func(r round) { r.blackout(r.leader()) }, true},
 	{"power lost at all hub nodes", func(r round) { r.blackout(r.Hubs()...) }, false},
-	{"store stopped", round.stopStore, false},
+	{"store stopped", round.stopStore, true},
 	{"store slow", func(r round) { r.hinderStore(func(http.ResponseWriter) bool { time.Sleep(time.Second); return true }) }, true},
 	{"store answers 503", func(r round) {
 		r.hinderStore(func(w http.ResponseWriter) bool { w.WriteHeader(http.StatusServiceUnavailable); return false })
-	}, false},
+	}, true},
 }
 
 // TestChaos lets each fault strike once.

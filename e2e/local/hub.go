@@ -1,5 +1,5 @@
 // Package local joins real spokes to a real hub in one process, by pointer or over the wire, for
-// tests of what clients may rely on. The hub's log and bucket are in memory and never fail; the
+// tests of what clients may rely on. The hub's log and bucket are in memory; the
 // spokes' caches and journals are on the disk.
 package local
 
@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -56,9 +57,24 @@ func (s *state) View() (kv.View, func()) {
 	return s.view, func() {}
 }
 
+// Bucket is a bucket in memory that cannot be read while Away is set.
+type Bucket struct {
+	mem.Bucket
+	Away atomic.Bool
+}
+
+// Get implements storage.Bucket.
+func (b *Bucket) Get(ctx context.Context, key string, off int64, p []byte) error {
+	if b.Away.Load() {
+		return storage.ErrUnavailable
+	}
+	return b.Bucket.Get(ctx, key, off, p)
+}
+
 // Hub is a hub with one namespace. It ends with the test, after the spokes, and is then checked.
 type Hub struct {
 	Source mem.Source // is every bucket that is imported from
+	Bucket Bucket
 
 	t      testing.TB
 	engine *hub.Namespace
@@ -83,8 +99,8 @@ func NewHub(t testing.TB) *Hub {
 		Chunking: namespace.Chunking{Algorithm: p.Algorithm, Min: p.Min, Mean: p.Mean, Max: p.Max}}
 	h.state.apply(0, namespace.AppendCommand(nil, &namespace.Command{Wall: 1, Ops: []namespace.Op{&namespace.Init{Info: info, Mode: 0o777}}}))
 	hasher := chunk.New(info.DigestKey)
-	packs := pack.New(pack.Config{Namespace: "main", Incarnation: "t"}, pack.Deps{
-		Bucket: &mem.Bucket{}, Index: hub.NewIndex(log, h.state, time.Now), Hasher: hasher, Wall: time.Now, Rand: rand.Reader})
+	packs := pack.New(pack.Config{Namespace: "main", Incarnation: "t", Cache: 1}, pack.Deps{
+		Bucket: &h.Bucket, Index: hub.NewIndex(log, h.state, time.Now), Hasher: hasher, Wall: time.Now, Rand: rand.Reader})
 	h.engine = hub.New(hub.Config{}, hub.Deps{Log: log, State: h.state, Packs: packs, Rand: rand.Reader,
 		Source: func(string) (storage.Source, error) { return &h.Source, nil }, Hasher: hasher,
 		Boot: h.boot, Wall: time.Now, Slog: slog.New(slog.DiscardHandler)})

@@ -19,8 +19,12 @@ const cloneTries = 8
 func (s *Spoke) clone(ctx context.Context, dst fabric.Ino, parts []fabric.Part, v *view) (ch fabric.Change, err error) {
 	free := !slices.ContainsFunc(parts, func(p fabric.Part) bool { return p.Cond.Iver != 0 })
 	for range cloneTries {
-		op := &namespace.Clone{Dst: dst}
-		if err = s.compose(ctx, op, parts, v); err == nil {
+		var op *namespace.Clone
+		err = s.refetch(ctx, v.patience(), func() error {
+			op = &namespace.Clone{Dst: dst}
+			return s.compose(ctx, op, parts, v)
+		})
+		if err == nil {
 			ch, err = s.publishClone(ctx, op, v)
 		}
 		if !free || fabric.CodeOf(err) != fabric.Precondition {

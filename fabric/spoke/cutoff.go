@@ -3,9 +3,13 @@ package spoke
 import (
 	"cmp"
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/storage"
 )
 
 // A node that is cut off makes its callers wait (1.6), unless the portal or the protocol wants an error. That is
@@ -21,7 +25,7 @@ func (p *portal) Lapsed() (age time.Duration, ok bool) {
 
 // bounded gives the context of one call, and what to call when it returns.
 func (v *view) bounded(ctx context.Context) (context.Context, func()) {
-	limit := cmp.Or(v.p.policy.FailAfter, v.who.FailAfter)
+	limit := v.failAfter()
 	if limit <= 0 {
 		return ctx, func() {}
 	}
@@ -81,3 +85,32 @@ func (c *cutoff) end() {
 		close(c.returned)
 	}
 }
+
+// refetch makes a call again while the content that it needs cannot be fetched for the moment: the hub changes its
+// leader or is cut off, its bucket is away, or the session was lost under the fetch. It gives up when ctx ends,
+// or after limit unless that is 0.
+func (s *Spoke) refetch(ctx context.Context, limit time.Duration, call func() error) error {
+	var pause, waited time.Duration
+	for {
+		err := call()
+		passes := errors.Is(err, storage.ErrUnavailable) || errors.Is(err, storage.ErrDenied) && lost(err)
+		if !passes || s.ctx.Err() != nil || limit > 0 && waited >= limit {
+			return err
+		}
+		waited += max(pause, retryPause)
+		if !backoff(ctx, &pause) {
+			return ended(ctx)
+		}
+	}
+}
+
+// patience is the limit of refetch for a caller who wants an error in the end. The lease goes on while the bucket
+// alone is away, so it is as long as the caller would wait at a site that is cut off.
+func (v *view) patience() time.Duration {
+	if v.failAfter() <= 0 {
+		return 0
+	}
+	return rights.DefaultLease + v.failAfter()
+}
+
+func (v *view) failAfter() time.Duration { return cmp.Or(v.p.policy.FailAfter, v.who.FailAfter) }

@@ -2,6 +2,7 @@ package spoke_test
 
 import (
 	"context"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -74,4 +75,38 @@ func TestFailAfterSparesASiteThatHasItsLease(t *testing.T) {
 		returns["healed"](b)
 		b.sees("f", "ba")
 	})
+}
+
+// 1.6: what needs content that cannot be fetched waits for it. Only who has asked for an error gets one.
+func TestCallsWaitForContent(t *testing.T) {
+	const away = time.Minute
+	for name, call := range map[string]func(a *farSite, ino fabric.Ino) error{
+		"read": func(a *farSite, ino fabric.Ino) error {
+			f, err := a.fs().Open(a.t.Context(), ino, fabric.OpenRead)
+			a.must(err)
+			defer f.Close(a.t.Context())
+			return errOf(f.ReadAt(a.t.Context(), make([]byte, 10), 0))
+		},
+		"fsync of an append": func(a *farSite, _ fabric.Ino) error { return a.fs().Sync(a.t.Context(), a.add("f", "more")) },
+		"clone of a part": func(a *farSite, ino fabric.Ino) error {
+			return errOf(a.fs().Clone(a.t.Context(), a.add("part", ""), []fabric.Part{{Ino: ino, Len: 5}}))
+		},
+	} {
+		for _, failAfter := range []time.Duration{0, time.Second} {
+			twoSites(t, fabric.Policy{FailAfter: failAfter}, func(t *testing.T, h *local.Hub, a, b *farSite) {
+				ino := b.add("f", strings.Repeat("content ", fabric.MaxInline))
+				b.sync(ino)
+				h.Bucket.Away.Store(true)
+				time.AfterFunc(away, func() { h.Bucket.Away.Store(false) })
+				began, want := time.Now(), fabric.OK
+				if failAfter > 0 && name != "fsync of an append" { // which waits for the bucket in any case
+					want = fabric.Unavailable
+				}
+				if err, took := call(a, ino), time.Since(began); fabric.CodeOf(err) != want || took < rights.DefaultLease {
+					t.Errorf("%s, fail-after %v: %v after %v", name, failAfter, err, took)
+				}
+				time.Sleep(away)
+			})
+		}
+	}
 }

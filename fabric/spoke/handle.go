@@ -159,7 +159,11 @@ func (h *handle) ReadAt(ctx context.Context, p []byte, off int64) (int, error) {
 	ctx, cancel := h.v.reading(ctx)
 	defer cancel()
 	for range 64 {
-		n, ok, err := h.read(ctx, p, off)
+		n, ok := 0, false
+		err := h.s.refetch(ctx, h.v.patience(), func() (err error) {
+			n, ok, err = h.read(ctx, p, off)
+			return err
+		})
 		if err != nil {
 			return 0, &fabric.Error{Op: "read", Ino: h.ino, Code: storageCode(err), Err: err}
 		}

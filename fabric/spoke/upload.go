@@ -15,8 +15,17 @@ import (
 // storer makes blobs durable at the hub; last says that these are the last of a file.
 type storer func(ctx context.Context, blobs []storage.Blob, last bool) error
 
-// upload makes a version storable: inline if it is small, else chunks and nodes at the hub.
-func (s *Spoke) upload(ctx context.Context, v *version, store storer) (namespace.Content, error) {
+// upload makes a version storable: inline if it is small, else chunks and nodes at the hub. It waits for what it
+// has to fetch of the base, as it does for what it has to store.
+func (s *Spoke) upload(ctx context.Context, v *version, store storer) (c namespace.Content, err error) {
+	err = s.refetch(ctx, 0, func() (err error) {
+		c, err = s.uploadOnce(ctx, v, store)
+		return err
+	})
+	return c, err
+}
+
+func (s *Spoke) uploadOnce(ctx context.Context, v *version, store storer) (namespace.Content, error) {
 	if v.size <= fabric.MaxInline {
 		c := namespace.Content{Size: v.size, Used: v.size, Inline: make([]byte, v.size)}
 		return c, s.read(ctx, v, c.Inline, 0, storage.Upload)
