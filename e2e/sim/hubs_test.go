@@ -224,8 +224,9 @@ func (h *hubs) trouble(r *rand.Rand) {
 type bucket struct {
 	w *world
 	mem.Bucket
-	mu   sync.Mutex // guards down
-	down bool
+	mu     sync.Mutex // guards what follows
+	down   bool
+	turned time.Time // when down was last set
 }
 
 var errBusy = fmt.Errorf("503 SlowDown: %w", storage.ErrUnavailable)
@@ -242,7 +243,14 @@ func (b *bucket) trouble(r *rand.Rand) {
 func (b *bucket) set(down bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.down = down
+	b.down, b.turned = down, time.Now()
+}
+
+// downSince says whether it was down at any time from t on: a read may have waited for it.
+func (b *bucket) downSince(t time.Time) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.down || b.turned.After(t)
 }
 
 // request is one request; err is what it answers before it does anything, after whatever it did.

@@ -69,6 +69,7 @@ func (k *kernel) wrote(ino fabric.Ino) {
 
 // drop drops the pages of a file once the reads that are under way have been answered.
 func (k *kernel) drop(ctx context.Context, ino fabric.Ino) error {
+	began := time.Now()
 	r := k.p.node.w.chance.of("kernel", k.p.node.name, ino)
 	slow := 2 * time.Millisecond
 	if r.IntN(4) == 0 {
@@ -86,8 +87,8 @@ func (k *kernel) drop(ctx context.Context, ino fabric.Ino) error {
 		select {
 		case <-c:
 		case <-ctx.Done():
-			if k.p.ctx.Err() == nil && !k.p.node.w.faulty() && !k.p.node.w.anyCut() {
-				k.p.node.w.fail("%s: an invalidation of inode %#x waits for a request that waits for it (A14)", k.p.node.name, uint64(ino))
+			if w := k.p.node.w; k.p.ctx.Err() == nil && !w.faulty() && !w.anyCut() && !w.hubs.bucket.downSince(began) {
+				w.fail("%s: an invalidation of inode %#x waits for a request that waits for it (A14)", k.p.node.name, uint64(ino))
 			}
 			return ctx.Err()
 		}

@@ -217,6 +217,7 @@ func (h *handle) read(ctx context.Context, p []byte, off int64) (n int, ok bool,
 // would answer after the Ack, which waits for the kernel, which waits for the read (A14). If that begins
 // meanwhile, it gives up with no error.
 func (s *Spoke) askToRead(ctx context.Context, ino fabric.Ino) (st namespace.Inode, ok bool, err error) {
+	ctx = context.WithValue(ctx, readKey{}, true)
 	s.mu.Lock()
 	urgent := s.flights.drops[ino] > 0
 	s.mu.Unlock()

@@ -212,7 +212,7 @@ func (s *Spoke) stat(ctx context.Context, ino fabric.Ino) (fabric.Attr, error) {
 // before a change of a name in it that is on its way.
 func (s *Spoke) attributes(ctx context.Context, ino fabric.Ino, exact bool) (fabric.Attr, error) {
 	s.mu.Lock()
-	if n := s.inodes[ino]; n != nil && n.alive() && s.flights.attrs[ino] == 0 && s.searchable(ino) &&
+	if n := s.inodes[ino]; n != nil && n.alive() && s.flights.attrs[ino] == 0 && s.searchable(ino) && s.clearing == 0 &&
 		!(exact && (s.flights.dirs[ino] > 0 || s.sess.held.Suspended(ino))) {
 		s.clock++
 		n.used = s.clock

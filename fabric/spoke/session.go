@@ -261,8 +261,15 @@ func (s *Spoke) reborn() {
 	s.mu.Lock()
 	s.forgetNames()
 	s.verifier++
+	s.clearing++
 	s.mu.Unlock()
-	s.invalidateAll(s.ctx)
+	s.done.Go(func() {
+		s.invalidateAll(s.ctx)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.clearing--
+		s.announce()
+	})
 	link, sent, err := s.connect(s.ctx, namespace.Ticket{}) // the old one is fenced, by whomever
 	for err != nil {
 		if s.ctx.Err() == nil {
@@ -279,6 +286,17 @@ func (s *Spoke) reborn() {
 	}
 	s.listen(s.start(link, sent))
 	s.recover(s.ctx)
+}
+
+// readKey marks the context of a read of content.
+type readKey struct{}
+
+// cleared waits until observers have dropped what they had under a session that was lost: an answer of the next one
+// would make a kernel trust its pages again. A read does not wait, since the kernel waits for it (A6, A14).
+func (s *Spoke) cleared(ctx context.Context) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.await(ctx, func() bool { return s.clearing == 0 || ctx.Value(readKey{}) != nil })
 }
 
 // session gives the session, once there is one; ctx bounds the wait.
@@ -318,6 +336,9 @@ func call[T any](ctx context.Context, s *Spoke, f func(ctx context.Context, ss *
 	for {
 		var zero T
 		ss, err := s.session(ctx)
+		if err == nil {
+			err = s.cleared(ctx)
+		}
 		if err == nil {
 			err = s.drain(ctx)
 		}

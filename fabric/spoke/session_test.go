@@ -1,6 +1,7 @@
 package spoke_test
 
 import (
+	"context"
 	"testing"
 
 	"github.com/spokefs/spokefs/e2e/local"
@@ -17,6 +18,42 @@ func TestRebornAfterAFullDisk(t *testing.T) {
 		a.FailTickets(storage.ErrNoSpace)
 		returns["healed"](a)
 		a.FailTickets(nil)
+		a.sees("f", "ab")
+	})
+}
+
+// clearingKernel runs itself when it is told to drop everything.
+type clearingKernel func(ctx context.Context)
+
+func (clearingKernel) Invalidate(context.Context, []fabric.Key) error { return nil }
+
+func (k clearingKernel) InvalidateAll(ctx context.Context) error {
+	k(ctx)
+	return nil
+}
+
+// A6, A14: after a lost session a kernel drops its pages when its reads are answered, and gets no attributes before.
+func TestReadDuringRebirth(t *testing.T) {
+	twoSites(t, fabric.Policy{}, func(t *testing.T, _ *local.Hub, a, b *farSite) {
+		ino := a.add("f", "a")
+		a.sync(ino)
+		f, err := a.fs().Open(t.Context(), ino, fabric.OpenRead)
+		a.must(err)
+		defer f.Close(t.Context())
+		a.Sever()
+		b.sync(b.add("f", "b")) // waits until a is expired
+		text, statted := make([]byte, 2), error(nil)
+		_, stop := a.Portal("main").Watch(clearingKernel(func(ctx context.Context) {
+			if _, err := f.ReadAt(ctx, text, 0); err != nil {
+				t.Error("the read:", err)
+			}
+			_, statted = f.Stat(ctx)
+		}))
+		defer stop()
+		returns["healed"](a)
+		if string(text) != "ab" || statted == nil {
+			t.Errorf("read %q; a stat in the meantime: %v", text, statted)
+		}
 		a.sees("f", "ab")
 	})
 }

@@ -169,6 +169,7 @@ type Spoke struct {
 	flights  flights
 	credits  credits
 	locks    *locks // of the session
+	clearing int    // lost sessions of which observers may still hold something
 
 	uncounted int // entries learnt since boundEntries counted them
 
