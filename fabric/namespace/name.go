@@ -51,7 +51,7 @@ func (m *machine) changed(dir *node, change *fabric.Change) {
 func (m *machine) bind(dir *node, name string, ino fabric.Ino) fabric.Cookie {
 	c := dir.next
 	dir.next++
-	v := binary.BigEndian.AppendUint64(nil, uint64(ino))
+	v := binary.BigEndian.AppendUint64(make([]byte, 0, 16), uint64(ino))
 	m.v.Set(dentryKey(dir.Ino, name), binary.BigEndian.AppendUint64(v, uint64(c)))
 	m.v.Set(cookieKey(dir.Ino, c), []byte(name))
 	return c

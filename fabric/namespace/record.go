@@ -55,8 +55,11 @@ const (
 	keyLimits   byte = 'Z' // spoke -> Allowance
 )
 
+// newKey begins a key, with room for most to be completed in place.
+func newKey(kind byte) []byte { return append(make([]byte, 0, 32), kind) }
+
 func inoKey(kind byte, ino fabric.Ino) []byte {
-	return binary.BigEndian.AppendUint64([]byte{kind}, uint64(ino))
+	return binary.BigEndian.AppendUint64(newKey(kind), uint64(ino))
 }
 
 func dentryKey(dir fabric.Ino, name string) []byte { return append(inoKey(keyDentry, dir), name...) }
@@ -65,7 +68,7 @@ func cookieKey(dir fabric.Ino, c fabric.Cookie) []byte {
 	return binary.BigEndian.AppendUint64(inoKey(keyCookie, dir), uint64(c))
 }
 
-func sessionKey(kind byte, id fabric.SessionID) []byte { return append([]byte{kind}, id[:]...) }
+func sessionKey(kind byte, id fabric.SessionID) []byte { return append(newKey(kind), id[:]...) }
 
 func sessionInoKey(kind byte, id fabric.SessionID, ino fabric.Ino) []byte {
 	return binary.BigEndian.AppendUint64(sessionKey(kind, id), uint64(ino))

@@ -26,7 +26,7 @@ type store struct {
 	db         *pebble.DB
 	generation int
 	views      sync.WaitGroup // who reads from it
-	now        *shared        // of what is applied; nil: nobody has asked
+	now        *shared        // since the last commit
 	hot        hot
 }
 
@@ -74,9 +74,10 @@ func (m *Machine) Checkpoint(name string) error {
 	if err := m.Forget(name); err != nil {
 		return err
 	}
-	m.mu.RLock()
+	m.writing.Lock()
+	m.commitRecent()
 	db := m.store.db
-	m.mu.RUnlock()
+	m.writing.Unlock()
 	if err := db.Flush(); err != nil {
 		return fmt.Errorf("state: flush: %w", err)
 	}
@@ -121,11 +122,13 @@ func (m *Machine) Restore(name string) error {
 	if err != nil {
 		return err
 	}
+	m.writing.Lock()
 	m.mu.Lock()
 	old := m.store
-	old.outdate()
+	old.now.release()
 	m.store, m.applied = s, applied
 	m.mu.Unlock()
+	m.writing.Unlock()
 	old.views.Wait()
 	if err := errors.Join(old.db.Close(), m.dir.RemoveAll(folderOf(old.generation))); err != nil {
 		return fmt.Errorf("state: restore: %w", err)

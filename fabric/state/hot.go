@@ -1,7 +1,5 @@
 package state
 
-import "slices"
-
 // Bounds of what hot keeps.
 const (
 	maxHot      = 4096 // records
@@ -9,8 +7,8 @@ const (
 )
 
 // hot keeps what commands have read lately, absences too. Every command reads the same few records
-// (counters, its session, a directory), and each read of Pebble's searches all its levels. It is the
-// applying goroutine's, through which all writes go. A nil one keeps nothing.
+// (counters, its session, a directory), and each read of Pebble's searches all its levels. It is behind
+// recent, and Machine.writing guards it.
 type hot map[string]*record
 
 type record struct {
@@ -18,15 +16,15 @@ type record struct {
 	exists bool
 }
 
-// read keeps the result of a read. When full it starts over: what is hot is back at once.
-func (h hot) read(key, value []byte, exists bool) {
-	if h == nil || len(value) > maxHotValue {
+// read keeps the result of a read, and its memory. When full it starts over: what is hot is back at once.
+func (h hot) read(key []byte, r record) {
+	if len(r.value) > maxHotValue {
 		return
 	}
 	if len(h) == maxHot {
 		clear(h)
 	}
-	h[string(key)] = &record{slices.Clone(value), exists}
+	h[string(key)] = &r
 }
 
 // written follows a write of a record, if it is kept. It takes the value's memory.

@@ -48,12 +48,6 @@ func OpenScratch(dir disk.Dir, name string) (*Scratch, error) {
 	return &Scratch{db}, nil
 }
 
-func must(err error) {
-	if err != nil {
-		panic(fmt.Sprintf("state: scratch: %v", err))
-	}
-}
-
 // Get implements kv.View.
 func (s *Scratch) Get(key []byte) ([]byte, bool) {
 	p, closer, err := s.db.Get(key)

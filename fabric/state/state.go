@@ -4,14 +4,14 @@
 //
 // # Durability
 //
-// All commands of a call are one batch, and the applied index is in it. There is no write-ahead
+// The commands of one or more calls are one batch, and the applied index is in it. There is no write-ahead
 // log: the Raft log is it. What is not flushed is lost with the process and applied again from
 // the log, which is why Checkpoint flushes, and the log is truncated only after one.
 //
 // # Concurrency
 //
-// One goroutine applies, makes checkpoints and restores them; any number read through views, each a
-// consistent snapshot. A database that Restore has replaced lives until its last view ends.
+// One goroutine at a time applies, makes checkpoints and restores them; any number read through views, each a
+// consistent snapshot of Pebble and of the recent writes that it does not have yet. A database that Restore has replaced lives until its last view ends.
 package state
 
 import (
@@ -19,11 +19,7 @@ import (
 	"errors"
 	"fmt"
 	"hash"
-	"iter"
-	"maps"
-	"slices"
 	"sync"
-	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
@@ -40,6 +36,9 @@ type Config struct {
 	Cache int64
 	// MemTable is how much is gathered in memory before it is written, in bytes. Default 32 MiB.
 	MemTable uint64
+	// Recent is how many bytes of writes are gathered before Pebble gets them. Default 2 MiB: some thousand
+	// creations, and a few milliseconds for the call that hands them over.
+	Recent int
 	// Apply carries out one command and gives its result.
 	Apply func(v kv.View, index uint64, cmd []byte) []byte
 	// Fatal is called when the state cannot be written, as on a full disk (A28); it must not return.
@@ -54,6 +53,9 @@ func (c Config) WithDefaults() Config {
 	}
 	if c.MemTable == 0 {
 		c.MemTable = 32 << 20
+	}
+	if c.Recent == 0 {
+		c.Recent = 2 << 20
 	}
 	if c.Fatal == nil {
 		c.Fatal = func(err error) { panic(err) }
@@ -72,9 +74,12 @@ type Machine struct {
 	cfg Config
 	dir disk.Dir
 
+	// writing is held to change the state, and taken before mu. Who has it may read store and applied.
+	writing sync.Mutex
+
 	mu      sync.RWMutex // guards all below
 	store   *store
-	applied uint64         // written by the applying goroutine
+	applied uint64
 	reading map[string]int // checkpoints that are being exported, by how many
 	doomed  map[string]bool
 }
@@ -121,13 +126,15 @@ func (m *Machine) open(generation int) (*store, uint64, error) {
 	s := &store{db: db, generation: generation, hot: hot{}}
 	p, closer, err := db.Get(appliedKey)
 	if errors.Is(err, pebble.ErrNotFound) {
+		s.share(0)
 		return s, 0, nil
 	}
 	if err != nil {
 		return failed(errors.Join(err, db.Close()))
 	}
 	defer closer.Close()
-	return s, binary.BigEndian.Uint64(p), nil
+	s.share(binary.BigEndian.Uint64(p))
+	return s, s.now.index, nil
 }
 
 // newCache makes a cache with room for so many bytes of blocks. Pebble takes the size of its memtables,
@@ -156,194 +163,23 @@ func (m *Machine) Applied() uint64 {
 // the call are skipped, with a nil result; several commands may share an index. A failure to
 // write ends the process: the log says it happened, and the state could not.
 func (m *Machine) Apply(indexes []uint64, cmds [][]byte) [][]byte {
-	m.mu.RLock()
-	s, before := m.store, m.applied // Restore, which replaces it, is called by our caller
-	m.mu.RUnlock()
-	v := &view{r: s.db.NewIndexedBatch(), hot: s.hot, pending: make(map[string]record, 8*len(cmds))}
-	v.w = v.r.(*pebble.Batch)
-	defer v.w.Close()
+	m.writing.Lock()
+	defer m.writing.Unlock()
+	b, last := m.begin(), m.applied
 	out := make([][]byte, len(cmds))
-	last := before
 	for i, c := range cmds {
-		if indexes[i] <= before {
-			continue
-		}
-		out[i] = m.cfg.Apply(v, indexes[i], c)
-		last = indexes[i]
-		if v.err != nil {
-			panic(fmt.Sprintf("state: read at index %d: %v", indexes[i], v.err))
+		if indexes[i] >= b.index {
+			out[i], last = m.cfg.Apply(b, indexes[i], c), indexes[i]
 		}
 	}
-	if last == before {
+	if b.spilled != nil || b.recent.bytes >= m.cfg.Recent {
+		m.commit(b, last)
 		return out
-	}
-	v.wrote(v.w.Set(appliedKey, binary.BigEndian.AppendUint64(nil, last), nil))
-	if v.spill(); v.err == nil {
-		v.wrote(v.w.Commit(pebble.NoSync))
-	}
-	if v.err != nil {
-		panic(fmt.Sprintf("state: write at index %d: %v", last, v.err))
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.applied = last
-	s.outdate()
 	return out
-}
-
-// View is a consistent view of what is applied now; it must not be written. done frees it.
-func (m *Machine) View() (kv.View, func()) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	from := m.store
-	if from.now == nil {
-		from.now = &shared{Snapshot: from.db.NewSnapshot()}
-		from.now.users.Store(1)
-	}
-	s := from.now
-	s.users.Add(1)
-	from.views.Add(1)
-	return &view{r: s.Snapshot}, func() {
-		s.release()
-		from.views.Done()
-	}
-}
-
-// shared is the one snapshot of all views between two batches: to close one makes Pebble look for a
-// compaction.
-type shared struct {
-	*pebble.Snapshot
-	users atomic.Int64 // views, and the store while it is the newest
-}
-
-func (s *shared) release() {
-	if s.users.Add(-1) == 0 {
-		s.Close()
-	}
-}
-
-// outdate makes the next view take a new snapshot. Machine.mu is held.
-func (s *store) outdate() {
-	if s.now != nil {
-		s.now.release()
-		s.now = nil
-	}
-}
-
-// view is a kv.View on a batch or a snapshot.
-type view struct {
-	r   pebble.Reader
-	w   *pebble.Batch // nil for a snapshot
-	err error         // the first failed read sticks
-	hot hot           // nil for a snapshot
-	buf []byte
-	// pending is what was written and is not in w yet. Commands write the same few records again and again, and
-	// the last value alone has to be stored.
-	pending map[string]record
-}
-
-// spill moves what is pending into the batch, in the order of keys: each insertion begins where the last ended.
-func (v *view) spill() {
-	keys := slices.AppendSeq(make([]string, 0, len(v.pending)), maps.Keys(v.pending))
-	slices.Sort(keys)
-	for _, k := range keys {
-		r, key := v.pending[k], v.key([]byte(k))
-		v.hot.written(k, r)
-		if r.exists {
-			v.wrote(v.w.Set(key, r.value, nil))
-		} else {
-			v.wrote(v.w.Delete(key, nil))
-		}
-	}
-	clear(v.pending)
-}
-
-func (v *view) key(k []byte) []byte {
-	v.buf = append(append(v.buf[:0], prefix), k...)
-	return v.buf
-}
-
-func (v *view) failed(err error) {
-	if v.err == nil {
-		v.err = err
-	}
-	if v.w == nil { // a reader of a snapshot has nobody who looks at err
-		panic(fmt.Sprintf("state: read: %v", err))
-	}
-}
-
-// Get implements kv.View.
-func (v *view) Get(k []byte) ([]byte, bool) {
-	if r, ok := v.pending[string(k)]; ok {
-		return slices.Clip(r.value), r.exists
-	}
-	if r := v.hot[string(k)]; r != nil {
-		return slices.Clip(r.value), r.exists
-	}
-	p, closer, err := v.r.Get(v.key(k))
-	if errors.Is(err, pebble.ErrNotFound) {
-		v.hot.read(k, nil, false)
-		return nil, false
-	}
-	if err != nil {
-		v.failed(err)
-		return nil, false
-	}
-	out := slices.Clone(p)
-	closer.Close()
-	v.hot.read(k, out, true)
-	return out, true
-}
-
-// Scan implements kv.View.
-func (v *view) Scan(from, to []byte) iter.Seq2[[]byte, []byte] {
-	return func(yield func([]byte, []byte) bool) {
-		if len(v.pending) > 0 {
-			v.spill()
-		}
-		o := &pebble.IterOptions{LowerBound: append([]byte{prefix}, from...), UpperBound: []byte{prefix + 1}}
-		if to != nil {
-			o.UpperBound = append([]byte{prefix}, to...)
-		}
-		it, err := v.r.NewIter(o)
-		if err != nil {
-			v.failed(err)
-			return
-		}
-		defer func() {
-			if err := it.Close(); err != nil {
-				v.failed(err)
-			}
-		}()
-		for ok := it.First(); ok; ok = it.Next() {
-			if !yield(it.Key()[1:], it.Value()) {
-				return
-			}
-		}
-	}
-}
-
-// Set implements kv.View.
-func (v *view) Set(k, value []byte) { v.pending[string(k)] = record{slices.Clone(value), true} }
-
-// Delete implements kv.View.
-func (v *view) Delete(k []byte) { v.pending[string(k)] = record{} }
-
-// DeleteRange implements kv.View.
-func (v *view) DeleteRange(from, to []byte) {
-	v.spill()
-	clear(v.hot)
-	end := []byte{prefix + 1}
-	if to != nil {
-		end = append([]byte{prefix}, to...)
-	}
-	v.wrote(v.w.DeleteRange(append([]byte{prefix}, from...), end, nil))
-}
-
-func (v *view) wrote(err error) {
-	if err != nil {
-		v.failed(err)
-	}
 }
 
 // Hash digests the whole state: equal on all replicas at equal index (I8). It reads everything.
@@ -365,8 +201,9 @@ func field(h hash.Hash, p []byte) {
 
 // Close flushes and closes the state.
 func (m *Machine) Close() error {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.store.outdate()
+	m.writing.Lock()
+	defer m.writing.Unlock()
+	m.commitRecent()
+	m.store.now.release()
 	return errors.Join(m.store.db.Flush(), m.store.db.Close())
 }
