@@ -314,49 +314,52 @@ func (l *Log) enqueue(ctx context.Context, cmd []byte) answer {
 // propose gathers what waits into entries. The place in flight is taken first, so that commands
 // gather while the log is busy and go out one by one while it is not.
 func (l *Log) propose() {
+	var last flight
 	for {
 		select {
 		case l.inFlight <- struct{}{}:
 		case <-l.ctx.Done():
 			return
 		}
-		batch := l.gather()
+		batch := l.gather(last)
 		if batch == nil {
 			return
 		}
 		future := l.raft.Apply(encodeBatch(batch), l.cfg.Election)
+		settled := make(chan struct{})
+		last = flight{len(batch), settled}
 		l.done.Go(func() {
 			settle(batch, future)
+			close(settled)
 			<-l.inFlight
 		})
 	}
 }
 
-// gather waits for a proposal and takes all others then waiting that fit; nil at the end.
-func (l *Log) gather() []*proposal {
-	var batch []*proposal
-	size := 0
-	for {
-		var p *proposal
-		if batch == nil {
-			select {
-			case p = <-l.proposals:
-			case <-l.ctx.Done():
-				return nil
-			}
-		} else {
-			select {
-			case p = <-l.proposals:
-			default:
-				return batch
-			}
+// flight is an entry that was proposed.
+type flight struct {
+	proposals int
+	settled   <-chan struct{}
+}
+
+// gather waits for a proposal and takes all others then waiting that fit; nil at the end. An entry costs a sync and
+// messages at every node, whatever is in it: so while the last one is under way, the next waits to be as large.
+func (l *Log) gather(last flight) (batch []*proposal) {
+	// A command has at most MaxEntry bytes, so an entry has less than twice that.
+	for size := 0; size < l.cfg.MaxEntry && len(batch) < l.cfg.MaxQueue; {
+		if len(batch) >= max(last.proposals, 1) && len(l.proposals) == 0 {
+			break
 		}
-		batch = append(batch, p)
-		// A command has at most MaxEntry bytes, so an entry has less than twice that.
-		if size += len(p.cmd); size >= l.cfg.MaxEntry || len(batch) >= l.cfg.MaxQueue {
-			return batch
+		select {
+		case p := <-l.proposals:
+			batch, size = append(batch, p), size+len(p.cmd)
+		case <-last.settled:
+			last = flight{}
+		case <-l.ctx.Done():
+			return nil
 		}
 	}
+	return batch
 }
 
 func encodeBatch(batch []*proposal) []byte {

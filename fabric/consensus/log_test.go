@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/spokefs/spokefs/storage/disk"
 )
@@ -263,5 +265,25 @@ func TestThreeVotersGoOnWithoutTheirLeader(t *testing.T) {
 	}
 	for _, m := range rest {
 		m.stop()
+	}
+}
+
+// An entry waits to be as large as the one in flight, and for no longer than that is.
+func TestGather(t *testing.T) {
+	for _, c := range []struct {
+		inFlight, want int
+		took           time.Duration
+	}{{0, 1, time.Second}, {1, 1, time.Second}, {3, 3, 3 * time.Second}, {20, 5, 5500 * time.Millisecond}} {
+		synctest.Test(t, func(t *testing.T) {
+			l := &Log{cfg: Config{}.WithDefaults(), ctx: t.Context(), proposals: make(chan *proposal, 8)}
+			for i := range time.Duration(8) {
+				defer time.AfterFunc((i+1)*time.Second, func() { l.proposals <- &proposal{} }).Stop()
+			}
+			settled, began := make(chan struct{}), time.Now()
+			defer time.AfterFunc(5500*time.Millisecond, func() { close(settled) }).Stop()
+			if got := len(l.gather(flight{c.inFlight, settled})); got != c.want || time.Since(began) != c.took {
+				t.Errorf("%+v: %d proposals after %v", c, got, time.Since(began))
+			}
+		})
 	}
 }
