@@ -24,7 +24,7 @@ type Config struct {
 	Spokes int           // cold ones whose first bytes are timed, at most 5
 	Keep   bool          // leave the folder
 	Log    io.Writer     // what is under way
-	Steps  []string      // of "in", "juicefs", "near", "far", "memory", "creates", "unpack", "cost", "voters"; empty: all
+	Steps  []string      // of "in", "juicefs", "voters", "near", "far", "memory", "creates", "unpack", "cost"; empty: all
 	Peers  bool          // compare with other servers where they are installed
 	// GoNFS is a program "gonfs ADDR DIR", a go-nfs server to compare with; empty: none.
 	GoNFS string
@@ -75,7 +75,7 @@ func Run(ctx context.Context, cfg Config) (r *Report, err error) {
 	for _, s := range []struct {
 		name string
 		run  func(context.Context) error
-	}{{"in", b.inProcess}, {"juicefs", b.juiceFS}, {"near", b.nearby}, {"far", b.distant}, {"memory", b.memory}, {"creates", b.creates}, {"unpack", b.unpack}, {"cost", b.cost}, {"voters", b.voters}} {
+	}{{"in", b.inProcess}, {"juicefs", b.juiceFS}, {"voters", b.voters}, {"near", b.nearby}, {"far", b.distant}, {"memory", b.memory}, {"creates", b.creates}, {"unpack", b.unpack}, {"cost", b.cost}} {
 		if len(cfg.Steps) > 0 && !slices.Contains(cfg.Steps, s.name) {
 			continue
 		}
