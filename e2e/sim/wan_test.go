@@ -28,6 +28,7 @@ type wan struct {
 	mu        sync.Mutex // guards what follows
 	out, back bool       // cut towards the hubs, and from them
 	turned    chan struct{}
+	mended    time.Time      // when the last cut ended
 	hub       int            // that answered last
 	calls     map[string]int // by kind
 }
@@ -35,6 +36,9 @@ type wan struct {
 func (l *wan) cut(out, back bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if l.out || l.back {
+		l.mended = time.Now()
+	}
 	l.out, l.back = out, back
 	close(l.turned)
 	l.turned = make(chan struct{})

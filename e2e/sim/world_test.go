@@ -79,12 +79,12 @@ func (w *world) faulty() bool {
 	return !w.healed
 }
 
-// anyCut says whether a link is dead. The last cut outlasts the first phase, and a request may wait for that site.
-func (w *world) anyCut() bool {
+// cutSince says whether a link was dead at any time from t on. The last cut outlasts the first phase, and a request may wait for that site.
+func (w *world) cutSince(t time.Time) bool {
 	return slices.ContainsFunc(w.nodes, func(n *node) bool {
 		n.link.mu.Lock()
 		defer n.link.mu.Unlock()
-		return n.link.out || n.link.back
+		return n.link.out || n.link.back || n.link.mended.After(t)
 	})
 }
 
