@@ -61,6 +61,9 @@ var (
 	ErrNoRoom = disk.ErrNoSpace
 )
 
+// ErrDone says that a record is done, and its space was given back.
+var ErrDone = errors.New("the record has left the journal")
+
 // ErrForeign says that the folder is another node's journal, or another namespace's.
 var ErrForeign = errors.New("the journal is another node's")
 
@@ -215,19 +218,30 @@ func (j *Journal) roll() (*segment, error) {
 	return s, nil
 }
 
-// ReadAt reads the data of a record, from offset off of it.
+// ReadAt reads the data of a record, from offset off of it. ErrDone: it is there no more.
 func (j *Journal) ReadAt(p Place, dst []byte, off int64) error {
-	j.mu.Lock()
-	var f disk.File
-	if i := int(p.segment - j.first()); i >= 0 && i < len(j.segments) {
-		f = j.segments[i].file
+	if off+int64(len(dst)) > int64(p.size)-headLen {
+		return errors.New("journal: a read beyond its record")
 	}
-	j.mu.Unlock()
-	if f == nil || off+int64(len(dst)) > int64(p.size)-headLen {
-		return fmt.Errorf("journal: no such record")
+	f := j.fileOf(p)
+	if f == nil {
+		return ErrDone
 	}
 	_, err := f.ReadAt(dst, p.off+headLen+off)
+	if err != nil && j.fileOf(p) == nil { // closed under the read
+		return ErrDone
+	}
 	return err
+}
+
+// fileOf gives the segment of a record; nil if it has been removed.
+func (j *Journal) fileOf(p Place) disk.File {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if i := int(p.segment - j.first()); i >= 0 && i < len(j.segments) {
+		return j.segments[i].file
+	}
+	return nil
 }
 
 func (j *Journal) first() uint64 {

@@ -57,16 +57,20 @@ func (s *state) View() (kv.View, func()) {
 	return s.view, func() {}
 }
 
-// Bucket is a bucket in memory that cannot be read while Away is set.
+// Bucket is a bucket in memory whose reads can be hindered.
 type Bucket struct {
 	mem.Bucket
-	Away atomic.Bool
+	Away atomic.Bool // they fail
+	Slow atomic.Bool // they take a minute: for a testing/synctest bubble
 }
 
 // Get implements storage.Bucket.
 func (b *Bucket) Get(ctx context.Context, key string, off int64, p []byte) error {
 	if b.Away.Load() {
 		return storage.ErrUnavailable
+	}
+	if b.Slow.Load() {
+		time.Sleep(time.Minute)
 	}
 	return b.Bucket.Get(ctx, key, off, p)
 }

@@ -2,6 +2,7 @@ package spoke
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
 
 	"github.com/spokefs/spokefs/cache/journal"
@@ -164,6 +165,9 @@ func (h *handle) ReadAt(ctx context.Context, p []byte, off int64) (int, error) {
 			n, ok, err = h.read(ctx, p, off)
 			return err
 		})
+		if errors.Is(err, journal.ErrDone) && h.fixed == nil {
+			continue // it was published meanwhile
+		}
 		if err != nil {
 			return 0, &fabric.Error{Op: "read", Ino: h.ino, Code: storageCode(err), Err: err}
 		}

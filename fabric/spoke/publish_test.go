@@ -2,9 +2,13 @@ package spoke_test
 
 import (
 	"fmt"
+	"math/rand/v2"
+	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/spokefs/spokefs/cache/journal"
 	"github.com/spokefs/spokefs/e2e/local"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/spoke"
@@ -57,4 +61,32 @@ func TestListingLeavesTheWriterAlone(t *testing.T) {
 			t.Error(err)
 		}
 	}
+}
+
+// A read that waits for the published part of a file finds the rest, though that has left the journal meanwhile.
+func TestReadOverAPublish(t *testing.T) {
+	twoSites(t, fabric.Policy{}, func(t *testing.T, h *local.Hub, a, b *farSite) {
+		base := make([]byte, 1<<20)
+		rand.NewChaCha8([32]byte{}).Read(base)
+		b.sync(b.add("f", string(base)))
+		a.sync(a.add("f", "1")) // brings the end of the file here, and no more
+		f, err := a.fs().Open(t.Context(), a.add("f", "2"), fabric.OpenRead)
+		a.must(err)
+		defer f.Close(t.Context())
+		h.Bucket.Slow.Store(true)
+		var read sync.WaitGroup
+		read.Go(func() {
+			got := make([]byte, len(base)+2)
+			if _, err := f.ReadAt(t.Context(), got, 0); err != nil || string(got) != string(base)+"12" {
+				t.Error("the read gave other bytes, or", err)
+			}
+		})
+		synctest.Wait()
+		h.Bucket.Slow.Store(false)
+		for range (journal.Config{}).WithDefaults().Segment >> 20 {
+			a.add("filler", string(base))
+		}
+		a.must(a.FlushAll(t.Context()))
+		read.Wait()
+	})
 }
