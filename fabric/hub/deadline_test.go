@@ -1,6 +1,7 @@
 package hub_test
 
 import (
+	"context"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -53,6 +54,39 @@ func TestCannotFlush(t *testing.T) {
 		}
 		if r, _, err := a.acquire(g.Attr.Ino, rights.W); err != nil || r != rights.W {
 			t.Error("another file", r, err)
+		}
+	})
+}
+
+// A13: a node that reports for ever that it is giving R back holds up a writer for ten minutes, and no longer.
+func TestEndlessReports(t *testing.T) {
+	run(t, model.Config{}, func(w *world) {
+		var a *node
+		a = w.open("a", func(r rights.Recall) (rights.Ack, bool) {
+			w.bg.Go(func() {
+				for w.ctx.Err() == nil {
+					_ = a.Ack(w.ctx, []rights.Ack{{Ino: r.Ino, Seq: r.Seq, Left: 1, Kept: rights.R}})
+					time.Sleep(rights.ReportEvery(rights.DefaultLease))
+				}
+			})
+			return rights.Ack{}, false
+		})
+		b := w.open("b", nil)
+		_, f := b.make(fabric.RootIno, "f", false)
+		if r, _, err := a.acquire(f.Attr.Ino, rights.R); err != nil || r != rights.R {
+			t.Fatal(r, err)
+		}
+		for _, n := range []*node{a, b} {
+			w.bg.Go(func() {
+				for ; w.ctx.Err() == nil; time.Sleep(rights.RenewEvery(rights.DefaultLease)) {
+					_, _ = n.Renew(w.ctx, 1, nil)
+				}
+			})
+		}
+		ctx, cancel := context.WithTimeout(w.ctx, rights.FlushDeadline+2*rights.DefaultLease)
+		defer cancel()
+		if r, _, err := b.Acquire(ctx, []rights.Want{{Ino: f.Attr.Ino, Right: rights.W, Wait: true}}); err != nil || r[0].Right&rights.W == 0 {
+			t.Error(r, err)
 		}
 	})
 }

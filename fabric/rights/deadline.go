@@ -61,8 +61,9 @@ func (t *Table) press(now fabric.Instant, h *holder, out []Effect) []Effect {
 	d := &h.flush
 	switch {
 	case now >= d.heard.Add(AckWithin(t.cfg.Lease)):
-	case h.right&W == 0 || now < d.due && now < d.last:
+	case now < d.last && (h.right&W == 0 || now < d.due):
 		return out
+	case h.right&W == 0: // there is nothing to flush, whatever it reports
 	case h.kind != Take: // what the node shares until it has flushed cannot be taken from it
 		d.due = now.Add(ProgressWithin(t.cfg.Lease))
 		d.last = d.due
