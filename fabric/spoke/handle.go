@@ -160,9 +160,9 @@ func (h *handle) ReadAt(ctx context.Context, p []byte, off int64) (int, error) {
 	ctx, cancel := h.v.reading(ctx)
 	defer cancel()
 	for range 64 {
-		n, ok := 0, false
+		n, ok, begun := 0, false, false
 		err := h.s.refetch(ctx, h.v.patience(), func() (err error) {
-			n, ok, err = h.read(ctx, p, off)
+			n, ok, err = h.read(ctx, p, off, &begun)
 			return err
 		})
 		if errors.Is(err, journal.ErrDone) && h.fixed == nil {
@@ -182,8 +182,9 @@ func (h *handle) ReadAt(ctx context.Context, p []byte, off int64) (int, error) {
 	return 0, fabric.Unavailable
 }
 
-// read reads once; ok is false if the right was lost meanwhile.
-func (h *handle) read(ctx context.Context, p []byte, off int64) (n int, ok bool, err error) {
+// read reads once; ok is false if the right was lost meanwhile. begun says that an earlier try was made under the
+// right: to a recall, which starts over for each new read, all tries are one.
+func (h *handle) read(ctx context.Context, p []byte, off int64, begun *bool) (n int, ok bool, err error) {
 	s := h.s
 	if h.fixed != nil {
 		n, err := h.from(ctx, h.fixed, p, off)
@@ -192,12 +193,12 @@ func (h *handle) read(ctx context.Context, p []byte, off int64) (n int, ok bool,
 	s.mu.Lock()
 	nd := s.inodes[h.ino]
 	held := s.readable(nd)
-	if held && s.sess.held.Recalled(h.ino) {
+	if held && !*begun && s.sess.held.Recalled(h.ino) {
 		nd.reads++
 	}
 	var v version
 	if held {
-		v = nd.content()
+		v, *begun = nd.content(), true
 	}
 	s.mu.Unlock()
 	if !held {

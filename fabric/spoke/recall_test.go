@@ -2,6 +2,7 @@ package spoke_test
 
 import (
 	"context"
+	"strings"
 	"sync"
 	"testing"
 
@@ -54,4 +55,40 @@ func TestReadDuringRecallOfW(t *testing.T) {
 			})
 		})
 	}
+}
+
+// stuckKernel has a read under way that does not end.
+type stuckKernel struct{}
+
+func (stuckKernel) Invalidate(ctx context.Context, _ []fabric.Key) error {
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+func (stuckKernel) InvalidateAll(context.Context) error { return nil }
+
+// A13: a read that waits for the bucket holds up a recall once, which costs no session, and sees the change.
+func TestRecallOfAFileWhoseReadWaits(t *testing.T) {
+	twoSites(t, fabric.Policy{}, func(t *testing.T, h *local.Hub, a, b *farSite) {
+		ino := b.add("f", strings.Repeat("content ", fabric.MaxInline))
+		b.sync(ino)
+		h.Bucket.Away.Store(true)
+		f, err := a.fs().Open(t.Context(), ino, fabric.OpenRead)
+		a.must(err)
+		defer f.Close(t.Context())
+		epoch := a.Status().Epoch
+		_, stop := a.Portal("main").Watch(stuckKernel{})
+		defer stop()
+		var read sync.WaitGroup
+		read.Go(func() {
+			if n, err := f.ReadAt(t.Context(), make([]byte, 10), 0); n != 0 || err != nil {
+				t.Errorf("%d bytes of a file that was emptied: %v", n, err)
+			}
+		})
+		b.must(errOf(b.fs().SetAttr(t.Context(), ino, fabric.SetAttr{Set: fabric.SetSize})))
+		read.Wait()
+		if a.Status().Epoch != epoch {
+			t.Error("the session was lost")
+		}
+	})
 }
