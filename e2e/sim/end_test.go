@@ -2,7 +2,6 @@ package sim
 
 import (
 	"encoding/binary"
-	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 )
@@ -25,11 +24,7 @@ func (w *world) last(c *client, n *node) error {
 		if i%len(w.nodes) != n.i {
 			continue
 		}
-		err := c.visit(p, fs, tree)
-		for code(err) == fabric.Unavailable && pause(p.ctx, time.Second) { // a fetch went to a hub that does not lead
-			err = c.visit(p, fs, tree)
-		}
-		if err != nil {
+		if err := c.visit(p, fs, tree); err != nil {
 			return err
 		}
 	}

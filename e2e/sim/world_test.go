@@ -271,5 +271,3 @@ func (w *world) stuck() (out []string) {
 	}
 	return out
 }
-
-var _ = fabric.OK
