@@ -42,17 +42,18 @@ func TestReadDuringRebirth(t *testing.T) {
 		defer f.Close(t.Context())
 		a.Sever()
 		b.sync(b.add("f", "b")) // waits until a is expired
-		text, statted := make([]byte, 2), error(nil)
+		text, statted := make([]byte, 2), make(chan error, 1)
 		_, stop := a.Portal("main").Watch(clearingKernel(func(ctx context.Context) {
 			if _, err := f.ReadAt(ctx, text, 0); err != nil {
 				t.Error("the read:", err)
 			}
-			_, statted = f.Stat(ctx)
+			_, err := f.Stat(ctx)
+			statted <- err
 		}))
 		defer stop()
 		returns["healed"](a)
-		if string(text) != "ab" || statted == nil {
-			t.Errorf("read %q; a stat in the meantime: %v", text, statted)
+		if err := <-statted; string(text) != "ab" || err == nil {
+			t.Errorf("read %q; a stat in the meantime: %v", text, err)
 		}
 		a.sees("f", "ab")
 	})
