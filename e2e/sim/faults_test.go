@@ -34,6 +34,9 @@ type faults struct {
 	// clocks: spokes' clocks jump ahead, as after a pause, and wall clocks jump both ways. Rates are off
 	// by up to one in a thousand in any case.
 	clocks bool
+	// kernels: an invalidation reaches its kernel up to a second late, which answers from what it has until
+	// then. It is on in every tenth seed, and not drawn, so that the others keep their histories.
+	kernels bool
 }
 
 // drawFaults is a swarm: about half of the kinds in each seed, so that none hides another.

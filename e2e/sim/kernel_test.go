@@ -46,6 +46,9 @@ func (k *kernel) Invalidate(ctx context.Context, keys []fabric.Key) error {
 		if key.Kind == fabric.KeyEntry {
 			continue // on a mount that may be written no entry is kept
 		}
+		if w := k.p.node.w; w.faults.kernels && w.faulty() {
+			pause(ctx, between(w.chance.of("late kernel", k.p.node.name, key.Ino), time.Microsecond, time.Second))
+		}
 		k.mu.Lock()
 		k.dropped[key.Ino]++
 		delete(k.attrs, key.Ino)

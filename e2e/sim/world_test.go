@@ -116,6 +116,7 @@ func run(t *testing.T, seed uint64) outcome {
 		ctx, stop := context.WithCancel(context.Background())
 		w.ctx = ctx
 		w.faults = drawFaults(w.rng)
+		w.faults.kernels = seed%10 == 6
 		w.hubs = newHubs(w)
 		for _, h := range w.hubs.nodes {
 			h.begin()
