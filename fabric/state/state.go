@@ -11,7 +11,8 @@
 // # Concurrency
 //
 // One goroutine at a time applies, makes checkpoints and restores them; any number read through views, each a
-// consistent snapshot of Pebble and of the recent writes that it does not have yet. A database that Restore has replaced lives until its last view ends.
+// consistent snapshot of Pebble and of the recent writes that it does not have yet. A database that
+// Restore has replaced lives until its last view ends.
 package state
 
 import (
