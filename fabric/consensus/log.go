@@ -70,6 +70,12 @@ type Config struct {
 	Trailing uint64
 	// Segment is the size of the log's files in bytes; they go one by one. Default 16 MiB.
 	Segment int
+	// MaxLog is the size of the log in bytes at which it is cut to half of that, however few entries
+	// it has. Default 2 GiB.
+	MaxLog int64
+	// MaxMessage bounds the bytes of entries in one replication message; a larger entry travels alone.
+	// Default 8 MiB.
+	MaxMessage int
 }
 
 // WithDefaults returns c with its zero fields filled.
@@ -94,6 +100,12 @@ func (c Config) WithDefaults() Config {
 	}
 	if c.Segment == 0 {
 		c.Segment = 16 << 20
+	}
+	if c.MaxLog == 0 {
+		c.MaxLog = 2 << 30
+	}
+	if c.MaxMessage == 0 {
+		c.MaxMessage = 8 << 20
 	}
 	return c
 }
@@ -151,6 +163,9 @@ func New(cfg Config, m Machine, deps Deps) (*Log, error) {
 	}
 	deps.Fatal = naming(deps.Disk, deps.Fatal)
 	logger := newLogger(deps.Slog)
+	if err := finishRotation(deps.Disk.Path()); err != nil {
+		return nil, fmt.Errorf("consensus: group %s: %w", cfg.Group, err)
+	}
 	w, err := wal.Open(deps.Disk.Path(), wal.WithLogger(logger), wal.WithSegmentSize(cfg.Segment))
 	if err != nil {
 		return nil, fmt.Errorf("consensus: group %s: %w", cfg.Group, err)
@@ -175,6 +190,7 @@ func New(cfg Config, m Machine, deps Deps) (*Log, error) {
 		w.Close()
 		return nil, fmt.Errorf("consensus: group %s: %w", cfg.Group, err)
 	}
+	l.done.Go(func() { l.boundLog(deps.Disk.Path(), deps.Slog) })
 	if deps.Relay != nil {
 		l.relay = newRelay(l, deps.Relay)
 		l.done.Go(l.relay.serve)
@@ -191,8 +207,8 @@ func (l *Log) start(store durable, snaps *snapshots, logger hclogger) error {
 	conf := raft.DefaultConfig()
 	conf.LocalID = raft.ServerID(l.cfg.Node)
 	conf.HeartbeatTimeout, conf.ElectionTimeout = l.cfg.Election, l.cfg.Election
-	conf.LeaderLeaseTimeout = l.cfg.Election // it proves nothing here (A3), so a busy leader need not be hasty
-	conf.BatchApplyCh, conf.MaxAppendEntries = true, 512
+	conf.LeaderLeaseTimeout = l.cfg.Election            // it proves nothing here (A3), so a busy leader need not be hasty
+	conf.BatchApplyCh, conf.MaxAppendEntries = true, 64 // raft reads that many before MaxMessage applies
 	conf.SnapshotThreshold, conf.TrailingLogs = l.cfg.SnapshotEvery, l.cfg.Trailing
 	conf.SnapshotInterval = 30 * time.Second
 	conf.NoSnapshotRestoreOnStart = true // the machine's own store is at least as new
@@ -221,7 +237,7 @@ func (l *Log) start(store durable, snaps *snapshots, logger hclogger) error {
 	if err != nil {
 		return err
 	}
-	r, err := raft.NewRaft(conf, l.fsm, recent, store, snaps, l.transport)
+	r, err := raft.NewRaft(conf, l.fsm, recent, store, snaps, boundedTransport{l.transport, l.cfg.MaxMessage})
 	if err != nil {
 		return err
 	}

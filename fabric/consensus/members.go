@@ -97,13 +97,14 @@ func (l *Log) Settle(ctx context.Context, want []Voter) (done bool, err error) {
 	return true, nil
 }
 
-// filled says whether a member has nearly all that the log has.
+// filled reports whether a member has nearly all of the log. One that has applied nothing is not
+// filled however short the log is: it may still need a checkpoint of any size.
 func (l *Log) filled(ctx context.Context, addr string) bool {
 	if l.relay == nil {
 		return false
 	}
 	index, err := l.relay.reached(ctx, addr)
-	return err == nil && index+near >= l.raft.CommitIndex()
+	return err == nil && index > 0 && index+near >= l.raft.CommitIndex()
 }
 
 // Hand gives leadership to a member, if this node has it and that one could go on at once. An error is

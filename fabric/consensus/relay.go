@@ -275,6 +275,9 @@ func (r *relay) do(kind byte, cmd []byte) answer {
 	switch {
 	case kind == askReached:
 		seen, _ := r.log.fsm.last()
+		if seen == 0 { // nothing since the start, which began from a snapshot if there was one
+			seen = r.log.raft.AppliedIndex()
+		}
 		return answer{index: seen}
 	case kind == askBarrier && len(cmd) == 0:
 		return r.log.enqueue(ctx, nil)

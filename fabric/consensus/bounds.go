@@ -1,0 +1,136 @@
+package consensus
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// hashicorp/raft limits its log and its messages by counting entries, and an entry may have anything
+// from a few bytes to megabytes. This file adds limits in bytes.
+
+// sizeCheckEvery is how often the size of the log is compared with Config.MaxLog.
+const sizeCheckEvery = time.Second
+
+// segmentFile is one file of the log.
+type segmentFile struct {
+	first uint64 // index of its first entry
+	size  int64
+}
+
+// listSegments returns the files of the log in dir, oldest first.
+func listSegments(dir string) ([]segmentFile, error) {
+	entries, err := os.ReadDir(dir) // sorted by name, which begins with the zero-padded index
+	if err != nil {
+		return nil, err
+	}
+	var files []segmentFile
+	for _, e := range entries {
+		var first, id uint64
+		if _, err := fmt.Sscanf(e.Name(), "%020d-%016x.wal", &first, &id); err != nil {
+			continue
+		}
+		if info, err := e.Info(); err == nil { // else it has just been deleted
+			files = append(files, segmentFile{first, info.Size()})
+		}
+	}
+	return files, nil
+}
+
+// firstToKeep reports whether files exceed limit, and returns the index from which they fit into half
+// of it. The newest file is always kept.
+func firstToKeep(files []segmentFile, limit int64) (first uint64, over bool) {
+	var total int64
+	for _, f := range slices.Backward(files) {
+		if total += f.size; first == 0 || total <= limit/2 {
+			first = f.first
+		}
+	}
+	return first, total > limit
+}
+
+// boundLog keeps the log in dir within Config.MaxLog until the Log is closed.
+func (l *Log) boundLog(dir string, log *slog.Logger) {
+	tick := time.NewTicker(sizeCheckEvery)
+	defer tick.Stop()
+	failing := false
+	for {
+		select {
+		case <-tick.C:
+		case <-l.ctx.Done():
+			return
+		}
+		err := l.truncateIfLarge(dir)
+		if err != nil && !failing && !errors.Is(err, raft.ErrRaftShutdown) {
+			log.Warn("truncating the Raft log failed; will retry", "group", l.cfg.Group, "err", err)
+		}
+		failing = err != nil
+	}
+}
+
+// truncateIfLarge takes a snapshot that leaves half of Config.MaxLog, if the log has outgrown it.
+func (l *Log) truncateIfLarge(dir string) error {
+	files, err := listSegments(dir)
+	if err != nil {
+		return err
+	}
+	first, over := firstToKeep(files, l.cfg.MaxLog)
+	if !over {
+		return nil
+	}
+	usual := l.raft.ReloadableConfig()
+	short := usual
+	short.TrailingLogs = min(usual.TrailingLogs, max(l.raft.LastIndex()+1, first)-first)
+	if err := l.raft.ReloadConfig(short); err != nil {
+		return err
+	}
+	return errors.Join(l.Snapshot(), l.raft.ReloadConfig(usual))
+}
+
+// boundedTransport shortens replication messages to a number of bytes. raft reads what it has sent from
+// the request after the call, so it continues with the entries that were left out.
+type boundedTransport struct {
+	*raft.NetworkTransport
+	limit int
+}
+
+// AppendEntries implements raft.Transport.
+func (t boundedTransport) AppendEntries(id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	req.Entries = entriesWithin(req.Entries, t.limit)
+	return t.NetworkTransport.AppendEntries(id, to, req, resp)
+}
+
+// AppendEntriesPipeline implements raft.Transport.
+func (t boundedTransport) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddress) (raft.AppendPipeline, error) {
+	p, err := t.NetworkTransport.AppendEntriesPipeline(id, to)
+	if err != nil {
+		return nil, err
+	}
+	return boundedPipeline{p, t.limit}, nil
+}
+
+type boundedPipeline struct {
+	raft.AppendPipeline
+	limit int
+}
+
+// AppendEntries implements raft.AppendPipeline.
+func (p boundedPipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
+	req.Entries = entriesWithin(req.Entries, p.limit)
+	return p.AppendPipeline.AppendEntries(req, resp)
+}
+
+// entriesWithin returns the longest prefix of entries that has at most limit bytes, and at least one entry.
+func entriesWithin(entries []*raft.Log, limit int) []*raft.Log {
+	for i, e := range entries {
+		if limit -= len(e.Data); limit < 0 && i > 0 {
+			return entries[:i]
+		}
+	}
+	return entries
+}
