@@ -61,11 +61,12 @@ var table = map[string]rule{
 	"protocols/internal/...": {imports: []string{"fabric"}},
 
 	// 3 role
-	"fabric/hub":     {imports: []string{"fabric", "fabric/collect", "fabric/kv", "fabric/namespace", "fabric/system", "fabric/rights", "fabric/manifest", "storage", "storage/chunk", "storage/pack"}},
-	"fabric/spoke":   {imports: []string{"fabric", "fabric/namespace", "fabric/rights", "fabric/manifest", "cache", "cache/journal", "prefetch", "prefetch/gate", "prefetch/listing", "prefetch/stream", "storage", "storage/chunk"}},
-	"fabric/wire":    {imports: []string{"fabric", "fabric/namespace", "fabric/system", "fabric/rights", "fabric/identity", "storage", "proto/..."}},
-	"fabric/admin":   {imports: []string{"fabric", "fabric/namespace", "fabric/system", "fabric/rights", "fabric/identity", "storage", "proto/..."}},
-	"fabric/observe": {imports: []string{"fabric", "storage"}},
+	"fabric/hub":                {imports: []string{"fabric", "fabric/collect", "fabric/kv", "fabric/namespace", "fabric/system", "fabric/rights", "fabric/manifest", "storage", "storage/chunk", "storage/pack"}},
+	"fabric/spoke":              {imports: []string{"fabric", "fabric/spoke/internal/...", "fabric/namespace", "fabric/rights", "fabric/manifest", "cache", "cache/journal", "prefetch", "prefetch/gate", "prefetch/listing", "prefetch/stream", "storage", "storage/chunk"}},
+	"fabric/spoke/internal/...": {imports: []string{"fabric", "fabric/namespace", "fabric/manifest", "cache", "cache/journal", "prefetch", "prefetch/engine", "storage", "storage/chunk"}},
+	"fabric/wire":               {imports: []string{"fabric", "fabric/namespace", "fabric/system", "fabric/rights", "fabric/identity", "storage", "proto/..."}},
+	"fabric/admin":              {imports: []string{"fabric", "fabric/namespace", "fabric/system", "fabric/rights", "fabric/identity", "storage", "proto/..."}},
+	"fabric/observe":            {imports: []string{"fabric", "storage"}},
 
 	// 4 front
 	"protocols/nfs":  {imports: []string{"fabric", "protocols/internal/..."}},

@@ -6,9 +6,7 @@ import (
 	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/fabric/manifest"
 	"github.com/spokefs/spokefs/fabric/namespace"
-	"github.com/spokefs/spokefs/storage"
 )
 
 // cloneTries is how often a clone starts over because a file was changed meanwhile that no condition
@@ -36,8 +34,7 @@ func (s *Spoke) clone(ctx context.Context, dst fabric.Ino, parts []fabric.Part, 
 
 // compose makes the content of a clone, and notes what it is made of.
 func (s *Spoke) compose(ctx context.Context, op *namespace.Clone, parts []fabric.Part, v *view) error {
-	b := manifest.NewBuilder(s.hasher)
-	c := cutting{s: s, ctx: ctx, v: &version{}, src: s.source(ctx), store: s.atOnce}
+	c := s.content.Compose(ctx, s.atOnce)
 	total := int64(0)
 	for i, p := range parts {
 		st, err := v.part(ctx, &p)
@@ -52,11 +49,11 @@ func (s *Spoke) compose(ctx context.Context, op *namespace.Clone, parts []fabric
 			op.Content = st.Content
 			return nil
 		}
-		if err := c.take(b, &st.Content, p.Off, p.Len); err != nil {
+		if err := c.Add(&st.Content, p.Off, p.Len); err != nil {
 			return &fabric.Error{Op: fmt.Sprint("clone of part ", i), Ino: p.Ino, Code: storageCode(err), Err: err}
 		}
 	}
-	content, err := c.joined(b)
+	content, err := c.Finish()
 	if err != nil {
 		return &fabric.Error{Op: "clone", Ino: op.Dst, Code: storageCode(err), Err: err}
 	}
@@ -86,50 +83,6 @@ func (v *view) part(ctx context.Context, p *fabric.Part) (st namespace.Inode, er
 		return st, fabric.Invalid
 	}
 	return st, nil
-}
-
-// take adds n bytes at off of a file's content to a tree; inline bytes become a chunk.
-func (c *cutting) take(b *manifest.Builder, content *namespace.Content, off, n int64) error {
-	if n == 0 {
-		return nil
-	}
-	if content.Inline != nil {
-		blob := c.s.hasher.Seal(storage.Chunk, content.Inline[off:off+n], nil)
-		blob.Data = slices.Clone(blob.Data)
-		if err := c.add(blob); err != nil {
-			return err
-		}
-		return b.Add(blob.Ref, 0, n)
-	}
-	if content.Root.IsZero() {
-		return b.Add(storage.Ref{}, 0, n)
-	}
-	if content.Root.External() {
-		return c.copyUp(b, content, off, n)
-	}
-	var failed error
-	err := manifest.Walk(c.src, content.Root, content.Size, off, n, func(e manifest.Extent) bool {
-		failed = b.Add(e.Ref, e.At, e.Len)
-		return failed == nil
-	})
-	if err == nil {
-		err = failed
-	}
-	return err
-}
-
-// joined ends the tree and uploads its nodes; one small enough is made inline.
-func (c *cutting) joined(b *manifest.Builder) (namespace.Content, error) {
-	tree := b.Done()
-	for _, n := range tree.Nodes {
-		if err := c.add(n); err != nil {
-			return namespace.Content{}, err
-		}
-	}
-	if err := c.send(true); err != nil {
-		return namespace.Content{}, err
-	}
-	return namespace.Content{Size: tree.Size, Used: tree.Used, Root: tree.Root}, nil
 }
 
 // publishClone sends the clone under W on its target, whose earlier content goes. What is written to

@@ -8,6 +8,7 @@ import (
 	"github.com/spokefs/spokefs/cache/journal"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
 )
 
 // creditStep is how many bytes are asked for ahead of what is written into a tree with a quota (A25).
@@ -184,12 +185,12 @@ func (f *file) adds(off, n int64) (adds int64) {
 	if f.base.Used == f.base.Size {
 		full = f.base.Size
 	}
-	f.over.spans(off, off+n, func(sp span) bool {
+	f.over.Spans(off, off+n, func(sp content.Span) bool {
 		switch {
-		case sp.piece == nil:
-			adds += max(sp.off+sp.n-max(sp.off, full), 0)
-		case sp.piece.hole:
-			adds += sp.n
+		case sp.Piece == nil:
+			adds += max(sp.Off+sp.Len-max(sp.Off, full), 0)
+		case sp.Piece.Hole:
+			adds += sp.Len
 		}
 		return true
 	})

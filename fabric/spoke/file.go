@@ -1,8 +1,6 @@
 package spoke
 
 import (
-	"context"
-	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -10,9 +8,8 @@ import (
 
 	"github.com/spokefs/spokefs/cache/journal"
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/fabric/manifest"
 	"github.com/spokefs/spokefs/fabric/namespace"
-	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
 )
 
 // file is a file that was written here: what of it is not at the hub. It exists from the first
@@ -30,7 +27,7 @@ type file struct {
 	mu     sync.Mutex // guards what follows; never held across I/O
 	base   namespace.Content
 	iver   uint64 // of base
-	over   overlay
+	over   content.Overlay
 	size   int64
 	mtime  fabric.Time
 	ctime  fabric.Time        // of the last local change
@@ -164,8 +161,8 @@ func (f *file) overlayLocked(a *fabric.Attr) {
 // written is the bytes of data in the overlay.
 func (f *file) written() (n int64) {
 	for i := range f.over {
-		if !f.over[i].hole {
-			n += f.over[i].n
+		if !f.over[i].Hole {
+			n += f.over[i].Len
 		}
 	}
 	return n
@@ -181,116 +178,11 @@ func (f *file) left() int64 {
 	return max(1, f.written()-f.sent.Load())
 }
 
-// version is one content of a file: what is under the overlay, and the overlay at one moment.
-type version struct {
-	base  namespace.Content
-	over  overlay
-	size  int64
-	whole bool          // to be uploaded with what the base names
-	sent  *atomic.Int64 // what is uploaded of it, in bytes; nil: nobody asks
-}
-
 // snapshot gives the file's content now. Its journal records live until the next publish.
-func (f *file) snapshot() version {
+func (f *file) snapshot() content.Version {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return version{base: f.base, over: slices.Clone(f.over), size: f.size, whole: f.whole}
-}
-
-// read fills p from off of a version; it stays within its size.
-func (s *Spoke) read(ctx context.Context, v *version, p []byte, off int64, class storage.Class) error {
-	var err error
-	v.over.spans(off, off+int64(len(p)), func(sp span) bool {
-		dst := p[sp.off-off:][:sp.n]
-		switch {
-		case sp.piece == nil:
-			err = s.readBase(ctx, &v.base, dst, sp.off, class)
-		case sp.piece.hole:
-			clear(dst)
-		default:
-			err = s.jrn.ReadAt(sp.piece.place, dst, sp.piece.at+sp.off-sp.piece.off)
-		}
-		return err == nil
-	})
-	return err
-}
-
-// readBase fills dst from off of a content as the hub has it; beyond its end there are zeros.
-func (s *Spoke) readBase(ctx context.Context, c *namespace.Content, dst []byte, off int64, class storage.Class) error {
-	if in := c.Size - off; in < int64(len(dst)) {
-		clear(dst[max(in, 0):])
-		dst = dst[:max(in, 0)]
-	}
-	if len(dst) == 0 {
-		return nil
-	}
-	if c.Inline != nil {
-		copy(dst, c.Inline[off:])
-		return nil
-	}
-	if c.Root.IsZero() {
-		clear(dst)
-		return nil
-	}
-	if err := s.first(ctx, c.Root, off, int64(len(dst)), class); err != nil {
-		return err
-	}
-	var few [16]manifest.Extent
-	extents := few[:0]
-	err := manifest.Walk(s.source(ctx), c.Root, c.Size, off, int64(len(dst)), func(e manifest.Extent) bool {
-		extents = append(extents, e)
-		return true
-	})
-	if err != nil {
-		return err
-	}
-	if len(extents) > 1 {
-		if err := s.fill(ctx, extents, class); err != nil {
-			return err
-		}
-	}
-	for _, e := range extents {
-		part := dst[e.Off-off:][:e.Len]
-		if e.Ref.IsZero() {
-			clear(part)
-			continue
-		}
-		n, err := s.cache.ReadAt(ctx, e.Ref, part, int64(e.At))
-		if err == nil && n != len(part) {
-			err = fmt.Errorf("chunk %v is shorter than its manifest says: %w", e.Ref, storage.ErrCorrupt)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// maxFirst is how much of a content the hub walks for a reader who has nothing of it, in bytes: what of it
-// is here already comes in vain.
-const maxFirst = 128 << 10
-
-// first brings the nodes and chunks of a range of a content that is unknown here in one round trip,
-// where to ask for one after the other would take several.
-func (s *Spoke) first(ctx context.Context, root storage.Ref, off, n int64, class storage.Class) error {
-	if _, ok := s.nodes.get(root); ok || s.cache.Has(root) {
-		return nil
-	}
-	return s.cache.FillRange(ctx, class, root, off, min(n, maxFirst))
-}
-
-// fill fetches the chunks that several extents miss, in one batch.
-func (s *Spoke) fill(ctx context.Context, extents []manifest.Extent, class storage.Class) error {
-	var missing []storage.Ref
-	for _, e := range extents {
-		if !e.Ref.IsZero() && !s.cache.Has(e.Ref) {
-			missing = append(missing, e.Ref)
-		}
-	}
-	if len(missing) < 2 {
-		return nil
-	}
-	return s.cache.Fill(ctx, class, missing)
+	return content.Version{Base: f.base, Over: slices.Clone(f.over), Size: f.size, Whole: f.whole}
 }
 
 // apply lays a record that is in the journal over the file. writing and mu are held.
@@ -299,14 +191,14 @@ func (f *file) apply(r journal.Record, place journal.Place, seq uint64) {
 	f.places = append(f.places, record{seq, place})
 	switch r.Type {
 	case journal.Write:
-		f.over.put(piece{off: r.Off, n: r.Len, place: place, seq: seq})
+		f.over.Put(content.Piece{Off: r.Off, Len: r.Len, Place: place, Seq: seq})
 		f.size = max(f.size, r.Off+r.Len)
 	case journal.Punch:
-		f.over.put(piece{off: r.Off, n: r.Len, hole: true, seq: seq})
+		f.over.Put(content.Piece{Off: r.Off, Len: r.Len, Hole: true, Seq: seq})
 	case journal.Truncate:
 		// What is cut off must not show again if the file grows.
 		if end := max(f.size, f.base.Size); r.Off < end {
-			f.over.put(piece{off: r.Off, n: end - r.Off, hole: true, seq: seq})
+			f.over.Put(content.Piece{Off: r.Off, Len: end - r.Off, Hole: true, Seq: seq})
 		}
 		f.size = r.Off
 	}

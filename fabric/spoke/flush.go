@@ -11,6 +11,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -57,12 +58,12 @@ func (s *Spoke) flusher() {
 					if !last {
 						return s.store(ctx, blobs)
 					}
-					b, err := s.gather.join(ctx, f, blobs)
+					b, err := s.batcher.Join(ctx, blobs, func() bool { return f.wanted.Load() > 0 })
 					if err != nil {
 						return err
 					}
 					leave() // others may cut their files meanwhile
-					return b.wait(ctx)
+					return b.Wait(ctx)
 				}
 				if err := s.flushLocked(s.ctx, f, false, together); err != nil && s.ctx.Err() == nil {
 					s.deps.Slog.Warn("a flush failed and is tried again", "ino", f.ino, "err", err)
@@ -104,12 +105,12 @@ func (s *Spoke) turnToFlush(ctx context.Context, f *file) error {
 	}
 	f.wanted.Add(1)
 	defer f.wanted.Add(-1)
-	s.gather.hurry()
+	s.batcher.Flush()
 	return f.flush.Acquire(ctx)
 }
 
 // flushLocked makes the content of a moment the hub's: upload, then publish. f.flush is held.
-func (s *Spoke) flushLocked(ctx context.Context, f *file, drop bool, store storer) error {
+func (s *Spoke) flushLocked(ctx context.Context, f *file, drop bool, store content.Putter) error {
 	ss, err := s.session(ctx)
 	if err != nil {
 		return err
@@ -126,7 +127,7 @@ func (s *Spoke) flushLocked(ctx context.Context, f *file, drop bool, store store
 		}
 		return nil
 	}
-	v := version{base: f.base, over: append(overlay(nil), f.over...), size: f.size, whole: f.whole, sent: &f.sent}
+	v := content.Version{Base: f.base, Over: append(content.Overlay(nil), f.over...), Size: f.size, Whole: f.whole, Sent: &f.sent}
 	f.sent.Store(0)
 	op := &namespace.Publish{Ino: f.ino, Base: f.seen, Mtime: f.mtime, Atime: f.atime, Ctime: f.ctime, Changes: max(1, f.local),
 		KillPriv: f.kill, DropW: drop, Unheld: right&rights.W == 0}
@@ -157,7 +158,7 @@ func (s *Spoke) flushLocked(ctx context.Context, f *file, drop bool, store store
 	f.mu.Lock()
 	left := f.written()
 	f.mu.Unlock()
-	s.spent(f, left, res.Attr.Used-v.base.Used)
+	s.spent(f, left, res.Attr.Used-v.Base.Used)
 	return nil
 }
 
@@ -180,7 +181,7 @@ const offerTries = 10
 // offer uploads a version and publishes it by op. Two files that get the same content at once share the
 // pin of its root, which ends with the first publish (A41): the other one asks for it again. taken is called
 // if the hub takes it, before any further step touches the file.
-func (s *Spoke) offer(ctx context.Context, ss *session, v *version, op *namespace.Publish, store storer, taken func(fabric.Attr)) (res namespace.OpResult, err error) {
+func (s *Spoke) offer(ctx context.Context, ss *session, v *content.Version, op *namespace.Publish, store content.Putter, taken func(fabric.Attr)) (res namespace.OpResult, err error) {
 	for range offerTries {
 		if op.Content, err = s.upload(ctx, v, store); err != nil {
 			return res, &fabric.Error{Op: "flush", Ino: op.Ino, Code: storageCode(err), Err: err}
@@ -208,7 +209,7 @@ func (s *Spoke) published(f *file, op *namespace.Publish, a fabric.Attr, seq uin
 	defer f.mu.Unlock()
 	f.base, f.iver, f.whole = op.Content, a.Iver, false
 	f.seen = max(f.seen, a.Iver)
-	f.over.after(seq)
+	f.over.DropThrough(seq)
 	f.kill, f.urgent = f.kill && f.killed > seq, false
 	kept := f.places[:0]
 	for _, r := range f.places {

@@ -7,9 +7,9 @@ import (
 
 	"github.com/spokefs/spokefs/cache/journal"
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/fabric/manifest"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
 	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -20,10 +20,10 @@ type handle struct {
 	s     *Spoke
 	ino   fabric.Ino
 	mode  fabric.OpenMode
-	fixed *version    // of OpenFixed
-	lost  atomic.Bool // a lock taken through it was lost (A36)
-	attr  fabric.Attr // of fixed
-	parks uint64      // the inode's, as far as this file's user knows; Spoke.mu guards it
+	fixed *content.Version // of OpenFixed
+	lost  atomic.Bool      // a lock taken through it was lost (A36)
+	attr  fabric.Attr      // of fixed
+	parks uint64           // the inode's, as far as this file's user knows; Spoke.mu guards it
 
 	stream uint32 // its number for the prefetcher
 	closed atomic.Bool
@@ -114,10 +114,10 @@ func (s *Spoke) opening(ino fabric.Ino, d int) {
 }
 
 // versionOf gives the content of this moment, unpublished writes included.
-func (s *Spoke) versionOf(ino fabric.Ino, st *namespace.Inode) *version {
+func (s *Spoke) versionOf(ino fabric.Ino, st *namespace.Inode) *content.Version {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	v := version{base: st.Content, size: st.Content.Size}
+	v := content.Version{Base: st.Content, Size: st.Content.Size}
 	switch n := s.inodes[ino]; { // a publish may have been answered since st was
 	case n == nil:
 	case n.state.Iver >= st.Iver && !n.state.Partial:
@@ -130,11 +130,11 @@ func (s *Spoke) versionOf(ino fabric.Ino, st *namespace.Inode) *version {
 
 // content gives what a file that is known has now: as it was published last, or with what is written since.
 // Spoke.mu is held, so that it is not the one without the other.
-func (n *inode) content() version {
+func (n *inode) content() content.Version {
 	if n.file != nil && !n.file.idle() {
 		return n.file.snapshot()
 	}
-	return version{base: n.state.Content, size: n.state.Content.Size}
+	return content.Version{Base: n.state.Content, Size: n.state.Content.Size}
 }
 
 // Ino implements fabric.File.
@@ -196,7 +196,7 @@ func (h *handle) read(ctx context.Context, p []byte, off int64, begun *bool) (n 
 	if held && !*begun && s.sess.held.Recalled(h.ino) {
 		nd.reads++
 	}
-	var v version
+	var v content.Version
 	if held {
 		v, *begun = nd.content(), true
 	}
@@ -246,15 +246,15 @@ func (s *Spoke) askToRead(ctx context.Context, ino fabric.Ino) (st namespace.Ino
 }
 
 // from reads from one version and fetches ahead of a sequential reader.
-func (h *handle) from(ctx context.Context, v *version, p []byte, off int64) (int, error) {
-	if off >= v.size {
+func (h *handle) from(ctx context.Context, v *content.Version, p []byte, off int64) (int, error) {
+	if off >= v.Size {
 		return 0, nil
 	}
-	p = p[:min(int64(len(p)), v.size-off)]
-	if !v.base.Root.IsZero() {
-		h.s.observe(prefetch.Access{Op: prefetch.Read, Stream: h.stream, Ino: h.ino, Off: off, Len: int64(len(p)), Size: v.base.Size}, &v.base)
+	p = p[:min(int64(len(p)), v.Size-off)]
+	if !v.Base.Root.IsZero() {
+		h.s.observe(prefetch.Access{Op: prefetch.Read, Stream: h.stream, Ino: h.ino, Off: off, Len: int64(len(p)), Size: v.Base.Size}, &v.Base)
 	}
-	return len(p), h.s.read(ctx, v, p, off, storage.Demand)
+	return len(p), h.s.content.Read(ctx, v, p, off, storage.Demand, nil)
 }
 
 // WriteAt implements fabric.File.
@@ -338,37 +338,8 @@ func (h *handle) NextData(ctx context.Context, off int64) (start, end int64, err
 	if off < 0 {
 		return 0, 0, fabric.Invalid
 	}
-	c := cutting{s: h.s, ctx: ctx, v: v, src: h.s.source(ctx)}
-	for off < v.size {
-		n := c.hole(off)
-		if n == 0 {
-			break
-		}
-		off += n
-	}
-	if off >= v.size {
-		return v.size, v.size, nil
-	}
-	for end = off; end < v.size && c.hole(end) == 0; {
-		end = c.dataEnd(end)
-	}
-	return off, end, nil
-}
-
-// dataEnd is the end of the piece or extent that has off.
-func (c *cutting) dataEnd(off int64) (end int64) {
-	end = c.v.size
-	c.v.over.spans(off, c.v.size, func(sp span) bool {
-		end = sp.off + sp.n
-		if sp.piece == nil && c.v.base.Inline == nil {
-			manifest.Walk(c.src, c.v.base.Root, c.v.base.Size, off, sp.n, func(e manifest.Extent) bool {
-				end = e.Off + e.Len
-				return false
-			})
-		}
-		return false
-	})
-	return max(end, off+1)
+	start, end = h.s.content.NextData(ctx, v, off)
+	return start, end, nil
 }
 
 // Sync implements fabric.File. If what was written has been parked since the last one, it is not in the

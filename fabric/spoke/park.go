@@ -22,7 +22,7 @@ func (s *Spoke) park(ctx context.Context, f *file) error {
 	}
 	content, err := s.upload(ctx, &v, s.atOnce)
 	if errors.Is(err, storage.ErrChanged) { // the imported bytes under the writes are gone: holes take their place
-		v.base = namespace.Content{}
+		v.Base = namespace.Content{}
 		content, err = s.upload(ctx, &v, s.atOnce)
 	}
 	if err != nil {

@@ -45,7 +45,7 @@ func (s *Spoke) observe(a prefetch.Access, content *namespace.Content) {
 		}
 	}
 	p.mu.Unlock()
-	if within.n > 0 && s.lacks(content, within.off, within.n) {
+	if within.n > 0 && !s.content.Resident(content, within.off, within.n) {
 		s.later(within)
 	}
 	if len(others.files) > 0 {

@@ -12,6 +12,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -221,18 +222,18 @@ func (f *file) settled() {
 // sameAs says whether the hub's content has the dirty writes in it already.
 func (s *Spoke) sameAs(ctx context.Context, f *file, state *namespace.Inode) (bool, error) {
 	v := f.snapshot()
-	if v.size != state.Size {
+	if v.Size != state.Size {
 		return false, nil
 	}
 	mine, theirs := make([]byte, 1<<20), make([]byte, 1<<20)
-	for i := range v.over {
-		p := v.over[i].cut(v.over[i].off, v.size)
-		for off := p.off; off < p.end(); {
-			n := min(int64(len(mine)), p.end()-off)
-			if err := s.read(ctx, &v, mine[:n], off, storage.Demand); err != nil {
+	for i := range v.Over {
+		p := v.Over[i].Cut(v.Over[i].Off, v.Size)
+		for off := p.Off; off < p.End(); {
+			n := min(int64(len(mine)), p.End()-off)
+			if err := s.content.Read(ctx, &v, mine[:n], off, storage.Demand, nil); err != nil {
 				return false, err
 			}
-			if err := s.readBase(ctx, &state.Content, theirs[:n], off, storage.Demand); err != nil {
+			if err := s.content.Read(ctx, &content.Version{Base: state.Content}, theirs[:n], off, storage.Demand, nil); err != nil {
 				return false, err
 			}
 			if !bytes.Equal(mine[:n], theirs[:n]) {

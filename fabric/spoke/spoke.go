@@ -13,8 +13,8 @@ import (
 	"github.com/spokefs/spokefs/cache"
 	"github.com/spokefs/spokefs/cache/journal"
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/fabric/manifest"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
 )
@@ -181,11 +181,11 @@ type Spoke struct {
 	began        fabric.Instant                // to serve: the hub had all steps of earlier processes by then
 	news         chan struct{}                 // closed by announce; nil while nobody awaits
 
-	nodes    nodeCache
+	content  *content.Store
 	kick     chan struct{} // wakes the flusher; room for one
 	flushing chan struct{}
 	inlining chan struct{} // the same for files so small that they are not cut
-	gather   *gather
+	batcher  *content.Batcher
 	ahead    chan aheadOf
 	prefetch *prefetcher
 	asked    atomic.Int64 // bytes that clients have read
@@ -206,8 +206,7 @@ func New(ctx context.Context, cfg Config, deps Deps) (*Spoke, error) {
 		inodeCredits: map[fabric.Ino]*inodeCredit{},
 	}
 	s.flushing = make(chan struct{}, s.cfg.Flushes)
-	s.gather, s.prefetch = newGather(s), newPrefetcher(&s.cfg)
-	s.nodes.limit = s.cfg.Nodes
+	s.prefetch = newPrefetcher(&s.cfg)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	old, err := deps.Tickets.Load()
 	if err != nil {
@@ -224,6 +223,10 @@ func New(ctx context.Context, cfg Config, deps Deps) (*Spoke, error) {
 	if s.cache, err = deps.OpenCache(s.hasher, link.Blobs); err != nil {
 		return nil, err
 	}
+	s.content = content.New(content.Config{Chunking: chunk.Params(s.info.Chunking), UploadBatch: s.cfg.UploadBatch, Nodes: s.cfg.Nodes},
+		s.hasher, s.cache, s.jrn)
+	s.batcher = content.NewBatcher(s.ctx, content.BatchConfig{Bytes: s.cfg.Bundle, Batches: s.cfg.Bundles, Quiet: s.cfg.Quiet,
+		Busy: func() bool { return len(s.flushing) > 0 }, Store: s.store, Go: s.done.Go})
 	ss := s.start(link, sent)
 	s.done.Go(s.flusher)
 	s.done.Go(s.reintegrate)
@@ -331,50 +334,6 @@ func (s *Spoke) now() fabric.Time {
 func (s *Spoke) nowLocked() fabric.Time {
 	s.stamp = max(fabric.Time(s.deps.Wall().UnixNano())+s.skew, s.stamp+1)
 	return s.stamp
-}
-
-// nodeCache keeps decoded manifest nodes; when full it starts anew, which costs one read each.
-type nodeCache struct {
-	limit int        // bytes
-	mu    sync.Mutex // guards what follows
-	bytes int
-	nodes map[storage.Ref]manifest.Node
-}
-
-func (c *nodeCache) get(ref storage.Ref) (manifest.Node, bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	n, ok := c.nodes[ref]
-	return n, ok
-}
-
-func (c *nodeCache) put(ref storage.Ref, n manifest.Node) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.nodes == nil || c.bytes >= c.limit {
-		c.nodes, c.bytes = map[storage.Ref]manifest.Node{}, 0
-	}
-	const entry = 128 // what the map takes for one
-	c.bytes += entry + int(ref.Len)
-	c.nodes[ref] = n
-}
-
-// source gives manifest nodes from memory, cache or hub.
-func (s *Spoke) source(ctx context.Context) manifest.Source {
-	return func(ref storage.Ref) (manifest.Node, error) {
-		if n, ok := s.nodes.get(ref); ok {
-			return n, nil
-		}
-		raw := make([]byte, ref.Len)
-		if n, err := s.cache.ReadAt(ctx, ref, raw, 0); err != nil || n != len(raw) {
-			return manifest.Node{}, fmt.Errorf("node %v: %w", ref, err)
-		}
-		n, err := manifest.Decode(raw)
-		if err == nil {
-			s.nodes.put(ref, n)
-		}
-		return n, err
-	}
 }
 
 // lost says whether an error means that the session is gone.

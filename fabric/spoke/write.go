@@ -215,7 +215,7 @@ func (s *Spoke) hurry() {
 		n.file.mu.Unlock()
 	}
 	s.mu.Unlock()
-	s.gather.hurry()
+	s.batcher.Flush()
 	s.wake()
 }
 

@@ -1,0 +1,141 @@
+package content
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/spokefs/spokefs/storage"
+)
+
+// BatchConfig holds a Batcher's limits and dependencies.
+type BatchConfig struct {
+	Bytes   int           // stored bytes in a full batch
+	Batches int           // batches not yet stored, which bounds memory
+	Quiet   time.Duration // how long a batch waits for another file; it waits 20 times as long in all
+	// Busy reports whether a file is being chunked, and so may still join.
+	Busy func() bool
+	// Store makes blobs durable at the hub.
+	Store func(context.Context, []storage.Blob) error
+	// Go runs a function in a goroutine that the owner waits for when it stops.
+	Go func(func())
+}
+
+// Batcher joins the uploads of files that nobody waits for, so that small files reach the bucket with their
+// neighbours, in few large objects. A batch leaves when it is full, when no file has joined it for a while
+// and none is being chunked, or when somebody waits for one of its files.
+type Batcher struct {
+	ctx context.Context
+	cfg BatchConfig
+	sem chan struct{} // one slot per batch not yet stored
+
+	mu   sync.Mutex // guards open and its contents
+	open *Batch
+}
+
+// Batch is the blobs of several files that are uploaded together.
+type Batch struct {
+	blobs []storage.Blob
+	bytes int
+	since time.Time     // of the last file that joined
+	leave chan struct{} // closed when nothing more goes in
+	done  chan struct{} // closed after err is set
+	err   error
+}
+
+// NewBatcher returns a Batcher that works until ctx ends.
+func NewBatcher(ctx context.Context, cfg BatchConfig) *Batcher {
+	return &Batcher{ctx: ctx, cfg: cfg, sem: make(chan struct{}, cfg.Batches)}
+}
+
+// Join adds the last blobs of a file to a batch, which leaves at once if urgent reports true. It waits for a
+// free slot, not for the upload.
+func (g *Batcher) Join(ctx context.Context, blobs []storage.Blob, urgent func() bool) (*Batch, error) {
+	size := 0
+	for i := range blobs {
+		size += len(blobs[i].Data)
+	}
+	for {
+		g.mu.Lock()
+		b := g.open
+		if b != nil && (b.bytes+size > g.cfg.Bytes || len(b.blobs)+len(blobs) > storage.MaxBatch) {
+			g.closeLocked()
+			b = nil
+		}
+		if b != nil {
+			b.blobs, b.bytes, b.since = append(b.blobs, blobs...), b.bytes+size, time.Now()
+			if urgent() {
+				g.closeLocked()
+			}
+			g.mu.Unlock()
+			return b, nil
+		}
+		g.mu.Unlock()
+		select {
+		case g.sem <- struct{}{}:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+		g.mu.Lock()
+		if g.open != nil { // another file was faster
+			<-g.sem
+		} else {
+			g.open = &Batch{since: time.Now(), leave: make(chan struct{}), done: make(chan struct{})}
+			b := g.open
+			g.cfg.Go(func() { g.carry(b) })
+		}
+		g.mu.Unlock()
+	}
+}
+
+// Flush sends the open batch now.
+func (g *Batcher) Flush() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.closeLocked()
+}
+
+func (g *Batcher) closeLocked() {
+	if g.open != nil {
+		close(g.open.leave)
+		g.open = nil
+	}
+}
+
+// carry waits until a batch leaves, and stores it.
+func (g *Batcher) carry(b *Batch) {
+	defer func() { <-g.sem }()
+	defer close(b.done)
+	began := time.Now()
+	for waiting := true; waiting; {
+		g.mu.Lock()
+		quiet := time.Since(b.since)
+		if quiet >= g.cfg.Quiet && !g.cfg.Busy() || time.Since(began) >= 20*g.cfg.Quiet {
+			if g.open == b {
+				g.closeLocked()
+			}
+		}
+		g.mu.Unlock()
+		t := time.NewTimer(max(g.cfg.Quiet-quiet, time.Millisecond))
+		select {
+		case <-b.leave:
+			waiting = false
+		case <-t.C:
+		case <-g.ctx.Done():
+			waiting = false
+			g.Flush()
+		}
+		t.Stop()
+	}
+	b.err = g.cfg.Store(g.ctx, b.blobs)
+}
+
+// Wait returns once the batch is stored.
+func (b *Batch) Wait(ctx context.Context) error {
+	select {
+	case <-b.done:
+		return b.err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}

@@ -1,0 +1,80 @@
+package content
+
+import (
+	"context"
+	"slices"
+
+	"github.com/spokefs/spokefs/fabric/manifest"
+	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/storage"
+)
+
+// Composer builds content from parts of other files by referring to their chunks.
+type Composer struct {
+	chunker
+	tree *manifest.Builder
+}
+
+// Compose returns an empty Composer that stores new blobs with put.
+func (s *Store) Compose(ctx context.Context, put Putter) *Composer {
+	return &Composer{chunker{s: s, ctx: ctx, v: &Version{}, src: s.source(ctx), store: put}, manifest.NewBuilder(s.hasher)}
+}
+
+// Add appends n bytes at off of a file's content. Inline bytes become a chunk.
+func (c *Composer) Add(content *namespace.Content, off, n int64) error {
+	if n == 0 {
+		return nil
+	}
+	if content.Inline != nil {
+		blob := c.s.hasher.Seal(storage.Chunk, content.Inline[off:off+n], nil)
+		blob.Data = slices.Clone(blob.Data)
+		if err := c.add(blob); err != nil {
+			return err
+		}
+		return c.tree.Add(blob.Ref, 0, n)
+	}
+	if content.Root.IsZero() {
+		return c.tree.Add(storage.Ref{}, 0, n)
+	}
+	if content.Root.External() {
+		return c.copyUp(content, off, n)
+	}
+	var failed error
+	err := manifest.Walk(c.src, content.Root, content.Size, off, n, func(e manifest.Extent) bool {
+		failed = c.tree.Add(e.Ref, e.At, e.Len)
+		return failed == nil
+	})
+	if err == nil {
+		err = failed
+	}
+	return err
+}
+
+// Finish completes the manifest and uploads its nodes.
+func (c *Composer) Finish() (namespace.Content, error) {
+	tree := c.tree.Done()
+	for _, n := range tree.Nodes {
+		if err := c.add(n); err != nil {
+			return namespace.Content{}, err
+		}
+	}
+	if err := c.send(true); err != nil {
+		return namespace.Content{}, err
+	}
+	return namespace.Content{Size: tree.Size, Used: tree.Used, Root: tree.Root}, nil
+}
+
+// copyUp adds part of an imported file by copying its bytes. No stored manifest node may name the chunks of
+// such a file, because they can vanish with their source.
+func (c *Composer) copyUp(content *namespace.Content, off, n int64) error {
+	part := chunker{s: c.s, ctx: c.ctx, v: &Version{Base: *content, Size: off + n}, src: c.src, all: true, store: c.store}
+	if _, err := part.region(off); err != nil {
+		return err
+	}
+	for _, e := range part.extents {
+		if err := c.tree.Add(e.Ref, e.At, e.Len); err != nil {
+			return err
+		}
+	}
+	return part.send(false)
+}

@@ -1,0 +1,127 @@
+package content
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spokefs/spokefs/fabric/manifest"
+	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/storage"
+)
+
+// Reader lets the caller of Read follow and steer what is fetched.
+type Reader interface {
+	// Missed is called before the read waits for the network, possibly more than once.
+	Missed()
+	// WholeSmallFiles reports whether the first read of a small file may fetch all of it.
+	WholeSmallFiles() bool
+}
+
+const (
+	// SmallFile is the largest file that is fetched whole, together with its manifest, in one round trip.
+	SmallFile = 256 << 10
+	// maxFirst is how much of a larger file comes with its manifest. The hub does not know which of those chunks
+	// are cached here already, so the limit bounds the bytes that an edited file can fetch in vain.
+	maxFirst = 128 << 10
+)
+
+// Read fills p from offset off of a version. The range must lie within the version's size. r may be nil.
+func (s *Store) Read(ctx context.Context, v *Version, p []byte, off int64, class storage.Class, r Reader) error {
+	var err error
+	v.Over.Spans(off, off+int64(len(p)), func(sp Span) bool {
+		dst := p[sp.Off-off:][:sp.Len]
+		switch {
+		case sp.Piece == nil:
+			err = s.readBase(ctx, &v.Base, dst, sp.Off, class, r)
+		case sp.Piece.Hole:
+			clear(dst)
+		default:
+			err = s.journal.ReadAt(sp.Piece.Place, dst, sp.Piece.At+sp.Off-sp.Piece.Off)
+		}
+		return err == nil
+	})
+	return err
+}
+
+// readBase fills dst from published content, with zeros beyond its end.
+func (s *Store) readBase(ctx context.Context, c *namespace.Content, dst []byte, off int64, class storage.Class, r Reader) error {
+	if in := c.Size - off; in < int64(len(dst)) {
+		clear(dst[max(in, 0):])
+		dst = dst[:max(in, 0)]
+	}
+	switch {
+	case len(dst) == 0:
+		return nil
+	case c.Inline != nil:
+		copy(dst, c.Inline[off:])
+		return nil
+	case c.Root.IsZero():
+		clear(dst)
+		return nil
+	}
+	n := int64(len(dst))
+	if !s.hasNode(c.Root) {
+		missed(r)
+		if err := s.fetchRoot(ctx, class, c, off, n, r != nil && r.WholeSmallFiles()); err != nil {
+			return err
+		}
+	}
+	var few [16]manifest.Extent
+	extents := few[:0]
+	err := manifest.Walk(s.source(ctx), c.Root, c.Size, off, n, func(e manifest.Extent) bool {
+		extents = append(extents, e)
+		return true
+	})
+	if err != nil {
+		return err
+	}
+	if err := s.fetchMissing(ctx, extents, class, r); err != nil {
+		return err
+	}
+	for _, e := range extents {
+		part := dst[e.Off-off:][:e.Len]
+		if e.Ref.IsZero() {
+			clear(part)
+			continue
+		}
+		n, err := s.cache.ReadAt(ctx, e.Ref, part, int64(e.At))
+		if err == nil && n != len(part) {
+			err = fmt.Errorf("chunk %v is shorter than its manifest says: %w", e.Ref, storage.ErrCorrupt)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func missed(r Reader) {
+	if r != nil {
+		r.Missed()
+	}
+}
+
+// fetchRoot fetches an unknown manifest and the first chunks of a range in one round trip.
+func (s *Store) fetchRoot(ctx context.Context, class storage.Class, c *namespace.Content, off, n int64, whole bool) error {
+	if whole && c.Size <= SmallFile {
+		return s.cache.FillRange(ctx, class, c.Root, 0, c.Size)
+	}
+	return s.cache.FillRange(ctx, class, c.Root, off, min(n, maxFirst))
+}
+
+// fetchMissing fetches the missing chunks of several extents in one batch. A single one is left to its read.
+func (s *Store) fetchMissing(ctx context.Context, extents []manifest.Extent, class storage.Class, r Reader) error {
+	var missing []storage.Ref
+	for _, e := range extents {
+		if !e.Ref.IsZero() && !s.cache.Has(e.Ref) {
+			missing = append(missing, e.Ref)
+		}
+	}
+	if len(missing) > 0 {
+		missed(r)
+	}
+	if len(missing) < 2 {
+		return nil
+	}
+	return s.cache.Fill(ctx, class, missing)
+}

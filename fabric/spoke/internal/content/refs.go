@@ -1,0 +1,97 @@
+package content
+
+import (
+	"context"
+
+	"github.com/spokefs/spokefs/fabric/manifest"
+	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/storage"
+)
+
+// Refs appends to dst the chunks that hold n bytes at off of published content. It fetches the manifest nodes
+// that it lacks at the given priority. Inline content and holes have no chunks.
+func (s *Store) Refs(ctx context.Context, class storage.Class, c *namespace.Content, off, n int64, dst []storage.Ref) ([]storage.Ref, error) {
+	if err := s.FetchManifests(ctx, class, []Range{{c, off, n}}); err != nil {
+		return dst, err
+	}
+	return appendRefs(s.source(ctx), c, off, n, dst)
+}
+
+// LocalRefs is Refs without the network. ok is false if a manifest node is not cached.
+func (s *Store) LocalRefs(c *namespace.Content, off, n int64, dst []storage.Ref) (refs []storage.Ref, ok bool) {
+	refs, err := appendRefs(s.localNode, c, off, n, dst)
+	return refs, err == nil
+}
+
+func appendRefs(src manifest.Source, c *namespace.Content, off, n int64, dst []storage.Ref) ([]storage.Ref, error) {
+	if c.Root.IsZero() {
+		return dst, nil
+	}
+	err := manifest.Walk(src, c.Root, c.Size, off, n, func(e manifest.Extent) bool {
+		if !e.Ref.IsZero() {
+			dst = append(dst, e.Ref)
+		}
+		return true
+	})
+	return dst, err
+}
+
+// Resident reports whether all of a range is cached.
+func (s *Store) Resident(c *namespace.Content, off, n int64) bool {
+	if c.Root.IsZero() {
+		return true
+	}
+	all := true
+	err := manifest.Walk(s.localNode, c.Root, c.Size, off, n, func(e manifest.Extent) bool {
+		all = e.Ref.IsZero() || s.cache.Has(e.Ref)
+		return all
+	})
+	return all && err == nil
+}
+
+// Range is Len bytes at Off of published content.
+type Range struct {
+	Content  *namespace.Content
+	Off, Len int64
+}
+
+// FetchManifests fetches the manifest nodes that cover the ranges, in one round trip for each level of the trees.
+func (s *Store) FetchManifests(ctx context.Context, class storage.Class, ranges []Range) error {
+	type subtree struct {
+		ref      storage.Ref
+		off, end int64 // relative to the node
+	}
+	var level, next []subtree
+	for _, r := range ranges {
+		if !r.Content.Root.IsZero() {
+			level = append(level, subtree{r.Content.Root, r.Off, r.Off + r.Len})
+		}
+	}
+	src := s.source(ctx)
+	for depth := 0; len(level) > 0 && depth <= manifest.MaxLevel; depth++ {
+		var missing []storage.Ref
+		for _, t := range level {
+			if !s.hasNode(t.ref) {
+				missing = append(missing, t.ref)
+			}
+		}
+		if err := s.cache.Fill(ctx, class, missing); err != nil {
+			return err
+		}
+		for _, t := range level {
+			node, err := src(t.ref)
+			if err != nil {
+				return err
+			}
+			for i, at := 0, int64(0); node.Level() > 0 && i < node.Len() && at < t.end; i++ {
+				child := node.Item(i)
+				if at+child.Len > t.off && !child.Ref.IsZero() {
+					next = append(next, subtree{child.Ref, t.off - at, t.end - at})
+				}
+				at += child.Len
+			}
+		}
+		level, next = next, level[:0]
+	}
+	return nil
+}

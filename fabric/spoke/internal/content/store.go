@@ -1,0 +1,43 @@
+// Package content reads and uploads the bytes of files: a published manifest under an overlay of journalled
+// writes. It knows the cache, the journal and the hasher, and nothing of rights or sessions; the caller decides
+// which version may be read.
+package content
+
+import (
+	"sync/atomic"
+
+	"github.com/spokefs/spokefs/cache"
+	"github.com/spokefs/spokefs/cache/journal"
+	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/storage/chunk"
+)
+
+// Config holds a Store's parameters.
+type Config struct {
+	Chunking    chunk.Params
+	UploadBatch int // stored bytes that are chunked before they are uploaded
+	Nodes       int // bytes of decoded manifest nodes kept in memory
+}
+
+// Store gives access to the content of one namespace. Calls may overlap.
+type Store struct {
+	cfg     Config
+	hasher  *chunk.Hasher
+	cache   *cache.Store
+	journal *journal.Journal
+	nodes   nodeCache
+}
+
+// New returns a Store.
+func New(cfg Config, h *chunk.Hasher, c *cache.Store, j *journal.Journal) *Store {
+	return &Store{cfg: cfg, hasher: h, cache: c, journal: j, nodes: nodeCache{limit: cfg.Nodes}}
+}
+
+// Version is the content of a file at one moment: the published base under the writes made since.
+type Version struct {
+	Base  namespace.Content
+	Over  Overlay
+	Size  int64
+	Whole bool          // upload the base too, because the hub may not have it
+	Sent  *atomic.Int64 // counts the bytes uploaded; may be nil
+}

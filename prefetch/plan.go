@@ -1,0 +1,16 @@
+package prefetch
+
+import "github.com/spokefs/spokefs/fabric"
+
+// Plan is the order in which a job will read files. Plans of one job queue up: each is the order that follows
+// the one before.
+type Plan struct {
+	Job   string
+	Files []PlanFile
+}
+
+// PlanFile is one entry of a Plan. A file may appear more than once.
+type PlanFile struct {
+	Ino, Parent fabric.Ino
+	Size        int64
+}
