@@ -1,0 +1,35 @@
+package randperm
+
+// Parameters of the 32-bit Mersenne Twister (Matsumoto and Nishimura, 1998).
+const (
+	stateLen    = 624
+	twistOffset = 397
+)
+
+// mt19937 is PyTorch's CPU generator. It twists one word per draw instead of the whole state at
+// once, which yields the same sequence and makes short prefixes cheap.
+type mt19937 struct {
+	state [stateLen]uint32
+	pos   int
+}
+
+func (g *mt19937) seed(seed uint32) {
+	g.state[0], g.pos = seed, 0
+	for i := 1; i < stateLen; i++ {
+		seed = 1812433253*(seed^seed>>30) + uint32(i)
+		g.state[i] = seed
+	}
+}
+
+func (g *mt19937) next() uint32 {
+	i := g.pos
+	g.pos = (i + 1) % stateLen
+	y := g.state[i]&0x80000000 | g.state[g.pos]&0x7fffffff
+	y = g.state[(i+twistOffset)%stateLen] ^ y>>1 ^ (y&1)*0x9908b0df
+	g.state[i] = y
+
+	y ^= y >> 11
+	y ^= y << 7 & 0x9d2c5680
+	y ^= y << 15 & 0xefc60000
+	return y ^ y>>18
+}
