@@ -17,6 +17,7 @@ import (
 type cli struct {
 	Up        upCmd        `cmd:"" help:"Run a hub and a spoke in one process, with defaults: the first thing to try."`
 	Demo      demoCmd      `cmd:"" help:"Load a real tree at a hub, read it at a spoke over a shaped link by FUSE, NFS and S3, and check every byte."`
+	Bench     benchCmd     `cmd:"" help:"Run benchmarks."`
 	Hub       hubCmd       `cmd:"" help:"Run a hub node from a config file."`
 	Spoke     spokeCmd     `cmd:"" help:"Run a spoke node, or make this machine one."`
 	Mount     mountCmd     `cmd:"" help:"Mount a portal on this machine through its spoke."`

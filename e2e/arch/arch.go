@@ -73,6 +73,12 @@ var table = map[string]rule{
 	"protocols/fuse": {imports: []string{"fabric", "protocols/internal/..."}},
 	"protocols/s3":   {imports: []string{"fabric", "protocols/internal/..."}},
 
+	// Benchmarks that ship in the binary
+	"internal/randperm":   {pure: true},
+	"internal/nfsclient":  {},
+	"internal/testbed":    {imports: []string{"fabric/admin", "fabric/system"}},
+	"internal/trainbench": {imports: []string{"fabric/admin", "internal/nfsclient", "internal/randperm", "internal/testbed"}},
+
 	// 5, 6
 	"cmd/spokefs/node": {imports: all},
 	"cmd/spokefs":      {imports: all},
@@ -87,7 +93,7 @@ var doors = map[string][]string{
 	"github.com/cockroachdb/pebble/v2/vfs": {"storage/disk"},
 	"github.com/cockroachdb/pebble/v2":     {"fabric/state", "cache", "storage/disk"},
 	"github.com/hashicorp/raft":            {"fabric/consensus"},
-	"github.com/aws/":                      {"storage/s3", "protocols/s3", "e2e/..."},
+	"github.com/aws/":                      {"storage/s3", "protocols/s3", "internal/trainbench", "e2e/..."},
 	"github.com/versity/":                  {"protocols/s3"},
 	"github.com/hanwen/go-fuse":            {"protocols/fuse", "e2e/..."},
 	"github.com/buildbarn/go-xdr":          {"protocols/nfs"},

@@ -1,0 +1,6 @@
+package main
+
+// benchCmd groups the benchmarks.
+type benchCmd struct {
+	Train benchTrainCmd `cmd:"" help:"Measure how busy a training job keeps its accelerators on a local disk and on a distant spoke."`
+}

@@ -1,0 +1,122 @@
+// Package testbed runs a throwaway hub, and spokes behind a shaped link, as child processes on the
+// loopback interface. The benchmarks of the spokefs binary measure against it.
+package testbed
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/system"
+)
+
+// Portal is the name of the testbed's only namespace, portal and S3 bucket.
+const Portal = "bench"
+
+// HubConfig describes the hub.
+type HubConfig struct {
+	Binary string // the spokefs executable
+	Dir    string // an existing directory for all state; keep it short, since sockets live below it
+	Bucket string // body of the [hub.bucket] table; empty: a local directory
+}
+
+// Hub is a running hub with one empty namespace.
+type Hub struct {
+	Admin *admin.Client
+	Key   system.Key // root's S3 key
+
+	cfg    HubConfig
+	node   *node
+	spokes int
+}
+
+// StartHub starts a hub. The caller must stop it after its spokes.
+func StartHub(ctx context.Context, cfg HubConfig) (*Hub, error) {
+	data := filepath.Join(cfg.Dir, "hub")
+	config := fmt.Sprintf("[hub]\ndata = %q\nlisten = \"127.0.0.1:0\"\n[hub.bucket]\n%s\n", data, cfg.Bucket)
+	n, err := startNode(ctx, cfg.Binary, data, config, "hub")
+	if err != nil {
+		return nil, err
+	}
+	h := &Hub{Admin: n.admin, Key: system.Key{Access: rand.Text()[:20], Secret: rand.Text()}, cfg: cfg, node: n}
+	err = h.Admin.CreateNamespace(ctx, Portal)
+	if err == nil {
+		err = h.Admin.SetPortal(ctx, system.Portal{Name: Portal, Namespace: Portal, Path: "/", NoRootSquash: true})
+	}
+	if err == nil {
+		err = h.Admin.SetKey(ctx, h.Key)
+	}
+	if err != nil {
+		return nil, errors.Join(err, n.stop())
+	}
+	return h, nil
+}
+
+// Stop shuts the hub down and leaves its directory.
+func (h *Hub) Stop() error { return h.node.stop() }
+
+// SpokeConfig describes a spoke. Everything else has its default.
+type SpokeConfig struct {
+	Link       string // as "60ms,256mbit"; empty: not shaped
+	Cache      int64  // bytes
+	Protocol   string // "fuse", "nfs" or "s3"
+	NoPrefetch bool
+	Mode       string // prefetch_mode; empty: the default
+}
+
+// Spoke is a running spoke that started with an empty cache.
+type Spoke struct {
+	Admin   *admin.Client
+	Socket  string
+	Address string // the mount point, the NFS server's host:port, or the S3 URL
+
+	node *node
+}
+
+// StartSpoke joins a new spoke to the hub and starts it.
+func (h *Hub) StartSpoke(ctx context.Context, cfg SpokeConfig) (*Spoke, error) {
+	h.spokes++
+	name := fmt.Sprintf("spoke%d", h.spokes)
+	data := filepath.Join(h.cfg.Dir, name)
+	token, err := h.Admin.Token(ctx, admin.Join{Spoke: name, Grants: []system.Grant{{Namespace: Portal}}, TTL: 10 * time.Minute, Uses: 1})
+	if err != nil {
+		return nil, err
+	}
+	if out, err := exec.CommandContext(ctx, h.cfg.Binary, "spoke", "join", token, "--data", data).CombinedOutput(); err != nil {
+		return nil, fmt.Errorf("join %s: %w: %s", name, err, out)
+	}
+	n, err := startNode(ctx, h.cfg.Binary, data, cfg.toml(data), "spoke", "run")
+	if err != nil {
+		return nil, err
+	}
+	s := &Spoke{Admin: n.admin, Socket: n.socket(), Address: n.endpoints[cfg.Protocol], node: n}
+	if cfg.Protocol == "fuse" {
+		s.Address = mountPoint(data)
+	}
+	return s, nil
+}
+
+func mountPoint(data string) string { return data + "-mnt" }
+
+func (c SpokeConfig) toml(data string) string {
+	text := fmt.Sprintf("[spoke]\ndata = %q\nwan = %q\ncache = \"%dB\"\n", data, c.Link, c.Cache)
+	switch {
+	case c.NoPrefetch:
+		text += "prefetch = false\n"
+	case c.Mode != "":
+		text += fmt.Sprintf("prefetch_mode = %q\n", c.Mode)
+	}
+	if c.Protocol == "fuse" {
+		return text + fmt.Sprintf("[[spoke.fuse]]\nportal = %q\ndir = %q\n", Portal, mountPoint(data))
+	}
+	return text + fmt.Sprintf("[spoke.%s]\nlisten = \"127.0.0.1:0\"\n", c.Protocol)
+}
+
+// Stop shuts the spoke down and deletes its cache. Its log stays.
+func (s *Spoke) Stop() error { return errors.Join(s.node.stop(), os.RemoveAll(s.node.data)) }
