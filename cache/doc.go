@@ -1,24 +1,27 @@
-// Package cache keeps chunks and manifest nodes, raw, on local disk: everything in it can be
-// fetched again, so nothing in it is ever waited for, synced or missed. Dirty data is never here;
-// it is in cache/journal.
+// Package cache keeps chunks and manifest nodes, uncompressed, on local disks. Everything in it can be
+// fetched again, so nothing is synced. Dirty data is never here; it is in cache/journal.
+//
+// A [Pool] is the disk space of one node: one size limit, one index and one eviction policy
+// (cache/evict) for all namespaces. A [Store] is one namespace's view of a Pool, and fetches what is
+// missing.
 //
 // # On disk
 //
-// Blobs are appended to segment files (docs/formats/cache.md); an index in memory says where each
-// is. After a restart the index is made again from the records' heads. Space is won by dropping
-// the oldest segment whole: what was used since it was written, or is to be kept, moves to the
-// newest one first. So files are written and deleted in order, and never rewritten.
+// Blobs are appended to segment files. Beside each segment, a table lists its records and their
+// evictions, so a restart reads only the tables (docs/formats/cache.md). Eviction is per blob: it
+// punches a hole in the segment. Segments that have become sparse are compacted, which bounds the
+// number of files and is the only way to free space on a file system without hole punching.
 //
 // # What is handed out
 //
-// A blob is verified against its name when it comes in, and every 16 KiB block of it against its
-// CRC32C when it is read (A47). A bad one is dropped, counted and fetched again. Of a blob that is
-// missing there is one flight, whoever waits for it; a reader that gives up does not end it while
-// others wait.
+// A blob is verified against its name when it comes in. The index holds only a hash of that name, so
+// every read compares the full name in the record's head and checks each 16 KiB block against its
+// CRC32C. A bad blob is dropped, counted and fetched again. A missing blob is fetched once however
+// many readers wait for it, and a reader that gives up does not cancel the fetch.
 //
-// # Goroutines and locks
+// # Locks
 //
-// Flights and warming run on goroutines of the Store, bounded by Config; Close ends them. mu
-// guards the index, the segments' list and the place to append; it is not held across I/O on
-// data. A segment is closed when its last reader is done.
+// Pool.mu guards all state of the pool and its stores, and is never held across I/O. Offsets in a
+// segment are never reused, so a reader that races with an eviction sees a checksum mismatch, finds
+// that the blob has left the index, and treats the read as a miss.
 package cache

@@ -65,8 +65,7 @@ func TestGolden(t *testing.T) {
 	defer s.Close()
 	for _, b := range blobs {
 		ref := h.Seal(b.kind, b.raw, nil).Ref
-		p := make([]byte, len(b.raw))
-		if at := s.index[ref]; !s.hit(ref, p, 0) || !bytes.Equal(p, b.raw) || at.kind != b.kind {
+		if p, kind := s.Peek(ref); !bytes.Equal(p, b.raw) || kind != b.kind {
 			t.Errorf("%v is not read back", ref)
 		}
 	}

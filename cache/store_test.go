@@ -270,7 +270,10 @@ func TestASegmentOfAnotherVersionIsRemoved(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p[4]-- // version
+	p[4]-- // version 1, which had no table
+	if err := os.Remove(filepath.Join(r.path, tableName(1))); err != nil {
+		t.Fatal(err)
+	}
 	if err := os.WriteFile(name, p, 0o600); err != nil {
 		t.Fatal(err)
 	}

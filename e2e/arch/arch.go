@@ -102,7 +102,6 @@ var doors = map[string][]string{
 
 // planned lists entries whose package is still to come.
 var planned = map[string]bool{
-	"cache/evict":            true,
 	"fabric/observe":         true,
 	"protocols/internal/...": true,
 }

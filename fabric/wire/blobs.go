@@ -18,13 +18,13 @@ import (
 type blobs struct{ s *Conn }
 
 // opener starts, or starts again, the stream of a fetch.
-type opener func(ctx context.Context, chunks pb.ChunksClient, got map[storage.Ref]bool) (grpc.ServerStreamingClient[pb.Frame], error)
+type opener func(ctx context.Context, chunks pb.ChunksClient, refs []storage.Ref, got map[storage.Ref]bool) (grpc.ServerStreamingClient[pb.Frame], error)
 
 func (b blobs) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
 	if len(refs) > storage.MaxBatch || c >= storage.Classes {
 		return failedFetch(storage.ErrInvalid)
 	}
-	return b.fetch(ctx, c, func(ctx context.Context, chunks pb.ChunksClient, got map[storage.Ref]bool) (grpc.ServerStreamingClient[pb.Frame], error) {
+	return b.fetch(ctx, c, refs, func(ctx context.Context, chunks pb.ChunksClient, refs []storage.Ref, got map[storage.Ref]bool) (grpc.ServerStreamingClient[pb.Frame], error) {
 		rest := refs
 		if len(got) > 0 {
 			rest = nil
@@ -42,7 +42,7 @@ func (b blobs) FetchRange(ctx context.Context, c storage.Class, root storage.Ref
 	if c >= storage.Classes {
 		return failedFetch(storage.ErrInvalid)
 	}
-	return b.fetch(ctx, c, func(ctx context.Context, chunks pb.ChunksClient, _ map[storage.Ref]bool) (grpc.ServerStreamingClient[pb.Frame], error) {
+	return b.fetch(ctx, c, nil, func(ctx context.Context, chunks pb.ChunksClient, _ []storage.Ref, _ map[storage.Ref]bool) (grpc.ServerStreamingClient[pb.Frame], error) {
 		return chunks.FetchRange(ctx, &pb.FetchRangeRequest{Class: uint32(c), Root: root.Append(nil), Off: off, N: n}, grpc.CallContentSubtype(chunkCodec))
 	})
 }
@@ -53,20 +53,31 @@ func failedFetch(err error) iter.Seq2[storage.Blob, error] {
 
 // fetch yields what streams bring, each blob once; a stream that breaks is opened again. It waits
 // its turn.
-func (b blobs) fetch(ctx context.Context, c storage.Class, open opener) iter.Seq2[storage.Blob, error] {
+func (b blobs) fetch(ctx context.Context, c storage.Class, refs []storage.Ref, open opener) iter.Seq2[storage.Blob, error] {
 	return func(yield func(storage.Blob, error) bool) {
-		leave, err := b.s.c.gates.enter(ctx, c)
+		var watcher storage.QueueWatcher
+		leave, err := b.s.c.gates.enterWatched(ctx, c, func() {
+			if watcher = storage.QueueWatcherOf(ctx); watcher != nil {
+				watcher.Queued()
+			}
+		})
 		if err != nil {
 			yield(storage.Blob{}, err)
 			return
 		}
 		defer leave()
+		refs := refs
+		if watcher != nil {
+			if refs = watcher.Dequeued(); len(refs) == 0 {
+				return
+			}
+		}
 		got := map[storage.Ref]bool{} // at most what one answer has: refs, no data
 		for tries := 0; ; {
 			before := len(got)
 			at := b.s.c.at(b.s.ns)
 			l := at.node.take()
-			err, stop := b.once(ctx, at, l, open, got, yield)
+			err, stop := b.once(ctx, at, l, open, refs, got, yield)
 			if stop || err == nil {
 				return
 			}
@@ -88,14 +99,14 @@ func (b blobs) fetch(ctx context.Context, c storage.Class, open opener) iter.Seq
 
 // once reads one stream to its end (nil) or its failure; stop says that the caller broke off or has
 // its error already. It leaves the lane.
-func (b blobs) once(ctx context.Context, at *spot, l *lane, open opener, got map[storage.Ref]bool, yield func(storage.Blob, error) bool) (err error, stop bool) {
+func (b blobs) once(ctx context.Context, at *spot, l *lane, open opener, refs []storage.Ref, got map[storage.Ref]bool, yield func(storage.Blob, error) bool) (err error, stop bool) {
 	defer l.leave()
 	call, cancel := at.bind(b.s.with(ctx))
 	defer cancel()
 	if err := at.node.greet(call); err != nil {
 		return err, false
 	}
-	stream, err := open(call, l.chunks, got)
+	stream, err := open(call, l.chunks, refs, got)
 	if err != nil {
 		return err, false
 	}

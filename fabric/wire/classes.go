@@ -39,6 +39,11 @@ func newGates() *gates {
 
 // enter waits for a slot; leave gives it back. ErrUnavailable: too many wait.
 func (g *gates) enter(ctx context.Context, c storage.Class) (leave func(), err error) {
+	return g.enterWatched(ctx, c, func() {})
+}
+
+// enterWatched is enter, and calls queued first if it has to wait.
+func (g *gates) enterWatched(ctx context.Context, c storage.Class, queued func()) (leave func(), err error) {
 	gate := &g[c]
 	if gate.slot == nil {
 		return func() {}, nil
@@ -47,12 +52,19 @@ func (g *gates) enter(ctx context.Context, c storage.Class) (leave func(), err e
 		gate.want.Add(-1)
 		return nil, fmt.Errorf("%w: too many transfers of class %v wait", storage.ErrUnavailable, c)
 	}
+	leave = func() {
+		<-gate.slot
+		gate.want.Add(-1)
+	}
 	select {
 	case gate.slot <- struct{}{}:
-		return func() {
-			<-gate.slot
-			gate.want.Add(-1)
-		}, nil
+		return leave, nil
+	default:
+		queued()
+	}
+	select {
+	case gate.slot <- struct{}{}:
+		return leave, nil
 	case <-ctx.Done():
 		gate.want.Add(-1)
 		return nil, ctx.Err()

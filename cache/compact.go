@@ -1,0 +1,130 @@
+package cache
+
+import "slices"
+
+// startCompactionLocked compacts in the background if there is anything to compact.
+func (p *Pool) startCompactionLocked() {
+	if p.compacting || p.nextToCompactLocked() == nil {
+		return
+	}
+	p.compacting = true
+	p.background.Go(func() {
+		defer p.endCompaction()
+		for {
+			p.mu.Lock()
+			seg := p.nextToCompactLocked()
+			p.mu.Unlock()
+			if seg == nil || !p.compact(seg) {
+				return
+			}
+		}
+	})
+}
+
+func (p *Pool) endCompaction() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.compacting = false
+}
+
+// maxSpread is how many times more segments there may be than the cached bytes would fill. When blobs
+// die in random order, a factor of 3 rewrites about 6 % of the bytes.
+const maxSpread = 3
+
+// nextToCompactLocked returns a segment whose blobs should move, or nil: the oldest on a disk that is
+// over its budget while another has room, or the sparsest if there are too many files.
+func (p *Pool) nextToCompactLocked() *segment {
+	if p.closed {
+		return nil
+	}
+	for _, v := range p.volumes {
+		if v.err != nil || v.bytes <= v.budget+stripe {
+			continue
+		}
+		for _, seg := range p.index.segments {
+			if seg.shelf.volume == v && slices.ContainsFunc(seg.shelf.space.shelves, func(sh *shelf) bool {
+				return sh.volume.err == nil && sh.volume.budget-sh.volume.bytes > seg.bytes()
+			}) {
+				return seg
+			}
+		}
+	}
+	if int64(len(p.index.segments)) <= maxSpread*p.bytes/p.segmentSize+int64(4+2*len(p.spaces)*len(p.volumes)) {
+		return nil
+	}
+	var sparsest *segment
+	for _, seg := range p.index.segments {
+		if seg.shelf.head != seg && len(seg.slots) < maxRecords/maxSpread && seg.used < p.segmentSize/maxSpread &&
+			(sparsest == nil || seg.used < sparsest.used) {
+			sparsest = seg
+		}
+	}
+	return sparsest
+}
+
+// compact moves a segment's blobs to the newest segments, which removes it. It reports whether it
+// succeeded.
+func (p *Pool) compact(seg *segment) bool {
+	var c cleanup
+	p.mu.Lock()
+	p.sealLocked(seg, &c)
+	slots := slices.Clone(seg.slots)
+	p.mu.Unlock()
+	p.clean(&c)
+	var raw []byte
+	for _, s := range slots {
+		if s.live() {
+			raw = slices.Grow(raw[:0], int(s.size()))[:s.size()]
+			if !p.move(seg, s, raw) {
+				return false
+			}
+		}
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return seg.removed
+}
+
+// move rewrites one record, using raw as its buffer. The blob keeps its policy state and is readable
+// throughout. It reports whether compaction can go on.
+func (p *Pool) move(seg *segment, s slot, raw []byte) bool {
+	rec, err := p.readRecord(seg, s.off(), s.size(), raw, 0)
+	if err != nil {
+		p.readFailed(seg, s.off(), err)
+		return !outOfResources(err)
+	}
+	var before, after cleanup
+	var r reservation
+	p.mu.Lock()
+	if err = errNoRoom; !p.closed {
+		r, err = p.reserveLocked(seg.shelf.space, s.key, recordLen(s.size()), &before)
+	}
+	p.mu.Unlock()
+	p.clean(&before)
+	if err != nil {
+		return false
+	}
+	err = p.writeRecord(r, rec.ref, rec.kind, raw)
+
+	defer p.clean(&after)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	to, written := p.settleLocked(r, err, &after)
+	from, ok := slotFrom(seg.slots, s.off())
+	cached := ok && seg.slots[from].live()
+	switch {
+	case written && cached:
+		p.index.insert(r.seg, to, seg.slots[from].state())
+		p.freeLocked(seg, from, &after)
+		seg.shelf.space.rewritten += int64(len(raw))
+	case written:
+		p.freeLocked(r.seg, to, &after)
+	case cached && seg.garbage > 0 && !seg.slots[from].state().Pinned():
+		// The disk is full and cannot punch holes, so only the loss of this blob frees the segment.
+		seg.shelf.space.evicted++
+		p.dropLocked(seg.id(from), &after)
+	default:
+		return false
+	}
+	return true
+}

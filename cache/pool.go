@@ -1,0 +1,254 @@
+package cache
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+
+	"github.com/zeebo/xxh3"
+
+	"github.com/spokefs/spokefs/cache/evict"
+	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/disk"
+)
+
+// Pool is the cache space of one node, shared by the stores of all its namespaces.
+type Pool struct {
+	cfg        Config // as given, without defaults
+	slog       *slog.Logger
+	files      *openFiles
+	background sync.WaitGroup
+
+	mu         sync.Mutex // guards what follows, and the segments, volumes, spaces and flights
+	index      index
+	policy     evict.Policy
+	volumes    []*volume
+	spaces     []*space
+	nextNumber uint64
+	nextSeq    uint64
+
+	limit       int64 // the configured capacity, or less if the disks have less room
+	segmentSize int64
+	bytes       int64 // on disk
+	garbage     int64 // part of bytes that only compaction can free
+	measuredAt  int64 // index.clock when the free space was last measured
+
+	compacting   bool
+	writeFailing bool // the last write failed, and that was logged
+	closed       bool
+}
+
+// space is the part of a pool that belongs to one namespace.
+type space struct {
+	name    string
+	salt    uint64   // keeps the keys of different namespaces apart
+	shelves []*shelf // one per working volume
+	current *shelf   // receives the next records
+	run     int64    // bytes written to current since it was chosen
+	pins    map[uint64]uint32
+	inUse   bool // a Store is open
+
+	bytes, evicted, corrupt, rewritten int64
+}
+
+func (sp *space) key(ref *storage.Ref) uint64 { return makeKey(hashOf(ref)^sp.salt, ref.Len) }
+
+// shelf is the directory of one space on one volume.
+type shelf struct {
+	space  *space
+	volume *volume
+	dir    disk.Dir
+	head   *segment // is appended to; may be nil
+}
+
+func newPool(cfg Config, dirs []disk.Dir, log *slog.Logger) *Pool {
+	if log == nil {
+		log = slog.New(slog.DiscardHandler)
+	}
+	p := &Pool{cfg: cfg, slog: log, files: newOpenFiles(cfg.WithDefaults().OpenFiles), index: newIndex(), nextNumber: 1}
+	for _, d := range dirs {
+		p.volumes = append(p.volumes, &volume{root: d, budget: unlimited})
+	}
+	return p
+}
+
+// OpenPool opens the cache of a node on one or more disks. Each disk holds a directory
+// NAMESPACE/cache per namespace, and all of these count towards the limit, whether or not a Store is
+// opened for them. A disk that cannot be read is taken out of use. If the cache is over its limit, or
+// a disk is short of free space, OpenPool evicts before it returns.
+func OpenPool(cfg Config, disks []disk.Dir, log *slog.Logger) (*Pool, error) {
+	p := newPool(cfg, disks, log)
+	var shelves []*shelf
+	for _, v := range p.volumes {
+		found, err := p.findShelves(v)
+		if outOfResources(err) {
+			return nil, fmt.Errorf("cache: %w", err)
+		}
+		if err != nil {
+			p.takeOut(v, err)
+		}
+		shelves = append(shelves, found...)
+	}
+	if err := p.load(shelves); err != nil {
+		return nil, fmt.Errorf("cache: %w", err)
+	}
+	return p, nil
+}
+
+// shelfName is the name of the cache directory within a namespace's directory.
+const shelfName = "cache"
+
+// findShelves opens the cache directories that exist on a volume. It writes nothing.
+func (p *Pool) findShelves(v *volume) ([]*shelf, error) {
+	entries, err := v.root.List()
+	if err != nil {
+		return nil, err
+	}
+	var shelves []*shelf
+	for _, e := range entries {
+		if !e.IsDir || e.Name == "lost+found" {
+			continue
+		}
+		dir, err := v.root.Dir(e.Name)
+		if err != nil {
+			return nil, err
+		}
+		if info, err := dir.Stat(shelfName); err != nil || !info.IsDir {
+			continue
+		}
+		if dir, err = dir.Dir(shelfName); err != nil {
+			return nil, err
+		}
+		shelves = append(shelves, p.addShelf(p.space(e.Name), v, dir))
+	}
+	return shelves, nil
+}
+
+// space returns the space of a namespace, creating it if needed.
+func (p *Pool) space(name string) *space {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, sp := range p.spaces {
+		if sp.name == name {
+			return sp
+		}
+	}
+	sp := &space{name: name, salt: xxh3.HashString(name), pins: map[uint64]uint32{}}
+	p.spaces = append(p.spaces, sp)
+	return sp
+}
+
+func (p *Pool) addShelf(sp *space, v *volume, dir disk.Dir) *shelf {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	sh := &shelf{space: sp, volume: v, dir: dir}
+	sp.shelves = append(sp.shelves, sh)
+	return sh
+}
+
+// Open opens the store of a namespace. deps.Disk is ignored. A namespace has one open Store at a time.
+func (p *Pool) Open(namespace string, deps Deps) (*Store, error) {
+	sp := p.space(namespace)
+	p.mu.Lock()
+	var err error
+	switch {
+	case p.closed:
+		err = errors.New("cache: the pool is closed")
+	case sp.inUse:
+		err = fmt.Errorf("cache: namespace %s is already open", namespace)
+	default:
+		sp.inUse = true
+	}
+	p.mu.Unlock()
+	if err != nil {
+		return nil, err
+	}
+	p.makeShelves(sp)
+	return newStore(p, sp, deps), nil
+}
+
+// makeShelves creates the directories that a space lacks. If that fails for lack of space or
+// descriptors, Check tries again.
+func (p *Pool) makeShelves(sp *space) {
+	for _, v := range p.volumes {
+		p.mu.Lock()
+		missing := v.err == nil && sp.inUse && !slices.ContainsFunc(sp.shelves, func(sh *shelf) bool { return sh.volume == v })
+		p.mu.Unlock()
+		if !missing {
+			continue
+		}
+		dir, err := v.root.Dir(sp.name)
+		if err == nil {
+			dir, err = dir.Dir(shelfName)
+		}
+		switch {
+		case err == nil:
+			p.addShelf(sp, v, dir)
+		case isDiskFault(err):
+			p.takeOut(v, err)
+		}
+	}
+}
+
+// Check measures the free space of the disks and evicts if one has too little. Writes to the cache do
+// this too, but other programs can fill a disk while the cache is idle, so call it every few seconds.
+func (p *Pool) Check() {
+	p.measure()
+	p.shrink()
+	p.mu.Lock()
+	spaces := slices.Clone(p.spaces)
+	p.mu.Unlock()
+	for _, sp := range spaces {
+		p.makeShelves(sp)
+	}
+}
+
+// PoolStats describes a pool.
+type PoolStats struct {
+	Bytes, Limit    int64 // on disk
+	Blobs, Segments int
+	Disks           []DiskStats
+}
+
+// DiskStats describes one disk of a pool.
+type DiskStats struct {
+	Path  string
+	Bytes int64
+	Err   error // why the disk was taken out of use, or nil
+}
+
+// Stats describes the pool.
+func (p *Pool) Stats() PoolStats {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	st := PoolStats{Bytes: p.bytes, Limit: p.limit, Blobs: p.index.live, Segments: len(p.index.segments)}
+	for _, v := range p.volumes {
+		st.Disks = append(st.Disks, DiskStats{Path: v.root.Path(), Bytes: v.bytes, Err: v.err})
+	}
+	return st
+}
+
+// Close closes the pool's files. Close its stores first.
+func (p *Pool) Close() error {
+	p.mu.Lock()
+	p.closed = true
+	p.mu.Unlock()
+	p.background.Wait()
+	p.files.close()
+	return nil
+}
+
+// chargeLocked changes a segment's disk usage and the totals that include it.
+func (p *Pool) chargeLocked(seg *segment, used, garbage, table int64) {
+	before := seg.bytes()
+	seg.used += used
+	seg.garbage += garbage
+	seg.tableLen += table
+	delta := seg.bytes() - before
+	p.garbage += garbage
+	p.bytes += delta
+	seg.shelf.volume.bytes += delta
+	seg.shelf.space.bytes += delta
+}

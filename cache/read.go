@@ -1,0 +1,94 @@
+package cache
+
+import (
+	"errors"
+	"io/fs"
+
+	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/disk"
+)
+
+// read fills dst from offset off of a cached blob and reports whether it could. use says whether the
+// read counts for the eviction policy. A damaged blob is dropped.
+func (s *Store) read(ref storage.Ref, dst []byte, off int64, use bool) (storage.Kind, bool) {
+	p, key := s.pool, s.space.key(&ref)
+	for {
+		p.mu.Lock()
+		id, ok := p.index.Find(key)
+		if !ok {
+			p.mu.Unlock()
+			return 0, false
+		}
+		seg, i := p.index.locate(id)
+		at, suspect := seg.slots[i].off(), seg.shelf.volume.faults[reading] > 0
+		if use {
+			s.useLocked(id, len(dst))
+		}
+		p.mu.Unlock()
+		if seg.shelf.space != s.space {
+			return 0, false
+		}
+
+		r, err := p.readRecord(seg, at, ref.Len, dst, off)
+		if err == nil && r.ref != ref {
+			err = errAbsent
+		}
+		if err == nil {
+			if suspect {
+				p.mu.Lock()
+				p.noteLocked(seg.shelf.volume, reading, nil, nil)
+				p.mu.Unlock()
+			}
+			return r.kind, true
+		}
+		if moved := p.readFailed(seg, at, err); !moved {
+			return 0, false
+		}
+		use = false
+	}
+}
+
+// readRecord fills dst from offset off of the blob of n bytes whose record starts at offset at. The
+// result has no checksums.
+func (p *Pool) readRecord(seg *segment, at int64, n uint32, dst []byte, off int64) (record, error) {
+	f, err := p.files.acquire(seg, &seg.data, disk.ReadWrite)
+	if err != nil {
+		return record{}, err
+	}
+	defer p.files.release(&seg.data)
+	buf := bufferPool.Get().(*buffers)
+	defer bufferPool.Put(buf)
+	r, err := readHead(f, at, n, buf)
+	if err == nil {
+		err = r.readData(f, at, dst, off, buf)
+	}
+	r.sums = nil
+	return r, err
+}
+
+// readFailed drops the record that a read failed on, if the record is to blame. It reports whether the
+// record had been evicted or moved during the read.
+func (p *Pool) readFailed(seg *segment, at int64, err error) (moved bool) {
+	var c cleanup
+	p.mu.Lock()
+	i, ok := slotFrom(seg.slots, at)
+	if moved = !ok || !seg.slots[i].live(); moved || outOfResources(err) || errors.Is(err, fs.ErrClosed) {
+		p.mu.Unlock()
+		return moved
+	}
+	// After a crash a table can still list a record that was punched out. That is not corruption.
+	corrupt := !errors.Is(err, errAbsent) && !(seg.inherited && errors.Is(err, errZeros))
+	if corrupt {
+		seg.shelf.space.corrupt++
+	}
+	p.dropLocked(seg.id(i), &c)
+	if !isDamage(err) {
+		p.noteLocked(seg.shelf.volume, reading, err, &c)
+	}
+	p.mu.Unlock()
+	if corrupt {
+		p.slog.Warn("cache: dropped an unreadable blob", "dir", seg.shelf.dir.Path(), "segment", segmentName(seg.number), "offset", at, "err", err)
+	}
+	p.clean(&c)
+	return false
+}

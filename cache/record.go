@@ -1,0 +1,164 @@
+package cache
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"hash/crc32"
+	"sync"
+
+	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/disk"
+)
+
+// The format of a record is described in docs/formats/cache.md.
+const (
+	recordMagic   = 0x53504b43 // "CKPS" on disk
+	recordVersion = 2
+	sumsAt        = 4 + 1 + 1 + 2 + storage.RefLen
+	recordFixed   = sumsAt + 4
+	// blockSize is what one checksum covers, and so the least that a read costs.
+	blockSize = 16 << 10
+	maxHead   = recordFixed + 4*storage.MaxRaw/blockSize
+)
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+var (
+	errChecksum = errors.New("checksum mismatch")
+	// errAbsent means that the record is another blob's, or a hole.
+	errAbsent = errors.New("the blob is not at its place")
+)
+
+func blocks(n uint32) int { return int((int64(n) + blockSize - 1) / blockSize) }
+
+func headLen(n uint32) int { return recordFixed + 4*blocks(n) }
+
+// recordLen is the length of the record of a blob of n bytes.
+func recordLen(n uint32) int64 { return int64(headLen(n)) + int64(n) }
+
+// buffers is the memory that reading or writing one record needs.
+type buffers struct {
+	head  [maxHead]byte
+	block [blockSize]byte
+}
+
+var bufferPool = sync.Pool{New: func() any { return new(buffers) }}
+
+// appendHead encodes the head of a blob's record.
+func appendHead(dst []byte, ref storage.Ref, kind storage.Kind, raw []byte) []byte {
+	start := len(dst)
+	dst = binary.LittleEndian.AppendUint32(dst, recordMagic)
+	dst = append(dst, recordVersion, byte(kind), 0, 0)
+	dst = ref.Append(dst)
+	for len(raw) > 0 {
+		n := min(len(raw), blockSize)
+		dst = binary.LittleEndian.AppendUint32(dst, crc32.Checksum(raw[:n], castagnoli))
+		raw = raw[n:]
+	}
+	return binary.LittleEndian.AppendUint32(dst, crc32.Checksum(dst[start:], castagnoli))
+}
+
+// record is a decoded head. sums points into the buffer that it was decoded from.
+type record struct {
+	ref  storage.Ref
+	kind storage.Kind
+	sums []byte
+}
+
+// decodeHead decodes the head at the start of p and reports whether it is valid.
+func decodeHead(p []byte) (record, bool) {
+	if len(p) < recordFixed || binary.LittleEndian.Uint32(p) != recordMagic || p[4] != recordVersion {
+		return record{}, false
+	}
+	r := record{kind: storage.Kind(p[5])}
+	r.ref, _ = storage.DecodeRef(p[8:])
+	if !cacheable(r.ref) || r.kind != storage.Chunk && r.kind != storage.Node {
+		return record{}, false
+	}
+	n := headLen(r.ref.Len)
+	if len(p) < n || crc32.Checksum(p[:n-4], castagnoli) != binary.LittleEndian.Uint32(p[n-4:]) {
+		return record{}, false
+	}
+	r.sums = p[sumsAt : n-4]
+	return r, true
+}
+
+func cacheable(ref storage.Ref) bool { return ref.Len > 0 && ref.Len <= storage.MaxRaw }
+
+// readHead reads the head of the record at an offset, whose blob has n bytes.
+func readHead(f disk.File, at int64, n uint32, buf *buffers) (record, error) {
+	head := buf.head[:headLen(n)]
+	if _, err := f.ReadAt(head, at); err != nil {
+		return record{}, err
+	}
+	r, ok := decodeHead(head)
+	if !ok {
+		return r, mismatch(head)
+	}
+	if r.ref.Len != n {
+		return r, errAbsent
+	}
+	return r, nil
+}
+
+// errZeros is a checksum mismatch in bytes that contain a run of zeros, as a punched hole leaves.
+var errZeros = errors.New("checksum mismatch in zeroed data")
+
+var zeros [32]byte
+
+func mismatch(p []byte) error {
+	if bytes.Contains(p, zeros[:]) {
+		return errZeros
+	}
+	return errChecksum
+}
+
+// readData fills dst from offset off of the blob whose record starts at offset at, and checks every
+// block that it touches.
+func (r record) readData(f disk.File, at int64, dst []byte, off int64, buf *buffers) error {
+	at += int64(headLen(r.ref.Len))
+	for len(dst) > 0 {
+		b := off / blockSize
+		start := b * blockSize
+		left := int64(r.ref.Len) - start
+		p := dst[:wholeBlocks(int64(len(dst)), left)]
+		whole := off == start && len(p) > 0
+		if !whole {
+			p = buf.block[:min(left, blockSize)]
+		}
+		if _, err := f.ReadAt(p, at+start); err != nil {
+			return err
+		}
+		if err := r.check(p, int(b)); err != nil {
+			return err
+		}
+		n := len(p)
+		if !whole {
+			n = copy(dst, p[off-start:])
+		}
+		dst, off = dst[n:], off+int64(n)
+	}
+	return nil
+}
+
+// wholeBlocks returns how many of n bytes form whole blocks, when left bytes of the blob remain. The
+// last block of a blob may be short.
+func wholeBlocks(n, left int64) int64 {
+	if n >= left {
+		return left
+	}
+	return n - n%blockSize
+}
+
+// check compares whole blocks, from number b on, with their checksums.
+func (r record) check(p []byte, b int) error {
+	for ; len(p) > 0; b++ {
+		n := min(len(p), blockSize)
+		if crc32.Checksum(p[:n], castagnoli) != binary.LittleEndian.Uint32(r.sums[4*b:]) {
+			return mismatch(p[:n])
+		}
+		p = p[n:]
+	}
+	return nil
+}

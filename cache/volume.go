@@ -1,0 +1,148 @@
+package cache
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"slices"
+
+	"github.com/spokefs/spokefs/storage/disk"
+)
+
+// volume is one disk of a pool. Pool.mu guards it.
+type volume struct {
+	root    disk.Dir
+	bytes   int64
+	budget  int64  // the most that the cache may take, given the disk's free space
+	faults  [2]int // consecutive failures, by direction
+	noPunch bool   // the file system cannot punch holes
+	err     error  // why it was taken out of use
+}
+
+type direction int
+
+const (
+	reading direction = iota
+	storing
+)
+
+const (
+	// unlimited is the budget of a disk whose free space is unknown.
+	unlimited = 1 << 55
+	// maxFaults is after how many consecutive failed reads, or writes, a disk is taken out of use.
+	maxFaults = 8
+	// stripe is how many bytes go to one disk before the next is chosen.
+	stripe = 4 << 20
+)
+
+// budgetOf returns how much a cache may take of a disk on which it already takes own bytes. A quarter
+// of the room stays free for data that cannot be fetched again, and at least minFree bytes.
+func budgetOf(own, total, free, minFree int64) int64 {
+	if minFree == 0 {
+		minFree = min(total/20, 10<<30)
+	}
+	room := own + free
+	return max(min(room/4*3, room-minFree), 0)
+}
+
+// measure updates the budgets from the disks' free space.
+func (p *Pool) measure() {
+	for _, v := range p.volumes {
+		p.mu.Lock()
+		p.measuredAt = p.index.clock
+		own, failed := v.bytes, v.err != nil
+		p.mu.Unlock()
+		if failed {
+			continue
+		}
+		if total, free, err := v.root.Usage(); err == nil {
+			p.mu.Lock()
+			v.budget = budgetOf(own, total, free, p.cfg.MinFree)
+			p.mu.Unlock()
+		}
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.setLimitLocked()
+}
+
+func (p *Pool) setLimitLocked() {
+	var room int64
+	for _, v := range p.volumes {
+		if v.err == nil {
+			room = min(room+v.budget, unlimited)
+		}
+	}
+	p.limit = min(p.cfg.WithDefaults().Capacity, room)
+	p.segmentSize = min(Config{Capacity: max(p.limit, 1), Segment: p.cfg.Segment}.WithDefaults().Segment, maxSegment)
+}
+
+// shelfLocked returns the shelf for a space's next n bytes, or nil. It fills the disks in proportion
+// to their budgets.
+func (p *Pool) shelfLocked(sp *space, n int64) *shelf {
+	if sh := sp.current; sh != nil && sp.run < stripe && sh.volume.err == nil && sh.volume.bytes+n <= sh.volume.budget {
+		sp.run += n
+		return sh
+	}
+	fill := func(sh *shelf) float64 { return float64(sh.volume.bytes+n) / float64(sh.volume.budget+1) }
+	sp.current, sp.run = nil, n
+	for _, sh := range sp.shelves {
+		if sh.volume.err == nil && (sp.current == nil || fill(sh) < fill(sp.current)) {
+			sp.current = sh
+		}
+	}
+	return sp.current
+}
+
+// isDiskFault reports whether err suggests that the disk is failing.
+func isDiskFault(err error) bool {
+	if err == nil || outOfResources(err) {
+		return false
+	}
+	for _, harmless := range []error{disk.ErrNoSpace, fs.ErrClosed, errAbsent} {
+		if errors.Is(err, harmless) {
+			return false
+		}
+	}
+	return true
+}
+
+// isDamage reports whether err is about the content of a file, which a power loss can explain.
+func isDamage(err error) bool {
+	return errors.Is(err, errChecksum) || errors.Is(err, errZeros) || errors.Is(err, io.EOF) || errors.Is(err, fs.ErrNotExist)
+}
+
+// noteLocked records the outcome of I/O on a volume and takes the volume out of use if it keeps failing.
+func (p *Pool) noteLocked(v *volume, d direction, err error, c *cleanup) {
+	if err == nil {
+		v.faults[d] = 0
+	} else if isDiskFault(err) {
+		if v.faults[d]++; v.faults[d] >= maxFaults {
+			p.takeOutLocked(v, err, c)
+		}
+	}
+}
+
+func (p *Pool) takeOut(v *volume, err error) {
+	var c cleanup
+	p.mu.Lock()
+	p.takeOutLocked(v, err, &c)
+	p.mu.Unlock()
+	p.clean(&c)
+}
+
+// takeOutLocked stops using a volume until the next start. Its files stay as they are.
+func (p *Pool) takeOutLocked(v *volume, err error, c *cleanup) {
+	if v.err != nil {
+		return
+	}
+	v.err = err
+	c.failed = append(c.failed, v)
+	for _, seg := range slices.Clone(p.index.segments) {
+		if seg.shelf.volume == v {
+			p.forgetSegmentLocked(seg)
+			c.abandoned = append(c.abandoned, seg)
+		}
+	}
+	p.setLimitLocked()
+}

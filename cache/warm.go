@@ -1,0 +1,78 @@
+package cache
+
+import "github.com/spokefs/spokefs/storage"
+
+// warming is one blob to fetch before it is asked for.
+type warming struct {
+	ref   storage.Ref
+	class storage.Class
+}
+
+// Warm asks for blobs to be fetched in the background and never waits; taken is how many of them,
+// from the first on, are queued or need no fetch.
+func (s *Store) Warm(refs []storage.Ref, class storage.Class) (taken int) {
+	for i, ref := range refs {
+		if s.Has(ref) {
+			continue
+		}
+		select {
+		case s.warm <- warming{ref, class}:
+			s.warming.Add(int64(ref.Len))
+		default:
+			return i
+		}
+	}
+	return len(refs)
+}
+
+// Warming is the raw bytes that Warm has taken and that have not come yet.
+func (s *Store) Warming() int64 { return s.warming.Load() }
+
+// warmer turns queued blobs into batches. It takes no more from the queue than one blob before there
+// is a place for the batch, so that what waits is in the queue, whose length is bounded, and not in
+// goroutines.
+func (s *Store) warmer() {
+	for {
+		var first warming
+		select {
+		case first = <-s.warm:
+		case <-s.ctx.Done():
+			return
+		}
+		select {
+		case s.aheadSlots <- struct{}{}:
+		case <-s.ctx.Done():
+			return
+		}
+		refs, class := s.gather(first)
+		var req *request
+		s.pool.mu.Lock()
+		for _, ref := range refs {
+			s.claimLocked(&req, ref, class, false)
+		}
+		s.pool.mu.Unlock()
+		s.done.Go(func() {
+			if req != nil {
+				s.fetch(req)
+			}
+			for _, ref := range refs {
+				s.warming.Add(-int64(ref.Len))
+			}
+			<-s.aheadSlots
+		})
+	}
+}
+
+// gather makes a batch of a queued blob and those waiting behind it; its class is their most urgent.
+func (s *Store) gather(first warming) (refs []storage.Ref, class storage.Class) {
+	refs, class = append(refs, first.ref), first.class
+	for len(refs) < s.cfg.Batch {
+		select {
+		case w := <-s.warm:
+			refs, class = append(refs, w.ref), min(class, w.class)
+		default:
+			return refs, class
+		}
+	}
+	return refs, class
+}
