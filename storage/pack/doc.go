@@ -13,10 +13,11 @@
 //
 // # Fetching
 //
-// Blobs that lie near each other in a pack come with one ranged GET; recent packs are kept in a
-// bounded cache. A node comes with all that follow it. What is handed out was verified against its
-// Ref (A47); what fails that is read a second time.
+// Wanted blobs that lie near each other in a pack come with one ranged GET. A GET reads on for a reader
+// that goes through a pack in order, and a manifest node comes with the nodes after it. All bytes that
+// nobody has asked for yet are paid from an allowance that grows with the bytes wanted, which bounds
+// the waste whatever the order of the reads. Every blob from the bucket is verified against its Ref,
+// and read a second time if that fails. Verified blobs go to the optional BlobCache.
 //
-// Store.Run owns the writers; a Fetch has its readers, which end with it. One mutex guards the
-// open pack, one each cache, one the random source; none is held across I/O of disk or network.
+// Store.Run owns the writers; a Fetch has its readers, which end with it. No mutex is held across I/O.
 package pack

@@ -40,8 +40,24 @@ type place struct {
 	Location
 }
 
-// run is what one GET reads: blobs of one pack, near each other.
-type run []place
+// cacheRef is the blob's name in the BlobCache, which holds it in its stored form.
+func (p place) cacheRef() storage.Ref {
+	r := storage.Ref{Sum: p.ref.Sum, Len: p.Len}
+	r.Sum[0] ^= byte(p.Form)
+	return r
+}
+
+// run is what one read returns: blobs of one pack that lie near each other, or one cached blob.
+type run struct {
+	places   []place
+	off, end int64
+	wanted   int64 // bytes of the blobs, without the gaps
+	cached   bool  // the BlobCache has it
+}
+
+func runOf(p place) run {
+	return run{places: []place{p}, off: int64(p.Off), end: int64(p.Off) + int64(p.Len), wanted: int64(p.Len)}
+}
 
 // Fetch implements storage.Blobs.
 func (s *Store) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
@@ -79,39 +95,58 @@ func (s *Store) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) 
 				return
 			}
 		}
-		s.get(ctx, c, s.runs(places), yield)
+		s.get(ctx, c, s.runs(c, places), yield)
 	}
 }
 
-// runs sorts places into GETs.
-func (s *Store) runs(places []place) []run {
+// runs groups places into reads.
+func (s *Store) runs(c storage.Class, places []place) []run {
 	slices.SortFunc(places, func(a, b place) int {
 		return cmp.Or(cmp.Compare(a.Key, b.Key), cmp.Compare(a.Off, b.Off))
 	})
 	var out []run
 	for _, p := range places {
-		if n := len(out); n > 0 {
-			first, last := out[n-1][0], out[n-1][len(out[n-1])-1]
-			if p.Key == first.Key && int64(p.Off) <= int64(last.Off)+int64(last.Len)+int64(s.cfg.Gap) &&
-				int64(p.Off)+int64(p.Len)-int64(first.Off) <= int64(s.cfg.MaxGet) {
-				out[n-1] = append(out[n-1], p)
-				continue
-			}
+		next := runOf(p)
+		next.cached = s.deps.Cache != nil && s.deps.Cache.Has(p.cacheRef())
+		if n := len(out); n > 0 && s.mergeable(c, out[n-1], next) {
+			last := &out[n-1]
+			last.places, last.end, last.wanted = append(last.places, p), max(last.end, next.end), last.wanted+next.wanted
+		} else {
+			out = append(out, next)
 		}
-		out = append(out, run{p})
 	}
 	return out
 }
 
-// result is a run's bytes, from its first blob on.
+// mergeable reports whether one GET should read both runs, and if so pays for the gap between them.
+func (s *Store) mergeable(c storage.Class, a, b run) bool {
+	gap := b.off - a.end
+	if a.cached || b.cached || a.places[0].Key != b.places[0].Key || gap > int64(s.cfg.Gap) || b.end-a.off > int64(s.cfg.MaxGet) {
+		return false
+	}
+	if gap <= 0 || c == storage.Scrub {
+		return true
+	}
+	s.readMu.Lock()
+	defer s.readMu.Unlock()
+	return s.spansFor(a).allowance.spendAll(gap)
+}
+
+// result is a run's bytes.
 type result struct {
-	run  run
-	data []byte
-	err  error
+	run      run
+	data     []byte
+	err      error
+	verified bool    // it came from the BlobCache
+	buf      *[]byte // if not nil, data is in this pooled buffer
 }
 
 // get reads runs, a few at a time, and yields their blobs.
 func (s *Store) get(ctx context.Context, c storage.Class, runs []run, yield func(storage.Blob, error) bool) {
+	if len(runs) == 1 {
+		s.deliver(ctx, c, s.read(ctx, c, runs[0]), yield)
+		return
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -121,30 +156,19 @@ func (s *Store) get(ctx context.Context, c storage.Class, runs []run, yield func
 	for range min(s.cfg.Readers, len(runs)) {
 		wg.Go(func() {
 			for i := next.Add(1) - 1; int(i) < len(runs); i = next.Add(1) - 1 {
-				r := result{run: runs[i]}
-				r.data, r.err = s.read(ctx, c, r.run)
 				select {
-				case results <- r:
+				case results <- s.read(ctx, c, runs[i]):
 				case <-ctx.Done():
 					return
 				}
 			}
 		})
 	}
-	var scratch []byte
 	for range runs {
 		select {
 		case r := <-results:
-			for _, p := range r.run {
-				var b storage.Blob
-				var err error
-				b, scratch, err = s.unpack(p, r, scratch)
-				if errors.Is(err, storage.ErrCorrupt) && !errors.Is(err, errGone) {
-					b, scratch, err = s.unpack(p, s.reread(ctx, p), scratch)
-				}
-				if !yield(b, err) {
-					return
-				}
+			if !s.deliver(ctx, c, r, yield) {
+				return
 			}
 		case <-ctx.Done():
 			yield(storage.Blob{}, ctx.Err())
@@ -153,33 +177,61 @@ func (s *Store) get(ctx context.Context, c storage.Class, runs []run, yield func
 	}
 }
 
-// unpack verifies one blob of a run (A47).
-func (s *Store) unpack(p place, r result, scratch []byte) (storage.Blob, []byte, error) {
+// deliver yields the blobs of a run and reports whether the caller wants more.
+func (s *Store) deliver(ctx context.Context, c storage.Class, r result, yield func(storage.Blob, error) bool) bool {
+	defer putBuffer(r.buf)
+	if r.err != nil && ctx.Err() != nil {
+		yield(storage.Blob{}, ctx.Err())
+		return false
+	}
+	for _, p := range r.run.places {
+		b, err := s.unpack(p, r)
+		if errors.Is(err, storage.ErrCorrupt) && !errors.Is(err, errGone) {
+			b, err = s.unpack(p, s.reread(ctx, p))
+		}
+		// Maintenance reads every blob once, so caching them would only displace what clients read.
+		if err == nil && !r.verified && s.deps.Cache != nil && c != storage.Scrub {
+			s.deps.Cache.Add(p.cacheRef(), p.Kind, b.Data)
+		}
+		if !yield(b, err) {
+			return false
+		}
+	}
+	return true
+}
+
+// unpack returns one blob of a run, verified.
+func (s *Store) unpack(p place, r result) (storage.Blob, error) {
 	if r.err != nil {
-		return storage.Blob{Ref: p.ref}, scratch, r.err
+		return storage.Blob{Ref: p.ref}, r.err
 	}
-	from := p.Off - r.run[0].Off
-	b := storage.Blob{Ref: p.ref, Kind: p.Kind, Form: p.Form, Data: r.data[from : from+p.Len]}
-	raw, err := s.deps.Hasher.Verify(b, scratch)
-	if err != nil {
-		return storage.Blob{Ref: p.ref}, scratch, fmt.Errorf("pack %s at %d: %w", p.Key, p.Off, err)
-	}
-	if b.Form != storage.Raw {
-		scratch = raw
+	b := storage.Blob{Ref: p.ref, Kind: p.Kind, Form: p.Form, Data: r.data[int64(p.Off)-r.run.off:][:p.Len:p.Len]}
+	if !r.verified {
+		var scratch []byte
+		if b.Form != storage.Raw {
+			buf := getBuffer(min(int64(p.ref.Len), storage.MaxRaw))
+			defer putBuffer(buf)
+			scratch = (*buf)[:0]
+		}
+		if _, err := s.deps.Hasher.Verify(b, scratch); err != nil {
+			return storage.Blob{Ref: p.ref}, fmt.Errorf("pack %s at %d: %w", p.Key, p.Off, err)
+		}
 	}
 	if b.Kind == storage.Node {
 		s.nodes.add(b)
 	}
-	return b, scratch, nil
+	return b, nil
 }
 
-// reread reads a blob that did not verify once more, alone and past the caches: the damage may have
-// been on the way, or in a neighbour.
+// reread reads a blob that failed verification once more, alone and from the bucket: the damage may
+// have happened in transit, or to a neighbour.
 func (s *Store) reread(ctx context.Context, p place) result {
-	s.cache.drop(p.Key)
-	s.tails.drop(p.Key)
-	r := result{run: run{p}}
-	r.data, r.err = s.ranged(ctx, p.Key, int64(p.Off), int64(p.Off)+int64(p.Len))
+	s.readMu.Lock()
+	s.chunks.dropPack(p.Key)
+	s.tails.dropPack(p.Key)
+	s.readMu.Unlock()
+	r := result{run: runOf(p), data: make([]byte, p.Len)}
+	r.err = s.ranged(ctx, p.Key, r.run.off, r.data)
 	return r
 }
 

@@ -73,6 +73,7 @@ type bucket struct {
 	mu         sync.Mutex
 	x          *index
 	puts, gets int
+	got        int // bytes
 	ambiguous  int // so many PUTs succeed and say they did not
 	down       bool
 }
@@ -101,6 +102,7 @@ func (b *bucket) Put(ctx context.Context, key string, body []byte) error {
 func (b *bucket) Get(ctx context.Context, key string, off int64, p []byte) error {
 	b.mu.Lock()
 	b.gets++
+	b.got += len(p)
 	b.mu.Unlock()
 	return b.Bucket.Get(ctx, key, off, p)
 }
@@ -215,7 +217,7 @@ func TestFilesInOrderShareGets(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if i == 1 && cold.cache.bytes > 0 {
+		if i == 1 && cold.chunks.bytes > 0 {
 			t.Error("all of the pack was read for one file")
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/bits"
 	"sync"
 
 	"github.com/spokefs/spokefs/storage"
@@ -12,35 +13,164 @@ import (
 // errGone is an indexed blob whose pack the bucket does not have.
 var errGone = fmt.Errorf("its pack is gone: %w", storage.ErrCorrupt)
 
-// read gives a run's bytes, from memory or the bucket. It reads on to the pack's end, and keeps that,
-// where the rest is likely to be wanted next.
-func (s *Store) read(ctx context.Context, c storage.Class, r run) ([]byte, error) {
-	first, off, end := r[0], int64(r[0].Off), int64(0)
-	for _, p := range r {
-		end = max(end, int64(p.Off)+int64(p.Len))
+// remember keeps a pack that was just written, because it is likely to be read next.
+func (s *Store) remember(key string, body []byte) {
+	sp := &span{key: key, end: int64(len(body)), ready: make(chan struct{}), body: body}
+	close(sp.ready)
+	s.readMu.Lock()
+	defer s.readMu.Unlock()
+	s.chunks.dropPack(key)
+	s.chunks.add(sp)
+}
+
+func (s *Store) spansFor(r run) *spans {
+	if r.places[0].Kind == storage.Node {
+		return &s.tails
 	}
-	data := s.cache.get(first.Key, off, end)
+	return &s.chunks
+}
+
+// read returns a run's bytes from the BlobCache, from memory or from the bucket.
+func (s *Store) read(ctx context.Context, c storage.Class, r run) result {
+	res := result{run: r}
+	l := r.places[0].Location
+	dst := func() []byte {
+		if res.buf == nil {
+			res.buf = getBuffer(r.end - r.off)
+			res.data = *res.buf
+		}
+		return res.data
+	}
+	if r.cached {
+		if res.verified = s.deps.Cache.ReadCached(r.places[0].cacheRef(), dst()); res.verified {
+			return res
+		}
+	}
+	st := s.noteRead(r)
+	for off := r.off; off < r.end && res.err == nil; {
+		p := s.plan(c, r, st, off)
+		switch body := s.await(ctx, p); {
+		case body == nil:
+			res.err = s.ranged(ctx, l.Key, off, dst()[off-r.off:p.end-r.off])
+		case off == r.off && p.end == r.end:
+			res.data = body[off-p.span.off : p.end-p.span.off]
+		default:
+			copy(dst()[off-r.off:p.end-r.off], body[off-p.span.off:])
+		}
+		off = p.end
+	}
+	return res
+}
+
+// noteRead credits the allowances for a run and returns its stream, or nil for a run of nodes.
+func (s *Store) noteRead(r run) *stream {
+	s.readMu.Lock()
+	defer s.readMu.Unlock()
+	s.chunks.allowance.earn(r.wanted)
+	s.tails.allowance.earn(r.wanted)
+	if first := r.places[0]; first.Kind != storage.Node {
+		return s.streams.note(first.Location, r.off, r.end-r.off, int64(s.cfg.Gap))
+	}
+	return nil
+}
+
+// piece says how to get the bytes of a run up to end.
+type piece struct {
+	end   int64
+	span  *span  // contains them; nil if they need a GET of their own
+	owner *spans // not nil if span is new in there, and the caller must fill it
+}
+
+// plan decides how to get the bytes of a run from off on.
+func (s *Store) plan(c storage.Class, r run, st *stream, off int64) piece {
+	l := r.places[0].Location
+	if r.end > l.Size {
+		return piece{end: r.end}
+	}
+	s.readMu.Lock()
+	defer s.readMu.Unlock()
+	cache := &s.chunks
+	in, from, to := cache.around(l.Key, off, l.Size)
+	if in == nil && st == nil {
+		cache = &s.tails
+		in, from, to = cache.around(l.Key, off, l.Size)
+	}
+	if in != nil {
+		end := min(r.end, in.end)
+		used := min(end-off, in.unused)
+		in.unused -= used
+		cache.allowance.refund(used)
+		return piece{end: end, span: in}
+	}
+	if to <= r.end {
+		return piece{end: to}
+	}
+
+	sp := &span{key: l.Key, off: off, end: r.end, ready: make(chan struct{})}
+	memory := cache.limit - cache.pending
+	room := min(to-r.end, memory-(r.end-off))
 	switch {
-	case data != nil || end > first.Size:
-	case first.Kind == storage.Node && first.Size-off <= maxTail:
-		data = s.readOn(ctx, &s.tails, first.Location, off, end)
-	case s.worth(c, first, end):
-		data = s.readOn(ctx, &s.cache, first.Location, 0, end)
+	case room <= 0:
+	case st == nil && c == storage.Scrub:
+		sp.end += min(room, maxTail) // maintenance wants all nodes
+	case st == nil:
+		sp.unused = cache.allowance.spend(min(room, maxTail))
+		sp.end += sp.unused
+	case (st.resumed || st.long) && cache.allowance.balance >= 0 && to-from <= memory:
+		// A stream that has proved itself gets the rest of the pack, even if that overdraws the allowance.
+		if sp.end = to; st.reads == 1 && st.resumed {
+			sp.off = from // this request may have overtaken those for the start of the pack
+		}
+		sp.unused = sp.end - sp.off - (r.end - off)
+		cache.allowance.balance -= sp.unused
+	case cache.allowance.balance >= min(minAhead, room): // a smaller read-ahead rarely saves a GET
+		sp.unused = cache.allowance.spend(min(room, st.window(l.Size, int64(s.cfg.Whole))))
+		sp.end += sp.unused
 	}
-	if data != nil {
-		return data, nil
+	if sp.off == off && sp.end == r.end {
+		return piece{end: r.end}
 	}
-	return s.ranged(ctx, first.Key, off, end)
+	cache.pending += sp.end - sp.off
+	cache.add(sp)
+	return piece{end: r.end, span: sp, owner: cache}
+}
+
+// await returns the bytes of a piece's span, and reads them if that is up to the caller. It returns nil
+// if there is no span or its GET failed; the caller then reads only what it needs, and gets its own error.
+func (s *Store) await(ctx context.Context, p piece) []byte {
+	sp := p.span
+	if sp == nil {
+		return nil
+	}
+	if p.owner != nil {
+		body := make([]byte, sp.end-sp.off)
+		err := s.ranged(ctx, sp.key, sp.off, body)
+		s.readMu.Lock()
+		p.owner.pending -= sp.end - sp.off
+		if err == nil {
+			sp.body = body
+		} else {
+			p.owner.drop(sp)
+		}
+		s.readMu.Unlock()
+		close(sp.ready)
+		return sp.body
+	}
+	select {
+	case <-sp.ready:
+		return sp.body
+	case <-ctx.Done():
+		return nil
+	}
 }
 
 // ranged is one GET.
-func (s *Store) ranged(ctx context.Context, key string, off, end int64) ([]byte, error) {
-	data := make([]byte, end-off)
-	err := s.deps.Bucket.Get(ctx, key, off, data)
+func (s *Store) ranged(ctx context.Context, key string, off int64, dst []byte) error {
+	err := s.deps.Bucket.Get(ctx, key, off, dst)
 	if errors.Is(err, storage.ErrNotExist) {
 		err = fmt.Errorf("%w: %v", errGone, err)
 	}
-	return data, ofBucket(err)
+	return ofBucket(err)
 }
 
 // ofBucket gives an error of the bucket the kind that it has for clients. That the hub's credentials or
@@ -52,77 +182,21 @@ func ofBucket(err error) error {
 	return err
 }
 
-const (
-	maxTail  = 2 << 20 // bytes after a node that come with it: more than all nodes and the index of a pack
-	maxSeen  = 1024    // packs that are remembered as read from
-	maxAhead = 4       // packs read on at once for one cache, which bounds the memory
-	// inOrder is after how many small reads, each beginning near where the last one ended, a pack is
-	// read whole: somebody goes through the files of a directory.
-	inOrder = 4
-)
+// buffers holds read buffers by the logarithm of their capacity.
+var buffers [bits.UintSize]sync.Pool
 
-// history is how packs were read lately.
-type history struct {
-	mu   sync.Mutex // guards seen
-	seen map[string]reads
+func getBuffer(n int64) *[]byte {
+	class := bits.Len64(uint64(max(n, 1) - 1))
+	buf, _ := buffers[class].Get().(*[]byte)
+	if buf == nil {
+		buf = new(make([]byte, 1<<class))
+	}
+	*buf = (*buf)[:n]
+	return buf
 }
 
-type reads struct {
-	large  bool  // something larger was read
-	end    int64 // of the last read
-	streak int   // reads in order
-}
-
-// worth says whether all of a pack should be read: much of it is wanted, or a reader that goes through
-// a large file comes to its beginning or comes again, or small files are read one after the other.
-func (s *Store) worth(c storage.Class, first place, end int64) bool {
-	if first.Size > int64(2*s.cfg.Target) {
-		return false
+func putBuffer(buf *[]byte) {
+	if buf != nil {
+		buffers[bits.Len(uint(cap(*buf)-1))].Put(buf)
 	}
-	h := &s.history
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.seen == nil || len(h.seen) >= maxSeen {
-		h.seen = map[string]reads{}
-	}
-	want, before := int(end-int64(first.Off)), h.seen[first.Key]
-	large := want >= s.cfg.Whole/8
-	now := reads{large: before.large || large, end: end}
-	if gap := int64(first.Off) - before.end; gap >= 0 && gap <= int64(s.cfg.Gap) {
-		now.streak = before.streak + 1
-	}
-	h.seen[first.Key] = now
-	return want >= s.cfg.Whole || large && before.large || now.streak >= inOrder ||
-		first.Off == headLen && (large || c == storage.ReadAhead) || s.cache.coming(first.Key)
-}
-
-// readOn reads a pack into a cache, all from an offset on, once for all who want it, and gives what is
-// between l and end. Nil: it failed, or too many are under way; the caller reads what it needs, and has
-// its own error.
-func (s *Store) readOn(ctx context.Context, c *cache, l Location, from, end int64) []byte {
-	off := int64(l.Off)
-	if data := c.get(l.Key, off, end); data != nil {
-		return data
-	}
-	done, ours := c.claim(l.Key)
-	if done == nil {
-		return nil
-	}
-	if !ours {
-		select {
-		case <-done:
-		case <-ctx.Done():
-		}
-		return c.get(l.Key, off, end)
-	}
-	defer c.release(l.Key)
-	if data := c.get(l.Key, off, end); data != nil { // it came just before the claim
-		return data
-	}
-	body, err := s.ranged(ctx, l.Key, from, l.Size)
-	if err != nil {
-		return nil
-	}
-	c.add(l.Key, from, body)
-	return body[off-from : end-from]
 }

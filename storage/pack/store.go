@@ -53,15 +53,13 @@ type Config struct {
 	MaxChildren int
 	// Writers is how many packs are written at once. Default 8: hides a PUT of 100 ms at 1 GB/s.
 	Writers int
-	// Gap is how many unwanted bytes a GET may read between wanted ones. Default 64 KiB.
+	// Gap is the most unwanted bytes that a GET reads between two wanted blobs. Default 64 KiB.
 	Gap int
 	// MaxGet is how many bytes a GET reads at most, if it is for several blobs. Default 4 MiB.
 	MaxGet int
 	// Readers is how many GETs one Fetch has under way. Default 8.
 	Readers int
-	// Whole is how many bytes must be wanted at once for all of a pack to be read and kept: the rest
-	// of a large file is asked for next. An eighth of it will do at a pack's beginning, and the second
-	// time. Default 1 MiB.
+	// Whole is after how many bytes read in order the Store begins to read ahead in a pack. Default 1 MiB.
 	Whole int
 	// Cache is how many bytes of recent packs are kept; a quarter more is for their nodes. Default 64 MiB.
 	Cache int
@@ -104,6 +102,16 @@ type Deps struct {
 	Hasher *chunk.Hasher
 	Wall   func() time.Time // for keys only
 	Rand   io.Reader        // for keys only
+	Cache  BlobCache        // optional
+}
+
+// BlobCache keeps blobs on the hub node's own disk, so that the bucket is asked for them only once. It
+// must return exactly the bytes that it was given, or nothing. *cache.Store implements it.
+type BlobCache interface {
+	Has(ref storage.Ref) bool
+	// ReadCached fills p, which has ref.Len bytes, and reports whether it could.
+	ReadCached(ref storage.Ref, p []byte) bool
+	Add(ref storage.Ref, kind storage.Kind, data []byte)
 }
 
 // Store is the Blobs of one namespace at a hub node.
@@ -120,10 +128,12 @@ type Store struct {
 
 	randMu sync.Mutex // guards deps.Rand, which need not allow overlapping calls
 
-	cache   cache // packs last written, or read whole: they are what is read next
-	tails   cache // the nodes of packs
-	history history
-	nodes   nodes
+	readMu  sync.Mutex // guards the spans and streams
+	chunks  spans      // packs just written, and what was read ahead
+	tails   spans      // the nodes at the ends of packs
+	streams streams
+
+	nodes nodes
 }
 
 var _ storage.Blobs = (*Store)(nil)
@@ -134,7 +144,7 @@ func New(cfg Config, deps Deps) *Store {
 	return &Store{
 		cfg: cfg, deps: deps,
 		queue: make(chan *batch, cfg.Writers+1), slots: make(chan struct{}, cfg.Writers+1), lone: make(chan struct{}, 1), ended: make(chan struct{}),
-		cache: cache{limit: cfg.Cache}, tails: cache{limit: cfg.Cache / 4},
+		chunks: newSpans(int64(cfg.Cache), chunkAllowance), tails: newSpans(int64(cfg.Cache/4), tailAllowance),
 	}
 }
 
@@ -202,7 +212,7 @@ func (s *Store) write(ctx context.Context, b *batch) error {
 	if err := s.try(ctx, func() error { return s.deps.Bucket.Put(ctx, key, body) }); err != nil {
 		return fmt.Errorf("pack %s: %w", key, ofBucket(err))
 	}
-	s.cache.add(key, 0, body)
+	s.remember(key, body)
 	if err := s.try(ctx, func() error { return s.deps.Index.End(ctx, key, int64(len(body)), entries) }); err != nil {
 		return fmt.Errorf("pack %s: index: %w", key, err)
 	}
