@@ -35,6 +35,8 @@ type Policy struct {
 	Clients []netip.Prefix
 	// NoRootSquash lets uid 0 of NFS clients be root.
 	NoRootSquash bool
+	// PrivilegedPorts admits NFS calls only from source ports below 1024, which only a client's root can use.
+	PrivilegedPorts bool
 	// SquashUID and SquashGID are who a squashed caller becomes; 0 means 65534.
 	SquashUID, SquashGID uint32
 	// FailAfter is for how long after the lease has lapsed calls wait for the hub; then they are Unavailable.
@@ -110,7 +112,8 @@ type Observer interface {
 
 // FS is one caller's view of a portal. Calls may overlap; arguments are not kept. Errors carry a
 // Code. Every call may answer Unavailable, Canceled or Internal; others are named where they are
-// not plain POSIX.
+// not plain POSIX. A change that answers Unavailable, Canceled or Held has not happened and will
+// not; one that answers Unknown or Fenced may have, or may yet.
 type FS interface {
 	// Root is the portal's root directory.
 	Root() Ino
@@ -191,4 +194,10 @@ type File interface {
 	// Close starts the flush and waits for it only if the portal says so. The File is dead
 	// after, whatever the error.
 	Close(ctx context.Context) error
+}
+
+// Extender is a File that can grow without the risk of cutting off what another has written meanwhile.
+type Extender interface {
+	// Extend makes the file at least size bytes long, in one step.
+	Extend(ctx context.Context, size int64) (Change, error)
 }

@@ -79,8 +79,7 @@ func (c *nfsCaller) call(proc int, ino fabric.Ino, args ...any) (*nfsReply, erro
 		switch status, p := c.conn.nfs(proc, c.handle(ino), raw(x(args...))); {
 		case status == 0:
 			return &nfsReply{bytes.NewBuffer(p)}, nil
-		case status == nfsJukebox:
-			c.conn.xid-- // the same request again
+		case status == nfsJukebox: // as Linux does, call again with a new XID
 		case nfsCodes[status] != 0:
 			return &nfsReply{new(bytes.Buffer)}, nfsCodes[status]
 		default:

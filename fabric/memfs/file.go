@@ -337,6 +337,15 @@ func (f *file) Punch(ctx context.Context, off, n int64) (fabric.Change, error) {
 	return ch, err
 }
 
+// Extend implements fabric.Extender.
+func (f *file) Extend(ctx context.Context, size int64) (fabric.Change, error) {
+	if size < 0 {
+		return fabric.Change{}, fabric.Invalid
+	}
+	_, ch, err := f.change(ctx, size, 0, func(content, int64) { f.v.resized(f.n, max(f.n.Size, size)) })
+	return ch, err
+}
+
 // NextData implements fabric.File.
 func (f *file) NextData(_ context.Context, off int64) (start, end int64, err error) {
 	f.v.s.mu.Lock()

@@ -142,9 +142,17 @@ func (s *Spoke) learnMade(ss *session, m *namespace.Make, r *namespace.OpResult)
 }
 
 // run sends one op and gives its result, whose code is the error. The node's other observers have
-// dropped what the op changed when it returns.
+// dropped what the op changed when it returns. Unknown: the op may still take effect.
 func (s *Spoke) run(ctx context.Context, op namespace.Op, skip fabric.Watcher) (namespace.OpResult, error) {
-	res, err := s.change(ctx, op)
+	if err := s.awaitLease(ctx); err != nil {
+		return namespace.OpResult{}, err
+	}
+	res, pending, err := s.submit(ctx, []namespace.Op{op}, func(res []namespace.OpResult) {
+		s.conclude(s.ctx, op, &res[0], 0) // the caller's own front end has not seen the result either
+	})
+	if pending {
+		err = inDoubt(err)
+	}
 	if err != nil {
 		return namespace.OpResult{}, err
 	}

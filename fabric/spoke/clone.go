@@ -45,7 +45,7 @@ func (s *Spoke) compose(ctx context.Context, op *namespace.Clone, parts []fabric
 			return fabric.TooBig
 		}
 		op.Sources = append(op.Sources, namespace.Source{Ino: p.Ino, Iver: st.Iver})
-		if len(parts) == 1 && p.Len == st.Size {
+		if p.Len == st.Size && total == p.Len && i == len(parts)-1 { // all other parts are empty
 			op.Content = st.Content
 			return nil
 		}
@@ -114,27 +114,53 @@ func (s *Spoke) publishClone(ctx context.Context, op *namespace.Clone, v *view) 
 	}
 }
 
-// cloneOver sends the clone; ok is false if its target was written again.
+// cloneOver sends the clone; ok is false if its target was written again. Writers of the target are kept out
+// until the outcome is known, also after the caller has given up: they would build on content that is replaced.
 func (s *Spoke) cloneOver(ctx context.Context, n *inode, f *file, op *namespace.Clone, v *view) (ch fabric.Change, ok bool, err error) {
 	if err := f.flush.Acquire(ctx); err != nil {
 		return ch, false, err
 	}
-	defer f.flush.Unlock()
 	f.writing.Lock()
-	defer f.writing.Unlock()
+	unlock := func() {
+		f.writing.Unlock()
+		f.flush.Unlock()
+	}
 	if !f.idle() {
+		unlock()
 		return ch, false, nil
 	}
 	s.mu.Lock()
 	op.Base = n.state.Iver
 	s.mu.Unlock()
 	op.Mtime = s.now()
-	r, err := s.run(ctx, op, v.who.From)
-	if err != nil {
-		return ch, false, err
+	type outcome struct {
+		r   namespace.OpResult
+		err error
 	}
-	s.mu.Lock()
-	n.known, n.state.Partial = false, true // its content is another now
-	s.mu.Unlock()
-	return fabric.Change{Before: r.Before, After: r.Attr}, true, nil
+	done, abandoned := make(chan outcome), make(chan struct{})
+	s.done.Go(func() {
+		var o outcome
+		var res []namespace.OpResult
+		if res, o.err = s.change(s.ctx, op); o.err == nil {
+			o.r, o.err = res[0], s.conclude(s.ctx, op, &res[0], v.who.From)
+		}
+		if o.err == nil {
+			s.mu.Lock()
+			n.known, n.state.Partial = false, true // its content is another now
+			s.mu.Unlock()
+		}
+		unlock()
+		select {
+		case done <- o:
+		case <-abandoned:
+			s.touch(s.ctx, op.Dst, 0, 0, 0)
+		}
+	})
+	select {
+	case o := <-done:
+		return fabric.Change{Before: o.r.Before, After: o.r.Attr}, o.err == nil, o.err
+	case <-ctx.Done():
+		close(abandoned)
+		return ch, false, inDoubt(ended(ctx))
+	}
 }

@@ -55,7 +55,11 @@ func TestWaitsOfACutOffSiteEnd(t *testing.T) {
 			var wg sync.WaitGroup
 			for name, call := range needHub(ctx, a.fs(), dirty, other) {
 				wg.Go(func() {
-					if err, took := call(), time.Since(began); fabric.CodeOf(err) != c.want || took < limit || took > limit+rights.DefaultLease {
+					want := c.want
+					if name == "remove" || name == "setxattr" { // sent before the lease lapsed
+						want = fabric.Unknown
+					}
+					if err, took := call(), time.Since(began); fabric.CodeOf(err) != want || took < limit || took > limit+rights.DefaultLease {
 						t.Errorf("%+v: %s: %v after %v", c, name, err, took)
 					}
 				})

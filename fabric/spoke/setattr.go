@@ -3,6 +3,7 @@ package spoke
 import (
 	"context"
 
+	"github.com/spokefs/spokefs/cache/journal"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 )
@@ -18,8 +19,17 @@ func (v *view) SetAttr(ctx context.Context, ino fabric.Ino, set fabric.SetAttr) 
 	ctx, cancel := v.bounded(ctx)
 	defer cancel()
 	if ch, err = v.setAttr(ctx, ino, set); err == nil && v.who.Commit == fabric.CommitReply && set.Set&(fabric.SetSize|setTimes) != 0 {
-		err = v.commit(ctx, ino) // they may have been set as a write is made
+		err = inDoubt(v.commit(ctx, ino)) // they may have been set as a write is made
 	}
+	return ch, err
+}
+
+// Extend implements fabric.Extender.
+func (h *handle) Extend(ctx context.Context, size int64) (fabric.Change, error) {
+	if size < 0 {
+		return fabric.Change{}, fabric.Invalid
+	}
+	_, ch, err := h.modify(ctx, change{record: journal.Record{Type: journal.Truncate}, append: true, min: size})
 	return ch, err
 }
 
@@ -27,7 +37,7 @@ func (v *view) SetAttr(ctx context.Context, ino fabric.Ino, set fabric.SetAttr) 
 const setTimes = fabric.SetAtime | fabric.SetMtime | fabric.SetAtimeNow | fabric.SetMtimeNow
 
 // setAttr cuts a file here, under W, since a size is content; the rest is an op.
-func (v *view) setAttr(ctx context.Context, ino fabric.Ino, set fabric.SetAttr) (ch fabric.Change, err error) {
+func (v *view) setAttr(ctx context.Context, ino fabric.Ino, set fabric.SetAttr) (ch fabric.Change, failure error) {
 	a, err := v.s.stat(ctx, ino)
 	if err != nil {
 		return ch, err
@@ -49,6 +59,7 @@ func (v *view) setAttr(ctx context.Context, ino fabric.Ino, set fabric.SetAttr) 
 			return ch, err
 		}
 		ch.After = cut.After
+		defer func() { failure = inDoubt(failure) }() // the size is set, whatever becomes of the rest
 	}
 	if set.Set &^= fabric.SetSize | fabric.SetGuard; set.Set == 0 && !once {
 		return ch, nil

@@ -3,6 +3,7 @@ package spoke
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
@@ -32,35 +33,78 @@ func newSlots() *slots {
 	return t
 }
 
-// change sends ops as one command and gives their results. It is sent until its outcome is known
-// or the session ends (A35); a caller that gives up leaves it to go on.
+// change sends ops as one command and returns their results. It is for commands that do no harm if they take
+// effect after the caller has given up, and then reports that like any other wait that ended.
 func (s *Spoke) change(ctx context.Context, ops ...namespace.Op) ([]namespace.OpResult, error) {
+	res, _, err := s.submit(ctx, ops, func([]namespace.OpResult) {})
+	return res, err
+}
+
+// submit sends ops as one command, again and again until its outcome is known or the session ends. If ctx ends
+// after the command was handed over, pending is true: the command goes on, and late gets its results.
+func (s *Spoke) submit(ctx context.Context, ops []namespace.Op, late func([]namespace.OpResult)) (res []namespace.OpResult, pending bool, err error) {
 	ss, err := s.session(ctx)
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	var slot uint16
 	select {
 	case slot = <-ss.slots.free:
 	case <-ctx.Done():
-		return nil, ended(ctx)
+		return nil, false, ended(ctx)
 	}
 	type outcome struct {
 		res []namespace.OpResult
 		err error
 	}
-	done := make(chan outcome, 1)
+	done, abandoned := make(chan outcome), make(chan struct{})
 	s.done.Go(func() {
 		res, err := s.send(ss, slot, ops)
 		ss.slots.free <- slot
-		done <- outcome{res, err}
+		select {
+		case done <- outcome{res, err}:
+		case <-abandoned:
+			if err == nil {
+				late(res)
+			}
+		}
 	})
 	select {
 	case o := <-done:
-		return o.res, o.err
+		return o.res, false, o.err
 	case <-ctx.Done():
-		return nil, ended(ctx)
+		close(abandoned)
+		return nil, true, ended(ctx)
 	}
+}
+
+// awaitLease waits while the lease has lapsed. A change that is held back here can still be refused for
+// certain when its caller gives up.
+func (s *Spoke) awaitLease(ctx context.Context) error {
+	var pause time.Duration
+	for {
+		s.mu.Lock()
+		live := s.deps.Boot() < s.sess.held.Until()
+		s.mu.Unlock()
+		switch {
+		case live:
+			return nil
+		case s.ctx.Err() != nil:
+			return fabric.Unavailable
+		case !backoff(ctx, &pause):
+			return ended(ctx)
+		}
+	}
+}
+
+// inDoubt returns the error for a call that failed with err after its change was made or sent. Unavailable,
+// Canceled and Held tell front ends that nothing happened, so they become Unknown.
+func inDoubt(err error) error {
+	switch fabric.CodeOf(err) {
+	case fabric.Unavailable, fabric.Canceled, fabric.Held:
+		return &fabric.Error{Op: "change", Code: fabric.Unknown, Err: err}
+	}
+	return err
 }
 
 // publishOp sends a publish on a slot of its own; those of one file are in order.

@@ -52,7 +52,7 @@ func (v *view) run(ctx context.Context, op namespace.Op) (namespace.OpResult, er
 	if err = s.conclude(ctx, op, &r, v.who.From); err != nil || v.who.Commit != fabric.CommitReply {
 		return r, err
 	}
-	err = v.commit(ctx, 0)
+	err = inDoubt(v.commit(ctx, 0))
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err == nil && s.backlog.conflicts != conflicts {

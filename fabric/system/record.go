@@ -60,6 +60,7 @@ type Portal struct {
 	// Clients are the networks that may mount it over NFS; empty: loopback only.
 	Clients      []netip.Prefix `json:",omitempty"`
 	NoRootSquash bool           `json:",omitempty"`
+	PrivilegedPorts bool `json:",omitempty"`
 	SquashUID    uint32         `json:",omitempty"`
 	SquashGID    uint32         `json:",omitempty"`
 	// As in fabric.Policy; durations in ns.
@@ -168,7 +169,7 @@ func checkProtocols(all []string) fabric.Code {
 func (p *Portal) Policy() fabric.Policy {
 	return fabric.Policy{
 		ReadOnly: p.ReadOnly, Protocols: p.Protocols, Clients: p.Clients,
-		NoRootSquash: p.NoRootSquash, SquashUID: p.SquashUID, SquashGID: p.SquashGID,
+		NoRootSquash: p.NoRootSquash, PrivilegedPorts: p.PrivilegedPorts, SquashUID: p.SquashUID, SquashGID: p.SquashGID,
 		DurableAtSpoke: p.DurableAtSpoke, HoldMax: p.HoldMax, StaleOK: p.StaleOK, FailAfter: p.FailAfter,
 		SyncOnClose: p.SyncOnClose, OrphanHold: p.OrphanHold,
 	}

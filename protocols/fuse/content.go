@@ -15,13 +15,14 @@ import (
 type openFile struct {
 	file   fabric.File
 	write  bool
-	append bool
+	locks  fileLocks
 }
 
 // openDir is a directory that the kernel is listing.
 type openDir struct {
 	next  func() (fabric.Entry, error, bool)
 	stop  func()
+	abort func()        // ends a call of next that waits
 	at    uint64        // the offset that next goes on from
 	held  *fabric.Entry // did not fit the last answer
 	asked uint64        // files.drops when next began: it keeps a page from one request to another
@@ -45,7 +46,7 @@ func (f *files) opened(ctx context.Context, fs fabric.FS, a *fabric.Attr, flags 
 	default:
 		return fabric.Invalid
 	}
-	o := &openFile{write: m&fabric.OpenWrite != 0, append: flags&syscall.O_APPEND != 0}
+	o := &openFile{write: m&fabric.OpenWrite != 0}
 	file, err := fs.Open(ctx, a.Ino, m)
 	if err != nil {
 		return err
@@ -72,7 +73,7 @@ func (f *files) opened(ctx context.Context, fs fabric.FS, a *fabric.Attr, flags 
 
 // Create implements fuse.RawFileSystem. It starts over if another site removes the file before it is open.
 func (f *files) Create(cancel <-chan struct{}, in *fuse.CreateIn, name string, out *fuse.CreateOut) fuse.Status {
-	ctx := f.begin(cancel)
+	ctx := f.beginChange(cancel, in.Pid)
 	defer ctx.end()
 	for range maxRaces {
 		if err := f.create(ctx, in, name, out); fabric.CodeOf(err) != fabric.Stale {
@@ -84,13 +85,15 @@ func (f *files) Create(cancel <-chan struct{}, in *fuse.CreateIn, name string, o
 
 // create makes and opens a file. The mode bits do not bind the open that creates (N14).
 func (f *files) create(ctx context.Context, in *fuse.CreateIn, name string, out *fuse.CreateOut) error {
-	fs, dir, m := f.as(&in.InHeader), f.ino(in.NodeId), fabric.OpenOwner
+	fs, dir, m := f.as(ctx, &in.InHeader), f.ino(in.NodeId), fabric.OpenOwner
 	a, _, err := fs.Make(ctx, dir, name, fabric.NodeSpec{Type: fabric.TypeFile, Mode: uint16(in.Mode) & fabric.ModeAll})
 	taken := fabric.CodeOf(err) == fabric.Exist && in.Flags&syscall.O_EXCL == 0
 	if taken { // by another site, since the kernel looked
 		m = 0
 		if a, err = fs.Lookup(ctx, dir, name); fabric.CodeOf(err) == fabric.NotExist {
 			err = fabric.Stale
+		} else if err == nil {
+			fs = f.as(ctx, &in.InHeader, a.Ino)
 		}
 	}
 	if err == nil {
@@ -111,12 +114,20 @@ func (f *files) create(ctx context.Context, in *fuse.CreateIn, name string, out 
 	return nil
 }
 
+// openToExecute is the kernel's flag for the open that execve makes.
+const openToExecute = 0x20
+
 // Open implements fuse.RawFileSystem.
 func (f *files) Open(cancel <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.Status {
-	ctx := f.begin(cancel)
+	ctx := f.begin(cancel, in.Pid)
 	defer ctx.end()
-	fs := f.as(&in.InHeader)
+	fs := f.as(ctx, &in.InHeader)
 	a, err := fs.Stat(ctx, f.ino(in.NodeId))
+	if err == nil && in.Flags&openToExecute != 0 { // running a program needs no permission to read it
+		if may, _ := fs.Access(ctx, a.Ino, fabric.PermExec); may != 0 {
+			fs = f.portal.As(fabric.Cred{From: f.from, Commit: fabric.CommitSync})
+		}
+	}
 	if err == nil {
 		err = f.opened(ctx, fs, &a, in.Flags, 0, out)
 	}
@@ -126,7 +137,7 @@ func (f *files) Open(cancel <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut)
 
 // Read implements fuse.RawFileSystem.
 func (f *files) Read(cancel <-chan struct{}, in *fuse.ReadIn, buf []byte) (fuse.ReadResult, fuse.Status) {
-	ctx := f.begin(cancel)
+	ctx := f.begin(cancel, in.Pid)
 	defer ctx.end()
 	o := f.file(in.Fh)
 	if o == nil {
@@ -142,13 +153,13 @@ func (f *files) Read(cancel <-chan struct{}, in *fuse.ReadIn, buf []byte) (fuse.
 // Write implements fuse.RawFileSystem. Written-back pages of a shared map come here too, and go
 // where they belong also in a file opened with O_APPEND.
 func (f *files) Write(cancel <-chan struct{}, in *fuse.WriteIn, data []byte) (uint32, fuse.Status) {
-	ctx := f.begin(cancel)
+	ctx := f.beginChange(cancel, in.Pid)
 	defer ctx.end()
 	o := f.file(in.Fh)
 	if o == nil {
 		return 0, fuse.EBADF
 	}
-	if o.append && in.WriteFlags&fuse.WRITE_CACHE == 0 {
+	if in.Flags&syscall.O_APPEND != 0 && in.WriteFlags&fuse.WRITE_CACHE == 0 {
 		if _, _, err := o.file.Append(ctx, data); err != nil {
 			return 0, f.status(err)
 		}
@@ -160,7 +171,7 @@ func (f *files) Write(cancel <-chan struct{}, in *fuse.WriteIn, data []byte) (ui
 
 // Fsync implements fuse.RawFileSystem.
 func (f *files) Fsync(cancel <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
-	ctx := f.begin(cancel)
+	ctx := f.begin(cancel, in.Pid)
 	defer ctx.end()
 	o := f.file(in.Fh)
 	if o == nil {
@@ -171,15 +182,13 @@ func (f *files) Fsync(cancel <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
 
 // Release implements fuse.RawFileSystem.
 func (f *files) Release(cancel <-chan struct{}, in *fuse.ReleaseIn) {
-	ctx := f.begin(cancel)
+	ctx := f.beginChange(cancel, in.Pid)
 	defer ctx.end()
 	f.mu.Lock()
 	o := f.open[in.Fh]
 	delete(f.open, in.Fh)
 	f.mu.Unlock()
-	if in.ReleaseFlags&fuse.FUSE_RELEASE_FLOCK_UNLOCK != 0 {
-		f.unlock(cancel, in.NodeId, fabric.LockFlock, in.LockOwner)
-	}
+	f.releaseLocks(cancel, in, o)
 	if o != nil {
 		o.file.Close(ctx)
 	}
@@ -187,7 +196,7 @@ func (f *files) Release(cancel <-chan struct{}, in *fuse.ReleaseIn) {
 
 // Lseek implements fuse.RawFileSystem: SEEK_DATA and SEEK_HOLE.
 func (f *files) Lseek(cancel <-chan struct{}, in *fuse.LseekIn, out *fuse.LseekOut) fuse.Status {
-	ctx := f.begin(cancel)
+	ctx := f.begin(cancel, in.Pid)
 	defer ctx.end()
 	o := f.file(in.Fh)
 	if o == nil {
@@ -224,7 +233,7 @@ func (f *files) Lseek(cancel <-chan struct{}, in *fuse.LseekIn, out *fuse.LseekO
 // Fallocate implements fuse.RawFileSystem: holes can be punched, and a file grows as asked. Space is
 // not set aside: it is credit at the hub, not blocks.
 func (f *files) Fallocate(cancel <-chan struct{}, in *fuse.FallocateIn) fuse.Status {
-	ctx := f.begin(cancel)
+	ctx := f.beginChange(cancel, in.Pid)
 	defer ctx.end()
 	o := f.file(in.Fh)
 	if o == nil {
@@ -240,20 +249,29 @@ func (f *files) Fallocate(cancel <-chan struct{}, in *fuse.FallocateIn) fuse.Sta
 	default:
 		return fuse.Status(syscall.EOPNOTSUPP)
 	}
-	a, err := o.file.Stat(ctx)
-	size := int64(in.Offset + in.Length)
-	if err == nil && size > a.Size {
-		fs := f.portal.As(fabric.Cred{UID: a.UID, GID: a.GID, From: f.from})
-		_, err = fs.SetAttr(ctx, a.Ino, fabric.SetAttr{Set: fabric.SetSize, Size: size})
+	return f.status(extend(ctx, o.file, int64(in.Offset+in.Length)))
+}
+
+// extend makes a file at least size bytes long. Reading the size and then setting it would cut off what
+// another site writes in between.
+func extend(ctx context.Context, file fabric.File, size int64) error {
+	a, err := file.Stat(ctx)
+	if err != nil || a.Size >= size {
+		return err
 	}
-	return f.status(err)
+	e, ok := file.(fabric.Extender)
+	if !ok {
+		return fabric.Unsupported
+	}
+	_, err = e.Extend(ctx, size)
+	return err
 }
 
 // OpenDir implements fuse.RawFileSystem.
 func (f *files) OpenDir(cancel <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.Status {
-	ctx := f.begin(cancel)
+	ctx := f.begin(cancel, in.Pid)
 	defer ctx.end()
-	fs := f.as(&in.InHeader)
+	fs := f.as(ctx, &in.InHeader)
 	got, err := fs.Access(ctx, f.ino(in.NodeId), fabric.PermRead)
 	if err == nil && got == 0 {
 		err = fabric.Denied
@@ -282,19 +300,19 @@ func (f *files) ReleaseDir(in *fuse.ReleaseIn) {
 
 // FsyncDir implements fuse.RawFileSystem.
 func (f *files) FsyncDir(cancel <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
-	ctx := f.begin(cancel)
+	ctx := f.begin(cancel, in.Pid)
 	defer ctx.end()
-	return f.status(f.as(&in.InHeader).Sync(ctx, f.ino(in.NodeId)))
+	return f.status(f.as(ctx, &in.InHeader).Sync(ctx, f.ino(in.NodeId)))
 }
 
 // ReadDir implements fuse.RawFileSystem.
-func (f *files) ReadDir(_ <-chan struct{}, in *fuse.ReadIn, out *fuse.DirEntryList) fuse.Status {
-	return f.listed(in, func(e *fabric.Entry, d fuse.DirEntry, _ uint64) bool { return out.AddDirEntry(d) })
+func (f *files) ReadDir(cancel <-chan struct{}, in *fuse.ReadIn, out *fuse.DirEntryList) fuse.Status {
+	return f.listed(cancel, in, func(e *fabric.Entry, d fuse.DirEntry, _ uint64) bool { return out.AddDirEntry(d) })
 }
 
 // ReadDirPlus implements fuse.RawFileSystem.
-func (f *files) ReadDirPlus(_ <-chan struct{}, in *fuse.ReadIn, out *fuse.DirEntryList) fuse.Status {
-	return f.listed(in, func(e *fabric.Entry, d fuse.DirEntry, asked uint64) bool {
+func (f *files) ReadDirPlus(cancel <-chan struct{}, in *fuse.ReadIn, out *fuse.DirEntryList) fuse.Status {
+	return f.listed(cancel, in, func(e *fabric.Entry, d fuse.DirEntry, asked uint64) bool {
 		o := out.AddDirLookupEntry(d)
 		if o == nil {
 			return false
@@ -307,7 +325,9 @@ func (f *files) ReadDirPlus(_ <-chan struct{}, in *fuse.ReadIn, out *fuse.DirEnt
 }
 
 // listed answers one page of a listing. Offsets are the entries' cookies; . and .. are 1 and 2.
-func (f *files) listed(in *fuse.ReadIn, add func(e *fabric.Entry, d fuse.DirEntry, asked uint64) bool) fuse.Status {
+func (f *files) listed(cancel <-chan struct{}, in *fuse.ReadIn, add func(e *fabric.Entry, d fuse.DirEntry, asked uint64) bool) fuse.Status {
+	ctx := f.begin(cancel, in.Pid)
+	defer ctx.end()
 	f.mu.Lock()
 	d := f.dirs[in.Fh]
 	f.mu.Unlock()
@@ -326,9 +346,17 @@ func (f *files) listed(in *fuse.ReadIn, add func(e *fabric.Entry, d fuse.DirEntr
 			d.stop()
 		}
 		from := fabric.Pos{After: fabric.Cookie(at)}
-		d.next, d.stop = iter.Pull2(f.as(&in.InHeader).ReadDir(context.Background(), f.ino(in.NodeId), from)) // it outlives this request
+		listing, abort := context.WithCancel(context.Background()) // it outlives this request
+		next, stop := iter.Pull2(f.as(ctx, &in.InHeader).ReadDir(listing, f.ino(in.NodeId), from))
+		d.next, d.stop, d.abort = next, func() { stop(); abort() }, abort
 		d.at, d.held, d.asked = at, nil, f.drops.Load()
 	}
+	detach := context.AfterFunc(ctx, d.abort)
+	defer func() {
+		if !detach() {
+			d.next = nil // aborted: the next request starts a new listing
+		}
+	}()
 	for {
 		e := d.held
 		if e == nil {

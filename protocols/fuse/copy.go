@@ -18,7 +18,7 @@ const (
 
 // CopyFileRange implements fuse.RawFileSystem. It may copy less than it was asked to.
 func (f *files) CopyFileRange(cancel <-chan struct{}, in *fuse.CopyFileRangeIn) (uint32, fuse.Status) {
-	ctx := f.begin(cancel)
+	ctx := f.beginChange(cancel, in.Pid)
 	defer ctx.end()
 	from, to := f.file(in.FhIn), f.file(in.FhOut)
 	if from == nil || to == nil {
@@ -32,8 +32,14 @@ func (f *files) CopyFileRange(cancel <-chan struct{}, in *fuse.CopyFileRangeIn) 
 	if src.Len = min(int64(min(in.Len, maxCopy)), a.Size-src.Off); src.Len <= 0 {
 		return 0, fuse.OK
 	}
-	if src.Len >= cloneFrom && f.clone(ctx, f.as(&in.InHeader), to.file, src, int64(in.OffOut)) == nil {
-		return uint32(src.Len), fuse.OK
+	if src.Len >= cloneFrom {
+		err := f.clone(ctx, f.as(ctx, &in.InHeader, to.file.Ino()), to.file, src, int64(in.OffOut))
+		switch fabric.CodeOf(err) {
+		case fabric.OK:
+			return uint32(src.Len), fuse.OK
+		case fabric.Unknown, fabric.Fenced: // it may still happen
+			return 0, f.status(err)
+		}
 	}
 	p := make([]byte, min(src.Len, cloneFrom))
 	n, err := from.file.ReadAt(ctx, p, src.Off)
@@ -44,21 +50,17 @@ func (f *files) CopyFileRange(cancel <-chan struct{}, in *fuse.CopyFileRangeIn) 
 }
 
 // clone puts a part of a file into another, or the same, at an offset. It fails where the mode bits
-// say no to what the open files may.
+// say no to what the open files may, and if the target changes meanwhile.
 func (f *files) clone(ctx context.Context, fs fabric.FS, to fabric.File, src fabric.Part, off int64) error {
-	a, err := to.Stat(ctx)
-	if err == nil && a.Size < off {
-		_, err = fs.SetAttr(ctx, a.Ino, fabric.SetAttr{Set: fabric.SetSize, Size: off})
-		a.Size = off
+	if err := extend(ctx, to, off); err != nil {
+		return err
 	}
+	a, err := to.Stat(ctx)
 	if err != nil {
 		return err
 	}
-	var parts []fabric.Part
-	if off > 0 {
-		parts = append(parts, fabric.Part{Ino: a.Ino, Len: off})
-	}
-	parts = append(parts, src)
+	// The first part may be empty. Its condition is what makes the size that was just read safe to use.
+	parts := []fabric.Part{{Ino: a.Ino, Len: off, Cond: fabric.Cond{Ino: a.Ino, Iver: a.Iver}}, src}
 	if end := off + src.Len; end < a.Size {
 		parts = append(parts, fabric.Part{Ino: a.Ino, Off: end, Len: -1})
 	}

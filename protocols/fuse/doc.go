@@ -12,7 +12,8 @@
 // # Locks and goroutines
 //
 // go-fuse runs a goroutine per request. A notification to the kernel is sent with no lock held and
-// never from a request. A signal to the caller ends a request only if it is stuck (Config.Grace).
+// never from a request. A fatal signal to the caller ends a request at once. A handled one ends it
+// only if it changes nothing and the node is cut off from its hub (Config.Grace).
 //
 // flock and fcntl locks on a read-write portal are the hub's, and reach all sites; on a read-only one
 // they are the kernel's own, for this mount alone.

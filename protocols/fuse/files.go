@@ -1,12 +1,9 @@
 package fuse
 
 import (
-	"bytes"
 	"context"
 	"log/slog"
-	"os"
 	"slices"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -27,6 +24,7 @@ type files struct {
 	server             *fuse.Server
 	from               fabric.Watcher
 	grace              time.Duration
+	dying              func(thread uint32) (dying, known bool)
 	log                *slog.Logger
 	retries            retries
 	drops              atomic.Uint64 // invalidations begun
@@ -35,23 +33,19 @@ type files struct {
 	next      uint64
 	open      map[uint64]*openFile
 	dirs      map[uint64]*openDir
+	locking   map[uint64][]*openFile // by node: the open files through which locks were asked for
 	known     map[uint64]uint64   // lookups of nodes that the kernel has
 	names     map[uint64]keptName // of those nodes, on a read-only portal
-	groups    map[uint32]groups   // by process
+	groups    map[fuse.Caller]groups
 	explained time.Time           // when the log was last told of an EIO
-}
-
-// groups are the supplementary groups of a process, for a moment.
-type groups struct {
-	list []uint32
-	at   time.Time
 }
 
 func newFiles(cfg Config, p fabric.Portal, log *slog.Logger) *files {
 	return &files{
 		RawFileSystem: fuse.NewDefaultRawFileSystem(), portal: p, root: p.As(fabric.Root()).Root(), readOnly: p.Policy().ReadOnly,
 		grace: cfg.Grace, log: log, retries: retries{by: map[uint32]*retry{}}, names: map[uint64]keptName{},
-		open: map[uint64]*openFile{}, dirs: map[uint64]*openDir{}, known: map[uint64]uint64{}, groups: map[uint32]groups{},
+		open: map[uint64]*openFile{}, dirs: map[uint64]*openDir{}, known: map[uint64]uint64{}, groups: map[fuse.Caller]groups{},
+		dying: threadIsDying, locking: map[uint64][]*openFile{},
 	}
 }
 
@@ -71,46 +65,6 @@ func (f *files) node(ino fabric.Ino) uint64 {
 		return fuse.FUSE_ROOT_ID
 	}
 	return uint64(ino)
-}
-
-// as gives the caller's view.
-func (f *files) as(h *fuse.InHeader) fabric.FS {
-	who := fabric.Cred{UID: h.Uid, GID: h.Gid, From: f.from, Commit: fabric.CommitSync}
-	if h.Uid != 0 {
-		who.Groups = f.groupsOf(h.Pid)
-	}
-	return f.portal.As(who)
-}
-
-// groupTime is how long a process's groups are remembered; they hardly ever change.
-const groupTime = time.Second
-
-// groupsOf reads a process's supplementary groups, which requests do not bring.
-func (f *files) groupsOf(pid uint32) []uint32 {
-	now := time.Now()
-	f.mu.Lock()
-	g, ok := f.groups[pid]
-	f.mu.Unlock()
-	if ok && now.Sub(g.at) < groupTime {
-		return g.list
-	}
-	g = groups{at: now}
-	p, _ := os.ReadFile("/proc/" + strconv.FormatUint(uint64(pid), 10) + "/status")
-	if _, line, ok := bytes.Cut(p, []byte("\nGroups:")); ok {
-		line, _, _ = bytes.Cut(line, []byte("\n"))
-		for _, s := range bytes.Fields(line) {
-			if n, err := strconv.ParseUint(string(s), 10, 32); err == nil && len(g.list) < fabric.MaxGroups {
-				g.list = append(g.list, uint32(n))
-			}
-		}
-	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if len(f.groups) > 4096 {
-		clear(f.groups)
-	}
-	f.groups[pid] = g
-	return g.list
 }
 
 var typeBits = [...]uint32{

@@ -38,7 +38,7 @@ func (f *files) lockStatus(err error) fuse.Status {
 
 // GetLk implements fuse.RawFileSystem.
 func (f *files) GetLk(cancel <-chan struct{}, in *fuse.LkIn, out *fuse.LkOut) fuse.Status {
-	ctx := f.begin(cancel)
+	ctx := f.begin(cancel, in.Pid)
 	defer ctx.end()
 	l, free, err := f.locker().TestLock(ctx, f.ino(in.NodeId), f.lock(in))
 	if err != nil {
@@ -56,12 +56,18 @@ func (f *files) GetLk(cancel <-chan struct{}, in *fuse.LkIn, out *fuse.LkOut) fu
 
 // SetLk implements fuse.RawFileSystem.
 func (f *files) SetLk(cancel <-chan struct{}, in *fuse.LkIn) fuse.Status {
-	ctx := f.begin(cancel)
+	ctx := f.beginChange(cancel, in.Pid)
 	defer ctx.end()
 	if in.Lk.Typ == syscall.F_UNLCK {
 		return f.lockStatus(f.locker().Unlock(ctx, f.ino(in.NodeId), f.lock(in)))
 	}
-	return f.lockStatus(f.locker().TryLock(ctx, f.ino(in.NodeId), f.lock(in)))
+	f.noteLock(in)
+	closed := f.closedLockers(in) // before the attempt: a release may finish right after it
+	err := f.locker().TryLock(ctx, f.ino(in.NodeId), f.lock(in))
+	if fabric.CodeOf(err) == fabric.Locked && f.awaitReleases(ctx, closed) {
+		err = f.locker().TryLock(ctx, f.ino(in.NodeId), f.lock(in))
+	}
+	return f.lockStatus(err)
 }
 
 // SetLkw implements fuse.RawFileSystem: it waits until the kernel interrupts it.
@@ -69,19 +75,20 @@ func (f *files) SetLkw(cancel <-chan struct{}, in *fuse.LkIn) fuse.Status {
 	if in.Lk.Typ == syscall.F_UNLCK {
 		return f.SetLk(cancel, in)
 	}
+	f.noteLock(in)
 	ctx := &request{interrupt: cancel} // no grace: a signal is how this wait is meant to be ended
 	defer ctx.end()
 	return f.lockStatus(f.locker().Lock(ctx, f.ino(in.NodeId), f.lock(in)))
 }
 
 // unlock frees all that an owner has of a file.
-func (f *files) unlock(cancel <-chan struct{}, node uint64, kind fabric.LockKind, owner uint64) fuse.Status {
-	ctx := f.begin(cancel)
+func (f *files) unlock(cancel <-chan struct{}, h *fuse.InHeader, kind fabric.LockKind, owner uint64) fuse.Status {
+	ctx := f.beginChange(cancel, h.Pid)
 	defer ctx.end()
 	if f.readOnly {
 		return fuse.OK // locks there are the kernel's own
 	}
-	return f.lockStatus(f.locker().Unlock(ctx, f.ino(node), fabric.Lock{Kind: kind, End: fabric.LockEnd, Owner: owner}))
+	return f.lockStatus(f.locker().Unlock(ctx, f.ino(h.NodeId), fabric.Lock{Kind: kind, End: fabric.LockEnd, Owner: owner}))
 }
 
 // Flush implements fuse.RawFileSystem. A process that closes any descriptor of a file loses its fcntl
@@ -89,8 +96,9 @@ func (f *files) unlock(cancel <-chan struct{}, node uint64, kind fabric.LockKind
 func (f *files) Flush(cancel <-chan struct{}, in *fuse.FlushIn) fuse.Status {
 	synced := fuse.OK
 	if o := f.file(in.Fh); o != nil && o.write && f.portal.Policy().SyncOnClose {
-		synced = f.Fsync(cancel, &fuse.FsyncIn{Fh: in.Fh})
+		synced = f.Fsync(cancel, &fuse.FsyncIn{InHeader: in.InHeader, Fh: in.Fh})
 	}
-	unlocked := f.unlock(cancel, in.NodeId, fabric.LockPosix, in.LockOwner) // a close that fails has closed too
+	unlocked := f.unlock(cancel, &in.InHeader, fabric.LockPosix, in.LockOwner) // a close that fails has closed too
+	f.noteClose(in, unlocked == fuse.OK)
 	return cmp.Or(synced, unlocked)
 }

@@ -26,8 +26,8 @@ type Config struct {
 	MaxBackground int
 	// ReadAheadKiB is the kernel's read-ahead window. Default 1024: few requests for a stream.
 	ReadAheadKiB int
-	// Grace is how long a request goes on after its caller got a signal; then it answers EINTR. Waits for
-	// locks end at once. Default fabric.Stuck, which outlasts a change of the hub's leader.
+	// Grace is how long a request that changes nothing goes on after its caller handled a signal; then it
+	// answers EINTR if the node's lease has lapsed. Waits for locks end at once. Default fabric.Stuck, which outlasts a change of the hub's leader.
 	Grace time.Duration
 	// Debug prints every request to standard error.
 	Debug bool
@@ -102,10 +102,9 @@ func New(cfg Config, portal fabric.Portal, dir string, log *slog.Logger) (*Mount
 	}
 	fs := newFiles(cfg, portal, log)
 	root := os.Geteuid() == 0
-	var options []string
-	if fs.readOnly { // we are not asked about a way whose names the kernel keeps, so it has to check the mode bits
-		options = []string{"default_permissions"}
-	}
+	// The kernel has to check mode bits too: it never asks us before it opens a FIFO, connects to a socket, runs
+	// a program or follows a name that it has cached.
+	options := []string{"default_permissions"}
 	server, err := fuse.NewServer(fs, dir, &fuse.MountOptions{
 		AllowOther: root, DirectMountStrict: root, DirectMount: root, Options: options,
 		FsName: "spokefs:" + portal.Name(), Name: "spokefs",

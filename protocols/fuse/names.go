@@ -2,6 +2,7 @@ package fuse
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -13,9 +14,9 @@ import (
 
 // Lookup implements fuse.RawFileSystem.
 func (f *files) Lookup(cancel <-chan struct{}, h *fuse.InHeader, name string, out *fuse.EntryOut) fuse.Status {
-	ctx := f.begin(cancel)
+	ctx := f.begin(cancel, h.Pid)
 	defer ctx.end()
-	fs := f.as(h)
+	fs := f.as(ctx, h)
 	for range maxRaces {
 		asked := f.drops.Load()
 		a, err := fs.Lookup(ctx, f.ino(h.NodeId), name)
@@ -32,9 +33,9 @@ func (f *files) Lookup(cancel <-chan struct{}, h *fuse.InHeader, name string, ou
 
 // GetAttr implements fuse.RawFileSystem.
 func (f *files) GetAttr(cancel <-chan struct{}, in *fuse.GetAttrIn, out *fuse.AttrOut) fuse.Status {
-	ctx := f.begin(cancel)
+	ctx := f.begin(cancel, in.Pid)
 	defer ctx.end()
-	a, err := f.as(&in.InHeader).Stat(ctx, f.ino(in.NodeId))
+	a, err := f.as(ctx, &in.InHeader).Stat(ctx, f.ino(in.NodeId))
 	if err != nil {
 		return f.status(f.retries.expect(in.Pid, err))
 	}
@@ -49,7 +50,7 @@ func clock(sec uint64, nsec uint32) fabric.Time {
 
 // SetAttr implements fuse.RawFileSystem.
 func (f *files) SetAttr(cancel <-chan struct{}, in *fuse.SetAttrIn, out *fuse.AttrOut) fuse.Status {
-	ctx := f.begin(cancel)
+	ctx := f.beginChange(cancel, in.Pid)
 	defer ctx.end()
 	var s fabric.SetAttr
 	has := func(bit uint32, set fabric.SetBits) {
@@ -77,7 +78,11 @@ func (f *files) SetAttr(cancel <-chan struct{}, in *fuse.SetAttrIn, out *fuse.At
 		s.Set |= fabric.SetMtime
 		s.Mtime = clock(in.Mtime, in.Mtimensec)
 	}
-	fs := f.as(&in.InHeader)
+	who := f.cred(ctx, &in.InHeader)
+	if s.Set&fabric.SetGID != 0 && f.manyGroups(&in.InHeader) && slices.Contains(f.groupsOf(in.Caller), s.GID) {
+		who.Groups = append(who.Groups, s.GID)
+	}
+	fs := f.portal.As(who)
 	if h := f.file(in.Fh); in.Valid&fuse.FATTR_FH != 0 && h != nil && h.write && s.Set == fabric.SetSize {
 		// ftruncate goes by what the open was allowed, and not by the mode bits of now.
 		if a, err := fs.Stat(ctx, f.ino(in.NodeId)); err == nil {
@@ -111,9 +116,9 @@ func killsPrivileges(ctx context.Context, fs fabric.FS, ino fabric.Ino, s *fabri
 
 // make creates an inode and answers as a lookup does.
 func (f *files) make(cancel <-chan struct{}, h *fuse.InHeader, name string, spec fabric.NodeSpec, out *fuse.EntryOut) fuse.Status {
-	ctx := f.begin(cancel)
+	ctx := f.beginChange(cancel, h.Pid)
 	defer ctx.end()
-	a, _, err := f.as(h).Make(ctx, f.ino(h.NodeId), name, spec)
+	a, _, err := f.as(ctx, h).Make(ctx, f.ino(h.NodeId), name, spec)
 	if err != nil {
 		return f.status(err)
 	}
@@ -149,17 +154,17 @@ func (f *files) Readlink(cancel <-chan struct{}, h *fuse.InHeader) ([]byte, fuse
 	if p, _ := f.retries.of(h.Pid); p.ino == f.ino(h.NodeId) {
 		return []byte(p.target), fuse.OK
 	}
-	ctx := f.begin(cancel)
+	ctx := f.begin(cancel, h.Pid)
 	defer ctx.end()
-	target, err := f.as(h).ReadLink(ctx, f.ino(h.NodeId))
+	target, err := f.as(ctx, h).ReadLink(ctx, f.ino(h.NodeId))
 	return []byte(target), f.status(f.retries.expect(h.Pid, err))
 }
 
 // Link implements fuse.RawFileSystem.
 func (f *files) Link(cancel <-chan struct{}, in *fuse.LinkIn, name string, out *fuse.EntryOut) fuse.Status {
-	ctx := f.begin(cancel)
+	ctx := f.beginChange(cancel, in.Pid)
 	defer ctx.end()
-	a, _, err := f.as(&in.InHeader).Link(ctx, f.ino(in.Oldnodeid), f.ino(in.NodeId), name)
+	a, _, err := f.as(ctx, &in.InHeader, f.ino(in.Oldnodeid)).Link(ctx, f.ino(in.Oldnodeid), f.ino(in.NodeId), name)
 	if err != nil {
 		return f.status(err)
 	}
@@ -169,23 +174,23 @@ func (f *files) Link(cancel <-chan struct{}, in *fuse.LinkIn, name string, out *
 
 // Unlink implements fuse.RawFileSystem.
 func (f *files) Unlink(cancel <-chan struct{}, h *fuse.InHeader, name string) fuse.Status {
-	ctx := f.begin(cancel)
+	ctx := f.beginChange(cancel, h.Pid)
 	defer ctx.end()
-	_, err := f.as(h).Remove(ctx, f.ino(h.NodeId), name, fabric.RemoveFile, fabric.Cond{})
+	_, err := f.as(ctx, h).Remove(ctx, f.ino(h.NodeId), name, fabric.RemoveFile, fabric.Cond{})
 	return f.status(err)
 }
 
 // Rmdir implements fuse.RawFileSystem.
 func (f *files) Rmdir(cancel <-chan struct{}, h *fuse.InHeader, name string) fuse.Status {
-	ctx := f.begin(cancel)
+	ctx := f.beginChange(cancel, h.Pid)
 	defer ctx.end()
-	_, err := f.as(h).Remove(ctx, f.ino(h.NodeId), name, fabric.RemoveDir, fabric.Cond{})
+	_, err := f.as(ctx, h).Remove(ctx, f.ino(h.NodeId), name, fabric.RemoveDir, fabric.Cond{})
 	return f.status(err)
 }
 
 // Rename implements fuse.RawFileSystem.
 func (f *files) Rename(cancel <-chan struct{}, in *fuse.RenameIn, old, name string) fuse.Status {
-	ctx := f.begin(cancel)
+	ctx := f.beginChange(cancel, in.Pid)
 	defer ctx.end()
 	var m fabric.RenameMode
 	switch in.Flags {
@@ -197,16 +202,23 @@ func (f *files) Rename(cancel <-chan struct{}, in *fuse.RenameIn, old, name stri
 	default:
 		return fuse.EINVAL
 	}
-	_, _, err := f.as(&in.InHeader).Rename(ctx, f.ino(in.NodeId), old, f.ino(in.Newdir), name, m)
+	involved := []fabric.Ino{f.ino(in.Newdir)}
+	if f.manyGroups(&in.InHeader) { // a directory that gets another parent must itself be writable
+		fs := f.as(ctx, &in.InHeader, involved...)
+		src, _ := fs.Lookup(ctx, f.ino(in.NodeId), old)
+		dst, _ := fs.Lookup(ctx, f.ino(in.Newdir), name)
+		involved = append(involved, slices.DeleteFunc([]fabric.Ino{src.Ino, dst.Ino}, func(i fabric.Ino) bool { return i == 0 })...)
+	}
+	_, _, err := f.as(ctx, &in.InHeader, involved...).Rename(ctx, f.ino(in.NodeId), old, f.ino(in.Newdir), name, m)
 	return f.status(err)
 }
 
 // Access implements fuse.RawFileSystem.
 func (f *files) Access(cancel <-chan struct{}, in *fuse.AccessIn) fuse.Status {
-	ctx := f.begin(cancel)
+	ctx := f.begin(cancel, in.Pid)
 	defer ctx.end()
 	want := fabric.Perm(in.Mask) & (fabric.PermRead | fabric.PermWrite | fabric.PermExec)
-	got, err := f.as(&in.InHeader).Access(ctx, f.ino(in.NodeId), want)
+	got, err := f.as(ctx, &in.InHeader).Access(ctx, f.ino(in.NodeId), want)
 	if err == nil && got != want {
 		err = fabric.Denied
 	}
@@ -219,7 +231,7 @@ const system = "system."
 
 // GetXAttr implements fuse.RawFileSystem.
 func (f *files) GetXAttr(cancel <-chan struct{}, h *fuse.InHeader, name string, dest []byte) (uint32, fuse.Status) {
-	ctx := f.begin(cancel)
+	ctx := f.begin(cancel, h.Pid)
 	defer ctx.end()
 	if strings.HasPrefix(name, system) {
 		return 0, fuse.Status(syscall.EOPNOTSUPP)
@@ -227,9 +239,9 @@ func (f *files) GetXAttr(cancel <-chan struct{}, h *fuse.InHeader, name string, 
 	if len(dest) == 0 {
 		dest = nil
 	}
-	n, err := f.as(h).Xattr(ctx, f.ino(h.NodeId), name, dest)
+	n, err := f.as(ctx, h).Xattr(ctx, f.ino(h.NodeId), name, dest)
 	if fabric.CodeOf(err) == fabric.Invalid {
-		n, err = f.as(h).Xattr(ctx, f.ino(h.NodeId), name, nil)
+		n, err = f.as(ctx, h).Xattr(ctx, f.ino(h.NodeId), name, nil)
 		if err == nil {
 			return uint32(n), fuse.Status(syscall.ERANGE)
 		}
@@ -239,9 +251,9 @@ func (f *files) GetXAttr(cancel <-chan struct{}, h *fuse.InHeader, name string, 
 
 // ListXAttr implements fuse.RawFileSystem.
 func (f *files) ListXAttr(cancel <-chan struct{}, h *fuse.InHeader, dest []byte) (uint32, fuse.Status) {
-	ctx := f.begin(cancel)
+	ctx := f.begin(cancel, h.Pid)
 	defer ctx.end()
-	names, err := f.as(h).ListXattr(ctx, f.ino(h.NodeId))
+	names, err := f.as(ctx, h).ListXattr(ctx, f.ino(h.NodeId))
 	if err != nil {
 		return 0, f.status(err)
 	}
@@ -257,7 +269,7 @@ func (f *files) ListXAttr(cancel <-chan struct{}, h *fuse.InHeader, dest []byte)
 
 // SetXAttr implements fuse.RawFileSystem.
 func (f *files) SetXAttr(cancel <-chan struct{}, in *fuse.SetXAttrIn, name string, value []byte) fuse.Status {
-	ctx := f.begin(cancel)
+	ctx := f.beginChange(cancel, in.Pid)
 	defer ctx.end()
 	if strings.HasPrefix(name, system) {
 		return fuse.Status(syscall.EOPNOTSUPP)
@@ -269,21 +281,21 @@ func (f *files) SetXAttr(cancel <-chan struct{}, in *fuse.SetXAttrIn, name strin
 	case unix.XATTR_REPLACE:
 		m = fabric.XattrReplace
 	}
-	return f.status(f.as(&in.InHeader).SetXattr(ctx, f.ino(in.NodeId), name, append([]byte(nil), value...), m))
+	return f.status(f.as(ctx, &in.InHeader).SetXattr(ctx, f.ino(in.NodeId), name, append([]byte(nil), value...), m))
 }
 
 // RemoveXAttr implements fuse.RawFileSystem.
 func (f *files) RemoveXAttr(cancel <-chan struct{}, h *fuse.InHeader, name string) fuse.Status {
-	ctx := f.begin(cancel)
+	ctx := f.beginChange(cancel, h.Pid)
 	defer ctx.end()
-	return f.status(f.as(h).RemoveXattr(ctx, f.ino(h.NodeId), name))
+	return f.status(f.as(ctx, h).RemoveXattr(ctx, f.ino(h.NodeId), name))
 }
 
 // StatFs implements fuse.RawFileSystem.
 func (f *files) StatFs(cancel <-chan struct{}, h *fuse.InHeader, out *fuse.StatfsOut) fuse.Status {
-	ctx := f.begin(cancel)
+	ctx := f.begin(cancel, h.Pid)
 	defer ctx.end()
-	u, err := f.as(h).StatFS(ctx)
+	u, err := f.as(ctx, h).StatFS(ctx)
 	if err != nil {
 		return f.status(err)
 	}

@@ -6,23 +6,47 @@ import (
 	"time"
 )
 
-// request is the context of one request of the kernel. It ends a grace after the kernel has interrupted it.
+// request is the context of one request of the kernel.
 //
-// The kernel interrupts for every signal that the caller handles: a child's end, a profiler's tick, Go's
-// preemption. Programs do not expect EINTR of a file system, and a change that was given up takes effect all
-// the same, so that its repetition fails. Only a request that is stuck is therefore given up.
+// The kernel interrupts a request for every signal that the caller handles: a child's end, a profiler's tick,
+// Go's preemption. Programs do not expect EINTR from a file system, and they repeat an interrupted change,
+// which may have taken effect. So the interrupt only starts a watch, which ends the request when giveUp says so.
 type request struct {
 	interrupt <-chan struct{}
-	grace     time.Duration
+	files     *files // nil: the interrupt ends the request at once
+	thread    uint32 // of the caller
+	changes   bool   // it must not be answered with EINTR while its caller lives
 
 	watch    sync.Once     // makes the two below, if somebody waits: most requests never do
 	done     chan struct{} // the context has ended
 	answered chan struct{}
 }
 
-// begin gives the context of a request, which must be ended.
-func (f *files) begin(interrupt <-chan struct{}) *request {
-	return &request{interrupt: interrupt, grace: f.grace}
+// begin returns the context of a request that is safe to repeat. It must be ended.
+func (f *files) begin(interrupt <-chan struct{}, thread uint32) *request {
+	return &request{interrupt: interrupt, files: f, thread: thread}
+}
+
+// beginChange returns the context of a request that changes something. It must be ended.
+func (f *files) beginChange(interrupt <-chan struct{}, thread uint32) *request {
+	return &request{interrupt: interrupt, files: f, thread: thread, changes: true}
+}
+
+// checkEvery is how often an interrupted request looks at its caller. The kernel interrupts only once, so
+// a fatal signal that follows a handled one is not announced.
+const checkEvery = 100 * time.Millisecond
+
+// giveUp reports whether a request that was interrupted some time ago should end.
+func (r *request) giveUp(waited time.Duration) bool {
+	dying, known := r.files.dying(r.thread)
+	if dying || waited < r.files.grace {
+		return dying
+	}
+	if !known { // it may have been killed
+		return true
+	}
+	_, lapsed := r.files.portal.Lapsed()
+	return lapsed && !r.changes
 }
 
 // end says that the request is answered. go-fuse uses its channel again after that.
@@ -48,11 +72,14 @@ func (r *request) await() {
 		return
 	case <-r.interrupt:
 	}
-	select {
-	case <-r.answered:
-	case <-time.After(r.grace):
-		close(r.done)
+	for began := time.Now(); r.files != nil && !r.giveUp(time.Since(began)); {
+		select {
+		case <-r.answered:
+			return
+		case <-time.After(checkEvery):
+		}
 	}
+	close(r.done)
 }
 
 // Err implements context.Context.

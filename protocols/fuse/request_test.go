@@ -17,22 +17,57 @@ func inMemory() *files {
 	return newFiles(Config{}.WithDefaults(), memfs.New(0o777, nil).Show("main", fabric.RootIno, fabric.Policy{}), slog.Default())
 }
 
-// A signal does not end a request, unless that is stuck.
-func TestInterruptHasAGrace(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f, interrupt := inMemory(), make(chan struct{})
-		ctx := f.begin(interrupt)
-		defer ctx.end()
-		close(interrupt)
-		began := time.Now()
-		if err := ctx.Err(); err != nil {
-			t.Errorf("at the signal: %v", err)
+// lapsing is a portal whose lease may have lapsed.
+type lapsing struct {
+	fabric.Portal
+	lapsed bool
+}
+
+func (p lapsing) Lapsed() (time.Duration, bool) { return 0, p.lapsed }
+
+func TestWhenAnInterruptEndsARequest(t *testing.T) {
+	const never, killed = time.Minute, 20 * time.Second
+	for _, c := range []struct {
+		name                           string
+		change, lapsed, kill, unknown bool
+		want                           time.Duration
+	}{
+		{name: "slow read", want: never},
+		{name: "read without a lease", lapsed: true, want: fabric.Stuck},
+		{name: "change without a lease", change: true, lapsed: true, want: never},
+		{name: "killed after a handled signal", change: true, kill: true, want: killed},
+		{name: "invisible caller", unknown: true, want: fabric.Stuck},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			f, interrupt, began := inMemory(), make(chan struct{}), time.Now()
+			f.portal = lapsing{f.portal, c.lapsed}
+			f.dying = func(uint32) (bool, bool) { return c.kill && time.Since(began) >= killed, !c.unknown }
+			ctx := f.begin(interrupt, 1)
+			ctx.changes = c.change
+			defer ctx.end()
+			close(interrupt)
+			select {
+			case <-ctx.Done():
+			case <-time.After(never):
+			}
+			if took := time.Since(began); took != c.want || (ctx.Err() == nil) != (took == never) {
+				t.Errorf("%s: ended after %v with %v, want %v", c.name, took, ctx.Err(), c.want)
+			}
+		})
+	}
+}
+
+func TestOnlyUnhandledFatalSignalsMeanDying(t *testing.T) {
+	for text, want := range map[string]bool{
+		"\nSigPnd:\t0100\n":                  true,  // SIGKILL
+		"\nShdPnd:\t0004\n":                  true,  // SIGQUIT
+		"\nShdPnd:\t2000\nSigCgt:\t2000\n": false, // SIGALRM with a handler
+		"\nShdPnd:\t80000\n":                 false, // SIGTSTP
+	} {
+		if got := threadStatus(text).dying(); got != want {
+			t.Errorf("%q: %v", text, got)
 		}
-		<-ctx.Done()
-		if took := time.Since(began); took != f.grace || ctx.Err() == nil {
-			t.Errorf("ended after %v with %v", took, ctx.Err())
-		}
-	})
+	}
 }
 
 var inRoot = fuse.InHeader{NodeId: fuse.FUSE_ROOT_ID}
@@ -42,7 +77,7 @@ func TestSecondWalkSucceeds(t *testing.T) {
 	for _, spec := range []fabric.NodeSpec{{Type: fabric.TypeFile}, {Type: fabric.TypeSymlink, Target: "there"}} {
 		synctest.Test(t, func(t *testing.T) {
 			f := inMemory()
-			fs := f.as(&inRoot)
+			fs := f.as(t.Context(), &inRoot)
 			replace := func() {
 				_, _, err := fs.Make(t.Context(), fs.Root(), "new", spec)
 				if err == nil {

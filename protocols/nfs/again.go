@@ -1,9 +1,12 @@
 package nfs
 
 import (
+	"context"
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/binary"
+
+	"github.com/buildbarn/go-xdr/pkg/protocols/nfsv3"
 
 	"github.com/spokefs/spokefs/fabric"
 )
@@ -13,7 +16,25 @@ import (
 const (
 	notTwiceFrom = 8
 	notTwiceTo   = 15
+	procSetattr  = 2
 )
+
+// withoutDeadline returns the context for work that must not end in JUKEBOX. To a client that status
+// means that nothing was done: it calls again with a new XID, and the change would happen twice.
+func (r *request) withoutDeadline(ctx context.Context) context.Context {
+	if r.conn == nil {
+		return ctx
+	}
+	return r.conn.ctx
+}
+
+// afterChange returns the error of a call of which a part has taken effect, which is never JUKEBOX.
+func afterChange(err error) error {
+	if statusFor(err) == nfsv3.NFS3ERR_JUKEBOX {
+		return &fabric.Error{Op: "nfs", Code: fabric.Unknown, Err: err}
+	}
+	return err
+}
 
 // key names a request for the file system, so that one which comes again, because its answer was
 // lost, is answered as the first time, by whatever node after whatever restart (A34). The address has

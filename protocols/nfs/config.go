@@ -30,7 +30,7 @@ type Config struct {
 	// IdleFile is how long a file stays open after its last call. 3 s: longer than a gap in a
 	// stream of WRITEs, shorter than what a reader elsewhere waits for.
 	IdleFile time.Duration
-	// Stuck is how long a call may wait before it is answered with JUKEBOX. fabric.Stuck.
+	// Stuck is how long a call that has changed nothing may wait before it is answered with JUKEBOX. fabric.Stuck.
 	Stuck time.Duration
 	// RecordTime is how long the rest of a record may take after its first byte, and how long a
 	// reply may wait for a client that does not read. 60 s.

@@ -1,14 +1,15 @@
 package nfs
 
 import (
+	"net"
 	"net/netip"
 	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// under gives a client's claim under a policy: root is squashed unless it says otherwise, and
-// nobody is whom the policy names.
+// under returns a client's claim under a policy: root is squashed unless it says otherwise, and
+// nobody is whom the policy names. A caller who is nobody keeps its other groups.
 func under(c fabric.Cred, p *fabric.Policy) fabric.Cred {
 	uid, gid := p.SquashUID, p.SquashGID
 	if uid == 0 {
@@ -17,10 +18,15 @@ func under(c fabric.Cred, p *fabric.Policy) fabric.Cred {
 	if gid == 0 {
 		gid = nobody
 	}
-	switch {
-	case c.UID == nobody || c.UID == 0 && !p.NoRootSquash:
+	if c.UID == 0 && !p.NoRootSquash {
 		return fabric.Cred{UID: uid, GID: gid}
-	case p.NoRootSquash:
+	}
+	if c.UID == nobody {
+		if c.UID = uid; c.GID == nobody {
+			c.GID = gid
+		}
+	}
+	if p.NoRootSquash {
 		return c
 	}
 	out := fabric.Cred{UID: c.UID, GID: c.GID, Groups: slices.Clone(c.Groups)}
@@ -44,4 +50,14 @@ func admits(p *fabric.Policy, from netip.Addr) bool {
 		return from.IsLoopback()
 	}
 	return slices.ContainsFunc(p.Clients, func(n netip.Prefix) bool { return n.Contains(from) })
+}
+
+// admitted reports whether a portal accepts calls from this request's address and port.
+func (r *request) admitted(p *fabric.Policy) bool {
+	return admits(p, r.from) && (!p.PrivilegedPorts || r.conn != nil && r.conn.privileged)
+}
+
+func isPrivileged(a net.Addr) bool {
+	tcp, ok := a.(*net.TCPAddr)
+	return ok && tcp.Port < 1024
 }

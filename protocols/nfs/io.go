@@ -126,7 +126,7 @@ func (s *Server) write(ctx context.Context, r *request) uint32 {
 	committed := uint32(unstable)
 	if err == nil && how != unstable {
 		committed = fileSync
-		err = f.file.Sync(ctx)
+		err = afterChange(f.file.Sync(r.withoutDeadline(ctx)))
 	}
 	if err != nil {
 		return s.failWcc(ctx, r, &o, err)

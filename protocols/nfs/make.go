@@ -116,6 +116,7 @@ func (s *Server) make(ctx context.Context, r *request, h []byte, name string, sp
 		return s.failWcc(ctx, r, &d, c) // to Make an empty name means something else
 	}
 	a, c, err := d.fs.Make(ctx, d.ino, name, spec)
+	made := err == nil
 	switch {
 	case err == nil:
 		set.Set &^= fabric.SetMode
@@ -137,6 +138,8 @@ func (s *Server) make(ctx context.Context, r *request, h []byte, name string, sp
 		var changed fabric.Change
 		if changed, err = d.fs.SetAttr(ctx, a.Ino, set); err == nil {
 			a = changed.After
+		} else if made {
+			err = afterChange(err)
 		}
 	}
 	if err != nil {

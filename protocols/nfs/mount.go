@@ -120,7 +120,7 @@ func (s *Server) export(ctx context.Context, r *request, dir string) (h fabric.H
 		return h, err
 	}
 	policy := p.Policy()
-	if !admits(&policy, r.from) {
+	if !r.admitted(&policy) {
 		return h, fabric.Denied
 	}
 	fs := p.As(fabric.Root())

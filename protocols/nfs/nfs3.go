@@ -50,6 +50,14 @@ func (s *Server) nfs(ctx context.Context, r *request) uint32 {
 		return acceptProcUnavail
 	}
 	r.once = r.proc >= notTwiceFrom && r.proc <= notTwiceTo
+	if r.conn != nil && (r.once || r.proc == procSetattr) {
+		// The first copy of a retransmitted call gives the reply; others would only use up the connection's slots.
+		if _, r.silent = r.conn.changing.LoadOrStore(r.xid, nil); r.silent {
+			return acceptSuccess
+		}
+		defer r.conn.changing.Delete(r.xid)
+		ctx = r.withoutDeadline(ctx)
+	}
 	return procedures[r.proc](s, ctx, r)
 }
 
@@ -63,7 +71,7 @@ func (s *Server) resolve(r *request, h []byte) (o object, err error) {
 		return o, err
 	}
 	r.portal, o.policy = o.portal, o.portal.Policy()
-	if !admits(&o.policy, r.from) {
+	if !r.admitted(&o.policy) {
 		return o, fabric.Denied
 	}
 	o.who = under(r.who, &o.policy)
@@ -76,8 +84,8 @@ func (s *Server) resolve(r *request, h []byte) (o object, err error) {
 	return o, nil
 }
 
-// statusFor is the status of an error. A call ends before its answer only when it took longer than
-// Config.Stuck, or when the connection is gone and nobody reads the answer: the client comes back.
+// statusFor is the status of an error. A call ends before its answer only when it changed nothing and
+// took longer than Config.Stuck, or when the connection is gone and nobody reads the answer: the client comes back.
 func statusFor(err error) nfsv3.Nfsstat3 {
 	c := fabric.CodeOf(err)
 	if c == fabric.Canceled {

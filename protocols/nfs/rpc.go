@@ -20,6 +20,7 @@ type programs map[uint32]program
 // request is one call and its reply.
 type request struct {
 	s    *Server
+	conn *conn // nil over UDP
 	from netip.Addr
 	xid  uint32
 	proc uint32
@@ -28,6 +29,8 @@ type request struct {
 	once bool        // it must not have its effect twice
 	in   dec
 	out  enc // a record mark, the header and the results
+
+	silent bool // it gets no reply
 
 	portal fabric.Portal // of the last handle that was resolved, if any
 

@@ -139,7 +139,13 @@ type conn struct {
 	s      *Server
 	net    net.Conn
 	from   netip.Addr
+	// privileged is whether the client's port is one that only its root can bind.
+	privileged bool
 	answer answerer
+	// ctx ends with the connection, and has no deadline.
+	ctx context.Context
+	// changing has the XIDs of the changes that are being carried out.
+	changing sync.Map
 
 	write sync.Mutex // one reply at a time; held across the write
 }
@@ -149,7 +155,7 @@ func (s *Server) serve(ctx context.Context, nc net.Conn, from netip.Addr, answer
 	ctx, cancel := context.WithCancel(ctx)
 	stop := context.AfterFunc(ctx, func() { nc.Close() })
 	defer stop()
-	c := &conn{s: s, net: nc, from: from, answer: answer}
+	c := &conn{s: s, net: nc, from: from, privileged: isPrivileged(nc.RemoteAddr()), answer: answer, ctx: ctx}
 	slots := make(chan struct{}, s.cfg.Outstanding)
 	var done sync.WaitGroup
 	defer nc.Close()
@@ -202,12 +208,15 @@ func (c *conn) call(ctx context.Context, record []byte) error {
 	ctx, cancel := context.WithTimeout(ctx, c.s.cfg.Stuck)
 	defer cancel()
 	r := c.s.requests.Get().(*request)
-	*r = request{s: c.s, from: c.from, out: enc{r.out.p[:0]}}
+	*r = request{s: c.s, conn: c, from: c.from, out: enc{r.out.p[:0]}}
 	defer c.s.requests.Put(r)
 	if !c.answer(ctx, r, record) {
 		return errNotCall
 	}
 	defer func() { c.s.mem.free(r.data) }()
+	if r.silent || c.ctx.Err() != nil { // a call that was cut short is sent again, and answered then
+		return nil
+	}
 	r.mark()
 	c.write.Lock()
 	defer c.write.Unlock()

@@ -31,6 +31,7 @@ type fake struct {
 	lapsed   time.Duration
 	removed  atomic.Bool // files have no name, and are there while one is open
 	gate     chan struct{}
+	gateChanges bool // SetAttr, Make and a file's Sync wait for gate
 	big      bool // files are as long as any READ
 	who      atomic.Pointer[fabric.Cred]
 }
@@ -100,11 +101,17 @@ func (f *fake) Lookup(_ context.Context, _ fabric.Ino, name string) (fabric.Attr
 	}
 	return f.attr(10)
 }
-func (f *fake) SetAttr(_ context.Context, ino fabric.Ino, _ fabric.SetAttr) (c fabric.Change, err error) {
+func (f *fake) SetAttr(ctx context.Context, ino fabric.Ino, _ fabric.SetAttr) (c fabric.Change, err error) {
+	if err := f.slow(ctx); err != nil {
+		return c, err
+	}
 	c.After, err = f.attr(ino)
 	return c, err
 }
-func (f *fake) Make(_ context.Context, dir fabric.Ino, _ string, _ fabric.NodeSpec) (a fabric.Attr, c fabric.Change, err error) {
+func (f *fake) Make(ctx context.Context, dir fabric.Ino, _ string, _ fabric.NodeSpec) (a fabric.Attr, c fabric.Change, err error) {
+	if err := f.slow(ctx); err != nil {
+		return a, c, err
+	}
 	a, err = f.attr(10)
 	return a, c, err
 }
@@ -135,7 +142,7 @@ type fakeFile struct {
 }
 
 func (o *fakeFile) Stat(context.Context) (fabric.Attr, error) { return o.f.attr(o.ino) }
-func (o *fakeFile) Sync(context.Context) error                { return nil }
+func (o *fakeFile) Sync(ctx context.Context) error { return o.f.slow(ctx) }
 func (o *fakeFile) Close(context.Context) error               { o.f.closed.Add(1); return nil }
 func (o *fakeFile) ReadAt(ctx context.Context, p []byte, off int64) (int, error) {
 	o.f.running.Add(1)
@@ -340,6 +347,7 @@ func TestSquash(t *testing.T) {
 		{"root, squashed to another", fabric.Cred{}, fabric.Policy{SquashUID: 3, SquashGID: 4}, 3, 4, nil},
 		{"root, let be", fabric.Cred{Groups: groups}, fabric.Policy{NoRootSquash: true}, 0, 0, groups},
 		{"root's groups", fabric.Cred{UID: 5, Groups: groups}, fabric.Policy{}, 5, nobody, []uint32{nobody, 9}},
+		{"nobody keeps its groups", fabric.Cred{UID: nobody, GID: 2000, Groups: []uint32{0, 7}}, fabric.Policy{}, nobody, 2000, []uint32{nobody, 7}},
 		{"nobody is whom the policy names", fabric.Cred{UID: nobody, GID: nobody}, fabric.Policy{SquashUID: 3, SquashGID: 4, NoRootSquash: true}, 3, 4, nil},
 	} {
 		got := under(c.claim, &c.policy)
@@ -421,4 +429,20 @@ func FuzzArguments(f *testing.F) {
 			t.Fatal("a file stays open")
 		}
 	})
+}
+
+func TestPrivilegedPorts(t *testing.T) {
+	for port, want := range map[int]bool{665: true, 1023: true, 1024: false, 40000: false} {
+		r := request{from: netip.MustParseAddr("127.0.0.1"), conn: &conn{privileged: isPrivileged(&net.TCPAddr{Port: port})}}
+		if got := r.admitted(&fabric.Policy{PrivilegedPorts: true}); got != want || !r.admitted(&fabric.Policy{}) {
+			t.Errorf("port %d: admitted is %v", port, got)
+		}
+	}
+	f := newFake()
+	f.policy.PrivilegedPorts = true
+	c := pipe(t, Config{}, f)
+	sendTo(c, readOf(1, 10))
+	if _, p := recvFrom(t, c); binary.BigEndian.Uint32(p) != 13 {
+		t.Errorf("a READ from no privileged port has status %d, want ACCES", binary.BigEndian.Uint32(p))
+	}
 }

@@ -1,0 +1,116 @@
+package fuse
+
+import (
+	"bytes"
+	"context"
+	"os"
+	"slices"
+	"strconv"
+	"syscall"
+	"time"
+
+	"github.com/hanwen/go-fuse/v2/fuse"
+
+	"github.com/spokefs/spokefs/fabric"
+)
+
+// This file finds out what requests do not say about their caller: its groups and its pending signals.
+
+// as returns the caller's view for a request on h.NodeId and on other inodes.
+func (f *files) as(ctx context.Context, h *fuse.InHeader, others ...fabric.Ino) fabric.FS {
+	return f.portal.As(f.cred(ctx, h, others...))
+}
+
+// cred returns the caller's credentials. Of a caller with more groups than a Cred can hold, it keeps
+// those that own the inodes of the request.
+func (f *files) cred(ctx context.Context, h *fuse.InHeader, others ...fabric.Ino) fabric.Cred {
+	who := fabric.Cred{UID: h.Uid, GID: h.Gid, From: f.from, Commit: fabric.CommitSync}
+	if h.Uid == 0 {
+		return who
+	}
+	all := f.groupsOf(h.Caller)
+	if len(all) <= fabric.MaxGroups {
+		who.Groups = all
+		return who
+	}
+	fs := f.portal.As(who)
+	for _, ino := range append([]fabric.Ino{f.ino(h.NodeId)}, others...) {
+		if a, err := fs.Stat(ctx, ino); err == nil && slices.Contains(all, a.GID) {
+			who.Groups = append(who.Groups, a.GID)
+		}
+	}
+	return who
+}
+
+// manyGroups reports whether cred has to choose among the caller's groups.
+func (f *files) manyGroups(h *fuse.InHeader) bool {
+	return h.Uid != 0 && len(f.groupsOf(h.Caller)) > fabric.MaxGroups
+}
+
+// groups are the supplementary groups of a process, for a moment.
+type groups struct {
+	list []uint32
+	at   time.Time
+}
+
+// groupTime is how long a process's groups are remembered; they hardly ever change.
+const groupTime = time.Second
+
+// groupsOf returns a caller's supplementary groups.
+func (f *files) groupsOf(c fuse.Caller) []uint32 {
+	now := time.Now()
+	f.mu.Lock()
+	g, ok := f.groups[c]
+	f.mu.Unlock()
+	if ok && now.Sub(g.at) < groupTime {
+		return g.list
+	}
+	g = groups{at: now}
+	for _, s := range bytes.Fields(statusOfThread(c.Pid).field("Groups")) {
+		if n, err := strconv.ParseUint(string(s), 10, 32); err == nil {
+			g.list = append(g.list, uint32(n))
+		}
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if len(f.groups) > 4096 {
+		clear(f.groups)
+	}
+	f.groups[c] = g
+	return g.list
+}
+
+// threadStatus is the text of /proc/PID/status. It is empty for a thread that this process cannot see, such
+// as one in an outer PID namespace.
+type threadStatus []byte
+
+func statusOfThread(thread uint32) threadStatus {
+	p, _ := os.ReadFile("/proc/" + strconv.FormatUint(uint64(thread), 10) + "/status")
+	return p
+}
+
+func (s threadStatus) field(name string) []byte {
+	_, rest, _ := bytes.Cut(s, []byte("\n"+name+":"))
+	line, _, _ := bytes.Cut(rest, []byte("\n"))
+	return bytes.TrimSpace(line)
+}
+
+func (s threadStatus) signals(name string) uint64 {
+	set, _ := strconv.ParseUint(string(s.field(name)), 16, 64)
+	return set
+}
+
+// harmless are the signals whose default action does not end a process.
+const harmless = 1<<(syscall.SIGCHLD-1) | 1<<(syscall.SIGCONT-1) | 1<<(syscall.SIGURG-1) | 1<<(syscall.SIGWINCH-1) |
+	1<<(syscall.SIGSTOP-1) | 1<<(syscall.SIGTSTP-1) | 1<<(syscall.SIGTTIN-1) | 1<<(syscall.SIGTTOU-1)
+
+// dying reports whether the thread has a signal pending that will end its process.
+func (s threadStatus) dying() bool {
+	pending := s.signals("SigPnd") | s.signals("ShdPnd")
+	return pending&^(s.signals("SigBlk")|s.signals("SigIgn")|s.signals("SigCgt")|harmless) != 0
+}
+
+func threadIsDying(thread uint32) (dying, known bool) {
+	s := statusOfThread(thread)
+	return s.dying(), len(s) > 0
+}

@@ -1,0 +1,143 @@
+package fuse
+
+import (
+	"bytes"
+	"context"
+	"iter"
+	"syscall"
+	"testing"
+	"testing/synctest"
+
+	"github.com/hanwen/go-fuse/v2/fuse"
+
+	"github.com/spokefs/spokefs/fabric"
+)
+
+// overtaken is a file that another site writes to right after its size was read.
+type overtaken struct {
+	fabric.File
+	skip  int // calls of Stat before that
+	write func()
+}
+
+func (o *overtaken) Stat(ctx context.Context) (fabric.Attr, error) {
+	a, err := o.File.Stat(ctx)
+	if o.skip--; o.skip == -1 {
+		o.write()
+	}
+	return a, err
+}
+
+func (o *overtaken) Extend(ctx context.Context, size int64) (fabric.Change, error) {
+	return o.File.(fabric.Extender).Extend(ctx, size)
+}
+
+func create(t *testing.T, f *files, name string) (fuse.InHeader, uint64) {
+	var out fuse.CreateOut
+	if st := f.Create(nil, &fuse.CreateIn{InHeader: inRoot, Flags: syscall.O_RDWR, Mode: 0o644}, name, &out); st != fuse.OK {
+		t.Fatal(st)
+	}
+	return fuse.InHeader{NodeId: out.NodeId}, out.Fh
+}
+
+func TestGrowingAFileKeepsWhatAnotherSiteWrote(t *testing.T) {
+	const far = 8 << 20
+	copyTo := func(off uint64) func(*files, uint64, uint64) fuse.Status {
+		return func(f *files, src, dst uint64) fuse.Status {
+			_, st := f.CopyFileRange(nil, &fuse.CopyFileRangeIn{InHeader: inRoot, FhIn: src, FhOut: dst, OffOut: off, Len: cloneFrom})
+			return st
+		}
+	}
+	for name, c := range map[string]struct {
+		skip int
+		call func(f *files, src, dst uint64) fuse.Status
+	}{
+		"fallocate":                {0, func(f *files, _, dst uint64) fuse.Status { return f.Fallocate(nil, &fuse.FallocateIn{Fh: dst, Length: 100}) }},
+		"copy beyond the end":      {0, copyTo(100)},
+		"copy after the extension": {1, copyTo(100)},
+		"copy to the start":        {1, copyTo(0)},
+	} {
+		f := inMemory()
+		_, src := create(t, f, "src")
+		_, dst := create(t, f, "dst")
+		f.Write(nil, &fuse.WriteIn{Fh: src}, make([]byte, cloneFrom))
+		file := f.open[dst].file
+		f.open[dst].file = &overtaken{file, c.skip, func() { file.WriteAt(t.Context(), []byte("synced"), far) }}
+		got := make([]byte, 6)
+		st := c.call(f, src, dst)
+		if file.ReadAt(t.Context(), got, far); st != fuse.OK || string(got) != "synced" {
+			t.Errorf("%s: %v, and the other site's data reads %q", name, st, got)
+		}
+	}
+}
+
+// fcntl can set O_APPEND after the open. The kernel's offset is then a size that may be out of date.
+func TestAppendFollowsTheFlagsOfTheWrite(t *testing.T) {
+	f := inMemory()
+	_, fh := create(t, f, "log")
+	f.Write(nil, &fuse.WriteIn{Fh: fh}, []byte("one"))
+	f.Write(nil, &fuse.WriteIn{Fh: fh, Flags: syscall.O_APPEND}, []byte("two"))
+	got := make([]byte, 6)
+	if f.open[fh].file.ReadAt(t.Context(), got, 0); !bytes.Equal(got, []byte("onetwo")) {
+		t.Errorf("the file has %q", got)
+	}
+}
+
+// stuckListing is a portal whose listings wait until their context ends.
+type stuckListing struct {
+	fabric.Portal
+	fabric.FS
+}
+
+func (s stuckListing) As(who fabric.Cred) fabric.FS { return stuckListing{FS: s.Portal.As(who)} }
+
+func (stuckListing) ReadDir(ctx context.Context, _ fabric.Ino, _ fabric.Pos) iter.Seq2[fabric.Entry, error] {
+	return func(yield func(fabric.Entry, error) bool) {
+		<-ctx.Done()
+		yield(fabric.Entry{}, ctx.Err())
+	}
+}
+
+func TestAKilledProcessLeavesReadDir(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, interrupt := inMemory(), make(chan struct{})
+		f.portal, f.dying = stuckListing{Portal: f.portal}, func(uint32) (bool, bool) { return true, true }
+		var dir fuse.OpenOut
+		f.OpenDir(nil, &fuse.OpenIn{InHeader: inRoot}, &dir)
+		close(interrupt)
+		if st := f.ReadDir(interrupt, &fuse.ReadIn{InHeader: inRoot, Fh: dir.Fh}, fuse.NewDirEntryList(make([]byte, 4096), 0)); st != fuse.EINTR {
+			t.Errorf("status %v", st)
+		}
+	})
+}
+
+// The kernel sends RELEASE after close has returned, so the next lock request may overtake it.
+func TestLocksOfAnOpenFileEndWithItsLastClose(t *testing.T) {
+	for name, flags := range map[string]uint32{"flock": fuse.FUSE_LK_FLOCK, "open file description": 0} {
+		synctest.Test(t, func(t *testing.T) {
+			f := inMemory()
+			h, first := create(t, f, "file")
+			_, second := create(t, f, "file")
+			lock := func(fh uint64) fuse.Status {
+				return f.SetLk(nil, &fuse.LkIn{InHeader: h, Fh: fh, Owner: fh, LkFlags: flags, Lk: fuse.FileLock{Typ: syscall.F_WRLCK, End: 9}})
+			}
+			lock(first)
+			f.Flush(nil, &fuse.FlushIn{InHeader: h, Fh: first, LockOwner: 99})
+			if st := lock(second); st != fuse.EAGAIN {
+				t.Errorf("%s, while a descriptor is left: %v", name, st)
+			}
+			f.Flush(nil, &fuse.FlushIn{InHeader: h, Fh: first, LockOwner: 99})
+			got := make(chan fuse.Status)
+			go func() { got <- lock(second) }()
+			synctest.Wait()
+			release := &fuse.ReleaseIn{InHeader: h, Fh: first}
+			if flags != 0 {
+				release.ReleaseFlags, release.LockOwner = fuse.FUSE_RELEASE_FLOCK_UNLOCK, first
+			}
+			f.Release(nil, release)
+			if st := <-got; st != fuse.OK {
+				t.Errorf("%s, after the last close: %v", name, st)
+			}
+		})
+	}
+}

@@ -1,0 +1,123 @@
+package fuse
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/hanwen/go-fuse/v2/fuse"
+
+	"github.com/spokefs/spokefs/fabric"
+)
+
+// flock and open-file-description locks belong to an open file, and end with its last descriptor. The kernel
+// tells us that with a RELEASE, which close does not wait for and which names no owner of the latter kind.
+
+// releaseDelay is how long after a close the kernel's RELEASE is waited for. If none comes, the file has
+// another descriptor.
+const releaseDelay = 250 * time.Millisecond
+
+// fileLocks tracks the locks that were asked for through one open file. files.mu guards it.
+type fileLocks struct {
+	// owners are those of fcntl locks. A process is removed when it closes the file, so that at the release only
+	// the open file description is left.
+	owners    map[uint64]bool
+	closed    time.Time     // when a descriptor was last closed
+	releasing bool          // its RELEASE has come
+	released  chan struct{} // closed when its locks are free; nil if it never asked for one
+}
+
+// noteLock records that a lock is asked for through an open file.
+func (f *files) noteLock(in *fuse.LkIn) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	o := f.open[in.Fh]
+	if o == nil {
+		return
+	}
+	if o.locks.released == nil {
+		o.locks.owners, o.locks.released = map[uint64]bool{}, make(chan struct{})
+		f.locking[in.NodeId] = append(f.locking[in.NodeId], o)
+	}
+	if in.LkFlags&fuse.FUSE_LK_FLOCK == 0 {
+		o.locks.owners[in.Owner] = true
+	}
+}
+
+// noteClose records that a process has closed a descriptor, and whether its fcntl locks were freed.
+func (f *files) noteClose(in *fuse.FlushIn, unlocked bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if o := f.open[in.Fh]; o != nil && o.locks.released != nil {
+		o.locks.closed = time.Now()
+		if unlocked {
+			delete(o.locks.owners, in.LockOwner)
+		}
+	}
+}
+
+// releaseLocks frees the locks that belong to an open file, which may be nil.
+func (f *files) releaseLocks(cancel <-chan struct{}, in *fuse.ReleaseIn, o *openFile) {
+	var owners []uint64
+	f.mu.Lock()
+	tracked := o != nil && o.locks.released != nil
+	if tracked {
+		o.locks.releasing, owners = true, slices.Sorted(maps.Keys(o.locks.owners))
+	}
+	f.mu.Unlock()
+	if in.ReleaseFlags&fuse.FUSE_RELEASE_FLOCK_UNLOCK != 0 {
+		f.unlock(cancel, &in.InHeader, fabric.LockFlock, in.LockOwner)
+	}
+	for _, owner := range owners {
+		f.unlock(cancel, &in.InHeader, fabric.LockPosix, owner)
+	}
+	if !tracked {
+		return
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	close(o.locks.released)
+	f.locking[in.NodeId] = slices.DeleteFunc(f.locking[in.NodeId], func(x *openFile) bool { return x == o })
+	if len(f.locking[in.NodeId]) == 0 {
+		delete(f.locking, in.NodeId)
+	}
+}
+
+// closedLockers returns the other open files of a lock's node that asked for locks and were closed since, so
+// that their release may be on its way.
+func (f *files) closedLockers(in *fuse.LkIn) (closed []*openFile) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, o := range f.locking[in.NodeId] {
+		if o != f.open[in.Fh] && (o.locks.releasing || time.Since(o.locks.closed) < releaseDelay) {
+			closed = append(closed, o)
+		}
+	}
+	return closed
+}
+
+// awaitReleases waits for the release of files that were closed, and reports whether any was released.
+func (f *files) awaitReleases(ctx context.Context, closed []*openFile) (freed bool) {
+	begun, cancel := context.WithTimeout(context.Background(), releaseDelay)
+	defer cancel()
+	for _, o := range closed {
+		select {
+		case <-o.locks.released:
+		case <-begun.Done():
+		}
+		f.mu.Lock()
+		releasing := o.locks.releasing
+		f.mu.Unlock()
+		if !releasing {
+			continue
+		}
+		select {
+		case <-o.locks.released:
+			freed = true
+		case <-ctx.Done():
+			return false
+		}
+	}
+	return freed
+}
