@@ -9,7 +9,6 @@ import (
 	"os/exec"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -235,10 +234,7 @@ func pages(t *testing.T, c *s3.Client) {
 	}
 }
 
-// minVersitygw is how many cases of versitygw's suite pass at the least. It may only rise; what
-// does not pass is in docs/protocols/s3.md.
-const minVersitygw = 487
-
+// The cases of versitygw's suite that are listed in testdata must pass. docs/protocols/s3.md explains the others.
 func TestVersitygw(t *testing.T) {
 	if testing.Short() {
 		t.Skip("an outside suite of 700 cases")
@@ -248,16 +244,25 @@ func TestVersitygw(t *testing.T) {
 		harness.Lacking(t, errors.New("SPOKEFS_VERSITYGW does not name versitygw; e2e/tools.sh builds it"))
 	}
 	h := startS3(t)
-	cmd := exec.CommandContext(t.Context(), bin, "test", "-a", h.key.Access, "-s", h.key.Secret, "-e", h.endpoint, "full-flow", "--parallel")
-	cmd.Env = slices.DeleteFunc(os.Environ(), func(s string) bool { return strings.HasPrefix(s, "AWS_CA_BUNDLE=") })
-	out, _ := cmd.CombinedOutput() // it fails if one case does
-	m := regexp.MustCompile(`PASS: (\d+) FAIL: (\d+)`).FindSubmatch(out)
-	if m == nil {
-		t.Fatalf("no count in its output:\n%s", out[max(0, len(out)-2000):])
+	suite := func(args ...string) []byte {
+		cmd := exec.CommandContext(t.Context(), bin, append([]string{"test", "-a", h.key.Access, "-s", h.key.Secret, "-e", h.endpoint}, args...)...)
+		cmd.Env = slices.DeleteFunc(os.Environ(), func(s string) bool { return strings.HasPrefix(s, "AWS_CA_BUNDLE=") })
+		out, _ := cmd.CombinedOutput() // it fails if one case does
+		return regexp.MustCompile(`\x1b\[[0-9;]*m`).ReplaceAll(out, nil)
 	}
-	passed, _ := strconv.Atoi(string(m[1]))
-	t.Logf("versitygw: %s pass, %s fail", m[1], m[2])
-	if passed < minVersitygw {
-		t.Errorf("%d cases pass, %d did before", passed, minVersitygw)
+	pinned, err := os.ReadFile("testdata/versitygw-passing.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	all := suite("full-flow", "--parallel")
+	for name := range strings.FieldsSeq(string(pinned)) {
+		passed := []byte("PASS " + name + "\n")
+		if bytes.Contains(all, passed) {
+			continue
+		}
+		// Cases that run in parallel can disturb each other, and have short timeouts.
+		if out := suite(name); !bytes.Contains(out, passed) {
+			t.Errorf("%s does not pass:\n%s", name, out)
+		}
 	}
 }

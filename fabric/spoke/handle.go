@@ -61,8 +61,7 @@ func (v *view) Open(ctx context.Context, ino fabric.Ino, m fabric.OpenMode) (fab
 	}
 	h := &handle{v: v, s: s, ino: ino, mode: m, stream: s.prefetch.streams.Add(1)}
 	if m&fabric.OpenFixed != 0 {
-		h.fixed = s.versionOf(ino, &st)
-		h.attr = st.Attr
+		h.fixed, h.attr = s.versionWithAttr(ino, &st)
 	}
 	s.mu.Lock()
 	h.parks = s.get(ino).parks
@@ -115,17 +114,25 @@ func (s *Spoke) opening(ino fabric.Ino, d int) {
 
 // versionOf gives the content of this moment, unpublished writes included.
 func (s *Spoke) versionOf(ino fabric.Ino, st *namespace.Inode) *content.Version {
+	v, _ := s.versionWithAttr(ino, st)
+	return v
+}
+
+// versionWithAttr is versionOf with the attributes of that same version, which may be newer than st.
+func (s *Spoke) versionWithAttr(ino fabric.Ino, st *namespace.Inode) (*content.Version, fabric.Attr) {
+	a := st.Attr
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	v := content.Version{Base: st.Content, Size: st.Content.Size}
 	switch n := s.inodes[ino]; { // a publish may have been answered since st was
 	case n == nil:
 	case n.state.Iver >= st.Iver && !n.state.Partial:
-		v = n.content()
+		v, a = n.content(), s.attrOf(n)
 	case n.file != nil && n.file.covers(st.Iver):
-		v = n.file.snapshot()
+		v, a = n.file.snapshot(), s.attrOf(n)
 	}
-	return &v
+	a.Size = v.Size
+	return &v, a
 }
 
 // content gives what a file that is known has now: as it was published last, or with what is written since.

@@ -59,7 +59,7 @@ func (s *store) HeadBucket(ctx context.Context, in *s3.HeadBucketInput) (*s3.Hea
 // CreateBucket implements backend.Backend.
 func (s *store) CreateBucket(ctx context.Context, in *s3.CreateBucketInput, acl []byte) error {
 	name := str(in.Bucket)
-	if s.buckets == nil {
+	if s.buckets == nil || !s.mayUse(ctx, name) {
 		return s3err.GetAPIError(s3err.ErrAccessDenied)
 	}
 	if err := s.buckets.CreateBucket(ctx, strings.Clone(name), cred(ctx)); err != nil {
@@ -81,7 +81,11 @@ func (s *store) DeleteBucket(ctx context.Context, bucket string) error {
 	if err != nil {
 		return err
 	}
-	if s.buckets == nil {
+	root, err := v.Stat(ctx, v.Root())
+	if err != nil {
+		return failed(ctx, err)
+	}
+	if s.buckets == nil || !v.who.Owns(&root) || v.portal.Policy().ReadOnly {
 		return s3err.GetAPIError(s3err.ErrAccessDenied)
 	}
 	page, err := v.list(ctx, listing{max: 1})
@@ -206,58 +210,50 @@ func (s *store) DeleteBucketTagging(ctx context.Context, bucket string) error {
 	return s.PutBucketTagging(ctx, bucket, nil)
 }
 
-// retag changes an object's tags.
-func (s *store) retag(ctx context.Context, bucket, key string, tags map[string]string) error {
+// atObject calls use with the inode and metadata of an object, again if the object is replaced meanwhile.
+func (s *store) atObject(ctx context.Context, bucket, key, version string, use func(*view, fabric.Ino, meta) error) error {
 	v, err := s.open(ctx, bucket)
 	if err != nil {
 		return err
 	}
-	_, a, err := v.find(ctx, key)
-	if err != nil {
+	if err := checkVersion(key, version); err != nil {
 		return err
 	}
-	var m meta
-	if _, err := v.load(ctx, a.Ino, metaXattr, &m); err != nil {
-		return err
-	}
-	m.Tags = tags
-	return v.save(ctx, a.Ino, metaXattr, m)
+	_, err = atKey(ctx, v, key, func(a fabric.Attr) (m meta, err error) {
+		if _, err := v.load(ctx, a.Ino, metaXattr, &m); err != nil {
+			return m, err
+		}
+		return m, use(v, a.Ino, m)
+	})
+	return err
 }
 
 // PutObjectTagging implements backend.Backend.
-func (s *store) PutObjectTagging(ctx context.Context, bucket, key, _ string, tags map[string]string) error {
-	return s.retag(ctx, bucket, key, tags)
+func (s *store) PutObjectTagging(ctx context.Context, bucket, key, version string, tags map[string]string) error {
+	return s.atObject(ctx, bucket, key, version, func(v *view, ino fabric.Ino, m meta) error {
+		m.Tags = tags
+		return v.save(ctx, ino, metaXattr, m)
+	})
 }
 
 // DeleteObjectTagging implements backend.Backend.
-func (s *store) DeleteObjectTagging(ctx context.Context, bucket, key, _ string) error {
-	return s.retag(ctx, bucket, key, nil)
+func (s *store) DeleteObjectTagging(ctx context.Context, bucket, key, version string) error {
+	return s.PutObjectTagging(ctx, bucket, key, version, nil)
 }
 
 // GetObjectTagging implements backend.Backend.
-func (s *store) GetObjectTagging(ctx context.Context, bucket, key, _ string) (map[string]string, error) {
-	v, err := s.open(ctx, bucket)
-	if err != nil {
-		return nil, err
-	}
-	_, a, err := v.find(ctx, key)
-	if err != nil {
-		return nil, err
-	}
-	var m meta
-	if _, err := v.load(ctx, a.Ino, metaXattr, &m); err != nil {
-		return nil, err
-	}
-	return m.Tags, nil
+func (s *store) GetObjectTagging(ctx context.Context, bucket, key, version string) (tags map[string]string, err error) {
+	err = s.atObject(ctx, bucket, key, version, func(_ *view, _ fabric.Ino, m meta) error {
+		tags = m.Tags
+		return nil
+	})
+	return tags, err
 }
 
 // GetObjectAcl implements backend.Backend: the owner has all, and there is no more to it.
 func (s *store) GetObjectAcl(ctx context.Context, in *s3.GetObjectAclInput) (*s3.GetObjectAclOutput, error) {
-	v, err := s.open(ctx, str(in.Bucket))
+	err := s.atObject(ctx, str(in.Bucket), str(in.Key), str(in.VersionId), func(*view, fabric.Ino, meta) error { return nil })
 	if err != nil {
-		return nil, err
-	}
-	if _, _, err := v.find(ctx, str(in.Key)); err != nil {
 		return nil, err
 	}
 	owner := aws.String(account(ctx).Access)

@@ -23,44 +23,59 @@ func (s *store) CompleteMultipartUpload(ctx context.Context, in *s3.CompleteMult
 	if err != nil {
 		return none, "", err
 	}
+	c, err := again(ctx, func() (content, error) { return v.complete(ctx, in) })
+	if err != nil { // an earlier or concurrent copy of the request may have taken the upload away
+		o, e := v.stat(ctx, str(in.Key))
+		if e != nil || o.content.Upload == "" || o.content.Upload != str(in.UploadId) {
+			return none, "", err
+		}
+		c = o.content
+	}
+	return completed(in, c), "", nil
+}
+
+// complete makes one attempt to turn an upload into its object.
+func (v *view) complete(ctx context.Context, in *s3.CompleteMultipartUploadInput) (none content, err error) {
 	u, err := v.upload(ctx, str(in.Key), str(in.UploadId))
 	if err != nil {
-		if o, e := v.stat(ctx, str(in.Key)); e == nil && o.content.Upload != "" && o.content.Upload == str(in.UploadId) {
-			return completed(in, o.content), "", nil
-		}
-		return none, "", err
+		return none, err
 	}
 	if in.MultipartUpload == nil || len(in.MultipartUpload.Parts) == 0 {
-		return none, "", s3err.GetAPIError(s3err.ErrMalformedXML)
+		return none, s3err.GetAPIError(s3err.ErrMalformedXML)
 	}
 	root := v.asRoot()
 	stored, err := root.parts(ctx, &u, 0, maxParts)
 	if err != nil {
-		return none, "", err
+		return none, err
 	}
 	chosen, err := choose(&u, in.MultipartUpload.Parts, stored)
 	if err != nil {
-		return none, "", err
+		return none, err
 	}
 	c, size, err := composed(&u, in, chosen)
 	if err != nil {
-		return none, "", err
+		return none, err
 	}
 	if in.MpuObjectSize != nil && *in.MpuObjectSize != size {
-		return none, "", s3err.GetIncorrectMpObjectSizeErr(*in.MpuObjectSize, size)
+		return none, s3err.GetIncorrectMpObjectSizeErr(*in.MpuObjectSize, size)
 	}
 	p, err := parseKey(str(in.Key))
 	if err != nil {
-		return none, "", err
+		return none, err
 	}
-	cond, err := v.condition(ctx, p, in.IfMatch, in.IfNoneMatch)
-	if err != nil {
-		return none, "", err
+	pieces := make([]fabric.Part, len(chosen))
+	for i, p := range chosen {
+		pieces[i] = fabric.Part{Ino: p.attr.Ino, Len: -1, Cond: fabric.Cond{Ino: p.attr.Ino, Iver: p.attr.Iver}}
 	}
-	if err := v.join(ctx, p, &u, chosen, c, cond); err != nil {
-		return none, "", err
+	to := target{path: p, ifMatch: in.IfMatch, ifNoneMatch: in.IfNoneMatch}
+	_, err = v.write(ctx, &to, u.head.Meta, func(ino fabric.Ino) (content, error) {
+		_, err := root.Clone(ctx, ino, pieces) // the parts are the gateway's, so it is the gateway that reads them
+		return c, overtakenIf(ctx, err, fabric.Precondition)
+	})
+	if err == nil {
+		root.drop(ctx, &u) // the object is there, so this is no failure; an upload that stays can be aborted
 	}
-	return completed(in, c), "", root.drop(ctx, &u)
+	return c, err
 }
 
 // choose checks the parts that a completion names against those that are stored.
@@ -157,29 +172,6 @@ func composeSum(c content, parts []part) (string, error) {
 		}
 	}
 	return all, nil
-}
-
-// join makes the object of its parts, without moving bytes, and binds it to its key.
-func (v *view) join(ctx context.Context, p path, u *upload, parts []part, c content, cond fabric.Cond) error {
-	dirs, name := p.parent()
-	dir, err := v.dirs(ctx, dirs)
-	if err != nil {
-		return err
-	}
-	a, _, err := v.Make(ctx, dir, "", fabric.NodeSpec{Type: fabric.TypeFile, Mode: 0o644})
-	if err != nil {
-		return failed(ctx, err)
-	}
-	pieces := make([]fabric.Part, len(parts))
-	for i, p := range parts {
-		pieces[i] = fabric.Part{Ino: p.attr.Ino, Len: -1, Cond: fabric.Cond{Ino: p.attr.Ino, Iver: p.attr.Iver}}
-	}
-	// The parts are the gateway's, so it is the gateway that reads them.
-	if _, err := v.asRoot().Clone(ctx, a.Ino, pieces); err != nil {
-		v.discard(ctx, a.Ino)
-		return failed(ctx, err)
-	}
-	return v.publish(ctx, a.Ino, dir, name, u.head.Meta, c, cond)
 }
 
 func completed(in *s3.CompleteMultipartUploadInput, c content) s3response.CompleteMultipartUploadResult {

@@ -2,6 +2,7 @@ package s3
 
 import (
 	"context"
+	"errors"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/versity/versitygw/backend"
@@ -11,64 +12,90 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// CopyObject implements backend.Backend. Within a namespace no bytes move (O11).
+// CopyObject implements backend.Backend. Within a namespace no bytes move.
 func (s *store) CopyObject(ctx context.Context, in s3response.CopyObjectInput) (s3response.CopyObjectOutput, error) {
-	var none s3response.CopyObjectOutput
-	srcBucket, srcKey, _, err := backend.ParseCopySource(str(in.CopySource))
+	return again(ctx, func() (s3response.CopyObjectOutput, error) {
+		out, err := s.copyObject(ctx, in)
+		if errors.Is(err, errSourceChanged) {
+			err = errOvertaken
+		}
+		return out, err
+	})
+}
+
+// source is the open object that a copy reads.
+type source struct {
+	object
+	view *view
+	key  string
+}
+
+// openSource opens the object that x-amz-copy-source names, if it meets the conditions. The caller must close it.
+func (s *store) openSource(ctx context.Context, name string, conditions backend.PreConditions) (*source, error) {
+	bucket, key, version, err := backend.ParseCopySource(name)
+	if err != nil {
+		return nil, err
+	}
+	from := &source{key: key}
+	if from.view, err = s.open(ctx, bucket); err != nil {
+		return nil, err
+	}
+	if err := checkVersion(key, version); err != nil {
+		return nil, err
+	}
+	if from.object, err = from.view.openObject(ctx, key); err != nil {
+		return nil, err
+	}
+	if err := backend.EvaluatePreconditions(from.content.ETag, wall(from.attr.Mtime), conditions); err != nil {
+		from.close(ctx)
+		return nil, err
+	}
+	return from, nil
+}
+
+// copyObject makes one attempt at a copy.
+func (s *store) copyObject(ctx context.Context, in s3response.CopyObjectInput) (none s3response.CopyObjectOutput, err error) {
+	v, err := s.open(ctx, str(in.Bucket))
 	if err != nil {
 		return none, err
 	}
-	from, err := s.open(ctx, srcBucket)
-	if err != nil {
-		return none, err
-	}
-	to, err := s.open(ctx, str(in.Bucket))
-	if err != nil {
-		return none, err
-	}
-	o, err := from.stat(ctx, srcKey)
-	if err != nil {
-		return none, err
-	}
-	err = backend.EvaluatePreconditions(o.content.ETag, wall(o.attr.Mtime), backend.PreConditions{
+	from, err := s.openSource(ctx, str(in.CopySource), backend.PreConditions{
 		IfMatch: in.CopySourceIfMatch, IfNoneMatch: in.CopySourceIfNoneMatch,
 		IfModSince: in.CopySourceIfModifiedSince, IfUnmodeSince: in.CopySourceIfUnmodifiedSince,
 	})
 	if err != nil {
 		return none, err
 	}
-	same := srcBucket == str(in.Bucket) && srcKey == str(in.Key)
-	if same && in.MetadataDirective != types.MetadataDirectiveReplace && in.TaggingDirective != types.TaggingDirectiveReplace {
-		return none, s3err.GetAPIError(s3err.ErrInvalidCopyDest)
+	defer from.close(ctx)
+	to := target{ifMatch: header(ctx, "If-Match"), ifNoneMatch: header(ctx, "If-None-Match")}
+	if from.view.bucket == v.bucket && from.key == str(in.Key) {
+		if in.MetadataDirective != types.MetadataDirectiveReplace && in.TaggingDirective != types.TaggingDirectiveReplace {
+			return none, s3err.GetAPIError(s3err.ErrInvalidCopyDest)
+		}
+		to.only = fabric.Cond{Ino: from.attr.Ino, Iver: from.attr.Iver}
 	}
-	m, err := copiedMeta(o.meta, in)
+	m, err := copiedMeta(from.meta, in)
 	if err != nil {
 		return none, err
 	}
-	p, err := parseKey(str(in.Key))
+	if to.path, err = parseKey(str(in.Key)); err != nil {
+		return none, err
+	}
+	if to.dir {
+		if from.attr.Size > 0 {
+			return none, s3err.GetAPIError(s3err.ErrDirectoryObjectContainsData)
+		}
+		return s3response.CopyObjectOutput{CopyObjectResult: &s3response.CopyObjectResult{ETag: new(emptyETag)}}, v.putDir(ctx, &to, m)
+	}
+	var c content
+	a, err := v.write(ctx, &to, m, func(ino fabric.Ino) (_ content, err error) {
+		c, err = v.clone(ctx, ino, from)
+		return c, err
+	})
 	if err != nil {
 		return none, err
 	}
-	if p.dir || o.attr.Type == fabric.TypeDir {
-		return to.copyDir(ctx, p, m)
-	}
-	dirs, name := p.parent()
-	dir, err := to.dirs(ctx, dirs)
-	if err != nil {
-		return none, err
-	}
-	ino, c, err := to.clone(ctx, dir, from, &o)
-	if err != nil {
-		return none, err
-	}
-	if err := to.publish(ctx, ino, dir, name, m, c, fabric.Cond{}); err != nil {
-		return none, err
-	}
-	now, err := to.Stat(ctx, ino)
-	if err != nil {
-		return none, failed(ctx, err)
-	}
-	mtime := wall(now.Mtime)
+	mtime := wall(a.Mtime)
 	sum := c.checksum()
 	return s3response.CopyObjectOutput{CopyObjectResult: &s3response.CopyObjectResult{
 		ETag: &c.ETag, LastModified: &mtime, ChecksumType: sum.Type,
@@ -83,7 +110,7 @@ func copiedMeta(m meta, in s3response.CopyObjectInput) (meta, error) {
 	tags := m.Tags
 	if in.MetadataDirective == types.MetadataDirectiveReplace {
 		m = meta{
-			Type: str(in.ContentType), Encoding: str(in.ContentEncoding), Disposition: str(in.ContentDisposition),
+			Type: str(in.ContentType), Encoding: storedEncoding(in.ContentEncoding), Disposition: str(in.ContentDisposition),
 			Language: str(in.ContentLanguage), Cache: str(in.CacheControl), Expires: str(in.Expires),
 			Redirect: str(in.WebsiteRedirectLocation), User: in.Metadata,
 		}
@@ -96,42 +123,16 @@ func copiedMeta(m meta, in s3response.CopyObjectInput) (meta, error) {
 	return m, err
 }
 
-func (v *view) copyDir(ctx context.Context, p path, m meta) (s3response.CopyObjectOutput, error) {
-	dir, err := v.dirs(ctx, p.segments)
-	if err != nil {
-		return s3response.CopyObjectOutput{}, err
-	}
-	if err := v.SetXattr(ctx, dir, dirXattr, []byte(markKey), fabric.XattrAny); err != nil {
-		return s3response.CopyObjectOutput{}, failed(ctx, err)
-	}
-	etag := emptyETag
-	return s3response.CopyObjectOutput{CopyObjectResult: &s3response.CopyObjectResult{ETag: &etag}}, v.save(ctx, dir, metaXattr, m)
-}
-
-// clone makes a file without a name that has another's content. Where the other is in another
-// namespace, or has no description that goes with its bytes, they are read and written.
-func (v *view) clone(ctx context.Context, dir fabric.Ino, from *view, o *object) (fabric.Ino, content, error) {
-	may, err := from.Access(ctx, o.attr.Ino, fabric.PermRead)
-	if err != nil || may == 0 {
-		return 0, content{}, s3err.GetAPIError(s3err.ErrAccessDenied)
-	}
-	if from.portal.ID() == v.portal.ID() && o.content.Sum != "" {
-		a, _, err := v.Make(ctx, dir, "", fabric.NodeSpec{Type: fabric.TypeFile, Mode: 0o644})
-		if err != nil {
-			return 0, content{}, failed(ctx, err)
+// clone gives an empty file the content of a source. The bytes are read and written if the source is in another
+// namespace, has no description that goes with them, or has changed since it was opened.
+func (v *view) clone(ctx context.Context, ino fabric.Ino, from *source) (content, error) {
+	if from.view.portal.ID() == v.portal.ID() && from.content.Sum != "" {
+		a := &from.attr
+		_, err := v.Clone(ctx, ino, []fabric.Part{{Ino: a.Ino, Len: -1, Cond: fabric.Cond{Ino: a.Ino, Iver: a.Iver}}})
+		if !errors.Is(err, fabric.Precondition) && !errors.Is(err, fabric.Stale) {
+			return from.content, failed(ctx, err)
 		}
-		part := fabric.Part{Ino: o.attr.Ino, Len: -1, Cond: fabric.Cond{Ino: o.attr.Ino, Iver: o.attr.Iver}}
-		if _, err = v.Clone(ctx, a.Ino, []fabric.Part{part}); err != nil {
-			v.discard(ctx, a.Ino)
-		}
-		return a.Ino, o.content, failed(ctx, err)
 	}
-	f, err := from.Open(ctx, o.attr.Ino, fabric.OpenRead|fabric.OpenFixed)
-	if err != nil {
-		return 0, content{}, failed(ctx, err)
-	}
-	body := newBody(f, 0, o.attr.Size)
-	defer body.Close()
-	ino, _, c, err := v.store(ctx, dir, body, sum{by: "crc64nvme"})
-	return ino, c, err
+	_, c, err := v.receive(ctx, ino, from.reader(ctx, 0, from.attr.Size), sum{by: "crc64nvme"})
+	return c, err
 }

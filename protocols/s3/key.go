@@ -57,22 +57,36 @@ func (p path) parent() (dirs []string, name string) {
 	return p.segments[:n], p.segments[n]
 }
 
-// find looks a key up: NoSuchKey if it is not there or is of the other kind. A link is not an
-// object: following it could leave the bucket.
-func (v *view) find(ctx context.Context, key string) (path, fabric.Attr, error) {
-	p, err := parseKey(key)
-	if err != nil {
-		return p, fabric.Attr{}, err
-	}
+// find looks a key up and returns its inode and the directory that it is in: NoSuchKey if it is not there or is
+// of the other kind. A link is not an object: following it could leave the bucket.
+func (v *view) find(ctx context.Context, p path) (a fabric.Attr, parent fabric.Ino, err error) {
 	attrs, err := v.Walk(ctx, v.Root(), p.segments)
 	if err != nil {
-		return p, fabric.Attr{}, failed(ctx, err)
+		return a, 0, failed(ctx, err)
 	}
-	a := attrs[len(attrs)-1]
+	a, parent = attrs[len(attrs)-1], v.Root()
+	if len(attrs) > 1 {
+		parent = attrs[len(attrs)-2].Ino
+	}
 	if (a.Type == fabric.TypeDir) != p.dir || (a.Type != fabric.TypeDir && a.Type != fabric.TypeFile) {
-		return p, fabric.Attr{}, s3err.GetAPIError(s3err.ErrNoSuchKey)
+		return fabric.Attr{}, 0, s3err.GetAPIError(s3err.ErrNoSuchKey)
 	}
-	return p, a, nil
+	return a, parent, nil
+}
+
+// atKey calls use with the inode of a key, again if that inode is replaced meanwhile.
+func atKey[T any](ctx context.Context, v *view, key string, use func(a fabric.Attr) (T, error)) (none T, err error) {
+	p, err := parseKey(key)
+	if err != nil {
+		return none, err
+	}
+	return again(ctx, func() (T, error) {
+		a, _, err := v.find(ctx, p)
+		if err != nil {
+			return none, err
+		}
+		return use(a)
+	})
 }
 
 // dirs makes the directories above a key that are missing and returns the last. Those it makes
@@ -122,15 +136,12 @@ func (v *view) mkdir(ctx context.Context, dir fabric.Ino, name, mark string) (fa
 		if a, err = v.Lookup(ctx, dir, name); err == nil && a.Type != fabric.TypeDir {
 			return 0, s3err.GetAPIError(s3err.ErrObjectParentIsFile)
 		}
-		if err != nil {
-			return 0, failed(ctx, err)
-		}
-		return a.Ino, nil
+		return a.Ino, overtakenIf(ctx, err, fabric.NotExist)
 	}
 	if err != nil {
 		return 0, failed(ctx, err)
 	}
-	if err := v.SetXattr(ctx, a.Ino, dirXattr, []byte(mark), fabric.XattrAny); err != nil {
+	if err := v.SetXattr(ctx, a.Ino, dirXattr, []byte(mark), fabric.XattrCreate); err != nil && !errors.Is(err, fabric.Exist) {
 		return 0, failed(ctx, err)
 	}
 	return a.Ino, nil
@@ -158,7 +169,8 @@ func (v *view) prune(ctx context.Context, names []string) {
 		if n > 1 {
 			parent = attrs[n-2].Ino
 		}
-		if _, err := v.Remove(ctx, parent, names[n-1], fabric.RemoveDir, fabric.Cond{Ino: attrs[n-1].Ino}); err != nil {
+		cond := fabric.Cond{Ino: attrs[n-1].Ino, Iver: attrs[n-1].Iver} // it may be put as a key after its mark was read
+		if _, err := v.Remove(ctx, parent, names[n-1], fabric.RemoveDir, cond); err != nil {
 			return
 		}
 	}

@@ -3,6 +3,7 @@ package s3
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"sync"
 
@@ -143,6 +144,23 @@ func (w *walker) start(base string) (from, only string, exact bool) {
 
 // enter goes into a directory, or makes a common prefix of it.
 func (w *walker) enter(ctx context.Context, e fabric.Entry, base string) error {
+	err := w.enterInode(ctx, e, base)
+	for i := 0; i < maxAttempts && errors.Is(err, fabric.Stale); i++ {
+		// The directory was removed, and another may have its name. The walk goes on after what it has listed.
+		w.l.after = max(w.l.after, w.page.last)
+		attrs, lookup := w.v.Walk(ctx, w.v.Root(), strings.Split(base+e.Name, "/"))
+		switch err = lookup; {
+		case errors.Is(err, fabric.NotExist), errors.Is(err, fabric.NotDir):
+			return nil
+		case err == nil && attrs[len(attrs)-1].Type == fabric.TypeDir:
+			e.Attr = attrs[len(attrs)-1]
+			err = w.enterInode(ctx, e, base)
+		}
+	}
+	return err
+}
+
+func (w *walker) enterInode(ctx context.Context, e fabric.Entry, base string) error {
 	key := base + e.Name + "/"
 	if !strings.HasPrefix(key, w.l.prefix) && !strings.HasPrefix(w.l.prefix, key) {
 		return nil
@@ -244,23 +262,23 @@ func (v *view) contents(ctx context.Context, p page) ([]s3response.Object, error
 			return nil, err
 		}
 	}
-	return out, nil
+	return slices.DeleteFunc(out, func(o s3response.Object) bool { return o.Key == nil }), nil
 }
 
+// entry describes one key of a page. It leaves out empty if the key has been deleted since it was listed.
 func (v *view) entry(ctx context.Context, i *item, out *s3response.Object) error {
 	a := i.attr
-	if a.Type == fabric.TypeNone { // a listing need not bring attributes
-		var err error
-		if a, err = v.Stat(ctx, a.Ino); err != nil {
-			return failed(ctx, err)
-		}
-	}
 	c, err := v.describe(ctx, &a)
+	if a.Type == fabric.TypeNone || errors.Is(err, errOvertaken) { // listed without attributes, or replaced since
+		var o object
+		o, err = v.stat(ctx, i.key)
+		a, c = o.attr, o.content
+	}
+	if isNoSuchKey(err) {
+		return nil
+	}
 	if err != nil {
-		if !isNoSuchKey(err) {
-			return err
-		}
-		c.ETag = emptyETag // gone meanwhile; the listing is of a moment before
+		return err
 	}
 	size, mtime := a.Size, wall(a.Mtime)
 	if a.Type == fabric.TypeDir {

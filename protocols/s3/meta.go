@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
@@ -134,4 +135,12 @@ func str(s *string) string {
 		return ""
 	}
 	return *s
+}
+
+// storedEncoding returns a Content-Encoding without aws-chunked, which describes the request and not the object.
+func storedEncoding(header *string) string {
+	codings := slices.DeleteFunc(strings.Split(str(header), ","), func(s string) bool {
+		return strings.EqualFold(strings.TrimSpace(s), "aws-chunked")
+	})
+	return strings.TrimSpace(strings.Join(codings, ","))
 }

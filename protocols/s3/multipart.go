@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strconv"
 	"strings"
@@ -43,13 +44,18 @@ const uploadXattr = "user.spokefs.s3.upload"
 type uploadHead struct {
 	Key   string             `json:"key"`
 	Owner string             `json:"owner"`
+	UID   *uint32            `json:"uid,omitempty"` // of Owner; nil in uploads of older releases
 	Meta  meta               `json:"meta"`
 	By    string             `json:"by,omitempty"`
 	Kind  types.ChecksumType `json:"kind,omitempty"`
 }
 
-// uploads gives the directory of open uploads, made if it is not there. It is the gateway's own:
-// who may write to it is decided by upload ids, which nobody can guess.
+// owns reports whether the caller may see and change an upload: root, and the key or user that began it.
+func (v *view) owns(ctx context.Context, h *uploadHead) bool {
+	return v.who.UID == 0 || h.Owner == account(ctx).Access || h.UID != nil && *h.UID == v.who.UID
+}
+
+// uploads returns the directory of open uploads, made if it is not there. It is the gateway's own.
 func (v *view) uploads(ctx context.Context) (fabric.Ino, error) {
 	root := v.asRoot()
 	dir := v.Root()
@@ -69,7 +75,7 @@ func (v *view) uploads(ctx context.Context) (fabric.Ino, error) {
 	return dir, nil
 }
 
-// upload finds an open upload of a key.
+// upload finds an open upload of a key that the caller owns.
 func (v *view) upload(ctx context.Context, key, id string) (upload, error) {
 	u := upload{id: id}
 	if fabric.CheckName(id) != fabric.OK {
@@ -88,8 +94,11 @@ func (v *view) upload(ctx context.Context, key, id string) (upload, error) {
 	}
 	u.dir = u.attr.Ino
 	ok, err := root.load(ctx, u.dir, uploadXattr, &u.head)
-	if err == nil && (!ok || u.head.Key != key) {
+	switch {
+	case errors.Is(err, errOvertaken), err == nil && (!ok || u.head.Key != key):
 		err = s3err.GetNoSuchUploadErr(id)
+	case err == nil && !v.owns(ctx, &u.head):
+		err = s3err.GetAPIError(s3err.ErrAccessDenied)
 	}
 	return u, err
 }
@@ -111,11 +120,14 @@ func (s *store) CreateMultipartUpload(ctx context.Context, in s3response.CreateM
 	if v.portal.Policy().ReadOnly {
 		return out, s3err.GetAPIError(s3err.ErrAccessDenied)
 	}
-	head := uploadHead{Key: str(in.Key), Owner: account(ctx).Access, By: strings.ToLower(string(in.ChecksumAlgorithm)), Kind: in.ChecksumType}
+	if err := v.mayCreate(ctx, p); err != nil {
+		return out, err
+	}
+	head := uploadHead{Key: str(in.Key), Owner: account(ctx).Access, UID: &v.who.UID, By: strings.ToLower(string(in.ChecksumAlgorithm)), Kind: in.ChecksumType}
 	head.Meta = meta{
-		Type: str(in.ContentType), Encoding: str(in.ContentEncoding), Disposition: str(in.ContentDisposition),
+		Type: str(in.ContentType), Encoding: storedEncoding(in.ContentEncoding), Disposition: str(in.ContentDisposition),
 		Language: str(in.ContentLanguage), Cache: str(in.CacheControl), Expires: str(in.Expires),
-		Redirect: str(in.WebsiteRedirectLocation), User: in.Metadata,
+		Redirect: str(in.WebsiteRedirectLocation), User: userMetadata(ctx, in.Metadata),
 	}
 	if head.Meta.Tags, err = backend.ParseObjectTags(str(in.Tagging)); err != nil {
 		return out, err
@@ -157,16 +169,9 @@ func (s *store) UploadPart(ctx context.Context, in *s3.UploadPartInput) (*s3.Upl
 	if want.value == "" && u.head.By != "" {
 		want.by = u.head.By
 	}
-	root := v.asRoot()
-	ino, _, c, err := root.store(ctx, u.dir, in.Body, want)
+	_, c, err := v.asRoot().storePart(ctx, &u, aws.ToInt32(in.PartNumber), in.Body, want)
 	if err != nil {
-		return nil, err
-	}
-	if u.head.By != "" && c.By != u.head.By {
-		root.discard(ctx, ino)
-		return nil, s3err.GetChecksumTypeMismatchErr(types.ChecksumAlgorithm(strings.ToUpper(u.head.By)), types.ChecksumAlgorithm(strings.ToUpper(c.By)))
-	}
-	if err := root.publish(ctx, ino, u.dir, partName(aws.ToInt32(in.PartNumber)), meta{}, c, fabric.Cond{}); err != nil {
+		drain(in.Body)
 		return nil, err
 	}
 	sum := c.checksum()
@@ -177,17 +182,36 @@ func (s *store) UploadPart(ctx context.Context, in *s3.UploadPartInput) (*s3.Upl
 	}, nil
 }
 
-// UploadPartCopy implements backend.Backend. A whole object is cloned; a range of one is read.
+// storePart writes a part of an upload, in place of an earlier one of that number.
+func (v *view) storePart(ctx context.Context, u *upload, number int32, r io.Reader, want sum) (a fabric.Attr, c content, err error) {
+	defer func() {
+		if errors.Is(err, errOvertaken) { // its directory has gone
+			err = s3err.GetNoSuchUploadErr(u.id)
+		}
+	}()
+	file, err := v.makeUnnamed(ctx, u.dir)
+	if err != nil {
+		return a, c, err
+	}
+	_, c, err = v.receive(ctx, file.Ino, r, want)
+	if err == nil && u.head.By != "" && c.By != u.head.By {
+		err = s3err.GetChecksumTypeMismatchErr(types.ChecksumAlgorithm(strings.ToUpper(u.head.By)), types.ChecksumAlgorithm(strings.ToUpper(c.By)))
+	}
+	if err == nil {
+		err = v.save(ctx, file.Ino, fabric.ContentXattr, c)
+	}
+	if err == nil {
+		a, _, err = v.Replace(ctx, file.Ino, u.dir, partName(number), fabric.Cond{})
+	}
+	if err != nil {
+		v.discard(ctx, file.Ino)
+	}
+	return a, c, failed(ctx, err)
+}
+
+// UploadPartCopy implements backend.Backend. The bytes are read, since the part needs their MD5.
 func (s *store) UploadPartCopy(ctx context.Context, in *s3.UploadPartCopyInput) (s3response.CopyPartResult, error) {
 	var out s3response.CopyPartResult
-	bucket, key, _, err := backend.ParseCopySource(str(in.CopySource))
-	if err != nil {
-		return out, err
-	}
-	from, err := s.open(ctx, bucket)
-	if err != nil {
-		return out, err
-	}
 	v, err := s.open(ctx, str(in.Bucket))
 	if err != nil {
 		return out, err
@@ -196,43 +220,28 @@ func (s *store) UploadPartCopy(ctx context.Context, in *s3.UploadPartCopyInput) 
 	if err != nil {
 		return out, err
 	}
-	o, err := from.stat(ctx, key)
-	if err != nil {
-		return out, err
-	}
-	err = backend.EvaluatePreconditions(o.content.ETag, wall(o.attr.Mtime), backend.PreConditions{
+	from, err := s.openSource(ctx, str(in.CopySource), backend.PreConditions{
 		IfMatch: in.CopySourceIfMatch, IfNoneMatch: in.CopySourceIfNoneMatch,
 		IfModSince: in.CopySourceIfModifiedSince, IfUnmodeSince: in.CopySourceIfUnmodifiedSince,
 	})
 	if err != nil {
 		return out, err
 	}
-	off, size, err := backend.ParseCopySourceRange(o.attr.Size, str(in.CopySourceRange))
+	defer from.close(ctx)
+	off, size, err := backend.ParseCopySourceRange(from.attr.Size, str(in.CopySourceRange))
 	if err != nil {
 		return out, err
 	}
-	f, err := from.Open(ctx, o.attr.Ino, fabric.OpenRead|fabric.OpenFixed)
-	if err != nil {
-		return out, failed(ctx, err)
-	}
-	b := newBody(f, off, size)
-	defer b.Close()
-	by := cmp.Or(u.head.By, "crc64nvme")
-	root := v.asRoot()
-	ino, _, c, err := root.store(ctx, u.dir, b, sum{by: by})
+	a, c, err := v.asRoot().storePart(ctx, &u, aws.ToInt32(in.PartNumber), from.reader(ctx, off, size), sum{by: cmp.Or(u.head.By, "crc64nvme")})
 	if err != nil {
 		return out, err
 	}
-	if err := root.publish(ctx, ino, u.dir, partName(aws.ToInt32(in.PartNumber)), meta{}, c, fabric.Cond{}); err != nil {
-		return out, err
-	}
-	a, err := root.Stat(ctx, ino)
 	sum := c.checksum()
 	return s3response.CopyPartResult{
 		ETag: &c.ETag, LastModified: wall(a.Mtime),
 		ChecksumCRC32: sum.CRC32, ChecksumCRC32C: sum.CRC32C, ChecksumCRC64NVME: sum.CRC64NVME,
 		ChecksumSHA1: sum.SHA1, ChecksumSHA256: sum.SHA256,
-	}, failed(ctx, err)
+	}, nil
 }
 
 // part is one stored part.
@@ -284,7 +293,12 @@ func (s *store) ListParts(ctx context.Context, in *s3.ListPartsInput) (s3respons
 		marker = maxParts
 	}
 	n := int(aws.ToInt32(in.MaxParts))
-	parts, err := v.asRoot().parts(ctx, &u, int32(marker), n+1)
+	parts, err := again(ctx, func() ([]part, error) {
+		if _, err := v.upload(ctx, str(in.Key), u.id); err != nil {
+			return nil, err
+		}
+		return v.asRoot().parts(ctx, &u, int32(marker), n+1)
+	})
 	if err != nil {
 		return out, err
 	}
@@ -327,8 +341,8 @@ func (s *store) ListMultipartUploads(ctx context.Context, in *s3.ListMultipartUp
 			return out, failed(ctx, err)
 		}
 		var head uploadHead
-		if ok, err := root.load(ctx, e.Attr.Ino, uploadXattr, &head); err != nil || !ok {
-			continue // being opened, or just gone
+		if ok, err := root.load(ctx, e.Attr.Ino, uploadXattr, &head); err != nil || !ok || !v.owns(ctx, &head) {
+			continue // being opened, just gone, or another user's
 		}
 		if len(all) == maxUploads {
 			break
@@ -379,10 +393,13 @@ func (v *view) drop(ctx context.Context, u *upload) error {
 	}
 	for range 8 {
 		for e, err := range v.ReadDir(ctx, u.dir, fabric.Pos{}) {
-			if err != nil {
-				return failed(ctx, err)
+			if err == nil {
+				_, err = v.Remove(ctx, u.dir, e.Name, fabric.RemoveFile, fabric.Cond{})
 			}
-			if _, err := v.Remove(ctx, u.dir, e.Name, fabric.RemoveFile, fabric.Cond{}); err != nil && !errors.Is(err, fabric.NotExist) {
+			if errors.Is(err, fabric.Stale) { // another request has dropped it
+				return nil
+			}
+			if err != nil && !errors.Is(err, fabric.NotExist) {
 				return failed(ctx, err)
 			}
 		}

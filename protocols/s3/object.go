@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
+	"net/http"
 	"sync"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -23,15 +23,51 @@ type object struct {
 	attr    fabric.Attr
 	meta    meta
 	content content
+	file    fabric.File // set by openObject
 }
 
-// stat gives an object by its key.
+// stat returns an object by its key.
 func (v *view) stat(ctx context.Context, key string) (object, error) {
-	var o object
-	_, a, err := v.find(ctx, key)
-	if err != nil {
-		return o, err
+	return atKey(ctx, v, key, func(a fabric.Attr) (object, error) { return v.objectOf(ctx, a) })
+}
+
+// openObject returns one version of an object: its description, and its content unless it is a directory.
+// The caller must close it.
+func (v *view) openObject(ctx context.Context, key string) (object, error) {
+	return atKey(ctx, v, key, func(a fabric.Attr) (o object, err error) {
+		if a.Type == fabric.TypeDir {
+			return v.objectOf(ctx, a)
+		}
+		f, err := v.Open(ctx, a.Ino, fabric.OpenRead|fabric.OpenFixed)
+		if err != nil {
+			return o, failed(ctx, err)
+		}
+		// A stored description is dropped by any change of content, so one that is still there after the
+		// open belongs to the version that was opened.
+		if a, err = f.Stat(ctx); err == nil {
+			o, err = v.objectOf(ctx, a)
+		}
+		if o.file = f; err != nil {
+			o.close(ctx)
+		}
+		return o, failed(ctx, err)
+	})
+}
+
+func (o *object) close(ctx context.Context) {
+	if o.file != nil {
+		o.file.Close(context.WithoutCancel(ctx))
+		o.file = nil
 	}
+}
+
+// reader returns a range of an open object. It is valid until the object is closed.
+func (o *object) reader(ctx context.Context, off, size int64) io.Reader {
+	return &body{f: o.file, off: off, end: off + size, ctx: ctx}
+}
+
+// objectOf describes an inode as an object.
+func (v *view) objectOf(ctx context.Context, a fabric.Attr) (o object, err error) {
 	o.attr = a
 	if _, err := v.load(ctx, a.Ino, metaXattr, &o.meta); err != nil {
 		return o, err
@@ -74,14 +110,31 @@ func (s *store) HeadObject(ctx context.Context, in *s3.HeadObjectInput) (*s3.Hea
 	if err != nil {
 		return nil, err
 	}
-	if str(in.VersionId) != "" && str(in.VersionId) != "null" {
-		return nil, s3err.GetNoSuchVersionErr(str(in.Key), str(in.VersionId))
+	if err := checkVersion(str(in.Key), str(in.VersionId)); err != nil {
+		return nil, err
 	}
 	o, err := v.stat(ctx, str(in.Key))
 	if err != nil {
 		return nil, err
 	}
+	return o.head(ctx, in)
+}
+
+// checkVersion refuses every version of an object but the only one, "null".
+func checkVersion(key, version string) error {
+	if version != "" && version != "null" {
+		return s3err.GetNoSuchVersionErr(key, version)
+	}
+	return nil
+}
+
+// head evaluates the conditions and the range of a request, and returns the headers of its answer.
+func (o *object) head(ctx context.Context, in *s3.HeadObjectInput) (_ *s3.HeadObjectOutput, err error) {
 	mtime := wall(o.attr.Mtime)
+	wanted := str(in.Range)
+	if have := str(header(ctx, "If-Range")); have != "" && have != o.content.ETag && have != mtime.Format(http.TimeFormat) {
+		wanted = "" // the client has parts of another version, and gets all of this one
+	}
 	err = backend.EvaluatePreconditions(o.content.ETag, mtime, backend.PreConditions{
 		IfMatch: in.IfMatch, IfNoneMatch: in.IfNoneMatch, IfModSince: in.IfModifiedSince, IfUnmodeSince: in.IfUnmodifiedSince,
 	})
@@ -107,7 +160,7 @@ func (s *store) HeadObject(ctx context.Context, in *s3.HeadObjectInput) (*s3.Hea
 		if partial = size > 0; count > 0 {
 			out.PartsCount = &count
 		}
-	} else if off, size, partial, err = backend.ParseObjectRange(o.attr.Size, str(in.Range)); err != nil {
+	} else if off, size, partial, err = backend.ParseObjectRange(o.attr.Size, wanted); err != nil {
 		return nil, err
 	}
 	out.ContentLength = &size
@@ -128,14 +181,26 @@ func contentRange(off, size, total int64) *string {
 	return aws.String(fmt.Sprintf("bytes %d-%d/%d", off, off+size-1, total))
 }
 
-// GetObject implements backend.Backend. The body is one version to its end (A39).
+// GetObject implements backend.Backend. The body is one version to its end.
 func (s *store) GetObject(ctx context.Context, in *s3.GetObjectInput) (*s3.GetObjectOutput, error) {
-	h, err := s.HeadObject(ctx, &s3.HeadObjectInput{
-		Bucket: in.Bucket, Key: in.Key, Range: in.Range, PartNumber: in.PartNumber, VersionId: in.VersionId,
+	v, err := s.open(ctx, str(in.Bucket))
+	if err != nil {
+		return nil, err
+	}
+	if err := checkVersion(str(in.Key), str(in.VersionId)); err != nil {
+		return nil, err
+	}
+	o, err := v.openObject(ctx, str(in.Key))
+	if err != nil {
+		return nil, err
+	}
+	h, err := o.head(ctx, &s3.HeadObjectInput{
+		Range: in.Range, PartNumber: in.PartNumber,
 		ChecksumMode: in.ChecksumMode, IfMatch: in.IfMatch, IfNoneMatch: in.IfNoneMatch,
 		IfModifiedSince: in.IfModifiedSince, IfUnmodifiedSince: in.IfUnmodifiedSince,
 	})
 	if err != nil {
+		o.close(ctx)
 		return nil, err
 	}
 	out := &s3.GetObjectOutput{
@@ -149,34 +214,14 @@ func (s *store) GetObject(ctx context.Context, in *s3.GetObjectInput) (*s3.GetOb
 		ChecksumSHA512: h.ChecksumSHA512, ChecksumMD5: h.ChecksumMD5,
 		ChecksumXXHASH64: h.ChecksumXXHASH64, ChecksumXXHASH3: h.ChecksumXXHASH3, ChecksumXXHASH128: h.ChecksumXXHASH128,
 	}
-	if strings.HasSuffix(str(in.Key), "/") {
+	if o.file == nil {
 		return out, nil
-	}
-	v, err := s.open(ctx, str(in.Bucket))
-	if err != nil {
-		return nil, err
-	}
-	_, a, err := v.find(ctx, str(in.Key))
-	if err != nil {
-		return nil, err
-	}
-	f, err := v.Open(ctx, a.Ino, fabric.OpenRead|fabric.OpenFixed)
-	if err != nil {
-		return nil, failed(ctx, err)
-	}
-	now, err := f.Stat(ctx)
-	if err == nil && now.Size != a.Size {
-		err = fabric.Unavailable // changed between the two: the client asks again
-	}
-	if err != nil {
-		f.Close(ctx)
-		return nil, failed(ctx, err)
 	}
 	var off int64
 	if out.ContentRange != nil {
 		fmt.Sscanf(*out.ContentRange, "bytes %d-", &off)
 	}
-	out.Body = newBody(f, off, *out.ContentLength)
+	out.Body = newBody(o.file, off, *out.ContentLength)
 	return out, nil
 }
 
@@ -249,48 +294,54 @@ func (s *store) DeleteObject(ctx context.Context, in *s3.DeleteObjectInput) (*s3
 	if err != nil {
 		return nil, err
 	}
-	key := str(in.Key)
-	p, a, err := v.find(ctx, key)
-	if isNoSuchKey(err) {
-		return &s3.DeleteObjectOutput{}, nil
+	if err := checkVersion(str(in.Key), str(in.VersionId)); err != nil {
+		return nil, err
 	}
+	p, err := parseKey(str(in.Key))
 	if err != nil {
 		return nil, err
 	}
-	cond := fabric.Cond{Ino: a.Ino}
+	return again(ctx, func() (*s3.DeleteObjectOutput, error) { return &s3.DeleteObjectOutput{}, v.remove(ctx, p, in) })
+}
+
+// remove makes one attempt to delete a key.
+func (v *view) remove(ctx context.Context, p path, in *s3.DeleteObjectInput) error {
+	a, parent, err := v.find(ctx, p)
+	if isNoSuchKey(err) && !errors.Is(err, errOvertaken) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	var cond fabric.Cond
 	if in.IfMatch != nil || in.IfMatchLastModifiedTime != nil || in.IfMatchSize != nil {
 		c, err := v.describe(ctx, &a)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		err = backend.EvaluateObjectDeletePreconditions(c.ETag, wall(a.Mtime), a.Size, backend.ObjectDeletePreconditions{
 			IfMatch: in.IfMatch, IfMatchLastModTime: in.IfMatchLastModifiedTime, IfMatchSize: in.IfMatchSize,
 		})
 		if err != nil {
-			return nil, err
+			return err
 		}
-		cond.Iver = a.Iver
+		cond = fabric.Cond{Ino: a.Ino, Iver: a.Iver}
+	}
+	kind := fabric.RemoveFile
+	if p.dir {
+		kind = fabric.RemoveDir
 	}
 	dirs, name := p.parent()
-	parent := v.Root()
-	if len(dirs) > 0 {
-		attrs, err := v.Walk(ctx, v.Root(), dirs)
-		if err != nil {
-			return nil, failed(ctx, err)
-		}
-		parent = attrs[len(attrs)-1].Ino
-	}
-	_, err = v.Remove(ctx, parent, name, fabric.RemoveAny, cond)
-	switch {
-	case p.dir && errors.Is(err, fabric.NotEmpty):
+	_, err = v.Remove(ctx, parent, name, kind, cond)
+	if p.dir && errors.Is(err, fabric.NotEmpty) {
 		// The key goes; the directory stays for what is below it.
-		return &s3.DeleteObjectOutput{}, failed(ctx, v.SetXattr(ctx, a.Ino, dirXattr, []byte(markImplicit), fabric.XattrAny))
-	case errors.Is(err, fabric.NotExist):
-	case err != nil:
-		return nil, failed(ctx, err)
+		return failed(ctx, v.SetXattr(ctx, a.Ino, dirXattr, []byte(markImplicit), fabric.XattrAny))
+	}
+	if err != nil {
+		return overtakenIf(ctx, err, fabric.NotExist, fabric.Precondition, fabric.IsDir, fabric.NotDir)
 	}
 	v.prune(ctx, dirs)
-	return &s3.DeleteObjectOutput{}, nil
+	return nil
 }
 
 func isNoSuchKey(err error) bool {
@@ -306,7 +357,7 @@ func (s *store) DeleteObjects(ctx context.Context, in *s3.DeleteObjectsInput) (s
 	}
 	for _, o := range in.Delete.Objects {
 		_, err := s.DeleteObject(ctx, &s3.DeleteObjectInput{
-			Bucket: in.Bucket, Key: o.Key, IfMatch: o.ETag, IfMatchLastModifiedTime: o.LastModifiedTime, IfMatchSize: o.Size,
+			Bucket: in.Bucket, Key: o.Key, VersionId: o.VersionId, IfMatch: o.ETag, IfMatchLastModifiedTime: o.LastModifiedTime, IfMatchSize: o.Size,
 		})
 		if err != nil {
 			out.Error = append(out.Error, s3err.ObjectDeleteError(o.Key, o.VersionId, err))
@@ -324,6 +375,9 @@ func (s *store) GetObjectAttributes(ctx context.Context, in *s3.GetObjectAttribu
 	var out s3response.GetObjectAttributesResponse
 	v, err := s.open(ctx, str(in.Bucket))
 	if err != nil {
+		return out, err
+	}
+	if err := checkVersion(str(in.Key), str(in.VersionId)); err != nil {
 		return out, err
 	}
 	o, err := v.stat(ctx, str(in.Key))

@@ -35,31 +35,32 @@ func (s *store) PutObject(ctx context.Context, in s3response.PutObjectInput) (s3
 	if err != nil {
 		return none, err
 	}
+	if err := checkForm(ctx); err != nil {
+		return none, err
+	}
 	m := meta{
-		Type: str(in.ContentType), Encoding: str(in.ContentEncoding), Disposition: str(in.ContentDisposition),
+		Type: str(in.ContentType), Encoding: storedEncoding(in.ContentEncoding), Disposition: str(in.ContentDisposition),
 		Language: str(in.ContentLanguage), Cache: str(in.CacheControl), Expires: str(in.Expires),
-		Redirect: str(in.WebsiteRedirectLocation), User: in.Metadata,
+		Redirect: str(in.WebsiteRedirectLocation), User: userMetadata(ctx, in.Metadata),
 	}
 	if m.Tags, err = backend.ParseObjectTags(str(in.Tagging)); err != nil {
 		return none, err
 	}
-	cond, err := v.condition(ctx, p, in.IfMatch, in.IfNoneMatch)
-	if err != nil {
-		return none, err
-	}
+	to := target{path: p, ifMatch: in.IfMatch, ifNoneMatch: in.IfNoneMatch}
 	if p.dir {
-		return v.putDir(ctx, p, m, in)
+		if in.ContentLength != nil && *in.ContentLength != 0 {
+			return none, s3err.GetAPIError(s3err.ErrDirectoryObjectContainsData)
+		}
+		return s3response.PutObjectOutput{ETag: emptyETag}, v.putDir(ctx, &to, m)
 	}
-	dirs, name := p.parent()
-	dir, err := v.dirs(ctx, dirs)
+	var size int64
+	var c content
+	_, err = v.write(ctx, &to, m, func(ino fabric.Ino) (_ content, err error) {
+		size, c, err = v.receive(ctx, ino, in.Body, declared(in))
+		return c, err
+	})
 	if err != nil {
-		return none, err
-	}
-	ino, size, c, err := v.store(ctx, dir, in.Body, declared(in))
-	if err != nil {
-		return none, err
-	}
-	if err := v.publish(ctx, ino, dir, name, m, c, cond); err != nil {
+		drain(in.Body)
 		return none, err
 	}
 	sum := c.checksum()
@@ -69,55 +70,6 @@ func (s *store) PutObject(ctx context.Context, in s3response.PutObjectInput) (s3
 		ChecksumSHA1: sum.SHA1, ChecksumSHA256: sum.SHA256, ChecksumSHA512: sum.SHA512, ChecksumMD5: sum.MD5,
 		ChecksumXXHASH64: sum.XXHASH64, ChecksumXXHASH3: sum.XXHASH3, ChecksumXXHASH128: sum.XXHASH128,
 	}, nil
-}
-
-// putDir makes the directory that a key "d/" is.
-func (v *view) putDir(ctx context.Context, p path, m meta, in s3response.PutObjectInput) (s3response.PutObjectOutput, error) {
-	var none s3response.PutObjectOutput
-	if in.ContentLength != nil && *in.ContentLength != 0 {
-		return none, s3err.GetAPIError(s3err.ErrDirectoryObjectContainsData)
-	}
-	dir, err := v.dirs(ctx, p.segments)
-	if err != nil {
-		return none, err
-	}
-	if err := v.SetXattr(ctx, dir, dirXattr, []byte(markKey), fabric.XattrAny); err != nil {
-		return none, failed(ctx, err)
-	}
-	return s3response.PutObjectOutput{ETag: emptyETag}, v.save(ctx, dir, metaXattr, m)
-}
-
-// condition turns If-Match and If-None-Match into one that is evaluated with the change (O2).
-func (v *view) condition(ctx context.Context, p path, ifMatch, ifNoneMatch *string) (fabric.Cond, error) {
-	if ifMatch == nil && ifNoneMatch == nil {
-		return fabric.Cond{}, nil
-	}
-	attrs, err := v.Walk(ctx, v.Root(), p.segments)
-	exists := err == nil
-	if err != nil && !errors.Is(err, fabric.NotExist) {
-		return fabric.Cond{}, failed(ctx, err)
-	}
-	var etag string
-	var a fabric.Attr
-	if exists {
-		a = attrs[len(attrs)-1]
-		c, err := v.describe(ctx, &a)
-		if err != nil {
-			return fabric.Cond{}, err
-		}
-		etag = c.ETag
-	}
-	if ifMatch != nil {
-		trimmed := strings.Trim(*ifMatch, `"`)
-		ifMatch = &trimmed
-	}
-	if err := backend.EvaluateObjectPutPreconditions(etag, ifMatch, ifNoneMatch, exists); err != nil {
-		return fabric.Cond{}, err
-	}
-	if ifNoneMatch != nil {
-		return fabric.Cond{Absent: true}, nil
-	}
-	return fabric.Cond{Ino: a.Ino, Iver: a.Iver}, nil
 }
 
 // sum is a checksum that a client declared, or the default.
@@ -152,25 +104,18 @@ func firstSum(said []sum, algorithm types.ChecksumAlgorithm) sum {
 // connection broken, and not the answer.
 const maxHeard = 64 << 20
 
-// store writes a body into a new file without a name, synced, for publish or discard.
-func (v *view) store(ctx context.Context, dir fabric.Ino, r io.Reader, want sum) (fabric.Ino, int64, content, error) {
-	ino, size, c, err := v.receive(ctx, dir, r, want)
-	if err != nil && r != nil {
-		io.CopyN(io.Discard, r, maxHeard) // if it fails, nobody waits for the answer
+// drain reads the rest of a body that is refused. If that fails, nobody waits for the answer.
+func drain(r io.Reader) {
+	if r != nil {
+		io.CopyN(io.Discard, r, maxHeard)
 	}
-	return ino, size, c, err
 }
 
-func (v *view) receive(ctx context.Context, dir fabric.Ino, r io.Reader, want sum) (fabric.Ino, int64, content, error) {
-	var c content
-	a, _, err := v.Make(ctx, dir, "", fabric.NodeSpec{Type: fabric.TypeFile, Mode: 0o644})
+// receive writes a body into an empty file and syncs it.
+func (v *view) receive(ctx context.Context, ino fabric.Ino, r io.Reader, want sum) (int64, content, error) {
+	f, err := v.Open(ctx, ino, fabric.OpenWrite|fabric.OpenOwner)
 	if err != nil {
-		return 0, 0, c, failed(ctx, err)
-	}
-	f, err := v.Open(ctx, a.Ino, fabric.OpenWrite|fabric.OpenOwner)
-	if err != nil {
-		v.discard(ctx, a.Ino)
-		return 0, 0, c, failed(ctx, err)
+		return 0, content{}, failed(ctx, err)
 	}
 	size, c, err := fill(ctx, f, r, want)
 	if err == nil {
@@ -179,10 +124,7 @@ func (v *view) receive(ctx context.Context, dir fabric.Ino, r io.Reader, want su
 	if e := failed(ctx, f.Close(context.WithoutCancel(ctx))); err == nil {
 		err = e
 	}
-	if err != nil {
-		v.discard(ctx, a.Ino)
-	}
-	return a.Ino, size, c, err // as it is: the gateway knows its own errors by their type
+	return size, c, err // as it is: the gateway knows its own errors by their type
 }
 
 // fill copies a body into a file and computes what describes it. The gateway's readers check
@@ -245,33 +187,4 @@ func fillBuffer(r io.Reader, p []byte) (n int, err error) {
 		n += k
 	}
 	return n, err
-}
-
-// discard drops a file without a name, also when its client is gone. What fails here is dropped with
-// the session.
-func (v *view) discard(ctx context.Context, ino fabric.Ino) {
-	v.Discard(context.WithoutCancel(ctx), ino)
-}
-
-// publish describes a file without a name and binds it to its name in one step, or discards it.
-func (v *view) publish(ctx context.Context, ino, dir fabric.Ino, name string, m meta, c content, cond fabric.Cond) error {
-	err := v.bind(ctx, ino, dir, name, m, c, cond)
-	if err != nil {
-		v.discard(ctx, ino)
-	}
-	return err
-}
-
-func (v *view) bind(ctx context.Context, ino, dir fabric.Ino, name string, m meta, c content, cond fabric.Cond) error {
-	if err := v.save(ctx, ino, fabric.ContentXattr, c); err != nil {
-		return err
-	}
-	if err := v.save(ctx, ino, metaXattr, m); err != nil {
-		return err
-	}
-	_, _, err := v.Replace(ctx, ino, dir, name, cond)
-	if errors.Is(err, fabric.Precondition) && cond.Absent {
-		return s3err.GetPreconditionFailedErr(s3err.ConditionIfNoneMatch)
-	}
-	return failed(ctx, err)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/versity/versitygw/auth"
 	"github.com/versity/versitygw/backend"
 	"github.com/versity/versitygw/embedgw"
+	"github.com/versity/versitygw/s3api"
 	"github.com/versity/versitygw/s3err"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -91,6 +92,7 @@ func (s *Server) Run(ctx context.Context) error {
 		Region: s.cfg.Region, Ports: []string{s.cfg.Listen}, IAMService: s.iam,
 		MaxConnections: s.cfg.MaxConnections, MaxRequests: s.cfg.MaxRequests,
 		MultipartMaxParts: maxParts, Quiet: true, KeepAlive: true, HealthPath: "/spokefs-health",
+		S3Options: []s3api.Option{s3api.WithMiddleware("/", admit)},
 	})
 	if err != nil && ctx.Err() == nil {
 		return fmt.Errorf("s3: %w", err)
@@ -183,11 +185,8 @@ type view struct {
 
 // open gives the caller's view of a bucket, if its key may use it.
 func (s *store) open(ctx context.Context, bucket string) (*view, error) {
-	if access := account(ctx).Access; access != "" {
-		k, ok := s.keys.Key(access)
-		if ok && len(k.Buckets) > 0 && !contains(k.Buckets, bucket) {
-			return nil, s3err.GetAPIError(s3err.ErrAccessDenied)
-		}
+	if !s.mayUse(ctx, bucket) {
+		return nil, s3err.GetAPIError(s3err.ErrAccessDenied)
 	}
 	p, err := s.portals.Portal(bucket)
 	if err != nil || !shows(p) {
@@ -197,6 +196,12 @@ func (s *store) open(ctx context.Context, bucket string) (*view, error) {
 	who := cred(ctx)
 	who.FailAfter = fabric.Stuck // a client that hangs up is not noticed: its request would keep its place
 	return &view{FS: p.As(who), portal: p, bucket: bucket, who: who}, nil
+}
+
+// mayUse reports whether the caller's key is valid for a bucket of that name.
+func (s *store) mayUse(ctx context.Context, bucket string) bool {
+	k, ok := s.keys.Key(account(ctx).Access)
+	return !ok || len(k.Buckets) == 0 || contains(k.Buckets, bucket)
 }
 
 // staleHeader has the seconds since the lease lapsed, in answers of a portal that serves what is stale.

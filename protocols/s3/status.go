@@ -77,6 +77,9 @@ func toS3(err error) error {
 	if errors.As(err, &mine) {
 		return err
 	}
+	if fabric.CodeOf(err) == fabric.Stale {
+		return errOvertaken
+	}
 	if fabric.CodeOf(err) == fabric.Held {
 		return errHeld
 	}

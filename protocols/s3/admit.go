@@ -1,0 +1,208 @@
+package s3
+
+import (
+	"context"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/gofiber/fiber/v3"
+	"github.com/valyala/fasthttp"
+	"github.com/versity/versitygw/s3api/middlewares"
+	"github.com/versity/versitygw/s3api/utils"
+	"github.com/versity/versitygw/s3err"
+)
+
+// The gateway ignores query parameters and headers that it does not know, so a request for an operation that
+// it lacks would be carried out as a plain PUT or DELETE. The lists here say what is understood; the rest is refused.
+
+// bucketConfigs are the sub-resources that the gateway routes for GET, PUT and DELETE of a bucket. It
+// answers 501 for those that the backend lacks.
+const bucketConfigs = "tagging ownershipControls policy cors analytics encryption intelligent-tiering inventory lifecycle " +
+	"metrics replication publicAccessBlock website "
+
+// bucketSettings are routed for GET and PUT only.
+const bucketSettings = "acl versioning object-lock logging requestPayment notification accelerate "
+
+const responseOverrides = "response-cache-control response-content-disposition response-content-encoding " +
+	"response-content-language response-content-type response-expires "
+
+// The query parameters that are understood, by method.
+var (
+	bucketParams = map[string][]string{
+		http.MethodGet: strings.Fields(bucketConfigs + bucketSettings + "id location policyStatus uploads versions list-type prefix " +
+			"delimiter marker max-keys encoding-type continuation-token start-after fetch-owner key-marker version-id-marker " +
+			"upload-id-marker max-uploads max-buckets bucket-region " +
+			"metadata allow-unordered"), // hints of MinIO's and Ceph's clients, which a plain listing satisfies
+		http.MethodPut:    strings.Fields(bucketConfigs + bucketSettings),
+		http.MethodDelete: strings.Fields(bucketConfigs),
+		http.MethodPost:   {"delete"},
+	}
+	objectParams = map[string][]string{
+		http.MethodGet: strings.Fields(responseOverrides + "versionId partNumber tagging retention legal-hold acl attributes " +
+			"uploadId max-parts part-number-marker encoding-type uploads versions"),
+		http.MethodHead:   strings.Fields(responseOverrides + "versionId partNumber"),
+		http.MethodPut:    strings.Fields("tagging retention legal-hold acl uploadId partNumber versionId"),
+		http.MethodDelete: strings.Fields("tagging uploadId versionId"),
+		http.MethodPost:   strings.Fields("restore select select-type uploadId uploads versionId"),
+	}
+	// signatureV2 is let through for the gateway to say that it wants version 4.
+	signatureV2 = strings.Fields("AWSAccessKeyId Signature Expires")
+)
+
+// The names that are understood after "x-amz-". One that ends in "-" is a prefix.
+var (
+	// amzAnywhere may be headers, query parameters of a presigned URL, or fields of a form.
+	amzAnywhere = strings.Fields("algorithm credential date expires signature signedheaders security-token content-sha256 " +
+		"checksum- sdk-checksum-algorithm meta- user-agent api-version te request-payer storage-class " +
+		"expected-bucket-owner source-expected-bucket-owner bypass-governance-retention")
+	amzHeaders = strings.Fields("decoded-content-length trailer copy-source copy-source-range copy-source-if- " +
+		"metadata-directive tagging-directive tagging website-redirect-location if-match- max-parts part-number-marker " +
+		"object-attributes optional-object-attributes mp-object-size")
+	amzBucketHeaders = strings.Fields("acl grant- object-ownership confirm-remove-self-bucket-access")
+	// ownerOnlyACLs grant nothing to others. Many clients send one with every upload.
+	ownerOnlyACLs = strings.Fields("private bucket-owner-read bucket-owner-full-control")
+)
+
+func listed(list []string, name string) bool {
+	return slices.ContainsFunc(list, func(s string) bool {
+		return s == name || strings.HasSuffix(s, "-") && strings.HasPrefix(name, s)
+	})
+}
+
+// harmless reports whether an x-amz- name and value, wherever they appear, ask for nothing that is not done.
+func harmless(name, value string) bool {
+	switch name {
+	case "acl":
+		return value == "" || slices.Contains(ownerOnlyACLs, value)
+	case "bucket-object-lock-enabled":
+		return strings.EqualFold(value, "false")
+	case "object-lock-legal-hold":
+		return value == "OFF"
+	}
+	return listed(amzAnywhere, name)
+}
+
+// unsupported returns the first query parameter or header of a request that is not understood, or "".
+func unsupported(r *fasthttp.Request) string {
+	method, query := string(r.Header.Method()), r.URI().QueryArgs()
+	path, _ := url.PathUnescape(string(r.URI().PathOriginal())) // the gateway refuses a path that does not decode
+	_, key, _ := strings.Cut(strings.TrimPrefix(path, "/"), "/")
+	params, onBucket := objectParams[method], strings.Trim(key, "/") == ""
+	if onBucket {
+		params = bucketParams[method]
+	}
+	subresource := false
+	for k, v := range query.All() {
+		name := string(k)
+		switch amz, isAmz := strings.CutPrefix(strings.ToLower(name), "x-amz-"); {
+		case isAmz && harmless(amz, string(v)):
+		case !isAmz && (name == "" || strings.HasPrefix(name, "x-") || slices.Contains(signatureV2, name)): // S3 ignores x-
+		case slices.Contains(params, name):
+			subresource = subresource || name != "versionId"
+		default:
+			return name
+		}
+	}
+	if method == http.MethodPut && query.Has("versionId") && !subresource {
+		return "versionId"
+	}
+	reads := method == http.MethodGet || method == http.MethodHead
+	writesObject := !onBucket && (method == http.MethodPut && !subresource || method == http.MethodPost && query.Has("uploadId"))
+	deletesObject := !onBucket && method == http.MethodDelete && !subresource
+	for k, v := range r.Header.All() {
+		name, ok := strings.ToLower(string(k)), true
+		switch amz, isAmz := strings.CutPrefix(name, "x-amz-"); {
+		case isAmz:
+			ok = harmless(amz, string(v)) || listed(amzHeaders, amz) || onBucket && listed(amzBucketHeaders, amz)
+		case name == "if-match":
+			ok = reads || writesObject || deletesObject
+		case name == "if-none-match":
+			ok = reads || writesObject
+		case name == "if-modified-since", name == "if-unmodified-since", name == "content-range":
+			ok = reads
+		}
+		if !ok {
+			return name
+		}
+	}
+	return ""
+}
+
+func notImplemented(what string) s3err.APIError {
+	err := s3err.GetAPIError(s3err.ErrNotImplemented)
+	err.Description = "spokefs does not implement " + url.QueryEscape(what) + " in this request."
+	return err
+}
+
+// maxDocument bounds a request body that is not an object's content, in bytes. The gateway holds such a body in
+// memory; the largest valid one, a completion of 10,000 parts, has about 3 MiB.
+const maxDocument = 8 << 20
+
+// oversized reports whether a request declares a body beyond maxDocument that is not an object's content.
+func oversized(r *fasthttp.Request) bool {
+	if r.Header.ContentLength() <= maxDocument {
+		return false
+	}
+	query := r.URI().QueryArgs()
+	_, key, _ := strings.Cut(strings.Trim(string(r.URI().Path()), "/"), "/")
+	if key == "" {
+		return !r.Header.IsPost() || query.Has("delete") // other than a form upload
+	}
+	return !r.Header.IsPut() || slices.ContainsFunc([]string{"tagging", "retention", "legal-hold", "acl"}, query.Has)
+}
+
+// admit is the middleware that refuses what is not understood.
+func admit(c fiber.Ctx) error {
+	var err s3err.APIError
+	switch what := unsupported(c.Request()); {
+	case what != "" && c.Method() != http.MethodOptions:
+		err = notImplemented(what)
+	case oversized(c.Request()):
+		err = s3err.APIError{Code: "MaxMessageLengthExceeded", Description: "Your request was too big.", HTTPStatusCode: http.StatusBadRequest}
+	default:
+		return c.Next()
+	}
+	c.Response().Header.SetContentType(fiber.MIMEApplicationXML)
+	return c.Status(err.StatusCode()).Send(err.XMLBody(utils.EnsureRequestIDs(c)))
+}
+
+// checkForm refuses the fields of a form upload that are not understood. They are known only once the gateway
+// has read them from the body.
+func checkForm(ctx context.Context) error {
+	form, _ := ctx.Value(string(utils.ContextKeyObjectPostResult)).(middlewares.PostObjectResult)
+	for _, name := range slices.Sorted(maps.Keys(form.Fields)) {
+		amz, isAmz := strings.CutPrefix(strings.ToLower(name), "x-amz-")
+		if (isAmz || amz == "acl") && !harmless(amz, form.Fields[name]) && amz != "website-redirect-location" {
+			return notImplemented(name)
+		}
+	}
+	return nil
+}
+
+// header returns a header that the gateway does not pass to its backend, or nil.
+func header(ctx context.Context, name string) *string {
+	if request, ok := ctx.(*fasthttp.RequestCtx); ok {
+		return ptr(string(request.Request.Header.Peek(name)))
+	}
+	return nil
+}
+
+// userMetadata adds to the metadata of a request's headers what a presigned URL has in its query.
+func userMetadata(ctx context.Context, m map[string]string) map[string]string {
+	request, ok := ctx.(*fasthttp.RequestCtx)
+	if !ok {
+		return m
+	}
+	for k, v := range request.QueryArgs().All() {
+		if name, ok := strings.CutPrefix(strings.ToLower(string(k)), "x-amz-meta-"); ok {
+			if m == nil {
+				m = map[string]string{}
+			}
+			m[name] = string(v)
+		}
+	}
+	return m
+}

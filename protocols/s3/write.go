@@ -1,0 +1,197 @@
+package s3
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/versity/versitygw/backend"
+	"github.com/versity/versitygw/s3err"
+
+	"github.com/spokefs/spokefs/fabric"
+)
+
+// target is a key that is to be written, and the conditions on what it has now.
+type target struct {
+	path
+	ifMatch, ifNoneMatch *string
+	// only is the version that the key must still have, if it is not zero. Otherwise errSourceChanged.
+	only fabric.Cond
+}
+
+// errSourceChanged ends a copy of an object onto itself that would undo another client's write.
+var errSourceChanged = errors.New("the object changed during the copy")
+
+// write makes an object: it creates a file without a name, has fill give it its content, and binds it to the
+// key in one step. It returns the file's attributes as they were then.
+func (v *view) write(ctx context.Context, to *target, m meta, fill func(fabric.Ino) (content, error)) (fabric.Attr, error) {
+	dirs, _ := to.parent()
+	a, err := again(ctx, func() (a fabric.Attr, err error) {
+		if to.ifMatch != nil || to.ifNoneMatch != nil { // before the body is read
+			if _, _, err := v.evaluate(ctx, to); err != nil {
+				return a, err
+			}
+		}
+		dir, err := v.dirs(ctx, dirs)
+		if err != nil {
+			return a, err
+		}
+		return v.makeUnnamed(ctx, dir)
+	})
+	if err != nil {
+		return a, err
+	}
+	ino := a.Ino
+	c, err := fill(ino)
+	if err == nil {
+		err = v.save(ctx, ino, fabric.ContentXattr, c)
+	}
+	if err == nil {
+		err = v.save(ctx, ino, metaXattr, m)
+	}
+	if err == nil {
+		made := a
+		a, err = again(ctx, func() (fabric.Attr, error) { return v.bind(ctx, &made, to) })
+	}
+	if err != nil {
+		v.discard(ctx, ino)
+		v.prune(ctx, dirs)
+	}
+	return a, err
+}
+
+func (v *view) makeUnnamed(ctx context.Context, dir fabric.Ino) (fabric.Attr, error) {
+	a, _, err := v.Make(ctx, dir, "", fabric.NodeSpec{Type: fabric.TypeFile, Mode: 0o644})
+	return a, failed(ctx, err)
+}
+
+// discard drops a file without a name, also when its client is gone. What fails here is dropped with
+// the session.
+func (v *view) discard(ctx context.Context, ino fabric.Ino) {
+	v.Discard(context.WithoutCancel(ctx), ino)
+}
+
+// bind makes one attempt to give a file its key. The directories are looked up anew: while the content was
+// written, they may have gone with the last other object in them.
+func (v *view) bind(ctx context.Context, file *fabric.Attr, to *target) (a fabric.Attr, err error) {
+	old, cond, err := v.evaluate(ctx, to)
+	if err != nil {
+		return a, err
+	}
+	dirs, name := to.parent()
+	dir, err := v.dirs(ctx, dirs)
+	if err != nil {
+		return a, err
+	}
+	if old.Type == fabric.TypeFile {
+		if err := v.inherit(ctx, file, &old); err != nil {
+			return a, err
+		}
+	}
+	a, _, err = v.Replace(ctx, file.Ino, dir, name, cond)
+	return a, overtakenIf(ctx, err, fabric.Precondition)
+}
+
+// evaluate checks a target's conditions. It returns what the key has now, if anything, and the condition
+// under which the result still holds when the key is changed.
+func (v *view) evaluate(ctx context.Context, to *target) (old fabric.Attr, cond fabric.Cond, err error) {
+	attrs, err := v.Walk(ctx, v.Root(), to.segments)
+	exists := err == nil
+	if exists {
+		old = attrs[len(attrs)-1]
+	} else if !errors.Is(err, fabric.NotExist) && !errors.Is(err, fabric.NotDir) {
+		return old, cond, failed(ctx, err)
+	}
+	now := fabric.Cond{Absent: !exists, Ino: old.Ino, Iver: old.Iver}
+	if to.only != (fabric.Cond{}) && to.only != now {
+		return old, cond, errSourceChanged
+	}
+	if to.ifMatch == nil && to.ifNoneMatch == nil {
+		return old, to.only, nil
+	}
+	var c content
+	if exists {
+		if c, err = v.describe(ctx, &old); err != nil {
+			return old, cond, err
+		}
+	}
+	ifMatch := to.ifMatch
+	if ifMatch != nil {
+		ifMatch = new(strings.Trim(*ifMatch, `"`))
+	}
+	return old, now, backend.EvaluateObjectPutPreconditions(c.ETag, ifMatch, to.ifNoneMatch, exists)
+}
+
+// inherit gives a new file the permissions and group of the one that it replaces, so that an overwrite opens it
+// to nobody new. The owner is kept too if root writes. If the group cannot be kept, the new one gets no more than
+// others have.
+func (v *view) inherit(ctx context.Context, file, old *fabric.Attr) error {
+	mode := old.Mode & fabric.ModePerm
+	owner := fabric.SetAttr{Set: fabric.SetUID | fabric.SetGID, UID: file.UID, GID: old.GID}
+	if v.who.UID == 0 {
+		owner.UID = old.UID
+	}
+	if owner.UID != file.UID || owner.GID != file.GID {
+		c, err := v.asRoot().SetAttr(ctx, file.Ino, owner)
+		switch {
+		case err == nil:
+			*file = c.After
+		case errors.Is(err, fabric.Denied): // the spoke's grant forbids it
+			mode &^= 0o070 &^ (mode << 3)
+		default:
+			return failed(ctx, err)
+		}
+	}
+	if mode == file.Mode {
+		return nil
+	}
+	c, err := v.SetAttr(ctx, file.Ino, fabric.SetAttr{Set: fabric.SetMode, Mode: mode})
+	if err == nil {
+		*file = c.After
+	}
+	return failed(ctx, err)
+}
+
+// putDir makes the directory that a key "d/" is.
+func (v *view) putDir(ctx context.Context, to *target, m meta) error {
+	if _, _, err := v.evaluate(ctx, to); err != nil && !errors.Is(err, errOvertaken) {
+		return err
+	}
+	_, err := again(ctx, func() (fabric.Ino, error) {
+		dir, err := v.dirs(ctx, to.segments)
+		if err != nil {
+			return 0, err
+		}
+		if err := v.SetXattr(ctx, dir, dirXattr, []byte(markKey), fabric.XattrAny); err != nil {
+			return 0, failed(ctx, err)
+		}
+		return dir, v.save(ctx, dir, metaXattr, m)
+	})
+	return err
+}
+
+// mayCreate refuses a key that the caller could not write, judged by the deepest of its directories that exists.
+func (v *view) mayCreate(ctx context.Context, p path) error {
+	_, err := again(ctx, func() (fabric.Perm, error) {
+		dirs, _ := p.parent()
+		dir := v.Root()
+		if len(dirs) > 0 {
+			attrs, err := v.Walk(ctx, dir, dirs)
+			if err != nil && !errors.Is(err, fabric.NotExist) && !errors.Is(err, fabric.NotDir) {
+				return 0, failed(ctx, err)
+			}
+			for _, a := range attrs {
+				if a.Type == fabric.TypeDir {
+					dir = a.Ino
+				}
+			}
+		}
+		const want = fabric.PermWrite | fabric.PermExec
+		got, err := v.Access(ctx, dir, want)
+		if err == nil && got != want {
+			return 0, s3err.GetAPIError(s3err.ErrAccessDenied)
+		}
+		return got, failed(ctx, err)
+	})
+	return err
+}
