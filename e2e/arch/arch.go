@@ -73,11 +73,16 @@ var table = map[string]rule{
 	"protocols/fuse": {imports: []string{"fabric", "protocols/internal/..."}},
 	"protocols/s3":   {imports: []string{"fabric", "protocols/internal/..."}},
 
+	// Hints: plans, warm-up and pins
+	"internal/treewalk": {imports: []string{"fabric"}},
+	"internal/plan":     {imports: []string{"fabric", "internal/randperm", "internal/treewalk"}},
+	"internal/planfs":   {imports: []string{"fabric", "internal/plan"}},
+
 	// Benchmarks that ship in the binary
 	"internal/randperm":   {pure: true},
 	"internal/nfsclient":  {},
 	"internal/testbed":    {imports: []string{"fabric/admin", "fabric/system"}},
-	"internal/trainbench": {imports: []string{"fabric/admin", "internal/nfsclient", "internal/randperm", "internal/testbed"}},
+	"internal/trainbench": {imports: []string{"fabric/admin", "internal/nfsclient", "internal/plan", "internal/planfs", "internal/randperm", "internal/testbed"}},
 
 	// 5, 6
 	"cmd/spokefs/node": {imports: all},

@@ -69,6 +69,7 @@ func Handler(n Node) http.Handler {
 	imports(mux, n)
 	post(mux, "/v1/held/revoke", func(ctx context.Context, l *Loss) (any, error) { return n.AcceptLoss(ctx, *l) })
 	backups(mux, n)
+	plans(mux, n)
 	return mux
 }
 

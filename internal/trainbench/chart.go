@@ -68,8 +68,8 @@ func (r *Report) WriteSVG(out io.Writer) error {
 	}
 	height := bottom + 16 + margin
 	if r.cutShort() {
-		text(margin, height-8, 11, faint, "", "* Measured over the first part of the epoch.")
-		height += 12
+		text(margin, height-4, 11, faint, "", "* Measured over the first part of the epoch.")
+		height += 14
 	}
 	_, err := fmt.Fprintf(out, `<svg xmlns="http://www.w3.org/2000/svg" width="%[1]d" height="%[2]d" viewBox="0 0 %[1]d %[2]d" role="img" font-family="Helvetica, Arial, sans-serif">
 <title>%[3]s</title>

@@ -2,9 +2,7 @@ package trainbench
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -69,28 +67,4 @@ func (fd descriptor) ReadAt(p []byte, off int64) (total int, err error) {
 // Close drops the file's pages, which stands in for a data set much larger than memory.
 func (fd descriptor) Close() error {
 	return errors.Join(unix.Fadvise(int(fd), 0, 0, unix.FADV_DONTNEED), unix.Close(int(fd)))
-}
-
-// submitByFile returns a Submit function that writes plans into the spokefs mount that holds dir.
-func submitByFile(dir string) func(ctx context.Context, job, root string, files []string) error {
-	return func(_ context.Context, job, root string, files []string) error {
-		mount, err := filepath.Abs(dir)
-		if err != nil {
-			return err
-		}
-		for {
-			if _, err := os.Stat(filepath.Join(mount, ".spokefs", "plans")); err == nil {
-				break
-			}
-			if mount == "/" {
-				return fmt.Errorf("%s is not on a spokefs mount that accepts plans", dir)
-			}
-			mount, root = filepath.Dir(mount), filepath.Join(filepath.Base(mount), root)
-		}
-		doc, err := json.Marshal(map[string]any{"job": job, "root": root, "files": files})
-		if err != nil {
-			return err
-		}
-		return os.WriteFile(filepath.Join(mount, ".spokefs", "plans", job), doc, 0o600)
-	}
 }

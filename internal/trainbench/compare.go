@@ -194,8 +194,12 @@ func RunOnSpoke(ctx context.Context, runner Runner, d *Dataset, hub *testbed.Hub
 	default:
 		t = DirTarget(name, spoke.Address)
 	}
-	if !cfg.NoPrefetch {
+	switch {
+	case cfg.NoPrefetch:
+	case cfg.Protocol == "fuse":
 		t.Submit = submitByFile(spoke.Address)
+	default:
+		t.Submit = submitByAPI(spoke.Admin, testbed.Portal)
 	}
 	t.Counters = NodeCounters(spoke.Admin)
 	return runner.Run(ctx, d, t, opt)

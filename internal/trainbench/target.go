@@ -16,8 +16,8 @@ type Target struct {
 	Name string
 	// Connect returns a client for one worker.
 	Connect func() (Client, error)
-	// Submit announces the order in which a job will read files below root. nil: plans are not sent.
-	Submit func(ctx context.Context, job, root string, files []string) error
+	// Submit is nil if plans are not to be sent.
+	Submit SubmitFunc
 	// Counters samples the target's running totals. nil: it has none.
 	Counters func(ctx context.Context) (Counters, error)
 }

@@ -60,7 +60,7 @@ func (f *files) opened(ctx context.Context, fs fabric.FS, a *fabric.Attr, flags 
 	default:
 		out.OpenFlags |= fuse.FOPEN_DIRECT_IO // what has no lease is not kept
 	}
-	if f.readOnly {
+	if f.readOnly && !o.write {
 		out.OpenFlags |= fuse.FOPEN_NOFLUSH // a close has nothing to tell, locks neither: a request less
 	}
 	f.mu.Lock()

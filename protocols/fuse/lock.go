@@ -95,7 +95,7 @@ func (f *files) unlock(cancel <-chan struct{}, h *fuse.InHeader, kind fabric.Loc
 // locks on it; what was written is flushed by the release, unless the portal wants that before.
 func (f *files) Flush(cancel <-chan struct{}, in *fuse.FlushIn) fuse.Status {
 	synced := fuse.OK
-	if o := f.file(in.Fh); o != nil && o.write && f.portal.Policy().SyncOnClose {
+	if o := f.file(in.Fh); o != nil && o.write && (f.portal.Policy().SyncOnClose || fabric.IsControlFile(o.file)) {
 		synced = f.Fsync(cancel, &fuse.FsyncIn{InHeader: in.InHeader, Fh: in.Fh})
 	}
 	unlocked := f.unlock(cancel, &in.InHeader, fabric.LockPosix, in.LockOwner) // a close that fails has closed too

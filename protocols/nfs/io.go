@@ -36,7 +36,7 @@ func (s *Server) open(ctx context.Context, o *object, mode fabric.OpenMode) (*op
 	a, err := o.live(ctx)
 	switch {
 	case err != nil:
-	case mode == fabric.OpenWrite && o.policy.ReadOnly:
+	case mode == fabric.OpenWrite && o.policy.ReadOnly && !fabric.IsControlFile(f.file):
 		err = fabric.ReadOnly
 	case o.who.Owns(&a) || o.who.May(&a, want) != 0:
 		return f, nil

@@ -13,6 +13,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/internal/planfs"
 	"github.com/spokefs/spokefs/protocols/fuse"
 	"github.com/spokefs/spokefs/protocols/s3"
 	"github.com/spokefs/spokefs/storage/disk"
@@ -51,6 +52,8 @@ type fronts struct {
 	done   sync.WaitGroup
 	failed chan error // of a server that ended by itself; room for one
 
+	mountable fabric.Portals // what NFS and FUSE show: the portals with their .spokefs directories
+
 	mu        sync.Mutex // guards what follows
 	mounts    []*fuse.Mount
 	endpoints []admin.Endpoint
@@ -72,9 +75,10 @@ func (f *fronts) list() []admin.Endpoint {
 
 // startFronts starts the front ends that a spoke's configuration names. homes are the data folders of
 // this process.
-func startFronts(cfg SpokeConfig, homes []disk.Dir, portals fabric.Portals, keys s3.Keys, buckets s3.Buckets, log *slog.Logger) (*fronts, error) {
+func startFronts(cfg SpokeConfig, homes []disk.Dir, portals fabric.Portals, keys s3.Keys, buckets s3.Buckets, submit planfs.Submit, log *slog.Logger) (*fronts, error) {
 	f := &fronts{log: log, homes: homes, failed: make(chan error, 1)}
 	f.ctx, f.cancel = context.WithCancel(context.Background())
+	f.mountable = planfs.New(f.ctx, portals, submit, log)
 	if err := f.start(cfg, portals, keys, buckets); err != nil {
 		return nil, errors.Join(err, f.close())
 	}
@@ -82,7 +86,7 @@ func startFronts(cfg SpokeConfig, homes []disk.Dir, portals fabric.Portals, keys
 }
 
 func (f *fronts) start(cfg SpokeConfig, portals fabric.Portals, keys s3.Keys, buckets s3.Buckets) error {
-	if err := f.startNFS(cfg.NFS, portals); err != nil {
+	if err := f.startNFS(cfg.NFS, f.mountable); err != nil {
 		return err
 	}
 	if addr := cfg.S3.Listen; addr != "" {
@@ -94,7 +98,7 @@ func (f *fronts) start(cfg SpokeConfig, portals fabric.Portals, keys s3.Keys, bu
 		f.serves(admin.Endpoint{Protocol: "s3", Address: "http://" + addr})
 	}
 	for _, m := range cfg.FUSE {
-		if err := f.mount(portals, m.Portal, m.Dir); err != nil {
+		if err := f.mount(m.Portal, m.Dir); err != nil {
 			return err
 		}
 	}
@@ -114,8 +118,8 @@ func (f *fronts) run(name string, serve func(ctx context.Context) error) {
 }
 
 // mount mounts a portal.
-func (f *fronts) mount(portals fabric.Portals, portal, dir string) error {
-	p, err := portals.Portal(portal)
+func (f *fronts) mount(portal, dir string) error {
+	p, err := f.mountable.Portal(portal)
 	if err != nil {
 		return fmt.Errorf("portal %s: %w", portal, err)
 	}

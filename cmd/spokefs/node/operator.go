@@ -236,7 +236,7 @@ func (p *Process) Keys(ctx context.Context) ([]system.Key, error) {
 
 // Mount implements admin.Node.
 func (p *Process) Mount(_ context.Context, m admin.Mount) error {
-	return p.fronts.mount(p.spoke.Site, m.Portal, m.Dir)
+	return p.fronts.mount(m.Portal, m.Dir)
 }
 
 // Unmount implements admin.Node.

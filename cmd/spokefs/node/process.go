@@ -74,7 +74,7 @@ func Start(ctx context.Context, cfg Config, version string, log *slog.Logger) (p
 	if p.hub != nil {
 		homes = append(homes, p.hub.dir)
 	}
-	if p.fronts, err = startFronts(front, homes, p.spoke.Site, p.keys, buckets, log); err != nil {
+	if p.fronts, err = startFronts(front, homes, p.spoke.Site, p.keys, buckets, p.submitPlan, log); err != nil {
 		return p, err
 	}
 	if p.hub != nil {

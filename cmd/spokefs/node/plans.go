@@ -1,0 +1,68 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/internal/plan"
+	"github.com/spokefs/spokefs/prefetch"
+)
+
+var _ admin.Planner = (*Process)(nil)
+
+// planSink is the part of a spoke that takes resolved plans.
+type planSink interface {
+	SubmitPlan(prefetch.Plan) error
+}
+
+// SubmitPlan implements admin.Planner. Whoever can open the socket can read every file as root, so
+// paths are resolved as root.
+func (p *Process) SubmitPlan(ctx context.Context, r io.Reader) (admin.PlanResult, error) {
+	text, err := io.ReadAll(io.LimitReader(r, plan.MaxBytes+1))
+	if err != nil {
+		return admin.PlanResult{}, err
+	}
+	doc, err := plan.Parse(text, "")
+	if err != nil {
+		return admin.PlanResult{}, err
+	}
+	if doc.Portal == "" {
+		names := p.spoke.Site.Names()
+		if len(names) != 1 {
+			return admin.PlanResult{}, fmt.Errorf("plan: %w: portal is required; this node has %q", fabric.Invalid, names)
+		}
+		doc.Portal = names[0]
+	}
+	result, err := p.submitPlan(ctx, doc.Portal, fabric.Root(), doc)
+	return admin.PlanResult(result), err
+}
+
+// submitPlan implements planfs.Submit.
+func (p *Process) submitPlan(ctx context.Context, name string, who fabric.Cred, doc *plan.Document) (plan.Result, error) {
+	portal, s, err := p.spoke.Site.PortalAndSpoke(name)
+	if err != nil {
+		return plan.Result{}, fmt.Errorf("plan: portal %.80q: %w", name, err)
+	}
+	sink, ok := any(s).(planSink)
+	if !ok {
+		return plan.Result{}, fmt.Errorf("plan: %w: this node's prefetcher takes no plans", fabric.Unsupported)
+	}
+	files, result, err := doc.Resolve(ctx, portal.As(who))
+	if err != nil {
+		return plan.Result{}, err
+	}
+	if who.UID != 0 { // plans of one job queue up, so one user must not be able to name another's job
+		result.Job = fmt.Sprintf("%s@%d", result.Job, who.UID)
+	}
+	resolved := prefetch.Plan{Job: result.Job, Files: make([]prefetch.PlanFile, len(files))}
+	for i, f := range files {
+		resolved.Files[i] = prefetch.PlanFile{Ino: f.Ino, Parent: f.Parent, Size: f.Size}
+	}
+	if err := sink.SubmitPlan(resolved); err != nil {
+		return plan.Result{}, err
+	}
+	return result, nil
+}

@@ -1,0 +1,65 @@
+package spoke
+
+import (
+	"context"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
+	"github.com/spokefs/spokefs/storage"
+)
+
+// PortalAndSpoke returns a portal together with the spoke of its namespace, or NotExist.
+func (t *Site) PortalAndSpoke(name string) (fabric.Portal, *Spoke, error) {
+	p, err := t.Portal(name)
+	if err != nil {
+		return nil, nil, err
+	}
+	return p, p.(*portal).s, nil
+}
+
+// FileBlobs returns, for each file, the manifest nodes and chunks that must be cached to read its
+// published content. A file that is inline or gone has none. It fetches missing inodes and manifest
+// nodes in batches, fetches no chunks, and checks no permissions.
+func (s *Spoke) FileBlobs(ctx context.Context, files []fabric.Ino) ([][]storage.Ref, error) {
+	contents, err := s.publishedContents(strict(ctx), files)
+	if err != nil {
+		return nil, err
+	}
+	ranges := make([]content.Range, len(files))
+	for i := range contents {
+		ranges[i] = content.Range{Content: &contents[i], Len: contents[i].Size}
+	}
+	if err := s.content.FetchManifests(ctx, storage.Prefetch, ranges); err != nil {
+		return nil, err
+	}
+	blobs := make([][]storage.Ref, len(files))
+	for i := range contents {
+		if blobs[i], err = s.content.AllBlobs(ctx, &contents[i]); err != nil {
+			return nil, err
+		}
+	}
+	return blobs, nil
+}
+
+// publishedContents asks the hub only for the inodes that are not cached under a valid read right.
+func (s *Spoke) publishedContents(ctx context.Context, files []fabric.Ino) ([]namespace.Content, error) {
+	contents := make([]namespace.Content, len(files))
+	var wants []rights.Want
+	var positions []int
+	s.mu.Lock()
+	for i, ino := range files {
+		if n := s.inodes[ino]; n != nil && n.known && !n.state.Partial && s.valid(ino, rights.R) {
+			contents[i] = n.state.Content
+		} else {
+			wants, positions = append(wants, rights.Want{Ino: ino, Right: rights.R}), append(positions, i)
+		}
+	}
+	s.mu.Unlock()
+	states, err := s.acquireAll(ctx, wants)
+	for i := range states {
+		contents[positions[i]] = states[i].Content
+	}
+	return contents, err
+}
