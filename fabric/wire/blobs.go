@@ -76,8 +76,8 @@ func (b blobs) fetch(ctx context.Context, c storage.Class, refs []storage.Ref, o
 		for tries := 0; ; {
 			before := len(got)
 			at := b.s.c.at(b.s.ns)
-			l := at.node.take()
-			err, stop := b.once(ctx, at, l, open, refs, got, yield)
+			l := at.node.take(c)
+			err, stop := b.once(ctx, at, l, c, open, refs, got, yield)
 			if stop || err == nil {
 				return
 			}
@@ -99,8 +99,8 @@ func (b blobs) fetch(ctx context.Context, c storage.Class, refs []storage.Ref, o
 
 // once reads one stream to its end (nil) or its failure; stop says that the caller broke off or has
 // its error already. It leaves the lane.
-func (b blobs) once(ctx context.Context, at *spot, l *lane, open opener, refs []storage.Ref, got map[storage.Ref]bool, yield func(storage.Blob, error) bool) (err error, stop bool) {
-	defer l.leave()
+func (b blobs) once(ctx context.Context, at *spot, l *lane, c storage.Class, open opener, refs []storage.Ref, got map[storage.Ref]bool, yield func(storage.Blob, error) bool) (err error, stop bool) {
+	defer l.leave(c)
 	call, cancel := at.bind(b.s.with(ctx))
 	defer cancel()
 	if err := at.node.greet(call); err != nil {
@@ -166,7 +166,7 @@ func (b blobs) Put(ctx context.Context, c storage.Class, list []storage.Blob) er
 	defer leave()
 	for tries := 1; ; tries++ {
 		at := b.s.c.at(b.s.ns)
-		l := at.node.take()
+		l := at.node.take(c)
 		err := b.put(ctx, at, l, c, list)
 		if err == nil {
 			return nil
@@ -179,7 +179,7 @@ func (b blobs) Put(ctx context.Context, c storage.Class, list []storage.Blob) er
 }
 
 func (b blobs) put(ctx context.Context, at *spot, l *lane, c storage.Class, list []storage.Blob) error {
-	defer l.leave()
+	defer l.leave(c)
 	call, cancel := at.bind(b.s.with(ctx))
 	defer cancel()
 	if err := at.node.greet(call); err != nil {

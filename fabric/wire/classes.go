@@ -16,7 +16,7 @@ import (
 
 // slots is how many transfers of a class a client has under way; 0: as many as come. Uploads leave
 // one of a session's Puts (Config.MaxPuts) to flushes that somebody waits for.
-var slots = [storage.Classes]int{storage.ReadAhead: 16, storage.Upload: 3, storage.Prefetch: 4, storage.Scrub: 2}
+var slots = [storage.Classes]int{storage.ReadAhead: 32, storage.Upload: 3, storage.Prefetch: 16, storage.Scrub: 2}
 
 // maxWaiting bounds the transfers of a class that wait.
 const maxWaiting = 4096

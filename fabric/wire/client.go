@@ -22,6 +22,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
+	"github.com/spokefs/spokefs/storage"
 )
 
 // Client is a spoke node's end. It finds out which node of the hub leads a namespace. To each that it
@@ -115,9 +116,17 @@ type lane struct {
 	conn   *grpc.ClientConn
 	chunks pb.ChunksClient
 	busy   atomic.Int64 // transfers under way
+	ahead  atomic.Int64 // those of them that fetch ahead of readers
 }
 
-func (l *lane) leave() { l.busy.Add(-1) }
+func (l *lane) count(c storage.Class, change int64) {
+	l.busy.Add(change)
+	if isAhead(c) {
+		l.ahead.Add(change)
+	}
+}
+
+func (l *lane) leave(c storage.Class) { l.count(c, -1) }
 
 // dial makes a node with its connections.
 func (c *Client) dial(addr string) (*hubNode, error) {

@@ -21,7 +21,8 @@ type Config struct {
 	// that a peer can make us keep of either: 16 MiB, as much as gRPC would ever choose itself. With
 	// ContentConns it bounds a transfer: connections × Window a round trip, 1.3 Gbit/s each at 100 ms.
 	Window int32
-	// ContentConns is the number of a client's connections for content: 2. More of them fill a
+	// ContentConns is the number of a client's connections for content: 3, of which the first
+	// carries no prefetch. More of them fill a
 	// longer link, and a packet that is lost holds only its own.
 	ContentConns int
 	// Buffer is the size of a connection's read and write buffer, in bytes: 256 KiB, from which on
@@ -67,7 +68,7 @@ type Config struct {
 func (c Config) WithDefaults() Config {
 	set(&c.Speaks, fabric.Spoken())
 	set(&c.Window, 16<<20)
-	set(&c.ContentConns, 2)
+	set(&c.ContentConns, 3)
 	set(&c.Buffer, 256<<10)
 	set(&c.Keepalive, 10*time.Second)
 	set(&c.Handshake, 10*time.Second)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
+	"github.com/spokefs/spokefs/storage"
 )
 
 // Elsewhere is the error of a hub node that does not lead a namespace and names who does, or may. It is
@@ -39,17 +40,24 @@ const (
 	content
 )
 
-// take chooses the lane with the least under way, the first of equals; who took it leaves it.
-func (n *hubNode) take() *lane {
-	best := n.lanes[0]
-	for _, l := range n.lanes[1:] {
-		if l.busy.Load() < best.busy.Load() {
+// take chooses the least busy lane for a transfer, which must leave it afterwards. Bytes in a connection's buffers
+// cannot be overtaken, so fetches ahead of readers stay off the first lane, and demand stays off theirs.
+func (n *hubNode) take(c storage.Class) *lane {
+	lanes := n.lanes
+	if isAhead(c) && len(lanes) > 1 {
+		lanes = lanes[1:]
+	}
+	best := lanes[0]
+	for _, l := range lanes[1:] {
+		if l.busy.Load() < best.busy.Load() && (c != storage.Demand || l.ahead.Load() == 0) {
 			best = l
 		}
 	}
-	best.busy.Add(1)
+	best.count(c, 1)
 	return best
 }
+
+func isAhead(c storage.Class) bool { return c == storage.ReadAhead || c == storage.Prefetch }
 
 // greet agrees on a version, once. Its error is one of gRPC.
 func (n *hubNode) greet(ctx context.Context) error {
