@@ -131,6 +131,9 @@ func (s *Session) first(ctx context.Context, met []namespace.Found, want int) []
 		return met
 	}
 	n := min(int64(want), int64(s.n.cfg.MaxFirst), c.Size)
+	if n < c.Size { // the file cannot come whole, so its reader needs another round trip anyway
+		n = min(n, 64<<10)
+	}
 	left := s.n.cfg.MaxFirst + storage.MaxRaw // one chunk may go beyond
 	for b, err := range s.n.deps.Packs.FetchRange(ctx, storage.Demand, c.Root, 0, n) {
 		if left -= len(b.Data); err != nil || left < 0 {
