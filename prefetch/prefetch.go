@@ -1,13 +1,15 @@
-// Package prefetch holds the words of the prefetch cache: what was read (Access), what a model
-// offers to fetch (Bid), what became of it (Outcome), and the Predictor interface of a model.
+// Package prefetch defines the types that the prefetch cache shares with the rest of spokefs: what clients
+// did (Access), how much may be fetched ahead of them (Mode), what a job says it will read (Plan), and what
+// came of it (Report). Package engine does the work.
 //
-// A model is a pure step machine: no goroutine, clock, lock or I/O. The spoke shows each access
-// to all of them, one at a time, through a gate that holds their bids to a budget and tells them what it has
-// refused. Nothing here changes what a client reads, only
-// when the bytes arrive.
+// Prefetch changes when bytes arrive, never which bytes a client reads.
 package prefetch
 
-import "github.com/spokefs/spokefs/fabric"
+import (
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+)
 
 // Op is what a client did.
 type Op uint8
@@ -21,6 +23,8 @@ const (
 	Stat
 	Write
 	Rename
+	// Wait follows a Read that missed, once its bytes have arrived.
+	Wait
 )
 
 // Hit says where a read's bytes were.
@@ -43,6 +47,10 @@ type Access struct {
 	Cookie         fabric.Cookie // List: the entry's place in its directory
 	Name           []byte        // Open, List only; valid during the call
 	Hit            Hit
+	Above          [3]fabric.Ino // the directories above Parent, nearest first; 0 where unknown
+	Kind           Kind
+	Mode           Mode          // of the portal that the client uses
+	Waited         time.Duration // Wait only
 }
 
 // Bid is an offer to fetch a range of a file.
@@ -74,7 +82,8 @@ const (
 	Cancelled
 )
 
-// Predictor is one model: pure, and called by one at a time.
+// Predictor is a model that package gate can run: pure, and called by one goroutine at a time. The engine's
+// own models do not use it.
 type Predictor interface {
 	Observe(a *Access)
 	Bid(now fabric.Instant, dst []Bid) []Bid

@@ -28,16 +28,18 @@ var table = map[string]rule{
 	"prefetch":     {imports: []string{"fabric"}},
 
 	// 1 core
-	"storage/chunk":    {imports: []string{"storage"}},
-	"cache/evict":      {imports: []string{"storage"}, pure: true},
-	"fabric/manifest":  {imports: []string{"storage", "storage/chunk"}},
-	"fabric/rights":    {imports: []string{"fabric"}, pure: true},
-	"fabric/namespace": {imports: []string{"fabric", "fabric/kv", "storage"}, pure: true},
-	"fabric/collect":   {imports: []string{"fabric", "fabric/kv", "fabric/namespace", "storage"}, pure: true},
-	"fabric/system":    {imports: []string{"fabric", "fabric/kv", "fabric/namespace", "storage"}, pure: true},
-	"prefetch/stream":  {imports: []string{"fabric", "prefetch"}, pure: true},
-	"prefetch/listing": {imports: []string{"fabric", "prefetch"}, pure: true},
-	"prefetch/gate":    {imports: []string{"fabric", "prefetch"}, pure: true},
+	"storage/chunk":            {imports: []string{"storage"}},
+	"cache/evict":              {imports: []string{"storage"}, pure: true},
+	"fabric/manifest":          {imports: []string{"storage", "storage/chunk"}},
+	"fabric/rights":            {imports: []string{"fabric"}, pure: true},
+	"fabric/namespace":         {imports: []string{"fabric", "fabric/kv", "storage"}, pure: true},
+	"fabric/collect":           {imports: []string{"fabric", "fabric/kv", "fabric/namespace", "storage"}, pure: true},
+	"fabric/system":            {imports: []string{"fabric", "fabric/kv", "fabric/namespace", "storage"}, pure: true},
+	"prefetch/internal/format": {imports: []string{"prefetch"}},
+	"prefetch/internal/...":    {imports: []string{"fabric", "prefetch", "prefetch/internal/...", "internal/randperm"}, pure: true},
+	"prefetch/stream":          {imports: []string{"fabric", "prefetch"}, pure: true},
+	"prefetch/listing":         {imports: []string{"fabric", "prefetch"}, pure: true},
+	"prefetch/gate":            {imports: []string{"fabric", "prefetch"}, pure: true},
 
 	// 2 engine
 	"storage/mem":            {imports: []string{"storage", "storage/chunk", "fabric/manifest"}},
@@ -49,6 +51,7 @@ var table = map[string]rule{
 	"storage/retry":          {imports: []string{"storage"}},
 	"storage/limit":          {imports: []string{"storage"}},
 	"cache":                  {imports: []string{"storage", "storage/disk", "storage/chunk", "cache/evict"}},
+	"prefetch/engine":        {imports: []string{"fabric", "prefetch", "prefetch/internal/..."}},
 	"cache/journal":          {imports: []string{"fabric", "storage/disk"}},
 	"fabric/identity":        {imports: []string{"fabric", "storage/disk"}},
 	"fabric/consensus":       {imports: []string{"fabric", "storage/disk"}},
@@ -62,8 +65,8 @@ var table = map[string]rule{
 
 	// 3 role
 	"fabric/hub":                {imports: []string{"fabric", "fabric/collect", "fabric/kv", "fabric/namespace", "fabric/system", "fabric/rights", "fabric/manifest", "storage", "storage/chunk", "storage/pack"}},
-	"fabric/spoke":              {imports: []string{"fabric", "fabric/spoke/internal/...", "fabric/namespace", "fabric/rights", "fabric/manifest", "cache", "cache/journal", "prefetch", "prefetch/gate", "prefetch/listing", "prefetch/stream", "storage", "storage/chunk"}},
-	"fabric/spoke/internal/...": {imports: []string{"fabric", "fabric/namespace", "fabric/manifest", "cache", "cache/journal", "prefetch", "prefetch/engine", "storage", "storage/chunk"}},
+	"fabric/spoke":              {imports: []string{"fabric", "fabric/spoke/internal/...", "fabric/namespace", "fabric/rights", "fabric/manifest", "cache", "cache/journal", "prefetch", "prefetch/engine", "storage", "storage/chunk"}},
+	"fabric/spoke/internal/...": {imports: []string{"fabric", "fabric/spoke/internal/content", "fabric/namespace", "fabric/manifest", "cache", "cache/journal", "prefetch", "prefetch/engine", "storage", "storage/chunk"}},
 	"fabric/wire":               {imports: []string{"fabric", "fabric/namespace", "fabric/system", "fabric/rights", "fabric/identity", "storage", "proto/..."}},
 	"fabric/admin":              {imports: []string{"fabric", "fabric/namespace", "fabric/system", "fabric/rights", "fabric/identity", "storage", "proto/..."}},
 	"fabric/observe":            {imports: []string{"fabric", "storage"}},

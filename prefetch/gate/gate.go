@@ -1,5 +1,7 @@
 // Package gate runs the models and admits their bids, first come, first served, as far as one budget of bytes
 // under way has room.
+//
+// Deprecated: The spoke no longer uses this package; see package engine.
 package gate
 
 import "github.com/spokefs/spokefs/prefetch"

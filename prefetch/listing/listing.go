@@ -1,5 +1,7 @@
 // Package listing is the model of a walk over a tree: when files are opened in the order in which they were
-// listed, it bids for the next ones. Who opens a file here and there gets none (case F14).
+// listed, it bids for the next ones. Who opens a file here and there gets none.
+//
+// Deprecated: The spoke no longer uses this package; see package engine.
 package listing
 
 import (

@@ -1,5 +1,7 @@
 // Package stream is the model of a reader that goes through a file in order: it bids for a window ahead of each,
 // which doubles with every read that goes on where the last one ended.
+//
+// Deprecated: The spoke no longer uses this package; see package engine.
 package stream
 
 import (

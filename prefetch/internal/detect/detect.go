@@ -1,0 +1,102 @@
+// Package detect finds the directory that holds a data set, from the first few files that a job opens.
+package detect
+
+import (
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/prefetch"
+)
+
+const (
+	// Large is the size from which two files of one directory are enough to suspect a data set.
+	Large = 4 << 20
+
+	window  = 16
+	maxDirs = 8192
+)
+
+// Candidate is a directory whose files of one kind may be a data set.
+type Candidate struct {
+	Root fabric.Ino
+	Kind prefetch.Kind
+	// Recursive is set if the files are spread over subdirectories, such as one folder per class.
+	Recursive bool
+}
+
+type key struct {
+	dir  fabric.Ino
+	kind prefetch.Kind
+}
+
+// counts is what was opened in and below one directory.
+type counts struct {
+	files, large int
+	through      [window]fabric.Ino // the subdirectories that recent opens went through
+	below        int
+}
+
+// Detector counts opens by directory. The zero value is ready.
+type Detector struct {
+	dirs map[key]*counts
+}
+
+func (d *Detector) at(dir fabric.Ino, kind prefetch.Kind) *counts {
+	c := d.dirs[key{dir, kind}]
+	if c == nil {
+		if d.dirs == nil || len(d.dirs) >= maxDirs {
+			d.dirs = map[key]*counts{}
+		}
+		c = &counts{}
+		d.dirs[key{dir, kind}] = c
+	}
+	return c
+}
+
+// Visit takes the opening of a file that is in no data set. It names a candidate again each time the evidence
+// has doubled, in case the caller turned it down.
+func (d *Detector) Visit(a *prefetch.Access) (found Candidate, ok bool) {
+	if a.Parent == 0 {
+		return found, false
+	}
+	child := a.Parent
+	for _, dir := range a.Above {
+		if dir == 0 {
+			break
+		}
+		c := d.at(dir, a.Kind)
+		c.through[c.below%window] = child
+		if c.below++; doubled(c.below, window) && c.shuffled() {
+			found, ok = Candidate{Root: dir, Kind: a.Kind, Recursive: true}, true
+		}
+		child = dir
+	}
+	if ok {
+		return found, true
+	}
+	c := d.at(a.Parent, a.Kind)
+	c.files++
+	if a.Size >= Large {
+		c.large++
+	}
+	return Candidate{Root: a.Parent, Kind: a.Kind}, doubled(c.files, window) || a.Size >= Large && doubled(c.large, 2)
+}
+
+func doubled(n, first int) bool { return n >= first && n&(n-1) == 0 }
+
+// shuffled reports whether recent opens jumped about among at least three subdirectories. Two are not enough:
+// they may be the data sets of two jobs.
+func (c *counts) shuffled() bool {
+	switches, distinct := 0, 0
+	for i, dir := range c.through {
+		if dir != c.through[(i+1)%window] {
+			switches++
+		}
+		seen := false
+		for _, earlier := range c.through[:i] {
+			seen = seen || earlier == dir
+		}
+		if !seen {
+			distinct++
+		}
+	}
+	return distinct >= 3 && switches > window/2
+}

@@ -1,0 +1,110 @@
+// Package epoch recognises a job that reads each file of a data set once per epoch, in an unknown order. The
+// files that it has not yet read in this epoch are the residual set. A cache kept full of those reaches a hit
+// ratio of c(1 + ln 1/c) with a share c of the data, where no eviction rule alone gets beyond c.
+package epoch
+
+import "math/bits"
+
+const (
+	window = 16 // recent visits among which a burst of repeats marks the start of an epoch
+	burst  = 11
+)
+
+// Tracker follows one data set. Files are numbered from 0.
+type Tracker struct {
+	// Number counts the epochs, from 1.
+	Number int
+	// Last has, for each file, the low bits of the epoch in which it was last read; 0 if it never was.
+	Last []uint16
+	// Visited counts the files read in this epoch.
+	Visited int
+
+	recent  [window]int32
+	repeats uint16 // one bit per recent visit, the newest lowest
+	visits  int    // in this epoch
+	strays  int    // repeats that were not the start of an epoch
+	erratic bool   // the epoch before had too many strays
+}
+
+// New returns a Tracker in its first epoch.
+func New(files int) *Tracker { return &Tracker{Number: 1, Last: make([]uint16, files)} }
+
+// AddFile extends the data set by one file.
+func (t *Tracker) AddFile() { t.Last = append(t.Last, 0) }
+
+func mark(number int) uint16 { return uint16((number-1)%0xffff + 1) }
+
+// Visit records that a file is read. If that shows that a new epoch has begun, it returns the files read in the
+// new epoch so far, oldest first, valid until the next call.
+func (t *Tracker) Visit(file int32) (begun []int32) {
+	t.visits++
+	t.strays += int(t.repeats >> (window - 1))
+	t.repeats <<= 1
+	copy(t.recent[:], t.recent[1:])
+	t.recent[window-1] = file
+	if t.Last[file] != mark(t.Number) {
+		t.Last[file] = mark(t.Number)
+		t.Visited++
+		return nil
+	}
+	t.repeats |= 1
+	complete := t.Visited == len(t.Last)
+	if !complete && bits.OnesCount16(t.repeats) < burst {
+		return nil
+	}
+	begun = t.recent[window-bits.Len16(t.repeats):]
+	erratic := t.straying()
+	t.Turn()
+	t.erratic = erratic
+	for _, f := range begun {
+		if t.Last[f] != mark(t.Number) {
+			t.Last[f] = mark(t.Number)
+			t.Visited++
+		}
+	}
+	return begun
+}
+
+// Turn begins a new epoch.
+func (t *Tracker) Turn() {
+	t.Number++
+	t.Visited, t.visits, t.strays, t.repeats, t.erratic = 0, 0, 0, 0, false
+}
+
+// straying reports whether files repeat too often for epochs. Sampling with replacement gets there after about
+// a twentieth of the set.
+func (t *Tracker) straying() bool { return t.strays > 2+t.visits/50 }
+
+// Regular reports whether the reads so far look like epochs.
+func (t *Tracker) Regular() bool { return !t.erratic && !t.straying() }
+
+// Confident reports whether there have been enough regular reads to fetch on the strength of them.
+func (t *Tracker) Confident() bool {
+	return t.Regular() && (t.Number > 1 || t.Visited >= min(64, max(8, len(t.Last)/8)))
+}
+
+// Read reports whether a file has been read in this epoch.
+func (t *Tracker) Read(file int32) bool { return t.Last[file] == mark(t.Number) }
+
+// Residual reports whether a file is still expected in this epoch. In the first epoch every file is; later only
+// those of the epoch before, since a job may use part of a directory.
+func (t *Tracker) Residual(file int32) bool {
+	if t.Number == 1 {
+		return t.Last[file] == 0
+	}
+	return t.Last[file] == mark(t.Number-1)
+}
+
+// Resume continues an epoch that was in progress before a restart.
+func (t *Tracker) Resume(number int, read, residual func(file int32) bool) {
+	*t = Tracker{Number: number, Last: t.Last}
+	for file := range int32(len(t.Last)) {
+		switch {
+		case read(file):
+			t.Last[file] = mark(number)
+			t.Visited++
+		case residual(file) && number > 1:
+			t.Last[file] = mark(number - 1)
+		}
+	}
+}

@@ -1,0 +1,105 @@
+package gate
+
+import "github.com/spokefs/spokefs/prefetch"
+
+const (
+	// frugalShare is the part of the needed bytes that frugal mode may have fetched and unread. It is below the
+	// promised tenth because chunks reach beyond the ranges that are counted.
+	frugalShare = 0.08
+	// The guard silences a model whose recent waste exceeds guardCredit plus a quarter of what was recently used.
+	guardCredit = 32 << 20
+	// Recent figures are halved after this many reads, which also gives a silenced model another try.
+	guardPeriod = 8192
+)
+
+// Account counts the bytes of one data set.
+type Account struct {
+	// Credit is what may be fetched in balanced mode beyond the bytes read.
+	Credit int64
+
+	read   int64 // by clients
+	needed int64 // would have crossed the link without prefetch
+	unread int64 // fetched ahead and never read, wasted bytes included
+	wasted int64
+	reads  int
+	models [Models]modelAccount
+}
+
+type modelAccount struct {
+	fetched, used, late, wasted int64
+	recentUsed, recentWasted    int64
+}
+
+// Read counts bytes that a client read.
+func (a *Account) Read(n int64) {
+	a.read += n
+	if a.reads++; a.reads%guardPeriod == 0 {
+		for i := range a.models {
+			a.models[i].recentUsed /= 2
+			a.models[i].recentWasted /= 2
+		}
+	}
+}
+
+// Missed counts bytes that a client had to fetch itself.
+func (a *Account) Missed(n int64) { a.needed += n }
+
+// Fetched counts bytes that a model fetches. A negative n takes back bytes that turned out to be cached.
+func (a *Account) Fetched(m Model, n int64) {
+	a.models[m].fetched += n
+	a.unread += n
+}
+
+// Used counts fetched bytes that a client went on to read; late means that it had to wait for them.
+func (a *Account) Used(m Model, n int64, late bool) {
+	if late {
+		a.models[m].late += n
+	} else {
+		a.models[m].used += n
+	}
+	a.models[m].recentUsed += n
+	a.unread -= n
+	a.needed += n
+}
+
+// Wasted counts fetched bytes that were given up unread.
+func (a *Account) Wasted(m Model, n int64) {
+	a.models[m].wasted += n
+	a.models[m].recentWasted += n
+	a.wasted += n
+}
+
+// Allows reports whether the mode's budget has room for n more bytes.
+func (a *Account) Allows(mode prefetch.Mode, n int64) bool {
+	switch mode {
+	case prefetch.Off:
+		return false
+	case prefetch.Frugal:
+		return float64(a.unread+n) <= frugalShare*float64(a.needed)
+	case prefetch.Eager:
+		return true
+	}
+	return a.unread+n <= a.read+a.Credit
+}
+
+// Silenced reports whether the guard has stopped a model for wasting.
+func (a *Account) Silenced(m Model) bool {
+	return a.models[m].recentWasted > guardCredit+a.models[m].recentUsed/4
+}
+
+// Fade halves the history on which the budget rests, for an account that is not tied to one job.
+func (a *Account) Fade() {
+	a.read, a.needed = a.read/2, a.needed/2
+	a.unread -= a.wasted / 2
+	a.wasted -= a.wasted / 2
+}
+
+// Report returns the figures of the models that have fetched something.
+func (a *Account) Report() (all []prefetch.ModelReport) {
+	for m, n := range a.models {
+		if n.fetched > 0 {
+			all = append(all, prefetch.ModelReport{Name: Model(m).String(), Fetched: n.fetched, Used: n.used, Late: n.late, Wasted: n.wasted})
+		}
+	}
+	return all
+}

@@ -1,0 +1,111 @@
+// Package link measures the bandwidth and delay of the link to the hub from completed fetches, and derives
+// how many bytes should be in flight.
+package link
+
+import (
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+)
+
+const (
+	minWindow  = 3 << 20
+	defaultRTT = 50 * time.Millisecond
+	// A window of more than one bandwidth-delay product finds spare bandwidth. Urgent fetches get the larger
+	// gain, so that background fetches always leave them room.
+	backgroundGain = 1.75
+	urgentGain     = 2.5
+	// A busy link is drained this often. Otherwise the queue that the window builds would pass for delay, and
+	// the window would grow without end.
+	probeEvery = 30 * time.Second
+	// A delivery rate below the estimate lowers it by at most this factor.
+	decay = 0.97
+)
+
+// Estimator tracks one link. The zero value is not usable; call New.
+type Estimator struct {
+	limit     int64
+	bandwidth float64       // bytes per second
+	rtt       time.Duration // the shortest transfer since measured
+	measured  fabric.Instant
+	setup     time.Duration // moving average of the time before a transfer begins
+	inFlight  int64
+	delivered int64
+	draining  bool
+}
+
+// New returns an Estimator whose windows never exceed limit bytes.
+func New(limit int64) *Estimator { return &Estimator{limit: limit} }
+
+// Flight is a fetch between Sent and Done.
+type Flight struct {
+	at        fabric.Instant
+	bytes     int64
+	delivered int64
+	busy      bool // the window limited the sender, so a low rate is the link's doing
+	probe     bool
+}
+
+// Sent records the start of a fetch.
+func (e *Estimator) Sent(now fabric.Instant, bytes int64) Flight {
+	f := Flight{at: now, bytes: bytes, delivered: e.delivered, probe: e.draining && e.inFlight == 0}
+	e.draining = e.draining && !f.probe
+	e.inFlight += bytes
+	f.busy = e.inFlight >= e.Window(false)*3/4
+	return f
+}
+
+// Done records the end of a fetch. bytes is what crossed the link for it, and setup is the time that it spent on
+// names and manifests before it asked for those bytes.
+func (e *Estimator) Done(now fabric.Instant, f Flight, bytes int64, setup time.Duration) {
+	e.inFlight -= f.bytes
+	e.delivered += bytes
+	total := now.Sub(f.at)
+	if bytes == 0 || total <= 0 {
+		return
+	}
+	if transfer := total - setup; transfer > 0 && (e.rtt == 0 || transfer <= e.rtt || f.probe) {
+		e.rtt, e.measured = transfer, now
+	}
+	if now.Sub(e.measured) > probeEvery {
+		e.draining, e.measured = true, now
+	}
+	e.setup += (min(setup, 4*e.RTT()) - e.setup) / 4
+	rate := float64(e.delivered-f.delivered) / total.Seconds()
+	if f.busy {
+		e.bandwidth *= decay
+	}
+	e.bandwidth = max(e.bandwidth, rate)
+}
+
+// Window returns the bytes that may be in flight.
+func (e *Estimator) Window(urgent bool) int64 {
+	gain := backgroundGain
+	if urgent {
+		gain = urgentGain
+	}
+	w := e.bandwidth * (gain*e.RTT().Seconds() + gain/backgroundGain*e.setup.Seconds())
+	return min(int64(max(w, minWindow*gain/backgroundGain)), e.limit)
+}
+
+// Room returns the bytes that may be sent now.
+func (e *Estimator) Room(urgent bool) int64 {
+	if e.draining && e.inFlight > 0 {
+		return 0
+	}
+	return e.Window(urgent) - e.inFlight
+}
+
+// RTT returns the round-trip time, or a guess before the first measurement.
+func (e *Estimator) RTT() time.Duration {
+	if e.rtt == 0 {
+		return defaultRTT
+	}
+	return e.rtt
+}
+
+// Latency returns the time that a small fetch is expected to take.
+func (e *Estimator) Latency() time.Duration { return e.RTT() + e.setup }
+
+// Measured returns the estimates in bytes per second and as a round-trip time; both are zero before the first fetch.
+func (e *Estimator) Measured() (bandwidth int64, rtt time.Duration) { return int64(e.bandwidth), e.rtt }

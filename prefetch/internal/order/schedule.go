@@ -1,0 +1,162 @@
+// Package order handles jobs whose order of files is known, from a plan or because the seed of the sampler was
+// found. A Schedule follows the job through its order; a Search looks for the order.
+package order
+
+import "math/bits"
+
+// Schedule is an order of files, the job's position in it, and the position up to which files were fetched.
+// Loader workers run ahead of each other, so a visit matches any unread entry near the job's position.
+type Schedule struct {
+	files []int32 // by position
+	first []int32 // by file: its first unread position, or -1
+	again []int32 // by position: the next position of the same file, or -1; nil if no file repeats
+
+	at        float64 // the middle of the positions being read
+	front     float64 // the highest of them
+	tolerance int
+	next      int // first position not yet offered by Peek
+	matched   int
+	misses    uint32 // one bit per recent visit that no schedule explained
+	dormant   bool
+	ranks     ranks
+}
+
+// NewSchedule returns a Schedule at the start of an order. Files are numbered below n.
+func NewSchedule(files []int32, n int) *Schedule {
+	s := &Schedule{files: files, first: make([]int32, n), tolerance: min(max(len(files)/8, 32), 8192)}
+	for i := range s.first {
+		s.first[i] = -1
+	}
+	for pos := len(files) - 1; pos >= 0; pos-- {
+		later := s.first[files[pos]]
+		if later >= 0 && s.again == nil {
+			s.again = make([]int32, len(files))
+			for i := range s.again {
+				s.again[i] = -1
+			}
+		}
+		if s.again != nil {
+			s.again[pos] = later
+		}
+		s.first[files[pos]] = int32(pos)
+	}
+	return s
+}
+
+// Seek moves to a position at which the job was seen, with its visits spread over span positions.
+func (s *Schedule) Seek(pos, span int) {
+	s.at, s.front, s.next = float64(pos), float64(pos), pos
+	s.tolerance = max(s.tolerance, 2*span)
+}
+
+// Follow makes s the next epoch of the job that read prev: the same ranks read it, with the same disorder.
+func (s *Schedule) Follow(prev *Schedule) {
+	s.tolerance, s.ranks = prev.tolerance, prev.ranks.settled()
+	s.front = prev.front - prev.at
+}
+
+func (s *Schedule) after(pos int32) int32 {
+	if s.again == nil {
+		return -1
+	}
+	return s.again[pos]
+}
+
+// upcoming returns the first unread position of a file that the job has not left behind, or -1.
+func (s *Schedule) upcoming(file int32) int32 {
+	if int(file) >= len(s.first) {
+		return -1
+	}
+	pos := s.first[file]
+	for pos >= 0 && int(pos) < int(s.at)-s.tolerance {
+		pos = s.after(pos)
+	}
+	return pos
+}
+
+// Match reports whether a visit is one that the order expects about now, and if so marks it as read.
+func (s *Schedule) Match(file int32) bool {
+	pos := s.upcoming(file)
+	if pos < 0 || int(pos) > int(s.at)+s.tolerance {
+		return false
+	}
+	s.first[file] = s.after(pos)
+	s.matched++
+	if s.ranks.observe(int(pos)) {
+		s.next = min(s.next, max(0, int(2*s.at-s.front))) // entries that were skipped are wanted after all
+	}
+	step := s.ranks.step()
+	s.at += step + (float64(pos)-s.at)/16
+	s.front = max(float64(pos), s.at, s.front+step*0.9)
+	s.record(0)
+	return true
+}
+
+// Miss records a visit to the data set that no schedule explained.
+func (s *Schedule) Miss() { s.record(1) }
+
+func (s *Schedule) record(miss uint32) {
+	s.misses = s.misses<<1 | miss
+	switch n := bits.OnesCount32(s.misses); {
+	case n >= 22:
+		s.dormant = true
+	case n <= 14:
+		s.dormant = false
+	}
+}
+
+// Dormant reports whether the job has stopped following the order.
+func (s *Schedule) Dormant() bool { return s.dormant }
+
+// Trusted reports whether the order explains nearly all recent visits.
+func (s *Schedule) Trusted() bool { return bits.OnesCount32(s.misses) <= 4 }
+
+// Matched returns the number of visits that matched.
+func (s *Schedule) Matched() int { return s.matched }
+
+// Len returns the length of the order.
+func (s *Schedule) Len() int { return len(s.files) }
+
+// Remaining estimates the visits left on this node.
+func (s *Schedule) Remaining() int { return s.visits(len(s.files)) }
+
+// visits converts a position to the visits on this node until the foremost worker gets there.
+func (s *Schedule) visits(pos int) int { return int(max(0, float64(pos)-s.front) / s.ranks.step()) }
+
+// Distance returns the visits until a file is read next; ok is false if this node will not read it again.
+func (s *Schedule) Distance(file int32) (visits int, ok bool) {
+	pos := s.upcoming(file)
+	if pos < 0 || !s.ranks.local(int(pos)) {
+		return 0, false
+	}
+	return s.visits(int(pos)), true
+}
+
+// Peek returns the next file to fetch and its Distance.
+func (s *Schedule) Peek() (file int32, visits int, ok bool) {
+	for ; s.next < len(s.files); s.next++ {
+		file := s.files[s.next]
+		if pos := s.upcoming(file); pos >= 0 && int(pos) <= s.next && s.ranks.local(s.next) {
+			return file, s.visits(s.next), true
+		}
+	}
+	return 0, 0, false
+}
+
+// Advance moves past the file that Peek returned.
+func (s *Schedule) Advance() { s.next++ }
+
+// Refetch makes Peek offer a file again, because it has left the cache.
+func (s *Schedule) Refetch(file int32) {
+	if pos := s.upcoming(file); pos >= 0 {
+		s.next = min(s.next, int(pos))
+	}
+}
+
+// Ranks returns how many of the job's ranks read on this node, and how many it has, as far as can be told.
+func (s *Schedule) Ranks() (local, all int) {
+	if s.ranks.stride == 0 {
+		return 1, 1
+	}
+	return s.ranks.count, s.ranks.stride
+}

@@ -1,0 +1,198 @@
+package order
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"github.com/spokefs/spokefs/internal/randperm"
+)
+
+const (
+	// Seeds is the number of seeds that a full search tries. A sampler seeds each epoch with seed + epoch, so
+	// it reaches a little beyond 2^20.
+	Seeds = 1<<20 + 1<<12
+	// MinFiles is the smallest data set in which a seed can be told from chance.
+	MinFiles = 48
+
+	seedsPerStep = 1 << 13
+	finalists    = 8 // of one step, checked against the whole permutation
+)
+
+// Found is an order that explains a sample of visits.
+type Found struct {
+	Index    int  // which of Search.Indexes
+	Shuffled bool // false if the files are read in index order
+	Seed     uint32
+	// The sample begins at position Start and is spread over Span positions.
+	Start, Span int
+}
+
+// Files returns the order.
+func (f Found) Files(indexes [][]int32) []int32 {
+	index := indexes[f.Index]
+	if !f.Shuffled {
+		return index
+	}
+	files := randperm.Perm(f.Seed, len(index))
+	for i, n := range files {
+		files[i] = index[n]
+	}
+	return files
+}
+
+// Search looks for the order behind a sample of visits: one of the indexes itself, or its shuffle by PyTorch's
+// randperm. It shares nothing that changes, so it can run in a goroutine of its own.
+type Search struct {
+	// Indexes are the ways in which a loader may have numbered the files.
+	Indexes [][]int32
+	Sample  []int32
+	// Known seeds are tried first. They are found wherever in the epoch the sample was taken.
+	Known []uint32
+	// Prefix is the number of leading positions that a scan of all seeds compares with the sample, which must
+	// then be from the start of an epoch. A longer prefix costs more and finds a smaller share of a job's ranks.
+	// 0 means no scan.
+	Prefix int
+
+	sampled [][]uint64 // for each index, a bitmap of the sample by place in the index
+	next    uint32
+	found   *Found
+}
+
+// Step does a few milliseconds of work and reports whether the search is over.
+func (s *Search) Step() (done bool) {
+	if s.sampled == nil {
+		s.begin()
+		return s.found != nil || s.Prefix == 0
+	}
+	type candidate struct {
+		seed        uint32
+		index, hits int
+	}
+	var passed []candidate
+	prefix := min(s.Prefix, len(s.Sample), randperm.MaxPrefix)
+	need := make([]int, len(s.Indexes))
+	for i, index := range s.Indexes {
+		need[i] = unlikelyHits(prefix, float64(len(s.Sample))/float64(len(index)))
+	}
+	randperm.Scan(s.next, seedsPerStep, prefix, func(seed uint32, draws []uint32) {
+		for i, index := range s.Indexes {
+			if hits := countHits(draws, uint32(len(index)), s.sampled[i]); hits >= need[i] {
+				passed = append(passed, candidate{seed, i, hits})
+			}
+		}
+	})
+	slices.SortStableFunc(passed, func(a, b candidate) int { return cmp.Compare(b.hits, a.hits) })
+	for _, c := range passed[:min(len(passed), finalists)] {
+		if s.check(Found{Index: c.index, Shuffled: true, Seed: c.seed}) {
+			return true
+		}
+	}
+	s.next += seedsPerStep
+	return s.next >= Seeds
+}
+
+// Result returns the order, once Step has reported the end.
+func (s *Search) Result() (Found, bool) {
+	if s.found == nil {
+		return Found{}, false
+	}
+	return *s.found, true
+}
+
+func (s *Search) begin() {
+	sample := map[int32]bool{}
+	for _, file := range s.Sample {
+		sample[file] = true
+	}
+	s.sampled = make([][]uint64, len(s.Indexes))
+	for i, index := range s.Indexes {
+		s.sampled[i] = make([]uint64, (len(index)+63)/64)
+		for place, file := range index {
+			if sample[file] {
+				s.sampled[i][place/64] |= 1 << (place % 64)
+			}
+		}
+	}
+	for i := range s.Indexes {
+		if s.check(Found{Index: i}) {
+			return
+		}
+		for _, seed := range s.Known {
+			if s.check(Found{Index: i, Shuffled: true, Seed: seed}) {
+				return
+			}
+		}
+	}
+}
+
+// countHits counts the leading positions of a permutation that are in the sample. It ignores that an earlier
+// swap may have moved an element, which loses a hit now and then and needs no array.
+func countHits(draws []uint32, n uint32, sampled []uint64) (hits int) {
+	for i, draw := range draws[:min(len(draws), int(n))] {
+		place := uint32(i) + draw%(n-uint32(i))
+		hits += int(sampled[place/64] >> (place % 64) & 1)
+	}
+	return hits
+}
+
+// unlikelyHits returns the hits out of n that chance p reaches for about one seed in 100,000.
+func unlikelyHits(n int, p float64) int {
+	if p >= 1 {
+		return n + 1
+	}
+	tail := 0.0
+	for k := n; k > 0; k-- {
+		tail += math.Exp(logChoose(n, k) + float64(k)*math.Log(p) + float64(n-k)*math.Log1p(-p))
+		if tail > 1e-5 {
+			return k + 1
+		}
+	}
+	return 1
+}
+
+// check accepts a candidate if most of the sample lies so close together in it that, among all seeds, chance
+// would do as well less than once in 100,000 searches.
+func (s *Search) check(f Found) bool {
+	n, sampled := len(s.Indexes[f.Index]), s.sampled[f.Index]
+	var perm []int32
+	if f.Shuffled {
+		perm = randperm.Perm(f.Seed, n)
+	}
+	var positions []int
+	for pos := range n {
+		place := pos
+		if f.Shuffled {
+			place = int(perm[pos])
+		}
+		if sampled[place/64]>>(place%64)&1 != 0 {
+			positions = append(positions, pos)
+		}
+	}
+	m := len(positions)
+	if m < 8 || m*2 < len(s.Sample) {
+		return false
+	}
+	for _, k := range []int{m, m * 9 / 10, m * 3 / 4} {
+		f.Span = n + 1
+		for i := 0; i+k <= m; i++ {
+			if span := positions[i+k-1] - positions[i] + 1; span < f.Span {
+				f.Start, f.Span = positions[i], span
+			}
+		}
+		// The hypergeometric chance of k of the m in one window, times the windows, with room for the tail.
+		logChance := logChoose(f.Span, k) + logChoose(n-k, m-k) - logChoose(n, m) + math.Log(float64(n))
+		if logChance+math.Log(Seeds) < math.Log(1e-5) {
+			s.found = &f
+			return true
+		}
+	}
+	return false
+}
+
+func logChoose(n, k int) float64 {
+	a, _ := math.Lgamma(float64(n + 1))
+	b, _ := math.Lgamma(float64(k + 1))
+	c, _ := math.Lgamma(float64(n - k + 1))
+	return a - b - c
+}

@@ -1,0 +1,154 @@
+package planner
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/prefetch/internal/detect"
+	"github.com/spokefs/spokefs/prefetch/internal/order"
+)
+
+// CatalogFile is a file found by a survey.
+type CatalogFile struct {
+	Dir  string // path below the data set's root, without slashes at its ends
+	Name string
+	Ino  fabric.Ino
+	Size int64
+}
+
+// Catalog is the files of a data set, without their names.
+type Catalog struct {
+	inos  []fabric.Ino
+	sizes []int64
+	// indexes are the distinct ways in which a loader may number the files.
+	indexes [][]int32
+}
+
+// NewCatalog takes the files of a data set in the order in which a depth-first listing finds them. It sorts, so
+// the caller should not hold up the planner meanwhile.
+func NewCatalog(files []CatalogFile) *Catalog {
+	c := &Catalog{inos: make([]fabric.Ino, len(files)), sizes: make([]int64, len(files))}
+	listed := make([]int32, len(files))
+	for i, f := range files {
+		c.inos[i], c.sizes[i], listed[i] = f.Ino, f.Size, int32(i)
+	}
+	// torchvision's ImageFolder sorts the class folders, the directories in each, and then the names.
+	byFolder := slices.Clone(listed)
+	slices.SortFunc(byFolder, func(a, b int32) int {
+		x, y := &files[a], &files[b]
+		if x.Dir == y.Dir {
+			return cmp.Compare(x.Name, y.Name)
+		}
+		classX, _, _ := strings.Cut(x.Dir, "/")
+		classY, _, _ := strings.Cut(y.Dir, "/")
+		return cmp.Or(cmp.Compare(classX, classY), cmp.Compare(x.Dir, y.Dir))
+	})
+	// sorted(glob(...)) compares whole paths.
+	byPath := slices.Clone(byFolder)
+	slices.SortStableFunc(byPath, func(a, b int32) int {
+		x, y := &files[a], &files[b]
+		if x.Dir == y.Dir {
+			return cmp.Compare(x.Name, y.Name)
+		}
+		return cmp.Compare(strings.TrimPrefix(x.Dir+"/"+x.Name, "/"), strings.TrimPrefix(y.Dir+"/"+y.Name, "/"))
+	})
+	for _, index := range [][]int32{byFolder, byPath, listed} {
+		if !slices.ContainsFunc(c.indexes, func(other []int32) bool { return slices.Equal(other, index) }) {
+			c.indexes = append(c.indexes, index)
+		}
+	}
+	return c
+}
+
+// survey asks for the files of a suspected data set, unless a survey that covers it is in progress.
+func (p *Planner) survey(c detect.Candidate) {
+	const maxSurveys = 4
+	if !p.surveys[c] && len(p.surveys) < maxSurveys {
+		p.surveys[c] = true
+		p.effects.Survey(c)
+	}
+}
+
+// Surveyed takes the result of Effects.Survey. cat is nil if the survey failed or found too many files.
+func (p *Planner) Surveyed(now fabric.Instant, c detect.Candidate, cat *Catalog) {
+	p.now = max(p.now, now)
+	delete(p.surveys, c)
+	if cat == nil || len(cat.inos) < 2 {
+		return
+	}
+	var bytes int64
+	for _, size := range cat.sizes {
+		bytes += size
+	}
+	if len(cat.inos) < order.MinFiles && bytes < 2*detect.Large {
+		return
+	}
+	s := p.setFor(c, cat)
+	if s == nil {
+		return
+	}
+	fresh := len(s.files) == 0
+	for bytes>>max(s.leastShift, minShift) > maxUnits {
+		s.leastShift = max(s.leastShift, minShift) + 1
+	}
+	s.units = slices.Grow(s.units, max(0, len(cat.inos)-len(s.files)))
+	numbers := make([]int32, len(cat.inos))
+	var visited []int32
+	for i, ino := range cat.inos {
+		if numbers[i] = s.find(ino); numbers[i] < 0 {
+			numbers[i] = p.claim(s, ino, cat.sizes[i])
+			if f := &s.files[numbers[i]]; f.visits > 0 && f.idle(p.now) < time.Minute {
+				visited = append(visited, numbers[i])
+			}
+		}
+	}
+	for _, index := range cat.indexes {
+		for i := range index {
+			index[i] = numbers[index[i]]
+		}
+	}
+	s.orders.indexes = cat.indexes
+	s.cursor.restart(p.rand(1 << 30))
+	slices.SortFunc(visited, func(a, b int32) int {
+		return cmp.Compare(p.loose.files[p.loose.find(s.files[a].ino)].lastSeq, p.loose.files[p.loose.find(s.files[b].ino)].lastSeq)
+	})
+	if fresh {
+		p.restore(s, visited)
+	}
+	for _, n := range visited {
+		s.pace.weight++
+		s.template.visit(s.files[n].size)
+		p.follow(s, n)
+	}
+	p.divideSpace()
+}
+
+// setFor returns the data set that a catalog extends, or a new one. Other data sets that overlap the catalog are
+// dropped. It returns nil if a larger data set covers the catalog already.
+func (p *Planner) setFor(c detect.Candidate, cat *Catalog) *dataSet {
+	overlap := make([]int, len(p.sets))
+	for _, ino := range cat.inos {
+		if s, _ := p.find(ino); s != nil {
+			overlap[slices.Index(p.sets, s)]++
+		}
+	}
+	if len(overlap) == 0 || slices.Max(overlap) == 0 {
+		return p.newSet(c, len(cat.inos))
+	}
+	sets := slices.Clone(p.sets)
+	best := sets[slices.Index(overlap, slices.Max(overlap))]
+	if best.Recursive && best.Root != c.Root && len(best.files) > len(cat.inos) {
+		p.survey(best.Candidate) // one of its folders has new files
+		return nil
+	}
+	for i, s := range sets {
+		if overlap[i] > 0 && s != best {
+			p.drop(s)
+		}
+	}
+	best.Candidate = c
+	return best
+}

@@ -1,0 +1,107 @@
+package planner
+
+import (
+	"sort"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/prefetch"
+	"github.com/spokefs/spokefs/prefetch/internal/format"
+	"github.com/spokefs/spokefs/prefetch/internal/gate"
+)
+
+const maxLayouts = 64
+
+// Contexts of the format model's predictions.
+const (
+	formatIndex = iota
+	formatMember
+	formatColumn
+	formatWeights
+	formatArchive
+)
+
+// layout is what is known of one open container file.
+type layout struct {
+	size    int64
+	visit   uint8
+	parsed  bool
+	members []format.Member
+	queued  []bool  // by member
+	early   []int64 // offsets read before the index was parsed
+	weights bool    // the whole file is queued
+}
+
+// openContainer starts the fetches that a file's format calls for when it is opened.
+func (p *Planner) openContainer(s *dataSet, n int32) {
+	f := &s.files[n]
+	if f.units() == 1 {
+		return
+	}
+	switch f.kind {
+	case prefetch.Zip, prefetch.Parquet: // the reader goes to the index at the end first
+		p.wantUnit(s, f.first+f.units()-1, 0, gate.Format, formatIndex)
+	case prefetch.Tar: // there is no index, so the reader goes through it from the start
+		p.want(s, n, 0, p.link.Window(false), 0, gate.Format, formatArchive)
+	}
+}
+
+// readContainer takes a read that jumped to an offset.
+func (p *Planner) readContainer(s *dataSet, n int32, off int64) {
+	f := &s.files[n]
+	if f.units() == 1 || !format.Indexed(f.kind) {
+		return
+	}
+	l := p.layouts[f.ino]
+	if l == nil || l.size != f.size {
+		if len(p.layouts) >= maxLayouts {
+			clear(p.layouts)
+		}
+		l = &layout{size: f.size, visit: f.visits}
+		p.layouts[f.ino] = l
+		p.effects.Parse(f.ino, f.kind, f.size)
+	}
+	if l.visit != f.visits {
+		l.visit, l.weights = f.visits, false
+		clear(l.queued)
+	}
+	if !l.parsed && len(l.early) < 32 {
+		l.early = append(l.early, off)
+	}
+	p.wantMember(s, n, l, off)
+	// Whoever reads one tensor is loading the model, though each rank may take only a slice of each.
+	if f.kind == prefetch.Safetensors && off >= 1<<wholeShift && !l.weights {
+		l.weights = true
+		p.want(s, n, 0, f.size, -p.link.Window(true), gate.Format, formatWeights)
+	}
+}
+
+// wantMember queues the rest of the member at an offset and, in a table, the same column of the later row groups.
+func (p *Planner) wantMember(s *dataSet, n int32, l *layout, off int64) {
+	i := sort.Search(len(l.members), func(i int) bool { return l.members[i].Off+l.members[i].Len > off })
+	if i == len(l.members) || l.members[i].Off > off || l.queued[i] {
+		return
+	}
+	m := l.members[i]
+	l.queued[i] = true
+	p.want(s, n, off, min(m.Off+m.Len, off+p.cfg.ReadAhead), off, gate.Format, formatMember)
+	lead := m.Len
+	for j := i + 1; m.Column > 0 && j < len(l.members) && lead < p.link.Window(true); j++ {
+		if later := l.members[j]; later.Column == m.Column {
+			p.want(s, n, later.Off, later.Off+later.Len, later.Off-lead, gate.Format, formatColumn)
+			lead += later.Len
+		}
+	}
+}
+
+// Parsed takes the result of Effects.Parse: the members in the order of their offsets, or none.
+func (p *Planner) Parsed(ino fabric.Ino, members []format.Member) {
+	l := p.layouts[ino]
+	if l == nil || l.parsed {
+		return
+	}
+	l.parsed, l.members, l.queued = true, members, make([]bool, len(members))
+	s, n := p.locate(ino, l.size, prefetch.NoSuffix)
+	for _, off := range l.early {
+		p.wantMember(s, n, l, off)
+	}
+}

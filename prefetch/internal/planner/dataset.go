@@ -1,0 +1,194 @@
+package planner
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/prefetch"
+	"github.com/spokefs/spokefs/prefetch/internal/detect"
+	"github.com/spokefs/spokefs/prefetch/internal/epoch"
+	"github.com/spokefs/spokefs/prefetch/internal/gate"
+)
+
+const (
+	// MaxFiles is the most files of all data sets together. Beyond it the least recently read set is forgotten.
+	MaxFiles = 4 << 20
+	// maxUnits bounds the units of one data set; a larger one gets larger blocks.
+	maxUnits = 2 << 20
+	// The table of files outside data sets starts again empty at these sizes.
+	maxLooseFiles, maxLooseUnits = 1 << 18, 1 << 21
+)
+
+// dataSet is files that one job reads alike, and what the models have learned about that job.
+type dataSet struct {
+	id int // 0 for the loose files
+	detect.Candidate
+	fileTable
+	leastShift uint8
+	dropped    bool
+
+	mode    prefetch.Mode
+	account gate.Account
+	pace    pace
+	seq     uint32 // visits so far
+	last    fabric.Instant
+	opens   int64
+	hits    int64
+	read    int64
+	waited  time.Duration
+
+	queue    dueQueue
+	template template
+	epochs   *epoch.Tracker // nil for the loose files
+	cursor   epochCursor
+	orders   orders
+
+	held      []int32 // units
+	heldBytes int64
+	share     int64
+	spares    fifo[int32]
+}
+
+func (s *dataSet) isLoose() bool { return s.id == 0 }
+
+// group is the data set's group in the history.
+func (s *dataSet) group() uint8 {
+	if s.isLoose() {
+		return 0
+	}
+	return uint8(1 + s.id%63)
+}
+
+func (s *dataSet) addFile(ino fabric.Ino, size int64, kind prefetch.Kind) int32 {
+	if s.epochs != nil {
+		s.epochs.AddFile()
+	}
+	return s.add(ino, size, kind, max(s.leastShift, minShift))
+}
+
+// pace measures how fast a job reads.
+type pace struct {
+	interval time.Duration // moving average of the time between visits
+	weight   float64       // recent visits, with a half-life of 30 s
+	peak     float64       // the highest bytes per second over a period
+	bytes    int64         // read in this period
+	period   time.Duration
+}
+
+func (p *pace) visit(gap time.Duration) {
+	p.interval += (min(gap, time.Second) - p.interval) / 32
+	p.weight++
+}
+
+func (p *pace) tick(elapsed time.Duration) {
+	p.weight *= math.Exp2(-elapsed.Seconds() / 30)
+	if p.period += elapsed; p.period >= 2*time.Second {
+		p.peak = max(p.peak, float64(p.bytes)/p.period.Seconds())
+		p.bytes, p.period = 0, 0
+	}
+}
+
+// find returns the data set that has a file, and the file's number there; nil if no data set has it.
+func (p *Planner) find(ino fabric.Ino) (*dataSet, int32) {
+	for _, s := range p.sets {
+		if n := s.find(ino); n >= 0 {
+			return s, n
+		}
+	}
+	return nil, -1
+}
+
+// locate is find, but adds an unknown file to the loose ones.
+func (p *Planner) locate(ino fabric.Ino, size int64, kind prefetch.Kind) (*dataSet, int32) {
+	if s, n := p.find(ino); s != nil {
+		return s, n
+	}
+	n := p.loose.find(ino)
+	if n < 0 {
+		if len(p.loose.files) >= maxLooseFiles || len(p.loose.units) >= maxLooseUnits {
+			p.resetLoose()
+		}
+		n = p.loose.addFile(ino, size, kind)
+	}
+	return p.loose, n
+}
+
+func (p *Planner) resetLoose() {
+	old := p.loose
+	p.drop(old)
+	p.loose = &dataSet{mode: old.mode, account: old.account, pace: old.pace, last: old.last,
+		opens: old.opens, hits: old.hits, read: old.read, waited: old.waited}
+}
+
+// resizeFile follows a file that has been written. It waits for another access if a fetch is in the way.
+func (p *Planner) resizeFile(s *dataSet, n int32, size int64) {
+	f := &s.files[n]
+	units := s.units[f.first:][:f.units()]
+	if len(s.units) > 2*maxUnits || slices.ContainsFunc(units, func(u unit) bool { return u.flags&inFlight != 0 }) {
+		return
+	}
+	for i := range units {
+		p.letGo(s, f.first+int32(i), Unhold)
+	}
+	s.resize(n, size, max(s.leastShift, minShift))
+}
+
+// newSet makes room for a data set of the given number of files and returns it empty.
+func (p *Planner) newSet(c detect.Candidate, files int) *dataSet {
+	for {
+		total, oldest := files, (*dataSet)(nil)
+		for _, s := range p.sets {
+			total += len(s.files)
+			if oldest == nil || s.pace.weight < oldest.pace.weight {
+				oldest = s
+			}
+		}
+		if oldest == nil || len(p.sets) < maxSets && total <= MaxFiles {
+			break
+		}
+		p.drop(oldest)
+	}
+	p.lastID++
+	s := &dataSet{id: p.lastID, Candidate: c, mode: p.loose.mode, last: p.now, epochs: epoch.New(0)}
+	s.files = make([]file, 0, files)
+	s.cursor.restart(p.rand(math.MaxInt32))
+	p.sets = append(p.sets, s)
+	return s
+}
+
+// drop forgets a data set. Its fetches in flight are given back when they end.
+func (p *Planner) drop(s *dataSet) {
+	p.unholdAll(s)
+	s.dropped = true
+	p.sets = slices.DeleteFunc(p.sets, func(other *dataSet) bool { return other == s })
+}
+
+// claim adds a file to a data set, with what was known of it as a loose file.
+func (p *Planner) claim(s *dataSet, ino fabric.Ino, size int64) int32 {
+	n := s.addFile(ino, size, s.Kind)
+	loose := p.loose.find(ino)
+	if loose < 0 {
+		return n
+	}
+	old, f := &p.loose.files[loose], &s.files[n]
+	f.visits, f.lastAt, f.lastSeq = old.visits, old.lastAt, s.seq
+	f.shift |= old.shift & waitedBit
+	for u := old.first; u < old.first+old.units(); u++ {
+		was, r := &p.loose.units[u], p.loose.rangeOf(u)
+		if was.visit != 0 {
+			s.units[f.unitAt(r.Off)].visit = was.visit
+			s.account.Read(r.Len)
+			s.account.Missed(r.Len)
+		}
+		if was.cost > 0 { // its reads now go to the data set, which cannot tell; assume the best
+			p.loose.account.Used(was.model, int64(was.cost), false)
+			was.cost = 0
+		}
+		if was.flags&inFlight == 0 {
+			p.letGo(p.loose, u, Unhold)
+		}
+	}
+	return n
+}

@@ -1,0 +1,158 @@
+package planner
+
+import (
+	"time"
+
+	"github.com/spokefs/spokefs/prefetch"
+	"github.com/spokefs/spokefs/prefetch/internal/detect"
+	"github.com/spokefs/spokefs/prefetch/internal/gate"
+	"github.com/spokefs/spokefs/prefetch/internal/history"
+	"github.com/spokefs/spokefs/prefetch/internal/readahead"
+)
+
+// revisitAfter is the pause after which opening a file again counts as a new visit. Loaders often open a file
+// twice in a row, and an S3 client sends one request per range.
+const revisitAfter = 2 * time.Second
+
+// Observe takes one access. The planner acts on it at the next Step.
+func (p *Planner) Observe(a *prefetch.Access) {
+	p.now = max(p.now, a.At)
+	if a.Op == prefetch.List {
+		if a.Mode != prefetch.Off && !p.cfg.StreamsOnly {
+			p.walker.ClientListed(a.At, a.Ino)
+		}
+		return
+	}
+	if a.Size <= 0 || a.Op != prefetch.Open && a.Op != prefetch.Read && a.Op != prefetch.Wait {
+		return
+	}
+	s, n := p.locate(a.Ino, a.Size, a.Kind)
+	if s.files[n].size != a.Size {
+		p.resizeFile(s, n, a.Size)
+	}
+	f := &s.files[n]
+	starts := a.Op == prefetch.Open || a.Op == prefetch.Read && a.Off == 0
+	others := uint32(min(256, max(8, len(s.files)/4)))
+	if f.visits == 0 || starts && (f.idle(p.now) > revisitAfter || s.seq-f.lastSeq > others) {
+		p.visit(s, n, a)
+	}
+	f.lastAt, f.lastSeq = toMillis(p.now), s.seq
+	if a.Hit != prefetch.Resident && f.shift&waitedBit == 0 {
+		f.shift |= waitedBit
+		s.hits--
+	}
+	switch a.Op {
+	case prefetch.Read:
+		p.read(s, n, a)
+	case prefetch.Wait:
+		s.waited += a.Waited
+		if a.Len > 0 && a.Mode != prefetch.Off {
+			for u := f.unitAt(a.Off); u <= f.unitAt(a.Off+a.Len-1); u++ {
+				p.settle(s, u, a)
+			}
+		}
+	}
+}
+
+// visit takes the start of a client's pass over a file.
+func (p *Planner) visit(s *dataSet, n int32, a *prefetch.Access) {
+	f := &s.files[n]
+	f.visits = f.visits%255 + 1
+	f.shift &^= waitedBit
+	if f.visits == 1 {
+		for u := range s.units[f.first:][:f.units()] {
+			s.units[f.first+int32(u)].visit = 0 // left from before the count wrapped around
+		}
+	}
+	s.seq++
+	s.opens++
+	s.hits++
+	s.pace.visit(p.now.Sub(s.last))
+	s.last = p.now
+	if a.Mode == prefetch.Off {
+		return
+	}
+	s.mode = a.Mode
+	if p.cfg.StreamsOnly {
+		return
+	}
+	if s.isLoose() {
+		if walked := p.walker.Visit(a); !walked || a.Size >= detect.Large {
+			if c, ok := p.detector.Visit(a); ok {
+				p.survey(c)
+			}
+		}
+	} else {
+		p.follow(s, n)
+		p.applyTemplate(s, n)
+	}
+	p.openContainer(s, n)
+}
+
+// follow shows a visit to the models of a data set's order.
+func (p *Planner) follow(s *dataSet, n int32) {
+	begun := s.epochs.Visit(n)
+	if begun != nil {
+		s.cursor.restart(p.rand(1 << 30))
+	}
+	p.followOrders(s, n, begun)
+}
+
+func (p *Planner) read(s *dataSet, n int32, a *prefetch.Access) {
+	if a.Len <= 0 {
+		return
+	}
+	s.read += a.Len
+	s.pace.bytes += a.Len
+	if a.Mode == prefetch.Off {
+		return
+	}
+	s.account.Read(a.Len)
+	f := &s.files[n]
+	sequential := false
+	if f.units() > 1 {
+		next := p.streams.Observe(readahead.Read{At: p.now, Ino: a.Ino, Off: a.Off, Len: a.Len, Size: f.size},
+			p.link.Latency(), min(p.cfg.ReadAhead, 2*p.link.Window(true), max(p.space/8, 1<<20)))
+		sequential = next.Sequential
+		p.want(s, n, next.From, next.To, a.Off+a.Len, gate.Stream, next.Strength)
+	} else if a.Hit == prefetch.Miss && a.Off == 0 && a.Len < f.size {
+		p.wantRest(s, n)
+	}
+	for u := f.unitAt(a.Off); u <= f.unitAt(a.Off+a.Len-1); u++ {
+		p.use(s, u, a, sequential)
+		if a.Hit == prefetch.Resident {
+			p.settle(s, u, a)
+		}
+	}
+	if !sequential && !p.cfg.StreamsOnly {
+		p.readContainer(s, n, a.Off)
+	}
+}
+
+// use takes a read of a unit.
+func (p *Planner) use(s *dataSet, u int32, a *prefetch.Access, sequential bool) {
+	un := &s.units[u]
+	f := &s.files[un.file]
+	missed := a.Hit != prefetch.Resident
+	if un.cost > 0 {
+		if missed {
+			un.flags |= late
+		}
+		s.account.Used(un.model, int64(un.cost), missed)
+		p.gate.Learn(s.features(u, un.model, un.context), true)
+		un.cost = 0
+	} else if missed && un.flags&inFlight == 0 {
+		s.account.Missed(min(a.Len, 1<<f.unitShift()))
+	}
+	if un.visit == f.visits {
+		return
+	}
+	un.visit = f.visits
+	r := s.rangeOf(u)
+	if !s.isLoose() {
+		s.template.touch(r, f.size, sequential)
+	}
+	if !sequential && !p.cfg.StreamsOnly {
+		p.history.Add(history.Entry{Ino: f.ino, Off: r.Off, Size: f.size, Group: s.group()})
+	}
+}

@@ -1,0 +1,297 @@
+package planner
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/randperm"
+	"github.com/spokefs/spokefs/prefetch"
+	"github.com/spokefs/spokefs/prefetch/internal/detect"
+	"github.com/spokefs/spokefs/prefetch/internal/gate"
+	"github.com/spokefs/spokefs/prefetch/internal/order"
+)
+
+const (
+	// MaxPlans is the most plans that one data set may have in progress or queued, and MaxQueuedPlans the most of
+	// one job; a further one replaces that job's oldest.
+	MaxPlans, MaxQueuedPlans = 64, 4
+
+	maxInferred = 8
+	maxSample   = 8192
+	maxSeeds    = 4
+)
+
+// schedule is one epoch of a job whose order is known.
+type schedule struct {
+	*order.Schedule
+	job       string       // of a plan
+	found     *order.Found // of an inferred order
+	prev      *schedule    // the epoch before, until this one has begun
+	followed  bool         // the epoch after is known
+	lastMatch uint32
+	unit      int32 // the next unit to consider in the file that Peek returns
+}
+
+func (o *schedule) model() gate.Model {
+	if o.found == nil {
+		return gate.Plan
+	}
+	return gate.Order
+}
+
+// offset returns the visits until the schedule begins.
+func (o *schedule) offset() (visits int) {
+	for prev := o.prev; prev != nil && !prev.Dormant(); prev = prev.prev {
+		visits += prev.Remaining()
+	}
+	return visits
+}
+
+// orders holds a data set's schedules and the search for more.
+type orders struct {
+	list    []*schedule
+	indexes [][]int32
+	seeds   []uint32 // found recently, the newest last
+	repeats bool     // the job uses the same seed in every epoch
+
+	sample    []int32 // visits that no schedule explains
+	searched  int     // the length of the sample at the last search
+	samples   int     // how often the sample has been started
+	heads     int     // samples that were searched from their start
+	searching bool
+}
+
+// trusted reports whether a schedule explains the job, so that the epoch model is not needed.
+func (o *orders) trusted() bool {
+	return slices.ContainsFunc(o.list, func(s *schedule) bool { return s.Trusted() && s.offset() == 0 && s.Remaining() > 0 })
+}
+
+// remaining returns the visits left in the epochs that have begun.
+func (o *orders) remaining() (visits int) {
+	for _, s := range o.list {
+		if s.prev == nil && !s.Dormant() {
+			visits = max(visits, s.Remaining())
+		}
+	}
+	return visits
+}
+
+// distance returns the visits until any schedule reads a file.
+func (o *orders) distance(file int32) (visits int) {
+	visits = never
+	for _, s := range o.list {
+		if d, ok := s.Distance(file); ok && !s.Dormant() {
+			visits = min(visits, s.offset()+d)
+		}
+	}
+	return visits
+}
+
+func (o *orders) remove(gone *schedule) {
+	o.list = slices.DeleteFunc(o.list, func(s *schedule) bool { return s == gone })
+	for _, s := range o.list {
+		if s.prev == gone {
+			s.prev = gone.prev
+		}
+	}
+}
+
+func (o *orders) restartSample(first []int32) {
+	o.sample, o.searched = append(o.sample[:0], first...), 0
+	o.samples++
+}
+
+// followOrders matches a visit against the schedules. begun is set if the visit began a new epoch.
+func (p *Planner) followOrders(s *dataSet, n int32, begun []int32) {
+	o := &s.orders
+	for _, sched := range o.list {
+		if !sched.Match(n) {
+			continue
+		}
+		sched.lastMatch = s.seq
+		for sched.prev != nil && sched.Matched() >= 8 && s.seq-sched.prev.lastMatch >= 8 {
+			o.remove(sched.prev)
+		}
+		if sched.Trusted() && len(o.sample) > 0 {
+			o.restartSample(nil)
+		}
+		if sched.prev == nil && sched.Matched() >= min(1024, sched.Remaining()) {
+			p.predictNextEpoch(s, sched)
+		}
+		return
+	}
+	for _, sched := range o.list {
+		if sched.offset() == 0 {
+			sched.Miss()
+		}
+	}
+	switch {
+	case begun != nil:
+		o.restartSample(begun)
+	case len(o.sample) < maxSample:
+		o.sample = append(o.sample, n)
+	}
+	p.search(s)
+}
+
+// predictNextEpoch queues the order that a sampler will use next: that of the following seed.
+func (p *Planner) predictNextEpoch(s *dataSet, sched *schedule) {
+	o := &s.orders
+	if sched.found == nil || sched.followed || sched.found.Index >= len(o.indexes) {
+		return
+	}
+	if !sched.found.Shuffled && s.epochs.Number == 1 {
+		return // one pass in index order may well be a backup
+	}
+	sched.followed = true
+	o.remember(*sched.found)
+	found := *sched.found
+	if !o.repeats {
+		found.Seed++
+	}
+	next := &schedule{Schedule: order.NewSchedule(found.Files(o.indexes), len(s.files)), found: &found, prev: sched}
+	next.Follow(sched.Schedule)
+	o.list = append(o.list, next)
+}
+
+func (o *orders) remember(f order.Found) {
+	if f.Shuffled && !slices.Contains(o.seeds, f.Seed) {
+		o.seeds = append(o.seeds[max(0, len(o.seeds)-maxSeeds+1):], f.Seed)
+	}
+}
+
+// Search is a search for the order of one data set.
+type Search struct {
+	order.Search
+	set     *dataSet
+	samples int
+	from    int // where its sample begins in the data set's
+}
+
+// search starts a search each time the unexplained visits have grown fourfold. The first two of an epoch scan all
+// seeds, which takes seconds of CPU time and is done ever more rarely for a job whose seed is never found.
+func (p *Planner) search(s *dataSet) {
+	o := &s.orders
+	size := min(64, len(s.files)/4)
+	if o.searching || len(s.files) < order.MinFiles || len(o.indexes) == 0 || len(o.sample) < max(size, 4*o.searched) {
+		return
+	}
+	if !s.epochs.Regular() && len(o.seeds) == 0 {
+		return
+	}
+	if o.searched == 0 {
+		o.heads++
+	}
+	job := &Search{set: s, samples: o.samples}
+	switch scan := o.heads&(o.heads-1) == 0; {
+	case o.searched == 0:
+		if o.searched = size; scan {
+			job.Prefix = 32
+		}
+	case o.searched == size && scan && len(s.files) >= 32*size:
+		size *= 4
+		o.searched, job.Prefix = size, randperm.MaxPrefix
+	default:
+		o.searched = len(o.sample)
+		job.from = len(o.sample) - size
+	}
+	job.Indexes, job.Sample = o.indexes, slices.Clone(o.sample[job.from:][:size])
+	for _, seed := range slices.Backward(o.seeds) {
+		for _, near := range []uint32{seed, seed + 1, seed + 2} {
+			if !slices.Contains(job.Known, near) {
+				job.Known = append(job.Known, near)
+			}
+		}
+	}
+	o.searching = true
+	p.effects.Search(job)
+}
+
+// Searched takes a search that has ended.
+func (p *Planner) Searched(job *Search) {
+	s, o := job.set, &job.set.orders
+	o.searching = false
+	found, ok := job.Result()
+	if !ok || s.dropped {
+		return
+	}
+	if job.samples != o.samples { // the job has moved on, but the seed tells the next one
+		o.remember(found)
+		return
+	}
+	if found.Shuffled && len(o.seeds) > 0 && s.epochs.Number > 1 && found.Start < found.Span {
+		o.repeats = found.Seed == o.seeds[len(o.seeds)-1]
+	}
+	o.remember(found)
+	inferred := 0
+	for _, old := range slices.Backward(slices.Clone(o.list)) {
+		if old.found == nil {
+			continue
+		}
+		if inferred++; old.Dormant() || old.offset() == 0 && old.Remaining() == 0 || inferred >= maxInferred {
+			o.remove(old)
+		}
+	}
+	sched := &schedule{Schedule: order.NewSchedule(found.Files(job.Indexes), len(s.files)), found: &found, lastMatch: s.seq}
+	sched.Seek(found.Start, found.Span)
+	for _, n := range o.sample[job.from:] {
+		sched.Match(n)
+	}
+	o.list = append(o.list, sched)
+	o.restartSample(nil)
+	o.heads = 0
+}
+
+// Submit takes a plan. An error means that nothing has changed.
+func (p *Planner) Submit(now fabric.Instant, plan prefetch.Plan) error {
+	p.now = max(p.now, now)
+	if len(plan.Files) == 0 || len(plan.Files) > MaxFiles {
+		return fmt.Errorf("a plan must have 1 to %d files, got %d", MaxFiles, len(plan.Files))
+	}
+	var s *dataSet
+	for i := 0; s == nil && i < len(plan.Files); i++ {
+		s, _ = p.find(plan.Files[i].Ino)
+	}
+	for _, other := range p.sets { // a rank's next share of a large data set may have nothing in common with its last
+		if s == nil && slices.ContainsFunc(other.orders.list, func(o *schedule) bool { return o.found == nil && o.job == plan.Job }) {
+			s = other
+		}
+	}
+	if s == nil || len(s.files)+len(plan.Files) > 2*MaxFiles {
+		s = p.newSet(detect.Candidate{Root: plan.Files[0].Parent}, len(plan.Files))
+	}
+	o := &s.orders
+	var queued []*schedule
+	for _, sched := range slices.Clone(o.list) {
+		if sched.found == nil && sched.job == plan.Job {
+			queued = append(queued, sched)
+		}
+	}
+	if len(queued) >= MaxQueuedPlans {
+		o.remove(queued[0])
+	} else if len(o.list) >= MaxPlans {
+		return fmt.Errorf("the data set has %d plans already, which is the limit", len(o.list))
+	}
+	files := make([]int32, 0, len(plan.Files))
+	for _, f := range plan.Files {
+		n := s.find(f.Ino)
+		if other, _ := p.find(f.Ino); other == nil && f.Size > 0 {
+			n = p.claim(s, f.Ino, f.Size)
+		}
+		if n >= 0 {
+			files = append(files, n)
+		}
+	}
+	sched := &schedule{Schedule: order.NewSchedule(files, len(s.files)), job: plan.Job}
+	if len(queued) > 0 {
+		sched.prev = queued[len(queued)-1]
+	}
+	o.list = append(o.list, sched)
+	s.last = p.now
+	s.pace.weight += 64 // a share of the cache before the first read
+	// The job has said what it will read, so it need not earn its first bytes.
+	s.account.Credit = max(s.account.Credit, 32<<20, 4*p.link.Window(true), min(32*s.bytes/int64(max(1, len(s.files))), p.cfg.InFlight*8))
+	p.divideSpace()
+	return nil
+}

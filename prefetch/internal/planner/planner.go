@@ -1,0 +1,173 @@
+// Package planner decides what the prefetch cache fetches, keeps and lets go. It runs all models over the
+// accesses of one namespace and shares the link and the cache among the data sets that it finds.
+//
+// It is a pure step machine: the caller passes in accesses, results and the time, and carries out the Effects.
+// The engine and the simulator both run this code. Calls must not overlap.
+//
+// Fetching is pulled, not queued: whenever the link has room, Step asks each model for its most pressing unit.
+// So a prediction that has gone stale is simply never made.
+package planner
+
+import (
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/prefetch"
+	"github.com/spokefs/spokefs/prefetch/internal/detect"
+	"github.com/spokefs/spokefs/prefetch/internal/gate"
+	"github.com/spokefs/spokefs/prefetch/internal/history"
+	"github.com/spokefs/spokefs/prefetch/internal/link"
+	"github.com/spokefs/spokefs/prefetch/internal/readahead"
+	"github.com/spokefs/spokefs/prefetch/internal/walk"
+)
+
+// Config holds the planner's limits.
+type Config struct {
+	InFlight  int64 // most bytes being fetched at once
+	ReadAhead int64 // most bytes fetched ahead of one sequential reader
+	// StreamsOnly switches off every model that looks beyond the file being read.
+	StreamsOnly bool
+}
+
+// Range is part of a file.
+type Range struct {
+	Ino      fabric.Ino
+	Off, Len int64
+}
+
+// Retention is what the cache should do with a range.
+type Retention uint8
+
+// The retentions.
+const (
+	// Hold protects a range from eviction.
+	Hold Retention = iota
+	// Rehold protects a held range again, after parts of it had to be fetched on demand.
+	Rehold
+	// Unhold returns a range to the cache's own policy.
+	Unhold
+	// Release makes a range the first to be evicted.
+	Release
+)
+
+// Effects carries out the planner's decisions. No method may block on the network or call the planner.
+type Effects interface {
+	// Fetch fetches and holds the ranges of a batch; the result goes to Done.
+	Fetch(*Batch)
+	Retain(Range, Retention)
+	// List lists up to walk.MaxEntries entries of a directory; the result goes to Listed.
+	List(dir fabric.Ino)
+	// Survey lists the files of a suspected data set; the result goes to Surveyed.
+	Survey(detect.Candidate)
+	// Search steps a search to its end and then passes it to Searched.
+	Search(*Search)
+	// Parse reads the index of a container file; the result goes to Parsed.
+	Parse(ino fabric.Ino, kind prefetch.Kind, size int64)
+	// Space returns the bytes that the planner may hold, given what it holds now.
+	Space(held int64) int64
+}
+
+const (
+	// Tick is how often Step does its housekeeping, and should be called while Busy.
+	Tick = 100 * time.Millisecond
+
+	maxSets = 32
+	// A data set that has not been read for this long gives up its part of the cache.
+	setIdle = 10 * time.Minute
+	// looseCredit is what may be fetched outside data sets before anything has been read.
+	looseCredit = 4 << 20
+	fadeEvery   = 5 * time.Minute
+)
+
+// Planner is the state of all models.
+type Planner struct {
+	cfg     Config
+	effects Effects
+	now     fabric.Instant
+
+	loose   *dataSet   // files that are in no data set
+	sets    []*dataSet // the most recently used first
+	lastID  int
+	surveys map[detect.Candidate]bool // in progress
+	saved   []savedSet                // from an earlier run, and not seen again yet
+
+	streams  readahead.Table
+	history  history.Log
+	walker   walk.Walker
+	detector detect.Detector
+	layouts  map[fabric.Ino]*layout
+
+	gate      gate.Gate
+	link      *link.Estimator
+	saturated bool // the link has been full since the last tick
+
+	space, held int64
+	expiries    [2]fifo[expiry]
+	ticked      fabric.Instant
+	faded       fabric.Instant
+	random      uint64
+	turn        int // which data set is served first
+}
+
+// New returns a planner that knows nothing yet.
+func New(cfg Config, effects Effects) *Planner {
+	p := &Planner{cfg: cfg, effects: effects, link: link.New(cfg.InFlight), random: 1,
+		surveys: map[detect.Candidate]bool{}, layouts: map[fabric.Ino]*layout{}}
+	p.loose = &dataSet{account: gate.Account{Credit: looseCredit}}
+	return p
+}
+
+// Step issues what there is room for. It is called after accesses and results have been passed in.
+func (p *Planner) Step(now fabric.Instant) {
+	p.now = max(p.now, now)
+	if p.now.Sub(p.ticked) >= Tick || p.ticked == 0 {
+		p.tick()
+	}
+	for {
+		dir, ok := p.walker.NextListing()
+		if !ok {
+			break
+		}
+		p.effects.List(dir)
+	}
+	p.dispatch(true)
+	p.dispatch(false)
+}
+
+// Busy reports whether the planner has anything to do as time passes.
+func (p *Planner) Busy() bool { return p.held > 0 || p.expiries[0].len()+p.expiries[1].len() > 0 }
+
+func (p *Planner) tick() {
+	elapsed := p.now.Sub(p.ticked)
+	p.ticked = p.now
+	p.gate.Reprice(p.saturated)
+	p.saturated = false
+	if p.now.Sub(p.faded) > fadeEvery {
+		p.faded = p.now
+		p.loose.account.Fade()
+	}
+	p.expire()
+	p.loose.pace.tick(elapsed)
+	for _, s := range p.sets {
+		s.pace.tick(elapsed)
+		if p.now.Sub(s.last) > setIdle {
+			p.unholdAll(s)
+			s.orders.list, s.cursor = nil, epochCursor{done: true}
+		}
+	}
+	p.space = p.effects.Space(p.held)
+	p.divideSpace()
+	for p.held > p.space && p.takeFromOthers(nil) {
+	}
+}
+
+// Listed takes the result of Effects.List.
+func (p *Planner) Listed(dir fabric.Ino, entries []walk.Entry, complete bool) {
+	p.walker.Listed(dir, entries, complete)
+}
+
+// rand returns a number below n from a fixed sequence, so that a replay makes the same choices.
+func (p *Planner) rand(n int) int {
+	p.random = p.random*6364136223846793005 + 1442695040888963407
+	return int(p.random >> 33 % uint64(n))
+}

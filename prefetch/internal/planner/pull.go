@@ -1,0 +1,167 @@
+package planner
+
+import (
+	"time"
+
+	"github.com/spokefs/spokefs/prefetch"
+	"github.com/spokefs/spokefs/prefetch/internal/gate"
+)
+
+// staleAfter is the pause in the reads of a file after which predictions within it are given up.
+const staleAfter = 3 * time.Second
+
+// pullQueued takes the earliest prediction within an open file.
+func (p *Planner) pullQueued(s *dataSet, b *Batch) bool {
+	for ; len(s.queue) > 0; s.queue.pop() {
+		next := s.queue[0]
+		un := &s.units[next.unit]
+		f := &s.files[un.file]
+		passed := un.visit == f.visits && (!next.rest || p.now.Sub(next.due) > p.link.Latency())
+		if passed || !s.current(next.unit) || next.visit != f.visits || f.idle(p.now) > staleAfter {
+			continue
+		}
+		if b.Urgent && next.due.Sub(p.now) > p.horizon() {
+			return false
+		}
+		c := candidate{set: s, unit: next.unit, model: next.model, context: next.context, displaces: true, rest: un.visit == f.visits}
+		switch p.offer(c, b) {
+		case issued:
+			s.queue.pop()
+			return true
+		case blocked:
+			return false
+		}
+	}
+	return false
+}
+
+// pullFile offers the units of a file that are worth fetching, from *next on. It returns refused once there are no more.
+func (p *Planner) pullFile(c candidate, n int32, next *int32, b *Batch) verdict {
+	s := c.set
+	for f := &s.files[n]; *next < f.units(); *next++ {
+		c.unit = f.first + *next
+		if s.units[c.unit].slot != 0 || !s.template.wanted(s.rangeOf(c.unit), f.size) {
+			continue
+		}
+		if v := p.offer(c, b); v != refused {
+			return v
+		}
+	}
+	*next = 0
+	return refused
+}
+
+// pullScheduled takes the unit that a known order reads first.
+func (p *Planner) pullScheduled(s *dataSet, b *Batch) bool {
+	if len(s.orders.list) == 0 {
+		return false
+	}
+	soon := p.soon(s)
+	for {
+		var best *schedule
+		file, distance := int32(0), never
+		for _, sched := range s.orders.list {
+			if f, d, ok := sched.Peek(); ok && !sched.Dormant() && sched.offset()+d < distance {
+				best, file, distance = sched, f, sched.offset()+d
+			}
+		}
+		// An epoch that has not begun may never begin, so only its first files are fetched.
+		if best == nil || distance > soon && (b.Urgent || best.prev != nil && distance > best.offset()+2*soon) {
+			return false
+		}
+		c := candidate{set: s, model: best.model(), distance: distance, displaces: distance <= soon}
+		if v := p.pullFile(c, file, &best.unit, b); v != refused {
+			return v == issued
+		}
+		best.Advance()
+	}
+}
+
+// soon returns how many of a job's next visits are urgent.
+func (p *Planner) soon(s *dataSet) int {
+	byTime := p.horizon() / max(s.pace.interval, 10*time.Microsecond)
+	mean := max(1, s.bytes/int64(max(1, len(s.files))))
+	return int(max(2, min(int64(byTime), 4*p.link.Window(true)/mean, p.space/4/mean)))
+}
+
+// pullSuccessor takes what followed the present reads the last time they were made.
+func (p *Planner) pullSuccessor(s *dataSet, b *Batch) bool {
+	if s.orders.trusted() {
+		return false
+	}
+	for ; ; p.history.Advance(s.group()) {
+		e, ahead, ok := p.history.Peek(s.group())
+		if !ok || int64(ahead)*min(e.Size, 1<<wholeShift) > 4*p.link.Window(true) {
+			return false
+		}
+		owner, n := p.locate(e.Ino, e.Size, prefetch.NoSuffix)
+		f := &owner.files[n]
+		u := f.unitAt(e.Off)
+		if f.visits != 0 && owner.units[u].visit == f.visits && f.idle(p.now) < revisitAfter {
+			continue
+		}
+		if v := p.offer(candidate{set: owner, unit: u, model: gate.Successor, displaces: true}, b); v != refused {
+			return v == issued
+		}
+	}
+}
+
+// pullWalk takes the next file of a directory walk: all of a small file, and the start of a large one.
+func (p *Planner) pullWalk(b *Batch) bool {
+	for ; ; p.walker.Advance() {
+		next, ok := p.walker.Peek()
+		if !ok {
+			return false
+		}
+		s, n := p.locate(next.Ino, next.Size, next.Kind)
+		f := &s.files[n]
+		if !s.isLoose() || f.visits != 0 && f.idle(p.now) < time.Minute {
+			continue
+		}
+		for u := f.first; u <= f.unitAt(1<<wholeShift-1); u++ {
+			if v := p.offer(candidate{set: s, unit: u, model: gate.Walk, displaces: true}, b); v != refused {
+				return v == issued
+			}
+		}
+	}
+}
+
+// epochCursor goes through a data set once per epoch in a scattered order, so that what it has fetched is a
+// fair sample of the files, whatever order the job takes.
+type epochCursor struct {
+	offset, step int
+	unit         int32
+	done         bool
+}
+
+func (c *epochCursor) restart(offset int) { *c = epochCursor{offset: offset} }
+
+func (c *epochCursor) file(files int) int32 {
+	const prime = 2147483647 // has no factor in common with any number of files
+	return int32((uint64(c.offset) + uint64(c.step)*prime) % uint64(files))
+}
+
+// pullResidual takes a file that the job has yet to read in this epoch.
+func (p *Planner) pullResidual(s *dataSet, b *Batch) bool {
+	eager, at := s.mode == prefetch.Eager, &s.cursor
+	if at.done || !eager && (!s.epochs.Confident() || s.orders.trusted()) {
+		return false
+	}
+	c := candidate{set: s, model: gate.Epoch, distance: residual}
+	if s.epochs.Number == 1 {
+		c.model = gate.Listing
+	}
+	if !s.epochs.Regular() {
+		c.distance = never // only into free space
+	}
+	for ; at.step < len(s.files); at.step, at.unit = at.step+1, 0 {
+		n := at.file(len(s.files))
+		if s.epochs.Residual(n) || eager && !s.epochs.Read(n) {
+			if v := p.pullFile(c, n, &at.unit, b); v != refused {
+				return v == issued
+			}
+		}
+	}
+	at.done = true
+	return false
+}

@@ -1,0 +1,82 @@
+package planner
+
+import (
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/prefetch/internal/gate"
+)
+
+// maxQueued bounds the predictions within open files that one data set has waiting.
+const maxQueued = 1 << 15
+
+// prediction is a unit of an open file that a model expects to be read.
+type prediction struct {
+	due     fabric.Instant
+	unit    int32
+	model   gate.Model
+	context uint8
+	visit   uint8 // of the file, when it was made
+	rest    bool  // the unit is being read, and the prediction is for the rest of it
+}
+
+// dueQueue is a heap of predictions, the earliest due first. container/heap would allocate for each push.
+type dueQueue []prediction
+
+func (q *dueQueue) push(p prediction) {
+	if len(*q) >= maxQueued {
+		return
+	}
+	h := append(*q, p)
+	for i := len(h) - 1; i > 0 && h[i].due < h[(i-1)/2].due; i = (i - 1) / 2 {
+		h[i], h[(i-1)/2] = h[(i-1)/2], h[i]
+	}
+	*q = h
+}
+
+func (q *dueQueue) pop() {
+	h := *q
+	h[0], h = h[len(h)-1], h[:len(h)-1]
+	for i := 0; 2*i+1 < len(h); {
+		child := 2*i + 1
+		if child+1 < len(h) && h[child+1].due < h[child].due {
+			child++
+		}
+		if h[i].due <= h[child].due {
+			break
+		}
+		h[i], h[child], i = h[child], h[i], child
+	}
+	*q = h
+}
+
+// want queues the units of a file that begin in [from, to). The reader is at offset at. Units that are the same
+// number of bytes ahead of their readers get the same due time, so that streams share the link evenly.
+func (p *Planner) want(s *dataSet, n int32, from, to, at int64, model gate.Model, context uint8) {
+	f := &s.files[n]
+	if from >= min(to, f.size) {
+		return
+	}
+	first := f.unitAt(from)
+	if model == gate.Stream && from == at && from%(1<<f.unitShift()) != 0 {
+		s.queue.push(prediction{due: p.now, unit: first, model: model, context: context, visit: f.visits, rest: true})
+	}
+	for u := first; u <= f.unitAt(to-1); u++ {
+		p.wantUnit(s, u, max(0, int64(u-f.first)<<f.unitShift()-at), model, context)
+	}
+}
+
+// wantUnit queues a unit that its reader will reach after lead more bytes.
+func (p *Planner) wantUnit(s *dataSet, u int32, lead int64, model gate.Model, context uint8) {
+	f := &s.files[s.units[u].file]
+	if un := &s.units[u]; un.slot == 0 && un.visit != f.visits {
+		wait := time.Duration(float64(p.link.Latency()) * float64(lead) / float64(p.link.Window(true)) * 4)
+		s.queue.push(prediction{due: p.now.Add(wait), unit: u, model: model, context: context, visit: f.visits})
+	}
+}
+
+// wantRest queues the rest of a small file whose first bytes are being fetched.
+func (p *Planner) wantRest(s *dataSet, n int32) {
+	f := &s.files[n]
+	s.queue.push(prediction{due: p.now, unit: f.first, model: gate.Stream, visit: f.visits, rest: true})
+}

@@ -1,0 +1,133 @@
+package planner
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/prefetch"
+	"github.com/spokefs/spokefs/prefetch/internal/gate"
+)
+
+// Report returns the figures of each job.
+func (p *Planner) Report(now fabric.Instant) prefetch.Report {
+	var r prefetch.Report
+	r.Bandwidth, r.RTT = p.link.Measured()
+	for _, s := range append(slices.Clone(p.sets), p.loose) {
+		if s.isLoose() && s.opens == 0 {
+			continue
+		}
+		job := prefetch.Job{
+			ID: s.id, Root: s.Root, Pattern: s.pattern(), Files: len(s.files), Bytes: s.bytes,
+			Opens: s.opens, Hits: s.hits, Read: s.read, Waited: s.waited, Held: s.heldBytes,
+			Idle: max(0, now.Sub(s.last)), Models: s.account.Report(),
+		}
+		if !s.isLoose() {
+			job.Epoch = s.epochs.Number
+			// Prefetch cannot make bandwidth: what the link does not carry in an epoch must come from the cache.
+			if s.pace.peak > float64(r.Bandwidth) && r.Bandwidth > 0 {
+				job.CacheNeeded = int64(float64(s.bytes) * (1 - float64(r.Bandwidth)/s.pace.peak))
+			}
+		}
+		for _, sched := range s.orders.list {
+			if sched.found == nil && !slices.Contains(job.Plans, sched.job) {
+				job.Plans = append(job.Plans, sched.job)
+			}
+		}
+		r.Jobs = append(r.Jobs, job)
+	}
+	return r
+}
+
+func (s *dataSet) pattern() string {
+	if s.isLoose() {
+		return "other reads"
+	}
+	for _, sched := range s.orders.list {
+		if sched.Dormant() || sched.offset() > 0 {
+			continue
+		}
+		text := "submitted plan"
+		if sched.found != nil {
+			if text = "index order"; sched.found.Shuffled {
+				text = fmt.Sprintf("shuffled with seed %d", sched.found.Seed)
+			}
+		}
+		if local, all := sched.Ranks(); local < all {
+			text += fmt.Sprintf(", %d of %d ranks", local, all)
+		}
+		return text
+	}
+	if s.epochs.Regular() {
+		return "epochs in unknown order"
+	}
+	return "no pattern"
+}
+
+// Explain returns the job that reads a file, and in sentences what the planner has decided about it.
+func (p *Planner) Explain(ino fabric.Ino) (job int, reasons []string) {
+	say := func(format string, args ...any) { reasons = append(reasons, fmt.Sprintf(format, args...)) }
+	s, n := p.find(ino)
+	if s == nil {
+		say("It is in no data set that a job is reading.")
+		if s, n = p.loose, p.loose.find(ino); n < 0 {
+			say("No client has read it lately, and no model has predicted it.")
+			return 0, reasons
+		}
+	} else {
+		say("It is in the data set of job %d (%s), which is in epoch %d and has read %d of %d files.",
+			s.id, s.pattern(), s.epochs.Number, s.epochs.Visited, len(s.files))
+	}
+	f := &s.files[n]
+	if f.visits != 0 {
+		say("It was last read %v ago.", f.idle(p.now))
+	}
+	var held int64
+	var unread [gate.Models]int64
+	var example [gate.Models]int32
+	for u := f.first; u < f.first+f.units(); u++ {
+		if un := &s.units[u]; un.slot != 0 {
+			held += s.rangeOf(u).Len
+			unread[un.model], example[un.model] = unread[un.model]+int64(un.cost), u
+		}
+	}
+	for m, bytes := range unread {
+		if model, u := gate.Model(m), example[m]; bytes > 0 {
+			say("The %v model fetched %d bytes of it that are not yet read; the gate gives that a probability of %.2f.",
+				model, bytes, p.gate.Probability(s.features(u, model, s.units[u].context)))
+		}
+	}
+	if held > 0 {
+		say("%d bytes of it are protected from eviction.", held)
+	}
+	if !s.isLoose() {
+		say("%s", p.outlook(s, n, held > 0))
+	}
+	return s.id, reasons
+}
+
+// outlook says when a file of a data set is expected, and what keeps it from being fetched.
+func (p *Planner) outlook(s *dataSet, n int32, held bool) string {
+	var when string
+	switch d := s.orders.distance(n); {
+	case d != never:
+		when = fmt.Sprintf("The job will read it after about %d other files", d)
+	case s.orders.trusted():
+		return "The job's known order does not read it again on this node."
+	case !s.epochs.Regular():
+		return "The job repeats files too often to predict, so the cache's own policy decides."
+	case s.epochs.Residual(n):
+		when = "The job has yet to read it in this epoch"
+	default:
+		return "The job does not need it again in this epoch, so it is among the first to make room."
+	}
+	switch size := min(s.files[n].size, 1<<wholeShift); {
+	case held:
+		return when + "."
+	case !s.account.Allows(s.mode, size):
+		return fmt.Sprintf("%s, but %v mode allows no more unread bytes now.", when, s.mode)
+	case p.held+size > p.space:
+		return when + ", but the cache is full of files that are needed as soon or sooner."
+	}
+	return when + ", and it is waiting for its turn on the link."
+}

@@ -1,0 +1,258 @@
+package planner
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/prefetch"
+	"github.com/spokefs/spokefs/prefetch/internal/gate"
+)
+
+// Distances, in visits, for units whose place in the order is not known.
+const (
+	residual = math.MaxInt32 - 1 // some time in this epoch
+	never    = math.MaxInt32
+)
+
+// victimSample is the number of held units compared when one must go.
+const victimSample = 24
+
+// retains reports whether the planner knows better than the cache's own policy what to keep of a data set.
+func (s *dataSet) retains() bool {
+	return !s.isLoose() && (s.epochs.Regular() || len(s.orders.list) > 0)
+}
+
+func (p *Planner) hold(s *dataSet, u int32) {
+	s.held = append(s.held, u)
+	s.units[u].slot = int32(len(s.held))
+	n := s.rangeOf(u).Len
+	s.heldBytes += n
+	p.held += n
+}
+
+// letGo stops holding a unit. If it was fetched and never read, its model has wasted it.
+func (p *Planner) letGo(s *dataSet, u int32, how Retention) {
+	un := &s.units[u]
+	if un.slot == 0 {
+		return
+	}
+	if un.cost > 0 {
+		s.account.Wasted(un.model, int64(un.cost))
+		p.gate.Learn(s.features(u, un.model, un.context), false)
+		un.cost = 0
+	}
+	last := s.held[len(s.held)-1]
+	s.held[un.slot-1], s.units[last].slot = last, un.slot
+	s.held, un.slot = s.held[:len(s.held)-1], 0
+	r := s.rangeOf(u)
+	s.heldBytes -= r.Len
+	p.held -= r.Len
+	p.effects.Retain(r, how)
+}
+
+func (p *Planner) unholdAll(s *dataSet) {
+	for i := len(s.held) - 1; i >= 0; i-- {
+		if u := s.held[i]; s.units[u].flags&inFlight == 0 {
+			p.letGo(s, u, Unhold)
+		}
+	}
+}
+
+// settle decides what becomes of a unit whose bytes a client has just received.
+func (p *Planner) settle(s *dataSet, u int32, a *prefetch.Access) {
+	un, r := &s.units[u], s.rangeOf(u)
+	ended := a.Off+a.Len >= r.Off+r.Len
+	switch {
+	case un.flags&inFlight != 0:
+		if ended {
+			un.flags |= finished
+		}
+		return
+	case un.slot != 0:
+		if a.Op == prefetch.Wait { // something evicted it all the same
+			p.effects.Retain(r, Rehold)
+		}
+	case s.retains() && (ended || r.Off+r.Len-a.Off > 2*a.Len) && p.adoptable(s, r.Len):
+		p.hold(s, u)
+		p.effects.Retain(r, Hold)
+	default:
+		return
+	}
+	if ended || !s.retains() {
+		p.finish(s, u)
+	}
+}
+
+// finish takes a held unit that has been read. It stays held until its space is wanted: what is read last in an
+// epoch is then there at the start of the next.
+func (p *Planner) finish(s *dataSet, u int32) {
+	if un := &s.units[u]; !s.retains() {
+		p.letGo(s, u, Unhold)
+	} else if un.flags&spare == 0 {
+		un.flags |= spare
+		s.spares.push(u)
+	}
+}
+
+// adoptable makes room for a unit that a client fetched itself, if that takes nothing from its own data set.
+func (p *Planner) adoptable(s *dataSet, n int64) bool {
+	for p.held+n > p.space {
+		if s.heldBytes+n > s.share || !p.takeFromOthers(s) {
+			return false
+		}
+	}
+	return true
+}
+
+// need returns the visits until a held unit is read.
+func (p *Planner) need(s *dataSet, u int32) int {
+	un := &s.units[u]
+	f := &s.files[un.file]
+	read := un.visit == f.visits && un.flags&spare != 0
+	switch {
+	case un.flags&inFlight != 0 || s.isLoose():
+		return 0
+	case !read && f.visits != 0 && f.idle(p.now) < staleAfter: // its file is open
+		return 0
+	case un.cost > 0 && un.model == gate.Successor:
+		return 0
+	}
+	d := s.orders.distance(un.file)
+	if d == never && !s.orders.trusted() && s.epochs.Regular() && s.epochs.Residual(un.file) {
+		return residual
+	}
+	return d
+}
+
+// evict releases one unit of a data set that is needed after more than beyond visits.
+func (p *Planner) evict(s *dataSet, beyond int) bool {
+	// The queue of spares is enough for most calls. One that is needed again in this epoch is not spare any more.
+	for thisEpoch := max(min(beyond, residual), s.orders.remaining()); s.spares.len() > 0; {
+		u := s.spares.peek()
+		need := 0
+		if s.units[u].slot != 0 {
+			need = p.need(s, u)
+		}
+		if need == never && beyond == never {
+			return false
+		}
+		s.units[s.spares.pop()].flags &^= spare
+		if need > thisEpoch && need != residual {
+			p.release(s, u)
+			return true
+		}
+	}
+	best, farthest := int32(-1), beyond
+	for range min(victimSample, 2*len(s.held)) {
+		u := s.held[p.rand(len(s.held))]
+		if need := p.need(s, u); need > farthest {
+			best, farthest = u, need
+		}
+	}
+	if best >= 0 {
+		p.release(s, best)
+	}
+	return best >= 0
+}
+
+func (p *Planner) release(s *dataSet, u int32) {
+	p.letGo(s, u, Release)
+	for _, sched := range s.orders.list {
+		sched.Refetch(s.units[u].file)
+	}
+}
+
+// takeFromOthers releases a unit of the data set that is furthest over its share. s may be nil.
+func (p *Planner) takeFromOthers(s *dataSet) bool {
+	var most *dataSet
+	for _, other := range p.sets {
+		if other != s && other.heldBytes > other.share && (most == nil || other.heldBytes-other.share > most.heldBytes-most.share) {
+			most = other
+		}
+	}
+	return most != nil && p.evict(most, 0)
+}
+
+// makeRoom frees n bytes for a candidate. What is needed soon may displace what is needed later, never the reverse.
+func (p *Planner) makeRoom(c candidate, n int64) bool {
+	s := c.set
+	if s.isLoose() && s.heldBytes+n > p.space/4 {
+		return false
+	}
+	beyond := max(c.distance, s.orders.remaining())
+	if c.displaces {
+		beyond = c.distance + p.soon(s)
+	}
+	for p.held+n > p.space {
+		if s.heldBytes+n <= s.share && p.takeFromOthers(s) || p.evict(s, beyond) {
+			continue
+		}
+		if !c.displaces || !p.takeFromOthers(s) && !slices.ContainsFunc(p.sets, func(o *dataSet) bool { return o != s && p.evict(o, p.soon(o)) }) {
+			return false
+		}
+	}
+	return true
+}
+
+// divideSpace gives each data set a share of the space in proportion to the files it opens per second, but no more
+// than its size. Each open that misses costs a round trip, whereas read-ahead serves the rest of a large file.
+func (p *Planner) divideSpace() {
+	var few [maxSets]*dataSet
+	open := append(few[:0], p.sets...)
+	left := max(0, p.space-p.loose.heldBytes)
+	for len(open) > 0 {
+		total := 0.0
+		for _, s := range open {
+			total += s.pace.weight + 1
+		}
+		for _, s := range open {
+			s.share = int64(float64(left) * (s.pace.weight + 1) / total)
+		}
+		i := slices.IndexFunc(open, func(s *dataSet) bool { return s.bytes <= s.share })
+		if i < 0 {
+			return
+		}
+		open[i].share = open[i].bytes
+		left -= open[i].bytes
+		open = slices.Delete(open, i, i+1)
+	}
+}
+
+// expiry is the time at which a fetched unit is given up if nobody has read it.
+type expiry struct {
+	at   fabric.Instant
+	set  *dataSet
+	unit int32
+}
+
+// lifetimes are those of predictions within an open file, and of predictions of the next files.
+var lifetimes = [2]time.Duration{staleAfter, 30 * time.Second}
+
+// watch sets the expiry of a fetched unit. Those of the epoch models have none: they wait for their turn.
+func (p *Planner) watch(s *dataSet, u int32, model gate.Model) {
+	switch model {
+	case gate.Stream, gate.Template, gate.Format:
+		p.expiries[0].push(expiry{p.now.Add(lifetimes[0]), s, u})
+	case gate.Successor, gate.Walk:
+		p.expiries[1].push(expiry{p.now.Add(lifetimes[1]), s, u})
+	}
+}
+
+func (p *Planner) expire() {
+	for i := range p.expiries {
+		for q := &p.expiries[i]; q.len() > 0 && q.peek().at <= p.now; {
+			e := q.pop()
+			s, un := e.set, &e.set.units[e.unit]
+			f := &s.files[un.file]
+			switch {
+			case un.slot == 0 || un.model >= gate.Listing || un.cost == 0 && s.retains():
+			case un.flags&inFlight != 0 || f.visits != 0 && f.idle(p.now) < staleAfter:
+				p.watch(s, e.unit, un.model)
+			default:
+				p.letGo(s, e.unit, Unhold)
+			}
+		}
+	}
+}

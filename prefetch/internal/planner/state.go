@@ -1,0 +1,183 @@
+package planner
+
+import (
+	"bytes"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"slices"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/prefetch"
+	"github.com/spokefs/spokefs/prefetch/internal/gate"
+	"github.com/spokefs/spokefs/prefetch/internal/history"
+)
+
+// The saved state; see docs/formats/prefetch.md.
+const (
+	stateMagic   = "SPPF"
+	stateVersion = 1
+	stateHead    = 12
+	savedReads   = 1 << 14
+	readLen      = 25
+)
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// State is what the planner has learned, copied out of it.
+type State struct {
+	// Namespace and History identify the namespace whose inode numbers the state uses.
+	Namespace uint64     `json:"namespace"`
+	History   uint64     `json:"history"`
+	Weights   []float32  `json:"weights"`
+	Reads     []byte     `json:"reads"`
+	Sets      []savedSet `json:"sets"`
+}
+
+type savedSet struct {
+	Root     fabric.Ino    `json:"root"`
+	Kind     prefetch.Kind `json:"kind"`
+	Seeds    []uint32      `json:"seeds"`
+	Repeats  bool          `json:"repeats"`
+	Template template      `json:"template"`
+	// Files is a hash of the files' inode numbers and sizes. The bitmaps apply only while it is the same.
+	Files    uint64 `json:"files"`
+	Epoch    int    `json:"epoch"`
+	Read     bitmap `json:"read"`     // files read in this epoch
+	Residual bitmap `json:"residual"` // files yet to be read in it
+	Held     bitmap `json:"held"`     // units
+}
+
+type bitmap []byte
+
+func newBitmap(n int, set func(i int32) bool) bitmap {
+	b := make(bitmap, (n+7)/8)
+	for i := range int32(n) {
+		if set(i) {
+			b[i/8] |= 1 << (i % 8)
+		}
+	}
+	return b
+}
+
+func (b bitmap) has(i int32) bool { return int(i/8) < len(b) && b[i/8]>>(i%8)&1 != 0 }
+
+func (s *dataSet) fingerprint() uint64 {
+	h := uint64(len(s.units))
+	for i := range s.files {
+		h = ((h^uint64(s.files[i].ino))*0x100000001b3 ^ uint64(s.files[i].size)) * 0x100000001b3
+	}
+	return h
+}
+
+// State returns a copy of what should survive a restart.
+func (p *Planner) State() State {
+	st := State{Weights: slices.Clone(p.gate.Weights[:])}
+	for _, e := range p.history.Recent(savedReads) {
+		for _, v := range []uint64{uint64(e.Ino), uint64(e.Off), uint64(e.Size)} {
+			st.Reads = binary.LittleEndian.AppendUint64(st.Reads, v)
+		}
+		st.Reads = append(st.Reads, e.Group)
+	}
+	for _, s := range p.sets {
+		if len(s.orders.indexes) == 0 {
+			continue // made by a plan, which the job will submit again
+		}
+		st.Sets = append(st.Sets, savedSet{
+			Root: s.Root, Kind: s.Kind, Seeds: slices.Clone(s.orders.seeds), Repeats: s.orders.repeats,
+			Template: template{slices.Clone(s.template.Offered), slices.Clone(s.template.Touched), s.template.Tails},
+			Files:    s.fingerprint(), Epoch: s.epochs.Number,
+			Read:     newBitmap(len(s.files), s.epochs.Read),
+			Residual: newBitmap(len(s.files), s.epochs.Residual),
+			Held:     newBitmap(len(s.units), func(u int32) bool { return s.units[u].slot != 0 }),
+		})
+	}
+	st.Sets = append(st.Sets, p.saved[:min(len(p.saved), maxSets-len(st.Sets))]...)
+	return st
+}
+
+// Restore gives a new planner the state of an earlier one. The gate's weights are halved, so that old lessons
+// fade. A data set's state is used when a job reads it again.
+func (p *Planner) Restore(st State) {
+	for i, w := range st.Weights {
+		p.gate.Weights[i] = w / 2
+	}
+	var reads []history.Entry
+	for r, le := st.Reads, binary.LittleEndian; len(r) >= readLen; r = r[readLen:] {
+		if e := (history.Entry{Ino: fabric.Ino(le.Uint64(r)), Off: int64(le.Uint64(r[8:])), Size: int64(le.Uint64(r[16:])), Group: r[24]}); e.Ino != 0 && e.Off >= 0 && e.Off < e.Size && e.Size <= fabric.MaxFileSize {
+			reads = append(reads, e)
+		}
+	}
+	p.history.Restore(reads)
+	p.saved = st.Sets
+}
+
+// restore applies the saved state of a data set that has just been surveyed, after the given visits.
+func (p *Planner) restore(s *dataSet, visited []int32) {
+	i := slices.IndexFunc(p.saved, func(old savedSet) bool { return old.Root == s.Root && old.Kind == s.Kind })
+	if i < 0 {
+		return
+	}
+	old := p.saved[i]
+	p.saved = slices.Delete(p.saved, i, i+1)
+	s.orders.seeds, s.orders.repeats, s.template = old.Seeds, old.Repeats, old.Template
+	if old.Files != s.fingerprint() {
+		return
+	}
+	for u := range int32(len(s.units)) {
+		if r := s.rangeOf(u); old.Held.has(u) && p.held+r.Len <= p.space {
+			p.hold(s, u)
+			p.effects.Retain(r, Hold)
+			s.account.Read(r.Len) // the job earned these bytes before the restart
+			if old.Read.has(s.units[u].file) {
+				p.finish(s, u)
+			}
+		}
+	}
+	repeats := 0
+	for _, n := range visited {
+		if old.Read.has(n) {
+			repeats++
+		}
+	}
+	if repeats*8 <= len(visited) { // the job is going on with the same epoch
+		s.epochs.Resume(old.Epoch, old.Read.has, old.Residual.has)
+	}
+}
+
+// Encode returns the state in its stored form.
+func (st State) Encode() ([]byte, error) {
+	body, err := json.Marshal(st)
+	if err != nil {
+		return nil, err
+	}
+	out := binary.LittleEndian.AppendUint32([]byte(stateMagic), stateVersion)
+	out = binary.LittleEndian.AppendUint32(out, crc32.Checksum(body, castagnoli))
+	return append(out, body...), nil
+}
+
+// DecodeState reads what Encode wrote.
+func DecodeState(p []byte) (st State, err error) {
+	if len(p) < stateHead || !bytes.HasPrefix(p, []byte(stateMagic)) {
+		return st, errors.New("not a prefetch state file")
+	}
+	if v := binary.LittleEndian.Uint32(p[4:]); v != stateVersion {
+		return st, fmt.Errorf("unsupported version %d, want %d", v, stateVersion)
+	}
+	if crc32.Checksum(p[stateHead:], castagnoli) != binary.LittleEndian.Uint32(p[8:]) {
+		return st, errors.New("checksum mismatch")
+	}
+	if err := json.Unmarshal(p[stateHead:], &st); err != nil {
+		return State{}, err
+	}
+	bad := len(st.Weights) != gate.Weights || len(st.Sets) > maxSets || slices.ContainsFunc(st.Sets, func(s savedSet) bool {
+		t := s.Template
+		return s.Epoch < 1 || len(s.Seeds) > maxSeeds || len(t.Offered) != len(t.Touched) || len(t.Offered) > templateBlocks
+	})
+	if bad {
+		return State{}, errors.New("a table has the wrong size")
+	}
+	return st, nil
+}

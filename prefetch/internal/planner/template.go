@@ -1,0 +1,93 @@
+package planner
+
+import "github.com/spokefs/spokefs/prefetch/internal/gate"
+
+const (
+	templateShift  = minShift
+	templateBlocks = 4096 // so it covers the first GiB of a file
+)
+
+// template learns which parts of a data set's large files are read, such as three columns of each Parquet file,
+// or all of it. When a file is opened, those parts are fetched at once.
+type template struct {
+	// Offered counts, for each block, the visits to files that have it; Touched counts those that read it.
+	Offered []uint16 `json:"offered"`
+	Touched []uint16 `json:"touched"`
+	// Tails counts the visits that jumped to the end of the file.
+	Tails uint16 `json:"tails"`
+}
+
+func (t *template) visit(size int64) {
+	if size <= 1<<wholeShift {
+		return
+	}
+	blocks := int(min((size-1)>>templateShift+1, templateBlocks))
+	for len(t.Offered) < blocks {
+		t.Offered, t.Touched = append(t.Offered, 0), append(t.Touched, 0)
+	}
+	for i := range blocks {
+		t.Offered[i]++
+	}
+	if t.Offered[0] >= 256 { // forget, so that a new pattern can take over
+		for i := range t.Offered {
+			t.Offered[i], t.Touched[i] = t.Offered[i]/2, t.Touched[i]/2
+		}
+		t.Tails /= 2
+	}
+}
+
+// touch records the first read of a unit in a visit.
+func (t *template) touch(r Range, size int64, sequential bool) {
+	if size <= 1<<wholeShift || len(t.Offered) == 0 {
+		return
+	}
+	if r.Off+r.Len == size && !sequential {
+		t.Tails = min(t.Tails+1, t.Offered[0])
+	}
+	for i := r.Off >> templateShift; i <= (r.Off+r.Len-1)>>templateShift && i < int64(len(t.Touched)); i++ {
+		t.Touched[i] = min(t.Touched[i]+1, t.Offered[i])
+	}
+}
+
+// likely reports whether most visits read the block at an offset.
+func (t *template) likely(off int64) bool {
+	i := off >> templateShift
+	return i < int64(len(t.Touched)) && t.Touched[i] >= 2 && t.Touched[i]*2 >= t.Offered[i]
+}
+
+func (t *template) likelyTail() bool { return t.Tails >= 2 && t.Tails*2 >= t.Offered[0] }
+
+// wanted reports whether a unit is worth fetching before its file is opened. A block of which too little is known
+// is, since most files are read whole.
+func (t *template) wanted(r Range, size int64) bool {
+	if size <= 1<<wholeShift || len(t.Offered) == 0 || r.Off+r.Len == size && t.likelyTail() {
+		return true
+	}
+	i := min(r.Off>>templateShift, int64(len(t.Offered)-1))
+	return t.Offered[i] < 8 || t.Touched[i]*4 >= t.Offered[i]
+}
+
+// applyTemplate queues the likely parts of a file that has just been opened, up to one window of the link. From
+// there on, read-ahead takes over.
+func (p *Planner) applyTemplate(s *dataSet, n int32) {
+	f, t := &s.files[n], &s.template
+	if f.units() == 1 {
+		return
+	}
+	last := f.first + f.units() - 1
+	if len(t.Offered) > 0 && t.likelyTail() {
+		p.wantUnit(s, last, 0, gate.Template, 1)
+	}
+	lead, limit := int64(0), min(p.link.Window(true), p.space/8)
+	for u := f.first; u <= last && lead < limit; u++ {
+		r := s.rangeOf(u)
+		if r.Off>>templateShift >= templateBlocks {
+			break
+		}
+		if t.likely(r.Off) {
+			p.wantUnit(s, u, lead, gate.Template, 0)
+			lead += r.Len
+		}
+	}
+	t.visit(f.size)
+}

@@ -1,0 +1,297 @@
+// Package walk predicts programs that work through directories: imports that take several files of a package,
+// and crawlers such as grep -r, tar and find, which take a whole tree.
+package walk
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/prefetch"
+)
+
+const (
+	// MaxEntries is the largest directory that is walked. A larger one is left to the data set models.
+	MaxEntries = 4096
+
+	smallDir    = 64 // files; such a directory is fetched whatever the order of the reads
+	maxKnown    = 1 << 18
+	maxListings = 64 // in progress
+	maxAhead    = 8192
+	idle        = 30 * time.Second
+)
+
+// Entry is a regular file or a subdirectory.
+type Entry struct {
+	Name string
+	Ino  fabric.Ino
+	Size int64
+	Dir  bool
+}
+
+// File is a prediction.
+type File struct {
+	Ino  fabric.Ino
+	Size int64
+	Kind prefetch.Kind
+}
+
+// The two orders in which programs go through a directory.
+const (
+	byName = iota
+	asListed
+)
+
+type dir struct {
+	ino            fabric.Ino
+	requested      bool
+	listed         bool
+	tooLarge       bool
+	listedByClient bool
+	files          [2][]File       // in both orders
+	subdirs        [2][]fabric.Ino // in both orders
+	place          map[fabric.Ino][2]int16
+
+	early     []fabric.Ino // visited before the listing arrived
+	visits    int
+	last      [2]int16
+	travelled [2]int     // sum of the distances between successive visits
+	through   fabric.Ino // the subdirectory in which a file was last visited
+
+	walked   bool // its files are predicted
+	next     int  // the first file not yet predicted
+	expanded [2]bool
+	inQueue  [2]bool
+}
+
+// Walker follows the reads and listings outside data sets. The zero value is ready.
+type Walker struct {
+	dirs     map[fabric.Ino]*dir
+	known    int // entries of all dirs
+	listings int
+	last     fabric.Instant
+
+	recent    [8]fabric.Ino // directories of the last visits
+	visits    int
+	votes     int // above zero if reads follow names, below if they follow listings
+	completed int // directories of which most files were read
+	predicted int // visits to walked directories
+	offered   int
+	strays    int
+
+	reading, listing queue
+	listCredit       int // directories that may still be listed ahead of a client that only lists
+}
+
+// touch forgets everything after a pause, since listings go stale, or when there is too much.
+func (w *Walker) touch(now fabric.Instant) {
+	if w.dirs == nil || now.Sub(w.last) > idle || w.known+len(w.dirs) > maxKnown {
+		*w = Walker{dirs: map[fabric.Ino]*dir{}, listings: w.listings, listing: queue{id: 1}}
+	}
+	w.last = now
+}
+
+func (w *Walker) dir(ino fabric.Ino) *dir {
+	d := w.dirs[ino]
+	if d == nil {
+		d = &dir{ino: ino}
+		w.dirs[ino] = d
+	}
+	return d
+}
+
+func (w *Walker) order() int {
+	if w.votes < 0 {
+		return asListed
+	}
+	return byName
+}
+
+// Visit takes the opening of a file and reports whether its directory is being walked.
+func (w *Walker) Visit(a *prefetch.Access) bool {
+	if a.Parent == 0 {
+		return false
+	}
+	w.touch(a.At)
+	w.recent[w.visits%len(w.recent)] = a.Parent
+	w.visits++
+	near := 0
+	for _, ino := range w.recent {
+		if ino == a.Parent {
+			near++
+		}
+	}
+	d := w.dir(a.Parent)
+	if !d.listed && len(d.early) < smallDir {
+		d.early = append(d.early, a.Ino)
+	}
+	w.step(d, a.Ino)
+	if near >= 3 || w.reading.deep && near >= 2 {
+		w.reading.pushFront(d)
+	}
+	if d.walked {
+		w.predicted++
+	} else if w.strays++; w.strays%256 == 0 {
+		w.completed /= 2
+	}
+	w.reading.deep = w.completed >= 2
+	w.climb(a)
+	return d.walked
+}
+
+// step records how far a visit is from the one before, in both orders.
+func (w *Walker) step(d *dir, ino fabric.Ino) {
+	place, ok := d.place[ino]
+	if !ok {
+		return
+	}
+	var jump [2]int
+	for o := range place {
+		if d.visits > 0 {
+			jump[o] = int(max(place[o]-d.last[o], d.last[o]-place[o]))
+		}
+		d.travelled[o] += jump[o]
+	}
+	w.votes = max(-32, min(32, w.votes+cmp.Compare(jump[asListed], jump[byName])))
+	d.last = place
+	if d.visits++; d.visits == (len(d.place)*3+3)/4 {
+		w.completed++
+	}
+	if d.walked && len(d.place) > smallDir {
+		d.next = max(d.next, int(place[w.order()]))
+	}
+}
+
+// inOrder reports whether the visits to a directory move in small steps. Random ones jump a third of it.
+func (d *dir) inOrder() bool {
+	steps := d.visits - 1
+	return steps >= 3 && min(d.travelled[byName], d.travelled[asListed]) <= steps*len(d.place)/12
+}
+
+// climb queues the directories in which a crawler has moved from one subdirectory to another. It never goes
+// higher than the crawler has, since that may be where the crawl ends.
+func (w *Walker) climb(a *prefetch.Access) {
+	child := a.Parent
+	for _, ino := range a.Above {
+		if ino == 0 {
+			return
+		}
+		up := w.dir(ino)
+		moved := up.through != 0 && up.through != child || up.visits+len(up.early) > 0
+		if up.through = child; moved && w.reading.deep {
+			w.reading.pushBack(up)
+		}
+		child = ino
+	}
+}
+
+// ClientListed takes a client's listing of a directory. Whoever lists a tree wants the subdirectories next, and
+// one after the other they would cost round trips each.
+func (w *Walker) ClientListed(now fabric.Instant, ino fabric.Ino) {
+	w.touch(now)
+	d := w.dir(ino)
+	w.listing.deep = d.requested
+	if d.requested {
+		w.listCredit = min(w.listCredit+4, maxAhead)
+	} else {
+		w.listCredit = max(w.listCredit, maxListings)
+	}
+	d.listedByClient = true
+	w.listing.pushFront(d)
+}
+
+// NextListing returns a directory that the caller should list and pass to Listed.
+func (w *Walker) NextListing() (fabric.Ino, bool) {
+	if w.listings >= maxListings {
+		return 0, false
+	}
+	var d *dir
+	if w.mayOffer() {
+		d = w.reading.unlisted(w)
+	}
+	if d == nil && w.listCredit > 0 {
+		if d = w.listing.unlisted(w); d != nil {
+			w.listCredit--
+		}
+	}
+	if d == nil {
+		return 0, false
+	}
+	d.requested = true
+	w.listings++
+	return d.ino, true
+}
+
+// Listed takes the entries of a directory, in the order of its listing. complete is false if there were more than
+// MaxEntries or the listing failed.
+func (w *Walker) Listed(ino fabric.Ino, entries []Entry, complete bool) {
+	w.listings--
+	d := w.dirs[ino]
+	if d == nil || d.listed {
+		return
+	}
+	if d.listed, d.tooLarge = true, !complete; !complete {
+		return
+	}
+	w.known += len(entries)
+	d.place = make(map[fabric.Ino][2]int16, len(entries))
+	for _, o := range []int{asListed, byName} {
+		if o == byName {
+			slices.SortFunc(entries, func(a, b Entry) int { return cmp.Compare(a.Name, b.Name) })
+		}
+		for _, e := range entries {
+			if e.Dir {
+				d.subdirs[o] = append(d.subdirs[o], e.Ino)
+				continue
+			}
+			place := d.place[e.Ino]
+			place[o] = int16(len(d.files[o]))
+			d.place[e.Ino] = place
+			d.files[o] = append(d.files[o], File{e.Ino, e.Size, prefetch.KindOf(e.Name)})
+		}
+	}
+	for _, ino := range d.early {
+		w.step(d, ino)
+	}
+}
+
+// mayOffer limits how far predictions run ahead of the visits that confirm them.
+func (w *Walker) mayOffer() bool {
+	return w.offered-w.predicted < min(2*smallDir+4*w.predicted, maxAhead)
+}
+
+// Peek returns the next file to fetch.
+func (w *Walker) Peek() (File, bool) {
+	if d := w.current(); d != nil {
+		return d.files[w.order()][d.next], true
+	}
+	return File{}, false
+}
+
+// Advance moves past the file that Peek returned.
+func (w *Walker) Advance() {
+	if d := w.current(); d != nil {
+		d.next++
+		w.offered++
+	}
+}
+
+// current returns the first queued directory with files left to predict.
+func (w *Walker) current() *dir {
+	return w.reading.first(w, func(d *dir) bool {
+		// The directory being read is always served, so that wrong predictions elsewhere cannot starve it.
+		return w.hasFiles(d) && (w.mayOffer() || slices.Contains(w.recent[:], d.ino) && d.next < int(d.last[w.order()])+2*smallDir)
+	})
+}
+
+// hasFiles reports whether a queued directory has files left to predict, and starts to walk it if it qualifies.
+func (w *Walker) hasFiles(d *dir) bool {
+	if d.listed && !d.walked && !d.tooLarge {
+		small := len(d.place) <= smallDir
+		if d.walked = small || d.inOrder() || w.reading.deep && d.visits == 0; d.walked && !small && d.visits > 0 {
+			d.next = int(d.last[w.order()])
+		}
+	}
+	return d.walked && d.next < len(d.files[byName])
+}

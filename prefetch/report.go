@@ -1,0 +1,65 @@
+package prefetch
+
+import (
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+)
+
+// Report is what the prefetch cache of one namespace has seen and done since the node started.
+type Report struct {
+	// RTT and Bandwidth (bytes per second) are as measured by fetches; zero before the first.
+	RTT       time.Duration `json:"rtt_ns"`
+	Bandwidth int64         `json:"bandwidth"`
+	// Lost counts accesses that the models did not see because they had fallen behind.
+	Lost int64 `json:"lost_accesses"`
+	Jobs []Job `json:"jobs"`
+}
+
+// Job is the reading of one data set. The job with ID 0 stands for all reads outside data sets.
+type Job struct {
+	ID   int        `json:"id"`
+	Root fabric.Ino `json:"root,omitempty"` // the data set's directory
+	// Path is the path of Root in its namespace, if the node knows it.
+	Path string `json:"path,omitempty"`
+	// Plans names the jobs that have submitted a plan for the data set.
+	Plans []string `json:"plans,omitempty"`
+	// Pattern describes how the data set is being read.
+	Pattern string `json:"pattern"`
+	Epoch   int    `json:"epoch,omitempty"`
+	Files   int    `json:"files"`
+	Bytes   int64  `json:"bytes"`
+
+	// Opens counts the times that a file was read, and Hits those in which no read waited for the hub.
+	Opens int64 `json:"opens"`
+	Hits  int64 `json:"hits"`
+	// Read is the bytes that clients read, and Waited the time that their reads waited, added up.
+	Read   int64         `json:"read_bytes"`
+	Waited time.Duration `json:"waited_ns"`
+	// Held is the bytes that are protected from eviction for this job.
+	Held int64 `json:"held_bytes"`
+	// CacheNeeded is the cache size with which the link would keep up with the job, at its fastest pace so far.
+	CacheNeeded int64         `json:"cache_needed_bytes"`
+	Idle        time.Duration `json:"idle_ns"`
+	Models      []ModelReport `json:"models,omitempty"`
+}
+
+// ModelReport says what became of the bytes that one model fetched. What is neither used, late nor wasted is
+// waiting to be read.
+type ModelReport struct {
+	Name    string `json:"name"`
+	Fetched int64  `json:"fetched_bytes"`
+	Used    int64  `json:"used_bytes"`
+	Late    int64  `json:"late_bytes"` // asked for while they were still on their way
+	Wasted  int64  `json:"wasted_bytes"`
+}
+
+// Explanation says why a file is, or is not, in the cache.
+type Explanation struct {
+	Size   int64 `json:"size"`
+	Cached int64 `json:"cached_bytes"`
+	Pinned int64 `json:"pinned_bytes"`
+	// Job is the job whose data set has the file, or 0.
+	Job     int      `json:"job,omitempty"`
+	Reasons []string `json:"reasons"`
+}
