@@ -53,6 +53,8 @@ type Policy struct {
 	// OrphanHold is how long NFS keeps a file open after a READ, so that its readers go on if it loses its last
 	// name (A30); 0: they get Stale.
 	OrphanHold time.Duration
+	// Prefetch is the prefetch mode: "off", "frugal", "balanced" or "eager". Empty leaves it to the node.
+	Prefetch string
 }
 
 // Portal is one exported subtree under one policy. All methods may be called at any time.

@@ -72,14 +72,14 @@ type portalCmd struct {
 
 type portalCreate struct {
 	target
-	Name         string   `arg:"" help:"Also the S3 bucket's name: 3 to 63 of a-z, 0-9 and -."`
-	Namespace    string   `help:"Namespace it shows." required:""`
-	Path         string   `help:"Subtree it shows." default:"/"`
-	ReadOnly     bool     `help:"Refuse every change."`
-	Protocols    []string `help:"Protocols that may show it: nfs, fuse, s3. Default: all."`
-	Clients      []string `help:"Networks that may mount it over NFS, such as 10.0.0.0/8. Default: loopback only."`
-	NoRootSquash bool     `help:"Let uid 0 of NFS clients be root."`
-	PrivilegedPorts bool `help:"Accept NFS calls only from source ports below 1024, so that ordinary users of a client cannot claim another user ID."`
+	Name            string   `arg:"" help:"Also the S3 bucket's name: 3 to 63 of a-z, 0-9 and -."`
+	Namespace       string   `help:"Namespace it shows." required:""`
+	Path            string   `help:"Subtree it shows." default:"/"`
+	ReadOnly        bool     `help:"Refuse every change."`
+	Protocols       []string `help:"Protocols that may show it: nfs, fuse, s3. Default: all."`
+	Clients         []string `help:"Networks that may mount it over NFS, such as 10.0.0.0/8. Default: loopback only."`
+	NoRootSquash    bool     `help:"Let uid 0 of NFS clients be root."`
+	PrivilegedPorts bool     `help:"Accept NFS calls only from source ports below 1024, so that ordinary users of a client cannot claim another user ID."`
 
 	Durable string        `help:"Where data is when fsync returns. hub: in the bucket. spoke: on that spoke's disk alone; if it is cut off then, the file is held at other sites." enum:"hub,spoke" default:"hub"`
 	HoldMax time.Duration `help:"With --durable=spoke: how long a file is held before others go on without its last writes, such as 1h. Default: until the spoke is back."`

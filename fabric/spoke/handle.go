@@ -25,7 +25,7 @@ type handle struct {
 	attr  fabric.Attr      // of fixed
 	parks uint64           // the inode's, as far as this file's user knows; Spoke.mu guards it
 
-	stream uint32 // its number for the prefetcher
+	access prefetch.Access // describes the file to the prefetch cache
 	closed atomic.Bool
 }
 
@@ -43,7 +43,8 @@ func (v *view) Open(ctx context.Context, ino fabric.Ino, m fabric.OpenMode) (fab
 		}
 	}
 	s := v.s
-	s.opening(ino, 1) // before the right is asked for: an unlink elsewhere asks who has it open
+	began := s.deps.Boot()
+	cached := s.opening(ino, 1) // before the right is asked for: an unlink elsewhere asks who has it open
 	var st namespace.Inode
 	err := s.unheld(ctx, ino)
 	if err == nil {
@@ -59,14 +60,19 @@ func (v *view) Open(ctx context.Context, ino fabric.Ino, m fabric.OpenMode) (fab
 		s.opening(ino, -1)
 		return nil, err
 	}
-	h := &handle{v: v, s: s, ino: ino, mode: m, stream: s.prefetch.streams.Add(1)}
+	h := &handle{v: v, s: s, ino: ino, mode: m}
+	h.access = prefetch.Access{Op: prefetch.Open, Stream: s.streams.Add(1), Ino: ino, Size: st.Size, Mode: v.p.mode}
 	if m&fabric.OpenFixed != 0 {
 		h.fixed, h.attr = s.versionWithAttr(ino, &st)
 	}
 	s.mu.Lock()
-	h.parks = s.get(ino).parks
+	n := s.get(ino)
+	h.parks = n.parks
+	s.describeLocked(n, &h.access)
 	s.mu.Unlock()
-	s.observe(prefetch.Access{Op: prefetch.Open, Stream: h.stream, Ino: ino, Size: st.Size}, nil)
+	if m&fabric.OpenWrite == 0 {
+		s.observeOpen(h.access, cached, began)
+	}
 	return h, nil
 }
 
@@ -105,11 +111,13 @@ func (s *Spoke) keep(a *fabric.Attr) bool {
 	return n.kept
 }
 
-// opening counts an open file, in or out.
-func (s *Spoke) opening(ino fabric.Ino, d int) {
+// opening counts an open file, in or out, and reports whether it can be read without the hub.
+func (s *Spoke) opening(ino fabric.Ino, d int) (cached bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.get(ino).opens += d
+	n := s.get(ino)
+	n.opens += d
+	return s.readable(n)
 }
 
 // versionOf gives the content of this moment, unpublished writes included.
@@ -252,16 +260,16 @@ func (s *Spoke) askToRead(ctx context.Context, ino fabric.Ino) (st namespace.Ino
 	return st, err == nil, err
 }
 
-// from reads from one version and fetches ahead of a sequential reader.
+// from reads from one version and shows the read to the prefetch cache.
 func (h *handle) from(ctx context.Context, v *content.Version, p []byte, off int64) (int, error) {
 	if off >= v.Size {
 		return 0, nil
 	}
 	p = p[:min(int64(len(p)), v.Size-off)]
-	if !v.Base.Root.IsZero() {
-		h.s.observe(prefetch.Access{Op: prefetch.Read, Stream: h.stream, Ino: h.ino, Off: off, Len: int64(len(p)), Size: v.Base.Size}, &v.Base)
-	}
-	return len(p), h.s.content.Read(ctx, v, p, off, storage.Demand, nil)
+	r := observedRead{s: h.s, access: h.access}
+	r.access.Op, r.access.Off, r.access.Len, r.access.Size = prefetch.Read, off, min(int64(len(p)), v.Base.Size-off), v.Base.Size
+	defer r.end()
+	return len(p), h.s.content.Read(ctx, v, p, off, storage.Demand, &content.Reader{Missed: r.missed, WholeSmallFiles: speculates(h.access.Mode)})
 }
 
 // WriteAt implements fabric.File.
@@ -373,7 +381,7 @@ func (h *handle) Close(context.Context) error {
 		return fabric.Invalid
 	}
 	s := h.s
-	s.observe(prefetch.Access{Op: prefetch.Close, Stream: h.stream, Ino: h.ino}, nil)
+	s.prefetch.Observe(&prefetch.Access{Op: prefetch.Close, Stream: h.access.Stream, Ino: h.ino})
 	s.mu.Lock()
 	n := s.get(h.ino)
 	n.opens--

@@ -8,6 +8,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/prefetch"
 )
 
 // inode is what is known of one inode. Spoke.mu guards it, but for file's inner state.
@@ -28,6 +29,8 @@ type inode struct {
 	used    uint64 // Spoke.clock at the last use
 	file    *file  // once it was written here
 	quantum quantum
+	parent  fabric.Ino // where it was last found; see noteNameLocked
+	kind    prefetch.Kind
 
 	made     bool   // of a directory: this process made it, as a step or at the hub
 	native   bool   // a step made it, and W has been here ever since
@@ -53,6 +56,7 @@ type directory struct {
 	// order are the entries' names by cookie and by name, made when first wanted after a change.
 	byCookie []listed
 	byName   []listed
+	partial  *partialListing // nil unless a listing from the start is in progress
 }
 
 // entry is a name, or the knowledge that there is none (ino 0). ver is the directory's iver that
@@ -338,8 +342,9 @@ func (d *directory) set(name string, e entry) {
 	d.byCookie, d.byName = nil, nil
 }
 
-// lookup finds a name in a directory, in what is held or at the hub.
-func (s *Spoke) lookup(ctx context.Context, dir fabric.Ino, name string) (fabric.Attr, error) {
+// lookup finds a name in a directory, in what is held or at the hub. A file of up to want bytes comes
+// whole with the hub's answer.
+func (s *Spoke) lookup(ctx context.Context, dir fabric.Ino, name string, want int) (fabric.Attr, error) {
 	if name == fabric.SnapshotDir {
 		return s.snapshots(ctx, dir)
 	}
@@ -361,7 +366,7 @@ func (s *Spoke) lookup(ctx context.Context, dir fabric.Ino, name string) (fabric
 	} else {
 		s.mu.Unlock()
 	}
-	found, err := s.find(ctx, dir, []string{name}, firstBytes)
+	found, err := s.find(ctx, dir, []string{name}, want)
 	if err != nil {
 		return fabric.Attr{}, err
 	}
@@ -381,13 +386,10 @@ func (s *Spoke) lookup(ctx context.Context, dir fabric.Ino, name string) (fabric
 func (s *Spoke) named(dir fabric.Ino, name string, e entry) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.noteNameLocked(e.ino, dir, name)
 	d := s.dir(dir)
 	return d != nil && d.entries[name].ino == e.ino && d.entries[name].cookie == e.cookie && !s.changing(dir, name)
 }
-
-// firstBytes is how much of a file comes with the lookup of a name that no listing brought: who
-// looks one up that way mostly reads it.
-const firstBytes = 64 << 10
 
 // find follows a path at the hub in one call and learns all that it brings. The first Found is dir
 // itself.
@@ -445,6 +447,9 @@ func (s *Spoke) learnFound(ss *session, found []namespace.Found, asked uint64) {
 		if f.Inode.Ino != 0 {
 			current = ss.ivers.current(&f.Inode.Attr)
 			f.Inode.Attr = s.learn(ss, &f.Inode)
+			if i > 0 {
+				s.noteNameLocked(f.Inode.Ino, f.Dir, f.Name)
+			}
 		}
 	}
 	s.boundEntries(len(found))

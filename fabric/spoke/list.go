@@ -8,6 +8,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/prefetch"
 )
 
 // listing is one walk over a directory. It answers from what is known under D if that is all,
@@ -19,8 +20,32 @@ type listing struct {
 	known   []listed // what is left of a complete directory as it was at the start; nobody changes it
 	eof     bool
 	under   *directory // what was known under D before the first page, nil if nothing
-	changes uint64     // of our own in the directory, at the start
+	partial *partialListing
+}
+
+// partialListing collects the pages of a directory from its start on. It belongs to the directory rather than to
+// one call, because an NFS client takes each part of a listing in a call of its own.
+type partialListing struct {
 	seen    map[string]entry
+	upTo    fabric.Cookie
+	changes uint64 // of our own in the directory, at the start
+}
+
+// eachEntry calls yield for the entries of a directory from a place on, until it returns false.
+func (s *Spoke) eachEntry(ctx context.Context, dir fabric.Ino, from fabric.Pos, yield func(*fabric.Entry) bool) error {
+	l, err := s.list(ctx, dir, from)
+	for err == nil {
+		var page []fabric.Entry
+		if page, err = l.next(ctx); err != nil || len(page) == 0 {
+			break
+		}
+		for i := range page {
+			if !yield(&page[i]) {
+				return nil
+			}
+		}
+	}
+	return err
 }
 
 // list starts a listing. The caller has checked permissions.
@@ -43,8 +68,13 @@ func (s *Spoke) list(ctx context.Context, dir fabric.Ino, from fabric.Pos) (*lis
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if d := s.dir(dir); d != nil && from.After < fabric.FirstCookie && !from.ByName {
-		l.under, l.changes, l.seen = d, d.changes, map[string]entry{}
+	if d := s.dir(dir); d != nil && !from.ByName {
+		if p := d.partial; p != nil && p.changes == d.changes && from.After <= p.upTo {
+			l.under, l.partial = d, p
+		} else if from.After < fabric.FirstCookie {
+			d.partial = &partialListing{seen: map[string]entry{}, changes: d.changes}
+			l.under, l.partial = d, d.partial
+		}
 	}
 	return l, nil
 }
@@ -72,7 +102,7 @@ func (d *directory) after(from fabric.Pos) []listed {
 }
 
 // shownOf gives entries as a listing shows them. Attributes are there as far as R covers them.
-func (s *Spoke) shownOf(names []listed) []fabric.Entry {
+func (s *Spoke) shownOf(dir fabric.Ino, names []listed) []fabric.Entry {
 	out := make([]fabric.Entry, 0, len(names))
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -80,6 +110,7 @@ func (s *Spoke) shownOf(names []listed) []fabric.Entry {
 		a := fabric.Attr{Ino: e.ino}
 		if n := s.inodes[e.ino]; n != nil && n.known && s.flights.attrs[e.ino] == 0 && s.valid(e.ino, rights.R) {
 			a = s.attrOf(n)
+			n.parent, n.kind = dir, prefetch.KindOf(e.name)
 		}
 		out = append(out, fabric.Entry{Name: e.name, Cookie: e.cookie, Attr: a})
 	}
@@ -112,7 +143,7 @@ func (l *listing) next(ctx context.Context) ([]fabric.Entry, error) {
 	var err error
 	switch n := min(len(l.known), l.s.cfg.Page); {
 	case n > 0: // a page at a time: who asks for the next one may be another call
-		page, l.known = l.s.shownOf(l.known[:n]), l.known[n:]
+		page, l.known = l.s.shownOf(l.dir, l.known[:n]), l.known[n:]
 	case l.eof:
 		return nil, nil
 	default:
@@ -120,11 +151,7 @@ func (l *listing) next(ctx context.Context) ([]fabric.Entry, error) {
 			return nil, err
 		}
 	}
-	page, err = l.attributes(ctx, page)
-	if err == nil {
-		l.s.listed(page)
-	}
-	return page, err
+	return l.attributes(ctx, page)
 }
 
 // attributes fetches those that a page lacks, a batch at a time.
@@ -189,32 +216,35 @@ func (l *listing) fetch(ctx context.Context) ([]fabric.Entry, error) {
 		attr := e.Inode.Attr
 		if e.Inode.Type != fabric.TypeNone {
 			attr = s.learn(a.ss, &e.Inode)
+			s.noteNameLocked(e.Inode.Ino, l.dir, e.Name)
 		}
 		out = append(out, fabric.Entry{Name: e.Name, Cookie: e.Cookie, Attr: attr})
-		if l.seen != nil {
-			l.seen[e.Name] = entry{ino: e.Inode.Ino, cookie: e.Cookie}
-		}
 		l.pos.After, l.pos.At = e.Cookie, e.Name+"\x00"
 	}
-	if len(l.seen) > s.cfg.Entries {
-		l.under, l.seen = nil, nil // it could not be kept
-	}
 	l.eof = a.eof
-	if l.eof {
-		l.finish()
-	}
+	l.collectLocked(a.page)
 	return out, nil
 }
 
-// finish makes the directory complete if D was held without a break and nothing of our own came
-// between (A16). mu is held.
-func (l *listing) finish() {
-	d := l.s.dir(l.dir)
-	if d == nil || d != l.under || d.changes != l.changes {
+// collectLocked adds a page to the directory's partial listing. After the last page the directory is complete,
+// provided that D was held without a break and no change of our own came in between.
+func (l *listing) collectLocked(page []namespace.Dirent) {
+	d, p := l.s.dir(l.dir), l.partial
+	if d == nil || d != l.under || d.partial != p {
 		return
 	}
-	maps.Copy(l.seen, d.entries) // what was pushed meanwhile may be newer than its page
-	d.entries, d.complete = l.seen, true
-	d.byCookie, d.byName = nil, nil
-	l.s.boundEntries(len(d.entries))
+	if d.changes != p.changes || len(p.seen)+len(page) > l.s.cfg.Entries {
+		d.partial = nil
+		return
+	}
+	for _, e := range page {
+		p.seen[e.Name] = entry{ino: e.Inode.Ino, cookie: e.Cookie}
+		p.upTo = max(p.upTo, e.Cookie)
+	}
+	if l.eof {
+		maps.Copy(p.seen, d.entries) // what was pushed meanwhile may be newer than its page
+		d.entries, d.complete, d.partial = p.seen, true, nil
+		d.byCookie, d.byName = nil, nil
+	}
+	l.s.boundEntries(len(page))
 }

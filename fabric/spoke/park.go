@@ -61,13 +61,13 @@ func (s *Spoke) park(ctx context.Context, f *file) error {
 }
 
 func (s *Spoke) parkDir(ctx context.Context) (fabric.Ino, error) {
-	a, err := s.lookup(ctx, fabric.RootIno, namespace.ParkName)
+	a, err := s.lookup(ctx, fabric.RootIno, namespace.ParkName, 0)
 	if err == nil {
 		return a.Ino, nil
 	}
 	res, err := s.run(ctx, &namespace.Make{Dir: fabric.RootIno, Name: namespace.ParkName, Spec: fabric.NodeSpec{Type: fabric.TypeDir, Mode: 0o700}, Who: fabric.Root()}, 0)
 	if errors.Is(err, fabric.Exist) {
-		a, err = s.lookup(ctx, fabric.RootIno, namespace.ParkName)
+		a, err = s.lookup(ctx, fabric.RootIno, namespace.ParkName, 0)
 		return a.Ino, err
 	}
 	return res.Attr.Ino, err

@@ -12,6 +12,7 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/prefetch"
 )
 
 // Site is the set of portals that a node shows; it implements fabric.Portals. The set changes by
@@ -27,7 +28,7 @@ func NewSite() *Site { return &Site{portals: map[string]*portal{}} }
 // Set shows a subtree of a namespace as a portal, or changes how. dir is the absolute path of the
 // subtree's root, which need not exist yet.
 func (t *Site) Set(name string, s *Spoke, dir string, policy fabric.Policy) {
-	p := &portal{name: name, s: s, policy: policy, id: xxh3.HashString(name)}
+	p := &portal{name: name, s: s, policy: policy, mode: s.prefetchMode(&policy), id: xxh3.HashString(name)}
 	if s.allowed.Load().readOnly {
 		p.policy.ReadOnly = true
 	}
@@ -117,6 +118,7 @@ type portal struct {
 	id     uint64
 	path   []string
 	policy fabric.Policy
+	mode   prefetch.Mode
 
 	mu   sync.Mutex // guards root
 	root fabric.Ino // 0 until it was found
@@ -131,7 +133,7 @@ func (p *portal) find() error {
 	}
 	dir := fabric.RootIno
 	for _, name := range p.path {
-		a, err := p.s.lookup(p.s.ctx, dir, name)
+		a, err := p.s.lookup(p.s.ctx, dir, name, 0)
 		if err != nil {
 			return err
 		}

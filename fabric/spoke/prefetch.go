@@ -1,82 +1,154 @@
 package spoke
 
 import (
-	"sync"
-	"sync/atomic"
+	"context"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/ahead"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
 	"github.com/spokefs/spokefs/prefetch"
-	"github.com/spokefs/spokefs/prefetch/gate"
-	walk "github.com/spokefs/spokefs/prefetch/listing"
-	"github.com/spokefs/spokefs/prefetch/stream"
+	"github.com/spokefs/spokefs/prefetch/engine"
 )
 
-// prefetcher decides what is fetched before it is asked for; ahead.go fetches it.
-type prefetcher struct {
-	streams atomic.Uint32 // the last number given to an open file
-	queued  atomic.Int64  // bytes admitted that the cache has not been asked for yet
-
-	mu     sync.Mutex // guards what follows; no other is taken under it
-	gate   *gate.Gate
-	access prefetch.Access // here, so that it needs no allocation
+func (s *Spoke) startPrefetch() {
+	s.prefetch = engine.Start(
+		engine.Config{InFlight: s.cfg.Prefetch, ReadAhead: s.cfg.ReadAhead, StreamsOnly: s.cfg.Ahead < 0},
+		engine.Deps{
+			Source: ahead.New(metadata{s}, s.content, s.cache, s.deps.Boot), Store: s.deps.PrefetchState,
+			Namespace: s.info.ID, History: s.info.History, Now: s.deps.Boot, Slog: s.deps.Slog,
+		})
 }
 
-func newPrefetcher(cfg *Config) *prefetcher {
-	models := []prefetch.Predictor{stream.New(cfg.ReadAhead)}
-	if cfg.Ahead > 0 {
-		models = append(models, walk.New(cfg.Ahead, cfg.Inodes))
+// SubmitPlan tells the prefetch cache in which order a job will read files. The caller has checked that the job
+// may read them.
+func (s *Spoke) SubmitPlan(plan prefetch.Plan) error {
+	if s.cfg.PrefetchMode == prefetch.Off {
+		return nil
 	}
-	return &prefetcher{gate: gate.New(cfg.Prefetch, models...)}
+	return s.prefetch.Submit(s.ctx, plan)
 }
 
-// observe shows an access to the models and queues what the gate admits. content is that of a Read.
-func (s *Spoke) observe(a prefetch.Access, content *namespace.Content) {
-	var within, others aheadOf
-	p := s.prefetch
-	a.At = s.deps.Boot()
-	p.mu.Lock()
-	p.access = a
-	for _, b := range p.gate.Step(&p.access, p.queued.Load()+s.cache.Warming()) {
-		if content != nil && b.Ino == a.Ino {
-			within = aheadOf{content: *content, off: b.Off, n: b.Len}
-		} else {
-			others.files, others.n = append(others.files, b), others.n+b.Len
+// prefetchMode returns the mode of a portal at this node. A node that has prefetch off overrides the portal.
+func (s *Spoke) prefetchMode(policy *fabric.Policy) prefetch.Mode {
+	mode, err := prefetch.ParseMode(policy.Prefetch)
+	if policy.Prefetch == "" || err != nil || s.cfg.PrefetchMode == prefetch.Off {
+		return s.cfg.PrefetchMode
+	}
+	return mode
+}
+
+// speculates reports whether a mode fetches a small file whole before anybody has asked for all of it.
+func speculates(mode prefetch.Mode) bool { return mode == prefetch.Balanced || mode == prefetch.Eager }
+
+// firstBytes returns the size up to which a file comes whole with the lookup of a name that no listing has
+// brought. Whoever looks a file up that way usually reads it.
+func firstBytes(mode prefetch.Mode) int {
+	if speculates(mode) {
+		return content.SmallFile
+	}
+	return 0
+}
+
+// noteNameLocked remembers where a file was last found. It is only a hint for the models: a file may have
+// other names, or none by now.
+func (s *Spoke) noteNameLocked(ino, dir fabric.Ino, name string) {
+	if n := s.inodes[ino]; n != nil {
+		n.parent, n.kind = dir, prefetch.KindOf(name)
+	}
+}
+
+// describeLocked fills in the place of an access's file.
+func (s *Spoke) describeLocked(n *inode, a *prefetch.Access) {
+	a.Parent, a.Kind = n.parent, n.kind
+	for i, dir := 0, n.parent; i < len(a.Above) && dir != fabric.RootIno; i++ {
+		d := s.inodes[dir]
+		if d == nil {
+			return
 		}
-	}
-	p.mu.Unlock()
-	if within.n > 0 && !s.content.Resident(content, within.off, within.n) {
-		s.later(within)
-	}
-	if len(others.files) > 0 {
-		s.later(others)
+		dir = d.state.Parent
+		a.Above[i] = dir
 	}
 }
 
-// listed takes a page of a listing, and begins to list its subdirectories: whoever walks a tree
-// wants those next, and one after the other they would cost a round trip each.
-func (s *Spoke) listed(page []fabric.Entry) {
-	if s.cfg.Ahead < 0 {
-		return
-	}
-	var dirs []fabric.Ino
-	for i := range page {
-		switch a := &page[i].Attr; {
-		case a.Type == fabric.TypeFile:
-			s.observe(prefetch.Access{Op: prefetch.List, Ino: a.Ino, Size: a.Size, Cookie: page[i].Cookie}, nil)
-		case a.Type == fabric.TypeDir && !s.knowsAll(a.Ino):
-			dirs = append(dirs, a.Ino)
-		}
-	}
-	if len(dirs) > 0 {
-		s.later(aheadOf{dirs: dirs})
+// observedRead reports one read to the prefetch cache.
+type observedRead struct {
+	s      *Spoke
+	access prefetch.Access
+	began  fabric.Instant // to wait
+}
+
+// missed reports the read at once, so that read-ahead starts while the reader is waiting.
+func (r *observedRead) missed() {
+	if r.access.Hit == prefetch.Resident {
+		r.access.Hit, r.began = prefetch.Miss, r.s.deps.Boot()
+		r.s.prefetch.Observe(&r.access)
 	}
 }
 
-// knowsAll says whether a directory can be listed without the hub.
-func (s *Spoke) knowsAll(dir fabric.Ino) bool {
+func (r *observedRead) end() {
+	if r.access.Hit == prefetch.Miss {
+		r.access.Op, r.access.Waited = prefetch.Wait, r.s.deps.Boot().Sub(r.began)
+	}
+	r.s.prefetch.Observe(&r.access)
+}
+
+// observeOpen reports an open. Unless the inode was cached, the open has waited for the hub since began.
+func (s *Spoke) observeOpen(a prefetch.Access, cached bool, began fabric.Instant) {
+	s.prefetch.Observe(&a)
+	if !cached {
+		a.Op, a.Hit, a.Waited = prefetch.Wait, prefetch.Miss, s.deps.Boot().Sub(began)
+		s.prefetch.Observe(&a)
+	}
+}
+
+// metadata implements ahead.Metadata.
+type metadata struct{ s *Spoke }
+
+func (m metadata) Known(ino fabric.Ino) (namespace.Content, bool) {
+	m.s.mu.Lock()
+	defer m.s.mu.Unlock()
+	if n := m.s.inodes[ino]; n != nil && n.state.Ino != 0 {
+		return n.state.Content, true
+	}
+	return namespace.Content{}, false
+}
+
+func (m metadata) Acquire(ctx context.Context, inos []fabric.Ino) ([]namespace.Content, []bool, error) {
+	s := m.s
+	contents, asked := make([]namespace.Content, len(inos)), make([]bool, len(inos))
+	var wants []rights.Want
+	place := map[fabric.Ino]int{}
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	d := s.dir(dir)
-	return d != nil && d.complete
+	for i, ino := range inos {
+		if n := s.inodes[ino]; s.readable(n) {
+			contents[i] = n.state.Content
+			continue
+		}
+		asked[i] = true
+		if _, ok := place[ino]; !ok {
+			place[ino], wants = len(wants), append(wants, rights.Want{Ino: ino, Right: rights.R})
+		}
+	}
+	s.mu.Unlock()
+	states, err := s.acquireAll(ctx, wants)
+	if err != nil {
+		return nil, nil, err
+	}
+	for i, ino := range inos {
+		if asked[i] {
+			contents[i] = states[place[ino]].Content
+		}
+	}
+	return contents, asked, nil
+}
+
+func (m metadata) List(ctx context.Context, dir fabric.Ino, yield func(engine.Entry) bool) error {
+	return m.s.eachEntry(ctx, dir, fabric.Pos{}, func(e *fabric.Entry) bool {
+		if e.Attr.Type != fabric.TypeFile && e.Attr.Type != fabric.TypeDir {
+			return true
+		}
+		return yield(engine.Entry{Name: e.Name, Ino: e.Attr.Ino, Size: e.Attr.Size, Dir: e.Attr.Type == fabric.TypeDir})
+	})
 }

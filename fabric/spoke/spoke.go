@@ -15,6 +15,8 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
+	"github.com/spokefs/spokefs/prefetch"
+	"github.com/spokefs/spokefs/prefetch/engine"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
 )
@@ -45,13 +47,15 @@ type Config struct {
 	// Quiet is how long a bundle waits for another file, and a twentieth of how long it waits in all.
 	// Default 500 ms: 10 s in all, so that writers of 1.6 MB/s fill one.
 	Quiet time.Duration
-	// ReadAhead is the most that is fetched ahead of a sequential reader, in bytes. Default 16 MiB.
+	// ReadAhead is the most that is fetched ahead of a sequential reader, in bytes. Default 256 MiB; the window
+	// in use follows the link's bandwidth and delay.
 	ReadAhead int64
 	// Prefetch bounds the bytes that are being fetched before they are asked for. Default 256 MiB.
 	Prefetch int64
-	// Ahead is how many of the next files of a listing are fetched when files are opened in its
-	// order. Default 64; negative: none.
+	// Ahead, if negative, limits prefetch to read-ahead within the file being read. Other values make no difference.
 	Ahead int
+	// PrefetchMode applies to portals that name no mode. Off applies to all portals.
+	PrefetchMode prefetch.Mode
 	// Nodes bounds the manifest nodes kept in memory, in bytes. Default 256 × Inodes: a small file has one of that size.
 	Nodes int
 	// IdleDeltas is how many changes by others a directory that is not used here is kept through, and one more
@@ -105,7 +109,7 @@ func (c Config) WithDefaults() Config {
 		c.Prefetch = 256 << 20
 	}
 	if c.ReadAhead == 0 {
-		c.ReadAhead = 16 << 20
+		c.ReadAhead = 256 << 20
 	}
 	if c.FullWait == 0 {
 		c.FullWait = 10 * time.Second
@@ -129,10 +133,12 @@ type Deps struct {
 	History uint64
 	// OpenCache makes the chunk cache once the namespace's digest key is known.
 	OpenCache func(h *chunk.Hasher, blobs storage.Blobs) (*cache.Store, error)
-	Journal   *journal.Journal
-	Boot      func() fabric.Instant
-	Wall      func() time.Time
-	Slog      *slog.Logger
+	// PrefetchState keeps what the prefetch cache has learned over a restart; nil keeps nothing.
+	PrefetchState engine.Store
+	Journal       *journal.Journal
+	Boot          func() fabric.Instant
+	Wall          func() time.Time
+	Slog          *slog.Logger
 }
 
 // Spoke is one namespace at one node. It serves from New on and until Close.
@@ -186,10 +192,10 @@ type Spoke struct {
 	flushing chan struct{}
 	inlining chan struct{} // the same for files so small that they are not cut
 	batcher  *content.Batcher
-	ahead    chan aheadOf
-	prefetch *prefetcher
-	asked    atomic.Int64 // bytes that clients have read
-	taken    atomic.Int64 // batches of blobs that the hub has taken or had: flushes progress
+	prefetch *engine.Engine
+	streams  atomic.Uint32 // the last number given to an open file
+	asked    atomic.Int64  // bytes that clients have read
+	taken    atomic.Int64  // batches of blobs that the hub has taken or had: flushes progress
 }
 
 // New connects to the hub, replays the journal and starts to serve. It waits for the hub until
@@ -199,14 +205,13 @@ func New(ctx context.Context, cfg Config, deps Deps) (*Spoke, error) {
 	s := &Spoke{
 		cfg: cfg.WithDefaults(), deps: deps, jrn: deps.Journal,
 		inodes: map[fabric.Ino]*inode{}, dirs: map[fabric.Ino]*directory{}, dirty: map[fabric.Ino]*inode{}, flights: newFlights(), locks: newLocks(),
-		watchers: map[fabric.Watcher]*watcher{}, kick: make(chan struct{}, 1), ahead: make(chan aheadOf, 64),
+		watchers: map[fabric.Watcher]*watcher{}, kick: make(chan struct{}, 1),
 		verifier: uint64(deps.Wall().UnixNano()),
 		backlog:  backlog{last: map[fabric.Ino]uint64{}, kick: make(chan struct{}, 1)}, requests: recent[request, bool]{limit: 64 << 10},
 		marks: map[fabric.Ino]*mark{}, delegated: map[fabric.Ino]fabric.Instant{}, inlining: make(chan struct{}, 4*publishSlots),
 		inodeCredits: map[fabric.Ino]*inodeCredit{},
 	}
 	s.flushing = make(chan struct{}, s.cfg.Flushes)
-	s.prefetch = newPrefetcher(&s.cfg)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	old, err := deps.Tickets.Load()
 	if err != nil {
@@ -227,12 +232,10 @@ func New(ctx context.Context, cfg Config, deps Deps) (*Spoke, error) {
 		s.hasher, s.cache, s.jrn)
 	s.batcher = content.NewBatcher(s.ctx, content.BatchConfig{Bytes: s.cfg.Bundle, Batches: s.cfg.Bundles, Quiet: s.cfg.Quiet,
 		Busy: func() bool { return len(s.flushing) > 0 }, Store: s.store, Go: s.done.Go})
+	s.startPrefetch()
 	ss := s.start(link, sent)
 	s.done.Go(s.flusher)
 	s.done.Go(s.reintegrate)
-	for range aheadWorkers {
-		s.done.Go(s.fetchAhead)
-	}
 	if err := s.replay(ctx, ss, old.Epoch != 0 && link.Ticket.Session == old.Session); err != nil {
 		s.Close(ctx)
 		if code := fabric.CodeOf(err); code == fabric.Unknown || code == fabric.Fenced || errors.Is(err, storage.ErrUnavailable) {
@@ -266,6 +269,7 @@ func (s *Spoke) Close(ctx context.Context) error {
 	if sess != nil {
 		sess.end()
 	}
+	s.prefetch.Close()
 	s.done.Wait()
 	if s.cache != nil {
 		s.cache.Close()

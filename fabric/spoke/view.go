@@ -8,6 +8,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/prefetch"
 )
 
 // view is one caller's fabric.FS. A command may be on its way after its caller has given up, and
@@ -50,7 +51,7 @@ func (v *view) Lookup(ctx context.Context, dir fabric.Ino, name string) (fabric.
 	defer cancel()
 	if !v.s.knows(dir, "") && fabric.CheckName(name) == fabric.OK {
 		// Nothing is known of the directory: one call brings it and the name.
-		if _, err := v.s.find(ctx, dir, []string{name}, firstBytes); err != nil {
+		if _, err := v.s.find(ctx, dir, []string{name}, firstBytes(v.p.mode)); err != nil {
 			return fabric.Attr{}, err
 		}
 	}
@@ -67,7 +68,7 @@ func (v *view) Lookup(ctx context.Context, dir fabric.Ino, name string) (fabric.
 	if c := fabric.CheckName(name); c != fabric.OK {
 		return fabric.Attr{}, c
 	}
-	return v.s.lookup(ctx, dir, name)
+	return v.s.lookup(ctx, dir, name, firstBytes(v.p.mode))
 }
 
 // Walk implements fabric.FS. What is known here is not asked for; the rest is one call.
@@ -87,11 +88,11 @@ func (v *view) Walk(ctx context.Context, dir fabric.Ino, path []string) ([]fabri
 		}
 		if !asked && i < len(path)-1 && !v.s.knows(dir, name) {
 			asked = true
-			if _, err := v.s.find(ctx, dir, path[i:], 0); err != nil {
+			if _, err := v.s.find(ctx, dir, path[i:], firstBytes(v.p.mode)); err != nil {
 				return out, err
 			}
 		}
-		a, err := v.s.lookup(ctx, dir, name)
+		a, err := v.s.lookup(ctx, dir, name, firstBytes(v.p.mode))
 		if err != nil {
 			return out, err
 		}
@@ -245,23 +246,17 @@ func (v *view) ReadDir(ctx context.Context, dir fabric.Ino, from fabric.Pos) ite
 		case v.who.May(&a, fabric.PermRead) == 0:
 			err = fabric.Denied
 		}
-		var l *listing
+		more := true
 		if err == nil {
-			l, err = v.s.list(ctx, dir, from)
-		}
-		for err == nil {
-			var page []fabric.Entry
-			if page, err = l.next(ctx); err != nil || len(page) == 0 {
-				break
-			}
-			for i := range page {
-				if !yield(page[i], nil) {
-					return
-				}
-			}
+			err = v.s.eachEntry(ctx, dir, from, func(e *fabric.Entry) bool {
+				more = yield(*e, nil)
+				return more
+			})
 		}
 		if err != nil {
 			yield(fabric.Entry{}, err)
+		} else if more {
+			v.s.prefetch.Observe(&prefetch.Access{Op: prefetch.List, Ino: dir, Mode: v.p.mode})
 		}
 	}
 }

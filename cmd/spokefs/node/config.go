@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/pelletier/go-toml/v2"
+	"github.com/spokefs/spokefs/prefetch"
 )
 
 // Size is a number of bytes, written with its unit: "512MiB", "10GB", "4096B".
@@ -151,11 +152,14 @@ type SpokeConfig struct {
 	Memory Size `toml:"memory"`
 	// Wan shapes the link to the hub, as "40ms,200mbit"; empty: as it is. For trying things out.
 	Wan string `toml:"wan"`
-	// Prefetch switches read-ahead beyond what is asked for. Default true.
-	Prefetch *bool       `toml:"prefetch"`
-	NFS      NFSConfig   `toml:"nfs"`
-	S3       S3Config    `toml:"s3"`
-	FUSE     []FUSEMount `toml:"fuse"`
+	// Prefetch set to false is the same as PrefetchMode "off". Default true.
+	Prefetch *bool `toml:"prefetch"`
+	// PrefetchMode is "off", "frugal", "balanced" (the default) or "eager". It applies to portals that name no
+	// mode, except that "off" applies to all.
+	PrefetchMode string      `toml:"prefetch_mode"`
+	NFS          NFSConfig   `toml:"nfs"`
+	S3           S3Config    `toml:"s3"`
+	FUSE         []FUSEMount `toml:"fuse"`
 }
 
 // NFSConfig configures the NFS front end.
@@ -368,6 +372,9 @@ func (c *SpokeConfig) validate() error {
 	var errs []error
 	if c.Data == "" {
 		errs = append(errs, errors.New("spoke.data: the folder of the spoke's cache and journal is needed"))
+	}
+	if _, err := prefetch.ParseMode(c.PrefetchMode); err != nil {
+		errs = append(errs, fmt.Errorf("spoke.prefetch_mode: %w", err))
 	}
 	for i, m := range c.FUSE {
 		if m.Portal == "" || m.Dir == "" {

@@ -113,12 +113,10 @@ func (s *Spoke) Attach(ctx context.Context, name string) error {
 	if a.journal, err = journal.Open(journal.Config{Quota: s.cfg.Journal.Bytes, Fatal: s.fatal}, journalDir, name); err != nil {
 		return err
 	}
-	conf := spoke.Config{Inodes: int(s.cfg.Memory.Bytes / (4 << 10))}
-	if s.cfg.Prefetch != nil && !*s.cfg.Prefetch {
-		conf.Ahead = -1
-	}
+	conf := spoke.Config{Inodes: int(s.cfg.Memory.Bytes / (4 << 10)), PrefetchMode: s.cfg.prefetchMode()}
 	a.spoke, err = spoke.New(ctx, conf, spoke.Deps{
 		Connector: s.connector(name), Tickets: tickets{dir, s.place}, Journal: a.journal, History: history,
+		PrefetchState: prefetchState{dir},
 		OpenCache: func(h *chunk.Hasher, blobs storage.Blobs) (*cache.Store, error) {
 			return cache.Open(cache.Config{Capacity: s.cfg.Cache.Bytes}, cache.Deps{Disk: cacheDir, Blobs: blobs, Verify: h.Verify, Slog: s.slog})
 		},

@@ -10,11 +10,11 @@ import (
 )
 
 // Reader lets the caller of Read follow and steer what is fetched.
-type Reader interface {
+type Reader struct {
 	// Missed is called before the read waits for the network, possibly more than once.
-	Missed()
-	// WholeSmallFiles reports whether the first read of a small file may fetch all of it.
-	WholeSmallFiles() bool
+	Missed func()
+	// WholeSmallFiles lets the first read of a small file fetch all of it.
+	WholeSmallFiles bool
 }
 
 const (
@@ -26,7 +26,7 @@ const (
 )
 
 // Read fills p from offset off of a version. The range must lie within the version's size. r may be nil.
-func (s *Store) Read(ctx context.Context, v *Version, p []byte, off int64, class storage.Class, r Reader) error {
+func (s *Store) Read(ctx context.Context, v *Version, p []byte, off int64, class storage.Class, r *Reader) error {
 	var err error
 	v.Over.Spans(off, off+int64(len(p)), func(sp Span) bool {
 		dst := p[sp.Off-off:][:sp.Len]
@@ -44,7 +44,7 @@ func (s *Store) Read(ctx context.Context, v *Version, p []byte, off int64, class
 }
 
 // readBase fills dst from published content, with zeros beyond its end.
-func (s *Store) readBase(ctx context.Context, c *namespace.Content, dst []byte, off int64, class storage.Class, r Reader) error {
+func (s *Store) readBase(ctx context.Context, c *namespace.Content, dst []byte, off int64, class storage.Class, r *Reader) error {
 	if in := c.Size - off; in < int64(len(dst)) {
 		clear(dst[max(in, 0):])
 		dst = dst[:max(in, 0)]
@@ -62,7 +62,7 @@ func (s *Store) readBase(ctx context.Context, c *namespace.Content, dst []byte, 
 	n := int64(len(dst))
 	if !s.hasNode(c.Root) {
 		missed(r)
-		if err := s.fetchRoot(ctx, class, c, off, n, r != nil && r.WholeSmallFiles()); err != nil {
+		if err := s.fetchRoot(ctx, class, c, off, n, r != nil && r.WholeSmallFiles); err != nil {
 			return err
 		}
 	}
@@ -95,7 +95,7 @@ func (s *Store) readBase(ctx context.Context, c *namespace.Content, dst []byte, 
 	return nil
 }
 
-func missed(r Reader) {
+func missed(r *Reader) {
 	if r != nil {
 		r.Missed()
 	}
@@ -110,7 +110,7 @@ func (s *Store) fetchRoot(ctx context.Context, class storage.Class, c *namespace
 }
 
 // fetchMissing fetches the missing chunks of several extents in one batch. A single one is left to its read.
-func (s *Store) fetchMissing(ctx context.Context, extents []manifest.Extent, class storage.Class, r Reader) error {
+func (s *Store) fetchMissing(ctx context.Context, extents []manifest.Extent, class storage.Class, r *Reader) error {
 	var missing []storage.Ref
 	for _, e := range extents {
 		if !e.Ref.IsZero() && !s.cache.Has(e.Ref) {

@@ -36,17 +36,21 @@ func appendRefs(src manifest.Source, c *namespace.Content, off, n int64, dst []s
 	return dst, err
 }
 
-// Resident reports whether all of a range is cached.
-func (s *Store) Resident(c *namespace.Content, off, n int64) bool {
-	if c.Root.IsZero() {
-		return true
+// OwnedRefs appends to dst the chunks that begin in a range, so that adjacent ranges share none. before is the
+// chunk that reaches into the range from before it, if any. ok is false if a manifest node is not cached.
+func (s *Store) OwnedRefs(r Range, dst []storage.Ref) (refs []storage.Ref, before storage.Ref, ok bool) {
+	if r.Content.Root.IsZero() {
+		return dst, before, true
 	}
-	all := true
-	err := manifest.Walk(s.localNode, c.Root, c.Size, off, n, func(e manifest.Extent) bool {
-		all = e.Ref.IsZero() || s.cache.Has(e.Ref)
-		return all
+	err := manifest.Walk(s.localNode, r.Content.Root, r.Content.Size, r.Off, r.Len, func(e manifest.Extent) bool {
+		if e.Off == r.Off && e.Off > 0 && e.At > 0 {
+			before = e.Ref
+		} else if !e.Ref.IsZero() {
+			dst = append(dst, e.Ref)
+		}
+		return true
 	})
-	return all && err == nil
+	return dst, before, err == nil
 }
 
 // Range is Len bytes at Off of published content.

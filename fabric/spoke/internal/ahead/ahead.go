@@ -1,0 +1,180 @@
+// Package ahead turns the prefetch engine's decisions about ranges of files into fetches and eviction scores of
+// chunks.
+package ahead
+
+import (
+	"context"
+	"sync"
+
+	"github.com/spokefs/spokefs/cache"
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
+	"github.com/spokefs/spokefs/prefetch/engine"
+	"github.com/spokefs/spokefs/storage"
+)
+
+// Metadata is what a Source needs of the spoke.
+type Metadata interface {
+	// Known returns the published content of a file if the node has it in memory. It may be out of date.
+	Known(ino fabric.Ino) (namespace.Content, bool)
+	// Acquire makes sure that files can be opened without the hub, in one round trip, and returns their published
+	// content. asked says for which of them the hub had to be asked.
+	Acquire(ctx context.Context, inos []fabric.Ino) (contents []namespace.Content, asked []bool, err error)
+	List(ctx context.Context, dir fabric.Ino, yield func(engine.Entry) bool) error
+}
+
+// holdScore is the eviction score of held chunks.
+const holdScore = 2
+
+// Source implements engine.Source.
+type Source struct {
+	Metadata
+	content *content.Store
+	cache   *cache.Store
+	now     func() fabric.Instant
+
+	mu   sync.Mutex // guards held
+	held map[fabric.Ino]heldFile
+}
+
+// heldFile is the content whose chunks have a score. It outlives the spoke's knowledge of the inode, so that the
+// scores can always be cleared.
+type heldFile struct {
+	root   storage.Ref
+	ranges int32
+	size   int64
+}
+
+func (h heldFile) content() *namespace.Content { return &namespace.Content{Root: h.root, Size: h.size} }
+
+// New returns a Source.
+func New(m Metadata, content *content.Store, cache *cache.Store, now func() fabric.Instant) *Source {
+	return &Source{Metadata: m, content: content, cache: cache, now: now, held: map[fabric.Ino]heldFile{}}
+}
+
+// Fetch implements engine.Source in up to three steps of one round trip each: inodes, manifests and chunks.
+func (s *Source) Fetch(ctx context.Context, urgent bool, ranges []engine.Range) (engine.Result, error) {
+	class, began := storage.Prefetch, s.now()
+	if urgent {
+		class = storage.ReadAhead
+	}
+	inos := make([]fabric.Ino, len(ranges))
+	for i, r := range ranges {
+		inos[i] = r.Ino
+		s.count(r.Ino, 1)
+	}
+	contents, asked, err := s.Acquire(ctx, inos)
+	if err != nil {
+		return engine.Result{}, err
+	}
+	parts := make([]content.Range, len(ranges))
+	for i, r := range ranges {
+		parts[i] = content.Range{Content: &contents[i], Off: r.Off, Len: r.Len}
+		s.setContent(r.Ino, &contents[i])
+	}
+	if err := s.content.FetchManifests(ctx, class, parts); err != nil {
+		return engine.Result{}, err
+	}
+	res := engine.Result{Bytes: make([]int64, len(ranges))}
+	var refs, shared []storage.Ref
+	for i, part := range parts {
+		if asked[i] {
+			res.Bytes[i] = int64(len(part.Content.Inline))
+		}
+		first := len(refs)
+		var before storage.Ref
+		refs, before, _ = s.content.OwnedRefs(part, refs)
+		for _, ref := range refs[first:] {
+			if s.cache.State(ref).Presence == cache.Absent {
+				res.Bytes[i] += int64(ref.Len)
+				res.Setup = s.now().Sub(began)
+			}
+		}
+		if continues := i > 0 && ranges[i-1].Ino == ranges[i].Ino && ranges[i-1].Off+ranges[i-1].Len == ranges[i].Off; !continues && !before.IsZero() {
+			shared = append(shared, before)
+		}
+		if root := part.Content.Root; !root.IsZero() {
+			refs = append(refs, root)
+		}
+	}
+	s.cache.Warm(shared, class)
+	_, err = s.cache.FillKeep(ctx, class, refs, holdScore)
+	return res, err
+}
+
+// count changes the number of a file's held ranges and returns its record.
+func (s *Source) count(ino fabric.Ino, change int32) heldFile {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	h := s.held[ino]
+	if h.ranges += change; h.ranges > 0 {
+		s.held[ino] = h
+	} else {
+		delete(s.held, ino)
+	}
+	return h
+}
+
+// setContent records the content that a file's holds apply to. Nobody will read the content that it replaces.
+func (s *Source) setContent(ino fabric.Ino, c *namespace.Content) {
+	s.mu.Lock()
+	old, ok := s.held[ino]
+	if ok {
+		s.held[ino] = heldFile{root: c.Root, size: c.Size, ranges: old.ranges}
+	}
+	s.mu.Unlock()
+	if !old.root.IsZero() && old.root != c.Root {
+		refs, _, _ := s.content.OwnedRefs(content.Range{Content: old.content(), Len: old.size}, []storage.Ref{old.root})
+		s.cache.Keep(refs, 0)
+	}
+}
+
+// Retain implements engine.Source.
+func (s *Source) Retain(r engine.Range, how engine.Retention) {
+	var few [24]storage.Ref
+	switch how {
+	case engine.Hold, engine.Rehold:
+		if how == engine.Hold {
+			s.count(r.Ino, 1)
+		}
+		if c, ok := s.Known(r.Ino); ok && !c.Root.IsZero() {
+			s.setContent(r.Ino, &c)
+			refs, _, _ := s.content.OwnedRefs(content.Range{Content: &c, Off: r.Off, Len: r.Len}, append(few[:0], c.Root))
+			s.cache.Keep(refs, holdScore)
+		}
+	case engine.Unhold, engine.Release:
+		h := s.count(r.Ino, -1)
+		if h.root.IsZero() {
+			return
+		}
+		refs, _, _ := s.content.OwnedRefs(content.Range{Content: h.content(), Off: r.Off, Len: r.Len}, few[:0])
+		if how == engine.Release {
+			s.cache.Release(refs)
+		} else {
+			s.cache.Keep(refs, 0)
+		}
+		if h.ranges == 0 {
+			s.cache.Keep(append(few[:0], h.root), 0)
+		}
+	}
+}
+
+// ReadAt implements engine.Source.
+func (s *Source) ReadAt(ctx context.Context, ino fabric.Ino, p []byte, off int64) (int, error) {
+	c, ok := s.Known(ino)
+	if !ok || off < 0 {
+		return 0, fabric.Stale
+	}
+	p = p[:max(0, min(int64(len(p)), c.Size-off))]
+	return len(p), s.content.Read(ctx, &content.Version{Base: c, Size: c.Size}, p, off, storage.ReadAhead, nil)
+}
+
+// Space implements engine.Source. It leaves room for pins, for what other namespaces hold, for data that is read
+// again and again, and for misses on their way through the cache.
+func (s *Source) Space(held int64) int64 {
+	st := s.cache.Stats()
+	unpinned := max(0, st.Limit-st.Pinned)
+	others := max(0, st.Kept-held)
+	return max(unpinned/8, unpinned-unpinned/16-others-min(st.Reused, unpinned/3))
+}
