@@ -24,11 +24,13 @@ type hubRestore struct {
 	Config string `arg:"" type:"existingfile" help:"The hub's config file: its bucket, and a data folder that is empty."`
 	Backup string `help:"Which backup. Default: the newest." placeholder:"NAME"`
 	List   bool   `help:"Only list the backups; a name begins with its time in UTC."`
+	Verify bool   `help:"Only test the backup: restore it into a temporary directory and check it. Safe while the hub runs."`
 }
 
 // Help is shown by --help.
 func (hubRestore) Help() string {
-	return `The hub that made the backup must be gone for good: two hubs on one bucket destroy each other's files.
+	return `The restore is refused while a hub uses the bucket. Afterwards the hub that made the backup can no longer
+start. To practise, use --verify, which writes nothing to the bucket.
 
 Files come back as they were at the backup. What spokes have written since and not published is
 published where nothing changed, and is in .spokefs-parked otherwise. NFS clients mount again.
@@ -49,11 +51,33 @@ func (c *hubRestore) Run(ctx context.Context) error {
 		}
 		return err
 	}
+	if c.Verify {
+		return c.verify(ctx, *cfg.Hub)
+	}
 	m, err := node.RestoreHub(ctx, *cfg.Hub, c.Backup, c.logger())
 	if err != nil {
 		return err
 	}
-	fmt.Printf("restored %d files as of %s\n", len(m.Files), m.Taken.Local().Format(time.DateTime))
+	fmt.Printf(`restored the hub as of %s
+Revoked spokes and removed S3 keys stay locked out. All other changes since then are lost: to files, portals,
+grants and quotas. Start the hub, check 'spokefs spoke list' and the files, then run 'spokefs hub confirm'.
+`, m.Taken.Local().Format(time.DateTime))
+	return nil
+}
+
+func (c *hubRestore) verify(ctx context.Context, cfg node.HubConfig) error {
+	m, found, err := node.VerifyBackup(ctx, cfg, c.Backup, c.logger())
+	if err != nil {
+		return err
+	}
+	for _, p := range found {
+		fmt.Printf("%s: %q\n", p.Namespace, p.What)
+	}
+	taken := m.Taken.Local().Format(time.DateTime)
+	if len(found) > 0 {
+		return fmt.Errorf("the backup of %s has %d problems", taken, len(found))
+	}
+	fmt.Printf("the backup of %s can be restored\n", taken)
 	return nil
 }
 

@@ -2,6 +2,8 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -9,6 +11,7 @@ import (
 	"path"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -158,11 +161,11 @@ func (c *cpCmd) pull(ctx context.Context, n *admin.Client, from place, to string
 		}
 		return pullFile(ctx, n, from, to)
 	}
-	if err := os.MkdirAll(to, 0o777); err != nil {
-		return err
-	}
 	entries, err := n.List(ctx, from.portal, from.path)
 	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(to, 0o777); err != nil {
 		return err
 	}
 	for _, e := range entries {
@@ -185,15 +188,48 @@ func (c *cpCmd) pull(ctx context.Context, n *admin.Client, from place, to string
 	return nil
 }
 
-func pullFile(ctx context.Context, n *admin.Client, from place, to string) (err error) {
-	f, err := os.Create(to)
+// pullFile copies one file. A regular file is replaced only once all of the new content has arrived.
+func pullFile(ctx context.Context, n *admin.Client, from place, to string) error {
+	return replaceFile(to, func(w io.Writer) error { return n.Read(ctx, from.portal, from.path, w) })
+}
+
+// replaceFile gives a path the content that fill writes, and leaves it as it was if that fails. It follows a
+// symbolic link and keeps the permissions. A device or pipe is written directly.
+func replaceFile(path string, fill func(io.Writer) error) error {
+	old, err := os.Stat(path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	mode := fs.FileMode(0o666)
+	if old != nil {
+		f, err := os.OpenFile(path, os.O_WRONLY, 0) // a file that may not be written is not replaced either
+		if err != nil {
+			return err
+		}
+		if !old.Mode().IsRegular() {
+			return errors.Join(fill(f), f.Close())
+		}
+		f.Close()
+		if path, err = filepath.EvalSymlinks(path); err != nil {
+			return err
+		}
+		mode = 0o600
+	}
+	tmp, err := os.OpenFile(filepath.Join(filepath.Dir(path), ".spokefs-cp-"+rand.Text()), os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
 	if err != nil {
 		return err
 	}
-	defer func() {
-		if e := f.Close(); err == nil {
-			err = e
+	defer os.Remove(tmp.Name())
+	if err = fill(tmp); err == nil && old != nil {
+		mode = old.Mode().Perm()
+		owner := old.Sys().(*syscall.Stat_t)
+		if tmp.Chown(int(owner.Uid), int(owner.Gid)) != nil && tmp.Chown(-1, int(owner.Gid)) != nil {
+			mode &^= 0o070 &^ (mode << 3) // another group gets no more than others had
 		}
-	}()
-	return n.Read(ctx, from.portal, from.path, io.Writer(f))
+		err = errors.Join(tmp.Chmod(mode), tmp.Sync())
+	}
+	if err = errors.Join(err, tmp.Close()); err != nil {
+		return err
+	}
+	return os.Rename(tmp.Name(), path)
 }

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"encoding/base64"
 	"encoding/hex"
+	"encoding/json"
 	"fmt"
 	"net/netip"
 	"os"
@@ -47,6 +48,11 @@ type namespaceCmd struct {
 func (c *namespaceCmd) Run(ctx context.Context) error {
 	if name := c.Create.Name; name != "" {
 		n := c.Create.node()
+		if old, err := portalNamed(ctx, n, name); err != nil {
+			return err
+		} else if old != nil && old.Namespace != name {
+			return fmt.Errorf("portal %s already shows namespace %s: remove it or choose another name", name, old.Namespace)
+		}
 		if err := n.CreateNamespace(ctx, name); err != nil {
 			return err
 		}
@@ -105,7 +111,27 @@ func (c *portalCreate) Run(ctx context.Context) error {
 		}
 		p.Clients = append(p.Clients, n)
 	}
-	return c.node().SetPortal(ctx, p)
+	old, err := portalNamed(ctx, c.node(), p.Name)
+	if err != nil {
+		return err
+	}
+	if err := c.node().SetPortal(ctx, p); err != nil || old == nil {
+		return err
+	}
+	was, err := json.Marshal(old)
+	fmt.Fprintf(os.Stderr, "spokefs: portal %s was replaced, and options not given have their defaults. It was: %s\n", p.Name, was)
+	return err
+}
+
+// portalNamed returns a portal, or nil if there is none of that name.
+func portalNamed(ctx context.Context, n *admin.Client, name string) (*system.Portal, error) {
+	all, err := n.Portals(ctx)
+	for i := range all {
+		if all[i].Name == name {
+			return &all[i], nil
+		}
+	}
+	return nil, err
 }
 
 type portalList struct{ target }
@@ -133,6 +159,9 @@ func (c *portalList) Run(ctx context.Context) error {
 		}
 		if p.FailAfter > 0 {
 			mode += ",fail-after=" + p.FailAfter.String()
+		}
+		if p.PrivilegedPorts {
+			mode += ",privileged-ports"
 		}
 		if p.SyncOnClose {
 			mode += ",sync-on-close"

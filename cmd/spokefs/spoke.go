@@ -77,7 +77,7 @@ func (c *spokeJoin) Run(ctx context.Context) error {
 type spokeToken struct {
 	target
 	Spoke     string        `arg:"" help:"The spoke's name."`
-	Namespace []string      `help:"Namespaces that it may use; ro:NAME to read only. Default: what it is granted now."`
+	Namespace []string      `help:"Namespaces to grant in addition to those it has; ro:NAME to read only. A revoked spoke is admitted again with only these."`
 	TTL       time.Duration `help:"How long the token is good." default:"1h"`
 	Uses      int           `help:"How many nodes may use it." default:"1"`
 }

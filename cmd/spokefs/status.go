@@ -54,6 +54,9 @@ func (c *statusCmd) Run(ctx context.Context) error {
 		for _, spoke := range slices.Sorted(maps.Keys(n.Added)) {
 			fmt.Printf("%s: spoke %s has used %s of its grant\n", n.Name, spoke, size(n.Added[spoke]))
 		}
+		if n.Unconfirmed {
+			fmt.Printf("%s was restored or rolled back: check it with 'spokefs fsck', then run 'spokefs hub confirm'\n", n.Name)
+		}
 		if n.Lost > 0 {
 			fmt.Printf("%s lacks %d blobs in the bucket: 'spokefs scrub --bad %[1]s' names the files\n", n.Name, n.Lost)
 		}

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -62,8 +63,14 @@ func prepare(ctx context.Context, hub *node.Process, spokeData string) error {
 	if err := hub.CreateNamespace(ctx, "main"); err != nil && !errors.Is(err, fabric.Exist) {
 		return err
 	}
-	if err := hub.SetPortal(ctx, system.Portal{Name: "main", Namespace: "main", Path: "/", NoRootSquash: true}); err != nil {
+	portals, err := hub.Portals(ctx)
+	if err != nil {
 		return err
+	}
+	if !slices.ContainsFunc(portals, func(p system.Portal) bool { return p.Name == "main" }) { // else it keeps its options
+		if err := hub.SetPortal(ctx, system.Portal{Name: "main", Namespace: "main", Path: "/", NoRootSquash: true}); err != nil {
+			return err
+		}
 	}
 	if _, err := os.Stat(filepath.Join(spokeData, "hub")); err == nil {
 		return nil
@@ -100,15 +107,19 @@ func (c *upCmd) spoke(ctx context.Context, hub *node.Process, log *slog.Logger) 
 	})
 }
 
-// key is the S3 key of an `up`, made once and kept in its folder.
+// key returns the S3 key of an `up`, made once and kept in its folder. One that was removed stays removed.
 func (c *upCmd) key(ctx context.Context, hub *node.Process) (system.Key, error) {
 	file := filepath.Join(c.Data, "s3-key")
-	k := newKey()
-	if p, err := os.ReadFile(file); err == nil {
-		if f := strings.Fields(string(p)); len(f) == 2 {
-			k.Access, k.Secret = f[0], f[1]
+	p, _ := os.ReadFile(file) // none at the first start
+	if f := strings.Fields(string(p)); len(f) == 2 {
+		keys, err := hub.Keys(ctx)
+		if err != nil || slices.ContainsFunc(keys, func(k system.Key) bool { return k.Access == f[0] }) {
+			return system.Key{Access: f[0], Secret: f[1]}, err
 		}
-	} else if err := os.WriteFile(file, []byte(k.Access+"\n"+k.Secret+"\n"), 0o600); err != nil {
+		fmt.Fprintf(os.Stderr, "spokefs: the hub does not know the S3 key in %s; replacing it with a new one\n", file)
+	}
+	k := newKey()
+	if err := os.WriteFile(file, []byte(k.Access+"\n"+k.Secret+"\n"), 0o600); err != nil {
 		return k, err
 	}
 	return k, hub.SetKey(ctx, k)

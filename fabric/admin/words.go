@@ -57,6 +57,9 @@ type Namespace struct {
 	SingleCopy int           `json:"single_copy,omitempty"` // spoke: inodes whose durability rests on that journal now
 	Held       []Held        `json:"held,omitempty"`        // hub
 
+	// Unconfirmed is set at a hub after a restore or rollback, until 'hub confirm'. No pack is deleted meanwhile.
+	Unconfirmed bool `json:"unconfirmed,omitempty"`
+
 	Added map[string]int64 `json:"added,omitempty"` // hub: bytes, by spoke whose grant limits them
 }
 

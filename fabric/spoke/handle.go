@@ -16,14 +16,15 @@ import (
 
 // handle implements fabric.File.
 type handle struct {
-	v     *view
-	s     *Spoke
-	ino   fabric.Ino
-	mode  fabric.OpenMode
-	fixed *content.Version // of OpenFixed
-	lost  atomic.Bool      // a lock taken through it was lost (A36)
-	attr  fabric.Attr      // of fixed
-	parks uint64           // the inode's, as far as this file's user knows; Spoke.mu guards it
+	history uint64 // the namespace's at the open
+	v       *view
+	s       *Spoke
+	ino     fabric.Ino
+	mode    fabric.OpenMode
+	fixed   *content.Version // of OpenFixed
+	lost    atomic.Bool      // a lock taken through it was lost (A36)
+	attr    fabric.Attr      // of fixed
+	parks   uint64           // the inode's, as far as this file's user knows; Spoke.mu guards it
 
 	access prefetch.Access // describes the file to the prefetch cache
 	closed atomic.Bool
@@ -60,7 +61,7 @@ func (v *view) Open(ctx context.Context, ino fabric.Ino, m fabric.OpenMode) (fab
 		s.opening(ino, -1)
 		return nil, err
 	}
-	h := &handle{v: v, s: s, ino: ino, mode: m}
+	h := &handle{history: s.history.Load(), v: v, s: s, ino: ino, mode: m}
 	h.access = prefetch.Access{Op: prefetch.Open, Stream: s.streams.Add(1), Ino: ino, Size: st.Size, Mode: v.p.mode}
 	if m&fabric.OpenFixed != 0 {
 		h.fixed, h.attr = s.versionWithAttr(ino, &st)
@@ -186,7 +187,7 @@ func (h *handle) ReadAt(ctx context.Context, p []byte, off int64) (int, error) {
 		if err != nil {
 			return 0, &fabric.Error{Op: "read", Ino: h.ino, Code: storageCode(err), Err: err}
 		}
-		if h.lost.Load() {
+		if h.fenced() {
 			return 0, fabric.Fenced
 		}
 		if ok {
@@ -360,7 +361,7 @@ func (h *handle) NextData(ctx context.Context, off int64) (start, end int64, err
 // Sync implements fabric.File. If what was written has been parked since the last one, it is not in the
 // file: Fenced, once (case W3).
 func (h *handle) Sync(ctx context.Context) error {
-	if h.lost.Load() {
+	if h.fenced() {
 		return fabric.Fenced
 	}
 	if err := h.v.Sync(ctx, h.ino); err != nil {

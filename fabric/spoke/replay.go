@@ -26,6 +26,13 @@ type unpublished struct {
 	file     *file  // once it is laid over the hub's state; its flush is locked until it is settled
 }
 
+func (u *unpublished) lastWritten() (at fabric.Time) {
+	for _, r := range u.records {
+		at = max(at, r.At)
+	}
+	return at
+}
+
 // replay takes up what an earlier process wrote and did not publish, before anything is served (A10,
 // A27). Where the session went on, so did its W, and that is asked for before we listen: who waits
 // for it gets it after the publish.
@@ -169,6 +176,9 @@ func (s *Spoke) settle(ctx context.Context, u *unpublished) error {
 	s.mu.Lock()
 	state := s.dirty[u.ino].state
 	s.mu.Unlock()
+	if s.deps.History != 0 && s.deps.History != s.history.Load() && bornAfter(&state.Attr, u.lastWritten()) {
+		return s.park(ctx, u.file)
+	}
 	ours := state.Iver == u.base
 	if !ours {
 		var err error

@@ -50,7 +50,7 @@ func (s *Spoke) ashore(ctx context.Context, f *file) error {
 	}
 	s.mu.Unlock()
 	f.mu.Lock()
-	same := there.Ino != 0 && there.Iver == f.iver && s.sameContent(&there.Content, &f.base)
+	same := there.Ino != 0 && !bornAfter(&there.Attr, f.ctime) && there.Iver == f.iver && s.sameContent(&there.Content, &f.base)
 	if same {
 		f.adrift, f.urgent = false, true
 	}
@@ -87,3 +87,13 @@ func (s *Spoke) sameContent(a, b *namespace.Content) bool {
 	}
 	return a.Size == b.Size && a.Root == b.Root && (a.Inline == nil) == (b.Inline == nil) && bytes.Equal(a.Inline, b.Inline)
 }
+
+// fenced reports whether an open file may no longer be used: its locks were lost, or it is a mount's and the hub has
+// gone back in time, so that its inode number may be another file's. NFS handles carry the history themselves.
+func (h *handle) fenced() bool {
+	return h.lost.Load() || h.v.who.Commit == fabric.CommitSync && h.history != h.s.history.Load()
+}
+
+// bornAfter reports whether an inode was created after the last write to its number. It is then another file: a
+// hub that was rolled back has given the number out again.
+func bornAfter(a *fabric.Attr, written fabric.Time) bool { return written != 0 && a.Btime > written }

@@ -129,7 +129,7 @@ func (s *Spoke) record(n *inode, f *file, c *change) (off int64, ch fabric.Chang
 	if !ok {
 		return 0, ch, false, nil
 	}
-	if c.through != nil && c.through.lost.Load() { // after W: this may be the next session's
+	if c.through != nil && c.through.fenced() { // after W: this may be the next session's
 		return 0, ch, false, fabric.Fenced
 	}
 	ch.Before = was.Version()

@@ -58,11 +58,11 @@ type Portal struct {
 	ReadOnly  bool   `json:",omitempty"`
 	Protocols []string
 	// Clients are the networks that may mount it over NFS; empty: loopback only.
-	Clients      []netip.Prefix `json:",omitempty"`
-	NoRootSquash bool           `json:",omitempty"`
-	PrivilegedPorts bool `json:",omitempty"`
-	SquashUID    uint32         `json:",omitempty"`
-	SquashGID    uint32         `json:",omitempty"`
+	Clients         []netip.Prefix `json:",omitempty"`
+	NoRootSquash    bool           `json:",omitempty"`
+	PrivilegedPorts bool           `json:",omitempty"`
+	SquashUID       uint32         `json:",omitempty"`
+	SquashGID       uint32         `json:",omitempty"`
 	// As in fabric.Policy; durations in ns.
 	DurableAtSpoke bool          `json:",omitempty"`
 	HoldMax        time.Duration `json:",omitempty"`

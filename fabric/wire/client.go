@@ -35,6 +35,8 @@ type Client struct {
 	gates *gates
 	count counters
 
+	positions positions
+
 	mu    sync.Mutex // guards what follows
 	nodes []*hubNode // at least one
 	spots map[string]*spot
@@ -231,7 +233,7 @@ func (c *Client) Connect(ctx context.Context, ns string, old namespace.Ticket) (
 	if old.Epoch != 0 {
 		req.Old = namespace.AppendTicket(nil, &old)
 	}
-	r, err := c.service(ns).Connect(ctx, req)
+	r, err := c.service(ns).Connect(c.positions.present(ctx, ns), req)
 	if err != nil {
 		return fail(fromStatus(ctx, "connect", err))
 	}

@@ -38,7 +38,7 @@ func (c *Client) conn(ns string, t namespace.Ticket) *Conn {
 
 // with adds the session to a call.
 func (s *Conn) with(ctx context.Context) context.Context {
-	return metadata.AppendToOutgoingContext(ctx, ticketKey, s.ticket, namespaceKey, s.ns)
+	return metadata.AppendToOutgoingContext(s.c.positions.present(ctx, s.ns), ticketKey, s.ticket, namespaceKey, s.ns)
 }
 
 // Blobs is the namespace's content.

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
 
 	"github.com/spokefs/spokefs/fabric"
 	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
@@ -168,6 +169,8 @@ type route struct {
 
 // Invoke implements grpc.ClientConnInterface.
 func (r route) Invoke(ctx context.Context, method string, args, reply any, opts ...grpc.CallOption) error {
+	var trailer metadata.MD
+	opts = append(slices.Clip(opts), grpc.Trailer(&trailer))
 	for tries := 0; ; tries++ {
 		at := r.c.at(r.ns)
 		call, done := at.bind(ctx)
@@ -176,6 +179,9 @@ func (r route) Invoke(ctx context.Context, method string, args, reply any, opts 
 			err = at.node.conns[r.kind].Invoke(call, method, args, reply, opts...)
 		}
 		done()
+		if p, ok := decodePosition(trailer[positionKey]); ok {
+			r.c.positions.note(r.ns, p)
+		}
 		if err == nil || errors.Is(ctx.Err(), context.Canceled) {
 			return err
 		}

@@ -380,6 +380,7 @@ func (s *Server) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo,
 		s.after(ctx, err)
 		return nil, toStatus(err, blobs)
 	}
+	s.tellPosition(ctx)
 	compressReply(ctx, info.FullMethod, res)
 	return res, nil
 }

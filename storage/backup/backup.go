@@ -69,7 +69,7 @@ func Save(ctx context.Context, b storage.Bucket, cluster string, now time.Time, 
 	}
 	var id [8]byte
 	rand.Read(id[:])
-	name := now.UTC().Format("20060102T150405.000Z") + "-" + hex.EncodeToString(id[:])
+	name := now.UTC().Format(timeFormat) + "-" + hex.EncodeToString(id[:])
 	m := Manifest{Version: version, Cluster: cluster, Taken: now.UTC()}
 	for _, s := range from {
 		list, err := s.Dir.List()

@@ -33,26 +33,78 @@ type saver struct {
 // saved is the name of the checkpoint that is being saved.
 const saved = "backup"
 
-// run saves from time to time while this node leads, until the hub closes.
+// firstBackup is how long after its start a hub makes a backup at the earliest, and the pause after a failure.
+const firstBackup = time.Minute
+
+// untilBackup returns how long it is until the next backup is due, given the names of those there are. The
+// interval of a new hub doubles until it reaches every.
+func untilBackup(names []string, every time.Duration, now time.Time) time.Duration {
+	if len(names) == 0 {
+		return 0
+	}
+	oldest, _ := backup.TimeOf(names[0]) // a name without a time counts as very old
+	newest, _ := backup.TimeOf(names[len(names)-1])
+	return min(newest.Add(min(every, max(newest.Sub(oldest), firstBackup))).Sub(now), every)
+}
+
+// run saves whenever a backup is due and this node leads, until the hub closes. The schedule follows from the
+// backups in the bucket, so restarts and changes of leader do not delay it.
 func (s *saver) run() {
 	h := s.hub
-	tick := time.NewTicker(h.cfg.Backup.Every.Duration)
-	defer tick.Stop()
-	for {
+	for wait := firstBackup; ; {
 		select {
-		case <-tick.C:
+		case <-time.After(wait):
 		case <-h.ctx.Done():
 			return
 		}
+		wait = firstBackup
 		if _, ours, _ := h.system.log.Leading(); !ours {
 			continue
 		}
-		if name, err := s.save(h.ctx); err == nil {
-			h.slog.Info("metadata saved", "backup", name)
-		} else if h.ctx.Err() == nil {
-			h.slog.Error("metadata is not saved", "err", err)
+		names, err := backup.List(h.ctx, h.bucket)
+		if left := untilBackup(names, h.cfg.Backup.Every.Duration, time.Now()); err == nil && left > 0 {
+			wait = left
+		} else {
+			s.saveAndLog(h.ctx)
 		}
 	}
+}
+
+func (s *saver) saveAndLog(ctx context.Context) {
+	if name, err := s.save(ctx); err == nil {
+		s.hub.slog.Info("metadata saved", "backup", name)
+	} else if s.hub.ctx.Err() == nil {
+		s.hub.slog.Error("metadata backup failed", "err", err)
+	}
+}
+
+// saveAtStop makes a last backup of a hub with one node. The nodes of a larger hub stop one by one, and the
+// others go on saving. Nothing is saved of a restore that is not confirmed, which may have been the wrong one.
+func (s *saver) saveAtStop(ctx context.Context) {
+	h := s.hub
+	if all, _, _ := h.members(); len(all) > 1 || h.ctx.Err() != nil {
+		return
+	}
+	for _, n := range h.allServed() {
+		v, done := n.group.state.View()
+		unconfirmed := namespace.Restored(v) != 0
+		if done(); unconfirmed {
+			return
+		}
+	}
+	if fault := h.stored.fault(); fault != "" {
+		h.slog.Warn("no metadata backup at shutdown: the bucket is failing", "err", fault)
+		return
+	}
+	s.saveAndLog(ctx)
+}
+
+// recordRevocation writes a revocation that has taken effect to the bucket.
+func (h *Hub) recordRevocation(ctx context.Context, r backup.Revocation) error {
+	if err := backup.Revoke(ctx, h.bucket, time.Now(), r); err != nil {
+		return fmt.Errorf("access is withdrawn, but restoring an earlier backup would give it back; run 'spokefs hub backup': %w", err)
+	}
+	return nil
 }
 
 // save makes a backup, removes old ones, and gives its name.
@@ -141,54 +193,9 @@ func Backups(ctx context.Context, cfg HubConfig) ([]string, error) {
 	return backup.List(ctx, b)
 }
 
-// RestoreHub fills an empty data folder from a backup in the bucket, the newest if name is "". The hub
-// that made it must be gone for good. Its files come back as they were then; sessions of spokes begin
-// anew.
-func RestoreHub(ctx context.Context, cfg HubConfig, name string, log *slog.Logger) (backup.Manifest, error) {
-	var m backup.Manifest
-	dir, unlock, err := claim(cfg.Data, log)
-	if err != nil {
-		return m, err
-	}
-	defer unlock()
-	list, err := dir.List()
-	if err != nil {
-		return m, err
-	}
-	for _, e := range list {
-		if e.Name != "LOCK" && path.Join(cfg.Data, e.Name) != path.Clean(cfg.Bucket.Path) {
-			return m, fmt.Errorf("%s is not empty: it has %s", cfg.Data, e.Name)
-		}
-	}
-	b, err := openPlain(ctx, cfg)
-	if err != nil {
-		return m, err
-	}
-	if name == "" {
-		names, err := backup.List(ctx, b)
-		if err != nil {
-			return m, err
-		}
-		if len(names) == 0 {
-			return m, &fabric.Error{Op: "find a backup in the bucket", Code: fabric.NotExist}
-		}
-		name = names[len(names)-1]
-	}
-	if m, err = backup.Read(ctx, b, name); err != nil {
-		return m, err
-	}
-	if err := backup.Restore(ctx, b, m, dir); err != nil {
-		return m, err
-	}
-	if err := restart(dir); err != nil {
-		return m, err
-	}
-	// Last: without it a hub that starts here has no right to the bucket.
-	return m, writeFile(dir, "cluster", []byte(m.Cluster))
-}
-
-// restart begins a new history of each restored namespace, and forgets the lost hub's nodes.
-func restart(dir disk.Dir) error {
+// restart begins a new history of each restored namespace, and forgets the lost hub's nodes. It repeats the
+// revocations that came after the backup.
+func restart(dir disk.Dir, revoked []backup.Revocation, log *slog.Logger) error {
 	all, err := dir.Dir("namespaces")
 	if err != nil {
 		return err
@@ -216,7 +223,10 @@ func restart(dir disk.Dir) error {
 	return renew(dir, "system", state.Config{Apply: system.Apply}, func(m *state.Machine) error {
 		p := m.Apply([]uint64{m.Applied() + 1}, [][]byte{system.Command{Wall: wall(), Reborn: true}.Encode()})[0]
 		r, err := system.DecodeResult(p)
-		return errors.Join(err, r.Err("restore"))
+		if err = errors.Join(err, r.Err("restore")); err != nil {
+			return err
+		}
+		return revokeAgain(m, revoked, log)
 	})
 }
 

@@ -132,6 +132,9 @@ type BucketConfig struct {
 	SSE string `toml:"sse"`
 	// SSEKey is the id of the store's KMS key. Empty: its default.
 	SSEKey string `toml:"sse_key"`
+	// AllowOverwrites accepts a store that ignores If-None-Match on PUT, where two hubs that first start at the
+	// same moment can both claim the bucket.
+	AllowOverwrites bool `toml:"allow_overwrites"`
 }
 
 // SpokeConfig configures a spoke node.
@@ -264,7 +267,9 @@ func (c *HubConfig) defaults() {
 	orDefault(&c.Name, "hub-1")
 	orDefault(&c.Domain, "spokefs")
 	orDefault(&c.Listen, "127.0.0.1:7070")
-	orDefault(&c.Bucket.Kind, "folder")
+	if b := &c.Bucket; b.Endpoint+b.Bucket+b.Prefix+b.Credentials == "" { // else validate asks for it
+		orDefault(&b.Kind, "folder")
+	}
 	orDefault(&c.Bucket.Region, "us-east-1")
 	orDefault(&c.Bucket.Path, filepath.Join(c.Data, "bucket"))
 	if c.Lease.Duration == 0 {
@@ -310,6 +315,9 @@ func (c *HubConfig) validate() error {
 	errs = append(errs, c.Encryption.validate(), c.Bucket.validateSSE())
 	switch c.Bucket.Kind {
 	case "folder":
+	case "":
+		errs = append(errs, errors.New(`hub.bucket.kind is required with endpoint, bucket, prefix or credentials: set "s3" to use that store, `+
+			`or "folder" if this hub has run without the key, since its data is then in a local directory`))
 	case "s3":
 		if c.Bucket.Bucket == "" {
 			errs = append(errs, errors.New("hub.bucket.bucket: the name of the S3 bucket is needed"))

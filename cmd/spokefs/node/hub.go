@@ -34,6 +34,7 @@ type Hub struct {
 	unlock func() error
 	stored *counted       // the bucket as the store has it
 	bucket storage.Bucket // its plain text
+	tenure *tenure
 	slog   *slog.Logger
 	who    standing
 	peers  *peers // nil: the hub has one node
@@ -55,11 +56,13 @@ type Hub struct {
 
 // served is one namespace at work.
 type served struct {
-	info    namespace.Info
-	group   *group
-	packs   *pack.Store
-	engine  *hub.Namespace
-	garbage *hub.Collector
+	info      namespace.Info
+	group     *group
+	packs     *pack.Store
+	engine    *hub.Namespace
+	garbage   *hub.Collector
+	runs      []run      // of a hub with one node
+	rewinding sync.Mutex // one new history at a time
 }
 
 // OpenHub opens a hub node's data and starts its groups. Close ends it. A hub with one node serves its
@@ -93,6 +96,7 @@ func (h *Hub) open(ctx context.Context) error {
 	if h.ca, err = identity.OpenCA(caDir, h.cfg.Domain); err != nil {
 		return err
 	}
+	h.run("use the bucket", h.watchBucket)
 	h.home = newHome(h)
 	if h.cfg.Cluster != "" {
 		if h.peers, err = openPeers(h.ca, h.cfg.Cluster); err != nil {
@@ -117,27 +121,6 @@ func (h *Hub) open(ctx context.Context) error {
 		return err
 	}
 	return h.serveAll(ctx)
-}
-
-// ownBucket opens the bucket, and sees that it is this hub's and can be read.
-func (h *Hub) ownBucket(ctx context.Context) error {
-	bucket, err := openBucket(ctx, h.cfg.Bucket)
-	if err != nil {
-		return err
-	}
-	h.stored = &counted{Bucket: bucket, slog: h.slog}
-	id, err := h.clusterID()
-	if err != nil {
-		return err
-	}
-	if err := h.cfg.Encryption.initialize(ctx, h.stored); err != nil {
-		return err
-	}
-	if err := pack.Own(ctx, h.stored, "", id); err != nil {
-		return err
-	}
-	h.bucket, err = h.cfg.Encryption.unlock(ctx, h.stored)
-	return err
 }
 
 // first are the members that begin a group, as this node may do: those that were agreed on if it is
@@ -237,6 +220,9 @@ func (h *Hub) serve(ctx context.Context, n system.Namespace) error {
 	}
 	if h.peers == nil {
 		if err := s.begin(ctx); err != nil {
+			return errors.Join(err, s.group.close())
+		}
+		if s.runs, err = beginRun(dir, s.group.state.Applied()); err != nil {
 			return errors.Join(err, s.group.close())
 		}
 	}

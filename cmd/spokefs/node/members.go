@@ -99,11 +99,19 @@ func JoinHub(ctx context.Context, cfg HubConfig, token string) error {
 		return err
 	}
 	s := standing{ID: newID(cfg.Name), Joined: true}
-	member, err := json.Marshal(system.Member{ID: s.ID, Name: cfg.Name, Addr: cfg.advertised(), Cluster: cfg.Cluster, Speaks: cfg.versions()})
+	probe, remove, err := offerProbe(ctx, cfg.Bucket, dir)
+	if err != nil {
+		return err
+	}
+	defer remove()
+	member, err := json.Marshal(applicant{system.Member{ID: s.ID, Name: cfg.Name, Addr: cfg.advertised(), Cluster: cfg.Cluster, Speaks: cfg.versions()}, probe})
 	if err != nil {
 		return err
 	}
 	authority, cluster, err := wire.JoinHub(ctx, wire.Config{Speaks: cfg.versions()}, t, member)
+	if fabric.CodeOf(err) == fabric.Precondition {
+		return errOtherBucket
+	}
 	if err != nil {
 		return err
 	}
@@ -117,19 +125,28 @@ func JoinHub(ctx context.Context, cfg HubConfig, token string) error {
 	return errors.Join(writeFile(dir, "cluster", []byte(cluster)), s.save(dir))
 }
 
+// applicant is a node that asks to join.
+type applicant struct {
+	system.Member
+	Probe string `json:",omitempty"` // the key of an object that it has written to its bucket
+}
+
 // JoinHub implements wire.Deps.
 func (g gate) JoinHub(ctx context.Context, secretHash [32]byte, member []byte) ([]byte, string, error) {
-	var m system.Member
+	var m applicant
 	if err := json.Unmarshal(member, &m); err != nil {
 		return nil, "", &fabric.Error{Op: "join hub", Code: fabric.Invalid, Err: err}
 	}
 	if g.h.peers == nil {
 		return nil, "", &fabric.Error{Op: "join hub", Code: fabric.Unsupported, Err: errors.New("hub.cluster is not set at this node: others cannot reach it")}
 	}
+	if err := g.h.findProbe(ctx, m.Probe); err != nil {
+		return nil, "", err
+	}
 	if _, err := g.h.change(ctx, "join hub", system.Command{RedeemToken: &system.Redeem{Hash: secretHash, Spoke: system.HubRole}}); err != nil {
 		return nil, "", err
 	}
-	if _, err := g.h.change(ctx, "join hub", system.Command{SetMember: &m}); err != nil {
+	if _, err := g.h.change(ctx, "join hub", system.Command{SetMember: &m.Member}); err != nil {
 		return nil, "", err
 	}
 	id, err := g.h.clusterID()

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/storage/backup"
 )
 
 var _ admin.Node = (*Process)(nil)
@@ -97,6 +99,7 @@ func (h *Hub) describe(n *admin.Namespace) {
 	v, done := served.group.state.View()
 	defer done()
 	n.Usage = namespace.Usage(v, fabric.RootIno)
+	n.Unconfirmed = namespace.Restored(v) != 0
 	n.Held, n.Added = heldIn(v), h.added(v)
 }
 
@@ -178,7 +181,10 @@ func (p *Process) Revoke(ctx context.Context, name string) error {
 		return &fabric.Error{Op: "revoke spoke " + name, Code: fabric.NotExist}
 	}
 	s.Revoked = true
-	return p.set(ctx, "revoke spoke", system.Command{SetSpoke: &s})
+	if err := p.set(ctx, "revoke spoke", system.Command{SetSpoke: &s}); err != nil {
+		return err
+	}
+	return p.hub.recordRevocation(ctx, backup.Revocation{Spoke: name})
 }
 
 // maxTokenTime bounds a token that can be used once (A56).
@@ -193,7 +199,13 @@ func (p *Process) Token(ctx context.Context, j admin.Join) (string, error) {
 	switch {
 	case err != nil:
 	case len(j.Grants) > 0:
-		err = p.set(ctx, "set spoke", system.Command{SetSpoke: &system.Spoke{Name: j.Spoke, Grants: keepLimits(j.Grants, s.Grants)}, Was: &s})
+		grants := keepLimits(j.Grants, s.Grants)
+		for _, old := range s.Grants { // a token withdraws nothing, but a revoked spoke gets only what is named
+			if !s.Revoked && !slices.ContainsFunc(grants, func(g system.Grant) bool { return g.Namespace == old.Namespace }) {
+				grants = append(grants, old)
+			}
+		}
+		err = p.set(ctx, "set spoke", system.Command{SetSpoke: &system.Spoke{Name: j.Spoke, Grants: grants}, Was: &s})
 	case !known || s.Revoked:
 		err = &fabric.Error{Op: "token", Code: fabric.NotExist, Err: fmt.Errorf("spoke %s is new or revoked: name its namespaces", j.Spoke)}
 	}
@@ -222,7 +234,10 @@ func (p *Process) SetKey(ctx context.Context, k system.Key) error {
 
 // RemoveKey implements admin.Node.
 func (p *Process) RemoveKey(ctx context.Context, access string) error {
-	return p.set(ctx, "remove key", system.Command{RemoveKey: access})
+	if err := p.set(ctx, "remove key", system.Command{RemoveKey: access}); err != nil {
+		return err
+	}
+	return p.hub.recordRevocation(ctx, backup.Revocation{Key: access})
 }
 
 // Keys implements admin.Node.
@@ -324,32 +339,54 @@ func (p *Process) Write(ctx context.Context, portal, path string, r io.Reader) e
 	if err != nil {
 		return err
 	}
+	defer fs.Discard(context.WithoutCancel(ctx), a.Ino) // no effect once it has a name
 	f, err := fs.Open(ctx, a.Ino, fabric.OpenWrite)
 	if err != nil {
 		return err
 	}
 	defer f.Close(ctx)
-	buf := make([]byte, 1<<20)
-	for off := int64(0); ; {
-		n, err := io.ReadFull(r, buf)
-		if n > 0 {
-			if _, _, err := f.WriteAt(ctx, buf[:n], off); err != nil {
-				return err
-			}
-			off += int64(n)
-		}
-		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-			break
-		}
-		if err != nil {
-			return err
-		}
+	// Not io.ReadFull: it reports a short last block with the error of an upload that was cut off.
+	w := bufio.NewWriterSize(io.NewOffsetWriter(fileWriter{ctx, f}, 0), 1<<20)
+	if _, err := w.ReadFrom(r); err != nil {
+		return err
+	}
+	if err := w.Flush(); err != nil {
+		return err
 	}
 	if err := f.Sync(ctx); err != nil {
 		return err
 	}
-	_, _, err = fs.Replace(ctx, a.Ino, dir.Ino, names[len(names)-1], fabric.Cond{})
+	name := names[len(names)-1]
+	if old, err := fs.Lookup(ctx, dir.Ino, name); err == nil && old.Type == fabric.TypeFile {
+		if err := keepAccess(ctx, fs, &a, &old); err != nil {
+			return err
+		}
+	}
+	_, _, err = fs.Replace(ctx, a.Ino, dir.Ino, name, fabric.Cond{})
 	return err
+}
+
+// keepAccess gives a file the owner and permissions of the one that it replaces.
+func keepAccess(ctx context.Context, fs fabric.FS, file, old *fabric.Attr) error {
+	if file.Mode == old.Mode && file.UID == old.UID && file.GID == old.GID {
+		return nil
+	}
+	_, err := fs.SetAttr(ctx, file.Ino, fabric.SetAttr{
+		Set: fabric.SetMode | fabric.SetUID | fabric.SetGID, Mode: old.Mode & fabric.ModePerm, UID: old.UID, GID: old.GID,
+	})
+	return err
+}
+
+// fileWriter is an open file as an io.WriterAt.
+type fileWriter struct {
+	ctx  context.Context
+	file fabric.File
+}
+
+// WriteAt implements io.WriterAt.
+func (w fileWriter) WriteAt(p []byte, off int64) (int, error) {
+	n, _, err := w.file.WriteAt(w.ctx, p, off)
+	return n, err
 }
 
 // MakeDir implements admin.Node; a directory that exists is success.

@@ -29,6 +29,7 @@ type Process struct {
 	keys    *keyring
 	fronts  *fronts
 	saver   saver
+	running bool // Start has succeeded
 
 	mu sync.Mutex // serialises refresh
 }
@@ -83,7 +84,9 @@ func Start(ctx context.Context, cfg Config, version string, log *slog.Logger) (p
 	if p.hub == nil || p.hub.peers != nil { // what is made at another node shows here too
 		p.fronts.run("refresh", p.refreshes)
 	}
-	return p, p.openAdmin(data)
+	err = p.openAdmin(data)
+	p.running = err == nil
+	return p, err
 }
 
 // openHub opens the hub and the spoke beside it.
@@ -224,6 +227,9 @@ func (p *Process) Close(ctx context.Context) error {
 		errs = append(errs, p.spoke.Close(ctx))
 	}
 	if p.hub != nil {
+		if p.running {
+			p.saver.saveAtStop(ctx)
+		}
 		errs = append(errs, p.hub.Close())
 	}
 	return errors.Join(errs...)

@@ -94,6 +94,9 @@ type Remote struct {
 	hubs   string        // the hub's nodes as they were told last; "" if the configuration says
 	level  atomic.Uint32 // the hub's, as it was told last
 
+	seenMu sync.Mutex // guards seen
+	seen   []byte     // the positions as they were saved last
+
 	cert certificate
 	stop context.CancelFunc // ends its renewals
 	done sync.WaitGroup
@@ -131,6 +134,9 @@ func OpenRemote(cfg SpokeConfig, log *slog.Logger) (*Remote, error) {
 	if r.client, err = wire.Dial(wc, identity.RenewingTLS(r.cert.id.Load), strings.Split(hub, ",")...); err != nil {
 		return nil, err
 	}
+	if err := r.loadSeen(dir); err != nil {
+		log.Warn("cannot read how far the hub had got; a rollback of it would go unnoticed", "err", err)
+	}
 	if r.Spoke, err = OpenSpoke(cfg, func(ns string) spoke.Connector { return &remote{r.client, ns} }, log); err != nil {
 		r.client.Close()
 		return nil, err
@@ -161,6 +167,7 @@ func (r *Remote) Refresh(ctx context.Context) error {
 }
 
 func (r *Remote) refresh(ctx context.Context) error {
+	r.saveSeen()
 	p, err := r.client.Site(ctx)
 	if fabric.CodeOf(err) == fabric.Denied { // revoked
 		r.limit(nil)
@@ -201,6 +208,7 @@ func (r *Remote) know(hubs []string) error {
 
 // Close publishes what is dirty, as long as ctx lasts, and leaves the hub.
 func (r *Remote) Close(ctx context.Context) error {
+	r.saveSeen() // while the data folder is still ours
 	r.stop()
 	r.done.Wait()
 	return errors.Join(r.Spoke.Close(ctx), r.client.Close())

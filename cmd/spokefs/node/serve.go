@@ -125,6 +125,9 @@ func (g gate) Open(ctx context.Context, p identity.Peer, speaks fabric.Versions,
 		err = g.h.fits(ctx, nodeName(p), speaks)
 	}
 	if err == nil {
+		err = g.elsewhere(n.group, g.h.checkRollback(ctx, n, p))
+	}
+	if err == nil {
 		err = g.elsewhere(n.group, g.h.copyLimits(ctx, n, p.Spoke))
 	}
 	if err != nil {
@@ -142,6 +145,9 @@ func (g gate) Resume(ctx context.Context, p identity.Peer, ns string, t namespac
 	n, _, err := g.granted(ctx, p, ns)
 	if err != nil {
 		return nil, err
+	}
+	if err := g.h.checkRollback(ctx, n, p); err != nil {
+		return nil, g.elsewhere(n.group, err)
 	}
 	s, err := n.engine.Resume(ctx, nodeName(p), t)
 	if err != nil {

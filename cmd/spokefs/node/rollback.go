@@ -1,0 +1,125 @@
+package node
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/identity"
+	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/wire"
+	"github.com/spokefs/spokefs/storage/disk"
+)
+
+// This file notices that a hub's data folder was put back from an older copy. Its log then grows again with other
+// entries under the same indexes and terms, so a hub with one node also names each of its starts.
+
+// run is one start of a namespace at a hub with one node.
+type run struct {
+	ID    uint64 `json:"id"`
+	First uint64 `json:"first"` // index of its first command
+}
+
+// maxRuns is how many starts are remembered.
+const maxRuns = 512
+
+// beginRun records a start in a namespace's folder and returns all that are remembered, oldest first.
+func beginRun(dir disk.Dir, first uint64) (runs []run, err error) {
+	p, err := readFile(dir, "runs")
+	if err == nil && len(p) > 0 {
+		err = json.Unmarshal(p, &runs)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read runs: %w", err)
+	}
+	runs = append(runs[max(len(runs)+1-maxRuns, 0):], run{rand.Uint64() | 1, first})
+	if p, err = json.Marshal(runs); err != nil {
+		return nil, err
+	}
+	return runs, writeFile(dir, "runs", p)
+}
+
+// isBehind reports whether a log that is at now, after those runs, lacks something that a spoke has seen.
+func isBehind(now, seen wire.Position, runs []run) bool {
+	switch {
+	case seen.History != now.History: // the spoke learns of the new history by itself
+		return false
+	case seen.Index > now.Index:
+		return true
+	case seen.Run == 0 || len(runs) == 0 || seen.Index < runs[0].First:
+		return false
+	}
+	i := slices.IndexFunc(runs, func(r run) bool { return r.ID == seen.Run })
+	return i < 0 || i+1 < len(runs) && seen.Index >= runs[i+1].First
+}
+
+func (s *served) position() wire.Position {
+	v, done := s.group.state.View()
+	info, _ := namespace.GetInfo(v)
+	done()
+	p := wire.Position{History: info.History, Index: s.group.state.Applied()}
+	if len(s.runs) > 0 {
+		p.Run = s.runs[len(s.runs)-1].ID
+	}
+	return p
+}
+
+// Position implements wire.Positioner.
+func (g gate) Position(ns string) (wire.Position, bool) {
+	s, err := g.h.namespace(ns)
+	if err != nil {
+		return wire.Position{}, false
+	}
+	return s.position(), true
+}
+
+// checkRollback begins a new history of a namespace if the calling spoke has seen more of it than this hub has.
+func (h *Hub) checkRollback(ctx context.Context, s *served, p identity.Peer) error {
+	seen, ok := wire.SeenBy(ctx)
+	if !ok || !isBehind(s.position(), seen, s.runs) {
+		return nil
+	}
+	if s.group.log.Barrier(ctx) != nil { // a node that does not lead may just lag
+		return fabric.Unavailable
+	}
+	s.rewinding.Lock()
+	defer s.rewinding.Unlock()
+	now := s.position()
+	if !isBehind(now, seen, s.runs) {
+		return nil
+	}
+	h.slog.Error("the hub was rolled back: a spoke has seen changes that are lost; beginning a new history as after a restore; "+
+		"run 'spokefs fsck', then 'spokefs hub confirm'", "namespace", s.info.Name, "spoke", nodeName(p), "seen", seen.Index, "index", now.Index)
+	if err := s.engine.BeginHistory(ctx, rand.Uint64()|1); err != nil {
+		return &fabric.Error{Op: "begin a new history", Code: fabric.Unavailable, Err: err}
+	}
+	return nil
+}
+
+// loadSeen gives the client the positions that the last process saved.
+func (r *Remote) loadSeen(dir disk.Dir) error {
+	p, err := readFile(dir, "seen")
+	if err != nil || len(p) == 0 {
+		return err
+	}
+	var seen map[string]wire.Position
+	if err := json.Unmarshal(p, &seen); err != nil {
+		return err
+	}
+	r.client.Remember(seen)
+	return nil
+}
+
+// saveSeen keeps the client's positions for the next process. A failure, as on a full disk, leaves older ones.
+func (r *Remote) saveSeen() {
+	r.seenMu.Lock()
+	defer r.seenMu.Unlock()
+	seen := r.client.Seen()
+	if p, err := json.Marshal(seen); err == nil && len(seen) > 0 && !bytes.Equal(p, r.seen) && writeFile(r.dir, "seen", p) == nil {
+		r.seen = p
+	}
+}

@@ -1,0 +1,275 @@
+package node
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/disk"
+	"github.com/spokefs/spokefs/storage/pack"
+)
+
+// This file proves that a bucket is this hub's. OWNER names the cluster. A restored hub has the same cluster ID,
+// so each restore also begins a generation, and only the newest one may use the bucket.
+
+// The objects, which are never encrypted and hold nothing secret.
+const (
+	generationPrefix = "claims/generation-"
+	probePrefix      = "claims/probe-"
+	askKey           = "claims/ask"   // a restore asks whether a hub is running
+	aliveKey         = "claims/alive" // a hub answers
+)
+
+// A hub looks at its bucket every watchEvery, and a restore waits answerTime for it.
+var watchEvery, answerTime = 5 * time.Second, 12 * time.Second
+
+func generationKey(n uint64) string { return generationPrefix + strconv.FormatUint(n, 10) }
+
+// tenure is a bucket that deletes only while it is still this hub's.
+type tenure struct {
+	storage.Bucket
+	cluster    string
+	generation uint64
+
+	mu     sync.Mutex // guards proved
+	proved time.Time
+}
+
+// prove checks that the bucket is this hub's. ErrDenied: it is not.
+func (t *tenure) prove(ctx context.Context) error {
+	owner, err := pack.OwnerOf(ctx, t.Bucket)
+	switch {
+	case errors.Is(err, storage.ErrNotExist):
+		return fmt.Errorf("the bucket has no %s object, so it is not the one that this hub has used: check [hub.bucket]; "+
+			"if the object was deleted, create it with the line \"spokefs owner 1 %s\": %w", pack.OwnerKey, t.cluster, storage.ErrDenied)
+	case err != nil:
+		return err
+	case owner != t.cluster:
+		return fmt.Errorf("%s: the bucket belongs to cluster %q: %w", pack.OwnerKey, owner, storage.ErrDenied)
+	}
+	superseded, err := t.superseded(ctx)
+	if superseded {
+		return t.errSuperseded()
+	}
+	return err
+}
+
+func (t *tenure) superseded(ctx context.Context) (bool, error) {
+	return exists(ctx, t.Bucket, generationKey(t.generation+1))
+}
+
+func (t *tenure) errSuperseded() error {
+	return fmt.Errorf("a restored hub has taken over the bucket; if that hub is gone for good and was never confirmed, delete the object %s: %w",
+		generationKey(t.generation+1), storage.ErrDenied)
+}
+
+// Delete implements storage.Bucket.
+func (t *tenure) Delete(ctx context.Context, key string) error {
+	t.mu.Lock()
+	var err error
+	if now := time.Now(); now.Sub(t.proved) >= watchEvery {
+		if err = t.prove(ctx); err == nil {
+			t.proved = now
+		}
+	}
+	t.mu.Unlock()
+	if err != nil {
+		return fmt.Errorf("delete %s: %w", key, err)
+	}
+	return t.Bucket.Delete(ctx, key)
+}
+
+func exists(ctx context.Context, b storage.Bucket, key string) (bool, error) {
+	_, err := b.Size(ctx, key)
+	if errors.Is(err, storage.ErrNotExist) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// ownBucket opens the bucket, and sees that it is this hub's and can be read. Only a new hub claims one.
+func (h *Hub) ownBucket(ctx context.Context) error {
+	raw, err := openBucket(ctx, h.cfg.Bucket)
+	if err != nil {
+		return err
+	}
+	t := &tenure{Bucket: raw}
+	if t.cluster, err = h.clusterID(); err != nil {
+		return err
+	}
+	if t.generation, err = readGeneration(h.dir); err != nil {
+		return err
+	}
+	h.tenure, h.stored = t, &counted{Bucket: t, slog: h.slog}
+	_, err = h.dir.Stat("system")
+	isNew := err != nil && !h.who.Joined
+	claimed, err := exists(ctx, raw, pack.OwnerKey)
+	if err != nil {
+		return err
+	}
+	if claimed || !isNew {
+		if err := t.prove(ctx); err != nil {
+			return err
+		}
+	}
+	if !h.cfg.Bucket.AllowOverwrites {
+		if err := checkConditionalWrites(ctx, raw); errors.Is(err, errOverwrites) || err != nil && !claimed {
+			return err
+		} else if err != nil { // a full bucket can still be read
+			h.slog.Warn("cannot test the bucket's conditional writes", "err", err)
+		}
+	}
+	if !claimed {
+		if err := h.cfg.Encryption.initialize(ctx, h.stored); err != nil {
+			return err
+		}
+		if err := pack.Own(ctx, h.stored, "", t.cluster); err != nil {
+			return err
+		}
+	}
+	h.bucket, err = h.cfg.Encryption.unlock(ctx, h.stored)
+	return err
+}
+
+var errOverwrites = errors.New("the object store ignores If-None-Match on PUT, which keeps two hubs from claiming one bucket: " +
+	"use another store, or set hub.bucket.allow_overwrites = true")
+
+// checkConditionalWrites writes one key twice, and expects the second write to be refused.
+func checkConditionalWrites(ctx context.Context, b storage.Bucket) error {
+	key := probePrefix + rand.Text()
+	if err := b.Put(ctx, key, []byte("first")); err != nil {
+		return err
+	}
+	defer b.Delete(ctx, key) // one that stays does no harm
+	switch err := b.Put(ctx, key, []byte("second")); {
+	case err == nil:
+		return errOverwrites
+	case errors.Is(err, storage.ErrExist):
+		return nil
+	default:
+		return err
+	}
+}
+
+// watchBucket answers restores that ask whether a hub is running. It returns an error if one has taken over all the
+// same, as it can while this node is cut off from the bucket. A failed request is repeated at the next look.
+func (h *Hub) watchBucket(ctx context.Context) error {
+	t := h.tenure
+	for {
+		if superseded, _ := t.superseded(ctx); superseded {
+			return t.errSuperseded()
+		}
+		if asked, _ := exists(ctx, t.Bucket, askKey); asked {
+			t.Put(ctx, aliveKey, []byte("alive\n"))
+		}
+		select {
+		case <-time.After(watchEvery):
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// checkAbandoned returns an error if a running hub answers through the bucket.
+func checkAbandoned(ctx context.Context, b storage.Bucket) error {
+	if err := errors.Join(b.Delete(ctx, aliveKey), b.Put(ctx, askKey, []byte("ask\n"))); err != nil {
+		return err
+	}
+	defer b.Delete(context.WithoutCancel(ctx), askKey)
+	for deadline := time.Now().Add(answerTime); time.Now().Before(deadline); {
+		select {
+		case <-time.After(watchEvery / 5):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		if alive, err := exists(ctx, b, aliveKey); err != nil {
+			return err
+		} else if alive {
+			return fmt.Errorf("a running hub uses this bucket: stop it first, or test the backup with --verify: %w", storage.ErrDenied)
+		}
+	}
+	return nil
+}
+
+// newestGeneration returns the number of restores that a bucket has seen.
+func newestGeneration(ctx context.Context, b storage.Bucket) (n uint64, err error) {
+	for ; ; n++ {
+		if more, err := exists(ctx, b, generationKey(n+1)); !more {
+			return n, err
+		}
+	}
+}
+
+// beginGeneration begins a generation for the hub in dir. Of two restores at once, one fails.
+func beginGeneration(ctx context.Context, b storage.Bucket, dir disk.Dir) error {
+	n, err := newestGeneration(ctx, b)
+	if err != nil {
+		return err
+	}
+	if err := b.Put(ctx, generationKey(n+1), []byte(rand.Text()+"\n")); err != nil {
+		return fmt.Errorf("take over the bucket: %w", err)
+	}
+	return writeGeneration(dir, n+1)
+}
+
+func writeGeneration(dir disk.Dir, n uint64) error {
+	return writeFile(dir, "generation", strconv.AppendUint(nil, n, 10))
+}
+
+func readGeneration(dir disk.Dir) (uint64, error) {
+	p, err := readFile(dir, "generation")
+	if err != nil || len(p) == 0 {
+		return 0, err
+	}
+	return strconv.ParseUint(string(p), 10, 64)
+}
+
+var errOtherBucket = errors.New("this node's bucket is not the hub's: all nodes need the same [hub.bucket]")
+
+// offerProbe writes an object that the hub must find before it lets this node join, and stores the bucket's
+// generation in dir. The caller must call remove.
+func offerProbe(ctx context.Context, cfg BucketConfig, dir disk.Dir) (key string, remove func(), err error) {
+	b, err := openBucket(ctx, cfg)
+	if err != nil {
+		return "", nil, err
+	}
+	if _, err := pack.OwnerOf(ctx, b); errors.Is(err, storage.ErrNotExist) {
+		return "", nil, errOtherBucket
+	} else if err != nil {
+		return "", nil, err
+	}
+	n, err := newestGeneration(ctx, b)
+	if err == nil {
+		err = writeGeneration(dir, n)
+	}
+	if err != nil {
+		return "", nil, err
+	}
+	key = probePrefix + rand.Text()
+	return key, func() { b.Delete(ctx, key) }, b.Put(ctx, key, []byte("join\n"))
+}
+
+// findProbe checks the object of a node that wants to join. Nodes of older releases offer none.
+func (h *Hub) findProbe(ctx context.Context, key string) error {
+	if key == "" {
+		return nil
+	}
+	if !strings.HasPrefix(key, probePrefix) || strings.Count(key, "/") != 1 {
+		return &fabric.Error{Op: "join hub", Code: fabric.Invalid}
+	}
+	found, err := exists(ctx, h.stored, key)
+	switch {
+	case err != nil:
+		return &fabric.Error{Op: "join hub", Code: fabric.Unavailable, Err: err}
+	case !found:
+		return &fabric.Error{Op: "join hub", Code: fabric.Precondition, Err: errOtherBucket}
+	}
+	return nil
+}
