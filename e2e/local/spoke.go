@@ -252,3 +252,6 @@ func (s *Spoke) start() error {
 func (s *Spoke) stop() error {
 	return errors.Join(s.Close(context.Background()), s.journal.Close())
 }
+
+// Default is Beside with the default configuration, for tests that may not import package spoke.
+func (h *Hub) Default(name string) *Spoke { return h.Beside(name, spoke.Config{}) }

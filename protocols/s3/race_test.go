@@ -18,7 +18,6 @@ import (
 
 	"github.com/spokefs/spokefs/e2e/local"
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/fabric/spoke"
 )
 
 // client calls a backend as one user.
@@ -48,7 +47,7 @@ func (c *client) must(err error) {
 var mainBucket = new("main")
 
 func newClient(t *testing.T) *client {
-	return &client{t.Context(), t, &store{portals: local.NewHub(t).Beside("a", spoke.Config{}).Site, keys: noKeys{}}, 0}
+	return &client{t.Context(), t, &store{portals: local.NewHub(t).Default("a").Site, keys: noKeys{}}, 0}
 }
 
 func (c *client) put(key, body string) error {
