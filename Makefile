@@ -14,7 +14,7 @@ export SPOKEFS_REQUIRE_TOOLS = 1
 endif
 export CGO_ENABLED ?= 0
 
-.PHONY: help build up demo test e2e faults chaos race sim index import soak explore mutants fuzz bench lint clean
+.PHONY: help build up demo test e2e faults chaos race sim index cachescale import soak explore mutants fuzz bench lint clean
 
 help: ## this list
 	@grep -hE '^[a-z0-9]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 12
@@ -57,6 +57,9 @@ sim: ## seeded simulation and random operations; SEED=n replays one seed, SEEDS=
 
 index: ## ten million chunks in the index of the hub: bytes on disk for each, and time to find one
 	SPOKEFS_CHUNKS=10000000 $(GO) test -count=1 -v -timeout 2h -run TestIndexIsSmallAndFlat ./fabric/state
+
+cachescale: ## a cache of ten million chunks: time to start, memory and open files
+	SPOKEFS_CHUNKS=10000000 $(GO) test -count=1 -v -timeout 1h -run TestALargeCacheStartsSmall ./cache
 
 import: ## a generated listing of a million objects, imported over a restart of the hub: the CPU time it takes
 	SPOKEFS_OBJECTS=1000000 $(GO) test -count=1 -v -timeout 1h -run TestImportGoesOnAfterARestart ./cmd/spokefs/node

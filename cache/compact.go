@@ -32,18 +32,18 @@ func (p *Pool) endCompaction() {
 const maxSpread = 3
 
 // nextToCompactLocked returns a segment whose blobs should move, or nil: the oldest on a disk that is
-// over its budget while another has room, or the sparsest if there are too many files.
+// retired or over its budget while another has room, or the sparsest if there are too many files.
 func (p *Pool) nextToCompactLocked() *segment {
 	if p.closed {
 		return nil
 	}
 	for _, v := range p.volumes {
-		if v.err != nil || v.bytes <= v.budget+stripe {
+		if v.bytes == 0 || v.writable() && v.bytes <= v.budget {
 			continue
 		}
 		for _, seg := range p.index.segments {
 			if seg.shelf.volume == v && slices.ContainsFunc(seg.shelf.space.shelves, func(sh *shelf) bool {
-				return sh.volume.err == nil && sh.volume.budget-sh.volume.bytes > seg.bytes()
+				return sh.volume.writable() && sh.volume.budget-sh.volume.bytes > seg.bytes()
 			}) {
 				return seg
 			}

@@ -48,7 +48,7 @@ type space struct {
 	current *shelf   // receives the next records
 	run     int64    // bytes written to current since it was chosen
 	pins    map[uint64]uint32
-	inUse   bool // a Store is open
+	store   *Store // nil unless one is open
 
 	bytes, evicted, corrupt, rewritten int64
 }
@@ -63,13 +63,23 @@ type shelf struct {
 	head   *segment // is appended to; may be nil
 }
 
-func newPool(cfg Config, dirs []disk.Dir, log *slog.Logger) *Pool {
+// Disk is a directory in which a Pool keeps files.
+type Disk struct {
+	Dir disk.Dir
+	// Dedicated means that the node keeps nothing else on this file system, so the cache may fill it
+	// up to Config.MinFree.
+	Dedicated bool
+	// Retired means that nothing more is written here, and that what is here moves to the other disks.
+	Retired bool
+}
+
+func newPool(cfg Config, disks []Disk, log *slog.Logger) *Pool {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
 	p := &Pool{cfg: cfg, slog: log, files: newOpenFiles(cfg.WithDefaults().OpenFiles), index: newIndex(), nextNumber: 1}
-	for _, d := range dirs {
-		p.volumes = append(p.volumes, &volume{root: d, budget: unlimited})
+	for _, d := range disks {
+		p.volumes = append(p.volumes, &volume{Disk: d, budget: unlimited})
 	}
 	return p
 }
@@ -78,7 +88,7 @@ func newPool(cfg Config, dirs []disk.Dir, log *slog.Logger) *Pool {
 // NAMESPACE/cache per namespace, and all of these count towards the limit, whether or not a Store is
 // opened for them. A disk that cannot be read is taken out of use. If the cache is over its limit, or
 // a disk is short of free space, OpenPool evicts before it returns.
-func OpenPool(cfg Config, disks []disk.Dir, log *slog.Logger) (*Pool, error) {
+func OpenPool(cfg Config, disks []Disk, log *slog.Logger) (*Pool, error) {
 	p := newPool(cfg, disks, log)
 	var shelves []*shelf
 	for _, v := range p.volumes {
@@ -102,7 +112,7 @@ const shelfName = "cache"
 
 // findShelves opens the cache directories that exist on a volume. It writes nothing.
 func (p *Pool) findShelves(v *volume) ([]*shelf, error) {
-	entries, err := v.root.List()
+	entries, err := v.Dir.List()
 	if err != nil {
 		return nil, err
 	}
@@ -111,7 +121,7 @@ func (p *Pool) findShelves(v *volume) ([]*shelf, error) {
 		if !e.IsDir || e.Name == "lost+found" {
 			continue
 		}
-		dir, err := v.root.Dir(e.Name)
+		dir, err := v.Dir.Dir(e.Name)
 		if err != nil {
 			return nil, err
 		}
@@ -143,6 +153,11 @@ func (p *Pool) space(name string) *space {
 func (p *Pool) addShelf(sp *space, v *volume, dir disk.Dir) *shelf {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	for _, sh := range sp.shelves {
+		if sh.volume == v {
+			return sh // Open and Check both made it
+		}
+	}
 	sh := &shelf{space: sp, volume: v, dir: dir}
 	sp.shelves = append(sp.shelves, sh)
 	return sh
@@ -152,21 +167,23 @@ func (p *Pool) addShelf(sp *space, v *volume, dir disk.Dir) *shelf {
 func (p *Pool) Open(namespace string, deps Deps) (*Store, error) {
 	sp := p.space(namespace)
 	p.mu.Lock()
+	var s *Store
 	var err error
 	switch {
 	case p.closed:
 		err = errors.New("cache: the pool is closed")
-	case sp.inUse:
+	case sp.store != nil:
 		err = fmt.Errorf("cache: namespace %s is already open", namespace)
 	default:
-		sp.inUse = true
+		s = newStore(p, sp, deps)
+		sp.store = s
 	}
 	p.mu.Unlock()
 	if err != nil {
 		return nil, err
 	}
 	p.makeShelves(sp)
-	return newStore(p, sp, deps), nil
+	return s, nil
 }
 
 // makeShelves creates the directories that a space lacks. If that fails for lack of space or
@@ -174,12 +191,12 @@ func (p *Pool) Open(namespace string, deps Deps) (*Store, error) {
 func (p *Pool) makeShelves(sp *space) {
 	for _, v := range p.volumes {
 		p.mu.Lock()
-		missing := v.err == nil && sp.inUse && !slices.ContainsFunc(sp.shelves, func(sh *shelf) bool { return sh.volume == v })
+		missing := v.writable() && sp.store != nil && !slices.ContainsFunc(sp.shelves, func(sh *shelf) bool { return sh.volume == v })
 		p.mu.Unlock()
 		if !missing {
 			continue
 		}
-		dir, err := v.root.Dir(sp.name)
+		dir, err := v.Dir.Dir(sp.name)
 		if err == nil {
 			dir, err = dir.Dir(shelfName)
 		}
@@ -209,14 +226,17 @@ func (p *Pool) Check() {
 type PoolStats struct {
 	Bytes, Limit    int64 // on disk
 	Blobs, Segments int
-	Disks           []DiskStats
+	// Sums of the Stats of the open stores.
+	Hits, Misses, Corrupt, Evicted int64
+	Disks                          []DiskStats
 }
 
 // DiskStats describes one disk of a pool.
 type DiskStats struct {
-	Path  string
-	Bytes int64
-	Err   error // why the disk was taken out of use, or nil
+	Path    string
+	Bytes   int64
+	Retired bool
+	Err     error // why the disk was taken out of use, or nil
 }
 
 // Stats describes the pool.
@@ -225,16 +245,31 @@ func (p *Pool) Stats() PoolStats {
 	defer p.mu.Unlock()
 	st := PoolStats{Bytes: p.bytes, Limit: p.limit, Blobs: p.index.live, Segments: len(p.index.segments)}
 	for _, v := range p.volumes {
-		st.Disks = append(st.Disks, DiskStats{Path: v.root.Path(), Bytes: v.bytes, Err: v.err})
+		st.Disks = append(st.Disks, DiskStats{Path: v.Dir.Path(), Bytes: v.bytes, Retired: v.Retired, Err: v.err})
+	}
+	for _, sp := range p.spaces {
+		if s := sp.store; s != nil {
+			st.Hits, st.Misses = st.Hits+s.hits.Load(), st.Misses+s.misses.Load()
+			st.Corrupt, st.Evicted = st.Corrupt+sp.corrupt, st.Evicted+sp.evicted
+		}
 	}
 	return st
 }
 
-// Close closes the pool's files. Close its stores first.
+// Close closes the pool's stores and files.
 func (p *Pool) Close() error {
 	p.mu.Lock()
 	p.closed = true
+	var stores []*Store
+	for _, sp := range p.spaces {
+		if sp.store != nil {
+			stores = append(stores, sp.store)
+		}
+	}
 	p.mu.Unlock()
+	for _, s := range stores {
+		s.Close()
+	}
 	p.background.Wait()
 	p.files.close()
 	return nil

@@ -100,12 +100,16 @@ func (p *Pool) shrinkTo(target int64) (freed bool) {
 	}
 }
 
-// Yield evicts about one segment's worth of blobs, because a disk is full and data that exists nowhere
-// else needs the room. It reports whether it freed anything.
+// Yield evicts about one segment's worth of blobs, because the node's own disk is full and data that
+// exists nowhere else needs the room. It reports whether it freed anything.
 func (p *Pool) Yield() bool {
 	p.mu.Lock()
 	target := max(p.bytes-p.segmentSize, 0)
+	useful := slices.ContainsFunc(p.volumes, func(v *volume) bool { return !v.Dedicated && v.bytes > 0 })
 	p.mu.Unlock()
+	if !useful {
+		return false
+	}
 	freed := p.shrinkTo(target)
 	p.measure()
 	return freed
@@ -166,7 +170,7 @@ func (p *Pool) forgetSegmentLocked(seg *segment) {
 // clean does the I/O that c calls for.
 func (p *Pool) clean(c *cleanup) {
 	for _, v := range c.failed {
-		p.slog.Error("cache: disk failed; continuing without it until the next start", "dir", v.root.Path(), "err", v.err)
+		p.slog.Error("cache: disk failed; continuing without it until the next start", "dir", v.Dir.Path(), "err", v.err)
 	}
 	for _, seg := range slices.Concat(c.removed, c.abandoned) {
 		p.files.retire(&seg.data)

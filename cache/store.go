@@ -15,8 +15,8 @@ import (
 
 // Config configures a Pool and its stores. WithDefaults fills zero fields.
 type Config struct {
-	// Capacity bounds the bytes on disk. Default 10 GiB. A cache never takes more than three quarters
-	// of the room on a disk (its free space plus what the cache already takes).
+	// Capacity bounds the bytes on disk. Default 10 GiB. Unless a disk is Dedicated, the cache takes at
+	// most three quarters of its room (its free space plus what the cache already takes).
 	Capacity int64
 	// Segment is the size at which a segment file is full, at most 256 MiB. The default is a sixteenth
 	// of Capacity, between 1 and 64 MiB, and up to 256 MiB for caches above 256 GiB.
@@ -29,7 +29,7 @@ type Config struct {
 	// Batch is the most blobs that one fetch asks for. Default 256.
 	Batch int
 	// MinFree is the free space that the cache leaves on each disk. Zero means 5 % of the disk, but
-	// at most 10 GiB.
+	// at most 1 GiB.
 	MinFree int64
 	// OpenFiles bounds the files kept open. Default 512.
 	OpenFiles int
@@ -111,7 +111,7 @@ type Store struct {
 // Open opens or creates a cache of its own in one directory. To share a limit between namespaces, or to
 // use several disks, use OpenPool.
 func Open(cfg Config, deps Deps) (*Store, error) {
-	p := newPool(cfg, []disk.Dir{deps.Disk}, deps.Slog)
+	p := newPool(cfg, []Disk{{Dir: deps.Disk}}, deps.Slog)
 	sp, v := p.space(""), p.volumes[0]
 	err := p.load([]*shelf{p.addShelf(sp, v, deps.Disk)})
 	if err == nil {
@@ -314,7 +314,7 @@ func (s *Store) Close() error {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		s.unprotectAllLocked()
-		s.space.inUse = false
+		s.space.store = nil
 	}
 	return nil
 }

@@ -11,7 +11,7 @@ import (
 
 // volume is one disk of a pool. Pool.mu guards it.
 type volume struct {
-	root    disk.Dir
+	Disk
 	bytes   int64
 	budget  int64  // the most that the cache may take, given the disk's free space
 	faults  [2]int // consecutive failures, by direction
@@ -35,14 +35,19 @@ const (
 	stripe = 4 << 20
 )
 
-// budgetOf returns how much a cache may take of a disk on which it already takes own bytes. A quarter
-// of the room stays free for data that cannot be fetched again, and at least minFree bytes.
-func budgetOf(own, total, free, minFree int64) int64 {
+func (v *volume) writable() bool { return v.err == nil && !v.Retired }
+
+// budgetOf returns how much a cache may take of a disk on which it already takes own bytes. minFree
+// bytes stay free, and on a shared disk a quarter of the room, for data that cannot be fetched again.
+func budgetOf(own, total, free, minFree int64, dedicated bool) int64 {
 	if minFree == 0 {
-		minFree = min(total/20, 10<<30)
+		minFree = min(total/20, 1<<30)
 	}
 	room := own + free
-	return max(min(room/4*3, room-minFree), 0)
+	if !dedicated {
+		minFree = max(minFree, room/4)
+	}
+	return max(room-minFree, 0)
 }
 
 // measure updates the budgets from the disks' free space.
@@ -50,14 +55,14 @@ func (p *Pool) measure() {
 	for _, v := range p.volumes {
 		p.mu.Lock()
 		p.measuredAt = p.index.clock
-		own, failed := v.bytes, v.err != nil
+		own, writable := v.bytes, v.writable()
 		p.mu.Unlock()
-		if failed {
+		if !writable {
 			continue
 		}
-		if total, free, err := v.root.Usage(); err == nil {
+		if total, free, err := v.Dir.Usage(); err == nil {
 			p.mu.Lock()
-			v.budget = budgetOf(own, total, free, p.cfg.MinFree)
+			v.budget = budgetOf(own, total, free, p.cfg.MinFree, v.Dedicated)
 			p.mu.Unlock()
 		}
 	}
@@ -69,7 +74,7 @@ func (p *Pool) measure() {
 func (p *Pool) setLimitLocked() {
 	var room int64
 	for _, v := range p.volumes {
-		if v.err == nil {
+		if v.writable() {
 			room = min(room+v.budget, unlimited)
 		}
 	}
@@ -80,14 +85,14 @@ func (p *Pool) setLimitLocked() {
 // shelfLocked returns the shelf for a space's next n bytes, or nil. It fills the disks in proportion
 // to their budgets.
 func (p *Pool) shelfLocked(sp *space, n int64) *shelf {
-	if sh := sp.current; sh != nil && sp.run < stripe && sh.volume.err == nil && sh.volume.bytes+n <= sh.volume.budget {
+	if sh := sp.current; sh != nil && sp.run < stripe && sh.volume.writable() && sh.volume.bytes+n <= sh.volume.budget {
 		sp.run += n
 		return sh
 	}
 	fill := func(sh *shelf) float64 { return float64(sh.volume.bytes+n) / float64(sh.volume.budget+1) }
 	sp.current, sp.run = nil, n
 	for _, sh := range sp.shelves {
-		if sh.volume.err == nil && (sp.current == nil || fill(sh) < fill(sp.current)) {
+		if sh.volume.writable() && (sp.current == nil || fill(sh) < fill(sp.current)) {
 			sp.current = sh
 		}
 	}

@@ -37,6 +37,8 @@ type Place struct {
 type Config struct {
 	// Quota bounds the bytes of records not done. Default 4 GiB.
 	Quota int64
+	// Shared, if not nil, also bounds them together with those of other journals.
+	Shared *Limit
 	// Segment is the size at which a file is full. Default 64 MiB.
 	Segment int64
 	// Fatal, if not nil, is called when an fsync has failed, to end the process (A28). It must not call the journal.
@@ -79,6 +81,7 @@ type segment struct {
 type Journal struct {
 	cfg     Config
 	dir     disk.Dir
+	share   *share
 	old     []found    // of earlier runs, until Replay
 	syncMu  sync.Mutex // one fsync at a time; taken before mu
 	durable uint64     // appended, as of the last fsync; syncMu guards it
@@ -105,6 +108,7 @@ func Open(cfg Config, dir disk.Dir, owner string) (*Journal, error) {
 	if err := j.load(); err != nil {
 		return nil, fmt.Errorf("journal: %w", err)
 	}
+	j.share = cfg.Shared.join(j.live)
 	return j, nil
 }
 
@@ -125,7 +129,7 @@ func (j *Journal) append(r Record, data []byte) (Place, uint64, error) {
 	if j.failed != nil {
 		return Place{}, 0, j.failed
 	}
-	if j.live+n > j.cfg.Quota && !note(&r) {
+	if !note(&r) && (j.live+n > j.cfg.Quota || !j.share.take(n)) {
 		return Place{}, 0, ErrFull
 	}
 	if !note(&r) {
@@ -144,6 +148,9 @@ func (j *Journal) append(r Record, data []byte) (Place, uint64, error) {
 		}
 	}
 	if err != nil {
+		if !note(&r) {
+			j.share.give(n)
+		}
 		return Place{}, 0, err
 	}
 	j.seq = max(j.seq, r.Seq)
@@ -261,6 +268,7 @@ func (j *Journal) Done(p Place) {
 	}
 	j.segments[i].live -= int64(p.size)
 	j.live -= int64(p.size)
+	j.share.give(int64(p.size))
 	j.trim()
 }
 
@@ -330,6 +338,7 @@ func (j *Journal) Live() (live, quota int64) {
 func (j *Journal) Close() error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
+	j.share.leave()
 	var errs []error
 	for _, s := range j.segments {
 		errs = append(errs, s.file.Close())

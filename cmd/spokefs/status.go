@@ -62,6 +62,14 @@ func (c *statusCmd) Run(ctx context.Context) error {
 		}
 	}
 	fmt.Printf("cache %s of %s, %d hits, %d misses, %d corrupt\n", size(s.Cache.Bytes), size(s.Cache.Limit), s.Cache.Hits, s.Cache.Misses, s.Cache.Corrupt)
+	if c := s.HubCache; c != nil {
+		fmt.Printf("hub cache %s of %s, %d hits, %d corrupt\n", size(c.Bytes), size(c.Limit), c.Hits, c.Corrupt)
+	}
+	for _, d := range s.CacheDisks {
+		if d.Error != "" {
+			fmt.Printf("cache directory %q is out of use: %q\n", d.Dir, d.Error)
+		}
+	}
 	if r := s.Bucket; r.All() > 0 {
 		fmt.Printf("bucket %d PUT, %d GET, %d other requests\n", r.Puts, r.Gets, r.All()-r.Puts-r.Gets)
 	}

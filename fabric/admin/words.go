@@ -25,6 +25,9 @@ type Status struct {
 	Cache      Cache         `json:"cache"`
 	Bucket     Requests      `json:"bucket"` // hub
 
+	HubCache   *Cache      `json:"hub_cache,omitempty"` // the hub node's cache of the bucket
+	CacheDisks []CacheDisk `json:"cache_disks,omitempty"`
+
 	Expires time.Time       `json:"expires"`           // spoke: its certificate; hub: the authority
 	Renewal string          `json:"renewal,omitempty"` // spoke: why the last one failed
 	Speaks  fabric.Versions `json:"speaks"`
@@ -87,6 +90,13 @@ type Cache struct {
 	Misses    int64 `json:"misses"`
 	Corrupt   int64 `json:"corrupt"`
 	Evictions int64 `json:"evictions"`
+}
+
+// CacheDisk is one directory of a node's caches.
+type CacheDisk struct {
+	Dir   string `json:"dir"`
+	Bytes int64  `json:"bytes"`
+	Error string `json:"error,omitempty"` // why it is out of use
 }
 
 // Member is a node of the hub.

@@ -83,6 +83,13 @@ type HubConfig struct {
 	// Lease is L: how long a spoke may serve what it holds without an answer; 5s to 60s. Default 15s.
 	Lease  Duration     `toml:"lease"`
 	Bucket BucketConfig `toml:"bucket"`
+	// Cache bounds this node's disk cache of the bucket; "0B" switches it off. Default 10GiB, but off if
+	// the bucket is a local directory and CacheDirs is empty.
+	Cache *Size `toml:"cache"`
+	// CacheDirs are directories for the cache, one per disk. Default: the cache is in Data.
+	CacheDirs []string `toml:"cache_dirs"`
+	// CacheMinFree is the free space that the cache leaves on each disk. Default 5 % of the disk, at most 1GiB.
+	CacheMinFree Size `toml:"cache_min_free"`
 	// Sources are buckets to import from that are not reached like Bucket. All nodes need the same.
 	Sources []SourceConfig `toml:"source"`
 	// Drain is how long a small file rests in the metadata before it moves into the bucket. Default 1h.
@@ -145,9 +152,13 @@ type SpokeConfig struct {
 	// Hub is where to reach the hub: its nodes' addresses, with a comma between them. Empty: what the
 	// join token said, and what the hub says since.
 	Hub string `toml:"hub"`
-	// Cache bounds the chunk cache on disk. Default 10GiB.
+	// Cache bounds the chunk cache on disk, for all namespaces together. Default 10GiB.
 	Cache Size `toml:"cache"`
-	// Journal bounds the writes not yet at the hub. Default 4GiB.
+	// CacheDirs are directories for the cache, one per disk. Default: the cache is in Data.
+	CacheDirs []string `toml:"cache_dirs"`
+	// CacheMinFree is the free space that the cache leaves on each disk. Default 5 % of the disk, at most 1GiB.
+	CacheMinFree Size `toml:"cache_min_free"`
+	// Journal bounds the writes not yet at the hub, for all namespaces together. Default 4GiB.
 	Journal Size `toml:"journal"`
 	// Memory is what a spoke's process aims to stay within; 512MiB at the least. It keeps an inode per 4 KiB
 	// of it for each namespace, and the Go runtime collects and gives back memory as it comes near. Beside a
@@ -312,7 +323,7 @@ func (c *HubConfig) validate() error {
 	if c.Backup.Every.Duration < time.Minute || c.Backup.Keep < 1 {
 		errs = append(errs, errors.New("hub.backup: every needs 1m and keep 1 at the least"))
 	}
-	errs = append(errs, c.Encryption.validate(), c.Bucket.validateSSE())
+	errs = append(errs, c.Encryption.validate(), c.Bucket.validateSSE(), c.cacheSettings().validate("hub"))
 	switch c.Bucket.Kind {
 	case "folder":
 	case "":
@@ -392,8 +403,9 @@ func (c *SpokeConfig) validate() error {
 	if c.Memory.Bytes != 0 && c.Memory.Bytes < 512<<20 {
 		errs = append(errs, errors.New("spoke.memory needs 512MiB at the least"))
 	}
-	if c.Cache.Bytes < 64<<20 || c.Journal.Bytes < 16<<20 {
-		errs = append(errs, errors.New("spoke.cache needs 64MiB, spoke.journal 16MiB at the least"))
+	errs = append(errs, c.cacheSettings().validate("spoke"))
+	if c.Journal.Bytes < 16<<20 {
+		errs = append(errs, fmt.Errorf("spoke.journal must be at least 16MiB, got %d bytes", c.Journal.Bytes))
 	}
 	return errors.Join(errs...)
 }

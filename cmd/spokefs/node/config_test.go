@@ -27,6 +27,8 @@ func TestConfigErrorsNameTheLine(t *testing.T) {
 		{"master key for all to read", "[hub]\ndata = \"/d\"\n[hub.encryption]\nkey_file = \"" + secret + "\"\n", "chmod 600"},
 		{"unknown bucket", "[hub]\ndata = \"/d\"\n[hub.bucket]\nkind = \"tape\"\n", "hub.bucket.kind"},
 		{"secret for all to read", "[hub]\ndata = \"/d\"\n[hub.bucket]\nkind = \"s3\"\nbucket = \"abc\"\ncredentials = \"" + secret + "\"\n", "chmod 600"},
+		{"cache directory twice", "[spoke]\ndata = \"/d\"\ncache_dirs = [\"/a\", \"/a/\"]\n", "spoke.cache_dirs lists"},
+		{"hub cache too small", "[hub]\ndata = \"/d\"\ncache = \"1MiB\"\n", "hub.cache must be at least 64MiB"},
 		{"mount without dir", "[spoke]\ndata = \"/d\"\n[[spoke.fuse]]\nportal = \"main\"\n", "spoke.fuse[0]"},
 	}
 	for _, c := range cases {

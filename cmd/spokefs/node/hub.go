@@ -35,6 +35,7 @@ type Hub struct {
 	stored *counted       // the bucket as the store has it
 	bucket storage.Bucket // its plain text
 	tenure *tenure
+	cache  *diskCache // of the bucket; nil if switched off
 	slog   *slog.Logger
 	who    standing
 	peers  *peers // nil: the hub has one node
@@ -83,6 +84,9 @@ func OpenHub(ctx context.Context, cfg HubConfig, log *slog.Logger) (*Hub, error)
 
 func (h *Hub) open(ctx context.Context) error {
 	var err error
+	if err := h.openCache(); err != nil { // first, because it makes room on a full disk
+		return err
+	}
 	if h.who, err = standingOf(h.dir, h.cfg.Name); err != nil {
 		return err
 	}
@@ -233,7 +237,7 @@ func (h *Hub) serve(ctx context.Context, n system.Namespace) error {
 		Namespace: packsOf(info), Incarnation: hex.EncodeToString(incarnation[:]),
 	}, pack.Deps{
 		Bucket: h.bucket, Index: hub.NewIndex(consensus.Anywhere{Log: s.group.log}, s.group.state, time.Now),
-		Hasher: hasher, Wall: time.Now, Rand: rand.Reader,
+		Hasher: hasher, Wall: time.Now, Rand: rand.Reader, Cache: h.cacheOf(info.Name),
 	})
 	s.engine = hub.New(hub.Config{Rights: rights.Config{Lease: h.cfg.Lease.Duration}}, hub.Deps{
 		Log: s.group.log, Anywhere: consensus.Anywhere{Log: s.group.log}, State: s.group.state, Packs: packs{s.packs},
@@ -370,7 +374,7 @@ func (h *Hub) Close() error {
 	if h.home != nil {
 		errs = append(errs, h.home.close())
 	}
-	return errors.Join(append(errs, h.unlock())...)
+	return errors.Join(append(errs, h.cache.Close(), h.unlock())...)
 }
 
 // readFile reads a small file of a node's folder; empty if it is not there.

@@ -41,6 +41,7 @@ func (p *Process) Status(ctx context.Context) (admin.Status, error) {
 		s.Bucket, s.Expires = p.hub.Requests(), p.hub.ca.Expires()
 		s.Speaks, s.Level = p.hub.cfg.versions(), p.hub.level()
 	}
+	p.describeCaches(&s)
 	p.spoke.mu.Lock()
 	defer p.spoke.mu.Unlock()
 	for name, a := range p.spoke.spokes {
@@ -57,12 +58,6 @@ func (p *Process) Status(ctx context.Context) (admin.Status, error) {
 		}
 		s.Namespaces = append(s.Namespaces, n)
 		c := a.spoke.Cache().Stats()
-		s.Cache.Bytes += c.Bytes
-		s.Cache.Limit += c.Limit
-		s.Cache.Hits += c.Hits
-		s.Cache.Misses += c.Misses
-		s.Cache.Corrupt += c.Corrupt
-		s.Cache.Evictions += c.Evicted
 		s.Wan.Asked += a.spoke.Asked()
 		s.Wan.Raw += c.FetchedRaw
 		s.Wan.Stored += c.Fetched

@@ -32,6 +32,9 @@ type Spoke struct {
 
 	Site *spoke.Site
 
+	cache        *diskCache     // shared by all namespaces
+	journalLimit *journal.Limit // likewise
+
 	mu     sync.Mutex // guards spokes
 	spokes map[string]*attached
 }
@@ -52,7 +55,16 @@ func OpenSpoke(cfg SpokeConfig, connector func(namespace string) spoke.Connector
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("spoke: %w", err), unlock())
 	}
+	all, err := dir.Dir("namespaces")
+	var shared *diskCache
+	if err == nil {
+		shared, err = openDiskCache(cfg.cacheSettings(), all, log) // on a full disk, this makes room
+	}
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("spoke: %w", err), unlock())
+	}
 	return &Spoke{
+		cache: shared, journalLimit: journal.NewLimit(journal.Config{Quota: cfg.Journal.Bytes}.WithDefaults().Quota),
 		cfg: cfg, dir: dir, unlock: unlock, place: place, slog: log, connector: connector,
 		Site: spoke.NewSite(), spokes: map[string]*attached{},
 	}, nil
@@ -96,10 +108,6 @@ func (s *Spoke) Attach(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	cacheDir, err := dir.Dir("cache")
-	if err != nil {
-		return err
-	}
 	journalDir, err := dir.Dir("journal")
 	if err != nil {
 		return err
@@ -110,7 +118,7 @@ func (s *Spoke) Attach(ctx context.Context, name string) error {
 	}
 	history, _ := strconv.ParseUint(string(seen), 16, 64) // none at the first start
 	a := &attached{}
-	if a.journal, err = journal.Open(journal.Config{Quota: s.cfg.Journal.Bytes, Fatal: s.fatal}, journalDir, name); err != nil {
+	if a.journal, err = journal.Open(s.journalConfig(), journalDir, name); err != nil {
 		return err
 	}
 	conf := spoke.Config{Inodes: int(s.cfg.Memory.Bytes / (4 << 10)), PrefetchMode: s.cfg.prefetchMode()}
@@ -118,7 +126,7 @@ func (s *Spoke) Attach(ctx context.Context, name string) error {
 		Connector: s.connector(name), Tickets: tickets{dir, s.place}, Journal: a.journal, History: history,
 		PrefetchState: prefetchState{dir},
 		OpenCache: func(h *chunk.Hasher, blobs storage.Blobs) (*cache.Store, error) {
-			return cache.Open(cache.Config{Capacity: s.cfg.Cache.Bytes}, cache.Deps{Disk: cacheDir, Blobs: blobs, Verify: h.Verify, Slog: s.slog})
+			return s.cache.Open(name, cache.Deps{Blobs: blobs, Verify: h.Verify, Slog: s.slog})
 		},
 		Boot: boot, Wall: wallClock, Slog: s.slog.With("namespace", name),
 	})
@@ -130,6 +138,15 @@ func (s *Spoke) Attach(ctx context.Context, name string) error {
 		return writeFile(dir, "history", strconv.AppendUint(nil, now, 16))
 	}
 	return nil
+}
+
+// journalConfig configures the journal of one namespace.
+func (s *Spoke) journalConfig() journal.Config {
+	c := journal.Config{Quota: s.cfg.Journal.Bytes, Shared: s.journalLimit, Fatal: s.fatal}.WithDefaults()
+	// A journal's newest segment stays on disk after its records are published, so segments must be
+	// small compared with the limit.
+	c.Segment = min(c.Segment, max(c.Quota/16, 4<<20))
+	return c
 }
 
 // fatal ends the process (A28). It does not panic, which a front end might recover from.
@@ -168,5 +185,5 @@ func (s *Spoke) Close(ctx context.Context) error {
 		errs = append(errs, a.journal.Close())
 		delete(s.spokes, name)
 	}
-	return errors.Join(append(errs, s.unlock())...)
+	return errors.Join(append(errs, s.cache.Close(), s.unlock())...)
 }
