@@ -3,6 +3,8 @@ package wire
 import (
 	"encoding/binary"
 	"errors"
+	"math/bits"
+	"sync"
 
 	"google.golang.org/grpc/encoding"
 	"google.golang.org/grpc/mem"
@@ -58,7 +60,7 @@ func frameOf(before []byte, f *pb.Frame) (mem.BufferSlice, error) {
 	if len(f.GetRef()) != storage.RefLen || f.Kind > 255 || f.Form > 255 || f.Error > 255 {
 		return nil, errBadFrame
 	}
-	pool := mem.DefaultBufferPool()
+	pool := &frameBuffers
 	buf := pool.Get(len(before) + frameHead + len(f.Data))
 	p := append((*buf)[:0], before...)
 	p = append(p, byte(f.Kind), byte(f.Form), byte(f.Error), 0)
@@ -66,6 +68,26 @@ func frameOf(before []byte, f *pb.Frame) (mem.BufferSlice, error) {
 	*buf = append(p, f.Data...)
 	return mem.BufferSlice{mem.NewBuffer(buf, pool)}, nil
 }
+
+// framePool is a mem.BufferPool with a size class per power of two, whose buffers are not cleared:
+// frameOf overwrites every byte that is sent. gRPC's own pool clears 1 MiB for any frame above 32 KiB.
+type framePool [bits.UintSize]sync.Pool
+
+var frameBuffers framePool
+
+// Get implements mem.BufferPool.
+func (p *framePool) Get(n int) *[]byte {
+	class := bits.Len(uint(max(n, 1) - 1))
+	buf, _ := p[class].Get().(*[]byte)
+	if buf == nil {
+		buf = new(make([]byte, 1<<class))
+	}
+	*buf = (*buf)[:n]
+	return buf
+}
+
+// Put implements mem.BufferPool.
+func (p *framePool) Put(buf *[]byte) { p[bits.Len(uint(cap(*buf)))-1].Put(buf) }
 
 // Unmarshal implements encoding.CodecV2.
 func (c frames) Unmarshal(data mem.BufferSlice, v any) error {
