@@ -31,7 +31,7 @@ func Main() int {
 	flag.BoolVar(&cfg.Peers, "peers", true, "compare with other servers where they are installed")
 	flag.BoolVar(&cfg.Keep, "keep", false, "leave the folder")
 	page := flag.String("page", "", "Markdown `file` whose part between the bench marks is to be replaced")
-	steps := flag.String("steps", "", "`some` of in, juicefs, voters, near, far, memory, creates, unpack, cost, for a look at the figures that they give; all if empty")
+	steps := flag.String("steps", "", "`some` of in, juicefs, voters, near, far, memory, creates, unpack, cost, train, for a look at the figures that they give; all if empty")
 	flag.Parse()
 	if *steps != "" {
 		cfg.Steps = strings.Split(*steps, ",")

@@ -24,7 +24,7 @@ type Config struct {
 	Spokes int           // cold ones whose first bytes are timed, at most 5
 	Keep   bool          // leave the folder
 	Log    io.Writer     // what is under way
-	Steps  []string      // of "in", "juicefs", "voters", "near", "far", "memory", "creates", "unpack", "cost"; empty: all
+	Steps  []string      // of "in", "juicefs", "voters", "near", "far", "memory", "creates", "unpack", "cost", "train"; empty: all
 	Peers  bool          // compare with other servers where they are installed
 	// GoNFS is a program "gonfs ADDR DIR", a go-nfs server to compare with; empty: none.
 	GoNFS string
@@ -67,7 +67,7 @@ func Run(ctx context.Context, cfg Config) (r *Report, err error) {
 	b.report.machine = machine(dir)
 	b.report.data = fmt.Sprintf("Data: %d files of %.1f MB in folders, %d shards of %.0f MiB; scale %s.", len(b.data.small), float64(bytesOf(refs(b.data.small)))/1e6,
 		len(b.data.shards), float64(b.data.shards[0].size)/(1<<20), number(cfg.Scale))
-	if len(cfg.Steps) == 0 || slices.ContainsFunc(cfg.Steps, func(s string) bool { return s != "cost" && s != "voters" }) { // those have their own hubs
+	if len(cfg.Steps) == 0 || slices.ContainsFunc(cfg.Steps, func(s string) bool { return s != "cost" && s != "voters" && s != "train" }) { // those have their own hubs
 		if err := b.prepare(ctx); err != nil {
 			return nil, err
 		}
@@ -75,7 +75,7 @@ func Run(ctx context.Context, cfg Config) (r *Report, err error) {
 	for _, s := range []struct {
 		name string
 		run  func(context.Context) error
-	}{{"in", b.inProcess}, {"juicefs", b.juiceFS}, {"voters", b.voters}, {"near", b.nearby}, {"far", b.distant}, {"memory", b.memory}, {"creates", b.creates}, {"unpack", b.unpack}, {"cost", b.cost}} {
+	}{{"in", b.inProcess}, {"juicefs", b.juiceFS}, {"voters", b.voters}, {"near", b.nearby}, {"far", b.distant}, {"memory", b.memory}, {"creates", b.creates}, {"unpack", b.unpack}, {"cost", b.cost}, {"train", b.train}} {
 		if len(cfg.Steps) > 0 && !slices.Contains(cfg.Steps, s.name) {
 			continue
 		}
