@@ -84,10 +84,11 @@ bench: build ## the figures to reach, into docs/benchmarks.md (SCALE=0.05: a tri
 	tools=$$(e2e/tools.sh bench) && eval "$$tools" && ./bin/bench -scale $(SCALE) -gonfs bin/gonfs \
 		$(if $(filter 1,$(SCALE)),-page docs/benchmarks.md) $(BENCH)
 
-lint: ## gofmt, vet, staticcheck
+lint: ## gofmt, vet, staticcheck; ruff and mypy
 	@out=$$(gofmt -l $$(git ls-files '*.go' | grep -v '\.pb\.go$$')); [ -z "$$out" ] || { echo "not gofmt-ed: $$out"; exit 1; }
 	$(GO) vet ./...
-	tools=$$(e2e/tools.sh lint) && eval "$$tools" && $$SPOKEFS_STATICCHECK ./...
+	tools=$$(e2e/tools.sh lint) && eval "$$tools" && $$SPOKEFS_STATICCHECK ./... && \
+		cd deploy/python && ruff check --no-cache . && mypy --cache-dir=/dev/null
 
 clean: ## what make made
 	rm -rf bin

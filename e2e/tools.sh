@@ -11,6 +11,8 @@ set -euo pipefail
 minio=v0.0.0-20260212201848-7aac2a2c5b7c
 versitygw=v1.8.0
 staticcheck=v0.8.2
+ruff=0.16.9
+mypy=2.3.0
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/spokefs-tools
 
 # gotool NAME PACKAGE VERSION builds one Go program, once.
@@ -37,12 +39,23 @@ debian() {
 	rm -f "$log"
 }
 
+# python_linters installs ruff and mypy from conda-forge. Without micromamba they must be on the PATH.
+python_linters() {
+	local d=$cache/python-lint@$ruff-$mypy
+	if [ ! -x "$d/bin/mypy" ] && command -v micromamba >/dev/null; then
+		echo "installing ruff $ruff and mypy $mypy" >&2
+		micromamba create -q -y -p "$d" -c conda-forge --override-channels "ruff=$ruff" "mypy=$mypy" >&2
+	fi
+	echo "export PATH=$d/bin:\$PATH"
+}
+
 export PATH=$PATH:/usr/sbin:/sbin
 echo "export SPOKEFS_STATICCHECK=$(gotool staticcheck honnef.co/go/tools/cmd/staticcheck $staticcheck)"
-[ "${1:-all}" != lint ] || exit 0
+[ "${1:-all}" != lint ] || { python_linters; exit 0; }
 [ "${1:-all}" != bench ] || debian ganesha.nfsd:nfs-ganesha-vfs rclone:rclone
 debian linux.uml:user-mode-linux mount.nfs:nfs-common busybox:busybox-static ip:iproute2 fusermount3:fuse3 \
 	fio:fio sqlite3:sqlite3 rsync:rsync nfs-ls:libnfs-utils aws:awscli setpriv:util-linux
+/usr/bin/python3 -c 'import importlib.util as u; assert u.find_spec("torch")' 2>/dev/null || debian python3-torch:python3-torch
 echo "export SPOKEFS_MINIO=$(gotool minio github.com/minio/minio $minio)"
 echo "export SPOKEFS_VERSITYGW=$(gotool versitygw github.com/versity/versitygw/cmd/versitygw $versitygw)"
 echo "export PATH=\$PATH:/usr/sbin:/sbin"

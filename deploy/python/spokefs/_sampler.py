@@ -1,0 +1,172 @@
+"""A sampler wrapper that submits each epoch's order as a plan."""
+
+import copy
+import itertools
+import logging
+import os
+import sys
+import threading
+import uuid
+from collections.abc import Callable, Iterable, Iterator, Sized
+from typing import Any, Generic, TypeVar, cast
+
+from ._plans import PlanResult, StrPath, submit
+
+T = TypeVar("T")
+
+_log = logging.getLogger("spokefs")
+
+# The most files in one plan. Longer and endless samplers are submitted in parts.
+_WINDOW = 500_000
+# How long an epoch waits for its plan, in seconds. After that it starts, and the plan follows.
+_PATIENCE = 10.0
+
+
+class PlannedSampler(Generic[T]):
+    """Yields exactly what sampler yields, and tells the spokefs mount that order in advance.
+
+    A plan that cannot be submitted is logged as a warning on the "spokefs" logger; training goes on.
+
+    Args:
+        sampler: Any sampler or batch sampler.
+        files: Where the samples are: a data set with a `samples` list such as torchvision's
+            ImageFolder, a Subset of one, a list of paths, or a function from index to path.
+        job: The name that `spokefs jobs` shows. It must differ between ranks. The default is unique.
+        lookahead: Whether to submit the next epoch of a DistributedSampler one epoch early.
+    """
+
+    def __init__(self, sampler: Iterable[T], files: object, *, job: str | None = None, lookahead: bool = True) -> None:
+        self.sampler = sampler
+        self.job = job or f"torch-rank{os.environ.get('RANK', 0)}-{uuid.uuid4().hex[:8]}"
+        self.last_result: PlanResult | None = None
+        """The node's answer to the latest plan that it accepted."""
+        self._files = files
+        self._lookahead = lookahead
+        self._epoch_was_set = False
+        self._previous_epoch: int | None = None
+        self._announced: list[T] | None = None  # submitted early, and not yet begun
+        self._pending: threading.Thread | None = None
+        self._warned: set[str] = set()
+
+    def __len__(self) -> int:
+        return len(cast(Sized, self.sampler))
+
+    def __getattr__(self, name: str) -> Any:
+        if name == "sampler" or name.startswith("__"):  # copy and pickle probe an empty object
+            raise AttributeError(name)
+        return getattr(self.sampler, name)
+
+    def __getstate__(self) -> dict[str, Any]:
+        return {**self.__dict__, "_pending": None}
+
+    def set_epoch(self, epoch: int) -> None:
+        """Passes the epoch on to the sampler, if it takes one."""
+        self._epoch_was_set = True
+        if hasattr(self.sampler, "set_epoch"):
+            self.sampler.set_epoch(epoch)
+
+    def __iter__(self) -> Iterator[T]:
+        # DataLoader draws its own seed between iter() and the first next(). Calling each when it would
+        # have been called without the wrapper keeps the random stream, and so the order, the same.
+        return self._iterate(iter(self.sampler))
+
+    def wait(self, timeout: float | None = None) -> None:
+        """Waits until every plan so far has been submitted or has failed."""
+        if self._pending is not None:
+            self._pending.join(timeout)
+
+    def _iterate(self, source: Iterator[T]) -> Iterator[T]:
+        upcoming, taken = self._next_epoch(), 0
+        while window := _take(source):
+            taken += len(window)
+            announced, self._announced = self._announced, None
+            if announced is None or window != announced:
+                self._announce(window)
+                self.wait(_PATIENCE)
+            if upcoming and taken == len(self):  # the last part of this epoch
+                self._announce(upcoming)
+                self._announced, upcoming = upcoming, None
+            yield from window
+
+    def _next_epoch(self) -> list[T] | None:
+        """Returns the start of the next epoch's order, if it can be known without side effects."""
+        if not self._lookahead or not _is_distributed_sampler(self.sampler):
+            return None
+        try:
+            twin: Any = copy.copy(self.sampler)
+            previous, self._previous_epoch = self._previous_epoch, twin.epoch
+            if previous is not None:  # Some jobs never advance the epoch.
+                twin.set_epoch(twin.epoch + (twin.epoch != previous))
+            elif self._epoch_was_set:
+                twin.set_epoch(twin.epoch + 1)
+            else:
+                return None
+            return _take(iter(twin))
+        except Exception as error:
+            self._warn(f"cannot compute the next epoch's order: {error}")
+            return None
+
+    def _announce(self, order: list[T]) -> None:
+        """Submits order in the background, after the plans before it."""
+        try:
+            # On this thread, because the data set's code need not be thread-safe.
+            path_of = _path_function(self._files)
+            paths = [path_of(index) for item in order for index in _indices(item)]
+            thread = threading.Thread(target=self._submit, args=(self._pending, paths), daemon=True)
+            thread.start()
+            self._pending = thread
+        except Exception as error:
+            self._warn(f"continuing without a plan: {error}")
+
+    def _submit(self, before: threading.Thread | None, paths: list[StrPath]) -> None:
+        if before is not None:
+            before.join()
+        try:
+            result = self.last_result = submit(self.job, paths)
+        except Exception as error:
+            self._warn(f"continuing without a plan: {error}")
+            return
+        if result.skipped:
+            self._warn(f"{result.skipped} files will not be prefetched", f", such as {result.examples[0]}")
+
+    def _warn(self, message: str, detail: str = "") -> None:
+        if message not in self._warned:
+            self._warned.add(message)
+            _log.warning("spokefs: %s%s", message, detail)
+
+
+def _take(source: Iterator[T]) -> list[T]:
+    """Returns the next indices or batches of source, about _WINDOW files' worth."""
+    window = list(itertools.islice(source, 1))
+    if window:
+        window += itertools.islice(source, max(0, _WINDOW // max(1, len(_indices(window[0]))) - 1))
+    return window
+
+
+def _indices(item: object) -> list[Any]:
+    """Returns the indices in a batch, or in a single index."""
+    return item if isinstance(item, list) else [item]
+
+
+def _is_distributed_sampler(sampler: object) -> bool:
+    """Reports whether the order depends only on seed and epoch. Subclasses that override it may not."""
+    module = sys.modules.get("torch.utils.data.distributed")
+    return module is not None and getattr(type(sampler), "__iter__", None) is module.DistributedSampler.__iter__
+
+
+def _path_function(files: Any) -> Callable[[Any], StrPath]:
+    if hasattr(files, "samples"):
+        return lambda index: _path_in(files.samples[index])
+    if hasattr(files, "indices") and hasattr(files, "dataset"):
+        inner = _path_function(files.dataset)
+        return lambda index: inner(files.indices[index])
+    if callable(files):
+        return cast(Callable[[Any], StrPath], files)
+    if isinstance(files, list | tuple):
+        return lambda index: _path_in(files[index])
+    # Indexing an unknown data set would load every sample.
+    raise TypeError(f"cannot find the paths in a {type(files).__name__}; pass a list of paths or a function")
+
+
+def _path_in(sample: Any) -> StrPath:
+    return cast(StrPath, sample[0] if isinstance(sample, tuple | list) else sample)
