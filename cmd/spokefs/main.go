@@ -28,6 +28,10 @@ type cli struct {
 	Ls        lsCmd        `cmd:"" help:"List a directory of a portal."`
 	Cat       catCmd       `cmd:"" help:"Print a file of a portal."`
 	Cp        cpCmd        `cmd:"" help:"Copy files and trees into or out of a portal."`
+	Warm      warmCmd      `cmd:"" help:"Fetch a subtree into a spoke's cache, and manage such jobs."`
+	Pin       pinCmd       `cmd:"" help:"Fetch a subtree into a spoke's cache and keep it there."`
+	Unpin     unpinCmd     `cmd:"" help:"Remove the pins at and below a path."`
+	Evict     evictCmd     `cmd:"" help:"Drop a subtree from a spoke's cache."`
 	Import    importCmd    `cmd:"" help:"Make files of the objects in an S3 bucket, without copying them."`
 	Imports   importsCmd   `cmd:"" help:"List the imports of a namespace, and how far they are."`
 	Snapshot  snapshotCmd  `cmd:"" help:"Create, list, remove and schedule snapshots, and restore from them."`

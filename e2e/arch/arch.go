@@ -78,6 +78,7 @@ var table = map[string]rule{
 
 	// Hints: plans, warm-up and pins
 	"internal/treewalk": {imports: []string{"fabric"}},
+	"internal/warmup":   {imports: []string{"cache", "fabric", "fabric/admin", "internal/treewalk", "storage"}},
 	"internal/plan":     {imports: []string{"fabric", "internal/randperm", "internal/treewalk"}},
 	"internal/planfs":   {imports: []string{"fabric", "internal/plan"}},
 

@@ -24,7 +24,7 @@ type node struct {
 	admin     *admin.Client
 	endpoints map[string]string // protocol to address
 	cmd       *exec.Cmd
-	exited    chan error // receives the exit status once
+	exited    chan error // receives the exit status, and is then closed
 }
 
 // startNode runs `binary verb... CONFIG` and waits until the node reports that it is ready. The
@@ -59,6 +59,7 @@ func startNode(ctx context.Context, binary, data, config string, verb ...string)
 				for lines.Scan() {
 				}
 				n.exited <- n.cmd.Wait()
+				close(n.exited)
 			}()
 			return n, nil
 		case len(f) >= 2:

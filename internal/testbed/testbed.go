@@ -58,6 +58,9 @@ func StartHub(ctx context.Context, cfg HubConfig) (*Hub, error) {
 	return h, nil
 }
 
+// Signal sends a signal to the hub's process.
+func (h *Hub) Signal(s os.Signal) error { return h.node.cmd.Process.Signal(s) }
+
 // Stop shuts the hub down and leaves its directory.
 func (h *Hub) Stop() error { return h.node.stop() }
 
@@ -76,7 +79,9 @@ type Spoke struct {
 	Socket  string
 	Address string // the mount point, the NFS server's host:port, or the S3 URL
 
-	node *node
+	binary, data string
+	cfg          SpokeConfig
+	node         *node
 }
 
 // StartSpoke joins a new spoke to the hub and starts it.
@@ -91,13 +96,9 @@ func (h *Hub) StartSpoke(ctx context.Context, cfg SpokeConfig) (*Spoke, error) {
 	if out, err := exec.CommandContext(ctx, h.cfg.Binary, "spoke", "join", token, "--data", data).CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("join %s: %w: %s", name, err, out)
 	}
-	n, err := startNode(ctx, h.cfg.Binary, data, cfg.toml(data), "spoke", "run")
-	if err != nil {
+	s := &Spoke{binary: h.cfg.Binary, data: data, cfg: cfg}
+	if err := s.start(ctx); err != nil {
 		return nil, err
-	}
-	s := &Spoke{Admin: n.admin, Socket: n.socket(), Address: n.endpoints[cfg.Protocol], node: n}
-	if cfg.Protocol == "fuse" {
-		s.Address = mountPoint(data)
 	}
 	return s, nil
 }
@@ -116,6 +117,26 @@ func (c SpokeConfig) toml(data string) string {
 		return text + fmt.Sprintf("[[spoke.fuse]]\nportal = %q\ndir = %q\n", Portal, mountPoint(data))
 	}
 	return text + fmt.Sprintf("[spoke.%s]\nlisten = \"127.0.0.1:0\"\n", c.Protocol)
+}
+
+// Restart stops the spoke and starts it again with the same data directory.
+func (s *Spoke) Restart(ctx context.Context) error {
+	if err := s.node.stop(); err != nil {
+		return err
+	}
+	return s.start(ctx)
+}
+
+func (s *Spoke) start(ctx context.Context) error {
+	n, err := startNode(ctx, s.binary, s.data, s.cfg.toml(s.data), "spoke", "run")
+	if err != nil {
+		return err
+	}
+	s.node, s.Admin, s.Socket, s.Address = n, n.admin, n.socket(), n.endpoints[s.cfg.Protocol]
+	if s.cfg.Protocol == "fuse" {
+		s.Address = mountPoint(s.data)
+	}
+	return nil
 }
 
 // Stop shuts the spoke down and deletes its cache. Its log stays.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/internal/warmup"
 	"github.com/spokefs/spokefs/protocols/s3"
 	"github.com/spokefs/spokefs/storage/disk"
 )
@@ -28,6 +29,7 @@ type Process struct {
 	remote  *Remote // nil at a hub
 	keys    *keyring
 	fronts  *fronts
+	warmer  *warmup.Manager
 	saver   saver
 	running bool // Start has succeeded
 
@@ -84,6 +86,7 @@ func Start(ctx context.Context, cfg Config, version string, log *slog.Logger) (p
 	if p.hub == nil || p.hub.peers != nil { // what is made at another node shows here too
 		p.fronts.run("refresh", p.refreshes)
 	}
+	p.startWarmer()
 	err = p.openAdmin(data)
 	p.running = err == nil
 	return p, err

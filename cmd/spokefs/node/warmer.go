@@ -1,0 +1,35 @@
+package node
+
+import (
+	"context"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/internal/warmup"
+)
+
+var _ admin.WarmerNode = (*Process)(nil)
+
+// Warmer implements admin.WarmerNode.
+func (p *Process) Warmer() admin.Warmer { return p.warmer }
+
+// startWarmer restores pins and warm-up jobs. They stop with the front ends, before the caches close.
+func (p *Process) startWarmer() {
+	p.warmer = warmup.New(warmup.Deps{
+		Portal: func(name string) (warmup.Portal, error) {
+			portal, s, err := p.spoke.Site.PortalAndSpoke(name)
+			if err != nil {
+				return warmup.Portal{}, err
+			}
+			return warmup.Portal{FS: portal.As(fabric.Root()), Cache: s.Cache(), Blobs: s.FileBlobs}, nil
+		},
+		Load: func() ([]byte, error) { return readFile(p.spoke.dir, warmup.StateFile) },
+		Save: func(text []byte) error { return writeFile(p.spoke.dir, warmup.StateFile, text) },
+		Log:  p.log,
+	})
+	p.fronts.run("warm-up", func(ctx context.Context) error {
+		<-ctx.Done()
+		p.warmer.Close()
+		return nil
+	})
+}

@@ -1,0 +1,198 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/vbauerster/mpb/v8"
+	"github.com/vbauerster/mpb/v8/decor"
+
+	"github.com/spokefs/spokefs/cmd/spokefs/node"
+	"github.com/spokefs/spokefs/fabric/admin"
+)
+
+type warmCmd struct {
+	Start  warmStart  `cmd:"" default:"withargs" help:"Fetch a subtree into the cache; 'start' may be left out."`
+	List   warmList   `cmd:"" help:"List pins and warm-up jobs."`
+	Wait   warmWait   `cmd:"" help:"Show a job's progress until it ends."`
+	Cancel warmCancel `cmd:"" help:"Stop a job. What it has fetched stays cached."`
+	Resume warmResume `cmd:"" help:"Run a job again, fetching only what is missing."`
+}
+
+// subtreeArg is the argument of the commands that work on a subtree.
+type subtreeArg struct {
+	target
+	Path string `arg:"" help:"portal:/path, or a path on one of the node's FUSE mounts."`
+}
+
+func (a subtreeArg) subtree(ctx context.Context) (admin.Subtree, error) {
+	if p, ok := parsePlace(a.Path); ok {
+		return admin.Subtree{Portal: p.portal, Path: p.path}, nil
+	}
+	status, err := a.node().Status(ctx)
+	if err != nil {
+		return admin.Subtree{}, err
+	}
+	for _, e := range slices.Backward(status.Endpoints) { // a later mount may cover an earlier one
+		if e.Protocol != "fuse" {
+			continue
+		}
+		if rel, err := filepath.Rel(physicalPath(e.Address), physicalPath(a.Path)); err == nil && filepath.IsLocal(rel) {
+			return admin.Subtree{Portal: strings.TrimPrefix(e.Note, "portal "), Path: path.Join("/", rel)}, nil
+		}
+	}
+	return admin.Subtree{}, fmt.Errorf("%q is not on a FUSE mount of this node; write it as portal:/path", a.Path)
+}
+
+// physicalPath makes a path absolute, and resolves its symbolic links if it exists.
+func physicalPath(name string) string {
+	if abs, err := filepath.Abs(name); err == nil {
+		name = abs
+	}
+	if resolved, err := filepath.EvalSymlinks(name); err == nil {
+		return resolved
+	}
+	return name
+}
+
+// start starts a job and, unless detach is set, follows it to its end.
+func (a subtreeArg) start(ctx context.Context, r admin.WarmRequest, detach bool) (err error) {
+	if r.Subtree, err = a.subtree(ctx); err != nil {
+		return err
+	}
+	job, err := a.node().Warm(ctx, r)
+	if err != nil {
+		return err
+	}
+	if detach {
+		fmt.Println(job.ID)
+		return nil
+	}
+	return followWarm(ctx, a.node(), job.ID, !r.Pin)
+}
+
+type warmStart struct {
+	subtreeArg
+	Include []string  `sep:"none" placeholder:"PATTERN" help:"Fetch only files that match, e.g. '*.jpg'. May be repeated."`
+	Exclude []string  `sep:"none" placeholder:"PATTERN" help:"Skip files and directories that match. May be repeated."`
+	Budget  node.Size `help:"Take files in sorted order up to this size, e.g. 50GiB."`
+	Detach  bool      `help:"Print the job's ID and return at once."`
+}
+
+// Run implements the command.
+func (c *warmStart) Run(ctx context.Context) error {
+	return c.start(ctx, admin.WarmRequest{Include: c.Include, Exclude: c.Exclude, Budget: c.Budget.Bytes}, c.Detach)
+}
+
+type warmList struct{ target }
+
+// Run implements the command.
+func (c *warmList) Run(ctx context.Context) error {
+	jobs, err := c.node().WarmJobs(ctx)
+	if err != nil {
+		return err
+	}
+	rows := [][]string{{"ID", "KIND", "STATE", "FILES", "FETCHED", "SIZE", "PATH", "ERROR"}}
+	for _, j := range jobs {
+		kind := "warm"
+		if j.Pin {
+			kind = "pin"
+		}
+		rows = append(rows, []string{fmt.Sprint(j.ID), kind, j.State, fmt.Sprint(j.Files), size(j.DoneBytes), size(j.Bytes), quoteSubtree(j.Subtree), j.Error})
+	}
+	table(rows)
+	return nil
+}
+
+func quoteSubtree(s admin.Subtree) string { return fmt.Sprintf("%q", s.Portal+":"+s.Path) }
+
+type warmJobArg struct {
+	target
+	ID int `arg:"" help:"The job's ID."`
+}
+
+type (
+	warmWait   struct{ warmJobArg }
+	warmCancel struct{ warmJobArg }
+	warmResume struct{ warmJobArg }
+)
+
+// Run implements the command.
+func (c *warmWait) Run(ctx context.Context) error { return followWarm(ctx, c.node(), c.ID, false) }
+
+// Run implements the command.
+func (c *warmCancel) Run(ctx context.Context) error {
+	job, err := c.node().CancelWarm(ctx, c.ID)
+	if err == nil {
+		fmt.Printf("job %d is %s\n", job.ID, job.State)
+	}
+	return err
+}
+
+// Run implements the command.
+func (c *warmResume) Run(ctx context.Context) error {
+	job, err := c.node().ResumeWarm(ctx, c.ID)
+	if err != nil {
+		return err
+	}
+	return followWarm(ctx, c.node(), job.ID, !job.Pin)
+}
+
+// followWarm shows a job's progress and outcome. An interrupt cancels the job if cancel is set.
+func followWarm(ctx context.Context, n admin.Warmer, id int, cancel bool) error {
+	job, err := pollWarm(ctx, n, id)
+	if ctx.Err() != nil {
+		if !cancel {
+			return fmt.Errorf("interrupted; job %d continues at the node", id)
+		}
+		job, err = n.CancelWarm(context.WithoutCancel(ctx), id)
+	}
+	switch {
+	case err != nil:
+		return err
+	case job.State == admin.WarmCanceled:
+		return fmt.Errorf("job %d was canceled; 'spokefs warm resume %[1]d' continues it", id)
+	case job.State == admin.WarmFailed:
+		return fmt.Errorf("job %d failed: %s", id, job.Error)
+	}
+	outcome := "cached"
+	if job.Pin {
+		outcome = "cached and pinned"
+	}
+	fmt.Printf("job %d: %d files (%s) are %s\n", id, job.Files, size(job.Bytes), outcome)
+	if job.OverBudget > 0 {
+		fmt.Printf("%d more files did not fit the budget\n", job.OverBudget)
+	}
+	return nil
+}
+
+func pollWarm(ctx context.Context, n admin.Warmer, id int) (admin.WarmJob, error) {
+	const interval = 100 * time.Millisecond
+	progress := mpb.New(mpb.WithOutput(os.Stderr), mpb.WithWidth(40))
+	bar := progress.AddBar(0, mpb.PrependDecorators(decor.Name(fmt.Sprintf("job %d ", id))),
+		mpb.AppendDecorators(decor.CountersKibiByte("% .1f / % .1f"), decor.Elapsed(decor.ET_STYLE_GO, decor.WC{W: 8})))
+	defer progress.Wait()
+	defer bar.Abort(true)
+	for {
+		jobs, err := n.WarmJobs(ctx)
+		if err != nil {
+			return admin.WarmJob{}, err
+		}
+		i := slices.IndexFunc(jobs, func(j admin.WarmJob) bool { return j.ID == id })
+		if i < 0 {
+			return admin.WarmJob{}, fmt.Errorf("the node has no job %d", id)
+		}
+		if !jobs[i].Active() {
+			return jobs[i], nil
+		}
+		bar.SetTotal(jobs[i].Bytes, false)
+		bar.SetCurrent(jobs[i].DoneBytes)
+		time.Sleep(interval)
+	}
+}

@@ -1,0 +1,89 @@
+package warmup
+
+import (
+	"encoding/binary"
+	"fmt"
+	"sync"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/storage"
+)
+
+// reservablePercent is the share of the cache that pins and running warm-ups may hold together. The
+// rest is for ordinary reads and for the cache's own overhead.
+const reservablePercent = 80
+
+// selection is the blobs of a job's files.
+type selection struct {
+	cache Cache
+	blobs [][]storage.Ref // by file
+}
+
+// ledger counts the bytes that jobs have pinned, cached yet or not. A shared blob counts once.
+type ledger struct {
+	mu    sync.Mutex
+	users map[uint64]int32 // by a prefix of the blob's hash
+	bytes int64
+}
+
+func reservable(c Cache) int64 { return c.Stats().Limit / 100 * reservablePercent }
+
+func doesNotFit(need, available int64, c Cache) error {
+	mib := func(n int64) float64 { return float64(n) / (1 << 20) }
+	return fmt.Errorf("%w: it needs %.1f MiB, but only %.1f MiB are available (pins and running warm-ups may take %d %% of the cache of %.1f MiB)",
+		fabric.NoSpace, mib(need), mib(max(0, available)), reservablePercent, mib(c.Stats().Limit))
+}
+
+func (l *ledger) countLocked(s *selection, delta int32) {
+	if s == nil {
+		return
+	}
+	if l.users == nil {
+		l.users = map[uint64]int32{}
+	}
+	for _, refs := range s.blobs {
+		for _, ref := range refs {
+			key := binary.LittleEndian.Uint64(ref.Sum[:])
+			if l.users[key] == 0 {
+				l.bytes += int64(ref.Len)
+			}
+			if l.users[key] += delta; l.users[key] == 0 {
+				l.bytes -= int64(ref.Len)
+				delete(l.users, key)
+			}
+		}
+	}
+}
+
+// available returns the bytes that could be pinned in place of old.
+func (l *ledger) available(c Cache, old *selection) int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.countLocked(old, -1)
+	defer l.countLocked(old, 1)
+	return reservable(c) - l.bytes
+}
+
+// replace pins next and unpins old, or changes nothing if next does not fit. Either may be nil.
+func (l *ledger) replace(old, next *selection) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.countLocked(old, -1)
+	if others := l.bytes; next != nil {
+		l.countLocked(next, 1)
+		if need, room := l.bytes-others, reservable(next.cache)-others; need > room {
+			l.countLocked(next, -1)
+			l.countLocked(old, 1)
+			return doesNotFit(need, room, next.cache)
+		}
+		for _, refs := range next.blobs {
+			next.cache.Pin(refs)
+		}
+	}
+	if old != nil {
+		for _, refs := range old.blobs {
+			old.cache.Unpin(refs)
+		}
+	}
+	return nil
+}

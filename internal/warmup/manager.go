@@ -1,0 +1,271 @@
+// Package warmup fills, pins and empties a node's cache by subtree. A warm-up and a pin are the same
+// job: scan the subtree, reserve and pin its blobs, fetch them, and verify that all are cached. A
+// warm-up then releases its blobs, and a pin keeps them and repeats the job from time to time.
+package warmup
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/spokefs/spokefs/cache"
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/storage"
+)
+
+// Limits of a Manager.
+const (
+	maxRunning  = 4
+	maxLive     = 1000 // pins and unfinished jobs
+	maxFinished = 100  // finished jobs that are remembered
+)
+
+// Cache is the part of cache.Store that jobs use.
+type Cache interface {
+	Fill(ctx context.Context, class storage.Class, refs []storage.Ref) error
+	Pin(refs []storage.Ref)
+	Unpin(refs []storage.Ref)
+	Evict(refs []storage.Ref) (bytes int64)
+	State(ref storage.Ref) cache.BlobState
+	Stats() cache.Stats
+}
+
+// Portal is a portal as root sees it, with the cache of its namespace.
+type Portal struct {
+	FS    fabric.FS
+	Cache Cache
+	// Blobs returns the manifest nodes and chunks of each file.
+	Blobs func(ctx context.Context, files []fabric.Ino) ([][]storage.Ref, error)
+}
+
+// Deps are the dependencies of a Manager.
+type Deps struct {
+	Portal func(name string) (Portal, error)
+	Load   func() ([]byte, error) // returns nothing if nothing was ever saved
+	Save   func([]byte) error     // replaces the saved state atomically
+	Log    *slog.Logger
+}
+
+// Manager runs a node's jobs. It implements admin.Warmer.
+type Manager struct {
+	deps    Deps
+	ctx     context.Context
+	stop    context.CancelFunc
+	running chan struct{} // one slot per running job
+	space   ledger
+	workers sync.WaitGroup
+	// unreadable is why the saved state could not be loaded. It is never overwritten then.
+	unreadable error
+
+	control sync.Mutex // serialises the calls that start and stop jobs; taken before mu
+	mu      sync.Mutex // guards what follows, and the status of each job
+	jobs    []*job     // in the order of their IDs
+	lastID  int
+}
+
+type job struct {
+	status admin.WarmJob
+	cancel context.CancelFunc // nil if the job has never run in this process
+	done   chan struct{}      // closed when its goroutine has ended
+	held   *selection         // the blobs that it has pinned; belongs to its goroutine while that runs
+}
+
+func (j *job) live() bool { return j.status.Active() || j.status.Pinned }
+
+// New restores the saved pins and resumes the jobs that a shutdown interrupted.
+func New(deps Deps) *Manager {
+	m := &Manager{deps: deps, running: make(chan struct{}, maxRunning)}
+	m.ctx, m.stop = context.WithCancel(context.Background())
+	if err := m.load(); err != nil {
+		m.unreadable = fmt.Errorf("cannot read the saved pins; repair or remove %s and restart the node: %w", StateFile, err)
+		deps.Log.Error("pins and warm-up jobs are disabled", "err", m.unreadable)
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, j := range m.jobs {
+		if j.live() {
+			m.startLocked(j)
+		}
+	}
+	return m
+}
+
+// Close stops all jobs. The next Manager resumes them.
+func (m *Manager) Close() {
+	m.mu.Lock()
+	m.stop()
+	m.mu.Unlock()
+	m.workers.Wait()
+}
+
+func (m *Manager) startLocked(j *job) {
+	j.status.State, j.status.Error = admin.WarmQueued, ""
+	if m.ctx.Err() != nil {
+		return
+	}
+	ctx, cancel := context.WithCancel(m.ctx)
+	done, r := make(chan struct{}), j.status.WarmRequest
+	j.cancel, j.done = cancel, done
+	m.workers.Go(func() {
+		defer close(done)
+		defer cancel()
+		m.work(ctx, j, r)
+	})
+}
+
+// halt ends a job's goroutine. The caller holds control and not mu.
+func (j *job) halt() {
+	if j.cancel != nil {
+		j.cancel()
+		<-j.done
+	}
+}
+
+// find returns the jobs whose status matches.
+func (m *Manager) find(match func(admin.WarmJob) bool) (found []*job) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, j := range m.jobs {
+		if match(j.status) {
+			found = append(found, j)
+		}
+	}
+	return found
+}
+
+func (m *Manager) byID(id int) (*job, error) {
+	if found := m.find(func(s admin.WarmJob) bool { return s.ID == id }); len(found) > 0 {
+		return found[0], nil
+	}
+	return nil, fmt.Errorf("job %d: %w", id, fabric.NotExist)
+}
+
+// Warm implements admin.Warmer.
+func (m *Manager) Warm(ctx context.Context, r admin.WarmRequest) (admin.WarmJob, error) {
+	r.Path = path.Clean("/" + r.Path)
+	if err := validate(r); err != nil {
+		return admin.WarmJob{}, err
+	}
+	if _, _, err := m.open(ctx, r.Subtree); err != nil {
+		return admin.WarmJob{}, err
+	}
+	m.control.Lock()
+	defer m.control.Unlock()
+	if same := m.find(func(s admin.WarmJob) bool { return r.Pin && s.Pin && s.Subtree == r.Subtree }); len(same) > 0 {
+		return m.restart(same[0])
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if live := m.pruneLocked(); live >= maxLive {
+		return admin.WarmJob{}, fmt.Errorf("%w: a node takes at most %d pins and unfinished jobs", fabric.TooBig, maxLive)
+	}
+	m.lastID++
+	j := &job{status: admin.WarmJob{ID: m.lastID, WarmRequest: r, State: admin.WarmQueued}}
+	m.jobs = append(m.jobs, j)
+	if err := m.saveLocked(); err != nil {
+		m.jobs = m.jobs[:len(m.jobs)-1]
+		return admin.WarmJob{}, err
+	}
+	m.startLocked(j)
+	return j.status, nil
+}
+
+// pruneLocked forgets the oldest finished jobs, and returns the number of live ones.
+func (m *Manager) pruneLocked() (live int) {
+	for _, j := range m.jobs {
+		if j.live() {
+			live++
+		}
+	}
+	excess := len(m.jobs) - live - maxFinished
+	m.jobs = slices.DeleteFunc(m.jobs, func(j *job) bool {
+		if j.live() {
+			return false
+		}
+		excess--
+		return excess >= 0
+	})
+	return live
+}
+
+func (m *Manager) restart(j *job) (admin.WarmJob, error) {
+	j.halt()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.startLocked(j)
+	return j.status, m.saveLocked()
+}
+
+// WarmJobs implements admin.Warmer.
+func (m *Manager) WarmJobs(context.Context) ([]admin.WarmJob, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.statusesLocked(), m.unreadable
+}
+
+func (m *Manager) statusesLocked() []admin.WarmJob {
+	out := make([]admin.WarmJob, len(m.jobs))
+	for i, j := range m.jobs {
+		out[i] = j.status
+	}
+	return out
+}
+
+// ResumeWarm implements admin.Warmer.
+func (m *Manager) ResumeWarm(_ context.Context, id int) (admin.WarmJob, error) {
+	m.control.Lock()
+	defer m.control.Unlock()
+	j, err := m.byID(id)
+	if err != nil {
+		return admin.WarmJob{}, err
+	}
+	return m.restart(j)
+}
+
+// CancelWarm implements admin.Warmer.
+func (m *Manager) CancelWarm(_ context.Context, id int) (admin.WarmJob, error) {
+	m.control.Lock()
+	defer m.control.Unlock()
+	j, err := m.byID(id)
+	if err != nil {
+		return admin.WarmJob{}, err
+	}
+	if j.status.Pin { // the request never changes, so it can be read without mu
+		return admin.WarmJob{}, fmt.Errorf("%w: job %d is a pin; unpin its path instead", fabric.Invalid, id)
+	}
+	j.halt()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if j.status.Active() {
+		j.status.State = admin.WarmCanceled
+	}
+	return j.status, m.saveLocked()
+}
+
+// Unpin implements admin.Warmer.
+func (m *Manager) Unpin(_ context.Context, at admin.Subtree) ([]admin.WarmJob, error) {
+	m.control.Lock()
+	defer m.control.Unlock()
+	at.Path = path.Clean("/" + at.Path)
+	pins := m.find(func(s admin.WarmJob) bool {
+		return s.Pin && s.Portal == at.Portal && strings.HasPrefix(s.Path+"/", strings.TrimSuffix(at.Path, "/")+"/")
+	})
+	if len(pins) == 0 {
+		return nil, fmt.Errorf("%w: no pin at or below %q", fabric.NotExist, at.Path)
+	}
+	var removed []admin.WarmJob
+	for _, j := range pins {
+		j.halt()
+		m.release(j)
+		removed = append(removed, j.status)
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.jobs = slices.DeleteFunc(m.jobs, func(j *job) bool { return slices.Contains(pins, j) })
+	return removed, m.saveLocked()
+}
