@@ -187,6 +187,8 @@ echo '{"files":7}' >/tmp/plan
 cp /tmp/plan plans/kernel 2>&1 || echo refused
 cat results/kernel
 rm plans/kernel
+cd /
+umount /tmp/m # or the harness waits minutes for the connection to time out
 `)
 	if err != nil {
 		s.Fatal(err, out)

@@ -13,11 +13,6 @@ import (
 
 var _ admin.Planner = (*Process)(nil)
 
-// planSink is the part of a spoke that takes resolved plans.
-type planSink interface {
-	SubmitPlan(prefetch.Plan) error
-}
-
 // SubmitPlan implements admin.Planner. Whoever can open the socket can read every file as root, so
 // paths are resolved as root.
 func (p *Process) SubmitPlan(ctx context.Context, r io.Reader) (admin.PlanResult, error) {
@@ -46,10 +41,6 @@ func (p *Process) submitPlan(ctx context.Context, name string, who fabric.Cred, 
 	if err != nil {
 		return plan.Result{}, fmt.Errorf("plan: portal %.80q: %w", name, err)
 	}
-	sink, ok := any(s).(planSink)
-	if !ok {
-		return plan.Result{}, fmt.Errorf("plan: %w: this node's prefetcher takes no plans", fabric.Unsupported)
-	}
 	files, result, err := doc.Resolve(ctx, portal.As(who))
 	if err != nil {
 		return plan.Result{}, err
@@ -61,7 +52,9 @@ func (p *Process) submitPlan(ctx context.Context, name string, who fabric.Cred, 
 	for i, f := range files {
 		resolved.Files[i] = prefetch.PlanFile{Ino: f.Ino, Parent: f.Parent, Size: f.Size}
 	}
-	if err := sink.SubmitPlan(resolved); err != nil {
+	if err := s.SubmitPlan(resolved); fabric.CodeOf(err) == fabric.Internal { // the prefetcher's limits carry no code
+		return plan.Result{}, fmt.Errorf("plan: %w: %w", fabric.Invalid, err)
+	} else if err != nil {
 		return plan.Result{}, err
 	}
 	return result, nil
