@@ -70,7 +70,8 @@ func TestALargeCacheStartsSmall(t *testing.T) {
 		t.Helper()
 		heap, files, st := liveHeap()-before, openFilesIn(r.path), r.store.pool.Stats()
 		t.Logf("%s: %d blobs in %d segments, %.1f MB of memory, %d open files", when, st.Blobs, st.Segments, float64(heap)/1e6, files)
-		if st.Blobs != blobs || heap > 20*int64(blobs)+500_000 || files > cfg.WithDefaults().OpenFiles {
+		// Blobs of one length share 2^42 keys, so about one in a million collides with another at full size.
+		if st.Blobs > blobs || st.Blobs < blobs-blobs/300_000 || heap > 20*int64(blobs)+500_000 || files > cfg.WithDefaults().OpenFiles {
 			t.Errorf("want %d blobs, 20 bytes for each, and %d files", blobs, cfg.WithDefaults().OpenFiles)
 		}
 	}
