@@ -22,6 +22,10 @@ import (
 // chunk is how much one READ or WRITE carries, bytes; the server's limit is 1 MiB.
 const chunk = 1 << 20
 
+// The library gives up on a reply after 5 s. A change waits for the hub however long that takes, so this client
+// waits as long as Linux does before it retransmits.
+func init() { rpc.DefaultReadTimeout = time.Minute }
+
 // Entry is one name of a directory.
 type Entry struct {
 	Name string
