@@ -13,9 +13,9 @@ import (
 
 // openFile is a file that the kernel has open.
 type openFile struct {
-	file   fabric.File
-	write  bool
-	locks  fileLocks
+	file  fabric.File
+	write bool
+	locks fileLocks
 }
 
 // openDir is a directory that the kernel is listing.

@@ -34,10 +34,10 @@ type files struct {
 	open      map[uint64]*openFile
 	dirs      map[uint64]*openDir
 	locking   map[uint64][]*openFile // by node: the open files through which locks were asked for
-	known     map[uint64]uint64   // lookups of nodes that the kernel has
-	names     map[uint64]keptName // of those nodes, on a read-only portal
+	known     map[uint64]uint64      // lookups of nodes that the kernel has
+	names     map[uint64]keptName    // of those nodes, on a read-only portal
 	groups    map[fuse.Caller]groups
-	explained time.Time           // when the log was last told of an EIO
+	explained time.Time // when the log was last told of an EIO
 }
 
 func newFiles(cfg Config, p fabric.Portal, log *slog.Logger) *files {

@@ -52,7 +52,9 @@ func TestGrowingAFileKeepsWhatAnotherSiteWrote(t *testing.T) {
 		skip int
 		call func(f *files, src, dst uint64) fuse.Status
 	}{
-		"fallocate":                {0, func(f *files, _, dst uint64) fuse.Status { return f.Fallocate(nil, &fuse.FallocateIn{Fh: dst, Length: 100}) }},
+		"fallocate": {0, func(f *files, _, dst uint64) fuse.Status {
+			return f.Fallocate(nil, &fuse.FallocateIn{Fh: dst, Length: 100})
+		}},
 		"copy beyond the end":      {0, copyTo(100)},
 		"copy after the extension": {1, copyTo(100)},
 		"copy to the start":        {1, copyTo(0)},

@@ -28,9 +28,9 @@ func (p lapsing) Lapsed() (time.Duration, bool) { return 0, p.lapsed }
 func TestWhenAnInterruptEndsARequest(t *testing.T) {
 	const never, killed = time.Minute, 20 * time.Second
 	for _, c := range []struct {
-		name                           string
+		name                          string
 		change, lapsed, kill, unknown bool
-		want                           time.Duration
+		want                          time.Duration
 	}{
 		{name: "slow read", want: never},
 		{name: "read without a lease", lapsed: true, want: fabric.Stuck},
@@ -59,10 +59,10 @@ func TestWhenAnInterruptEndsARequest(t *testing.T) {
 
 func TestOnlyUnhandledFatalSignalsMeanDying(t *testing.T) {
 	for text, want := range map[string]bool{
-		"\nSigPnd:\t0100\n":                  true,  // SIGKILL
-		"\nShdPnd:\t0004\n":                  true,  // SIGQUIT
+		"\nSigPnd:\t0100\n":                true,  // SIGKILL
+		"\nShdPnd:\t0004\n":                true,  // SIGQUIT
 		"\nShdPnd:\t2000\nSigCgt:\t2000\n": false, // SIGALRM with a handler
-		"\nShdPnd:\t80000\n":                 false, // SIGTSTP
+		"\nShdPnd:\t80000\n":               false, // SIGTSTP
 	} {
 		if got := threadStatus(text).dying(); got != want {
 			t.Errorf("%q: %v", text, got)

@@ -136,12 +136,12 @@ func (s *Server) leave(from netip.Addr) {
 
 // conn is one connection.
 type conn struct {
-	s      *Server
-	net    net.Conn
-	from   netip.Addr
+	s    *Server
+	net  net.Conn
+	from netip.Addr
 	// privileged is whether the client's port is one that only its root can bind.
 	privileged bool
-	answer answerer
+	answer     answerer
 	// ctx ends with the connection, and has no deadline.
 	ctx context.Context
 	// changing has the XIDs of the changes that are being carried out.

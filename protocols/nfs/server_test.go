@@ -23,17 +23,17 @@ import (
 // of file 11 waits for gate.
 type fake struct {
 	fabric.FS
-	policy   fabric.Policy
-	verifier atomic.Uint64
-	opened   atomic.Int64
-	closed   atomic.Int64
-	running  atomic.Int64
-	lapsed   time.Duration
-	removed  atomic.Bool // files have no name, and are there while one is open
-	gate     chan struct{}
+	policy      fabric.Policy
+	verifier    atomic.Uint64
+	opened      atomic.Int64
+	closed      atomic.Int64
+	running     atomic.Int64
+	lapsed      time.Duration
+	removed     atomic.Bool // files have no name, and are there while one is open
+	gate        chan struct{}
 	gateChanges bool // SetAttr, Make and a file's Sync wait for gate
-	big      bool // files are as long as any READ
-	who      atomic.Pointer[fabric.Cred]
+	big         bool // files are as long as any READ
+	who         atomic.Pointer[fabric.Cred]
 }
 
 func newFake() *fake { return &fake{gate: make(chan struct{})} }
@@ -142,7 +142,7 @@ type fakeFile struct {
 }
 
 func (o *fakeFile) Stat(context.Context) (fabric.Attr, error) { return o.f.attr(o.ino) }
-func (o *fakeFile) Sync(ctx context.Context) error { return o.f.slow(ctx) }
+func (o *fakeFile) Sync(ctx context.Context) error            { return o.f.slow(ctx) }
 func (o *fakeFile) Close(context.Context) error               { o.f.closed.Add(1); return nil }
 func (o *fakeFile) ReadAt(ctx context.Context, p []byte, off int64) (int, error) {
 	o.f.running.Add(1)
