@@ -94,6 +94,8 @@ type portalCreate struct {
 	FailAfter   time.Duration `help:"Let calls at a spoke fail, with EIO or 503, once its lease has been over for so long, such as 1m. Default: FUSE and NFS wait for the hub, S3 for 5s."`
 	SyncOnClose bool          `help:"Let close on a FUSE mount wait as fsync does, and report its errors."`
 	OrphanHold  time.Duration `help:"Let NFS clients go on reading a file that is removed or replaced, until they pause for so long, such as 60s. Default: they get ESTALE."`
+
+	Prefetch string `placeholder:"MODE" help:"How much spokes fetch ahead: off, frugal, balanced or eager. Default: each spoke's prefetch_mode."`
 }
 
 // Run implements the command.
@@ -102,7 +104,7 @@ func (c *portalCreate) Run(ctx context.Context) error {
 		Name: c.Name, Namespace: c.Namespace, Path: c.Path,
 		ReadOnly: c.ReadOnly, Protocols: c.Protocols, NoRootSquash: c.NoRootSquash, PrivilegedPorts: c.PrivilegedPorts,
 		DurableAtSpoke: c.Durable == "spoke", HoldMax: c.HoldMax, StaleOK: c.StaleOK, FailAfter: c.FailAfter,
-		SyncOnClose: c.SyncOnClose, OrphanHold: c.OrphanHold,
+		SyncOnClose: c.SyncOnClose, OrphanHold: c.OrphanHold, Prefetch: strings.ToLower(strings.TrimSpace(c.Prefetch)),
 	}
 	for _, s := range c.Clients {
 		n, err := netip.ParsePrefix(s)
@@ -159,6 +161,9 @@ func (c *portalList) Run(ctx context.Context) error {
 		}
 		if p.FailAfter > 0 {
 			mode += ",fail-after=" + p.FailAfter.String()
+		}
+		if p.Prefetch != "" {
+			mode += ",prefetch=" + p.Prefetch
 		}
 		if p.PrivilegedPorts {
 			mode += ",privileged-ports"

@@ -192,6 +192,9 @@ func setPortal(v kv.View, p *Portal) Result {
 	if min(p.StaleOK, p.OrphanHold, p.HoldMax, p.FailAfter) < 0 || p.HoldMax > 0 && !p.DurableAtSpoke {
 		return fail(fabric.Invalid, "portal %q: no duration can be negative, and hold-max needs durable=spoke", p.Name)
 	}
+	if !slices.Contains([]string{"", "off", "frugal", "balanced", "eager"}, p.Prefetch) {
+		return fail(fabric.Invalid, "portal %q: invalid prefetch mode %q: want off, frugal, balanced or eager", p.Name, p.Prefetch)
+	}
 	if _, ok := GetNamespace(v, p.Namespace); !ok {
 		return fail(fabric.NotExist, "namespace %q does not exist", p.Namespace)
 	}

@@ -20,6 +20,9 @@ func Level(v kv.View) uint32 {
 
 // Needs is the level from which on c may be proposed. Below it, some node would refuse what the others apply.
 func (c Command) Needs() uint32 {
+	if p := c.SetPortal; p != nil && (p.Prefetch != "" || p.PrivilegedPorts) {
+		return fabric.VersionPortalOptions
+	}
 	if c.SetSpoke != nil && slices.ContainsFunc(c.SetSpoke.Grants, func(g Grant) bool { return !g.None() || len(g.Protocols) > 0 }) {
 		return fabric.VersionLimits
 	}

@@ -70,6 +70,7 @@ type Portal struct {
 	SyncOnClose    bool          `json:",omitempty"`
 	OrphanHold     time.Duration `json:",omitempty"`
 	FailAfter      time.Duration `json:",omitempty"`
+	Prefetch       string        `json:",omitempty"`
 }
 
 // check says whether m makes sense by itself.
@@ -171,7 +172,7 @@ func (p *Portal) Policy() fabric.Policy {
 		ReadOnly: p.ReadOnly, Protocols: p.Protocols, Clients: p.Clients,
 		NoRootSquash: p.NoRootSquash, PrivilegedPorts: p.PrivilegedPorts, SquashUID: p.SquashUID, SquashGID: p.SquashGID,
 		DurableAtSpoke: p.DurableAtSpoke, HoldMax: p.HoldMax, StaleOK: p.StaleOK, FailAfter: p.FailAfter,
-		SyncOnClose: p.SyncOnClose, OrphanHold: p.OrphanHold,
+		SyncOnClose: p.SyncOnClose, OrphanHold: p.OrphanHold, Prefetch: p.Prefetch,
 	}
 }
 

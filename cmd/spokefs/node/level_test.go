@@ -70,8 +70,8 @@ func TestRollingUpgrade(t *testing.T) {
 func TestVersionsThatDoNotFit(t *testing.T) {
 	h := hubWithMain(t, t.TempDir())
 	s := h.west(t)
-	s.cfg.Spoke.speaks = fabric.Versions{Min: 4, Max: 5}
-	s.refused(t, "speaks versions 4 to 5 and the hub versions 2 to 3")
+	s.cfg.Spoke.speaks = fabric.Versions{Min: 5, Max: 6}
+	s.refused(t, "speaks versions 5 to 6 and the hub versions 2 to 4")
 	s.cfg.Spoke.speaks = fabric.Versions{Min: 3, Max: 4}
 	s.refused(t, "spokefs hub raise")
 	must(t, h.Raise(t.Context()))
