@@ -47,7 +47,7 @@ chaos: ## the long runs between real processes: random kills for 20 minutes, two
 	tools=$$(e2e/tools.sh) && eval "$$tools" && SPOKEFS_KILLS=20m SPOKEFS_STORM=10m $(GO) test -count=1 -v -timeout 1h -run 'TestRandomKills|TestStorm' ./e2e/cluster
 
 race: ## the race detector on everything short
-	CGO_ENABLED=1 $(GO) test -race -short -timeout 30m ./fabric/... ./cache/... ./storage/... ./prefetch/... ./protocols/... ./cmd/...
+	CGO_ENABLED=1 $(GO) test -race -short -timeout 30m ./fabric/... ./cache/... ./storage/... ./prefetch/... ./internal/... ./protocols/... ./cmd/...
 
 sim: ## seeded simulation and random operations; SEED=n replays one seed, SEEDS=n runs that many
 	SPOKEFS_SEED=$(SEED) SPOKEFS_SEEDS=$(SEEDS) $(GO) test -count=1 -v -run 'TestSim' ./fabric/rights ./fabric/namespace

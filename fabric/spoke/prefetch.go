@@ -103,6 +103,20 @@ func (s *Spoke) observeOpen(a prefetch.Access, cached bool, began fabric.Instant
 	}
 }
 
+// observeEntry reports a subdirectory in a client's listing, unless it can be listed without the hub.
+func (s *Spoke) observeEntry(dir fabric.Ino, e *fabric.Entry, mode prefetch.Mode) {
+	if e.Attr.Type != fabric.TypeDir {
+		return
+	}
+	s.mu.Lock()
+	d := s.dir(e.Attr.Ino)
+	known := d != nil && d.complete
+	s.mu.Unlock()
+	if !known {
+		s.prefetch.Observe(&prefetch.Access{Op: prefetch.List, Ino: e.Attr.Ino, Parent: dir, Mode: mode})
+	}
+}
+
 // metadata implements ahead.Metadata.
 type metadata struct{ s *Spoke }
 

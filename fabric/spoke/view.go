@@ -249,6 +249,7 @@ func (v *view) ReadDir(ctx context.Context, dir fabric.Ino, from fabric.Pos) ite
 		more := true
 		if err == nil {
 			err = v.s.eachEntry(ctx, dir, from, func(e *fabric.Entry) bool {
+				v.s.observeEntry(dir, e, v.p.mode)
 				more = yield(*e, nil)
 				return more
 			})

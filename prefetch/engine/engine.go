@@ -96,6 +96,7 @@ func Start(cfg Config, deps Deps) *Engine {
 	e := &Engine{deps: deps, wake: make(chan struct{}, 1), searching: make(chan struct{}, 1), saving: make(chan struct{}, 1), saved: deps.Now()}
 	e.ctx, e.cancel = context.WithCancel(context.Background())
 	e.planner = planner.New(cfg, effects{e})
+	e.accesses = make([]prefetch.Access, 0, 256)
 	e.load()
 	e.done.Go(e.loop)
 	return e
@@ -162,7 +163,7 @@ func call[T any](ctx context.Context, e *Engine, f func() T) (result T, err erro
 }
 
 func (e *Engine) loop() {
-	var accesses []prefetch.Access
+	accesses := make([]prefetch.Access, 0, 256)
 	var calls []func()
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()

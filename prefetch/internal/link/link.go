@@ -11,8 +11,7 @@ import (
 const (
 	minWindow  = 3 << 20
 	defaultRTT = 50 * time.Millisecond
-	// A window of more than one bandwidth-delay product finds spare bandwidth. Urgent fetches get the larger
-	// gain, so that background fetches always leave them room.
+	// A window of more than one bandwidth-delay product finds spare bandwidth.
 	backgroundGain = 1.75
 	urgentGain     = 2.5
 	// A busy link is drained this often. Otherwise the queue that the window builds would pass for delay, and
@@ -30,6 +29,7 @@ type Estimator struct {
 	measured  fabric.Instant
 	setup     time.Duration // moving average of the time before a transfer begins
 	inFlight  int64
+	urgent    int64 // the part of inFlight that is urgent
 	delivered int64
 	draining  bool
 }
@@ -44,13 +44,17 @@ type Flight struct {
 	delivered int64
 	busy      bool // the window limited the sender, so a low rate is the link's doing
 	probe     bool
+	urgent    bool
 }
 
 // Sent records the start of a fetch.
-func (e *Estimator) Sent(now fabric.Instant, bytes int64) Flight {
-	f := Flight{at: now, bytes: bytes, delivered: e.delivered, probe: e.draining && e.inFlight == 0}
+func (e *Estimator) Sent(now fabric.Instant, bytes int64, urgent bool) Flight {
+	f := Flight{at: now, urgent: urgent, bytes: bytes, delivered: e.delivered, probe: e.draining && e.inFlight == 0}
 	e.draining = e.draining && !f.probe
 	e.inFlight += bytes
+	if urgent {
+		e.urgent += bytes
+	}
 	f.busy = e.inFlight >= e.Window(false)*3/4
 	return f
 }
@@ -59,6 +63,9 @@ func (e *Estimator) Sent(now fabric.Instant, bytes int64) Flight {
 // names and manifests before it asked for those bytes.
 func (e *Estimator) Done(now fabric.Instant, f Flight, bytes int64, setup time.Duration) {
 	e.inFlight -= f.bytes
+	if f.urgent {
+		e.urgent -= f.bytes
+	}
 	e.delivered += bytes
 	total := now.Sub(f.at)
 	if bytes == 0 || total <= 0 {
@@ -93,7 +100,10 @@ func (e *Estimator) Room(urgent bool) int64 {
 	if e.draining && e.inFlight > 0 {
 		return 0
 	}
-	return e.Window(urgent) - e.inFlight
+	if urgent { // the hub sends these first, so background fetches do not count against them
+		return min(e.Window(true)-e.urgent, e.limit-e.inFlight)
+	}
+	return e.Window(false) - e.inFlight
 }
 
 // RTT returns the round-trip time, or a guess before the first measurement.

@@ -43,10 +43,11 @@ func NewSchedule(files []int32, n int) *Schedule {
 	return s
 }
 
-// Seek moves to a position at which the job was seen, with its visits spread over span positions.
+// Seek moves to a position at which the job was seen, with its visits spread over span positions. The order is
+// then beyond doubt, so far more disorder is tolerated.
 func (s *Schedule) Seek(pos, span int) {
 	s.at, s.front, s.next = float64(pos), float64(pos), pos
-	s.tolerance = max(s.tolerance, 2*span)
+	s.tolerance = max(s.tolerance, 2*span, min(len(s.files)/3, 1<<15))
 }
 
 // Follow makes s the next epoch of the job that read prev: the same ranks read it, with the same disorder.

@@ -196,3 +196,6 @@ func logChoose(n, k int) float64 {
 	c, _ := math.Lgamma(float64(n - k + 1))
 	return a - b - c
 }
+
+// Tried returns how many seeds the scan has ruled out.
+func (s *Search) Tried() uint32 { return s.next }

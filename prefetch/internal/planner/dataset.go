@@ -42,6 +42,7 @@ type dataSet struct {
 	queue    dueQueue
 	template template
 	epochs   *epoch.Tracker // nil for the loose files
+	proven   bool           // the job has completed a regular epoch
 	cursor   epochCursor
 	orders   orders
 

@@ -61,7 +61,8 @@ func (p *Planner) dispatch(urgent bool) {
 		p.saturated = true
 		return
 	}
-	b := &Batch{Urgent: urgent}
+	b := &p.batch
+	b.Urgent = urgent
 	var few [maxSets + 1]*dataSet
 	active := append(append(few[:0], p.sets...), p.loose)
 	p.turn++
@@ -76,7 +77,6 @@ func (p *Planner) dispatch(urgent bool) {
 		room -= b.bytes - before
 		if b.bytes >= window/8 || len(b.Ranges) == maxBatch {
 			p.send(b)
-			b = &Batch{Urgent: urgent}
 		}
 	}
 	p.send(b)
@@ -84,8 +84,10 @@ func (p *Planner) dispatch(urgent bool) {
 
 func (p *Planner) send(b *Batch) {
 	if len(b.Ranges) > 0 {
-		b.flight = p.link.Sent(p.now, b.bytes)
-		p.effects.Fetch(b)
+		b.flight = p.link.Sent(p.now, b.bytes, b.Urgent)
+		sent := *b // b itself is reused, so that a step with nothing to fetch allocates nothing
+		*b = Batch{Urgent: b.Urgent}
+		p.effects.Fetch(&sent)
 	}
 }
 

@@ -19,7 +19,7 @@ func (p *Planner) Observe(a *prefetch.Access) {
 	p.now = max(p.now, a.At)
 	if a.Op == prefetch.List {
 		if a.Mode != prefetch.Off && !p.cfg.StreamsOnly {
-			p.walker.ClientListed(a.At, a.Ino)
+			p.walker.ClientListed(a)
 		}
 		return
 	}
@@ -33,7 +33,7 @@ func (p *Planner) Observe(a *prefetch.Access) {
 	f := &s.files[n]
 	starts := a.Op == prefetch.Open || a.Op == prefetch.Read && a.Off == 0
 	others := uint32(min(256, max(8, len(s.files)/4)))
-	if f.visits == 0 || starts && (f.idle(p.now) > revisitAfter || s.seq-f.lastSeq > others) {
+	if f.visits == 0 || starts && (f.idle(p.now) > revisitAfter || s.seq-f.lastSeq > others || s.readThrough(f)) {
 		p.visit(s, n, a)
 	}
 	f.lastAt, f.lastSeq = toMillis(p.now), s.seq
@@ -52,6 +52,17 @@ func (p *Planner) Observe(a *prefetch.Access) {
 			}
 		}
 	}
+}
+
+// readThrough reports whether the present visit is over: a small file has been read and the job has moved on, or
+// the start, middle and end of a large one have been read.
+func (s *dataSet) readThrough(f *file) bool {
+	read := func(i int32) bool { return s.units[f.first+i].visit == f.visits }
+	n := f.units()
+	if n == 1 {
+		return read(0) && s.seq-f.lastSeq > 8
+	}
+	return n > 4 && read(0) && read(n/2) && read(n-2)
 }
 
 // visit takes the start of a client's pass over a file.
@@ -83,6 +94,7 @@ func (p *Planner) visit(s *dataSet, n int32, a *prefetch.Access) {
 			}
 		}
 	} else {
+		p.history.Add(history.Entry{Ino: f.ino, Size: f.size, Group: s.group()}) // the template knows which parts
 		p.follow(s, n)
 		p.applyTemplate(s, n)
 	}
@@ -91,7 +103,16 @@ func (p *Planner) visit(s *dataSet, n int32, a *prefetch.Access) {
 
 // follow shows a visit to the models of a data set's order.
 func (p *Planner) follow(s *dataSet, n int32) {
+	wasRegular := s.epochs.Regular()
 	begun := s.epochs.Visit(n)
+	if s.proven = s.proven || begun != nil && s.epochs.Regular(); !s.proven && wasRegular && !s.epochs.Regular() && !s.retains() {
+		for s.spares.len() > 0 { // these were never epochs, so the cache's own policy knows better
+			if u := s.spares.pop(); s.units[u].flags&inFlight == 0 {
+				s.units[u].flags &^= spare
+				p.letGo(s, u, Unhold)
+			}
+		}
+	}
 	if begun != nil {
 		s.cursor.restart(p.rand(1 << 30))
 	}
@@ -111,12 +132,9 @@ func (p *Planner) read(s *dataSet, n int32, a *prefetch.Access) {
 	f := &s.files[n]
 	sequential := false
 	if f.units() > 1 {
-		next := p.streams.Observe(readahead.Read{At: p.now, Ino: a.Ino, Off: a.Off, Len: a.Len, Size: f.size},
-			p.link.Latency(), min(p.cfg.ReadAhead, 2*p.link.Window(true), max(p.space/8, 1<<20)))
-		sequential = next.Sequential
-		p.want(s, n, next.From, next.To, a.Off+a.Len, gate.Stream, next.Strength)
+		sequential = p.readAhead(s, n, a)
 	} else if a.Hit == prefetch.Miss && a.Off == 0 && a.Len < f.size {
-		p.wantRest(s, n)
+		p.wantRest(s, f.first)
 	}
 	for u := f.unitAt(a.Off); u <= f.unitAt(a.Off+a.Len-1); u++ {
 		p.use(s, u, a, sequential)
@@ -127,6 +145,21 @@ func (p *Planner) read(s *dataSet, n int32, a *prefetch.Access) {
 	if !sequential && !p.cfg.StreamsOnly {
 		p.readContainer(s, n, a.Off)
 	}
+}
+
+// readAhead shows a read of a large file to the stream model and reports whether it continued a stream.
+func (p *Planner) readAhead(s *dataSet, n int32, a *prefetch.Access) bool {
+	f, end := &s.files[n], a.Off+a.Len
+	limit := min(p.cfg.ReadAhead, 2*p.link.Window(true), max(p.space/8, 1<<20))
+	if s.isLoose() && f.shift&waitedBit == 0 && s.units[f.unitAt(end-1)].slot == 0 {
+		limit = 0 // the file seems to be cached, and a warm read should cost nothing more
+	}
+	next := p.streams.Observe(readahead.Read{At: p.now, Ino: a.Ino, Off: a.Off, Len: a.Len, Size: f.size}, p.link.Latency(), limit)
+	if next.From == end && a.Hit == prefetch.Miss && f.unitAt(end) == f.unitAt(end-1) {
+		p.wantRest(s, f.unitAt(end))
+	}
+	p.want(s, n, next.From, next.To, end, gate.Stream, next.Strength)
+	return next.Sequential
 }
 
 // use takes a read of a unit.
@@ -151,8 +184,7 @@ func (p *Planner) use(s *dataSet, u int32, a *prefetch.Access, sequential bool) 
 	r := s.rangeOf(u)
 	if !s.isLoose() {
 		s.template.touch(r, f.size, sequential)
-	}
-	if !sequential && !p.cfg.StreamsOnly {
-		p.history.Add(history.Entry{Ino: f.ino, Off: r.Off, Size: f.size, Group: s.group()})
+	} else if !sequential && !p.cfg.StreamsOnly {
+		p.history.Add(history.Entry{Ino: f.ino, Off: r.Off, Size: f.size})
 	}
 }

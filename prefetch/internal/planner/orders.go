@@ -220,6 +220,12 @@ func (p *Planner) Searched(job *Search) {
 		o.remember(found)
 		return
 	}
+	same := func(old *schedule) bool {
+		return old.found != nil && old.prev == nil && old.found.Shuffled == found.Shuffled && old.found.Seed == found.Seed
+	}
+	if slices.ContainsFunc(o.list, func(old *schedule) bool { return same(old) && !old.Dormant() && old.Remaining() > old.Len()/2 }) {
+		return // stragglers of a job that is being followed
+	}
 	if found.Shuffled && len(o.seeds) > 0 && s.epochs.Number > 1 && found.Start < found.Span {
 		o.repeats = found.Seed == o.seeds[len(o.seeds)-1]
 	}

@@ -99,7 +99,8 @@ type Planner struct {
 
 	gate      gate.Gate
 	link      *link.Estimator
-	saturated bool // the link has been full since the last tick
+	batch     Batch // being filled
+	saturated bool  // the link has been full since the last tick
 
 	space, held int64
 	expiries    [2]fifo[expiry]
@@ -157,7 +158,7 @@ func (p *Planner) tick() {
 	}
 	p.space = p.effects.Space(p.held)
 	p.divideSpace()
-	for p.held > p.space && p.takeFromOthers(nil) {
+	for p.held > p.limit(nil, true) && p.takeFromOthers(nil) {
 	}
 }
 

@@ -65,8 +65,9 @@ func (p *Planner) pullScheduled(s *dataSet, b *Batch) bool {
 				best, file, distance = sched, f, sched.offset()+d
 			}
 		}
-		// An epoch that has not begun may never begin, so only its first files are fetched.
-		if best == nil || distance > soon && (b.Urgent || best.prev != nil && distance > best.offset()+2*soon) {
+		// An epoch that has not begun may never begin, so only its first files are fetched. One pass
+		// is not worth more of the cache than that either.
+		if best == nil || distance > soon && (b.Urgent || (best.prev != nil || s.onePass()) && distance > best.offset()+2*soon) {
 			return false
 		}
 		c := candidate{set: s, model: best.model(), distance: distance, displaces: distance <= soon}
@@ -91,7 +92,7 @@ func (p *Planner) pullSuccessor(s *dataSet, b *Batch) bool {
 	}
 	for ; ; p.history.Advance(s.group()) {
 		e, ahead, ok := p.history.Peek(s.group())
-		if !ok || int64(ahead)*min(e.Size, 1<<wholeShift) > 4*p.link.Window(true) {
+		if !ok || ahead > 1 && int64(ahead)*s.successorSize(e.Size) > 4*p.link.Window(true) {
 			return false
 		}
 		owner, n := p.locate(e.Ino, e.Size, prefetch.NoSuffix)
@@ -100,10 +101,23 @@ func (p *Planner) pullSuccessor(s *dataSet, b *Batch) bool {
 		if f.visits != 0 && owner.units[u].visit == f.visits && f.idle(p.now) < revisitAfter {
 			continue
 		}
-		if v := p.offer(candidate{set: owner, unit: u, model: gate.Successor, displaces: true}, b); v != refused {
+		c := candidate{set: owner, unit: u, model: gate.Successor, displaces: true}
+		v := p.offer(c, b)
+		if v == refused && !owner.isLoose() {
+			v = p.pullFile(c, n, new(int32), b)
+		}
+		if v != refused {
 			return v == issued
 		}
 	}
+}
+
+// successorSize returns the bytes that one entry of the history stands for: a block, or a whole file of a data set.
+func (s *dataSet) successorSize(fileSize int64) int64 {
+	if s.isLoose() {
+		return min(fileSize, 1<<wholeShift)
+	}
+	return fileSize
 }
 
 // pullWalk takes the next file of a directory walk: all of a small file, and the start of a large one.

@@ -50,18 +50,14 @@ func (q *dueQueue) pop() {
 	*q = h
 }
 
-// want queues the units of a file that begin in [from, to). The reader is at offset at. Units that are the same
+// want queues the units of a file that overlap [from, to). The reader is at offset at. Units that are the same
 // number of bytes ahead of their readers get the same due time, so that streams share the link evenly.
 func (p *Planner) want(s *dataSet, n int32, from, to, at int64, model gate.Model, context uint8) {
 	f := &s.files[n]
 	if from >= min(to, f.size) {
 		return
 	}
-	first := f.unitAt(from)
-	if model == gate.Stream && from == at && from%(1<<f.unitShift()) != 0 {
-		s.queue.push(prediction{due: p.now, unit: first, model: model, context: context, visit: f.visits, rest: true})
-	}
-	for u := first; u <= f.unitAt(to-1); u++ {
+	for u := f.unitAt(from); u <= f.unitAt(to-1); u++ {
 		p.wantUnit(s, u, max(0, int64(u-f.first)<<f.unitShift()-at), model, context)
 	}
 }
@@ -75,8 +71,8 @@ func (p *Planner) wantUnit(s *dataSet, u int32, lead int64, model gate.Model, co
 	}
 }
 
-// wantRest queues the rest of a small file whose first bytes are being fetched.
-func (p *Planner) wantRest(s *dataSet, n int32) {
-	f := &s.files[n]
-	s.queue.push(prediction{due: p.now, unit: f.first, model: gate.Stream, visit: f.visits, rest: true})
+// wantRest queues the rest of a unit whose first bytes a reader is fetching.
+func (p *Planner) wantRest(s *dataSet, u int32) {
+	f := &s.files[s.units[u].file]
+	s.queue.push(prediction{due: p.now, unit: u, model: gate.Stream, visit: f.visits, rest: true})
 }

@@ -21,7 +21,25 @@ const victimSample = 24
 
 // retains reports whether the planner knows better than the cache's own policy what to keep of a data set.
 func (s *dataSet) retains() bool {
-	return !s.isLoose() && (s.epochs.Regular() || len(s.orders.list) > 0)
+	return !s.isLoose() && !s.onePass() && (s.epochs.Regular() || len(s.orders.list) > 0)
+}
+
+// onePass reports whether a data set is being read for the first time and in index order, as a backup would.
+func (s *dataSet) onePass() bool {
+	list := s.orders.list
+	return s.epochs.Number == 1 && len(list) == 1 && list[0].found != nil && !list[0].found.Shuffled
+}
+
+// limit returns the bytes that may be held after a fetch for a data set. Urgent fetches may reach into the margin
+// that Space leaves for misses. For large files the others leave them more, or each miss would displace something.
+func (p *Planner) limit(s *dataSet, urgent bool) int64 {
+	switch {
+	case urgent:
+		return p.space + p.space/32
+	case len(s.units) > 2*len(s.files):
+		return p.space - min(p.link.Window(true), p.space/16)
+	}
+	return p.space
 }
 
 func (p *Planner) hold(s *dataSet, u int32) {
@@ -98,7 +116,7 @@ func (p *Planner) finish(s *dataSet, u int32) {
 
 // adoptable makes room for a unit that a client fetched itself, if that takes nothing from its own data set.
 func (p *Planner) adoptable(s *dataSet, n int64) bool {
-	for p.held+n > p.space {
+	for p.held+n > p.limit(s, false) {
 		if s.heldBytes+n > s.share || !p.takeFromOthers(s) {
 			return false
 		}
@@ -151,10 +169,18 @@ func (p *Planner) evict(s *dataSet, beyond int) bool {
 			best, farthest = u, need
 		}
 	}
-	if best >= 0 {
-		p.release(s, best)
+	if best < 0 {
+		return false
 	}
-	return best >= 0
+	// A file with a gap costs its reader the same round trip as one that is missing, so neighbours go together.
+	f := &s.files[s.units[best].file]
+	for u := max(f.first, best-15); u < min(f.first+f.units(), best+16); u++ {
+		if u != best && s.units[u].slot != 0 && p.need(s, u) >= farthest {
+			p.release(s, u)
+		}
+	}
+	p.release(s, best)
+	return true
 }
 
 func (p *Planner) release(s *dataSet, u int32) {
@@ -185,7 +211,7 @@ func (p *Planner) makeRoom(c candidate, n int64) bool {
 	if c.displaces {
 		beyond = c.distance + p.soon(s)
 	}
-	for p.held+n > p.space {
+	for p.held+n > p.limit(s, c.displaces) {
 		if s.heldBytes+n <= s.share && p.takeFromOthers(s) || p.evict(s, beyond) {
 			continue
 		}

@@ -42,7 +42,7 @@ func (q *queue) pushBack(d *dir) {
 func (q *queue) first(w *Walker, ok func(*dir) bool) *dir {
 	for i := 0; i < min(len(q.dirs), horizon); {
 		d := q.dirs[i]
-		if d.listed && !d.expanded[q.id] && (q.deep || q.id == 1 && d.listedByClient) {
+		if d.listed && !d.expanded[q.id] && q.deep {
 			q.expand(w, i)
 		}
 		switch {

@@ -44,14 +44,13 @@ const (
 )
 
 type dir struct {
-	ino            fabric.Ino
-	requested      bool
-	listed         bool
-	tooLarge       bool
-	listedByClient bool
-	files          [2][]File       // in both orders
-	subdirs        [2][]fabric.Ino // in both orders
-	place          map[fabric.Ino][2]int16
+	ino       fabric.Ino
+	requested bool
+	listed    bool
+	tooLarge  bool
+	files     [2][]File       // in both orders
+	subdirs   [2][]fabric.Ino // in both orders
+	place     map[fabric.Ino][2]int16
 
 	early     []fabric.Ino // visited before the listing arrived
 	visits    int
@@ -186,19 +185,23 @@ func (w *Walker) climb(a *prefetch.Access) {
 	}
 }
 
-// ClientListed takes a client's listing of a directory. Whoever lists a tree wants the subdirectories next, and
-// one after the other they would cost round trips each.
-func (w *Walker) ClientListed(now fabric.Instant, ino fabric.Ino) {
-	w.touch(now)
-	d := w.dir(ino)
-	w.listing.deep = d.requested
-	if d.requested {
-		w.listCredit = min(w.listCredit+4, maxAhead)
-	} else {
-		w.listCredit = max(w.listCredit, maxListings)
+// ClientListed takes a client's listing of the directory a.Ino or, if a.Parent is set, a subdirectory that such
+// a listing has shown. Whoever lists a tree wants those next, and one after the other they would cost round
+// trips each. Once the client lists one of them, the whole subtree is listed ahead.
+func (w *Walker) ClientListed(a *prefetch.Access) {
+	w.touch(a.At)
+	if a.Parent != 0 {
+		if parent := w.dirs[a.Parent]; parent == nil || !parent.requested {
+			w.listCredit = min(w.listCredit+1, maxAhead)
+			w.listing.pushBack(w.dir(a.Ino))
+		}
+		return
 	}
-	d.listedByClient = true
-	w.listing.pushFront(d)
+	d := w.dirs[a.Ino]
+	if w.listing.deep = d != nil && d.requested; w.listing.deep {
+		w.listCredit = min(max(w.listCredit+4, maxListings), maxAhead)
+		w.listing.pushFront(d)
+	}
 }
 
 // NextListing returns a directory that the caller should list and pass to Listed.

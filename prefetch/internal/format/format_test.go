@@ -1,0 +1,78 @@
+package format
+
+import (
+	"archive/zip"
+	"bytes"
+	"encoding/binary"
+	"slices"
+	"testing"
+
+	"github.com/spokefs/spokefs/prefetch"
+)
+
+func zipFile() []byte {
+	var b bytes.Buffer
+	w := zip.NewWriter(&b)
+	for _, name := range []string{"x.npy", "y.npy"} {
+		f, _ := w.CreateRaw(&zip.FileHeader{Name: name, CompressedSize64: 1000, UncompressedSize64: 1000})
+		f.Write(make([]byte, 1000))
+	}
+	w.Close()
+	return b.Bytes()
+}
+
+const tensorHeader = `{"__metadata__":{"format":"pt"},"b":{"dtype":"F32","data_offsets":[40,100]},"a":{"data_offsets":[0,40]}}`
+
+func safetensorsFile() []byte {
+	return slices.Concat(binary.LittleEndian.AppendUint64(nil, uint64(len(tensorHeader))), []byte(tensorHeader), make([]byte, 100))
+}
+
+// parquetFile has one row group of two columns, of which the second has a dictionary page.
+func parquetFile() []byte {
+	footer := []byte{
+		0x15, 2, // version
+		0x19, 0x1c, 0x48, 1, 's', 0, // schema
+		0x16, 20, // rows
+		0x19, 0x1c, 0x19, 0x2c, // row groups, and the columns of the first
+		0x26, 8, 0x1c, 0x76, 60, 0x26, 8, 0, 0, // 30 bytes at 4
+		0x26, 68, 0x1c, 0x76, 40, 0x26, 80, 0x26, 68, 0, 0, // 20 bytes; data at 40, dictionary at 34
+		0, 0,
+	}
+	return slices.Concat([]byte("PAR1"), make([]byte, 50), footer, binary.LittleEndian.AppendUint32(nil, uint32(len(footer))), []byte("PAR1"))
+}
+
+func TestParse(t *testing.T) {
+	const data = int64(8 + len(tensorHeader))
+	for _, c := range []struct {
+		kind prefetch.Kind
+		file []byte
+		want []Member
+	}{
+		{prefetch.Zip, zipFile(), []Member{{0, 1035, 0}, {1035, 1035, 0}}},
+		{prefetch.Safetensors, safetensorsFile(), []Member{{data, 40, 0}, {data + 40, 60, 0}}},
+		{prefetch.Parquet, parquetFile(), []Member{{4, 30, 1}, {34, 20, 2}}},
+	} {
+		if got, err := Parse(c.kind, bytes.NewReader(c.file), int64(len(c.file))); err != nil || !slices.Equal(got, c.want) {
+			t.Errorf("kind %d: got %v, %v; want %v", c.kind, got, err, c.want)
+		}
+		if got, err := Parse(c.kind, bytes.NewReader(c.file), int64(len(c.file)-30)); err == nil {
+			t.Errorf("kind %d: a truncated file has the members %v", c.kind, got)
+		}
+	}
+}
+
+func FuzzParse(f *testing.F) {
+	f.Add(zipFile())
+	f.Add(safetensorsFile())
+	f.Add(parquetFile())
+	f.Fuzz(func(t *testing.T, file []byte) {
+		for _, kind := range []prefetch.Kind{prefetch.Zip, prefetch.Safetensors, prefetch.Parquet} {
+			members, _ := Parse(kind, bytes.NewReader(file), int64(len(file)))
+			for _, m := range members {
+				if m.Off < 0 || m.Len < 0 || m.Off+m.Len > int64(len(file)) {
+					t.Errorf("kind %d: member %v lies outside %d bytes", kind, m, len(file))
+				}
+			}
+		}
+	})
+}

@@ -1,0 +1,42 @@
+package gate
+
+import (
+	"testing"
+
+	"github.com/spokefs/spokefs/prefetch"
+)
+
+func TestGateLearnsAndRecovers(t *testing.T) {
+	var g Gate
+	good, bad := Features{Model: Stream, Context: 5, Set: 1}, Features{Model: Stream, Context: 1, Set: 1}
+	for range 200 {
+		g.Learn(good, true)
+		g.Learn(bad, false)
+	}
+	if !g.Admit(good, prefetch.Balanced) || g.Admit(bad, prefetch.Balanced) {
+		t.Fatalf("probabilities %.2f of what was used and %.2f of what was wasted", g.Probability(good), g.Probability(bad))
+	}
+	for range 5000 { // the pattern now pays, and the gate finds out by the few that it lets through
+		if g.Admit(bad, prefetch.Balanced) {
+			g.Learn(bad, true)
+		}
+	}
+	if p := g.Probability(bad); p < 0.9 {
+		t.Errorf("probability %.2f after the pattern began to pay", p)
+	}
+}
+
+func TestGuardSilencesAWastefulModelForAWhile(t *testing.T) {
+	var a Account
+	a.Fetched(Walk, 2*guardCredit)
+	a.Wasted(Walk, 2*guardCredit)
+	if !a.Silenced(Walk) || a.Silenced(Stream) {
+		t.Fatal("the guard must silence the model that wasted, and only that one")
+	}
+	for range guardPeriod {
+		a.Read(1)
+	}
+	if a.Silenced(Walk) {
+		t.Error("the model gets no second try")
+	}
+}
