@@ -39,6 +39,9 @@ type cli struct {
 	Quota     quotaCmd     `cmd:"" help:"Limit namespaces and directories."`
 	Revoke    revokeCmd    `cmd:"" help:"Release files that are held for a spoke that is cut off."`
 	Outcome   outcomeCmd   `cmd:"" help:"At the hub: tell what became of a change whose outcome was unknown."`
+	Jobs      jobsCmd      `cmd:"" help:"Show the jobs that are reading through this node, and what prefetch does for them."`
+	Explain   explainCmd   `cmd:"" help:"Say why a file is or is not in the cache."`
+	Trace     traceCmd     `cmd:"" help:"Record the reads of a namespace at this node, for 'bench prefetch --trace'."`
 	Fsck      fsckCmd      `cmd:"" help:"Check the hub's metadata and its packs' index; prints each finding."`
 	GC        gcCmd        `cmd:"" name:"gc" help:"Explain every byte in the bucket, and collect garbage."`
 	Scrub     scrubCmd     `cmd:"" help:"Read and verify all packs of a namespace now, and heal the bad ones."`

@@ -52,6 +52,7 @@ var table = map[string]rule{
 	"storage/limit":          {imports: []string{"storage"}},
 	"cache":                  {imports: []string{"storage", "storage/disk", "storage/chunk", "cache/evict"}},
 	"prefetch/engine":        {imports: []string{"fabric", "prefetch", "prefetch/internal/..."}},
+	"prefetch/replay":        {imports: []string{"fabric", "prefetch", "prefetch/internal/...", "internal/randperm"}},
 	"cache/journal":          {imports: []string{"fabric", "storage/disk"}},
 	"fabric/identity":        {imports: []string{"fabric", "storage/disk"}},
 	"fabric/consensus":       {imports: []string{"fabric", "storage/disk"}},
@@ -68,7 +69,7 @@ var table = map[string]rule{
 	"fabric/spoke":              {imports: []string{"fabric", "fabric/spoke/internal/...", "fabric/namespace", "fabric/rights", "fabric/manifest", "cache", "cache/journal", "prefetch", "prefetch/engine", "storage", "storage/chunk"}},
 	"fabric/spoke/internal/...": {imports: []string{"fabric", "fabric/spoke/internal/content", "fabric/namespace", "fabric/manifest", "cache", "cache/journal", "prefetch", "prefetch/engine", "storage", "storage/chunk"}},
 	"fabric/wire":               {imports: []string{"fabric", "fabric/namespace", "fabric/system", "fabric/rights", "fabric/identity", "storage", "proto/..."}},
-	"fabric/admin":              {imports: []string{"fabric", "fabric/namespace", "fabric/system", "fabric/rights", "fabric/identity", "storage", "proto/..."}},
+	"fabric/admin":              {imports: []string{"fabric", "prefetch", "fabric/namespace", "fabric/system", "fabric/rights", "fabric/identity", "storage", "proto/..."}},
 	"fabric/observe":            {imports: []string{"fabric", "storage"}},
 
 	// 4 front

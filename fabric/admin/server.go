@@ -70,6 +70,7 @@ func Handler(n Node) http.Handler {
 	post(mux, "/v1/held/revoke", func(ctx context.Context, l *Loss) (any, error) { return n.AcceptLoss(ctx, *l) })
 	backups(mux, n)
 	plans(mux, n)
+	inspecting(mux, n)
 	warming(mux, n)
 	return mux
 }

@@ -47,7 +47,17 @@ type Counters struct {
 func NodeCounters(node *admin.Client) func(context.Context) (Counters, error) {
 	return func(ctx context.Context) (Counters, error) {
 		s, err := node.Status(ctx)
-		return Counters{Reads: s.Cache.Hits + s.Cache.Misses, Hits: s.Cache.Hits, WANBytes: s.Wan.Received}, err
+		if err != nil {
+			return Counters{}, err
+		}
+		c := Counters{WANBytes: s.Wan.Received}
+		reports, err := node.Jobs(ctx)
+		for _, r := range reports {
+			for _, j := range r.Jobs {
+				c.Reads, c.Hits = c.Reads+j.Opens, c.Hits+j.Hits
+			}
+		}
+		return c, err
 	}
 }
 

@@ -1,0 +1,144 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spokefs/spokefs/prefetch"
+)
+
+type jobsCmd struct {
+	target
+	JSON bool `help:"Print every figure as JSON."`
+}
+
+// Run implements the command.
+func (c *jobsCmd) Run(ctx context.Context) error {
+	reports, err := c.node().Jobs(ctx)
+	if err != nil {
+		return err
+	}
+	if c.JSON {
+		return writeJSON(reports)
+	}
+	for _, r := range reports {
+		fmt.Printf("namespace %s", r.Namespace)
+		if r.RTT > 0 {
+			fmt.Printf(": round trip %v, link %.0f Mbit/s", r.RTT.Round(100*time.Microsecond), float64(r.Bandwidth)*8/1e6)
+		}
+		fmt.Println()
+		if len(r.Jobs) == 0 {
+			fmt.Println("  nothing has been read")
+		}
+		for _, j := range r.Jobs {
+			printJob(&j)
+		}
+		if r.Lost > 0 {
+			fmt.Printf("  the models fell behind and missed %d accesses\n", r.Lost)
+		}
+	}
+	return nil
+}
+
+func printJob(j *prefetch.Job) {
+	if j.ID == 0 {
+		fmt.Println("\noutside data sets")
+	} else {
+		fmt.Printf("\njob %d: %q, %d files, %s\n  %s; epoch %d", j.ID, j.Path, j.Files, size(j.Bytes), j.Pattern, j.Epoch)
+		if len(j.Plans) > 0 {
+			fmt.Printf("; plans of %s", strings.Trim(fmt.Sprintf("%q", j.Plans), "[]"))
+		}
+		fmt.Println()
+	}
+	fmt.Printf("  read %s in %d opens, hit ratio %.2f, waited %v in all; last read %v ago\n", size(j.Read), j.Opens,
+		float64(max(0, j.Hits))/float64(max(1, j.Opens)), j.Waited.Round(time.Millisecond), j.Idle.Round(time.Second))
+	if j.CacheNeeded > 0 {
+		fmt.Printf("  holds %s; at its fastest pace this link needs a cache of %s\n", size(j.Held), size(j.CacheNeeded))
+	} else if j.ID != 0 {
+		fmt.Printf("  holds %s; the link alone carries its fastest pace so far\n", size(j.Held))
+	}
+	if len(j.Models) == 0 {
+		return
+	}
+	rows := [][]string{{"  MODEL", "FETCHED", "USED", "LATE", "WASTED"}}
+	for _, m := range j.Models {
+		rows = append(rows, []string{"  " + m.Name, size(m.Fetched), size(m.Used), size(m.Late), size(m.Wasted)})
+	}
+	table(rows)
+}
+
+type explainCmd struct {
+	subtreeArg
+	JSON bool `help:"Print the explanation as JSON."`
+}
+
+// Run implements the command.
+func (c *explainCmd) Run(ctx context.Context) error {
+	file, err := c.subtree(ctx)
+	if err != nil {
+		return err
+	}
+	x, err := c.node().Explain(ctx, file.Portal, file.Path)
+	if err != nil {
+		return err
+	}
+	if c.JSON {
+		return writeJSON(x)
+	}
+	fmt.Printf("%s: %s of %s cached", quoteSubtree(file), size(x.Cached), size(x.Size))
+	if x.Pinned > 0 {
+		fmt.Printf(", %s pinned", size(x.Pinned))
+	}
+	fmt.Printf("\n  %s\n", strings.Join(x.Reasons, "\n  "))
+	return nil
+}
+
+type traceCmd struct {
+	target
+	Portal string        `arg:"" help:"A portal of the namespace whose reads are recorded."`
+	For    time.Duration `help:"Stop after this long. Default: at Ctrl-C."`
+	Output string        `short:"o" type:"path" placeholder:"FILE" required:"" help:"Where to write the trace; it must not exist. Use - for standard output."`
+}
+
+// Run implements the command.
+func (c *traceCmd) Run(ctx context.Context) (err error) {
+	if c.For < 0 {
+		return fmt.Errorf("--for must not be negative, got %v", c.For)
+	}
+	out := &lineWriter{w: os.Stdout}
+	if c.Output != "-" {
+		f, err := os.OpenFile(c.Output, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		out.w = f
+	}
+	err = c.node().Trace(ctx, strings.TrimRight(c.Portal, ":/"), c.For, out)
+	if !out.wrote && c.Output != "-" {
+		os.Remove(c.Output)
+	}
+	if ctx.Err() != nil {
+		return nil
+	}
+	return err
+}
+
+// lineWriter passes on whole lines only, so that an interrupted trace does not end in half a row.
+type lineWriter struct {
+	w       io.Writer
+	pending string
+	wrote   bool
+}
+
+func (l *lineWriter) Write(p []byte) (int, error) {
+	text := l.pending + string(p)
+	end := strings.LastIndexByte(text, '\n') + 1
+	l.pending, l.wrote = text[end:], true
+	_, err := io.WriteString(l.w, text[:end])
+	return len(p), err
+}

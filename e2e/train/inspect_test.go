@@ -1,0 +1,86 @@
+package train
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/internal/randperm"
+	"github.com/spokefs/spokefs/internal/testbed"
+)
+
+// A job on a real mount is recognised, explained and traced, and its trace can be replayed.
+func TestJobsExplainAndTrace(t *testing.T) {
+	const files, size, seed = 200, 40_000, 4242
+	s := newSmallCache(t)
+	name := func(i int32) string { return fmt.Sprintf("set/c%d/%03d.jpg", i/50, i) }
+	for i := range int32(files) {
+		s.must(s.hub.Admin.MakeDir(s.Context(), testbed.Portal, filepath.Dir("/"+name(i))))
+		s.must(s.hub.Admin.Write(s.Context(), testbed.Portal, name(i), io.LimitReader(rand.NewChaCha8([32]byte{byte(i)}), size)))
+	}
+	read := func(order []int32) {
+		for _, i := range order {
+			_, err := os.ReadFile(filepath.Join(s.spoke.Address, name(i)))
+			s.must(err)
+		}
+	}
+	order := randperm.Perm(seed, files)
+
+	// A node with prefetch off fetches nothing else, whatever the portal says.
+	s.must(s.hub.Admin.SetPortal(s.Context(), system.Portal{Name: testbed.Portal, Namespace: testbed.Portal, Path: "/", Prefetch: "eager"}))
+	read(order[:100])
+	s.spokefs(true, "0 B of 39.1 KiB cached", "explain", filepath.Join(s.spoke.Address, name(order[100])))
+	s.spokefs(true, "Prefetch is off", "explain", testbed.Portal+":"+name(order[100]))
+	s.spokefs(false, "not a regular file", "explain", testbed.Portal+":set")
+
+	spoke, err := s.hub.StartSpoke(s.Context(), testbed.SpokeConfig{Link: "2ms", Cache: 64 << 20, Protocol: "fuse", Mode: "frugal"})
+	s.must(err)
+	t.Cleanup(func() { s.must(spoke.Stop()) })
+	off := s.spoke
+	defer func() { s.spoke = off }()
+	s.spoke = spoke
+	trace := exec.CommandContext(s.Context(), s.bin, "trace", testbed.Portal, "-o", "-", "--socket", spoke.Socket)
+	out, err := trace.StdoutPipe()
+	s.must(err)
+	s.must(trace.Start())
+	lines := bufio.NewScanner(out)
+	lines.Scan() // the head is written once the node is recording
+	read(order[:100])
+
+	// The portal's mode counts before the node's: in frugal mode the rest would not come.
+	for want := fmt.Sprint("shuffled with seed ", seed); ; time.Sleep(20 * time.Millisecond) {
+		reports, err := spoke.Admin.Jobs(s.Context())
+		s.must(err)
+		x, err := spoke.Admin.Explain(s.Context(), testbed.Portal, name(order[files-1]))
+		s.must(err)
+		if reports[0].Jobs[0].Pattern == want && x.Cached == size {
+			break
+		}
+	}
+	s.spokefs(true, `job 1: "/set", 200 files`, "jobs")
+	s.spokefs(true, "The job will read it after about", "explain", testbed.Portal+":"+name(order[150]))
+
+	var recorded strings.Builder
+	for !strings.Contains(recorded.String(), name(order[99])) && lines.Scan() {
+		fmt.Fprintln(&recorded, lines.Text())
+	}
+	s.must(trace.Process.Signal(os.Interrupt))
+	io.Copy(io.Discard, out)
+	s.must(trace.Wait())
+	if rows := strings.Count(recorded.String(), ",40000\n"); rows < 100 {
+		t.Errorf("the trace has %d rows:\n%s", rows, &recorded)
+	}
+	file := filepath.Join(t.TempDir(), "job.csv")
+	s.must(os.WriteFile(file, []byte(recorded.String()), 0o600))
+	if text, err := exec.Command(s.bin, "bench", "prefetch", "--trace", file).CombinedOutput(); err != nil || !strings.Contains(string(text), "job.csv") {
+		t.Errorf("replay: %v\n%s", err, text)
+	}
+}

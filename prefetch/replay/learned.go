@@ -1,0 +1,189 @@
+package replay
+
+import (
+	"path"
+	"slices"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/prefetch"
+	"github.com/spokefs/spokefs/prefetch/internal/detect"
+	"github.com/spokefs/spokefs/prefetch/internal/order"
+	"github.com/spokefs/spokefs/prefetch/internal/planner"
+	"github.com/spokefs/spokefs/prefetch/internal/walk"
+)
+
+// learnedDriver runs the planner and implements its effects. Like a loader, the job is taken to have listed its
+// directories before it starts. Files have no content, so no container's index is parsed.
+type learnedDriver struct {
+	*sim
+	planner *planner.Planner
+	plans   [][]string
+	ahead   int // files of submitted plans that have not been opened
+	changed bool
+}
+
+func newLearned(s *sim, withPlans bool) *learnedDriver {
+	d := &learnedDriver{sim: s}
+	d.planner = planner.New(planner.Config{InFlight: 1 << 30, ReadAhead: 256 << 20}, d)
+	if withPlans {
+		d.plans = s.trace.Plans
+	}
+	d.tick()
+	d.step()
+	d.submit()
+	return d
+}
+
+func (d *learnedDriver) instant() fabric.Instant { return fabric.Instant(0).Add(d.now + time.Hour) }
+
+func (d *learnedDriver) tick() {
+	d.changed = true
+	d.after(planner.Tick, d.tick)
+}
+
+func (d *learnedDriver) step() {
+	if d.changed {
+		d.changed = false
+		d.planner.Step(d.instant())
+	}
+}
+
+// later passes a result to the planner after a delay.
+func (d *learnedDriver) later(delay time.Duration, f func()) {
+	d.after(delay, func() { f(); d.changed = true })
+}
+
+// submit keeps the plans one epoch ahead of the job, as the sampler wrapper does.
+func (d *learnedDriver) submit() {
+	for ; len(d.plans) > 0 && d.ahead < len(d.plans[0]); d.plans = d.plans[1:] {
+		plan := prefetch.Plan{Job: "replay"}
+		for _, name := range d.plans[0] {
+			if f := d.tree.files[cleanPath(name)]; f != nil {
+				plan.Files = append(plan.Files, prefetch.PlanFile{Ino: f.ino, Parent: f.dir.ino, Size: f.size})
+			}
+		}
+		d.ahead += len(plan.Files)
+		d.planner.Submit(d.instant(), plan) // a refusal shows in the result
+	}
+	d.changed = true
+}
+
+func (d *learnedDriver) access(st *stream, r *row, op prefetch.Op) *prefetch.Access {
+	f := r.file
+	a := &prefetch.Access{At: d.instant(), Op: op, Stream: uint32(st.id), Ino: f.ino, Parent: f.dir.ino, Size: f.size,
+		Kind: prefetch.KindOf(f.name), Mode: d.setting.Mode}
+	for i, up := 0, f.dir.parent; i < len(a.Above) && up != nil; i, up = i+1, up.parent {
+		a.Above[i] = up.ino
+	}
+	if op != prefetch.Open {
+		a.Off, a.Len = r.Offset, r.Length
+	}
+	d.changed = true
+	return a
+}
+
+func (d *learnedDriver) read(st *stream, r *row, missed bool) {
+	if st.open != r.file || r.Offset == 0 && r.Length == r.file.size {
+		st.open = r.file
+		d.planner.Observe(d.access(st, r, prefetch.Open))
+		d.ahead--
+		d.submit()
+	}
+	a := d.access(st, r, prefetch.Read)
+	if r.file.known = true; missed {
+		a.Hit = prefetch.Miss
+	}
+	d.planner.Observe(a)
+}
+
+func (d *learnedDriver) done(st *stream, r *row, waited time.Duration) {
+	if waited > 0 {
+		a := d.access(st, r, prefetch.Wait)
+		a.Hit, a.Waited = prefetch.Miss, waited
+		d.planner.Observe(a)
+	}
+}
+
+func (d *learnedDriver) report() []prefetch.Job { return d.planner.Report(d.instant()).Jobs }
+
+// Fetch costs a round trip for manifests if it has a file that is new, as it does in the spoke.
+func (d *learnedDriver) Fetch(batch *planner.Batch) {
+	res := planner.Result{Bytes: make([]int64, len(batch.Ranges))}
+	if slices.ContainsFunc(batch.Ranges, func(r planner.Range) bool { return !d.tree.byIno[r.Ino].known }) {
+		res.Setup = d.setting.RTT
+	}
+	p := background
+	if batch.Urgent {
+		p = urgent
+	}
+	waiting := 1
+	arrived := func() {
+		if waiting--; waiting == 0 {
+			d.later(0, func() { d.planner.Done(d.instant(), batch, res) })
+		}
+	}
+	d.after(res.Setup, func() {
+		for i, r := range batch.Ranges {
+			f := d.tree.byIno[r.Ino]
+			f.known = true
+			for n := f.blockAt(r.Off); n <= f.blockAt(r.Off+r.Len-1); n++ {
+				if b := &d.tree.blocks[n]; !b.cached && !b.fetching {
+					res.Bytes[i] += int64(b.size)
+				}
+				if d.link.fetch(n, p, arrived) {
+					waiting++
+				}
+				d.cache.put(n, held)
+			}
+		}
+		arrived()
+	})
+}
+
+func (d *learnedDriver) Retain(r planner.Range, how planner.Retention) {
+	to := [...]list{planner.Hold: held, planner.Rehold: held, planner.Unhold: small, planner.Release: released}[how]
+	f := d.tree.byIno[r.Ino]
+	for n := f.blockAt(r.Off); n <= f.blockAt(r.Off+r.Len-1); n++ {
+		d.cache.put(n, to)
+	}
+}
+
+func (d *learnedDriver) Space(int64) int64 {
+	return d.cache.capacity - d.cache.capacity/16 - min(d.cache.bytes[main], d.cache.capacity/3)
+}
+
+func (d *learnedDriver) List(ino fabric.Ino) {
+	entries := slices.Clone(d.tree.dirOf[ino].entries)
+	d.later(time.Millisecond, func() { d.planner.Listed(ino, entries, len(entries) <= walk.MaxEntries) })
+}
+
+func (d *learnedDriver) Survey(c detect.Candidate) {
+	var files []planner.CatalogFile
+	var list func(ino fabric.Ino, at string)
+	list = func(ino fabric.Ino, at string) {
+		for _, e := range d.tree.dirOf[ino].entries {
+			if e.Dir && c.Recursive {
+				list(e.Ino, path.Join(at, e.Name))
+			} else if !e.Dir && prefetch.KindOf(e.Name) == c.Kind {
+				files = append(files, planner.CatalogFile{Dir: at, Name: e.Name, Ino: e.Ino, Size: e.Size})
+			}
+		}
+	}
+	list(c.Root, "")
+	d.later(time.Duration(len(files))*2*time.Microsecond, func() { d.planner.Surveyed(d.instant(), c, planner.NewCatalog(files)) })
+}
+
+// Search charges what a scan costs on one core: see BenchmarkSearch in package order.
+func (d *learnedDriver) Search(s *planner.Search) {
+	for !s.Step() && (d.setting.MaxSeed == 0 || s.Tried() < d.setting.MaxSeed) {
+	}
+	tried := s.Tried()
+	if _, found := s.Result(); !found && s.Prefix > 0 {
+		tried = order.Seeds
+	}
+	perSeed := 500*time.Nanosecond + time.Duration(s.Prefix)*10*time.Nanosecond
+	d.later(time.Millisecond+time.Duration(tried)*perSeed, func() { d.planner.Searched(s) })
+}
+
+func (*learnedDriver) Parse(fabric.Ino, prefetch.Kind, int64) {}
