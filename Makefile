@@ -14,7 +14,7 @@ export SPOKEFS_REQUIRE_TOOLS = 1
 endif
 export CGO_ENABLED ?= 0
 
-.PHONY: help build up demo test e2e faults chaos race sim index cachescale import soak explore mutants fuzz bench lint clean
+.PHONY: prefetch help build up demo test e2e faults chaos race sim index cachescale import soak explore mutants fuzz bench lint clean
 
 help: ## this list
 	@grep -hE '^[a-z0-9]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 12
@@ -72,6 +72,9 @@ explore: ## every state of a small world of rights; WORLD="inodes questions lost
 
 mutants: ## plant each bug of e2e/mutants, and write which seed catches it into docs/correctness.md
 	SPOKEFS_MUTANTS=all $(GO) test -count=1 -timeout 0 -v -run 'TestMutants' ./e2e/mutants
+
+prefetch: build ## the prefetch cache in the simulator, against simple caches and an oracle (PREFETCH="--gen guard")
+	./bin/spokefs bench prefetch $(PREFETCH)
 
 fuzz: ## every fuzz target for FUZZTIME (10s)
 	@for p in $$($(GO) list ./...); do for f in $$($(GO) test -list '^Fuzz' $$p 2>/dev/null | grep ^Fuzz); do \

@@ -51,7 +51,17 @@ func readWhole(tb testing.TB, f fabric.File, p []byte) {
 	}
 }
 
-// What is leased and cached costs no allocation below the front end (F1).
+// leastAllocs returns the allocations per call of f in the quietest of several rounds. The count covers the whole
+// process, so the hub's background work adds to some rounds, whereas what f allocates is in all of them.
+func leastAllocs(calls int, f func()) float64 {
+	least := testing.AllocsPerRun(calls, f)
+	for round := 0; round < 50 && least > 0; round++ {
+		least = min(least, testing.AllocsPerRun(calls, f))
+	}
+	return least
+}
+
+// What is leased and cached costs no allocation below the front end.
 func TestWarmReadsDoNotAllocate(t *testing.T) {
 	if testing.Short() {
 		t.Skip("allocations are counted without the race detector, which the short run has")
@@ -59,10 +69,10 @@ func TestWarmReadsDoNotAllocate(t *testing.T) {
 	const size = 3 << 20
 	fs, f := warm(t, size)
 	p := make([]byte, size)
-	if n := testing.AllocsPerRun(100, func() { readWhole(t, f, p) }); n >= 1 { // pools may be emptied once in a while
+	if n := leastAllocs(20, func() { readWhole(t, f, p) }); n >= 1 {
 		t.Errorf("a whole read makes %v allocations", n)
 	}
-	if n := testing.AllocsPerRun(1000, func() {
+	if n := leastAllocs(1000, func() {
 		if _, err := fs.Lookup(t.Context(), fs.Root(), "x"); err != nil {
 			t.Fatal(err)
 		}

@@ -86,9 +86,15 @@ func (s *Schedule) Match(file int32) bool {
 	if s.ranks.observe(int(pos)) {
 		s.next = min(s.next, max(0, int(2*s.at-s.front))) // entries that were skipped are wanted after all
 	}
-	step := s.ranks.step()
-	s.at += step + (float64(pos)-s.at)/16
-	s.front = max(float64(pos), s.at, s.front+step*0.9)
+	// The lead rises quickly and falls slowly, so it follows the foremost worker but not a single stray visit.
+	lead := s.front - s.at
+	if ahead := float64(pos) - s.at; ahead > lead {
+		lead += (ahead - lead) / 4
+	} else {
+		lead *= 0.99
+	}
+	s.at += s.ranks.step() + (float64(pos)-s.at)/16
+	s.front = s.at + lead
 	s.record(0)
 	return true
 }

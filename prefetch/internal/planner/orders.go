@@ -106,7 +106,7 @@ func (o *orders) restartSample(first []int32) {
 func (p *Planner) followOrders(s *dataSet, n int32, begun []int32) {
 	o := &s.orders
 	for _, sched := range o.list {
-		if !sched.Match(n) {
+		if sched.offset() > max(32, sched.Len()/8) || !sched.Match(n) {
 			continue
 		}
 		sched.lastMatch = s.seq
