@@ -136,8 +136,8 @@ func TestBucketFaults(t *testing.T) {
 	}
 	o.stop()
 	o = operate(t, cfg)
-	fs = o.cold()
 	for i, f := range faults {
+		fs := o.cold() // one spoke for all would fetch the later files ahead
 		change := func(p []byte) []byte { return p[:len(p)/2] }
 		if i%2 == 0 {
 			change = func(p []byte) []byte { return bytes.Repeat([]byte{1}, len(p)) }
