@@ -207,7 +207,7 @@ func (l *Log) start(store durable, snaps *snapshots, logger hclogger) error {
 	conf := raft.DefaultConfig()
 	conf.LocalID = raft.ServerID(l.cfg.Node)
 	conf.HeartbeatTimeout, conf.ElectionTimeout = l.cfg.Election, l.cfg.Election
-	conf.LeaderLeaseTimeout = l.cfg.Election            // it proves nothing here (A3), so a busy leader need not be hasty
+	conf.LeaderLeaseTimeout = l.cfg.Election            // leadership is proved by a committed entry, not by this lease, so a busy leader need not be hasty
 	conf.BatchApplyCh, conf.MaxAppendEntries = true, 64 // raft reads that many before MaxMessage applies
 	conf.SnapshotThreshold, conf.TrailingLogs = l.cfg.SnapshotEvery, l.cfg.Trailing
 	conf.SnapshotInterval = 30 * time.Second

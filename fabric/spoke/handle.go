@@ -22,7 +22,7 @@ type handle struct {
 	ino     fabric.Ino
 	mode    fabric.OpenMode
 	fixed   *content.Version // of OpenFixed
-	lost    atomic.Bool      // a lock taken through it was lost (A36)
+	lost    atomic.Bool      // a lock taken through it was lost, so its reads and syncs fail
 	attr    fabric.Attr      // of fixed
 	parks   uint64           // the inode's, as far as this file's user knows; Spoke.mu guards it
 
