@@ -62,6 +62,16 @@ type Bucket struct {
 	mem.Bucket
 	Away atomic.Bool // they fail
 	Slow atomic.Bool // they take a minute: for a testing/synctest bubble
+	// SlowPuts makes every upload take a minute.
+	SlowPuts atomic.Bool
+}
+
+// Put implements storage.Bucket.
+func (b *Bucket) Put(ctx context.Context, key string, data []byte) error {
+	if b.SlowPuts.Load() {
+		time.Sleep(time.Minute)
+	}
+	return b.Bucket.Put(ctx, key, data)
 }
 
 // Get implements storage.Bucket.

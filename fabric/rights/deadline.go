@@ -12,6 +12,7 @@ import (
 
 // deadline is how long one recall of W may take.
 type deadline struct {
+	began fabric.Instant // when the recall was first sent
 	heard fabric.Instant // of the last report
 	due   fabric.Instant // less must be left before
 	last  fabric.Instant // all must be done before
@@ -20,7 +21,7 @@ type deadline struct {
 }
 
 func newDeadline(now fabric.Instant, l time.Duration) deadline {
-	return deadline{heard: now, due: now.Add(ProgressWithin(l)), last: now.Add(FlushDeadline)}
+	return deadline{began: now, heard: now, due: now.Add(ProgressWithin(l)), last: now.Add(FlushDeadline)}
 }
 
 // reported takes a node's word that it is still flushing.

@@ -85,7 +85,8 @@ type sim struct {
 	w                        map[fabric.Ino]fabric.SessionID
 	interest                 map[fabric.SessionID]map[uint16]bool
 	next                     uint64
-	recalled                 map[Owned]time.Duration // when a recall was last sent
+	recalled                 map[Owned]time.Duration      // when a recall was last sent
+	unanswered               map[sentRecall]time.Duration // when it was first sent
 	grants                   map[uint64]func(GrantEffect)
 	proceeds                 map[uint64]func(Proceed)
 	flight                   []*proposal
@@ -99,6 +100,22 @@ type sim struct {
 	revoked                  int           // W that was taken from who could not flush
 	survived                 int           // D that was held through a change of another
 	uses                     int           // instants at which a right was usable
+}
+
+type sentRecall struct {
+	Owned
+	seq uint64
+}
+
+// slowWriter reports whether the holder of W on ino has left a recall unanswered for so long that a stat may return
+// the last published attributes.
+func (s *sim) slowWriter(ino fabric.Ino) bool {
+	for r, sent := range s.unanswered {
+		if r.Owned == (Owned{s.w[ino], ino}) && s.now-sent > publishWait*99/100 {
+			return true
+		}
+	}
+	return false
 }
 
 // proposal is a command on its way into the log.
@@ -143,7 +160,8 @@ func newSim(t *testing.T, seed uint64) *sim {
 	s := &sim{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 7)), hash: 14695981039346656037,
 		written: map[fabric.Ino]int{}, published: map[fabric.Ino]int{}, lost: map[fabric.Ino]int{},
 		w: map[fabric.Ino]fabric.SessionID{}, table: NewTable(simConfig(seed)), interest: map[fabric.SessionID]map[uint16]bool{}, grants: map[uint64]func(GrantEffect){},
-		proceeds: map[uint64]func(Proceed){}, expiring: map[fabric.SessionID]bool{}, recalled: map[Owned]time.Duration{}}
+		proceeds: map[uint64]func(Proceed){}, expiring: map[fabric.SessionID]bool{}, recalled: map[Owned]time.Duration{},
+		unanswered: map[sentRecall]time.Duration{}}
 	for i := range simNodes {
 		n := &simNode{s: s, name: i, clock: s.newClock()}
 		s.nodes = append(s.nodes, n)
@@ -282,6 +300,9 @@ func (s *sim) live(id fabric.SessionID, epoch uint64) bool {
 }
 
 func (s *sim) step(e Event) {
+	if a, ok := e.(Acked); ok && a.Ack.Left == 0 && a.Ack.Change == 0 {
+		delete(s.unanswered, sentRecall{Owned{a.Session, a.Ack.Ino}, a.Ack.Seq})
+	}
 	for _, e := range s.table.Step(s.clock.at(s.now), e, nil) {
 		s.trace("%T %+v", e, e)
 		switch e := e.(type) {
@@ -299,6 +320,9 @@ func (s *sim) step(e Event) {
 			}
 		case RecallEffect:
 			s.recalled[Owned{e.Session, e.Recall.Ino}] = s.now
+			if key := (sentRecall{Owned{e.Session, e.Recall.Ino}, e.Recall.Seq}); s.unanswered[key] == 0 {
+				s.unanswered[key] = s.now
+			}
 			s.toNode(e.Session, func(n *simNode) {
 				r := e.Recall
 				if r.Kind == RecallPublish && s.rng.IntN(3) == 0 {
@@ -798,8 +822,9 @@ func (n *simNode) acquire(w Want) {
 		term := s.term
 		asked, written, lost := s.now, s.written[w.Ino], s.lost[w.Ino]
 		s.grants[s.next] = func(e GrantEffect) {
+			slow := s.slowWriter(w.Ino)
 			reply := func() {
-				if late := s.now-asked > PublishWithin*99/100; !late && e.Code == fabric.OK && lost == s.lost[w.Ino] && s.published[w.Ino] < written && s.w[w.Ino] != id {
+				if late := slow || s.now-asked > publishWait*99/100; !late && e.Code == fabric.OK && lost == s.lost[w.Ino] && s.published[w.Ino] < written && s.w[w.Ino] != id {
 					s.t.Errorf("seed %d at %v: %x is told of %d writes to %d, which has %d", s.seed, s.now, id[:3], s.published[w.Ino], w.Ino, written)
 				}
 				s.toNode(id, func(n *simNode) { n.step(Granted{Grant: e.Grant}) })

@@ -129,6 +129,7 @@ type holder struct {
 	// publishing: a RecallPublish is out, and round is its seq. published is the last one answered.
 	publishing       bool
 	round, published uint64
+	publishAsked     fabric.Instant
 
 	// W comes and goes through the log: logging counts GrantW under way, logged says that one was
 	// committed, dropping lasts until a DropW is, and kept then remains.
@@ -161,8 +162,9 @@ type want struct {
 	told bool // a WaitingEffect was given
 
 	since  fabric.Instant
-	listed bool    // in Table.peeking
-	writer *holder // it is answered once this one has published in a round from round on
+	due    fabric.Instant // when it stops waiting for a publish
+	listed bool           // in Table.peeking
+	writer *holder        // it is answered once this one has published in a round from round on
 	round  uint64
 }
 
@@ -365,7 +367,7 @@ func (t *Table) tick(now fabric.Instant, stalled bool, out []Effect) []Effect {
 	})
 	out = t.escalate(now, out)
 	out = t.chase(now, stalled, out)
-	out = t.hurry(now, out)
+	out = t.answerOverduePeeks(now, out)
 	for _, s := range t.order {
 		if t.forfeit(now, s) {
 			s.expiring = true
