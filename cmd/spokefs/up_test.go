@@ -1,40 +1,105 @@
 package main
 
 import (
+	"fmt"
+	"io"
 	"log/slog"
 	"os"
+	"regexp"
+	"strings"
+	"syscall"
 	"testing"
 
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+
 	"github.com/spokefs/spokefs/cmd/spokefs/node"
+	"github.com/spokefs/spokefs/e2e/harness"
 	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/internal/nfsclient"
+	"github.com/spokefs/spokefs/protocols/fuse"
 )
 
 func TestUpKeepsWhatTheOperatorChanged(t *testing.T) {
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	dir, err := os.MkdirTemp("", "up") // short, for the admin socket
-	must(err)
+	must(t, err)
 	defer os.RemoveAll(dir)
 	c, ctx := &upCmd{Data: dir}, t.Context()
 	cfg := &node.HubConfig{Data: c.hubData(), Listen: "127.0.0.1:0"}
 	hub, err := node.Start(ctx, node.Config{Hub: cfg.WithDefaults()}, "test", slog.New(slog.DiscardHandler))
-	must(err)
+	must(t, err)
 	defer hub.Close(ctx)
-	must(prepare(ctx, hub, c.spokeData()))
+	must(t, prepare(ctx, hub, c.spokeData()))
 	removed, err := c.key(ctx, hub)
-	must(err)
-	must(hub.RemoveKey(ctx, removed.Access))
-	must(hub.SetPortal(ctx, system.Portal{Name: "main", Namespace: "main", Path: "/", ReadOnly: true}))
+	must(t, err)
+	must(t, hub.RemoveKey(ctx, removed.Access))
+	must(t, hub.SetPortal(ctx, system.Portal{Name: "main", Namespace: "main", Path: "/", ReadOnly: true}))
 
-	must(prepare(ctx, hub, c.spokeData()))
+	must(t, prepare(ctx, hub, c.spokeData()))
 	if portals, err := hub.Portals(ctx); err != nil || !portals[0].ReadOnly {
 		t.Errorf("portals: %+v, %v", portals, err)
 	}
 	if key, err := c.key(ctx, hub); err != nil || key.Access == removed.Access {
 		t.Errorf("the removed key is back: %v", err)
 	}
+}
+
+// TestUp follows what 'spokefs up' prints: it writes through each protocol, stops it, and finds everything again.
+func TestUp(t *testing.T) {
+	if err := fuse.Available(); err != nil {
+		harness.Lacking(t, err)
+	}
+	sh := newShell(t)
+	nfs := sh.addr()
+	line := fmt.Sprintf("up --hub %s --nfs %s --s3 %s", sh.addr(), nfs, sh.addr())
+	for _, first := range []bool{true, false} {
+		up := sh.start(line)
+		printed := up.await("Stop it with Ctrl-C")
+		field := func(pattern string) string {
+			m := regexp.MustCompile(pattern).FindStringSubmatch(printed)
+			if m == nil {
+				t.Fatalf("no %s in:\n%s", pattern, printed)
+			}
+			return m[1]
+		}
+		mount := field(`mounted on (\S+)`)
+		client := harness.S3(field(`(http://[^,]+)`), field(`AWS_ACCESS_KEY_ID=(\S+)`), field(`AWS_SECRET_ACCESS_KEY=(\S+)`))
+		if first {
+			must(t, os.WriteFile(mount+"/fuse", []byte("fuse"), 0o644))
+			must(t, putObject(t, client, "main", "s3"))
+			must(t, writeOverNFS(t, "127.0.0.1:"+field(`port=(\d+)`), "/main", 0, "nfs"))
+		}
+		for _, name := range []string{"fuse", "s3", "nfs"} {
+			o, err := client.GetObject(t.Context(), &s3.GetObjectInput{Bucket: new("main"), Key: &name})
+			must(t, err)
+			object, _ := io.ReadAll(o.Body)
+			if file, err := os.ReadFile(mount + "/" + name); string(file) != name || string(object) != name {
+				t.Errorf("%s: the file is %q, the object %q: %v", name, file, object, err)
+			}
+		}
+		if status := sh.run(field(`spokefs (status.*)`)); !strings.Contains(status, nfs) {
+			t.Errorf("status:\n%s", status)
+		}
+		must(t, up.stop(syscall.SIGINT))
+		if left, err := os.ReadDir(mount); err != nil || len(left) > 0 {
+			t.Errorf("still mounted: %v, %v", left, err)
+		}
+	}
+}
+
+// putObject writes an object whose content is its key. It waits for the server, which starts in the background.
+func putObject(t *testing.T, client *s3.Client, bucket, key string) error {
+	harness.Eventually(t, "S3 shows the bucket", func() error {
+		_, err := client.HeadBucket(t.Context(), &s3.HeadBucketInput{Bucket: &bucket})
+		return err
+	})
+	_, err := client.PutObject(t.Context(), &s3.PutObjectInput{Bucket: &bucket, Key: &key, Body: strings.NewReader(key)})
+	return err
+}
+
+// writeOverNFS writes a file whose content is its name.
+func writeOverNFS(t *testing.T, addr, export string, uid uint32, name string) error {
+	c, err := nfsclient.DialAs(addr, export, uid, uid)
+	must(t, err)
+	defer c.Close()
+	return c.Write(name, strings.NewReader(name))
 }

@@ -1,0 +1,142 @@
+package main
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/spokefs/spokefs/e2e/harness"
+)
+
+// asProgram makes the test binary act as spokefs, which saves building it.
+const asProgram = "SPOKEFS_TEST_AS_PROGRAM"
+
+func TestMain(m *testing.M) {
+	if os.Getenv(asProgram) == "" {
+		os.Exit(m.Run())
+	}
+	main()
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// shell runs spokefs as a user would, in a directory of its own that is also the home directory.
+type shell struct {
+	t   *testing.T
+	dir string
+}
+
+func newShell(t *testing.T) shell {
+	if testing.Short() {
+		t.Skip("starts processes")
+	}
+	t.Parallel()
+	dir, err := os.MkdirTemp("", "cli") // short, for the admin socket
+	must(t, err)
+	t.Cleanup(func() { os.RemoveAll(dir) })
+	return shell{t, dir}
+}
+
+func (s shell) addr() string {
+	addr, err := harness.FreeAddr()
+	must(s.t, err)
+	return addr
+}
+
+func (s shell) write(name, format string, args ...any) {
+	must(s.t, os.WriteFile(filepath.Join(s.dir, name), fmt.Appendf(nil, format, args...), 0o600))
+}
+
+// command splits the line at spaces.
+func (s shell) command(line string) *exec.Cmd {
+	self, err := os.Executable()
+	must(s.t, err)
+	cmd := exec.Command(self, strings.Split(line, " ")...)
+	cmd.Dir = s.dir
+	cmd.Env = []string{asProgram + "=1", "HOME=" + s.dir, "PATH=" + os.Getenv("PATH"), "AWS_EC2_METADATA_DISABLED=true"}
+	return cmd
+}
+
+// try returns the standard output of a command. An error has its standard error.
+func (s shell) try(line string) (string, error) {
+	var stderr bytes.Buffer
+	cmd := s.command(line)
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		err = errors.New(strings.TrimSpace(stderr.String()))
+	}
+	return strings.TrimSpace(string(out)), err
+}
+
+func (s shell) run(line string) string {
+	s.t.Helper()
+	out, err := s.try(line)
+	if err != nil {
+		s.t.Fatalf("spokefs %s: %v", line, err)
+	}
+	return out
+}
+
+// daemon is a spokefs process in the background.
+type daemon struct {
+	t     *testing.T
+	cmd   *exec.Cmd
+	log   string // file of its standard output and error
+	ended chan struct{}
+	err   error // read after ended
+}
+
+func (s shell) start(line string) *daemon {
+	log, err := os.CreateTemp(s.dir, "log")
+	must(s.t, err)
+	defer log.Close()
+	d := &daemon{t: s.t, cmd: s.command(line), log: log.Name(), ended: make(chan struct{})}
+	d.cmd.Stdout, d.cmd.Stderr = log, log
+	must(s.t, d.cmd.Start())
+	go func() {
+		d.err = d.cmd.Wait()
+		close(d.ended)
+	}()
+	s.t.Cleanup(func() { d.stop(syscall.SIGTERM) })
+	return d
+}
+
+// await waits until the daemon has printed a text, and returns all that it has printed.
+func (d *daemon) await(text string) (printed string) {
+	d.t.Helper()
+	harness.Eventually(d.t, "spokefs prints "+text, func() error {
+		ended := false
+		select {
+		case <-d.ended:
+			ended = true
+		default:
+		}
+		log, _ := os.ReadFile(d.log)
+		if printed = string(log); strings.Contains(printed, text) {
+			return nil
+		}
+		if ended {
+			d.t.Fatalf("spokefs ended without printing %q:\n%s", text, printed)
+		}
+		return errors.New(printed)
+	})
+	return printed
+}
+
+func (d *daemon) stop(signal syscall.Signal) error {
+	d.cmd.Process.Signal(signal)
+	<-d.ended
+	return d.err
+}
