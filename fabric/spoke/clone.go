@@ -18,7 +18,7 @@ func (s *Spoke) clone(ctx context.Context, dst fabric.Ino, parts []fabric.Part, 
 	free := !slices.ContainsFunc(parts, func(p fabric.Part) bool { return p.Cond.Iver != 0 })
 	for range cloneTries {
 		var op *namespace.Clone
-		err = s.refetch(ctx, v.patience(), func() error {
+		err = s.refetch(ctx, v.fetchLimit(), func() error {
 			op = &namespace.Clone{Dst: dst}
 			return s.compose(ctx, op, parts, v)
 		})
@@ -34,10 +34,10 @@ func (s *Spoke) clone(ctx context.Context, dst fabric.Ino, parts []fabric.Part, 
 
 // compose makes the content of a clone, and notes what it is made of.
 func (s *Spoke) compose(ctx context.Context, op *namespace.Clone, parts []fabric.Part, v *view) error {
-	c := s.content.Compose(ctx, s.atOnce)
+	c := s.content.Compose(ctx, s.putNow)
 	total := int64(0)
 	for i, p := range parts {
-		st, err := v.part(ctx, &p)
+		st, err := v.prepareCloneSource(ctx, &p)
 		if err != nil {
 			return err
 		}
@@ -61,12 +61,12 @@ func (s *Spoke) compose(ctx context.Context, op *namespace.Clone, parts []fabric
 	return nil
 }
 
-// part publishes a source, checks that the caller may take the part, and fills its length.
-func (v *view) part(ctx context.Context, p *fabric.Part) (st namespace.Inode, err error) {
-	if err := v.s.sync(ctx, p.Ino); err != nil {
+// prepareCloneSource publishes a source, checks that the caller may take the part, and fills its length.
+func (v *view) prepareCloneSource(ctx context.Context, p *fabric.Part) (st namespace.Inode, err error) {
+	if err := v.s.syncFile(ctx, p.Ino); err != nil {
 		return st, err
 	}
-	if st, err = v.s.full(ctx, p.Ino, true); err != nil {
+	if st, err = v.s.strict().loadInode(ctx, p.Ino, true); err != nil {
 		return st, err
 	}
 	if p.Len == -1 {
@@ -89,7 +89,7 @@ func (v *view) part(ctx context.Context, p *fabric.Part) (st namespace.Inode, er
 // that is published before: the clone may be refused, and its versions and times go on from there.
 func (s *Spoke) publishClone(ctx context.Context, op *namespace.Clone, v *view) (ch fabric.Change, err error) {
 	for {
-		n, f, err := s.writable(ctx, op.Dst)
+		n, f, err := s.openForWrite(ctx, op.Dst)
 		if err != nil {
 			return ch, err
 		}
@@ -99,24 +99,24 @@ func (s *Spoke) publishClone(ctx context.Context, op *namespace.Clone, v *view) 
 		if v.who.May(&attr, fabric.PermWrite) == 0 && !v.who.Owns(&attr) {
 			return ch, fabric.Denied
 		}
-		if v.kills(&attr) { // before the new content is there to be executed
+		if v.dropsPrivileges(&attr) { // before the new content is there to be executed
 			op := &namespace.SetAttr{Ino: op.Dst, Set: fabric.SetAttr{Set: fabric.SetKillPriv}, Who: v.who}
-			if _, err := s.run(ctx, op, v.who.From); err != nil {
+			if _, err := s.runAtHub(ctx, op, v.who.From); err != nil {
 				return ch, err
 			}
 		}
-		if err := s.sync(ctx, op.Dst); err != nil {
+		if err := s.syncFile(ctx, op.Dst); err != nil {
 			return ch, err
 		}
-		if ch, ok, err := s.cloneOver(ctx, n, f, op, v); ok || err != nil {
+		if ch, ok, err := s.tryClone(ctx, n, f, op, v); ok || err != nil {
 			return ch, err
 		}
 	}
 }
 
-// cloneOver sends the clone; ok is false if its target was written again. Writers of the target are kept out
+// tryClone sends the clone; ok is false if its target was written again. Writers of the target are kept out
 // until the outcome is known, also after the caller has given up: they would build on content that is replaced.
-func (s *Spoke) cloneOver(ctx context.Context, n *inode, f *file, op *namespace.Clone, v *view) (ch fabric.Change, ok bool, err error) {
+func (s *Spoke) tryClone(ctx context.Context, n *inode, f *file, op *namespace.Clone, v *view) (ch fabric.Change, ok bool, err error) {
 	if err := f.flush.Acquire(ctx); err != nil {
 		return ch, false, err
 	}
@@ -125,7 +125,7 @@ func (s *Spoke) cloneOver(ctx context.Context, n *inode, f *file, op *namespace.
 		f.writing.Unlock()
 		f.flush.Unlock()
 	}
-	if !f.idle() {
+	if !f.clean() {
 		unlock()
 		return ch, false, nil
 	}
@@ -138,22 +138,22 @@ func (s *Spoke) cloneOver(ctx context.Context, n *inode, f *file, op *namespace.
 		err error
 	}
 	done, abandoned := make(chan outcome), make(chan struct{})
-	s.done.Go(func() {
+	s.workers.Go(func() {
 		var o outcome
 		var res []namespace.OpResult
-		if res, o.err = s.change(s.ctx, op); o.err == nil {
-			o.r, o.err = res[0], s.conclude(s.ctx, op, &res[0], v.who.From)
+		if res, o.err = s.sendOps(s.ctx, op); o.err == nil {
+			o.r, o.err = res[0], s.finishOp(s.ctx, op, &res[0], v.who.From)
 		}
 		if o.err == nil {
 			s.mu.Lock()
-			n.known, n.state.Partial = false, true // its content is another now
+			n.stateValid, n.state.Partial = false, true // its content is another now
 			s.mu.Unlock()
 		}
 		unlock()
 		select {
 		case done <- o:
 		case <-abandoned:
-			s.touch(s.ctx, op.Dst, 0, 0, 0)
+			s.observers.invalidatePages(s.ctx, op.Dst, 0, 0, 0)
 		}
 	})
 	select {
@@ -161,6 +161,6 @@ func (s *Spoke) cloneOver(ctx context.Context, n *inode, f *file, op *namespace.
 		return fabric.Change{Before: o.r.Before, After: o.r.Attr}, o.err == nil, o.err
 	case <-ctx.Done():
 		close(abandoned)
-		return ch, false, inDoubt(ended(ctx))
+		return ch, false, inDoubt(contextError(ctx))
 	}
 }

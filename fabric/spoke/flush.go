@@ -3,8 +3,8 @@ package spoke
 import (
 	"context"
 	"errors"
-	"io"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/spokefs/spokefs/cache/journal"
@@ -15,23 +15,53 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// flusher flushes files that have lingered, several at once.
-func (s *Spoke) flusher() {
+// flusher holds what the background flushes share.
+type flusher struct {
+	kick     chan struct{} // wakes runFlusher; capacity 1
+	chunking chan struct{} // semaphore for files that are being cut into chunks
+	inlining chan struct{} // semaphore for files small enough to travel in their publish
+	batcher  *content.Batcher
+	stored   atomic.Int64 // batches of blobs that the hub has accepted; a measure of progress
+}
+
+func (f *flusher) wake() {
+	select {
+	case f.kick <- struct{}{}:
+	default:
+	}
+}
+
+// flushNow wakes the flusher, and tells it not to linger.
+func (s *Spoke) flushNow() {
+	s.mu.Lock()
+	s.deferred.expedite(s.deferred.tail)
+	for _, n := range s.dirty {
+		n.file.mu.Lock()
+		n.file.urgent = true
+		n.file.mu.Unlock()
+	}
+	s.mu.Unlock()
+	s.flusher.batcher.Flush()
+	s.flusher.wake()
+}
+
+// runFlusher flushes the dirty files that are due, several at once, until the spoke closes.
+func (s *Spoke) runFlusher() {
 	tick := time.NewTicker(max(s.cfg.Linger/4, 10*time.Millisecond))
 	defer tick.Stop()
 	for {
 		select {
 		case <-tick.C:
-		case <-s.kick:
+		case <-s.flusher.kick:
 		case <-s.ctx.Done():
 			return
 		}
-		s.returnIdle()
+		s.releaseIdleQuota()
 		now := s.deps.Boot()
 		s.mu.Lock()
 		var due []*file
 		for _, n := range s.dirty {
-			if n.file.lingered(now, s.cfg.Linger, s.backlog.last[n.ino] == 0) {
+			if n.file.flushDue(now, s.cfg.Linger, s.deferred.lastOf[n.ino] == 0) {
 				due = append(due, n.file)
 			}
 		}
@@ -40,37 +70,41 @@ func (s *Spoke) flusher() {
 			if !f.flush.TryLock() {
 				continue // it is being flushed
 			}
-			places := s.flushing
+			sem := s.flusher.chunking
 			if f.inline() {
-				places = s.inlining
+				sem = s.flusher.inlining
 			}
 			select {
-			case places <- struct{}{}:
+			case sem <- struct{}{}:
+				s.workers.Go(func() { s.flushInBackground(f, sem) })
 			case <-s.ctx.Done():
 				f.flush.Unlock()
 				return
 			}
-			s.done.Go(func() {
-				leave := sync.OnceFunc(func() { <-places })
-				defer leave()
-				defer f.flush.Unlock()
-				together := func(ctx context.Context, blobs []storage.Blob, last bool) error {
-					if !last {
-						return s.store(ctx, blobs)
-					}
-					b, err := s.batcher.Join(ctx, blobs, func() bool { return f.wanted.Load() > 0 })
-					if err != nil {
-						return err
-					}
-					leave() // others may cut their files meanwhile
-					return b.Wait(ctx)
-				}
-				if err := s.flushLocked(s.ctx, f, false, together); err != nil && s.ctx.Err() == nil {
-					s.deps.Slog.Warn("a flush failed and is tried again", "ino", f.ino, "err", err)
-					pauseFor(s.ctx, 200*time.Millisecond)
-				}
-			})
 		}
+	}
+}
+
+// flushInBackground flushes a file that nobody waits for, so its last blobs share an upload with those of other
+// files. The caller holds f.flush and a slot of sem, and this function releases both.
+func (s *Spoke) flushInBackground(f *file, sem chan struct{}) {
+	release := sync.OnceFunc(func() { <-sem })
+	defer release()
+	defer f.flush.Unlock()
+	putBatched := func(ctx context.Context, blobs []storage.Blob, last bool) error {
+		if !last {
+			return s.putBlobs(ctx, blobs)
+		}
+		b, err := s.flusher.batcher.Join(ctx, blobs, func() bool { return f.waiters.Load() > 0 })
+		if err != nil {
+			return err
+		}
+		release() // other files may be chunked meanwhile
+		return b.Wait(ctx)
+	}
+	if err := s.flushVersion(s.ctx, f, putBatched); err != nil && s.ctx.Err() == nil {
+		s.deps.Slog.Warn("flush failed; will retry", "ino", f.ino, "err", err)
+		sleep(s.ctx, 200*time.Millisecond)
 	}
 }
 
@@ -84,111 +118,99 @@ func (s *Spoke) FlushAll(ctx context.Context) error {
 	s.mu.Unlock()
 	errs := []error{s.drain(ctx)}
 	for _, f := range all {
-		errs = append(errs, s.flushFile(ctx, f, false))
+		errs = append(errs, s.flushFile(ctx, f))
 	}
 	return errors.Join(errs...)
 }
 
 // flushFile publishes what is dirty of a file now (fsync), and gives W back with it if drop.
-func (s *Spoke) flushFile(ctx context.Context, f *file, drop bool) error {
-	if err := s.turnToFlush(ctx, f); err != nil {
+func (s *Spoke) flushFile(ctx context.Context, f *file) error {
+	if err := s.lockFlush(ctx, f); err != nil {
 		return err
 	}
 	defer f.flush.Unlock()
-	return s.flushLocked(ctx, f, drop, s.atOnce)
+	return s.flushVersion(ctx, f, s.putNow)
 }
 
-// turnToFlush takes f.flush, and hurries the flush that has it.
-func (s *Spoke) turnToFlush(ctx context.Context, f *file) error {
+// lockFlush takes f.flush, and hurries the flush that has it.
+func (s *Spoke) lockFlush(ctx context.Context, f *file) error {
 	if f.flush.TryLock() {
 		return nil
 	}
-	f.wanted.Add(1)
-	defer f.wanted.Add(-1)
-	s.batcher.Flush()
+	f.waiters.Add(1)
+	defer f.waiters.Add(-1)
+	s.flusher.batcher.Flush()
 	return f.flush.Acquire(ctx)
 }
 
-// flushLocked makes the content of a moment the hub's: upload, then publish. f.flush is held.
-func (s *Spoke) flushLocked(ctx context.Context, f *file, drop bool, store content.Putter) error {
+// flushVersion makes the content of a moment the hub's: upload, then publish. f.flush is held.
+func (s *Spoke) flushVersion(ctx context.Context, f *file, store content.Putter) error {
 	ss, err := s.session(ctx)
 	if err != nil {
 		return err
 	}
 	s.mu.Lock()
-	right, _ := ss.held.Right(f.ino)
-	moved := s.moved(f)
+	right, _ := ss.rights.Right(f.ino)
+	moved := s.baseChangedLocked(f)
 	f.mu.Lock()
 	s.mu.Unlock()
-	if !f.dirty || f.adrift || f.unsettled {
+	if !f.dirty || f.needsReconcile || f.replaying {
 		defer f.mu.Unlock()
 		if f.dirty {
 			return &fabric.Error{Op: "flush", Ino: f.ino, Code: fabric.Unavailable}
 		}
 		return nil
 	}
-	v := content.Version{Base: f.base, Over: append(content.Overlay(nil), f.over...), Size: f.size, Whole: f.whole, Sent: &f.sent}
-	f.sent.Store(0)
-	op := &namespace.Publish{Ino: f.ino, Base: f.seen, Mtime: f.mtime, Atime: f.atime, Ctime: f.ctime, Changes: max(1, f.local),
-		KillPriv: f.kill, DropW: drop, Unheld: right&rights.W == 0}
-	seq, fenced := f.seq, f.fenced
-	f.out, f.local = op, op.Changes
+	v := content.Version{Base: f.base, Over: append(content.Overlay(nil), f.overlay...), Size: f.size, Whole: f.uploadAll, Sent: &f.uploaded}
+	f.uploaded.Store(0)
+	op := &namespace.Publish{Ino: f.ino, Base: f.hubIver, Mtime: f.mtime, Atime: f.atime, Ctime: f.ctime, Changes: max(1, f.localChanges),
+		KillPriv: f.killPriv, Unheld: right&rights.W == 0}
+	seq, fenced := f.seq, f.lockLost
+	f.publishing, f.localChanges = op, op.Changes
 	f.mu.Unlock()
 	if moved && !fenced {
-		ours, err := s.stillMarked(ctx, f.ino)
+		ours, err := s.hubHasMarker(ctx, f.ino)
 		if err != nil {
 			return err
 		}
 		fenced = !ours
 	}
 	if fenced {
-		return s.refused(f, fabric.Fenced)
+		return s.handleRefusedPublish(f, fabric.Fenced)
 	}
 
-	res, err := s.offer(ctx, ss, &v, op, store, func(a fabric.Attr) { s.published(f, op, a, seq) })
+	res, err := s.uploadAndPublish(ctx, ss, &v, op, store, func(a fabric.Attr) { s.finishPublish(f, op, a, seq) })
 	if errors.Is(err, storage.ErrChanged) { // as if another had written it
-		return s.refused(f, fabric.Fenced)
+		return s.handleRefusedPublish(f, fabric.Fenced)
 	}
 	if err != nil {
 		return err
 	}
 	if res.Code != fabric.OK {
-		return s.refused(f, res.Code)
+		return s.handleRefusedPublish(f, res.Code)
 	}
 	f.mu.Lock()
 	left := f.written()
 	f.mu.Unlock()
-	s.spent(f, left, res.Attr.Used-v.Base.Used)
+	s.settleQuota(f, left, res.Attr.Used-v.Base.Used)
 	return nil
 }
 
-// moved says whether another has changed what a file's dirty writes are laid over, which happens when the
-// session was lost (A27). mu is held.
-func (s *Spoke) moved(f *file) bool {
-	n := s.inodes[f.ino]
-	if n == nil || n.file != f || !n.known || n.state.Partial {
-		return false
-	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return !s.sameContent(&n.state.Content, &f.base)
-}
-
-// offerTries is how often a content is offered whose root was not pinned any more. Each failure means
+// publishTries is how often a content is offered whose root was not pinned any more. Each failure means
 // that another file got the same content meanwhile.
-const offerTries = 10
+const publishTries = 10
 
-// offer uploads a version and publishes it by op. Two files that get the same content at once share the
+// uploadAndPublish uploads a version and publishes it by op. Two files that get the same content at once share the
 // pin of its root, which ends with the first publish (A41): the other one asks for it again. taken is called
 // if the hub takes it, before any further step touches the file.
-func (s *Spoke) offer(ctx context.Context, ss *session, v *content.Version, op *namespace.Publish, store content.Putter, taken func(fabric.Attr)) (res namespace.OpResult, err error) {
-	for range offerTries {
+func (s *Spoke) uploadAndPublish(ctx context.Context, ss *session, v *content.Version, op *namespace.Publish, store content.Putter, taken func(fabric.Attr)) (res namespace.OpResult, err error) {
+	for range publishTries {
 		if op.Content, err = s.upload(ctx, v, store); err != nil {
 			return res, &fabric.Error{Op: "flush", Ino: op.Ino, Code: storageCode(err), Err: err}
 		}
 		var done func()
-		if done, err = s.publishing(ctx, op.Ino); err == nil {
-			res, err = s.publishOp(ss, op.Ino, op)
+		if done, err = s.beginPublish(ctx, op.Ino); err == nil {
+			res, err = s.sendOnPublishSlot(ss, op.Ino, op)
 		}
 		if err == nil && res.Code == fabric.OK {
 			taken(res.Attr)
@@ -201,26 +223,26 @@ func (s *Spoke) offer(ctx context.Context, ss *session, v *content.Version, op *
 	return res, err
 }
 
-// published lays what the hub has now under the file, and frees the journal.
-func (s *Spoke) published(f *file, op *namespace.Publish, a fabric.Attr, seq uint64) {
+// finishPublish lays what the hub has now under the file, and frees the journal.
+func (s *Spoke) finishPublish(f *file, op *namespace.Publish, a fabric.Attr, seq uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.base, f.iver, f.whole = op.Content, a.Iver, false
-	f.seen = max(f.seen, a.Iver)
-	f.over.DropThrough(seq)
-	f.kill, f.urgent = f.kill && f.killed > seq, false
-	kept := f.places[:0]
-	for _, r := range f.places {
+	f.base, f.iver, f.uploadAll = op.Content, a.Iver, false
+	f.hubIver = max(f.hubIver, a.Iver)
+	f.overlay.DropThrough(seq)
+	f.killPriv, f.urgent = f.killPriv && f.killPrivSeq > seq, false
+	kept := f.records[:0]
+	for _, r := range f.records {
 		if r.seq > seq {
 			kept = append(kept, r)
 		} else {
-			s.jrn.Done(r.place)
+			s.journal.Done(r.place)
 		}
 	}
-	if f.places = kept; f.out != nil {
-		f.out, f.local = nil, f.local-op.Changes
+	if f.records = kept; f.publishing != nil {
+		f.publishing, f.localChanges = nil, f.localChanges-op.Changes
 	}
 	if f.dirty = f.seq > seq; !f.dirty {
 		f.atime = 0
@@ -228,22 +250,22 @@ func (s *Spoke) published(f *file, op *namespace.Publish, a fabric.Attr, seq uin
 		f.size = op.Content.Size
 		delete(s.dirty, f.ino)
 	} else {
-		f.since = s.deps.Boot()
+		f.dirtySince = s.deps.Boot()
 	}
-	if n := s.inodes[f.ino]; n != nil && n.file == f && n.known {
+	if n := s.meta.inodes[f.ino]; n != nil && n.file == f && n.stateValid {
 		if newer := n.state.Attr; newer.Iver > a.Iver { // a change of the name was answered first
 			newer.Size, newer.Used, newer.Mtime = a.Size, a.Used, a.Mtime
 			a = newer
 		}
 		n.state.Attr, n.state.Content = a, op.Content // Partial stays: xattrs may have changed meanwhile
-		n.state.Xattrs = withoutDescription(n.state.Xattrs)
+		n.state.Xattrs = withoutContentXattr(n.state.Xattrs)
 	}
 	// A note for the replay; it may be lost, which costs a look.
-	s.jrn.Append(journal.Record{Type: journal.Published, Ino: f.ino, Base: a.Iver, Seq: seq}, nil)
+	s.journal.Append(journal.Record{Type: journal.Published, Ino: f.ino, Base: a.Iver, Seq: seq}, nil)
 }
 
-// withoutDescription drops the attribute that goes with any change of content.
-func withoutDescription(x []namespace.Xattr) []namespace.Xattr {
+// withoutContentXattr drops the attribute that goes with any change of content.
+func withoutContentXattr(x []namespace.Xattr) []namespace.Xattr {
 	for i := range x {
 		if x[i].Name == fabric.ContentXattr {
 			return append(append([]namespace.Xattr(nil), x[:i]...), x[i+1:]...)
@@ -252,68 +274,21 @@ func withoutDescription(x []namespace.Xattr) []namespace.Xattr {
 	return x
 }
 
-// refused handles a publish that the hub will never take: the inode is gone, or another changed
+// handleRefusedPublish handles a publish that the hub will never take: the inode is gone, or another changed
 // it after W was lost. What is dirty is parked, unless nobody can want it.
-func (s *Spoke) refused(f *file, code fabric.Code) error {
-	if code == fabric.Stale && !f.hasPromised() {
+func (s *Spoke) handleRefusedPublish(f *file, code fabric.Code) error {
+	if code == fabric.Stale && !f.hasSyncedData() {
 		s.mu.Lock()
 		delete(s.dirty, f.ino)
 		s.mu.Unlock()
-		f.abandon()
+		f.discard()
 		return nil
 	}
 	if code == fabric.Fenced || code == fabric.Stale {
-		if err := s.parkRest(s.ctx, f); err != nil {
+		if err := s.parkEvenWithoutBase(s.ctx, f); err != nil {
 			return err
 		}
 		return fabric.Fenced
 	}
 	return &fabric.Error{Op: "publish", Ino: f.ino, Code: code}
-}
-
-// storageCode maps an error of storage or journal to a code, once.
-func storageCode(err error) fabric.Code {
-	switch {
-	case err == nil:
-		return fabric.OK
-	case errors.Is(err, storage.ErrUnavailable), errors.Is(err, storage.ErrNotExist), errors.Is(err, context.DeadlineExceeded):
-		return fabric.Unavailable
-	case errors.Is(err, storage.ErrCorrupt), errors.Is(err, storage.ErrChanged), errors.Is(err, io.ErrUnexpectedEOF):
-		return fabric.Corrupt
-	case errors.Is(err, storage.ErrNoSpace), errors.Is(err, journal.ErrFull):
-		return fabric.NoSpace
-	case errors.Is(err, storage.ErrDenied):
-		return fabric.Denied
-	}
-	return fabric.CodeOf(err)
-}
-
-// sync makes a file durable at the hub (1.5). A caller that gives up leaves the flush to go on: a publish is sent
-// until its outcome is known, which takes as long as the node is cut off.
-func (s *Spoke) sync(ctx context.Context, ino fabric.Ino) error {
-	s.mu.Lock()
-	n := s.inodes[ino]
-	var f *file
-	if n != nil {
-		f = n.file
-	}
-	s.mu.Unlock()
-	if f == nil {
-		return nil
-	}
-	if err := s.turnToFlush(ctx, f); err != nil {
-		return err
-	}
-	done := make(chan error, 1)
-	s.done.Go(func() {
-		err := s.flushLocked(s.ctx, f, false, s.atOnce)
-		f.flush.Unlock()
-		done <- err
-	})
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
-		return ended(ctx)
-	}
 }

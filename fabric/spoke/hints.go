@@ -23,7 +23,7 @@ func (t *Site) PortalAndSpoke(name string) (fabric.Portal, *Spoke, error) {
 // published content. A file that is inline or gone has none. It fetches missing inodes and manifest
 // nodes in batches, fetches no chunks, and checks no permissions.
 func (s *Spoke) FileBlobs(ctx context.Context, files []fabric.Ino) ([][]storage.Ref, error) {
-	contents, err := s.publishedContents(strict(ctx), files)
+	contents, err := s.publishedContents(ctx, files)
 	if err != nil {
 		return nil, err
 	}
@@ -50,14 +50,14 @@ func (s *Spoke) publishedContents(ctx context.Context, files []fabric.Ino) ([]na
 	var positions []int
 	s.mu.Lock()
 	for i, ino := range files {
-		if n := s.inodes[ino]; n != nil && n.known && !n.state.Partial && s.valid(ino, rights.R) {
+		if n := s.meta.inodes[ino]; n != nil && n.stateValid && !n.state.Partial && s.meta.valid(ino, rights.R) {
 			contents[i] = n.state.Content
 		} else {
 			wants, positions = append(wants, rights.Want{Ino: ino, Right: rights.R}), append(positions, i)
 		}
 	}
 	s.mu.Unlock()
-	states, err := s.acquireAll(ctx, wants)
+	states, err := s.strict().acquireAll(ctx, wants)
 	for i := range states {
 		contents[positions[i]] = states[i].Content
 	}

@@ -26,9 +26,9 @@ func (s *Spoke) PrefetchReport(ctx context.Context) (prefetch.Report, error) {
 // Explain says how much of a file is cached, and why. It fetches the file's manifest, but none of its data.
 func (s *Spoke) Explain(ctx context.Context, ino fabric.Ino) (prefetch.Explanation, error) {
 	s.mu.Lock()
-	known := s.readable(s.inodes[ino])
+	known := s.meta.readable(s.meta.inodes[ino])
 	s.mu.Unlock()
-	st, err := s.full(ctx, ino, true)
+	st, err := s.strict().loadInode(ctx, ino, true)
 	if err != nil {
 		return prefetch.Explanation{}, err
 	}
@@ -89,14 +89,14 @@ func (f *pathFinder) find(ino fabric.Ino) string {
 	found := ""
 	for depth := 0; ino != fabric.RootIno && ino != 0 && depth < maxDepth; depth++ {
 		var parent fabric.Ino
-		if n := f.s.inodes[ino]; n != nil {
+		if n := f.s.meta.inodes[ino]; n != nil {
 			if parent = n.parent; n.state.Type == fabric.TypeDir {
 				parent = n.state.Parent
 			}
 		}
 		if f.names[ino] == "" {
 			f.names[ino] = fmt.Sprintf("#%d", ino)
-			if d := f.s.dirs[parent]; d != nil {
+			if d := f.s.meta.dirs[parent]; d != nil {
 				for name, e := range d.entries {
 					f.names[e.ino] = name
 				}
@@ -109,12 +109,12 @@ func (f *pathFinder) find(ino fabric.Ino) string {
 
 // WalkQuietly follows a path without fetching any content, and without checking permissions.
 func (s *Spoke) WalkQuietly(ctx context.Context, dir fabric.Ino, names []string) (fabric.Attr, error) {
-	a, err := s.stat(ctx, dir)
+	a, err := s.strict().stat(ctx, dir)
 	for ; err == nil && len(names) > 0; names = names[1:] {
 		if code := fabric.CheckName(names[0]); code != fabric.OK {
 			return a, code
 		}
-		a, err = s.lookup(ctx, a.Ino, names[0], 0)
+		a, err = s.strict().lookup(ctx, a.Ino, names[0], 0)
 	}
 	return a, err
 }

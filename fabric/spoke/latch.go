@@ -40,7 +40,7 @@ func (l *latch) Acquire(ctx context.Context) error {
 	l.free.L = &l.mu
 	for l.held {
 		if ctx.Err() != nil {
-			return ended(ctx)
+			return contextError(ctx)
 		}
 		l.free.Wait()
 	}

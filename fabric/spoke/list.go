@@ -2,8 +2,8 @@ package spoke
 
 import (
 	"context"
+	"iter"
 	"maps"
-	"sort"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
@@ -11,29 +11,59 @@ import (
 	"github.com/spokefs/spokefs/prefetch"
 )
 
+// ReadDir implements fabric.FS.
+func (v *view) ReadDir(ctx context.Context, dir fabric.Ino, from fabric.Pos) iter.Seq2[fabric.Entry, error] {
+	return func(yield func(fabric.Entry, error) bool) {
+		ctx, cancel := v.withFailAfter(ctx)
+		defer cancel()
+		r := v.resolver()
+		a, err := r.stat(ctx, dir)
+		switch {
+		case err != nil:
+		case a.Type != fabric.TypeDir:
+			err = fabric.NotDir
+		case v.who.May(&a, fabric.PermRead) == 0:
+			err = fabric.Denied
+		}
+		more := true
+		if err == nil {
+			err = r.eachEntry(ctx, dir, from, func(e *fabric.Entry) bool {
+				v.s.observeEntry(dir, e, v.p.mode)
+				more = yield(*e, nil)
+				return more
+			})
+		}
+		if err != nil {
+			yield(fabric.Entry{}, err)
+		} else if more {
+			v.s.prefetch.Observe(&prefetch.Access{Op: prefetch.List, Ino: dir, Mode: v.p.mode})
+		}
+	}
+}
+
 // listing is one walk over a directory. It answers from what is known under D if that is all,
 // else from pages of the hub, which it learns.
 type listing struct {
-	s       *Spoke
-	dir     fabric.Ino
-	pos     fabric.Pos
-	known   []listed // what is left of a complete directory as it was at the start; nobody changes it
-	eof     bool
-	under   *directory // what was known under D before the first page, nil if nothing
-	partial *partialListing
+	r         resolver
+	dir       fabric.Ino
+	pos       fabric.Pos
+	cached    []namedEntry // what is left of a complete directory as it was at the start; nobody changes it
+	eof       bool
+	cachedDir *directory // what was known under D before the first page, nil if nothing
+	partial   *partialListing
 }
 
 // partialListing collects the pages of a directory from its start on. It belongs to the directory rather than to
 // one call, because an NFS client takes each part of a listing in a call of its own.
 type partialListing struct {
-	seen    map[string]entry
-	upTo    fabric.Cookie
-	changes uint64 // of our own in the directory, at the start
+	seen       map[string]entry
+	upTo       fabric.Cookie
+	ownChanges uint64 // of our own in the directory, at the start
 }
 
 // eachEntry calls yield for the entries of a directory from a place on, until it returns false.
-func (s *Spoke) eachEntry(ctx context.Context, dir fabric.Ino, from fabric.Pos, yield func(*fabric.Entry) bool) error {
-	l, err := s.list(ctx, dir, from)
+func (r resolver) eachEntry(ctx context.Context, dir fabric.Ino, from fabric.Pos, yield func(*fabric.Entry) bool) error {
+	l, err := r.list(ctx, dir, from)
 	for err == nil {
 		var page []fabric.Entry
 		if page, err = l.next(ctx); err != nil || len(page) == 0 {
@@ -49,67 +79,57 @@ func (s *Spoke) eachEntry(ctx context.Context, dir fabric.Ino, from fabric.Pos, 
 }
 
 // list starts a listing. The caller has checked permissions.
-func (s *Spoke) list(ctx context.Context, dir fabric.Ino, from fabric.Pos) (*listing, error) {
-	if l := s.staleListing(ctx, dir, from); l != nil {
+func (r resolver) list(ctx context.Context, dir fabric.Ino, from fabric.Pos) (*listing, error) {
+	s := r.s
+	if l := r.staleListing(dir, from); l != nil {
 		return l, nil
 	}
-	l := &listing{s: s, dir: dir, pos: from}
+	l := &listing{r: r, dir: dir, pos: from}
 	s.mu.Lock()
-	if l.fromKnown() {
+	if l.useCachedLocked() {
 		s.mu.Unlock()
 		return l, nil
 	}
-	held := s.valid(dir, rights.D)
+	held := s.meta.valid(dir, rights.D)
 	s.mu.Unlock()
 	if !held {
-		if _, err := s.acquire(ctx, rights.Want{Ino: dir, Right: rights.R | rights.D}); err != nil {
+		if _, err := r.acquire(ctx, rights.Want{Ino: dir, Right: rights.R | rights.D}); err != nil {
 			return nil, err
 		}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if d := s.dir(dir); d != nil && !from.ByName {
-		if p := d.partial; p != nil && p.changes == d.changes && from.After <= p.upTo {
-			l.under, l.partial = d, p
+	if d := s.meta.dir(dir); d != nil && !from.ByName {
+		if p := d.partial; p != nil && p.ownChanges == d.ownChanges && from.After <= p.upTo {
+			l.cachedDir, l.partial = d, p
 		} else if from.After < fabric.FirstCookie {
-			d.partial = &partialListing{seen: map[string]entry{}, changes: d.changes}
-			l.under, l.partial = d, d.partial
+			d.partial = &partialListing{seen: map[string]entry{}, ownChanges: d.ownChanges}
+			l.cachedDir, l.partial = d, d.partial
 		}
 	}
 	return l, nil
 }
 
-// fromKnown takes the rest of a listing from what is known, if that is all and none of it is changing. mu is held.
-func (l *listing) fromKnown() bool {
-	s := l.s
-	d := s.dir(l.dir)
-	if d == nil || !d.complete || s.flights.dirs[l.dir] != 0 || s.sess.held.Suspended(l.dir) {
+// useCachedLocked takes the rest of a listing from what is known, if that is all and none of it is changing. mu is held.
+func (l *listing) useCachedLocked() bool {
+	s := l.r.s
+	d := s.meta.dir(l.dir)
+	if d == nil || !d.complete || s.inflight.dirs[l.dir] != 0 || s.sess.rights.Suspended(l.dir) {
 		return false
 	}
-	l.known, l.eof = d.after(l.pos), true
+	l.cached, l.eof = d.after(l.pos), true
 	return true
 }
 
-// after gives the entries of a complete directory from a place on. mu is held.
-func (d *directory) after(from fabric.Pos) []listed {
-	d.sort()
-	if from.ByName {
-		i := sort.Search(len(d.byName), func(i int) bool { return d.byName[i].name >= from.At })
-		return d.byName[i:]
-	}
-	i := sort.Search(len(d.byCookie), func(i int) bool { return d.byCookie[i].cookie > from.After })
-	return d.byCookie[i:]
-}
-
-// shownOf gives entries as a listing shows them. Attributes are there as far as R covers them.
-func (s *Spoke) shownOf(dir fabric.Ino, names []listed) []fabric.Entry {
+// visibleEntries gives entries as a listing shows them. Attributes are there as far as R covers them.
+func (s *Spoke) visibleEntries(dir fabric.Ino, names []namedEntry) []fabric.Entry {
 	out := make([]fabric.Entry, 0, len(names))
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, e := range names {
 		a := fabric.Attr{Ino: e.ino}
-		if n := s.inodes[e.ino]; n != nil && n.known && s.flights.attrs[e.ino] == 0 && s.valid(e.ino, rights.R) {
-			a = s.attrOf(n)
+		if n := s.meta.inodes[e.ino]; n != nil && n.stateValid && s.inflight.attrs[e.ino] == 0 && s.meta.valid(e.ino, rights.R) {
+			a = s.meta.attrOf(n)
 			n.parent, n.kind = dir, prefetch.KindOf(e.name)
 		}
 		out = append(out, fabric.Entry{Name: e.name, Cookie: e.cookie, Attr: a})
@@ -117,33 +137,18 @@ func (s *Spoke) shownOf(dir fabric.Ino, names []listed) []fabric.Entry {
 	return out
 }
 
-// sort makes the orders of a directory's entries. mu is held.
-func (d *directory) sort() {
-	if d.byCookie != nil {
-		return
-	}
-	for name, e := range d.entries {
-		if e.ino != 0 {
-			d.byCookie = append(d.byCookie, listed{name, e})
-		}
-	}
-	d.byName = append([]listed(nil), d.byCookie...)
-	sort.Slice(d.byCookie, func(i, j int) bool { return d.byCookie[i].cookie < d.byCookie[j].cookie })
-	sort.Slice(d.byName, func(i, j int) bool { return d.byName[i].name < d.byName[j].name })
-}
-
 // next gives the next page; empty at the end.
 func (l *listing) next(ctx context.Context) ([]fabric.Entry, error) {
 	if !l.eof { // it may have begun at the hub for the sake of one change, which is over
-		l.s.mu.Lock()
-		l.fromKnown()
-		l.s.mu.Unlock()
+		l.r.s.mu.Lock()
+		l.useCachedLocked()
+		l.r.s.mu.Unlock()
 	}
 	var page []fabric.Entry
 	var err error
-	switch n := min(len(l.known), l.s.cfg.Page); {
+	switch n := min(len(l.cached), l.r.s.cfg.Page); {
 	case n > 0: // a page at a time: who asks for the next one may be another call
-		page, l.known = l.s.shownOf(l.dir, l.known[:n]), l.known[n:]
+		page, l.cached = l.r.s.visibleEntries(l.dir, l.cached[:n]), l.cached[n:]
 	case l.eof:
 		return nil, nil
 	default:
@@ -151,11 +156,11 @@ func (l *listing) next(ctx context.Context) ([]fabric.Entry, error) {
 			return nil, err
 		}
 	}
-	return l.attributes(ctx, page)
+	return l.fillAttrs(ctx, page)
 }
 
-// attributes fetches those that a page lacks, a batch at a time.
-func (l *listing) attributes(ctx context.Context, page []fabric.Entry) ([]fabric.Entry, error) {
+// fillAttrs fetches those that a page lacks, a batch at a time.
+func (l *listing) fillAttrs(ctx context.Context, page []fabric.Entry) ([]fabric.Entry, error) {
 	const batch = 1024
 	var wants []rights.Want
 	var where []int
@@ -163,7 +168,7 @@ func (l *listing) attributes(ctx context.Context, page []fabric.Entry) ([]fabric
 		if len(wants) == 0 {
 			return nil
 		}
-		states, err := l.s.acquireAll(ctx, wants)
+		states, err := l.r.acquireAll(ctx, wants)
 		if err != nil {
 			return err
 		}
@@ -197,8 +202,8 @@ func (l *listing) fetch(ctx context.Context) ([]fabric.Entry, error) {
 		ss   *session
 		got  []rights.Grant
 	}
-	s := l.s
-	a, err := call(ctx, s, func(ctx context.Context, ss *session) (answer, error) {
+	s := l.r.s
+	a, err := callHub(ctx, l.r, func(ctx context.Context, ss *session) (answer, error) {
 		grants, page, eof, err := ss.link.Hub.List(ctx, l.dir, l.pos, s.cfg.Page)
 		return answer{page, eof, ss, grants}, err
 	})
@@ -208,15 +213,15 @@ func (l *listing) fetch(ctx context.Context) ([]fabric.Entry, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, g := range a.got {
-		s.grant(a.ss, g)
+		s.acceptGrantLocked(a.ss, g)
 	}
 	out := make([]fabric.Entry, 0, len(a.page))
 	for i := range a.page {
 		e := &a.page[i]
 		attr := e.Inode.Attr
 		if e.Inode.Type != fabric.TypeNone {
-			attr = s.learn(a.ss, &e.Inode)
-			s.noteNameLocked(e.Inode.Ino, l.dir, e.Name)
+			attr = s.meta.store(a.ss, &e.Inode)
+			s.meta.noteName(e.Inode.Ino, l.dir, e.Name)
 		}
 		out = append(out, fabric.Entry{Name: e.Name, Cookie: e.Cookie, Attr: attr})
 		l.pos.After, l.pos.At = e.Cookie, e.Name+"\x00"
@@ -229,11 +234,11 @@ func (l *listing) fetch(ctx context.Context) ([]fabric.Entry, error) {
 // collectLocked adds a page to the directory's partial listing. After the last page the directory is complete,
 // provided that D was held without a break and no change of our own came in between.
 func (l *listing) collectLocked(page []namespace.Dirent) {
-	d, p := l.s.dir(l.dir), l.partial
-	if d == nil || d != l.under || d.partial != p {
+	d, p := l.r.s.meta.dir(l.dir), l.partial
+	if d == nil || d != l.cachedDir || d.partial != p {
 		return
 	}
-	if d.changes != p.changes || len(p.seen)+len(page) > l.s.cfg.Entries {
+	if d.ownChanges != p.ownChanges || len(p.seen)+len(page) > l.r.s.cfg.Entries {
 		d.partial = nil
 		return
 	}
@@ -246,5 +251,5 @@ func (l *listing) collectLocked(page []namespace.Dirent) {
 		d.entries, d.complete, d.partial = p.seen, true, nil
 		d.byCookie, d.byName = nil, nil
 	}
-	l.s.boundEntries(len(page))
+	l.r.s.meta.trimEntries(len(page))
 }

@@ -20,15 +20,15 @@ func (s *Spoke) park(ctx context.Context, f *file) error {
 	if err != nil {
 		return err
 	}
-	content, err := s.upload(ctx, &v, s.atOnce)
+	content, err := s.upload(ctx, &v, s.putNow)
 	if errors.Is(err, storage.ErrChanged) { // the imported bytes under the writes are gone: holes take their place
 		v.Base = namespace.Content{}
-		content, err = s.upload(ctx, &v, s.atOnce)
+		content, err = s.upload(ctx, &v, s.putNow)
 	}
 	if err != nil {
 		return err
 	}
-	res, err := s.run(ctx, &namespace.Make{Dir: dir, Name: name, Spec: fabric.NodeSpec{Type: fabric.TypeFile, Mode: 0o600}, Who: fabric.Root(), WantW: true}, 0)
+	res, err := s.runAtHub(ctx, &namespace.Make{Dir: dir, Name: name, Spec: fabric.NodeSpec{Type: fabric.TypeFile, Mode: 0o600}, Who: fabric.Root(), WantW: true}, 0)
 	if err != nil {
 		return err
 	}
@@ -36,7 +36,7 @@ func (s *Spoke) park(ctx context.Context, f *file) error {
 	if err != nil {
 		return err
 	}
-	pub, err := s.publishOp(ss, res.Attr.Ino, &namespace.Publish{Ino: res.Attr.Ino, Base: res.Attr.Iver, Content: content, Mtime: f.mtime, DropW: true})
+	pub, err := s.sendOnPublishSlot(ss, res.Attr.Ino, &namespace.Publish{Ino: res.Attr.Ino, Base: res.Attr.Iver, Content: content, Mtime: f.mtime, DropW: true})
 	if err == nil && pub.Code != fabric.OK {
 		err = pub.Code
 	}
@@ -47,28 +47,42 @@ func (s *Spoke) park(ctx context.Context, f *file) error {
 	s.parked++
 	s.verifier++
 	delete(s.dirty, f.ino)
-	if n := s.inodes[f.ino]; n != nil {
-		n.known, n.file = false, nil
+	if n := s.meta.inodes[f.ino]; n != nil {
+		n.stateValid, n.file = false, nil
 		n.parks++
 	}
-	_, seq := ss.held.Right(res.Attr.Ino)
+	_, seq := ss.rights.Right(res.Attr.Ino)
 	s.stepLocked(ss, rights.Given{Ino: res.Attr.Ino})
 	s.stepLocked(ss, rights.Answered{Ack: rights.Ack{Ino: res.Attr.Ino, Seq: seq}})
 	s.mu.Unlock()
-	f.abandon()
+	f.discard()
 	s.deps.Slog.Warn("unflushed data of a file that another changed is parked", "ino", f.ino, "as", namespace.ParkName+"/"+name)
 	return nil
 }
 
 func (s *Spoke) parkDir(ctx context.Context) (fabric.Ino, error) {
-	a, err := s.lookup(ctx, fabric.RootIno, namespace.ParkName, 0)
+	a, err := s.strict().lookup(ctx, fabric.RootIno, namespace.ParkName, 0)
 	if err == nil {
 		return a.Ino, nil
 	}
-	res, err := s.run(ctx, &namespace.Make{Dir: fabric.RootIno, Name: namespace.ParkName, Spec: fabric.NodeSpec{Type: fabric.TypeDir, Mode: 0o700}, Who: fabric.Root()}, 0)
+	res, err := s.runAtHub(ctx, &namespace.Make{Dir: fabric.RootIno, Name: namespace.ParkName, Spec: fabric.NodeSpec{Type: fabric.TypeDir, Mode: 0o700}, Who: fabric.Root()}, 0)
 	if errors.Is(err, fabric.Exist) {
-		a, err = s.lookup(ctx, fabric.RootIno, namespace.ParkName, 0)
+		a, err = s.strict().lookup(ctx, fabric.RootIno, namespace.ParkName, 0)
 		return a.Ino, err
 	}
 	return res.Attr.Ino, err
+}
+
+// parkEvenWithoutBase is park for a file whose base may be gone.
+func (s *Spoke) parkEvenWithoutBase(ctx context.Context, f *file) error {
+	err := s.park(ctx, f)
+	if errors.Is(err, storage.ErrNotExist) {
+		// Neither the hub nor this cache has all that was under the writes: they are kept without it.
+		s.deps.Slog.Error("a file is lost but for what was not published", "ino", f.ino)
+		f.mu.Lock()
+		f.base = namespace.Content{}
+		f.mu.Unlock()
+		err = s.park(ctx, f)
+	}
+	return err
 }

@@ -29,7 +29,7 @@ func NewSite() *Site { return &Site{portals: map[string]*portal{}} }
 // subtree's root, which need not exist yet.
 func (t *Site) Set(name string, s *Spoke, dir string, policy fabric.Policy) {
 	p := &portal{name: name, s: s, policy: policy, mode: s.prefetchMode(&policy), id: xxh3.HashString(name)}
-	if s.allowed.Load().readOnly {
+	if s.access.Load().readOnly {
 		p.policy.ReadOnly = true
 	}
 	for _, seg := range strings.Split(path.Clean(dir), "/") {
@@ -57,7 +57,7 @@ func (t *Site) Portal(name string) (fabric.Portal, error) {
 	if p == nil {
 		return nil, fabric.NotExist
 	}
-	if err := p.find(); err != nil {
+	if err := p.findRoot(); err != nil {
 		return nil, err
 	}
 	return p, nil
@@ -108,7 +108,7 @@ func (t *Site) Resolve(h []byte) (fabric.Portal, fabric.Ino, error) {
 	if err != nil {
 		return nil, 0, err
 	}
-	return p, ino, p.find()
+	return p, ino, p.findRoot()
 }
 
 // portal implements fabric.Portal.
@@ -124,8 +124,8 @@ type portal struct {
 	root fabric.Ino // 0 until it was found
 }
 
-// find looks for the portal's root, once.
-func (p *portal) find() error {
+// findRoot looks for the portal's root, once.
+func (p *portal) findRoot() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.root != 0 {
@@ -133,7 +133,7 @@ func (p *portal) find() error {
 	}
 	dir := fabric.RootIno
 	for _, name := range p.path {
-		a, err := p.s.lookup(p.s.ctx, dir, name, 0)
+		a, err := p.s.strict().lookup(p.s.ctx, dir, name, 0)
 		if err != nil {
 			return err
 		}
@@ -153,10 +153,12 @@ func (p *portal) Name() string { return p.name }
 func (p *portal) Policy() fabric.Policy { return p.policy }
 
 // As implements fabric.Portal.
-func (p *portal) As(who fabric.Cred) fabric.FS { return &view{p: p, s: p.s, who: p.s.within(who)} }
+func (p *portal) As(who fabric.Cred) fabric.FS {
+	return &view{p: p, s: p.s, who: p.s.restrictGroups(who)}
+}
 
 // Watch implements fabric.Portal.
-func (p *portal) Watch(o fabric.Observer) (fabric.Watcher, func()) { return p.s.watch(o) }
+func (p *portal) Watch(o fabric.Observer) (fabric.Watcher, func()) { return p.s.observers.add(o) }
 
 // Verifier implements fabric.Portal.
 func (p *portal) Verifier() uint64 {
@@ -178,12 +180,12 @@ func (p *portal) Handle(ino fabric.Ino) fabric.Handle {
 	binary.BigEndian.PutUint64(h[8:], p.id)
 	binary.BigEndian.PutUint64(h[16:], uint64(ino))
 	binary.BigEndian.PutUint64(h[24:], p.s.history.Load())
-	copy(h[32:], p.seal(h[:32]))
+	copy(h[32:], p.mac(h[:32]))
 	return h
 }
 
-// seal authenticates the first 32 bytes of a handle.
-func (p *portal) seal(head []byte) []byte {
+// mac authenticates the first 32 bytes of a handle.
+func (p *portal) mac(head []byte) []byte {
 	mac := hmac.New(sha256.New, p.s.info.HandleKey[:])
 	mac.Write(head)
 	var id [8]byte
@@ -195,7 +197,7 @@ func (p *portal) seal(head []byte) []byte {
 // Resolve implements fabric.Portal: BadHandle for what was not made here, Stale for another history.
 func (p *portal) Resolve(h []byte) (fabric.Ino, error) {
 	if len(h) != fabric.HandleLen || h[0] != handleVersion || binary.BigEndian.Uint64(h[8:]) != p.id ||
-		!hmac.Equal(h[32:], p.seal(h[:32])) {
+		!hmac.Equal(h[32:], p.mac(h[:32])) {
 		return 0, fabric.BadHandle
 	}
 	if binary.BigEndian.Uint64(h[24:]) != p.s.history.Load() {

@@ -51,10 +51,10 @@ func firstBytes(mode prefetch.Mode) int {
 	return 0
 }
 
-// noteNameLocked remembers where a file was last found. It is only a hint for the models: a file may have
+// noteName remembers where a file was last found. It is only a hint for the models: a file may have
 // other names, or none by now.
-func (s *Spoke) noteNameLocked(ino, dir fabric.Ino, name string) {
-	if n := s.inodes[ino]; n != nil {
+func (m *metaCache) noteName(ino, dir fabric.Ino, name string) {
+	if n := m.inodes[ino]; n != nil {
 		n.parent, n.kind = dir, prefetch.KindOf(name)
 	}
 }
@@ -63,7 +63,7 @@ func (s *Spoke) noteNameLocked(ino, dir fabric.Ino, name string) {
 func (s *Spoke) describeLocked(n *inode, a *prefetch.Access) {
 	a.Parent, a.Kind = n.parent, n.kind
 	for i, dir := 0, n.parent; i < len(a.Above) && dir != fabric.RootIno; i++ {
-		d := s.inodes[dir]
+		d := s.meta.inodes[dir]
 		if d == nil {
 			return
 		}
@@ -109,7 +109,7 @@ func (s *Spoke) observeEntry(dir fabric.Ino, e *fabric.Entry, mode prefetch.Mode
 		return
 	}
 	s.mu.Lock()
-	d := s.dir(e.Attr.Ino)
+	d := s.meta.dir(e.Attr.Ino)
 	known := d != nil && d.complete
 	s.mu.Unlock()
 	if !known {
@@ -123,7 +123,7 @@ type metadata struct{ s *Spoke }
 func (m metadata) Known(ino fabric.Ino) (namespace.Content, bool) {
 	m.s.mu.Lock()
 	defer m.s.mu.Unlock()
-	if n := m.s.inodes[ino]; n != nil && n.state.Ino != 0 {
+	if n := m.s.meta.inodes[ino]; n != nil && n.state.Ino != 0 {
 		return n.state.Content, true
 	}
 	return namespace.Content{}, false
@@ -136,7 +136,7 @@ func (m metadata) Acquire(ctx context.Context, inos []fabric.Ino) ([]namespace.C
 	place := map[fabric.Ino]int{}
 	s.mu.Lock()
 	for i, ino := range inos {
-		if n := s.inodes[ino]; s.readable(n) {
+		if n := s.meta.inodes[ino]; s.meta.readable(n) {
 			contents[i] = n.state.Content
 			continue
 		}
@@ -146,7 +146,7 @@ func (m metadata) Acquire(ctx context.Context, inos []fabric.Ino) ([]namespace.C
 		}
 	}
 	s.mu.Unlock()
-	states, err := s.acquireAll(ctx, wants)
+	states, err := s.strict().acquireAll(ctx, wants)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -159,7 +159,7 @@ func (m metadata) Acquire(ctx context.Context, inos []fabric.Ino) ([]namespace.C
 }
 
 func (m metadata) List(ctx context.Context, dir fabric.Ino, yield func(engine.Entry) bool) error {
-	return m.s.eachEntry(ctx, dir, fabric.Pos{}, func(e *fabric.Entry) bool {
+	return m.s.strict().eachEntry(ctx, dir, fabric.Pos{}, func(e *fabric.Entry) bool {
 		if e.Attr.Type != fabric.TypeFile && e.Attr.Type != fabric.TypeDir {
 			return true
 		}

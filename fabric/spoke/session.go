@@ -2,7 +2,6 @@ package spoke
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -14,48 +13,26 @@ import (
 // session is a session with the hub, from Connect to its end.
 type session struct {
 	link   Link
-	held   *rights.Held // Spoke.mu guards it
-	ivers  ivers
+	rights *rights.Held // Spoke.mu guards it
+	ivers  recentIvers
 	slots  *slots
 	ctx    context.Context // ends with the session
 	cancel context.CancelFunc
-	gone   chan struct{} // closed when the session is lost
-	// dropped is the newest term whose predecessors' caches are gone here, kernels' too; named is
+	lost   bool // the hub has ended it; Spoke.mu guards it
+	// clearedTerm is the newest term whose predecessors' caches are gone here, kernels' too; named is
 	// the one that a renewal has told the hub, with the open files (A5). Spoke.mu guards both.
-	dropped fabric.Term
-	named   fabric.Term
-	// change is closed and replaced when the lease or the rights change, for those who wait.
-	change chan struct{}
+	clearedTerm   fabric.Term
+	confirmedTerm fabric.Term
+	// leaseChanged is closed and replaced when the lease or the rights change, for those who wait.
+	leaseChanged chan struct{}
 
 	// For reintegrate; Spoke.mu guards them.
-	numbers         numbers
-	toMark, toClean []fabric.Ino
-	swept           fabric.Instant
+	inoRange        inoRange
+	toMark, toClear []fabric.Ino
+	lastIdleCheck   fabric.Instant
 }
 
 func (ss *session) end() { ss.cancel() }
-
-// retryPause is how long a call that could not be made waits; it doubles up to retryMax.
-const (
-	retryPause = 20 * time.Millisecond
-	retryMax   = time.Second
-)
-
-// backoff waits before a call is made again; false if ctx ends first.
-func backoff(ctx context.Context, pause *time.Duration) bool {
-	if *pause == 0 {
-		*pause = retryPause
-	}
-	t := time.NewTimer(*pause)
-	defer t.Stop()
-	*pause = min(2**pause, retryMax)
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
 
 // connect opens a session, or goes on with that of an old ticket (A10). sent is when it was asked for.
 func (s *Spoke) connect(ctx context.Context, old namespace.Ticket) (link Link, sent fabric.Instant, err error) {
@@ -76,39 +53,39 @@ func (s *Spoke) connect(ctx context.Context, old namespace.Ticket) (link Link, s
 	}
 }
 
-// start makes a link the session, whose lease counts from sent. It does not listen yet.
-func (s *Spoke) start(link Link, sent fabric.Instant) *session {
+// startSession makes a link the session, whose lease counts from sent. It does not listen yet.
+func (s *Spoke) startSession(link Link, sent fabric.Instant) *session {
 	ss := &session{
-		link: link, held: rights.NewHeld(link.Lease.Epoch, rights.HeldConfig{}),
-		ivers: newIvers(), slots: newSlots(), gone: make(chan struct{}), change: make(chan struct{}),
+		link: link, rights: rights.NewHeld(link.Lease.Epoch, rights.HeldConfig{}),
+		ivers: newRecentIvers(), slots: newSlots(), leaseChanged: make(chan struct{}),
 	}
 	ss.ctx, ss.cancel = context.WithCancel(s.ctx)
 	s.cache.SetBlobs(link.Blobs)
-	s.credits.lost()
+	s.quota.reset()
 	s.mu.Lock()
-	s.sess = ss
-	s.backlog.uncovered = s.backlog.tail
-	s.announce()
+	s.sess, s.meta.sess = ss, ss
+	s.deferred.unprotected = s.deferred.tail
+	s.broadcastLocked()
 	s.stepLocked(ss, rights.Leased{Sent: sent, Lease: link.Lease})
 	s.mu.Unlock()
-	s.done.Go(func() { s.renewals(ss) })
-	s.done.Go(func() { s.age(ss) })
+	s.workers.Go(func() { s.runRenewals(ss) })
+	s.workers.Go(func() { s.runLeaseClock(ss) })
 	return ss
 }
 
-// ageEvery is how late a session notices that its lease is in jeopardy, or has lapsed: far less than
+// leaseCheckEvery is how late a session notices that its lease is in jeopardy, or has lapsed: far less than
 // what is between the two (A6).
-const ageEvery = 250 * time.Millisecond
+const leaseCheckEvery = 250 * time.Millisecond
 
-// age lets time pass for a session, whatever its renewals wait for.
-func (s *Spoke) age(ss *session) {
-	t := time.NewTicker(ageEvery)
+// runLeaseClock lets time pass for a session, whatever its renewals wait for.
+func (s *Spoke) runLeaseClock(ss *session) {
+	t := time.NewTicker(leaseCheckEvery)
 	defer t.Stop()
 	for {
 		select {
 		case <-t.C:
 			s.mu.Lock()
-			s.carryOut(ss, s.stepLocked(ss, rights.Passed{}))
+			s.startGivesLocked(ss, s.stepLocked(ss, rights.Passed{}))
 			s.mu.Unlock()
 		case <-ss.ctx.Done():
 			return
@@ -117,19 +94,21 @@ func (s *Spoke) age(ss *session) {
 }
 
 // listen begins to answer recalls.
-func (s *Spoke) listen(ss *session) { s.done.Go(func() { s.events(ss) }) }
+func (s *Spoke) listen(ss *session) { s.workers.Go(func() { s.runEvents(ss) }) }
 
-// renewals keeps the lease, and starts over when the session is lost.
-func (s *Spoke) renewals(ss *session) {
+// runRenewals keeps the lease, and starts over when the session is lost.
+func (s *Spoke) runRenewals(ss *session) {
 	pause := time.Duration(0)
 	for ss.ctx.Err() == nil {
 		err := s.renew(ss)
 		switch {
-		case lost(err):
+		case sessionLost(err):
 			s.deps.Slog.Warn("the session is lost", "epoch", ss.link.Ticket.Epoch)
-			close(ss.gone)
+			s.mu.Lock()
+			ss.lost = true
+			s.mu.Unlock()
 			ss.end()
-			s.done.Go(s.reborn)
+			s.workers.Go(s.reestablishSession)
 			return
 		case err != nil:
 			if !backoff(ss.ctx, &pause) {
@@ -139,11 +118,11 @@ func (s *Spoke) renewals(ss *session) {
 		}
 		pause = 0
 		s.mu.Lock()
-		wait := ss.held.NextRenewal().Sub(s.deps.Boot())
-		if ss.named != ss.dropped {
+		wait := ss.rights.NextRenewal().Sub(s.deps.Boot())
+		if ss.confirmedTerm != ss.clearedTerm {
 			wait = 0 // name the new term at once: others wait for it
 		}
-		change := ss.change
+		change := ss.leaseChanged
 		s.mu.Unlock()
 		t := time.NewTimer(max(wait, 0))
 		select {
@@ -158,13 +137,13 @@ func (s *Spoke) renewals(ss *session) {
 // renew sends one renewal. The term it names is one whose predecessors' caches are gone here.
 func (s *Spoke) renew(ss *session) error {
 	s.mu.Lock()
-	if ss.dropped == 0 {
-		ss.dropped = ss.held.Term() // the first term of a session has no predecessors
+	if ss.clearedTerm == 0 {
+		ss.clearedTerm = ss.rights.Term() // the first term of a session has no predecessors
 	}
-	term := ss.dropped
+	term := ss.clearedTerm
 	var open []fabric.Ino
-	if ss.named != term {
-		for ino, n := range s.inodes {
+	if ss.confirmedTerm != term {
+		for ino, n := range s.meta.inodes {
 			if n.opens > 0 {
 				open = append(open, ino)
 			}
@@ -180,11 +159,11 @@ func (s *Spoke) renew(ss *session) error {
 	}
 	answered := s.deps.Boot()
 	s.mu.Lock()
-	s.skew = rights.HubTime(lease, sent, answered, answered) - fabric.Time(s.deps.Wall().UnixNano())
+	s.clock.skew = rights.HubTime(lease, sent, answered, answered) - fabric.Time(s.deps.Wall().UnixNano())
 	s.mu.Unlock()
 	s.step(ss, rights.Leased{Sent: sent, Lease: lease})
 	s.mu.Lock()
-	ss.named = term
+	ss.confirmedTerm = term
 	s.mu.Unlock()
 	return nil
 }
@@ -198,163 +177,105 @@ func (s *Spoke) step(ss *session, e rights.HeldEvent) []rights.HeldEffect {
 }
 
 func (s *Spoke) stepLocked(ss *session, e rights.HeldEvent) []rights.HeldEffect {
-	out := ss.held.Step(s.deps.Boot(), e, nil)
+	out := ss.rights.Step(s.deps.Boot(), e, nil)
+	switch e.(type) {
+	case rights.Leased, rights.Recalled, rights.Answered:
+		s.broadcastLocked()
+	}
 	for _, f := range out {
 		switch f := f.(type) {
 		case rights.NewTerm:
 			s.deps.Slog.Info("a new leader at the hub: names are asked for again", "term", f.Term)
-			s.forgetShared(ss)
-			s.done.Go(func() {
-				s.invalidateAll(ss.ctx)
+			s.meta.forgetShared(ss)
+			s.broadcastLocked()
+			s.workers.Go(func() {
+				s.observers.invalidateAll(ss.ctx)
 				s.mu.Lock()
 				s.stepLocked(ss, rights.Cleared(f))
-				ss.dropped = max(ss.dropped, f.Term)
+				ss.clearedTerm = max(ss.clearedTerm, f.Term)
 				s.mu.Unlock()
 				s.renew(ss) // others wait for it; a failure is made good by the next one
 			})
 		case rights.Suspend:
-			s.suspend(ss, f.Invalidation)
+			s.handleInvalidationLocked(ss, f.Invalidation)
 		case rights.Resume:
-			s.resume(ss, &f.Push)
+			s.meta.applyPush(ss, &f.Push)
 		case rights.Gap:
-			delete(s.dirs, f.Ino)
-			s.get(f.Ino).known = false
+			delete(s.meta.dirs, f.Ino)
+			s.meta.inode(f.Ino).stateValid = false
 		case rights.Changed:
 			s.deps.Slog.Info("lease", "state", f.To.String())
 			if f.To != rights.Live { // at the lapse again: what was served in between is there
-				s.done.Go(func() { s.invalidateAll(ss.ctx) })
+				s.workers.Go(func() { s.observers.invalidateAll(ss.ctx) })
 			}
-			s.announce()
-			close(ss.change)
-			ss.change = make(chan struct{})
+			s.broadcastLocked()
+			close(ss.leaseChanged)
+			ss.leaseChanged = make(chan struct{})
 		}
 	}
 	return out
-}
-
-// forgetShared is forgetNames but for the files under W, which outlasts a term. Their readers could not ask the
-// hub again while W is asked back (A14). mu is held.
-func (s *Spoke) forgetShared(ss *session) {
-	clear(s.dirs)
-	for ino, n := range s.inodes {
-		right, _ := ss.held.Right(ino)
-		n.known, n.leaving, n.native = n.known && right&rights.W != 0 && n.state.Type == fabric.TypeFile, false, false
-	}
-}
-
-// forgetNames drops all that is known of names and attributes. mu is held.
-func (s *Spoke) forgetNames() {
-	clear(s.dirs)
-	for _, n := range s.inodes {
-		n.known, n.leaving, n.native = false, false, false
-	}
 }
 
 // refusedPause is the time between attempts of a node that cannot have a session: its grant was withdrawn, or its
 // disk has no room for the ticket.
 const refusedPause = 5 * time.Second
 
-// reborn opens a new session after the old one was lost. Chunks stay; names are asked for again;
+// reestablishSession opens a new session after the old one was lost. Chunks stay; names are asked for again;
 // what is dirty is published if nobody changed it meanwhile, else parked (A6, A27).
-func (s *Spoke) reborn() {
+func (s *Spoke) reestablishSession() {
 	s.loseLocks()
 	s.mu.Lock()
-	s.forgetNames()
+	s.meta.forgetAll()
 	s.verifier++
-	s.clearing++
+	s.staleSessions++
 	s.mu.Unlock()
-	s.done.Go(func() {
-		s.invalidateAll(s.ctx)
+	s.workers.Go(func() {
+		s.observers.invalidateAll(s.ctx)
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.clearing--
-		s.announce()
+		s.staleSessions--
+		s.broadcastLocked()
 	})
 	link, sent, err := s.connect(s.ctx, namespace.Ticket{}) // the old one is fenced, by whomever
 	for err != nil {
 		if s.ctx.Err() == nil {
 			s.deps.Slog.Error("cannot open a session; trying again", "err", err)
 		}
-		if pauseFor(s.ctx, refusedPause) != nil {
+		if sleep(s.ctx, refusedPause) != nil {
 			return
 		}
 		link, sent, err = s.connect(s.ctx, link.Ticket) // that of a session that was opened and never used, if any
 	}
 	if was := s.history.Swap(link.Info.History); was != link.Info.History {
 		s.deps.Slog.Warn("the hub came out of a backup: what it does not have is parked", "was", was, "is", link.Info.History)
-		s.strand()
+		s.suspendFlushesAfterRestore()
 	}
-	s.listen(s.start(link, sent))
-	s.recover(s.ctx)
+	s.listen(s.startSession(link, sent))
+	s.recoverDirtyFiles(s.ctx)
 }
 
-// readKey marks the context of a read of content.
-type readKey struct{}
-
-// cleared waits until observers have dropped what they had under a session that was lost: an answer of the next one
-// would make a kernel trust its pages again. A read does not wait, since the kernel waits for it (A6, A14).
-func (s *Spoke) cleared(ctx context.Context) error {
+// session returns the current session. If that is lost, it waits for the next one.
+func (s *Spoke) session(ctx context.Context) (*session, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.await(ctx, func() bool { return s.clearing == 0 || ctx.Value(readKey{}) != nil })
+	if err := s.awaitLocked(ctx, func() bool { return !s.sess.lost }); err != nil {
+		return nil, err
+	}
+	return s.sess, nil
 }
 
-// session gives the session, once there is one; ctx bounds the wait.
-func (s *Spoke) session(ctx context.Context) (*session, error) {
-	var pause time.Duration
-	for {
-		s.mu.Lock()
-		ss := s.sess
-		s.mu.Unlock()
-		select {
-		case <-ss.gone:
-		default:
-			return ss, nil
-		}
-		if s.ctx.Err() != nil {
-			return nil, fabric.Unavailable
-		}
-		if !backoff(ctx, &pause) {
-			return nil, ended(ctx)
-		}
+// readySession returns the session once the hub has all earlier deferred ops. Except for reads it also waits until
+// observers have dropped what they cached under a lost session, since a reply would make a kernel trust its pages again.
+func (r resolver) readySession(ctx context.Context) (*session, error) {
+	s := r.s
+	ss, err := s.session(ctx)
+	if err != nil {
+		return nil, err
 	}
-}
-
-// ended is the error of a context's end: a deadline was set by us or a front end, and means that
-// what was waited for is not to be had now.
-func ended(ctx context.Context) error {
-	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		return fabric.Unavailable
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := s.awaitLocked(ctx, func() bool { return s.staleSessions == 0 || r.forRead }); err != nil {
+		return nil, err
 	}
-	return fabric.Canceled
-}
-
-// call makes a call of the hub that changes nothing, again while it is unavailable. The hub has all
-// earlier steps by then.
-func call[T any](ctx context.Context, s *Spoke, f func(ctx context.Context, ss *session) (T, error)) (T, error) {
-	var pause time.Duration
-	for {
-		var zero T
-		ss, err := s.session(ctx)
-		if err == nil {
-			err = s.cleared(ctx)
-		}
-		if err == nil {
-			err = s.drain(ctx)
-		}
-		if err != nil {
-			return zero, err
-		}
-		v, err := f(ctx, ss)
-		code := fabric.CodeOf(err)
-		if code == fabric.Canceled {
-			return zero, ended(ctx)
-		}
-		if err == nil || code != fabric.Unavailable && code != fabric.Fenced && code != fabric.Unknown {
-			return v, err
-		}
-		if !backoff(ctx, &pause) {
-			return zero, ended(ctx)
-		}
-	}
+	return ss, s.drainToLocked(ctx, s.deferred.tail)
 }

@@ -6,39 +6,31 @@ import (
 	"github.com/spokefs/spokefs/cache/journal"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/rights"
 )
 
 // SetAttr implements fabric.FS.
 func (v *view) SetAttr(ctx context.Context, ino fabric.Ino, set fabric.SetAttr) (ch fabric.Change, err error) {
-	if err := v.writes(ino); err != nil {
+	if err := v.checkWritable(ino); err != nil {
 		return ch, err
 	}
-	if !v.s.allowed.Load().Gives(&set) {
+	if !v.s.access.Load().Gives(&set) {
 		return ch, fabric.Denied
 	}
-	ctx, cancel := v.bounded(ctx)
+	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
-	if ch, err = v.setAttr(ctx, ino, set); err == nil && v.who.Commit == fabric.CommitReply && set.Set&(fabric.SetSize|setTimes) != 0 {
+	if ch, err = v.setAttr(ctx, ino, set); err == nil && v.who.Commit == fabric.CommitReply && set.Set&(fabric.SetSize|timeBits) != 0 {
 		err = inDoubt(v.commit(ctx, ino)) // they may have been set as a write is made
 	}
 	return ch, err
 }
 
-// Extend implements fabric.Extender.
-func (h *handle) Extend(ctx context.Context, size int64) (fabric.Change, error) {
-	if size < 0 {
-		return fabric.Change{}, fabric.Invalid
-	}
-	_, ch, err := h.modify(ctx, change{record: journal.Record{Type: journal.Truncate}, append: true, min: size})
-	return ch, err
-}
-
-// setTimes are the bits that set a time.
-const setTimes = fabric.SetAtime | fabric.SetMtime | fabric.SetAtimeNow | fabric.SetMtimeNow
+// timeBits are the bits that set a time.
+const timeBits = fabric.SetAtime | fabric.SetMtime | fabric.SetAtimeNow | fabric.SetMtimeNow
 
 // setAttr cuts a file here, under W, since a size is content; the rest is an op.
 func (v *view) setAttr(ctx context.Context, ino fabric.Ino, set fabric.SetAttr) (ch fabric.Change, failure error) {
-	a, err := v.s.stat(ctx, ino)
+	a, err := v.s.strict().stat(ctx, ino)
 	if err != nil {
 		return ch, err
 	}
@@ -46,15 +38,15 @@ func (v *view) setAttr(ctx context.Context, ino fabric.Ino, set fabric.SetAttr) 
 	once := set.Set&fabric.SetGuard != 0 && v.who.Op != [16]byte{}
 	if set.Set&fabric.SetGuard != 0 && set.Guard != a.Ctime {
 		if once {
-			return v.setBefore(ctx, ino, set)
+			return v.setAttrRetransmitted(ctx, ino, set)
 		}
 		return ch, fabric.Precondition
 	}
-	if err := v.maySet(&a, &set); err != nil {
+	if err := v.checkSetAttr(&a, &set); err != nil {
 		return ch, err
 	}
 	if set.Set&fabric.SetSize != 0 {
-		cut, err := v.s.cut(ctx, ino, set.Size, v.kills(&a), v.who.From)
+		cut, err := v.s.truncate(ctx, ino, set.Size, v.dropsPrivileges(&a), v.who.From)
 		if err != nil {
 			return ch, err
 		}
@@ -65,12 +57,12 @@ func (v *view) setAttr(ctx context.Context, ino fabric.Ino, set fabric.SetAttr) 
 		return ch, nil
 	}
 	if !once {
-		if c, ok, err := v.times(ctx, &ch.After, set); ok || err != nil {
+		if c, ok, err := v.setTimesLocally(ctx, &ch.After, set); ok || err != nil {
 			return c, err
 		}
 	}
-	if v.s.overtakes(ino, set.Set) {
-		if err := v.s.sync(ctx, ino); err != nil {
+	if v.s.publishWouldUndo(ino, set.Set) {
+		if err := v.s.syncFile(ctx, ino); err != nil {
 			return ch, err
 		}
 	}
@@ -78,17 +70,17 @@ func (v *view) setAttr(ctx context.Context, ino fabric.Ino, set fabric.SetAttr) 
 	if err != nil {
 		return ch, err
 	}
-	ch.After = v.s.afterSet(ino, set, &r.Attr)
+	ch.After = v.s.applyExplicitTimes(ino, set, &r.Attr)
 	return ch, nil
 }
 
-// times sets the times of a file that has unpublished writes; ok is false for all else.
-func (v *view) times(ctx context.Context, a *fabric.Attr, set fabric.SetAttr) (ch fabric.Change, ok bool, err error) {
-	if set.Set&^setTimes != 0 || !v.who.Owns(a) {
+// setTimesLocally sets the times of a file that has unpublished writes; ok is false for all else.
+func (v *view) setTimesLocally(ctx context.Context, a *fabric.Attr, set fabric.SetAttr) (ch fabric.Change, ok bool, err error) {
+	if set.Set&^timeBits != 0 || !v.who.Owns(a) {
 		return ch, false, nil
 	}
 	v.s.mu.Lock()
-	n := v.s.inodes[a.Ino]
+	n := v.s.meta.inodes[a.Ino]
 	var f *file
 	if n != nil {
 		f = n.file
@@ -97,17 +89,17 @@ func (v *view) times(ctx context.Context, a *fabric.Attr, set fabric.SetAttr) (c
 	if f == nil {
 		return ch, false, nil
 	}
-	if ch, ok, err = v.s.setTimes(n, f, set); ok {
-		v.s.invalidate(ctx, []fabric.Key{{Kind: fabric.KeyAttr, Ino: a.Ino}}, v.who.From)
+	if ch, ok, err = v.s.journalTimes(n, f, set); ok {
+		v.s.observers.invalidate(ctx, []fabric.Key{{Kind: fabric.KeyAttr, Ino: a.Ino}}, v.who.From)
 	}
 	return ch, ok, err
 }
 
-// afterSet lets explicit times win over those of writes that are not published yet (case F4).
-func (s *Spoke) afterSet(ino fabric.Ino, set fabric.SetAttr, a *fabric.Attr) fabric.Attr {
+// applyExplicitTimes lets explicit times win over those of writes that are not published yet (case F4).
+func (s *Spoke) applyExplicitTimes(ino fabric.Ino, set fabric.SetAttr, a *fabric.Attr) fabric.Attr {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	n := s.inodes[ino]
+	n := s.meta.inodes[ino]
 	if n == nil || n.file == nil {
 		return *a
 	}
@@ -121,9 +113,9 @@ func (s *Spoke) afterSet(ino fabric.Ino, set fabric.SetAttr, a *fabric.Attr) fab
 	return out
 }
 
-// maySet refuses all of a change if a part of it is not allowed: the size is set here, the rest at
+// checkSetAttr refuses all of a change if a part of it is not allowed: the size is set here, the rest at
 // the hub, and an error must change nothing.
-func (v *view) maySet(a *fabric.Attr, set *fabric.SetAttr) error {
+func (v *view) checkSetAttr(a *fabric.Attr, set *fabric.SetAttr) error {
 	if set.Set&fabric.SetSize == 0 {
 		return nil // the hub checks the rest
 	}
@@ -143,21 +135,66 @@ func (v *view) maySet(a *fabric.Attr, set *fabric.SetAttr) error {
 	return nil
 }
 
-// overtakes says whether a publish that is to come, or is under way, would undo what is set at the
+// publishWouldUndo says whether a publish that is to come, or is under way, would undo what is set at the
 // hub now: it carries times, and takes privileges away.
-func (s *Spoke) overtakes(ino fabric.Ino, set fabric.SetBits) bool {
+func (s *Spoke) publishWouldUndo(ino fabric.Ino, set fabric.SetBits) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	n := s.inodes[ino]
+	n := s.meta.inodes[ino]
 	if n == nil || n.file == nil {
 		return false
 	}
 	n.file.mu.Lock()
 	defer n.file.mu.Unlock()
-	return n.file.dirty && (set&setTimes != 0 || set&fabric.SetMode != 0 && n.file.kill)
+	return n.file.dirty && (set&timeBits != 0 || set&fabric.SetMode != 0 && n.file.killPriv)
 }
 
-// kills says whether a change of content by this caller drops setuid and setgid.
-func (v *view) kills(a *fabric.Attr) bool {
+// dropsPrivileges says whether a change of content by this caller drops setuid and setgid.
+func (v *view) dropsPrivileges(a *fabric.Attr) bool {
 	return v.who.UID != 0 && a.Mode&(fabric.ModeSetuid|fabric.ModeSetgid) != 0
+}
+
+// timeBits sets the times of a file with unpublished writes, here: the publish carries them, so
+// that they win over the times of those writes (case F4). ok is false if nothing is unpublished.
+func (s *Spoke) journalTimes(n *inode, f *file, set fabric.SetAttr) (ch fabric.Change, ok bool, err error) {
+	f.writing.Lock()
+	defer f.writing.Unlock()
+	s.mu.Lock()
+	ok = n.file == f && n.stateValid && s.meta.valid(n.ino, rights.W) && !f.clean()
+	was, base := n.state.Attr, n.state.Iver
+	f.overlayAttr(&was)
+	s.mu.Unlock()
+	if !ok {
+		return ch, false, nil
+	}
+	now := max(s.now(), was.Ctime+1)
+	mtime := was.Mtime
+	switch {
+	case set.Set&fabric.SetMtime != 0:
+		mtime = set.Mtime
+	case set.Set&fabric.SetMtimeNow != 0:
+		mtime = now
+	}
+	// A cut to the size that it has changes nothing but the time.
+	r := journal.Record{Type: journal.Truncate, Ino: n.ino, Base: base, Off: was.Size, At: mtime}
+	place, seq, err := s.journal.Append(r, nil)
+	if err != nil {
+		return ch, false, err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.dirty[n.ino] = n // it may have been published meanwhile
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.applyLocked(r, place, seq)
+	f.ctime = now
+	switch {
+	case set.Set&fabric.SetAtime != 0:
+		f.atime = set.Atime
+	case set.Set&fabric.SetAtimeNow != 0:
+		f.atime = now
+	}
+	ch.Before, ch.After = was.Version(), n.state.Attr
+	f.overlayAttrLocked(&ch.After)
+	return ch, true, nil
 }

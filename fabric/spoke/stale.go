@@ -1,7 +1,6 @@
 package spoke
 
 import (
-	"context"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -21,54 +20,41 @@ func (p *portal) Stale() (age time.Duration, ok bool) {
 	return age, ok && age < p.policy.StaleOK
 }
 
-// staleKey is that of the portal in the context of a call that may be answered with what is stale.
-type staleKey struct{}
-
-// reading is bounded for a call that changes nothing.
-func (v *view) reading(ctx context.Context) (context.Context, func()) {
-	if v.p.policy.StaleOK > 0 {
-		ctx = context.WithValue(ctx, staleKey{}, v.p)
+// mayBeStale reports whether the request is to be answered from the lapsed cache now.
+func (r resolver) mayBeStale() bool {
+	if r.stale == nil {
+		return false
 	}
-	return v.bounded(ctx)
-}
-
-// strict is the context of a call that only the hub can answer.
-func strict(ctx context.Context) context.Context { return context.WithValue(ctx, staleKey{}, nil) }
-
-// mayBeStale says whether a call is to be answered with what is stale now.
-func mayBeStale(ctx context.Context) bool {
-	p, ok := ctx.Value(staleKey{}).(*portal)
-	if ok {
-		_, ok = p.Stale()
-	}
+	_, ok := r.stale.Stale()
 	return ok
 }
 
-// lastHeld says whether a right was usable up to the end of the lease. mu is held.
-func (s *Spoke) lastHeld(ino fabric.Ino, r rights.Right) bool {
-	return s.sess.held.Valid(s.sess.held.Until().Add(-time.Nanosecond), ino, r)
+// validAtLapse says whether a right was usable up to the end of the lease. mu is held.
+func (m *metaCache) validAtLapse(ino fabric.Ino, r rights.Right) bool {
+	return m.sess.rights.Valid(m.sess.rights.Until().Add(-time.Nanosecond), ino, r)
 }
 
-// lastKnown gives an inode as it was at the end of the lease; it may be Partial. mu is held.
-func (s *Spoke) lastKnown(ino fabric.Ino) (state namespace.Inode, ok bool) {
-	n := s.inodes[ino]
-	if n == nil || !n.alive() || !s.lastHeld(ino, rights.R) {
+// stateAtLapse gives an inode as it was at the end of the lease; it may be Partial. mu is held.
+func (m *metaCache) stateAtLapse(ino fabric.Ino) (state namespace.Inode, ok bool) {
+	n := m.inodes[ino]
+	if n == nil || !n.servable() || !m.validAtLapse(ino, rights.R) {
 		return state, false
 	}
 	state = n.state
-	state.Attr = s.attrOf(n)
+	state.Attr = m.attrOf(n)
 	return state, true
 }
 
 // staleInodes stands in for Hub.Acquire; nil if it may not or cannot.
-func (s *Spoke) staleInodes(ctx context.Context, wants []rights.Want) (all []namespace.Inode) {
-	if !mayBeStale(ctx) {
+func (r resolver) staleInodes(wants []rights.Want) (all []namespace.Inode) {
+	s := r.s
+	if !r.mayBeStale() {
 		return nil
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, w := range wants {
-		state, ok := s.lastKnown(w.Ino)
+		state, ok := s.meta.stateAtLapse(w.Ino)
 		if !ok {
 			return nil
 		}
@@ -78,23 +64,24 @@ func (s *Spoke) staleInodes(ctx context.Context, wants []rights.Want) (all []nam
 }
 
 // stalePath stands in for Hub.Lookup; nil if it may not or cannot.
-func (s *Spoke) stalePath(ctx context.Context, dir fabric.Ino, path []string) []namespace.Found {
-	if !mayBeStale(ctx) {
+func (r resolver) stalePath(dir fabric.Ino, path []string) []namespace.Found {
+	s := r.s
+	if !r.mayBeStale() {
 		return nil
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	at, ok := s.lastKnown(dir)
+	at, ok := s.meta.stateAtLapse(dir)
 	found := []namespace.Found{{Inode: at}}
 	for ; ok && len(path) > 0 && at.Type == fabric.TypeDir; path = path[1:] {
-		d := s.dirs[at.Ino]
-		if d == nil || !s.lastHeld(at.Ino, rights.D) {
+		d := s.meta.dirs[at.Ino]
+		if d == nil || !s.meta.validAtLapse(at.Ino, rights.D) {
 			return nil
 		}
 		e, known := d.entries[path[0]]
 		f := namespace.Found{Dir: at.Ino, Name: path[0], Cookie: e.cookie}
 		if ok = known || d.complete; e.ino != 0 {
-			f.Inode, ok = s.lastKnown(e.ino)
+			f.Inode, ok = s.meta.stateAtLapse(e.ino)
 		}
 		found, at = append(found, f), f.Inode
 	}
@@ -105,15 +92,16 @@ func (s *Spoke) stalePath(ctx context.Context, dir fabric.Ino, path []string) []
 }
 
 // staleListing stands in for Hub.List; nil if it may not or cannot.
-func (s *Spoke) staleListing(ctx context.Context, dir fabric.Ino, from fabric.Pos) *listing {
-	if !mayBeStale(ctx) {
+func (r resolver) staleListing(dir fabric.Ino, from fabric.Pos) *listing {
+	s := r.s
+	if !r.mayBeStale() {
 		return nil
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	d := s.dirs[dir]
-	if d == nil || !d.complete || !s.lastHeld(dir, rights.D) {
+	d := s.meta.dirs[dir]
+	if d == nil || !d.complete || !s.meta.validAtLapse(dir, rights.D) {
 		return nil
 	}
-	return &listing{s: s, dir: dir, known: d.after(from), eof: true}
+	return &listing{r: r, dir: dir, cached: d.after(from), eof: true}
 }

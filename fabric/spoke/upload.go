@@ -21,18 +21,18 @@ func (s *Spoke) upload(ctx context.Context, v *content.Version, put content.Putt
 	return c, err
 }
 
-// atOnce is the Putter for a file that somebody waits for.
-func (s *Spoke) atOnce(ctx context.Context, blobs []storage.Blob, _ bool) error {
-	return s.store(ctx, blobs)
+// putNow is the Putter for a file that somebody waits for.
+func (s *Spoke) putNow(ctx context.Context, blobs []storage.Blob, _ bool) error {
+	return s.putBlobs(ctx, blobs)
 }
 
-// store uploads what the hub does not have of blobs, again while it cannot.
-func (s *Spoke) store(ctx context.Context, blobs []storage.Blob) error {
+// putBlobs uploads what the hub does not have of blobs, again while it cannot.
+func (s *Spoke) putBlobs(ctx context.Context, blobs []storage.Blob) error {
 	var pause time.Duration
 	for {
-		err := s.put(ctx, blobs)
+		err := s.tryPutBlobs(ctx, blobs)
 		if err == nil {
-			s.taken.Add(1)
+			s.flusher.stored.Add(1)
 		}
 		if err == nil || !errors.Is(err, storage.ErrUnavailable) && fabric.CodeOf(err) != fabric.Unavailable {
 			return err
@@ -43,7 +43,7 @@ func (s *Spoke) store(ctx context.Context, blobs []storage.Blob) error {
 	}
 }
 
-func (s *Spoke) put(ctx context.Context, blobs []storage.Blob) error {
+func (s *Spoke) tryPutBlobs(ctx context.Context, blobs []storage.Blob) error {
 	ss, err := s.session(ctx)
 	if err != nil {
 		return err

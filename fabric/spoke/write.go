@@ -10,119 +10,184 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 )
 
-// change is a local change of a file's content.
-type change struct {
-	record journal.Record
-	data   []byte
-	append bool  // at the end, wherever that is
-	min    int64 // with append: the least offset
-	kill   bool
-	skip   fabric.Watcher
+// A write acquires W, reserves quota, appends a record to the journal and invalidates the node's other observers.
+// Spoke.write has the only retry loop. flush.go takes the data to the hub later.
+
+// contentChange is a local change of a file's content.
+type contentChange struct {
+	record   journal.Record
+	data     []byte
+	append   bool  // at the end, wherever that is
+	minOff   int64 // with append: the least offset
+	killPriv bool
+	skip     fabric.Watcher
 	// through is the open file that it is made through, or nil.
 	through *handle
 }
 
-// writable gives the file of an inode under W, acquired if need be.
-func (s *Spoke) writable(ctx context.Context, ino fabric.Ino) (*inode, *file, error) {
-	for {
-		s.mu.Lock()
-		if n := s.inodes[ino]; n != nil && n.known && !n.state.Partial && s.valid(ino, rights.W) && !s.sess.held.Recalled(ino) {
-			f := n.file
-			if f == nil {
-				f = s.newFile(n)
-			}
-			s.clock++
-			n.used = s.clock
-			s.mu.Unlock()
-			return n, f, nil
+// WriteAt implements fabric.File.
+func (h *handle) WriteAt(ctx context.Context, p []byte, off int64) (int, fabric.Change, error) {
+	var last fabric.Change
+	if off < 0 {
+		return 0, last, fabric.Invalid
+	}
+	for done := 0; done < len(p); {
+		part := p[done:min(len(p), done+journal.MaxData)]
+		c := contentChange{record: journal.Record{Type: journal.Write, Off: off + int64(done), Len: int64(len(part))}, data: part}
+		_, ch, err := h.write(ctx, c)
+		if err != nil {
+			return done, last, err
 		}
-		ss := s.sess
-		recalled := ss.held.Recalled(ino)
-		s.mu.Unlock()
-		if recalled { // its Ack is on the way: ask again after it
-			if err := pauseFor(ctx, 5*time.Millisecond); err != nil {
-				return nil, nil, err
+		if done == 0 {
+			last = ch
+		}
+		last.After = ch.After
+		done += len(part)
+	}
+	return len(p), last, nil
+}
+
+// Append implements fabric.File.
+func (h *handle) Append(ctx context.Context, p []byte) (int64, fabric.Change, error) {
+	if len(p) > journal.MaxData {
+		return 0, fabric.Change{}, fabric.TooBig
+	}
+	return h.write(ctx, contentChange{record: journal.Record{Type: journal.Write, Len: int64(len(p))}, data: p, append: true})
+}
+
+// Punch implements fabric.File.
+func (h *handle) Punch(ctx context.Context, off, n int64) (fabric.Change, error) {
+	if off < 0 || n <= 0 || off > fabric.MaxFileSize-n {
+		return fabric.Change{}, fabric.Invalid
+	}
+	_, ch, err := h.write(ctx, contentChange{record: journal.Record{Type: journal.Punch, Off: off, Len: n}})
+	return ch, err
+}
+
+// Extend implements fabric.Extender.
+func (h *handle) Extend(ctx context.Context, size int64) (fabric.Change, error) {
+	if size < 0 {
+		return fabric.Change{}, fabric.Invalid
+	}
+	_, ch, err := h.write(ctx, contentChange{record: journal.Record{Type: journal.Truncate}, append: true, minOff: size})
+	return ch, err
+}
+
+// write makes a change through this handle.
+func (h *handle) write(ctx context.Context, c contentChange) (int64, fabric.Change, error) {
+	if h.mode&fabric.OpenWrite == 0 {
+		return 0, fabric.Change{}, fabric.Denied
+	}
+	if err := h.v.checkAccessGrant(); err != nil {
+		return 0, fabric.Change{}, err
+	}
+	ctx, cancel := h.v.withFailAfter(ctx)
+	defer cancel()
+	if h.v.who.UID != 0 {
+		a, err := h.s.strict().stat(ctx, h.ino)
+		if err != nil {
+			return 0, fabric.Change{}, err
+		}
+		c.killPriv = h.v.dropsPrivileges(&a)
+	}
+	c.skip, c.through = h.v.who.From, h
+	return h.s.write(ctx, h.ino, c)
+}
+
+// truncate sets a file's size under W.
+func (s *Spoke) truncate(ctx context.Context, ino fabric.Ino, size int64, kill bool, skip fabric.Watcher) (fabric.Change, error) {
+	_, ch, err := s.write(ctx, ino, contentChange{record: journal.Record{Type: journal.Truncate, Off: size}, killPriv: kill, skip: skip})
+	return ch, err
+}
+
+// write makes a local change to a file's content. When it returns, the record is in the journal and the node's other
+// observers have dropped the changed pages.
+func (s *Spoke) write(ctx context.Context, ino fabric.Ino, c contentChange) (off int64, ch fabric.Change, err error) {
+	var wait journalWait
+	for {
+		n, f := s.writableFile(ino)
+		if f == nil {
+			if err := s.requestWrite(ctx, ino); err != nil {
+				return 0, ch, err
 			}
 			continue
 		}
-		st, err := s.acquireW(ctx, ino)
-		if err != nil {
-			return nil, nil, err
-		}
-		if st.Type != fabric.TypeFile {
-			return nil, nil, fabric.Invalid
-		}
-	}
-}
-
-func pauseFor(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ended(ctx)
-	}
-}
-
-// modify makes a local change of a file, under W. The record is in the journal, and the node's
-// other observers have dropped what they held, when it returns (A14).
-func (s *Spoke) modify(ctx context.Context, ino fabric.Ino, c change) (off int64, ch fabric.Change, err error) {
-	var deadline time.Time
-	var live, taken int64 // as they were at the last progress
-	for {
-		n, f, err := s.writable(ctx, ino)
-		if err != nil {
-			return 0, ch, err
-		}
-		paid, err := s.afford(ctx, n, f, &c)
+		reserved, err := s.reserveQuota(ctx, n, f, &c)
 		if err != nil {
 			return 0, ch, &fabric.Error{Op: "write", Ino: ino, Code: fabric.CodeOf(err), Err: err}
 		}
-		off, ch, ok, err := s.record(n, f, &c)
-		if err != nil || !ok {
-			s.refund(f, paid)
-		}
-		if err == nil && ok {
+		off, ch, ok, err := s.journalWrite(n, f, &c)
+		if ok {
 			if c.record.Type == journal.Write {
-				s.touch(ctx, ino, off, int64(len(c.data)), c.skip)
+				s.observers.invalidatePages(ctx, ino, off, int64(len(c.data)), c.skip)
 			} else {
-				s.touch(ctx, ino, 0, 0, c.skip)
+				s.observers.invalidatePages(ctx, ino, 0, 0, c.skip)
 			}
 			return off, ch, nil
 		}
-		if err == nil {
-			continue // W was recalled in between
-		}
-		if !errors.Is(err, journal.ErrFull) {
+		s.refundQuota(f, reserved)
+		switch {
+		case err == nil: // W was recalled in between
+		case errors.Is(err, journal.ErrFull):
+			if err := s.awaitJournalSpace(ctx, &wait, err); err != nil {
+				return 0, ch, err
+			}
+		default:
 			return 0, ch, &fabric.Error{Op: "write", Ino: ino, Code: storageCode(err), Err: err}
-		}
-		left, _ := s.jrn.Live()
-		now, came := s.deps.Wall(), s.taken.Load()
-		if deadline.IsZero() || left < live || came > taken {
-			deadline = now.Add(s.cfg.FullWait)
-		}
-		if live, taken = left, came; now.After(deadline) {
-			return 0, ch, fabric.NoSpace
-		}
-		if errors.Is(err, journal.ErrNoRoom) {
-			s.cache.Yield()
-		}
-		s.hurry()
-		if err := pauseFor(ctx, 20*time.Millisecond); err != nil {
-			return 0, ch, err
 		}
 	}
 }
 
-// record appends the change to the journal and lays it over the file, if W is still there: a
+// writableFile returns the inode and its write state if the node holds W and W is not being recalled, else nils.
+func (s *Spoke) writableFile(ino fabric.Ino) (*inode, *file) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	n := s.meta.inodes[ino]
+	if n == nil || !n.stateValid || n.state.Partial || !s.meta.valid(ino, rights.W) || s.sess.rights.Recalled(ino) {
+		return nil, nil
+	}
+	if n.file == nil {
+		s.newFileLocked(n)
+	}
+	s.meta.touch(n)
+	return n, n.file
+}
+
+// requestWrite asks the hub for W or, if the inode is being recalled, waits for the end of the recall. Either way the
+// caller must check again.
+func (s *Spoke) requestWrite(ctx context.Context, ino fabric.Ino) error {
+	s.mu.Lock()
+	if s.sess.rights.Recalled(ino) {
+		defer s.mu.Unlock()
+		return s.awaitLocked(ctx, func() bool { return !s.sess.rights.Recalled(ino) })
+	}
+	s.mu.Unlock()
+	st, err := s.acquireWrite(ctx, ino)
+	if err == nil && st.Type != fabric.TypeFile {
+		return fabric.Invalid
+	}
+	return err
+}
+
+// openForWrite returns the inode and its write state under W, which it acquires if necessary.
+func (s *Spoke) openForWrite(ctx context.Context, ino fabric.Ino) (*inode, *file, error) {
+	for {
+		if n, f := s.writableFile(ino); f != nil {
+			return n, f, nil
+		}
+		if err := s.requestWrite(ctx, ino); err != nil {
+			return nil, nil, err
+		}
+	}
+}
+
+// journalWrite appends the change to the journal and lays it over the file, if W is still there: a
 // recall waits for this lock after it has stopped W.
-func (s *Spoke) record(n *inode, f *file, c *change) (off int64, ch fabric.Change, ok bool, err error) {
+func (s *Spoke) journalWrite(n *inode, f *file, c *contentChange) (off int64, ch fabric.Change, ok bool, err error) {
 	f.writing.Lock()
 	defer f.writing.Unlock()
 	s.mu.Lock()
-	ok = s.valid(n.ino, rights.W) && n.file == f && n.known
+	ok = s.meta.valid(n.ino, rights.W) && n.file == f && n.stateValid
 	was, base := n.state.Attr, n.state.Iver
 	f.overlayAttr(&was) // with mu held: a publish that is answered changes both
 	s.mu.Unlock()
@@ -135,13 +200,13 @@ func (s *Spoke) record(n *inode, f *file, c *change) (off int64, ch fabric.Chang
 	ch.Before = was.Version()
 	r := c.record
 	if c.append {
-		r.Off = max(was.Size, c.min)
+		r.Off = max(was.Size, c.minOff)
 	}
 	if r.Off > fabric.MaxFileSize-r.Len {
 		return 0, ch, false, &fabric.Error{Op: "write", Ino: n.ino, Code: fabric.TooBig}
 	}
 	r.Ino, r.Base, r.At = n.ino, base, max(s.now(), was.Ctime+1)
-	place, seq, err := s.jrn.Append(r, c.data)
+	place, seq, err := s.journal.Append(r, c.data)
 	if err != nil {
 		return 0, ch, false, err
 	}
@@ -149,79 +214,51 @@ func (s *Spoke) record(n *inode, f *file, c *change) (off int64, ch fabric.Chang
 	defer s.mu.Unlock()
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.apply(r, place, seq)
+	f.applyLocked(r, place, seq)
 	f.ctime = r.At
-	if c.kill {
-		f.kill, f.killed = true, seq
+	if c.killPriv {
+		f.killPriv, f.killPrivSeq = true, seq
 	}
 	ch.After = n.state.Attr
-	f.overlayLocked(&ch.After)
+	f.overlayAttrLocked(&ch.After)
 	s.dirty[n.ino] = n
 	return r.Off, ch, true, nil
 }
 
-// setTimes sets the times of a file with unpublished writes, here: the publish carries them, so
-// that they win over the times of those writes (case F4). ok is false if nothing is unpublished.
-func (s *Spoke) setTimes(n *inode, f *file, set fabric.SetAttr) (ch fabric.Change, ok bool, err error) {
-	f.writing.Lock()
-	defer f.writing.Unlock()
-	s.mu.Lock()
-	ok = n.file == f && n.known && s.valid(n.ino, rights.W) && !f.idle()
-	was, base := n.state.Attr, n.state.Iver
-	f.overlayAttr(&was)
-	s.mu.Unlock()
-	if !ok {
-		return ch, false, nil
+// journalRecheck bounds one wait for journal space, because space on the disk can become free without our knowing.
+const journalRecheck = 50 * time.Millisecond
+
+// journalWait tracks whether flushes make progress while a writer waits for journal space.
+type journalWait struct {
+	deadline     time.Time
+	live, stored int64 // unpublished bytes and uploaded batches at the last check
+}
+
+// awaitJournalSpace starts all flushes and waits until one frees space. It returns NoSpace once flushes have made no
+// progress for Config.FullWait. full is the journal's error.
+func (s *Spoke) awaitJournalSpace(ctx context.Context, w *journalWait, full error) error {
+	live, _ := s.journal.Live()
+	now, stored := s.deps.Wall(), s.flusher.stored.Load()
+	if w.deadline.IsZero() || live < w.live || stored > w.stored {
+		w.deadline = now.Add(s.cfg.FullWait)
 	}
-	now := max(s.now(), was.Ctime+1)
-	mtime := was.Mtime
-	switch {
-	case set.Set&fabric.SetMtime != 0:
-		mtime = set.Mtime
-	case set.Set&fabric.SetMtimeNow != 0:
-		mtime = now
+	if w.live, w.stored = live, stored; now.After(w.deadline) {
+		return fabric.NoSpace
 	}
-	// A cut to the size that it has changes nothing but the time.
-	r := journal.Record{Type: journal.Truncate, Ino: n.ino, Base: base, Off: was.Size, At: mtime}
-	place, seq, err := s.jrn.Append(r, nil)
-	if err != nil {
-		return ch, false, err
+	if errors.Is(full, journal.ErrNoRoom) {
+		s.cache.Yield()
 	}
+	s.flushNow()
+	recheck, cancel := context.WithTimeout(ctx, journalRecheck)
+	defer cancel()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.dirty[n.ino] = n // it may have been published meanwhile
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.apply(r, place, seq)
-	f.ctime = now
-	switch {
-	case set.Set&fabric.SetAtime != 0:
-		f.atime = set.Atime
-	case set.Set&fabric.SetAtimeNow != 0:
-		f.atime = now
+	err := s.awaitLocked(recheck, func() bool {
+		left, _ := s.journal.Live()
+		return left < live
+	})
+	if ctx.Err() == nil && s.ctx.Err() == nil {
+		return nil
 	}
-	ch.Before, ch.After = was.Version(), n.state.Attr
-	f.overlayLocked(&ch.After)
-	return ch, true, nil
-}
-
-// hurry wakes the flusher, and tells it not to linger.
-func (s *Spoke) hurry() {
-	s.mu.Lock()
-	s.backlog.hurry(s.backlog.tail)
-	for _, n := range s.dirty {
-		n.file.mu.Lock()
-		n.file.urgent = true
-		n.file.mu.Unlock()
-	}
-	s.mu.Unlock()
-	s.batcher.Flush()
-	s.wake()
-}
-
-func (s *Spoke) wake() {
-	select {
-	case s.kick <- struct{}{}:
-	default:
-	}
+	return err
 }

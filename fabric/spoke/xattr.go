@@ -19,13 +19,13 @@ func (v *view) Xattr(ctx context.Context, ino fabric.Ino, name string, p []byte)
 		}
 		return 0, fabric.NoXattr
 	}
-	ctx, cancel := v.reading(ctx)
+	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
-	st, err := v.s.full(ctx, ino, false)
+	st, err := v.resolver().loadInode(ctx, ino, false)
 	if err != nil {
 		return 0, err
 	}
-	x := v.s.described(ino, st.Xattrs)
+	x := v.s.visibleXattrs(ino, st.Xattrs)
 	i := sort.Search(len(x), func(i int) bool { return x[i].Name >= name })
 	if i == len(x) || x[i].Name != name {
 		return 0, fabric.NoXattr
@@ -41,26 +41,26 @@ func copyValue(p, value []byte) (int, error) {
 	return len(value), nil
 }
 
-// described leaves out the description of a content that has changed here.
-func (s *Spoke) described(ino fabric.Ino, x []namespace.Xattr) []namespace.Xattr {
+// visibleXattrs leaves out the description of a content that has changed here.
+func (s *Spoke) visibleXattrs(ino fabric.Ino, x []namespace.Xattr) []namespace.Xattr {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if n := s.inodes[ino]; n != nil && n.file != nil && !n.file.idle() {
-		return withoutDescription(x)
+	if n := s.meta.inodes[ino]; n != nil && n.file != nil && !n.file.clean() {
+		return withoutContentXattr(x)
 	}
 	return x
 }
 
 // ListXattr implements fabric.FS.
 func (v *view) ListXattr(ctx context.Context, ino fabric.Ino) ([]string, error) {
-	ctx, cancel := v.reading(ctx)
+	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
-	st, err := v.s.full(ctx, ino, false)
+	st, err := v.resolver().loadInode(ctx, ino, false)
 	if err != nil {
 		return nil, err
 	}
 	var out []string
-	for _, x := range v.s.described(ino, st.Xattrs) {
+	for _, x := range v.s.visibleXattrs(ino, st.Xattrs) {
 		out = append(out, x.Name)
 	}
 	return out, nil
@@ -68,43 +68,43 @@ func (v *view) ListXattr(ctx context.Context, ino fabric.Ino) ([]string, error) 
 
 // SetXattr implements fabric.FS.
 func (v *view) SetXattr(ctx context.Context, ino fabric.Ino, name string, value []byte, m fabric.XattrMode) error {
-	if err := v.writes(ino); err != nil {
+	if err := v.checkWritable(ino); err != nil {
 		return err
 	}
-	ctx, cancel := v.bounded(ctx)
+	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
 	if name == fabric.ContentXattr { // it describes the content that is here now
-		if err := v.s.sync(ctx, ino); err != nil {
+		if err := v.s.syncFile(ctx, ino); err != nil {
 			return err
 		}
 	}
-	_, err := v.s.run(ctx, &namespace.SetXattr{Ino: ino, Name: strings.Clone(name), Value: slices.Clone(value), Mode: m, Who: v.who}, v.who.From)
+	_, err := v.s.runAtHub(ctx, &namespace.SetXattr{Ino: ino, Name: strings.Clone(name), Value: slices.Clone(value), Mode: m, Who: v.who}, v.who.From)
 	if err == nil {
-		v.s.askXattrs(ino)
+		v.s.forgetXattrs(ino)
 	}
 	return err
 }
 
 // RemoveXattr implements fabric.FS.
 func (v *view) RemoveXattr(ctx context.Context, ino fabric.Ino, name string) error {
-	if err := v.writes(ino); err != nil {
+	if err := v.checkWritable(ino); err != nil {
 		return err
 	}
-	ctx, cancel := v.bounded(ctx)
+	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
-	_, err := v.s.run(ctx, &namespace.RemoveXattr{Ino: ino, Name: strings.Clone(name), Who: v.who}, v.who.From)
+	_, err := v.s.runAtHub(ctx, &namespace.RemoveXattr{Ino: ino, Name: strings.Clone(name), Who: v.who}, v.who.From)
 	if err == nil {
-		v.s.askXattrs(ino)
+		v.s.forgetXattrs(ino)
 	}
 	return err
 }
 
-// askXattrs makes the next look at an inode's extended attributes ask the hub, after a change of our
+// forgetXattrs makes the next look at an inode's extended attributes ask the hub, after a change of our
 // own: two at once may come back in either order.
-func (s *Spoke) askXattrs(ino fabric.Ino) {
+func (s *Spoke) forgetXattrs(ino fabric.Ino) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if n := s.inodes[ino]; n != nil && n.known {
+	if n := s.meta.inodes[ino]; n != nil && n.stateValid {
 		n.state.Partial = true
 	}
 }

@@ -16,17 +16,17 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// unpublished is what an earlier process wrote to a file and did not publish.
-type unpublished struct {
-	ino      fabric.Ino
-	base     uint64 // iver under the newest record
-	records  []journal.Record
-	places   []journal.Place
-	promised uint64 // seq up to which they were acknowledged
-	file     *file  // once it is laid over the hub's state; its flush is locked until it is settled
+// recoveredFile is what an earlier process wrote to a file and did not publish.
+type recoveredFile struct {
+	ino       fabric.Ino
+	base      uint64 // iver under the newest record
+	records   []journal.Record
+	places    []journal.Place
+	syncedSeq uint64 // seq up to which they were acknowledged
+	file      *file  // once it is laid over the hub's state; its flush is locked until it is settled
 }
 
-func (u *unpublished) lastWritten() (at fabric.Time) {
+func (u *recoveredFile) lastWritten() (at fabric.Time) {
 	for _, r := range u.records {
 		at = max(at, r.At)
 	}
@@ -37,15 +37,15 @@ func (u *unpublished) lastWritten() (at fabric.Time) {
 // A27). Where the session went on, so did its W, and that is asked for before we listen: who waits
 // for it gets it after the publish.
 func (s *Spoke) replay(ctx context.Context, ss *session, same bool) error {
-	todo, err := s.leftover()
+	todo, err := s.readJournal()
 	if err == nil {
 		err = s.drain(ctx)
 	}
 	if err == nil {
-		err = s.replayMarks(ctx, todo)
+		err = s.replayMarkers(ctx, todo)
 	}
 	if err == nil && !s.info.ReadOnly {
-		err = s.endOldInodeCredits(ctx)
+		err = s.releaseOldInodeQuota(ctx)
 	}
 	if err != nil {
 		return fmt.Errorf("spoke: replay: %w", err)
@@ -54,12 +54,12 @@ func (s *Spoke) replay(ctx context.Context, ss *session, same bool) error {
 		s.deps.Slog.Info("publishing what the last run wrote", "files", len(todo), "session", same)
 	}
 	if same {
-		s.takeUp(ctx, todo)
+		s.reclaimWriteRights(ctx, todo)
 	}
 	s.listen(ss)
 	var errs []error
 	for _, u := range todo { // all of them, even if one fails: those laid are locked
-		errs = append(errs, s.settle(ctx, u))
+		errs = append(errs, s.resolveRecovered(ctx, u))
 	}
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("spoke: replay: %w", err)
@@ -67,22 +67,22 @@ func (s *Spoke) replay(ctx context.Context, ss *session, same bool) error {
 	return nil
 }
 
-// leftover reads the journal. Steps go into the backlog.
-func (s *Spoke) leftover() (todo []*unpublished, err error) {
-	files := map[fabric.Ino]*unpublished{}
-	err = s.jrn.Replay(func(r journal.Record, p journal.Place) error {
+// readJournal reads the journal. Steps go into the backlog.
+func (s *Spoke) readJournal() (todo []*recoveredFile, err error) {
+	files := map[fabric.Ino]*recoveredFile{}
+	err = s.journal.Replay(func(r journal.Record, p journal.Place) error {
 		if r.Type == journal.Step {
-			return s.replayStep(r, p)
+			return s.replayDeferredOp(r, p)
 		}
 		u := files[r.Ino]
 		if r.Type == journal.Promised {
 			if u != nil {
-				u.promised = r.Seq
+				u.syncedSeq = r.Seq
 			}
 			return nil
 		}
 		if u == nil {
-			u = &unpublished{ino: r.Ino}
+			u = &recoveredFile{ino: r.Ino}
 			files[r.Ino] = u
 			todo = append(todo, u)
 		}
@@ -93,12 +93,12 @@ func (s *Spoke) leftover() (todo []*unpublished, err error) {
 	return todo, err
 }
 
-// takeUpTime bounds takeUp: W that is ours is answered at once, and nobody else waits for longer.
-const takeUpTime = 5 * time.Second
+// reclaimTimeout bounds reclaimWriteRights: W that is ours is answered at once, and nobody else waits for longer.
+const reclaimTimeout = 5 * time.Second
 
-// takeUp gets back W on what is unpublished. What it does not get is asked for after others.
-func (s *Spoke) takeUp(ctx context.Context, todo []*unpublished) {
-	ctx, cancel := context.WithTimeout(ctx, takeUpTime)
+// reclaimWriteRights gets back W on what is unpublished. What it does not get is asked for after others.
+func (s *Spoke) reclaimWriteRights(ctx context.Context, todo []*recoveredFile) {
+	ctx, cancel := context.WithTimeout(ctx, reclaimTimeout)
 	defer cancel()
 	batch := min(1024, max(1, s.cfg.Inodes/2)) // what is not dirty yet may be forgotten
 	for part := range slices.Chunk(todo, batch) {
@@ -106,17 +106,17 @@ func (s *Spoke) takeUp(ctx context.Context, todo []*unpublished) {
 		for i, u := range part {
 			wants[i] = rights.Want{Ino: u.ino, Right: rights.W}
 		}
-		if _, err := s.acquireAll(ctx, wants); err != nil {
+		if _, err := s.strict().acquireAll(ctx, wants); err != nil {
 			s.deps.Slog.Warn("some of what the last run wrote was not taken up at once", "files", len(part), "err", err)
 			continue
 		}
 		for _, u := range part {
 			s.mu.Lock()
-			n := s.inodes[u.ino]
-			ours := n != nil && n.known && s.valid(u.ino, rights.W)
+			n := s.meta.inodes[u.ino]
+			ours := n != nil && n.stateValid && s.meta.valid(u.ino, rights.W)
 			s.mu.Unlock()
 			if ours {
-				s.lay(u, s.fileOf(n))
+				s.loadRecovered(u, s.fileOf(n))
 			}
 		}
 	}
@@ -127,71 +127,71 @@ func (s *Spoke) fileOf(n *inode) *file {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if n.file == nil {
-		s.newFile(n)
+		s.newFileLocked(n)
 	}
 	return n.file
 }
 
-// lay lays what is unpublished over a file under W. No flush begins before it is settled.
-func (s *Spoke) lay(u *unpublished, f *file) {
+// loadRecovered lays what is unpublished over a file under W. No flush begins before it is settled.
+func (s *Spoke) loadRecovered(u *recoveredFile, f *file) {
 	f.flush.Lock()
 	u.file = f
 	f.mu.Lock()
 	for i, r := range u.records {
-		f.apply(r, u.places[i], r.Seq)
+		f.applyLocked(r, u.places[i], r.Seq)
 	}
-	f.urgent, f.unsettled, f.promised = true, true, u.promised
+	f.urgent, f.replaying, f.syncedSeq = true, true, u.syncedSeq
 	f.mu.Unlock()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.dirty[u.ino] = s.inodes[u.ino]
-	s.replayed(u.ino)
+	s.dirty[u.ino] = s.meta.inodes[u.ino]
+	s.endMarkerReplayLocked(u.ino)
 }
 
-// settle decides on one file, and lets it be flushed again. What was written is the flusher's if its
+// resolveRecovered decides on one file, and lets it be flushed again. What was written is the flusher's if its
 // base is unchanged: all is as before the restart. It is dropped if it would change nothing more (the
 // last run published it and died before it noted that), else parked.
-func (s *Spoke) settle(ctx context.Context, u *unpublished) error {
+func (s *Spoke) resolveRecovered(ctx context.Context, u *recoveredFile) error {
 	if u.file == nil {
-		_, f, err := s.writable(ctx, u.ino)
-		restored := s.deps.History != 0 && s.deps.History != s.history.Load()   // the hub may have lost it (A46)
-		if fabric.CodeOf(err) == fabric.Stale && u.promised == 0 && !restored { // removed meanwhile, and nobody had it open
+		_, f, err := s.openForWrite(ctx, u.ino)
+		restored := s.deps.History != 0 && s.deps.History != s.history.Load()    // the hub may have lost it (A46)
+		if fabric.CodeOf(err) == fabric.Stale && u.syncedSeq == 0 && !restored { // removed meanwhile, and nobody had it open
 			for _, p := range u.places {
-				s.jrn.Done(p)
+				s.journal.Done(p)
 			}
 			s.mu.Lock()
 			defer s.mu.Unlock()
-			s.replayed(u.ino)
+			s.endMarkerReplayLocked(u.ino)
 			return nil
 		}
 		if code := fabric.CodeOf(err); code == fabric.Held || code == fabric.Stale || code == fabric.Denied {
-			return s.parkLeftover(ctx, u)
+			return s.parkRecovered(ctx, u)
 		}
 		if err != nil {
 			return err
 		}
-		s.lay(u, f)
+		s.loadRecovered(u, f)
 	}
 	defer u.file.flush.Unlock()
 	s.mu.Lock()
 	state := s.dirty[u.ino].state
 	s.mu.Unlock()
-	if s.deps.History != 0 && s.deps.History != s.history.Load() && bornAfter(&state.Attr, u.lastWritten()) {
+	if s.deps.History != 0 && s.deps.History != s.history.Load() && createdAfter(&state.Attr, u.lastWritten()) {
 		return s.park(ctx, u.file)
 	}
 	ours := state.Iver == u.base
 	if !ours {
 		var err error
-		if ours, err = s.stillMarked(ctx, u.ino); err != nil {
+		if ours, err = s.hubHasMarker(ctx, u.ino); err != nil {
 			return err
 		}
 	}
 	if ours {
-		u.file.settled()
-		s.wake()
+		u.file.endReplay()
+		s.flusher.wake()
 		return nil
 	}
-	same, err := s.sameAs(ctx, u.file, &state)
+	same, err := s.alreadyPublished(ctx, u.file, &state)
 	if err != nil && !errors.Is(err, storage.ErrChanged) {
 		return err
 	}
@@ -201,36 +201,30 @@ func (s *Spoke) settle(ctx context.Context, u *unpublished) error {
 	s.mu.Lock()
 	delete(s.dirty, u.ino)
 	s.mu.Unlock()
-	u.file.abandon()
-	u.file.settled()
+	u.file.discard()
+	u.file.endReplay()
 	return nil
 }
 
-// parkLeftover parks what the last run wrote to a file that another site holds or has removed, or that
+// parkRecovered parks what the last run wrote to a file that another site holds or has removed, or that
 // the grant covers no more.
-func (s *Spoke) parkLeftover(ctx context.Context, u *unpublished) error {
-	state, err := s.full(ctx, u.ino, false)
+func (s *Spoke) parkRecovered(ctx context.Context, u *recoveredFile) error {
+	state, err := s.strict().loadInode(ctx, u.ino, false)
 	if err != nil && fabric.CodeOf(err) != fabric.Stale {
 		return err
 	}
 	s.mu.Lock()
-	n := s.get(u.ino)
+	n := s.meta.inode(u.ino)
 	n.state = state
-	f := s.newFile(n)
+	f := s.newFileLocked(n)
 	s.mu.Unlock()
-	s.lay(u, f)
+	s.loadRecovered(u, f)
 	defer f.flush.Unlock()
 	return s.park(ctx, f)
 }
 
-func (f *file) settled() {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.unsettled = false
-}
-
-// sameAs says whether the hub's content has the dirty writes in it already.
-func (s *Spoke) sameAs(ctx context.Context, f *file, state *namespace.Inode) (bool, error) {
+// alreadyPublished says whether the hub's content has the dirty writes in it already.
+func (s *Spoke) alreadyPublished(ctx context.Context, f *file, state *namespace.Inode) (bool, error) {
 	v := f.snapshot()
 	if v.Size != state.Size {
 		return false, nil
@@ -255,8 +249,8 @@ func (s *Spoke) sameAs(ctx context.Context, f *file, state *namespace.Inode) (bo
 	return true, nil
 }
 
-// recover goes on with what was dirty when a session was lost.
-func (s *Spoke) recover(ctx context.Context) {
+// recoverDirtyFiles goes on with what was dirty when a session was lost.
+func (s *Spoke) recoverDirtyFiles(ctx context.Context) {
 	s.mu.Lock()
 	var files []*file
 	for _, n := range s.dirty {
@@ -264,39 +258,39 @@ func (s *Spoke) recover(ctx context.Context) {
 	}
 	s.mu.Unlock()
 	for _, f := range files {
-		s.regain(ctx, f)
+		s.reacquireWrite(ctx, f)
 	}
 }
 
-// regain takes W again on a file that was dirty when a session was lost, and parks what is dirty if another
+// reacquireWrite takes W again on a file that was dirty when a session was lost, and parks what is dirty if another
 // has changed it. Under the new W a publish would not be asked for its base, and a write would be parked
 // with the rest: both are kept away from when W is here. Before, they must not be: W may be here already, by
 // a write, and asked back, and then its Ack waits for them.
-func (s *Spoke) regain(ctx context.Context, f *file) {
+func (s *Spoke) reacquireWrite(ctx context.Context, f *file) {
 	f.mu.Lock()
-	adrift, unsettled := f.adrift, f.unsettled
+	adrift, unsettled := f.needsReconcile, f.replaying
 	f.mu.Unlock()
 	if unsettled {
 		return // replay decides
 	}
 	if adrift {
-		s.salvage(ctx, f)
+		s.reconcileAfterRestore(ctx, f)
 		return
 	}
-	_, err := s.acquire(ctx, rights.Want{Ino: f.ino, Right: rights.W, Wait: true})
+	_, err := s.strict().acquire(ctx, rights.Want{Ino: f.ino, Right: rights.W, Wait: true})
 	f.flush.Lock()
 	defer f.flush.Unlock()
 	f.writing.Lock()
 	defer f.writing.Unlock()
-	if f.idle() {
+	if f.clean() {
 		return
 	}
 	s.mu.Lock()
-	moved := s.moved(f) && s.marks[f.ino] == nil // under a mark the flush asks who moved it
+	moved := s.baseChangedLocked(f) && s.markers[f.ino] == nil // under a mark the flush asks who moved it
 	s.mu.Unlock()
 	switch {
 	case fabric.CodeOf(err) == fabric.Stale:
-		s.refused(f, fabric.Stale)
+		s.handleRefusedPublish(f, fabric.Stale)
 	case err != nil && fabric.CodeOf(err) != fabric.Held: // then the publish is refused, and parks
 		s.deps.Slog.Error("dirty data of a lost session cannot be published yet", "ino", f.ino, "err", err)
 	case moved:
@@ -307,6 +301,6 @@ func (s *Spoke) regain(ctx context.Context, f *file) {
 		f.mu.Lock()
 		f.urgent = true
 		f.mu.Unlock()
-		s.wake()
+		s.flusher.wake()
 	}
 }

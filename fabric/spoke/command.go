@@ -3,11 +3,39 @@ package spoke
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 )
+
+// This file sends ops to the hub as commands, each of which takes effect exactly once. See "Exactly-once commands" in
+// docs/internals/coherence.md.
+
+// runAtHub sends one op and gives its result, whose code is the error. The node's other observers have
+// dropped what the op changed when it returns. Unknown: the op may still take effect.
+func (s *Spoke) runAtHub(ctx context.Context, op namespace.Op, skip fabric.Watcher) (namespace.OpResult, error) {
+	if err := s.awaitLease(ctx); err != nil {
+		return namespace.OpResult{}, err
+	}
+	res, pending, err := s.submit(ctx, []namespace.Op{op}, func(res []namespace.OpResult) {
+		s.finishOp(s.ctx, op, &res[0], 0) // the caller's own front end has not seen the result either
+	})
+	if pending {
+		err = inDoubt(err)
+	}
+	if err != nil {
+		return namespace.OpResult{}, err
+	}
+	return res[0], s.finishOp(ctx, op, &res[0], skip)
+}
+
+// awaitLease waits while the lease has lapsed. A change that is held back here has not been sent, so its caller can
+// still be told that nothing happened.
+func (s *Spoke) awaitLease(ctx context.Context) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.awaitLocked(ctx, func() bool { return s.deps.Boot() < s.sess.rights.Until() })
+}
 
 // The slots of a session (A33): most for changes of names and attributes, one for the backlog and the
 // rest for publishes, which must never wait for those (A12). A slot has one command at a time,
@@ -15,14 +43,14 @@ import (
 const (
 	publishSlots = 64
 	changeSlots  = namespace.Slots - publishSlots - 1
-	backlogSlot  = namespace.Slots - 1
+	deferredSlot = namespace.Slots - 1
 )
 
 // slots hands out the slots of one session.
 type slots struct {
-	free chan uint16 // of changes
-	mu   [publishSlots]latch
-	seq  [namespace.Slots]uint32 // guarded by having the slot
+	free    chan uint16 // of changes
+	publish [publishSlots]latch
+	seq     [namespace.Slots]uint32 // guarded by having the slot
 }
 
 func newSlots() *slots {
@@ -33,9 +61,9 @@ func newSlots() *slots {
 	return t
 }
 
-// change sends ops as one command and returns their results. It is for commands that do no harm if they take
+// sendOps sends ops as one command and returns their results. It is for commands that do no harm if they take
 // effect after the caller has given up, and then reports that like any other wait that ended.
-func (s *Spoke) change(ctx context.Context, ops ...namespace.Op) ([]namespace.OpResult, error) {
+func (s *Spoke) sendOps(ctx context.Context, ops ...namespace.Op) ([]namespace.OpResult, error) {
 	res, _, err := s.submit(ctx, ops, func([]namespace.OpResult) {})
 	return res, err
 }
@@ -51,14 +79,14 @@ func (s *Spoke) submit(ctx context.Context, ops []namespace.Op, late func([]name
 	select {
 	case slot = <-ss.slots.free:
 	case <-ctx.Done():
-		return nil, false, ended(ctx)
+		return nil, false, contextError(ctx)
 	}
 	type outcome struct {
 		res []namespace.OpResult
 		err error
 	}
 	done, abandoned := make(chan outcome), make(chan struct{})
-	s.done.Go(func() {
+	s.workers.Go(func() {
 		res, err := s.send(ss, slot, ops)
 		ss.slots.free <- slot
 		select {
@@ -74,44 +102,15 @@ func (s *Spoke) submit(ctx context.Context, ops []namespace.Op, late func([]name
 		return o.res, false, o.err
 	case <-ctx.Done():
 		close(abandoned)
-		return nil, true, ended(ctx)
+		return nil, true, contextError(ctx)
 	}
 }
 
-// awaitLease waits while the lease has lapsed. A change that is held back here can still be refused for
-// certain when its caller gives up.
-func (s *Spoke) awaitLease(ctx context.Context) error {
-	var pause time.Duration
-	for {
-		s.mu.Lock()
-		live := s.deps.Boot() < s.sess.held.Until()
-		s.mu.Unlock()
-		switch {
-		case live:
-			return nil
-		case s.ctx.Err() != nil:
-			return fabric.Unavailable
-		case !backoff(ctx, &pause):
-			return ended(ctx)
-		}
-	}
-}
-
-// inDoubt returns the error for a call that failed with err after its change was made or sent. Unavailable,
-// Canceled and Held tell front ends that nothing happened, so they become Unknown.
-func inDoubt(err error) error {
-	switch fabric.CodeOf(err) {
-	case fabric.Unavailable, fabric.Canceled, fabric.Held:
-		return &fabric.Error{Op: "change", Code: fabric.Unknown, Err: err}
-	}
-	return err
-}
-
-// publishOp sends a publish on a slot of its own; those of one file are in order.
-func (s *Spoke) publishOp(ss *session, ino fabric.Ino, op namespace.Op) (namespace.OpResult, error) {
+// sendOnPublishSlot sends a publish on a slot of its own; those of one file are in order.
+func (s *Spoke) sendOnPublishSlot(ss *session, ino fabric.Ino, op namespace.Op) (namespace.OpResult, error) {
 	i := uint64(ino) * 0x9e3779b97f4a7c15 >> 32 % publishSlots // the numbers of files may have any stride
-	ss.slots.mu[i].Lock()
-	defer ss.slots.mu[i].Unlock()
+	ss.slots.publish[i].Lock()
+	defer ss.slots.publish[i].Unlock()
 	res, err := s.send(ss, uint16(changeSlots+i), []namespace.Op{op})
 	if err != nil {
 		return namespace.OpResult{}, err
@@ -130,49 +129,50 @@ func (ss *session) command(slot uint16, ops []namespace.Op) namespace.Command {
 
 // send sends a command, a change after all earlier steps, and repeats it until it is answered.
 func (s *Spoke) send(ss *session, slot uint16, ops []namespace.Op) ([]namespace.OpResult, error) {
-	err := s.syncBefore(ops)
+	err := s.syncJournalBefore(ops)
 	if err != nil {
 		return nil, err
 	}
 	s.mu.Lock()
-	t := s.sending(ops)
+	t := s.inflight.begin(ops, s.meta.dirs)
 	if slot < changeSlots {
-		err = s.drainTo(ss.ctx, s.backlog.tail)
+		err = s.drainToLocked(ss.ctx, s.deferred.tail)
 	}
 	s.mu.Unlock()
 	var res namespace.Result
 	if err == nil {
-		res, err = s.outcome(ss, ss.command(slot, ops))
+		res, err = s.apply(ss, ss.command(slot, ops))
 	} else if ss.ctx.Err() != nil {
 		err = fabric.Fenced
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.landed(t)
+	s.inflight.finish(t)
+	s.broadcastLocked()
 	if err != nil {
-		s.unsure(ops)
+		s.meta.forgetTouched(ops)
 		return nil, err
 	}
-	s.digest(ss, t.before, ops, res)
+	s.applyResultLocked(ss, t.before, ops, res)
 	return res.Ops, nil
 }
 
-// outcome is repeat, with the command's id in an error that leaves open whether it was carried out (A35). Fenced
+// apply is repeat, with the command's id in an error that leaves open whether it was carried out (A35). Fenced
 // is one: it may be the answer to a repetition.
-func (s *Spoke) outcome(ss *session, c namespace.Command) (namespace.Result, error) {
-	res, err := s.repeat(ss, c)
+func (s *Spoke) apply(ss *session, c namespace.Command) (namespace.Result, error) {
+	res, err := s.applyWithRetry(ss, c)
 	if code := fabric.CodeOf(err); code == fabric.Unknown || code == fabric.Fenced {
 		id := namespace.NameOf(s.info.Name, &c)
 		s.deps.Slog.Warn("the outcome of a change is unknown: 'spokefs outcome' at the hub tells it",
-			"op", string(id), "inodes", namespace.Subjects(c.Ops[0]), "names", fmt.Sprint(names(c.Ops[0])), "err", err)
+			"op", string(id), "inodes", namespace.Subjects(c.Ops[0]), "names", fmt.Sprint(entryNames(c.Ops[0])), "err", err)
 		err = &fabric.Error{Op: "change", Code: code, Err: id}
 	}
 	return res, err
 }
 
-// repeat sends a command until its verdict is known. Denied is none: the grant may have been withdrawn between
+// applyWithRetry sends a command until its verdict is known. Denied is none: the grant may have been withdrawn between
 // two attempts.
-func (s *Spoke) repeat(ss *session, c namespace.Command) (namespace.Result, error) {
+func (s *Spoke) applyWithRetry(ss *session, c namespace.Command) (namespace.Result, error) {
 	pause := retryPause
 	for {
 		grants, res, err := ss.link.Hub.Apply(ss.ctx, c)
@@ -194,7 +194,7 @@ func (s *Spoke) repeat(ss *session, c namespace.Command) (namespace.Result, erro
 		case namespace.Applied:
 			s.mu.Lock()
 			for _, g := range grants {
-				s.grant(ss, g)
+				s.acceptGrantLocked(ss, g)
 			}
 			s.mu.Unlock()
 			return res, nil

@@ -1,0 +1,265 @@
+package spoke
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/rights"
+)
+
+// A create is a Make op. The first one in a directory runs at the hub (command.go, whose applyWithRetry is the only
+// retry loop). A run of creates takes W on the directory, and from then on they are deferred (deferred.go).
+//
+// Other sites need this node's cooperation to look into such a directory, so W is given back when the run ends.
+
+// Make implements fabric.FS.
+func (v *view) Make(ctx context.Context, dir fabric.Ino, name string, spec fabric.NodeSpec) (fabric.Attr, fabric.Change, error) {
+	if err := v.checkWritable(dir); err != nil {
+		return fabric.Attr{}, fabric.Change{}, err
+	}
+	if name != "" || spec.Type != fabric.TypeFile {
+		if c := fabric.CheckName(name); c != fabric.OK {
+			return fabric.Attr{}, fabric.Change{}, c
+		}
+	}
+	ctx, cancel := v.withFailAfter(ctx)
+	defer cancel()
+	spec.Target = strings.Clone(spec.Target)
+	op := &namespace.Make{Dir: dir, Name: strings.Clone(name), Spec: spec, Who: v.who, WantW: spec.Type == fabric.TypeFile}
+	if spec.Type == fabric.TypeFile {
+		op.Content.Inline = []byte{}
+	}
+	r, err := v.run(ctx, op)
+	if err != nil {
+		return fabric.Attr{}, r.Dir, err
+	}
+	return v.s.resultAttr(&r), r.Dir, nil
+}
+
+// run is Spoke.run for an op that may be a step.
+func (v *view) run(ctx context.Context, op namespace.Op) (namespace.OpResult, error) {
+	s := v.s
+	if !v.mayDefer() {
+		return s.runAtHub(ctx, op, v.who.From)
+	}
+	s.mu.Lock()
+	r, ok, err := v.tryDeferLocked(ctx, op)
+	conflicts := s.deferred.conflicts
+	s.mu.Unlock()
+	switch {
+	case err != nil:
+		return r, err
+	case !ok:
+		return s.runAtHub(ctx, op, v.who.From)
+	}
+	if err = s.finishOp(ctx, op, &r, v.who.From); err != nil || v.who.Commit != fabric.CommitReply {
+		return r, err
+	}
+	err = inDoubt(v.commit(ctx, 0))
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err == nil && s.deferred.conflicts != conflicts {
+		err = fabric.Unknown // it may be one of them
+	}
+	return r, err
+}
+
+// cacheCreatedLocked keeps an inode that was just made, if W came with it. mu is held.
+func (s *Spoke) cacheCreatedLocked(ss *session, m *namespace.Make, r *namespace.OpResult) {
+	st := namespace.Inode{Attr: r.Attr, Target: m.Spec.Target, Verifier: m.Spec.Verifier, Content: m.Content, Xattrs: m.Xattrs}
+	s.meta.store(ss, &st)
+	if st.Type == fabric.TypeDir { // it is made to be filled
+		n := s.meta.inode(st.Ino)
+		n.createdHere, n.creates.activeUntil = true, s.deps.Boot().Add(s.cfg.Idle)
+	}
+	if m.Name == "" {
+		n := s.meta.inode(r.Attr.Ino)
+		n.orphanPinned, n.tmpfile = true, true
+	}
+}
+
+// createRun is what speaks for and against W on a directory.
+type createRun struct {
+	activeUntil    fabric.Instant // until then a creation in it is one of a run
+	contendedUntil fabric.Instant // until then W is not asked for (A24)
+	acquiring      bool
+	creates        int // creations of this run that found the directory not taken
+	pagesTried     int // pages that were listed for this run, and were not all
+}
+
+// A run of creations may have listPages listed for the sake of steps, or a page for each createsPerPage of it.
+const (
+	listPages      = 4
+	createsPerPage = 16
+)
+
+// pageBudget is how long a listing the run has paid for; 0 until that is twice what was too little.
+func (d *createRun) pageBudget() int {
+	if n := max(listPages, d.creates/createsPerPage); n >= 2*d.pagesTried {
+		return n
+	}
+	return 0
+}
+
+// prepareDirLocked prepares the directory of a Make for steps, if that is worth it. The error is that of ctx: all others
+// the Make meets at the hub. mu is held, but for the waiting.
+func (v *view) prepareDirLocked(ctx context.Context, op *namespace.Make) error {
+	s := v.s
+	if !s.ownsLocked(op.Dir) {
+		if err := v.noteCreateLocked(ctx, op); err != nil {
+			return err
+		}
+	}
+	if d := s.meta.dirs[op.Dir]; v.durableAtSpoke() && d != nil && d.startedEmpty && s.ownsLocked(op.Dir) {
+		return s.setMarkerLocked(ctx, op.Dir, v.p.policy.HoldMax)
+	}
+	return nil
+}
+
+// noteCreateLocked takes the directory of a Make that is one of a run; of callers at once, one does it for all. mu is
+// held, but for the waiting.
+func (v *view) noteCreateLocked(ctx context.Context, op *namespace.Make) error {
+	s := v.s
+	d, now := &s.meta.inode(op.Dir).creates, s.deps.Boot()
+	run := now < d.activeUntil && now >= d.contendedUntil
+	if d.activeUntil = now.Add(s.cfg.Idle); !run {
+		d.creates, d.pagesTried = 0, 0
+		return nil
+	}
+	d.creates++
+	pages := d.pageBudget()
+	if known := s.meta.dirs[op.Dir]; pages == 0 && (known == nil || !known.complete) {
+		return nil
+	}
+	s.awaitInflightLocked(ctx, op) // a command that lands during the listing spoils it
+	if d.acquiring {
+		return s.awaitLocked(ctx, func() bool { return !d.acquiring })
+	}
+	d.acquiring = true
+	s.mu.Unlock()
+	err := v.acquireDir(ctx, op.Dir, pages)
+	s.mu.Lock()
+	d.acquiring = false
+	s.broadcastLocked()
+	if ctx.Err() != nil {
+		return contextError(ctx)
+	}
+	if fabric.CodeOf(err) == fabric.TooBig {
+		d.pagesTried, d.activeUntil = max(d.pagesTried, pages), s.deps.Boot().Add(s.cfg.Idle) // the listing was no pause of the run
+	} else if err != nil {
+		s.deps.Slog.Debug("names in a directory are made at the hub", "ino", op.Dir, "err", err)
+		d.contendedUntil = s.deps.Boot().Add(s.cfg.Shared)
+	}
+	return nil
+}
+
+// acquireDir gets what steps in a directory need: all its entries, W, and its next cookie.
+func (v *view) acquireDir(ctx context.Context, dir fabric.Ino, pages int) error {
+	s := v.s
+	a, err := v.searchDir(ctx, s.strict(), dir)
+	switch {
+	case err != nil:
+		return err
+	case v.who.May(&a, fabric.PermWrite) == 0:
+		return nil
+	}
+	d, err := s.listAll(ctx, dir, pages)
+	if err != nil {
+		return err
+	}
+	s.mu.Lock()
+	s.refillInoRangeLocked()
+	d.startedEmpty = d.startedEmpty || dir != fabric.RootIno && d.count() <= 1 && a.Nlink == 2
+	has := s.exclusiveLocked(dir)
+	s.mu.Unlock()
+	if !has {
+		if _, err := s.strict().acquire(ctx, rights.Want{Ino: dir, Right: rights.R | rights.D | rights.W, Wait: true}); err != nil {
+			return err
+		}
+	}
+	s.mu.Lock()
+	numbered := d.nextCookieValid // until W came, others could make names
+	s.mu.Unlock()
+	var res []namespace.OpResult
+	if !numbered {
+		res, err = s.sendOps(ctx, &namespace.NextCookie{Dir: dir})
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.noteUseLocked(dir, s.deps.Boot())
+	s.deferred.wake() // to give it back in time
+	if len(res) > 0 && res[0].Code == fabric.OK && s.exclusiveLocked(dir) {
+		d.nextCookie, d.nextCookieValid = max(d.nextCookie, res[0].Cookie), true // if D was lost meanwhile, d is not used any more
+	}
+	return err
+}
+
+// listAll makes all entries of a directory known. TooBig: that takes more than so many pages; Unavailable: they
+// are changing, or cannot be kept.
+func (s *Spoke) listAll(ctx context.Context, dir fabric.Ino, pages int) (*directory, error) {
+	l, err := s.strict().list(ctx, dir, fabric.Pos{})
+	for ; err == nil && !l.eof && l.cachedDir != nil; pages-- {
+		if pages == 0 {
+			return nil, fabric.TooBig
+		}
+		_, err = l.fetch(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if d := s.meta.dir(dir); d != nil && d.complete {
+		return d, nil
+	}
+	return nil, fabric.Unavailable
+}
+
+// noteUseLocked keeps W on a directory, and the dirty mark of any inode, for another while. mu is held.
+func (s *Spoke) noteUseLocked(ino fabric.Ino, now fabric.Instant) {
+	if n := s.meta.inodes[ino]; n != nil && n.state.Type == fabric.TypeDir {
+		s.delegated[ino] = now
+	}
+	if m := s.markers[ino]; m != nil {
+		m.lastUsed = now
+	}
+}
+
+// idleCheckEvery is how often the node looks for what it keeps without need.
+const idleCheckEvery = 250 * time.Millisecond
+
+// releaseIdleLocked ends dirty marks and gives W on directories back, where all is published and nothing has happened for
+// a while. Entries stay known, under D. mu is held.
+func (s *Spoke) releaseIdleLocked(ss *session) {
+	now := s.deps.Boot()
+	if now.Sub(ss.lastIdleCheck) < idleCheckEvery/2 {
+		return
+	}
+	ss.lastIdleCheck = now
+	s.clearIdleMarkersLocked(ss, s.cfg.Idle)
+	var back []rights.Grant
+	for ino, used := range s.delegated {
+		if now.Sub(used) < s.cfg.Idle || s.hasPendingLocked(ino) {
+			continue
+		}
+		delete(s.delegated, ino)
+		if right, seq := ss.rights.Right(ino); right&rights.W != 0 && !ss.rights.Recalled(ino) {
+			s.stepLocked(ss, rights.Downgraded{Ino: ino})
+			back = append(back, rights.Grant{Ino: ino, Right: rights.W, Seq: seq, Epoch: ss.rights.Epoch(), Term: ss.rights.Term()})
+		}
+	}
+	if len(back) > 0 {
+		slices.SortFunc(back, func(a, b rights.Grant) int { return cmp.Compare(a.Ino, b.Ino) })
+		s.workers.Go(func() { ss.link.Hub.Release(ss.ctx, back) }) // a lost one is recalled some day
+	}
+}
+
+// hasPendingLocked says whether the hub is yet to hear something of an inode from the backlog: W has to stay. mu is held.
+func (s *Spoke) hasPendingLocked(ino fabric.Ino) bool {
+	return s.deferred.lastOf[ino] != 0 || s.markers[ino] != nil
+}

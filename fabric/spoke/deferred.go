@@ -1,0 +1,225 @@
+package spoke
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/spokefs/spokefs/cache/journal"
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/rights"
+)
+
+// This file makes a change of names or attributes a step: answered here, and sent later (A23). That is never
+// needed. Whatever is in doubt goes to the hub, as it does without W.
+
+// inoRange is what is left of the session's allotment for steps.
+type inoRange struct {
+	next, left uint64
+	wanted     bool // another allotment is being asked for, and will take the place of this one
+}
+
+// refillInoRangeLocked asks for numbers before they run out. mu is held.
+func (s *Spoke) refillInoRangeLocked() {
+	if n := &s.sess.inoRange; n.left < namespace.Allotment/4 && !n.wanted {
+		n.wanted = true
+		s.deferred.wake()
+	}
+}
+
+// mayDefer says whether the caller's changes may be steps.
+func (v *view) mayDefer() bool {
+	return v.s.cfg.Backlog > 0 && (v.who.Commit == fabric.CommitSync || v.durableAtSpoke())
+}
+
+// tryDeferLocked waits for what a step needs and makes it; ok is false if the hub has to carry out the op. mu is held,
+// but for the waiting.
+func (v *view) tryDeferLocked(ctx context.Context, op namespace.Op) (r namespace.OpResult, ok bool, err error) {
+	s, b := v.s, &v.s.deferred
+	if s.mayBeRetransmissionLocked(op) {
+		return r, false, nil
+	}
+	if m, ok := op.(*namespace.Make); ok && m.Name != "" {
+		if err := v.prepareDirLocked(ctx, m); err != nil {
+			return r, false, err
+		}
+	}
+	if !s.deferrableLocked(op) {
+		return r, false, nil
+	}
+	ss, credit := s.sess, s.inodeQuotaForLocked(op)
+	s.refillInoRangeLocked()
+	if b.bytes >= s.cfg.Backlog {
+		b.expedite(b.tail)
+	}
+	err = s.awaitLocked(ctx, func() bool {
+		return b.err != nil || ss != s.sess || b.bytes < s.cfg.Backlog && (ss.inoRange.left > 0 || !ss.inoRange.wanted) && !credit.refilling()
+	})
+	if err != nil {
+		return r, false, err
+	}
+	s.awaitInflightLocked(ctx, op)
+	if b.err != nil || s.sess.inoRange.left == 0 || !s.deferrableLocked(op) || s.inflight.conflictsWith(op) {
+		return r, false, nil
+	}
+	r, ok = v.deferOpLocked(op)
+	return r, ok, nil
+}
+
+// inflightWait bounds outwait: a command may itself wait for another site.
+const inflightWait = time.Second
+
+// awaitInflightLocked lets the commands land that are in the way of a step, for about a round trip. Without it, callers who
+// work in one directory would keep each other going to the hub. mu is held, but for the waiting.
+func (s *Spoke) awaitInflightLocked(ctx context.Context, op namespace.Op) {
+	if !s.inflight.conflictsWith(op) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, inflightWait)
+	defer cancel()
+	begun := s.inflight.begun
+	_ = s.awaitLocked(ctx, func() bool { return !s.inflight.conflictsWith(op) || s.inflight.ended >= begun }) // the caller looks again
+}
+
+// deferrableLocked says whether all that an op depends on is known here and under W, and fills its Expects. mu is held.
+func (s *Spoke) deferrableLocked(op namespace.Op) bool {
+	var found [2]namespace.Expect
+	for i, t := range entryNames(op) {
+		if !s.ownsLocked(t.dir) || s.meta.dirs[t.dir] == nil || fabric.CheckName(t.name) != fabric.OK {
+			return false
+		}
+		found[i].Ino = s.meta.dirs[t.dir].entries[t.name].ino
+	}
+	switch o := op.(type) {
+	case *namespace.Make:
+		return o.Name != "" && found[0].Ino == 0
+	case *namespace.Link:
+		return found[0].Ino == 0 && s.ownsLocked(o.Ino)
+	case *namespace.SetAttr:
+		return s.ownsLocked(o.Ino)
+	case *namespace.Remove:
+		o.Expect = found[0]
+		d := s.meta.dirs[o.Expect.Ino]
+		return s.ownsLocked(o.Expect.Ino) && (d == nil || d.count() == 0)
+	case *namespace.Rename:
+		o.Src, o.Dst = found[0], found[1]
+		return o.Mode != fabric.RenameExchange && o.Src != o.Dst && (o.Dst.Ino == 0 || s.ownsLocked(o.Dst.Ino)) &&
+			s.ownsLocked(o.Src.Ino) && s.meta.inodes[o.Src.Ino].state.Type != fabric.TypeDir
+	}
+	return false
+}
+
+// ownsLocked says whether steps may touch an inode: a directory under W of which all is known, or something else
+// that a step made under the W that it still has, so that no other node has it open. mu is held.
+func (s *Spoke) ownsLocked(ino fabric.Ino) bool {
+	n := s.meta.inodes[ino]
+	if n == nil || !n.stateValid || n.state.Nlink == 0 || !s.exclusiveLocked(ino) {
+		return false
+	}
+	if n.state.Type != fabric.TypeDir {
+		return n.private
+	}
+	d := s.meta.dirs[ino]
+	return d != nil && d.complete && d.nextCookieValid
+}
+
+// exclusiveLocked says whether W may be used, and is not asked back. R is not valid while the Push of
+// another's last change is missing. mu is held.
+func (s *Spoke) exclusiveLocked(ino fabric.Ino) bool {
+	return s.sess.ctx.Err() == nil && s.meta.valid(ino, rights.R|rights.W) && !s.sess.rights.Recalled(ino)
+}
+
+// deferOpLocked carries out an op that is local: in the journal, in what is known, and into the backlog, all at one
+// moment. mu is held.
+func (v *view) deferOpLocked(op namespace.Op) (r namespace.OpResult, ok bool) {
+	s, ss, now := v.s, v.s.sess, v.s.deps.Boot()
+	subjects := namespace.Subjects(op)
+	credit := s.inodeQuotaForLocked(op)
+	if credit != nil && credit.left <= 0 || !s.meta.sameQuotaTree(subjects) {
+		return r, false // the hub alone knows whether there is room
+	}
+	covered := v.durableAtSpoke() && s.roomForMarkerLocked() && !slices.ContainsFunc(subjects, func(ino fabric.Ino) bool { return !s.hasMarkerLocked(ino) })
+	step := namespace.Step{Number: ss.inoRange.next, At: s.clock.next(), Op: op, Marked: covered}
+	if n := s.meta.inodes[step.Target()]; n != nil {
+		step.Base, step.Open = n.state.Iver, n.opens > 0
+	}
+	scene, dirs := s.meta.localView(op)
+	if r = scene.Predict(&step); r.Code != fabric.OK {
+		return r, v.who.Op == [16]byte{} // a request may have been carried out before, which the hub knows (A34)
+	}
+	data := namespace.AppendStep(nil, &step)
+	place, seq, err := s.journal.Append(journal.Record{Type: journal.Step, Len: int64(len(data))}, data)
+	if err != nil {
+		return r, false // the hub does not need the journal
+	}
+	ss.inoRange.next++
+	ss.inoRange.left--
+	if credit != nil {
+		credit.left--
+		credit.unsent++
+	}
+	p := queuedOp{Step: step, record: record{seq, place}, bytes: len(data), since: now, quota: credit}
+	s.deferred.push(p)
+	if !covered {
+		s.deferred.unprotected = seq
+	}
+	if step.Made() != 0 {
+		s.inheritFromDirLocked(&r.Attr, covered)
+	}
+	s.applyResultLocked(ss, dirs, []namespace.Op{op}, namespace.Result{Ops: []namespace.OpResult{r}})
+	for _, ino := range p.inodes() {
+		s.noteUseLocked(ino, now)
+	}
+	if r.Lost.Ino != 0 && r.Lost.Nlink == 0 && !r.Held {
+		s.forgetRemovedLocked(s.meta.inodes[r.Lost.Ino])
+	}
+	return r, true
+}
+
+// sameQuotaTree says whether inodes that are known count for the same quota, or all for none. mu is held.
+func (m *metaCache) sameQuotaTree(inos []fabric.Ino) bool {
+	return !slices.ContainsFunc(inos, func(ino fabric.Ino) bool { return m.inodes[ino].state.Tree != m.inodes[inos[0]].state.Tree })
+}
+
+// localView gives what an op that is local touches, and the directories whose entries it changes. mu is held.
+func (m *metaCache) localView(op namespace.Op) (*namespace.Scene, map[fabric.Ino]*directory) {
+	scene, dirs := &namespace.Scene{}, map[fabric.Ino]*directory{}
+	for _, t := range entryNames(op) {
+		d := m.dirs[t.dir]
+		if dirs[t.dir] = d; d.entries[t.name].ino != 0 {
+			scene.Bind(t.dir, t.name, d.entries[t.name].ino)
+		}
+	}
+	for _, ino := range namespace.Subjects(op) {
+		var next fabric.Cookie
+		if d := dirs[ino]; d != nil {
+			next = d.nextCookie
+		}
+		scene.Add(&m.inodes[ino].state.Attr, next)
+	}
+	return scene, dirs
+}
+
+// inheritFromDirLocked gives an inode that a step makes what it inherits from its directory: W, and the dirty mark. mu is held.
+func (s *Spoke) inheritFromDirLocked(a *fabric.Attr, marked bool) {
+	s.stepLocked(s.sess, rights.Made{Ino: a.Ino})
+	s.meta.inode(a.Ino).private = true
+	if marked {
+		s.markers[a.Ino] = &dirtyMarker{session: s.sess, state: markerLogged}
+	}
+	if a.Type == fabric.TypeDir {
+		d := s.meta.ensureDir(a.Ino)
+		d.complete, d.nextCookieValid, d.startedEmpty, d.nextCookie = true, true, true, fabric.FirstCookie
+	}
+}
+
+// forgetRemovedLocked forgets an inode that a step took the last name from, and that is not open. mu is held.
+func (s *Spoke) forgetRemovedLocked(n *inode) {
+	n.stateValid = false
+	delete(s.meta.dirs, n.ino)
+	delete(s.dirty, n.ino)
+	if n.file != nil {
+		n.file.discard()
+	}
+}

@@ -1,0 +1,229 @@
+package spoke
+
+import (
+	"context"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/rights"
+)
+
+// Lookup implements fabric.FS.
+func (v *view) Lookup(ctx context.Context, dir fabric.Ino, name string) (fabric.Attr, error) {
+	ctx, cancel := v.withFailAfter(ctx)
+	defer cancel()
+	r := v.resolver()
+	if !v.s.nameCached(dir, "") && fabric.CheckName(name) == fabric.OK {
+		// Nothing is known of the directory: one call brings it and the name.
+		if _, err := r.lookupAtHub(ctx, dir, []string{name}, firstBytes(v.p.mode)); err != nil {
+			return fabric.Attr{}, err
+		}
+	}
+	a, err := v.searchDir(ctx, r, dir)
+	if err != nil {
+		return fabric.Attr{}, err
+	}
+	switch {
+	case name == "." || name == ".." && dir == v.p.root:
+		return r.stat(ctx, dir)
+	case name == "..":
+		return v.parent(ctx, r, &a)
+	}
+	if c := fabric.CheckName(name); c != fabric.OK {
+		return fabric.Attr{}, c
+	}
+	return r.lookup(ctx, dir, name, firstBytes(v.p.mode))
+}
+
+// Walk implements fabric.FS. What is known here is not asked for; the rest is one call.
+func (v *view) Walk(ctx context.Context, dir fabric.Ino, path []string) ([]fabric.Attr, error) {
+	ctx, cancel := v.withFailAfter(ctx)
+	defer cancel()
+	r := v.resolver()
+	for _, name := range path {
+		if c := fabric.CheckName(name); c != fabric.OK {
+			return nil, c
+		}
+	}
+	out := make([]fabric.Attr, 0, len(path))
+	asked := false
+	for i, name := range path {
+		if _, err := v.searchDir(ctx, r, dir); err != nil {
+			return out, err
+		}
+		if !asked && i < len(path)-1 && !v.s.nameCached(dir, name) {
+			asked = true
+			if _, err := r.lookupAtHub(ctx, dir, path[i:], firstBytes(v.p.mode)); err != nil {
+				return out, err
+			}
+		}
+		a, err := r.lookup(ctx, dir, name, firstBytes(v.p.mode))
+		if err != nil {
+			return out, err
+		}
+		out = append(out, a)
+		dir = a.Ino
+	}
+	return out, nil
+}
+
+// searchDir gives a directory's attributes, if the caller may look for names in it.
+func (v *view) searchDir(ctx context.Context, r resolver, dir fabric.Ino) (fabric.Attr, error) {
+	a, err := r.attributes(ctx, dir, false)
+	if err != nil {
+		return a, err
+	}
+	if a.Type != fabric.TypeDir {
+		return a, fabric.NotDir
+	}
+	if v.who.May(&a, fabric.PermExec) == 0 {
+		return a, fabric.Denied
+	}
+	return a, nil
+}
+
+// nameCached says whether a name can be answered without the hub; "" asks for the directory alone.
+func (s *Spoke) nameCached(dir fabric.Ino, name string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if name == "" {
+		return s.meta.searchable(dir)
+	}
+	d := s.meta.dir(dir)
+	if d == nil || s.nameChangingLocked(dir, name) {
+		return false
+	}
+	e, ok := d.entries[name]
+	return d.complete || ok && (e.ino == 0 || s.meta.valid(e.ino, rights.R))
+}
+
+// nameChangingLocked says whether what is known of a name may be behind, by a change of this node or of another. mu is
+// held.
+func (s *Spoke) nameChangingLocked(dir fabric.Ino, name string) bool {
+	return s.inflight.names[entryName{dir, name}] > 0 || s.sess.rights.NameSuspended(dir, name)
+}
+
+// lookup finds a name in a directory, in what is held or at the hub. A file of up to want bytes comes
+// whole with the hub's answer.
+func (r resolver) lookup(ctx context.Context, dir fabric.Ino, name string, want int) (fabric.Attr, error) {
+	s := r.s
+	if name == fabric.SnapshotDir {
+		return r.snapshotDir(ctx, dir)
+	}
+	s.mu.Lock()
+	if d := s.meta.dir(dir); d != nil && !s.nameChangingLocked(dir, name) {
+		e, ok := d.entries[name]
+		if ok && e.ino != 0 {
+			s.mu.Unlock()
+			a, err := r.stat(ctx, e.ino)
+			if err != nil && fabric.CodeOf(err) != fabric.Stale || err == nil && s.stillNamed(dir, name, e) {
+				return a, err
+			}
+		} else if ok || d.complete {
+			s.mu.Unlock()
+			return fabric.Attr{}, fabric.NotExist
+		} else {
+			s.mu.Unlock()
+		}
+	} else {
+		s.mu.Unlock()
+	}
+	found, err := r.lookupAtHub(ctx, dir, []string{name}, want)
+	if err != nil {
+		return fabric.Attr{}, err
+	}
+	switch {
+	case found[0].Inode.Ino == 0:
+		return fabric.Attr{}, fabric.Stale
+	case len(found) < 2:
+		return fabric.Attr{}, fabric.NotDir
+	case found[1].Inode.Ino == 0:
+		return fabric.Attr{}, fabric.NotExist
+	}
+	return found[1].Inode.Attr, nil
+}
+
+// stillNamed says whether a directory is still known to have an inode under a name. If not, attributes that were
+// asked for meanwhile may be from after a change that took the name away.
+func (s *Spoke) stillNamed(dir fabric.Ino, name string, e entry) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.meta.noteName(e.ino, dir, name)
+	d := s.meta.dir(dir)
+	return d != nil && d.entries[name].ino == e.ino && d.entries[name].cookie == e.cookie && !s.nameChangingLocked(dir, name)
+}
+
+// lookupAtHub follows a path at the hub in one call and learns all that it brings. The first Found is dir
+// itself.
+func (r resolver) lookupAtHub(ctx context.Context, dir fabric.Ino, path []string, want int) ([]namespace.Found, error) {
+	s := r.s
+	if found := r.stalePath(dir, path); found != nil {
+		return found, nil
+	}
+	return callHub(ctx, r, func(ctx context.Context, ss *session) ([]namespace.Found, error) {
+		s.mu.Lock()
+		asked := s.meta.replies
+		s.mu.Unlock()
+		grants, found, err := ss.link.Hub.Lookup(ctx, dir, path, want)
+		if err == nil && len(found) == 0 {
+			err = fabric.Internal
+		}
+		if err != nil {
+			return nil, err
+		}
+		s.mu.Lock()
+		for _, g := range grants {
+			if s.acceptGrantLocked(ss, g) && g.Right&rights.D != 0 {
+				s.meta.ensureDir(g.Ino)
+			}
+		}
+		last := &found[len(found)-1].Inode
+		links := last.Nlink
+		if ss == s.sess {
+			s.meta.storeLookup(ss, found, asked)
+		}
+		torn := last.Type != fabric.TypeDir && last.Nlink != links && s.meta.replies != asked
+		s.mu.Unlock()
+		if torn { // the name is from before a change of our own, the attributes from after it: ask again
+			return nil, fabric.Unavailable
+		}
+		for i := range found {
+			for _, b := range found[i].Blobs {
+				if err := s.cache.Take(b); err != nil {
+					s.deps.Slog.Warn("a lookup brought a bad blob", "blob", b.Ref, "err", err)
+				}
+			}
+		}
+		return found, nil
+	})
+}
+
+// snapshotDir gives the SnapshotDir of a directory, which no listing has.
+func (r resolver) snapshotDir(ctx context.Context, dir fabric.Ino) (fabric.Attr, error) {
+	if dir.Snapshot() != 0 {
+		return fabric.Attr{}, fabric.NotExist
+	}
+	a, err := r.stat(ctx, dir.In(fabric.SnapshotNames))
+	if fabric.CodeOf(err) == fabric.Stale {
+		err = fabric.NotExist
+	}
+	return a, err
+}
+
+// parent gives the parent of a directory that is not the portal's root. In a snapshot the way up may lead
+// past that root, as the directory may have been elsewhere then: there it ends.
+func (v *view) parent(ctx context.Context, r resolver, a *fabric.Attr) (fabric.Attr, error) {
+	if s := a.Ino.Snapshot(); s == 0 || s == fabric.SnapshotNames {
+		return r.stat(ctx, a.Parent)
+	}
+	if a.Ino.Live() == v.p.root {
+		return r.stat(ctx, v.p.root.In(fabric.SnapshotNames))
+	}
+	parent, err := r.stat(ctx, a.Parent)
+	for at := parent; err == nil && at.Ino.Live() != v.p.root; at, err = r.stat(ctx, at.Parent) {
+		if at.Ino.Live() == fabric.RootIno {
+			return *a, nil
+		}
+	}
+	return parent, err
+}

@@ -1,0 +1,74 @@
+package spoke
+
+import (
+	"context"
+	"strings"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/namespace"
+)
+
+// Link implements fabric.FS.
+func (v *view) Link(ctx context.Context, ino, dir fabric.Ino, name string) (fabric.Attr, fabric.Change, error) {
+	if err := v.checkWritable(ino, dir); err != nil {
+		return fabric.Attr{}, fabric.Change{}, err
+	}
+	ctx, cancel := v.withFailAfter(ctx)
+	defer cancel()
+	r, err := v.run(ctx, &namespace.Link{Ino: ino, Dir: dir, Name: strings.Clone(name), Who: v.who})
+	return v.s.resultAttr(&r), r.Dir, err
+}
+
+// Replace implements fabric.FS.
+func (v *view) Replace(ctx context.Context, ino, dir fabric.Ino, name string, cond fabric.Cond) (fabric.Attr, fabric.Change, error) {
+	if err := v.checkWritable(ino, dir); err != nil {
+		return fabric.Attr{}, fabric.Change{}, err
+	}
+	ctx, cancel := v.withFailAfter(ctx)
+	defer cancel()
+	if err := v.s.syncFile(ctx, ino); err != nil {
+		return fabric.Attr{}, fabric.Change{}, err
+	}
+	r, err := v.s.runAtHub(ctx, &namespace.Replace{Ino: ino, Dir: dir, Name: strings.Clone(name), Cond: cond, Who: v.who}, v.who.From)
+	return v.s.resultAttr(&r), r.Dir, err
+}
+
+// Rename implements fabric.FS.
+func (v *view) Rename(ctx context.Context, from fabric.Ino, old string, to fabric.Ino, name string, m fabric.RenameMode) (src, dst fabric.Change, err error) {
+	if err := v.checkWritable(from, to); err != nil {
+		return src, dst, err
+	}
+	ctx, cancel := v.withFailAfter(ctx)
+	defer cancel()
+	r, err := v.run(ctx, &namespace.Rename{From: from, Old: strings.Clone(old), To: to, Name: strings.Clone(name), Mode: m, Who: v.who})
+	return r.Dir, r.Dir2, err
+}
+
+// Remove implements fabric.FS.
+func (v *view) Remove(ctx context.Context, dir fabric.Ino, name string, k fabric.RemoveKind, cond fabric.Cond) (fabric.Change, error) {
+	if err := v.checkWritable(dir); err != nil {
+		return fabric.Change{}, err
+	}
+	ctx, cancel := v.withFailAfter(ctx)
+	defer cancel()
+	r, err := v.run(ctx, &namespace.Remove{Dir: dir, Name: strings.Clone(name), Kind: k, Cond: cond, Who: v.who})
+	return r.Dir, err
+}
+
+// Discard implements fabric.FS.
+func (v *view) Discard(ctx context.Context, ino fabric.Ino) error {
+	v.s.mu.Lock()
+	n := v.s.meta.inodes[ino]
+	if n == nil || !n.tmpfile {
+		v.s.mu.Unlock()
+		return fabric.Invalid
+	}
+	n.tmpfile = false
+	v.s.mu.Unlock()
+	if !v.s.forgetOrphan(ino) {
+		return nil // the last Close does it
+	}
+	ctx, cancel := v.withFailAfter(ctx)
+	defer cancel()
+	return v.s.unpinOrphan(ctx, ino)
+}

@@ -1,0 +1,172 @@
+package spoke
+
+import (
+	"context"
+	"sync/atomic"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
+	"github.com/spokefs/spokefs/prefetch"
+)
+
+// handle implements fabric.File.
+type handle struct {
+	history  uint64 // the namespace's at the open
+	v        *view
+	s        *Spoke
+	ino      fabric.Ino
+	mode     fabric.OpenMode
+	fixed    *content.Version // of OpenFixed
+	lockLost atomic.Bool      // a lock taken through it was lost, so its reads and syncs fail
+	attr     fabric.Attr      // of fixed
+	parks    uint64           // the inode's, as far as this file's user knows; Spoke.mu guards it
+
+	access prefetch.Access // describes the file to the prefetch cache
+	closed atomic.Bool
+}
+
+// Open implements fabric.FS.
+func (v *view) Open(ctx context.Context, ino fabric.Ino, m fabric.OpenMode) (fabric.File, error) {
+	ctx, cancel := v.withFailAfter(ctx)
+	defer cancel()
+	r := v.resolver()
+	if m&fabric.OpenWrite != 0 {
+		r = r.strict()
+		if err := v.checkWritable(ino); err != nil {
+			return nil, err
+		}
+		if m&fabric.OpenFixed != 0 {
+			return nil, fabric.Invalid
+		}
+	}
+	s := v.s
+	began := s.deps.Boot()
+	cached := s.countOpen(ino, 1) // before the right is asked for: an unlink elsewhere asks who has it open
+	var st namespace.Inode
+	err := s.awaitOpensAllowed(ctx, ino)
+	if err == nil {
+		st, err = r.loadInode(ctx, ino, true)
+	}
+	if err == nil {
+		err = v.mayOpen(&st.Attr, m)
+	}
+	if err == nil && !s.noteOpened(&st.Attr) {
+		err = fabric.Stale
+	}
+	if err != nil {
+		s.countOpen(ino, -1)
+		return nil, err
+	}
+	h := &handle{history: s.history.Load(), v: v, s: s, ino: ino, mode: m}
+	h.access = prefetch.Access{Op: prefetch.Open, Stream: s.streams.Add(1), Ino: ino, Size: st.Size, Mode: v.p.mode}
+	if m&fabric.OpenFixed != 0 {
+		h.fixed, h.attr = s.versionWithAttr(ino, &st)
+	}
+	s.mu.Lock()
+	n := s.meta.inode(ino)
+	h.parks = n.parks
+	s.describeLocked(n, &h.access)
+	s.mu.Unlock()
+	if m&fabric.OpenWrite == 0 {
+		s.observeOpen(h.access, cached, began)
+	}
+	return h, nil
+}
+
+func (v *view) mayOpen(a *fabric.Attr, m fabric.OpenMode) error {
+	switch a.Type {
+	case fabric.TypeFile:
+	case fabric.TypeDir:
+		return fabric.IsDir
+	default:
+		return fabric.Invalid
+	}
+	if m&fabric.OpenOwner != 0 && v.who.Owns(a) {
+		return nil
+	}
+	var want fabric.Perm
+	if m&fabric.OpenRead != 0 {
+		want |= fabric.PermRead
+	}
+	if m&fabric.OpenWrite != 0 {
+		want |= fabric.PermWrite
+	}
+	got := v.who.May(a, want)
+	if want&^got != 0 {
+		return fabric.Denied
+	}
+	return nil
+}
+
+// noteOpened says whether a file that is being opened will last until it is closed. One without a name that other
+// nodes alone hold goes with their last close (A30).
+func (s *Spoke) noteOpened(a *fabric.Attr) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	n := s.meta.inode(a.Ino)
+	n.opened = n.opened || n.orphanPinned || a.Nlink > 0
+	return n.opened
+}
+
+// countOpen counts an open file, in or out, and reports whether it can be read without the hub.
+func (s *Spoke) countOpen(ino fabric.Ino, d int) (cached bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	n := s.meta.inode(ino)
+	n.opens += d
+	return s.meta.readable(n)
+}
+
+// Ino implements fabric.File.
+func (h *handle) Ino() fabric.Ino { return h.ino }
+
+// Stat implements fabric.File.
+func (h *handle) Stat(ctx context.Context) (fabric.Attr, error) {
+	if h.fixed != nil {
+		return h.attr, nil
+	}
+	return h.v.Stat(ctx, h.ino)
+}
+
+// fenced reports whether an open file may no longer be used: its locks were lost, or it is a mount's and the hub has
+// gone back in time, so that its inode number may be another file's. NFS handles carry the history themselves.
+func (h *handle) fenced() bool {
+	return h.lockLost.Load() || h.v.who.Commit == fabric.CommitSync && h.history != h.s.history.Load()
+}
+
+// Close implements fabric.File: the flush of what is dirty starts, and is not waited for.
+func (h *handle) Close(context.Context) error {
+	if h.closed.Swap(true) {
+		return fabric.Invalid
+	}
+	s := h.s
+	s.prefetch.Observe(&prefetch.Access{Op: prefetch.Close, Stream: h.access.Stream, Ino: h.ino})
+	s.mu.Lock()
+	n := s.meta.inode(h.ino)
+	n.opens--
+	last := n.opens == 0
+	told := last && n.openReported
+	if last {
+		n.openReported, n.opened = false, false
+	}
+	ss := s.sess
+	if told {
+		s.reportClosedLocked(ss, h.ino)
+	}
+	f, named := n.file, s.deferred.lastOf[h.ino] == 0
+	s.mu.Unlock()
+	if f != nil {
+		f.mu.Lock()
+		f.urgent = f.dirty
+		urgent := f.dirty
+		f.mu.Unlock()
+		if urgent && named { // else when the hub has its name
+			s.flusher.wake()
+		}
+	}
+	if last {
+		s.releaseOrphan(h.ino)
+	}
+	return nil
+}

@@ -1,0 +1,253 @@
+package spoke
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spokefs/spokefs/cache/journal"
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/namespace"
+)
+
+// opQueue is the steps that were answered here and that the hub does not have yet, in order (A23). What is
+// known of inodes and directories has them in it, so the hub is behind this node. Three rules keep that from
+// showing: whatever is asked of the hub waits for the steps before it (a publish: for those of its file); W is
+// given back after them; and no step touches what a command on its way may change. Spoke.mu guards it.
+type opQueue struct {
+	ops   []queuedOp
+	bytes int
+	// lastOf is the newest step of each inode that has some; steps are named by their seq in the journal.
+	lastOf      map[fabric.Ino]uint64
+	tail        uint64 // the newest step
+	done        uint64 // the newest that the hub has
+	awaited     uint64 // the newest that somebody waits for
+	unprotected uint64 // the newest that dirty marks do not protect from other nodes
+	err         error  // why the hub refused the last batch
+	conflicts   int    // steps so far that were parked or left out
+
+	kick chan struct{} // wakes reintegrate; room for one
+}
+
+// queuedOp is a step in the journal.
+type queuedOp struct {
+	namespace.Step
+	record
+	bytes int
+	since fabric.Instant
+	quota *inodeReservation // that its inode came out of, if any
+}
+
+// inodes lists what a step touches or makes.
+func (p *queuedOp) inodes() []fabric.Ino {
+	all := namespace.Subjects(p.Op)
+	if ino := p.Made(); ino != 0 {
+		all = append(all, ino)
+	}
+	return all
+}
+
+func (b *opQueue) push(p queuedOp) {
+	b.ops, b.bytes, b.tail = append(b.ops, p), b.bytes+p.bytes, p.seq
+	for _, ino := range p.inodes() {
+		b.lastOf[ino] = p.seq
+	}
+	if len(b.ops) == 1 {
+		b.wake()
+	}
+}
+
+func (b *opQueue) wake() {
+	select {
+	case b.kick <- struct{}{}:
+	default:
+	}
+}
+
+// expedite lets the steps up to seq leave without lingering.
+func (b *opQueue) expedite(seq uint64) {
+	if seq > max(b.awaited, b.done) {
+		b.awaited = seq
+		b.wake()
+	}
+}
+
+// drainToLocked waits until the hub has the steps up to seq. mu is held, but for the waiting.
+func (s *Spoke) drainToLocked(ctx context.Context, seq uint64) error {
+	b := &s.deferred
+	b.expedite(seq)
+	if err := s.awaitLocked(ctx, func() bool { return b.done >= seq || b.err != nil }); err != nil || b.done >= seq {
+		return err
+	}
+	return b.err
+}
+
+// drain waits until the hub has all steps that were made before the call.
+func (s *Spoke) drain(ctx context.Context) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.drainToLocked(ctx, s.deferred.tail)
+}
+
+// runReintegration sends steps and changes of dirty marks to the hub, one command at a time, and so in order. What
+// a lost session has left is sent by the next one.
+func (s *Spoke) runReintegration() {
+	var pause time.Duration
+	for s.ctx.Err() == nil {
+		ss, err := s.session(s.ctx)
+		if err != nil {
+			return
+		}
+		s.mu.Lock()
+		s.releaseIdleLocked(ss)
+		ops, rest := s.nextBatchLocked(ss)
+		s.mu.Unlock()
+		if len(ops) == 0 {
+			s.waitForWork(ss, rest)
+			continue
+		}
+		if err := s.sendBatch(ss, ops); err == nil {
+			pause = 0
+		} else if backoff(ss.ctx, &pause) {
+			s.deps.Slog.Warn("names or dirty marks were not taken by the hub, and are sent again", "err", err)
+		}
+	}
+}
+
+// waitForWork waits for work, or for d unless that is 0.
+func (s *Spoke) waitForWork(ss *session, d time.Duration) {
+	var due <-chan time.Time
+	if d > 0 {
+		due = time.After(d)
+	}
+	select {
+	case <-due:
+	case <-s.deferred.kick:
+	case <-ss.ctx.Done():
+	}
+}
+
+// batchBytes is where a batch of steps is full: with the marks beside it far below namespace.MaxCommand.
+const batchBytes = 256 << 10
+
+// nextBatchLocked gives the next command; if there is none, how long until there may be one by itself (0: never).
+// mu is held.
+func (s *Spoke) nextBatchLocked(ss *session) (ops []namespace.Op, rest time.Duration) {
+	b := &s.deferred
+	if len(b.ops)+len(s.markers)+len(s.delegated)+len(s.inodeQuota) > 0 {
+		rest = idleCheckEvery
+	}
+	if len(b.ops) > 0 {
+		left := s.cfg.Linger/20 - s.deps.Boot().Sub(b.ops[0].since)
+		if rest = min(rest, left); left <= 0 || b.awaited > b.done {
+			op := &namespace.Reintegrate{}
+			for i, bytes := 0, 0; i < min(len(b.ops), namespace.MaxSteps) && bytes < batchBytes; i++ {
+				op.Steps, bytes = append(op.Steps, b.ops[i].Step), bytes+b.ops[i].bytes
+			}
+			ops = append(ops, op)
+		}
+	}
+	ops = append(ops, s.markers.requests(ss)...)
+	ops = append(ops, s.inodeQuota.requests(&s.cfg, s.deps.Boot())...)
+	if ss.inoRange.wanted {
+		ops = append(ops, &namespace.Allot{})
+	}
+	return ops, rest
+}
+
+func (s *Spoke) sendBatch(ss *session, ops []namespace.Op) error {
+	var res namespace.Result
+	err := s.syncJournalBefore(ops)
+	if err == nil {
+		res, err = s.apply(ss, ss.command(deferredSlot, ops))
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	defer s.broadcastLocked()
+	if err != nil {
+		if ss.ctx.Err() == nil && !sessionLost(err) {
+			s.deferred.err = fmt.Errorf("spoke: reintegrate: %w", err)
+		}
+		return err
+	}
+	s.deferred.err = nil
+	for i, op := range ops {
+		switch r := &res.Ops[i]; op := op.(type) {
+		case *namespace.Reintegrate:
+			if r.Number > 0 {
+				s.handleConflictsLocked(ss, int(r.Number))
+			}
+			s.dequeueLocked(len(op.Steps))
+		case *namespace.MarkDirty:
+			s.markers.applySet(ss, op.Inos, r.Code == fabric.OK)
+		case *namespace.MarkClean:
+			s.markers.applyCleared(ss, op.Inos)
+		case *namespace.ReserveInodes:
+			s.inodeQuota.applyReply(ss, op, r.Credit)
+		case *namespace.Allot:
+			ss.inoRange.wanted = false
+			if r.Code == fabric.OK {
+				ss.inoRange.next, ss.inoRange.left = r.Number, namespace.Allotment
+			}
+		}
+	}
+	return nil
+}
+
+// dequeueLocked takes the oldest n steps out of backlog and journal. mu is held.
+func (s *Spoke) dequeueLocked(n int) {
+	b := &s.deferred
+	b.done = b.ops[n-1].seq
+	// A note for the replay. If it is lost the steps are sent again, and the hub knows them.
+	s.journal.Append(journal.Record{Type: journal.Published, Seq: b.done}, nil)
+	for i := range n {
+		p := &b.ops[i]
+		s.journal.Done(p.place)
+		b.bytes -= p.bytes
+		if p.quota != nil {
+			p.quota.unsent--
+		}
+		for _, ino := range p.inodes() {
+			if b.lastOf[ino] == p.seq {
+				delete(b.lastOf, ino)
+			}
+		}
+	}
+	b.ops = slices.Delete(b.ops, 0, n)
+	s.flusher.wake() // files have waited for their names
+}
+
+// handleConflictsLocked takes note that steps of a lost session were parked or left out (A27). The hub does not say which,
+// and later ones may rest on them: the next Sync of anything that the backlog touches fails. mu is held.
+func (s *Spoke) handleConflictsLocked(ss *session, count int) {
+	s.deps.Slog.Warn("another site has changed names that were changed here: new ones are parked, the rest is left out",
+		"changes", count, "in", namespace.ParkName)
+	s.deferred.conflicts += count
+	s.verifier++
+	for ino := range s.deferred.lastOf {
+		if n := s.meta.inodes[ino]; n != nil {
+			n.parks++
+			n.conflict = n.state.Type == fabric.TypeDir
+		}
+	}
+	s.meta.forgetAll()
+	s.workers.Go(func() { s.observers.invalidateAll(ss.ctx) })
+}
+
+// replayDeferredOp puts a step of an earlier run into the backlog.
+func (s *Spoke) replayDeferredOp(r journal.Record, place journal.Place) error {
+	data := make([]byte, r.Len)
+	if err := s.journal.ReadAt(place, data, 0); err != nil {
+		return err
+	}
+	step, err := namespace.DecodeStep(data)
+	if err != nil {
+		return fmt.Errorf("record %d: %w", r.Seq, err)
+	}
+	step.Open = false // no file of a dead process is open
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.deferred.push(queuedOp{Step: step, record: record{r.Seq, place}, bytes: len(data)})
+	return nil
+}

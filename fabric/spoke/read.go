@@ -1,0 +1,171 @@
+package spoke
+
+import (
+	"context"
+	"errors"
+
+	"github.com/spokefs/spokefs/cache/journal"
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
+	"github.com/spokefs/spokefs/prefetch"
+	"github.com/spokefs/spokefs/storage"
+)
+
+// A read checks its right, copies from one version of the file (the published content under the unpublished writes),
+// and checks the right again. ReadAt has the only retry loop.
+
+// maxReadTries bounds how often a read starts over because its right or its journal records went away.
+const maxReadTries = 64
+
+// ReadAt implements fabric.File.
+func (h *handle) ReadAt(ctx context.Context, p []byte, off int64) (int, error) {
+	if h.mode&fabric.OpenRead == 0 {
+		return 0, fabric.Denied
+	}
+	if off < 0 {
+		return 0, fabric.Invalid
+	}
+	ctx, cancel := h.v.withFailAfter(ctx)
+	defer cancel()
+	retry, begun := fetchRetry{limit: h.v.fetchLimit()}, false
+	for tries := 0; tries < maxReadTries; {
+		n, ok, err := h.tryRead(ctx, p, off, &begun)
+		switch {
+		case errors.Is(err, journal.ErrDone) && h.fixed == nil: // the writes were published meanwhile
+		case err != nil:
+			if err := retry.again(ctx, h.s, err); err != nil {
+				return 0, &fabric.Error{Op: "read", Ino: h.ino, Code: storageCode(err), Err: err}
+			}
+			continue
+		case h.fenced():
+			return 0, fabric.Fenced
+		case ok:
+			h.s.bytesRead.Add(int64(n))
+			return n, nil
+		}
+		tries, retry, begun = tries+1, fetchRetry{limit: retry.limit}, false
+	}
+	return 0, fabric.Unavailable
+}
+
+// tryRead reads once; ok is false if the right was lost meanwhile. begun says that an earlier try was made under the
+// right: to a recall, which starts over for each new read, all tries are one.
+func (h *handle) tryRead(ctx context.Context, p []byte, off int64, begun *bool) (n int, ok bool, err error) {
+	s := h.s
+	if h.fixed != nil {
+		n, err := h.readVersion(ctx, h.fixed, p, off)
+		return n, true, err
+	}
+	s.mu.Lock()
+	nd := s.meta.inodes[h.ino]
+	held := s.meta.readable(nd)
+	if held && !*begun && s.sess.rights.Recalled(h.ino) {
+		nd.readsDuringRecall++
+	}
+	var v content.Version
+	if held {
+		v, *begun = nd.version(), true
+	}
+	s.mu.Unlock()
+	if !held {
+		// What came without a grant is right as of the call, and is used once.
+		st, ok, err := s.fetchInodeForRead(ctx, h.v.resolver(), h.ino)
+		if !ok {
+			return 0, false, err
+		}
+		n, err := h.readVersion(ctx, s.versionOf(h.ino, &st), p, off)
+		return n, true, err
+	}
+	if n, err = h.readVersion(ctx, &v, p, off); err != nil {
+		return 0, false, err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return n, s.meta.readable(s.meta.inodes[h.ino]), nil
+}
+
+// readVersion reads from one version and shows the read to the prefetch cache.
+func (h *handle) readVersion(ctx context.Context, v *content.Version, p []byte, off int64) (int, error) {
+	if off >= v.Size {
+		return 0, nil
+	}
+	p = p[:min(int64(len(p)), v.Size-off)]
+	r := observedRead{s: h.s, access: h.access}
+	r.access.Op, r.access.Off, r.access.Len, r.access.Size = prefetch.Read, off, min(int64(len(p)), v.Base.Size-off), v.Base.Size
+	defer r.end()
+	return len(p), h.s.content.Read(ctx, v, p, off, storage.Demand, &content.Reader{Missed: r.missed, WholeSmallFiles: speculates(h.access.Mode)})
+}
+
+// fetchInodeForRead fetches the inode for a read that has no valid read right.
+//
+// It must not block at the hub during a recall, or it deadlocks: the hub waits for our ack, the ack waits for the
+// kernel to invalidate its pages, and the kernel waits for this read. If an invalidation is already running, we ask
+// for a reply without a grant. If one starts while we wait, we return ok == false and the caller retries.
+func (s *Spoke) fetchInodeForRead(ctx context.Context, r resolver, ino fabric.Ino) (st namespace.Inode, ok bool, err error) {
+	r.forRead = true
+	s.mu.Lock()
+	urgent := s.inflight.invalidations[ino] > 0
+	s.mu.Unlock()
+	if urgent {
+		st, err = r.acquireFull(ctx, rights.Want{Ino: ino, Right: rights.R, Wait: true, Urgent: true})
+		return st, err == nil, err
+	}
+	asking, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if s.awaitLocked(asking, func() bool { return s.inflight.invalidations[ino] > 0 }) == nil {
+			cancel()
+		}
+	}()
+	if st, err = r.loadInode(asking, ino, true); err != nil && asking.Err() != nil && ctx.Err() == nil {
+		return st, false, nil
+	}
+	return st, err == nil, err
+}
+
+// versionOf gives the content of this moment, unpublished writes included.
+func (s *Spoke) versionOf(ino fabric.Ino, st *namespace.Inode) *content.Version {
+	v, _ := s.versionWithAttr(ino, st)
+	return v
+}
+
+// versionWithAttr is versionOf with the attributes of that same version, which may be newer than st.
+func (s *Spoke) versionWithAttr(ino fabric.Ino, st *namespace.Inode) (*content.Version, fabric.Attr) {
+	a := st.Attr
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	v := content.Version{Base: st.Content, Size: st.Content.Size}
+	switch n := s.meta.inodes[ino]; { // a publish may have been answered since st was
+	case n == nil:
+	case n.state.Iver >= st.Iver && !n.state.Partial:
+		v, a = n.version(), s.meta.attrOf(n)
+	case n.file != nil && n.file.covers(st.Iver):
+		v, a = n.file.snapshot(), s.meta.attrOf(n)
+	}
+	a.Size = v.Size
+	return &v, a
+}
+
+// NextData implements fabric.File.
+func (h *handle) NextData(ctx context.Context, off int64) (start, end int64, err error) {
+	ctx, cancel := h.v.withFailAfter(ctx)
+	defer cancel()
+	r := h.v.resolver()
+	v := h.fixed
+	if v == nil {
+		st, err := r.loadInode(ctx, h.ino, true)
+		if err != nil {
+			return 0, 0, err
+		}
+		v = h.s.versionOf(h.ino, &st)
+	}
+	if off < 0 {
+		return 0, 0, fabric.Invalid
+	}
+	start, end = h.s.content.NextData(ctx, v, off)
+	return start, end, nil
+}

@@ -1,0 +1,171 @@
+package spoke
+
+import (
+	"context"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/rights"
+)
+
+// resolver answers questions about names and attributes, from the cache where rights allow it and from the hub
+// otherwise. Its fields are the policy of one request.
+type resolver struct {
+	s *Spoke
+	// stale, if not nil, is the portal whose stale-ok option allows cached answers after the lease has lapsed.
+	stale *portal
+	// forRead is set for a read of content, which must not wait for observers because the kernel waits for it.
+	forRead bool
+}
+
+// strict returns a resolver that never gives stale answers.
+func (s *Spoke) strict() resolver { return resolver{s: s} }
+
+// resolver returns the resolver for a call that changes nothing.
+func (v *view) resolver() resolver { return resolver{s: v.s, stale: v.p} }
+
+// strict returns r without permission to give stale answers.
+func (r resolver) strict() resolver {
+	r.stale = nil
+	return r
+}
+
+// stat gives an inode's attributes, from what is held or from the hub.
+func (r resolver) stat(ctx context.Context, ino fabric.Ino) (fabric.Attr, error) {
+	return r.attributes(ctx, ino, true)
+}
+
+// attributes is stat. If exact is false, the times, links and size of a directory may be those
+// before a change of a name in it that is on its way.
+func (r resolver) attributes(ctx context.Context, ino fabric.Ino, exact bool) (fabric.Attr, error) {
+	s := r.s
+	s.mu.Lock()
+	if n := s.meta.inodes[ino]; n != nil && n.servable() && s.inflight.attrs[ino] == 0 && s.meta.searchable(ino) && s.staleSessions == 0 &&
+		!(exact && (s.inflight.dirs[ino] > 0 || s.sess.rights.Suspended(ino))) {
+		s.meta.touch(n)
+		a := s.meta.attrOf(n)
+		s.mu.Unlock()
+		return a, nil
+	}
+	s.mu.Unlock()
+	state, err := r.acquire(ctx, rights.Want{Ino: ino, Right: rights.R})
+	return state.Attr, err
+}
+
+// loadInode gives an inode with all it has: content root or inline bytes, and xattrs.
+func (r resolver) loadInode(ctx context.Context, ino fabric.Ino, wait bool) (namespace.Inode, error) {
+	s := r.s
+	s.mu.Lock()
+	if n := s.meta.inodes[ino]; n != nil && n.servable() && !n.state.Partial && s.inflight.attrs[ino] == 0 && s.meta.valid(ino, rights.R) {
+		s.meta.touch(n)
+		state := n.state
+		state.Attr = s.meta.attrOf(n)
+		s.mu.Unlock()
+		return state, nil
+	}
+	s.mu.Unlock()
+	return r.acquireFull(ctx, rights.Want{Ino: ino, Right: rights.R, Wait: wait})
+}
+
+// acquireFull is acquire for who needs all of the inode.
+func (r resolver) acquireFull(ctx context.Context, want rights.Want) (namespace.Inode, error) {
+	state, err := r.acquire(ctx, want)
+	if state.Partial { // only what is stale can be
+		return r.strict().acquire(ctx, want)
+	}
+	return state, err
+}
+
+// acquire asks the hub for one right and gives the inode as clients see it. Stale if it is gone.
+func (r resolver) acquire(ctx context.Context, w rights.Want) (namespace.Inode, error) {
+	states, err := r.acquireAll(ctx, []rights.Want{w})
+	if err != nil {
+		return namespace.Inode{}, err
+	}
+	if states[0].Ino == 0 {
+		return states[0], fabric.Stale
+	}
+	return states[0], nil
+}
+
+// acquireAll asks for several rights at once; the answer is in the order of wants, and Ino is 0 for
+// what is gone. What was granted is learned, and so not lost, if a later call for the rest fails.
+func (r resolver) acquireAll(ctx context.Context, wants []rights.Want) (all []namespace.Inode, err error) {
+	for all = r.staleInodes(wants); len(all) < len(wants); {
+		some, err := r.acquireSome(ctx, wants[len(all):])
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, some...)
+	}
+	return all, nil
+}
+
+// acquireSome is one call; it answers for the first of wants, at least one.
+func (r resolver) acquireSome(ctx context.Context, wants []rights.Want) ([]namespace.Inode, error) {
+	s := r.s
+	return callHub(ctx, r, func(ctx context.Context, ss *session) ([]namespace.Inode, error) {
+		grants, states, err := ss.link.Hub.Acquire(ctx, wants)
+		if err == nil && (len(states) == 0 || len(states) > len(wants) || len(grants) != len(states)) {
+			err = &fabric.Error{Op: "acquire", Code: fabric.Internal}
+		}
+		if err != nil {
+			return nil, err
+		}
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		for i := range states {
+			st := &states[i]
+			if st.Ino == 0 {
+				if n := s.meta.inodes[wants[i].Ino]; n != nil {
+					n.stateValid = false // it went while what is known of it was on its way
+				}
+				continue
+			}
+			s.acceptGrantLocked(ss, grants[i])
+			st.Attr = s.meta.store(ss, st)
+			if right, _ := ss.rights.Right(st.Ino); right&rights.D != 0 {
+				s.meta.ensureDir(st.Ino)
+			}
+		}
+		return states, nil
+	})
+}
+
+// acceptGrantLocked takes a grant and says whether what came with it may be kept. mu is held.
+func (s *Spoke) acceptGrantLocked(ss *session, g rights.Grant) bool {
+	if g.Right == 0 || ss != s.sess {
+		return false
+	}
+	for _, e := range s.stepLocked(ss, rights.Granted{Grant: g}) {
+		if _, ok := e.(rights.Accepted); ok {
+			s.beginMinHoldLocked(g)
+			return true
+		}
+	}
+	return false
+}
+
+// callHub makes a hub call that changes nothing, and retries while the hub is unavailable.
+func callHub[T any](ctx context.Context, r resolver, f func(ctx context.Context, ss *session) (T, error)) (T, error) {
+	var zero T
+	var pause time.Duration
+	for {
+		ss, err := r.readySession(ctx)
+		if err != nil {
+			return zero, err
+		}
+		v, err := f(ctx, ss)
+		code := fabric.CodeOf(err)
+		if code == fabric.Canceled {
+			return zero, contextError(ctx)
+		}
+		if code != fabric.Unavailable && code != fabric.Fenced && code != fabric.Unknown {
+			return v, err
+		}
+		if !backoff(ctx, &pause) {
+			return zero, contextError(ctx)
+		}
+	}
+}

@@ -1,0 +1,63 @@
+package spoke
+
+import (
+	"context"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/rights"
+)
+
+// suspendFlushesAfterRestore keeps what is dirty from being flushed after the hub came out of a backup (A46): files may be
+// gone there, and versions may mean other contents.
+func (s *Spoke) suspendFlushesAfterRestore() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, n := range s.dirty {
+		n.file.mu.Lock()
+		n.file.needsReconcile, n.file.uploadAll = true, true
+		n.file.mu.Unlock()
+	}
+}
+
+// reconcileAfterRestore publishes a dirty file if the hub has the content that it was written over, and parks it
+// otherwise. It tries until the session ends: nobody else has these bytes.
+func (s *Spoke) reconcileAfterRestore(ctx context.Context, f *file) {
+	var pause time.Duration
+	for {
+		err := s.reconcileFile(ctx, f)
+		if err == nil || !backoff(ctx, &pause) {
+			return
+		}
+		s.deps.Slog.Error("dirty data from before the restore cannot be saved yet", "ino", f.ino, "err", err)
+	}
+}
+
+func (s *Spoke) reconcileFile(ctx context.Context, f *file) error {
+	_, err := s.strict().acquire(ctx, rights.Want{Ino: f.ino, Right: rights.W, Wait: true})
+	if err != nil && fabric.CodeOf(err) != fabric.Stale {
+		return err
+	}
+	var there namespace.Inode // as the hub has it
+	s.mu.Lock()
+	if n := s.meta.inodes[f.ino]; n != nil && n.stateValid && err == nil {
+		there = n.state
+	}
+	s.mu.Unlock()
+	f.mu.Lock()
+	same := there.Ino != 0 && !createdAfter(&there.Attr, f.ctime) && there.Iver == f.iver && s.sameContent(&there.Content, &f.base)
+	if same {
+		f.needsReconcile, f.urgent = false, true
+	}
+	f.mu.Unlock()
+	if same {
+		s.flusher.wake()
+		return nil
+	}
+	return s.parkEvenWithoutBase(ctx, f)
+}
+
+// createdAfter reports whether an inode was created after the last write to its number. It is then another file: a
+// hub that was rolled back has given the number out again.
+func createdAfter(a *fabric.Attr, written fabric.Time) bool { return written != 0 && a.Btime > written }

@@ -1,0 +1,143 @@
+package spoke
+
+import (
+	"context"
+	"time"
+
+	"github.com/spokefs/spokefs/cache/journal"
+	"github.com/spokefs/spokefs/fabric"
+)
+
+// Sync implements fabric.FS.
+func (v *view) Sync(ctx context.Context, ino fabric.Ino) error {
+	ctx, cancel := v.withFailAfter(ctx)
+	defer cancel()
+	if err := v.commit(ctx, ino); err != nil {
+		return err
+	}
+	v.s.mu.Lock()
+	defer v.s.mu.Unlock()
+	if n := v.s.meta.inodes[ino]; n != nil && n.conflict {
+		n.conflict = false
+		return fabric.Fenced
+	}
+	return nil
+}
+
+// Sync implements fabric.File. If what was written has been parked since the last one, it is not in the
+// file: Fenced, once (case W3).
+func (h *handle) Sync(ctx context.Context) error {
+	if h.fenced() {
+		return fabric.Fenced
+	}
+	if err := h.v.Sync(ctx, h.ino); err != nil {
+		return err
+	}
+	h.s.mu.Lock()
+	defer h.s.mu.Unlock()
+	if n := h.s.meta.inode(h.ino); n.parks != h.parks {
+		h.parks = n.parks
+		return fabric.Fenced
+	}
+	return nil
+}
+
+// commit makes all steps so far, and what is written to a file (0: none), as durable as the caller needs.
+func (v *view) commit(ctx context.Context, ino fabric.Ino) error {
+	s := v.s
+	if v.durableAtSpoke() {
+		if ok, err := s.commitToJournal(ctx, ino, v.p.policy.HoldMax); ok || err != nil {
+			return err
+		}
+	}
+	s.mu.Lock()
+	tail := s.deferred.tail
+	s.deferred.expedite(tail) // they travel while the file is uploaded
+	s.mu.Unlock()
+	if err := s.syncFile(ctx, ino); err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.drainToLocked(ctx, tail)
+}
+
+// durableAtSpoke says whether the journal is durable enough for the caller.
+func (v *view) durableAtSpoke() bool {
+	return v.p.policy.DurableAtSpoke && v.who.Commit != fabric.CommitHub
+}
+
+// syncFile makes a file durable at the hub (1.5). A caller that gives up leaves the flush to go on: a publish is sent
+// until its outcome is known, which takes as long as the node is cut off.
+func (s *Spoke) syncFile(ctx context.Context, ino fabric.Ino) error {
+	s.mu.Lock()
+	n := s.meta.inodes[ino]
+	var f *file
+	if n != nil {
+		f = n.file
+	}
+	s.mu.Unlock()
+	if f == nil {
+		return nil
+	}
+	if err := s.lockFlush(ctx, f); err != nil {
+		return err
+	}
+	done := make(chan error, 1)
+	s.workers.Go(func() {
+		err := s.flushVersion(s.ctx, f, s.putNow)
+		f.flush.Unlock()
+		done <- err
+	})
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return contextError(ctx)
+	}
+}
+
+// commitToJournal is commit by the journal; ok is false if that is not enough.
+func (s *Spoke) commitToJournal(ctx context.Context, ino fabric.Ino, hold time.Duration) (ok bool, err error) {
+	if s.journalSyncPoint(ino) != nil {
+		return false, nil // the hub does not need room in the journal
+	}
+	if err := s.journal.Sync(); err != nil {
+		return false, &fabric.Error{Op: "sync", Ino: ino, Code: storageCode(err), Err: err}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	ss := s.sess
+	if err := s.drainToLocked(ctx, s.deferred.unprotected); err != nil {
+		return false, err
+	}
+	if s.dirty[ino] != nil {
+		if err := s.setMarkerLocked(ctx, ino, hold); err != nil || !s.hasMarkerLocked(ino) || !s.markableLocked(ino) {
+			return false, err
+		}
+		s.noteUseLocked(ino, s.deps.Boot())
+	}
+	return ss.ctx.Err() == nil && s.deps.Boot() < ss.rights.Until(), nil // else the marks may be gone (A7)
+}
+
+// journalSyncPoint notes that what a file has now is about to be acknowledged: from here on it is parked rather than
+// dropped, even if the file is gone.
+func (s *Spoke) journalSyncPoint(ino fabric.Ino) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	n := s.dirty[ino]
+	if n == nil || n.state.Nlink == 0 {
+		return nil
+	}
+	f := n.file
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.syncedSeq == f.seq {
+		return nil
+	}
+	_, _, err := s.journal.Append(journal.Record{Type: journal.Promised, Ino: ino, Seq: f.seq}, nil)
+	if err == nil {
+		f.syncedSeq = f.seq
+	}
+	return err
+}

@@ -1,0 +1,150 @@
+package spoke
+
+import (
+	"context"
+	"errors"
+	"io"
+	"time"
+
+	"github.com/spokefs/spokefs/cache/journal"
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/storage"
+)
+
+// awaitLocked waits until done says so, which it asks after each announce. mu is held, but for the waiting.
+func (s *Spoke) awaitLocked(ctx context.Context, done func() bool) error {
+	for !done() {
+		if ctx.Err() != nil {
+			return contextError(ctx)
+		}
+		if s.ctx.Err() != nil {
+			return fabric.Unavailable
+		}
+		if s.changed == nil {
+			s.changed = make(chan struct{})
+		}
+		news := s.changed
+		s.mu.Unlock()
+		select {
+		case <-news:
+		case <-ctx.Done():
+		case <-s.ctx.Done():
+		}
+		s.mu.Lock()
+	}
+	return nil
+}
+
+// broadcastLocked wakes those who await: a command has been answered, or the session is another. mu is held.
+func (s *Spoke) broadcastLocked() {
+	if s.changed != nil {
+		close(s.changed)
+		s.changed = nil
+	}
+}
+
+// retryPause is how long a call that could not be made waits; it doubles up to retryMax.
+const (
+	retryPause = 20 * time.Millisecond
+	retryMax   = time.Second
+)
+
+// backoff waits before a call is made again; false if ctx ends first.
+func backoff(ctx context.Context, pause *time.Duration) bool {
+	if *pause == 0 {
+		*pause = retryPause
+	}
+	t := time.NewTimer(*pause)
+	defer t.Stop()
+	*pause = min(2**pause, retryMax)
+	select {
+	case <-t.C:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+func sleep(ctx context.Context, d time.Duration) error {
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-t.C:
+		return nil
+	case <-ctx.Done():
+		return contextError(ctx)
+	}
+}
+
+// fetchRetry paces the attempts of a call whose content cannot be fetched for the moment: the hub is changing its
+// leader or is unreachable, its bucket is down, or the session was lost during the fetch.
+type fetchRetry struct {
+	limit         time.Duration // 0: retry until the context ends
+	pause, waited time.Duration
+}
+
+// again waits before the next attempt and returns nil, or returns the error with which to give up.
+func (r *fetchRetry) again(ctx context.Context, s *Spoke, err error) error {
+	transient := errors.Is(err, storage.ErrUnavailable) || errors.Is(err, storage.ErrDenied) && sessionLost(err)
+	if !transient || s.ctx.Err() != nil || r.limit > 0 && r.waited >= r.limit {
+		return err
+	}
+	r.waited += max(r.pause, retryPause)
+	if !backoff(ctx, &r.pause) {
+		return contextError(ctx)
+	}
+	return nil
+}
+
+// refetch repeats a call under a fetchRetry with the given limit.
+func (s *Spoke) refetch(ctx context.Context, limit time.Duration, call func() error) error {
+	retry := fetchRetry{limit: limit}
+	for {
+		err := call()
+		if err == nil {
+			return nil
+		}
+		if err := retry.again(ctx, s, err); err != nil {
+			return err
+		}
+	}
+}
+
+// contextError is the error of a context's end: a deadline was set by us or a front end, and means that
+// what was waited for is not to be had now.
+func contextError(ctx context.Context) error {
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return fabric.Unavailable
+	}
+	return fabric.Canceled
+}
+
+// inDoubt returns the error for a call that failed with err after its change was made or sent. Unavailable,
+// Canceled and Held tell front ends that nothing happened, so they become Unknown.
+func inDoubt(err error) error {
+	switch fabric.CodeOf(err) {
+	case fabric.Unavailable, fabric.Canceled, fabric.Held:
+		return &fabric.Error{Op: "change", Code: fabric.Unknown, Err: err}
+	}
+	return err
+}
+
+// sessionLost says whether an error means that the session is gone.
+func sessionLost(err error) bool { return fabric.CodeOf(err) == fabric.Fenced }
+
+// storageCode maps an error of storage or journal to a code, once.
+func storageCode(err error) fabric.Code {
+	switch {
+	case err == nil:
+		return fabric.OK
+	case errors.Is(err, storage.ErrUnavailable), errors.Is(err, storage.ErrNotExist), errors.Is(err, context.DeadlineExceeded):
+		return fabric.Unavailable
+	case errors.Is(err, storage.ErrCorrupt), errors.Is(err, storage.ErrChanged), errors.Is(err, io.ErrUnexpectedEOF):
+		return fabric.Corrupt
+	case errors.Is(err, storage.ErrNoSpace), errors.Is(err, journal.ErrFull):
+		return fabric.NoSpace
+	case errors.Is(err, storage.ErrDenied):
+		return fabric.Denied
+	}
+	return fabric.CodeOf(err)
+}
