@@ -7,18 +7,18 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 )
 
-// accessGrant is what the hub has last said of this spoke's grant.
+// accessGrant is the spoke's access grant as the hub last reported it.
 type accessGrant struct {
 	namespace.Limits
 	readOnly bool
 }
 
-// Limit tells the spoke what its grant is now, so that it acknowledges nothing that the hub will refuse (A51).
-// It holds for open files too.
+// Limit updates the spoke's access grant, so that it acknowledges nothing that the hub would refuse. It also applies to
+// files that are already open.
 func (s *Spoke) Limit(l namespace.Limits, readOnly bool) { s.access.Store(&accessGrant{l, readOnly}) }
 
-// restrictGroups takes from a caller the supplementary groups that are not granted: most users have some that mean
-// nothing outside their machine.
+// restrictGroups removes the supplementary groups that the access grant does not cover. Most users have some groups
+// that mean nothing outside their machine.
 func (s *Spoke) restrictGroups(who fabric.Cred) fabric.Cred {
 	if gids := s.access.Load().GIDs; len(gids) > 0 {
 		who.Groups = slices.DeleteFunc(slices.Clone(who.Groups), func(g uint32) bool { return !gids.Has(g) })
@@ -26,8 +26,8 @@ func (s *Spoke) restrictGroups(who fabric.Cred) fabric.Cred {
 	return who
 }
 
-// checkAccessGrant refuses a change that the grant does not cover. Root under CommitHub is left to the hub, which answers
-// before the caller is answered: it may be the S3 front end, keeping the parts of an upload.
+// checkAccessGrant refuses a change that the access grant does not cover. Root with CommitHub may be the S3 front end
+// storing the parts of an upload. That case is left to the hub, which replies before the caller does.
 func (v *view) checkAccessGrant() error {
 	switch a := v.s.access.Load(); {
 	case a.readOnly:

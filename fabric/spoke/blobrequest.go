@@ -8,22 +8,22 @@ import (
 )
 
 const (
-	maxBlobUploads  = 8       // under way at once; the hub asks again for what is left out
-	blobUploadBytes = 1 << 20 // bytes in one Put: the hub waits for as long as it sees some arrive
+	maxBlobUploads  = 8       // concurrent uploads; the hub repeats the requests that we skip
+	blobUploadBytes = 1 << 20 // per Put; the hub keeps waiting as long as some blobs arrive
 )
 
-// handleBlobRequest begins to upload what the cache has of blobs that the bucket has lost, if there is a place for
-// it. It never waits.
-func (s *Spoke) handleBlobRequest(ss *session, w *rights.Plea, places chan struct{}) {
+// handleBlobRequest starts to upload our cached copies of blobs that the bucket has lost. It never blocks: if sem is
+// full, the request is ignored.
+func (s *Spoke) handleBlobRequest(ss *session, w *rights.Plea, sem chan struct{}) {
 	select {
-	case places <- struct{}{}:
+	case sem <- struct{}{}:
 	default:
 		return
 	}
 	s.workers.Go(func() {
-		defer func() { <-places }()
+		defer func() { <-sem }()
 		if err := s.uploadCachedBlobs(ss, w); err != nil && ss.ctx.Err() == nil {
-			s.deps.Slog.Warn("the hub did not take back content that it has lost", "err", err)
+			s.deps.Slog.Warn("cannot upload cached copies of lost blobs", "err", err)
 		}
 	})
 }

@@ -9,8 +9,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 )
 
-// cloneTries is how often a clone starts over because a file was changed meanwhile that no condition
-// is on.
+// cloneTries bounds how often an unconditional clone starts over because one of its files changed.
 const cloneTries = 8
 
 // clone makes dst the concatenation of parts.
@@ -32,7 +31,7 @@ func (s *Spoke) clone(ctx context.Context, dst fabric.Ino, parts []fabric.Part, 
 	return ch, err
 }
 
-// compose makes the content of a clone, and notes what it is made of.
+// compose builds the content of a clone and records the versions of its sources.
 func (s *Spoke) compose(ctx context.Context, op *namespace.Clone, parts []fabric.Part, v *view) error {
 	c := s.content.Compose(ctx, s.putNow)
 	total := int64(0)
@@ -61,7 +60,7 @@ func (s *Spoke) compose(ctx context.Context, op *namespace.Clone, parts []fabric
 	return nil
 }
 
-// prepareCloneSource publishes a source, checks that the caller may take the part, and fills its length.
+// prepareCloneSource publishes a source, checks that the caller may read the part, and fills in its length.
 func (v *view) prepareCloneSource(ctx context.Context, p *fabric.Part) (st namespace.Inode, err error) {
 	if err := v.s.syncFile(ctx, p.Ino); err != nil {
 		return st, err
@@ -85,8 +84,8 @@ func (v *view) prepareCloneSource(ctx context.Context, p *fabric.Part) (st names
 	return st, nil
 }
 
-// publishClone sends the clone under W on its target, whose earlier content goes. What is written to
-// that is published before: the clone may be refused, and its versions and times go on from there.
+// publishClone replaces the target's content under W. Pending writes to the target are published first, because the
+// clone may be refused and because its version and times continue from theirs.
 func (s *Spoke) publishClone(ctx context.Context, op *namespace.Clone, v *view) (ch fabric.Change, err error) {
 	for {
 		n, f, err := s.openForWrite(ctx, op.Dst)
@@ -99,7 +98,7 @@ func (s *Spoke) publishClone(ctx context.Context, op *namespace.Clone, v *view) 
 		if v.who.May(&attr, fabric.PermWrite) == 0 && !v.who.Owns(&attr) {
 			return ch, fabric.Denied
 		}
-		if v.dropsPrivileges(&attr) { // before the new content is there to be executed
+		if v.dropsPrivileges(&attr) { // before the new content can be executed
 			op := &namespace.SetAttr{Ino: op.Dst, Set: fabric.SetAttr{Set: fabric.SetKillPriv}, Who: v.who}
 			if _, err := s.runAtHub(ctx, op, v.who.From); err != nil {
 				return ch, err
@@ -114,8 +113,8 @@ func (s *Spoke) publishClone(ctx context.Context, op *namespace.Clone, v *view) 
 	}
 }
 
-// tryClone sends the clone; ok is false if its target was written again. Writers of the target are kept out
-// until the outcome is known, also after the caller has given up: they would build on content that is replaced.
+// tryClone sends the clone. ok is false if the target was written again. Writers of the target are blocked until the
+// outcome is known, even if the caller gives up, because they would build on content that is being replaced.
 func (s *Spoke) tryClone(ctx context.Context, n *inode, f *file, op *namespace.Clone, v *view) (ch fabric.Change, ok bool, err error) {
 	if err := f.flush.Acquire(ctx); err != nil {
 		return ch, false, err
@@ -146,7 +145,7 @@ func (s *Spoke) tryClone(ctx context.Context, n *inode, f *file, op *namespace.C
 		}
 		if o.err == nil {
 			s.mu.Lock()
-			n.stateValid, n.state.Partial = false, true // its content is another now
+			n.stateValid, n.state.Partial = false, true // the cached content has been replaced
 			s.mu.Unlock()
 		}
 		unlock()

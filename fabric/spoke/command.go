@@ -11,8 +11,8 @@ import (
 // This file sends ops to the hub as commands, each of which takes effect exactly once. See "Exactly-once commands" in
 // docs/internals/coherence.md.
 
-// runAtHub sends one op and gives its result, whose code is the error. The node's other observers have
-// dropped what the op changed when it returns. Unknown: the op may still take effect.
+// runAtHub sends one op and returns its result, with the result's code as the error. When it returns, the node's other
+// observers have dropped what the op changed. Unknown means that the op may still take effect.
 func (s *Spoke) runAtHub(ctx context.Context, op namespace.Op, skip fabric.Watcher) (namespace.OpResult, error) {
 	if err := s.awaitLease(ctx); err != nil {
 		return namespace.OpResult{}, err
@@ -37,9 +37,8 @@ func (s *Spoke) awaitLease(ctx context.Context) error {
 	return s.awaitLocked(ctx, func() bool { return s.deps.Boot() < s.sess.rights.Until() })
 }
 
-// The slots of a session (A33): most for changes of names and attributes, one for the backlog and the
-// rest for publishes, which must never wait for those (A12). A slot has one command at a time,
-// so its seqs have no gap.
+// A session's slots are divided between namespace changes, deferred ops and publishes, so that a publish never waits
+// for a change. A slot carries one command at a time, so its sequence numbers have no gaps.
 const (
 	publishSlots = 64
 	changeSlots  = namespace.Slots - publishSlots - 1
@@ -48,9 +47,9 @@ const (
 
 // slots hands out the slots of one session.
 type slots struct {
-	free    chan uint16 // of changes
+	free    chan uint16 // free change slots
 	publish [publishSlots]latch
-	seq     [namespace.Slots]uint32 // guarded by having the slot
+	seq     [namespace.Slots]uint32 // guarded by owning the slot
 }
 
 func newSlots() *slots {
@@ -61,15 +60,15 @@ func newSlots() *slots {
 	return t
 }
 
-// sendOps sends ops as one command and returns their results. It is for commands that do no harm if they take
-// effect after the caller has given up, and then reports that like any other wait that ended.
+// sendOps sends ops as one command and returns their results. Use it only for commands that are harmless if they take
+// effect after the caller has given up, because it reports that as an ordinary cancellation.
 func (s *Spoke) sendOps(ctx context.Context, ops ...namespace.Op) ([]namespace.OpResult, error) {
 	res, _, err := s.submit(ctx, ops, func([]namespace.OpResult) {})
 	return res, err
 }
 
-// submit sends ops as one command, again and again until its outcome is known or the session ends. If ctx ends
-// after the command was handed over, pending is true: the command goes on, and late gets its results.
+// submit sends ops as one command and retries until the outcome is known or the session ends. If ctx ends after the
+// command was handed over, pending is true, the command continues, and late receives its results.
 func (s *Spoke) submit(ctx context.Context, ops []namespace.Op, late func([]namespace.OpResult)) (res []namespace.OpResult, pending bool, err error) {
 	ss, err := s.session(ctx)
 	if err != nil {
@@ -106,9 +105,9 @@ func (s *Spoke) submit(ctx context.Context, ops []namespace.Op, late func([]name
 	}
 }
 
-// sendOnPublishSlot sends a publish on a slot of its own; those of one file are in order.
+// sendOnPublishSlot sends op on the publish slot of ino, which keeps the publishes of one file in order.
 func (s *Spoke) sendOnPublishSlot(ss *session, ino fabric.Ino, op namespace.Op) (namespace.OpResult, error) {
-	i := uint64(ino) * 0x9e3779b97f4a7c15 >> 32 % publishSlots // the numbers of files may have any stride
+	i := uint64(ino) * 0x9e3779b97f4a7c15 >> 32 % publishSlots // hashed, because inode numbers may have any stride
 	ss.slots.publish[i].Lock()
 	defer ss.slots.publish[i].Unlock()
 	res, err := s.send(ss, uint16(changeSlots+i), []namespace.Op{op})
@@ -118,7 +117,7 @@ func (s *Spoke) sendOnPublishSlot(ss *session, ino fabric.Ino, op namespace.Op) 
 	return res[0], nil
 }
 
-// command gives ops their place in a slot.
+// command assigns the slot's next sequence number to ops.
 func (ss *session) command(slot uint16, ops []namespace.Op) namespace.Command {
 	ss.slots.seq[slot]++
 	return namespace.Command{
@@ -127,7 +126,8 @@ func (ss *session) command(slot uint16, ops []namespace.Op) namespace.Command {
 	}
 }
 
-// send sends a command, a change after all earlier steps, and repeats it until it is answered.
+// send sends a command and applies its result to the cache. On a change slot it first waits for all earlier deferred
+// ops.
 func (s *Spoke) send(ss *session, slot uint16, ops []namespace.Op) ([]namespace.OpResult, error) {
 	err := s.syncJournalBefore(ops)
 	if err != nil {
@@ -157,21 +157,21 @@ func (s *Spoke) send(ss *session, slot uint16, ops []namespace.Op) ([]namespace.
 	return res.Ops, nil
 }
 
-// apply is repeat, with the command's id in an error that leaves open whether it was carried out (A35). Fenced
-// is one: it may be the answer to a repetition.
+// apply is applyWithRetry, and adds the command's ID to errors that leave its outcome open. Fenced is such an error,
+// because it may be the reply to a retry.
 func (s *Spoke) apply(ss *session, c namespace.Command) (namespace.Result, error) {
 	res, err := s.applyWithRetry(ss, c)
 	if code := fabric.CodeOf(err); code == fabric.Unknown || code == fabric.Fenced {
 		id := namespace.NameOf(s.info.Name, &c)
-		s.deps.Slog.Warn("the outcome of a change is unknown: 'spokefs outcome' at the hub tells it",
+		s.deps.Slog.Warn("outcome of a change is unknown; look it up with 'spokefs outcome' at the hub",
 			"op", string(id), "inodes", namespace.Subjects(c.Ops[0]), "names", fmt.Sprint(entryNames(c.Ops[0])), "err", err)
 		err = &fabric.Error{Op: "change", Code: code, Err: id}
 	}
 	return res, err
 }
 
-// applyWithRetry sends a command until its verdict is known. Denied is none: the grant may have been withdrawn between
-// two attempts.
+// applyWithRetry sends a command until its verdict is known. Denied is not a verdict: the access grant may have been
+// withdrawn between two attempts.
 func (s *Spoke) applyWithRetry(ss *session, c namespace.Command) (namespace.Result, error) {
 	pause := retryPause
 	for {
@@ -186,7 +186,7 @@ func (s *Spoke) applyWithRetry(ss *session, c namespace.Command) (namespace.Resu
 		case ss.ctx.Err() != nil:
 			return res, &fabric.Error{Op: "change", Code: fabric.Unknown, Err: err}
 		default:
-			// The hub refused it before it had a place in the log: the seq is free again.
+			// The hub refused the command before logging it, so its sequence number is free again.
 			ss.slots.seq[c.From.Slot]--
 			return res, err
 		}

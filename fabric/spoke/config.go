@@ -15,31 +15,30 @@ import (
 	"github.com/spokefs/spokefs/storage/chunk"
 )
 
-// Config of a Spoke. WithDefaults fills zero fields.
+// Config configures a Spoke. WithDefaults fills in the zero fields.
 type Config struct {
-	// Inodes bounds the inodes whose state is kept; beyond, the least used are released. Default
-	// 262,144: about 200 MB.
+	// Inodes limits the cached inodes; beyond it the least recently used are evicted. Default 262,144, about 200 MB.
 	Inodes int
-	// Entries bounds the names and absences that are known, of all directories together. Default 4 × Inodes.
+	// Entries limits the cached names and absences of all directories together. Default 4 × Inodes.
 	Entries int
-	// Linger is how long a write waits for more before it is flushed, unless it is synced, closed
-	// or recalled; a change of names waits a twentieth of it. Default 1 s.
+	// Linger is how long a write waits for further writes before it is flushed, unless the file is synced, closed or
+	// recalled. A deferred op waits a twentieth of it. Default 1 s.
 	Linger time.Duration
-	// Quantum is the longest that W is kept for writers here while another site waits; far below the lease.
-	// Default 1 s; negative: it is given back at once.
+	// Quantum is the longest time for which local writers keep W while another site waits. It must be far below the
+	// lease. Default 1 s; if negative, W is given back at once.
 	Quantum time.Duration
-	// Flushes bounds the files cut at once. Default 8.
+	// Flushes limits how many files are chunked at once. Default 8.
 	Flushes int
-	// UploadBatch is how many stored bytes are cut before they are uploaded. Default 15.5 MiB: the
-	// hub makes an object of them.
+	// UploadBatch is how many compressed bytes of a file are uploaded together. The hub stores them as one object.
+	// Default 15.5 MiB.
 	UploadBatch int
-	// Bundle is how many stored bytes of files that nobody waits for are uploaded together. Default
-	// 15.5 MiB: with head and index just below the hub's packs.
+	// Bundle is how many compressed bytes background flushes of several files upload together. Default 15.5 MiB, which
+	// with header and index is just below the hub's pack size.
 	Bundle int
-	// Bundles bounds the bundles not yet stored; more files wait. Default 4.
+	// Bundles limits the bundles that are not stored yet; further files wait. Default 4.
 	Bundles int
-	// Quiet is how long a bundle waits for another file, and a twentieth of how long it waits in all.
-	// Default 500 ms: 10 s in all, so that writers of 1.6 MB/s fill one.
+	// Quiet is how long a bundle waits for another file. In total it waits at most 20 times as long. Default 500 ms, so
+	// that writers of 1.6 MB/s fill a bundle.
 	Quiet time.Duration
 	// ReadAhead is the most that is fetched ahead of a sequential reader, in bytes. Default 256 MiB; the window
 	// in use follows the link's bandwidth and delay.
@@ -50,23 +49,25 @@ type Config struct {
 	Ahead int
 	// PrefetchMode applies to portals that name no mode. Off applies to all portals.
 	PrefetchMode prefetch.Mode
-	// Nodes bounds the manifest nodes kept in memory, in bytes. Default 256 × Inodes: a small file has one of that size.
+	// Nodes limits the manifest nodes kept in memory, in bytes. Default 256 × Inodes, because a small file's manifest
+	// is about 256 bytes.
 	Nodes int
-	// IdleDeltas is how many changes by others a directory that is not used here is kept through, and one more
-	// for each Page of it. Default 8: each costs the writer a round trip to this node.
+	// IdleDeltas is how many changes by other nodes an unused directory stays cached through, plus one for each Page of
+	// its entries. Each such change costs the writer a round trip to this node. Default 8.
 	IdleDeltas int
-	// Page is how many entries are asked for at a time. Default 512.
+	// Page is how many directory entries are requested at a time. Default 512.
 	Page int
-	// FullWait is how long a writer waits on a full journal while no flush progresses. Default 10 s (A25).
+	// FullWait is how long a writer waits on a full journal while no flush progresses. Default 10 s.
 	FullWait time.Duration
-	// Backlog bounds the changes of names that are answered and not at the hub, in bytes: about 70 each. A recall
-	// waits for all of them. Default 1 MiB; negative: every change of names goes to the hub at once.
+	// Backlog limits the deferred ops that the hub does not have yet, in bytes (about 70 each). A recall waits for all
+	// of them. Default 1 MiB; if negative, no op is deferred.
 	Backlog int
-	// InodeCredit is how many inodes are asked for ahead of their creation in a tree with a quota (A25). Default 1024.
+	// InodeCredit is how many inodes are reserved in advance in a tree with a quota. Default 1024.
 	InodeCredit int
-	// Idle is how long W on a directory, a dirty mark or credit for inodes is kept after it was last needed. Default 5 s.
+	// Idle is how long W on a directory, a dirty marker or an inode reservation is kept after its last use. Default 5
+	// s.
 	Idle time.Duration
-	// Shared is how long W is not asked for again on a directory that another site wanted. Default 1 min (A24).
+	// Shared is how long the node refrains from taking W on a directory that another site wanted. Default 1 min.
 	Shared time.Duration
 }
 
@@ -111,21 +112,21 @@ func (c Config) WithDefaults() Config {
 	return c
 }
 
-// Tickets keeps the ticket of the last session over a restart (A10).
+// Tickets stores the last session's ticket across restarts.
 type Tickets interface {
-	// Load gives the ticket if the process that saved it is gone for sure, else the zero ticket: whoever
-	// comes with it ends what that process may do, at once.
+	// Load returns the saved ticket if the process that saved it is certainly gone, and the zero ticket otherwise.
+	// Presenting the ticket fences that process at once.
 	Load() (namespace.Ticket, error)
 	Save(namespace.Ticket) error // durable when it returns
 }
 
-// Deps are what a Spoke stands on.
+// Deps are the dependencies of a Spoke.
 type Deps struct {
 	Connector Connector
 	Tickets   Tickets
-	// History is the namespace's when the journal was last replayed; 0: not known.
+	// History is the namespace's history when the journal was last replayed, or 0 if unknown.
 	History uint64
-	// OpenCache makes the chunk cache once the namespace's digest key is known.
+	// OpenCache opens the chunk cache once the namespace's digest key is known.
 	OpenCache func(h *chunk.Hasher, blobs storage.Blobs) (*cache.Store, error)
 	// PrefetchState keeps what the prefetch cache has learned over a restart; nil keeps nothing.
 	PrefetchState engine.Store

@@ -41,7 +41,7 @@ func (v *view) Make(ctx context.Context, dir fabric.Ino, name string, spec fabri
 	return v.s.resultAttr(&r), r.Dir, nil
 }
 
-// run is Spoke.run for an op that may be a step.
+// run executes a namespace op. It defers the op if it can, and sends it to the hub otherwise.
 func (v *view) run(ctx context.Context, op namespace.Op) (namespace.OpResult, error) {
 	s := v.s
 	if !v.mayDefer() {
@@ -64,16 +64,16 @@ func (v *view) run(ctx context.Context, op namespace.Op) (namespace.OpResult, er
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err == nil && s.deferred.conflicts != conflicts {
-		err = fabric.Unknown // it may be one of them
+		err = fabric.Unknown // this op may be one of the conflicts
 	}
 	return r, err
 }
 
-// cacheCreatedLocked keeps an inode that was just made, if W came with it. mu is held.
+// cacheCreatedLocked caches an inode that was just created, if W came with it.
 func (s *Spoke) cacheCreatedLocked(ss *session, m *namespace.Make, r *namespace.OpResult) {
 	st := namespace.Inode{Attr: r.Attr, Target: m.Spec.Target, Verifier: m.Spec.Verifier, Content: m.Content, Xattrs: m.Xattrs}
 	s.meta.store(ss, &st)
-	if st.Type == fabric.TypeDir { // it is made to be filled
+	if st.Type == fabric.TypeDir { // a new directory is usually filled next
 		n := s.meta.inode(st.Ino)
 		n.createdHere, n.creates.activeUntil = true, s.deps.Boot().Add(s.cfg.Idle)
 	}
@@ -83,22 +83,23 @@ func (s *Spoke) cacheCreatedLocked(ss *session, m *namespace.Make, r *namespace.
 	}
 }
 
-// createRun is what speaks for and against W on a directory.
+// createRun tracks the creates in a directory, to decide whether taking W on it is worthwhile.
 type createRun struct {
-	activeUntil    fabric.Instant // until then a creation in it is one of a run
-	contendedUntil fabric.Instant // until then W is not asked for (A24)
+	activeUntil    fabric.Instant // a create before this time continues the run
+	contendedUntil fabric.Instant // W is not requested before this time
 	acquiring      bool
-	creates        int // creations of this run that found the directory not taken
-	pagesTried     int // pages that were listed for this run, and were not all
+	creates        int // creates of this run that found the directory without W
+	pagesTried     int // length of the longest listing of this run that did not reach the end
 }
 
-// A run of creations may have listPages listed for the sake of steps, or a page for each createsPerPage of it.
+// Deferring needs a complete listing. A run may list listPages pages, or one page for every createsPerPage creates.
 const (
 	listPages      = 4
 	createsPerPage = 16
 )
 
-// pageBudget is how long a listing the run has paid for; 0 until that is twice what was too little.
+// pageBudget returns how many pages the run may list. After a listing that was too short, it returns 0 until the budget
+// has doubled.
 func (d *createRun) pageBudget() int {
 	if n := max(listPages, d.creates/createsPerPage); n >= 2*d.pagesTried {
 		return n
@@ -106,8 +107,8 @@ func (d *createRun) pageBudget() int {
 	return 0
 }
 
-// prepareDirLocked prepares the directory of a Make for steps, if that is worth it. The error is that of ctx: all others
-// the Make meets at the hub. mu is held, but for the waiting.
+// prepareDirLocked prepares the directory of a Make for deferred ops, if that is worthwhile. It returns only errors of
+// ctx; the Make meets all others at the hub. It releases s.mu while it waits.
 func (v *view) prepareDirLocked(ctx context.Context, op *namespace.Make) error {
 	s := v.s
 	if !s.ownsLocked(op.Dir) {
@@ -121,8 +122,8 @@ func (v *view) prepareDirLocked(ctx context.Context, op *namespace.Make) error {
 	return nil
 }
 
-// noteCreateLocked takes the directory of a Make that is one of a run; of callers at once, one does it for all. mu is
-// held, but for the waiting.
+// noteCreateLocked counts a create, and acquires the directory if the create continues a run. Of several concurrent
+// callers, one acquires it for all. It releases s.mu while it waits.
 func (v *view) noteCreateLocked(ctx context.Context, op *namespace.Make) error {
 	s := v.s
 	d, now := &s.meta.inode(op.Dir).creates, s.deps.Boot()
@@ -136,7 +137,7 @@ func (v *view) noteCreateLocked(ctx context.Context, op *namespace.Make) error {
 	if known := s.meta.dirs[op.Dir]; pages == 0 && (known == nil || !known.complete) {
 		return nil
 	}
-	s.awaitInflightLocked(ctx, op) // a command that lands during the listing spoils it
+	s.awaitInflightLocked(ctx, op) // a command that finishes during the listing would invalidate it
 	if d.acquiring {
 		return s.awaitLocked(ctx, func() bool { return !d.acquiring })
 	}
@@ -150,15 +151,15 @@ func (v *view) noteCreateLocked(ctx context.Context, op *namespace.Make) error {
 		return contextError(ctx)
 	}
 	if fabric.CodeOf(err) == fabric.TooBig {
-		d.pagesTried, d.activeUntil = max(d.pagesTried, pages), s.deps.Boot().Add(s.cfg.Idle) // the listing was no pause of the run
+		d.pagesTried, d.activeUntil = max(d.pagesTried, pages), s.deps.Boot().Add(s.cfg.Idle) // time spent listing does not end the run
 	} else if err != nil {
-		s.deps.Slog.Debug("names in a directory are made at the hub", "ino", op.Dir, "err", err)
+		s.deps.Slog.Debug("cannot acquire directory; creates go to the hub", "ino", op.Dir, "err", err)
 		d.contendedUntil = s.deps.Boot().Add(s.cfg.Shared)
 	}
 	return nil
 }
 
-// acquireDir gets what steps in a directory need: all its entries, W, and its next cookie.
+// acquireDir gets what deferred ops in a directory need: all its entries, W, and its next cookie.
 func (v *view) acquireDir(ctx context.Context, dir fabric.Ino, pages int) error {
 	s := v.s
 	a, err := v.searchDir(ctx, s.strict(), dir)
@@ -183,7 +184,7 @@ func (v *view) acquireDir(ctx context.Context, dir fabric.Ino, pages int) error 
 		}
 	}
 	s.mu.Lock()
-	numbered := d.nextCookieValid // until W came, others could make names
+	numbered := d.nextCookieValid // checked only now, because others could add names until W arrived
 	s.mu.Unlock()
 	var res []namespace.OpResult
 	if !numbered {
@@ -192,15 +193,15 @@ func (v *view) acquireDir(ctx context.Context, dir fabric.Ino, pages int) error 
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.noteUseLocked(dir, s.deps.Boot())
-	s.deferred.wake() // to give it back in time
+	s.deferred.wake() // so that W is released when it is idle
 	if len(res) > 0 && res[0].Code == fabric.OK && s.exclusiveLocked(dir) {
-		d.nextCookie, d.nextCookieValid = max(d.nextCookie, res[0].Cookie), true // if D was lost meanwhile, d is not used any more
+		d.nextCookie, d.nextCookieValid = max(d.nextCookie, res[0].Cookie), true // harmless if D was lost meanwhile: d is then no longer used
 	}
 	return err
 }
 
-// listAll makes all entries of a directory known. TooBig: that takes more than so many pages; Unavailable: they
-// are changing, or cannot be kept.
+// listAll caches all entries of a directory. It returns TooBig if that takes more than the given number of pages, and
+// Unavailable if the entries are changing or cannot be cached.
 func (s *Spoke) listAll(ctx context.Context, dir fabric.Ino, pages int) (*directory, error) {
 	l, err := s.strict().list(ctx, dir, fabric.Pos{})
 	for ; err == nil && !l.eof && l.cachedDir != nil; pages-- {
@@ -220,7 +221,7 @@ func (s *Spoke) listAll(ctx context.Context, dir fabric.Ino, pages int) (*direct
 	return nil, fabric.Unavailable
 }
 
-// noteUseLocked keeps W on a directory, and the dirty mark of any inode, for another while. mu is held.
+// noteUseLocked restarts the idle time of W on a directory, and of any inode's dirty marker.
 func (s *Spoke) noteUseLocked(ino fabric.Ino, now fabric.Instant) {
 	if n := s.meta.inodes[ino]; n != nil && n.state.Type == fabric.TypeDir {
 		s.delegated[ino] = now
@@ -230,11 +231,11 @@ func (s *Spoke) noteUseLocked(ino fabric.Ino, now fabric.Instant) {
 	}
 }
 
-// idleCheckEvery is how often the node looks for what it keeps without need.
+// idleCheckEvery is how often the node looks for idle directory rights, dirty markers and reservations.
 const idleCheckEvery = 250 * time.Millisecond
 
-// releaseIdleLocked ends dirty marks and gives W on directories back, where all is published and nothing has happened for
-// a while. Entries stay known, under D. mu is held.
+// releaseIdleLocked clears dirty markers and releases W on directories where everything is published and nothing has
+// happened for Config.Idle. The entries stay cached under D.
 func (s *Spoke) releaseIdleLocked(ss *session) {
 	now := s.deps.Boot()
 	if now.Sub(ss.lastIdleCheck) < idleCheckEvery/2 {
@@ -255,11 +256,11 @@ func (s *Spoke) releaseIdleLocked(ss *session) {
 	}
 	if len(back) > 0 {
 		slices.SortFunc(back, func(a, b rights.Grant) int { return cmp.Compare(a.Ino, b.Ino) })
-		s.workers.Go(func() { ss.link.Hub.Release(ss.ctx, back) }) // a lost one is recalled some day
+		s.workers.Go(func() { ss.link.Hub.Release(ss.ctx, back) }) // if this is lost, the hub recalls W when it needs it
 	}
 }
 
-// hasPendingLocked says whether the hub is yet to hear something of an inode from the backlog: W has to stay. mu is held.
+// hasPendingLocked reports whether an inode has deferred ops or a dirty marker, in which case the node must keep W.
 func (s *Spoke) hasPendingLocked(ino fabric.Ino) bool {
 	return s.deferred.lastOf[ino] != 0 || s.markers[ino] != nil
 }

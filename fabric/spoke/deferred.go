@@ -11,16 +11,18 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 )
 
-// This file makes a change of names or attributes a step: answered here, and sent later (A23). That is never
-// needed. Whatever is in doubt goes to the hub, as it does without W.
+// A deferred op is a change of names or attributes that the node applies to its cache, journals and acknowledges by
+// itself, and sends to the hub later. Deferring is only an optimization: in any doubt the op goes to the hub. See
+// "Deferred operations" in docs/internals/coherence.md.
 
-// inoRange is what is left of the session's allotment for steps.
+// inoRange is what is left of the numbers that the hub has reserved for the session's deferred ops and their new
+// inodes.
 type inoRange struct {
 	next, left uint64
-	wanted     bool // another allotment is being asked for, and will take the place of this one
+	wanted     bool // a new range has been requested and will replace this one
 }
 
-// refillInoRangeLocked asks for numbers before they run out. mu is held.
+// refillInoRangeLocked requests a new range before the current one runs out.
 func (s *Spoke) refillInoRangeLocked() {
 	if n := &s.sess.inoRange; n.left < namespace.Allotment/4 && !n.wanted {
 		n.wanted = true
@@ -28,13 +30,13 @@ func (s *Spoke) refillInoRangeLocked() {
 	}
 }
 
-// mayDefer says whether the caller's changes may be steps.
+// mayDefer reports whether the caller's changes may be deferred.
 func (v *view) mayDefer() bool {
 	return v.s.cfg.Backlog > 0 && (v.who.Commit == fabric.CommitSync || v.durableAtSpoke())
 }
 
-// tryDeferLocked waits for what a step needs and makes it; ok is false if the hub has to carry out the op. mu is held,
-// but for the waiting.
+// tryDeferLocked waits for what op needs and defers it. ok is false if the op must go to the hub instead. It releases
+// s.mu while it waits.
 func (v *view) tryDeferLocked(ctx context.Context, op namespace.Op) (r namespace.OpResult, ok bool, err error) {
 	s, b := v.s, &v.s.deferred
 	if s.mayBeRetransmissionLocked(op) {
@@ -67,11 +69,11 @@ func (v *view) tryDeferLocked(ctx context.Context, op namespace.Op) (r namespace
 	return r, ok, nil
 }
 
-// inflightWait bounds outwait: a command may itself wait for another site.
+// inflightWait bounds awaitInflightLocked, because a command may itself be waiting for another site.
 const inflightWait = time.Second
 
-// awaitInflightLocked lets the commands land that are in the way of a step, for about a round trip. Without it, callers who
-// work in one directory would keep each other going to the hub. mu is held, but for the waiting.
+// awaitInflightLocked waits for the commands in flight that conflict with op, which usually takes a round trip. Without
+// this, concurrent callers in one directory would keep forcing each other to the hub. It releases s.mu while it waits.
 func (s *Spoke) awaitInflightLocked(ctx context.Context, op namespace.Op) {
 	if !s.inflight.conflictsWith(op) {
 		return
@@ -79,10 +81,11 @@ func (s *Spoke) awaitInflightLocked(ctx context.Context, op namespace.Op) {
 	ctx, cancel := context.WithTimeout(ctx, inflightWait)
 	defer cancel()
 	begun := s.inflight.begun
-	_ = s.awaitLocked(ctx, func() bool { return !s.inflight.conflictsWith(op) || s.inflight.ended >= begun }) // the caller looks again
+	_ = s.awaitLocked(ctx, func() bool { return !s.inflight.conflictsWith(op) || s.inflight.ended >= begun }) // the caller checks again
 }
 
-// deferrableLocked says whether all that an op depends on is known here and under W, and fills its Expects. mu is held.
+// deferrableLocked reports whether everything that op depends on is cached and under W. It fills in the op's Expect
+// fields.
 func (s *Spoke) deferrableLocked(op namespace.Op) bool {
 	var found [2]namespace.Expect
 	for i, t := range entryNames(op) {
@@ -110,8 +113,8 @@ func (s *Spoke) deferrableLocked(op namespace.Op) bool {
 	return false
 }
 
-// ownsLocked says whether steps may touch an inode: a directory under W of which all is known, or something else
-// that a step made under the W that it still has, so that no other node has it open. mu is held.
+// ownsLocked reports whether deferred ops may touch an inode. A directory must be under W and completely cached. Any
+// other inode must have been created by a deferred op and been under W ever since, so that no other node has it open.
 func (s *Spoke) ownsLocked(ino fabric.Ino) bool {
 	n := s.meta.inodes[ino]
 	if n == nil || !n.stateValid || n.state.Nlink == 0 || !s.exclusiveLocked(ino) {
@@ -124,20 +127,19 @@ func (s *Spoke) ownsLocked(ino fabric.Ino) bool {
 	return d != nil && d.complete && d.nextCookieValid
 }
 
-// exclusiveLocked says whether W may be used, and is not asked back. R is not valid while the Push of
-// another's last change is missing. mu is held.
+// exclusiveLocked reports whether W is usable and not being recalled. It also checks R, which is invalid while the Push
+// for another node's last change is missing.
 func (s *Spoke) exclusiveLocked(ino fabric.Ino) bool {
 	return s.sess.ctx.Err() == nil && s.meta.valid(ino, rights.R|rights.W) && !s.sess.rights.Recalled(ino)
 }
 
-// deferOpLocked carries out an op that is local: in the journal, in what is known, and into the backlog, all at one
-// moment. mu is held.
+// deferOpLocked journals a deferrable op, applies it to the cache and queues it, all in one critical section.
 func (v *view) deferOpLocked(op namespace.Op) (r namespace.OpResult, ok bool) {
 	s, ss, now := v.s, v.s.sess, v.s.deps.Boot()
 	subjects := namespace.Subjects(op)
 	credit := s.inodeQuotaForLocked(op)
 	if credit != nil && credit.left <= 0 || !s.meta.sameQuotaTree(subjects) {
-		return r, false // the hub alone knows whether there is room
+		return r, false // only the hub knows whether the quota allows it
 	}
 	covered := v.durableAtSpoke() && s.roomForMarkerLocked() && !slices.ContainsFunc(subjects, func(ino fabric.Ino) bool { return !s.hasMarkerLocked(ino) })
 	step := namespace.Step{Number: ss.inoRange.next, At: s.clock.next(), Op: op, Marked: covered}
@@ -146,12 +148,12 @@ func (v *view) deferOpLocked(op namespace.Op) (r namespace.OpResult, ok bool) {
 	}
 	scene, dirs := s.meta.localView(op)
 	if r = scene.Predict(&step); r.Code != fabric.OK {
-		return r, v.who.Op == [16]byte{} // a request may have been carried out before, which the hub knows (A34)
+		return r, v.who.Op == [16]byte{} // a retransmission may have succeeded before, which only the hub knows
 	}
 	data := namespace.AppendStep(nil, &step)
 	place, seq, err := s.journal.Append(journal.Record{Type: journal.Step, Len: int64(len(data))}, data)
 	if err != nil {
-		return r, false // the hub does not need the journal
+		return r, false // sending it to the hub needs no journal space
 	}
 	ss.inoRange.next++
 	ss.inoRange.left--
@@ -177,12 +179,12 @@ func (v *view) deferOpLocked(op namespace.Op) (r namespace.OpResult, ok bool) {
 	return r, true
 }
 
-// sameQuotaTree says whether inodes that are known count for the same quota, or all for none. mu is held.
+// sameQuotaTree reports whether cached inodes all count against the same quota, or all against none.
 func (m *metaCache) sameQuotaTree(inos []fabric.Ino) bool {
 	return !slices.ContainsFunc(inos, func(ino fabric.Ino) bool { return m.inodes[ino].state.Tree != m.inodes[inos[0]].state.Tree })
 }
 
-// localView gives what an op that is local touches, and the directories whose entries it changes. mu is held.
+// localView returns the state that a deferrable op touches, and the directories whose entries it changes.
 func (m *metaCache) localView(op namespace.Op) (*namespace.Scene, map[fabric.Ino]*directory) {
 	scene, dirs := &namespace.Scene{}, map[fabric.Ino]*directory{}
 	for _, t := range entryNames(op) {
@@ -201,7 +203,7 @@ func (m *metaCache) localView(op namespace.Op) (*namespace.Scene, map[fabric.Ino
 	return scene, dirs
 }
 
-// inheritFromDirLocked gives an inode that a step makes what it inherits from its directory: W, and the dirty mark. mu is held.
+// inheritFromDirLocked returns an inode that a deferred op created the W and the dirty marker of its directory.
 func (s *Spoke) inheritFromDirLocked(a *fabric.Attr, marked bool) {
 	s.stepLocked(s.sess, rights.Made{Ino: a.Ino})
 	s.meta.inode(a.Ino).private = true
@@ -214,7 +216,7 @@ func (s *Spoke) inheritFromDirLocked(a *fabric.Attr, marked bool) {
 	}
 }
 
-// forgetRemovedLocked forgets an inode that a step took the last name from, and that is not open. mu is held.
+// forgetRemovedLocked forgets an inode that is not open and has lost its last name to a deferred op.
 func (s *Spoke) forgetRemovedLocked(n *inode) {
 	n.stateValid = false
 	delete(s.meta.dirs, n.ino)

@@ -10,29 +10,29 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 )
 
-// directory is what is known of one directory's entries under D. What was asked or sent while one
-// record stood says nothing about the next, under the same grant either.
+// directory holds one directory's cached entries under D. The reply to a request applies only to the directory value
+// that existed when the request was sent, never to a later one, even under the same grant.
 type directory struct {
 	entries         map[string]entry
-	complete        bool   // what is not in entries is not there
-	ownChanges      uint64 // of our own
-	lastOwnChange   uint64 // Spoke.answers at the last of them
+	complete        bool   // names that are not in entries do not exist
+	ownChanges      uint64 // counts this node's changes, when sent and when answered
+	lastOwnChange   uint64 // metaCache.replies at the last of them
 	lastUsed        uint64
-	minIver         uint64        // nothing in it was learnt before this iver of the directory
+	minIver         uint64        // nothing here was cached before this version of the directory
 	idleDeltas      int           // changes by others since the last use
-	nextCookie      fabric.Cookie // of the next entry, if numbered
+	nextCookie      fabric.Cookie // cookie of the next new entry
 	nextCookieValid bool
-	// startedEmpty: it was as good as empty when steps began in it. Only such a directory gets a dirty mark, since
-	// one that is held keeps other sites from all below it.
+	// startedEmpty is set if the directory had at most one entry when deferring began. Only such a directory gets a
+	// dirty marker, because a held directory keeps other sites from everything below it.
 	startedEmpty bool
-	// order are the entries' names by cookie and by name, made when first wanted after a change.
+	// The entries in cookie and name order, sorted on first use after a change.
 	byCookie []namedEntry
 	byName   []namedEntry
 	partial  *partialListing // nil unless a listing from the start is in progress
 }
 
-// entry is a name, or the knowledge that there is none (ino 0). ver is the directory's iver that
-// it was learnt at; 0 if from a listing.
+// entry is a cached name, or a cached absence if ino is 0. dirIver is the directory's version when it was cached, or 0
+// if it came from a listing.
 type entry struct {
 	ino     fabric.Ino
 	cookie  fabric.Cookie
@@ -44,7 +44,7 @@ type namedEntry struct {
 	entry
 }
 
-// set learns an entry, under a copy of its name. mu is held.
+// set caches an entry under a copy of name, unless a newer one is cached.
 func (d *directory) set(name string, e entry) {
 	d.nextCookie = max(d.nextCookie, e.cookie+1)
 	if old, ok := d.entries[name]; ok && old.dirIver > e.dirIver && e.dirIver != 0 {
@@ -62,7 +62,7 @@ func (d *directory) size() int {
 	return len(d.entries)
 }
 
-// count is the number of names in a complete directory.
+// count returns the number of names in a complete directory.
 func (d *directory) count() (n int) {
 	for _, e := range d.entries {
 		if e.ino != 0 {
@@ -72,7 +72,7 @@ func (d *directory) count() (n int) {
 	return n
 }
 
-// after gives the entries of a complete directory from a place on. mu is held.
+// after returns the entries of a complete directory from a position on.
 func (d *directory) after(from fabric.Pos) []namedEntry {
 	d.sort()
 	if from.ByName {
@@ -83,7 +83,7 @@ func (d *directory) after(from fabric.Pos) []namedEntry {
 	return d.byCookie[i:]
 }
 
-// sort makes the orders of a directory's entries. mu is held.
+// sort builds byCookie and byName if they are missing.
 func (d *directory) sort() {
 	if d.byCookie != nil {
 		return
@@ -98,7 +98,7 @@ func (d *directory) sort() {
 	sort.Slice(d.byName, func(i, j int) bool { return d.byName[i].name < d.byName[j].name })
 }
 
-// dir gives what is known of a directory, nil if D does not hold. mu is held.
+// dir returns a directory's cached entries, or nil if D is not valid.
 func (m *metaCache) dir(ino fabric.Ino) *directory {
 	d := m.dirs[ino]
 	if d == nil || !m.valid(ino, rights.D) {
@@ -109,11 +109,11 @@ func (m *metaCache) dir(ino fabric.Ino) *directory {
 	return d
 }
 
-// ensureDir begins to know a directory's entries under a D grant. mu is held.
+// ensureDir returns the entry cache of a directory on which D was granted, and creates it if necessary.
 func (m *metaCache) ensureDir(ino fabric.Ino) *directory {
 	d := m.dirs[ino]
 	if d == nil {
-		// A change of our own that was answered before D came may be later than what came with D.
+		// One of our own changes that was answered before D arrived may be newer than the state that came with D.
 		d = &directory{entries: map[string]entry{}, lastOwnChange: m.replies, minIver: m.sess.ivers.newest(ino)}
 		m.dirs[ino] = d
 	}
@@ -122,8 +122,8 @@ func (m *metaCache) ensureDir(ino fabric.Ino) *directory {
 	return d
 }
 
-// trimEntries is told that up to n entries were learnt, and forgets those of the least used directories if all
-// are too many. It counts them only after an eighth of the limit. mu is held.
+// trimEntries is called after up to n entries were cached. If there are too many in total, it drops those of the least
+// recently used directories. To save time it counts them only after an eighth of the limit has been added.
 func (m *metaCache) trimEntries(n int) {
 	if m.uncounted += n; m.uncounted <= m.maxEntries/8 {
 		return
@@ -144,13 +144,13 @@ func (m *metaCache) trimEntries(n int) {
 		over -= m.dirs[dirs[0]].size()
 		delete(m.dirs, dirs[0])
 		if m.valid(dirs[0], rights.D) {
-			m.ensureDir(dirs[0]) // D stays, so no grant will come to do this
+			m.ensureDir(dirs[0]) // we still hold D, so no new grant will recreate it
 		}
 	}
 }
 
-// applyPush lays a Push over what is known. Of two words on one name that of the later version of the directory
-// stands, in whichever order they come. mu is held.
+// applyPush caches the names in a Push. Of two values for one name, the one from the later version of the directory
+// wins, in whichever order they arrive.
 func (m *metaCache) applyPush(ss *session, p *rights.Push) {
 	if ss != m.sess {
 		return

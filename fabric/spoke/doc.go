@@ -1,8 +1,14 @@
-// Package spoke is the real fabric.FS: one node's view of one namespace, kept coherent with the
-// hub by rights under a lease, at local speed through the chunk cache and the journal. There is
-// a file per path: read.go, write.go, flush.go, recall.go, list.go, change.go. Names that are changed
-// without the hub are in delegate.go, step.go and backlog.go; durable=spoke is marks.go.
+// Package spoke implements fabric.FS as one node's view of one namespace. Rights under a lease keep it coherent with
+// the hub, and the chunk cache and the journal make it as fast as a local disk. The rules are in
+// docs/internals/coherence.md.
 //
-// It declares the [Hub] it needs; a hub session satisfies it in the same process, wire's client
-// across a network.
+// Each path starts in the file named after it: read.go, write.go, create.go, lookup.go, list.go, flush.go, sync.go and
+// recall.go. command.go sends changes to the hub, deferred.go and opqueue.go make them without waiting for it, and
+// recovery.go replays the journal after a restart.
+//
+// Spoke.mu guards the session, the metadata cache, the commands in flight and the deferred ops. Methods of those types
+// assume that it is held. Methods of Spoke and view that need it end in Locked.
+//
+// The package declares the [Hub] it needs. A hub session implements it in the same process, and wire's client across a
+// network.
 package spoke

@@ -10,8 +10,9 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 )
 
-// A node that is cut off makes its callers wait (1.6), unless the portal or the protocol wants an error. That is
-// counted from the end of the lease and not from the call: a long upload, or a wait for another site, is no fault.
+// A partitioned node makes its callers wait, unless the portal or the protocol asks for an error after some time. That
+// time counts from the end of the lease, not from the start of the call, because a long upload or a wait for another
+// site is not a failure.
 
 // Lapsed implements fabric.Portal.
 func (p *portal) Lapsed() (age time.Duration, ok bool) {
@@ -21,7 +22,7 @@ func (p *portal) Lapsed() (age time.Duration, ok bool) {
 	return age, age >= 0
 }
 
-// withFailAfter gives the context of one call, and what to call when it returns.
+// withFailAfter returns the context for one call, and a function to call when the call returns.
 func (v *view) withFailAfter(ctx context.Context) (context.Context, func()) {
 	limit := v.failAfter()
 	if limit <= 0 {
@@ -31,13 +32,13 @@ func (v *view) withFailAfter(ctx context.Context) (context.Context, func()) {
 	return c, c.end
 }
 
-// failAfterContext is a context whose deadline is a time after the end of the lease, wherever renewals move that.
+// failAfterContext is a context that ends a fixed time after the lease does. Renewals move its deadline.
 type failAfterContext struct {
 	context.Context
 	p     *portal
 	limit time.Duration
 
-	start    sync.Once // makes the two below, if somebody waits: most calls never do
+	start    sync.Once // creates the channels on first use; most calls never wait
 	done     chan struct{}
 	returned chan struct{}
 	exceeded atomic.Bool
@@ -52,7 +53,8 @@ func (c *failAfterContext) Done() <-chan struct{} {
 	return c.done
 }
 
-// watchLease looks after a first pause, which is for what can be answered without the hub.
+// watchLease closes done when the parent ends or the limit has passed. It pauses before its first check, so that calls
+// that need no hub can finish.
 func (c *failAfterContext) watchLease(parent <-chan struct{}) {
 	for !c.exceeded.Load() {
 		select {
@@ -84,8 +86,8 @@ func (c *failAfterContext) end() {
 	}
 }
 
-// fetchLimit is the limit of refetch for a caller who wants an error in the end. The lease goes on while the bucket
-// alone is away, so it is as long as the caller would wait at a site that is cut off.
+// fetchLimit returns how long a caller with a fail-after time waits for content, or 0 for no limit. The lease stays
+// valid while only the bucket is down, so this is as long as the caller would wait at a partitioned site.
 func (v *view) fetchLimit() time.Duration {
 	if v.failAfter() <= 0 {
 		return 0

@@ -14,53 +14,53 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
 )
 
-// file is a file that was written here: what of it is not at the hub. It exists from the first
-// write on, as long as its inode is known here.
+// file is the write state of a file: the changes that the hub does not have yet, over the content that it has. It
+// exists from the first write for as long as the inode is cached.
 type file struct {
 	s   *Spoke
 	ino fabric.Ino
 
-	// Locks, in the order they are taken: flush, writing, Spoke.mu, mu.
+	// Lock order: flush, writing, Spoke.mu, mu.
 	flush    latch        // one flush at a time
-	writing  latch        // one record at a time; held while it is appended to the journal
-	uploaded atomic.Int64 // bytes that the flush under way has uploaded
-	waiters  atomic.Int32 // callers who wait for the flush under way
+	writing  latch        // held while a record is appended to the journal
+	uploaded atomic.Int64 // bytes that the flush in progress has uploaded
+	waiters  atomic.Int32 // callers waiting for the flush in progress
 
-	mu           sync.Mutex // guards what follows; never held across I/O
+	mu           sync.Mutex // guards the fields below; never held across I/O
 	base         namespace.Content
 	iver         uint64 // of base
 	overlay      content.Overlay
 	size         int64
 	mtime        fabric.Time
 	ctime        fabric.Time        // of the last local change
-	atime        fabric.Time        // set here and not published; 0: not
+	atime        fabric.Time        // set locally and not yet published, or 0
 	localChanges uint64             // changes since base
-	publishing   *namespace.Publish // on its way to the hub, and not seen to have come there
-	hubIver      uint64             // the hub's iver up to which ctime counts its changes
-	killPriv     bool               // setuid and setgid go with the next publish
-	killPrivSeq  uint64             // seq of the newest record that asks for that
+	publishing   *namespace.Publish // sent to the hub, and not yet seen to be applied
+	hubIver      uint64             // the newest version at the hub that ctime accounts for
+	killPriv     bool               // the next publish clears setuid and setgid
+	killPrivSeq  uint64             // the newest record that requires this
 	dirty        bool
-	seq          uint64         // of the newest record
-	records      []record       // records not done
-	dirtySince   fabric.Instant // when it became dirty
-	urgent       bool           // closed or synced: flush without lingering
-	// replaying: the last run wrote it, and it is not decided yet whether that may be published.
+	seq          uint64   // of the newest record
+	records      []record // unpublished journal records
+	dirtySince   fabric.Instant
+	urgent       bool // closed or synced: flush without lingering
+	// replaying is set while it is undecided whether writes of the previous process may be published.
 	replaying      bool
-	needsReconcile bool       // the hub came out of a backup, and it is not decided what becomes of this
-	uploadAll      bool       // the hub may not have what base names: upload all
-	tree           fabric.Ino // whose quota it counts for
-	quotaPending   int64      // credit of the tree that its unpublished writes take, in bytes
-	lockLost       bool       // written under a lock that was lost: to be parked (A36)
-	syncedSeq      uint64     // seq of the newest record that Sync has acknowledged from the journal (A26)
+	needsReconcile bool       // the hub was restored, and it is undecided whether to publish or park
+	uploadAll      bool       // the hub may lack the chunks of base
+	tree           fabric.Ino // the quota tree that the file counts against
+	quotaPending   int64      // reserved bytes that its unpublished writes use
+	lockLost       bool       // written under a lock that was lost, and must be parked
+	syncedSeq      uint64     // the newest record that Sync has acknowledged from the journal
 }
 
-// record is a journal record that is not done.
+// record locates an unpublished journal record.
 type record struct {
 	seq   uint64
 	place journal.Place
 }
 
-// newFileLocked begins to write an inode; mu of the Spoke is held.
+// newFileLocked creates the write state of an inode.
 func (s *Spoke) newFileLocked(n *inode) *file {
 	f := &file{s: s, ino: n.ino}
 	f.base, f.iver, f.hubIver = n.state.Content, n.state.Iver, n.state.Iver
@@ -69,27 +69,27 @@ func (s *Spoke) newFileLocked(n *inode) *file {
 	return f
 }
 
-// waitForWrites returns when no write that passed its check of W is still on its way to the journal.
+// waitForWrites waits until every write that has passed its check of W is in the journal.
 func (f *file) waitForWrites() {
 	f.writing.Lock()
 	defer f.writing.Unlock()
 }
 
-// clean says whether nothing of the file is unpublished.
+// clean reports whether the file has no unpublished changes.
 func (f *file) clean() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return !f.dirty
 }
 
-// covers says whether the content here is that of a version at the hub, or a later one.
+// covers reports whether the local content is at least as new as a version at the hub.
 func (f *file) covers(iver uint64) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.dirty || f.iver >= iver
 }
 
-// rebase takes the hub's state of a file that is clean here. Spoke.mu is held.
+// rebase adopts the hub's state if the file is clean. The caller holds Spoke.mu.
 func (f *file) rebase(state *namespace.Inode) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -103,15 +103,15 @@ func (f *file) rebase(state *namespace.Inode) {
 	f.base, f.iver, f.size, f.mtime, f.localChanges = state.Content, state.Iver, state.Size, state.Mtime, 0
 }
 
-// overlayAttr puts what is unpublished into the attributes.
+// overlayAttr applies the unpublished changes to a.
 func (f *file) overlayAttr(a *fabric.Attr) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.overlayAttrLocked(a)
 }
 
-// noteHubChange takes note of a change at the hub, which has the attributes a now: what is shown with the
-// unpublished writes over it moves too (A37).
+// noteHubChange records that the file's attributes at the hub are now a. The ctime shown with the unpublished writes
+// must advance too.
 func (f *file) noteHubChange(a *fabric.Attr) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -128,7 +128,7 @@ func (f *file) noteHubChangeLocked(a *fabric.Attr) {
 		return
 	}
 	if o := f.publishing; o != nil && a.Mtime == o.Mtime && changes >= o.Changes {
-		f.publishing = nil // the publish is done, though its answer is still on its way
+		f.publishing = nil // the publish was applied, although its reply is still in flight
 		f.localChanges -= o.Changes
 		changes -= o.Changes
 		if f.localChanges == 0 {
@@ -160,7 +160,7 @@ func (f *file) overlayAttrLocked(a *fabric.Attr) {
 	}
 }
 
-// written is the bytes of data in the overlay.
+// written returns the bytes of data in the overlay. The caller holds f.mu.
 func (f *file) written() (n int64) {
 	for i := range f.overlay {
 		if !f.overlay[i].Hole {
@@ -170,7 +170,7 @@ func (f *file) written() (n int64) {
 	return n
 }
 
-// bytesLeft is how many bytes a flush has to upload yet, at least 1: the publish is to come.
+// bytesLeft returns how many bytes a flush has yet to upload. It is at least 1, because the publish is still to come.
 func (f *file) bytesLeft() int64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -180,14 +180,14 @@ func (f *file) bytesLeft() int64 {
 	return max(1, f.written()-f.uploaded.Load())
 }
 
-// snapshot gives the file's content now. Its journal records live until the next publish.
+// snapshot returns the file's current content. Its journal records stay readable until the next publish.
 func (f *file) snapshot() content.Version {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return content.Version{Base: f.base, Over: slices.Clone(f.overlay), Size: f.size, Whole: f.uploadAll}
 }
 
-// applyLocked lays a record that is in the journal over the file. writing and mu are held.
+// applyLocked adds a journaled record to the overlay. The caller also holds f.writing.
 func (f *file) applyLocked(r journal.Record, place journal.Place, seq uint64) {
 	f.seq = seq
 	f.records = append(f.records, record{seq, place})
@@ -198,7 +198,7 @@ func (f *file) applyLocked(r journal.Record, place journal.Place, seq uint64) {
 	case journal.Punch:
 		f.overlay.Put(content.Piece{Off: r.Off, Len: r.Len, Hole: true, Seq: seq})
 	case journal.Truncate:
-		// What is cut off must not show again if the file grows.
+		// Truncated data must not reappear if the file grows again.
 		if end := max(f.size, f.base.Size); r.Off < end {
 			f.overlay.Put(content.Piece{Off: r.Off, Len: end - r.Off, Hole: true, Seq: seq})
 		}
@@ -212,26 +212,26 @@ func (f *file) applyLocked(r journal.Record, place journal.Place, seq uint64) {
 	}
 }
 
-// flushDue says whether the file should be flushed at now. named: it has no steps to wait for.
+// flushDue reports whether the file should be flushed now. named means that it has no deferred ops to wait for.
 func (f *file) flushDue(now fabric.Instant, linger time.Duration, named bool) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.dirty && !f.needsReconcile && !f.replaying && (f.urgent && named || now.Sub(f.dirtySince) >= linger)
 }
 
-// inline says whether the file's content travels in its publish.
+// inline reports whether the file's content travels in its publish.
 func (f *file) inline() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.size <= fabric.MaxInline
 }
 
-// discard forgets what is dirty of a file: nobody can ever read it, or it is elsewhere.
+// discard drops the file's unpublished changes, because nobody can read them any more or they are stored elsewhere.
 func (f *file) discard() {
 	f.s.settleQuota(f, 0, 0)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if len(f.records) > 0 { // a replay finds them as long as their segment is there
+	if len(f.records) > 0 { // otherwise a replay would find them while their segment exists
 		f.s.journal.Append(journal.Record{Type: journal.Published, Ino: f.ino, Seq: f.seq}, nil)
 	}
 	for _, r := range f.records {
@@ -240,7 +240,7 @@ func (f *file) discard() {
 	f.records, f.overlay, f.dirty = nil, nil, false
 }
 
-// hasSyncedData says whether some of what is not published was acknowledged.
+// hasSyncedData reports whether Sync has acknowledged any of the unpublished changes.
 func (f *file) hasSyncedData() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -253,8 +253,8 @@ func (f *file) endReplay() {
 	f.replaying = false
 }
 
-// baseChangedLocked says whether another has changed what a file's dirty writes are laid over, which happens when the
-// session was lost (A27). mu is held.
+// baseChangedLocked reports whether another node has changed the content under a file's unpublished writes, which can
+// happen after a lost session.
 func (s *Spoke) baseChangedLocked(f *file) bool {
 	n := s.meta.inodes[f.ino]
 	if n == nil || n.file != f || !n.stateValid || n.state.Partial {
@@ -265,7 +265,7 @@ func (s *Spoke) baseChangedLocked(f *file) bool {
 	return !s.sameContent(&n.state.Content, &f.base)
 }
 
-// sameContent also knows inline content after the hub has moved it into a pack (A49).
+// sameContent compares two contents. It recognizes inline data that the hub has since moved into a pack.
 func (s *Spoke) sameContent(a, b *namespace.Content) bool {
 	if len(b.Inline) > 0 {
 		a, b = b, a

@@ -31,7 +31,7 @@ func (f *flusher) wake() {
 	}
 }
 
-// flushNow wakes the flusher, and tells it not to linger.
+// flushNow starts flushing all deferred ops and dirty files without lingering.
 func (s *Spoke) flushNow() {
 	s.mu.Lock()
 	s.deferred.expedite(s.deferred.tail)
@@ -108,7 +108,7 @@ func (s *Spoke) flushInBackground(f *file, sem chan struct{}) {
 	}
 }
 
-// FlushAll publishes all that is dirty now.
+// FlushAll publishes everything that is dirty now.
 func (s *Spoke) FlushAll(ctx context.Context) error {
 	s.mu.Lock()
 	var all []*file
@@ -123,7 +123,7 @@ func (s *Spoke) FlushAll(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// flushFile publishes what is dirty of a file now (fsync), and gives W back with it if drop.
+// flushFile publishes a file's dirty data now.
 func (s *Spoke) flushFile(ctx context.Context, f *file) error {
 	if err := s.lockFlush(ctx, f); err != nil {
 		return err
@@ -132,7 +132,8 @@ func (s *Spoke) flushFile(ctx context.Context, f *file) error {
 	return s.flushVersion(ctx, f, s.putNow)
 }
 
-// lockFlush takes f.flush, and hurries the flush that has it.
+// lockFlush locks f.flush. If a background flush holds it, that flush stops waiting for other files to share its
+// upload.
 func (s *Spoke) lockFlush(ctx context.Context, f *file) error {
 	if f.flush.TryLock() {
 		return nil
@@ -143,7 +144,7 @@ func (s *Spoke) lockFlush(ctx context.Context, f *file) error {
 	return f.flush.Acquire(ctx)
 }
 
-// flushVersion makes the content of a moment the hub's: upload, then publish. f.flush is held.
+// flushVersion uploads and publishes the file's current content. The caller holds f.flush.
 func (s *Spoke) flushVersion(ctx context.Context, f *file, store content.Putter) error {
 	ss, err := s.session(ctx)
 	if err != nil {
@@ -180,7 +181,7 @@ func (s *Spoke) flushVersion(ctx context.Context, f *file, store content.Putter)
 	}
 
 	res, err := s.uploadAndPublish(ctx, ss, &v, op, store, func(a fabric.Attr) { s.finishPublish(f, op, a, seq) })
-	if errors.Is(err, storage.ErrChanged) { // as if another had written it
+	if errors.Is(err, storage.ErrChanged) { // the imported object has changed, which counts as another writer
 		return s.handleRefusedPublish(f, fabric.Fenced)
 	}
 	if err != nil {
@@ -196,13 +197,12 @@ func (s *Spoke) flushVersion(ctx context.Context, f *file, store content.Putter)
 	return nil
 }
 
-// publishTries is how often a content is offered whose root was not pinned any more. Each failure means
-// that another file got the same content meanwhile.
+// publishTries bounds how often a publish is repeated because its root was no longer pinned.
 const publishTries = 10
 
-// uploadAndPublish uploads a version and publishes it by op. Two files that get the same content at once share the
-// pin of its root, which ends with the first publish (A41): the other one asks for it again. taken is called
-// if the hub takes it, before any further step touches the file.
+// uploadAndPublish uploads a version and publishes it with op. Two files that get the same content at once share the
+// pin of its root, and the first publish ends that pin, so the second must upload again. If the hub accepts the
+// publish, taken is called before any further deferred op touches the file.
 func (s *Spoke) uploadAndPublish(ctx context.Context, ss *session, v *content.Version, op *namespace.Publish, store content.Putter, taken func(fabric.Attr)) (res namespace.OpResult, err error) {
 	for range publishTries {
 		if op.Content, err = s.upload(ctx, v, store); err != nil {
@@ -223,7 +223,7 @@ func (s *Spoke) uploadAndPublish(ctx context.Context, ss *session, v *content.Ve
 	return res, err
 }
 
-// finishPublish lays what the hub has now under the file, and frees the journal.
+// finishPublish makes the published content the file's base, and frees the journal records up to seq.
 func (s *Spoke) finishPublish(f *file, op *namespace.Publish, a fabric.Attr, seq uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -253,18 +253,18 @@ func (s *Spoke) finishPublish(f *file, op *namespace.Publish, a fabric.Attr, seq
 		f.dirtySince = s.deps.Boot()
 	}
 	if n := s.meta.inodes[f.ino]; n != nil && n.file == f && n.stateValid {
-		if newer := n.state.Attr; newer.Iver > a.Iver { // a change of the name was answered first
+		if newer := n.state.Attr; newer.Iver > a.Iver { // a rename or link was answered first
 			newer.Size, newer.Used, newer.Mtime = a.Size, a.Used, a.Mtime
 			a = newer
 		}
 		n.state.Attr, n.state.Content = a, op.Content // Partial stays: xattrs may have changed meanwhile
 		n.state.Xattrs = withoutContentXattr(n.state.Xattrs)
 	}
-	// A note for the replay; it may be lost, which costs a look.
+	// This tells a replay that the records are published. If it is lost, the replay compares the content.
 	s.journal.Append(journal.Record{Type: journal.Published, Ino: f.ino, Base: a.Iver, Seq: seq}, nil)
 }
 
-// withoutContentXattr drops the attribute that goes with any change of content.
+// withoutContentXattr removes the xattr that describes the content, which any write invalidates.
 func withoutContentXattr(x []namespace.Xattr) []namespace.Xattr {
 	for i := range x {
 		if x[i].Name == fabric.ContentXattr {
@@ -274,8 +274,8 @@ func withoutContentXattr(x []namespace.Xattr) []namespace.Xattr {
 	return x
 }
 
-// handleRefusedPublish handles a publish that the hub will never take: the inode is gone, or another changed
-// it after W was lost. What is dirty is parked, unless nobody can want it.
+// handleRefusedPublish handles a publish that the hub will never accept, because the inode is gone or another node
+// changed it after we lost W. The dirty data is parked, unless the file is gone and no Sync has acknowledged the data.
 func (s *Spoke) handleRefusedPublish(f *file, code fabric.Code) error {
 	if code == fabric.Stale && !f.hasSyncedData() {
 		s.mu.Lock()

@@ -52,7 +52,7 @@ func reference() fstest.World {
 }
 
 // TestRandom compares spokes with memfs under random operations: one spoke; one that forgets and
-// asks again all the time; one that publishes all, or starts anew, from time to time; two in turn.
+// asks again all the time; one that publishes all, or starts again, from time to time; two in turn.
 func TestRandom(t *testing.T) {
 	random := func(name string, open func(t *testing.T) fstest.World) {
 		t.Run(name, func(t *testing.T) {

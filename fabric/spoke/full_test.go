@@ -18,7 +18,7 @@ import (
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
-// smallDisk is a folder on a file system of its own with so much room.
+// smallDisk is a directory on a file system of its own with so much room.
 func smallDisk(t *testing.T, size string) string {
 	harness.Root(t)
 	dir := t.TempDir()
@@ -83,7 +83,7 @@ func (b blocks) read(n int) {
 }
 
 // A spoke writes and reads twice what its disk holds: writers wait for the flush, the cache makes room
-// for them, and readers go past it (cases F9, F13).
+// for them, and readers go past it.
 func TestMoreThanTheDisk(t *testing.T) {
 	b := openBlocks(t, smallDisk(t, "12m"), spoke.Config{FullWait: time.Minute})
 	for i := range 24 {
@@ -98,7 +98,7 @@ func TestMoreThanTheDisk(t *testing.T) {
 }
 
 // When others have filled the disk, reads go on and writers are told; when there is room again, writes
-// go on, too, without a restart (A25, case F9).
+// go on, too, without a restart.
 func TestFullDisk(t *testing.T) {
 	path := smallDisk(t, "8m")
 	b := openBlocks(t, path, spoke.Config{FullWait: 50 * time.Millisecond})

@@ -10,47 +10,45 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// Hub is a session with one namespace's group. A hub session and wire's client satisfy it.
-// Acquire, Lookup, List and Apply may wait for other nodes. Errors carry a fabric.Code: Fenced
-// means the session is gone for good, Unavailable that the same call may be made again.
+// Hub is a session with one namespace at the hub. Acquire, Lookup, List and Apply may wait for other nodes. Errors
+// carry a fabric.Code: Fenced means that the session is gone for good, and Unavailable that the call may be retried.
 type Hub interface {
-	// Renew extends the lease. dropped: caches of terms before it are gone, kernels' too (A5);
-	// open lists the files open here, which the leader of a new term does not know yet (A30).
+	// Renew extends the lease. dropped confirms that everything cached in earlier terms is gone, also from kernels.
+	// open lists the files that are open here, which a new leader does not know yet.
 	Renew(ctx context.Context, dropped fabric.Term, open []fabric.Ino) (rights.Lease, error)
-	// Acquire returns, per want and in that order, a grant (maybe none) and the state it protects;
-	// an inode that is gone has Ino 0. Where the answer would be too long it is for the first of w
-	// only, at least one: the caller asks again for the rest.
+	// Acquire returns a grant (possibly empty) and the inode for each want, in order. An inode that is gone has Ino 0.
+	// If the reply would be too long it covers only a prefix of w, at least one want, and the caller asks again for the
+	// rest.
 	Acquire(ctx context.Context, w []rights.Want) ([]rights.Grant, []namespace.Inode, error)
-	// Lookup follows path from dir and brings all it meets, with D on each directory passed and R
-	// on each inode met, as far as they can be had at once. The first Found is dir itself, without a
-	// Name (Ino 0: it is gone); one per step follows, up to the end of the path, the first absence
-	// or what is no directory. Of a file at the end it brings the first want bytes too (0: none).
+	// Lookup follows path from dir. It grants D on each directory passed and R on each inode met, where that needs no
+	// waiting. The first Found is dir itself, without a Name and with Ino 0 if it is gone. One Found per component
+	// follows, up to the end of the path, the first missing name or the first non-directory. If the path ends at a
+	// file, the reply includes its first want bytes.
 	Lookup(ctx context.Context, dir fabric.Ino, path []string, want int) ([]rights.Grant, []namespace.Found, error)
-	// List gives a page of at most n entries from a place on, with R where it can be had; eof says
-	// that no entry follows.
+	// List returns at most n entries from a position on, with R where it can be granted. eof means that no entry
+	// follows.
 	List(ctx context.Context, dir fabric.Ino, from fabric.Pos, n int) (grants []rights.Grant, page []namespace.Dirent, eof bool, err error)
-	// Peek gives attributes and roots without a right: for prefetch only.
+	// Peek returns attributes and content roots without granting a right.
 	Peek(ctx context.Context, inos []fabric.Ino) ([]namespace.Inode, error)
-	// Release gives rights back, unasked. A grant with Right 0 says that the file is no longer
-	// open here (A30).
+	// Release gives rights back without a recall. A grant with Right 0 reports that the file is no longer open here.
 	Release(ctx context.Context, g []rights.Grant) error
-	// Events are recalls and notices, until ctx or the session ends. After a break the caller asks
-	// again, and recalls not acknowledged come again.
+	// Events streams recalls and notices until ctx or the session ends. If the stream breaks, the caller opens it again
+	// and the hub repeats the unacknowledged recalls.
 	Events(ctx context.Context) iter.Seq2[rights.Message, error]
 	Ack(ctx context.Context, a []rights.Ack) error
-	// Apply carries out a command of this session exactly once (A33); on Unavailable send the same
-	// again. Grants are those that came with it (Make's W).
+	// Apply executes a command exactly once. After Unavailable, send the same command again. It also returns the rights
+	// that the command granted, such as W on a new file.
 	Apply(ctx context.Context, c namespace.Command) ([]rights.Grant, namespace.Result, error)
-	// Await says which locks callers of this node wait for on an inode, instead of what it said before
-	// (none: nobody). A Turn comes when one may be had. A new leader has to be told again.
+	// Await replaces the list of locks that this node waits for on an inode. The hub sends an event when one may be
+	// available. A new leader must be told again.
 	Await(ctx context.Context, ino fabric.Ino, locks []fabric.Lock) error
-	// StatFS is the namespace's usage, within the quotas that bind a directory.
+	// StatFS returns the namespace's usage, within the quotas that apply to dir.
 	StatFS(ctx context.Context, dir fabric.Ino) (fabric.Usage, error)
 	// Close ends the session cleanly.
 	Close(ctx context.Context) error
 }
 
-// Link is an open session and what came with it.
+// Link is an open session and what the hub sent with it.
 type Link struct {
 	Hub    Hub
 	Blobs  storage.Blobs
@@ -61,7 +59,8 @@ type Link struct {
 
 // Connector opens sessions of this node with one namespace.
 type Connector interface {
-	// Connect opens a session. old, if its Epoch is not 0, is that of a process of this node that is
-	// gone: if it is still there, it goes on under a new epoch, with its W (A10). Unavailable: try again; Denied: not granted.
+	// Connect opens a session. If old.Epoch is not 0, old belongs to a dead process of this node, and if that session
+	// still exists it continues under a new epoch with its W rights. Unavailable means try again; Denied means that the
+	// spoke has no access grant.
 	Connect(ctx context.Context, old namespace.Ticket) (Link, error)
 }

@@ -8,19 +8,19 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 )
 
-// inflight counts the commands on their way to the hub by what they may change. The hub may have
-// carried one out, and others may have seen it, before its answer comes: until then what is known
-// here of such a thing may be behind, and is asked for instead.
+// inflight counts the commands in flight by what they may change. The hub may have applied a command, and other sites
+// may have seen it, before its reply arrives. Until then the affected cache entries may be out of date, so we ask the
+// hub instead. Spoke.mu guards it.
 type inflight struct {
 	names         map[entryName]int
-	dirs          map[fabric.Ino]int // a name in it
+	dirs          map[fabric.Ino]int // directories in which a name may change
 	attrs         map[fabric.Ino]int // mode, owner, times, links, extended attributes
-	closes        map[fabric.Ino]int // the word that it is not open here
-	invalidations map[fabric.Ino]int // to the observers, not the hub: invalidations that an Ack waits for
-	// These only keep steps away.
-	publishes    map[fabric.Ino]int // it is being published
-	unlinks      int                // commands that take a name away: the hub alone knows of what
-	begun, ended uint64             // commands and publishes so far
+	closes        map[fabric.Ino]int // reports that the file is no longer open here
+	invalidations map[fabric.Ino]int // observer invalidations that an ack waits for
+	// The remaining fields only prevent deferring.
+	publishes    map[fabric.Ino]int
+	unlinks      int    // commands that remove a name; only the hub knows of which inode
+	begun, ended uint64 // commands and publishes so far
 }
 
 func newInflight() inflight {
@@ -28,7 +28,7 @@ func newInflight() inflight {
 		invalidations: map[fabric.Ino]int{}, publishes: map[fabric.Ino]int{}}
 }
 
-// count adds one to all that a command may change, or takes one away.
+// count adds by to the counts of everything that a command may change.
 func (f *inflight) count(names []entryName, attrs []fabric.Ino, by int) {
 	for _, t := range names {
 		addCount(f.names, t, by)
@@ -45,15 +45,15 @@ func addCount[K comparable](m map[K]int, k K, by int) {
 	}
 }
 
-// flight is what a command may change, and what was known when it was sent.
+// flight describes one command in flight.
 type flight struct {
 	names  []entryName
 	attrs  []fabric.Ino
 	blind  int
-	before map[fabric.Ino]*directory // a result is laid over these only
+	before map[fabric.Ino]*directory // the directories cached when it was sent; its result applies only to these
 }
 
-// begin notes a command that is about to be sent. mu is held.
+// begin records a command that is about to be sent. dirs are the cached directories.
 func (f *inflight) begin(ops []namespace.Op, dirs map[fabric.Ino]*directory) flight {
 	t := flight{before: map[fabric.Ino]*directory{}}
 	for _, o := range ops {
@@ -65,7 +65,7 @@ func (f *inflight) begin(ops []namespace.Op, dirs map[fabric.Ino]*directory) fli
 			}
 			t.before[n.dir] = d
 			d.ownChanges++
-			if e := d.entries[n.name]; e.ino != 0 { // one that may lose this name, or gain another
+			if e := d.entries[n.name]; e.ino != 0 { // this inode may lose the name, or gain another
 				t.attrs = append(t.attrs, e.ino)
 			}
 		}
@@ -93,21 +93,21 @@ func (f *inflight) begin(ops []namespace.Op, dirs map[fabric.Ino]*directory) fli
 	return t
 }
 
-// finish takes a command's answer, or that there will be none. mu is held.
+// finish records that a command has been answered, or never will be.
 func (f *inflight) finish(t flight) {
 	f.count(t.names, t.attrs, -1)
 	f.unlinks -= t.blind
 	f.ended++
 }
 
-// conflictsWith says whether a command on its way may change what an op touches.
+// conflictsWith reports whether a command in flight may change what an op touches.
 func (f *inflight) conflictsWith(op namespace.Op) bool {
 	return f.unlinks > 0 || slices.ContainsFunc(namespace.Subjects(op), func(ino fabric.Ino) bool {
 		return f.dirs[ino]+f.attrs[ino]+f.publishes[ino] > 0
 	})
 }
 
-// beginPublish keeps steps away from a file until done is called, and waits for those that it has had.
+// beginPublish waits for a file's deferred ops, and prevents new ones until done is called.
 func (s *Spoke) beginPublish(ctx context.Context, ino fabric.Ino) (done func(), err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -12,22 +12,22 @@ import (
 // inodeQuotas holds the node's inode reservations by quota tree. Spoke.mu guards it.
 type inodeQuotas map[fabric.Ino]*inodeReservation
 
-// inodeReservation is the node's credit for inodes in one tree with a quota (A25). It is asked for and given back in the
-// commands of the backlog, so that an answer has its place among the steps. Spoke.mu guards it.
+// inodeReservation is the node's reserved inodes in one quota tree. Requests and releases travel in the batches of
+// deferred ops, so each reply has a definite place among those ops. Spoke.mu guards it.
 type inodeReservation struct {
-	session  *session // that the hub answered; between two sessions it may take credit away
-	granted  int64    // by that answer
-	left     int64    // for new steps
-	unsent   int64    // steps in the backlog that have used it
-	wanted   bool     // more is being asked for
+	session  *session // of the last reply; the hub may drop the reservation between sessions
+	granted  int64    // by that reply
+	left     int64    // available to new deferred ops
+	unsent   int64    // used by ops that are still queued
+	wanted   bool     // a request for more is pending
 	lastUsed fabric.Instant
 }
 
 // treesPerBatch keeps the results of a batch within namespace.MaxResult.
 const treesPerBatch = 16
 
-// inodeQuotaForLocked gives the credit that an op needs which is local; nil if it needs none. More is asked for when half is
-// used. mu is held.
+// inodeQuotaForLocked returns the reservation that a deferrable op draws on, or nil if it needs none. It requests more
+// when half is used.
 func (s *Spoke) inodeQuotaForLocked(op namespace.Op) *inodeReservation {
 	m, ok := op.(*namespace.Make)
 	if !ok || s.meta.inodes[m.Dir].state.Tree == 0 {
@@ -42,7 +42,7 @@ func (s *Spoke) inodeQuotaForLocked(op namespace.Op) *inodeReservation {
 	if a.session != s.sess {
 		a.left = 0
 	} else if a.granted == 0 {
-		return a // the tree is nearly full: the hub is asked again when this has been idle
+		return a // the tree is nearly full; ask again once this reservation has been idle
 	}
 	a.lastUsed = s.deps.Boot()
 	if a.left <= a.granted/2 && !a.wanted {
@@ -53,10 +53,10 @@ func (s *Spoke) inodeQuotaForLocked(op namespace.Op) *inodeReservation {
 	return a
 }
 
-// refilling says whether there is no credit, and some may be about to come. a may be nil.
+// refilling reports whether the reservation is used up and more has been requested. a may be nil.
 func (a *inodeReservation) refilling() bool { return a != nil && a.left <= 0 && a.wanted }
 
-// requests asks for credit that is wanted, and gives back what is idle. mu is held.
+// requests returns the ops that refill wanted reservations and release idle ones.
 func (q inodeQuotas) requests(cfg *Config, now fabric.Instant) (ops []namespace.Op) {
 	for _, tree := range slices.Sorted(maps.Keys(q)) {
 		switch a := q[tree]; {
@@ -65,14 +65,14 @@ func (q inodeQuotas) requests(cfg *Config, now fabric.Instant) (ops []namespace.
 		case a.wanted:
 			ops = append(ops, &namespace.ReserveInodes{Tree: tree, Inodes: int64(cfg.InodeCredit)})
 		case a.unsent == 0 && now.Sub(a.lastUsed) >= cfg.Idle:
-			a.session = nil // who creates now asks again
+			a.session = nil // the next create must ask again
 			ops = append(ops, &namespace.ReserveInodes{Tree: tree})
 		}
 	}
 	return ops
 }
 
-// applyReply takes the hub's answer. The steps before it have left the backlog. mu is held.
+// applyReply records the hub's reply. The deferred ops before it have already left the queue.
 func (q inodeQuotas) applyReply(ss *session, op *namespace.ReserveInodes, credit int64) {
 	switch a := q[op.Tree]; {
 	case op.Inodes != 0:
@@ -82,7 +82,7 @@ func (q inodeQuotas) applyReply(ss *session, op *namespace.ReserveInodes, credit
 	}
 }
 
-// releaseOldInodeQuota gives back the credit of earlier processes, once the hub has their steps.
+// releaseOldInodeQuota releases the reservations of earlier processes. Call it once the hub has their deferred ops.
 func (s *Spoke) releaseOldInodeQuota(ctx context.Context) error {
 	_, err := callHub(ctx, s.strict(), func(_ context.Context, ss *session) (namespace.OpResult, error) {
 		return s.sendOnPublishSlot(ss, 0, &namespace.ReserveInodes{})

@@ -5,16 +5,16 @@ import (
 	"sync"
 )
 
-// latch is a mutex for what may last: it is held across calls of the hub. Who waits for it waits as on a
-// channel, which a testing/synctest bubble sees; who waits for a sync.Mutex stops the bubble's clock, by
-// which its holder waits. The zero value is free.
+// latch is a mutex that may be held across calls to the hub. Waiting for it counts as durably blocked in a
+// testing/synctest bubble. Waiting for a sync.Mutex does not, and would stop the clock that its holder depends on. The
+// zero value is unlocked.
 type latch struct {
-	mu   sync.Mutex // guards what follows
+	mu   sync.Mutex // guards the fields below
 	free sync.Cond
 	held bool
 }
 
-// Lock waits until it is free and takes it.
+// Lock blocks until it holds the latch.
 func (l *latch) Lock() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -25,7 +25,7 @@ func (l *latch) Lock() {
 	l.held = true
 }
 
-// Acquire is Lock for a caller who may give up: after an error it does not have the latch.
+// Acquire is Lock with cancellation. After an error the caller does not hold the latch.
 func (l *latch) Acquire(ctx context.Context) error {
 	if l.TryLock() {
 		return nil
@@ -48,7 +48,7 @@ func (l *latch) Acquire(ctx context.Context) error {
 	return nil
 }
 
-// TryLock takes it if it is free.
+// TryLock takes the latch if it is free, and reports whether it did.
 func (l *latch) TryLock() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -59,7 +59,7 @@ func (l *latch) TryLock() bool {
 	return true
 }
 
-// Unlock lets the next one have it.
+// Unlock releases the latch.
 func (l *latch) Unlock() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

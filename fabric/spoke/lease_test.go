@@ -15,7 +15,7 @@ func (o told) Invalidate(context.Context, []fabric.Key) error { return nil }
 func (o told) InvalidateAll(context.Context) error            { o <- struct{}{}; return nil }
 
 // Kernels drop what they have when a renewal is overdue, and again when the lease has lapsed; nothing
-// is answered from here after that (A6).
+// is answered from here after that.
 func TestLapse(t *testing.T) {
 	h := newLateHub()
 	fs := serve(t, h)
@@ -27,7 +27,7 @@ func TestLapse(t *testing.T) {
 	_, stop := h.portal.Watch(o)
 	defer stop()
 	l := h.lease().Length
-	h.cut.Store(true) // one that is under way was sent before the clock moves
+	h.cut.Store(true) // one that is in progress was sent before the clock moves
 	h.skip.Store(int64(rights.JeopardyAfter(l)))
 	<-o
 	if a, err := fs.Stat(t.Context(), root); err != nil || a.Fresh <= 0 || a.Fresh > l/3 {

@@ -41,15 +41,15 @@ func (v *view) ReadDir(ctx context.Context, dir fabric.Ino, from fabric.Pos) ite
 	}
 }
 
-// listing is one walk over a directory. It answers from what is known under D if that is all,
-// else from pages of the hub, which it learns.
+// listing is one pass over a directory. It uses the cache if the directory is completely cached, and otherwise fetches
+// and caches pages from the hub.
 type listing struct {
 	r         resolver
 	dir       fabric.Ino
 	pos       fabric.Pos
-	cached    []namedEntry // what is left of a complete directory as it was at the start; nobody changes it
+	cached    []namedEntry // the rest of a completely cached directory; read-only
 	eof       bool
-	cachedDir *directory // what was known under D before the first page, nil if nothing
+	cachedDir *directory // the directory's cache before the first page, or nil
 	partial   *partialListing
 }
 
@@ -58,10 +58,10 @@ type listing struct {
 type partialListing struct {
 	seen       map[string]entry
 	upTo       fabric.Cookie
-	ownChanges uint64 // of our own in the directory, at the start
+	ownChanges uint64 // directory.ownChanges at the start
 }
 
-// eachEntry calls yield for the entries of a directory from a place on, until it returns false.
+// eachEntry calls yield for the entries of a directory from a position on, until yield returns false.
 func (r resolver) eachEntry(ctx context.Context, dir fabric.Ino, from fabric.Pos, yield func(*fabric.Entry) bool) error {
 	l, err := r.list(ctx, dir, from)
 	for err == nil {
@@ -110,7 +110,8 @@ func (r resolver) list(ctx context.Context, dir fabric.Ino, from fabric.Pos) (*l
 	return l, nil
 }
 
-// useCachedLocked takes the rest of a listing from what is known, if that is all and none of it is changing. mu is held.
+// useCachedLocked takes the rest of the listing from the cache if the directory is complete and no name in it is
+// changing.
 func (l *listing) useCachedLocked() bool {
 	s := l.r.s
 	d := s.meta.dir(l.dir)
@@ -121,7 +122,7 @@ func (l *listing) useCachedLocked() bool {
 	return true
 }
 
-// visibleEntries gives entries as a listing shows them. Attributes are there as far as R covers them.
+// visibleEntries converts cached names to entries, with attributes where R is valid.
 func (s *Spoke) visibleEntries(dir fabric.Ino, names []namedEntry) []fabric.Entry {
 	out := make([]fabric.Entry, 0, len(names))
 	s.mu.Lock()
@@ -137,9 +138,9 @@ func (s *Spoke) visibleEntries(dir fabric.Ino, names []namedEntry) []fabric.Entr
 	return out
 }
 
-// next gives the next page; empty at the end.
+// next returns the next page, which is empty at the end.
 func (l *listing) next(ctx context.Context) ([]fabric.Entry, error) {
-	if !l.eof { // it may have begun at the hub for the sake of one change, which is over
+	if !l.eof { // the change that forced the listing to the hub may be over by now
 		l.r.s.mu.Lock()
 		l.useCachedLocked()
 		l.r.s.mu.Unlock()
@@ -147,7 +148,7 @@ func (l *listing) next(ctx context.Context) ([]fabric.Entry, error) {
 	var page []fabric.Entry
 	var err error
 	switch n := min(len(l.cached), l.r.s.cfg.Page); {
-	case n > 0: // a page at a time: who asks for the next one may be another call
+	case n > 0: // convert only one page, because the caller may stop early
 		page, l.cached = l.r.s.visibleEntries(l.dir, l.cached[:n]), l.cached[n:]
 	case l.eof:
 		return nil, nil
@@ -159,7 +160,7 @@ func (l *listing) next(ctx context.Context) ([]fabric.Entry, error) {
 	return l.fillAttrs(ctx, page)
 }
 
-// fillAttrs fetches those that a page lacks, a batch at a time.
+// fillAttrs fetches the attributes that a page lacks, in batches.
 func (l *listing) fillAttrs(ctx context.Context, page []fabric.Entry) ([]fabric.Entry, error) {
 	const batch = 1024
 	var wants []rights.Want
@@ -194,7 +195,7 @@ func (l *listing) fillAttrs(ctx context.Context, page []fabric.Entry) ([]fabric.
 	return page, flush()
 }
 
-// fetch asks the hub for a page and learns it.
+// fetch requests the next page from the hub and caches it.
 func (l *listing) fetch(ctx context.Context) ([]fabric.Entry, error) {
 	type answer struct {
 		page []namespace.Dirent

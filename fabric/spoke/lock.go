@@ -30,8 +30,8 @@ func (v *view) TryLock(ctx context.Context, ino fabric.Ino, l fabric.Lock) error
 	})
 }
 
-// Lock implements fabric.FS. What is waited for is the hub's word that the lock may be had; it is
-// taken as TryLock does, so whoever gives up has nothing to give back that the hub might not know of.
+// Lock implements fabric.FS. It waits for the hub to say that the lock is available and then calls TryLock again, so a
+// caller that gives up never leaves a lock behind.
 func (v *view) Lock(ctx context.Context, ino fabric.Ino, l fabric.Lock) error {
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
@@ -54,8 +54,8 @@ func (v *view) Lock(ctx context.Context, ino fabric.Ino, l fabric.Lock) error {
 	}
 }
 
-// awaitLock takes the lock of a waiter when it is its turn. Locked: the session was lost, and with it the
-// place in the queue.
+// awaitLock tries the lock each time the hub says that it is available. It returns Locked if the session was lost, and
+// with it the place in the queue.
 func (v *view) awaitLock(ctx context.Context, ino fabric.Ino, t *locktable.Table, w *locktable.Waiter, l fabric.Lock) error {
 	for {
 		select {
@@ -74,7 +74,7 @@ func (v *view) awaitLock(ctx context.Context, ino fabric.Ino, t *locktable.Table
 	}
 }
 
-// Unlock implements fabric.FS. An owner that has nothing here costs nothing: each close asks.
+// Unlock implements fabric.FS. Every close calls it, so it is free for an owner without locks.
 func (v *view) Unlock(ctx context.Context, ino fabric.Ino, l fabric.Lock) error {
 	if v.s.lockTable().Idle(locktable.Key{Ino: ino, Kind: l.Kind, Owner: l.Owner}) {
 		return nil
@@ -123,15 +123,15 @@ func codeError(c fabric.Code) error {
 	return c
 }
 
-// ownsLock says whether a lock is of this node.
+// ownsLock reports whether a lock belongs to this node.
 func (s *Spoke) ownsLock(h *namespace.Held) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return h.Session == s.sess.link.Ticket.Session
 }
 
-// runLockOp runs a command about an owner's locks, one at a time. It goes on when the caller gives up:
-// what it then brings is undone before the owner's next one.
+// runLockOp runs the commands of one lock owner one at a time. If the caller gives up, the command still finishes and
+// is undone before the owner's next one.
 func (v *view) runLockOp(ctx context.Context, ino fabric.Ino, l fabric.Lock, do func(o *locktable.Owner, l fabric.Lock) (undo []namespace.Op, err error)) error {
 	if c := l.Check(); c != fabric.OK {
 		return c
@@ -145,12 +145,12 @@ func (v *view) runLockOp(ctx context.Context, ino fabric.Ino, l fabric.Lock, do 
 	}
 	l = l.Whole()
 	l.File = nil
-	done := make(chan error) // without room: either the caller has the answer, or it is undone
+	done := make(chan error) // unbuffered: either the caller gets the result, or it is undone
 	v.s.workers.Go(func() {
 		defer t.Exit(o)
 		before := o.Granted()
 		undo, err := do(o, l)
-		if err == nil && t.IsLost() { // it was lost, or is one of the next session
+		if err == nil && t.IsLost() { // the lock was lost with the session, or belongs to the next one
 			v.s.sendOps(v.s.ctx, &namespace.Unlock{Ino: ino, Lock: l})
 			err = fabric.Fenced
 		}
@@ -172,15 +172,15 @@ func (v *view) runLockOp(ctx context.Context, ino fabric.Ino, l fabric.Lock, do 
 	}
 }
 
-// reportWaiters tells the hub who waits on an inode, until it has heard. There is one call at a time, so that
-// its last word is ours.
+// reportWaiters tells the hub which locks this node waits for on an inode, and retries until that succeeds. There is
+// one call per inode at a time, so the newest list arrives last.
 func (s *Spoke) reportWaiters(t *locktable.Table, ino fabric.Ino) {
 	if !t.NeedReport(ino) {
 		return
 	}
 	s.workers.Go(func() {
 		ss, err := s.session(s.ctx)
-		for pause := retryPause; err == nil && !t.IsLost(); { // else ss is the next one
+		for pause := retryPause; err == nil && !t.IsLost(); { // once t is lost, ss belongs to the next table
 			list, more := t.NextReport(ino)
 			if !more {
 				return
@@ -188,14 +188,14 @@ func (s *Spoke) reportWaiters(t *locktable.Table, ino fabric.Ino) {
 			if ss.link.Hub.Await(ss.ctx, ino, list) != nil {
 				t.NeedReport(ino)
 				if !backoff(ss.ctx, &pause) {
-					return // and with the session all that was waited for
+					return // the session has ended, and all its waits with it
 				}
 			}
 		}
 	})
 }
 
-// reportAllWaiters tells a hub that may be another one by now.
+// reportAllWaiters repeats all reports, for a hub that may have a new leader.
 func (s *Spoke) reportAllWaiters() {
 	t := s.lockTable()
 	for _, ino := range t.WaitedFor() {
@@ -203,7 +203,7 @@ func (s *Spoke) reportAllWaiters() {
 	}
 }
 
-// handleLockAvailable wakes who may take a lock now. Nobody: the hub is told.
+// handleLockAvailable wakes an owner's waiters. If there are none, it corrects the hub's list.
 func (s *Spoke) handleLockAvailable(ino fabric.Ino, kind fabric.LockKind, number uint64) {
 	t := s.lockTable()
 	if !t.Wake(locktable.Key{Ino: ino, Kind: kind, Owner: number}) {
@@ -211,9 +211,8 @@ func (s *Spoke) handleLockAvailable(ino fabric.Ino, kind fabric.LockKind, number
 	}
 }
 
-// loseLocks ends what was locked in a session that is gone (A36): open files that locks were taken
-// through fail from here on, and what is unpublished of a file that was locked exclusively will be
-// parked: the next holder may have read what was there before.
+// loseLocks ends the locks of a lost session. Open files through which locks were taken fail from now on. Unpublished
+// data of exclusively locked files will be parked, because the next holder may have read the older content.
 func (s *Spoke) loseLocks() {
 	s.mu.Lock()
 	t := s.locks

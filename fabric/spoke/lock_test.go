@@ -51,7 +51,7 @@ func text(t *testing.T, fs fabric.FS, ino fabric.Ino) string {
 	return string(p[:n])
 }
 
-// A node loses its session, and with it a lock (A36): another site takes it and reads what was there
+// A node loses its session, and with it a lock: another site takes it and reads what was there
 // before. What the first had written and not published is set aside, and its open file fails.
 func TestLockIsLostWithTheSession(t *testing.T) {
 	h := local.NewHub(t)

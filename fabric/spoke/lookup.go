@@ -14,7 +14,7 @@ func (v *view) Lookup(ctx context.Context, dir fabric.Ino, name string) (fabric.
 	defer cancel()
 	r := v.resolver()
 	if !v.s.nameCached(dir, "") && fabric.CheckName(name) == fabric.OK {
-		// Nothing is known of the directory: one call brings it and the name.
+		// The directory is not cached either, so fetch it and the name in one call.
 		if _, err := r.lookupAtHub(ctx, dir, []string{name}, firstBytes(v.p.mode)); err != nil {
 			return fabric.Attr{}, err
 		}
@@ -35,7 +35,7 @@ func (v *view) Lookup(ctx context.Context, dir fabric.Ino, name string) (fabric.
 	return r.lookup(ctx, dir, name, firstBytes(v.p.mode))
 }
 
-// Walk implements fabric.FS. What is known here is not asked for; the rest is one call.
+// Walk implements fabric.FS. It resolves the cached prefix of the path locally, and the rest in one call.
 func (v *view) Walk(ctx context.Context, dir fabric.Ino, path []string) ([]fabric.Attr, error) {
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
@@ -67,7 +67,7 @@ func (v *view) Walk(ctx context.Context, dir fabric.Ino, path []string) ([]fabri
 	return out, nil
 }
 
-// searchDir gives a directory's attributes, if the caller may look for names in it.
+// searchDir returns a directory's attributes, if the caller may look for names in it.
 func (v *view) searchDir(ctx context.Context, r resolver, dir fabric.Ino) (fabric.Attr, error) {
 	a, err := r.attributes(ctx, dir, false)
 	if err != nil {
@@ -82,7 +82,7 @@ func (v *view) searchDir(ctx context.Context, r resolver, dir fabric.Ino) (fabri
 	return a, nil
 }
 
-// nameCached says whether a name can be answered without the hub; "" asks for the directory alone.
+// nameCached reports whether a name can be resolved without the hub. An empty name asks about the directory itself.
 func (s *Spoke) nameCached(dir fabric.Ino, name string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -97,14 +97,13 @@ func (s *Spoke) nameCached(dir fabric.Ino, name string) bool {
 	return d.complete || ok && (e.ino == 0 || s.meta.valid(e.ino, rights.R))
 }
 
-// nameChangingLocked says whether what is known of a name may be behind, by a change of this node or of another. mu is
-// held.
+// nameChangingLocked reports whether a cached name may be out of date, because this node or another is changing it.
 func (s *Spoke) nameChangingLocked(dir fabric.Ino, name string) bool {
 	return s.inflight.names[entryName{dir, name}] > 0 || s.sess.rights.NameSuspended(dir, name)
 }
 
-// lookup finds a name in a directory, in what is held or at the hub. A file of up to want bytes comes
-// whole with the hub's answer.
+// lookup resolves a name from the cache or at the hub. The hub's reply includes the content of a file of up to want
+// bytes.
 func (r resolver) lookup(ctx context.Context, dir fabric.Ino, name string, want int) (fabric.Attr, error) {
 	s := r.s
 	if name == fabric.SnapshotDir {
@@ -143,8 +142,8 @@ func (r resolver) lookup(ctx context.Context, dir fabric.Ino, name string, want 
 	return found[1].Inode.Attr, nil
 }
 
-// stillNamed says whether a directory is still known to have an inode under a name. If not, attributes that were
-// asked for meanwhile may be from after a change that took the name away.
+// stillNamed reports whether a name still refers to the same entry. If not, attributes fetched in the meantime may be
+// from after the name was removed.
 func (s *Spoke) stillNamed(dir fabric.Ino, name string, e entry) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -153,8 +152,7 @@ func (s *Spoke) stillNamed(dir fabric.Ino, name string, e entry) bool {
 	return d != nil && d.entries[name].ino == e.ino && d.entries[name].cookie == e.cookie && !s.nameChangingLocked(dir, name)
 }
 
-// lookupAtHub follows a path at the hub in one call and learns all that it brings. The first Found is dir
-// itself.
+// lookupAtHub follows a path at the hub in one call and caches the reply. The first Found is dir itself.
 func (r resolver) lookupAtHub(ctx context.Context, dir fabric.Ino, path []string, want int) ([]namespace.Found, error) {
 	s := r.s
 	if found := r.stalePath(dir, path); found != nil {
@@ -184,13 +182,13 @@ func (r resolver) lookupAtHub(ctx context.Context, dir fabric.Ino, path []string
 		}
 		torn := last.Type != fabric.TypeDir && last.Nlink != links && s.meta.replies != asked
 		s.mu.Unlock()
-		if torn { // the name is from before a change of our own, the attributes from after it: ask again
+		if torn { // the name predates one of our own changes and the attributes follow it; retry
 			return nil, fabric.Unavailable
 		}
 		for i := range found {
 			for _, b := range found[i].Blobs {
 				if err := s.cache.Take(b); err != nil {
-					s.deps.Slog.Warn("a lookup brought a bad blob", "blob", b.Ref, "err", err)
+					s.deps.Slog.Warn("lookup reply contained a bad blob", "blob", b.Ref, "err", err)
 				}
 			}
 		}
@@ -198,7 +196,7 @@ func (r resolver) lookupAtHub(ctx context.Context, dir fabric.Ino, path []string
 	})
 }
 
-// snapshotDir gives the SnapshotDir of a directory, which no listing has.
+// snapshotDir returns a directory's SnapshotDir, which listings do not show.
 func (r resolver) snapshotDir(ctx context.Context, dir fabric.Ino) (fabric.Attr, error) {
 	if dir.Snapshot() != 0 {
 		return fabric.Attr{}, fabric.NotExist
@@ -210,8 +208,8 @@ func (r resolver) snapshotDir(ctx context.Context, dir fabric.Ino) (fabric.Attr,
 	return a, err
 }
 
-// parent gives the parent of a directory that is not the portal's root. In a snapshot the way up may lead
-// past that root, as the directory may have been elsewhere then: there it ends.
+// parent returns the parent of a directory other than the portal's root. In a snapshot the directory may have been
+// outside the portal, and then it is its own parent.
 func (v *view) parent(ctx context.Context, r resolver, a *fabric.Attr) (fabric.Attr, error) {
 	if s := a.Ino.Snapshot(); s == 0 || s == fabric.SnapshotNames {
 		return r.stat(ctx, a.Parent)

@@ -9,32 +9,32 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 )
 
-// This file is durable=spoke (A26): Sync returns from the journal if the hub has logged a dirty mark, which keeps
-// other nodes from the inode whatever becomes of the session. Where there is no mark to be had, Sync waits for
-// the hub, which promises more.
+// Under durable=spoke, Sync returns from the journal if the hub has logged a dirty marker, which keeps other nodes from
+// the inode even if the session is lost. Without a marker, Sync waits for the hub. See "Dirty markers" in
+// docs/internals/coherence.md.
 
 // dirtyMarkers holds the node's dirty markers by inode. Spoke.mu guards it.
 type dirtyMarkers map[fabric.Ino]*dirtyMarker
 
-// dirtyMarker is a dirty mark that the hub has, or may have. Spoke.mu guards it.
+// dirtyMarker is a marker that the hub has, or may have.
 type dirtyMarker struct {
-	session   *session // in which state was reached; in any other it is markerUnknown
+	session   *session // in which state was reached; in any other session the state is markerUnknown
 	state     markerState
 	hold      time.Duration
 	lastUsed  fabric.Instant
-	replaying bool // the journal has writes of the last run that are not taken up yet
+	replaying bool // the journal has writes of the previous process that are not loaded yet
 }
 
 type markerState uint8
 
 const (
-	markerUnknown   markerState = iota // it may never have been logged, or an operator may have ended it
+	markerUnknown   markerState = iota // it may never have been logged, or an operator may have cleared it
 	markerRequested                    // in session.toMark
 	markerLogged
 	markerClearing // in session.toClear
 )
 
-// stateIn gives the state of a mark, which may be nil, in a session.
+// stateIn returns the marker's state in a session. m may be nil.
 func (m *dirtyMarker) stateIn(ss *session) markerState {
 	if m == nil || m.session != ss {
 		return markerUnknown
@@ -42,15 +42,15 @@ func (m *dirtyMarker) stateIn(ss *session) markerState {
 	return m.state
 }
 
-// hasMarkerLocked says whether an inode has a mark for sure. mu is held.
+// hasMarkerLocked reports whether the hub certainly has a marker for an inode.
 func (s *Spoke) hasMarkerLocked(ino fabric.Ino) bool {
 	return s.markers[ino].stateIn(s.sess) == markerLogged
 }
 
-// roomForMarkerLocked says whether there is room for another mark: its inode cannot be forgotten. mu is held.
+// roomForMarkerLocked limits the markers, because a marked inode cannot be evicted.
 func (s *Spoke) roomForMarkerLocked() bool { return len(s.markers) < s.cfg.Inodes/2 }
 
-// markableLocked says whether an inode is under W, and what is dirty of it will be published as it is. mu is held.
+// markableLocked reports whether an inode is under W and its dirty data will be published rather than parked.
 func (s *Spoke) markableLocked(ino fabric.Ino) bool {
 	n := s.meta.inodes[ino]
 	if n == nil || !n.stateValid || n.state.Partial || !s.exclusiveLocked(ino) {
@@ -62,16 +62,17 @@ func (s *Spoke) markableLocked(ino fabric.Ino) bool {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	doubtful := f.publishing != nil && f.publishing.Unheld // it may be refused, and what was written since parked with it
+	doubtful := f.publishing != nil && f.publishing.Unheld // it may be refused, which parks the later writes too
 	return !doubtful && !f.lockLost && !f.needsReconcile && !f.replaying && s.sameContent(&n.state.Content, &f.base)
 }
 
-// setMarkerLocked tries to have a mark logged; hasMarkerLocked tells whether it is. mu is held, but for the waiting.
+// setMarkerLocked tries to get a marker logged; hasMarkerLocked tells whether it succeeded. It releases s.mu while it
+// waits.
 func (s *Spoke) setMarkerLocked(ctx context.Context, ino fabric.Ino, hold time.Duration) error {
 	if s.hasMarkerLocked(ino) {
 		return nil
 	}
-	if err := s.drainToLocked(ctx, s.deferred.lastOf[ino]); err != nil { // the hub may not have the inode
+	if err := s.drainToLocked(ctx, s.deferred.lastOf[ino]); err != nil { // the hub may not have the inode yet
 		return err
 	}
 	ss := s.sess
@@ -83,8 +84,8 @@ func (s *Spoke) setMarkerLocked(ctx context.Context, ino fabric.Ino, hold time.D
 	return s.awaitLocked(ctx, func() bool { return s.markers[ino].stateIn(s.sess) != markerRequested || s.deferred.err != nil })
 }
 
-// clearMarkerLocked begins to end an inode's mark if all of it is published, and says whether an answer of the hub about
-// the mark is to come. mu is held.
+// clearMarkerLocked starts to clear an inode's marker if everything is published. It reports whether a reply about the
+// marker is outstanding.
 func (s *Spoke) clearMarkerLocked(ss *session, ino fabric.Ino) bool {
 	m := s.markers[ino]
 	if m == nil || m.replaying || ss != s.sess || s.dirty[ino] != nil || s.deferred.lastOf[ino] != 0 {
@@ -98,8 +99,8 @@ func (s *Spoke) clearMarkerLocked(ss *session, ino fabric.Ino) bool {
 	return true
 }
 
-// clearIdleMarkersLocked is clearMarkerLocked for the marks that were not needed for a while, and for those of earlier sessions:
-// their inodes are held. mu is held.
+// clearIdleMarkersLocked calls clearMarkerLocked for idle markers, and for those of earlier sessions, whose inodes the
+// hub is holding.
 func (s *Spoke) clearIdleMarkersLocked(ss *session, idle time.Duration) (waits bool) {
 	now, before := s.deps.Boot(), len(ss.toClear)
 	for ino, m := range s.markers {
@@ -107,11 +108,11 @@ func (s *Spoke) clearIdleMarkersLocked(ss *session, idle time.Duration) (waits b
 			waits = s.clearMarkerLocked(ss, ino) || waits
 		}
 	}
-	slices.Sort(ss.toClear[before:]) // one history for one seed
+	slices.Sort(ss.toClear[before:]) // keeps the simulation deterministic
 	return waits
 }
 
-// clearAllMarkers ends the marks of all that is published, before the session is closed.
+// clearAllMarkers clears the markers of everything that is published, before the session is closed.
 func (s *Spoke) clearAllMarkers(ctx context.Context) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -121,10 +122,10 @@ func (s *Spoke) clearAllMarkers(ctx context.Context) error {
 	return s.deferred.err
 }
 
-// markersPerOp bounds the inodes of one op about marks.
+// markersPerOp limits the inodes in one op about markers.
 const markersPerOp = 4096
 
-// requests gives ops for the oldest changes of marks that the hub does not have. mu is held.
+// requests returns ops for the oldest marker changes that the hub does not have.
 func (markers dirtyMarkers) requests(ss *session) (ops []namespace.Op) {
 	if len(ss.toMark) > 0 {
 		op := &namespace.MarkDirty{Hold: markers[ss.toMark[0]].hold}
@@ -142,7 +143,7 @@ func (markers dirtyMarkers) requests(ss *session) (ops []namespace.Op) {
 	return ops
 }
 
-// applySet takes the answer to a MarkDirty. mu is held.
+// applySet records the reply to a MarkDirty.
 func (markers dirtyMarkers) applySet(ss *session, inos []fabric.Ino, ok bool) {
 	ss.toMark = ss.toMark[len(inos):]
 	for _, ino := range inos {
@@ -156,7 +157,7 @@ func (markers dirtyMarkers) applySet(ss *session, inos []fabric.Ino, ok bool) {
 	}
 }
 
-// applyCleared takes the answer to a MarkClean. mu is held.
+// applyCleared records the reply to a MarkClean.
 func (markers dirtyMarkers) applyCleared(ss *session, inos []fabric.Ino) {
 	ss.toClear = ss.toClear[len(inos):]
 	for _, ino := range inos {
@@ -166,8 +167,8 @@ func (markers dirtyMarkers) applyCleared(ss *session, inos []fabric.Ino) {
 	}
 }
 
-// syncJournalBefore syncs the journal before a command that begins or ends a mark, or changes a marked file. Under a
-// mark a replay lays the journal over whatever the hub has: so the hub must never be ahead of it.
+// syncJournalBefore syncs the journal if ops set or clear a marker, or change a marked file. A replay applies a marked
+// file's journal over whatever the hub has, so the hub must never be ahead of the journal.
 func (s *Spoke) syncJournalBefore(ops []namespace.Op) error {
 	s.mu.Lock()
 	needed := len(s.markers) > 0 && slices.ContainsFunc(ops, func(op namespace.Op) bool {
@@ -190,8 +191,8 @@ func (s *Spoke) syncJournalBefore(ops []namespace.Op) error {
 	return s.journal.Sync()
 }
 
-// hubHasMarker asks the hub whether a file has this node's mark. Then nobody else has changed it, and where it is
-// not what it was, that is a publish of this node whose answer was lost.
+// hubHasMarker asks the hub whether a file has this node's marker. If so, no other node has changed the file, and any
+// difference comes from one of our own publishes whose reply was lost.
 func (s *Spoke) hubHasMarker(ctx context.Context, ino fabric.Ino) (bool, error) {
 	s.mu.Lock()
 	may := s.markers[ino] != nil
@@ -202,7 +203,7 @@ func (s *Spoke) hubHasMarker(ctx context.Context, ino fabric.Ino) (bool, error) 
 	return s.keepMarkers(ctx, &namespace.KeepMarks{First: ino, Last: ino, Keep: []fabric.Ino{ino}})
 }
 
-// keepMarkers sends op, and says whether it has left any mark.
+// keepMarkers sends op and reports whether any marker remains.
 func (s *Spoke) keepMarkers(ctx context.Context, op *namespace.KeepMarks) (bool, error) {
 	return callHub(ctx, s.strict(), func(_ context.Context, ss *session) (bool, error) {
 		res, err := s.sendOnPublishSlot(ss, op.First, op)
@@ -210,7 +211,7 @@ func (s *Spoke) keepMarkers(ctx context.Context, op *namespace.KeepMarks) (bool,
 	})
 }
 
-// replayMarkers ends the marks of earlier runs, but for those of files with writes in the journal.
+// replayMarkers clears the markers of earlier processes, except for files that have writes in the journal.
 func (s *Spoke) replayMarkers(ctx context.Context, todo []*recoveredFile) error {
 	var dirty []fabric.Ino
 	for _, u := range todo {
@@ -238,7 +239,7 @@ func (s *Spoke) replayMarkers(ctx context.Context, todo []*recoveredFile) error 
 	return nil
 }
 
-// endMarkerReplayLocked lets a mark of an earlier run end when its file is clean. mu is held.
+// endMarkerReplayLocked allows a marker of an earlier process to be cleared once its file is clean.
 func (s *Spoke) endMarkerReplayLocked(ino fabric.Ino) {
 	if m := s.markers[ino]; m != nil {
 		m.replaying = false

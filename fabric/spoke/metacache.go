@@ -31,41 +31,41 @@ func newMetaCache(cfg *Config, now func() fabric.Instant, evict func()) metaCach
 	}
 }
 
-// inode is what is known of one inode. Spoke.mu guards it, but for file's inner state.
+// inode is the cached state of one inode. Spoke.mu guards it, except for the fields inside file.
 type inode struct {
 	ino          fabric.Ino
-	stateValid   bool            // state is what R or W protects
-	state        namespace.Inode // as the hub has it; Partial: content or xattrs are missing
+	stateValid   bool            // state is covered by R or W
+	state        namespace.Inode // as the hub has it; if Partial, content or xattrs are missing
 	opens        int             // open files here
-	orphanPinned bool            // it has no name, and is held for this session (A30)
-	tmpfile      bool            // it was made without a name and waits for Replace
+	orphanPinned bool            // unlinked; the hub keeps it alive for this session
+	tmpfile      bool            // created without a name and not yet linked by Replace
 	opened       bool            // an open has succeeded since the last close
-	openReported bool            // an Ack said that it is open here
-	parks        uint64          // how often what was written here has been parked
-	// readableUntilAck: R on it is being given back, and state was known until then: reads go by it until the Ack,
-	// for a kernel lets the invalidation wait for them. reads counts those begun meanwhile.
+	openReported bool            // a recall ack told the hub that the file is open here
+	parks        uint64          // how often local writes were parked
+	// readableUntilAck is set while R is being given back. Reads keep using state until the ack, because a kernel makes
+	// the invalidation wait for them. readsDuringRecall counts the reads that began meanwhile.
 	readableUntilAck  bool
 	readsDuringRecall uint64
-	lastUsed          uint64 // Spoke.clock at the last use
-	file              *file  // once it was written here
+	lastUsed          uint64 // metaCache.tick at the last use
+	file              *file  // nil until the first local write
 	minHold           minHold
 	parent            fabric.Ino // where it was last found; see noteName
 	kind              prefetch.Kind
 
-	createdHere bool      // of a directory: this process made it, as a step or at the hub
-	private     bool      // a step made it, and W has been here ever since
-	conflict    bool      // of a directory: a step in it may have been parked or left out, and no Sync has said so
-	creates     createRun // of a directory
+	createdHere bool      // a directory that this process created
+	private     bool      // created by a deferred op, and under our W ever since
+	conflict    bool      // a directory in which a deferred op may have been parked or skipped; the next Sync reports it
+	creates     createRun // only for a directory
 }
 
-// servable says whether what is known of an inode may be told. Of one that has no name left, and is not
-// kept here, the hub alone knows whether it is still there.
+// servable reports whether the cached state may be returned to clients. Only the hub knows whether an unlinked inode
+// still exists, unless it is open or pinned here.
 func (n *inode) servable() bool {
 	return n.stateValid && (n.state.Nlink > 0 || n.opens > 0 || n.orphanPinned)
 }
 
-// version gives what a file that is known has now: as it was published last, or with what is written since.
-// Spoke.mu is held, so that it is not the one without the other.
+// version returns a cached file's current content, including unpublished writes. The caller holds Spoke.mu, so that no
+// publish can finish in between.
 func (n *inode) version() content.Version {
 	if n.file != nil && !n.file.clean() {
 		return n.file.snapshot()
@@ -73,7 +73,7 @@ func (n *inode) version() content.Version {
 	return content.Version{Base: n.state.Content, Size: n.state.Content.Size}
 }
 
-// inode gives the inode's record, made if there is none. mu is held.
+// inode returns the record of an inode, and creates it if there is none.
 func (m *metaCache) inode(ino fabric.Ino) *inode {
 	m.tick++
 	n := m.inodes[ino]
@@ -84,7 +84,7 @@ func (m *metaCache) inode(ino fabric.Ino) *inode {
 	n = &inode{ino: ino, lastUsed: m.tick}
 	m.inodes[ino] = n
 	if len(m.inodes) > m.maxInodes {
-		m.evict() // but not n, which is the newest
+		m.evict() // never evicts n, which is the newest
 	}
 	return n
 }
@@ -95,13 +95,13 @@ func (m *metaCache) touch(n *inode) {
 	n.lastUsed = m.tick
 }
 
-// valid says whether a right may be used now. mu is held.
+// valid reports whether a right may be used now.
 func (m *metaCache) valid(ino fabric.Ino, r rights.Right) bool {
 	return m.sess.rights.Valid(m.now(), ino, r)
 }
 
-// readable says whether a file's content may be read as it is known here. Nobody changes it before the Ack
-// of a recall (A14). mu is held.
+// readable reports whether a file's cached content may be read. That includes the time of a recall, because nobody can
+// change the file before our ack.
 func (m *metaCache) readable(n *inode) bool {
 	if n == nil || n.state.Partial {
 		return false
@@ -109,13 +109,13 @@ func (m *metaCache) readable(n *inode) bool {
 	return n.stateValid && m.valid(n.ino, rights.R) || n.readableUntilAck && m.sess.rights.State(m.now()) != rights.Lapsed
 }
 
-// searchable says whether an inode's type, mode and owner may be used as they are known. mu is held.
+// searchable reports whether an inode's cached type, mode and owner may be used.
 func (m *metaCache) searchable(ino fabric.Ino) bool {
 	return m.valid(ino, rights.R) || m.valid(ino, rights.D)
 }
 
-// store keeps the state of an inode if R or W is held on it and no newer one was seen, and gives its
-// attributes as clients see them. mu is held.
+// store caches an inode's state if R or W is held and no newer version has been seen. It returns the attributes as
+// clients see them.
 func (m *metaCache) store(ss *session, state *namespace.Inode) fabric.Attr {
 	current := ss.ivers.observe(&state.Attr)
 	right, _ := ss.rights.Right(state.Ino)
@@ -124,9 +124,9 @@ func (m *metaCache) store(ss *session, state *namespace.Inode) fabric.Attr {
 	}
 	n := m.inode(state.Ino)
 	switch {
-	case n.stateValid && (!current || n.state.Iver > state.Iver): // a change of our own was faster
+	case n.stateValid && (!current || n.state.Iver > state.Iver): // the reply to one of our own changes arrived first
 	case n.stateValid && n.state.Iver == state.Iver && state.Partial && !n.state.Partial:
-	case !current, n.stateValid && state.Partial && right&rights.W != 0: // under W a read must not need the hub (A14)
+	case !current, n.stateValid && state.Partial && right&rights.W != 0: // under W, reads must never need the hub
 		a := state.Attr
 		if n.file != nil {
 			n.file.overlayAttr(&a)
@@ -141,14 +141,14 @@ func (m *metaCache) store(ss *session, state *namespace.Inode) fabric.Attr {
 	return m.attrOf(n)
 }
 
-// updateAttr takes newer attributes of an inode whose state is kept. mu is held.
+// updateAttr updates the attributes of a cached inode if a is newer.
 func (m *metaCache) updateAttr(a *fabric.Attr) {
 	n := m.inodes[a.Ino]
 	if a.Ino == 0 || !m.sess.ivers.observe(a) || n == nil || !n.stateValid || n.state.Iver >= a.Iver {
 		return
 	}
 	if n.state.Type == fabric.TypeFile && (a.Size != n.state.Size) && n.file == nil {
-		n.stateValid = false // its content changed: ask for all of it
+		n.stateValid = false // the content has changed too, so the whole inode must be fetched
 		return
 	}
 	n.state.Attr = *a
@@ -157,8 +157,8 @@ func (m *metaCache) updateAttr(a *fabric.Attr) {
 	}
 }
 
-// attrOf gives an inode's attributes as clients see them: with what is written here and not
-// published, and how long they stay fresh. mu is held.
+// attrOf returns an inode's attributes as clients see them: with unpublished changes, and with the time for which they
+// may be cached.
 func (m *metaCache) attrOf(n *inode) fabric.Attr {
 	a := n.state.Attr
 	if n.file != nil {
@@ -170,10 +170,10 @@ func (m *metaCache) attrOf(n *inode) fabric.Attr {
 	return a
 }
 
-// storeLookup keeps the steps of a lookup, as far as rights cover them. asked is what Spoke.answers was
-// when the hub was asked: a change of our own that was answered since knows better. mu is held.
+// storeLookup caches the components of a lookup as far as rights cover them. asked is the value of m.replies when the
+// request was sent; our own changes that were answered since then are newer.
 func (m *metaCache) storeLookup(ss *session, found []namespace.Found, asked uint64) {
-	current := false // the directory of the step, which is the step before
+	current := false // whether the previous component, which is this one's directory, is up to date
 	for i := range found {
 		f := &found[i]
 		if d := m.dir(f.Dir); d != nil && current && f.Name != fabric.SnapshotDir && d.lastOwnChange <= asked {
@@ -190,7 +190,7 @@ func (m *metaCache) storeLookup(ss *session, found []namespace.Found, asked uint
 	m.trimEntries(len(found))
 }
 
-// forgetTouched forgets what a command whose outcome is not known may have changed. mu is held.
+// forgetTouched drops the directories that ops with an unknown outcome may have changed.
 func (m *metaCache) forgetTouched(ops []namespace.Op) {
 	for _, o := range ops {
 		for _, t := range entryNames(o) {
@@ -202,8 +202,8 @@ func (m *metaCache) forgetTouched(ops []namespace.Op) {
 	}
 }
 
-// forgetShared is forgetAll but for the files under W, which outlasts a term. Their readers could not ask the
-// hub again while W is asked back (A14). mu is held.
+// forgetShared is forgetAll except for files under W, which survives a new term. Their readers could not fetch them
+// again during a recall of W.
 func (m *metaCache) forgetShared(ss *session) {
 	clear(m.dirs)
 	for ino, n := range m.inodes {
@@ -212,7 +212,7 @@ func (m *metaCache) forgetShared(ss *session) {
 	}
 }
 
-// forgetAll drops all that is known of names and attributes. mu is held.
+// forgetAll drops all cached names and attributes.
 func (m *metaCache) forgetAll() {
 	clear(m.dirs)
 	for _, n := range m.inodes {
@@ -220,15 +220,15 @@ func (m *metaCache) forgetAll() {
 	}
 }
 
-// recentIvers remembers the newest version that the hub has told of each inode lately, whether or not its
-// state is kept. Answers overtake each other: one with an older version is right for who asked, and must
-// not be kept under a right that is held by the time it comes. Spoke.mu guards it.
+// recentIvers remembers the newest version that the hub has recently reported for each inode, cached or not. Replies
+// can overtake each other. An older version is correct for the call that asked, but must not be cached under a right
+// that we hold by the time it arrives. Spoke.mu guards it.
 type recentIvers struct{ seen recent[fabric.Ino, uint64] }
 
-// newRecentIvers has room for far more inodes than are told of while one answer is under way.
+// newRecentIvers has room for far more inodes than the hub reports during one round trip.
 func newRecentIvers() recentIvers { return recentIvers{recent[fabric.Ino, uint64]{limit: 64 << 10}} }
 
-// observe takes note of attributes, and says whether no newer ones were seen before.
+// observe records the version in a, and reports whether it is the newest seen.
 func (v *recentIvers) observe(a *fabric.Attr) bool {
 	if a.Iver < v.newest(a.Ino) {
 		return false
@@ -237,5 +237,5 @@ func (v *recentIvers) observe(a *fabric.Attr) bool {
 	return true
 }
 
-// newest is the newest version seen of an inode lately; 0 if none.
+// newest returns the newest version recently seen of an inode, or 0.
 func (v *recentIvers) newest(ino fabric.Ino) uint64 { return v.seen.get(ino) }

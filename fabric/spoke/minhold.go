@@ -9,15 +9,14 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 )
 
-// Sites that write one file at once take turns: who has waited for W keeps it for a while, as long as it is
-// writing (A24, decision 0031). The recall is only handled late, as if the link had been slow, so nothing
-// that is promised depends on this file.
+// A node that had to wait for W keeps it for a minimum time as long as it is writing, so that sites that write one file
+// all make progress. The recall is merely handled late, as if the link were slow, so no guarantee depends on this file.
 
-// minHold is this node's turn at writing a file. Spoke.mu guards it.
+// minHold is the time for which this node keeps W on a file against a recall. Spoke.mu guards it.
 type minHold struct {
-	waiting int            // writers who have asked for W
-	asked   fabric.Instant // by the first of them
-	until   fabric.Instant // its end
+	waiting int            // writers that have requested W
+	asked   fabric.Instant // when the first of them did
+	until   fabric.Instant // the end of the hold
 	idle    time.Duration  // a pause that ends it early
 }
 
@@ -38,7 +37,7 @@ func (s *Spoke) acquireWrite(ctx context.Context, ino fabric.Ino) (namespace.Ino
 	return s.strict().acquire(ctx, rights.Want{Ino: ino, Right: rights.W, Wait: true})
 }
 
-// beginMinHoldLocked sees a grant accepted. mu is held.
+// beginMinHoldLocked starts the hold if a grant brings W to waiting writers.
 func (s *Spoke) beginMinHoldLocked(g rights.Grant) {
 	n := s.meta.inodes[g.Ino]
 	if n == nil || n.minHold.waiting == 0 {
@@ -52,7 +51,7 @@ func (s *Spoke) beginMinHoldLocked(g rights.Grant) {
 	}
 }
 
-// handleRecall takes a recall from the hub's stream, at once or after the writers here have had their turn.
+// handleRecall starts a recall, at once or at the end of the minimum hold time.
 func (s *Spoke) handleRecall(ss *session, r rights.Recall) {
 	s.mu.Lock()
 	n := s.meta.inodes[r.Ino]
@@ -77,7 +76,8 @@ func (s *Spoke) handleRecall(ss *session, r rights.Recall) {
 	})
 }
 
-// awaitMinHold returns when the turn is over, or ctx. A recall that leaves W waits for the first write alone.
+// awaitMinHold waits until the hold or ctx ends. A publish recall leaves W in place, so it waits only for the first
+// write.
 func (s *Spoke) awaitMinHold(ctx context.Context, ss *session, n *inode, r rights.Recall) {
 	s.mu.Lock()
 	err := s.awaitLocked(ctx, func() bool { return !recallOvertookGrant(ss, n, r) })
@@ -94,20 +94,21 @@ func (s *Spoke) awaitMinHold(ctx context.Context, ss *session, n *inode, r right
 	}
 }
 
-// recallOvertookGrant says whether a recall has come before the grant that a writer waits for. That is the rule where
-// another waits too, and the grant would be discarded unused (A15).
+// recallOvertookGrant reports whether a recall has arrived before the grant that a writer waits for. That is normal
+// when another node waits too, and handling the recall now would discard the grant unused. The caller holds Spoke.mu.
 func recallOvertookGrant(ss *session, n *inode, r rights.Recall) bool {
 	return n.minHold.waiting > 0 && ss.rights.Overtakes(r)
 }
 
-// writeActivity differs from the one before if the file was written or published in between.
+// writeActivity is a snapshot that changes whenever the file is written or published.
 type writeActivity struct {
 	seq, iver uint64
-	flushing  bool          // a writer who syncs is not idle meanwhile
-	idle      time.Duration // when to look again
+	flushing  bool          // a writer that waits in fsync is not idle
+	idle      time.Duration // when to check again
 }
 
-// inMinHold says whether it is this node's turn. Much data ends it, since the next has to wait for the flush.
+// inMinHold reports whether the hold still lasts. A lot of dirty data ends it early, because the next writer must wait
+// for the flush.
 func (s *Spoke) inMinHold(ss *session, n *inode) (a writeActivity, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -66,7 +66,7 @@ func (v *view) Discard(ctx context.Context, ino fabric.Ino) error {
 	n.tmpfile = false
 	v.s.mu.Unlock()
 	if !v.s.forgetOrphan(ino) {
-		return nil // the last Close does it
+		return nil // the last Close unpins it
 	}
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()

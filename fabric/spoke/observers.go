@@ -53,8 +53,8 @@ func (set *observers) except(skip fabric.Watcher) (others []*observer) {
 	return others
 }
 
-// observerTimeout bounds what one observer may take before its kernel is taken to be stuck; the
-// lease bounds the harm.
+// observerTimeout is how long an observer may take before we assume that its kernel is stuck. The lease bounds the
+// harm.
 const observerTimeout = 10 * time.Second
 
 // invalidate makes observers drop keys, and returns when they have.
@@ -62,13 +62,13 @@ func (set *observers) invalidate(ctx context.Context, keys []fabric.Key, skip fa
 	for _, w := range set.except(skip) {
 		c, cancel := context.WithTimeout(ctx, observerTimeout)
 		if err := w.o.Invalidate(c, keys); err != nil && ctx.Err() == nil {
-			set.log.Warn("an observer did not drop what it holds", "watcher", w.id, "err", err)
+			set.log.Warn("kernel cache invalidation failed", "watcher", w.id, "err", err)
 		}
 		cancel()
 	}
 }
 
-// invalidateAll makes observers drop everything, all at once: the lease may be about to lapse.
+// invalidateAll makes all observers drop everything. They work in parallel, because the lease may be about to lapse.
 func (set *observers) invalidateAll(ctx context.Context) {
 	var wg sync.WaitGroup
 	for _, w := range set.except(0) {
@@ -76,7 +76,7 @@ func (set *observers) invalidateAll(ctx context.Context) {
 			c, cancel := context.WithTimeout(ctx, observerTimeout)
 			defer cancel()
 			if err := w.o.InvalidateAll(c); err != nil && ctx.Err() == nil {
-				set.log.Warn("an observer did not drop all it holds", "watcher", w.id, "err", err)
+				set.log.Warn("full kernel cache invalidation failed", "watcher", w.id, "err", err)
 			}
 		})
 	}

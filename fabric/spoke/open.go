@@ -12,15 +12,15 @@ import (
 
 // handle implements fabric.File.
 type handle struct {
-	history  uint64 // the namespace's at the open
+	history  uint64 // the namespace's history when the file was opened
 	v        *view
 	s        *Spoke
 	ino      fabric.Ino
 	mode     fabric.OpenMode
-	fixed    *content.Version // of OpenFixed
+	fixed    *content.Version // the version that OpenFixed reads
 	lockLost atomic.Bool      // a lock taken through it was lost, so its reads and syncs fail
 	attr     fabric.Attr      // of fixed
-	parks    uint64           // the inode's, as far as this file's user knows; Spoke.mu guards it
+	parks    uint64           // inode.parks as last reported through this handle; Spoke.mu guards it
 
 	access prefetch.Access // describes the file to the prefetch cache
 	closed atomic.Bool
@@ -42,7 +42,7 @@ func (v *view) Open(ctx context.Context, ino fabric.Ino, m fabric.OpenMode) (fab
 	}
 	s := v.s
 	began := s.deps.Boot()
-	cached := s.countOpen(ino, 1) // before the right is asked for: an unlink elsewhere asks who has it open
+	cached := s.countOpen(ino, 1) // before requesting the right, because an unlink elsewhere asks who has the file open
 	var st namespace.Inode
 	err := s.awaitOpensAllowed(ctx, ino)
 	if err == nil {
@@ -99,8 +99,8 @@ func (v *view) mayOpen(a *fabric.Attr, m fabric.OpenMode) error {
 	return nil
 }
 
-// noteOpened says whether a file that is being opened will last until it is closed. One without a name that other
-// nodes alone hold goes with their last close (A30).
+// noteOpened records a successful open. It reports false for an unlinked file that only other nodes have pinned, since
+// that may vanish with their last close.
 func (s *Spoke) noteOpened(a *fabric.Attr) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -109,7 +109,7 @@ func (s *Spoke) noteOpened(a *fabric.Attr) bool {
 	return n.opened
 }
 
-// countOpen counts an open file, in or out, and reports whether it can be read without the hub.
+// countOpen adds d to an inode's open count, and reports whether it can be read without the hub.
 func (s *Spoke) countOpen(ino fabric.Ino, d int) (cached bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -135,7 +135,7 @@ func (h *handle) fenced() bool {
 	return h.lockLost.Load() || h.v.who.Commit == fabric.CommitSync && h.history != h.s.history.Load()
 }
 
-// Close implements fabric.File: the flush of what is dirty starts, and is not waited for.
+// Close implements fabric.File. It starts to flush dirty data and does not wait.
 func (h *handle) Close(context.Context) error {
 	if h.closed.Swap(true) {
 		return fabric.Invalid
@@ -161,7 +161,7 @@ func (h *handle) Close(context.Context) error {
 		f.urgent = f.dirty
 		urgent := f.dirty
 		f.mu.Unlock()
-		if urgent && named { // else when the hub has its name
+		if urgent && named { // otherwise the flush starts once the hub has the file's name
 			s.flusher.wake()
 		}
 	}

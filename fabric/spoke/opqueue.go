@@ -11,35 +11,38 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 )
 
-// opQueue is the steps that were answered here and that the hub does not have yet, in order (A23). What is
-// known of inodes and directories has them in it, so the hub is behind this node. Three rules keep that from
-// showing: whatever is asked of the hub waits for the steps before it (a publish: for those of its file); W is
-// given back after them; and no step touches what a command on its way may change. Spoke.mu guards it.
+// opQueue holds, in order, the deferred ops that the hub does not have yet. The cache already reflects them, so the hub
+// is behind this node. Three rules hide that:
+//   - Every request to the hub waits for the ops before it (a publish only for those of its file).
+//   - W is given back only after them.
+//   - No op is deferred if it touches something that a command in flight may change.
+//
+// Spoke.mu guards it.
 type opQueue struct {
 	ops   []queuedOp
 	bytes int
-	// lastOf is the newest step of each inode that has some; steps are named by their seq in the journal.
+	// lastOf is the newest queued op of each inode. Ops are identified by their journal sequence number.
 	lastOf      map[fabric.Ino]uint64
-	tail        uint64 // the newest step
+	tail        uint64 // the newest op
 	done        uint64 // the newest that the hub has
-	awaited     uint64 // the newest that somebody waits for
-	unprotected uint64 // the newest that dirty marks do not protect from other nodes
+	awaited     uint64 // the newest that a caller waits for
+	unprotected uint64 // the newest that dirty markers do not protect from other nodes
 	err         error  // why the hub refused the last batch
-	conflicts   int    // steps so far that were parked or left out
+	conflicts   int    // ops so far that the hub parked or skipped
 
-	kick chan struct{} // wakes reintegrate; room for one
+	kick chan struct{} // wakes runReintegration; capacity 1
 }
 
-// queuedOp is a step in the journal.
+// queuedOp is a deferred op and its place in the journal.
 type queuedOp struct {
 	namespace.Step
 	record
 	bytes int
 	since fabric.Instant
-	quota *inodeReservation // that its inode came out of, if any
+	quota *inodeReservation // the reservation that its new inode came from, if any
 }
 
-// inodes lists what a step touches or makes.
+// inodes returns the inodes that the op touches or creates.
 func (p *queuedOp) inodes() []fabric.Ino {
 	all := namespace.Subjects(p.Op)
 	if ino := p.Made(); ino != 0 {
@@ -65,7 +68,7 @@ func (b *opQueue) wake() {
 	}
 }
 
-// expedite lets the steps up to seq leave without lingering.
+// expedite makes the ops up to seq leave without lingering.
 func (b *opQueue) expedite(seq uint64) {
 	if seq > max(b.awaited, b.done) {
 		b.awaited = seq
@@ -73,7 +76,7 @@ func (b *opQueue) expedite(seq uint64) {
 	}
 }
 
-// drainToLocked waits until the hub has the steps up to seq. mu is held, but for the waiting.
+// drainToLocked waits until the hub has the deferred ops up to seq. It releases s.mu while it waits.
 func (s *Spoke) drainToLocked(ctx context.Context, seq uint64) error {
 	b := &s.deferred
 	b.expedite(seq)
@@ -83,15 +86,15 @@ func (s *Spoke) drainToLocked(ctx context.Context, seq uint64) error {
 	return b.err
 }
 
-// drain waits until the hub has all steps that were made before the call.
+// drain waits until the hub has all ops that were deferred before the call.
 func (s *Spoke) drain(ctx context.Context) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.drainToLocked(ctx, s.deferred.tail)
 }
 
-// runReintegration sends steps and changes of dirty marks to the hub, one command at a time, and so in order. What
-// a lost session has left is sent by the next one.
+// runReintegration sends deferred ops and marker changes to the hub, one command at a time to keep them in order. The
+// next session sends whatever a lost one has left.
 func (s *Spoke) runReintegration() {
 	var pause time.Duration
 	for s.ctx.Err() == nil {
@@ -110,12 +113,12 @@ func (s *Spoke) runReintegration() {
 		if err := s.sendBatch(ss, ops); err == nil {
 			pause = 0
 		} else if backoff(ss.ctx, &pause) {
-			s.deps.Slog.Warn("names or dirty marks were not taken by the hub, and are sent again", "err", err)
+			s.deps.Slog.Warn("sending deferred operations failed; will retry", "err", err)
 		}
 	}
 }
 
-// waitForWork waits for work, or for d unless that is 0.
+// waitForWork waits for a wake-up, or for d unless d is 0.
 func (s *Spoke) waitForWork(ss *session, d time.Duration) {
 	var due <-chan time.Time
 	if d > 0 {
@@ -128,11 +131,12 @@ func (s *Spoke) waitForWork(ss *session, d time.Duration) {
 	}
 }
 
-// batchBytes is where a batch of steps is full: with the marks beside it far below namespace.MaxCommand.
+// batchBytes limits the deferred ops in a batch. Together with the marker ops this stays far below
+// namespace.MaxCommand.
 const batchBytes = 256 << 10
 
-// nextBatchLocked gives the next command; if there is none, how long until there may be one by itself (0: never).
-// mu is held.
+// nextBatchLocked returns the ops of the next command. If there are none, rest is the time after which to look again,
+// or 0 to wait for a wake-up.
 func (s *Spoke) nextBatchLocked(ss *session) (ops []namespace.Op, rest time.Duration) {
 	b := &s.deferred
 	if len(b.ops)+len(s.markers)+len(s.delegated)+len(s.inodeQuota) > 0 {
@@ -195,11 +199,11 @@ func (s *Spoke) sendBatch(ss *session, ops []namespace.Op) error {
 	return nil
 }
 
-// dequeueLocked takes the oldest n steps out of backlog and journal. mu is held.
+// dequeueLocked removes the oldest n ops from the queue and the journal.
 func (s *Spoke) dequeueLocked(n int) {
 	b := &s.deferred
 	b.done = b.ops[n-1].seq
-	// A note for the replay. If it is lost the steps are sent again, and the hub knows them.
+	// If this record is lost, a replay sends the ops again and the hub recognizes them.
 	s.journal.Append(journal.Record{Type: journal.Published, Seq: b.done}, nil)
 	for i := range n {
 		p := &b.ops[i]
@@ -215,13 +219,13 @@ func (s *Spoke) dequeueLocked(n int) {
 		}
 	}
 	b.ops = slices.Delete(b.ops, 0, n)
-	s.flusher.wake() // files have waited for their names
+	s.flusher.wake() // files may have been waiting for their names to reach the hub
 }
 
-// handleConflictsLocked takes note that steps of a lost session were parked or left out (A27). The hub does not say which,
-// and later ones may rest on them: the next Sync of anything that the backlog touches fails. mu is held.
+// handleConflictsLocked records that the hub parked or skipped deferred ops of a lost session. The hub does not say
+// which, and later ops may depend on them, so the next Sync of anything that the queue touches fails.
 func (s *Spoke) handleConflictsLocked(ss *session, count int) {
-	s.deps.Slog.Warn("another site has changed names that were changed here: new ones are parked, the rest is left out",
+	s.deps.Slog.Warn("deferred operations conflict with another site's changes; parked new names and skipped the rest",
 		"changes", count, "in", namespace.ParkName)
 	s.deferred.conflicts += count
 	s.verifier++
@@ -235,7 +239,7 @@ func (s *Spoke) handleConflictsLocked(ss *session, count int) {
 	s.workers.Go(func() { s.observers.invalidateAll(ss.ctx) })
 }
 
-// replayDeferredOp puts a step of an earlier run into the backlog.
+// replayDeferredOp queues a deferred op from the journal of an earlier process.
 func (s *Spoke) replayDeferredOp(r journal.Record, place journal.Place) error {
 	data := make([]byte, r.Len)
 	if err := s.journal.ReadAt(place, data, 0); err != nil {
@@ -245,7 +249,7 @@ func (s *Spoke) replayDeferredOp(r journal.Record, place journal.Place) error {
 	if err != nil {
 		return fmt.Errorf("record %d: %w", r.Seq, err)
 	}
-	step.Open = false // no file of a dead process is open
+	step.Open = false // a dead process has no open files
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.deferred.push(queuedOp{Step: step, record: record{r.Seq, place}, bytes: len(data)})

@@ -11,22 +11,22 @@ import (
 // The hub keeps an unlinked inode alive while a session has it open. This file tells the hub when this node no longer
 // needs one. See "Unlinked open files" in docs/internals/coherence.md.
 
-// releaseOrphan gives up the hold on an inode without a name that nobody here has open (A30).
+// releaseOrphan unpins an unlinked inode in the background if nobody here has it open.
 func (s *Spoke) releaseOrphan(ino fabric.Ino) {
 	if s.forgetOrphan(ino) {
-		s.workers.Go(func() { s.unpinOrphan(s.ctx, ino) }) // else the session's end frees it
+		s.workers.Go(func() { s.unpinOrphan(s.ctx, ino) }) // if this fails, the end of the session frees it
 	}
 }
 
-// forgetOrphan forgets what is held here of an inode without a name, unless it is open or waits for Replace.
-// If it did, unpinOrphan must follow.
+// forgetOrphan drops the state of a pinned orphan, unless it is open or waits for Replace. If it returns true, the
+// caller must call unpinOrphan.
 func (s *Spoke) forgetOrphan(ino fabric.Ino) bool {
 	s.mu.Lock()
 	n := s.meta.inodes[ino]
 	var f *file
 	free := ino != 0 && n != nil && n.orphanPinned && n.opens == 0 && !n.tmpfile
 	if free {
-		n.orphanPinned, n.stateValid = false, false // it is gone: who asks is told by the hub
+		n.orphanPinned, n.stateValid = false, false // later requests must ask the hub
 		delete(s.dirty, ino)
 		addCount(s.inflight.closes, ino, 1)
 		f = n.file
@@ -45,23 +45,23 @@ func (s *Spoke) unpinOrphan(ctx context.Context, ino fabric.Ino) error {
 	addCount(s.inflight.closes, ino, -1)
 	s.broadcastLocked()
 	if n := s.meta.inodes[ino]; n != nil {
-		n.stateValid = false // who asked while it was on its way learnt what is no more
+		n.stateValid = false // it may have been cached again while the command was in flight
 	}
 	return err
 }
 
-// reportClosedLocked takes back an Ack's word that a file is open here. If another node has removed it since, it was held for
-// this one. A call that is lost costs a hold until the session ends. mu is held.
+// reportClosedLocked tells the hub that a file is closed after an ack reported it open. If another node has unlinked it
+// since, the hub has pinned it for us and we unpin it. If the call is lost, the pin lasts until the session ends.
 func (s *Spoke) reportClosedLocked(ss *session, ino fabric.Ino) {
 	n := s.meta.inodes[ino]
-	if right, _ := ss.rights.Right(ino); right != 0 && n.stateValid { // the next Ack tells
+	if right, _ := ss.rights.Right(ino); right != 0 && n.stateValid { // the next ack will report it
 		n.orphanPinned = n.orphanPinned || n.state.Nlink == 0
 		return
 	}
-	told := s.blockOpensLocked(ino)
+	unblock := s.blockOpensLocked(ino)
 	s.workers.Go(func() {
 		ss.link.Hub.Release(ss.ctx, []rights.Grant{{Ino: ino, Epoch: ss.link.Ticket.Epoch}})
-		told()
+		unblock()
 		now, _ := ss.link.Hub.Peek(ss.ctx, []fabric.Ino{ino})
 		if len(now) == 0 || now[0].Ino == 0 || now[0].Nlink > 0 {
 			return
@@ -75,8 +75,8 @@ func (s *Spoke) reportClosedLocked(ss *session, ino fabric.Ino) {
 	})
 }
 
-// blockOpensLocked keeps opens of an inode waiting until told is called, without mu. mu is held.
-func (s *Spoke) blockOpensLocked(ino fabric.Ino) (told func()) {
+// blockOpensLocked makes opens of an inode wait until unblock is called. Call unblock without s.mu.
+func (s *Spoke) blockOpensLocked(ino fabric.Ino) (unblock func()) {
 	addCount(s.inflight.closes, ino, 1)
 	return func() {
 		s.mu.Lock()
@@ -86,8 +86,8 @@ func (s *Spoke) blockOpensLocked(ino fabric.Ino) (told func()) {
 	}
 }
 
-// awaitOpensAllowed waits while the hub is being told that an inode is not open here: it would let it be opened, and then
-// believe that (A30).
+// awaitOpensAllowed waits while a report that the inode is closed is in flight. Otherwise the hub could grant a new
+// open and then process the older report.
 func (s *Spoke) awaitOpensAllowed(ctx context.Context, ino fabric.Ino) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

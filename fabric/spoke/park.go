@@ -11,8 +11,8 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// park sets a file's dirty content aside under another name, since the file itself is another's
-// by now (A27), and lets go of the original.
+// park saves a file's dirty content under a new name in the park directory, because another node has changed the file,
+// and then drops the dirty state. See "Parking" in docs/internals/coherence.md.
 func (s *Spoke) park(ctx context.Context, f *file) error {
 	v := f.snapshot()
 	name := fmt.Sprintf("%x-%x-%d", uint64(f.ino), f.iver, s.deps.Wall().UnixNano())
@@ -21,7 +21,7 @@ func (s *Spoke) park(ctx context.Context, f *file) error {
 		return err
 	}
 	content, err := s.upload(ctx, &v, s.putNow)
-	if errors.Is(err, storage.ErrChanged) { // the imported bytes under the writes are gone: holes take their place
+	if errors.Is(err, storage.ErrChanged) { // the imported object under the writes is gone; leave holes instead
 		v.Base = namespace.Content{}
 		content, err = s.upload(ctx, &v, s.putNow)
 	}
@@ -56,7 +56,7 @@ func (s *Spoke) park(ctx context.Context, f *file) error {
 	s.stepLocked(ss, rights.Answered{Ack: rights.Ack{Ino: res.Attr.Ino, Seq: seq}})
 	s.mu.Unlock()
 	f.discard()
-	s.deps.Slog.Warn("unflushed data of a file that another changed is parked", "ino", f.ino, "as", namespace.ParkName+"/"+name)
+	s.deps.Slog.Warn("parked unflushed data of a file that another site changed", "ino", f.ino, "as", namespace.ParkName+"/"+name)
 	return nil
 }
 
@@ -73,12 +73,12 @@ func (s *Spoke) parkDir(ctx context.Context) (fabric.Ino, error) {
 	return res.Attr.Ino, err
 }
 
-// parkEvenWithoutBase is park for a file whose base may be gone.
+// parkEvenWithoutBase is park for a file whose base content may be lost.
 func (s *Spoke) parkEvenWithoutBase(ctx context.Context, f *file) error {
 	err := s.park(ctx, f)
 	if errors.Is(err, storage.ErrNotExist) {
-		// Neither the hub nor this cache has all that was under the writes: they are kept without it.
-		s.deps.Slog.Error("a file is lost but for what was not published", "ino", f.ino)
+		// Neither the hub nor our cache has all of the base, so keep only the writes.
+		s.deps.Slog.Error("file content is lost; parking only its unflushed writes", "ino", f.ino)
 		f.mu.Lock()
 		f.base = namespace.Content{}
 		f.mu.Unlock()

@@ -15,18 +15,16 @@ import (
 	"github.com/spokefs/spokefs/prefetch"
 )
 
-// Site is the set of portals that a node shows; it implements fabric.Portals. The set changes by
-// Set and Remove.
+// Site is the set of portals that a node serves. It implements fabric.Portals.
 type Site struct {
 	mu      sync.RWMutex // guards portals
 	portals map[string]*portal
 }
 
-// NewSite is an empty set.
+// NewSite returns an empty Site.
 func NewSite() *Site { return &Site{portals: map[string]*portal{}} }
 
-// Set shows a subtree of a namespace as a portal, or changes how. dir is the absolute path of the
-// subtree's root, which need not exist yet.
+// Set adds or replaces a portal. dir is the absolute path of its root in the namespace, which need not exist yet.
 func (t *Site) Set(name string, s *Spoke, dir string, policy fabric.Policy) {
 	p := &portal{name: name, s: s, policy: policy, mode: s.prefetchMode(&policy), id: xxh3.HashString(name)}
 	if s.access.Load().readOnly {
@@ -42,7 +40,7 @@ func (t *Site) Set(name string, s *Spoke, dir string, policy fabric.Policy) {
 	t.portals[name] = p
 }
 
-// Remove stops showing a portal.
+// Remove stops serving a portal.
 func (t *Site) Remove(name string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -75,7 +73,7 @@ func (t *Site) Names() []string {
 	return out
 }
 
-// DurableAt says whether a portal of s takes its journal for durable (A26).
+// DurableAt reports whether a writable portal of s has durable=spoke.
 func (t *Site) DurableAt(s *Spoke) bool {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -121,10 +119,10 @@ type portal struct {
 	mode   prefetch.Mode
 
 	mu   sync.Mutex // guards root
-	root fabric.Ino // 0 until it was found
+	root fabric.Ino // 0 until findRoot has succeeded
 }
 
-// findRoot looks for the portal's root, once.
+// findRoot resolves the portal's root directory, once.
 func (p *portal) findRoot() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -167,10 +165,10 @@ func (p *portal) Verifier() uint64 {
 	return p.s.verifier
 }
 
-// ID implements fabric.Portal: of the namespace, so that a file has one st_dev everywhere.
+// ID implements fabric.Portal. It is the namespace's ID, so that a file has the same st_dev everywhere.
 func (p *portal) ID() uint64 { return p.s.info.ID }
 
-// handleVersion is the first byte of a handle (A38, docs/formats/handle.md).
+// handleVersion is the first byte of a handle (docs/formats/handle.md).
 const handleVersion = 1
 
 // Handle implements fabric.Portal.
@@ -194,7 +192,8 @@ func (p *portal) mac(head []byte) []byte {
 	return mac.Sum(nil)[:16]
 }
 
-// Resolve implements fabric.Portal: BadHandle for what was not made here, Stale for another history.
+// Resolve implements fabric.Portal. It returns BadHandle for a handle that this portal did not issue, and Stale for one
+// from another history.
 func (p *portal) Resolve(h []byte) (fabric.Ino, error) {
 	if len(h) != fabric.HandleLen || h[0] != handleVersion || binary.BigEndian.Uint64(h[8:]) != p.id ||
 		!hmac.Equal(h[32:], p.mac(h[:32])) {

@@ -16,7 +16,7 @@ import (
 )
 
 // Who lists what another site is writing sees what has been written, and the writer goes on without
-// asking the hub (A11, case N16).
+// asking the hub.
 func TestListingLeavesTheWriterAlone(t *testing.T) {
 	h := local.NewHub(t)
 	a, b := h.Beside("a", spoke.Config{Linger: time.Hour}), h.Beside("b", spoke.Config{})

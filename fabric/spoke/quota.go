@@ -11,27 +11,27 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
 )
 
-// quotaStep is how many bytes are asked for ahead of what is written into a tree with a quota (A25).
+// quotaStep is how many bytes are reserved in advance in a tree with a quota.
 const quotaStep = 64 << 20
 
-// quotaIdle is how long credit is kept that nobody uses: others may need it.
+// quotaIdle is how long an unused reservation is kept. Other nodes may need the space.
 const quotaIdle = 10 * time.Second
 
-// byteQuotas are what this node may write into trees with a quota before it publishes it, so that a
-// full tree is met by the write and not by a later fsync. If the grant limits bytes, tree 0 stands for all
-// that is in none.
+// byteQuotas holds the bytes that the hub has reserved for this node's unpublished writes, by quota tree, so that a
+// full tree fails the write and not a later fsync. If the access grant limits bytes, tree 0 stands for everything
+// outside quota trees.
 type byteQuotas struct {
 	mu    sync.Mutex // guards trees; nothing is called under it
 	trees map[fabric.Ino]*byteReservation
 }
 
-// byteReservation is one tree's.
+// byteReservation is the reservation in one tree.
 type byteReservation struct {
-	request latch // one question to the hub at a time; taken before mu
+	request latch // one request to the hub at a time; locked before mu
 
-	mu       sync.Mutex // guards what follows; nothing is called under it
-	reserved int64      // promised by the hub
-	pending  int64      // what unpublished writes add to the tree at most
+	mu       sync.Mutex // guards the fields below; nothing is called under it
+	reserved int64      // by the hub
+	pending  int64      // the most that unpublished writes add to the tree
 	lastUsed fabric.Instant
 }
 
@@ -49,7 +49,7 @@ func (c *byteQuotas) forTree(tree fabric.Ino) *byteReservation {
 	return a
 }
 
-// reset forgets all credit: it went with the session.
+// reset forgets all reservations, which end with the session.
 func (c *byteQuotas) reset() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -60,7 +60,7 @@ func (c *byteQuotas) reset() {
 	}
 }
 
-// take counts n bytes if there is credit for them.
+// take uses n bytes of the reservation, and reports false if it is too small.
 func (a *byteReservation) take(n int64, now fabric.Instant) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -72,8 +72,8 @@ func (a *byteReservation) take(n int64, now fabric.Instant) bool {
 	return true
 }
 
-// reserveQuota counts what a write adds to its tree, and asks the hub for more credit if need be. Quota:
-// the tree is full. paid is to be given back if the write is not made.
+// reserveQuota charges a write to its tree's reservation, and asks the hub for more if necessary. It returns Quota if
+// the tree is full. If the write is not made, the caller must refund paid.
 func (s *Spoke) reserveQuota(ctx context.Context, n *inode, f *file, c *contentChange) (paid int64, err error) {
 	s.mu.Lock()
 	tree := n.state.Tree
@@ -94,7 +94,7 @@ func (s *Spoke) reserveQuota(ctx context.Context, n *inode, f *file, c *contentC
 		return 0, err
 	}
 	defer a.request.Unlock()
-	if !a.take(adds, s.deps.Boot()) { // another may have asked meanwhile
+	if !a.take(adds, s.deps.Boot()) { // another writer may have refilled it meanwhile
 		a.mu.Lock()
 		least := a.pending + adds
 		a.mu.Unlock()
@@ -109,7 +109,7 @@ func (s *Spoke) reserveQuota(ctx context.Context, n *inode, f *file, c *contentC
 	return adds, nil
 }
 
-// requestQuota asks the hub for credit; ask is held.
+// requestQuota sends op and records the new reservation. The caller holds a.request.
 func (s *Spoke) requestQuota(ctx context.Context, a *byteReservation, op *namespace.Reserve) error {
 	res, err := s.sendOps(ctx, op)
 	if err != nil {
@@ -124,8 +124,8 @@ func (s *Spoke) requestQuota(ctx context.Context, a *byteReservation, op *namesp
 	return nil
 }
 
-// settleQuota takes note that so many bytes of what a file owed are published or given up; grown is what
-// the hub took from the credit for them.
+// settleQuota reduces a file's pending bytes to left, after the rest was published or discarded. grown is what the hub
+// deducted from the reservation for them.
 func (s *Spoke) settleQuota(f *file, left, grown int64) {
 	f.mu.Lock()
 	tree, gone := f.tree, f.quotaPending-min(f.quotaPending, left)
@@ -141,7 +141,7 @@ func (s *Spoke) settleQuota(f *file, left, grown int64) {
 	a.reserved = max(a.reserved-max(grown, 0), 0)
 }
 
-// refundQuota takes back what afford counted for a write that was not made.
+// refundQuota undoes reserveQuota for a write that was not made.
 func (s *Spoke) refundQuota(f *file, paid int64) {
 	f.mu.Lock()
 	left := f.quotaPending - paid
@@ -149,7 +149,7 @@ func (s *Spoke) refundQuota(f *file, paid int64) {
 	s.settleQuota(f, left, 0)
 }
 
-// releaseIdleQuota returns credit that has not been used for a while.
+// releaseIdleQuota gives back the reservations that have been unused for quotaIdle.
 func (s *Spoke) releaseIdleQuota() {
 	now := s.deps.Boot()
 	s.quota.mu.Lock()
@@ -161,7 +161,7 @@ func (s *Spoke) releaseIdleQuota() {
 		a.mu.Lock()
 		idle := a.pending == 0 && a.reserved > 0 && now.Sub(a.lastUsed) > quotaIdle
 		if idle {
-			a.reserved = 0 // who writes now asks, and waits for this
+			a.reserved = 0 // a new writer must ask again, and waits for this release
 		}
 		a.mu.Unlock()
 		if !idle {
@@ -171,30 +171,30 @@ func (s *Spoke) releaseIdleQuota() {
 		s.workers.Go(func() {
 			defer a.request.Unlock()
 			if err := s.requestQuota(s.ctx, a, &namespace.Reserve{Tree: tree}); err != nil && s.ctx.Err() == nil {
-				s.deps.Slog.Warn("credit is not given back", "tree", tree, "err", err)
+				s.deps.Slog.Warn("cannot release quota reservation", "tree", tree, "err", err)
 			}
 		})
 	}
 }
 
-// growth is how many bytes a write may add to what the file uses.
-func (f *file) growth(off, n int64) (growth int64) {
+// growth returns the most that a write can add to the space that the file uses.
+func (f *file) growth(off, n int64) (adds int64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	full := int64(0) // up to where the hub's content has no holes
+	full := int64(0) // the published content has no holes before this offset
 	if f.base.Used == f.base.Size {
 		full = f.base.Size
 	}
 	f.overlay.Spans(off, off+n, func(sp content.Span) bool {
 		switch {
 		case sp.Piece == nil:
-			growth += max(sp.Off+sp.Len-max(sp.Off, full), 0)
+			adds += max(sp.Off+sp.Len-max(sp.Off, full), 0)
 		case sp.Piece.Hole:
-			growth += sp.Len
+			adds += sp.Len
 		}
 		return true
 	})
-	return growth
+	return adds
 }
 
 func (f *file) chargeQuota(tree fabric.Ino, n int64) {

@@ -50,8 +50,8 @@ func (h *handle) ReadAt(ctx context.Context, p []byte, off int64) (int, error) {
 	return 0, fabric.Unavailable
 }
 
-// tryRead reads once; ok is false if the right was lost meanwhile. begun says that an earlier try was made under the
-// right: to a recall, which starts over for each new read, all tries are one.
+// tryRead makes one attempt. ok is false if the right was lost meanwhile. begun records that an attempt has started
+// under the right: a recall repeats its invalidation for each new read, and retries must not count as new.
 func (h *handle) tryRead(ctx context.Context, p []byte, off int64, begun *bool) (n int, ok bool, err error) {
 	s := h.s
 	if h.fixed != nil {
@@ -70,7 +70,7 @@ func (h *handle) tryRead(ctx context.Context, p []byte, off int64, begun *bool) 
 	}
 	s.mu.Unlock()
 	if !held {
-		// What came without a grant is right as of the call, and is used once.
+		// A reply without a grant is correct for this call, and is used once.
 		st, ok, err := s.fetchInodeForRead(ctx, h.v.resolver(), h.ino)
 		if !ok {
 			return 0, false, err
@@ -86,7 +86,7 @@ func (h *handle) tryRead(ctx context.Context, p []byte, off int64, begun *bool) 
 	return n, s.meta.readable(s.meta.inodes[h.ino]), nil
 }
 
-// readVersion reads from one version and shows the read to the prefetch cache.
+// readVersion reads from one version and reports the read to the prefetch engine.
 func (h *handle) readVersion(ctx context.Context, v *content.Version, p []byte, off int64) (int, error) {
 	if off >= v.Size {
 		return 0, nil
@@ -127,7 +127,7 @@ func (s *Spoke) fetchInodeForRead(ctx context.Context, r resolver, ino fabric.In
 	return st, err == nil, err
 }
 
-// versionOf gives the content of this moment, unpublished writes included.
+// versionOf returns the current content of a file, including unpublished writes.
 func (s *Spoke) versionOf(ino fabric.Ino, st *namespace.Inode) *content.Version {
 	v, _ := s.versionWithAttr(ino, st)
 	return v
@@ -139,7 +139,7 @@ func (s *Spoke) versionWithAttr(ino fabric.Ino, st *namespace.Inode) (*content.V
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	v := content.Version{Base: st.Content, Size: st.Content.Size}
-	switch n := s.meta.inodes[ino]; { // a publish may have been answered since st was
+	switch n := s.meta.inodes[ino]; { // a publish may have finished since st was read
 	case n == nil:
 	case n.state.Iver >= st.Iver && !n.state.Partial:
 		v, a = n.version(), s.meta.attrOf(n)

@@ -9,11 +9,11 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 )
 
-// runEvents reads the hub's messages for a session, again after each break: recalls not answered
-// come again then.
+// runEvents handles the hub's messages for a session. It reopens the stream when it breaks, and the hub then repeats
+// the unanswered recalls.
 func (s *Spoke) runEvents(ss *session) {
 	var pause time.Duration
-	donations := make(chan struct{}, maxBlobUploads)
+	blobUploads := make(chan struct{}, maxBlobUploads)
 	for ss.ctx.Err() == nil {
 		s.reportAllWaiters() // the hub may have a new leader
 		for m, err := range ss.link.Hub.Events(ss.ctx) {
@@ -29,7 +29,7 @@ func (s *Spoke) runEvents(ss *session) {
 			case *rights.Push:
 				s.step(ss, rights.Pushed{Push: *m})
 			case *rights.Plea:
-				s.handleBlobRequest(ss, m, donations)
+				s.handleBlobRequest(ss, m, blobUploads)
 			case *rights.Turn:
 				s.handleLockAvailable(m.Ino, m.Kind, m.Owner)
 			}
@@ -40,19 +40,18 @@ func (s *Spoke) runEvents(ss *session) {
 	}
 }
 
-// startRecall begins to give a right back. It never waits: what takes time has its own goroutine, of
-// which there is at most one per recall, and the hub bounds those.
+// startRecall starts to give a right back and never blocks. The slow part runs in one goroutine per recall, and the hub
+// limits the number of recalls.
 func (s *Spoke) startRecall(ss *session, r rights.Recall) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if n := s.meta.inodes[r.Ino]; r.Kind == rights.RecallPublish && (n == nil || n.file == nil || n.opens == 0 && n.file.clean()) {
-		r.Kind = rights.Shared // nobody writes here: who asks may know it from now on
+		r.Kind = rights.Shared // nobody is writing here, so the requester may as well cache the attributes
 	}
 	s.startGivesLocked(ss, s.stepLocked(ss, rights.Recalled{Recall: r}))
 }
 
-// startGivesLocked begins what a step asks to give back. What R and D protected is not used from here on.
-// mu is held.
+// startGivesLocked starts a goroutine for each Give among the effects. State under R and D stops being used at once.
 func (s *Spoke) startGivesLocked(ss *session, out []rights.HeldEffect) {
 	for _, e := range out {
 		give, ok := e.(rights.Give)
@@ -84,15 +83,14 @@ func (s *Spoke) startGivesLocked(ss *session, out []rights.HeldEffect) {
 	}
 }
 
-// grantedWriteSinceLocked says whether W was granted after what a recall asks back. What came with it must stay known: its
-// readers could not ask the hub again while it is asked back in turn (A14). Spoke.mu is held.
+// grantedWriteSinceLocked reports whether W was granted after the grant that r revokes. The state that came with W must
+// stay cached, because readers could not fetch it again during a recall of that W.
 func (ss *session) grantedWriteSinceLocked(r rights.Recall) bool {
 	right, seq := ss.rights.Right(r.Ino)
 	return right&rights.W != 0 && seq > r.Seq && !ss.rights.Recalled(r.Ino)
 }
 
-// publishForStat publishes a file that is being written here, for somebody who wants its attributes. W stays
-// (A11).
+// publishForStat publishes a file for another node that wants its attributes, and keeps W.
 func (s *Spoke) publishForStat(ss *session, r rights.Recall, f *file) {
 	if s.drain(ss.ctx) != nil {
 		return
@@ -104,13 +102,13 @@ func (s *Spoke) publishForStat(ss *session, r rights.Recall, f *file) {
 			break
 		}
 		if fabric.CodeOf(err) == fabric.Fenced || !backoff(ss.ctx, &pause) {
-			return // W is lost, or the session
+			return // W or the session is lost
 		}
 	}
 	s.acknowledge(ss, rights.Ack{Ino: r.Ino, Seq: r.Seq, Kept: rights.W | rights.R})
 }
 
-// acknowledge sends an Ack until it is taken; false if the session ends before.
+// acknowledge sends an ack until the hub accepts it. It reports false if the session ends first.
 func (s *Spoke) acknowledge(ss *session, a rights.Ack) bool {
 	var pause time.Duration
 	for ss.link.Hub.Ack(ss.ctx, []rights.Ack{a}) != nil {
@@ -121,8 +119,8 @@ func (s *Spoke) acknowledge(ss *session, a rights.Ack) bool {
 	return true
 }
 
-// giveBack carries out a recall in the order of A14: observers first, with W still usable so that
-// kernels can write back; then stop, flush, acknowledge.
+// giveBack carries out a recall. It invalidates observers while W is still usable, so that kernels can write back. Then
+// it stops writes, flushes and acknowledges. See "Recalls" in docs/internals/coherence.md.
 func (s *Spoke) giveBack(ss *session, g rights.Give) {
 	ino := g.Recall.Ino
 	ack := rights.Ack{Ino: ino, Seq: g.Recall.Seq}
@@ -147,7 +145,7 @@ func (s *Spoke) giveBack(ss *session, g rights.Give) {
 			ack.Kept = rights.R
 		}
 		s.mu.Lock()
-		if s.awaitLocked(ss.ctx, func() bool { return !s.clearMarkerLocked(ss, ino) }) != nil { // else it would be held
+		if s.awaitLocked(ss.ctx, func() bool { return !s.clearMarkerLocked(ss, ino) }) != nil { // with a marker, the hub would hold the inode
 			s.mu.Unlock()
 			return
 		}
@@ -173,22 +171,22 @@ func (s *Spoke) giveBack(ss *session, g rights.Give) {
 	if !s.acknowledge(ss, ack) {
 		return
 	}
-	s.mu.Lock() // a recall that came meanwhile has waited for this answer
+	s.mu.Lock() // start a recall that arrived meanwhile and waited for this ack
 	defer s.mu.Unlock()
 	s.startGivesLocked(ss, next)
 }
 
-// invalidateRounds bounds how often observers are told again because somebody reads all the time.
+// invalidateRounds bounds how often an invalidation is repeated for a file that is read without pause.
 const invalidateRounds = 64
 
-// invalidateForRecallLocked makes observers drop what is recalled, again if a read began meanwhile: it was answered, since a
-// kernel lets an invalidation wait for the pages it is reading, and keeps them after (A14). mu is held, but
-// for the invalidations, so that no read began between the last of them and its return.
+// invalidateForRecallLocked makes observers drop the recalled keys. A kernel makes an invalidation wait for the pages
+// that it is reading and then keeps them, so we repeat it if a read began meanwhile. It releases s.mu only during the
+// invalidations, so no read can begin between the last check and its return.
 func (s *Spoke) invalidateForRecallLocked(ss *session, ino fabric.Ino, keys []fabric.Key) {
 	n := s.meta.inode(ino)
 	addCount(s.inflight.invalidations, ino, 1)
 	defer addCount(s.inflight.invalidations, ino, -1)
-	s.broadcastLocked() // to reads that wait for the hub
+	s.broadcastLocked() // wakes reads that are waiting for the hub
 	for range invalidateRounds {
 		before := n.readsDuringRecall
 		s.mu.Unlock()
@@ -200,10 +198,10 @@ func (s *Spoke) invalidateForRecallLocked(ss *session, ino fabric.Ino, keys []fa
 	}
 }
 
-// flushForRecall flushes what there is under a W that takes no more changes.
+// flushForRecall flushes a file whose W accepts no more writes. It reports false if the session ends first.
 func (s *Spoke) flushForRecall(ss *session, r rights.Recall) bool {
 	s.mu.Lock()
-	var f *file // what the inode has later may be another, or none: it may be parked meanwhile
+	var f *file // read once, because parking replaces n.file
 	if n := s.meta.inodes[r.Ino]; n != nil {
 		f = n.file
 	}
@@ -211,7 +209,7 @@ func (s *Spoke) flushForRecall(ss *session, r rights.Recall) bool {
 	if f != nil {
 		f.waitForWrites()
 	}
-	if r.Kind == rights.Take { // what kernels asked for while W was still usable
+	if r.Kind == rights.Take { // kernels may have fetched attributes while W was still usable
 		s.observers.invalidate(ss.ctx, []fabric.Key{{Kind: fabric.KeyAttr, Ino: r.Ino}}, 0)
 	}
 	if f == nil {
@@ -229,15 +227,15 @@ func (s *Spoke) flushForRecall(ss *session, r rights.Recall) bool {
 		if fabric.CodeOf(err) == fabric.Fenced {
 			return true // parked
 		}
-		s.deps.Slog.Warn("a recall waits for a flush", "ino", r.Ino, "err", err)
+		s.deps.Slog.Warn("flush for a recall failed; will retry", "ino", r.Ino, "err", err)
 		if !backoff(ss.ctx, &pause) {
 			return false
 		}
 	}
 }
 
-// reportProgress tells the hub how much of a file that it waits for is left to flush, until ctx ends: who is
-// silent loses its session (A13). Kept says that the file is still read here.
+// reportProgress tells the hub how much of a recalled file is left to flush, until ctx ends. A silent holder would lose
+// its session. Kept tells the hub whether the file is still being read here.
 func (s *Spoke) reportProgress(ctx context.Context, ss *session, r rights.Recall, f *file) {
 	t := time.NewTicker(rights.ReportEvery(ss.link.Lease.Length))
 	defer t.Stop()
@@ -251,7 +249,7 @@ func (s *Spoke) reportProgress(ctx context.Context, ss *session, r rights.Recall
 		s.mu.Lock()
 		taken := ss.rights.Taken(r.Ino)
 		s.mu.Unlock()
-		if shared && taken { // the hub has lost patience, and nothing may be read from here on
+		if shared && taken { // the hub has escalated the recall, so reads must stop too
 			s.observers.invalidate(ctx, []fabric.Key{{Kind: fabric.KeyPages, Ino: r.Ino}}, 0)
 			shared = false
 		}
@@ -260,17 +258,17 @@ func (s *Spoke) reportProgress(ctx context.Context, ss *session, r rights.Recall
 			ack.Kept = rights.R
 		}
 		if ctx.Err() == nil {
-			_ = ss.link.Hub.Ack(ctx, []rights.Ack{ack}) // the next one comes soon
+			_ = ss.link.Hub.Ack(ctx, []rights.Ack{ack}) // a lost report is replaced by the next one
 		}
 	}
 }
 
-// handleInvalidationLocked answers an Invalidation once observers have dropped what it names. Each one makes a writer wait for
-// this node, so D is kept only while the directory is used here, and longer if it is dear to list. mu is held.
+// handleInvalidationLocked acknowledges an Invalidation once observers have dropped its names. Each invalidation makes
+// a writer wait for this node, so we keep D only while the directory is in use, and longer if it is expensive to list.
 func (s *Spoke) handleInvalidationLocked(ss *session, v rights.Invalidation) {
 	ack := rights.Ack{Ino: v.Ino, Seq: v.Seq, Change: v.Change}
 	if d := s.meta.dirs[v.Ino]; d != nil {
-		d.nextCookieValid, d.startedEmpty = false, false // the other may use up cookies that no Push shows
+		d.nextCookieValid, d.startedEmpty = false, false // the other node may use cookies that no Push shows
 		if d.idleDeltas++; d.idleDeltas <= s.cfg.IdleDeltas+len(d.entries)/s.cfg.Page && len(d.entries) < s.cfg.Inodes {
 			ack.Kept = rights.R | rights.D
 		}
@@ -285,8 +283,8 @@ func (s *Spoke) handleInvalidationLocked(ss *session, v rights.Invalidation) {
 	})
 }
 
-// evictInodesLocked drops the least used quarter of the inodes that nothing depends on, and releases
-// what was held on them. mu is held.
+// evictInodesLocked drops the least recently used quarter of the inodes that nothing depends on, and releases their
+// rights.
 func (s *Spoke) evictInodesLocked() {
 	type use struct {
 		ino  fabric.Ino
@@ -315,7 +313,7 @@ func (s *Spoke) evictInodesLocked() {
 	}
 }
 
-// releaseRights releases what is not used any more, once observers have dropped it.
+// releaseRights invalidates observers and then gives rights back without a recall.
 func (s *Spoke) releaseRights(ss *session, back []rights.Grant) {
 	if len(s.observers.except(0)) > 0 {
 		keys := make([]fabric.Key, len(back))
@@ -329,5 +327,5 @@ func (s *Spoke) releaseRights(ss *session, back []rights.Grant) {
 		s.stepLocked(ss, rights.Answered{Ack: rights.Ack{Ino: g.Ino, Seq: g.Seq}})
 	}
 	s.mu.Unlock()
-	ss.link.Hub.Release(ss.ctx, back) // a lost one is recalled some day
+	ss.link.Hub.Release(ss.ctx, back) // if this is lost, the hub recalls the rights when it needs them
 }

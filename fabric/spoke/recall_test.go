@@ -10,7 +10,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// busyKernel has a read under way when it is told to drop pages, and waits for it as Linux does.
+// busyKernel has a read in progress when it is told to drop pages, and waits for it as Linux does.
 type busyKernel struct {
 	file fabric.File
 	once sync.Once
@@ -29,7 +29,7 @@ func (k *busyKernel) Invalidate(ctx context.Context, _ []fabric.Key) error {
 
 func (*busyKernel) InvalidateAll(context.Context) error { return nil }
 
-// A14: a read that has to ask the hub is answered although the hub waits for this node's W.
+// A read that has to ask the hub is answered although the hub waits for this node's W.
 func TestReadDuringRecallOfW(t *testing.T) {
 	for name, other := range map[string]func(b *farSite){
 		"shared": func(b *farSite) { b.sees("f", "published dirty") },
@@ -57,7 +57,7 @@ func TestReadDuringRecallOfW(t *testing.T) {
 	}
 }
 
-// stuckKernel has a read under way that does not end.
+// stuckKernel has a read in progress that does not end.
 type stuckKernel struct{}
 
 func (stuckKernel) Invalidate(ctx context.Context, _ []fabric.Key) error {
@@ -67,7 +67,7 @@ func (stuckKernel) Invalidate(ctx context.Context, _ []fabric.Key) error {
 
 func (stuckKernel) InvalidateAll(context.Context) error { return nil }
 
-// A13: a read that waits for the bucket holds up a recall once, which costs no session, and sees the change.
+// A read that waits for the bucket holds up a recall once, which costs no session, and sees the change.
 func TestRecallOfAFileWhoseReadWaits(t *testing.T) {
 	twoSites(t, fabric.Policy{}, func(t *testing.T, h *local.Hub, a, b *farSite) {
 		ino := b.add("f", strings.Repeat("content ", fabric.MaxInline))

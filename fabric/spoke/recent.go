@@ -1,13 +1,13 @@
 package spoke
 
-// recent is a map that keeps at least the last limit keys that were put, and at most twice as many. It forgets a
-// generation at a time, which needs no order of use.
+// recent is a map that keeps at least the last limit keys, and at most twice as many. It forgets a whole generation at
+// a time, so it need not track the order of use.
 type recent[K comparable, V any] struct {
 	limit             int
 	current, previous map[K]V
 }
 
-// get gives what was last put under a key; the zero value if nothing was, or that is forgotten.
+// get returns the value of a key, or the zero value if it is absent or forgotten.
 func (r *recent[K, V]) get(k K) V {
 	if v, ok := r.current[k]; ok {
 		return v

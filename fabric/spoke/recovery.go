@@ -16,14 +16,14 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// recoveredFile is what an earlier process wrote to a file and did not publish.
+// recoveredFile holds the writes to one file that an earlier process did not publish.
 type recoveredFile struct {
 	ino       fabric.Ino
-	base      uint64 // iver under the newest record
+	base      uint64 // the file's version under the newest record
 	records   []journal.Record
 	places    []journal.Place
-	syncedSeq uint64 // seq up to which they were acknowledged
-	file      *file  // once it is laid over the hub's state; its flush is locked until it is settled
+	syncedSeq uint64 // the newest record that Sync acknowledged
+	file      *file  // set by loadRecovered; its flush stays locked until resolveRecovered
 }
 
 func (u *recoveredFile) lastWritten() (at fabric.Time) {
@@ -33,9 +33,9 @@ func (u *recoveredFile) lastWritten() (at fabric.Time) {
 	return at
 }
 
-// replay takes up what an earlier process wrote and did not publish, before anything is served (A10,
-// A27). Where the session went on, so did its W, and that is asked for before we listen: who waits
-// for it gets it after the publish.
+// replay recovers what an earlier process wrote and did not publish, before anything is served. If the session is the
+// same, it still has its W rights. We reclaim them before we listen for recalls, so other nodes get them only after the
+// publish. See "Restarts" in docs/internals/coherence.md.
 func (s *Spoke) replay(ctx context.Context, ss *session, same bool) error {
 	todo, err := s.readJournal()
 	if err == nil {
@@ -51,14 +51,14 @@ func (s *Spoke) replay(ctx context.Context, ss *session, same bool) error {
 		return fmt.Errorf("spoke: replay: %w", err)
 	}
 	if len(todo) > 0 {
-		s.deps.Slog.Info("publishing what the last run wrote", "files", len(todo), "session", same)
+		s.deps.Slog.Info("recovering unpublished writes from the journal", "files", len(todo), "session", same)
 	}
 	if same {
 		s.reclaimWriteRights(ctx, todo)
 	}
 	s.listen(ss)
 	var errs []error
-	for _, u := range todo { // all of them, even if one fails: those laid are locked
+	for _, u := range todo { // continue after an error, because loaded files must be unlocked
 		errs = append(errs, s.resolveRecovered(ctx, u))
 	}
 	if err := errors.Join(errs...); err != nil {
@@ -67,7 +67,7 @@ func (s *Spoke) replay(ctx context.Context, ss *session, same bool) error {
 	return nil
 }
 
-// readJournal reads the journal. Steps go into the backlog.
+// readJournal queues the journal's deferred ops and returns its unpublished writes by file.
 func (s *Spoke) readJournal() (todo []*recoveredFile, err error) {
 	files := map[fabric.Ino]*recoveredFile{}
 	err = s.journal.Replay(func(r journal.Record, p journal.Place) error {
@@ -93,21 +93,23 @@ func (s *Spoke) readJournal() (todo []*recoveredFile, err error) {
 	return todo, err
 }
 
-// reclaimTimeout bounds reclaimWriteRights: W that is ours is answered at once, and nobody else waits for longer.
+// reclaimTimeout bounds reclaimWriteRights. The hub grants a W that is still ours at once, and other nodes wait
+// meanwhile.
 const reclaimTimeout = 5 * time.Second
 
-// reclaimWriteRights gets back W on what is unpublished. What it does not get is asked for after others.
+// reclaimWriteRights requests W on the recovered files. Those that it does not get are requested again later, behind
+// other nodes.
 func (s *Spoke) reclaimWriteRights(ctx context.Context, todo []*recoveredFile) {
 	ctx, cancel := context.WithTimeout(ctx, reclaimTimeout)
 	defer cancel()
-	batch := min(1024, max(1, s.cfg.Inodes/2)) // what is not dirty yet may be forgotten
+	batch := min(1024, max(1, s.cfg.Inodes/2)) // inodes that are not dirty yet could be evicted
 	for part := range slices.Chunk(todo, batch) {
 		wants := make([]rights.Want, len(part))
 		for i, u := range part {
 			wants[i] = rights.Want{Ino: u.ino, Right: rights.W}
 		}
 		if _, err := s.strict().acquireAll(ctx, wants); err != nil {
-			s.deps.Slog.Warn("some of what the last run wrote was not taken up at once", "files", len(part), "err", err)
+			s.deps.Slog.Warn("cannot reclaim write rights for recovered files; will retry", "files", len(part), "err", err)
 			continue
 		}
 		for _, u := range part {
@@ -122,7 +124,7 @@ func (s *Spoke) reclaimWriteRights(ctx context.Context, todo []*recoveredFile) {
 	}
 }
 
-// fileOf gives the file of an inode under W.
+// fileOf returns the write state of an inode under W.
 func (s *Spoke) fileOf(n *inode) *file {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -132,7 +134,7 @@ func (s *Spoke) fileOf(n *inode) *file {
 	return n.file
 }
 
-// loadRecovered lays what is unpublished over a file under W. No flush begins before it is settled.
+// loadRecovered applies recovered writes to a file, and locks its flush until resolveRecovered has decided.
 func (s *Spoke) loadRecovered(u *recoveredFile, f *file) {
 	f.flush.Lock()
 	u.file = f
@@ -148,13 +150,13 @@ func (s *Spoke) loadRecovered(u *recoveredFile, f *file) {
 	s.endMarkerReplayLocked(u.ino)
 }
 
-// resolveRecovered decides on one file, and lets it be flushed again. What was written is the flusher's if its
-// base is unchanged: all is as before the restart. It is dropped if it would change nothing more (the
-// last run published it and died before it noted that), else parked.
+// resolveRecovered decides what becomes of one file's recovered writes. They are flushed as usual if the base is
+// unchanged. They are dropped if the hub already has them, which means that the last process died right after
+// publishing. Otherwise they are parked.
 func (s *Spoke) resolveRecovered(ctx context.Context, u *recoveredFile) error {
 	if u.file == nil {
 		_, f, err := s.openForWrite(ctx, u.ino)
-		restored := s.deps.History != 0 && s.deps.History != s.history.Load()    // the hub may have lost it (A46)
+		restored := s.deps.History != 0 && s.deps.History != s.history.Load()    // the restored hub may have lost the file
 		if fabric.CodeOf(err) == fabric.Stale && u.syncedSeq == 0 && !restored { // removed meanwhile, and nobody had it open
 			for _, p := range u.places {
 				s.journal.Done(p)
@@ -206,8 +208,8 @@ func (s *Spoke) resolveRecovered(ctx context.Context, u *recoveredFile) error {
 	return nil
 }
 
-// parkRecovered parks what the last run wrote to a file that another site holds or has removed, or that
-// the grant covers no more.
+// parkRecovered parks the recovered writes to a file that is held for another site, was removed, or is no longer
+// covered by the access grant.
 func (s *Spoke) parkRecovered(ctx context.Context, u *recoveredFile) error {
 	state, err := s.strict().loadInode(ctx, u.ino, false)
 	if err != nil && fabric.CodeOf(err) != fabric.Stale {
@@ -223,7 +225,7 @@ func (s *Spoke) parkRecovered(ctx context.Context, u *recoveredFile) error {
 	return s.park(ctx, f)
 }
 
-// alreadyPublished says whether the hub's content has the dirty writes in it already.
+// alreadyPublished reports whether the hub's content already contains the dirty writes.
 func (s *Spoke) alreadyPublished(ctx context.Context, f *file, state *namespace.Inode) (bool, error) {
 	v := f.snapshot()
 	if v.Size != state.Size {
@@ -249,7 +251,7 @@ func (s *Spoke) alreadyPublished(ctx context.Context, f *file, state *namespace.
 	return true, nil
 }
 
-// recoverDirtyFiles goes on with what was dirty when a session was lost.
+// recoverDirtyFiles resumes the files that were dirty when a session was lost.
 func (s *Spoke) recoverDirtyFiles(ctx context.Context) {
 	s.mu.Lock()
 	var files []*file
@@ -262,10 +264,12 @@ func (s *Spoke) recoverDirtyFiles(ctx context.Context) {
 	}
 }
 
-// reacquireWrite takes W again on a file that was dirty when a session was lost, and parks what is dirty if another
-// has changed it. Under the new W a publish would not be asked for its base, and a write would be parked
-// with the rest: both are kept away from when W is here. Before, they must not be: W may be here already, by
-// a write, and asked back, and then its Ack waits for them.
+// reacquireWrite reacquires W on a file that was dirty when the session was lost, and parks the dirty data if another
+// site has changed the file.
+//
+// Once we hold W, writes and flushes are blocked until that check is done. Otherwise the hub would accept a publish
+// without comparing base versions, and a new write could be parked with the old data. They must not be blocked any
+// earlier: a writer may already hold W, and a recall of it waits for that writer and its flush.
 func (s *Spoke) reacquireWrite(ctx context.Context, f *file) {
 	f.mu.Lock()
 	adrift, unsettled := f.needsReconcile, f.replaying
@@ -286,16 +290,16 @@ func (s *Spoke) reacquireWrite(ctx context.Context, f *file) {
 		return
 	}
 	s.mu.Lock()
-	moved := s.baseChangedLocked(f) && s.markers[f.ino] == nil // under a mark the flush asks who moved it
+	moved := s.baseChangedLocked(f) && s.markers[f.ino] == nil // with a marker, the flush asks the hub whose change it was
 	s.mu.Unlock()
 	switch {
 	case fabric.CodeOf(err) == fabric.Stale:
 		s.handleRefusedPublish(f, fabric.Stale)
-	case err != nil && fabric.CodeOf(err) != fabric.Held: // then the publish is refused, and parks
-		s.deps.Slog.Error("dirty data of a lost session cannot be published yet", "ino", f.ino, "err", err)
+	case err != nil && fabric.CodeOf(err) != fabric.Held: // after Held, the publish is refused and parks the data
+		s.deps.Slog.Error("cannot publish dirty data of a lost session yet", "ino", f.ino, "err", err)
 	case moved:
 		if err := s.park(ctx, f); err != nil {
-			s.deps.Slog.Error("dirty data of a lost session cannot be parked", "ino", f.ino, "err", err)
+			s.deps.Slog.Error("cannot park dirty data of a lost session", "ino", f.ino, "err", err)
 		}
 	default:
 		f.mu.Lock()

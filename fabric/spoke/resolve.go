@@ -31,13 +31,13 @@ func (r resolver) strict() resolver {
 	return r
 }
 
-// stat gives an inode's attributes, from what is held or from the hub.
+// stat returns an inode's attributes.
 func (r resolver) stat(ctx context.Context, ino fabric.Ino) (fabric.Attr, error) {
 	return r.attributes(ctx, ino, true)
 }
 
-// attributes is stat. If exact is false, the times, links and size of a directory may be those
-// before a change of a name in it that is on its way.
+// attributes is stat. If exact is false, a directory's times, link count and size may predate a change of its names
+// that is in flight.
 func (r resolver) attributes(ctx context.Context, ino fabric.Ino, exact bool) (fabric.Attr, error) {
 	s := r.s
 	s.mu.Lock()
@@ -53,7 +53,7 @@ func (r resolver) attributes(ctx context.Context, ino fabric.Ino, exact bool) (f
 	return state.Attr, err
 }
 
-// loadInode gives an inode with all it has: content root or inline bytes, and xattrs.
+// loadInode returns the complete inode, including its content root or inline data and its xattrs.
 func (r resolver) loadInode(ctx context.Context, ino fabric.Ino, wait bool) (namespace.Inode, error) {
 	s := r.s
 	s.mu.Lock()
@@ -68,16 +68,16 @@ func (r resolver) loadInode(ctx context.Context, ino fabric.Ino, wait bool) (nam
 	return r.acquireFull(ctx, rights.Want{Ino: ino, Right: rights.R, Wait: wait})
 }
 
-// acquireFull is acquire for who needs all of the inode.
+// acquireFull is acquire for a caller that needs the complete inode.
 func (r resolver) acquireFull(ctx context.Context, want rights.Want) (namespace.Inode, error) {
 	state, err := r.acquire(ctx, want)
-	if state.Partial { // only what is stale can be
+	if state.Partial { // only a stale answer can be partial
 		return r.strict().acquire(ctx, want)
 	}
 	return state, err
 }
 
-// acquire asks the hub for one right and gives the inode as clients see it. Stale if it is gone.
+// acquire asks the hub for one right and returns the inode as clients see it, or Stale if it is gone.
 func (r resolver) acquire(ctx context.Context, w rights.Want) (namespace.Inode, error) {
 	states, err := r.acquireAll(ctx, []rights.Want{w})
 	if err != nil {
@@ -89,8 +89,8 @@ func (r resolver) acquire(ctx context.Context, w rights.Want) (namespace.Inode, 
 	return states[0], nil
 }
 
-// acquireAll asks for several rights at once; the answer is in the order of wants, and Ino is 0 for
-// what is gone. What was granted is learned, and so not lost, if a later call for the rest fails.
+// acquireAll asks for several rights. The inodes are in the order of wants, with Ino 0 for those that are gone. If it
+// takes several calls and a later one fails, the earlier grants stay cached.
 func (r resolver) acquireAll(ctx context.Context, wants []rights.Want) (all []namespace.Inode, err error) {
 	for all = r.staleInodes(wants); len(all) < len(wants); {
 		some, err := r.acquireSome(ctx, wants[len(all):])
@@ -102,7 +102,7 @@ func (r resolver) acquireAll(ctx context.Context, wants []rights.Want) (all []na
 	return all, nil
 }
 
-// acquireSome is one call; it answers for the first of wants, at least one.
+// acquireSome makes one call, which answers at least the first want.
 func (r resolver) acquireSome(ctx context.Context, wants []rights.Want) ([]namespace.Inode, error) {
 	s := r.s
 	return callHub(ctx, r, func(ctx context.Context, ss *session) ([]namespace.Inode, error) {
@@ -119,7 +119,7 @@ func (r resolver) acquireSome(ctx context.Context, wants []rights.Want) ([]names
 			st := &states[i]
 			if st.Ino == 0 {
 				if n := s.meta.inodes[wants[i].Ino]; n != nil {
-					n.stateValid = false // it went while what is known of it was on its way
+					n.stateValid = false // it was removed while its cached state was in flight
 				}
 				continue
 			}
@@ -133,7 +133,7 @@ func (r resolver) acquireSome(ctx context.Context, wants []rights.Want) ([]names
 	})
 }
 
-// acceptGrantLocked takes a grant and says whether what came with it may be kept. mu is held.
+// acceptGrantLocked records a grant, and reports whether the state that came with it may be cached.
 func (s *Spoke) acceptGrantLocked(ss *session, g rights.Grant) bool {
 	if g.Right == 0 || ss != s.sess {
 		return false

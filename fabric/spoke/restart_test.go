@@ -9,7 +9,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke"
 )
 
-// must gives a value that there is no test without.
+// must returns a value that there is no test without.
 func must[T any](t *testing.T) func(v T, err error) T {
 	return func(v T, err error) T {
 		t.Helper()
@@ -21,7 +21,7 @@ func must[T any](t *testing.T) func(v T, err error) T {
 }
 
 // A spoke that is killed with unpublished writes, and comes back, has not lost the file: who wants to
-// write it elsewhere gets it with them (A10).
+// write it elsewhere gets it with them.
 func TestKilledSpokeGoesOn(t *testing.T) {
 	h := local.NewHub(t)
 	a, b := h.Remote("a", spoke.Config{Linger: time.Hour}), h.Beside("b", spoke.Config{})

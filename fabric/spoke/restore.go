@@ -9,8 +9,8 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 )
 
-// suspendFlushesAfterRestore keeps what is dirty from being flushed after the hub came out of a backup (A46): files may be
-// gone there, and versions may mean other contents.
+// suspendFlushesAfterRestore stops dirty files from being flushed after the hub was restored. The files may be gone
+// there, and their versions may stand for other content.
 func (s *Spoke) suspendFlushesAfterRestore() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -21,8 +21,8 @@ func (s *Spoke) suspendFlushesAfterRestore() {
 	}
 }
 
-// reconcileAfterRestore publishes a dirty file if the hub has the content that it was written over, and parks it
-// otherwise. It tries until the session ends: nobody else has these bytes.
+// reconcileAfterRestore publishes a dirty file if the hub still has the content that it was written over, and parks it
+// otherwise. It retries until ctx ends, because nobody else has this data.
 func (s *Spoke) reconcileAfterRestore(ctx context.Context, f *file) {
 	var pause time.Duration
 	for {
@@ -30,7 +30,7 @@ func (s *Spoke) reconcileAfterRestore(ctx context.Context, f *file) {
 		if err == nil || !backoff(ctx, &pause) {
 			return
 		}
-		s.deps.Slog.Error("dirty data from before the restore cannot be saved yet", "ino", f.ino, "err", err)
+		s.deps.Slog.Error("cannot save dirty data from before the hub restore; will retry", "ino", f.ino, "err", err)
 	}
 }
 

@@ -11,13 +11,13 @@ import (
 
 // This file applies the result of a command to the cache, the journal and the node's observers.
 
-// entryName names the directories of an op, and its names in them.
+// entryName identifies a directory entry.
 type entryName struct {
 	dir  fabric.Ino
 	name string
 }
 
-// entryNames lists what an op may do to entries.
+// entryNames returns the entries that an op may change.
 func entryNames(o namespace.Op) []entryName {
 	switch o := o.(type) {
 	case *namespace.Make:
@@ -36,7 +36,8 @@ func entryNames(o namespace.Op) []entryName {
 	return nil
 }
 
-// applyResultLocked lays the results of a command over what is known. mu is held.
+// applyResultLocked applies the results of a command to the cache. before holds the directories that were cached when
+// it was sent.
 func (s *Spoke) applyResultLocked(ss *session, before map[fabric.Ino]*directory, ops []namespace.Op, res namespace.Result) {
 	if ss != s.sess {
 		return
@@ -47,7 +48,7 @@ func (s *Spoke) applyResultLocked(ss *session, before map[fabric.Ino]*directory,
 		if r.Held {
 			s.meta.inode(r.Lost.Ino).orphanPinned = true
 		}
-		if r.Again { // it tells what was so then (A34)
+		if r.Again { // the stored result of a retransmission is out of date
 			s.meta.forgetTouched(ops[i : i+1])
 			continue
 		}
@@ -72,7 +73,7 @@ func (s *Spoke) applyResultLocked(ss *session, before map[fabric.Ino]*directory,
 				continue
 			}
 			if before[t.dir] != d {
-				delete(s.meta.dirs, t.dir) // it began to be known while the command was on its way
+				delete(s.meta.dirs, t.dir) // it was cached while the command was in flight
 				continue
 			}
 			d.ownChanges++
@@ -85,7 +86,7 @@ func (s *Spoke) applyResultLocked(ss *session, before map[fabric.Ino]*directory,
 			case *namespace.Remove:
 			case *namespace.Rename:
 				if o.Mode == fabric.RenameExchange {
-					delete(s.meta.dirs, t.dir) // of the name that was left the cookie is not told
+					delete(s.meta.dirs, t.dir) // the result lacks the cookie of the other name
 					continue
 				}
 				if j == 1 {
@@ -102,7 +103,8 @@ func (s *Spoke) applyResultLocked(ss *session, before map[fabric.Ino]*directory,
 	s.meta.trimEntries(2 * len(ops))
 }
 
-// finishOp does what is left of an op once its result is known here, and gives its code as the error.
+// finishOp updates the journal and the observers once an op's result is in the cache. It returns the result's code as
+// the error.
 func (s *Spoke) finishOp(ctx context.Context, op namespace.Op, r *namespace.OpResult, skip fabric.Watcher) error {
 	s.journalVersion(&r.Attr)
 	s.journalVersion(&r.Lost)
@@ -116,8 +118,8 @@ func (s *Spoke) finishOp(ctx context.Context, op namespace.Op, r *namespace.OpRe
 	return nil
 }
 
-// journalVersion tells the journal that a file with unpublished writes has another version by a change of our
-// own, so that a replay does not take it for somebody else's.
+// journalVersion records that one of our own changes gave a dirty file a new version, so that a replay does not take it
+// for another site's change.
 func (s *Spoke) journalVersion(a *fabric.Attr) {
 	if a.Ino == 0 {
 		return
@@ -125,12 +127,12 @@ func (s *Spoke) journalVersion(a *fabric.Attr) {
 	s.mu.Lock()
 	_, dirty := s.dirty[a.Ino]
 	s.mu.Unlock()
-	if dirty { // a note that is lost costs a look at the content, or parks it
+	if dirty { // if this record is lost, a replay compares the content or parks it
 		s.journal.Append(journal.Record{Type: journal.Published, Ino: a.Ino, Base: a.Iver}, nil)
 	}
 }
 
-// resultAttr gives the attributes that an op is answered with: those of now, or of then if it came again.
+// resultAttr returns the attributes to reply with: the current ones, or the original ones for a retransmission.
 func (s *Spoke) resultAttr(r *namespace.OpResult) fabric.Attr {
 	if r.Again {
 		return r.Attr
@@ -138,7 +140,7 @@ func (s *Spoke) resultAttr(r *namespace.OpResult) fabric.Attr {
 	return s.visibleAttr(&r.Attr)
 }
 
-// visibleAttr gives attributes as they are shown: with what is unpublished here, and their freshness.
+// visibleAttr returns a with unpublished changes and freshness, if the inode is cached.
 func (s *Spoke) visibleAttr(a *fabric.Attr) fabric.Attr {
 	s.mu.Lock()
 	defer s.mu.Unlock()

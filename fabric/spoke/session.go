@@ -19,14 +19,14 @@ type session struct {
 	ctx    context.Context // ends with the session
 	cancel context.CancelFunc
 	lost   bool // the hub has ended it; Spoke.mu guards it
-	// clearedTerm is the newest term whose predecessors' caches are gone here, kernels' too; named is
-	// the one that a renewal has told the hub, with the open files (A5). Spoke.mu guards both.
+	// clearedTerm is the newest term before which nothing is cached here or in kernels. confirmedTerm is the term that
+	// a renewal has confirmed to the hub, together with the open files. Spoke.mu guards both.
 	clearedTerm   fabric.Term
 	confirmedTerm fabric.Term
-	// leaseChanged is closed and replaced when the lease or the rights change, for those who wait.
+	// leaseChanged is closed and replaced when the lease changes state.
 	leaseChanged chan struct{}
 
-	// For reintegrate; Spoke.mu guards them.
+	// Used by runReintegration; Spoke.mu guards them.
 	inoRange        inoRange
 	toMark, toClear []fabric.Ino
 	lastIdleCheck   fabric.Instant
@@ -34,7 +34,7 @@ type session struct {
 
 func (ss *session) end() { ss.cancel() }
 
-// connect opens a session, or goes on with that of an old ticket (A10). sent is when it was asked for.
+// connect opens a session, or reopens that of an old ticket. sent is the time of the successful request.
 func (s *Spoke) connect(ctx context.Context, old namespace.Ticket) (link Link, sent fabric.Instant, err error) {
 	var pause time.Duration
 	for {
@@ -46,14 +46,14 @@ func (s *Spoke) connect(ctx context.Context, old namespace.Ticket) (link Link, s
 		if fabric.CodeOf(err) != fabric.Unavailable {
 			return Link{}, 0, fmt.Errorf("spoke: connect: %w", err)
 		}
-		s.deps.Slog.Debug("the hub cannot be reached yet", "err", err)
+		s.deps.Slog.Debug("hub unreachable; will retry", "err", err)
 		if !backoff(ctx, &pause) {
 			return Link{}, 0, fmt.Errorf("spoke: connect: %w", err)
 		}
 	}
 }
 
-// startSession makes a link the session, whose lease counts from sent. It does not listen yet.
+// startSession makes link the current session, with a lease that counts from sent. It does not listen for recalls yet.
 func (s *Spoke) startSession(link Link, sent fabric.Instant) *session {
 	ss := &session{
 		link: link, rights: rights.NewHeld(link.Lease.Epoch, rights.HeldConfig{}),
@@ -73,11 +73,11 @@ func (s *Spoke) startSession(link Link, sent fabric.Instant) *session {
 	return ss
 }
 
-// leaseCheckEvery is how late a session notices that its lease is in jeopardy, or has lapsed: far less than
-// what is between the two (A6).
+// leaseCheckEvery bounds how late a session notices that its lease is in jeopardy or has lapsed. It is far less than
+// the time between those states.
 const leaseCheckEvery = 250 * time.Millisecond
 
-// runLeaseClock lets time pass for a session, whatever its renewals wait for.
+// runLeaseClock tells the rights cache that time passes, even while a renewal is blocked.
 func (s *Spoke) runLeaseClock(ss *session) {
 	t := time.NewTicker(leaseCheckEvery)
 	defer t.Stop()
@@ -96,14 +96,14 @@ func (s *Spoke) runLeaseClock(ss *session) {
 // listen begins to answer recalls.
 func (s *Spoke) listen(ss *session) { s.workers.Go(func() { s.runEvents(ss) }) }
 
-// runRenewals keeps the lease, and starts over when the session is lost.
+// runRenewals renews the lease, and starts a new session when this one is lost.
 func (s *Spoke) runRenewals(ss *session) {
 	pause := time.Duration(0)
 	for ss.ctx.Err() == nil {
 		err := s.renew(ss)
 		switch {
 		case sessionLost(err):
-			s.deps.Slog.Warn("the session is lost", "epoch", ss.link.Ticket.Epoch)
+			s.deps.Slog.Warn("session lost", "epoch", ss.link.Ticket.Epoch)
 			s.mu.Lock()
 			ss.lost = true
 			s.mu.Unlock()
@@ -120,13 +120,13 @@ func (s *Spoke) runRenewals(ss *session) {
 		s.mu.Lock()
 		wait := ss.rights.NextRenewal().Sub(s.deps.Boot())
 		if ss.confirmedTerm != ss.clearedTerm {
-			wait = 0 // name the new term at once: others wait for it
+			wait = 0 // confirm the new term at once, because other nodes wait for it
 		}
 		change := ss.leaseChanged
 		s.mu.Unlock()
 		t := time.NewTimer(max(wait, 0))
 		select {
-		case <-change: // timers stand still while the machine is suspended, and the lease does not
+		case <-change: // timers stop while the machine is suspended, but the lease does not
 		case <-t.C:
 		case <-ss.ctx.Done():
 		}
@@ -134,7 +134,7 @@ func (s *Spoke) runRenewals(ss *session) {
 	}
 }
 
-// renew sends one renewal. The term it names is one whose predecessors' caches are gone here.
+// renew sends one renewal, which also confirms clearedTerm.
 func (s *Spoke) renew(ss *session) error {
 	s.mu.Lock()
 	if ss.clearedTerm == 0 {
@@ -168,7 +168,7 @@ func (s *Spoke) renew(ss *session) error {
 	return nil
 }
 
-// step tells the rights machine of a session what happened and carries out what is to be done.
+// step passes an event to the session's rights cache and carries out the effects, except for Give.
 func (s *Spoke) step(ss *session, e rights.HeldEvent) []rights.HeldEffect {
 	s.mu.Lock()
 	out := s.stepLocked(ss, e)
@@ -185,7 +185,7 @@ func (s *Spoke) stepLocked(ss *session, e rights.HeldEvent) []rights.HeldEffect 
 	for _, f := range out {
 		switch f := f.(type) {
 		case rights.NewTerm:
-			s.deps.Slog.Info("a new leader at the hub: names are asked for again", "term", f.Term)
+			s.deps.Slog.Info("hub leader changed; dropping cached metadata", "term", f.Term)
 			s.meta.forgetShared(ss)
 			s.broadcastLocked()
 			s.workers.Go(func() {
@@ -194,7 +194,7 @@ func (s *Spoke) stepLocked(ss *session, e rights.HeldEvent) []rights.HeldEffect 
 				s.stepLocked(ss, rights.Cleared(f))
 				ss.clearedTerm = max(ss.clearedTerm, f.Term)
 				s.mu.Unlock()
-				s.renew(ss) // others wait for it; a failure is made good by the next one
+				s.renew(ss) // other nodes wait for it; if it fails, the next renewal confirms the term
 			})
 		case rights.Suspend:
 			s.handleInvalidationLocked(ss, f.Invalidation)
@@ -205,7 +205,7 @@ func (s *Spoke) stepLocked(ss *session, e rights.HeldEvent) []rights.HeldEffect 
 			s.meta.inode(f.Ino).stateValid = false
 		case rights.Changed:
 			s.deps.Slog.Info("lease", "state", f.To.String())
-			if f.To != rights.Live { // at the lapse again: what was served in between is there
+			if f.To != rights.Live { // again at the lapse, for what was served during jeopardy
 				s.workers.Go(func() { s.observers.invalidateAll(ss.ctx) })
 			}
 			s.broadcastLocked()
@@ -216,12 +216,12 @@ func (s *Spoke) stepLocked(ss *session, e rights.HeldEvent) []rights.HeldEffect 
 	return out
 }
 
-// refusedPause is the time between attempts of a node that cannot have a session: its grant was withdrawn, or its
-// disk has no room for the ticket.
+// refusedPause is the time between attempts of a node that cannot get a session, because its access grant was withdrawn
+// or its disk has no room for the ticket.
 const refusedPause = 5 * time.Second
 
-// reestablishSession opens a new session after the old one was lost. Chunks stay; names are asked for again;
-// what is dirty is published if nobody changed it meanwhile, else parked (A6, A27).
+// reestablishSession opens a new session after the old one was lost. Chunks stay cached and metadata is dropped. Dirty
+// data is published if nobody has changed the file, and parked otherwise.
 func (s *Spoke) reestablishSession() {
 	s.loseLocks()
 	s.mu.Lock()
@@ -236,7 +236,7 @@ func (s *Spoke) reestablishSession() {
 		s.staleSessions--
 		s.broadcastLocked()
 	})
-	link, sent, err := s.connect(s.ctx, namespace.Ticket{}) // the old one is fenced, by whomever
+	link, sent, err := s.connect(s.ctx, namespace.Ticket{}) // the old ticket is fenced
 	for err != nil {
 		if s.ctx.Err() == nil {
 			s.deps.Slog.Error("cannot open a session; trying again", "err", err)
@@ -244,10 +244,10 @@ func (s *Spoke) reestablishSession() {
 		if sleep(s.ctx, refusedPause) != nil {
 			return
 		}
-		link, sent, err = s.connect(s.ctx, link.Ticket) // that of a session that was opened and never used, if any
+		link, sent, err = s.connect(s.ctx, link.Ticket) // reopens a session that was opened but never used, if any
 	}
 	if was := s.history.Swap(link.Info.History); was != link.Info.History {
-		s.deps.Slog.Warn("the hub came out of a backup: what it does not have is parked", "was", was, "is", link.Info.History)
+		s.deps.Slog.Warn("hub was restored; parking writes to content that it no longer has", "was", was, "is", link.Info.History)
 		s.suspendFlushesAfterRestore()
 	}
 	s.listen(s.startSession(link, sent))

@@ -9,7 +9,7 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// A6: a node that loses its session while its disk is full has a new one once there is room.
+// A node that loses its session while its disk is full has a new one once there is room.
 func TestRebornAfterAFullDisk(t *testing.T) {
 	twoSites(t, fabric.Policy{FailAfter: 5 * expiry}, func(_ *testing.T, _ *local.Hub, a, b *farSite) {
 		a.sync(a.add("f", "a"))
@@ -32,7 +32,7 @@ func (k clearingKernel) InvalidateAll(ctx context.Context) error {
 	return nil
 }
 
-// A6, A14: after a lost session a kernel drops its pages when its reads are answered, and gets no attributes before.
+// After a lost session a kernel drops its pages when its reads are answered, and gets no attributes before.
 func TestReadDuringRebirth(t *testing.T) {
 	twoSites(t, fabric.Policy{}, func(t *testing.T, _ *local.Hub, a, b *farSite) {
 		ino := a.add("f", "a")

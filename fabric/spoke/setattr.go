@@ -20,7 +20,7 @@ func (v *view) SetAttr(ctx context.Context, ino fabric.Ino, set fabric.SetAttr) 
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
 	if ch, err = v.setAttr(ctx, ino, set); err == nil && v.who.Commit == fabric.CommitReply && set.Set&(fabric.SetSize|timeBits) != 0 {
-		err = inDoubt(v.commit(ctx, ino)) // they may have been set as a write is made
+		err = inDoubt(v.commit(ctx, ino)) // sizes and times may have been set in the journal only
 	}
 	return ch, err
 }
@@ -28,7 +28,7 @@ func (v *view) SetAttr(ctx context.Context, ino fabric.Ino, set fabric.SetAttr) 
 // timeBits are the bits that set a time.
 const timeBits = fabric.SetAtime | fabric.SetMtime | fabric.SetAtimeNow | fabric.SetMtimeNow
 
-// setAttr cuts a file here, under W, since a size is content; the rest is an op.
+// setAttr sets a size locally under W, like any change of content, and the other attributes with an op.
 func (v *view) setAttr(ctx context.Context, ino fabric.Ino, set fabric.SetAttr) (ch fabric.Change, failure error) {
 	a, err := v.s.strict().stat(ctx, ino)
 	if err != nil {
@@ -51,7 +51,7 @@ func (v *view) setAttr(ctx context.Context, ino fabric.Ino, set fabric.SetAttr) 
 			return ch, err
 		}
 		ch.After = cut.After
-		defer func() { failure = inDoubt(failure) }() // the size is set, whatever becomes of the rest
+		defer func() { failure = inDoubt(failure) }() // the size is set even if the rest fails
 	}
 	if set.Set &^= fabric.SetSize | fabric.SetGuard; set.Set == 0 && !once {
 		return ch, nil
@@ -74,7 +74,7 @@ func (v *view) setAttr(ctx context.Context, ino fabric.Ino, set fabric.SetAttr) 
 	return ch, nil
 }
 
-// setTimesLocally sets the times of a file that has unpublished writes; ok is false for all else.
+// setTimesLocally handles a SetAttr of only times on a dirty file. ok is false in every other case.
 func (v *view) setTimesLocally(ctx context.Context, a *fabric.Attr, set fabric.SetAttr) (ch fabric.Change, ok bool, err error) {
 	if set.Set&^timeBits != 0 || !v.who.Owns(a) {
 		return ch, false, nil
@@ -95,7 +95,7 @@ func (v *view) setTimesLocally(ctx context.Context, a *fabric.Attr, set fabric.S
 	return ch, ok, err
 }
 
-// applyExplicitTimes lets explicit times win over those of writes that are not published yet (case F4).
+// applyExplicitTimes lets explicit times win over those of writes that are not published yet.
 func (s *Spoke) applyExplicitTimes(ino fabric.Ino, set fabric.SetAttr, a *fabric.Attr) fabric.Attr {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -113,8 +113,8 @@ func (s *Spoke) applyExplicitTimes(ino fabric.Ino, set fabric.SetAttr, a *fabric
 	return out
 }
 
-// checkSetAttr refuses all of a change if a part of it is not allowed: the size is set here, the rest at
-// the hub, and an error must change nothing.
+// checkSetAttr checks permissions before a size is set. The size is set here and the rest at the hub, and a refusal
+// must change nothing.
 func (v *view) checkSetAttr(a *fabric.Attr, set *fabric.SetAttr) error {
 	if set.Set&fabric.SetSize == 0 {
 		return nil // the hub checks the rest
@@ -135,8 +135,8 @@ func (v *view) checkSetAttr(a *fabric.Attr, set *fabric.SetAttr) error {
 	return nil
 }
 
-// publishWouldUndo says whether a publish that is to come, or is under way, would undo what is set at the
-// hub now: it carries times, and takes privileges away.
+// publishWouldUndo reports whether a pending publish would undo a SetAttr sent now, because a publish sets times and
+// may clear setuid and setgid.
 func (s *Spoke) publishWouldUndo(ino fabric.Ino, set fabric.SetBits) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -149,13 +149,13 @@ func (s *Spoke) publishWouldUndo(ino fabric.Ino, set fabric.SetBits) bool {
 	return n.file.dirty && (set&timeBits != 0 || set&fabric.SetMode != 0 && n.file.killPriv)
 }
 
-// dropsPrivileges says whether a change of content by this caller drops setuid and setgid.
+// dropsPrivileges reports whether a change of content by this caller drops setuid and setgid.
 func (v *view) dropsPrivileges(a *fabric.Attr) bool {
 	return v.who.UID != 0 && a.Mode&(fabric.ModeSetuid|fabric.ModeSetgid) != 0
 }
 
-// timeBits sets the times of a file with unpublished writes, here: the publish carries them, so
-// that they win over the times of those writes (case F4). ok is false if nothing is unpublished.
+// journalTimes sets the times of a dirty file. The publish carries them, so they win over the times of the writes. ok
+// is false if the file is clean.
 func (s *Spoke) journalTimes(n *inode, f *file, set fabric.SetAttr) (ch fabric.Change, ok bool, err error) {
 	f.writing.Lock()
 	defer f.writing.Unlock()
@@ -175,7 +175,7 @@ func (s *Spoke) journalTimes(n *inode, f *file, set fabric.SetAttr) (ch fabric.C
 	case set.Set&fabric.SetMtimeNow != 0:
 		mtime = now
 	}
-	// A cut to the size that it has changes nothing but the time.
+	// Truncating to the current size changes only the time.
 	r := journal.Record{Type: journal.Truncate, Ino: n.ino, Base: base, Off: was.Size, At: mtime}
 	place, seq, err := s.journal.Append(r, nil)
 	if err != nil {

@@ -89,7 +89,7 @@ func (s *farSite) make(p string, t fabric.Type) fabric.Ino {
 
 func (s *farSite) mkdir(p string) fabric.Ino { return s.make(p, fabric.TypeDir) }
 
-// add appends to a file, made if need be, and closes it.
+// add appends to a file, made if necessary, and closes it.
 func (s *farSite) add(p, text string) fabric.Ino {
 	s.t.Helper()
 	f, err := s.fs().Open(s.t.Context(), s.make(p, fabric.TypeFile), fabric.OpenWrite)

@@ -92,14 +92,14 @@ func newSpoke(cfg Config, deps Deps) *Spoke {
 	return s
 }
 
-// New connects to the hub, replays the journal and starts to serve. It waits for the hub until
-// ctx ends. Unavailable: that, or the session or the bucket was lost during the replay; the journal has
-// all that is left, and the next call goes on with it.
+// New connects to the hub, replays the journal and starts serving. It waits for the hub until ctx ends. It returns
+// Unavailable in that case, and if the session or the bucket is lost during the replay. The journal then still has
+// everything, and the next call continues from it.
 func New(ctx context.Context, cfg Config, deps Deps) (*Spoke, error) {
 	s := newSpoke(cfg.WithDefaults(), deps)
 	old, err := deps.Tickets.Load()
 	if err != nil {
-		return nil, fmt.Errorf("spoke: the last session's ticket: %w", err)
+		return nil, fmt.Errorf("spoke: load session ticket: %w", err)
 	}
 	link, sent, err := s.connect(ctx, old)
 	if err != nil {
@@ -131,9 +131,9 @@ func New(ctx context.Context, cfg Config, deps Deps) (*Spoke, error) {
 	return s, nil
 }
 
-// Close flushes what is dirty, as long as ctx lasts, ends the session and stops serving.
+// Close flushes dirty data for as long as ctx lasts, ends the session and stops serving.
 func (s *Spoke) Close(ctx context.Context) error {
-	stop := context.AfterFunc(ctx, s.cancel) // what waits for the hub may hold what a flush waits for
+	stop := context.AfterFunc(ctx, s.cancel) // a call that waits for the hub may hold a lock that a flush needs
 	defer stop()
 	err := s.FlushAll(ctx)
 	if err == nil {
@@ -144,7 +144,7 @@ func (s *Spoke) Close(ctx context.Context) error {
 	sess := s.sess
 	s.mu.Unlock()
 	if sess != nil && err == nil {
-		ctx, cancel := context.WithTimeout(ctx, sess.link.Lease.Length) // by then it ends by itself
+		ctx, cancel := context.WithTimeout(ctx, sess.link.Lease.Length) // by then the session expires anyway
 		defer cancel()
 		if e := sess.link.Hub.Close(ctx); e == nil {
 			err = s.deps.Tickets.Save(namespace.Ticket{})
@@ -161,15 +161,15 @@ func (s *Spoke) Close(ctx context.Context) error {
 	return err
 }
 
-// Info is what the namespace is.
+// Info describes the namespace.
 func (s *Spoke) Info() namespace.Info {
 	info := s.info
 	info.History = s.history.Load()
 	return info
 }
 
-// Cache is the chunk cache, for its counters.
+// Cache returns the chunk cache.
 func (s *Spoke) Cache() *cache.Store { return s.cache }
 
-// Asked is the bytes that clients have read.
+// Asked returns how many bytes clients have read.
 func (s *Spoke) Asked() int64 { return s.bytesRead.Load() }

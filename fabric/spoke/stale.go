@@ -8,8 +8,8 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 )
 
-// This file is stale-ok (1.6): after the lease has lapsed, what a reader would ask of the hub is answered from
-// what was held at that moment, without a right. Changes, and reads of anything else, wait as they always do.
+// Under stale-ok, reads after the end of the lease are answered from what was cached at that moment. Changes, and reads
+// of anything else, wait as usual.
 
 // Stale implements fabric.Portal.
 func (p *portal) Stale() (age time.Duration, ok bool) {
@@ -29,12 +29,12 @@ func (r resolver) mayBeStale() bool {
 	return ok
 }
 
-// validAtLapse says whether a right was usable up to the end of the lease. mu is held.
+// validAtLapse reports whether a right was usable up to the end of the lease.
 func (m *metaCache) validAtLapse(ino fabric.Ino, r rights.Right) bool {
 	return m.sess.rights.Valid(m.sess.rights.Until().Add(-time.Nanosecond), ino, r)
 }
 
-// stateAtLapse gives an inode as it was at the end of the lease; it may be Partial. mu is held.
+// stateAtLapse returns an inode as it was at the end of the lease. It may be Partial.
 func (m *metaCache) stateAtLapse(ino fabric.Ino) (state namespace.Inode, ok bool) {
 	n := m.inodes[ino]
 	if n == nil || !n.servable() || !m.validAtLapse(ino, rights.R) {
@@ -45,7 +45,7 @@ func (m *metaCache) stateAtLapse(ino fabric.Ino) (state namespace.Inode, ok bool
 	return state, true
 }
 
-// staleInodes stands in for Hub.Acquire; nil if it may not or cannot.
+// staleInodes answers in place of Hub.Acquire, or returns nil if that is not allowed or possible.
 func (r resolver) staleInodes(wants []rights.Want) (all []namespace.Inode) {
 	s := r.s
 	if !r.mayBeStale() {
@@ -63,7 +63,7 @@ func (r resolver) staleInodes(wants []rights.Want) (all []namespace.Inode) {
 	return all
 }
 
-// stalePath stands in for Hub.Lookup; nil if it may not or cannot.
+// stalePath answers in place of Hub.Lookup, or returns nil if that is not allowed or possible.
 func (r resolver) stalePath(dir fabric.Ino, path []string) []namespace.Found {
 	s := r.s
 	if !r.mayBeStale() {
@@ -91,7 +91,7 @@ func (r resolver) stalePath(dir fabric.Ino, path []string) []namespace.Found {
 	return found
 }
 
-// staleListing stands in for Hub.List; nil if it may not or cannot.
+// staleListing answers in place of Hub.List, or returns nil if that is not allowed or possible.
 func (r resolver) staleListing(dir fabric.Ino, from fabric.Pos) *listing {
 	s := r.s
 	if !r.mayBeStale() {

@@ -6,7 +6,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// Status is how the spoke is at one moment.
+// Status is a snapshot of the spoke's state.
 type Status struct {
 	State      string // live, jeopardy or lapsed
 	Epoch      uint64
@@ -14,13 +14,13 @@ type Status struct {
 	Rights     int
 	Dirty      int           // files and directories not yet published
 	Journal    int64         // bytes not yet published
-	Parked     int           // files and changes of names set aside since the start (A27)
-	Steps      int           // changes of names not yet published
-	SingleCopy int           // inodes of which this journal alone may have what Sync has acknowledged (A26)
-	Lapsed     time.Duration // since when, if State says so
+	Parked     int           // files and deferred ops parked since the start
+	Steps      int           // deferred ops that the hub does not have yet
+	SingleCopy int           // inodes with synced data that only this journal may have
+	Lapsed     time.Duration // how long ago the lease ended, or 0
 }
 
-// Status tells how the spoke is.
+// Status returns the spoke's current state.
 func (s *Spoke) Status() Status {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -24,8 +24,7 @@ func (v *view) Sync(ctx context.Context, ino fabric.Ino) error {
 	return nil
 }
 
-// Sync implements fabric.File. If what was written has been parked since the last one, it is not in the
-// file: Fenced, once (case W3).
+// Sync implements fabric.File. If data has been parked since the last Sync, it returns Fenced once.
 func (h *handle) Sync(ctx context.Context) error {
 	if h.fenced() {
 		return fabric.Fenced
@@ -42,7 +41,7 @@ func (h *handle) Sync(ctx context.Context) error {
 	return nil
 }
 
-// commit makes all steps so far, and what is written to a file (0: none), as durable as the caller needs.
+// commit makes all deferred ops so far, and the writes to ino unless it is 0, as durable as the caller requires.
 func (v *view) commit(ctx context.Context, ino fabric.Ino) error {
 	s := v.s
 	if v.durableAtSpoke() {
@@ -62,13 +61,13 @@ func (v *view) commit(ctx context.Context, ino fabric.Ino) error {
 	return s.drainToLocked(ctx, tail)
 }
 
-// durableAtSpoke says whether the journal is durable enough for the caller.
+// durableAtSpoke reports whether the journal is durable enough for the caller.
 func (v *view) durableAtSpoke() bool {
 	return v.p.policy.DurableAtSpoke && v.who.Commit != fabric.CommitHub
 }
 
-// syncFile makes a file durable at the hub (1.5). A caller that gives up leaves the flush to go on: a publish is sent
-// until its outcome is known, which takes as long as the node is cut off.
+// syncFile makes a file durable at the hub. The flush continues if the caller gives up, because a publish is retried
+// until its outcome is known, however long a partition lasts.
 func (s *Spoke) syncFile(ctx context.Context, ino fabric.Ino) error {
 	s.mu.Lock()
 	n := s.meta.inodes[ino]
@@ -97,10 +96,11 @@ func (s *Spoke) syncFile(ctx context.Context, ino fabric.Ino) error {
 	}
 }
 
-// commitToJournal is commit by the journal; ok is false if that is not enough.
+// commitToJournal is commit under durable=spoke. ok is false if the journal is not enough and the data must go to the
+// hub.
 func (s *Spoke) commitToJournal(ctx context.Context, ino fabric.Ino, hold time.Duration) (ok bool, err error) {
 	if s.journalSyncPoint(ino) != nil {
-		return false, nil // the hub does not need room in the journal
+		return false, nil // syncing to the hub needs no journal space
 	}
 	if err := s.journal.Sync(); err != nil {
 		return false, &fabric.Error{Op: "sync", Ino: ino, Code: storageCode(err), Err: err}
@@ -117,11 +117,11 @@ func (s *Spoke) commitToJournal(ctx context.Context, ino fabric.Ino, hold time.D
 		}
 		s.noteUseLocked(ino, s.deps.Boot())
 	}
-	return ss.ctx.Err() == nil && s.deps.Boot() < ss.rights.Until(), nil // else the marks may be gone (A7)
+	return ss.ctx.Err() == nil && s.deps.Boot() < ss.rights.Until(), nil // without a lease the markers may be gone
 }
 
-// journalSyncPoint notes that what a file has now is about to be acknowledged: from here on it is parked rather than
-// dropped, even if the file is gone.
+// journalSyncPoint records that a file's current data is about to be acknowledged. From then on it is parked rather
+// than dropped, even if the file is removed.
 func (s *Spoke) journalSyncPoint(ino fabric.Ino) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -26,7 +26,7 @@ func (s *Spoke) putNow(ctx context.Context, blobs []storage.Blob, _ bool) error 
 	return s.putBlobs(ctx, blobs)
 }
 
-// putBlobs uploads what the hub does not have of blobs, again while it cannot.
+// putBlobs uploads the blobs that the hub lacks, and retries while it is unavailable.
 func (s *Spoke) putBlobs(ctx context.Context, blobs []storage.Blob) error {
 	var pause time.Duration
 	for {

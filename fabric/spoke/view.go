@@ -6,9 +6,8 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// view is one caller's fabric.FS. A command may be on its way after its caller has given up, and
-// its names are kept in what is known of directories: it has copies of them, since callers keep what
-// they pass.
+// view is one caller's fabric.FS. Its methods copy the names that they are given, because a command may outlive its
+// call and names end up in the cache, while callers may reuse their buffers.
 type view struct {
 	p   *portal
 	s   *Spoke
@@ -47,7 +46,7 @@ func (v *view) Access(ctx context.Context, ino fabric.Ino, want fabric.Perm) (fa
 	return got, nil
 }
 
-// checkWritable refuses a change on a read-only portal, of inodes of a snapshot, or beyond the grant.
+// checkWritable refuses a change on a read-only portal, in a snapshot, or beyond the access grant.
 func (v *view) checkWritable(inos ...fabric.Ino) error {
 	if v.p.policy.ReadOnly {
 		return fabric.ReadOnly
@@ -71,8 +70,7 @@ func (v *view) ReadLink(ctx context.Context, ino fabric.Ino) (string, error) {
 	return st.Target, err
 }
 
-// Clone implements fabric.FS: what the parts hold is published where they are, and the new content
-// refers to the same chunks (A41).
+// Clone implements fabric.FS. It publishes the sources, and the new content then refers to their chunks.
 func (v *view) Clone(ctx context.Context, dst fabric.Ino, parts []fabric.Part) (fabric.Change, error) {
 	if err := v.checkWritable(dst); err != nil {
 		return fabric.Change{}, err

@@ -11,7 +11,7 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// awaitLocked waits until done says so, which it asks after each announce. mu is held, but for the waiting.
+// awaitLocked waits until done reports true, and checks it after each broadcastLocked. It releases s.mu while it waits.
 func (s *Spoke) awaitLocked(ctx context.Context, done func() bool) error {
 	for !done() {
 		if ctx.Err() != nil {
@@ -35,7 +35,7 @@ func (s *Spoke) awaitLocked(ctx context.Context, done func() bool) error {
 	return nil
 }
 
-// broadcastLocked wakes those who await: a command has been answered, or the session is another. mu is held.
+// broadcastLocked wakes all callers of awaitLocked. Call it after changing anything that they may wait for.
 func (s *Spoke) broadcastLocked() {
 	if s.changed != nil {
 		close(s.changed)
@@ -43,13 +43,13 @@ func (s *Spoke) broadcastLocked() {
 	}
 }
 
-// retryPause is how long a call that could not be made waits; it doubles up to retryMax.
+// The pause before a retry starts at retryPause and doubles up to retryMax.
 const (
 	retryPause = 20 * time.Millisecond
 	retryMax   = time.Second
 )
 
-// backoff waits before a call is made again; false if ctx ends first.
+// backoff waits before a retry. It reports false if ctx ends first.
 func backoff(ctx context.Context, pause *time.Duration) bool {
 	if *pause == 0 {
 		*pause = retryPause
@@ -110,8 +110,8 @@ func (s *Spoke) refetch(ctx context.Context, limit time.Duration, call func() er
 	}
 }
 
-// contextError is the error of a context's end: a deadline was set by us or a front end, and means that
-// what was waited for is not to be had now.
+// contextError returns the code for an ended context. Deadlines are set by us or by a front end, and mean that the
+// service is unavailable for now.
 func contextError(ctx context.Context) error {
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		return fabric.Unavailable
@@ -129,10 +129,10 @@ func inDoubt(err error) error {
 	return err
 }
 
-// sessionLost says whether an error means that the session is gone.
+// sessionLost reports whether an error means that the session is gone.
 func sessionLost(err error) bool { return fabric.CodeOf(err) == fabric.Fenced }
 
-// storageCode maps an error of storage or journal to a code, once.
+// storageCode maps a storage or journal error to a code.
 func storageCode(err error) fabric.Code {
 	switch {
 	case err == nil:

@@ -17,11 +17,11 @@ import (
 type contentChange struct {
 	record   journal.Record
 	data     []byte
-	append   bool  // at the end, wherever that is
-	minOff   int64 // with append: the least offset
+	append   bool  // write at the current end of the file
+	minOff   int64 // with append, the lowest offset
 	killPriv bool
 	skip     fabric.Watcher
-	// through is the open file that it is made through, or nil.
+	// through is the open file that makes the change, or nil.
 	through *handle
 }
 
@@ -181,20 +181,20 @@ func (s *Spoke) openForWrite(ctx context.Context, ino fabric.Ino) (*inode, *file
 	}
 }
 
-// journalWrite appends the change to the journal and lays it over the file, if W is still there: a
-// recall waits for this lock after it has stopped W.
+// journalWrite appends the change to the journal and applies it to the file. ok is false if W is gone. A recall stops W
+// and then waits for f.writing, so it cannot miss a write.
 func (s *Spoke) journalWrite(n *inode, f *file, c *contentChange) (off int64, ch fabric.Change, ok bool, err error) {
 	f.writing.Lock()
 	defer f.writing.Unlock()
 	s.mu.Lock()
 	ok = s.meta.valid(n.ino, rights.W) && n.file == f && n.stateValid
 	was, base := n.state.Attr, n.state.Iver
-	f.overlayAttr(&was) // with mu held: a publish that is answered changes both
+	f.overlayAttr(&was) // under s.mu, because a finishing publish changes both
 	s.mu.Unlock()
 	if !ok {
 		return 0, ch, false, nil
 	}
-	if c.through != nil && c.through.fenced() { // after W: this may be the next session's
+	if c.through != nil && c.through.fenced() { // checked after W, which may already be the next session's
 		return 0, ch, false, fabric.Fenced
 	}
 	ch.Before = was.Version()

@@ -41,7 +41,7 @@ func copyValue(p, value []byte) (int, error) {
 	return len(value), nil
 }
 
-// visibleXattrs leaves out the description of a content that has changed here.
+// visibleXattrs hides the xattr that describes the content if the file has unpublished writes.
 func (s *Spoke) visibleXattrs(ino fabric.Ino, x []namespace.Xattr) []namespace.Xattr {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -73,7 +73,7 @@ func (v *view) SetXattr(ctx context.Context, ino fabric.Ino, name string, value 
 	}
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
-	if name == fabric.ContentXattr { // it describes the content that is here now
+	if name == fabric.ContentXattr { // it describes the current content, so publish that first
 		if err := v.s.syncFile(ctx, ino); err != nil {
 			return err
 		}
@@ -99,8 +99,8 @@ func (v *view) RemoveXattr(ctx context.Context, ino fabric.Ino, name string) err
 	return err
 }
 
-// forgetXattrs makes the next look at an inode's extended attributes ask the hub, after a change of our
-// own: two at once may come back in either order.
+// forgetXattrs makes the next read of an inode's xattrs ask the hub. The replies to two concurrent changes may arrive
+// in either order, so we cannot apply them to the cache.
 func (s *Spoke) forgetXattrs(ino fabric.Ino) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

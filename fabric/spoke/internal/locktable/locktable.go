@@ -13,20 +13,19 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 )
 
-// maxWaiters is how many callers of a node may wait for locks; the hub takes twice as many.
+// maxWaiters limits the callers of one node that wait for locks. The hub accepts twice as many.
 const maxWaiters = 4096
 
-// Table is what the callers of this node have locked in one session, and wait for. The hub decides;
-// this is to know who has anything to free, who loses what with the session, and who waits for whom.
+// Table holds the locks and waiters of one session. It is safe for concurrent use.
 type Table struct {
 	lost chan struct{} // closed when the session is lost
 
-	mu         sync.Mutex // guards what follows, but for the inside of owners; nothing is called under it
+	mu         sync.Mutex // guards the fields below; nothing is called under it
 	owners     map[Key]*Owner
 	waits      map[fabric.Ino][]*Waiter
-	count      int                 // of waits
-	unreported map[fabric.Ino]bool // what the hub has to be told of
-	reporting  map[fabric.Ino]bool // a call about it is under way
+	count      int                 // waiters in total
+	unreported map[fabric.Ino]bool // inodes whose waiters the hub must be told again
+	reporting  map[fabric.Ino]bool // inodes with a report in flight
 }
 
 // New returns an empty table.
@@ -35,39 +34,40 @@ func New() *Table {
 		unreported: map[fabric.Ino]bool{}, reporting: map[fabric.Ino]bool{}}
 }
 
+// Key identifies one owner's locks of one kind on one inode.
 type Key struct {
 	Ino   fabric.Ino
 	Kind  fabric.LockKind
 	Owner uint64
 }
 
-// Owner is what one owner has locked of an inode. Who has taken busy may touch the rest, but users.
+// Owner holds one owner's locks on one inode. Use it only between Enter and Exit.
 type Owner struct {
 	key     Key
 	t       *Table
-	users   int           // under locks.mu: those who have it or wait for it
-	busy    chan struct{} // room for one
+	users   int           // callers that have entered or wait to; Table.mu guards it
+	busy    chan struct{} // semaphore of Enter; capacity 1
 	granted namespace.Locks
-	files   map[*atomic.Bool]bool // that the locks were taken fileLost
+	files   map[*atomic.Bool]bool // flags of the open files through which the locks were taken; Lose sets them
 }
 
 // Waiter is a caller that waits for a lock.
 type Waiter struct {
 	ino       fabric.Ino
 	lock      fabric.Lock
-	available chan struct{} // room for one
+	available chan struct{} // capacity 1
 }
 
 func (w *Waiter) key() Key { return Key{w.ino, w.lock.Kind, w.lock.Owner} }
 
-// Idle says whether an owner has no lock and asks for none.
+// Idle reports whether an owner holds no lock and is requesting none.
 func (t *Table) Idle(key Key) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.owners[key] == nil
 }
 
-// Enter waits until nobody else does anything with an owner's locks.
+// Enter waits for exclusive use of an owner's locks. The only error is that of ctx.
 func (t *Table) Enter(ctx context.Context, key Key) (*Owner, error) {
 	t.mu.Lock()
 	o := t.owners[key]
@@ -88,7 +88,7 @@ func (t *Table) Enter(ctx context.Context, key Key) (*Owner, error) {
 	}
 }
 
-// Exit lets the next one in.
+// Exit ends the use that Enter began.
 func (t *Table) Exit(o *Owner) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -96,14 +96,14 @@ func (t *Table) Exit(o *Owner) {
 	<-o.busy
 }
 
-// unrefLocked forgets an owner whom nobody uses and who has nothing. mu is held.
+// unrefLocked forgets an owner once it has neither users nor locks.
 func (t *Table) unrefLocked(o *Owner) {
 	if o.users--; o.users == 0 && len(o.granted) == 0 {
 		delete(t.owners, o.key)
 	}
 }
 
-// IsLost says whether the session of the locks was lost.
+// IsLost reports whether Lose has been called.
 func (t *Table) IsLost() bool {
 	select {
 	case <-t.lost:
@@ -113,8 +113,8 @@ func (t *Table) IsLost() bool {
 	}
 }
 
-// Took notes a lock, and the open file it was taken fileLost (or nil); it gives the ops that lead back
-// to what was locked before.
+// Took records a granted lock and returns the ops that would restore the previous locks. If fileLost is not nil, Lose
+// sets it.
 func (o *Owner) Took(ino fabric.Ino, l fabric.Lock, fileLost *atomic.Bool) (undo []namespace.Op) {
 	o.t.mu.Lock()
 	defer o.t.mu.Unlock()
@@ -125,7 +125,7 @@ func (o *Owner) Took(ino fabric.Ino, l fabric.Lock, fileLost *atomic.Bool) (undo
 		gap.Start, gap.End = from, end
 		undo = append(undo, &namespace.Unlock{Ino: ino, Lock: gap})
 	}
-	at, done := l.Start, false // up to where the way back is known
+	at, done := l.Start, false // undo covers the range before at
 	for _, h := range before {
 		if !h.Meets(&l) {
 			continue
@@ -147,7 +147,7 @@ func (o *Owner) Took(ino fabric.Ino, l fabric.Lock, fileLost *atomic.Bool) (undo
 	return undo
 }
 
-// Freed notes that a range is free.
+// Freed records that a range was unlocked.
 func (o *Owner) Freed(l fabric.Lock) {
 	o.t.mu.Lock()
 	defer o.t.mu.Unlock()
@@ -156,14 +156,14 @@ func (o *Owner) Freed(l fabric.Lock) {
 	}
 }
 
-// Restore notes that a lock was undone.
+// Restore resets the owner's locks after the ops from Took were applied.
 func (o *Owner) Restore(before namespace.Locks) {
 	o.t.mu.Lock()
 	defer o.t.mu.Unlock()
 	o.granted = before
 }
 
-// AddWaiter makes a waiter. Loop: it would wait for itself; NoSpace: too many wait.
+// AddWaiter registers a waiter. It returns Loop if waiting would deadlock, and NoSpace if there are too many waiters.
 func (t *Table) AddWaiter(ino fabric.Ino, l fabric.Lock) (*Waiter, error) {
 	l.File = nil
 	w := &Waiter{ino: ino, lock: l.Whole(), available: make(chan struct{}, 1)}
@@ -180,15 +180,15 @@ func (t *Table) AddWaiter(ino fabric.Ino, l fabric.Lock) (*Waiter, error) {
 	return w, nil
 }
 
-// Deadlocked says whether a waiter waits for itself by now.
+// Deadlocked reports whether a waiter has become part of a deadlock.
 func (t *Table) Deadlocked(w *Waiter) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.deadlockedLocked(w)
 }
 
-// deadlockedLocked says whether those in w's way, at this node, wait for w's owner, over others or not. Only
-// fcntl locks are looked at, as in Linux. mu is held.
+// deadlockedLocked reports whether the local owners that block w are waiting for w's owner, directly or indirectly. As
+// in Linux, only fcntl locks count.
 func (t *Table) deadlockedLocked(w *Waiter) bool {
 	if w.lock.Kind != fabric.LockPosix || !t.hasPosixLockLocked(w.lock.Owner) {
 		return false
@@ -214,7 +214,7 @@ func (t *Table) deadlockedLocked(w *Waiter) bool {
 	return false
 }
 
-// hasPosixLockLocked says whether an owner has an fcntl lock on anything. mu is held.
+// hasPosixLockLocked reports whether an owner holds an fcntl lock on any inode.
 func (t *Table) hasPosixLockLocked(number uint64) bool {
 	for key, o := range t.owners {
 		if key.Kind == fabric.LockPosix && key.Owner == number && len(o.granted) > 0 {
@@ -224,7 +224,7 @@ func (t *Table) hasPosixLockLocked(number uint64) bool {
 	return false
 }
 
-// waitersOfLocked lists the fcntl locks that an owner waits for. mu is held.
+// waitersOfLocked returns an owner's waiters for fcntl locks.
 func (t *Table) waitersOfLocked(number uint64) (out []*Waiter) {
 	for _, list := range t.waits {
 		for _, w := range list {
@@ -247,7 +247,7 @@ func (t *Table) RemoveWaiter(w *Waiter) {
 	}
 }
 
-// Wake tells those who wait as an owner that it is their turn; false if there is none.
+// Wake signals an owner's waiters, and reports whether there were any.
 func (t *Table) Wake(key Key) (any bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -264,7 +264,8 @@ func (t *Table) Wake(key Key) (any bool) {
 	return any
 }
 
-// NeedReport notes that the hub has to hear of an inode; true if the caller is to see to it.
+// NeedReport records that the hub must be told an inode's waiters. If it returns true, the caller must call NextReport
+// until there is no more to send.
 func (t *Table) NeedReport(ino fabric.Ino) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -274,7 +275,7 @@ func (t *Table) NeedReport(ino fabric.Ino) bool {
 	return mine
 }
 
-// NextReport gives what the hub has to hear of an inode; more is false if it knows.
+// NextReport returns the locks that are waited for on an inode. more is false if the hub is up to date.
 func (t *Table) NextReport(ino fabric.Ino) (list []fabric.Lock, more bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -289,7 +290,7 @@ func (t *Table) NextReport(ino fabric.Ino) (list []fabric.Lock, more bool) {
 	return list, true
 }
 
-// WaitedFor lists the inodes that somebody waits on.
+// WaitedFor returns the inodes that have waiters.
 func (t *Table) WaitedFor() (out []fabric.Ino) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -299,7 +300,7 @@ func (t *Table) WaitedFor() (out []fabric.Ino) {
 	return out
 }
 
-// Lose ends all: it gives the inodes that were locked exclusively.
+// Lose ends all locks and waits, and returns the inodes that were locked exclusively.
 func (t *Table) Lose() (exclusive []fabric.Ino) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

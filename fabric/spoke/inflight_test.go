@@ -33,7 +33,7 @@ type lateHub struct {
 	// meanwhile is called, once, between the next answer to a question being made and its arrival.
 	meanwhile atomic.Pointer[func()]
 
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex // guards the fields below
 	state kv.Mem
 	index uint64
 	seq   uint64

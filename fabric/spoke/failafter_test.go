@@ -14,7 +14,7 @@ import (
 
 func errOf[T any](_ T, err error) error { return err }
 
-// needHub gives calls that a site cannot answer alone: of a file that is dirty there, and of one that is another's.
+// needHub returns calls that a site cannot answer alone: of a file that is dirty there, and of one that is another's.
 func needHub(ctx context.Context, fs fabric.FS, dirty, other fabric.Ino) map[string]func() error {
 	return map[string]func() error{
 		"fsync":         func() error { return fs.Sync(ctx, dirty) },
@@ -31,7 +31,7 @@ func needHub(ctx context.Context, fs fabric.FS, dirty, other fabric.Ino) map[str
 	}
 }
 
-// 1.6: each wait of a site that is cut off can be ended, by the caller, its protocol or the portal, and that loses nothing.
+// Each wait of a site that is cut off can be ended, by the caller, its protocol or the portal, and that loses nothing.
 func TestWaitsOfACutOffSiteEnd(t *testing.T) {
 	const limit = time.Minute
 	for _, c := range []struct {
@@ -81,7 +81,7 @@ func TestFailAfterSparesASiteThatHasItsLease(t *testing.T) {
 	})
 }
 
-// 1.6: what needs content that cannot be fetched waits for it. Only who has asked for an error gets one.
+// What needs content that cannot be fetched waits for it. Only who has asked for an error gets one.
 func TestCallsWaitForContent(t *testing.T) {
 	const away = time.Minute
 	for name, call := range map[string]func(a *farSite, ino fabric.Ino) error{

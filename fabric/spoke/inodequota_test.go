@@ -12,7 +12,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 )
 
-// limit gives a directory, made if need be, room for so many inodes beside itself.
+// limit returns a directory, made if necessary, room for so many inodes beside itself.
 func (s *farSite) limit(h *local.Hub, p string, inodes int64) {
 	dir := s.mkdir(p)
 	s.sync(dir)

@@ -10,7 +10,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke"
 )
 
-// A file that one site removes while another has it open is that one's alone, and goes with its last close (A30).
+// A file that one site removes while another has it open is that one's alone, and goes with its last close.
 func TestRemovedElsewhereWhileOpen(t *testing.T) {
 	h, ctx := local.NewHub(t), t.Context()
 	a := h.Beside("a", spoke.Config{}).Portal("main").As(fabric.Root())

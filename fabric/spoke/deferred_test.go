@@ -130,7 +130,7 @@ func (s *farSite) entries(dir string) (all []fabric.Entry) {
 	return all
 }
 
-// The count of round trips does not grow with the tree (F11), and the hub comes to what clients were told.
+// The count of round trips does not grow with the tree, and the hub comes to what clients were told.
 func TestUnpackingTakesAFewRoundTrips(t *testing.T) {
 	for commit, policy := range map[fabric.Commit]fabric.Policy{fabric.CommitSync: {}, fabric.CommitReply: durable} {
 		twoSites(t, policy, func(t *testing.T, _ *local.Hub, a, b *farSite) {
@@ -204,7 +204,7 @@ func TestDirectoryIsGivenBack(t *testing.T) {
 		b.add("d/3", "")
 		a.add("d/4", "")
 		a.add("d/5", "")
-		underW(false) // A24
+		underW(false)
 		a.sees("d", "{0:d/0 1: 2: 3: 4: 5:}")
 	})
 }
@@ -217,7 +217,7 @@ func TestStepsOutliveProcessAndSession(t *testing.T) {
 				a.unpack("d", 2)
 				want := "{}"
 				if arrived {
-					time.Sleep(rtt * 5 / 4) // lingered, and there; the answer is on its way
+					time.Sleep(rtt * 5 / 4) // lingered, and there; the answer is in flight
 					want = "{0: 1:}"
 				}
 				a.Sever()
@@ -303,7 +303,7 @@ func TestNewQuotaCountsSteps(t *testing.T) {
 	})
 }
 
-// A34: the request comes again when it could have its effect again, before and after a restart.
+// The request comes again when it could have its effect again, before and after a restart.
 func TestRequestThatWasAStepHasOneEffect(t *testing.T) {
 	twoSites(t, durable, func(t *testing.T, _ *local.Hub, a, _ *farSite) {
 		remove := func() {
@@ -326,7 +326,7 @@ func TestRequestThatWasAStepHasOneEffect(t *testing.T) {
 	})
 }
 
-// A34: by the time that the request comes again, the next process has the directory and could make a step of it.
+// By the time that the request comes again, the next process has the directory and could make a step of it.
 func TestRequestOfAnEarlierProcessHasOneEffect(t *testing.T) {
 	twoSites(t, durable, func(t *testing.T, _ *local.Hub, a, _ *farSite) {
 		remove := func(request byte, p string) int {
