@@ -10,6 +10,9 @@ import (
 // ErrChanged says that an object of a Source is no longer the version that was asked for.
 var ErrChanged = errors.New("the imported object was changed or deleted at its source; run 'spokefs import' again")
 
+// ErrArchived means that an object must be restored from an archive storage class before it can be read.
+var ErrArchived = errors.New("the object is archived in its bucket")
+
 // Source is somebody else's bucket. It is only read, and its objects may change at any time. Calls may
 // overlap.
 type Source interface {
@@ -26,6 +29,7 @@ type SourceObject struct {
 	ETag     string
 	Size     int64
 	Modified time.Time
+	Archived bool // it is in an archive storage class
 }
 
 // ObjectID names one version of one imported object, for ever.

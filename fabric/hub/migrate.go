@@ -62,9 +62,10 @@ func (n *Namespace) cutFiles(ctx context.Context, files []namespace.Migration, o
 	return readers.Wait()
 }
 
-// unreadable says whether it is of no use to ask a source for that object again.
+// unreadable reports whether an error concerns one object and will not pass by itself.
 func unreadable(err error) bool {
-	return errors.Is(err, storage.ErrChanged) || errors.Is(err, storage.ErrDenied) || errors.Is(err, storage.ErrInvalid)
+	return errors.Is(err, storage.ErrChanged) || errors.Is(err, storage.ErrArchived) ||
+		errors.Is(err, storage.ErrDenied) || errors.Is(err, storage.ErrInvalid)
 }
 
 // cutObject cuts an imported object where a spoke would cut the same bytes, sends its blobs to out,

@@ -19,7 +19,7 @@ const maxText = 256
 // errStorage are storage's errors under the numbers they have on the wire, from 1 on. Append only.
 var errStorage = [...]error{
 	storage.ErrNotExist, storage.ErrExist, storage.ErrCorrupt, storage.ErrUnavailable,
-	storage.ErrNoSpace, storage.ErrDenied, storage.ErrInvalid, storage.ErrChanged,
+	storage.ErrNoSpace, storage.ErrDenied, storage.ErrInvalid, storage.ErrChanged, storage.ErrArchived,
 }
 
 // unexpected is the number of an error that carries none of storage's.

@@ -12,54 +12,77 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// What an operator can do.
+// What an operator can do about each kind of error.
 const (
 	adviceWait        = "if this lasts, check the store and the network to it"
 	adviceCredentials = "renew the credentials, or check the bucket's policy and this machine's clock"
+	adviceSource      = "check the bucket's policy, or set credentials, anonymous or requester_pays in its [[hub.source]]"
 	adviceSpace       = "make room in the store, or raise the bucket's quota"
 	adviceObject      = "if it is needed, bring it back from a version or a copy of the bucket"
 	adviceSettings    = "check the bucket's name, endpoint, region and sse settings"
 )
 
-// told says what failed, where, and what to do, and maps it once.
-func (b *Bucket) told(op, key string, err error) error {
+// wrap adds the operation, the object, the kind of error from package storage, and advice.
+func (b *Bucket) wrap(op, key string, err error) error {
+	advice, kind := classify(err)
+	return b.wrapAs(op, key, err, advice, kind)
+}
+
+func (b *Bucket) wrapAs(op, key string, err error, advice string, kind error) error {
 	if err == nil || errors.Is(err, context.Canceled) {
 		return err
 	}
-	advice, kind := classify(err)
 	return fmt.Errorf("s3: %s %s/%s%s: %w (%s): %w", op, b.cfg.Bucket, b.cfg.Prefix, key, kind, advice, err)
 }
 
-// errShort is an object that ends before the range asked for does.
+// errShort means that an object ends before the requested range does.
 var errShort = errors.New("the object is too short")
 
-// classify goes by S3's error code before the status: 400 and 404 stand for many things.
-func classify(err error) (advice string, kind error) {
+// response returns S3's error code and the HTTP status of an error; zero values if there was no response.
+func response(err error) (code string, status int) {
 	var coded interface{ ErrorCode() string }
-	var resp *awshttp.ResponseError
-	code, status := "", 0
 	if errors.As(err, &coded) {
 		code = coded.ErrorCode()
 	}
-	if errors.As(err, &resp) {
-		status = resp.HTTPStatusCode()
+	if r, ok := errors.AsType[*awshttp.ResponseError](err); ok {
+		status = r.HTTPStatusCode()
 	}
-	switch {
-	case code == "NoSuchBucket": // says nothing of the object
+	return code, status
+}
+
+func isExpired(code string) bool { return code == "ExpiredToken" || code == "TokenRefreshRequired" }
+
+// rejectsCredentials reports whether the store refused the credentials themselves, not the access to an object.
+func rejectsCredentials(err error) bool {
+	switch code, _ := response(err); code {
+	case "InvalidToken", "InvalidTokenId", "InvalidAccessKeyId", "SignatureDoesNotMatch", "RequestTimeTooSkewed":
+		return true
+	default:
+		return isExpired(code)
+	}
+}
+
+// classify goes by S3's error code before the status, because 400, 403 and 404 each stand for many things.
+func classify(err error) (advice string, kind error) {
+	switch code, status := response(err); {
+	case code == "NoSuchBucket": // says nothing about the object
 		return adviceSettings, storage.ErrUnavailable
 	case code == "BadDigest", code == "XAmzContentSHA256Mismatch", code == "IncompleteBody", code == "RequestTimeout":
 		return adviceWait, storage.ErrUnavailable
 	case strings.HasSuffix(code, "QuotaExceeded"), status == http.StatusInsufficientStorage:
 		return adviceSpace, storage.ErrNoSpace
-	case code == "ExpiredToken", code == "InvalidToken", code == "TokenRefreshRequired",
-		status == http.StatusForbidden, status == http.StatusUnauthorized:
+	case code == "InvalidObjectState":
+		return "restore it from its archive storage class", storage.ErrArchived
+	case isExpired(code), errors.Is(err, errNoCredentials): // callers wait until they are renewed
+		return adviceCredentials, storage.ErrUnavailable
+	case rejectsCredentials(err), status == http.StatusForbidden, status == http.StatusUnauthorized:
 		return adviceCredentials, storage.ErrDenied
 	case status == http.StatusNotFound:
 		return adviceObject, storage.ErrNotExist
 	case status == http.StatusRequestedRangeNotSatisfiable, errors.Is(err, errShort):
 		return adviceObject, storage.ErrCorrupt
 	case status == http.StatusPreconditionFailed:
-		return "see that nobody else writes under this prefix", storage.ErrExist
+		return "make sure that nothing else writes under this prefix", storage.ErrExist
 	case status == http.StatusBadRequest, status == http.StatusNotImplemented, status == http.StatusMovedPermanently:
 		return adviceSettings, storage.ErrInvalid
 	}

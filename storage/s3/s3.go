@@ -1,8 +1,8 @@
-// Package s3 is a storage.Bucket on any server that speaks S3: MinIO, AWS, others. A key is
-// written once, by a conditional put; an answer that leaves the outcome open is followed by the
-// same put again, and a key that is taken by a look at what is there (A40).
+// Package s3 is a storage.Bucket on any server that speaks S3: MinIO, AWS, others. Each key is written
+// once, by a conditional PUT. If the response is lost, the PUT is repeated, and it succeeds if the object that it
+// finds has the same content.
 //
-// No goroutines of its own; calls may overlap.
+// A Bucket has no goroutines of its own and is safe for concurrent use.
 package s3
 
 import (
@@ -16,13 +16,12 @@ import (
 	"io"
 	"iter"
 	"net/http"
-	"os"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/aws/retry"
-	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	"github.com/aws/aws-sdk-go-v2/config"
 	"github.com/aws/aws-sdk-go-v2/credentials"
@@ -40,13 +39,17 @@ type Config struct {
 	Bucket string
 	// Prefix is put before every key, with a '/' between; may be empty.
 	Prefix string
-	// Region defaults to "us-east-1".
+	// Region defaults to the AWS SDK's setting, or else "us-east-1". If the store names another, that one is used.
 	Region string
 	// AccessKey and Secret; empty: as the AWS SDK finds them.
 	AccessKey, Secret string
-	// CredentialsFile has them instead, and maybe a session token, a line each. It is read for each
-	// request: those that expire are replaced without a restart.
+	// CredentialsFile holds them instead, optionally with a session token. It is read for each request, so
+	// expiring credentials can be replaced without a restart.
 	CredentialsFile string
+	// Anonymous sends unsigned requests.
+	Anonymous bool
+	// RequesterPays accepts the charges for the requests of Source.
+	RequesterPays bool
 	// SSE and SSEKey go with each PUT as x-amz-server-side-encryption and its KMS key id, if not empty.
 	SSE, SSEKey string
 	// Attempts bounds how often a request is made. Default 4.
@@ -62,13 +65,13 @@ const maxBackoff = 250 * time.Millisecond
 type Bucket struct {
 	cfg    Config
 	client *s3.Client
+	region atomic.Pointer[string]
+	found  sdkCredentials // used if cfg names no credentials
+	public atomic.Bool    // no credentials were found, and Source has succeeded without
 }
 
 // New returns the bucket. It makes no request.
 func New(ctx context.Context, cfg Config) (*Bucket, error) {
-	if cfg.Region == "" {
-		cfg.Region = "us-east-1"
-	}
 	if cfg.Attempts == 0 {
 		cfg.Attempts = 4
 	}
@@ -83,15 +86,19 @@ func New(ctx context.Context, cfg Config) (*Bucket, error) {
 		t.MaxIdleConnsPerHost, t.MaxConnsPerHost = 64, 128
 		t.ReadBufferSize, t.WriteBufferSize = 256<<10, 256<<10
 	})
-	opts := []func(*config.LoadOptions) error{config.WithRegion(cfg.Region), config.WithHTTPClient(web)}
+	opts := []func(*config.LoadOptions) error{config.WithRegion(cfg.Region), config.WithDefaultRegion("us-east-1"), config.WithHTTPClient(web)}
 	if cfg.AccessKey != "" {
 		opts = append(opts, config.WithCredentialsProvider(credentials.NewStaticCredentialsProvider(cfg.AccessKey, cfg.Secret, "")))
 	}
-	ac, err := config.LoadDefaultConfig(ctx, opts...)
+	b := &Bucket{cfg: cfg}
+	b.found.search = func(ctx context.Context) (aws.Config, error) { return config.LoadDefaultConfig(ctx, opts...) }
+	ac, err := b.found.search(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("s3: %w", err)
 	}
-	client := s3.NewFromConfig(ac, func(o *s3.Options) {
+	b.found.provider = ac.Credentials
+	b.region.Store(&ac.Region)
+	b.client = s3.NewFromConfig(ac, func(o *s3.Options) {
 		if cfg.Endpoint != "" {
 			o.BaseEndpoint = aws.String(cfg.Endpoint)
 			o.UsePathStyle = true
@@ -99,37 +106,16 @@ func New(ctx context.Context, cfg Config) (*Bucket, error) {
 		o.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired
 		o.ResponseChecksumValidation = aws.ResponseChecksumValidationWhenRequired
 		o.Retryer = retry.NewStandard(func(r *retry.StandardOptions) { r.MaxAttempts, r.MaxBackoff = cfg.Attempts, maxBackoff })
-		if cfg.CredentialsFile != "" {
-			o.Credentials, o.HTTPSignerV4 = credentialsFile(cfg.CredentialsFile), freshSigner{}
+		switch {
+		case cfg.Anonymous:
+			unsigned(o)
+		case cfg.CredentialsFile != "":
+			o.Credentials, o.HTTPSignerV4 = credentialsFile(cfg.CredentialsFile), uncachedSigner{}
+		case cfg.AccessKey == "":
+			o.Credentials, o.HTTPSignerV4 = &b.found, uncachedSigner{}
 		}
 	})
-	return &Bucket{cfg: cfg, client: client}, nil
-}
-
-// credentialsFile is the path of Config.CredentialsFile.
-type credentialsFile string
-
-// Retrieve implements aws.CredentialsProvider.
-func (f credentialsFile) Retrieve(context.Context) (aws.Credentials, error) {
-	p, err := os.ReadFile(string(f))
-	if err != nil {
-		return aws.Credentials{}, err
-	}
-	lines := strings.Fields(string(p))
-	if len(lines) != 2 && len(lines) != 3 {
-		return aws.Credentials{}, fmt.Errorf("%s: want the access key, the secret and maybe a session token, a line each", f)
-	}
-	lines = append(lines, "")
-	return aws.Credentials{AccessKeyID: lines[0], SecretAccessKey: lines[1], SessionToken: lines[2]}, nil
-}
-
-// freshSigner keeps nothing. The SDK's keeps the signing key of an access key until midnight, and would miss
-// a new secret.
-type freshSigner struct{}
-
-// SignHTTP implements s3.HTTPSignerV4.
-func (freshSigner) SignHTTP(ctx context.Context, c aws.Credentials, r *http.Request, hash, service, region string, at time.Time, opts ...func(*v4.SignerOptions)) error {
-	return v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true }).SignHTTP(ctx, c, r, hash, service, region, at, opts...)
+	return b, nil
 }
 
 func (b *Bucket) key(key string) (*string, error) {
@@ -147,26 +133,29 @@ func (b *Bucket) Put(ctx context.Context, key string, body []byte) error {
 	}
 	sum := md5.Sum(body) // the one checksum that every store verifies
 	in := &s3.PutObjectInput{
-		Bucket: &b.cfg.Bucket, Key: k, Body: bytes.NewReader(body), IfNoneMatch: aws.String("*"),
+		Bucket: &b.cfg.Bucket, Key: k, IfNoneMatch: aws.String("*"),
 		ContentLength: aws.Int64(int64(len(body))), ContentMD5: aws.String(base64.StdEncoding.EncodeToString(sum[:])),
 		ServerSideEncryption: types.ServerSideEncryption(b.cfg.SSE),
 	}
 	if b.cfg.SSEKey != "" {
 		in.SSEKMSKeyId = &b.cfg.SSEKey
 	}
-	_, err = b.client.PutObject(ctx, in)
-	if err = b.told("put", key, err); errors.Is(err, storage.ErrExist) {
+	_, err = request(b, func(o option) (*s3.PutObjectOutput, error) {
+		in.Body = bytes.NewReader(body)
+		return b.client.PutObject(ctx, in, o)
+	})
+	if err = b.wrap("put", key, err); errors.Is(err, storage.ErrExist) {
 		return b.compare(ctx, key, body, err)
 	}
 	return err
 }
 
-// compare lets a put whose answer was lost succeed: what is there must be the same bytes.
+// compare lets a repeated PUT succeed if the existing object has the same content.
 func (b *Bucket) compare(ctx context.Context, key string, body []byte, taken error) error {
 	k, _ := b.key(key)
-	head, err := b.client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &b.cfg.Bucket, Key: k})
+	head, err := b.head(ctx, k)
 	if err != nil {
-		return b.told("look at", key, err)
+		return b.wrap("head", key, err)
 	}
 	sum := md5.Sum(body)
 	if aws.ToInt64(head.ContentLength) == int64(len(body)) && strings.Trim(aws.ToString(head.ETag), `"`) == hex.EncodeToString(sum[:]) {
@@ -192,16 +181,15 @@ func (b *Bucket) Get(ctx context.Context, key string, off int64, p []byte) error
 	}
 	for n := 1; ; n++ { // the SDK does not try again once the body has begun
 		if broken, err := b.get(ctx, k, off, p); !broken || n >= b.cfg.Attempts {
-			return b.told("get", key, err)
+			return b.wrap("get", key, err)
 		}
 	}
 }
 
-// get is one GET; broken: its body ended early.
+// get makes one GET. broken reports that its body ended early.
 func (b *Bucket) get(ctx context.Context, k *string, off int64, p []byte) (broken bool, err error) {
-	got, err := b.client.GetObject(ctx, &s3.GetObjectInput{
-		Bucket: &b.cfg.Bucket, Key: k, Range: aws.String(fmt.Sprintf("bytes=%d-%d", off, off+int64(len(p))-1)),
-	})
+	in := &s3.GetObjectInput{Bucket: &b.cfg.Bucket, Key: k, Range: aws.String(fmt.Sprintf("bytes=%d-%d", off, off+int64(len(p))-1))}
+	got, err := request(b, func(o option) (*s3.GetObjectOutput, error) { return b.client.GetObject(ctx, in, o) })
 	if err != nil {
 		return false, err
 	}
@@ -213,15 +201,21 @@ func (b *Bucket) get(ctx context.Context, k *string, off int64, p []byte) (broke
 	return err != nil, err
 }
 
+func (b *Bucket) head(ctx context.Context, k *string) (*s3.HeadObjectOutput, error) {
+	return request(b, func(o option) (*s3.HeadObjectOutput, error) {
+		return b.client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &b.cfg.Bucket, Key: k}, o)
+	})
+}
+
 // Size implements storage.Bucket.
 func (b *Bucket) Size(ctx context.Context, key string) (int64, error) {
 	k, err := b.key(key)
 	if err != nil {
 		return 0, err
 	}
-	head, err := b.client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &b.cfg.Bucket, Key: k})
+	head, err := b.head(ctx, k)
 	if err != nil {
-		return 0, b.told("look at", key, err)
+		return 0, b.wrap("head", key, err)
 	}
 	return aws.ToInt64(head.ContentLength), nil
 }
@@ -232,8 +226,10 @@ func (b *Bucket) Delete(ctx context.Context, key string) error {
 	if err != nil {
 		return err
 	}
-	_, err = b.client.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &b.cfg.Bucket, Key: k})
-	if err = b.told("delete", key, err); errors.Is(err, storage.ErrNotExist) {
+	_, err = request(b, func(o option) (*s3.DeleteObjectOutput, error) {
+		return b.client.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &b.cfg.Bucket, Key: k}, o)
+	})
+	if err = b.wrap("delete", key, err); errors.Is(err, storage.ErrNotExist) {
 		return nil
 	}
 	return err
@@ -248,9 +244,9 @@ func (b *Bucket) List(ctx context.Context, prefix, after string) iter.Seq2[stora
 		}
 		pages := s3.NewListObjectsV2Paginator(b.client, in)
 		for pages.HasMorePages() {
-			page, err := pages.NextPage(ctx)
+			page, err := request(b, func(o option) (*s3.ListObjectsV2Output, error) { return pages.NextPage(ctx, o) })
 			if err != nil {
-				yield(storage.Object{}, b.told("list", prefix, err))
+				yield(storage.Object{}, b.wrap("list", prefix, err))
 				return
 			}
 			for _, o := range page.Contents {

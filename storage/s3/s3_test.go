@@ -51,7 +51,7 @@ func TestBadAnswers(t *testing.T) {
 			w.Header().Set("Content-Length", "100")
 			w.Write([]byte("short"))
 		}, storage.ErrUnavailable},
-		"expired":   {coded(400, "ExpiredToken"), storage.ErrDenied},
+		"expired":   {coded(400, "ExpiredToken"), storage.ErrUnavailable},
 		"quota":     {coded(400, "XMinioAdminBucketQuotaExceeded"), storage.ErrNoSpace},
 		"no bucket": {coded(404, "NoSuchBucket"), storage.ErrUnavailable},
 		"too short": {func(w http.ResponseWriter, _ *http.Request) { w.Write([]byte("short")) }, storage.ErrCorrupt},

@@ -20,31 +20,34 @@ import (
 // Source implements storage.Source.
 type Source struct{ b *Bucket }
 
-// Source is the bucket as one to import from. Its Config must have no Prefix.
+// Source returns the bucket as a source of imports. Its Config must have no Prefix.
 func (b *Bucket) Source() Source { return Source{b} }
 
 // List implements storage.Source.
 func (s Source) List(ctx context.Context, prefix, after string) ([]storage.SourceObject, bool, error) {
 	// Keys may have characters that XML cannot carry.
-	in := &s3.ListObjectsV2Input{Bucket: &s.b.cfg.Bucket, Prefix: &prefix, EncodingType: types.EncodingTypeUrl}
+	in := &s3.ListObjectsV2Input{Bucket: &s.b.cfg.Bucket, Prefix: &prefix, EncodingType: types.EncodingTypeUrl, RequestPayer: s.payer()}
 	if after != "" {
 		in.StartAfter = &after
 	}
 	var page []storage.SourceObject
 	pages := s3.NewListObjectsV2Paginator(s.b.client, in)
 	for len(page) == 0 && pages.HasMorePages() { // a run of delete markers makes an empty page
-		out, err := pages.NextPage(ctx)
+		out, err := read(s.b, func(o ...option) (*s3.ListObjectsV2Output, error) { return pages.NextPage(ctx, o...) })
 		if err != nil {
-			return nil, false, s.b.told("list", prefix, err)
+			return nil, false, s.wrap("list", prefix, err)
 		}
 		for _, o := range out.Contents {
 			key := aws.ToString(o.Key)
 			if out.EncodingType == types.EncodingTypeUrl {
 				if key, err = url.QueryUnescape(key); err != nil {
-					return nil, false, s.b.told("list", prefix, err)
+					return nil, false, s.wrap("list", prefix, err)
 				}
 			}
-			page = append(page, storage.SourceObject{Key: key, ETag: unquoted(o.ETag), Size: aws.ToInt64(o.Size), Modified: aws.ToTime(o.LastModified)})
+			page = append(page, storage.SourceObject{
+				Key: key, ETag: unquoted(o.ETag), Size: aws.ToInt64(o.Size), Modified: aws.ToTime(o.LastModified),
+				Archived: o.StorageClass == types.ObjectStorageClassGlacier || o.StorageClass == types.ObjectStorageClassDeepArchive,
+			})
 		}
 	}
 	return page, pages.HasMorePages(), nil
@@ -56,9 +59,10 @@ func unquoted(etag *string) string { return strings.Trim(aws.ToString(etag), `"`
 func (s Source) Get(ctx context.Context, key, etag string, off int64, p []byte) error {
 	failed := func(kind error) error { return fmt.Errorf("s3: get %s/%s: %w", s.b.cfg.Bucket, key, kind) }
 	span := fmt.Sprintf("%d-%d", off, off+int64(len(p))-1)
-	got, err := s.b.client.GetObject(ctx, &s3.GetObjectInput{
-		Bucket: &s.b.cfg.Bucket, Key: &key, IfMatch: aws.String(`"` + etag + `"`), Range: aws.String("bytes=" + span),
-	})
+	in := &s3.GetObjectInput{
+		Bucket: &s.b.cfg.Bucket, Key: &key, IfMatch: aws.String(`"` + etag + `"`), Range: aws.String("bytes=" + span), RequestPayer: s.payer(),
+	}
+	got, err := read(s.b, func(o ...option) (*s3.GetObjectOutput, error) { return s.b.client.GetObject(ctx, in, o...) })
 	var refusal *awshttp.ResponseError
 	if errors.As(err, &refusal) {
 		switch refusal.HTTPStatusCode() {
@@ -67,15 +71,50 @@ func (s Source) Get(ctx context.Context, key, etag string, off int64, p []byte) 
 		}
 	}
 	if err != nil {
-		return s.b.told("get", key, err)
+		return s.wrap("get", key, err)
 	}
 	defer got.Body.Close()
 	if unquoted(got.ETag) != etag {
 		return failed(storage.ErrChanged)
 	}
 	if whole := got.ContentRange == nil && off == 0; !whole && !strings.HasPrefix(aws.ToString(got.ContentRange), "bytes "+span+"/") {
-		return failed(fmt.Errorf("the answer is not of bytes %s: %w", span, storage.ErrCorrupt))
+		return failed(fmt.Errorf("the response does not have the requested range %s: %w", span, storage.ErrCorrupt))
 	}
 	_, err = io.ReadFull(got.Body, p)
-	return s.b.told("read", key, err)
+	return s.wrap("read", key, err)
+}
+
+func (s Source) payer() types.RequestPayer {
+	if s.b.cfg.RequesterPays {
+		return types.RequestPayerRequester
+	}
+	return ""
+}
+
+// read makes a request of a source. If no credentials can be found, it tries without: the bucket may be public.
+func read[T any](b *Bucket, call func(...option) (T, error)) (out T, err error) {
+	if !b.public.Load() {
+		if out, err = request(b, func(o option) (T, error) { return call(o) }); !errors.Is(err, errNoCredentials) {
+			return out, err
+		}
+	}
+	out, err = request(b, func(o option) (T, error) { return call(o, unsigned) })
+	_, kind := classify(err)
+	if b.public.Store(kind != storage.ErrDenied); kind == storage.ErrDenied {
+		// The object is not at fault, and credentials may turn up.
+		err = fmt.Errorf("%w, and the bucket is not public: %v", errNoCredentials, err)
+	}
+	return out, err
+}
+
+// wrap is Bucket.wrap, except that rejected credentials are a temporary failure: an import waits for new ones
+// instead of giving up on every object.
+func (s Source) wrap(op, key string, err error) error {
+	advice, kind := classify(err)
+	if rejectsCredentials(err) {
+		kind = storage.ErrUnavailable
+	} else if kind == storage.ErrDenied {
+		advice = adviceSource
+	}
+	return s.b.wrapAs(op, key, err, advice, kind)
 }
