@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/cmd/spokefs/node"
+	"github.com/spokefs/spokefs/fabric/config"
 )
 
 type hubBackup struct{ target }
@@ -65,7 +66,7 @@ grants and quotas. Start the hub, check 'spokefs spoke list' and the files, then
 	return nil
 }
 
-func (c *hubRestore) verify(ctx context.Context, cfg node.HubConfig) error {
+func (c *hubRestore) verify(ctx context.Context, cfg config.Hub) error {
 	m, found, err := node.VerifyBackup(ctx, cfg, c.Backup, c.logger())
 	if err != nil {
 		return err

@@ -12,7 +12,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/spokefs/spokefs/cmd/spokefs/node"
+	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/wire"
 	"github.com/spokefs/spokefs/internal/trainbench"
 	"github.com/spokefs/spokefs/protocols/fuse"
@@ -23,7 +23,7 @@ type benchTrainCmd struct {
 
 	Workload  string        `group:"Job" enum:"reference,unet3d,resnet50,cosmoflow,shards" default:"reference" help:"One of ${enum}. It sets the defaults of the next five flags."`
 	Files     int           `group:"Job" placeholder:"N" help:"Number of files (reference: 4000)."`
-	Size      node.Size     `group:"Job" help:"Mean size of a sample (reference: 110kB)."`
+	Size      config.Size   `group:"Job" help:"Mean size of a sample (reference: 110kB)."`
 	Workers   int           `group:"Job" placeholder:"N" help:"Loader workers per rank (reference: 4)."`
 	Batch     int           `group:"Job" placeholder:"N" help:"Samples per rank and step (reference: 16)."`
 	Step      time.Duration `group:"Job" help:"Compute time per step (reference: 50ms)."`

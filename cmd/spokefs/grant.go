@@ -6,21 +6,21 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/spokefs/spokefs/cmd/spokefs/node"
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/system"
 )
 
 type spokeGrant struct {
 	target
-	Spoke     string    `arg:"" help:"The spoke's name."`
-	Namespace string    `arg:""`
-	ReadOnly  bool      `help:"Refuse every change."`
-	UIDs      []string  `name:"uids" help:"Users in whose name it may make changes, such as 1000-1999,65534. Default: all."`
-	GIDs      []string  `name:"gids" help:"The same for groups."`
-	Bytes     node.Size `help:"How much it may add to the namespace, such as 500GiB. Default: no limit."`
-	Protocols []string  `help:"Protocols by which it may show the namespace: nfs, fuse, s3. Default: all."`
+	Spoke     string      `arg:"" help:"The spoke's name."`
+	Namespace string      `arg:""`
+	ReadOnly  bool        `help:"Refuse every change."`
+	UIDs      []string    `name:"uids" help:"Users in whose name it may make changes, such as 1000-1999,65534. Default: all."`
+	GIDs      []string    `name:"gids" help:"The same for groups."`
+	Bytes     config.Size `help:"How much it may add to the namespace, such as 500GiB. Default: no limit."`
+	Protocols []string    `help:"Protocols by which it may show the namespace: nfs, fuse, s3. Default: all."`
 }
 
 // Help is shown by --help.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/cmd/spokefs/node"
+	"github.com/spokefs/spokefs/fabric/config"
 )
 
 // logging is how a daemon logs.
@@ -35,7 +36,7 @@ const closeTime = 60 * time.Second
 const minProcs = 8
 
 // serve runs a configuration until ctx ends, and calls ready when it serves.
-func serve(ctx context.Context, cfg node.Config, log *slog.Logger, ready func(p *node.Process) error) error {
+func serve(ctx context.Context, cfg config.Config, log *slog.Logger, ready func(p *node.Process) error) error {
 	if cfg.Hub == nil && cfg.Spoke != nil && cfg.Spoke.Memory.Bytes > 0 {
 		debug.SetMemoryLimit(cfg.Spoke.Memory.Bytes)
 	}
@@ -119,8 +120,8 @@ func (c *hubRun) Run(ctx context.Context) error {
 }
 
 // loadHub reads a config file that must be a hub's.
-func loadHub(path string) (node.Config, error) {
-	cfg, err := node.Load(path)
+func loadHub(path string) (config.Config, error) {
+	cfg, err := config.Load(path)
 	if err == nil && cfg.Hub == nil {
 		err = fmt.Errorf("%s has no [hub] table", path)
 	}

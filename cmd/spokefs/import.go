@@ -78,6 +78,9 @@ func (c *importCmd) Run(ctx context.Context) error {
 	for _, note := range job.Notes {
 		fmt.Println("skipped", note)
 	}
+	if job.Archived > 0 {
+		fmt.Printf("%d objects are archived: reading their files fails until they are restored in the source bucket\n", job.Archived)
+	}
 	switch {
 	case job.Error != "":
 		return fmt.Errorf("%s; the hub keeps trying, unless told to --pause", job.Error)
@@ -129,7 +132,7 @@ func importProgress(i *namespace.Import) string {
 		n    int64
 		what string
 	}{
-		{i.Added, "added"}, {i.Updated, "updated"}, {i.Removed, "removed"}, {i.Skipped, "skipped"},
+		{i.Added, "added"}, {i.Updated, "updated"}, {i.Removed, "removed"}, {i.Skipped, "skipped"}, {i.Archived, "archived"},
 		{i.Migrated, "migrated (" + size(i.MigratedBytes) + ")"}, {i.Unreadable, "unreadable"},
 	} {
 		if c.n > 0 {

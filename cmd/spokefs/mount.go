@@ -5,8 +5,8 @@ import (
 	"errors"
 	"os"
 
-	"github.com/spokefs/spokefs/cmd/spokefs/node"
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/config"
 )
 
 type mountCmd struct {
@@ -34,6 +34,6 @@ func (c *mountCmd) Run(ctx context.Context) error {
 	} else if !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	s := &node.SpokeConfig{Data: c.Data, Wan: c.Wan, FUSE: []node.FUSEMount{{Portal: c.Portal, Dir: c.Dir}}}
-	return serve(ctx, node.Config{Spoke: s.WithDefaults()}, c.logger(), announce)
+	s := &config.Spoke{Data: c.Data, Wan: c.Wan, FUSE: []config.FUSEMount{{Portal: c.Portal, Dir: c.Dir}}}
+	return serve(ctx, config.Config{Spoke: s.WithDefaults()}, c.logger(), announce)
 }

@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/spokefs/spokefs/cmd/spokefs/node"
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/config"
 )
 
 type quotaCmd struct {
@@ -36,7 +36,7 @@ type quotaSet struct {
 // Run implements the command.
 func (c *quotaSet) Run(ctx context.Context) error {
 	q := c.quota()
-	var size node.Size
+	var size config.Size
 	if c.Bytes != "" {
 		if err := size.UnmarshalText([]byte(c.Bytes)); err != nil {
 			return fmt.Errorf("--bytes: %w", err)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/spokefs/spokefs/cmd/spokefs/node"
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/config"
 )
 
 var record = flag.String("record", "", "record the commands, flags, config keys and admin routes under this release name")
@@ -28,7 +29,7 @@ func TestReleasedInterface(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	now := slices.Concat(commandLines(app.Model.Node, "spokefs"), keyLines(reflect.TypeFor[node.Config](), ""), routeLines(t))
+	now := slices.Concat(commandLines(app.Model.Node, "spokefs"), keyLines(reflect.TypeFor[config.Config](), ""), routeLines(t))
 	slices.Sort(now)
 	now = slices.Compact(now)
 	if *record != "" {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/cmd/spokefs/node"
+	"github.com/spokefs/spokefs/fabric/config"
 )
 
 type spokeCmd struct {
@@ -50,7 +51,7 @@ one of them and does not end, and publishes what was written.`
 
 // Run implements the command.
 func (c *spokeRun) Run(ctx context.Context) error {
-	cfg, err := node.Load(c.Config)
+	cfg, err := config.Load(c.Config)
 	if err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/spokefs/spokefs/cmd/spokefs/node"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/protocols/fuse"
 )
@@ -49,8 +50,8 @@ func (c *upCmd) Run(ctx context.Context) error {
 	if err := node.Reclaim(c.spokeData(), log); err != nil {
 		return err
 	}
-	hc := &node.HubConfig{Data: c.hubData(), Listen: c.Hub}
-	return serve(ctx, node.Config{Hub: hc.WithDefaults()}, log, func(hub *node.Process) error {
+	hc := &config.Hub{Data: c.hubData(), Listen: c.Hub}
+	return serve(ctx, config.Config{Hub: hc.WithDefaults()}, log, func(hub *node.Process) error {
 		if err := prepare(ctx, hub, c.spokeData()); err != nil {
 			return err
 		}
@@ -88,16 +89,16 @@ func (c *upCmd) spoke(ctx context.Context, hub *node.Process, log *slog.Logger) 
 	if err != nil {
 		return err
 	}
-	sc := &node.SpokeConfig{Data: c.spokeData(), Wan: c.Wan, NFS: node.NFSConfig{Listen: c.NFS}, S3: node.S3Config{Listen: c.S3}}
+	sc := &config.Spoke{Data: c.spokeData(), Wan: c.Wan, NFS: config.NFS{Listen: c.NFS}, S3: config.S3{Listen: c.S3}}
 	noFUSE := fuse.Available()
 	if noFUSE == nil {
 		dir := c.Mount
 		if dir == "" {
 			dir = filepath.Join(c.Data, "mnt")
 		}
-		sc.FUSE = []node.FUSEMount{{Portal: "main", Dir: dir}}
+		sc.FUSE = []config.FUSEMount{{Portal: "main", Dir: dir}}
 	}
-	return serve(ctx, node.Config{Spoke: sc.WithDefaults()}, log, func(p *node.Process) error {
+	return serve(ctx, config.Config{Spoke: sc.WithDefaults()}, log, func(p *node.Process) error {
 		s, err := p.Status(ctx)
 		if err != nil {
 			return err

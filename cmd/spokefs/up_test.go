@@ -14,6 +14,7 @@ import (
 
 	"github.com/spokefs/spokefs/cmd/spokefs/node"
 	"github.com/spokefs/spokefs/e2e/harness"
+	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/internal/nfsclient"
 	"github.com/spokefs/spokefs/protocols/fuse"
@@ -24,8 +25,8 @@ func TestUpKeepsWhatTheOperatorChanged(t *testing.T) {
 	must(t, err)
 	defer os.RemoveAll(dir)
 	c, ctx := &upCmd{Data: dir}, t.Context()
-	cfg := &node.HubConfig{Data: c.hubData(), Listen: "127.0.0.1:0"}
-	hub, err := node.Start(ctx, node.Config{Hub: cfg.WithDefaults()}, "test", slog.New(slog.DiscardHandler))
+	cfg := &config.Hub{Data: c.hubData(), Listen: "127.0.0.1:0"}
+	hub, err := node.Start(ctx, config.Config{Hub: cfg.WithDefaults()}, "test", slog.New(slog.DiscardHandler))
 	must(t, err)
 	defer hub.Close(ctx)
 	must(t, prepare(ctx, hub, c.spokeData()))

@@ -13,8 +13,8 @@ import (
 	"github.com/vbauerster/mpb/v8"
 	"github.com/vbauerster/mpb/v8/decor"
 
-	"github.com/spokefs/spokefs/cmd/spokefs/node"
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/config"
 )
 
 type warmCmd struct {
@@ -79,10 +79,10 @@ func (a subtreeArg) start(ctx context.Context, r admin.WarmRequest, detach bool)
 
 type warmStart struct {
 	subtreeArg
-	Include []string  `sep:"none" placeholder:"PATTERN" help:"Fetch only files that match, e.g. '*.jpg'. May be repeated."`
-	Exclude []string  `sep:"none" placeholder:"PATTERN" help:"Skip files and directories that match. May be repeated."`
-	Budget  node.Size `help:"Take files in sorted order up to this size, e.g. 50GiB."`
-	Detach  bool      `help:"Print the job's ID and return at once."`
+	Include []string    `sep:"none" placeholder:"PATTERN" help:"Fetch only files that match, e.g. '*.jpg'. May be repeated."`
+	Exclude []string    `sep:"none" placeholder:"PATTERN" help:"Skip files and directories that match. May be repeated."`
+	Budget  config.Size `help:"Take files in sorted order up to this size, e.g. 50GiB."`
+	Detach  bool        `help:"Print the job's ID and return at once."`
 }
 
 // Run implements the command.

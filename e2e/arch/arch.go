@@ -44,7 +44,7 @@ var table = map[string]rule{
 	// 2 engine
 	"storage/mem":            {imports: []string{"storage", "storage/chunk", "fabric/manifest"}},
 	"storage/folder":         {imports: []string{"storage", "storage/disk"}},
-	"storage/s3":             {imports: []string{"storage"}},
+	"storage/s3":             {imports: []string{"storage", "internal/textfile"}},
 	"storage/pack":           {imports: []string{"storage", "storage/chunk", "fabric/manifest"}},
 	"storage/backup":         {imports: []string{"storage", "storage/disk"}},
 	"storage/crypt":          {imports: []string{"storage"}},
@@ -54,6 +54,8 @@ var table = map[string]rule{
 	"prefetch/engine":        {imports: []string{"fabric", "prefetch", "prefetch/internal/..."}},
 	"prefetch/replay":        {imports: []string{"fabric", "prefetch", "prefetch/internal/...", "internal/randperm"}},
 	"cache/journal":          {imports: []string{"fabric", "storage/disk"}},
+	"fabric/config":          {imports: []string{"fabric", "prefetch", "internal/textfile"}},
+	"internal/textfile":      {},
 	"fabric/identity":        {imports: []string{"fabric", "storage/disk"}},
 	"fabric/consensus":       {imports: []string{"fabric", "storage/disk"}},
 	"fabric/consensus/model": {imports: []string{"fabric"}},

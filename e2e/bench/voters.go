@@ -15,6 +15,7 @@ import (
 	"github.com/spokefs/spokefs/e2e/harness"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/system"
 )
 
@@ -133,7 +134,7 @@ func (c *cluster) join(ctx context.Context, name string) (fabric.Portal, error) 
 	if err != nil {
 		return nil, err
 	}
-	conf := (&node.SpokeConfig{Data: filepath.Join(c.dir, name)}).WithDefaults()
+	conf := (&config.Spoke{Data: filepath.Join(c.dir, name)}).WithDefaults()
 	if err := node.JoinSpoke(ctx, conf.Data, token); err != nil {
 		return nil, err
 	}

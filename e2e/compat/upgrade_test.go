@@ -19,6 +19,7 @@ import (
 	"github.com/spokefs/spokefs/e2e/harness"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/config"
 )
 
 // TestUpgrade opens the stores that released binaries wrote with make-store.sh, and restores their backups.
@@ -31,9 +32,9 @@ func TestUpgrade(t *testing.T) {
 		t.Run(filepath.Base(archive)+"/start", func(t *testing.T) {
 			t.Parallel()
 			cfg := unpack(t, archive)
-			hub := start(t, node.Config{Hub: cfg.Hub})
+			hub := start(t, config.Config{Hub: cfg.Hub})
 			checkHub(t, hub)
-			spoke := start(t, node.Config{Spoke: cfg.Spoke})
+			spoke := start(t, config.Config{Spoke: cfg.Spoke})
 			harness.Eventually(t, "the spoke publishes its journal", func() error { return hasJournal(t.Context(), hub) })
 			must(t, errors.Join(hasJournal(t.Context(), spoke), has(t.Context(), spoke, "/dir/large", lines("second", 2500))))
 			must(t, spoke.Write(t.Context(), "main", "/new", strings.NewReader(lines("new", 2500))))
@@ -46,7 +47,7 @@ func TestUpgrade(t *testing.T) {
 			must(t, os.RemoveAll(cfg.Hub.Data))
 			_, err := node.RestoreHub(t.Context(), *cfg.Hub, "", slog.New(slog.DiscardHandler))
 			must(t, err)
-			checkHub(t, start(t, node.Config{Hub: cfg.Hub}))
+			checkHub(t, start(t, config.Config{Hub: cfg.Hub}))
 		})
 	}
 }
@@ -119,7 +120,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-func start(t *testing.T, cfg node.Config) *node.Process {
+func start(t *testing.T, cfg config.Config) *node.Process {
 	t.Helper()
 	p, err := node.Start(t.Context(), cfg, "test", slog.New(slog.NewTextHandler(t.Output(), nil)))
 	must(t, err)
@@ -128,7 +129,7 @@ func start(t *testing.T, cfg node.Config) *node.Process {
 }
 
 // unpack extracts a store and returns the configuration of its hub and its spoke.
-func unpack(t *testing.T, archive string) node.Config {
+func unpack(t *testing.T, archive string) config.Config {
 	dir, err := os.MkdirTemp("", "upgrade") // short, for the admin socket
 	must(t, err)
 	t.Cleanup(func() { os.RemoveAll(dir) })
@@ -159,7 +160,7 @@ func unpack(t *testing.T, archive string) node.Config {
 		must(t, os.WriteFile(dir+"/master", []byte(strings.Repeat("1", 64)), 0o600))
 		text += fmt.Sprintf("[hub.encryption]\nkey_file = %q\n", dir+"/master")
 	}
-	cfg, err := node.Parse("test", []byte(text))
+	cfg, err := config.Parse("test", []byte(text))
 	must(t, err)
 	return cfg
 }

@@ -74,6 +74,10 @@ type Import struct {
 	Migrated, MigratedBytes int64
 	Unreadable              int64 // files that the last pass could not migrate
 	moved                   bool  // this pass has migrated something: another must follow
+
+	// Archived counts the listed objects that are in an archive storage class. It is not stored: the hub node that
+	// lists the source adds it to its answers, and forgets it when it restarts.
+	Archived int64 `json:",omitempty"`
 }
 
 // Active says whether the leader has work to do for the import.

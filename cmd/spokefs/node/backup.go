@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/consensus"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/state"
@@ -185,7 +186,7 @@ func subfolder(dir disk.Dir, at string) (disk.Dir, error) {
 }
 
 // Backups gives the names of those in a hub's bucket, oldest first.
-func Backups(ctx context.Context, cfg HubConfig) ([]string, error) {
+func Backups(ctx context.Context, cfg config.Hub) ([]string, error) {
 	b, err := openPlain(ctx, cfg)
 	if err != nil {
 		return nil, err

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"path/filepath"
 	"slices"
 	"sync"
 	"time"
@@ -15,60 +14,13 @@ import (
 
 	"github.com/spokefs/spokefs/cache"
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/storage/disk"
 	"github.com/spokefs/spokefs/storage/pack"
 )
 
-const (
-	minCache        = 64 << 20
-	defaultHubCache = 10 << 30
-	maxCacheDirs    = 64
-	// cacheCheck is how often the free space of the cache's disks is measured while nothing is written.
-	cacheCheck = 5 * time.Second
-)
-
-// cacheSettings are the config keys of a disk cache.
-type cacheSettings struct {
-	size    int64
-	dirs    []string
-	minFree int64
-}
-
-func (c *SpokeConfig) cacheSettings() cacheSettings {
-	return cacheSettings{c.Cache.Bytes, c.CacheDirs, c.CacheMinFree.Bytes}
-}
-
-func (c *HubConfig) cacheSettings() cacheSettings {
-	s := cacheSettings{0, c.CacheDirs, c.CacheMinFree.Bytes}
-	if c.Cache != nil {
-		s.size = c.Cache.Bytes
-	} else if c.Bucket.Kind == "s3" || len(c.CacheDirs) > 0 {
-		s.size = defaultHubCache
-	}
-	return s
-}
-
-// validate checks the keys of the given config section.
-func (s cacheSettings) validate(section string) error {
-	var errs []error
-	if s.size != 0 && s.size < minCache {
-		errs = append(errs, fmt.Errorf("%s.cache must be at least 64MiB, got %d bytes", section, s.size))
-	}
-	if len(s.dirs) > maxCacheDirs {
-		errs = append(errs, fmt.Errorf("%s.cache_dirs must have at most %d entries, got %d", section, maxCacheDirs, len(s.dirs)))
-	}
-	var seen []string
-	for _, dir := range s.dirs {
-		if clean := filepath.Clean(dir); dir == "" {
-			errs = append(errs, fmt.Errorf("%s.cache_dirs has an empty entry", section))
-		} else if slices.Contains(seen, clean) {
-			errs = append(errs, fmt.Errorf("%s.cache_dirs lists %q twice", section, dir))
-		} else {
-			seen = append(seen, clean)
-		}
-	}
-	return errors.Join(errs...)
-}
+// cacheCheck is how often the free space of the cache's disks is measured while nothing is written.
+const cacheCheck = 5 * time.Second
 
 // diskCache is a node's cache pool, with the locks on its directories.
 type diskCache struct {
@@ -82,10 +34,10 @@ type diskCache struct {
 
 // openDiskCache opens a cache in the configured directories, or else in home, which lies in the node's
 // data directory. If directories are configured, what home still holds moves to them.
-func openDiskCache(s cacheSettings, home disk.Dir, log *slog.Logger) (*diskCache, error) {
+func openDiskCache(s config.Cache, home disk.Dir, log *slog.Logger) (*diskCache, error) {
 	c := &diskCache{stores: map[string]*cache.Store{}}
-	disks := []cache.Disk{{Dir: home, Retired: len(s.dirs) > 0}}
-	for _, path := range s.dirs {
+	disks := []cache.Disk{{Dir: home, Retired: len(s.Dirs) > 0}}
+	for _, path := range s.Dirs {
 		dir, err := c.lockDir(path, home)
 		switch {
 		case errors.Is(err, errCacheDirTaken):
@@ -98,11 +50,11 @@ func openDiskCache(s cacheSettings, home disk.Dir, log *slog.Logger) (*diskCache
 		}
 	}
 	var err error
-	if c.Pool, err = cache.OpenPool(cache.Config{Capacity: s.size, MinFree: s.minFree}, disks, log); err != nil {
+	if c.Pool, err = cache.OpenPool(cache.Config{Capacity: s.Size.Bytes, MinFree: s.MinFree.Bytes}, disks, log); err != nil {
 		return nil, errors.Join(err, c.unlock())
 	}
-	if limit := c.Stats().Limit; limit < s.size {
-		log.Warn("the disks have less room than the configured cache size", "configured", s.size, "limit", limit)
+	if limit := c.Stats().Limit; limit < s.Size.Bytes {
+		log.Warn("the disks have less room than the configured cache size", "configured", s.Size.Bytes, "limit", limit)
 	}
 	var ctx context.Context
 	ctx, c.stop = context.WithCancel(context.Background())
@@ -208,8 +160,8 @@ const hubCacheDir = "bucket-cache"
 // openCache opens the hub node's cache of the bucket. If that is switched off, it deletes what an
 // earlier process cached in the data directory.
 func (h *Hub) openCache() error {
-	s := h.cfg.cacheSettings()
-	if s.size == 0 {
+	s := h.cfg.DiskCache()
+	if s.Size.Bytes == 0 {
 		return h.dir.RemoveAll(hubCacheDir)
 	}
 	home, err := h.dir.Dir(hubCacheDir)

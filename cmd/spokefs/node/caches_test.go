@@ -11,6 +11,7 @@ import (
 
 	"github.com/spokefs/spokefs/e2e/harness"
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/fabric/system"
 )
@@ -28,7 +29,7 @@ func cacheOnDisk(dir string) (n int64) {
 
 // openConfigured opens a spoke beside the hub, with more lines of configuration, and attaches namespaces.
 func (s *site) openConfigured(data, more string, namespaces ...string) (*Spoke, error) {
-	c, err := Parse("test", fmt.Appendf(nil, "[spoke]\ndata = %q\n%s\n", data, more))
+	c, err := config.Parse("test", fmt.Appendf(nil, "[spoke]\ndata = %q\n%s\n", data, more))
 	noError(s.t, err)
 	sp, err := OpenSpoke(*c.Spoke, func(ns string) spoke.Connector {
 		served, err := s.hub.namespace(ns)
@@ -137,7 +138,7 @@ func TestASpokeStartsOnAFullDisk(t *testing.T) {
 
 func TestTheHubCacheSurvivesARestart(t *testing.T) {
 	cfg := hubOn(t, "")
-	cfg.Cache = &Size{64 << 20}
+	cfg.Cache = &config.Size{Bytes: 64 << 20}
 	content := noise(1, 500_000)
 	o := operate(t, cfg)
 	synced(t, o.cold(), "f", content)

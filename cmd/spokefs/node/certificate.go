@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// defaultAbsence is that of HubConfig.Absence.
+	// defaultAbsence is that of config.Hub.Absence.
 	defaultAbsence = 30 * 24 * time.Hour
 	// certifyEvery is how often a spoke node looks at its certificate. One long timer would stand still while the
 	// machine is suspended.

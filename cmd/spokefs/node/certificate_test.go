@@ -9,6 +9,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/storage/disk"
@@ -40,7 +41,7 @@ func (n *hubNode) tokenOf(t *testing.T, spoke string, uses int, grants ...system
 // west gives a node of the spoke "west" that has joined, and does not run yet.
 func (n *hubNode) west(t *testing.T) *hubNode {
 	t.Helper()
-	cfg, err := Parse("test", fmt.Appendf(nil, "[spoke]\ndata = %q\n", t.TempDir()))
+	cfg, err := config.Parse("test", fmt.Appendf(nil, "[spoke]\ndata = %q\n", t.TempDir()))
 	must(t, err)
 	must(t, JoinSpoke(t.Context(), cfg.Spoke.Data, n.tokenOf(t, "west", 1, system.Grant{Namespace: "main"})))
 	s := &hubNode{cfg: cfg}

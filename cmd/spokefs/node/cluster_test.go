@@ -10,6 +10,7 @@ import (
 
 	"github.com/spokefs/spokefs/e2e/harness"
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/system"
 )
 
@@ -26,7 +27,7 @@ func freePort(t *testing.T) string {
 // hubNode is one of a hub's nodes, as a process would run it.
 type hubNode struct {
 	*Process
-	cfg Config
+	cfg config.Config
 }
 
 // startNode starts the i-th node of a hub; token is what it joins with, "" for the first one.
@@ -34,7 +35,7 @@ func startNode(t *testing.T, dir string, i int, token string) *hubNode {
 	t.Helper()
 	text := fmt.Sprintf("[hub]\nname = \"hub-%d\"\ndata = %q\nlisten = %q\ncluster = %q\nlease = \"5s\"\n[hub.bucket]\npath = %q\n",
 		i, filepath.Join(dir, fmt.Sprint("hub-", i)), freePort(t), freePort(t), filepath.Join(dir, "bucket"))
-	cfg, err := Parse("test", []byte(text))
+	cfg, err := config.Parse("test", []byte(text))
 	if err != nil {
 		t.Fatal(err)
 	}

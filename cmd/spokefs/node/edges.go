@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/disk"
 	"github.com/spokefs/spokefs/storage/folder"
@@ -50,7 +51,7 @@ func placeOf(path string) (string, error) {
 }
 
 // openBucket opens the bucket of a hub.
-func openBucket(ctx context.Context, c BucketConfig) (storage.Bucket, error) {
+func openBucket(ctx context.Context, c config.Bucket) (storage.Bucket, error) {
 	if c.Kind == "folder" {
 		dir, err := disk.OS(c.Path)
 		if err != nil {
@@ -63,10 +64,10 @@ func openBucket(ctx context.Context, c BucketConfig) (storage.Bucket, error) {
 }
 
 // openPlain opens the plain text of the bucket of a hub that does not run. It writes nothing.
-func openPlain(ctx context.Context, c HubConfig) (storage.Bucket, error) {
+func openPlain(ctx context.Context, c config.Hub) (storage.Bucket, error) {
 	stored, err := openBucket(ctx, c.Bucket)
 	if err != nil {
 		return nil, err
 	}
-	return c.Encryption.unlock(ctx, stored)
+	return unlockBucket(ctx, c.Encryption, stored)
 }

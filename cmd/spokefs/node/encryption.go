@@ -4,52 +4,23 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/backup"
 	"github.com/spokefs/spokefs/storage/crypt"
 	"github.com/spokefs/spokefs/storage/pack"
 )
 
-// EncryptionConfig says where the master keys are: 64 hexadecimal digits each, the current one first.
-// With neither field the bucket is not encrypted. That is chosen once, when the hub first starts.
-type EncryptionConfig struct {
-	// KeyFile is readable by its owner alone. It is read again at each use.
-	KeyFile string `toml:"key_file"`
-	// KeyEnv names a variable of the environment.
-	KeyEnv string `toml:"key_env"`
-}
-
-func (c EncryptionConfig) validate() error {
-	switch {
-	case c.KeyFile != "" && c.KeyEnv != "":
-		return errors.New("hub.encryption: give key_file or key_env, not both")
-	case c.KeyFile != "":
-		return checkSecret("hub.encryption.key_file", c.KeyFile)
-	case c.KeyEnv != "" && os.Getenv(c.KeyEnv) == "":
-		return errors.New("hub.encryption.key_env: the environment has no variable of that name")
-	}
-	return nil
-}
-
-func (c EncryptionConfig) masterKeys() (string, error) {
-	if c.KeyEnv != "" {
-		return os.Getenv(c.KeyEnv), nil
-	}
-	p, err := os.ReadFile(c.KeyFile)
-	return string(p), err
-}
-
 // backupScope has the data keys of backups.
 var backupScope = path.Clean(backup.Prefix)
 
-// initialize makes a bucket that no hub has used an encrypted one, if c says so, by its first data key.
-func (c EncryptionConfig) initialize(ctx context.Context, stored storage.Bucket) error {
-	if c == (EncryptionConfig{}) {
+// initEncryption makes a bucket that no hub has used an encrypted one, if c says so, by its first data key.
+func initEncryption(ctx context.Context, c config.Encryption, stored storage.Bucket) error {
+	if c == (config.Encryption{}) {
 		return nil
 	}
 	if _, err := stored.Size(ctx, pack.OwnerKey); !errors.Is(err, storage.ErrNotExist) {
@@ -58,14 +29,14 @@ func (c EncryptionConfig) initialize(ctx context.Context, stored storage.Bucket)
 	if keys, err := crypt.Keys(ctx, stored); err != nil || len(keys) > 0 {
 		return err
 	}
-	return crypt.New(stored, crypt.MasterKeys(c.masterKeys)).Rotate(ctx, backupScope)
+	return crypt.New(stored, crypt.MasterKeys(c.MasterKeys)).Rotate(ctx, backupScope)
 }
 
-// unlock gives the plain text of a bucket. It refuses one that c does not fit: nothing is ever written
+// unlockBucket gives the plain text of a bucket. It refuses one that c does not fit: nothing is ever written
 // in clear because a line is missing from a file.
-func (c EncryptionConfig) unlock(ctx context.Context, stored storage.Bucket) (storage.Bucket, error) {
+func unlockBucket(ctx context.Context, c config.Encryption, stored storage.Bucket) (storage.Bucket, error) {
 	keys, err := crypt.Keys(ctx, stored)
-	switch wanted := c != (EncryptionConfig{}); {
+	switch wanted := c != (config.Encryption{}); {
 	case err != nil:
 		return nil, err
 	case !wanted && len(keys) == 0:
@@ -75,7 +46,7 @@ func (c EncryptionConfig) unlock(ctx context.Context, stored storage.Bucket) (st
 	case len(keys) == 0:
 		return nil, fmt.Errorf("the bucket is not encrypted: leave [hub.encryption] out, or make a new hub on a new prefix: %w", storage.ErrInvalid)
 	}
-	b := crypt.New(stored, crypt.MasterKeys(c.masterKeys))
+	b := crypt.New(stored, crypt.MasterKeys(c.MasterKeys))
 	return b, b.Unlock(ctx)
 }
 

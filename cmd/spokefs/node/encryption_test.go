@@ -12,6 +12,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -26,9 +27,9 @@ func noError(t *testing.T, err error) {
 }
 
 // hubOn is the configuration of a hub with an empty data folder; bucket follows [hub.bucket].
-func hubOn(t *testing.T, bucket string, args ...any) HubConfig {
+func hubOn(t *testing.T, bucket string, args ...any) config.Hub {
 	t.Helper()
-	c, err := Parse("test", fmt.Appendf(nil, "[hub]\ndata = %q\n[hub.bucket]\n%s", filepath.Join(t.TempDir(), "hub"), fmt.Sprintf(bucket, args...)))
+	c, err := config.Parse("test", fmt.Appendf(nil, "[hub]\ndata = %q\n[hub.bucket]\n%s", filepath.Join(t.TempDir(), "hub"), fmt.Sprintf(bucket, args...)))
 	noError(t, err)
 	return *c.Hub
 }
@@ -40,7 +41,7 @@ type operated struct {
 	spokes []*Spoke
 }
 
-func operate(t *testing.T, cfg HubConfig) *operated {
+func operate(t *testing.T, cfg config.Hub) *operated {
 	t.Helper()
 	dir := t.TempDir()
 	h, err := OpenHub(t.Context(), cfg, discard)
@@ -128,7 +129,7 @@ func TestAnEncryptedBucketShowsNothing(t *testing.T) {
 func TestRestoreAfterRotation(t *testing.T) {
 	bucket, file := filepath.Join(t.TempDir(), "bucket"), filepath.Join(t.TempDir(), "master")
 	older, newer := strings.Repeat("1", 64), strings.Repeat("2", 64)
-	with := func(keys string) HubConfig {
+	with := func(keys string) config.Hub {
 		noError(t, os.WriteFile(file, []byte(keys), 0o600))
 		return hubOn(t, "path = %q\n[hub.encryption]\nkey_file = %q", bucket, file)
 	}
@@ -146,7 +147,7 @@ func TestRestoreAfterRotation(t *testing.T) {
 	first, _ := filepath.Glob(filepath.Join(bucket, "keys/main-*/00000001*"))
 	noError(t, os.RemoveAll(first[0]))
 
-	for _, cfg := range []HubConfig{hubOn(t, "path = %q", bucket), with(older)} {
+	for _, cfg := range []config.Hub{hubOn(t, "path = %q", bucket), with(older)} {
 		if _, err := RestoreHub(t.Context(), cfg, "", discard); !errors.Is(err, storage.ErrDenied) || !strings.Contains(err.Error(), "master key") {
 			t.Errorf("restore with %+v: %v", cfg.Encryption, err)
 		}

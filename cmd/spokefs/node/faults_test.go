@@ -20,6 +20,7 @@ import (
 	"github.com/spokefs/spokefs/e2e/harness"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/config"
 )
 
 // faultyStore is MinIO behind a proxy, where a fault may take the requests for packs.
@@ -31,7 +32,7 @@ type faultyStore struct {
 	credentials string // file
 }
 
-func newFaultyStore(t *testing.T) (*faultyStore, HubConfig) {
+func newFaultyStore(t *testing.T) (*faultyStore, config.Hub) {
 	if testing.Short() {
 		t.Skip("starts MinIO")
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/internal/planfs"
 	"github.com/spokefs/spokefs/protocols/fuse"
@@ -75,7 +76,7 @@ func (f *fronts) list() []admin.Endpoint {
 
 // startFronts starts the front ends that a spoke's configuration names. homes are the data folders of
 // this process.
-func startFronts(cfg SpokeConfig, homes []disk.Dir, portals fabric.Portals, keys s3.Keys, buckets s3.Buckets, submit planfs.Submit, log *slog.Logger) (*fronts, error) {
+func startFronts(cfg config.Spoke, homes []disk.Dir, portals fabric.Portals, keys s3.Keys, buckets s3.Buckets, submit planfs.Submit, log *slog.Logger) (*fronts, error) {
 	f := &fronts{log: log, homes: homes, failed: make(chan error, 1)}
 	f.ctx, f.cancel = context.WithCancel(context.Background())
 	f.mountable = planfs.New(f.ctx, portals, submit, log)
@@ -85,7 +86,7 @@ func startFronts(cfg SpokeConfig, homes []disk.Dir, portals fabric.Portals, keys
 	return f, nil
 }
 
-func (f *fronts) start(cfg SpokeConfig, portals fabric.Portals, keys s3.Keys, buckets s3.Buckets) error {
+func (f *fronts) start(cfg config.Spoke, portals fabric.Portals, keys s3.Keys, buckets s3.Buckets) error {
 	if err := f.startNFS(cfg.NFS, f.mountable); err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/hub"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/state"
@@ -91,7 +92,7 @@ func (p *Process) repair(ctx context.Context, name string, note func(...hub.Find
 
 // FsckOffline is Fsck of a hub node that does not run. A check needs no other node, and sees the state as
 // it was last flushed. A repair goes through the log, so the hub must have this node alone.
-func FsckOffline(ctx context.Context, cfg HubConfig, f admin.Fsck, log *slog.Logger) ([]admin.Problem, error) {
+func FsckOffline(ctx context.Context, cfg config.Hub, f admin.Fsck, log *slog.Logger) ([]admin.Problem, error) {
 	if _, err := os.Stat(filepath.Join(cfg.Data, "system")); err != nil {
 		return nil, fmt.Errorf("no hub has run in %s: %w", cfg.Data, err)
 	}
@@ -109,7 +110,7 @@ func FsckOffline(ctx context.Context, cfg HubConfig, f admin.Fsck, log *slog.Log
 	return out, errors.Join(err, h.Close())
 }
 
-func checkStopped(ctx context.Context, cfg HubConfig, only string, log *slog.Logger) (out []admin.Problem, err error) {
+func checkStopped(ctx context.Context, cfg config.Hub, only string, log *slog.Logger) (out []admin.Problem, err error) {
 	dir, unlock, err := claim(cfg.Data, log)
 	if err != nil {
 		return nil, err

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/state"
@@ -18,7 +19,7 @@ import (
 )
 
 // tamper changes the records of a stopped hub, which then begins a new log.
-func tamper(t *testing.T, cfg HubConfig, change func(v kv.View)) {
+func tamper(t *testing.T, cfg config.Hub, change func(v kv.View)) {
 	t.Helper()
 	all, err := disk.OS(filepath.Join(cfg.Data, "namespaces"))
 	noError(t, err)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/collect"
+	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/namespace"
 )
 
@@ -17,7 +18,7 @@ import (
 // stays, and so does a removed one that a snapshot has. All parts are real, with a folder for a bucket.
 func TestGarbageGoes(t *testing.T) {
 	s := &site{t: t, dir: t.TempDir()}
-	c, err := Parse("test", fmt.Appendf(nil, "[hub]\ndata = %q\nlease = \"5s\"\norphan = \"1ms\"\n", filepath.Join(s.dir, "hub")))
+	c, err := config.Parse("test", fmt.Appendf(nil, "[hub]\ndata = %q\nlease = \"5s\"\norphan = \"1ms\"\n", filepath.Join(s.dir, "hub")))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/spokefs/spokefs/e2e/harness"
+	"github.com/spokefs/spokefs/fabric/config"
 )
 
 // D58.
@@ -56,7 +57,7 @@ func TestDataFolderThatCannotBeUsed(t *testing.T) {
 	}
 	defer unix.Unmount(readonly, unix.MNT_DETACH)
 	for path, want := range map[string]string{file: "not a directory", open: "chmod 700", readonly: "read-only file system"} {
-		_, err := OpenSpoke(SpokeConfig{Data: path}, nil, slog.New(slog.DiscardHandler))
+		_, err := OpenSpoke(config.Spoke{Data: path}, nil, slog.New(slog.DiscardHandler))
 		if err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), path) {
 			t.Errorf("%s: %v, want %q and the path", path, err, want)
 		}

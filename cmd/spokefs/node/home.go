@@ -42,7 +42,7 @@ func (o *home) know(all []system.Member) {
 	switch {
 	case err != nil:
 	case o.client == nil:
-		o.client, err = wire.Dial(wire.Config{Speaks: o.h.cfg.versions()}, identity.RenewingTLS(o.id.Load), hubs...)
+		o.client, err = wire.Dial(wire.Config{Speaks: o.h.cfg.Versions()}, identity.RenewingTLS(o.id.Load), hubs...)
 	case !slices.Equal(hubs, o.hubs):
 		err = o.client.SetHubs(hubs)
 	}

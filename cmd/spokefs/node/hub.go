@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/consensus"
 	"github.com/spokefs/spokefs/fabric/hub"
 	"github.com/spokefs/spokefs/fabric/identity"
@@ -29,7 +30,7 @@ import (
 
 // Hub is a hub node: the system group, and a group with its engine per namespace.
 type Hub struct {
-	cfg    HubConfig
+	cfg    config.Hub
 	dir    disk.Dir
 	unlock func() error
 	stored *counted       // the bucket as the store has it
@@ -68,7 +69,7 @@ type served struct {
 
 // OpenHub opens a hub node's data and starts its groups. Close ends it. A hub with one node serves its
 // namespaces on return; with more, what the others must agree to comes later.
-func OpenHub(ctx context.Context, cfg HubConfig, log *slog.Logger) (*Hub, error) {
+func OpenHub(ctx context.Context, cfg config.Hub, log *slog.Logger) (*Hub, error) {
 	h := &Hub{cfg: cfg, slog: log, served: map[string]*served{}, failed: make(chan error, 1)}
 	var err error
 	if h.dir, h.unlock, err = claim(cfg.Data, log); err != nil {
@@ -103,7 +104,7 @@ func (h *Hub) open(ctx context.Context) error {
 	h.run("use the bucket", h.watchBucket)
 	h.home = newHome(h)
 	if h.cfg.Cluster != "" {
-		if h.peers, err = openPeers(h.ca, h.cfg.Cluster); err != nil {
+		if h.peers, err = openPeers(h.ca, &h.cfg); err != nil {
 			return err
 		}
 		h.done.Go(func() { h.peers.mux.Run(h.ctx) })
@@ -121,7 +122,7 @@ func (h *Hub) open(ctx context.Context) error {
 	if err := h.system.sync(ctx); err != nil {
 		return err
 	}
-	if err := h.fits(ctx, h.cfg.Name, h.cfg.versions()); err != nil {
+	if err := h.fits(ctx, h.cfg.Name, h.cfg.Versions()); err != nil {
 		return err
 	}
 	return h.serveAll(ctx)

@@ -5,47 +5,21 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/s3"
 )
 
-// SourceConfig says how to reach a bucket that is imported from. The fields are those of BucketConfig.
-type SourceConfig struct {
-	Bucket      string `toml:"bucket"`
-	Endpoint    string `toml:"endpoint"`
-	Region      string `toml:"region"`
-	Credentials string `toml:"credentials"`
-}
-
-func (c *SourceConfig) validate() error {
-	if c.Bucket == "" {
-		return errors.New("hub.source.bucket: the name of the S3 bucket is needed")
-	}
-	if c.Credentials == "" {
-		return nil
-	}
-	return checkSecret("hub.source.credentials", c.Credentials)
-}
-
-// source says how to reach a bucket: as its entry has it, else like the hub's own.
-func (c *HubConfig) source(bucket string) SourceConfig {
-	for _, s := range c.Sources {
-		if s.Bucket == bucket {
-			return s
-		}
-	}
-	return SourceConfig{Bucket: bucket, Endpoint: c.Bucket.Endpoint, Region: c.Bucket.Region, Credentials: c.Bucket.Credentials}
-}
-
 // overlaps says whether an import would take in the hub's own objects, among which are the backups with
 // the keys of all namespaces.
-func (c *HubConfig) overlaps(s *namespace.ImportSpec) bool {
+func overlaps(c *config.Hub, s *namespace.ImportSpec) bool {
 	own := strings.TrimPrefix(strings.Trim(c.Bucket.Prefix, "/")+"/", "/")
-	return c.Bucket.Kind == "s3" && s.Bucket == c.Bucket.Bucket && c.source(s.Bucket).Endpoint == c.Bucket.Endpoint &&
+	return c.Bucket.Kind == "s3" && s.Bucket == c.Bucket.Bucket && c.Source(s.Bucket).Endpoint == c.Bucket.Endpoint &&
 		(strings.HasPrefix(own, s.Prefix) || strings.HasPrefix(s.Prefix, own))
 }
 
@@ -54,14 +28,16 @@ func (h *Hub) source(bucket string) (storage.Source, error) {
 	if src, ok := h.sources.Load(bucket); ok {
 		return src.(storage.Source), nil
 	}
-	c := h.cfg.source(bucket)
-	b, err := s3.New(h.ctx, s3.Config{Bucket: bucket, Endpoint: c.Endpoint, Region: c.Region, CredentialsFile: c.Credentials})
+	c := h.cfg.Source(bucket)
+	b, err := s3.New(h.ctx, s3.Config{
+		Bucket: bucket, Endpoint: c.Endpoint, Region: c.Region,
+		CredentialsFile: c.Credentials, Anonymous: c.Anonymous, RequesterPays: c.RequesterPays,
+	})
 	if err != nil {
 		return nil, err
 	}
-	src := b.Source()
-	h.sources.Store(bucket, src)
-	return src, nil
+	src, _ := h.sources.LoadOrStore(bucket, &countingSource{Source: b.Source(), listings: map[string]listing{}})
+	return src.(storage.Source), nil
 }
 
 // Import implements admin.Node.
@@ -74,7 +50,7 @@ func (p *Process) Import(ctx context.Context, r admin.ImportRequest) error {
 	switch {
 	case r.Pause:
 		return named(what, s.engine.PauseImport(ctx, r.Spec.ID()))
-	case p.hub.cfg.overlaps(&r.Spec):
+	case overlaps(&p.hub.cfg, &r.Spec):
 		return &fabric.Error{Op: what, Code: fabric.Invalid, Err: errors.New("the hub keeps its own objects there")}
 	}
 	return named(what, s.engine.StartImport(ctx, r.Spec))
@@ -86,5 +62,51 @@ func (p *Process) Imports(ctx context.Context, ns string) ([]namespace.Import, e
 	if err != nil {
 		return nil, err
 	}
-	return s.engine.Imports(), nil
+	all := s.engine.Imports()
+	for i := range all {
+		src, _ := p.hub.sources.Load(all[i].Bucket)
+		if src, ok := src.(*countingSource); ok {
+			all[i].Archived = src.archived(all[i].Prefix)
+		}
+	}
+	return all, nil
+}
+
+// countingSource counts the archived objects in the latest listing of each prefix.
+type countingSource struct {
+	storage.Source
+	mu       sync.Mutex // guards listings
+	listings map[string]listing
+}
+
+type listing struct {
+	last     string // key; a page that is listed again is not counted twice
+	archived int64
+}
+
+// List implements storage.Source.
+func (s *countingSource) List(ctx context.Context, prefix, after string) ([]storage.SourceObject, bool, error) {
+	page, more, err := s.Source.List(ctx, prefix, after)
+	if err != nil {
+		return nil, false, err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	l := s.listings[prefix]
+	if after == prefix {
+		l = listing{}
+	}
+	for _, o := range page {
+		if o.Archived && o.Key > l.last {
+			l = listing{o.Key, l.archived + 1}
+		}
+	}
+	s.listings[prefix] = l
+	return page, more, nil
+}
+
+func (s *countingSource) archived(prefix string) int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.listings[prefix].archived
 }

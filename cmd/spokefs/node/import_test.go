@@ -2,7 +2,9 @@ package node
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -10,13 +12,17 @@ import (
 	"path/filepath"
 	"sort"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/mem"
 )
 
@@ -137,7 +143,7 @@ func TestImportGoesOnAfterARestart(t *testing.T) {
 	s := &site{t: t, dir: t.TempDir()}
 	secret := filepath.Join(s.dir, "secret")
 	must(os.WriteFile(secret, []byte("access\nsecret\n"), 0o600))
-	c, err := Parse("test", fmt.Appendf(nil, "[hub]\ndata = %q\nlease = \"5s\"\n[[hub.source]]\nbucket = \"data\"\nendpoint = %q\ncredentials = %q\n",
+	c, err := config.Parse("test", fmt.Appendf(nil, "[hub]\ndata = %q\nlease = \"5s\"\n[[hub.source]]\nbucket = \"data\"\nendpoint = %q\ncredentials = %q\n",
 		filepath.Join(s.dir, "hub"), server.URL, secret))
 	must(err)
 	open := func() {
@@ -171,4 +177,52 @@ func cpuTime() time.Duration {
 	var u syscall.Rusage
 	syscall.Getrusage(syscall.RUSAGE_SELF, &u) // fails only for a wrong argument
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano()).Round(time.Millisecond)
+}
+
+// A migration waits while the source's token is expired, and then copies all but the archived object. A spoke that
+// reads that object is told why it cannot.
+func TestImportWithExpiredTokenAndArchivedObject(t *testing.T) {
+	var expired atomic.Bool
+	expired.Store(true)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		const object = `<Contents><Key>%s</Key><LastModified>2024-01-02T03:04:05Z</LastModified><ETag>"e"</ETag><Size>1</Size><StorageClass>%s</StorageClass></Contents>`
+		switch {
+		case r.URL.Query().Has("list-type"):
+			fmt.Fprintf(w, "<ListBucketResult>"+object+object+"</ListBucketResult>", "cold", "GLACIER", "warm", "STANDARD")
+		case expired.Load():
+			http.Error(w, "<Error><Code>ExpiredToken</Code></Error>", http.StatusBadRequest)
+		case r.URL.Path == "/data/cold":
+			http.Error(w, "<Error><Code>InvalidObjectState</Code></Error>", http.StatusForbidden)
+		default:
+			w.Header().Set("ETag", `"e"`)
+			fmt.Fprint(w, "x")
+		}
+	}))
+	t.Cleanup(server.Close)
+	h, ctx := startSingle(t), t.Context()
+	h.stop()
+	h.cfg.Hub.Sources = []config.Source{{Bucket: "data", Endpoint: server.URL, Anonymous: true}}
+	h.start(t)
+	run := func(until func(job *namespace.Import) bool) (job namespace.Import) {
+		must(t, h.Import(ctx, admin.ImportRequest{Namespace: "main", Spec: namespace.ImportSpec{Bucket: "data", Migrate: true}}))
+		eventually(t, "the import stops", func() bool {
+			all, err := h.Imports(ctx, "main")
+			must(t, err)
+			job = all[0]
+			return !job.Active() || until(&job)
+		})
+		return job
+	}
+	if job := run(func(job *namespace.Import) bool { return job.Error != "" }); !job.Active() || job.Unreadable > 0 || !strings.Contains(job.Error, "renew") {
+		t.Fatalf("with an expired token: %+v", job)
+	}
+	expired.Store(false)
+	if job := run(func(*namespace.Import) bool { return false }); job.Migrated != 1 || job.Unreadable != 1 || job.Archived != 1 {
+		t.Errorf("after the renewal: %+v", job)
+	}
+	s := h.west(t)
+	s.start(t)
+	if err := s.Read(ctx, "main", "/cold", io.Discard); !errors.Is(err, storage.ErrArchived) || errors.Is(err, fabric.Denied) {
+		t.Errorf("reading the archived object: %v", err)
+	}
 }

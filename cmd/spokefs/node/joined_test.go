@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/fabric/system"
 )
@@ -37,7 +38,7 @@ func newSite(t *testing.T) *site {
 }
 
 func (s *site) openHub() {
-	c, err := Parse("test", fmt.Appendf(nil, "[hub]\ndata = %q\n", filepath.Join(s.dir, "hub")))
+	c, err := config.Parse("test", fmt.Appendf(nil, "[hub]\ndata = %q\n", filepath.Join(s.dir, "hub")))
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -49,7 +50,7 @@ func (s *site) openHub() {
 // join starts a spoke beside the hub and gives its portal.
 func (s *site) join(name string) (fabric.Portal, *Spoke) {
 	s.t.Helper()
-	c, err := Parse("test", fmt.Appendf(nil, "[spoke]\ndata = %q\n", filepath.Join(s.dir, name)))
+	c, err := config.Parse("test", fmt.Appendf(nil, "[spoke]\ndata = %q\n", filepath.Join(s.dir, name)))
 	if err != nil {
 		s.t.Fatal(err)
 	}

@@ -12,11 +12,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/system"
 )
 
-// release is which program a node is. No file sets it: tests do, to stand for older and newer ones.
-type release struct{ speaks fabric.Versions }
-
-func (r release) versions() fabric.Versions { return cmp.Or(r.speaks, fabric.Spoken()) }
-
 // versionOf is the highest version of a session's node.
 func versionOf(s *namespace.Session) uint32 { return max(s.Version, fabric.VersionBase) }
 
@@ -47,7 +42,7 @@ func (h *Hub) raise(ctx context.Context, to uint32) error {
 	behind := func(node string, most uint32) error {
 		return &fabric.Error{Op: op, Code: fabric.Unsupported, Err: fmt.Errorf("%s speaks version %d at most: upgrade it", node, most)}
 	}
-	if most := h.cfg.versions().Max; most < to { // a hub of one node has no members
+	if most := h.cfg.Versions().Max; most < to { // a hub of one node has no members
 		return behind(h.cfg.Name, most)
 	}
 	if err := cmp.Or(h.system.sync(ctx), h.serveAll(ctx)); err != nil {
@@ -75,5 +70,5 @@ func (p *Process) Raise(ctx context.Context) error {
 	if err := p.onlyHub("raise"); err != nil {
 		return err
 	}
-	return p.hub.raise(ctx, p.hub.cfg.versions().Max)
+	return p.hub.raise(ctx, p.hub.cfg.Versions().Max)
 }

@@ -27,13 +27,13 @@ func TestRollingUpgrade(t *testing.T) {
 	last := hubs[2]
 	hubAt := func(v fabric.Versions) {
 		last.stop()
-		last.cfg.Hub.speaks = v
+		last.cfg.Hub.Speaks = v
 		last.start(t)
 		eventually(t, "the node announces itself", func() bool { _, self, _ := last.hub.members(); return self.Speaks == v })
 	}
 	spokeAt := func(v fabric.Versions) {
 		s.stop()
-		s.cfg.Spoke.speaks = v
+		s.cfg.Spoke.Speaks = v
 		s.start(t)
 		write(t, s.root(t), fabric.RootIno, v.String(), []byte("x"))
 		expect(t, last.root(t), v.String(), "x")
@@ -60,7 +60,7 @@ func TestRollingUpgrade(t *testing.T) {
 	}
 	s.stop()
 	last.stop()
-	last.cfg.Hub.speaks = old
+	last.cfg.Hub.Speaks = old
 	last.start(t)
 	if err := <-last.hub.Failed(); !errors.Is(err, fabric.Unsupported) {
 		t.Errorf("the old program again: %v", err)
@@ -70,13 +70,13 @@ func TestRollingUpgrade(t *testing.T) {
 func TestVersionsThatDoNotFit(t *testing.T) {
 	h := hubWithMain(t, t.TempDir())
 	s := h.west(t)
-	s.cfg.Spoke.speaks = fabric.Versions{Min: 5, Max: 6}
+	s.cfg.Spoke.Speaks = fabric.Versions{Min: 5, Max: 6}
 	s.refused(t, "speaks versions 5 to 6 and the hub versions 2 to 4")
-	s.cfg.Spoke.speaks = fabric.Versions{Min: 3, Max: 4}
+	s.cfg.Spoke.Speaks = fabric.Versions{Min: 3, Max: 4}
 	s.refused(t, "spokefs hub raise")
 	must(t, h.Raise(t.Context()))
 	s.start(t)
 	s.stop()
-	s.cfg.Spoke.speaks = fabric.Versions{Min: 1, Max: 2}
+	s.cfg.Spoke.Speaks = fabric.Versions{Min: 1, Max: 2}
 	s.refused(t, "upgrade the node")
 }

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/fabric/system"
 )
@@ -29,7 +30,7 @@ type LocalSite struct {
 // is not there. What an earlier process left in dir is served again. Close ends it.
 func Local(ctx context.Context, dir string, log *slog.Logger) (*LocalSite, error) {
 	text := fmt.Appendf(nil, "[hub]\ndata = %q\n[spoke]\ndata = %q\n", filepath.Join(dir, "hub"), filepath.Join(dir, "spoke"))
-	c, err := Parse("local", text)
+	c, err := config.Parse("local", text)
 	if err != nil {
 		return nil, err
 	}
@@ -67,7 +68,7 @@ func (l *LocalSite) Close(ctx context.Context) error {
 
 // Join starts another spoke beside the hub, in dir/name; Close closes it too.
 func (l *LocalSite) Join(ctx context.Context, name string) (*Spoke, error) {
-	c, err := Parse("local", fmt.Appendf(nil, "[spoke]\ndata = %q\n", filepath.Join(l.dir, name)))
+	c, err := config.Parse("local", fmt.Appendf(nil, "[spoke]\ndata = %q\n", filepath.Join(l.dir, name)))
 	if err != nil {
 		return nil, err
 	}

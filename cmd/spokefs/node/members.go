@@ -18,6 +18,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/consensus"
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/kv"
@@ -80,7 +81,7 @@ func newID(name string) string {
 
 // JoinHub makes the data folder of a configuration a node of the hub that a token is for. A folder that
 // is a node already keeps what it is, and the token stays good.
-func JoinHub(ctx context.Context, cfg HubConfig, token string) error {
+func JoinHub(ctx context.Context, cfg config.Hub, token string) error {
 	t, err := identity.ParseToken(token)
 	if err != nil {
 		return err
@@ -90,6 +91,10 @@ func JoinHub(ctx context.Context, cfg HubConfig, token string) error {
 	}
 	if cfg.Cluster == "" {
 		return errors.New("hub.cluster: the address where the hub's other nodes reach this one is needed")
+	}
+	addrs, err := advertise(&cfg, machineAddrs())
+	if err != nil {
+		return err
 	}
 	dir, err := disk.OS(cfg.Data)
 	if err != nil {
@@ -104,11 +109,11 @@ func JoinHub(ctx context.Context, cfg HubConfig, token string) error {
 		return err
 	}
 	defer remove()
-	member, err := json.Marshal(applicant{system.Member{ID: s.ID, Name: cfg.Name, Addr: cfg.advertised(), Cluster: cfg.Cluster, Speaks: cfg.versions()}, probe})
+	member, err := json.Marshal(applicant{system.Member{ID: s.ID, Name: cfg.Name, Addr: addrs.spokes, Cluster: addrs.cluster, Speaks: cfg.Versions()}, probe})
 	if err != nil {
 		return err
 	}
-	authority, cluster, err := wire.JoinHub(ctx, wire.Config{Speaks: cfg.versions()}, t, member)
+	authority, cluster, err := wire.JoinHub(ctx, wire.Config{Speaks: cfg.Versions()}, t, member)
 	if fabric.CodeOf(err) == fabric.Precondition {
 		return errOtherBucket
 	}
@@ -160,12 +165,18 @@ func (g gate) JoinHub(ctx context.Context, secretHash [32]byte, member []byte) (
 // peers reaches the hub's other nodes.
 type peers struct {
 	mux  *consensus.Mux
-	addr string
+	addr string // at which the other nodes dial this one
+
+	spokeAddr string // at which spokes dial this node
 }
 
 // openPeers listens for the hub's other nodes.
-func openPeers(ca *identity.CA, addr string) (*peers, error) {
-	host, _, err := net.SplitHostPort(addr)
+func openPeers(ca *identity.CA, cfg *config.Hub) (*peers, error) {
+	addrs, err := advertise(cfg, machineAddrs())
+	if err != nil {
+		return nil, err
+	}
+	host, _, err := net.SplitHostPort(addrs.cluster)
 	if err != nil {
 		return nil, fmt.Errorf("hub.cluster: %w", err)
 	}
@@ -173,19 +184,22 @@ func openPeers(ca *identity.CA, addr string) (*peers, error) {
 	if err != nil {
 		return nil, err
 	}
-	l, err := tls.Listen("tcp", addr, conf)
+	l, err := tls.Listen("tcp", cfg.Cluster, conf)
 	if err != nil {
 		return nil, fmt.Errorf("hub.cluster: %w", err)
 	}
 	d := &tls.Dialer{Config: conf}
-	return &peers{addr: l.Addr().String(), mux: consensus.NewMux(l, func(ctx context.Context, addr string) (net.Conn, error) {
+	if !isWildcard(cfg.Cluster) {
+		addrs.cluster = l.Addr().String()
+	}
+	return &peers{addr: addrs.cluster, spokeAddr: addrs.spokes, mux: consensus.NewMux(l, func(ctx context.Context, addr string) (net.Conn, error) {
 		return d.DialContext(ctx, "tcp", addr)
 	})}, nil
 }
 
 // me is this node as the others know it.
 func (h *Hub) me() system.Member {
-	return system.Member{ID: h.who.ID, Name: h.cfg.Name, Addr: h.cfg.advertised(), Cluster: h.peers.addr, Speaks: h.cfg.versions()}
+	return system.Member{ID: h.who.ID, Name: h.cfg.Name, Addr: h.peers.spokeAddr, Cluster: h.peers.addr, Speaks: h.cfg.Versions()}
 }
 
 func voter(m system.Member) consensus.Voter { return consensus.Voter{ID: m.ID, Addr: m.Cluster} }
@@ -208,7 +222,7 @@ func (h *Hub) tend(ctx context.Context) error {
 	spread := time.Now()
 	for {
 		all, self, known := h.members()
-		if err := h.fits(ctx, h.cfg.Name, h.cfg.versions()); errors.Is(err, fabric.Unsupported) {
+		if err := h.fits(ctx, h.cfg.Name, h.cfg.Versions()); errors.Is(err, fabric.Unsupported) {
 			return err
 		}
 		switch {

@@ -8,11 +8,12 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/protocols/nfs"
 )
 
 // startNFS serves NFS and MOUNT on one port, and the port mapper if it is asked for.
-func (f *fronts) startNFS(cfg NFSConfig, portals fabric.Portals) error {
+func (f *fronts) startNFS(cfg config.NFS, portals fabric.Portals) error {
 	if cfg.Listen == "" {
 		return nil
 	}

@@ -39,7 +39,7 @@ func (p *Process) Status(ctx context.Context) (admin.Status, error) {
 	if p.hub != nil {
 		s.Role, s.Node = "hub+spoke", p.hub.cfg.Name
 		s.Bucket, s.Expires = p.hub.Requests(), p.hub.ca.Expires()
-		s.Speaks, s.Level = p.hub.cfg.versions(), p.hub.level()
+		s.Speaks, s.Level = p.hub.cfg.Versions(), p.hub.level()
 	}
 	p.describeCaches(&s)
 	p.spoke.mu.Lock()
@@ -66,7 +66,7 @@ func (p *Process) Status(ctx context.Context) (admin.Status, error) {
 	if p.remote != nil {
 		w := p.remote.client.Stats()
 		s.Wan.Sent, s.Wan.Received = w.Sent, w.Received
-		s.Node, s.Speaks, s.Level = p.remote.name, p.remote.cfg.versions(), p.remote.level.Load()
+		s.Node, s.Speaks, s.Level = p.remote.name, p.remote.cfg.Versions(), p.remote.level.Load()
 		var fault error
 		if s.Expires, fault = p.remote.cert.status(); fault != nil {
 			s.Renewal = fault.Error()
@@ -191,6 +191,9 @@ func (p *Process) Token(ctx context.Context, j admin.Join) (string, error) {
 		return "", &fabric.Error{Op: "token", Code: fabric.Invalid, Err: fmt.Errorf("a token needs a use, and one for a single use at most %v", maxTokenTime)}
 	}
 	s, known, err := p.spokeNamed(ctx, j.Spoke)
+	if err == nil {
+		_, err = advertise(&p.hub.cfg, machineAddrs()) // before any grant changes
+	}
 	switch {
 	case err != nil:
 	case len(j.Grants) > 0:
@@ -212,7 +215,7 @@ func (p *Process) Token(ctx context.Context, j admin.Join) (string, error) {
 
 // token makes a join token for a role.
 func (p *Process) token(ctx context.Context, role string, ttl time.Duration, uses int) (string, error) {
-	t, err := identity.NewToken(p.hub.cfg.advertised(), role, p.hub.ca.Pin())
+	t, err := p.hub.newToken(role)
 	if err != nil {
 		return "", err
 	}
@@ -220,6 +223,14 @@ func (p *Process) token(ctx context.Context, role string, ttl time.Duration, use
 		Hash: identity.HashSecret(t.Secret), Spoke: role, Uses: uses, Expires: wall() + fabric.Time(ttl),
 	}}
 	return t.Text(), p.set(ctx, "create token", c)
+}
+
+func (h *Hub) newToken(role string) (identity.Token, error) {
+	addrs, err := advertise(&h.cfg, machineAddrs())
+	if err != nil {
+		return identity.Token{}, err
+	}
+	return identity.NewToken(addrs.spokes, role, h.ca.Pin())
 }
 
 // SetKey implements admin.Node.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/internal/warmup"
 	"github.com/spokefs/spokefs/protocols/s3"
@@ -38,7 +39,7 @@ type Process struct {
 
 // Start opens what a configuration names and serves it. Close ends it; Wait returns when it cannot
 // go on.
-func Start(ctx context.Context, cfg Config, version string, log *slog.Logger) (p *Process, err error) {
+func Start(ctx context.Context, cfg config.Config, version string, log *slog.Logger) (p *Process, err error) {
 	p = &Process{version: version, log: log, started: time.Now(), keys: &keyring{}}
 	defer func() {
 		if err != nil {
@@ -52,7 +53,7 @@ func Start(ctx context.Context, cfg Config, version string, log *slog.Logger) (p
 	}
 	warnSwap("/proc/swaps", log)
 	data := ""
-	var front SpokeConfig
+	var front config.Spoke
 	switch {
 	case cfg.Hub != nil:
 		data = cfg.Hub.Data
@@ -93,21 +94,21 @@ func Start(ctx context.Context, cfg Config, version string, log *slog.Logger) (p
 }
 
 // openHub opens the hub and the spoke beside it.
-func (p *Process) openHub(ctx context.Context, cfg Config) (SpokeConfig, error) {
+func (p *Process) openHub(ctx context.Context, cfg config.Config) (config.Spoke, error) {
 	var err error
 	if p.hub, err = OpenHub(ctx, *cfg.Hub, p.log); err != nil {
-		return SpokeConfig{}, err
+		return config.Spoke{}, err
 	}
 	if _, err := p.hub.Listen(); err != nil {
-		return SpokeConfig{}, err
+		return config.Spoke{}, err
 	}
 	p.saver.hub = p.hub
 	p.hub.done.Go(p.saver.run)
-	front := SpokeConfig{Data: filepath.Join(cfg.Hub.Data, system.HomeSpoke)}
+	front := config.Spoke{Data: filepath.Join(cfg.Hub.Data, system.HomeSpoke)}
 	if cfg.Spoke != nil {
 		front = *cfg.Spoke
 	}
-	front.defaults()
+	front.WithDefaults()
 	if p.spoke, err = OpenSpoke(front, p.hub.home.to, p.log); err != nil {
 		return front, err
 	}
@@ -118,7 +119,7 @@ func (p *Process) openHub(ctx context.Context, cfg Config) (SpokeConfig, error) 
 }
 
 // openSpoke opens a spoke that reaches its hub over the wire.
-func (p *Process) openSpoke(ctx context.Context, cfg SpokeConfig) error {
+func (p *Process) openSpoke(ctx context.Context, cfg config.Spoke) error {
 	var err error
 	p.remote, err = OpenRemote(cfg, p.log)
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke"
@@ -104,7 +105,7 @@ type Remote struct {
 
 // OpenRemote opens a spoke's data folder and dials its hub. It waits for nothing; Refresh begins to
 // serve.
-func OpenRemote(cfg SpokeConfig, log *slog.Logger) (*Remote, error) {
+func OpenRemote(cfg config.Spoke, log *slog.Logger) (*Remote, error) {
 	dir, err := disk.OS(cfg.Data)
 	if err != nil {
 		return nil, err
@@ -120,18 +121,18 @@ func OpenRemote(cfg SpokeConfig, log *slog.Logger) (*Remote, error) {
 	if err != nil {
 		return nil, err
 	}
-	wc.Speaks = cfg.versions()
+	wc.Speaks = cfg.Versions()
 	r := &Remote{name: nodeName(id.Peer()), cert: certificate{dir: dir}}
 	r.cert.id.Store(id)
-	hub := cfg.Hub
-	if hub == "" {
+	hubs := cfg.Hubs()
+	if len(hubs) == 0 {
 		p, err := readFile(dir, "hub")
 		if err != nil {
 			return nil, err
 		}
-		hub, r.hubs = string(p), string(p)
+		hubs, r.hubs = strings.Split(string(p), ","), string(p)
 	}
-	if r.client, err = wire.Dial(wc, identity.RenewingTLS(r.cert.id.Load), strings.Split(hub, ",")...); err != nil {
+	if r.client, err = wire.Dial(wc, identity.RenewingTLS(r.cert.id.Load), hubs...); err != nil {
 		return nil, err
 	}
 	if err := r.loadSeen(dir); err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/state"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/storage"
@@ -21,7 +22,7 @@ import (
 // RestoreHub fills an empty data folder from a backup in the bucket, the newest if name is "". It refuses if a
 // hub still uses the bucket, and locks out the hub that made the backup. Files come back as they were then;
 // spokes begin new sessions.
-func RestoreHub(ctx context.Context, cfg HubConfig, name string, log *slog.Logger) (m backup.Manifest, err error) {
+func RestoreHub(ctx context.Context, cfg config.Hub, name string, log *slog.Logger) (m backup.Manifest, err error) {
 	dir, unlock, err := claim(cfg.Data, log)
 	if err != nil {
 		return m, err
@@ -40,7 +41,7 @@ func RestoreHub(ctx context.Context, cfg HubConfig, name string, log *slog.Logge
 	if err != nil {
 		return m, err
 	}
-	b, err := cfg.Encryption.unlock(ctx, stored)
+	b, err := unlockBucket(ctx, cfg.Encryption, stored)
 	if err != nil {
 		return m, err
 	}
@@ -66,7 +67,7 @@ func RestoreHub(ctx context.Context, cfg HubConfig, name string, log *slog.Logge
 
 // VerifyBackup restores a backup into a temporary directory and checks it as fsck does. It only reads the bucket,
 // and leaves the data folder alone, so it is safe beside a running hub.
-func VerifyBackup(ctx context.Context, cfg HubConfig, name string, log *slog.Logger) (m backup.Manifest, found []admin.Problem, err error) {
+func VerifyBackup(ctx context.Context, cfg config.Hub, name string, log *slog.Logger) (m backup.Manifest, found []admin.Problem, err error) {
 	b, err := openPlain(ctx, cfg)
 	if err != nil {
 		return m, nil, err

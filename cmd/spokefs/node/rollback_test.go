@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/wire"
 )
 
@@ -28,9 +29,9 @@ func TestAHubPutBackFromACopyAgreesWithItsSpoke(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			hub, ctx := startSingle(t), t.Context()
 			data := hub.cfg.Hub.Data
-			cfg := &SpokeConfig{Data: filepath.Join(filepath.Dir(data), "spoke")}
+			cfg := &config.Spoke{Data: filepath.Join(filepath.Dir(data), "spoke")}
 			noError(t, JoinSpoke(ctx, cfg.Data, hub.admit(t, "west", "main")))
-			spoke := &hubNode{cfg: Config{Spoke: cfg.WithDefaults()}}
+			spoke := &hubNode{cfg: config.Config{Spoke: cfg.WithDefaults()}}
 			spoke.start(t)
 			t.Cleanup(spoke.stop)
 			mount := func() fabric.FS {

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -173,7 +174,7 @@ func (h *Hub) Listen() (addr string, err error) {
 		return "", err
 	}
 	h.cfg.Listen = l.Addr().String()
-	host, _, err := net.SplitHostPort(h.cfg.advertised())
+	host, _, err := net.SplitHostPort(cmp.Or(h.cfg.Advertise, h.cfg.Listen))
 	if err != nil {
 		return "", errors.Join(err, l.Close())
 	}
@@ -181,7 +182,7 @@ func (h *Hub) Listen() (addr string, err error) {
 	if err != nil {
 		return "", errors.Join(err, l.Close())
 	}
-	s, err := wire.NewServer(wire.Config{Speaks: h.cfg.versions()}, tls, gate{h})
+	s, err := wire.NewServer(wire.Config{Speaks: h.cfg.Versions()}, tls, gate{h})
 	if err != nil {
 		return "", errors.Join(err, l.Close())
 	}

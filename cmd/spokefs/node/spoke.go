@@ -12,6 +12,7 @@ import (
 
 	"github.com/spokefs/spokefs/cache"
 	"github.com/spokefs/spokefs/cache/journal"
+	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/fabric/system"
@@ -22,7 +23,7 @@ import (
 
 // Spoke is a spoke node: a spoke.Spoke per namespace it is granted, and the portals it shows.
 type Spoke struct {
-	cfg    SpokeConfig
+	cfg    config.Spoke
 	dir    disk.Dir
 	unlock func() error
 	place  string // of this process
@@ -46,7 +47,7 @@ type attached struct {
 }
 
 // OpenSpoke opens a spoke's data folder; Attach begins to serve namespaces.
-func OpenSpoke(cfg SpokeConfig, connector func(namespace string) spoke.Connector, log *slog.Logger) (*Spoke, error) {
+func OpenSpoke(cfg config.Spoke, connector func(namespace string) spoke.Connector, log *slog.Logger) (*Spoke, error) {
 	dir, unlock, err := claim(cfg.Data, log)
 	if err != nil {
 		return nil, fmt.Errorf("spoke: %w", err)
@@ -58,7 +59,7 @@ func OpenSpoke(cfg SpokeConfig, connector func(namespace string) spoke.Connector
 	all, err := dir.Dir("namespaces")
 	var shared *diskCache
 	if err == nil {
-		shared, err = openDiskCache(cfg.cacheSettings(), all, log) // on a full disk, this makes room
+		shared, err = openDiskCache(cfg.DiskCache(), all, log) // on a full disk, this makes room
 	}
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("spoke: %w", err), unlock())
@@ -121,7 +122,7 @@ func (s *Spoke) Attach(ctx context.Context, name string) error {
 	if a.journal, err = journal.Open(s.journalConfig(), journalDir, name); err != nil {
 		return err
 	}
-	conf := spoke.Config{Inodes: int(s.cfg.Memory.Bytes / (4 << 10)), PrefetchMode: s.cfg.prefetchMode()}
+	conf := spoke.Config{Inodes: int(s.cfg.Memory.Bytes / (4 << 10)), PrefetchMode: s.cfg.Mode()}
 	a.spoke, err = spoke.New(ctx, conf, spoke.Deps{
 		Connector: s.connector(name), Tickets: tickets{dir, s.place}, Journal: a.journal, History: history,
 		PrefetchState: prefetchState{dir},

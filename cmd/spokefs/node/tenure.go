@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/disk"
 	"github.com/spokefs/spokefs/storage/pack"
@@ -127,14 +128,14 @@ func (h *Hub) ownBucket(ctx context.Context) error {
 		}
 	}
 	if !claimed {
-		if err := h.cfg.Encryption.initialize(ctx, h.stored); err != nil {
+		if err := initEncryption(ctx, h.cfg.Encryption, h.stored); err != nil {
 			return err
 		}
 		if err := pack.Own(ctx, h.stored, "", t.cluster); err != nil {
 			return err
 		}
 	}
-	h.bucket, err = h.cfg.Encryption.unlock(ctx, h.stored)
+	h.bucket, err = unlockBucket(ctx, h.cfg.Encryption, h.stored)
 	return err
 }
 
@@ -235,7 +236,7 @@ var errOtherBucket = errors.New("this node's bucket is not the hub's: all nodes 
 
 // offerProbe writes an object that the hub must find before it lets this node join, and stores the bucket's
 // generation in dir. The caller must call remove.
-func offerProbe(ctx context.Context, cfg BucketConfig, dir disk.Dir) (key string, remove func(), err error) {
+func offerProbe(ctx context.Context, cfg config.Bucket, dir disk.Dir) (key string, remove func(), err error) {
 	b, err := openBucket(ctx, cfg)
 	if err != nil {
 		return "", nil, err

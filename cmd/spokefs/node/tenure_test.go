@@ -16,6 +16,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/folder"
@@ -28,7 +29,7 @@ func startSingle(t *testing.T) *hubNode {
 	dir, err := os.MkdirTemp("", "hub") // short, for the admin socket
 	noError(t, err)
 	t.Cleanup(func() { os.RemoveAll(dir) })
-	cfg, err := Parse("test", fmt.Appendf(nil, "[hub]\ndata = %q\nlisten = %q\nlease = \"5s\"\n[hub.bucket]\npath = %q\n", dir+"/hub", freePort(t), dir+"/bucket"))
+	cfg, err := config.Parse("test", fmt.Appendf(nil, "[hub]\ndata = %q\nlisten = %q\nlease = \"5s\"\n[hub.bucket]\npath = %q\n", dir+"/hub", freePort(t), dir+"/bucket"))
 	noError(t, err)
 	n := &hubNode{cfg: cfg}
 	n.start(t)
@@ -42,13 +43,6 @@ func (n *hubNode) admit(t *testing.T, spoke, namespace string) string {
 	token, err := n.Token(t.Context(), admin.Join{Spoke: spoke, Grants: []system.Grant{{Namespace: namespace}}, TTL: time.Hour, Uses: 1})
 	noError(t, err)
 	return token
-}
-
-func TestS3SettingsNeedAKind(t *testing.T) {
-	_, err := Parse("test", []byte("[hub]\ndata = \"/x\"\n[hub.bucket]\nbucket = \"b\"\n"))
-	if err == nil || !strings.Contains(err.Error(), "hub.bucket.kind") {
-		t.Errorf("got %v", err)
-	}
 }
 
 func TestAHubRefusesABucketThatItHasNotUsed(t *testing.T) {

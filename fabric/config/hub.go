@@ -1,0 +1,139 @@
+package config
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/textfile"
+)
+
+// WithDefaults fills c's zero fields and returns it.
+func (c *Hub) WithDefaults() *Hub {
+	c.Name = cmp.Or(c.Name, "hub-1")
+	c.Domain = cmp.Or(c.Domain, "spokefs")
+	c.Listen = cmp.Or(c.Listen, "127.0.0.1:7070")
+	c.Lease.Duration = cmp.Or(c.Lease.Duration, 15*time.Second)
+	c.Backup.Every.Duration = cmp.Or(c.Backup.Every.Duration, time.Hour)
+	c.Backup.Keep = cmp.Or(c.Backup.Keep, 48)
+	b := &c.Bucket
+	if b.Kind = normalize(b.Kind); b.Endpoint+b.Bucket+b.Prefix+b.Credentials == "" { // otherwise validate asks for it
+		b.Kind = cmp.Or(b.Kind, "folder")
+	}
+	b.Path = cmp.Or(b.Path, filepath.Join(c.Data, "bucket"))
+	if b.SSE = normalize(b.SSE); b.SSE == "aes256" {
+		b.SSE = "AES256"
+	}
+	return c
+}
+
+// Versions returns the cluster versions that the node supports.
+func (c *Hub) Versions() fabric.Versions { return cmp.Or(c.Speaks, fabric.Spoken()) }
+
+// DiskCache returns the settings of the node's cache of the bucket. Its size is 0 if it is off.
+func (c *Hub) DiskCache() Cache {
+	s := Cache{Dirs: c.CacheDirs, MinFree: c.CacheMinFree}
+	if c.Cache != nil {
+		s.Size = *c.Cache
+	} else if c.Bucket.Kind == "s3" || len(c.CacheDirs) > 0 {
+		s.Size = Size{defaultCache}
+	}
+	return s
+}
+
+// Source returns how to reach a bucket that is imported: by its own entry, or else like the hub's bucket.
+func (c *Hub) Source(bucket string) Source {
+	for _, s := range c.Sources {
+		if s.Bucket == bucket {
+			return s
+		}
+	}
+	return Source{Bucket: bucket, Endpoint: c.Bucket.Endpoint, Region: c.Bucket.Region, Credentials: c.Bucket.Credentials}
+}
+
+// MasterKeys returns the text of the master keys.
+func (c Encryption) MasterKeys() (string, error) {
+	if c.KeyEnv != "" {
+		return os.Getenv(c.KeyEnv), nil
+	}
+	return textfile.Read(c.KeyFile)
+}
+
+func (c *Hub) validate() error {
+	errs := []error{
+		require("hub.data", c.Data),
+		checkAddress("hub.listen", c.Listen, c.Cluster != "" && c.Advertise == ""),
+		checkAddress("hub.advertise", c.Advertise, true),
+		checkAddress("hub.cluster", c.Cluster, true),
+		c.Bucket.validate(), c.Bucket.validateSSE(), c.Encryption.validate(), c.DiskCache().validate("hub"),
+	}
+	for _, s := range c.Sources {
+		errs = append(errs, checkS3("hub.source", s.Bucket, s.Endpoint, s.Credentials))
+		if s.Anonymous && (s.Credentials != "" || s.RequesterPays) {
+			errs = append(errs, fmt.Errorf("hub.source %q: anonymous excludes credentials and requester_pays", s.Bucket))
+		}
+	}
+	if c.Lease.Duration < 5*time.Second || c.Lease.Duration > 60*time.Second {
+		errs = append(errs, fmt.Errorf("hub.lease must be between 5s and 60s, got %v", c.Lease))
+	}
+	if c.Backup.Every.Duration < time.Minute {
+		errs = append(errs, fmt.Errorf("hub.backup.every must be at least 1m, got %v", c.Backup.Every))
+	}
+	if c.Backup.Keep < 1 {
+		errs = append(errs, fmt.Errorf("hub.backup.keep must be at least 1, got %d", c.Backup.Keep))
+	}
+	return errors.Join(errs...)
+}
+
+func (c *Bucket) validate() error {
+	switch c.Kind {
+	case "folder":
+		return nil
+	case "s3":
+		return checkS3("hub.bucket", c.Bucket, c.Endpoint, c.Credentials)
+	case "":
+		return errors.New(`hub.bucket.kind is required with endpoint, bucket, prefix or credentials: set "s3" to use that store, ` +
+			`or "folder" if this hub has run without the key, since its data is then in a local directory`)
+	}
+	return fmt.Errorf(`hub.bucket.kind must be "folder" or "s3", got %q`, c.Kind)
+}
+
+func checkS3(table, bucket, endpoint, credentials string) error {
+	errs := []error{require(table+".bucket", bucket), checkSecret(table+".credentials", credentials)}
+	if strings.Contains(bucket, "://") {
+		errs = append(errs, fmt.Errorf("%s.bucket must be a bucket's name alone, without s3:// or a prefix, got %q", table, bucket))
+	}
+	if u, err := url.Parse(endpoint); endpoint != "" && (err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https") {
+		errs = append(errs, fmt.Errorf("%s.endpoint must start with https:// or http://, got %q", table, endpoint))
+	}
+	return errors.Join(errs...)
+}
+
+func (c *Bucket) validateSSE() error {
+	kms := c.SSE == "aws:kms" || c.SSE == "aws:kms:dsse"
+	switch {
+	case c.SSE != "" && c.Kind != "s3":
+		return errors.New(`hub.bucket.sse requires kind = "s3"; to encrypt a local directory, use [hub.encryption]`)
+	case c.SSE != "" && c.SSE != "AES256" && !kms:
+		return fmt.Errorf("hub.bucket.sse must be AES256, aws:kms or aws:kms:dsse, got %q", c.SSE)
+	case c.SSEKey != "" && !kms:
+		return errors.New(`hub.bucket.sse_key requires sse = "aws:kms"`)
+	}
+	return nil
+}
+
+func (c Encryption) validate() error {
+	switch {
+	case c.KeyFile != "" && c.KeyEnv != "":
+		return errors.New("hub.encryption: set key_file or key_env, not both")
+	case c.KeyEnv != "" && os.Getenv(c.KeyEnv) == "": // the value is not shown: it may be the key itself, by mistake
+		return errors.New("hub.encryption.key_env must name an environment variable that is set")
+	}
+	return checkSecret("hub.encryption.key_file", c.KeyFile)
+}

@@ -1,0 +1,64 @@
+package config
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+	"unicode"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/prefetch"
+)
+
+// WithDefaults fills c's zero fields and returns it.
+func (c *Spoke) WithDefaults() *Spoke {
+	c.Cache = cmp.Or(c.Cache, Size{defaultCache})
+	c.Journal = cmp.Or(c.Journal, Size{4 << 30})
+	c.Prefetch = cmp.Or(c.Prefetch, new(true))
+	c.S3.Region = cmp.Or(c.S3.Region, "us-east-1")
+	c.Wan = strings.ReplaceAll(normalize(c.Wan), " ", "")
+	return c
+}
+
+// Versions returns the cluster versions that the node supports.
+func (c *Spoke) Versions() fabric.Versions { return cmp.Or(c.Speaks, fabric.Spoken()) }
+
+// DiskCache returns the settings of the node's chunk cache.
+func (c *Spoke) DiskCache() Cache { return Cache{c.Cache, c.CacheDirs, c.CacheMinFree} }
+
+// Hubs returns the addresses in Hub.
+func (c *Spoke) Hubs() []string {
+	return strings.FieldsFunc(c.Hub, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
+}
+
+// Mode returns the prefetch mode that Prefetch and PrefetchMode select. c must be valid.
+func (c *Spoke) Mode() prefetch.Mode {
+	if c.Prefetch != nil && !*c.Prefetch {
+		return prefetch.Off
+	}
+	mode, _ := prefetch.ParseMode(c.PrefetchMode)
+	return mode
+}
+
+func (c *Spoke) validate() error {
+	errs := []error{
+		require("spoke.data", c.Data),
+		checkAddress("spoke.nfs.listen", c.NFS.Listen, false),
+		checkAddress("spoke.nfs.portmap", c.NFS.Portmap, false),
+		checkAddress("spoke.s3.listen", c.S3.Listen, false),
+		atLeast("spoke.memory", c.Memory, 512<<20),
+		atLeast("spoke.journal", c.Journal, 16<<20),
+		c.DiskCache().validate("spoke"),
+	}
+	for _, addr := range c.Hubs() {
+		errs = append(errs, checkAddress("spoke.hub", addr, true))
+	}
+	if _, err := prefetch.ParseMode(c.PrefetchMode); err != nil {
+		errs = append(errs, fmt.Errorf("spoke.prefetch_mode: %w", err))
+	}
+	for i, m := range c.FUSE {
+		errs = append(errs, require(fmt.Sprintf("spoke.fuse[%d].portal", i), m.Portal), require(fmt.Sprintf("spoke.fuse[%d].dir", i), m.Dir))
+	}
+	return errors.Join(errs...)
+}
