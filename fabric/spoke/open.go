@@ -24,6 +24,8 @@ type handle struct {
 
 	access prefetch.Access // describes the file to the prefetch cache
 	closed atomic.Bool
+
+	prealloc preallocation
 }
 
 // Open implements fabric.FS.
@@ -141,6 +143,7 @@ func (h *handle) Close(context.Context) error {
 		return fabric.Invalid
 	}
 	s := h.s
+	h.prealloc.release(fabric.MaxFileSize)
 	s.prefetch.Observe(&prefetch.Access{Op: prefetch.Close, Stream: h.access.Stream, Ino: h.ino})
 	s.mu.Lock()
 	n := s.meta.inode(h.ino)

@@ -1,6 +1,8 @@
 package spoke
 
 import (
+	"cmp"
+	"context"
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/binary"
@@ -8,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/zeebo/xxh3"
 
@@ -37,6 +40,9 @@ func (t *Site) Set(name string, s *Spoke, dir string, policy fabric.Policy) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if old := t.portals[name]; old != nil && old.s == s && slices.Equal(old.path, p.path) {
+		p.lastRoot = cmp.Or(old.foundRoot(), old.lastRoot)
+	}
 	t.portals[name] = p
 }
 
@@ -117,31 +123,65 @@ type portal struct {
 	path   []string
 	policy fabric.Policy
 	mode   prefetch.Mode
+	// lastRoot is the root that was found before the portal was last set, or 0.
+	lastRoot fabric.Ino
 
 	mu   sync.Mutex // guards root
 	root fabric.Ino // 0 until findRoot has succeeded
 }
 
-// findRoot resolves the portal's root directory, once.
-func (p *portal) findRoot() error {
+// recheckTime is how long the hub may take to confirm the root that a portal had before it was set again.
+const recheckTime = time.Second
+
+func (p *portal) foundRoot() fabric.Ino {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.root != 0 {
+	return p.root
+}
+
+// findRoot looks up the portal's root, once. If the hub does not answer, the last known root is used, so that the
+// portal's policy decides what its calls do. Without one, it fails with Unavailable some time after the lease has lapsed.
+func (p *portal) findRoot() error {
+	if p.foundRoot() != 0 {
 		return nil
 	}
-	dir := fabric.RootIno
-	for _, name := range p.path {
-		a, err := p.s.strict().lookup(p.s.ctx, dir, name, 0)
-		if err != nil {
+	ctx := p.s.ctx
+	if p.lastRoot != 0 {
+		var cancel func()
+		ctx, cancel = context.WithTimeout(ctx, recheckTime)
+		defer cancel()
+	}
+	root, err := p.lookupRoot(ctx)
+	if err != nil {
+		if p.lastRoot == 0 || ctx.Err() == nil && fabric.CodeOf(err) != fabric.Unavailable {
 			return err
 		}
+		root = p.lastRoot
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.root == 0 {
+		p.root = root
+	}
+	return nil
+}
+
+func (p *portal) lookupRoot(ctx context.Context) (fabric.Ino, error) {
+	v := &view{p: p, s: p.s, who: fabric.Cred{FailAfter: fabric.Stuck}}
+	ctx, cancel := v.withFailAfter(ctx)
+	defer cancel()
+	dir := fabric.RootIno
+	for _, name := range p.path {
+		a, err := v.resolver().lookup(ctx, dir, name, 0)
+		if err != nil {
+			return 0, err
+		}
 		if a.Type != fabric.TypeDir {
-			return fabric.NotDir
+			return 0, fabric.NotDir
 		}
 		dir = a.Ino
 	}
-	p.root = dir
-	return nil
+	return dir, nil
 }
 
 // Name implements fabric.Portal.

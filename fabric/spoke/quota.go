@@ -85,25 +85,11 @@ func (s *Spoke) reserveQuota(ctx context.Context, n *inode, f *file, c *contentC
 	if !c.append {
 		adds = f.growth(c.record.Off, adds)
 	}
-	a := s.quota.forTree(tree)
-	if adds == 0 || a.take(adds, s.deps.Boot()) {
-		f.chargeQuota(tree, adds)
-		return adds, nil
+	if c.through != nil {
+		c.through.prealloc.release(adds)
 	}
-	if err := a.request.Acquire(ctx); err != nil {
+	if err := s.takeQuota(ctx, s.quota.forTree(tree), tree, adds); err != nil {
 		return 0, err
-	}
-	defer a.request.Unlock()
-	if !a.take(adds, s.deps.Boot()) { // another writer may have refilled it meanwhile
-		a.mu.Lock()
-		least := a.pending + adds
-		a.mu.Unlock()
-		if err := s.requestQuota(ctx, a, &namespace.Reserve{Tree: tree, Bytes: least + quotaStep, Least: least}); err != nil {
-			return 0, err
-		}
-		if !a.take(adds, s.deps.Boot()) {
-			return 0, fabric.Quota
-		}
 	}
 	f.chargeQuota(tree, adds)
 	return adds, nil

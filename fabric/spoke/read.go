@@ -55,7 +55,7 @@ func (h *handle) ReadAt(ctx context.Context, p []byte, off int64) (int, error) {
 func (h *handle) tryRead(ctx context.Context, p []byte, off int64, begun *bool) (n int, ok bool, err error) {
 	s := h.s
 	if h.fixed != nil {
-		n, err := h.readVersion(ctx, h.fixed, p, off)
+		n, err := h.readFixed(ctx, p, off)
 		return n, true, err
 	}
 	s.mu.Lock()

@@ -19,9 +19,7 @@ func (v *view) Root() fabric.Ino { return v.p.root }
 
 // StatFS implements fabric.FS.
 func (v *view) StatFS(ctx context.Context) (fabric.Usage, error) {
-	ctx, cancel := v.withFailAfter(ctx)
-	defer cancel()
-	return callHub(ctx, v.s.strict(), func(ctx context.Context, ss *session) (fabric.Usage, error) { return ss.link.Hub.StatFS(ctx, v.p.root) })
+	return v.StatFSAt(ctx, v.p.root)
 }
 
 // Stat implements fabric.FS.

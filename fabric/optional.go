@@ -1,0 +1,49 @@
+package fabric
+
+import (
+	"context"
+	"time"
+)
+
+// DirStatFS is an optional interface of an FS whose directories can have quotas of their own.
+type DirStatFS interface {
+	// StatFSAt is StatFS for the quota that an inode counts towards.
+	StatFSAt(ctx context.Context, ino Ino) (Usage, error)
+}
+
+// StatFSAt returns the space that is available to an inode, which is that of all of fs unless fs is a DirStatFS.
+func StatFSAt(ctx context.Context, fs FS, ino Ino) (Usage, error) {
+	if d, ok := fs.(DirStatFS); ok {
+		return d.StatFSAt(ctx, ino)
+	}
+	return fs.StatFS(ctx)
+}
+
+// ContentID identifies the bytes of a file. Different bytes have different IDs, at every site, and a change of
+// names or attributes leaves the ID as it is.
+type ContentID struct {
+	Sum  [16]byte
+	Iver uint64 // the version of the file that has this content
+}
+
+// ContentIdentifier is an optional interface of an FS that can identify content without reading it.
+type ContentIdentifier interface {
+	// ContentID identifies the content of a regular file. Unpublished writes have no ID: if they are few,
+	// it waits up to wait for their publication. Otherwise ok is false.
+	ContentID(ctx context.Context, ino Ino, wait time.Duration) (id ContentID, ok bool, err error)
+}
+
+// IdentifyContent calls fs.ContentID. If fs is no ContentIdentifier, ok is false.
+func IdentifyContent(ctx context.Context, fs FS, ino Ino, wait time.Duration) (id ContentID, ok bool, err error) {
+	if c, ok := fs.(ContentIdentifier); ok {
+		return c.ContentID(ctx, ino, wait)
+	}
+	return id, false, nil
+}
+
+// Reserver is an optional interface of a File that can set quota aside for later writes.
+type Reserver interface {
+	// Reserve sets aside enough quota to fill n bytes at off through this File, until it is closed. It fails with
+	// Quota if there is not enough.
+	Reserve(ctx context.Context, off, n int64) error
+}

@@ -1,0 +1,98 @@
+package spoke
+
+import (
+	"context"
+	"sync"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/namespace"
+)
+
+// StatFSAt implements fabric.DirStatFS.
+func (v *view) StatFSAt(ctx context.Context, ino fabric.Ino) (fabric.Usage, error) {
+	ctx, cancel := v.withFailAfter(ctx)
+	defer cancel()
+	return callHub(ctx, v.s.strict(), func(ctx context.Context, ss *session) (fabric.Usage, error) {
+		return ss.link.Hub.StatFS(ctx, ino.Live())
+	})
+}
+
+// preallocation is the quota that an open file has set aside. The tree's reservation counts it like an unpublished write.
+type preallocation struct {
+	mu    sync.Mutex // guards what follows; locked before tree.mu
+	tree  *byteReservation
+	bytes int64
+	end   int64 // of the last range in the file that was asked for
+}
+
+// release returns up to n bytes to the tree's reservation.
+func (p *preallocation) release(n int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if n = min(n, p.bytes); n > 0 {
+		p.bytes -= n
+		p.tree.mu.Lock()
+		defer p.tree.mu.Unlock()
+		p.tree.pending -= n
+	}
+}
+
+// Reserve implements fabric.Reserver.
+func (h *handle) Reserve(ctx context.Context, off, n int64) error {
+	switch {
+	case h.mode&fabric.OpenWrite == 0:
+		return fabric.Denied
+	case off < 0 || n <= 0:
+		return fabric.Invalid
+	case off > fabric.MaxFileSize-n:
+		return fabric.TooBig
+	}
+	ctx, cancel := h.v.withFailAfter(ctx)
+	defer cancel()
+	attr, err := h.s.strict().stat(ctx, h.ino)
+	if err != nil || attr.Tree == 0 && h.s.access.Load().Bytes == 0 {
+		return err
+	}
+	p := &h.prealloc
+	p.mu.Lock()
+	if p.tree == nil {
+		p.tree = h.s.quota.forTree(attr.Tree)
+	}
+	// No more is needed than what would fill all of the file's holes, however the ranges overlap.
+	a, need := p.tree, min(n, max(off+n, p.end, attr.Size)-attr.Used-p.bytes)
+	p.mu.Unlock()
+	if need <= 0 {
+		return nil
+	}
+	if err := h.s.takeQuota(ctx, a, attr.Tree, need); err != nil {
+		return err
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.bytes, p.end = p.bytes+need, max(p.end, off+n)
+	return nil
+}
+
+// takeQuota counts n bytes against a tree's reservation, and asks the hub for more if it is too small.
+func (s *Spoke) takeQuota(ctx context.Context, a *byteReservation, tree fabric.Ino, n int64) error {
+	if n == 0 || a.take(n, s.deps.Boot()) {
+		return nil
+	}
+	if err := a.request.Acquire(ctx); err != nil {
+		return err
+	}
+	defer a.request.Unlock()
+	if a.take(n, s.deps.Boot()) { // another caller has asked meanwhile
+		return nil
+	}
+	a.mu.Lock()
+	least := a.pending + n
+	a.mu.Unlock()
+	if err := s.requestQuota(ctx, a, &namespace.Reserve{Tree: tree, Bytes: least + quotaStep, Least: least}); err != nil {
+		return err
+	}
+	if !a.take(n, s.deps.Boot()) {
+		return fabric.Quota
+	}
+	return nil
+}

@@ -1,0 +1,24 @@
+package planfs
+
+import (
+	"context"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+)
+
+// StatFSAt implements fabric.DirStatFS.
+func (v *view) StatFSAt(ctx context.Context, ino fabric.Ino) (fabric.Usage, error) {
+	if isVirtual(ino) {
+		ino = v.Root()
+	}
+	return fabric.StatFSAt(ctx, v.FS, ino)
+}
+
+// ContentID implements fabric.ContentIdentifier.
+func (v *view) ContentID(ctx context.Context, ino fabric.Ino, wait time.Duration) (fabric.ContentID, bool, error) {
+	if isVirtual(ino) {
+		return fabric.ContentID{}, false, nil
+	}
+	return fabric.IdentifyContent(ctx, v.FS, ino, wait)
+}
