@@ -2,8 +2,11 @@ package conform
 
 import (
 	"bufio"
+	"fmt"
+	"io"
 	"net"
 	"net/http"
+	"net/url"
 	"strings"
 	"testing"
 	"time"
@@ -13,7 +16,7 @@ import (
 )
 
 // badHTTP sends what no client should: each request is refused, or its connection ended, nothing is
-// changed, and others are served as before (D23, D27, D31, D32).
+// changed, and others are served as before.
 func badHTTP(t *testing.T, endpoint string, c *s3.Client) {
 	put(t, c, "stays", []byte("as it is"))
 	count := func() int {
@@ -61,10 +64,32 @@ func badHTTP(t *testing.T, endpoint string, c *s3.Client) {
 			}
 		})
 	}
+	t.Run("a body that is cut off", func(t *testing.T) { cutOffPut(t, c, "stays") })
 	if after := count(); after != before {
 		t.Errorf("%d objects, there were %d", after, before)
 	}
 	if got := get(t, c, "stays", ""); string(got) != "as it is" {
 		t.Errorf("an object is now %q", got)
+	}
+}
+
+// cutOffPut sends half of a body that no checksum or signature covers, with a length and in chunks.
+func cutOffPut(t *testing.T, c *s3.Client, key string) {
+	signed, err := s3.NewPresignClient(c).PresignPutObject(t.Context(), &s3.PutObjectInput{Bucket: aws.String("main"), Key: &key})
+	if err != nil {
+		t.Fatal(err)
+	}
+	u, _ := url.Parse(signed.URL)
+	for _, framing := range []string{"Content-Length: 65536\r\n\r\n", "Transfer-Encoding: chunked\r\n\r\n10000\r\n"} {
+		conn, err := net.Dial("tcp", u.Host)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		fmt.Fprintf(conn, "PUT %s HTTP/1.1\r\nHost: %s\r\n%s%s", u.RequestURI(), u.Host, framing, strings.Repeat("x", 32768))
+		conn.(*net.TCPConn).CloseWrite()
+		if answer, _ := io.ReadAll(conn); strings.HasPrefix(string(answer), "HTTP/1.1 2") {
+			t.Errorf("%q: answered %.40q", framing, answer)
+		}
 	}
 }

@@ -100,7 +100,7 @@ func TestS3(t *testing.T) {
 			t.Fatal(err)
 		}
 		head, err := c.HeadObject(t.Context(), &s3.HeadObjectInput{Bucket: bucket, Key: aws.String("tag")})
-		if err != nil || aws.ToString(head.ETag) == first || !strings.HasPrefix(aws.ToString(head.ETag), `"v-`) {
+		if err != nil || aws.ToString(head.ETag) == first || !strings.HasSuffix(aws.ToString(head.ETag), `-1"`) {
 			t.Errorf("after a write by another protocol the tag is %s, was %s, %v", aws.ToString(head.ETag), first, err)
 		}
 	})

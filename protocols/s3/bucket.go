@@ -29,6 +29,9 @@ func (s *store) ListBuckets(ctx context.Context, in s3response.ListBucketsInput)
 			continue
 		}
 		v, err := s.open(ctx, name)
+		if isUnavailable(err) {
+			return out, err
+		}
 		if err != nil {
 			continue // not for this caller
 		}
@@ -88,12 +91,16 @@ func (s *store) DeleteBucket(ctx context.Context, bucket string) error {
 	if s.buckets == nil || !v.who.Owns(&root) || v.portal.Policy().ReadOnly {
 		return s3err.GetAPIError(s3err.ErrAccessDenied)
 	}
+	v = v.asRoot() // a listing leaves out what the caller cannot read
 	page, err := v.list(ctx, listing{max: 1})
 	if err != nil {
 		return err
 	}
 	if len(page.objects) > 0 {
 		return s3err.GetBucketErr(s3err.ErrBucketNotEmpty, bucket)
+	}
+	if err := v.removeEmptied(ctx, v.Root()); err != nil {
+		return failed(ctx, err)
 	}
 	return failed(ctx, s.buckets.DeleteBucket(ctx, strings.Clone(bucket)))
 }

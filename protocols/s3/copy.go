@@ -46,6 +46,7 @@ func (s *store) openSource(ctx context.Context, name string, conditions backend.
 	if from.object, err = from.view.openObject(ctx, key); err != nil {
 		return nil, err
 	}
+	conditions.IfMatch = from.content.current(conditions.IfMatch)
 	if err := backend.EvaluatePreconditions(from.content.ETag, wall(from.attr.Mtime), conditions); err != nil {
 		from.close(ctx)
 		return nil, err

@@ -63,21 +63,30 @@ func (v *view) list(ctx context.Context, l listing) (page, error) {
 // dir walks the directory whose keys start with base.
 func (w *walker) dir(ctx context.Context, dir fabric.Ino, base string) error {
 	from, only, exact := w.start(base)
+	if exact { // a lookup needs no permission to read dir, and finds snapshots, which no listing has
+		e, err := w.lookup(ctx, dir, only)
+		if err != nil || e.Attr.Type != fabric.TypeDir || only == hidden && isRoot(base) {
+			return err
+		}
+		return w.enter(ctx, e, base)
+	}
 	// Directories whose name is a prefix of where the walk starts, but whose keys come after it.
 	var waiting []fabric.Entry
-	for i := range from {
-		if from[i] < '/' && i > 0 && !exact {
-			if a, err := w.v.Lookup(ctx, dir, from[:i]); err == nil && a.Type == fabric.TypeDir && strings.HasPrefix(from[:i]+"/", only) {
-				waiting = push(waiting, fabric.Entry{Name: from[:i], Attr: a})
+	for i := 1; i < len(from); i++ {
+		if name := from[:i]; from[i] < '/' && strings.HasPrefix(name, only) && (name != hidden || !isRoot(base)) && name != fabric.SnapshotDir {
+			e, err := w.lookup(ctx, dir, name)
+			if err != nil {
+				return err
+			}
+			if e.Attr.Type == fabric.TypeDir {
+				waiting = push(waiting, e)
 			}
 		}
 	}
-	if exact && only == fabric.SnapshotDir { // no listing has it: who names it gets it
-		if a, err := w.v.Lookup(ctx, dir, only); err == nil {
-			waiting = push(waiting, fabric.Entry{Name: only, Attr: a})
-		}
-	}
 	for e, err := range w.v.ReadDir(ctx, dir, fabric.Pos{ByName: true, At: from}) {
+		if err == nil && e.Attr.Type == fabric.TypeNone { // its inode is gone, and the name may have another
+			e, err = w.lookup(ctx, dir, e.Name)
+		}
 		if err != nil {
 			return err
 		}
@@ -90,11 +99,8 @@ func (w *walker) dir(ctx context.Context, dir fabric.Ino, base string) error {
 			}
 			waiting = waiting[1:]
 		}
-		if !strings.HasPrefix(e.Name, only) && !strings.HasPrefix(only, e.Name+"/") && e.Name != only {
-			if e.Name > only {
-				break
-			}
-			continue
+		if !strings.HasPrefix(e.Name, only) {
+			break
 		}
 		switch e.Attr.Type {
 		case fabric.TypeDir:
@@ -111,6 +117,17 @@ func (w *walker) dir(ctx context.Context, dir fabric.Ino, base string) error {
 		}
 	}
 	return nil
+}
+
+// lookup returns the entry of a name. Its type is TypeNone if there is no such name.
+func (w *walker) lookup(ctx context.Context, dir fabric.Ino, name string) (e fabric.Entry, err error) {
+	if e.Name = name; fabric.CheckName(name) != fabric.OK {
+		return e, nil
+	}
+	if e.Attr, err = w.v.Lookup(ctx, dir, name); errors.Is(err, fabric.NotExist) {
+		return fabric.Entry{Name: name}, nil
+	}
+	return e, err
 }
 
 // push keeps waiting directories in the order of their keys. There are no more than the bytes of
@@ -157,6 +174,9 @@ func (w *walker) enter(ctx context.Context, e fabric.Entry, base string) error {
 			err = w.enterInode(ctx, e, base)
 		}
 	}
+	if errors.Is(err, fabric.Denied) && len(base+e.Name) >= len(w.l.prefix) {
+		return nil // a private directory that the prefix does not name must not fail the whole listing
+	}
 	return err
 }
 
@@ -169,6 +189,9 @@ func (w *walker) enterInode(ctx context.Context, e fabric.Entry, base string) er
 		return nil // all below is at or before it
 	}
 	if w.l.delimiter == "/" && len(key) > len(w.l.prefix) {
+		if gone, err := w.v.emptied(ctx, e.Attr.Ino); gone || err != nil && !errors.Is(err, fabric.Denied) {
+			return err
+		}
 		return w.prefix(key)
 	}
 	if strings.HasPrefix(key, w.l.prefix) && key > w.l.after {
@@ -185,15 +208,14 @@ func (w *walker) enterInode(ctx context.Context, e fabric.Entry, base string) er
 	return w.dir(ctx, e.Attr.Ino, key)
 }
 
-// shown says whether a directory is a key of its own: it was put as one, or is empty.
+// shown reports whether a directory is a key of its own: it was put as one, or has no keys although S3 did not empty it.
 func (w *walker) shown(ctx context.Context, dir fabric.Ino) (bool, error) {
-	if w.v.mark(ctx, dir) == markKey {
-		return true, nil
+	mark, err := w.v.mark(ctx, dir)
+	if err != nil || mark == markKey || mark == markEmptied {
+		return mark == markKey, err
 	}
-	for _, err := range w.v.ReadDir(ctx, dir, fabric.Pos{}) {
-		return false, err
-	}
-	return true, nil
+	has, err := w.v.hasKeys(ctx, dir)
+	return !has, err
 }
 
 // key takes a key into the page, or folds it into a prefix.
@@ -269,7 +291,7 @@ func (v *view) contents(ctx context.Context, p page) ([]s3response.Object, error
 func (v *view) entry(ctx context.Context, i *item, out *s3response.Object) error {
 	a := i.attr
 	c, err := v.describe(ctx, &a)
-	if a.Type == fabric.TypeNone || errors.Is(err, errOvertaken) { // listed without attributes, or replaced since
+	if errors.Is(err, errOvertaken) { // replaced since it was listed
 		var o object
 		o, err = v.stat(ctx, i.key)
 		a, c = o.attr, o.content
@@ -292,90 +314,87 @@ func (v *view) entry(ctx context.Context, i *item, out *s3response.Object) error
 	return nil
 }
 
-func prefixes(p page) []types.CommonPrefix {
-	var out []types.CommonPrefix
-	for i := range p.prefixes {
-		out = append(out, types.CommonPrefix{Prefix: &p.prefixes[i]})
+// listAnswer is a page in S3's form, with its keys and prefixes encoded.
+type listAnswer struct {
+	page
+	encoding       keyEncoding
+	contents       []s3response.Object
+	commonPrefixes []types.CommonPrefix
+}
+
+func (s *store) listed(ctx context.Context, bucket string, l listing) (a listAnswer, err error) {
+	v, err := s.open(ctx, bucket)
+	if err != nil {
+		return a, err
 	}
-	return out
+	if a.encoding, err = encodingOf(ctx); err != nil {
+		return a, err
+	}
+	if a.page, err = v.list(ctx, l); err != nil {
+		return a, err
+	}
+	a.contents, err = v.contents(ctx, a.page)
+	owner := &types.Owner{ID: new(account(ctx).Access)}
+	for i := range a.contents {
+		a.contents[i].Key, a.contents[i].Owner = a.encoding.encodePtr(a.contents[i].Key), owner
+	}
+	for _, p := range a.prefixes {
+		a.commonPrefixes = append(a.commonPrefixes, types.CommonPrefix{Prefix: a.encoding.encodePtr(&p)})
+	}
+	return a, err
 }
 
 // ListObjects implements backend.Backend.
 func (s *store) ListObjects(ctx context.Context, in *s3.ListObjectsInput) (s3response.ListObjectsResult, error) {
+	a, err := s.listed(ctx, str(in.Bucket), listing{str(in.Prefix), str(in.Delimiter), keyOfToken(str(in.Marker)), int(aws.ToInt32(in.MaxKeys))})
+	encode := a.encoding.encodePtr
 	out := s3response.ListObjectsResult{
-		Name: in.Bucket, Prefix: in.Prefix, Marker: ptr(str(in.Marker)), MaxKeys: in.MaxKeys, Delimiter: in.Delimiter, EncodingType: in.EncodingType,
+		Name: in.Bucket, Prefix: encode(in.Prefix), Marker: encode(ptr(str(in.Marker))), MaxKeys: in.MaxKeys, Delimiter: encode(in.Delimiter),
+		EncodingType: types.EncodingType(a.encoding), Contents: a.contents, CommonPrefixes: a.commonPrefixes, IsTruncated: &a.more,
 	}
-	p, contents, err := s.listed(ctx, str(in.Bucket), listing{str(in.Prefix), str(in.Delimiter), str(in.Marker), int(aws.ToInt32(in.MaxKeys))})
-	if err != nil {
-		return out, err
+	if a.more {
+		out.NextMarker = a.encoding.nextMarker(a.last)
 	}
-	out.Contents, out.CommonPrefixes, out.IsTruncated = contents, prefixes(p), &p.more
-	if p.more {
-		out.NextMarker = &p.last
-	}
-	return out, nil
+	return out, err
 }
 
 // ListObjectsV2 implements backend.Backend.
 func (s *store) ListObjectsV2(ctx context.Context, in *s3.ListObjectsV2Input) (s3response.ListObjectsV2Result, error) {
-	out := s3response.ListObjectsV2Result{
-		Name: in.Bucket, Prefix: in.Prefix, StartAfter: ptr(str(in.StartAfter)), ContinuationToken: in.ContinuationToken,
-		MaxKeys: in.MaxKeys, Delimiter: in.Delimiter, EncodingType: in.EncodingType,
-	}
-	after := max(str(in.StartAfter), str(in.ContinuationToken))
-	p, contents, err := s.listed(ctx, str(in.Bucket), listing{str(in.Prefix), str(in.Delimiter), after, int(aws.ToInt32(in.MaxKeys))})
-	if err != nil {
-		return out, err
-	}
+	after := max(str(in.StartAfter), keyOfToken(str(in.ContinuationToken)))
+	a, err := s.listed(ctx, str(in.Bucket), listing{str(in.Prefix), str(in.Delimiter), after, int(aws.ToInt32(in.MaxKeys))})
 	if !aws.ToBool(in.FetchOwner) {
-		for i := range contents {
-			contents[i].Owner = nil
+		for i := range a.contents {
+			a.contents[i].Owner = nil
 		}
 	}
-	out.Contents, out.CommonPrefixes, out.IsTruncated = contents, prefixes(p), &p.more
-	out.KeyCount = aws.Int32(int32(len(contents) + len(p.prefixes)))
-	if p.more {
-		out.NextContinuationToken = &p.last
+	encode := a.encoding.encodePtr
+	out := s3response.ListObjectsV2Result{
+		Name: in.Bucket, Prefix: encode(in.Prefix), StartAfter: encode(ptr(str(in.StartAfter))), ContinuationToken: in.ContinuationToken,
+		MaxKeys: in.MaxKeys, Delimiter: encode(in.Delimiter), EncodingType: types.EncodingType(a.encoding),
+		Contents: a.contents, CommonPrefixes: a.commonPrefixes, IsTruncated: &a.more, KeyCount: new(int32(len(a.contents) + len(a.prefixes))),
 	}
-	return out, nil
-}
-
-func (s *store) listed(ctx context.Context, bucket string, l listing) (page, []s3response.Object, error) {
-	v, err := s.open(ctx, bucket)
-	if err != nil {
-		return page{}, nil, err
+	if a.more {
+		out.NextContinuationToken = new(tokenAfter(a.last))
 	}
-	p, err := v.list(ctx, l)
-	if err != nil {
-		return p, nil, err
-	}
-	contents, err := v.contents(ctx, p)
-	owner := account(ctx).Access
-	for i := range contents {
-		contents[i].Owner = &types.Owner{ID: &owner}
-	}
-	return p, contents, err
+	return out, err
 }
 
 // ListObjectVersions implements backend.Backend: each object has one version, called "null".
 func (s *store) ListObjectVersions(ctx context.Context, in *s3.ListObjectVersionsInput) (s3response.ListVersionsResult, error) {
+	a, err := s.listed(ctx, str(in.Bucket), listing{str(in.Prefix), str(in.Delimiter), keyOfToken(str(in.KeyMarker)), int(aws.ToInt32(in.MaxKeys))})
+	encode := a.encoding.encodePtr
 	out := s3response.ListVersionsResult{
-		Name: in.Bucket, Prefix: in.Prefix, KeyMarker: in.KeyMarker, VersionIdMarker: in.VersionIdMarker,
-		MaxKeys: in.MaxKeys, Delimiter: in.Delimiter, EncodingType: in.EncodingType,
+		Name: in.Bucket, Prefix: encode(in.Prefix), KeyMarker: encode(in.KeyMarker), VersionIdMarker: in.VersionIdMarker, MaxKeys: in.MaxKeys,
+		Delimiter: encode(in.Delimiter), EncodingType: types.EncodingType(a.encoding), CommonPrefixes: a.commonPrefixes, IsTruncated: &a.more,
 	}
-	p, contents, err := s.listed(ctx, str(in.Bucket), listing{str(in.Prefix), str(in.Delimiter), str(in.KeyMarker), int(aws.ToInt32(in.MaxKeys))})
-	if err != nil {
-		return out, err
-	}
-	for _, c := range contents {
+	for _, c := range a.contents {
 		out.Versions = append(out.Versions, s3response.ObjectVersion{
 			Key: c.Key, ETag: c.ETag, Size: c.Size, LastModified: c.LastModified, Owner: c.Owner,
 			IsLatest: aws.Bool(true), VersionId: aws.String("null"), StorageClass: types.ObjectVersionStorageClassStandard,
 		})
 	}
-	out.CommonPrefixes, out.IsTruncated = prefixes(p), &p.more
-	if p.more {
-		out.NextKeyMarker = &p.last
+	if a.more {
+		out.NextKeyMarker = a.encoding.nextMarker(a.last)
 	}
-	return out, nil
+	return out, err
 }

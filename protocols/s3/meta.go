@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/versity/versitygw/s3response"
@@ -18,7 +19,7 @@ import (
 // metaXattr holds an object's meta as JSON.
 const metaXattr = "user.spokefs.s3"
 
-// meta is what an object has beside its content: it stays when the content changes.
+// meta is an object's headers and tags. See view.metaOf for what a change through a mount leaves of them.
 type meta struct {
 	Type        string            `json:"type,omitempty"`
 	Encoding    string            `json:"encoding,omitempty"`
@@ -39,6 +40,9 @@ type content struct {
 	Kind   types.ChecksumType `json:"kind,omitempty"` // of the whole, or of parts' checksums
 	Upload string             `json:"upload,omitempty"`
 	Parts  []int64            `json:"parts,omitempty"` // where each part ends; only if they are few
+
+	// versionTag is set if there is no stored description. See view.describe.
+	versionTag string
 }
 
 // maxPartsKept bounds content.Parts, so that the attribute stays small.
@@ -72,7 +76,11 @@ func (v *view) save(ctx context.Context, ino fabric.Ino, name string, in any) er
 	return failed(ctx, v.SetXattr(ctx, ino, name, p, fabric.XattrAny))
 }
 
-// describe gives the content of a file: what was stored with it, or a tag made from its version.
+// publishWait is how long one request waits, in all, for this node to publish files that were just written.
+const publishWait = 2 * time.Second
+
+// describe returns the description that was stored with a file's content. A file that was written by another
+// protocol has none. Its ETag is made from its content ID, or from its version while it has unpublished writes.
 func (v *view) describe(ctx context.Context, a *fabric.Attr) (content, error) {
 	var c content
 	ok, err := v.load(ctx, a.Ino, fabric.ContentXattr, &c)
@@ -82,8 +90,39 @@ func (v *view) describe(ctx context.Context, a *fabric.Attr) (content, error) {
 	if a.Type == fabric.TypeDir {
 		return content{ETag: emptyETag}, nil
 	}
-	id := fmt.Appendf(nil, "%x %x %x", v.portal.ID(), uint64(a.Ino), a.Iver)
-	return content{ETag: fmt.Sprintf("\"v-%016x\"", xxh3.Hash(id))}, nil
+	tag := opaqueETag(xxh3.Hash128(fmt.Appendf(nil, "%x %x %x", v.portal.ID(), uint64(a.Ino), a.Iver)).Bytes())
+	c = content{ETag: tag, versionTag: tag}
+	id, ok, err := fabric.IdentifyContent(ctx, v.FS, a.Ino, time.Until(v.publishBy))
+	switch {
+	case ok && id.Iver == a.Iver:
+		c.ETag = opaqueETag(id.Sum)
+	case ok && id.Iver > a.Iver:
+		return c, errOvertaken
+	}
+	return c, failed(ctx, err)
+}
+
+// opaqueETag has the form of a multipart upload's ETag, which clients parse as hex and do not take for an MD5.
+func opaqueETag(sum [16]byte) string { return fmt.Sprintf(`"%x-1"`, sum) }
+
+// current returns the ETag of an If-Match condition in the form that c has now. A client that was given the tag of
+// an unpublished version can go on using it after the publication.
+func (c *content) current(ifMatch *string) *string {
+	if ifMatch != nil && c.versionTag != "" && strings.Trim(*ifMatch, `"`) == strings.Trim(c.versionTag, `"`) {
+		return new(strings.Trim(c.ETag, `"`))
+	}
+	return ifMatch
+}
+
+// metaOf returns the headers and tags of an object whose content is c. User metadata and the content encoding
+// describe the bytes that S3 stored, so they are left out once another protocol has changed those. Sync tools keep
+// checksums and times there, and would miss the change.
+func (v *view) metaOf(ctx context.Context, ino fabric.Ino, c *content) (m meta, err error) {
+	_, err = v.load(ctx, ino, metaXattr, &m)
+	if c.versionTag != "" {
+		m.User, m.Encoding = nil, ""
+	}
+	return m, err
 }
 
 // emptyETag is the MD5 of nothing.

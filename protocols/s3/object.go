@@ -69,10 +69,15 @@ func (o *object) reader(ctx context.Context, off, size int64) io.Reader {
 // objectOf describes an inode as an object.
 func (v *view) objectOf(ctx context.Context, a fabric.Attr) (o object, err error) {
 	o.attr = a
-	if _, err := v.load(ctx, a.Ino, metaXattr, &o.meta); err != nil {
+	if a.Type == fabric.TypeDir {
+		if gone, _ := v.emptied(ctx, a.Ino); gone {
+			return o, s3err.GetAPIError(s3err.ErrNoSuchKey)
+		}
+	}
+	if o.content, err = v.describe(ctx, &a); err != nil {
 		return o, err
 	}
-	o.content, err = v.describe(ctx, &a)
+	o.meta, err = v.metaOf(ctx, a.Ino, &o.content)
 	if a.Type == fabric.TypeDir {
 		o.attr.Size = 0
 		if o.meta.Type == "" {
@@ -132,11 +137,11 @@ func checkVersion(key, version string) error {
 func (o *object) head(ctx context.Context, in *s3.HeadObjectInput) (_ *s3.HeadObjectOutput, err error) {
 	mtime := wall(o.attr.Mtime)
 	wanted := str(in.Range)
-	if have := str(header(ctx, "If-Range")); have != "" && have != o.content.ETag && have != mtime.Format(http.TimeFormat) {
+	if have := str(header(ctx, "If-Range")); have != "" && have != o.content.ETag && have != o.content.versionTag && have != mtime.Format(http.TimeFormat) {
 		wanted = "" // the client has parts of another version, and gets all of this one
 	}
 	err = backend.EvaluatePreconditions(o.content.ETag, mtime, backend.PreConditions{
-		IfMatch: in.IfMatch, IfNoneMatch: in.IfNoneMatch, IfModSince: in.IfModifiedSince, IfUnmodeSince: in.IfUnmodifiedSince,
+		IfMatch: o.content.current(in.IfMatch), IfNoneMatch: in.IfNoneMatch, IfModSince: in.IfModifiedSince, IfUnmodeSince: in.IfUnmodifiedSince,
 	})
 	if err != nil {
 		return nil, err
@@ -320,7 +325,7 @@ func (v *view) remove(ctx context.Context, p path, in *s3.DeleteObjectInput) err
 			return err
 		}
 		err = backend.EvaluateObjectDeletePreconditions(c.ETag, wall(a.Mtime), a.Size, backend.ObjectDeletePreconditions{
-			IfMatch: in.IfMatch, IfMatchLastModTime: in.IfMatchLastModifiedTime, IfMatchSize: in.IfMatchSize,
+			IfMatch: c.current(in.IfMatch), IfMatchLastModTime: in.IfMatchLastModifiedTime, IfMatchSize: in.IfMatchSize,
 		})
 		if err != nil {
 			return err
@@ -335,7 +340,11 @@ func (v *view) remove(ctx context.Context, p path, in *s3.DeleteObjectInput) err
 	_, err = v.Remove(ctx, parent, name, kind, cond)
 	if p.dir && errors.Is(err, fabric.NotEmpty) {
 		// The key goes; the directory stays for what is below it.
-		return failed(ctx, v.SetXattr(ctx, a.Ino, dirXattr, []byte(markImplicit), fabric.XattrAny))
+		if err := v.SetXattr(ctx, a.Ino, dirXattr, []byte(markImplicit), fabric.XattrAny); err != nil {
+			return failed(ctx, err)
+		}
+		v.prune(ctx, p.segments)
+		return nil
 	}
 	if err != nil {
 		return overtakenIf(ctx, err, fabric.NotExist, fabric.Precondition, fabric.IsDir, fabric.NotDir)
@@ -344,9 +353,12 @@ func (v *view) remove(ctx context.Context, p path, in *s3.DeleteObjectInput) err
 	return nil
 }
 
-func isNoSuchKey(err error) bool {
+func isNoSuchKey(err error) bool   { return hasCode(err, s3err.ErrNoSuchKey) }
+func isUnavailable(err error) bool { return hasCode(err, s3err.ErrSlowDown) }
+
+func hasCode(err error, code s3err.ErrorCode) bool {
 	var api s3err.APIError
-	return errors.As(err, &api) && api.Code == s3err.GetAPIError(s3err.ErrNoSuchKey).Code
+	return errors.As(err, &api) && api.Code == s3err.GetAPIError(code).Code
 }
 
 // DeleteObjects implements backend.Backend.

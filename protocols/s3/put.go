@@ -138,7 +138,7 @@ func fill(ctx context.Context, f fabric.File, r io.Reader, want sum) (int64, con
 		trailer = nil
 	}
 	digest := md5.New()
-	body := io.TeeReader(r, digest)
+	body := io.TeeReader(wholeBody{r}, digest)
 	var hashed *utils.HashReader
 	if trailer == nil {
 		var err error
@@ -185,6 +185,18 @@ func fillBuffer(r io.Reader, p []byte) (n int, err error) {
 		var k int
 		k, err = r.Read(p[n:])
 		n += k
+	}
+	return n, err
+}
+
+// wholeBody reports a body that was cut off with an error that the gateway's HashReader does not turn into its end.
+type wholeBody struct{ io.Reader }
+
+// Read implements io.Reader.
+func (b wholeBody) Read(p []byte) (int, error) {
+	n, err := b.Reader.Read(p)
+	if err == io.ErrUnexpectedEOF {
+		err = s3err.GetAPIError(s3err.ErrIncompleteBody)
 	}
 	return n, err
 }

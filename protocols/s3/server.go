@@ -4,15 +4,20 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"net"
+	"reflect"
+	"slices"
 	"strconv"
+	"time"
 
+	"github.com/gofiber/fiber/v3"
 	"github.com/valyala/fasthttp"
 	"github.com/versity/versitygw/auth"
 	"github.com/versity/versitygw/backend"
-	"github.com/versity/versitygw/embedgw"
 	"github.com/versity/versitygw/s3api"
+	"github.com/versity/versitygw/s3api/middlewares"
 	"github.com/versity/versitygw/s3err"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -46,9 +51,13 @@ type Config struct {
 	Listen string
 	// Region that clients sign for. Default "us-east-1".
 	Region string
-	// MaxConnections and MaxRequests bound what is served at once. Default 1024 and 512.
+	// MaxConnections and MaxRequests bound what is served at once. Default 4096 and 512.
 	MaxConnections int
 	MaxRequests    int
+	// IdleTimeout closes a connection that sends no request, or takes nothing of an answer, for this long. Default 5m.
+	IdleTimeout time.Duration
+	// StallTimeout closes a connection that stops in the middle of a request for this long. Default 1m.
+	StallTimeout time.Duration
 }
 
 // WithDefaults returns c with its zero fields filled.
@@ -57,10 +66,16 @@ func (c Config) WithDefaults() Config {
 		c.Region = "us-east-1"
 	}
 	if c.MaxConnections == 0 {
-		c.MaxConnections = 1024
+		c.MaxConnections = 4096
 	}
 	if c.MaxRequests == 0 {
 		c.MaxRequests = 512
+	}
+	if c.IdleTimeout == 0 {
+		c.IdleTimeout = 5 * time.Minute
+	}
+	if c.StallTimeout == 0 {
+		c.StallTimeout = time.Minute
 	}
 	return c
 }
@@ -80,24 +95,85 @@ func New(cfg Config, portals fabric.Portals, keys Keys, buckets Buckets) *Server
 	}
 }
 
-// Run serves until ctx ends. Only one may run at a time in a process.
+// Run serves until ctx ends.
 func (s *Server) Run(ctx context.Context) error {
-	if _, _, err := net.SplitHostPort(s.cfg.Listen); err != nil {
-		return fmt.Errorf("s3: %w", err)
+	listeners, err := listen(ctx, s.cfg.Listen)
+	if err == nil {
+		err = s.serve(ctx, listeners...)
 	}
-	var secret [32]byte // of versitygw's root account, which nobody has
-	rand.Read(secret[:])
-	err := embedgw.RunVersityGW(ctx, s.store, &embedgw.Config{
-		RootUserAccess: "root-" + hex.EncodeToString(secret[:8]), RootUserSecret: hex.EncodeToString(secret[8:]),
-		Region: s.cfg.Region, Ports: []string{s.cfg.Listen}, IAMService: s.iam,
-		MaxConnections: s.cfg.MaxConnections, MaxRequests: s.cfg.MaxRequests,
-		MultipartMaxParts: maxParts, Quiet: true, KeepAlive: true, HealthPath: "/spokefs-health",
-		S3Options: []s3api.Option{s3api.WithMiddleware("/", admit)},
-	})
 	if err != nil && ctx.Err() == nil {
 		return fmt.Errorf("s3: %w", err)
 	}
 	return nil
+}
+
+// listen listens on every address that a host name has. One of them is enough.
+func listen(ctx context.Context, address string) (listeners []net.Listener, err error) {
+	host, port, err := net.SplitHostPort(address)
+	hosts := []string{host}
+	if err == nil && host != "" {
+		hosts, err = net.DefaultResolver.LookupHost(ctx, host)
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, h := range hosts {
+		l, e := net.Listen("tcp", net.JoinHostPort(h, port))
+		if err = errors.Join(err, e); e == nil {
+			listeners = append(listeners, l)
+		}
+	}
+	if len(listeners) == 0 {
+		return nil, err
+	}
+	return listeners, nil
+}
+
+// serve answers requests until ctx ends or a listener fails, and closes the listeners.
+func (s *Server) serve(ctx context.Context, listeners ...net.Listener) error {
+	for _, l := range listeners {
+		defer l.Close()
+	}
+	var secret [32]byte // of versitygw's root account, which nobody has
+	rand.Read(secret[:])
+	root := middlewares.RootUserConfig{Access: "root-" + hex.EncodeToString(secret[:8]), Secret: hex.EncodeToString(secret[8:])}
+	// The gateway's own limit must stay out of the way: an evicted connection counts until its goroutine has ended.
+	gateway, err := s3api.New(s.store, root, s.cfg.Region, s.iam, nil, nil, nil, nil,
+		s3api.WithConcurrencyLimiter(fasthttp.DefaultConcurrency, s.cfg.MaxRequests), s3api.WithMpMaxParts(maxParts),
+		s3api.WithAdminServer(), s3api.WithQuiet(), s3api.WithKeepAlive(), s3api.WithHealth("/spokefs-health"), s3api.WithMiddleware("/", admit))
+	if err != nil {
+		return err
+	}
+	server, err := httpServer(gateway)
+	if err != nil {
+		return err
+	}
+	conns := &connSet{cfg: s.cfg, conns: map[*clientConn]bool{}}
+	server.ConnState = conns.stateChanged
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	failure := make(chan error, len(listeners))
+	for _, l := range listeners {
+		go func() { failure <- server.Serve(limitedListener{l, conns, ctx.Done()}) }()
+	}
+	select {
+	case err = <-failure:
+	case <-ctx.Done():
+	}
+	cancel()
+	return errors.Join(err, gateway.ShutDown())
+}
+
+// httpServer returns the gateway's HTTP server, ready to serve. The gateway keeps it in an unexported field, and
+// has no option for a listener or for timeouts.
+func httpServer(gateway *s3api.S3ApiServer) (*fasthttp.Server, error) {
+	field := reflect.ValueOf(gateway).Elem().FieldByName("app")
+	if !field.IsValid() || field.Type() != reflect.TypeFor[*fiber.App]() {
+		return nil, errors.New("this version of versitygw has no field app")
+	}
+	app := (*fiber.App)(field.UnsafePointer())
+	app.Handler() // builds the routes
+	return app.Server(), nil
 }
 
 // iam answers versitygw's questions about accounts. Every key is an admin to the gateway, which
@@ -181,6 +257,8 @@ type view struct {
 	portal fabric.Portal
 	bucket string
 	who    fabric.Cred
+	// publishBy is until when the request waits for this node to publish files, so that they have their final ETags.
+	publishBy time.Time
 }
 
 // open gives the caller's view of a bucket, if its key may use it.
@@ -189,19 +267,22 @@ func (s *store) open(ctx context.Context, bucket string) (*view, error) {
 		return nil, s3err.GetAPIError(s3err.ErrAccessDenied)
 	}
 	p, err := s.portals.Portal(bucket)
+	if fabric.CodeOf(err) == fabric.Unavailable { // the portal's directory could not be looked up
+		return nil, failed(ctx, err)
+	}
 	if err != nil || !shows(p) {
 		return nil, s3err.GetBucketErr(s3err.ErrNoSuchBucket, bucket)
 	}
 	markStale(ctx, p)
 	who := cred(ctx)
 	who.FailAfter = fabric.Stuck // a client that hangs up is not noticed: its request would keep its place
-	return &view{FS: p.As(who), portal: p, bucket: bucket, who: who}, nil
+	return &view{FS: p.As(who), portal: p, bucket: bucket, who: who, publishBy: time.Now().Add(publishWait)}, nil
 }
 
 // mayUse reports whether the caller's key is valid for a bucket of that name.
 func (s *store) mayUse(ctx context.Context, bucket string) bool {
 	k, ok := s.keys.Key(account(ctx).Access)
-	return !ok || len(k.Buckets) == 0 || contains(k.Buckets, bucket)
+	return !ok || len(k.Buckets) == 0 || slices.Contains(k.Buckets, bucket)
 }
 
 // staleHeader has the seconds since the lease lapsed, in answers of a portal that serves what is stale.
@@ -215,23 +296,14 @@ func markStale(ctx context.Context, p fabric.Portal) {
 	}
 }
 
-func contains(list []string, s string) bool {
-	for _, x := range list {
-		if x == s {
-			return true
-		}
-	}
-	return false
-}
-
 // shows says whether the portal may be shown by S3.
 func shows(p fabric.Portal) bool {
 	protocols := p.Policy().Protocols
-	return len(protocols) == 0 || contains(protocols, "s3")
+	return len(protocols) == 0 || slices.Contains(protocols, "s3")
 }
 
 // asRoot is the same bucket without mode bits in the way, for what is the gateway's own.
 func (v *view) asRoot() *view {
 	root := fabric.Cred{FailAfter: v.who.FailAfter}
-	return &view{FS: v.portal.As(root), portal: v.portal, bucket: v.bucket, who: root}
+	return &view{FS: v.portal.As(root), portal: v.portal, bucket: v.bucket, who: root, publishBy: v.publishBy}
 }

@@ -32,7 +32,8 @@ func (v *view) write(ctx context.Context, to *target, m meta, fill func(fabric.I
 				return a, err
 			}
 		}
-		dir, err := v.dirs(ctx, dirs)
+		// Missing directories are created only when the content is complete, or listings would show them.
+		dir, _, err := v.deepestDir(ctx, dirs)
 		if err != nil {
 			return a, err
 		}
@@ -51,11 +52,12 @@ func (v *view) write(ctx context.Context, to *target, m meta, fill func(fabric.I
 	}
 	if err == nil {
 		made := a
-		a, err = again(ctx, func() (fabric.Attr, error) { return v.bind(ctx, &made, to) })
+		if a, err = again(ctx, func() (fabric.Attr, error) { return v.bind(ctx, &made, to) }); err != nil {
+			v.pruneImplicit(ctx, dirs)
+		}
 	}
 	if err != nil {
 		v.discard(ctx, ino)
-		v.prune(ctx, dirs)
 	}
 	return a, err
 }
@@ -71,15 +73,14 @@ func (v *view) discard(ctx context.Context, ino fabric.Ino) {
 	v.Discard(context.WithoutCancel(ctx), ino)
 }
 
-// bind makes one attempt to give a file its key. The directories are looked up anew: while the content was
-// written, they may have gone with the last other object in them.
+// bind makes one attempt to give a file its key. It creates the directories that are missing by now.
 func (v *view) bind(ctx context.Context, file *fabric.Attr, to *target) (a fabric.Attr, err error) {
 	old, cond, err := v.evaluate(ctx, to)
 	if err != nil {
 		return a, err
 	}
 	dirs, name := to.parent()
-	dir, err := v.dirs(ctx, dirs)
+	dir, err := v.makeDirs(ctx, dirs)
 	if err != nil {
 		return a, err
 	}
@@ -115,7 +116,7 @@ func (v *view) evaluate(ctx context.Context, to *target) (old fabric.Attr, cond 
 			return old, cond, err
 		}
 	}
-	ifMatch := to.ifMatch
+	ifMatch := c.current(to.ifMatch)
 	if ifMatch != nil {
 		ifMatch = new(strings.Trim(*ifMatch, `"`))
 	}
@@ -158,7 +159,7 @@ func (v *view) putDir(ctx context.Context, to *target, m meta) error {
 		return err
 	}
 	_, err := again(ctx, func() (fabric.Ino, error) {
-		dir, err := v.dirs(ctx, to.segments)
+		dir, err := v.makeDirs(ctx, to.segments)
 		if err != nil {
 			return 0, err
 		}

@@ -1,0 +1,144 @@
+package s3
+
+import (
+	"errors"
+	"io"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/valyala/fasthttp"
+)
+
+const (
+	// firstRequestTime is how long a new connection is safe from eviction, so that it can send its first request.
+	firstRequestTime = time.Second
+	// slotPoll is how often a connection that waits for a slot looks for one.
+	slotPoll = 10 * time.Millisecond
+)
+
+// errCutOff stands in for io.EOF in the middle of a request. The HTTP server passes io.EOF on as the end of the body,
+// whatever its declared length, and half an upload would be stored as the object.
+var errCutOff = errors.New("the client closed the connection during a request")
+
+// connSet limits the number of open connections and how long each may be silent. When it is full, a new
+// connection replaces the one that has been idle for longest, or waits until one is idle.
+type connSet struct {
+	cfg Config
+
+	mu    sync.Mutex // guards conns
+	conns map[*clientConn]bool
+}
+
+// tryAdd admits c if there is a slot, or an idle connection to close.
+func (s *connSet) tryAdd(c *clientConn) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.conns) >= s.cfg.MaxConnections {
+		var oldest *clientConn
+		since := time.Now()
+		for o := range s.conns {
+			if t := o.idleSince.Load(); t != nil && t.Before(since) {
+				oldest, since = o, *t
+			}
+		}
+		if oldest == nil {
+			return false
+		}
+		delete(s.conns, oldest)
+		oldest.Conn.Close()
+	}
+	c.idleSince.Store(new(time.Now().Add(firstRequestTime)))
+	s.conns[c] = true
+	return true
+}
+
+// stateChanged is the HTTP server's ConnState hook.
+func (s *connSet) stateChanged(nc net.Conn, state fasthttp.ConnState) {
+	c := nc.(*clientConn)
+	switch {
+	case state == fasthttp.StateIdle:
+		c.served = true
+		c.idleSince.Store(new(time.Now()))
+	case state == fasthttp.StateActive && c.served: // a new connection is called active before it has sent anything
+		c.idleSince.Store(nil)
+	}
+}
+
+// limitedListener admits the connections of a listener to a connSet.
+type limitedListener struct {
+	net.Listener
+	set    *connSet
+	closed <-chan struct{}
+}
+
+// Accept implements net.Listener.
+func (l limitedListener) Accept() (net.Conn, error) {
+	nc, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	c := &clientConn{Conn: nc, set: l.set}
+	for !l.set.tryAdd(c) {
+		select {
+		case <-time.After(slotPoll):
+		case <-l.closed:
+			nc.Close()
+			return nil, net.ErrClosed
+		}
+	}
+	return c, nil
+}
+
+// clientConn is a connection whose reads and writes fail when the client makes no progress.
+type clientConn struct {
+	net.Conn
+	set       *connSet
+	served    bool                      // a request has been answered
+	idleSince atomic.Pointer[time.Time] // nil during a request
+	// readLimited is set while the gateway has a read deadline of its own, as when it drains a refused body.
+	readLimited atomic.Bool
+}
+
+// Read implements net.Conn.
+func (c *clientConn) Read(p []byte) (int, error) {
+	if !c.readLimited.Load() {
+		limit := c.set.cfg.StallTimeout
+		if c.idleSince.Load() != nil {
+			limit = c.set.cfg.IdleTimeout
+		}
+		c.Conn.SetReadDeadline(time.Now().Add(limit))
+	}
+	n, err := c.Conn.Read(p)
+	if n > 0 {
+		c.idleSince.Store(nil)
+	}
+	switch {
+	case err != nil && c.idleSince.Load() != nil:
+		err = io.EOF // the gateway would log any other end of an idle connection as an internal error
+	case err == io.EOF:
+		err = errCutOff
+	}
+	return n, err
+}
+
+// SetReadDeadline implements net.Conn.
+func (c *clientConn) SetReadDeadline(t time.Time) error {
+	c.readLimited.Store(!t.IsZero())
+	return c.Conn.SetReadDeadline(t)
+}
+
+// Write implements net.Conn. A loader that streams an object may pause for long, so the idle timeout applies.
+func (c *clientConn) Write(p []byte) (int, error) {
+	c.SetWriteDeadline(time.Now().Add(c.set.cfg.IdleTimeout))
+	return c.Conn.Write(p)
+}
+
+// Close implements net.Conn.
+func (c *clientConn) Close() error {
+	c.set.mu.Lock()
+	defer c.set.mu.Unlock()
+	delete(c.set.conns, c)
+	return c.Conn.Close()
+}
