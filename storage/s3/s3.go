@@ -67,8 +67,8 @@ type Bucket struct {
 	cfg    Config
 	client *s3.Client
 	region atomic.Pointer[string]
-	found  sdkCredentials // used if cfg names no credentials
-	public atomic.Bool    // no credentials were found, and Source has succeeded without
+	found  *sdkCredentials // used if cfg names no credentials
+	public atomic.Bool     // no credentials were found, and Source has succeeded without
 }
 
 // New returns the bucket. It makes no request.
@@ -91,7 +91,7 @@ func New(ctx context.Context, cfg Config) (*Bucket, error) {
 	if cfg.AccessKey != "" {
 		opts = append(opts, config.WithCredentialsProvider(credentials.NewStaticCredentialsProvider(cfg.AccessKey, cfg.Secret, "")))
 	}
-	b := &Bucket{cfg: cfg}
+	b := &Bucket{cfg: cfg, found: &sdkCredentials{}}
 	b.found.search = func(ctx context.Context) (aws.Config, error) { return config.LoadDefaultConfig(ctx, opts...) }
 	ac, err := b.found.search(ctx)
 	if err != nil {
@@ -116,7 +116,7 @@ func New(ctx context.Context, cfg Config) (*Bucket, error) {
 		case cfg.CredentialsFile != "":
 			o.Credentials, o.HTTPSignerV4 = credentialsFile(cfg.CredentialsFile), uncachedSigner{}
 		case cfg.AccessKey == "":
-			o.Credentials, o.HTTPSignerV4 = &b.found, uncachedSigner{}
+			o.Credentials, o.HTTPSignerV4 = b.found, uncachedSigner{}
 		}
 	})
 	return b, nil
