@@ -76,13 +76,15 @@ type Error struct {
 	Err  error // the cause; nil if the code says all
 }
 
-// Error is "op ino: code: cause".
+// Error returns "op ino: code: cause". The code is left out if the cause already carries it.
 func (e *Error) Error() string {
 	s := e.Op
 	if e.Ino != 0 {
 		s += fmt.Sprintf(" %#x", uint64(e.Ino))
 	}
-	s += ": " + e.Code.String()
+	if !errors.Is(e.Err, e.Code) {
+		s += ": " + e.Code.String()
+	}
 	if e.Err != nil {
 		s += ": " + e.Err.Error()
 	}

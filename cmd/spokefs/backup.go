@@ -15,7 +15,7 @@ type hubBackup struct{ target }
 func (c *hubBackup) Run(ctx context.Context) error {
 	name, err := c.node().Backup(ctx)
 	if err == nil {
-		fmt.Println(name)
+		printLine(name)
 	}
 	return err
 }
@@ -48,7 +48,7 @@ func (c *hubRestore) Run(ctx context.Context) error {
 	if c.List {
 		names, err := node.Backups(ctx, *cfg.Hub)
 		for _, name := range names {
-			fmt.Println(name)
+			printLine(name)
 		}
 		return err
 	}
@@ -59,9 +59,9 @@ func (c *hubRestore) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	fmt.Printf(`restored the hub as of %s
-Revoked spokes and removed S3 keys stay locked out. All other changes since then are lost: to files, portals,
-grants and quotas. Start the hub, check 'spokefs spoke list' and the files, then run 'spokefs hub confirm'.
+	printf(`restored the hub as of %s
+Revocations, removed S3 keys and changes to its grants and portals were repeated. All other changes since then are
+lost. Start the hub, check 'spokefs spoke list' and the files, then run 'spokefs hub confirm'.
 `, m.Taken.Local().Format(time.DateTime))
 	return nil
 }
@@ -72,13 +72,13 @@ func (c *hubRestore) verify(ctx context.Context, cfg config.Hub) error {
 		return err
 	}
 	for _, p := range found {
-		fmt.Printf("%s: %q\n", p.Namespace, p.What)
+		printf("%s: %q\n", p.Namespace, p.What)
 	}
 	taken := m.Taken.Local().Format(time.DateTime)
 	if len(found) > 0 {
 		return fmt.Errorf("the backup of %s has %d problems", taken, len(found))
 	}
-	fmt.Printf("the backup of %s can be restored\n", taken)
+	printf("the backup of %s can be restored\n", taken)
 	return nil
 }
 

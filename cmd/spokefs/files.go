@@ -57,7 +57,7 @@ func (c *lsCmd) Run(ctx context.Context) error {
 	var rows [][]string
 	for _, f := range fs {
 		if !c.Long {
-			fmt.Println(f.Name)
+			printLine(f.Name)
 			continue
 		}
 		a := f.Attr
@@ -141,7 +141,7 @@ func (c *cpCmd) push(ctx context.Context, n *admin.Client, from string, to place
 		case d.IsDir():
 			return n.MakeDir(ctx, to.portal, dst)
 		case !d.Type().IsRegular():
-			fmt.Fprintf(os.Stderr, "spokefs: %s is not a regular file: left out\n", name)
+			notef("%s is not a regular file: left out", name)
 			return nil
 		}
 		f, err := os.Open(name)
@@ -179,7 +179,7 @@ func (c *cpCmd) pull(ctx context.Context, n *admin.Client, from place, to string
 		case fabric.TypeFile:
 			err = pullFile(ctx, n, src, dst)
 		default:
-			fmt.Fprintf(os.Stderr, "spokefs: %s is not a regular file: left out\n", src.path)
+			notef("%s is not a regular file: left out", src.path)
 		}
 		if err != nil {
 			return err

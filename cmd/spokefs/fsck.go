@@ -34,11 +34,11 @@ func (c *fsckCmd) Run(ctx context.Context) error {
 		if p.Ino != 0 {
 			p.What = fmt.Sprintf("inode %#x: %s", uint64(p.Ino), p.What)
 		}
-		fmt.Printf("%s: %s\n", p.Namespace, p.What)
+		printf("%s: %s\n", p.Namespace, p.What)
 		if p.Repaired == "" {
 			left++
 		} else {
-			fmt.Println("  repaired:", p.Repaired)
+			printLine("  repaired:", p.Repaired)
 		}
 	}
 	if err != nil {
@@ -47,7 +47,7 @@ func (c *fsckCmd) Run(ctx context.Context) error {
 	if left > 0 {
 		return fmt.Errorf("fsck: %d problems", left)
 	}
-	fmt.Println("clean")
+	printLine("clean")
 	return nil
 }
 

@@ -47,10 +47,10 @@ func (c *gcCmd) Run(ctx context.Context) error {
 	}
 	table(append(rows, []string{"all", fmt.Sprint(objects), size(bytes), size(live)}))
 	for _, k := range g.Unknown {
-		fmt.Println("unknown", k)
+		printLine("unknown", k)
 	}
 	for _, k := range g.Missing {
-		fmt.Println("missing", k)
+		printLine("missing", k)
 	}
 	if g.MissingPacks > 0 {
 		return fmt.Errorf("gc: %d packs are not in the bucket", g.MissingPacks)
@@ -70,6 +70,6 @@ func (c *undeleteCmd) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	fmt.Println(n, "packs taken back")
+	printLine(n, "packs taken back")
 	return nil
 }

@@ -31,12 +31,15 @@ Ids limit changes, not reading: a spoke can read all of a namespace that it is g
 
 // Run implements the command.
 func (c *spokeGrant) Run(ctx context.Context) (err error) {
-	g := system.Grant{Namespace: c.Namespace, ReadOnly: c.ReadOnly, Protocols: c.Protocols}
-	g.Bytes = c.Bytes.Bytes
-	if g.UIDs, err = parseIDs(c.UIDs); err != nil {
+	g := system.Grant{Namespace: c.Namespace, ReadOnly: c.ReadOnly}
+	if g.Protocols, err = parseProtocols(c.Protocols); err != nil {
 		return err
 	}
-	if g.GIDs, err = parseIDs(c.GIDs); err != nil {
+	g.Bytes = c.Bytes.Bytes
+	if g.UIDs, err = parseIDs("--uids", c.UIDs); err != nil {
+		return err
+	}
+	if g.GIDs, err = parseIDs("--gids", c.GIDs); err != nil {
 		return err
 	}
 	return c.node().SetGrant(ctx, admin.Grant{Spoke: c.Spoke, Grant: g})
@@ -53,16 +56,16 @@ func (c *spokeWithdraw) Run(ctx context.Context) error {
 	return c.node().SetGrant(ctx, admin.Grant{Spoke: c.Spoke, Grant: system.Grant{Namespace: c.Namespace}, Withdraw: true})
 }
 
-func parseIDs(ranges []string) (ids namespace.IDs, err error) {
+func parseIDs(flag string, ranges []string) (ids namespace.IDs, err error) {
 	for _, text := range ranges {
 		from, to, both := strings.Cut(text, "-")
 		if !both {
 			to = from
 		}
-		first, err1 := strconv.ParseUint(from, 10, 32)
-		last, err2 := strconv.ParseUint(to, 10, 32)
+		first, err1 := strconv.ParseUint(strings.TrimSpace(from), 10, 32)
+		last, err2 := strconv.ParseUint(strings.TrimSpace(to), 10, 32)
 		if err1 != nil || err2 != nil || first > last {
-			return nil, fmt.Errorf("%q is neither an id nor a range such as 1000-1999", text)
+			return nil, fmt.Errorf("%s must be IDs or ranges such as 1000-1999, got %q", flag, text)
 		}
 		ids = append(ids, namespace.IDRange{First: uint32(first), Last: uint32(last)})
 	}

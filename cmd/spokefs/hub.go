@@ -135,9 +135,9 @@ func announce(p *node.Process) error {
 		return err
 	}
 	for _, e := range s.Endpoints {
-		fmt.Printf("%-5s %s  %s\n", e.Protocol, e.Address, e.Note)
+		printf("%-5s %s  %s\n", e.Protocol, e.Address, e.Note)
 	}
-	fmt.Println("ready")
+	printLine("ready")
 	return nil
 }
 
@@ -150,7 +150,7 @@ type hubToken struct {
 func (c *hubToken) Run(ctx context.Context) error {
 	t, err := c.node().HubToken(ctx, c.TTL)
 	if err == nil {
-		fmt.Println(t)
+		printLine(t)
 	}
 	return err
 }
@@ -163,9 +163,9 @@ func (c *hubNodes) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	rows := [][]string{{"NODE", "SPOKES AT", "NODES AT", "LEADS"}}
+	rows := [][]string{{"NODE", "STATE", "SPOKES AT", "NODES AT", "LEADS"}}
 	for _, m := range all {
-		rows = append(rows, []string{m.Name, m.Addr, m.Cluster, strings.Join(m.Leads, ",")})
+		rows = append(rows, []string{m.Name, m.State, m.Addr, m.Cluster, strings.Join(m.Leads, ",")})
 	}
 	table(rows)
 	return nil

@@ -40,9 +40,9 @@ in its file says otherwise.`
 }
 
 func (c *importCmd) request() (admin.ImportRequest, error) {
-	rest, ok := strings.CutPrefix(c.Source, "s3://")
+	scheme, rest, ok := strings.Cut(c.Source, "://")
 	bucket, prefix, _ := strings.Cut(rest, "/")
-	if !ok || bucket == "" {
+	if !ok || !strings.EqualFold(scheme, "s3") || bucket == "" {
 		return admin.ImportRequest{}, fmt.Errorf("%q is not s3://bucket/prefix", c.Source)
 	}
 	into, ok := parsePlace(c.Into)
@@ -74,12 +74,12 @@ func (c *importCmd) Run(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("%w; the hub goes on with the import, see 'spokefs imports %s'", err, r.Namespace)
 	}
-	fmt.Println(importProgress(&job))
+	printLine(importProgress(&job))
 	for _, note := range job.Notes {
-		fmt.Println("skipped", note)
+		printLine("skipped", note)
 	}
 	if job.Archived > 0 {
-		fmt.Printf("%d objects are archived: reading their files fails until they are restored in the source bucket\n", job.Archived)
+		printf("%d objects are archived: reading their files fails until they are restored in the source bucket\n", job.Archived)
 	}
 	switch {
 	case job.Error != "":
@@ -89,7 +89,7 @@ func (c *importCmd) Run(ctx context.Context) error {
 	case job.Unreadable > 0:
 		return fmt.Errorf("%d files could not be migrated; the hub's log has their keys and the reasons", job.Unreadable)
 	case job.Active():
-		fmt.Printf("the files can be used; 'spokefs imports %s' shows how the migration goes\n", r.Namespace)
+		printf("the files can be used; 'spokefs imports %s' shows how the migration goes\n", r.Namespace)
 	}
 	return nil
 }

@@ -18,7 +18,7 @@ type jobsCmd struct {
 
 // Run implements the command.
 func (c *jobsCmd) Run(ctx context.Context) error {
-	reports, err := c.node().Jobs(ctx)
+	reports, err := c.spokeNode().Jobs(ctx)
 	if err != nil {
 		return err
 	}
@@ -26,19 +26,19 @@ func (c *jobsCmd) Run(ctx context.Context) error {
 		return writeJSON(reports)
 	}
 	for _, r := range reports {
-		fmt.Printf("namespace %s", r.Namespace)
+		printf("namespace %s", r.Namespace)
 		if r.RTT > 0 {
-			fmt.Printf(": round trip %v, link %.0f Mbit/s", r.RTT.Round(100*time.Microsecond), float64(r.Bandwidth)*8/1e6)
+			printf(": round trip %v, link %.0f Mbit/s", r.RTT.Round(100*time.Microsecond), float64(r.Bandwidth)*8/1e6)
 		}
 		fmt.Println()
 		if len(r.Jobs) == 0 {
-			fmt.Println("  nothing has been read")
+			printLine("  nothing has been read")
 		}
 		for _, j := range r.Jobs {
 			printJob(&j)
 		}
 		if r.Lost > 0 {
-			fmt.Printf("  the models fell behind and missed %d accesses\n", r.Lost)
+			printf("  the models fell behind and missed %d accesses\n", r.Lost)
 		}
 	}
 	return nil
@@ -46,20 +46,20 @@ func (c *jobsCmd) Run(ctx context.Context) error {
 
 func printJob(j *prefetch.Job) {
 	if j.ID == 0 {
-		fmt.Println("\noutside data sets")
+		printf("\noutside data sets\n")
 	} else {
-		fmt.Printf("\njob %d: %q, %d files, %s\n  %s; epoch %d", j.ID, j.Path, j.Files, size(j.Bytes), j.Pattern, j.Epoch)
+		printf("\njob %d: %q, %d files, %s\n  %s; epoch %d", j.ID, j.Path, j.Files, size(j.Bytes), j.Pattern, j.Epoch)
 		if len(j.Plans) > 0 {
-			fmt.Printf("; plans of %s", strings.Trim(fmt.Sprintf("%q", j.Plans), "[]"))
+			printf("; plans of %s", strings.Trim(fmt.Sprintf("%q", j.Plans), "[]"))
 		}
 		fmt.Println()
 	}
-	fmt.Printf("  read %s in %d opens, hit ratio %.2f, waited %v in all; last read %v ago\n", size(j.Read), j.Opens,
+	printf("  read %s in %d opens, hit ratio %.2f, waited %v in all; last read %v ago\n", size(j.Read), j.Opens,
 		float64(max(0, j.Hits))/float64(max(1, j.Opens)), j.Waited.Round(time.Millisecond), j.Idle.Round(time.Second))
 	if j.CacheNeeded > 0 {
-		fmt.Printf("  holds %s; at its fastest pace this link needs a cache of %s\n", size(j.Held), size(j.CacheNeeded))
+		printf("  holds %s; at its fastest pace this link needs a cache of %s\n", size(j.Held), size(j.CacheNeeded))
 	} else if j.ID != 0 {
-		fmt.Printf("  holds %s; the link alone carries its fastest pace so far\n", size(j.Held))
+		printf("  holds %s; the link alone carries its fastest pace so far\n", size(j.Held))
 	}
 	if len(j.Models) == 0 {
 		return
@@ -82,18 +82,21 @@ func (c *explainCmd) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	x, err := c.node().Explain(ctx, file.Portal, file.Path)
+	x, err := c.spokeNode().Explain(ctx, file.Portal, file.Path)
 	if err != nil {
 		return err
 	}
 	if c.JSON {
 		return writeJSON(x)
 	}
-	fmt.Printf("%s: %s of %s cached", quoteSubtree(file), size(x.Cached), size(x.Size))
+	printf("%s: %s of %s cached", quoteSubtree(file), size(x.Cached), size(x.Size))
 	if x.Pinned > 0 {
-		fmt.Printf(", %s pinned", size(x.Pinned))
+		printf(", %s pinned", size(x.Pinned))
 	}
-	fmt.Printf("\n  %s\n", strings.Join(x.Reasons, "\n  "))
+	fmt.Println()
+	for _, reason := range x.Reasons {
+		printf("  %s\n", reason)
+	}
 	return nil
 }
 
@@ -118,7 +121,7 @@ func (c *traceCmd) Run(ctx context.Context) (err error) {
 		defer f.Close()
 		out.w = f
 	}
-	err = c.node().Trace(ctx, strings.TrimRight(c.Portal, ":/"), c.For, out)
+	err = c.spokeNode().Trace(ctx, strings.TrimRight(c.Portal, ":/"), c.For, out)
 	if !out.wrote && c.Output != "-" {
 		os.Remove(c.Output)
 	}

@@ -4,11 +4,12 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"os"
 	"os/signal"
+	"reflect"
 	"runtime/debug"
 	"syscall"
+	"time"
 
 	"github.com/alecthomas/kong"
 )
@@ -60,14 +61,20 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	var c cli
-	k := kong.Parse(&c,
+	k := kong.Parse(&c, append(grammar(), kong.BindTo(ctx, (*context.Context)(nil)))...)
+	if err := k.Run(); err != nil {
+		printError(err)
+		os.Exit(1)
+	}
+}
+
+// grammar returns the options with which the command line is parsed.
+func grammar() []kong.Option {
+	return []kong.Option{
 		kong.Name("spokefs"), kong.Description(about), kong.UsageOnError(),
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true, NoExpandSubcommands: true}),
-		kong.BindTo(ctx, (*context.Context)(nil)),
-		kong.Vars{"version": version(), "data": defaultData()})
-	if err := k.Run(); err != nil {
-		fmt.Fprintf(os.Stderr, "spokefs: %v\n", err)
-		os.Exit(1)
+		kong.TypeMapper(reflect.TypeFor[time.Duration](), kong.MapperFunc(durationMapper)),
+		kong.Vars{"version": version(), "data": defaultData()},
 	}
 }
 
@@ -104,6 +111,6 @@ type versionCmd struct{}
 
 // Run implements the command.
 func (versionCmd) Run() error {
-	fmt.Println("spokefs", version())
+	printLine("spokefs", version())
 	return nil
 }

@@ -140,3 +140,33 @@ func (d *daemon) stop(signal syscall.Signal) error {
 	<-d.ended
 	return d.err
 }
+
+// prints waits until a command prints a text, as its output or as its error.
+func (s shell) prints(line, text string) {
+	s.t.Helper()
+	harness.Eventually(s.t, fmt.Sprintf("spokefs %s prints %q", line, text), func() error {
+		out, err := s.try(line)
+		if out += fmt.Sprint("\n", err); !strings.Contains(out, text) {
+			return errors.New(out)
+		}
+		return nil
+	})
+}
+
+// startHub starts a hub of one node in the directory "hub", with the namespace "data".
+func (s shell) startHub() *daemon {
+	s.write("hub.toml", "[hub]\ndata = '~/hub'\nlisten = '%s'\n", s.addr())
+	hub := s.start("hub hub.toml")
+	hub.await("ready\n")
+	s.run("namespace create data --socket hub")
+	return hub
+}
+
+// startSpoke joins and starts the spoke "west" in the directory "spoke". more is added to its config file.
+func (s shell) startSpoke(more string) *daemon {
+	s.run("spoke join " + s.run("spoke token west --namespace data --socket hub") + " --data spoke")
+	s.write("spoke.toml", "[spoke]\ndata = 'spoke'\n%s", more)
+	spoke := s.start("spoke run spoke.toml")
+	spoke.await("ready\n")
+	return spoke
+}

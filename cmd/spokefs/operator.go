@@ -1,74 +1,20 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/base64"
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
-	"net/netip"
-	"os"
-	"path/filepath"
+	"path"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/system"
 )
-
-// target is which node a verb talks to.
-type target struct {
-	Socket string `help:"Socket of the node: admin.sock in its data folder." env:"SPOKEFS_SOCKET" default:"${data}/admin.sock" placeholder:"PATH"`
-}
-
-func (t target) node() *admin.Client { return admin.Dial(t.Socket) }
-
-// table prints rows in columns.
-func table(rows [][]string) {
-	w := tabwriter.NewWriter(os.Stdout, 0, 4, 2, ' ', 0)
-	for _, r := range rows {
-		fmt.Fprintln(w, strings.Join(r, "\t"))
-	}
-	w.Flush()
-}
-
-type namespaceCmd struct {
-	Create struct {
-		target
-		Name string `arg:"" help:"3 to 63 of a-z, 0-9 and -."`
-	} `cmd:"" help:"Make an empty namespace, and a portal of the same name that shows all of it."`
-	List struct {
-		target
-	} `cmd:"" help:"List the namespaces."`
-}
-
-// Run implements the command.
-func (c *namespaceCmd) Run(ctx context.Context) error {
-	if name := c.Create.Name; name != "" {
-		n := c.Create.node()
-		if old, err := portalNamed(ctx, n, name); err != nil {
-			return err
-		} else if old != nil && old.Namespace != name {
-			return fmt.Errorf("portal %s already shows namespace %s: remove it or choose another name", name, old.Namespace)
-		}
-		if err := n.CreateNamespace(ctx, name); err != nil {
-			return err
-		}
-		return n.SetPortal(ctx, system.Portal{Name: name, Namespace: name, Path: "/"})
-	}
-	s, err := c.List.node().Status(ctx)
-	if err != nil {
-		return err
-	}
-	rows := [][]string{{"NAMESPACE", "ID", "BYTES", "FILES"}}
-	for _, n := range s.Namespaces {
-		rows = append(rows, []string{n.Name, fmt.Sprintf("%#x", n.ID), size(n.Usage.Bytes - n.Usage.FreeBytes), fmt.Sprint(n.Usage.Inodes - n.Usage.FreeInodes)})
-	}
-	table(rows)
-	return nil
-}
 
 type portalCmd struct {
 	Create portalCreate `cmd:"" help:"Create a portal, or change it."`
@@ -87,7 +33,7 @@ type portalCreate struct {
 	NoRootSquash    bool     `help:"Let uid 0 of NFS clients be root."`
 	PrivilegedPorts bool     `help:"Accept NFS calls only from source ports below 1024, so that ordinary users of a client cannot claim another user ID."`
 
-	Durable string        `help:"Where data is when fsync returns. hub: in the bucket. spoke: on that spoke's disk alone; if it is cut off then, the file is held at other sites." enum:"hub,spoke" default:"hub"`
+	Durable keyword       `help:"Where data is when fsync returns. hub: in the bucket. spoke: on that spoke's disk alone; if it is cut off then, the file is held at other sites." enum:"hub,spoke" default:"hub"`
 	HoldMax time.Duration `help:"With --durable=spoke: how long a file is held before others go on without its last writes, such as 1h. Default: until the spoke is back."`
 	StaleOK time.Duration `name:"stale-ok" help:"For how long a spoke that has lost the hub goes on serving what it has cached, marked as stale, such as 10m. Default: not at all."`
 
@@ -99,19 +45,18 @@ type portalCreate struct {
 }
 
 // Run implements the command.
-func (c *portalCreate) Run(ctx context.Context) error {
+func (c *portalCreate) Run(ctx context.Context) (err error) {
 	p := system.Portal{
-		Name: c.Name, Namespace: c.Namespace, Path: c.Path,
-		ReadOnly: c.ReadOnly, Protocols: c.Protocols, NoRootSquash: c.NoRootSquash, PrivilegedPorts: c.PrivilegedPorts,
+		Name: c.Name, Namespace: c.Namespace, Path: path.Join("/", c.Path),
+		ReadOnly: c.ReadOnly, NoRootSquash: c.NoRootSquash, PrivilegedPorts: c.PrivilegedPorts,
 		DurableAtSpoke: c.Durable == "spoke", HoldMax: c.HoldMax, StaleOK: c.StaleOK, FailAfter: c.FailAfter,
 		SyncOnClose: c.SyncOnClose, OrphanHold: c.OrphanHold, Prefetch: strings.ToLower(strings.TrimSpace(c.Prefetch)),
 	}
-	for _, s := range c.Clients {
-		n, err := netip.ParsePrefix(s)
-		if err != nil {
-			return fmt.Errorf("--clients: %w", err)
-		}
-		p.Clients = append(p.Clients, n)
+	if p.Protocols, err = parseProtocols(c.Protocols); err != nil {
+		return err
+	}
+	if p.Clients, err = parseClients(c.Clients); err != nil {
+		return err
 	}
 	old, err := portalNamed(ctx, c.node(), p.Name)
 	if err != nil {
@@ -121,7 +66,7 @@ func (c *portalCreate) Run(ctx context.Context) error {
 		return err
 	}
 	was, err := json.Marshal(old)
-	fmt.Fprintf(os.Stderr, "spokefs: portal %s was replaced, and options not given have their defaults. It was: %s\n", p.Name, was)
+	notef("portal %s was replaced, and options not given have their defaults. It was: %s", p.Name, string(was))
 	return err
 }
 
@@ -144,7 +89,7 @@ func (c *portalList) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	rows := [][]string{{"PORTAL", "NAMESPACE", "PATH", "MODE", "PROTOCOLS"}}
+	rows := [][]string{{"PORTAL", "NAMESPACE", "PATH", "MODE", "PROTOCOLS", "NFS CLIENTS"}}
 	for _, p := range ps {
 		mode, protocols := "rw", "all"
 		if p.ReadOnly {
@@ -177,7 +122,8 @@ func (c *portalList) Run(ctx context.Context) error {
 		if len(p.Protocols) > 0 {
 			protocols = strings.Join(p.Protocols, ",")
 		}
-		rows = append(rows, []string{p.Name, p.Namespace, p.Path, mode, protocols})
+		clients := cmp.Or(strings.ReplaceAll(strings.Trim(fmt.Sprint(p.Clients), "[]"), " ", ","), "loopback")
+		rows = append(rows, []string{p.Name, p.Namespace, p.Path, mode, protocols, clients})
 	}
 	table(rows)
 	return nil
@@ -207,11 +153,11 @@ type keyCreate struct {
 // Run implements the command.
 func (c *keyCreate) Run(ctx context.Context) error {
 	k := newKey()
-	k.UID, k.GID, k.Buckets = c.UID, c.GID, c.Buckets
+	k.UID, k.GID, k.Buckets = c.UID, c.GID, trimmed(c.Buckets)
 	if err := c.node().SetKey(ctx, k); err != nil {
 		return err
 	}
-	fmt.Printf("AWS_ACCESS_KEY_ID=%s\nAWS_SECRET_ACCESS_KEY=%s\n", k.Access, k.Secret)
+	printf("AWS_ACCESS_KEY_ID=%s\nAWS_SECRET_ACCESS_KEY=%s\n", k.Access, k.Secret)
 	return nil
 }
 
@@ -257,26 +203,9 @@ func (c *keyRemove) Run(ctx context.Context) error { return c.node().RemoveKey(c
 // for those after a "ro:".
 func tokenFor(ctx context.Context, n *admin.Client, spoke string, namespaces []string, ttl time.Duration, uses int) (string, error) {
 	j := admin.Join{Spoke: spoke, TTL: ttl, Uses: uses}
-	for _, name := range namespaces {
+	for _, name := range trimmed(namespaces) {
 		name, ro := strings.CutPrefix(name, "ro:")
 		j.Grants = append(j.Grants, system.Grant{Namespace: name, ReadOnly: ro})
 	}
 	return n.Token(ctx, j)
 }
-
-// size prints bytes for people.
-func size(n int64) string {
-	const units = "KMGTP"
-	if n < 1024 {
-		return fmt.Sprintf("%d B", n)
-	}
-	f, i := float64(n)/1024, 0
-	for f >= 1024 && i < len(units)-1 {
-		f /= 1024
-		i++
-	}
-	return fmt.Sprintf("%.1f %ciB", f, units[i])
-}
-
-// socketOf is the socket of the node with that data folder.
-func socketOf(data string) string { return filepath.Join(data, "admin.sock") }

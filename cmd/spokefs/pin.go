@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/spokefs/spokefs/fabric/admin"
 )
@@ -31,9 +30,9 @@ func (c *unpinCmd) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	pins, err := c.node().Unpin(ctx, at)
+	pins, err := c.spokeNode().Unpin(ctx, at)
 	for _, pin := range pins {
-		fmt.Println("unpinned", quoteSubtree(pin.Subtree))
+		printLine("unpinned", quoteSubtree(pin.Subtree))
 	}
 	return err
 }
@@ -46,13 +45,13 @@ func (c *evictCmd) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	e, err := c.node().Evict(ctx, at)
+	e, err := c.spokeNode().Evict(ctx, at)
 	if err != nil {
 		return err
 	}
-	fmt.Printf("evicted %s of %d files\n", size(e.Bytes), e.Files)
+	printf("evicted %s of %d files\n", size(e.Bytes), e.Files)
 	if e.PinnedBytes > 0 {
-		fmt.Printf("%s are pinned and stay\n", size(e.PinnedBytes))
+		printf("%s are pinned and stay\n", size(e.PinnedBytes))
 	}
 	return nil
 }

@@ -25,7 +25,7 @@ var record = flag.String("record", "", "record the commands, flags, config keys 
 // TestReleasedInterface checks that every command, argument, flag, config key and admin route of each release
 // still exists. Additions are allowed, unless they are required.
 func TestReleasedInterface(t *testing.T) {
-	app, err := kong.New(&cli{}, kong.Name("spokefs"), kong.Vars{"version": "", "data": ""})
+	app, err := kong.New(&cli{}, grammar()...)
 	if err != nil {
 		t.Fatal(err)
 	}

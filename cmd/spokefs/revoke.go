@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric/admin"
@@ -30,7 +29,7 @@ func (c *revokeCmd) Run(ctx context.Context) error {
 	}
 	released, err := c.node().AcceptLoss(ctx, l)
 	for _, h := range released {
-		fmt.Printf("released %s:%s, dirty at %s\n", l.Namespace, h.Path, h.Node)
+		printf("released %s:%s, dirty at %s\n", l.Namespace, h.Path, h.Node)
 	}
 	return err
 }
@@ -41,18 +40,18 @@ const heldRows = 20
 // printWriteBack tells what of a namespace is not at the hub, where an operator may have to act.
 func printWriteBack(n *admin.Namespace) {
 	if n.Lapsed > 0 {
-		fmt.Printf("%s: the lease lapsed %v ago\n", n.Name, n.Lapsed.Round(time.Second))
+		printf("%s: the lease lapsed %v ago\n", n.Name, n.Lapsed.Round(time.Second))
 	}
 	if n.Steps > 0 {
-		fmt.Printf("%s: %d changes of names are not yet at the hub\n", n.Name, n.Steps)
+		printf("%s: %d changes of names are not yet at the hub\n", n.Name, n.Steps)
 	}
 	if n.Journal != "" {
-		fmt.Printf("%s: durable=spoke on a %s journal; %d files and directories depend on it now\n", n.Name, n.Journal, n.SingleCopy)
+		printf("%s: durable=spoke on a %s journal; %d files and directories depend on it now\n", n.Name, n.Journal, n.SingleCopy)
 	}
 	if len(n.Held) == 0 {
 		return
 	}
-	fmt.Printf("%s: %d held for spokes that are cut off; see 'spokefs revoke --help'\n", n.Name, len(n.Held))
+	printf("%s: %d held for spokes that are cut off; see 'spokefs revoke --help'\n", n.Name, len(n.Held))
 	rows := [][]string{{"  HELD", "DIRTY AT", "SINCE", "UNTIL"}}
 	for _, h := range n.Held[:min(len(n.Held), heldRows)] {
 		until := "it is back"

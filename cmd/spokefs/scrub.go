@@ -29,7 +29,7 @@ from the cache of any spoke. For what is left the hub asks the spokes again ever
 func (c *scrubCmd) Run(ctx context.Context) error {
 	bad, err := c.verify(ctx)
 	for _, key := range bad {
-		fmt.Println("bad", key)
+		printLine("bad", key)
 	}
 	if err != nil {
 		return err
@@ -39,11 +39,11 @@ func (c *scrubCmd) Run(ctx context.Context) error {
 		return err
 	}
 	if left.Blobs == 0 {
-		fmt.Println("no file lacks anything of the packs that were read")
+		printLine("no file lacks anything of the packs that were read")
 		return nil
 	}
 	for _, path := range left.Files {
-		fmt.Println("affected", path)
+		printLine("affected", path)
 	}
 	return fmt.Errorf("scrub: %d blobs are not healed: bring the bad objects back, then run this with --bad; or write the files again", left.Blobs)
 }

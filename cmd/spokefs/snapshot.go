@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/namespace"
 )
 
@@ -95,7 +96,7 @@ type snapshotSchedule struct {
 func (c *snapshotSchedule) Run(ctx context.Context) error {
 	s := admin.Schedule{Namespace: c.Namespace}
 	for period, count := range c.Keep {
-		every, err := time.ParseDuration(period)
+		every, err := config.ParseDuration(period)
 		if err != nil {
 			return fmt.Errorf("--keep: %w", err)
 		}

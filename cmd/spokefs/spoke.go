@@ -71,7 +71,7 @@ func (c *spokeJoin) Run(ctx context.Context) error {
 	if err := node.JoinSpoke(ctx, c.Data, c.Token); err != nil {
 		return err
 	}
-	fmt.Printf("joined; run it with a config file whose [spoke] has data = %q\n", c.Data)
+	printf("joined; run it with a config file whose [spoke] has data = %q\n", c.Data)
 	return nil
 }
 
@@ -87,7 +87,7 @@ type spokeToken struct {
 func (c *spokeToken) Run(ctx context.Context) error {
 	t, err := tokenFor(ctx, c.node(), c.Spoke, c.Namespace, c.TTL, c.Uses)
 	if err == nil {
-		fmt.Println(t)
+		printLine(t)
 	}
 	return err
 }

@@ -20,7 +20,7 @@ type statusCmd struct {
 
 // Run implements the command.
 func (c *statusCmd) Run(ctx context.Context) error {
-	s, err := c.node().Status(ctx)
+	s, err := c.spokeNode().Status(ctx)
 	if err != nil {
 		return err
 	}
@@ -29,9 +29,19 @@ func (c *statusCmd) Run(ctx context.Context) error {
 		e.SetIndent("", "  ")
 		return e.Encode(s)
 	}
-	fmt.Printf("%s %s, version %s, pid %d, up %v\n", s.Role, s.Node, s.Version, s.PID, s.Up.Round(time.Second))
+	printf("%s %s, version %s, pid %d, up %v\n", s.Role, s.Node, s.Version, s.PID, s.Up.Round(time.Second))
 	for _, e := range s.Endpoints {
-		fmt.Printf("  %-5s %s  %s\n", e.Protocol, e.Address, e.Note)
+		printf("  %-5s %s  %s\n", e.Protocol, e.Address, e.Note)
+	}
+	for _, problem := range s.Problems {
+		printLine("PROBLEM:", problem)
+	}
+	if len(s.Members) > 0 {
+		var nodes []string
+		for _, m := range s.Members {
+			nodes = append(nodes, m.Name+" "+m.State)
+		}
+		printLine("hub nodes:", strings.Join(nodes, ", "))
 	}
 	printStanding(&s)
 	rows := [][]string{{"NAMESPACE", "STATE", "SESSIONS", "DIRTY", "PARKED", "BYTES", "FILES"}}
@@ -40,6 +50,8 @@ func (c *statusCmd) Run(ctx context.Context) error {
 		switch {
 		case n.Leading:
 			state = strings.TrimSpace("leading " + state)
+		case n.Voters > 1 && n.Leader == "":
+			state = strings.TrimSpace("no leader " + state)
 		case n.Voters > 1:
 			state = strings.TrimSpace("led by " + n.Leader + " " + state)
 		}
@@ -52,43 +64,43 @@ func (c *statusCmd) Run(ctx context.Context) error {
 	for _, n := range s.Namespaces {
 		printWriteBack(&n)
 		for _, spoke := range slices.Sorted(maps.Keys(n.Added)) {
-			fmt.Printf("%s: spoke %s has used %s of its grant\n", n.Name, spoke, size(n.Added[spoke]))
+			printf("%s: spoke %s has used %s of its grant\n", n.Name, spoke, size(n.Added[spoke]))
 		}
 		if n.Unconfirmed {
-			fmt.Printf("%s was restored or rolled back: check it with 'spokefs fsck', then run 'spokefs hub confirm'\n", n.Name)
+			printf("%s was restored or rolled back: check it with 'spokefs fsck', then run 'spokefs hub confirm'\n", n.Name)
 		}
 		if n.Lost > 0 {
-			fmt.Printf("%s lacks %d blobs in the bucket: 'spokefs scrub --bad %[1]s' names the files\n", n.Name, n.Lost)
+			printf("%s lacks %d blobs in the bucket: 'spokefs scrub --bad %[1]s' names the files\n", n.Name, n.Lost)
 		}
 	}
-	fmt.Printf("cache %s of %s, %d hits, %d misses, %d corrupt\n", size(s.Cache.Bytes), size(s.Cache.Limit), s.Cache.Hits, s.Cache.Misses, s.Cache.Corrupt)
+	printf("cache %s of %s, %d hits, %d misses, %d corrupt\n", size(s.Cache.Bytes), size(s.Cache.Limit), s.Cache.Hits, s.Cache.Misses, s.Cache.Corrupt)
 	if c := s.HubCache; c != nil {
-		fmt.Printf("hub cache %s of %s, %d hits, %d corrupt\n", size(c.Bytes), size(c.Limit), c.Hits, c.Corrupt)
+		printf("hub cache %s of %s, %d hits, %d corrupt\n", size(c.Bytes), size(c.Limit), c.Hits, c.Corrupt)
 	}
 	for _, d := range s.CacheDisks {
 		if d.Error != "" {
-			fmt.Printf("cache directory %q is out of use: %q\n", d.Dir, d.Error)
+			printf("cache directory %q is out of use: %q\n", d.Dir, d.Error)
 		}
 	}
 	if r := s.Bucket; r.All() > 0 {
-		fmt.Printf("bucket %d PUT, %d GET, %d other requests\n", r.Puts, r.Gets, r.All()-r.Puts-r.Gets)
+		printf("bucket %d PUT, %d GET, %d other requests\n", r.Puts, r.Gets, r.All()-r.Puts-r.Gets)
 	}
 	if s.Bucket.Fault != "" {
-		fmt.Println("the bucket fails:", s.Bucket.Fault)
+		printLine("the bucket fails:", s.Bucket.Fault)
 	}
-	fmt.Printf("wan   %s received, %s sent; clients read %s\n", size(s.Wan.Received), size(s.Wan.Sent), size(s.Wan.Asked))
+	printf("wan   %s received, %s sent; clients read %s\n", size(s.Wan.Received), size(s.Wan.Sent), size(s.Wan.Asked))
 	return nil
 }
 
 // printStanding tells on what terms the node works with the others.
 func printStanding(s *admin.Status) {
-	fmt.Printf("speaks %v; the hub works at level %d\n", s.Speaks, s.Level)
+	printf("speaks %v; the hub works at level %d\n", s.Speaks, s.Level)
 	what := "authority"
 	if s.Role == "spoke" {
 		what = "certificate"
 	}
-	fmt.Printf("%s valid until %s\n", what, s.Expires.Local().Format(time.DateTime))
+	printf("%s valid until %s\n", what, s.Expires.Local().Format(time.DateTime))
 	if s.Renewal != "" {
-		fmt.Println("its renewal fails:", s.Renewal)
+		printLine("its renewal fails:", s.Renewal)
 	}
 }

@@ -3,8 +3,8 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -51,6 +51,9 @@ func (c *upCmd) Run(ctx context.Context) error {
 		return err
 	}
 	hc := &config.Hub{Data: c.hubData(), Listen: c.Hub}
+	if host, port, err := net.SplitHostPort(c.Hub); err == nil && port != "0" && (host == "" || net.ParseIP(host).IsUnspecified()) {
+		hc.Advertise = net.JoinHostPort("127.0.0.1", port) // the only spoke runs here
+	}
 	return serve(ctx, config.Config{Hub: hc.WithDefaults()}, log, func(hub *node.Process) error {
 		if err := prepare(ctx, hub, c.spokeData()); err != nil {
 			return err
@@ -61,15 +64,22 @@ func (c *upCmd) Run(ctx context.Context) error {
 
 // prepare makes the namespace and the spoke's node, the first time.
 func prepare(ctx context.Context, hub *node.Process, spokeData string) error {
-	if err := hub.CreateNamespace(ctx, "main"); err != nil && !errors.Is(err, fabric.Exist) {
+	err := hub.CreateNamespace(ctx, "main")
+	if err != nil && !errors.Is(err, fabric.Exist) {
 		return err
 	}
+	created := err == nil
 	portals, err := hub.Portals(ctx)
 	if err != nil {
 		return err
 	}
 	if !slices.ContainsFunc(portals, func(p system.Portal) bool { return p.Name == "main" }) { // else it keeps its options
 		if err := hub.SetPortal(ctx, system.Portal{Name: "main", Namespace: "main", Path: "/", NoRootSquash: true}); err != nil {
+			return err
+		}
+	}
+	if created {
+		if err := hub.SetAccess(ctx, admin.Access{Portal: "main", Path: "/", Mode: openRoot}); err != nil {
 			return err
 		}
 	}
@@ -90,6 +100,15 @@ func (c *upCmd) spoke(ctx context.Context, hub *node.Process, log *slog.Logger) 
 		return err
 	}
 	sc := &config.Spoke{Data: c.spokeData(), Wan: c.Wan, NFS: config.NFS{Listen: c.NFS}, S3: config.S3{Listen: c.S3}}
+	status, err := hub.Status(ctx)
+	if err != nil {
+		return err
+	}
+	for _, e := range status.Endpoints {
+		if e.Protocol == "hub" { // it may differ from the address at which the spoke joined
+			sc.Hub = e.Address
+		}
+	}
 	noFUSE := fuse.Available()
 	if noFUSE == nil {
 		dir := c.Mount
@@ -117,7 +136,7 @@ func (c *upCmd) key(ctx context.Context, hub *node.Process) (system.Key, error) 
 		if err != nil || slices.ContainsFunc(keys, func(k system.Key) bool { return k.Access == f[0] }) {
 			return system.Key{Access: f[0], Secret: f[1]}, err
 		}
-		fmt.Fprintf(os.Stderr, "spokefs: the hub does not know the S3 key in %s; replacing it with a new one\n", file)
+		notef("the hub does not know the S3 key in %s; replacing it with a new one", file)
 	}
 	k := newKey()
 	if err := os.WriteFile(file, []byte(k.Access+"\n"+k.Secret+"\n"), 0o600); err != nil {
@@ -128,22 +147,26 @@ func (c *upCmd) key(ctx context.Context, hub *node.Process) (system.Key, error) 
 
 // tell prints how to use what runs.
 func (c *upCmd) tell(s admin.Status, key system.Key, noFUSE error) {
-	fmt.Println("spokefs is up: a hub and a spoke in one process.")
+	printLine("spokefs is up: a hub and a spoke in one process.")
 	for _, e := range s.Endpoints {
 		switch e.Protocol {
 		case "fuse":
-			fmt.Printf("  FUSE   mounted on %s\n", e.Address)
+			printf("  FUSE   mounted on %s\n", e.Address)
 		case "nfs":
 			_, port, _ := strings.Cut(e.Address, ":")
-			fmt.Printf("  NFS    mount -t nfs -o vers=3,proto=tcp,nolock,port=%s,mountport=%s 127.0.0.1:/main DIR\n", port, port)
+			printf("  NFS    mount -t nfs -o vers=3,proto=tcp,nolock,port=%s,mountport=%s 127.0.0.1:/main DIR\n", port, port)
 		case "s3":
-			fmt.Printf("  S3     %s, bucket main\n         AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s\n", e.Address, key.Access, key.Secret)
+			printf("  S3     %s, bucket main\n         AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s\n", e.Address, key.Access, key.Secret)
 		}
 	}
 	if noFUSE != nil {
-		fmt.Printf("  FUSE   not here: %v\n", noFUSE)
+		printf("  FUSE   not here: %v\n", noFUSE)
 	}
-	fmt.Printf("  status spokefs status --socket %s\n", socketOf(c.spokeData()))
-	fmt.Printf("  admin  spokefs portal list --socket %s\n", socketOf(c.hubData()))
-	fmt.Println("Stop it with Ctrl-C; state stays in", c.Data)
+	socket := ""
+	if c.Data != filepath.Clean(defaultData()) || os.Getenv("SPOKEFS_SOCKET") != "" {
+		socket = " --socket " + c.Data
+	}
+	printf("  status spokefs status%s\n", socket)
+	printf("  admin  spokefs portal list%s\n", socket)
+	printLine("Stop it with Ctrl-C; state stays in", c.Data)
 }

@@ -51,9 +51,8 @@ func TestUp(t *testing.T) {
 	}
 	sh := newShell(t)
 	nfs := sh.addr()
-	line := fmt.Sprintf("up --hub %s --nfs %s --s3 %s", sh.addr(), nfs, sh.addr())
 	for _, first := range []bool{true, false} {
-		up := sh.start(line)
+		up := sh.start(fmt.Sprintf("up --hub %s --nfs %s --s3 %s", sh.addr(), nfs, sh.addr()))
 		printed := up.await("Stop it with Ctrl-C")
 		field := func(pattern string) string {
 			m := regexp.MustCompile(pattern).FindStringSubmatch(printed)
@@ -67,7 +66,7 @@ func TestUp(t *testing.T) {
 		if first {
 			must(t, os.WriteFile(mount+"/fuse", []byte("fuse"), 0o644))
 			must(t, putObject(t, client, "main", "s3"))
-			must(t, writeOverNFS(t, "127.0.0.1:"+field(`port=(\d+)`), "/main", 0, "nfs"))
+			must(t, writeOverNFS(t, "127.0.0.1:"+field(`port=(\d+)`), "/main", 1000, "nfs"))
 		}
 		for _, name := range []string{"fuse", "s3", "nfs"} {
 			o, err := client.GetObject(t.Context(), &s3.GetObjectInput{Bucket: new("main"), Key: &name})
@@ -77,9 +76,8 @@ func TestUp(t *testing.T) {
 				t.Errorf("%s: the file is %q, the object %q: %v", name, file, object, err)
 			}
 		}
-		if status := sh.run(field(`spokefs (status.*)`)); !strings.Contains(status, nfs) {
-			t.Errorf("status:\n%s", status)
-		}
+		sh.prints("status", nfs)
+		sh.prints("spoke list", "up-spoke")
 		must(t, up.stop(syscall.SIGINT))
 		if left, err := os.ReadDir(mount); err != nil || len(left) > 0 {
 			t.Errorf("still mounted: %v, %v", left, err)

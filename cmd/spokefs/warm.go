@@ -35,7 +35,7 @@ func (a subtreeArg) subtree(ctx context.Context) (admin.Subtree, error) {
 	if p, ok := parsePlace(a.Path); ok {
 		return admin.Subtree{Portal: p.portal, Path: p.path}, nil
 	}
-	status, err := a.node().Status(ctx)
+	status, err := a.spokeNode().Status(ctx)
 	if err != nil {
 		return admin.Subtree{}, err
 	}
@@ -66,15 +66,15 @@ func (a subtreeArg) start(ctx context.Context, r admin.WarmRequest, detach bool)
 	if r.Subtree, err = a.subtree(ctx); err != nil {
 		return err
 	}
-	job, err := a.node().Warm(ctx, r)
+	job, err := a.spokeNode().Warm(ctx, r)
 	if err != nil {
 		return err
 	}
 	if detach {
-		fmt.Println(job.ID)
+		printLine(job.ID)
 		return nil
 	}
-	return followWarm(ctx, a.node(), job.ID, !r.Pin)
+	return followWarm(ctx, a.spokeNode(), job.ID, !r.Pin)
 }
 
 type warmStart struct {
@@ -94,7 +94,7 @@ type warmList struct{ target }
 
 // Run implements the command.
 func (c *warmList) Run(ctx context.Context) error {
-	jobs, err := c.node().WarmJobs(ctx)
+	jobs, err := c.spokeNode().WarmJobs(ctx)
 	if err != nil {
 		return err
 	}
@@ -124,24 +124,24 @@ type (
 )
 
 // Run implements the command.
-func (c *warmWait) Run(ctx context.Context) error { return followWarm(ctx, c.node(), c.ID, false) }
+func (c *warmWait) Run(ctx context.Context) error { return followWarm(ctx, c.spokeNode(), c.ID, false) }
 
 // Run implements the command.
 func (c *warmCancel) Run(ctx context.Context) error {
-	job, err := c.node().CancelWarm(ctx, c.ID)
+	job, err := c.spokeNode().CancelWarm(ctx, c.ID)
 	if err == nil {
-		fmt.Printf("job %d is %s\n", job.ID, job.State)
+		printf("job %d is %s\n", job.ID, job.State)
 	}
 	return err
 }
 
 // Run implements the command.
 func (c *warmResume) Run(ctx context.Context) error {
-	job, err := c.node().ResumeWarm(ctx, c.ID)
+	job, err := c.spokeNode().ResumeWarm(ctx, c.ID)
 	if err != nil {
 		return err
 	}
-	return followWarm(ctx, c.node(), job.ID, !job.Pin)
+	return followWarm(ctx, c.spokeNode(), job.ID, !job.Pin)
 }
 
 // followWarm shows a job's progress and outcome. An interrupt cancels the job if cancel is set.
@@ -165,9 +165,9 @@ func followWarm(ctx context.Context, n admin.Warmer, id int, cancel bool) error 
 	if job.Pin {
 		outcome = "cached and pinned"
 	}
-	fmt.Printf("job %d: %d files (%s) are %s\n", id, job.Files, size(job.Bytes), outcome)
+	printf("job %d: %d files (%s) are %s\n", id, job.Files, size(job.Bytes), outcome)
 	if job.OverBudget > 0 {
-		fmt.Printf("%d more files did not fit the budget\n", job.OverBudget)
+		printf("%d more files did not fit the budget\n", job.OverBudget)
 	}
 	return nil
 }

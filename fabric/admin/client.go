@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -27,12 +28,24 @@ func Dial(socket string) *Client {
 		var d net.Dialer
 		c, err := d.DialContext(ctx, "unix", socket)
 		if err != nil {
-			return nil, &fabric.Error{Op: "reach the node", Code: fabric.Unavailable, Err: fmt.Errorf("is it running? %w", err)}
+			return nil, &clientError{
+				fmt.Sprintf("cannot reach a node at %s (is it running, and is that its socket?): %v", socket, errors.Unwrap(err)),
+				&fabric.Error{Op: "reach the node", Code: fabric.Unavailable, Err: err},
+			}
 		}
 		return c, nil
 	}}
 	return &Client{http: &http.Client{Transport: t}}
 }
+
+// clientError has a message that is already complete, and wraps the error with the code.
+type clientError struct {
+	message string
+	coded   *fabric.Error
+}
+
+func (e *clientError) Error() string { return e.message }
+func (e *clientError) Unwrap() error { return e.coded }
 
 // call makes one request; body and out may be nil.
 func (c *Client) call(ctx context.Context, method, path string, body io.Reader, out func(io.Reader) error) error {
@@ -41,7 +54,9 @@ func (c *Client) call(ctx context.Context, method, path string, body io.Reader, 
 		return err
 	}
 	resp, err := c.http.Do(req)
-	if err != nil {
+	if failed, ok := errors.AsType[*clientError](err); ok {
+		return failed // without the URL, which means nothing to the user
+	} else if err != nil {
 		return err
 	}
 	defer resp.Body.Close()
@@ -50,7 +65,7 @@ func (c *Client) call(ctx context.Context, method, path string, body io.Reader, 
 		if err := json.NewDecoder(io.LimitReader(resp.Body, maxBody)).Decode(&r); err != nil {
 			return fmt.Errorf("admin: the node answered %s", resp.Status)
 		}
-		return &fabric.Error{Op: "node", Code: r.Code, Err: fmt.Errorf("%s", r.Error)}
+		return &clientError{r.Error, &fabric.Error{Op: "node", Code: r.Code, Err: errors.New(r.Error)}}
 	}
 	if out == nil {
 		return nil

@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/pprof"
+	"sync"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -69,6 +70,7 @@ func Handler(n Node) http.Handler {
 	imports(mux, n)
 	post(mux, "/v1/held/revoke", func(ctx context.Context, l *Loss) (any, error) { return n.AcceptLoss(ctx, *l) })
 	backups(mux, n)
+	accessRoutes(mux, n)
 	plans(mux, n)
 	inspecting(mux, n)
 	warming(mux, n)
@@ -152,8 +154,24 @@ func send(w http.ResponseWriter, v any, err error) {
 }
 
 // Serve answers on l until ctx ends.
-func Serve(ctx context.Context, l net.Listener, n Node) error {
-	s := &http.Server{Handler: Handler(n), ReadHeaderTimeout: 10 * time.Second, MaxHeaderBytes: 64 << 10}
+func Serve(ctx context.Context, l net.Listener, n Node) error { return serve(ctx, l, Handler(n)) }
+
+// ServeStarting is Serve for a node that is still starting. Until ready is closed it does not touch n, and fails
+// every request with Unavailable and the text that stage returns.
+func ServeStarting(ctx context.Context, l net.Listener, n Node, ready <-chan struct{}, stage func() string) error {
+	handler := sync.OnceValue(func() http.Handler { return Handler(n) })
+	return serve(ctx, l, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		select {
+		case <-ready:
+			handler().ServeHTTP(w, r)
+		default:
+			send(w, nil, &fabric.Error{Op: "the node is still starting", Code: fabric.Unavailable, Err: errors.New(stage())})
+		}
+	}))
+}
+
+func serve(ctx context.Context, l net.Listener, h http.Handler) error {
+	s := &http.Server{Handler: h, ReadHeaderTimeout: 10 * time.Second, MaxHeaderBytes: 64 << 10}
 	stop := context.AfterFunc(ctx, func() { s.Close() })
 	defer stop()
 	if err := s.Serve(l); err != nil && !errors.Is(err, http.ErrServerClosed) {

@@ -25,6 +25,11 @@ type Status struct {
 	Cache      Cache         `json:"cache"`
 	Bucket     Requests      `json:"bucket"` // hub
 
+	// Problems describes what needs an operator's attention: a hub node that is down, a missing leader, or a spoke
+	// that cannot reach its hub.
+	Problems []string `json:"problems,omitempty"`
+	Members  []Member `json:"members,omitempty"` // at a hub with several nodes
+
 	HubCache   *Cache      `json:"hub_cache,omitempty"` // the hub node's cache of the bucket
 	CacheDisks []CacheDisk `json:"cache_disks,omitempty"`
 
@@ -105,7 +110,19 @@ type Member struct {
 	Addr    string   `json:"addr"`    // where spokes reach it
 	Cluster string   `json:"cluster"` // where the hub's other nodes do
 	Leads   []string `json:"leads"`   // groups, as far as the node that answers knows
+
+	State    string    `json:"state"`              // as the node that answers sees it
+	LastSeen time.Time `json:"last_seen,omitzero"` // zero for the node that answers
+	Error    string    `json:"error,omitempty"`    // why it is down
 }
+
+// The states of a Member.
+const (
+	MemberUp      = "up"
+	MemberJoining = "joining" // reachable, but not yet a voter in every group
+	MemberUnknown = "unknown" // not probed yet, or failing for only a few seconds
+	MemberDown    = "down"
+)
 
 // Join is what is asked for a join token.
 type Join struct {
@@ -133,12 +150,6 @@ type Problem struct {
 	Ino       fabric.Ino `json:"ino"`
 	What      string     `json:"what"`
 	Repaired  string     `json:"repaired,omitempty"` // what was done about it
-}
-
-// File is one entry of `spokefs ls`.
-type File struct {
-	Name string      `json:"name"`
-	Attr fabric.Attr `json:"attr"`
 }
 
 // Node is what a node offers. All methods may be called at any time; errors carry a Code.

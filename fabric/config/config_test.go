@@ -33,6 +33,7 @@ func TestConfigErrorsNameTheLine(t *testing.T) {
 		{"hub cache too small", "[hub]\ndata = \"/d\"\ncache = \"1MiB\"\n", "hub.cache must be at least 64MiB"},
 		{"unknown unit", "[spoke]\ndata = \"/d\"\ncache = \"10 gigs\"\n", `f.toml:3: spoke.cache: size "10 gigs" has an unknown unit`},
 		{"size without quotes", "[spoke]\ndata = \"/d\"\ncache = 10GB\n", "spoke.cache: invalid value `10GB`"},
+		{"no-break space", "[spoke]\ndata =\u00a0\"/d\"\n", "no-break space"},
 		{"curly quotes", "[spoke]\ndata = “/d”\n", "spoke.data: invalid value `“/d”`"},
 		{"number in quotes", "[hub.backup]\r\nkeep = \"48\"\r\n", "hub.backup.keep: want a whole number without quotes, got `\"48\"`"},
 		{"text for a list", "[spoke]\ncache_dirs = \"/a\"\n", "spoke.cache_dirs: want a list"},

@@ -76,7 +76,9 @@ func explain(name string, text []byte, err error) error {
 		return fmt.Errorf("%s:%d: %s", name, line, why)
 	}
 	var alone map[string]any
-	if m := wrongType.FindStringSubmatch(why); m != nil {
+	if strings.Contains(value, "\u00a0") && !strings.HasPrefix(why, "size") && !strings.HasPrefix(why, "duration") {
+		why += "; the line has a no-break space (U+00A0), as text copied from a web page often does"
+	} else if m := wrongType.FindStringSubmatch(why); m != nil {
 		why = fmt.Sprintf("want %s, got %#q", describeType(m[1]), value)
 	} else if value != "" && !strings.ContainsAny(value[:1], `"'[{`) && toml.Unmarshal([]byte("v = "+value), &alone) != nil {
 		why = fmt.Sprintf(`invalid value %#q: text, sizes and durations need straight double quotes (")`, value)

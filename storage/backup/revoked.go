@@ -36,30 +36,44 @@ func Revoke(ctx context.Context, b storage.Bucket, now time.Time, r Revocation) 
 	if err != nil {
 		return err
 	}
-	return b.Put(ctx, revoked+now.UTC().Format(timeFormat)+"-"+rand.Text(), p)
+	return putRecord(ctx, b, revoked, now, p)
+}
+
+func putRecord(ctx context.Context, b storage.Bucket, prefix string, now time.Time, p []byte) error {
+	return b.Put(ctx, prefix+now.UTC().Format(timeFormat)+"-"+rand.Text(), p)
 }
 
 // RevokedSince returns the revocations that a backup begun at that time may lack.
 func RevokedSince(ctx context.Context, b storage.Bucket, since time.Time) (all []Revocation, err error) {
-	for o, err := range b.List(ctx, revoked, revoked+since.UTC().Format(timeFormat)) {
+	err = readRecords(ctx, b, revoked, since, maxRevocation, func(p []byte) error {
+		all = append(all, Revocation{})
+		return json.Unmarshal(p, &all[len(all)-1])
+	})
+	if err != nil {
+		return nil, err
+	}
+	return all, nil
+}
+
+// readRecords calls use with each record under prefix from that time on, oldest first.
+func readRecords(ctx context.Context, b storage.Bucket, prefix string, since time.Time, limit int64, use func([]byte) error) error {
+	for o, err := range b.List(ctx, prefix, prefix+since.UTC().Format(timeFormat)) {
 		if err != nil {
-			return nil, fmt.Errorf("backup: list revocations: %w", err)
+			return fmt.Errorf("backup: list %s: %w", prefix, err)
 		}
 		size, err := b.Size(ctx, o.Key) // a listing counts the overhead of encryption
-		if err == nil && size > maxRevocation {
+		if err == nil && size > limit {
 			err = storage.ErrCorrupt
 		}
-		var r Revocation
 		if err == nil {
 			p := make([]byte, size)
 			if err = b.Get(ctx, o.Key, 0, p); err == nil {
-				err = json.Unmarshal(p, &r)
+				err = use(p)
 			}
 		}
 		if err != nil {
-			return nil, fmt.Errorf("backup: %s: %w", o.Key, err)
+			return fmt.Errorf("backup: %s: %w", o.Key, err)
 		}
-		all = append(all, r)
 	}
-	return all, nil
+	return nil
 }

@@ -83,7 +83,7 @@ func (s *saver) saveAndLog(ctx context.Context) {
 // others go on saving. Nothing is saved of a restore that is not confirmed, which may have been the wrong one.
 func (s *saver) saveAtStop(ctx context.Context) {
 	h := s.hub
-	if all, _, _ := h.members(); len(all) > 1 || h.ctx.Err() != nil {
+	if len(h.knownNodes()) > 1 || h.ctx.Err() != nil {
 		return
 	}
 	for _, n := range h.allServed() {
@@ -98,14 +98,6 @@ func (s *saver) saveAtStop(ctx context.Context) {
 		return
 	}
 	s.saveAndLog(ctx)
-}
-
-// recordRevocation writes a revocation that has taken effect to the bucket.
-func (h *Hub) recordRevocation(ctx context.Context, r backup.Revocation) error {
-	if err := backup.Revoke(ctx, h.bucket, time.Now(), r); err != nil {
-		return fmt.Errorf("access is withdrawn, but restoring an earlier backup would give it back; run 'spokefs hub backup': %w", err)
-	}
-	return nil
 }
 
 // save makes a backup, removes old ones, and gives its name.
@@ -195,8 +187,8 @@ func Backups(ctx context.Context, cfg config.Hub) ([]string, error) {
 }
 
 // restart begins a new history of each restored namespace, and forgets the lost hub's nodes. It repeats the
-// revocations that came after the backup.
-func restart(dir disk.Dir, revoked []backup.Revocation, log *slog.Logger) error {
+// access changes that came after the backup.
+func restart(dir disk.Dir, later accessChanges, log *slog.Logger) error {
 	all, err := dir.Dir("namespaces")
 	if err != nil {
 		return err
@@ -222,12 +214,10 @@ func restart(dir disk.Dir, revoked []backup.Revocation, log *slog.Logger) error 
 		}
 	}
 	return renew(dir, "system", state.Config{Apply: system.Apply}, func(m *state.Machine) error {
-		p := m.Apply([]uint64{m.Applied() + 1}, [][]byte{system.Command{Wall: wall(), Reborn: true}.Encode()})[0]
-		r, err := system.DecodeResult(p)
-		if err = errors.Join(err, r.Err("restore")); err != nil {
+		if err := applyOffline(m, system.Command{Reborn: true}); err != nil {
 			return err
 		}
-		return revokeAgain(m, revoked, log)
+		return later.replay(m, log)
 	})
 }
 

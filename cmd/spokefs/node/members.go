@@ -21,7 +21,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/consensus"
 	"github.com/spokefs/spokefs/fabric/identity"
-	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/fabric/wire"
 	"github.com/spokefs/spokefs/storage/disk"
@@ -118,7 +117,7 @@ func JoinHub(ctx context.Context, cfg config.Hub, token string) error {
 		return errOtherBucket
 	}
 	if err != nil {
-		return err
+		return fmt.Errorf("join the hub at %s: %w", t.Hub, err)
 	}
 	ca, err := dir.Dir("ca")
 	if err != nil {
@@ -168,6 +167,8 @@ type peers struct {
 	addr string // at which the other nodes dial this one
 
 	spokeAddr string // at which spokes dial this node
+	dial      dialFunc
+	contacts  contacts
 }
 
 // openPeers listens for the hub's other nodes.
@@ -192,9 +193,11 @@ func openPeers(ca *identity.CA, cfg *config.Hub) (*peers, error) {
 	if !isWildcard(cfg.Cluster) {
 		addrs.cluster = l.Addr().String()
 	}
-	return &peers{addr: addrs.cluster, spokeAddr: addrs.spokes, mux: consensus.NewMux(l, func(ctx context.Context, addr string) (net.Conn, error) {
-		return d.DialContext(ctx, "tcp", addr)
-	})}, nil
+	dial := func(ctx context.Context, addr string) (net.Conn, error) { return d.DialContext(ctx, "tcp", addr) }
+	return &peers{
+		addr: addrs.cluster, spokeAddr: addrs.spokes, mux: consensus.NewMux(l, dial),
+		dial: dial, contacts: contacts{byAddr: map[string]contact{}},
+	}, nil
 }
 
 // me is this node as the others know it.
@@ -322,23 +325,15 @@ func (h *Hub) nameOf(id string) string {
 	return m.Name
 }
 
-// Members implements admin.Node.
+// Members implements admin.Node. Without a leader it answers from what this node knows.
 func (p *Process) Members(ctx context.Context) ([]admin.Member, error) {
-	all, err := list(ctx, p, "list the hub's nodes", func(v kv.View) func(func(system.Member) bool) { return system.Members(v) })
-	if err != nil {
+	if err := p.onlyHub("list the hub's nodes"); err != nil {
 		return nil, err
 	}
-	leaders := map[string][]string{}
-	for name, g := range p.hub.groups() {
-		id := g.log.Leader().ID
-		leaders[id] = append(leaders[id], name)
-	}
-	out := make([]admin.Member, len(all))
-	for i, m := range all {
-		slices.Sort(leaders[m.ID])
-		out[i] = admin.Member{Name: m.Name, Addr: m.Addr, Cluster: m.Cluster, Leads: leaders[m.ID]}
-	}
-	return out, nil
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	_ = p.hub.system.sync(ctx)
+	return p.hub.describeMembers(), nil
 }
 
 // HubToken implements admin.Node.

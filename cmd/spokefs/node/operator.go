@@ -40,6 +40,11 @@ func (p *Process) Status(ctx context.Context) (admin.Status, error) {
 		s.Role, s.Node = "hub+spoke", p.hub.cfg.Name
 		s.Bucket, s.Expires = p.hub.Requests(), p.hub.ca.Expires()
 		s.Speaks, s.Level = p.hub.cfg.Versions(), p.hub.level()
+		s.Members = p.hub.describeMembers()
+		s.Problems = p.hub.problems(s.Members)
+	}
+	if failure := p.refreshFailure.Load(); failure != nil && *failure != "" {
+		s.Problems = append(s.Problems, "cannot update namespaces, portals and keys: "+*failure)
 	}
 	p.describeCaches(&s)
 	p.spoke.mu.Lock()
@@ -67,6 +72,9 @@ func (p *Process) Status(ctx context.Context) (admin.Status, error) {
 		w := p.remote.client.Stats()
 		s.Wan.Sent, s.Wan.Received = w.Sent, w.Received
 		s.Node, s.Speaks, s.Level = p.remote.name, p.remote.cfg.Versions(), p.remote.level.Load()
+		if problem := p.remote.link.problem(); problem != "" {
+			s.Problems = append(s.Problems, problem)
+		}
 		var fault error
 		if s.Expires, fault = p.remote.cert.status(); fault != nil {
 			s.Renewal = fault.Error()
@@ -114,10 +122,19 @@ func (p *Process) set(ctx context.Context, op string, c system.Command) error {
 	if err := p.onlyHub(op); err != nil {
 		return err
 	}
+	v, done, err := p.hub.view(ctx)
+	if err != nil {
+		return err
+	}
+	record := changesAccess(v, &c)
+	done()
 	if _, err := p.hub.change(ctx, op, c); err != nil {
 		return err
 	}
-	return p.refresh(ctx)
+	if err = p.refresh(ctx); record {
+		err = errors.Join(err, p.hub.recordAccessChange(ctx, c))
+	}
+	return err
 }
 
 // list reads records of the system group.
@@ -393,6 +410,21 @@ type fileWriter struct {
 func (w fileWriter) WriteAt(p []byte, off int64) (int, error) {
 	n, _, err := w.file.WriteAt(w.ctx, p, off)
 	return n, err
+}
+
+// SetAccess implements admin.AccessSetter.
+func (p *Process) SetAccess(ctx context.Context, to admin.Access) error {
+	if to.Mode > fabric.ModeAll {
+		return &fabric.Error{Op: fmt.Sprintf("mode %o", to.Mode), Code: fabric.Invalid}
+	}
+	fs, a, err := p.look(ctx, to.Portal, to.Path)
+	if err == nil {
+		_, err = fs.SetAttr(ctx, a.Ino, fabric.SetAttr{Set: fabric.SetMode | fabric.SetUID | fabric.SetGID, Mode: to.Mode, UID: to.UID, GID: to.GID})
+	}
+	if err != nil {
+		return err
+	}
+	return fs.Sync(ctx, a.Ino)
 }
 
 // MakeDir implements admin.Node; a directory that exists is success.

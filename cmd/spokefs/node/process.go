@@ -1,16 +1,17 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
-	"net"
-	"os"
 	"path/filepath"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/system"
@@ -34,6 +35,11 @@ type Process struct {
 	saver   saver
 	running bool // Start has succeeded
 
+	startup startup
+	admin   *adminServer // nil until the socket is open
+
+	refreshFailure atomic.Pointer[string] // of the last periodic refresh; empty if it succeeded
+
 	mu sync.Mutex // serialises refresh
 }
 
@@ -48,18 +54,21 @@ func Start(ctx context.Context, cfg config.Config, version string, log *slog.Log
 			err = errors.Join(err, p.Close(c))
 		}
 	}()
+	p.startup.done = make(chan struct{})
+	p.startup.enter("opening the data directory")
+	reporting, stopReports := context.WithCancel(ctx)
+	defer stopReports()
+	go p.startup.report(reporting, log)
 	if err := checkClock(time.Now()); err != nil {
 		return p, err
 	}
 	warnSwap("/proc/swaps", log)
-	data := ""
 	var front config.Spoke
 	switch {
 	case cfg.Hub != nil:
-		data = cfg.Hub.Data
 		front, err = p.openHub(ctx, cfg)
 	case cfg.Spoke != nil:
-		data, front = cfg.Spoke.Data, *cfg.Spoke
+		front = *cfg.Spoke
 		err = p.openSpoke(ctx, *cfg.Spoke)
 	default:
 		err = errors.New("the configuration has neither [hub] nor [spoke]")
@@ -78,6 +87,7 @@ func Start(ctx context.Context, cfg config.Config, version string, log *slog.Log
 	if p.hub != nil {
 		homes = append(homes, p.hub.dir)
 	}
+	p.startup.enter("starting the front ends")
 	if p.fronts, err = startFronts(front, homes, p.spoke.Site, p.keys, buckets, p.submitPlan, log); err != nil {
 		return p, err
 	}
@@ -88,15 +98,19 @@ func Start(ctx context.Context, cfg config.Config, version string, log *slog.Log
 		p.fronts.run("refresh", p.refreshes)
 	}
 	p.startWarmer()
-	err = p.openAdmin(data)
-	p.running = err == nil
-	return p, err
+	p.running = true
+	close(p.startup.done)
+	return p, nil
 }
 
 // openHub opens the hub and the spoke beside it.
 func (p *Process) openHub(ctx context.Context, cfg config.Config) (config.Spoke, error) {
 	var err error
+	p.startup.enter("opening the hub's bucket and replaying its Raft logs")
 	if p.hub, err = OpenHub(ctx, *cfg.Hub, p.log); err != nil {
+		return config.Spoke{}, err
+	}
+	if err := p.openAdmin(cfg.Hub.Data); err != nil {
 		return config.Spoke{}, err
 	}
 	if _, err := p.hub.Listen(); err != nil {
@@ -109,12 +123,16 @@ func (p *Process) openHub(ctx context.Context, cfg config.Config) (config.Spoke,
 		front = *cfg.Spoke
 	}
 	front.WithDefaults()
+	p.startup.enter("opening the cache")
 	if p.spoke, err = OpenSpoke(front, p.hub.home.to, p.log); err != nil {
 		return front, err
 	}
 	if p.hub.peers != nil && len(front.FUSE) == 0 {
 		return front, nil // the other nodes may not be there yet, and may wait for this one
 	}
+	p.startup.enterFunc(func() string {
+		return strings.Join(append([]string{attachStage}, p.hub.problems(p.hub.describeMembers())...), "; ")
+	})
 	return front, p.refresh(ctx)
 }
 
@@ -126,8 +144,14 @@ func (p *Process) openSpoke(ctx context.Context, cfg config.Spoke) error {
 		return err
 	}
 	p.spoke, p.keys = p.remote.Spoke, &p.remote.keys
+	p.startup.enterFunc(func() string { return cmp.Or(p.remote.link.problem(), attachStage) })
+	if err := p.openAdmin(cfg.Data); err != nil {
+		return err
+	}
 	return p.remote.Refresh(ctx)
 }
+
+const attachStage = "opening sessions with the hub and replaying the journals"
 
 // refresh shows what the hub's system state says now.
 func (p *Process) refresh(ctx context.Context) error {
@@ -170,8 +194,12 @@ func (p *Process) refreshes(ctx context.Context) error {
 	t := time.NewTicker(refreshEvery)
 	defer t.Stop()
 	for {
-		if err := p.refresh(ctx); err != nil && ctx.Err() == nil {
-			p.log.Warn("cannot ask the hub what to show", "err", err)
+		failure := ""
+		if err := p.refresh(ctx); err != nil && ctx.Err() == nil && !p.reportedElsewhere(err) {
+			failure = err.Error()
+		}
+		if last := p.refreshFailure.Swap(&failure); failure != "" && (last == nil || *last != failure) {
+			p.log.Warn("cannot update namespaces, portals and keys; will retry", "err", failure)
 		}
 		select {
 		case <-t.C:
@@ -181,25 +209,9 @@ func (p *Process) refreshes(ctx context.Context) error {
 	}
 }
 
-// openAdmin serves the operator on a socket that only this user can open.
-func (p *Process) openAdmin(data string) error {
-	socket := filepath.Join(data, "admin.sock")
-	if len(socket) > 107 {
-		return fmt.Errorf("%s: the path of the admin socket has %d bytes, 107 are the most: choose a shorter data folder", socket, len(socket))
-	}
-	if err := os.Remove(socket); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return err
-	}
-	l, err := net.Listen("unix", socket)
-	if err != nil {
-		return err
-	}
-	if err := os.Chmod(socket, 0o600); err != nil {
-		l.Close()
-		return err
-	}
-	p.fronts.run("admin", func(ctx context.Context) error { return admin.Serve(ctx, l, p) })
-	return nil
+// reportedElsewhere reports whether a refresh failed for want of a hub or a leader, which have their own messages.
+func (p *Process) reportedElsewhere(err error) bool {
+	return errors.Is(err, fabric.Unavailable) || p.remote != nil && p.remote.link.problem() != ""
 }
 
 // Wait returns when ctx ends, or with the error of a part that cannot go on.
@@ -211,6 +223,8 @@ func (p *Process) Wait(ctx context.Context) error {
 	select {
 	case err := <-hub:
 		return err
+	case err := <-p.admin.failed:
+		return err
 	case err := <-p.fronts.failed:
 		return err
 	case <-ctx.Done():
@@ -221,6 +235,9 @@ func (p *Process) Wait(ctx context.Context) error {
 // Close ends the front ends, publishes what is dirty as long as ctx lasts, and closes all.
 func (p *Process) Close(ctx context.Context) error {
 	var errs []error
+	if p.admin != nil {
+		p.admin.stop()
+	}
 	if p.fronts != nil {
 		errs = append(errs, p.fronts.close())
 	}

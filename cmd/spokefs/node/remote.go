@@ -78,7 +78,7 @@ func JoinSpoke(ctx context.Context, data, token string) error {
 	}
 	id, err := wire.Join(ctx, wire.Config{}, t, node)
 	if err != nil {
-		return err
+		return fmt.Errorf("join the hub at %s: %w", t.Hub, err)
 	}
 	if err := writeFile(dir, "hub", []byte(t.Hub)); err != nil {
 		return err
@@ -91,6 +91,7 @@ type Remote struct {
 	*Spoke
 	name   string // of this node in its certificate
 	client *wire.Client
+	link   hubLink
 	keys   keyring
 	hubs   string        // the hub's nodes as they were told last; "" if the configuration says
 	level  atomic.Uint32 // the hub's, as it was told last
@@ -124,6 +125,8 @@ func OpenRemote(cfg config.Spoke, log *slog.Logger) (*Remote, error) {
 	wc.Speaks = cfg.Versions()
 	r := &Remote{name: nodeName(id.Peer()), cert: certificate{dir: dir}}
 	r.cert.id.Store(id)
+	r.link.log = log
+	wc.Dialer = r.link.watchDials(wc.WithDefaults().Dialer)
 	hubs := cfg.Hubs()
 	if len(hubs) == 0 {
 		p, err := readFile(dir, "hub")
@@ -132,6 +135,7 @@ func OpenRemote(cfg config.Spoke, log *slog.Logger) (*Remote, error) {
 		}
 		hubs, r.hubs = strings.Split(string(p), ","), string(p)
 	}
+	r.link.setHubs(hubs)
 	if r.client, err = wire.Dial(wc, identity.RenewingTLS(r.cert.id.Load), hubs...); err != nil {
 		return nil, err
 	}
@@ -169,7 +173,7 @@ func (r *Remote) Refresh(ctx context.Context) error {
 
 func (r *Remote) refresh(ctx context.Context) error {
 	r.saveSeen()
-	p, err := r.client.Site(ctx)
+	p, err := r.link.ask(ctx, r.client.Site)
 	if fabric.CodeOf(err) == fabric.Denied { // revoked
 		r.limit(nil)
 		r.Show(nil)
@@ -204,6 +208,7 @@ func (r *Remote) know(hubs []string) error {
 		return err
 	}
 	r.hubs = now
+	r.link.setHubs(hubs)
 	return writeFile(r.dir, "hub", []byte(now))
 }
 

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -11,8 +10,6 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
-	"github.com/spokefs/spokefs/fabric/state"
-	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/backup"
 	"github.com/spokefs/spokefs/storage/disk"
@@ -107,33 +104,12 @@ func findBackup(ctx context.Context, b storage.Bucket, name string) (m backup.Ma
 
 // unpack turns a backup into the state of a new hub in dir.
 func unpack(ctx context.Context, b storage.Bucket, m backup.Manifest, dir disk.Dir, log *slog.Logger) error {
-	revoked, err := backup.RevokedSince(ctx, b, m.Taken)
+	later, err := accessChangesSince(ctx, b, m.Taken)
 	if err != nil {
 		return err
 	}
 	if err := backup.Restore(ctx, b, m, dir); err != nil {
 		return err
 	}
-	return restart(dir, revoked, log)
-}
-
-// revokeAgain applies revocations to the restored state of the system group.
-func revokeAgain(m *state.Machine, revoked []backup.Revocation, log *slog.Logger) error {
-	for _, r := range revoked {
-		c := system.Command{Wall: wall(), RemoveKey: r.Key}
-		if r.Spoke != "" {
-			v, done := m.View()
-			s, known := system.GetSpoke(v, r.Spoke)
-			if done(); !known {
-				continue
-			}
-			s.Revoked, c.SetSpoke = true, &s
-		}
-		res, err := system.DecodeResult(m.Apply([]uint64{m.Applied() + 1}, [][]byte{c.Encode()})[0])
-		if err = errors.Join(err, res.Err("revoke again")); err != nil && !errors.Is(err, fabric.NotExist) {
-			return err
-		}
-		log.Info("access that was withdrawn after the backup stays withdrawn", "spoke", r.Spoke, "key", r.Key)
-	}
-	return nil
+	return restart(dir, later, log)
 }

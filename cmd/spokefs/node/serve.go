@@ -52,7 +52,7 @@ func (g gate) Site(ctx context.Context, p identity.Peer) ([]byte, error) {
 	defer done()
 	s, ok := system.GetSpoke(v, p.Spoke)
 	if !ok || s.Revoked {
-		return nil, &fabric.Error{Op: "site of " + p.Spoke, Code: fabric.Denied}
+		return nil, &fabric.Error{Op: "spoke " + p.Spoke, Code: fabric.Denied, Err: errors.New("it is revoked or unknown")}
 	}
 	doc := siteDoc{Version: 1, Level: system.Level(v), Grants: s.Grants}
 	for portal := range system.Portals(v) {
@@ -189,6 +189,7 @@ func (h *Hub) Listen() (addr string, err error) {
 	h.run("answer spokes", func(ctx context.Context) error { return s.Serve(ctx, l) })
 	if h.peers != nil {
 		h.run("be a node of the hub", h.tend)
+		h.run("watch the other nodes", h.watchPeers)
 	}
 	return h.cfg.Listen, nil
 }

@@ -36,6 +36,8 @@ type Spoke struct {
 	cache        *diskCache     // shared by all namespaces
 	journalLimit *journal.Limit // likewise
 
+	attaching sync.Mutex // serializes Attach and Close; it is held while waiting for the hub, and taken before mu
+
 	mu     sync.Mutex // guards spokes
 	spokes map[string]*attached
 }
@@ -96,9 +98,9 @@ func (t tickets) Save(ticket namespace.Ticket) error {
 // Attach connects to a namespace and replays what an earlier process left. It waits for the hub
 // until ctx ends.
 func (s *Spoke) Attach(ctx context.Context, name string) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.spokes[name] != nil {
+	s.attaching.Lock()
+	defer s.attaching.Unlock()
+	if s.spokes[name] != nil { // writers hold both mutexes
 		return nil
 	}
 	all, err := s.dir.Dir("namespaces")
@@ -134,7 +136,9 @@ func (s *Spoke) Attach(ctx context.Context, name string) error {
 	if err != nil {
 		return errors.Join(fmt.Errorf("namespace %s: %w", name, err), a.journal.Close())
 	}
+	s.mu.Lock()
 	s.spokes[name] = a
+	s.mu.Unlock()
 	if now := a.spoke.Info().History; now != history {
 		return writeFile(dir, "history", strconv.AppendUint(nil, now, 16))
 	}
@@ -176,6 +180,8 @@ func (s *Spoke) Show(portals []system.Portal) {
 
 // Close publishes what is dirty, as long as ctx lasts, and gives the data folder back.
 func (s *Spoke) Close(ctx context.Context) error {
+	s.attaching.Lock()
+	defer s.attaching.Unlock()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var errs []error

@@ -1,0 +1,77 @@
+package main
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/system"
+)
+
+type namespaceCmd struct {
+	Create namespaceCreate `cmd:"" help:"Create an empty namespace, and a portal of the same name that exports all of it."`
+	List   namespaceList   `cmd:"" help:"List the namespaces."`
+}
+
+type namespaceCreate struct {
+	target
+	Name  string `arg:"" help:"3 to 63 characters from a-z, 0-9 and -."`
+	Owner string `help:"Owner of the root directory, as names or IDs. Default: root." placeholder:"USER[:GROUP]"`
+	Mode  string `help:"Permissions of the root directory. Default: 755 with --owner, otherwise 1777, which lets every user create files, as in /tmp." placeholder:"OCTAL"`
+}
+
+// openRoot is the mode of a root directory in which every user may create files.
+const openRoot = 0o1777
+
+// Run implements the command.
+func (c *namespaceCreate) Run(ctx context.Context) (err error) {
+	root := admin.Access{Portal: c.Name, Path: "/", Mode: openRoot}
+	if c.Owner != "" {
+		root.Mode = 0o755
+		if root.UID, root.GID, err = parseOwner(c.Owner); err != nil {
+			return err
+		}
+	}
+	if c.Mode != "" {
+		if root.Mode, err = parseMode(c.Mode); err != nil {
+			return err
+		}
+	}
+	n := c.node()
+	if old, err := portalNamed(ctx, n, c.Name); err != nil {
+		return err
+	} else if old != nil && old.Namespace != c.Name {
+		return fmt.Errorf("portal %s already exports namespace %s: remove it or choose another name", c.Name, old.Namespace)
+	}
+	if err := n.CreateNamespace(ctx, c.Name); err != nil {
+		return err
+	}
+	if err := n.SetPortal(ctx, system.Portal{Name: c.Name, Namespace: c.Name, Path: "/"}); err != nil {
+		return err
+	}
+	if err := n.SetAccess(ctx, root); err != nil {
+		return fmt.Errorf("the namespace was created, but only root can write to it until you run chown or chmod on a mount: %w", err)
+	}
+	notef("created namespace and portal %s; its root directory has owner %d:%d and mode %o", c.Name, root.UID, root.GID, root.Mode)
+	notef("NFS mounts are allowed from the spoke's own machine, with root squashed; see 'spokefs portal create --help'")
+	return nil
+}
+
+type namespaceList struct{ target }
+
+// Run implements the command.
+func (c *namespaceList) Run(ctx context.Context) error {
+	s, err := c.node().Status(ctx)
+	if err != nil {
+		return err
+	}
+	rows := [][]string{{"NAMESPACE", "ID", "BYTES", "FILES"}}
+	for _, n := range s.Namespaces {
+		rows = append(rows, []string{n.Name, fmt.Sprintf("%#x", n.ID), size(n.Usage.Bytes - n.Usage.FreeBytes), fmt.Sprint(n.Usage.Inodes - n.Usage.FreeInodes)})
+	}
+	table(rows)
+	for _, problem := range s.Problems { // the list may be incomplete
+		notef("%s", problem)
+	}
+	return nil
+}

@@ -1,0 +1,140 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric/kv"
+	"github.com/spokefs/spokefs/fabric/state"
+	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/backup"
+)
+
+// This file keeps a restore from giving back access that was taken away after the backup. Revocations and changes
+// to existing grants and portals are written to the bucket when they take effect, and a restore repeats them.
+
+// recordRevocation writes a revocation that has taken effect to the bucket.
+func (h *Hub) recordRevocation(ctx context.Context, r backup.Revocation) error {
+	return notRecorded(backup.Revoke(ctx, h.bucket, time.Now(), r))
+}
+
+// recordAccessChange writes a command that has taken effect to the bucket. It must not hold a secret.
+func (h *Hub) recordAccessChange(ctx context.Context, c system.Command) error {
+	c.Was = nil
+	return notRecorded(backup.RecordAccessChange(ctx, h.bucket, time.Now(), c.Encode()))
+}
+
+func notRecorded(err error) error {
+	if err != nil {
+		return fmt.Errorf("the change took effect, but restoring an earlier backup would undo it; run 'spokefs hub backup': %w", err)
+	}
+	return nil
+}
+
+// changesAccess reports whether a command changes the grants of an existing spoke, or an existing portal.
+func changesAccess(v kv.View, c *system.Command) bool {
+	switch {
+	case c.SetSpoke != nil:
+		old, ok := system.GetSpoke(v, c.SetSpoke.Name)
+		return ok && !reflect.DeepEqual(old.Grants, c.SetSpoke.Grants)
+	case c.SetPortal != nil:
+		old, ok := system.GetPortal(v, c.SetPortal.Name)
+		return ok && !reflect.DeepEqual(old, *c.SetPortal)
+	}
+	_, ok := system.GetPortal(v, c.RemovePortal)
+	return ok
+}
+
+// accessChanges is what happened to access after a backup.
+type accessChanges struct {
+	commands []system.Command
+	revoked  []backup.Revocation
+}
+
+func accessChangesSince(ctx context.Context, b storage.Bucket, since time.Time) (a accessChanges, err error) {
+	records, err := backup.AccessChangesSince(ctx, b, since)
+	if err != nil {
+		return a, err
+	}
+	a.commands = make([]system.Command, len(records))
+	for i, p := range records {
+		if err := json.Unmarshal(p, &a.commands[i]); err != nil {
+			return a, fmt.Errorf("malformed access change in the bucket: %w", err)
+		}
+	}
+	a.revoked, err = backup.RevokedSince(ctx, b, since)
+	return a, err
+}
+
+// replay applies the changes to the restored state of the system group.
+func (a accessChanges) replay(m *state.Machine, log *slog.Logger) error {
+	for _, recorded := range a.commands {
+		v, done := m.View()
+		c, name := fitToBackup(v, recorded)
+		if done(); name == "" {
+			continue
+		}
+		if err := cmp.Or(applyOffline(m, system.Command{Raise: c.Needs()}), applyOffline(m, c)); err != nil {
+			return fmt.Errorf("repeat the change to %s: %w", name, err)
+		}
+		log.Info("repeated an access change that came after the backup", "of", name)
+	}
+	for _, r := range a.revoked {
+		c := system.Command{RemoveKey: r.Key}
+		if r.Spoke != "" {
+			v, done := m.View()
+			s, known := system.GetSpoke(v, r.Spoke)
+			if done(); !known {
+				continue
+			}
+			s.Revoked, c.SetSpoke = true, &s
+		}
+		if err := applyOffline(m, c); err != nil {
+			return fmt.Errorf("repeat a revocation: %w", err)
+		}
+		log.Info("repeated a revocation that came after the backup", "spoke", r.Spoke, "key", r.Key)
+	}
+	return nil
+}
+
+// fitToBackup adapts a recorded command to a state that lacks what was created after the backup. It also names
+// the spoke or portal that the command changes, or returns "" if the backup does not have it.
+func fitToBackup(v kv.View, recorded system.Command) (c system.Command, name string) {
+	missing := func(namespace string) bool {
+		_, ok := system.GetNamespace(v, namespace)
+		return !ok
+	}
+	if now := recorded.SetSpoke; now != nil {
+		s, ok := system.GetSpoke(v, now.Name)
+		if !ok {
+			return c, ""
+		}
+		s.Grants = slices.DeleteFunc(now.Grants, func(g system.Grant) bool { return missing(g.Namespace) })
+		return system.Command{SetSpoke: &s}, "spoke " + s.Name
+	}
+	c.RemovePortal = recorded.RemovePortal
+	if p := recorded.SetPortal; p != nil {
+		c.RemovePortal = p.Name
+	}
+	if _, ok := system.GetPortal(v, c.RemovePortal); !ok {
+		return c, ""
+	}
+	if p := recorded.SetPortal; p != nil && !missing(p.Namespace) {
+		return system.Command{SetPortal: p}, "portal " + p.Name
+	}
+	return c, "portal " + c.RemovePortal
+}
+
+// applyOffline applies a command to a system state that has no Raft log.
+func applyOffline(m *state.Machine, c system.Command) error {
+	c.Wall = wall()
+	r, err := system.DecodeResult(m.Apply([]uint64{m.Applied() + 1}, [][]byte{c.Encode()})[0])
+	return cmp.Or(err, r.Err("restore"))
+}

@@ -1,0 +1,64 @@
+package node
+
+import (
+	"errors"
+	"os"
+	"reflect"
+	"testing"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/storage/mem"
+)
+
+func TestRestoreKeepsNarrowedAccess(t *testing.T) {
+	n, ctx := startSingle(t), t.Context()
+	must(t, n.CreateNamespace(ctx, "two"))
+	for _, name := range []string{"removed", "moved"} {
+		must(t, n.SetPortal(ctx, system.Portal{Name: name, Namespace: "two", Path: "/"}))
+	}
+	n.admit(t, "west", "main")
+	n.admit(t, "west", "two")
+	name, err := n.Backup(ctx)
+	must(t, err)
+
+	must(t, n.CreateNamespace(ctx, "later"))
+	n.admit(t, "west", "later")
+	narrow := system.Grant{Namespace: "main", ReadOnly: true, Protocols: []string{"nfs"}}
+	readOnly := system.Portal{Name: "main", Namespace: "main", Path: "/", ReadOnly: true}
+	must(t, errors.Join(
+		n.SetGrant(ctx, admin.Grant{Spoke: "west", Grant: narrow}),
+		n.SetGrant(ctx, admin.Grant{Spoke: "west", Grant: system.Grant{Namespace: "two"}, Withdraw: true}),
+		n.SetPortal(ctx, readOnly),
+		n.SetPortal(ctx, system.Portal{Name: "moved", Namespace: "later", Path: "/"}),
+		n.RemovePortal(ctx, "removed"),
+	))
+	n.stop()
+	must(t, os.RemoveAll(n.cfg.Hub.Data))
+	_, err = RestoreHub(ctx, *n.cfg.Hub, name, discard)
+	must(t, err)
+	n.start(t)
+	if spokes, err := n.Spokes(ctx); err != nil || !reflect.DeepEqual(spokes, []system.Spoke{{Name: "west", Grants: []system.Grant{narrow}}}) {
+		t.Errorf("spokes: %+v, %v", spokes, err)
+	}
+	if portals, err := n.Portals(ctx); err != nil || !reflect.DeepEqual(portals, []system.Portal{readOnly}) {
+		t.Errorf("portals: %+v, %v", portals, err)
+	}
+	if status, _ := n.Status(ctx); status.Level != fabric.VersionLimits {
+		t.Errorf("the restored hub has a limited grant at cluster version %d", status.Level)
+	}
+}
+
+func TestAccessChangeGolden(t *testing.T) {
+	golden, err := os.ReadFile("testdata/access-v1.golden")
+	must(t, err)
+	b := &mem.Bucket{}
+	must(t, b.Put(t.Context(), "backup/access/20260102T030405.000Z-ABC", golden))
+	got, err := accessChangesSince(t.Context(), b, time.Date(2026, 1, 2, 0, 0, 0, 0, time.UTC))
+	want := &system.Spoke{Name: "west", Grants: []system.Grant{{Namespace: "main", ReadOnly: true}}}
+	if err != nil || len(got.commands) != 1 || !reflect.DeepEqual(got.commands[0].SetSpoke, want) {
+		t.Errorf("got %+v, %v", got, err)
+	}
+}

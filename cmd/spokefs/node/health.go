@@ -1,0 +1,187 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/consensus"
+	"github.com/spokefs/spokefs/fabric/system"
+)
+
+const (
+	// probeEvery is how often a hub node tests its connection to each other node, and probeTimeout bounds a test.
+	probeEvery, probeTimeout = 2 * time.Second, 3 * time.Second
+	// downAfter is how long a node, or a group's leader, must be missing before that is reported.
+	downAfter = 5 * time.Second
+)
+
+// contact is what a hub node knows about reaching another one.
+type contact struct {
+	lastSeen time.Time // zero if it has not answered since this node started
+	failing  time.Time // when the current run of failed probes began; zero if the last one succeeded
+	err      error
+	down     bool
+}
+
+// after returns the contact after one more probe.
+func (c contact) after(now time.Time, err error) contact {
+	if err == nil {
+		return contact{lastSeen: now}
+	}
+	c.err, c.failing = err, cmp.Or(c.failing, now)
+	c.down = now.Sub(c.failing) >= downAfter
+	return c
+}
+
+// contacts holds a contact for each cluster address.
+type contacts struct {
+	mu     sync.Mutex // guards byAddr
+	byAddr map[string]contact
+}
+
+func (c *contacts) get(addr string) contact {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.byAddr[addr]
+}
+
+func (c *contacts) record(addr string, err error) (before, now contact) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	before = c.byAddr[addr]
+	c.byAddr[addr] = before.after(time.Now(), err)
+	return before, c.byAddr[addr]
+}
+
+// watchPeers probes the other nodes until ctx ends. It logs when one goes down or comes back, and when the hub
+// loses or regains its leader.
+func (h *Hub) watchPeers(ctx context.Context) error {
+	var leader contact
+	for {
+		var probes sync.WaitGroup
+		for _, m := range h.knownNodes() {
+			if m.ID != h.who.ID {
+				probes.Go(func() { h.probe(ctx, m) })
+			}
+		}
+		probes.Wait()
+		var err error
+		if h.system.log.Leader().ID == "" {
+			err = fabric.Unavailable
+		}
+		was := leader.down
+		if leader = leader.after(time.Now(), err); leader.down && !was {
+			h.slog.Error("the hub has no leader; waiting for a majority of its nodes")
+		} else if was && !leader.down {
+			h.slog.Info("the hub has a leader again")
+		}
+		select {
+		case <-time.After(probeEvery):
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// probe makes a TLS handshake, which a frozen process fails although its kernel accepts the connection.
+func (h *Hub) probe(ctx context.Context, m system.Member) {
+	bounded, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	conn, err := h.peers.dial(bounded, m.Cluster)
+	if err == nil {
+		conn.Close()
+	}
+	if ctx.Err() != nil {
+		return
+	}
+	if before, now := h.peers.contacts.record(m.Cluster, err); now.down && !before.down {
+		h.slog.Error("hub node is down", "node", m.Name, "addr", m.Cluster, "err", err)
+	} else if before.down && !now.down {
+		h.slog.Info("hub node is back", "node", m.Name)
+	}
+}
+
+// idSuffix matches what newID adds to a node's name.
+var idSuffix = regexp.MustCompile(`-[0-9a-f]{12}$`)
+
+// knownNodes lists the hub's nodes without asking any other node. After a crash the state may lack members until
+// there is a leader again, so the voters in the Raft log are added.
+func (h *Hub) knownNodes() []system.Member {
+	all, _, _ := h.members()
+	if h.peers == nil || h.system.log.Leader().ID != "" {
+		return all
+	}
+	voters, _ := h.system.log.Voters()
+	for _, v := range voters {
+		if !slices.ContainsFunc(all, func(m system.Member) bool { return m.ID == v.ID }) {
+			all = append(all, system.Member{ID: v.ID, Name: idSuffix.ReplaceAllString(v.ID, ""), Cluster: v.Addr})
+		}
+	}
+	return all
+}
+
+// describeMembers returns the hub's nodes as this one sees them.
+func (h *Hub) describeMembers() []admin.Member {
+	groups, out := h.groups(), []admin.Member{}
+	for _, m := range h.knownNodes() {
+		d := admin.Member{Name: m.Name, Addr: m.Addr, Cluster: m.Cluster, State: admin.MemberUp}
+		for _, name := range slices.Sorted(maps.Keys(groups)) {
+			if groups[name].log.Leader().ID == m.ID {
+				d.Leads = append(d.Leads, name)
+			}
+			if voters, _ := groups[name].log.Voters(); !slices.ContainsFunc(voters, func(v consensus.Voter) bool { return v.ID == m.ID }) {
+				d.State = admin.MemberJoining
+			}
+		}
+		if m.ID != h.who.ID {
+			var c contact
+			if h.peers != nil {
+				c = h.peers.contacts.get(m.Cluster)
+			}
+			if d.LastSeen = c.lastSeen; c.down {
+				d.State, d.Error = admin.MemberDown, c.err.Error()
+			} else if c.lastSeen.IsZero() || c.err != nil {
+				d.State = admin.MemberUnknown
+			}
+		}
+		out = append(out, d)
+	}
+	return out
+}
+
+// problems describes what keeps the hub from working, or from surviving another failure.
+func (h *Hub) problems(members []admin.Member) (all []string) {
+	reachable := 0
+	for _, m := range members {
+		switch m.State {
+		case admin.MemberDown:
+			seen := "not seen since this node started"
+			if !m.LastSeen.IsZero() {
+				seen = fmt.Sprintf("last seen %v ago", time.Since(m.LastSeen).Round(time.Second))
+			}
+			all = append(all, fmt.Sprintf("hub node %s is down (%s): %s", m.Name, seen, m.Error))
+		case admin.MemberUp, admin.MemberJoining:
+			reachable++
+		}
+	}
+	var leaderless []string
+	for name, g := range h.groups() {
+		if g.log.Leader().ID == "" {
+			leaderless = append(leaderless, name)
+		}
+	}
+	if slices.Sort(leaderless); len(leaderless) > 0 {
+		all = append(all, fmt.Sprintf("no leader for %s: changes need a majority of the hub's nodes, and %d of %d are reachable",
+			strings.Join(leaderless, ", "), max(reachable, 1), max(len(members), 1)))
+	}
+	return all
+}

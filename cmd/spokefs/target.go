@@ -1,0 +1,40 @@
+package main
+
+import (
+	"cmp"
+	"os"
+	"path/filepath"
+
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/config"
+)
+
+// target selects the node that a command talks to.
+type target struct {
+	Socket string `help:"The node's admin socket, or its data directory. Default: the node that 'spokefs up' runs." env:"SPOKEFS_SOCKET" placeholder:"PATH"`
+}
+
+// node returns a client of the node. Without --socket it prefers the hub of 'spokefs up'.
+func (t target) node() *admin.Client { return t.dial("hub", "spoke") }
+
+// spokeNode is node for commands about what clients see. It prefers the spoke of 'spokefs up'.
+func (t target) spokeNode() *admin.Client { return t.dial("spoke", "hub") }
+
+func (t target) dial(roles ...string) *admin.Client {
+	path := cmp.Or(t.Socket, defaultData())
+	if expanded, err := config.ExpandHome(path); err == nil {
+		path = expanded
+	}
+	if st, err := os.Stat(path); t.Socket != "" && (err != nil || !st.IsDir()) {
+		return admin.Dial(path)
+	}
+	for _, role := range append([]string{""}, roles...) {
+		if _, err := os.Stat(socketOf(filepath.Join(path, role))); err == nil {
+			return admin.Dial(socketOf(filepath.Join(path, role)))
+		}
+	}
+	return admin.Dial(socketOf(path))
+}
+
+// socketOf returns the admin socket of the node with that data directory.
+func socketOf(data string) string { return filepath.Join(data, "admin.sock") }
