@@ -120,7 +120,7 @@ func (s *Session) rights(ctx context.Context, wants []rights.Want) (g []rights.G
 	return w.grants, w.settled, s.confirm(ctx, w.buckets)
 }
 
-// confirm is fresh, and has it logged that the session may hold rights in buckets (A19).
+// confirm is fresh, and has it logged that the session may hold rights in buckets.
 func (s *Session) confirm(ctx context.Context, buckets []uint16) error {
 	if err := s.n.barrier(ctx, namespace.AddInterest{Session: s.id, Epoch: s.epoch, Buckets: buckets}); err != nil {
 		return err
@@ -227,7 +227,7 @@ func (s *Session) logW(grants []rights.Grant, buckets []uint16) (logged bool, er
 
 // young appends ino, unless it is settled, if the log has W on it for another session: the command
 // that made it had not been taken note of when the table was asked. Whoever names an inode has
-// seen it applied, so its command was under way at that time or had ended before.
+// seen it applied, so its command was in progress at that time or had ended before.
 func (s *Session) young(v kv.View, ino, settled fabric.Ino, dst []fabric.Ino) []fabric.Ino {
 	if ino <= settled {
 		return dst
@@ -238,7 +238,7 @@ func (s *Session) young(v kv.View, ino, settled fabric.Ino, dst []fabric.Ino) []
 	return dst
 }
 
-// grown waits until the commands that are under way now have been taken note of.
+// grown waits until the commands that are in progress now have been taken note of.
 func (s *Session) grown(ctx context.Context) error {
 	s.n.mu.Lock()
 	var waits []chan struct{}

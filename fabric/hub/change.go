@@ -12,7 +12,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 )
 
-// Apply implements spoke.Hub (A12, A33). It fills Expect, Holders and Wall of c's ops.
+// Apply implements spoke.Hub. It fills Expect, Holders and Wall of c's ops.
 func (s *Session) Apply(ctx context.Context, c namespace.Command) ([]rights.Grant, namespace.Result, error) {
 	var none namespace.Result
 	end, err := s.begin(ctx)
@@ -71,7 +71,7 @@ func (s *Session) admit(c *namespace.Command) error {
 	return nil
 }
 
-// turn waits until no earlier command of the slot is under way here.
+// turn waits until no earlier command of the slot is in progress here.
 func (s *Session) turn(ctx context.Context, f namespace.Origin) (leave func(), err error) {
 	mine, leave, ok := s.slots.enter(f.Slot, f.Seq)
 	if !ok {
@@ -94,7 +94,7 @@ func (s *Session) turn(ctx context.Context, f namespace.Origin) (leave func(), e
 	}
 }
 
-// attempt takes the marks, proposes, and takes note of the result. raced: nothing was changed, a
+// attempt takes the marks, proposes, and records the result. raced: nothing was changed, a
 // name meant another inode by then.
 func (s *Session) attempt(ctx context.Context, c *namespace.Command) ([]rights.Grant, namespace.Result, bool, error) {
 	n := s.n
@@ -146,7 +146,7 @@ func verdict(r namespace.Result) error {
 
 // mark takes all marks at once and waits until nobody else uses what they name. Without marks
 // there is nothing to wait for, and id is 0.
-func (s *Session) mark(ctx context.Context, marks []rights.Mark) (id uint64, err error) {
+func (s *Session) mark(ctx context.Context, marks []rights.Intent) (id uint64, err error) {
 	if len(marks) == 0 {
 		return 0, nil
 	}
@@ -185,7 +185,7 @@ func (s *Session) unmark(id uint64) {
 	}
 }
 
-// prepare stamps the command, and fills who may have open what loses a name (A30): by now the
+// prepare stamps the command, and fills who may have open what loses a name: by now the
 // table knows, since all others have answered.
 func (s *Session) prepare(c *namespace.Command, id uint64, victims []victim) (context.Context, *creation, error) {
 	n := s.n
@@ -288,12 +288,12 @@ type victim struct {
 type marks struct {
 	s       *Session
 	v       kv.View
-	list    []rights.Mark
+	list    []rights.Intent
 	victims []victim
 }
 
 // resolve finds the inodes that ops touch, in order, and fills what the ops expect their names to be.
-func (s *Session) resolve(ops []namespace.Op) ([]rights.Mark, []victim) {
+func (s *Session) resolve(ops []namespace.Op) ([]rights.Intent, []victim) {
 	m := marks{s: s}
 	s.n.view(func(v kv.View) {
 		m.v = v
@@ -301,7 +301,7 @@ func (s *Session) resolve(ops []namespace.Op) ([]rights.Mark, []victim) {
 			m.op(op)
 		}
 	})
-	slices.SortFunc(m.list, func(a, b rights.Mark) int { return cmp.Compare(a.Ino, b.Ino) })
+	slices.SortFunc(m.list, func(a, b rights.Intent) int { return cmp.Compare(a.Ino, b.Ino) })
 	out := m.list[:0]
 	for _, x := range m.list {
 		if k := len(out); k > 0 && out[k-1].Ino == x.Ino {
@@ -354,7 +354,7 @@ func (m *marks) op(op namespace.Op) {
 
 // entry marks one name of a directory. What can be no entry is passed on to nobody.
 func (m *marks) entry(dir fabric.Ino, name string) {
-	mark := rights.Mark{Ino: dir, Dir: true}
+	mark := rights.Intent{Ino: dir, Dir: true}
 	if fabric.CheckName(name) == fabric.OK && name != fabric.SnapshotDir {
 		mark.Names = []string{strings.Clone(name)} // it outlives the call
 	}
@@ -363,11 +363,11 @@ func (m *marks) entry(dir fabric.Ino, name string) {
 
 func (m *marks) ino(ino fabric.Ino) {
 	if ino != 0 {
-		m.list = append(m.list, rights.Mark{Ino: ino})
+		m.list = append(m.list, rights.Intent{Ino: ino})
 	}
 }
 
-// content marks a file unless it is under this session's W: then nobody else has a right (A12).
+// content marks a file unless it is under this session's W: then nobody else has a right.
 func (m *marks) content(ino fabric.Ino) {
 	if !ownW(m.v, ino, m.s.id) {
 		m.ino(ino)

@@ -14,8 +14,8 @@ import (
 	"github.com/spokefs/spokefs/storage/pack"
 )
 
-// Blobs is the namespace's blobs as this session may use them: it may fetch any (A50), and what
-// it stores or asks about is pinned for it (A41).
+// Blobs is the namespace's blobs as this session may use them: it may fetch any, and what
+// it stores or asks about is pinned for it.
 func (s *Session) Blobs() storage.Blobs {
 	return blobs{n: s.n, id: s.id, epoch: s.epoch, log: s.n.deps.Log, usable: s.usable}
 }

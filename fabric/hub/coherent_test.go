@@ -59,7 +59,7 @@ type spokeNode struct {
 
 	mu      sync.Mutex // guards all below; taken before truth.mu
 	session *hub.Session
-	held    *rights.Held
+	held    *rights.Cache
 	cache   map[fabric.Ino]counter
 	seqs    map[uint16]uint32
 	dropped fabric.Term
@@ -99,7 +99,7 @@ func (n *spokeNode) again(err error) bool {
 func (n *spokeNode) now() fabric.Instant { return fabric.Instant(time.Since(n.w.start)) }
 
 // step is for events whose effects need nothing but a renewal soon.
-func (n *spokeNode) step(e rights.HeldEvent) []rights.HeldEffect {
+func (n *spokeNode) step(e rights.CacheEvent) []rights.CacheEffect {
 	out := n.held.Step(n.now(), e, nil)
 	for _, e := range out {
 		if t, ok := e.(rights.NewTerm); ok {
@@ -270,7 +270,7 @@ func TestCoherent(t *testing.T) {
 			for i := range 3 {
 				o := w.openRetry(fmt.Sprint("n", i))
 				n := &spokeNode{w: w, name: fmt.Sprint("n", i), truth: truth, ticket: o.ticket, session: o.Session,
-					rng: rand.New(rand.NewPCG(seed, uint64(i))), held: rights.NewHeld(o.epoch, rights.HeldConfig{}),
+					rng: rand.New(rand.NewPCG(seed, uint64(i))), held: rights.NewCache(o.epoch, rights.CacheConfig{}),
 					cache: map[fabric.Ino]counter{}, seqs: map[uint16]uint32{}}
 				nodes = append(nodes, n)
 				w.bg.Go(n.renewing)

@@ -49,7 +49,7 @@ type CollectConfig struct {
 	MaxListed int
 }
 
-// WithDefaults fills fields that are 0.
+// WithDefaults fills in the zero fields.
 func (c CollectConfig) WithDefaults() CollectConfig {
 	for _, d := range []struct {
 		p *time.Duration
@@ -96,7 +96,7 @@ type CollectDeps struct {
 }
 
 // Collector finds what nothing names any more, takes it out of use, and deletes it when nobody can
-// need it (A42). It works in the leader, beside everything else: no writer waits for it. What it does
+// need it. It works in the leader, beside everything else: no writer waits for it. What it does
 // is safe at any node and any time, since namespace.Apply checks each step.
 type Collector struct {
 	cfg  CollectConfig
@@ -174,7 +174,7 @@ func (c *Collector) collectIfDue(ctx context.Context) error {
 	return c.Collect(ctx)
 }
 
-// grown says whether there is anything that a first collection could look at.
+// grown reports whether there is anything that a first collection could look at.
 func (c *Collector) grown() (yes bool) {
 	c.view(func(v kv.View) {
 		for range namespace.Packs(v) {
@@ -185,7 +185,7 @@ func (c *Collector) grown() (yes bool) {
 	return yes
 }
 
-// begin waits until no other step is under way.
+// begin waits until no other step is in progress.
 func (c *Collector) begin() (end func(), err error) {
 	c.busy.Lock()
 	if c.closed {
@@ -195,7 +195,7 @@ func (c *Collector) begin() (end func(), err error) {
 	return c.busy.Unlock, nil
 }
 
-// Close waits for the step under way; later ones are Unavailable. What the Collector works on can be
+// Close waits for the step in progress; later ones are Unavailable. What the Collector works on can be
 // closed then.
 func (c *Collector) Close() {
 	c.busy.Lock()
@@ -259,7 +259,7 @@ func (c *Collector) Collect(ctx context.Context) error {
 	return c.condemn(ctx, m, gen)
 }
 
-// markRoots marks from all roots of one view of the state (A42, 2).
+// markRoots marks from all roots of one view of the state (2).
 func (c *Collector) markRoots(ctx context.Context, m *collect.Marker, unread func(error) error) error {
 	v, done := c.deps.State.View()
 	defer done()
@@ -279,7 +279,7 @@ func (c *Collector) markFrom(ctx context.Context, v kv.View, m *collect.Marker, 
 	return c.follow(ctx, m, unread)
 }
 
-// markTouched marks from what was named anew since the collection began (A42, 3).
+// markTouched marks from what was named again since the collection began (3).
 func (c *Collector) markTouched(ctx context.Context, m *collect.Marker) error {
 	v, done := c.deps.State.View()
 	defer done()
@@ -331,7 +331,7 @@ func (c *Collector) doom(ctx context.Context, m *collect.Marker, gen uint64) err
 	})
 }
 
-// batches gives f what all yields, in slices that one command can name.
+// batches returns f what all yields, in slices that one command can name.
 func (c *Collector) batches(all func(yield func(namespace.Sum) bool), f func(s []namespace.Sum) error) (err error) {
 	var s []namespace.Sum
 	all(func(x namespace.Sum) bool {
@@ -346,7 +346,7 @@ func (c *Collector) batches(all func(yield func(namespace.Sum) bool), f func(s [
 	return err
 }
 
-// sweep puts the dooms in force. A doomed node that was named anew meanwhile is alive, and so is all
+// sweep puts the dooms in force. A doomed node that was named again meanwhile is alive, and so is all
 // it names: that is spared first.
 func (c *Collector) sweep(ctx context.Context, m *collect.Marker, gen uint64) error {
 	for range c.cfg.Rounds {

@@ -232,7 +232,7 @@ func (y *yard) files() (out []namespace.Inode) {
 	return out
 }
 
-// writer is a client: a session with one upload under way.
+// writer is a client: a session with one upload in progress.
 type writer struct {
 	y     *yard
 	id    fabric.SessionID
@@ -329,7 +329,7 @@ func (w *writer) edit(f namespace.Inode) {
 }
 
 // upload makes the parts f's content in steps: ask, write the pack, index it, publish. A client that
-// asks begins with the root, and trusts the answer for all below it (A41).
+// asks begins with the root, and trusts the answer for all below it.
 func (w *writer) upload(f namespace.Inode, parts []storage.Blob, ask bool) {
 	var extents []manifest.Extent
 	size := int64(0)
@@ -581,7 +581,7 @@ func TestScrubReadsEachPackOncePerPeriod(t *testing.T) {
 	}
 }
 
-// A44: what lives in three thin packs goes into one, and no file notices.
+// What lives in three thin packs goes into one, and no file notices.
 func TestThinPacksBecomeOne(t *testing.T) {
 	y, c := newYard(t, 1, slog.DiscardHandler)
 	for i := byte(0); i < 30; i += 10 {

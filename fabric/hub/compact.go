@@ -39,7 +39,7 @@ func (c *copier) flush(ctx context.Context) error {
 	return c.packs.PutFor(ctx, storage.Scrub, pack.Owner{}, blobs)
 }
 
-// compact copies what is alive in packs that hold little of it, that of many into one (A44). A worn
+// compact copies what is alive in packs that hold little of it, that of many into one. A worn
 // pack's locations give way to those of the copies; the next collection finds it empty.
 func (c *Collector) compact(ctx context.Context, m *collect.Marker, thin []namespace.Pack) error {
 	out := copier{packs: c.deps.Packs}

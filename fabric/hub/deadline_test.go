@@ -11,7 +11,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 )
 
-// TestCannotFlush: who answers a recall and cannot flush loses that W, and keeps its session (A13).
+// TestCannotFlush: who answers a recall and cannot flush loses that W, and keeps its session.
 func TestCannotFlush(t *testing.T) {
 	run(t, model.Config{}, func(w *world) {
 		var a *node
@@ -58,7 +58,7 @@ func TestCannotFlush(t *testing.T) {
 	})
 }
 
-// A13: a node that reports for ever that it is giving R back holds up a writer for ten minutes, and no longer.
+// A node that reports for ever that it is giving R back holds up a writer for ten minutes, and no longer.
 func TestEndlessReports(t *testing.T) {
 	run(t, model.Config{}, func(w *world) {
 		var a *node

@@ -6,15 +6,15 @@
 // # How a request goes
 //
 // Reads (Acquire, Lookup, List) ask the table for rights, wait for what it wants them to wait
-// for, wait for a barrier that began after the request (A3), and only then read the committed
+// for, wait for a barrier that began after the request, and only then read the committed
 // state: a later change recalls what they were granted. Changes (Apply) find the inodes they
 // touch, mark them in the table, which recalls what other nodes hold of them, and are proposed
-// when the table lets them proceed (A12). Nothing serialises changes of one directory.
+// when the table lets them proceed. Nothing serialises changes of one directory.
 //
 // # Invariants
 //
 //   - An answer that depends on leadership is given only after a barrier or proposal of the same
-//     term (A3); a change of term fails everything that waits with Unavailable.
+//     term; a change of term fails everything that waits with Unavailable.
 //   - W is logged before a node hears of it, and its return before anybody else may proceed.
 //   - A command that raced never reaches a node (Expect); it takes its marks again.
 //

@@ -16,7 +16,7 @@ import (
 const packLoad = 15 << 20
 
 // Drain moves inline content that has rested for DrainAfter into packs, the files of a directory next
-// to each other (A49). It recalls nothing: a file that changes meanwhile stays inline. more: there
+// to each other. It recalls nothing: a file that changes meanwhile stays inline. more: there
 // were MaxListed files, and may be others.
 func (c *Collector) Drain(ctx context.Context) (more bool, err error) {
 	end, err := c.begin()

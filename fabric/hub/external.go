@@ -14,7 +14,7 @@ import (
 )
 
 // fetch is Fetch of blobs in packs and of external ones. Those the hub reads from their source, since
-// spokes have no credentials (A55).
+// spokes have no credentials.
 func (n *Namespace) fetch(ctx context.Context, c storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
 	if !slices.ContainsFunc(refs, storage.Ref.External) {
 		return n.deps.Packs.Fetch(ctx, c, refs)

@@ -64,7 +64,7 @@ func (n *Namespace) RepairTree(ctx context.Context) (made []Finding, err error) 
 }
 
 func (s *Session) repair(ctx context.Context, op *namespace.Repair) error {
-	var marks []rights.Mark
+	var marks []rights.Intent
 	s.n.view(func(v kv.View) {
 		op.Serial = namespace.Repairs(v) + 1
 		inos := []fabric.Ino{op.Ino}
@@ -75,7 +75,7 @@ func (s *Session) repair(ctx context.Context, op *namespace.Repair) error {
 		slices.Sort(inos)
 		for _, ino := range inos {
 			if a, ok := namespace.GetAttr(v, ino); ok {
-				marks = append(marks, rights.Mark{Ino: ino, Dir: a.Type == fabric.TypeDir})
+				marks = append(marks, rights.Intent{Ino: ino, Dir: a.Type == fabric.TypeDir})
 			}
 		}
 	})

@@ -9,7 +9,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 )
 
-// SetLimits makes the namespace's copy of a spoke's limits that of o (A51). It proposes nothing if the copy says
+// SetLimits makes the namespace's copy of a spoke's limits that of o. It proposes nothing if the copy says
 // the same, or is a later one.
 func (n *Namespace) SetLimits(ctx context.Context, o *namespace.SetLimits) error {
 	var has namespace.Allowance
@@ -25,7 +25,7 @@ func (n *Namespace) SetLimits(ctx context.Context, o *namespace.SetLimits) error
 }
 
 // Retire renews a session no more, and expires it at the end of its lease. Ending it at once would let others
-// change what its node still serves (A4).
+// change what its node still serves.
 func (n *Namespace) Retire(id fabric.SessionID, epoch uint64) {
 	n.step(rights.Retired{Session: id, Epoch: epoch})
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // healing is what the collector remembers of bad packs, so that it reads the index once when a pack
-// goes bad, and not each time it asks the nodes. A new leader finds it anew.
+// goes bad, and not each time it asks the nodes. A new leader finds it again.
 type healing struct {
 	packs []uint64 // that were bad at the survey
 	gen   uint64   // of the collection then: the next one may find that files are gone
@@ -95,7 +95,7 @@ func (c *Collector) survey(ctx context.Context, bad []namespace.Pack) error {
 	return c.descend(ctx, roots)
 }
 
-// damaged says whether a read failed for the object, and not for the way to it.
+// damaged reports whether a read failed for the object, and not for the way to it.
 func damaged(err error) bool {
 	return errors.Is(err, storage.ErrCorrupt) || errors.Is(err, storage.ErrNotExist)
 }

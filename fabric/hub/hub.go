@@ -39,10 +39,10 @@ type Config struct {
 	Tick time.Duration
 	// MaxSessions is how many nodes may be attached. Default 4096.
 	MaxSessions int
-	// MaxCalls is how many calls of one session may be under way; more wait. Default 1024: as
+	// MaxCalls is how many calls of one session may be in progress; more wait. Default 1024: as
 	// many as its slots can have and some readers.
 	MaxCalls int
-	// MaxChanges is how many commands may be under way in the group; more wait. Default 8192.
+	// MaxChanges is how many commands may be in progress in the group; more wait. Default 8192.
 	MaxChanges int
 	// MaxWants is how many wants one Acquire may have. Default 4096.
 	MaxWants int
@@ -55,7 +55,7 @@ type Config struct {
 	// MaxMessages is how many recalls and notices wait for one node's stream; beyond, the stream
 	// ends, and the next one begins with all recalls not answered. Default 65536.
 	MaxMessages int
-	// ListWait is how long a List waits for files that others write (A11). Default 5 s.
+	// ListWait is how long a List waits for files that others write. Default 5 s.
 	ListWait time.Duration
 	// Upkeep is the time between looks at what is due by itself: snapshots of the schedule, quotas
 	// that are not all counted, imports that have failed. Default 10 s.
@@ -68,7 +68,7 @@ type Config struct {
 	MaxLockWaits int
 	// Turn is how long a lock is kept for who has waited for it. Default 2 s: a far node answers in less.
 	Turn time.Duration
-	// SourceReads is how many GETs one fetch of imported content, or a migration, has under way. Default 16:
+	// SourceReads is how many GETs one fetch of imported content, or a migration, has in progress. Default 16:
 	// each has a buffer of 1 MiB, in a migration 8 MiB.
 	SourceReads int
 	// RecoverWait is how long a read waits for nodes to bring a blob that the bucket has lost. Default 5 s.
@@ -77,7 +77,7 @@ type Config struct {
 	Races int
 }
 
-// WithDefaults fills fields that are 0.
+// WithDefaults fills in the zero fields.
 func (c Config) WithDefaults() Config {
 	set := func(p *int, v int) {
 		if *p == 0 {
@@ -122,7 +122,7 @@ type Deps struct {
 	Log Log
 	// Anywhere proposes at whichever node leads; nil where there is one node.
 	Anywhere Log
-	// Source gives a bucket to import from, and Hasher is the namespace's; both nil: nothing can be imported.
+	// Source returns a bucket to import from, and Hasher is the namespace's; both nil: nothing can be imported.
 	Source func(bucket string) (storage.Source, error)
 	Hasher *chunk.Hasher
 
@@ -139,7 +139,7 @@ type Namespace struct {
 	cfg     Config
 	deps    Deps
 	asks    chan ask      // for a barrier; unbuffered: who comes during a round waits for the next
-	changes chan struct{} // one per command under way
+	changes chan struct{} // one per command in progress
 	visits  chan struct{} // the hub's own session: one at a time
 	imports chan struct{} // wakes the importer; room for one
 	uploads uploads
@@ -158,7 +158,7 @@ type Namespace struct {
 	lease    rights.LeaseEffect // of the step just made
 	chores   chores
 	wake     chan struct{} // of the clerk; room for one
-	// creations are commands under way that may make an inode with W, oldest first. An inode up
+	// creations are commands in progress that may make an inode with W, oldest first. An inode up
 	// to base of the first one is settled: the table knows of its W.
 	creations []*creation
 	highest   fabric.Ino
@@ -259,7 +259,7 @@ func (n *Namespace) serve(ctx context.Context, term fabric.Term, changed <-chan 
 	}
 }
 
-// lead reads what the log knows into the table, after an entry of our own (A5).
+// lead reads what the log knows into the table, after an entry of our own.
 func (n *Namespace) lead(reign context.Context, term fabric.Term) bool {
 	if err := n.barrier(reign, namespace.AddInterest{}); err != nil {
 		return false
@@ -301,7 +301,7 @@ func (n *Namespace) depose() {
 	n.forget()
 }
 
-// Leads says whether this node serves the namespace now.
+// Leads reports whether this node serves the namespace now.
 func (n *Namespace) Leads() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -324,7 +324,7 @@ type Status struct {
 	Rights   rights.Stats
 	Counts   Counts
 	Sessions []SessionStatus
-	Creating int // commands under way that may make files with W
+	Creating int // commands in progress that may make files with W
 }
 
 // SessionStatus is one session of a Status.

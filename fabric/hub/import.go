@@ -43,7 +43,7 @@ func (n *Namespace) Imports() (all []namespace.Import) {
 	return all
 }
 
-// importer gives each active import a step in turn, for one term. One that has failed is tried again after
+// importer returns each active import a step in turn, for one term. One that has failed is tried again after
 // Config.Upkeep, or when an operator starts any.
 func (n *Namespace) importer(reign context.Context) {
 	tick := time.NewTicker(n.cfg.Upkeep)
@@ -93,7 +93,7 @@ func (n *Namespace) importStep(ctx context.Context, job *namespace.Import) (ok b
 	return false
 }
 
-// listSource gives the objects that follow an import's cursor. A listing out of order is refused, since
+// listSource returns the objects that follow an import's cursor. A listing out of order is refused, since
 // what it skips would be taken for deleted.
 func (n *Namespace) listSource(ctx context.Context, job *namespace.Import) (objects []namespace.ObjectChange, more bool, err error) {
 	src, err := n.deps.Source(job.Bucket)
@@ -131,9 +131,9 @@ func (s *Session) importPage(ctx context.Context, job namespace.Import) error {
 	for {
 		var op *namespace.ImportPage
 		s.n.view(func(v kv.View) { op = namespace.PlanPage(v, &job, objects, !more) })
-		marks, victims := make([]rights.Mark, len(op.Marked)), make([]victim, len(op.Marked))
+		marks, victims := make([]rights.Intent, len(op.Marked)), make([]victim, len(op.Marked))
 		for i, m := range op.Marked {
-			marks[i], victims[i] = rights.Mark{Ino: m.Ino}, victim{m.Ino, &op.Marked[i].Holders}
+			marks[i], victims[i] = rights.Intent{Ino: m.Ino}, victim{m.Ino, &op.Marked[i].Holders}
 		}
 		if err := s.alone(ctx, marks, op, victims...); err != nil {
 			return fmt.Errorf("keys after %q: %w", job.Prefix+job.After, err)

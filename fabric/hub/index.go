@@ -28,7 +28,7 @@ func NewIndex(log Log, state State, wall func() time.Time) *Index {
 	return &Index{log: log, state: state, wall: wall}
 }
 
-// Begin implements pack.Index (A40). Keys are unique by how they are made: one that is registered
+// Begin implements pack.Index. Keys are unique by how they are made: one that is registered
 // already is this call's own proposal, which came twice.
 func (x *Index) Begin(ctx context.Context, key string) error {
 	code, err := x.propose(ctx, &namespace.PackBegin{Key: key})
@@ -38,7 +38,7 @@ func (x *Index) Begin(ctx context.Context, key string) error {
 	return fmt.Errorf("register pack %s: %w: %w", key, storage.ErrInvalid, code)
 }
 
-// End implements pack.Index (A21).
+// End implements pack.Index.
 func (x *Index) End(ctx context.Context, key string, size int64, entries []pack.Entry) error {
 	op := &namespace.PackEnd{Key: key, Size: size, Entries: make([]namespace.PackEntry, len(entries))}
 	for i, e := range entries {

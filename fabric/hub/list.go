@@ -86,7 +86,7 @@ func (s *Session) page(ctx context.Context, dir fabric.Ino, from fabric.Pos, max
 }
 
 // cover asks R on the entries not asked for yet, and waits for who writes them while patience
-// lasts; then those stay without a right (A11).
+// lasts; then those stay without a right.
 func (s *Session) cover(ctx, patience context.Context, page []namespace.Dirent, granted map[fabric.Ino]rights.Grant) (fabric.Ino, error) {
 	var wants []rights.Want
 	for _, e := range page {

@@ -11,8 +11,8 @@ import (
 )
 
 // The table of locks is in the log. Who waits for one stands in a queue here, which a new leader
-// hears anew from the nodes: nothing is locked for somebody who has given up. When a lock is free
-// its first waiter's node is told, and takes it by a command (A36).
+// hears again from the nodes: nothing is locked for somebody who has given up. When a lock is free
+// its first waiter's node is told, and takes it by a command.
 
 // lockWait is an owner at a node that waits. Namespace.mu guards it.
 type lockWait struct {
@@ -117,10 +117,10 @@ func (n *Namespace) call(ino fabric.Ino) {
 // tell calls a waiter. mu is held.
 func (n *Namespace) tell(ino fabric.Ino, w *lockWait) {
 	w.called, w.since = true, n.deps.Boot()
-	n.send(w.Session, &rights.Turn{Ino: ino, Kind: w.Kind, Owner: w.Owner})
+	n.send(w.Session, &rights.LockAvailable{Ino: ino, Kind: w.Kind, Owner: w.Owner})
 }
 
-// behind says whether a lock is kept for somebody else. Those who merely wait keep nobody out: who
+// behind reports whether a lock is kept for somebody else. Those who merely wait keep nobody out: who
 // shares a lock with its holder may be what the holder waits for. mu is held.
 func (n *Namespace) behind(ino fabric.Ino, h *namespace.Held) bool {
 	return slices.ContainsFunc(n.queues[ino], func(w *lockWait) bool { return w.called && w.Excludes(h) })
@@ -135,7 +135,7 @@ func (s *Session) yield(ops []namespace.Op) {
 	}
 }
 
-// locked takes note of what a command did to locks.
+// locked records what a command did to locks.
 func (s *Session) locked(ops []namespace.Op, res []namespace.OpResult) {
 	for i, op := range ops {
 		if i >= len(res) {

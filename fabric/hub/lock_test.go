@@ -15,16 +15,16 @@ import (
 type locker struct {
 	*node
 	name  string
-	turns chan rights.Turn
+	turns chan rights.LockAvailable
 }
 
 func (w *world) locker(name string) *locker { return newLocker(name, w.openRetry(name)) }
 
 func newLocker(name string, n *node) *locker {
-	l := &locker{node: n, name: name, turns: make(chan rights.Turn, 10)}
+	l := &locker{node: n, name: name, turns: make(chan rights.LockAvailable, 10)}
 	go func() {
 		for m := range l.Events(l.w.ctx) {
-			if t, ok := m.(*rights.Turn); ok {
+			if t, ok := m.(*rights.LockAvailable); ok {
 				l.turns <- *t
 			}
 		}
@@ -66,14 +66,14 @@ func (l *locker) await(locks ...fabric.Lock) {
 	}
 }
 
-// called says whether the node is told of its turn within a time.
+// called reports whether the node is told of its turn within a time.
 func (l *locker) called(within time.Duration) bool {
 	ctx, cancel := context.WithTimeout(l.w.ctx, within)
 	defer cancel()
 	for {
 		select {
 		case t := <-l.turns:
-			if t != (rights.Turn{Ino: fabric.RootIno, Kind: fabric.LockPosix, Owner: 7}) {
+			if t != (rights.LockAvailable{Ino: fabric.RootIno, Kind: fabric.LockPosix, Owner: 7}) {
 				l.w.t.Errorf("turn %+v", t)
 			}
 			return true
@@ -86,7 +86,7 @@ func (l *locker) called(within time.Duration) bool {
 	}
 }
 
-// TestLocksGoToWhoCameFirst (A36): those who wait are told in order, nobody comes between, and who does
+// TestLocksGoToWhoCameFirst: those who wait are told in order, nobody comes between, and who does
 // not take its turn, gives up or dies does not keep the others.
 func TestLocksGoToWhoCameFirst(t *testing.T) {
 	run(t, model.Config{Seed: 1}, func(w *world) {

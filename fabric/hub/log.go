@@ -16,7 +16,7 @@ type Log interface {
 	// send the same bytes again. Unavailable: it was not proposed. cmd is not kept.
 	Propose(ctx context.Context, cmd []byte) (result []byte, err error)
 	// Barrier returns once an entry proposed after the call is applied here; one entry serves all
-	// who wait (A3).
+	// who wait.
 	Barrier(ctx context.Context) error
 	// Leading: the term, whether we lead it, a channel closed when that changes.
 	Leading() (t fabric.Term, ours bool, changed <-chan struct{})
@@ -28,14 +28,14 @@ const pause = 10 * time.Millisecond
 // ask is a wait for an entry proposed from here on.
 type ask struct {
 	done chan error
-	// interest is what the entry has to say on the way; 0 buckets: nothing (A19).
+	// interest is what the entry has to say on the way; 0 buckets: nothing.
 	interest namespace.AddInterest
 }
 
 // maxInterest bounds the buckets that one entry names, so that it stays far below MaxCommand.
 const maxInterest = 64 << 10
 
-// barriers runs one barrier at a time for all who ask while the last one ran (A3).
+// barriers runs one barrier at a time for all who ask while the last one ran.
 func (n *Namespace) barriers(ctx context.Context) {
 	for {
 		var waiting []ask
@@ -106,7 +106,7 @@ func (n *Namespace) barrier(ctx context.Context, interest namespace.AddInterest)
 	}
 }
 
-// fresh waits for a barrier, and says whether term has lasted to its end.
+// fresh waits for a barrier, and reports whether term has lasted to its end.
 func (n *Namespace) fresh(ctx context.Context, term fabric.Term) error {
 	if err := n.barrier(ctx, namespace.AddInterest{}); err != nil {
 		return err

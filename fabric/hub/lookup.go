@@ -99,7 +99,7 @@ func wantsOf(met []namespace.Found) (wants []rights.Want) {
 	return wants
 }
 
-// covered says whether the table was asked about all that was met, so that nothing of it is under
+// covered reports whether the table was asked about all that was met, so that nothing of it is under
 // a W that has not been published. It waits for commands that made what was met.
 func (s *Session) covered(ctx context.Context, met []namespace.Found, wants []rights.Want, settled fabric.Ino) (bool, error) {
 	asked := make(map[fabric.Ino]bool, len(wants))

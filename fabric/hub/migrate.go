@@ -38,10 +38,10 @@ func (s *Session) migrate(ctx context.Context, job *namespace.Import) error {
 		return err
 	}
 	// Nodes must learn the new roots, and who writes one of the files must publish first.
-	var marks []rights.Mark
+	var marks []rights.Intent
 	for _, f := range op.Files {
 		if f.Kept == 0 && !f.To.IsZero() {
-			marks = append(marks, rights.Mark{Ino: f.Ino})
+			marks = append(marks, rights.Intent{Ino: f.Ino})
 		}
 	}
 	return s.alone(ctx, marks, op)

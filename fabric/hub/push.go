@@ -6,7 +6,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 )
 
-// push sends the Pushes that the table has asked for (A12). They are read from the state and not from a
+// push sends the Pushes that the table has asked for. They are read from the state and not from a
 // command's result, so they are right whether it failed, came twice, or has been followed by others.
 func (n *Namespace) push() {
 	n.mu.Lock()

@@ -17,7 +17,7 @@ const adoptStep = 512
 // SetQuota limits a directory, and returns when all below it is counted.
 func (n *Namespace) SetQuota(ctx context.Context, op *namespace.SetQuota) error {
 	// Who has W on the directory makes names in it that no quota may refuse.
-	set := func(ctx context.Context, s *Session) error { return s.alone(ctx, []rights.Mark{{Ino: op.Dir}}, op) }
+	set := func(ctx context.Context, s *Session) error { return s.alone(ctx, []rights.Intent{{Ino: op.Dir}}, op) }
 	if err := n.visit(ctx, set); err != nil {
 		return err
 	}
@@ -58,12 +58,12 @@ func (s *Session) adopt(ctx context.Context, q *namespace.Quota) error {
 	for {
 		var op *namespace.Adopt
 		s.n.view(func(v kv.View) { op = a.Next(v, adoptStep) })
-		marks := make([]rights.Mark, len(op.Inos))
+		marks := make([]rights.Intent, len(op.Inos))
 		for i, ino := range op.Inos {
 			marks[i].Ino = ino
 		}
-		slices.SortFunc(marks, func(a, b rights.Mark) int { return cmp.Compare(a.Ino, b.Ino) })
-		marks = slices.CompactFunc(marks, func(a, b rights.Mark) bool { return a.Ino == b.Ino }) // two names of one file
+		slices.SortFunc(marks, func(a, b rights.Intent) int { return cmp.Compare(a.Ino, b.Ino) })
+		marks = slices.CompactFunc(marks, func(a, b rights.Intent) bool { return a.Ino == b.Ino }) // two names of one file
 		if err := s.alone(ctx, marks, op); err != nil || op.Done {
 			return err
 		}
@@ -71,7 +71,7 @@ func (s *Session) adopt(ctx context.Context, q *namespace.Quota) error {
 }
 
 // alone commits an op of the hub's while no node has a right on what it changes.
-func (s *Session) alone(ctx context.Context, marks []rights.Mark, op namespace.Op, victims ...victim) error {
+func (s *Session) alone(ctx context.Context, marks []rights.Intent, op namespace.Op, victims ...victim) error {
 	n := s.n
 	id, err := s.mark(ctx, marks)
 	if err != nil {

@@ -45,7 +45,7 @@ func (n *Namespace) info() (i namespace.Info, ok bool) {
 	return i, ok
 }
 
-// ownW says whether the log has W on ino for the session.
+// ownW reports whether the log has W on ino for the session.
 func ownW(v kv.View, ino fabric.Ino, id fabric.SessionID) bool {
 	owner, ok := namespace.GetW(v, ino)
 	return ok && owner == id

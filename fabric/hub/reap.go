@@ -13,7 +13,7 @@ import (
 	"github.com/spokefs/spokefs/storage/pack"
 )
 
-// Reap deletes what was condemned long enough ago (A42, 5 to 7). It may stop anywhere and go on later,
+// Reap deletes what was condemned long enough ago (5 to 7). It may stop anywhere and go on later,
 // at any node: the intent is in the log, and a key is forgotten only when the bucket says it is gone.
 func (c *Collector) Reap(ctx context.Context) error {
 	end, err := c.begin()
@@ -151,7 +151,7 @@ func (c *Collector) packs(first, last namespace.PackState) (out []namespace.Pack
 	return out
 }
 
-// Confirm ends the caution after a restore (A46). The packs that the lost hub wrote after its backup are
+// Confirm ends the caution after a restore. The packs that the lost hub wrote after its backup are
 // registered as uploads that nobody finished, so that they go as those do.
 func (c *Collector) Confirm(ctx context.Context, anywhere Log) error {
 	restored := false

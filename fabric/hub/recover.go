@@ -17,7 +17,7 @@ import (
 // maxPleas is how many messages may wait for a node that is asked for blobs: recalls must not wait for long.
 const maxPleas = 64
 
-// inBadPack says whether a blob is indexed in a pack that is missing or damaged.
+// inBadPack reports whether a blob is indexed in a pack that is missing or damaged.
 func inBadPack(v kv.View, r storage.Ref) bool {
 	l, _ := namespace.Locate(v, r)
 	if !l.Gone {
@@ -27,7 +27,7 @@ func inBadPack(v kv.View, r storage.Ref) bool {
 	return p.State == namespace.PackBad
 }
 
-// unhealed gives those of refs that are in bad packs.
+// unhealed returns those of refs that are in bad packs.
 func unhealed(s State, refs []storage.Ref) []storage.Ref {
 	v, done := s.View()
 	defer done()
@@ -40,7 +40,7 @@ func (n *Namespace) Recover(ctx context.Context, refs []storage.Ref) {
 	if refs = unhealed(n.deps.State, refs); len(refs) == 0 {
 		return
 	}
-	wanted := &rights.Plea{}
+	wanted := &rights.BlobRequest{}
 	for _, r := range refs {
 		wanted.Refs = r.Append(wanted.Refs)
 	}
@@ -103,7 +103,7 @@ func (b blobs) recovering(ctx context.Context, fetch iter.Seq2[storage.Blob, err
 	}
 }
 
-// recover logs that the packs of blobs are bad, and says whether any of the blobs can be read after
+// recover logs that the packs of blobs are bad, and reports whether any of the blobs can be read after
 // the nodes were asked.
 func (b blobs) recover(ctx context.Context, lost []storage.Ref, cause error) bool {
 	before := map[storage.Ref]namespace.Pack{}

@@ -34,7 +34,7 @@ func TestAReadIsServedFromAnotherNode(t *testing.T) {
 		w.bg.Go(func() {
 			for m := range donor.Events(w.ctx) {
 				for _, b := range blobs {
-					if p, ok := m.(*rights.Plea); ok && string(p.Refs) == string(b.Ref.Append(nil)) {
+					if p, ok := m.(*rights.BlobRequest); ok && string(p.Refs) == string(b.Ref.Append(nil)) {
 						_ = donor.Blobs().Put(w.ctx, storage.Scrub, append(other, b)) // the reader tells
 					}
 				}

@@ -14,7 +14,7 @@ import (
 )
 
 // TestReopen: a node that restarts goes on without a wait, and has W on what it was writing before
-// anybody who has waited for it (A10).
+// anybody who has waited for it.
 func TestReopen(t *testing.T) {
 	run(t, model.Config{}, func(w *world) {
 		a := w.open("a", func(rights.Recall) (rights.Ack, bool) { return rights.Ack{}, false }) // it is dying

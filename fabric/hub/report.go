@@ -12,7 +12,7 @@ import (
 )
 
 // Heard is the earliest moment at which one of the live sessions was last heard, or now if there are
-// none: what was condemned before it, all of them can know (A42, 5).
+// none: what was condemned before it, all of them can know (5).
 func (n *Namespace) Heard() fabric.Instant {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -145,7 +145,7 @@ func (c *Collector) verify(ctx context.Context, p namespace.Pack, ifGood namespa
 	return blobs, bad, err
 }
 
-// good gives the blobs of an object that are what their refs say; the error is for the others.
+// good returns the blobs of an object that are what their refs say; the error is for the others.
 func (c *Collector) good(object []byte) (blobs []storage.Blob, bad error) {
 	entries, err := pack.Read(object)
 	if err != nil {

@@ -24,7 +24,7 @@ type Session struct {
 	readOnly bool
 	secret   [32]byte // hash
 	term     fabric.Term
-	calls    chan struct{} // one per call under way
+	calls    chan struct{} // one per call in progress
 
 	// done is closed when the session or the term ended; code then says which: Fenced or
 	// Unavailable. Namespace.mu guards code and what follows.
@@ -70,7 +70,7 @@ func (s *Session) over() error {
 	return nil
 }
 
-// begin admits a call; it waits while too many are under way.
+// begin admits a call; it waits while too many are in progress.
 func (s *Session) begin(ctx context.Context) (end func(), err error) {
 	select {
 	case <-s.done:
@@ -109,14 +109,14 @@ func (n *Namespace) leading(ctx context.Context) (fabric.Term, context.Context, 
 
 // Open starts a session of a node, whose name is its certificate identity: the caller has checked
 // it and the grant. old, if its Epoch is not 0, is the ticket of a process that is gone: its session
-// goes on under a new epoch, if it is still there (A10). Another live session of the same node makes
-// Open wait until it has expired (A4), and stops its renewals. Unavailable: not the leader, or the
+// goes on under a new epoch, if it is still there. Another live session of the same node makes
+// Open wait until it has expired, and stops its renewals. Unavailable: not the leader, or the
 // other one still lives at the end of ctx; Denied: old is not this node's.
 func (n *Namespace) Open(ctx context.Context, node string, readOnly bool, old namespace.Ticket) (*Session, namespace.Ticket, namespace.Info, rights.Lease, error) {
 	return n.OpenSpeaking(ctx, node, fabric.Spoken().Max, readOnly, old)
 }
 
-// OpenSpeaking is Open for a node that runs another program: version is the highest that it speaks (A58).
+// OpenSpeaking is Open for a node that runs another program: version is the highest that it speaks.
 func (n *Namespace) OpenSpeaking(ctx context.Context, node string, version uint32, readOnly bool, old namespace.Ticket) (*Session, namespace.Ticket, namespace.Info, rights.Lease, error) {
 	fail := func(err error) (*Session, namespace.Ticket, namespace.Info, rights.Lease, error) {
 		return nil, namespace.Ticket{}, namespace.Info{}, rights.Lease{}, err
@@ -271,7 +271,7 @@ func (n *Namespace) leaseOf(s *Session) rights.Lease {
 	return rights.Lease{Epoch: s.epoch, Term: s.term, Length: n.cfg.Rights.Lease, Wall: fabric.Time(n.deps.Wall().UnixNano())}
 }
 
-// Resume gives the session of a ticket to a node that connects again, maybe after a change of
+// Resume returns the session of a ticket to a node that connects again, maybe after a change of
 // leader. Fenced: it has ended; Denied: the ticket is not node's.
 func (n *Namespace) Resume(ctx context.Context, node string, t namespace.Ticket) (*Session, error) {
 	if _, _, err := n.leading(ctx); err != nil {
@@ -303,7 +303,7 @@ func (s *Session) Renew(ctx context.Context, dropped fabric.Term, open []fabric.
 		n.mu.Unlock()
 		return rights.Lease{}, s.code
 	}
-	// Before the barrier, so that no expiry starts while the answer is on its way.
+	// Before the barrier, so that no expiry starts while the answer is in flight.
 	s.heard = n.deps.Boot()
 	n.apply(rights.Renewed{Session: s.id, Epoch: s.epoch, Dropped: dropped, Open: open})
 	e := n.lease
@@ -375,7 +375,7 @@ func (s *Session) Close(context.Context) error {
 // send queues a message for the stream; mu is held. A notice is left out where there are many: a
 // recall must not be lost for it.
 func (s *Session) send(m rights.Message) {
-	if _, large := m.(*rights.Plea); large && len(s.messages) >= maxPleas {
+	if _, large := m.(*rights.BlobRequest); large && len(s.messages) >= maxPleas {
 		return
 	}
 	if _, notice := m.(*rights.Waiting); notice && len(s.messages) >= s.n.cfg.MaxMessages/2 {
@@ -441,7 +441,7 @@ func (s *Session) connect() (int, error) {
 	return s.stream, nil
 }
 
-// take gives what waits for stream number.
+// take returns what waits for stream number.
 func (s *Session) take(number int) ([]rights.Message, error) {
 	s.n.mu.Lock()
 	defer s.n.mu.Unlock()

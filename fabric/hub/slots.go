@@ -6,19 +6,19 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 )
 
-// slots keeps the commands of a slot in order of seq (A33).
+// slots keeps the commands of a slot in order of seq.
 type slots struct {
 	mu      sync.Mutex // guards running; nothing is called under it
 	running map[uint16][]*turn
 }
 
-// turn is one command under way in a slot.
+// turn is one command in progress in a slot.
 type turn struct {
 	seq  uint32
 	done chan struct{}
 }
 
-// enter takes a place in a slot. before is the nearest earlier command under way, or nil.
+// enter takes a place in a slot. before is the nearest earlier command in progress, or nil.
 func (s *slots) enter(slot uint16, seq uint32) (mine *turn, leave func(), ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -47,7 +47,7 @@ func (s *slots) enter(slot uint16, seq uint32) (mine *turn, leave func(), ok boo
 	}, true
 }
 
-// before is the nearest earlier command of t's slot that is under way, or nil.
+// before is the nearest earlier command of t's slot that is in progress, or nil.
 func (s *slots) before(slot uint16, t *turn) *turn {
 	s.mu.Lock()
 	defer s.mu.Unlock()

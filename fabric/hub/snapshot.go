@@ -15,16 +15,16 @@ import (
 )
 
 // maxLists bounds the SnapshotDirs that nodes may have rights on; each is asked back when a snapshot
-// comes or goes. The others are read anew each time.
+// comes or goes. The others are read again each time.
 const maxLists = 16 << 10
 
 // lists are the SnapshotDirs that nodes may know. Namespace.mu guards it.
 type lists struct {
 	known  map[fabric.Ino]bool
-	closed int // changes of the list under way: no right is given
+	closed int // changes of the list in progress: no right is given
 }
 
-// covers says whether rights on an inode may be given: on all but some SnapshotDirs, since a snapshot
+// covers reports whether rights on an inode may be given: on all but some SnapshotDirs, since a snapshot
 // changes those of all directories at once. mu is held.
 func (l *lists) covers(ino fabric.Ino) bool {
 	if ino.Snapshot() != fabric.SnapshotNames || l.known[ino] {
@@ -40,7 +40,7 @@ func (l *lists) covers(ino fabric.Ino) bool {
 	return true
 }
 
-// TakeSnapshot keeps a directory as it is (A45). What was written anywhere before the call is in it:
+// TakeSnapshot keeps a directory as it is. What was written anywhere before the call is in it:
 // who has W publishes first. Without flush it has what was published, at once.
 func (n *Namespace) TakeSnapshot(ctx context.Context, op *namespace.TakeSnapshot, flush bool) error {
 	return n.visit(ctx, func(ctx context.Context, s *Session) error {
@@ -236,9 +236,9 @@ func (s *Session) relist(ctx context.Context, op namespace.Op) error {
 	n := s.n
 	n.mu.Lock()
 	n.lists.closed++
-	marks := make([]rights.Mark, 0, len(n.lists.known))
+	marks := make([]rights.Intent, 0, len(n.lists.known))
 	for ino := range n.lists.known {
-		marks = append(marks, rights.Mark{Ino: ino, Dir: true})
+		marks = append(marks, rights.Intent{Ino: ino, Dir: true})
 	}
 	n.mu.Unlock()
 	defer func() {
@@ -246,7 +246,7 @@ func (s *Session) relist(ctx context.Context, op namespace.Op) error {
 		defer n.mu.Unlock()
 		n.lists.closed--
 	}()
-	slices.SortFunc(marks, func(a, b rights.Mark) int { return cmp.Compare(a.Ino, b.Ino) })
+	slices.SortFunc(marks, func(a, b rights.Intent) int { return cmp.Compare(a.Ino, b.Ino) })
 	err := s.alone(ctx, marks, op)
 	n.mu.Lock()
 	for _, m := range marks { // who waited for a right has it now

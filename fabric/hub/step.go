@@ -254,7 +254,7 @@ func (n *Namespace) ended(id fabric.SessionID, epoch uint64) {
 	s.end()
 }
 
-// creation is a command under way that may make inodes with W, whose numbers are over base.
+// creation is a command in progress that may make inodes with W, whose numbers are over base.
 type creation struct {
 	base fabric.Ino
 	done chan struct{}

@@ -8,14 +8,14 @@ import (
 )
 
 // uploads sees whether the bucket takes what nodes send: while it does not, nobody can flush, and
-// recalls of W have more time (A13).
+// recalls of W have more time.
 type uploads struct {
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex // guards the fields below
 	under int
-	since fabric.Instant // some have been under way, and none has ended well
+	since fabric.Instant // some have been in progress, and none has ended well
 }
 
-// stallAfter is how long uploads may be under way without one that ends well: the largest takes a
+// stallAfter is how long uploads may be in progress without one that ends well: the largest takes a
 // second where a bucket does 10 MB/s.
 const stallAfter = 3 * time.Second
 

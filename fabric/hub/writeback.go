@@ -11,10 +11,10 @@ import (
 )
 
 // This file is about what nodes have answered and the hub does not have yet: names changed under W on a
-// directory (A23), and what is durable at a spoke alone (A26).
+// directory, and what is durable at a spoke alone.
 
 // steps marks what a Reintegrate touches without W. As long as the node has its session that is nothing, and
-// the command waits for nobody: recalls wait for it (A12).
+// the command waits for nobody: recalls wait for it.
 func (m *marks) steps(op *namespace.Reintegrate) {
 	last, before := namespace.LastStep(m.v, m.s.node), len(m.list)
 	owned := map[fabric.Ino]bool{0: true}
@@ -62,7 +62,7 @@ func madeBy(ops []namespace.Op) (made []fabric.Ino) {
 }
 
 // inherited lists the inodes made by steps whose W is in the log, and not yet in the table. mu is held: if
-// the command has come before, that W may be on its way back, and must not be granted anew.
+// the command has come before, that W may be in flight back, and must not be granted again.
 func (s *Session) inherited(ops []namespace.Op) []fabric.Ino {
 	made := madeBy(ops)
 	if len(made) > 0 {
@@ -88,7 +88,7 @@ func (s *Session) lag(v kv.View, ino fabric.Ino) fabric.Code {
 }
 
 // current calls read with a state in which the directories that it looks into, and returns, have all their
-// names. Attributes may be answered as last published (A11), names never. Held if one of them is.
+// names. Attributes may be answered as last published, names never. Held if one of them is.
 func (s *Session) current(ctx context.Context, read func(v kv.View) []fabric.Ino) error {
 	for range s.n.cfg.Races {
 		var code fabric.Code
@@ -116,7 +116,7 @@ func (s *Session) current(ctx context.Context, read func(v kv.View) []fabric.Ino
 	return &fabric.Error{Op: "read directory", Code: fabric.Unavailable}
 }
 
-// dirtyElsewhere says whether an inode has the dirty mark of another node. Its attributes are told as last
+// dirtyElsewhere reports whether an inode has the dirty mark of another node. Its attributes are told as last
 // published, and no right comes with them. The table has that right all the same: a recall of it is answered at once.
 func (s *Session) dirtyElsewhere(v kv.View, ino fabric.Ino) bool {
 	d, ok := namespace.GetDirtyMark(v, ino)
@@ -124,7 +124,7 @@ func (s *Session) dirtyElsewhere(v kv.View, ino fabric.Ino) bool {
 }
 
 // AcceptLoss lets other nodes use those of the inodes that are held, as they were last published. If the node
-// at which they are dirty comes back, what it has is applied or parked (A27).
+// at which they are dirty comes back, what it has is applied or parked.
 func (n *Namespace) AcceptLoss(ctx context.Context, inos []fabric.Ino) error {
 	for some := range slices.Chunk(inos, n.cfg.MaxWants) {
 		if err := n.administer(ctx, &namespace.AcceptLoss{Inos: some}); err != nil {
@@ -136,7 +136,7 @@ func (n *Namespace) AcceptLoss(ctx context.Context, inos []fabric.Ino) error {
 }
 
 // holds releases what has been held for as long as it may be. And it lets silent sessions with dirty marks
-// expire though nobody waits for them (A8), so that operators see what is held, and its time runs.
+// expire though nobody waits for them, so that operators see what is held, and its time runs.
 func (n *Namespace) holds(ctx context.Context) error {
 	var overdue []fabric.Ino
 	writers := map[string]bool{}

@@ -16,7 +16,7 @@ func TestCreatedTwice(t *testing.T) {
 	step(Led{Term: 1, Sessions: []Known{{a, 1}, {b, 2}}, W: []Owned{{a, 7}}})
 	step(Renewed{Session: a, Epoch: 1, Dropped: 1})
 	step(Renewed{Session: b, Epoch: 2, Dropped: 1})
-	step(Changing{ID: 1, Session: b, Epoch: 2, Marks: []Mark{{Ino: 7}}})
+	step(Changing{ID: 1, Session: b, Epoch: 2, Marks: []Intent{{Ino: 7}}})
 	step(Created{ID: 2, Session: a, Epoch: 1, Ino: 7})
 	grant := out[0].(GrantEffect).Grant
 	if len(out) != 2 || out[1].(RecallEffect).Recall.Seq != grant.Seq {
@@ -37,7 +37,7 @@ func TestAcksOvertakeEachOther(t *testing.T) {
 	for _, e := range []Event{
 		Led{Term: 1, Sessions: []Known{{a, 1}, {b, 2}}, W: []Owned{{a, 7}}},
 		Wanted{ID: 1, Session: b, Epoch: 2, Want: Want{Ino: 7, Right: R, Wait: true}},
-		Changing{ID: 2, Session: b, Epoch: 2, Marks: []Mark{{Ino: 7}}},
+		Changing{ID: 2, Session: b, Epoch: 2, Marks: []Intent{{Ino: 7}}},
 		Acked{Session: a, Epoch: 1, Ack: Ack{Ino: 7, Seq: 1 << 32}},
 		Acked{Session: a, Epoch: 1, Ack: Ack{Ino: 7, Seq: 1 << 32, Kept: R}},
 		Dropped{Session: a, Ino: 7},

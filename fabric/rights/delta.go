@@ -6,10 +6,11 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// This file lets D outlive the changes of others (A12, A16), on the table's side: a holder is told which
-// names are about to change, and afterwards what they are. Whatever goes wrong ends in a plain recall.
+// This file is the hub's side of keeping D through other nodes' changes. A holder is told which names are about to
+// change, and afterwards their new values. Any failure ends in a plain recall. See "Directory entries" in
+// docs/internals/coherence.md.
 
-// maxNames bounds the names of an Invalidation; a change of more recalls D.
+// maxNames limits the names in an Invalidation. A change of more names recalls D.
 const maxNames = 16
 
 // invalidation is an Invalidation that was sent.
@@ -18,19 +19,19 @@ type invalidation struct {
 	names []string
 	sent  fabric.Instant
 	acked bool
-	kept  bool // by its Ack the node wants the Push
-	over  bool // its change is
+	kept  bool // the ack asked for the Push
+	ended bool // its change has ended
 }
 
-// takesDelta says whether h can keep what it has through a change with that mark.
-func (h *holder) takesDelta(m Mark) bool {
-	return len(m.Names) > 0 && len(m.Names) <= maxNames && h.right&(D|W) == D && !h.recalled && h.s.named
+// takesDelta reports whether h can keep its rights through a change with this intent.
+func (h *holder) takesDelta(m Intent) bool {
+	return len(m.Names) > 0 && len(m.Names) <= maxNames && h.right&(D|W) == D && !h.recalled && h.s.confirmed
 }
 
-// invalidate sends the Invalidations of a change. They follow its recalls, so that a node has given up the
-// inodes that lose a name before it tells kernels to forget the name.
-func (t *Table) invalidate(now fabric.Instant, c *change, marks []Mark, out []Effect) []Effect {
-	for at, m := range marks {
+// invalidate sends the Invalidations of a change. They follow its recalls, so that a node gives up an inode before it
+// tells kernels to forget the inode's name.
+func (t *Table) invalidate(now fabric.Instant, c *change, intents []Intent, out []Effect) []Effect {
+	for at, m := range intents {
 		for _, h := range c.inodes[at].holders {
 			if h.s == c.s || !h.takesDelta(m) {
 				continue
@@ -43,7 +44,7 @@ func (t *Table) invalidate(now fabric.Instant, c *change, marks []Mark, out []Ef
 	return out
 }
 
-// sentTo finds the invalidation that stands for a recall of h; nil if there is none.
+// sentTo returns the invalidation that was sent to h in place of a recall, or nil.
 func (c *change) sentTo(h *holder) *invalidation {
 	for _, v := range c.invalidations {
 		if v.h == h && h.right&W == 0 {
@@ -53,7 +54,7 @@ func (c *change) sentTo(h *holder) *invalidation {
 	return nil
 }
 
-// invalidated takes the answer to an Invalidation. By its Seq it is told from one to an earlier leader's.
+// invalidated handles the ack of an Invalidation. Its Seq distinguishes it from an ack meant for an earlier leader.
 func (t *Table) invalidated(now fabric.Instant, s *session, a Ack, out []Effect) []Effect {
 	c := t.changes[a.Change]
 	if c == nil {
@@ -65,11 +66,11 @@ func (t *Table) invalidated(now fabric.Instant, s *session, a Ack, out []Effect)
 	return t.proceed(now, c, out)
 }
 
-// escalate recalls D where an Invalidation is not answered: unlike that, a recall is repeated and has
+// escalate recalls D from holders that have not answered an Invalidation, because a recall is repeated and has
 // deadlines.
 func (t *Table) escalate(now fabric.Instant, out []Effect) []Effect {
 	t.unanswered = slices.DeleteFunc(t.unanswered, func(v *invalidation) bool {
-		if v.acked || v.over || v.h.right == 0 {
+		if v.acked || v.ended || v.h.right == 0 {
 			return true
 		}
 		late := now >= v.sent.Add(InvalidateWithin)
@@ -81,26 +82,26 @@ func (t *Table) escalate(now fabric.Instant, out []Effect) []Effect {
 	return out
 }
 
-// applied ends a change whose result is in the state.
+// applied ends a change that has been applied, and pushes the new entries.
 func (t *Table) applied(now fabric.Instant, id uint64, out []Effect) []Effect {
 	if c := t.changes[id]; c != nil {
 		for _, v := range c.invalidations {
-			if v.kept || v.h.right == 0 { // who has released D still has the names suspended
-				v.over = true
+			if v.kept || v.h.right == 0 { // a node that released D still has the names suspended
+				v.ended = true
 				out = append(out, PushEffect{Session: v.h.s.id, Ino: v.h.i.ino, Names: v.names, Change: id, Term: t.term})
 			}
 		}
 	}
-	return t.unmark(now, id, out)
+	return t.endChange(now, id, out)
 }
 
-// unpushed recalls D of those who get no Push for a change that ends.
-func (t *Table) unpushed(now fabric.Instant, c *change, out []Effect) []Effect {
+// recallUnpushed recalls D from the holders that get no Push for a change that is ending.
+func (t *Table) recallUnpushed(now fabric.Instant, c *change, out []Effect) []Effect {
 	for _, v := range c.invalidations {
-		if !v.over && v.h.right != 0 {
+		if !v.ended && v.h.right != 0 {
 			out = t.recall(now, v.h, Take, out)
 		}
-		v.over = true
+		v.ended = true
 	}
 	return out
 }

@@ -1,15 +1,13 @@
-// Package rights decides who may cache what. It is a pure core of two step machines: [Table], in
-// the leader of a group, and [Held], in each spoke node. Neither reads a clock, sends, or waits:
-// events and the time go in, effects come out, and the engines around them (fabric/hub,
-// fabric/spoke) carry those out. lease.go has all time rules.
+// Package rights decides who may cache what. It has two pure state machines: [Table] in the hub's leader, and [Cache]
+// in each spoke node. Neither reads a clock, sends or waits. Events and the time go in, and effects come out for
+// fabric/hub and fabric/spoke to carry out. All durations are in lease.go, and the rules are in
+// docs/internals/coherence.md.
 //
-// The rights are R (use an inode's attributes, xattrs, target and content root), D (use a
-// directory's attributes, the entries known and the absences learnt) and W (exclusive: change a
-// file's data, size and attributes locally). Rules: A1 to A18.
+// The rights are R (use an inode's cached attributes, xattrs, link target and content root), D (use a directory's
+// cached attributes, entries and absences) and W (change a file or a directory locally and exclusively).
 //
 // # Invariants
-//
-//   - Two nodes never use conflicting rights at one true instant, whatever is lost, late or
-//     repeated, as long as clocks run within Rho (A2, A4).
-//   - Handling a recall never acquires a right (A12).
+//   - Two nodes never use conflicting rights at the same instant, whichever messages are lost, late or repeated, as
+//     long as clocks run within one part in a thousand of real time.
+//   - Handling a recall never acquires a right.
 package rights

@@ -2,7 +2,7 @@ package rights
 
 import "github.com/spokefs/spokefs/fabric"
 
-// Event is what happened, told to a Table by the engine in the leader.
+// Event is something that happened at the hub's leader.
 type Event interface{ event() }
 
 // Known is a session that exists in the log.
@@ -17,123 +17,121 @@ type Owned struct {
 	Ino     fabric.Ino
 }
 
-// Mark is an inode that a change touches. Dir says that one of its entries changes.
-type Mark struct {
+// Intent announces that a change will touch an inode. Dir means that one of its entries will change.
+type Intent struct {
 	Ino fabric.Ino
 	Dir bool
-	// Names, if any, are all that the change does to the directory: holders of D may keep it.
+	// Names, , if set, are all that the change does to the directory, so holders of D may keep it.
 	Names []string
 }
 
-// With is the one mark that stands for two on the same inode.
-func (m Mark) With(other Mark) Mark {
-	both := Mark{Ino: m.Ino, Dir: m.Dir || other.Dir}
+// With merges two intents on the same inode.
+func (m Intent) With(other Intent) Intent {
+	both := Intent{Ino: m.Ino, Dir: m.Dir || other.Dir}
 	if m.Names != nil && other.Names != nil {
 		both.Names = append(m.Names, other.Names...)
 	}
 	return both
 }
 
-// Events of sessions. An event of an unknown session or another epoch is answered with Fenced
-// where it has an answer, and ignored elsewhere.
+// Session events. An event for an unknown session or another epoch is answered with Fenced if it has an answer, and is
+// otherwise ignored.
 type (
-	// Led starts a term: our own entry of it has been applied, and this is the state after it
-	// (A5). Everything of earlier terms is forgotten. The engine answers its waiters itself.
+	// Led starts a term, with the state after the leader's first entry was applied. The table forgets earlier terms,
+	// and the hub must answer their waiters itself.
 	Led struct {
 		Term     fabric.Term
 		Sessions []Known
 		Interest []Interested
 		W        []Owned
 	}
-	// Deposed ends it.
+	// Deposed ends the term.
 	Deposed struct{}
 	// Opened adds a session.
 	Opened struct {
 		Session fabric.SessionID
 		Epoch   uint64
 	}
-	// Renewed: a renewal was received just now. It is told before the barrier, so that no
-	// expiry starts while the answer is on its way; a LeaseEffect comes at once.
+	// Renewed reports that a renewal was just received, and results in a LeaseEffect at once. Send it before the
+	// barrier, so that no expiry starts while the reply is in flight.
 	Renewed struct {
 		Session fabric.SessionID
 		Epoch   uint64
-		Dropped fabric.Term // caches of terms before it are gone at the node (A5)
+		Dropped fabric.Term // the node caches nothing from before this term
 		Open    []fabric.Ino
 	}
-	// Expired: the end of a session, by expiry or close, was applied.
+	// Expired reports that the end of a session, by expiry or close, was applied.
 	Expired struct {
 		Session fabric.SessionID
 		Epoch   uint64
 	}
-	// Reopened: the session goes on under the epoch Next, for a process that takes the place of a
-	// dead one (A10). W is what the log has for it after that. What the engine has under way for
-	// the old epoch is not told any more, but for Applied, Failed and Dropped.
+	// Reopened reports that a new process continues the session under the epoch Next. W lists its W rights in the log.
+	// Of the work in progress for the old epoch, only Applied, Failed and Dropped are still reported.
 	Reopened struct {
 		Session fabric.SessionID
 		Epoch   uint64 // the one that ended
 		Next    uint64
 		W       []fabric.Ino
 	}
-	// Retired: another start of the same node waits; this one's renewals are refused from now on,
-	// so that it expires (A10).
+	// Retired reports that another process of the same node is waiting. This session's renewals are refused from now
+	// on, so that it expires.
 	Retired struct {
 		Session fabric.SessionID
 		Epoch   uint64
 	}
-	// Reconnected: the node asks for its events again; unanswered recalls are repeated.
+	// Reconnected reports that the node reopened its event stream. Unanswered recalls are repeated.
 	Reconnected struct {
 		Session fabric.SessionID
 		Epoch   uint64
 	}
-	// Ticked: time passed. Call it a few times a second. Stalled: hub or bucket take no uploads
-	// now, so that recalls of W cannot be answered (A13).
+	// Ticked reports that time has passed. Send it a few times a second. Stalled means that the hub or its bucket
+	// accepts no uploads, so recalls of W cannot be answered.
 	Ticked struct{ Stalled bool }
 )
 
-// Events of rights.
+// Events about rights.
 type (
-	// Wanted asks for a right; ID is the engine's, unique in the term. A GrantEffect answers it
-	// once, at once or later.
+	// Wanted asks for a right. ID must be unique in the term. Exactly one GrantEffect answers it, now or later.
 	Wanted struct {
 		ID      uint64
 		Session fabric.SessionID
 		Epoch   uint64
 		Want    Want
 	}
-	// Withdrawn takes back a want that is not answered yet; later ones are not held up by it.
+	// Withdrawn cancels a want that has not been answered.
 	Withdrawn struct{ ID uint64 }
-	// Interested: the log has it that the session may hold R or D in these buckets (A19).
+	// Interested reports that the log has the session's interest in these inode groups.
 	Interested struct {
 		Session fabric.SessionID
 		Epoch   uint64
 		Buckets []uint16
 	}
-	// Forgotten: the log has no more interest of the session in the buckets of a ForgetEffect, but
-	// where it has W.
+	// Forgotten reports that the log has dropped the interest named in a ForgetEffect, except in groups where the
+	// session has W.
 	Forgotten struct {
 		Session fabric.SessionID
 		Epoch   uint64
 		Buckets []uint16
 	}
-	// Logged: the W of a GrantEffect has been committed.
+	// Logged reports that the W of a GrantEffect was committed.
 	Logged struct {
 		Session fabric.SessionID
 		Ino     fabric.Ino
 	}
-	// Undone: a W of a GrantEffect was not committed and never will be, and was not answered.
+	// Undone reports that the W of a GrantEffect will never be committed, and that the node has not heard of it.
 	Undone struct {
 		Session fabric.SessionID
 		Ino     fabric.Ino
 	}
-	// Created: a command that was applied gave the session W on a fresh inode. A GrantEffect
-	// with this ID comes at once.
+	// Created reports that an applied command gave the session W on a new inode. A GrantEffect with this ID follows at
+	// once.
 	Created struct {
 		ID      uint64
 		Session fabric.SessionID
 		Epoch   uint64
 		Ino     fabric.Ino
 	}
-	// Dropped: the log no longer has W for the session, by DropW or by a Publish with DropW.
+	// Dropped reports that the log no longer has the session's W, after DropW or a Publish with DropW.
 	Dropped struct {
 		Session fabric.SessionID
 		Ino     fabric.Ino
@@ -144,7 +142,8 @@ type (
 		Epoch   uint64
 		Ack     Ack
 	}
-	// Released: a node gave rights back unasked; Right 0: the file is no longer open there.
+	// Released reports that a node gave rights back without a recall. Right 0 means that the file is no longer open
+	// there.
 	Released struct {
 		Session fabric.SessionID
 		Epoch   uint64
@@ -152,18 +151,18 @@ type (
 	}
 )
 
-// Events of changes (A12).
+// Events about changes. See "Order of a change" in docs/internals/coherence.md.
 type (
-	// Changing takes all marks of a command at once; a Proceed answers it once, at once or later.
+	// Changing records all intents of a command at once. Exactly one Proceed answers it, now or later.
 	Changing struct {
 		ID      uint64
 		Session fabric.SessionID
 		Epoch   uint64
-		Marks   []Mark // no inode twice
+		Marks   []Intent // no inode twice
 	}
-	// Applied: the command has been applied; marks go.
+	// Applied reports that the command was applied, and removes its intents.
 	Applied struct{ ID uint64 }
-	// Failed: it never will be, or its node gave up before Proceed; marks go.
+	// Failed reports that the command will never be applied, and removes its intents.
 	Failed struct{ ID uint64 }
 )
 
@@ -190,22 +189,23 @@ func (Changing) event()    {}
 func (Applied) event()     {}
 func (Failed) event()      {}
 
-// Effect is what the leader's engine has to do.
+// Effect is something that the hub's leader must do.
 type Effect interface{ effect() }
 
 // The effects of Table.Step.
 type (
-	// LeaseEffect answers a Renewed: OK, Unavailable (refused: A13, or the term not named in
-	// time), or Fenced. The engine answers the node after a barrier, and adds the wall time.
+	// LeaseEffect answers a Renewed with OK, Fenced, or Unavailable if the node has an overdue recall or has not
+	// confirmed the term in time. The hub adds the wall time and replies after a barrier.
 	LeaseEffect struct {
 		Session fabric.SessionID
 		Lease   Lease
 		Code    fabric.Code
 	}
-	// GrantEffect answers a Wanted or Created. W must be logged before the node hears of it
-	// (GrantW, then Logged or Undone); the state is read after this step. Code is OK (Right may
-	// still be 0), Unavailable or Fenced. Interest: the log must have the inode's bucket for the
-	// session before the node hears of the grant, then Interested (A19); W brings that by itself.
+	// GrantEffect answers a Wanted or Created. Code is OK (Right may still be 0), Unavailable or Fenced. The hub reads
+	// the inode after this step.
+	//
+	// Before the node hears of the grant, the hub must log W (GrantW, then Logged or Undone) and, if Interest is set,
+	// the session's interest in the inode's group (then Interested).
 	GrantEffect struct {
 		ID       uint64
 		Session  fabric.SessionID
@@ -213,17 +213,17 @@ type (
 		Code     fabric.Code
 		Interest bool
 	}
-	// RecallEffect is to be sent to the session; a lost one comes again after Reconnected.
+	// RecallEffect must be sent to the session. If it is lost, Reconnected repeats it.
 	RecallEffect struct {
 		Session fabric.SessionID
 		Recall  Recall
 	}
-	// InvalidateEffect is to be sent to the session, once.
+	// InvalidateEffect must be sent to the session. It is not repeated.
 	InvalidateEffect struct {
 		Session      fabric.SessionID
 		Invalidation Invalidation
 	}
-	// PushEffect asks for a Push to the session, of the state as it is after this step or later.
+	// PushEffect asks the hub to push the entries as they are after this step, or later.
 	PushEffect struct {
 		Session fabric.SessionID
 		Ino     fabric.Ino
@@ -231,29 +231,29 @@ type (
 		Change  uint64
 		Term    fabric.Term
 	}
-	// WaitingEffect: a want or change of this session waits for other nodes.
+	// WaitingEffect reports that a want or change of this session is waiting for other nodes.
 	WaitingEffect struct {
 		Session fabric.SessionID
 		Ino     fabric.Ino
 	}
-	// Proceed answers a Changing: nobody else uses what it marks (OK), or Fenced.
+	// Proceed answers a Changing with OK once no other node uses its inodes, or with Fenced.
 	Proceed struct {
 		ID   uint64
 		Code fabric.Code
 	}
-	// Expire asks for ExpireSession through the log, then Expired. It comes again until then.
+	// Expire asks the hub to log ExpireSession and report Expired. It is repeated until then.
 	Expire struct {
 		Session fabric.SessionID
 		Epoch   uint64
 	}
-	// ForgetEffect asks for DropInterest through the log, then Forgotten.
+	// ForgetEffect asks the hub to log DropInterest and report Forgotten.
 	ForgetEffect struct {
 		Session fabric.SessionID
 		Epoch   uint64
 		Buckets []uint16
 	}
-	// DropWEffect asks for DropW through the log, then Dropped. Revoked: the node has not published
-	// all it wrote; it is Revoke then.
+	// DropWEffect asks the hub to log DropW and report Dropped. If Revoked, the node has not published all its writes,
+	// and the hub logs Revoke instead.
 	DropWEffect struct {
 		Session fabric.SessionID
 		Ino     fabric.Ino

@@ -13,7 +13,7 @@ import (
 )
 
 // The explorer goes through every state of a small world, breadth first: the same steps of Table and Held as
-// in the simulation, but each message that is under way may arrive next, or be lost, or arrive twice, and the
+// in the simulation, but each message that is in progress may arrive next, or be lost, or arrive twice, and the
 // leader may fall once. A state is the way that leads to it: it is made again by walking that way, so the
 // explorer knows nothing of what Table and Held are made of, and its fingerprint is all that can be reached
 // from them.
@@ -32,13 +32,13 @@ type exploring struct {
 	lost   int
 	fallen bool
 	next   uint64
-	wants  map[uint64]int  // of a node
-	marks  map[uint64]Mark // of changes under way
+	wants  map[uint64]int    // of a node
+	marks  map[uint64]Intent // of changes in progress
 	wrong  string
 }
 
 type exploringNode struct {
-	held    *Held
+	held    *Cache
 	id      fabric.SessionID
 	dropped fabric.Term
 }
@@ -46,8 +46,8 @@ type exploringNode struct {
 // exploringMessage is something that will happen, or not. Node -1 is the log.
 type exploringMessage struct {
 	node  int
-	to    HeldEvent // at a node
-	hub   Event     // at the table
+	to    CacheEvent // at a node
+	hub   Event      // at the table
 	term  fabric.Term
 	log   bool // it is committed first
 	proof int  // a change: looked at when it commits
@@ -57,9 +57,9 @@ type exploringMessage struct {
 const maxExplored = 2
 
 func newExploring() *exploring {
-	x := &exploring{table: NewTable(Config{}), w: map[fabric.Ino]fabric.SessionID{}, wants: map[uint64]int{}, marks: map[uint64]Mark{}}
+	x := &exploring{table: NewTable(Config{}), w: map[fabric.Ino]fabric.SessionID{}, wants: map[uint64]int{}, marks: map[uint64]Intent{}}
 	for i := range x.nodes {
-		x.nodes[i] = exploringNode{held: NewHeld(uint64(i+1), HeldConfig{}), id: fabric.SessionID{byte(i + 1)}}
+		x.nodes[i] = exploringNode{held: NewCache(uint64(i+1), CacheConfig{}), id: fabric.SessionID{byte(i + 1)}}
 	}
 	x.lead()
 	for i := range x.nodes {
@@ -129,7 +129,7 @@ func (x *exploring) step(e Event) {
 }
 
 // tell is a step of a node, which answers a recall at once or flushes before.
-func (x *exploring) tell(i int, e HeldEvent) {
+func (x *exploring) tell(i int, e CacheEvent) {
 	n := &x.nodes[i]
 	for _, e := range n.held.Step(x.now, e, nil) {
 		switch e := e.(type) {
@@ -194,7 +194,7 @@ func (x *exploring) arrive(m exploringMessage) {
 }
 
 // unused: nobody else uses what a change touches when it commits.
-func (x *exploring) unused(by int, m Mark) {
+func (x *exploring) unused(by int, m Intent) {
 	for i, n := range x.nodes {
 		if i != by && (n.held.Valid(x.now, m.Ino, R) || n.held.Valid(x.now, m.Ino, D)) {
 			x.wrong = fmt.Sprintf("node %d uses %d while a change of %d commits", i, m.Ino, by)
@@ -230,7 +230,7 @@ func (x *exploring) moves(l exploringLimits) int {
 	return n
 }
 
-// proposed is how many messages are on their way into the log.
+// proposed is how many messages are in flight into the log.
 func (x *exploring) proposed() (n int) {
 	for _, m := range x.flight {
 		if m.log {
@@ -273,7 +273,7 @@ func (x *exploring) move(i int, l exploringLimits) bool {
 	return true
 }
 
-// fall is a change of leader: what was on its way into the log gets there before the next one leads, or
+// fall is a change of leader: what was in flight into the log gets there before the next one leads, or
 // never, as the bits of kept say.
 func (x *exploring) fall(kept int) {
 	x.fallen, x.up = true, false
@@ -307,8 +307,8 @@ func (x *exploring) ask(i int, l exploringLimits) bool {
 	n := x.nodes[node]
 	x.wants[x.next] = node
 	if what == 2 {
-		x.marks[x.next] = Mark{Ino: ino, Dir: true}
-		x.step(Changing{ID: x.next, Session: n.id, Epoch: uint64(node + 1), Marks: []Mark{x.marks[x.next]}})
+		x.marks[x.next] = Intent{Ino: ino, Dir: true}
+		x.step(Changing{ID: x.next, Session: n.id, Epoch: uint64(node + 1), Marks: []Intent{x.marks[x.next]}})
 		return true
 	}
 	x.step(Wanted{ID: x.next, Session: n.id, Epoch: uint64(node + 1), Want: Want{Ino: ino, Right: []Right{R | D, W}[what], Wait: true}})
@@ -326,7 +326,7 @@ func walk(way []uint8, l exploringLimits) *exploring {
 	return x
 }
 
-// print gives a state its fingerprint. What is under way is in no order.
+// print returns a state its fingerprint. What is in progress is in no order.
 func print(x *exploring) uint64 {
 	flight := x.flight
 	x.flight = nil

@@ -6,7 +6,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// This file decides on wants and changes: who waits for whom, and who is asked to give way.
+// This file decides when wants and changes may proceed, and which rights to recall for them.
 
 func (t *Table) wanted(now fabric.Instant, e Wanted, out []Effect) []Effect {
 	s := t.session(e.Session, e.Epoch)
@@ -19,14 +19,14 @@ func (t *Table) wanted(now fabric.Instant, e Wanted, out []Effect) []Effect {
 		return append(out, GrantEffect{ID: e.ID, Session: s.id, Grant: Grant{Ino: i.ino}, Code: fabric.Unavailable})
 	}
 	if e.Want.Right&W != 0 {
-		t.unfoldOthers(i, s)
-		t.suspect(i)
+		t.splitOthers(i, s)
+		t.assumeOldHolders(i)
 	}
-	t.unfold(i.ino, s)
+	t.split(i.ino, s)
 	t.wants[w.id] = w
 	i.queue = append(i.queue, w)
 	out = t.settle(now, i, out)
-	t.fold(i, s)
+	t.coalesce(i, s)
 	return out
 }
 
@@ -51,8 +51,8 @@ func (t *Table) changing(now fabric.Instant, e Changing, out []Effect) []Effect 
 		i := t.inode(m.Ino)
 		i.changes = append(i.changes, c)
 		c.inodes = append(c.inodes, i)
-		t.unfoldOthers(i, s)
-		t.suspect(i)
+		t.splitOthers(i, s)
+		t.assumeOldHolders(i)
 		n := len(out)
 		for _, h := range i.holders {
 			if h.s != s && h.right != 0 && !h.takesDelta(m) {
@@ -60,27 +60,27 @@ func (t *Table) changing(now fabric.Instant, e Changing, out []Effect) []Effect 
 			}
 		}
 		if m.Dir && len(out) > n {
-			t.heat(now, i)
+			t.countDirRecall(now, i)
 		}
 	}
 	return t.proceed(now, c, t.invalidate(now, c, e.Marks, out))
 }
 
-// heat counts recalls of a directory's rights; a hot one rests (A18).
-func (t *Table) heat(now fabric.Instant, i *inode) {
+// countDirRecall counts a recall on a directory, and pauses grants on it if recalls are frequent.
+func (t *Table) countDirRecall(now fabric.Instant, i *inode) {
 	if now >= i.window.Add(t.cfg.HotWindow) {
 		i.window, i.recalls = now, 0
 	}
 	if i.recalls++; i.recalls >= t.cfg.HotRecalls {
-		i.rest, i.recalls = now.Add(t.cfg.HotRest), 0
+		i.noGrantsUntil, i.recalls = now.Add(t.cfg.HotRest), 0
 	}
-	if !i.resting {
-		i.resting = true
-		t.resting = append(t.resting, i)
+	if !i.hot {
+		i.hot = true
+		t.hotDirs = append(t.hotDirs, i)
 	}
 }
 
-// proceed lets c go if nobody else holds anything on what it marks.
+// proceed lets c proceed if no other node has rights on its inodes.
 func (t *Table) proceed(now fabric.Instant, c *change, out []Effect) []Effect {
 	if c.proceeded {
 		return out
@@ -99,7 +99,7 @@ func (t *Table) proceed(now fabric.Instant, c *change, out []Effect) []Effect {
 				continue
 			}
 			if h.s != c.s && h.right != 0 {
-				// Asked again: one that gave up W when it was asked to share has R now (seed 130).
+				// Recall again, because a holder that answered a shared recall of W still has R.
 				out = t.recall(now, h, Take, out)
 				if waits == nil {
 					waits = i
@@ -108,19 +108,19 @@ func (t *Table) proceed(now fabric.Instant, c *change, out []Effect) []Effect {
 		}
 	}
 	if waits != nil {
-		return t.tell(c.s, waits, &c.told, out)
+		return t.notifyWaiting(c.s, waits, &c.notified, out)
 	}
 	c.proceeded = true
 	return append(out, Proceed{ID: c.id})
 }
 
-func (t *Table) unmark(now fabric.Instant, id uint64, out []Effect) []Effect {
+func (t *Table) endChange(now fabric.Instant, id uint64, out []Effect) []Effect {
 	c := t.changes[id]
 	if c == nil {
 		return out
 	}
 	delete(t.changes, id)
-	out = t.unpushed(now, c, out)
+	out = t.recallUnpushed(now, c, out)
 	for _, i := range c.inodes {
 		i.changes = slices.DeleteFunc(i.changes, func(x *change) bool { return x == c })
 	}
@@ -130,7 +130,7 @@ func (t *Table) unmark(now fabric.Instant, id uint64, out []Effect) []Effect {
 	return out
 }
 
-// settle goes on with whatever an event may have made possible on i.
+// settle advances the changes and wants that wait on i.
 func (t *Table) settle(now fabric.Instant, i *inode, out []Effect) []Effect {
 	for _, c := range i.changes {
 		out = t.proceed(now, c, out)
@@ -139,7 +139,7 @@ func (t *Table) settle(now fabric.Instant, i *inode, out []Effect) []Effect {
 	kept := i.queue[:0]
 	for _, w := range i.queue {
 		var done bool
-		if done, out = t.try(now, w, blocked, out); done {
+		if done, out = t.tryGrant(now, w, blocked, out); done {
 			delete(t.wants, w.id)
 			continue
 		}
@@ -148,12 +148,12 @@ func (t *Table) settle(now fabric.Instant, i *inode, out []Effect) []Effect {
 	}
 	clear(i.queue[len(kept):])
 	i.queue = kept
-	t.tidy(i)
+	t.dropIfEmpty(i)
 	return out
 }
 
-// try answers w, or recalls what is in its way and says that it is not done.
-func (t *Table) try(now fabric.Instant, w *want, blocked bool, out []Effect) (bool, []Effect) {
+// tryGrant answers w and reports true, or recalls the conflicting rights and reports false.
+func (t *Table) tryGrant(now fabric.Instant, w *want, blocked bool, out []Effect) (bool, []Effect) {
 	s, i := w.s, w.i
 	if t.sessions[s.id] != s || s.expiring {
 		return true, append(out, GrantEffect{ID: w.id, Session: s.id, Grant: Grant{Ino: i.ino}, Code: fabric.Fenced})
@@ -166,39 +166,39 @@ func (t *Table) try(now fabric.Instant, w *want, blocked bool, out []Effect) (bo
 			writer = h
 		}
 	}
-	if s.replays && w.want.Right&W != 0 && own != nil && own.right&W != 0 && !own.dropping {
-		return true, t.answer(w, w.want.Right, out) // a new process takes up what it has (A10)
+	if s.replaying && w.want.Right&W != 0 && own != nil && own.right&W != 0 && !own.dropping {
+		return true, t.answer(w, w.want.Right, out) // a restarted node reclaims its own W
 	}
 	if writer != nil && w.peeks() {
 		done, out := t.peek(now, w, writer, out)
 		if !done {
-			out = t.tell(s, i, &w.told, out)
+			out = t.notifyWaiting(s, i, &w.notified, out)
 		}
 		return done, out
 	}
 	if own != nil && own.recalled && (own.right&W == 0 || w.want.Urgent) && writer == nil && w.want.Right&W == 0 {
-		// The Ack waits for kernels to drop pages, and they for the reads under way, of which this may be one.
+		// The node's ack waits for its kernels, and they wait for reads in flight, of which this may be one.
 		return true, t.answer(w, 0, out)
 	}
 	if len(i.changes) > 0 {
-		// Pending forbids grants, not reads; but what another has under W is not committed yet.
+		// A pending change prevents grants but not reads, unless another node has uncommitted writes.
 		if !w.want.Wait && writer == nil {
 			return true, t.answer(w, 0, out)
 		}
-		return false, t.tell(s, i, &w.told, out)
+		return false, t.notifyWaiting(s, i, &w.notified, out)
 	}
 	if blocked || own != nil && (own.recalled || own.dropping) {
-		return false, t.tell(s, i, &w.told, out)
+		return false, t.notifyWaiting(s, i, &w.notified, out)
 	}
-	if clear, more := t.clearFor(now, w, out); !clear {
-		return false, t.tell(s, i, &w.told, more)
+	if clear, more := t.recallConflicting(now, w, out); !clear {
+		return false, t.notifyWaiting(s, i, &w.notified, more)
 	}
-	if s.leaving != nil && s.leaving.has(i.ino.Bucket()) {
+	if s.droppingInterest != nil && s.droppingInterest.has(i.ino.Bucket()) {
 		t.stall(i)
 		return false, out
 	}
 	right := w.want.Right
-	if now < i.rest && right&W == 0 {
+	if now < i.noGrantsUntil && right&W == 0 {
 		right = 0
 	}
 	if own == nil || own.right == 0 {
@@ -212,8 +212,8 @@ func (t *Table) try(now fabric.Instant, w *want, blocked bool, out []Effect) (bo
 	return true, t.answer(w, right, out)
 }
 
-// clearFor recalls what others hold against w, and says whether there was nothing.
-func (t *Table) clearFor(now fabric.Instant, w *want, out []Effect) (bool, []Effect) {
+// recallConflicting recalls other nodes' rights that conflict with w, and reports whether there were none.
+func (t *Table) recallConflicting(now fabric.Instant, w *want, out []Effect) (bool, []Effect) {
 	kind := Shared
 	if w.want.Right&W != 0 {
 		kind = Take
@@ -229,7 +229,7 @@ func (t *Table) clearFor(now fabric.Instant, w *want, out []Effect) (bool, []Eff
 	return ok, out
 }
 
-// answer gives right (0: none) and takes note of it before anybody hears of it.
+// answer grants right, which may be 0, and records it before the node can hear of it.
 func (t *Table) answer(w *want, right Right, out []Effect) []Effect {
 	g := Grant{Ino: w.i.ino, Right: right, Epoch: w.s.epoch, Term: t.term}
 	if right != 0 {
@@ -248,28 +248,28 @@ func (t *Table) give(h *holder, right Right) {
 	h.s.seq++
 	h.seq = h.s.seq
 	t.setRight(h, h.right|right)
-	h.old &^= right
+	h.assumed &^= right
 	t.unlink(h)
 	t.link(h)
 }
 
-// recall asks h back, unless as much has been asked already.
+// recall recalls h's rights, unless a recall at least as strong is outstanding.
 func (t *Table) recall(now fabric.Instant, h *holder, kind RecallKind, out []Effect) []Effect {
 	if h.dropping || h.recalled && (h.kind == Take || kind == h.kind) {
 		return out
 	}
 	if !h.recalled {
 		h.recalled, h.flush = true, newDeadline(now, t.cfg.Lease)
-	} else { // more is asked now, and the node has to hear of it before it is blamed
+	} else { // the recall is stronger now, and the node needs time to hear of it
 		heard := now.Add(AckWithin(t.cfg.Lease))
 		h.flush.due, h.flush.last = max(h.flush.due, heard), max(h.flush.last, heard)
 	}
 	h.kind = kind
-	t.list(h)
+	t.trackRecall(h)
 	return append(out, t.recallOf(h))
 }
 
-func (t *Table) list(h *holder) {
+func (t *Table) trackRecall(h *holder) {
 	if !h.listed {
 		h.listed = true
 		t.recalls = append(t.recalls, h)
@@ -280,11 +280,11 @@ func (t *Table) recallOf(h *holder) RecallEffect {
 	return RecallEffect{Session: h.s.id, Recall: Recall{Ino: h.i.ino, Kind: h.kind, Seq: h.seq, Term: t.term}}
 }
 
-// tell says once that something of s waits for other nodes.
-func (t *Table) tell(s *session, i *inode, told *bool, out []Effect) []Effect {
-	if *told {
+// notifyWaiting reports, once per request, that s is waiting for other nodes.
+func (t *Table) notifyWaiting(s *session, i *inode, notified *bool, out []Effect) []Effect {
+	if *notified {
 		return out
 	}
-	*told = true
+	*notified = true
 	return append(out, WaitingEffect{Session: s.id, Ino: i.ino})
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// This file follows what nodes give back, and keeps the lists of who has what.
+// This file handles the return of rights, and keeps the lists of holders.
 
 func (t *Table) acked(now fabric.Instant, e Acked, out []Effect) []Effect {
 	s := t.session(e.Session, e.Epoch)
@@ -17,22 +17,22 @@ func (t *Table) acked(now fabric.Instant, e Acked, out []Effect) []Effect {
 		return t.invalidated(now, s, e.Ack, out)
 	}
 	if e.Ack.Left > 0 {
-		t.reported(now, s, e.Ack)
+		t.progressReported(now, s, e.Ack)
 		return out
 	}
 	h := t.find(e.Ack.Ino, s)
-	given := h != nil && h.publishing && e.Ack.Seq == h.round // W too, if it says so
+	given := h != nil && h.publishing && e.Ack.Seq == h.round // answers a publish recall, and may give up W too
 	if h != nil && t.publishedBy(h, e.Ack) {
 		return t.settle(now, h.i, out)
 	}
 	if h == nil || !h.recalled && !given || e.Ack.Seq < h.seq {
-		// An answer to an older recall; what it said about open files may be old too. An open
-		// file is remembered all the same: too many holders are harmless.
+		// This answers an older recall. If it says that the file is open, believe it anyway: too many holders are
+		// harmless.
 		if h != nil && e.Ack.Open {
 			h.open = true
 		}
 		if given {
-			return t.settle(now, h.i, out) // it was no answer: ask again
+			return t.settle(now, h.i, out) // it did not answer the publish recall, so ask again
 		}
 		return out
 	}
@@ -51,50 +51,50 @@ func (t *Table) released(now fabric.Instant, e Released, out []Effect) []Effect 
 	}
 	if e.Grant.Right == 0 {
 		h.open = false
-		t.forget(h)
-		t.tidy(h.i)
+		t.dropHolderIfEmpty(h)
+		t.dropIfEmpty(h.i)
 		return out
 	}
 	if e.Grant.Seq < h.seq {
-		return out // a newer grant is on its way to the node, or there
+		return out // the node has, or will get, a newer grant
 	}
 	return t.reduce(now, h, ^e.Grant.Right, out)
 }
 
-// reduce cuts h down to kept, W through the log first.
+// reduce reduces h's rights to kept. W ends only once the log has dropped it.
 func (t *Table) reduce(now fabric.Instant, h *holder, kept Right, out []Effect) []Effect {
 	have := h.right
 	if have&W != 0 {
 		have |= R
 	}
 	kept &= have
-	h.old = 0
+	h.assumed = 0
 	if h.right&W == 0 || kept&W != 0 {
 		t.setRight(h, kept)
-		return t.gaveWay(now, h, out)
+		return t.afterReduce(now, h, out)
 	}
 	if h.dropping {
-		h.kept &= kept // answers overtake each other, and nothing was granted in between
+		h.kept &= kept // acks can overtake each other, and nothing was granted in between
 		return out
 	}
 	h.dropping, h.kept = true, kept
 	if h.logging > 0 {
-		return out // the DropW must come after the GrantW: Logged sends it
+		return out // DropW must follow GrantW, so Logged sends it
 	}
 	return append(out, DropWEffect{Session: h.s.id, Ino: h.i.ino})
 }
 
-// gaveWay ends h's recall if it has given what was asked, and goes on with who waited.
-func (t *Table) gaveWay(now fabric.Instant, h *holder, out []Effect) []Effect {
+// afterReduce ends h's recall if it has given up enough, and advances the waiters.
+func (t *Table) afterReduce(now fabric.Instant, h *holder, out []Effect) []Effect {
 	i := h.i
 	if h.right == 0 || h.kind == Shared && h.right&W == 0 {
-		t.unrecall(h)
+		t.endRecall(h)
 	}
-	t.forget(h)
+	t.dropHolderIfEmpty(h)
 	return t.settle(now, i, out)
 }
 
-func (t *Table) unrecall(h *holder) {
+func (t *Table) endRecall(h *holder) {
 	h.recalled = false
 	if h.overdue {
 		h.overdue = false
@@ -120,7 +120,7 @@ func (t *Table) logged(e Logged, out []Effect) []Effect {
 	return out
 }
 
-// undone takes one grant of W back; what another one has logged, or may yet, stays.
+// undone takes back one grant of W. W stays if another grant has logged it or still may.
 func (t *Table) undone(now fabric.Instant, e Undone, out []Effect) []Effect {
 	s := t.sessions[e.Session]
 	if s == nil {
@@ -145,7 +145,7 @@ func (t *Table) undone(now fabric.Instant, e Undone, out []Effect) []Effect {
 	}
 	h.dropping = false
 	t.setRight(h, right)
-	return t.gaveWay(now, h, out)
+	return t.afterReduce(now, h, out)
 }
 
 func (t *Table) created(_ fabric.Instant, e Created, out []Effect) []Effect {
@@ -160,14 +160,14 @@ func (t *Table) created(_ fabric.Instant, e Created, out []Effect) []Effect {
 	out = append(out, GrantEffect{ID: e.ID, Session: s.id,
 		Grant: Grant{Ino: e.Ino, Right: W, Seq: h.seq, Epoch: s.epoch, Term: t.term}})
 	if h.recalled && !h.dropping {
-		// The command came twice, and the W of the first time is asked back already: an Ack of that recall
-		// would not count for this grant.
+		// The command was repeated and its first W is already being recalled. An ack of that recall would not cover
+		// this grant.
 		out = append(out, t.recallOf(h))
 	}
 	return out
 }
 
-// dropped: what was W is R until the node says otherwise, or what it said it keeps.
+// dropped reduces W to what the ack kept or, if there was no ack yet, to R.
 func (t *Table) dropped(now fabric.Instant, e Dropped, out []Effect) []Effect {
 	s := t.sessions[e.Session]
 	if s == nil {
@@ -179,18 +179,18 @@ func (t *Table) dropped(now fabric.Instant, e Dropped, out []Effect) []Effect {
 	}
 	h.logged = false
 	if h.logging > 0 {
-		return out // it is on its way back into the log
+		return out // a new grant of W is being logged
 	}
 	if h.dropping {
 		h.dropping = false
 		t.setRight(h, h.kept)
-		return t.gaveWay(now, h, out)
+		return t.afterReduce(now, h, out)
 	}
 	t.setRight(h, h.right&^W|R)
 	if !h.recalled {
 		return t.settle(now, h.i, out)
 	}
-	return out // the Ack ends the recall: until then the node may still serve reads
+	return out // the node may serve reads until its ack, which ends the recall
 }
 
 func (t *Table) inode(ino fabric.Ino) *inode {
@@ -202,7 +202,7 @@ func (t *Table) inode(ino fabric.Ino) *inode {
 	return i
 }
 
-// find gives what s has on an inode, out of its span if need be; nil if nothing.
+// find returns the holder of s on an inode, or nil. It splits it out of a read range if necessary.
 func (t *Table) find(ino fabric.Ino, s *session) *holder {
 	if i := t.inodes[ino]; i != nil {
 		for _, h := range i.holders {
@@ -211,7 +211,7 @@ func (t *Table) find(ino fabric.Ino, s *session) *holder {
 			}
 		}
 	}
-	return t.unfold(ino, s)
+	return t.split(ino, s)
 }
 
 func (t *Table) holder(i *inode, s *session) *holder {
@@ -220,7 +220,7 @@ func (t *Table) holder(i *inode, s *session) *holder {
 			return h
 		}
 	}
-	if h := t.unfold(i.ino, s); h != nil {
+	if h := t.split(i.ino, s); h != nil {
 		return h
 	}
 	return t.newHolder(i, s)
@@ -229,12 +229,12 @@ func (t *Table) holder(i *inode, s *session) *holder {
 func (t *Table) newHolder(i *inode, s *session) *holder {
 	h := &holder{s: s, i: i}
 	i.holders = append(i.holders, h)
-	s.held[i.ino.Bucket()]++
+	s.holdersIn[i.ino.Bucket()]++
 	t.link(h)
 	return h
 }
 
-// setRight keeps the counts.
+// setRight sets h's rights and updates the counts.
 func (t *Table) setRight(h *holder, r Right) {
 	switch {
 	case h.right == 0 && r != 0:
@@ -273,19 +273,19 @@ func (t *Table) unlink(h *holder) {
 	h.prev, h.next = nil, nil
 }
 
-// forget drops h if it says nothing any more.
-func (t *Table) forget(h *holder) {
+// dropHolderIfEmpty forgets h if it has no rights, open file or pending work.
+func (t *Table) dropHolderIfEmpty(h *holder) {
 	if h.right != 0 || h.open || h.recalled || h.dropping || h.logging > 0 {
 		return
 	}
 	h.i.holders = slices.DeleteFunc(h.i.holders, func(x *holder) bool { return x == h })
-	h.s.held[h.i.ino.Bucket()]--
+	h.s.holdersIn[h.i.ino.Bucket()]--
 	t.unlink(h)
 }
 
-// tidy drops i if nothing is known of it.
-func (t *Table) tidy(i *inode) {
-	if len(i.holders) == 0 && len(i.changes) == 0 && len(i.queue) == 0 && !i.stalled && !i.resting &&
+// dropIfEmpty forgets i if nothing refers to it.
+func (t *Table) dropIfEmpty(i *inode) {
+	if len(i.holders) == 0 && len(i.changes) == 0 && len(i.queue) == 0 && !i.stalled && !i.hot &&
 		t.inodes[i.ino] == i {
 		delete(t.inodes, i.ino)
 	}

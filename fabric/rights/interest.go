@@ -2,58 +2,58 @@ package rights
 
 import "github.com/spokefs/spokefs/fabric"
 
-// This file keeps what the log has of interest (A19). R and D are in the leader's memory alone, and
-// the next leader does not know them; it knows from the log in which buckets of inodes a session may
-// hold some, and asks these sessions when something there is to change.
+// R and D exist only in the leader's memory. The log records in which groups of inodes a session may hold some (its
+// interest), and a new leader recalls from those sessions before it changes anything there. See "New leaders" in
+// docs/internals/coherence.md.
 
-// buckets is a set of them.
-type buckets [fabric.Buckets / 64]uint64
+// groupSet is a set of inode groups.
+type groupSet [fabric.Buckets / 64]uint64
 
-func (b *buckets) has(n uint16) bool { return b[n/64]&(1<<(n%64)) != 0 }
-func (b *buckets) add(n uint16)      { b[n/64] |= 1 << (n % 64) }
-func (b *buckets) remove(n uint16)   { b[n/64] &^= 1 << (n % 64) }
+func (b *groupSet) has(n uint16) bool { return b[n/64]&(1<<(n%64)) != 0 }
+func (b *groupSet) add(n uint16)      { b[n/64] |= 1 << (n % 64) }
+func (b *groupSet) remove(n uint16)   { b[n/64] &^= 1 << (n % 64) }
 
-// suspect counts every session as a holder of R and D on i that may have them from before this term:
-// it will be asked. Those that have named the term have nothing older.
-func (t *Table) suspect(i *inode) {
-	if t.unnamed == 0 {
+// assumeOldHolders makes every session that may have rights on i from an earlier term a holder of R and D, so that it
+// gets a recall. Sessions that have confirmed the term have no such rights.
+func (t *Table) assumeOldHolders(i *inode) {
+	if t.unconfirmed == 0 {
 		return
 	}
 	n := i.ino.Bucket()
 	for _, s := range t.order {
-		if s.named || !s.interest.has(n) {
+		if s.confirmed || !s.interest.has(n) {
 			continue
 		}
-		if h := t.holder(i, s); h.right&W == 0 { // W is asked back with all there is
-			h.old |= (R | D) &^ h.right
+		if h := t.holder(i, s); h.right&W == 0 { // a recall of W covers the other rights
+			h.assumed |= (R | D) &^ h.right
 			h.seq = max(h.seq, uint64(t.term)<<32)
-			t.setRight(h, h.right|h.old)
+			t.setRight(h, h.right|h.assumed)
 		}
 	}
 }
 
-// name notes that s has nothing of older terms.
-func (t *Table) name(now fabric.Instant, s *session, out []Effect) []Effect {
-	if s.named {
+// confirmTerm records that s has dropped its rights from earlier terms.
+func (t *Table) confirmTerm(now fabric.Instant, s *session, out []Effect) []Effect {
+	if s.confirmed {
 		return out
 	}
-	s.named = true
-	t.unnamed--
+	s.confirmed = true
+	t.unconfirmed--
 	var free []*holder
 	for h := s.oldest; h != nil; h = h.next {
-		if h.old != 0 {
+		if h.assumed != 0 {
 			free = append(free, h)
 		}
 	}
 	for _, h := range free {
-		t.setRight(h, h.right&^h.old)
-		h.old = 0
-		out = t.gaveWay(now, h, out)
+		t.setRight(h, h.right&^h.assumed)
+		h.assumed = 0
+		out = t.afterReduce(now, h, out)
 	}
 	return out
 }
 
-// interested notes what the log has.
+// interested records logged interest.
 func (t *Table) interested(e Interested) {
 	if s := t.session(e.Session, e.Epoch); s != nil {
 		for _, n := range e.Buckets {
@@ -62,30 +62,30 @@ func (t *Table) interested(e Interested) {
 	}
 }
 
-// sweep asks the log to forget the buckets in which s holds nothing. Nothing is granted there until it
-// has: a grant's interest could be logged before, and be lost.
-func (t *Table) sweep(now fabric.Instant, s *session, out []Effect) []Effect {
-	if !s.named || s.leaving != nil || now < s.swept.Add(t.cfg.InterestRest) {
+// dropIdleInterest asks the log to drop the interest of s in groups where it holds nothing. Nothing is granted there
+// until that is applied, because a new grant's interest could be logged first and then be dropped.
+func (t *Table) dropIdleInterest(now fabric.Instant, s *session, out []Effect) []Effect {
+	if !s.confirmed || s.droppingInterest != nil || now < s.interestChecked.Add(t.cfg.InterestRest) {
 		return out
 	}
-	s.swept = now
+	s.interestChecked = now
 	var idle []uint16
 	for n := range uint16(fabric.Buckets) {
-		if s.interest.has(n) && s.held[n] == 0 {
+		if s.interest.has(n) && s.holdersIn[n] == 0 {
 			idle = append(idle, n)
 		}
 	}
 	if len(idle) == 0 {
 		return out
 	}
-	s.leaving = &buckets{}
+	s.droppingInterest = &groupSet{}
 	for _, n := range idle {
-		s.leaving.add(n)
+		s.droppingInterest.add(n)
 	}
 	return append(out, ForgetEffect{Session: s.id, Epoch: s.epoch, Buckets: idle})
 }
 
-// forgotten ends what sweep began.
+// forgotten completes dropIdleInterest.
 func (t *Table) forgotten(now fabric.Instant, e Forgotten, out []Effect) []Effect {
 	s := t.session(e.Session, e.Epoch)
 	if s == nil {
@@ -94,11 +94,11 @@ func (t *Table) forgotten(now fabric.Instant, e Forgotten, out []Effect) []Effec
 	for _, n := range e.Buckets {
 		s.interest.remove(n)
 	}
-	s.leaving = nil
+	s.droppingInterest = nil
 	return t.unstall(now, out)
 }
 
-// stall notes that something on i waits for the log to forget interest; unstall goes on with it.
+// stall records that a want on i waits for interest to be dropped. unstall resumes it.
 func (t *Table) stall(i *inode) {
 	if !i.stalled {
 		i.stalled = true

@@ -31,7 +31,7 @@ func (t *Table) peek(now fabric.Instant, w *want, writer *holder, out []Effect) 
 			x.writer, x.round = writer, writer.round
 		}
 	}
-	t.list(writer)
+	t.trackRecall(writer)
 	return false, append(out, t.publishOf(writer))
 }
 

@@ -20,7 +20,7 @@ var rewrite = flag.Bool("rewrite", false, "write the outputs of testdata as they
 type script struct {
 	now   fabric.Instant
 	table *Table
-	held  *Held
+	held  *Cache
 	ids   map[string]uint64
 	next  uint64
 }
@@ -125,7 +125,7 @@ func (s *script) run(t *testing.T, line string) string {
 		who = pos[0]
 	}
 	table := func(e Event) string { return s.showTable(s.table.Step(s.now, e, nil)) }
-	held := func(e HeldEvent) string { return showHeld(s.held.Step(s.now, e, nil)) }
+	held := func(e CacheEvent) string { return showHeld(s.held.Step(s.now, e, nil)) }
 	switch cmd {
 	case "table":
 		s.table = NewTable(Config{MaxRights: a.num("max"), EvictPerTick: a.num("evict"), MaxQueue: a.num("queue")})
@@ -192,7 +192,7 @@ func (s *script) run(t *testing.T, line string) string {
 		for _, p := range pos[1:] {
 			n, dir := strings.CutSuffix(p, "/")
 			i, _ := strconv.Atoi(n)
-			e.Marks = append(e.Marks, Mark{Ino: fabric.Ino(i), Dir: dir})
+			e.Marks = append(e.Marks, Intent{Ino: fabric.Ino(i), Dir: dir})
 		}
 		return table(e)
 	case "applied":
@@ -218,7 +218,7 @@ func (s *script) run(t *testing.T, line string) string {
 		}
 		return ""
 	case "held":
-		s.held = NewHeld(1, HeldConfig{MaxRevoked: a.num("revoked")})
+		s.held = NewCache(1, CacheConfig{MaxRevoked: a.num("revoked")})
 		return ""
 	case "leased":
 		return held(Leased{Sent: s.now.Add(-time.Duration(a.num("ago")) * time.Millisecond), Lease: Lease{Epoch: 1, Term: fabric.Term(a.num("term")), Length: DefaultLease}})
@@ -290,7 +290,7 @@ func (s *script) showTable(effects []Effect) string {
 	return b.String()
 }
 
-func showHeld(effects []HeldEffect) string {
+func showHeld(effects []CacheEffect) string {
 	var b strings.Builder
 	for _, e := range effects {
 		switch e := e.(type) {
@@ -354,7 +354,7 @@ func TestScripts(t *testing.T) {
 
 // TestValidAllocatesNothing holds the read path to its budget.
 func TestValidAllocatesNothing(t *testing.T) {
-	h := NewHeld(1, HeldConfig{})
+	h := NewCache(1, CacheConfig{})
 	h.Step(0, Leased{Lease: Lease{Epoch: 1, Term: 1, Length: DefaultLease}}, nil)
 	h.Step(0, Granted{Grant: Grant{Ino: 7, Right: R, Seq: 1 << 32, Epoch: 1, Term: 1}}, nil)
 	if n := testing.AllocsPerRun(100, func() {

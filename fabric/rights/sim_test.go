@@ -17,7 +17,7 @@ import (
 // The core simulation: one Table and several Held, a drifting clock for each, and between them
 // messages that are lost, doubled, late and out of order; nodes crash and the leader changes. After
 // each event an omniscient observer looks whether two nodes could use conflicting rights at that
-// true instant (I6). Then all is healed, and everything must come to an end.
+// true instant. Then all is healed, and everything must come to an end.
 
 const (
 	simNodes  = 4
@@ -118,7 +118,7 @@ func (s *sim) slowWriter(ino fabric.Ino) bool {
 	return false
 }
 
-// proposal is a command on its way into the log.
+// proposal is a command in flight into the log.
 type proposal struct {
 	commit func()
 	over   bool
@@ -131,7 +131,7 @@ type simNode struct {
 	alive   bool
 	id      fabric.SessionID
 	epoch   uint64
-	held    *Held
+	held    *Cache
 	dropped fabric.Term
 	listens bool // it has taken up what it had, and asks for its recalls
 	stream  bool // the hub knows that
@@ -140,7 +140,7 @@ type simNode struct {
 	// kernel is until when kernels above may show what they got under a right, by the node's clock.
 	kernel map[fabric.Ino]fabric.Instant
 	// dirty is what was written under W and not published: it is in a journal, and outlives the
-	// process. As long as the session does, nobody else may write there (A10).
+	// process. As long as the session does, nobody else may write there.
 	dirty map[fabric.Ino]bool
 }
 
@@ -294,7 +294,7 @@ func (s *sim) elect() {
 	s.step(led)
 }
 
-// live says whether the log carries out what a session sends under an epoch.
+// live reports whether the log carries out what a session sends under an epoch.
 func (s *sim) live(id fabric.SessionID, epoch uint64) bool {
 	return slices.Contains(s.sessions, Known{Session: id, Epoch: epoch})
 }
@@ -437,7 +437,7 @@ func (s *sim) drop(id fabric.SessionID, epoch uint64, ino fabric.Ino, then func(
 	})
 }
 
-// start gives a node that has none a session.
+// start returns a node that has none a session.
 func (n *simNode) start() {
 	s := n.s
 	s.epochs++
@@ -445,7 +445,7 @@ func (n *simNode) start() {
 	epoch := s.epochs
 	b0 := n.clock.at(s.now)
 	n.alive = true
-	n.id, n.epoch, n.held, n.dropped, n.listens, n.stream = id, epoch, NewHeld(epoch, HeldConfig{}), 0, true, true
+	n.id, n.epoch, n.held, n.dropped, n.listens, n.stream = id, epoch, NewCache(epoch, CacheConfig{}), 0, true, true
 	n.kernel, n.sick, n.hung = map[fabric.Ino]fabric.Instant{}, false, false
 	n.dirty = map[fabric.Ino]bool{} // what another has not changed is written again, the rest is parked
 	if !s.up {
@@ -508,7 +508,7 @@ func (n *simNode) restart() {
 		}
 		s.after(s.between(time.Millisecond, 50*time.Millisecond), func() {
 			if n.alive && n.id == id && n.epoch == old+1 {
-				n.held, n.dropped = NewHeld(old+1, HeldConfig{}), term
+				n.held, n.dropped = NewCache(old+1, CacheConfig{}), term
 				n.step(Leased{Sent: b0, Lease: Lease{Epoch: old + 1, Term: term, Length: DefaultLease}})
 				n.takeUp(0)
 			}
@@ -558,7 +558,7 @@ func (s *sim) checkDirty(id fabric.SessionID, ino fabric.Ino) {
 	}
 }
 
-func (n *simNode) step(e HeldEvent) {
+func (n *simNode) step(e CacheEvent) {
 	if n.held == nil {
 		return
 	}
@@ -648,7 +648,7 @@ func (n *simNode) give(e Give) {
 		}))
 		return
 	}
-	// Kernels are told, and what they ask for meanwhile under a W that is still usable they have anew.
+	// Kernels are told, and what they ask for meanwhile under a W that is still usable they have again.
 	tell := func(then func()) {
 		s.after(s.between(time.Millisecond, 200*time.Millisecond), still(func() {
 			delete(n.kernel, e.Recall.Ino)
@@ -668,7 +668,7 @@ func (n *simNode) give(e Give) {
 			n.stuck(e.Recall, still, answer)
 			return
 		}
-		// The hub may have granted W anew if it had asked for no more than a publish.
+		// The hub may have granted W again if it had asked for no more than a publish.
 		if e.Recall.Name == "" && s.rng.IntN(2) == 0 {
 			n.publish(e.Recall, still, answer)
 			return
@@ -720,7 +720,7 @@ func (n *simNode) stuck(r Recall, still func(func()) func(), answer func()) {
 }
 
 // publish drops W by a command, sent until it is answered and carried out once; then comes the Ack.
-// One that was carried out is answered each time it comes (A33).
+// One that was carried out is answered each time it comes.
 func (n *simNode) publish(r Recall, still func(func()) func(), answer func()) {
 	s, id, epoch, ino := n.s, n.id, n.epoch, r.Ino
 	var proposed fabric.Term // the term of the last proposal: a new leader may not know of it
@@ -741,7 +741,7 @@ func (n *simNode) publish(r Recall, still func(func()) func(), answer func()) {
 		s.send(func() {
 			switch {
 			case !s.up || !s.live(id, epoch):
-			case carried, s.term != r.Term: // a leader that has not recalled W may have granted it anew: it is left to the Ack
+			case carried, s.term != r.Term: // a leader that has not recalled W may have granted it again: it is left to the Ack
 				reply()
 			case proposed != s.term:
 				proposed = s.term
@@ -801,7 +801,7 @@ func (n *simNode) renew() {
 	})
 }
 
-// leased checks the arithmetic of each renewal (A2, A4): in true time, what it adds to the lease ends before a
+// leased checks the arithmetic of each renewal: in true time, what it adds to the lease ends before a
 // leader with the fastest clock could expire the session. That both meet by chance is too rare to wait for.
 func (n *simNode) leased(e Leased, received time.Duration) {
 	before := n.held.Until()
@@ -863,7 +863,7 @@ func (n *simNode) acquire(w Want) {
 	})
 }
 
-func (n *simNode) change(marks []Mark) {
+func (n *simNode) change(intents []Intent) {
 	s, id, epoch := n.s, n.id, n.epoch
 	s.send(func() {
 		if !s.up {
@@ -878,21 +878,21 @@ func (n *simNode) change(marks []Mark) {
 			}
 			s.propose(func() {
 				if s.live(id, epoch) {
-					s.checkChange(id, marks)
+					s.checkChange(id, intents)
 				}
 				if s.up && s.term == term {
 					s.step(Applied{ID: change})
 				}
 			})
 		}
-		s.step(Changing{ID: change, Session: id, Epoch: epoch, Marks: marks})
+		s.step(Changing{ID: change, Session: id, Epoch: epoch, Marks: intents})
 	})
 }
 
 // checkChange: at the instant a change commits, no other node may use what it touches.
-func (s *sim) checkChange(id fabric.SessionID, marks []Mark) {
+func (s *sim) checkChange(id fabric.SessionID, intents []Intent) {
 	s.served++
-	for _, m := range marks {
+	for _, m := range intents {
 		s.checkDirty(id, m.Ino)
 		for _, n := range s.nodes {
 			if !n.alive || n.held == nil || n.id == id {
@@ -944,10 +944,10 @@ func (s *sim) check() {
 	}
 }
 
-// overlooks says whether the leader would let an inode be changed now without asking a node.
+// overlooks reports whether the leader would let an inode be changed now without asking a node.
 func (s *sim) overlooks(n *simNode, ino fabric.Ino) bool {
 	known := s.table.session(n.id, n.epoch)
-	return known != nil && known.named && s.table.Has(n.id, ino) == 0
+	return known != nil && known.confirmed && s.table.Has(n.id, ino) == 0
 }
 
 func (s *sim) loop(every time.Duration, do func()) {
@@ -981,7 +981,7 @@ func (n *simNode) act() {
 		if s.rng.IntN(3) > 0 {
 			n.acquire(Want{Ino: i, Right: R | D})
 		} else {
-			n.change([]Mark{{Ino: i, Dir: true, Names: []string{"ab"[s.rng.IntN(2):]}}})
+			n.change([]Intent{{Ino: i, Dir: true, Names: []string{"ab"[s.rng.IntN(2):]}}})
 		}
 		return
 	}
@@ -1011,9 +1011,9 @@ func (n *simNode) act() {
 		}
 	default:
 		a, b := ino(), ino()
-		marks := []Mark{{Ino: a, Dir: true, Names: [][]string{nil, {"a"}, {"b"}}[s.rng.IntN(3)]}}
+		marks := []Intent{{Ino: a, Dir: true, Names: [][]string{nil, {"a"}, {"b"}}[s.rng.IntN(3)]}}
 		if a != b {
-			marks = append(marks, Mark{Ino: b})
+			marks = append(marks, Intent{Ino: b})
 		}
 		n.change(marks)
 	}
@@ -1080,7 +1080,7 @@ var simKept = []uint64{
 	127,  // who was flushing for a reader lost its session when a writer came late
 	160,  // and so was one of a newer grant
 	194,  // a recall was answered while kernels were still being told of an earlier release
-	529,  // a W on its way back was used again
+	529,  // a W in flight back was used again
 	1292, // (of the simulation itself: a DropW overtaken by its Ack)
 }
 

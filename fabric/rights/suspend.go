@@ -6,32 +6,32 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// This file is the node's side of deltas (A16). From an Invalidation to its own Push the names in it and the
-// directory's attributes are suspended: so no Push that is lost or late can leave a stale name in use.
+// This file is the spoke's side of keeping D through other nodes' changes. From an Invalidation until its Push, the
+// names in it and the directory's attributes are suspended, so a lost or late Push cannot leave a stale name in use.
 
-// The events of Held that are about deltas.
+// The events of a Cache about directory changes.
 type (
-	// Invalidated: an Invalidation arrived.
+	// Invalidated reports that an Invalidation arrived.
 	Invalidated struct{ Invalidation Invalidation }
-	// Pushed: a Push arrived.
+	// Pushed reports that a Push arrived.
 	Pushed struct{ Push Push }
 )
 
 // Their effects.
 type (
-	// Suspend: tell kernels of the names and the directory's attributes, then send the Ack.
+	// Suspend asks the spoke to invalidate the names and the directory's attributes in kernels, and then send the ack.
 	Suspend struct{ Invalidation Invalidation }
-	// Resume: lay the Push over what is known, before anything is used again.
+	// Resume asks the spoke to apply the Push to its cache before it uses the names again.
 	Resume struct{ Push Push }
-	// Gap: W on a directory has overtaken a Push. Drop its entries and attributes.
+	// Gap means that a grant of W on a directory overtook a Push. Drop its entries and attributes.
 	Gap struct{ Ino fabric.Ino }
 )
 
-func (Invalidated) heldEvent() {}
-func (Pushed) heldEvent()      {}
-func (Suspend) heldEffect()    {}
-func (Resume) heldEffect()     {}
-func (Gap) heldEffect()        {}
+func (Invalidated) cacheEvent() {}
+func (Pushed) cacheEvent()      {}
+func (Suspend) cacheEffect()    {}
+func (Resume) cacheEffect()     {}
+func (Gap) cacheEffect()        {}
 
 // suspension is an Invalidation that waits for its Push.
 type suspension struct {
@@ -39,34 +39,34 @@ type suspension struct {
 	since fabric.Instant
 }
 
-// Suspended says whether any name of a directory is being changed by another node. Then R is not Valid on it,
-// and D does not cover a listing; it still covers the other names, and the directory's mode and owner.
-func (h *Held) Suspended(dir fabric.Ino) bool { return len(h.suspended[dir]) > 0 }
+// Suspended reports whether another node is changing any name in a directory. R is then not valid on it and D does not
+// cover a listing, but D still covers the other names and the directory's mode and owner.
+func (h *Cache) Suspended(dir fabric.Ino) bool { return len(h.suspended[dir]) > 0 }
 
-// NameSuspended says whether that name is. It allocates nothing.
-func (h *Held) NameSuspended(dir fabric.Ino, name string) bool {
+// NameSuspended reports whether another node is changing this name. It does not allocate.
+func (h *Cache) NameSuspended(dir fabric.Ino, name string) bool {
 	return slices.ContainsFunc(h.suspended[dir], func(s suspension) bool { return slices.Contains(s.Names, name) })
 }
 
-// invalidated suspends whether or not D is held: its grant may be on its way.
-func (h *Held) invalidated(now fabric.Instant, v Invalidation, out []HeldEffect) []HeldEffect {
+// invalidated suspends the names even without D, because its grant may be in flight.
+func (h *Cache) invalidated(now fabric.Instant, v Invalidation, out []CacheEffect) []CacheEffect {
 	if v.Term < h.term || h.inodes[v.Ino].seq > v.Seq {
-		return out // its change is over: nothing is granted until then
+		return out // a newer grant shows that the change has ended
 	}
-	out = h.meet(v.Term, out)
+	out = h.observeTerm(v.Term, out)
 	h.suspended[v.Ino] = append(h.suspended[v.Ino], suspension{v, now})
 	return append(out, Suspend{v})
 }
 
-func (h *Held) pushed(p Push, out []HeldEffect) []HeldEffect {
-	if h.lift(p.Ino, func(s suspension) bool { return s.Term == p.Term && s.Change == p.Change }) {
+func (h *Cache) pushed(p Push, out []CacheEffect) []CacheEffect {
+	if h.endSuspensions(p.Ino, func(s suspension) bool { return s.Term == p.Term && s.Change == p.Change }) {
 		out = append(out, Resume{p})
 	}
 	return out
 }
 
-// lift ends those suspensions of a directory that are over, and says whether there were any.
-func (h *Held) lift(dir fabric.Ino, over func(suspension) bool) bool {
+// endSuspensions ends the suspensions of a directory for which over is true, and reports whether there were any.
+func (h *Cache) endSuspensions(dir fabric.Ino, over func(suspension) bool) bool {
 	all := h.suspended[dir]
 	left := slices.DeleteFunc(all, over)
 	if len(left) == 0 {
@@ -77,13 +77,14 @@ func (h *Held) lift(dir fabric.Ino, over func(suspension) bool) bool {
 	return len(left) < len(all)
 }
 
-// liftUpTo ends those under the grants up to seq. What was known under them must go.
-func (h *Held) liftUpTo(dir fabric.Ino, seq uint64) bool {
-	return h.lift(dir, func(s suspension) bool { return s.Seq <= seq })
+// endSuspensionsUpTo ends the suspensions under grants up to seq. The caller must drop what was cached under those
+// grants.
+func (h *Cache) endSuspensionsUpTo(dir fabric.Ino, seq uint64) bool {
+	return h.endSuspensions(dir, func(s suspension) bool { return s.Seq <= seq })
 }
 
-// gaps gives D up, as if it were recalled, where a Push has not come.
-func (h *Held) gaps(now fabric.Instant, out []HeldEffect) []HeldEffect {
+// dropUnpushed gives up D, as if it were recalled, where a Push is overdue.
+func (h *Cache) dropUnpushed(now fabric.Instant, out []CacheEffect) []CacheEffect {
 	var dirs []fabric.Ino
 	for dir, all := range h.suspended { // order does not matter: they are sorted
 		if now >= all[0].since.Add(PushWithin(h.length)) {

@@ -9,33 +9,33 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// Config bounds a Table.
+// Config holds the limits of a Table.
 type Config struct {
-	// Lease is L, for all sessions. Default 15 s.
+	// Lease is the lease length of all sessions. Default 15 s.
 	Lease time.Duration
-	// MaxRights is on how many inodes or spans a session may hold rights; the oldest are asked back, and
-	// none are granted meanwhile (A18). Default 1 M: coherence.md 1.10.
+	// MaxRights limits the inodes and ranges on which a session holds rights. At the limit the oldest are recalled, and
+	// no new ones are granted meanwhile. Default 2^20.
 	MaxRights int
-	// SpanFrom is from how many rights of a session on its new R are kept in spans of 2^SpanBits inodes, at most
-	// 2^10. Defaults 65,536 and 8: a full span has 2 KiB.
+	// Once a session has SpanFrom rights, its new R rights are kept in ranges of 2^SpanBits inodes, at most 2^10.
+	// Defaults 65,536 and 8, for which a full range takes 2 KiB.
 	SpanFrom, SpanBits int
-	// EvictPerTick is how many rights over MaxRights are asked back of a session in one tick, so
-	// that a full session does not flood its node; as many again of its spans. Default 64.
+	// EvictPerTick limits how many holders, and how many range members, are recalled from a full session per tick, so
+	// as not to flood its node. Default 64.
 	EvictPerTick int
 	// A directory whose rights were recalled HotRecalls times within HotWindow grants none for
-	// HotRest (A18). Defaults 8, 1 s, 5 s.
+	// HotRest. Defaults 8, 1 s, 5 s.
 	HotRecalls int
 	HotWindow  time.Duration
 	HotRest    time.Duration
-	// InterestRest is how often the log is asked to forget where a session holds nothing. Default
-	// 1 min: after a change of leader a session that is cut off holds up changes there.
+	// InterestRest is how often a session's unused interest is dropped from the log. After a leader change, a
+	// partitioned session delays changes wherever it has interest. Default 1 min.
 	InterestRest time.Duration
-	// MaxQueue is how many wants may wait on one inode; more are answered Unavailable. Default
-	// 4096: each node of a large fabric once.
+	// MaxQueue limits the wants that wait on one inode; further ones get Unavailable. Default 4096, one for each node
+	// of a large fabric.
 	MaxQueue int
 }
 
-// WithDefaults fills fields that are 0.
+// WithDefaults fills in the zero fields.
 func (c Config) WithDefaults() Config {
 	set := func(p *int, v int) {
 		if *p == 0 {
@@ -51,7 +51,7 @@ func (c Config) WithDefaults() Config {
 	set(&c.MaxRights, 1<<20)
 	set(&c.SpanFrom, 64<<10)
 	set(&c.SpanBits, 8)
-	c.SpanBits = min(c.SpanBits, maxSpanBits)
+	c.SpanBits = min(c.SpanBits, maxRangeBits)
 	set(&c.EvictPerTick, 64)
 	set(&c.HotRecalls, 8)
 	dur(&c.HotWindow, time.Second)
@@ -61,78 +61,78 @@ func (c Config) WithDefaults() Config {
 	return c
 }
 
-// Table is the leader's side of all rights of a group. Step is its only way in; the rest reads. It
-// is not for concurrent use. Memory is bounded by MaxRights per session, MaxQueue per inode, and
-// the changes that the engine lets in.
+// Table is the leader's record of all rights in a namespace. Only Step changes it. It is not safe for concurrent use.
+// Its memory is bounded by MaxRights per session, MaxQueue per inode, and the changes that the hub admits.
 type Table struct {
-	cfg      Config
-	term     fabric.Term
-	leading  bool
-	led      fabric.Instant
-	sessions map[fabric.SessionID]*session
-	order    []*session // by id: what is done for all is done in this order
-	unnamed  int        // sessions that have not named this term, and may have older rights (A5)
-	inodes   map[fabric.Ino]*inode
-	spans    map[fabric.Ino][]*span // by their first inode
-	wants    map[uint64]*want
-	changes  map[uint64]*change
-	recalls  []*holder // with a recall out, oldest first; settled ones leave at the next tick
-	stalled  []*inode  // where something waits for the log to forget interest
-	peeking  []*want   // who waits for a publish
-	resting  []*inode  // hot directories: kept until their rest is over
-	ticked   fabric.Instant
-	granted  int // inodes × sessions with rights
+	cfg         Config
+	term        fabric.Term
+	leading     bool
+	led         fabric.Instant
+	sessions    map[fabric.SessionID]*session
+	order       []*session // sorted by ID, so that effects are deterministic
+	unconfirmed int        // sessions that have not confirmed this term and may have older rights
+	inodes      map[fabric.Ino]*inode
+	ranges      map[fabric.Ino][]*readRange // by their first inode
+	wants       map[uint64]*want
+	changes     map[uint64]*change
+	recalls     []*holder // with an outstanding recall, oldest first; pruned at each tick
+	stalled     []*inode  // inodes on which a want waits for interest to be dropped
+	peeking     []*want   // wants that wait for a publish
+	hotDirs     []*inode  // recently recalled directories, kept until their counts expire
+	ticked      fabric.Instant
+	granted     int // inodes × sessions with rights
 
-	unanswered []*invalidation // oldest first; the others leave at the next tick
+	unanswered []*invalidation // oldest first; pruned at each tick
 }
 
-// session is one node's standing.
+// session is the table's state for one node.
 type session struct {
-	id       fabric.SessionID
-	epoch    uint64
-	heard    fabric.Instant // h1: the last renewal, or the start of this leadership (A4)
-	seq      uint64         // of the newest grant
-	named    bool
-	retired  bool // its renewals are refused (A10)
-	replays  bool // its process is new, and has not begun to listen (A10)
-	expiring bool // an Expire is out: nothing more is granted or renewed
-	awaited  bool // since the last tick: a recall of it is out
-	overdue  int  // recalls not answered in time: renewals are refused (A13)
-	rights   int  // inodes with right != 0, and spans
-	// interest is what the log has, held how many of its holders and spans are in a bucket.
-	// leaving, if not nil, are buckets that the log is to forget, which it was asked at swept.
-	interest buckets
-	held     [fabric.Buckets]uint32
-	leaving  *buckets
-	swept    fabric.Instant
+	id          fabric.SessionID
+	epoch       uint64
+	lastRenewal fabric.Instant // receipt of the last renewal, or the start of this term
+	seq         uint64         // of the newest grant
+	confirmed   bool
+	retired     bool // its renewals are refused
+	replaying   bool // its new process does not listen for recalls yet
+	expiring    bool // Expire was requested; nothing more is granted or renewed
+	awaited     bool // it had an outstanding recall at this tick
+	overdue     int  // recalls not answered in time; while there are any, renewals are refused
+	rights      int  // inodes with rights, plus ranges
+	// interest mirrors the log. holdersIn counts the session's holders and ranges per inode group. droppingInterest, if
+	// not nil, holds the groups that the log was asked to drop at interestChecked.
+	interest         groupSet
+	holdersIn        [fabric.Buckets]uint32
+	droppingInterest *groupSet
+	interestChecked  fabric.Instant
 	// oldest and newest are the ends of the list of its holders, by last grant.
 	oldest, newest *holder
-	spans          list.List // of *span, by last grant too
+	ranges         list.List // of *readRange, also by last grant
 }
 
-// holder is what one session has on one inode: right may be 0 while open or recalled.
+// holder is one session's rights on one inode. right may be 0 while the file is open or a recall is outstanding.
 type holder struct {
-	s     *session
-	i     *inode
-	right Right
-	old   Right  // what of right it may have from an older term, for all we know
-	seq   uint64 // newest grant
-	open  bool   // a file on it is open there, by its own word (A30)
+	s       *session
+	i       *inode
+	right   Right
+	assumed Right  // the part of right that is only assumed from an earlier term
+	seq     uint64 // newest grant
+	open    bool   // the node has reported the file open
 
-	// A recall is out. It ends when right has come down to what kind leaves.
+	// A is set until right has been reduced to what kind allows.
 	recalled bool
 	kind     RecallKind
 	flush    deadline
 	listed   bool // in Table.recalls
 	overdue  bool
 
-	// publishing: a RecallPublish is out, and round is its seq. published is the last one answered.
+	// publishing is set while a RecallPublish with the seq round is outstanding. published is the last round that was
+	// answered.
 	publishing       bool
 	round, published uint64
 	publishAsked     fabric.Instant
 
-	// W comes and goes through the log: logging counts GrantW under way, logged says that one was
-	// committed, dropping lasts until a DropW is, and kept then remains.
+	// W is granted and dropped through the log. logging counts the GrantW ops in flight, and logged is set once one is
+	// committed. dropping is set until a DropW is committed, after which kept remains.
 	logging  int
 	logged   bool
 	dropping bool
@@ -144,27 +144,27 @@ type holder struct {
 type inode struct {
 	ino     fabric.Ino
 	holders []*holder // by arrival
-	changes []*change // under way on it; it is pending while there are any (A12)
+	changes []*change // in progress; while there are any, nothing is granted
 	queue   []*want   // first come, first served
 	stalled bool      // in Table.stalled
 
-	recalls int // of rights on a directory, since window began
-	window  fabric.Instant
-	rest    fabric.Instant // no grants before this
-	resting bool           // in Table.resting
+	recalls       int // on a directory, since window began
+	window        fabric.Instant
+	noGrantsUntil fabric.Instant
+	hot           bool // in Table.hotDirs
 }
 
 type want struct {
-	id   uint64
-	s    *session
-	i    *inode
-	want Want
-	told bool // a WaitingEffect was given
+	id       uint64
+	s        *session
+	i        *inode
+	want     Want
+	notified bool // a WaitingEffect was produced
 
 	since  fabric.Instant
 	due    fabric.Instant // when it stops waiting for a publish
 	listed bool           // in Table.peeking
-	writer *holder        // it is answered once this one has published in a round from round on
+	writer *holder        // it is answered once this holder has published in round or later
 	round  uint64
 }
 
@@ -173,12 +173,12 @@ type change struct {
 	s         *session
 	inodes    []*inode
 	proceeded bool
-	told      bool
+	notified  bool
 
 	invalidations []*invalidation
 }
 
-// NewTable is a table that does not lead yet.
+// NewTable returns a table that is not leading yet.
 func NewTable(cfg Config) *Table {
 	t := &Table{cfg: cfg.WithDefaults()}
 	t.reset()
@@ -188,10 +188,10 @@ func NewTable(cfg Config) *Table {
 func (t *Table) reset() {
 	*t = Table{cfg: t.cfg, term: t.term,
 		sessions: map[fabric.SessionID]*session{}, inodes: map[fabric.Ino]*inode{},
-		wants: map[uint64]*want{}, changes: map[uint64]*change{}, spans: map[fabric.Ino][]*span{}}
+		wants: map[uint64]*want{}, changes: map[uint64]*change{}, ranges: map[fabric.Ino][]*readRange{}}
 }
 
-// Step tells t what happened and appends what is to be done, in order.
+// Step handles an event and appends its effects to out, in the order in which they must be carried out.
 func (t *Table) Step(now fabric.Instant, e Event, out []Effect) []Effect {
 	switch e := e.(type) {
 	case Led:
@@ -239,12 +239,12 @@ func (t *Table) Step(now fabric.Instant, e Event, out []Effect) []Effect {
 	case Applied:
 		return t.applied(now, e.ID, out)
 	case Failed:
-		return t.unmark(now, e.ID, out)
+		return t.endChange(now, e.ID, out)
 	}
 	return out
 }
 
-// lead takes over: W is known from the log, and who may have R and D of older terms (A5).
+// lead starts a term from the sessions, W rights and interest in the log.
 func (t *Table) lead(now fabric.Instant, e Led) {
 	t.reset()
 	t.term, t.leading, t.led, t.ticked = e.Term, true, now, now
@@ -257,21 +257,21 @@ func (t *Table) lead(now fabric.Instant, e Led) {
 	for _, w := range e.W {
 		s := t.sessions[w.Session]
 		if s == nil {
-			continue // cannot be: the log drops W with its session
+			continue // impossible: the log drops W with its session
 		}
-		t.owns(t.inode(w.Ino), s)
+		t.restoreW(t.inode(w.Ino), s)
 	}
 }
 
-func (t *Table) open(now fabric.Instant, id fabric.SessionID, epoch uint64, named bool) {
+func (t *Table) open(now fabric.Instant, id fabric.SessionID, epoch uint64, confirmed bool) {
 	if !t.leading || t.sessions[id] != nil {
 		return
 	}
-	// Seqs grow over terms, so that a recall covers what an older leader granted.
-	s := &session{id: id, epoch: epoch, heard: now, swept: now, named: named, seq: uint64(t.term) << 32}
+	// Seqs grow across terms, so that a recall covers what an earlier leader granted.
+	s := &session{id: id, epoch: epoch, lastRenewal: now, interestChecked: now, confirmed: confirmed, seq: uint64(t.term) << 32}
 	t.sessions[id] = s
-	if !named {
-		t.unnamed++
+	if !confirmed {
+		t.unconfirmed++
 	}
 	at, _ := slices.BinarySearchFunc(t.order, id, bySession)
 	t.order = slices.Insert(t.order, at, s)
@@ -279,7 +279,7 @@ func (t *Table) open(now fabric.Instant, id fabric.SessionID, epoch uint64, name
 
 func bySession(s *session, id fabric.SessionID) int { return bytes.Compare(s.id[:], id[:]) }
 
-// session finds a live one, nil for another epoch.
+// session returns a live session, or nil if its epoch differs.
 func (t *Table) session(id fabric.SessionID, epoch uint64) *session {
 	if s := t.sessions[id]; s != nil && s.epoch == epoch {
 		return s
@@ -292,23 +292,23 @@ func (t *Table) renewed(now fabric.Instant, e Renewed, out []Effect) []Effect {
 	if s == nil {
 		return append(out, LeaseEffect{Session: e.Session, Code: fabric.Fenced})
 	}
-	names := s.named || e.Dropped >= t.term
+	names := s.confirmed || e.Dropped >= t.term
 	late := !names && now >= t.led.Add(ExpireAfter(t.cfg.Lease))
 	if s.expiring || s.retired || s.overdue > 0 || late {
 		return append(out, LeaseEffect{Session: s.id, Code: fabric.Unavailable})
 	}
-	s.heard = now
+	s.lastRenewal = now
 	for _, ino := range e.Open {
 		t.holder(t.inode(ino), s).open = true
 	}
 	out = append(out, LeaseEffect{Session: s.id, Lease: Lease{Epoch: s.epoch, Term: t.term, Length: t.cfg.Lease}})
 	if names {
-		out = t.name(now, s, out)
+		out = t.confirmTerm(now, s, out)
 	}
 	return out
 }
 
-// expired takes a session away with all it holds and waits for.
+// expired removes a session with its rights and requests.
 func (t *Table) expired(now fabric.Instant, e Expired, out []Effect) []Effect {
 	s := t.session(e.Session, e.Epoch)
 	if s == nil {
@@ -321,9 +321,9 @@ func (t *Table) expired(now fabric.Instant, e Expired, out []Effect) []Effect {
 	return t.unstall(now, out)
 }
 
-// remove takes a session away; touched is where it held something.
+// remove removes a session and returns the inodes on which it had holders.
 func (t *Table) remove(now fabric.Instant, s *session, out []Effect) (more []Effect, touched []*inode) {
-	out = t.name(now, s, out)
+	out = t.confirmTerm(now, s, out)
 	delete(t.sessions, s.id)
 	at, _ := slices.BinarySearchFunc(t.order, s.id, bySession)
 	t.order = slices.Delete(t.order, at, at+1)
@@ -331,10 +331,10 @@ func (t *Table) remove(now fabric.Instant, s *session, out []Effect) (more []Eff
 		touched = append(touched, h.i)
 		h.open, h.recalled, h.logging, h.dropping = false, false, 0, false
 		t.setRight(h, 0)
-		t.forget(h)
+		t.dropHolderIfEmpty(h)
 	}
-	for s.spans.Len() > 0 {
-		t.dropSpan(s.oldestSpan())
+	for s.ranges.Len() > 0 {
+		t.dropRange(s.oldestRange())
 	}
 	return out, touched
 }
@@ -344,7 +344,7 @@ func (t *Table) reconnected(e Reconnected, out []Effect) []Effect {
 	if s == nil {
 		return out
 	}
-	s.replays = false
+	s.replaying = false
 	for _, h := range t.recalls {
 		if h.s == s && h.recalled && !h.dropping {
 			out = append(out, t.recallOf(h))
@@ -356,7 +356,7 @@ func (t *Table) reconnected(e Reconnected, out []Effect) []Effect {
 	return out
 }
 
-// tick finds who is silent, who owes an answer, and which sessions and directories have too much.
+// tick enforces deadlines, expires silent sessions, and trims sessions and directories that are over their limits.
 func (t *Table) tick(now fabric.Instant, stalled bool, out []Effect) []Effect {
 	if !t.leading {
 		return out
@@ -366,30 +366,30 @@ func (t *Table) tick(now fabric.Instant, stalled bool, out []Effect) []Effect {
 		return !h.listed
 	})
 	out = t.escalate(now, out)
-	out = t.chase(now, stalled, out)
+	out = t.checkRecalls(now, stalled, out)
 	out = t.answerOverduePeeks(now, out)
 	for _, s := range t.order {
-		if t.forfeit(now, s) {
+		if t.shouldExpire(now, s) {
 			s.expiring = true
 			out = append(out, Expire{Session: s.id, Epoch: s.epoch})
 		}
 		if s.rights > t.cfg.MaxRights-t.cfg.EvictPerTick {
 			out = t.evict(now, s, out)
 		}
-		out = t.sweep(now, s, out)
+		out = t.dropIdleInterest(now, s, out)
 	}
-	t.resting = slices.DeleteFunc(t.resting, func(i *inode) bool {
-		if now < i.rest || now < i.window.Add(t.cfg.HotWindow) {
+	t.hotDirs = slices.DeleteFunc(t.hotDirs, func(i *inode) bool {
+		if now < i.noGrantsUntil || now < i.window.Add(t.cfg.HotWindow) {
 			return false
 		}
-		i.resting = false
-		t.tidy(i)
+		i.hot = false
+		t.dropIfEmpty(i)
 		return true
 	})
 	return out
 }
 
-// evict asks the oldest rights of a full session back (A18); W stays, it is dear.
+// evict recalls the oldest rights of a full session, except W, which is expensive to give back.
 func (t *Table) evict(now fabric.Instant, s *session, out []Effect) []Effect {
 	n := t.cfg.EvictPerTick
 	for h := s.oldest; h != nil && n > 0; h = h.next {
@@ -398,13 +398,13 @@ func (t *Table) evict(now fabric.Instant, s *session, out []Effect) []Effect {
 		}
 		n--
 	}
-	return t.evictSpans(now, s, out)
+	return t.evictRanges(now, s, out)
 }
 
-// Holders are the sessions that hold a right on ino or have it open, by what this table knows.
+// Holders returns the sessions that hold a right on ino or have reported it open.
 func (t *Table) Holders(ino fabric.Ino) []fabric.SessionID {
 	var out []fabric.SessionID
-	for _, s := range t.folded(ino) {
+	for _, s := range t.rangeHolders(ino) {
 		out = append(out, s.id)
 	}
 	i := t.inodes[ino]
@@ -419,9 +419,9 @@ func (t *Table) Holders(ino fabric.Ino) []fabric.SessionID {
 	return out
 }
 
-// Has is what a session holds on ino.
+// Has returns a session's rights on ino.
 func (t *Table) Has(id fabric.SessionID, ino fabric.Ino) Right {
-	if _, ok := t.spanOf(ino, t.sessions[id]).search(ino); ok {
+	if _, ok := t.rangeOf(ino, t.sessions[id]).search(ino); ok {
 		return R
 	}
 	i := t.inodes[ino]
@@ -443,13 +443,13 @@ type Stats struct {
 	Sessions int
 	Rights   int // inodes × sessions
 	Waiting  int // wants not answered
-	Changes  int // marked
-	Recalls  int // not answered, as of the last tick and since
+	Changes  int // with recorded intents
+	Recalls  int // unanswered at the last tick, or sent since
 	Unnamed  int // sessions that may have rights of an older term
 }
 
-// Stats reads the counts.
+// Stats returns the current counts.
 func (t *Table) Stats() Stats {
 	return Stats{Term: t.term, Leading: t.leading, Sessions: len(t.order), Rights: t.granted,
-		Waiting: len(t.wants), Changes: len(t.changes), Recalls: len(t.recalls), Unnamed: t.unnamed}
+		Waiting: len(t.wants), Changes: len(t.changes), Recalls: len(t.recalls), Unnamed: t.unconfirmed}
 }

@@ -14,7 +14,7 @@ const (
 
 // handleBlobRequest starts to upload our cached copies of blobs that the bucket has lost. It never blocks: if sem is
 // full, the request is ignored.
-func (s *Spoke) handleBlobRequest(ss *session, w *rights.Plea, sem chan struct{}) {
+func (s *Spoke) handleBlobRequest(ss *session, w *rights.BlobRequest, sem chan struct{}) {
 	select {
 	case sem <- struct{}{}:
 	default:
@@ -28,7 +28,7 @@ func (s *Spoke) handleBlobRequest(ss *session, w *rights.Plea, sem chan struct{}
 	})
 }
 
-func (s *Spoke) uploadCachedBlobs(ss *session, w *rights.Plea) error {
+func (s *Spoke) uploadCachedBlobs(ss *session, w *rights.BlobRequest) error {
 	var blobs []storage.Blob
 	size := 0
 	for p := range slices.Chunk(w.Refs, storage.RefLen) {

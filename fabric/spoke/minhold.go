@@ -46,7 +46,7 @@ func (s *Spoke) beginMinHoldLocked(g rights.Grant) {
 	s.broadcastLocked() // a recall may be waiting for this grant
 	if g.Right&rights.W != 0 {
 		now := s.deps.Boot()
-		length, idle := rights.Quantum(now.Sub(n.minHold.asked), s.cfg.Quantum)
+		length, idle := rights.MinHold(now.Sub(n.minHold.asked), s.cfg.Quantum)
 		n.minHold.until, n.minHold.idle = now.Add(length), idle
 	}
 }

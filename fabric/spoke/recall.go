@@ -28,9 +28,9 @@ func (s *Spoke) runEvents(ss *session) {
 				s.step(ss, rights.Invalidated{Invalidation: *m})
 			case *rights.Push:
 				s.step(ss, rights.Pushed{Push: *m})
-			case *rights.Plea:
+			case *rights.BlobRequest:
 				s.handleBlobRequest(ss, m, blobUploads)
-			case *rights.Turn:
+			case *rights.LockAvailable:
 				s.handleLockAvailable(m.Ino, m.Kind, m.Owner)
 			}
 		}
@@ -52,7 +52,7 @@ func (s *Spoke) startRecall(ss *session, r rights.Recall) {
 }
 
 // startGivesLocked starts a goroutine for each Give among the effects. State under R and D stops being used at once.
-func (s *Spoke) startGivesLocked(ss *session, out []rights.HeldEffect) {
+func (s *Spoke) startGivesLocked(ss *session, out []rights.CacheEffect) {
 	for _, e := range out {
 		give, ok := e.(rights.Give)
 		if !ok {

@@ -13,7 +13,7 @@ import (
 // session is a session with the hub, from Connect to its end.
 type session struct {
 	link   Link
-	rights *rights.Held // Spoke.mu guards it
+	rights *rights.Cache // Spoke.mu guards it
 	ivers  recentIvers
 	slots  *slots
 	ctx    context.Context // ends with the session
@@ -56,7 +56,7 @@ func (s *Spoke) connect(ctx context.Context, old namespace.Ticket) (link Link, s
 // startSession makes link the current session, with a lease that counts from sent. It does not listen for recalls yet.
 func (s *Spoke) startSession(link Link, sent fabric.Instant) *session {
 	ss := &session{
-		link: link, rights: rights.NewHeld(link.Lease.Epoch, rights.HeldConfig{}),
+		link: link, rights: rights.NewCache(link.Lease.Epoch, rights.CacheConfig{}),
 		ivers: newRecentIvers(), slots: newSlots(), leaseChanged: make(chan struct{}),
 	}
 	ss.ctx, ss.cancel = context.WithCancel(s.ctx)
@@ -169,14 +169,14 @@ func (s *Spoke) renew(ss *session) error {
 }
 
 // step passes an event to the session's rights cache and carries out the effects, except for Give.
-func (s *Spoke) step(ss *session, e rights.HeldEvent) []rights.HeldEffect {
+func (s *Spoke) step(ss *session, e rights.CacheEvent) []rights.CacheEffect {
 	s.mu.Lock()
 	out := s.stepLocked(ss, e)
 	s.mu.Unlock()
 	return out
 }
 
-func (s *Spoke) stepLocked(ss *session, e rights.HeldEvent) []rights.HeldEffect {
+func (s *Spoke) stepLocked(ss *session, e rights.CacheEvent) []rights.CacheEffect {
 	out := ss.rights.Step(s.deps.Boot(), e, nil)
 	switch e.(type) {
 	case rights.Leased, rights.Recalled, rights.Answered:

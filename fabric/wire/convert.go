@@ -96,9 +96,9 @@ func putMessage(m rights.Message) *pb.Event {
 		return &pb.Event{Message: &pb.Event_Push{Push: putPush(m)}}
 	case *rights.Invalidation:
 		return &pb.Event{Message: &pb.Event_Invalidation{Invalidation: putInvalidation(m)}}
-	case *rights.Plea:
+	case *rights.BlobRequest:
 		return &pb.Event{Message: &pb.Event_Plea{Plea: m.Refs}}
-	case *rights.Turn:
+	case *rights.LockAvailable:
 		return &pb.Event{Message: &pb.Event_Turn{Turn: &pb.Turn{Ino: uint64(m.Ino), Kind: uint32(m.Kind), Owner: m.Owner}}}
 	}
 	return nil
@@ -122,9 +122,9 @@ func getMessage(e *pb.Event) rights.Message {
 	case *pb.Event_Invalidation:
 		return getInvalidation(m.Invalidation)
 	case *pb.Event_Plea:
-		return &rights.Plea{Refs: m.Plea}
+		return &rights.BlobRequest{Refs: m.Plea}
 	case *pb.Event_Turn:
-		return &rights.Turn{Ino: fabric.Ino(m.Turn.GetIno()), Kind: getLockKind(m.Turn.GetKind()), Owner: m.Turn.GetOwner()}
+		return &rights.LockAvailable{Ino: fabric.Ino(m.Turn.GetIno()), Kind: getLockKind(m.Turn.GetKind()), Owner: m.Turn.GetOwner()}
 	}
 	return nil
 }

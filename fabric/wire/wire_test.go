@@ -102,7 +102,7 @@ func TestEvents(t *testing.T) {
 	s.events = []rights.Message{&rights.Recall{Ino: 5, Kind: rights.Shared, Seq: 6, Term: 3, Name: "x\xff"}, &rights.Waiting{Ino: 7},
 		&rights.Invalidation{Ino: 8, Names: []string{"a", "\xff"}, Change: 9, Seq: 6, Term: 3},
 		&rights.Push{Ino: 8, Change: 9, Term: 3, Dir: fabric.Attr{Ino: 8, Iver: 2}, Entries: []rights.Dentry{{Name: "a", Ino: 4, Cookie: 5}, {Name: "\xff"}}},
-		&rights.Turn{Ino: 9, Kind: fabric.LockPosix, Owner: 1 << 63}, &rights.Plea{Refs: storage.Ref{Len: 1}.Append(nil)}}
+		&rights.LockAvailable{Ino: 9, Kind: fabric.LockPosix, Owner: 1 << 63}, &rights.BlobRequest{Refs: storage.Ref{Len: 1}.Append(nil)}}
 	var got []rights.Message
 	for m, err := range c.Events(t.Context()) {
 		if err != nil {

@@ -39,16 +39,16 @@ func TestMoreFilesThanRightsFit(t *testing.T) {
 		}
 	}
 	step(Ticked{}, files) // nothing is asked back, and no interest ends
-	step(Changing{2, spanWriter, 1, []Mark{{Ino: 5000}}}, files, takeBack(5000), WaitingEffect{spanWriter, 5000})
+	step(Changing{2, spanWriter, 1, []Intent{{Ino: 5000}}}, files, takeBack(5000), WaitingEffect{spanWriter, 5000})
 	step(Acked{spanReader, 1, Ack{Ino: 5000, Seq: 1<<32 | 5000}}, files-1, Proceed{ID: 2})
 	step(Released{spanReader, 1, Grant{Ino: 5001, Right: R, Seq: 1<<32 | 5000}}, files-1) // of an older grant
 	step(Released{spanReader, 1, Grant{Ino: 5002, Right: R, Seq: 1<<32 | 5002}}, files-2)
-	step(Changing{3, spanReader, 1, []Mark{{Ino: 5003}}}, files-2, Proceed{ID: 3})
-	if got := table.Holders(5003); !slices.Equal(got, []fabric.SessionID{spanReader}) { // it may have it open (A30)
+	step(Changing{3, spanReader, 1, []Intent{{Ino: 5003}}}, files-2, Proceed{ID: 3})
+	if got := table.Holders(5003); !slices.Equal(got, []fabric.SessionID{spanReader}) { // it may have it open
 		t.Errorf("holders: %v", got)
 	}
-	if step(Expired{spanReader, 1}, 0); len(table.spans) > 0 {
-		t.Errorf("%d spans are left", len(table.spans))
+	if step(Expired{spanReader, 1}, 0); len(table.ranges) > 0 {
+		t.Errorf("%d spans are left", len(table.ranges))
 	}
 }
 
