@@ -16,11 +16,11 @@ func (s *Session) Acquire(ctx context.Context, wants []rights.Want) ([]rights.Gr
 		return nil, nil, err
 	}
 	defer end()
-	if err := s.check(wants); err != nil {
+	if err := s.checkWants(wants); err != nil {
 		return nil, nil, err
 	}
 	for range s.n.cfg.Races {
-		grants, settled, err := s.rights(ctx, wants)
+		grants, settled, err := s.acquireRights(ctx, wants)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -29,7 +29,7 @@ func (s *Session) Acquire(ctx context.Context, wants []rights.Want) ([]rights.Gr
 		s.n.view(func(v kv.View) {
 			for i, w := range wants {
 				inodes[i], _ = namespace.GetInode(v, w.Ino)
-				young = s.young(v, w.Ino, settled, young)
+				young = s.appendUnsettled(v, w.Ino, settled, young)
 				if code := s.lag(v, w.Ino); code != fabric.OK {
 					if w.Wait && s.dirtyElsewhere(v, w.Ino) {
 						err = &fabric.Error{Op: "acquire", Ino: w.Ino, Code: code}
@@ -42,17 +42,17 @@ func (s *Session) Acquire(ctx context.Context, wants []rights.Want) ([]rights.Gr
 			return nil, nil, err
 		}
 		if len(young) == 0 {
-			return s.without(grants, inodes), inodes, nil
+			return s.releaseMissing(grants, inodes), inodes, nil
 		}
-		if err := s.grown(ctx); err != nil {
+		if err := s.awaitCreations(ctx); err != nil {
 			return nil, nil, err
 		}
 	}
 	return nil, nil, &fabric.Error{Op: "acquire", Code: fabric.Unavailable}
 }
 
-// check refuses wants that make no sense.
-func (s *Session) check(wants []rights.Want) error {
+// checkWants refuses invalid wants.
+func (s *Session) checkWants(wants []rights.Want) error {
 	if len(wants) > s.n.cfg.MaxWants {
 		return fabric.TooBig
 	}
@@ -79,7 +79,7 @@ func (s *Session) check(wants []rights.Want) error {
 				code = fabric.ReadOnly
 				return
 			}
-			// A type never changes. What is not there yet may be soon, and is checked by GrantW.
+			// A type never changes. An inode that does not exist yet may exist soon, and GrantW checks it.
 			if a, ok := namespace.GetAttr(v, x.Ino); ok && a.Type != fabric.TypeFile && (a.Type != fabric.TypeDir || x.Right&rights.D == 0) {
 				code = fabric.Invalid
 			}
@@ -91,23 +91,23 @@ func (s *Session) check(wants []rights.Want) error {
 	return nil
 }
 
-// rights asks the table, waits, logs W, and returns after a barrier or proposal that began after
-// the rights were recorded: what is read now is protected by them.
-func (s *Session) rights(ctx context.Context, wants []rights.Want) (g []rights.Grant, settled fabric.Ino, err error) {
-	w, err := s.ask(wants)
+// acquireRights waits for the table to answer wants and logs any W. It returns after a barrier or proposal that began
+// after the rights were recorded, so they protect whatever the caller reads next.
+func (s *Session) acquireRights(ctx context.Context, wants []rights.Want) (g []rights.Grant, settled fabric.Ino, err error) {
+	w, err := s.submitWants(wants)
 	if err != nil {
 		return nil, 0, err
 	}
 	select {
 	case <-w.done:
 	case <-s.done:
-		return nil, 0, s.over()
+		return nil, 0, s.err()
 	case <-ctx.Done():
 		s.withdraw(w)
 		return nil, 0, fabric.Canceled
 	}
 	if w.code != fabric.OK {
-		s.undo(w.grants)
+		s.undoUnloggedW(w.grants)
 		return nil, 0, w.code
 	}
 	logged, err := s.logW(w.grants, w.buckets)
@@ -115,21 +115,22 @@ func (s *Session) rights(ctx context.Context, wants []rights.Want) (g []rights.G
 		return nil, 0, err
 	}
 	if logged {
-		return w.grants, w.settled, s.n.still(s.term)
+		return w.grants, w.settled, s.n.checkTerm(s.term)
 	}
-	return w.grants, w.settled, s.confirm(ctx, w.buckets)
+	return w.grants, w.settled, s.confirmInterest(ctx, w.buckets)
 }
 
-// confirm is fresh, and has it logged that the session may hold rights in buckets.
-func (s *Session) confirm(ctx context.Context, buckets []uint16) error {
+// confirmInterest waits for a barrier that also logs the session's interest in the given inode groups, and checks that
+// the term has lasted.
+func (s *Session) confirmInterest(ctx context.Context, buckets []uint16) error {
 	if err := s.n.barrier(ctx, namespace.AddInterest{Session: s.id, Epoch: s.epoch, Buckets: buckets}); err != nil {
 		return err
 	}
-	return s.n.still(s.term)
+	return s.n.checkTerm(s.term)
 }
 
-// ask puts all wants to the table in one go.
-func (s *Session) ask(wants []rights.Want) (*wait, error) {
+// submitWants submits all wants to the table in one critical section.
+func (s *Session) submitWants(wants []rights.Want) (*wait, error) {
 	w := newWait(len(wants))
 	n := s.n
 	n.mu.Lock()
@@ -144,32 +145,32 @@ func (s *Session) ask(wants []rights.Want) (*wait, error) {
 		w.settled = min(w.settled, c.base)
 	}
 	for i, x := range wants {
-		if !n.lists.covers(x.Ino) {
-			w.none(i, x.Ino)
+		if !n.snapshotDirs.mayGrant(x.Ino) {
+			w.answerNoRight(i, x.Ino)
 			continue
 		}
-		n.apply(rights.Wanted{ID: n.expect(w, i), Session: s.id, Epoch: s.epoch, Want: x})
+		n.stepLocked(rights.Wanted{ID: n.expectLocked(w, i), Session: s.id, Epoch: s.epoch, Want: x})
 	}
 	return w, nil
 }
 
-// withdraw takes back what is not answered yet, and W that was answered and will not be logged.
+// withdraw cancels the unanswered wants of w, and takes back any W that was granted but will not be logged.
 func (s *Session) withdraw(w *wait) {
 	n := s.n
 	n.mu.Lock()
 	for id := range w.pending { // order does not matter: each is taken back
 		delete(n.waits, id)
 		if s.code == fabric.OK {
-			n.apply(rights.Withdrawn{ID: id})
+			n.stepLocked(rights.Withdrawn{ID: id})
 		}
 	}
 	n.mu.Unlock()
-	s.undo(w.grants)
+	s.undoUnloggedW(w.grants)
 }
 
-// undo takes back W that was not logged. R and D that nobody heard of stay recorded: a recall of
-// them is answered at once.
-func (s *Session) undo(grants []rights.Grant) {
+// undoUnloggedW takes back W that was not logged. R and D stay recorded, which is harmless: the node answers a recall
+// of them at once.
+func (s *Session) undoUnloggedW(grants []rights.Grant) {
 	s.n.mu.Lock()
 	defer s.n.mu.Unlock()
 	if s.code != fabric.OK {
@@ -177,12 +178,13 @@ func (s *Session) undo(grants []rights.Grant) {
 	}
 	for _, g := range grants {
 		if g.Right&rights.W != 0 {
-			s.n.apply(rights.Undone{Session: s.id, Ino: g.Ino})
+			s.n.stepLocked(rights.Undone{Session: s.id, Ino: g.Ino})
 		}
 	}
 }
 
-// logW commits the W among grants, and interest in buckets with it; logged says that there was W.
+// logW commits the W rights among grants, together with interest in the given inode groups. logged reports whether
+// there were any.
 func (s *Session) logW(grants []rights.Grant, buckets []uint16) (logged bool, err error) {
 	op := &namespace.GrantW{Session: s.id, Epoch: s.epoch}
 	for _, g := range grants {
@@ -194,15 +196,15 @@ func (s *Session) logW(grants []rights.Grant, buckets []uint16) (logged bool, er
 		return false, nil
 	}
 	s.n.mu.Lock()
-	reign := s.n.reign
+	leaderCtx := s.n.leaderCtx
 	s.n.mu.Unlock()
-	// Not under the caller's ctx: once proposed, its outcome must be known.
+	// This ignores the caller's ctx, because once proposed its outcome must be known.
 	ops := []namespace.Op{op}
 	interest := namespace.AddInterest{Session: s.id, Epoch: s.epoch, Buckets: buckets}
 	if len(buckets) > 0 {
 		ops = append(ops, &interest)
 	}
-	res, err := s.n.own(reign, ops...)
+	res, err := s.n.propose(leaderCtx, ops...)
 	if err == nil && res[0].Code != fabric.OK {
 		err = res[0].Code
 		if res[0].Raced {
@@ -210,25 +212,24 @@ func (s *Session) logW(grants []rights.Grant, buckets []uint16) (logged bool, er
 		}
 	}
 	if err != nil {
-		s.undo(grants)
+		s.undoUnloggedW(grants)
 		return false, err
 	}
 	s.n.mu.Lock()
 	defer s.n.mu.Unlock()
-	if s.code != fabric.OK { // ended since, or reopened: then the table has read the log
+	if s.code != fabric.OK { // ended, or reopened, in which case the table has read W from the log
 		return false, s.code
 	}
 	for _, ino := range op.Inos {
-		s.n.apply(rights.Logged{Session: s.id, Ino: ino})
+		s.n.stepLocked(rights.Logged{Session: s.id, Ino: ino})
 	}
-	s.n.apply(rights.Interested(interest))
+	s.n.stepLocked(rights.Interested(interest))
 	return true, nil
 }
 
-// young appends ino, unless it is settled, if the log has W on it for another session: the command
-// that made it had not been taken note of when the table was asked. Whoever names an inode has
-// seen it applied, so its command was in progress at that time or had ended before.
-func (s *Session) young(v kv.View, ino, settled fabric.Ino, dst []fabric.Ino) []fabric.Ino {
+// appendUnsettled appends ino to dst if the log gives another session W on it and the table may not have known that
+// when it was asked. That happens only for an inode above settled, whose creating command was still in progress then.
+func (s *Session) appendUnsettled(v kv.View, ino, settled fabric.Ino, dst []fabric.Ino) []fabric.Ino {
 	if ino <= settled {
 		return dst
 	}
@@ -238,8 +239,8 @@ func (s *Session) young(v kv.View, ino, settled fabric.Ino, dst []fabric.Ino) []
 	return dst
 }
 
-// grown waits until the commands that are in progress now have been taken note of.
-func (s *Session) grown(ctx context.Context) error {
+// awaitCreations waits until the table knows the results of the creating commands that are in progress now.
+func (s *Session) awaitCreations(ctx context.Context) error {
 	s.n.mu.Lock()
 	var waits []chan struct{}
 	for _, c := range s.n.creations {
@@ -256,15 +257,15 @@ func (s *Session) grown(ctx context.Context) error {
 	return nil
 }
 
-// without gives back the rights on what is not there.
-func (s *Session) without(grants []rights.Grant, inodes []namespace.Inode) []rights.Grant {
+// releaseMissing takes back the rights granted on inodes that do not exist.
+func (s *Session) releaseMissing(grants []rights.Grant, inodes []namespace.Inode) []rights.Grant {
 	for i := range grants {
 		if inodes[i].Ino != 0 || grants[i].Right == 0 {
 			continue
 		}
 		s.n.mu.Lock()
 		if s.code == fabric.OK {
-			s.n.apply(rights.Released{Session: s.id, Epoch: s.epoch, Grant: rights.Grant{
+			s.n.stepLocked(rights.Released{Session: s.id, Epoch: s.epoch, Grant: rights.Grant{
 				Ino: grants[i].Ino, Right: ^rights.Right(0), Seq: grants[i].Seq}})
 		}
 		s.n.mu.Unlock()

@@ -12,7 +12,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 )
 
-// Apply implements spoke.Hub. It fills Expect, Holders and Wall of c's ops.
+// Apply implements spoke.Hub. It fills in the Expect, Holders and Wall fields of c.
 func (s *Session) Apply(ctx context.Context, c namespace.Command) ([]rights.Grant, namespace.Result, error) {
 	var none namespace.Result
 	end, err := s.begin(ctx)
@@ -23,7 +23,7 @@ func (s *Session) Apply(ctx context.Context, c namespace.Command) ([]rights.Gran
 	if err := s.admit(&c); err != nil {
 		return nil, none, err
 	}
-	leave, err := s.turn(ctx, c.From)
+	leave, err := s.awaitSlotOrder(ctx, c.From)
 	if err != nil {
 		return nil, none, err
 	}
@@ -32,7 +32,7 @@ func (s *Session) Apply(ctx context.Context, c namespace.Command) ([]rights.Gran
 	case s.n.changes <- struct{}{}:
 		defer func() { <-s.n.changes }()
 	case <-s.done:
-		return nil, none, s.over()
+		return nil, none, s.err()
 	case <-ctx.Done():
 		return nil, none, fabric.Canceled
 	}
@@ -45,7 +45,7 @@ func (s *Session) Apply(ctx context.Context, c namespace.Command) ([]rights.Gran
 	return nil, none, &fabric.Error{Op: "apply", Code: fabric.Unavailable}
 }
 
-// admit refuses what a node may not send.
+// admit refuses commands that this session may not send.
 func (s *Session) admit(c *namespace.Command) error {
 	f := c.From
 	if f.Session != s.id || f.Epoch != s.epoch {
@@ -71,8 +71,8 @@ func (s *Session) admit(c *namespace.Command) error {
 	return nil
 }
 
-// turn waits until no earlier command of the slot is in progress here.
-func (s *Session) turn(ctx context.Context, f namespace.Origin) (leave func(), err error) {
+// awaitSlotOrder waits until no earlier command of the same slot is in progress.
+func (s *Session) awaitSlotOrder(ctx context.Context, f namespace.Origin) (leave func(), err error) {
 	mine, leave, ok := s.slots.enter(f.Slot, f.Seq)
 	if !ok {
 		return nil, &fabric.Error{Op: "apply", Code: fabric.Unavailable}
@@ -86,7 +86,7 @@ func (s *Session) turn(ctx context.Context, f namespace.Origin) (leave func(), e
 		case <-t.done:
 		case <-s.done:
 			leave()
-			return nil, s.over()
+			return nil, s.err()
 		case <-ctx.Done():
 			leave()
 			return nil, fabric.Canceled
@@ -94,60 +94,60 @@ func (s *Session) turn(ctx context.Context, f namespace.Origin) (leave func(), e
 	}
 }
 
-// attempt takes the marks, proposes, and records the result. raced: nothing was changed, a
-// name meant another inode by then.
+// attempt records the command's intents, proposes it, and passes the result to the table. raced means that nothing
+// changed because a name had come to mean another inode. See "Order of a change" in docs/internals/coherence.md.
 func (s *Session) attempt(ctx context.Context, c *namespace.Command) ([]rights.Grant, namespace.Result, bool, error) {
 	n := s.n
-	marks, victims := s.resolve(c.Ops)
-	id, err := s.mark(ctx, marks)
+	intents, victims := s.intentsOf(c.Ops)
+	id, err := s.recordIntents(ctx, intents)
 	if err != nil {
 		return nil, namespace.Result{}, false, err
 	}
-	reign, creation, err := s.prepare(c, id, victims)
+	leaderCtx, creation, err := s.prepare(c, id, victims)
 	if err != nil {
 		return nil, namespace.Result{}, false, err
 	}
-	// Not under the caller's ctx: marks stay until the outcome is known.
-	res, err := commit(reign, n.deps.Log, c)
+	// This ignores the caller's ctx, because the intents must stay until the outcome is known.
+	res, err := commit(leaderCtx, n.deps.Log, c)
 	if err == nil {
-		err = verdict(res)
+		err = verdictError(res)
 	}
 	raced := err == nil && slices.ContainsFunc(res.Ops, func(r namespace.OpResult) bool { return r.Raced })
 	if err != nil || raced {
 		n.mu.Lock()
 		defer n.mu.Unlock()
-		n.endCreation(creation)
+		n.endCreationLocked(creation)
 		if raced {
 			n.counts.Raced++
 		}
 		if n.term == s.term {
-			n.apply(rights.Failed{ID: id})
+			n.stepLocked(rights.Failed{ID: id})
 		}
 		return nil, namespace.Result{}, raced, err
 	}
-	grants, err := s.took(c, id, creation, res)
-	n.push()
-	s.locked(c.Ops, res.Ops)
+	grants, err := s.finishCommand(c, id, creation, res)
+	n.sendPushes()
+	s.updateLockQueues(c.Ops, res.Ops)
 	return grants, res, false, err
 }
 
-// verdict is what a node hears of a command that was not carried out.
-func verdict(r namespace.Result) error {
+// verdictError returns the error for a command that was not applied.
+func verdictError(r namespace.Result) error {
 	switch r.Verdict {
 	case namespace.Applied, namespace.ReadAgain:
 		return nil
 	case namespace.NotYet:
-		return fabric.Unavailable // the earlier one has not come here: it will come again, and this too
+		return fabric.Unavailable // an earlier command is missing; the node will send both again
 	case namespace.Dropped:
 		return fabric.Fenced
 	}
 	return fabric.Invalid
 }
 
-// mark takes all marks at once and waits until nobody else uses what they name. Without marks
-// there is nothing to wait for, and id is 0.
-func (s *Session) mark(ctx context.Context, marks []rights.Intent) (id uint64, err error) {
-	if len(marks) == 0 {
+// recordIntents records all intents at once and waits until no other node uses their inodes. Without intents it returns
+// id 0 at once.
+func (s *Session) recordIntents(ctx context.Context, intents []rights.Intent) (id uint64, err error) {
+	if len(intents) == 0 {
 		return 0, nil
 	}
 	n := s.n
@@ -157,94 +157,94 @@ func (s *Session) mark(ctx context.Context, marks []rights.Intent) (id uint64, e
 		defer n.mu.Unlock()
 		return 0, s.code
 	}
-	id = n.expect(w, 0)
-	n.apply(rights.Changing{ID: id, Session: s.id, Epoch: s.epoch, Marks: marks})
+	id = n.expectLocked(w, 0)
+	n.stepLocked(rights.Changing{ID: id, Session: s.id, Epoch: s.epoch, Marks: intents})
 	n.mu.Unlock()
 	select {
 	case <-w.done:
 		if w.code != fabric.OK {
-			s.unmark(id)
+			s.dropIntents(id)
 			return 0, w.code
 		}
 		return id, nil
 	case <-s.done:
-		s.unmark(id)
-		return 0, s.over()
+		s.dropIntents(id)
+		return 0, s.err()
 	case <-ctx.Done():
-		s.unmark(id)
+		s.dropIntents(id)
 		return 0, fabric.Canceled
 	}
 }
 
-func (s *Session) unmark(id uint64) {
+func (s *Session) dropIntents(id uint64) {
 	s.n.mu.Lock()
 	defer s.n.mu.Unlock()
 	delete(s.n.waits, id)
 	if s.n.term == s.term {
-		s.n.apply(rights.Failed{ID: id})
+		s.n.stepLocked(rights.Failed{ID: id})
 	}
 }
 
-// prepare stamps the command, and fills who may have open what loses a name: by now the
-// table knows, since all others have answered.
-func (s *Session) prepare(c *namespace.Command, id uint64, victims []victim) (context.Context, *creation, error) {
+// prepare stamps the command and fills in which sessions may have open the inodes that lose a name. The table knows
+// that by now, because all other nodes have acknowledged.
+func (s *Session) prepare(c *namespace.Command, id uint64, victims []unlinked) (context.Context, *creation, error) {
 	n := s.n
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if s.code != fabric.OK {
 		if n.term == s.term {
-			n.apply(rights.Failed{ID: id})
+			n.stepLocked(rights.Failed{ID: id})
 		}
 		return nil, nil, s.code
 	}
 	for _, v := range victims {
 		*v.holders = n.table.Holders(v.ino)
 	}
-	s.yield(c.Ops)
+	s.flagReservedLocksLocked(c.Ops)
 	c.Wall = fabric.Time(n.deps.Wall().UnixNano())
 	if made := madeBy(c.Ops); len(made) > 0 {
-		cr := n.startCreation()
+		cr := n.startCreationLocked()
 		cr.base = min(cr.base, slices.Min(made)-1)
-		return n.reign, cr, nil
+		return n.leaderCtx, cr, nil
 	}
 	var cr *creation
 	for _, op := range c.Ops {
 		if m, ok := op.(*namespace.Make); ok && m.WantW {
-			cr = n.startCreation()
+			cr = n.startCreationLocked()
 			break
 		}
 	}
-	return n.reign, cr, nil
+	return n.leaderCtx, cr, nil
 }
 
-// took tells the table what an applied command did, and unmarks. A repeated command is answered
-// with its old result: what the log says now counts.
-func (s *Session) took(c *namespace.Command, id uint64, cr *creation, res namespace.Result) ([]rights.Grant, error) {
+// finishCommand tells the table what an applied command did, and removes its intents. A repeated command returns its
+// old result, so the current state decides which W rights it still brings.
+func (s *Session) finishCommand(c *namespace.Command, id uint64, cr *creation, res namespace.Result) ([]rights.Grant, error) {
 	n := s.n
-	owns, dropped := s.ownership(c, res)
+	owns, dropped := s.changedWriteRights(c, res)
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	owns = append(owns, s.inherited(c.Ops)...)
+	owns = append(owns, s.inheritedLocked(c.Ops)...)
 	w := newWait(len(owns))
 	n.counts.Applied++
 	for _, r := range res.Ops {
 		n.highest = max(n.highest, r.Attr.Ino)
 	}
 	if s.code != fabric.OK {
-		n.endCreation(cr)
-		if n.term == s.term { // the session has ended, or was reopened: then the table has read the log
-			n.apply(rights.Applied{ID: id})
+		n.endCreationLocked(cr)
+		if n.term == s.term { // the session ended, or was reopened, in which case the table has read W from the log
+			n.stepLocked(rights.Applied{ID: id})
 		}
-		return nil, nil // done all the same; the grants are lost, and W is in the log
+		return nil, nil // the command was applied; only its grants are lost, and W is in the log
 	}
 	for i, ino := range owns {
-		n.apply(rights.Created{ID: n.expect(w, i), Session: s.id, Epoch: s.epoch, Ino: ino})
+		n.stepLocked(rights.Created{ID: n.expectLocked(w, i), Session: s.id, Epoch: s.epoch, Ino: ino})
 	}
-	n.endCreation(cr)
+	n.endCreationLocked(cr)
 	for _, ino := range dropped {
-		n.apply(rights.Dropped{Session: s.id, Ino: ino})
+		n.stepLocked(rights.Dropped{Session: s.id, Ino: ino})
 	}
-	n.apply(rights.Applied{ID: id})
+	n.stepLocked(rights.Applied{ID: id})
 	var grants []rights.Grant
 	for _, g := range w.grants {
 		if g.Right != 0 {
@@ -254,9 +254,9 @@ func (s *Session) took(c *namespace.Command, id uint64, cr *creation, res namesp
 	return grants, nil
 }
 
-// ownership is which inodes the command gave this session W on, and of which it gave W back, if
-// the log says so still.
-func (s *Session) ownership(c *namespace.Command, res namespace.Result) (owns, dropped []fabric.Ino) {
+// changedWriteRights returns the inodes on which the command gave this session W and those on which it gave W back, as
+// far as the log still agrees.
+func (s *Session) changedWriteRights(c *namespace.Command, res namespace.Result) (owns, dropped []fabric.Ino) {
 	for i, r := range res.Ops {
 		if r.W {
 			owns = append(owns, r.Attr.Ino)
@@ -272,33 +272,33 @@ func (s *Session) ownership(c *namespace.Command, res namespace.Result) (owns, d
 		return nil, nil
 	}
 	s.n.view(func(v kv.View) {
-		owns = slices.DeleteFunc(owns, func(ino fabric.Ino) bool { return !ownW(v, ino, s.id) })
-		dropped = slices.DeleteFunc(dropped, func(ino fabric.Ino) bool { return ownW(v, ino, s.id) })
+		owns = slices.DeleteFunc(owns, func(ino fabric.Ino) bool { return !hasW(v, ino, s.id) })
+		dropped = slices.DeleteFunc(dropped, func(ino fabric.Ino) bool { return hasW(v, ino, s.id) })
 	})
 	return owns, dropped
 }
 
-// victim is an inode that an op takes a name from, and where its holders go.
-type victim struct {
+// unlinked is an inode that loses a name, and the field of the op that receives its holders.
+type unlinked struct {
 	ino     fabric.Ino
 	holders *[]fabric.SessionID
 }
 
-// marks collects the inodes that ops touch.
-type marks struct {
+// intentSet collects the intents of a command.
+type intentSet struct {
 	s       *Session
 	v       kv.View
 	list    []rights.Intent
-	victims []victim
+	victims []unlinked
 }
 
-// resolve finds the inodes that ops touch, in order, and fills what the ops expect their names to be.
-func (s *Session) resolve(ops []namespace.Op) ([]rights.Intent, []victim) {
-	m := marks{s: s}
+// intentsOf returns the sorted intents of ops, and fills in the inodes that the ops expect their names to refer to.
+func (s *Session) intentsOf(ops []namespace.Op) ([]rights.Intent, []unlinked) {
+	m := intentSet{s: s}
 	s.n.view(func(v kv.View) {
 		m.v = v
 		for _, op := range ops {
-			m.op(op)
+			m.addOp(op)
 		}
 	})
 	slices.SortFunc(m.list, func(a, b rights.Intent) int { return cmp.Compare(a.Ino, b.Ino) })
@@ -313,47 +313,47 @@ func (s *Session) resolve(ops []namespace.Op) ([]rights.Intent, []victim) {
 	return out, m.victims
 }
 
-func (m *marks) op(op namespace.Op) {
-	switch op := op.(type) {
+func (m *intentSet) addOp(addOp namespace.Op) {
+	switch op := addOp.(type) {
 	case *namespace.Make:
 		if op.Name != "" {
-			m.entry(op.Dir, op.Name)
+			m.addEntry(op.Dir, op.Name)
 		}
 	case *namespace.Link:
-		m.entry(op.Dir, op.Name)
-		m.ino(op.Ino)
+		m.addEntry(op.Dir, op.Name)
+		m.addInode(op.Ino)
 	case *namespace.Replace:
-		m.entry(op.Dir, op.Name)
-		m.ino(op.Ino)
-		op.Expect = m.name(op.Dir, op.Name)
-		m.loses(op.Expect.Ino, &op.Holders)
+		m.addEntry(op.Dir, op.Name)
+		m.addInode(op.Ino)
+		op.Expect = m.expect(op.Dir, op.Name)
+		m.addUnlinked(op.Expect.Ino, &op.Holders)
 	case *namespace.Rename:
-		m.entry(op.From, op.Old)
-		m.entry(op.To, op.Name)
-		op.Src, op.Dst = m.name(op.From, op.Old), m.name(op.To, op.Name)
-		m.ino(op.Src.Ino)
-		m.loses(op.Dst.Ino, &op.Holders)
+		m.addEntry(op.From, op.Old)
+		m.addEntry(op.To, op.Name)
+		op.Src, op.Dst = m.expect(op.From, op.Old), m.expect(op.To, op.Name)
+		m.addInode(op.Src.Ino)
+		m.addUnlinked(op.Dst.Ino, &op.Holders)
 	case *namespace.Remove:
-		m.entry(op.Dir, op.Name)
-		op.Expect = m.name(op.Dir, op.Name)
-		m.loses(op.Expect.Ino, &op.Holders)
+		m.addEntry(op.Dir, op.Name)
+		op.Expect = m.expect(op.Dir, op.Name)
+		m.addUnlinked(op.Expect.Ino, &op.Holders)
 	case *namespace.SetAttr:
-		m.ino(op.Ino)
+		m.addInode(op.Ino)
 	case *namespace.SetXattr:
-		m.ino(op.Ino)
+		m.addInode(op.Ino)
 	case *namespace.RemoveXattr:
-		m.ino(op.Ino)
+		m.addInode(op.Ino)
 	case *namespace.Publish:
-		m.content(op.Ino)
+		m.addContent(op.Ino)
 	case *namespace.Clone:
-		m.content(op.Dst)
+		m.addContent(op.Dst)
 	case *namespace.Reintegrate:
-		m.steps(op)
+		m.addDeferred(op)
 	}
 }
 
-// entry marks one name of a directory. What can be no entry is passed on to nobody.
-func (m *marks) entry(dir fabric.Ino, name string) {
+// addEntry adds an intent on one name of a directory. An invalid name is not passed on to other nodes.
+func (m *intentSet) addEntry(dir fabric.Ino, name string) {
 	mark := rights.Intent{Ino: dir, Dir: true}
 	if fabric.CheckName(name) == fabric.OK && name != fabric.SnapshotDir {
 		mark.Names = []string{strings.Clone(name)} // it outlives the call
@@ -361,28 +361,28 @@ func (m *marks) entry(dir fabric.Ino, name string) {
 	m.list = append(m.list, mark)
 }
 
-func (m *marks) ino(ino fabric.Ino) {
-	if ino != 0 {
-		m.list = append(m.list, rights.Intent{Ino: ino})
+func (m *intentSet) addInode(addInode fabric.Ino) {
+	if addInode != 0 {
+		m.list = append(m.list, rights.Intent{Ino: addInode})
 	}
 }
 
-// content marks a file unless it is under this session's W: then nobody else has a right.
-func (m *marks) content(ino fabric.Ino) {
-	if !ownW(m.v, ino, m.s.id) {
-		m.ino(ino)
+// addContent adds an intent on a file, unless this session has W on it and so no other has a right.
+func (m *intentSet) addContent(ino fabric.Ino) {
+	if !hasW(m.v, ino, m.s.id) {
+		m.addInode(ino)
 	}
 }
 
-func (m *marks) name(dir fabric.Ino, name string) namespace.Expect {
-	ino, _, _ := namespace.GetDentry(m.v, dir, name)
+func (m *intentSet) expect(dir fabric.Ino, expect string) namespace.Expect {
+	ino, _, _ := namespace.GetDentry(m.v, dir, expect)
 	return namespace.Expect{Ino: ino}
 }
 
-func (m *marks) loses(ino fabric.Ino, holders *[]fabric.SessionID) {
+func (m *intentSet) addUnlinked(ino fabric.Ino, holders *[]fabric.SessionID) {
 	*holders = nil
 	if ino != 0 {
-		m.ino(ino)
-		m.victims = append(m.victims, victim{ino, holders})
+		m.addInode(ino)
+		m.victims = append(m.victims, unlinked{ino, holders})
 	}
 }

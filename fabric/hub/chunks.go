@@ -14,15 +14,15 @@ import (
 	"github.com/spokefs/spokefs/storage/pack"
 )
 
-// Blobs is the namespace's blobs as this session may use them: it may fetch any, and what
-// it stores or asks about is pinned for it.
+// Blobs returns the session's view of the namespace's blobs. It may fetch any of them, and those that it stores or asks
+// about are pinned for it.
 func (s *Session) Blobs() storage.Blobs {
 	return blobs{n: s.n, id: s.id, epoch: s.epoch, log: s.n.deps.Log, usable: s.usable}
 }
 
-// usable refuses sessions that have ended.
+// usable refuses a session that has ended, and writes by a read-only one.
 func (s *Session) usable(write bool) error {
-	switch s.over() {
+	switch s.err() {
 	case nil:
 	case error(fabric.Fenced):
 		return storage.ErrDenied
@@ -35,8 +35,8 @@ func (s *Session) usable(write bool) error {
 	return nil
 }
 
-// Replica is Blobs of a ticket's session at a node that does not lead: content is the same everywhere.
-// Unavailable: this node does not know the session, or not yet; Denied: it is not node's.
+// Replica is Session.Blobs at a hub node that does not lead, since content is the same everywhere. It returns
+// Unavailable if this node does not know the session (yet), and Denied if the ticket is not node's.
 func (n *Namespace) Replica(node string, t namespace.Ticket) (storage.Blobs, error) {
 	usable := func(write bool) error {
 		var s namespace.Session
@@ -44,7 +44,7 @@ func (n *Namespace) Replica(node string, t namespace.Ticket) (storage.Blobs, err
 		n.view(func(v kv.View) { s, known = namespace.GetSession(v, t.Session) })
 		switch {
 		case !known || s.Epoch != t.Epoch:
-			return storage.ErrUnavailable // it has ended, or this node lags: the leader knows
+			return storage.ErrUnavailable // it has ended, or this node lags; only the leader knows which
 		case s.Node != node || !s.SameSecret(sha256.Sum256(t.Secret[:])) || write && s.ReadOnly:
 			return storage.ErrDenied
 		}
@@ -62,8 +62,7 @@ func (n *Namespace) Replica(node string, t namespace.Ticket) (storage.Blobs, err
 // replica implements storage.Blobs where the index may lag behind the leader's.
 type replica struct{ blobs }
 
-// Fetch implements storage.Blobs. What is not there is looked for again once all is here that was
-// committed before.
+// Fetch implements storage.Blobs. It looks for missing blobs again after a barrier.
 func (r replica) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
 	return func(yield func(storage.Blob, error) bool) {
 		var late []storage.Ref
@@ -93,7 +92,7 @@ func (r replica) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref)
 func (r replica) FetchRange(ctx context.Context, c storage.Class, root storage.Ref, off, n int64) iter.Seq2[storage.Blob, error] {
 	known := false
 	r.n.view(func(v kv.View) { _, known = namespace.Locate(v, root) })
-	if !known && !root.IsZero() && !root.External() { // a root that is here has all that it names here
+	if !known && !root.IsZero() && !root.External() { // if the root is indexed here, so is everything below it
 		if err := r.log.Barrier(ctx); err != nil {
 			return failed(storage.ErrUnavailable)
 		}
@@ -101,7 +100,8 @@ func (r replica) FetchRange(ctx context.Context, c storage.Class, root storage.R
 	return r.blobs.FetchRange(ctx, c, root, off, n)
 }
 
-// Put implements storage.Blobs. A node may name what another node of the hub has stored a moment ago.
+// Put implements storage.Blobs. It retries after a barrier, because a manifest node may name blobs that another hub
+// node has just stored.
 func (r replica) Put(ctx context.Context, c storage.Class, list []storage.Blob) error {
 	if err := r.blobs.Put(ctx, c, list); !errors.Is(err, storage.ErrInvalid) {
 		return err
@@ -117,11 +117,11 @@ type blobs struct {
 	n      *Namespace
 	id     fabric.SessionID
 	epoch  uint64
-	log    Log // of pins
+	log    Log // in which pins are proposed
 	usable func(write bool) error
 }
 
-// check refuses what may not be done, or not now.
+// check refuses a call that is not allowed or not possible now.
 func (b blobs) check(write bool) error {
 	if err := b.usable(write); err != nil {
 		return err
@@ -156,12 +156,12 @@ func (b blobs) Put(ctx context.Context, c storage.Class, list []storage.Blob) er
 	if err := b.check(c != storage.Scrub); err != nil {
 		return err
 	}
-	// A spoke has the key, and could tag any bytes as those of an external Ref.
+	// A spoke has the digest key, so it could pass off any bytes as those of an external Ref.
 	if len(list) > storage.MaxBatch || slices.ContainsFunc(list, func(b storage.Blob) bool { return b.Ref.External() }) {
 		return storage.ErrInvalid
 	}
 	if c == storage.Scrub {
-		return b.takeBack(ctx, list)
+		return b.putRecovered(ctx, list)
 	}
 	n := b.n
 	n.uploads.begin(n.deps.Boot())
@@ -170,7 +170,8 @@ func (b blobs) Put(ctx context.Context, c storage.Class, list []storage.Blob) er
 	return err
 }
 
-// Missing logs a pin of what is there before it says so. What is collected meanwhile is asked for again.
+// Missing implements storage.Blobs. It logs a pin on the blobs that are present before it reports them, and starts over
+// if one is collected in between.
 func (b blobs) Missing(ctx context.Context, refs, dst []storage.Ref) ([]storage.Ref, error) {
 	if err := b.check(true); err != nil {
 		return dst, err
@@ -190,7 +191,7 @@ func (b blobs) Missing(ctx context.Context, refs, dst []storage.Ref) ([]storage.
 	return dst, storage.ErrUnavailable
 }
 
-// pin is one attempt at Missing. raced: something that was there is not, by now.
+// pin is one attempt at Missing. raced means that a blob disappeared before it was pinned.
 func (b blobs) pin(ctx context.Context, refs, dst []storage.Ref) (missing []storage.Ref, raced bool, err error) {
 	op := &namespace.Pin{Session: b.id, Epoch: b.epoch}
 	b.n.view(func(v kv.View) {
@@ -205,7 +206,7 @@ func (b blobs) pin(ctx context.Context, refs, dst []storage.Ref) (missing []stor
 	if len(op.Refs) == 0 {
 		return dst, false, nil
 	}
-	res, err := own(ctx, b.log, b.n.deps.Wall(), op)
+	res, err := proposeOps(ctx, b.log, b.n.deps.Wall(), op)
 	switch {
 	case err != nil:
 		return nil, false, storage.ErrUnavailable

@@ -18,34 +18,34 @@ import (
 	"github.com/spokefs/spokefs/storage/chunk"
 )
 
-// CollectConfig bounds a Collector.
+// CollectConfig configures a Collector.
 type CollectConfig struct {
 	// Every is the time from the end of one collection to the next. Default 24 h.
 	Every time.Duration
-	// Orphan is how long what nothing names can still be read, and brought back. Default 24 h: the
-	// longest read of an old version, and a day for an operator to notice.
+	// Orphan is the grace period in which unreferenced content can still be read and restored. Default 24 h, which
+	// covers the longest read of an old version and gives an operator a day to notice.
 	Orphan time.Duration
-	// Thin is the share of a pack that must be alive, or it is compacted. Default 0.5.
+	// Thin is the live share below which a pack is compacted. Default 0.5.
 	Thin float64
-	// Look is the time between looks at what is due. Default 1 min.
+	// Look is the time between checks for due work. Default 1 min.
 	Look time.Duration
-	// Batch is how many nodes are read at once, and how many blobs or packs a command names.
-	// Default 1024: applied in a few ms, so that no writer waits longer for it.
+	// Batch is how many manifest nodes are read at once, and how many blobs or packs one command names. Default 1024,
+	// which is applied in a few ms and so delays no writer for longer.
 	Batch int
 	// ScrubEvery is the time in which every pack is read and verified. Default 30 days.
 	ScrubEvery time.Duration
 	// ScrubBytes is how much scrub reads at each Look. Default 1 GiB: 17 MB/s, 44 TB in 30 days.
 	ScrubBytes int64
-	// Rounds is how often a collection marks again because something dead was named meanwhile.
-	// Default 8; then the next collection tries.
+	// Rounds is how often a collection marks again because garbage was referenced meanwhile. After that it leaves the
+	// work to the next collection. Default 8.
 	Rounds int
-	// DrainAfter is how long inline content rests before it moves into a pack, and the time between
-	// looks for it. Default 1 h: what is soon changed, or read elsewhere, is cheaper inline.
+	// DrainAfter is how long inline data must be unchanged before it moves into a pack, and the time between searches
+	// for it. Default 1 h, because data that is soon changed or read elsewhere is cheaper inline.
 	DrainAfter time.Duration
-	// DrainLeast is the size from which it moves, in bytes. Default 256: below it, its root and two
-	// records in the index would save little.
+	// DrainLeast is the smallest inline data that is moved, in bytes. Default 256; below that, a root and two index
+	// records would save little.
 	DrainLeast int
-	// MaxListed bounds the files to drain, and the blobs to heal, that are in memory. Default 1 M.
+	// MaxListed limits the files to drain, and the blobs to heal, that are kept in memory. Default 2^20.
 	MaxListed int
 }
 
@@ -77,48 +77,48 @@ func (c CollectConfig) WithDefaults() CollectConfig {
 	return c
 }
 
-// CollectDeps are the edges of a Collector.
+// CollectDeps are the dependencies of a Collector.
 type CollectDeps struct {
 	Log    Log
 	State  State
 	Packs  Packs
-	Bucket storage.Bucket // may delete
-	Prefix string         // of the keys of the namespace's packs
+	Bucket storage.Bucket // with permission to delete
+	Prefix string         // of the namespace's pack keys
 	Hasher *chunk.Hasher
-	Marks  kv.View // its own, on disk: state.Scratch
-	// Renewed is the earliest moment at which one of the live sessions was last heard.
+	Marks  kv.View // private scratch space on disk (state.Scratch)
+	// Renewed returns the oldest of the live sessions' last renewals.
 	Renewed func() fabric.Instant
-	// Recover asks the nodes for blobs of bad packs: Namespace.Recover.
+	// Recover asks the spokes for blobs of bad packs (hub.Namespace.Recover).
 	Recover func(ctx context.Context, refs []storage.Ref)
 	Boot    func() fabric.Instant
 	Wall    func() time.Time
 	Slog    *slog.Logger
 }
 
-// Collector finds what nothing names any more, takes it out of use, and deletes it when nobody can
-// need it. It works in the leader, beside everything else: no writer waits for it. What it does
-// is safe at any node and any time, since namespace.Apply checks each step.
+// Collector finds packs that nothing references, condemns them, and deletes them once nobody can need them. It runs at
+// the leader, and no writer waits for it. Its work is safe at any node and any time, because namespace.Apply checks
+// each step.
 type Collector struct {
 	cfg  CollectConfig
 	deps CollectDeps
 
-	busy sync.Mutex // held for one step: a collection, a look at what is due, a report
-	// heard is when this collector last knew that something was condemned, or began: sessions must
-	// be heard after it before anything is deleted.
-	heard   fabric.Instant
-	closed  bool
-	scrub   scrubbed
-	healing healing
+	busy sync.Mutex // held for one task, such as a collection or a report
+	// condemnedAt is when this collector last condemned something, or started. Every session must renew after it before
+	// anything is deleted.
+	condemnedAt fabric.Instant
+	closed      bool
+	scrub       scrubState
+	healing     healState
 
-	nextDrain fabric.Instant // Run's own
+	nextDrain fabric.Instant // used only by Run
 }
 
-// NewCollector makes a Collector. It does nothing until Run, or until asked.
+// NewCollector returns a Collector, which does nothing until Run or another method is called.
 func NewCollector(cfg CollectConfig, deps CollectDeps) *Collector {
-	return &Collector{cfg: cfg.WithDefaults(), deps: deps, heard: deps.Boot()}
+	return &Collector{cfg: cfg.WithDefaults(), deps: deps, condemnedAt: deps.Boot()}
 }
 
-// Run collects and deletes in the leader, until ctx ends.
+// Run does all due maintenance while this node leads, until ctx ends.
 func (c *Collector) Run(ctx context.Context) error {
 	tick := time.NewTicker(c.cfg.Look)
 	defer tick.Stop()
@@ -130,20 +130,20 @@ func (c *Collector) Run(ctx context.Context) error {
 		}
 		if _, ours, _ := c.deps.Log.Leading(); !ours {
 			c.busy.Lock()
-			c.heard, c.scrub.begun, c.healing = c.deps.Boot(), false, healing{}
+			c.condemnedAt, c.scrub.begun, c.healing = c.deps.Boot(), false, healState{}
 			c.scrub.lost.Store(0)
 			c.busy.Unlock()
 			continue
 		}
-		if err := c.turn(ctx); err != nil && ctx.Err() == nil {
-			c.deps.Slog.Warn("the upkeep of the bucket stopped, and goes on later", "err", err)
+		if err := c.runDue(ctx); err != nil && ctx.Err() == nil {
+			c.deps.Slog.Warn("bucket maintenance failed; will retry", "err", err)
 		}
 	}
 }
 
-// turn does what is due. One chore that fails does not hold up the others: a full bucket takes no
-// drain, and needs the collection.
-func (c *Collector) turn(ctx context.Context) error {
+// runDue runs the tasks that are due. One that fails does not stop the others: a full bucket fails the drain, and needs
+// the collection.
+func (c *Collector) runDue(ctx context.Context) error {
 	scrubErr := c.Scrub(ctx)
 	_, healErr := c.Heal(ctx)
 	return errors.Join(scrubErr, healErr, c.drainIfDue(ctx), c.collectIfDue(ctx))
@@ -164,18 +164,18 @@ func (c *Collector) collectIfDue(ctx context.Context) error {
 	if err := c.Reap(ctx); err != nil {
 		return err
 	}
-	last := c.last()
+	last := c.collection()
 	if last.Stage == namespace.Sweeping && c.since(last.Since) < max(c.cfg.Every, c.cfg.Orphan) {
 		return nil
 	}
-	if last.Gen == 0 && !c.grown() {
+	if last.Gen == 0 && !c.hasPacks() {
 		return nil
 	}
 	return c.Collect(ctx)
 }
 
-// grown reports whether there is anything that a first collection could look at.
-func (c *Collector) grown() (yes bool) {
+// hasPacks reports whether there is any pack for a first collection to look at.
+func (c *Collector) hasPacks() (yes bool) {
 	c.view(func(v kv.View) {
 		for range namespace.Packs(v) {
 			yes = true
@@ -185,7 +185,7 @@ func (c *Collector) grown() (yes bool) {
 	return yes
 }
 
-// begin waits until no other step is in progress.
+// begin waits until no other task is in progress.
 func (c *Collector) begin() (end func(), err error) {
 	c.busy.Lock()
 	if c.closed {
@@ -195,8 +195,8 @@ func (c *Collector) begin() (end func(), err error) {
 	return c.busy.Unlock, nil
 }
 
-// Close waits for the step in progress; later ones are Unavailable. What the Collector works on can be
-// closed then.
+// Close waits for the task in progress and makes later ones return Unavailable. The Collector's dependencies can then
+// be closed.
 func (c *Collector) Close() {
 	c.busy.Lock()
 	defer c.busy.Unlock()
@@ -209,18 +209,18 @@ func (c *Collector) view(read func(v kv.View)) {
 	read(v)
 }
 
-func (c *Collector) last() (last namespace.Collection) {
-	c.view(func(v kv.View) { last = namespace.GetCollection(v) })
-	return last
+func (c *Collector) collection() (collection namespace.Collection) {
+	c.view(func(v kv.View) { collection = namespace.GetCollection(v) })
+	return collection
 }
 
 func (c *Collector) now() fabric.Time { return fabric.Time(c.deps.Wall().UnixNano()) }
 
 func (c *Collector) since(t fabric.Time) time.Duration { return time.Duration(c.now() - t) }
 
-// propose logs an op. Precondition: this is not, or no longer, the time for it.
+// propose logs an op. Precondition means that the collection is not, or no longer, at that stage.
 func (c *Collector) propose(ctx context.Context, op namespace.Op) (namespace.OpResult, error) {
-	res, err := own(ctx, c.deps.Log, c.deps.Wall(), op)
+	res, err := proposeOps(ctx, c.deps.Log, c.deps.Wall(), op)
 	if err != nil {
 		return namespace.OpResult{}, err
 	}
@@ -230,8 +230,8 @@ func (c *Collector) propose(ctx context.Context, op namespace.Op) (namespace.OpR
 	return res[0], nil
 }
 
-// Collect marks what is alive and takes out of use what is not. Precondition: what the last
-// collection found still waits to be deleted.
+// Collect marks the live blobs and condemns the packs without any. It returns Precondition while the last collection's
+// garbage still waits to be deleted.
 func (c *Collector) Collect(ctx context.Context) error {
 	end, err := c.begin()
 	if err != nil {
@@ -244,13 +244,13 @@ func (c *Collector) Collect(ctx context.Context) error {
 	}
 	gen := began.Epoch
 	m := collect.NewMarker(c.deps.Marks)
-	if err := c.markRoots(ctx, m, stop); err != nil {
+	if err := c.markRoots(ctx, m, abortMarking); err != nil {
 		return err
 	}
 	if err := c.markTouched(ctx, m); err != nil {
 		return err
 	}
-	if err := c.doom(ctx, m, gen); err != nil {
+	if err := c.logGarbage(ctx, m, gen); err != nil {
 		return err
 	}
 	if err := c.sweep(ctx, m, gen); err != nil {
@@ -259,7 +259,7 @@ func (c *Collector) Collect(ctx context.Context) error {
 	return c.condemn(ctx, m, gen)
 }
 
-// markRoots marks from all roots of one view of the state (2).
+// markRoots marks everything reachable from the roots in one view of the state.
 func (c *Collector) markRoots(ctx context.Context, m *collect.Marker, unread func(error) error) error {
 	v, done := c.deps.State.View()
 	defer done()
@@ -279,23 +279,23 @@ func (c *Collector) markFrom(ctx context.Context, v kv.View, m *collect.Marker, 
 	return c.follow(ctx, m, unread)
 }
 
-// markTouched marks from what was named again since the collection began (3).
+// markTouched marks everything reachable from blobs that were referenced again since the collection began.
 func (c *Collector) markTouched(ctx context.Context, m *collect.Marker) error {
 	v, done := c.deps.State.View()
 	defer done()
 	for r := range namespace.Touched(v) {
 		m.Mark(r, storage.Node)
-		if err := c.follow(ctx, m, stop); err != nil {
+		if err := c.follow(ctx, m, abortMarking); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// stop is for a node that cannot be read: what it names would be taken for dead.
-func stop(err error) error { return err }
+// abortMarking aborts marking at an unreadable manifest node, whose children would otherwise be taken for garbage.
+func abortMarking(err error) error { return err }
 
-// follow marks all that is below what is marked. unread decides what a node that cannot be read means.
+// follow marks everything below the marked manifest nodes. unread decides whether an unreadable one is an error.
 func (c *Collector) follow(ctx context.Context, m *collect.Marker, unread func(error) error) error {
 	for {
 		nodes := m.Next(c.cfg.Batch)
@@ -305,7 +305,7 @@ func (c *Collector) follow(ctx context.Context, m *collect.Marker, unread func(e
 		for b, err := range c.deps.Packs.Fetch(ctx, storage.Scrub, nodes) {
 			sum, err := c.summarize(b, err)
 			if err != nil {
-				if err := unread(fmt.Errorf("read node %s: %w", b.Ref, err)); err != nil {
+				if err := unread(fmt.Errorf("read manifest node %s: %w", b.Ref, err)); err != nil {
 					return err
 				}
 				continue
@@ -315,8 +315,8 @@ func (c *Collector) follow(ctx context.Context, m *collect.Marker, unread func(e
 	}
 }
 
-// doom logs which nodes are dead.
-func (c *Collector) doom(ctx context.Context, m *collect.Marker, gen uint64) error {
+// logGarbage logs the unmarked manifest nodes as garbage.
+func (c *Collector) logGarbage(ctx context.Context, m *collect.Marker, gen uint64) error {
 	v, done := c.deps.State.View()
 	defer done()
 	return c.batches(func(yield func(namespace.Sum) bool) {
@@ -331,7 +331,7 @@ func (c *Collector) doom(ctx context.Context, m *collect.Marker, gen uint64) err
 	})
 }
 
-// batches returns f what all yields, in slices that one command can name.
+// batches passes what all yields to f, in slices that fit into one command.
 func (c *Collector) batches(all func(yield func(namespace.Sum) bool), f func(s []namespace.Sum) error) (err error) {
 	var s []namespace.Sum
 	all(func(x namespace.Sum) bool {
@@ -346,31 +346,31 @@ func (c *Collector) batches(all func(yield func(namespace.Sum) bool), f func(s [
 	return err
 }
 
-// sweep puts the dooms in force. A doomed node that was named again meanwhile is alive, and so is all
-// it names: that is spared first.
+// sweep makes the logged garbage final. A manifest node that was referenced again meanwhile is live, and so is
+// everything below it, so those are taken off the list first.
 func (c *Collector) sweep(ctx context.Context, m *collect.Marker, gen uint64) error {
 	for range c.cfg.Rounds {
 		_, err := c.propose(ctx, &namespace.Sweep{Gen: gen})
 		if !errors.Is(err, fabric.Precondition) {
 			return err
 		}
-		if last := c.last(); last.Gen != gen || last.Stage != namespace.Marking {
+		if last := c.collection(); last.Gen != gen || last.Stage != namespace.Marking {
 			if last.Gen == gen {
-				return nil // the proposal came twice
+				return nil // our proposal was applied twice
 			}
-			return err // another leader's collection
+			return err // another leader has begun a collection
 		}
 		if err := c.markTouched(ctx, m); err != nil {
 			return err
 		}
-		if err := c.spare(ctx, m, gen); err != nil {
+		if err := c.unlogLive(ctx, m, gen); err != nil {
 			return err
 		}
 	}
-	return &fabric.Error{Op: "collect", Code: fabric.Unavailable, Err: errors.New("what was dead is being named again all the time")}
+	return &fabric.Error{Op: "collect", Code: fabric.Unavailable, Err: errors.New("garbage keeps being referenced again")}
 }
 
-func (c *Collector) spare(ctx context.Context, m *collect.Marker, gen uint64) error {
+func (c *Collector) unlogLive(ctx context.Context, m *collect.Marker, gen uint64) error {
 	v, done := c.deps.State.View()
 	defer done()
 	return c.batches(func(yield func(namespace.Sum) bool) {
@@ -385,7 +385,7 @@ func (c *Collector) spare(ctx context.Context, m *collect.Marker, gen uint64) er
 	})
 }
 
-// uses counts what is alive in each pack, after the dooms are in force.
+// uses counts the live blobs of each pack.
 func (c *Collector) uses(m *collect.Marker, v kv.View) map[uint64]collect.Use {
 	uses := map[uint64]collect.Use{}
 	for b, alive := range m.Index(v) {
@@ -396,7 +396,7 @@ func (c *Collector) uses(m *collect.Marker, v kv.View) map[uint64]collect.Use {
 	return uses
 }
 
-// condemn takes packs out of use, and copies what is alive in thin ones.
+// condemn takes packs without live blobs out of use, and compacts the thin ones.
 func (c *Collector) condemn(ctx context.Context, m *collect.Marker, gen uint64) error {
 	var dead []uint64
 	var thin []namespace.Pack
@@ -416,7 +416,7 @@ func (c *Collector) condemn(ctx context.Context, m *collect.Marker, gen uint64) 
 			return err
 		}
 	}
-	c.heard = c.deps.Boot()
+	c.condemnedAt = c.deps.Boot()
 	c.deps.Slog.Info("garbage found", "collection", gen, "packs", len(dead), "thin", len(thin))
 	return c.compact(ctx, m, thin)
 }

@@ -12,15 +12,15 @@ import (
 	"github.com/spokefs/spokefs/storage/pack"
 )
 
-// copier puts blobs that are stored already into new packs, as full as it can.
+// copier copies stored blobs into new packs that are as full as possible.
 type copier struct {
 	packs Packs
 	blobs []storage.Blob
-	bytes int // of blobs
-	added int // blobs in all
+	bytes int // in blobs
+	added int // blobs in total
 }
 
-// add keeps nothing of b's memory.
+// add queues a copy of b.
 func (c *copier) add(ctx context.Context, b storage.Blob) error {
 	c.added++
 	b.Data = slices.Clone(b.Data)
@@ -39,8 +39,8 @@ func (c *copier) flush(ctx context.Context) error {
 	return c.packs.PutFor(ctx, storage.Scrub, pack.Owner{}, blobs)
 }
 
-// compact copies what is alive in packs that hold little of it, that of many into one. A worn
-// pack's locations give way to those of the copies; the next collection finds it empty.
+// compact copies the live blobs of thin packs into shared new ones. The index then prefers the copies, so the next
+// collection finds the old packs empty.
 func (c *Collector) compact(ctx context.Context, m *collect.Marker, thin []namespace.Pack) error {
 	out := copier{packs: c.deps.Packs}
 	for _, p := range thin {
@@ -51,14 +51,14 @@ func (c *Collector) compact(ctx context.Context, m *collect.Marker, thin []names
 	return out.flush(ctx)
 }
 
-// copyLive copies the intact blobs of a pack that are alive and that the index has nowhere else.
+// copyLive copies a pack's live, intact blobs that the index has in no other pack.
 func (c *Collector) copyLive(ctx context.Context, m *collect.Marker, p namespace.Pack, out *copier) error {
 	blobs, _, err := c.verify(ctx, p, namespace.PackWorn)
 	if err != nil {
 		return err
 	}
 	c.view(func(v kv.View) {
-		seen := map[storage.Ref]bool{} // uploads that raced put a blob twice; such a copy would be thin again
+		seen := map[storage.Ref]bool{} // racing uploads can store a blob twice, and copying both would make a thin pack again
 		blobs = slices.DeleteFunc(blobs, func(b storage.Blob) bool {
 			l, ok := namespace.Locate(v, b.Ref)
 			twice := seen[b.Ref]
@@ -74,7 +74,7 @@ func (c *Collector) copyLive(ctx context.Context, m *collect.Marker, p namespace
 	return nil
 }
 
-// Rewrite lets the next collection copy all packs that are in use now, as if they were thin.
+// Rewrite makes the next collection copy every pack that is in use now, as if it were thin.
 func (c *Collector) Rewrite(ctx context.Context) error {
 	end, err := c.begin()
 	if err != nil {

@@ -1,26 +1,26 @@
-// Package hub is the engine of one namespace's group in the leader: sessions, rights, commands,
-// lookups and the chunk gateway. It decides little itself: who may cache what is decided by
-// rights.Table, what a command does by namespace.Apply. It is not a network server (fabric/wire
-// is), not the log (fabric/consensus) and not the store of packs (storage/pack).
+// Package hub serves one namespace at its leader: sessions, rights, commands, lookups and chunks. It decides little
+// itself. rights.Table decides who may cache what, and namespace.Apply what a command does. The network server is
+// fabric/wire, the log is fabric/consensus, and garbage collection is fabric/hub/maintenance. The rules are in
+// docs/internals/coherence.md.
 //
-// # How a request goes
+// # Requests
 //
-// Reads (Acquire, Lookup, List) ask the table for rights, wait for what it wants them to wait
-// for, wait for a barrier that began after the request, and only then read the committed
-// state: a later change recalls what they were granted. Changes (Apply) find the inodes they
-// touch, mark them in the table, which recalls what other nodes hold of them, and are proposed
-// when the table lets them proceed. Nothing serialises changes of one directory.
+// A read (Acquire, Lookup, List) gets its rights from the table, waits for a barrier that began after the request, and
+// only then reads the committed state. Any later change recalls those rights.
+//
+// A change (Apply) records intents on the inodes that it touches. The table recalls other nodes' rights on them, and
+// the command is proposed when the table lets it proceed. Changes in one directory are not serialized.
 //
 // # Invariants
 //
-//   - An answer that depends on leadership is given only after a barrier or proposal of the same
-//     term; a change of term fails everything that waits with Unavailable.
-//   - W is logged before a node hears of it, and its return before anybody else may proceed.
-//   - A command that raced never reaches a node (Expect); it takes its marks again.
+//   - A reply that depends on leadership is sent only after a barrier or proposal of the same term. A new term fails
+//     all waiters with Unavailable.
+//   - W is logged before a node hears of it, and its return is logged before another node may proceed.
+//   - A command that raced with a change of its names never returns to the node. It starts over with new intents.
 //
 // # Goroutines and locks
 //
-// [Namespace.Run] owns the goroutines: leadership, the tick, the barrier, the importer and the clerk, who logs
-// what the table asks for. Requests run on their callers' goroutines. Namespace.mu guards the
-// table and everything that its effects are delivered to; it is never held across I/O.
+// [Namespace.Run] owns all goroutines: leadership and ticks, barriers, upkeep, the importer, and runEffects, which logs
+// what the table asks for. Requests run on their callers' goroutines. Namespace.mu guards the table and everything that
+// receives its effects, and is never held across I/O. Methods that need it end in Locked.
 package hub

@@ -12,12 +12,11 @@ import (
 	"github.com/spokefs/spokefs/storage/pack"
 )
 
-// packLoad is how many bytes the collector puts at once: they fit into one pack.
+// packLoad is how many bytes the collector stores at once, so that they fit into one pack.
 const packLoad = 15 << 20
 
-// Drain moves inline content that has rested for DrainAfter into packs, the files of a directory next
-// to each other. It recalls nothing: a file that changes meanwhile stays inline. more: there
-// were MaxListed files, and may be others.
+// Drain moves inline data that has been unchanged for DrainAfter into packs, keeping the files of a directory together.
+// It recalls no rights; a file that changes meanwhile stays inline. more means that it stopped at MaxListed files.
 func (c *Collector) Drain(ctx context.Context) (more bool, err error) {
 	end, err := c.begin()
 	if err != nil {
@@ -25,7 +24,7 @@ func (c *Collector) Drain(ctx context.Context) (more bool, err error) {
 	}
 	defer end()
 	var due []fabric.Ino
-	var pins []storage.Ref // of a drain that was interrupted
+	var pins []storage.Ref // left by an interrupted drain
 	c.view(func(v kv.View) {
 		due = namespace.Drainable(v, c.cfg.DrainLeast, c.now()-fabric.Time(c.cfg.DrainAfter), c.cfg.MaxListed)
 		pins = namespace.HubPins(v)
@@ -48,7 +47,7 @@ func (c *Collector) Drain(ctx context.Context) (more bool, err error) {
 	return len(due) == c.cfg.MaxListed, nil
 }
 
-// drain fills one pack, and says how many of the files it came to.
+// drain fills one pack and returns how many of the files it has handled.
 func (c *Collector) drain(ctx context.Context, inos []fabric.Ino) (n int, err error) {
 	var op namespace.Drain
 	var blobs []storage.Blob

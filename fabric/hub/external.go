@@ -13,8 +13,8 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// fetch is Fetch of blobs in packs and of external ones. Those the hub reads from their source, since
-// spokes have no credentials.
+// fetch fetches blobs from packs and from imported objects. The hub reads the latter from their source, because spokes
+// have no credentials.
 func (n *Namespace) fetch(ctx context.Context, c storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
 	if !slices.ContainsFunc(refs, storage.Ref.External) {
 		return n.deps.Packs.Fetch(ctx, c, refs)
@@ -46,7 +46,8 @@ func (n *Namespace) fetchExternal(ctx context.Context, c storage.Class, refs []s
 	}
 }
 
-// fetchExternalRange is FetchRange under an external root. ErrInvalid: over MaxBatch blobs.
+// fetchExternalRange is FetchRange under an external root. It fails with ErrInvalid if the range has more than MaxBatch
+// blobs.
 func (n *Namespace) fetchExternalRange(ctx context.Context, c storage.Class, root storage.Ref, off, length int64) iter.Seq2[storage.Blob, error] {
 	o, err := n.object(ctx, root)
 	if err != nil {
@@ -67,7 +68,7 @@ func (n *Namespace) fetchExternalRange(ctx context.Context, c storage.Class, roo
 	return n.fetch(ctx, c, append(nodes, chunks...))
 }
 
-// externalBlob computes a node, or reads a chunk. The blob has its Ref whatever the error.
+// externalBlob computes a manifest node or reads a chunk. The blob has its Ref even after an error.
 func (n *Namespace) externalBlob(ctx context.Context, c storage.Class, ref storage.Ref) (storage.Blob, error) {
 	o, err := n.object(ctx, ref)
 	if err != nil {
@@ -96,7 +97,7 @@ type object struct {
 	tree manifest.External
 }
 
-// object finds the one that an external Ref is of. ErrChanged: a listing has found it changed or gone.
+// object returns the object that an external Ref belongs to, or ErrChanged if a listing has found it changed or gone.
 func (n *Namespace) object(ctx context.Context, ref storage.Ref) (*object, error) {
 	id, o, known := ref.Address().Object, &object{n: n}, false
 	find := func(v kv.View) {
@@ -116,8 +117,8 @@ func (n *Namespace) object(ctx context.Context, ref storage.Ref) (*object, error
 	return o, nil
 }
 
-// read fills p from off of the object: from packs if it was migrated and not collected since, else from
-// its source. A failure is logged too, for only its kind reaches a spoke, and only an errno the user.
+// read fills p from an offset of the object. It reads from packs if the object was migrated and is still there, and
+// from the source otherwise. It logs failures, because a spoke learns only their kind and the user only an errno.
 func (o *object) read(ctx context.Context, c storage.Class, p []byte, off int64) error {
 	if !o.Root.IsZero() && o.readMigrated(ctx, c, p, off) == nil {
 		return nil
@@ -128,7 +129,7 @@ func (o *object) read(ctx context.Context, c storage.Class, p []byte, off int64)
 		err = src.Get(ctx, key, o.ETag, off, p)
 	}
 	if err != nil && ctx.Err() == nil {
-		o.n.deps.Slog.Warn("an imported object cannot be read", "bucket", o.from.Bucket, "key", key, "err", err)
+		o.n.deps.Slog.Warn("cannot read imported object", "bucket", o.from.Bucket, "key", key, "err", err)
 	}
 	return err
 }
@@ -154,7 +155,7 @@ func (o *object) readMigrated(ctx context.Context, c storage.Class, p []byte, of
 		return ok
 	})
 	if err == nil && len(p) > 0 {
-		err = fmt.Errorf("a chunk under %s did not come: %w", o.Root, storage.ErrUnavailable)
+		err = fmt.Errorf("missing chunk under %s: %w", o.Root, storage.ErrUnavailable)
 	}
 	return err
 }

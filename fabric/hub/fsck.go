@@ -17,11 +17,11 @@ import (
 	"github.com/spokefs/spokefs/storage/pack"
 )
 
-// Finding is one thing that fsck found wrong.
+// Finding is one problem that a check found.
 type Finding struct {
-	Ino      fabric.Ino // 0 if it is no inode's
+	Ino      fabric.Ino // 0 if it concerns no inode
 	What     string
-	Repaired string // what was done about it; empty: nothing
+	Repaired string // what was done about it, if anything
 }
 
 // CheckTree checks the records of a state against each other.
@@ -38,13 +38,13 @@ func problems(s State) []namespace.Problem {
 	return namespace.Check(v)
 }
 
-// maxPasses bounds how often RepairTree checks: each pass makes one kind of repair, and may uncover another.
+// maxPasses bounds the passes of RepairTree. Each makes one kind of repair, which may uncover another.
 const maxPasses = 32
 
-// RepairTree mends what it can of CheckTree's findings while clients go on, and gives each repair, with
-// an error too. Nodes give up what they know of an inode before it is repaired.
+// RepairTree repairs what it can of maintenance.CheckTree's findings while clients keep working. It recalls the rights
+// on an inode before it repairs it. It returns the repairs that it made, even with an error.
 func (n *Namespace) RepairTree(ctx context.Context) (made []Finding, err error) {
-	err = n.visit(ctx, func(ctx context.Context, s *Session) error {
+	err = n.withOwnSession(ctx, func(ctx context.Context, s *Session) error {
 		for range maxPasses {
 			before := len(made)
 			for _, p := range namespace.Repairable(problems(n.deps.State)) {
@@ -64,7 +64,7 @@ func (n *Namespace) RepairTree(ctx context.Context) (made []Finding, err error) 
 }
 
 func (s *Session) repair(ctx context.Context, op *namespace.Repair) error {
-	var marks []rights.Intent
+	var intents []rights.Intent
 	s.n.view(func(v kv.View) {
 		op.Serial = namespace.Repairs(v) + 1
 		inos := []fabric.Ino{op.Ino}
@@ -75,11 +75,11 @@ func (s *Session) repair(ctx context.Context, op *namespace.Repair) error {
 		slices.Sort(inos)
 		for _, ino := range inos {
 			if a, ok := namespace.GetAttr(v, ino); ok {
-				marks = append(marks, rights.Intent{Ino: ino, Dir: a.Type == fabric.TypeDir})
+				intents = append(intents, rights.Intent{Ino: ino, Dir: a.Type == fabric.TypeDir})
 			}
 		}
 	})
-	return s.alone(ctx, marks, op)
+	return s.commitExclusive(ctx, intents, op)
 }
 
 // packCheck is one comparison of the index with the packs.
@@ -93,9 +93,9 @@ type packCheck struct {
 // checkers is how many packs' indexes are read at once.
 const checkers = 16
 
-// CheckPacks compares the index with the one at the end of each pack, a GET each, and sees that all that
-// files name is in it. Chunks are not read: scrub does that. With repair, in the leader, what is in use
-// and intact of a pack that differs is copied into a new one, which the index then names.
+// CheckPacks compares the hub's index with the index at the end of each pack (one GET each), and checks that it has
+// every blob that files reference. It reads no chunks; scrub does that. With repair, which needs the leader, the live
+// and intact blobs of a pack that differs are copied into a new pack.
 func (c *Collector) CheckPacks(ctx context.Context, repair bool) (found []Finding, err error) {
 	end, err := c.begin()
 	if err != nil {
@@ -129,7 +129,7 @@ func (c *Collector) CheckPacks(ctx context.Context, repair bool) (found []Findin
 	return found, nil
 }
 
-// mark finds what is in use, and what of that the index lacks.
+// mark finds the live blobs, and reports those that the index lacks.
 func (k *packCheck) mark(ctx context.Context) (found []Finding, err error) {
 	unread, first := 0, error(nil)
 	err = k.c.markFrom(ctx, k.v, k.marks, func(err error) error {
@@ -140,7 +140,7 @@ func (k *packCheck) mark(ctx context.Context) (found []Finding, err error) {
 		return nil, err
 	}
 	if unread > 0 {
-		found = append(found, Finding{What: fmt.Sprintf("%d nodes of files cannot be read; the first: %v", unread, first)})
+		found = append(found, Finding{What: fmt.Sprintf("%d manifest nodes cannot be read; first error: %v", unread, first)})
 	}
 	k.uses = k.c.uses(k.marks, k.v)
 	lacking := k.marks.Len()
@@ -156,7 +156,7 @@ func (k *packCheck) mark(ctx context.Context) (found []Finding, err error) {
 	return found, nil
 }
 
-// compare says of each pack what is wrong with it, or "".
+// compare returns what is wrong with each pack, or "".
 func (k *packCheck) compare(ctx context.Context, packs []namespace.Pack) ([]string, error) {
 	entries, errs, wrong := make([][]pack.Entry, len(packs)), make([]error, len(packs)), make([]string, len(packs))
 	var wg sync.WaitGroup
@@ -171,7 +171,7 @@ func (k *packCheck) compare(ctx context.Context, packs []namespace.Pack) ([]stri
 		case unlessDamaged(errs[i]) != nil:
 			return nil, errs[i]
 		case live > 0 && (errs[i] != nil || p.State == namespace.PackBad):
-			wrong[i] = fmt.Sprintf("%d blobs in use: %v", live, cmp.Or(errs[i], errors.New("it is known as bad")))
+			wrong[i] = fmt.Sprintf("%d blobs in use: %v", live, cmp.Or(errs[i], errors.New("it is marked as bad")))
 		case entries[i] != nil:
 			wrong[i] = k.differs(p, entries[i])
 		}
@@ -194,10 +194,10 @@ func (k *packCheck) differs(p namespace.Pack, entries []pack.Entry) string {
 	if misplaced+unindexed == 0 {
 		return ""
 	}
-	return fmt.Sprintf("of its blobs in use the index lacks %d, and has %d at a wrong place", unindexed, misplaced)
+	return fmt.Sprintf("the index lacks %d of its live blobs and has a wrong location for %d", unindexed, misplaced)
 }
 
-// replace copies what it can of a pack, and says what it did; nothing, if that was all done before.
+// replace copies what it can of a pack and describes what it did, or returns "" if nothing was left to do.
 func (k *packCheck) replace(ctx context.Context, p namespace.Pack) (did string, err error) {
 	out := copier{packs: k.c.deps.Packs}
 	if err := errors.Join(k.c.copyLive(ctx, k.marks, p, &out), out.flush(ctx)); err != nil {

@@ -14,27 +14,27 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// healing is what the collector remembers of bad packs, so that it reads the index once when a pack
-// goes bad, and not each time it asks the nodes. A new leader finds it again.
-type healing struct {
+// healState is what the collector remembers about bad packs, so that it reads the index once when a pack goes bad
+// rather than each time it asks the spokes. A new leader builds it again.
+type healState struct {
 	packs []uint64 // that were bad at the survey
-	gen   uint64   // of the collection then: the next one may find that files are gone
-	// wanted are the blobs in use that are in bad packs, in the order they are asked for. Nothing below
-	// the nodes in unread was looked at.
+	gen   uint64   // the collection at that time; the next may find that files are gone
+	// wanted are the live blobs in bad packs, in the order in which they are requested. Nothing below the manifest
+	// nodes in unread has been examined.
 	wanted []storage.Ref
 	unread map[storage.Ref]bool
-	seen   map[storage.Ref]bool // was wanted at some time
-	files  []string             // that needed the packs, at most maxNamed
+	seen   map[storage.Ref]bool // blobs that were ever in wanted
+	files  []string             // paths that need the packs, at most maxNamed
 }
 
-// Damage is what is left after Heal.
+// Damage is what Heal could not repair.
 type Damage struct {
-	Blobs int      // in use, and neither in the bucket nor at a node; those below a lost node not counted
-	Files []string // some of those that needed the bad packs
+	Blobs int      // live blobs that neither the bucket nor a spoke has, not counting those below a lost manifest node
+	Files []string // some of the files that need the bad packs
 }
 
-// Heal copies what is in use of bad packs into new ones: from what is intact of the objects, else from
-// the caches of nodes. It asks for about Look at the most; the next call goes on.
+// Heal copies the live blobs of bad packs into new ones, from the intact parts of the objects or else from the spokes'
+// caches. It asks the spokes for about Config.Look at most, and the next call continues.
 func (c *Collector) Heal(ctx context.Context) (Damage, error) {
 	end, err := c.begin()
 	if err != nil {
@@ -42,26 +42,26 @@ func (c *Collector) Heal(ctx context.Context) (Damage, error) {
 	}
 	defer end()
 	h := &c.healing
-	bad, gen := c.packs(namespace.PackBad, namespace.PackBad), c.last().Gen
+	bad, gen := c.packs(namespace.PackBad, namespace.PackBad), c.collection().Gen
 	switch {
 	case len(bad) == 0:
-		*h = healing{}
+		*h = healState{}
 	case gen != h.gen || !slices.Equal(numbers(bad), h.packs) || len(h.wanted) == 0 && len(h.seen) == c.cfg.MaxListed:
-		*h = healing{packs: numbers(bad), gen: gen, unread: map[storage.Ref]bool{}, seen: map[storage.Ref]bool{}}
+		*h = healState{packs: numbers(bad), gen: gen, unread: map[storage.Ref]bool{}, seen: map[storage.Ref]bool{}}
 		err = c.survey(ctx, bad)
 	}
 	if err == nil {
-		err = c.ask(ctx)
+		err = c.askSpokes(ctx)
 	}
 	if err != nil {
-		*h = healing{}
+		*h = healState{}
 		return Damage{}, err
 	}
 	c.scrub.lost.Store(int64(len(h.wanted)))
 	return Damage{len(h.wanted), h.files}, nil
 }
 
-// survey finds the files that need bad packs, and their blobs in them.
+// survey finds the files that need bad packs, and their blobs in those packs.
 func (c *Collector) survey(ctx context.Context, bad []namespace.Pack) error {
 	h := &c.healing
 	if err := c.markRoots(ctx, collect.NewMarker(c.deps.Marks), unlessDamaged); err != nil {
@@ -90,12 +90,12 @@ func (c *Collector) survey(ctx context.Context, bad []namespace.Pack) error {
 		return nil
 	}
 	h.files = slices.Sorted(maps.Values(namespace.Paths(v, inos)))
-	c.deps.Slog.Error("files need packs that are missing or damaged. Spokes are asked for the content; else bring the objects back from a version or a copy of the bucket, or write the files again",
+	c.deps.Slog.Error("files need missing or damaged packs; asking spokes for the content. If they lack it, restore the objects from a version or copy of the bucket, or write the files again",
 		"packs", len(bad), "first", bad[0].Key, "files", h.files, "all", len(roots))
 	return c.descend(ctx, roots)
 }
 
-// damaged reports whether a read failed for the object, and not for the way to it.
+// damaged reports whether a read failed because of the object itself, not the way to the bucket.
 func damaged(err error) bool {
 	return errors.Is(err, storage.ErrCorrupt) || errors.Is(err, storage.ErrNotExist)
 }
@@ -107,8 +107,9 @@ func unlessDamaged(err error) error {
 	return err
 }
 
-// descend adds to wanted what is in bad packs of nodes and all below them, and saves what can be read of it.
-// The index has half digests: whole ones, by which nodes are asked, are in the manifests alone.
+// descend adds to wanted the blobs in bad packs among nodes and their descendants, and copies those that are still
+// readable. It must walk the manifests, because the index has only half of each digest and spokes are asked by whole
+// ones.
 func (c *Collector) descend(ctx context.Context, nodes []storage.Ref) error {
 	h := &c.healing
 	known := len(h.wanted)
@@ -137,10 +138,10 @@ func (c *Collector) descend(ctx context.Context, nodes []storage.Ref) error {
 			}
 		}
 	}
-	return c.salvage(ctx, h.wanted[known:])
+	return c.copyReadable(ctx, h.wanted[known:])
 }
 
-// summarize reads a node as Fetch has yielded it.
+// summarize verifies and summarizes a manifest node as Fetch yielded it.
 func (c *Collector) summarize(b storage.Blob, err error) (manifest.Summary, error) {
 	var raw []byte
 	if err == nil {
@@ -152,8 +153,8 @@ func (c *Collector) summarize(b storage.Blob, err error) (manifest.Summary, erro
 	return manifest.Summarize(raw)
 }
 
-// salvage copies those blobs that can still be read.
-func (c *Collector) salvage(ctx context.Context, refs []storage.Ref) error {
+// copyReadable copies those of the blobs that can still be read.
+func (c *Collector) copyReadable(ctx context.Context, refs []storage.Ref) error {
 	out := copier{packs: c.deps.Packs}
 	for part := range slices.Chunk(refs, c.cfg.Batch) {
 		for b, err := range c.deps.Packs.Fetch(ctx, storage.Scrub, part) {
@@ -168,15 +169,15 @@ func (c *Collector) salvage(ctx context.Context, refs []storage.Ref) error {
 	return out.flush(ctx)
 }
 
-// ask asks the nodes for each wanted blob once, as long as there is time.
-func (c *Collector) ask(ctx context.Context) error {
+// askSpokes asks the spokes once for each wanted blob, for as long as there is time.
+func (c *Collector) askSpokes(ctx context.Context) error {
 	h := &c.healing
 	var left []storage.Ref
 	for until := c.deps.Boot().Add(c.cfg.Look); len(h.wanted) > 0 && c.deps.Boot() < until && ctx.Err() == nil; {
 		part := h.wanted[:min(len(h.wanted), c.cfg.Batch)]
 		h.wanted = h.wanted[len(part):]
 		c.deps.Recover(ctx, part)
-		var back []storage.Ref // nodes that can be read now
+		var back []storage.Ref // manifest nodes that have become readable
 		c.view(func(v kv.View) {
 			for _, r := range part {
 				if inBadPack(v, r) {
@@ -190,7 +191,7 @@ func (c *Collector) ask(ctx context.Context) error {
 			return err
 		}
 		if len(h.wanted)+len(left) == 0 {
-			c.deps.Slog.Info("what files need of bad packs is in new ones", "blobs", len(h.seen))
+			c.deps.Slog.Info("pack repair complete: all referenced blobs recovered", "blobs", len(h.seen))
 		}
 	}
 	h.wanted = append(h.wanted, left...)

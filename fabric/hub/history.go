@@ -8,14 +8,14 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 )
 
-// BeginHistory does to a running namespace what a restore does: all sessions end, handles go stale, inode numbers
-// that may have been used are skipped, and nothing is deleted from the bucket until an operator confirms.
+// BeginHistory does to a running namespace what a restore does. All sessions end, handles go stale, inode numbers that
+// may have been used are skipped, and nothing is deleted from the bucket until an operator confirms.
 func (n *Namespace) BeginHistory(ctx context.Context, history uint64) error {
-	_, reign, err := n.leading(ctx)
+	_, leaderCtx, err := n.leading(ctx)
 	if err != nil {
 		return err
 	}
-	res, err := n.own(reign, &namespace.Reborn{History: history}) // once proposed, its outcome must be known
+	res, err := n.propose(leaderCtx, &namespace.Reborn{History: history}) // once proposed, its outcome must be known
 	if err != nil {
 		return err
 	}
@@ -26,7 +26,7 @@ func (n *Namespace) BeginHistory(ctx context.Context, history uint64) error {
 		logged := false
 		n.view(func(v kv.View) { _, logged = namespace.GetSession(v, s.ID) })
 		if !logged {
-			n.ended(s.ID, s.Epoch)
+			n.removeSession(s.ID, s.Epoch)
 		}
 	}
 	return nil

@@ -17,13 +17,13 @@ import (
 	"github.com/spokefs/spokefs/storage/pack"
 )
 
-// State is the committed state of the group at this node.
+// State is the namespace's committed state at this node.
 type State interface {
-	// View is a consistent read view; it must not be written. done frees it.
+	// View returns a consistent view, which must not be written. done releases it.
 	View() (v kv.View, done func())
 }
 
-// Packs keeps the namespace's blobs, and finds them by the same state; *pack.Store satisfies it.
+// Packs stores the namespace's blobs and finds them through the same state. *pack.Store implements it.
 type Packs interface {
 	Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error]
 	FetchRange(ctx context.Context, c storage.Class, root storage.Ref, off, n int64) iter.Seq2[storage.Blob, error]
@@ -31,47 +31,47 @@ type Packs interface {
 	PutFor(ctx context.Context, c storage.Class, owner pack.Owner, blobs []storage.Blob) error
 }
 
-// Config bounds a Namespace.
+// Config configures a Namespace.
 type Config struct {
-	// Rights bounds the table.
+	// Rights holds the limits of the rights table.
 	Rights rights.Config
-	// Tick is the time between looks at leases and recalls. Default 250 ms: it is added to M.
+	// Tick is the time between checks of leases and recalls. It adds to rights.Margin. Default 250 ms.
 	Tick time.Duration
 	// MaxSessions is how many nodes may be attached. Default 4096.
 	MaxSessions int
-	// MaxCalls is how many calls of one session may be in progress; more wait. Default 1024: as
-	// many as its slots can have and some readers.
+	// MaxCalls limits one session's concurrent calls; further ones wait. Default 1024, enough for all its slots and
+	// some readers.
 	MaxCalls int
-	// MaxChanges is how many commands may be in progress in the group; more wait. Default 8192.
+	// MaxChanges limits the namespace's concurrent commands; further ones wait. Default 8192.
 	MaxChanges int
 	// MaxWants is how many wants one Acquire may have. Default 4096.
 	MaxWants int
-	// MaxOpen is how many open files a renewal may name. Default 1 M.
+	// MaxOpen limits the open files that a renewal may list. Default 2^20.
 	MaxOpen int
-	// MaxPage is how many entries one List answers at most. Default 1024: a message of 4 MiB.
+	// MaxPage limits the entries in one List reply. Default 1024, which fits a 4 MiB message.
 	MaxPage int
-	// MaxFirst is how many first bytes a Lookup brings at most. Default 1 MiB.
+	// MaxFirst limits the file content in a Lookup reply, in bytes. Default 1 MiB.
 	MaxFirst int
-	// MaxMessages is how many recalls and notices wait for one node's stream; beyond, the stream
-	// ends, and the next one begins with all recalls not answered. Default 65536.
+	// MaxMessages limits the messages queued for one node's event stream. Beyond it the stream ends, and the next one
+	// starts with all unanswered recalls. Default 65,536.
 	MaxMessages int
-	// ListWait is how long a List waits for files that others write. Default 5 s.
+	// ListWait is how long a List waits for files that other nodes are writing. Default 5 s.
 	ListWait time.Duration
-	// Upkeep is the time between looks at what is due by itself: snapshots of the schedule, quotas
-	// that are not all counted, imports that have failed. Default 10 s.
+	// Upkeep is the time between checks for scheduled snapshots, quotas that are still being counted, and failed
+	// imports. Default 10 s.
 	Upkeep time.Duration
-	// FlushWait is how long a snapshot of the schedule waits for what is written at spokes; one that
-	// does not answer is left out. Default 30 s.
+	// FlushWait is how long a scheduled snapshot waits for spokes to publish. The writes of a spoke that is slower are
+	// left out. Default 30 s.
 	FlushWait time.Duration
-	// MaxLockWaits is how many locks the callers of one node may wait for. Default 8192: twice what a
-	// node lets them.
+	// MaxLockWaits limits the locks that one node may wait for. Default 8192, twice a node's own limit.
 	MaxLockWaits int
-	// Turn is how long a lock is kept for who has waited for it. Default 2 s: a far node answers in less.
+	// Turn is how long a free lock is reserved for its first waiter. Default 2 s, which is enough for a distant node to
+	// answer.
 	Turn time.Duration
-	// SourceReads is how many GETs one fetch of imported content, or a migration, has in progress. Default 16:
-	// each has a buffer of 1 MiB, in a migration 8 MiB.
+	// SourceReads limits the concurrent GETs of one fetch of imported content, or of a migration. Each has a buffer of
+	// 1 MiB, or 8 MiB in a migration. Default 16.
 	SourceReads int
-	// RecoverWait is how long a read waits for nodes to bring a blob that the bucket has lost. Default 5 s.
+	// RecoverWait is how long a read waits for spokes to upload a blob that the bucket has lost. Default 5 s.
 	RecoverWait time.Duration
 	// Races is how often a request that raced with changes starts over. Default 32.
 	Races int
@@ -117,96 +117,96 @@ func (c Config) WithDefaults() Config {
 	return c
 }
 
-// Deps are the edges of a Namespace.
+// Deps are the dependencies of a Namespace.
 type Deps struct {
 	Log Log
-	// Anywhere proposes at whichever node leads; nil where there is one node.
+	// Anywhere proposes at whichever node leads. It is nil if the hub has one node.
 	Anywhere Log
-	// Source returns a bucket to import from, and Hasher is the namespace's; both nil: nothing can be imported.
+	// Source opens a bucket to import from, and Hasher is the namespace's. If both are nil, nothing can be imported.
 	Source func(bucket string) (storage.Source, error)
 	Hasher *chunk.Hasher
 
 	State State
 	Packs Packs
 	Boot  func() fabric.Instant // CLOCK_BOOTTIME
-	Wall  func() time.Time      // stamps only
-	Rand  io.Reader             // session ids and secrets: crypto/rand
+	Wall  func() time.Time      // for time stamps only
+	Rand  io.Reader             // for session IDs and secrets; use crypto/rand
 	Slog  *slog.Logger
 }
 
-// Namespace serves one group while this node leads it.
+// Namespace serves one namespace while this node leads its Raft group.
 type Namespace struct {
-	cfg     Config
-	deps    Deps
-	asks    chan ask      // for a barrier; unbuffered: who comes during a round waits for the next
-	changes chan struct{} // one per command in progress
-	visits  chan struct{} // the hub's own session: one at a time
-	imports chan struct{} // wakes the importer; room for one
-	uploads uploads
-	opening sync.Map // nodes for which a session is being started
+	cfg             Config
+	deps            Deps
+	barrierRequests chan barrierRequest // unbuffered, so a request that arrives during a round waits for the next
+	changes         chan struct{}       // semaphore for commands in progress
+	ownSession      chan struct{}       // semaphore for the hub's own session; capacity 1
+	imports         chan struct{}       // wakes the importer; capacity 1
+	uploads         uploads
+	opening         sync.Map // nodes for which a session is being started
 
-	mu sync.Mutex // guards all below
-	// term is the term that is led and was read into the table; 0: none. reign ends with it.
-	term     fabric.Term
-	reign    context.Context
-	ready    chan struct{} // closed while term is not 0, replaced when it ends
-	table    *rights.Table
-	effects  []rights.Effect
-	sessions map[fabric.SessionID]*Session
-	next     uint64
-	waits    map[uint64]*wait
-	lease    rights.LeaseEffect // of the step just made
-	chores   chores
-	wake     chan struct{} // of the clerk; room for one
-	// creations are commands in progress that may make an inode with W, oldest first. An inode up
-	// to base of the first one is settled: the table knows of its W.
-	creations []*creation
-	highest   fabric.Ino
-	lists     lists
-	queues    map[fabric.Ino][]*lockWait // who waits for locks, in the order they came
-	counts    Counts
+	mu sync.Mutex // guards the fields below
+	// term is the term that this node leads and has loaded into the table, or 0. leaderCtx ends with it.
+	term      fabric.Term
+	leaderCtx context.Context
+	ready     chan struct{} // closed while term is not 0
+	table     *rights.Table
+	effects   []rights.Effect
+	sessions  map[fabric.SessionID]*Session
+	next      uint64
+	waits     map[uint64]*wait
+	lease     rights.LeaseEffect // produced by the last step of the table
+	pending   pendingEffects
+	wake      chan struct{} // wakes runEffects; capacity 1
+	// creations are the commands in progress that may create an inode with W, oldest first. The table knows the W
+	// rights of all inodes up to the first one's base.
+	creations    []*creation
+	highest      fabric.Ino
+	snapshotDirs snapshotDirs
+	lockQueues   map[fabric.Ino][]*lockWait // lock waiters, in order of arrival
+	counts       Counts
 }
 
-// chores is what the table wants logged, or read and sent.
-type chores struct {
+// pendingEffects holds the table's effects that need I/O, which cannot be done under Namespace.mu.
+type pendingEffects struct {
 	pushes   []rights.PushEffect
 	drops    []rights.DropWEffect
 	forget   []rights.ForgetEffect
 	expire   []rights.Expire
-	expiring map[fabric.SessionID]bool // asked for and not applied
+	expiring map[fabric.SessionID]bool // requested and not yet applied
 }
 
-// New makes a Namespace. It does nothing until Run.
+// New returns a Namespace, which does nothing until Run.
 func New(cfg Config, deps Deps) *Namespace {
 	cfg = cfg.WithDefaults()
 	n := &Namespace{
 		cfg: cfg, deps: deps,
-		asks:    make(chan ask),
-		changes: make(chan struct{}, cfg.MaxChanges),
-		visits:  make(chan struct{}, 1),
-		imports: make(chan struct{}, 1),
-		ready:   make(chan struct{}),
-		wake:    make(chan struct{}, 1),
-		table:   rights.NewTable(cfg.Rights),
+		barrierRequests: make(chan barrierRequest),
+		changes:         make(chan struct{}, cfg.MaxChanges),
+		ownSession:      make(chan struct{}, 1),
+		imports:         make(chan struct{}, 1),
+		ready:           make(chan struct{}),
+		wake:            make(chan struct{}, 1),
+		table:           rights.NewTable(cfg.Rights),
 	}
-	n.forget()
+	n.resetLocked()
 	return n
 }
 
-func (n *Namespace) forget() {
+func (n *Namespace) resetLocked() {
 	n.sessions = map[fabric.SessionID]*Session{}
 	n.waits = map[uint64]*wait{}
-	n.chores = chores{expiring: map[fabric.SessionID]bool{}}
+	n.pending = pendingEffects{expiring: map[fabric.SessionID]bool{}}
 	n.creations, n.highest = nil, 0
-	n.lists.known = nil
-	n.queues = map[fabric.Ino][]*lockWait{}
+	n.snapshotDirs.known = nil
+	n.lockQueues = map[fabric.Ino][]*lockWait{}
 }
 
-// Run serves until ctx ends. Requests made while it does not run wait, or answer Unavailable.
+// Run serves until ctx ends. While it is not running, requests wait or return Unavailable.
 func (n *Namespace) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
-	wg.Go(func() { n.barriers(ctx) })
-	wg.Go(func() { n.upkeep(ctx) })
+	wg.Go(func() { n.runBarriers(ctx) })
+	wg.Go(func() { n.runUpkeep(ctx) })
 	defer wg.Wait()
 	for ctx.Err() == nil {
 		term, ours, changed := n.deps.Log.Leading()
@@ -223,66 +223,66 @@ func (n *Namespace) Run(ctx context.Context) error {
 
 // serve leads for one term.
 func (n *Namespace) serve(ctx context.Context, term fabric.Term, changed <-chan struct{}) {
-	reign, end := context.WithCancel(ctx)
+	leaderCtx, end := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer end()
 	wg.Go(func() {
 		select {
 		case <-changed:
-		case <-reign.Done():
+		case <-leaderCtx.Done():
 		}
 		end()
 	})
-	for !n.lead(reign, term) {
+	for !n.takeOver(leaderCtx, term) {
 		select {
-		case <-reign.Done():
+		case <-leaderCtx.Done():
 			return
 		case <-time.After(n.cfg.Tick):
 		}
 	}
-	defer n.depose()
-	wg.Go(func() { n.clerk(reign) })
+	defer n.stepDown()
+	wg.Go(func() { n.runEffects(leaderCtx) })
 	if n.deps.Source != nil {
-		wg.Go(func() { n.importer(reign) })
+		wg.Go(func() { n.importer(leaderCtx) })
 	}
 	tick := time.NewTicker(n.cfg.Tick)
 	defer tick.Stop()
 	for {
 		select {
-		case <-reign.Done():
+		case <-leaderCtx.Done():
 			return
 		case <-tick.C:
 			n.step(rights.Ticked{Stalled: n.uploads.stalled(n.deps.Boot())})
-			n.alarm()
+			n.wakeEffects()
 		}
 	}
 }
 
-// lead reads what the log knows into the table, after an entry of our own.
-func (n *Namespace) lead(reign context.Context, term fabric.Term) bool {
-	if err := n.barrier(reign, namespace.AddInterest{}); err != nil {
+// takeOver commits an entry of this term and then loads the table from the state. It reports whether it succeeded.
+func (n *Namespace) takeOver(leaderCtx context.Context, term fabric.Term) bool {
+	if err := n.barrier(leaderCtx, namespace.AddInterest{}); err != nil {
 		return false
 	}
 	if t, ours, _ := n.deps.Log.Leading(); t != term || !ours {
 		return false
 	}
-	led := n.committed(term)
+	led := n.readTermState(term)
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.forget()
-	n.term, n.reign = term, reign
-	n.apply(led.event)
+	n.resetLocked()
+	n.term, n.leaderCtx = term, leaderCtx
+	n.stepLocked(led.event)
 	for _, s := range led.sessions {
-		n.sessions[s.ID] = n.newSession(s)
+		n.sessions[s.ID] = n.newSessionLocked(s)
 	}
 	close(n.ready)
 	n.deps.Slog.Info("leading", "term", term, "sessions", len(led.sessions), "w", len(led.event.W))
 	return true
 }
 
-// depose fails all that waits; what it asked may still happen.
-func (n *Namespace) depose() {
+// stepDown ends the term and fails all waiters. What they asked for may still take effect.
+func (n *Namespace) stepDown() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.deps.Slog.Info("no longer leading", "term", n.term)
@@ -292,13 +292,13 @@ func (n *Namespace) depose() {
 		w.fail(fabric.Unavailable)
 	}
 	for _, s := range n.sessions {
-		s.lose()
+		s.suspendLocked()
 	}
 	for _, c := range n.creations {
 		close(c.done)
 	}
-	n.apply(rights.Deposed{})
-	n.forget()
+	n.stepLocked(rights.Deposed{})
+	n.resetLocked()
 }
 
 // Leads reports whether this node serves the namespace now.
@@ -308,15 +308,15 @@ func (n *Namespace) Leads() bool {
 	return n.term != 0
 }
 
-// Counts only grow, over terms too; metrics read them from a Status.
+// Counts are counters that only grow, also across terms.
 type Counts struct {
 	Applied  uint64 // commands
-	Raced    uint64 // attempts that were repeated with other marks
-	Granted  uint64 // answers with a right
-	Refused  uint64 // answers without
+	Raced    uint64 // attempts that started over with new intents
+	Granted  uint64 // replies with a right
+	Refused  uint64 // replies without one
 	Recalls  uint64 // sent, repetitions included
 	Expired  uint64 // sessions
-	Barriers uint64 // rounds; each serves all who wait
+	Barriers uint64 // rounds, each of which serves all waiters
 }
 
 // Status is a snapshot for operators and metrics.
@@ -324,7 +324,7 @@ type Status struct {
 	Rights   rights.Stats
 	Counts   Counts
 	Sessions []SessionStatus
-	Creating int // commands in progress that may make files with W
+	Creating int // commands in progress that may create files with W
 }
 
 // SessionStatus is one session of a Status.
@@ -333,10 +333,10 @@ type SessionStatus struct {
 	Node     string
 	Epoch    uint64
 	ReadOnly bool
-	Messages int // waiting for its stream
+	Messages int // queued for its event stream
 }
 
-// Status reads what is there now.
+// Status returns the current state.
 func (n *Namespace) Status() Status {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -43,8 +43,8 @@ func (n *Namespace) Imports() (all []namespace.Import) {
 	return all
 }
 
-// importer returns each active import a step in turn, for one term. One that has failed is tried again after
-// Config.Upkeep, or when an operator starts any.
+// importer advances each active import in turn, for one term. One that has failed is tried again after Config.Upkeep,
+// or when an operator starts any.
 func (n *Namespace) importer(reign context.Context) {
 	tick := time.NewTicker(n.cfg.Upkeep)
 	defer tick.Stop()
@@ -73,7 +73,7 @@ func (n *Namespace) importer(reign context.Context) {
 // importStep does one step under a session of its own, whose pins end with it. Why it failed goes into the
 // log, where the operator sees it from any node.
 func (n *Namespace) importStep(ctx context.Context, job *namespace.Import) (ok bool) {
-	err := n.visitAs(ctx, "(import)", func(ctx context.Context, s *Session) error {
+	err := n.withSession(ctx, "(import)", func(ctx context.Context, s *Session) error {
 		if job.Stage == namespace.ImportListing {
 			return s.importPage(ctx, *job)
 		}
@@ -131,11 +131,11 @@ func (s *Session) importPage(ctx context.Context, job namespace.Import) error {
 	for {
 		var op *namespace.ImportPage
 		s.n.view(func(v kv.View) { op = namespace.PlanPage(v, &job, objects, !more) })
-		marks, victims := make([]rights.Intent, len(op.Marked)), make([]victim, len(op.Marked))
+		marks, victims := make([]rights.Intent, len(op.Marked)), make([]unlinked, len(op.Marked))
 		for i, m := range op.Marked {
-			marks[i], victims[i] = rights.Intent{Ino: m.Ino}, victim{m.Ino, &op.Marked[i].Holders}
+			marks[i], victims[i] = rights.Intent{Ino: m.Ino}, unlinked{m.Ino, &op.Marked[i].Holders}
 		}
-		if err := s.alone(ctx, marks, op, victims...); err != nil {
+		if err := s.commitExclusive(ctx, marks, op, victims...); err != nil {
 			return fmt.Errorf("keys after %q: %w", job.Prefix+job.After, err)
 		}
 		if objects = objects[op.Listed:]; op.Last || more && len(objects) == 0 {

@@ -12,8 +12,8 @@ import (
 	"github.com/spokefs/spokefs/storage/pack"
 )
 
-// Index is where packs are registered and blobs are found: the part of a namespace's committed
-// state that storage/pack needs. It works on any node; what it logs needs the leader.
+// Index registers packs and locates blobs: it is the part of the committed state that storage/pack needs. It reads at
+// any node, but logs only through the leader.
 type Index struct {
 	log   Log
 	state State
@@ -22,14 +22,13 @@ type Index struct {
 
 var _ pack.Index = (*Index)(nil)
 
-// NewIndex is the index of a group's state. It is made before the pack.Store, and that before the
-// Namespace.
+// NewIndex returns the index of a namespace's state. Create it first, then the pack.Store, then the Namespace.
 func NewIndex(log Log, state State, wall func() time.Time) *Index {
 	return &Index{log: log, state: state, wall: wall}
 }
 
-// Begin implements pack.Index. Keys are unique by how they are made: one that is registered
-// already is this call's own proposal, which came twice.
+// Begin implements pack.Index. Keys are unique by construction, so one that already exists means that our own proposal
+// was applied twice.
 func (x *Index) Begin(ctx context.Context, key string) error {
 	code, err := x.propose(ctx, &namespace.PackBegin{Key: key})
 	if err != nil || code == fabric.OK || code == fabric.Exist {
@@ -49,8 +48,8 @@ func (x *Index) End(ctx context.Context, key string, size int64, entries []pack.
 	if err != nil || code == fabric.OK {
 		return err
 	}
-	if code == fabric.NotExist { // it took longer than the collector waits
-		return fmt.Errorf("index pack %s: given up: %w", key, storage.ErrUnavailable)
+	if code == fabric.NotExist { // the upload took so long that the collector gave the pack up
+		return fmt.Errorf("index pack %s: upload took too long: %w", key, storage.ErrUnavailable)
 	}
 	return fmt.Errorf("index pack %s: %w: %w", key, storage.ErrInvalid, code)
 }
@@ -67,7 +66,7 @@ func (x *Index) Locate(_ context.Context, refs []storage.Ref, dst []pack.Locatio
 }
 
 func (x *Index) propose(ctx context.Context, op namespace.Op) (fabric.Code, error) {
-	res, err := own(ctx, x.log, x.wall(), op)
+	res, err := proposeOps(ctx, x.log, x.wall(), op)
 	switch {
 	case err == nil:
 		return res[0].Code, nil

@@ -10,7 +10,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 )
 
-// listRounds is how often a List asks for entries that came while it waited; then they are shown
+// listRounds is how often a List requests rights on entries that appeared while it waited. After that it returns them
 // without a right, so that a storm of creates cannot starve it.
 const listRounds = 3
 
@@ -31,9 +31,9 @@ func (s *Session) List(ctx context.Context, dir fabric.Ino, from fabric.Pos, n i
 	}
 	patience, stop := context.WithTimeout(ctx, s.n.cfg.ListWait)
 	defer stop()
-	granted := map[fabric.Ino]rights.Grant{} // also those asked for and not granted
+	granted := map[fabric.Ino]rights.Grant{} // includes those that were requested and not granted
 	for round := range listRounds {
-		settled, err := s.cover(ctx, patience, page, granted)
+		settled, err := s.acquirePage(ctx, patience, page, granted)
 		if err != nil {
 			return nil, nil, false, err
 		}
@@ -43,12 +43,12 @@ func (s *Session) List(ctx context.Context, dir fabric.Ino, from fabric.Pos, n i
 		}
 		young, missing := s.uncovered(page, granted, settled)
 		if len(young) > 0 {
-			if err := s.grown(ctx); err != nil {
+			if err := s.awaitCreations(ctx); err != nil {
 				return nil, nil, false, err
 			}
 		}
 		for _, ino := range young {
-			delete(granted, ino) // it was not to be had: ask again
+			delete(granted, ino) // the table did not know of its W, so ask again
 		}
 		if (len(young) == 0 && !missing) || round == listRounds-1 || patience.Err() != nil {
 			return grantsOf(page, granted), page, eof, nil
@@ -57,9 +57,9 @@ func (s *Session) List(ctx context.Context, dir fabric.Ino, from fabric.Pos, n i
 	panic("unreachable")
 }
 
-// page reads entries of the committed state, and takes the rights out of granted that may not be given.
+// page reads entries from the committed state, and removes from granted the rights that must not be given.
 func (s *Session) page(ctx context.Context, dir fabric.Ino, from fabric.Pos, max int, granted map[fabric.Ino]rights.Grant) (page []namespace.Dirent, eof bool, err error) {
-	behind := s.current(ctx, func(v kv.View) []fabric.Ino {
+	behind := s.readCurrent(ctx, func(v kv.View) []fabric.Ino {
 		d, ok := namespace.GetAttr(v, dir)
 		switch {
 		case !ok:
@@ -85,9 +85,9 @@ func (s *Session) page(ctx context.Context, dir fabric.Ino, from fabric.Pos, max
 	return page, eof, cmp.Or(behind, err)
 }
 
-// cover asks R on the entries not asked for yet, and waits for who writes them while patience
-// lasts; then those stay without a right.
-func (s *Session) cover(ctx, patience context.Context, page []namespace.Dirent, granted map[fabric.Ino]rights.Grant) (fabric.Ino, error) {
+// acquirePage requests R on the entries that have not been requested yet. It waits for their writers until patience
+// ends, and leaves the rest without a right.
+func (s *Session) acquirePage(ctx, patience context.Context, page []namespace.Dirent, granted map[fabric.Ino]rights.Grant) (fabric.Ino, error) {
 	var wants []rights.Want
 	for _, e := range page {
 		if _, ok := granted[e.Inode.Ino]; !ok {
@@ -95,14 +95,14 @@ func (s *Session) cover(ctx, patience context.Context, page []namespace.Dirent, 
 			wants = append(wants, rights.Want{Ino: e.Inode.Ino, Right: rights.R})
 		}
 	}
-	w, err := s.ask(wants)
+	w, err := s.submitWants(wants)
 	if err != nil {
 		return 0, err
 	}
 	select {
 	case <-w.done:
 	case <-s.done:
-		return 0, s.over()
+		return 0, s.err()
 	case <-patience.Done():
 		s.withdraw(w)
 		if ctx.Err() != nil {
@@ -120,17 +120,18 @@ func (s *Session) cover(ctx, patience context.Context, page []namespace.Dirent, 
 	if code != fabric.OK {
 		return 0, code
 	}
-	return w.settled, s.confirm(ctx, buckets)
+	return w.settled, s.confirmInterest(ctx, buckets)
 }
 
-// uncovered finds what is young, and whether the table was not asked about some entry.
+// uncovered returns the entries whose W the table may not have known, and reports whether the table was never asked
+// about some entry.
 func (s *Session) uncovered(page []namespace.Dirent, granted map[fabric.Ino]rights.Grant, settled fabric.Ino) (young []fabric.Ino, missing bool) {
 	s.n.view(func(v kv.View) {
 		for _, e := range page {
 			if _, ok := granted[e.Inode.Ino]; !ok {
 				missing = true
 			}
-			young = s.young(v, e.Inode.Ino, settled, young)
+			young = s.appendUnsettled(v, e.Inode.Ino, settled, young)
 		}
 	})
 	return young, missing

@@ -10,16 +10,16 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 )
 
-// The table of locks is in the log. Who waits for one stands in a queue here, which a new leader
-// hears again from the nodes: nothing is locked for somebody who has given up. When a lock is free
-// its first waiter's node is told, and takes it by a command.
+// Granted locks are in the log, but waiters are only queued here, and nodes repeat them to a new leader. When a lock is
+// free, the first waiter's node is notified and takes it with a command. So no lock is ever granted to a caller that
+// has given up.
 
-// lockWait is an owner at a node that waits. Namespace.mu guards it.
+// lockWait is one waiting lock owner. Namespace.mu guards it.
 type lockWait struct {
-	namespace.Held // what it wants; no token
-	// called: its node was told at since that the lock is free, and nobody else gets it.
-	called bool
-	since  fabric.Instant
+	namespace.Held // the lock that it wants, without a token
+	// notified is set if its node was told at since that the lock is free. Nobody else gets it meanwhile.
+	notified bool
+	since    fabric.Instant
 }
 
 // Await implements spoke.Hub.
@@ -29,15 +29,15 @@ func (s *Session) Await(_ context.Context, ino fabric.Ino, locks []fabric.Lock) 
 			return c
 		}
 	}
-	if err := s.queue(ino, locks); err != nil {
+	if err := s.setLockWaits(ino, locks); err != nil {
 		return err
 	}
-	s.n.call(ino)
+	s.n.notifyLockWaiters(ino)
 	return nil
 }
 
-// queue makes locks those that the session waits for on an inode. Who waits already keeps its place.
-func (s *Session) queue(ino fabric.Ino, locks []fabric.Lock) error {
+// setLockWaits replaces the locks that the session waits for on an inode. Existing waiters keep their places.
+func (s *Session) setLockWaits(ino fabric.Ino, locks []fabric.Lock) error {
 	n := s.n
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -46,14 +46,14 @@ func (s *Session) queue(ino fabric.Ino, locks []fabric.Lock) error {
 	}
 	want := map[fabric.Lock]bool{}
 	for _, l := range locks {
-		want[asked(l)] = true
+		want[waiterKey(l)] = true
 	}
 	kept := 0
-	queue := slices.DeleteFunc(n.queues[ino], func(w *lockWait) bool {
+	queue := slices.DeleteFunc(n.lockQueues[ino], func(w *lockWait) bool {
 		if w.Session != s.id {
 			return false
 		}
-		s.waits--
+		s.lockWaits--
 		if !want[w.Lock] {
 			return true
 		}
@@ -61,43 +61,43 @@ func (s *Session) queue(ino fabric.Ino, locks []fabric.Lock) error {
 		kept++
 		return false
 	})
-	s.waits += kept
+	s.lockWaits += kept
 	var err error
-	for _, l := range locks { // in the order they came in there
-		if l = asked(l); !want[l] {
+	for _, l := range locks { // in the node's order of arrival
+		if l = waiterKey(l); !want[l] {
 			continue
 		}
-		if s.waits == n.cfg.MaxLockWaits {
+		if s.lockWaits == n.cfg.MaxLockWaits {
 			err = fabric.NoSpace
 			break
 		}
 		delete(want, l)
-		s.waits++
+		s.lockWaits++
 		queue = append(queue, &lockWait{Held: namespace.Held{Lock: l, Session: s.id}})
 	}
-	n.setQueue(ino, queue)
+	n.setLockQueueLocked(ino, queue)
 	return err
 }
 
-// asked is what of a lock tells waiters apart.
-func asked(l fabric.Lock) fabric.Lock {
+// waiterKey reduces a lock to the fields that identify a waiter.
+func waiterKey(l fabric.Lock) fabric.Lock {
 	l = l.Whole()
 	l.PID, l.File = 0, nil
 	return l
 }
 
-func (n *Namespace) setQueue(ino fabric.Ino, queue []*lockWait) {
+func (n *Namespace) setLockQueueLocked(ino fabric.Ino, queue []*lockWait) {
 	if len(queue) == 0 {
-		delete(n.queues, ino)
+		delete(n.lockQueues, ino)
 		return
 	}
-	n.queues[ino] = queue
+	n.lockQueues[ino] = queue
 }
 
-// call tells those whose lock is free now, in the order they came.
-func (n *Namespace) call(ino fabric.Ino) {
+// notifyLockWaiters notifies the waiters whose lock is free, in order of arrival.
+func (n *Namespace) notifyLockWaiters(ino fabric.Ino) {
 	n.mu.Lock()
-	none := len(n.queues[ino]) == 0
+	none := len(n.lockQueues[ino]) == 0
 	n.mu.Unlock()
 	if none {
 		return
@@ -106,115 +106,116 @@ func (n *Namespace) call(ino fabric.Ino) {
 	n.view(func(v kv.View) { t = namespace.GetLocks(v, ino) })
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for _, w := range n.queues[ino] {
-		if _, taken := t.Conflict(w.Held); taken || w.called || n.behind(ino, &w.Held) {
+	for _, w := range n.lockQueues[ino] {
+		if _, taken := t.Conflict(w.Held); taken || w.notified || n.reservedForOtherLocked(ino, &w.Held) {
 			continue
 		}
-		n.tell(ino, w)
+		n.notifyWaiterLocked(ino, w)
 	}
 }
 
-// tell calls a waiter. mu is held.
-func (n *Namespace) tell(ino fabric.Ino, w *lockWait) {
-	w.called, w.since = true, n.deps.Boot()
-	n.send(w.Session, &rights.LockAvailable{Ino: ino, Kind: w.Kind, Owner: w.Owner})
+// notifyWaiterLocked reserves a lock for a waiter and tells its node.
+func (n *Namespace) notifyWaiterLocked(ino fabric.Ino, w *lockWait) {
+	w.notified, w.since = true, n.deps.Boot()
+	n.sendLocked(w.Session, &rights.LockAvailable{Ino: ino, Kind: w.Kind, Owner: w.Owner})
 }
 
-// behind reports whether a lock is kept for somebody else. Those who merely wait keep nobody out: who
-// shares a lock with its holder may be what the holder waits for. mu is held.
-func (n *Namespace) behind(ino fabric.Ino, h *namespace.Held) bool {
-	return slices.ContainsFunc(n.queues[ino], func(w *lockWait) bool { return w.called && w.Excludes(h) })
+// reservedForOtherLocked reports whether a lock is reserved for another owner. Mere waiters block nobody, because an
+// owner that shares a lock with its holder may be what the holder is waiting for.
+func (n *Namespace) reservedForOtherLocked(ino fabric.Ino, h *namespace.Held) bool {
+	return slices.ContainsFunc(n.lockQueues[ino], func(w *lockWait) bool { return w.notified && w.Excludes(h) })
 }
 
-// yield fills which locks of a command are kept for others. mu is held.
-func (s *Session) yield(ops []namespace.Op) {
+// flagReservedLocksLocked sets Behind on the Lock ops whose lock is reserved for another owner.
+func (s *Session) flagReservedLocksLocked(ops []namespace.Op) {
 	for _, op := range ops {
 		if l, ok := op.(*namespace.Lock); ok {
-			l.Behind = s.n.behind(l.Ino, &namespace.Held{Lock: l.Lock.Whole(), Session: s.id})
+			l.Behind = s.n.reservedForOtherLocked(l.Ino, &namespace.Held{Lock: l.Lock.Whole(), Session: s.id})
 		}
 	}
 }
 
-// locked records what a command did to locks.
-func (s *Session) locked(ops []namespace.Op, res []namespace.OpResult) {
+// updateLockQueues updates the lock queues after a command.
+func (s *Session) updateLockQueues(ops []namespace.Op, res []namespace.OpResult) {
 	for i, op := range ops {
 		if i >= len(res) {
-			return // the answer was too long to be kept, and nobody waits for it
+			return // the result was too long to store, and nobody waits for it
 		}
 		switch op := op.(type) {
 		case *namespace.Lock:
-			s.answered(op, res[i].Code)
-			s.n.call(op.Ino) // it may have been exclusive before
+			s.endLockAttempt(op, res[i].Code)
+			s.n.notifyLockWaiters(op.Ino) // the lock may have been downgraded from exclusive
 		case *namespace.Unlock:
-			s.n.call(op.Ino)
+			s.n.notifyLockWaiters(op.Ino)
 			if op.Ino == 0 {
-				s.n.alarm()
+				s.n.wakeEffects()
 			}
 		}
 	}
 }
 
-// answered ends the turn of who has tried to take a lock, and its wait if it has got it.
-func (s *Session) answered(op *namespace.Lock, code fabric.Code) {
+// endLockAttempt ends the reservation of an owner that has tried to take a lock, and its wait if it succeeded.
+func (s *Session) endLockAttempt(op *namespace.Lock, code fabric.Code) {
 	s.n.mu.Lock()
 	defer s.n.mu.Unlock()
 	if s.code != fabric.OK {
 		return
 	}
-	l := asked(op.Lock)
-	queue := slices.DeleteFunc(s.n.queues[op.Ino], func(w *lockWait) bool {
+	l := waiterKey(op.Lock)
+	queue := slices.DeleteFunc(s.n.lockQueues[op.Ino], func(w *lockWait) bool {
 		if w.Session != s.id || w.Lock != l {
 			return false
 		}
-		w.called = false
+		w.notified = false
 		if code == fabric.OK {
-			s.waits--
+			s.lockWaits--
 		}
 		return code == fabric.OK
 	})
-	s.n.setQueue(op.Ino, queue)
+	s.n.setLockQueueLocked(op.Ino, queue)
 }
 
-// leave takes a session that has ended out of the queues; the clerk calls the next. mu is held.
-func (n *Namespace) leave(id fabric.SessionID) {
-	for ino, queue := range n.queues {
-		n.setQueue(ino, slices.DeleteFunc(queue, func(w *lockWait) bool { return w.Session == id }))
+// dropLockWaitsLocked removes an ended session from the lock queues. runEffects then notifies the next waiters.
+func (n *Namespace) dropLockWaitsLocked(id fabric.SessionID) {
+	for ino, queue := range n.lockQueues {
+		n.setLockQueueLocked(ino, slices.DeleteFunc(queue, func(w *lockWait) bool { return w.Session == id }))
 	}
-	n.alarm()
+	n.wakeEffects()
 }
 
-// callAgain tells a node that connects again what it may have missed. mu is held.
-func (n *Namespace) callAgain(id fabric.SessionID) {
-	for ino, queue := range n.queues {
+// renotifyLocked repeats the notifications that a reconnecting node may have missed.
+func (n *Namespace) renotifyLocked(id fabric.SessionID) {
+	for ino, queue := range n.lockQueues {
 		for _, w := range queue {
-			if w.called && w.Session == id {
-				n.tell(ino, w)
+			if w.notified && w.Session == id {
+				n.notifyWaiterLocked(ino, w)
 			}
 		}
 	}
 }
 
-// turns looks at all queues: who was called and has not come goes to the end.
-func (n *Namespace) turns() {
+// advanceLockQueues moves waiters that have not used their reservation in time to the end of their queue, and notifies
+// the next.
+func (n *Namespace) advanceLockQueues() {
 	n.mu.Lock()
 	now := n.deps.Boot()
-	inos := make([]fabric.Ino, 0, len(n.queues))
-	for ino, queue := range n.queues {
+	inos := make([]fabric.Ino, 0, len(n.lockQueues))
+	for ino, queue := range n.lockQueues {
 		inos = append(inos, ino)
 		var late []*lockWait
 		queue = slices.DeleteFunc(queue, func(w *lockWait) bool {
-			if !w.called || now.Sub(w.since) < n.cfg.Turn {
+			if !w.notified || now.Sub(w.since) < n.cfg.Turn {
 				return false
 			}
-			w.called = false
+			w.notified = false
 			late = append(late, w)
 			return true
 		})
-		n.queues[ino] = append(queue, late...)
+		n.lockQueues[ino] = append(queue, late...)
 	}
 	n.mu.Unlock()
 	slices.Sort(inos)
 	for _, ino := range inos {
-		n.call(ino)
+		n.notifyLockWaiters(ino)
 	}
 }

@@ -10,52 +10,53 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 )
 
-// Log puts the commands of one group in one durable order.
+// Log puts the commands of one namespace into one durable order.
 type Log interface {
-	// Propose returns the result of cmd, applied here. Unknown: it may be applied later or never,
-	// send the same bytes again. Unavailable: it was not proposed. cmd is not kept.
+	// Propose returns the result of cmd once it is applied at this node. Unknown means that it may or may not be
+	// applied, and the same bytes should be sent again. Unavailable means that it was not proposed. It does not retain
+	// cmd.
 	Propose(ctx context.Context, cmd []byte) (result []byte, err error)
-	// Barrier returns once an entry proposed after the call is applied here; one entry serves all
-	// who wait.
+	// Barrier returns once an entry that was proposed after the call has been applied at this node. One entry serves
+	// all waiters.
 	Barrier(ctx context.Context) error
-	// Leading: the term, whether we lead it, a channel closed when that changes.
+	// Leading returns the term, whether this node leads it, and a channel that is closed when either changes.
 	Leading() (t fabric.Term, ours bool, changed <-chan struct{})
 }
 
-// pause is how long a proposal whose outcome is unknown waits before it is sent again.
-const pause = 10 * time.Millisecond
+// retryPause is the wait before a proposal with an unknown outcome is sent again.
+const retryPause = 10 * time.Millisecond
 
-// ask is a wait for an entry proposed from here on.
-type ask struct {
+// barrierRequest waits for an entry that is proposed after it arrives.
+type barrierRequest struct {
 	done chan error
-	// interest is what the entry has to say on the way; 0 buckets: nothing.
+	// interest is logged in that entry, unless it names no inode groups.
 	interest namespace.AddInterest
 }
 
-// maxInterest bounds the buckets that one entry names, so that it stays far below MaxCommand.
+// maxInterest limits the inode groups in one entry, which keeps it far below MaxCommand.
 const maxInterest = 64 << 10
 
-// barriers runs one barrier at a time for all who ask while the last one ran.
-func (n *Namespace) barriers(ctx context.Context) {
+// runBarriers runs one barrier at a time, for all requests that arrived during the previous one.
+func (n *Namespace) runBarriers(ctx context.Context) {
 	for {
-		var waiting []ask
+		var waiting []barrierRequest
 		buckets := 0
-		take := func(a ask) { waiting, buckets = append(waiting, a), buckets+len(a.interest.Buckets) }
+		take := func(a barrierRequest) { waiting, buckets = append(waiting, a), buckets+len(a.interest.Buckets) }
 		select {
 		case <-ctx.Done():
 			return
-		case a := <-n.asks:
+		case a := <-n.barrierRequests:
 			take(a)
 		}
 		for more := true; more && buckets < maxInterest && len(waiting) < namespace.MaxOps; {
 			select {
-			case a := <-n.asks:
+			case a := <-n.barrierRequests:
 				take(a)
 			default:
 				more = false
 			}
 		}
-		err := n.round(ctx, waiting)
+		err := n.proposeBarrier(ctx, waiting)
 		n.mu.Lock()
 		n.counts.Barriers++
 		n.mu.Unlock()
@@ -65,8 +66,8 @@ func (n *Namespace) barriers(ctx context.Context) {
 	}
 }
 
-// round proposes one entry for all: a barrier, or a command if there is interest to note.
-func (n *Namespace) round(ctx context.Context, waiting []ask) error {
+// proposeBarrier proposes one entry for all waiters: a plain barrier, or a command if there is interest to log.
+func (n *Namespace) proposeBarrier(ctx context.Context, waiting []barrierRequest) error {
 	var ops []namespace.Op
 	for i := range waiting {
 		if o := &waiting[i].interest; len(o.Buckets) > 0 {
@@ -76,22 +77,22 @@ func (n *Namespace) round(ctx context.Context, waiting []ask) error {
 	if len(ops) == 0 {
 		return n.deps.Log.Barrier(ctx)
 	}
-	if _, err := n.own(ctx, ops...); err != nil { // of a session that has ended it notes nothing
+	if _, err := n.propose(ctx, ops...); err != nil { // interest of an ended session is ignored
 		return err
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, o := range ops {
-		n.apply(rights.Interested(*o.(*namespace.AddInterest)))
+		n.stepLocked(rights.Interested(*o.(*namespace.AddInterest)))
 	}
 	return nil
 }
 
 // barrier returns once an entry proposed after the call has been applied.
 func (n *Namespace) barrier(ctx context.Context, interest namespace.AddInterest) error {
-	a := ask{make(chan error, 1), interest}
+	a := barrierRequest{make(chan error, 1), interest}
 	select {
-	case n.asks <- a:
+	case n.barrierRequests <- a:
 	case <-ctx.Done():
 		return fabric.Canceled
 	}
@@ -106,15 +107,15 @@ func (n *Namespace) barrier(ctx context.Context, interest namespace.AddInterest)
 	}
 }
 
-// fresh waits for a barrier, and reports whether term has lasted to its end.
-func (n *Namespace) fresh(ctx context.Context, term fabric.Term) error {
+// confirmTerm waits for a barrier and returns an error unless term has lasted until then.
+func (n *Namespace) confirmTerm(ctx context.Context, term fabric.Term) error {
 	if err := n.barrier(ctx, namespace.AddInterest{}); err != nil {
 		return err
 	}
-	return n.still(term)
+	return n.checkTerm(term)
 }
 
-func (n *Namespace) still(term fabric.Term) error {
+func (n *Namespace) checkTerm(term fabric.Term) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.term != term {
@@ -123,8 +124,8 @@ func (n *Namespace) still(term fabric.Term) error {
 	return nil
 }
 
-// commit proposes a command until its outcome is known or the reign ends: then Unavailable, and
-// it may be applied yet. Callers whose command is their own to repeat pass the reign as ctx.
+// commit proposes a command until its outcome is known. If ctx ends first it returns Unavailable, and the command may
+// still be applied.
 func commit(ctx context.Context, log Log, c *namespace.Command) (namespace.Result, error) {
 	cmd := namespace.AppendCommand(nil, c)
 	if len(cmd) > namespace.MaxCommand {
@@ -145,13 +146,13 @@ func commit(ctx context.Context, log Log, c *namespace.Command) (namespace.Resul
 		select {
 		case <-ctx.Done():
 			return namespace.Result{}, &fabric.Error{Op: "propose", Code: fabric.Unavailable, Err: err}
-		case <-time.After(pause):
+		case <-time.After(retryPause):
 		}
 	}
 }
 
-// own proposes a command of the hub itself and gives its ops' results.
-func own(ctx context.Context, log Log, wall time.Time, ops ...namespace.Op) ([]namespace.OpResult, error) {
+// proposeOps commits a command of the hub itself and returns the results of its ops.
+func proposeOps(ctx context.Context, log Log, wall time.Time, ops ...namespace.Op) ([]namespace.OpResult, error) {
 	res, err := commit(ctx, log, &namespace.Command{Wall: fabric.Time(wall.UnixNano()), Ops: ops})
 	if err != nil {
 		return nil, err
@@ -162,6 +163,6 @@ func own(ctx context.Context, log Log, wall time.Time, ops ...namespace.Op) ([]n
 	return res.Ops, nil
 }
 
-func (n *Namespace) own(ctx context.Context, ops ...namespace.Op) ([]namespace.OpResult, error) {
-	return own(ctx, n.deps.Log, n.deps.Wall(), ops...)
+func (n *Namespace) propose(ctx context.Context, ops ...namespace.Op) ([]namespace.OpResult, error) {
+	return proposeOps(ctx, n.deps.Log, n.deps.Wall(), ops...)
 }

@@ -10,8 +10,7 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// Lookup implements spoke.Hub. The first Found is dir itself, with no Name; one for each step that
-// could be made follows, the last of them the end of the path or the first absence.
+// Lookup implements spoke.Hub.
 func (s *Session) Lookup(ctx context.Context, dir fabric.Ino, path []string, want int) ([]rights.Grant, []namespace.Found, error) {
 	end, err := s.begin(ctx)
 	if err != nil {
@@ -32,7 +31,7 @@ func (s *Session) Lookup(ctx context.Context, dir fabric.Ino, path []string, wan
 	}
 	for range s.n.cfg.Races {
 		wants := wantsOf(met)
-		grants, settled, err := s.rights(ctx, wants)
+		grants, settled, err := s.acquireRights(ctx, wants)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -44,15 +43,15 @@ func (s *Session) Lookup(ctx context.Context, dir fabric.Ino, path []string, wan
 			return nil, nil, err
 		}
 		if ok {
-			return grants, s.first(ctx, met, want), nil
+			return grants, s.attachFirstBytes(ctx, met, want), nil
 		}
 	}
 	return nil, nil, &fabric.Error{Op: "lookup", Ino: dir, Code: fabric.Unavailable}
 }
 
-// walk follows path in the committed state, and takes the rights out of grants that may not be given.
+// walk follows path in the committed state, and removes from grants the rights that must not be given.
 func (s *Session) walk(ctx context.Context, dir fabric.Ino, path []string, grants []rights.Grant) (met []namespace.Found, err error) {
-	err = s.current(ctx, func(v kv.View) (dirs []fabric.Ino) {
+	err = s.readCurrent(ctx, func(v kv.View) (dirs []fabric.Ino) {
 		met = follow(v, dir, path)
 		for _, f := range met[1:] {
 			dirs = append(dirs, f.Dir)
@@ -84,7 +83,7 @@ func follow(v kv.View, dir fabric.Ino, path []string) []namespace.Found {
 	return met
 }
 
-// wantsOf asks D on what is passed and R on the end, none of them to be waited for.
+// wantsOf asks for D on the directories passed and R on every inode, without waiting for any.
 func wantsOf(met []namespace.Found) (wants []rights.Want) {
 	for i, f := range met {
 		if f.Inode.Ino == 0 {
@@ -99,8 +98,8 @@ func wantsOf(met []namespace.Found) (wants []rights.Want) {
 	return wants
 }
 
-// covered reports whether the table was asked about all that was met, so that nothing of it is under
-// a W that has not been published. It waits for commands that made what was met.
+// covered reports whether the table was asked about every inode on the path, so that none is under an unpublished W. It
+// waits for the commands that created them.
 func (s *Session) covered(ctx context.Context, met []namespace.Found, wants []rights.Want, settled fabric.Ino) (bool, error) {
 	asked := make(map[fabric.Ino]bool, len(wants))
 	for _, w := range wants {
@@ -112,19 +111,19 @@ func (s *Session) covered(ctx context.Context, met []namespace.Found, wants []ri
 		for _, f := range met {
 			if f.Inode.Ino != 0 {
 				ok = ok && asked[f.Inode.Ino]
-				young = s.young(v, f.Inode.Ino, settled, young)
+				young = s.appendUnsettled(v, f.Inode.Ino, settled, young)
 			}
 		}
 	})
 	if len(young) == 0 {
 		return ok, nil
 	}
-	return false, s.grown(ctx)
+	return false, s.awaitCreations(ctx)
 }
 
-// first adds the root node and the first want bytes of a file at the end of the path. They are a
-// gift: what cannot be had is left out.
-func (s *Session) first(ctx context.Context, met []namespace.Found, want int) []namespace.Found {
+// attachFirstBytes attaches the manifest root and the first want bytes of a file at the end of the path. This is best
+// effort: what cannot be read is left out.
+func (s *Session) attachFirstBytes(ctx context.Context, met []namespace.Found, want int) []namespace.Found {
 	last := &met[len(met)-1]
 	c := last.Inode.Content
 	if want == 0 || last.Inode.Type != fabric.TypeFile || c.Root.IsZero() || c.Root.External() || s.n.deps.Packs == nil {
@@ -134,7 +133,7 @@ func (s *Session) first(ctx context.Context, met []namespace.Found, want int) []
 	if n < c.Size { // the file cannot come whole, so its reader needs another round trip anyway
 		n = min(n, 64<<10)
 	}
-	left := s.n.cfg.MaxFirst + storage.MaxRaw // one chunk may go beyond
+	left := s.n.cfg.MaxFirst + storage.MaxRaw // the last chunk may extend beyond the range
 	for b, err := range s.n.deps.Packs.FetchRange(ctx, storage.Demand, c.Root, 0, n) {
 		if left -= len(b.Data); err != nil || left < 0 {
 			break

@@ -17,7 +17,7 @@ import (
 // Sizes of a migration's transfers, in bytes.
 const (
 	migrateRead   = 8 << 20  // one GET of the source
-	migrateUpload = 16 << 20 // one Put: small files share a pack
+	migrateUpload = 16 << 20 // one Put, so that small files share a pack
 )
 
 // migrate moves the next files of an import into packs.
@@ -32,29 +32,29 @@ func (s *Session) migrate(ctx context.Context, job *namespace.Import) error {
 	both.Go(func() error { return s.upload(copying, cut) })
 	both.Go(func() error {
 		defer close(cut)
-		return s.n.cutFiles(copying, op.Files, cut)
+		return s.n.chunkFiles(copying, op.Files, cut)
 	})
 	if err := both.Wait(); err != nil {
 		return err
 	}
-	// Nodes must learn the new roots, and who writes one of the files must publish first.
-	var marks []rights.Intent
+	// Nodes must learn the new roots, and a node that is writing one of the files must publish first.
+	var intents []rights.Intent
 	for _, f := range op.Files {
 		if f.Kept == 0 && !f.To.IsZero() {
-			marks = append(marks, rights.Intent{Ino: f.Ino})
+			intents = append(intents, rights.Intent{Ino: f.Ino})
 		}
 	}
-	return s.alone(ctx, marks, op)
+	return s.commitExclusive(ctx, intents, op)
 }
 
-// cutFiles sends the blobs of files to out, and fills To of those that can be read.
-func (n *Namespace) cutFiles(ctx context.Context, files []namespace.Migration, out chan<- []storage.Blob) error {
+// chunkFiles sends the blobs of files to out, and sets To for those that can be read.
+func (n *Namespace) chunkFiles(ctx context.Context, files []namespace.Migration, out chan<- []storage.Blob) error {
 	readers, ctx := errgroup.WithContext(ctx)
 	readers.SetLimit(n.cfg.SourceReads)
 	for i := range files {
 		readers.Go(func() (err error) {
-			if files[i].To, err = n.cutObject(ctx, files[i].From, out); unreadable(err) {
-				return nil // it is counted, and the others go on
+			if files[i].To, err = n.chunkObject(ctx, files[i].From, out); unreadable(err) {
+				return nil // it is counted, and the others continue
 			}
 			return err
 		})
@@ -68,9 +68,9 @@ func unreadable(err error) bool {
 		errors.Is(err, storage.ErrDenied) || errors.Is(err, storage.ErrInvalid)
 }
 
-// cutObject cuts an imported object where a spoke would cut the same bytes, sends its blobs to out,
-// children first, and gives their root.
-func (n *Namespace) cutObject(ctx context.Context, from storage.Ref, out chan<- []storage.Blob) (root storage.Ref, err error) {
+// chunkObject chunks an imported object as a spoke would chunk the same bytes, sends its blobs to out, children first,
+// and returns the root.
+func (n *Namespace) chunkObject(ctx context.Context, from storage.Ref, out chan<- []storage.Blob) (root storage.Ref, err error) {
 	o, err := n.object(ctx, from)
 	if err != nil {
 		return root, err
@@ -78,10 +78,10 @@ func (n *Namespace) cutObject(ctx context.Context, from storage.Ref, out chan<- 
 	info, _ := n.info()
 	hasher := n.deps.Hasher
 	cutter, tree := hasher.Cutter(chunk.Params(info.Chunking)), manifest.NewBuilder(hasher)
-	var rest []byte // read and not cut off yet
+	var rest []byte // read but not yet chunked
 	for off := int64(0); off < o.Size; {
 		more := min(migrateRead, o.Size-off)
-		rest = append(slices.Clip(rest), make([]byte, more)...) // new memory: blobs refer to the old
+		rest = append(slices.Clip(rest), make([]byte, more)...) // new memory, because blobs refer to the old
 		if err := o.read(ctx, storage.Upload, rest[int64(len(rest))-more:], off); err != nil {
 			return storage.Ref{}, err
 		}
@@ -108,7 +108,7 @@ func (n *Namespace) cutObject(ctx context.Context, from storage.Ref, out chan<- 
 	return root, nil
 }
 
-// upload stores and pins what comes, in order.
+// upload stores and pins the incoming blobs in order.
 func (s *Session) upload(ctx context.Context, in <-chan []storage.Blob) error {
 	var batch []storage.Blob
 	bytes := 0

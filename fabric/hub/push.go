@@ -6,12 +6,12 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 )
 
-// push sends the Pushes that the table has asked for. They are read from the state and not from a
-// command's result, so they are right whether it failed, came twice, or has been followed by others.
-func (n *Namespace) push() {
+// sendPushes sends the Pushes that the table has asked for. It reads them from the state rather than from a command's
+// result, so they are correct even if the command failed, was repeated or was followed by others.
+func (n *Namespace) sendPushes() {
 	n.mu.Lock()
-	due := n.chores.pushes
-	n.chores.pushes = nil
+	due := n.pending.pushes
+	n.pending.pushes = nil
 	n.mu.Unlock()
 	if len(due) == 0 {
 		return
@@ -31,6 +31,6 @@ func (n *Namespace) push() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for i, e := range due {
-		n.send(e.Session, &pushes[i])
+		n.sendLocked(e.Session, &pushes[i])
 	}
 }

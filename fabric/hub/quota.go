@@ -11,30 +11,31 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 )
 
-// adoptStep is how many inodes one command takes into another tree: nodes forget what they know of them.
+// adoptStep is how many inodes one command moves to another quota tree. The rights on all of them are recalled.
 const adoptStep = 512
 
-// SetQuota limits a directory, and returns when all below it is counted.
+// SetQuota sets the quota of a directory, and returns when everything below it is counted.
 func (n *Namespace) SetQuota(ctx context.Context, op *namespace.SetQuota) error {
-	// Who has W on the directory makes names in it that no quota may refuse.
-	set := func(ctx context.Context, s *Session) error { return s.alone(ctx, []rights.Intent{{Ino: op.Dir}}, op) }
-	if err := n.visit(ctx, set); err != nil {
+	// Recall W on the directory, because its holder defers creates that no quota may refuse later.
+	set := func(ctx context.Context, s *Session) error {
+		return s.commitExclusive(ctx, []rights.Intent{{Ino: op.Dir}}, op)
+	}
+	if err := n.withOwnSession(ctx, set); err != nil {
 		return err
 	}
-	return n.adoptions(ctx)
+	return n.recountQuotas(ctx)
 }
 
-// DropQuota ends the limit of a directory.
+// DropQuota removes the quota of a directory.
 func (n *Namespace) DropQuota(ctx context.Context, dir fabric.Ino) error {
 	if err := n.administer(ctx, &namespace.DropQuota{Dir: dir}); err != nil {
 		return err
 	}
-	return n.adoptions(ctx)
+	return n.recountQuotas(ctx)
 }
 
-// adoptions takes what is below the directories of new and ended quotas into the tree that it belongs
-// to now.
-func (n *Namespace) adoptions(ctx context.Context) error {
+// recountQuotas moves the inodes below new and removed quotas into the tree that they now belong to.
+func (n *Namespace) recountQuotas(ctx context.Context) error {
 	var due []namespace.Quota
 	n.view(func(v kv.View) {
 		for q := range namespace.Quotas(v) {
@@ -44,8 +45,8 @@ func (n *Namespace) adoptions(ctx context.Context) error {
 		}
 	})
 	for _, q := range due {
-		err := n.visit(ctx, func(ctx context.Context, s *Session) error { return s.adopt(ctx, &q) })
-		if err != nil && fabric.CodeOf(err) != fabric.Stale { // its tree has ended too: the next time
+		err := n.withOwnSession(ctx, func(ctx context.Context, s *Session) error { return s.adopt(ctx, &q) })
+		if err != nil && fabric.CodeOf(err) != fabric.Stale { // its new tree was removed too; the next call continues
 			return err
 		}
 	}
@@ -58,40 +59,40 @@ func (s *Session) adopt(ctx context.Context, q *namespace.Quota) error {
 	for {
 		var op *namespace.Adopt
 		s.n.view(func(v kv.View) { op = a.Next(v, adoptStep) })
-		marks := make([]rights.Intent, len(op.Inos))
+		intents := make([]rights.Intent, len(op.Inos))
 		for i, ino := range op.Inos {
-			marks[i].Ino = ino
+			intents[i].Ino = ino
 		}
-		slices.SortFunc(marks, func(a, b rights.Intent) int { return cmp.Compare(a.Ino, b.Ino) })
-		marks = slices.CompactFunc(marks, func(a, b rights.Intent) bool { return a.Ino == b.Ino }) // two names of one file
-		if err := s.alone(ctx, marks, op); err != nil || op.Done {
+		slices.SortFunc(intents, func(a, b rights.Intent) int { return cmp.Compare(a.Ino, b.Ino) })
+		intents = slices.CompactFunc(intents, func(a, b rights.Intent) bool { return a.Ino == b.Ino }) // two names of one file
+		if err := s.commitExclusive(ctx, intents, op); err != nil || op.Done {
 			return err
 		}
 	}
 }
 
-// alone commits an op of the hub's while no node has a right on what it changes.
-func (s *Session) alone(ctx context.Context, marks []rights.Intent, op namespace.Op, victims ...victim) error {
+// commitExclusive commits an op of the hub's own after recalling all rights on the inodes that it changes.
+func (s *Session) commitExclusive(ctx context.Context, intents []rights.Intent, op namespace.Op, victims ...unlinked) error {
 	n := s.n
-	id, err := s.mark(ctx, marks)
+	id, err := s.recordIntents(ctx, intents)
 	if err != nil {
 		return err
 	}
 	n.mu.Lock()
-	reign := n.reign
-	if s.code != fabric.OK { // the marks may be those of an earlier term
+	leaderCtx := n.leaderCtx
+	if s.code != fabric.OK { // the intents may belong to an earlier term
 		n.mu.Unlock()
-		s.unmark(id)
-		return s.over()
+		s.dropIntents(id)
+		return s.err()
 	}
 	for _, v := range victims {
 		*v.holders = n.table.Holders(v.ino)
 	}
 	n.mu.Unlock()
-	res, err := n.own(reign, op)
+	res, err := n.propose(leaderCtx, op)
 	n.mu.Lock()
 	if n.term == s.term {
-		n.apply(rights.Applied{ID: id})
+		n.stepLocked(rights.Applied{ID: id})
 	}
 	n.mu.Unlock()
 	if err == nil && res[0].Code != fabric.OK {

@@ -13,22 +13,22 @@ import (
 	"github.com/spokefs/spokefs/storage/pack"
 )
 
-// Reap deletes what was condemned long enough ago (5 to 7). It may stop anywhere and go on later,
-// at any node: the intent is in the log, and a key is forgotten only when the bucket says it is gone.
+// Reap deletes the packs that were condemned long enough ago. It can stop anywhere and continue later at any node,
+// because the intent is logged first and a key is forgotten only once the bucket says that it is gone.
 func (c *Collector) Reap(ctx context.Context) error {
 	end, err := c.begin()
 	if err != nil {
 		return err
 	}
 	defer end()
-	if c.deps.Renewed() <= c.heard {
-		return nil // a session may not have heard of it
+	if c.deps.Renewed() <= c.condemnedAt {
+		return nil // a session may not know of the condemnation yet
 	}
 	var due, going []namespace.Pack
 	var doomed bool
 	c.view(func(v kv.View) {
 		if namespace.Restored(v) != 0 {
-			return // later changes may come back, and name what the backup did not
+			return // after a restore, recovered changes may reference packs that the backup did not
 		}
 		last, rules := namespace.GetCollection(v), c.rules(v)
 		if last.Stage == namespace.Sweeping && c.since(last.Since) >= c.cfg.Orphan {
@@ -54,7 +54,7 @@ func (c *Collector) Reap(ctx context.Context) error {
 	if going = append(going, due...); len(going) == 0 && !doomed {
 		return nil
 	}
-	if err := c.forget(ctx, doomed); err != nil {
+	if err := c.dropFromIndex(ctx, doomed); err != nil {
 		return err
 	}
 	return c.remove(ctx, going)
@@ -68,8 +68,9 @@ func numbers(packs []namespace.Pack) []uint64 {
 	return out
 }
 
-// forget takes what is in packs that go, and doomed nodes if their time has come, out of the index.
-func (c *Collector) forget(ctx context.Context, doomed bool) error {
+// dropFromIndex removes from the index the blobs of packs that are being deleted and, if doomed is set, the manifest
+// nodes logged as garbage.
+func (c *Collector) dropFromIndex(ctx context.Context, doomed bool) error {
 	v, done := c.deps.State.View()
 	defer done()
 	going := map[uint64]bool{}
@@ -107,7 +108,7 @@ func (c *Collector) remove(ctx context.Context, packs []namespace.Pack) error {
 		var failed error
 		for _, p := range part {
 			if err := c.delete(ctx, p.Key); err != nil {
-				failed = err // the others go all the same
+				failed = err // continue with the others
 				continue
 			}
 			gone = append(gone, p)
@@ -134,12 +135,12 @@ func (c *Collector) delete(ctx context.Context, key string) error {
 		return nil
 	}
 	if err == nil {
-		err = fmt.Errorf("pack %s is there after it was deleted: %w", key, storage.ErrUnavailable)
+		err = fmt.Errorf("pack %s still exists after deletion: %w", key, storage.ErrUnavailable)
 	}
 	return err
 }
 
-// packs lists, by their numbers, those whose state is from first to last.
+// packs returns the packs whose state is between first and last, ordered by number.
 func (c *Collector) packs(first, last namespace.PackState) (out []namespace.Pack) {
 	c.view(func(v kv.View) {
 		for p := range namespace.Packs(v) {
@@ -151,8 +152,8 @@ func (c *Collector) packs(first, last namespace.PackState) (out []namespace.Pack
 	return out
 }
 
-// Confirm ends the caution after a restore. The packs that the lost hub wrote after its backup are
-// registered as uploads that nobody finished, so that they go as those do.
+// Confirm re-enables deletion after a restore. It registers the packs that the lost hub wrote after its backup as
+// unfinished uploads, so that they are collected like those.
 func (c *Collector) Confirm(ctx context.Context, anywhere Log) error {
 	restored := false
 	c.view(func(v kv.View) { restored = namespace.Restored(v) != 0 })
@@ -163,12 +164,12 @@ func (c *Collector) Confirm(ctx context.Context, anywhere Log) error {
 		known := false
 		c.view(func(v kv.View) { _, known = namespace.FindPack(v, o.Key) })
 		if err == nil && !known && pack.IsKey(o.Key) {
-			_, err = own(ctx, anywhere, c.deps.Wall(), &namespace.PackBegin{Key: o.Key})
+			_, err = proposeOps(ctx, anywhere, c.deps.Wall(), &namespace.PackBegin{Key: o.Key})
 		}
 		if err != nil {
 			return err
 		}
 	}
-	_, err := own(ctx, anywhere, c.deps.Wall(), &namespace.Confirm{})
+	_, err := proposeOps(ctx, anywhere, c.deps.Wall(), &namespace.Confirm{})
 	return err
 }

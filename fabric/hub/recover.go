@@ -14,8 +14,9 @@ import (
 	"github.com/spokefs/spokefs/storage/pack"
 )
 
-// maxPleas is how many messages may wait for a node that is asked for blobs: recalls must not wait for long.
-const maxPleas = 64
+// maxBlobRequests is the queue length beyond which a node gets no BlobRequest, because recalls must not wait behind
+// them for long.
+const maxBlobRequests = 64
 
 // inBadPack reports whether a blob is indexed in a pack that is missing or damaged.
 func inBadPack(v kv.View, r storage.Ref) bool {
@@ -34,8 +35,8 @@ func unhealed(s State, refs []storage.Ref) []storage.Ref {
 	return slices.DeleteFunc(slices.Clone(refs), func(r storage.Ref) bool { return !inBadPack(v, r) })
 }
 
-// Recover asks all nodes for those of at most storage.MaxBatch blobs that are in bad packs. It returns
-// when all are in new packs, or none has come for RecoverWait.
+// Recover asks all spokes for those of refs (at most storage.MaxBatch) that are in bad packs. It returns when all are
+// in new packs, or when none has arrived for RecoverWait.
 func (n *Namespace) Recover(ctx context.Context, refs []storage.Ref) {
 	if refs = unhealed(n.deps.State, refs); len(refs) == 0 {
 		return
@@ -46,7 +47,7 @@ func (n *Namespace) Recover(ctx context.Context, refs []storage.Ref) {
 	}
 	n.mu.Lock()
 	for _, s := range n.sessions {
-		s.send(wanted)
+		s.sendLocked(wanted)
 	}
 	asked := len(n.sessions)
 	n.mu.Unlock()
@@ -62,17 +63,17 @@ func (n *Namespace) Recover(ctx context.Context, refs []storage.Ref) {
 	}
 }
 
-// takeBack stores a node's answer to a Plea. A read-only node may give one: only what a bad pack held
-// is taken, it is verified like any upload, and nothing is pinned.
-func (b blobs) takeBack(ctx context.Context, list []storage.Blob) error {
+// putRecovered stores a node's answer to a BlobRequest. Even a read-only node may send one: only blobs of bad packs are
+// accepted, they are verified like any upload, and nothing is pinned.
+func (b blobs) putRecovered(ctx context.Context, list []storage.Blob) error {
 	b.n.view(func(v kv.View) {
 		list = slices.DeleteFunc(slices.Clone(list), func(x storage.Blob) bool { return !inBadPack(v, x.Ref) })
 	})
 	return b.n.deps.Packs.PutFor(ctx, storage.Scrub, pack.Owner{}, list)
 }
 
-// recovering yields what fetch does. Blobs that the bucket has lost are asked of the nodes, and fetch is
-// made again for as long as that brings some back.
+// recovering wraps fetch. It asks the spokes for blobs that the bucket has lost, and fetches again for as long as that
+// recovers some.
 func (b blobs) recovering(ctx context.Context, fetch iter.Seq2[storage.Blob, error]) iter.Seq2[storage.Blob, error] {
 	return func(yield func(storage.Blob, error) bool) {
 		yielded := map[storage.Ref]bool{}
@@ -103,8 +104,8 @@ func (b blobs) recovering(ctx context.Context, fetch iter.Seq2[storage.Blob, err
 	}
 }
 
-// recover logs that the packs of blobs are bad, and reports whether any of the blobs can be read after
-// the nodes were asked.
+// recover logs the packs of lost blobs as bad, asks the spokes, and reports whether any of the blobs has become
+// readable.
 func (b blobs) recover(ctx context.Context, lost []storage.Ref, cause error) bool {
 	before := map[storage.Ref]namespace.Pack{}
 	b.n.view(func(v kv.View) {
@@ -113,7 +114,7 @@ func (b blobs) recover(ctx context.Context, lost []storage.Ref, cause error) boo
 			before[r], _ = namespace.FindPack(v, l.Key)
 		}
 	})
-	// Another reader may have healed them meanwhile, and their new packs must not be blamed.
+	// Another reader may have healed them meanwhile, and their new packs must not be marked bad.
 	op := &namespace.SetPacks{State: namespace.PackBad}
 	for blob, err := range b.n.deps.Packs.Fetch(ctx, storage.Scrub, lost) {
 		if err == nil {
@@ -125,8 +126,8 @@ func (b blobs) recover(ctx context.Context, lost []storage.Ref, cause error) boo
 		}
 	}
 	if len(op.Packs) > 0 {
-		b.n.deps.Slog.Warn("a read met a missing or damaged pack: spokes are asked for its content", "err", cause)
-		if _, err := own(ctx, b.log, b.n.deps.Wall(), op); err != nil {
+		b.n.deps.Slog.Warn("read found a missing or damaged pack; asking spokes for its content", "err", cause)
+		if _, err := proposeOps(ctx, b.log, b.n.deps.Wall(), op); err != nil {
 			return false
 		}
 	}

@@ -11,33 +11,33 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// Heard is the earliest moment at which one of the live sessions was last heard, or now if there are
-// none: what was condemned before it, all of them can know (5).
+// Heard returns the oldest of the live sessions' last renewals, or now if there are none. All sessions can know of what
+// was condemned before it.
 func (n *Namespace) Heard() fabric.Instant {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	at := n.deps.Boot()
 	for _, s := range n.sessions {
-		at = min(at, s.heard)
+		at = min(at, s.lastRenewal)
 	}
 	return at
 }
 
-// Report explains every byte of a namespace in the bucket.
+// Report accounts for every byte of a namespace in the bucket.
 type Report struct {
-	Packs [collect.Finish + 1]Tally // by their fate
-	// Unknown objects are under the namespace's keys and registered nowhere.
+	Packs [collect.Finish + 1]Tally // indexed by collect.Fate
+	// Unknown counts objects under the namespace's prefix that are not registered.
 	Unknown Tally
-	// Keys names some of the unknown objects, and Missing some of the packs in use that are not in the
-	// bucket, at most maxNamed each.
+	// Keys lists some of the unknown objects, and Missing some of the live packs that the bucket lacks, at most 100
+	// each.
 	Keys, Missing []string
 	MissingPacks  int
 }
 
-// maxNamed bounds the keys in a Report.
+// maxNamed limits the keys or paths in a report.
 const maxNamed = 100
 
-// Tally is a number of objects with their size in bytes, and how much of that is blobs in use.
+// Tally is a number of objects, their size, and the bytes of live blobs in them.
 type Tally struct {
 	Objects     int
 	Bytes, Live int64
@@ -45,7 +45,7 @@ type Tally struct {
 
 func (s *Tally) add(bytes, live int64) { s.Objects++; s.Bytes += bytes; s.Live += live }
 
-// Report finds what a collection would do now, and changes nothing. It lists the bucket.
+// Report shows what a collection would do now, without changing anything. It lists the bucket.
 func (c *Collector) Report(ctx context.Context) (*Report, error) {
 	end, err := c.begin()
 	if err != nil {
@@ -53,10 +53,10 @@ func (c *Collector) Report(ctx context.Context) (*Report, error) {
 	}
 	defer end()
 	m := collect.NewMarker(c.deps.Marks)
-	if err := c.markRoots(ctx, m, stop); err != nil {
+	if err := c.markRoots(ctx, m, abortMarking); err != nil {
 		return nil, err
 	}
-	var objects []storage.Object // before the view: what is there is registered by then
+	var objects []storage.Object // listed before the view is taken, so that every pack in it is registered
 	for o, err := range c.deps.Bucket.List(ctx, c.deps.Prefix+"/", "") {
 		if err != nil {
 			return nil, err
@@ -92,8 +92,9 @@ func (c *Collector) Report(ctx context.Context) (*Report, error) {
 	return r, nil
 }
 
-// Undelete takes condemned packs back into use; without keys, all of them and the nodes that were
-// found dead with them. NotExist: a key is no condemned pack's, or it is too late.
+// Undelete returns condemned packs to use. Without keys it restores all of them, and the manifest nodes that were found
+// to be garbage with them. It returns NotExist if a key is not that of a condemned pack, which includes one already
+// being deleted.
 func (c *Collector) Undelete(ctx context.Context, keys []string) (restored int, err error) {
 	end, err := c.begin()
 	if err != nil {

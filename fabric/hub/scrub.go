@@ -12,32 +12,32 @@ import (
 	"github.com/spokefs/spokefs/storage/pack"
 )
 
-// Where scrub is, the clock says: at a third of the period, at a third of the packs' numbers. So it
-// needs no memory over restarts and changes of leader, and reads evenly.
+// The clock determines scrub's position: a third into the period, it is a third of the way through the packs. So it
+// reads evenly, and needs no state across restarts and leader changes.
 
-// scrubbed is what scrub did since the Collector started.
-type scrubbed struct {
+// scrubState is scrub's state since the Collector started.
+type scrubState struct {
 	begun bool
-	round int64  // the period that it is in
-	last  uint64 // pack number
+	round int64  // number of the current period
+	last  uint64 // number of the last pack read
 
 	bytes, bad, lost atomic.Int64 // read without a lock
 }
 
-// Scrubbed is how far scrub is.
+// Scrubbed is scrub's progress.
 type Scrubbed struct {
 	Bytes int64 // read since this node started
 	Bad   int64 // packs found missing or damaged since then
-	Lost  int64 // blobs in use that are not healed yet
+	Lost  int64 // live blobs that are not healed yet
 }
 
-// Scrubbed tells how far scrub is.
+// Scrubbed returns scrub's progress.
 func (c *Collector) Scrubbed() Scrubbed {
 	return Scrubbed{c.scrub.bytes.Load(), c.scrub.bad.Load(), c.scrub.lost.Load()}
 }
 
-// Scrub reads and verifies the packs that are due since the last call, within a budget of bytes. What
-// is left over goes on with the next call.
+// Scrub reads and verifies the packs that have become due since the last call, up to Config.ScrubBytes. The next call
+// continues with the rest.
 func (c *Collector) Scrub(ctx context.Context) error {
 	end, err := c.begin()
 	if err != nil {
@@ -65,7 +65,7 @@ func (c *Collector) Scrub(ctx context.Context) error {
 		}
 		p := all[next]
 		if budget <= 0 {
-			c.deps.Slog.Warn("scrub does not keep up: more than its budget is due", "pack", p.Number, "due", all[due].Number)
+			c.deps.Slog.Warn("scrub is falling behind its schedule", "pack", p.Number, "due", all[due].Number)
 			return nil
 		}
 		if _, _, err := c.verify(ctx, p, namespace.PackWhole); err != nil {
@@ -75,19 +75,19 @@ func (c *Collector) Scrub(ctx context.Context) error {
 	}
 }
 
-// after is the place of the first pack with a greater number.
+// after returns the index of the first pack with a greater number.
 func after(all []namespace.Pack, number uint64) int {
 	return sort.Search(len(all), func(i int) bool { return all[i].Number > number })
 }
 
 // Verified is what one call of Verify did.
 type Verified struct {
-	Last       uint64   // number of the pack after which the next call goes on
+	Last       uint64   // pack number after which the next call continues
 	Read, Left int64    // bytes
 	Bad        []string // keys
 }
 
-// Verify is scrub out of turn: it reads the packs after last, ScrubBytes of them.
+// Verify scrubs on demand. It reads up to Config.ScrubBytes of the packs after last.
 func (c *Collector) Verify(ctx context.Context, last uint64, onlyBad bool) (v Verified, err error) {
 	end, err := c.begin()
 	if err != nil {
@@ -114,13 +114,13 @@ func (c *Collector) Verify(ctx context.Context, last uint64, onlyBad bool) (v Ve
 	return v, nil
 }
 
-// verify reads one pack, gives its intact blobs, and logs that it is bad, or else in the state ifGood;
-// a worn one stays worn. An error says nothing of the pack.
+// verify reads one pack, returns its intact blobs, and logs its state as bad or else as ifGood. A worn pack stays worn.
+// An error says nothing about the pack.
 func (c *Collector) verify(ctx context.Context, p namespace.Pack, ifGood namespace.PackState) (blobs []storage.Blob, bad bool, err error) {
 	object := make([]byte, p.Size)
-	for range 2 { // the damage may have been on the way
+	for range 2 { // the damage may have happened in transit
 		if err = c.deps.Bucket.Get(ctx, p.Key, 0, object); err == nil {
-			blobs, err = c.good(object)
+			blobs, err = c.intactBlobs(object)
 		}
 		if bad = damaged(err); !bad {
 			break
@@ -135,18 +135,18 @@ func (c *Collector) verify(ctx context.Context, p namespace.Pack, ifGood namespa
 	case bad && p.State != namespace.PackBad:
 		state = namespace.PackBad
 		c.scrub.bad.Add(1)
-		c.deps.Slog.Error("a pack is missing or damaged", "pack", p.Key, "err", err)
+		c.deps.Slog.Error("pack is missing or damaged", "pack", p.Key, "err", err)
 	case bad, p.State == ifGood, p.State == namespace.PackWorn:
 		return blobs, bad, nil
 	case p.State == namespace.PackBad:
-		c.deps.Slog.Info("a pack is good again", "pack", p.Key)
+		c.deps.Slog.Info("pack is intact again", "pack", p.Key)
 	}
 	_, err = c.propose(ctx, &namespace.SetPacks{Packs: []uint64{p.Number}, State: state})
 	return blobs, bad, err
 }
 
-// good returns the blobs of an object that are what their refs say; the error is for the others.
-func (c *Collector) good(object []byte) (blobs []storage.Blob, bad error) {
+// intactBlobs returns the blobs of a pack that match their digests, and an error if there are others.
+func (c *Collector) intactBlobs(object []byte) (blobs []storage.Blob, bad error) {
 	entries, err := pack.Read(object)
 	if err != nil {
 		return nil, err

@@ -14,54 +14,53 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 )
 
-// Session is one node's session in one term of this leader. Its methods are those of spoke.Hub;
-// calls may overlap. After a change of term it answers Unavailable: Resume gives the next one.
+// Session is one node's session during one term of this leader. It implements spoke.Hub and is safe for concurrent use.
+// After the term it returns Unavailable, and Resume returns its successor.
 type Session struct {
-	n        *Namespace
-	id       fabric.SessionID
-	epoch    uint64
-	node     string
-	readOnly bool
-	secret   [32]byte // hash
-	term     fabric.Term
-	calls    chan struct{} // one per call in progress
+	n          *Namespace
+	id         fabric.SessionID
+	epoch      uint64
+	node       string
+	readOnly   bool
+	secretHash [32]byte // SHA-256 of the secret
+	term       fabric.Term
+	calls      chan struct{} // semaphore for calls in progress
 
-	// done is closed when the session or the term ended; code then says which: Fenced or
-	// Unavailable. Namespace.mu guards code and what follows.
-	done     chan struct{}
-	code     fabric.Code
-	heard    fabric.Instant // the last renewal
-	messages []rights.Message
-	ring     chan struct{} // there are messages; room for one
-	stream   int           // number of the Events call that gets them
-	overflow bool          // messages were lost: the stream must end
-	waits    int           // locks it waits for
+	// done is closed when the session ends (code is Fenced) or the term does (code is Unavailable). Namespace.mu guards
+	// code and the fields below.
+	done        chan struct{}
+	code        fabric.Code
+	lastRenewal fabric.Instant
+	messages    []rights.Message
+	newMessages chan struct{} // signals new messages; capacity 1
+	stream      int           // number of the Events call that receives them
+	overflow    bool          // messages were lost, so the stream must end
+	lockWaits   int           // locks it waits for
 
 	slots slots
 }
 
-// newSession is for a session that the log knows; mu is held.
-func (n *Namespace) newSession(s namespace.Session) *Session {
-	return &Session{n: n, heard: n.deps.Boot(), id: s.ID, epoch: s.Epoch, node: s.Node, readOnly: s.ReadOnly, secret: s.SecretHash,
+// newSessionLocked returns the object for a session that is in the log.
+func (n *Namespace) newSessionLocked(s namespace.Session) *Session {
+	return &Session{n: n, lastRenewal: n.deps.Boot(), id: s.ID, epoch: s.Epoch, node: s.Node, readOnly: s.ReadOnly, secretHash: s.SecretHash,
 		term: n.term, calls: make(chan struct{}, n.cfg.MaxCalls), done: make(chan struct{}),
-		ring: make(chan struct{}, 1), slots: slots{running: map[uint16][]*turn{}}}
+		newMessages: make(chan struct{}, 1), slots: slots{running: map[uint16][]*slotCommand{}}}
 }
 
 func sessionName(id fabric.SessionID) string { return hex.EncodeToString(id[:6]) }
 
-// lose and end close the session object; mu is held.
-func (s *Session) lose() { s.stop(fabric.Unavailable) }
-func (s *Session) end()  { s.stop(fabric.Fenced) }
+func (s *Session) suspendLocked() { s.stopLocked(fabric.Unavailable) }
+func (s *Session) fenceLocked()   { s.stopLocked(fabric.Fenced) }
 
-func (s *Session) stop(code fabric.Code) {
+func (s *Session) stopLocked(code fabric.Code) {
 	if s.code == fabric.OK {
 		s.code = code
 		close(s.done)
 	}
 }
 
-// over is why the session cannot be used, or nil.
-func (s *Session) over() error {
+// err returns why the session cannot be used, or nil.
+func (s *Session) err() error {
 	s.n.mu.Lock()
 	defer s.n.mu.Unlock()
 	if s.code != fabric.OK {
@@ -74,27 +73,27 @@ func (s *Session) over() error {
 func (s *Session) begin(ctx context.Context) (end func(), err error) {
 	select {
 	case <-s.done:
-		return nil, s.over()
+		return nil, s.err()
 	default:
 	}
 	select {
 	case s.calls <- struct{}{}:
 		return func() { <-s.calls }, nil
 	case <-s.done:
-		return nil, s.over()
+		return nil, s.err()
 	case <-ctx.Done():
 		return nil, fabric.Canceled
 	}
 }
 
-// leading waits until this node leads, for as long as ctx allows.
+// leading waits until this node has taken over as leader. It returns Unavailable if it is not the leader or ctx ends.
 func (n *Namespace) leading(ctx context.Context) (fabric.Term, context.Context, error) {
 	for {
 		n.mu.Lock()
-		term, reign, ready := n.term, n.reign, n.ready
+		term, leaderCtx, ready := n.term, n.leaderCtx, n.ready
 		n.mu.Unlock()
 		if term != 0 {
-			return term, reign, nil
+			return term, leaderCtx, nil
 		}
 		if _, ours, _ := n.deps.Log.Leading(); !ours {
 			return 0, nil, fabric.Unavailable
@@ -107,25 +106,28 @@ func (n *Namespace) leading(ctx context.Context) (fabric.Term, context.Context, 
 	}
 }
 
-// Open starts a session of a node, whose name is its certificate identity: the caller has checked
-// it and the grant. old, if its Epoch is not 0, is the ticket of a process that is gone: its session
-// goes on under a new epoch, if it is still there. Another live session of the same node makes
-// Open wait until it has expired, and stops its renewals. Unavailable: not the leader, or the
-// other one still lives at the end of ctx; Denied: old is not this node's.
+// Open starts a session for a node, named by its certificate identity. The caller has checked the certificate and the
+// access grant.
+//
+// If old.Epoch is not 0, old is the ticket of a dead process, and its session continues under a new epoch if it still
+// exists. If the node has another live session, Open stops its renewals and waits for it to expire.
+//
+// It returns Unavailable if this node does not lead or the other session outlasts ctx, and Denied if old is not this
+// node's.
 func (n *Namespace) Open(ctx context.Context, node string, readOnly bool, old namespace.Ticket) (*Session, namespace.Ticket, namespace.Info, rights.Lease, error) {
 	return n.OpenSpeaking(ctx, node, fabric.Spoken().Max, readOnly, old)
 }
 
-// OpenSpeaking is Open for a node that runs another program: version is the highest that it speaks.
+// OpenSpeaking is Open for a node that runs another release. version is the highest cluster version that it supports.
 func (n *Namespace) OpenSpeaking(ctx context.Context, node string, version uint32, readOnly bool, old namespace.Ticket) (*Session, namespace.Ticket, namespace.Info, rights.Lease, error) {
 	fail := func(err error) (*Session, namespace.Ticket, namespace.Info, rights.Lease, error) {
 		return nil, namespace.Ticket{}, namespace.Info{}, rights.Lease{}, err
 	}
-	term, reign, err := n.leading(ctx)
+	term, leaderCtx, err := n.leading(ctx)
 	if err != nil {
 		return fail(err)
 	}
-	if err := n.fresh(ctx, term); err != nil {
+	if err := n.confirmTerm(ctx, term); err != nil {
 		return fail(err)
 	}
 	info, ok := n.info()
@@ -133,7 +135,7 @@ func (n *Namespace) OpenSpeaking(ctx context.Context, node string, version uint3
 		return fail(&fabric.Error{Op: "open session", Code: fabric.Unavailable})
 	}
 	info.ReadOnly = info.ReadOnly || readOnly
-	s, err := n.reopen(reign, term, node, version, readOnly, old)
+	s, err := n.reopen(leaderCtx, term, node, version, readOnly, old)
 	if err != nil {
 		return fail(err)
 	}
@@ -141,44 +143,45 @@ func (n *Namespace) OpenSpeaking(ctx context.Context, node string, version uint3
 		old.Epoch = s.epoch
 		return s, old, info, n.leaseOf(s), nil
 	}
-	// One at a time: of two, the later would end the other's session in the log, unknown to the table.
+	// Only one at a time: a second would end the first one's session in the log without the table knowing.
 	if _, busy := n.opening.LoadOrStore(node, nil); busy {
 		return fail(fabric.Unavailable)
 	}
 	defer n.opening.Delete(node)
-	if err := n.outlive(ctx, node); err != nil {
+	if err := n.expireOthers(ctx, node); err != nil {
 		return fail(err)
 	}
-	s, t, err := n.start(reign, term, node, version, readOnly)
+	s, t, err := n.startSession(leaderCtx, term, node, version, readOnly)
 	if err != nil {
 		return fail(err)
 	}
 	return s, t, info, n.leaseOf(s), nil
 }
 
-// reopen goes on with the session of a process that is gone; nil if there is none, or it has other
-// rights. A ticket of an epoch before the last gets the session as it is. Either the answer to an earlier call was
-// lost, and nobody has used that epoch, since a node saves its ticket first; or this call comes late, and must not
-// fence a process that serves under its lease.
-func (n *Namespace) reopen(reign context.Context, term fabric.Term, node string, version uint32, readOnly bool, old namespace.Ticket) (*Session, error) {
+// reopen continues the session of a dead process. It returns nil if there is none, or if its access has changed.
+//
+// A ticket from an earlier epoch gets the session unchanged. Either the reply to an earlier call was lost, and nobody
+// has used the current epoch because a node saves its ticket first; or this call is late, and must not fence a process
+// that is serving under its lease.
+func (n *Namespace) reopen(leaderCtx context.Context, term fabric.Term, node string, version uint32, readOnly bool, old namespace.Ticket) (*Session, error) {
 	n.mu.Lock()
 	was := n.sessions[old.Session]
 	n.mu.Unlock()
 	switch {
 	case old.Epoch == 0, was == nil, was.epoch < old.Epoch:
 		return nil, nil
-	case was.node != node || !was.owns(old):
+	case was.node != node || !was.matches(old):
 		return nil, fabric.Denied
 	case was.readOnly != readOnly:
-		return nil, was.Close(reign)
+		return nil, was.Close(leaderCtx)
 	case was.epoch > old.Epoch:
-		if _, err := was.Renew(reign, 0, nil); err != nil {
-			return nil, n.still(term) // it gets no lease any more, and has to be outlived
+		if _, err := was.Renew(leaderCtx, 0, nil); err != nil {
+			return nil, n.checkTerm(term) // its renewals are refused, so it must expire first
 		}
 		return was, nil
 	}
-	// Not under the caller's ctx: once proposed, its outcome must be known.
-	res, err := n.own(reign, &namespace.Reopen{ID: was.id, Epoch: was.epoch}, &namespace.Announce{Session: was.id, Version: version})
+	// This ignores the caller's ctx, because once proposed its outcome must be known.
+	res, err := n.propose(leaderCtx, &namespace.Reopen{ID: was.id, Epoch: was.epoch}, &namespace.Announce{Session: was.id, Version: version})
 	if err != nil {
 		return nil, err
 	}
@@ -192,21 +195,21 @@ func (n *Namespace) reopen(reign context.Context, term fabric.Term, node string,
 	if n.term != term || n.sessions[was.id] != was {
 		return nil, fabric.Unavailable
 	}
-	was.end()
-	s := n.newSession(namespace.Session{ID: was.id, Epoch: e.Next, Node: node, SecretHash: was.secret, ReadOnly: readOnly})
+	was.fenceLocked()
+	s := n.newSessionLocked(namespace.Session{ID: was.id, Epoch: e.Next, Node: node, SecretHash: was.secretHash, ReadOnly: readOnly})
 	n.sessions[s.id] = s
-	delete(n.chores.expiring, s.id)
-	n.apply(e)
+	delete(n.pending.expiring, s.id)
+	n.stepLocked(e)
 	return s, nil
 }
 
-func (s *Session) owns(t namespace.Ticket) bool {
+func (s *Session) matches(t namespace.Ticket) bool {
 	sum := sha256.Sum256(t.Secret[:])
-	return subtle.ConstantTimeCompare(sum[:], s.secret[:]) == 1
+	return subtle.ConstantTimeCompare(sum[:], s.secretHash[:]) == 1
 }
 
-// outlive waits until no session of node is left; those there are get no more renewals.
-func (n *Namespace) outlive(ctx context.Context, node string) error {
+// expireOthers stops the renewals of a node's sessions and waits until they have expired.
+func (n *Namespace) expireOthers(ctx context.Context, node string) error {
 	for {
 		n.mu.Lock()
 		var other *Session
@@ -216,7 +219,7 @@ func (n *Namespace) outlive(ctx context.Context, node string) error {
 			}
 		}
 		if other != nil {
-			n.apply(rights.Retired{Session: other.id, Epoch: other.epoch})
+			n.stepLocked(rights.Retired{Session: other.id, Epoch: other.epoch})
 		}
 		full := len(n.sessions) >= n.cfg.MaxSessions
 		n.mu.Unlock()
@@ -228,7 +231,7 @@ func (n *Namespace) outlive(ctx context.Context, node string) error {
 		}
 		select {
 		case <-other.done:
-			if other.over() == error(fabric.Unavailable) {
+			if other.err() == error(fabric.Unavailable) {
 				return fabric.Unavailable // the term ended
 			}
 		case <-ctx.Done():
@@ -237,8 +240,8 @@ func (n *Namespace) outlive(ctx context.Context, node string) error {
 	}
 }
 
-// start logs a new session.
-func (n *Namespace) start(reign context.Context, term fabric.Term, node string, version uint32, readOnly bool) (*Session, namespace.Ticket, error) {
+// startSession logs a new session.
+func (n *Namespace) startSession(leaderCtx context.Context, term fabric.Term, node string, version uint32, readOnly bool) (*Session, namespace.Ticket, error) {
 	var t namespace.Ticket
 	if _, err := io.ReadFull(n.deps.Rand, t.Session[:]); err != nil {
 		return nil, t, &fabric.Error{Op: "open session", Code: fabric.Internal, Err: err}
@@ -247,7 +250,7 @@ func (n *Namespace) start(reign context.Context, term fabric.Term, node string, 
 		return nil, t, &fabric.Error{Op: "open session", Code: fabric.Internal, Err: err}
 	}
 	hash := sha256.Sum256(t.Secret[:])
-	res, err := n.own(reign, &namespace.OpenSession{ID: t.Session, Node: node, SecretHash: hash, ReadOnly: readOnly},
+	res, err := n.propose(leaderCtx, &namespace.OpenSession{ID: t.Session, Node: node, SecretHash: hash, ReadOnly: readOnly},
 		&namespace.Announce{Session: t.Session, Version: version})
 	if err != nil {
 		return nil, t, err
@@ -261,8 +264,8 @@ func (n *Namespace) start(reign context.Context, term fabric.Term, node string, 
 	if n.term != term {
 		return nil, t, fabric.Unavailable
 	}
-	n.apply(rights.Opened{Session: t.Session, Epoch: t.Epoch})
-	s := n.newSession(namespace.Session{ID: t.Session, Epoch: t.Epoch, Node: node, SecretHash: hash, ReadOnly: readOnly})
+	n.stepLocked(rights.Opened{Session: t.Session, Epoch: t.Epoch})
+	s := n.newSessionLocked(namespace.Session{ID: t.Session, Epoch: t.Epoch, Node: node, SecretHash: hash, ReadOnly: readOnly})
 	n.sessions[s.id] = s
 	return s, t, nil
 }
@@ -271,8 +274,8 @@ func (n *Namespace) leaseOf(s *Session) rights.Lease {
 	return rights.Lease{Epoch: s.epoch, Term: s.term, Length: n.cfg.Rights.Lease, Wall: fabric.Time(n.deps.Wall().UnixNano())}
 }
 
-// Resume returns the session of a ticket to a node that connects again, maybe after a change of
-// leader. Fenced: it has ended; Denied: the ticket is not node's.
+// Resume returns a ticket's session to a node that reconnects, possibly after a leader change. It returns Fenced if the
+// session has ended, and Denied if the ticket is not node's.
 func (n *Namespace) Resume(ctx context.Context, node string, t namespace.Ticket) (*Session, error) {
 	if _, _, err := n.leading(ctx); err != nil {
 		return nil, err
@@ -286,7 +289,7 @@ func (n *Namespace) Resume(ctx context.Context, node string, t namespace.Ticket)
 		return nil, fabric.Unavailable
 	case s == nil || s.epoch != t.Epoch:
 		return nil, fabric.Fenced
-	case s.node != node || !s.owns(t):
+	case s.node != node || !s.matches(t):
 		return nil, fabric.Denied
 	}
 	return s, nil
@@ -303,15 +306,15 @@ func (s *Session) Renew(ctx context.Context, dropped fabric.Term, open []fabric.
 		n.mu.Unlock()
 		return rights.Lease{}, s.code
 	}
-	// Before the barrier, so that no expiry starts while the answer is in flight.
-	s.heard = n.deps.Boot()
-	n.apply(rights.Renewed{Session: s.id, Epoch: s.epoch, Dropped: dropped, Open: open})
+	// Record it before the barrier, so that no expiry starts while the reply is in flight.
+	s.lastRenewal = n.deps.Boot()
+	n.stepLocked(rights.Renewed{Session: s.id, Epoch: s.epoch, Dropped: dropped, Open: open})
 	e := n.lease
 	n.mu.Unlock()
 	if e.Code != fabric.OK {
 		return rights.Lease{}, e.Code
 	}
-	if err := n.fresh(ctx, s.term); err != nil {
+	if err := n.confirmTerm(ctx, s.term); err != nil {
 		return rights.Lease{}, err
 	}
 	e.Lease.Wall = fabric.Time(n.deps.Wall().UnixNano())
@@ -326,7 +329,7 @@ func (s *Session) Release(_ context.Context, g []rights.Grant) error {
 		return s.code
 	}
 	for _, g := range g {
-		s.n.apply(rights.Released{Session: s.id, Epoch: s.epoch, Grant: g})
+		s.n.stepLocked(rights.Released{Session: s.id, Epoch: s.epoch, Grant: g})
 	}
 	return nil
 }
@@ -339,14 +342,14 @@ func (s *Session) Ack(_ context.Context, a []rights.Ack) error {
 		return s.code
 	}
 	for _, a := range a {
-		s.n.apply(rights.Acked{Session: s.id, Epoch: s.epoch, Ack: a})
+		s.n.stepLocked(rights.Acked{Session: s.id, Epoch: s.epoch, Ack: a})
 	}
 	return nil
 }
 
 // StatFS implements spoke.Hub.
 func (s *Session) StatFS(ctx context.Context, dir fabric.Ino) (u fabric.Usage, err error) {
-	if err := s.n.fresh(ctx, s.term); err != nil {
+	if err := s.n.confirmTerm(ctx, s.term); err != nil {
 		return u, err
 	}
 	s.n.view(func(v kv.View) { u = namespace.Usage(v, dir) })
@@ -356,7 +359,7 @@ func (s *Session) StatFS(ctx context.Context, dir fabric.Ino) (u fabric.Usage, e
 // Close implements spoke.Hub.
 func (s *Session) Close(context.Context) error {
 	s.n.mu.Lock()
-	reign, code := s.n.reign, s.code
+	leaderCtx, code := s.n.leaderCtx, s.code
 	s.n.mu.Unlock()
 	switch code {
 	case fabric.OK:
@@ -365,17 +368,16 @@ func (s *Session) Close(context.Context) error {
 	default:
 		return code
 	}
-	if _, err := s.n.own(reign, &namespace.CloseSession{ID: s.id, Epoch: s.epoch}); err != nil {
+	if _, err := s.n.propose(leaderCtx, &namespace.CloseSession{ID: s.id, Epoch: s.epoch}); err != nil {
 		return err
 	}
-	s.n.ended(s.id, s.epoch)
+	s.n.removeSession(s.id, s.epoch)
 	return nil
 }
 
-// send queues a message for the stream; mu is held. A notice is left out where there are many: a
-// recall must not be lost for it.
-func (s *Session) send(m rights.Message) {
-	if _, large := m.(*rights.BlobRequest); large && len(s.messages) >= maxPleas {
+// sendLocked queues a message for the event stream. If the queue is long it drops notices, to leave room for recalls.
+func (s *Session) sendLocked(m rights.Message) {
+	if _, large := m.(*rights.BlobRequest); large && len(s.messages) >= maxBlobRequests {
 		return
 	}
 	if _, notice := m.(*rights.Waiting); notice && len(s.messages) >= s.n.cfg.MaxMessages/2 {
@@ -386,21 +388,21 @@ func (s *Session) send(m rights.Message) {
 	}
 	s.messages = append(s.messages, m)
 	select {
-	case s.ring <- struct{}{}:
+	case s.newMessages <- struct{}{}:
 	default:
 	}
 }
 
-// Events implements spoke.Hub. A new call ends the one before it.
+// Events implements spoke.Hub. A new call ends the previous one.
 func (s *Session) Events(ctx context.Context) iter.Seq2[rights.Message, error] {
 	return func(yield func(rights.Message, error) bool) {
-		number, err := s.connect()
+		number, err := s.openStream()
 		if err != nil {
 			yield(nil, err)
 			return
 		}
 		for {
-			batch, err := s.take(number)
+			batch, err := s.takeMessages(number)
 			if err != nil {
 				yield(nil, err)
 				return
@@ -411,9 +413,9 @@ func (s *Session) Events(ctx context.Context) iter.Seq2[rights.Message, error] {
 				}
 			}
 			select {
-			case <-s.ring:
+			case <-s.newMessages:
 			case <-s.done:
-				yield(nil, s.over())
+				yield(nil, s.err())
 				return
 			case <-ctx.Done():
 				yield(nil, fabric.Canceled)
@@ -423,8 +425,8 @@ func (s *Session) Events(ctx context.Context) iter.Seq2[rights.Message, error] {
 	}
 }
 
-// connect starts a stream with the recalls that were not acknowledged.
-func (s *Session) connect() (int, error) {
+// openStream starts a new event stream with the unacknowledged recalls.
+func (s *Session) openStream() (int, error) {
 	s.n.mu.Lock()
 	defer s.n.mu.Unlock()
 	if s.code != fabric.OK {
@@ -432,22 +434,22 @@ func (s *Session) connect() (int, error) {
 	}
 	s.stream++
 	s.messages, s.overflow = nil, false
-	s.n.apply(rights.Reconnected{Session: s.id, Epoch: s.epoch})
-	s.n.callAgain(s.id)
+	s.n.stepLocked(rights.Reconnected{Session: s.id, Epoch: s.epoch})
+	s.n.renotifyLocked(s.id)
 	select {
-	case s.ring <- struct{}{}: // an older stream finds that it is over
+	case s.newMessages <- struct{}{}: // wakes an older stream so that it ends
 	default:
 	}
 	return s.stream, nil
 }
 
-// take returns what waits for stream number.
-func (s *Session) take(number int) ([]rights.Message, error) {
+// takeMessages returns the queued messages, or an error if stream number has been replaced or has overflowed.
+func (s *Session) takeMessages(number int) ([]rights.Message, error) {
 	s.n.mu.Lock()
 	defer s.n.mu.Unlock()
 	if number != s.stream {
 		select {
-		case s.ring <- struct{}{}: // it may have been meant for the newer one
+		case s.newMessages <- struct{}{}: // the signal may have been meant for the newer stream
 		default:
 		}
 		return nil, fabric.Unavailable

@@ -6,26 +6,26 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 )
 
-// slots keeps the commands of a slot in order of seq.
+// slots orders the commands of each slot by sequence number.
 type slots struct {
 	mu      sync.Mutex // guards running; nothing is called under it
-	running map[uint16][]*turn
+	running map[uint16][]*slotCommand
 }
 
-// turn is one command in progress in a slot.
-type turn struct {
+// slotCommand is one command in progress.
+type slotCommand struct {
 	seq  uint32
 	done chan struct{}
 }
 
-// enter takes a place in a slot. before is the nearest earlier command in progress, or nil.
-func (s *slots) enter(slot uint16, seq uint32) (mine *turn, leave func(), ok bool) {
+// enter registers a command in a slot. ok is false if the slot is full.
+func (s *slots) enter(slot uint16, seq uint32) (mine *slotCommand, leave func(), ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.running[slot]) >= namespace.SlotSeqs {
 		return nil, nil, false
 	}
-	t := &turn{seq: seq, done: make(chan struct{})}
+	t := &slotCommand{seq: seq, done: make(chan struct{})}
 	s.running[slot] = append(s.running[slot], t)
 	return t, func() {
 		s.mu.Lock()
@@ -47,11 +47,11 @@ func (s *slots) enter(slot uint16, seq uint32) (mine *turn, leave func(), ok boo
 	}, true
 }
 
-// before is the nearest earlier command of t's slot that is in progress, or nil.
-func (s *slots) before(slot uint16, t *turn) *turn {
+// before returns the nearest earlier command in progress in t's slot, or nil.
+func (s *slots) before(slot uint16, t *slotCommand) *slotCommand {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var best *turn
+	var best *slotCommand
 	for _, x := range s.running[slot] {
 		if x.seq < t.seq && (best == nil || x.seq > best.seq) {
 			best = x

@@ -14,23 +14,23 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 )
 
-// maxLists bounds the SnapshotDirs that nodes may have rights on; each is asked back when a snapshot
-// comes or goes. The others are read again each time.
-const maxLists = 16 << 10
+// maxSnapshotDirs limits the SnapshotDirs on which nodes may have rights, because all of them are recalled when a
+// snapshot is taken or dropped. Others are fetched on every use.
+const maxSnapshotDirs = 16 << 10
 
-// lists are the SnapshotDirs that nodes may know. Namespace.mu guards it.
-type lists struct {
-	known  map[fabric.Ino]bool
-	closed int // changes of the list in progress: no right is given
+// snapshotDirs tracks the SnapshotDirs that nodes may have cached. Namespace.mu guards it.
+type snapshotDirs struct {
+	known    map[fabric.Ino]bool
+	changing int // snapshot changes in progress, during which no new right is given
 }
 
-// covers reports whether rights on an inode may be given: on all but some SnapshotDirs, since a snapshot
-// changes those of all directories at once. mu is held.
-func (l *lists) covers(ino fabric.Ino) bool {
+// mayGrant reports whether rights on an inode may be granted. Only SnapshotDirs are restricted, because a snapshot
+// changes those of all directories at once.
+func (l *snapshotDirs) mayGrant(ino fabric.Ino) bool {
 	if ino.Snapshot() != fabric.SnapshotNames || l.known[ino] {
 		return true
 	}
-	if l.closed > 0 || len(l.known) >= maxLists {
+	if l.changing > 0 || len(l.known) >= maxSnapshotDirs {
 		return false
 	}
 	if l.known == nil {
@@ -40,53 +40,53 @@ func (l *lists) covers(ino fabric.Ino) bool {
 	return true
 }
 
-// TakeSnapshot keeps a directory as it is. What was written anywhere before the call is in it:
-// who has W publishes first. Without flush it has what was published, at once.
+// TakeSnapshot takes a snapshot of a directory. With flush, holders of W publish first, so it contains everything
+// written anywhere before the call. Without, it contains what was published and does not wait.
 func (n *Namespace) TakeSnapshot(ctx context.Context, op *namespace.TakeSnapshot, flush bool) error {
-	return n.visit(ctx, func(ctx context.Context, s *Session) error {
+	return n.withOwnSession(ctx, func(ctx context.Context, s *Session) error {
 		if flush {
-			if err := s.published(ctx); err != nil {
+			if err := s.awaitPublished(ctx); err != nil {
 				return err
 			}
 		}
-		return s.relist(ctx, op)
+		return s.changeSnapshots(ctx, op)
 	})
 }
 
-// takeAuto takes one that is due. A spoke that does not publish in time cannot hold it up.
-func (n *Namespace) takeAuto(ctx context.Context, now time.Time) error {
-	return n.visit(ctx, func(ctx context.Context, s *Session) error {
+// takeScheduled takes a scheduled snapshot. A spoke that does not publish in time cannot delay it.
+func (n *Namespace) takeScheduled(ctx context.Context, now time.Time) error {
+	return n.withOwnSession(ctx, func(ctx context.Context, s *Session) error {
 		patience, stop := context.WithTimeout(ctx, n.cfg.FlushWait)
 		defer stop()
-		if err := s.published(patience); err != nil && patience.Err() == nil {
+		if err := s.awaitPublished(patience); err != nil && patience.Err() == nil {
 			return err
 		}
 		name := now.UTC().Format("2006-01-02_15-04-05")
-		return s.relist(ctx, &namespace.TakeSnapshot{Name: name, Root: fabric.RootIno, Path: "/", Auto: true})
+		return s.changeSnapshots(ctx, &namespace.TakeSnapshot{Name: name, Root: fabric.RootIno, Path: "/", Auto: true})
 	})
 }
 
-// SetSchedule says when the namespace takes snapshots of itself.
+// SetSchedule sets when the namespace takes snapshots by itself.
 func (n *Namespace) SetSchedule(ctx context.Context, tiers []namespace.Tier) error {
 	return n.administer(ctx, &namespace.SetSchedule{Tiers: tiers})
 }
 
-// administer commits an op of an operator.
+// administer commits an operator's op.
 func (n *Namespace) administer(ctx context.Context, op namespace.Op) error {
-	_, reign, err := n.leading(ctx)
+	_, leaderCtx, err := n.leading(ctx)
 	if err != nil {
 		return err
 	}
-	res, err := n.own(reign, op)
+	res, err := n.propose(leaderCtx, op)
 	if err == nil && res[0].Code != fabric.OK {
 		err = res[0].Code
 	}
 	return err
 }
 
-// upkeep takes and drops snapshots by the schedule, sweeps what dropped ones have kept, and goes on
-// with quotas that are not all counted.
-func (n *Namespace) upkeep(ctx context.Context) {
+// runUpkeep periodically releases overdue held inodes, takes and drops scheduled snapshots, deletes the records of
+// dropped ones, and continues counting quotas.
+func (n *Namespace) runUpkeep(ctx context.Context) {
 	tick := time.NewTicker(n.cfg.Upkeep)
 	defer tick.Stop()
 	for {
@@ -101,13 +101,13 @@ func (n *Namespace) upkeep(ctx context.Context) {
 		if !leads {
 			continue
 		}
-		if err := errors.Join(n.holds(ctx), n.scheduled(ctx), n.sweep(ctx), n.adoptions(ctx)); err != nil && ctx.Err() == nil {
-			n.deps.Slog.Warn("held files, snapshots or quotas are behind", "err", err)
+		if err := errors.Join(n.expireHolds(ctx), n.applySchedule(ctx), n.sweepSnapshots(ctx), n.recountQuotas(ctx)); err != nil && ctx.Err() == nil {
+			n.deps.Slog.Warn("namespace maintenance failed; will retry", "err", err)
 		}
 	}
 }
 
-func (n *Namespace) scheduled(ctx context.Context) error {
+func (n *Namespace) applySchedule(ctx context.Context) error {
 	var take bool
 	var drop []string
 	now := n.deps.Wall()
@@ -116,7 +116,7 @@ func (n *Namespace) scheduled(ctx context.Context) error {
 	})
 	var errs []error
 	if take {
-		errs = append(errs, n.takeAuto(ctx, now))
+		errs = append(errs, n.takeScheduled(ctx, now))
 	}
 	for _, name := range drop {
 		errs = append(errs, n.DropSnapshot(ctx, name))
@@ -124,10 +124,10 @@ func (n *Namespace) scheduled(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// sweepStep is how many records one command takes away, so that none holds the others up.
+// sweepStep is how many records one command deletes, so that it does not delay others.
 const sweepStep = 256
 
-func (n *Namespace) sweep(ctx context.Context) error {
+func (n *Namespace) sweepSnapshots(ctx context.Context) error {
 	for ctx.Err() == nil {
 		due := false
 		n.view(func(v kv.View) { due = namespace.Unswept(v) })
@@ -141,40 +141,38 @@ func (n *Namespace) sweep(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// DropSnapshot removes a snapshot. Files of it that are open may be read until their content is
-// collected.
+// DropSnapshot removes a snapshot. Its open files stay readable until their content is collected.
 func (n *Namespace) DropSnapshot(ctx context.Context, name string) error {
-	return n.visit(ctx, func(ctx context.Context, s *Session) error {
-		return s.relist(ctx, &namespace.DropSnapshot{Name: name})
+	return n.withOwnSession(ctx, func(ctx context.Context, s *Session) error {
+		return s.changeSnapshots(ctx, &namespace.DropSnapshot{Name: name})
 	})
 }
 
-// visit lets f work under a session of the hub's own, which gives back at once what is asked of it.
-// There is one at a time.
-func (n *Namespace) visit(ctx context.Context, f func(ctx context.Context, s *Session) error) (err error) {
+// withOwnSession runs f under the hub's own session, which acknowledges every recall at once. Calls are serialized.
+func (n *Namespace) withOwnSession(ctx context.Context, f func(ctx context.Context, s *Session) error) (err error) {
 	select {
-	case n.visits <- struct{}{}:
-		defer func() { <-n.visits }()
+	case n.ownSession <- struct{}{}:
+		defer func() { <-n.ownSession }()
 	case <-ctx.Done():
 		return fabric.Canceled
 	}
-	return n.visitAs(ctx, "(hub)", f)
+	return n.withSession(ctx, "(hub)", f)
 }
 
-// visitAs is visit for a caller who alone uses that name of a node.
-func (n *Namespace) visitAs(ctx context.Context, node string, f func(ctx context.Context, s *Session) error) error {
+// withSession runs f under a session with a node name that no other caller uses.
+func (n *Namespace) withSession(ctx context.Context, node string, f func(ctx context.Context, s *Session) error) error {
 	s, _, _, lease, err := n.Open(ctx, node, false, namespace.Ticket{})
 	if err != nil {
 		return err
 	}
 	ctx, stop := context.WithCancel(ctx)
 	var wg sync.WaitGroup
-	wg.Go(func() { s.giveWay(ctx) })
+	wg.Go(func() { s.ackRecalls(ctx) })
 	wg.Go(func() {
 		for t := time.NewTicker(lease.Length / 3); ; {
 			select {
 			case <-t.C:
-				s.Renew(ctx, s.term, nil) // a failure shows at the next call
+				s.Renew(ctx, s.term, nil) // a failure shows in the next call
 			case <-ctx.Done():
 				t.Stop()
 				return
@@ -187,26 +185,25 @@ func (n *Namespace) visitAs(ctx context.Context, node string, f func(ctx context
 	return errors.Join(err, s.Close(context.WithoutCancel(ctx)))
 }
 
-// giveWay answers recalls: nothing is kept here.
-func (s *Session) giveWay(ctx context.Context) {
+// ackRecalls acknowledges recalls at once, since the hub's own session caches nothing.
+func (s *Session) ackRecalls(ctx context.Context) {
 	for m, err := range s.Events(ctx) {
 		if err != nil {
 			return
 		}
 		if r, ok := m.(*rights.Recall); ok {
-			s.Ack(ctx, []rights.Ack{{Ino: r.Ino, Seq: r.Seq}}) // it fails if the session has ended
+			s.Ack(ctx, []rights.Ack{{Ino: r.Ino, Seq: r.Seq}}) // fails only if the session has ended
 		}
 	}
 }
 
-// published returns once all that was written under W before the call is here. Writers go on: what
-// they write meanwhile is in the snapshot or not, file by file.
-// What is held stays as it is.
-func (s *Session) published(ctx context.Context) error {
+// awaitPublished returns once everything written under W before the call is published. Writers continue, so each file
+// may or may not include later writes. Held inodes stay as they are.
+func (s *Session) awaitPublished(ctx context.Context) error {
 	asked := map[fabric.Ino]bool{}
 	for range s.n.cfg.Races {
 		var wants []rights.Want
-		more := false // a directory's recall brings the inodes made in it, which are under W again
+		more := false // recalling a directory brings the inodes created in it, which are under W too
 		s.n.view(func(v kv.View) {
 			for ino := range namespace.WRights(v) {
 				if !asked[ino] {
@@ -216,11 +213,11 @@ func (s *Session) published(ctx context.Context) error {
 				}
 			}
 		})
-		if err := s.grown(ctx); err != nil {
+		if err := s.awaitCreations(ctx); err != nil {
 			return err
 		}
 		for some := range slices.Chunk(wants, s.n.cfg.MaxWants) {
-			if _, _, err := s.rights(ctx, some); err != nil {
+			if _, _, err := s.acquireRights(ctx, some); err != nil {
 				return err
 			}
 		}
@@ -231,27 +228,27 @@ func (s *Session) published(ctx context.Context) error {
 	return nil
 }
 
-// relist commits a change of the list of snapshots while nobody knows any SnapshotDir.
-func (s *Session) relist(ctx context.Context, op namespace.Op) error {
+// changeSnapshots commits a change to the list of snapshots while no node has a SnapshotDir cached.
+func (s *Session) changeSnapshots(ctx context.Context, op namespace.Op) error {
 	n := s.n
 	n.mu.Lock()
-	n.lists.closed++
-	marks := make([]rights.Intent, 0, len(n.lists.known))
-	for ino := range n.lists.known {
-		marks = append(marks, rights.Intent{Ino: ino, Dir: true})
+	n.snapshotDirs.changing++
+	intents := make([]rights.Intent, 0, len(n.snapshotDirs.known))
+	for ino := range n.snapshotDirs.known {
+		intents = append(intents, rights.Intent{Ino: ino, Dir: true})
 	}
 	n.mu.Unlock()
 	defer func() {
 		n.mu.Lock()
 		defer n.mu.Unlock()
-		n.lists.closed--
+		n.snapshotDirs.changing--
 	}()
-	slices.SortFunc(marks, func(a, b rights.Intent) int { return cmp.Compare(a.Ino, b.Ino) })
-	err := s.alone(ctx, marks, op)
+	slices.SortFunc(intents, func(a, b rights.Intent) int { return cmp.Compare(a.Ino, b.Ino) })
+	err := s.commitExclusive(ctx, intents, op)
 	n.mu.Lock()
-	for _, m := range marks { // who waited for a right has it now
+	for _, m := range intents { // a request that was waiting may hold a right by now
 		if len(n.table.Holders(m.Ino)) == 0 {
-			delete(n.lists.known, m.Ino)
+			delete(n.snapshotDirs.known, m.Ino)
 		}
 	}
 	n.mu.Unlock()

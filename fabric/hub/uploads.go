@@ -7,36 +7,34 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// uploads sees whether the bucket takes what nodes send: while it does not, nobody can flush, and
-// recalls of W have more time.
+// uploads detects when the bucket accepts no uploads. No node can flush then, so recalls of W get more time.
 type uploads struct {
-	mu    sync.Mutex // guards the fields below
-	under int
-	since fabric.Instant // some have been in progress, and none has ended well
+	mu      sync.Mutex // guards the fields below
+	running int
+	since   fabric.Instant // since when uploads have been running without a success
 }
 
-// stallAfter is how long uploads may be in progress without one that ends well: the largest takes a
-// second where a bucket does 10 MB/s.
+// stallAfter is how long uploads may run without a success. The largest takes a second at 10 MB/s.
 const stallAfter = 3 * time.Second
 
-// begin counts an upload; end says how it ended.
+// begin records the start of an upload.
 func (u *uploads) begin(now fabric.Instant) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if u.under == 0 && u.since == 0 {
+	if u.running == 0 && u.since == 0 {
 		u.since = now
 	}
-	u.under++
+	u.running++
 }
 
-// end keeps since where an upload failed: the node is about to try it again.
+// end records the end of an upload. After a failure since stays set, because the node is about to retry.
 func (u *uploads) end(ok bool, now fabric.Instant) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.under--
+	u.running--
 	switch {
 	case !ok:
-	case u.under == 0:
+	case u.running == 0:
 		u.since = 0
 	default:
 		u.since = now

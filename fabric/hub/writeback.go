@@ -10,12 +10,12 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 )
 
-// This file is about what nodes have answered and the hub does not have yet: names changed under W on a
-// directory, and what is durable at a spoke alone.
+// This file handles changes that spokes have acknowledged and the hub does not have yet: deferred ops, and data under
+// dirty markers.
 
-// steps marks what a Reintegrate touches without W. As long as the node has its session that is nothing, and
-// the command waits for nobody: recalls wait for it.
-func (m *marks) steps(op *namespace.Reintegrate) {
+// addDeferred adds intents for what a Reintegrate touches without W. Unless the node has lost its session that is
+// nothing, so the command waits for nobody. It must not, because recalls wait for it.
+func (m *intentSet) addDeferred(op *namespace.Reintegrate) {
 	last, before := namespace.LastStep(m.v, m.s.node), len(m.list)
 	owned := map[fabric.Ino]bool{0: true}
 	for i := range op.Steps {
@@ -25,8 +25,8 @@ func (m *marks) steps(op *namespace.Reintegrate) {
 		}
 		owned[step.Made()] = true
 		for _, ino := range namespace.Subjects(step.Op) {
-			if owned[ino] = owned[ino] || ownW(m.v, ino, m.s.id); !owned[ino] {
-				m.ino(ino)
+			if owned[ino] = owned[ino] || hasW(m.v, ino, m.s.id); !owned[ino] {
+				m.addInode(ino)
 			}
 		}
 		victim := step.Target()
@@ -35,19 +35,19 @@ func (m *marks) steps(op *namespace.Reintegrate) {
 		}
 		switch o := step.Op.(type) {
 		case *namespace.Rename:
-			m.loses(victim, &o.Holders)
+			m.addUnlinked(victim, &o.Holders)
 		case *namespace.Remove:
-			m.loses(victim, &o.Holders)
+			m.addUnlinked(victim, &o.Holders)
 		}
 	}
 	if len(m.list) > before { // a name may have to be parked
 		parked, _ := namespace.ParkDir(m.v)
-		m.ino(parked)
-		m.ino(fabric.RootIno)
+		m.addInode(parked)
+		m.addInode(fabric.RootIno)
 	}
 }
 
-// madeBy lists the inodes that the steps among ops make.
+// madeBy returns the inodes that the deferred ops in ops create.
 func madeBy(ops []namespace.Op) (made []fabric.Ino) {
 	for _, op := range ops {
 		if op, ok := op.(*namespace.Reintegrate); ok {
@@ -61,22 +61,22 @@ func madeBy(ops []namespace.Op) (made []fabric.Ino) {
 	return made
 }
 
-// inherited lists the inodes made by steps whose W is in the log, and not yet in the table. mu is held: if
-// the command has come before, that W may be in flight back, and must not be granted again.
-func (s *Session) inherited(ops []namespace.Op) []fabric.Ino {
+// inheritedLocked returns the inodes created by deferred ops whose W is in the log but not yet in the table. It needs
+// n.mu because, if the command is a repeat, that W may be being returned and must not be granted again.
+func (s *Session) inheritedLocked(ops []namespace.Op) []fabric.Ino {
 	made := madeBy(ops)
 	if len(made) > 0 {
 		s.n.view(func(v kv.View) {
 			made = slices.DeleteFunc(made, func(ino fabric.Ino) bool {
-				return s.n.table.Has(s.id, ino)&rights.W != 0 || !ownW(v, ino, s.id)
+				return s.n.table.Has(s.id, ino)&rights.W != 0 || !hasW(v, ino, s.id)
 			})
 		})
 	}
 	return made
 }
 
-// lag says why the log may be behind on an inode: Unavailable if another session has W, Held if it is dirty at
-// another node that cannot be asked, else OK.
+// lag returns why the log may be out of date on an inode: Unavailable if another session has W, Held if another node
+// has a dirty marker on it but no W, and otherwise OK.
 func (s *Session) lag(v kv.View, ino fabric.Ino) fabric.Code {
 	if owner, ok := namespace.GetW(v, ino); ok && owner != s.id {
 		return fabric.Unavailable
@@ -87,9 +87,9 @@ func (s *Session) lag(v kv.View, ino fabric.Ino) fabric.Code {
 	return fabric.OK
 }
 
-// current calls read with a state in which the directories that it looks into, and returns, have all their
-// names. Attributes may be answered as last published, names never. Held if one of them is.
-func (s *Session) current(ctx context.Context, read func(v kv.View) []fabric.Ino) error {
+// readCurrent calls read until the directories that it returns are up to date, recalling W on them if necessary.
+// Attributes may be answered as last published, but names never. It returns Held if one of the directories is held.
+func (s *Session) readCurrent(ctx context.Context, read func(v kv.View) []fabric.Ino) error {
 	for range s.n.cfg.Races {
 		var code fabric.Code
 		var dir fabric.Ino
@@ -106,38 +106,39 @@ func (s *Session) current(ctx context.Context, read func(v kv.View) []fabric.Ino
 		case fabric.Held:
 			return &fabric.Error{Op: "read directory", Ino: dir, Code: code}
 		}
-		if err := s.grown(ctx); err != nil {
+		if err := s.awaitCreations(ctx); err != nil {
 			return err
 		}
-		if _, _, err := s.rights(ctx, []rights.Want{{Ino: dir, Right: rights.R, Wait: true}}); err != nil {
+		if _, _, err := s.acquireRights(ctx, []rights.Want{{Ino: dir, Right: rights.R, Wait: true}}); err != nil {
 			return err
 		}
 	}
 	return &fabric.Error{Op: "read directory", Code: fabric.Unavailable}
 }
 
-// dirtyElsewhere reports whether an inode has the dirty mark of another node. Its attributes are told as last
-// published, and no right comes with them. The table has that right all the same: a recall of it is answered at once.
+// dirtyElsewhere reports whether another node has a dirty marker on an inode. Its attributes are then returned as last
+// published, without a right. The table still records that right, which is harmless: the node answers a recall of it at
+// once.
 func (s *Session) dirtyElsewhere(v kv.View, ino fabric.Ino) bool {
 	d, ok := namespace.GetDirtyMark(v, ino)
 	return ok && d.Node != s.node
 }
 
-// AcceptLoss lets other nodes use those of the inodes that are held, as they were last published. If the node
-// at which they are dirty comes back, what it has is applied or parked.
+// AcceptLoss releases held inodes in their last published state. If the node with the dirty data returns, that data is
+// applied or parked.
 func (n *Namespace) AcceptLoss(ctx context.Context, inos []fabric.Ino) error {
 	for some := range slices.Chunk(inos, n.cfg.MaxWants) {
 		if err := n.administer(ctx, &namespace.AcceptLoss{Inos: some}); err != nil {
 			return err
 		}
-		n.deps.Slog.Warn("held inodes are released without what is dirty of them", "inos", some)
+		n.deps.Slog.Warn("released held inodes without their unpublished data", "inos", some)
 	}
 	return nil
 }
 
-// holds releases what has been held for as long as it may be. And it lets silent sessions with dirty marks
-// expire though nobody waits for them, so that operators see what is held, and its time runs.
-func (n *Namespace) holds(ctx context.Context) error {
+// expireHolds releases inodes whose hold time is over. It also expires silent sessions with dirty markers even if
+// nobody waits for them, so that operators see what is held and the hold time starts.
+func (n *Namespace) expireHolds(ctx context.Context) error {
 	var overdue []fabric.Ino
 	writers := map[string]bool{}
 	now := fabric.Time(n.deps.Wall().UnixNano())
@@ -151,8 +152,8 @@ func (n *Namespace) holds(ctx context.Context) error {
 	})
 	n.mu.Lock()
 	for _, s := range n.sessions { // order does not matter: the table expires them in its own
-		if writers[s.node] && n.deps.Boot().Sub(s.heard) > rights.ExpireAfter(n.cfg.Rights.Lease) {
-			n.apply(rights.Retired{Session: s.id, Epoch: s.epoch})
+		if writers[s.node] && n.deps.Boot().Sub(s.lastRenewal) > rights.ExpireAfter(n.cfg.Rights.Lease) {
+			n.stepLocked(rights.Retired{Session: s.id, Epoch: s.epoch})
 		}
 	}
 	n.mu.Unlock()

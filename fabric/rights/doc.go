@@ -7,6 +7,7 @@
 // cached attributes, entries and absences) and W (change a file or a directory locally and exclusively).
 //
 // # Invariants
+//
 //   - Two nodes never use conflicting rights at the same instant, whichever messages are lost, late or repeated, as
 //     long as clocks run within one part in a thousand of real time.
 //   - Handling a recall never acquires a right.

@@ -9,8 +9,8 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 )
 
-// led is what a new leader reads.
-type led struct {
+// termState is what a new leader reads from the state.
+type termState struct {
 	event    rights.Led
 	sessions []namespace.Session
 }
@@ -22,9 +22,9 @@ func (n *Namespace) view(read func(v kv.View)) {
 	read(namespace.WithPast(v))
 }
 
-// committed reads sessions and W for a new term.
-func (n *Namespace) committed(term fabric.Term) led {
-	l := led{event: rights.Led{Term: term}}
+// readTermState reads the sessions, their interest and the W rights for a new term.
+func (n *Namespace) readTermState(term fabric.Term) termState {
+	l := termState{event: rights.Led{Term: term}}
 	n.view(func(v kv.View) {
 		for s := range namespace.Sessions(v) {
 			l.sessions = append(l.sessions, s)
@@ -39,14 +39,14 @@ func (n *Namespace) committed(term fabric.Term) led {
 	return l
 }
 
-// info reads what nodes must know of the namespace.
+// info returns the description of the namespace that nodes get.
 func (n *Namespace) info() (i namespace.Info, ok bool) {
 	n.view(func(v kv.View) { i, ok = namespace.GetInfo(v) })
 	return i, ok
 }
 
-// ownW reports whether the log has W on ino for the session.
-func ownW(v kv.View, ino fabric.Ino, id fabric.SessionID) bool {
+// hasW reports whether the log gives the session W on ino.
+func hasW(v kv.View, ino fabric.Ino, id fabric.SessionID) bool {
 	owner, ok := namespace.GetW(v, ino)
 	return ok && owner == id
 }
