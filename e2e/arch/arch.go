@@ -67,7 +67,9 @@ var table = map[string]rule{
 	"protocols/internal/...": {imports: []string{"fabric"}},
 
 	// 3 role
-	"fabric/hub":                {imports: []string{"fabric", "fabric/collect", "fabric/kv", "fabric/namespace", "fabric/system", "fabric/rights", "fabric/manifest", "storage", "storage/chunk", "storage/pack"}},
+	"fabric/hub/internal/group": {imports: []string{"fabric", "fabric/kv", "fabric/namespace", "storage", "storage/pack"}},
+	"fabric/hub/maintenance":    {imports: []string{"fabric", "fabric/collect", "fabric/hub/internal/group", "fabric/kv", "fabric/manifest", "fabric/namespace", "storage", "storage/chunk", "storage/pack"}},
+	"fabric/hub":                {imports: []string{"fabric", "fabric/collect", "fabric/hub/internal/group", "fabric/hub/maintenance", "fabric/kv", "fabric/namespace", "fabric/system", "fabric/rights", "fabric/manifest", "storage", "storage/chunk", "storage/pack"}},
 	"fabric/spoke":              {imports: []string{"fabric", "fabric/spoke/internal/...", "fabric/namespace", "fabric/rights", "fabric/manifest", "cache", "cache/journal", "prefetch", "prefetch/engine", "storage", "storage/chunk"}},
 	"fabric/spoke/internal/...": {imports: []string{"fabric", "fabric/spoke/internal/content", "fabric/namespace", "fabric/manifest", "cache", "cache/journal", "prefetch", "prefetch/engine", "storage", "storage/chunk"}},
 	"fabric/wire":               {imports: []string{"fabric", "fabric/namespace", "fabric/system", "fabric/rights", "fabric/identity", "storage", "proto/..."}},

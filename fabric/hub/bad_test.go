@@ -16,7 +16,7 @@ func fileNamed(name string) []namespace.Op {
 	return []namespace.Op{&namespace.Make{Dir: fabric.RootIno, Name: name, Spec: fabric.NodeSpec{Type: fabric.TypeFile, Mode: 0o600}}}
 }
 
-// TestSlots is D40: replays get the first answer, gaps wait for what is missing, and no more than
+// TestSlots: replays get the first answer, gaps wait for what is missing, and no more than
 // SlotSeqs are let in ahead.
 func TestSlots(t *testing.T) {
 	run(t, model.Config{}, func(w *world) {
@@ -72,7 +72,7 @@ func TestSlots(t *testing.T) {
 	})
 }
 
-// TestBadAcks is D43: acknowledging what was never asked or held gives nothing and costs nothing.
+// TestBadAcks: acknowledging what was never asked or held gives nothing and costs nothing.
 func TestBadAcks(t *testing.T) {
 	run(t, model.Config{}, func(w *world) {
 		a, b := w.open("a", nil), w.open("b", nil)

@@ -26,7 +26,7 @@ func (s *liveState) View() (kv.View, func()) {
 }
 
 // BenchmarkCreate is the hub's own cost of a create, 64 callers in one directory, over a log and a
-// state that cost next to nothing (F10 without disks).
+// state that cost next to nothing.
 func BenchmarkCreate(b *testing.B) {
 	ctx, stop := context.WithCancel(b.Context())
 	st := &liveState{}

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/hub/internal/group"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/storage"
@@ -206,7 +207,7 @@ func (b blobs) pin(ctx context.Context, refs, dst []storage.Ref) (missing []stor
 	if len(op.Refs) == 0 {
 		return dst, false, nil
 	}
-	res, err := proposeOps(ctx, b.log, b.n.deps.Wall(), op)
+	res, err := group.Propose(ctx, b.log, b.n.deps.Wall(), op)
 	switch {
 	case err != nil:
 		return nil, false, storage.ErrUnavailable

@@ -39,7 +39,7 @@ func fetch(ctx context.Context, b storage.Blobs, refs ...storage.Ref) (n int, la
 	return n, last
 }
 
-// TestBadPublishes is D41 with real packs: only what is stored, pinned by this session, a node, and
+// TestBadPublishes uses real packs: only what is stored, pinned by this session, a node, and
 // as long as it says becomes a file's content.
 func TestBadPublishes(t *testing.T) {
 	run(t, model.Config{}, func(w *world) {

@@ -3,33 +3,16 @@ package hub
 import (
 	"context"
 	"io"
-	"iter"
 	"log/slog"
 	"sync"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
-	"github.com/spokefs/spokefs/storage/pack"
 )
-
-// State is the namespace's committed state at this node.
-type State interface {
-	// View returns a consistent view, which must not be written. done releases it.
-	View() (v kv.View, done func())
-}
-
-// Packs stores the namespace's blobs and finds them through the same state. *pack.Store implements it.
-type Packs interface {
-	Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error]
-	FetchRange(ctx context.Context, c storage.Class, root storage.Ref, off, n int64) iter.Seq2[storage.Blob, error]
-	// PutFor stores blobs on behalf of a session, which gets their pins.
-	PutFor(ctx context.Context, c storage.Class, owner pack.Owner, blobs []storage.Blob) error
-}
 
 // Config configures a Namespace.
 type Config struct {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/hub/internal/group"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/pack"
@@ -66,7 +67,7 @@ func (x *Index) Locate(_ context.Context, refs []storage.Ref, dst []pack.Locatio
 }
 
 func (x *Index) propose(ctx context.Context, op namespace.Op) (fabric.Code, error) {
-	res, err := proposeOps(ctx, x.log, x.wall(), op)
+	res, err := group.Propose(ctx, x.log, x.wall(), op)
 	switch {
 	case err == nil:
 		return res[0].Code, nil

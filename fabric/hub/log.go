@@ -2,29 +2,12 @@ package hub
 
 import (
 	"context"
-	"errors"
-	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/hub/internal/group"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 )
-
-// Log puts the commands of one namespace into one durable order.
-type Log interface {
-	// Propose returns the result of cmd once it is applied at this node. Unknown means that it may or may not be
-	// applied, and the same bytes should be sent again. Unavailable means that it was not proposed. It does not retain
-	// cmd.
-	Propose(ctx context.Context, cmd []byte) (result []byte, err error)
-	// Barrier returns once an entry that was proposed after the call has been applied at this node. One entry serves
-	// all waiters.
-	Barrier(ctx context.Context) error
-	// Leading returns the term, whether this node leads it, and a channel that is closed when either changes.
-	Leading() (t fabric.Term, ours bool, changed <-chan struct{})
-}
-
-// retryPause is the wait before a proposal with an unknown outcome is sent again.
-const retryPause = 10 * time.Millisecond
 
 // barrierRequest waits for an entry that is proposed after it arrives.
 type barrierRequest struct {
@@ -124,45 +107,6 @@ func (n *Namespace) checkTerm(term fabric.Term) error {
 	return nil
 }
 
-// commit proposes a command until its outcome is known. If ctx ends first it returns Unavailable, and the command may
-// still be applied.
-func commit(ctx context.Context, log Log, c *namespace.Command) (namespace.Result, error) {
-	cmd := namespace.AppendCommand(nil, c)
-	if len(cmd) > namespace.MaxCommand {
-		return namespace.Result{}, fabric.TooBig
-	}
-	for {
-		p, err := log.Propose(ctx, cmd)
-		if err == nil {
-			res, err := namespace.DecodeResult(p)
-			if err != nil {
-				return res, &fabric.Error{Op: "result", Code: fabric.Internal, Err: err}
-			}
-			return res, nil
-		}
-		if !errors.Is(err, fabric.Unknown) {
-			return namespace.Result{}, &fabric.Error{Op: "propose", Code: fabric.Unavailable, Err: err}
-		}
-		select {
-		case <-ctx.Done():
-			return namespace.Result{}, &fabric.Error{Op: "propose", Code: fabric.Unavailable, Err: err}
-		case <-time.After(retryPause):
-		}
-	}
-}
-
-// proposeOps commits a command of the hub itself and returns the results of its ops.
-func proposeOps(ctx context.Context, log Log, wall time.Time, ops ...namespace.Op) ([]namespace.OpResult, error) {
-	res, err := commit(ctx, log, &namespace.Command{Wall: fabric.Time(wall.UnixNano()), Ops: ops})
-	if err != nil {
-		return nil, err
-	}
-	if res.Verdict != namespace.Applied || len(res.Ops) != len(ops) {
-		return nil, &fabric.Error{Op: "command", Code: fabric.Internal}
-	}
-	return res.Ops, nil
-}
-
 func (n *Namespace) propose(ctx context.Context, ops ...namespace.Op) ([]namespace.OpResult, error) {
-	return proposeOps(ctx, n.deps.Log, n.deps.Wall(), ops...)
+	return group.Propose(ctx, n.deps.Log, n.deps.Wall(), ops...)
 }

@@ -70,33 +70,3 @@ func (s *Session) adopt(ctx context.Context, q *namespace.Quota) error {
 		}
 	}
 }
-
-// commitExclusive commits an op of the hub's own after recalling all rights on the inodes that it changes.
-func (s *Session) commitExclusive(ctx context.Context, intents []rights.Intent, op namespace.Op, victims ...unlinked) error {
-	n := s.n
-	id, err := s.recordIntents(ctx, intents)
-	if err != nil {
-		return err
-	}
-	n.mu.Lock()
-	leaderCtx := n.leaderCtx
-	if s.code != fabric.OK { // the intents may belong to an earlier term
-		n.mu.Unlock()
-		s.dropIntents(id)
-		return s.err()
-	}
-	for _, v := range victims {
-		*v.holders = n.table.Holders(v.ino)
-	}
-	n.mu.Unlock()
-	res, err := n.propose(leaderCtx, op)
-	n.mu.Lock()
-	if n.term == s.term {
-		n.stepLocked(rights.Applied{ID: id})
-	}
-	n.mu.Unlock()
-	if err == nil && res[0].Code != fabric.OK {
-		err = res[0].Code
-	}
-	return err
-}

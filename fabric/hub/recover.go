@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/spokefs/spokefs/fabric/hub/internal/group"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
@@ -18,27 +19,10 @@ import (
 // them for long.
 const maxBlobRequests = 64
 
-// inBadPack reports whether a blob is indexed in a pack that is missing or damaged.
-func inBadPack(v kv.View, r storage.Ref) bool {
-	l, _ := namespace.Locate(v, r)
-	if !l.Gone {
-		return false
-	}
-	p, _ := namespace.FindPack(v, l.Key)
-	return p.State == namespace.PackBad
-}
-
-// unhealed returns those of refs that are in bad packs.
-func unhealed(s State, refs []storage.Ref) []storage.Ref {
-	v, done := s.View()
-	defer done()
-	return slices.DeleteFunc(slices.Clone(refs), func(r storage.Ref) bool { return !inBadPack(v, r) })
-}
-
 // Recover asks all spokes for those of refs (at most storage.MaxBatch) that are in bad packs. It returns when all are
 // in new packs, or when none has arrived for RecoverWait.
 func (n *Namespace) Recover(ctx context.Context, refs []storage.Ref) {
-	if refs = unhealed(n.deps.State, refs); len(refs) == 0 {
+	if refs = group.Unhealed(n.deps.State, refs); len(refs) == 0 {
 		return
 	}
 	wanted := &rights.BlobRequest{}
@@ -57,7 +41,7 @@ func (n *Namespace) Recover(ctx context.Context, refs []storage.Ref) {
 		case <-ctx.Done():
 			return
 		}
-		if left := unhealed(n.deps.State, refs); len(left) < len(refs) {
+		if left := group.Unhealed(n.deps.State, refs); len(left) < len(refs) {
 			refs, quiet = left, 0
 		}
 	}
@@ -67,7 +51,7 @@ func (n *Namespace) Recover(ctx context.Context, refs []storage.Ref) {
 // accepted, they are verified like any upload, and nothing is pinned.
 func (b blobs) putRecovered(ctx context.Context, list []storage.Blob) error {
 	b.n.view(func(v kv.View) {
-		list = slices.DeleteFunc(slices.Clone(list), func(x storage.Blob) bool { return !inBadPack(v, x.Ref) })
+		list = slices.DeleteFunc(slices.Clone(list), func(x storage.Blob) bool { return !group.InBadPack(v, x.Ref) })
 	})
 	return b.n.deps.Packs.PutFor(ctx, storage.Scrub, pack.Owner{}, list)
 }
@@ -127,7 +111,7 @@ func (b blobs) recover(ctx context.Context, lost []storage.Ref, cause error) boo
 	}
 	if len(op.Packs) > 0 {
 		b.n.deps.Slog.Warn("read found a missing or damaged pack; asking spokes for its content", "err", cause)
-		if _, err := proposeOps(ctx, b.log, b.n.deps.Wall(), op); err != nil {
+		if _, err := group.Propose(ctx, b.log, b.n.deps.Wall(), op); err != nil {
 			return false
 		}
 	}

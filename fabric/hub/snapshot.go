@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -71,42 +70,6 @@ func (n *Namespace) SetSchedule(ctx context.Context, tiers []namespace.Tier) err
 	return n.administer(ctx, &namespace.SetSchedule{Tiers: tiers})
 }
 
-// administer commits an operator's op.
-func (n *Namespace) administer(ctx context.Context, op namespace.Op) error {
-	_, leaderCtx, err := n.leading(ctx)
-	if err != nil {
-		return err
-	}
-	res, err := n.propose(leaderCtx, op)
-	if err == nil && res[0].Code != fabric.OK {
-		err = res[0].Code
-	}
-	return err
-}
-
-// runUpkeep periodically releases overdue held inodes, takes and drops scheduled snapshots, deletes the records of
-// dropped ones, and continues counting quotas.
-func (n *Namespace) runUpkeep(ctx context.Context) {
-	tick := time.NewTicker(n.cfg.Upkeep)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return
-		}
-		n.mu.Lock()
-		leads := n.term != 0
-		n.mu.Unlock()
-		if !leads {
-			continue
-		}
-		if err := errors.Join(n.expireHolds(ctx), n.applySchedule(ctx), n.sweepSnapshots(ctx), n.recountQuotas(ctx)); err != nil && ctx.Err() == nil {
-			n.deps.Slog.Warn("namespace maintenance failed; will retry", "err", err)
-		}
-	}
-}
-
 func (n *Namespace) applySchedule(ctx context.Context) error {
 	var take bool
 	var drop []string
@@ -146,55 +109,6 @@ func (n *Namespace) DropSnapshot(ctx context.Context, name string) error {
 	return n.withOwnSession(ctx, func(ctx context.Context, s *Session) error {
 		return s.changeSnapshots(ctx, &namespace.DropSnapshot{Name: name})
 	})
-}
-
-// withOwnSession runs f under the hub's own session, which acknowledges every recall at once. Calls are serialized.
-func (n *Namespace) withOwnSession(ctx context.Context, f func(ctx context.Context, s *Session) error) (err error) {
-	select {
-	case n.ownSession <- struct{}{}:
-		defer func() { <-n.ownSession }()
-	case <-ctx.Done():
-		return fabric.Canceled
-	}
-	return n.withSession(ctx, "(hub)", f)
-}
-
-// withSession runs f under a session with a node name that no other caller uses.
-func (n *Namespace) withSession(ctx context.Context, node string, f func(ctx context.Context, s *Session) error) error {
-	s, _, _, lease, err := n.Open(ctx, node, false, namespace.Ticket{})
-	if err != nil {
-		return err
-	}
-	ctx, stop := context.WithCancel(ctx)
-	var wg sync.WaitGroup
-	wg.Go(func() { s.ackRecalls(ctx) })
-	wg.Go(func() {
-		for t := time.NewTicker(lease.Length / 3); ; {
-			select {
-			case <-t.C:
-				s.Renew(ctx, s.term, nil) // a failure shows in the next call
-			case <-ctx.Done():
-				t.Stop()
-				return
-			}
-		}
-	})
-	err = f(ctx, s)
-	stop()
-	wg.Wait()
-	return errors.Join(err, s.Close(context.WithoutCancel(ctx)))
-}
-
-// ackRecalls acknowledges recalls at once, since the hub's own session caches nothing.
-func (s *Session) ackRecalls(ctx context.Context) {
-	for m, err := range s.Events(ctx) {
-		if err != nil {
-			return
-		}
-		if r, ok := m.(*rights.Recall); ok {
-			s.Ack(ctx, []rights.Ack{{Ino: r.Ino, Seq: r.Seq}}) // fails only if the session has ended
-		}
-	}
 }
 
 // awaitPublished returns once everything written under W before the call is published. Writers continue, so each file

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/hub/internal/group"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
@@ -50,3 +51,13 @@ func hasW(v kv.View, ino fabric.Ino, id fabric.SessionID) bool {
 	owner, ok := namespace.GetW(v, ino)
 	return ok && owner == id
 }
+
+// Log puts the commands of one namespace into one durable order. fabric/consensus implements it, and
+// fabric/hub/logtest tests implementations.
+type Log = group.Log
+
+// State is the namespace's committed state at this node. fabric/state implements it.
+type State = group.State
+
+// Packs stores the namespace's blobs and finds them through the same state. *pack.Store implements it.
+type Packs = group.Packs

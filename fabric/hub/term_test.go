@@ -32,7 +32,7 @@ func (w *world) advance() {
 }
 
 // TestNewTermAsksWhoMayHold: after a change of leader a node that is cut off holds up changes of what
-// it may hold rights on, and no others (figure F13).
+// it may hold rights on, and no others.
 func TestNewTermAsksWhoMayHold(t *testing.T) {
 	run(t, model.Config{}, func(w *world) {
 		a, b := w.open("a", nil), w.open("b", nil)

@@ -13,40 +13,6 @@ import (
 // This file handles changes that spokes have acknowledged and the hub does not have yet: deferred ops, and data under
 // dirty markers.
 
-// addDeferred adds intents for what a Reintegrate touches without W. Unless the node has lost its session that is
-// nothing, so the command waits for nobody. It must not, because recalls wait for it.
-func (m *intentSet) addDeferred(op *namespace.Reintegrate) {
-	last, before := namespace.LastStep(m.v, m.s.node), len(m.list)
-	owned := map[fabric.Ino]bool{0: true}
-	for i := range op.Steps {
-		step := &op.Steps[i]
-		if step.Number <= last {
-			continue
-		}
-		owned[step.Made()] = true
-		for _, ino := range namespace.Subjects(step.Op) {
-			if owned[ino] = owned[ino] || hasW(m.v, ino, m.s.id); !owned[ino] {
-				m.addInode(ino)
-			}
-		}
-		victim := step.Target()
-		if owned[victim] {
-			victim = 0
-		}
-		switch o := step.Op.(type) {
-		case *namespace.Rename:
-			m.addUnlinked(victim, &o.Holders)
-		case *namespace.Remove:
-			m.addUnlinked(victim, &o.Holders)
-		}
-	}
-	if len(m.list) > before { // a name may have to be parked
-		parked, _ := namespace.ParkDir(m.v)
-		m.addInode(parked)
-		m.addInode(fabric.RootIno)
-	}
-}
-
 // madeBy returns the inodes that the deferred ops in ops create.
 func madeBy(ops []namespace.Op) (made []fabric.Ino) {
 	for _, op := range ops {

@@ -6,6 +6,9 @@
 // fetch pays for each blob as it comes and takes no other before, which holds the sender up; a
 // put pays before it sends. One mutex guards the budgets and is not held while waiting; no
 // goroutines.
+//
+// Deprecated: Nothing in spokefs uses it: fabric/wire orders transfers by class, and the prefetch engine limits its own
+// bytes in flight.
 package limit
 
 import (

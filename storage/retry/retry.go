@@ -3,6 +3,9 @@
 // Fetch that broke asks again for the refs still owed. Other errors pass at once.
 //
 // No goroutines, no locks, no state.
+//
+// Deprecated: The hub and the spoke retry in their own loops, which wait out an outage for as long as the caller
+// allows.
 package retry
 
 import (

@@ -1,4 +1,4 @@
-package hub
+package maintenance
 
 import (
 	"context"
@@ -10,18 +10,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/storage"
 )
-
-// Heard returns the oldest of the live sessions' last renewals, or now if there are none. All sessions can know of what
-// was condemned before it.
-func (n *Namespace) Heard() fabric.Instant {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	at := n.deps.Boot()
-	for _, s := range n.sessions {
-		at = min(at, s.lastRenewal)
-	}
-	return at
-}
 
 // Report accounts for every byte of a namespace in the bucket.
 type Report struct {

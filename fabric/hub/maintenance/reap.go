@@ -1,4 +1,4 @@
-package hub
+package maintenance
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/spokefs/spokefs/fabric/collect"
+	"github.com/spokefs/spokefs/fabric/hub/internal/group"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/storage"
@@ -154,7 +155,7 @@ func (c *Collector) packs(first, last namespace.PackState) (out []namespace.Pack
 
 // Confirm re-enables deletion after a restore. It registers the packs that the lost hub wrote after its backup as
 // unfinished uploads, so that they are collected like those.
-func (c *Collector) Confirm(ctx context.Context, anywhere Log) error {
+func (c *Collector) Confirm(ctx context.Context, anywhere group.Log) error {
 	restored := false
 	c.view(func(v kv.View) { restored = namespace.Restored(v) != 0 })
 	if !restored {
@@ -164,12 +165,12 @@ func (c *Collector) Confirm(ctx context.Context, anywhere Log) error {
 		known := false
 		c.view(func(v kv.View) { _, known = namespace.FindPack(v, o.Key) })
 		if err == nil && !known && pack.IsKey(o.Key) {
-			_, err = proposeOps(ctx, anywhere, c.deps.Wall(), &namespace.PackBegin{Key: o.Key})
+			_, err = group.Propose(ctx, anywhere, c.deps.Wall(), &namespace.PackBegin{Key: o.Key})
 		}
 		if err != nil {
 			return err
 		}
 	}
-	_, err := proposeOps(ctx, anywhere, c.deps.Wall(), &namespace.Confirm{})
+	_, err := group.Propose(ctx, anywhere, c.deps.Wall(), &namespace.Confirm{})
 	return err
 }

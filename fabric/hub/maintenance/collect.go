@@ -1,4 +1,4 @@
-package hub
+package maintenance
 
 import (
 	"cmp"
@@ -12,14 +12,15 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/collect"
+	"github.com/spokefs/spokefs/fabric/hub/internal/group"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
 )
 
-// CollectConfig configures a Collector.
-type CollectConfig struct {
+// Config configures a Collector.
+type Config struct {
 	// Every is the time from the end of one collection to the next. Default 24 h.
 	Every time.Duration
 	// Orphan is the grace period in which unreferenced content can still be read and restored. Default 24 h, which
@@ -50,7 +51,7 @@ type CollectConfig struct {
 }
 
 // WithDefaults fills in the zero fields.
-func (c CollectConfig) WithDefaults() CollectConfig {
+func (c Config) WithDefaults() Config {
 	for _, d := range []struct {
 		p *time.Duration
 		v time.Duration
@@ -77,11 +78,11 @@ func (c CollectConfig) WithDefaults() CollectConfig {
 	return c
 }
 
-// CollectDeps are the dependencies of a Collector.
-type CollectDeps struct {
-	Log    Log
-	State  State
-	Packs  Packs
+// Deps are the dependencies of a Collector.
+type Deps struct {
+	Log    group.Log
+	State  group.State
+	Packs  group.Packs
 	Bucket storage.Bucket // with permission to delete
 	Prefix string         // of the namespace's pack keys
 	Hasher *chunk.Hasher
@@ -99,8 +100,8 @@ type CollectDeps struct {
 // the leader, and no writer waits for it. Its work is safe at any node and any time, because namespace.Apply checks
 // each step.
 type Collector struct {
-	cfg  CollectConfig
-	deps CollectDeps
+	cfg  Config
+	deps Deps
 
 	busy sync.Mutex // held for one task, such as a collection or a report
 	// condemnedAt is when this collector last condemned something, or started. Every session must renew after it before
@@ -113,8 +114,8 @@ type Collector struct {
 	nextDrain fabric.Instant // used only by Run
 }
 
-// NewCollector returns a Collector, which does nothing until Run or another method is called.
-func NewCollector(cfg CollectConfig, deps CollectDeps) *Collector {
+// New returns a Collector, which does nothing until Run or another method is called.
+func New(cfg Config, deps Deps) *Collector {
 	return &Collector{cfg: cfg.WithDefaults(), deps: deps, condemnedAt: deps.Boot()}
 }
 
@@ -220,7 +221,7 @@ func (c *Collector) since(t fabric.Time) time.Duration { return time.Duration(c.
 
 // propose logs an op. Precondition means that the collection is not, or no longer, at that stage.
 func (c *Collector) propose(ctx context.Context, op namespace.Op) (namespace.OpResult, error) {
-	res, err := proposeOps(ctx, c.deps.Log, c.deps.Wall(), op)
+	res, err := group.Propose(ctx, c.deps.Log, c.deps.Wall(), op)
 	if err != nil {
 		return namespace.OpResult{}, err
 	}

@@ -1,4 +1,4 @@
-package hub
+package maintenance
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/spokefs/spokefs/fabric/collect"
+	"github.com/spokefs/spokefs/fabric/hub/internal/group"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/storage"
@@ -14,7 +15,7 @@ import (
 
 // copier copies stored blobs into new packs that are as full as possible.
 type copier struct {
-	packs Packs
+	packs group.Packs
 	blobs []storage.Blob
 	bytes int // in blobs
 	added int // blobs in total

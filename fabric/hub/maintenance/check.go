@@ -1,4 +1,4 @@
-package hub
+package maintenance
 
 import (
 	"cmp"
@@ -11,9 +11,9 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/collect"
+	"github.com/spokefs/spokefs/fabric/hub/internal/group"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
-	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/storage/pack"
 )
 
@@ -25,61 +25,11 @@ type Finding struct {
 }
 
 // CheckTree checks the records of a state against each other.
-func CheckTree(s State) (found []Finding) {
-	for _, p := range problems(s) {
+func CheckTree(s group.State) (found []Finding) {
+	for _, p := range group.Problems(s) {
 		found = append(found, Finding{Ino: p.Ino, What: p.What})
 	}
 	return found
-}
-
-func problems(s State) []namespace.Problem {
-	v, done := s.View()
-	defer done()
-	return namespace.Check(v)
-}
-
-// maxPasses bounds the passes of RepairTree. Each makes one kind of repair, which may uncover another.
-const maxPasses = 32
-
-// RepairTree repairs what it can of maintenance.CheckTree's findings while clients keep working. It recalls the rights
-// on an inode before it repairs it. It returns the repairs that it made, even with an error.
-func (n *Namespace) RepairTree(ctx context.Context) (made []Finding, err error) {
-	err = n.withOwnSession(ctx, func(ctx context.Context, s *Session) error {
-		for range maxPasses {
-			before := len(made)
-			for _, p := range namespace.Repairable(problems(n.deps.State)) {
-				if err := s.repair(ctx, p.Repair); err == nil {
-					made = append(made, Finding{p.Ino, p.What, p.Repair.String()})
-				} else if !errors.Is(err, fabric.Precondition) {
-					return err
-				}
-			}
-			if len(made) == before {
-				break
-			}
-		}
-		return nil
-	})
-	return made, err
-}
-
-func (s *Session) repair(ctx context.Context, op *namespace.Repair) error {
-	var intents []rights.Intent
-	s.n.view(func(v kv.View) {
-		op.Serial = namespace.Repairs(v) + 1
-		inos := []fabric.Ino{op.Ino}
-		if op.Fix == namespace.FixReconnect {
-			found, _, _ := namespace.GetDentry(v, fabric.RootIno, namespace.LostAndFound)
-			inos = append(inos, fabric.RootIno, found)
-		}
-		slices.Sort(inos)
-		for _, ino := range inos {
-			if a, ok := namespace.GetAttr(v, ino); ok {
-				intents = append(intents, rights.Intent{Ino: ino, Dir: a.Type == fabric.TypeDir})
-			}
-		}
-	})
-	return s.commitExclusive(ctx, intents, op)
 }
 
 // packCheck is one comparison of the index with the packs.

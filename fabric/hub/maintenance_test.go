@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/fabric/hub"
+	"github.com/spokefs/spokefs/fabric/hub/maintenance"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/manifest"
 	"github.com/spokefs/spokefs/fabric/namespace"
@@ -393,7 +393,7 @@ func (w *writer) missing(refs ...storage.Ref) (missing []storage.Ref) {
 	return missing
 }
 
-func newYard(t *testing.T, seed uint64, log slog.Handler) (*yard, *hub.Collector) {
+func newYard(t *testing.T, seed uint64, log slog.Handler) (*yard, *maintenance.Collector) {
 	y := &yard{t: t, rng: rand.New(rand.NewPCG(seed, 4)), clock: time.Hour, hasher: chunk.New([32]byte{1})}
 	y.apply(&namespace.Init{Info: namespace.Info{ID: 1, Name: "n", History: 1}, Mode: 0o777})
 	for i := range 4 {
@@ -402,7 +402,7 @@ func newYard(t *testing.T, seed uint64, log slog.Handler) (*yard, *hub.Collector
 		y.clients = append(y.clients, w)
 	}
 	now := func() fabric.Instant { return fabric.Instant(y.clock) }
-	return y, hub.NewCollector(hub.CollectConfig{Batch: 1 + y.rng.IntN(5), Orphan: time.Hour, DrainAfter: 1, DrainLeast: 1}, hub.CollectDeps{
+	return y, maintenance.New(maintenance.Config{Batch: 1 + y.rng.IntN(5), Orphan: time.Hour, DrainAfter: 1, DrainLeast: 1}, maintenance.Deps{
 		Log: y, State: y, Packs: y, Bucket: deletes{&y.bucket, y}, Hasher: y.hasher, Marks: &kv.Mem{},
 		Renewed: func() fabric.Instant { return now() + 1 }, Boot: now, Recover: func(context.Context, []storage.Ref) { y.asked++ },
 		Wall: func() time.Time { return time.Unix(0, int64(y.clock)) }, Slog: slog.New(log),
@@ -452,7 +452,7 @@ func TestSimCollect(t *testing.T) {
 }
 
 // settle ends all clients and collects until nothing changes: what is left is alive.
-func (y *yard) settle(c *hub.Collector) {
+func (y *yard) settle(c *maintenance.Collector) {
 	y.budget, y.quiet = 0, true
 	for _, w := range y.clients {
 		y.apply(&namespace.CloseSession{ID: w.id, Epoch: w.epoch})
@@ -525,7 +525,7 @@ func TestScrubFindsAndHeals(t *testing.T) {
 			t.Errorf("left %+v, want the chunk and not its node: %v", left, err)
 		}
 	}
-	if n := strings.Count(log.String(), "files need packs"); n != 1 || y.asked < 3 {
+	if n := strings.Count(log.String(), "files need missing or damaged packs"); n != 1 || y.asked < 3 {
 		t.Errorf("the index was read %d times while nodes were asked %d times", n, y.asked)
 	}
 	if p, _ := namespace.FindPack(&y.kv, "pack2"); p.State != namespace.PackBad || !strings.Contains(log.String(), "files=[/b]") {

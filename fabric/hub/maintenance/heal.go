@@ -1,4 +1,4 @@
-package hub
+package maintenance
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/collect"
+	"github.com/spokefs/spokefs/fabric/hub/internal/group"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/manifest"
 	"github.com/spokefs/spokefs/fabric/namespace"
@@ -114,7 +115,7 @@ func (c *Collector) descend(ctx context.Context, nodes []storage.Ref) error {
 	h := &c.healing
 	known := len(h.wanted)
 	want := func(refs []storage.Ref) {
-		for _, r := range unhealed(c.deps.State, refs) {
+		for _, r := range group.Unhealed(c.deps.State, refs) {
 			if !h.seen[r] && len(h.seen) < c.cfg.MaxListed {
 				h.seen[r], h.wanted = true, append(h.wanted, r)
 			}
@@ -180,7 +181,7 @@ func (c *Collector) askSpokes(ctx context.Context) error {
 		var back []storage.Ref // manifest nodes that have become readable
 		c.view(func(v kv.View) {
 			for _, r := range part {
-				if inBadPack(v, r) {
+				if group.InBadPack(v, r) {
 					left = append(left, r)
 				} else if h.unread[r] {
 					back = append(back, r)

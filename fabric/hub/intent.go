@@ -1,0 +1,155 @@
+package hub
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/kv"
+	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/rights"
+)
+
+// unlinked is an inode that loses a name, and the field of the op that receives its holders.
+type unlinked struct {
+	ino     fabric.Ino
+	holders *[]fabric.SessionID
+}
+
+// intentSet collects the intents of a command.
+type intentSet struct {
+	s       *Session
+	v       kv.View
+	list    []rights.Intent
+	victims []unlinked
+}
+
+// intentsOf returns the sorted intents of ops, and fills in the inodes that the ops expect their names to refer to.
+func (s *Session) intentsOf(ops []namespace.Op) ([]rights.Intent, []unlinked) {
+	m := intentSet{s: s}
+	s.n.view(func(v kv.View) {
+		m.v = v
+		for _, op := range ops {
+			m.addOp(op)
+		}
+	})
+	slices.SortFunc(m.list, func(a, b rights.Intent) int { return cmp.Compare(a.Ino, b.Ino) })
+	out := m.list[:0]
+	for _, x := range m.list {
+		if k := len(out); k > 0 && out[k-1].Ino == x.Ino {
+			out[k-1] = out[k-1].With(x)
+			continue
+		}
+		out = append(out, x)
+	}
+	return out, m.victims
+}
+
+func (m *intentSet) addOp(addOp namespace.Op) {
+	switch op := addOp.(type) {
+	case *namespace.Make:
+		if op.Name != "" {
+			m.addEntry(op.Dir, op.Name)
+		}
+	case *namespace.Link:
+		m.addEntry(op.Dir, op.Name)
+		m.addInode(op.Ino)
+	case *namespace.Replace:
+		m.addEntry(op.Dir, op.Name)
+		m.addInode(op.Ino)
+		op.Expect = m.expect(op.Dir, op.Name)
+		m.addUnlinked(op.Expect.Ino, &op.Holders)
+	case *namespace.Rename:
+		m.addEntry(op.From, op.Old)
+		m.addEntry(op.To, op.Name)
+		op.Src, op.Dst = m.expect(op.From, op.Old), m.expect(op.To, op.Name)
+		m.addInode(op.Src.Ino)
+		m.addUnlinked(op.Dst.Ino, &op.Holders)
+	case *namespace.Remove:
+		m.addEntry(op.Dir, op.Name)
+		op.Expect = m.expect(op.Dir, op.Name)
+		m.addUnlinked(op.Expect.Ino, &op.Holders)
+	case *namespace.SetAttr:
+		m.addInode(op.Ino)
+	case *namespace.SetXattr:
+		m.addInode(op.Ino)
+	case *namespace.RemoveXattr:
+		m.addInode(op.Ino)
+	case *namespace.Publish:
+		m.addContent(op.Ino)
+	case *namespace.Clone:
+		m.addContent(op.Dst)
+	case *namespace.Reintegrate:
+		m.addDeferred(op)
+	}
+}
+
+// addEntry adds an intent on one name of a directory. An invalid name is not passed on to other nodes.
+func (m *intentSet) addEntry(dir fabric.Ino, name string) {
+	mark := rights.Intent{Ino: dir, Dir: true}
+	if fabric.CheckName(name) == fabric.OK && name != fabric.SnapshotDir {
+		mark.Names = []string{strings.Clone(name)} // it outlives the call
+	}
+	m.list = append(m.list, mark)
+}
+
+func (m *intentSet) addInode(addInode fabric.Ino) {
+	if addInode != 0 {
+		m.list = append(m.list, rights.Intent{Ino: addInode})
+	}
+}
+
+// addContent adds an intent on a file, unless this session has W on it and so no other has a right.
+func (m *intentSet) addContent(ino fabric.Ino) {
+	if !hasW(m.v, ino, m.s.id) {
+		m.addInode(ino)
+	}
+}
+
+func (m *intentSet) expect(dir fabric.Ino, expect string) namespace.Expect {
+	ino, _, _ := namespace.GetDentry(m.v, dir, expect)
+	return namespace.Expect{Ino: ino}
+}
+
+func (m *intentSet) addUnlinked(ino fabric.Ino, holders *[]fabric.SessionID) {
+	*holders = nil
+	if ino != 0 {
+		m.addInode(ino)
+		m.victims = append(m.victims, unlinked{ino, holders})
+	}
+}
+
+// addDeferred adds intents for what a Reintegrate touches without W. Unless the node has lost its session that is
+// nothing, so the command waits for nobody. It must not, because recalls wait for it.
+func (m *intentSet) addDeferred(op *namespace.Reintegrate) {
+	last, before := namespace.LastStep(m.v, m.s.node), len(m.list)
+	owned := map[fabric.Ino]bool{0: true}
+	for i := range op.Steps {
+		step := &op.Steps[i]
+		if step.Number <= last {
+			continue
+		}
+		owned[step.Made()] = true
+		for _, ino := range namespace.Subjects(step.Op) {
+			if owned[ino] = owned[ino] || hasW(m.v, ino, m.s.id); !owned[ino] {
+				m.addInode(ino)
+			}
+		}
+		victim := step.Target()
+		if owned[victim] {
+			victim = 0
+		}
+		switch o := step.Op.(type) {
+		case *namespace.Rename:
+			m.addUnlinked(victim, &o.Holders)
+		case *namespace.Remove:
+			m.addUnlinked(victim, &o.Holders)
+		}
+	}
+	if len(m.list) > before { // a name may have to be parked
+		parked, _ := namespace.ParkDir(m.v)
+		m.addInode(parked)
+		m.addInode(fabric.RootIno)
+	}
+}
