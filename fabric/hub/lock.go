@@ -16,7 +16,7 @@ import (
 
 // lockWait is one waiting lock owner. Namespace.mu guards it.
 type lockWait struct {
-	namespace.Held // the lock that it wants, without a token
+	namespace.GrantedLock // the lock that it wants, without a token
 	// notified is set if its node was told at since that the lock is free. Nobody else gets it meanwhile.
 	notified bool
 	since    fabric.Instant
@@ -73,7 +73,7 @@ func (s *Session) setLockWaits(ino fabric.Ino, locks []fabric.Lock) error {
 		}
 		delete(want, l)
 		s.lockWaits++
-		queue = append(queue, &lockWait{Held: namespace.Held{Lock: l, Session: s.id}})
+		queue = append(queue, &lockWait{GrantedLock: namespace.GrantedLock{Lock: l, Session: s.id}})
 	}
 	n.setLockQueueLocked(ino, queue)
 	return err
@@ -107,7 +107,7 @@ func (n *Namespace) notifyLockWaiters(ino fabric.Ino) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, w := range n.lockQueues[ino] {
-		if _, taken := t.Conflict(w.Held); taken || w.notified || n.reservedForOtherLocked(ino, &w.Held) {
+		if _, taken := t.Conflict(w.GrantedLock); taken || w.notified || n.reservedForOtherLocked(ino, &w.GrantedLock) {
 			continue
 		}
 		n.notifyWaiterLocked(ino, w)
@@ -122,7 +122,7 @@ func (n *Namespace) notifyWaiterLocked(ino fabric.Ino, w *lockWait) {
 
 // reservedForOtherLocked reports whether a lock is reserved for another owner. Mere waiters block nobody, because an
 // owner that shares a lock with its holder may be what the holder is waiting for.
-func (n *Namespace) reservedForOtherLocked(ino fabric.Ino, h *namespace.Held) bool {
+func (n *Namespace) reservedForOtherLocked(ino fabric.Ino, h *namespace.GrantedLock) bool {
 	return slices.ContainsFunc(n.lockQueues[ino], func(w *lockWait) bool { return w.notified && w.Excludes(h) })
 }
 
@@ -130,7 +130,7 @@ func (n *Namespace) reservedForOtherLocked(ino fabric.Ino, h *namespace.Held) bo
 func (s *Session) flagReservedLocksLocked(ops []namespace.Op) {
 	for _, op := range ops {
 		if l, ok := op.(*namespace.Lock); ok {
-			l.Behind = s.n.reservedForOtherLocked(l.Ino, &namespace.Held{Lock: l.Lock.Whole(), Session: s.id})
+			l.Behind = s.n.reservedForOtherLocked(l.Ino, &namespace.GrantedLock{Lock: l.Lock.Whole(), Session: s.id})
 		}
 	}
 }

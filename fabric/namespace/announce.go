@@ -6,7 +6,7 @@ import (
 
 const opAnnounce Opcode = 254
 
-// Announce is the hub's own op. It notes the highest version that a session's node speaks (A58).
+// Announce records the highest cluster version that a session's node supports. Only the hub sends it.
 type Announce struct {
 	Session fabric.SessionID
 	Version uint32

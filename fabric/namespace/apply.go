@@ -8,23 +8,23 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 )
 
-// machine is one application of a command.
+// machine holds the state of applying one command.
 type machine struct {
-	v     kv.View // keeps for snapshots what it overwrites
+	v     kv.View // preserves overwritten records for snapshots
 	raw   kv.View
 	index uint64
 	c     counters
 	from  Origin
-	sess  Session // of from; zero for the hub itself
+	sess  Session // the sender's session; zero for the hub itself
 
-	stepping bool // the op is that of a step
+	deferring bool // the op being applied is a deferred one
 }
 
-// Apply carries out a committed command and gives one result on every replica. A command whose
-// session is gone, or whose seq came before, changes nothing but what the first one did.
+// Apply executes a committed command, with the same result on every replica. A command whose session is gone changes
+// nothing, and a repeated one returns its first result.
 func Apply(v kv.View, index uint64, c Command) Result {
-	sh, _ := load(v, []byte{keySnapshot}, (*reader).shelf)
-	m := &machine{v: keepFor(v, sh.layers), raw: v, index: index, from: c.From}
+	sh, _ := load(v, []byte{keySnapshot}, (*reader).snapshotIndex)
+	m := &machine{v: cowViewFor(v, sh.layers), raw: v, index: index, from: c.From}
 	m.c, _ = load(v, []byte{keyCounters}, (*reader).counters)
 	m.c.wall = max(m.c.wall, c.Wall)
 	mine := c.From.Session != fabric.SessionID{}
@@ -38,7 +38,7 @@ func Apply(v kv.View, index uint64, c Command) Result {
 	}
 	res := Result{Verdict: Applied, Index: index, Ops: make([]OpResult, len(c.Ops))}
 	for i, o := range c.Ops {
-		res.Ops[i] = m.once(o, mine)
+		res.Ops[i] = m.applyOnce(o, mine)
 	}
 	save(v, []byte{keyCounters}, func(w *writer) { w.counters(&m.c) })
 	if mine {
@@ -47,7 +47,7 @@ func Apply(v kv.View, index uint64, c Command) Result {
 	return res
 }
 
-// admit checks session, epoch and seq (A33); done means that res is the answer.
+// admit checks the command's session, epoch and sequence number. If done, res is the final result.
 func (m *machine) admit() (res Result, done bool) {
 	s, ok := GetSession(m.v, m.from.Session)
 	if !ok || s.Epoch != m.from.Epoch {
@@ -100,7 +100,7 @@ func (m *machine) remember(res *Result) {
 	}
 }
 
-// raced checks the Expects of all ops before any is applied; nil if they hold.
+// raced checks the Expect fields of all ops before any is applied. It returns nil if they all hold.
 func (m *machine) raced(ops []Op) []OpResult {
 	differs := func(dir fabric.Ino, name string, e Expect) bool {
 		ino, _, _ := GetDentry(m.v, dir, name)
@@ -149,7 +149,7 @@ func (m *machine) apply(o Op, mine bool) OpResult {
 	if _, ok := o.(*DropHold); m.sess.ReadOnly && !ok {
 		return OpResult{Code: fabric.ReadOnly}
 	}
-	if withheld(m.v, m.sess.Node, Subjects(o)...) {
+	if dirtyElsewhere(m.v, m.sess.Node, Subjects(o)...) {
 		return OpResult{Code: fabric.Held}
 	}
 	if !m.permitted(o) {
@@ -236,7 +236,7 @@ func (m *machine) applyOwn(o Op) OpResult {
 	return m.applyTree(o)
 }
 
-// init makes the namespace: its Info and an empty root.
+// init creates the namespace's Info and an empty root.
 func (m *machine) init(o *Init) OpResult {
 	if _, ok := GetInfo(m.v); ok {
 		return OpResult{Code: fabric.Exist}
@@ -259,7 +259,7 @@ func (m *machine) init(o *Init) OpResult {
 // put stores a node's record.
 func (m *machine) put(n *node) { save(m.v, inoKey(keyInode, n.Ino), func(w *writer) { w.node(n) }) }
 
-// touch moves what every change of an inode moves (A37): iver, and ctime by at least 1 ns.
+// touch increments an inode's change attribute and advances its ctime by at least 1 ns.
 func (m *machine) touch(n *node) {
 	n.Iver++
 	n.Ctime = max(m.c.wall, n.Ctime+1)

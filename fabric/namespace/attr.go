@@ -16,7 +16,7 @@ func (m *machine) setAttr(o *SetAttr) (res OpResult) {
 	res.Before, res.Attr = n.Version(), n.Attr
 	s := &o.Set
 	if s.Set&fabric.SetSize != 0 {
-		res.Code = fabric.Invalid // a size is content: Publish
+		res.Code = fabric.Invalid // a size is content, which only Publish changes
 		return res
 	}
 	if s.Set&fabric.SetGuard != 0 && s.Guard != n.Ctime {
@@ -26,14 +26,14 @@ func (m *machine) setAttr(o *SetAttr) (res OpResult) {
 	if res.Code = MaySet(&o.Who, &n.Attr, s); res.Code != fabric.OK {
 		return res
 	}
-	set(n, s, &o.Who, m.c.wall)
+	applySetAttr(n, s, &o.Who, m.c.wall)
 	m.touch(n)
 	m.put(n)
 	res.Attr = n.Attr
 	return res
 }
 
-// MaySet says whether the caller may make these changes, by POSIX's rules for chmod, chown and
+// MaySet reports whether the caller may make these changes, by POSIX's rules for chmod, chown and
 // utimensat. It does not look at the size.
 func MaySet(who *fabric.Cred, a *fabric.Attr, s *fabric.SetAttr) fabric.Code {
 	owns := who.Owns(a)
@@ -58,8 +58,8 @@ func MaySet(who *fabric.Cred, a *fabric.Attr, s *fabric.SetAttr) fabric.Code {
 	return fabric.OK
 }
 
-// set makes the changes.
-func set(n *node, s *fabric.SetAttr, who *fabric.Cred, now fabric.Time) {
+// applySetAttr applies the changes.
+func applySetAttr(n *node, s *fabric.SetAttr, who *fabric.Cred, now fabric.Time) {
 	chown := s.Set&(fabric.SetUID|fabric.SetGID) != 0
 	if s.Set&fabric.SetUID != 0 {
 		n.UID = s.UID
@@ -90,7 +90,7 @@ func set(n *node, s *fabric.SetAttr, who *fabric.Cred, now fabric.Time) {
 	}
 }
 
-// killPriv drops setuid, and setgid where it means a privilege.
+// killPriv clears setuid, and setgid where it confers a privilege.
 func killPriv(n *node) {
 	n.Mode &^= fabric.ModeSetuid
 	if n.Mode&0o010 != 0 {
@@ -98,7 +98,7 @@ func killPriv(n *node) {
 	}
 }
 
-// checkXattr says whether an attribute of that name and length may be.
+// checkXattr validates the name and length of an xattr.
 func checkXattr(name string, value int) fabric.Code {
 	if name == "" || strings.ContainsRune(name, 0) {
 		return fabric.Invalid
@@ -129,8 +129,8 @@ func checkXattrs(x []Xattr) fabric.Code {
 	return fabric.OK
 }
 
-// mayXattr says whether the caller may change an attribute: user.* by write permission, security
-// and trusted by root alone.
+// mayXattr checks that the caller may change an xattr: user.* needs write permission, and security.* and trusted.* need
+// root.
 func mayXattr(who *fabric.Cred, a *fabric.Attr, name string) fabric.Code {
 	if who.UID == 0 {
 		return fabric.OK
@@ -149,7 +149,7 @@ func mayXattr(who *fabric.Cred, a *fabric.Attr, name string) fabric.Code {
 
 func byName(x Xattr, name string) int { return strings.Compare(x.Name, name) }
 
-// xattrNode reads an inode with its attributes for a change of one.
+// xattrNode reads an inode and its xattrs in order to change one.
 func (m *machine) xattrNode(ino fabric.Ino, who *fabric.Cred, name string, size int, res *OpResult) *node {
 	n, ok := getNode(m.v, ino)
 	if !ok {

@@ -7,8 +7,8 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// writer appends fields; reader takes them off again. Numbers are uvarints (signed ones zigzag),
-// byte strings have their length before them.
+// writer encodes fields, and reader decodes them. Numbers are uvarints (zigzag if signed), and byte strings are
+// preceded by their length.
 type writer struct{ p []byte }
 
 func (w *writer) u8(v uint8)    { w.p = append(w.p, v) }
@@ -51,7 +51,7 @@ func (w *writer) refs(s []storage.Ref) {
 	}
 }
 
-// reader is bad once a field does not fit; it then gives zeros.
+// reader fails at the first field that does not fit, and returns zeros from then on.
 type reader struct {
 	p   []byte
 	bad bool

@@ -8,11 +8,11 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 )
 
-// Problem is one thing that Check found wrong.
+// Problem is one inconsistency that Check found.
 type Problem struct {
-	Ino    fabric.Ino // 0 if it is no inode's
+	Ino    fabric.Ino // 0 if it concerns no inode
 	What   string
-	Repair *Repair // nil: there is none, or it follows from another problem
+	Repair *Repair // nil if there is none, or if this follows from another problem
 }
 
 // checker collects what Check knows; memory grows with the number of inodes.
@@ -25,9 +25,12 @@ type checker struct {
 	trees map[fabric.Ino]fabric.Usage // what is in each tree with a quota
 }
 
-// Check is fsck: nlink is names, directories have one parent and reach the root, dentry records
-// come in pairs, nameless inodes are held, roots are stored and as long as their files, what snapshots
-// keep is theirs and as whole, counters are true (I7). It reads all records of the namespace.
+// Check verifies all records of the namespace against each other:
+//   - Link counts match the entries, and the two records of each entry agree.
+//   - Every directory has one parent and reaches the root.
+//   - Inodes without a name are pinned by a session.
+//   - Content roots are stored and as long as their files, also in snapshots.
+//   - The counters and quotas are correct.
 func Check(v kv.View) []Problem {
 	c := &checker{v: v, names: map[fabric.Ino]uint32{}, subs: map[fabric.Ino]uint32{}, up: map[fabric.Ino]fabric.Ino{},
 		trees: map[fabric.Ino]fabric.Usage{}}
@@ -46,20 +49,20 @@ func (c *checker) report(ino fabric.Ino, format string, args ...any) {
 	c.out = append(c.out, Problem{Ino: ino, What: fmt.Sprintf(format, args...)})
 }
 
-// mend gives the problem just reported its repair.
-func (c *checker) mend(r Repair) { c.out[len(c.out)-1].Repair = &r }
+// suggest attaches a repair to the problem just reported.
+func (c *checker) suggest(r Repair) { c.out[len(c.out)-1].Repair = &r }
 
-// mendInode is mend by a new value in an inode.
-func (c *checker) mendInode(n *node, fix Fix, value uint64) {
-	c.mend(Repair{Fix: fix, Ino: n.Ino, Iver: n.Iver, Value: value})
+// suggestInodeFix attaches a repair that sets a field of an inode.
+func (c *checker) suggestInodeFix(n *node, fix Fix, value uint64) {
+	c.suggest(Repair{Fix: fix, Ino: n.Ino, Iver: n.Iver, Value: value})
 }
 
-// mendByUnlink is mend by removing the first entry in dir that is ino.
-func (c *checker) mendByUnlink(dir, ino fabric.Ino) {
+// suggestUnlink attaches a repair that removes the first entry for ino in dir.
+func (c *checker) suggestUnlink(dir, ino fabric.Ino) {
 	from := inoKey(keyDentry, dir)
 	for k, p := range c.v.Scan(from, after(from)) {
 		if len(p) == 16 && fabric.Ino(number(p)) == ino {
-			c.mend(Repair{Fix: FixDropEntry, Ino: dir, Name: string(k[9:]), Value: uint64(ino)})
+			c.suggest(Repair{Fix: FixDropEntry, Ino: dir, Name: string(k[9:]), Value: uint64(ino)})
 			return
 		}
 	}
@@ -72,26 +75,26 @@ func (c *checker) dentries() {
 		dir, name := fabric.Ino(binary.BigEndian.Uint64(k[1:])), string(k[9:])
 		if len(p) != 16 {
 			c.report(dir, "entry %q does not decode", name)
-			c.mend(Repair{Fix: FixDropEntry, Ino: dir, Name: name})
+			c.suggest(Repair{Fix: FixDropEntry, Ino: dir, Name: name})
 			continue
 		}
 		ino, cookie := fabric.Ino(binary.BigEndian.Uint64(p)), fabric.Cookie(binary.BigEndian.Uint64(p[8:]))
 		if back, ok := c.v.Get(cookieKey(dir, cookie)); !ok || string(back) != name {
 			c.report(dir, "entry %q has cookie %d, which is %q", name, cookie, back)
-			c.mend(Repair{Fix: FixNewCookie, Ino: dir, Name: name})
+			c.suggest(Repair{Fix: FixNewCookie, Ino: dir, Name: name})
 		}
 		if in.Ino != dir {
 			in, _ = GetAttr(c.v, dir)
 		}
 		if wrong := c.named(&in, ino); wrong != "" {
 			c.report(dir, "entry %q is inode %#x, %s", name, uint64(ino), wrong)
-			c.mend(Repair{Fix: FixDropEntry, Ino: dir, Name: name, Value: uint64(ino)})
+			c.suggest(Repair{Fix: FixDropEntry, Ino: dir, Name: name, Value: uint64(ino)})
 		}
 	}
 }
 
-// named counts a name of ino in dir, or says why there can be none. Of several names of a directory the
-// one in its parent stays.
+// named counts a name of ino in dir, or returns why that name is invalid. Of several names of a directory, the one in
+// its parent stays.
 func (c *checker) named(dir *fabric.Attr, ino fabric.Ino) (wrong string) {
 	a, ok := GetAttr(c.v, ino)
 	other, twice := c.up[ino]
@@ -104,7 +107,7 @@ func (c *checker) named(dir *fabric.Attr, ino fabric.Ino) (wrong string) {
 		return "a directory that has another name"
 	case twice:
 		c.report(ino, "directory has another name, in %#x", uint64(other))
-		c.mendByUnlink(other, ino)
+		c.suggestUnlink(other, ino)
 	}
 	c.names[ino]++
 	if a.Type == fabric.TypeDir {
@@ -120,7 +123,7 @@ func (c *checker) cookies() {
 		dir, cookie := fabric.Ino(binary.BigEndian.Uint64(k[1:])), fabric.Cookie(binary.BigEndian.Uint64(k[9:]))
 		if _, back, ok := GetDentry(c.v, dir, string(name)); !ok || back != cookie {
 			c.report(dir, "cookie %d is %q, whose entry says %d", cookie, name, back)
-			c.mend(Repair{Fix: FixDropCookie, Ino: dir, Name: string(name), Value: uint64(cookie)})
+			c.suggest(Repair{Fix: FixDropCookie, Ino: dir, Name: string(name), Value: uint64(cookie)})
 		}
 	}
 }
@@ -146,7 +149,7 @@ func (c *checker) inodes() {
 	counted, _ := load(c.v, []byte{keyCounters}, (*reader).counters)
 	if counted.inodes != count || counted.bytes != bytes {
 		c.report(0, "counted %d inodes and %d bytes, there are %d and %d", counted.inodes, counted.bytes, count, bytes)
-		c.mend(Repair{Fix: FixCounts, Bytes: bytes - counted.bytes, Inodes: count - counted.inodes})
+		c.suggest(Repair{Fix: FixCounts, Bytes: bytes - counted.bytes, Inodes: count - counted.inodes})
 	}
 }
 
@@ -156,12 +159,12 @@ func (c *checker) links(n *node) {
 		want = 2 + c.subs[n.Ino]
 	}
 	switch {
-	case want == 0 && (n.Nlink != 0 || !(&machine{v: c.v}).isHeld(n.Ino)):
+	case want == 0 && (n.Nlink != 0 || !(&machine{v: c.v}).isPinnedOrphan(n.Ino)):
 		c.report(n.Ino, "has no name, and is not an open file that was removed")
-		c.mendInode(n, FixReconnect, 0)
+		c.suggestInodeFix(n, FixReconnect, 0)
 	case n.Nlink != want:
 		c.report(n.Ino, "nlink is %d, names say %d", n.Nlink, want)
-		c.mendInode(n, FixNlink, uint64(want))
+		c.suggestInodeFix(n, FixNlink, uint64(want))
 	}
 }
 
@@ -172,7 +175,7 @@ func (c *checker) parent(n *node) {
 	}
 	if up, ok := c.up[n.Ino]; ok && up != n.Parent {
 		c.report(n.Ino, "parent is %#x, its entry is in %#x", uint64(n.Parent), uint64(up))
-		c.mendInode(n, FixParent, uint64(up))
+		c.suggestInodeFix(n, FixParent, uint64(up))
 	}
 	ino, least := n.Ino, n.Ino
 	for range fabric.MaxDepth + 1 {
@@ -184,9 +187,9 @@ func (c *checker) parent(n *node) {
 		if up == fabric.RootIno {
 			return
 		}
-		if up == n.Ino && least == n.Ino { // a cycle is cut once
+		if up == n.Ino && least == n.Ino { // break a cycle at only one place
 			c.report(n.Ino, "is its own ancestor")
-			c.mendByUnlink(c.up[n.Ino], n.Ino)
+			c.suggestUnlink(c.up[n.Ino], n.Ino)
 			return
 		}
 		ino, least = up, min(least, up)
@@ -198,7 +201,7 @@ func (c *checker) content(n *node) {
 	if n.Content.Inline != nil {
 		if p, ok := c.v.Get(inoKey(keyInline, n.Ino)); !ok || int64(len(p)) != n.Size {
 			c.report(n.Ino, "size is %d, its inline content has %d bytes", n.Size, len(p))
-			c.mendInode(n, FixSize, uint64(len(p)))
+			c.suggestInodeFix(n, FixSize, uint64(len(p)))
 		}
 		return
 	}
@@ -212,7 +215,7 @@ func (c *checker) content(n *node) {
 	if l, ok := Locate(c.v, n.Content.Root); !ok || l.Sum != uint64(n.Size) {
 		c.report(n.Ino, "root %v is not stored, or covers %d bytes of %d", n.Content.Root, l.Sum, n.Size)
 		if ok {
-			c.mendInode(n, FixSize, l.Sum)
+			c.suggestInodeFix(n, FixSize, l.Sum)
 		}
 	}
 }
@@ -224,15 +227,15 @@ func (c *checker) holds() {
 		a, ok := GetAttr(c.v, ino)
 		if !ok || a.Nlink != 0 {
 			c.report(ino, "is held, but gone or named")
-			c.mend(Repair{Fix: FixHolds, Ino: ino})
+			c.suggest(Repair{Fix: FixHolds, Ino: ino})
 		} else if _, live := GetSession(c.v, id); !live {
 			c.report(ino, "is held by a session that is gone")
-			c.mend(Repair{Fix: FixHolds, Ino: ino})
+			c.suggest(Repair{Fix: FixHolds, Ino: ino})
 		}
 	}
 }
 
-// kept checks what snapshots keep: each record belongs to one, is in its list, and has its content.
+// kept checks the records preserved for snapshots: each belongs to a snapshot, is in its list, and has its content.
 func (c *checker) kept() {
 	known := map[uint32]bool{}
 	for s := range allSnapshots(c.v) {
@@ -260,11 +263,10 @@ func (c *checker) kept() {
 	}
 }
 
-// quotas checks that trees hold what they are said to, and that sessions have the credit they were
-// promised.
+// quotas checks each tree's usage, and that its reserved bytes equal the sum of the sessions' reservations.
 func (c *checker) quotas() {
 	promised := map[fabric.Ino]int64{}
-	for k, p := range c.v.Scan([]byte{keyCredit}, []byte{keyCredit + 1}) {
+	for k, p := range c.v.Scan([]byte{keyReservedBytes}, []byte{keyReservedBytes + 1}) {
 		tree, credit := fabric.Ino(binary.BigEndian.Uint64(k[17:])), int64(binary.BigEndian.Uint64(p))
 		promised[tree] += credit
 		if tree != fabric.RootIno && tree != 0 {
@@ -274,10 +276,10 @@ func (c *checker) quotas() {
 	for q := range Quotas(c.v) {
 		if in := c.trees[q.Tree]; in.Bytes != q.Used || in.Inodes != q.UsedInodes {
 			c.report(q.Tree, "its quota counts %d inodes and %d bytes, there are %d and %d", q.UsedInodes, q.Used, in.Inodes, in.Bytes)
-			c.mend(Repair{Fix: FixCounts, Ino: q.Tree, Bytes: in.Bytes - q.Used, Inodes: in.Inodes - q.UsedInodes})
+			c.suggest(Repair{Fix: FixCounts, Ino: q.Tree, Bytes: in.Bytes - q.Used, Inodes: in.Inodes - q.UsedInodes})
 		}
-		if q.credit != promised[q.Tree] {
-			c.report(q.Tree, "its quota has promised %d bytes, sessions have %d", q.credit, promised[q.Tree])
+		if q.reserved != promised[q.Tree] {
+			c.report(q.Tree, "its quota has promised %d bytes, sessions have %d", q.reserved, promised[q.Tree])
 		}
 	}
 }

@@ -111,7 +111,8 @@ func survives[T any](t *testing.T, text *strings.Builder, add func([]byte, *T) [
 	t.Helper()
 	v := filled[T]()
 	p := add(nil, &v)
-	fmt.Fprintf(text, "%T %x\n", v, p)
+	label := strings.Replace(fmt.Sprintf("%T", v), "DeferredOp", "Step", 1) // the golden file keeps the released name
+	fmt.Fprintf(text, "%s %x\n", label, p)
 	if d, err := get(p); err != nil || !reflect.DeepEqual(v, d) {
 		t.Errorf("%T: %v\n sent %+v\n got  %+v", v, err, v, d)
 	}
@@ -180,7 +181,7 @@ func TestBadResultsAreRefused(t *testing.T) {
 	if _, err := DecodeResult(AppendResult(nil, &many)); !errors.Is(err, fabric.Invalid) {
 		t.Errorf("too many ops: %v", err)
 	}
-	unknown := one(nil, func(w *writer) { w.u8(0); w.uint(1); w.uint(1); w.uint(hasEnd); w.u8(0) })
+	unknown := encode(nil, func(w *writer) { w.u8(0); w.uint(1); w.uint(1); w.uint(hasEnd); w.u8(0) })
 	if _, err := DecodeResult(unknown); !errors.Is(err, fabric.Invalid) {
 		t.Errorf("unknown field: %v", err)
 	}

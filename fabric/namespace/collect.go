@@ -8,30 +8,30 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// What a collection of garbage does to the state (A42). One runs at a time. Its invariant: a node
-// that is present, which is to say in the index, not doomed and not in a condemned pack, names only
-// what is present. So whoever is told that a node is there may publish it.
+// This file is the replicated part of garbage collection. One collection runs at a time. Its invariant is that a
+// present manifest node (indexed, not garbage, and not in a condemned pack) references only present blobs. So a spoke
+// that is told that a node is present may publish it.
 //
-// While a collection marks, nodes that it found dead are doomed one batch after the other, and nodes
-// that are named anew are remembered. A node that is both is a conflict: what it names may be doomed
-// too. Sweep puts all dooms in force at once, and only without a conflict. From then on packs that
-// hold nothing alive can be condemned one by one: what is left in them is chunks, which name nothing.
+// While a collection marks, Doom lists unreachable manifest nodes as garbage, batch by batch, and the state machine
+// records the nodes that are referenced again. A node in both sets is a conflict, because its children may be listed
+// too. Sweep makes the whole list final at once, and only if there is no conflict. From then on, packs without live
+// blobs can be condemned one by one, because all that is left in them is chunks, which reference nothing.
 
-// Stage is what a collection is at.
+// Stage is the phase of a collection.
 type Stage uint8
 
 // The stages.
 const (
-	Marking  Stage = 1 // dooms are gathered
-	Sweeping Stage = 2 // dooms are in force, until the last doomed node is forgotten
+	Marking  Stage = 1 // garbage is being listed
+	Sweeping Stage = 2 // the list is final, until its last node is removed from the index
 )
 
-// Collection is the state of the last collection that began; zero: there was none.
+// Collection is the state of the latest collection, or zero if there has been none.
 type Collection struct {
 	Gen       uint64 // its number
 	Stage     Stage
-	Conflicts uint64      // doomed nodes that were named anew since Gen began to mark
-	Since     fabric.Time // when the stage began, by the log's time
+	Conflicts uint64      // listed nodes that were referenced again since marking began
+	Since     fabric.Time // when the stage began, in log time
 }
 
 func (w *writer) collection(c *Collection) {
@@ -65,7 +65,7 @@ func has(v kv.View, key []byte) bool {
 
 func isDoomed(v kv.View, s Sum) bool { return has(v, doomedKey(s)) }
 
-// Doomed lists the nodes that are to go.
+// Doomed lists the manifest nodes that are listed as garbage.
 func Doomed(v kv.View) iter.Seq[Sum] {
 	return func(yield func(Sum) bool) {
 		from := []byte{keyDoomed}
@@ -77,7 +77,7 @@ func Doomed(v kv.View) iter.Seq[Sum] {
 	}
 }
 
-// Touched lists the older nodes that were named anew while a collection marks.
+// Touched lists the older manifest nodes that were referenced again during marking.
 func Touched(v kv.View) iter.Seq[storage.Ref] {
 	return func(yield func(storage.Ref) bool) {
 		from := []byte{keyTouched}
@@ -93,13 +93,13 @@ func Touched(v kv.View) iter.Seq[storage.Ref] {
 	}
 }
 
-// references is how one command names blobs: it keeps what a collection must know of that.
+// references records, for the collector, which blobs one command references.
 type references struct {
 	m       *machine
 	c       Collection
 	before  Collection
 	packs   map[uint64]*Pack
-	touched map[uint64]bool // packs to be written
+	touched map[uint64]bool // packs whose records must be written
 }
 
 func (m *machine) references() *references {
@@ -107,7 +107,7 @@ func (m *machine) references() *references {
 	return &references{m: m, c: c, before: c, packs: map[uint64]*Pack{}, touched: map[uint64]bool{}}
 }
 
-// done writes what changed but the blobs' records.
+// done writes the changed pack and collection records.
 func (x *references) done() {
 	if x.c != x.before {
 		x.m.putCollection(&x.c)
@@ -130,20 +130,20 @@ func (x *references) pack(number uint64) *Pack {
 	return p
 }
 
-// namable says whether a new node may name a blob.
+// namable reports whether a new manifest node may reference a blob.
 func (x *references) namable(r storage.Ref) bool {
 	s, ok := getStored(x.m.v, r)
 	return ok && x.pack(s.pack).State < PackCondemned &&
 		(s.kind != storage.Node || x.c.Stage != Sweeping || !isDoomed(x.m.v, SumOf(r)))
 }
 
-// replaceable says whether a new copy of a blob is better than what the index has.
+// replaceable reports whether a new copy of a blob is better than what the index has.
 func (x *references) replaceable(r storage.Ref) bool {
 	s, ok := getStored(x.m.v, r)
 	return !ok || x.pack(s.pack).State >= PackWorn || s.kind == storage.Node && isDoomed(x.m.v, SumOf(r))
 }
 
-// touch notes that something names a blob which may be garbage by now.
+// touch records a new reference to a blob that may have been found unreachable.
 func (x *references) touch(r storage.Ref) {
 	s, ok := getStored(x.m.v, r)
 	if !ok {
@@ -166,7 +166,7 @@ func (x *references) touch(r storage.Ref) {
 	}
 }
 
-// spare takes a doom back.
+// spare takes a manifest node off the garbage list.
 func (x *references) spare(s Sum) {
 	if !isDoomed(x.m.v, s) {
 		return
@@ -179,7 +179,7 @@ func (x *references) spare(s Sum) {
 
 func (m *machine) clear(kind byte) { m.v.DeleteRange([]byte{kind}, []byte{kind + 1}) }
 
-// markBegin starts a collection. One that did not come to its sweep is given up.
+// markBegin starts a collection, and abandons an earlier one that did not reach its sweep.
 func (m *machine) markBegin() OpResult {
 	c := GetCollection(m.v)
 	if c.Stage == Sweeping {
@@ -194,7 +194,7 @@ func (m *machine) markBegin() OpResult {
 	return OpResult{Epoch: c.Gen}
 }
 
-// doom marks nodes as dead. Those that came again in a newer pack are not meant.
+// doom lists manifest nodes as garbage, except those that were uploaded again into a newer pack.
 func (m *machine) doom(o *Doom) OpResult {
 	x := m.references()
 	if x.c.Gen != o.Gen || x.c.Stage != Marking {
@@ -240,7 +240,7 @@ func (m *machine) sweep(o *Sweep) OpResult {
 	return OpResult{}
 }
 
-// eachPack changes the state of those packs that fits accepts.
+// eachPack changes the state of the packs that fits accepts.
 func (m *machine) eachPack(numbers []uint64, to PackState, fits func(p *Pack) bool) OpResult {
 	for _, n := range numbers {
 		if p, ok := GetPack(m.v, n); ok && fits(&p) {
@@ -251,7 +251,7 @@ func (m *machine) eachPack(numbers []uint64, to PackState, fits func(p *Pack) bo
 	return OpResult{}
 }
 
-// condemn takes packs out of use, but for those that were named since the collection began.
+// condemn takes packs out of use, except those that were referenced since the collection began.
 func (m *machine) condemn(o *Condemn) OpResult {
 	c := GetCollection(m.v)
 	if c.Gen != o.Gen || c.Stage != Sweeping {
@@ -262,8 +262,8 @@ func (m *machine) condemn(o *Condemn) OpResult {
 	})
 }
 
-// restorePacks takes condemned packs back into use. What they have of nodes stays doomed, so nothing
-// becomes present whose parts are not; All takes the dooms back once every pack is back.
+// restorePacks returns condemned packs to use. Their manifest nodes stay listed as garbage, so that nothing becomes
+// present without its children. With All, the list is cleared once every pack is back.
 func (m *machine) restorePacks(o *RestorePacks) OpResult {
 	c := GetCollection(m.v)
 	for _, n := range o.Packs {
@@ -289,7 +289,7 @@ func (m *machine) restorePacks(o *RestorePacks) OpResult {
 	return OpResult{}
 }
 
-// forget removes blobs from the index: doomed nodes, and what is in packs that are being deleted.
+// forget removes garbage manifest nodes, and the blobs of packs that are being deleted, from the index.
 func (m *machine) forget(o *Forget) OpResult {
 	x := m.references()
 	for _, s := range o.Blobs {

@@ -5,57 +5,64 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// Hub stands for the hub itself where a session is asked for: what it pins stays until it is used
-// or until the hub takes it back. No session has this id.
+// Hub stands for the hub itself in place of a session ID. Its pins last until they are used or the hub removes them.
 var Hub = fabric.SessionID{15: 1}
 
-// Ops of the collector. Those with a Gen answer Precondition if that is not the collection under way.
-type (
-	// MarkBegin starts a collection, whose number is the result's Epoch. Precondition: doomed nodes
-	// of the last one are not forgotten yet.
-	MarkBegin struct{}
-	// Doom says that nothing names these nodes.
-	Doom struct {
-		Gen   uint64
-		Nodes []Sum
-	}
-	// Spare takes that back.
-	Spare struct {
-		Gen   uint64
-		Nodes []Sum
-	}
-	// Sweep puts all dooms in force. Precondition: a doomed node was named anew.
-	Sweep struct{ Gen uint64 }
-	// Condemn takes packs out of use in which nothing is alive. Those that were finished or touched
-	// since the collection began are left out.
-	Condemn struct {
-		Gen   uint64
-		Packs []uint64
-	}
-	// RestorePacks takes condemned packs back. All: and the doomed nodes, if no pack is left.
-	RestorePacks struct {
-		Packs []uint64
-		All   bool
-	}
-	// DeletePacks is the intent to delete condemned packs, logged before the first DELETE.
-	DeletePacks struct{ Packs []uint64 }
-	// Forget removes doomed nodes, and blobs of packs that are being deleted, from the index.
-	Forget struct{ Blobs []Sum }
-	// DropPacks forgets deleted packs: the bucket has them no more, and the index nothing in them.
-	DropPacks struct{ Packs []uint64 }
-	// SetPacks says of packs in use that they are whole, worn or bad.
-	SetPacks struct {
-		Packs []uint64
-		State PackState
-	}
-	// Drain replaces inline content by a root with the same bytes, which the Hub has pinned.
-	Drain struct{ Files []Drained }
-)
+// MarkBegin starts a collection and returns its number in Epoch. It fails with Precondition while the last one's
+// garbage is still in the index. Later ops fail with Precondition unless their Gen is that number.
+type MarkBegin struct{}
+
+// Doom lists manifest nodes as garbage.
+type Doom struct {
+	Gen   uint64
+	Nodes []Sum
+}
+
+// Spare takes manifest nodes off the garbage list.
+type Spare struct {
+	Gen   uint64
+	Nodes []Sum
+}
+
+// Sweep makes the garbage list final. It fails with Precondition if a listed node was referenced again.
+type Sweep struct{ Gen uint64 }
+
+// Condemn takes packs without live blobs out of use. It skips those that were finished or referenced since the
+// collection began.
+type Condemn struct {
+	Gen   uint64
+	Packs []uint64
+}
+
+// RestorePacks returns condemned packs to use. With All, it also clears the garbage list if no condemned pack is
+// left.
+type RestorePacks struct {
+	Packs []uint64
+	All   bool
+}
+
+// DeletePacks is the intent to delete condemned packs, logged before the first DELETE.
+type DeletePacks struct{ Packs []uint64 }
+
+// Forget removes garbage manifest nodes, and blobs of packs that are being deleted, from the index.
+type Forget struct{ Blobs []Sum }
+
+// DropPacks forgets packs that are gone from the bucket and the index.
+type DropPacks struct{ Packs []uint64 }
+
+// SetPacks sets the state of packs in use to whole, worn or bad.
+type SetPacks struct {
+	Packs []uint64
+	State PackState
+}
+
+// Drain replaces inline data with a root that has the same bytes and is pinned by Hub.
+type Drain struct{ Files []Drained }
 
 // Drained is a file whose content has moved into packs.
 type Drained struct {
 	Ino  fabric.Ino
-	Iver uint64 // it must still have
+	Iver uint64 // the version that the file must still have
 	Root storage.Ref
 }
 

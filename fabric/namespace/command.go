@@ -7,7 +7,7 @@ import (
 
 // AppendCommand encodes a command.
 func AppendCommand(dst []byte, c *Command) []byte {
-	return one(dst, func(w *writer) {
+	return encode(dst, func(w *writer) {
 		w.session(c.From.Session)
 		w.uint(c.From.Epoch)
 		w.uint(uint64(c.From.Slot))
@@ -21,13 +21,13 @@ func AppendCommand(dst []byte, c *Command) []byte {
 	})
 }
 
-// DecodeCommand is the reverse. Invalid: p is anything else, has an opcode that is not known, or
-// more than MaxOps ops; TooBig over MaxCommand bytes.
+// DecodeCommand decodes a command. It returns TooBig above MaxCommand bytes, and Invalid if p is malformed, has an
+// unknown opcode or has more than MaxOps ops.
 func DecodeCommand(p []byte) (Command, error) {
 	if len(p) > MaxCommand {
 		return Command{}, &fabric.Error{Op: "decode", Code: fabric.TooBig}
 	}
-	return take(p, "command", func(r *reader) (c Command) {
+	return decode(p, "command", func(r *reader) (c Command) {
 		c.From = Origin{Session: r.session(), Epoch: r.uint(), Slot: r.u16(), Seq: r.u32()}
 		c.Wall = fabric.Time(r.int())
 		n := r.count(1)
@@ -48,7 +48,7 @@ func DecodeCommand(p []byte) (Command, error) {
 	})
 }
 
-// newOp gives an empty op of that opcode; nil if it has no type.
+// newOp returns an empty op of that opcode; nil if it has no type.
 func newOp(code Opcode) Op {
 	switch code {
 	case opMake:

@@ -7,8 +7,8 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// checkContent says whether a file may have this content: it is whole in itself, and its root is
-// a node of the index that covers exactly its size.
+// checkContent checks that a content is consistent, and that its root is an indexed manifest node that covers exactly
+// its size.
 func (m *machine) checkContent(c *Content) fabric.Code {
 	if c.Size < 0 || c.Used < 0 || c.Used > c.Size {
 		return fabric.Invalid
@@ -35,7 +35,7 @@ func (m *machine) checkContent(c *Content) fabric.Code {
 	return fabric.OK
 }
 
-// store makes c a node's content and stores the node; counts follow.
+// store sets an inode's content, stores the inode and updates the usage counts.
 func (m *machine) store(n *node, c Content) {
 	m.charge(n.Tree, c.Used-n.Used, 0)
 	switch {
@@ -51,8 +51,8 @@ func (m *machine) store(n *node, c Content) {
 	m.put(n)
 }
 
-// dropDescription removes the attribute that describes content that has changed.
-func (m *machine) dropDescription(n *node) {
+// dropContentXattr removes the xattr that describes the content, after the content has changed.
+func (m *machine) dropContentXattr(n *node) {
 	n.xattrs(m.v)
 	if i, ok := slices.BinarySearchFunc(n.Xattrs, fabric.ContentXattr, byName); ok {
 		n.Xattrs = slices.Delete(n.Xattrs, i, i+1)
@@ -60,7 +60,7 @@ func (m *machine) dropDescription(n *node) {
 	}
 }
 
-// same says whether c is what n holds already.
+// same reports whether c is what n holds already.
 func (m *machine) same(n *node, c *Content) bool {
 	if n.Size != c.Size || n.Content.Root != c.Root || (n.Content.Inline == nil) != (c.Inline == nil) {
 		return false
@@ -88,15 +88,15 @@ func (m *machine) file(ino fabric.Ino, base uint64, res *OpResult) *node {
 		res.Code = fabric.Fenced
 		return nil
 	}
-	if m.barred(&m.sess, ino) {
-		res.Code = fabric.Fenced // so that what was acknowledged under wider limits is parked
+	if m.writeForbidden(&m.sess, ino) {
+		res.Code = fabric.Fenced // so that the spoke parks data that it acknowledged under wider limits
 		return nil
 	}
-	m.disarm(n)
+	m.dropUngrantedPrivileges(n)
 	return n
 }
 
-// maxChanges is how many changes one publish may stand for: no spoke can use iver up.
+// maxChanges limits the changes that one publish may stand for, so that no spoke can exhaust the change attribute.
 const maxChanges = 1 << 40
 
 func (m *machine) publish(o *Publish) (res OpResult) {
@@ -104,7 +104,7 @@ func (m *machine) publish(o *Publish) (res OpResult) {
 	if n == nil {
 		return res
 	}
-	if o.Unheld && o.Base != n.Iver && !m.ownsMark(n.Ino) {
+	if o.Unheld && o.Base != n.Iver && !m.ownsMarker(n.Ino) {
 		res.Code = fabric.Fenced
 		return res
 	}
@@ -125,7 +125,7 @@ func (m *machine) publish(o *Publish) (res OpResult) {
 		}
 	}
 	if !m.same(n, &o.Content) {
-		m.dropDescription(n)
+		m.dropContentXattr(n)
 	}
 	n.Mtime = o.Mtime
 	if o.Atime != 0 {
@@ -135,10 +135,10 @@ func (m *machine) publish(o *Publish) (res OpResult) {
 		killPriv(n)
 	}
 	ctime := o.Ctime
-	if n.Iver > o.Base { // the spoke shows a later one with each change since
+	if n.Iver > o.Base { // the spoke has shown a later ctime for each change since Base
 		ctime += fabric.Time(n.Iver - o.Base)
 	}
-	// The changes were when the spoke says, and as many: clients have seen its ctime and iver.
+	// Use the spoke's time and number of changes, because clients have seen its ctime and change attribute.
 	n.Iver += max(1, o.Changes)
 	n.Ctime = max(n.Ctime+1, ctime)
 	m.store(n, o.Content)
@@ -150,14 +150,14 @@ func (m *machine) publish(o *Publish) (res OpResult) {
 	return res
 }
 
-// unpin ends the pin that a publish has used: the inode names the root now.
+// unpin ends the pin that a publish has used, since the inode now references the root.
 func (m *machine) unpin(root storage.Ref) {
 	if !root.IsZero() {
 		m.v.Delete(pinKey(m.sess.ID, root))
 	}
 }
 
-// clone is publish of a content that other files have, each still at the version that was read.
+// clone publishes content made from other files, each of which must still be at the version that was read.
 func (m *machine) clone(o *Clone) (res OpResult) {
 	n := m.file(o.Dst, o.Base, &res)
 	if n == nil {
@@ -185,7 +185,7 @@ func (m *machine) clone(o *Clone) (res OpResult) {
 		}
 	}
 	if !m.same(n, &o.Content) {
-		m.dropDescription(n)
+		m.dropContentXattr(n)
 	}
 	m.touch(n)
 	n.Mtime = max(o.Mtime, n.Ctime)
@@ -195,8 +195,8 @@ func (m *machine) clone(o *Clone) (res OpResult) {
 	return res
 }
 
-// checkClone is checkContent for a clone. An imported object can only be cloned whole, and the clone takes
-// the root that its source has now: it may have been migrated.
+// checkClone is checkContent for a clone. An imported object can only be cloned whole. The clone takes the source's
+// current root, because it may have been migrated.
 func (m *machine) checkClone(o *Clone) fabric.Code {
 	if !o.Content.Root.External() || len(o.Sources) != 1 {
 		return m.checkContent(&o.Content)

@@ -9,35 +9,35 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 )
 
-// DirtyMark says that a node may have acknowledged changes of an inode that the hub does not have (A26). It
-// belongs to the node and outlives its sessions. While it stands no other node changes the inode; while the
-// node does not have W, so that it cannot be asked for the changes, the inode is held.
+// DirtyMark is a dirty marker: a node may have acknowledged changes to the inode that the hub does not have. It belongs
+// to the node and outlives its sessions. No other node may change the inode meanwhile. If the node also lacks W, so
+// that the changes cannot be recalled, the inode is held.
 type DirtyMark struct {
 	Ino   fabric.Ino
 	Node  string
-	Hold  time.Duration // how long it may be held; 0: no limit
+	Hold  time.Duration // how long the inode may be held; 0 means no limit
 	Held  bool
-	Since fabric.Time // when it came to be held
+	Since fabric.Time // when the inode became held
 }
 
-// Overdue says whether the inode has been held for as long as it may be.
+// Overdue reports whether the inode has been held for as long as it may be.
 func (d *DirtyMark) Overdue(now fabric.Time) bool {
 	return d.Held && d.Hold > 0 && time.Duration(now-d.Since) >= d.Hold
 }
 
-// GetDirtyMark reads an inode's mark.
+// GetDirtyMark reads an inode's dirty marker.
 func GetDirtyMark(v kv.View, ino fabric.Ino) (DirtyMark, bool) {
 	d, ok := load(v, inoKey(keyDirty, ino), func(r *reader) DirtyMark {
 		return DirtyMark{Ino: ino, Node: r.str(), Hold: time.Duration(r.int()), Since: fabric.Time(r.int())}
 	})
 	if ok {
-		_, written := GetW(v, ino) // no other node gets W
+		_, written := GetW(v, ino) // only the marker's node can have W
 		d.Held = !written
 	}
 	return d, ok
 }
 
-// DirtyMarks lists all marks, by inode.
+// DirtyMarks lists all dirty markers, ordered by inode.
 func DirtyMarks(v kv.View) iter.Seq[DirtyMark] { return marksOn(v, 0, ^fabric.Ino(0)) }
 
 func marksOn(v kv.View, first, last fabric.Ino) iter.Seq[DirtyMark] {
@@ -50,8 +50,8 @@ func marksOn(v kv.View, first, last fabric.Ino) iter.Seq[DirtyMark] {
 	}
 }
 
-// putMark stores a mark with the time of now, which counts if it is held.
-func (m *machine) putMark(ino fabric.Ino, node string, hold time.Duration) {
+// putMarker stores a dirty marker with the current time, from which a hold counts.
+func (m *machine) putMarker(ino fabric.Ino, node string, hold time.Duration) {
 	save(m.v, inoKey(keyDirty, ino), func(w *writer) {
 		w.str(node)
 		w.int(int64(hold))
@@ -59,14 +59,14 @@ func (m *machine) putMark(ino fabric.Ino, node string, hold time.Duration) {
 	})
 }
 
-// ownsMark says whether an inode has a mark of this session's node.
-func (m *machine) ownsMark(ino fabric.Ino) bool {
+// ownsMarker reports whether an inode has a dirty marker of this session's node.
+func (m *machine) ownsMarker(ino fabric.Ino) bool {
 	d, ok := GetDirtyMark(m.v, ino)
 	return ok && d.Node == m.sess.Node
 }
 
-// withheld says whether one of the inodes has the mark of another node than that.
-func withheld(v kv.View, node string, inos ...fabric.Ino) bool {
+// dirtyElsewhere reports whether another node has a dirty marker on one of the inodes.
+func dirtyElsewhere(v kv.View, node string, inos ...fabric.Ino) bool {
 	return slices.ContainsFunc(inos, func(ino fabric.Ino) bool {
 		d, ok := GetDirtyMark(v, ino)
 		return ok && d.Node != node
@@ -86,14 +86,14 @@ func (m *machine) markDirty(o *MarkDirty) OpResult {
 		return OpResult{Code: fabric.Fenced}
 	}
 	for _, ino := range o.Inos {
-		m.putMark(ino, m.sess.Node, o.Hold)
+		m.putMarker(ino, m.sess.Node, o.Hold)
 	}
 	return OpResult{}
 }
 
 func (m *machine) markClean(inos []fabric.Ino) OpResult {
 	for _, ino := range inos {
-		if m.ownsMark(ino) {
+		if m.ownsMarker(ino) {
 			m.v.Delete(inoKey(keyDirty, ino))
 		}
 	}
@@ -152,7 +152,7 @@ func Subjects(o Op) []fabric.Ino {
 	return slices.Compact(slices.DeleteFunc(all, func(ino fabric.Ino) bool { return ino == 0 }))
 }
 
-// dirtyMarks checks that marks are on inodes that exist, and that no other node writes those.
+// dirtyMarks checks that dirty markers are on existing inodes that no other node writes.
 func (c *checker) dirtyMarks() {
 	for d := range DirtyMarks(c.v) {
 		if _, ok := GetAttr(c.v, d.Ino); !ok {

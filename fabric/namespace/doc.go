@@ -1,14 +1,15 @@
-// Package namespace is the state machine of one namespace: inodes, dentries, sessions, W rights,
-// holds, pins and the pack index. It is a pure core: [Apply] takes a view of ordered keys and a
-// committed [Command], and gives one [Result] on every replica, without clock, randomness or map
-// order. What may be cached by whom while a command waits is not decided here but in
-// fabric/rights; what must hold whatever anybody believed is checked here, in Apply.
+// Package namespace is the replicated state machine of one namespace: inodes, directory entries, sessions, W rights,
+// locks, pins, quotas, snapshots and the index of packs. It is pure: [Apply] takes a view of ordered keys and a
+// committed [Command], and returns the same [Result] on every replica, without clocks, randomness or map order.
+// fabric/rights decides who may cache what while a command waits. Apply checks what must hold regardless of what any
+// node believed.
+//
+// optable.go has one row for each op. The op's type, encoding and effect are in the file of its feature.
 //
 // # Invariants
-//
-//   - A command of an expired or unknown epoch changes nothing; one sent twice has one effect (A33).
-//   - nlink of an inode is the number of its dentries (of a directory: 2 and its subdirectories).
-//   - A directory has one parent, and the root is reached from it.
-//   - A node is indexed only if all it names is indexed; a root is published only if it is (A21).
-//   - An inode without a name is held by a session, and freed with its last hold (A30).
+//   - A command of an expired or unknown epoch changes nothing, and a repeated command has one effect.
+//   - An inode's link count is the number of its entries (for a directory, 2 plus its subdirectories).
+//   - A directory has one parent, and its ancestors end at the root.
+//   - A manifest node is indexed only if all its children are, and a root is published only if it is indexed.
+//   - An inode without a name is pinned by a session, and is freed with its last pin.
 package namespace

@@ -8,9 +8,9 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// Drainable lists files with at least least bytes of inline content that have not changed after a
-// time, at most limit of them: directory by directory, and by name in each. It reads all entries of
-// the namespace if there is such a file. What is damaged it leaves to fsck.
+// Drainable lists up to limit files that have at least least bytes of inline data and have not changed since a time,
+// ordered by directory and name. If there is any such file it reads all entries of the namespace. It skips damaged
+// records.
 func Drainable(v kv.View, least int, before fabric.Time, limit int) (inos []fabric.Ino) {
 	due := map[fabric.Ino]bool{}
 	for k, p := range v.Scan([]byte{keyInline}, []byte{keyInline + 1}) {
@@ -39,8 +39,8 @@ func Drainable(v kv.View, least int, before fabric.Time, limit int) (inos []fabr
 	return inos
 }
 
-// drain gives files whose content is inline the root that has the same bytes (A49): neither version
-// nor times move. Files that changed, or whose root is not the hub's, stay as they are.
+// drain replaces the inline data of files with a root that has the same bytes, without changing versions or times. It
+// skips files that have changed, and roots that the hub has not pinned.
 func (m *machine) drain(o *Drain) OpResult {
 	for _, f := range o.Files {
 		n, ok := getNode(m.v, f.Ino)
@@ -50,8 +50,8 @@ func (m *machine) drain(o *Drain) OpResult {
 		if n.Content = (Content{Size: n.Size, Used: n.Used, Root: f.Root}); m.checkContent(&n.Content) != fabric.OK {
 			continue
 		}
-		// Snapshots that see the live inode follow it, and need no copy of the bytes. One that keeps
-		// an older inode may share the inline record.
+		// Snapshots that share the live inode follow it and need no copy of the bytes. One that has an older inode may
+		// still share the inline record.
 		v, key := m.raw, inoKey(keyInode, n.Ino)
 		for range m.v.Scan(keptKey(key, 0), keptKey(key, ^uint32(0))) {
 			v = m.v
@@ -60,7 +60,7 @@ func (m *machine) drain(o *Drain) OpResult {
 		v.Delete(inoKey(keyInline, n.Ino))
 		save(v, key, func(w *writer) { w.node(n) })
 	}
-	for _, f := range o.Files { // several may share a root
+	for _, f := range o.Files { // separately, because several files may share a root
 		m.v.Delete(pinKey(Hub, f.Root))
 	}
 	return OpResult{}

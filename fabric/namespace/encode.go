@@ -11,21 +11,21 @@ import (
 const formatVersion = 1
 
 func invalid(what string) error {
-	return &fabric.Error{Op: "decode", Code: fabric.Invalid, Err: fmt.Errorf("not a %s of version %d", what, formatVersion)}
+	return &fabric.Error{Op: "decode", Code: fabric.Invalid, Err: fmt.Errorf("malformed %s, or not format version %d", what, formatVersion)}
 }
 
-// one encodes a value behind its version.
-func one(dst []byte, put func(w *writer)) []byte {
+// encode appends the format version and a value.
+func encode(dst []byte, put func(w *writer)) []byte {
 	if dst == nil {
-		dst = make([]byte, 0, 192) // most values fit, and need not grow step by step
+		dst = make([]byte, 0, 192) // enough for most values
 	}
 	w := writer{p: append(dst, formatVersion)}
 	put(&w)
 	return w.p
 }
 
-// take decodes what one wrote, and nothing after it.
-func take[T any](p []byte, what string, get func(r *reader) T) (T, error) {
+// decode decodes what encode wrote, and refuses trailing bytes.
+func decode[T any](p []byte, what string, get func(r *reader) T) (T, error) {
 	r := reader{p: p}
 	if r.u8() != formatVersion {
 		r.fail()
@@ -39,14 +39,14 @@ func take[T any](p []byte, what string, get func(r *reader) T) (T, error) {
 }
 
 // AppendInode encodes an inode.
-func AppendInode(dst []byte, n *Inode) []byte { return one(dst, func(w *writer) { w.inode(n) }) }
+func AppendInode(dst []byte, n *Inode) []byte { return encode(dst, func(w *writer) { w.inode(n) }) }
 
-// DecodeInode is the reverse; Invalid if p is anything else.
-func DecodeInode(p []byte) (Inode, error) { return take(p, "inode", (*reader).inode) }
+// DecodeInode decodes an inode. It returns Invalid if p is malformed.
+func DecodeInode(p []byte) (Inode, error) { return decode(p, "inode", (*reader).inode) }
 
-// AppendFound encodes one step of a Lookup.
+// AppendFound encodes one component of a Lookup.
 func AppendFound(dst []byte, f *Found) []byte {
-	return one(dst, func(w *writer) {
+	return encode(dst, func(w *writer) {
 		w.uint(uint64(f.Dir))
 		w.str(f.Name)
 		w.uint(uint64(f.Cookie))
@@ -58,9 +58,9 @@ func AppendFound(dst []byte, f *Found) []byte {
 	})
 }
 
-// DecodeFound is the reverse; Invalid if p is anything else.
+// DecodeFound decodes one component of a Lookup. It returns Invalid if p is malformed.
 func DecodeFound(p []byte) (Found, error) {
-	return take(p, "found", func(r *reader) (f Found) {
+	return decode(p, "found", func(r *reader) (f Found) {
 		f.Dir, f.Name, f.Cookie, f.Inode = fabric.Ino(r.uint()), r.str(), fabric.Cookie(r.uint()), r.inode()
 		for range r.count(39) {
 			f.Blobs = append(f.Blobs, r.blob())
@@ -71,45 +71,45 @@ func DecodeFound(p []byte) (Found, error) {
 
 // AppendDirent encodes an entry of a page.
 func AppendDirent(dst []byte, d *Dirent) []byte {
-	return one(dst, func(w *writer) {
+	return encode(dst, func(w *writer) {
 		w.str(d.Name)
 		w.uint(uint64(d.Cookie))
 		w.inode(&d.Inode)
 	})
 }
 
-// DecodeDirent is the reverse; Invalid if p is anything else.
+// DecodeDirent decodes an entry of a page. It returns Invalid if p is malformed.
 func DecodeDirent(p []byte) (Dirent, error) {
-	return take(p, "dirent", func(r *reader) Dirent {
+	return decode(p, "dirent", func(r *reader) Dirent {
 		return Dirent{Name: r.str(), Cookie: fabric.Cookie(r.uint()), Inode: r.inode()}
 	})
 }
 
-// AppendInfo encodes what a node must know of a namespace.
-func AppendInfo(dst []byte, i *Info) []byte { return one(dst, func(w *writer) { w.info(i) }) }
+// AppendInfo encodes a namespace's Info.
+func AppendInfo(dst []byte, i *Info) []byte { return encode(dst, func(w *writer) { w.info(i) }) }
 
-// DecodeInfo is the reverse; Invalid if p is anything else.
-func DecodeInfo(p []byte) (Info, error) { return take(p, "info", (*reader).info) }
+// DecodeInfo decodes a namespace's Info. It returns Invalid if p is malformed.
+func DecodeInfo(p []byte) (Info, error) { return decode(p, "info", (*reader).info) }
 
-// AppendTicket encodes a ticket. It is a secret.
+// AppendTicket encodes a ticket, including its secret.
 func AppendTicket(dst []byte, t *Ticket) []byte {
-	return one(dst, func(w *writer) {
+	return encode(dst, func(w *writer) {
 		w.session(t.Session)
 		w.uint(t.Epoch)
 		w.raw(t.Secret[:])
 	})
 }
 
-// DecodeTicket is the reverse; Invalid if p is anything else.
+// DecodeTicket decodes a ticket. It returns Invalid if p is malformed.
 func DecodeTicket(p []byte) (Ticket, error) {
-	return take(p, "ticket", func(r *reader) Ticket {
+	return decode(p, "ticket", func(r *reader) Ticket {
 		return Ticket{Session: r.session(), Epoch: r.uint(), Secret: r.key()}
 	})
 }
 
 // AppendResult encodes a result.
 func AppendResult(dst []byte, res *Result) []byte {
-	return one(dst, func(w *writer) {
+	return encode(dst, func(w *writer) {
 		w.u8(uint8(res.Verdict))
 		w.uint(res.Index)
 		w.uint(uint64(len(res.Ops)))
@@ -119,7 +119,7 @@ func AppendResult(dst []byte, res *Result) []byte {
 	})
 }
 
-// Which fields of an OpResult are not zero; the rest is left out.
+// Bits that say which fields of an OpResult are encoded. Zero fields are left out.
 const (
 	hasAttr = 1 << iota
 	hasBefore
@@ -233,10 +233,10 @@ func (r *reader) opResult() (o OpResult) {
 	return o
 }
 
-// DecodeResult is the reverse of AppendResult; Invalid if p is anything else, or has more than
-// MaxOps ops: a short message must not ask for much memory.
+// DecodeResult decodes a result. It returns Invalid if p is malformed or has more than MaxOps ops, so that a short
+// message cannot demand much memory.
 func DecodeResult(p []byte) (Result, error) {
-	return take(p, "result", func(r *reader) (res Result) {
+	return decode(p, "result", func(r *reader) (res Result) {
 		res.Verdict, res.Index = Verdict(r.u8()), r.uint()
 		n := r.count(2)
 		if n > MaxOps {

@@ -2,8 +2,8 @@ package namespace
 
 import "github.com/spokefs/spokefs/fabric"
 
-// exchange ends a rename that lets two names change places; res has what is known of both
-// directories. The inode that old stood for is Attr of the result, the other one is Lost.
+// exchange completes a rename that swaps two names. res already has both directories. The inode of the old name becomes
+// Attr in the result, and the other one Lost.
 func (m *machine) exchange(o *Rename, from, to *node, res *OpResult) {
 	n, cookie, ok := m.child(from, o.Old)
 	other, otherCookie, exists := m.child(to, o.Name)
@@ -37,7 +37,7 @@ func (m *machine) exchange(o *Rename, from, to *node, res *OpResult) {
 	}
 }
 
-// mayLeave says whether n may go from one directory to another, in place of other.
+// mayLeave checks that n may move from one directory to another in exchange for other.
 func (m *machine) mayLeave(who *fabric.Cred, n, other, from, to *node) fabric.Code {
 	if c := sticky(who, from, n); c != fabric.OK {
 		return c
@@ -49,7 +49,7 @@ func (m *machine) mayLeave(who *fabric.Cred, n, other, from, to *node) fabric.Co
 		return c
 	}
 	if who.May(&n.Attr, fabric.PermWrite) == 0 {
-		return fabric.Denied // its .. changes
+		return fabric.Denied // its ".." entry changes
 	}
 	if to.Nlink >= fabric.MaxLinks && other.Type != fabric.TypeDir {
 		return fabric.TooManyLinks
@@ -57,7 +57,7 @@ func (m *machine) mayLeave(who *fabric.Cred, n, other, from, to *node) fabric.Co
 	return m.outside(n.Ino, to)
 }
 
-// moved counts a directory where it is now, and stores n.
+// moved updates the parent and link counts if n is a directory, and stores n.
 func (m *machine) moved(n, from, to *node) {
 	if n.Type == fabric.TypeDir && from != to {
 		from.Nlink--

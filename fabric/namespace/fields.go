@@ -5,7 +5,7 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// Encodings of the structs that records, commands, results and messages are made of.
+// This file encodes the structs that records, commands, results and messages consist of.
 
 func (w *writer) attr(a *fabric.Attr) {
 	w.uint(uint64(a.Ino))
@@ -139,7 +139,7 @@ func (r *reader) setAttr() fabric.SetAttr {
 	}
 }
 
-// content writes nil and empty Inline apart: an empty file is either, a hole never.
+// content distinguishes nil from empty Inline. An empty file may have either, but a hole has nil.
 func (w *writer) content(c *Content) {
 	w.int(c.Size)
 	w.int(c.Used)

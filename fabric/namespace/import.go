@@ -14,34 +14,34 @@ import (
 
 // Limits of imports.
 const (
-	MaxImports   = 4096 // of a namespace
+	MaxImports   = 4096 // per namespace
 	MaxSourceKey = 1024 // bytes, as in S3; also of a bucket's name and of an import's path
 	MaxETag      = 256  // bytes
-	maxNotes     = 10   // of one run
+	maxNotes     = 10   // per run
 )
 
-// ImportSpec says which objects become which files. Bucket, Prefix and Path tell one import from another.
+// ImportSpec says which objects become which files. Bucket, Prefix and Path identify an import.
 type ImportSpec struct {
 	Bucket   string
-	Prefix   string // of keys: empty, or with '/' at its end
-	Path     string // takes the place of Prefix, from the root: empty, or with '/' at its end
-	UID, GID uint32 // of what is made
-	Migrate  bool   // once set it stays
+	Prefix   string // of the keys; empty or ending in '/'
+	Path     string // replaces Prefix, relative to the root; empty or ending in '/'
+	UID, GID uint32 // owner of the new files
+	Migrate  bool   // cannot be unset
 }
 
 // ImportID names an import.
 type ImportID uint64
 
-// ID is the import's.
+// ID returns the import's ID.
 func (s *ImportSpec) ID() ImportID {
-	sum := sha256.Sum256(one(nil, func(w *writer) { w.str(s.Bucket); w.str(s.Prefix); w.str(s.Path) }))
+	sum := sha256.Sum256(encode(nil, func(w *writer) { w.str(s.Bucket); w.str(s.Prefix); w.str(s.Path) }))
 	return ImportID(binary.BigEndian.Uint64(sum[:]))
 }
 
-// Object names a version of one of the import's objects. It is no counter, since caches outlive a restore
-// of the hub from a backup.
+// Object returns the ID of one version of an imported object. It is a hash and not a counter, because caches outlive a
+// restore of the hub.
 func (id ImportID) Object(key, etag string, size int64) storage.ObjectID {
-	sum := sha256.Sum256(one(nil, func(w *writer) { w.uint(uint64(id)); w.str(key); w.str(etag); w.int(size) }))
+	sum := sha256.Sum256(encode(nil, func(w *writer) { w.uint(uint64(id)); w.str(key); w.str(etag); w.int(size) }))
 	return storage.ObjectID(sum[:16])
 }
 
@@ -55,32 +55,32 @@ const (
 	ImportDone
 )
 
-// String is how the operator reads it.
+// String returns the stage as operators see it.
 func (s ImportStage) String() string { return [...]string{"", "listing", "migrating", "done"}[s] }
 
-// Import is an import and how far its last run has come. All is here that another leader needs to go on.
+// Import is an import and the progress of its last run, with everything that a new leader needs to continue.
 type Import struct {
 	ImportSpec
 	Stage  ImportStage
-	Step   uint64 // counts its ops
+	Step   uint64 // counts the import's ops
 	After  string // the cursor: a key without the prefix while listing, a record's key while migrating
 	Paused bool
 	Error  string // why the last attempt failed; empty if it did not
 
 	Listed, Bytes           int64    // objects seen, and their size
 	Added, Updated, Removed int64    // files
-	Skipped                 int64    // objects that did not become a file's content
+	Skipped                 int64    // objects that were not imported
 	Notes                   []string // the first of those, each with the reason
 	Migrated, MigratedBytes int64
 	Unreadable              int64 // files that the last pass could not migrate
-	moved                   bool  // this pass has migrated something: another must follow
+	moved                   bool  // this pass migrated something, so another must follow
 
 	// Archived counts the listed objects that are in an archive storage class. It is not stored: the hub node that
 	// lists the source adds it to its answers, and forgets it when it restarts.
 	Archived int64 `json:",omitempty"`
 }
 
-// Active says whether the leader has work to do for the import.
+// Active reports whether the leader has work to do for the import.
 func (i *Import) Active() bool { return i.Stage != ImportDone && !i.Paused }
 
 func (i *Import) counts() []*int64 {
@@ -154,7 +154,7 @@ func Imports(v kv.View) iter.Seq[Import] {
 	}
 }
 
-// advance stores an import at its next step.
+// advance increments the import's step and stores it.
 func (m *machine) advance(i *Import) {
 	i.Step++
 	save(m.v, importKey(keyImport, i.ID()), func(w *writer) { w.importRecord(i) })
@@ -197,7 +197,7 @@ type Object struct {
 	Key    string // without the import's prefix
 	ETag   string
 	Size   int64
-	// Root is where its bytes were migrated to, else zero. It keeps nothing from being collected.
+	// Root is where its bytes were migrated to, or zero. It does not protect them from garbage collection.
 	Root storage.Ref
 }
 

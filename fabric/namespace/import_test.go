@@ -53,7 +53,7 @@ func TestOvertakenImportPageChangesNothing(t *testing.T) {
 
 	page = s.plan(spec, "d/f")
 	dir := page.Marked[0].Ino
-	(&machine{v: s.v}).putMark(dir, "away", 0)
+	(&machine{v: s.v}).putMarker(dir, "away", 0)
 	s.expect(fabric.Held, page)
 	s.expect(fabric.OK, &AcceptLoss{Inos: []fabric.Ino{dir}})
 	s.expect(fabric.OK, page)

@@ -13,52 +13,53 @@ const (
 	opMigrate     Opcode = 87
 )
 
-// Ops of imports, all the hub's own. Those with a Step answer Precondition, and change nothing, unless
-// the import is at that step: so each is carried out once, and none after an operator has spoken. They answer
-// Held if an inode of theirs is dirty at a node that is cut off (A26).
-type (
-	// StartImport begins a listing of the source, or goes on with the one that is unfinished. Invalid:
-	// the spec makes no sense; TooBig: there are MaxImports others.
-	StartImport struct{ Spec ImportSpec }
-	// HaltImport says why an import does not get on; with Pause it rests until the next StartImport.
-	HaltImport struct {
-		ID    ImportID
-		Error string
-		Pause bool
-	}
-	// ImportPage brings the tree in line with the source's keys up to After. Precondition also if it would
-	// change an inode that is not in Marked. Quota: only the first changes were made, and the cursor stays.
-	ImportPage struct {
-		ID      ImportID
-		Step    uint64
-		Changes []ObjectChange // in the order of their keys
-		Marked  []Marked       // in the order of their inodes
-		Listed  int64          // objects that the page stands for, changed or not
-		Bytes   int64          // in them
-		After   string
-		Last    bool // no key follows
-	}
-	// Migrate gives imported files the roots that their bytes have in packs. Attributes and iver stay.
-	Migrate struct {
-		ID      ImportID
-		Step    uint64
-		Session fabric.SessionID // which has pinned the roots
-		Files   []Migration
-		After   string // the last record that was looked at; empty: the pass is over
-	}
-)
+// StartImport begins a listing of the source, or continues an unfinished one. It fails with Invalid for a bad spec,
+// and with TooBig if there are MaxImports others.
+//
+// Later ops of the import fail with Precondition unless their Step is the import's. So each takes effect once, and
+// none after an operator has intervened. They fail with Held if one of their inodes is held.
+type StartImport struct{ Spec ImportSpec }
+
+// HaltImport records why an import is failing. With Pause, the import stops until the next StartImport.
+type HaltImport struct {
+	ID    ImportID
+	Error string
+	Pause bool
+}
+
+// ImportPage updates the tree from the source's keys up to After. It fails with Precondition if it would change an
+// inode that is not in Marked. After Quota, only some of the changes were made and the cursor has not moved.
+type ImportPage struct {
+	ID      ImportID
+	Step    uint64
+	Changes []ObjectChange // in the order of their keys
+	Marked  []Marked       // in the order of their inodes
+	Listed  int64          // objects that the page covers, changed or not
+	Bytes   int64          // in them
+	After   string
+	Last    bool // no key follows
+}
+
+// Migrate gives imported files the roots of their copies in packs. Attributes and versions do not change.
+type Migrate struct {
+	ID      ImportID
+	Step    uint64
+	Session fabric.SessionID // which has pinned the roots
+	Files   []Migration
+	After   string // the last record examined; empty at the end of a pass
+}
 
 // ObjectChange is an object that is new, changed or gone since the last listing.
 type ObjectChange struct {
 	Key   string // without the import's prefix
-	Gone  bool   // then the rest is zero
+	Gone  bool   // if set, the remaining fields are zero
 	ETag  string
 	Size  int64
 	Mtime fabric.Time
-	Root  storage.Ref // external; zero if Size is
+	Root  storage.Ref // external; zero for an empty object
 }
 
-// Marked is an inode that no node has a right on, and who may have it open (A30).
+// Marked is an inode whose rights have been recalled, and the sessions that may have it open.
 type Marked struct {
 	Ino     fabric.Ino
 	Holders []fabric.SessionID
@@ -67,9 +68,9 @@ type Marked struct {
 // Migration is a file whose content moves from its source into packs.
 type Migration struct {
 	Ino  fabric.Ino
-	Kept uint32      // seq of the snapshot that keeps this version of the inode; 0: the live one
+	Kept uint32      // seq of the snapshot that has this version of the inode; 0 for the live one
 	From storage.Ref // external
-	To   storage.Ref // zero: the object could not be read
+	To   storage.Ref // zero if the object could not be read
 }
 
 func (*StartImport) opcode() Opcode { return opStartImport }

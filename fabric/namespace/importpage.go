@@ -16,7 +16,7 @@ import (
 // maxObjectChanges bounds an ImportPage, so that it fits into a command with the longest keys.
 const maxObjectChanges = 512
 
-// listed is what a key was when it was last imported, and the file that it became.
+// listed is the object that a key had when it was last imported, and the file that it became.
 type listed struct {
 	object storage.ObjectID
 	ino    fabric.Ino
@@ -32,7 +32,7 @@ func getListed(v kv.View, id ImportID, key string) (listed, bool) {
 	return listed{storage.ObjectID(p[:16]), fabric.Ino(binary.BigEndian.Uint64(p[16:]))}, true
 }
 
-// nameable says whether each part of a path can be an entry. A '/' at its end makes it a directory's.
+// nameable reports whether each component of a path is a valid name. A trailing '/' means a directory.
 func nameable(p string) bool {
 	if p == "" {
 		return true
@@ -45,9 +45,8 @@ func nameable(p string) bool {
 	return true
 }
 
-// PlanPage compares the source's objects that follow an import's cursor, in order, with what was imported
-// before; last says that the source has no others. The op stands for the first Listed of them. The caller
-// fills the Holders.
+// PlanPage compares the objects after an import's cursor, in key order, with what was imported before. last means that
+// the source has no more. The op covers the first Listed of them. The caller fills in the Holders.
 func PlanPage(v kv.View, i *Import, objects []ObjectChange, last bool) *ImportPage {
 	id := i.ID()
 	op := &ImportPage{ID: id, Step: i.Step, After: i.After}
@@ -79,7 +78,7 @@ func PlanPage(v kv.View, i *Import, objects []ObjectChange, last bool) *ImportPa
 	return op
 }
 
-// affected lists, in order, the inodes that are there and that changes may touch.
+// affected lists, in order, the existing inodes that changes may touch.
 func affected(v kv.View, i *Import, changes []ObjectChange) (inos []fabric.Ino) {
 	id, walked := i.ID(), map[string]bool{}
 	for _, c := range changes {
@@ -101,8 +100,8 @@ func affected(v kv.View, i *Import, changes []ObjectChange) (inos []fabric.Ino) 
 	return slices.Compact(inos)
 }
 
-// descend follows a path that is empty or ends in '/' as far as it has directories. rest is what is left of
-// it, and obstacle what stands in the place of the next directory, if anything.
+// descend follows a directory path as far as it exists. rest is the remainder, and obstacle is the non-directory in the
+// way, if any.
 func descend(v kv.View, folder string) (dir, obstacle fabric.Ino, rest string) {
 	for dir = fabric.RootIno; folder != ""; {
 		name, below, _ := strings.Cut(folder, "/")
@@ -115,7 +114,7 @@ func descend(v kv.View, folder string) (dir, obstacle fabric.Ino, rest string) {
 	return dir, 0, ""
 }
 
-// importing is one application of an ImportPage.
+// importing holds the state of applying one ImportPage.
 type importing struct {
 	*machine
 	op   *ImportPage
@@ -129,10 +128,10 @@ func (m *machine) importPage(o *ImportPage) OpResult {
 		return OpResult{Code: fabric.Precondition}
 	}
 	for _, ino := range affected(m.v, &job, o.Changes) {
-		if _, written := GetW(m.v, ino); written || o.marked(ino) == nil { // a new inode's W may not have been recalled
+		if _, written := GetW(m.v, ino); written || o.marked(ino) == nil { // W on a new inode may not have been recalled
 			return OpResult{Code: fabric.Precondition}
 		}
-		if withheld(m.v, "", ino) {
+		if dirtyElsewhere(m.v, "", ino) {
 			return OpResult{Code: fabric.Held}
 		}
 	}
@@ -140,7 +139,7 @@ func (m *machine) importPage(o *ImportPage) OpResult {
 	defer m.advance(&p.job)
 	for i := range o.Changes {
 		if code := p.change(&o.Changes[i]); code == fabric.Quota {
-			p.job.Skipped, p.job.Notes = job.Skipped, job.Notes // they come again
+			p.job.Skipped, p.job.Notes = job.Skipped, job.Notes // they are counted again on the retry
 			return OpResult{Code: code}
 		} else if code != fabric.OK {
 			p.job.skip(o.Changes[i].Key, whySkipped(code))
@@ -177,7 +176,7 @@ func whySkipped(code fabric.Code) string {
 	return code.String()
 }
 
-// change carries out one change, or says why not.
+// change applies one change, or returns why it cannot.
 func (p *importing) change(c *ObjectChange) fabric.Code {
 	if c.Gone {
 		p.gone(c.Key)
@@ -206,8 +205,8 @@ func (p *importing) change(c *ObjectChange) fabric.Code {
 	return code
 }
 
-// create makes and names an inode that is to have size bytes; the caller stores it. The operator asks, so
-// mode bits forbid nothing.
+// create creates and links an inode for size bytes, which the caller stores. It ignores mode bits, because an operator
+// asked.
 func (p *importing) create(in fabric.Ino, name string, spec fabric.NodeSpec, size int64) (*node, fabric.Code) {
 	if _, _, taken := GetDentry(p.v, in, name); taken {
 		return nil, fabric.Exist
@@ -227,7 +226,7 @@ func (p *importing) create(in fabric.Ino, name string, spec fabric.NodeSpec, siz
 	return n, fabric.OK
 }
 
-// directory finds or makes one. A bucket may have both "a" and "a/b": then the directory wins.
+// directory finds or creates a directory. If a bucket has both "a" and "a/b", the directory wins.
 func (p *importing) directory(folder string) (fabric.Ino, fabric.Code) {
 	if dir, ok := p.dirs[folder]; ok {
 		return dir, fabric.OK
@@ -253,7 +252,7 @@ func (p *importing) directory(folder string) (fabric.Ino, fabric.Code) {
 	return dir, fabric.OK
 }
 
-// update gives a file the new version of its object, wherever it has been moved to.
+// update points a file at the new version of its object, wherever the file has been moved.
 func (p *importing) update(n *node, was listed, c *ObjectChange) fabric.Code {
 	if !p.unwritten(n, was) {
 		return fabric.Precondition
@@ -262,7 +261,7 @@ func (p *importing) update(n *node, was listed, c *ObjectChange) fabric.Code {
 		return code
 	}
 	p.forgetKey(c.Key, was)
-	p.dropDescription(n)
+	p.dropContentXattr(n)
 	killPriv(n)
 	p.touch(n)
 	p.refer(n, c)
@@ -270,7 +269,7 @@ func (p *importing) update(n *node, was listed, c *ObjectChange) fabric.Code {
 	return fabric.OK
 }
 
-// unwritten says whether a file still has the bytes that it was imported with.
+// unwritten reports whether a file still has the bytes that it was imported with.
 func (p *importing) unwritten(n *node, was listed) bool {
 	root := n.Content.Root
 	if root.External() {
@@ -280,7 +279,7 @@ func (p *importing) unwritten(n *node, was listed) bool {
 	return n.Size == o.Size && (n.Size == 0 || !root.IsZero() && root == o.Root)
 }
 
-// refer makes an object a file's content, and stores the file.
+// refer makes an object the content of a file, and stores the file.
 func (p *importing) refer(n *node, c *ObjectChange) {
 	id := p.op.ID.Object(c.Key, c.ETag, c.Size)
 	n.Mtime = c.Mtime
@@ -289,8 +288,8 @@ func (p *importing) refer(n *node, c *ObjectChange) {
 	p.v.Set(listedKey(p.op.ID, c.Key), binary.BigEndian.AppendUint64(id[:], uint64(n.Ino)))
 }
 
-// forgetKey forgets what a key was. The record of a migrated object stays: rights on the files of snapshots
-// are never recalled, so nodes may go on asking for it by its external Ref.
+// forgetKey forgets a key. The record of a migrated object stays, because rights on snapshot files are never recalled
+// and nodes may keep asking for its external Ref.
 func (p *importing) forgetKey(key string, was listed) {
 	p.v.Delete(listedKey(p.op.ID, key))
 	if o, _ := GetObject(p.v, was.object); o.Root.IsZero() {
@@ -298,8 +297,8 @@ func (p *importing) forgetKey(key string, was listed) {
 	}
 }
 
-// gone handles a key that the source no longer has. Who migrates may empty the source afterwards, and
-// must lose nothing by that, not even the empty files.
+// gone handles a key that the source no longer has. A user who migrates may empty the source afterwards and must lose
+// nothing by that, not even empty files.
 func (p *importing) gone(key string) {
 	was, _ := getListed(p.v, p.op.ID, key)
 	a, _ := GetAttr(p.v, was.ino)
@@ -308,7 +307,7 @@ func (p *importing) gone(key string) {
 	}
 }
 
-// withdraw removes the file of a key, if it is where it was put and holds no bytes of its own.
+// withdraw removes the file of a key, unless it has been moved or written.
 func (p *importing) withdraw(key string) bool {
 	was, _ := getListed(p.v, p.op.ID, key)
 	folder, name := path.Split(p.job.Path + key)
@@ -319,7 +318,7 @@ func (p *importing) withdraw(key string) bool {
 		return false
 	}
 	var holders []fabric.SessionID
-	if m := p.op.marked(n.Ino); m != nil { // else this op has made it
+	if m := p.op.marked(n.Ino); m != nil { // otherwise this op created it
 		holders = m.Holders
 	}
 	p.unbind(dir, name, cookie)

@@ -8,11 +8,11 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// Sum is the first half of a digest, under which the index has a blob. The other half is in the
-// pack, and whoever reads a blob verifies all of it.
+// Sum is the first half of a digest, which is a blob's key in the index. The pack has the whole digest, and readers
+// verify all of it.
 type Sum [16]byte
 
-// SumOf is the index's name of a blob.
+// SumOf returns a blob's key in the index.
 func SumOf(r storage.Ref) Sum { return Sum(r.Sum[:16]) }
 
 func blobKey(s Sum) []byte { return append([]byte{keyBlob}, s[:]...) }
@@ -28,8 +28,8 @@ type stored struct {
 	sum  uint64
 }
 
-// append encodes s. There may be 10⁹ of them, so it has no version: a first byte that is none of
-// those now possible says that it is another one.
+// append encodes s. There may be 10⁹ of these records, so they have no version byte. A future format must start with a
+// byte that is impossible in this one.
 func (s *stored) append(dst []byte) []byte {
 	w := writer{p: dst}
 	w.u8(uint8(s.kind)<<4 | uint8(s.form))
@@ -82,8 +82,8 @@ type Location struct {
 	Form storage.Form
 	Off  uint32
 	Len  uint32
-	Sum  uint64 // of a node: bytes of file it covers
-	// Gone: it can be read still, or should be, but counts as missing: whoever needs it uploads it.
+	Sum  uint64 // for a manifest node, the bytes of the file that it covers
+	// Gone means that the blob counts as missing and must be uploaded again, although it may still be readable.
 	Gone bool
 }
 
@@ -126,15 +126,15 @@ func Index(v kv.View) iter.Seq[Indexed] {
 	}
 }
 
-// Root is content that something names, for whoever follows all that is in use.
+// Root is a content root from which the collector marks.
 type Root struct {
 	Ref  storage.Ref
 	Kind storage.Kind
-	Ino  uint64 // of the file that has it; 0: it is a pin
+	Ino  uint64 // the file that has it, or 0 for a pin
 }
 
-// Roots lists all content that must stay: of inodes, with and without a name, what snapshots keep of
-// them, and what sessions have pinned. Whatever else comes to name content is to be listed here: the collector asks nobody else.
+// Roots lists all content that must be kept: that of inodes with or without a name, of snapshots, and of pins. Any new
+// kind of reference must be added here, because the collector has no other source.
 func Roots(v kv.View) iter.Seq[Root] {
 	return func(yield func(Root) bool) {
 		from := []byte{keyInode}

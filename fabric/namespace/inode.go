@@ -5,8 +5,8 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// Content is what a file holds: Inline, if it is not nil, has all Size bytes; else Root names the
-// manifest, and a zero Root is one hole of Size bytes.
+// Content is a file's data. If Inline is not nil, it has all Size bytes. Otherwise Root is the manifest's root, or zero
+// if the file is one hole.
 type Content struct {
 	Size   int64
 	Used   int64 // bytes of data, holes not counted
@@ -25,19 +25,19 @@ type Inode struct {
 	fabric.Attr
 	Content  Content // regular files; Size and Used agree with Attr
 	Target   string  // symbolic links
-	Verifier uint64  // of NFSv3's exclusive create; 0 none
+	Verifier uint64  // of an NFSv3 exclusive create, or 0
 	Xattrs   []Xattr // sorted by name
 	// Partial says that Inline and Xattrs were left out to keep a listing small.
 	Partial bool
 }
 
-// Found is one step of a Lookup: the entry, or its absence (Inode.Ino is 0).
+// Found is one component of a Lookup. Inode.Ino is 0 if the name does not exist.
 type Found struct {
 	Dir    fabric.Ino
 	Name   string
 	Cookie fabric.Cookie
 	Inode  Inode
-	// Blobs are the root node and the first bytes of the last step, if asked for.
+	// Blobs are the manifest root and first bytes of the last component, if requested.
 	Blobs []storage.Blob
 }
 
@@ -48,7 +48,7 @@ type Dirent struct {
 	Inode  Inode // Partial
 }
 
-// Info is what a node must know of a namespace to work in it.
+// Info is what a node must know about a namespace to use it.
 type Info struct {
 	ID      uint64 // stable; part of handles and of st_dev
 	Name    string
@@ -57,18 +57,19 @@ type Info struct {
 	DigestKey [32]byte
 	HandleKey [32]byte
 	Chunking  Chunking
-	ReadOnly  bool // the grant of who asks
+	ReadOnly  bool // from the asking spoke's access grant
 }
 
-// Chunking is how content is cut; recorded with the namespace, since a change ends its dedup.
+// Chunking holds the chunking parameters. They are fixed per namespace, because changing them would end deduplication
+// against older data.
 type Chunking struct {
-	Algorithm uint8 // 1: chunk.FastCDC as docs/formats/chunk.md has it
+	Algorithm uint8 // 1 is FastCDC as in docs/formats/chunk.md
 	Min       uint32
 	Mean      uint32
 	Max       uint32
 }
 
-// Ticket lets a node go on with, or close, a session it had (A1, A10).
+// Ticket lets a node resume or close its session.
 type Ticket struct {
 	Session fabric.SessionID
 	Epoch   uint64

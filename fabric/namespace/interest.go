@@ -9,11 +9,10 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 )
 
-// Interest tells a new leader which sessions it has to ask before something changes (A19): those that
-// may hold R or D in the inode's bucket. It is a bit per session and bucket; to log each grant would
-// make writes of reads.
+// Interest tells a new leader which sessions may hold R or D on an inode. It is one bit per session and inode group,
+// because logging each grant would turn reads into writes. See "New leaders" in docs/internals/coherence.md.
 
-// Interests lists the buckets in which a session may hold R or D, in order.
+// Interests lists, in order, the inode groups in which a session may hold R or D.
 func Interests(v kv.View, id fabric.SessionID) iter.Seq[uint16] {
 	return func(yield func(uint16) bool) {
 		from := sessionKey(keyInterest, id)
@@ -25,7 +24,7 @@ func Interests(v kv.View, id fabric.SessionID) iter.Seq[uint16] {
 	}
 }
 
-// interest notes that a session has W on an inode: what it keeps of that may be R.
+// interest records interest for a W right, which may later be reduced to R.
 func (m *machine) interest(id fabric.SessionID, ino fabric.Ino) {
 	key := interestKey(id, ino.Bucket())
 	if _, ok := m.v.Get(key); !ok {

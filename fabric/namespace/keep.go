@@ -8,11 +8,11 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 )
 
-// Records of the tree are copied on write: before the first change of one after a snapshot, its
-// value, or that there was none, goes to a record of that snapshot (docs/formats/records.md). A
-// snapshot's value of a record is the oldest one kept for it or a later snapshot, else the live one.
+// Snapshots are copy-on-write. Before a tree record first changes after a snapshot, its value (or its absence) is
+// copied to a record of that snapshot; see docs/formats/records.md. A snapshot's value of a record is the oldest copy
+// made for it or a later snapshot, or else the live value.
 
-// ofTree says whether snapshots keep the records of a kind.
+// ofTree reports whether snapshots preserve records of this kind.
 func ofTree(kind byte) bool {
 	switch kind {
 	case keyInode, keyDentry, keyCookie, keyInline, keyXattrs:
@@ -21,8 +21,8 @@ func ofTree(kind byte) bool {
 	return false
 }
 
-// keptKey is where a snapshot keeps a record. No name has a NUL, so that the keys of one record are
-// together, and those of all in the order of the records.
+// keptKey returns the key of a snapshot's copy of a record. Names contain no NUL, so the copies of one record are
+// adjacent and sort in the order of the records.
 func keptKey(key []byte, seq uint32) []byte {
 	k := append(append([]byte{keyKept}, key...), 0)
 	return binary.BigEndian.AppendUint32(k, seq)
@@ -42,41 +42,41 @@ func keptByKey(seq uint32, key []byte) []byte {
 	return append(binary.BigEndian.AppendUint32([]byte{keyKeptBy}, seq), key...)
 }
 
-// keeping is the view that commands write through while there are snapshots.
-type keeping struct {
+// cowView is the view that commands write through while there are snapshots.
+type cowView struct {
 	kv.View
 	layers []layer
 }
 
-func keepFor(v kv.View, layers []layer) kv.View {
+func cowViewFor(v kv.View, layers []layer) kv.View {
 	if len(layers) == 0 {
 		return v
 	}
-	return &keeping{View: v, layers: layers}
+	return &cowView{View: v, layers: layers}
 }
 
 // Set implements kv.View.
-func (k *keeping) Set(key, value []byte) {
-	k.keep(key)
+func (k *cowView) Set(key, value []byte) {
+	k.preserve(key)
 	k.View.Set(key, value)
 }
 
 // Delete implements kv.View.
-func (k *keeping) Delete(key []byte) {
-	k.keep(key)
+func (k *cowView) Delete(key []byte) {
+	k.preserve(key)
 	k.View.Delete(key)
 }
 
 // DeleteRange implements kv.View. Commands delete no ranges of the tree.
-func (k *keeping) DeleteRange(from, to []byte) {
+func (k *cowView) DeleteRange(from, to []byte) {
 	if ofTree(from[0]) {
-		panic("namespace: a range of the tree is deleted")
+		panic("namespace: range delete of tree records")
 	}
 	k.View.DeleteRange(from, to)
 }
 
-// keep copies a record of the tree that has not changed since the newest snapshot.
-func (k *keeping) keep(key []byte) {
+// preserve copies a tree record, unless it has already been copied since the newest snapshot.
+func (k *cowView) preserve(key []byte) {
 	if !ofTree(key[0]) || binary.BigEndian.Uint64(key[1:]) >= k.layers[0].next {
 		return
 	}
@@ -89,7 +89,7 @@ func (k *keeping) keep(key []byte) {
 	k.put(k.layers[0].seq, key, keptValue(old, ok))
 }
 
-func (k *keeping) put(seq uint32, key, value []byte) { putKept(k.View, seq, key, value) }
+func (k *cowView) put(seq uint32, key, value []byte) { putKept(k.View, seq, key, value) }
 
 func putKept(v kv.View, seq uint32, key, value []byte) {
 	v.Set(keptKey(key, seq), value)
@@ -104,8 +104,8 @@ func keptValue(old []byte, ok bool) []byte {
 	return append([]byte{1}, old...)
 }
 
-// sweepSnapshot takes away what a removed snapshot kept, a part at a time; an older snapshot inherits what
-// it needs. OK: there may be more; NotExist: there is nothing to sweep.
+// sweepSnapshot deletes some of a dropped snapshot's records, and passes on those that an older snapshot needs. It
+// returns OK if there may be more, and NotExist if there is nothing to sweep.
 func (m *machine) sweepSnapshot(o *SweepSnapshot) OpResult {
 	var it, heir Snapshot
 	for s := range allSnapshots(m.v) {
@@ -138,13 +138,13 @@ func (m *machine) sweepSnapshot(o *SweepSnapshot) OpResult {
 	}
 	if len(keys) < int(o.Max) {
 		m.v.Delete(snapshotKey(it.Number))
-		sh, _ := load(m.v, []byte{keySnapshot}, (*reader).shelf)
-		m.reshelve(&sh)
+		sh, _ := load(m.v, []byte{keySnapshot}, (*reader).snapshotIndex)
+		m.updateLayers(&sh)
 	}
 	return OpResult{}
 }
 
-// inherits says whether a snapshot sees what a later one, of seq, keeps for a record.
+// inherits reports whether a snapshot depends on the copy of a record that belongs to the later snapshot seq.
 func (m *machine) inherits(heir *Snapshot, key []byte, seq uint32) bool {
 	if heir.Number == 0 || binary.BigEndian.Uint64(key[1:]) >= heir.next {
 		return false

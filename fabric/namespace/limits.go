@@ -14,15 +14,15 @@ const MaxRanges = 64
 // IDRange is the user or group ids from First to Last.
 type IDRange struct{ First, Last uint32 }
 
-// IDs is a set of user or group ids; empty: all.
+// IDs is a set of user or group IDs. The empty set means all.
 type IDs []IDRange
 
-// Has says whether id is in the set.
+// Has reports whether id is in the set.
 func (s IDs) Has(id uint32) bool {
 	return len(s) == 0 || slices.ContainsFunc(s, func(r IDRange) bool { return r.First <= id && id <= r.Last })
 }
 
-// or gives id if it is in the set, else the first that is.
+// or returns id if it is in the set, and otherwise the set's first ID.
 func (s IDs) or(id uint32) uint32 {
 	if s.Has(id) {
 		return id
@@ -34,45 +34,46 @@ func (s IDs) valid() bool {
 	return len(s) <= MaxRanges && !slices.ContainsFunc(s, func(r IDRange) bool { return r.First > r.Last })
 }
 
-// Limits is the part of a spoke's grant that the state machine enforces (A51). The zero value limits nothing.
+// Limits is the part of a spoke's access grant that the state machine enforces. The zero value limits nothing.
 type Limits struct {
-	// UIDs and GIDs are in whose name the spoke may make changes, and to whom it may give files.
+	// UIDs and GIDs are the identities that the spoke may act as and give files to.
 	UIDs IDs `json:",omitempty"`
 	GIDs IDs `json:",omitempty"`
-	// Bytes is by how much its nodes may make the namespace grow; 0: no limit.
+	// Bytes limits how much its nodes may grow the namespace; 0 means no limit.
 	Bytes int64 `json:",omitempty"`
 }
 
-// Valid says whether l makes sense.
+// Valid reports whether l is well formed.
 func (l Limits) Valid() bool { return l.UIDs.valid() && l.GIDs.valid() && l.Bytes >= 0 }
 
-// Equal says whether l and o say the same.
+// Equal reports whether l and o are the same limits.
 func (l Limits) Equal(o Limits) bool {
 	return slices.Equal(l.UIDs, o.UIDs) && slices.Equal(l.GIDs, o.GIDs) && l.Bytes == o.Bytes
 }
 
-// None says whether l limits nothing.
+// None reports whether l limits nothing.
 func (l Limits) None() bool { return l.Equal(Limits{}) }
 
-// Admits says whether changes may be made in the name of who.
+// Admits reports whether changes may be made in the name of who.
 func (l Limits) Admits(who *fabric.Cred) bool {
 	return l.UIDs.Has(who.UID) && l.GIDs.Has(who.GID) && !slices.ContainsFunc(who.Groups, func(g uint32) bool { return !l.GIDs.Has(g) })
 }
 
-// Gives says whether a file may get the owner and group that set names.
+// Gives reports whether a file may get the owner and group that set names.
 func (l Limits) Gives(set *fabric.SetAttr) bool {
 	return (set.Set&fabric.SetUID == 0 || l.UIDs.Has(set.UID)) && (set.Set&fabric.SetGID == 0 || l.GIDs.Has(set.GID))
 }
 
-// writes says whether anybody within l could write a file. Content comes without a caller: it is many callers'.
+// writes reports whether any identity within l could write a file. A publish names no caller, because it may combine
+// the writes of many.
 func (l Limits) writes(a *fabric.Attr) bool {
 	return l.UIDs.Has(0) || l.UIDs.Has(a.UID) || a.Mode&0o020 != 0 && l.GIDs.Has(a.GID) || a.Mode&0o002 != 0
 }
 
 const opSetLimits Opcode = 255
 
-// SetLimits is the hub's own op. It copies a spoke's limits as the system group had them at Index, and binds its
-// live sessions too. Stale: a later copy is there.
+// SetLimits copies a spoke's limits as the system group had them at Index, and also applies them to its live sessions.
+// It fails with Stale if there is a newer copy.
 type SetLimits struct {
 	Spoke  string
 	Index  uint64
@@ -104,14 +105,14 @@ func (r *reader) limits() (l Limits) {
 	return l
 }
 
-// Allowance is a spoke's limits as its namespace has them.
+// Allowance is the namespace's copy of a spoke's limits, and their use.
 type Allowance struct {
 	Limits
 	Index uint64 // of the system group
 	Used  int64  // of Bytes
 }
 
-// SpokeOf is the spoke that a session's node belongs to.
+// SpokeOf returns the name of the spoke that a node belongs to.
 func SpokeOf(node string) string {
 	spoke, _, _ := strings.Cut(node, "/")
 	return spoke
@@ -119,7 +120,7 @@ func SpokeOf(node string) string {
 
 func limitsKey(spoke string) []byte { return append([]byte{keyLimits}, spoke...) }
 
-// GetAllowance reads a spoke's; it is zero if the spoke never had limits.
+// GetAllowance reads a spoke's allowance, which is zero if it never had limits.
 func GetAllowance(v kv.View, spoke string) Allowance {
 	a, _ := load(v, limitsKey(spoke), func(r *reader) Allowance { return Allowance{r.limits(), r.uint(), r.int()} })
 	return a
@@ -129,7 +130,7 @@ func (m *machine) putAllowance(spoke string, a *Allowance) {
 	save(m.v, limitsKey(spoke), func(w *writer) { w.limits(&a.Limits); w.uint(a.Index); w.int(a.Used) })
 }
 
-// allowance gives that of a session. One without limits pays no read for it.
+// allowance returns a session's allowance. For a session without limits it reads nothing.
 func (m *machine) allowance(s *Session) Allowance {
 	if !s.Limited {
 		return Allowance{}
@@ -158,7 +159,8 @@ func (m *machine) setLimits(o *SetLimits) OpResult {
 	return OpResult{}
 }
 
-// rewindLimits lets any copy replace those that are there: after a restore the system group counts anew.
+// rewindLimits lets any new copy replace the stored limits, because the system group's index starts over after a
+// restore.
 func (m *machine) rewindLimits() {
 	var spokes []string
 	for k := range m.v.Scan(limitsKey(""), after(limitsKey(""))) {

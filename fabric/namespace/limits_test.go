@@ -84,8 +84,8 @@ func TestLimitsBindALiveSession(t *testing.T) {
 	if r := s.hub(&GrantW{Session: s.from.Session, Epoch: s.from.Epoch, Inos: []fabric.Ino{closed.Ino}}); r.Ops[0].Code != fabric.Denied {
 		t.Errorf("W on root's file: %v", r.Ops[0].Code)
 	}
-	step := Step{Number: do(&Allot{}).Number, Op: fileBy(root, "step", 0o4755)}
-	conflicts := do(&Reintegrate{Steps: []Step{step}}).Number
+	step := DeferredOp{Number: do(&Allot{}).Number, Op: fileBy(root, "step", 0o4755)}
+	conflicts := do(&Reintegrate{Steps: []DeferredOp{step}}).Number
 	if a, _ := GetAttr(&s.v, step.Made()); conflicts != 1 || a.UID != 1000 || a.GID != 100 || a.Mode != 0o755 {
 		t.Errorf("root's step: %d conflicts, %+v", conflicts, a)
 	}

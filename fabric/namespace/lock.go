@@ -7,43 +7,43 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 )
 
-// MaxLocks is how many locks an inode may have: they are one record, written anew with each change.
+// MaxLocks limits the locks on one inode. They are one record, which each change rewrites.
 const MaxLocks = 1024
 
-// Held is a lock that a session has. Its token is the log index of the command that it was taken
-// with, so a later holder's is greater (A36).
-type Held struct {
+// GrantedLock is a lock that a session holds. Its token is the log index of the command that took it, so a later
+// holder's token is greater.
+type GrantedLock struct {
 	fabric.Lock
 	Session fabric.SessionID
 	Token   uint64
 }
 
-// Locks is the table of one inode. Two locks of one owner never share a byte, nor do two of which
-// one is exclusive.
-type Locks []Held
+// Locks is the lock table of one inode. Two locks never overlap if they have the same owner or one of them is
+// exclusive.
+type Locks []GrantedLock
 
-func (h *Held) sameOwner(o *Held) bool {
+func (h *GrantedLock) sameOwner(o *GrantedLock) bool {
 	return h.Kind == o.Kind && h.Owner == o.Owner && h.Session == o.Session
 }
 
-// Excludes says whether two locks of different owners cannot be at once.
-func (h *Held) Excludes(o *Held) bool {
+// Excludes reports whether two locks of different owners conflict.
+func (h *GrantedLock) Excludes(o *GrantedLock) bool {
 	return !h.sameOwner(o) && (h.Exclusive || o.Exclusive) && h.Meets(&o.Lock)
 }
 
-// Conflict gives a lock that keeps h from being taken.
-func (t Locks) Conflict(h Held) (Held, bool) {
+// Conflict returns a lock that keeps h from being taken.
+func (t Locks) Conflict(h GrantedLock) (GrantedLock, bool) {
 	for i := range t {
 		if t[i].Excludes(&h) {
 			return t[i], true
 		}
 	}
-	return Held{}, false
+	return GrantedLock{}, false
 }
 
-// Without gives the table after h's owner has freed h's range: a lock that goes beyond it is cut,
-// maybe in two.
-func (t Locks) Without(h Held) Locks {
+// Without returns the table after h's owner has unlocked h's range. A lock that extends beyond the range is shortened
+// or split.
+func (t Locks) Without(h GrantedLock) Locks {
 	out := make(Locks, 0, len(t)+1)
 	for _, x := range t {
 		if !x.sameOwner(&h) || !x.Meets(&h.Lock) {
@@ -63,9 +63,8 @@ func (t Locks) Without(h Held) Locks {
 	return out
 }
 
-// With gives the table after h was taken: locks of its owner that it touches become one with it if
-// they are as exclusive. Nothing may be in its way.
-func (t Locks) With(h Held) Locks {
+// With returns the table after h was taken, merged with adjacent locks of the same owner and mode. h must not conflict.
+func (t Locks) With(h GrantedLock) Locks {
 	rest := t.Without(h)
 	out := rest[:0]
 	whole := h
@@ -79,7 +78,7 @@ func (t Locks) With(h Held) Locks {
 	return append(out, whole)
 }
 
-// of says whether a session has a lock in the table.
+// of reports whether a session has a lock in the table.
 func (t Locks) of(id fabric.SessionID) bool {
 	for i := range t {
 		if t[i].Session == id {
@@ -102,13 +101,15 @@ func (r *reader) lock() fabric.Lock {
 	return fabric.Lock{Kind: fabric.LockKind(r.u8()), Exclusive: r.bool(), Start: r.uint(), End: r.uint(), Owner: r.uint(), PID: r.u32()}
 }
 
-func (w *writer) held(h *Held) {
+func (w *writer) held(h *GrantedLock) {
 	w.lock(&h.Lock)
 	w.session(h.Session)
 	w.uint(h.Token)
 }
 
-func (r *reader) held() Held { return Held{Lock: r.lock(), Session: r.session(), Token: r.uint()} }
+func (r *reader) held() GrantedLock {
+	return GrantedLock{Lock: r.lock(), Session: r.session(), Token: r.uint()}
+}
 
 // GetLocks reads the locks of an inode.
 func GetLocks(v kv.View, ino fabric.Ino) Locks {
@@ -134,15 +135,15 @@ func (m *machine) putLocks(ino fabric.Ino, t Locks) {
 	})
 }
 
-// wanted gives the lock that an op of this session is about, and the inode's table.
-func (m *machine) wanted(ino fabric.Ino, l fabric.Lock) (Held, Locks, fabric.Code) {
+// wanted returns the lock that an op of this session is about, and the inode's table.
+func (m *machine) wanted(ino fabric.Ino, l fabric.Lock) (GrantedLock, Locks, fabric.Code) {
 	if c := l.Check(); c != fabric.OK {
-		return Held{}, nil, c
+		return GrantedLock{}, nil, c
 	}
 	if _, ok := m.v.Get(inoKey(keyInode, ino)); !ok {
-		return Held{}, nil, fabric.Stale
+		return GrantedLock{}, nil, fabric.Stale
 	}
-	return Held{Lock: l.Whole(), Session: m.sess.ID, Token: m.index}, GetLocks(m.v, ino), fabric.OK
+	return GrantedLock{Lock: l.Whole(), Session: m.sess.ID, Token: m.index}, GetLocks(m.v, ino), fabric.OK
 }
 
 func (m *machine) lock(o *Lock) (res OpResult) {
@@ -165,7 +166,7 @@ func (m *machine) lock(o *Lock) (res OpResult) {
 	return res
 }
 
-// testLock answers Locked, with the lock that is in the way, as lock would.
+// testLock returns Locked and the conflicting lock, as lock would.
 func (m *machine) testLock(o *TestLock) (res OpResult) {
 	h, t, code := m.wanted(o.Ino, o.Lock)
 	if res.Code = code; code != fabric.OK {
@@ -187,7 +188,7 @@ func (m *machine) unlock(o *Unlock) (res OpResult) {
 		return res
 	}
 	t = t.Without(h)
-	if len(t) > MaxLocks { // one was cut in two
+	if len(t) > MaxLocks { // a lock was split
 		res.Code = fabric.NoSpace
 		return res
 	}
@@ -213,7 +214,7 @@ func (m *machine) dropLocks(id fabric.SessionID) {
 	m.v.DeleteRange(from, after(from))
 }
 
-// freeLocks forgets the locks of an inode that is no more.
+// freeLocks forgets the locks of a freed inode.
 func (m *machine) freeLocks(ino fabric.Ino) {
 	t := GetLocks(m.v, ino)
 	for i := range t {
@@ -222,7 +223,7 @@ func (m *machine) freeLocks(ino fabric.Ino) {
 	m.putLocks(ino, nil)
 }
 
-// locks checks that tables hold what they promise, and come in pairs with their sessions' records.
+// locks checks that lock tables have no conflicts and agree with their sessions' records.
 func (c *checker) locks() {
 	from := []byte{keyLocks}
 	for k := range c.v.Scan(from, after(from)) {

@@ -15,7 +15,7 @@ func TestLocksAreBytes(t *testing.T) {
 	var model [owners][bytes]int // 0 free, 1 shared, 2 exclusive
 	for step := range 20_000 {
 		from := rng.IntN(bytes)
-		h := Held{Session: fabric.SessionID{byte(rng.IntN(owners))}, Token: uint64(step + 1),
+		h := GrantedLock{Session: fabric.SessionID{byte(rng.IntN(owners))}, Token: uint64(step + 1),
 			Lock: fabric.Lock{Kind: fabric.LockPosix, Exclusive: rng.IntN(2) == 0, Start: uint64(from), End: uint64(from + rng.IntN(bytes-from))}}
 		mode, me := 1, int(h.Session[0])
 		if h.Exclusive {

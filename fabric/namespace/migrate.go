@@ -9,8 +9,8 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 )
 
-// A migration goes over inodes and not over keys, since clones and snapshots refer to objects too. Those
-// may come into being behind the cursor, so it ends with a pass that finds nothing to move.
+// A migration scans inodes rather than keys, because clones and snapshots also refer to objects. Those may appear
+// behind the cursor, so it ends only after a pass that finds nothing to move.
 
 // Bounds of one Migrate.
 const (
@@ -19,8 +19,8 @@ const (
 	migrateBytes   = 256 << 20 // exceeded by the last file
 )
 
-// PlanMigration finds the next files whose content is at an import's source. The caller fills Session, and To
-// of each. v is the plain view of a state.
+// PlanMigration finds the next files whose content is still at an import's source. The caller fills in Session and each
+// To. v must not be a WithPast view.
 func PlanMigration(v kv.View, i *Import) *Migrate {
 	op := &Migrate{ID: i.ID(), Step: i.Step}
 	records, bytes := 0, int64(0)
@@ -38,7 +38,7 @@ func PlanMigration(v kv.View, i *Import) *Migrate {
 	return op
 }
 
-// versions gives the records of inodes after a key, those that snapshots keep and the live ones.
+// versions returns the inode records after a key, both those of snapshots and the live ones.
 func versions(v kv.View, cursor string) iter.Seq2[[]byte, Migration] {
 	return func(yield func([]byte, Migration) bool) {
 		for _, kind := range [][]byte{{keyKept, keyInode}, {keyInode}} { // in the order of keys
@@ -63,7 +63,7 @@ func versions(v kv.View, cursor string) iter.Seq2[[]byte, Migration] {
 	}
 }
 
-// key is that of the file's record.
+// key returns the key of the file's record.
 func (f *Migration) key() []byte {
 	if f.Kept != 0 {
 		return keptKey(inoKey(keyInode, f.Ino), f.Kept)
@@ -79,7 +79,7 @@ func (f *Migration) decode(p []byte) *node {
 	if f.Kept != 0 {
 		p = p[1:]
 	}
-	n, err := take(p, "inode's record", (*reader).node)
+	n, err := decode(p, "inode's record", (*reader).node)
 	if err != nil {
 		damaged(f.key())
 	}
@@ -91,7 +91,7 @@ func (m *machine) migrate(o *Migrate) OpResult {
 	if !ok || job.Step != o.Step {
 		return OpResult{Code: fabric.Precondition}
 	}
-	if slices.ContainsFunc(o.Files, func(f Migration) bool { return withheld(m.v, "", f.Ino) }) {
+	if slices.ContainsFunc(o.Files, func(f Migration) bool { return dirtyElsewhere(m.v, "", f.Ino) }) {
 		return OpResult{Code: fabric.Held}
 	}
 	for i := range o.Files {
@@ -100,7 +100,7 @@ func (m *machine) migrate(o *Migrate) OpResult {
 			job.Unreadable++
 			continue
 		}
-		job.moved = true // or the next pass tries again
+		job.moved = true // so that the next pass tries again
 		if size, ok := m.reroot(f, o.Session); ok {
 			job.Migrated, job.MigratedBytes = job.Migrated+1, job.MigratedBytes+size
 		}
@@ -116,7 +116,7 @@ func (m *machine) migrate(o *Migrate) OpResult {
 	return OpResult{}
 }
 
-// reroot carries out one Migration. The bytes stay the same, so no snapshot needs the old record.
+// reroot applies one Migration. The bytes stay the same, so no snapshot needs the old record.
 func (m *machine) reroot(f *Migration, by fabric.SessionID) (size int64, ok bool) {
 	p, _ := m.raw.Get(f.key())
 	n := f.decode(p)
@@ -126,7 +126,7 @@ func (m *machine) reroot(f *Migration, by fabric.SessionID) (size int64, ok bool
 	if n.Content.Root = f.To; m.checkContent(&n.Content) != fabric.OK {
 		return 0, false
 	}
-	if p = one(nil, func(w *writer) { w.node(n) }); f.Kept != 0 {
+	if p = encode(nil, func(w *writer) { w.node(n) }); f.Kept != 0 {
 		p = keptValue(p, true)
 	}
 	m.raw.Set(f.key(), p)

@@ -6,7 +6,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// dir reads a directory and fills what a result says of it even when the op fails (case N8).
+// dir reads a directory and fills in its Change, which a result carries even if the op fails.
 func (m *machine) dir(ino fabric.Ino, change *fabric.Change) (*node, fabric.Code) {
 	n, ok := getNode(m.v, ino)
 	if !ok {
@@ -22,7 +22,7 @@ func (m *machine) dir(ino fabric.Ino, change *fabric.Change) (*node, fabric.Code
 	return n, fabric.OK
 }
 
-// mayEdit says whether the caller may add names to, or take them from, a directory.
+// mayEdit checks that the caller may add and remove names in a directory.
 func mayEdit(who *fabric.Cred, dir *node) fabric.Code {
 	want := fabric.PermWrite | fabric.PermExec
 	if who.May(&dir.Attr, want) != want {
@@ -31,7 +31,7 @@ func mayEdit(who *fabric.Cred, dir *node) fabric.Code {
 	return fabric.OK
 }
 
-// sticky says whether a sticky directory keeps the caller from taking a name of n away.
+// sticky reports whether a directory's sticky bit forbids the caller to remove a name of n.
 func sticky(who *fabric.Cred, dir, n *node) fabric.Code {
 	if dir.Mode&fabric.ModeSticky != 0 && !who.Owns(&dir.Attr) && !who.Owns(&n.Attr) {
 		return fabric.NotOwner
@@ -62,7 +62,7 @@ func (m *machine) unbind(dir *node, name string, c fabric.Cookie) {
 	m.v.Delete(cookieKey(dir.Ino, c))
 }
 
-// child reads the inode a name stands for.
+// child reads the inode that a name refers to.
 func (m *machine) child(dir *node, name string) (n *node, c fabric.Cookie, ok bool) {
 	ino, c, ok := GetDentry(m.v, dir.Ino, name)
 	if !ok {
@@ -111,7 +111,7 @@ func (m *machine) make(o *Make) (res OpResult) {
 	n := m.newNode(o, dir)
 	m.store(n, o.Content)
 	if o.Name == "" {
-		m.hold(m.sess.ID, n.Ino)
+		m.pinOrphan(m.sess.ID, n.Ino)
 	} else {
 		res.Cookie = m.bind(dir, o.Name, n.Ino)
 		if n.Type == fabric.TypeDir {
@@ -127,7 +127,7 @@ func (m *machine) make(o *Make) (res OpResult) {
 	return res
 }
 
-// checkSpec says whether what is to be made makes sense.
+// checkSpec validates a Make.
 func checkSpec(o *Make) fabric.Code {
 	s := &o.Spec
 	switch s.Type {
@@ -144,7 +144,7 @@ func checkSpec(o *Make) fabric.Code {
 	}
 	c := &o.Content
 	if c.Inline == nil && (c.Size != 0 || !c.Root.IsZero()) {
-		return fabric.Invalid // chunks come by Publish
+		return fabric.Invalid // chunked content needs a Publish
 	}
 	if c.Inline != nil && (s.Type != fabric.TypeFile || len(c.Inline) > fabric.MaxInline || c.Size != int64(len(c.Inline))) {
 		return fabric.Invalid
@@ -152,7 +152,7 @@ func checkSpec(o *Make) fabric.Code {
 	return checkXattrs(o.Xattrs)
 }
 
-// newNode makes the inode: the caller's, in the directory's group where that has setgid.
+// newNode creates an inode owned by the caller, in the directory's group if that has setgid.
 func (m *machine) newNode(o *Make, dir *node) *node {
 	n := &node{}
 	s := &o.Spec
@@ -212,10 +212,10 @@ func (m *machine) link(o *Link) (res OpResult) {
 	return res
 }
 
-// mayLink says whether a name may be added to n.
+// mayLink reports whether a name may be added to n.
 func (m *machine) mayLink(o *Link, dir, n *node) fabric.Code {
 	if n.Type == fabric.TypeDir {
-		return fabric.NotOwner // as link(2) has it: EPERM
+		return fabric.NotOwner // EPERM, as in link(2)
 	}
 	if n.Nlink >= fabric.MaxLinks {
 		return fabric.TooManyLinks
@@ -237,7 +237,7 @@ func (m *machine) mayLink(o *Link, dir, n *node) fabric.Code {
 // relink counts one more name of n, in dir.
 func (m *machine) relink(n, dir *node, res *OpResult) {
 	if n.Nlink == 0 {
-		m.unholdAll(n.Ino)
+		m.unpinAll(n.Ino)
 		m.move(n, dir.Tree)
 	}
 	n.Nlink++
@@ -246,7 +246,7 @@ func (m *machine) relink(n, dir *node, res *OpResult) {
 	res.Attr = n.Attr
 }
 
-// unlink counts one name less, after its dentry is gone, and tells who holds what is left.
+// unlink decrements the link count after an entry was removed, and pins or frees an inode without names.
 func (m *machine) unlink(n *node, holders []fabric.SessionID, res *OpResult) {
 	m.touch(n)
 	if n.Type == fabric.TypeDir {
@@ -262,7 +262,7 @@ func (m *machine) unlink(n *node, holders []fabric.SessionID, res *OpResult) {
 	kept := false
 	for _, id := range holders {
 		if _, live := GetSession(m.v, id); live && n.Type != fabric.TypeDir {
-			m.hold(id, n.Ino)
+			m.pinOrphan(id, n.Ino)
 			kept = true
 			res.Held = res.Held || id == m.sess.ID
 		}
@@ -273,7 +273,7 @@ func (m *machine) unlink(n *node, holders []fabric.SessionID, res *OpResult) {
 	}
 }
 
-// meets says whether what a name stands for (nil: nothing) is what a condition asks.
+// meets reports whether the inode of a name (nil if there is none) satisfies a condition.
 func meets(c fabric.Cond, n *node) bool {
 	if c.Absent && n != nil {
 		return false

@@ -8,7 +8,7 @@ import (
 )
 
 // TestRequestAgain sends a caller's request again from another session, as after a restart of the
-// node (A34): it has one effect and the first answer, for two minutes.
+// node: it has one effect and the first answer, for two minutes.
 func TestRequestAgain(t *testing.T) {
 	s := newSlots(t)
 	wall, id := fabric.Time(1e18), byte(1)

@@ -5,17 +5,17 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// Limits of commands (coherence.md 1.10).
+// Limits of commands.
 const (
 	MaxCommand = 1 << 20 // bytes, encoded
 	MaxOps     = 1024    // in one command
 	Slots      = 256     // per session
 	SlotSeqs   = 32      // outstanding per slot
-	MaxResult  = 512     // bytes of a result kept for a slot; longer ones answer ReadAgain
+	MaxResult  = 512     // bytes of a result stored for a slot; a retry of a longer one gets ReadAgain
 )
 
-// Origin says who sent a command, and which of its commands it is (A33). The zero Origin is the
-// hub itself, whose commands are idempotent by what they say.
+// Origin identifies a command by its sender and sequence number. The zero Origin is the hub itself, whose ops are
+// idempotent.
 type Origin struct {
 	Session fabric.SessionID
 	Epoch   uint64
@@ -23,22 +23,22 @@ type Origin struct {
 	Seq     uint32 // from 1 on, without gaps within a slot
 }
 
-// Command is a batch; its ops apply in order, each on its own.
+// Command is a batch of ops. They are applied in order, and each succeeds or fails by itself.
 type Command struct {
 	From Origin
-	Wall fabric.Time // leader's stamp, made monotone in Apply
+	Wall fabric.Time // the leader's time; Apply keeps it from going back
 	Ops  []Op
 }
 
-// Op is one of the types below. The set is closed: each has an opcode, a version and an encoding
-// in docs/formats/command.md.
+// Op is one operation of the state machine. The set is closed: each has a row in opTable and an encoding in
+// docs/formats/command.md.
 type Op interface {
 	opcode() Opcode
 	put(w *writer)
 	get(r *reader)
 }
 
-// Opcode tells ops apart in their encoding. Values are never reused.
+// Opcode identifies an op in its encoding. Values are never reused.
 type Opcode uint8
 
 // The opcodes. Those marked reserved have no type yet.
@@ -87,129 +87,137 @@ const (
 	// 65 to 75: tree.go; 84 to 87: importop.go; 254: announce.go; 255: limits.go
 )
 
-// Expect is the inode that the hub found a name to be (0: absent) when it took its marks. Apply
-// answers Raced, and changes nothing, if it is another by then: the hub takes marks for that one.
-// Unchecked switches the test off.
+// Expect is the inode that a name referred to (0 if none) when the hub recorded the op's intents. If the name has
+// changed since, Apply changes nothing and returns Raced, and the hub starts over. Unchecked disables the test.
 type Expect struct {
 	Ino       fabric.Ino
 	Unchecked bool
 }
 
-// Ops that a spoke sends for a caller. Who is checked against mode bits in Apply.
-type (
-	// Make creates an inode in Dir, or a file without a name if Name is empty, held by the
-	// session. WantW asks for W on it with the same command. The hub sets Expect.
-	Make struct {
-		Dir   fabric.Ino
-		Name  string
-		Spec  fabric.NodeSpec
-		Who   fabric.Cred
-		WantW bool
-		// Content and Xattrs, if any, are the new file's from the start.
-		Content Content
-		Xattrs  []Xattr
-	}
-	// Link adds a name.
-	Link struct {
-		Ino, Dir fabric.Ino
-		Name     string
-		Who      fabric.Cred
-	}
-	// Replace binds Name to Ino if Cond holds of what was there.
-	Replace struct {
-		Ino, Dir fabric.Ino
-		Name     string
-		Cond     fabric.Cond
-		Who      fabric.Cred
-		Expect   Expect
-		Holders  []fabric.SessionID // who may have the replaced file open (A30); the hub fills it
-	}
-	// Rename moves a name.
-	Rename struct {
-		From     fabric.Ino
-		Old      string
-		To       fabric.Ino
-		Name     string
-		Mode     fabric.RenameMode
-		Who      fabric.Cred
-		Src, Dst Expect
-		Holders  []fabric.SessionID // of the replaced file
-	}
-	// Remove takes a name away.
-	Remove struct {
-		Dir     fabric.Ino
-		Name    string
-		Kind    fabric.RemoveKind
-		Cond    fabric.Cond
-		Who     fabric.Cred
-		Expect  Expect
-		Holders []fabric.SessionID
-	}
-	// SetAttr changes all but the size, which is content: Publish has it.
-	SetAttr struct {
-		Ino fabric.Ino
-		Set fabric.SetAttr
-		Who fabric.Cred
-	}
-	// SetXattr sets one extended attribute.
-	SetXattr struct {
-		Ino   fabric.Ino
-		Name  string
-		Value []byte
-		Mode  fabric.XattrMode
-		Who   fabric.Cred
-	}
-	// RemoveXattr removes one.
-	RemoveXattr struct {
-		Ino  fabric.Ino
-		Name string
-		Who  fabric.Cred
-	}
-	// Publish makes a content current (A22). Times are what the spoke showed its clients under
-	// W; ctime only grows. Checks: W of this session, or Base equal to the inode's iver; root
-	// indexed and pinned by this session, or the inode's own; size equal to the root's.
-	Publish struct {
-		Ino      fabric.Ino
-		Base     uint64 // the newest iver that the spoke knows; Ctime counts changes up to it
-		Content  Content
-		Mtime    fabric.Time
-		Atime    fabric.Time // 0: as it is
-		Ctime    fabric.Time
-		Changes  uint64 // by how much the spoke has shown a later iver; at least 1 is counted
-		KillPriv bool   // drop setuid and setgid as a write does
-		DropW    bool   // give W back in the same command
-		// Unheld: the session did not have W when it took the content, so Base is compared even if it has now.
-		Unheld bool
-	}
-	// Clone gives Dst a content made of other files', each still at its version (A41).
-	Clone struct {
-		Dst     fabric.Ino
-		Base    uint64 // Dst's iver, or 0 under W
-		Content Content
-		Sources []Source
-		Mtime   fabric.Time
-	}
-	// DropHold ends this session's holds on unnamed inodes.
-	DropHold struct{ Inos []fabric.Ino }
-	// Lock takes a lock for an owner at this session's node; Locked, with the lock in the way, if
-	// another has it.
-	Lock struct {
-		Ino  fabric.Ino
-		Lock fabric.Lock
-		// Behind: it is another's turn, who has waited for it. The hub fills it.
-		Behind bool
-	}
-	// Unlock frees what the owner has of a range; Ino 0: all that the session has locked.
-	Unlock struct {
-		Ino  fabric.Ino
-		Lock fabric.Lock
-	}
-	// TestLock answers as Lock would, and changes nothing.
-	TestLock struct {
-		Ino  fabric.Ino
-		Lock fabric.Lock
-	}
-)
+// Make creates an inode in Dir. With an empty Name it creates an unlinked file that is pinned for the session.
+// WantW also requests W on it.
+type Make struct {
+	Dir   fabric.Ino
+	Name  string
+	Spec  fabric.NodeSpec
+	Who   fabric.Cred
+	WantW bool
+	// Content and Xattrs, if set, initialize the new file.
+	Content Content
+	Xattrs  []Xattr
+}
+
+// Link adds a name.
+type Link struct {
+	Ino, Dir fabric.Ino
+	Name     string
+	Who      fabric.Cred
+}
+
+// Replace points Name at Ino if the name's current inode satisfies Cond.
+type Replace struct {
+	Ino, Dir fabric.Ino
+	Name     string
+	Cond     fabric.Cond
+	Who      fabric.Cred
+	Expect   Expect
+	Holders  []fabric.SessionID // sessions that may have the replaced file open; the hub fills it in
+}
+
+// Rename moves a name.
+type Rename struct {
+	From     fabric.Ino
+	Old      string
+	To       fabric.Ino
+	Name     string
+	Mode     fabric.RenameMode
+	Who      fabric.Cred
+	Src, Dst Expect
+	Holders  []fabric.SessionID // of the replaced file
+}
+
+// Remove removes a name.
+type Remove struct {
+	Dir     fabric.Ino
+	Name    string
+	Kind    fabric.RemoveKind
+	Cond    fabric.Cond
+	Who     fabric.Cred
+	Expect  Expect
+	Holders []fabric.SessionID
+}
+
+// SetAttr changes any attribute but the size, which is content and needs a Publish.
+type SetAttr struct {
+	Ino fabric.Ino
+	Set fabric.SetAttr
+	Who fabric.Cred
+}
+
+// SetXattr sets one extended attribute.
+type SetXattr struct {
+	Ino   fabric.Ino
+	Name  string
+	Value []byte
+	Mode  fabric.XattrMode
+	Who   fabric.Cred
+}
+
+// RemoveXattr removes one extended attribute.
+type RemoveXattr struct {
+	Ino  fabric.Ino
+	Name string
+	Who  fabric.Cred
+}
+
+// Publish makes a content the file's current one. The times are those that the spoke showed its clients, but ctime
+// never goes back. The session must have W, or Base must be the inode's version. The root must be the inode's own,
+// or be indexed and pinned by this session, and must cover exactly the size.
+type Publish struct {
+	Ino      fabric.Ino
+	Base     uint64 // the newest version that the spoke knows; Ctime accounts for changes up to it
+	Content  Content
+	Mtime    fabric.Time
+	Atime    fabric.Time // 0 leaves it unchanged
+	Ctime    fabric.Time
+	Changes  uint64 // by how much the spoke has advanced the change attribute; at least 1 is counted
+	KillPriv bool   // drop setuid and setgid as a write does
+	DropW    bool   // give W back in the same command
+	// Unheld means that the session lacked W when the flush began, so Base is compared even if it has W now.
+	Unheld bool
+}
+
+// Clone gives Dst a content made from other files, each of which must still be at its version.
+type Clone struct {
+	Dst     fabric.Ino
+	Base    uint64 // Dst's iver, or 0 under W
+	Content Content
+	Sources []Source
+	Mtime   fabric.Time
+}
+
+// DropHold ends this session's pins on unlinked inodes.
+type DropHold struct{ Inos []fabric.Ino }
+
+// Lock takes a lock for an owner at this session's node. It fails with Locked and returns the conflicting lock.
+type Lock struct {
+	Ino  fabric.Ino
+	Lock fabric.Lock
+	// Behind means that the lock is reserved for another owner that has waited for it. The hub fills it in.
+	Behind bool
+}
+
+// Unlock releases the owner's locks in a range. With Ino 0 it releases all of the session's locks.
+type Unlock struct {
+	Ino  fabric.Ino
+	Lock fabric.Lock
+}
+
+// TestLock answers as Lock would, and changes nothing.
+type TestLock struct {
+	Ino  fabric.Ino
+	Lock fabric.Lock
+}
 
 // Source is an inode at a version.
 type Source struct {
@@ -217,94 +225,101 @@ type Source struct {
 	Iver uint64
 }
 
-// Ops of the hub itself.
-type (
-	// Init makes an empty namespace: its Info and the root directory. Refused a second time
-	// with Exist.
-	Init struct {
-		Info     Info
-		UID, GID uint32
-		Mode     uint16
-	}
-	// OpenSession starts a session; the epoch is the result's Epoch. A live session of the same
-	// Node is expired by it (A10).
-	OpenSession struct {
-		ID         fabric.SessionID
-		Node       string   // certificate identity: spoke name and node
-		SecretHash [32]byte // SHA-256 of the secret
-		ReadOnly   bool
-	}
-	// CloseSession ends a session cleanly: its W, pins, holds and slots go.
-	CloseSession struct {
-		ID    fabric.SessionID
-		Epoch uint64
-	}
-	// ExpireSession fences a silent session (A4). What it had dirty is refused from here on.
-	ExpireSession struct {
-		ID    fabric.SessionID
-		Epoch uint64
-	}
-	// Reopen lets a session go on under its next epoch, which is the result's Epoch, for a process
-	// that takes the place of a dead one (A10). W and pins stay; slots begin anew, and holds go.
-	Reopen struct {
-		ID    fabric.SessionID
-		Epoch uint64 // the one that ends
-	}
-	// AddInterest notes buckets of inodes in which a session may hold R or D, before the first such
-	// grant is answered (A19). With W it comes by itself.
-	AddInterest struct {
-		Session fabric.SessionID
-		Epoch   uint64
-		Buckets []uint16 // fabric.Ino.Bucket
-	}
-	// DropInterest ends it where the session holds nothing; buckets in which it has W stay.
-	DropInterest struct {
-		Session fabric.SessionID
-		Epoch   uint64
-		Buckets []uint16
-	}
-	// GrantW logs W rights before they are answered. An ino that another session has W on
-	// answers Raced.
-	GrantW struct {
-		Session fabric.SessionID
-		Epoch   uint64
-		Inos    []fabric.Ino
-	}
-	// DropW logs their return.
-	DropW struct {
-		Session fabric.SessionID
-		Inos    []fabric.Ino
-	}
-	// Revoke takes W from a session that cannot flush (A13): what it publishes later is refused where
-	// another has changed the file, and parked.
-	Revoke struct {
-		Session fabric.SessionID
-		Inos    []fabric.Ino
-	}
-	// PackBegin registers a key before its PUT (A40).
-	PackBegin struct {
-		Key string
-	}
-	// PackEnd indexes what a finished pack holds, children first, and pins it for the sessions
-	// that uploaded it (A21). A first location stays, unless its pack is worn, bad or condemned. An
-	// entry that names something neither indexed nor before it in Entries is left out.
-	PackEnd struct {
-		Key     string
-		Size    int64
-		Entries []PackEntry
-	}
-	// Pin keeps blobs for a session: the logged form of "present" (A41). Raced: not all are there.
-	Pin struct {
-		Session fabric.SessionID
-		Epoch   uint64
-		Refs    []storage.Ref
-	}
-	// Unpin ends them.
-	Unpin struct {
-		Session fabric.SessionID
-		Refs    []storage.Ref
-	}
-)
+// Init creates an empty namespace: its Info and the root directory. A second Init fails with Exist.
+type Init struct {
+	Info     Info
+	UID, GID uint32
+	Mode     uint16
+}
+
+// OpenSession starts a session and returns its Epoch. It expires any live session of the same Node.
+type OpenSession struct {
+	ID         fabric.SessionID
+	Node       string   // certificate identity: spoke name and node
+	SecretHash [32]byte // SHA-256 of the secret
+	ReadOnly   bool
+}
+
+// CloseSession ends a session cleanly, with its W rights, pins and slots.
+type CloseSession struct {
+	ID    fabric.SessionID
+	Epoch uint64
+}
+
+// ExpireSession fences a silent session. Its commands are refused from now on.
+type ExpireSession struct {
+	ID    fabric.SessionID
+	Epoch uint64
+}
+
+// Reopen continues a session under its next epoch for a new process, and returns that Epoch. W rights and blob pins
+// stay. Slots start over, and locks and orphan pins end.
+type Reopen struct {
+	ID    fabric.SessionID
+	Epoch uint64 // the one that ends
+}
+
+// AddInterest records inode groups in which a session may hold R or D, before the first such grant is sent. GrantW
+// adds interest by itself.
+type AddInterest struct {
+	Session fabric.SessionID
+	Epoch   uint64
+	Buckets []uint16 // fabric.Ino.Bucket
+}
+
+// DropInterest removes a session's interest in inode groups, except those in which it has W.
+type DropInterest struct {
+	Session fabric.SessionID
+	Epoch   uint64
+	Buckets []uint16
+}
+
+// GrantW logs W rights before they are sent. It returns Raced if another session has W on one of the inodes.
+type GrantW struct {
+	Session fabric.SessionID
+	Epoch   uint64
+	Inos    []fabric.Ino
+}
+
+// DropW logs the return of W rights.
+type DropW struct {
+	Session fabric.SessionID
+	Inos    []fabric.Ino
+}
+
+// Revoke takes W from a session that cannot flush. A later publish of that session is refused if another node has
+// changed the file, and the data is parked.
+type Revoke struct {
+	Session fabric.SessionID
+	Inos    []fabric.Ino
+}
+
+// PackBegin registers a key before its PUT.
+type PackBegin struct {
+	Key string
+}
+
+// PackEnd indexes a finished pack's blobs, children first, and pins them for the sessions that uploaded them. An
+// existing location stays unless its pack is worn, bad or condemned. An entry is skipped if it references a blob
+// that is neither indexed nor earlier in Entries.
+type PackEnd struct {
+	Key     string
+	Size    int64
+	Entries []PackEntry
+}
+
+// Pin protects blobs for a session that is told that they are present. It returns Raced if one is missing.
+type Pin struct {
+	Session fabric.SessionID
+	Epoch   uint64
+	Refs    []storage.Ref
+}
+
+// Unpin removes pins.
+type Unpin struct {
+	Session fabric.SessionID
+	Refs    []storage.Ref
+}
 
 // PackEntry is one blob in a pack.
 type PackEntry struct {
@@ -313,8 +328,8 @@ type PackEntry struct {
 	Form     storage.Form
 	Off      uint32           // of the stored bytes in the object
 	Len      uint32           // of the stored bytes
-	Sum      uint64           // of a node: bytes of file it covers
-	Children []storage.Ref    // of a node
+	Sum      uint64           // for a manifest node, the bytes of the file that it covers
+	Children []storage.Ref    // for a manifest node
 	For      fabric.SessionID // who uploaded it
 }
 

@@ -9,41 +9,41 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 )
 
-// A node that loses its session cannot ask again what became of its last commands. So when an epoch ends, the
-// codes in its slots are folded into one record, its epitaph (A35). Commands themselves pay nothing for that.
+// A node that loses its session cannot ask what became of its last commands. So when an epoch ends, the result codes in
+// its slots are saved in one record, for operators to look up. This costs the commands themselves nothing.
 
 const (
-	// epitaphTime is for how long an epitaph is kept at least, in log time.
-	epitaphTime = fabric.Time(24 * 3600e9)
-	// MaxEpitaphs bounds them: beyond it the oldest goes before its time.
-	MaxEpitaphs = 1 << 16
+	// savedResultsTime is the least time for which the results of an ended epoch are kept, in log time.
+	savedResultsTime = fabric.Time(24 * 3600e9)
+	// MaxSavedEpochs limits the ended epochs whose results are kept. Beyond it the oldest are dropped early.
+	MaxSavedEpochs = 1 << 16
 )
 
-// Fate is what became of a command.
-type Fate string
+// OpStatus is what became of a command.
+type OpStatus string
 
-// The fates.
+// The statuses.
 const (
-	CarriedOut Fate = "carried out" // each op has its code
-	Never      Fate = "never"       // not carried out, and its epoch has ended
-	Pending    Fate = "pending"     // not carried out so far; its epoch lives
-	Forgotten  Fate = "forgotten"   // its epoch is not known, or no longer
+	CarriedOut OpStatus = "carried out" // each op has its code
+	Never      OpStatus = "never"       // not applied, and its epoch has ended
+	Pending    OpStatus = "pending"     // not applied so far, and its epoch is live
+	Forgotten  OpStatus = "forgotten"   // its epoch is unknown or too old
 )
 
-// Outcome is the fate of a command and, if they are still known, the codes of its ops.
+// Outcome is the status of a command and, if they are still known, the codes of its ops.
 type Outcome struct {
-	Fate  Fate          `json:"fate"`
+	Fate  OpStatus      `json:"fate"`
 	Codes []fabric.Code `json:"codes,omitempty"`
 }
 
-// NameOf is the id of a command: namespace.session.epoch.slot.seq.op. The first op is named for people, since one
-// request of a client may take several commands.
+// NameOf returns the ID of a command: namespace.session.epoch.slot.seq.op. The name of the first op is for people,
+// since one client request may take several commands.
 func NameOf(ns string, c *Command) fabric.OpID {
 	_, op, _ := strings.Cut(fmt.Sprintf("%T", c.Ops[0]), ".")
 	return fabric.OpID(fmt.Sprintf("%s.%x.%d.%d.%d.%s", ns, c.From.Session, c.From.Epoch, c.From.Slot, c.From.Seq, strings.ToLower(op)))
 }
 
-// ParseOpID is the reverse. Invalid: it is none.
+// ParseOpID parses what NameOf returns. It returns Invalid if id is malformed.
 func ParseOpID(id fabric.OpID) (ns string, from Origin, err error) {
 	var session []byte
 	_, err = fmt.Sscanf(strings.ReplaceAll(string(id), ".", " "), "%s %x %d %d %d %s", &ns, &session, &from.Epoch, &from.Slot, &from.Seq, new(string))
@@ -54,18 +54,18 @@ func ParseOpID(id fabric.OpID) (ns string, from Origin, err error) {
 	return ns, from, nil
 }
 
-// answer is what an epitaph has of one command.
-type answer struct {
+// savedResult is the saved result of one command.
+type savedResult struct {
 	slot  uint16
 	seq   uint32
 	codes []byte // none if the result was too long to keep
 }
 
-// answers reads the results in a live session's slots, by slot and seq.
-func answers(v kv.View, id fabric.SessionID) (all []answer) {
+// slotResults reads the results in a live session's slots, by slot and seq.
+func slotResults(v kv.View, id fabric.SessionID) (all []savedResult) {
 	from := sessionKey(keyResult, id)
 	for k, p := range v.Scan(from, after(from)) {
-		a := answer{slot: binary.BigEndian.Uint16(k[17:]), seq: binary.BigEndian.Uint32(k[19:])}
+		a := savedResult{slot: binary.BigEndian.Uint16(k[17:]), seq: binary.BigEndian.Uint32(k[19:])}
 		if res, err := DecodeResult(p); err == nil {
 			for i := range res.Ops {
 				a.codes = append(a.codes, byte(res.Ops[i].Code))
@@ -76,30 +76,30 @@ func answers(v kv.View, id fabric.SessionID) (all []answer) {
 	return all
 }
 
-func (r *reader) answers() (all []answer) {
+func (r *reader) savedResults() (all []savedResult) {
 	for range r.count(3) {
-		all = append(all, answer{r.u16(), r.u32(), r.bytes()})
+		all = append(all, savedResult{r.u16(), r.u32(), r.bytes()})
 	}
 	return all
 }
 
-func epitaphKey(id fabric.SessionID, epoch uint64) []byte {
-	return binary.BigEndian.AppendUint64(sessionKey(keyEpitaph, id), epoch)
+func savedResultsKey(id fabric.SessionID, epoch uint64) []byte {
+	return binary.BigEndian.AppendUint64(sessionKey(keySavedResults, id), epoch)
 }
 
 func endedKey(number uint64) []byte { return binary.BigEndian.AppendUint64([]byte{keyEnded}, number) }
 
-// ending is an epitaph's place in the queue of all.
-type ending struct {
+// endedEpoch is an entry in the queue of ended epochs.
+type endedEpoch struct {
 	at    fabric.Time
 	id    fabric.SessionID
 	epoch uint64
 }
 
-// bury writes the epitaph of an epoch that ends, and drops up to two that are over, so that they get fewer.
-func (m *machine) bury(s *Session) {
-	all := answers(m.v, s.ID)
-	save(m.v, epitaphKey(s.ID, s.Epoch), func(w *writer) {
+// saveResults saves the results of an ending epoch, and deletes up to two expired records so that the queue shrinks.
+func (m *machine) saveResults(s *Session) {
+	all := slotResults(m.v, s.ID)
+	save(m.v, savedResultsKey(s.ID, s.Epoch), func(w *writer) {
 		w.uint(uint64(len(all)))
 		for _, a := range all {
 			w.uint(uint64(a.slot))
@@ -112,26 +112,26 @@ func (m *machine) bury(s *Session) {
 	save(m.v, endedKey(q.next), func(w *writer) { w.int(int64(m.c.wall)); w.session(s.ID); w.uint(s.Epoch) })
 	q.next++
 	for range 2 {
-		e, _ := load(m.v, endedKey(q.first), func(r *reader) ending { return ending{fabric.Time(r.int()), r.session(), r.uint()} })
-		if m.c.wall-e.at <= epitaphTime && q.next-q.first <= MaxEpitaphs {
+		e, _ := load(m.v, endedKey(q.first), func(r *reader) endedEpoch { return endedEpoch{fabric.Time(r.int()), r.session(), r.uint()} })
+		if m.c.wall-e.at <= savedResultsTime && q.next-q.first <= MaxSavedEpochs {
 			break
 		}
-		m.v.Delete(epitaphKey(e.id, e.epoch))
+		m.v.Delete(savedResultsKey(e.id, e.epoch))
 		m.v.Delete(endedKey(q.first))
 		q.first++
 	}
 	save(m.v, []byte{keyEnded}, func(w *writer) { w.uint(q.first); w.uint(q.next) })
 }
 
-// OutcomeOf tells what became of a command.
+// OutcomeOf returns what became of a command.
 func OutcomeOf(v kv.View, from Origin) Outcome {
 	o := Outcome{Fate: Never}
-	all, ended := load(v, epitaphKey(from.Session, from.Epoch), (*reader).answers)
+	all, ended := load(v, savedResultsKey(from.Session, from.Epoch), (*reader).savedResults)
 	if !ended {
 		if s, ok := GetSession(v, from.Session); !ok || s.Epoch != from.Epoch {
 			return Outcome{Fate: Forgotten}
 		}
-		o.Fate, all = Pending, answers(v, from.Session)
+		o.Fate, all = Pending, slotResults(v, from.Session)
 	}
 	for _, a := range all {
 		if a.slot != from.Slot || a.seq < from.Seq {

@@ -30,10 +30,10 @@ func TestOutcomeOutlivesItsSession(t *testing.T) {
 		s.send(2, mkdir("a"))
 		expect("{carried out [ok]}", "{carried out [exist]}", "{pending []}")
 		s.hub(end)
-		s.goldenRecords(t, "epitaph-v1.golden", keyEnded, keyEpitaph)
-		anotherEnds(epitaphTime)
+		s.goldenRecords(t, "epitaph-v1.golden", keyEnded, keySavedResults)
+		anotherEnds(savedResultsTime)
 		expect("{carried out [ok]}", "{carried out [exist]}", "{never []}")
-		anotherEnds(epitaphTime + 100)
+		anotherEnds(savedResultsTime + 100)
 		expect("{forgotten []}")
 	}
 }

@@ -9,28 +9,28 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// PackState is where a pack is in its life.
+// PackState is a pack's place in its life cycle.
 type PackState uint8
 
-// The states of a pack. Of a pack that is Worn or later, another copy of a blob replaces the location.
+// The states of a pack. From PackWorn on, a new copy of a blob replaces its location.
 const (
 	PackOpen      PackState = iota // registered before its PUT, not finished
 	PackWhole                      // in use
-	PackWorn                       // in use; what lives is being copied to another one (A44)
-	PackBad                        // missing or damaged in the bucket: its blobs are asked for again
-	PackCondemned                  // nothing names it: counts as missing, can be read until it goes (A42)
-	PackDeleting                   // the delete intent is logged: there is no way back
+	PackWorn                       // in use while its live blobs are copied to another pack
+	PackBad                        // missing or damaged in the bucket; its blobs are requested again
+	PackCondemned                  // unreferenced; its blobs count as missing but are still readable
+	PackDeleting                   // deletion is logged and cannot be undone
 )
 
-// Pack is an object of the bucket as the log knows it.
+// Pack is the log's record of an object in the bucket.
 type Pack struct {
 	Number  uint64
 	Key     string
 	State   PackState
 	Size    int64       // bytes of the object; 0 if it is not finished
-	Gen     uint64      // the collection that was the last to begin when it was finished
-	Touched uint64      // the last collection during which something of it was pinned or named
-	Since   fabric.Time // the log's time when it was registered or condemned
+	Gen     uint64      // the latest collection when it was finished
+	Touched uint64      // the last collection during which one of its blobs was pinned or referenced
+	Since   fabric.Time // when it was registered or condemned, in log time
 }
 
 func (w *writer) pack(p *Pack) {
@@ -95,14 +95,14 @@ func (m *machine) packBegin(o *PackBegin) OpResult {
 	return OpResult{}
 }
 
-// packEnd indexes a pack's entries, children first, and pins them. An entry that names something
-// not stored is left out, and so is what names that (A21): who uploaded it finds out by asking for it.
+// packEnd indexes and pins a pack's entries, children first. It skips an entry with a missing child, and so all its
+// ancestors. The uploader finds out when it asks for them.
 func (m *machine) packEnd(o *PackEnd) OpResult {
 	p, ok := FindPack(m.v, o.Key)
 	if !ok || p.State >= PackCondemned {
 		return OpResult{Code: fabric.NotExist}
 	}
-	if p.State != PackOpen { // the proposal came twice
+	if p.State != PackOpen { // the proposal was applied twice
 		return OpResult{}
 	}
 	for i := range o.Entries {
@@ -127,7 +127,7 @@ func (m *machine) packEnd(o *PackEnd) OpResult {
 	return OpResult{}
 }
 
-// index takes one entry of a finished pack. A first location stays, unless another is better (A41).
+// index indexes one entry of a finished pack. An existing location stays unless it is replaceable.
 func (x *references) index(p *Pack, e *PackEntry, pin bool) {
 	for _, c := range e.Children {
 		if !x.namable(c) {
@@ -140,7 +140,7 @@ func (x *references) index(p *Pack, e *PackEntry, pin bool) {
 	if x.replaceable(e.Ref) {
 		s := stored{pack: p.Number, kind: e.Kind, form: e.Form, raw: e.Ref.Len, off: e.Off, len: e.Len, sum: e.Sum}
 		x.m.v.Set(blobKey(SumOf(e.Ref)), s.append(nil))
-		if e.Kind == storage.Node { // chunks are never doomed
+		if e.Kind == storage.Node { // only manifest nodes are listed as garbage
 			x.spare(SumOf(e.Ref))
 		}
 	} else {
@@ -154,8 +154,7 @@ func (x *references) index(p *Pack, e *PackEntry, pin bool) {
 	}
 }
 
-// pin keeps what is there for a session. Raced: something that the hub saw is not there any more;
-// the rest is pinned.
+// pin pins blobs for a session. If one has disappeared, it pins the rest and returns Raced.
 func (m *machine) pin(o *Pin) (res OpResult) {
 	s, ok := GetSession(m.v, o.Session)
 	if !ok || s.Epoch != o.Epoch {

@@ -10,18 +10,18 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 )
 
-// WithPast is a view in which inodes of snapshots can be read like any other: all readers of this
-// package work on it. It is for one goroutine, and must not be written.
-func WithPast(v kv.View) kv.View { return &withPast{View: v} }
+// WithPast returns a view in which this package's readers can also read the inodes of snapshots. It is read-only and
+// not safe for concurrent use.
+func WithPast(v kv.View) kv.View { return &snapshotRouter{View: v} }
 
-// withPast sends reads of an inode to the snapshot that its number names.
-type withPast struct {
+// snapshotRouter routes each read to the snapshot named in its inode number.
+type snapshotRouter struct {
 	kv.View
-	last past // the one met last: mostly the next one, too
+	last snapshotView // the last one used, which is usually the next one too
 }
 
-// at finds the snapshot of a key, nil for the present, and the record's key without it.
-func (w *withPast) at(key []byte) (*past, []byte) {
+// at returns the snapshot that a key names (nil for the live tree), and the key without it.
+func (w *snapshotRouter) at(key []byte) (*snapshotView, []byte) {
 	if len(key) < 9 || !ofTree(key[0]) || key[1]|key[2] == 0 {
 		return nil, key
 	}
@@ -29,36 +29,36 @@ func (w *withPast) at(key []byte) (*past, []byte) {
 	if w.last.s.Number != number {
 		s, ok := load(w.View, snapshotKey(number), (*reader).snapshot)
 		if !ok || s.gone {
-			s = Snapshot{} // next is 0: it has nothing
+			s = Snapshot{} // with next == 0 it contains nothing
 		}
 		s.Number = number
-		w.last = past{w.View, s}
+		w.last = snapshotView{w.View, s}
 	}
-	return &w.last, present(key)
+	return &w.last, liveKey(key)
 }
 
-// present is a key without the snapshot that it names.
-func present(key []byte) []byte {
+// liveKey removes the snapshot number from a key.
+func liveKey(key []byte) []byte {
 	key = slices.Clone(key)
 	key[1], key[2] = 0, 0
 	return key
 }
 
 // Get implements kv.View.
-func (w *withPast) Get(key []byte) ([]byte, bool) {
+func (w *snapshotRouter) Get(key []byte) ([]byte, bool) {
 	if p, plain := w.at(key); p != nil {
 		return p.Get(plain)
 	}
 	return w.View.Get(key)
 }
 
-// Scan implements kv.View. A range is of one inode, or of no snapshot's.
-func (w *withPast) Scan(from, to []byte) iter.Seq2[[]byte, []byte] {
+// Scan implements kv.View. A range must be within one inode, or outside all snapshots.
+func (w *snapshotRouter) Scan(from, to []byte) iter.Seq2[[]byte, []byte] {
 	p, plain := w.at(from)
 	if p == nil {
 		return w.View.Scan(from, to)
 	}
-	end, at := present(to), *p // the next Get may be of another
+	end, at := liveKey(to), *p // copied, because the next Get may switch snapshots
 	return func(yield func([]byte, []byte) bool) {
 		for k, v := range at.Scan(plain, end) {
 			k = slices.Clone(k)
@@ -70,14 +70,14 @@ func (w *withPast) Scan(from, to []byte) iter.Seq2[[]byte, []byte] {
 	}
 }
 
-// past is the tree's records as a snapshot has them; those of other kinds are the present ones.
-type past struct {
+// snapshotView shows the tree records as they were in one snapshot, and all other records as they are now.
+type snapshotView struct {
 	kv.View
 	s Snapshot
 }
 
 // Get implements kv.View.
-func (p *past) Get(key []byte) ([]byte, bool) {
+func (p *snapshotView) Get(key []byte) ([]byte, bool) {
 	if !ofTree(key[0]) {
 		return p.View.Get(key)
 	}
@@ -93,8 +93,8 @@ func (p *past) Get(key []byte) ([]byte, bool) {
 	return p.View.Get(key)
 }
 
-// Scan implements kv.View: what is kept lies over what is there.
-func (p *past) Scan(from, to []byte) iter.Seq2[[]byte, []byte] {
+// Scan implements kv.View. It merges the snapshot's copies over the live records.
+func (p *snapshotView) Scan(from, to []byte) iter.Seq2[[]byte, []byte] {
 	if !ofTree(from[0]) {
 		return p.View.Scan(from, to)
 	}
@@ -102,7 +102,7 @@ func (p *past) Scan(from, to []byte) iter.Seq2[[]byte, []byte] {
 		next, stop := iter.Pull2(p.View.Scan(from, to))
 		defer stop()
 		key, value, more := next()
-		// live gives what is there before a kept record, or all of it.
+		// live yields the live records before a key, or all remaining ones.
 		live := func(before []byte) bool {
 			for ; more && (before == nil || string(key) < string(before)); key, value, more = next() {
 				if p.has(key) && !yield(key, value) {
@@ -126,11 +126,11 @@ func (p *past) Scan(from, to []byte) iter.Seq2[[]byte, []byte] {
 	}
 }
 
-// has says whether an inode was there, as far as its number tells.
-func (p *past) has(key []byte) bool { return binary.BigEndian.Uint64(key[1:]) < p.s.next }
+// has reports whether an inode's number is old enough to be in the snapshot.
+func (p *snapshotView) has(key []byte) bool { return binary.BigEndian.Uint64(key[1:]) < p.s.next }
 
-// kept gives, per record of a range, the value that the snapshot goes by, if one is kept.
-func (p *past) kept(from, to []byte) iter.Seq2[[]byte, []byte] {
+// kept yields, for each record in a range that has one, the copy that applies to this snapshot.
+func (p *snapshotView) kept(from, to []byte) iter.Seq2[[]byte, []byte] {
 	return func(yield func([]byte, []byte) bool) {
 		var done []byte
 		for k, v := range p.View.Scan(append([]byte{keyKept}, from...), append([]byte{keyKept}, to...)) {
@@ -146,32 +146,32 @@ func (p *past) kept(from, to []byte) iter.Seq2[[]byte, []byte] {
 	}
 }
 
-// seen gives an inode number of a record as it is seen in the directory or inode that names it.
-func seen(ino, by fabric.Ino) fabric.Ino {
+// inSnapshotOf puts an inode number into the same snapshot as the inode that refers to it.
+func inSnapshotOf(ino, by fabric.Ino) fabric.Ino {
 	if s := by.Snapshot(); s != 0 && ino != 0 {
 		return ino.In(s)
 	}
 	return ino
 }
 
-// names makes the inode of a directory's SnapshotDir, whose entries are the snapshots that have the
+// snapshotDirInode builds the inode of a directory's SnapshotDir, whose entries are the snapshots that contain the
 // directory.
-func names(v kv.View, ino fabric.Ino) (*node, bool) {
+func snapshotDirInode(v kv.View, ino fabric.Ino) (*node, bool) {
 	dir, ok := getNode(v, ino.Live())
 	if !ok || dir.Type != fabric.TypeDir || dir.Nlink == 0 {
 		return nil, false
 	}
-	sh, _ := load(v, []byte{keySnapshot}, (*reader).shelf)
+	sh, _ := load(v, []byte{keySnapshot}, (*reader).snapshotIndex)
 	n := &node{}
 	n.Attr = fabric.Attr{Ino: ino, Type: fabric.TypeDir, Mode: dir.Mode &^ 0o7222, UID: dir.UID, GID: dir.GID, Nlink: 2,
 		Btime: dir.Btime, Parent: dir.Ino, Iver: dir.Iver + sh.changes}
-	n.Ctime = max(dir.Ctime, sh.changed) // who may look is the directory's to say
+	n.Ctime = max(dir.Ctime, sh.changed) // its permissions are the directory's
 	n.Atime, n.Mtime = n.Ctime, max(dir.Btime, sh.changed)
 	return n, true
 }
 
-// shows lists the snapshots that have a directory, as entries of its SnapshotDir, by cookie.
-func shows(v kv.View, dir fabric.Ino) (out []Dirent) {
+// snapshotEntries returns the entries of a directory's SnapshotDir, ordered by cookie.
+func snapshotEntries(v kv.View, dir fabric.Ino) (out []Dirent) {
 	for s := range Snapshots(v) {
 		if inside(v, &s, dir.In(s.Number)) {
 			e := Dirent{Name: s.Name, Cookie: fabric.FirstCookie + fabric.Cookie(s.seq)}
@@ -183,7 +183,7 @@ func shows(v kv.View, dir fabric.Ino) (out []Dirent) {
 	return out
 }
 
-// inside says whether a directory of a snapshot was its root, or below it.
+// inside reports whether a directory was at or below a snapshot's root.
 func inside(v kv.View, s *Snapshot, dir fabric.Ino) bool {
 	for range fabric.MaxDepth {
 		n, ok := getNode(v, dir)
@@ -201,8 +201,8 @@ func inside(v kv.View, s *Snapshot, dir fabric.Ino) bool {
 	return false
 }
 
-// find looks a name up in a SnapshotDir.
-func find(v kv.View, dir fabric.Ino, name string) (fabric.Ino, fabric.Cookie, bool) {
+// lookupSnapshot looks a name up in a SnapshotDir.
+func lookupSnapshot(v kv.View, dir fabric.Ino, name string) (fabric.Ino, fabric.Cookie, bool) {
 	for s := range Snapshots(v) {
 		if s.Name == name && inside(v, &s, dir.In(s.Number)) {
 			return dir.In(s.Number), fabric.FirstCookie + fabric.Cookie(s.seq), true
@@ -211,9 +211,9 @@ func find(v kv.View, dir fabric.Ino, name string) (fabric.Ino, fabric.Cookie, bo
 	return 0, 0, false
 }
 
-// listShown pages through a SnapshotDir.
-func listShown(v kv.View, dir fabric.Ino, from fabric.Pos, n int) (page []Dirent, eof bool) {
-	all := shows(v, dir)
+// listSnapshotDir pages through a SnapshotDir.
+func listSnapshotDir(v kv.View, dir fabric.Ino, from fabric.Pos, n int) (page []Dirent, eof bool) {
+	all := snapshotEntries(v, dir)
 	if from.ByName {
 		slices.SortFunc(all, func(a, b Dirent) int { return strings.Compare(a.Name, b.Name) })
 	}
@@ -226,7 +226,7 @@ func listShown(v kv.View, dir fabric.Ino, from fabric.Pos, n int) (page []Dirent
 	return all, true
 }
 
-// frozen says whether an op would change what no command may: an inode of a snapshot, or the name
+// frozen reports whether an op would change what no command may: an inode of a snapshot, or the name
 // SnapshotDir.
 func frozen(o Op) bool {
 	past := func(inos ...fabric.Ino) bool {

@@ -92,7 +92,7 @@ func (p *pictures) check() {
 	w, found := p.w, 0
 	for s := range Snapshots(w.v) {
 		found++
-		if got := records(&past{w.v, s}); !reflect.DeepEqual(got, p.records[s.Name]) {
+		if got := records(&snapshotView{w.v, s}); !reflect.DeepEqual(got, p.records[s.Name]) {
 			w.t.Fatalf("%s had\n%q\nand has\n%q", s.Name, p.records[s.Name], got)
 		}
 		if got := below(w.t, WithPast(w.v), fabric.RootIno.In(s.Number)); !reflect.DeepEqual(got, p.tree[s.Name]) {

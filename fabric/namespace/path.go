@@ -5,8 +5,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 )
 
-// Paths finds a path from the root for each of few inodes; one without a name has none. It reads all
-// entries once, and a directory's name by its place in its parent's listing.
+// Paths finds a path for each of a few inodes, except those without a name. It reads all entries once.
 func Paths(v kv.View, inos map[fabric.Ino]bool) map[fabric.Ino]string {
 	out := make(map[fabric.Ino]string, len(inos))
 	dirs := map[fabric.Ino]string{fabric.RootIno: ""}
@@ -30,7 +29,7 @@ func number(p []byte) (n uint64) {
 	return n
 }
 
-// dirPath is a directory's path without a '/' at its end; known ones are in dirs.
+// dirPath returns a directory's path without a trailing '/', using dirs as a cache.
 func dirPath(v kv.View, dir fabric.Ino, dirs map[fabric.Ino]string) string {
 	var names []string
 	at := dir

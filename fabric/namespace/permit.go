@@ -7,7 +7,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// This file holds a session to the Limits of its spoke.
+// This file enforces a spoke's Limits on its sessions.
 
 // callerOf is in whose name an op is made; nil if it names nobody.
 func callerOf(o Op) *fabric.Cred {
@@ -32,7 +32,7 @@ func callerOf(o Op) *fabric.Cred {
 	return nil
 }
 
-// permitted says whether the ids in an op are the session's to use.
+// permitted reports whether the session may use the user and group IDs in an op.
 func (m *machine) permitted(o Op) bool {
 	if !m.sess.Limited {
 		return true
@@ -47,8 +47,8 @@ func (m *machine) permitted(o Op) bool {
 	return who == nil || l.Admits(who) || who.UID == 0 && who.GID == 0 && m.housekeeping(o)
 }
 
-// housekeeping says whether an op is one that every spoke makes as root: to park a file (A27), or to keep the
-// parts of an S3 upload (A39).
+// housekeeping reports whether an op is one that every spoke makes as root, to park a file or to store the parts of an
+// S3 upload.
 func (m *machine) housekeeping(o Op) bool {
 	switch o := o.(type) {
 	case *Make:
@@ -68,7 +68,7 @@ func (m *machine) housekeeping(o Op) bool {
 	return false
 }
 
-// disguises says whether a rename gives a directory a name that would open it to housekeeping.
+// disguises reports whether a rename gives a directory a name that would open it to housekeeping ops.
 func (m *machine) disguises(o *Rename) bool {
 	becomes := func(dir fabric.Ino, old, name string) bool {
 		ino, _, _ := GetDentry(m.v, dir, old)
@@ -78,7 +78,7 @@ func (m *machine) disguises(o *Rename) bool {
 	return becomes(o.From, o.Old, o.Name) || o.Mode == fabric.RenameExchange && becomes(o.To, o.Name, o.Old)
 }
 
-// hidden says whether an inode is one of root's directories .spokefs, .spokefs/uploads, .spokefs/uploads/ID.
+// hidden reports whether an inode is one of root's directories .spokefs, .spokefs/uploads, .spokefs/uploads/ID.
 func (m *machine) hidden(ino fabric.Ino) bool {
 	for range 3 {
 		a, ok := GetAttr(m.v, ino)
@@ -93,15 +93,15 @@ func (m *machine) hidden(ino fabric.Ino) bool {
 	return false
 }
 
-// unnamed says whether the session holds an inode that has no name.
+// unnamed reports whether an inode has no name and is pinned by the session.
 func (m *machine) unnamed(ino fabric.Ino) bool {
 	_, held := m.v.Get(holdKey(ino, m.sess.ID))
 	return held
 }
 
-// barred says whether a session's limits keep it from the content of a file. W that it has stays good: writes
-// were acknowledged under it.
-func (m *machine) barred(s *Session, ino fabric.Ino) bool {
+// writeForbidden reports whether a session's limits forbid it to write a file. An existing W stays valid, because
+// writes were acknowledged under it.
+func (m *machine) writeForbidden(s *Session, ino fabric.Ino) bool {
 	if !s.Limited {
 		return false
 	}
@@ -112,27 +112,28 @@ func (m *machine) barred(s *Session, ino fabric.Ino) bool {
 	return ok && a.Type == fabric.TypeFile && !m.allowance(s).writes(&a)
 }
 
-// disarm takes setuid and setgid from a file that a session writes, unless it could have set them itself.
-func (m *machine) disarm(n *node) {
+// dropUngrantedPrivileges clears setuid and setgid on a file that a session writes, unless the session could have set
+// them itself.
+func (m *machine) dropUngrantedPrivileges(n *node) {
 	if l := m.allowance(&m.sess); !l.UIDs.Has(0) && !(l.UIDs.Has(n.UID) && l.GIDs.Has(n.GID)) {
 		killPriv(n)
 	}
 }
 
-// confined gives the Make of a step that is parked, within the session's limits: a conflict is no way round them.
+// confined restricts a parked Make to the session's limits, so that a conflict cannot be used to evade them.
 func (m *machine) confined(o *Make) *Make {
 	c, l := *o, m.allowance(&m.sess)
 	if !l.Admits(&o.Who) {
 		c.Who = fabric.Cred{UID: l.UIDs.or(o.Who.UID), GID: l.GIDs.or(o.Who.GID)}
 		c.Spec.Mode &= fabric.ModePerm
 	}
-	if m.affordable(c.Content.Used) < c.Content.Used { // a spoke's own steps make empty files
+	if m.affordable(c.Content.Used) < c.Content.Used { // a real spoke's deferred ops create only empty files
 		c.Content = Content{}
 	}
 	return &c
 }
 
-// affordable is how many of these bytes the session's spoke may add, beyond all credit of its sessions.
+// affordable returns how many of these bytes the session's spoke may add beyond its sessions' reservations.
 func (m *machine) affordable(bytes int64) int64 {
 	if bytes <= 0 {
 		return bytes
@@ -142,7 +143,7 @@ func (m *machine) affordable(bytes int64) int64 {
 		return bytes
 	}
 	left := max(a.Bytes-a.Used, 0)
-	for k, p := range m.v.Scan([]byte{keyCredit}, []byte{keyCredit + 1}) {
+	for k, p := range m.v.Scan([]byte{keyReservedBytes}, []byte{keyReservedBytes + 1}) {
 		if s, _ := GetSession(m.v, fabric.SessionID(k[1:17])); SpokeOf(s.Node) == SpokeOf(m.sess.Node) {
 			left = max(left-int64(binary.BigEndian.Uint64(p)), 0)
 		}
@@ -150,7 +151,7 @@ func (m *machine) affordable(bytes int64) int64 {
 	return min(bytes, left)
 }
 
-// spend counts what the session adds or frees against its spoke.
+// spend charges what the session adds or frees to its spoke's allowance.
 func (m *machine) spend(bytes int64) {
 	if a := m.allowance(&m.sess); a.Bytes > 0 && bytes != 0 {
 		a.Used = max(a.Used+bytes, 0)

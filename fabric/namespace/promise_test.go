@@ -20,7 +20,7 @@ func promising(t *testing.T) *stepper {
 
 func TestPromiseRecord(t *testing.T) {
 	s := promising(t)
-	golden(t, "promises-v1.golden", s.records(keyPromises))
+	golden(t, "promises-v1.golden", s.records(keyReservations))
 	if problems := Check(s); len(problems) > 0 {
 		t.Error(problems)
 	}
@@ -31,7 +31,7 @@ func TestPromiseIsKeptUnderALowerQuota(t *testing.T) {
 	Apply(s, 1, Command{Ops: []Op{&SetQuota{Dir: fabric.RootIno, Inodes: 1}}})
 	op := &Make{Dir: fabric.RootIno, Name: "f", Spec: fabric.NodeSpec{Type: fabric.TypeFile}}
 	direct := s.do(op).Code
-	conflicts := s.do(&Reintegrate{Steps: []Step{{Number: s.first, Op: op}}}).Number
+	conflicts := s.do(&Reintegrate{Steps: []DeferredOp{{Number: s.first, Op: op}}}).Number
 	if left := s.do(&ReserveInodes{Tree: fabric.RootIno, Inodes: 50}).Credit; direct != fabric.Quota || conflicts != 0 || left != 9 {
 		t.Errorf("at the hub: %v; as a step: %d conflicts, and %d inodes left", direct, conflicts, left)
 	}
@@ -45,8 +45,8 @@ func TestPromisesEnd(t *testing.T) {
 		"restored":  {&Reborn{History: 7}},
 	} {
 		s := promising(t)
-		if Apply(s, 1, Command{Ops: ops}); s.records(keyPromises) != "" {
-			t.Errorf("%s: %+v is left", name, getPromises(s))
+		if Apply(s, 1, Command{Ops: ops}); s.records(keyReservations) != "" {
+			t.Errorf("%s: %+v is left", name, getReservations(s))
 		}
 	}
 }

@@ -11,19 +11,18 @@ import (
 // MaxQuotas bounds the trees of a namespace.
 const MaxQuotas = 4096
 
-// Quota is the limit of a tree: a directory and what was made in it, below it or moved there. Each
-// inode belongs to one tree at most, the innermost (fabric.Attr.Tree). The root's tree also counts
-// what is in the others.
+// Quota limits a tree: a directory and everything created in it or moved there. An inode belongs to at most one tree,
+// the innermost (fabric.Attr.Tree). The root's tree also counts the contents of all others.
 type Quota struct {
 	Tree   fabric.Ino // the directory
-	Path   string     // where it was, for people
+	Path   string     // its path when the quota was set, for display
 	Bytes  int64      // 0: no limit
 	Inodes int64      // 0: no limit
 
 	Used       int64 // bytes
 	UsedInodes int64
-	credit     int64 // bytes promised to sessions
-	// Counting: what was there before is still being taken into the tree, or out of it if Gone.
+	reserved   int64 // bytes reserved for sessions
+	// Counting means that existing inodes are still being moved into the tree or, if Gone, out of it.
 	Counting, Gone bool
 }
 
@@ -33,27 +32,28 @@ func (w *writer) quota(q *Quota) {
 	w.int(q.Inodes)
 	w.int(q.Used)
 	w.int(q.UsedInodes)
-	w.int(q.credit)
+	w.int(q.reserved)
 	w.bool(q.Counting)
 	w.bool(q.Gone)
 }
 
 func (r *reader) quota() Quota {
-	return Quota{Path: r.str(), Bytes: r.int(), Inodes: r.int(), Used: r.int(), UsedInodes: r.int(), credit: r.int(),
+	return Quota{Path: r.str(), Bytes: r.int(), Inodes: r.int(), Used: r.int(), UsedInodes: r.int(), reserved: r.int(),
 		Counting: r.bool(), Gone: r.bool()}
 }
 
-// creditKey is where a session's credit in a tree is. In tree 0 it is against its spoke's Limits alone.
-func creditKey(id fabric.SessionID, tree fabric.Ino) []byte {
-	return sessionInoKey(keyCredit, id, tree)
+// reservationKey returns the key of a session's reservation in a tree. One in tree 0 counts only against its spoke's
+// Limits.
+func reservationKey(id fabric.SessionID, tree fabric.Ino) []byte {
+	return sessionInoKey(keyReservedBytes, id, tree)
 }
 
-// Quotas lists the trees of a namespace, those that are Gone too.
+// Quotas lists the quota trees of a namespace, including those that are Gone.
 func Quotas(v kv.View) iter.Seq[Quota] {
 	return func(yield func(Quota) bool) {
 		from := []byte{keyQuota}
 		for k, p := range v.Scan(from, after(from)) {
-			q, err := take(p, "quota", (*reader).quota)
+			q, err := decode(p, "quota", (*reader).quota)
 			if err != nil {
 				damaged(k)
 			}
@@ -78,12 +78,12 @@ func (m *machine) putQuota(q *Quota) {
 	save(m.v, inoKey(keyQuota, q.Tree), func(w *writer) { w.quota(q) })
 }
 
-// limits gives the quotas that bind a tree, with what is used of them: its own and the root's.
+// limits returns the quotas that apply to a tree, with their usage: its own and the root's.
 func (m *machine) limits(tree fabric.Ino) (out []Quota) {
 	if q, ok := getQuota(m.v, tree); ok && !q.Gone && tree != fabric.RootIno {
 		out = append(out, q)
 	}
-	if tree == 0 { // the root has a quota only if all is in some tree, or about to be
+	if tree == 0 { // if the root has a quota, every inode is in some tree or about to be
 		return out
 	}
 	if q, ok := getQuota(m.v, fabric.RootIno); ok && !q.Gone {
@@ -93,7 +93,7 @@ func (m *machine) limits(tree fabric.Ino) (out []Quota) {
 	return out
 }
 
-// room says whether so much more fits into a tree, and into the limits of the session's spoke.
+// room reports whether so much more fits into a tree and into the limits of the session's spoke.
 func (m *machine) room(tree fabric.Ino, bytes, inodes int64) fabric.Code {
 	if m.affordable(bytes) < bytes {
 		return fabric.Quota
@@ -110,35 +110,34 @@ func (m *machine) fits(q *Quota, bytes, inodes int64) bool {
 	return (bytes <= 0 || q.Bytes == 0 || bytes <= q.left()) && (inodes <= 0 || q.Inodes == 0 || inodes <= m.inodesLeft(q))
 }
 
-// left is what nobody uses or was promised.
-func (q *Quota) left() int64 { return max(q.Bytes-q.Used-q.credit, 0) }
+// left returns the bytes that are neither used nor reserved.
+func (q *Quota) left() int64 { return max(q.Bytes-q.Used-q.reserved, 0) }
 
-// grows says whether this session may make a file larger by so much: by its credit, or by what is
-// left.
+// grows reports whether this session may grow a file by so much, from its reservation or the free space.
 func (m *machine) grows(tree fabric.Ino, bytes int64) fabric.Code {
 	if tree == 0 && !m.sess.Limited || bytes <= 0 {
 		return fabric.OK
 	}
-	return m.room(tree, bytes-min(bytes, m.credit(tree)), 0)
+	return m.room(tree, bytes-min(bytes, m.reservedBytes(tree)), 0)
 }
 
-func (m *machine) credit(tree fabric.Ino) int64 {
-	p, ok := m.v.Get(creditKey(m.sess.ID, tree))
+func (m *machine) reservedBytes(tree fabric.Ino) int64 {
+	p, ok := m.v.Get(reservationKey(m.sess.ID, tree))
 	if !ok {
 		return 0
 	}
 	return int64(binary.BigEndian.Uint64(p))
 }
 
-// setCredit makes a session's credit that of now.
-func (m *machine) setCredit(id fabric.SessionID, tree fabric.Ino, was, now int64) {
+// setReservedBytes changes a session's reservation to now.
+func (m *machine) setReservedBytes(id fabric.SessionID, tree fabric.Ino, was, now int64) {
 	if was == now {
 		return
 	}
 	if now == 0 {
-		m.v.Delete(creditKey(id, tree))
+		m.v.Delete(reservationKey(id, tree))
 	} else {
-		m.v.Set(creditKey(id, tree), binary.BigEndian.AppendUint64(nil, uint64(now)))
+		m.v.Set(reservationKey(id, tree), binary.BigEndian.AppendUint64(nil, uint64(now)))
 	}
 	trees := []fabric.Ino{tree}
 	if tree != fabric.RootIno && tree != 0 {
@@ -146,13 +145,13 @@ func (m *machine) setCredit(id fabric.SessionID, tree fabric.Ino, was, now int64
 	}
 	for _, t := range trees {
 		if q, ok := getQuota(m.v, t); ok {
-			q.credit += now - was
+			q.reserved += now - was
 			m.putQuota(&q)
 		}
 	}
 }
 
-// charge counts a change of what a tree holds. What a session adds comes out of its credit.
+// charge records a change in a tree's usage. What a session adds comes out of its reservation.
 func (m *machine) charge(tree fabric.Ino, bytes, inodes int64) {
 	m.c.bytes += bytes
 	m.c.inodes += inodes
@@ -160,8 +159,8 @@ func (m *machine) charge(tree fabric.Ino, bytes, inodes int64) {
 		return
 	}
 	m.spend(bytes)
-	if had := m.credit(tree); bytes > 0 && had > 0 {
-		m.setCredit(m.sess.ID, tree, had, had-min(had, bytes))
+	if had := m.reservedBytes(tree); bytes > 0 && had > 0 {
+		m.setReservedBytes(m.sess.ID, tree, had, had-min(had, bytes))
 	}
 	m.count(tree, bytes, inodes)
 }
@@ -177,11 +176,10 @@ func (m *machine) count(tree fabric.Ino, bytes, inodes int64) {
 	}
 }
 
-// reserve makes a session's credit in a tree Bytes, or less near a limit: what is over Least is at most
-// an eighth of what is left, so that one node cannot keep all of it from the others. It says what the
-// credit is now.
+// reserve sets a session's reservation in a tree to Bytes and returns it. Near the limit it grants less: beyond Least,
+// at most an eighth of what is left, so that one node cannot take it all.
 func (m *machine) reserve(o *Reserve) (res OpResult) {
-	had := m.credit(o.Tree)
+	had := m.reservedBytes(o.Tree)
 	want := max(o.Bytes, 0)
 	if want > had {
 		if a := m.allowance(&m.sess); a.Bytes > 0 {
@@ -195,21 +193,21 @@ func (m *machine) reserve(o *Reserve) (res OpResult) {
 		}
 	}
 	if _, ok := getQuota(m.v, o.Tree); ok || o.Tree == 0 && (want < had || m.allowance(&m.sess).Bytes > 0) {
-		m.setCredit(m.sess.ID, o.Tree, had, want)
+		m.setReservedBytes(m.sess.ID, o.Tree, had, want)
 	}
 	return OpResult{Credit: want}
 }
 
-// forgive ends the credit of a session.
-func (m *machine) forgive(id fabric.SessionID) {
-	for _, tree := range sessionInos(m.v, keyCredit, id) {
-		p, _ := m.v.Get(creditKey(id, tree))
-		m.setCredit(id, tree, int64(binary.BigEndian.Uint64(p)), 0)
+// endByteReservations ends all reservations of a session.
+func (m *machine) endByteReservations(id fabric.SessionID) {
+	for _, tree := range sessionInos(m.v, keyReservedBytes, id) {
+		p, _ := m.v.Get(reservationKey(id, tree))
+		m.setReservedBytes(id, tree, int64(binary.BigEndian.Uint64(p)), 0)
 	}
 }
 
-// setQuota limits a directory. From here on what is made in it belongs to its tree; what was there is
-// taken in by Adopt.
+// setQuota sets a directory's quota. New inodes in it belong to its tree from now on, and Adopt moves the existing
+// ones.
 func (m *machine) setQuota(o *SetQuota) OpResult {
 	if o.Bytes < 0 || o.Inodes < 0 || len(o.Path) > MaxSnapshotPath {
 		return OpResult{Code: fabric.Invalid}
@@ -229,7 +227,7 @@ func (m *machine) setQuota(o *SetQuota) OpResult {
 		q.Counting = true
 		if o.Dir == fabric.RootIno {
 			for other := range Quotas(m.v) {
-				q.credit += other.credit
+				q.reserved += other.reserved
 			}
 		}
 	}
@@ -249,7 +247,7 @@ func collect[T any](seq iter.Seq[T]) (out []T) {
 	return out
 }
 
-// dropQuota ends a limit; Adopt gives the inodes to the tree around it.
+// dropQuota removes a quota. Adopt then moves its inodes to the enclosing tree.
 func (m *machine) dropQuota(o *DropQuota) OpResult {
 	q, ok := getQuota(m.v, o.Dir)
 	if !ok || q.Gone {
@@ -260,17 +258,17 @@ func (m *machine) dropQuota(o *DropQuota) OpResult {
 	return OpResult{}
 }
 
-// endQuota forgets a tree that is Gone, with its last inode.
+// endQuota forgets a tree that is Gone once its last inode has left.
 func (m *machine) endQuota(q *Quota) {
 	for _, s := range collect(Sessions(m.v)) {
-		if p, ok := m.v.Get(creditKey(s.ID, q.Tree)); ok {
-			m.setCredit(s.ID, q.Tree, int64(binary.BigEndian.Uint64(p)), 0)
+		if p, ok := m.v.Get(reservationKey(s.ID, q.Tree)); ok {
+			m.setReservedBytes(s.ID, q.Tree, int64(binary.BigEndian.Uint64(p)), 0)
 		}
 	}
 	m.v.Delete(inoKey(keyQuota, q.Tree))
 }
 
-// move makes an inode one of another tree.
+// move moves an inode to another tree.
 func (m *machine) move(n *node, tree fabric.Ino) {
 	if n.Tree == tree {
 		return
@@ -281,8 +279,8 @@ func (m *machine) move(n *node, tree fabric.Ino) {
 	m.put(n)
 }
 
-// adopt makes inodes members of a tree, but for the roots of others. Done says that the tree Of has
-// been gone through. Stale: the tree has ended meanwhile, and the Adoption starts over.
+// adopt moves inodes into a tree, except the roots of other trees. Done means that the tree Of has been traversed
+// completely. It fails with Stale if the target tree has ended, and the Adoption then starts over.
 func (m *machine) adopt(o *Adopt) OpResult {
 	if q, ok := getQuota(m.v, o.Tree); o.Tree != 0 && (!ok || q.Gone) {
 		return OpResult{Code: fabric.Stale}
@@ -304,8 +302,8 @@ func (m *machine) adopt(o *Adopt) OpResult {
 	return OpResult{}
 }
 
-// crosses says whether an inode may get a name in a directory of another tree: a file without a name
-// or with one may move there if there is room, a directory would take all below it along.
+// crosses checks whether an inode may get a name in a directory of another tree. A file with at most one name may move
+// there if there is room. A directory may not, because it would take its descendants along.
 func (m *machine) crosses(n, dir *node, moves bool) fabric.Code {
 	if n.Tree == dir.Tree || n.Tree == n.Ino { // a tree's root takes its tree along
 		return fabric.OK
@@ -314,7 +312,7 @@ func (m *machine) crosses(n, dir *node, moves bool) fabric.Code {
 		return fabric.CrossDevice
 	}
 	for _, q := range m.limits(dir.Tree) {
-		counted := q.Tree == fabric.RootIno && n.Tree != 0 // wherever it is
+		counted := q.Tree == fabric.RootIno && n.Tree != 0 // the root's quota counts it in any tree
 		if !counted && !m.fits(&q, n.Used, 1) {
 			return fabric.Quota
 		}
@@ -322,7 +320,7 @@ func (m *machine) crosses(n, dir *node, moves bool) fabric.Code {
 	return fabric.OK
 }
 
-// usageOf is the room in the tree of an inode, as df shows it.
+// usageOf returns the usage of an inode's tree, as df shows it.
 func usageOf(v kv.View, tree fabric.Ino, u fabric.Usage) fabric.Usage {
 	all := u
 	for _, t := range []fabric.Ino{tree, fabric.RootIno} {
@@ -343,11 +341,11 @@ func usageOf(v kv.View, tree fabric.Ino, u fabric.Usage) fabric.Usage {
 	return u
 }
 
-// Adoption goes through a directory whose quota has begun or ended, and moves what is below it to the
-// tree that it belongs to now. Each op must be applied before the next is made.
+// Adoption traverses a directory whose quota was set or removed, and moves its descendants to the tree that they now
+// belong to. Apply each op before asking for the next.
 type Adoption struct {
 	of, tree fabric.Ino
-	dirs     []fabric.Ino // still to be listed, the last one next
+	dirs     []fabric.Ino // a stack of those still to be listed
 	from     fabric.Cookie
 	begun    bool
 }
@@ -367,7 +365,7 @@ func Adopting(v kv.View, q *Quota) *Adoption {
 	return a
 }
 
-// Next gives the next op, with at most n inodes; it is the last one if it is Done.
+// Next returns the next op, with at most n inodes; it is the last one if it is Done.
 func (a *Adoption) Next(v kv.View, n int) *Adopt {
 	op := &Adopt{Of: a.of, Tree: a.tree}
 	if len(a.dirs) == 0 {
@@ -375,7 +373,7 @@ func (a *Adoption) Next(v kv.View, n int) *Adopt {
 		return op
 	}
 	dir, top := a.dirs[len(a.dirs)-1], len(a.dirs)-1
-	if !a.begun { // a directory is listed after its own move, which brings in the steps made in it
+	if !a.begun { // list a directory only after its own move, whose recall brings in its deferred creates
 		a.begun, op.Inos = true, []fabric.Ino{dir}
 		return op
 	}
@@ -396,7 +394,7 @@ func (a *Adoption) Next(v kv.View, n int) *Adopt {
 	if eof {
 		a.dirs = append(a.dirs[:top], a.dirs[top+1:]...)
 		a.from = 0
-	} else { // go on with this one
+	} else { // continue with this directory
 		a.dirs = append(append(a.dirs[:top], a.dirs[top+1:]...), dir)
 	}
 	return op

@@ -9,10 +9,10 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// GetInfo reads what the namespace is; ok is false before Init.
+// GetInfo reads the namespace's Info. ok is false before Init.
 func GetInfo(v kv.View) (Info, bool) { return load(v, []byte{keyInfo}, (*reader).info) }
 
-// GetInode reads an inode with all it has.
+// GetInode reads a complete inode.
 func GetInode(v kv.View, ino fabric.Ino) (Inode, bool) {
 	n, ok := getNode(v, ino)
 	if !ok {
@@ -58,11 +58,11 @@ func GetAttr(v kv.View, ino fabric.Ino) (fabric.Attr, bool) {
 	return n.Attr, true
 }
 
-// GetDentry reads what a name stands for.
+// GetDentry reads a directory entry.
 func GetDentry(v kv.View, dir fabric.Ino, name string) (fabric.Ino, fabric.Cookie, bool) {
 	switch {
 	case dir.Snapshot() == fabric.SnapshotNames:
-		return find(v, dir, name)
+		return lookupSnapshot(v, dir, name)
 	case name == fabric.SnapshotDir:
 		return dir.In(fabric.SnapshotNames), 0, dir.Snapshot() == 0
 	}
@@ -70,17 +70,17 @@ func GetDentry(v kv.View, dir fabric.Ino, name string) (fabric.Ino, fabric.Cooki
 	if !ok || len(p) != 16 {
 		return 0, 0, false
 	}
-	return seen(fabric.Ino(binary.BigEndian.Uint64(p)), dir), fabric.Cookie(binary.BigEndian.Uint64(p[8:])), true
+	return inSnapshotOf(fabric.Ino(binary.BigEndian.Uint64(p)), dir), fabric.Cookie(binary.BigEndian.Uint64(p[8:])), true
 }
 
-// ListByCookie gives at most n entries after a cookie, without their inodes but for Ino. eof says
-// that none follows.
+// ListByCookie returns at most n entries after a cookie, with only Ino set in their inodes. eof means that no entry
+// follows.
 func ListByCookie(v kv.View, dir fabric.Ino, from fabric.Cookie, n int) (page []Dirent, eof bool) {
 	if from == ^fabric.Cookie(0) {
 		return nil, true
 	}
 	if dir.Snapshot() == fabric.SnapshotNames {
-		return listShown(v, dir, fabric.Pos{After: from}, n)
+		return listSnapshotDir(v, dir, fabric.Pos{After: from}, n)
 	}
 	end := after(inoKey(keyCookie, dir))
 	for k, name := range v.Scan(cookieKey(dir, from+1), end) {
@@ -100,17 +100,17 @@ func fill(v kv.View, dir fabric.Ino, page []Dirent) []Dirent {
 	return page
 }
 
-// ListByName gives at most n entries from a name on, like ListByCookie.
+// ListByName returns at most n entries from a name on, like ListByCookie.
 func ListByName(v kv.View, dir fabric.Ino, at string, n int) (page []Dirent, eof bool) {
 	if dir.Snapshot() == fabric.SnapshotNames {
-		return listShown(v, dir, fabric.Pos{ByName: true, At: at}, n)
+		return listSnapshotDir(v, dir, fabric.Pos{ByName: true, At: at}, n)
 	}
 	for k, p := range v.Scan(dentryKey(dir, at), after(inoKey(keyDentry, dir))) {
 		if len(page) == n {
 			return page, false
 		}
 		d := Dirent{Name: string(k[9:]), Cookie: fabric.Cookie(binary.BigEndian.Uint64(p[8:]))}
-		d.Inode.Ino = seen(fabric.Ino(binary.BigEndian.Uint64(p)), dir)
+		d.Inode.Ino = inSnapshotOf(fabric.Ino(binary.BigEndian.Uint64(p)), dir)
 		page = append(page, d)
 	}
 	return page, true
@@ -165,19 +165,19 @@ func GetW(v kv.View, ino fabric.Ino) (fabric.SessionID, bool) {
 	return fabric.SessionID(p), true
 }
 
-// Pinned says whether a session has pinned a blob.
+// Pinned reports whether a session has pinned a blob.
 func Pinned(v kv.View, id fabric.SessionID, ref storage.Ref) bool {
 	_, ok := v.Get(pinKey(id, ref))
 	return ok
 }
 
-// Capacity is what a namespace without a quota says it could hold: bytes and inodes.
+// The capacity that a namespace without a quota reports, in bytes and inodes.
 const (
 	Capacity       = int64(1) << 50
 	CapacityInodes = int64(1) << 40
 )
 
-// Usage is what the namespace holds, and has room for, as the tree of dir sees it.
+// Usage returns the used and free space as seen from the quota tree of dir.
 func Usage(v kv.View, dir fabric.Ino) fabric.Usage {
 	c, _ := load(v, []byte{keyCounters}, (*reader).counters)
 	u := fabric.Usage{

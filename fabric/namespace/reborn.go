@@ -5,13 +5,13 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 )
 
-// lostInos is how many inode numbers are left out after a restore: what was made after the backup had
-// some of them, and a number is never used again.
-const lostInos = 1 << 32
+// skippedInos is how many inode numbers are skipped after a restore. Files created after the backup used some of them,
+// and a number is never reused.
+const skippedInos = 1 << 32
 
-// reborn begins a new history after a restore (A46): sessions of the old one are refused, what nodes
-// know of it is asked for again, and their handles are stale.
-func (m *machine) reborn(o *Reborn) OpResult {
+// beginHistory begins a new history after a restore. Sessions of the old one are refused, so nodes drop their cached
+// metadata and their handles go stale.
+func (m *machine) beginHistory(o *Reborn) OpResult {
 	info, ok := GetInfo(m.v)
 	if !ok || o.History == info.History || o.History == 0 {
 		return OpResult{Code: fabric.Invalid}
@@ -23,37 +23,37 @@ func (m *machine) reborn(o *Reborn) OpResult {
 	}
 	m.reclaim(fabric.RootIno)
 	m.rewindLimits()
-	m.c.nextIno += lostInos
-	sh, _ := load(m.v, []byte{keySnapshot}, (*reader).shelf)
+	m.c.nextIno += skippedInos
+	sh, _ := load(m.v, []byte{keySnapshot}, (*reader).snapshotIndex)
 	sh.restored = m.c.wall
-	save(m.v, []byte{keySnapshot}, func(w *writer) { w.shelf(&sh) })
+	save(m.v, []byte{keySnapshot}, func(w *writer) { w.snapshotIndex(&sh) })
 	return OpResult{}
 }
 
 func (m *machine) confirm() OpResult {
-	sh, _ := load(m.v, []byte{keySnapshot}, (*reader).shelf)
+	sh, _ := load(m.v, []byte{keySnapshot}, (*reader).snapshotIndex)
 	sh.restored = 0
-	save(m.v, []byte{keySnapshot}, func(w *writer) { w.shelf(&sh) })
+	save(m.v, []byte{keySnapshot}, func(w *writer) { w.snapshotIndex(&sh) })
 	return OpResult{}
 }
 
-// Restored is when the namespace came out of a backup, 0 if it did not or an operator has confirmed that
-// nothing is missing. Until then nothing may be removed from the bucket.
+// Restored returns when the namespace was restored from a backup, or 0 if it was not or an operator has confirmed the
+// restore. Until then nothing may be deleted from the bucket.
 func Restored(v kv.View) fabric.Time {
-	sh, _ := load(v, []byte{keySnapshot}, (*reader).shelf)
+	sh, _ := load(v, []byte{keySnapshot}, (*reader).snapshotIndex)
 	return sh.restored
 }
 
 func (m *machine) saved(o *Saved) OpResult {
-	sh, _ := load(m.v, []byte{keySnapshot}, (*reader).shelf)
+	sh, _ := load(m.v, []byte{keySnapshot}, (*reader).snapshotIndex)
 	sh.saved = o.Oldest
-	save(m.v, []byte{keySnapshot}, func(w *writer) { w.shelf(&sh) })
+	save(m.v, []byte{keySnapshot}, func(w *writer) { w.snapshotIndex(&sh) })
 	return OpResult{}
 }
 
-// OldestBackup is when the oldest backup that is kept was begun, 0 without one. An object of the bucket
-// that was in use at that time must stay: the backup names it.
+// OldestBackup returns when the oldest retained backup was begun, or 0 if there is none. Packs that were in use at that
+// time must stay, because the backup references them.
 func OldestBackup(v kv.View) fabric.Time {
-	sh, _ := load(v, []byte{keySnapshot}, (*reader).shelf)
+	sh, _ := load(v, []byte{keySnapshot}, (*reader).snapshotIndex)
 	return sh.saved
 }

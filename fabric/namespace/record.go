@@ -12,47 +12,47 @@ import (
 // Kinds of records: the first byte of a key (docs/formats/records.md). Numbers in keys are big
 // endian, so that keys sort as numbers do.
 const (
-	keyTouched  byte = 'C' // sum of a node -> its ref's rest: named anew while a collection marks
-	keyDoomed   byte = 'D' // sum of a node that nothing names
-	keyCollect  byte = 'G' // -> Collection
-	keyImport   byte = 'I' // import -> Import
-	keyListed   byte = 'J' // import, key -> object, ino
-	keyObject   byte = 'M' // object -> Object
-	keyBlob     byte = 'K' // first half of a sum -> where it is
-	keyRepairs  byte = 'L' // -> how many fsck has made
-	keyInfo     byte = 'a' // -> Info
-	keyCookie   byte = 'c' // dir, cookie -> name
-	keyDentry   byte = 'd' // dir, name -> ino, cookie
-	keyInterest byte = 'e' // session, bucket
-	keyHeld     byte = 'g' // session, ino
-	keyHold     byte = 'h' // ino, session
-	keyInode    byte = 'i' // ino -> inode without inline content and xattrs
-	keyPack     byte = 'k' // pack key -> number
-	keyInline   byte = 'l' // ino -> inline content
-	keyCounters byte = 'm' // -> counters
-	keyNumber   byte = 'n' // pack number -> pack
-	keyLocks    byte = 'o' // ino -> its locks
-	keyLocked   byte = 'O' // session, ino
-	keyPin      byte = 'p' // session, sum -> len
-	keySlot     byte = 'q' // session, slot -> last seq applied
-	keyResult   byte = 'r' // session, slot, seq -> result
-	keySession  byte = 's' // session -> session
-	keyOnce     byte = 't' // time, request, opcode -> result
-	keyTally    byte = 'N' // -> how many of the newest time
-	keyOwned    byte = 'v' // session, ino
-	keyW        byte = 'w' // ino -> session
-	keyXattrs   byte = 'x' // ino -> xattrs
-	keyDirty    byte = 'y' // ino -> dirty mark
-	keyLedger   byte = 'z' // node -> how far its steps have come
-	keyPromises byte = 'A' // -> credit of nodes for inodes
-	keyCredit   byte = 'B' // session, tree -> bytes
-	keyQuota    byte = 'Q' // tree -> quota
-	keySnapshot byte = 'S' // -> shelf; number -> snapshot
-	keyKept     byte = 'U' // record's key, snapshot -> its value then
-	keyKeptBy   byte = 'V' // snapshot, record's key
-	keyEnded    byte = 'X' // -> first and next number; number -> when which epoch ended
-	keyEpitaph  byte = 'Y' // session, epoch -> codes of its last commands
-	keyLimits   byte = 'Z' // spoke -> Allowance
+	keyTouched       byte = 'C' // sum of a manifest node -> rest of its ref; referenced again during marking
+	keyDoomed        byte = 'D' // sum of a manifest node that is listed as garbage
+	keyCollect       byte = 'G' // -> Collection
+	keyImport        byte = 'I' // import -> Import
+	keyListed        byte = 'J' // import, key -> object, ino
+	keyObject        byte = 'M' // object -> Object
+	keyBlob          byte = 'K' // first half of a sum -> where it is
+	keyRepairs       byte = 'L' // -> how many fsck has made
+	keyInfo          byte = 'a' // -> Info
+	keyCookie        byte = 'c' // dir, cookie -> name
+	keyDentry        byte = 'd' // dir, name -> ino, cookie
+	keyInterest      byte = 'e' // session, bucket
+	keyHeld          byte = 'g' // session, ino
+	keyHold          byte = 'h' // ino, session
+	keyInode         byte = 'i' // ino -> inode without inline content and xattrs
+	keyPack          byte = 'k' // pack key -> number
+	keyInline        byte = 'l' // ino -> inline content
+	keyCounters      byte = 'm' // -> counters
+	keyNumber        byte = 'n' // pack number -> pack
+	keyLocks         byte = 'o' // ino -> its locks
+	keyLocked        byte = 'O' // session, ino
+	keyPin           byte = 'p' // session, sum -> len
+	keySlot          byte = 'q' // session, slot -> last seq applied
+	keyResult        byte = 'r' // session, slot, seq -> result
+	keySession       byte = 's' // session -> session
+	keyOnce          byte = 't' // time, request, opcode -> result
+	keyTally         byte = 'N' // -> number of results in the newest period
+	keyOwned         byte = 'v' // session, ino
+	keyW             byte = 'w' // ino -> session
+	keyXattrs        byte = 'x' // ino -> xattrs
+	keyDirty         byte = 'y' // ino -> dirty marker
+	keyReplayCursor  byte = 'z' // node -> progress of its deferred ops
+	keyReservations  byte = 'A' // -> inode reservations
+	keyReservedBytes byte = 'B' // session, tree -> bytes
+	keyQuota         byte = 'Q' // tree -> quota
+	keySnapshot      byte = 'S' // -> snapshot index; number -> snapshot
+	keyKept          byte = 'U' // record's key, snapshot -> its value then
+	keyKeptBy        byte = 'V' // snapshot, record's key
+	keyEnded         byte = 'X' // -> first and next number; number -> when which epoch ended
+	keySavedResults  byte = 'Y' // session, epoch -> codes of its last commands
+	keyLimits        byte = 'Z' // spoke -> Allowance
 )
 
 // newKey begins a key, with room for most to be completed in place.
@@ -98,7 +98,7 @@ func packKey(key string) []byte { return append([]byte{keyPack}, key...) }
 
 func numberKey(n uint64) []byte { return binary.BigEndian.AppendUint64([]byte{keyNumber}, n) }
 
-// after is the end of the keys that start with prefix.
+// after returns the first key after all those that start with prefix.
 func after(prefix []byte) []byte {
 	end := append([]byte(nil), prefix...)
 	for i := len(end) - 1; i >= 0; i-- {
@@ -109,8 +109,8 @@ func after(prefix []byte) []byte {
 	return nil
 }
 
-// damaged is for records that do not decode: kv has checksums, so it is a bug or worse, and going
-// on would split the replicas.
+// damaged panics for a record that does not decode. The store has checksums, so this is a bug or worse, and continuing
+// would make the replicas diverge.
 func damaged(key []byte) { panic(fmt.Sprintf("namespace: record %q does not decode", key)) }
 
 func load[T any](v kv.View, key []byte, get func(r *reader) T) (t T, ok bool) {
@@ -129,12 +129,12 @@ func load[T any](v kv.View, key []byte, get func(r *reader) T) (t T, ok bool) {
 	return t, true
 }
 
-func save(v kv.View, key []byte, put func(w *writer)) { v.Set(key, one(nil, put)) }
+func save(v kv.View, key []byte, put func(w *writer)) { v.Set(key, encode(nil, put)) }
 
 // node is an inode's record: what is not in keyInline and keyXattrs.
 type node struct {
 	Inode
-	next fabric.Cookie // directories: the next entry's
+	next fabric.Cookie // for a directory, the cookie of its next entry
 }
 
 func (w *writer) node(n *node) {
@@ -153,11 +153,11 @@ func (r *reader) node() *node {
 	n.Attr = r.attr()
 	n.Content = Content{Size: n.Size, Used: n.Used, Root: r.ref()}
 	if r.bool() {
-		n.Content.Inline = []byte{} // there is some; inline() reads it
+		n.Content.Inline = []byte{} // present; inline() reads it
 	}
 	n.Target, n.Verifier = r.str(), r.uint()
 	if r.bool() {
-		n.Xattrs = []Xattr{{}} // there are some; xattrs() reads them
+		n.Xattrs = []Xattr{{}} // present; xattrs() reads them
 	}
 	n.next = fabric.Cookie(r.uint())
 	if r.bool() {
@@ -168,11 +168,11 @@ func (r *reader) node() *node {
 
 func getNode(v kv.View, ino fabric.Ino) (*node, bool) {
 	if ino.Snapshot() == fabric.SnapshotNames {
-		return names(v, ino)
+		return snapshotDirInode(v, ino)
 	}
 	n, ok := load(v, inoKey(keyInode, ino), (*reader).node)
 	if ok {
-		n.Ino, n.Parent = seen(n.Ino, ino), seen(n.Parent, ino)
+		n.Ino, n.Parent = inSnapshotOf(n.Ino, ino), inSnapshotOf(n.Parent, ino)
 	}
 	return n, ok
 }
@@ -201,7 +201,7 @@ func (n *node) xattrs(v kv.View) {
 	n.Xattrs = x
 }
 
-// counters is what the state machine counts.
+// counters holds the state machine's counters and clock.
 type counters struct {
 	nextIno  uint64
 	epoch    uint64
@@ -232,7 +232,7 @@ type Session struct {
 	SecretHash [32]byte
 	ReadOnly   bool
 	Limited    bool   // its spoke has Limits
-	Version    uint32 // the highest that its node speaks; 0: it has not said
+	Version    uint32 // the highest cluster version that its node supports, or 0 if not announced
 }
 
 func (w *writer) sessionRecord(s *Session) {

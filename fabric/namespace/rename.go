@@ -71,7 +71,7 @@ func (m *machine) rename(o *Rename) (res OpResult) {
 	return res
 }
 
-// mayRename says whether n may move from one directory to another and replace old (nil: nothing).
+// mayRename checks that n may move from one directory to another and replace old, which may be nil.
 func (m *machine) mayRename(o *Rename, from, to, n, old *node) fabric.Code {
 	if c := sticky(&o.Who, from, n); c != fabric.OK {
 		return c
@@ -79,7 +79,7 @@ func (m *machine) mayRename(o *Rename, from, to, n, old *node) fabric.Code {
 	isDir := n.Type == fabric.TypeDir
 	if isDir && from != to {
 		if o.Who.May(&n.Attr, fabric.PermWrite) == 0 {
-			return fabric.Denied // its .. changes
+			return fabric.Denied // its ".." entry changes
 		}
 		if to.Nlink >= fabric.MaxLinks && old == nil {
 			return fabric.TooManyLinks
@@ -115,7 +115,7 @@ func (m *machine) mayRename(o *Rename, from, to, n, old *node) fabric.Code {
 	return fabric.OK
 }
 
-// outside walks from dir up to the root and refuses to meet ino (A31).
+// outside checks that ino is not dir or one of its ancestors.
 func (m *machine) outside(ino fabric.Ino, dir *node) fabric.Code {
 	for range fabric.MaxDepth {
 		if dir.Ino == ino {

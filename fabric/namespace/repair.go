@@ -14,28 +14,28 @@ const opRepair Opcode = 76
 // LostAndFound is the directory in the root where inodes that have lost their name get one.
 const LostAndFound = "lost+found"
 
-// Fix is a kind of Repair. What Check says of a later one holds only once the earlier ones are made.
+// Fix is a kind of Repair. Check's findings of a later kind are reliable only after the earlier kinds are repaired.
 type Fix uint8
 
 // The fixes. None removes an inode or content. The values are part of the log's format.
 const (
-	FixDropEntry  Fix = iota + 1 // Name in directory Ino, if it still is inode Value
-	FixDropCookie                // Value of directory Ino, if no entry has it
-	FixNewCookie                 // for Name in directory Ino
-	FixHolds                     // of Ino: those that cannot be end
-	FixReconnect                 // Ino gets a name in LostAndFound
-	FixParent                    // of Ino is Value
-	FixNlink                     // of Ino is Value
-	FixSize                      // of Ino is Value
-	FixCounts                    // of the quota of Ino, or with 0 of the namespace, grow by Bytes and Inodes
+	FixDropEntry  Fix = iota + 1 // remove Name from directory Ino if it still refers to inode Value
+	FixDropCookie                // remove cookie Value of directory Ino if no entry has it
+	FixNewCookie                 // give Name in directory Ino a new cookie
+	FixHolds                     // remove the invalid orphan pins of Ino
+	FixReconnect                 // link Ino into LostAndFound
+	FixParent                    // set the parent of Ino to Value
+	FixNlink                     // set the link count of Ino to Value
+	FixSize                      // set the size of Ino to Value
+	FixCounts                    // add Bytes and Inodes to the usage of quota Ino, or of the namespace if 0
 )
 
-// Repair mends one Problem; it is the hub's own op. Precondition: things are no longer as Check saw them.
+// Repair repairs one Problem. It fails with Precondition if the state is no longer as Check saw it.
 type Repair struct {
-	Serial        uint64 // Repairs + 1, so that one proposed twice is made once
+	Serial        uint64 // Repairs() + 1, so that a repeated proposal has one effect
 	Fix           Fix
 	Ino           fabric.Ino
-	Iver          uint64 // that Ino must still have, from FixReconnect to FixSize
+	Iver          uint64 // the version that Ino must still have, for FixReconnect to FixSize
 	Name          string
 	Value         uint64
 	Bytes, Inodes int64
@@ -64,13 +64,13 @@ func (o *Repair) String() string {
 	return fmt.Sprintf("counted %+d inodes and %+d bytes", o.Inodes, o.Bytes)
 }
 
-// Repairs is how many were made in the namespace.
+// Repairs returns how many repairs have been made in the namespace.
 func Repairs(v kv.View) uint64 {
 	n, _ := load(v, []byte{keyRepairs}, (*reader).uint)
 	return n
 }
 
-// Repairable gives the problems to mend before the next Check: those with the earliest Fix.
+// Repairable returns the problems to repair before the next Check, which are those with the earliest Fix.
 func Repairable(all []Problem) []Problem {
 	all = slices.DeleteFunc(slices.Clone(all), func(p Problem) bool { return p.Repair == nil })
 	if len(all) == 0 {
@@ -91,7 +91,7 @@ func (m *machine) repair(o *Repair) OpResult {
 	return OpResult{}
 }
 
-// fix changes nothing if it says false.
+// fix applies a repair. If it reports false, it has changed nothing.
 func (m *machine) fix(o *Repair) bool {
 	switch o.Fix {
 	case FixDropEntry, FixDropCookie, FixNewCookie:
@@ -142,9 +142,9 @@ func (m *machine) fixHolds(ino fabric.Ino) {
 			good = append(good, s.ID)
 		}
 	}
-	m.unholdAll(ino)
+	m.unpinAll(ino)
 	for _, id := range good {
-		m.hold(id, ino)
+		m.pinOrphan(id, ino)
 	}
 }
 
@@ -176,7 +176,7 @@ func (m *machine) fixInode(o *Repair) bool {
 	return true
 }
 
-// reconnect names n in LostAndFound, which must be root's: nobody knows who was allowed to reach n.
+// reconnect links n into LostAndFound, which must belong to root because nobody knows who was allowed to reach n.
 func (m *machine) reconnect(n *node) bool {
 	root, ok := getNode(m.v, fabric.RootIno)
 	if !ok {

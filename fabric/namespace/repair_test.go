@@ -72,7 +72,7 @@ func (w *tree) damage(rng *rand.Rand, ino fabric.Ino) {
 	case 4:
 		w.v.Delete(inoKey(keyInline, ino))
 	case 5:
-		m.hold(fabric.SessionID{9}, ino)
+		m.pinOrphan(fabric.SessionID{9}, ino)
 	case 6:
 		n.Nlink = rng.Uint32N(5)
 	case 7:

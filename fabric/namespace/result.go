@@ -8,49 +8,48 @@ type Verdict uint8
 // The verdicts.
 const (
 	Applied   Verdict = iota // each op has its own code
-	NotYet                   // an earlier seq of the slot has not come: send again
-	Dropped                  // the session is expired or unknown, or the seq is too old: Fenced
-	Refused                  // the command makes no sense: Invalid
+	NotYet                   // an earlier command of the slot is missing; send again
+	Dropped                  // the session is expired or unknown, or the seq is too old
+	Refused                  // the command is invalid
 	ReadAgain                // applied before; its result was too long to keep
 )
 
-// Result is what Apply gives for a Command.
+// Result is the result of a Command.
 type Result struct {
 	Verdict Verdict
 	Index   uint64 // log index of the first application
 	Ops     []OpResult
 }
 
-// OpResult is what became of one op. Fields that make no sense for it are zero.
+// OpResult is the result of one op. Fields that do not apply to it are zero.
 type OpResult struct {
 	Code fabric.Code
-	// Raced: an Expect did not hold, or another session has W. Code is Unavailable. The hub
-	// tries again; it never reaches a spoke.
+	// Raced means that an Expect failed or another session has W. Code is Unavailable. The hub retries, so it never
+	// reaches a spoke.
 	Raced bool
-	// Attr is the subject's after the op: the inode made, linked, renamed, changed, published.
+	// Attr holds the attributes of the inode that was created, linked, renamed, changed or published, after the op.
 	Attr fabric.Attr
-	// Before is the subject's version before the op.
+	// Before is that inode's version before the op.
 	Before fabric.Version
-	// Cookie is the new name's.
+	// Cookie is the cookie of the new name.
 	Cookie fabric.Cookie
 	// Dir is what happened to the (source) directory, Dir2 to Rename's target directory. They
-	// are set when the op failed too, with Before equal to After (case N8).
+	// are set when the op failed too, with Before equal to After.
 	Dir, Dir2 fabric.Change
-	// Lost is the inode that lost a name to the op, as it is now, or the other one of an exchange;
-	// Ino 0 if there is none.
+	// Lost is the inode that lost a name, after the op, or the other inode of an exchange. Its Ino is 0 if there is
+	// none.
 	Lost fabric.Attr
-	// Held: this session holds Lost, which has no name left; it says DropHold when nobody has it
-	// open (A30).
+	// Held means that Lost has no name left and is pinned for this session, which sends DropHold after the last close.
 	Held bool
-	// W: granted with the op.
+	// W means that the op granted W.
 	W bool
-	// Epoch of OpenSession.
+	// Epoch is the result of OpenSession, Reopen and MarkBegin.
 	Epoch uint64
-	// Credit of Reserve, in bytes.
+	// Credit is the reservation after Reserve or ReserveInodes.
 	Credit int64
-	// Lock is the one that was taken, or, with Locked, one in the way of it; Token 0: none.
-	Lock Held
-	// Again: a caller's request was carried out before, and this is what came of it then (A34).
+	// Lock is the lock that was taken or, with Locked, the conflicting one. Its Token is 0 if there is none.
+	Lock GrantedLock
+	// Again means that this is the stored result of a retransmitted request.
 	Again bool
 	// Number is the answer of KeepMarks, Allot and Reintegrate.
 	Number uint64

@@ -9,8 +9,8 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// KeptRoots gives the roots of contents that snapshots keep, with the inodes that had them: they must stay
-// like those of inodes. One may come more than once. v is the plain view of a state.
+// KeptRoots lists the content roots that snapshots preserve, with their inodes, possibly more than once. v must not be
+// a WithPast view.
 func KeptRoots(v kv.View) iter.Seq2[fabric.Ino, storage.Ref] {
 	return func(yield func(fabric.Ino, storage.Ref) bool) {
 		from := []byte{keyKept, keyInode}
@@ -26,9 +26,9 @@ func KeptRoots(v kv.View) iter.Seq2[fabric.Ino, storage.Ref] {
 	}
 }
 
-// rootOf gives the root that an inode's record has in packs; zero if there is none.
+// rootOf returns the root that an inode's record has in packs; zero if there is none.
 func rootOf(key, record []byte) (fabric.Ino, storage.Ref) {
-	n, err := take(record, "inode's record", (*reader).node)
+	n, err := decode(record, "inode's record", (*reader).node)
 	if err != nil {
 		damaged(key)
 	}

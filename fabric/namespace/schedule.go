@@ -18,10 +18,10 @@ type Tier struct {
 	Keep  uint32
 }
 
-// SnapshotSchedule is when a namespace takes snapshots of itself, and which it keeps; nil: never. A
-// snapshot is due once in a period of the shortest tier, and stays while a tier keeps it.
+// SnapshotSchedule returns the schedule of automatic snapshots, or nil. A snapshot is due once per period of the
+// shortest tier, and is kept as long as any tier keeps it.
 func SnapshotSchedule(v kv.View) []Tier {
-	sh, _ := load(v, []byte{keySnapshot}, (*reader).shelf)
+	sh, _ := load(v, []byte{keySnapshot}, (*reader).snapshotIndex)
 	return sh.tiers
 }
 
@@ -36,17 +36,17 @@ func (m *machine) setSchedule(o *SetSchedule) OpResult {
 		}
 		kept += uint64(t.Keep)
 	}
-	if kept > MaxSnapshots/2 { // the other half is for those taken by hand, and being swept
+	if kept > MaxSnapshots/2 { // the other half is for manual snapshots and those being swept
 		return OpResult{Code: fabric.TooBig}
 	}
-	sh, _ := load(m.v, []byte{keySnapshot}, (*reader).shelf)
+	sh, _ := load(m.v, []byte{keySnapshot}, (*reader).snapshotIndex)
 	sh.tiers = o.Tiers
-	save(m.v, []byte{keySnapshot}, func(w *writer) { w.shelf(&sh) })
+	save(m.v, []byte{keySnapshot}, func(w *writer) { w.snapshotIndex(&sh) })
 	return OpResult{}
 }
 
-// Due says what a schedule asks for now: a snapshot, and the names of those that no tier keeps.
-// Snapshots taken by hand are not its business.
+// Due returns whether a schedule calls for a snapshot now, and the names of those that no tier keeps. It ignores manual
+// snapshots.
 func Due(tiers []Tier, all []Snapshot, now fabric.Time) (take bool, drop []string) {
 	if len(tiers) == 0 {
 		return false, nil

@@ -8,13 +8,13 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 )
 
-// openSession starts a session under a new epoch. Another session of the same node ends: one node
-// identity has one live session (A10). When that may be said is the hub's to know.
+// openSession starts a session under a new epoch, and ends any other session of the same node. The hub decides when
+// that is safe.
 func (m *machine) openSession(o *OpenSession) OpResult {
 	if o.ID == (fabric.SessionID{}) || o.Node == "" {
 		return OpResult{Code: fabric.Invalid}
 	}
-	if old, ok := GetSession(m.v, o.ID); ok { // the proposal came twice
+	if old, ok := GetSession(m.v, o.ID); ok { // the proposal was applied twice
 		if old.SecretHash != o.SecretHash {
 			return OpResult{Code: fabric.Exist}
 		}
@@ -36,19 +36,19 @@ func (m *machine) openSession(o *OpenSession) OpResult {
 	return OpResult{Epoch: s.Epoch}
 }
 
-// reopen fences an epoch of a session, which goes on under the next one. The files that the dead
-// process had open are open no more; of the results of its commands an epitaph is left.
+// reopen fences a session's epoch and continues it under the next. It closes the dead process's open files and saves
+// the results of its last commands.
 func (m *machine) reopen(o *Reopen) OpResult {
 	s, ok := GetSession(m.v, o.ID)
 	switch {
-	case ok && s.Epoch == o.Epoch+1: // the proposal came twice
+	case ok && s.Epoch == o.Epoch+1: // the proposal was applied twice
 		return OpResult{Epoch: s.Epoch}
 	case !ok || s.Epoch != o.Epoch:
 		return OpResult{Code: fabric.NotExist}
 	}
-	m.endHolds(o.ID)
-	m.dropLocks(o.ID) // those who had them are gone with the process
-	m.bury(&s)
+	m.endOrphanPins(o.ID)
+	m.dropLocks(o.ID) // their owners died with the process
+	m.saveResults(&s)
 	m.endRecords(o.ID, keySlot, keyResult, keyInterest)
 	for _, ino := range OwnedBy(m.v, o.ID) {
 		m.interest(o.ID, ino)
@@ -59,16 +59,15 @@ func (m *machine) reopen(o *Reopen) OpResult {
 	return OpResult{Epoch: s.Epoch}
 }
 
-// closeSession ends the session of a node that will send no more steps, and so needs no credit for them.
+// closeSession ends the session of a node that will send no more deferred ops, and so needs no inode reservations.
 func (m *machine) closeSession(o *CloseSession) OpResult {
 	if s, ok := GetSession(m.v, o.ID); ok && s.Epoch == o.Epoch {
-		m.endPromises(s.Node)
+		m.endInodeReservations(s.Node)
 	}
 	return m.endSession(o.ID, o.Epoch)
 }
 
-// endSession fences a session: from here on its epoch is refused, and its W, holds, pins and
-// results are gone.
+// endSession fences a session. Its epoch is refused from now on, and its W rights, pins and stored results are removed.
 func (m *machine) endSession(id fabric.SessionID, epoch uint64) OpResult {
 	s, ok := GetSession(m.v, id)
 	if !ok || s.Epoch != epoch {
@@ -77,17 +76,17 @@ func (m *machine) endSession(id fabric.SessionID, epoch uint64) OpResult {
 	for _, ino := range sessionInos(m.v, keyOwned, id) {
 		m.dropW(id, ino)
 	}
-	m.endHolds(id)
-	m.forgive(id)
+	m.endOrphanPins(id)
+	m.endByteReservations(id)
 	m.dropLocks(id)
-	m.bury(&s)
+	m.saveResults(&s)
 	m.endRecords(id, keyPin, keySlot, keyResult, keyInterest, keySession)
 	return OpResult{}
 }
 
-func (m *machine) endHolds(id fabric.SessionID) {
+func (m *machine) endOrphanPins(id fabric.SessionID) {
 	for _, ino := range sessionInos(m.v, keyHeld, id) {
-		m.unhold(id, ino)
+		m.unpinOrphan(id, ino)
 	}
 }
 
@@ -108,7 +107,7 @@ func sessionInos(v kv.View, kind byte, id fabric.SessionID) []fabric.Ino {
 	return out
 }
 
-// grantW logs W rights. An inode that is gone gets none: whoever asked finds out.
+// grantW logs W rights. It skips inodes that are gone, which the requester finds out anyway.
 func (m *machine) grantW(o *GrantW) OpResult {
 	s, ok := GetSession(m.v, o.Session)
 	if !ok || s.Epoch != o.Epoch {
@@ -117,10 +116,10 @@ func (m *machine) grantW(o *GrantW) OpResult {
 	if s.ReadOnly {
 		return OpResult{Code: fabric.ReadOnly}
 	}
-	if slices.ContainsFunc(o.Inos, func(ino fabric.Ino) bool { return m.barred(&s, ino) }) {
+	if slices.ContainsFunc(o.Inos, func(ino fabric.Ino) bool { return m.writeForbidden(&s, ino) }) {
 		return OpResult{Code: fabric.Denied}
 	}
-	if withheld(m.v, s.Node, o.Inos...) {
+	if dirtyElsewhere(m.v, s.Node, o.Inos...) {
 		return OpResult{Code: fabric.Held}
 	}
 	for _, ino := range o.Inos {
@@ -137,19 +136,19 @@ func (m *machine) setW(id fabric.SessionID, ino fabric.Ino) {
 	m.interest(id, ino)
 }
 
-// dropW ends a session's W; another's stays.
+// dropW ends W on an inode if this session has it.
 func (m *machine) dropW(id fabric.SessionID, ino fabric.Ino) {
 	if owner, ok := GetW(m.v, ino); ok && owner == id {
 		m.v.Delete(inoKey(keyW, ino))
 		m.v.Delete(sessionInoKey(keyOwned, id, ino))
 		if d, ok := GetDirtyMark(m.v, ino); ok {
-			m.putMark(ino, d.Node, d.Hold) // held from now on
+			m.putMarker(ino, d.Node, d.Hold) // the inode is held from now on
 		}
 	}
 }
 
-// mayWrite says whether this session may change the content of an inode whose version it thinks is
-// base: it has W or the dirty mark, or nobody has and nothing changed (A22).
+// mayWrite reports whether this session may change an inode's content. It must have W or the dirty marker, or else
+// nobody may have them and the inode must still be at version base.
 func (m *machine) mayWrite(n *node, base uint64) bool {
 	if owner, ok := GetW(m.v, n.Ino); ok {
 		return owner == m.sess.ID
@@ -160,22 +159,22 @@ func (m *machine) mayWrite(n *node, base uint64) bool {
 	return base == n.Iver
 }
 
-// hold keeps an inode without a name for a session (A30).
-func (m *machine) hold(id fabric.SessionID, ino fabric.Ino) {
+// pinOrphan keeps an unlinked inode alive for a session.
+func (m *machine) pinOrphan(id fabric.SessionID, ino fabric.Ino) {
 	m.v.Set(holdKey(ino, id), nil)
 	m.v.Set(sessionInoKey(keyHeld, id, ino), nil)
 }
 
-// unhold ends a hold, and the inode with the last one.
-func (m *machine) unhold(id fabric.SessionID, ino fabric.Ino) {
+// unpinOrphan ends an orphan pin, and frees the inode with the last one.
+func (m *machine) unpinOrphan(id fabric.SessionID, ino fabric.Ino) {
 	m.v.Delete(holdKey(ino, id))
 	m.v.Delete(sessionInoKey(keyHeld, id, ino))
-	if n, ok := getNode(m.v, ino); ok && n.Nlink == 0 && !m.isHeld(ino) {
+	if n, ok := getNode(m.v, ino); ok && n.Nlink == 0 && !m.isPinnedOrphan(ino) {
 		m.free(n)
 	}
 }
 
-func (m *machine) isHeld(ino fabric.Ino) bool {
+func (m *machine) isPinnedOrphan(ino fabric.Ino) bool {
 	from := inoKey(keyHold, ino)
 	for range m.v.Scan(from, after(from)) {
 		return true
@@ -183,8 +182,8 @@ func (m *machine) isHeld(ino fabric.Ino) bool {
 	return false
 }
 
-// unholdAll ends the holds of an inode that has a name again.
-func (m *machine) unholdAll(ino fabric.Ino) {
+// unpinAll ends the pins of an inode that has a name again.
+func (m *machine) unpinAll(ino fabric.Ino) {
 	var ids []fabric.SessionID
 	from := inoKey(keyHold, ino)
 	for k := range m.v.Scan(from, after(from)) {
@@ -199,13 +198,13 @@ func (m *machine) unholdAll(ino fabric.Ino) {
 func (m *machine) dropHold(o *DropHold) OpResult {
 	for _, ino := range o.Inos {
 		if _, ok := m.v.Get(holdKey(ino, m.sess.ID)); ok {
-			m.unhold(m.sess.ID, ino)
+			m.unpinOrphan(m.sess.ID, ino)
 		}
 	}
 	return OpResult{}
 }
 
-// free removes an inode that has neither name nor hold.
+// free removes an inode that has neither a name nor a pin.
 func (m *machine) free(n *node) {
 	for _, kind := range []byte{keyInode, keyInline, keyXattrs} {
 		m.v.Delete(inoKey(kind, n.Ino))

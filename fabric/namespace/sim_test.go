@@ -66,7 +66,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 	return w
 }
 
-// apply gives a command to both replicas, through its encoding.
+// apply returns a command to both replicas, through its encoding.
 func (w *world) apply(c Command) Result {
 	w.index++
 	c.Wall = fabric.Time(w.index * 10)
@@ -94,7 +94,7 @@ func (w *world) apply(c Command) Result {
 	return res[0]
 }
 
-// outdated says whether a command begins with a Publish of an old version, by a node without W or dirty mark.
+// outdated reports whether a command begins with a Publish of an old version, by a node without W or dirty mark.
 func (w *world) outdated(c *Command) bool {
 	p, ok := c.Ops[0].(*Publish)
 	if !ok {

@@ -56,7 +56,7 @@ func (s *slots) dump() string {
 	return b.String()
 }
 
-// TestSlotAnswers gives commands in a wrong order, twice, too early and too late (A33): what is
+// TestSlotAnswers returns commands in a wrong order, twice, too early and too late: what is
 // not the next seq changes nothing.
 func TestSlotAnswers(t *testing.T) {
 	s := newSlots(t)

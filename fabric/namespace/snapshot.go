@@ -9,41 +9,40 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 )
 
-// MaxSnapshots bounds the snapshots of a namespace: each is looked at when a SnapshotDir is listed.
+// MaxSnapshots limits the snapshots of a namespace, because listing a SnapshotDir examines each.
 const MaxSnapshots = 1024
 
 // MaxSnapshotPath bounds Snapshot.Path, in bytes.
 const MaxSnapshotPath = 4096
 
-// Snapshot is a directory and all below it as it was at one moment; nothing changes it.
+// Snapshot is an immutable view of a directory and its descendants at one moment.
 type Snapshot struct {
 	Name string
-	// Number is what inodes seen in it have in their upper bits. It is used again after 65,534
-	// others.
+	// Number is the upper bits of its inodes' numbers. It is reused after 65,534 other snapshots.
 	Number uint16
 	Root   fabric.Ino // the directory; what is not below it is not shown
-	Path   string     // where it was, for people
+	Path   string     // its path when the snapshot was taken, for display
 	Taken  fabric.Time
 	Auto   bool // the schedule made it, and removes it
 
 	seq  uint32 // grows with each snapshot
 	next uint64 // inodes from here on were made later
-	gone bool   // it was removed, and what was kept for it is being swept
+	gone bool   // dropped; its records are being swept
 }
 
-// shelf says where the old values of changed records go.
-type shelf struct {
+// snapshotIndex says which snapshot receives the old values of changed records.
+type snapshotIndex struct {
 	seq     uint32 // of the newest snapshot ever
 	changes uint64 // of the list of snapshots
 	changed fabric.Time
-	// layers are the newest snapshot there is, and removed ones after it that are not swept yet: a
-	// record that was kept in one of them has changed since.
+	// layers are the newest live snapshot, and the later dropped ones that are not swept yet. A record with a copy in
+	// one of them needs no new copy.
 	layers []layer
 	tiers  []Tier
-	// restored is when the state came out of a backup, until an operator says that all is well: the
-	// bucket may have packs that it does not know.
+	// restored is when the state was restored from a backup, until an operator confirms the restore. Meanwhile the
+	// bucket may have packs that the state does not know.
 	restored fabric.Time
-	saved    fabric.Time // the oldest backup was begun
+	saved    fabric.Time // when the oldest retained backup was begun
 }
 
 type layer struct {
@@ -67,7 +66,7 @@ func (r *reader) snapshot() Snapshot {
 		seq: r.u32(), next: r.uint(), gone: r.bool()}
 }
 
-func (w *writer) shelf(s *shelf) {
+func (w *writer) snapshotIndex(s *snapshotIndex) {
 	w.uint(uint64(s.seq))
 	w.uint(s.changes)
 	w.int(int64(s.changed))
@@ -96,7 +95,7 @@ func (r *reader) tiers() (out []Tier) {
 	return out
 }
 
-func (r *reader) shelf() (s shelf) {
+func (r *reader) snapshotIndex() (s snapshotIndex) {
 	s.seq, s.changes, s.changed = r.u32(), r.uint(), fabric.Time(r.int())
 	for range r.count(2) {
 		s.layers = append(s.layers, layer{r.u32(), r.uint()})
@@ -109,12 +108,12 @@ func snapshotKey(number uint16) []byte {
 	return binary.BigEndian.AppendUint16([]byte{keySnapshot}, number)
 }
 
-// allSnapshots lists those there are and those being swept, by number.
+// allSnapshots lists the live snapshots and those being swept, ordered by number.
 func allSnapshots(v kv.View) iter.Seq[Snapshot] {
 	return func(yield func(Snapshot) bool) {
 		for k, p := range v.Scan(snapshotKey(0), []byte{keySnapshot + 1}) {
 			number := binary.BigEndian.Uint16(k[1:])
-			s, err := take(p, "snapshot", (*reader).snapshot)
+			s, err := decode(p, "snapshot", (*reader).snapshot)
 			if err != nil {
 				damaged(k)
 			}
@@ -137,7 +136,7 @@ func Snapshots(v kv.View) iter.Seq[Snapshot] {
 	}
 }
 
-// Unswept says whether a removed snapshot still takes room: then a SweepSnapshot is due.
+// Unswept reports whether a dropped snapshot still has records, so that a SweepSnapshot is due.
 func Unswept(v kv.View) bool {
 	for s := range allSnapshots(v) {
 		if s.gone {
@@ -147,7 +146,7 @@ func Unswept(v kv.View) bool {
 	return false
 }
 
-// takeSnapshot costs the same however much there is: what changes from now on is kept.
+// takeSnapshot takes constant time, because records are copied only when they change.
 func (m *machine) takeSnapshot(o *TakeSnapshot) (res OpResult) {
 	if res.Code = checkNew(o.Name); res.Code != fabric.OK {
 		return res
@@ -173,7 +172,7 @@ func (m *machine) takeSnapshot(o *TakeSnapshot) (res OpResult) {
 	if res.Code != fabric.OK {
 		return res
 	}
-	sh, _ := load(m.v, []byte{keySnapshot}, (*reader).shelf)
+	sh, _ := load(m.v, []byte{keySnapshot}, (*reader).snapshotIndex)
 	s := Snapshot{Name: o.Name, Root: o.Root, Path: o.Path, Taken: m.c.wall, Auto: o.Auto, next: m.c.nextIno}
 	for s.Number == 0 || used[s.Number] {
 		sh.seq++
@@ -181,11 +180,11 @@ func (m *machine) takeSnapshot(o *TakeSnapshot) (res OpResult) {
 	}
 	s.seq = sh.seq
 	save(m.v, snapshotKey(s.Number), func(w *writer) { w.snapshot(&s) })
-	m.relist(&sh)
+	m.noteSnapshotChange(&sh)
 	return res
 }
 
-// checkNew says whether a snapshot may have that name.
+// checkNew reports whether a snapshot may have that name.
 func checkNew(name string) fabric.Code {
 	if name == fabric.SnapshotDir {
 		return fabric.Invalid
@@ -193,15 +192,15 @@ func checkNew(name string) fabric.Code {
 	return fabric.CheckName(name)
 }
 
-// relist takes note of a change in the list of snapshots.
-func (m *machine) relist(sh *shelf) {
+// noteSnapshotChange records a change in the list of snapshots.
+func (m *machine) noteSnapshotChange(sh *snapshotIndex) {
 	sh.changes++
 	sh.changed = max(m.c.wall, sh.changed+1)
-	m.reshelve(sh)
+	m.updateLayers(sh)
 }
 
-// reshelve finds where the old values of changed records go from now on.
-func (m *machine) reshelve(sh *shelf) {
+// updateLayers recomputes which snapshots receive the old values of changed records.
+func (m *machine) updateLayers(sh *snapshotIndex) {
 	sh.layers = nil
 	var newest layer
 	for s := range Snapshots(m.v) {
@@ -217,12 +216,12 @@ func (m *machine) reshelve(sh *shelf) {
 			}
 		}
 	}
-	save(m.v, []byte{keySnapshot}, func(w *writer) { w.shelf(sh) })
-	m.v = keepFor(m.raw, sh.layers)
+	save(m.v, []byte{keySnapshot}, func(w *writer) { w.snapshotIndex(sh) })
+	m.v = cowViewFor(m.raw, sh.layers)
 }
 
-// dropSnapshot makes a snapshot invisible. What was kept for it goes by and by, with SweepSnapshot; at once
-// if no other is left.
+// dropSnapshot makes a snapshot invisible. SweepSnapshot deletes its records gradually, unless it was the last
+// snapshot, whose records go at once.
 func (m *machine) dropSnapshot(o *DropSnapshot) OpResult {
 	var it Snapshot
 	others := false
@@ -243,7 +242,7 @@ func (m *machine) dropSnapshot(o *DropSnapshot) OpResult {
 		m.v.DeleteRange([]byte{keyKeptBy}, []byte{keyKeptBy + 1})
 		m.v.DeleteRange(snapshotKey(0), []byte{keySnapshot + 1})
 	}
-	sh, _ := load(m.v, []byte{keySnapshot}, (*reader).shelf)
-	m.relist(&sh)
+	sh, _ := load(m.v, []byte{keySnapshot}, (*reader).snapshotIndex)
+	m.noteSnapshotChange(&sh)
 	return OpResult{}
 }

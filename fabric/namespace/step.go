@@ -8,42 +8,42 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 )
 
-// Limits of steps.
+// Limits of deferred ops.
 const (
 	MaxSteps  = 2048    // in one Reintegrate
 	Allotment = 1 << 15 // numbers of one Allot
-	// maxAllotments bounds those that a node has not used up; the oldest is given up. A node uses two at most.
-	maxAllotments = 64
+	// maxRanges limits a node's unused number ranges; beyond it the oldest is dropped. A node uses at most two.
+	maxRanges = 64
 )
 
-// Step is a change that a node has made by itself under W on all that it touches, and has answered (A23).
-// The node (Predict) and later the hub (Reintegrate) run it through the same code at the same time stamp, so
-// that both come to the same attributes and cookies.
-type Step struct {
-	// Number is one of those allotted to the node, and greater than that of the step before. An inode that the
-	// step makes has it.
+// DeferredOp is a change that a node has made and acknowledged by itself, under W on everything that it touches. The node
+// (Predict) and later the hub (Reintegrate) run it through the same code with the same time stamp, so both get the same
+// attributes and cookies. See "Deferred operations" in docs/internals/coherence.md.
+type DeferredOp struct {
+	// Number comes from the node's reserved ranges, and is greater than that of the previous op. It is also the number
+	// of the inode that the op creates.
 	Number uint64
 	At     fabric.Time
 	// Op is a Make with a name, a Link, Rename, Remove or SetAttr, with its Expects.
 	Op Op
-	// Base is the iver of Target before the step.
+	// Base is the version of Target before the op.
 	Base uint64
-	// Open: Target is open at the node, and is kept if it loses its last name (A30).
+	// Open means that Target is open at the node, and must be pinned if it loses its last name.
 	Open bool
-	// Marked: an inode that the step makes inherits the dirty mark of its directory (A26).
+	// Marked means that a new inode inherits the dirty marker of its directory.
 	Marked bool
 }
 
-// Made is the inode that the step makes, or 0.
-func (s *Step) Made() fabric.Ino {
+// Made returns the inode that the op creates, or 0.
+func (s *DeferredOp) Made() fabric.Ino {
 	if _, ok := s.Op.(*Make); ok {
 		return fabric.Ino(s.Number)
 	}
 	return 0
 }
 
-// Target is the inode of which the step destroys something, a name or attributes, or 0.
-func (s *Step) Target() fabric.Ino {
+// Target returns the inode whose name or attributes the op destroys, or 0.
+func (s *DeferredOp) Target() fabric.Ino {
 	switch o := s.Op.(type) {
 	case *Rename:
 		return o.Dst.Ino
@@ -55,24 +55,25 @@ func (s *Step) Target() fabric.Ino {
 	return 0
 }
 
-// Scene is the part of a namespace that one step touches. The zero value is empty.
-type Scene struct{ v kv.Mem }
+// LocalView is the part of a namespace that one deferred op touches. The zero value is empty.
+type LocalView struct{ v kv.Mem }
 
-// Add puts an inode into the scene; next is the cookie of a directory's next entry.
-func (sc *Scene) Add(a *fabric.Attr, next fabric.Cookie) {
+// Add adds an inode. next is the cookie of a directory's next entry.
+func (sc *LocalView) Add(a *fabric.Attr, next fabric.Cookie) {
 	m := machine{v: &sc.v}
 	m.put(&node{Inode: Inode{Attr: *a}, next: next})
 }
 
-// Bind puts an entry into the scene. Its inode must be added too.
-func (sc *Scene) Bind(dir fabric.Ino, name string, ino fabric.Ino) {
+// Bind adds an entry, whose inode must be added too.
+func (sc *LocalView) Bind(dir fabric.Ino, name string, ino fabric.Ino) {
 	m := machine{v: &sc.v}
 	m.bind(&node{Inode: Inode{Attr: fabric.Attr{Ino: dir}}}, name, ino)
 }
 
-// Predict gives the result that a step will have at the hub, and uses the scene up. The step must not move a
-// directory, nor touch two trees, nor make an inode in one without credit: those depend on more than a scene has.
-func (sc *Scene) Predict(s *Step) OpResult {
+// Predict returns the result that a deferred op will have at the hub, and consumes the view. The op must not move a
+// directory, touch two quota trees, or create an inode in a tree without a reservation, because those depend on more
+// than the view has.
+func (sc *LocalView) Predict(s *DeferredOp) OpResult {
 	m := machine{v: &sc.v, raw: &sc.v}
 	m.sess.ID[0] = 1
 	save(m.v, sessionKey(keySession, m.sess.ID), func(w *writer) { w.sessionRecord(&m.sess) })
@@ -80,15 +81,15 @@ func (sc *Scene) Predict(s *Step) OpResult {
 	return m.apply(m.opOf(s), true)
 }
 
-// enter sets clock and next inode number to those of a step, until leave.
-func (m *machine) enter(s *Step) (leave func()) {
+// enter sets the clock and the next inode number to those of a deferred op, until leave is called.
+func (m *machine) enter(s *DeferredOp) (leave func()) {
 	wall, next := m.c.wall, m.c.nextIno
-	m.c.wall, m.c.nextIno, m.stepping = s.At, s.Number, true
-	return func() { m.c.wall, m.c.nextIno, m.stepping = wall, next, false }
+	m.c.wall, m.c.nextIno, m.deferring = s.At, s.Number, true
+	return func() { m.c.wall, m.c.nextIno, m.deferring = wall, next, false }
 }
 
-// opOf gives the op of a step as it is to be applied.
-func (m *machine) opOf(s *Step) Op {
+// opOf returns a deferred op in the form in which it is applied.
+func (m *machine) opOf(s *DeferredOp) Op {
 	var own []fabric.SessionID
 	if s.Open {
 		own = append(own, m.sess.ID)
@@ -96,7 +97,7 @@ func (m *machine) opOf(s *Step) Op {
 	switch o := s.Op.(type) {
 	case *Make:
 		c := *o
-		c.WantW = false // it is inherited
+		c.WantW = false // W is inherited from the directory
 		return &c
 	case *Rename:
 		c := *o
@@ -110,37 +111,38 @@ func (m *machine) opOf(s *Step) Op {
 	return s.Op
 }
 
-// ledger is how far the steps of one node have come. It outlives the node's sessions, as its journal does.
-type ledger struct {
-	last     uint64       // the number of the newest step
-	conflict uint64       // of the newest that met a conflict
-	allotted []fabric.Ino // where allotments begin, ascending
+// replayCursor records how far one node's deferred ops have been applied. Like the node's journal, it outlives its
+// sessions.
+type replayCursor struct {
+	last     uint64       // number of the newest op
+	conflict uint64       // number of the newest op that met a conflict
+	ranges   []fabric.Ino // starts of the reserved number ranges, ascending
 }
 
-func ledgerKey(node string) []byte { return append([]byte{keyLedger}, node...) }
+func replayCursorKey(node string) []byte { return append([]byte{keyReplayCursor}, node...) }
 
-func getLedger(v kv.View, node string) ledger {
-	l, _ := load(v, ledgerKey(node), func(r *reader) ledger { return ledger{r.uint(), r.uint(), r.inos()} })
+func getReplayCursor(v kv.View, node string) replayCursor {
+	l, _ := load(v, replayCursorKey(node), func(r *reader) replayCursor { return replayCursor{r.uint(), r.uint(), r.inos()} })
 	return l
 }
 
-func (m *machine) putLedger(l *ledger) {
-	for len(l.allotted) > maxAllotments || len(l.allotted) > 0 && uint64(l.allotted[0])+Allotment <= l.last {
-		l.allotted = l.allotted[1:]
+func (m *machine) putReplayCursor(l *replayCursor) {
+	for len(l.ranges) > maxRanges || len(l.ranges) > 0 && uint64(l.ranges[0])+Allotment <= l.last {
+		l.ranges = l.ranges[1:]
 	}
-	save(m.v, ledgerKey(m.sess.Node), func(w *writer) {
+	save(m.v, replayCursorKey(m.sess.Node), func(w *writer) {
 		w.uint(l.last)
 		w.uint(l.conflict)
-		w.inos(l.allotted)
+		w.inos(l.ranges)
 	})
 }
 
-func (l *ledger) has(number uint64) bool {
-	return slices.ContainsFunc(l.allotted, func(first fabric.Ino) bool { return number-uint64(first) < Allotment })
+func (l *replayCursor) has(number uint64) bool {
+	return slices.ContainsFunc(l.ranges, func(first fabric.Ino) bool { return number-uint64(first) < Allotment })
 }
 
-// LastStep is the number of the newest step of a node that was carried out, or 0.
-func LastStep(v kv.View, node string) uint64 { return getLedger(v, node).last }
+// LastStep returns the number of a node's newest applied deferred op, or 0.
+func LastStep(v kv.View, node string) uint64 { return getReplayCursor(v, node).last }
 
 func (m *machine) allot() OpResult {
 	first := m.c.nextIno
@@ -148,36 +150,37 @@ func (m *machine) allot() OpResult {
 		return OpResult{Code: fabric.NoSpace}
 	}
 	m.c.nextIno += Allotment
-	l := getLedger(m.v, m.sess.Node)
-	l.allotted = append(l.allotted, fabric.Ino(first))
-	m.putLedger(&l)
+	l := getReplayCursor(m.v, m.sess.Node)
+	l.ranges = append(l.ranges, fabric.Ino(first))
+	m.putReplayCursor(&l)
 	return OpResult{Number: first}
 }
 
 func (m *machine) reintegrate(o *Reintegrate) (res OpResult) {
-	l := getLedger(m.v, m.sess.Node)
+	l := getReplayCursor(m.v, m.sess.Node)
 	for i := range o.Steps {
 		s := &o.Steps[i]
 		switch {
 		case s.Number <= l.last:
-		case !l.has(s.Number): // allotted after the backup that the hub came out of
+		case !l.has(s.Number): // reserved after the backup from which the hub was restored
 			l.conflict = s.Number
-		case m.step(s):
+		case m.applyDeferred(s):
 			l.last = s.Number
 		default:
 			l.last, l.conflict = s.Number, s.Number
-			m.setAside(s)
+			m.parkConflict(s)
 		}
 		if s.Number == l.conflict {
 			res.Number++
 		}
 	}
-	m.putLedger(&l)
+	m.putReplayCursor(&l)
 	return res
 }
 
-// step carries out a step, unless another node has changed what it rests on. That takes a W that was lost.
-func (m *machine) step(s *Step) bool {
+// applyDeferred applies a deferred op, unless another node has changed what it depends on. That can happen only after W
+// was lost.
+func (m *machine) applyDeferred(s *DeferredOp) bool {
 	if m.raced([]Op{s.Op}) != nil {
 		return false
 	}
@@ -191,26 +194,26 @@ func (m *machine) step(s *Step) bool {
 		return false
 	}
 	if o, ok := s.Op.(*Make); ok {
-		if res.Attr.Ino != s.Made() { // a file with its verifier was there
+		if res.Attr.Ino != s.Made() { // a file with the same create verifier already existed
 			return false
 		}
 		if m.hasW(o.Dir) {
 			m.setW(m.sess.ID, s.Made())
 		}
 		if d, ok := GetDirtyMark(m.v, o.Dir); ok && s.Marked {
-			m.putMark(s.Made(), d.Node, d.Hold)
+			m.putMarker(s.Made(), d.Node, d.Hold)
 		}
 	}
 	if request, ok := RequestOf(s.Op); ok {
-		m.keep(m.bucket(), onceKey(m.bucket(), request, s.Op.opcode()), &res)
+		m.storeRequestResult(m.period(), requestKey(m.period(), request, s.Op.opcode()), &res)
 	}
 	return true
 }
 
-// setAside deals with a step that met a conflict (A27). A name that it adds is parked, so that later steps
-// and writes find their inode; what it takes away or overwrites stays. Versions move as the node has counted
-// them: else another's change could be taken for this one.
-func (m *machine) setAside(s *Step) {
+// parkConflict handles a deferred op that met a conflict. A name that it adds is parked, so that later ops and writes
+// find their inode. What it would remove or overwrite stays. Versions advance as the node counted them, or another
+// node's change could be mistaken for this one.
+func (m *machine) parkConflict(s *DeferredOp) {
 	if frozen(s.Op) {
 		return
 	}
@@ -244,10 +247,10 @@ func (m *machine) setAside(s *Step) {
 	}
 }
 
-// ParkName is the directory in the root for what could not be put where it belongs.
+// ParkName is the directory in the root that receives parked files and names.
 const ParkName = ".spokefs-parked"
 
-// ParkDir finds the directory for parked names; ino is 0 if it is yet to be made, under that name.
+// ParkDir finds the directory for parked names. If ino is 0, it must be created under the returned name.
 func ParkDir(v kv.View) (ino fabric.Ino, name string) {
 	name = ParkName
 	for i := 1; ; i++ {
@@ -271,8 +274,8 @@ func (m *machine) parkDir() *node {
 	return dir
 }
 
-// parkedName gives a name that is free in dir, and tells what the step meant.
-func (m *machine) parkedName(dir *node, s *Step, meant string) string {
+// parkedName returns an unused name in dir that shows what the op intended.
+func (m *machine) parkedName(dir *node, s *DeferredOp, meant string) string {
 	for n := s.Number; ; n++ {
 		name := fmt.Sprintf("%x-%s", n, meant)
 		name = name[:min(len(name), fabric.MaxName)]
@@ -282,7 +285,7 @@ func (m *machine) parkedName(dir *node, s *Step, meant string) string {
 	}
 }
 
-// attach gives n a free name in dir, whatever mode bits and quotas say.
+// attach links n under an unused name in dir, regardless of mode bits and quotas.
 func (m *machine) attach(dir *node, name string, n *node) {
 	m.bind(dir, name, n.Ino)
 	if n.Type == fabric.TypeDir {

@@ -33,7 +33,7 @@ func (s *stepper) do(op Op) OpResult {
 	return Apply(s, 1, Command{From: s.from, Ops: []Op{op}}).Ops[0]
 }
 
-// records gives those of some kinds, a line each.
+// records returns those of some kinds, a line each.
 func (s *stepper) records(kinds ...byte) string {
 	var text strings.Builder
 	for k, p := range s.Scan(nil, nil) {
@@ -48,8 +48,8 @@ func TestWriteBackRecords(t *testing.T) {
 	s := newStepper()
 	s.do(&MarkDirty{Inos: []fabric.Ino{fabric.RootIno}, Hold: time.Hour})
 	op := &Make{Dir: fabric.RootIno, Name: "twice", Spec: fabric.NodeSpec{Type: fabric.TypeFile}}
-	s.do(&Reintegrate{Steps: []Step{{Number: s.first, Op: op, Marked: true}, {Number: s.first + 1, Op: op}}})
-	golden(t, "writeback-v1.golden", s.records(keyDirty, keyLedger))
+	s.do(&Reintegrate{Steps: []DeferredOp{{Number: s.first, Op: op, Marked: true}, {Number: s.first + 1, Op: op}}})
+	golden(t, "writeback-v1.golden", s.records(keyDirty, keyReplayCursor))
 }
 
 func TestKeepMarksKeepsToItsRange(t *testing.T) {
@@ -68,7 +68,7 @@ func TestKeepMarksKeepsToItsRange(t *testing.T) {
 	}
 }
 
-// anyOp gives an op for a step that may make no sense at all.
+// anyOp returns an op for a step that may make no sense at all.
 func (s *stepper) anyOp(r *rand.Rand) Op {
 	ino := func() fabric.Ino {
 		return []fabric.Ino{0, 1, 1, 1, fabric.RootIno.In(fabric.SnapshotNames), fabric.Ino(r.IntN(9)), fabric.Ino(r.IntN(40))}[r.IntN(7)]
@@ -96,9 +96,9 @@ func TestAnyStepsLeaveItWhole(t *testing.T) {
 	for seed := range uint64(50) {
 		s, r := newStepper(), rand.New(rand.NewPCG(seed, 1))
 		s.do(&MarkDirty{Inos: []fabric.Ino{fabric.RootIno}})
-		var all []Step
+		var all []DeferredOp
 		for i := range uint64(200) {
-			step := Step{Number: s.first + i, Op: s.anyOp(r), Open: r.IntN(2) == 0, Marked: r.IntN(2) == 0}
+			step := DeferredOp{Number: s.first + i, Op: s.anyOp(r), Open: r.IntN(2) == 0, Marked: r.IntN(2) == 0}
 			if r.IntN(20) == 0 {
 				step.Number = s.first + Allotment + r.Uint64N(2) // another inode's, by now or later
 			}

@@ -17,50 +17,58 @@ const (
 	opSaved         Opcode = 75
 )
 
-// Ops on whole trees. They are the hub's own, but for Reserve.
-type (
-	// TakeSnapshot keeps Root, a directory, and all below it as they are now (A45). Exist: there is
-	// one of that name.
-	TakeSnapshot struct {
-		Name string
-		Root fabric.Ino
-		Path string // of Root, for people
-		Auto bool
-	}
-	// DropSnapshot removes one; SweepSnapshot gives back what it kept, at most Max records at a time, and
-	// answers NotExist when nothing is left to do.
-	DropSnapshot  struct{ Name string }
-	SweepSnapshot struct{ Max uint32 }
-	// SetSchedule says when the hub takes snapshots by itself; no tiers: never.
-	SetSchedule struct{ Tiers []Tier }
-	// SetQuota limits a directory and all below it; 0: no limit. DropQuota ends that. Adopt moves
-	// inodes to another tree (0: none) in steps, with what a quota that began or ended is Of; Done
-	// says that there are no more.
-	SetQuota struct {
-		Dir    fabric.Ino
-		Path   string // for people
-		Bytes  int64
-		Inodes int64
-	}
-	DropQuota struct{ Dir fabric.Ino }
-	Adopt     struct {
-		Of, Tree fabric.Ino
-		Inos     []fabric.Ino
-		Done     bool
-	}
-	// Reserve is a session's own: it may write Bytes into a tree that are not published yet (A25).
-	// The result has the Credit that it got, maybe less.
-	Reserve struct {
-		Tree  fabric.Ino
-		Bytes int64
-		Least int64 // less is of no use
-	}
-	// Reborn begins a new history after a restore; Confirm says that an operator found all in order.
-	Reborn  struct{ History uint64 }
-	Confirm struct{}
-	// Saved says when the oldest backup of the metadata was begun that is kept.
-	Saved struct{ Oldest fabric.Time }
-)
+// TakeSnapshot takes a snapshot of the directory Root. It fails with Exist if the name is in use.
+type TakeSnapshot struct {
+	Name string
+	Root fabric.Ino
+	Path string // of Root, for display
+	Auto bool
+}
+
+// DropSnapshot removes a snapshot.
+type DropSnapshot struct{ Name string }
+
+// SweepSnapshot deletes at most Max records of a dropped snapshot. It returns NotExist when none are left.
+type SweepSnapshot struct{ Max uint32 }
+
+// SetSchedule sets when the hub takes snapshots by itself. Without tiers it takes none.
+type SetSchedule struct{ Tiers []Tier }
+
+// SetQuota limits a directory and its descendants; 0 means no limit.
+type SetQuota struct {
+	Dir    fabric.Ino
+	Path   string // for display
+	Bytes  int64
+	Inodes int64
+}
+
+// DropQuota removes the quota of a directory.
+type DropQuota struct{ Dir fabric.Ino }
+
+// Adopt moves some inodes to another tree (0 for none) after the quota Of was set or removed. Done marks the last
+// batch.
+type Adopt struct {
+	Of, Tree fabric.Ino
+	Inos     []fabric.Ino
+	Done     bool
+}
+
+// Reserve reserves Bytes in a tree for the session's unpublished writes. The result's Credit is what it got, which
+// may be less.
+type Reserve struct {
+	Tree  fabric.Ino
+	Bytes int64
+	Least int64 // the smallest useful reservation
+}
+
+// Reborn begins a new history after a restore.
+type Reborn struct{ History uint64 }
+
+// Confirm records that an operator has confirmed a restore.
+type Confirm struct{}
+
+// Saved records when the oldest retained metadata backup was begun.
+type Saved struct{ Oldest fabric.Time }
 
 func (*TakeSnapshot) opcode() Opcode  { return opTakeSnapshot }
 func (*DropSnapshot) opcode() Opcode  { return opDropSnapshot }
@@ -74,7 +82,7 @@ func (*Reborn) opcode() Opcode        { return opReborn }
 func (*Confirm) opcode() Opcode       { return opConfirm }
 func (*Saved) opcode() Opcode         { return opSaved }
 
-// newTreeOp gives an empty op on trees; nil if there is none of that opcode.
+// newTreeOp returns an empty op on trees; nil if there is none of that opcode.
 func newTreeOp(code Opcode) Op {
 	switch code {
 	case opTakeSnapshot:
@@ -140,7 +148,7 @@ func (m *machine) applyTree(o Op) OpResult {
 	case *Migrate:
 		return m.migrate(o)
 	case *Reborn:
-		return m.reborn(o)
+		return m.beginHistory(o)
 	case *Confirm:
 		return m.confirm()
 	case *SetLimits:

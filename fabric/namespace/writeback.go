@@ -18,39 +18,42 @@ const (
 	opAcceptLoss    Opcode = 41
 )
 
-// Ops of write-back. They are a session's, but for AcceptLoss.
-type (
-	// MarkDirty says that the node may have acknowledged changes of an inode that only it has (A26). Fenced
-	// without W. Hold is how long the inode is held once W is lost; 0: until the node is back.
-	MarkDirty struct {
-		Inos []fabric.Ino
-		Hold time.Duration
-	}
-	// MarkClean ends marks of the node.
-	MarkClean struct{ Inos []fabric.Ino }
-	// KeepMarks ends the node's marks on the inodes First to Last, except those on Keep, which is sorted. The
-	// result's Number is how many are left there.
-	KeepMarks struct {
-		First, Last fabric.Ino
-		Keep        []fabric.Ino
-	}
-	// AcceptLoss ends the marks of those inodes that are held.
-	AcceptLoss struct{ Inos []fabric.Ino }
+// MarkDirty sets dirty markers, and fails with Fenced without W. Hold is how long an inode is held once W is lost;
+// 0 means until the node returns.
+type MarkDirty struct {
+	Inos []fabric.Ino
+	Hold time.Duration
+}
 
-	// Allot sets Allotment numbers aside for steps of the node, from the result's Number on.
-	Allot struct{}
-	// NextCookie changes nothing: the result's Cookie is that of the directory's next entry.
-	NextCookie struct{ Dir fabric.Ino }
-	// Reintegrate carries out steps in order, each once whatever session sends it (A23, A33). The result's
-	// Number is how many met a conflict; of steps that came before, only the last conflict is counted.
-	Reintegrate struct{ Steps []Step }
-	// ReserveInodes lets the node's steps from here on make Inodes in a tree (A25). The result has the Credit that
-	// it got, maybe less. Tree 0 ends its credit in all trees.
-	ReserveInodes struct {
-		Tree   fabric.Ino
-		Inodes int64
-	}
-)
+// MarkClean clears the node's dirty markers.
+type MarkClean struct{ Inos []fabric.Ino }
+
+// KeepMarks clears the node's dirty markers on the inodes First to Last, except those in Keep, which is sorted. The
+// result's Number is how many remain in that range.
+type KeepMarks struct {
+	First, Last fabric.Ino
+	Keep        []fabric.Ino
+}
+
+// AcceptLoss clears the dirty markers of those inodes that are held.
+type AcceptLoss struct{ Inos []fabric.Ino }
+
+// Allot reserves Allotment numbers for the node's deferred ops, starting at the result's Number.
+type Allot struct{}
+
+// NextCookie returns the cookie of a directory's next entry, and changes nothing.
+type NextCookie struct{ Dir fabric.Ino }
+
+// Reintegrate applies deferred ops in order, each once, whichever session sends them. The result's Number is how
+// many met a conflict. Of ops that were applied before, only the last conflict is counted.
+type Reintegrate struct{ Steps []DeferredOp }
+
+// ReserveInodes reserves Inodes in a tree for the node's later deferred creates. The result's Credit is what it
+// got, which may be less. Tree 0 ends its reservations in all trees.
+type ReserveInodes struct {
+	Tree   fabric.Ino
+	Inodes int64
+}
 
 func (*MarkDirty) opcode() Opcode     { return opMarkDirty }
 func (*MarkClean) opcode() Opcode     { return opMarkClean }
@@ -61,7 +64,7 @@ func (*NextCookie) opcode() Opcode    { return opNextCookie }
 func (*Reintegrate) opcode() Opcode   { return opReintegrate }
 func (*ReserveInodes) opcode() Opcode { return opReserveInodes }
 
-// newWriteBackOp gives an empty op of that opcode; nil if there is none.
+// newWriteBackOp returns an empty op of that opcode; nil if there is none.
 func newWriteBackOp(code Opcode) Op {
 	switch code {
 	case opMarkDirty:
@@ -135,7 +138,7 @@ func (o *KeepMarks) get(r *reader) {
 func (o *Reintegrate) put(w *writer) {
 	w.uint(uint64(len(o.Steps)))
 	for i := range o.Steps {
-		w.step(&o.Steps[i])
+		w.deferredOp(&o.Steps[i])
 	}
 }
 
@@ -146,17 +149,19 @@ func (o *Reintegrate) get(r *reader) {
 		return
 	}
 	for range n {
-		o.Steps = append(o.Steps, r.step())
+		o.Steps = append(o.Steps, r.deferredOp())
 	}
 }
 
-// AppendStep encodes a step, for the journal of its node.
-func AppendStep(dst []byte, s *Step) []byte { return one(dst, func(w *writer) { w.step(s) }) }
+// AppendStep encodes a deferred op for its node's journal.
+func AppendStep(dst []byte, s *DeferredOp) []byte {
+	return encode(dst, func(w *writer) { w.deferredOp(s) })
+}
 
-// DecodeStep is the reverse; Invalid if p is anything else.
-func DecodeStep(p []byte) (Step, error) { return take(p, "step", (*reader).step) }
+// DecodeStep decodes a deferred op. It returns Invalid if p is malformed.
+func DecodeStep(p []byte) (DeferredOp, error) { return decode(p, "step", (*reader).deferredOp) }
 
-func (w *writer) step(s *Step) {
+func (w *writer) deferredOp(s *DeferredOp) {
 	w.uint(s.Number)
 	w.int(int64(s.At))
 	w.uint(s.Base)
@@ -166,8 +171,8 @@ func (w *writer) step(s *Step) {
 	s.Op.put(w)
 }
 
-func (r *reader) step() Step {
-	s := Step{Number: r.uint(), At: fabric.Time(r.int()), Base: r.uint(), Open: r.bool(), Marked: r.bool()}
+func (r *reader) deferredOp() DeferredOp {
+	s := DeferredOp{Number: r.uint(), At: fabric.Time(r.int()), Base: r.uint(), Open: r.bool(), Marked: r.bool()}
 	switch code := Opcode(r.u8()); code {
 	case opMake, opLink, opRename, opRemove, opSetAttr:
 		s.Op = newOp(code)

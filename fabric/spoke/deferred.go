@@ -142,7 +142,7 @@ func (v *view) deferOpLocked(op namespace.Op) (r namespace.OpResult, ok bool) {
 		return r, false // only the hub knows whether the quota allows it
 	}
 	covered := v.durableAtSpoke() && s.roomForMarkerLocked() && !slices.ContainsFunc(subjects, func(ino fabric.Ino) bool { return !s.hasMarkerLocked(ino) })
-	step := namespace.Step{Number: ss.inoRange.next, At: s.clock.next(), Op: op, Marked: covered}
+	step := namespace.DeferredOp{Number: ss.inoRange.next, At: s.clock.next(), Op: op, Marked: covered}
 	if n := s.meta.inodes[step.Target()]; n != nil {
 		step.Base, step.Open = n.state.Iver, n.opens > 0
 	}
@@ -161,7 +161,7 @@ func (v *view) deferOpLocked(op namespace.Op) (r namespace.OpResult, ok bool) {
 		credit.left--
 		credit.unsent++
 	}
-	p := queuedOp{Step: step, record: record{seq, place}, bytes: len(data), since: now, quota: credit}
+	p := queuedOp{DeferredOp: step, record: record{seq, place}, bytes: len(data), since: now, quota: credit}
 	s.deferred.push(p)
 	if !covered {
 		s.deferred.unprotected = seq
@@ -185,8 +185,8 @@ func (m *metaCache) sameQuotaTree(inos []fabric.Ino) bool {
 }
 
 // localView returns the state that a deferrable op touches, and the directories whose entries it changes.
-func (m *metaCache) localView(op namespace.Op) (*namespace.Scene, map[fabric.Ino]*directory) {
-	scene, dirs := &namespace.Scene{}, map[fabric.Ino]*directory{}
+func (m *metaCache) localView(op namespace.Op) (*namespace.LocalView, map[fabric.Ino]*directory) {
+	scene, dirs := &namespace.LocalView{}, map[fabric.Ino]*directory{}
 	for _, t := range entryNames(op) {
 		d := m.dirs[t.dir]
 		if dirs[t.dir] = d; d.entries[t.name].ino != 0 {

@@ -124,7 +124,7 @@ func codeError(c fabric.Code) error {
 }
 
 // ownsLock reports whether a lock belongs to this node.
-func (s *Spoke) ownsLock(h *namespace.Held) bool {
+func (s *Spoke) ownsLock(h *namespace.GrantedLock) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return h.Session == s.sess.link.Ticket.Session

@@ -35,7 +35,7 @@ type opQueue struct {
 
 // queuedOp is a deferred op and its place in the journal.
 type queuedOp struct {
-	namespace.Step
+	namespace.DeferredOp
 	record
 	bytes int
 	since fabric.Instant
@@ -147,7 +147,7 @@ func (s *Spoke) nextBatchLocked(ss *session) (ops []namespace.Op, rest time.Dura
 		if rest = min(rest, left); left <= 0 || b.awaited > b.done {
 			op := &namespace.Reintegrate{}
 			for i, bytes := 0, 0; i < min(len(b.ops), namespace.MaxSteps) && bytes < batchBytes; i++ {
-				op.Steps, bytes = append(op.Steps, b.ops[i].Step), bytes+b.ops[i].bytes
+				op.Steps, bytes = append(op.Steps, b.ops[i].DeferredOp), bytes+b.ops[i].bytes
 			}
 			ops = append(ops, op)
 		}
@@ -252,6 +252,6 @@ func (s *Spoke) replayDeferredOp(r journal.Record, place journal.Place) error {
 	step.Open = false // a dead process has no open files
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.deferred.push(queuedOp{Step: step, record: record{r.Seq, place}, bytes: len(data)})
+	s.deferred.push(queuedOp{DeferredOp: step, record: record{r.Seq, place}, bytes: len(data)})
 	return nil
 }

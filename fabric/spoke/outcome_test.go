@@ -12,7 +12,7 @@ import (
 
 // The link breaks before the hub has a command, or before the spoke has the answer, and the session is lost.
 func TestUnknownOutcomeCanBeAsked(t *testing.T) {
-	for cut, want := range map[time.Duration]namespace.Fate{rtt / 4: namespace.Never, 3 * rtt / 4: namespace.CarriedOut} {
+	for cut, want := range map[time.Duration]namespace.OpStatus{rtt / 4: namespace.Never, 3 * rtt / 4: namespace.CarriedOut} {
 		twoSites(t, fabric.Policy{}, func(t *testing.T, h *local.Hub, a, b *farSite) {
 			go func() {
 				time.Sleep(cut)

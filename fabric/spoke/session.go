@@ -265,7 +265,8 @@ func (s *Spoke) session(ctx context.Context) (*session, error) {
 }
 
 // readySession returns the session once the hub has all earlier deferred ops. Except for reads it also waits until
-// observers have dropped what they cached under a lost session, since a reply would make a kernel trust its pages again.
+// observers have dropped what they cached under a lost session, since a reply would make a kernel trust its pages
+// again.
 func (r resolver) readySession(ctx context.Context) (*session, error) {
 	s := r.s
 	ss, err := s.session(ctx)

@@ -119,7 +119,7 @@ func (o *Owner) Took(ino fabric.Ino, l fabric.Lock, fileLost *atomic.Bool) (undo
 	o.t.mu.Lock()
 	defer o.t.mu.Unlock()
 	before := slices.Clone(o.granted)
-	slices.SortFunc(before, func(a, b namespace.Held) int { return cmp.Compare(a.Start, b.Start) })
+	slices.SortFunc(before, func(a, b namespace.GrantedLock) int { return cmp.Compare(a.Start, b.Start) })
 	free := func(from, end uint64) {
 		gap := l
 		gap.Start, gap.End = from, end
@@ -140,7 +140,7 @@ func (o *Owner) Took(ino fabric.Ino, l fabric.Lock, fileLost *atomic.Bool) (undo
 	if !done {
 		free(at, l.End)
 	}
-	o.granted = o.granted.With(namespace.Held{Lock: l})
+	o.granted = o.granted.With(namespace.GrantedLock{Lock: l})
 	if fileLost != nil {
 		o.files[fileLost] = true
 	}
@@ -151,7 +151,7 @@ func (o *Owner) Took(ino fabric.Ino, l fabric.Lock, fileLost *atomic.Bool) (undo
 func (o *Owner) Freed(l fabric.Lock) {
 	o.t.mu.Lock()
 	defer o.t.mu.Unlock()
-	if o.granted = o.granted.Without(namespace.Held{Lock: l}); len(o.granted) == 0 {
+	if o.granted = o.granted.Without(namespace.GrantedLock{Lock: l}); len(o.granted) == 0 {
 		clear(o.files)
 	}
 }
@@ -201,7 +201,7 @@ func (t *Table) deadlockedLocked(w *Waiter) bool {
 			if key.Ino != at.ino || seen[key.Owner] {
 				continue
 			}
-			if _, inTheWay := o.granted.Conflict(namespace.Held{Lock: at.lock}); !inTheWay {
+			if _, inTheWay := o.granted.Conflict(namespace.GrantedLock{Lock: at.lock}); !inTheWay {
 				continue
 			}
 			if key.Owner == w.lock.Owner {
@@ -309,7 +309,7 @@ func (t *Table) Lose() (exclusive []fabric.Ino) {
 		for lost := range o.files {
 			lost.Store(true)
 		}
-		if slices.ContainsFunc(o.granted, func(h namespace.Held) bool { return h.Exclusive }) {
+		if slices.ContainsFunc(o.granted, func(h namespace.GrantedLock) bool { return h.Exclusive }) {
 			exclusive = append(exclusive, o.key.Ino)
 		}
 	}
