@@ -54,17 +54,8 @@ func (s *Session) admit(c *namespace.Command) error {
 		return fabric.Invalid
 	}
 	for _, op := range c.Ops {
-		switch op.(type) {
-		case *namespace.Make, *namespace.Link, *namespace.Replace, *namespace.Rename, *namespace.Remove,
-			*namespace.SetAttr, *namespace.SetXattr, *namespace.RemoveXattr, *namespace.Publish, *namespace.Clone, *namespace.Lock, *namespace.Unlock, *namespace.TestLock,
-			*namespace.MarkDirty, *namespace.MarkClean, *namespace.KeepMarks, *namespace.Allot, *namespace.NextCookie, *namespace.Reintegrate,
-			*namespace.ReserveInodes:
-			if s.readOnly {
-				return fabric.ReadOnly
-			}
-		case *namespace.DropHold, *namespace.Reserve:
-		default:
-			return fabric.Invalid
+		if code := namespace.SessionMaySend(op, s.readOnly); code != fabric.OK {
+			return code
 		}
 	}
 	return nil

@@ -46,42 +46,27 @@ func (s *Session) intentsOf(ops []namespace.Op) ([]rights.Intent, []unlinked) {
 	return out, m.victims
 }
 
-func (m *intentSet) addOp(addOp namespace.Op) {
-	switch op := addOp.(type) {
-	case *namespace.Make:
-		if op.Name != "" {
-			m.addEntry(op.Dir, op.Name)
-		}
-	case *namespace.Link:
-		m.addEntry(op.Dir, op.Name)
-		m.addInode(op.Ino)
-	case *namespace.Replace:
-		m.addEntry(op.Dir, op.Name)
-		m.addInode(op.Ino)
-		op.Expect = m.expect(op.Dir, op.Name)
-		m.addUnlinked(op.Expect.Ino, &op.Holders)
-	case *namespace.Rename:
-		m.addEntry(op.From, op.Old)
-		m.addEntry(op.To, op.Name)
-		op.Src, op.Dst = m.expect(op.From, op.Old), m.expect(op.To, op.Name)
-		m.addInode(op.Src.Ino)
-		m.addUnlinked(op.Dst.Ino, &op.Holders)
-	case *namespace.Remove:
-		m.addEntry(op.Dir, op.Name)
-		op.Expect = m.expect(op.Dir, op.Name)
-		m.addUnlinked(op.Expect.Ino, &op.Holders)
-	case *namespace.SetAttr:
-		m.addInode(op.Ino)
-	case *namespace.SetXattr:
-		m.addInode(op.Ino)
-	case *namespace.RemoveXattr:
-		m.addInode(op.Ino)
-	case *namespace.Publish:
-		m.addContent(op.Ino)
-	case *namespace.Clone:
-		m.addContent(op.Dst)
-	case *namespace.Reintegrate:
+func (m *intentSet) addOp(op namespace.Op) {
+	if op, ok := op.(*namespace.Reintegrate); ok {
 		m.addDeferred(op)
+		return
+	}
+	f := namespace.FootprintOf(op)
+	var last fabric.Ino
+	for _, e := range f.Entries {
+		m.addEntry(e.Dir, e.Name)
+		if e.Expect != nil {
+			last, _, _ = namespace.GetDentry(m.v, e.Dir, e.Name)
+			*e.Expect = namespace.Expect{Ino: last}
+			m.addInode(last)
+		}
+	}
+	if f.Holders != nil {
+		m.addUnlinked(last, f.Holders)
+	}
+	m.addInode(f.Inode)
+	if f.Content != 0 {
+		m.addContent(f.Content)
 	}
 }
 
@@ -105,11 +90,6 @@ func (m *intentSet) addContent(ino fabric.Ino) {
 	if !hasW(m.v, ino, m.s.id) {
 		m.addInode(ino)
 	}
-}
-
-func (m *intentSet) expect(dir fabric.Ino, expect string) namespace.Expect {
-	ino, _, _ := namespace.GetDentry(m.v, dir, expect)
-	return namespace.Expect{Ino: ino}
 }
 
 func (m *intentSet) addUnlinked(ino fabric.Ino, holders *[]fabric.SessionID) {
@@ -140,11 +120,8 @@ func (m *intentSet) addDeferred(op *namespace.Reintegrate) {
 		if owned[victim] {
 			victim = 0
 		}
-		switch o := step.Op.(type) {
-		case *namespace.Rename:
-			m.addUnlinked(victim, &o.Holders)
-		case *namespace.Remove:
-			m.addUnlinked(victim, &o.Holders)
+		if holders := namespace.FootprintOf(step.Op).Holders; holders != nil {
+			m.addUnlinked(victim, holders)
 		}
 	}
 	if len(m.list) > before { // a name may have to be parked

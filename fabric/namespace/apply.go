@@ -1,8 +1,8 @@
 package namespace
 
 import (
-	"crypto/subtle"
 	"encoding/binary"
+	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/kv"
@@ -27,8 +27,8 @@ func Apply(v kv.View, index uint64, c Command) Result {
 	m := &machine{v: cowViewFor(v, sh.layers), raw: v, index: index, from: c.From}
 	m.c, _ = load(v, []byte{keyCounters}, (*reader).counters)
 	m.c.wall = max(m.c.wall, c.Wall)
-	mine := c.From.Session != fabric.SessionID{}
-	if mine {
+	fromSession := c.From.Session != fabric.SessionID{}
+	if fromSession {
 		if res, done := m.admit(); done {
 			return res
 		}
@@ -38,10 +38,10 @@ func Apply(v kv.View, index uint64, c Command) Result {
 	}
 	res := Result{Verdict: Applied, Index: index, Ops: make([]OpResult, len(c.Ops))}
 	for i, o := range c.Ops {
-		res.Ops[i] = m.applyOnce(o, mine)
+		res.Ops[i] = m.applyOnce(o, fromSession)
 	}
 	save(v, []byte{keyCounters}, func(w *writer) { w.counters(&m.c) })
-	if mine {
+	if fromSession {
 		m.remember(&res)
 	}
 	return res
@@ -100,29 +100,9 @@ func (m *machine) remember(res *Result) {
 	}
 }
 
-// raced checks the Expect fields of all ops before any is applied. It returns nil if they all hold.
+// raced returns the results of a command if any of its ops has raced, and otherwise nil. It runs before any is applied.
 func (m *machine) raced(ops []Op) []OpResult {
-	differs := func(dir fabric.Ino, name string, e Expect) bool {
-		ino, _, _ := GetDentry(m.v, dir, name)
-		return !e.Unchecked && ino != e.Ino
-	}
-	bad := false
-	for _, o := range ops {
-		switch o := o.(type) {
-		case *Replace:
-			bad = bad || differs(o.Dir, o.Name, o.Expect)
-		case *Remove:
-			bad = bad || differs(o.Dir, o.Name, o.Expect)
-		case *Rename:
-			bad = bad || differs(o.From, o.Old, o.Src) || differs(o.To, o.Name, o.Dst)
-		case *GrantW:
-			for _, ino := range o.Inos {
-				owner, ok := GetW(m.v, ino)
-				bad = bad || ok && owner != o.Session
-			}
-		}
-	}
-	if !bad {
+	if !slices.ContainsFunc(ops, m.opRaced) {
 		return nil
 	}
 	out := make([]OpResult, len(ops))
@@ -132,108 +112,46 @@ func (m *machine) raced(ops []Op) []OpResult {
 	return out
 }
 
-// apply carries out one op. Ops of callers need a session; the hub's own must not have one.
-func (m *machine) apply(o Op, mine bool) OpResult {
-	if o, ok := o.(*Reserve); ok && mine {
-		return m.reserve(o)
+// opRaced reports whether the state is no longer what the hub saw when it recalled the rights for an op.
+func (m *machine) opRaced(o Op) bool {
+	if grant, ok := o.(*GrantW); ok {
+		return slices.ContainsFunc(grant.Inos, func(ino fabric.Ino) bool {
+			owner, ok := GetW(m.v, ino)
+			return ok && owner != grant.Session
+		})
 	}
-	if o.opcode() >= opOpenSession {
-		if mine {
-			return OpResult{Code: fabric.Denied}
+	return slices.ContainsFunc(FootprintOf(o).Entries, func(e Entry) bool {
+		if e.Expect == nil || e.Expect.Unchecked {
+			return false
 		}
-		return m.applyOwn(o)
-	}
-	if !mine {
-		return OpResult{Code: fabric.Invalid}
-	}
-	if _, ok := o.(*DropHold); m.sess.ReadOnly && !ok {
-		return OpResult{Code: fabric.ReadOnly}
-	}
-	if dirtyElsewhere(m.v, m.sess.Node, Subjects(o)...) {
-		return OpResult{Code: fabric.Held}
-	}
-	if !m.permitted(o) {
-		return OpResult{Code: fabric.Denied}
-	}
-	if frozen(o) {
-		return OpResult{Code: fabric.ReadOnly}
-	}
-	switch o := o.(type) {
-	case *Make:
-		return m.make(o)
-	case *Link:
-		return m.link(o)
-	case *Replace:
-		return m.replace(o)
-	case *Rename:
-		return m.rename(o)
-	case *Remove:
-		return m.remove(o)
-	case *SetAttr:
-		return m.setAttr(o)
-	case *SetXattr:
-		return m.setXattr(o)
-	case *RemoveXattr:
-		return m.removeXattr(o)
-	case *Publish:
-		return m.publish(o)
-	case *Clone:
-		return m.clone(o)
-	case *DropHold:
-		return m.dropHold(o)
-	case *Lock:
-		return m.lock(o)
-	case *Unlock:
-		return m.unlock(o)
-	case *TestLock:
-		return m.testLock(o)
-	}
-	return m.applyWriteBack(o)
+		ino, _, _ := GetDentry(m.v, e.Dir, e.Name)
+		return ino != e.Expect.Ino
+	})
 }
 
-func (m *machine) applyOwn(o Op) OpResult {
-	switch o := o.(type) {
-	case *Init:
-		return m.init(o)
-	case *OpenSession:
-		return m.openSession(o)
-	case *CloseSession:
-		return m.closeSession(o)
-	case *ExpireSession:
-		return m.endSession(o.ID, o.Epoch)
-	case *Reopen:
-		return m.reopen(o)
-	case *AddInterest:
-		return m.addInterest(o)
-	case *DropInterest:
-		return m.dropInterest(o)
-	case *GrantW:
-		return m.grantW(o)
-	case *DropW:
-		for _, ino := range o.Inos {
-			m.dropW(o.Session, ino)
+// apply applies one op after the checks that all ops share. fromSession is false for the hub's own commands.
+func (m *machine) apply(o Op, fromSession bool) OpResult {
+	info := infoOf(o)
+	if !info.is(bySession) {
+		if fromSession {
+			return OpResult{Code: fabric.Denied}
 		}
-		return OpResult{}
-	case *Revoke:
-		for _, ino := range o.Inos {
-			m.dropW(o.Session, ino)
-		}
-		return OpResult{}
-	case *AcceptLoss:
-		return m.acceptLoss(o)
-	case *PackBegin:
-		return m.packBegin(o)
-	case *PackEnd:
-		return m.packEnd(o)
-	case *Pin:
-		return m.pin(o)
-	case *Unpin:
-		for _, r := range o.Refs {
-			m.v.Delete(pinKey(o.Session, r))
-		}
-		return OpResult{}
+		return info.apply(m, o)
 	}
-	return m.applyTree(o)
+	f := FootprintOf(o)
+	switch {
+	case !fromSession:
+		return OpResult{Code: fabric.Invalid}
+	case m.sess.ReadOnly && !info.is(readOnlyOK):
+		return OpResult{Code: fabric.ReadOnly}
+	case dirtyElsewhere(m.v, m.sess.Node, f.subjects()...):
+		return OpResult{Code: fabric.Held}
+	case !m.permitted(o, f.Who):
+		return OpResult{Code: fabric.Denied}
+	case f.frozen():
+		return OpResult{Code: fabric.ReadOnly}
+	}
+	return info.apply(m, o)
 }
 
 // init creates the namespace's Info and an empty root.
@@ -265,7 +183,20 @@ func (m *machine) touch(n *node) {
 	n.Ctime = max(m.c.wall, n.Ctime+1)
 }
 
-// SameSecret compares a ticket's secret with a session's hash of it, in constant time.
-func (s *Session) SameSecret(hash [32]byte) bool {
-	return subtle.ConstantTimeCompare(s.SecretHash[:], hash[:]) == 1
+// Init creates an empty namespace: its Info and the root directory. A second Init fails with Exist.
+type Init struct {
+	Info     Info
+	UID, GID uint32
+	Mode     uint16
 }
+
+func (*Init) opcode() Opcode { return opInit }
+
+func (o *Init) put(w *writer) {
+	w.info(&o.Info)
+	w.uint(uint64(o.UID))
+	w.uint(uint64(o.GID))
+	w.uint(uint64(o.Mode))
+}
+
+func (o *Init) get(r *reader) { o.Info, o.UID, o.GID, o.Mode = r.info(), r.u32(), r.u32(), r.u16() }

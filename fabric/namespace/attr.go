@@ -7,6 +7,64 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
+// SetAttr changes any attribute but the size, which is content and needs a Publish.
+type SetAttr struct {
+	Ino fabric.Ino
+	Set fabric.SetAttr
+	Who fabric.Cred
+}
+
+func (*SetAttr) opcode() Opcode { return opSetAttr }
+
+func (o *SetAttr) put(w *writer) {
+	w.uint(uint64(o.Ino))
+	w.setAttr(&o.Set)
+	w.cred(&o.Who)
+}
+
+func (o *SetAttr) get(r *reader) { o.Ino, o.Set, o.Who = fabric.Ino(r.uint()), r.setAttr(), r.cred() }
+
+// SetXattr sets one extended attribute.
+type SetXattr struct {
+	Ino   fabric.Ino
+	Name  string
+	Value []byte
+	Mode  fabric.XattrMode
+	Who   fabric.Cred
+}
+
+func (*SetXattr) opcode() Opcode { return opSetXattr }
+
+func (o *SetXattr) put(w *writer) {
+	w.uint(uint64(o.Ino))
+	w.str(o.Name)
+	w.bytes(o.Value)
+	w.u8(uint8(o.Mode))
+	w.cred(&o.Who)
+}
+
+func (o *SetXattr) get(r *reader) {
+	o.Ino, o.Name, o.Value = fabric.Ino(r.uint()), r.str(), r.bytes()
+	o.Mode, o.Who = fabric.XattrMode(r.u8()), r.cred()
+}
+
+// RemoveXattr removes one extended attribute.
+type RemoveXattr struct {
+	Ino  fabric.Ino
+	Name string
+	Who  fabric.Cred
+}
+
+func (*RemoveXattr) opcode() Opcode { return opRemoveXattr }
+
+func (o *RemoveXattr) put(w *writer) {
+	w.uint(uint64(o.Ino))
+	w.str(o.Name)
+	w.cred(&o.Who)
+}
+
+func (o *RemoveXattr) get(r *reader) { o.Ino, o.Name, o.Who = fabric.Ino(r.uint()), r.str(), r.cred() }
+
 func (m *machine) setAttr(o *SetAttr) (res OpResult) {
 	n, ok := getNode(m.v, o.Ino)
 	if !ok {

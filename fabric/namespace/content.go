@@ -7,6 +7,82 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
+// Publish makes a content the file's current one. The times are those that the spoke showed its clients, but ctime
+// never goes back. The session must have W, or Base must be the inode's version. The root must be the inode's own,
+// or be indexed and pinned by this session, and must cover exactly the size.
+type Publish struct {
+	Ino      fabric.Ino
+	Base     uint64 // the newest version that the spoke knows; Ctime accounts for changes up to it
+	Content  Content
+	Mtime    fabric.Time
+	Atime    fabric.Time // 0 leaves it unchanged
+	Ctime    fabric.Time
+	Changes  uint64 // by how much the spoke has advanced the change attribute; at least 1 is counted
+	KillPriv bool   // drop setuid and setgid as a write does
+	DropW    bool   // give W back in the same command
+	// Unheld means that the session lacked W when the flush began, so Base is compared even if it has W now.
+	Unheld bool
+}
+
+func (*Publish) opcode() Opcode { return opPublish }
+
+func (o *Publish) put(w *writer) {
+	w.uint(uint64(o.Ino))
+	w.uint(o.Base)
+	w.content(&o.Content)
+	w.int(int64(o.Mtime))
+	w.int(int64(o.Atime))
+	w.int(int64(o.Ctime))
+	w.uint(o.Changes)
+	w.bool(o.KillPriv)
+	w.bool(o.DropW)
+	w.bool(o.Unheld)
+}
+
+func (o *Publish) get(r *reader) {
+	o.Ino, o.Base, o.Content = fabric.Ino(r.uint()), r.uint(), r.content()
+	o.Mtime, o.Atime, o.Ctime = fabric.Time(r.int()), fabric.Time(r.int()), fabric.Time(r.int())
+	o.Changes = r.uint()
+	o.KillPriv, o.DropW, o.Unheld = r.bool(), r.bool(), r.bool()
+}
+
+// Clone gives Dst a content made from other files, each of which must still be at its version.
+type Clone struct {
+	Dst     fabric.Ino
+	Base    uint64 // Dst's iver, or 0 under W
+	Content Content
+	Sources []Source
+	Mtime   fabric.Time
+}
+
+func (*Clone) opcode() Opcode { return opClone }
+
+func (o *Clone) put(w *writer) {
+	w.uint(uint64(o.Dst))
+	w.uint(o.Base)
+	w.content(&o.Content)
+	w.uint(uint64(len(o.Sources)))
+	for _, s := range o.Sources {
+		w.uint(uint64(s.Ino))
+		w.uint(s.Iver)
+	}
+	w.int(int64(o.Mtime))
+}
+
+func (o *Clone) get(r *reader) {
+	o.Dst, o.Base, o.Content = fabric.Ino(r.uint()), r.uint(), r.content()
+	for range r.count(2) {
+		o.Sources = append(o.Sources, Source{fabric.Ino(r.uint()), r.uint()})
+	}
+	o.Mtime = fabric.Time(r.int())
+}
+
+// Source is an inode at a version.
+type Source struct {
+	Ino  fabric.Ino
+	Iver uint64
+}
+
 // checkContent checks that a content is consistent, and that its root is an indexed manifest node that covers exactly
 // its size.
 func (m *machine) checkContent(c *Content) fabric.Code {

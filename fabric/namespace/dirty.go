@@ -9,6 +9,50 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 )
 
+// MarkDirty sets dirty markers, and fails with Fenced without W. Hold is how long an inode is held once W is lost;
+// 0 means until the node returns.
+type MarkDirty struct {
+	Inos []fabric.Ino
+	Hold time.Duration
+}
+
+func (*MarkDirty) opcode() Opcode  { return opMarkDirty }
+func (o *MarkDirty) put(w *writer) { w.inos(o.Inos); w.int(int64(o.Hold)) }
+func (o *MarkDirty) get(r *reader) { o.Inos, o.Hold = r.inos(), time.Duration(r.int()) }
+
+// MarkClean clears the node's dirty markers.
+type MarkClean struct{ Inos []fabric.Ino }
+
+func (*MarkClean) opcode() Opcode  { return opMarkClean }
+func (o *MarkClean) put(w *writer) { w.inos(o.Inos) }
+func (o *MarkClean) get(r *reader) { o.Inos = r.inos() }
+
+// KeepMarks clears the node's dirty markers on the inodes First to Last, except those in Keep, which is sorted. The
+// result's Number is how many remain in that range.
+type KeepMarks struct {
+	First, Last fabric.Ino
+	Keep        []fabric.Ino
+}
+
+func (*KeepMarks) opcode() Opcode { return opKeepMarks }
+
+func (o *KeepMarks) put(w *writer) {
+	w.uint(uint64(o.First))
+	w.uint(uint64(o.Last))
+	w.inos(o.Keep)
+}
+
+func (o *KeepMarks) get(r *reader) {
+	o.First, o.Last, o.Keep = fabric.Ino(r.uint()), fabric.Ino(r.uint()), r.inos()
+}
+
+// AcceptLoss clears the dirty markers of those inodes that are held.
+type AcceptLoss struct{ Inos []fabric.Ino }
+
+func (*AcceptLoss) opcode() Opcode  { return opAcceptLoss }
+func (o *AcceptLoss) put(w *writer) { w.inos(o.Inos) }
+func (o *AcceptLoss) get(r *reader) { o.Inos = r.inos() }
+
 // DirtyMark is a dirty marker: a node may have acknowledged changes to the inode that the hub does not have. It belongs
 // to the node and outlives its sessions. No other node may change the inode meanwhile. If the node also lacks W, so
 // that the changes cannot be recalled, the inode is held.
@@ -123,33 +167,6 @@ func (m *machine) acceptLoss(o *AcceptLoss) OpResult {
 		}
 	}
 	return OpResult{}
-}
-
-// Subjects lists the inodes whose entries or attributes an op changes, as far as they exist before it. Its
-// Expects say what its names stand for.
-func Subjects(o Op) []fabric.Ino {
-	var all []fabric.Ino
-	switch o := o.(type) {
-	case *Make:
-		if o.Name != "" {
-			all = []fabric.Ino{o.Dir}
-		}
-	case *Link:
-		all = []fabric.Ino{o.Dir, o.Ino}
-	case *Replace:
-		all = []fabric.Ino{o.Dir, o.Ino, o.Expect.Ino}
-	case *Rename:
-		all = []fabric.Ino{o.From, o.To, o.Src.Ino, o.Dst.Ino}
-	case *Remove:
-		all = []fabric.Ino{o.Dir, o.Expect.Ino}
-	case *SetAttr:
-		all = []fabric.Ino{o.Ino}
-	case *SetXattr:
-		all = []fabric.Ino{o.Ino}
-	case *RemoveXattr:
-		all = []fabric.Ino{o.Ino}
-	}
-	return slices.Compact(slices.DeleteFunc(all, func(ino fabric.Ino) bool { return ino == 0 }))
 }
 
 // dirtyMarks checks that dirty markers are on existing inodes that no other node writes.

@@ -8,6 +8,33 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
+// Drain replaces inline data with a root that has the same bytes and is pinned by Hub.
+type Drain struct{ Files []Drained }
+
+func (*Drain) opcode() Opcode { return opDrain }
+
+func (o *Drain) put(w *writer) {
+	w.uint(uint64(len(o.Files)))
+	for _, f := range o.Files {
+		w.uint(uint64(f.Ino))
+		w.uint(f.Iver)
+		w.ref(f.Root)
+	}
+}
+
+func (o *Drain) get(r *reader) {
+	for range r.count(2 + storage.RefLen) {
+		o.Files = append(o.Files, Drained{Ino: fabric.Ino(r.uint()), Iver: r.uint(), Root: r.ref()})
+	}
+}
+
+// Drained is a file whose content has moved into packs.
+type Drained struct {
+	Ino  fabric.Ino
+	Iver uint64 // the version that the file must still have
+	Root storage.Ref
+}
+
 // Drainable lists up to limit files that have at least least bytes of inline data and have not changed since a time,
 // ordered by directory and name. If there is any such file it reads all entries of the namespace. It skips damaged
 // records.

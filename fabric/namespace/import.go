@@ -231,3 +231,25 @@ func (c *checker) external(n *node) {
 		c.report(n.Ino, "size is %d, the object that it was imported from has %d bytes", n.Size, o.Size)
 	}
 }
+
+// StartImport begins a listing of the source, or continues an unfinished one. It fails with Invalid for a bad spec,
+// and with TooBig if there are MaxImports others.
+//
+// Later ops of the import fail with Precondition unless their Step is the import's. So each takes effect once, and
+// none after an operator has intervened. They fail with Held if one of their inodes is held.
+type StartImport struct{ Spec ImportSpec }
+
+func (*StartImport) opcode() Opcode  { return opStartImport }
+func (o *StartImport) put(w *writer) { w.importSpec(&o.Spec) }
+func (o *StartImport) get(r *reader) { o.Spec = r.importSpec() }
+
+// HaltImport records why an import is failing. With Pause, the import stops until the next StartImport.
+type HaltImport struct {
+	ID    ImportID
+	Error string
+	Pause bool
+}
+
+func (*HaltImport) opcode() Opcode  { return opHaltImport }
+func (o *HaltImport) put(w *writer) { w.uint(uint64(o.ID)); w.str(o.Error); w.bool(o.Pause) }
+func (o *HaltImport) get(r *reader) { o.ID, o.Error, o.Pause = ImportID(r.uint()), r.str(), r.bool() }

@@ -12,6 +12,35 @@ import (
 // Interest tells a new leader which sessions may hold R or D on an inode. It is one bit per session and inode group,
 // because logging each grant would turn reads into writes. See "New leaders" in docs/internals/coherence.md.
 
+// AddInterest records inode groups in which a session may hold R or D, before the first such grant is sent. GrantW
+// adds interest by itself.
+type AddInterest struct {
+	Session fabric.SessionID
+	Epoch   uint64
+	Buckets []uint16 // fabric.Ino.Bucket
+}
+
+func (*AddInterest) opcode() Opcode  { return opAddInterest }
+func (o *AddInterest) put(w *writer) { w.session(o.Session); w.uint(o.Epoch); w.buckets(o.Buckets) }
+
+func (o *AddInterest) get(r *reader) {
+	o.Session, o.Epoch, o.Buckets = r.session(), r.uint(), r.buckets()
+}
+
+// DropInterest removes a session's interest in inode groups, except those in which it has W.
+type DropInterest struct {
+	Session fabric.SessionID
+	Epoch   uint64
+	Buckets []uint16
+}
+
+func (*DropInterest) opcode() Opcode  { return opDropInterest }
+func (o *DropInterest) put(w *writer) { w.session(o.Session); w.uint(o.Epoch); w.buckets(o.Buckets) }
+
+func (o *DropInterest) get(r *reader) {
+	o.Session, o.Epoch, o.Buckets = r.session(), r.uint(), r.buckets()
+}
+
 // Interests lists, in order, the inode groups in which a session may hold R or D.
 func Interests(v kv.View, id fabric.SessionID) iter.Seq[uint16] {
 	return func(yield func(uint16) bool) {

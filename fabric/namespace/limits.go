@@ -70,8 +70,6 @@ func (l Limits) writes(a *fabric.Attr) bool {
 	return l.UIDs.Has(0) || l.UIDs.Has(a.UID) || a.Mode&0o020 != 0 && l.GIDs.Has(a.GID) || a.Mode&0o002 != 0
 }
 
-const opSetLimits Opcode = 255
-
 // SetLimits copies a spoke's limits as the system group had them at Index, and also applies them to its live sessions.
 // It fails with Stale if there is a newer copy.
 type SetLimits struct {

@@ -37,7 +37,7 @@ func (s *slots) goldenRecords(t *testing.T, name string, kinds ...byte) {
 
 func TestEveryCallerIsChecked(t *testing.T) {
 	for _, o := range ops() {
-		if reflect.ValueOf(o).Elem().FieldByName("Who").IsValid() && callerOf(o) == nil {
+		if reflect.ValueOf(o).Elem().FieldByName("Who").IsValid() && FootprintOf(o).Who == nil {
 			t.Errorf("%T escapes the limits", o)
 		}
 	}

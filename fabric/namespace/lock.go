@@ -7,6 +7,38 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 )
 
+// Lock takes a lock for an owner at this session's node. It fails with Locked and returns the conflicting lock.
+type Lock struct {
+	Ino  fabric.Ino
+	Lock fabric.Lock
+	// Behind means that the lock is reserved for another owner that has waited for it. The hub fills it in.
+	Behind bool
+}
+
+func (*Lock) opcode() Opcode  { return opLock }
+func (o *Lock) put(w *writer) { w.uint(uint64(o.Ino)); w.lock(&o.Lock); w.bool(o.Behind) }
+func (o *Lock) get(r *reader) { o.Ino, o.Lock, o.Behind = fabric.Ino(r.uint()), r.lock(), r.bool() }
+
+// Unlock releases the owner's locks in a range. With Ino 0 it releases all of the session's locks.
+type Unlock struct {
+	Ino  fabric.Ino
+	Lock fabric.Lock
+}
+
+func (*Unlock) opcode() Opcode  { return opUnlock }
+func (o *Unlock) put(w *writer) { w.uint(uint64(o.Ino)); w.lock(&o.Lock) }
+func (o *Unlock) get(r *reader) { o.Ino, o.Lock = fabric.Ino(r.uint()), r.lock() }
+
+// TestLock answers as Lock would, and changes nothing.
+type TestLock struct {
+	Ino  fabric.Ino
+	Lock fabric.Lock
+}
+
+func (*TestLock) opcode() Opcode  { return opTestLock }
+func (o *TestLock) put(w *writer) { w.uint(uint64(o.Ino)); w.lock(&o.Lock) }
+func (o *TestLock) get(r *reader) { o.Ino, o.Lock = fabric.Ino(r.uint()), r.lock() }
+
 // MaxLocks limits the locks on one inode. They are one record, which each change rewrites.
 const MaxLocks = 1024
 

@@ -6,6 +6,81 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
+// Link adds a name.
+type Link struct {
+	Ino, Dir fabric.Ino
+	Name     string
+	Who      fabric.Cred
+}
+
+func (*Link) opcode() Opcode { return opLink }
+
+func (o *Link) put(w *writer) {
+	w.uint(uint64(o.Ino))
+	w.uint(uint64(o.Dir))
+	w.str(o.Name)
+	w.cred(&o.Who)
+}
+
+func (o *Link) get(r *reader) {
+	o.Ino, o.Dir, o.Name, o.Who = fabric.Ino(r.uint()), fabric.Ino(r.uint()), r.str(), r.cred()
+}
+
+// Replace points Name at Ino if the name's current inode satisfies Cond.
+type Replace struct {
+	Ino, Dir fabric.Ino
+	Name     string
+	Cond     fabric.Cond
+	Who      fabric.Cred
+	Expect   Expect
+	Holders  []fabric.SessionID // sessions that may have the replaced file open; the hub fills it in
+}
+
+func (*Replace) opcode() Opcode { return opReplace }
+
+func (o *Replace) put(w *writer) {
+	w.uint(uint64(o.Ino))
+	w.uint(uint64(o.Dir))
+	w.str(o.Name)
+	w.cond(o.Cond)
+	w.cred(&o.Who)
+	w.expect(o.Expect)
+	w.sessions(o.Holders)
+}
+
+func (o *Replace) get(r *reader) {
+	o.Ino, o.Dir, o.Name = fabric.Ino(r.uint()), fabric.Ino(r.uint()), r.str()
+	o.Cond, o.Who, o.Expect, o.Holders = r.cond(), r.cred(), r.expect(), r.sessions()
+}
+
+// Remove removes a name.
+type Remove struct {
+	Dir     fabric.Ino
+	Name    string
+	Kind    fabric.RemoveKind
+	Cond    fabric.Cond
+	Who     fabric.Cred
+	Expect  Expect
+	Holders []fabric.SessionID
+}
+
+func (*Remove) opcode() Opcode { return opRemove }
+
+func (o *Remove) put(w *writer) {
+	w.uint(uint64(o.Dir))
+	w.str(o.Name)
+	w.u8(uint8(o.Kind))
+	w.cond(o.Cond)
+	w.cred(&o.Who)
+	w.expect(o.Expect)
+	w.sessions(o.Holders)
+}
+
+func (o *Remove) get(r *reader) {
+	o.Dir, o.Name, o.Kind = fabric.Ino(r.uint()), r.str(), fabric.RemoveKind(r.u8())
+	o.Cond, o.Who, o.Expect, o.Holders = r.cond(), r.cred(), r.expect(), r.sessions()
+}
+
 // dir reads a directory and fills in its Change, which a result carries even if the op fails.
 func (m *machine) dir(ino fabric.Ino, change *fabric.Change) (*node, fabric.Code) {
 	n, ok := getNode(m.v, ino)
@@ -73,119 +148,6 @@ func (m *machine) child(dir *node, name string) (n *node, c fabric.Cookie, ok bo
 		damaged(dentryKey(dir.Ino, name))
 	}
 	return n, c, true
-}
-
-func (m *machine) make(o *Make) (res OpResult) {
-	dir, code := m.dir(o.Dir, &res.Dir)
-	if res.Code = code; code != fabric.OK {
-		return res
-	}
-	if o.Name != "" || o.Spec.Type != fabric.TypeFile {
-		if res.Code = fabric.CheckName(o.Name); res.Code != fabric.OK {
-			return res
-		}
-	}
-	if res.Code = checkSpec(o); res.Code != fabric.OK {
-		return res
-	}
-	if o.Name != "" {
-		if old, c, ok := m.child(dir, o.Name); ok {
-			if o.Spec.Verifier != 0 && old.Type == fabric.TypeFile && old.Verifier == o.Spec.Verifier {
-				res.Attr, res.Cookie = old.Attr, c
-				return res
-			}
-			res.Code = fabric.Exist
-			return res
-		}
-	}
-	if res.Code = mayEdit(&o.Who, dir); res.Code != fabric.OK {
-		return res
-	}
-	if o.Spec.Type == fabric.TypeDir && dir.Nlink >= fabric.MaxLinks {
-		res.Code = fabric.TooManyLinks
-		return res
-	}
-	if res.Code = m.roomToMake(dir.Tree, o.Content.Used); res.Code != fabric.OK {
-		return res
-	}
-	n := m.newNode(o, dir)
-	m.store(n, o.Content)
-	if o.Name == "" {
-		m.pinOrphan(m.sess.ID, n.Ino)
-	} else {
-		res.Cookie = m.bind(dir, o.Name, n.Ino)
-		if n.Type == fabric.TypeDir {
-			dir.Nlink++
-		}
-		m.changed(dir, &res.Dir)
-	}
-	if o.WantW && n.Type == fabric.TypeFile {
-		m.setW(m.sess.ID, n.Ino)
-		res.W = true
-	}
-	res.Attr = n.Attr
-	return res
-}
-
-// checkSpec validates a Make.
-func checkSpec(o *Make) fabric.Code {
-	s := &o.Spec
-	switch s.Type {
-	case fabric.TypeSymlink:
-		if len(s.Target) > fabric.MaxTarget {
-			return fabric.NameTooLong
-		}
-		if s.Target == "" {
-			return fabric.Invalid
-		}
-	case fabric.TypeFile, fabric.TypeDir, fabric.TypeFifo, fabric.TypeSocket, fabric.TypeChar, fabric.TypeBlock:
-	default:
-		return fabric.Invalid
-	}
-	c := &o.Content
-	if c.Inline == nil && (c.Size != 0 || !c.Root.IsZero()) {
-		return fabric.Invalid // chunked content needs a Publish
-	}
-	if c.Inline != nil && (s.Type != fabric.TypeFile || len(c.Inline) > fabric.MaxInline || c.Size != int64(len(c.Inline))) {
-		return fabric.Invalid
-	}
-	return checkXattrs(o.Xattrs)
-}
-
-// newNode creates an inode owned by the caller, in the directory's group if that has setgid.
-func (m *machine) newNode(o *Make, dir *node) *node {
-	n := &node{}
-	s := &o.Spec
-	n.Attr = fabric.Attr{
-		Ino: fabric.Ino(m.c.nextIno), Type: s.Type, Mode: s.Mode & fabric.ModeAll, UID: o.Who.UID, GID: o.Who.GID, Nlink: 1,
-		Atime: m.c.wall, Mtime: m.c.wall, Ctime: m.c.wall, Btime: m.c.wall, Iver: 1,
-	}
-	m.c.nextIno++
-	n.Tree = dir.Tree
-	m.charge(n.Tree, 0, 1)
-	if dir.Mode&fabric.ModeSetgid != 0 {
-		n.GID = dir.GID
-		if n.Type == fabric.TypeDir {
-			n.Mode |= fabric.ModeSetgid
-		}
-	}
-	switch s.Type {
-	case fabric.TypeDir:
-		n.Nlink, n.Parent, n.next = 2, dir.Ino, fabric.FirstCookie
-	case fabric.TypeSymlink:
-		n.Mode, n.Target, n.Size = fabric.ModePerm, s.Target, int64(len(s.Target))
-	case fabric.TypeChar, fabric.TypeBlock:
-		n.Rdev = s.Rdev
-	case fabric.TypeFile:
-		n.Verifier = s.Verifier
-		if o.Name == "" {
-			n.Nlink = 0
-		}
-	}
-	if n.Xattrs = o.Xattrs; len(n.Xattrs) > 0 {
-		save(m.v, inoKey(keyXattrs, n.Ino), func(w *writer) { w.xattrs(n.Xattrs) })
-	}
-	return n
 }
 
 func (m *machine) link(o *Link) (res OpResult) {

@@ -39,8 +39,7 @@ type Outcome struct {
 // NameOf returns the ID of a command: namespace.session.epoch.slot.seq.op. The name of the first op is for people,
 // since one client request may take several commands.
 func NameOf(ns string, c *Command) fabric.OpID {
-	_, op, _ := strings.Cut(fmt.Sprintf("%T", c.Ops[0]), ".")
-	return fabric.OpID(fmt.Sprintf("%s.%x.%d.%d.%d.%s", ns, c.From.Session, c.From.Epoch, c.From.Slot, c.From.Seq, strings.ToLower(op)))
+	return fabric.OpID(fmt.Sprintf("%s.%x.%d.%d.%d.%s", ns, c.From.Session, c.From.Epoch, c.From.Slot, c.From.Seq, infoOf(c.Ops[0]).name))
 }
 
 // ParseOpID parses what NameOf returns. It returns Invalid if id is malformed.

@@ -9,6 +9,92 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
+// PackBegin registers a key before its PUT.
+type PackBegin struct {
+	Key string
+}
+
+func (*PackBegin) opcode() Opcode  { return opPackBegin }
+func (o *PackBegin) put(w *writer) { w.str(o.Key) }
+func (o *PackBegin) get(r *reader) { o.Key = r.str() }
+
+// PackEnd indexes a finished pack's blobs, children first, and pins them for the sessions that uploaded them. An
+// existing location stays unless its pack is worn, bad or condemned. An entry is skipped if it references a blob
+// that is neither indexed nor earlier in Entries.
+type PackEnd struct {
+	Key     string
+	Size    int64
+	Entries []PackEntry
+}
+
+func (*PackEnd) opcode() Opcode { return opPackEnd }
+
+func (o *PackEnd) put(w *writer) {
+	w.str(o.Key)
+	w.int(o.Size)
+	w.uint(uint64(len(o.Entries)))
+	for i := range o.Entries {
+		e := &o.Entries[i]
+		w.ref(e.Ref)
+		w.u8(uint8(e.Kind))
+		w.u8(uint8(e.Form))
+		w.uint(uint64(e.Off))
+		w.uint(uint64(e.Len))
+		w.uint(e.Sum)
+		w.refs(e.Children)
+		w.session(e.For)
+	}
+}
+
+func (o *PackEnd) get(r *reader) {
+	o.Key, o.Size = r.str(), r.int()
+	for range r.count(58) {
+		o.Entries = append(o.Entries, PackEntry{
+			Ref: r.ref(), Kind: storage.Kind(r.u8()), Form: storage.Form(r.u8()),
+			Off: r.u32(), Len: r.u32(), Sum: r.uint(), Children: r.refs(), For: r.session(),
+		})
+	}
+}
+
+// PackEntry is one blob in a pack.
+type PackEntry struct {
+	Ref      storage.Ref
+	Kind     storage.Kind
+	Form     storage.Form
+	Off      uint32           // of the stored bytes in the object
+	Len      uint32           // of the stored bytes
+	Sum      uint64           // for a manifest node, the bytes of the file that it covers
+	Children []storage.Ref    // for a manifest node
+	For      fabric.SessionID // who uploaded it
+}
+
+// Pin protects blobs for a session that is told that they are present. It returns Raced if one is missing.
+type Pin struct {
+	Session fabric.SessionID
+	Epoch   uint64
+	Refs    []storage.Ref
+}
+
+func (*Pin) opcode() Opcode { return opPin }
+
+func (o *Pin) put(w *writer) {
+	w.session(o.Session)
+	w.uint(o.Epoch)
+	w.refs(o.Refs)
+}
+
+func (o *Pin) get(r *reader) { o.Session, o.Epoch, o.Refs = r.session(), r.uint(), r.refs() }
+
+// Unpin removes pins.
+type Unpin struct {
+	Session fabric.SessionID
+	Refs    []storage.Ref
+}
+
+func (*Unpin) opcode() Opcode  { return opUnpin }
+func (o *Unpin) put(w *writer) { w.session(o.Session); w.refs(o.Refs) }
+func (o *Unpin) get(r *reader) { o.Session, o.Refs = r.session(), r.refs() }
+
 // PackState is a pack's place in its life cycle.
 type PackState uint8
 
@@ -171,4 +257,11 @@ func (m *machine) pin(o *Pin) (res OpResult) {
 	}
 	x.done()
 	return res
+}
+
+func (m *machine) unpinRefs(o *Unpin) OpResult {
+	for _, r := range o.Refs {
+		m.v.Delete(pinKey(o.Session, r))
+	}
+	return OpResult{}
 }

@@ -9,35 +9,12 @@ import (
 
 // This file enforces a spoke's Limits on its sessions.
 
-// callerOf is in whose name an op is made; nil if it names nobody.
-func callerOf(o Op) *fabric.Cred {
-	switch o := o.(type) {
-	case *Make:
-		return &o.Who
-	case *Link:
-		return &o.Who
-	case *Replace:
-		return &o.Who
-	case *Rename:
-		return &o.Who
-	case *Remove:
-		return &o.Who
-	case *SetAttr:
-		return &o.Who
-	case *SetXattr:
-		return &o.Who
-	case *RemoveXattr:
-		return &o.Who
-	}
-	return nil
-}
-
 // permitted reports whether the session may use the user and group IDs in an op.
-func (m *machine) permitted(o Op) bool {
+func (m *machine) permitted(o Op, who *fabric.Cred) bool {
 	if !m.sess.Limited {
 		return true
 	}
-	who, l := callerOf(o), m.allowance(&m.sess)
+	l := m.allowance(&m.sess)
 	if set, ok := o.(*SetAttr); ok && !l.Gives(&set.Set) {
 		return false
 	}

@@ -8,6 +8,52 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 )
 
+// SetQuota limits a directory and its descendants; 0 means no limit.
+type SetQuota struct {
+	Dir    fabric.Ino
+	Path   string // for display
+	Bytes  int64
+	Inodes int64
+}
+
+func (*SetQuota) opcode() Opcode { return opSetQuota }
+
+func (o *SetQuota) put(w *writer) {
+	w.uint(uint64(o.Dir))
+	w.str(o.Path)
+	w.int(o.Bytes)
+	w.int(o.Inodes)
+}
+
+func (o *SetQuota) get(r *reader) {
+	o.Dir, o.Path, o.Bytes, o.Inodes = fabric.Ino(r.uint()), r.str(), r.int(), r.int()
+}
+
+// DropQuota removes the quota of a directory.
+type DropQuota struct{ Dir fabric.Ino }
+
+func (*DropQuota) opcode() Opcode  { return opDropQuota }
+func (o *DropQuota) put(w *writer) { w.uint(uint64(o.Dir)) }
+func (o *DropQuota) get(r *reader) { o.Dir = fabric.Ino(r.uint()) }
+
+// Reserve reserves Bytes in a tree for the session's unpublished writes. The result's Credit is what it got, which
+// may be less.
+type Reserve struct {
+	Tree  fabric.Ino
+	Bytes int64
+	Least int64 // the smallest useful reservation
+}
+
+func (*Reserve) opcode() Opcode { return opReserve }
+
+func (o *Reserve) put(w *writer) {
+	w.uint(uint64(o.Tree))
+	w.int(o.Bytes)
+	w.int(o.Least)
+}
+
+func (o *Reserve) get(r *reader) { o.Tree, o.Bytes, o.Least = fabric.Ino(r.uint()), r.int(), r.int() }
+
 // MaxQuotas bounds the trees of a namespace.
 const MaxQuotas = 4096
 
@@ -279,29 +325,6 @@ func (m *machine) move(n *node, tree fabric.Ino) {
 	m.put(n)
 }
 
-// adopt moves inodes into a tree, except the roots of other trees. Done means that the tree Of has been traversed
-// completely. It fails with Stale if the target tree has ended, and the Adoption then starts over.
-func (m *machine) adopt(o *Adopt) OpResult {
-	if q, ok := getQuota(m.v, o.Tree); o.Tree != 0 && (!ok || q.Gone) {
-		return OpResult{Code: fabric.Stale}
-	}
-	for _, ino := range o.Inos {
-		n, ok := getNode(m.v, ino)
-		if !ok {
-			continue
-		}
-		if q, root := getQuota(m.v, ino); root && !q.Gone {
-			continue
-		}
-		m.move(n, o.Tree)
-	}
-	if q, ok := getQuota(m.v, o.Of); ok && o.Done {
-		q.Counting = false
-		m.putQuota(&q)
-	}
-	return OpResult{}
-}
-
 // crosses checks whether an inode may get a name in a directory of another tree. A file with at most one name may move
 // there if there is room. A directory may not, because it would take its descendants along.
 func (m *machine) crosses(n, dir *node, moves bool) fabric.Code {
@@ -339,63 +362,4 @@ func usageOf(v kv.View, tree fabric.Ino, u fabric.Usage) fabric.Usage {
 		}
 	}
 	return u
-}
-
-// Adoption traverses a directory whose quota was set or removed, and moves its descendants to the tree that they now
-// belong to. Apply each op before asking for the next.
-type Adoption struct {
-	of, tree fabric.Ino
-	dirs     []fabric.Ino // a stack of those still to be listed
-	from     fabric.Cookie
-	begun    bool
-}
-
-// Adopting starts an Adoption of a quota that is Counting.
-func Adopting(v kv.View, q *Quota) *Adoption {
-	a := &Adoption{of: q.Tree, tree: q.Tree, dirs: []fabric.Ino{q.Tree}}
-	if !q.Gone {
-		return a
-	}
-	a.tree = 0
-	if dir, ok := GetAttr(v, q.Tree); ok && dir.Ino != fabric.RootIno {
-		if up, ok := GetAttr(v, dir.Parent); ok {
-			a.tree = up.Tree
-		}
-	}
-	return a
-}
-
-// Next returns the next op, with at most n inodes; it is the last one if it is Done.
-func (a *Adoption) Next(v kv.View, n int) *Adopt {
-	op := &Adopt{Of: a.of, Tree: a.tree}
-	if len(a.dirs) == 0 {
-		op.Done = true
-		return op
-	}
-	dir, top := a.dirs[len(a.dirs)-1], len(a.dirs)-1
-	if !a.begun { // list a directory only after its own move, whose recall brings in its deferred creates
-		a.begun, op.Inos = true, []fabric.Ino{dir}
-		return op
-	}
-	page, eof := ListByCookie(v, dir, a.from, n)
-	for _, e := range page {
-		a.from = e.Cookie
-		c, ok := GetAttr(v, e.Inode.Ino)
-		if q, root := getQuota(v, c.Ino); !ok || root && !q.Gone {
-			continue
-		}
-		if c.Tree != a.tree {
-			op.Inos = append(op.Inos, c.Ino)
-		}
-		if c.Type == fabric.TypeDir {
-			a.dirs = append(a.dirs, c.Ino)
-		}
-	}
-	if eof {
-		a.dirs = append(a.dirs[:top], a.dirs[top+1:]...)
-		a.from = 0
-	} else { // continue with this directory
-		a.dirs = append(append(a.dirs[:top], a.dirs[top+1:]...), dir)
-	}
-	return op
 }

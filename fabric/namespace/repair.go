@@ -9,8 +9,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 )
 
-const opRepair Opcode = 76
-
 // LostAndFound is the directory in the root where inodes that have lost their name get one.
 const LostAndFound = "lost+found"
 

@@ -1,12 +1,130 @@
 package namespace
 
 import (
+	"crypto/subtle"
 	"encoding/binary"
 	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/kv"
 )
+
+// OpenSession starts a session and returns its Epoch. It expires any live session of the same Node.
+type OpenSession struct {
+	ID         fabric.SessionID
+	Node       string   // certificate identity: spoke name and node
+	SecretHash [32]byte // SHA-256 of the secret
+	ReadOnly   bool
+}
+
+func (*OpenSession) opcode() Opcode { return opOpenSession }
+
+func (o *OpenSession) put(w *writer) {
+	w.session(o.ID)
+	w.str(o.Node)
+	w.raw(o.SecretHash[:])
+	w.bool(o.ReadOnly)
+}
+
+func (o *OpenSession) get(r *reader) {
+	o.ID, o.Node, o.SecretHash, o.ReadOnly = r.session(), r.str(), r.key(), r.bool()
+}
+
+// CloseSession ends a session cleanly, with its W rights, pins and slots.
+type CloseSession struct {
+	ID    fabric.SessionID
+	Epoch uint64
+}
+
+func (*CloseSession) opcode() Opcode  { return opCloseSession }
+func (o *CloseSession) put(w *writer) { w.session(o.ID); w.uint(o.Epoch) }
+func (o *CloseSession) get(r *reader) { o.ID, o.Epoch = r.session(), r.uint() }
+
+// ExpireSession fences a silent session. Its commands are refused from now on.
+type ExpireSession struct {
+	ID    fabric.SessionID
+	Epoch uint64
+}
+
+func (*ExpireSession) opcode() Opcode  { return opExpireSession }
+func (o *ExpireSession) put(w *writer) { w.session(o.ID); w.uint(o.Epoch) }
+func (o *ExpireSession) get(r *reader) { o.ID, o.Epoch = r.session(), r.uint() }
+
+// Reopen continues a session under its next epoch for a new process, and returns that Epoch. W rights and blob pins
+// stay. Slots start over, and locks and orphan pins end.
+type Reopen struct {
+	ID    fabric.SessionID
+	Epoch uint64 // the one that ends
+}
+
+func (*Reopen) opcode() Opcode  { return opReopen }
+func (o *Reopen) put(w *writer) { w.session(o.ID); w.uint(o.Epoch) }
+func (o *Reopen) get(r *reader) { o.ID, o.Epoch = r.session(), r.uint() }
+
+// Announce records the highest cluster version that a session's node supports. Only the hub sends it.
+type Announce struct {
+	Session fabric.SessionID
+	Version uint32
+}
+
+func (*Announce) opcode() Opcode  { return opAnnounce }
+func (o *Announce) put(w *writer) { w.session(o.Session); w.uint(uint64(o.Version)) }
+func (o *Announce) get(r *reader) { o.Session, o.Version = r.session(), r.u32() }
+
+func (m *machine) announce(o *Announce) OpResult {
+	s, ok := GetSession(m.v, o.Session)
+	if !ok {
+		return OpResult{Code: fabric.NotExist}
+	}
+	s.Version = o.Version
+	save(m.v, sessionKey(keySession, s.ID), func(w *writer) { w.sessionRecord(&s) })
+	return OpResult{}
+}
+
+// GrantW logs W rights before they are sent. It returns Raced if another session has W on one of the inodes.
+type GrantW struct {
+	Session fabric.SessionID
+	Epoch   uint64
+	Inos    []fabric.Ino
+}
+
+func (*GrantW) opcode() Opcode { return opGrantW }
+
+func (o *GrantW) put(w *writer) {
+	w.session(o.Session)
+	w.uint(o.Epoch)
+	w.inos(o.Inos)
+}
+
+func (o *GrantW) get(r *reader) { o.Session, o.Epoch, o.Inos = r.session(), r.uint(), r.inos() }
+
+// DropW logs the return of W rights.
+type DropW struct {
+	Session fabric.SessionID
+	Inos    []fabric.Ino
+}
+
+func (*DropW) opcode() Opcode  { return opDropW }
+func (o *DropW) put(w *writer) { w.session(o.Session); w.inos(o.Inos) }
+func (o *DropW) get(r *reader) { o.Session, o.Inos = r.session(), r.inos() }
+
+// Revoke takes W from a session that cannot flush. A later publish of that session is refused if another node has
+// changed the file, and the data is parked.
+type Revoke struct {
+	Session fabric.SessionID
+	Inos    []fabric.Ino
+}
+
+func (*Revoke) opcode() Opcode  { return opRevoke }
+func (o *Revoke) put(w *writer) { w.session(o.Session); w.inos(o.Inos) }
+func (o *Revoke) get(r *reader) { o.Session, o.Inos = r.session(), r.inos() }
+
+// DropHold ends this session's pins on unlinked inodes.
+type DropHold struct{ Inos []fabric.Ino }
+
+func (*DropHold) opcode() Opcode  { return opDropHold }
+func (o *DropHold) put(w *writer) { w.inos(o.Inos) }
+func (o *DropHold) get(r *reader) { o.Inos = r.inos() }
 
 // openSession starts a session under a new epoch, and ends any other session of the same node. The hub decides when
 // that is safe.
@@ -220,4 +338,16 @@ func (m *machine) free(n *node) {
 	}
 	m.charge(n.Tree, -n.Used, -1)
 	m.freeLocks(n.Ino)
+}
+
+func (m *machine) dropAllW(session fabric.SessionID, inos []fabric.Ino) OpResult {
+	for _, ino := range inos {
+		m.dropW(session, ino)
+	}
+	return OpResult{}
+}
+
+// SameSecret compares a ticket's secret with a session's hash of it, in constant time.
+func (s *Session) SameSecret(hash [32]byte) bool {
+	return subtle.ConstantTimeCompare(s.SecretHash[:], hash[:]) == 1
 }

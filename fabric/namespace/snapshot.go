@@ -9,6 +9,34 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 )
 
+// TakeSnapshot takes a snapshot of the directory Root. It fails with Exist if the name is in use.
+type TakeSnapshot struct {
+	Name string
+	Root fabric.Ino
+	Path string // of Root, for display
+	Auto bool
+}
+
+func (*TakeSnapshot) opcode() Opcode { return opTakeSnapshot }
+
+func (o *TakeSnapshot) put(w *writer) {
+	w.str(o.Name)
+	w.uint(uint64(o.Root))
+	w.str(o.Path)
+	w.bool(o.Auto)
+}
+
+func (o *TakeSnapshot) get(r *reader) {
+	o.Name, o.Root, o.Path, o.Auto = r.str(), fabric.Ino(r.uint()), r.str(), r.bool()
+}
+
+// DropSnapshot removes a snapshot.
+type DropSnapshot struct{ Name string }
+
+func (*DropSnapshot) opcode() Opcode  { return opDropSnapshot }
+func (o *DropSnapshot) put(w *writer) { w.str(o.Name) }
+func (o *DropSnapshot) get(r *reader) { o.Name = r.str() }
+
 // MaxSnapshots limits the snapshots of a namespace, because listing a SnapshotDir examines each.
 const MaxSnapshots = 1024
 

@@ -47,10 +47,10 @@ func addCount[K comparable](m map[K]int, k K, by int) {
 
 // flight describes one command in flight.
 type flight struct {
-	names  []entryName
-	attrs  []fabric.Ino
-	blind  int
-	before map[fabric.Ino]*directory // the directories cached when it was sent; its result applies only to these
+	names   []entryName
+	attrs   []fabric.Ino
+	unlinks int
+	before  map[fabric.Ino]*directory // the directories cached when it was sent; its result applies only to these
 }
 
 // begin records a command that is about to be sent. dirs are the cached directories.
@@ -69,26 +69,19 @@ func (f *inflight) begin(ops []namespace.Op, dirs map[fabric.Ino]*directory) fli
 				t.attrs = append(t.attrs, e.ino)
 			}
 		}
-		switch o := o.(type) {
-		case *namespace.SetAttr:
-			t.attrs = append(t.attrs, o.Ino)
-		case *namespace.SetXattr:
-			t.attrs = append(t.attrs, o.Ino)
-		case *namespace.RemoveXattr:
-			t.attrs = append(t.attrs, o.Ino)
-		case *namespace.Link:
-			t.attrs = append(t.attrs, o.Ino)
-		case *namespace.Replace:
-			t.attrs = append(t.attrs, o.Ino)
-			t.blind = 1
-		case *namespace.Rename, *namespace.Remove:
-			t.blind = 1
-		case *namespace.Clone:
-			t.attrs = append(t.attrs, o.Dst)
+		touched := namespace.FootprintOf(o)
+		if touched.Inode != 0 {
+			t.attrs = append(t.attrs, touched.Inode)
+		}
+		if touched.Holders != nil {
+			t.unlinks = 1
+		}
+		if clone, ok := o.(*namespace.Clone); ok { // unlike a publish, it changes what the cache shows
+			t.attrs = append(t.attrs, clone.Dst)
 		}
 	}
 	f.count(t.names, t.attrs, 1)
-	f.unlinks += t.blind
+	f.unlinks += t.unlinks
 	f.begun++
 	return t
 }
@@ -96,7 +89,7 @@ func (f *inflight) begin(ops []namespace.Op, dirs map[fabric.Ino]*directory) fli
 // finish records that a command has been answered, or never will be.
 func (f *inflight) finish(t flight) {
 	f.count(t.names, t.attrs, -1)
-	f.unlinks -= t.blind
+	f.unlinks -= t.unlinks
 	f.ended++
 }
 

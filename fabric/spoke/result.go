@@ -18,22 +18,11 @@ type entryName struct {
 }
 
 // entryNames returns the entries that an op may change.
-func entryNames(o namespace.Op) []entryName {
-	switch o := o.(type) {
-	case *namespace.Make:
-		if o.Name != "" {
-			return []entryName{{o.Dir, o.Name}}
-		}
-	case *namespace.Link:
-		return []entryName{{o.Dir, o.Name}}
-	case *namespace.Replace:
-		return []entryName{{o.Dir, o.Name}}
-	case *namespace.Remove:
-		return []entryName{{o.Dir, o.Name}}
-	case *namespace.Rename:
-		return []entryName{{o.From, o.Old}, {o.To, o.Name}}
+func entryNames(o namespace.Op) (names []entryName) {
+	for _, e := range namespace.FootprintOf(o).Entries {
+		names = append(names, entryName{e.Dir, e.Name})
 	}
-	return nil
+	return names
 }
 
 // applyResultLocked applies the results of a command to the cache. before holds the directories that were cached when

@@ -144,7 +144,7 @@ func (l *replayCursor) has(number uint64) bool {
 // LastStep returns the number of a node's newest applied deferred op, or 0.
 func LastStep(v kv.View, node string) uint64 { return getReplayCursor(v, node).last }
 
-func (m *machine) allot() OpResult {
+func (m *machine) allot(*Allot) OpResult {
 	first := m.c.nextIno
 	if fabric.Ino(2*first).Snapshot() != 0 { // the upper half of all numbers is for inodes that exist
 		return OpResult{Code: fabric.NoSpace}
@@ -214,7 +214,7 @@ func (m *machine) applyDeferred(s *DeferredOp) bool {
 // find their inode. What it would remove or overwrite stays. Versions advance as the node counted them, or another
 // node's change could be mistaken for this one.
 func (m *machine) parkConflict(s *DeferredOp) {
-	if frozen(s.Op) {
+	if FootprintOf(s.Op).frozen() {
 		return
 	}
 	for _, ino := range Subjects(s.Op) {
@@ -292,4 +292,80 @@ func (m *machine) attach(dir *node, name string, n *node) {
 		dir.Nlink++
 	}
 	m.changed(dir, &fabric.Change{})
+}
+
+// Allot reserves Allotment numbers for the node's deferred ops, starting at the result's Number.
+type Allot struct{}
+
+func (*Allot) opcode() Opcode { return opAllot }
+func (*Allot) put(*writer)    {}
+func (*Allot) get(*reader)    {}
+
+// NextCookie returns the cookie of a directory's next entry, and changes nothing.
+type NextCookie struct{ Dir fabric.Ino }
+
+func (*NextCookie) opcode() Opcode  { return opNextCookie }
+func (o *NextCookie) put(w *writer) { w.uint(uint64(o.Dir)) }
+func (o *NextCookie) get(r *reader) { o.Dir = fabric.Ino(r.uint()) }
+
+// Reintegrate applies deferred ops in order, each once, whichever session sends them. The result's Number is how
+// many met a conflict. Of ops that were applied before, only the last conflict is counted.
+type Reintegrate struct{ Steps []DeferredOp }
+
+func (*Reintegrate) opcode() Opcode { return opReintegrate }
+
+func (o *Reintegrate) put(w *writer) {
+	w.uint(uint64(len(o.Steps)))
+	for i := range o.Steps {
+		w.deferredOp(&o.Steps[i])
+	}
+}
+
+func (o *Reintegrate) get(r *reader) {
+	n := r.count(1)
+	if n > MaxSteps {
+		r.fail()
+		return
+	}
+	for range n {
+		o.Steps = append(o.Steps, r.deferredOp())
+	}
+}
+
+func (m *machine) nextCookie(o *NextCookie) OpResult {
+	dir, code := m.dir(o.Dir, &fabric.Change{})
+	if code != fabric.OK {
+		return OpResult{Code: code}
+	}
+	return OpResult{Cookie: dir.next}
+}
+
+// AppendStep encodes a deferred op for its node's journal.
+func AppendStep(dst []byte, s *DeferredOp) []byte {
+	return encode(dst, func(w *writer) { w.deferredOp(s) })
+}
+
+// DecodeStep decodes a deferred op. It returns Invalid if p is malformed.
+func DecodeStep(p []byte) (DeferredOp, error) { return decode(p, "step", (*reader).deferredOp) }
+
+func (w *writer) deferredOp(s *DeferredOp) {
+	w.uint(s.Number)
+	w.int(int64(s.At))
+	w.uint(s.Base)
+	w.bool(s.Open)
+	w.bool(s.Marked)
+	w.u8(uint8(s.Op.opcode()))
+	s.Op.put(w)
+}
+
+func (r *reader) deferredOp() DeferredOp {
+	s := DeferredOp{Number: r.uint(), At: fabric.Time(r.int()), Base: r.uint(), Open: r.bool(), Marked: r.bool()}
+	info := &opTable[r.u8()]
+	if !info.is(deferrable) {
+		r.fail()
+		return s
+	}
+	s.Op = info.new()
+	s.Op.get(r)
+	return s
 }

@@ -2,15 +2,24 @@ package namespace
 
 import (
 	"encoding/binary"
+	"iter"
 	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/kv"
+	"github.com/spokefs/spokefs/storage"
 )
 
 // Snapshots are copy-on-write. Before a tree record first changes after a snapshot, its value (or its absence) is
 // copied to a record of that snapshot; see docs/formats/records.md. A snapshot's value of a record is the oldest copy
 // made for it or a later snapshot, or else the live value.
+
+// SweepSnapshot deletes at most Max records of a dropped snapshot. It returns NotExist when none are left.
+type SweepSnapshot struct{ Max uint32 }
+
+func (*SweepSnapshot) opcode() Opcode  { return opSweepSnapshot }
+func (o *SweepSnapshot) put(w *writer) { w.uint(uint64(o.Max)) }
+func (o *SweepSnapshot) get(r *reader) { o.Max = r.u32() }
 
 // ofTree reports whether snapshots preserve records of this kind.
 func ofTree(kind byte) bool {
@@ -153,4 +162,33 @@ func (m *machine) inherits(heir *Snapshot, key []byte, seq uint32) bool {
 		return false
 	}
 	return true
+}
+
+// KeptRoots lists the content roots that snapshots preserve, with their inodes, possibly more than once. v must not be
+// a WithPast view.
+func KeptRoots(v kv.View) iter.Seq2[fabric.Ino, storage.Ref] {
+	return func(yield func(fabric.Ino, storage.Ref) bool) {
+		from := []byte{keyKept, keyInode}
+		for k, p := range v.Scan(from, after(from)) {
+			if len(p) == 0 {
+				continue
+			}
+			key, _ := splitKept(k)
+			if ino, root := rootOf(key, p[1:]); !root.IsZero() && !yield(ino, root) {
+				return
+			}
+		}
+	}
+}
+
+// rootOf returns the root that an inode's record has in packs; zero if there is none.
+func rootOf(key, record []byte) (fabric.Ino, storage.Ref) {
+	n, err := decode(record, "inode's record", (*reader).node)
+	if err != nil {
+		damaged(key)
+	}
+	if n.Content.Root.External() {
+		n.Content.Root = storage.Ref{}
+	}
+	return fabric.Ino(binary.BigEndian.Uint64(key[1:])), n.Content.Root
 }

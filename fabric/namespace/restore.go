@@ -5,6 +5,27 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 )
 
+// Reborn begins a new history after a restore.
+type Reborn struct{ History uint64 }
+
+func (*Reborn) opcode() Opcode  { return opReborn }
+func (o *Reborn) put(w *writer) { w.uint(o.History) }
+func (o *Reborn) get(r *reader) { o.History = r.uint() }
+
+// Confirm records that an operator has confirmed a restore.
+type Confirm struct{}
+
+func (*Confirm) opcode() Opcode { return opConfirm }
+func (*Confirm) put(*writer)    {}
+func (*Confirm) get(*reader)    {}
+
+// Saved records when the oldest retained metadata backup was begun.
+type Saved struct{ Oldest fabric.Time }
+
+func (*Saved) opcode() Opcode  { return opSaved }
+func (o *Saved) put(w *writer) { w.int(int64(o.Oldest)) }
+func (o *Saved) get(r *reader) { o.Oldest = fabric.Time(r.int()) }
+
 // skippedInos is how many inode numbers are skipped after a restore. Files created after the backup used some of them,
 // and a number is never reused.
 const skippedInos = 1 << 32
@@ -30,7 +51,7 @@ func (m *machine) beginHistory(o *Reborn) OpResult {
 	return OpResult{}
 }
 
-func (m *machine) confirm() OpResult {
+func (m *machine) confirm(*Confirm) OpResult {
 	sh, _ := load(m.v, []byte{keySnapshot}, (*reader).snapshotIndex)
 	sh.restored = 0
 	save(m.v, []byte{keySnapshot}, func(w *writer) { w.snapshotIndex(&sh) })

@@ -9,6 +9,20 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 )
 
+// SetSchedule sets when the hub takes snapshots by itself. Without tiers it takes none.
+type SetSchedule struct{ Tiers []Tier }
+
+func (*SetSchedule) opcode() Opcode { return opSetSchedule }
+
+func (o *SetSchedule) put(w *writer) {
+	w.uint(uint64(len(o.Tiers)))
+	for _, t := range o.Tiers {
+		w.tier(t)
+	}
+}
+
+func (o *SetSchedule) get(r *reader) { o.Tiers = r.tiers() }
+
 // MaxTiers bounds a schedule.
 const MaxTiers = 8
 

@@ -13,6 +13,71 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
+// ImportPage updates the tree from the source's keys up to After. It fails with Precondition if it would change an
+// inode that is not in Marked. After Quota, only some of the changes were made and the cursor has not moved.
+type ImportPage struct {
+	ID      ImportID
+	Step    uint64
+	Changes []ObjectChange // in the order of their keys
+	Marked  []Marked       // in the order of their inodes
+	Listed  int64          // objects that the page covers, changed or not
+	Bytes   int64          // in them
+	After   string
+	Last    bool // no key follows
+}
+
+func (*ImportPage) opcode() Opcode { return opImportPage }
+
+func (o *ImportPage) put(w *writer) {
+	w.uint(uint64(o.ID))
+	w.uint(o.Step)
+	w.uint(uint64(len(o.Changes)))
+	for _, c := range o.Changes {
+		w.str(c.Key)
+		w.bool(c.Gone)
+		w.str(c.ETag)
+		w.int(c.Size)
+		w.int(int64(c.Mtime))
+		w.ref(c.Root)
+	}
+	w.uint(uint64(len(o.Marked)))
+	for _, m := range o.Marked {
+		w.uint(uint64(m.Ino))
+		w.sessions(m.Holders)
+	}
+	w.int(o.Listed)
+	w.int(o.Bytes)
+	w.str(o.After)
+	w.bool(o.Last)
+}
+
+func (o *ImportPage) get(r *reader) {
+	o.ID, o.Step = ImportID(r.uint()), r.uint()
+	for range r.count(5 + storage.RefLen) {
+		o.Changes = append(o.Changes, ObjectChange{r.str(), r.bool(), r.str(), r.int(), fabric.Time(r.int()), r.ref()})
+	}
+	for range r.count(2) {
+		o.Marked = append(o.Marked, Marked{fabric.Ino(r.uint()), r.sessions()})
+	}
+	o.Listed, o.Bytes, o.After, o.Last = r.int(), r.int(), r.str(), r.bool()
+}
+
+// ObjectChange is an object that is new, changed or gone since the last listing.
+type ObjectChange struct {
+	Key   string // without the import's prefix
+	Gone  bool   // if set, the remaining fields are zero
+	ETag  string
+	Size  int64
+	Mtime fabric.Time
+	Root  storage.Ref // external; zero for an empty object
+}
+
+// Marked is an inode whose rights have been recalled, and the sessions that may have it open.
+type Marked struct {
+	Ino     fabric.Ino
+	Holders []fabric.SessionID
+}
+
 // maxObjectChanges bounds an ImportPage, so that it fits into a command with the longest keys.
 const maxObjectChanges = 512
 

@@ -7,10 +7,52 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/kv"
+	"github.com/spokefs/spokefs/storage"
 )
 
 // A migration scans inodes rather than keys, because clones and snapshots also refer to objects. Those may appear
 // behind the cursor, so it ends only after a pass that finds nothing to move.
+
+// Migrate gives imported files the roots of their copies in packs. Attributes and versions do not change.
+type Migrate struct {
+	ID      ImportID
+	Step    uint64
+	Session fabric.SessionID // which has pinned the roots
+	Files   []Migration
+	After   string // the last record examined; empty at the end of a pass
+}
+
+func (*Migrate) opcode() Opcode { return opMigrate }
+
+func (o *Migrate) put(w *writer) {
+	w.uint(uint64(o.ID))
+	w.uint(o.Step)
+	w.session(o.Session)
+	w.uint(uint64(len(o.Files)))
+	for _, f := range o.Files {
+		w.uint(uint64(f.Ino))
+		w.uint(uint64(f.Kept))
+		w.ref(f.From)
+		w.ref(f.To)
+	}
+	w.str(o.After)
+}
+
+func (o *Migrate) get(r *reader) {
+	o.ID, o.Step, o.Session = ImportID(r.uint()), r.uint(), r.session()
+	for range r.count(2 + 2*storage.RefLen) {
+		o.Files = append(o.Files, Migration{fabric.Ino(r.uint()), r.u32(), r.ref(), r.ref()})
+	}
+	o.After = r.str()
+}
+
+// Migration is a file whose content moves from its source into packs.
+type Migration struct {
+	Ino  fabric.Ino
+	Kept uint32      // seq of the snapshot that has this version of the inode; 0 for the live one
+	From storage.Ref // external
+	To   storage.Ref // zero if the object could not be read
+}
 
 // Bounds of one Migrate.
 const (

@@ -22,20 +22,10 @@ const (
 	MaxKept = 1 << 20
 )
 
-// RequestOf returns the caller's key for an op that must not have its effect twice; ok is false if
-// there is none.
+// RequestOf returns the caller's key for an op that must not take effect twice. ok is false if there is none.
 func RequestOf(o Op) (key [16]byte, ok bool) {
-	switch o := o.(type) {
-	case *Make:
-		key = o.Who.Op
-	case *Link:
-		key = o.Who.Op
-	case *Rename:
-		key = o.Who.Op
-	case *Remove:
-		key = o.Who.Op
-	case *SetAttr:
-		key = o.Who.Op
+	if infoOf(o).is(deduplicate) {
+		key = FootprintOf(o).Who.Op
 	}
 	return key, key != [16]byte{}
 }
@@ -51,10 +41,10 @@ func requestKey(bucket uint64, request [16]byte, code Opcode) []byte {
 }
 
 // applyOnce applies an op, or returns the stored result if its request was applied before.
-func (m *machine) applyOnce(o Op, mine bool) OpResult {
+func (m *machine) applyOnce(o Op, fromSession bool) OpResult {
 	request, ok := RequestOf(o)
-	if !ok || !mine {
-		return m.apply(o, mine)
+	if !ok || !fromSession {
+		return m.apply(o, fromSession)
 	}
 	now := m.period()
 	for back := range min(now, 2) + 1 {
@@ -68,7 +58,7 @@ func (m *machine) applyOnce(o Op, mine bool) OpResult {
 		res.W, res.Held, res.Again = res.W && owner == m.sess.ID, res.Held && held, true
 		return res
 	}
-	res := m.apply(o, mine)
+	res := m.apply(o, fromSession)
 	if res.Code != fabric.Held { // Held tells the caller to retry
 		m.storeRequestResult(now, requestKey(now, request, o.opcode()), &res)
 	}

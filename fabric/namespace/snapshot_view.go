@@ -225,34 +225,3 @@ func listSnapshotDir(v kv.View, dir fabric.Ino, from fabric.Pos, n int) (page []
 	}
 	return all, true
 }
-
-// frozen reports whether an op would change what no command may: an inode of a snapshot, or the name
-// SnapshotDir.
-func frozen(o Op) bool {
-	past := func(inos ...fabric.Ino) bool {
-		return slices.ContainsFunc(inos, func(i fabric.Ino) bool { return i.Snapshot() != 0 })
-	}
-	switch o := o.(type) {
-	case *Make:
-		return past(o.Dir) || o.Name == fabric.SnapshotDir
-	case *Link:
-		return past(o.Dir, o.Ino) || o.Name == fabric.SnapshotDir
-	case *Replace:
-		return past(o.Dir, o.Ino) || o.Name == fabric.SnapshotDir
-	case *Rename:
-		return past(o.From, o.To) || o.Old == fabric.SnapshotDir || o.Name == fabric.SnapshotDir
-	case *Remove:
-		return past(o.Dir) || o.Name == fabric.SnapshotDir
-	case *SetAttr:
-		return past(o.Ino)
-	case *SetXattr:
-		return past(o.Ino)
-	case *RemoveXattr:
-		return past(o.Ino)
-	case *Publish:
-		return past(o.Ino)
-	case *Clone:
-		return past(o.Dst)
-	}
-	return false
-}

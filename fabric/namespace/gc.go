@@ -55,7 +55,8 @@ func (m *machine) putCollection(c *Collection) {
 	save(m.v, []byte{keyCollect}, func(w *writer) { w.collection(c) })
 }
 
-func doomedKey(s Sum) []byte  { return append([]byte{keyDoomed}, s[:]...) }
+func doomedKey(s Sum) []byte { return append([]byte{keyDoomed}, s[:]...) }
+
 func touchedKey(s Sum) []byte { return append([]byte{keyTouched}, s[:]...) }
 
 func has(v kv.View, key []byte) bool {
@@ -180,7 +181,7 @@ func (x *references) spare(s Sum) {
 func (m *machine) clear(kind byte) { m.v.DeleteRange([]byte{kind}, []byte{kind + 1}) }
 
 // markBegin starts a collection, and abandons an earlier one that did not reach its sweep.
-func (m *machine) markBegin() OpResult {
+func (m *machine) markBegin(*MarkBegin) OpResult {
 	c := GetCollection(m.v)
 	if c.Stage == Sweeping {
 		for range Doomed(m.v) {
@@ -322,32 +323,137 @@ func (m *machine) setPacks(o *SetPacks) OpResult {
 	return m.eachPack(o.Packs, o.State, func(p *Pack) bool { return p.State >= PackWhole && p.State <= PackBad })
 }
 
-func (m *machine) collect(o Op) OpResult {
-	switch o := o.(type) {
-	case *MarkBegin:
-		return m.markBegin()
-	case *Doom:
-		return m.doom(o)
-	case *Spare:
-		return m.spareNodes(o)
-	case *Sweep:
-		return m.sweep(o)
-	case *Condemn:
-		return m.condemn(o)
-	case *RestorePacks:
-		return m.restorePacks(o)
-	case *DeletePacks:
-		return m.eachPack(o.Packs, PackDeleting, func(p *Pack) bool { return p.State == PackCondemned })
-	case *Forget:
-		return m.forget(o)
-	case *DropPacks:
-		return m.dropPacks(o)
-	case *SetPacks:
-		return m.setPacks(o)
-	case *Drain:
-		return m.drain(o)
-	case *Repair:
-		return m.repair(o)
-	}
-	return OpResult{Code: fabric.Unsupported}
+func (m *machine) deletePacks(o *DeletePacks) OpResult {
+	return m.eachPack(o.Packs, PackDeleting, func(p *Pack) bool { return p.State == PackCondemned })
 }
+
+// Hub stands for the hub itself in place of a session ID. Its pins last until they are used or the hub removes them.
+var Hub = fabric.SessionID{15: 1}
+
+// MarkBegin starts a collection and returns its number in Epoch. It fails with Precondition while the last one's
+// garbage is still in the index. Later ops fail with Precondition unless their Gen is that number.
+type MarkBegin struct{}
+
+// Doom lists manifest nodes as garbage.
+type Doom struct {
+	Gen   uint64
+	Nodes []Sum
+}
+
+// Spare takes manifest nodes off the garbage list.
+type Spare struct {
+	Gen   uint64
+	Nodes []Sum
+}
+
+// Sweep makes the garbage list final. It fails with Precondition if a listed node was referenced again.
+type Sweep struct{ Gen uint64 }
+
+// Condemn takes packs without live blobs out of use. It skips those that were finished or referenced since the
+// collection began.
+type Condemn struct {
+	Gen   uint64
+	Packs []uint64
+}
+
+// RestorePacks returns condemned packs to use. With All, it also clears the garbage list if no condemned pack is
+// left.
+type RestorePacks struct {
+	Packs []uint64
+	All   bool
+}
+
+// DeletePacks is the intent to delete condemned packs, logged before the first DELETE.
+type DeletePacks struct{ Packs []uint64 }
+
+// Forget removes garbage manifest nodes, and blobs of packs that are being deleted, from the index.
+type Forget struct{ Blobs []Sum }
+
+// DropPacks forgets packs that are gone from the bucket and the index.
+type DropPacks struct{ Packs []uint64 }
+
+// SetPacks sets the state of packs in use to whole, worn or bad.
+type SetPacks struct {
+	Packs []uint64
+	State PackState
+}
+
+func (*MarkBegin) opcode() Opcode { return opMarkBegin }
+
+func (*Doom) opcode() Opcode { return opDoom }
+
+func (*Spare) opcode() Opcode { return opSpare }
+
+func (*Sweep) opcode() Opcode { return opSweep }
+
+func (*Condemn) opcode() Opcode { return opCondemn }
+
+func (*RestorePacks) opcode() Opcode { return opRestorePacks }
+
+func (*DeletePacks) opcode() Opcode { return opDeletePacks }
+
+func (*Forget) opcode() Opcode { return opForget }
+
+func (*DropPacks) opcode() Opcode { return opDropPacks }
+
+func (*SetPacks) opcode() Opcode { return opSetPacks }
+
+func (w *writer) sums(s []Sum) {
+	w.uint(uint64(len(s)))
+	for i := range s {
+		w.raw(s[i][:])
+	}
+}
+
+func (r *reader) sums() []Sum {
+	var out []Sum
+	for range r.count(16) {
+		out = append(out, Sum(r.raw(16)))
+	}
+	return out
+}
+
+func (w *writer) numbers(s []uint64) {
+	w.uint(uint64(len(s)))
+	for _, n := range s {
+		w.uint(n)
+	}
+}
+
+func (r *reader) numbers() []uint64 {
+	var out []uint64
+	for range r.count(1) {
+		out = append(out, r.uint())
+	}
+	return out
+}
+
+func (*MarkBegin) put(*writer) {}
+func (*MarkBegin) get(*reader) {}
+
+func (o *Doom) put(w *writer) { w.uint(o.Gen); w.sums(o.Nodes) }
+func (o *Doom) get(r *reader) { o.Gen, o.Nodes = r.uint(), r.sums() }
+
+func (o *Spare) put(w *writer) { w.uint(o.Gen); w.sums(o.Nodes) }
+func (o *Spare) get(r *reader) { o.Gen, o.Nodes = r.uint(), r.sums() }
+
+func (o *Sweep) put(w *writer) { w.uint(o.Gen) }
+func (o *Sweep) get(r *reader) { o.Gen = r.uint() }
+
+func (o *Condemn) put(w *writer) { w.uint(o.Gen); w.numbers(o.Packs) }
+func (o *Condemn) get(r *reader) { o.Gen, o.Packs = r.uint(), r.numbers() }
+
+func (o *DeletePacks) put(w *writer) { w.numbers(o.Packs) }
+func (o *DeletePacks) get(r *reader) { o.Packs = r.numbers() }
+
+func (o *Forget) put(w *writer) { w.sums(o.Blobs) }
+func (o *Forget) get(r *reader) { o.Blobs = r.sums() }
+
+func (o *DropPacks) put(w *writer) { w.numbers(o.Packs) }
+func (o *DropPacks) get(r *reader) { o.Packs = r.numbers() }
+
+func (o *RestorePacks) put(w *writer) { w.numbers(o.Packs); w.bool(o.All) }
+func (o *RestorePacks) get(r *reader) { o.Packs, o.All = r.numbers(), r.bool() }
+
+func (o *SetPacks) put(w *writer) { w.numbers(o.Packs); w.u8(uint8(o.State)) }
+func (o *SetPacks) get(r *reader) { o.Packs, o.State = r.numbers(), PackState(r.u8()) }

@@ -7,6 +7,17 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 )
 
+// ReserveInodes reserves Inodes in a tree for the node's later deferred creates. The result's Credit is what it
+// got, which may be less. Tree 0 ends its reservations in all trees.
+type ReserveInodes struct {
+	Tree   fabric.Ino
+	Inodes int64
+}
+
+func (*ReserveInodes) opcode() Opcode  { return opReserveInodes }
+func (o *ReserveInodes) put(w *writer) { w.uint(uint64(o.Tree)); w.int(o.Inodes) }
+func (o *ReserveInodes) get(r *reader) { o.Tree, o.Inodes = fabric.Ino(r.uint()), r.int() }
+
 // A deferred create is acknowledged before the hub hears of it, so its place in an inode quota must be reserved in
 // advance. Reservations belong to nodes rather than sessions, because deferred ops outlive sessions.
 
