@@ -137,7 +137,7 @@ func untouched(t *testing.T, attack func(t *testing.T, w *world)) {
 	}
 }
 
-// TestPaths (D38): only the one spelling of a method is one.
+// TestPaths: only the one spelling of a method is one.
 func TestPaths(t *testing.T) {
 	untouched(t, func(t *testing.T, w *world) {
 		good := pb.Fabric_StatFS_FullMethodName
@@ -150,7 +150,7 @@ func TestPaths(t *testing.T) {
 	})
 }
 
-// TestBadMessages (D45): what is not the message is refused with gRPC's reason.
+// TestBadMessages: what is not the message is refused with gRPC's reason.
 func TestBadMessages(t *testing.T) {
 	nested := bytes.Repeat(protowire.AppendTag(nil, 15, protowire.StartGroupType), 11000)
 	twice := append(mustMarshal(t, &pb.ConnectRequest{Namespace: "other"}), mustMarshal(t, &pb.ConnectRequest{Namespace: "other"})...)
@@ -207,7 +207,7 @@ func mustMarshal(t *testing.T, m proto.Message) []byte {
 	return p
 }
 
-// TestUnknownFields (D45): a newer node may say more.
+// TestUnknownFields: a newer node may say more.
 func TestUnknownFields(t *testing.T) {
 	w := newWorld(t, Config{})
 	w.connect(t)
@@ -217,7 +217,7 @@ func TestUnknownFields(t *testing.T) {
 	}
 }
 
-// TestBytewise (D44): a message in pieces of one byte is one.
+// TestBytewise: a message in pieces of one byte is one.
 func TestBytewise(t *testing.T) {
 	w := newWorld(t, Config{})
 	w.connect(t)
@@ -238,7 +238,7 @@ func TestBytewise(t *testing.T) {
 	}
 }
 
-// TestFloods (D44): each ends its own connection, or costs nothing.
+// TestFloods: each ends its own connection, or costs nothing.
 func TestFloods(t *testing.T) {
 	for name, flood := range map[string]func(p *rawPeer) error{
 		"headers without end": func(p *rawPeer) error {
@@ -291,7 +291,7 @@ func TestFloods(t *testing.T) {
 	}
 }
 
-// TestHeaderBomb (D44): few bytes that mean many headers.
+// TestHeaderBomb: few bytes that mean many headers.
 func TestHeaderBomb(t *testing.T) {
 	untouched(t, func(t *testing.T, w *world) {
 		for _, n := range []int{10, 4000} { // after the first of them, one byte each
@@ -314,7 +314,7 @@ func TestHeaderBomb(t *testing.T) {
 	})
 }
 
-// TestRapidReset (D44): calls that are taken back at once.
+// TestRapidReset: calls that are taken back at once.
 func TestRapidReset(t *testing.T) {
 	untouched(t, func(t *testing.T, w *world) {
 		p := w.raw(t)

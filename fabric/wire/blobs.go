@@ -13,11 +13,11 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// blobs implements storage.Blobs over a session. What comes in is not verified: whoever keeps or
-// uses a blob does that.
+// blobs implements storage.Blobs over a session. It does not verify what it receives; the code that stores or uses a
+// blob does.
 type blobs struct{ s *Conn }
 
-// opener starts, or starts again, the stream of a fetch.
+// opener opens or reopens the stream of a fetch.
 type opener func(ctx context.Context, chunks pb.ChunksClient, refs []storage.Ref, got map[storage.Ref]bool) (grpc.ServerStreamingClient[pb.Frame], error)
 
 func (b blobs) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
@@ -51,8 +51,7 @@ func failedFetch(err error) iter.Seq2[storage.Blob, error] {
 	return func(yield func(storage.Blob, error) bool) { yield(storage.Blob{}, err) }
 }
 
-// fetch yields what streams bring, each blob once; a stream that breaks is opened again. It waits
-// its turn.
+// fetch waits for a transfer slot and yields each blob once. It reopens a stream that breaks.
 func (b blobs) fetch(ctx context.Context, c storage.Class, refs []storage.Ref, open opener) iter.Seq2[storage.Blob, error] {
 	return func(yield func(storage.Blob, error) bool) {
 		var watcher storage.QueueWatcher
@@ -72,12 +71,12 @@ func (b blobs) fetch(ctx context.Context, c storage.Class, refs []storage.Ref, o
 				return
 			}
 		}
-		got := map[storage.Ref]bool{} // at most what one answer has: refs, no data
+		got := map[storage.Ref]bool{} // refs only, bounded by the size of one request
 		for tries := 0; ; {
 			before := len(got)
-			at := b.s.c.at(b.s.ns)
-			l := at.node.take(c)
-			err, stop := b.once(ctx, at, l, c, open, refs, got, yield)
+			at := b.s.c.leaderOf(b.s.ns)
+			l := at.node.pickLane(c)
+			err, stop := b.readStream(ctx, at, l, c, open, refs, got, yield)
 			if stop || err == nil {
 				return
 			}
@@ -85,7 +84,7 @@ func (b blobs) fetch(ctx context.Context, c storage.Class, refs []storage.Ref, o
 				tries = 0
 			}
 			tries++
-			again, err := b.again(ctx, at, l, tries, err)
+			again, err := b.shouldRetry(ctx, at, l, tries, err)
 			if !again {
 				if ctx.Err() != nil {
 					err = ctx.Err()
@@ -97,13 +96,13 @@ func (b blobs) fetch(ctx context.Context, c storage.Class, refs []storage.Ref, o
 	}
 }
 
-// once reads one stream to its end (nil) or its failure; stop says that the caller broke off or has
-// its error already. It leaves the lane.
-func (b blobs) once(ctx context.Context, at *spot, l *lane, c storage.Class, open opener, refs []storage.Ref, got map[storage.Ref]bool, yield func(storage.Blob, error) bool) (err error, stop bool) {
+// readStream reads one stream until it ends or fails, and releases the lane. stop means that the caller has stopped
+// iterating or already has its error.
+func (b blobs) readStream(ctx context.Context, at *leaderGuess, l *lane, c storage.Class, open opener, refs []storage.Ref, got map[storage.Ref]bool, yield func(storage.Blob, error) bool) (err error, stop bool) {
 	defer l.leave(c)
 	call, cancel := at.bind(b.s.with(ctx))
 	defer cancel()
-	if err := at.node.greet(call); err != nil {
+	if err := at.node.negotiate(call); err != nil {
 		return err, false
 	}
 	stream, err := open(call, l.chunks, refs, got)
@@ -120,11 +119,11 @@ func (b blobs) once(ctx context.Context, at *spot, l *lane, c storage.Class, ope
 		}
 		blob, err := getBlob(f)
 		if err != nil {
-			yield(storage.Blob{}, fmt.Errorf("%w: a frame that is none", storage.ErrCorrupt))
+			yield(storage.Blob{}, fmt.Errorf("%w: malformed blob frame", storage.ErrCorrupt))
 			return nil, true
 		}
 		if got[blob.Ref] {
-			continue // from before the break
+			continue // already yielded before the stream broke
 		}
 		got[blob.Ref] = true
 		if f.Error != 0 {
@@ -141,10 +140,10 @@ func (b blobs) once(ctx context.Context, at *spot, l *lane, c storage.Class, ope
 	}
 }
 
-// again says whether a transfer that failed at a node is worth another try, there or at the one that
-// leads now, and waits until it can be made. Else it gives the error for the caller.
-func (b blobs) again(ctx context.Context, at *spot, l *lane, tries int, err error) (bool, error) {
-	moved := ctx.Err() == nil && b.s.c.elsewhere(b.s.ns, at, err)
+// shouldRetry decides whether a failed transfer should be retried, at the same node or the new leader, and waits until
+// it can be. Otherwise it returns the error for the caller.
+func (b blobs) shouldRetry(ctx context.Context, at *leaderGuess, l *lane, tries int, err error) (bool, error) {
+	moved := ctx.Err() == nil && b.s.c.redirect(b.s.ns, at, err)
 	err, broken := fromBlobs(ctx, err)
 	if tries > b.s.c.cfg.Retries || !moved && !broken {
 		return false, err
@@ -165,24 +164,24 @@ func (b blobs) Put(ctx context.Context, c storage.Class, list []storage.Blob) er
 	}
 	defer leave()
 	for tries := 1; ; tries++ {
-		at := b.s.c.at(b.s.ns)
-		l := at.node.take(c)
+		at := b.s.c.leaderOf(b.s.ns)
+		l := at.node.pickLane(c)
 		err := b.put(ctx, at, l, c, list)
 		if err == nil {
 			return nil
 		}
-		again, err := b.again(ctx, at, l, tries, err)
+		again, err := b.shouldRetry(ctx, at, l, tries, err)
 		if !again {
 			return err
 		}
 	}
 }
 
-func (b blobs) put(ctx context.Context, at *spot, l *lane, c storage.Class, list []storage.Blob) error {
+func (b blobs) put(ctx context.Context, at *leaderGuess, l *lane, c storage.Class, list []storage.Blob) error {
 	defer l.leave(c)
 	call, cancel := at.bind(b.s.with(ctx))
 	defer cancel()
-	if err := at.node.greet(call); err != nil {
+	if err := at.node.negotiate(call); err != nil {
 		return err
 	}
 	stream, err := l.chunks.Put(call, grpc.CallContentSubtype(chunkCodec))
@@ -196,7 +195,7 @@ func (b blobs) put(ctx context.Context, at *spot, l *lane, c storage.Class, list
 			f.Class, f.Count = uint32(c), uint32(len(list))
 		}
 		if err := stream.Send(f); err != nil {
-			break // the reason comes below
+			break // the error is read below
 		}
 		n.blobOut.Add(1)
 		n.rawOut.Add(int64(list[i].Ref.Len))

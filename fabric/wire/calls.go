@@ -74,17 +74,17 @@ func (f fabricServer) Connect(ctx context.Context, r *pb.ConnectRequest) (*pb.Co
 	if err != nil {
 		return nil, err
 	}
-	f.s.remember(f.s.newKnown(p, r.Namespace, t, session))
+	f.s.remember(f.s.newCachedSession(p, r.Namespace, t, session))
 	return &pb.ConnectReply{Ticket: namespace.AppendTicket(nil, &t), Info: namespace.AppendInfo(nil, &info), Lease: putLease(lease)}, nil
 }
 
-// Resume has nothing to do: a call of a session finds the session.
+// Resume has nothing left to do, because admitting the call has already found the session.
 func (f fabricServer) Resume(context.Context, *pb.ResumeRequest) (*pb.Empty, error) {
 	return &pb.Empty{}, nil
 }
 
 func (f fabricServer) Renew(ctx context.Context, r *pb.RenewRequest) (*pb.Lease, error) {
-	// Open files are bounded by the session, which knows how many make sense.
+	// The session itself limits the number of open files.
 	l, err := callerOf(ctx).session.Renew(ctx, fabric.Term(r.Dropped), each(r.Open, getIno))
 	if err != nil {
 		return nil, err
@@ -105,7 +105,7 @@ func (f fabricServer) Acquire(ctx context.Context, r *pb.AcquireRequest) (*pb.Ac
 			err = &fabric.Error{Op: "acquire", Code: fabric.Internal}
 		}
 		if err != nil && !first {
-			break // the caller asks for the rest and is told
+			break // the caller asks for the rest and gets the error then
 		}
 		if err != nil {
 			return nil, err
@@ -113,7 +113,7 @@ func (f fabricServer) Acquire(ctx context.Context, r *pb.AcquireRequest) (*pb.Ac
 		for i := range n {
 			p := namespace.AppendInode(nil, &n[i])
 			if size += len(p) + grantSize; size > maxPage && len(reply.Inodes) > 0 {
-				return reply, nil // what was granted beyond is recorded, and asked for again
+				return reply, nil // the remaining grants stay recorded, and the caller asks again
 			}
 			reply.Grants, reply.Inodes = append(reply.Grants, putGrant(g[i])), append(reply.Inodes, p)
 		}
@@ -123,10 +123,9 @@ func (f fabricServer) Acquire(ctx context.Context, r *pb.AcquireRequest) (*pb.Ac
 }
 
 const (
-	// acquireBatch is how many wants a session is asked for at a time: with inodes of the largest
-	// kind, 40 MiB.
+	// acquireBatch is how many wants are passed to the session at a time. With the largest inodes that takes 40 MiB.
 	acquireBatch = 256
-	// grantSize is more than what a grant, and the length of the value beside it, take in a reply.
+	// grantSize is an upper bound on the bytes that a grant and its value's length take in a reply.
 	grantSize = 64
 )
 
@@ -146,7 +145,7 @@ func (f fabricServer) Lookup(ctx context.Context, r *pb.LookupRequest) (*pb.Look
 	}
 	reply := &pb.LookupReply{Found: out}
 	for _, x := range g {
-		if told[x.Ino] || len(out) == len(found) { // no right without what it protects
+		if told[x.Ino] || len(out) == len(found) { // never send a right without the state that it protects
 			reply.Grants = append(reply.Grants, putGrant(x))
 		}
 	}

@@ -16,8 +16,8 @@ func (f fabricServer) Certify(ctx context.Context, r *pb.CertifyRequest) (*pb.Ce
 	return &pb.CertifyReply{Cert: cert}, nil
 }
 
-// Certify gets the identity that follows id, which may have expired: the call has a connection of its own that
-// shows no certificate. Denied: the spoke is revoked, or the node was away for too long.
+// Certify renews the identity id, which may have expired: the call uses its own connection without a certificate.
+// Denied means that the spoke is revoked, or the node was away for too long.
 func (c *Client) Certify(ctx context.Context, id *identity.Identity) (*identity.Identity, error) {
 	var addrs []string
 	c.mu.Lock()
@@ -25,7 +25,7 @@ func (c *Client) Certify(ctx context.Context, id *identity.Identity) (*identity.
 		addrs = append(addrs, n.addr)
 	}
 	c.mu.Unlock()
-	// A node of the hub that is frozen must not be the first of every attempt.
+	// Vary the order, so that a frozen hub node is not tried first every time.
 	rand.Shuffle(len(addrs), func(i, j int) { addrs[i], addrs[j] = addrs[j], addrs[i] })
 	bare, err := Dial(c.cfg, identity.JoinTLS(id.Pin()), addrs...)
 	if err != nil {

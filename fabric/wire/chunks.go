@@ -46,9 +46,8 @@ func (c chunksServer) FetchRange(r *pb.FetchRangeRequest, stream pb.Chunks_Fetch
 	return send(stream, who.out, class, who.blobs.FetchRange(ctx, class, root, r.Off, r.N))
 }
 
-// send ships blobs as they come, behind those of higher classes. Send has encoded a blob, and so
-// copied it, when it returns.
-func send(stream grpc.ServerStreamingServer[pb.Frame], out *turnstile, c storage.Class, blobs iter.Seq2[storage.Blob, error]) error {
+// send sends blobs as they arrive, after those of higher classes. Send has copied a blob by the time it returns.
+func send(stream grpc.ServerStreamingServer[pb.Frame], out *sendOrder, c storage.Class, blobs iter.Seq2[storage.Blob, error]) error {
 	for b, err := range blobs {
 		f := putBlob(&b)
 		if err != nil {
@@ -67,7 +66,8 @@ func send(stream grpc.ServerStreamingServer[pb.Frame], out *turnstile, c storage
 	return nil
 }
 
-// Put stores what comes in parts of bounded size, in order, so that children stay before nodes.
+// Put stores the incoming blobs in batches of bounded size. It keeps their order, so that children precede their
+// manifest nodes.
 func (c chunksServer) Put(stream pb.Chunks_PutServer) error {
 	ctx := stream.Context()
 	who := callerOf(ctx)
@@ -115,7 +115,7 @@ func (c chunksServer) Put(stream pb.Chunks_PutServer) error {
 		}
 	}
 	if want >= 0 && total != want {
-		return storage.ErrInvalid // cut off
+		return storage.ErrInvalid // the stream ended early
 	}
 	if err := flush(); err != nil {
 		return err

@@ -10,25 +10,25 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// Transfers share links, so that what somebody waits for would crawl beside what is only likely to
-// be wanted. A client has few transfers of the lower classes under way and makes the others wait;
-// the hub sends no frame of a lower class while it is sending one of a higher.
+// Transfers share links, so a read that a client waits for would crawl beside prefetches. A client therefore runs only
+// a few transfers of the lower classes at once, and the hub sends no frame of a lower class while it is sending one of
+// a higher class.
 
-// slots is how many transfers of a class a client has under way; 0: as many as come. Uploads leave
-// one of a session's Puts (Config.MaxPuts) to flushes that somebody waits for.
+// slots limits a client's concurrent transfers of each class; 0 means no limit. Background uploads leave one of a
+// session's Puts (Config.MaxPuts) free for flushes that a caller waits for.
 var slots = [storage.Classes]int{storage.ReadAhead: 32, storage.Upload: 3, storage.Prefetch: 16, storage.Scrub: 2}
 
 // maxWaiting bounds the transfers of a class that wait.
 const maxWaiting = 4096
 
-// gates keeps the slots of a client.
-type gates [storage.Classes]struct {
-	slot chan struct{} // nil: no bound
-	want atomic.Int64  // under way and waiting
+// classLimiter holds a client's semaphore for each class.
+type classLimiter [storage.Classes]struct {
+	slot chan struct{} // nil if there is no limit
+	want atomic.Int64  // in progress and waiting
 }
 
-func newGates() *gates {
-	g := &gates{}
+func newClassLimiter() *classLimiter {
+	g := &classLimiter{}
 	for c, n := range slots {
 		if n > 0 {
 			g[c].slot = make(chan struct{}, n)
@@ -37,20 +37,20 @@ func newGates() *gates {
 	return g
 }
 
-// enter waits for a slot; leave gives it back. ErrUnavailable: too many wait.
-func (g *gates) enter(ctx context.Context, c storage.Class) (leave func(), err error) {
+// enter waits for a slot, which leave releases. It returns ErrUnavailable if too many transfers are waiting.
+func (g *classLimiter) enter(ctx context.Context, c storage.Class) (leave func(), err error) {
 	return g.enterWatched(ctx, c, func() {})
 }
 
 // enterWatched is enter, and calls queued first if it has to wait.
-func (g *gates) enterWatched(ctx context.Context, c storage.Class, queued func()) (leave func(), err error) {
+func (g *classLimiter) enterWatched(ctx context.Context, c storage.Class, queued func()) (leave func(), err error) {
 	gate := &g[c]
 	if gate.slot == nil {
 		return func() {}, nil
 	}
 	if gate.want.Add(1) > int64(cap(gate.slot))+maxWaiting {
 		gate.want.Add(-1)
-		return nil, fmt.Errorf("%w: too many transfers of class %v wait", storage.ErrUnavailable, c)
+		return nil, fmt.Errorf("%w: too many transfers of class %v are waiting", storage.ErrUnavailable, c)
 	}
 	leave = func() {
 		<-gate.slot
@@ -71,21 +71,20 @@ func (g *gates) enterWatched(ctx context.Context, c storage.Class, queued func()
 	}
 }
 
-// patience is how long a frame waits for those of higher classes: a reader that is stuck holds up
-// others for no longer.
-const patience = time.Second
+// maxClassWait is the longest that a frame waits for higher classes, so that a stuck reader cannot block the others.
+const maxClassWait = time.Second
 
-// turnstile orders the frames that a hub sends to a session.
-type turnstile struct {
-	mu      sync.Mutex // guards what follows
+// sendOrder orders the frames that the hub sends to a session by class.
+type sendOrder struct {
+	mu      sync.Mutex // guards the fields below
 	sending [storage.Classes]int
-	changed chan struct{} // closed, and made anew, when a frame has been sent
+	changed chan struct{} // closed and replaced after each frame
 }
 
-func newTurnstile() *turnstile { return &turnstile{changed: make(chan struct{})} }
+func newSendOrder() *sendOrder { return &sendOrder{changed: make(chan struct{})} }
 
-// pass waits until nothing of a higher class is being sent, patience is over or ctx ends.
-func (t *turnstile) pass(ctx context.Context, c storage.Class) {
+// pass waits until no frame of a higher class is being sent, for at most maxClassWait or until ctx ends.
+func (t *sendOrder) pass(ctx context.Context, c storage.Class) {
 	var timeout <-chan time.Time
 	for {
 		t.mu.Lock()
@@ -100,7 +99,7 @@ func (t *turnstile) pass(ctx context.Context, c storage.Class) {
 		}
 		t.mu.Unlock()
 		if timeout == nil {
-			timer := time.NewTimer(patience)
+			timer := time.NewTimer(maxClassWait)
 			defer timer.Stop()
 			timeout = timer.C
 		}
@@ -117,8 +116,8 @@ func (t *turnstile) pass(ctx context.Context, c storage.Class) {
 	}
 }
 
-// sent says that a frame that passed has been sent, or has failed.
-func (t *turnstile) sent(c storage.Class) {
+// sent records that a frame that passed has been sent or has failed.
+func (t *sendOrder) sent(c storage.Class) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.sending[c]--

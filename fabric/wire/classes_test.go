@@ -68,7 +68,7 @@ func TestDemandOvertakes(t *testing.T) {
 
 func TestGatesAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newGates()
+		g := newClassLimiter()
 		ctx, cancel := context.WithCancel(t.Context())
 		leave, err := g.enter(ctx, storage.Scrub)
 		if err != nil {
@@ -102,7 +102,7 @@ func TestGatesAreBounded(t *testing.T) {
 
 func TestFramesWaitForHigherClasses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newTurnstile()
+		s := newSendOrder()
 		began := time.Now()
 		passed := make(chan time.Duration, 1)
 		pass := func(c storage.Class) {
@@ -132,7 +132,7 @@ func TestFramesWaitForHigherClasses(t *testing.T) {
 		s.sent(storage.Prefetch)
 		s.pass(t.Context(), storage.Demand) // and is stuck
 		pass(storage.Upload)
-		if d := <-passed; d != patience {
+		if d := <-passed; d != maxClassWait {
 			t.Errorf("it waited %v for what is stuck", d)
 		}
 	})
@@ -149,7 +149,7 @@ func (s sink) Send(*pb.Frame) error     { return nil }
 
 func TestTransfersPassTheTurnstile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newTurnstile()
+		s := newSendOrder()
 		s.pass(t.Context(), storage.Demand)
 		began := time.Now()
 		two := func(yield func(storage.Blob, error) bool) {
@@ -159,7 +159,7 @@ func TestTransfersPassTheTurnstile(t *testing.T) {
 		if err := send(sink{ctx: t.Context()}, s, storage.Scrub, two); err != nil {
 			t.Fatal(err)
 		}
-		if d := time.Since(began); d != 2*patience {
+		if d := time.Since(began); d != 2*maxClassWait {
 			t.Errorf("two frames took %v", d)
 		}
 		if s.sending != [storage.Classes]int{storage.Demand: 1} {

@@ -25,21 +25,20 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// Client is a spoke node's end. It finds out which node of the hub leads a namespace. To each that it
-// needs, renewals, recalls and acks have a connection of their own, where they wait for nothing that is
-// long (A14); so have the other calls, and content has several. They are made when they are needed, and
-// again after a break. Calls may overlap.
+// Client is a spoke node's connection to the hub. It finds the hub node that leads each namespace. To each hub node it
+// has one connection for renewals, recalls and acks, so that they never queue behind anything long, one for other
+// calls, and several for content. It connects on demand and reconnects after a break. It is safe for concurrent use.
 type Client struct {
 	cfg   Config
 	tls   *tls.Config
-	gates *gates
+	gates *classLimiter
 	count counters
 
 	positions positions
 
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex // guards the fields below
 	nodes []*hubNode // at least one
-	spots map[string]*spot
+	spots map[string]*leaderGuess
 }
 
 // counters is what a client counts.
@@ -49,8 +48,8 @@ type counters struct {
 	blobOut, dials                             atomic.Int64
 }
 
-// Stats is what a client has done since it was made. Bytes are as on the sockets, TLS and all;
-// Raw and Stored tell what blobs are worth unpacked from what was sent of them.
+// Stats counts what a client has done. Bytes are measured on the sockets, including TLS. Raw and Stored are the
+// uncompressed and the transferred size of blobs.
 type Stats struct {
 	Dials          int64
 	Sent, Received int64
@@ -62,7 +61,7 @@ type Stats struct {
 	StoredOut      int64
 }
 
-// Stats gives the counts.
+// Stats returns the counts.
 func (c *Client) Stats() Stats {
 	n := &c.count
 	return Stats{Dials: n.dials.Load(), Sent: n.sent.Load(), Received: n.received.Load(),
@@ -70,10 +69,10 @@ func (c *Client) Stats() Stats {
 		BlobsOut: n.blobOut.Load(), RawOut: n.rawOut.Load(), StoredOut: n.storedOut.Load()}
 }
 
-// Dial makes a client of the hub whose nodes are at addrs (host:port), one or more; those that it does
-// not name are found when they lead. It connects nothing yet. tlsConfig is identity.ClientTLS's.
+// Dial returns a client of the hub whose nodes are at addrs (host:port). It discovers other hub nodes when they lead,
+// and connects on first use. tlsConfig comes from identity.ClientTLS.
 func Dial(cfg Config, tlsConfig *tls.Config, addrs ...string) (*Client, error) {
-	c := &Client{cfg: cfg.WithDefaults(), tls: tlsConfig, gates: newGates(), spots: map[string]*spot{}}
+	c := &Client{cfg: cfg.WithDefaults(), tls: tlsConfig, gates: newClassLimiter(), spots: map[string]*leaderGuess{}}
 	if err := c.SetHubs(addrs); err != nil {
 		c.Close()
 		return nil, err
@@ -81,7 +80,7 @@ func Dial(cfg Config, tlsConfig *tls.Config, addrs ...string) (*Client, error) {
 	return c, nil
 }
 
-// SetHubs says which nodes the hub has now. What is under way at others ends, and may be made again.
+// SetHubs replaces the list of hub nodes. Calls in progress at removed nodes fail and may be retried.
 func (c *Client) SetHubs(addrs []string) error {
 	if len(addrs) == 0 || len(addrs) > maxHubs {
 		return &fabric.Error{Op: "dial", Code: fabric.Invalid, Err: fmt.Errorf("%d addresses of the hub", len(addrs))}
@@ -89,7 +88,7 @@ func (c *Client) SetHubs(addrs []string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, addr := range addrs {
-		if _, err := c.nodeOf(addr); err != nil {
+		if _, err := c.nodeLocked(addr); err != nil {
 			return &fabric.Error{Op: "dial", Code: fabric.Invalid, Err: err}
 		}
 	}
@@ -104,7 +103,7 @@ func (c *Client) SetHubs(addrs []string) error {
 	c.nodes = kept
 	for ns, s := range c.spots {
 		if slices.Contains(gone, s.node) {
-			c.moveTo(ns, kept[0])
+			c.setLeaderLocked(ns, kept[0])
 		}
 	}
 	for _, n := range gone {
@@ -117,8 +116,8 @@ func (c *Client) SetHubs(addrs []string) error {
 type lane struct {
 	conn   *grpc.ClientConn
 	chunks pb.ChunksClient
-	busy   atomic.Int64 // transfers under way
-	ahead  atomic.Int64 // those of them that fetch ahead of readers
+	busy   atomic.Int64 // transfers in progress
+	ahead  atomic.Int64 // those of them that are prefetches
 }
 
 func (l *lane) count(c storage.Class, change int64) {
@@ -130,7 +129,7 @@ func (l *lane) count(c storage.Class, change int64) {
 
 func (l *lane) leave(c storage.Class) { l.count(c, -1) }
 
-// dial makes a node with its connections.
+// dial creates a hubNode and its connections.
 func (c *Client) dial(addr string) (*hubNode, error) {
 	n := &hubNode{addr: addr, ours: c.cfg.Speaks}
 	for range content + c.cfg.ContentConns {
@@ -170,7 +169,7 @@ func (c *Client) newConn(addr string) (*grpc.ClientConn, error) {
 	)
 }
 
-// connect dials and counts.
+// connect dials a connection whose bytes are counted.
 func (c *Client) connect(ctx context.Context, addr string) (net.Conn, error) {
 	conn, err := c.cfg.Dialer(ctx, addr)
 	if err != nil {
@@ -198,7 +197,7 @@ func (c *counted) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// Close ends the connections, and so all calls under way; sessions stay open until they expire.
+// Close closes the connections, which ends all calls in progress. Sessions stay open until they expire.
 func (c *Client) Close() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -212,10 +211,10 @@ func (c *Client) Close() error {
 	return errors.Join(errs...)
 }
 
-// service gives the calls that go to whichever node leads a namespace.
+// service returns the calls that go to whichever node leads a namespace.
 func (c *Client) service(ns string) pb.FabricClient { return pb.NewFabricClient(route{c, ns, calls}) }
 
-// Site is what this node's spoke may show, as JSON.
+// Site returns the portals and keys that this node's spoke may serve, as JSON.
 func (c *Client) Site(ctx context.Context) ([]byte, error) {
 	r, err := c.service("").Site(ctx, &pb.SiteRequest{})
 	if err != nil {
@@ -248,8 +247,8 @@ func (c *Client) Connect(ctx context.Context, ns string, old namespace.Ticket) (
 	return c.conn(ns, t), info, t, getLease(r.Lease), nil
 }
 
-// Resume gives the session of a ticket that an earlier process or client had. Fenced: it has ended;
-// Denied: it is not this node's.
+// Resume returns the session of a ticket from an earlier process or client. It returns Fenced if the session has ended,
+// and Denied if it is not this node's.
 func (c *Client) Resume(ctx context.Context, ns string, t namespace.Ticket) (*Conn, error) {
 	conn := c.conn(ns, t)
 	if _, err := conn.fabric.Resume(conn.with(ctx), &pb.ResumeRequest{}); err != nil {
@@ -258,7 +257,7 @@ func (c *Client) Resume(ctx context.Context, ns string, t namespace.Ticket) (*Co
 	return conn, nil
 }
 
-// ready waits until a connection is there again, for as long as Patience.
+// ready waits up to Config.Patience for a connection to come back.
 func (c *Client) ready(ctx context.Context, cc *grpc.ClientConn) bool {
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.Patience)
 	defer cancel()
@@ -274,9 +273,9 @@ func (c *Client) ready(ctx context.Context, cc *grpc.ClientConn) bool {
 	}
 }
 
-// Join makes node a node of the token's spoke: it asks the hub that the token names, whose
-// authority must be the pinned one, for a certificate. The key never leaves this process. Denied:
-// the token is not good, or not any more; Unavailable: the hub cannot be reached, or is not the one.
+// Join enrols node in the token's spoke. It asks the hub named in the token for a certificate, and checks the hub's
+// authority against the token's pin. The private key never leaves this process. Denied means that the token is invalid
+// or used up. Unavailable means that the hub cannot be reached or does not match the pin.
 func Join(ctx context.Context, cfg Config, token identity.Token, node string) (*identity.Identity, error) {
 	key, csr, err := identity.NewKeyAndCSR()
 	if err != nil {
@@ -301,9 +300,8 @@ func Join(ctx context.Context, cfg Config, token identity.Token, node string) (*
 	return id, nil
 }
 
-// JoinHub makes this machine a node of the hub that the token names: it is told who the node is, and
-// gives the hub's authority, key and all, and the name under which the hub owns its bucket. Errors are
-// those of Join.
+// JoinHub makes this machine a node of the hub named in the token. It returns the hub's certificate authority,
+// including its key, and the name under which the hub owns its bucket. Its errors are those of Join.
 func JoinHub(ctx context.Context, cfg Config, token identity.Token, member []byte) (authority []byte, cluster string, err error) {
 	c, err := Dial(cfg, identity.JoinTLS(token.Pin), token.Hub)
 	if err != nil {

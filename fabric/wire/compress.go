@@ -16,25 +16,24 @@ import (
 	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
 )
 
-// Calls of the Fabric service carry names, attributes and small files as they are, so that a large
-// request or reply of theirs is compressed. Content is not: blobs have their stored form, and
-// digests do not get smaller.
+// Calls of the Fabric service carry names, attributes and small files uncompressed, so their large messages are
+// compressed here. Content transfers are not: blobs are already compressed, and digests are incompressible.
 const (
 	// compressor is the name of our compressor on the wire.
 	compressor = "zstd"
-	// minCompress is the least that is compressed, in bytes: below it there is nothing to gain.
+	// minCompress is the smallest message that is worth compressing, in bytes.
 	minCompress = 512
 )
 
 func init() {
 	z, err := newZstd()
 	if err != nil {
-		panic(err) // options that contradict each other: a bug
+		panic(err) // the options are constant, so this is a bug
 	}
 	encoding.RegisterCompressor(z)
 }
 
-// zstdCompressor makes each message one frame that states its length. Calls overlap.
+// zstdCompressor encodes each message as one zstd frame that states its length. It is safe for concurrent use.
 type zstdCompressor struct {
 	enc  *zstd.Encoder
 	dec  *zstd.Decoder
@@ -57,8 +56,8 @@ func newZstd() (*zstdCompressor, error) {
 // Name implements encoding.Compressor.
 func (z *zstdCompressor) Name() string { return compressor }
 
-// packing collects a message and compresses it when it is closed.
-type packing struct {
+// compressWriter buffers a message and compresses it on Close.
+type compressWriter struct {
 	z   *zstdCompressor
 	to  io.Writer
 	raw *bytes.Buffer
@@ -66,7 +65,7 @@ type packing struct {
 
 // Compress implements encoding.Compressor.
 func (z *zstdCompressor) Compress(w io.Writer) (io.WriteCloser, error) {
-	return &packing{z: z, to: w, raw: z.buffer()}, nil
+	return &compressWriter{z: z, to: w, raw: z.buffer()}, nil
 }
 
 func (z *zstdCompressor) buffer() *bytes.Buffer {
@@ -75,9 +74,9 @@ func (z *zstdCompressor) buffer() *bytes.Buffer {
 	return b
 }
 
-func (p *packing) Write(data []byte) (int, error) { return p.raw.Write(data) }
+func (p *compressWriter) Write(data []byte) (int, error) { return p.raw.Write(data) }
 
-func (p *packing) Close() error {
+func (p *compressWriter) Close() error {
 	out := p.z.buffer()
 	_, err := p.to.Write(p.z.enc.EncodeAll(p.raw.Bytes(), out.AvailableBuffer()))
 	p.z.bufs.Put(p.raw)
@@ -112,8 +111,8 @@ func (z *zstdCompressor) Decompress(r io.Reader) (io.Reader, error) {
 	return &unpacked{Reader: *bytes.NewReader(raw), z: z, buf: out}, nil
 }
 
-// endless stands for a message that is too long: gRPC reads a byte more than its limit and says so,
-// without anything being decompressed.
+// endless stands in for a message that is too long. gRPC reads one byte beyond its limit and reports that, so nothing
+// has to be decompressed.
 type endless struct{}
 
 func (endless) Read(p []byte) (int, error) { return len(p), nil }
@@ -130,8 +129,8 @@ func (u *unpacked) Close() error {
 	return nil
 }
 
-// worthwhile says whether a message of a call is compressed.
-func worthwhile(method string, m any) bool {
+// shouldCompress reports whether a message should be compressed.
+func shouldCompress(method string, m any) bool {
 	if !strings.HasPrefix(method, "/"+pb.Fabric_ServiceDesc.ServiceName+"/") {
 		return false
 	}
@@ -141,18 +140,18 @@ func worthwhile(method string, m any) bool {
 
 // compressRequest is a client's interceptor.
 func compressRequest(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, call grpc.UnaryInvoker, opts ...grpc.CallOption) error {
-	if worthwhile(method, req) {
+	if shouldCompress(method, req) {
 		opts = append(opts, grpc.UseCompressor(compressor))
 	}
 	return call(ctx, method, req, reply, cc, opts...)
 }
 
-// compressReply chooses how a server's reply goes; gRPC would do as the request did.
+// compressReply chooses whether a reply is compressed. By default gRPC would mirror the request.
 func compressReply(ctx context.Context, method string, reply any) {
 	name := encoding.Identity
-	if worthwhile(method, reply) {
+	if shouldCompress(method, reply) {
 		name = compressor
 	}
-	// It fails for a caller that does not know the name, or has gone: nothing is compressed then.
+	// This fails if the caller lacks our compressor or has gone, and the reply is then not compressed.
 	_ = grpc.SetSendCompressor(ctx, name)
 }

@@ -113,10 +113,10 @@ func TestMetadataIsCompressed(t *testing.T) {
 // TestWhatIsNotCompressed: small messages, and content, which has its stored form.
 func TestWhatIsNotCompressed(t *testing.T) {
 	small, large := &pb.ListReply{Page: [][]byte{make([]byte, minCompress-10)}}, &pb.ListReply{Page: [][]byte{make([]byte, minCompress)}}
-	if worthwhile(pb.Fabric_List_FullMethodName, small) || !worthwhile(pb.Fabric_List_FullMethodName, large) {
+	if shouldCompress(pb.Fabric_List_FullMethodName, small) || !shouldCompress(pb.Fabric_List_FullMethodName, large) {
 		t.Error("the limit is another")
 	}
-	if worthwhile(pb.Chunks_Missing_FullMethodName, &pb.MissingReply{Refs: make([]byte, 1<<20)}) {
+	if shouldCompress(pb.Chunks_Missing_FullMethodName, &pb.MissingReply{Refs: make([]byte, 1<<20)}) {
 		t.Error("digests are compressed")
 	}
 	w := newWorld(t, Config{})

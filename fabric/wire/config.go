@@ -13,54 +13,52 @@ import (
 // DialFunc makes a TCP connection.
 type DialFunc func(ctx context.Context, addr string) (net.Conn, error)
 
-// Config is both ends' settings. Zero fields have defaults.
+// Config holds the settings of clients and servers. Zero fields get defaults.
 type Config struct {
-	// Speaks are the versions that this end announces: fabric.Spoken.
+	// Speaks is the range of cluster versions that this end announces. Default fabric.Spoken().
 	Speaks fabric.Versions
-	// Window is the flow control window of a stream and of a connection, in bytes, and so the most
-	// that a peer can make us keep of either: 16 MiB, as much as gRPC would ever choose itself. With
-	// ContentConns it bounds a transfer: connections × Window a round trip, 1.3 Gbit/s each at 100 ms.
+	// Window is the flow control window of a stream and of a connection, in bytes, and so the most that a peer can make
+	// us buffer. It limits a transfer to ContentConns × Window per round trip, which is 1.3 Gbit/s per connection at
+	// 100 ms. Default 16 MiB, the most that gRPC would choose itself.
 	Window int32
-	// ContentConns is the number of a client's connections for content: 3, of which the first
-	// carries no prefetch. More of them fill a
-	// longer link, and a packet that is lost holds only its own.
+	// ContentConns is the number of a client's connections for content. The first carries no prefetch. More of them
+	// fill a longer link, and a lost packet stalls only its own. Default 3.
 	ContentConns int
-	// Buffer is the size of a connection's read and write buffer, in bytes: 256 KiB, from which on
-	// nothing is gained.
+	// Buffer is the size of a connection's read and write buffers, in bytes. Default 256 KiB; larger ones gain nothing.
 	Buffer int
-	// Keepalive is the time without traffic after which a connection is probed, and half the time
-	// until it is given up: 10 s, the least that gRPC allows.
+	// Keepalive is the idle time after which a connection is probed. After twice as long it is closed. Default 10 s,
+	// the least that gRPC allows.
 	Keepalive time.Duration
 
-	// Handshake is the time a server gives a connection's TLS handshake: 10 s.
+	// Handshake is the server's timeout for a TLS handshake. Default 10 s.
 	Handshake time.Duration
-	// MaxAge is when a server asks for a connection to be replaced: 4 h. So none outlives
-	// a certificate that is renewed in time.
+	// MaxAge is the age at which a server asks for a connection to be replaced, so that none outlives a certificate
+	// that is renewed in time. Default 4 h.
 	MaxAge time.Duration
-	// MaxConns bounds a server's connections, of which a node has 2 + ContentConns: 4096.
+	// MaxConns limits a server's connections. A node uses 2 + ContentConns. Default 4096.
 	MaxConns int
-	// MaxStrangers bounds those of them that show no certificate: 64. Each lasts 30 s at most.
+	// MaxStrangers limits the connections without a client certificate, each of which lasts at most 30 s. Default 64.
 	MaxStrangers int
-	// MaxSessions bounds the sessions a server knows without asking its Deps: 4096.
+	// MaxSessions limits the sessions that a server caches. Default 4096.
 	MaxSessions int
-	// MaxItems bounds the wants, grants, acks, inodes or steps in one call: 65536.
+	// MaxItems limits the wants, grants, acks, inodes or path components in one call. Default 65,536.
 	MaxItems int
-	// MaxBatch is the bytes of blobs that a server collects of one Put before it stores them:
-	// 16 MiB. It may be exceeded by one blob.
+	// MaxBatch is how many bytes of a Put a server collects before it stores them. One blob may exceed it. Default 16
+	// MiB.
 	MaxBatch int
 
-	// MaxPuts bounds the Puts of one session that a server works on at a time; others wait: 4. With
-	// MaxBatch it bounds the memory that a node can make a server use.
+	// MaxPuts limits one session's concurrent Puts at a server; others wait. With MaxBatch it bounds the memory that a
+	// node can make a server use. Default 4.
 	MaxPuts int
 
-	// Patience is how long a client waits for a connection to come back before a transfer that
-	// was cut fails: 10 s.
+	// Patience is how long a client waits for a connection to come back before an interrupted transfer fails. Default
+	// 10 s.
 	Patience time.Duration
-	// Retries is how often in a row, without a blob between, a transfer is taken up again: 3.
+	// Retries is how often in a row a transfer is resumed without any progress. Default 3.
 	Retries int
-	// MaxBackoff bounds the pause between a client's attempts to connect: 2 s.
+	// MaxBackoff limits the pause between a client's attempts to connect. Default 2 s.
 	MaxBackoff time.Duration
-	// Dialer makes a client's connections; net.Dialer's if nil. See Shape.
+	// Dialer opens a client's connections. Default net.Dialer. See Shape.
 	Dialer DialFunc
 }
 
@@ -101,14 +99,14 @@ func set[T comparable](p *T, v T) {
 const (
 	// maxMessage bounds one message, in bytes.
 	maxMessage = storage.MaxFrame
-	// maxPage is where a server cuts a page of a listing, in bytes; what else a reply has fits in
-	// the rest.
+	// maxPage is the size at which a server cuts a page of a listing, in bytes. It leaves room for the rest of the
+	// reply.
 	maxPage = 3 << 20
 	// maxHeader bounds the headers of a call, in bytes.
 	maxHeader = 16 << 10
-	// maxHubs bounds the nodes of a hub that a client knows, and so how often it makes a call.
+	// maxHubs limits the hub nodes that a client knows, and so how often it tries a call.
 	maxHubs = 16
-	// maxStreams bounds the calls under way on one connection.
+	// maxStreams bounds the calls in progress on one connection.
 	maxStreams = 256
 	// ageGrace is how long calls may go on over a connection that is being replaced.
 	ageGrace = time.Hour

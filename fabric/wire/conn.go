@@ -17,8 +17,8 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// Conn is a session of this node, with the methods of spoke.Hub. It outlives connections: each call
-// carries the ticket. Calls may overlap.
+// Conn is a session of this node, and implements spoke.Hub. It outlives connections, because each call carries the
+// ticket. It is safe for concurrent use.
 type Conn struct {
 	c       *Client
 	control pb.FabricClient // Renew, Events, Ack
@@ -26,7 +26,7 @@ type Conn struct {
 	ticket  string
 	ns      string
 
-	applying atomic.Int32 // calls of Apply under way
+	applying atomic.Int32 // calls of Apply in progress
 	mu       sync.Mutex   // guards pipe
 	pipe     *pipeline
 }
@@ -36,16 +36,15 @@ func (c *Client) conn(ns string, t namespace.Ticket) *Conn {
 		control: pb.NewFabricClient(route{c, ns, control}), fabric: c.service(ns)}
 }
 
-// with adds the session to a call.
+// with adds the session's ticket to a call.
 func (s *Conn) with(ctx context.Context) context.Context {
 	return metadata.AppendToOutgoingContext(s.c.positions.present(ctx, s.ns), ticketKey, s.ticket, namespaceKey, s.ns)
 }
 
-// Blobs is the namespace's content.
+// Blobs returns the namespace's blobs.
 func (s *Conn) Blobs() storage.Blobs { return blobs{s} }
 
-// tooLong says that a reply did not fit in a message. Then a call that changes nothing is made for
-// each half.
+// tooLong reports whether a reply did not fit into a message. A call that changes nothing is then split in two.
 func tooLong(err error) bool {
 	return status.Code(err) == codes.ResourceExhausted && problemOf(err) == nil
 }
@@ -75,9 +74,9 @@ func (s *Conn) Acquire(ctx context.Context, w []rights.Want) ([]rights.Grant, []
 	return each(r.Grants, getGrant), n, nil
 }
 
-// Lookup implements spoke.Hub. A reply that ends at a directory before the end of the path did not
-// fit in a message: the rest is looked up from there. If that fails, rights that were granted stay
-// recorded at the hub, as after a reply that was lost.
+// Lookup implements spoke.Hub. If a reply ends at a directory before the end of the path, it did not fit into a
+// message, and the rest is looked up from there. If that fails, the granted rights stay recorded at the hub, as after a
+// lost reply.
 func (s *Conn) Lookup(ctx context.Context, dir fabric.Ino, path []string, want int) (g []rights.Grant, found []namespace.Found, err error) {
 	for {
 		g1, f, err := s.lookup(ctx, dir, path, want)
@@ -90,7 +89,7 @@ func (s *Conn) Lookup(ctx context.Context, dir fabric.Ino, path []string, want i
 		steps := len(f) - 1
 		if last := len(found) - 1; last >= 0 {
 			if f[0].Inode.Ino == 0 {
-				return nil, nil, fabric.Unavailable // it went away meanwhile: the path leads elsewhere
+				return nil, nil, fabric.Unavailable // the directory is gone, so the path must be resolved again
 			}
 			found[last].Inode, f = f[0].Inode, f[1:]
 		}
@@ -157,7 +156,7 @@ func (s *Conn) Release(ctx context.Context, g []rights.Grant) error {
 // Events implements spoke.Hub.
 func (s *Conn) Events(ctx context.Context) iter.Seq2[rights.Message, error] {
 	return func(yield func(rights.Message, error) bool) {
-		call, cancel := context.WithCancel(ctx) // breaking off the loop ends the call
+		call, cancel := context.WithCancel(ctx) // stopping the iteration ends the call
 		defer cancel()
 		stream, err := s.control.Events(s.with(call), &pb.EventsRequest{})
 		if err != nil {

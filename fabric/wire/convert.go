@@ -55,7 +55,7 @@ func getGrant(g *pb.Grant) rights.Grant {
 		Epoch: g.GetEpoch(), Term: fabric.Term(g.GetTerm())}
 }
 
-// getRight drops bits that mean nothing here: a right we do not know is none.
+// getRight drops the bits of rights that this version does not know.
 func getRight(r uint32) rights.Right { return rights.Right(r) & (rights.R | rights.D | rights.W) }
 
 func putWant(w rights.Want) *pb.Want {
@@ -104,8 +104,8 @@ func putMessage(m rights.Message) *pb.Event {
 	return nil
 }
 
-// getMessage is the reverse; nil for what this version does not know. A recall of a kind that is
-// not known is a Take, which keeps nothing and is always right.
+// getMessage decodes an event, or returns nil if this version does not know it. An unknown kind of recall becomes a
+// Take, which is always safe.
 func getMessage(e *pb.Event) rights.Message {
 	switch m := e.GetMessage().(type) {
 	case *pb.Event_Recall:
@@ -137,7 +137,7 @@ func putRefs(refs []storage.Ref) []byte {
 	return p
 }
 
-// getRefs is the reverse; ErrInvalid for anything else, and for more than MaxBatch.
+// getRefs decodes refs. It returns ErrInvalid if they are malformed or more than MaxBatch.
 func getRefs(p []byte) ([]storage.Ref, error) {
 	if len(p)%storage.RefLen != 0 || len(p) > storage.MaxBatch*storage.RefLen {
 		return nil, storage.ErrInvalid
@@ -154,8 +154,7 @@ func putBlob(b *storage.Blob) *pb.Frame {
 	return &pb.Frame{Ref: b.Ref.Append(make([]byte, 0, storage.RefLen)), Kind: uint32(b.Kind), Form: uint32(b.Form), Data: b.Data}
 }
 
-// getBlob is the reverse; ErrInvalid for anything else. That the bytes are what the name says is
-// checked by those who use them.
+// getBlob decodes a blob. It returns ErrInvalid if it is malformed, but does not verify the digest.
 func getBlob(f *pb.Frame) (b storage.Blob, err error) {
 	ref, ok := storage.DecodeRef(f.GetRef())
 	if !ok || len(f.GetRef()) != storage.RefLen || f.GetKind() > 255 || f.GetForm() > 255 {
@@ -185,9 +184,8 @@ func fitPage(page []namespace.Dirent) (out [][]byte, cut bool) {
 	return out, false
 }
 
-// fitFound leaves out what would make the reply too long for a message: the content at the end of
-// the path, which saves a fetch and no more; then the last steps, down to one, which the caller looks
-// up from the directory where the reply ends.
+// fitFound shortens a reply that is too long for a message. It first drops the attached content, which only saves a
+// fetch, and then the last components down to one. The caller looks those up again.
 func fitFound(found []namespace.Found) [][]byte {
 	out := encodeAll(found, namespace.AppendFound)
 	last := len(found) - 1

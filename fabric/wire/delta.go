@@ -31,7 +31,7 @@ func putPush(p *rights.Push) *pb.Push {
 	return m
 }
 
-// getPush is the reverse; nil if it does not decode, which is as if it were lost.
+// getPush decodes a Push. A malformed one becomes nil, as if it had been lost.
 func getPush(m *pb.Push) rights.Message {
 	dir, err := namespace.DecodeInode(m.GetDir())
 	if err != nil {

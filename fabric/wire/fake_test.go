@@ -23,7 +23,7 @@ type fakeSession struct {
 	blobs storage.Blobs
 	apply func(context.Context, namespace.Command) (namespace.Result, error) // if set, it answers commands
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	asked  []any
 	grants []rights.Grant
 	inodes []namespace.Inode
@@ -114,7 +114,7 @@ type fakeHub struct {
 	session *fakeSession
 	other   Session // if not nil: given instead of session
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	owner   string
 	old     namespace.Ticket
 	resumed int

@@ -37,7 +37,7 @@ type frames struct{ encoding.CodecV2 }
 func (frames) Name() string { return chunkCodec }
 
 // errBadFrame says that a message is no frame.
-var errBadFrame = errors.New("a frame of a blob that is none")
+var errBadFrame = errors.New("malformed blob frame")
 
 // Marshal implements encoding.CodecV2.
 func (c frames) Marshal(v any) (mem.BufferSlice, error) {
@@ -54,8 +54,8 @@ func (c frames) Marshal(v any) (mem.BufferSlice, error) {
 	return c.CodecV2.Marshal(v)
 }
 
-// frameOf copies f, after some bytes, into a buffer of the pool: whose its data is may use it when
-// the call returns, which is before it is sent.
+// frameOf copies f, after a prefix, into a pooled buffer. The caller may reuse f's data when the call returns, which is
+// before it is sent.
 func frameOf(before []byte, f *pb.Frame) (mem.BufferSlice, error) {
 	if len(f.GetRef()) != storage.RefLen || f.Kind > 255 || f.Form > 255 || f.Error > 255 {
 		return nil, errBadFrame
@@ -105,7 +105,7 @@ func (c frames) Unmarshal(data mem.BufferSlice, v any) error {
 	return c.CodecV2.Unmarshal(data, v)
 }
 
-// readFrame takes p, which is the frame's from now on.
+// readFrame decodes a frame, which takes ownership of p.
 func readFrame(p []byte, f *pb.Frame) error {
 	if len(p) < frameHead || p[3] != 0 {
 		return errBadFrame

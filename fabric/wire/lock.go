@@ -15,5 +15,5 @@ func getLock(l *pb.Lock) fabric.Lock {
 	return fabric.Lock{Kind: getLockKind(l.GetKind()), Exclusive: l.GetExclusive(), Start: l.GetStart(), End: l.GetEnd(), Owner: l.GetOwner()}
 }
 
-// getLockKind makes a number that is too large one that no kind has: fabric.Lock's Check refuses it.
+// getLockKind maps a number that is out of range to an invalid kind, which fabric.Lock.Check refuses.
 func getLockKind(k uint32) fabric.LockKind { return fabric.LockKind(min(k, math.MaxUint8)) }

@@ -12,15 +12,14 @@ import (
 	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
 )
 
-// A call of gRPC costs more than a small command does. So commands that are under way together share one
-// stream, as many in a message as are waiting. The stream is only a short cut: what it does not carry out is sent
-// again as a call of Apply, which finds the leader and tells what is wrong. That is safe, since a command has
-// its effect once (A33).
+// A gRPC call costs more than a small command does, so concurrent commands share one stream, with as many in a message
+// as are waiting. The stream is only an optimization. A command that it does not complete is sent again with Apply,
+// which finds the leader and reports errors. That is safe because a command takes effect only once.
 
-// maxPiped bounds the commands under way in a pipeline. A session has no more slots, so none waits for another.
+// maxPiped limits the commands in a pipeline. A session has no more slots than this, so none waits for another.
 const maxPiped = namespace.Slots
 
-// apply sends an encoded command. One that is alone, or large enough to be compressed, has a call of its own.
+// apply sends an encoded command. If it is the only one, or large enough to be compressed, it gets its own call.
 func (s *Conn) apply(ctx context.Context, command []byte) (*pb.ApplyReply, error) {
 	n := s.applying.Add(1)
 	defer s.applying.Add(-1)
@@ -43,10 +42,10 @@ type pipeline struct {
 
 type piped struct {
 	command []byte
-	reply   chan<- *pb.ApplyReply // has room for one
+	reply   chan<- *pb.ApplyReply // capacity 1
 }
 
-// pipeline gives the session's pipeline. A new one lasts no longer than ctx.
+// pipeline returns the session's pipeline. A new one lasts no longer than ctx.
 func (s *Conn) pipeline(ctx context.Context) *pipeline {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -66,7 +65,7 @@ func (s *Conn) pipeline(ctx context.Context) *pipeline {
 	return p
 }
 
-// apply gives the reply to a command; nil if there is none to be had this way.
+// apply returns the reply to a command, or nil if the pipeline could not deliver one.
 func (p *pipeline) apply(ctx context.Context, command []byte) *pb.ApplyReply {
 	reply := make(chan *pb.ApplyReply, 1)
 	select {
@@ -94,7 +93,7 @@ func (p *pipeline) send(stream pb.Fabric_PipelineClient) {
 		}
 		p.mu.Unlock()
 		if batch == nil || stream.Send(m) != nil {
-			return // receive is told too
+			return // receive sees the error too
 		}
 	}
 }
@@ -123,7 +122,7 @@ const maxBurst = 64 << 10
 func burst[T any](ctx context.Context, queue <-chan T, size func(T) int) (items []T) {
 	select {
 	case first := <-queue:
-		runtime.Gosched() // who woke us was woken together with others
+		runtime.Gosched() // let the other senders that woke up together with this one run
 		items = append(make([]T, 0, 1+len(queue)), first)
 	case <-ctx.Done():
 		return nil
@@ -140,7 +139,7 @@ func (f fabricServer) Pipeline(stream pb.Fabric_PipelineServer) error {
 	ctx, cancel := context.WithCancelCause(stream.Context())
 	defer cancel(nil)
 	outcomes := make(chan *pb.Outcome, maxPiped)
-	go func() { cancel(f.carryOut(ctx, stream, outcomes)) }()
+	go func() { cancel(f.applyStream(ctx, stream, outcomes)) }()
 	for {
 		batch := burst(ctx, outcomes, func(o *pb.Outcome) int { return proto.Size(o) })
 		if batch == nil {
@@ -152,9 +151,9 @@ func (f fabricServer) Pipeline(stream pb.Fabric_PipelineServer) error {
 	}
 }
 
-// carryOut applies the commands of a stream side by side, until it ends. Each message is admitted as a call is,
-// for certificates expire and grants are withdrawn.
-func (f fabricServer) carryOut(ctx context.Context, stream pb.Fabric_PipelineServer, outcomes chan<- *pb.Outcome) error {
+// applyStream applies the commands of a stream concurrently until it ends. It authorizes each message like a call,
+// because certificates expire and grants are withdrawn.
+func (f fabricServer) applyStream(ctx context.Context, stream pb.Fabric_PipelineServer, outcomes chan<- *pb.Outcome) error {
 	crew := workers{limit: maxPiped, jobs: make(chan func())}
 	defer close(crew.jobs)
 	for next := uint64(0); ; {
@@ -174,7 +173,7 @@ func (f fabricServer) carryOut(ctx context.Context, stream pb.Fabric_PipelineSer
 			next++
 			crew.run(func() {
 				if len(command) < minCompress {
-					o.Reply, _ = f.Apply(call, &pb.ApplyRequest{Command: command}) // the node will ask why
+					o.Reply, _ = f.Apply(call, &pb.ApplyRequest{Command: command}) // the node retries with Apply and gets the error
 				}
 				select {
 				case outcomes <- o:
@@ -191,7 +190,7 @@ type workers struct {
 	started, limit int
 }
 
-// run gives a job to one that is idle or to a new one; at the limit it waits. One goroutine calls it.
+// run gives a job to an idle worker or a new one, and waits at the limit. Only one goroutine may call it.
 func (w *workers) run(job func()) {
 	select {
 	case w.jobs <- job:

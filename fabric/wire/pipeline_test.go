@@ -18,7 +18,7 @@ type arrival struct {
 	end   chan error
 }
 
-// busyConn is a session with one command under way, so that further ones go by the pipeline.
+// busyConn is a session with one command in progress, so that further ones go by the pipeline.
 type busyConn struct {
 	*Conn
 	t        *testing.T
@@ -68,7 +68,7 @@ func (c *busyConn) arrived(piped bool) arrival {
 	return a
 }
 
-// A12: the command of the last slot is answered while those of all others wait.
+// The command of the last slot is answered while those of all others wait.
 func TestPipelineHoldsNobodyUp(t *testing.T) {
 	c := newBusyConn(t)
 	for seq := range uint32(namespace.Slots - 1) {

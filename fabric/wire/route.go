@@ -15,14 +15,14 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// Elsewhere is the error of a hub node that does not lead a namespace and names who does, or may. It is
-// Unavailable to whoever does not look closer.
+// Elsewhere is the error of a hub node that does not lead a namespace, and names the node that probably does. It
+// unwraps to Unavailable.
 type Elsewhere struct{ Hub string } // where spokes reach that node
 
-// Error says it in words.
+// Error implements error.
 func (e *Elsewhere) Error() string { return "led by " + e.Hub + ": " + fabric.Unavailable.Error() }
 
-// Unwrap makes it Unavailable.
+// Unwrap returns fabric.Unavailable.
 func (e *Elsewhere) Unwrap() error { return fabric.Unavailable }
 
 // hubNode is one node of the hub.
@@ -31,7 +31,7 @@ type hubNode struct {
 	conns   []*grpc.ClientConn // for control, for other calls, and one per lane
 	lanes   []*lane            // content
 	ours    fabric.Versions
-	greeted atomic.Bool // it speaks our version
+	greeted atomic.Bool // it supports our version
 }
 
 // The connections of a hubNode; from content on there is one per lane.
@@ -41,9 +41,9 @@ const (
 	content
 )
 
-// take chooses the least busy lane for a transfer, which must leave it afterwards. Bytes in a connection's buffers
-// cannot be overtaken, so fetches ahead of readers stay off the first lane, and demand stays off theirs.
-func (n *hubNode) take(c storage.Class) *lane {
+// pickLane picks the least busy lane for a transfer, which must release it afterwards. Bytes in a connection's buffers
+// cannot be overtaken, so prefetches stay off the first lane and demand reads stay off the prefetch lanes.
+func (n *hubNode) pickLane(c storage.Class) *lane {
 	lanes := n.lanes
 	if isAhead(c) && len(lanes) > 1 {
 		lanes = lanes[1:]
@@ -60,8 +60,8 @@ func (n *hubNode) take(c storage.Class) *lane {
 
 func isAhead(c storage.Class) bool { return c == storage.ReadAhead || c == storage.Prefetch }
 
-// greet agrees on a version, once. Its error is one of gRPC.
-func (n *hubNode) greet(ctx context.Context) error {
+// negotiate negotiates the version once. It returns gRPC errors.
+func (n *hubNode) negotiate(ctx context.Context) error {
 	if n.greeted.Load() {
 		return nil
 	}
@@ -76,16 +76,16 @@ func (n *hubNode) greet(ctx context.Context) error {
 	return nil
 }
 
-// spot is where a namespace is taken to be led. It ends when that turns out to be elsewhere: calls
-// that wait there, maybe for a node that is frozen or cut off, end with it.
-type spot struct {
+// leaderGuess is the hub node that we believe leads a namespace. When that turns out to be wrong it is cancelled, which
+// ends the calls that are waiting there, possibly for a frozen or partitioned node.
+type leaderGuess struct {
 	node *hubNode
 	ctx  context.Context
 	end  context.CancelFunc
 }
 
-// bind ends a call with its spot too.
-func (s *spot) bind(ctx context.Context) (context.Context, context.CancelFunc) {
+// bind makes a call end when the guess is cancelled.
+func (s *leaderGuess) bind(ctx context.Context) (context.Context, context.CancelFunc) {
 	call, cancel := context.WithCancel(ctx)
 	stop := context.AfterFunc(s.ctx, cancel)
 	return call, func() {
@@ -94,55 +94,55 @@ func (s *spot) bind(ctx context.Context) (context.Context, context.CancelFunc) {
 	}
 }
 
-// at gives the spot of a namespace; "" is for what any node can answer.
-func (c *Client) at(ns string) *spot {
+// leaderOf returns the presumed leader of a namespace. The empty name is for calls that any node can answer.
+func (c *Client) leaderOf(ns string) *leaderGuess {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if s := c.spots[ns]; s != nil {
 		return s
 	}
-	return c.moveTo(ns, c.nodes[0])
+	return c.setLeaderLocked(ns, c.nodes[0])
 }
 
-// moveTo makes a node the one that leads a namespace; mu is held.
-func (c *Client) moveTo(ns string, n *hubNode) *spot {
+// setLeaderLocked records the new leader of a namespace.
+func (c *Client) setLeaderLocked(ns string, n *hubNode) *leaderGuess {
 	if old := c.spots[ns]; old != nil {
 		old.end()
 	}
-	s := &spot{node: n}
+	s := &leaderGuess{node: n}
 	s.ctx, s.end = context.WithCancel(context.Background())
 	c.spots[ns] = s
 	return s
 }
 
-// elsewhere learns from a call that failed at a spot, and says whether another is worth a try now.
-func (c *Client) elsewhere(ns string, at *spot, err error) bool {
+// redirect updates the presumed leader after a failed call, and reports whether to retry at once.
+func (c *Client) redirect(ns string, at *leaderGuess, err error) bool {
 	p := problemOf(err)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
 	case c.spots[ns] != at:
-		return true // another call has found out
+		return true // another call has already switched
 	case p != nil && p.Hub != "":
 		if p.Hub == at.node.addr {
 			return false
 		}
-		n, err := c.nodeOf(p.Hub)
+		n, err := c.nodeLocked(p.Hub)
 		if err != nil {
 			return false
 		}
-		c.moveTo(ns, n)
+		c.setLeaderLocked(ns, n)
 		return true
 	case p != nil || len(c.nodes) < 2:
-		return false // it answered, or there is no other
+		return false // the node answered, or there is no other
 	}
-	i := slices.Index(c.nodes, at.node) // -1: it is no node any more
-	c.moveTo(ns, c.nodes[(i+1)%len(c.nodes)])
+	i := slices.Index(c.nodes, at.node) // -1 if it has been removed
+	c.setLeaderLocked(ns, c.nodes[(i+1)%len(c.nodes)])
 	return true
 }
 
-// nodeOf gives the node of an address, a new one if it is not known yet; mu is held.
-func (c *Client) nodeOf(addr string) (*hubNode, error) {
+// nodeLocked returns the node with an address, and adds it if it is new.
+func (c *Client) nodeLocked(addr string) (*hubNode, error) {
 	for _, n := range c.nodes {
 		if n.addr == addr {
 			return n, nil
@@ -158,9 +158,8 @@ func (c *Client) nodeOf(addr string) (*hubNode, error) {
 	return n, err
 }
 
-// route is one kind of connection to whichever node leads a namespace. It implements
-// grpc.ClientConnInterface. A call that a node cannot carry out, since it does not lead or cannot be
-// reached, is made at the next one: all calls of a session may be made again (docs/protocols/wire.md).
+// route implements grpc.ClientConnInterface for one kind of connection to a namespace's leader. If a node does not lead
+// or cannot be reached, it tries the next one, because all session calls are safe to repeat (docs/protocols/wire.md).
 type route struct {
 	c    *Client
 	ns   string
@@ -172,9 +171,9 @@ func (r route) Invoke(ctx context.Context, method string, args, reply any, opts 
 	var trailer metadata.MD
 	opts = append(slices.Clip(opts), grpc.Trailer(&trailer))
 	for tries := 0; ; tries++ {
-		at := r.c.at(r.ns)
+		at := r.c.leaderOf(r.ns)
 		call, done := at.bind(ctx)
-		err := at.node.greet(call)
+		err := at.node.negotiate(call)
 		if err == nil {
 			err = at.node.conns[r.kind].Invoke(call, method, args, reply, opts...)
 		}
@@ -185,7 +184,7 @@ func (r route) Invoke(ctx context.Context, method string, args, reply any, opts 
 		if err == nil || errors.Is(ctx.Err(), context.Canceled) {
 			return err
 		}
-		if !r.c.elsewhere(r.ns, at, err) || ctx.Err() != nil || tries >= maxHubs {
+		if !r.c.redirect(r.ns, at, err) || ctx.Err() != nil || tries >= maxHubs {
 			return err
 		}
 	}
@@ -193,23 +192,23 @@ func (r route) Invoke(ctx context.Context, method string, args, reply any, opts 
 
 // NewStream implements grpc.ClientConnInterface.
 func (r route) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, opts ...grpc.CallOption) (grpc.ClientStream, error) {
-	at := r.c.at(r.ns)
+	at := r.c.leaderOf(r.ns)
 	call, done := at.bind(ctx)
-	err := at.node.greet(call)
+	err := at.node.negotiate(call)
 	var s grpc.ClientStream
 	if err == nil {
 		s, err = at.node.conns[r.kind].NewStream(call, desc, method, opts...)
 	}
 	if err != nil {
 		done()
-		r.c.elsewhere(r.ns, at, err)
+		r.c.redirect(r.ns, at, err)
 		return nil, err
 	}
-	context.AfterFunc(call, done) // who breaks off ends ctx
-	return &routed{ClientStream: s, done: done, failed: func(err error) { r.c.elsewhere(r.ns, at, err) }}, nil
+	context.AfterFunc(call, done) // a caller that stops early cancels ctx
+	return &routed{ClientStream: s, done: done, failed: func(err error) { r.c.redirect(r.ns, at, err) }}, nil
 }
 
-// routed learns from the end of a stream.
+// routed updates the presumed leader when its stream fails.
 type routed struct {
 	grpc.ClientStream
 	done   func()

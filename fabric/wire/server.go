@@ -28,8 +28,7 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// Session is one node's session with a namespace, as the hub has it: spoke.Hub says what the
-// methods do.
+// Session is the hub's side of one node's session. spoke.Hub documents the methods.
 type Session interface {
 	Renew(ctx context.Context, dropped fabric.Term, open []fabric.Ino) (rights.Lease, error)
 	Acquire(ctx context.Context, w []rights.Want) ([]rights.Grant, []namespace.Inode, error)
@@ -47,30 +46,29 @@ type Session interface {
 	Blobs() storage.Blobs
 }
 
-// Deps is what a server asks of the hub. The peer is verified: what it may do is for Deps to say,
-// with Denied. A node that does not lead what it is asked for answers Elsewhere, or Unavailable if it
-// does not know who does. Calls overlap.
+// Deps is what a server needs from the hub. The peer is authenticated, and Deps decides what it may do and returns
+// Denied otherwise. A node that does not lead the namespace returns Elsewhere, or Unavailable if it knows no leader. It
+// must be safe for concurrent use.
 type Deps interface {
-	// Join makes the certificate of a node whose token has this hash (identity.HashSecret). Denied:
-	// no such token, used up, too old, or for another spoke.
+	// Join issues the certificate of a node whose token has this hash (identity.HashSecret). It returns Denied if the
+	// token is unknown, used up, expired or for another spoke.
 	Join(ctx context.Context, secretHash [32]byte, spoke, node string, csr []byte) (cert, ca []byte, err error)
-	// JoinHub takes in a node of the hub itself, which member describes as JSON, and gives it the hub's
-	// authority, key and all, and the name under which the hub owns its bucket. Denied: as with Join.
+	// JoinHub admits a new hub node, which member describes in JSON. It returns the hub's certificate authority,
+	// including its key, and the name under which the hub owns its bucket. It returns Denied as Join does.
 	JoinHub(ctx context.Context, secretHash [32]byte, member []byte) (authority []byte, cluster string, err error)
-	// Certify makes the next certificate of a node. Nothing of r is verified yet. Denied: it is no node, or no
-	// longer.
+	// Certify issues a node's next certificate. r is not verified yet. It returns Denied if the node is unknown or
+	// removed.
 	Certify(ctx context.Context, r identity.Renewal) (cert []byte, err error)
-	// Site is what the peer's spoke may show, as JSON.
+	// Site returns what the peer's spoke may serve, as JSON.
 	Site(ctx context.Context, p identity.Peer) ([]byte, error)
-	// Open starts a session of p with a namespace; old is as in spoke.Connector. Unsupported: p does not speak
-	// the version that the hub works at.
+	// Open starts a session of p with a namespace; old is as in spoke.Connector. It returns Unsupported if p does not
+	// support the cluster version.
 	Open(ctx context.Context, p identity.Peer, speaks fabric.Versions, ns string, old namespace.Ticket) (Session, namespace.Ticket, namespace.Info, rights.Lease, error)
-	// Resume gives the session of a ticket. Denied: the ticket is not p's, or not granted any more;
-	// Fenced: the session has ended. It is asked at each renewal too, so a grant that was taken back
-	// ends there at the latest.
+	// Resume returns the session of a ticket. It returns Denied if the ticket is not p's or access was withdrawn, and
+	// Fenced if the session has ended. The server also calls it at each renewal, so withdrawn access ends then at the
+	// latest.
 	Resume(ctx context.Context, p identity.Peer, ns string, t namespace.Ticket) (Session, error)
-	// Content gives the content of a ticket's session at a node that does not lead, and so does not
-	// Resume it. Errors are those of Resume.
+	// Content returns the blobs of a ticket's session at a node that does not lead. Its errors are those of Resume.
 	Content(ctx context.Context, p identity.Peer, ns string, t namespace.Ticket) (storage.Blobs, error)
 }
 
@@ -82,7 +80,7 @@ type Server struct {
 	now  func() time.Time // the clock by which certificates expire
 
 	mu    sync.Mutex // guards known
-	known map[sessionKey]*known
+	known map[sessionKey]*cachedSession
 }
 
 type sessionKey struct {
@@ -90,29 +88,28 @@ type sessionKey struct {
 	epoch uint64
 }
 
-// known is a session that Deps gave for that peer, namespace and secret.
-type known struct {
+// cachedSession is a session that Deps returned for a peer, namespace and secret.
+type cachedSession struct {
 	key     sessionKey
 	peer    identity.Peer
 	ns      string
 	secret  [32]byte // hash
 	session Session
-	blobs   storage.Blobs // of a replica, which has no session
-	puts    chan struct{} // one per Put under way
-	out     *turnstile
+	blobs   storage.Blobs // set instead of a session at a node that does not lead
+	puts    chan struct{} // semaphore for Puts in progress
+	out     *sendOrder
 }
 
-// NewServer makes a server that starts nothing. tlsConfig is identity.ServerTLS's, with clients
-// without a certificate allowed if nodes shall join. It fails if the table has no entry for a
-// method (A52).
+// NewServer returns a server that is not serving yet. tlsConfig comes from identity.ServerTLS, and must allow clients
+// without a certificate if nodes are to join. It fails if a method has no authorization rule.
 func NewServer(cfg Config, tlsConfig *tls.Config, deps Deps) (*Server, error) {
 	cfg = cfg.WithDefaults()
-	s := &Server{cfg: cfg, deps: deps, now: tlsConfig.Time, known: map[sessionKey]*known{}}
+	s := &Server{cfg: cfg, deps: deps, now: tlsConfig.Time, known: map[sessionKey]*cachedSession{}}
 	if s.now == nil {
 		s.now = time.Now
 	}
 	s.grpc = grpc.NewServer(
-		grpc.Creds(newDoorman(credentials.NewTLS(tlsConfig), cfg.MaxStrangers)),
+		grpc.Creds(newAnonLimiter(credentials.NewTLS(tlsConfig), cfg.MaxStrangers)),
 		grpc.UnaryInterceptor(s.unary), grpc.StreamInterceptor(s.stream),
 		grpc.StaticStreamWindowSize(cfg.Window), grpc.StaticConnWindowSize(cfg.Window),
 		grpc.ReadBufferSize(cfg.Buffer), grpc.WriteBufferSize(cfg.Buffer),
@@ -126,14 +123,13 @@ func NewServer(cfg Config, tlsConfig *tls.Config, deps Deps) (*Server, error) {
 	)
 	pb.RegisterFabricServer(s.grpc, fabricServer{s: s})
 	pb.RegisterChunksServer(s.grpc, chunksServer{s: s})
-	if err := covered(s.grpc.GetServiceInfo(), methods); err != nil {
+	if err := checkMethodRules(s.grpc.GetServiceInfo(), methods); err != nil {
 		return nil, err
 	}
 	return s, nil
 }
 
-// Serve answers calls until ctx ends, which ends those under way too; it returns nil then. A server
-// serves once.
+// Serve answers calls until ctx ends, and then ends those in progress and returns nil. Call it only once.
 func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	stop := context.AfterFunc(ctx, s.grpc.Stop)
 	defer stop()
@@ -157,7 +153,7 @@ const (
 	owner                  // a spoke node with the ticket of one of its sessions
 )
 
-// methods is the table of A52.
+// methods says who may call each method. A method that is not listed cannot be served.
 var methods = map[string]role{
 	pb.Fabric_Hello_FullMethodName:      anyone,
 	pb.Fabric_Join_FullMethodName:       anyone,
@@ -185,26 +181,26 @@ var methods = map[string]role{
 	pb.Chunks_Missing_FullMethodName:    owner,
 }
 
-// covered says whether the table has an entry for each registered method.
-func covered(services map[string]grpc.ServiceInfo, table map[string]role) error {
+// checkMethodRules checks that every registered method is in methods.
+func checkMethodRules(services map[string]grpc.ServiceInfo, table map[string]role) error {
 	for name, info := range services {
 		for _, m := range info.Methods {
 			if table["/"+name+"/"+m.Name] == 0 {
-				return &fabric.Error{Op: "wire", Code: fabric.Internal, Err: fmt.Errorf("no rule says who may call /%s/%s", name, m.Name)}
+				return &fabric.Error{Op: "wire", Code: fabric.Internal, Err: fmt.Errorf("no authorization rule for /%s/%s", name, m.Name)}
 			}
 		}
 	}
 	return nil
 }
 
-// caller is who makes a call, and with which session; the interceptors put it in the context.
+// caller identifies the peer and session of a call. The interceptors put it in the context.
 type caller struct {
 	peer    identity.Peer
 	key     sessionKey
 	session Session       // nil for content at a node that does not lead
-	blobs   storage.Blobs // the session's; of Chunks only
-	puts    chan struct{} // of known
-	out     *turnstile    // of known
+	blobs   storage.Blobs // only for the Chunks service
+	puts    chan struct{} // of the cached session
+	out     *sendOrder    // of the cached session
 }
 
 type callerKey struct{}
@@ -214,7 +210,7 @@ func callerOf(ctx context.Context) caller {
 	return c
 }
 
-// admit applies the table.
+// admit authorizes a call.
 func (s *Server) admit(ctx context.Context, method string) (context.Context, error) {
 	role := methods[method]
 	if role == anyone {
@@ -229,7 +225,7 @@ func (s *Server) admit(ctx context.Context, method string) (context.Context, err
 	}
 	c := caller{peer: p}
 	if role == owner {
-		// A renewal asks anew whether the node is still granted this.
+		// A renewal checks again that the node still has access.
 		k, err := s.session(ctx, p, method == pb.Fabric_Renew_FullMethodName)
 		content := strings.HasPrefix(method, chunksPrefix)
 		if content && errors.Is(err, fabric.Unavailable) {
@@ -246,7 +242,7 @@ func (s *Server) admit(ctx context.Context, method string) (context.Context, err
 	return context.WithValue(ctx, callerKey{}, c), nil
 }
 
-// peerOf is the spoke node at the other end, whose certificate is valid now.
+// peerOf returns the calling spoke node, after checking that its certificate is still valid.
 func (s *Server) peerOf(ctx context.Context) (identity.Peer, error) {
 	denied := func(err error) (identity.Peer, error) {
 		return identity.Peer{}, &fabric.Error{Op: "call", Code: fabric.Denied, Err: err}
@@ -264,7 +260,7 @@ func (s *Server) peerOf(ctx context.Context) (identity.Peer, error) {
 		return denied(err)
 	}
 	if s.now().After(info.State.PeerCertificates[0].NotAfter) {
-		info.conn.Close() // the node may have a newer one, which only a new connection can show
+		info.conn.Close() // the node may have a newer certificate, which needs a new connection
 		return identity.Peer{}, fabric.Unavailable
 	}
 	return who, nil
@@ -281,9 +277,9 @@ func ticketOf(ctx context.Context) (t namespace.Ticket, ns string, err error) {
 	return t, names[0], err
 }
 
-// replica is what a call for content gets where its session is not led; why is the reason, which
-// names the leader if it is known.
-func (s *Server) replica(ctx context.Context, p identity.Peer, why error) (*known, error) {
+// replica serves a content call at a node that does not lead. why is the session's error, which names the leader if it
+// is known.
+func (s *Server) replica(ctx context.Context, p identity.Peer, why error) (*cachedSession, error) {
 	t, ns, err := ticketOf(ctx)
 	if err != nil {
 		return nil, err
@@ -295,18 +291,18 @@ func (s *Server) replica(ctx context.Context, p identity.Peer, why error) (*know
 	if err != nil {
 		return nil, err
 	}
-	k := s.newKnown(p, ns, t, nil)
+	k := s.newCachedSession(p, ns, t, nil)
 	k.blobs = b
 	return k, nil
 }
 
-// session finds the session of the ticket in a call's metadata; anew: it asks Deps in any case.
-func (s *Server) session(ctx context.Context, p identity.Peer, anew bool) (*known, error) {
+// session returns the session of the ticket in a call's metadata. With again, it bypasses the cache.
+func (s *Server) session(ctx context.Context, p identity.Peer, anew bool) (*cachedSession, error) {
 	t, ns, err := ticketOf(ctx)
 	if err != nil {
 		return nil, err
 	}
-	want := s.newKnown(p, ns, t, nil)
+	want := s.newCachedSession(p, ns, t, nil)
 	s.mu.Lock()
 	k := s.known[want.key]
 	s.mu.Unlock()
@@ -329,14 +325,13 @@ func (s *Server) session(ctx context.Context, p identity.Peer, anew bool) (*know
 	return want, nil
 }
 
-func (s *Server) newKnown(p identity.Peer, ns string, t namespace.Ticket, session Session) *known {
-	return &known{key: sessionKey{t.Session, t.Epoch}, peer: p, ns: ns, secret: sha256.Sum256(t.Secret[:]),
-		session: session, puts: make(chan struct{}, s.cfg.MaxPuts), out: newTurnstile()}
+func (s *Server) newCachedSession(p identity.Peer, ns string, t namespace.Ticket, session Session) *cachedSession {
+	return &cachedSession{key: sessionKey{t.Session, t.Epoch}, peer: p, ns: ns, secret: sha256.Sum256(t.Secret[:]),
+		session: session, puts: make(chan struct{}, s.cfg.MaxPuts), out: newSendOrder()}
 }
 
-// remember keeps a session at hand; when there are too many another is dropped, which Deps gives
-// again when it is asked for.
-func (s *Server) remember(k *known) {
+// remember caches a session, and evicts an arbitrary one if the cache is full.
+func (s *Server) remember(k *cachedSession) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.known[k.key] == nil && len(s.known) >= s.cfg.MaxSessions {
@@ -354,8 +349,8 @@ func (s *Server) forget(key sessionKey) {
 	delete(s.known, key)
 }
 
-// after drops a session that has ended, or belongs to a term that has: Deps says what is so now.
-func (s *Server) after(ctx context.Context, err error) {
+// forgetIfEnded drops a session from the cache after an error that shows that it or its term has ended.
+func (s *Server) forgetIfEnded(ctx context.Context, err error) {
 	if err == nil {
 		return
 	}
@@ -377,7 +372,7 @@ func (s *Server) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo,
 	}
 	res, err := h(ctx, req)
 	if err != nil {
-		s.after(ctx, err)
+		s.forgetIfEnded(ctx, err)
 		return nil, toStatus(err, blobs)
 	}
 	s.tellPosition(ctx)
@@ -392,7 +387,7 @@ func (s *Server) stream(service any, ss grpc.ServerStream, info *grpc.StreamServ
 		return toStatus(err, blobs)
 	}
 	err = h(service, &admitted{ServerStream: ss, ctx: ctx})
-	s.after(ctx, err)
+	s.forgetIfEnded(ctx, err)
 	return toStatus(err, blobs)
 }
 

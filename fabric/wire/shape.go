@@ -12,15 +12,14 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// Shape makes a link as slow as a distant one, for trials on one machine. The zero Shape changes
-// nothing.
+// Shape makes a link as slow as a distant one, for trials on one machine. The zero value changes nothing.
 type Shape struct {
-	RTT           time.Duration // half of it is added to each way
-	BitsPerSecond int64         // of each way, for all connections together; 0: no limit
+	RTT           time.Duration // half is added in each direction
+	BitsPerSecond int64         // in each direction, for all connections together; 0 means no limit
 }
 
-// ParseShape reads "40ms,200mbit": a round trip time, a rate in kbit, mbit or gbit, or both. Invalid
-// for anything else; "" is the zero Shape.
+// ParseShape parses a round-trip time, a rate in kbit, mbit or gbit, or both, as in "40ms,200mbit". The empty string is
+// the zero Shape, and anything else is Invalid.
 func ParseShape(s string) (Shape, error) {
 	var sh Shape
 	if s == "" {
@@ -39,7 +38,7 @@ func ParseShape(s string) (Shape, error) {
 			sh.RTT = d
 		}
 		if !ok {
-			return Shape{}, &fabric.Error{Op: "shape", Code: fabric.Invalid, Err: fmt.Errorf("%q is not like 40ms,200mbit", s)}
+			return Shape{}, &fabric.Error{Op: "shape", Code: fabric.Invalid, Err: fmt.Errorf("invalid link shape %q: want a form such as 40ms,200mbit", s)}
 		}
 	}
 	return sh, nil
@@ -54,7 +53,7 @@ func rate(s string) (digits string, unit int64, ok bool) {
 	return "", 0, false
 }
 
-// String is what ParseShape reads.
+// String returns the form that ParseShape accepts.
 func (s Shape) String() string {
 	var parts []string
 	if s.RTT > 0 {
@@ -71,8 +70,8 @@ func (s Shape) String() string {
 	return strings.Join(parts, ",")
 }
 
-// Dialer shapes the connections that dial makes: they share one link. Making one takes an RTT more,
-// as it would.
+// Dialer shapes the connections that dial opens, which share one link. Connecting takes one more round trip, as on a
+// real link.
 func (s Shape) Dialer(dial DialFunc) DialFunc {
 	if s == (Shape{}) {
 		return dial
@@ -109,23 +108,23 @@ func (c *shaped) RemoteAddr() net.Addr { return c.real.RemoteAddr() }
 
 func wrap(real net.Conn, up, down *line) net.Conn {
 	near, far := net.Pipe()
-	up.pump(real, far) // what we write, once it has been under way
+	up.pump(real, far) // delivers what we write after the delay
 	down.pump(far, real)
 	return &shaped{Conn: near, real: real}
 }
 
-// line is one way of a link. Its connections take turns.
+// line is one direction of a link, which its connections share.
 type line struct {
 	shape Shape
 	mu    sync.Mutex // guards free
-	free  time.Time  // when it has taken what came before
+	free  time.Time  // when it has sent all earlier bytes
 }
 
-// turn is how far ahead of the line one connection puts its bytes: enough that the line is never
-// idle between two timers, and little for another connection to wait for.
-const turn = 5 * time.Millisecond
+// maxLead is how far ahead one connection may queue its bytes: enough to keep the line busy between two timers, and
+// little for another connection to wait for.
+const maxLead = 5 * time.Millisecond
 
-// take puts n bytes on the line and says when it will have taken them.
+// take queues n bytes and returns when they will have been sent.
 func (l *line) take(n int) time.Time {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -138,17 +137,17 @@ func (l *line) take(n int) time.Time {
 	return l.free
 }
 
-// parcel is bytes under way.
+// parcel is a block of bytes in transit.
 type parcel struct {
 	data []byte
 	due  time.Time
 }
 
-// pump moves bytes from one connection to another, late and in order. When either end closes, the
-// rest is delivered and both are closed.
+// pump copies bytes from one connection to another, delayed and in order. When either end closes, it delivers the rest
+// and closes both.
 func (l *line) pump(to, from net.Conn) {
 	queue := make(chan parcel, l.shape.depth())
-	dead := make(chan struct{}) // nobody takes from the queue any more
+	dead := make(chan struct{}) // closed when nothing reads the queue any more
 	go func() {
 		defer close(queue)
 		for {
@@ -161,7 +160,7 @@ func (l *line) pump(to, from net.Conn) {
 				case <-dead:
 					return
 				}
-				time.Sleep(time.Until(taken) - turn)
+				time.Sleep(time.Until(taken) - maxLead)
 			}
 			if err != nil {
 				return
@@ -181,8 +180,7 @@ func (l *line) pump(to, from net.Conn) {
 	}()
 }
 
-// depth is the room of a connection's queue, in pieces: twice what the line holds, and something
-// for small ones.
+// depth is the length of a connection's queue, in pieces: twice what the line holds, plus some for small ones.
 func (s Shape) depth() int {
 	const least, most = 256, 4096
 	line := int64(float64(s.BitsPerSecond) / 8 * s.RTT.Seconds() / piece)

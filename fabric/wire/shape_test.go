@@ -119,7 +119,7 @@ func TestShapedConnectionsShareALink(t *testing.T) {
 			t.Error(err)
 		}
 		// Half the RTT, and at the most a turn and a piece of each of the others.
-		least, most := 250*time.Millisecond, 250*time.Millisecond+2*(turn+17*time.Millisecond)
+		least, most := 250*time.Millisecond, 250*time.Millisecond+2*(maxLead+17*time.Millisecond)
 		if d := time.Since(start); d < least || d > most {
 			t.Errorf("the small message came after %v, want %v to %v", d, least, most)
 		}

@@ -16,17 +16,17 @@ import (
 // maxText bounds the text of an error that crosses the wire, in bytes.
 const maxText = 256
 
-// errStorage are storage's errors under the numbers they have on the wire, from 1 on. Append only.
+// errStorage lists the storage errors by their number on the wire, starting at 1. Only append to it.
 var errStorage = [...]error{
 	storage.ErrNotExist, storage.ErrExist, storage.ErrCorrupt, storage.ErrUnavailable,
 	storage.ErrNoSpace, storage.ErrDenied, storage.ErrInvalid, storage.ErrChanged, storage.ErrArchived,
 }
 
-// unexpected is the number of an error that carries none of storage's.
+// unexpected is the number of an error that wraps none of those.
 const unexpected = 255
 
-// storageNumber is the number of err. If work was broken off and the caller still hears of it, the node is going
-// down: another one can do it.
+// storageNumber returns the number of err. A cancellation that reaches the caller means that this node is shutting
+// down, so it counts as unavailable.
 func storageNumber(err error) uint32 {
 	for i, e := range errStorage {
 		if errors.Is(err, e) {
@@ -39,7 +39,7 @@ func storageNumber(err error) uint32 {
 	return unexpected
 }
 
-// storageError is the reverse; an unknown number is an unexpected error.
+// storageError returns the error with a number. An unknown number is an unexpected error.
 func storageError(n uint32) error {
 	if n >= 1 && int(n) <= len(errStorage) {
 		return errStorage[n-1]
@@ -47,7 +47,7 @@ func storageError(n uint32) error {
 	return fmt.Errorf("unexpected error %d of the hub's store", n)
 }
 
-// toStatus makes an error what a handler returns. blobs: it is one of package storage.
+// toStatus converts a handler's error to a gRPC status. blobs means that it is a storage error.
 func toStatus(err error, blobs bool) error {
 	if err == nil {
 		return nil
@@ -70,14 +70,13 @@ func toStatus(err error, blobs bool) error {
 		grpcCode = codes.PermissionDenied
 	}
 	s, detailErr := status.New(grpcCode, fmt.Sprintf("%q", text)).WithDetails(p)
-	if detailErr != nil { // a message of ours does not encode: a bug
+	if detailErr != nil { // our own message does not encode, which is a bug
 		return status.Error(codes.Internal, "error without a detail")
 	}
 	return s.Err()
 }
 
-// problemOf is the detail of an error that the other end's code returned; nil if the transport or
-// gRPC itself failed.
+// problemOf returns the details of an error from the peer's code, or nil if the transport or gRPC failed.
 func problemOf(err error) *pb.Problem {
 	for _, d := range status.Convert(err).Details() {
 		if p, ok := d.(*pb.Problem); ok {
@@ -87,14 +86,14 @@ func problemOf(err error) *pb.Problem {
 	return nil
 }
 
-// fromStatus gives the fabric error of a call that failed.
+// fromStatus returns the fabric error of a call that failed.
 func fromStatus(ctx context.Context, op string, err error) error {
 	if err == nil {
 		return nil
 	}
 	code := codeOf(ctx, err)
 	if code == fabric.Unavailable || code == fabric.Canceled || code == fabric.Fenced {
-		return code // on the way of every retry
+		return code // unwrapped, because every retry passes here
 	}
 	return &fabric.Error{Op: op, Code: code, Err: errors.New(status.Convert(err).Message())}
 }
@@ -106,7 +105,7 @@ func codeOf(ctx context.Context, err error) fabric.Code {
 		case p.Code == 0 || p.Code >= uint32(fabric.Codes):
 			return fabric.Internal
 		case code == fabric.Canceled && ctx.Err() == nil:
-			return fabric.Unavailable // not by us: the server is going down
+			return fabric.Unavailable // not cancelled by us, so the server is shutting down
 		}
 		return code
 	}
@@ -125,10 +124,10 @@ func codeOf(ctx context.Context, err error) fabric.Code {
 	case codes.DeadlineExceeded:
 		return fabric.Canceled
 	}
-	return fabric.Unavailable // a break shows as any of the others
+	return fabric.Unavailable // a broken connection can show as any other code
 }
 
-// fromBlobs gives the storage error of a transfer that failed; broken says that the transport did.
+// fromBlobs returns the storage error of a failed transfer. broken means that the transport failed.
 func fromBlobs(ctx context.Context, err error) (_ error, broken bool) {
 	if ctx.Err() != nil {
 		return ctx.Err(), false

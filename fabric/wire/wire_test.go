@@ -226,7 +226,7 @@ func TestPutsOfASessionAreBounded(t *testing.T) {
 	}
 }
 
-// gauge counts the Puts under way; the first waits until there is a second.
+// gauge counts the Puts in progress; the first waits until there is a second.
 type gauge struct {
 	storage.Blobs
 	now, most atomic.Int64
@@ -250,7 +250,7 @@ func (g *gauge) Put(ctx context.Context, c storage.Class, blobs []storage.Blob) 
 	return g.Blobs.Put(ctx, c, blobs)
 }
 
-// echoes gives an inode of the largest kind for each it is asked for.
+// echoes returns an inode of the largest kind for each it is asked for.
 type echoes struct{ fakeSession }
 
 func (e *echoes) inode(ino fabric.Ino) namespace.Inode {
@@ -304,7 +304,7 @@ func TestManyLargeInodes(t *testing.T) {
 
 func TestMethodsWithoutARuleAreFound(t *testing.T) {
 	info := map[string]grpc.ServiceInfo{pb.Fabric_ServiceDesc.ServiceName: {Methods: []grpc.MethodInfo{{Name: "Hello"}, {Name: "Forgotten"}}}}
-	if err := covered(info, methods); err == nil || !strings.Contains(err.Error(), "Forgotten") {
+	if err := checkMethodRules(info, methods); err == nil || !strings.Contains(err.Error(), "Forgotten") {
 		t.Errorf("%v", err)
 	}
 }

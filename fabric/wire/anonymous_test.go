@@ -82,7 +82,7 @@ func TestStrangersLeave(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		d := newDoorman(credentials.NewTLS(serverTLS), 1)
+		d := newAnonLimiter(credentials.NewTLS(serverTLS), 1)
 		near, far := net.Pipe()
 		go func() {
 			clientTLS := identity.JoinTLS(ca.Pin())
@@ -97,14 +97,14 @@ func TestStrangersLeave(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(strangerTime - time.Second)
+		time.Sleep(maxAnonTime - time.Second)
 		synctest.Wait()
-		if len(d.places) != 1 {
+		if len(d.sem) != 1 {
 			t.Error("it left early")
 		}
 		time.Sleep(time.Second)
 		synctest.Wait()
-		if len(d.places) != 0 {
+		if len(d.sem) != 0 {
 			t.Error("it stays")
 		}
 		if _, err := conn.Read(make([]byte, 1)); err == nil {
@@ -116,5 +116,5 @@ func TestStrangersLeave(t *testing.T) {
 
 // greet makes a client's first call.
 func greet(t *testing.T, c *Client) error {
-	return fromStatus(t.Context(), "hello", c.nodes[0].greet(t.Context()))
+	return fromStatus(t.Context(), "hello", c.nodes[0].negotiate(t.Context()))
 }
