@@ -1,0 +1,147 @@
+// Package fsutil provides operations on paths and snapshots for any fabric.FS. Paths start at the file system's
+// root, and symbolic links are not followed.
+package fsutil
+
+import (
+	"bufio"
+	"context"
+	"io"
+	"strings"
+
+	"github.com/spokefs/spokefs/fabric"
+)
+
+// Split returns the names in a path.
+func Split(path string) []string {
+	return strings.FieldsFunc(path, func(r rune) bool { return r == '/' })
+}
+
+// Lookup returns the attributes of a path.
+func Lookup(ctx context.Context, fs fabric.FS, path string) (fabric.Attr, error) {
+	names := Split(path)
+	if len(names) == 0 {
+		return fs.Stat(ctx, fs.Root())
+	}
+	attrs, err := fs.Walk(ctx, fs.Root(), names)
+	if err != nil {
+		return fabric.Attr{}, withOp(path, err)
+	}
+	return attrs[len(attrs)-1], nil
+}
+
+// lookupParent returns the directory and the last name of a path. The root has neither.
+func lookupParent(ctx context.Context, fs fabric.FS, path string) (dir fabric.Attr, name string, err error) {
+	names := Split(path)
+	if len(names) == 0 {
+		return dir, "", fabric.IsDir
+	}
+	dir, err = Lookup(ctx, fs, strings.Join(names[:len(names)-1], "/"))
+	return dir, names[len(names)-1], err
+}
+
+func withOp(op string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return &fabric.Error{Op: op, Code: fabric.CodeOf(err), Err: err}
+}
+
+// ReadFile copies one version of a file to w.
+func ReadFile(ctx context.Context, fs fabric.FS, path string, w io.Writer) error {
+	a, err := Lookup(ctx, fs, path)
+	if err != nil {
+		return err
+	}
+	f, err := fs.Open(ctx, a.Ino, fabric.OpenRead|fabric.OpenFixed)
+	if err != nil {
+		return err
+	}
+	defer f.Close(ctx)
+	buf := make([]byte, 1<<20)
+	for off := int64(0); ; {
+		n, err := f.ReadAt(ctx, buf, off)
+		if err != nil || n == 0 {
+			return err
+		}
+		if _, err := w.Write(buf[:n]); err != nil {
+			return err
+		}
+		off += int64(n)
+	}
+}
+
+// ReplaceFile creates or replaces a file with the content of r. The file appears whole or not at all, and keeps the
+// owner and permissions of the one that it replaces.
+func ReplaceFile(ctx context.Context, fs fabric.FS, path string, r io.Reader) error {
+	dir, name, err := lookupParent(ctx, fs, path)
+	if err != nil {
+		return err
+	}
+	a, _, err := fs.Make(ctx, dir.Ino, "", fabric.NodeSpec{Type: fabric.TypeFile, Mode: 0o644})
+	if err != nil {
+		return err
+	}
+	defer fs.Discard(context.WithoutCancel(ctx), a.Ino) // no effect once it has a name
+	f, err := fs.Open(ctx, a.Ino, fabric.OpenWrite)
+	if err != nil {
+		return err
+	}
+	defer f.Close(ctx)
+	// Not io.ReadFull: it reports a short last block with the same error as an interrupted upload.
+	w := bufio.NewWriterSize(io.NewOffsetWriter(fileWriter{ctx, f}, 0), 1<<20)
+	if _, err := w.ReadFrom(r); err != nil {
+		return err
+	}
+	if err := w.Flush(); err != nil {
+		return err
+	}
+	if err := f.Sync(ctx); err != nil {
+		return err
+	}
+	if old, err := fs.Lookup(ctx, dir.Ino, name); err == nil && old.Type == fabric.TypeFile {
+		if err := keepAccess(ctx, fs, &a, &old); err != nil {
+			return err
+		}
+	}
+	_, _, err = fs.Replace(ctx, a.Ino, dir.Ino, name, fabric.Cond{})
+	return err
+}
+
+// keepAccess gives a file the owner and permissions of the one that it replaces.
+func keepAccess(ctx context.Context, fs fabric.FS, file, old *fabric.Attr) error {
+	if file.Mode == old.Mode && file.UID == old.UID && file.GID == old.GID {
+		return nil
+	}
+	_, err := fs.SetAttr(ctx, file.Ino, fabric.SetAttr{
+		Set: fabric.SetMode | fabric.SetUID | fabric.SetGID, Mode: old.Mode & fabric.ModePerm, UID: old.UID, GID: old.GID,
+	})
+	return err
+}
+
+// fileWriter is an open file as an io.WriterAt.
+type fileWriter struct {
+	ctx  context.Context
+	file fabric.File
+}
+
+// WriteAt implements io.WriterAt.
+func (w fileWriter) WriteAt(p []byte, off int64) (int, error) {
+	n, _, err := w.file.WriteAt(w.ctx, p, off)
+	return n, err
+}
+
+// MkdirAll creates a directory and its missing parents.
+func MkdirAll(ctx context.Context, fs fabric.FS, path string) error {
+	dir := fs.Root()
+	for _, name := range Split(path) {
+		a, _, err := fs.Make(ctx, dir, name, fabric.NodeSpec{Type: fabric.TypeDir, Mode: 0o755})
+		if fabric.CodeOf(err) == fabric.Exist {
+			a, err = fs.Lookup(ctx, dir, name)
+		}
+		if err != nil {
+			return err
+		}
+		dir = a.Ino
+	}
+	return nil
+}

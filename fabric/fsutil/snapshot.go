@@ -1,0 +1,184 @@
+package fsutil
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spokefs/spokefs/fabric"
+)
+
+// Version is one version of a file or directory.
+type Version struct {
+	Snapshots []string // that have this version, oldest first; empty if only the live tree has it
+	Attr      fabric.Attr
+}
+
+// past lists the snapshots that a directory shows, as they were taken.
+func snapshotsOf(ctx context.Context, fs fabric.FS, dir fabric.Ino) (out []fabric.Entry, err error) {
+	list, err := fs.Lookup(ctx, dir, fabric.SnapshotDir)
+	if err != nil {
+		return nil, err
+	}
+	for e, err := range fs.ReadDir(ctx, list.Ino, fabric.Pos{}) {
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, e)
+	}
+	return out, nil
+}
+
+// History implements admin.Node. It follows the path, which may have named another file then. A
+// snapshot of a directory below the portal's root is found if the file's own directory shows it.
+func History(ctx context.Context, fs fabric.FS, path string) ([]Version, error) {
+	names := Split(path)
+	if len(names) == 0 {
+		return nil, &fabric.Error{Op: "history of a portal", Code: fabric.Invalid}
+	}
+	roots, err := snapshotsOf(ctx, fs, fs.Root())
+	if err != nil {
+		return nil, err
+	}
+	type seen struct {
+		fabric.Entry
+		path []string
+	}
+	var all []seen
+	for _, e := range roots {
+		all = append(all, seen{e, names})
+	}
+	now, err := fs.Walk(ctx, fs.Root(), names)
+	if len(now) >= len(names)-1 && len(names) > 1 {
+		near, err := snapshotsOf(ctx, fs, now[len(names)-2].Ino)
+		if err != nil {
+			return nil, err
+		}
+		for _, e := range near {
+			if !slices.ContainsFunc(all, func(s seen) bool { return s.Name == e.Name }) {
+				all = append(all, seen{e, names[len(names)-1:]})
+			}
+		}
+	}
+	slices.SortStableFunc(all, func(a, b seen) int { return cmp.Compare(a.Cookie, b.Cookie) })
+	var out []Version
+	add := func(a fabric.Attr, names ...string) {
+		if n := len(out) - 1; n >= 0 && out[n].Attr.Ino.Live() == a.Ino.Live() && out[n].Attr.Iver == a.Iver {
+			out[n].Snapshots = append(out[n].Snapshots, names...)
+			return
+		}
+		out = append(out, Version{Snapshots: names, Attr: a})
+	}
+	for _, s := range all {
+		if attrs, err := fs.Walk(ctx, s.Attr.Ino, s.path); err == nil {
+			add(attrs[len(attrs)-1], s.Name)
+		}
+	}
+	if err == nil {
+		add(now[len(now)-1])
+	}
+	if len(out) == 0 {
+		return nil, &fabric.Error{Op: path, Code: fabric.NotExist}
+	}
+	return out, nil
+}
+
+// Restore copies a file or tree from a snapshot to a path, sharing its content. Files at the destination are
+// replaced one by one, each atomically; files that the snapshot lacks stay.
+func Restore(ctx context.Context, fs fabric.FS, snapshot, from, to string) error {
+	was, err := Lookup(ctx, fs, strings.Join(append([]string{fabric.SnapshotDir, snapshot}, Split(from)...), "/"))
+	if err != nil {
+		return err
+	}
+	if len(Split(to)) == 0 {
+		return restoreAll(ctx, fs, was.Ino, fs.Root())
+	}
+	dir, name, err := lookupParent(ctx, fs, to)
+	if err != nil {
+		return err
+	}
+	return restore(ctx, fs, was, dir.Ino, name)
+}
+
+// restore puts what was, a file or a tree, at a name. Files there are replaced, each in one step;
+// what was not in the snapshot stays.
+func restore(ctx context.Context, fs fabric.FS, was fabric.Attr, dir fabric.Ino, name string) error {
+	spec := fabric.NodeSpec{Type: was.Type, Mode: was.Mode, Rdev: was.Rdev}
+	var made fabric.Attr
+	var err error
+	switch was.Type {
+	case fabric.TypeFile:
+		if made, _, err = fs.Make(ctx, dir, "", spec); err != nil {
+			return err
+		}
+		if _, err = fs.Clone(ctx, made.Ino, []fabric.Part{{Ino: was.Ino, Len: -1}}); err == nil {
+			if err = copyAttrs(ctx, fs, was, made.Ino); err == nil {
+				_, _, err = fs.Replace(ctx, made.Ino, dir, name, fabric.Cond{})
+			}
+		}
+		if err != nil {
+			fs.Discard(ctx, made.Ino) // what is left goes with the session
+		}
+		return withOp("restore "+name, err)
+	case fabric.TypeSymlink:
+		if spec.Target, err = fs.ReadLink(ctx, was.Ino); err != nil {
+			return err
+		}
+	}
+	made, _, err = fs.Make(ctx, dir, name, spec)
+	if fabric.CodeOf(err) == fabric.Exist {
+		if made, err = fs.Lookup(ctx, dir, name); err == nil && made.Type != was.Type {
+			err = fmt.Errorf("something else is there: %w", fabric.Exist)
+		}
+	}
+	if err != nil {
+		return withOp("restore "+name, err)
+	}
+	if was.Type == fabric.TypeDir {
+		if err := restoreAll(ctx, fs, was.Ino, made.Ino); err != nil {
+			return err
+		}
+	}
+	return withOp("restore "+name, copyAttrs(ctx, fs, was, made.Ino))
+}
+
+func restoreAll(ctx context.Context, fs fabric.FS, was, dir fabric.Ino) error {
+	for e, err := range fs.ReadDir(ctx, was, fabric.Pos{}) {
+		if err != nil {
+			return err
+		}
+		a, err := fs.Stat(ctx, e.Attr.Ino)
+		if err != nil {
+			return err
+		}
+		if err := restore(ctx, fs, a, dir, e.Name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// describe gives an inode the owner, mode, times and extended attributes that another had.
+func copyAttrs(ctx context.Context, fs fabric.FS, was fabric.Attr, ino fabric.Ino) error {
+	names, err := fs.ListXattr(ctx, was.Ino)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		value := make([]byte, fabric.MaxXattrValue)
+		n, err := fs.Xattr(ctx, was.Ino, name, value)
+		if err != nil {
+			return err
+		}
+		if err := fs.SetXattr(ctx, ino, name, value[:n], fabric.XattrAny); err != nil {
+			return err
+		}
+	}
+	if _, err := fs.SetAttr(ctx, ino, fabric.SetAttr{Set: fabric.SetUID | fabric.SetGID, UID: was.UID, GID: was.GID}); err != nil {
+		return err
+	}
+	_, err = fs.SetAttr(ctx, ino, fabric.SetAttr{Set: fabric.SetMode | fabric.SetAtime | fabric.SetMtime, Mode: was.Mode, Atime: was.Atime, Mtime: was.Mtime})
+	return err
+}
