@@ -62,7 +62,7 @@ cachescale: ## a cache of ten million chunks: time to start, memory and open fil
 	SPOKEFS_CHUNKS=10000000 $(GO) test -count=1 -v -timeout 1h -run TestALargeCacheStartsSmall ./cache
 
 import: ## a generated listing of a million objects, imported over a restart of the hub: the CPU time it takes
-	SPOKEFS_OBJECTS=1000000 $(GO) test -count=1 -v -timeout 1h -run TestImportGoesOnAfterARestart ./cmd/spokefs/node
+	SPOKEFS_OBJECTS=1000000 $(GO) test -count=1 -v -timeout 1h -run TestImportGoesOnAfterARestart ./fabric/hubnode
 
 soak: ## whole nodes by seed, SEEDS=n of them from FIRST=n on; goes on after one that fails
 	SPOKEFS_ALL=1 SPOKEFS_FIRST=$(FIRST) SPOKEFS_SEEDS=$(SEEDS) $(GO) test -count=1 -timeout 0 -v -run 'TestSim' ./e2e/sim

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spokefs/spokefs/cmd/spokefs/node"
 	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/fabric/hubnode"
 )
 
 type hubBackup struct{ target }
@@ -46,7 +47,7 @@ func (c *hubRestore) Run(ctx context.Context) error {
 		return err
 	}
 	if c.List {
-		names, err := node.Backups(ctx, *cfg.Hub)
+		names, err := hubnode.Backups(ctx, *cfg.Hub, node.Host(c.logger()))
 		for _, name := range names {
 			printLine(name)
 		}
@@ -55,7 +56,7 @@ func (c *hubRestore) Run(ctx context.Context) error {
 	if c.Verify {
 		return c.verify(ctx, *cfg.Hub)
 	}
-	m, err := node.RestoreHub(ctx, *cfg.Hub, c.Backup, c.logger())
+	m, err := hubnode.Restore(ctx, *cfg.Hub, c.Backup, node.Host(c.logger()))
 	if err != nil {
 		return err
 	}
@@ -67,7 +68,7 @@ lost. Start the hub, check 'spokefs spoke list' and the files, then run 'spokefs
 }
 
 func (c *hubRestore) verify(ctx context.Context, cfg config.Hub) error {
-	m, found, err := node.VerifyBackup(ctx, cfg, c.Backup, c.logger())
+	m, found, err := hubnode.VerifyBackup(ctx, cfg, c.Backup, node.Host(c.logger()))
 	if err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spokefs/spokefs/cmd/spokefs/node"
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/hubnode"
 )
 
 type fsckCmd struct {
@@ -59,5 +60,5 @@ func (c *fsckCmd) check(ctx context.Context, f admin.Fsck) ([]admin.Problem, err
 	if err != nil {
 		return nil, err
 	}
-	return node.FsckOffline(ctx, *cfg.Hub, f, logging{LogLevel: slog.LevelError}.logger())
+	return hubnode.FsckOffline(ctx, *cfg.Hub, f, node.Host(logging{LogLevel: slog.LevelError}.logger()))
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spokefs/spokefs/cmd/spokefs/node"
 	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/fabric/hubnode"
 )
 
 // logging is how a daemon logs.
@@ -112,7 +113,7 @@ func (c *hubRun) Run(ctx context.Context) error {
 		return err
 	}
 	if c.Join != "" {
-		if err := node.JoinHub(ctx, *cfg.Hub, c.Join); err != nil {
+		if err := hubnode.Join(ctx, *cfg.Hub, c.Join, node.Host(c.logger())); err != nil {
 			return err
 		}
 	}

@@ -3,11 +3,13 @@ package main
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"strings"
 	"time"
 
 	"github.com/spokefs/spokefs/cmd/spokefs/node"
 	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/fabric/spokenode"
 )
 
 type spokeCmd struct {
@@ -68,7 +70,7 @@ type spokeJoin struct {
 
 // Run implements the command.
 func (c *spokeJoin) Run(ctx context.Context) error {
-	if err := node.JoinSpoke(ctx, c.Data, c.Token); err != nil {
+	if err := spokenode.Join(ctx, c.Data, c.Token, node.Host(slog.Default())); err != nil {
 		return err
 	}
 	printf("joined; run it with a config file whose [spoke] has data = %q\n", c.Data)

@@ -15,6 +15,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/fabric/spokenode"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/protocols/fuse"
 )
@@ -90,7 +91,7 @@ func prepare(ctx context.Context, hub *node.Process, spokeData string) error {
 	if err != nil {
 		return err
 	}
-	return node.JoinSpoke(ctx, spokeData, t)
+	return spokenode.Join(ctx, spokeData, t, node.Host(slog.Default()))
 }
 
 // spoke runs the spoke until ctx ends.

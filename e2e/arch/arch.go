@@ -9,6 +9,8 @@ const module = "github.com/spokefs/spokefs"
 // rule says what a package may import of ours (module-relative paths; "x/..." is x and all below).
 type rule struct {
 	imports []string
+	// testImports lists what only its tests may import, in addition to testOnly.
+	testImports []string
 	// pure: a core, which decides and does nothing: no goroutine, channel, clock, lock, I/O or
 	// random source, and no range over a map without a reason given in a comment.
 	pure bool
@@ -75,6 +77,18 @@ var table = map[string]rule{
 	"fabric/wire":               {imports: []string{"fabric", "fabric/namespace", "fabric/system", "fabric/rights", "fabric/identity", "storage", "proto/..."}},
 	"fabric/admin":              {imports: []string{"fabric", "prefetch", "fabric/namespace", "fabric/system", "fabric/rights", "fabric/identity", "storage", "proto/..."}},
 	"fabric/observe":            {imports: []string{"fabric", "storage"}},
+
+	// Nodes: the control plane, without front ends
+	"fabric/fsutil":      {imports: []string{"fabric"}},
+	"fabric/host":        {imports: []string{"fabric", "fabric/config", "storage", "storage/disk"}},
+	"internal/diskcache": {imports: []string{"cache", "fabric/admin", "fabric/config", "fabric/host", "storage/disk"}},
+	"internal/machine":   {imports: []string{"fabric", "fabric/config", "fabric/host", "protocols/fuse", "storage/..."}},
+	"fabric/spokenode": {imports: []string{"cache/...", "fabric", "fabric/admin", "fabric/config", "fabric/host", "fabric/identity",
+		"fabric/namespace", "fabric/spoke", "fabric/system", "fabric/wire", "internal/diskcache", "storage", "storage/chunk", "storage/disk"},
+		testImports: []string{"internal/machine"}},
+	"fabric/hubnode": {imports: []string{"cache", "fabric/...", "internal/diskcache",
+		"storage", "storage/backup", "storage/chunk", "storage/crypt", "storage/disk", "storage/pack"},
+		testImports: []string{"internal/machine", "storage/folder"}},
 
 	// 4 front
 	"protocols/nfs":  {imports: []string{"fabric", "protocols/internal/..."}},

@@ -101,7 +101,7 @@ func TestImports(t *testing.T) {
 			}
 		}
 		for _, imp := range slices.Concat(p.TestImports, p.XTestImports) {
-			if of, mine := ours(imp); mine && of != path && !anyMatch(r.imports, of) && !anyMatch(testOnly, of) {
+			if of, mine := ours(imp); mine && of != path && !anyMatch(r.imports, of) && !anyMatch(testOnly, of) && !anyMatch(r.testImports, of) {
 				t.Errorf("%s imports %s in a test, which its row does not allow", path, of)
 			}
 		}

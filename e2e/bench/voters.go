@@ -16,6 +16,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/fabric/spokenode"
 	"github.com/spokefs/spokefs/fabric/system"
 )
 
@@ -28,7 +29,7 @@ type cluster struct {
 	dir   string
 	nodes []*process
 	confs []string
-	spoke *node.Remote
+	spoke *spokenode.Remote
 }
 
 // voters measures what a hub of three nodes does: F10, F13 and F14.
@@ -135,10 +136,10 @@ func (c *cluster) join(ctx context.Context, name string) (fabric.Portal, error) 
 		return nil, err
 	}
 	conf := (&config.Spoke{Data: filepath.Join(c.dir, name)}).WithDefaults()
-	if err := node.JoinSpoke(ctx, conf.Data, token); err != nil {
+	if err := spokenode.Join(ctx, conf.Data, token, node.Host(slog.Default())); err != nil {
 		return nil, err
 	}
-	if c.spoke, err = node.OpenRemote(*conf, slog.New(slog.DiscardHandler)); err != nil {
+	if c.spoke, err = spokenode.OpenRemote(*conf, spokenode.Deps{Host: node.Host(slog.New(slog.DiscardHandler))}); err != nil {
 		return nil, err
 	}
 	if err := c.spoke.Refresh(ctx); err != nil {

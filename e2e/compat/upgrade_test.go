@@ -20,6 +20,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/fabric/hubnode"
 )
 
 // TestUpgrade opens the stores that released binaries wrote with make-store.sh, and restores their backups.
@@ -45,7 +46,7 @@ func TestUpgrade(t *testing.T) {
 			t.Parallel()
 			cfg := unpack(t, archive)
 			must(t, os.RemoveAll(cfg.Hub.Data))
-			_, err := node.RestoreHub(t.Context(), *cfg.Hub, "", slog.New(slog.DiscardHandler))
+			_, err := hubnode.Restore(t.Context(), *cfg.Hub, "", node.Host(slog.New(slog.DiscardHandler)))
 			must(t, err)
 			checkHub(t, start(t, config.Config{Hub: cfg.Hub}))
 		})

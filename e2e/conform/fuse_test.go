@@ -18,6 +18,7 @@ import (
 
 	"github.com/spokefs/spokefs/cmd/spokefs/node"
 	"github.com/spokefs/spokefs/e2e/harness"
+	"github.com/spokefs/spokefs/fabric/spokenode"
 	"github.com/spokefs/spokefs/protocols/fuse"
 )
 
@@ -39,7 +40,7 @@ func local(t *testing.T) *node.LocalSite {
 }
 
 // mount mounts a spoke's portal.
-func mount(t *testing.T, sp *node.Spoke) string {
+func mount(t *testing.T, sp *spokenode.Node) string {
 	t.Helper()
 	if err := fuse.Available(); err != nil {
 		harness.Lacking(t, err)

@@ -1,4 +1,4 @@
-package node
+package hubnode
 
 import (
 	"cmp"
@@ -22,13 +22,13 @@ import (
 
 // recordRevocation writes a revocation that has taken effect to the bucket.
 func (h *Hub) recordRevocation(ctx context.Context, r backup.Revocation) error {
-	return notRecorded(backup.Revoke(ctx, h.bucket, time.Now(), r))
+	return notRecorded(backup.Revoke(ctx, h.bucket, h.deps.Now(), r))
 }
 
 // recordAccessChange writes a command that has taken effect to the bucket. It must not hold a secret.
 func (h *Hub) recordAccessChange(ctx context.Context, c system.Command) error {
 	c.Was = nil
-	return notRecorded(backup.RecordAccessChange(ctx, h.bucket, time.Now(), c.Encode()))
+	return notRecorded(backup.RecordAccessChange(ctx, h.bucket, h.deps.Now(), c.Encode()))
 }
 
 func notRecorded(err error) error {
@@ -134,7 +134,6 @@ func fitToBackup(v kv.View, recorded system.Command) (c system.Command, name str
 
 // applyOffline applies a command to a system state that has no Raft log.
 func applyOffline(m *state.Machine, c system.Command) error {
-	c.Wall = wall()
 	r, err := system.DecodeResult(m.Apply([]uint64{m.Applied() + 1}, [][]byte{c.Encode()})[0])
 	return cmp.Or(err, r.Err("restore"))
 }

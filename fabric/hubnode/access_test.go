@@ -1,4 +1,4 @@
-package node
+package hubnode
 
 import (
 	"errors"
@@ -37,7 +37,7 @@ func TestRestoreKeepsNarrowedAccess(t *testing.T) {
 	))
 	n.stop()
 	must(t, os.RemoveAll(n.cfg.Hub.Data))
-	_, err = RestoreHub(ctx, *n.cfg.Hub, name, discard)
+	_, err = Restore(ctx, *n.cfg.Hub, name, thisMachine)
 	must(t, err)
 	n.start(t)
 	if spokes, err := n.Spokes(ctx); err != nil || !reflect.DeepEqual(spokes, []system.Spoke{{Name: "west", Grants: []system.Grant{narrow}}}) {
@@ -46,7 +46,7 @@ func TestRestoreKeepsNarrowedAccess(t *testing.T) {
 	if portals, err := n.Portals(ctx); err != nil || !reflect.DeepEqual(portals, []system.Portal{readOnly}) {
 		t.Errorf("portals: %+v, %v", portals, err)
 	}
-	if status, _ := n.Status(ctx); status.Level != fabric.VersionLimits {
+	if status := n.status(); status.Level != fabric.VersionLimits {
 		t.Errorf("the restored hub has a limited grant at cluster version %d", status.Level)
 	}
 }

@@ -1,4 +1,4 @@
-package node
+package hubnode
 
 import (
 	"cmp"
@@ -56,15 +56,4 @@ func replaceWildcard(addr string, machine []netip.Addr) (string, error) {
 		return net.JoinHostPort(machine[0].String(), port), nil
 	}
 	return "", fmt.Errorf("it is a wildcard, and this machine has the addresses %v", machine)
-}
-
-// machineAddrs returns the addresses of this machine that other machines could dial.
-func machineAddrs() (all []netip.Addr) {
-	list, _ := net.InterfaceAddrs()
-	for _, a := range list {
-		if p, err := netip.ParsePrefix(a.String()); err == nil && p.Addr().IsGlobalUnicast() {
-			all = append(all, p.Addr())
-		}
-	}
-	return all
 }

@@ -1,25 +1,16 @@
-package node
+package hubnode
 
 import (
-	"cmp"
 	"context"
-	"crypto/rand"
-	"encoding/binary"
-	"errors"
-	"fmt"
-	"log/slog"
-	"maps"
 	"path"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/config"
-	"github.com/spokefs/spokefs/fabric/consensus"
+	"github.com/spokefs/spokefs/fabric/fsutil"
+	"github.com/spokefs/spokefs/fabric/host"
 	"github.com/spokefs/spokefs/fabric/namespace"
-	"github.com/spokefs/spokefs/fabric/state"
-	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/storage/backup"
 	"github.com/spokefs/spokefs/storage/disk"
 )
@@ -48,6 +39,9 @@ func untilBackup(names []string, every time.Duration, now time.Time) time.Durati
 	return min(newest.Add(min(every, max(newest.Sub(oldest), firstBackup))).Sub(now), every)
 }
 
+// ScheduleBackups makes periodic backups until Close.
+func (h *Hub) ScheduleBackups() { h.done.Go(h.backups.run) }
+
 // run saves whenever a backup is due and this node leads, until the hub closes. The schedule follows from the
 // backups in the bucket, so restarts and changes of leader do not delay it.
 func (s *saver) run() {
@@ -63,7 +57,7 @@ func (s *saver) run() {
 			continue
 		}
 		names, err := backup.List(h.ctx, h.bucket)
-		if left := untilBackup(names, h.cfg.Backup.Every.Duration, time.Now()); err == nil && left > 0 {
+		if left := untilBackup(names, h.cfg.Backup.Every.Duration, h.deps.Now()); err == nil && left > 0 {
 			wait = left
 		} else {
 			s.saveAndLog(h.ctx)
@@ -81,8 +75,7 @@ func (s *saver) saveAndLog(ctx context.Context) {
 
 // saveAtStop makes a last backup of a hub with one node. The nodes of a larger hub stop one by one, and the
 // others go on saving. Nothing is saved of a restore that is not confirmed, which may have been the wrong one.
-func (s *saver) saveAtStop(ctx context.Context) {
-	h := s.hub
+func (h *Hub) BackupAtStop(ctx context.Context) {
 	if len(h.knownNodes()) > 1 || h.ctx.Err() != nil {
 		return
 	}
@@ -97,7 +90,7 @@ func (s *saver) saveAtStop(ctx context.Context) {
 		h.slog.Warn("no metadata backup at shutdown: the bucket is failing", "err", fault)
 		return
 	}
-	s.saveAndLog(ctx)
+	h.backups.saveAndLog(ctx)
 }
 
 // save makes a backup, removes old ones, and gives its name.
@@ -113,7 +106,7 @@ func (s *saver) save(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	from, began := []backup.Source{{Path: "ca", Dir: ca}}, time.Now()
+	from, began := []backup.Source{{Path: "ca", Dir: ca}}, h.deps.Now()
 	// The system first: each namespace that it names then has a state.
 	groups := map[string]*group{"system": h.system}
 	order := []string{"system"}
@@ -149,27 +142,9 @@ func (s *saver) save(ctx context.Context) (string, error) {
 	return name, h.everywhere(ctx, &namespace.Saved{Oldest: fabric.Time(oldest.UnixNano())})
 }
 
-// allServed lists the namespaces at work, by name.
-func (h *Hub) allServed() []*served {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return slices.SortedFunc(maps.Values(h.served), func(a, b *served) int { return cmp.Compare(a.info.Name, b.info.Name) })
-}
-
-// everywhere commits an op in each namespace.
-func (h *Hub) everywhere(ctx context.Context, op namespace.Op) error {
-	c := namespace.Command{Wall: wall(), Ops: []namespace.Op{op}}
-	for _, s := range h.allServed() {
-		if _, err := s.group.propose(ctx, namespace.AppendCommand(nil, &c)); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 func subfolder(dir disk.Dir, at string) (disk.Dir, error) {
 	var err error
-	for _, name := range segments(at) {
+	for _, name := range fsutil.Split(at) {
 		if dir, err = dir.Dir(name); err != nil {
 			return nil, err
 		}
@@ -178,79 +153,32 @@ func subfolder(dir disk.Dir, at string) (disk.Dir, error) {
 }
 
 // Backups gives the names of those in a hub's bucket, oldest first.
-func Backups(ctx context.Context, cfg config.Hub) ([]string, error) {
-	b, err := openPlain(ctx, cfg)
+func Backups(ctx context.Context, cfg config.Hub, h host.Host) ([]string, error) {
+	b, err := openPlain(ctx, cfg, h)
 	if err != nil {
 		return nil, err
 	}
 	return backup.List(ctx, b)
 }
 
-// restart begins a new history of each restored namespace, and forgets the lost hub's nodes. It repeats the
-// access changes that came after the backup.
-func restart(dir disk.Dir, later accessChanges, log *slog.Logger) error {
-	all, err := dir.Dir("namespaces")
-	if err != nil {
-		return err
-	}
-	list, err := all.List()
-	if err != nil {
-		return err
-	}
-	for _, e := range list {
-		var history [8]byte
-		rand.Read(history[:])
-		c := namespace.Command{Wall: wall(), Ops: []namespace.Op{&namespace.Reborn{History: binary.BigEndian.Uint64(history[:]) | 1}}}
-		err := renew(all, e.Name, state.Config{Apply: applyNamespace}, func(m *state.Machine) error {
-			p := m.Apply([]uint64{m.Applied() + 1}, [][]byte{namespace.AppendCommand(nil, &c)})[0]
-			res, err := namespace.DecodeResult(p)
-			if err == nil && (len(res.Ops) != 1 || res.Ops[0].Code != fabric.OK) {
-				err = fabric.Internal
-			}
-			return err
-		})
-		if err != nil {
-			return fmt.Errorf("namespace %s: %w", e.Name, err)
-		}
-	}
-	return renew(dir, "system", state.Config{Apply: system.Apply}, func(m *state.Machine) error {
-		if err := applyOffline(m, system.Command{Reborn: true}); err != nil {
-			return err
-		}
-		return later.replay(m, log)
-	})
-}
-
-func renew(dir disk.Dir, name string, cfg state.Config, change func(m *state.Machine) error) error {
-	at, err := subfolder(dir, path.Join(name, "state"))
-	if err != nil {
-		return err
-	}
-	m, err := state.Open(cfg, at)
-	if err != nil {
-		return err
-	}
-	return errors.Join(change(m), m.Close())
-}
-
 // Backup implements admin.Node.
-func (p *Process) Backup(ctx context.Context) (string, error) {
-	if err := p.onlyHub("backup"); err != nil {
+func (a Admin) Backup(ctx context.Context) (string, error) {
+	if err := a.onlyHub("backup"); err != nil {
 		return "", err
 	}
-	return p.saver.save(ctx)
+	return a.hub.backups.save(ctx)
 }
 
 // Confirm implements admin.Node.
-func (p *Process) Confirm(ctx context.Context) error {
-	if err := p.onlyHub("confirm"); err != nil {
+func (a Admin) Confirm(ctx context.Context) error {
+	if err := a.onlyHub("confirm"); err != nil {
 		return err
 	}
-	for _, s := range p.hub.allServed() {
+	for _, s := range a.hub.allServed() {
 		if err := s.group.sync(ctx); err != nil {
 			return err
 		}
-		if err := s.garbage.Confirm(ctx, consensus.Anywhere{Log: s.group.log}); err != nil {
+		if err := s.garbage.Confirm(ctx, s.group.log.Anywhere()); err != nil {
 			return named(s.info.Name, err)
 		}
 	}

@@ -1,4 +1,4 @@
-package node
+package hubnode
 
 import (
 	"bytes"
@@ -8,6 +8,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/collect"
+	"github.com/spokefs/spokefs/fabric/state"
 	"github.com/spokefs/spokefs/fabric/system"
 )
 
@@ -18,28 +19,28 @@ func TestANodeJoinsARestoredHub(t *testing.T) {
 	}
 	dir := t.TempDir()
 	first := startNode(t, dir, 1, "")
-	noError(t, first.CreateNamespace(t.Context(), "main"))
-	noError(t, first.SetPortal(t.Context(), system.Portal{Name: "main", Namespace: "main", Path: "/"}))
+	must(t, first.CreateNamespace(t.Context(), "main"))
+	must(t, first.SetPortal(t.Context(), system.Portal{Name: "main", Namespace: "main", Path: "/"}))
 	synced(t, first.root(t), "saved", noise(1, 100_000))
 	other := &system.Member{ID: "lost", Name: "hub-2", Addr: freePort(t), Cluster: freePort(t)}
 	_, err := first.hub.change(t.Context(), "join", system.Command{SetMember: other})
-	noError(t, err)
+	must(t, err)
 	_, err = first.Backup(t.Context())
-	noError(t, err)
+	must(t, err)
 	first.stop()
-	noError(t, os.RemoveAll(first.cfg.Hub.Data))
+	must(t, os.RemoveAll(first.cfg.Hub.Data))
 
-	_, err = RestoreHub(t.Context(), *first.cfg.Hub, "", discard)
-	noError(t, err)
+	_, err = Restore(t.Context(), *first.cfg.Hub, "", thisMachine)
+	must(t, err)
 	first.start(t)
 	has(t, first.root(t), "saved", noise(1, 100_000))
 	token, err := first.HubToken(t.Context(), time.Hour)
-	noError(t, err)
+	must(t, err)
 	second := startNode(t, dir, 2, token)
 	eventually(t, "the new node votes, and has the same state", func() bool {
 		theirs := second.hub.groups()
 		for name, g := range first.hub.groups() {
-			if voters, _ := g.log.Voters(); len(voters) != 2 || theirs[name] == nil || theirs[name].state.Hash() != g.state.Hash() {
+			if voters, _ := g.log.Voters(); len(voters) != 2 || theirs[name] == nil || theirs[name].state.(*state.Machine).Hash() != g.state.(*state.Machine).Hash() {
 				return false
 			}
 		}
@@ -52,22 +53,22 @@ func TestANodeJoinsARestoredHub(t *testing.T) {
 func TestConfirmRegistersLaterPacks(t *testing.T) {
 	bucket := t.TempDir()
 	o := operate(t, hubOn(t, "path = %q", bucket))
-	_, err := o.verbs.Backup(t.Context())
-	noError(t, err)
+	_, err := o.admin.Backup(t.Context())
+	must(t, err)
 	synced(t, o.cold(), "later", noise(1, 100_000))
 	packs := len(o.objects("main-"))
 	o.overwrite(packsOf(o.hub.served["main"].info)+"/README", []byte("somebody's"))
 	o.stop()
 	cfg := hubOn(t, "path = %q", bucket)
-	_, err = RestoreHub(t.Context(), cfg, "", discard)
-	noError(t, err)
+	_, err = Restore(t.Context(), cfg, "", thisMachine)
+	must(t, err)
 	o = operate(t, cfg)
 	for _, registered := range []int{0, packs} {
 		r, err := o.hub.served["main"].garbage.Report(t.Context())
 		if err != nil || r.Packs[collect.Upload].Objects != registered || r.Unknown.Objects != 1+packs-registered {
 			t.Errorf("want %d packs registered: %+v, %v", registered, r, err)
 		}
-		noError(t, o.verbs.Confirm(t.Context()))
+		must(t, o.admin.Confirm(t.Context()))
 	}
 }
 
@@ -75,8 +76,8 @@ func TestConfirmRegistersLaterPacks(t *testing.T) {
 func TestASpokeThatWasDownParksAfterARestore(t *testing.T) {
 	bucket := t.TempDir()
 	o := operate(t, hubOn(t, "path = %q", bucket))
-	_, err := o.verbs.Backup(t.Context())
-	noError(t, err)
+	_, err := o.admin.Backup(t.Context())
+	must(t, err)
 	obstacle := packsOf(o.hub.served["main"].info) // a file where the folder of packs would be
 	o.overwrite(obstacle, []byte("x"))
 	fs := o.cold()
@@ -84,20 +85,20 @@ func TestASpokeThatWasDownParksAfterARestore(t *testing.T) {
 	if err := o.spokes[0].Close(t.Context()); err == nil {
 		t.Fatal("the file was published")
 	}
-	noError(t, o.hub.stored.Delete(t.Context(), obstacle))
+	must(t, o.hub.stored.Delete(t.Context(), obstacle))
 	o.spokes = nil
 	o.stop()
 
 	cfg := hubOn(t, "path = %q", bucket)
-	_, err = RestoreHub(t.Context(), cfg, "", discard)
-	noError(t, err)
+	_, err = Restore(t.Context(), cfg, "", thisMachine)
+	must(t, err)
 	next := operate(t, cfg)
 	next.dir = o.dir
 	fs = next.cold()
 	parked, err := fs.Lookup(t.Context(), fs.Root(), ".spokefs-parked")
-	noError(t, err)
+	must(t, err)
 	for e, err := range fs.ReadDir(t.Context(), parked.Ino, fabric.Pos{}) {
-		if noError(t, err); bytes.Equal(read(t, fs, parked.Ino, e.Name), noise(1, 100_000)) {
+		if must(t, err); bytes.Equal(read(t, fs, parked.Ino, e.Name), noise(1, 100_000)) {
 			return
 		}
 	}

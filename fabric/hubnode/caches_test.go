@@ -1,4 +1,4 @@
-package node
+package hubnode
 
 import (
 	"fmt"
@@ -11,8 +11,10 @@ import (
 
 	"github.com/spokefs/spokefs/e2e/harness"
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/spoke"
+	"github.com/spokefs/spokefs/fabric/spokenode"
 	"github.com/spokefs/spokefs/fabric/system"
 )
 
@@ -28,29 +30,29 @@ func cacheOnDisk(dir string) (n int64) {
 }
 
 // openConfigured opens a spoke beside the hub, with more lines of configuration, and attaches namespaces.
-func (s *site) openConfigured(data, more string, namespaces ...string) (*Spoke, error) {
+func (s *site) openConfigured(data, more string, namespaces ...string) (*spokenode.Node, error) {
 	c, err := config.Parse("test", fmt.Appendf(nil, "[spoke]\ndata = %q\n%s\n", data, more))
-	noError(s.t, err)
-	sp, err := OpenSpoke(*c.Spoke, func(ns string) spoke.Connector {
+	must(s.t, err)
+	sp, err := spokenode.Open(*c.Spoke, func(ns string) spoke.Connector {
 		served, err := s.hub.namespace(ns)
-		noError(s.t, err)
+		must(s.t, err)
 		return &beside{engine: served.engine, node: filepath.Base(data)}
-	}, discard)
+	}, spokenode.Deps{Host: thisMachine})
 	if err != nil {
 		return nil, err
 	}
 	var portals []system.Portal
 	for _, ns := range namespaces {
-		noError(s.t, sp.Attach(s.t.Context(), ns))
+		must(s.t, sp.Attach(s.t.Context(), ns))
 		portals = append(portals, system.Portal{Name: ns, Namespace: ns, Path: "/"})
 	}
 	sp.Show(portals)
 	return sp, nil
 }
 
-func rootOf(t *testing.T, sp *Spoke, portal string) fabric.FS {
+func rootOf(t *testing.T, sp *spokenode.Node, portal string) fabric.FS {
 	p, err := sp.Site.Portal(portal)
-	noError(t, err)
+	must(t, err)
 	return p.As(fabric.Root())
 }
 
@@ -61,27 +63,27 @@ func TestOneCacheLimitForAllNamespaces(t *testing.T) {
 	s := newSite(t)
 	namespaces := []string{"main", "two", "three"}
 	for _, ns := range namespaces[1:] {
-		noError(t, s.hub.CreateNamespace(t.Context(), ns))
+		must(t, s.hub.CreateNamespace(t.Context(), ns))
 	}
 	data := filepath.Join(s.dir, "spoke")
 	sp, err := s.openConfigured(data, "cache = \"64MiB\"\njournal = \"16MiB\"", namespaces...)
-	noError(t, err)
+	must(t, err)
 	defer sp.Close(t.Context())
 	content := noise(1, 25<<20)
 	for _, ns := range namespaces {
 		fs := rootOf(t, sp, ns)
 		a, _, err := fs.Make(t.Context(), fs.Root(), "f", fabric.NodeSpec{Type: fabric.TypeFile, Mode: 0o644})
-		noError(t, err)
+		must(t, err)
 		f, err := fs.Open(t.Context(), a.Ino, fabric.OpenWrite)
-		noError(t, err)
+		must(t, err)
 		for off := 0; off < len(content); off += 1 << 20 {
 			_, _, err := f.WriteAt(t.Context(), content[off:][:1<<20], int64(off))
-			noError(t, err)
+			must(t, err)
 		}
-		noError(t, f.Close(t.Context()))
-		noError(t, fs.Sync(t.Context(), a.Ino))
+		must(t, f.Close(t.Context()))
+		must(t, fs.Sync(t.Context(), a.Ino))
 	}
-	st, _ := sp.cache.status()
+	st, _ := cacheStatus(sp)
 	if n := cacheOnDisk(data); n > 65<<20 || n < 56<<20 || st.Limit != 64<<20 {
 		t.Errorf("%d bytes on disk; %+v", n, st)
 	}
@@ -90,20 +92,20 @@ func TestOneCacheLimitForAllNamespaces(t *testing.T) {
 func TestCacheDirs(t *testing.T) {
 	s := newSite(t)
 	data, disk, broken := filepath.Join(s.dir, "spoke"), filepath.Join(s.dir, "disk"), filepath.Join(s.dir, "broken")
-	noError(t, os.WriteFile(broken, nil, 0o600))
+	must(t, os.WriteFile(broken, nil, 0o600))
 	sp, err := s.openConfigured(data, "", "main")
-	noError(t, err)
+	must(t, err)
 	content := noise(1, 500_000)
 	synced(t, rootOf(t, sp, "main"), "f", content)
-	noError(t, sp.Close(t.Context()))
+	must(t, sp.Close(t.Context()))
 
 	dirs := fmt.Sprintf("cache_dirs = [%q, %q]", broken, disk)
 	sp, err = s.openConfigured(data, dirs, "main")
-	noError(t, err)
+	must(t, err)
 	defer sp.Close(t.Context())
 	eventually(t, "the old cache has moved", func() bool { return cacheOnDisk(data) == 0 && cacheOnDisk(disk) > 500_000 })
 	has(t, rootOf(t, sp, "main"), "f", content)
-	st, disks := sp.cache.status()
+	st, disks := cacheStatus(sp)
 	if st.Misses != 0 || len(disks) != 2 || disks[0].Error == "" || disks[1].Error != "" {
 		t.Errorf("%+v, %+v", st, disks)
 	}
@@ -116,7 +118,7 @@ func TestASpokeStartsOnAFullDisk(t *testing.T) {
 	harness.Root(t)
 	s := newSite(t)
 	data := filepath.Join(s.dir, "spoke")
-	noError(t, os.Mkdir(data, 0o700))
+	must(t, os.Mkdir(data, 0o700))
 	if err := syscall.Mount("tmpfs", data, "tmpfs", 0, "size=12m,mode=700"); err != nil {
 		harness.Lacking(t, err)
 	}
@@ -127,9 +129,9 @@ func TestASpokeStartsOnAFullDisk(t *testing.T) {
 	synced(t, p.As(fabric.Root()), "f", content)
 	for range 2 {
 		sp, err := s.openConfigured(data, "", "main")
-		noError(t, err)
+		must(t, err)
 		has(t, rootOf(t, sp, "main"), "f", content)
-		noError(t, sp.Close(t.Context()))
+		must(t, sp.Close(t.Context()))
 		if err := os.WriteFile(filepath.Join(data, "other"), make([]byte, 12<<20), 0o600); err == nil {
 			t.Fatal("the disk is not full")
 		}
@@ -158,4 +160,10 @@ func TestTheHubCacheSurvivesARestart(t *testing.T) {
 			t.Errorf("%+v: %d GETs, %d bytes cached", step, gets, cacheOnDisk(cfg.Data))
 		}
 	}
+}
+
+func cacheStatus(sp *spokenode.Node) (admin.Cache, []admin.CacheDisk) {
+	var s admin.Status
+	sp.Describe(&s)
+	return s.Cache, s.CacheDisks
 }

@@ -1,8 +1,7 @@
-package node
+package hubnode
 
 import (
 	"fmt"
-	"log/slog"
 	"strings"
 	"testing"
 	"time"
@@ -11,6 +10,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/identity"
+	"github.com/spokefs/spokefs/fabric/spokenode"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/storage/disk"
 )
@@ -23,7 +23,7 @@ func must(t *testing.T, err error) {
 }
 
 // hubWithMain starts a hub node with the namespace and portal "main".
-func hubWithMain(t *testing.T, dir string) *hubNode {
+func hubWithMain(t *testing.T, dir string) *testNode {
 	t.Helper()
 	h := startNode(t, dir, 1, "")
 	must(t, h.CreateNamespace(t.Context(), "main"))
@@ -31,7 +31,7 @@ func hubWithMain(t *testing.T, dir string) *hubNode {
 	return h
 }
 
-func (n *hubNode) tokenOf(t *testing.T, spoke string, uses int, grants ...system.Grant) string {
+func (n *testNode) tokenOf(t *testing.T, spoke string, uses int, grants ...system.Grant) string {
 	t.Helper()
 	token, err := n.Token(t.Context(), admin.Join{Spoke: spoke, Grants: grants, TTL: time.Hour, Uses: uses})
 	must(t, err)
@@ -39,30 +39,26 @@ func (n *hubNode) tokenOf(t *testing.T, spoke string, uses int, grants ...system
 }
 
 // west gives a node of the spoke "west" that has joined, and does not run yet.
-func (n *hubNode) west(t *testing.T) *hubNode {
+func (n *testNode) west(t *testing.T) *testNode {
 	t.Helper()
 	cfg, err := config.Parse("test", fmt.Appendf(nil, "[spoke]\ndata = %q\n", t.TempDir()))
 	must(t, err)
-	must(t, JoinSpoke(t.Context(), cfg.Spoke.Data, n.tokenOf(t, "west", 1, system.Grant{Namespace: "main"})))
-	s := &hubNode{cfg: cfg}
+	must(t, spokenode.Join(t.Context(), cfg.Spoke.Data, n.tokenOf(t, "west", 1, system.Grant{Namespace: "main"}), thisMachine))
+	s := &testNode{cfg: cfg}
 	t.Cleanup(s.stop)
 	return s
 }
 
 // refused starts a node that must not start, for a reason with these words.
-func (n *hubNode) refused(t *testing.T, words string) {
+func (n *testNode) refused(t *testing.T, words string) {
 	t.Helper()
-	p, err := Start(t.Context(), n.cfg, "test", slog.New(slog.DiscardHandler))
-	if err == nil {
-		n.Process = p
-	}
-	if err == nil || !strings.Contains(err.Error(), words) {
+	if err := n.open(t.Context()); err == nil || !strings.Contains(err.Error(), words) {
 		t.Fatalf("start: %v, want %q", err, words)
 	}
 }
 
 // stored is the identity in a spoke's data folder.
-func (n *hubNode) stored(t *testing.T) (*identity.Identity, disk.Dir) {
+func (n *testNode) stored(t *testing.T) (*identity.Identity, disk.Dir) {
 	t.Helper()
 	dir, err := disk.OS(n.cfg.Spoke.Data)
 	must(t, err)
@@ -72,7 +68,7 @@ func (n *hubNode) stored(t *testing.T) (*identity.Identity, disk.Dir) {
 }
 
 // age stops a spoke, and leaves it a certificate that h made so long ago.
-func (n *hubNode) age(t *testing.T, h *hubNode, age time.Duration) {
+func (n *testNode) age(t *testing.T, h *testNode, age time.Duration) {
 	t.Helper()
 	n.stop()
 	ca := *h.hub.ca
@@ -91,7 +87,7 @@ func TestSpokeComesBack(t *testing.T) {
 		s.start(t)
 		eventually(t, "a new certificate is stored", func() bool { id, _ := s.stored(t); return !id.Due(time.Now()) })
 		write(t, s.root(t), fabric.RootIno, name, []byte("x"))
-		if st, _ := s.Status(t.Context()); st.Node != nodeName(first.Peer()) || time.Until(st.Expires) < 20*time.Hour {
+		if st := s.status(); st.Node != first.Peer().SessionName() || time.Until(st.Expires) < 20*time.Hour {
 			t.Errorf("%s: node %s until %v", name, st.Node, st.Expires)
 		}
 	}
@@ -102,10 +98,10 @@ func TestSpokeComesBack(t *testing.T) {
 
 	s.age(t, h, 2*defaultAbsence)
 	s.refused(t, "spoke join")
-	if JoinSpoke(t.Context(), s.cfg.Spoke.Data, h.tokenOf(t, "east", 1, system.Grant{Namespace: "main"})) == nil {
+	if spokenode.Join(t.Context(), s.cfg.Spoke.Data, h.tokenOf(t, "east", 1, system.Grant{Namespace: "main"}), thisMachine) == nil {
 		t.Fatal("the folder joined another spoke")
 	}
-	must(t, JoinSpoke(t.Context(), s.cfg.Spoke.Data, h.tokenOf(t, "west", 1)))
+	must(t, spokenode.Join(t.Context(), s.cfg.Spoke.Data, h.tokenOf(t, "west", 1), thisMachine))
 	works("with a new token")
 
 	s.age(t, h, 72*time.Hour)
@@ -116,7 +112,7 @@ func TestSpokeComesBack(t *testing.T) {
 func TestTokenForTwo(t *testing.T) {
 	token := hubWithMain(t, t.TempDir()).tokenOf(t, "west", 2, system.Grant{Namespace: "main"})
 	for i, want := range []fabric.Code{fabric.OK, fabric.OK, fabric.Denied} {
-		if err := JoinSpoke(t.Context(), t.TempDir(), token); fabric.CodeOf(err) != want {
+		if err := spokenode.Join(t.Context(), t.TempDir(), token, thisMachine); fabric.CodeOf(err) != want {
 			t.Errorf("use %d: %v", i+1, err)
 		}
 	}

@@ -1,9 +1,7 @@
-package node
+package hubnode
 
 import (
-	"context"
 	"fmt"
-	"log/slog"
 	"path/filepath"
 	"testing"
 	"time"
@@ -24,14 +22,8 @@ func freePort(t *testing.T) string {
 	return addr
 }
 
-// hubNode is one of a hub's nodes, as a process would run it.
-type hubNode struct {
-	*Process
-	cfg config.Config
-}
-
 // startNode starts the i-th node of a hub; token is what it joins with, "" for the first one.
-func startNode(t *testing.T, dir string, i int, token string) *hubNode {
+func startNode(t *testing.T, dir string, i int, token string) *testNode {
 	t.Helper()
 	text := fmt.Sprintf("[hub]\nname = \"hub-%d\"\ndata = %q\nlisten = %q\ncluster = %q\nlease = \"5s\"\n[hub.bucket]\npath = %q\n",
 		i, filepath.Join(dir, fmt.Sprint("hub-", i)), freePort(t), freePort(t), filepath.Join(dir, "bucket"))
@@ -40,31 +32,14 @@ func startNode(t *testing.T, dir string, i int, token string) *hubNode {
 		t.Fatal(err)
 	}
 	if token != "" {
-		if err := JoinHub(t.Context(), *cfg.Hub, token); err != nil {
+		if err := Join(t.Context(), *cfg.Hub, token, thisMachine); err != nil {
 			t.Fatal(err)
 		}
 	}
-	n := &hubNode{cfg: cfg}
+	n := &testNode{cfg: cfg}
 	n.start(t)
 	t.Cleanup(n.stop)
 	return n
-}
-
-func (n *hubNode) start(t *testing.T) {
-	t.Helper()
-	var err error
-	if n.Process, err = Start(t.Context(), n.cfg, "test", slog.New(slog.DiscardHandler)); err != nil {
-		t.Fatal(err)
-	}
-}
-
-func (n *hubNode) stop() {
-	if n.Process != nil {
-		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-		defer cancel()
-		_ = n.Close(ctx) // what is left to publish may need the others, which may be gone
-		n.Process = nil
-	}
 }
 
 // eventually waits for a condition.
@@ -80,7 +55,7 @@ func eventually(t *testing.T, what string, ok func() bool) {
 }
 
 // root is root's view of the portal "main" at a node, once it shows there.
-func (n *hubNode) root(t *testing.T) fabric.FS {
+func (n *testNode) root(t *testing.T) fabric.FS {
 	t.Helper()
 	var p fabric.Portal
 	eventually(t, "a portal made at one node shows at another", func() (ok bool) {
@@ -95,7 +70,7 @@ func (n *hubNode) root(t *testing.T) fabric.FS {
 // takes the place of one that was removed.
 func TestHubOfThree(t *testing.T) {
 	dir := t.TempDir()
-	nodes := []*hubNode{startNode(t, dir, 1, "")}
+	nodes := []*testNode{startNode(t, dir, 1, "")}
 	if err := nodes[0].CreateNamespace(t.Context(), "main"); err != nil {
 		t.Fatal(err)
 	}
@@ -153,7 +128,7 @@ func TestHubOfThree(t *testing.T) {
 }
 
 // voteThree waits until all three nodes vote in all groups.
-func voteThree(t *testing.T, nodes []*hubNode) {
+func voteThree(t *testing.T, nodes []*testNode) {
 	t.Helper()
 	eventually(t, "three nodes vote in each group", func() bool {
 		for _, n := range nodes {

@@ -1,4 +1,4 @@
-package node
+package hubnode
 
 import (
 	"context"
@@ -42,7 +42,7 @@ func (o *home) know(all []system.Member) {
 	switch {
 	case err != nil:
 	case o.client == nil:
-		o.client, err = wire.Dial(wire.Config{Speaks: o.h.cfg.Versions()}, identity.RenewingTLS(o.id.Load), hubs...)
+		o.client, err = wire.Dial(wire.Config{Speaks: o.h.cfg.Versions(), Dialer: o.h.deps.Dial}, identity.RenewingTLS(o.id.Load), hubs...)
 	case !slices.Equal(hubs, o.hubs):
 		err = o.client.SetHubs(hubs)
 	}
@@ -92,9 +92,6 @@ func (o *home) close() error {
 	}
 	return o.client.Close()
 }
-
-// to gives the connector for a namespace, which may be served later.
-func (o *home) to(ns string) spoke.Connector { return &homeward{o, ns} }
 
 // homeward joins the spoke beside a hub node to one namespace. It implements spoke.Connector and
 // source.
@@ -160,4 +157,21 @@ func (w *homeward) better(s wire.Session) bool {
 	}
 	_, ok := w.near()
 	return ok
+}
+
+// Connector returns the colocated spoke's connector for a namespace, which need not be served yet.
+func (h *Hub) Connector(ns string) spoke.Connector { return &homeward{h.home, ns} }
+
+// Site returns what the colocated spoke serves: all namespaces, portals and keys.
+func (h *Hub) Site(ctx context.Context) (system.Site, error) {
+	v, done, err := h.view(ctx)
+	if err != nil {
+		return system.Site{}, err
+	}
+	defer done()
+	site := system.Site{Version: 1, Level: system.Level(v), Portals: slices.Collect(system.Portals(v)), Keys: slices.Collect(system.Keys(v))}
+	for n := range system.Namespaces(v) {
+		site.Grants = append(site.Grants, system.Grant{Namespace: n.Info.Name})
+	}
+	return site, nil
 }

@@ -1,4 +1,4 @@
-package node
+package hubnode
 
 import (
 	"bytes"
@@ -20,26 +20,26 @@ func TestDrain(t *testing.T) {
 	var dirs [2]fabric.Ino
 	for i := range dirs {
 		a, _, err := fs.Make(t.Context(), fs.Root(), fmt.Sprint(i), fabric.NodeSpec{Type: fabric.TypeDir, Mode: 0o755})
-		noError(t, err)
+		must(t, err)
 		dirs[i] = a.Ino
 	}
 	var inos [files]fabric.Ino
 	for i := range files {
 		inos[i] = write(t, fs, dirs[i%2], fmt.Sprint(100+i), noise(uint64(i), 2000))
 	}
-	noError(t, s.engine.TakeSnapshot(t.Context(), &namespace.TakeSnapshot{Name: "s", Root: fabric.RootIno, Path: "/"}, true))
+	must(t, s.engine.TakeSnapshot(t.Context(), &namespace.TakeSnapshot{Name: "s", Root: fabric.RootIno, Path: "/"}, true))
 	_, _, err := fs.Link(t.Context(), inos[0], dirs[1], "link") // the snapshot keeps its inode, and shares its bytes
-	noError(t, err)
+	must(t, err)
 	before, err := fs.Stat(t.Context(), inos[1])
-	noError(t, err)
+	must(t, err)
 	v, done := s.group.state.View()
 	for _, ino := range inos { // the spoke stamps by its idea of the hub's clock
 		a, _ := namespace.GetAttr(v, ino)
-		eventually(t, "the file has rested", func() bool { return wall() > a.Ctime+1 })
+		eventually(t, "the file has rested", func() bool { return o.hub.now() > a.Ctime+1 })
 	}
 	done()
 	_, err = s.garbage.Drain(t.Context())
-	noError(t, err)
+	must(t, err)
 
 	var want []byte
 	for i := range files {
@@ -61,7 +61,7 @@ func TestDrain(t *testing.T) {
 	fs = o.cold()
 	for i := range files {
 		past, err := fs.Walk(t.Context(), dirs[i%2], []string{fabric.SnapshotDir, "s"})
-		noError(t, err)
+		must(t, err)
 		for _, dir := range []fabric.Ino{dirs[i%2], past[1].Ino} {
 			if !bytes.Equal(read(t, fs, dir, fmt.Sprint(100+i)), noise(uint64(i), 2000)) {
 				t.Errorf("file %d in %#x has other bytes", i, dir)

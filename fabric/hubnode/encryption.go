@@ -1,4 +1,4 @@
-package node
+package hubnode
 
 import (
 	"context"
@@ -50,11 +50,11 @@ func unlockBucket(ctx context.Context, c config.Encryption, stored storage.Bucke
 	return b, b.Unlock(ctx)
 }
 
-func (p *Process) encrypted(op string) (*crypt.Bucket, error) {
-	if err := p.onlyHub(op); err != nil {
+func (a Admin) encrypted(op string) (*crypt.Bucket, error) {
+	if err := a.onlyHub(op); err != nil {
 		return nil, err
 	}
-	b, ok := p.hub.bucket.(*crypt.Bucket)
+	b, ok := a.hub.bucket.(*crypt.Bucket)
 	if !ok {
 		return nil, &fabric.Error{Op: op, Code: fabric.Precondition, Err: errors.New("the bucket is not encrypted")}
 	}
@@ -62,11 +62,11 @@ func (p *Process) encrypted(op string) (*crypt.Bucket, error) {
 }
 
 // DataKeys implements admin.Node.
-func (p *Process) DataKeys(ctx context.Context) (out []admin.DataKey, err error) {
-	if _, err := p.encrypted("list data keys"); err != nil {
+func (a Admin) DataKeys(ctx context.Context) (out []admin.DataKey, err error) {
+	if _, err := a.encrypted("list data keys"); err != nil {
 		return nil, err
 	}
-	keys, err := crypt.Keys(ctx, p.hub.stored)
+	keys, err := crypt.Keys(ctx, a.hub.stored)
 	for _, k := range keys {
 		out = append(out, admin.DataKey{Scope: k.Scope, Version: k.Version, Master: k.Master})
 	}
@@ -74,15 +74,15 @@ func (p *Process) DataKeys(ctx context.Context) (out []admin.DataKey, err error)
 }
 
 // Rotate implements admin.Node.
-func (p *Process) Rotate(ctx context.Context, r admin.Rotation) error {
-	b, err := p.encrypted("rotate")
+func (a Admin) Rotate(ctx context.Context, r admin.Rotation) error {
+	b, err := a.encrypted("rotate")
 	if err != nil {
 		return err
 	}
 	if r == (admin.Rotation{}) {
 		return b.Rotate(ctx, backupScope)
 	}
-	s, err := p.led(ctx, "rotate", r.Namespace)
+	s, err := a.led(ctx, "rotate", r.Namespace)
 	if err != nil {
 		return err
 	}
@@ -93,8 +93,8 @@ func (p *Process) Rotate(ctx context.Context, r admin.Rotation) error {
 }
 
 // Rewrap implements admin.Node.
-func (p *Process) Rewrap(ctx context.Context) error {
-	b, err := p.encrypted("rewrap")
+func (a Admin) Rewrap(ctx context.Context) error {
+	b, err := a.encrypted("rewrap")
 	if err != nil {
 		return err
 	}

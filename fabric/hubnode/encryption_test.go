@@ -1,10 +1,9 @@
-package node
+package hubnode
 
 import (
 	"bytes"
 	"errors"
 	"fmt"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -13,47 +12,39 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/fabric/spokenode"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/storage"
 )
-
-var discard = slog.New(slog.DiscardHandler)
-
-func noError(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // hubOn is the configuration of a hub with an empty data folder; bucket follows [hub.bucket].
 func hubOn(t *testing.T, bucket string, args ...any) config.Hub {
 	t.Helper()
 	c, err := config.Parse("test", fmt.Appendf(nil, "[hub]\ndata = %q\n[hub.bucket]\n%s", filepath.Join(t.TempDir(), "hub"), fmt.Sprintf(bucket, args...)))
-	noError(t, err)
+	must(t, err)
 	return *c.Hub
 }
 
-// operated is a site with the namespace "main", and the operator's verbs.
+// operated is a site with the namespace "main", and the operator's admin.
 type operated struct {
 	*site
-	verbs  *Process
-	spokes []*Spoke
+	admin  Admin
+	spokes []*spokenode.Node
 }
 
 func operate(t *testing.T, cfg config.Hub) *operated {
 	t.Helper()
 	dir := t.TempDir()
-	h, err := OpenHub(t.Context(), cfg, discard)
-	noError(t, err)
-	o := &operated{site: &site{t: t, dir: dir, hub: h}, verbs: &Process{hub: h, saver: saver{hub: h}}}
+	h, err := Open(t.Context(), cfg, Deps{Host: thisMachine})
+	must(t, err)
+	o := &operated{site: &site{t: t, dir: dir, hub: h}, admin: Admin{hub: h}}
 	t.Cleanup(func() {
 		if o.hub != nil {
-			noError(t, h.Close())
+			must(t, h.Close())
 		}
 	})
 	if err := h.CreateNamespace(t.Context(), "main"); fabric.CodeOf(err) != fabric.Exist {
-		noError(t, err)
+		must(t, err)
 	}
 	return o
 }
@@ -68,9 +59,9 @@ func (o *operated) cold() fabric.FS {
 // stop ends spokes and hub before the test ends.
 func (o *operated) stop() {
 	for _, sp := range o.spokes {
-		noError(o.t, sp.Close(o.t.Context()))
+		must(o.t, sp.Close(o.t.Context()))
 	}
-	noError(o.t, o.hub.Close())
+	must(o.t, o.hub.Close())
 	o.hub = nil
 }
 
@@ -78,9 +69,9 @@ func (o *operated) stop() {
 func (o *operated) objects(prefix string) map[string][]byte {
 	all := map[string][]byte{}
 	for x, err := range o.hub.stored.List(o.t.Context(), prefix, "") {
-		noError(o.t, err)
+		must(o.t, err)
 		all[x.Key] = make([]byte, x.Size)
-		noError(o.t, o.hub.stored.Get(o.t.Context(), x.Key, 0, all[x.Key]))
+		must(o.t, o.hub.stored.Get(o.t.Context(), x.Key, 0, all[x.Key]))
 	}
 	return all
 }
@@ -88,7 +79,7 @@ func (o *operated) objects(prefix string) map[string][]byte {
 func synced(t *testing.T, fs fabric.FS, name string, data []byte) fabric.Ino {
 	t.Helper()
 	ino := write(t, fs, fs.Root(), name, data)
-	noError(t, fs.Sync(t.Context(), ino))
+	must(t, fs.Sync(t.Context(), ino))
 	return ino
 }
 
@@ -108,9 +99,9 @@ func TestAnEncryptedBucketShowsNothing(t *testing.T) {
 		synced(t, fs, "large", large)
 		synced(t, fs, "small", small)
 		_, err := o.hub.change(t.Context(), "key", system.Command{SetKey: &system.Key{Access: "someone", Secret: secret}})
-		noError(t, err)
-		_, err = o.verbs.Backup(t.Context())
-		noError(t, err)
+		must(t, err)
+		_, err = o.admin.Backup(t.Context())
+		must(t, err)
 		var all []byte
 		for _, p := range o.objects("") {
 			all = append(all, p...)
@@ -130,31 +121,31 @@ func TestRestoreAfterRotation(t *testing.T) {
 	bucket, file := filepath.Join(t.TempDir(), "bucket"), filepath.Join(t.TempDir(), "master")
 	older, newer := strings.Repeat("1", 64), strings.Repeat("2", 64)
 	with := func(keys string) config.Hub {
-		noError(t, os.WriteFile(file, []byte(keys), 0o600))
+		must(t, os.WriteFile(file, []byte(keys), 0o600))
 		return hubOn(t, "path = %q\n[hub.encryption]\nkey_file = %q", bucket, file)
 	}
 	o := operate(t, with(older))
 	fs := o.cold()
 	synced(t, fs, "before", noise(1, 200_000))
-	noError(t, o.verbs.Rotate(t.Context(), admin.Rotation{Namespace: "main", Rewrite: true}))
-	noError(t, o.verbs.Collect(t.Context(), "main"))
+	must(t, o.admin.Rotate(t.Context(), admin.Rotation{Namespace: "main", Rewrite: true}))
+	must(t, o.admin.Collect(t.Context(), "main"))
 	synced(t, fs, "after", noise(2, 200_000))
-	_, err := o.verbs.Backup(t.Context())
-	noError(t, err)
+	_, err := o.admin.Backup(t.Context())
+	must(t, err)
 	with(newer + "\n" + older)
-	noError(t, o.verbs.Rewrap(t.Context()))
+	must(t, o.admin.Rewrap(t.Context()))
 	o.stop()
 	first, _ := filepath.Glob(filepath.Join(bucket, "keys/main-*/00000001*"))
-	noError(t, os.RemoveAll(first[0]))
+	must(t, os.RemoveAll(first[0]))
 
 	for _, cfg := range []config.Hub{hubOn(t, "path = %q", bucket), with(older)} {
-		if _, err := RestoreHub(t.Context(), cfg, "", discard); !errors.Is(err, storage.ErrDenied) || !strings.Contains(err.Error(), "master key") {
+		if _, err := Restore(t.Context(), cfg, "", thisMachine); !errors.Is(err, storage.ErrDenied) || !strings.Contains(err.Error(), "master key") {
 			t.Errorf("restore with %+v: %v", cfg.Encryption, err)
 		}
 	}
 	cfg := with(newer)
-	_, err = RestoreHub(t.Context(), cfg, "", discard)
-	noError(t, err)
+	_, err = Restore(t.Context(), cfg, "", thisMachine)
+	must(t, err)
 	fs = operate(t, cfg).cold()
 	has(t, fs, "before", noise(1, 200_000))
 	has(t, fs, "after", noise(2, 200_000))
@@ -166,7 +157,7 @@ func TestEncryptionIsChosenOnce(t *testing.T) {
 		cfg := hubOn(t, "[hub.encryption]\nkey_env = %q", first)
 		operate(t, cfg).stop()
 		cfg.Encryption.KeyEnv = then
-		if _, err := OpenHub(t.Context(), cfg, discard); err == nil || !strings.Contains(err.Error(), "[hub.encryption]") {
+		if _, err := Open(t.Context(), cfg, Deps{Host: thisMachine}); err == nil || !strings.Contains(err.Error(), "[hub.encryption]") {
 			t.Fatalf("key %q after %q: %v", then, first, err)
 		}
 	}

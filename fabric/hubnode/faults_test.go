@@ -1,4 +1,4 @@
-package node
+package hubnode
 
 import (
 	"bytes"
@@ -38,7 +38,7 @@ func newFaultyStore(t *testing.T) (*faultyStore, config.Hub) {
 	}
 	s := &faultyStore{MinIO: harness.OpenMinIO(t), t: t, credentials: filepath.Join(t.TempDir(), "s3")}
 	to, err := url.Parse(s.Endpoint)
-	noError(t, err)
+	must(t, err)
 	proxy := httputil.NewSingleHostReverseProxy(to)
 	proxy.ErrorLog, s.proxy = log.New(io.Discard, "", 0), proxy
 	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -56,7 +56,7 @@ func newFaultyStore(t *testing.T) (*faultyStore, config.Hub) {
 func (s *faultyStore) set(f http.HandlerFunc) { s.fault.Store(&f) }
 
 func (s *faultyStore) setSecret(secret string) {
-	noError(s.t, os.WriteFile(s.credentials, []byte(s.Access+"\n"+secret), 0o600))
+	must(s.t, os.WriteFile(s.credentials, []byte(s.Access+"\n"+secret), 0o600))
 }
 
 // refuse answers with an error of S3; with lie, after MinIO has carried out the request.
@@ -84,7 +84,7 @@ func (s *faultyStore) killMidway() (restart func()) {
 		r.Body = io.NopCloser(io.MultiReader(io.LimitReader(r.Body, r.ContentLength/2), kill, r.Body))
 		s.proxy.ServeHTTP(w, r)
 	})
-	return func() { <-dead; noError(s.t, s.Start(s.t.Context())) }
+	return func() { <-dead; must(s.t, s.Start(s.t.Context())) }
 }
 
 // spoil changes the body of the nth answer from now.
@@ -148,7 +148,7 @@ func TestBucketFaults(t *testing.T) {
 			t.Errorf("%s was not read from the bucket", f.name)
 		}
 	}
-	if found, err := o.verbs.Fsck(t.Context(), admin.Fsck{}); err != nil || len(found) > 0 {
+	if found, err := o.admin.Fsck(t.Context(), admin.Fsck{}); err != nil || len(found) > 0 {
 		t.Error(found, err)
 	}
 }

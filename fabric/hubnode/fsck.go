@@ -1,18 +1,17 @@
-package node
+package hubnode
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
-	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/fabric/host"
 	"github.com/spokefs/spokefs/fabric/hub"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/state"
@@ -23,18 +22,18 @@ import (
 )
 
 // Fsck implements admin.Node.
-func (p *Process) Fsck(ctx context.Context, f admin.Fsck) (out []admin.Problem, err error) {
-	if err := p.onlyHub("fsck"); err != nil {
+func (a Admin) Fsck(ctx context.Context, f admin.Fsck) (out []admin.Problem, err error) {
+	if err := a.onlyHub("fsck"); err != nil {
 		return nil, err
 	}
-	if _, err := p.hub.namespace(f.Namespace); err != nil && f.Namespace != "" {
+	if _, err := a.hub.namespace(f.Namespace); err != nil && f.Namespace != "" {
 		return nil, err
 	}
-	for _, s := range p.hub.allServed() {
+	for _, s := range a.hub.allServed() {
 		if name := s.info.Name; f.Namespace == "" || f.Namespace == name {
 			out = append(out, findings(name, func(note func(...hub.Finding)) error {
 				if f.Repair {
-					if err := p.repair(ctx, name, note); err != nil {
+					if err := a.repair(ctx, name, note); err != nil {
 						return err
 					}
 				}
@@ -74,8 +73,8 @@ func examine(ctx context.Context, s hub.State, c *hub.Collector, note func(...hu
 }
 
 // repair notes and logs the repairs that it makes. Packs come first: sizes are checked against the index.
-func (p *Process) repair(ctx context.Context, name string, note func(...hub.Finding)) error {
-	s, err := p.led(ctx, "repair", name)
+func (a Admin) repair(ctx context.Context, name string, note func(...hub.Finding)) error {
+	s, err := a.led(ctx, "repair", name)
 	if err != nil {
 		return err
 	}
@@ -83,7 +82,7 @@ func (p *Process) repair(ctx context.Context, name string, note func(...hub.Find
 	ofTree, treeErr := s.engine.RepairTree(ctx)
 	for _, f := range append(ofPacks, ofTree...) {
 		if f.Repaired != "" {
-			p.hub.slog.Warn("fsck made a repair", "namespace", name, "ino", f.Ino, "problem", f.What, "repair", f.Repaired)
+			a.hub.slog.Warn("fsck made a repair", "namespace", name, "ino", f.Ino, "problem", f.What, "repair", f.Repaired)
 			note(f)
 		}
 	}
@@ -92,35 +91,35 @@ func (p *Process) repair(ctx context.Context, name string, note func(...hub.Find
 
 // FsckOffline is Fsck of a hub node that does not run. A check needs no other node, and sees the state as
 // it was last flushed. A repair goes through the log, so the hub must have this node alone.
-func FsckOffline(ctx context.Context, cfg config.Hub, f admin.Fsck, log *slog.Logger) ([]admin.Problem, error) {
+func FsckOffline(ctx context.Context, cfg config.Hub, f admin.Fsck, on host.Host) ([]admin.Problem, error) {
 	if _, err := os.Stat(filepath.Join(cfg.Data, "system")); err != nil {
 		return nil, fmt.Errorf("no hub has run in %s: %w", cfg.Data, err)
 	}
 	if !f.Repair {
-		return checkStopped(ctx, cfg, f.Namespace, log)
+		return checkStopped(ctx, cfg, f.Namespace, on)
 	}
 	if cfg.Cluster != "" {
 		return nil, errors.New("the nodes of a hub must agree on a repair: start them, and repair without --offline")
 	}
-	h, err := OpenHub(ctx, cfg, log) // it does not listen
+	h, err := Open(ctx, cfg, Deps{Host: on}) // it does not listen
 	if err != nil {
 		return nil, err
 	}
-	out, err := (&Process{hub: h}).Fsck(ctx, f)
+	out, err := Admin{hub: h}.Fsck(ctx, f)
 	return out, errors.Join(err, h.Close())
 }
 
-func checkStopped(ctx context.Context, cfg config.Hub, only string, log *slog.Logger) (out []admin.Problem, err error) {
-	dir, unlock, err := claim(cfg.Data, log)
+func checkStopped(ctx context.Context, cfg config.Hub, only string, on host.Host) (out []admin.Problem, err error) {
+	data, err := on.Claim(cfg.Data)
 	if err != nil {
 		return nil, err
 	}
-	defer unlock()
-	bucket, err := openPlain(ctx, cfg)
+	defer data.Unlock()
+	bucket, err := openPlain(ctx, cfg, on)
 	if err != nil {
 		return nil, err
 	}
-	all, err := dir.Dir("namespaces")
+	all, err := data.Dir.Dir("namespaces")
 	if err != nil {
 		return nil, err
 	}
@@ -133,14 +132,14 @@ func checkStopped(ctx context.Context, cfg config.Hub, only string, log *slog.Lo
 	}
 	for _, e := range list {
 		out = append(out, findings(e.Name, func(note func(...hub.Finding)) error {
-			return examineFolder(ctx, all, e.Name, bucket, note)
+			return examineFolder(ctx, all, e.Name, bucket, on, note)
 		})...)
 	}
 	return out, nil
 }
 
 // examineFolder opens the state of a namespace without its log.
-func examineFolder(ctx context.Context, all disk.Dir, name string, bucket storage.Bucket, note func(...hub.Finding)) error {
+func examineFolder(ctx context.Context, all disk.Dir, name string, bucket storage.Bucket, on host.Host, note func(...hub.Finding)) error {
 	dir, err := all.Dir(name)
 	if err != nil {
 		return err
@@ -165,7 +164,7 @@ func examineFolder(ctx context.Context, all disk.Dir, name string, bucket storag
 	}
 	defer marks.Close()
 	hasher := chunk.New(info.DigestKey)
-	store := pack.New(pack.Config{}, pack.Deps{Bucket: bucket, Index: hub.NewIndex(nil, m, time.Now), Hasher: hasher})
-	deps := hub.CollectDeps{State: m, Packs: store, Bucket: bucket, Hasher: hasher, Marks: marks, Boot: boot}
+	store := pack.New(pack.Config{}, pack.Deps{Bucket: bucket, Index: hub.NewIndex(nil, m, on.Now), Hasher: hasher})
+	deps := hub.CollectDeps{State: m, Packs: store, Bucket: bucket, Hasher: hasher, Marks: marks, Boot: on.Boot}
 	return examine(ctx, m, hub.NewCollector(hub.CollectConfig{}, deps), note)
 }

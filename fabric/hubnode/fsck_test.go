@@ -1,4 +1,4 @@
-package node
+package hubnode
 
 import (
 	"fmt"
@@ -22,10 +22,10 @@ import (
 func tamper(t *testing.T, cfg config.Hub, change func(v kv.View)) {
 	t.Helper()
 	all, err := disk.OS(filepath.Join(cfg.Data, "namespaces"))
-	noError(t, err)
-	noError(t, os.RemoveAll(filepath.Join(all.Path(), "main", "log")))
+	must(t, err)
+	must(t, os.RemoveAll(filepath.Join(all.Path(), "main", "log")))
 	apply := func(v kv.View, _ uint64, _ []byte) []byte { change(v); return nil }
-	noError(t, renew(all, "main", state.Config{Apply: apply}, func(m *state.Machine) error {
+	must(t, renew(all, "main", state.Config{Apply: apply}, func(m *state.Machine) error {
 		m.Apply([]uint64{m.Applied() + 1}, [][]byte{nil})
 		return nil
 	}))
@@ -47,7 +47,7 @@ func TestFsckRepairs(t *testing.T) {
 		o := operate(t, cfg)
 		ino := synced(t, o.cold(), "f", noise(1, 600_000))
 		o.stop()
-		fsck := func(f admin.Fsck) ([]admin.Problem, error) { return FsckOffline(t.Context(), cfg, f, discard) }
+		fsck := func(f admin.Fsck) ([]admin.Problem, error) { return FsckOffline(t.Context(), cfg, f, thisMachine) }
 		if found, err := fsck(admin.Fsck{}); err != nil || len(found) > 0 {
 			t.Fatal(found, err)
 		}
@@ -63,13 +63,13 @@ func TestFsckRepairs(t *testing.T) {
 		var fs fabric.FS
 		if !offline {
 			o = operate(t, cfg)
-			fs, fsck = o.cold(), func(f admin.Fsck) ([]admin.Problem, error) { return o.verbs.Fsck(t.Context(), f) }
+			fs, fsck = o.cold(), func(f admin.Fsck) ([]admin.Problem, error) { return o.admin.Fsck(t.Context(), f) }
 			if _, err := fs.Lookup(t.Context(), fs.Root(), namespace.LostAndFound); fabric.CodeOf(err) != fabric.NotExist {
 				t.Fatal(err) // which the spoke now keeps
 			}
 		}
 		found, err := fsck(admin.Fsck{})
-		noError(t, err)
+		must(t, err)
 		mentions(t, found, "has no name", "1 blobs that are not in the index", "lacks 1", "has 1 at a wrong place")
 		found, err = fsck(admin.Fsck{Repair: true})
 		mentions(t, found, "into a new pack", "/lost+found/")
@@ -80,7 +80,7 @@ func TestFsckRepairs(t *testing.T) {
 			fs = operate(t, cfg).cold()
 		}
 		dir, err := fs.Lookup(t.Context(), fs.Root(), namespace.LostAndFound)
-		noError(t, err)
+		must(t, err)
 		if !slices.Equal(read(t, fs, dir.Ino, fmt.Sprintf("%x", uint64(ino))), noise(1, 600_000)) {
 			t.Error("the file has other bytes")
 		}
@@ -95,11 +95,11 @@ func TestFsckSaysWhatItCannotRepair(t *testing.T) {
 		o.overwrite(key, p[:len(p)/2])
 	}
 	o.stop()
-	found, err := FsckOffline(t.Context(), cfg, admin.Fsck{Repair: true}, discard)
-	noError(t, err)
+	found, err := FsckOffline(t.Context(), cfg, admin.Fsck{Repair: true}, thisMachine)
+	must(t, err)
 	mentions(t, found, "marked it as bad", "cannot be read", "shorter than")
 	tamper(t, cfg, func(v kv.View) { v.Set([]byte("m"), []byte("junk")) })
-	found, err = FsckOffline(t.Context(), cfg, admin.Fsck{}, discard)
-	noError(t, err)
+	found, err = FsckOffline(t.Context(), cfg, admin.Fsck{}, thisMachine)
+	must(t, err)
 	mentions(t, found, "does not decode")
 }

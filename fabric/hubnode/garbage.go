@@ -1,10 +1,9 @@
-package node
+package hubnode
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
@@ -21,7 +20,7 @@ func packsOf(info namespace.Info) string { return fmt.Sprintf("%s-%016x", info.N
 
 // collect starts the collector of a namespace; its marks are in the namespace's folder.
 func (h *Hub) collect(s *served, dir disk.Dir) error {
-	marks, err := state.OpenScratch(dir, "marks")
+	marks, err := h.openScratch(dir)
 	if err != nil {
 		return err
 	}
@@ -29,7 +28,7 @@ func (h *Hub) collect(s *served, dir disk.Dir) error {
 		ScrubEvery: h.cfg.Scrub.Duration, ScrubBytes: h.cfg.ScrubBudget.Bytes}
 	s.garbage = hub.NewCollector(cfg, hub.CollectDeps{
 		Log: s.group.log, State: s.group.state, Packs: packs{s.packs}, Bucket: h.bucket, Prefix: packsOf(s.info),
-		Hasher: chunk.New(s.info.DigestKey), Marks: marks, Renewed: s.engine.Heard, Boot: boot, Wall: time.Now,
+		Hasher: chunk.New(s.info.DigestKey), Marks: marks, Renewed: s.engine.Heard, Boot: h.deps.Boot, Wall: h.deps.Now,
 		Recover: s.engine.Recover, Slog: h.slog.With("namespace", s.info.Name),
 	})
 	h.done.Go(func() {
@@ -42,9 +41,16 @@ func (h *Hub) collect(s *served, dir disk.Dir) error {
 	return nil
 }
 
+func (h *Hub) openScratch(dir disk.Dir) (Scratch, error) {
+	if h.deps.OpenScratch != nil {
+		return h.deps.OpenScratch(), nil
+	}
+	return state.OpenScratch(dir, "marks")
+}
+
 // Garbage implements admin.Node.
-func (p *Process) Garbage(ctx context.Context, name string) (out admin.Garbage, err error) {
-	s, err := p.served(ctx, "gc", name)
+func (a Admin) Garbage(ctx context.Context, name string) (out admin.Garbage, err error) {
+	s, err := a.served(ctx, "gc", name)
 	if err != nil {
 		return out, err
 	}
@@ -61,14 +67,14 @@ func (p *Process) Garbage(ctx context.Context, name string) (out admin.Garbage, 
 }
 
 // Collect implements admin.Node. That the last collection still waits is no error.
-func (p *Process) Collect(ctx context.Context, name string) error {
-	s, err := p.led(ctx, "gc", name)
+func (a Admin) Collect(ctx context.Context, name string) error {
+	s, err := a.led(ctx, "gc", name)
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancel(ctx) // the hub does not wait for an operator
 	defer cancel()
-	defer context.AfterFunc(p.hub.ctx, cancel)()
+	defer context.AfterFunc(a.hub.ctx, cancel)()
 	if err := s.garbage.Reap(ctx); err != nil {
 		return err
 	}
@@ -79,8 +85,8 @@ func (p *Process) Collect(ctx context.Context, name string) error {
 }
 
 // Undelete implements admin.Node.
-func (p *Process) Undelete(ctx context.Context, u admin.Undelete) (int, error) {
-	s, err := p.led(ctx, "undelete", u.Namespace)
+func (a Admin) Undelete(ctx context.Context, u admin.Undelete) (int, error) {
+	s, err := a.led(ctx, "undelete", u.Namespace)
 	if err != nil {
 		return 0, err
 	}
@@ -88,8 +94,8 @@ func (p *Process) Undelete(ctx context.Context, u admin.Undelete) (int, error) {
 }
 
 // Verify implements admin.Node.
-func (p *Process) Verify(ctx context.Context, step admin.ScrubStep) (admin.Verified, error) {
-	s, err := p.led(ctx, "scrub", step.Namespace)
+func (a Admin) Verify(ctx context.Context, step admin.ScrubStep) (admin.Verified, error) {
+	s, err := a.led(ctx, "scrub", step.Namespace)
 	if err != nil {
 		return admin.Verified{}, err
 	}
@@ -98,8 +104,8 @@ func (p *Process) Verify(ctx context.Context, step admin.ScrubStep) (admin.Verif
 }
 
 // Heal implements admin.Node.
-func (p *Process) Heal(ctx context.Context, name string) (admin.Damage, error) {
-	s, err := p.led(ctx, "scrub", name)
+func (a Admin) Heal(ctx context.Context, name string) (admin.Damage, error) {
+	s, err := a.led(ctx, "scrub", name)
 	if err != nil {
 		return admin.Damage{}, err
 	}

@@ -1,9 +1,8 @@
-package node
+package hubnode
 
 import (
 	"bytes"
 	"fmt"
-	"log/slog"
 	"path/filepath"
 	"testing"
 	"time"
@@ -22,7 +21,7 @@ func TestGarbageGoes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if s.hub, err = OpenHub(t.Context(), *c.Hub, slog.New(slog.DiscardHandler)); err != nil {
+	if s.hub, err = Open(t.Context(), *c.Hub, Deps{Host: thisMachine}); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {

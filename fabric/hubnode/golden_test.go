@@ -1,4 +1,4 @@
-package node
+package hubnode
 
 import (
 	"encoding/json"
@@ -16,15 +16,15 @@ func TestPositionFilesGolden(t *testing.T) {
 	for _, name := range []string{"runs", "seen", "generation"} {
 		p, err := os.ReadFile("testdata/" + name + "-v1.golden")
 		must(t, err)
-		must(t, writeFile(dir, name, p))
+		must(t, disk.WriteFile(dir, name, p))
 	}
-	if runs, err := beginRun(dir, 60); err != nil || len(runs) != 3 || !slices.Equal(runs[:2], []run{{7, 1}, {9, 40}}) {
+	if runs, err := beginRun(dir, run{11, 60}); err != nil || len(runs) != 3 || !slices.Equal(runs[:2], []run{{7, 1}, {9, 40}}) {
 		t.Errorf("runs: %v, %v", runs, err)
 	}
 	if n, err := readGeneration(dir); err != nil || n != 2 {
 		t.Errorf("generation: %v, %v", n, err)
 	}
-	p, err := readFile(dir, "seen")
+	p, err := disk.ReadFile(dir, "seen")
 	must(t, err)
 	var seen map[string]wire.Position
 	if err := json.Unmarshal(p, &seen); err != nil || seen["main"] != (wire.Position{History: 3, Run: 9, Index: 52}) {

@@ -1,4 +1,4 @@
-package node
+package hubnode
 
 import (
 	"cmp"
@@ -16,8 +16,8 @@ import (
 )
 
 // SetGrant implements admin.Node.
-func (p *Process) SetGrant(ctx context.Context, g admin.Grant) error {
-	s, _, err := p.spokeNamed(ctx, g.Spoke)
+func (a Admin) SetGrant(ctx context.Context, g admin.Grant) error {
+	s, _, err := a.spokeNamed(ctx, g.Spoke)
 	if err != nil {
 		return err
 	}
@@ -28,7 +28,7 @@ func (p *Process) SetGrant(ctx context.Context, g admin.Grant) error {
 	} else if len(s.Grants) == len(was.Grants) {
 		return &fabric.Error{Op: fmt.Sprintf("grant of %s for %s", g.Grant.Namespace, g.Spoke), Code: fabric.NotExist}
 	}
-	return p.set(ctx, "set grant", system.Command{SetSpoke: &s, Was: &was})
+	return a.set(ctx, "set grant", system.Command{SetSpoke: &s, Was: &was})
 }
 
 // keepLimits gives the grants of a token with the limits of the old ones: one more node must not lift them.
@@ -146,15 +146,4 @@ func (w *warden) unfit(now time.Time) (all []namespace.Session) {
 	}
 	w.writers = writers
 	return all
-}
-
-// limit tells each attached namespace its grant; one without takes no more changes.
-func (s *Spoke) limit(grants []system.Grant) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	site := system.Spoke{Grants: grants}
-	for name, a := range s.spokes {
-		g, ok := site.Granted(name)
-		a.spoke.Limit(g.Limits, g.ReadOnly || !ok)
-	}
 }

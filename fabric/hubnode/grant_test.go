@@ -1,7 +1,6 @@
-package node
+package hubnode
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -13,13 +12,13 @@ import (
 	"github.com/spokefs/spokefs/fabric/system"
 )
 
-func (n *hubNode) grant(t *testing.T, g system.Grant) {
+func (n *testNode) grant(t *testing.T, g system.Grant) {
 	t.Helper()
 	g.Namespace = "main"
 	must(t, n.SetGrant(t.Context(), admin.Grant{Spoke: "west", Grant: g}))
 }
 
-func (n *hubNode) main(t *testing.T) *served {
+func (n *testNode) main(t *testing.T) *served {
 	t.Helper()
 	s, err := n.hub.namespace("main")
 	must(t, err)
@@ -52,10 +51,7 @@ func TestGrantChangesUnderARunningSpoke(t *testing.T) {
 		p, err := s.spoke.Site.Portal("main")
 		return err == nil && slices.Equal(p.Policy().Protocols, []string{"nfs"})
 	})
-	if err := s.Mount(t.Context(), admin.Mount{Portal: "main", Dir: t.TempDir()}); !errors.Is(err, fabric.Denied) {
-		t.Errorf("mount: %v", err)
-	}
-	if _, ok := s.keys.Key("key"); ok {
+	if _, ok := s.spoke.Key("key"); ok {
 		t.Error("the spoke has a key for S3")
 	}
 

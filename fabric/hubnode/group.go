@@ -1,4 +1,4 @@
-package node
+package hubnode
 
 import (
 	"context"
@@ -8,21 +8,56 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/consensus"
+	"github.com/spokefs/spokefs/fabric/hub"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/state"
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
-// group is one Raft group at this node: its log and its state. What is proposed here goes to whichever
-// node leads.
+// Log is this node's end of a group's replicated log. consensus.Log documents the methods.
+type Log interface {
+	hub.Log
+	// Anywhere returns the same log, except that proposals go to whichever node leads.
+	Anywhere() hub.Log
+	Leader() consensus.Voter
+	Voters() ([]consensus.Voter, error)
+	Settle(ctx context.Context, want []consensus.Voter) (done bool, err error)
+	Hand(ctx context.Context, to consensus.Voter) error
+	Removed(ctx context.Context) bool
+	Close() error
+}
+
+// State is this node's replica of a group's state. state.Machine documents the methods.
+type State interface {
+	hub.State
+	Applied() uint64
+	Checkpoint(name string) error
+	Forget(name string) error
+	Close() error
+}
+
+// raftLog adapts consensus.Log to Log.
+type raftLog struct{ *consensus.Log }
+
+// Anywhere implements Log.
+func (l raftLog) Anywhere() hub.Log { return consensus.Anywhere{Log: l.Log} }
+
+// group is one Raft group at this node.
 type group struct {
-	log   *consensus.Log
-	state *state.Machine
+	log   Log
+	state State
 }
 
 // openGroup opens a group's state and then its log, which brings the state up to date. first are the
 // members that begin the group; none if it has begun without this node.
 func (h *Hub) openGroup(dir disk.Dir, name string, first []consensus.Voter, apply func(v kv.View, index uint64, cmd []byte) []byte) (*group, error) {
+	if h.deps.OpenGroup != nil {
+		log, replica, err := h.deps.OpenGroup(name)
+		if err != nil {
+			return nil, err
+		}
+		return &group{log, replica}, nil
+	}
 	stateDir, err := dir.Dir("state")
 	if err != nil {
 		return nil, err
@@ -31,20 +66,20 @@ func (h *Hub) openGroup(dir disk.Dir, name string, first []consensus.Voter, appl
 	if err != nil {
 		return nil, err
 	}
-	g := &group{}
-	if g.state, err = state.Open(state.Config{Apply: apply}, stateDir); err != nil {
+	replica, err := state.Open(state.Config{Apply: apply}, stateDir)
+	if err != nil {
 		return nil, err
 	}
 	deps := consensus.Deps{Disk: logDir, Stream: consensus.Alone(), Fatal: h.fatal, Slog: h.slog}
 	if h.peers != nil {
 		deps.Stream, deps.Relay = h.peers.mux.Layer(name), h.peers.mux.Layer(name+"/relay")
 	}
-	g.log, err = consensus.New(consensus.Config{Group: name, Node: h.who.ID, Voters: first}, g.state, deps)
+	log, err := consensus.New(consensus.Config{Group: name, Node: h.who.ID, Voters: first}, replica, deps)
 	if err != nil {
-		g.state.Close()
+		replica.Close()
 		return nil, err
 	}
-	return g, nil
+	return &group{raftLog{log}, replica}, nil
 }
 
 // patience is how long an operator's call waits for a leader.
@@ -70,7 +105,7 @@ func await(ctx context.Context, call func(ctx context.Context) error) error {
 // propose proposes one command, once there is a leader. Unknown: it may have been carried out.
 func (g *group) propose(ctx context.Context, cmd []byte) (res []byte, err error) {
 	err = await(ctx, func(ctx context.Context) error {
-		res, err = consensus.Anywhere{Log: g.log}.Propose(ctx, cmd)
+		res, err = g.log.Anywhere().Propose(ctx, cmd)
 		return err
 	})
 	return res, err
@@ -79,7 +114,7 @@ func (g *group) propose(ctx context.Context, cmd []byte) (res []byte, err error)
 // sync returns once all is applied here that was answered before the call.
 func (g *group) sync(ctx context.Context) error {
 	return await(ctx, func(ctx context.Context) error {
-		err := consensus.Anywhere{Log: g.log}.Barrier(ctx)
+		err := g.log.Anywhere().Barrier(ctx)
 		if fabric.CodeOf(err) == fabric.Unknown {
 			return fabric.Unavailable // a barrier does nothing: ask again
 		}

@@ -1,4 +1,4 @@
-package node
+package hubnode
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/fsutil"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 )
@@ -37,8 +38,8 @@ func heldIn(v kv.View) (all []admin.Held) {
 }
 
 // AcceptLoss implements admin.Node.
-func (p *Process) AcceptLoss(ctx context.Context, l admin.Loss) (released []admin.Held, err error) {
-	s, err := p.led(ctx, "revoke", l.Namespace)
+func (a Admin) AcceptLoss(ctx context.Context, l admin.Loss) (released []admin.Held, err error) {
+	s, err := a.led(ctx, "revoke", l.Namespace)
 	if err != nil {
 		return nil, err
 	}
@@ -46,9 +47,9 @@ func (p *Process) AcceptLoss(ctx context.Context, l admin.Loss) (released []admi
 	all := heldIn(v)
 	done()
 	var inos []fabric.Ino
-	top := segments(l.Path)
+	top := fsutil.Split(l.Path)
 	for _, h := range all {
-		if path := segments(h.Path); len(path) >= len(top) && slices.Equal(path[:len(top)], top) {
+		if path := fsutil.Split(h.Path); len(path) >= len(top) && slices.Equal(path[:len(top)], top) {
 			released, inos = append(released, h), append(inos, h.Ino)
 		}
 	}

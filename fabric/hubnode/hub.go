@@ -1,48 +1,58 @@
-package node
+// Package hubnode runs one node of a hub: the system Raft group, a group and a hub.Namespace for each namespace, and
+// everything around them.
+//
+//   - hub.go and namespace.go open and close the node and its namespaces.
+//   - rpc.go answers spokes; grant.go and version.go decide which of them may have sessions.
+//   - members.go and health.go keep the hub's nodes together.
+//   - ownership.go, backup.go, restore.go and rollback.go guard the bucket and recover from it.
+//   - [Admin] has the operator's commands.
+//   - colocated.go connects the spoke that runs in the hub's own process.
+//
+// Clocks, disks, buckets and the network are passed in through [Deps].
+package hubnode
 
 import (
+	"cmp"
 	"context"
-	"crypto/rand"
-	"encoding/binary"
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"iter"
 	"log/slog"
-	"slices"
+	"net"
 	"sync"
-	"time"
 
+	"github.com/spokefs/spokefs/cache"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/consensus"
-	"github.com/spokefs/spokefs/fabric/hub"
+	"github.com/spokefs/spokefs/fabric/host"
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/kv"
-	"github.com/spokefs/spokefs/fabric/namespace"
-	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/fabric/wire"
+	"github.com/spokefs/spokefs/internal/diskcache"
 	"github.com/spokefs/spokefs/storage"
-	"github.com/spokefs/spokefs/storage/chunk"
 	"github.com/spokefs/spokefs/storage/disk"
-	"github.com/spokefs/spokefs/storage/pack"
 )
 
 // Hub is a hub node: the system group, and a group with its engine per namespace.
 type Hub struct {
-	cfg    config.Hub
-	dir    disk.Dir
-	unlock func() error
-	stored *counted       // the bucket as the store has it
-	bucket storage.Bucket // its plain text
-	tenure *tenure
-	cache  *diskCache // of the bucket; nil if switched off
-	slog   *slog.Logger
-	who    standing
-	peers  *peers // nil: the hub has one node
-	system *group
-	ca     *identity.CA
-	home   *home
+	cfg     config.Hub
+	deps    Deps
+	dir     disk.Dir
+	unlock  func() error
+	stored  *counted       // the bucket as the store has it
+	bucket  storage.Bucket // its plain text
+	tenure  *tenure
+	cache   *diskcache.Cache // of the bucket; nil if switched off
+	slog    *slog.Logger
+	who     standing
+	peers   *peers // nil: the hub has one node
+	system  *group
+	ca      *identity.CA
+	home    *home
+	backups saver
+	refresh func(context.Context) error // of the colocated spoke; see Admin
 
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
@@ -51,30 +61,37 @@ type Hub struct {
 
 	sources sync.Map // name of a bucket -> storage.Source
 
-	opening sync.Mutex // one namespace at a time begins to be served
-	mu      sync.Mutex // guards served
-	served  map[string]*served
+	opening     sync.Mutex              // one namespace at a time begins to be served
+	cacheStores map[string]*cache.Store // by namespace; guarded by opening
+
+	mu     sync.Mutex // guards served
+	served map[string]*served
 }
 
-// served is one namespace at work.
-type served struct {
-	info      namespace.Info
-	group     *group
-	packs     *pack.Store
-	engine    *hub.Namespace
-	garbage   *hub.Collector
-	runs      []run      // of a hub with one node
-	rewinding sync.Mutex // one new history at a time
+// Deps are the dependencies of a Hub.
+type Deps struct {
+	host.Host
+	// OpenGroup, if set, replaces Raft and Pebble. name is "system", or "ns-" and a namespace's name.
+	OpenGroup func(name string) (Log, State, error)
+	// OpenScratch, if set, replaces the garbage collector's scratch space on disk.
+	OpenScratch func() Scratch
+}
+
+// Scratch is a temporary key-value store.
+type Scratch interface {
+	kv.View
+	Close() error
 }
 
 // OpenHub opens a hub node's data and starts its groups. Close ends it. A hub with one node serves its
 // namespaces on return; with more, what the others must agree to comes later.
-func OpenHub(ctx context.Context, cfg config.Hub, log *slog.Logger) (*Hub, error) {
-	h := &Hub{cfg: cfg, slog: log, served: map[string]*served{}, failed: make(chan error, 1)}
-	var err error
-	if h.dir, h.unlock, err = claim(cfg.Data, log); err != nil {
+func Open(ctx context.Context, cfg config.Hub, deps Deps) (*Hub, error) {
+	h := &Hub{cfg: cfg, deps: deps, slog: deps.Log, cacheStores: map[string]*cache.Store{}, served: map[string]*served{}, failed: make(chan error, 1)}
+	dir, err := deps.Claim(cfg.Data)
+	if err != nil {
 		return nil, fmt.Errorf("hub: %w", err)
 	}
+	h.dir, h.unlock, h.backups.hub = dir.Dir, dir.Unlock, h
 	h.ctx, h.cancel = context.WithCancel(context.Background())
 	if err := h.open(ctx); err != nil {
 		h.Close()
@@ -88,7 +105,7 @@ func (h *Hub) open(ctx context.Context) error {
 	if err := h.openCache(); err != nil { // first, because it makes room on a full disk
 		return err
 	}
-	if h.who, err = standingOf(h.dir, h.cfg.Name); err != nil {
+	if h.who, err = standingOf(h.dir, h.cfg.Name, h.deps.Host); err != nil {
 		return err
 	}
 	if err := h.ownBucket(ctx); err != nil {
@@ -104,7 +121,7 @@ func (h *Hub) open(ctx context.Context) error {
 	h.run("use the bucket", h.watchBucket)
 	h.home = newHome(h)
 	if h.cfg.Cluster != "" {
-		if h.peers, err = openPeers(h.ca, &h.cfg); err != nil {
+		if h.peers, err = openPeers(h.ca, &h.cfg, h.deps.Host); err != nil {
 			return err
 		}
 		h.done.Go(func() { h.peers.mux.Run(h.ctx) })
@@ -149,128 +166,20 @@ func (h *Hub) first(agreed []system.Member) (first []consensus.Voter) {
 	return first
 }
 
-// serveAll serves the namespaces that the system group knows of.
-func (h *Hub) serveAll(ctx context.Context) error {
-	v, done := h.system.state.View()
-	all := slices.Collect(system.Namespaces(v))
-	done()
-	for _, n := range all {
-		if err := h.serve(ctx, n); err != nil {
-			return fmt.Errorf("namespace %s: %w", n.Info.Name, err)
-		}
-	}
-	return nil
-}
-
 // clusterID is the name under which this hub owns its bucket's prefix, made at the first start.
 func (h *Hub) clusterID() (string, error) {
-	p, err := readFile(h.dir, "cluster")
+	p, err := disk.ReadFile(h.dir, "cluster")
 	if err != nil || len(p) > 0 {
 		return string(p), err
 	}
-	var id [16]byte
-	rand.Read(id[:])
-	p = []byte(hex.EncodeToString(id[:]))
-	return string(p), writeFile(h.dir, "cluster", p)
+	p = []byte(hex.EncodeToString(h.deps.RandomBytes("cluster", 16)))
+	return string(p), disk.WriteFile(h.dir, "cluster", p)
 }
 
 // fatal ends the process: what the log says happened could not be written (A28).
 func (h *Hub) fatal(err error) {
 	h.slog.Error("the hub cannot go on", "err", err)
 	panic(err)
-}
-
-// applyNamespace applies one command of a namespace's log.
-func applyNamespace(v kv.View, index uint64, cmd []byte) []byte {
-	c, err := namespace.DecodeCommand(cmd)
-	if err != nil {
-		return namespace.AppendResult(nil, &namespace.Result{Verdict: namespace.Refused, Index: index})
-	}
-	res := namespace.Apply(v, index, c)
-	return namespace.AppendResult(nil, &res)
-}
-
-// packs gives hub.Packs its form.
-type packs struct{ *pack.Store }
-
-// Put implements hub.Packs.
-func (p packs) Put(ctx context.Context, c storage.Class, owner fabric.SessionID, blobs []storage.Blob) error {
-	return p.PutFor(ctx, c, pack.Owner(owner), blobs)
-}
-
-// Fetch implements hub.Packs.
-func (p packs) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
-	return p.Store.Fetch(ctx, c, refs)
-}
-
-// serve starts a namespace, unless it is served already: its group, its packs, its engine.
-func (h *Hub) serve(ctx context.Context, n system.Namespace) error {
-	h.opening.Lock()
-	defer h.opening.Unlock()
-	info := n.Info
-	if _, err := h.namespace(info.Name); err == nil {
-		return nil
-	}
-	all, err := h.dir.Dir("namespaces")
-	if err != nil {
-		return err
-	}
-	dir, err := all.Dir(info.Name)
-	if err != nil {
-		return err
-	}
-	s := &served{info: info}
-	if s.group, err = h.openGroup(dir, "ns-"+info.Name, h.first(n.First), applyNamespace); err != nil {
-		return err
-	}
-	if h.peers == nil {
-		if err := s.begin(ctx); err != nil {
-			return errors.Join(err, s.group.close())
-		}
-		if s.runs, err = beginRun(dir, s.group.state.Applied()); err != nil {
-			return errors.Join(err, s.group.close())
-		}
-	}
-	var incarnation [8]byte
-	rand.Read(incarnation[:])
-	hasher := chunk.New(info.DigestKey)
-	s.packs = pack.New(pack.Config{
-		Namespace: packsOf(info), Incarnation: hex.EncodeToString(incarnation[:]),
-	}, pack.Deps{
-		Bucket: h.bucket, Index: hub.NewIndex(consensus.Anywhere{Log: s.group.log}, s.group.state, time.Now),
-		Hasher: hasher, Wall: time.Now, Rand: rand.Reader, Cache: h.cacheOf(info.Name),
-	})
-	s.engine = hub.New(hub.Config{Rights: rights.Config{Lease: h.cfg.Lease.Duration}}, hub.Deps{
-		Log: s.group.log, Anywhere: consensus.Anywhere{Log: s.group.log}, State: s.group.state, Packs: packs{s.packs},
-		Source: h.source, Hasher: hasher,
-		Boot: boot, Wall: wallClock, Rand: rand.Reader, Slog: h.slog.With("namespace", info.Name),
-	})
-	if err := h.collect(s, dir); err != nil {
-		s.group.close()
-		return err
-	}
-	h.done.Go(func() { s.packs.Run(h.ctx) })
-	h.done.Go(func() { s.engine.Run(h.ctx) })
-	h.done.Go(func() { (&warden{h: h, n: s}).run(h.ctx) })
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.served[info.Name] = s
-	return nil
-}
-
-// begin makes the namespace's root, the first time.
-func (s *served) begin(ctx context.Context) error {
-	init := namespace.Command{Wall: wall(), Ops: []namespace.Op{&namespace.Init{Info: s.info, Mode: 0o755}}}
-	_, err := s.group.propose(ctx, namespace.AppendCommand(nil, &init)) // Exist from the second time on
-	return err
-}
-
-// begun says whether that was done, as far as this node knows.
-func (s *served) begun() bool {
-	v, done := s.group.state.View()
-	defer done()
-	_, ok := namespace.GetInfo(v)
-	return ok
 }
 
 // groups lists the groups of this node by name.
@@ -284,17 +193,13 @@ func (h *Hub) groups() map[string]*group {
 	return all
 }
 
-func wall() fabric.Time { return fabric.Time(time.Now().UnixNano()) }
+func (h *Hub) now() fabric.Time { return fabric.Time(h.deps.Now().UnixNano()) }
 
-// namespace gives a namespace at work, or NotExist.
-func (h *Hub) namespace(name string) (*served, error) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if s := h.served[name]; s != nil {
-		return s, nil
-	}
-	return nil, &fabric.Error{Op: "namespace " + name, Code: fabric.NotExist}
-}
+// Dir returns the node's data directory.
+func (h *Hub) Dir() disk.Dir { return h.dir }
+
+// Replicated reports whether the hub may have other nodes.
+func (h *Hub) Replicated() bool { return h.peers != nil }
 
 // change proposes a command of the system group, once the hub works at the level that it needs.
 // Those that can be said again are, when no answer came.
@@ -302,7 +207,7 @@ func (h *Hub) change(ctx context.Context, op string, c system.Command) (system.R
 	if err := h.raise(ctx, c.Needs()); err != nil {
 		return system.Result{}, fmt.Errorf("%s: %w", op, err)
 	}
-	c.Wall = wall()
+	c.Wall = h.now()
 	p, err := h.system.propose(ctx, c.Encode())
 	for fabric.CodeOf(err) == fabric.Unknown && c.RedeemToken == nil && ctx.Err() == nil {
 		p, err = h.system.propose(ctx, c.Encode())
@@ -315,33 +220,6 @@ func (h *Hub) change(ctx context.Context, op string, c system.Command) (system.R
 		err = r.Err(op)
 	}
 	return r, err
-}
-
-// CreateNamespace makes an empty namespace and serves it.
-func (h *Hub) CreateNamespace(ctx context.Context, name string) error {
-	var seed [80]byte
-	rand.Read(seed[:])
-	p := chunk.Default()
-	info := namespace.Info{
-		ID: binary.BigEndian.Uint64(seed[64:]) | 1, Name: name, History: binary.BigEndian.Uint64(seed[72:]) | 1,
-		DigestKey: [32]byte(seed[:32]), HandleKey: [32]byte(seed[32:64]),
-		Chunking: namespace.Chunking{Algorithm: p.Algorithm, Min: p.Min, Mean: p.Mean, Max: p.Max},
-	}
-	n := system.Namespace{Info: info}
-	if h.peers != nil {
-		n.First, _, _ = h.members()
-	}
-	if _, err := h.change(ctx, "create namespace", system.Command{CreateNamespace: &n}); err != nil {
-		return err
-	}
-	if err := h.serve(ctx, n); err != nil {
-		return err
-	}
-	s, err := h.namespace(name)
-	if err != nil {
-		return err
-	}
-	return s.begin(ctx)
 }
 
 // view reads the system group's state after all that was proposed before the call.
@@ -378,37 +256,52 @@ func (h *Hub) Close() error {
 	return errors.Join(append(errs, h.cache.Close(), h.unlock())...)
 }
 
-// readFile reads a small file of a node's folder; empty if it is not there.
-func readFile(dir disk.Dir, name string) ([]byte, error) {
-	f, err := dir.Open(name, disk.Create)
+// Listen begins to answer spokes and, where the hub has several nodes, those; Close ends it. From then
+// on Failed tells why the node cannot go on.
+func (h *Hub) Listen() (addr string, err error) {
+	l, err := h.deps.Listen(h.cfg.Listen)
 	if err != nil {
-		return nil, err
+		return "", err
 	}
-	defer f.Close()
-	n, err := f.Size()
-	if err != nil || n == 0 {
-		return nil, err
+	h.cfg.Listen = l.Addr().String()
+	host, _, err := net.SplitHostPort(cmp.Or(h.cfg.Advertise, h.cfg.Listen))
+	if err != nil {
+		return "", errors.Join(err, l.Close())
 	}
-	p := make([]byte, min(n, 64<<10))
-	_, err = f.ReadAt(p, 0)
-	return p, err
+	tls, err := identity.ServerTLS(h.ca, true, host)
+	if err != nil {
+		return "", errors.Join(err, l.Close())
+	}
+	s, err := wire.NewServer(wire.Config{Speaks: h.cfg.Versions()}, tls, gate{h})
+	if err != nil {
+		return "", errors.Join(err, l.Close())
+	}
+	h.run("answer spokes", func(ctx context.Context) error { return s.Serve(ctx, l) })
+	if h.peers != nil {
+		h.Reconcile()
+		h.run("watch the other nodes", h.watchPeers)
+	}
+	return h.cfg.Listen, nil
 }
 
-// writeFile replaces a small file of a node's folder, durably.
-func writeFile(dir disk.Dir, name string, p []byte) error {
-	tmp := name + ".new"
-	if _, err := dir.Stat(tmp); err == nil {
-		if err := dir.Remove(tmp); err != nil {
-			return err
+// Handler returns what Listen serves to spokes. It and Reconcile replace Listen for a caller that carries the calls
+// itself, as the simulation does.
+func (h *Hub) Handler() wire.Deps { return gate{h} }
+
+// Reconcile starts the loop that keeps a node of a replicated hub in line with the system group.
+func (h *Hub) Reconcile() { h.run("be a node of the hub", h.tend) }
+
+// run runs a part of the node until Close.
+func (h *Hub) run(what string, part func(ctx context.Context) error) {
+	h.done.Go(func() {
+		if err := part(h.ctx); err != nil && h.ctx.Err() == nil {
+			select {
+			case h.failed <- fmt.Errorf("cannot %s: %w", what, err):
+			default:
+			}
 		}
-	}
-	f, err := dir.Open(tmp, disk.CreateNew)
-	if err != nil {
-		return err
-	}
-	_, err = f.WriteAt(p, 0)
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	return errors.Join(dir.Rename(tmp, name), dir.Sync())
+	})
 }
+
+// Failed gives why the node cannot go on, once it cannot.
+func (h *Hub) Failed() <-chan error { return h.failed }

@@ -1,4 +1,4 @@
-package node
+package hubnode
 
 import (
 	"context"
@@ -12,7 +12,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/storage"
-	"github.com/spokefs/spokefs/storage/s3"
 )
 
 // overlaps says whether an import would take in the hub's own objects, among which are the backups with
@@ -28,21 +27,17 @@ func (h *Hub) source(bucket string) (storage.Source, error) {
 	if src, ok := h.sources.Load(bucket); ok {
 		return src.(storage.Source), nil
 	}
-	c := h.cfg.Source(bucket)
-	b, err := s3.New(h.ctx, s3.Config{
-		Bucket: bucket, Endpoint: c.Endpoint, Region: c.Region,
-		CredentialsFile: c.Credentials, Anonymous: c.Anonymous, RequesterPays: c.RequesterPays,
-	})
+	opened, err := h.deps.OpenSource(h.ctx, h.cfg.Source(bucket))
 	if err != nil {
 		return nil, err
 	}
-	src, _ := h.sources.LoadOrStore(bucket, &countingSource{Source: b.Source(), listings: map[string]listing{}})
+	src, _ := h.sources.LoadOrStore(bucket, &countingSource{Source: opened, listings: map[string]listing{}})
 	return src.(storage.Source), nil
 }
 
 // Import implements admin.Node.
-func (p *Process) Import(ctx context.Context, r admin.ImportRequest) error {
-	s, err := p.led(ctx, "import", r.Namespace)
+func (a Admin) Import(ctx context.Context, r admin.ImportRequest) error {
+	s, err := a.led(ctx, "import", r.Namespace)
 	if err != nil {
 		return err
 	}
@@ -50,21 +45,21 @@ func (p *Process) Import(ctx context.Context, r admin.ImportRequest) error {
 	switch {
 	case r.Pause:
 		return named(what, s.engine.PauseImport(ctx, r.Spec.ID()))
-	case overlaps(&p.hub.cfg, &r.Spec):
+	case overlaps(&a.hub.cfg, &r.Spec):
 		return &fabric.Error{Op: what, Code: fabric.Invalid, Err: errors.New("the hub keeps its own objects there")}
 	}
 	return named(what, s.engine.StartImport(ctx, r.Spec))
 }
 
 // Imports implements admin.Node.
-func (p *Process) Imports(ctx context.Context, ns string) ([]namespace.Import, error) {
-	s, err := p.served(ctx, "list imports", ns)
+func (a Admin) Imports(ctx context.Context, ns string) ([]namespace.Import, error) {
+	s, err := a.served(ctx, "list imports", ns)
 	if err != nil {
 		return nil, err
 	}
 	all := s.engine.Imports()
 	for i := range all {
-		src, _ := p.hub.sources.Load(all[i].Bucket)
+		src, _ := a.hub.sources.Load(all[i].Bucket)
 		if src, ok := src.(*countingSource); ok {
 			all[i].Archived = src.archived(all[i].Prefix)
 		}

@@ -1,11 +1,10 @@
-package node
+package hubnode
 
 import (
 	"bytes"
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -21,6 +20,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/fabric/fsutil"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/mem"
@@ -147,7 +147,7 @@ func TestImportGoesOnAfterARestart(t *testing.T) {
 		filepath.Join(s.dir, "hub"), server.URL, secret))
 	must(err)
 	open := func() {
-		s.hub, err = OpenHub(t.Context(), *c.Hub, slog.New(slog.DiscardHandler))
+		s.hub, err = Open(t.Context(), *c.Hub, Deps{Host: thisMachine})
 		must(err)
 	}
 	open()
@@ -222,7 +222,7 @@ func TestImportWithExpiredTokenAndArchivedObject(t *testing.T) {
 	}
 	s := h.west(t)
 	s.start(t)
-	if err := s.Read(ctx, "main", "/cold", io.Discard); !errors.Is(err, storage.ErrArchived) || errors.Is(err, fabric.Denied) {
+	if err := fsutil.ReadFile(ctx, s.root(t), "/cold", io.Discard); !errors.Is(err, storage.ErrArchived) || errors.Is(err, fabric.Denied) {
 		t.Errorf("reading the archived object: %v", err)
 	}
 }

@@ -1,4 +1,4 @@
-package node
+package hubnode
 
 import (
 	"context"
@@ -20,6 +20,15 @@ type beside struct {
 	engine   *hub.Namespace
 	node     string
 	readOnly bool
+}
+
+// DirectConnector connects a spoke in this process to a namespace of a hub with one node, without a grant.
+func (h *Hub) DirectConnector(ns, node string) (spoke.Connector, error) {
+	s, err := h.namespace(ns)
+	if err != nil {
+		return nil, err
+	}
+	return &beside{engine: s.engine, node: node}, nil
 }
 
 // Connect implements spoke.Connector.

@@ -1,4 +1,4 @@
-package node
+package hubnode
 
 import (
 	"context"
@@ -8,12 +8,12 @@ import (
 )
 
 // Outcome implements admin.Node.
-func (p *Process) Outcome(ctx context.Context, id fabric.OpID) (namespace.Outcome, error) {
+func (a Admin) Outcome(ctx context.Context, id fabric.OpID) (namespace.Outcome, error) {
 	name, from, err := namespace.ParseOpID(id)
 	if err != nil {
 		return namespace.Outcome{}, err
 	}
-	s, err := p.served(ctx, "outcome", name)
+	s, err := a.served(ctx, "outcome", name)
 	if err != nil {
 		return namespace.Outcome{}, err
 	}

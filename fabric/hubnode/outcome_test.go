@@ -1,13 +1,11 @@
-package node
+package hubnode
 
 import (
 	"errors"
 	"fmt"
-	"path/filepath"
 	"testing"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/namespace"
 )
 
@@ -19,11 +17,10 @@ func TestOperatorAsksForAnOutcome(t *testing.T) {
 		Ops: []namespace.Op{&namespace.Remove{Dir: fabric.RootIno, Name: "none"}}}
 	_, _, err = s.Apply(t.Context(), c)
 	must(t, errors.Join(err, s.Close(t.Context())))
-	operator := admin.Dial(filepath.Join(h.cfg.Hub.Data, "admin.sock"))
-	if o, err := operator.Outcome(t.Context(), namespace.NameOf("main", &c)); fmt.Sprint(o) != "{carried out [not exist]}" {
+	if o, err := h.Outcome(t.Context(), namespace.NameOf("main", &c)); fmt.Sprint(o) != "{carried out [not exist]}" {
 		t.Error(o, err)
 	}
-	if _, err := operator.Outcome(t.Context(), "main.00.1.1.1.make"); !errors.Is(err, fabric.Invalid) {
+	if _, err := h.Outcome(t.Context(), "main.00.1.1.1.make"); !errors.Is(err, fabric.Invalid) {
 		t.Errorf("half an id: %v", err)
 	}
 }

@@ -1,4 +1,4 @@
-package node
+package hubnode
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/fabric/host"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/disk"
 	"github.com/spokefs/spokefs/storage/pack"
@@ -97,7 +98,7 @@ func exists(ctx context.Context, b storage.Bucket, key string) (bool, error) {
 
 // ownBucket opens the bucket, and sees that it is this hub's and can be read. Only a new hub claims one.
 func (h *Hub) ownBucket(ctx context.Context) error {
-	raw, err := openBucket(ctx, h.cfg.Bucket)
+	raw, err := h.deps.OpenBucket(ctx, h.cfg.Bucket)
 	if err != nil {
 		return err
 	}
@@ -221,11 +222,11 @@ func beginGeneration(ctx context.Context, b storage.Bucket, dir disk.Dir) error 
 }
 
 func writeGeneration(dir disk.Dir, n uint64) error {
-	return writeFile(dir, "generation", strconv.AppendUint(nil, n, 10))
+	return disk.WriteFile(dir, "generation", strconv.AppendUint(nil, n, 10))
 }
 
 func readGeneration(dir disk.Dir) (uint64, error) {
-	p, err := readFile(dir, "generation")
+	p, err := disk.ReadFile(dir, "generation")
 	if err != nil || len(p) == 0 {
 		return 0, err
 	}
@@ -236,8 +237,8 @@ var errOtherBucket = errors.New("this node's bucket is not the hub's: all nodes 
 
 // offerProbe writes an object that the hub must find before it lets this node join, and stores the bucket's
 // generation in dir. The caller must call remove.
-func offerProbe(ctx context.Context, cfg config.Bucket, dir disk.Dir) (key string, remove func(), err error) {
-	b, err := openBucket(ctx, cfg)
+func offerProbe(ctx context.Context, cfg config.Bucket, dir disk.Dir, h host.Host) (key string, remove func(), err error) {
+	b, err := h.OpenBucket(ctx, cfg)
 	if err != nil {
 		return "", nil, err
 	}

@@ -1,20 +1,17 @@
-package node
+package hubnode
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
-	"testing/iotest"
 	"time"
 
-	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/system"
@@ -25,36 +22,36 @@ import (
 func init() { watchEvery, answerTime = 200*time.Millisecond, 100*time.Millisecond }
 
 // startSingle starts a hub of one node with the namespace and portal "main".
-func startSingle(t *testing.T) *hubNode {
+func startSingle(t *testing.T) *testNode {
 	dir, err := os.MkdirTemp("", "hub") // short, for the admin socket
-	noError(t, err)
+	must(t, err)
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	cfg, err := config.Parse("test", fmt.Appendf(nil, "[hub]\ndata = %q\nlisten = %q\nlease = \"5s\"\n[hub.bucket]\npath = %q\n", dir+"/hub", freePort(t), dir+"/bucket"))
-	noError(t, err)
-	n := &hubNode{cfg: cfg}
+	must(t, err)
+	n := &testNode{cfg: cfg}
 	n.start(t)
 	t.Cleanup(n.stop)
-	noError(t, n.CreateNamespace(t.Context(), "main"))
-	noError(t, n.SetPortal(t.Context(), system.Portal{Name: "main", Namespace: "main", Path: "/"}))
+	must(t, n.CreateNamespace(t.Context(), "main"))
+	must(t, n.SetPortal(t.Context(), system.Portal{Name: "main", Namespace: "main", Path: "/"}))
 	return n
 }
 
-func (n *hubNode) admit(t *testing.T, spoke, namespace string) string {
+func (n *testNode) admit(t *testing.T, spoke, namespace string) string {
 	token, err := n.Token(t.Context(), admin.Join{Spoke: spoke, Grants: []system.Grant{{Namespace: namespace}}, TTL: time.Hour, Uses: 1})
-	noError(t, err)
+	must(t, err)
 	return token
 }
 
 func TestAHubRefusesABucketThatItHasNotUsed(t *testing.T) {
 	cfg := hubOn(t, "path = %q", t.TempDir())
 	o := operate(t, cfg)
-	noError(t, os.Remove(filepath.Join(cfg.Bucket.Path, "OWNER")))
+	must(t, os.Remove(filepath.Join(cfg.Bucket.Path, "OWNER")))
 	if err := o.hub.stored.Delete(t.Context(), "any"); !errors.Is(err, storage.ErrDenied) {
 		t.Errorf("a delete without ownership: %v", err)
 	}
 	o.stop()
 	cfg.Bucket.Path = t.TempDir()
-	_, err := OpenHub(t.Context(), cfg, discard)
+	_, err := Open(t.Context(), cfg, Deps{Host: thisMachine})
 	if written, _ := os.ReadDir(cfg.Bucket.Path); !errors.Is(err, storage.ErrDenied) || len(written) > 0 {
 		t.Errorf("got %v, and %d objects", err, len(written))
 	}
@@ -76,12 +73,12 @@ func TestANodeWithAnotherBucketCannotJoin(t *testing.T) {
 	dir := t.TempDir()
 	first := startNode(t, dir, 1, "")
 	token, err := first.HubToken(t.Context(), time.Hour)
-	noError(t, err)
+	must(t, err)
 	cfg, copied := *first.cfg.Hub, t.TempDir()
-	noError(t, os.CopyFS(copied, os.DirFS(cfg.Bucket.Path)))
+	must(t, os.CopyFS(copied, os.DirFS(cfg.Bucket.Path)))
 	for _, cfg.Bucket.Path = range []string{t.TempDir(), copied} {
 		cfg.Name, cfg.Data = "hub-2", t.TempDir()
-		if err := JoinHub(t.Context(), cfg, token); !errors.Is(err, errOtherBucket) {
+		if err := Join(t.Context(), cfg, token, thisMachine); !errors.Is(err, errOtherBucket) {
 			t.Errorf("got %v", err)
 		}
 	}
@@ -92,28 +89,28 @@ func TestRestoreBesideALiveHub(t *testing.T) {
 	o := operate(t, hubOn(t, "path = %q", t.TempDir()))
 	live := o.hub.cfg
 	synced(t, o.cold(), "file", noise(1, 100_000))
-	_, err := o.verbs.Backup(t.Context())
-	noError(t, err)
+	_, err := o.admin.Backup(t.Context())
+	must(t, err)
 	drill, before := hubOn(t, "path = %q", live.Bucket.Path), o.objects("")
-	if _, found, err := VerifyBackup(t.Context(), drill, "", discard); err != nil || len(found) > 0 || !maps.EqualFunc(before, o.objects(""), slices.Equal) {
+	if _, found, err := VerifyBackup(t.Context(), drill, "", thisMachine); err != nil || len(found) > 0 || !maps.EqualFunc(before, o.objects(""), slices.Equal) {
 		t.Errorf("verifying found %v, %v, or changed the bucket", found, err)
 	}
 	usual := answerTime
 	answerTime = time.Hour // the answer ends the wait
-	_, err = RestoreHub(t.Context(), drill, "", discard)
+	_, err = Restore(t.Context(), drill, "", thisMachine)
 	if answerTime = usual; !errors.Is(err, storage.ErrDenied) {
 		t.Fatalf("restore beside a live hub: %v", err)
 	}
 	for key := range o.objects("main-") {
-		noError(t, o.hub.stored.Delete(t.Context(), key))
+		must(t, o.hub.stored.Delete(t.Context(), key))
 	}
-	if _, found, err := VerifyBackup(t.Context(), drill, "", discard); err != nil || len(found) == 0 {
+	if _, found, err := VerifyBackup(t.Context(), drill, "", thisMachine); err != nil || len(found) == 0 {
 		t.Errorf("missing packs were not found: %v", err)
 	}
 	o.stop()
-	_, err = RestoreHub(t.Context(), drill, "", discard)
-	noError(t, err)
-	if _, err := OpenHub(t.Context(), live, discard); !errors.Is(err, storage.ErrDenied) {
+	_, err = Restore(t.Context(), drill, "", thisMachine)
+	must(t, err)
+	if _, err := Open(t.Context(), live, Deps{Host: thisMachine}); !errors.Is(err, storage.ErrDenied) {
 		t.Errorf("the old hub starts after the restore: %v", err)
 	}
 }
@@ -123,24 +120,24 @@ func TestRestoreAfterACleanStopKeepsRevocations(t *testing.T) {
 	n, ctx := startSingle(t), t.Context()
 	synced(t, n.root(t), "file", noise(1, 100_000))
 	n.admit(t, "west", "main")
-	noError(t, n.SetKey(ctx, system.Key{Access: "SPOKEACCESSKEY0001", Secret: strings.Repeat("s", 40)}))
+	must(t, n.SetKey(ctx, system.Key{Access: "SPOKEACCESSKEY0001", Secret: strings.Repeat("s", 40)}))
 	n.stop()
-	names, err := Backups(ctx, *n.cfg.Hub)
+	names, err := Backups(ctx, *n.cfg.Hub, thisMachine)
 	if err != nil || len(names) == 0 {
 		t.Fatalf("no backup after a stop: %v", err)
 	}
 	n.start(t)
-	noError(t, n.Revoke(ctx, "west"))
-	noError(t, n.RemoveKey(ctx, "SPOKEACCESSKEY0001"))
+	must(t, n.Revoke(ctx, "west"))
+	must(t, n.RemoveKey(ctx, "SPOKEACCESSKEY0001"))
 	n.stop()
-	noError(t, os.RemoveAll(n.cfg.Hub.Data))
-	_, err = RestoreHub(ctx, *n.cfg.Hub, names[len(names)-1], discard)
-	noError(t, err)
+	must(t, os.RemoveAll(n.cfg.Hub.Data))
+	_, err = Restore(ctx, *n.cfg.Hub, names[len(names)-1], thisMachine)
+	must(t, err)
 	n.start(t)
 	has(t, n.root(t), "file", noise(1, 100_000))
 	spokes, _ := n.Spokes(ctx)
 	keys, _ := n.Keys(ctx)
-	if status, _ := n.Status(ctx); len(spokes) != 1 || !spokes[0].Revoked || len(keys) > 0 || !status.Namespaces[0].Unconfirmed {
+	if status := n.status(); len(spokes) != 1 || !spokes[0].Revoked || len(keys) > 0 || !status.Namespaces[0].Unconfirmed {
 		t.Errorf("spokes %+v, keys %+v, status %+v", spokes, keys, status.Namespaces)
 	}
 }
@@ -157,23 +154,12 @@ func TestBackupSchedule(t *testing.T) {
 	}
 }
 
-func TestCommandsHaveNoDestructiveSideEffects(t *testing.T) {
-	n, ctx := startSingle(t), t.Context()
-	noError(t, n.CreateNamespace(ctx, "two"))
+func TestATokenKeepsOtherGrants(t *testing.T) {
+	n := startSingle(t)
+	must(t, n.CreateNamespace(t.Context(), "two"))
 	n.admit(t, "west", "main")
 	n.admit(t, "west", "two")
-	if spokes, _ := n.Spokes(ctx); len(spokes[0].Grants) != 2 {
+	if spokes, _ := n.Spokes(t.Context()); len(spokes[0].Grants) != 2 {
 		t.Errorf("a token left the grants %+v", spokes[0].Grants)
-	}
-	fs := n.root(t)
-	_, err := fs.SetAttr(ctx, synced(t, fs, "file", []byte("precious")), fabric.SetAttr{Set: fabric.SetMode, Mode: 0o600})
-	noError(t, err)
-	if n.Write(ctx, "main", "/file", io.MultiReader(strings.NewReader("half"), iotest.ErrReader(io.ErrUnexpectedEOF))) == nil {
-		t.Error("an upload that was cut off succeeded")
-	}
-	has(t, fs, "file", []byte("precious"))
-	noError(t, n.Write(ctx, "main", "/file", strings.NewReader("whole")))
-	if a, err := fs.Lookup(ctx, fs.Root(), "file"); err != nil || a.Mode != 0o600 || a.Size != 5 {
-		t.Errorf("after an overwrite: %+v, %v", a, err)
 	}
 }

@@ -1,4 +1,4 @@
-package node
+package hubnode
 
 import (
 	"context"
@@ -6,12 +6,13 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/fsutil"
 	"github.com/spokefs/spokefs/fabric/namespace"
 )
 
 // Quotas implements admin.Node.
-func (p *Process) Quotas(ctx context.Context, ns string) ([]admin.Quota, error) {
-	s, err := p.served(ctx, "list quotas", ns)
+func (a Admin) Quotas(ctx context.Context, ns string) ([]admin.Quota, error) {
+	s, err := a.served(ctx, "list quotas", ns)
 	if err != nil {
 		return nil, err
 	}
@@ -22,19 +23,19 @@ func (p *Process) Quotas(ctx context.Context, ns string) ([]admin.Quota, error) 
 		if q.Gone {
 			continue
 		}
-		a := admin.Quota{Namespace: ns, Path: q.Path, Bytes: q.Bytes, Inodes: q.Inodes, Used: q.Used, UsedInodes: q.UsedInodes, Counting: q.Counting}
+		quota := admin.Quota{Namespace: ns, Path: q.Path, Bytes: q.Bytes, Inodes: q.Inodes, Used: q.Used, UsedInodes: q.UsedInodes, Counting: q.Counting}
 		if q.Tree == fabric.RootIno { // what is in other trees counts here, too
 			u := namespace.Usage(v, 0)
-			a.Used, a.UsedInodes = u.Bytes-u.FreeBytes, u.Inodes-u.FreeInodes
+			quota.Used, quota.UsedInodes = u.Bytes-u.FreeBytes, u.Inodes-u.FreeInodes
 		}
-		out = append(out, a)
+		out = append(out, quota)
 	}
 	return out, nil
 }
 
 // SetQuota implements admin.Node.
-func (p *Process) SetQuota(ctx context.Context, q admin.Quota) error {
-	s, err := p.led(ctx, "set quota", q.Namespace)
+func (a Admin) SetQuota(ctx context.Context, q admin.Quota) error {
+	s, err := a.led(ctx, "set quota", q.Namespace)
 	if err != nil {
 		return err
 	}
@@ -42,13 +43,13 @@ func (p *Process) SetQuota(ctx context.Context, q admin.Quota) error {
 	if err != nil {
 		return err
 	}
-	path := "/" + strings.Join(segments(q.Path), "/")
+	path := "/" + strings.Join(fsutil.Split(q.Path), "/")
 	return named("quota of "+path, s.engine.SetQuota(ctx, &namespace.SetQuota{Dir: dir, Path: path, Bytes: q.Bytes, Inodes: q.Inodes}))
 }
 
 // RemoveQuota implements admin.Node.
-func (p *Process) RemoveQuota(ctx context.Context, q admin.Quota) error {
-	s, err := p.led(ctx, "remove quota", q.Namespace)
+func (a Admin) RemoveQuota(ctx context.Context, q admin.Quota) error {
+	s, err := a.led(ctx, "remove quota", q.Namespace)
 	if err != nil {
 		return err
 	}

@@ -1,4 +1,4 @@
-package node
+package hubnode
 
 import (
 	"cmp"
@@ -91,14 +91,4 @@ func (h *Hub) Requests() admin.Requests {
 	c := h.stored
 	return admin.Requests{Puts: c.puts.Load(), Gets: c.gets.Load(), Heads: c.heads.Load(), Deletes: c.deletes.Load(), Lists: c.lists.Load(),
 		Fault: c.fault()}
-}
-
-// Dirty is how many files of the first spoke are not published.
-func (l *LocalSite) Dirty() (n int) {
-	l.Spoke.mu.Lock()
-	defer l.Spoke.mu.Unlock()
-	for _, a := range l.Spoke.spokes {
-		n += a.spoke.Status().Dirty
-	}
-	return n
 }

@@ -1,7 +1,8 @@
-package node
+package hubnode
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -10,6 +11,10 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/fabric/host"
+	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/state"
+	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/backup"
 	"github.com/spokefs/spokefs/storage/disk"
@@ -19,12 +24,13 @@ import (
 // RestoreHub fills an empty data folder from a backup in the bucket, the newest if name is "". It refuses if a
 // hub still uses the bucket, and locks out the hub that made the backup. Files come back as they were then;
 // spokes begin new sessions.
-func RestoreHub(ctx context.Context, cfg config.Hub, name string, log *slog.Logger) (m backup.Manifest, err error) {
-	dir, unlock, err := claim(cfg.Data, log)
+func Restore(ctx context.Context, cfg config.Hub, name string, h host.Host) (m backup.Manifest, err error) {
+	data, err := h.Claim(cfg.Data)
 	if err != nil {
 		return m, err
 	}
-	defer unlock()
+	defer data.Unlock()
+	dir := data.Dir
 	list, err := dir.List()
 	if err != nil {
 		return m, err
@@ -34,7 +40,7 @@ func RestoreHub(ctx context.Context, cfg config.Hub, name string, log *slog.Logg
 			return m, fmt.Errorf("%s is not empty: it has %s", cfg.Data, e.Name)
 		}
 	}
-	stored, err := openBucket(ctx, cfg.Bucket)
+	stored, err := h.OpenBucket(ctx, cfg.Bucket)
 	if err != nil {
 		return m, err
 	}
@@ -48,24 +54,24 @@ func RestoreHub(ctx context.Context, cfg config.Hub, name string, log *slog.Logg
 	if err := pack.Own(ctx, stored, "", m.Cluster); err != nil {
 		return m, err
 	}
-	log.Info("checking that no hub uses the bucket", "wait", answerTime)
+	h.Log.Info("checking that no hub uses the bucket", "wait", answerTime)
 	if err := checkAbandoned(ctx, stored); err != nil {
 		return m, err
 	}
-	if err := unpack(ctx, b, m, dir, log); err != nil {
+	if err := unpack(ctx, b, m, dir, h); err != nil {
 		return m, err
 	}
 	if err := beginGeneration(ctx, stored, dir); err != nil {
 		return m, err
 	}
 	// Last: without it a hub that starts here has no right to the bucket.
-	return m, writeFile(dir, "cluster", []byte(m.Cluster))
+	return m, disk.WriteFile(dir, "cluster", []byte(m.Cluster))
 }
 
 // VerifyBackup restores a backup into a temporary directory and checks it as fsck does. It only reads the bucket,
 // and leaves the data folder alone, so it is safe beside a running hub.
-func VerifyBackup(ctx context.Context, cfg config.Hub, name string, log *slog.Logger) (m backup.Manifest, found []admin.Problem, err error) {
-	b, err := openPlain(ctx, cfg)
+func VerifyBackup(ctx context.Context, cfg config.Hub, name string, h host.Host) (m backup.Manifest, found []admin.Problem, err error) {
+	b, err := openPlain(ctx, cfg, h)
 	if err != nil {
 		return m, nil, err
 	}
@@ -76,14 +82,16 @@ func VerifyBackup(ctx context.Context, cfg config.Hub, name string, log *slog.Lo
 		return m, nil, err
 	}
 	defer os.RemoveAll(cfg.Data)
-	dir, err := disk.OS(cfg.Data)
+	dir, err := h.OpenDir(cfg.Data)
 	if err != nil {
 		return m, nil, err
 	}
-	if err := unpack(ctx, b, m, dir, slog.New(slog.DiscardHandler)); err != nil {
+	quiet := h
+	quiet.Log = slog.New(slog.DiscardHandler)
+	if err := unpack(ctx, b, m, dir, quiet); err != nil {
 		return m, nil, err
 	}
-	found, err = checkStopped(ctx, cfg, "", log)
+	found, err = checkStopped(ctx, cfg, "", h)
 	return m, found, err
 }
 
@@ -103,7 +111,7 @@ func findBackup(ctx context.Context, b storage.Bucket, name string) (m backup.Ma
 }
 
 // unpack turns a backup into the state of a new hub in dir.
-func unpack(ctx context.Context, b storage.Bucket, m backup.Manifest, dir disk.Dir, log *slog.Logger) error {
+func unpack(ctx context.Context, b storage.Bucket, m backup.Manifest, dir disk.Dir, h host.Host) error {
 	later, err := accessChangesSince(ctx, b, m.Taken)
 	if err != nil {
 		return err
@@ -111,5 +119,51 @@ func unpack(ctx context.Context, b storage.Bucket, m backup.Manifest, dir disk.D
 	if err := backup.Restore(ctx, b, m, dir); err != nil {
 		return err
 	}
-	return restart(dir, later, log)
+	return restart(dir, later, h)
+}
+
+// restart begins a new history of each restored namespace, and forgets the lost hub's nodes. It repeats the
+// access changes that came after the backup.
+func restart(dir disk.Dir, later accessChanges, h host.Host) error {
+	now := fabric.Time(h.Now().UnixNano())
+	all, err := dir.Dir("namespaces")
+	if err != nil {
+		return err
+	}
+	list, err := all.List()
+	if err != nil {
+		return err
+	}
+	for _, e := range list {
+		c := namespace.Command{Wall: now, Ops: []namespace.Op{&namespace.Reborn{History: randomID(h, "history")}}}
+		err := renew(all, e.Name, state.Config{Apply: applyNamespace}, func(m *state.Machine) error {
+			p := m.Apply([]uint64{m.Applied() + 1}, [][]byte{namespace.AppendCommand(nil, &c)})[0]
+			res, err := namespace.DecodeResult(p)
+			if err == nil && (len(res.Ops) != 1 || res.Ops[0].Code != fabric.OK) {
+				err = fabric.Internal
+			}
+			return err
+		})
+		if err != nil {
+			return fmt.Errorf("namespace %s: %w", e.Name, err)
+		}
+	}
+	return renew(dir, "system", state.Config{Apply: system.Apply}, func(m *state.Machine) error {
+		if err := applyOffline(m, system.Command{Reborn: true}); err != nil {
+			return err
+		}
+		return later.replay(m, h.Log)
+	})
+}
+
+func renew(dir disk.Dir, name string, cfg state.Config, change func(m *state.Machine) error) error {
+	at, err := subfolder(dir, path.Join(name, "state"))
+	if err != nil {
+		return err
+	}
+	m, err := state.Open(cfg, at)
+	if err != nil {
+		return err
+	}
+	return errors.Join(change(m), m.Close())
 }

@@ -1,14 +1,14 @@
-package node
+package hubnode
 
 import (
-	"bytes"
 	"context"
+	"encoding/binary"
 	"encoding/json"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/host"
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/wire"
@@ -24,23 +24,28 @@ type run struct {
 	First uint64 `json:"first"` // index of its first command
 }
 
+// randomID returns a number that is never 0.
+func randomID(h host.Host, purpose string) uint64 {
+	return binary.BigEndian.Uint64(h.RandomBytes(purpose, 8)) | 1
+}
+
 // maxRuns is how many starts are remembered.
 const maxRuns = 512
 
 // beginRun records a start in a namespace's folder and returns all that are remembered, oldest first.
-func beginRun(dir disk.Dir, first uint64) (runs []run, err error) {
-	p, err := readFile(dir, "runs")
+func beginRun(dir disk.Dir, this run) (runs []run, err error) {
+	p, err := disk.ReadFile(dir, "runs")
 	if err == nil && len(p) > 0 {
 		err = json.Unmarshal(p, &runs)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read runs: %w", err)
 	}
-	runs = append(runs[max(len(runs)+1-maxRuns, 0):], run{rand.Uint64() | 1, first})
+	runs = append(runs[max(len(runs)+1-maxRuns, 0):], this)
 	if p, err = json.Marshal(runs); err != nil {
 		return nil, err
 	}
-	return runs, writeFile(dir, "runs", p)
+	return runs, disk.WriteFile(dir, "runs", p)
 }
 
 // isBehind reports whether a log that is at now, after those runs, lacks something that a spoke has seen.
@@ -93,33 +98,9 @@ func (h *Hub) checkRollback(ctx context.Context, s *served, p identity.Peer) err
 		return nil
 	}
 	h.slog.Error("the hub was rolled back: a spoke has seen changes that are lost; beginning a new history as after a restore; "+
-		"run 'spokefs fsck', then 'spokefs hub confirm'", "namespace", s.info.Name, "spoke", nodeName(p), "seen", seen.Index, "index", now.Index)
-	if err := s.engine.BeginHistory(ctx, rand.Uint64()|1); err != nil {
+		"run 'spokefs fsck', then 'spokefs hub confirm'", "namespace", s.info.Name, "spoke", p.SessionName(), "seen", seen.Index, "index", now.Index)
+	if err := s.engine.BeginHistory(ctx, randomID(h.deps.Host, "history")); err != nil {
 		return &fabric.Error{Op: "begin a new history", Code: fabric.Unavailable, Err: err}
 	}
 	return nil
-}
-
-// loadSeen gives the client the positions that the last process saved.
-func (r *Remote) loadSeen(dir disk.Dir) error {
-	p, err := readFile(dir, "seen")
-	if err != nil || len(p) == 0 {
-		return err
-	}
-	var seen map[string]wire.Position
-	if err := json.Unmarshal(p, &seen); err != nil {
-		return err
-	}
-	r.client.Remember(seen)
-	return nil
-}
-
-// saveSeen keeps the client's positions for the next process. A failure, as on a full disk, leaves older ones.
-func (r *Remote) saveSeen() {
-	r.seenMu.Lock()
-	defer r.seenMu.Unlock()
-	seen := r.client.Seen()
-	if p, err := json.Marshal(seen); err == nil && len(seen) > 0 && !bytes.Equal(p, r.seen) && writeFile(r.dir, "seen", p) == nil {
-		r.seen = p
-	}
 }

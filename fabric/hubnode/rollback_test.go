@@ -1,4 +1,4 @@
-package node
+package hubnode
 
 import (
 	"os"
@@ -7,6 +7,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/fabric/spokenode"
 	"github.com/spokefs/spokefs/fabric/wire"
 )
 
@@ -30,36 +31,35 @@ func TestAHubPutBackFromACopyAgreesWithItsSpoke(t *testing.T) {
 			hub, ctx := startSingle(t), t.Context()
 			data := hub.cfg.Hub.Data
 			cfg := &config.Spoke{Data: filepath.Join(filepath.Dir(data), "spoke")}
-			noError(t, JoinSpoke(ctx, cfg.Data, hub.admit(t, "west", "main")))
-			spoke := &hubNode{cfg: config.Config{Spoke: cfg.WithDefaults()}}
+			must(t, spokenode.Join(ctx, cfg.Data, hub.admit(t, "west", "main"), thisMachine))
+			spoke := &testNode{cfg: config.Config{Spoke: cfg.WithDefaults()}}
 			spoke.start(t)
 			t.Cleanup(spoke.stop)
 			mount := func() fabric.FS {
 				p, err := spoke.spoke.Site.Portal("main")
-				noError(t, err)
+				must(t, err)
 				return p.As(fabric.Cred{Commit: fabric.CommitSync})
 			}
 			synced(t, mount(), "kept", []byte("kept"))
 			hub.stop()
-			noError(t, os.Remove(filepath.Join(data, "LOCK")))
-			os.Remove(filepath.Join(data, "admin.sock"))
-			noError(t, os.CopyFS(data+".copy", os.DirFS(data)))
-			noError(t, filepath.WalkDir(data+".copy", func(path string, _ os.DirEntry, _ error) error { return os.Chmod(path, 0o700) }))
+			must(t, os.Remove(filepath.Join(data, "LOCK")))
+			must(t, os.CopyFS(data+".copy", os.DirFS(data)))
+			must(t, filepath.WalkDir(data+".copy", func(path string, _ os.DirEntry, _ error) error { return os.Chmod(path, 0o700) }))
 			hub.start(t)
 			lost, err := mount().Open(ctx, synced(t, mount(), "lost", []byte("lost")), fabric.OpenWrite)
-			noError(t, err)
+			must(t, err)
 			if restart {
 				spoke.stop()
 			}
 			hub.stop()
-			noError(t, os.RemoveAll(data))
-			noError(t, os.Rename(data+".copy", data))
+			must(t, os.RemoveAll(data))
+			must(t, os.Rename(data+".copy", data))
 			hub.start(t)
 			if restart {
 				spoke.start(t)
 			}
 			eventually(t, "the hub notices, and the spoke forgets the lost file", func() bool {
-				status, _ := hub.Status(ctx)
+				status := hub.status()
 				_, err := mount().Lookup(ctx, fabric.RootIno, "lost")
 				return status.Namespaces[0].Unconfirmed && fabric.CodeOf(err) == fabric.NotExist
 			})

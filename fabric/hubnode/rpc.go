@@ -1,4 +1,4 @@
-package node
+package hubnode
 
 import (
 	"cmp"
@@ -6,8 +6,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
+	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/identity"
@@ -18,16 +18,8 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// siteDoc is what a hub tells a spoke that it may show (docs/protocols/wire.md).
-type siteDoc struct {
-	Version int             `json:"version"`
-	Level   uint32          `json:"level"`
-	Grants  []system.Grant  `json:"grants"`
-	Portals []system.Portal `json:"portals"`
-	Keys    []system.Key    `json:"keys"`
-	// Hubs is where spokes reach the hub's nodes; empty if there is only the one that answers.
-	Hubs []string `json:"hubs,omitempty"`
-}
+// defaultAbsence is the default of config.Hub.Absence.
+const defaultAbsence = 30 * 24 * time.Hour
 
 // gate answers the calls of spokes that come over the wire: it checks grants, and hands sessions to
 // the namespaces' engines. It implements wire.Deps.
@@ -54,7 +46,7 @@ func (g gate) Site(ctx context.Context, p identity.Peer) ([]byte, error) {
 	if !ok || s.Revoked {
 		return nil, &fabric.Error{Op: "spoke " + p.Spoke, Code: fabric.Denied, Err: errors.New("it is revoked or unknown")}
 	}
-	doc := siteDoc{Version: 1, Level: system.Level(v), Grants: s.Grants}
+	doc := system.Site{Version: 1, Level: system.Level(v), Grants: s.Grants}
 	for portal := range system.Portals(v) {
 		if grant, ok := s.Granted(portal.Namespace); ok {
 			if portal, ok := grant.Narrow(portal); ok {
@@ -116,14 +108,11 @@ func (g gate) elsewhere(led *group, err error) error {
 	return err
 }
 
-// nodeName is a peer's identity in a session.
-func nodeName(p identity.Peer) string { return p.Spoke + "/" + p.Node }
-
 // Open implements wire.Deps.
 func (g gate) Open(ctx context.Context, p identity.Peer, speaks fabric.Versions, ns string, old namespace.Ticket) (wire.Session, namespace.Ticket, namespace.Info, rights.Lease, error) {
 	n, readOnly, err := g.granted(ctx, p, ns)
 	if err == nil {
-		err = g.h.fits(ctx, nodeName(p), speaks)
+		err = g.h.fits(ctx, p.SessionName(), speaks)
 	}
 	if err == nil {
 		err = g.elsewhere(n.group, g.h.checkRollback(ctx, n, p))
@@ -134,7 +123,7 @@ func (g gate) Open(ctx context.Context, p identity.Peer, speaks fabric.Versions,
 	if err != nil {
 		return nil, namespace.Ticket{}, namespace.Info{}, rights.Lease{}, err
 	}
-	s, t, info, lease, err := n.engine.OpenSpeaking(ctx, nodeName(p), speaks.Max, readOnly, old)
+	s, t, info, lease, err := n.engine.OpenSpeaking(ctx, p.SessionName(), speaks.Max, readOnly, old)
 	if err != nil {
 		return nil, t, info, lease, g.elsewhere(n.group, err)
 	}
@@ -150,7 +139,7 @@ func (g gate) Resume(ctx context.Context, p identity.Peer, ns string, t namespac
 	if err := g.h.checkRollback(ctx, n, p); err != nil {
 		return nil, g.elsewhere(n.group, err)
 	}
-	s, err := n.engine.Resume(ctx, nodeName(p), t)
+	s, err := n.engine.Resume(ctx, p.SessionName(), t)
 	if err != nil {
 		return nil, g.elsewhere(n.group, err)
 	}
@@ -163,48 +152,23 @@ func (g gate) Content(ctx context.Context, p identity.Peer, ns string, t namespa
 	if err != nil {
 		return nil, err
 	}
-	return n.engine.Replica(nodeName(p), t)
+	return n.engine.Replica(p.SessionName(), t)
 }
 
-// Listen begins to answer spokes and, where the hub has several nodes, those; Close ends it. From then
-// on Failed tells why the node cannot go on.
-func (h *Hub) Listen() (addr string, err error) {
-	l, err := net.Listen("tcp", h.cfg.Listen)
+// Certify implements wire.Deps. It reads the current state, so a node that lags renews nothing revoked.
+func (g gate) Certify(ctx context.Context, r identity.Renewal) ([]byte, error) {
+	p, err := g.h.ca.Applicant(r, cmp.Or(g.h.cfg.Absence.Duration, defaultAbsence))
 	if err != nil {
-		return "", err
+		return nil, err
 	}
-	h.cfg.Listen = l.Addr().String()
-	host, _, err := net.SplitHostPort(cmp.Or(h.cfg.Advertise, h.cfg.Listen))
+	v, done, err := g.h.view(ctx)
 	if err != nil {
-		return "", errors.Join(err, l.Close())
+		return nil, g.elsewhere(g.h.system, err)
 	}
-	tls, err := identity.ServerTLS(h.ca, true, host)
-	if err != nil {
-		return "", errors.Join(err, l.Close())
+	defer done()
+	if s, ok := system.GetSpoke(v, p.Spoke); !ok || s.Revoked {
+		return nil, &fabric.Error{Op: "renew", Code: fabric.Denied, Err: fmt.Errorf("spoke %s is revoked", p.Spoke)}
 	}
-	s, err := wire.NewServer(wire.Config{Speaks: h.cfg.Versions()}, tls, gate{h})
-	if err != nil {
-		return "", errors.Join(err, l.Close())
-	}
-	h.run("answer spokes", func(ctx context.Context) error { return s.Serve(ctx, l) })
-	if h.peers != nil {
-		h.run("be a node of the hub", h.tend)
-		h.run("watch the other nodes", h.watchPeers)
-	}
-	return h.cfg.Listen, nil
+	g.h.slog.Info("renewing a certificate", "node", p.SessionName())
+	return g.h.ca.Sign(r.CSR, p.Spoke, p.Node)
 }
-
-// run runs a part of the node until Close.
-func (h *Hub) run(what string, part func(ctx context.Context) error) {
-	h.done.Go(func() {
-		if err := part(h.ctx); err != nil && h.ctx.Err() == nil {
-			select {
-			case h.failed <- fmt.Errorf("cannot %s: %w", what, err):
-			default:
-			}
-		}
-	})
-}
-
-// Failed gives why the node cannot go on, once it cannot.
-func (h *Hub) Failed() <-chan error { return h.failed }

@@ -1,4 +1,4 @@
-package node
+package hubnode
 
 import (
 	"errors"
@@ -18,7 +18,7 @@ func (o *operated) restart() *operated {
 }
 
 func (o *operated) overwrite(key string, body []byte) {
-	noError(o.t, errors.Join(o.hub.stored.Delete(o.t.Context(), key), o.hub.stored.Put(o.t.Context(), key, body)))
+	must(o.t, errors.Join(o.hub.stored.Delete(o.t.Context(), key), o.hub.stored.Put(o.t.Context(), key, body)))
 }
 
 // One encrypted pack is gone and one is damaged. They are reported with their files, and healed once the
@@ -29,7 +29,7 @@ func TestScrubHealsFromASpoke(t *testing.T) {
 	fs := o.cold()
 	synced(t, fs, "gone", noise(1, 600_000))
 	for key := range o.objects("main-") {
-		noError(t, o.hub.stored.Delete(t.Context(), key))
+		must(t, o.hub.stored.Delete(t.Context(), key))
 	}
 	synced(t, fs, "damaged", noise(2, 600_000))
 	for key, p := range o.objects("main-") {
@@ -39,16 +39,16 @@ func TestScrubHealsFromASpoke(t *testing.T) {
 	synced(t, fs, "whole", noise(3, 100_000))
 
 	o = o.restart()
-	if v, err := o.verbs.Verify(t.Context(), admin.ScrubStep{Namespace: "main"}); err != nil || len(v.Bad) < 2 {
+	if v, err := o.admin.Verify(t.Context(), admin.ScrubStep{Namespace: "main"}); err != nil || len(v.Bad) < 2 {
 		t.Fatalf("%+v: %v", v, err)
 	}
-	if left, err := o.verbs.Heal(t.Context(), "main"); err != nil || left.Blobs == 0 || strings.Join(left.Files, " ") != "/damaged /gone" {
+	if left, err := o.admin.Heal(t.Context(), "main"); err != nil || left.Blobs == 0 || strings.Join(left.Files, " ") != "/damaged /gone" {
 		t.Fatalf("without a spoke %+v is left: %v", left, err)
 	}
 	o.cold() // the writer, with its cache
 	eventually(t, "all is healed", func() bool {
-		left, err := o.verbs.Heal(t.Context(), "main")
-		noError(t, err)
+		left, err := o.admin.Heal(t.Context(), "main")
+		must(t, err)
 		return left.Blobs == 0
 	})
 

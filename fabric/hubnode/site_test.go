@@ -1,10 +1,9 @@
-package node
+package hubnode
 
 import (
 	"bytes"
 	"context"
 	"fmt"
-	"log/slog"
 	"math/rand/v2"
 	"path/filepath"
 	"testing"
@@ -12,6 +11,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/spoke"
+	"github.com/spokefs/spokefs/fabric/spokenode"
 	"github.com/spokefs/spokefs/fabric/system"
 )
 
@@ -42,25 +42,25 @@ func (s *site) openHub() {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	if s.hub, err = OpenHub(s.t.Context(), *c.Hub, slog.New(slog.DiscardHandler)); err != nil {
+	if s.hub, err = Open(s.t.Context(), *c.Hub, Deps{Host: thisMachine}); err != nil {
 		s.t.Fatal(err)
 	}
 }
 
 // join starts a spoke beside the hub and gives its portal.
-func (s *site) join(name string) (fabric.Portal, *Spoke) {
+func (s *site) join(name string) (fabric.Portal, *spokenode.Node) {
 	s.t.Helper()
 	c, err := config.Parse("test", fmt.Appendf(nil, "[spoke]\ndata = %q\n", filepath.Join(s.dir, name)))
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	sp, err := OpenSpoke(*c.Spoke, func(ns string) spoke.Connector {
+	sp, err := spokenode.Open(*c.Spoke, func(ns string) spoke.Connector {
 		served, err := s.hub.namespace(ns)
 		if err != nil {
 			s.t.Fatal(err)
 		}
 		return &beside{engine: served.engine, node: name}
-	}, slog.New(slog.DiscardHandler))
+	}, spokenode.Deps{Host: thisMachine})
 	if err != nil {
 		s.t.Fatal(err)
 	}

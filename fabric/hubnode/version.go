@@ -1,4 +1,4 @@
-package node
+package hubnode
 
 import (
 	"cmp"
@@ -66,9 +66,9 @@ func (h *Hub) raise(ctx context.Context, to uint32) error {
 }
 
 // Raise implements admin.Node.
-func (p *Process) Raise(ctx context.Context) error {
-	if err := p.onlyHub("raise"); err != nil {
+func (a Admin) Raise(ctx context.Context) error {
+	if err := a.onlyHub("raise"); err != nil {
 		return err
 	}
-	return p.hub.raise(ctx, p.hub.cfg.Versions().Max)
+	return a.hub.raise(ctx, a.hub.cfg.Versions().Max)
 }

@@ -1,4 +1,4 @@
-package node
+package hubnode
 
 import (
 	"errors"
@@ -16,7 +16,7 @@ func TestRollingUpgrade(t *testing.T) {
 	t.Parallel()
 	old, now := fabric.Versions{Min: 1, Max: 2}, fabric.Versions{Min: 2, Max: 3}
 	dir := t.TempDir()
-	hubs := []*hubNode{hubWithMain(t, dir)}
+	hubs := []*testNode{hubWithMain(t, dir)}
 	h, s := hubs[0], hubs[0].west(t)
 	for i := 2; i <= 3; i++ {
 		token, err := h.HubToken(t.Context(), time.Hour)
@@ -56,7 +56,7 @@ func TestRollingUpgrade(t *testing.T) {
 	hubAt(now)
 	h.grant(t, limited)
 	for _, n := range append(hubs, s) {
-		eventually(t, "status shows the level", func() bool { st, _ := n.Status(t.Context()); return st.Level == 3 })
+		eventually(t, "status shows the level", func() bool { st := n.status(); return st.Level == 3 })
 	}
 	s.stop()
 	last.stop()

@@ -1,7 +1,6 @@
-package node
+package spokenode
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -11,36 +10,16 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/identity"
-	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/fabric/wire"
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
 const (
-	// defaultAbsence is that of config.Hub.Absence.
-	defaultAbsence = 30 * 24 * time.Hour
-	// certifyEvery is how often a spoke node looks at its certificate. One long timer would stand still while the
-	// machine is suspended.
+	// certifyEvery is how often a node checks its certificate. One long timer would stop while the machine is suspended.
 	certifyEvery = 10 * time.Second
+	// certifyTimeout bounds one attempt to renew it.
+	certifyTimeout = 30 * time.Second
 )
-
-// Certify implements wire.Deps. It reads the current state, so a node that lags renews nothing revoked.
-func (g gate) Certify(ctx context.Context, r identity.Renewal) ([]byte, error) {
-	p, err := g.h.ca.Applicant(r, cmp.Or(g.h.cfg.Absence.Duration, defaultAbsence))
-	if err != nil {
-		return nil, err
-	}
-	v, done, err := g.h.view(ctx)
-	if err != nil {
-		return nil, g.elsewhere(g.h.system, err)
-	}
-	defer done()
-	if s, ok := system.GetSpoke(v, p.Spoke); !ok || s.Revoked {
-		return nil, &fabric.Error{Op: "renew", Code: fabric.Denied, Err: fmt.Errorf("spoke %s is revoked", p.Spoke)}
-	}
-	g.h.slog.Info("renewing a certificate", "node", nodeName(p))
-	return g.h.ca.Sign(r.CSR, p.Spoke, p.Node)
-}
 
 // certificate is a spoke node's identity, which renews itself (A56).
 type certificate struct {
@@ -73,7 +52,7 @@ func (c *certificate) keep(ctx context.Context, hub *wire.Client, log *slog.Logg
 
 // renew makes one attempt. The old identity stays good, so a crash at any point leaves one that works.
 func (c *certificate) renew(ctx context.Context, hub *wire.Client) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, certifyTimeout)
 	defer cancel()
 	next, err := hub.Certify(ctx, c.id.Load())
 	if err != nil {

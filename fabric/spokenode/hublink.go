@@ -1,4 +1,4 @@
-package node
+package spokenode
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/host"
 )
 
 // slowAnswer is how long the hub may take to answer a spoke before that is reported as a problem.
@@ -27,10 +28,8 @@ type hubLink struct {
 	dialErr  error     // of the last dial; the wire client reports only "unavailable"
 }
 
-type dialFunc = func(ctx context.Context, addr string) (net.Conn, error)
-
 // watchDials returns a dialer that records why dial fails.
-func (l *hubLink) watchDials(dial dialFunc) dialFunc {
+func (l *hubLink) watchDials(dial host.Dialer) host.Dialer {
 	return func(ctx context.Context, addr string) (net.Conn, error) {
 		conn, err := dial(ctx, addr)
 		l.mu.Lock()

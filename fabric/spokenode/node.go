@@ -1,4 +1,7 @@
-package node
+// Package spokenode runs one spoke node: its data directory, cache and journals, a spoke.Spoke for each namespace
+// that it is granted, and the portals and S3 keys that it serves. [Remote] adds the connection to a hub: joining,
+// certificate renewal and health. Front ends are not part of it; they serve [Node.Site].
+package spokenode
 
 import (
 	"bytes"
@@ -6,40 +9,43 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"strconv"
 	"sync"
+	"sync/atomic"
 
 	"github.com/spokefs/spokefs/cache"
 	"github.com/spokefs/spokefs/cache/journal"
 	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/fabric/host"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/internal/diskcache"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
 // Spoke is a spoke node: a spoke.Spoke per namespace it is granted, and the portals it shows.
-type Spoke struct {
-	cfg    config.Spoke
-	dir    disk.Dir
-	unlock func() error
-	place  string // of this process
-	slog   *slog.Logger
+type Node struct {
+	cfg  config.Spoke
+	deps Deps
+	dir  host.DataDir
+	slog *slog.Logger
 	// connector joins this node to a namespace.
 	connector func(namespace string) spoke.Connector
 
 	Site *spoke.Site
 
-	cache        *diskCache     // shared by all namespaces
-	journalLimit *journal.Limit // likewise
+	cache        *diskcache.Cache // shared by all namespaces
+	journalLimit *journal.Limit   // likewise
 
 	attaching sync.Mutex // serializes Attach and Close; it is held while waiting for the hub, and taken before mu
 
 	mu     sync.Mutex // guards spokes
 	spokes map[string]*attached
+
+	keys atomic.Pointer[map[string]system.Key] // by access key ID
 }
 
 // attached is one namespace at this node.
@@ -48,30 +54,36 @@ type attached struct {
 	journal *journal.Journal
 }
 
-// OpenSpoke opens a spoke's data folder; Attach begins to serve namespaces.
-func OpenSpoke(cfg config.Spoke, connector func(namespace string) spoke.Connector, log *slog.Logger) (*Spoke, error) {
-	dir, unlock, err := claim(cfg.Data, log)
+// Deps are the dependencies of a Node.
+type Deps struct {
+	host.Host
+	// Tune, if set, adjusts the settings of each namespace that the config file has no keys for.
+	Tune func(*spoke.Config, *journal.Config)
+}
+
+// Open opens a node's data directory and cache. Serve or Attach then begins to serve namespaces.
+func Open(cfg config.Spoke, connector func(namespace string) spoke.Connector, deps Deps) (*Node, error) {
+	dir, err := deps.Claim(cfg.Data)
 	if err != nil {
 		return nil, fmt.Errorf("spoke: %w", err)
 	}
-	place, err := placeOf(cfg.Data)
-	if err != nil {
-		return nil, errors.Join(fmt.Errorf("spoke: %w", err), unlock())
-	}
-	all, err := dir.Dir("namespaces")
-	var shared *diskCache
+	all, err := dir.Dir.Dir("namespaces")
+	var shared *diskcache.Cache
 	if err == nil {
-		shared, err = openDiskCache(cfg.DiskCache(), all, log) // on a full disk, this makes room
+		shared, err = diskcache.Open(cfg.DiskCache(), all, deps.Host) // on a full disk, this makes room
 	}
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("spoke: %w", err), unlock())
+		return nil, errors.Join(fmt.Errorf("spoke: %w", err), dir.Unlock())
 	}
-	return &Spoke{
+	return &Node{
 		cache: shared, journalLimit: journal.NewLimit(journal.Config{Quota: cfg.Journal.Bytes}.WithDefaults().Quota),
-		cfg: cfg, dir: dir, unlock: unlock, place: place, slog: log, connector: connector,
+		cfg: cfg, deps: deps, dir: dir, slog: deps.Log, connector: connector,
 		Site: spoke.NewSite(), spokes: map[string]*attached{},
 	}, nil
 }
+
+// Dir returns the node's data directory.
+func (s *Node) Dir() disk.Dir { return s.dir.Dir }
 
 // tickets keeps a namespace's ticket in its folder, after a line that says where it was in use.
 type tickets struct {
@@ -82,7 +94,7 @@ type tickets struct {
 // Load implements spoke.Tickets. A ticket of another place gives none: the folder may be a copy, and
 // the process that has the original may live (A10).
 func (t tickets) Load() (namespace.Ticket, error) {
-	p, err := readFile(t.dir, "ticket")
+	p, err := disk.ReadFile(t.dir, "ticket")
 	place, ticket, _ := bytes.Cut(p, []byte("\n"))
 	if err != nil || len(ticket) == 0 || string(place) != t.place {
 		return namespace.Ticket{}, err
@@ -92,18 +104,18 @@ func (t tickets) Load() (namespace.Ticket, error) {
 
 // Save implements spoke.Tickets.
 func (t tickets) Save(ticket namespace.Ticket) error {
-	return writeFile(t.dir, "ticket", namespace.AppendTicket([]byte(t.place+"\n"), &ticket))
+	return disk.WriteFile(t.dir, "ticket", namespace.AppendTicket([]byte(t.place+"\n"), &ticket))
 }
 
 // Attach connects to a namespace and replays what an earlier process left. It waits for the hub
 // until ctx ends.
-func (s *Spoke) Attach(ctx context.Context, name string) error {
+func (s *Node) Attach(ctx context.Context, name string) error {
 	s.attaching.Lock()
 	defer s.attaching.Unlock()
 	if s.spokes[name] != nil { // writers hold both mutexes
 		return nil
 	}
-	all, err := s.dir.Dir("namespaces")
+	all, err := s.Dir().Dir("namespaces")
 	if err != nil {
 		return err
 	}
@@ -115,23 +127,26 @@ func (s *Spoke) Attach(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	seen, err := readFile(dir, "history")
+	seen, err := disk.ReadFile(dir, "history")
 	if err != nil {
 		return err
 	}
 	history, _ := strconv.ParseUint(string(seen), 16, 64) // none at the first start
 	a := &attached{}
-	if a.journal, err = journal.Open(s.journalConfig(), journalDir, name); err != nil {
+	conf, journalConf := spoke.Config{Inodes: int(s.cfg.Memory.Bytes / (4 << 10)), PrefetchMode: s.cfg.Mode()}, s.journalConfig()
+	if s.deps.Tune != nil {
+		s.deps.Tune(&conf, &journalConf)
+	}
+	if a.journal, err = journal.Open(journalConf, journalDir, name); err != nil {
 		return err
 	}
-	conf := spoke.Config{Inodes: int(s.cfg.Memory.Bytes / (4 << 10)), PrefetchMode: s.cfg.Mode()}
 	a.spoke, err = spoke.New(ctx, conf, spoke.Deps{
-		Connector: s.connector(name), Tickets: tickets{dir, s.place}, Journal: a.journal, History: history,
+		Connector: s.connector(name), Tickets: tickets{dir, s.dir.LockID}, Journal: a.journal, History: history,
 		PrefetchState: prefetchState{dir},
 		OpenCache: func(h *chunk.Hasher, blobs storage.Blobs) (*cache.Store, error) {
 			return s.cache.Open(name, cache.Deps{Blobs: blobs, Verify: h.Verify, Slog: s.slog})
 		},
-		Boot: boot, Wall: wallClock, Slog: s.slog.With("namespace", name),
+		Boot: s.deps.Boot, Wall: s.deps.Wall, Slog: s.slog.With("namespace", name),
 	})
 	if err != nil {
 		return errors.Join(fmt.Errorf("namespace %s: %w", name, err), a.journal.Close())
@@ -140,13 +155,13 @@ func (s *Spoke) Attach(ctx context.Context, name string) error {
 	s.spokes[name] = a
 	s.mu.Unlock()
 	if now := a.spoke.Info().History; now != history {
-		return writeFile(dir, "history", strconv.AppendUint(nil, now, 16))
+		return disk.WriteFile(dir, "history", strconv.AppendUint(nil, now, 16))
 	}
 	return nil
 }
 
 // journalConfig configures the journal of one namespace.
-func (s *Spoke) journalConfig() journal.Config {
+func (s *Node) journalConfig() journal.Config {
 	c := journal.Config{Quota: s.cfg.Journal.Bytes, Shared: s.journalLimit, Fatal: s.fatal}.WithDefaults()
 	// A journal's newest segment stays on disk after its records are published, so segments must be
 	// small compared with the limit.
@@ -155,31 +170,13 @@ func (s *Spoke) journalConfig() journal.Config {
 }
 
 // fatal ends the process (A28). It does not panic, which a front end might recover from.
-func (s *Spoke) fatal(err error) {
+func (s *Node) fatal(err error) {
 	s.slog.Error("the spoke cannot go on: check its disk, then start it again", "folder", s.cfg.Data, "err", err)
-	os.Exit(1)
-}
-
-// Show makes the portals those that are given, of the namespaces that are attached.
-func (s *Spoke) Show(portals []system.Portal) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	keep := map[string]bool{}
-	for _, p := range portals {
-		if a := s.spokes[p.Namespace]; a != nil {
-			s.Site.Set(p.Name, a.spoke, p.Path, p.Policy())
-			keep[p.Name] = true
-		}
-	}
-	for _, name := range s.Site.Names() {
-		if !keep[name] {
-			s.Site.Remove(name)
-		}
-	}
+	s.deps.Exit()
 }
 
 // Close publishes what is dirty, as long as ctx lasts, and gives the data folder back.
-func (s *Spoke) Close(ctx context.Context) error {
+func (s *Node) Close(ctx context.Context) error {
 	s.attaching.Lock()
 	defer s.attaching.Unlock()
 	s.mu.Lock()
@@ -192,5 +189,12 @@ func (s *Spoke) Close(ctx context.Context) error {
 		errs = append(errs, a.journal.Close())
 		delete(s.spokes, name)
 	}
-	return errors.Join(append(errs, s.cache.Close(), s.unlock())...)
+	return errors.Join(append(errs, s.cache.Close(), s.dir.Unlock())...)
 }
+
+// prefetchState keeps what the prefetch cache has learned in a namespace's directory.
+type prefetchState struct{ dir disk.Dir }
+
+func (s prefetchState) Load() ([]byte, error) { return disk.ReadFile(s.dir, "prefetch") }
+
+func (s prefetchState) Save(p []byte) error { return disk.WriteFile(s.dir, "prefetch", p) }

@@ -1,24 +1,25 @@
-package node
+package spokenode
 
 import (
+	"bytes"
 	"context"
-	"crypto/rand"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"log/slog"
-	"net"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/fabric/host"
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke"
+	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/fabric/wire"
 	"github.com/spokefs/spokefs/storage/disk"
 )
@@ -38,37 +39,33 @@ func (r *remote) Connect(ctx context.Context, old namespace.Ticket) (spoke.Link,
 	return spoke.Link{Hub: conn, Blobs: conn.Blobs(), Info: info, Ticket: ticket, Lease: lease}, nil
 }
 
-// wireConfig is how a spoke reaches its hub: over a shaped link, if it is told to.
-func wireConfig(wan string) (wire.Config, error) {
-	var c wire.Config
+// dialer returns dial, behind a simulated slow link if wan describes one.
+func dialer(wan string, dial host.Dialer) (host.Dialer, error) {
 	if wan == "" {
-		return c, nil
+		return dial, nil
 	}
 	shape, err := wire.ParseShape(wan)
 	if err != nil {
-		return c, err
+		return nil, err
 	}
-	var d net.Dialer
-	c.Dialer = shape.Dialer(func(ctx context.Context, addr string) (net.Conn, error) { return d.DialContext(ctx, "tcp", addr) })
-	return c, nil
+	return shape.Dialer(dial), nil
 }
 
 // JoinSpoke makes a data folder a node of the spoke that a token is for: it gets a certificate from
 // the hub, which redeems the token. A folder that is a node of that spoke stays the same node, under whose name
 // the hub knows its steps and dirty marks. One of another spoke is refused, and the token stays good.
-func JoinSpoke(ctx context.Context, data, token string) error {
+func Join(ctx context.Context, data, token string, h host.Host) error {
 	t, err := identity.ParseToken(token)
 	if err != nil {
 		return err
 	}
-	dir, unlock, err := claim(data, slog.Default())
+	claimed, err := h.Claim(data)
 	if err != nil {
 		return err
 	}
-	defer unlock()
-	var random [4]byte
-	rand.Read(random[:])
-	node := "n" + hex.EncodeToString(random[:])
+	defer claimed.Unlock()
+	dir := claimed.Dir
+	node := "n" + hex.EncodeToString(h.RandomBytes("node name", 4))
 	if old, err := identity.Load(dir); err == nil {
 		if node = old.Peer().Node; old.Fits(t, node) != nil {
 			return fmt.Errorf("%s has joined already, as %s: the token is for another spoke or hub", data, old.Peer())
@@ -76,15 +73,18 @@ func JoinSpoke(ctx context.Context, data, token string) error {
 	} else if fabric.CodeOf(err) != fabric.NotExist {
 		return err
 	}
-	id, err := wire.Join(ctx, wire.Config{}, t, node)
+	id, err := wire.Join(ctx, wire.Config{Dialer: h.Dial}, t, node)
 	if err != nil {
 		return fmt.Errorf("join the hub at %s: %w", t.Hub, err)
 	}
-	if err := writeFile(dir, "hub", []byte(t.Hub)); err != nil {
+	if err := disk.WriteFile(dir, "hub", []byte(t.Hub)); err != nil {
 		return err
 	}
 	return id.Save(dir)
 }
+
+// Spoke is Node under the name that Remote embeds it by.
+type Spoke = Node
 
 // Remote is a spoke node that reaches its hub over the wire.
 type Remote struct {
@@ -92,7 +92,6 @@ type Remote struct {
 	name   string // of this node in its certificate
 	client *wire.Client
 	link   hubLink
-	keys   keyring
 	hubs   string        // the hub's nodes as they were told last; "" if the configuration says
 	level  atomic.Uint32 // the hub's, as it was told last
 
@@ -106,8 +105,9 @@ type Remote struct {
 
 // OpenRemote opens a spoke's data folder and dials its hub. It waits for nothing; Refresh begins to
 // serve.
-func OpenRemote(cfg config.Spoke, log *slog.Logger) (*Remote, error) {
-	dir, err := disk.OS(cfg.Data)
+func OpenRemote(cfg config.Spoke, deps Deps) (*Remote, error) {
+	log := deps.Log
+	dir, err := deps.OpenDir(cfg.Data)
 	if err != nil {
 		return nil, err
 	}
@@ -118,18 +118,17 @@ func OpenRemote(cfg config.Spoke, log *slog.Logger) (*Remote, error) {
 	if err != nil {
 		return nil, err
 	}
-	wc, err := wireConfig(cfg.Wan)
+	dial, err := dialer(cfg.Wan, deps.Dial)
 	if err != nil {
 		return nil, err
 	}
-	wc.Speaks = cfg.Versions()
-	r := &Remote{name: nodeName(id.Peer()), cert: certificate{dir: dir}}
+	r := &Remote{name: id.Peer().SessionName(), cert: certificate{dir: dir}}
 	r.cert.id.Store(id)
 	r.link.log = log
-	wc.Dialer = r.link.watchDials(wc.WithDefaults().Dialer)
+	wc := wire.Config{Speaks: cfg.Versions(), Dialer: r.link.watchDials(dial)}
 	hubs := cfg.Hubs()
 	if len(hubs) == 0 {
-		p, err := readFile(dir, "hub")
+		p, err := disk.ReadFile(dir, "hub")
 		if err != nil {
 			return nil, err
 		}
@@ -142,7 +141,7 @@ func OpenRemote(cfg config.Spoke, log *slog.Logger) (*Remote, error) {
 	if err := r.loadSeen(dir); err != nil {
 		log.Warn("cannot read how far the hub had got; a rollback of it would go unnoticed", "err", err)
 	}
-	if r.Spoke, err = OpenSpoke(cfg, func(ns string) spoke.Connector { return &remote{r.client, ns} }, log); err != nil {
+	if r.Spoke, err = Open(cfg, func(ns string) spoke.Connector { return &remote{r.client, ns} }, deps); err != nil {
 		r.client.Close()
 		return nil, err
 	}
@@ -181,20 +180,14 @@ func (r *Remote) refresh(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var doc siteDoc
+	var doc system.Site
 	if err := json.Unmarshal(p, &doc); err != nil || doc.Version != 1 {
 		return fmt.Errorf("the hub's list of portals is not one of version 1: %w", errors.Join(err, fabric.Unsupported))
 	}
-	r.limit(doc.Grants) // now too: a new namespace may take long to attach, or fail
-	for _, g := range doc.Grants {
-		if err := r.Attach(ctx, g.Namespace); err != nil {
-			return err
-		}
-	}
 	r.level.Store(doc.Level)
-	r.limit(doc.Grants)
-	r.keys.set(doc.Keys)
-	r.Show(doc.Portals)
+	if err := r.Serve(ctx, doc); err != nil {
+		return err
+	}
 	return r.know(doc.Hubs)
 }
 
@@ -209,7 +202,25 @@ func (r *Remote) know(hubs []string) error {
 	}
 	r.hubs = now
 	r.link.setHubs(hubs)
-	return writeFile(r.dir, "hub", []byte(now))
+	return disk.WriteFile(r.Dir(), "hub", []byte(now))
+}
+
+// Problem describes why the node is out of touch with its hub, or returns "".
+func (r *Remote) Problem() string { return r.link.problem() }
+
+// Describe adds the node and its connection to the hub to a status.
+func (r *Remote) Describe(s *admin.Status) {
+	r.Spoke.Describe(s)
+	w := r.client.Stats()
+	s.Wan.Sent, s.Wan.Received = w.Sent, w.Received
+	s.Node, s.Speaks, s.Level = r.name, r.cfg.Versions(), r.level.Load()
+	if problem := r.Problem(); problem != "" {
+		s.Problems = append(s.Problems, problem)
+	}
+	var err error
+	if s.Expires, err = r.cert.status(); err != nil {
+		s.Renewal = err.Error()
+	}
 }
 
 // Close publishes what is dirty, as long as ctx lasts, and leaves the hub.
@@ -218,4 +229,28 @@ func (r *Remote) Close(ctx context.Context) error {
 	r.stop()
 	r.done.Wait()
 	return errors.Join(r.Spoke.Close(ctx), r.client.Close())
+}
+
+// loadSeen gives the client the positions that the last process saved.
+func (r *Remote) loadSeen(dir disk.Dir) error {
+	p, err := disk.ReadFile(dir, "seen")
+	if err != nil || len(p) == 0 {
+		return err
+	}
+	var seen map[string]wire.Position
+	if err := json.Unmarshal(p, &seen); err != nil {
+		return err
+	}
+	r.client.Remember(seen)
+	return nil
+}
+
+// saveSeen keeps the client's positions for the next process. A failure, as on a full disk, leaves older ones.
+func (r *Remote) saveSeen() {
+	r.seenMu.Lock()
+	defer r.seenMu.Unlock()
+	seen := r.client.Seen()
+	if p, err := json.Marshal(seen); err == nil && len(seen) > 0 && !bytes.Equal(p, r.seen) && disk.WriteFile(r.Dir(), "seen", p) == nil {
+		r.seen = p
+	}
 }

@@ -1,12 +1,13 @@
-package node
+package spokenode
 
 import (
+	"log/slog"
 	"os"
 	"path/filepath"
 	"testing"
 
 	"github.com/spokefs/spokefs/fabric/namespace"
-	"github.com/spokefs/spokefs/storage/disk"
+	"github.com/spokefs/spokefs/internal/machine"
 )
 
 // A ticket is good for the next process on the same folder, and not for one on a copy of it (A10).
@@ -14,20 +15,15 @@ func TestTicketOfACopy(t *testing.T) {
 	first, second := t.TempDir(), t.TempDir()
 	at := func(path string) tickets {
 		t.Helper()
-		dir, err := disk.OS(path)
+		if err := os.Chmod(path, 0o700); err != nil {
+			t.Fatal(err)
+		}
+		dir, err := machine.Host(slog.New(slog.DiscardHandler)).Claim(path)
 		if err != nil {
 			t.Fatal(err)
 		}
-		lock, err := dir.Lock("LOCK")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer lock.Close()
-		place, err := placeOf(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return tickets{dir, place}
+		defer dir.Unlock()
+		return tickets{dir.Dir, dir.LockID}
 	}
 	want := namespace.Ticket{Epoch: 7, Secret: [32]byte{1}}
 	if err := at(first).Save(want); err != nil {

@@ -1,11 +1,11 @@
-package node
+// Package diskcache opens a node's cache pool on its configured directories, which it locks and monitors.
+package diskcache
 
 import (
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"slices"
 	"sync"
 	"time"
@@ -15,30 +15,30 @@ import (
 	"github.com/spokefs/spokefs/cache"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/fabric/host"
 	"github.com/spokefs/spokefs/storage/disk"
-	"github.com/spokefs/spokefs/storage/pack"
 )
 
 // cacheCheck is how often the free space of the cache's disks is measured while nothing is written.
 const cacheCheck = 5 * time.Second
 
-// diskCache is a node's cache pool, with the locks on its directories.
-type diskCache struct {
+// Cache is a node's cache pool, with the locks on its directories.
+type Cache struct {
 	*cache.Pool
-	unusable []admin.CacheDisk       // directories that could not be opened
-	stores   map[string]*cache.Store // at a hub, by namespace; Hub.opening guards it
+	unusable []admin.CacheDisk // directories that could not be opened
 	locks    []io.Closer
 	stop     context.CancelFunc
 	done     sync.WaitGroup
 }
 
-// openDiskCache opens a cache in the configured directories, or else in home, which lies in the node's
+// Open opens a cache in the configured directories, or else in home, which lies in the node's
 // data directory. If directories are configured, what home still holds moves to them.
-func openDiskCache(s config.Cache, home disk.Dir, log *slog.Logger) (*diskCache, error) {
-	c := &diskCache{stores: map[string]*cache.Store{}}
+func Open(s config.Cache, home disk.Dir, h host.Host) (*Cache, error) {
+	c := &Cache{}
+	log := h.Log
 	disks := []cache.Disk{{Dir: home, Retired: len(s.Dirs) > 0}}
 	for _, path := range s.Dirs {
-		dir, err := c.lockDir(path, home)
+		dir, err := c.lockDir(h, path, home)
 		switch {
 		case errors.Is(err, errCacheDirTaken):
 			return nil, errors.Join(err, c.unlock())
@@ -76,14 +76,14 @@ func openDiskCache(s config.Cache, home disk.Dir, log *slog.Logger) (*diskCache,
 var errCacheDirTaken = errors.New("already in use by this or another spokefs node")
 
 // lockDir opens a cache directory for this cache alone.
-func (c *diskCache) lockDir(path string, home disk.Dir) (disk.Dir, error) {
-	dir, err := disk.OS(path)
+func (c *Cache) lockDir(h host.Host, path string, home disk.Dir) (disk.Dir, error) {
+	dir, err := h.OpenDir(path)
 	if err != nil {
 		return nil, err
 	}
 	var lock io.Closer
 	if !sameFile(dir.Path(), home.Path()) {
-		lock, err = dir.Lock(lockFile)
+		lock, err = dir.Lock("LOCK")
 	}
 	if errors.Is(err, disk.ErrLocked) || err == nil && lock == nil {
 		return nil, fmt.Errorf("cache_dirs: %s is %w", path, errCacheDirTaken)
@@ -110,7 +110,7 @@ func sameFile(a, b string) bool {
 	return ok && x.Dev == y.Dev && x.Ino == y.Ino
 }
 
-func (c *diskCache) unlock() error {
+func (c *Cache) unlock() error {
 	var errs []error
 	for _, lock := range c.locks {
 		errs = append(errs, lock.Close())
@@ -120,7 +120,7 @@ func (c *diskCache) unlock() error {
 }
 
 // Close closes the cache, which may be nil.
-func (c *diskCache) Close() error {
+func (c *Cache) Close() error {
 	if c == nil {
 		return nil
 	}
@@ -129,8 +129,8 @@ func (c *diskCache) Close() error {
 	return errors.Join(c.Pool.Close(), c.unlock())
 }
 
-// status describes the cache and its disks.
-func (c *diskCache) status() (admin.Cache, []admin.CacheDisk) {
+// Status describes the cache and its disks.
+func (c *Cache) Status() (admin.Cache, []admin.CacheDisk) {
 	st := c.Stats()
 	disks := slices.Clone(c.unusable)
 	for _, d := range st.Disks {
@@ -143,46 +143,4 @@ func (c *diskCache) status() (admin.Cache, []admin.CacheDisk) {
 		}
 	}
 	return admin.Cache{Bytes: st.Bytes, Limit: st.Limit, Hits: st.Hits, Misses: st.Misses, Corrupt: st.Corrupt, Evictions: st.Evicted}, disks
-}
-
-// describeCaches adds the node's caches to its status.
-func (p *Process) describeCaches(s *admin.Status) {
-	s.Cache, s.CacheDisks = p.spoke.cache.status()
-	if p.hub != nil && p.hub.cache != nil {
-		c, disks := p.hub.cache.status()
-		s.HubCache, s.CacheDisks = &c, append(s.CacheDisks, disks...)
-	}
-}
-
-// hubCacheDir is where in its data directory a hub node caches blobs from the bucket.
-const hubCacheDir = "bucket-cache"
-
-// openCache opens the hub node's cache of the bucket. If that is switched off, it deletes what an
-// earlier process cached in the data directory.
-func (h *Hub) openCache() error {
-	s := h.cfg.DiskCache()
-	if s.Size.Bytes == 0 {
-		return h.dir.RemoveAll(hubCacheDir)
-	}
-	home, err := h.dir.Dir(hubCacheDir)
-	if err == nil {
-		h.cache, err = openDiskCache(s, home, h.slog)
-	}
-	return err
-}
-
-// cacheOf returns the hub node's cache for a namespace, or nil if it has none.
-func (h *Hub) cacheOf(namespace string) pack.BlobCache {
-	if h.cache == nil {
-		return nil
-	}
-	if store := h.cache.stores[namespace]; store != nil {
-		return store // an earlier attempt to serve the namespace failed
-	}
-	store, err := h.cache.Open(namespace, cache.Deps{Slog: h.slog})
-	if err != nil {
-		return nil // the hub is closing
-	}
-	h.cache.stores[namespace] = store
-	return store
 }

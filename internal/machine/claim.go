@@ -1,6 +1,7 @@
-package node
+package machine
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/spokefs/spokefs/fabric/host"
 	"github.com/spokefs/spokefs/protocols/fuse"
 	"github.com/spokefs/spokefs/storage/disk"
 )
@@ -38,29 +40,30 @@ const lockFile = "LOCK"
 const claimTime = 30 * time.Second
 
 // claim opens a node's data folder for this process alone (D60), if it is fit to be one.
-func claim(path string, log *slog.Logger) (disk.Dir, func() error, error) {
+func claim(path string, log *slog.Logger) (host.DataDir, error) {
 	dir, err := disk.OS(path)
 	if err == nil {
 		err = checkFolder(path, log)
 	}
 	if err != nil {
-		return nil, nil, err
+		return host.DataDir{}, err
 	}
 	lock, err := dir.Lock(lockFile)
 	if errors.Is(err, disk.ErrLocked) {
 		lock, err = takeOver(dir, log)
 	}
 	if err != nil {
-		return nil, nil, err
+		return host.DataDir{}, err
 	}
 	// Who had the folder has ended: what it mounted is dead.
 	if err := endMounts(readOwner(dir), log); err != nil {
 		log.Warn("a dead mount is left", "err", err)
 	}
-	if err := noteMounts(dir, nil); err != nil {
-		return nil, nil, errors.Join(err, lock.Close())
+	id, err := lockID(path)
+	if err = cmp.Or(err, RecordMounts(dir, nil)); err != nil {
+		return host.DataDir{}, errors.Join(err, lock.Close())
 	}
-	return dir, lock.Close, nil
+	return host.DataDir{Dir: dir, LockID: id, Unlock: lock.Close}, nil
 }
 
 // takeOver gets the lock of a folder from a process that was killed and cannot end.
@@ -110,15 +113,15 @@ func endMounts(o owner, log *slog.Logger) error {
 // readOwner reads who has a folder, or had it last; a zero one if that cannot be read.
 func readOwner(dir disk.Dir) owner {
 	var o owner
-	if p, err := readFile(dir, lockFile); err != nil || json.Unmarshal(p, &o) != nil {
+	if p, err := disk.ReadFile(dir, lockFile); err != nil || json.Unmarshal(p, &o) != nil {
 		return owner{}
 	}
 	return o
 }
 
-// noteMounts writes that this process has the folder, and these mounts. It is not synced: no mount
+// RecordMounts writes that this process has the folder, and these mounts. It is not synced: no mount
 // outlives the machine.
-func noteMounts(dir disk.Dir, mounts []fuse.Place) error {
+func RecordMounts(dir disk.Dir, mounts []fuse.Place) error {
 	self, err := readThread("/proc/self/stat")
 	if err != nil {
 		return err

@@ -1,4 +1,4 @@
-package node
+package machine
 
 import (
 	"encoding/json"
@@ -76,7 +76,7 @@ func TestTwoProcessesOnOneFolder(t *testing.T) {
 	if err := os.Chmod(path, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	_, unlock, err := claim(path, log)
+	dir, err := claim(path, log)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -84,17 +84,17 @@ func TestTwoProcessesOnOneFolder(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := claim(path, log); err == nil || !strings.Contains(err.Error(), path+" is in use by another spokefs process") {
+	if _, err := claim(path, log); err == nil || !strings.Contains(err.Error(), path+" is in use by another spokefs process") {
 		t.Errorf("the second one: %v", err)
 	}
 	if after, err := os.ReadFile(filepath.Join(path, lockFile)); err != nil || string(after) != string(before) {
 		t.Errorf("the owner is now %s, %v", after, err)
 	}
-	if err := unlock(); err != nil {
+	if err := dir.Unlock(); err != nil {
 		t.Fatal(err)
 	}
-	if _, unlock, err = claim(path, log); err != nil {
+	if dir, err = claim(path, log); err != nil {
 		t.Fatalf("after the first one's end: %v", err)
 	}
-	unlock()
+	dir.Unlock()
 }

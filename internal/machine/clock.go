@@ -1,6 +1,6 @@
 //go:build !jumps
 
-package node
+package machine
 
 import "time"
 

@@ -1,8 +1,15 @@
-package node
+// Package machine is the host.Host of a real Linux machine. It also checks the machine before a node starts, and
+// takes over the data directory and the mounts of a killed process.
+package machine
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
@@ -13,11 +20,29 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/fabric/host"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/disk"
 	"github.com/spokefs/spokefs/storage/folder"
 	"github.com/spokefs/spokefs/storage/s3"
 )
+
+// Host returns this machine.
+func Host(log *slog.Logger) host.Host {
+	return host.Host{
+		Boot: boot, Wall: wallClock, Now: time.Now,
+		Rand:  func(string) io.Reader { return rand.Reader },
+		Claim: func(path string) (host.DataDir, error) { return claim(path, log) }, OpenDir: disk.OS,
+		OpenBucket: openBucket, OpenSource: openSource,
+		Listen: func(addr string) (net.Listener, error) { return net.Listen("tcp", addr) },
+		Dial: func(ctx context.Context, addr string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, "tcp", addr)
+		},
+		Addrs: machineAddrs,
+		Exit:  func() { os.Exit(1) },
+		Log:   log,
+	}
+}
 
 // boot is CLOCK_BOOTTIME: it goes on while the machine sleeps, as other machines do (1.2).
 func boot() fabric.Instant {
@@ -36,9 +61,9 @@ func wallClock() time.Time {
 	return time.Now().Add(jump)
 }
 
-// placeOf names the one place where a process that holds a data folder's lock can be: this boot of this
+// lockID names the one place where a process that holds a data folder's lock can be: this boot of this
 // machine, and the lock's file. Whoever has the lock in the same place knows that the last holder is gone.
-func placeOf(path string) (string, error) {
+func lockID(path string) (string, error) {
 	boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if err != nil {
 		return "", err
@@ -63,11 +88,24 @@ func openBucket(ctx context.Context, c config.Bucket) (storage.Bucket, error) {
 		CredentialsFile: c.Credentials, SSE: c.SSE, SSEKey: c.SSEKey})
 }
 
-// openPlain opens the plain text of the bucket of a hub that does not run. It writes nothing.
-func openPlain(ctx context.Context, c config.Hub) (storage.Bucket, error) {
-	stored, err := openBucket(ctx, c.Bucket)
+func openSource(ctx context.Context, c config.Source) (storage.Source, error) {
+	b, err := s3.New(ctx, s3.Config{
+		Bucket: c.Bucket, Endpoint: c.Endpoint, Region: c.Region,
+		CredentialsFile: c.Credentials, Anonymous: c.Anonymous, RequesterPays: c.RequesterPays,
+	})
 	if err != nil {
 		return nil, err
 	}
-	return unlockBucket(ctx, c.Encryption, stored)
+	return b.Source(), nil
+}
+
+// machineAddrs returns the addresses of this machine that other machines could dial.
+func machineAddrs() (all []netip.Addr) {
+	list, _ := net.InterfaceAddrs()
+	for _, a := range list {
+		if p, err := netip.ParsePrefix(a.String()); err == nil && p.Addr().IsGlobalUnicast() {
+			all = append(all, p.Addr())
+		}
+	}
+	return all
 }

@@ -1,4 +1,4 @@
-package node
+package machine
 
 import (
 	"fmt"
@@ -73,4 +73,10 @@ func warnSwap(swaps string, log *slog.Logger) {
 	if areas := strings.Count(strings.TrimSpace(string(p)), "\n"); areas > 0 { // after a line of titles
 		log.Warn("swap is on: keys in memory may be written to it; use encrypted swap or none", "areas", areas)
 	}
+}
+
+// Preflight refuses a machine on which no node can work, and logs what its operator should know.
+func Preflight(log *slog.Logger) error {
+	warnSwap("/proc/swaps", log)
+	return checkClock(time.Now())
 }

@@ -1,4 +1,4 @@
-package node
+package machine
 
 import (
 	"bytes"
@@ -12,7 +12,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/spokefs/spokefs/e2e/harness"
-	"github.com/spokefs/spokefs/fabric/config"
 )
 
 // D58.
@@ -57,7 +56,7 @@ func TestDataFolderThatCannotBeUsed(t *testing.T) {
 	}
 	defer unix.Unmount(readonly, unix.MNT_DETACH)
 	for path, want := range map[string]string{file: "not a directory", open: "chmod 700", readonly: "read-only file system"} {
-		_, err := OpenSpoke(config.Spoke{Data: path}, nil, slog.New(slog.DiscardHandler))
+		_, err := claim(path, slog.New(slog.DiscardHandler))
 		if err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), path) {
 			t.Errorf("%s: %v, want %q and the path", path, err, want)
 		}

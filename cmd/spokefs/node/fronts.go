@@ -13,35 +13,21 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
-	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/fabric/spokenode"
+	"github.com/spokefs/spokefs/internal/machine"
 	"github.com/spokefs/spokefs/internal/planfs"
 	"github.com/spokefs/spokefs/protocols/fuse"
 	"github.com/spokefs/spokefs/protocols/s3"
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
-// keyring is the S3 keys in memory; it implements s3.Keys.
-type keyring struct {
-	mu   sync.RWMutex // guards keys
-	keys map[string]s3.Key
-}
-
-func (k *keyring) set(keys []system.Key) {
-	m := make(map[string]s3.Key, len(keys))
-	for _, x := range keys {
-		m[x.Access] = s3.Key{Access: x.Access, Secret: x.Secret, UID: x.UID, GID: x.GID, Buckets: x.Buckets}
-	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.keys = m
-}
+// s3Keys implements s3.Keys with the keys of a spoke node.
+type s3Keys struct{ node *spokenode.Node }
 
 // Key implements s3.Keys.
-func (k *keyring) Key(access string) (s3.Key, bool) {
-	k.mu.RLock()
-	defer k.mu.RUnlock()
-	x, ok := k.keys[access]
-	return x, ok
+func (s s3Keys) Key(access string) (s3.Key, bool) {
+	k, ok := s.node.Key(access)
+	return s3.Key{Access: k.Access, Secret: k.Secret, UID: k.UID, GID: k.GID, Buckets: k.Buckets}, ok
 }
 
 // fronts are a node's front ends at work.
@@ -149,7 +135,7 @@ func (f *fronts) note() error {
 	}
 	var errs []error
 	for _, dir := range f.homes {
-		errs = append(errs, noteMounts(dir, places))
+		errs = append(errs, machine.RecordMounts(dir, places))
 	}
 	return errors.Join(errs...)
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/fsutil"
 	"github.com/spokefs/spokefs/prefetch"
 )
 
@@ -21,12 +22,10 @@ var _ admin.Inspector = (*Process)(nil)
 
 // Jobs implements admin.Inspector.
 func (p *Process) Jobs(ctx context.Context) ([]admin.PrefetchReport, error) {
-	p.spoke.mu.Lock()
-	spokes := maps.Clone(p.spoke.spokes)
-	p.spoke.mu.Unlock()
+	spokes := p.spoke.Namespaces()
 	var all []admin.PrefetchReport
 	for _, name := range slices.Sorted(maps.Keys(spokes)) {
-		r, err := spokes[name].spoke.PrefetchReport(ctx)
+		r, err := spokes[name].PrefetchReport(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -42,7 +41,7 @@ func (p *Process) Explain(ctx context.Context, portal, path string) (prefetch.Ex
 		return prefetch.Explanation{}, &fabric.Error{Op: "portal " + portal, Code: fabric.CodeOf(err)}
 	}
 	// An ordinary lookup would bring a small file into the cache, and so change the answer.
-	a, err := sp.WalkQuietly(ctx, x.As(fabric.Root()).Root(), segments(path))
+	a, err := sp.WalkQuietly(ctx, x.As(fabric.Root()).Root(), fsutil.Split(path))
 	if err != nil {
 		return prefetch.Explanation{}, &fabric.Error{Op: fmt.Sprintf("%q", path), Code: fabric.CodeOf(err)}
 	}

@@ -9,7 +9,9 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/fabric/hubnode"
 	"github.com/spokefs/spokefs/fabric/spoke"
+	"github.com/spokefs/spokefs/fabric/spokenode"
 	"github.com/spokefs/spokefs/fabric/system"
 )
 
@@ -19,42 +21,34 @@ type LocalSite struct {
 	// Portals has one portal, "main", of the namespace "main" from its root on.
 	Portals fabric.Portals
 
-	Hub   *Hub
-	Spoke *Spoke // the first
+	Hub   *hubnode.Hub
+	Spoke *spokenode.Node // the first
 	dir   string
 	log   *slog.Logger
-	more  []*Spoke
+	more  []*spokenode.Node
 }
 
 // Local opens the hub in dir/hub and the spoke in dir/spoke, and makes the namespace "main" if it
 // is not there. What an earlier process left in dir is served again. Close ends it.
 func Local(ctx context.Context, dir string, log *slog.Logger) (*LocalSite, error) {
-	text := fmt.Appendf(nil, "[hub]\ndata = %q\n[spoke]\ndata = %q\n", filepath.Join(dir, "hub"), filepath.Join(dir, "spoke"))
+	text := fmt.Appendf(nil, "[hub]\ndata = %q\n", filepath.Join(dir, "hub"))
 	c, err := config.Parse("local", text)
 	if err != nil {
 		return nil, err
 	}
-	hub, err := OpenHub(ctx, *c.Hub, log)
+	hub, err := hubnode.Open(ctx, *c.Hub, hubnode.Deps{Host: Host(log)})
 	if err != nil {
 		return nil, err
 	}
 	if err := hub.CreateNamespace(ctx, "main"); err != nil && fabric.CodeOf(err) != fabric.Exist {
 		return nil, errors.Join(err, hub.Close())
 	}
-	engine, err := hub.namespace("main")
-	if err != nil {
+	l := &LocalSite{Hub: hub, dir: dir, log: log}
+	if l.Spoke, err = l.openSpoke(ctx, "spoke"); err != nil {
 		return nil, errors.Join(err, hub.Close())
 	}
-	beside := func(string) spoke.Connector { return &beside{engine: engine.engine, node: "spoke"} }
-	sp, err := OpenSpoke(*c.Spoke, beside, log)
-	if err != nil {
-		return nil, errors.Join(err, hub.Close())
-	}
-	if err := sp.Attach(ctx, "main"); err != nil {
-		return nil, errors.Join(err, sp.Close(ctx), hub.Close())
-	}
-	sp.Show([]system.Portal{{Name: "main", Namespace: "main", Path: "/"}})
-	return &LocalSite{Portals: sp.Site, Hub: hub, Spoke: sp, dir: dir, log: log}, nil
+	l.Portals = l.Spoke.Site
+	return l, nil
 }
 
 // Close publishes what is dirty, as long as ctx lasts, and closes both.
@@ -67,16 +61,24 @@ func (l *LocalSite) Close(ctx context.Context) error {
 }
 
 // Join starts another spoke beside the hub, in dir/name; Close closes it too.
-func (l *LocalSite) Join(ctx context.Context, name string) (*Spoke, error) {
+func (l *LocalSite) Join(ctx context.Context, name string) (*spokenode.Node, error) {
+	sp, err := l.openSpoke(ctx, name)
+	if err == nil {
+		l.more = append(l.more, sp)
+	}
+	return sp, err
+}
+
+func (l *LocalSite) openSpoke(ctx context.Context, name string) (*spokenode.Node, error) {
 	c, err := config.Parse("local", fmt.Appendf(nil, "[spoke]\ndata = %q\n", filepath.Join(l.dir, name)))
 	if err != nil {
 		return nil, err
 	}
-	served, err := l.Hub.namespace("main")
+	connector, err := l.Hub.DirectConnector("main", name)
 	if err != nil {
 		return nil, err
 	}
-	sp, err := OpenSpoke(*c.Spoke, func(string) spoke.Connector { return &beside{engine: served.engine, node: name} }, l.log)
+	sp, err := spokenode.Open(*c.Spoke, func(string) spoke.Connector { return connector }, spokenode.Deps{Host: Host(l.log)})
 	if err != nil {
 		return nil, err
 	}
@@ -84,6 +86,13 @@ func (l *LocalSite) Join(ctx context.Context, name string) (*Spoke, error) {
 		return nil, errors.Join(err, sp.Close(ctx))
 	}
 	sp.Show([]system.Portal{{Name: "main", Namespace: "main", Path: "/"}})
-	l.more = append(l.more, sp)
 	return sp, nil
+}
+
+// Dirty returns the number of files that the first spoke has not published.
+func (l *LocalSite) Dirty() (n int) {
+	for _, s := range l.Spoke.Namespaces() {
+		n += s.Status().Dirty
+	}
+	return n
 }

@@ -2,9 +2,11 @@ package node
 
 import (
 	"log/slog"
+	"strings"
 	"testing"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/fsutil"
 )
 
 func TestLocalSiteKeepsItsFiles(t *testing.T) {
@@ -21,10 +23,13 @@ func TestLocalSiteKeepsItsFiles(t *testing.T) {
 		}
 		fs := p.As(fabric.Root())
 		if i == 0 {
-			write(t, fs, fs.Root(), "x", []byte("hello"))
+			must(t, fsutil.ReplaceFile(t.Context(), fs, "x", strings.NewReader("hello")))
 			root = p.Handle(fs.Root())
-		} else if got := read(t, fs, fs.Root(), "x"); string(got) != "hello" || p.Handle(fs.Root()) != root {
-			t.Fatalf("after a restart: %q, the same handle: %v", got, p.Handle(fs.Root()) == root)
+		}
+		var got strings.Builder
+		must(t, fsutil.ReadFile(t.Context(), fs, "x", &got))
+		if got.String() != "hello" || p.Handle(fs.Root()) != root {
+			t.Fatalf("after a restart: %q, the same handle: %v", &got, p.Handle(fs.Root()) == root)
 		}
 		if err := l.Close(t.Context()); err != nil {
 			t.Fatal(err)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -14,7 +15,11 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/fabric/host"
+	"github.com/spokefs/spokefs/fabric/hubnode"
+	"github.com/spokefs/spokefs/fabric/spokenode"
 	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/internal/machine"
 	"github.com/spokefs/spokefs/internal/warmup"
 	"github.com/spokefs/spokefs/protocols/s3"
 	"github.com/spokefs/spokefs/storage/disk"
@@ -23,16 +28,17 @@ import (
 // Process is all that one spokefs process runs: a hub with a spoke beside it, or a spoke. It
 // implements admin.Node.
 type Process struct {
+	hubAdmin // refuses everything at a spoke
+
 	version string
 	log     *slog.Logger
 	started time.Time
-	hub     *Hub    // nil at a spoke
-	spoke   *Spoke  // beside the hub, or Remote's
-	remote  *Remote // nil at a hub
-	keys    *keyring
+	hub     *hubnode.Hub      // nil at a spoke
+	hubAddr string            // on which it accepts spokes
+	spoke   *spokenode.Node   // beside the hub, or Remote's
+	remote  *spokenode.Remote // nil at a hub
 	fronts  *fronts
 	warmer  *warmup.Manager
-	saver   saver
 	running bool // Start has succeeded
 
 	startup startup
@@ -43,10 +49,22 @@ type Process struct {
 	mu sync.Mutex // serialises refresh
 }
 
+// hubAdmin lets Process embed the hub's admin operations without exporting the field.
+type hubAdmin = hubnode.Admin
+
+var _ admin.Node = (*Process)(nil)
+
+// Host returns this machine, for the functions of packages hubnode and spokenode.
+func Host(log *slog.Logger) host.Host { return machine.Host(log) }
+
+// Reclaim removes the mounts of a killed process that had a data directory. Opening the directory does that too;
+// this is for a caller that must first open another directory of the same process.
+func Reclaim(path string, log *slog.Logger) error { return machine.Reclaim(path, log) }
+
 // Start opens what a configuration names and serves it. Close ends it; Wait returns when it cannot
 // go on.
 func Start(ctx context.Context, cfg config.Config, version string, log *slog.Logger) (p *Process, err error) {
-	p = &Process{version: version, log: log, started: time.Now(), keys: &keyring{}}
+	p = &Process{version: version, log: log, started: time.Now()}
 	defer func() {
 		if err != nil {
 			c, cancel := context.WithTimeout(context.Background(), 5*time.Second)
@@ -59,10 +77,9 @@ func Start(ctx context.Context, cfg config.Config, version string, log *slog.Log
 	reporting, stopReports := context.WithCancel(ctx)
 	defer stopReports()
 	go p.startup.report(reporting, log)
-	if err := checkClock(time.Now()); err != nil {
+	if err := machine.Preflight(log); err != nil {
 		return p, err
 	}
-	warnSwap("/proc/swaps", log)
 	var front config.Spoke
 	switch {
 	case cfg.Hub != nil:
@@ -83,18 +100,18 @@ func Start(ctx context.Context, cfg config.Config, version string, log *slog.Log
 		}
 		buckets = bucketsIn{p, ns}
 	}
-	homes := []disk.Dir{p.spoke.dir}
+	homes := []disk.Dir{p.spoke.Dir()}
 	if p.hub != nil {
-		homes = append(homes, p.hub.dir)
+		homes = append(homes, p.hub.Dir())
 	}
 	p.startup.enter("starting the front ends")
-	if p.fronts, err = startFronts(front, homes, p.spoke.Site, p.keys, buckets, p.submitPlan, log); err != nil {
+	if p.fronts, err = startFronts(front, homes, p.spoke.Site, s3Keys{p.spoke}, buckets, p.submitPlan, log); err != nil {
 		return p, err
 	}
 	if p.hub != nil {
-		p.fronts.serves(admin.Endpoint{Protocol: "hub", Address: p.hub.cfg.Listen, Note: "spokes join here"})
+		p.fronts.serves(admin.Endpoint{Protocol: "hub", Address: p.hubAddr, Note: "spokes join here"})
 	}
-	if p.hub == nil || p.hub.peers != nil { // what is made at another node shows here too
+	if p.hub == nil || p.hub.Replicated() { // what is made at another node shows here too
 		p.fronts.run("refresh", p.refreshes)
 	}
 	p.startWarmer()
@@ -107,31 +124,31 @@ func Start(ctx context.Context, cfg config.Config, version string, log *slog.Log
 func (p *Process) openHub(ctx context.Context, cfg config.Config) (config.Spoke, error) {
 	var err error
 	p.startup.enter("opening the hub's bucket and replaying its Raft logs")
-	if p.hub, err = OpenHub(ctx, *cfg.Hub, p.log); err != nil {
+	if p.hub, err = hubnode.Open(ctx, *cfg.Hub, hubnode.Deps{Host: Host(p.log)}); err != nil {
 		return config.Spoke{}, err
 	}
 	if err := p.openAdmin(cfg.Hub.Data); err != nil {
 		return config.Spoke{}, err
 	}
-	if _, err := p.hub.Listen(); err != nil {
+	if p.hubAddr, err = p.hub.Listen(); err != nil {
 		return config.Spoke{}, err
 	}
-	p.saver.hub = p.hub
-	p.hub.done.Go(p.saver.run)
+	p.hubAdmin = p.hub.Admin(p.refresh)
+	p.hub.ScheduleBackups()
 	front := config.Spoke{Data: filepath.Join(cfg.Hub.Data, system.HomeSpoke)}
 	if cfg.Spoke != nil {
 		front = *cfg.Spoke
 	}
 	front.WithDefaults()
 	p.startup.enter("opening the cache")
-	if p.spoke, err = OpenSpoke(front, p.hub.home.to, p.log); err != nil {
+	if p.spoke, err = spokenode.Open(front, p.hub.Connector, spokenode.Deps{Host: Host(p.log)}); err != nil {
 		return front, err
 	}
-	if p.hub.peers != nil && len(front.FUSE) == 0 {
+	if p.hub.Replicated() && len(front.FUSE) == 0 {
 		return front, nil // the other nodes may not be there yet, and may wait for this one
 	}
 	p.startup.enterFunc(func() string {
-		return strings.Join(append([]string{attachStage}, p.hub.problems(p.hub.describeMembers())...), "; ")
+		return strings.Join(append([]string{attachStage}, p.hub.Problems()...), "; ")
 	})
 	return front, p.refresh(ctx)
 }
@@ -139,12 +156,12 @@ func (p *Process) openHub(ctx context.Context, cfg config.Config) (config.Spoke,
 // openSpoke opens a spoke that reaches its hub over the wire.
 func (p *Process) openSpoke(ctx context.Context, cfg config.Spoke) error {
 	var err error
-	p.remote, err = OpenRemote(cfg, p.log)
+	p.remote, err = spokenode.OpenRemote(cfg, spokenode.Deps{Host: Host(p.log)})
 	if err != nil {
 		return err
 	}
-	p.spoke, p.keys = p.remote.Spoke, &p.remote.keys
-	p.startup.enterFunc(func() string { return cmp.Or(p.remote.link.problem(), attachStage) })
+	p.spoke = p.remote.Spoke
+	p.startup.enterFunc(func() string { return cmp.Or(p.remote.Problem(), attachStage) })
 	if err := p.openAdmin(cfg.Data); err != nil {
 		return err
 	}
@@ -160,31 +177,11 @@ func (p *Process) refresh(ctx context.Context) error {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	v, done, err := p.hub.view(ctx)
+	site, err := p.hub.Site(ctx)
 	if err != nil {
 		return err
 	}
-	var names []string
-	for n := range system.Namespaces(v) {
-		names = append(names, n.Info.Name)
-	}
-	var portals []system.Portal
-	for x := range system.Portals(v) {
-		portals = append(portals, x)
-	}
-	var keys []system.Key
-	for k := range system.Keys(v) {
-		keys = append(keys, k)
-	}
-	done()
-	for _, n := range names {
-		if err := p.spoke.Attach(ctx, n); err != nil {
-			return err
-		}
-	}
-	p.keys.set(keys)
-	p.spoke.Show(portals)
-	return nil
+	return p.spoke.Serve(ctx, site)
 }
 
 // refreshEvery is how soon a spoke sees a portal or key that was made at the hub.
@@ -211,7 +208,23 @@ func (p *Process) refreshes(ctx context.Context) error {
 
 // reportedElsewhere reports whether a refresh failed for want of a hub or a leader, which have their own messages.
 func (p *Process) reportedElsewhere(err error) bool {
-	return errors.Is(err, fabric.Unavailable) || p.remote != nil && p.remote.link.problem() != ""
+	return errors.Is(err, fabric.Unavailable) || p.remote != nil && p.remote.Problem() != ""
+}
+
+// Status implements admin.Node.
+func (p *Process) Status(context.Context) (admin.Status, error) {
+	s := admin.Status{Role: "spoke", Version: p.version, PID: os.Getpid(), Up: time.Since(p.started), Endpoints: p.fronts.list()}
+	if p.remote != nil {
+		p.remote.Describe(&s)
+	} else {
+		s.Role = "hub+spoke"
+		p.spoke.Describe(&s)
+		p.hub.Describe(&s)
+	}
+	if failure := p.refreshFailure.Load(); failure != nil && *failure != "" {
+		s.Problems = append(s.Problems, "cannot update namespaces, portals and keys: "+*failure)
+	}
+	return s, nil
 }
 
 // Wait returns when ctx ends, or with the error of a part that cannot go on.
@@ -249,7 +262,7 @@ func (p *Process) Close(ctx context.Context) error {
 	}
 	if p.hub != nil {
 		if p.running {
-			p.saver.saveAtStop(ctx)
+			p.hub.BackupAtStop(ctx)
 		}
 		errs = append(errs, p.hub.Close())
 	}

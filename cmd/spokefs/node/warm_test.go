@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"crypto/rand"
 	"log/slog"
 	"testing"
 
@@ -31,7 +32,9 @@ func warm(tb testing.TB, size int) (fabric.FS, fabric.File) {
 	if err != nil {
 		tb.Fatal(err)
 	}
-	if _, _, err := f.WriteAt(ctx, noise(1, size), 0); err != nil {
+	content := make([]byte, size)
+	rand.Read(content)
+	if _, _, err := f.WriteAt(ctx, content, 0); err != nil {
 		tb.Fatal(err)
 	}
 	if err := f.Sync(ctx); err != nil {

@@ -6,6 +6,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/internal/warmup"
+	"github.com/spokefs/spokefs/storage/disk"
 )
 
 var _ admin.WarmerNode = (*Process)(nil)
@@ -23,8 +24,8 @@ func (p *Process) startWarmer() {
 			}
 			return warmup.Portal{FS: portal.As(fabric.Root()), Cache: s.Cache(), Blobs: s.FileBlobs}, nil
 		},
-		Load: func() ([]byte, error) { return readFile(p.spoke.dir, warmup.StateFile) },
-		Save: func(text []byte) error { return writeFile(p.spoke.dir, warmup.StateFile, text) },
+		Load: func() ([]byte, error) { return disk.ReadFile(p.spoke.Dir(), warmup.StateFile) },
+		Save: func(text []byte) error { return disk.WriteFile(p.spoke.Dir(), warmup.StateFile, text) },
 		Log:  p.log,
 	})
 	p.fronts.run("warm-up", func(ctx context.Context) error {

@@ -1,0 +1,123 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/fsutil"
+)
+
+// Mount implements admin.Node.
+func (p *Process) Mount(_ context.Context, m admin.Mount) error {
+	return p.fronts.mount(m.Portal, m.Dir)
+}
+
+// Unmount implements admin.Node.
+func (p *Process) Unmount(_ context.Context, dir string) error { return p.fronts.unmount(dir) }
+
+// rootOf returns root's view of a portal.
+func (p *Process) rootOf(portal string) (fabric.FS, error) {
+	x, err := p.spoke.Site.Portal(portal)
+	if err != nil {
+		return nil, &fabric.Error{Op: "portal " + portal, Code: fabric.CodeOf(err)}
+	}
+	return x.As(fabric.Root()), nil
+}
+
+// lookup returns root's view of a portal and the attributes of a path in it.
+func (p *Process) lookup(ctx context.Context, portal, path string) (fabric.FS, fabric.Attr, error) {
+	fs, err := p.rootOf(portal)
+	if err != nil {
+		return nil, fabric.Attr{}, err
+	}
+	a, err := fsutil.Lookup(ctx, fs, path)
+	return fs, a, err
+}
+
+// List implements admin.Node.
+func (p *Process) List(ctx context.Context, portal, path string) ([]admin.File, error) {
+	fs, a, err := p.lookup(ctx, portal, path)
+	if err != nil {
+		return nil, err
+	}
+	if a.Type != fabric.TypeDir {
+		names := fsutil.Split(path)
+		return []admin.File{{Name: names[len(names)-1], Attr: a}}, nil
+	}
+	out := []admin.File{}
+	for e, err := range fs.ReadDir(ctx, a.Ino, fabric.Pos{}) {
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, admin.File{Name: e.Name, Attr: e.Attr})
+	}
+	return out, nil
+}
+
+// SetAccess implements admin.AccessSetter.
+func (p *Process) SetAccess(ctx context.Context, to admin.Access) error {
+	if to.Mode > fabric.ModeAll {
+		return &fabric.Error{Op: fmt.Sprintf("mode %o", to.Mode), Code: fabric.Invalid}
+	}
+	fs, a, err := p.lookup(ctx, to.Portal, to.Path)
+	if err == nil {
+		_, err = fs.SetAttr(ctx, a.Ino, fabric.SetAttr{Set: fabric.SetMode | fabric.SetUID | fabric.SetGID, Mode: to.Mode, UID: to.UID, GID: to.GID})
+	}
+	if err != nil {
+		return err
+	}
+	return fs.Sync(ctx, a.Ino)
+}
+
+// Read implements admin.Node.
+func (p *Process) Read(ctx context.Context, portal, path string, w io.Writer) error {
+	fs, err := p.rootOf(portal)
+	if err != nil {
+		return err
+	}
+	return fsutil.ReadFile(ctx, fs, path, w)
+}
+
+// Write implements admin.Node.
+func (p *Process) Write(ctx context.Context, portal, path string, r io.Reader) error {
+	fs, err := p.rootOf(portal)
+	if err != nil {
+		return err
+	}
+	return fsutil.ReplaceFile(ctx, fs, path, r)
+}
+
+// MakeDir implements admin.Node.
+func (p *Process) MakeDir(ctx context.Context, portal, path string) error {
+	fs, err := p.rootOf(portal)
+	if err != nil {
+		return err
+	}
+	return fsutil.MkdirAll(ctx, fs, path)
+}
+
+// History implements admin.Node.
+func (p *Process) History(ctx context.Context, portal, path string) (out []admin.Version, err error) {
+	fs, err := p.rootOf(portal)
+	if err != nil {
+		return nil, err
+	}
+	versions, err := fsutil.History(ctx, fs, path)
+	for _, v := range versions {
+		out = append(out, admin.Version(v))
+	}
+	return out, err
+}
+
+// Restore implements admin.Node.
+func (p *Process) Restore(ctx context.Context, r admin.Restore) error {
+	fs, err := p.rootOf(r.Portal)
+	if err != nil {
+		return err
+	}
+	return fsutil.Restore(ctx, fs, r.Snapshot, r.Path, cmp.Or(r.To, r.Path))
+}

@@ -1,0 +1,221 @@
+package hubnode
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/fsutil"
+	"github.com/spokefs/spokefs/fabric/hub"
+	"github.com/spokefs/spokefs/fabric/kv"
+	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/chunk"
+	"github.com/spokefs/spokefs/storage/pack"
+)
+
+// served is one namespace at work.
+type served struct {
+	info      namespace.Info
+	group     *group
+	packs     *pack.Store
+	engine    *hub.Namespace
+	garbage   *hub.Collector
+	runs      []run      // of a hub with one node
+	rewinding sync.Mutex // one new history at a time
+}
+
+// CreateNamespace makes an empty namespace and serves it.
+func (h *Hub) CreateNamespace(ctx context.Context, name string) error {
+	seed := h.deps.RandomBytes("namespace", 80)
+	p := chunk.Default()
+	info := namespace.Info{
+		ID: binary.BigEndian.Uint64(seed[64:]) | 1, Name: name, History: binary.BigEndian.Uint64(seed[72:]) | 1,
+		DigestKey: [32]byte(seed[:32]), HandleKey: [32]byte(seed[32:64]),
+		Chunking: namespace.Chunking{Algorithm: p.Algorithm, Min: p.Min, Mean: p.Mean, Max: p.Max},
+	}
+	n := system.Namespace{Info: info}
+	if h.peers != nil {
+		n.First, _, _ = h.members()
+	}
+	if _, err := h.change(ctx, "create namespace", system.Command{CreateNamespace: &n}); err != nil {
+		return err
+	}
+	if err := h.serve(ctx, n); err != nil {
+		return err
+	}
+	s, err := h.namespace(name)
+	if err != nil {
+		return err
+	}
+	return s.begin(ctx, h.now())
+}
+
+// serveAll serves the namespaces that the system group knows of.
+func (h *Hub) serveAll(ctx context.Context) error {
+	v, done := h.system.state.View()
+	all := slices.Collect(system.Namespaces(v))
+	done()
+	for _, n := range all {
+		if err := h.serve(ctx, n); err != nil {
+			return fmt.Errorf("namespace %s: %w", n.Info.Name, err)
+		}
+	}
+	return nil
+}
+
+// serve starts a namespace, unless it is served already: its group, its packs, its engine.
+func (h *Hub) serve(ctx context.Context, n system.Namespace) error {
+	h.opening.Lock()
+	defer h.opening.Unlock()
+	info := n.Info
+	if _, err := h.namespace(info.Name); err == nil {
+		return nil
+	}
+	all, err := h.dir.Dir("namespaces")
+	if err != nil {
+		return err
+	}
+	dir, err := all.Dir(info.Name)
+	if err != nil {
+		return err
+	}
+	s := &served{info: info}
+	if s.group, err = h.openGroup(dir, "ns-"+info.Name, h.first(n.First), applyNamespace); err != nil {
+		return err
+	}
+	if h.peers == nil {
+		if err := s.begin(ctx, h.now()); err != nil {
+			return errors.Join(err, s.group.close())
+		}
+		if s.runs, err = beginRun(dir, run{randomID(h.deps.Host, "run"), s.group.state.Applied()}); err != nil {
+			return errors.Join(err, s.group.close())
+		}
+	}
+	hasher := chunk.New(info.DigestKey)
+	s.packs = pack.New(pack.Config{
+		Namespace: packsOf(info), Incarnation: hex.EncodeToString(h.deps.RandomBytes("incarnation", 8)),
+	}, pack.Deps{
+		Bucket: h.bucket, Index: hub.NewIndex(s.group.log.Anywhere(), s.group.state, h.deps.Now),
+		Hasher: hasher, Wall: h.deps.Now, Rand: h.deps.Rand("packs"), Cache: h.cacheOf(info.Name),
+	})
+	s.engine = hub.New(hub.Config{Rights: rights.Config{Lease: h.cfg.Lease.Duration}}, hub.Deps{
+		Log: s.group.log, Anywhere: s.group.log.Anywhere(), State: s.group.state, Packs: packs{s.packs},
+		Source: h.source, Hasher: hasher,
+		Boot: h.deps.Boot, Wall: h.deps.Wall, Rand: h.deps.Rand("sessions"), Slog: h.slog.With("namespace", info.Name),
+	})
+	if err := h.collect(s, dir); err != nil {
+		s.group.close()
+		return err
+	}
+	h.done.Go(func() { s.packs.Run(h.ctx) })
+	h.done.Go(func() { s.engine.Run(h.ctx) })
+	h.done.Go(func() { (&warden{h: h, n: s}).run(h.ctx) })
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.served[info.Name] = s
+	return nil
+}
+
+// begin makes the namespace's root, the first time.
+func (s *served) begin(ctx context.Context, now fabric.Time) error {
+	init := namespace.Command{Wall: now, Ops: []namespace.Op{&namespace.Init{Info: s.info, Mode: 0o755}}}
+	_, err := s.group.propose(ctx, namespace.AppendCommand(nil, &init)) // Exist from the second time on
+	return err
+}
+
+// begun says whether that was done, as far as this node knows.
+func (s *served) begun() bool {
+	v, done := s.group.state.View()
+	defer done()
+	_, ok := namespace.GetInfo(v)
+	return ok
+}
+
+// namespace gives a namespace at work, or NotExist.
+func (h *Hub) namespace(name string) (*served, error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if s := h.served[name]; s != nil {
+		return s, nil
+	}
+	return nil, &fabric.Error{Op: "namespace " + name, Code: fabric.NotExist}
+}
+
+// allServed lists the namespaces at work, by name.
+func (h *Hub) allServed() []*served {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return slices.SortedFunc(maps.Values(h.served), func(a, b *served) int { return cmp.Compare(a.info.Name, b.info.Name) })
+}
+
+// everywhere commits an op in each namespace.
+func (h *Hub) everywhere(ctx context.Context, op namespace.Op) error {
+	c := namespace.Command{Wall: h.now(), Ops: []namespace.Op{op}}
+	for _, s := range h.allServed() {
+		if _, err := s.group.propose(ctx, namespace.AppendCommand(nil, &c)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// directory finds a directory of a namespace by its path.
+func (s *served) directory(path string) (fabric.Ino, error) {
+	v, done := s.group.state.View()
+	defer done()
+	dir := fabric.RootIno
+	for _, name := range fsutil.Split(path) {
+		ino, _, ok := namespace.GetDentry(v, dir, name)
+		if !ok {
+			return 0, &fabric.Error{Op: path, Code: fabric.NotExist}
+		}
+		dir = ino
+	}
+	if a, ok := namespace.GetAttr(v, dir); !ok || a.Type != fabric.TypeDir {
+		return 0, &fabric.Error{Op: path, Code: fabric.NotDir}
+	}
+	return dir, nil
+}
+
+// applyNamespace applies one command of a namespace's log.
+func applyNamespace(v kv.View, index uint64, cmd []byte) []byte {
+	c, err := namespace.DecodeCommand(cmd)
+	if err != nil {
+		return namespace.AppendResult(nil, &namespace.Result{Verdict: namespace.Refused, Index: index})
+	}
+	res := namespace.Apply(v, index, c)
+	return namespace.AppendResult(nil, &res)
+}
+
+// packs gives hub.Packs its form.
+type packs struct{ *pack.Store }
+
+// Put implements hub.Packs.
+func (p packs) Put(ctx context.Context, c storage.Class, owner fabric.SessionID, blobs []storage.Blob) error {
+	return p.PutFor(ctx, c, pack.Owner(owner), blobs)
+}
+
+// Fetch implements hub.Packs.
+func (p packs) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
+	return p.Store.Fetch(ctx, c, refs)
+}
+
+// Engine returns the engine of a namespace that this node serves.
+func (h *Hub) Engine(name string) (*hub.Namespace, error) {
+	s, err := h.namespace(name)
+	if err != nil {
+		return nil, err
+	}
+	return s.engine, nil
+}

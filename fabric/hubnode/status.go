@@ -1,0 +1,48 @@
+package hubnode
+
+import (
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/namespace"
+)
+
+// Describe adds what the hub node knows to a status that lists the namespaces of its colocated spoke.
+func (h *Hub) Describe(s *admin.Status) {
+	s.Node, s.Speaks, s.Level = h.cfg.Name, h.cfg.Versions(), h.level()
+	s.Bucket, s.Expires = h.Requests(), h.ca.Expires()
+	s.Members = h.describeMembers()
+	s.Problems = append(s.Problems, h.problems(s.Members)...)
+	if h.cache != nil {
+		c, disks := h.cache.Status()
+		s.HubCache, s.CacheDisks = &c, append(s.CacheDisks, disks...)
+	}
+	for i := range s.Namespaces {
+		h.describe(&s.Namespaces[i])
+	}
+}
+
+// Problems describes the hub nodes that are down and the groups that have no leader.
+func (h *Hub) Problems() []string { return h.problems(h.describeMembers()) }
+
+// describe adds what the hub knows of a namespace.
+func (h *Hub) describe(n *admin.Namespace) {
+	served, err := h.namespace(n.Name)
+	if err != nil {
+		return
+	}
+	n.Term, n.Leading, _ = served.group.log.Leading()
+	n.Leader = h.nameOf(served.group.log.Leader().ID)
+	voters, _ := served.group.log.Voters()
+	n.Voters = len(voters)
+	n.Applied = served.group.state.Applied()
+	for _, s := range served.engine.Status().Sessions {
+		n.Sessions = append(n.Sessions, s.Node)
+	}
+	scrubbed := served.garbage.Scrubbed()
+	n.Scrubbed, n.BadPacks, n.Lost = scrubbed.Bytes, scrubbed.Bad, scrubbed.Lost
+	v, done := served.group.state.View()
+	defer done()
+	n.Usage = namespace.Usage(v, fabric.RootIno)
+	n.Unconfirmed = namespace.Restored(v) != 0
+	n.Held, n.Added = heldIn(v), h.added(v)
+}
