@@ -121,12 +121,19 @@ func (s *Store) join(ref storage.Ref, force bool) *flight {
 	var req *request
 	f, created := s.claimLocked(&req, ref, storage.Demand, force)
 	s.sendLocked(req, s.fetch)
-	if created {
-		s.misses.Add(1)
-	} else if f != nil {
-		s.late.Add(1)
+	if f != nil {
+		s.countMiss(created)
 	}
 	return f
+}
+
+// countMiss counts a read that waits, for a fetch of its own or for one that was under way.
+func (s *Store) countMiss(own bool) {
+	if own {
+		s.misses.Add(1)
+	} else {
+		s.late.Add(1)
+	}
 }
 
 // fetch sends a request and ends all its flights.

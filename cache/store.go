@@ -179,16 +179,10 @@ func (s *Store) ReadAt(ctx context.Context, ref storage.Ref, p []byte, off int64
 		}
 		f = s.join(ref, again)
 	}
-	raw, err := f.wait(ctx)
-	if err != nil {
+	if err := s.readFlight(ctx, f, p, off); err != nil {
 		return 0, err
 	}
-	s.pool.mu.Lock()
-	if id, ok := s.findLocked(ref); ok {
-		s.useLocked(id, len(p))
-	}
-	s.pool.mu.Unlock()
-	return copy(p, raw[off:]), nil
+	return len(p), nil
 }
 
 // useLocked tells the policy that n bytes of a blob were read.

@@ -2,8 +2,8 @@ package content
 
 import (
 	"context"
-	"fmt"
 
+	"github.com/spokefs/spokefs/cache"
 	"github.com/spokefs/spokefs/fabric/manifest"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/storage"
@@ -66,33 +66,20 @@ func (s *Store) readBase(ctx context.Context, c *namespace.Content, dst []byte, 
 			return err
 		}
 	}
-	var few [16]manifest.Extent
-	extents := few[:0]
+	var few [24]cache.Part
+	parts := few[:0]
 	err := manifest.Walk(s.source(ctx), c.Root, c.Size, off, n, func(e manifest.Extent) bool {
-		extents = append(extents, e)
+		if part := dst[e.Off-off:][:e.Len]; e.Ref.IsZero() {
+			clear(part)
+		} else {
+			parts = append(parts, cache.Part{Ref: e.Ref, Off: int64(e.At), Dst: part})
+		}
 		return true
 	})
 	if err != nil {
 		return err
 	}
-	if err := s.fetchMissing(ctx, extents, class, r); err != nil {
-		return err
-	}
-	for _, e := range extents {
-		part := dst[e.Off-off:][:e.Len]
-		if e.Ref.IsZero() {
-			clear(part)
-			continue
-		}
-		n, err := s.cache.ReadAt(ctx, e.Ref, part, int64(e.At))
-		if err == nil && n != len(part) {
-			err = fmt.Errorf("chunk %v is shorter than its manifest says: %w", e.Ref, storage.ErrCorrupt)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	return s.cache.ReadParts(ctx, class, parts, func() { missed(r) })
 }
 
 func missed(r *Reader) {
@@ -107,21 +94,4 @@ func (s *Store) fetchRoot(ctx context.Context, class storage.Class, c *namespace
 		return s.cache.FillRange(ctx, class, c.Root, 0, c.Size)
 	}
 	return s.cache.FillRange(ctx, class, c.Root, off, min(n, maxFirst))
-}
-
-// fetchMissing fetches the missing chunks of several extents in one batch. A single one is left to its read.
-func (s *Store) fetchMissing(ctx context.Context, extents []manifest.Extent, class storage.Class, r *Reader) error {
-	var missing []storage.Ref
-	for _, e := range extents {
-		if !e.Ref.IsZero() && !s.cache.Has(e.Ref) {
-			missing = append(missing, e.Ref)
-		}
-	}
-	if len(missing) > 0 {
-		missed(r)
-	}
-	if len(missing) < 2 {
-		return nil
-	}
-	return s.cache.Fill(ctx, class, missing)
 }

@@ -1,0 +1,83 @@
+package cache
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spokefs/spokefs/storage"
+)
+
+// Part asks for len(Dst) bytes of a blob, from offset Off.
+type Part struct {
+	Ref storage.Ref
+	Off int64
+	Dst []byte
+}
+
+// ReadParts fills all parts, and fetches the missing blobs together. If it has to wait for any, it calls missed
+// first. Fetched bytes go straight to the caller: a full cache may evict one blob before the next has arrived.
+func (s *Store) ReadParts(ctx context.Context, class storage.Class, parts []Part, missed func()) error {
+	for _, p := range parts {
+		if p.Off < 0 || p.Off+int64(len(p.Dst)) > int64(p.Ref.Len) {
+			return fmt.Errorf("cache: %d bytes at %d are outside blob %v: %w", len(p.Dst), p.Off, p.Ref, storage.ErrCorrupt)
+		}
+	}
+	flights := s.joinAll(class, parts)
+	if flights != nil {
+		missed()
+	}
+	for i, p := range parts {
+		if flights == nil || flights[i] == nil {
+			if _, err := s.ReadAt(ctx, p.Ref, p.Dst, p.Off); err != nil {
+				return err
+			}
+		}
+	}
+	for i, f := range flights {
+		if f != nil {
+			if err := s.readFlight(ctx, f, parts[i].Dst, parts[i].Off); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// joinAll returns the flight of each part, or nil in its place if its blob is cached. It returns nil if all are.
+func (s *Store) joinAll(class storage.Class, parts []Part) (flights []*flight) {
+	s.pool.mu.Lock()
+	defer s.pool.mu.Unlock()
+	var req *request
+	for i, p := range parts {
+		f, created := s.claimLocked(&req, p.Ref, class, false)
+		if f == nil {
+			continue
+		}
+		if flights == nil {
+			flights = make([]*flight, len(parts))
+		}
+		flights[i] = f
+		s.countMiss(created)
+		if req != nil && len(req.flights) >= s.cfg.Batch {
+			s.sendLocked(req, s.fetch)
+			req = nil
+		}
+	}
+	s.sendLocked(req, s.fetch)
+	return flights
+}
+
+// readFlight waits for a blob and fills dst from offset off.
+func (s *Store) readFlight(ctx context.Context, f *flight, dst []byte, off int64) error {
+	raw, err := f.wait(ctx)
+	if err != nil {
+		return err
+	}
+	copy(dst, raw[off:])
+	s.pool.mu.Lock()
+	defer s.pool.mu.Unlock()
+	if id, ok := s.findLocked(f.ref); ok {
+		s.useLocked(id, len(dst))
+	}
+	return nil
+}
