@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"iter"
+	"time"
 
 	"google.golang.org/grpc"
 
@@ -48,6 +49,7 @@ func (c chunksServer) FetchRange(r *pb.FetchRangeRequest, stream pb.Chunks_Fetch
 
 // send sends blobs as they arrive, after those of higher classes. Send has copied a blob by the time it returns.
 func send(stream grpc.ServerStreamingServer[pb.Frame], out *sendOrder, c storage.Class, blobs iter.Seq2[storage.Blob, error]) error {
+	left := maxAheadWait
 	for b, err := range blobs {
 		f := putBlob(&b)
 		if err != nil {
@@ -56,7 +58,12 @@ func send(stream grpc.ServerStreamingServer[pb.Frame], out *sendOrder, c storage
 			}
 			f = &pb.Frame{Ref: f.Ref, Error: storageNumber(err)}
 		}
-		out.pass(stream.Context(), c)
+		if began := time.Now(); c == storage.ReadAhead || c == storage.Prefetch {
+			out.pass(stream.Context(), c, left)
+			left -= time.Since(began)
+		} else {
+			out.pass(stream.Context(), c, maxClassWait)
+		}
 		err := stream.Send(f)
 		out.sent(c)
 		if err != nil {

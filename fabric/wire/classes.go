@@ -74,6 +74,10 @@ func (g *classLimiter) enterWatched(ctx context.Context, c storage.Class, queued
 // maxClassWait is the longest that a frame waits for higher classes, so that a stuck reader cannot block the others.
 const maxClassWait = time.Second
 
+// maxAheadWait is how long all frames of a read-ahead or prefetch transfer wait together. A reader may have come to
+// wait for that transfer meanwhile, and the hub cannot tell.
+const maxAheadWait = 50 * time.Millisecond
+
 // sendOrder orders the frames that the hub sends to a session by class.
 type sendOrder struct {
 	mu      sync.Mutex // guards the fields below
@@ -83,8 +87,8 @@ type sendOrder struct {
 
 func newSendOrder() *sendOrder { return &sendOrder{changed: make(chan struct{})} }
 
-// pass waits until no frame of a higher class is being sent, for at most maxClassWait or until ctx ends.
-func (t *sendOrder) pass(ctx context.Context, c storage.Class) {
+// pass waits until no frame of a higher class is being sent, for at most limit or until ctx ends.
+func (t *sendOrder) pass(ctx context.Context, c storage.Class, limit time.Duration) {
 	var timeout <-chan time.Time
 	for {
 		t.mu.Lock()
@@ -92,14 +96,14 @@ func (t *sendOrder) pass(ctx context.Context, c storage.Class) {
 		for _, n := range t.sending[:c] {
 			higher += n
 		}
-		if higher == 0 {
+		if higher == 0 || limit <= 0 {
 			t.sending[c]++
 			t.mu.Unlock()
 			return
 		}
 		t.mu.Unlock()
 		if timeout == nil {
-			timer := time.NewTimer(maxClassWait)
+			timer := time.NewTimer(limit)
 			defer timer.Stop()
 			timeout = timer.C
 		}

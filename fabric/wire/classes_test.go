@@ -107,12 +107,12 @@ func TestFramesWaitForHigherClasses(t *testing.T) {
 		passed := make(chan time.Duration, 1)
 		pass := func(c storage.Class) {
 			go func() {
-				s.pass(t.Context(), c)
+				s.pass(t.Context(), c, maxClassWait)
 				passed <- time.Since(began)
 			}()
 			synctest.Wait()
 		}
-		s.pass(t.Context(), storage.ReadAhead)
+		s.pass(t.Context(), storage.ReadAhead, maxClassWait)
 		for _, c := range []storage.Class{storage.Demand, storage.ReadAhead} { // not lower
 			pass(c)
 			if len(passed) != 1 {
@@ -130,7 +130,7 @@ func TestFramesWaitForHigherClasses(t *testing.T) {
 			t.Errorf("it waited %v", d)
 		}
 		s.sent(storage.Prefetch)
-		s.pass(t.Context(), storage.Demand) // and is stuck
+		s.pass(t.Context(), storage.Demand, maxClassWait) // and is stuck
 		pass(storage.Upload)
 		if d := <-passed; d != maxClassWait {
 			t.Errorf("it waited %v for what is stuck", d)
@@ -150,7 +150,7 @@ func (s sink) Send(*pb.Frame) error     { return nil }
 func TestTransfersPassTheTurnstile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSendOrder()
-		s.pass(t.Context(), storage.Demand)
+		s.pass(t.Context(), storage.Demand, maxClassWait)
 		began := time.Now()
 		two := func(yield func(storage.Blob, error) bool) {
 			for i := uint32(1); i < 3 && yield(storage.Blob{Ref: storage.Ref{Len: i}}, nil); i++ {
@@ -161,6 +161,13 @@ func TestTransfersPassTheTurnstile(t *testing.T) {
 		}
 		if d := time.Since(began); d != 2*maxClassWait {
 			t.Errorf("two frames took %v", d)
+		}
+		began = time.Now()
+		if err := send(sink{ctx: t.Context()}, s, storage.Prefetch, two); err != nil {
+			t.Fatal(err)
+		}
+		if d := time.Since(began); d != maxAheadWait {
+			t.Errorf("a prefetch that a reader may have joined took %v", d)
 		}
 		if s.sending != [storage.Classes]int{storage.Demand: 1} {
 			t.Errorf("%v are being sent", s.sending)

@@ -10,6 +10,9 @@ const (
 	background
 )
 
+// patience is how long the hub lets a background fetch wait for urgent ones.
+const patience = 50 * time.Millisecond
+
 // link sends one block at a time, the highest priority first. A block arrives a round trip after it was sent.
 type link struct {
 	sim      *sim
@@ -34,10 +37,20 @@ func (l *link) fetch(n int32, p priority, arrived func()) bool {
 	if arrived != nil {
 		b.waiters = append(b.waiters, arrived)
 	}
-	if b.queued && p < b.priority {
-		b.priority, l.queues[p] = p, append(l.queues[p], n)
-		l.send()
+	if l.promote(n, p) && p == background {
+		l.sim.after(patience, func() { l.promote(n, urgent) })
 	}
+	return true
+}
+
+// promote queues a block that has not been sent at a higher priority, and reports whether it did.
+func (l *link) promote(n int32, p priority) bool {
+	b := &l.sim.tree.blocks[n]
+	if !b.queued || p >= b.priority {
+		return false
+	}
+	b.priority, l.queues[p] = p, append(l.queues[p], n)
+	l.send()
 	return true
 }
 
