@@ -45,6 +45,8 @@ type dataSet struct {
 	proven   bool           // the job has completed a regular epoch
 	cursor   epochCursor
 	orders   orders
+	thinking thinking
+	heads    int64 // how much of the start of each file is kept, in headSteps; 0 if files are kept whole
 
 	held      []int32 // units
 	heldBytes int64

@@ -42,6 +42,7 @@ type candidate struct {
 	// displaces lets it take the place of units that are still needed in this epoch.
 	displaces bool
 	rest      bool
+	headOnly  bool // only the head of the file is wanted
 }
 
 // verdict is what became of a candidate.

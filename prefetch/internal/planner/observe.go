@@ -35,6 +35,8 @@ func (p *Planner) Observe(a *prefetch.Access) {
 	others := uint32(min(256, max(8, len(s.files)/4)))
 	if f.visits == 0 || starts && (f.idle(p.now) > revisitAfter || s.seq-f.lastSeq > others || s.readThrough(f)) {
 		p.visit(s, n, a)
+	} else if a.Op == prefetch.Read && f.units() > 1 && f.idle(p.now) < staleAfter {
+		s.thinking.add(f.idle(p.now), a.Len, f.size)
 	}
 	f.lastAt, f.lastSeq = toMillis(p.now), s.seq
 	if a.Hit != prefetch.Resident && f.shift&waitedBit == 0 {

@@ -158,6 +158,9 @@ func (p *Planner) tick() {
 	}
 	p.space = p.effects.Space(p.held)
 	p.divideSpace()
+	for _, s := range p.sets {
+		p.sizeHeads(s)
+	}
 	for p.held > p.limit(nil, true) && p.takeFromOthers(nil) {
 	}
 }

@@ -24,6 +24,9 @@ func (p *Planner) pullQueued(s *dataSet, b *Batch) bool {
 			return false
 		}
 		c := candidate{set: s, unit: next.unit, model: next.model, context: next.context, displaces: true, rest: un.visit == f.visits}
+		if s.heads > 0 { // there is room for read-ahead beside the heads
+			c.displaces, c.distance = false, residual
+		}
 		switch p.offer(c, b) {
 		case issued:
 			s.queue.pop()
@@ -40,6 +43,9 @@ func (p *Planner) pullFile(c candidate, n int32, next *int32, b *Batch) verdict 
 	s := c.set
 	for f := &s.files[n]; *next < f.units(); *next++ {
 		c.unit = f.first + *next
+		if c.headOnly && !s.inHead(c.unit) {
+			break
+		}
 		if s.units[c.unit].slot != 0 || !s.template.wanted(s.rangeOf(c.unit), f.size) {
 			continue
 		}
@@ -161,7 +167,7 @@ func (p *Planner) pullResidual(s *dataSet, b *Batch) bool {
 	if at.done || !eager && (!s.epochs.Confident() || s.orders.trusted()) {
 		return false
 	}
-	c := candidate{set: s, model: gate.Epoch, distance: residual}
+	c := candidate{set: s, model: gate.Epoch, distance: residual, headOnly: s.heads > 0}
 	if s.epochs.Number == 1 {
 		c.model = gate.Listing
 	}

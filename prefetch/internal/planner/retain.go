@@ -92,9 +92,14 @@ func (p *Planner) settle(s *dataSet, u int32, a *prefetch.Access) {
 		if a.Op == prefetch.Wait { // something evicted it all the same
 			p.effects.Retain(r, Rehold)
 		}
-	case s.retains() && (ended || r.Off+r.Len-a.Off > 2*a.Len) && p.adoptable(s, r.Len):
+	case s.retains() && (ended || r.Off+r.Len-a.Off > 2*a.Len) && p.adoptable(s, u):
 		p.hold(s, u)
 		p.effects.Retain(r, Hold)
+	case s.retains() && ended:
+		// Left to the cache's own policy, it would pass for reused data in the next epoch and crowd out the held units.
+		p.effects.Retain(r, Hold)
+		p.effects.Retain(r, Release)
+		return
 	default:
 		return
 	}
@@ -114,8 +119,12 @@ func (p *Planner) finish(s *dataSet, u int32) {
 	}
 }
 
-// adoptable makes room for a unit that a client fetched itself, if that takes nothing from its own data set.
-func (p *Planner) adoptable(s *dataSet, n int64) bool {
+// adoptable makes room for a unit that a client fetched itself. Only a head may take it from its own data set.
+func (p *Planner) adoptable(s *dataSet, u int32) bool {
+	n := s.rangeOf(u).Len
+	if s.heads > 0 && s.inHead(u) {
+		return p.makeRoom(candidate{set: s, distance: residual}, n)
+	}
 	for p.held+n > p.limit(s, false) {
 		if s.heldBytes+n > s.share || !p.takeFromOthers(s) {
 			return false
@@ -136,6 +145,10 @@ func (p *Planner) need(s *dataSet, u int32) int {
 		return 0
 	case un.cost > 0 && un.model == gate.Successor:
 		return 0
+	case s.heads > 0 && s.inHead(u):
+		return residual
+	case s.heads > 0:
+		return never
 	}
 	d := s.orders.distance(un.file)
 	if d == never && !s.orders.trusted() && s.epochs.Regular() && s.epochs.Residual(un.file) {

@@ -55,6 +55,22 @@ func (t *template) likely(off int64) bool {
 	return i < int64(len(t.Touched)) && t.Touched[i] >= 2 && t.Touched[i]*2 >= t.Offered[i]
 }
 
+// coverage returns the share of a file's blocks that a visit reads, or 1 while too little is known.
+func (t *template) coverage() float64 {
+	offered, read := 0, 0
+	for i, n := range t.Offered {
+		if offered += int(n); t.wantedBlock(i) {
+			read += int(n)
+		}
+	}
+	if read == 0 {
+		return 1
+	}
+	return float64(read) / float64(offered)
+}
+
+func (t *template) wantedBlock(i int) bool { return t.Offered[i] < 8 || t.Touched[i]*4 >= t.Offered[i] }
+
 func (t *template) likelyTail() bool { return t.Tails >= 2 && t.Tails*2 >= t.Offered[0] }
 
 // wanted reports whether a unit is worth fetching before its file is opened. A block of which too little is known
@@ -63,8 +79,7 @@ func (t *template) wanted(r Range, size int64) bool {
 	if size <= 1<<wholeShift || len(t.Offered) == 0 || r.Off+r.Len == size && t.likelyTail() {
 		return true
 	}
-	i := min(r.Off>>templateShift, int64(len(t.Offered)-1))
-	return t.Offered[i] < 8 || t.Touched[i]*4 >= t.Offered[i]
+	return t.wantedBlock(int(min(r.Off>>templateShift, int64(len(t.Offered)-1))))
 }
 
 // applyTemplate queues the likely parts of a file that has just been opened, up to one window of the link. From

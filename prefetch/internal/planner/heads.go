@@ -1,0 +1,64 @@
+package planner
+
+import "time"
+
+// A job that streams large files at a steady pace is served best by the start of every file, rather than by some
+// files whole. The start covers the time that read-ahead needs to get going, and every file then asks the same of
+// the link, so no unlucky run of uncached files stalls the job. Such a data set keeps the same heads in every epoch.
+
+// headSteps is the number of parts in which a head is measured.
+const headSteps = 64
+
+// thinking measures the time that a job spends between the reads of one large file, without its waits for data.
+type thinking struct {
+	time  time.Duration
+	bytes int64
+}
+
+func (t *thinking) add(gap time.Duration, bytes, fileSize int64) {
+	t.time, t.bytes = t.time+gap, t.bytes+bytes
+	if t.bytes > 16*fileSize { // forget, so that a new pace can take over
+		t.time, t.bytes = t.time/2, t.bytes/2
+	}
+}
+
+// over returns the time that the job takes to consume n bytes of one file.
+func (t *thinking) over(n float64) time.Duration {
+	return time.Duration(float64(t.time) * n / float64(max(t.bytes, 1)))
+}
+
+// sizeHeads decides how much of the start of each file a data set keeps.
+func (p *Planner) sizeHeads(s *dataSet) {
+	steps := p.headsFor(s)
+	if steps == s.heads+1 && s.heads > 0 { // the share wavers, and each change costs fetches
+		return
+	}
+	if steps > s.heads || steps == 0 && s.heads > 0 {
+		s.cursor.restart(p.rand(1 << 30))
+	}
+	s.heads = steps
+}
+
+// headsFor returns the length of the heads in steps, or 0 if whole files serve the job better.
+func (p *Planner) headsFor(s *dataSet) int64 {
+	wanted := float64(s.bytes) * s.template.coverage()
+	if !s.retains() || s.orders.trusted() || len(s.units) < 4*len(s.files) || float64(s.share) >= wanted {
+		return 0
+	}
+	forReadAhead := min(max(s.share/8, 2*p.link.Window(true)), s.share/3)
+	budget := float64(s.share - forReadAhead)
+	needed := p.link.Latency() * 3 / 2
+	if s.heads > 0 {
+		needed /= 2
+	}
+	if s.thinking.over(budget/float64(len(s.files))) < needed {
+		return 0
+	}
+	return int64(headSteps * budget / wanted)
+}
+
+// inHead reports whether the middle of a unit lies in the head of its file.
+func (s *dataSet) inHead(u int32) bool {
+	r := s.rangeOf(u)
+	return (r.Off+r.Len/2)*headSteps < s.files[s.units[u].file].size*s.heads
+}
