@@ -14,13 +14,13 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
-	"unsafe"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/host"
+	"github.com/spokefs/spokefs/internal/bootclock"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/disk"
 	"github.com/spokefs/spokefs/storage/folder"
@@ -44,15 +44,10 @@ func Host(log *slog.Logger) host.Host {
 	}
 }
 
-// boot is CLOCK_BOOTTIME: it goes on while the machine sleeps, as other machines do (1.2).
+// boot is the clock of leases. It keeps running while this machine is suspended, as other machines' clocks do.
 func boot() fabric.Instant {
-	var ts unix.Timespec
-	// Raw: it never blocks, and each check of a right asks.
-	if _, _, err := unix.RawSyscall(unix.SYS_CLOCK_GETTIME, unix.CLOCK_BOOTTIME, uintptr(unsafe.Pointer(&ts)), 0); err != 0 {
-		panic(fmt.Sprintf("node: CLOCK_BOOTTIME: %v", err)) // Linux has it
-	}
 	_, jump := jumped()
-	return fabric.Instant(ts.Nano()).Add(jump)
+	return fabric.Instant(bootclock.Now()).Add(jump)
 }
 
 // wallClock is the time of day, which decides nothing.
