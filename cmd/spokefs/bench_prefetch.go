@@ -29,6 +29,8 @@ type benchPrefetchCmd struct {
 	RTT    []time.Duration `name:"rtt" default:"60ms" help:"Round-trip times."`
 	Seed   uint64          `default:"1" help:"Seed of the generated workloads."`
 	Scale  float64         `default:"1" help:"Size of the generated workloads, from 0.01 to 4."`
+	Demand float64         `placeholder:"MB/S" help:"Slow each workload down until it reads at most this many megabytes a second."`
+	Mount  bool            `help:"Also play each workload in real time on a FUSE mount with the same cache and link."`
 	Save   string          `type:"path" placeholder:"FILE" help:"Write the one generated workload as a trace, for 'bench train --trace'."`
 	JSON   bool            `help:"Print every figure as JSON."`
 }
@@ -50,6 +52,17 @@ func (c *benchPrefetchCmd) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if !(c.Demand >= 0) || c.Demand > 0 && c.Demand < 0.1 {
+		return fmt.Errorf("--demand must be at least 0.1, got %v", c.Demand)
+	}
+	if c.Mount && c.Policy != string(replay.Learned) {
+		return errors.New("--mount submits no plans, so it needs --policy learned")
+	}
+	for _, t := range traces {
+		if c.Demand > 0 {
+			t.LimitDemand(c.Demand * 1e6)
+		}
+	}
 	if c.Save != "" {
 		if len(traces) != 1 {
 			return errors.New("--save needs exactly one workload")
@@ -58,21 +71,26 @@ func (c *benchPrefetchCmd) Run(ctx context.Context) error {
 			return err
 		}
 	}
-	scores := make([]replay.Score, len(traces)*len(c.Cache)*len(c.Link)*len(c.RTT))
-	g, ctx := errgroup.WithContext(ctx)
+	scores := make([]mountScore, len(traces)*len(c.Cache)*len(c.Link)*len(c.RTT))
+	g, simulating := errgroup.WithContext(ctx)
 	g.SetLimit(runtime.GOMAXPROCS(0))
 	for i := range scores {
 		rtts, links, caches := len(c.RTT), len(c.Link), len(c.Cache)
 		setting := replay.Setting{RTT: c.RTT[i%rtts], Link: c.Link[i/rtts%links], Cache: c.Cache[i/rtts/links%caches], Mode: mode}
 		g.Go(func() (err error) {
-			if err = ctx.Err(); err == nil {
-				scores[i], err = replay.Evaluate(traces[i/rtts/links/caches], setting, replay.Policy(c.Policy))
+			if err = simulating.Err(); err == nil {
+				scores[i].Score, err = replay.Evaluate(traces[i/rtts/links/caches], setting, replay.Policy(c.Policy))
 			}
 			return err
 		})
 	}
 	if err := g.Wait(); err != nil {
 		return err
+	}
+	for i := 0; c.Mount && i < len(scores); i++ {
+		if scores[i].Mount, err = playOnMount(ctx, traces[i*len(traces)/len(scores)], scores[i].Score, c.Mode); err != nil {
+			return err
+		}
 	}
 	if c.JSON {
 		return writeJSON(scores)
@@ -128,8 +146,11 @@ func saveTrace(name string, t *replay.Trace) error {
 	return errors.Join(w.Error(), f.Close())
 }
 
-func printScores(scores []replay.Score) {
+func printScores(scores []mountScore) {
 	rows := [][]string{{"WORKLOAD", "CACHE", "LINK", "RTT", "NO PREFETCH", "BEST SIMPLE", "ORACLE", "AU", "G", "WARM HITS", "WAN"}}
+	if len(scores) > 0 && scores[0].Mount != nil {
+		rows[0] = append(rows[0], "AU ON A MOUNT")
+	}
 	au := func(r replay.Result) string { return fmt.Sprintf("%.1f", 100*r.AU) }
 	var sum float64
 	var scored int
@@ -143,6 +164,9 @@ func printScores(scores []replay.Score) {
 			au(s.NoPrefetch), fmt.Sprintf("%s (%s)", au(s.Best), s.Best.Policy), au(s.Oracle), au(s.Result), g,
 			fmt.Sprintf("%.2f", s.Result.WarmHitRatio), fmt.Sprintf("%.2f", s.WAN),
 		})
+		if s.Mount != nil {
+			rows[len(rows)-1] = append(rows[len(rows)-1], fmt.Sprintf("%.1f", 100*s.Mount.AU))
+		}
 	}
 	table(rows)
 	if scored > 1 {

@@ -21,8 +21,8 @@ const (
 	prefetchOn  = "prefetch on"
 )
 
-// minCache is the smallest cache that a spoke accepts.
-const minCache = 64 << 20
+// MinCache is the smallest cache that a spoke accepts.
+const MinCache = 64 << 20
 
 // Config describes a comparison.
 type Config struct {
@@ -156,7 +156,7 @@ func (c Config) measureRows(ctx context.Context, runner Runner, d *Dataset, repo
 
 // CacheSize returns a share of the data set's size, or the smallest cache that a spoke accepts.
 func CacheSize(d *Dataset, share float64) int64 {
-	return max(minCache, int64(share*float64(d.Bytes())))
+	return max(MinCache, int64(share*float64(d.Bytes())))
 }
 
 // Load stores a data set at a testbed's hub.

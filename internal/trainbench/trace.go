@@ -42,6 +42,8 @@ type TimedRead struct {
 type Trace struct {
 	Lead  time.Duration // how far the loader runs ahead of the consumer
 	Reads []TimedRead
+	// Unread has the sizes of files that exist but are never read, by path.
+	Unread map[string]int64
 }
 
 // ParseTrace reads CSV rows of time,stream,file,offset,length,size, with times in seconds. The rows
@@ -123,6 +125,9 @@ func (t *Trace) Dataset() (*Dataset, error) {
 	}
 	if len(sizes) == 0 {
 		return nil, errors.New("the trace has no reads")
+	}
+	for name, size := range t.Unread {
+		sizes[name] = max(sizes[name], size)
 	}
 	d, id := &Dataset{}, xxh3.New()
 	for _, name := range slices.SortedFunc(maps.Keys(sizes), comparePaths) {

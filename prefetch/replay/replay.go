@@ -36,6 +36,23 @@ type Trace struct {
 	Plans [][]string
 }
 
+// LimitDemand slows a trace down, if need be, until its jobs together read at most rate bytes per second.
+func (t *Trace) LimitDemand(rate float64) {
+	if len(t.Reads) == 0 {
+		return
+	}
+	var bytes int64
+	first, last := t.Reads[0].Time, t.Reads[0].Time
+	for _, r := range t.Reads {
+		bytes, first, last = bytes+r.Length, min(first, r.Time), max(last, r.Time)
+	}
+	factor := max(1, float64(bytes)/rate/max(last-first, time.Millisecond).Seconds())
+	t.Lead = time.Duration(float64(t.Lead) * factor)
+	for i := range t.Reads {
+		t.Reads[i].Time = first + time.Duration(float64(t.Reads[i].Time-first)*factor)
+	}
+}
+
 // Setting is the cache and the link of a run.
 type Setting struct {
 	// Cache is the cache's size as a share of the distinct bytes read.

@@ -174,3 +174,25 @@ func TestRunsAreRepeatable(t *testing.T) {
 		t.Errorf("two runs differ:\n%+v\n%+v", a, b)
 	}
 }
+
+// With whole files cached, a group of interleaved readers that draws only uncached files outruns the link.
+func TestSteadyStreamsNeverWaitAfterTheirFirstEpochs(t *testing.T) {
+	for seed := range uint64(3) {
+		trace, err := Generate("tfrecord", testSeed+1+seed, 1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if r := run(t, trace, central, Learned); r.WarmHitRatio < 0.98 {
+			t.Errorf("seed %d: hit ratio %.3f in the later epochs, want at least 0.98", seed, r.WarmHitRatio)
+		}
+	}
+}
+
+func TestLimitDemandSlowsOnlyWhatIsFaster(t *testing.T) {
+	trace := &Trace{Lead: 100 * ms, Reads: []Read{{Time: time.Second, Length: 4e6}, {Time: 2 * time.Second, Length: 4e6}}}
+	trace.LimitDemand(10e6)
+	trace.LimitDemand(2e6)
+	if trace.Lead != 400*ms || trace.Reads[0].Time != time.Second || trace.Reads[1].Time != 5*time.Second {
+		t.Errorf("got %+v, want it four times as slow", trace)
+	}
+}
