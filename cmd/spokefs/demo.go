@@ -4,7 +4,7 @@ import (
 	"context"
 	"os"
 
-	"github.com/spokefs/spokefs/e2e/demo"
+	"github.com/spokefs/spokefs/internal/demo"
 )
 
 type demoCmd struct {

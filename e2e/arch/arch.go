@@ -18,6 +18,9 @@ type rule struct {
 
 var all = []string{"..."}
 
+// shipped is everything but e2e, which the binary must not link.
+var shipped = []string{"cache/...", "cmd/...", "fabric/...", "internal/...", "prefetch/...", "proto/...", "protocols/...", "storage/..."}
+
 // table lists every package that exists; packages not listed fail, and so do entries without a
 // package. Test files are bound by it too, but may import suites and the packages in testOnly.
 var table = map[string]rule{
@@ -82,7 +85,8 @@ var table = map[string]rule{
 	"fabric/fsutil":      {imports: []string{"fabric"}},
 	"fabric/host":        {imports: []string{"fabric", "fabric/config", "storage", "storage/disk"}},
 	"internal/diskcache": {imports: []string{"cache", "fabric/admin", "fabric/config", "fabric/host", "storage/disk"}},
-	"internal/machine":   {imports: []string{"fabric", "fabric/config", "fabric/host", "protocols/fuse", "storage/..."}},
+	"internal/bootclock": {},
+	"internal/machine":   {imports: []string{"internal/bootclock", "fabric", "fabric/config", "fabric/host", "protocols/fuse", "storage/..."}},
 	"fabric/spokenode": {imports: []string{"cache/...", "fabric", "fabric/admin", "fabric/config", "fabric/host", "fabric/identity",
 		"fabric/namespace", "fabric/spoke", "fabric/system", "fabric/wire", "internal/diskcache", "storage", "storage/chunk", "storage/disk"},
 		testImports: []string{"internal/machine"}},
@@ -105,11 +109,12 @@ var table = map[string]rule{
 	"internal/randperm":   {pure: true},
 	"internal/nfsclient":  {},
 	"internal/testbed":    {imports: []string{"fabric/admin", "fabric/system"}},
+	"internal/demo":       {imports: []string{"fabric/admin", "internal/nfsclient", "internal/testbed", "protocols/fuse"}},
 	"internal/trainbench": {imports: []string{"fabric/admin", "internal/nfsclient", "internal/plan", "internal/planfs", "internal/randperm", "internal/testbed"}},
 
 	// 5, 6
-	"cmd/spokefs/node": {imports: all},
-	"cmd/spokefs":      {imports: all},
+	"cmd/spokefs/node": {imports: shipped},
+	"cmd/spokefs":      {imports: shipped},
 	"e2e/...":          {imports: all},
 }
 
@@ -121,7 +126,7 @@ var doors = map[string][]string{
 	"github.com/cockroachdb/pebble/v2/vfs": {"storage/disk"},
 	"github.com/cockroachdb/pebble/v2":     {"fabric/state", "cache", "storage/disk"},
 	"github.com/hashicorp/raft":            {"fabric/consensus"},
-	"github.com/aws/":                      {"storage/s3", "protocols/s3", "internal/trainbench", "e2e/..."},
+	"github.com/aws/":                      {"storage/s3", "protocols/s3", "internal/trainbench", "internal/demo", "e2e/..."},
 	"github.com/versity/":                  {"protocols/s3"},
 	"github.com/hanwen/go-fuse":            {"protocols/fuse", "e2e/..."},
 	"github.com/buildbarn/go-xdr":          {"protocols/nfs"},

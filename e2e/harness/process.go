@@ -206,8 +206,7 @@ func (p *Process) Logged(text string) bool {
 // Require is the setting that makes a missing tool a failure; CI sets it.
 const Require = "SPOKEFS_REQUIRE_TOOLS"
 
-// TB is what this package needs of a testing.TB: it is linked into spokefs for the demo, where
-// package testing has no place.
+// TB is the part of testing.TB that this package needs.
 type TB interface {
 	Helper()
 	Cleanup(func())

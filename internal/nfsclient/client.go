@@ -33,6 +33,8 @@ type Entry struct {
 	Size int64 // bytes
 	Mode fs.FileMode
 	Time time.Time // of the last change of content
+	// Handle is for ReadHandle.
+	Handle string
 }
 
 // Client is one connection. Calls must not overlap.
@@ -40,6 +42,7 @@ type Client struct {
 	conn *rpc.Client
 	fs   *nfs.Target
 	auth rpc.Auth
+	buf  []byte // for Read
 }
 
 // Dial connects to addr ("host:port") and mounts an export ("/portal") as the user of this process.
@@ -118,7 +121,7 @@ func (c *Client) List(dir string) ([]Entry, error) {
 	}
 	out := make([]Entry, 0, len(all))
 	for _, e := range all {
-		out = append(out, Entry{Name: e.FileName, Dir: e.IsDir(), Size: e.Size(), Mode: e.Mode(), Time: e.ModTime()})
+		out = append(out, Entry{Name: e.FileName, Dir: e.IsDir(), Size: e.Size(), Mode: e.Mode(), Time: e.ModTime(), Handle: string(e.Handle.FH)})
 	}
 	return out, nil
 }
@@ -133,7 +136,10 @@ func (c *Client) Read(p string, w io.Writer) error {
 	if err != nil {
 		return wrap("read", p, err)
 	}
-	buf := make([]byte, chunk)
+	if c.buf == nil {
+		c.buf = make([]byte, chunk)
+	}
+	buf := c.buf
 	for off := int64(0); ; {
 		n := 0
 		err := again(func() (err error) {
@@ -273,9 +279,10 @@ func (c *Client) rename(old, name string) error {
 		rpc.Header
 		From, To place
 	}
-	return c.call(nfs.NFSProc3Rename, func(h rpc.Header) any {
+	_, err = c.call(nfs.NFSProc3Rename, func(h rpc.Header) any {
 		return &args{h, place{from, path.Base(old)}, place{to, path.Base(name)}}
 	})
+	return err
 }
 
 // Remove removes a file or an empty directory.
@@ -292,16 +299,16 @@ func (c *Client) Remove(p string) error {
 	}))
 }
 
-// call makes an NFS call whose result is the status alone.
-func (c *Client) call(proc uint32, args func(rpc.Header) any) error {
+// call makes an NFS call and returns what follows the status in its result.
+func (c *Client) call(proc uint32, args func(rpc.Header) any) (io.Reader, error) {
 	h := rpc.Header{Rpcvers: 2, Prog: nfs.Nfs3Prog, Vers: nfs.Nfs3Vers, Proc: proc, Cred: c.auth, Verf: rpc.AuthNull}
 	res, err := c.conn.Call(args(h))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	status, err := xdr.ReadUint32(res)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return nfs.NFS3Error(status)
+	return res, nfs.NFS3Error(status)
 }

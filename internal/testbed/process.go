@@ -66,24 +66,27 @@ func startNode(ctx context.Context, binary, data, config string, verb ...string)
 			n.endpoints[f[0]] = f[1]
 		}
 	}
-	return nil, n.withLog(errors.Join(errors.New("exited before it was ready"), n.cmd.Wait(), ctx.Err()))
+	return nil, n.Explain(errors.Join(errors.New("exited before it was ready"), n.cmd.Wait(), ctx.Err()))
 }
 
 func (n *node) socket() string { return filepath.Join(n.data, "admin.sock") }
+
+// Endpoint returns the address of a protocol: host:port for "nfs", and a URL for "s3".
+func (n *node) Endpoint(protocol string) string { return n.endpoints[protocol] }
 
 func (n *node) stop() error {
 	n.cmd.Process.Signal(syscall.SIGTERM)
 	select {
 	case err := <-n.exited:
-		return n.withLog(err)
+		return n.Explain(err)
 	case <-time.After(stopTimeout):
 		n.cmd.Process.Kill()
-		return n.withLog(fmt.Errorf("killed after ignoring SIGTERM for %v", stopTimeout))
+		return n.Explain(fmt.Errorf("killed after ignoring SIGTERM for %v", stopTimeout))
 	}
 }
 
-// withLog adds the node's name and the end of its log to a non-nil error.
-func (n *node) withLog(err error) error {
+// Explain adds the node's name and the end of its log to a non-nil error.
+func (n *node) Explain(err error) error {
 	if err == nil {
 		return nil
 	}

@@ -1,5 +1,5 @@
 // Package testbed runs a throwaway hub, and spokes behind a shaped link, as child processes on the
-// loopback interface. The benchmarks of the spokefs binary measure against it.
+// loopback interface. The benchmarks and the demo of the spokefs binary run on it.
 package testbed
 
 import (
@@ -24,6 +24,8 @@ type HubConfig struct {
 	Binary string // the spokefs executable
 	Dir    string // an existing directory for all state; keep it short, since sockets live below it
 	Bucket string // body of the [hub.bucket] table; empty: a local directory
+	// ServeClients makes the hub serve NFS and S3, and accept mounts.
+	ServeClients bool
 }
 
 // Hub is a running hub with one empty namespace.
@@ -31,8 +33,8 @@ type Hub struct {
 	Admin *admin.Client
 	Key   system.Key // root's S3 key
 
+	*node
 	cfg    HubConfig
-	node   *node
 	spokes int
 }
 
@@ -40,6 +42,9 @@ type Hub struct {
 func StartHub(ctx context.Context, cfg HubConfig) (*Hub, error) {
 	data := filepath.Join(cfg.Dir, "hub")
 	config := fmt.Sprintf("[hub]\ndata = %q\nlisten = \"127.0.0.1:0\"\n[hub.bucket]\n%s\n", data, cfg.Bucket)
+	if cfg.ServeClients {
+		config += fmt.Sprintf("[spoke]\ndata = %q\n", data+"-home") + listen("nfs") + listen("s3")
+	}
 	n, err := startNode(ctx, cfg.Binary, data, config, "hub")
 	if err != nil {
 		return nil, err
@@ -67,8 +72,8 @@ func (h *Hub) Stop() error { return h.node.stop() }
 // SpokeConfig describes a spoke. Everything else has its default.
 type SpokeConfig struct {
 	Link       string // as "60ms,256mbit"; empty: not shaped
-	Cache      int64  // bytes
-	Protocol   string // "fuse", "nfs" or "s3"
+	Cache      int64  // bytes; 0: the default
+	Protocol   string // "fuse", "nfs" or "s3"; empty: NFS and S3
 	NoPrefetch bool
 	Mode       string // prefetch_mode; empty: the default
 }
@@ -81,7 +86,7 @@ type Spoke struct {
 
 	binary, data string
 	cfg          SpokeConfig
-	node         *node
+	*node
 }
 
 // StartSpoke joins a new spoke to the hub and starts it.
@@ -106,17 +111,27 @@ func (h *Hub) StartSpoke(ctx context.Context, cfg SpokeConfig) (*Spoke, error) {
 func mountPoint(data string) string { return data + "-mnt" }
 
 func (c SpokeConfig) toml(data string) string {
-	text := fmt.Sprintf("[spoke]\ndata = %q\nwan = %q\ncache = \"%dB\"\n", data, c.Link, c.Cache)
+	text := fmt.Sprintf("[spoke]\ndata = %q\nwan = %q\n", data, c.Link)
+	if c.Cache > 0 {
+		text += fmt.Sprintf("cache = \"%dB\"\n", c.Cache)
+	}
 	switch {
 	case c.NoPrefetch:
 		text += "prefetch = false\n"
 	case c.Mode != "":
 		text += fmt.Sprintf("prefetch_mode = %q\n", c.Mode)
 	}
-	if c.Protocol == "fuse" {
+	switch c.Protocol {
+	case "fuse":
 		return text + fmt.Sprintf("[[spoke.fuse]]\nportal = %q\ndir = %q\n", Portal, mountPoint(data))
+	case "":
+		return text + listen("nfs") + listen("s3")
 	}
-	return text + fmt.Sprintf("[spoke.%s]\nlisten = \"127.0.0.1:0\"\n", c.Protocol)
+	return text + listen(c.Protocol)
+}
+
+func listen(protocol string) string {
+	return fmt.Sprintf("[spoke.%s]\nlisten = \"127.0.0.1:0\"\n", protocol)
 }
 
 // Restart stops the spoke and starts it again with the same data directory.
@@ -138,6 +153,9 @@ func (s *Spoke) start(ctx context.Context) error {
 	}
 	return nil
 }
+
+// Shutdown stops the spoke and leaves its directory.
+func (s *Spoke) Shutdown() error { return s.node.stop() }
 
 // Stop shuts the spoke down and deletes its cache. Its log stays.
 func (s *Spoke) Stop() error { return errors.Join(s.node.stop(), os.RemoveAll(s.node.data)) }

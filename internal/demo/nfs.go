@@ -6,7 +6,7 @@ import (
 	"io"
 	"path"
 
-	"github.com/spokefs/spokefs/e2e/nfsclient"
+	"github.com/spokefs/spokefs/internal/nfsclient"
 )
 
 // independent is a client by NFS that has nothing in common with the server: one connection per
@@ -14,6 +14,7 @@ import (
 type independent struct {
 	addr, export string
 	idle         chan *nfsclient.Client
+	handles      map[string]string // by path, from the last listing
 }
 
 // newNFS connects by an independent userspace client.
@@ -40,6 +41,7 @@ func (n *independent) with(f func(c *nfsclient.Client) error) error {
 
 func (n *independent) list(context.Context) (map[string]bool, error) {
 	out := map[string]bool{}
+	n.handles = map[string]string{}
 	var walk func(c *nfsclient.Client, dir string) error
 	walk = func(c *nfsclient.Client, dir string) error {
 		entries, err := c.List("/" + dir)
@@ -52,7 +54,7 @@ func (n *independent) list(context.Context) (map[string]bool, error) {
 			}
 			p := path.Join(dir, e.Name)
 			if !e.Dir {
-				out[p] = true
+				out[p], n.handles[p] = true, e.Handle
 			} else if err := walk(c, p); err != nil {
 				return err
 			}
@@ -63,7 +65,12 @@ func (n *independent) list(context.Context) (map[string]bool, error) {
 }
 
 func (n *independent) read(_ context.Context, p string, w io.Writer) error {
-	return n.with(func(c *nfsclient.Client) error { return c.Read("/"+p, w) })
+	return n.with(func(c *nfsclient.Client) error {
+		if handle := n.handles[p]; handle != "" {
+			return c.ReadHandle(handle, w)
+		}
+		return c.Read("/"+p, w)
+	})
 }
 
 func (n *independent) write(_ context.Context, p string, data io.ReadSeeker) error {

@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/vbauerster/mpb/v8"
@@ -61,17 +62,14 @@ func Run(ctx context.Context, cfg Config) (err error) {
 			return err
 		}
 	}
-	w, err := newWorld(cfg)
-	if err != nil {
-		return err
-	}
+	w := &world{cfg: cfg}
 	defer func() { err = errors.Join(err, w.close()) }()
 	if err := w.start(ctx); err != nil {
-		return w.Explain(err)
+		return w.explain(err)
 	}
 	t := &Table{Tree: cfg.Dir, Wan: cfg.Wan}
 	if err := w.show(ctx, t); err != nil {
-		return w.Explain(err)
+		return w.explain(err)
 	}
 	return t.print(cfg)
 }
@@ -143,7 +141,7 @@ func (w *world) pass(ctx context.Context, c client, tree *tree, cold bool) (Pass
 	if cold {
 		p.Cache = "cold"
 	}
-	before, err := w.spoke.Status(ctx)
+	before, err := w.spoke.Admin.Status(ctx)
 	if err != nil {
 		return p, err
 	}
@@ -153,11 +151,11 @@ func (w *world) pass(ctx context.Context, c client, tree *tree, cold bool) (Pass
 	if err := checkNames(ctx, c, tree); err != nil {
 		return p, err
 	}
-	if err := check(ctx, c, tree, step); err != nil {
+	if err := check(ctx, c, tree.files, step); err != nil {
 		return p, err
 	}
 	p.Seconds = time.Since(started).Seconds()
-	after, err := w.spoke.Status(ctx)
+	after, err := w.spoke.Admin.Status(ctx)
 	p.Wan = after.Wan.Received - before.Wan.Received
 	return p, err
 }
@@ -180,23 +178,39 @@ func (w *world) edit(ctx context.Context, tree *tree) (n int, err error) {
 		tree.apply(e)
 		n += len(e.write) + len(e.rename) + len(e.remove)
 	}
-	all := append(append([]client{}, w.remote...), w.home...)
-	step, done := w.bar("compare after edits", int64(len(all)*len(tree.files)))
-	defer done()
-	for _, c := range all {
-		if err := checkNames(ctx, c, tree); err != nil {
-			return n, err
-		}
-		if err := check(ctx, c, tree, step); err != nil {
-			return n, err
+	return n, w.compare(ctx, tree)
+}
+
+// compare checks the tree at both sites. Every protocol lists all names and reads all edited files. The other files
+// are read once per site, divided among its protocols.
+func (w *world) compare(ctx context.Context, tree *tree) error {
+	shares, total := map[client][]file{}, 0
+	for _, site := range [][]client{w.remote, w.home} {
+		for i, f := range tree.files {
+			for j, c := range site {
+				if f.edited || i*len(site)/len(tree.files) == j {
+					shares[c] = append(shares[c], f)
+					total++
+				}
+			}
 		}
 	}
-	return n, nil
+	step, done := w.bar("compare after edits", int64(total))
+	defer done()
+	for _, c := range slices.Concat(w.remote, w.home) {
+		if err := checkNames(ctx, c, tree); err != nil {
+			return err
+		}
+		if err := check(ctx, c, shares[c], step); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // account fills in what crossed the WAN and what did not have to.
 func (w *world) account(ctx context.Context, t *Table) error {
-	s, err := w.spoke.Status(ctx)
+	s, err := w.spoke.Admin.Status(ctx)
 	if err != nil {
 		return err
 	}

@@ -21,6 +21,8 @@ type file struct {
 	path string // relative, with slashes
 	size int64
 	sum  [sha256.Size]byte
+	// edited is set once the demo has written or renamed the file.
+	edited bool
 }
 
 // tree is what was loaded and must be found again.
@@ -69,7 +71,7 @@ func scan(root string, step func(n int64)) (*tree, error) {
 		if err != nil {
 			return err
 		}
-		t.files = append(t.files, file{rel, n, sum})
+		t.files = append(t.files, file{path: rel, size: n, sum: sum})
 		t.bytes += n
 		step(1)
 		return nil
@@ -144,16 +146,16 @@ func (t *tree) apply(e edits) {
 			continue
 		}
 		if name, ok := moved[f.path]; ok {
-			f.path = name
+			f.path, f.edited = name, true
 		}
 		if data, ok := written[f.path]; ok {
-			f.size, f.sum = int64(len(data)), sha256.Sum256(data)
+			f.size, f.sum, f.edited = int64(len(data)), sha256.Sum256(data), true
 			delete(written, f.path)
 		}
 		files = append(files, f)
 	}
 	for p, data := range written {
-		files = append(files, file{p, int64(len(data)), sha256.Sum256(data)})
+		files = append(files, file{p, int64(len(data)), sha256.Sum256(data), true})
 	}
 	sort.Slice(files, func(i, j int) bool { return files[i].path < files[j].path })
 	t.files, t.bytes = files, 0

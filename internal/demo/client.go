@@ -161,9 +161,9 @@ func each[T any](ctx context.Context, items []T, f func(ctx context.Context, ite
 	return context.Cause(ctx)
 }
 
-// check reads every file of t and compares its sum and its size.
-func check(ctx context.Context, c client, t *tree, step func(n int64)) error {
-	return each(ctx, t.files, func(ctx context.Context, f file) error {
+// check reads files and compares their checksums and sizes.
+func check(ctx context.Context, c client, files []file, step func(n int64)) error {
+	return each(ctx, files, func(ctx context.Context, f file) error {
 		h := sha256.New()
 		n := &counter{w: h}
 		if err := c.read(ctx, f.path, n); err != nil {
