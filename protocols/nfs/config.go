@@ -22,8 +22,8 @@ type Config struct {
 	PerClient int
 	// Connections is how many there may be in all. 4096.
 	Connections int
-	// Memory is what records and READ data over 8 KiB may take in all, bytes, but for one record
-	// that each connection is reading. 256 MiB.
+	// Memory is what records and READ data over 8 KiB may take in all, bytes, but for the record
+	// that each connection is reading and the reply that it is writing. 256 MiB.
 	Memory int64
 	// OpenFiles is how many files are held open between calls. 1024.
 	OpenFiles int

@@ -23,7 +23,7 @@ func (s *Server) fsstat(ctx context.Context, r *request) uint32 {
 	}
 	var u fabric.Usage
 	if err == nil {
-		u, err = o.fs.StatFS(ctx)
+		u, err = fabric.StatFSAt(ctx, o.fs, o.ino)
 	}
 	if err != nil {
 		return s.failAttr(ctx, r, &o, err)

@@ -65,7 +65,10 @@ func (s *Server) read(ctx context.Context, r *request) uint32 {
 	defer s.files.put(f)
 	n := 0
 	if count = min(count, uint32(s.cfg.MaxIO)); count > 0 && off <= math.MaxInt64 {
-		if r.data, err = s.mem.get(ctx, int(count)); err == nil {
+		if r.data, err = s.mem.get(ctx, int(count)); err == nil && r.conn != nil && r.conn.hoarding() {
+			err = fabric.Unavailable
+		}
+		if err == nil {
 			n, err = f.file.ReadAt(ctx, r.data.p, int64(off))
 		}
 	}
@@ -74,8 +77,7 @@ func (s *Server) read(ctx context.Context, r *request) uint32 {
 		a, err = f.file.Stat(ctx)
 	}
 	if err != nil {
-		s.mem.free(r.data)
-		r.data = nil
+		r.dropData()
 		return s.failAttr(ctx, r, &o, err)
 	}
 	r.out.u32(0)

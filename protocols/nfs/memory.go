@@ -3,6 +3,7 @@ package nfs
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 
 	"golang.org/x/sync/semaphore"
 )
@@ -18,6 +19,7 @@ const middleBlock = 136 << 10
 type memory struct {
 	largest int
 	budget  *semaphore.Weighted
+	waiting atomic.Int32 // calls that wait for budget
 	pools   [3]sync.Pool
 }
 
@@ -41,12 +43,32 @@ func (m *memory) kind(n int) (kind, size int) {
 	return 2, m.largest
 }
 
+func (m *memory) acquire(ctx context.Context, n int64) error {
+	if m.budget.TryAcquire(n) {
+		return nil
+	}
+	m.waiting.Add(1)
+	defer m.waiting.Add(-1)
+	return m.budget.Acquire(ctx, n)
+}
+
+// contended reports whether a call is waiting for budget.
+func (m *memory) contended() bool { return m.waiting.Load() > 0 }
+
+// uncount returns a block's share of the budget while the block stays in use. b may be nil.
+func (m *memory) uncount(b *block) {
+	if b != nil && b.share > 0 {
+		m.budget.Release(b.share)
+		b.share = 0
+	}
+}
+
 // get gives a block of n bytes, at most the largest. It waits for budget.
 func (m *memory) get(ctx context.Context, n int) (*block, error) {
 	kind, size := m.kind(n)
 	b := &block{}
 	if kind > 0 {
-		if err := m.budget.Acquire(ctx, int64(size)); err != nil {
+		if err := m.acquire(ctx, int64(size)); err != nil {
 			return nil, err
 		}
 		b.share = int64(size)
@@ -64,7 +86,7 @@ func (m *memory) adopt(ctx context.Context, p []byte) (*block, error) {
 	b := &block{p: p}
 	if cap(p) > smallBlock {
 		share := int64(min(cap(p), 2*m.largest))
-		if err := m.budget.Acquire(ctx, share); err != nil {
+		if err := m.acquire(ctx, share); err != nil {
 			return nil, err
 		}
 		b.share = share
@@ -77,9 +99,7 @@ func (m *memory) free(b *block) {
 	if b == nil {
 		return
 	}
-	if b.share > 0 {
-		m.budget.Release(b.share)
-	}
+	m.uncount(b)
 	p := b.p[:0]
 	switch c := cap(p); {
 	case c >= m.largest && c <= 2*m.largest:

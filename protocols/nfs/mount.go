@@ -68,7 +68,7 @@ func (s *Server) mount(ctx context.Context, r *request) uint32 {
 		r.out.opaque(h[:])
 		r.out.u32(1)
 		r.out.u32(authSys)
-		s.mounts.add(mounted{host, dir}, s.cfg.Mounts)
+		s.mounts.add(mounted{host, cleanPath(dir)}, s.cfg.Mounts)
 	case 2: // DUMP
 		for _, m := range s.mounts.all() {
 			r.out.u32(1)
@@ -81,7 +81,7 @@ func (s *Server) mount(ctx context.Context, r *request) uint32 {
 		if r.in.bad {
 			return acceptGarbageArgs
 		}
-		s.mounts.drop(host, dir)
+		s.mounts.drop(host, cleanPath(dir))
 	case 4: // UMNTALL
 		s.mounts.drop(host, "")
 	case 5: // EXPORT
@@ -91,6 +91,9 @@ func (s *Server) mount(ctx context.Context, r *request) uint32 {
 	}
 	return acceptSuccess
 }
+
+// cleanPath makes the spellings of one path equal.
+func cleanPath(dir string) string { return path.Clean("/" + dir) }
 
 // mountStatus is mountstat3, whose codes are NFS's but for a few, such as JUKEBOX and STALE.
 func mountStatus(err error) nfsv3.Nfsstat3 {
@@ -104,16 +107,16 @@ func mountStatus(err error) nfsv3.Nfsstat3 {
 }
 
 // export finds the directory that a client mounts: "/portal", "/portal/sub", or "/" if there is
-// exactly one portal. As with other servers the path is looked up as root; what the client may do
+// exactly one export. As with other servers the path is looked up as root; what the client may do
 // there is another matter.
 func (s *Server) export(ctx context.Context, r *request, dir string) (h fabric.Handle, err error) {
-	steps := strings.FieldsFunc(path.Clean("/"+dir), func(c rune) bool { return c == '/' })
+	steps := strings.FieldsFunc(cleanPath(dir), func(c rune) bool { return c == '/' })
 	if len(steps) == 0 {
-		names := s.portals.Names()
-		if len(names) != 1 {
+		all := s.exported()
+		if len(all) != 1 {
 			return h, fabric.NotExist
 		}
-		steps = names
+		steps = []string{all[0].Name()}
 	}
 	p, err := s.portals.Portal(steps[0])
 	if err != nil {
@@ -139,19 +142,26 @@ func (s *Server) export(ctx context.Context, r *request, dir string) (h fabric.H
 	return p.Handle(ino), nil
 }
 
-// exports lists the portals and who may mount them.
-func (s *Server) exports(r *request) {
+// exported returns the portals that can be mounted now.
+func (s *Server) exported() (all []fabric.Portal) {
 	for _, name := range s.portals.Names() {
 		p, err := s.portals.Portal(name)
 		if err != nil {
 			continue // its directory is not there yet
 		}
-		policy := p.Policy()
-		if len(policy.Protocols) > 0 && !slices.Contains(policy.Protocols, "nfs") {
-			continue
+		if protocols := p.Policy().Protocols; len(protocols) == 0 || slices.Contains(protocols, "nfs") {
+			all = append(all, p)
 		}
+	}
+	return all
+}
+
+// exports lists the portals and who may mount them.
+func (s *Server) exports(r *request) {
+	for _, p := range s.exported() {
+		policy := p.Policy()
 		r.out.u32(1)
-		r.out.name("/" + name)
+		r.out.name("/" + p.Name())
 		groups := []string{"127.0.0.0/8", "::1/128"}
 		if len(policy.Clients) > 0 {
 			groups = groups[:0]

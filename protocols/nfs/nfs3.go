@@ -67,10 +67,10 @@ func (d *dec) handle() []byte { return d.opaque(64) }
 // resolve finds what a handle names and checks that this client may use its portal.
 func (s *Server) resolve(r *request, h []byte) (o object, err error) {
 	o.portal, o.ino, err = s.portals.Resolve(h)
-	if err != nil {
+	if r.portal = o.portal; err != nil {
 		return o, err
 	}
-	r.portal, o.policy = o.portal, o.portal.Policy()
+	o.policy = o.portal.Policy()
 	if !r.admitted(&o.policy) {
 		return o, fabric.Denied
 	}

@@ -2,6 +2,7 @@ package nfs
 
 import (
 	"bytes"
+	"net/netip"
 	"slices"
 	"testing"
 )
@@ -15,7 +16,7 @@ func accepted(state uint32, rest ...uint32) []byte {
 }
 
 func TestPortmap(t *testing.T) {
-	p := Ports{NFS: 2049, Mount: 20048}
+	p := newPortmapper(Ports{NFS: 2049, Mount: 20048}, 0, 111)
 	for _, c := range []struct {
 		name     string
 		in, want []byte
@@ -24,11 +25,12 @@ func TestPortmap(t *testing.T) {
 		{"null with a body", pmap(100000, 2, 0, 1, 2), accepted(0)},
 		{"nfs", pmap(100000, 2, 3, 100003, 3, 6, 0), accepted(0, 2049)},
 		{"mount", pmap(100000, 2, 3, 100005, 3, 6, 0), accepted(0, 20048)},
-		{"nfs 4", pmap(100000, 2, 3, 100003, 4, 6, 0), accepted(0, 0)},
+		{"another version", pmap(100000, 2, 3, 100003, 4, 6, 0), accepted(0, 2049)},
 		{"nfs by udp", pmap(100000, 2, 3, 100003, 3, 17, 0), accepted(0, 0)},
-		{"nlm", pmap(100000, 2, 3, 100021, 3, 6, 0), accepted(0, 0)},
+		{"nlm", pmap(100000, 2, 3, 100021, 4, 6, 0), accepted(0, 2049)},
+		{"statd", pmap(100000, 2, 3, 100024, 1, 6, 0), accepted(0, 0)},
 		{"short getport", pmap(100000, 2, 3, 100003, 3, 6), accepted(4)},
-		{"dump", pmap(100000, 2, 4), accepted(0, 1, 100003, 3, 6, 2049, 1, 100005, 3, 6, 20048, 0)},
+		{"dump", pmap(100000, 2, 4), accepted(0, 1, 100000, 2, 17, 111, 1, 100003, 3, 6, 2049, 1, 100005, 3, 6, 20048, 1, 100021, 4, 6, 2049, 0)},
 		{"set", pmap(100000, 2, 1, 100003, 3, 6, 1), accepted(3)},
 		{"callit", pmap(100000, 2, 5), accepted(3)},
 		{"version 3", pmap(100000, 3, 0), accepted(2, 2, 2)},
@@ -39,12 +41,43 @@ func TestPortmap(t *testing.T) {
 		{"a reply", be(9, 1, 0, 0, 0, 0), nil},
 		{"short", be(9), nil},
 	} {
-		got, ok := p.appendPortmap(nil, c.in)
+		got, ok := p.answer(nil, c.in, netip.Addr{})
 		if ok != (c.want != nil) || !bytes.Equal(got, c.want) {
 			t.Errorf("%s: %x, %v; want %x", c.name, got, ok, c.want)
 		}
 	}
-	if got, _ := (Ports{}).appendPortmap(nil, pmap(100000, 2, 4)); !bytes.Equal(got, accepted(0, 0)) {
+	if got, _ := newPortmapper(Ports{}, 0, 0).answer(nil, pmap(100000, 2, 4), netip.Addr{}); !bytes.Equal(got, accepted(0, 0)) {
 		t.Errorf("dump of nothing: %x", got)
+	}
+}
+
+func TestRpcbindNamesTheAddressThatWasAsked(t *testing.T) {
+	p := newPortmapper(Ports{NFS: 2049, Mount: 2049}, 111, 111)
+	for _, c := range []struct {
+		procedure, version   uint32
+		local, network, want string
+	}{
+		{3, 3, "10.0.0.1", "tcp", "10.0.0.1.8.1"},
+		{3, 4, "fe80::1%eth0", "tcp6", "fe80::1.8.1"},
+		{3, 3, "10.0.0.1", "udp", ""},
+		{9, 4, "10.0.0.1", "tcp", ""},
+	} {
+		call, want := enc{pmap(100000, 4, c.procedure, 100003, c.version)}, enc{accepted(0)}
+		call.name(c.network)
+		want.name(c.want)
+		if got, _ := p.answer(nil, call.p, netip.MustParseAddr(c.local)); !bytes.Equal(got, want.p) {
+			t.Errorf("%+v: %q", c, got)
+		}
+	}
+}
+
+func TestLocksAreRefused(t *testing.T) {
+	const cookie = 0xc00c1e00
+	for procedure, want := range map[uint32]uint32{1: nlmNoLocks, 2: nlmNoLocks, 3: nlmGranted, 4: nlmGranted} {
+		c := pipe(t, Config{}, newFake())
+		sendTo(c, pmap(programNLM, versionNLM, procedure, 4, cookie))
+		if _, got := recvFrom(t, c); !bytes.Equal(got, be(4, cookie, want)) {
+			t.Errorf("procedure %d: % x", procedure, got)
+		}
 	}
 }

@@ -61,11 +61,16 @@ func (r *request) run(ctx context.Context, record []byte, all programs) (ok bool
 	r.xid, r.proc, r.args, r.who, r.in.p = c.xid, c.procedure, c.args, c.cred, c.args
 	r.out.p = appendAccepted(buf, c.xid, acceptSuccess)
 	if state := p.call(ctx, r); state != acceptSuccess {
-		r.s.mem.free(r.data)
-		r.data, r.payload = nil, nil
+		r.dropData()
 		r.out.p = appendAccepted(r.out.p[:markSize], c.xid, state)
 	}
 	return true
+}
+
+// dropData frees the data of a READ's reply, if there is any.
+func (r *request) dropData() {
+	r.s.mem.free(r.data)
+	r.data, r.payload = nil, nil
 }
 
 // mark fills in the record mark: the reply is one last fragment.

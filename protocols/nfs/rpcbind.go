@@ -3,23 +3,31 @@ package nfs
 import (
 	"context"
 	"net"
+	"net/netip"
 	"sync"
 )
 
-// ServePortmap answers portmap v2 (NULL, GETPORT, DUMP) on tcp and udp, either of which may be nil,
-// until ctx ends: mount.nfs without port options asks it for NFS and MOUNT, which are both on
-// nfsPort. Nothing can be registered with it.
+// ServePortmap answers portmap and rpcbind lookups on tcp and udp, either of which may be nil, until ctx
+// ends. mount.nfs without port options asks it for NFS, MOUNT and NLM, which are all on nfsPort.
+// Nothing can be registered with it.
 func (s *Server) ServePortmap(ctx context.Context, tcp net.Listener, udp net.PacketConn, nfsPort int) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	p := Ports{NFS: uint16(nfsPort), Mount: uint16(nfsPort)}
+	var tcpPort, udpPort uint16
+	if tcp != nil {
+		tcpPort = portOf(tcp.Addr())
+	}
+	if udp != nil {
+		udpPort = portOf(udp.LocalAddr())
+	}
+	p := newPortmapper(Ports{NFS: uint16(nfsPort), Mount: uint16(nfsPort)}, tcpPort, udpPort)
 	var errTCP, errUDP error
 	var done sync.WaitGroup
 	if tcp != nil {
 		done.Go(func() {
 			defer cancel()
 			errTCP = s.listen(ctx, tcp, func(_ context.Context, r *request, record []byte) bool {
-				reply, ok := p.appendPortmap(append(r.out.p[:0], zeros[:markSize]...), record)
+				reply, ok := p.answer(append(r.out.p[:0], zeros[:markSize]...), record, addrOf(r.conn.net.LocalAddr()))
 				r.out.p = reply
 				return ok
 			})
@@ -38,8 +46,13 @@ func (s *Server) ServePortmap(ctx context.Context, tcp net.Listener, udp net.Pac
 	return errUDP
 }
 
+func portOf(a net.Addr) uint16 {
+	p, _ := netip.ParseAddrPort(a.String())
+	return p.Port()
+}
+
 // packets answers datagrams, one after the other: the answers need no I/O.
-func packets(ctx context.Context, udp net.PacketConn, p Ports) error {
+func packets(ctx context.Context, udp net.PacketConn, p portmapper) error {
 	stop := context.AfterFunc(ctx, func() { udp.Close() })
 	defer stop()
 	defer udp.Close()
@@ -53,7 +66,7 @@ func packets(ctx context.Context, udp net.PacketConn, p Ports) error {
 			}
 			return err
 		}
-		if reply, ok := p.appendPortmap(out, in[:n]); ok {
+		if reply, ok := p.answer(out, in[:n], netip.Addr{}); ok {
 			udp.WriteTo(reply, from) // a lost answer is asked for again
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -43,15 +44,14 @@ func New(cfg Config, portals fabric.Portals, log *slog.Logger) *Server {
 	}
 }
 
-// Serve answers NFS and MOUNT on l until ctx ends or l fails; it closes l, waits for what runs,
+// Serve answers NFS, MOUNT and NLM on l until ctx ends or l fails; it closes l, waits for what runs,
 // and returns nil if ctx ended.
 func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var done sync.WaitGroup
 	done.Go(func() { s.files.run(ctx) })
-	all := programs{programNFS: {3, 3, s.nfs}, programMount: {3, 3, s.mount}}
-	err := s.listen(ctx, l, func(ctx context.Context, r *request, record []byte) bool { return r.run(ctx, record, all) })
+	err := s.listen(ctx, l, s.answerer())
 	cancel()
 	done.Wait()
 	s.files.closeAll()
@@ -61,6 +61,12 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 // answerer makes the reply to one record in r.out, whose first markSize bytes are left for the
 // record mark; false if there is nobody to answer, which ends the connection.
 type answerer func(ctx context.Context, r *request, record []byte) bool
+
+// answerer returns the answerer of the NFS port.
+func (s *Server) answerer() answerer {
+	all := programs{programNFS: {3, 3, s.nfs}, programMount: {3, 3, s.mount}, programNLM: {versionNLM, versionNLM, refuseLocks}}
+	return func(ctx context.Context, r *request, record []byte) bool { return r.run(ctx, record, all) }
+}
 
 // listen accepts connections and serves them.
 func (s *Server) listen(ctx context.Context, l net.Listener, answer answerer) error {
@@ -147,7 +153,8 @@ type conn struct {
 	// changing has the XIDs of the changes that are being carried out.
 	changing sync.Map
 
-	write sync.Mutex // one reply at a time; held across the write
+	writer       chan struct{}             // a lock that is held while a reply is written
+	writingSince atomic.Pointer[time.Time] // nil between replies
 }
 
 // serve reads calls until the connection ends, and runs each on its own goroutine.
@@ -155,7 +162,7 @@ func (s *Server) serve(ctx context.Context, nc net.Conn, from netip.Addr, answer
 	ctx, cancel := context.WithCancel(ctx)
 	stop := context.AfterFunc(ctx, func() { nc.Close() })
 	defer stop()
-	c := &conn{s: s, net: nc, from: from, privileged: isPrivileged(nc.RemoteAddr()), answer: answer, ctx: ctx}
+	c := &conn{s: s, net: nc, from: from, privileged: isPrivileged(nc.RemoteAddr()), answer: answer, ctx: ctx, writer: make(chan struct{}, 1)}
 	slots := make(chan struct{}, s.cfg.Outstanding)
 	var done sync.WaitGroup
 	defer nc.Close()
@@ -178,8 +185,7 @@ func (s *Server) serve(ctx context.Context, nc net.Conn, from netip.Addr, answer
 		}
 		done.Go(func() {
 			defer func() { <-slots }()
-			defer s.mem.free(b)
-			if err := c.call(ctx, record); err != nil {
+			if err := c.call(ctx, b, record); err != nil {
 				nc.Close() // the reader ends too
 			}
 		})
@@ -203,30 +209,21 @@ func (s *Server) record(ctx context.Context, nc net.Conn, in *bufio.Reader, reco
 	return b, record, err
 }
 
-// call answers one record; an error ends the connection.
-func (c *conn) call(ctx context.Context, record []byte) error {
+// call answers one record and frees its block. An error ends the connection.
+func (c *conn) call(ctx context.Context, b *block, record []byte) error {
 	ctx, cancel := context.WithTimeout(ctx, c.s.cfg.Stuck)
 	defer cancel()
 	r := c.s.requests.Get().(*request)
 	*r = request{s: c.s, conn: c, from: c.from, out: enc{r.out.p[:0]}}
 	defer c.s.requests.Put(r)
-	if !c.answer(ctx, r, record) {
+	ok := c.answer(ctx, r, record)
+	c.s.mem.free(b) // now, because the client may be slow to take the reply
+	defer r.dropData()
+	if !ok {
 		return errNotCall
 	}
-	defer func() { c.s.mem.free(r.data) }()
 	if r.silent || c.ctx.Err() != nil { // a call that was cut short is sent again, and answered then
 		return nil
 	}
-	r.mark()
-	c.write.Lock()
-	defer c.write.Unlock()
-	c.net.SetWriteDeadline(time.Now().Add(c.s.cfg.RecordTime))
-	if r.payload == nil {
-		_, err := c.net.Write(r.out.p)
-		return err
-	}
-	// One system call: the header, the bytes as they were read, and the padding.
-	bufs := net.Buffers{r.out.p, r.payload, zeros[:pad(len(r.payload))]}
-	_, err := bufs.WriteTo(c.net)
-	return err
+	return c.send(r)
 }

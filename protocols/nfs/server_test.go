@@ -183,12 +183,7 @@ func pipe(t *testing.T, cfg Config, f *fake) net.Conn {
 	a, b := net.Pipe()
 	ctx, cancel := context.WithCancel(t.Context())
 	var done sync.WaitGroup
-	all := programs{programNFS: {3, 3, s.nfs}, programMount: {3, 3, s.mount}}
-	done.Go(func() {
-		s.serve(ctx, b, netip.MustParseAddr("127.0.0.1"), func(ctx context.Context, r *request, record []byte) bool {
-			return r.run(ctx, record, all)
-		})
-	})
+	done.Go(func() { s.serve(ctx, b, netip.MustParseAddr("127.0.0.1"), s.answerer()) })
 	done.Go(func() { s.files.run(ctx) })
 	t.Cleanup(func() { cancel(); a.Close(); done.Wait() })
 	return a

@@ -1,0 +1,63 @@
+package nfs
+
+import (
+	"net"
+	"time"
+
+	"github.com/buildbarn/go-xdr/pkg/protocols/nfsv3"
+)
+
+// A client that has stopped reading leaves its READ replies queued, and their data counts against the memory of all
+// clients. So while other calls wait for memory, such a connection gives that data up and answers JUKEBOX instead.
+
+// frozenAfter is how long a client may leave one reply untaken before its connection counts as frozen.
+const frozenAfter = 500 * time.Millisecond
+
+// hoarding reports whether the connection is frozen while other calls wait for memory.
+func (c *conn) hoarding() bool {
+	since := c.writingSince.Load()
+	return since != nil && c.s.mem.contended() && time.Since(*since) >= frozenAfter
+}
+
+// lockWriter waits for the connection's turn to write r's reply.
+func (c *conn) lockWriter(r *request) {
+	select {
+	case c.writer <- struct{}{}:
+		return
+	default:
+	}
+	for r.data != nil {
+		select {
+		case c.writer <- struct{}{}:
+			return
+		case <-time.After(frozenAfter / 5):
+		}
+		if c.hoarding() {
+			r.dropData()
+			r.out.p = appendAccepted(r.out.p[:markSize], r.xid, acceptSuccess)
+			r.out.u32(uint32(nfsv3.NFS3ERR_JUKEBOX))
+			r.out.post(nil, 0)
+		}
+	}
+	c.writer <- struct{}{}
+}
+
+// send writes r's reply.
+func (c *conn) send(r *request) error {
+	c.lockWriter(r)
+	defer func() { <-c.writer }()
+	c.s.mem.uncount(r.data) // or enough frozen connections would use up the budget with one reply each
+	now := time.Now()
+	c.writingSince.Store(&now)
+	defer c.writingSince.Store(nil)
+	c.net.SetWriteDeadline(now.Add(c.s.cfg.RecordTime))
+	r.mark()
+	if r.payload == nil {
+		_, err := c.net.Write(r.out.p)
+		return err
+	}
+	// One system call: the header, the bytes as they were read, and the padding.
+	bufs := net.Buffers{r.out.p, r.payload, zeros[:pad(len(r.payload))]}
+	_, err := bufs.WriteTo(c.net)
+	return err
+}
