@@ -21,6 +21,11 @@ func (f *files) as(ctx context.Context, h *fuse.InHeader, others ...fabric.Ino) 
 	return f.portal.As(f.cred(ctx, h, others...))
 }
 
+// asRoot returns the view for what the kernel has already permitted.
+func (f *files) asRoot() fabric.FS {
+	return f.portal.As(fabric.Cred{From: f.from, Commit: fabric.CommitSync})
+}
+
 // cred returns the caller's credentials. Of a caller with more groups than a Cred can hold, it keeps
 // those that own the inodes of the request.
 func (f *files) cred(ctx context.Context, h *fuse.InHeader, others ...fabric.Ino) fabric.Cred {

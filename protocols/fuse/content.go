@@ -2,7 +2,6 @@ package fuse
 
 import (
 	"context"
-	"iter"
 	"syscall"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
@@ -13,19 +12,10 @@ import (
 
 // openFile is a file that the kernel has open.
 type openFile struct {
-	file  fabric.File
-	write bool
-	locks fileLocks
-}
-
-// openDir is a directory that the kernel is listing.
-type openDir struct {
-	next  func() (fabric.Entry, error, bool)
-	stop  func()
-	abort func()        // ends a call of next that waits
-	at    uint64        // the offset that next goes on from
-	held  *fabric.Entry // did not fit the last answer
-	asked uint64        // files.drops when next began: it keeps a page from one request to another
+	file   fabric.File
+	write  bool
+	direct bool // it bypasses the page cache
+	locks  fileLocks
 }
 
 func (f *files) file(fh uint64) *openFile {
@@ -41,10 +31,8 @@ func (f *files) opened(ctx context.Context, fs fabric.FS, a *fabric.Attr, flags 
 		m |= fabric.OpenRead
 	case syscall.O_WRONLY:
 		m |= fabric.OpenWrite
-	case syscall.O_RDWR:
-		m |= fabric.OpenRead | fabric.OpenWrite
 	default:
-		return fabric.Invalid
+		m |= fabric.OpenRead | fabric.OpenWrite
 	}
 	o := &openFile{write: m&fabric.OpenWrite != 0}
 	file, err := fs.Open(ctx, a.Ino, m)
@@ -52,14 +40,8 @@ func (f *files) opened(ctx context.Context, fs fabric.FS, a *fabric.Attr, flags 
 		return err
 	}
 	o.file = file
-	switch {
-	case o.write:
-		out.OpenFlags |= fuse.FOPEN_DIRECT_IO | fuse.FOPEN_PARALLEL_DIRECT_WRITES
-	case a.Fresh > 0:
-		out.OpenFlags |= fuse.FOPEN_KEEP_CACHE
-	default:
-		out.OpenFlags |= fuse.FOPEN_DIRECT_IO // what has no lease is not kept
-	}
+	out.OpenFlags = cacheFlags(flags, a, f.directMaps)
+	o.direct = out.OpenFlags&fuse.FOPEN_DIRECT_IO != 0
 	if f.readOnly && !o.write {
 		out.OpenFlags |= fuse.FOPEN_NOFLUSH // a close has nothing to tell, locks neither: a request less
 	}
@@ -125,7 +107,7 @@ func (f *files) Open(cancel <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut)
 	a, err := fs.Stat(ctx, f.ino(in.NodeId))
 	if err == nil && in.Flags&openToExecute != 0 { // running a program needs no permission to read it
 		if may, _ := fs.Access(ctx, a.Ino, fabric.PermExec); may != 0 {
-			fs = f.portal.As(fabric.Cred{From: f.from, Commit: fabric.CommitSync})
+			fs = f.asRoot()
 		}
 	}
 	if err == nil {
@@ -159,14 +141,25 @@ func (f *files) Write(cancel <-chan struct{}, in *fuse.WriteIn, data []byte) (ui
 	if o == nil {
 		return 0, fuse.EBADF
 	}
-	if in.Flags&syscall.O_APPEND != 0 && in.WriteFlags&fuse.WRITE_CACHE == 0 {
-		if _, _, err := o.file.Append(ctx, data); err != nil {
-			return 0, f.status(err)
-		}
-		return uint32(len(data)), fuse.OK
+	mapped := in.WriteFlags&fuse.WRITE_CACHE != 0
+	if mapped || !o.direct {
+		f.countPageWrite(in.NodeId, 1)
+		defer f.countPageWrite(in.NodeId, -1)
 	}
-	n, _, err := o.file.WriteAt(ctx, data, int64(in.Offset))
-	return uint32(n), f.status(err)
+	var err error
+	if in.Flags&syscall.O_APPEND != 0 && !mapped {
+		_, _, err = o.file.Append(ctx, data)
+	} else {
+		_, _, err = o.file.WriteAt(ctx, data, int64(in.Offset))
+	}
+	// The kernel follows a write with O_SYNC or O_DSYNC by an fsync only if it went through the page cache.
+	if err == nil && in.Flags&syscall.O_DSYNC != 0 && o.direct && !mapped {
+		err = o.file.Sync(ctx)
+	}
+	if err != nil {
+		return 0, f.status(err)
+	}
+	return uint32(len(data)), fuse.OK
 }
 
 // Fsync implements fuse.RawFileSystem.
@@ -192,6 +185,7 @@ func (f *files) Release(cancel <-chan struct{}, in *fuse.ReleaseIn) {
 	if o != nil {
 		o.file.Close(ctx)
 	}
+	f.discardTmpfile(ctx, in)
 }
 
 // Lseek implements fuse.RawFileSystem: SEEK_DATA and SEEK_HOLE.
@@ -207,7 +201,7 @@ func (f *files) Lseek(cancel <-chan struct{}, in *fuse.LseekIn, out *fuse.LseekO
 		return f.status(err)
 	}
 	off := int64(in.Offset)
-	if off >= a.Size {
+	if off < 0 || off >= a.Size {
 		return fuse.Status(syscall.ENXIO)
 	}
 	start, end, err := o.file.NextData(ctx, off)
@@ -230,8 +224,7 @@ func (f *files) Lseek(cancel <-chan struct{}, in *fuse.LseekIn, out *fuse.LseekO
 	return fuse.OK
 }
 
-// Fallocate implements fuse.RawFileSystem: holes can be punched, and a file grows as asked. Space is
-// not set aside: it is credit at the hub, not blocks.
+// Fallocate implements fuse.RawFileSystem. It reserves quota, since there are no blocks to allocate.
 func (f *files) Fallocate(cancel <-chan struct{}, in *fuse.FallocateIn) fuse.Status {
 	ctx := f.beginChange(cancel, in.Pid)
 	defer ctx.end()
@@ -239,17 +232,31 @@ func (f *files) Fallocate(cancel <-chan struct{}, in *fuse.FallocateIn) fuse.Sta
 	if o == nil {
 		return fuse.EBADF
 	}
-	switch in.Mode {
-	case unix.FALLOC_FL_PUNCH_HOLE | unix.FALLOC_FL_KEEP_SIZE:
-		_, err := o.file.Punch(ctx, int64(in.Offset), int64(in.Length))
-		return f.status(err)
-	case unix.FALLOC_FL_KEEP_SIZE:
-		return fuse.OK
-	case 0:
+	return f.status(allocate(ctx, o.file, in.Mode, int64(in.Offset), int64(in.Length)))
+}
+
+func allocate(ctx context.Context, file fabric.File, mode uint32, off, n int64) (err error) {
+	action := mode &^ unix.FALLOC_FL_KEEP_SIZE
+	switch action {
+	case unix.FALLOC_FL_PUNCH_HOLE:
+		if n = min(n, fabric.MaxFileSize-off); n > 0 {
+			_, err = file.Punch(ctx, off, n)
+		}
+		return err
+	case 0, unix.FALLOC_FL_ZERO_RANGE:
 	default:
-		return fuse.Status(syscall.EOPNOTSUPP)
+		return fabric.Unsupported
 	}
-	return f.status(extend(ctx, o.file, int64(in.Offset+in.Length)))
+	if r, ok := file.(fabric.Reserver); ok {
+		err = r.Reserve(ctx, off, n)
+	}
+	if err == nil && action == unix.FALLOC_FL_ZERO_RANGE {
+		_, err = file.Punch(ctx, off, n)
+	}
+	if err != nil || mode&unix.FALLOC_FL_KEEP_SIZE != 0 {
+		return err
+	}
+	return extend(ctx, file, off+n)
 }
 
 // extend makes a file at least size bytes long. Reading the size and then setting it would cut off what
@@ -265,117 +272,4 @@ func extend(ctx context.Context, file fabric.File, size int64) error {
 	}
 	_, err = e.Extend(ctx, size)
 	return err
-}
-
-// OpenDir implements fuse.RawFileSystem.
-func (f *files) OpenDir(cancel <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.Status {
-	ctx := f.begin(cancel, in.Pid)
-	defer ctx.end()
-	fs := f.as(ctx, &in.InHeader)
-	got, err := fs.Access(ctx, f.ino(in.NodeId), fabric.PermRead)
-	if err == nil && got == 0 {
-		err = fabric.Denied
-	}
-	if err != nil {
-		return f.status(err)
-	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.next++
-	out.Fh = f.next
-	f.dirs[out.Fh] = &openDir{}
-	return fuse.OK
-}
-
-// ReleaseDir implements fuse.RawFileSystem.
-func (f *files) ReleaseDir(in *fuse.ReleaseIn) {
-	f.mu.Lock()
-	d := f.dirs[in.Fh]
-	delete(f.dirs, in.Fh)
-	f.mu.Unlock()
-	if d != nil && d.stop != nil {
-		d.stop()
-	}
-}
-
-// FsyncDir implements fuse.RawFileSystem.
-func (f *files) FsyncDir(cancel <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
-	ctx := f.begin(cancel, in.Pid)
-	defer ctx.end()
-	return f.status(f.as(ctx, &in.InHeader).Sync(ctx, f.ino(in.NodeId)))
-}
-
-// ReadDir implements fuse.RawFileSystem.
-func (f *files) ReadDir(cancel <-chan struct{}, in *fuse.ReadIn, out *fuse.DirEntryList) fuse.Status {
-	return f.listed(cancel, in, func(e *fabric.Entry, d fuse.DirEntry, _ uint64) bool { return out.AddDirEntry(d) })
-}
-
-// ReadDirPlus implements fuse.RawFileSystem.
-func (f *files) ReadDirPlus(cancel <-chan struct{}, in *fuse.ReadIn, out *fuse.DirEntryList) fuse.Status {
-	return f.listed(cancel, in, func(e *fabric.Entry, d fuse.DirEntry, asked uint64) bool {
-		o := out.AddDirLookupEntry(d)
-		if o == nil {
-			return false
-		}
-		if e != nil && e.Attr.Type != fabric.TypeNone {
-			f.found(in.NodeId, e.Name, e.Attr, asked, o)
-		}
-		return true
-	})
-}
-
-// listed answers one page of a listing. Offsets are the entries' cookies; . and .. are 1 and 2.
-func (f *files) listed(cancel <-chan struct{}, in *fuse.ReadIn, add func(e *fabric.Entry, d fuse.DirEntry, asked uint64) bool) fuse.Status {
-	ctx := f.begin(cancel, in.Pid)
-	defer ctx.end()
-	f.mu.Lock()
-	d := f.dirs[in.Fh]
-	f.mu.Unlock()
-	if d == nil {
-		return fuse.EBADF
-	}
-	at := in.Offset
-	for ; at < 2; at++ {
-		name := [...]string{".", ".."}[at]
-		if !add(nil, fuse.DirEntry{Name: name, Ino: in.NodeId, Mode: syscall.S_IFDIR, Off: at + 1}, 0) {
-			return fuse.OK
-		}
-	}
-	if d.next == nil || d.at != at {
-		if d.stop != nil {
-			d.stop()
-		}
-		from := fabric.Pos{After: fabric.Cookie(at)}
-		listing, abort := context.WithCancel(context.Background()) // it outlives this request
-		next, stop := iter.Pull2(f.as(ctx, &in.InHeader).ReadDir(listing, f.ino(in.NodeId), from))
-		d.next, d.stop, d.abort = next, func() { stop(); abort() }, abort
-		d.at, d.held, d.asked = at, nil, f.drops.Load()
-	}
-	detach := context.AfterFunc(ctx, d.abort)
-	defer func() {
-		if !detach() {
-			d.next = nil // aborted: the next request starts a new listing
-		}
-	}()
-	for {
-		e := d.held
-		if e == nil {
-			got, err, ok := d.next()
-			if !ok {
-				return fuse.OK
-			}
-			if err != nil {
-				d.stop()
-				d.next, d.stop = nil, nil
-				return f.status(err)
-			}
-			e = &got
-		}
-		d.held = nil
-		if !add(e, fuse.DirEntry{Name: e.Name, Ino: uint64(e.Attr.Ino), Mode: typeBits[e.Attr.Type], Off: uint64(e.Cookie)}, d.asked) {
-			d.held = e
-			return fuse.OK
-		}
-		d.at = uint64(e.Cookie)
-	}
 }

@@ -5,7 +5,8 @@
 //
 // Attributes for as long as Attr.Fresh says, which ends with the lease. Pages of files opened for
 // reading, dropped by recalls and by other front ends' changes (the mount is an Observer); files
-// opened for writing bypass the page cache. Names not at all on read-write portals, where a
+// opened for writing bypass the page cache where the kernel can still map them (pages.go).
+// Names not at all on read-write portals, where a
 // notification about a name can wait for a request that waits for it (A14); on read-only ones as
 // long as attributes, those of directories for a moment (entry.go).
 //

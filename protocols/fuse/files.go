@@ -21,6 +21,7 @@ type files struct {
 	portal             fabric.Portal
 	root               fabric.Ino
 	readOnly           bool
+	directMaps         bool // the kernel allows shared maps of files that bypass its page cache
 	server             *fuse.Server
 	from               fabric.Watcher
 	grace              time.Duration
@@ -29,15 +30,18 @@ type files struct {
 	retries            retries
 	drops              atomic.Uint64 // invalidations begun
 
-	mu        sync.Mutex // guards what follows
-	next      uint64
-	open      map[uint64]*openFile
-	dirs      map[uint64]*openDir
-	locking   map[uint64][]*openFile // by node: the open files through which locks were asked for
-	known     map[uint64]uint64      // lookups of nodes that the kernel has
-	names     map[uint64]keptName    // of those nodes, on a read-only portal
-	groups    map[fuse.Caller]groups
-	explained time.Time // when the log was last told of an EIO
+	mu         sync.Mutex // guards what follows
+	next       uint64
+	open       map[uint64]*openFile
+	dirs       map[uint64]*openDir
+	locking    map[uint64][]*openFile // by node: the open files through which locks were asked for
+	known      map[uint64]uint64      // lookups of nodes that the kernel has
+	names      map[uint64]keptName    // of those nodes, on a read-only portal
+	unnamed    map[uint64]tmpfile     // by node
+	pageWrites map[uint64]int         // by node; see countPageWrite
+	lastAttrs  map[uint64]fuse.Attr   // of known nodes that can be in use without keeping their inode alive
+	groups     map[fuse.Caller]groups
+	explained  time.Time // when the log was last told of an EIO
 }
 
 func newFiles(cfg Config, p fabric.Portal, log *slog.Logger) *files {
@@ -46,6 +50,7 @@ func newFiles(cfg Config, p fabric.Portal, log *slog.Logger) *files {
 		grace: cfg.Grace, log: log, retries: retries{by: map[uint32]*retry{}}, names: map[uint64]keptName{},
 		open: map[uint64]*openFile{}, dirs: map[uint64]*openDir{}, known: map[uint64]uint64{}, groups: map[fuse.Caller]groups{},
 		dying: threadIsDying, locking: map[uint64][]*openFile{},
+		unnamed: map[uint64]tmpfile{}, pageWrites: map[uint64]int{}, lastAttrs: map[uint64]fuse.Attr{},
 	}
 }
 
@@ -103,6 +108,18 @@ func (f *files) entry(a *fabric.Attr, out *fuse.EntryOut) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.known[out.NodeId]++
+	if a.Type != fabric.TypeFile && a.Type != fabric.TypeSymlink {
+		f.lastAttrs[out.NodeId] = out.Attr
+	}
+}
+
+// removedAttr returns the attributes of a directory, FIFO, socket or device that was removed while it is in use.
+func (f *files) removedAttr(node uint64) (a fuse.Attr, ok bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	a, ok = f.lastAttrs[node]
+	a.Nlink = 0
+	return a, ok
 }
 
 // Forget implements fuse.RawFileSystem.
@@ -112,6 +129,7 @@ func (f *files) Forget(node, n uint64) {
 	if f.known[node] <= n {
 		delete(f.known, node)
 		delete(f.names, node)
+		delete(f.lastAttrs, node)
 	} else {
 		f.known[node] -= n
 	}
@@ -149,7 +167,7 @@ func (f *files) drop(k fabric.Key) {
 	case fabric.KeyAttr:
 		f.server.InodeNotify(f.node(k.Ino), -1, 0)
 	case fabric.KeyPages:
-		f.server.InodeNotify(f.node(k.Ino), k.Off, k.Len)
+		f.dropPages(f.node(k.Ino), k.Off, k.Len)
 	case fabric.KeyEntry:
 		if f.readOnly { // elsewhere no name is kept
 			f.server.EntryNotify(f.node(k.Ino), k.Name)
@@ -186,7 +204,7 @@ func (f *files) InvalidateAll(ctx context.Context) error {
 			}
 			wg.Go(func() {
 				defer func() { <-slots }()
-				f.server.InodeNotify(n, 0, 0)
+				f.dropPages(n, 0, 0)
 			})
 		}
 	}()

@@ -116,7 +116,7 @@ func New(cfg Config, portal fabric.Portal, dir string, log *slog.Logger) (*Mount
 		return nil, fmt.Errorf("fuse: mount on %s: %w", dir, err)
 	}
 	m := &Mount{dir: dir, server: server, files: fs}
-	fs.server = server
+	fs.server, fs.directMaps = server, server.KernelSettings().Flags64()&fuse.CAP_DIRECT_IO_ALLOW_MMAP != 0
 	fs.from, m.stop = portal.Watch(fs)
 	go server.Serve()
 	if err := server.WaitMount(); err != nil {

@@ -2,6 +2,7 @@ package fuse
 
 import (
 	"context"
+	"math"
 	"slices"
 	"strings"
 	"syscall"
@@ -36,6 +37,12 @@ func (f *files) GetAttr(cancel <-chan struct{}, in *fuse.GetAttrIn, out *fuse.At
 	ctx := f.begin(cancel, in.Pid)
 	defer ctx.end()
 	a, err := f.as(ctx, &in.InHeader).Stat(ctx, f.ino(in.NodeId))
+	if fabric.CodeOf(err) == fabric.Stale {
+		if last, ok := f.removedAttr(in.NodeId); ok {
+			out.Attr = last
+			return fuse.OK
+		}
+	}
 	if err != nil {
 		return f.status(f.retries.expect(in.Pid, err))
 	}
@@ -44,7 +51,12 @@ func (f *files) GetAttr(cancel <-chan struct{}, in *fuse.GetAttrIn, out *fuse.At
 	return fuse.OK
 }
 
+// clock converts the kernel's time. One outside the years 1678 to 2262 is clamped, as on a local file system.
 func clock(sec uint64, nsec uint32) fabric.Time {
+	const limit = math.MaxInt64/1_000_000_000 - 1
+	if s := int64(sec); s > limit || s < -limit {
+		return fabric.Time(min(max(s, -limit), limit) * 1e9)
+	}
 	return fabric.Time(int64(sec)*1e9 + int64(nsec))
 }
 
@@ -77,6 +89,9 @@ func (f *files) SetAttr(cancel <-chan struct{}, in *fuse.SetAttrIn, out *fuse.At
 	case in.Valid&fuse.FATTR_MTIME != 0:
 		s.Set |= fabric.SetMtime
 		s.Mtime = clock(in.Mtime, in.Mtimensec)
+	}
+	if s.Set&fabric.SetSize != 0 {
+		s.Set &^= fabric.SetMtimeNow // older kernels ask for it, and a change of size implies it
 	}
 	who := f.cred(ctx, &in.InHeader)
 	if s.Set&fabric.SetGID != 0 && f.manyGroups(&in.InHeader) && slices.Contains(f.groupsOf(in.Caller), s.GID) {
@@ -164,7 +179,7 @@ func (f *files) Readlink(cancel <-chan struct{}, h *fuse.InHeader) ([]byte, fuse
 func (f *files) Link(cancel <-chan struct{}, in *fuse.LinkIn, name string, out *fuse.EntryOut) fuse.Status {
 	ctx := f.beginChange(cancel, in.Pid)
 	defer ctx.end()
-	a, _, err := f.as(ctx, &in.InHeader, f.ino(in.Oldnodeid)).Link(ctx, f.ino(in.Oldnodeid), f.ino(in.NodeId), name)
+	a, err := f.link(ctx, f.as(ctx, &in.InHeader, f.ino(in.Oldnodeid)), in.Oldnodeid, f.ino(in.NodeId), name)
 	if err != nil {
 		return f.status(err)
 	}
@@ -259,6 +274,10 @@ func (f *files) ListXAttr(cancel <-chan struct{}, h *fuse.InHeader, dest []byte)
 	}
 	var all []byte
 	for _, n := range names {
+		// Programs copy what is listed, and the description of this file's content would be wrong for another's.
+		if n == fabric.ContentXattr || h.Uid != 0 && strings.HasPrefix(n, "trusted.") {
+			continue
+		}
 		all = append(append(all, n...), 0)
 	}
 	if len(dest) < len(all) {
@@ -281,13 +300,20 @@ func (f *files) SetXAttr(cancel <-chan struct{}, in *fuse.SetXAttrIn, name strin
 	case unix.XATTR_REPLACE:
 		m = fabric.XattrReplace
 	}
-	return f.status(f.as(ctx, &in.InHeader).SetXattr(ctx, f.ino(in.NodeId), name, append([]byte(nil), value...), m))
+	err := f.as(ctx, &in.InHeader).SetXattr(ctx, f.ino(in.NodeId), name, append([]byte(nil), value...), m)
+	if fabric.CodeOf(err) == fabric.TooBig {
+		return fuse.Status(syscall.ENOSPC)
+	}
+	return f.status(err)
 }
 
 // RemoveXAttr implements fuse.RawFileSystem.
 func (f *files) RemoveXAttr(cancel <-chan struct{}, h *fuse.InHeader, name string) fuse.Status {
 	ctx := f.beginChange(cancel, h.Pid)
 	defer ctx.end()
+	if strings.HasPrefix(name, system) {
+		return fuse.Status(syscall.EOPNOTSUPP)
+	}
 	return f.status(f.as(ctx, h).RemoveXattr(ctx, f.ino(h.NodeId), name))
 }
 
@@ -295,7 +321,7 @@ func (f *files) RemoveXAttr(cancel <-chan struct{}, h *fuse.InHeader, name strin
 func (f *files) StatFs(cancel <-chan struct{}, h *fuse.InHeader, out *fuse.StatfsOut) fuse.Status {
 	ctx := f.begin(cancel, h.Pid)
 	defer ctx.end()
-	u, err := f.as(ctx, h).StatFS(ctx)
+	u, err := fabric.StatFSAt(ctx, f.as(ctx, h), f.ino(h.NodeId))
 	if err != nil {
 		return f.status(err)
 	}
