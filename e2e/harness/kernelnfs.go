@@ -27,7 +27,7 @@ import (
 // loopback. The guest's root is this machine's, read-only, so every program is there; /tmp, /run,
 // /mnt and /var/lib are its own and empty.
 type KernelNFS struct {
-	// NFS is the port of the server on 127.0.0.1; the guest reaches it by the same number.
+	// NFS is the port of the server on 127.0.0.1; the guest reaches it by the same number. 0: none.
 	NFS int
 	// Portmap is the port of the portmapper on 127.0.0.1; the guest reaches it as 111. 0: none.
 	Portmap int
@@ -108,6 +108,9 @@ func (k KernelNFS) Run(ctx context.Context, script string) (output string, err e
 	}
 	defer n.close()
 	for _, port := range append([]int{k.NFS}, k.Ports...) {
+		if port == 0 {
+			continue
+		}
 		if err := n.relay(port, port); err != nil {
 			return "", err
 		}
@@ -252,6 +255,8 @@ func (n *network) relay(from, to int) error {
 			if err != nil {
 				return
 			}
+			// A guest that is powered off with its mounts in place never closes its connections.
+			defer c.Close()
 			n.done.Go(func() { splice(c, to) })
 		}
 	})

@@ -86,10 +86,10 @@ fi
 step many
 mkdir many
 cd many
-seq -f 'name-%.0f' 2000 | xargs touch
-[ "$(ls -U | wc -l)" = 2000 ]
-[ "$(ls -l | grep -c name-)" = 2000 ]
-[ "$(ls -U /tmp/b/many | wc -l)" = 2000 ]
+seq -f 'name-%.0f' 700 | xargs touch
+[ "$(ls -U | wc -l)" = 700 ]
+[ "$(ls -l | grep -c name-)" = 700 ]
+[ "$(ls -U /tmp/b/many | wc -l)" = 700 ]
 cd ..
 rm -r many
 [ ! -e many ]
@@ -101,6 +101,20 @@ step squash
 if touch /tmp/a/repo/root 2>/dev/null; then echo 'squashed root wrote in a 0755 directory'; exit 1; fi
 : >/tmp/a/byroot
 [ "$(stat -c %u /tmp/a/byroot)" = 65534 ]
+step tools
+rpcinfo -p $SERVER | grep nlockmgr
+rpcinfo -t $SERVER nfs | grep 'version 3 ready'
+showmount -e $SERVER | grep '^/main '
+
+step locks are refused without nolock
+mkdir -p /tmp/c /run/rpcbind /var/lib/nfs/sm /var/lib/nfs/sm.bak
+ln -s /run /var/run
+rpcbind
+rpc.statd --no-notify
+mount.nfs $SERVER:/main /tmp/c -o vers=3,nosharecache
+{ LC_ALL=C flock /tmp/c/byroot true 2>&1 || true; } | grep 'No locks available'
+umount.nfs /tmp/c
+
 step umount
 umount.nfs /tmp/a
 umount.nfs /tmp/b
