@@ -22,8 +22,8 @@ type World struct {
 	Portals []fabric.Portal
 	// ReadOnly shows it without the right to change it; nil: that is not tested.
 	ReadOnly fabric.Portal
-	// IverLags: iver may stand still over a change that meets the publish of others, or is not shown
-	// at all. Then ctime alone is asked to grow.
+	// IverLags allows the change attribute to stand still over a change that meets the publication of others.
+	// It must still never go back, and ctime must grow.
 	IverLags bool
 	// AnyError: of several reasons to refuse a call the client may name another than the FS would.
 	// Kernels look names up before they ask whether the caller may change them.
@@ -256,7 +256,7 @@ func while(code fabric.Code, f func() error) error {
 // changed reports what of an inode does not move with a change of it.
 func (e *env) changed(what string, before, after fabric.Attr) {
 	e.Helper()
-	if after.Iver <= before.Iver && !e.w.IverLags || after.Ctime <= before.Ctime {
+	if after.Iver < before.Iver || after.Iver == before.Iver && !e.w.IverLags || after.Ctime <= before.Ctime {
 		e.Errorf("%s: iver %d to %d, ctime %d to %d: both must grow", what, before.Iver, after.Iver, before.Ctime, after.Ctime)
 	}
 }

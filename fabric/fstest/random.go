@@ -152,7 +152,7 @@ func (p *pair) attr(got, want fabric.Attr) {
 	if got.Ctime < n.last.Ctime || moved && got.Ctime == n.last.Ctime {
 		p.t.Errorf("inode %#x: ctime %d to %d, and there was a change: %v", got.Ino, n.last.Ctime, got.Ctime, moved)
 	}
-	if !p.w.IverLags && (got.Iver < n.last.Iver || moved && got.Iver == n.last.Iver) {
+	if got.Iver < n.last.Iver || !p.w.IverLags && moved && got.Iver == n.last.Iver {
 		p.t.Errorf("inode %#x: iver %d to %d, and there was a change: %v", got.Ino, n.last.Iver, got.Iver, moved)
 	}
 	n.last, n.lastRef = got, want
