@@ -2,12 +2,15 @@ package cluster
 
 import (
 	"bytes"
+	"crypto/md5"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"runtime"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -15,12 +18,18 @@ import (
 	"time"
 
 	"github.com/anishathalye/porcupine"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/spokefs/spokefs/e2e/harness"
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/fstest"
 )
 
-// keyOp is an operation on one of two keys. A rename moves that key to the other.
+// copyKey is the kind of an operation that copies one key to the other. It is not atomic, so the history has it as a
+// read and an overwrite.
+const copyKey = "copy"
+
+// keyOp is an operation on one of two keys. A rename moves that key to the other. Values are known by their MD5.
 type keyOp struct {
 	kind  string
 	key   int
@@ -61,25 +70,122 @@ var twoKeys = porcupine.Model{
 	},
 }
 
-// frontClient works on the keys of one directory through one front end.
+func digest(p []byte) string { return fmt.Sprintf("%x", md5.Sum(p)) }
+
+// frontClient works on the two keys of a directory through one front end.
 type frontClient struct {
 	protocol
 	dir   string
 	kinds []string
+
+	id      int
+	random  *rand.Rand
+	clock   *atomic.Int64
+	steps   int
+	history []porcupine.Operation
 }
 
-// perform carries out an operation. A mount replaces a file as careful programs do, by a rename.
-func (c frontClient) perform(op keyOp) harness.FileResult {
-	name := func(key int) string { return fmt.Sprint(c.dir, "key", key) }
-	f := harness.FileOp{Kind: op.kind, Path: name(op.key), To: name(1 - op.key), Data: []byte(op.value)}
-	if _, ok := c.protocol.(mounted); ok && op.kind == harness.Overwrite {
-		tmp := fmt.Sprintf("%stmp-%.12s", c.dir, op.value)
-		if r := c.do(harness.FileOp{Kind: harness.Create, Path: tmp, Data: f.Data}); r.Errno != 0 {
-			return r
-		}
-		f = harness.FileOp{Kind: harness.Rename, Path: tmp, To: f.Path}
+// step carries out one random operation and records it.
+func (c *frontClient) step() error {
+	c.steps++
+	op := keyOp{kind: c.kinds[c.random.IntN(len(c.kinds))], key: c.random.IntN(2)}
+	_, op.blind = c.protocol.(objects)
+	_, op.viaKernel = c.protocol.(mounted)
+	data := bytes.Repeat(fmt.Appendf(nil, "%02d-%08d;", c.id, c.steps), 1+c.random.IntN(40))
+	began := c.clock.Add(1)
+	value, r := c.perform(op, data)
+	if r.Errno != 0 && r.Errno != syscall.ENOENT {
+		return fmt.Errorf("%T: %s: %s", c.protocol, op.kind, r.Error)
 	}
-	return c.do(f)
+	record := func(op keyOp, out keyResult) {
+		c.history = append(c.history, porcupine.Operation{ClientId: c.id, Input: op, Output: out, Call: began, Return: c.clock.Add(1)})
+	}
+	switch missing := r.Errno != 0; {
+	case op.kind == copyKey && missing:
+		record(keyOp{kind: harness.ReadFile, key: op.key}, keyResult{missing: true})
+	case op.kind == copyKey:
+		record(keyOp{kind: harness.ReadFile, key: op.key}, keyResult{value: value})
+		record(keyOp{kind: harness.Overwrite, key: 1 - op.key, value: value}, keyResult{})
+	case op.kind == harness.ReadFile && missing:
+		record(op, keyResult{missing: true})
+	case op.kind == harness.ReadFile:
+		record(op, keyResult{value: value})
+	default:
+		op.value = digest(data)
+		record(op, keyResult{missing: missing})
+	}
+	return nil
+}
+
+// perform carries out an operation, and returns the value that it read or copied. A mount replaces a file as careful
+// programs do, by a rename.
+func (c *frontClient) perform(op keyOp, data []byte) (value string, r harness.FileResult) {
+	key, other := fmt.Sprint(c.dir, "key", op.key), fmt.Sprint(c.dir, "key", 1-op.key)
+	tmp := fmt.Sprint(c.dir, "tmp", c.id)
+	switch p := c.protocol.(type) {
+	case objects:
+		if op.kind == copyKey {
+			out, err := p.c.CopyObject(p.ctx, &s3.CopyObjectInput{Bucket: bucket, Key: &other, CopySource: new(*bucket + "/" + key)})
+			if err == nil {
+				value = strings.Trim(*out.CopyObjectResult.ETag, `"`)
+			} else if strings.Contains(err.Error(), "NoSuchKey") { // the SDK has no type for it in this call
+				err = os.ErrNotExist
+			}
+			return value, result(r, err)
+		}
+	case mounted:
+		switch op.kind {
+		case copyKey:
+			copied, err := copyFile(filepath.Join(string(p), key), filepath.Join(string(p), tmp))
+			if err != nil {
+				return "", result(r, err)
+			}
+			return digest(copied), c.do(harness.FileOp{Kind: harness.Rename, Path: tmp, To: other})
+		case harness.Overwrite:
+			if r = c.do(harness.FileOp{Kind: harness.Create, Path: tmp, Data: data}); r.Errno != 0 {
+				return "", r
+			}
+			return "", c.do(harness.FileOp{Kind: harness.Rename, Path: tmp, To: key})
+		}
+	}
+	r = c.do(harness.FileOp{Kind: op.kind, Path: key, To: other, Data: data})
+	return digest(r.Data), r
+}
+
+// copyFile copies by copy_file_range, and returns what the copy has.
+func copyFile(from, to string) ([]byte, error) {
+	src, err := os.Open(from)
+	if err != nil {
+		return nil, err
+	}
+	defer src.Close()
+	dst, err := os.Create(to)
+	if err != nil {
+		return nil, err
+	}
+	_, err = io.Copy(dst, src)
+	if err = errors.Join(err, dst.Close()); err != nil {
+		return nil, err
+	}
+	return os.ReadFile(to)
+}
+
+// distinct returns the history without reads that only repeat the client's previous result for their key, which
+// would swamp the checker. Leaving reads out of a linearizable history keeps it so.
+func (c *frontClient) distinct() (out []porcupine.Operation) {
+	var last [2]any
+	for _, o := range c.history {
+		op := o.Input.(keyOp)
+		if op.kind != harness.ReadFile {
+			last = [2]any{}
+		} else if last[op.key] == o.Output {
+			continue
+		} else {
+			last[op.key] = o.Output
+		}
+		out = append(out, o)
+	}
+	return out
 }
 
 // pester sends the calling goroutine's thread a handled signal all the time, until stop is called.
@@ -99,14 +205,50 @@ func pester() (stop func()) {
 	return func() { close(done); runtime.UnlockOSThread() }
 }
 
-// S3, NFS and FUSE clients at two spokes overwrite, read, rename and delete the same keys, and append to a file that
-// the other site extends. Meanwhile the hub is paused for longer than a call's deadline, and signals arrive. No call
-// may fail, and the history must be linearizable.
+// runRound has each worker take a number of steps, all at once, while the readers read without a pause. The number
+// bounds the work, however unevenly a loaded machine runs the clients.
+func runRound(t *testing.T, steps int, workers, readers []func() error) {
+	var working, reading sync.WaitGroup
+	var over atomic.Bool
+	repeat := func(step func() error, more func(i int) bool) {
+		defer pester()()
+		for i := 0; more(i) && !t.Failed(); i++ {
+			if err := step(); err != nil {
+				t.Error(err)
+			}
+		}
+	}
+	for _, step := range workers {
+		working.Go(func() { repeat(step, func(i int) bool { return i < steps }) })
+	}
+	for _, step := range readers {
+		reading.Go(func() { repeat(step, func(i int) bool { return i < 200*steps && !over.Load() }) })
+	}
+	working.Wait()
+	over.Store(true)
+	reading.Wait()
+}
+
+// S3, NFS and FUSE clients at two spokes overwrite, read, copy, rename and delete the same keys, and append to a file
+// that the other site extends. Meanwhile the hub is paused for longer than a call's deadline, and signals arrive. No
+// call may fail, and the history must be linearizable.
 func TestFrontEndsAreLinearizable(t *testing.T) {
 	needsFUSE(t)
+	fstest.Seeds(t, 1, frontEnds)
+}
+
+func frontEnds(t *testing.T, seed uint64) {
+	t.Log("seed", seed)
 	w := harness.Open(t, harness.Spec{Lease: time.Minute}) // no pause ends a lease, so every outcome is known
 	get, put, remove, rename := harness.ReadFile, harness.Overwrite, harness.Remove, harness.Rename
-	var clients []frontClient
+	var clock atomic.Int64
+	var clients []*frontClient
+	add := func(p protocol, dir string, kinds ...string) func() error {
+		id := len(clients)
+		clients = append(clients, &frontClient{protocol: p, dir: dir, kinds: kinds, id: id, random: rand.New(rand.NewPCG(seed, uint64(id))), clock: &clock})
+		return clients[id].step
+	}
+	var workers, readers []func() error
 	var mounts []string
 	for _, site := range []string{"east", "west"} {
 		n, err := w.Join(t.Context(), site, harness.Spec{NFS: true, S3: true, Wan: wan})
@@ -114,80 +256,40 @@ func TestFrontEndsAreLinearizable(t *testing.T) {
 		dir := filepath.Join(w.Dir, site+"-mnt")
 		must(t, n.Mount(t.Context(), dir))
 		mounts = append(mounts, dir)
-		clients = append(clients,
-			frontClient{dialS3(t, w, n), "", []string{put, put, remove}},
-			frontClient{dialS3(t, w, n), "", []string{get}},
-			frontClient{dialNFS(t, n), "", []string{rename, rename, rename, remove}},
-			frontClient{mounted(dir), "", []string{put, get, rename, remove}},
-			frontClient{dialS3(t, w, n), "comes/and/goes/", []string{put, get, remove, remove}})
+		workers = append(workers,
+			add(dialS3(t, w, n), "", put, put, copyKey, remove),
+			add(dialNFS(t, n), "", rename, rename, rename, remove),
+			add(mounted(dir), "", put, get, copyKey, rename, remove),
+			add(dialS3(t, w, n), "comes/and/goes/", put, get, remove, remove),
+			add(dialS3(t, w, n), site+"-hot/", put),
+			renameToAndFro(t, dialNFS(t, n), site))
+		readers = append(readers, add(dialS3(t, w, n), "", get), add(dialS3(t, w, n), site+"-hot/", get))
 	}
 	must(t, os.WriteFile(filepath.Join(mounts[0], "log"), nil, 0o644))
-
-	var stopped atomic.Bool
-	var clock, appended atomic.Int64
-	var wg sync.WaitGroup
-	histories := make([][]porcupine.Operation, len(clients))
-	done := make([]atomic.Int64, len(clients))
-	repeat := func(step func(i int) error) {
-		wg.Go(func() {
-			defer pester()()
-			for i := 0; !stopped.Load(); i++ {
-				if err := step(i); err != nil {
-					t.Error(err)
-					stopped.Store(true)
-				}
-			}
+	appended, record := 0, func(i int) []byte { return fmt.Appendf(nil, "<%08d>", i) }
+	workers = append(workers,
+		func() error { return growByOne(filepath.Join(mounts[1], "log")) },
+		func() error {
+			appended++
+			return harness.FileOp{Kind: harness.Append, Path: "log", Data: record(appended), Sync: true}.Do(mounts[0]).Err()
 		})
-	}
-	for id, c := range clients {
-		random := rand.New(rand.NewPCG(1, uint64(id)))
-		_, isS3 := c.protocol.(objects)
-		_, isMount := c.protocol.(mounted)
-		repeat(func(i int) error {
-			op := keyOp{viaKernel: isMount, kind: c.kinds[random.IntN(len(c.kinds))], key: random.IntN(2)}
-			op.blind, op.value = isS3, string(bytes.Repeat(fmt.Appendf(nil, "%02d-%08d;", id, i), 1+random.IntN(40)))
-			began := clock.Add(1)
-			r := c.perform(op)
-			if r.Errno != 0 && r.Errno != syscall.ENOENT {
-				return fmt.Errorf("%T: %s: %s", c.protocol, op.kind, r.Error)
-			}
-			out := keyResult{string(r.Data), r.Errno == syscall.ENOENT}
-			histories[id] = append(histories[id], porcupine.Operation{ClientId: id, Input: op, Output: out, Call: began, Return: clock.Add(1)})
-			done[id].Add(1)
-			time.Sleep(time.Millisecond) // cached reads would swamp the history
-			return nil
-		})
-	}
-	record := func(i int) []byte { return fmt.Appendf(nil, "<%08d>", i) }
-	repeat(func(i int) error {
-		defer appended.Add(1)
-		return harness.FileOp{Kind: harness.Append, Path: "log", Data: record(i), Sync: true}.Do(mounts[0]).Err()
-	})
-	repeat(func(int) error { return growByOne(filepath.Join(mounts[1], "log")) })
 
-	progress := func(ops int64) {
-		for i := range done {
-			for goal := done[i].Load() + ops; done[i].Load() < goal && !stopped.Load(); {
-				time.Sleep(10 * time.Millisecond)
-			}
-		}
-	}
-	for end := time.Now().Add(duration(t, "SPOKEFS_FRONTS", 0)); ; {
-		progress(5)
+	for end := time.Now().Add(duration(t, "SPOKEFS_FRONTS", 0)); !t.Failed(); {
+		runRound(t, 40, workers, readers)
 		must(t, w.Hub.Signal(syscall.SIGSTOP))
-		time.Sleep(fabric.Stuck + 2*time.Second)
-		must(t, w.Hub.Signal(syscall.SIGCONT))
-		progress(5)
-		if stopped.Load() || time.Now().After(end) {
+		time.AfterFunc(fabric.Stuck+2*time.Second, func() { w.Hub.Signal(syscall.SIGCONT) })
+		runRound(t, 10, workers, readers)
+		if time.Now().After(end) {
 			break
 		}
 	}
-	stopped.Store(true)
-	wg.Wait()
+	if t.Failed() {
+		return
+	}
 
 	byDir := map[string][]porcupine.Operation{}
-	for id, h := range histories {
-		byDir[clients[id].dir] = append(byDir[clients[id].dir], h...)
+	for _, c := range clients {
+		byDir[c.dir] = append(byDir[c.dir], c.distinct()...)
 	}
 	for dir, history := range byDir {
 		t.Logf("%d operations in %q", len(history), dir)
@@ -197,10 +299,20 @@ func TestFrontEndsAreLinearizable(t *testing.T) {
 	}
 	log, err := os.ReadFile(filepath.Join(mounts[1], "log"))
 	must(t, err)
-	for i := range int(appended.Load()) {
-		if !t.Failed() && !bytes.Contains(log, record(i)) {
-			t.Errorf("synced record %d of %d is lost", i, appended.Load())
+	for i := 1; i <= appended && !t.Failed(); i++ {
+		if !bytes.Contains(log, record(i)) {
+			t.Errorf("synced record %d of %d is lost", i, appended)
 		}
+	}
+}
+
+// renameToAndFro returns a step that renames a file which nobody else touches, so that no rename may fail.
+func renameToAndFro(t *testing.T, p protocol, name string) func() error {
+	from, to := name+".a", name+".b"
+	must(t, p.do(harness.FileOp{Kind: harness.Overwrite, Path: from}).Err())
+	return func() error {
+		defer func() { from, to = to, from }()
+		return p.do(harness.FileOp{Kind: harness.Rename, Path: from, To: to}).Err()
 	}
 }
 

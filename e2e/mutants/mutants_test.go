@@ -24,11 +24,12 @@ type mutant struct {
 
 type edit struct{ file, is, becomes string }
 
-// sims are the packages of the simulations; their test is TestSim, with SPOKEFS_SEEDS.
-var sims = map[string]string{
-	"rights":    "fabric/rights",
-	"namespace": "fabric/namespace",
-	"nodes":     "e2e/sim",
+// sims are the tests that have to find the bugs. Each takes SPOKEFS_SEEDS and SPOKEFS_SEED.
+var sims = map[string]struct{ pkg, test, seeds string }{
+	"rights":    {"fabric/rights", "^TestSim$", "1000"},
+	"namespace": {"fabric/namespace", "^TestSim$", "1000"},
+	"nodes":     {"e2e/sim", "^TestSim$", "1000"},
+	"fronts":    {"e2e/cluster", "^TestFrontEndsAreLinearizable$", "10"},
 }
 
 // load reads all mutants, by name.
@@ -44,7 +45,7 @@ func load(t *testing.T) (out []mutant) {
 		}
 		m := mutant{name: strings.TrimSuffix(name, ".txt")}
 		head, rest, _ := strings.Cut(string(p), "file: ")
-		if n, err := fmt.Sscanf(lastLine(head), "sim: %s", &m.sim); n != 1 || sims[m.sim] == "" {
+		if n, err := fmt.Sscanf(lastLine(head), "sim: %s", &m.sim); n != 1 || sims[m.sim].pkg == "" {
 			t.Fatalf("%s: no simulation: %v", name, err)
 		}
 		m.rule, _, _ = strings.Cut(strings.TrimPrefix(head, "rule: "), "\n")
@@ -98,6 +99,9 @@ func TestApply(t *testing.T) {
 
 // seedOf finds the seed a simulation was at: all of them name it in what they say last.
 var seedOf = regexp.MustCompile(`seed[ =](\d+)`)
+
+// failures finds the start of what a failed test has logged.
+var failures = regexp.MustCompile(`(?m)(^ +\w+_test\.go:\d+: .*\n){1,8}`)
 
 // TestMutants runs each mutant until it is caught. SPOKEFS_MUTANTS is "all", which writes the table, or a
 // pattern of names.
@@ -154,21 +158,23 @@ func (m *mutant) run(t *testing.T) string {
 		t.Fatal(err)
 	}
 	bin := filepath.Join(dir, "sim.test")
-	build := exec.Command("go", "test", "-overlay", filepath.Join(dir, "overlay.json"), "-c", "-o", bin, "./"+sims[m.sim])
+	build := exec.Command("go", "test", "-overlay", filepath.Join(dir, "overlay.json"), "-c", "-o", bin, "./"+sims[m.sim].pkg)
 	build.Dir = root
 	if out, err := build.CombinedOutput(); err != nil {
 		return fmt.Sprintf("does not build: %s", out)
 	}
-	sim := exec.Command(bin, "-test.v", "-test.run", "^TestSim$", "-test.failfast", "-test.timeout", "20m")
-	sim.Dir = filepath.Join(root, sims[m.sim])
-	sim.Env = append(os.Environ(), "SPOKEFS_SEED=")
+	sim := exec.Command(bin, "-test.v", "-test.run", sims[m.sim].test, "-test.failfast", "-test.timeout", "20m")
+	sim.Dir = filepath.Join(root, sims[m.sim].pkg)
+	// A test of real processes builds them itself.
+	sim.Env = append(os.Environ(), "SPOKEFS_SEED=", "GOFLAGS="+os.Getenv("GOFLAGS")+" -overlay="+filepath.Join(dir, "overlay.json"))
 	if os.Getenv("SPOKEFS_SEEDS") == "" {
-		sim.Env = append(sim.Env, "SPOKEFS_SEEDS=1000")
+		sim.Env = append(sim.Env, "SPOKEFS_SEEDS="+sims[m.sim].seeds)
 	}
 	out, err := sim.CombinedOutput()
 	if err == nil {
 		return "not caught"
 	}
+	t.Logf("%s fails with:\n%s", m.name, failures.Find(out))
 	if seeds := seedOf.FindAllSubmatch(out, -1); seeds != nil {
 		return m.control(string(seeds[len(seeds)-1][1]))
 	}
@@ -177,7 +183,7 @@ func (m *mutant) run(t *testing.T) string {
 
 // control runs the seed that failed without the bug: if it fails then too, it has caught nothing.
 func (m *mutant) control(seed string) string {
-	sim := exec.Command("go", "test", "-vet=off", "-run", "^TestSim$", "./"+sims[m.sim])
+	sim := exec.Command("go", "test", "-vet=off", "-run", sims[m.sim].test, "./"+sims[m.sim].pkg)
 	sim.Dir, sim.Env = root, append(os.Environ(), "SPOKEFS_SEED="+seed)
 	if sim.Run() != nil {
 		return "the simulation fails without it too, at " + seed
