@@ -190,6 +190,9 @@ func (c *caller) found(dir fabric.Ino, name string) (fabric.Attr, error) {
 
 func (c *caller) Stat(_ context.Context, ino fabric.Ino) (fabric.Attr, error) {
 	a, err := statFD(c.m.fd(ino))
+	if err == nil && a.Nlink == 0 && a.Type != fabric.TypeFile { // only our descriptor is left of it
+		return fabric.Attr{}, fabric.Stale
+	}
 	return a, code(err)
 }
 
@@ -294,6 +297,8 @@ func (c *caller) SetAttr(_ context.Context, ino fabric.Ino, set fabric.SetAttr) 
 		return ch, c.do(func() error { return unix.Truncate(path, set.Size) })
 	case set.Set&^times != 0:
 		return ch, noSeveral
+	case set.Set == fabric.SetAtimeNow, set.Set == fabric.SetMtimeNow:
+		return ch, noOneTime
 	}
 	one := func(at fabric.Time, is, now fabric.SetBits) unix.Timespec {
 		switch {
@@ -372,8 +377,21 @@ func (c *caller) SetXattr(_ context.Context, ino fabric.Ino, name string, value 
 	if len(name) > fabric.MaxXattrName {
 		return noName
 	}
+	if c.isSticky(ino) {
+		return noStickyAttr
+	}
 	path, flags := c.m.path(ino), [...]int{0, unix.XATTR_CREATE, unix.XATTR_REPLACE}[m]
 	return c.do(func() error { return unix.Setxattr(path, name, value, flags) })
+}
+
+const (
+	noStickyAttr cannot = "the kernel lets only the owner change the attributes of a sticky directory"
+	noOneTime    cannot = "the kernel lets only the owner set one time without the other"
+)
+
+func (c *caller) isSticky(ino fabric.Ino) bool {
+	a, err := statFD(c.m.fd(ino))
+	return err == nil && a.Type == fabric.TypeDir && a.Mode&fabric.ModeSticky != 0
 }
 
 func (c *caller) isLink(ino fabric.Ino) bool {
@@ -384,6 +402,9 @@ func (c *caller) isLink(ino fabric.Ino) bool {
 func (c *caller) RemoveXattr(_ context.Context, ino fabric.Ino, name string) error {
 	if c.isLink(ino) {
 		return noLinkAttr
+	}
+	if c.isSticky(ino) {
+		return noStickyAttr
 	}
 	path := c.m.path(ino)
 	return c.do(func() error { return unix.Removexattr(path, name) })
@@ -460,6 +481,9 @@ func (f *openFile) Append(_ context.Context, p []byte) (int64, fabric.Change, er
 func (f *openFile) Punch(_ context.Context, off, n int64) (fabric.Change, error) {
 	if n == 0 {
 		return fabric.Change{}, noNothing
+	}
+	if off > fabric.MaxFileSize-n { // fallocate accepts a hole beyond the largest file
+		return fabric.Change{}, noSign
 	}
 	return f.after(f.c.do(func() error { return unix.Fallocate(f.fd, unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, off, n) }))
 }

@@ -323,12 +323,10 @@ const secondInit = `#!/bin/busybox sh
 export PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin HOME=/tmp TERM=dumb
 b=/bin/busybox
 modules=/usr/lib/uml/modules/$($b uname -r)
-for want in sunrpc nfs nfsv3; do
-	# modules.dep names what a module needs, the nearest first: load from the far end.
-	order=
-	for m in $($b sed -n "s,:, ,; /\/$want\.ko /p" $modules/modules.dep); do order="$m $order"; done
-	for m in $order; do $b insmod $modules/$m 2>/dev/null; done
-done
+# modules.dep names what a module needs, the nearest first: load from the far end.
+order=
+for m in $($b sed -n 's,/nfsv3\.ko:,/nfsv3.ko,p' $modules/modules.dep); do order="$m $order"; done
+for m in $order; do $b insmod $modules/$m; done
 set -a
 . /host/env
 set +a

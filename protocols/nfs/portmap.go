@@ -3,6 +3,7 @@ package nfs
 import (
 	"fmt"
 	"net/netip"
+	"strings"
 )
 
 // The programs that portmap knows, beside programNLM.
@@ -76,7 +77,10 @@ func (all portmapper) answer(b, record []byte, local netip.Addr) (reply []byte, 
 		program, version, protocol, _ := in.u32(), in.u32(), in.u32(), in.u32()
 		out.u32(all.port(program, version, protocol, false))
 	case c.procedure == 3, c.procedure == 9 && c.version == 4: // GETADDR, GETVERSADDR
-		program, version, network := in.u32(), in.u32(), in.name()
+		program, version, network, dialed := in.u32(), in.u32(), in.name(), in.name()
+		if a, ok := hostOfUniversal(dialed); ok && !a.IsUnspecified() {
+			local = a // behind NAT, only the client knows the address at which it reaches us
+		}
 		out.name(universalAddress(local, all.port(program, version, protocols[network], c.procedure == 9)))
 	case c.procedure == 4: // DUMP
 		all.dump(&out, v2, local)
@@ -119,4 +123,13 @@ func universalAddress(a netip.Addr, port uint32) string {
 		return ""
 	}
 	return fmt.Sprintf("%s.%d.%d", a.WithZone(""), port>>8, port&0xff)
+}
+
+// hostOfUniversal returns the address of a universal address, without its port.
+func hostOfUniversal(s string) (netip.Addr, bool) {
+	for range 2 {
+		s = s[:max(strings.LastIndexByte(s, '.'), 0)]
+	}
+	a, err := netip.ParseAddr(s)
+	return a, err == nil
 }

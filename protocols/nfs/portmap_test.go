@@ -54,16 +54,18 @@ func TestPortmap(t *testing.T) {
 func TestRpcbindNamesTheAddressThatWasAsked(t *testing.T) {
 	p := newPortmapper(Ports{NFS: 2049, Mount: 2049}, 111, 111)
 	for _, c := range []struct {
-		procedure, version   uint32
-		local, network, want string
+		procedure, version           uint32
+		local, network, dialed, want string
 	}{
-		{3, 3, "10.0.0.1", "tcp", "10.0.0.1.8.1"},
-		{3, 4, "fe80::1%eth0", "tcp6", "fe80::1.8.1"},
-		{3, 3, "10.0.0.1", "udp", ""},
-		{9, 4, "10.0.0.1", "tcp", ""},
+		{3, 3, "10.0.0.1", "tcp", "", "10.0.0.1.8.1"},
+		{3, 3, "10.0.0.1", "tcp", "192.0.2.7.0.111", "192.0.2.7.8.1"},
+		{3, 4, "fe80::1%eth0", "tcp6", "::.0.111", "fe80::1.8.1"},
+		{3, 3, "10.0.0.1", "udp", "", ""},
+		{9, 4, "10.0.0.1", "tcp", "", ""},
 	} {
 		call, want := enc{pmap(100000, 4, c.procedure, 100003, c.version)}, enc{accepted(0)}
 		call.name(c.network)
+		call.name(c.dialed)
 		want.name(c.want)
 		if got, _ := p.answer(nil, call.p, netip.MustParseAddr(c.local)); !bytes.Equal(got, want.p) {
 			t.Errorf("%+v: %q", c, got)
