@@ -61,9 +61,9 @@ func (c *Client) call(ctx context.Context, method, path string, body io.Reader, 
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		var r reply
+		var r errorResponse
 		if err := json.NewDecoder(io.LimitReader(resp.Body, maxBody)).Decode(&r); err != nil {
-			return fmt.Errorf("admin: the node answered %s", resp.Status)
+			return fmt.Errorf("admin: unexpected response %s; is the node older than this program?", resp.Status)
 		}
 		return &clientError{r.Error, &fabric.Error{Op: "node", Code: r.Code, Err: errors.New(r.Error)}}
 	}
@@ -73,12 +73,12 @@ func (c *Client) call(ctx context.Context, method, path string, body io.Reader, 
 	return out(resp.Body)
 }
 
-func into[T any](v *T) func(io.Reader) error {
+func decodeInto[T any](v *T) func(io.Reader) error {
 	return func(r io.Reader) error { return json.NewDecoder(r).Decode(v) }
 }
 
 func get[T any](ctx context.Context, c *Client, path string) (v T, err error) {
-	err = c.call(ctx, http.MethodGet, path, nil, into(&v))
+	err = c.call(ctx, http.MethodGet, path, nil, decodeInto(&v))
 	return v, err
 }
 
@@ -90,7 +90,7 @@ func (c *Client) post(ctx context.Context, path string, arg any, out func(io.Rea
 	return c.call(ctx, http.MethodPost, path, bytes.NewReader(body), out)
 }
 
-func at(route, portal, path string) string {
+func withPath(route, portal, path string) string {
 	return route + "?" + url.Values{"portal": {portal}, "path": {path}}.Encode()
 }
 
@@ -121,7 +121,7 @@ func (c *Client) RemovePortal(ctx context.Context, name string) error {
 
 // Token implements Node.
 func (c *Client) Token(ctx context.Context, j Join) (token string, err error) {
-	err = c.post(ctx, "/v1/tokens", j, into(&token))
+	err = c.post(ctx, "/v1/tokens", j, decodeInto(&token))
 	return token, err
 }
 
@@ -157,7 +157,7 @@ func (c *Client) Members(ctx context.Context) ([]Member, error) {
 
 // HubToken implements Node.
 func (c *Client) HubToken(ctx context.Context, ttl time.Duration) (token string, err error) {
-	err = c.post(ctx, "/v1/members/token", ttl, into(&token))
+	err = c.post(ctx, "/v1/members/token", ttl, decodeInto(&token))
 	return token, err
 }
 
@@ -168,7 +168,7 @@ func (c *Client) RemoveMember(ctx context.Context, name string) error {
 
 // Fsck implements Node.
 func (c *Client) Fsck(ctx context.Context, f Fsck) (found []Problem, err error) {
-	err = c.post(ctx, "/v1/fsck", f, into(&found))
+	err = c.post(ctx, "/v1/fsck", f, decodeInto(&found))
 	return found, err
 }
 
@@ -184,12 +184,12 @@ func (c *Client) Unmount(ctx context.Context, dir string) error {
 
 // List implements Node.
 func (c *Client) List(ctx context.Context, portal, path string) ([]File, error) {
-	return get[[]File](ctx, c, at("/v1/list", portal, path))
+	return get[[]File](ctx, c, withPath("/v1/list", portal, path))
 }
 
 // Read implements Node.
 func (c *Client) Read(ctx context.Context, portal, path string, w io.Writer) error {
-	return c.call(ctx, http.MethodGet, at("/v1/file", portal, path), nil, func(r io.Reader) error {
+	return c.call(ctx, http.MethodGet, withPath("/v1/file", portal, path), nil, func(r io.Reader) error {
 		_, err := io.Copy(w, r)
 		return err
 	})
@@ -197,12 +197,12 @@ func (c *Client) Read(ctx context.Context, portal, path string, w io.Writer) err
 
 // Write implements Node.
 func (c *Client) Write(ctx context.Context, portal, path string, r io.Reader) error {
-	return c.call(ctx, http.MethodPut, at("/v1/file", portal, path), r, nil)
+	return c.call(ctx, http.MethodPut, withPath("/v1/file", portal, path), r, nil)
 }
 
 // MakeDir implements Node.
 func (c *Client) MakeDir(ctx context.Context, portal, path string) error {
-	return c.call(ctx, http.MethodPut, at("/v1/dir", portal, path), nil, nil)
+	return c.call(ctx, http.MethodPut, withPath("/v1/dir", portal, path), nil, nil)
 }
 
 // Raise implements Node.
@@ -210,6 +210,6 @@ func (c *Client) Raise(ctx context.Context) error { return c.post(ctx, "/v1/rais
 
 // Outcome implements Node.
 func (c *Client) Outcome(ctx context.Context, id fabric.OpID) (o namespace.Outcome, err error) {
-	err = c.post(ctx, "/v1/outcome", id, into(&o))
+	err = c.post(ctx, "/v1/outcome", id, decodeInto(&o))
 	return o, err
 }

@@ -1,7 +1,7 @@
-// Package admin is the operator's API, both ends: JSON over HTTP on a Unix socket in a node's data
-// folder, which only the node's user can open. The CLI's verbs are its client. It is not a way
-// for clients to reach files, though `spokefs ls`, `cat` and `cp` use it for a look.
+// Package admin is the server and the client of a node's admin API: JSON over HTTP, on a Unix socket in the node's
+// data directory that only the node's user can open. The spokefs commands are its clients. It can read and write
+// files for `spokefs ls`, `cat` and `cp`, but is not meant as a data path for applications.
 //
-// The server answers what a table of routes lists and nothing else. A node says what it can do by
-// the [Node] it gives; a spoke answers Unsupported to what only a hub can.
+// A node implements [Node], and optionally further interfaces such as [Inspector]. A spoke returns Unsupported for
+// the operations that only a hub has.
 package admin

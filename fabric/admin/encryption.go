@@ -5,29 +5,29 @@ import (
 	"net/http"
 )
 
-// Encryption is what a hub offers about the keys of its bucket. Precondition: it is not encrypted.
+// Encryption manages the keys of a hub's bucket. Its methods return Precondition if the bucket is not encrypted.
 type Encryption interface {
 	DataKeys(ctx context.Context) ([]DataKey, error)
-	// Rotate makes a new data key for what is written from now on.
+	// Rotate creates a new data key for future writes.
 	Rotate(ctx context.Context, r Rotation) error
-	// Rewrap puts all data keys under the current master key.
+	// Rewrap wraps all data keys with the current master key.
 	Rewrap(ctx context.Context) error
 }
 
-// DataKey describes a key of a namespace, or of the backups. Nothing of it is secret.
+// DataKey describes a key of a namespace or of the backups. It holds no secret.
 type DataKey struct {
-	Scope   string `json:"scope"` // what the keys of its objects start with
+	Scope   string `json:"scope"` // the key prefix of the objects that it encrypts
 	Version int    `json:"version"`
 	Master  string `json:"master"` // fingerprint of the key that wraps it
 }
 
-// Rotation says whose data key is replaced; the zero one means that of the backups.
+// Rotation selects the data key to replace. The zero value selects that of the backups.
 type Rotation struct {
 	Namespace string `json:"namespace"`
 	Rewrite   bool   `json:"rewrite"` // the next collection copies all packs under the new key
 }
 
-func encryption(mux *http.ServeMux, n Node) {
+func encryptionRoutes(mux *http.ServeMux, n Node) {
 	post(mux, "/v1/encryption", func(ctx context.Context, _ *struct{}) (any, error) { return n.DataKeys(ctx) })
 	post(mux, "/v1/encryption/rotate", func(ctx context.Context, r *Rotation) (any, error) { return nil, n.Rotate(ctx, *r) })
 	post(mux, "/v1/encryption/rewrap", func(ctx context.Context, _ *struct{}) (any, error) { return nil, n.Rewrap(ctx) })
@@ -35,7 +35,7 @@ func encryption(mux *http.ServeMux, n Node) {
 
 // DataKeys implements Node.
 func (c *Client) DataKeys(ctx context.Context) (keys []DataKey, err error) {
-	err = c.post(ctx, "/v1/encryption", struct{}{}, into(&keys))
+	err = c.post(ctx, "/v1/encryption", struct{}{}, decodeInto(&keys))
 	return keys, err
 }
 

@@ -10,7 +10,7 @@ import (
 type Grant struct {
 	Spoke    string       `json:"spoke"`
 	Grant    system.Grant `json:"grant"`
-	Withdraw bool         `json:"withdraw,omitempty"` // nothing at all
+	Withdraw bool         `json:"withdraw,omitempty"` // remove the grant instead of setting it
 }
 
 // SetGrant implements Node.

@@ -7,11 +7,11 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 )
 
-// Importer is what a hub offers about the objects of other buckets.
+// Importer has a hub's operations for importing other buckets.
 type Importer interface {
-	// Import starts an import, goes on with it or pauses it. The hub does the work after the call.
+	// Import starts, resumes or pauses an import. The hub does the work in the background.
 	Import(ctx context.Context, r ImportRequest) error
-	// Imports tells how far those of a namespace are.
+	// Imports returns the progress of a namespace's imports.
 	Imports(ctx context.Context, ns string) ([]namespace.Import, error)
 }
 
@@ -22,7 +22,7 @@ type ImportRequest struct {
 	Pause     bool                 `json:"pause"`
 }
 
-func imports(mux *http.ServeMux, n Node) {
+func importRoutes(mux *http.ServeMux, n Node) {
 	post(mux, "/v1/imports", func(ctx context.Context, r *ImportRequest) (any, error) { return nil, n.Import(ctx, *r) })
 	post(mux, "/v1/imports/list", func(ctx context.Context, ns *string) (any, error) { return n.Imports(ctx, *ns) })
 }
@@ -34,6 +34,6 @@ func (c *Client) Import(ctx context.Context, r ImportRequest) error {
 
 // Imports implements Node.
 func (c *Client) Imports(ctx context.Context, ns string) (all []namespace.Import, err error) {
-	err = c.post(ctx, "/v1/imports/list", ns, into(&all))
+	err = c.post(ctx, "/v1/imports/list", ns, decodeInto(&all))
 	return all, err
 }

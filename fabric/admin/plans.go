@@ -22,7 +22,7 @@ type Planner interface {
 	SubmitPlan(ctx context.Context, doc io.Reader) (PlanResult, error)
 }
 
-func plans(mux *http.ServeMux, n Node) {
+func planRoutes(mux *http.ServeMux, n Node) {
 	p, ok := n.(Planner)
 	if !ok {
 		return
@@ -35,6 +35,6 @@ func plans(mux *http.ServeMux, n Node) {
 
 // SubmitPlan implements Planner.
 func (c *Client) SubmitPlan(ctx context.Context, doc io.Reader) (r PlanResult, err error) {
-	err = c.call(ctx, http.MethodPost, "/v1/plans", doc, into(&r))
+	err = c.call(ctx, http.MethodPost, "/v1/plans", doc, decodeInto(&r))
 	return r, err
 }

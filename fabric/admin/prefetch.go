@@ -25,7 +25,7 @@ type Inspector interface {
 	Trace(ctx context.Context, portal string, duration time.Duration, w io.Writer) error
 }
 
-func inspecting(mux *http.ServeMux, n Node) {
+func inspectRoutes(mux *http.ServeMux, n Node) {
 	node, ok := n.(Inspector)
 	if !ok {
 		return
@@ -44,9 +44,9 @@ func inspecting(mux *http.ServeMux, n Node) {
 			send(w, nil, &fabric.Error{Op: "trace", Code: fabric.Invalid, Err: err})
 			return
 		}
-		out := &late{w: flushing{w}}
+		out := &trackingWriter{w: flushing{w}}
 		if err := node.Trace(r.Context(), r.URL.Query().Get("portal"), duration, out); err != nil {
-			if out.begun {
+			if out.started {
 				panic(http.ErrAbortHandler)
 			}
 			send(w, nil, err)
@@ -72,7 +72,7 @@ func (c *Client) Jobs(ctx context.Context) ([]PrefetchReport, error) {
 
 // Explain implements Inspector.
 func (c *Client) Explain(ctx context.Context, portal, path string) (prefetch.Explanation, error) {
-	return get[prefetch.Explanation](ctx, c, at("/v1/explain", portal, path))
+	return get[prefetch.Explanation](ctx, c, withPath("/v1/explain", portal, path))
 }
 
 // Trace implements Inspector.

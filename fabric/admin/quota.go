@@ -5,7 +5,7 @@ import (
 	"net/http"
 )
 
-// Quota is the limit of a directory and all below it.
+// Quota limits a directory tree.
 type Quota struct {
 	Namespace string `json:"namespace"`
 	Path      string `json:"path"`
@@ -14,18 +14,18 @@ type Quota struct {
 
 	Used       int64 `json:"used,omitempty"`
 	UsedInodes int64 `json:"used_inodes,omitempty"`
-	Counting   bool  `json:"counting,omitempty"` // what was there before is not all counted yet
+	Counting   bool  `json:"counting,omitempty"` // the existing files are still being counted
 }
 
-// Quotas is what a hub offers of limits.
+// Quotas has a hub's operations on quotas.
 type Quotas interface {
 	Quotas(ctx context.Context, ns string) ([]Quota, error)
-	// SetQuota returns when all that is there is counted.
+	// SetQuota returns once the existing files have been counted.
 	SetQuota(ctx context.Context, q Quota) error
 	RemoveQuota(ctx context.Context, q Quota) error
 }
 
-func quotas(mux *http.ServeMux, n Node) {
+func quotaRoutes(mux *http.ServeMux, n Node) {
 	mux.HandleFunc("GET /v1/quotas", func(w http.ResponseWriter, r *http.Request) {
 		v, err := n.Quotas(r.Context(), r.URL.Query().Get("namespace"))
 		send(w, v, err)
@@ -36,7 +36,7 @@ func quotas(mux *http.ServeMux, n Node) {
 
 // Quotas implements Node.
 func (c *Client) Quotas(ctx context.Context, ns string) ([]Quota, error) {
-	return get[[]Quota](ctx, c, of("/v1/quotas", ns))
+	return get[[]Quota](ctx, c, withNamespace("/v1/quotas", ns))
 }
 
 // SetQuota implements Node.

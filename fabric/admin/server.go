@@ -19,8 +19,8 @@ import (
 // maxBody bounds a request that is not a file's content, in bytes.
 const maxBody = 64 << 10
 
-// reply carries an error over the wire.
-type reply struct {
+// errorResponse is the body of a failed request.
+type errorResponse struct {
 	Code  fabric.Code `json:"code"`
 	Error string      `json:"error"`
 }
@@ -61,19 +61,19 @@ func Handler(n Node) http.Handler {
 	mux.HandleFunc("GET /debug/pprof/", pprof.Index)
 	mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
 
-	collecting(mux, n)
-	encryption(mux, n)
-	scrubbing(mux, n)
-	files(mux, n)
-	snapshots(mux, n)
-	quotas(mux, n)
-	imports(mux, n)
+	garbageRoutes(mux, n)
+	encryptionRoutes(mux, n)
+	scrubRoutes(mux, n)
+	fileRoutes(mux, n)
+	snapshotRoutes(mux, n)
+	quotaRoutes(mux, n)
+	importRoutes(mux, n)
 	post(mux, "/v1/held/revoke", func(ctx context.Context, l *Loss) (any, error) { return n.AcceptLoss(ctx, *l) })
-	backups(mux, n)
+	backupRoutes(mux, n)
 	accessRoutes(mux, n)
-	plans(mux, n)
-	inspecting(mux, n)
-	warming(mux, n)
+	planRoutes(mux, n)
+	inspectRoutes(mux, n)
+	warmRoutes(mux, n)
 	return mux
 }
 
@@ -92,8 +92,8 @@ func post[T any](mux *http.ServeMux, path string, f func(ctx context.Context, ar
 	})
 }
 
-// files serves a look into portals. Paths travel as a query, since a URL's path is cleaned.
-func files(mux *http.ServeMux, n Node) {
+// fileRoutes serves access to the files of portals. Paths are query parameters, because ServeMux cleans a URL's path.
+func fileRoutes(mux *http.ServeMux, n Node) {
 	where := func(r *http.Request) (portal, path string) {
 		return r.URL.Query().Get("portal"), r.URL.Query().Get("path")
 	}
@@ -104,9 +104,9 @@ func files(mux *http.ServeMux, n Node) {
 	})
 	mux.HandleFunc("GET /v1/file", func(w http.ResponseWriter, r *http.Request) {
 		portal, path := where(r)
-		out := &late{w: w}
+		out := &trackingWriter{w: w}
 		if err := n.Read(r.Context(), portal, path, out); err != nil {
-			if out.begun { // the status is gone: break off, so that the client sees it
+			if out.started { // the status has been sent, so abort the response to signal the error
 				panic(http.ErrAbortHandler)
 			}
 			send(w, nil, err)
@@ -122,19 +122,19 @@ func files(mux *http.ServeMux, n Node) {
 	})
 }
 
-// late remembers whether the reply has begun.
-type late struct {
-	w     io.Writer
-	begun bool
+// trackingWriter records whether the response has started.
+type trackingWriter struct {
+	w       io.Writer
+	started bool
 }
 
 // Write implements io.Writer.
-func (l *late) Write(p []byte) (int, error) {
-	l.begun = true
+func (l *trackingWriter) Write(p []byte) (int, error) {
+	l.started = true
 	return l.w.Write(p)
 }
 
-// send answers with v, or with err as a reply and a status that says whose fault it is.
+// send responds with v as JSON, or with err as an errorResponse and a matching status.
 func send(w http.ResponseWriter, v any, err error) {
 	w.Header().Set("Content-Type", "application/json")
 	if err != nil {
@@ -148,9 +148,9 @@ func send(w http.ResponseWriter, v any, err error) {
 			status = http.StatusNotFound
 		}
 		w.WriteHeader(status)
-		v = reply{Code: fabric.CodeOf(err), Error: err.Error()}
+		v = errorResponse{Code: fabric.CodeOf(err), Error: err.Error()}
 	}
-	json.NewEncoder(w).Encode(v) // a client that left needs no answer
+	json.NewEncoder(w).Encode(v) // an error means that the client has gone
 }
 
 // Serve answers on l until ctx ends.

@@ -16,17 +16,17 @@ type Snapshot struct {
 	Path      string      `json:"path"` // of the directory that it shows
 	Taken     fabric.Time `json:"taken,omitempty"`
 	Auto      bool        `json:"auto,omitempty"` // made by the schedule
-	// Crash, when one is taken: do not wait for what is written at spokes and not published.
+	// Crash asks for a crash-consistent snapshot, which does not wait for the spokes' unpublished writes.
 	Crash bool `json:"crash,omitempty"`
 }
 
-// Schedule is when a namespace takes snapshots of itself, and which of them it keeps.
+// Schedule says when a namespace's snapshots are taken, and which are kept.
 type Schedule struct {
 	Namespace string           `json:"namespace"`
 	Tiers     []namespace.Tier `json:"tiers"`
 }
 
-// Version is a file or directory as snapshots have it; the last one, without any, is the present.
+// Version is one version of a file or directory. One without snapshots exists only in the live tree.
 type Version struct {
 	Snapshots []string    `json:"snapshots"` // that have it, oldest first
 	Attr      fabric.Attr `json:"attr"`
@@ -37,23 +37,23 @@ type Restore struct {
 	Portal   string `json:"portal"`
 	Path     string `json:"path"`
 	Snapshot string `json:"snapshot"`
-	To       string `json:"to"` // path in the portal; what is there is replaced, file by file
+	To       string `json:"to"` // path in the portal; existing files are replaced one by one
 }
 
-// Snapshots is what a node offers of the past. A spoke knows History and Restore alone.
+// Snapshots has the operations on snapshots. A spoke supports only History and Restore.
 type Snapshots interface {
 	Snapshots(ctx context.Context, ns string) ([]Snapshot, error)
 	TakeSnapshot(ctx context.Context, s Snapshot) error
 	DropSnapshot(ctx context.Context, s Snapshot) error
 	Schedule(ctx context.Context, ns string) (Schedule, error)
 	SetSchedule(ctx context.Context, s Schedule) error
-	// History lists the versions of what a path of a portal names, oldest first.
+	// History lists the versions of a path in a portal, oldest first.
 	History(ctx context.Context, portal, path string) ([]Version, error)
-	// Restore moves no bytes: what it makes shares the snapshot's content.
+	// Restore copies no data: the new files share the snapshot's content.
 	Restore(ctx context.Context, r Restore) error
 }
 
-func snapshots(mux *http.ServeMux, n Node) {
+func snapshotRoutes(mux *http.ServeMux, n Node) {
 	ask := func(path string, f func(ctx context.Context, q url.Values) (any, error)) {
 		mux.HandleFunc("GET "+path, func(w http.ResponseWriter, r *http.Request) {
 			v, err := f(r.Context(), r.URL.Query())
@@ -71,11 +71,13 @@ func snapshots(mux *http.ServeMux, n Node) {
 	post(mux, "/v1/restore", func(ctx context.Context, r *Restore) (any, error) { return nil, n.Restore(ctx, *r) })
 }
 
-func of(route, ns string) string { return route + "?" + url.Values{"namespace": {ns}}.Encode() }
+func withNamespace(route, ns string) string {
+	return route + "?" + url.Values{"namespace": {ns}}.Encode()
+}
 
 // Snapshots implements Node.
 func (c *Client) Snapshots(ctx context.Context, ns string) ([]Snapshot, error) {
-	return get[[]Snapshot](ctx, c, of("/v1/snapshots", ns))
+	return get[[]Snapshot](ctx, c, withNamespace("/v1/snapshots", ns))
 }
 
 // TakeSnapshot implements Node.
@@ -90,7 +92,7 @@ func (c *Client) DropSnapshot(ctx context.Context, s Snapshot) error {
 
 // Schedule implements Node.
 func (c *Client) Schedule(ctx context.Context, ns string) (Schedule, error) {
-	return get[Schedule](ctx, c, of("/v1/schedule", ns))
+	return get[Schedule](ctx, c, withNamespace("/v1/schedule", ns))
 }
 
 // SetSchedule implements Node.
@@ -100,7 +102,7 @@ func (c *Client) SetSchedule(ctx context.Context, s Schedule) error {
 
 // History implements Node.
 func (c *Client) History(ctx context.Context, portal, path string) ([]Version, error) {
-	return get[[]Version](ctx, c, at("/v1/history", portal, path))
+	return get[[]Version](ctx, c, withPath("/v1/history", portal, path))
 }
 
 // Restore implements Node.

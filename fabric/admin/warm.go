@@ -80,7 +80,7 @@ type WarmerNode interface {
 	Warmer() Warmer
 }
 
-func warming(mux *http.ServeMux, n Node) {
+func warmRoutes(mux *http.ServeMux, n Node) {
 	node, ok := n.(WarmerNode)
 	if !ok {
 		return
@@ -99,7 +99,7 @@ func warming(mux *http.ServeMux, n Node) {
 
 // Warm implements Warmer.
 func (c *Client) Warm(ctx context.Context, r WarmRequest) (j WarmJob, err error) {
-	err = c.post(ctx, "/v1/warm", r, into(&j))
+	err = c.post(ctx, "/v1/warm", r, decodeInto(&j))
 	return j, err
 }
 
@@ -110,24 +110,24 @@ func (c *Client) WarmJobs(ctx context.Context) ([]WarmJob, error) {
 
 // CancelWarm implements Warmer.
 func (c *Client) CancelWarm(ctx context.Context, id int) (j WarmJob, err error) {
-	err = c.post(ctx, "/v1/warm/cancel", id, into(&j))
+	err = c.post(ctx, "/v1/warm/cancel", id, decodeInto(&j))
 	return j, err
 }
 
 // ResumeWarm implements Warmer.
 func (c *Client) ResumeWarm(ctx context.Context, id int) (j WarmJob, err error) {
-	err = c.post(ctx, "/v1/warm/resume", id, into(&j))
+	err = c.post(ctx, "/v1/warm/resume", id, decodeInto(&j))
 	return j, err
 }
 
 // Unpin implements Warmer.
 func (c *Client) Unpin(ctx context.Context, s Subtree) (pins []WarmJob, err error) {
-	err = c.post(ctx, "/v1/unpin", s, into(&pins))
+	err = c.post(ctx, "/v1/unpin", s, decodeInto(&pins))
 	return pins, err
 }
 
 // Evict implements Warmer.
 func (c *Client) Evict(ctx context.Context, s Subtree) (e Evicted, err error) {
-	err = c.post(ctx, "/v1/evict", s, into(&e))
+	err = c.post(ctx, "/v1/evict", s, decodeInto(&e))
 	return e, err
 }

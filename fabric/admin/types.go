@@ -10,8 +10,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/system"
 )
 
-// Status is what `spokefs status` shows of one node. It is taken at one moment, and says what is
-// so, not what should be.
+// Status is the observed state of one node, as `spokefs status` shows it.
 type Status struct {
 	Node       string        `json:"node"`
 	Role       string        `json:"role"` // "hub", "spoke" or "hub+spoke"
@@ -33,14 +32,13 @@ type Status struct {
 	HubCache   *Cache      `json:"hub_cache,omitempty"` // the hub node's cache of the bucket
 	CacheDisks []CacheDisk `json:"cache_disks,omitempty"`
 
-	Expires time.Time       `json:"expires"`           // spoke: its certificate; hub: the authority
-	Renewal string          `json:"renewal,omitempty"` // spoke: why the last one failed
+	Expires time.Time       `json:"expires"`           // of a spoke's certificate, or of a hub's certificate authority
+	Renewal string          `json:"renewal,omitempty"` // spoke: why the last certificate renewal failed
 	Speaks  fabric.Versions `json:"speaks"`
-	Level   uint32          `json:"level"` // the version that the hub works at
+	Level   uint32          `json:"level"` // the cluster version
 }
 
-// Namespace is one namespace as the node sees it. Hub fields are zero at a spoke and the other
-// way round.
+// Namespace is one namespace as the node sees it. Fields marked "hub" are zero at a spoke.
 type Namespace struct {
 	Name     string       `json:"name"`
 	ID       uint64       `json:"id"`
@@ -55,12 +53,12 @@ type Namespace struct {
 	Bytes    int64        `json:"dirty_bytes,omitempty"`
 	Parked   int          `json:"parked,omitempty"`
 	Scrubbed int64        `json:"scrubbed,omitempty"`  // hub: bytes of packs verified since it started
-	BadPacks int64        `json:"bad_packs,omitempty"` // hub: of them missing or damaged
+	BadPacks int64        `json:"bad_packs,omitempty"` // hub: verified packs that were missing or damaged
 	Lost     int64        `json:"lost,omitempty"`      // hub: blobs in use that are not healed yet
 	Usage    fabric.Usage `json:"usage"`
 
 	Lapsed     time.Duration `json:"lapsed_ns,omitempty"`   // spoke: how long ago the lease lapsed
-	Steps      int           `json:"steps,omitempty"`       // spoke: changes of names not yet published
+	Steps      int           `json:"steps,omitempty"`       // spoke: deferred operations not yet published
 	Journal    string        `json:"journal,omitempty"`     // spoke: "single-copy" if a portal has durable=spoke
 	SingleCopy int           `json:"single_copy,omitempty"` // spoke: inodes whose durability rests on that journal now
 	Held       []Held        `json:"held,omitempty"`        // hub
@@ -124,7 +122,7 @@ const (
 	MemberDown    = "down"
 )
 
-// Join is what is asked for a join token.
+// Join is a request for a join token.
 type Join struct {
 	Spoke  string         `json:"spoke"`
 	Grants []system.Grant `json:"grants"`
@@ -152,51 +150,53 @@ type Problem struct {
 	Repaired  string     `json:"repaired,omitempty"` // what was done about it
 }
 
-// Node is what a node offers. All methods may be called at any time; errors carry a Code.
+// Node is the admin API of a node. It is safe for concurrent use, and its errors carry a fabric.Code.
 type Node interface {
 	Snapshots
 	Quotas
 	Importer
 	Backups
 	Status(ctx context.Context) (Status, error)
-	// CreateNamespace makes an empty namespace, served when the call returns.
+	// CreateNamespace creates an empty namespace, which is served when the call returns.
 	CreateNamespace(ctx context.Context, name string) error
 	Portals(ctx context.Context) ([]system.Portal, error)
 	SetPortal(ctx context.Context, p system.Portal) error
 	RemovePortal(ctx context.Context, name string) error
-	// Token makes a spoke known, with exactly these grants, and a token for it. Without grants the spoke
-	// must be known, and stays as it is. A namespace that it has keeps its limits and protocols.
+	// Token creates a join token for a spoke, and adds the given grants to it. Without grants the spoke must already
+	// exist. An existing grant keeps its limits and protocols. A revoked spoke is readmitted with only the given
+	// grants.
 	Token(ctx context.Context, j Join) (token string, err error)
 	Spokes(ctx context.Context) ([]system.Spoke, error)
-	// SetGrant replaces or withdraws one grant of a spoke, which it makes known if need be.
+	// SetGrant replaces or withdraws one grant of a spoke. It creates the spoke if necessary.
 	SetGrant(ctx context.Context, g Grant) error
 	Revoke(ctx context.Context, spoke string) error
 	// SetKey creates or replaces an S3 key; RemoveKey removes it.
 	SetKey(ctx context.Context, k system.Key) error
 	RemoveKey(ctx context.Context, access string) error
 	Keys(ctx context.Context) ([]system.Key, error)
-	// Members lists the hub's nodes; a hub that has one may list none.
+	// Members lists the hub's nodes. A hub of one node may list none.
 	Members(ctx context.Context) ([]Member, error)
-	// HubToken makes a token for one more node of the hub.
+	// HubToken creates a token with which one more node can join the hub.
 	HubToken(ctx context.Context, ttl time.Duration) (token string, err error)
-	// RemoveMember takes a node out of the hub; it may be dead. The last one stays.
+	// RemoveMember removes a node, which may be dead. The last node cannot be removed.
 	RemoveMember(ctx context.Context, name string) error
-	// Raise lets the hub work at this node's highest version. Unsupported names a node that does not speak it.
+	// Raise sets the cluster version to the highest that this node supports. An Unsupported error names a node that
+	// does not support it.
 	Raise(ctx context.Context) error
-	// Outcome tells what became of a change whose caller was told that this is unknown.
+	// Outcome looks up the result of an operation that failed with an unknown outcome.
 	Outcome(ctx context.Context, id fabric.OpID) (namespace.Outcome, error)
 	// AcceptLoss lets all sites use held files as they were last published; NotExist if l names none.
 	AcceptLoss(ctx context.Context, l Loss) (released []Held, err error)
-	// Fsck gives, per namespace, the repairs that it made and the problems that are left.
+	// Fsck returns the repairs that it made and the problems that remain.
 	Fsck(ctx context.Context, f Fsck) ([]Problem, error)
 	Collector
 	Encryption
 	Scrubber
-	// Mount mounts a portal on a directory of this machine, which is made if it is not there;
-	// Unmount takes it away. They end with the node.
+	// Mount mounts a portal on a directory of this machine, creating the directory if necessary. The mount lasts until
+	// Unmount, or until the node stops.
 	Mount(ctx context.Context, m Mount) error
 	Unmount(ctx context.Context, dir string) error
-	// List, Read, Write and MakeDir look into a portal as root.
+	// List, Read, Write and MakeDir access a portal's files as root.
 	List(ctx context.Context, portal, path string) ([]File, error)
 	Read(ctx context.Context, portal, path string, w io.Writer) error
 	Write(ctx context.Context, portal, path string, r io.Reader) error
