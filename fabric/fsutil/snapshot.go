@@ -16,7 +16,7 @@ type Version struct {
 	Attr      fabric.Attr
 }
 
-// past lists the snapshots that a directory shows, as they were taken.
+// snapshotsOf lists the snapshots that are visible in a directory.
 func snapshotsOf(ctx context.Context, fs fabric.FS, dir fabric.Ino) (out []fabric.Entry, err error) {
 	list, err := fs.Lookup(ctx, dir, fabric.SnapshotDir)
 	if err != nil {
@@ -31,12 +31,12 @@ func snapshotsOf(ctx context.Context, fs fabric.FS, dir fabric.Ino) (out []fabri
 	return out, nil
 }
 
-// History implements admin.Node. It follows the path, which may have named another file then. A
-// snapshot of a directory below the portal's root is found if the file's own directory shows it.
+// History lists the versions of a path, oldest first. It follows the path and not the inode, so versions may be
+// different files. It looks at the snapshots that are visible in the root and in the path's own directory.
 func History(ctx context.Context, fs fabric.FS, path string) ([]Version, error) {
 	names := Split(path)
 	if len(names) == 0 {
-		return nil, &fabric.Error{Op: "history of a portal", Code: fabric.Invalid}
+		return nil, &fabric.Error{Op: "history of the root directory", Code: fabric.Invalid}
 	}
 	roots, err := snapshotsOf(ctx, fs, fs.Root())
 	if err != nil {
@@ -102,8 +102,7 @@ func Restore(ctx context.Context, fs fabric.FS, snapshot, from, to string) error
 	return restore(ctx, fs, was, dir.Ino, name)
 }
 
-// restore puts what was, a file or a tree, at a name. Files there are replaced, each in one step;
-// what was not in the snapshot stays.
+// restore recreates a snapshot's file or tree under a name in dir.
 func restore(ctx context.Context, fs fabric.FS, was fabric.Attr, dir fabric.Ino, name string) error {
 	spec := fabric.NodeSpec{Type: was.Type, Mode: was.Mode, Rdev: was.Rdev}
 	var made fabric.Attr
@@ -119,7 +118,7 @@ func restore(ctx context.Context, fs fabric.FS, was fabric.Attr, dir fabric.Ino,
 			}
 		}
 		if err != nil {
-			fs.Discard(ctx, made.Ino) // what is left goes with the session
+			fs.Discard(ctx, made.Ino) // if this fails, the file is freed with the session
 		}
 		return withOp("restore "+name, err)
 	case fabric.TypeSymlink:
@@ -130,7 +129,7 @@ func restore(ctx context.Context, fs fabric.FS, was fabric.Attr, dir fabric.Ino,
 	made, _, err = fs.Make(ctx, dir, name, spec)
 	if fabric.CodeOf(err) == fabric.Exist {
 		if made, err = fs.Lookup(ctx, dir, name); err == nil && made.Type != was.Type {
-			err = fmt.Errorf("something else is there: %w", fabric.Exist)
+			err = fmt.Errorf("a file of another type has that name: %w", fabric.Exist)
 		}
 	}
 	if err != nil {
@@ -160,7 +159,7 @@ func restoreAll(ctx context.Context, fs fabric.FS, was, dir fabric.Ino) error {
 	return nil
 }
 
-// describe gives an inode the owner, mode, times and extended attributes that another had.
+// copyAttrs gives an inode the owner, mode, times and extended attributes of another.
 func copyAttrs(ctx context.Context, fs fabric.FS, was fabric.Attr, ino fabric.Ino) error {
 	names, err := fs.ListXattr(ctx, was.Ino)
 	if err != nil {

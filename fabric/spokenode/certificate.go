@@ -21,17 +21,17 @@ const (
 	certifyTimeout = 30 * time.Second
 )
 
-// certificate is a spoke node's identity, which renews itself (A56).
+// certificate is a spoke node's identity. It is short-lived, and renewed at half of its life.
 type certificate struct {
 	dir disk.Dir
 	id  atomic.Pointer[identity.Identity]
 
-	mu    sync.Mutex // guards fault
-	fault error      // of the last attempt to renew
+	mu      sync.Mutex // guards fault
+	lastErr error      // of the last attempt to renew
 }
 
-// keep renews the certificate whenever it is due, until ctx ends.
-func (c *certificate) keep(ctx context.Context, hub *wire.Client, log *slog.Logger) {
+// renewLoop renews the certificate whenever it is due, until ctx ends.
+func (c *certificate) renewLoop(ctx context.Context, hub *wire.Client, log *slog.Logger) {
 	for {
 		if c.id.Load().Due(time.Now()) {
 			err := c.renew(ctx, hub)
@@ -39,7 +39,7 @@ func (c *certificate) keep(ctx context.Context, hub *wire.Client, log *slog.Logg
 				log.Warn("cannot renew the certificate", "expires", c.id.Load().Cert.NotAfter, "err", err)
 			}
 			c.mu.Lock()
-			c.fault = err
+			c.lastErr = err
 			c.mu.Unlock()
 		}
 		select {
@@ -50,7 +50,7 @@ func (c *certificate) keep(ctx context.Context, hub *wire.Client, log *slog.Logg
 	}
 }
 
-// renew makes one attempt. The old identity stays good, so a crash at any point leaves one that works.
+// renew makes one attempt. The old identity stays valid, so a crash at any point leaves a working one.
 func (c *certificate) renew(ctx context.Context, hub *wire.Client) error {
 	ctx, cancel := context.WithTimeout(ctx, certifyTimeout)
 	defer cancel()
@@ -58,22 +58,22 @@ func (c *certificate) renew(ctx context.Context, hub *wire.Client) error {
 	if err != nil {
 		return err
 	}
-	c.id.Store(next) // also if the disk is full: it takes the hub to empty the journal
+	c.id.Store(next) // even if saving fails on a full disk, because emptying the journal needs the hub
 	return next.Save(c.dir)
 }
 
-// status tells when the certificate expires, and why the last renewal failed, if it did.
+// status returns when the certificate expires, and the error of the last renewal.
 func (c *certificate) status() (time.Time, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.id.Load().Cert.NotAfter, c.fault
+	return c.id.Load().Cert.NotAfter, c.lastErr
 }
 
-// lockedOut tells the operator what to do if the certificate has expired and the hub gives no other; else nil.
+// lockedOut returns an error with instructions if the certificate has expired and the hub refuses to renew it.
 func (c *certificate) lockedOut() error {
-	expires, fault := c.status()
-	if fabric.CodeOf(fault) != fabric.Denied || time.Now().Before(expires) {
+	expires, lastErr := c.status()
+	if fabric.CodeOf(lastErr) != fabric.Denied || time.Now().Before(expires) {
 		return nil
 	}
-	return fmt.Errorf("%w; run 'spokefs spoke join' on this data folder with a new token: the node keeps its name and its journal", fault)
+	return fmt.Errorf("%w; run 'spokefs spoke join' on this data directory with a new token: the node keeps its name and its journal", lastErr)
 }

@@ -26,13 +26,13 @@ import (
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
-// Spoke is a spoke node: a spoke.Spoke per namespace it is granted, and the portals it shows.
+// Node is a spoke node: a spoke.Spoke for each namespace that it is granted, and the portals that it serves.
 type Node struct {
 	cfg  config.Spoke
 	deps Deps
 	dir  host.DataDir
 	slog *slog.Logger
-	// connector joins this node to a namespace.
+	// connector returns the connector for a namespace.
 	connector func(namespace string) spoke.Connector
 
 	Site *spoke.Site
@@ -85,18 +85,18 @@ func Open(cfg config.Spoke, connector func(namespace string) spoke.Connector, de
 // Dir returns the node's data directory.
 func (s *Node) Dir() disk.Dir { return s.dir.Dir }
 
-// tickets keeps a namespace's ticket in its folder, after a line that says where it was in use.
+// tickets stores a namespace's session ticket, after a line with the LockID of the data directory.
 type tickets struct {
-	dir   disk.Dir
-	place string
+	dir    disk.Dir
+	lockID string
 }
 
-// Load implements spoke.Tickets. A ticket of another place gives none: the folder may be a copy, and
-// the process that has the original may live (A10).
+// Load implements spoke.Tickets. It ignores a ticket saved under another LockID: the directory may be a copy, and the
+// process with the original may still use that session.
 func (t tickets) Load() (namespace.Ticket, error) {
 	p, err := disk.ReadFile(t.dir, "ticket")
-	place, ticket, _ := bytes.Cut(p, []byte("\n"))
-	if err != nil || len(ticket) == 0 || string(place) != t.place {
+	lockID, ticket, _ := bytes.Cut(p, []byte("\n"))
+	if err != nil || len(ticket) == 0 || string(lockID) != t.lockID {
 		return namespace.Ticket{}, err
 	}
 	return namespace.DecodeTicket(ticket)
@@ -104,11 +104,11 @@ func (t tickets) Load() (namespace.Ticket, error) {
 
 // Save implements spoke.Tickets.
 func (t tickets) Save(ticket namespace.Ticket) error {
-	return disk.WriteFile(t.dir, "ticket", namespace.AppendTicket([]byte(t.place+"\n"), &ticket))
+	return disk.WriteFile(t.dir, "ticket", namespace.AppendTicket([]byte(t.lockID+"\n"), &ticket))
 }
 
-// Attach connects to a namespace and replays what an earlier process left. It waits for the hub
-// until ctx ends.
+// Attach connects to a namespace and replays the journal that an earlier process left. It waits for the hub until ctx
+// ends.
 func (s *Node) Attach(ctx context.Context, name string) error {
 	s.attaching.Lock()
 	defer s.attaching.Unlock()
@@ -169,13 +169,14 @@ func (s *Node) journalConfig() journal.Config {
 	return c
 }
 
-// fatal ends the process (A28). It does not panic, which a front end might recover from.
+// fatal ends the process after a failed fsync, since acknowledged writes may be gone. It does not panic, because a
+// front end might recover from that.
 func (s *Node) fatal(err error) {
-	s.slog.Error("the spoke cannot go on: check its disk, then start it again", "folder", s.cfg.Data, "err", err)
+	s.slog.Error("fatal journal error; check the disk, then start the spoke again", "dir", s.cfg.Data, "err", err)
 	s.deps.Exit()
 }
 
-// Close publishes what is dirty, as long as ctx lasts, and gives the data folder back.
+// Close publishes dirty data until ctx ends, and unlocks the data directory.
 func (s *Node) Close(ctx context.Context) error {
 	s.attaching.Lock()
 	defer s.attaching.Unlock()

@@ -24,14 +24,14 @@ import (
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
-// remote joins a spoke to a namespace over the wire. It implements spoke.Connector.
-type remote struct {
+// remoteConnector connects a spoke to a namespace over the network. It implements spoke.Connector.
+type remoteConnector struct {
 	client    *wire.Client
 	namespace string
 }
 
 // Connect implements spoke.Connector.
-func (r *remote) Connect(ctx context.Context, old namespace.Ticket) (spoke.Link, error) {
+func (r *remoteConnector) Connect(ctx context.Context, old namespace.Ticket) (spoke.Link, error) {
 	conn, info, ticket, lease, err := r.client.Connect(ctx, r.namespace, old)
 	if err != nil {
 		return spoke.Link{}, err
@@ -51,9 +51,9 @@ func dialer(wan string, dial host.Dialer) (host.Dialer, error) {
 	return shape.Dialer(dial), nil
 }
 
-// JoinSpoke makes a data folder a node of the spoke that a token is for: it gets a certificate from
-// the hub, which redeems the token. A folder that is a node of that spoke stays the same node, under whose name
-// the hub knows its steps and dirty marks. One of another spoke is refused, and the token stays good.
+// Join redeems a token at the hub and stores the resulting certificate in a data directory. A directory that is already
+// a node of that spoke keeps its node name, under which the hub knows its deferred operations and dirty markers. A
+// directory of another spoke is refused, and the token stays valid.
 func Join(ctx context.Context, data, token string, h host.Host) error {
 	t, err := identity.ParseToken(token)
 	if err != nil {
@@ -68,7 +68,7 @@ func Join(ctx context.Context, data, token string, h host.Host) error {
 	node := "n" + hex.EncodeToString(h.RandomBytes("node name", 4))
 	if old, err := identity.Load(dir); err == nil {
 		if node = old.Peer().Node; old.Fits(t, node) != nil {
-			return fmt.Errorf("%s has joined already, as %s: the token is for another spoke or hub", data, old.Peer())
+			return fmt.Errorf("%s has already joined as %s: the token is for another spoke or hub", data, old.Peer())
 		}
 	} else if fabric.CodeOf(err) != fabric.NotExist {
 		return err
@@ -86,25 +86,25 @@ func Join(ctx context.Context, data, token string, h host.Host) error {
 // Spoke is Node under the name that Remote embeds it by.
 type Spoke = Node
 
-// Remote is a spoke node that reaches its hub over the wire.
+// Remote is a spoke node that reaches its hub over the network.
 type Remote struct {
 	*Spoke
-	name   string // of this node in its certificate
-	client *wire.Client
-	link   hubLink
-	hubs   string        // the hub's nodes as they were told last; "" if the configuration says
-	level  atomic.Uint32 // the hub's, as it was told last
+	name           string // of this node in its certificate
+	client         *wire.Client
+	link           hubLink
+	hubs           string        // the addresses that the hub last announced; "" if the config file sets them
+	clusterVersion atomic.Uint32 // as the hub last announced it
 
 	seenMu sync.Mutex // guards seen
-	seen   []byte     // the positions as they were saved last
+	seen   []byte     // the log positions that were last saved
 
 	cert certificate
-	stop context.CancelFunc // ends its renewals
+	stop context.CancelFunc // stops the certificate's renewal
 	done sync.WaitGroup
 }
 
-// OpenRemote opens a spoke's data folder and dials its hub. It waits for nothing; Refresh begins to
-// serve.
+// OpenRemote opens a spoke's data directory and prepares the connection to its hub, without waiting for it. Refresh
+// then begins to serve.
 func OpenRemote(cfg config.Spoke, deps Deps) (*Remote, error) {
 	log := deps.Log
 	dir, err := deps.OpenDir(cfg.Data)
@@ -139,20 +139,19 @@ func OpenRemote(cfg config.Spoke, deps Deps) (*Remote, error) {
 		return nil, err
 	}
 	if err := r.loadSeen(dir); err != nil {
-		log.Warn("cannot read how far the hub had got; a rollback of it would go unnoticed", "err", err)
+		log.Warn("cannot read the saved log positions; a rollback of the hub would go unnoticed", "err", err)
 	}
-	if r.Spoke, err = Open(cfg, func(ns string) spoke.Connector { return &remote{r.client, ns} }, deps); err != nil {
+	if r.Spoke, err = Open(cfg, func(ns string) spoke.Connector { return &remoteConnector{r.client, ns} }, deps); err != nil {
 		r.client.Close()
 		return nil, err
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	r.stop = stop
-	r.done.Go(func() { r.cert.keep(ctx, r.client, log) })
+	r.done.Go(func() { r.cert.renewLoop(ctx, r.client, log) })
 	return r, nil
 }
 
-// Refresh asks the hub what this spoke may show, and shows it. It waits for a hub that cannot be
-// reached, as long as ctx lasts.
+// Refresh asks the hub what this spoke should serve, and serves it. It retries an unreachable hub until ctx ends.
 func (r *Remote) Refresh(ctx context.Context) error {
 	for {
 		err := r.refresh(ctx)
@@ -174,7 +173,7 @@ func (r *Remote) refresh(ctx context.Context) error {
 	r.saveSeen()
 	p, err := r.link.ask(ctx, r.client.Site)
 	if fabric.CodeOf(err) == fabric.Denied { // revoked
-		r.limit(nil)
+		r.applyGrants(nil)
 		r.Show(nil)
 	}
 	if err != nil {
@@ -182,17 +181,17 @@ func (r *Remote) refresh(ctx context.Context) error {
 	}
 	var doc system.Site
 	if err := json.Unmarshal(p, &doc); err != nil || doc.Version != 1 {
-		return fmt.Errorf("the hub's list of portals is not one of version 1: %w", errors.Join(err, fabric.Unsupported))
+		return fmt.Errorf("malformed or unsupported portal list from the hub: %w", errors.Join(err, fabric.Unsupported))
 	}
-	r.level.Store(doc.Level)
+	r.clusterVersion.Store(doc.Level)
 	if err := r.Serve(ctx, doc); err != nil {
 		return err
 	}
-	return r.know(doc.Hubs)
+	return r.setHubs(doc.Hubs)
 }
 
-// know remembers which nodes the hub has, so that any of them will do after a restart.
-func (r *Remote) know(hubs []string) error {
+// setHubs stores the addresses of the hub's nodes, so that the spoke can start with any of them.
+func (r *Remote) setHubs(hubs []string) error {
 	now := strings.Join(hubs, ",")
 	if now == "" || r.hubs == "" || now == r.hubs {
 		return nil
@@ -213,7 +212,7 @@ func (r *Remote) Describe(s *admin.Status) {
 	r.Spoke.Describe(s)
 	w := r.client.Stats()
 	s.Wan.Sent, s.Wan.Received = w.Sent, w.Received
-	s.Node, s.Speaks, s.Level = r.name, r.cfg.Versions(), r.level.Load()
+	s.Node, s.Speaks, s.Level = r.name, r.cfg.Versions(), r.clusterVersion.Load()
 	if problem := r.Problem(); problem != "" {
 		s.Problems = append(s.Problems, problem)
 	}
@@ -223,9 +222,9 @@ func (r *Remote) Describe(s *admin.Status) {
 	}
 }
 
-// Close publishes what is dirty, as long as ctx lasts, and leaves the hub.
+// Close publishes dirty data until ctx ends, and disconnects from the hub.
 func (r *Remote) Close(ctx context.Context) error {
-	r.saveSeen() // while the data folder is still ours
+	r.saveSeen() // while the data directory is still locked
 	r.stop()
 	r.done.Wait()
 	return errors.Join(r.Spoke.Close(ctx), r.client.Close())

@@ -12,13 +12,13 @@ import (
 
 // Serve makes the node serve what the hub has assigned to it. It attaches new namespaces, and so may wait for the hub.
 func (s *Node) Serve(ctx context.Context, site system.Site) error {
-	s.limit(site.Grants) // also before attaching, which may take long or fail
+	s.applyGrants(site.Grants) // also before attaching, which may take long or fail
 	for _, g := range site.Grants {
 		if err := s.Attach(ctx, g.Namespace); err != nil {
 			return err
 		}
 	}
-	s.limit(site.Grants)
+	s.applyGrants(site.Grants)
 	keys := make(map[string]system.Key, len(site.Keys))
 	for _, k := range site.Keys {
 		keys[k.Access] = k
@@ -36,8 +36,8 @@ func (s *Node) Key(access string) (k system.Key, ok bool) {
 	return k, ok
 }
 
-// limit tells each attached namespace its grant; one without takes no more changes.
-func (s *Node) limit(grants []system.Grant) {
+// applyGrants tells each attached namespace its grant; one without takes no more changes.
+func (s *Node) applyGrants(grants []system.Grant) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	site := system.Spoke{Grants: grants}

@@ -10,7 +10,7 @@ import (
 	"github.com/spokefs/spokefs/internal/machine"
 )
 
-// A ticket is good for the next process on the same folder, and not for one on a copy of it (A10).
+// A ticket is good for the next process on the same folder, and not for one on a copy of it.
 func TestTicketOfACopy(t *testing.T) {
 	first, second := t.TempDir(), t.TempDir()
 	at := func(path string) tickets {
