@@ -20,30 +20,28 @@ import (
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
-// A data folder belongs to one process at a time, by the lock on its file LOCK. A killed process may
-// keep it for ever: if one of its threads waits for an answer of its own FUSE mount, the kernel does
-// not end it. So each process writes into that file who it is and what it has mounted, and the next one
-// ends those mounts.
+// One process at a time owns a data directory, by locking its file LOCK. A killed process may hold that lock forever:
+// the kernel cannot end it while one of its threads waits for a reply from its own FUSE mount. So each process records
+// its identity and its mounts in that file, and the next one aborts those mounts.
 
-// owner is what the file says (docs/formats/lock.md).
+// owner is the content of the lock file (docs/formats/lock.md).
 type owner struct {
 	PID     int          `json:"pid"`
-	Started uint64       `json:"started"` // ticks since boot: a PID is used again
+	Started uint64       `json:"started"` // in clock ticks since boot, because PIDs are reused
 	Mounts  []fuse.Place `json:"mounts"`
 }
 
 // lockFile is the file that is locked.
 const lockFile = "LOCK"
 
-// claimTime is how long a killed process may take to end once nothing holds it up: its memory has to
-// be freed.
-const claimTime = 30 * time.Second
+// takeOverTimeout is how long a killed process may take to exit once nothing blocks it. Freeing its memory takes time.
+const takeOverTimeout = 30 * time.Second
 
-// claim opens a node's data folder for this process alone (D60), if it is fit to be one.
+// claim checks a node's data directory and locks it, because two processes would corrupt each other's files.
 func claim(path string, log *slog.Logger) (host.DataDir, error) {
 	dir, err := disk.OS(path)
 	if err == nil {
-		err = checkFolder(path, log)
+		err = checkDataDir(path, log)
 	}
 	if err != nil {
 		return host.DataDir{}, err
@@ -55,9 +53,9 @@ func claim(path string, log *slog.Logger) (host.DataDir, error) {
 	if err != nil {
 		return host.DataDir{}, err
 	}
-	// Who had the folder has ended: what it mounted is dead.
-	if err := endMounts(readOwner(dir), log); err != nil {
-		log.Warn("a dead mount is left", "err", err)
+	// The previous owner has exited, so its mounts are dead.
+	if err := abortMounts(readOwner(dir), log); err != nil {
+		log.Warn("cannot remove a dead mount", "err", err)
 	}
 	id, err := lockID(path)
 	if err = cmp.Or(err, RecordMounts(dir, nil)); err != nil {
@@ -66,28 +64,27 @@ func claim(path string, log *slog.Logger) (host.DataDir, error) {
 	return host.DataDir{Dir: dir, LockID: id, Unlock: lock.Close}, nil
 }
 
-// takeOver gets the lock of a folder from a process that was killed and cannot end.
+// takeOver obtains the lock from a process that was killed but cannot exit.
 func takeOver(dir disk.Dir, log *slog.Logger) (io.Closer, error) {
 	o := readOwner(dir)
 	if !killed("/proc", o.PID, o.Started) {
 		return nil, fmt.Errorf("%s is in use by another spokefs process", dir.Path())
 	}
-	if err := endMounts(o, log); err != nil {
+	if err := abortMounts(o, log); err != nil {
 		return nil, fmt.Errorf("process %d was killed, but waits for its own mount: %w", o.PID, err)
 	}
-	for end := time.Now().Add(claimTime); ; time.Sleep(10 * time.Millisecond) {
+	for end := time.Now().Add(takeOverTimeout); ; time.Sleep(10 * time.Millisecond) {
 		lock, err := dir.Lock(lockFile)
 		if !errors.Is(err, disk.ErrLocked) {
 			return lock, err
 		}
 		if time.Now().After(end) {
-			return nil, fmt.Errorf("process %d was killed, but does not end and keeps %s", o.PID, dir.Path())
+			return nil, fmt.Errorf("process %d was killed, but has not exited and still locks %s", o.PID, dir.Path())
 		}
 	}
 }
 
-// Reclaim ends the mounts of a killed process that had a data folder. claim does it, too; this is
-// for who opens other folders of that process first.
+// Reclaim aborts the mounts of a killed process that owned a data directory, without claiming the directory.
 func Reclaim(path string, log *slog.Logger) error {
 	if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) {
 		return nil
@@ -97,20 +94,20 @@ func Reclaim(path string, log *slog.Logger) error {
 		return err
 	}
 	if o := readOwner(dir); killed("/proc", o.PID, o.Started) {
-		return endMounts(o, log)
+		return abortMounts(o, log)
 	}
 	return nil
 }
 
-func endMounts(o owner, log *slog.Logger) error {
+func abortMounts(o owner, log *slog.Logger) error {
 	if len(o.Mounts) == 0 {
 		return nil
 	}
-	log.Info("an earlier process was killed; its mounts are taken away", "pid", o.PID, "mounts", o.Mounts)
+	log.Info("removing the mounts of a killed process", "pid", o.PID, "mounts", o.Mounts)
 	return fuse.End(o.Mounts)
 }
 
-// readOwner reads who has a folder, or had it last; a zero one if that cannot be read.
+// readOwner returns the current or last owner of a directory, or the zero owner if that cannot be read.
 func readOwner(dir disk.Dir) owner {
 	var o owner
 	if p, err := disk.ReadFile(dir, lockFile); err != nil || json.Unmarshal(p, &o) != nil {
@@ -119,8 +116,8 @@ func readOwner(dir disk.Dir) owner {
 	return o
 }
 
-// RecordMounts writes that this process has the folder, and these mounts. It is not synced: no mount
-// outlives the machine.
+// RecordMounts writes this process and its mounts into a directory's lock file. It does not sync, since no mount
+// survives a reboot.
 func RecordMounts(dir disk.Dir, mounts []fuse.Place) error {
 	self, err := readThread("/proc/self/stat")
 	if err != nil {
@@ -138,9 +135,8 @@ func RecordMounts(dir disk.Dir, mounts []fuse.Place) error {
 	return errors.Join(err, f.Truncate(int64(len(p))), f.Close())
 }
 
-// killed says whether a process is there and will never do anything again: each of its threads has
-// ended, is ending, or is to be killed as soon as the kernel lets it. It reads nothing that waits for
-// the process's memory, as its command line does.
+// killed reports whether a process exists but will never run again: each of its threads has exited, is exiting, or has
+// SIGKILL pending. It avoids files such as cmdline, whose reads can block on the process's memory.
 func killed(proc string, pid int, started uint64) bool {
 	if pid == 0 {
 		return false
@@ -151,24 +147,24 @@ func killed(proc string, pid int, started uint64) bool {
 		return false
 	}
 	if leader, err := readThread(filepath.Join(proc, strconv.Itoa(pid), "stat")); err != nil || leader.started != started {
-		return false // another process, later
+		return false // the PID has been reused
 	}
 	for _, e := range list {
 		t, err := readThread(filepath.Join(tasks, e.Name(), "stat"))
-		if err != nil && !errors.Is(err, os.ErrNotExist) && !errors.Is(err, unix.ESRCH) || err == nil && !t.over {
+		if err != nil && !errors.Is(err, os.ErrNotExist) && !errors.Is(err, unix.ESRCH) || err == nil && !t.dying {
 			return false
 		}
 	}
 	return true
 }
 
-// thread is what the kernel says of one.
+// thread holds fields of a thread's stat file.
 type thread struct {
-	over    bool // ended, ending, or to be killed
+	dying   bool // exited, exiting, or with SIGKILL pending
 	started uint64
 }
 
-// Of a thread's flags: it is ending.
+// exiting is the kernel's PF_EXITING flag.
 const exiting = 0x4
 
 // readThread reads a stat file of /proc.
@@ -177,7 +173,7 @@ func readThread(path string) (thread, error) {
 	if err != nil {
 		return thread{}, err
 	}
-	// The name, in brackets, may have anything in it. The state is field 3.
+	// The name, in parentheses, may contain any character. The state is field 3.
 	f := strings.Fields(string(p[strings.LastIndexByte(string(p), ')')+1:]))
 	if len(f) < 29 {
 		return thread{}, fmt.Errorf("%s: %d fields", path, len(f))
@@ -188,7 +184,7 @@ func readThread(path string) (thread, error) {
 	}
 	ended := f[0] == "Z" || f[0] == "X"
 	return thread{
-		over:    ended || number(9)&exiting != 0 || number(31)&(1<<(unix.SIGKILL-1)) != 0,
+		dying:   ended || number(9)&exiting != 0 || number(31)&(1<<(unix.SIGKILL-1)) != 0,
 		started: number(22),
 	}, nil
 }

@@ -17,7 +17,7 @@ func stat(state string, flags, started, pending uint64) string {
 	return fmt.Sprintf("7 (a) b (c) %s 1 7 7 0 -1 %d 0 0 0 0 0 0 0 0 20 0 9 0 %d 0 0 0 0 0 0 0 0 %d 0 0 0 0 0 0 17 0 0 0 0\n", state, flags, started, pending)
 }
 
-// Only a process that will never run again loses its data folder.
+// Only a process that will never run again loses its data directory.
 func TestKilled(t *testing.T) {
 	const start = 4711
 	alive, stuck := stat("S", 0, start, 0), stat("D", 0, start, 1<<8)
@@ -55,7 +55,7 @@ func TestKilled(t *testing.T) {
 			}
 		})
 	}
-	if self, err := readThread("/proc/self/stat"); err != nil || self.over || killed("/proc", os.Getpid(), self.started) {
+	if self, err := readThread("/proc/self/stat"); err != nil || self.dying || killed("/proc", os.Getpid(), self.started) {
 		t.Errorf("this process is %+v, %v", self, err)
 	}
 }
@@ -69,7 +69,7 @@ func TestOwnerFormat(t *testing.T) {
 	}
 }
 
-// A second process is refused a data folder that is in use, and changes nothing in it (D60).
+// A second process is refused a data directory that is in use, and changes nothing in it.
 func TestTwoProcessesOnOneFolder(t *testing.T) {
 	log := slog.New(slog.DiscardHandler)
 	path := t.TempDir()

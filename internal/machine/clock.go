@@ -4,5 +4,5 @@ package machine
 
 import "time"
 
-// jumped is how far a test has moved the clocks: never, but in a binary built with the tag jumps.
-func jumped() (wall, boot time.Duration) { return 0, 0 }
+// clockOffsets returns how far a test has moved the clocks. That is possible only with the build tag jumps.
+func clockOffsets() (wall, boot time.Duration) { return 0, 0 }

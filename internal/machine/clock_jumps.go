@@ -12,9 +12,9 @@ import (
 
 var wallJumps, bootJumps atomic.Int64
 
-// jumped is how far a test has moved the clocks. SIGUSR1 sets the wall clock an hour ahead, the next one an
-// hour behind, the third right again. SIGUSR2 is a minute in which the machine was suspended.
-func jumped() (wall, boot time.Duration) {
+// clockOffsets returns how far a test has moved the clocks. Successive SIGUSR1 signals set the wall clock an hour
+// ahead, an hour behind, and right again. SIGUSR2 simulates a suspension of one minute.
+func clockOffsets() (wall, boot time.Duration) {
 	return [...]time.Duration{0, time.Hour, -time.Hour}[wallJumps.Load()%3], time.Duration(bootJumps.Load()) * time.Minute
 }
 

@@ -46,18 +46,17 @@ func Host(log *slog.Logger) host.Host {
 
 // boot is the clock of leases. It keeps running while this machine is suspended, as other machines' clocks do.
 func boot() fabric.Instant {
-	_, jump := jumped()
+	_, jump := clockOffsets()
 	return fabric.Instant(bootclock.Now()).Add(jump)
 }
 
-// wallClock is the time of day, which decides nothing.
+// wallClock returns the time of day for file times.
 func wallClock() time.Time {
-	jump, _ := jumped()
+	jump, _ := clockOffsets()
 	return time.Now().Add(jump)
 }
 
-// lockID names the one place where a process that holds a data folder's lock can be: this boot of this
-// machine, and the lock's file. Whoever has the lock in the same place knows that the last holder is gone.
+// lockID returns host.DataDir.LockID: the machine's boot ID, and the device and inode of the lock file.
 func lockID(path string) (string, error) {
 	boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if err != nil {

@@ -14,7 +14,6 @@ import (
 	"github.com/spokefs/spokefs/e2e/harness"
 )
 
-// D58.
 func TestClockThatCannotBeRight(t *testing.T) {
 	for when, ok := range map[time.Time]bool{
 		time.Unix(0, 0): false,
@@ -32,7 +31,7 @@ func TestClockThatCannotBeRight(t *testing.T) {
 	}
 }
 
-// D59: what cannot be used is refused by name, and nothing is made in it.
+// What cannot be used is refused by name, and nothing is made in it.
 func TestDataFolderThatCannotBeUsed(t *testing.T) {
 	harness.Root(t)
 	dir := t.TempDir()
@@ -66,7 +65,7 @@ func TestDataFolderThatCannotBeUsed(t *testing.T) {
 	}
 }
 
-// D59, D61: what works but should not be is said.
+// What works but should not be is said.
 func TestWarnings(t *testing.T) {
 	harness.Root(t)
 	var out bytes.Buffer
@@ -82,14 +81,14 @@ func TestWarnings(t *testing.T) {
 	if err := os.Chmod(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if err := checkFolder(dir, log); err != nil || out.Len() > 0 {
+	if err := checkDataDir(dir, log); err != nil || out.Len() > 0 {
 		t.Errorf("a good folder: %v, %s", err, &out)
 	}
 	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, "mode=0700,uid=65534"); err != nil {
 		t.Fatal(err)
 	}
 	defer unix.Unmount(dir, unix.MNT_DETACH)
-	if err := checkFolder(dir, log); err != nil {
+	if err := checkDataDir(dir, log); err != nil {
 		t.Error(err)
 	}
 	if !strings.Contains(out.String(), "uid=65534") {

@@ -8,14 +8,14 @@ import (
 	"github.com/spokefs/spokefs/fabric/system"
 )
 
-// bucketsIn lets S3 clients create buckets in a namespace: a folder of its root, and a portal that
-// shows it. It implements s3.Buckets.
+// bucketsIn lets S3 clients create buckets in a namespace. Each is a directory of the root with a portal of its own. It
+// implements s3.Buckets.
 type bucketsIn struct {
 	p         *Process
 	namespace string
 }
 
-// root is root's view of the namespace, by whichever portal shows all of it.
+// root returns root's view of the namespace, through the portal of the same name.
 func (b bucketsIn) root() (fabric.FS, error) {
 	x, err := b.p.spoke.Site.Portal(b.namespace)
 	if err != nil {
@@ -58,7 +58,7 @@ func (b bucketsIn) DeleteBucket(ctx context.Context, name string) error {
 	return b.p.RemovePortal(ctx, name)
 }
 
-// empty removes what a bucket without objects may still have: folders that hold uploads.
+// empty removes the directories for multipart uploads, which a bucket without objects may still have.
 func (b bucketsIn) empty(ctx context.Context, fs fabric.FS, name string) error {
 	dir, err := fs.Lookup(ctx, fs.Root(), name)
 	if err != nil {
@@ -85,7 +85,7 @@ func (b bucketsIn) empty(ctx context.Context, fs fabric.FS, name string) error {
 	return err
 }
 
-// clearUploads removes open uploads, which end with their bucket.
+// clearUploads removes unfinished multipart uploads.
 func clearUploads(ctx context.Context, fs fabric.FS, uploads fabric.Ino) error {
 	for u, err := range fs.ReadDir(ctx, uploads, fabric.Pos{}) {
 		if err != nil {

@@ -13,11 +13,11 @@ import (
 
 // Mount implements admin.Node.
 func (p *Process) Mount(_ context.Context, m admin.Mount) error {
-	return p.fronts.mount(m.Portal, m.Dir)
+	return p.frontEnds.mount(m.Portal, m.Dir)
 }
 
 // Unmount implements admin.Node.
-func (p *Process) Unmount(_ context.Context, dir string) error { return p.fronts.unmount(dir) }
+func (p *Process) Unmount(_ context.Context, dir string) error { return p.frontEnds.unmount(dir) }
 
 // rootOf returns root's view of a portal.
 func (p *Process) rootOf(portal string) (fabric.FS, error) {

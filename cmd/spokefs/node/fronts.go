@@ -30,40 +30,39 @@ func (s s3Keys) Key(access string) (s3.Key, bool) {
 	return s3.Key{Access: k.Access, Secret: k.Secret, UID: k.UID, GID: k.GID, Buckets: k.Buckets}, ok
 }
 
-// fronts are a node's front ends at work.
-type fronts struct {
-	log    *slog.Logger
-	homes  []disk.Dir // data folders of this process, which say what it has mounted
-	ctx    context.Context
-	cancel context.CancelFunc
-	done   sync.WaitGroup
-	failed chan error // of a server that ended by itself; room for one
+// frontEnds are a node's running front ends.
+type frontEnds struct {
+	log      *slog.Logger
+	dataDirs []disk.Dir // of this process; their lock files list its mounts
+	ctx      context.Context
+	cancel   context.CancelFunc
+	done     sync.WaitGroup
+	failed   chan error // the error of a server that stopped by itself; has room for one
 
 	mountable fabric.Portals // what NFS and FUSE show: the portals with their .spokefs directories
 
-	mu        sync.Mutex // guards what follows
+	mu        sync.Mutex // guards the fields below
 	mounts    []*fuse.Mount
 	endpoints []admin.Endpoint
 }
 
-// serves notes where a protocol is served.
-func (f *fronts) serves(e admin.Endpoint) {
+// addEndpoint records where a protocol is served.
+func (f *frontEnds) addEndpoint(e admin.Endpoint) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.endpoints = append(f.endpoints, e)
 }
 
-// list gives what is served where.
-func (f *fronts) list() []admin.Endpoint {
+// list returns the endpoints.
+func (f *frontEnds) list() []admin.Endpoint {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return slices.Clone(f.endpoints)
 }
 
-// startFronts starts the front ends that a spoke's configuration names. homes are the data folders of
-// this process.
-func startFronts(cfg config.Spoke, homes []disk.Dir, portals fabric.Portals, keys s3.Keys, buckets s3.Buckets, submit planfs.Submit, log *slog.Logger) (*fronts, error) {
-	f := &fronts{log: log, homes: homes, failed: make(chan error, 1)}
+// startFrontEnds starts the front ends that a spoke's configuration names.
+func startFrontEnds(cfg config.Spoke, dataDirs []disk.Dir, portals fabric.Portals, keys s3.Keys, buckets s3.Buckets, submit planfs.Submit, log *slog.Logger) (*frontEnds, error) {
+	f := &frontEnds{log: log, dataDirs: dataDirs, failed: make(chan error, 1)}
 	f.ctx, f.cancel = context.WithCancel(context.Background())
 	f.mountable = planfs.New(f.ctx, portals, submit, log)
 	if err := f.start(cfg, portals, keys, buckets); err != nil {
@@ -72,17 +71,17 @@ func startFronts(cfg config.Spoke, homes []disk.Dir, portals fabric.Portals, key
 	return f, nil
 }
 
-func (f *fronts) start(cfg config.Spoke, portals fabric.Portals, keys s3.Keys, buckets s3.Buckets) error {
+func (f *frontEnds) start(cfg config.Spoke, portals fabric.Portals, keys s3.Keys, buckets s3.Buckets) error {
 	if err := f.startNFS(cfg.NFS, f.mountable); err != nil {
 		return err
 	}
 	if addr := cfg.S3.Listen; addr != "" {
-		addr, err := fixed(addr)
+		addr, err := withFixedPort(addr)
 		if err != nil {
 			return err
 		}
 		f.run("S3", s3.New(s3.Config{Listen: addr, Region: cfg.S3.Region}, portals, keys, buckets).Run)
-		f.serves(admin.Endpoint{Protocol: "s3", Address: "http://" + addr})
+		f.addEndpoint(admin.Endpoint{Protocol: "s3", Address: "http://" + addr})
 	}
 	for _, m := range cfg.FUSE {
 		if err := f.mount(m.Portal, m.Dir); err != nil {
@@ -93,7 +92,7 @@ func (f *fronts) start(cfg config.Spoke, portals fabric.Portals, keys s3.Keys, b
 }
 
 // run runs a server until the front ends are closed.
-func (f *fronts) run(name string, serve func(ctx context.Context) error) {
+func (f *frontEnds) run(name string, serve func(ctx context.Context) error) {
 	f.done.Go(func() {
 		if err := serve(f.ctx); err != nil && f.ctx.Err() == nil {
 			select {
@@ -105,43 +104,44 @@ func (f *fronts) run(name string, serve func(ctx context.Context) error) {
 }
 
 // mount mounts a portal.
-func (f *fronts) mount(portal, dir string) error {
+func (f *frontEnds) mount(portal, dir string) error {
 	p, err := f.mountable.Portal(portal)
 	if err != nil {
 		return fmt.Errorf("portal %s: %w", portal, err)
 	}
 	if by := p.Policy().Protocols; len(by) > 0 && !slices.Contains(by, "fuse") {
-		return &fabric.Error{Op: "mount " + portal, Code: fabric.Denied, Err: fmt.Errorf("it may be shown by %v only", by)}
+		return &fabric.Error{Op: "mount " + portal, Code: fabric.Denied, Err: fmt.Errorf("the portal allows only the protocols %v", by)}
 	}
 	if err := os.MkdirAll(dir, 0o755); err != nil && !errors.Is(err, os.ErrExist) {
-		f.log.Debug("mount point", "dir", dir, "err", err) // a dead mount of an earlier process: New clears it
+		f.log.Debug("mount point", "dir", dir, "err", err) // it may be a dead mount of an earlier process, which New clears
 	}
 	m, err := fuse.New(fuse.Config{}, p, dir, f.log)
 	if err != nil {
 		return err
 	}
-	f.serves(admin.Endpoint{Protocol: "fuse", Address: m.Dir(), Note: "portal " + portal})
+	f.addEndpoint(admin.Endpoint{Protocol: "fuse", Address: m.Dir(), Note: "portal " + portal})
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.mounts = append(f.mounts, m)
-	return f.note()
+	return f.recordMountsLocked()
 }
 
-// note says in the data folders what is mounted, for who finds this process killed; mu is held.
-func (f *fronts) note() error {
+// recordMountsLocked writes the mounts into the data directories, so that a successor can abort them if this process is
+// killed.
+func (f *frontEnds) recordMountsLocked() error {
 	var places []fuse.Place
 	for _, m := range f.mounts {
 		places = append(places, m.Place())
 	}
 	var errs []error
-	for _, dir := range f.homes {
+	for _, dir := range f.dataDirs {
 		errs = append(errs, machine.RecordMounts(dir, places))
 	}
 	return errors.Join(errs...)
 }
 
-// unmount ends a mount of this node.
-func (f *fronts) unmount(dir string) error {
+// unmount removes a mount of this node.
+func (f *frontEnds) unmount(dir string) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for i, m := range slices.Backward(f.mounts) { // the uppermost, if there are several
@@ -151,14 +151,14 @@ func (f *fronts) unmount(dir string) error {
 			if i := slices.IndexFunc(f.endpoints, at); i >= 0 {
 				f.endpoints = slices.Delete(f.endpoints, i, i+1)
 			}
-			return errors.Join(m.Unmount(), f.note())
+			return errors.Join(m.Unmount(), f.recordMountsLocked())
 		}
 	}
 	return &fabric.Error{Op: "unmount " + dir, Code: fabric.NotExist}
 }
 
-// close ends the front ends: mounts first, so that kernels write back.
-func (f *fronts) close() error {
+// close stops the front ends. Mounts go first, so that the kernel can write back its dirty pages.
+func (f *frontEnds) close() error {
 	f.mu.Lock()
 	var errs []error
 	for _, m := range slices.Backward(f.mounts) {
@@ -166,7 +166,7 @@ func (f *fronts) close() error {
 	}
 	if len(f.mounts) > 0 {
 		f.mounts = nil
-		errs = append(errs, f.note())
+		errs = append(errs, f.recordMountsLocked())
 	}
 	f.mu.Unlock()
 	f.cancel()
@@ -174,8 +174,8 @@ func (f *fronts) close() error {
 	return errors.Join(errs...)
 }
 
-// fixed turns port 0 into a free one, for a server that cannot tell which it took.
-func fixed(addr string) (string, error) {
+// withFixedPort replaces port 0 by a free port, for a server that cannot report which one it got.
+func withFixedPort(addr string) (string, error) {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil || port != "0" {
 		return addr, err

@@ -15,10 +15,10 @@ import (
 	"github.com/spokefs/spokefs/fabric/system"
 )
 
-// LocalSite is a hub with one spoke beside it, in this process: the smallest whole system. It is
-// for tests and trials of front ends; a real node is made by its configuration.
+// LocalSite is a hub and a spoke in this process, connected directly. It is for tests and benchmarks of front ends;
+// real nodes are started with Start.
 type LocalSite struct {
-	// Portals has one portal, "main", of the namespace "main" from its root on.
+	// Portals has one portal, "main", which exports all of the namespace "main".
 	Portals fabric.Portals
 
 	Hub   *hubnode.Hub
@@ -28,8 +28,7 @@ type LocalSite struct {
 	more  []*spokenode.Node
 }
 
-// Local opens the hub in dir/hub and the spoke in dir/spoke, and makes the namespace "main" if it
-// is not there. What an earlier process left in dir is served again. Close ends it.
+// Local opens a hub in dir/hub and a spoke in dir/spoke, and creates the namespace "main" if it does not exist.
 func Local(ctx context.Context, dir string, log *slog.Logger) (*LocalSite, error) {
 	text := fmt.Appendf(nil, "[hub]\ndata = %q\n", filepath.Join(dir, "hub"))
 	c, err := config.Parse("local", text)
@@ -51,7 +50,7 @@ func Local(ctx context.Context, dir string, log *slog.Logger) (*LocalSite, error
 	return l, nil
 }
 
-// Close publishes what is dirty, as long as ctx lasts, and closes both.
+// Close publishes dirty data until ctx ends, and closes the spokes and the hub.
 func (l *LocalSite) Close(ctx context.Context) error {
 	var errs []error
 	for _, sp := range l.more {
@@ -60,7 +59,7 @@ func (l *LocalSite) Close(ctx context.Context) error {
 	return errors.Join(append(errs, l.Spoke.Close(ctx), l.Hub.Close())...)
 }
 
-// Join starts another spoke beside the hub, in dir/name; Close closes it too.
+// Join starts another spoke in dir/name. Close closes it too.
 func (l *LocalSite) Join(ctx context.Context, name string) (*spokenode.Node, error) {
 	sp, err := l.openSpoke(ctx, name)
 	if err == nil {

@@ -12,8 +12,8 @@ import (
 	"github.com/spokefs/spokefs/protocols/nfs"
 )
 
-// startNFS serves NFS and MOUNT on one port, and the port mapper if it is asked for.
-func (f *fronts) startNFS(cfg config.NFS, portals fabric.Portals) error {
+// startNFS serves NFS and MOUNT on one port, and the port mapper if it is configured.
+func (f *frontEnds) startNFS(cfg config.NFS, portals fabric.Portals) error {
 	if cfg.Listen == "" {
 		return nil
 	}
@@ -23,7 +23,7 @@ func (f *fronts) startNFS(cfg config.NFS, portals fabric.Portals) error {
 	}
 	s := nfs.New(nfs.Config{}, portals, f.log)
 	f.run("NFS", func(ctx context.Context) error { return s.Serve(ctx, l) })
-	f.serves(admin.Endpoint{Protocol: "nfs", Address: l.Addr().String(), Note: "NFS v3 and MOUNT"})
+	f.addEndpoint(admin.Endpoint{Protocol: "nfs", Address: l.Addr().String(), Note: "NFS v3 and MOUNT"})
 	if cfg.Portmap == "" {
 		return nil
 	}
@@ -37,6 +37,6 @@ func (f *fronts) startNFS(cfg config.NFS, portals fabric.Portals) error {
 	}
 	port := l.Addr().(*net.TCPAddr).Port
 	f.run("portmap", func(ctx context.Context) error { return s.ServePortmap(ctx, tcp, udp, port) })
-	f.serves(admin.Endpoint{Protocol: "portmap", Address: tcp.Addr().String()})
+	f.addEndpoint(admin.Endpoint{Protocol: "portmap", Address: tcp.Addr().String()})
 	return nil
 }

@@ -25,28 +25,28 @@ import (
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
-// Process is all that one spokefs process runs: a hub with a spoke beside it, or a spoke. It
-// implements admin.Node.
+// Process is everything that one spokefs process runs: a hub with its colocated spoke, or a spoke. It implements
+// admin.Node.
 type Process struct {
 	hubAdmin // refuses everything at a spoke
 
-	version string
-	log     *slog.Logger
-	started time.Time
-	hub     *hubnode.Hub      // nil at a spoke
-	hubAddr string            // on which it accepts spokes
-	spoke   *spokenode.Node   // beside the hub, or Remote's
-	remote  *spokenode.Remote // nil at a hub
-	fronts  *fronts
-	warmer  *warmup.Manager
-	running bool // Start has succeeded
+	version   string
+	log       *slog.Logger
+	started   time.Time
+	hub       *hubnode.Hub      // nil at a spoke
+	hubAddr   string            // on which it accepts spokes
+	spoke     *spokenode.Node   // the hub's colocated spoke, or remote's
+	remote    *spokenode.Remote // nil at a hub
+	frontEnds *frontEnds
+	warmer    *warmup.Manager
+	running   bool // Start has succeeded
 
 	startup startup
 	admin   *adminServer // nil until the socket is open
 
 	refreshFailure atomic.Pointer[string] // of the last periodic refresh; empty if it succeeded
 
-	mu sync.Mutex // serialises refresh
+	mu sync.Mutex // serializes refresh
 }
 
 // hubAdmin lets Process embed the hub's admin operations without exporting the field.
@@ -61,8 +61,7 @@ func Host(log *slog.Logger) host.Host { return machine.Host(log) }
 // this is for a caller that must first open another directory of the same process.
 func Reclaim(path string, log *slog.Logger) error { return machine.Reclaim(path, log) }
 
-// Start opens what a configuration names and serves it. Close ends it; Wait returns when it cannot
-// go on.
+// Start opens the node that a configuration describes and starts serving. The caller must call Close.
 func Start(ctx context.Context, cfg config.Config, version string, log *slog.Logger) (p *Process, err error) {
 	p = &Process{version: version, log: log, started: time.Now()}
 	defer func() {
@@ -96,23 +95,23 @@ func Start(ctx context.Context, cfg config.Config, version string, log *slog.Log
 	var buckets s3.Buckets
 	if ns := front.S3.BucketsIn; ns != "" {
 		if p.hub == nil {
-			return p, errors.New("spoke.s3.buckets_in: buckets are made at the hub")
+			return p, errors.New("spoke.s3.buckets_in is allowed only in a hub's config file")
 		}
 		buckets = bucketsIn{p, ns}
 	}
-	homes := []disk.Dir{p.spoke.Dir()}
+	dataDirs := []disk.Dir{p.spoke.Dir()}
 	if p.hub != nil {
-		homes = append(homes, p.hub.Dir())
+		dataDirs = append(dataDirs, p.hub.Dir())
 	}
 	p.startup.enter("starting the front ends")
-	if p.fronts, err = startFronts(front, homes, p.spoke.Site, s3Keys{p.spoke}, buckets, p.submitPlan, log); err != nil {
+	if p.frontEnds, err = startFrontEnds(front, dataDirs, p.spoke.Site, s3Keys{p.spoke}, buckets, p.submitPlan, log); err != nil {
 		return p, err
 	}
 	if p.hub != nil {
-		p.fronts.serves(admin.Endpoint{Protocol: "hub", Address: p.hubAddr, Note: "spokes join here"})
+		p.frontEnds.addEndpoint(admin.Endpoint{Protocol: "hub", Address: p.hubAddr, Note: "spokes join here"})
 	}
-	if p.hub == nil || p.hub.Replicated() { // what is made at another node shows here too
-		p.fronts.run("refresh", p.refreshes)
+	if p.hub == nil || p.hub.Replicated() { // pick up changes made at other nodes
+		p.frontEnds.run("refresh", p.refreshLoop)
 	}
 	p.startWarmer()
 	p.running = true
@@ -120,7 +119,7 @@ func Start(ctx context.Context, cfg config.Config, version string, log *slog.Log
 	return p, nil
 }
 
-// openHub opens the hub and the spoke beside it.
+// openHub opens the hub and its colocated spoke, and returns the spoke's configuration.
 func (p *Process) openHub(ctx context.Context, cfg config.Config) (config.Spoke, error) {
 	var err error
 	p.startup.enter("opening the hub's bucket and replaying its Raft logs")
@@ -145,7 +144,7 @@ func (p *Process) openHub(ctx context.Context, cfg config.Config) (config.Spoke,
 		return front, err
 	}
 	if p.hub.Replicated() && len(front.FUSE) == 0 {
-		return front, nil // the other nodes may not be there yet, and may wait for this one
+		return front, nil // the other nodes may not be up yet, and may be waiting for this one
 	}
 	p.startup.enterFunc(func() string {
 		return strings.Join(append([]string{attachStage}, p.hub.Problems()...), "; ")
@@ -153,7 +152,7 @@ func (p *Process) openHub(ctx context.Context, cfg config.Config) (config.Spoke,
 	return front, p.refresh(ctx)
 }
 
-// openSpoke opens a spoke that reaches its hub over the wire.
+// openSpoke opens a spoke that reaches its hub over the network.
 func (p *Process) openSpoke(ctx context.Context, cfg config.Spoke) error {
 	var err error
 	p.remote, err = spokenode.OpenRemote(cfg, spokenode.Deps{Host: Host(p.log)})
@@ -170,7 +169,7 @@ func (p *Process) openSpoke(ctx context.Context, cfg config.Spoke) error {
 
 const attachStage = "opening sessions with the hub and replaying the journals"
 
-// refresh shows what the hub's system state says now.
+// refresh makes the spoke serve the hub's current namespaces, portals and keys.
 func (p *Process) refresh(ctx context.Context) error {
 	if p.remote != nil {
 		return p.remote.Refresh(ctx)
@@ -184,10 +183,10 @@ func (p *Process) refresh(ctx context.Context) error {
 	return p.spoke.Serve(ctx, site)
 }
 
-// refreshEvery is how soon a spoke sees a portal or key that was made at the hub.
+// refreshEvery bounds how long a spoke takes to see a new portal or key.
 const refreshEvery = 2 * time.Second
 
-func (p *Process) refreshes(ctx context.Context) error {
+func (p *Process) refreshLoop(ctx context.Context) error {
 	t := time.NewTicker(refreshEvery)
 	defer t.Stop()
 	for {
@@ -213,7 +212,7 @@ func (p *Process) reportedElsewhere(err error) bool {
 
 // Status implements admin.Node.
 func (p *Process) Status(context.Context) (admin.Status, error) {
-	s := admin.Status{Role: "spoke", Version: p.version, PID: os.Getpid(), Up: time.Since(p.started), Endpoints: p.fronts.list()}
+	s := admin.Status{Role: "spoke", Version: p.version, PID: os.Getpid(), Up: time.Since(p.started), Endpoints: p.frontEnds.list()}
 	if p.remote != nil {
 		p.remote.Describe(&s)
 	} else {
@@ -227,7 +226,7 @@ func (p *Process) Status(context.Context) (admin.Status, error) {
 	return s, nil
 }
 
-// Wait returns when ctx ends, or with the error of a part that cannot go on.
+// Wait returns nil when ctx ends, or the error of a part that has failed for good.
 func (p *Process) Wait(ctx context.Context) error {
 	var hub <-chan error
 	if p.hub != nil {
@@ -238,21 +237,21 @@ func (p *Process) Wait(ctx context.Context) error {
 		return err
 	case err := <-p.admin.failed:
 		return err
-	case err := <-p.fronts.failed:
+	case err := <-p.frontEnds.failed:
 		return err
 	case <-ctx.Done():
 		return nil
 	}
 }
 
-// Close ends the front ends, publishes what is dirty as long as ctx lasts, and closes all.
+// Close stops the front ends, publishes dirty data until ctx ends, and closes the node.
 func (p *Process) Close(ctx context.Context) error {
 	var errs []error
 	if p.admin != nil {
 		p.admin.stop()
 	}
-	if p.fronts != nil {
-		errs = append(errs, p.fronts.close())
+	if p.frontEnds != nil {
+		errs = append(errs, p.frontEnds.close())
 	}
 	switch {
 	case p.remote != nil:

@@ -28,7 +28,7 @@ func (p *Process) startWarmer() {
 		Save: func(text []byte) error { return disk.WriteFile(p.spoke.Dir(), warmup.StateFile, text) },
 		Log:  p.log,
 	})
-	p.fronts.run("warm-up", func(ctx context.Context) error {
+	p.frontEnds.run("warm-up", func(ctx context.Context) error {
 		<-ctx.Done()
 		p.warmer.Close()
 		return nil
