@@ -26,10 +26,10 @@ func (h *Hub) Admin(refresh func(context.Context) error) Admin {
 	return Admin{h}
 }
 
-// onlyHub is the answer of a spoke to what a hub administers.
+// onlyHub refuses an operation at a spoke.
 func (a Admin) onlyHub(op string) error {
 	if a.hub == nil {
-		return &fabric.Error{Op: op, Code: fabric.Unsupported, Err: errors.New("this node is a spoke: ask the hub")}
+		return &fabric.Error{Op: op, Code: fabric.Unsupported, Err: errors.New("this node is a spoke; run this command at the hub")}
 	}
 	return nil
 }
@@ -45,7 +45,8 @@ func (a Admin) CreateNamespace(ctx context.Context, name string) error {
 	return a.hub.refresh(ctx)
 }
 
-// set carries out an administrative change at the hub and shows its effect.
+// set commits a change to the system group, refreshes the colocated spoke, and records the change for restores if it
+// affects access.
 func (a Admin) set(ctx context.Context, op string, c system.Command) error {
 	if err := a.onlyHub(op); err != nil {
 		return err
@@ -102,7 +103,7 @@ func (a Admin) Spokes(ctx context.Context) ([]system.Spoke, error) {
 	return list(ctx, a, "list spokes", func(v kv.View) func(func(system.Spoke) bool) { return system.Spokes(v) })
 }
 
-// spokeNamed reads a spoke; one that is not known has its name and nothing else.
+// spokeNamed reads a spoke's record. For an unknown spoke it returns a record with only the name.
 func (a Admin) spokeNamed(ctx context.Context, name string) (s system.Spoke, known bool, err error) {
 	all, err := a.Spokes(ctx)
 	if i := slices.IndexFunc(all, func(s system.Spoke) bool { return s.Name == name }); i >= 0 {
@@ -127,13 +128,13 @@ func (a Admin) Revoke(ctx context.Context, name string) error {
 	return a.hub.recordRevocation(ctx, backup.Revocation{Spoke: name})
 }
 
-// maxTokenTime bounds a token that can be used once (A56).
-const maxTokenTime = time.Hour
+// maxSingleUseTTL bounds the life of a single-use token, so that a leaked one is soon worthless.
+const maxSingleUseTTL = time.Hour
 
 // Token implements admin.Node.
 func (a Admin) Token(ctx context.Context, j admin.Join) (string, error) {
-	if j.Uses < 1 || j.TTL <= 0 || j.Uses == 1 && j.TTL > maxTokenTime {
-		return "", &fabric.Error{Op: "token", Code: fabric.Invalid, Err: fmt.Errorf("a token needs a use, and one for a single use at most %v", maxTokenTime)}
+	if j.Uses < 1 || j.TTL <= 0 || j.Uses == 1 && j.TTL > maxSingleUseTTL {
+		return "", &fabric.Error{Op: "token", Code: fabric.Invalid, Err: fmt.Errorf("uses and ttl must be positive, and ttl at most %v for a single use; got uses %d and ttl %v", maxSingleUseTTL, j.Uses, j.TTL)}
 	}
 	s, known, err := a.spokeNamed(ctx, j.Spoke)
 	if err == nil {
@@ -143,14 +144,14 @@ func (a Admin) Token(ctx context.Context, j admin.Join) (string, error) {
 	case err != nil:
 	case len(j.Grants) > 0:
 		grants := keepLimits(j.Grants, s.Grants)
-		for _, old := range s.Grants { // a token withdraws nothing, but a revoked spoke gets only what is named
+		for _, old := range s.Grants { // a token withdraws nothing, but a revoked spoke gets only the named grants
 			if !s.Revoked && !slices.ContainsFunc(grants, func(g system.Grant) bool { return g.Namespace == old.Namespace }) {
 				grants = append(grants, old)
 			}
 		}
 		err = a.set(ctx, "set spoke", system.Command{SetSpoke: &system.Spoke{Name: j.Spoke, Grants: grants}, Was: &s})
 	case !known || s.Revoked:
-		err = &fabric.Error{Op: "token", Code: fabric.NotExist, Err: fmt.Errorf("spoke %s is new or revoked: name its namespaces", j.Spoke)}
+		err = &fabric.Error{Op: "token", Code: fabric.NotExist, Err: fmt.Errorf("spoke %s is new or revoked, so --namespace is required", j.Spoke)}
 	}
 	if err != nil {
 		return "", err
@@ -158,7 +159,7 @@ func (a Admin) Token(ctx context.Context, j admin.Join) (string, error) {
 	return a.token(ctx, j.Spoke, j.TTL, j.Uses)
 }
 
-// token makes a join token for a role.
+// token creates a join token for a spoke, or for system.HubRole.
 func (a Admin) token(ctx context.Context, role string, ttl time.Duration, uses int) (string, error) {
 	t, err := a.hub.newToken(role)
 	if err != nil {
@@ -200,8 +201,8 @@ func (a Admin) Keys(ctx context.Context) ([]system.Key, error) {
 	return keys, err
 }
 
-// served gives a namespace for an operator's verb, up to date.
-func (a Admin) served(ctx context.Context, op, name string) (*served, error) {
+// syncedNamespace returns a namespace after this node has caught up with its log.
+func (a Admin) syncedNamespace(ctx context.Context, op, name string) (*served, error) {
 	if err := a.onlyHub(op); err != nil {
 		return nil, err
 	}
@@ -212,20 +213,20 @@ func (a Admin) served(ctx context.Context, op, name string) (*served, error) {
 	return s, s.group.sync(ctx)
 }
 
-// led is served for a verb that only the node which leads the namespace can carry out.
-func (a Admin) led(ctx context.Context, op, name string) (*served, error) {
-	s, err := a.served(ctx, op, name)
+// leadingNamespace is syncedNamespace for an operation that only the namespace's leader can perform.
+func (a Admin) leadingNamespace(ctx context.Context, op, name string) (*served, error) {
+	s, err := a.syncedNamespace(ctx, op, name)
 	if err != nil {
 		return nil, err
 	}
 	if _, ours, _ := s.group.log.Leading(); ours {
 		return s, nil
 	}
-	return nil, &fabric.Error{Op: op, Code: fabric.Unavailable, Err: fmt.Errorf("%s is led by node %s: ask there", name, a.hub.nameOf(s.group.log.Leader().ID))}
+	return nil, &fabric.Error{Op: op, Code: fabric.Unavailable, Err: fmt.Errorf("not the leader of namespace %s; run this command on node %s", name, a.hub.nameOf(s.group.log.Leader().ID))}
 }
 
-// named gives an error of the engine the name of what it is about.
-func named(what string, err error) error {
+// withOp adds the name of the operation or object to an error, and keeps its code.
+func withOp(what string, err error) error {
 	if err == nil {
 		return nil
 	}

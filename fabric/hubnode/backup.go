@@ -15,21 +15,21 @@ import (
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
-// saver saves a hub's metadata to its bucket: the states of all groups, and the authority that spokes
-// trust. With the packs they are all that a new hub needs.
-type saver struct {
+// backupScheduler saves a hub's metadata to its bucket: the state of every group, and the certificate authority.
+// Together with the packs, that is enough to rebuild the hub.
+type backupScheduler struct {
 	hub *Hub
 	mu  sync.Mutex // one backup at a time
 }
 
-// saved is the name of the checkpoint that is being saved.
-const saved = "backup"
+// checkpointName names the state checkpoint that a backup uploads.
+const checkpointName = "backup"
 
-// firstBackup is how long after its start a hub makes a backup at the earliest, and the pause after a failure.
+// firstBackup is the minimum time from a hub's start to its first backup, and the pause after a failure.
 const firstBackup = time.Minute
 
-// untilBackup returns how long it is until the next backup is due, given the names of those there are. The
-// interval of a new hub doubles until it reaches every.
+// untilBackup returns the time until the next backup is due, given the names of the existing ones. A new hub's interval
+// doubles until it reaches every.
 func untilBackup(names []string, every time.Duration, now time.Time) time.Duration {
 	if len(names) == 0 {
 		return 0
@@ -44,7 +44,7 @@ func (h *Hub) ScheduleBackups() { h.done.Go(h.backups.run) }
 
 // run saves whenever a backup is due and this node leads, until the hub closes. The schedule follows from the
 // backups in the bucket, so restarts and changes of leader do not delay it.
-func (s *saver) run() {
+func (s *backupScheduler) run() {
 	h := s.hub
 	for wait := firstBackup; ; {
 		select {
@@ -65,7 +65,7 @@ func (s *saver) run() {
 	}
 }
 
-func (s *saver) saveAndLog(ctx context.Context) {
+func (s *backupScheduler) saveAndLog(ctx context.Context) {
 	if name, err := s.save(ctx); err == nil {
 		s.hub.slog.Info("metadata saved", "backup", name)
 	} else if s.hub.ctx.Err() == nil {
@@ -73,8 +73,8 @@ func (s *saver) saveAndLog(ctx context.Context) {
 	}
 }
 
-// saveAtStop makes a last backup of a hub with one node. The nodes of a larger hub stop one by one, and the
-// others go on saving. Nothing is saved of a restore that is not confirmed, which may have been the wrong one.
+// BackupAtStop makes a last backup of a hub with one node. In a larger hub the remaining nodes keep making backups. An
+// unconfirmed restore is not saved, because it may have used the wrong backup.
 func (h *Hub) BackupAtStop(ctx context.Context) {
 	if len(h.knownNodes()) > 1 || h.ctx.Err() != nil {
 		return
@@ -93,8 +93,8 @@ func (h *Hub) BackupAtStop(ctx context.Context) {
 	h.backups.saveAndLog(ctx)
 }
 
-// save makes a backup, removes old ones, and gives its name.
-func (s *saver) save(ctx context.Context) (string, error) {
+// save makes a backup, prunes old ones, and returns the new one's name.
+func (s *backupScheduler) save(ctx context.Context) (string, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	h := s.hub
@@ -107,7 +107,7 @@ func (s *saver) save(ctx context.Context) (string, error) {
 		return "", err
 	}
 	from, began := []backup.Source{{Path: "ca", Dir: ca}}, h.deps.Now()
-	// The system first: each namespace that it names then has a state.
+	// The system group goes first, so that every namespace it lists has a state in the backup.
 	groups := map[string]*group{"system": h.system}
 	order := []string{"system"}
 	h.mu.Lock()
@@ -121,11 +121,11 @@ func (s *saver) save(ctx context.Context) (string, error) {
 		if err := g.sync(ctx); err != nil { // another node may lead it, and be ahead
 			return "", err
 		}
-		if err := g.state.Checkpoint(saved); err != nil {
+		if err := g.state.Checkpoint(checkpointName); err != nil {
 			return "", err
 		}
-		defer g.state.Forget(saved)
-		dir, err := subfolder(h.dir, path.Join(at, "state", saved))
+		defer g.state.Forget(checkpointName)
+		dir, err := subdir(h.dir, path.Join(at, "state", checkpointName))
 		if err != nil {
 			return "", err
 		}
@@ -139,10 +139,10 @@ func (s *saver) save(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return name, h.everywhere(ctx, &namespace.Saved{Oldest: fabric.Time(oldest.UnixNano())})
+	return name, h.proposeToAll(ctx, &namespace.Saved{Oldest: fabric.Time(oldest.UnixNano())})
 }
 
-func subfolder(dir disk.Dir, at string) (disk.Dir, error) {
+func subdir(dir disk.Dir, at string) (disk.Dir, error) {
 	var err error
 	for _, name := range fsutil.Split(at) {
 		if dir, err = dir.Dir(name); err != nil {
@@ -152,9 +152,9 @@ func subfolder(dir disk.Dir, at string) (disk.Dir, error) {
 	return dir, nil
 }
 
-// Backups gives the names of those in a hub's bucket, oldest first.
+// Backups returns the names of the backups in a hub's bucket, oldest first.
 func Backups(ctx context.Context, cfg config.Hub, h host.Host) ([]string, error) {
-	b, err := openPlain(ctx, cfg, h)
+	b, err := openDecrypted(ctx, cfg, h)
 	if err != nil {
 		return nil, err
 	}
@@ -178,8 +178,8 @@ func (a Admin) Confirm(ctx context.Context) error {
 		if err := s.group.sync(ctx); err != nil {
 			return err
 		}
-		if err := s.garbage.Confirm(ctx, s.group.log.Anywhere()); err != nil {
-			return named(s.info.Name, err)
+		if err := s.collector.Confirm(ctx, s.group.log.Anywhere()); err != nil {
+			return withOp(s.info.Name, err)
 		}
 	}
 	return nil

@@ -57,14 +57,14 @@ func TestConfirmRegistersLaterPacks(t *testing.T) {
 	must(t, err)
 	synced(t, o.cold(), "later", noise(1, 100_000))
 	packs := len(o.objects("main-"))
-	o.overwrite(packsOf(o.hub.served["main"].info)+"/README", []byte("somebody's"))
+	o.overwrite(packPrefix(o.hub.served["main"].info)+"/README", []byte("somebody's"))
 	o.stop()
 	cfg := hubOn(t, "path = %q", bucket)
 	_, err = Restore(t.Context(), cfg, "", thisMachine)
 	must(t, err)
 	o = operate(t, cfg)
 	for _, registered := range []int{0, packs} {
-		r, err := o.hub.served["main"].garbage.Report(t.Context())
+		r, err := o.hub.served["main"].collector.Report(t.Context())
 		if err != nil || r.Packs[collect.Upload].Objects != registered || r.Unknown.Objects != 1+packs-registered {
 			t.Errorf("want %d packs registered: %+v, %v", registered, r, err)
 		}
@@ -78,7 +78,7 @@ func TestASpokeThatWasDownParksAfterARestore(t *testing.T) {
 	o := operate(t, hubOn(t, "path = %q", bucket))
 	_, err := o.admin.Backup(t.Context())
 	must(t, err)
-	obstacle := packsOf(o.hub.served["main"].info) // a file where the folder of packs would be
+	obstacle := packPrefix(o.hub.served["main"].info) // a file where the folder of packs would be
 	o.overwrite(obstacle, []byte("x"))
 	fs := o.cold()
 	write(t, fs, fs.Root(), "later", noise(1, 100_000))

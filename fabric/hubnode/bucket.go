@@ -8,8 +8,8 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// openPlain opens the plain text of the bucket of a hub that does not run. It writes nothing.
-func openPlain(ctx context.Context, c config.Hub, host host.Host) (storage.Bucket, error) {
+// openDecrypted opens the bucket of a stopped hub, decrypting it if necessary. It writes nothing.
+func openDecrypted(ctx context.Context, c config.Hub, host host.Host) (storage.Bucket, error) {
 	stored, err := host.OpenBucket(ctx, c.Bucket)
 	if err != nil {
 		return nil, err

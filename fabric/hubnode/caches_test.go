@@ -36,7 +36,7 @@ func (s *site) openConfigured(data, more string, namespaces ...string) (*spokeno
 	sp, err := spokenode.Open(*c.Spoke, func(ns string) spoke.Connector {
 		served, err := s.hub.namespace(ns)
 		must(s.t, err)
-		return &beside{engine: served.engine, node: filepath.Base(data)}
+		return &inProcessConnector{engine: served.engine, node: filepath.Base(data)}
 	}, spokenode.Deps{Host: thisMachine})
 	if err != nil {
 		return nil, err

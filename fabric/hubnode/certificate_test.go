@@ -57,7 +57,7 @@ func (n *testNode) refused(t *testing.T, words string) {
 	}
 }
 
-// stored is the identity in a spoke's data folder.
+// stored is the identity in a spoke's data directory.
 func (n *testNode) stored(t *testing.T) (*identity.Identity, disk.Dir) {
 	t.Helper()
 	dir, err := disk.OS(n.cfg.Spoke.Data)
@@ -119,7 +119,7 @@ func TestTokenForTwo(t *testing.T) {
 }
 
 func TestHomeRenews(t *testing.T) {
-	o := newSite(t).hub.home
+	o := newSite(t).hub.colocated
 	must(t, o.certify(time.Now()))
 	first := o.id.Load()
 	for _, hours := range []time.Duration{1, 13} {

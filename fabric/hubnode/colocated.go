@@ -16,22 +16,24 @@ import (
 	"github.com/spokefs/spokefs/fabric/wire"
 )
 
-// home is how the spoke beside a hub node reaches namespaces: by pointer those that this node leads,
-// the others over the wire, as any spoke does.
-type home struct {
+// colocated connects the spoke in a hub's process to the namespaces: directly to those that this node leads, and over
+// the network to the others.
+type colocated struct {
 	h    *Hub
-	node string // the spoke's node in sessions and certificates
+	node string // the spoke's node name in sessions and certificates
 	id   atomic.Pointer[identity.Identity]
 
-	mu     sync.Mutex   // guards all below
+	mu     sync.Mutex   // guards the fields below
 	client *wire.Client // nil while the hub has one node
 	hubs   []string
 }
 
-func newHome(h *Hub) *home { return &home{h: h, node: system.HomeSpoke + "/" + h.cfg.Name} }
+func newColocated(h *Hub) *colocated {
+	return &colocated{h: h, node: system.HomeSpoke + "/" + h.cfg.Name}
+}
 
-// know learns which nodes the hub has, and renews the spoke's certificate at half of its life.
-func (o *home) know(all []system.Member) {
+// setMembers updates the addresses of the hub's nodes, and renews the spoke's certificate when it is due.
+func (o *colocated) setMembers(all []system.Member) {
 	var hubs []string
 	for _, m := range all {
 		hubs = append(hubs, m.Addr)
@@ -47,14 +49,14 @@ func (o *home) know(all []system.Member) {
 		err = o.client.SetHubs(hubs)
 	}
 	if err != nil {
-		o.h.slog.Error("the spoke beside this hub node cannot reach the others", "err", err)
+		o.h.slog.Error("colocated spoke cannot connect to the other hub nodes", "err", err)
 		return
 	}
 	o.hubs = hubs
 }
 
-// certify signs the spoke's certificate, if it has none or is due for the next.
-func (o *home) certify(now time.Time) error {
+// certify signs a certificate for the spoke if it has none, or if half of its life has passed.
+func (o *colocated) certify(now time.Time) error {
 	if id := o.id.Load(); id != nil && !id.Due(now) {
 		return nil
 	}
@@ -73,8 +75,8 @@ func (o *home) certify(now time.Time) error {
 	return err
 }
 
-// remote is the way over the wire; Unavailable until the hub's nodes are known.
-func (o *home) remote() (*wire.Client, error) {
+// remote returns the client of the other nodes; Unavailable until they are known.
+func (o *colocated) remote() (*wire.Client, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.client == nil {
@@ -83,8 +85,8 @@ func (o *home) remote() (*wire.Client, error) {
 	return o.client, nil
 }
 
-// close ends the connections.
-func (o *home) close() error {
+// close closes the connections to the other nodes.
+func (o *colocated) close() error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.client == nil {
@@ -93,34 +95,33 @@ func (o *home) close() error {
 	return o.client.Close()
 }
 
-// homeward joins the spoke beside a hub node to one namespace. It implements spoke.Connector and
-// source.
-type homeward struct {
-	*home
+// colocatedConnector connects the colocated spoke to one namespace. It implements spoke.Connector and sessionSource.
+type colocatedConnector struct {
+	*colocated
 	namespace string
 }
 
-// near gives the way by pointer, if this node leads the namespace.
-func (w *homeward) near() (*beside, bool) {
+// local returns a direct connector, and reports whether this node leads the namespace.
+func (w *colocatedConnector) local() (*inProcessConnector, bool) {
 	s, err := w.h.namespace(w.namespace)
 	if err != nil {
 		return nil, false
 	}
-	return &beside{engine: s.engine, node: w.node}, w.h.peers == nil || s.engine.Leads()
+	return &inProcessConnector{engine: s.engine, node: w.node}, w.h.peers == nil || s.engine.Leads()
 }
 
 // Connect implements spoke.Connector.
-func (w *homeward) Connect(ctx context.Context, old namespace.Ticket) (spoke.Link, error) {
+func (w *colocatedConnector) Connect(ctx context.Context, old namespace.Ticket) (spoke.Link, error) {
 	link, err := w.connect(ctx, old)
 	if errors.Is(err, fabric.Denied) && old.Epoch != 0 {
-		// The ticket is of a time when this node had another name: its session ends by itself.
+		// The ticket dates from when this node had another name. That session will expire by itself.
 		return w.connect(ctx, namespace.Ticket{})
 	}
 	return link, err
 }
 
-func (w *homeward) connect(ctx context.Context, old namespace.Ticket) (spoke.Link, error) {
-	if b, ok := w.near(); ok {
+func (w *colocatedConnector) connect(ctx context.Context, old namespace.Ticket) (spoke.Link, error) {
+	if b, ok := w.local(); ok {
 		return b.open(ctx, old, w)
 	}
 	c, err := w.remote()
@@ -135,8 +136,8 @@ func (w *homeward) connect(ctx context.Context, old namespace.Ticket) (spoke.Lin
 }
 
 // resume implements source.
-func (w *homeward) resume(ctx context.Context, t namespace.Ticket) (wire.Session, error) {
-	if b, ok := w.near(); ok {
+func (w *colocatedConnector) resume(ctx context.Context, t namespace.Ticket) (wire.Session, error) {
+	if b, ok := w.local(); ok {
 		return b.resume(ctx, t)
 	}
 	c, err := w.remote()
@@ -150,17 +151,17 @@ func (w *homeward) resume(ctx context.Context, t namespace.Ticket) (wire.Session
 	return s, nil
 }
 
-// better implements source: the way over the wire is left when this node leads.
-func (w *homeward) better(s wire.Session) bool {
+// hasBetter implements sessionSource: a remote session is replaced once this node leads.
+func (w *colocatedConnector) hasBetter(s wire.Session) bool {
 	if _, far := s.(*wire.Conn); !far {
 		return false
 	}
-	_, ok := w.near()
+	_, ok := w.local()
 	return ok
 }
 
 // Connector returns the colocated spoke's connector for a namespace, which need not be served yet.
-func (h *Hub) Connector(ns string) spoke.Connector { return &homeward{h.home, ns} }
+func (h *Hub) Connector(ns string) spoke.Connector { return &colocatedConnector{h.colocated, ns} }
 
 // Site returns what the colocated spoke serves: all namespaces, portals and keys.
 func (h *Hub) Site(ctx context.Context) (system.Site, error) {

@@ -38,7 +38,7 @@ func TestDrain(t *testing.T) {
 		eventually(t, "the file has rested", func() bool { return o.hub.now() > a.Ctime+1 })
 	}
 	done()
-	_, err = s.garbage.Drain(t.Context())
+	_, err = s.collector.Drain(t.Context())
 	must(t, err)
 
 	var want []byte

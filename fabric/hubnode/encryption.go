@@ -15,10 +15,11 @@ import (
 	"github.com/spokefs/spokefs/storage/pack"
 )
 
-// backupScope has the data keys of backups.
+// backupScope is the scope of the data keys that encrypt backups.
 var backupScope = path.Clean(backup.Prefix)
 
-// initEncryption makes a bucket that no hub has used an encrypted one, if c says so, by its first data key.
+// initEncryption creates the first data key of an unused bucket if c asks for encryption. That marks the bucket as
+// encrypted.
 func initEncryption(ctx context.Context, c config.Encryption, stored storage.Bucket) error {
 	if c == (config.Encryption{}) {
 		return nil
@@ -32,8 +33,8 @@ func initEncryption(ctx context.Context, c config.Encryption, stored storage.Buc
 	return crypt.New(stored, crypt.MasterKeys(c.MasterKeys)).Rotate(ctx, backupScope)
 }
 
-// unlockBucket gives the plain text of a bucket. It refuses one that c does not fit: nothing is ever written
-// in clear because a line is missing from a file.
+// unlockBucket returns the decrypted view of a bucket. It refuses a bucket that does not match c, so that a line
+// missing from the config file never causes plaintext to be written.
 func unlockBucket(ctx context.Context, c config.Encryption, stored storage.Bucket) (storage.Bucket, error) {
 	keys, err := crypt.Keys(ctx, stored)
 	switch wanted := c != (config.Encryption{}); {
@@ -42,9 +43,9 @@ func unlockBucket(ctx context.Context, c config.Encryption, stored storage.Bucke
 	case !wanted && len(keys) == 0:
 		return stored, nil
 	case !wanted:
-		return nil, fmt.Errorf("the bucket is encrypted: name the master key %s in [hub.encryption]: %w", keys[0].Master, storage.ErrDenied)
+		return nil, fmt.Errorf("the bucket is encrypted: configure the master key %s in [hub.encryption]: %w", keys[0].Master, storage.ErrDenied)
 	case len(keys) == 0:
-		return nil, fmt.Errorf("the bucket is not encrypted: leave [hub.encryption] out, or make a new hub on a new prefix: %w", storage.ErrInvalid)
+		return nil, fmt.Errorf("the bucket is not encrypted: remove [hub.encryption], or create a new hub on a new prefix: %w", storage.ErrInvalid)
 	}
 	b := crypt.New(stored, crypt.MasterKeys(c.MasterKeys))
 	return b, b.Unlock(ctx)
@@ -82,14 +83,14 @@ func (a Admin) Rotate(ctx context.Context, r admin.Rotation) error {
 	if r == (admin.Rotation{}) {
 		return b.Rotate(ctx, backupScope)
 	}
-	s, err := a.led(ctx, "rotate", r.Namespace)
+	s, err := a.leadingNamespace(ctx, "rotate", r.Namespace)
 	if err != nil {
 		return err
 	}
-	if err := b.Rotate(ctx, packsOf(s.info)); err != nil || !r.Rewrite {
+	if err := b.Rotate(ctx, packPrefix(s.info)); err != nil || !r.Rewrite {
 		return err
 	}
-	return s.garbage.Rewrite(ctx)
+	return s.collector.Rewrite(ctx)
 }
 
 // Rewrap implements admin.Node.

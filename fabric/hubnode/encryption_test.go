@@ -17,7 +17,7 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// hubOn is the configuration of a hub with an empty data folder; bucket follows [hub.bucket].
+// hubOn is the configuration of a hub with an empty data directory; bucket follows [hub.bucket].
 func hubOn(t *testing.T, bucket string, args ...any) config.Hub {
 	t.Helper()
 	c, err := config.Parse("test", fmt.Appendf(nil, "[hub]\ndata = %q\n[hub.bucket]\n%s", filepath.Join(t.TempDir(), "hub"), fmt.Sprintf(bucket, args...)))

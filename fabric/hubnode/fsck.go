@@ -40,14 +40,15 @@ func (a Admin) Fsck(ctx context.Context, f admin.Fsck) (out []admin.Problem, err
 				if err := s.group.sync(ctx); err != nil {
 					return err
 				}
-				return examine(ctx, s.group.state, s.garbage, note)
+				return examine(ctx, s.group.state, s.collector, note)
 			})...)
 		}
 	}
 	return out, nil
 }
 
-// findings gives what run notes of a namespace. That it fails is one more, so that no repair goes untold.
+// findings collects what run reports about a namespace. A failure of run becomes one more finding, so that the repairs
+// made before it are still reported.
 func findings(name string, run func(note func(...hub.Finding)) error) (out []admin.Problem) {
 	note := func(found ...hub.Finding) {
 		for _, f := range found {
@@ -55,7 +56,7 @@ func findings(name string, run func(note func(...hub.Finding)) error) (out []adm
 		}
 	}
 	defer func() {
-		if r := recover(); r != nil { // how the state says that a record does not decode
+		if r := recover(); r != nil { // the state panics on a record that it cannot decode
 			note(hub.Finding{What: fmt.Sprintf("%v: replace this hub node, or restore a backup", r)})
 		}
 	}()
@@ -72,13 +73,13 @@ func examine(ctx context.Context, s hub.State, c *hub.Collector, note func(...hu
 	return err
 }
 
-// repair notes and logs the repairs that it makes. Packs come first: sizes are checked against the index.
+// repair reports and logs each repair. Packs come first, because file sizes are checked against their index.
 func (a Admin) repair(ctx context.Context, name string, note func(...hub.Finding)) error {
-	s, err := a.led(ctx, "repair", name)
+	s, err := a.leadingNamespace(ctx, "repair", name)
 	if err != nil {
 		return err
 	}
-	ofPacks, packsErr := s.garbage.CheckPacks(ctx, true)
+	ofPacks, packsErr := s.collector.CheckPacks(ctx, true)
 	ofTree, treeErr := s.engine.RepairTree(ctx)
 	for _, f := range append(ofPacks, ofTree...) {
 		if f.Repaired != "" {
@@ -89,8 +90,8 @@ func (a Admin) repair(ctx context.Context, name string, note func(...hub.Finding
 	return errors.Join(packsErr, treeErr)
 }
 
-// FsckOffline is Fsck of a hub node that does not run. A check needs no other node, and sees the state as
-// it was last flushed. A repair goes through the log, so the hub must have this node alone.
+// FsckOffline is Fsck for a stopped hub node. A check needs no other node and sees the state as it was last flushed. A
+// repair goes through the log, so it requires a hub of one node.
 func FsckOffline(ctx context.Context, cfg config.Hub, f admin.Fsck, on host.Host) ([]admin.Problem, error) {
 	if _, err := os.Stat(filepath.Join(cfg.Data, "system")); err != nil {
 		return nil, fmt.Errorf("no hub has run in %s: %w", cfg.Data, err)
@@ -99,7 +100,7 @@ func FsckOffline(ctx context.Context, cfg config.Hub, f admin.Fsck, on host.Host
 		return checkStopped(ctx, cfg, f.Namespace, on)
 	}
 	if cfg.Cluster != "" {
-		return nil, errors.New("the nodes of a hub must agree on a repair: start them, and repair without --offline")
+		return nil, errors.New("a hub with several nodes cannot be repaired offline: start the nodes, and run fsck without --offline")
 	}
 	h, err := Open(ctx, cfg, Deps{Host: on}) // it does not listen
 	if err != nil {
@@ -115,7 +116,7 @@ func checkStopped(ctx context.Context, cfg config.Hub, only string, on host.Host
 		return nil, err
 	}
 	defer data.Unlock()
-	bucket, err := openPlain(ctx, cfg, on)
+	bucket, err := openDecrypted(ctx, cfg, on)
 	if err != nil {
 		return nil, err
 	}
@@ -132,14 +133,14 @@ func checkStopped(ctx context.Context, cfg config.Hub, only string, on host.Host
 	}
 	for _, e := range list {
 		out = append(out, findings(e.Name, func(note func(...hub.Finding)) error {
-			return examineFolder(ctx, all, e.Name, bucket, on, note)
+			return examineDir(ctx, all, e.Name, bucket, on, note)
 		})...)
 	}
 	return out, nil
 }
 
-// examineFolder opens the state of a namespace without its log.
-func examineFolder(ctx context.Context, all disk.Dir, name string, bucket storage.Bucket, on host.Host, note func(...hub.Finding)) error {
+// examineDir opens the state of a namespace without its log.
+func examineDir(ctx context.Context, all disk.Dir, name string, bucket storage.Bucket, on host.Host, note func(...hub.Finding)) error {
 	dir, err := all.Dir(name)
 	if err != nil {
 		return err
@@ -156,7 +157,7 @@ func examineFolder(ctx context.Context, all disk.Dir, name string, bucket storag
 	v, done := m.View()
 	info, ok := namespace.GetInfo(v)
 	if done(); !ok {
-		return errors.New("all of it is still in the log: start the node and stop it, or check it while it runs")
+		return errors.New("state has not been flushed from the Raft log yet; start and stop the node once, or run fsck online")
 	}
 	marks, err := state.OpenScratch(dir, "marks")
 	if err != nil {

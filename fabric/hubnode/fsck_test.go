@@ -25,7 +25,7 @@ func tamper(t *testing.T, cfg config.Hub, change func(v kv.View)) {
 	must(t, err)
 	must(t, os.RemoveAll(filepath.Join(all.Path(), "main", "log")))
 	apply := func(v kv.View, _ uint64, _ []byte) []byte { change(v); return nil }
-	must(t, renew(all, "main", state.Config{Apply: apply}, func(m *state.Machine) error {
+	must(t, editState(all, "main", state.Config{Apply: apply}, func(m *state.Machine) error {
 		m.Apply([]uint64{m.Applied() + 1}, [][]byte{nil})
 		return nil
 	}))

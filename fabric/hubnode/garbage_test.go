@@ -52,7 +52,7 @@ func TestGarbageGoes(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	g := s.hub.served["main"].garbage
+	g := s.hub.served["main"].collector
 	objects := func(f collect.Fate) int {
 		t.Helper()
 		r, err := g.Report(t.Context())

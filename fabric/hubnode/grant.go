@@ -31,7 +31,7 @@ func (a Admin) SetGrant(ctx context.Context, g admin.Grant) error {
 	return a.set(ctx, "set grant", system.Command{SetSpoke: &s, Was: &was})
 }
 
-// keepLimits gives the grants of a token with the limits of the old ones: one more node must not lift them.
+// keepLimits returns a token's grants with the limits of the existing ones, because adding a node must not lift them.
 func keepLimits(grants, old []system.Grant) (out []system.Grant) {
 	for _, g := range grants {
 		if i := slices.IndexFunc(old, func(o system.Grant) bool { return o.Namespace == g.Namespace }); i >= 0 {
@@ -42,7 +42,7 @@ func keepLimits(grants, old []system.Grant) (out []system.Grant) {
 	return out
 }
 
-// grantOf reads a grant as this node knows it, which is at least as of that index of the system group.
+// grantOf reads a grant from this node's replica, which reflects at least that index of the system group.
 func (h *Hub) grantOf(spoke, ns string) (g system.Grant, index uint64, ok bool) {
 	index = h.system.state.Applied()
 	v, done := h.system.state.View()
@@ -52,7 +52,7 @@ func (h *Hub) grantOf(spoke, ns string) (g system.Grant, index uint64, ok bool) 
 	return g, index, ok
 }
 
-// copyLimits brings a spoke's limits into a namespace that this node leads.
+// copyLimits copies a spoke's limits into a namespace that this node leads, whose state machine enforces them.
 func (h *Hub) copyLimits(ctx context.Context, n *served, spoke string) error {
 	g, index, ok := h.grantOf(spoke, n.info.Name)
 	if !ok {
@@ -61,8 +61,8 @@ func (h *Hub) copyLimits(ctx context.Context, n *served, spoke string) error {
 	return n.engine.SetLimits(ctx, &namespace.SetLimits{Spoke: spoke, Index: index, Limits: g.Limits})
 }
 
-// added is what the spokes have used whose bytes in a namespace are limited.
-func (h *Hub) added(ns kv.View) map[string]int64 {
+// bytesAdded returns the usage of each spoke that has a byte limit in a namespace.
+func (h *Hub) bytesAdded(ns kv.View) map[string]int64 {
 	v, done := h.system.state.View()
 	defer done()
 	all := map[string]int64{}
@@ -74,8 +74,8 @@ func (h *Hub) added(ns kv.View) map[string]int64 {
 	return all
 }
 
-// guests lists the sessions of spokes that have joined: not the hub's own, nor those beside its nodes.
-func (h *Hub) guests(n *served) []namespace.Session {
+// remoteSessions lists the sessions of spokes that joined with a token, without the hub's own and the colocated ones.
+func (h *Hub) remoteSessions(n *served) []namespace.Session {
 	v, done := n.group.state.View()
 	defer done()
 	sys, doneSys := h.system.state.View()
@@ -86,24 +86,24 @@ func (h *Hub) guests(n *served) []namespace.Session {
 	})
 }
 
-// warden holds the live sessions of a namespace to their grants. The check at each renewal is not enough: a
-// node that means harm need not renew.
-type warden struct {
+// grantEnforcer ends the sessions of a namespace that no longer match their grants. Checking at each renewal is not
+// enough, because a malicious node need not renew.
+type grantEnforcer struct {
 	h *Hub
 	n *served
-	// writers is since when sessions that may write have a grant that may not.
+	// writers records since when each read-write session has had a read-only grant.
 	writers map[fabric.SessionID]time.Time
 }
 
-// run makes a round twice a second while this node leads, until ctx ends.
-func (w *warden) run(ctx context.Context) {
-	t := time.NewTicker(tendEvery)
+// run checks the sessions periodically while this node leads, until ctx ends.
+func (w *grantEnforcer) run(ctx context.Context) {
+	t := time.NewTicker(reconcileEvery)
 	defer t.Stop()
 	for {
 		select {
 		case now := <-t.C:
 			if w.n.engine.Leads() {
-				w.h.attempt(ctx, "hold sessions to their grants", func(ctx context.Context) error { return w.round(ctx, now) })
+				w.h.attempt(ctx, "enforce grants", func(ctx context.Context) error { return w.round(ctx, now) })
 			}
 		case <-ctx.Done():
 			return
@@ -111,29 +111,29 @@ func (w *warden) run(ctx context.Context) {
 	}
 }
 
-func (w *warden) round(ctx context.Context, now time.Time) error {
+func (w *grantEnforcer) round(ctx context.Context, now time.Time) error {
 	var errs []error
-	for _, s := range w.h.guests(w.n) {
+	for _, s := range w.h.remoteSessions(w.n) {
 		errs = append(errs, w.h.copyLimits(ctx, w.n, namespace.SpokeOf(s.Node)))
 	}
-	if len(w.unfit(now)) > 0 {
-		// This node may lag behind the one that let them in.
+	if len(w.sessionsToEnd(now)) > 0 {
+		// This replica of the system group may lag behind the one that admitted them.
 		if err := w.h.system.sync(ctx); err != nil {
 			return err
 		}
-		for _, s := range w.unfit(now) {
+		for _, s := range w.sessionsToEnd(now) {
 			w.n.engine.Retire(s.ID, s.Epoch)
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// unfit lists the sessions that have to end. One that may write no more has a lease's time to publish what it
-// has acknowledged.
-func (w *warden) unfit(now time.Time) (all []namespace.Session) {
-	level := w.h.level() // a session may have opened while it was being raised
+// sessionsToEnd lists the sessions that must end. One that has lost write access gets one lease to publish the writes
+// that it has acknowledged.
+func (w *grantEnforcer) sessionsToEnd(now time.Time) (all []namespace.Session) {
+	level := w.h.clusterVersion() // a session may have opened while the version was being raised
 	writers := map[fabric.SessionID]time.Time{}
-	for _, s := range w.h.guests(w.n) {
+	for _, s := range w.h.remoteSessions(w.n) {
 		g, _, ok := w.h.grantOf(namespace.SpokeOf(s.Node), w.n.info.Name)
 		switch {
 		case !ok, s.ReadOnly && !g.ReadOnly, versionOf(&s) < level:

@@ -56,7 +56,7 @@ func TestGrantChangesUnderARunningSpoke(t *testing.T) {
 	}
 
 	must(t, h.SetGrant(t.Context(), admin.Grant{Spoke: "west", Grant: system.Grant{Namespace: "main"}, Withdraw: true}))
-	eventually(t, "session and portal end", func() bool { return len(h.hub.guests(h.main(t)))+len(s.spoke.Site.Names()) == 0 })
+	eventually(t, "session and portal end", func() bool { return len(h.hub.remoteSessions(h.main(t)))+len(s.spoke.Site.Names()) == 0 })
 	h.grant(t, system.Grant{})
 	mkdir(fabric.OK)
 }
@@ -64,13 +64,13 @@ func TestGrantChangesUnderARunningSpoke(t *testing.T) {
 func TestWriterHasALeaseToPublish(t *testing.T) {
 	h := hubWithMain(t, t.TempDir())
 	h.stop()
-	h.cfg.Hub.Lease.Duration = time.Hour // the hub's own warden shall not come first
+	h.cfg.Hub.Lease.Duration = time.Hour // the hub's own enforcer must not act first
 	h.start(t)
 	h.west(t).start(t)
 	h.grant(t, system.Grant{ReadOnly: true})
-	w, now := warden{h: h.hub, n: h.main(t)}, time.Now()
+	w, now := grantEnforcer{h: h.hub, n: h.main(t)}, time.Now()
 	for i, after := range []time.Duration{0, time.Hour - 1, time.Hour} {
-		if n := len(w.unfit(now.Add(after))); n != i/2 {
+		if n := len(w.sessionsToEnd(now.Add(after))); n != i/2 {
 			t.Errorf("after %v, %d sessions end", after, n)
 		}
 	}

@@ -48,8 +48,8 @@ type group struct {
 	state State
 }
 
-// openGroup opens a group's state and then its log, which brings the state up to date. first are the
-// members that begin the group; none if it has begun without this node.
+// openGroup opens a group's state and then its log, which brings the state up to date. first lists the group's initial
+// voters, and is empty if this node must wait to be added.
 func (h *Hub) openGroup(dir disk.Dir, name string, first []consensus.Voter, apply func(v kv.View, index uint64, cmd []byte) []byte) (*group, error) {
 	if h.deps.OpenGroup != nil {
 		log, replica, err := h.deps.OpenGroup(name)
@@ -74,7 +74,7 @@ func (h *Hub) openGroup(dir disk.Dir, name string, first []consensus.Voter, appl
 	if h.peers != nil {
 		deps.Stream, deps.Relay = h.peers.mux.Layer(name), h.peers.mux.Layer(name+"/relay")
 	}
-	log, err := consensus.New(consensus.Config{Group: name, Node: h.who.ID, Voters: first}, replica, deps)
+	log, err := consensus.New(consensus.Config{Group: name, Node: h.self.ID, Voters: first}, replica, deps)
 	if err != nil {
 		replica.Close()
 		return nil, err
@@ -82,12 +82,12 @@ func (h *Hub) openGroup(dir disk.Dir, name string, first []consensus.Voter, appl
 	return &group{raftLog{log}, replica}, nil
 }
 
-// patience is how long an operator's call waits for a leader.
-const patience = 30 * time.Second
+// leaderTimeout is how long an admin call waits for a leader.
+const leaderTimeout = 30 * time.Second
 
-// await makes a call of the log again while there is no leader, for as long as patience.
+// await retries a call while there is no leader, for up to leaderTimeout.
 func await(ctx context.Context, call func(ctx context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, leaderTimeout)
 	defer cancel()
 	for {
 		err := call(ctx)
@@ -97,12 +97,12 @@ func await(ctx context.Context, call func(ctx context.Context) error) error {
 		select {
 		case <-time.After(50 * time.Millisecond):
 		case <-ctx.Done():
-			return fmt.Errorf("the hub has no leader, or less than half of its nodes: %w", errors.Join(err, ctx.Err()))
+			return fmt.Errorf("the hub has no leader; it needs a majority of its nodes: %w", errors.Join(err, ctx.Err()))
 		}
 	}
 }
 
-// propose proposes one command, once there is a leader. Unknown: it may have been carried out.
+// propose commits one command, waiting for a leader first. Unknown means that it may or may not have been applied.
 func (g *group) propose(ctx context.Context, cmd []byte) (res []byte, err error) {
 	err = await(ctx, func(ctx context.Context) error {
 		res, err = g.log.Anywhere().Propose(ctx, cmd)
@@ -111,16 +111,16 @@ func (g *group) propose(ctx context.Context, cmd []byte) (res []byte, err error)
 	return res, err
 }
 
-// sync returns once all is applied here that was answered before the call.
+// sync returns once this node has applied everything that was committed before the call.
 func (g *group) sync(ctx context.Context) error {
 	return await(ctx, func(ctx context.Context) error {
 		err := g.log.Anywhere().Barrier(ctx)
 		if fabric.CodeOf(err) == fabric.Unknown {
-			return fabric.Unavailable // a barrier does nothing: ask again
+			return fabric.Unavailable // a barrier has no effect, so it is safe to retry
 		}
 		return err
 	})
 }
 
-// close stops the log, then the state, which is flushed.
+// close stops the log, then flushes and closes the state.
 func (g *group) close() error { return errors.Join(g.log.Close(), g.state.Close()) }

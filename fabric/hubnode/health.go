@@ -69,7 +69,7 @@ func (h *Hub) watchPeers(ctx context.Context) error {
 	for {
 		var probes sync.WaitGroup
 		for _, m := range h.knownNodes() {
-			if m.ID != h.who.ID {
+			if m.ID != h.self.ID {
 				probes.Go(func() { h.probe(ctx, m) })
 			}
 		}
@@ -142,7 +142,7 @@ func (h *Hub) describeMembers() []admin.Member {
 				d.State = admin.MemberJoining
 			}
 		}
-		if m.ID != h.who.ID {
+		if m.ID != h.self.ID {
 			var c contact
 			if h.peers != nil {
 				c = h.peers.contacts.get(m.Cluster)

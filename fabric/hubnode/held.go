@@ -13,7 +13,8 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 )
 
-// heldIn lists what is held in a namespace, by path. If there is any, it reads all entries.
+// heldIn lists the held files of a namespace, sorted by path. If there are any, finding their paths scans all directory
+// entries.
 func heldIn(v kv.View) (all []admin.Held) {
 	inos := map[fabric.Ino]bool{}
 	for d := range namespace.DirtyMarks(v) {
@@ -39,7 +40,7 @@ func heldIn(v kv.View) (all []admin.Held) {
 
 // AcceptLoss implements admin.Node.
 func (a Admin) AcceptLoss(ctx context.Context, l admin.Loss) (released []admin.Held, err error) {
-	s, err := a.led(ctx, "revoke", l.Namespace)
+	s, err := a.leadingNamespace(ctx, "revoke", l.Namespace)
 	if err != nil {
 		return nil, err
 	}

@@ -37,31 +37,31 @@ import (
 
 // Hub is a hub node: the system group, and a group with its engine per namespace.
 type Hub struct {
-	cfg     config.Hub
-	deps    Deps
-	dir     disk.Dir
-	unlock  func() error
-	stored  *counted       // the bucket as the store has it
-	bucket  storage.Bucket // its plain text
-	tenure  *tenure
-	cache   *diskcache.Cache // of the bucket; nil if switched off
-	slog    *slog.Logger
-	who     standing
-	peers   *peers // nil: the hub has one node
-	system  *group
-	ca      *identity.CA
-	home    *home
-	backups saver
-	refresh func(context.Context) error // of the colocated spoke; see Admin
+	cfg         config.Hub
+	deps        Deps
+	dir         disk.Dir
+	unlock      func() error
+	stored      *countingBucket // the bucket as stored, possibly encrypted
+	bucket      storage.Bucket  // its decrypted view
+	ownedBucket *ownedBucket
+	cache       *diskcache.Cache // of the bucket; nil if switched off
+	slog        *slog.Logger
+	self        nodeIdentity
+	peers       *peers // nil: the hub has one node
+	system      *group
+	ca          *identity.CA
+	colocated   *colocated
+	backups     backupScheduler
+	refresh     func(context.Context) error // of the colocated spoke; see Admin
 
 	ctx    context.Context // ends with Close
 	cancel context.CancelFunc
 	done   sync.WaitGroup
-	failed chan error // why it cannot go on; room for one
+	failed chan error // why the node must stop; has room for one
 
-	sources sync.Map // name of a bucket -> storage.Source
+	sources sync.Map // import sources: bucket name -> storage.Source
 
-	opening     sync.Mutex              // one namespace at a time begins to be served
+	opening     sync.Mutex              // serializes the opening of namespaces
 	cacheStores map[string]*cache.Store // by namespace; guarded by opening
 
 	mu     sync.Mutex // guards served
@@ -83,8 +83,8 @@ type Scratch interface {
 	Close() error
 }
 
-// OpenHub opens a hub node's data and starts its groups. Close ends it. A hub with one node serves its
-// namespaces on return; with more, what the others must agree to comes later.
+// Open opens a hub node's data directory and starts its groups. A hub of one node serves its namespaces on return. A
+// replicated hub serves them once Listen has been called and a majority of its nodes is up.
 func Open(ctx context.Context, cfg config.Hub, deps Deps) (*Hub, error) {
 	h := &Hub{cfg: cfg, deps: deps, slog: deps.Log, cacheStores: map[string]*cache.Store{}, served: map[string]*served{}, failed: make(chan error, 1)}
 	dir, err := deps.Claim(cfg.Data)
@@ -105,7 +105,7 @@ func (h *Hub) open(ctx context.Context) error {
 	if err := h.openCache(); err != nil { // first, because it makes room on a full disk
 		return err
 	}
-	if h.who, err = standingOf(h.dir, h.cfg.Name, h.deps.Host); err != nil {
+	if h.self, err = loadIdentity(h.dir, h.cfg.Name, h.deps.Host); err != nil {
 		return err
 	}
 	if err := h.ownBucket(ctx); err != nil {
@@ -119,7 +119,7 @@ func (h *Hub) open(ctx context.Context) error {
 		return err
 	}
 	h.run("use the bucket", h.watchBucket)
-	h.home = newHome(h)
+	h.colocated = newColocated(h)
 	if h.cfg.Cluster != "" {
 		if h.peers, err = openPeers(h.ca, &h.cfg, h.deps.Host); err != nil {
 			return err
@@ -130,34 +130,34 @@ func (h *Hub) open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if h.system, err = h.openGroup(dir, "system", h.first(nil), system.Apply); err != nil {
+	if h.system, err = h.openGroup(dir, "system", h.initialVoters(nil), system.Apply); err != nil {
 		return err
 	}
 	if h.peers != nil {
-		return nil // tend does the rest
+		return nil // reconcileLoop does the rest
 	}
 	if err := h.system.sync(ctx); err != nil {
 		return err
 	}
-	if err := h.fits(ctx, h.cfg.Name, h.cfg.Versions()); err != nil {
+	if err := h.checkVersion(ctx, h.cfg.Name, h.cfg.Versions()); err != nil {
 		return err
 	}
 	return h.serveAll(ctx)
 }
 
-// first are the members that begin a group, as this node may do: those that were agreed on if it is
-// one of them, or itself alone where it began the hub.
-func (h *Hub) first(agreed []system.Member) (first []consensus.Voter) {
-	if len(agreed) == 0 && !h.who.Joined {
+// initialVoters returns the voters with which this node may bootstrap a group: the agreed ones if it is among them, or
+// itself if it founded the hub. Otherwise it returns none.
+func (h *Hub) initialVoters(agreed []system.Member) (first []consensus.Voter) {
+	if len(agreed) == 0 && !h.self.Joined {
 		addr := consensus.Alone().Addr().String()
 		if h.peers != nil {
 			addr = h.peers.addr
 		}
-		return []consensus.Voter{{ID: h.who.ID, Addr: addr}}
+		return []consensus.Voter{{ID: h.self.ID, Addr: addr}}
 	}
 	mine := false
 	for _, m := range agreed {
-		mine = mine || m.ID == h.who.ID
+		mine = mine || m.ID == h.self.ID
 		first = append(first, voter(m))
 	}
 	if !mine {
@@ -166,7 +166,7 @@ func (h *Hub) first(agreed []system.Member) (first []consensus.Voter) {
 	return first
 }
 
-// clusterID is the name under which this hub owns its bucket's prefix, made at the first start.
+// clusterID returns the ID under which this hub owns its bucket. The ID is created at the first start.
 func (h *Hub) clusterID() (string, error) {
 	p, err := disk.ReadFile(h.dir, "cluster")
 	if err != nil || len(p) > 0 {
@@ -176,13 +176,13 @@ func (h *Hub) clusterID() (string, error) {
 	return string(p), disk.WriteFile(h.dir, "cluster", p)
 }
 
-// fatal ends the process: what the log says happened could not be written (A28).
+// fatal ends the process after a failed write of the log or the state. Carrying on could lose committed changes.
 func (h *Hub) fatal(err error) {
-	h.slog.Error("the hub cannot go on", "err", err)
+	h.slog.Error("fatal storage error; stopping the hub node", "err", err)
 	panic(err)
 }
 
-// groups lists the groups of this node by name.
+// groups returns this node's groups by name.
 func (h *Hub) groups() map[string]*group {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -201,10 +201,10 @@ func (h *Hub) Dir() disk.Dir { return h.dir }
 // Replicated reports whether the hub may have other nodes.
 func (h *Hub) Replicated() bool { return h.peers != nil }
 
-// change proposes a command of the system group, once the hub works at the level that it needs.
-// Those that can be said again are, when no answer came.
+// change commits a command in the system group, first raising the cluster version if the command needs that. A command
+// with an unknown outcome is retried, unless it redeems a token: all others are idempotent.
 func (h *Hub) change(ctx context.Context, op string, c system.Command) (system.Result, error) {
-	if err := h.raise(ctx, c.Needs()); err != nil {
+	if err := h.raiseVersion(ctx, c.Needs()); err != nil {
 		return system.Result{}, fmt.Errorf("%s: %w", op, err)
 	}
 	c.Wall = h.now()
@@ -222,7 +222,7 @@ func (h *Hub) change(ctx context.Context, op string, c system.Command) (system.R
 	return r, err
 }
 
-// view reads the system group's state after all that was proposed before the call.
+// view returns the system group's state, including everything committed before the call.
 func (h *Hub) view(ctx context.Context) (kv.View, func(), error) {
 	if err := h.system.sync(ctx); err != nil {
 		return nil, nil, err
@@ -231,14 +231,14 @@ func (h *Hub) view(ctx context.Context) (kv.View, func(), error) {
 	return v, done, nil
 }
 
-// Close stops all groups and gives the data folder back. It can be opened again at once.
+// Close stops all groups and unlocks the data directory.
 func (h *Hub) Close() error {
 	h.cancel()
 	h.done.Wait()
 	var mu sync.Mutex // guards errs
 	var errs []error
 	var closing sync.WaitGroup
-	for _, g := range h.groups() { // at once: each gives leadership to another node first
+	for _, g := range h.groups() { // concurrently, because each first transfers its leadership
 		if g == nil {
 			continue // it was never opened
 		}
@@ -250,14 +250,14 @@ func (h *Hub) Close() error {
 		})
 	}
 	closing.Wait()
-	if h.home != nil {
-		errs = append(errs, h.home.close())
+	if h.colocated != nil {
+		errs = append(errs, h.colocated.close())
 	}
 	return errors.Join(append(errs, h.cache.Close(), h.unlock())...)
 }
 
-// Listen begins to answer spokes and, where the hub has several nodes, those; Close ends it. From then
-// on Failed tells why the node cannot go on.
+// Listen starts to serve spokes and to cooperate with the hub's other nodes, until Close. It returns the address for
+// spokes. Later failures are reported by Failed.
 func (h *Hub) Listen() (addr string, err error) {
 	l, err := h.deps.Listen(h.cfg.Listen)
 	if err != nil {
@@ -272,11 +272,11 @@ func (h *Hub) Listen() (addr string, err error) {
 	if err != nil {
 		return "", errors.Join(err, l.Close())
 	}
-	s, err := wire.NewServer(wire.Config{Speaks: h.cfg.Versions()}, tls, gate{h})
+	s, err := wire.NewServer(wire.Config{Speaks: h.cfg.Versions()}, tls, rpcHandler{h})
 	if err != nil {
 		return "", errors.Join(err, l.Close())
 	}
-	h.run("answer spokes", func(ctx context.Context) error { return s.Serve(ctx, l) })
+	h.run("serve spokes", func(ctx context.Context) error { return s.Serve(ctx, l) })
 	if h.peers != nil {
 		h.Reconcile()
 		h.run("watch the other nodes", h.watchPeers)
@@ -286,12 +286,12 @@ func (h *Hub) Listen() (addr string, err error) {
 
 // Handler returns what Listen serves to spokes. It and Reconcile replace Listen for a caller that carries the calls
 // itself, as the simulation does.
-func (h *Hub) Handler() wire.Deps { return gate{h} }
+func (h *Hub) Handler() wire.Deps { return rpcHandler{h} }
 
 // Reconcile starts the loop that keeps a node of a replicated hub in line with the system group.
-func (h *Hub) Reconcile() { h.run("be a node of the hub", h.tend) }
+func (h *Hub) Reconcile() { h.run("remain a member of the hub", h.reconcileLoop) }
 
-// run runs a part of the node until Close.
+// run runs a part of the node in the background until Close, and reports its error through Failed.
 func (h *Hub) run(what string, part func(ctx context.Context) error) {
 	h.done.Go(func() {
 		if err := part(h.ctx); err != nil && h.ctx.Err() == nil {
@@ -303,5 +303,5 @@ func (h *Hub) run(what string, part func(ctx context.Context) error) {
 	})
 }
 
-// Failed gives why the node cannot go on, once it cannot.
+// Failed delivers the error that forces the node to stop.
 func (h *Hub) Failed() <-chan error { return h.failed }

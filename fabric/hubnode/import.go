@@ -14,15 +14,15 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// overlaps says whether an import would take in the hub's own objects, among which are the backups with
-// the keys of all namespaces.
+// overlaps reports whether an import would include the hub's own objects. Those include the backups, which hold the
+// keys of all namespaces.
 func overlaps(c *config.Hub, s *namespace.ImportSpec) bool {
 	own := strings.TrimPrefix(strings.Trim(c.Bucket.Prefix, "/")+"/", "/")
 	return c.Bucket.Kind == "s3" && s.Bucket == c.Bucket.Bucket && c.Source(s.Bucket).Endpoint == c.Bucket.Endpoint &&
 		(strings.HasPrefix(own, s.Prefix) || strings.HasPrefix(s.Prefix, own))
 }
 
-// source gives the client of a bucket that is imported from, made when it is first wanted.
+// source returns the client of an imported bucket, creating it on first use.
 func (h *Hub) source(bucket string) (storage.Source, error) {
 	if src, ok := h.sources.Load(bucket); ok {
 		return src.(storage.Source), nil
@@ -37,23 +37,23 @@ func (h *Hub) source(bucket string) (storage.Source, error) {
 
 // Import implements admin.Node.
 func (a Admin) Import(ctx context.Context, r admin.ImportRequest) error {
-	s, err := a.led(ctx, "import", r.Namespace)
+	s, err := a.leadingNamespace(ctx, "import", r.Namespace)
 	if err != nil {
 		return err
 	}
 	what := fmt.Sprintf("import of s3://%s/%s to /%s", r.Spec.Bucket, r.Spec.Prefix, r.Spec.Path)
 	switch {
 	case r.Pause:
-		return named(what, s.engine.PauseImport(ctx, r.Spec.ID()))
+		return withOp(what, s.engine.PauseImport(ctx, r.Spec.ID()))
 	case overlaps(&a.hub.cfg, &r.Spec):
-		return &fabric.Error{Op: what, Code: fabric.Invalid, Err: errors.New("the hub keeps its own objects there")}
+		return &fabric.Error{Op: what, Code: fabric.Invalid, Err: errors.New("the prefix contains the hub's own objects")}
 	}
-	return named(what, s.engine.StartImport(ctx, r.Spec))
+	return withOp(what, s.engine.StartImport(ctx, r.Spec))
 }
 
 // Imports implements admin.Node.
 func (a Admin) Imports(ctx context.Context, ns string) ([]namespace.Import, error) {
-	s, err := a.served(ctx, "list imports", ns)
+	s, err := a.syncedNamespace(ctx, "list imports", ns)
 	if err != nil {
 		return nil, err
 	}

@@ -70,7 +70,7 @@ func TestMigratedContentIsLikeAnyOther(t *testing.T) {
 	src.Put("copy", string(body), time.Now())
 	src.Put("twin1", "new", time.Now())
 	src.Put("twin2", "new", time.Now())
-	before, garbage := s.checkedBlobs(), s.hub.served["main"].garbage
+	before, garbage := s.checkedBlobs(), s.hub.served["main"].collector
 	alive := func() (bytes int64) {
 		r, err := garbage.Report(t.Context())
 		if err != nil {

@@ -14,9 +14,9 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// beside joins a spoke to a hub in the same process, by pointer. It implements spoke.Connector and
-// source.
-type beside struct {
+// inProcessConnector connects a spoke to a namespace in the same process. It implements spoke.Connector and
+// sessionSource.
+type inProcessConnector struct {
 	engine   *hub.Namespace
 	node     string
 	readOnly bool
@@ -28,16 +28,16 @@ func (h *Hub) DirectConnector(ns, node string) (spoke.Connector, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &beside{engine: s.engine, node: node}, nil
+	return &inProcessConnector{engine: s.engine, node: node}, nil
 }
 
 // Connect implements spoke.Connector.
-func (b *beside) Connect(ctx context.Context, old namespace.Ticket) (spoke.Link, error) {
+func (b *inProcessConnector) Connect(ctx context.Context, old namespace.Ticket) (spoke.Link, error) {
 	return b.open(ctx, old, b)
 }
 
-// open opens a session that from keeps up.
-func (b *beside) open(ctx context.Context, old namespace.Ticket, from source) (spoke.Link, error) {
+// open opens a session. from resumes it after a change of leader.
+func (b *inProcessConnector) open(ctx context.Context, old namespace.Ticket, from sessionSource) (spoke.Link, error) {
 	s, t, info, lease, err := b.engine.Open(ctx, b.node, b.readOnly, old)
 	if err != nil {
 		return spoke.Link{}, err
@@ -46,7 +46,7 @@ func (b *beside) open(ctx context.Context, old namespace.Ticket, from source) (s
 }
 
 // resume implements source.
-func (b *beside) resume(ctx context.Context, t namespace.Ticket) (wire.Session, error) {
+func (b *inProcessConnector) resume(ctx context.Context, t namespace.Ticket) (wire.Session, error) {
 	s, err := b.engine.Resume(ctx, b.node, t)
 	if err != nil {
 		return nil, err
@@ -54,36 +54,36 @@ func (b *beside) resume(ctx context.Context, t namespace.Ticket) (wire.Session, 
 	return s, nil
 }
 
-// better implements source.
-func (b *beside) better(wire.Session) bool { return false }
+// hasBetter implements source.
+func (b *inProcessConnector) hasBetter(wire.Session) bool { return false }
 
-// source gives a session of this process again after a change of leader.
-type source interface {
+// sessionSource resumes a session after a change of leader.
+type sessionSource interface {
 	resume(ctx context.Context, t namespace.Ticket) (wire.Session, error)
-	// better says whether resume would now give a nearer one than s.
-	better(s wire.Session) bool
+	// hasBetter reports whether resume would now return a more direct session than s.
+	hasBetter(s wire.Session) bool
 }
 
-func link(from source, s wire.Session, info namespace.Info, t namespace.Ticket, lease rights.Lease) spoke.Link {
-	j := &joined{source: from, ticket: t, s: s}
-	return spoke.Link{Hub: j, Blobs: joinedBlobs{j}, Info: info, Ticket: t, Lease: lease}
+func link(from sessionSource, s wire.Session, info namespace.Info, t namespace.Ticket, lease rights.Lease) spoke.Link {
+	j := &resumingSession{sessionSource: from, ticket: t, s: s}
+	return spoke.Link{Hub: j, Blobs: resumingBlobs{j}, Info: info, Ticket: t, Lease: lease}
 }
 
-// joined is a session that outlives terms: when its leader's end makes it unavailable, the next
-// call resumes it.
-type joined struct {
-	source
+// resumingSession is a session that survives changes of leader: after a call fails with Unavailable, it is resumed in
+// the new term.
+type resumingSession struct {
+	sessionSource
 	ticket namespace.Ticket
 	mu     sync.Mutex // guards s
 	s      wire.Session
 }
 
-// session gives the session of this term. last, if not nil, is one that turned out to be over.
-func (j *joined) session(ctx context.Context, last wire.Session) (wire.Session, error) {
+// session returns the session of the current term. last, if not nil, is one that has just failed.
+func (j *resumingSession) session(ctx context.Context, last wire.Session) (wire.Session, error) {
 	j.mu.Lock()
 	s := j.s
 	j.mu.Unlock()
-	if s != last && !j.better(s) {
+	if s != last && !j.hasBetter(s) {
 		return s, nil
 	}
 	again, err := j.resume(ctx, j.ticket)
@@ -99,8 +99,8 @@ func (j *joined) session(ctx context.Context, last wire.Session) (wire.Session, 
 	return again, nil
 }
 
-// try makes a call, and once more on a resumed session if the first one was over.
-func try[T any](ctx context.Context, j *joined, f func(s wire.Session) (T, error)) (T, error) {
+// try makes a call, and repeats it once on a resumed session if it fails with Unavailable.
+func try[T any](ctx context.Context, j *resumingSession, f func(s wire.Session) (T, error)) (T, error) {
 	s, err := j.session(ctx, nil)
 	var v T
 	if err != nil {
@@ -125,12 +125,12 @@ type pair[A, B any] struct {
 }
 
 // Renew implements spoke.Hub.
-func (j *joined) Renew(ctx context.Context, dropped fabric.Term, open []fabric.Ino) (rights.Lease, error) {
+func (j *resumingSession) Renew(ctx context.Context, dropped fabric.Term, open []fabric.Ino) (rights.Lease, error) {
 	return try(ctx, j, func(s wire.Session) (rights.Lease, error) { return s.Renew(ctx, dropped, open) })
 }
 
 // Acquire implements spoke.Hub.
-func (j *joined) Acquire(ctx context.Context, w []rights.Want) ([]rights.Grant, []namespace.Inode, error) {
+func (j *resumingSession) Acquire(ctx context.Context, w []rights.Want) ([]rights.Grant, []namespace.Inode, error) {
 	p, err := try(ctx, j, func(s wire.Session) (p pair[[]rights.Grant, []namespace.Inode], err error) {
 		p.a, p.b, err = s.Acquire(ctx, w)
 		return p, err
@@ -139,7 +139,7 @@ func (j *joined) Acquire(ctx context.Context, w []rights.Want) ([]rights.Grant, 
 }
 
 // Lookup implements spoke.Hub.
-func (j *joined) Lookup(ctx context.Context, dir fabric.Ino, path []string, want int) ([]rights.Grant, []namespace.Found, error) {
+func (j *resumingSession) Lookup(ctx context.Context, dir fabric.Ino, path []string, want int) ([]rights.Grant, []namespace.Found, error) {
 	p, err := try(ctx, j, func(s wire.Session) (p pair[[]rights.Grant, []namespace.Found], err error) {
 		p.a, p.b, err = s.Lookup(ctx, dir, path, want)
 		return p, err
@@ -148,7 +148,7 @@ func (j *joined) Lookup(ctx context.Context, dir fabric.Ino, path []string, want
 }
 
 // List implements spoke.Hub.
-func (j *joined) List(ctx context.Context, dir fabric.Ino, from fabric.Pos, n int) ([]rights.Grant, []namespace.Dirent, bool, error) {
+func (j *resumingSession) List(ctx context.Context, dir fabric.Ino, from fabric.Pos, n int) ([]rights.Grant, []namespace.Dirent, bool, error) {
 	type page struct {
 		pair[[]rights.Grant, []namespace.Dirent]
 		eof bool
@@ -161,18 +161,18 @@ func (j *joined) List(ctx context.Context, dir fabric.Ino, from fabric.Pos, n in
 }
 
 // Peek implements spoke.Hub.
-func (j *joined) Peek(ctx context.Context, inos []fabric.Ino) ([]namespace.Inode, error) {
+func (j *resumingSession) Peek(ctx context.Context, inos []fabric.Ino) ([]namespace.Inode, error) {
 	return try(ctx, j, func(s wire.Session) ([]namespace.Inode, error) { return s.Peek(ctx, inos) })
 }
 
 // Release implements spoke.Hub.
-func (j *joined) Release(ctx context.Context, g []rights.Grant) error {
+func (j *resumingSession) Release(ctx context.Context, g []rights.Grant) error {
 	_, err := try(ctx, j, func(s wire.Session) (any, error) { return nil, s.Release(ctx, g) })
 	return err
 }
 
 // Events implements spoke.Hub.
-func (j *joined) Events(ctx context.Context) iter.Seq2[rights.Message, error] {
+func (j *resumingSession) Events(ctx context.Context) iter.Seq2[rights.Message, error] {
 	return func(yield func(rights.Message, error) bool) {
 		s, err := j.session(ctx, nil)
 		if err != nil {
@@ -184,18 +184,18 @@ func (j *joined) Events(ctx context.Context) iter.Seq2[rights.Message, error] {
 				break
 			}
 		}
-		j.session(ctx, s) // if it is over: the next call finds the one of the new term
+		j.session(ctx, s) // resume now, so that the next call finds the session of the new term
 	}
 }
 
 // Ack implements spoke.Hub.
-func (j *joined) Ack(ctx context.Context, a []rights.Ack) error {
+func (j *resumingSession) Ack(ctx context.Context, a []rights.Ack) error {
 	_, err := try(ctx, j, func(s wire.Session) (any, error) { return nil, s.Ack(ctx, a) })
 	return err
 }
 
 // Apply implements spoke.Hub.
-func (j *joined) Apply(ctx context.Context, c namespace.Command) ([]rights.Grant, namespace.Result, error) {
+func (j *resumingSession) Apply(ctx context.Context, c namespace.Command) ([]rights.Grant, namespace.Result, error) {
 	p, err := try(ctx, j, func(s wire.Session) (p pair[[]rights.Grant, namespace.Result], err error) {
 		p.a, p.b, err = s.Apply(ctx, c)
 		return p, err
@@ -204,47 +204,47 @@ func (j *joined) Apply(ctx context.Context, c namespace.Command) ([]rights.Grant
 }
 
 // Await implements spoke.Hub.
-func (j *joined) Await(ctx context.Context, ino fabric.Ino, locks []fabric.Lock) error {
+func (j *resumingSession) Await(ctx context.Context, ino fabric.Ino, locks []fabric.Lock) error {
 	_, err := try(ctx, j, func(s wire.Session) (any, error) { return nil, s.Await(ctx, ino, locks) })
 	return err
 }
 
 // StatFS implements spoke.Hub.
-func (j *joined) StatFS(ctx context.Context, dir fabric.Ino) (fabric.Usage, error) {
+func (j *resumingSession) StatFS(ctx context.Context, dir fabric.Ino) (fabric.Usage, error) {
 	return try(ctx, j, func(s wire.Session) (fabric.Usage, error) { return s.StatFS(ctx, dir) })
 }
 
 // Close implements spoke.Hub.
-func (j *joined) Close(ctx context.Context) error {
+func (j *resumingSession) Close(ctx context.Context) error {
 	_, err := try(ctx, j, func(s wire.Session) (any, error) { return nil, s.Close(ctx) })
 	return err
 }
 
-// joinedBlobs is the storage.Blobs of whichever term's session.
-type joinedBlobs struct{ j *joined }
+// resumingBlobs is the storage.Blobs of the current term's session.
+type resumingBlobs struct{ j *resumingSession }
 
-func (b joinedBlobs) blobs() storage.Blobs {
+func (b resumingBlobs) blobs() storage.Blobs {
 	b.j.mu.Lock()
 	defer b.j.mu.Unlock()
 	return b.j.s.Blobs()
 }
 
 // Fetch implements storage.Blobs.
-func (b joinedBlobs) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
+func (b resumingBlobs) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
 	return b.blobs().Fetch(ctx, c, refs)
 }
 
 // FetchRange implements storage.Blobs.
-func (b joinedBlobs) FetchRange(ctx context.Context, c storage.Class, root storage.Ref, off, n int64) iter.Seq2[storage.Blob, error] {
+func (b resumingBlobs) FetchRange(ctx context.Context, c storage.Class, root storage.Ref, off, n int64) iter.Seq2[storage.Blob, error] {
 	return b.blobs().FetchRange(ctx, c, root, off, n)
 }
 
 // Put implements storage.Blobs.
-func (b joinedBlobs) Put(ctx context.Context, c storage.Class, blobs []storage.Blob) error {
+func (b resumingBlobs) Put(ctx context.Context, c storage.Class, blobs []storage.Blob) error {
 	return b.blobs().Put(ctx, c, blobs)
 }
 
 // Missing implements storage.Blobs.
-func (b joinedBlobs) Missing(ctx context.Context, refs, dst []storage.Ref) ([]storage.Ref, error) {
+func (b resumingBlobs) Missing(ctx context.Context, refs, dst []storage.Ref) ([]storage.Ref, error) {
 	return b.blobs().Missing(ctx, refs, dst)
 }

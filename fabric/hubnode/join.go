@@ -16,15 +16,15 @@ import (
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
-// standing says who this node is among the hub's, for as long as its folder lives.
-type standing struct {
+// nodeIdentity identifies a hub node for the lifetime of its data directory.
+type nodeIdentity struct {
 	ID string `json:"id"`
-	// Joined: a hub took this node in. Else it began one.
+	// Joined is true if the node joined an existing hub, and false if it founded one.
 	Joined bool `json:"joined,omitempty"`
 }
 
-// standingOf reads who the node of a folder is; a new one begins a hub.
-func standingOf(dir disk.Dir, name string, h host.Host) (s standing, err error) {
+// loadIdentity reads the identity in a data directory. An empty directory gets that of a founder.
+func loadIdentity(dir disk.Dir, name string, h host.Host) (s nodeIdentity, err error) {
 	p, err := disk.ReadFile(dir, "node")
 	if err != nil {
 		return s, err
@@ -35,14 +35,14 @@ func standingOf(dir disk.Dir, name string, h host.Host) (s standing, err error) 
 	if p, err = disk.ReadFile(dir, "cluster"); err != nil {
 		return s, err
 	}
-	s.ID = name // a folder from before there were IDs
+	s.ID = name // the directory predates node IDs
 	if len(p) == 0 {
 		s.ID = newID(name, h)
 	}
 	return s, s.save(dir)
 }
 
-func (s standing) save(dir disk.Dir) error {
+func (s nodeIdentity) save(dir disk.Dir) error {
 	p, err := json.Marshal(s)
 	if err != nil {
 		return err
@@ -50,24 +50,24 @@ func (s standing) save(dir disk.Dir) error {
 	return disk.WriteFile(dir, "node", p)
 }
 
-// newID is a name that no other folder has: a node that lost its disk is another one, since it does
-// not know what it has promised.
+// newID returns a unique node ID. A node that has lost its disk must get a new one, because it has forgotten its Raft
+// votes.
 func newID(name string, h host.Host) string {
 	return name + "-" + hex.EncodeToString(h.RandomBytes("node ID", 6))
 }
 
-// JoinHub makes the data folder of a configuration a node of the hub that a token is for. A folder that
-// is a node already keeps what it is, and the token stays good.
+// Join makes cfg's data directory a node of the hub that issued the token. If the directory is already a node, Join
+// does nothing and the token stays valid.
 func Join(ctx context.Context, cfg config.Hub, token string, h host.Host) error {
 	t, err := identity.ParseToken(token)
 	if err != nil {
 		return err
 	}
 	if t.Spoke != system.HubRole {
-		return errors.New("the token is for a spoke: 'spokefs hub token' makes one for a node of the hub")
+		return errors.New("the token is for a spoke: use 'spokefs hub token' to add a hub node")
 	}
 	if cfg.Cluster == "" {
-		return errors.New("hub.cluster: the address where the hub's other nodes reach this one is needed")
+		return errors.New("hub.cluster is required to join a hub")
 	}
 	addrs, err := advertise(&cfg, h.Addrs())
 	if err != nil {
@@ -80,13 +80,13 @@ func Join(ctx context.Context, cfg config.Hub, token string, h host.Host) error 
 	if p, err := disk.ReadFile(dir, "node"); err != nil || len(p) > 0 {
 		return err
 	}
-	s := standing{ID: newID(cfg.Name, h), Joined: true}
+	s := nodeIdentity{ID: newID(cfg.Name, h), Joined: true}
 	probe, remove, err := offerProbe(ctx, cfg.Bucket, dir, h)
 	if err != nil {
 		return err
 	}
 	defer remove()
-	member, err := json.Marshal(applicant{system.Member{ID: s.ID, Name: cfg.Name, Addr: addrs.spokes, Cluster: addrs.cluster, Speaks: cfg.Versions()}, probe})
+	member, err := json.Marshal(joinRequest{system.Member{ID: s.ID, Name: cfg.Name, Addr: addrs.spokes, Cluster: addrs.cluster, Speaks: cfg.Versions()}, probe})
 	if err != nil {
 		return err
 	}
@@ -107,20 +107,20 @@ func Join(ctx context.Context, cfg config.Hub, token string, h host.Host) error 
 	return errors.Join(disk.WriteFile(dir, "cluster", []byte(cluster)), s.save(dir))
 }
 
-// applicant is a node that asks to join.
-type applicant struct {
+// joinRequest is what a node sends to join the hub.
+type joinRequest struct {
 	system.Member
 	Probe string `json:",omitempty"` // the key of an object that it has written to its bucket
 }
 
 // JoinHub implements wire.Deps.
-func (g gate) JoinHub(ctx context.Context, secretHash [32]byte, member []byte) ([]byte, string, error) {
-	var m applicant
+func (g rpcHandler) JoinHub(ctx context.Context, secretHash [32]byte, member []byte) ([]byte, string, error) {
+	var m joinRequest
 	if err := json.Unmarshal(member, &m); err != nil {
 		return nil, "", &fabric.Error{Op: "join hub", Code: fabric.Invalid, Err: err}
 	}
 	if g.h.peers == nil {
-		return nil, "", &fabric.Error{Op: "join hub", Code: fabric.Unsupported, Err: errors.New("hub.cluster is not set at this node: others cannot reach it")}
+		return nil, "", &fabric.Error{Op: "join hub", Code: fabric.Unsupported, Err: errors.New("hub.cluster is not set at the node that issued the token")}
 	}
 	if err := g.h.findProbe(ctx, m.Probe); err != nil {
 		return nil, "", err

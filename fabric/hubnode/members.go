@@ -16,63 +16,63 @@ import (
 	"github.com/spokefs/spokefs/fabric/system"
 )
 
-// This file keeps a hub's nodes together. Which nodes there are is a matter of the system group; each
-// node looks there twice a second, serves the namespaces that it finds, and makes the members of the
-// groups that it leads those that are wanted. Every step may be made again, by whichever node leads then.
+// The system group decides which nodes the hub has. Each node reads it periodically, serves the namespaces that it
+// lists, and adjusts the voters of the groups that the node leads. Every action is idempotent, so a new leader can take
+// over at any point.
 
-// tendEvery is how soon a node sees what the system group has decided.
-const tendEvery = 500 * time.Millisecond
+// reconcileEvery is how often a node acts on the system group's state.
+const reconcileEvery = 500 * time.Millisecond
 
-// spreadEvery is how often a node that leads a group gives it to the one that should, if that one can.
-const spreadEvery = 10 * time.Second
+// rebalanceEvery is how often a leader tries to transfer a group to its preferred node.
+const rebalanceEvery = 10 * time.Second
 
-// me is this node as the others know it.
-func (h *Hub) me() system.Member {
-	return system.Member{ID: h.who.ID, Name: h.cfg.Name, Addr: h.peers.spokeAddr, Cluster: h.peers.addr, Speaks: h.cfg.Versions()}
+// asMember returns this node's record for the system group.
+func (h *Hub) asMember() system.Member {
+	return system.Member{ID: h.self.ID, Name: h.cfg.Name, Addr: h.peers.spokeAddr, Cluster: h.peers.addr, Speaks: h.cfg.Versions()}
 }
 
 func voter(m system.Member) consensus.Voter { return consensus.Voter{ID: m.ID, Addr: m.Cluster} }
 
-// members reads the hub's nodes, as this one knows them.
+// members reads the hub's nodes from this node's replica.
 func (h *Hub) members() (all []system.Member, self system.Member, known bool) {
 	v, done := h.system.state.View()
 	defer done()
 	for m := range system.Members(v) {
 		all = append(all, m)
 	}
-	self, known = system.GetMember(v, h.who.ID)
+	self, known = system.GetMember(v, h.self.ID)
 	return all, self, known
 }
 
-// tend keeps this node what the hub wants it to be, until ctx ends or it is removed.
-func (h *Hub) tend(ctx context.Context) error {
-	t := time.NewTicker(tendEvery)
+// reconcileLoop keeps this node in line with the system group, until ctx ends or the node is removed.
+func (h *Hub) reconcileLoop(ctx context.Context) error {
+	t := time.NewTicker(reconcileEvery)
 	defer t.Stop()
-	spread := time.Now()
+	rebalance := time.Now()
 	for {
 		all, self, known := h.members()
-		if err := h.fits(ctx, h.cfg.Name, h.cfg.Versions()); errors.Is(err, fabric.Unsupported) {
+		if err := h.checkVersion(ctx, h.cfg.Name, h.cfg.Versions()); errors.Is(err, fabric.Unsupported) {
 			return err
 		}
 		switch {
 		case self.Removed || known && h.system.log.Removed(ctx):
-			return fmt.Errorf("node %s was removed from the hub; an empty data folder can join again", h.cfg.Name)
-		case !known && !h.who.Joined || known && self != h.me():
-			h.attempt(ctx, "tell the hub who this node is", func(ctx context.Context) error {
-				me := h.me()
+			return fmt.Errorf("node %s was removed from the hub; to join again, use an empty data directory", h.cfg.Name)
+		case !known && !h.self.Joined || known && self != h.asMember():
+			h.attempt(ctx, "register this node", func(ctx context.Context) error {
+				me := h.asMember()
 				_, err := h.change(ctx, "set member", system.Command{SetMember: &me})
 				return err
 			})
 		case known:
-			h.attempt(ctx, "serve the hub's namespaces", h.serveAll)
-			h.attempt(ctx, "begin a namespace", h.beginAll)
+			h.attempt(ctx, "open namespaces", h.serveAll)
+			h.attempt(ctx, "create a namespace's root", h.initRoots)
 			now := time.Now()
-			turn := now.Sub(spread) >= spreadEvery
-			if turn {
-				spread = now
+			due := now.Sub(rebalance) >= rebalanceEvery
+			if due {
+				rebalance = now
 			}
-			h.settle(ctx, all, turn)
-			h.home.know(all)
+			h.reconcileMembers(ctx, all, due)
+			h.colocated.setMembers(all)
 		}
 		select {
 		case <-t.C:
@@ -82,31 +82,31 @@ func (h *Hub) tend(ctx context.Context) error {
 	}
 }
 
-// beginAll makes the roots of namespaces whose maker died before it did.
-func (h *Hub) beginAll(ctx context.Context) error {
+// initRoots creates the root directory of each namespace whose creator died before doing so.
+func (h *Hub) initRoots(ctx context.Context) error {
 	h.mu.Lock()
 	all := slices.Collect(maps.Values(h.served))
 	h.mu.Unlock()
 	var errs []error
 	for _, s := range all {
-		if _, ours, _ := s.group.log.Leading(); ours && !s.begun() {
-			errs = append(errs, s.begin(ctx, h.now()))
+		if _, ours, _ := s.group.log.Leading(); ours && !s.hasRoot() {
+			errs = append(errs, s.initRoot(ctx, h.now()))
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// attempt makes one try of something that is tried again.
+// attempt runs one try of a periodic task, and logs a failure.
 func (h *Hub) attempt(ctx context.Context, what string, do func(ctx context.Context) error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	if err := do(ctx); err != nil && ctx.Err() == nil {
-		h.slog.Warn("cannot yet "+what, "err", err)
+		h.slog.Warn("cannot "+what+"; will retry", "err", err)
 	}
 }
 
-// settle makes one step in each group that this node leads.
-func (h *Hub) settle(ctx context.Context, all []system.Member, spread bool) {
+// reconcileMembers makes at most one membership change in each group that this node leads.
+func (h *Hub) reconcileMembers(ctx context.Context, all []system.Member, rebalance bool) {
 	want := make([]consensus.Voter, len(all))
 	for i, m := range all {
 		want[i] = voter(m)
@@ -117,19 +117,19 @@ func (h *Hub) settle(ctx context.Context, all []system.Member, spread bool) {
 		}
 		done, err := g.log.Settle(ctx, want)
 		if err != nil {
-			h.slog.Debug("members", "group", name, "err", err)
+			h.slog.Debug("membership change failed", "group", name, "err", err)
 			continue
 		}
-		if best := preferred(name, all); done && spread && best.ID != h.who.ID {
+		if best := preferred(name, all); done && rebalance && best.ID != h.self.ID {
 			if err := g.log.Hand(ctx, voter(best)); err != nil {
-				h.slog.Debug("leadership stays", "group", name, "err", err)
+				h.slog.Debug("leadership transfer failed", "group", name, "err", err)
 			}
 		}
 	}
 }
 
-// preferred is the node that should lead a group, if all are well: a different one for each, and the
-// same one whoever asks (rendezvous hashing).
+// preferred returns the node that should lead a group. Rendezvous hashing spreads the groups over the nodes, and gives
+// every node the same answer.
 func preferred(group string, all []system.Member) (best system.Member) {
 	var top uint64
 	for _, m := range all {
@@ -140,9 +140,9 @@ func preferred(group string, all []system.Member) (best system.Member) {
 	return best
 }
 
-// nameOf is the name of a node of the hub, as this one knows it.
+// nameOf returns the name of the hub node with that ID.
 func (h *Hub) nameOf(id string) string {
-	if id == h.who.ID {
+	if id == h.self.ID {
 		return h.cfg.Name
 	}
 	v, done := h.system.state.View()
@@ -168,10 +168,10 @@ func (a Admin) HubToken(ctx context.Context, ttl time.Duration) (string, error) 
 		return "", err
 	}
 	if a.hub.peers == nil {
-		return "", &fabric.Error{Op: "hub token", Code: fabric.Unsupported, Err: errors.New("set hub.cluster in this node's configuration first, so that others can reach it")}
+		return "", &fabric.Error{Op: "hub token", Code: fabric.Unsupported, Err: errors.New("hub.cluster must be set at this node before others can join")}
 	}
-	if ttl <= 0 || ttl > maxTokenTime {
-		return "", &fabric.Error{Op: "hub token", Code: fabric.Invalid, Err: fmt.Errorf("it can be good for %v at most", maxTokenTime)}
+	if ttl <= 0 || ttl > maxSingleUseTTL {
+		return "", &fabric.Error{Op: "hub token", Code: fabric.Invalid, Err: fmt.Errorf("ttl must be positive and at most %v, got %v", maxSingleUseTTL, ttl)}
 	}
 	return a.token(ctx, system.HubRole, ttl, 1)
 }
@@ -181,14 +181,14 @@ func (a Admin) RemoveMember(ctx context.Context, name string) error {
 	return a.set(ctx, "remove node "+name, system.Command{RemoveMember: name})
 }
 
-// leads is where spokes reach the node that leads a group; "" if that is this one. A node that knows of no
-// leader may be cut off from one, and names any other.
-func (h *Hub) leads(g *group) string {
+// leaderAddr returns the address at which spokes reach a group's leader, or "" if this node leads. A node that knows no
+// leader may be partitioned from it, so it picks a node at random.
+func (h *Hub) leaderAddr(g *group) string {
 	id := g.log.Leader().ID
 	if all, _, _ := h.members(); id == "" && len(all) > 0 {
 		id = all[int(h.deps.RandomBytes("redirect", 1)[0])%len(all)].ID
 	}
-	if id == "" || id == h.who.ID {
+	if id == "" || id == h.self.ID {
 		return ""
 	}
 	v, done := h.system.state.View()

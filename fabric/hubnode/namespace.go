@@ -24,18 +24,18 @@ import (
 	"github.com/spokefs/spokefs/storage/pack"
 )
 
-// served is one namespace at work.
+// served is a namespace that this node serves.
 type served struct {
-	info      namespace.Info
-	group     *group
-	packs     *pack.Store
-	engine    *hub.Namespace
-	garbage   *hub.Collector
-	runs      []run      // of a hub with one node
-	rewinding sync.Mutex // one new history at a time
+	info       namespace.Info
+	group      *group
+	packs      *pack.Store
+	engine     *hub.Namespace
+	collector  *hub.Collector
+	runs       []run      // only in a hub of one node
+	newHistory sync.Mutex // serializes the responses to a rollback
 }
 
-// CreateNamespace makes an empty namespace and serves it.
+// CreateNamespace creates an empty namespace and serves it.
 func (h *Hub) CreateNamespace(ctx context.Context, name string) error {
 	seed := h.deps.RandomBytes("namespace", 80)
 	p := chunk.Default()
@@ -58,10 +58,10 @@ func (h *Hub) CreateNamespace(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	return s.begin(ctx, h.now())
+	return s.initRoot(ctx, h.now())
 }
 
-// serveAll serves the namespaces that the system group knows of.
+// serveAll serves every namespace that the system group lists.
 func (h *Hub) serveAll(ctx context.Context) error {
 	v, done := h.system.state.View()
 	all := slices.Collect(system.Namespaces(v))
@@ -74,7 +74,7 @@ func (h *Hub) serveAll(ctx context.Context) error {
 	return nil
 }
 
-// serve starts a namespace, unless it is served already: its group, its packs, its engine.
+// serve starts a namespace's group, pack store, engine and collector, unless they already run.
 func (h *Hub) serve(ctx context.Context, n system.Namespace) error {
 	h.opening.Lock()
 	defer h.opening.Unlock()
@@ -91,11 +91,11 @@ func (h *Hub) serve(ctx context.Context, n system.Namespace) error {
 		return err
 	}
 	s := &served{info: info}
-	if s.group, err = h.openGroup(dir, "ns-"+info.Name, h.first(n.First), applyNamespace); err != nil {
+	if s.group, err = h.openGroup(dir, "ns-"+info.Name, h.initialVoters(n.First), applyNamespace); err != nil {
 		return err
 	}
 	if h.peers == nil {
-		if err := s.begin(ctx, h.now()); err != nil {
+		if err := s.initRoot(ctx, h.now()); err != nil {
 			return errors.Join(err, s.group.close())
 		}
 		if s.runs, err = beginRun(dir, run{randomID(h.deps.Host, "run"), s.group.state.Applied()}); err != nil {
@@ -104,45 +104,45 @@ func (h *Hub) serve(ctx context.Context, n system.Namespace) error {
 	}
 	hasher := chunk.New(info.DigestKey)
 	s.packs = pack.New(pack.Config{
-		Namespace: packsOf(info), Incarnation: hex.EncodeToString(h.deps.RandomBytes("incarnation", 8)),
+		Namespace: packPrefix(info), Incarnation: hex.EncodeToString(h.deps.RandomBytes("incarnation", 8)),
 	}, pack.Deps{
 		Bucket: h.bucket, Index: hub.NewIndex(s.group.log.Anywhere(), s.group.state, h.deps.Now),
 		Hasher: hasher, Wall: h.deps.Now, Rand: h.deps.Rand("packs"), Cache: h.cacheOf(info.Name),
 	})
 	s.engine = hub.New(hub.Config{Rights: rights.Config{Lease: h.cfg.Lease.Duration}}, hub.Deps{
-		Log: s.group.log, Anywhere: s.group.log.Anywhere(), State: s.group.state, Packs: packs{s.packs},
+		Log: s.group.log, Anywhere: s.group.log.Anywhere(), State: s.group.state, Packs: packStore{s.packs},
 		Source: h.source, Hasher: hasher,
 		Boot: h.deps.Boot, Wall: h.deps.Wall, Rand: h.deps.Rand("sessions"), Slog: h.slog.With("namespace", info.Name),
 	})
-	if err := h.collect(s, dir); err != nil {
+	if err := h.startCollector(s, dir); err != nil {
 		s.group.close()
 		return err
 	}
 	h.done.Go(func() { s.packs.Run(h.ctx) })
 	h.done.Go(func() { s.engine.Run(h.ctx) })
-	h.done.Go(func() { (&warden{h: h, n: s}).run(h.ctx) })
+	h.done.Go(func() { (&grantEnforcer{h: h, n: s}).run(h.ctx) })
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.served[info.Name] = s
 	return nil
 }
 
-// begin makes the namespace's root, the first time.
-func (s *served) begin(ctx context.Context, now fabric.Time) error {
+// initRoot creates the namespace's root directory. It is idempotent.
+func (s *served) initRoot(ctx context.Context, now fabric.Time) error {
 	init := namespace.Command{Wall: now, Ops: []namespace.Op{&namespace.Init{Info: s.info, Mode: 0o755}}}
-	_, err := s.group.propose(ctx, namespace.AppendCommand(nil, &init)) // Exist from the second time on
+	_, err := s.group.propose(ctx, namespace.AppendCommand(nil, &init)) // its result is Exist from the second time on
 	return err
 }
 
-// begun says whether that was done, as far as this node knows.
-func (s *served) begun() bool {
+// hasRoot reports whether this node's replica has the root directory.
+func (s *served) hasRoot() bool {
 	v, done := s.group.state.View()
 	defer done()
 	_, ok := namespace.GetInfo(v)
 	return ok
 }
 
-// namespace gives a namespace at work, or NotExist.
+// namespace returns a served namespace, or NotExist.
 func (h *Hub) namespace(name string) (*served, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -152,15 +152,15 @@ func (h *Hub) namespace(name string) (*served, error) {
 	return nil, &fabric.Error{Op: "namespace " + name, Code: fabric.NotExist}
 }
 
-// allServed lists the namespaces at work, by name.
+// allServed returns the served namespaces, sorted by name.
 func (h *Hub) allServed() []*served {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return slices.SortedFunc(maps.Values(h.served), func(a, b *served) int { return cmp.Compare(a.info.Name, b.info.Name) })
 }
 
-// everywhere commits an op in each namespace.
-func (h *Hub) everywhere(ctx context.Context, op namespace.Op) error {
+// proposeToAll commits an op in each namespace.
+func (h *Hub) proposeToAll(ctx context.Context, op namespace.Op) error {
 	c := namespace.Command{Wall: h.now(), Ops: []namespace.Op{op}}
 	for _, s := range h.allServed() {
 		if _, err := s.group.propose(ctx, namespace.AppendCommand(nil, &c)); err != nil {
@@ -170,7 +170,7 @@ func (h *Hub) everywhere(ctx context.Context, op namespace.Op) error {
 	return nil
 }
 
-// directory finds a directory of a namespace by its path.
+// directory resolves the path of a directory.
 func (s *served) directory(path string) (fabric.Ino, error) {
 	v, done := s.group.state.View()
 	defer done()
@@ -198,16 +198,16 @@ func applyNamespace(v kv.View, index uint64, cmd []byte) []byte {
 	return namespace.AppendResult(nil, &res)
 }
 
-// packs gives hub.Packs its form.
-type packs struct{ *pack.Store }
+// packStore adapts pack.Store to hub.Packs.
+type packStore struct{ *pack.Store }
 
 // Put implements hub.Packs.
-func (p packs) Put(ctx context.Context, c storage.Class, owner fabric.SessionID, blobs []storage.Blob) error {
+func (p packStore) Put(ctx context.Context, c storage.Class, owner fabric.SessionID, blobs []storage.Blob) error {
 	return p.PutFor(ctx, c, pack.Owner(owner), blobs)
 }
 
 // Fetch implements hub.Packs.
-func (p packs) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
+func (p packStore) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
 	return p.Store.Fetch(ctx, c, refs)
 }
 

@@ -13,7 +13,7 @@ func (a Admin) Outcome(ctx context.Context, id fabric.OpID) (namespace.Outcome, 
 	if err != nil {
 		return namespace.Outcome{}, err
 	}
-	s, err := a.served(ctx, "outcome", name)
+	s, err := a.syncedNamespace(ctx, "outcome", name)
 	if err != nil {
 		return namespace.Outcome{}, err
 	}

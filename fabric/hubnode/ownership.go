@@ -21,7 +21,7 @@ import (
 // This file proves that a bucket is this hub's. OWNER names the cluster. A restored hub has the same cluster ID,
 // so each restore also begins a generation, and only the newest one may use the bucket.
 
-// The objects, which are never encrypted and hold nothing secret.
+// The keys of these objects. They hold no secrets and are never encrypted.
 const (
 	generationPrefix = "claims/generation-"
 	probePrefix      = "claims/probe-"
@@ -29,23 +29,23 @@ const (
 	aliveKey         = "claims/alive" // a hub answers
 )
 
-// A hub looks at its bucket every watchEvery, and a restore waits answerTime for it.
+// A hub checks its bucket every watchEvery, and a restore waits answerTime for a running hub to answer.
 var watchEvery, answerTime = 5 * time.Second, 12 * time.Second
 
 func generationKey(n uint64) string { return generationPrefix + strconv.FormatUint(n, 10) }
 
-// tenure is a bucket that deletes only while it is still this hub's.
-type tenure struct {
+// ownedBucket is a bucket that deletes only while it is still this hub's.
+type ownedBucket struct {
 	storage.Bucket
 	cluster    string
 	generation uint64
 
-	mu     sync.Mutex // guards proved
-	proved time.Time
+	mu       sync.Mutex // guards proved
+	verified time.Time
 }
 
-// prove checks that the bucket is this hub's. ErrDenied: it is not.
-func (t *tenure) prove(ctx context.Context) error {
+// verifyOwner checks that the bucket is this hub's. ErrDenied: it is not.
+func (t *ownedBucket) verifyOwner(ctx context.Context) error {
 	owner, err := pack.OwnerOf(ctx, t.Bucket)
 	switch {
 	case errors.Is(err, storage.ErrNotExist):
@@ -63,22 +63,22 @@ func (t *tenure) prove(ctx context.Context) error {
 	return err
 }
 
-func (t *tenure) superseded(ctx context.Context) (bool, error) {
+func (t *ownedBucket) superseded(ctx context.Context) (bool, error) {
 	return exists(ctx, t.Bucket, generationKey(t.generation+1))
 }
 
-func (t *tenure) errSuperseded() error {
+func (t *ownedBucket) errSuperseded() error {
 	return fmt.Errorf("a restored hub has taken over the bucket; if that hub is gone for good and was never confirmed, delete the object %s: %w",
 		generationKey(t.generation+1), storage.ErrDenied)
 }
 
 // Delete implements storage.Bucket.
-func (t *tenure) Delete(ctx context.Context, key string) error {
+func (t *ownedBucket) Delete(ctx context.Context, key string) error {
 	t.mu.Lock()
 	var err error
-	if now := time.Now(); now.Sub(t.proved) >= watchEvery {
-		if err = t.prove(ctx); err == nil {
-			t.proved = now
+	if now := time.Now(); now.Sub(t.verified) >= watchEvery {
+		if err = t.verifyOwner(ctx); err == nil {
+			t.verified = now
 		}
 	}
 	t.mu.Unlock()
@@ -96,28 +96,28 @@ func exists(ctx context.Context, b storage.Bucket, key string) (bool, error) {
 	return err == nil, err
 }
 
-// ownBucket opens the bucket, and sees that it is this hub's and can be read. Only a new hub claims one.
+// ownBucket opens the bucket and verifies that it is this hub's and can be decrypted. Only a new hub claims a bucket.
 func (h *Hub) ownBucket(ctx context.Context) error {
 	raw, err := h.deps.OpenBucket(ctx, h.cfg.Bucket)
 	if err != nil {
 		return err
 	}
-	t := &tenure{Bucket: raw}
+	t := &ownedBucket{Bucket: raw}
 	if t.cluster, err = h.clusterID(); err != nil {
 		return err
 	}
 	if t.generation, err = readGeneration(h.dir); err != nil {
 		return err
 	}
-	h.tenure, h.stored = t, &counted{Bucket: t, slog: h.slog}
+	h.ownedBucket, h.stored = t, &countingBucket{Bucket: t, slog: h.slog}
 	_, err = h.dir.Stat("system")
-	isNew := err != nil && !h.who.Joined
+	isNew := err != nil && !h.self.Joined
 	claimed, err := exists(ctx, raw, pack.OwnerKey)
 	if err != nil {
 		return err
 	}
 	if claimed || !isNew {
-		if err := t.prove(ctx); err != nil {
+		if err := t.verifyOwner(ctx); err != nil {
 			return err
 		}
 	}
@@ -149,7 +149,7 @@ func checkConditionalWrites(ctx context.Context, b storage.Bucket) error {
 	if err := b.Put(ctx, key, []byte("first")); err != nil {
 		return err
 	}
-	defer b.Delete(ctx, key) // one that stays does no harm
+	defer b.Delete(ctx, key) // a leftover probe is harmless
 	switch err := b.Put(ctx, key, []byte("second")); {
 	case err == nil:
 		return errOverwrites
@@ -160,10 +160,10 @@ func checkConditionalWrites(ctx context.Context, b storage.Bucket) error {
 	}
 }
 
-// watchBucket answers restores that ask whether a hub is running. It returns an error if one has taken over all the
-// same, as it can while this node is cut off from the bucket. A failed request is repeated at the next look.
+// watchBucket answers restores that ask whether a hub is running. It returns an error if a restore has taken over
+// anyway, which can happen while this node cannot reach the bucket. A failed request is retried in the next round.
 func (h *Hub) watchBucket(ctx context.Context) error {
-	t := h.tenure
+	t := h.ownedBucket
 	for {
 		if superseded, _ := t.superseded(ctx); superseded {
 			return t.errSuperseded()

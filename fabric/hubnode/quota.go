@@ -12,7 +12,7 @@ import (
 
 // Quotas implements admin.Node.
 func (a Admin) Quotas(ctx context.Context, ns string) ([]admin.Quota, error) {
-	s, err := a.served(ctx, "list quotas", ns)
+	s, err := a.syncedNamespace(ctx, "list quotas", ns)
 	if err != nil {
 		return nil, err
 	}
@@ -24,7 +24,7 @@ func (a Admin) Quotas(ctx context.Context, ns string) ([]admin.Quota, error) {
 			continue
 		}
 		quota := admin.Quota{Namespace: ns, Path: q.Path, Bytes: q.Bytes, Inodes: q.Inodes, Used: q.Used, UsedInodes: q.UsedInodes, Counting: q.Counting}
-		if q.Tree == fabric.RootIno { // what is in other trees counts here, too
+		if q.Tree == fabric.RootIno { // the root's quota also counts the trees that have their own
 			u := namespace.Usage(v, 0)
 			quota.Used, quota.UsedInodes = u.Bytes-u.FreeBytes, u.Inodes-u.FreeInodes
 		}
@@ -35,7 +35,7 @@ func (a Admin) Quotas(ctx context.Context, ns string) ([]admin.Quota, error) {
 
 // SetQuota implements admin.Node.
 func (a Admin) SetQuota(ctx context.Context, q admin.Quota) error {
-	s, err := a.led(ctx, "set quota", q.Namespace)
+	s, err := a.leadingNamespace(ctx, "set quota", q.Namespace)
 	if err != nil {
 		return err
 	}
@@ -44,12 +44,12 @@ func (a Admin) SetQuota(ctx context.Context, q admin.Quota) error {
 		return err
 	}
 	path := "/" + strings.Join(fsutil.Split(q.Path), "/")
-	return named("quota of "+path, s.engine.SetQuota(ctx, &namespace.SetQuota{Dir: dir, Path: path, Bytes: q.Bytes, Inodes: q.Inodes}))
+	return withOp("quota of "+path, s.engine.SetQuota(ctx, &namespace.SetQuota{Dir: dir, Path: path, Bytes: q.Bytes, Inodes: q.Inodes}))
 }
 
 // RemoveQuota implements admin.Node.
 func (a Admin) RemoveQuota(ctx context.Context, q admin.Quota) error {
-	s, err := a.led(ctx, "remove quota", q.Namespace)
+	s, err := a.leadingNamespace(ctx, "remove quota", q.Namespace)
 	if err != nil {
 		return err
 	}
@@ -57,5 +57,5 @@ func (a Admin) RemoveQuota(ctx context.Context, q admin.Quota) error {
 	if err != nil {
 		return err
 	}
-	return named("quota of "+q.Path, s.engine.DropQuota(ctx, dir))
+	return withOp("quota of "+q.Path, s.engine.DropQuota(ctx, dir))
 }

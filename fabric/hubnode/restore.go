@@ -21,9 +21,8 @@ import (
 	"github.com/spokefs/spokefs/storage/pack"
 )
 
-// RestoreHub fills an empty data folder from a backup in the bucket, the newest if name is "". It refuses if a
-// hub still uses the bucket, and locks out the hub that made the backup. Files come back as they were then;
-// spokes begin new sessions.
+// Restore fills an empty data directory from a backup in the bucket, the newest if name is "". It refuses if a hub
+// still uses the bucket, and locks out the hub that made the backup. Spokes then establish new sessions.
 func Restore(ctx context.Context, cfg config.Hub, name string, h host.Host) (m backup.Manifest, err error) {
 	data, err := h.Claim(cfg.Data)
 	if err != nil {
@@ -64,14 +63,14 @@ func Restore(ctx context.Context, cfg config.Hub, name string, h host.Host) (m b
 	if err := beginGeneration(ctx, stored, dir); err != nil {
 		return m, err
 	}
-	// Last: without it a hub that starts here has no right to the bucket.
+	// This comes last: without the cluster ID, a hub started on a partial restore cannot open the bucket.
 	return m, disk.WriteFile(dir, "cluster", []byte(m.Cluster))
 }
 
 // VerifyBackup restores a backup into a temporary directory and checks it as fsck does. It only reads the bucket,
-// and leaves the data folder alone, so it is safe beside a running hub.
+// and leaves the data directory alone, so it is safe beside a running hub.
 func VerifyBackup(ctx context.Context, cfg config.Hub, name string, h host.Host) (m backup.Manifest, found []admin.Problem, err error) {
-	b, err := openPlain(ctx, cfg, h)
+	b, err := openDecrypted(ctx, cfg, h)
 	if err != nil {
 		return m, nil, err
 	}
@@ -119,12 +118,12 @@ func unpack(ctx context.Context, b storage.Bucket, m backup.Manifest, dir disk.D
 	if err := backup.Restore(ctx, b, m, dir); err != nil {
 		return err
 	}
-	return restart(dir, later, h)
+	return beginNewHistory(dir, later, h)
 }
 
-// restart begins a new history of each restored namespace, and forgets the lost hub's nodes. It repeats the
+// beginNewHistory starts a new history in each restored namespace and forgets the lost hub's nodes. It also repeats the
 // access changes that came after the backup.
-func restart(dir disk.Dir, later accessChanges, h host.Host) error {
+func beginNewHistory(dir disk.Dir, later accessChanges, h host.Host) error {
 	now := fabric.Time(h.Now().UnixNano())
 	all, err := dir.Dir("namespaces")
 	if err != nil {
@@ -136,7 +135,7 @@ func restart(dir disk.Dir, later accessChanges, h host.Host) error {
 	}
 	for _, e := range list {
 		c := namespace.Command{Wall: now, Ops: []namespace.Op{&namespace.Reborn{History: randomID(h, "history")}}}
-		err := renew(all, e.Name, state.Config{Apply: applyNamespace}, func(m *state.Machine) error {
+		err := editState(all, e.Name, state.Config{Apply: applyNamespace}, func(m *state.Machine) error {
 			p := m.Apply([]uint64{m.Applied() + 1}, [][]byte{namespace.AppendCommand(nil, &c)})[0]
 			res, err := namespace.DecodeResult(p)
 			if err == nil && (len(res.Ops) != 1 || res.Ops[0].Code != fabric.OK) {
@@ -148,7 +147,7 @@ func restart(dir disk.Dir, later accessChanges, h host.Host) error {
 			return fmt.Errorf("namespace %s: %w", e.Name, err)
 		}
 	}
-	return renew(dir, "system", state.Config{Apply: system.Apply}, func(m *state.Machine) error {
+	return editState(dir, "system", state.Config{Apply: system.Apply}, func(m *state.Machine) error {
 		if err := applyOffline(m, system.Command{Reborn: true}); err != nil {
 			return err
 		}
@@ -156,8 +155,8 @@ func restart(dir disk.Dir, later accessChanges, h host.Host) error {
 	})
 }
 
-func renew(dir disk.Dir, name string, cfg state.Config, change func(m *state.Machine) error) error {
-	at, err := subfolder(dir, path.Join(name, "state"))
+func editState(dir disk.Dir, name string, cfg state.Config, change func(m *state.Machine) error) error {
+	at, err := subdir(dir, path.Join(name, "state"))
 	if err != nil {
 		return err
 	}

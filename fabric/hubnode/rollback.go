@@ -15,8 +15,8 @@ import (
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
-// This file notices that a hub's data folder was put back from an older copy. Its log then grows again with other
-// entries under the same indexes and terms, so a hub with one node also names each of its starts.
+// This file detects that a hub's data directory was replaced by an older copy. The log then grows again with different
+// entries under the same indexes and terms, so a hub of one node also gives each of its starts an ID.
 
 // run is one start of a namespace at a hub with one node.
 type run struct {
@@ -32,7 +32,7 @@ func randomID(h host.Host, purpose string) uint64 {
 // maxRuns is how many starts are remembered.
 const maxRuns = 512
 
-// beginRun records a start in a namespace's folder and returns all that are remembered, oldest first.
+// beginRun records a start in a namespace's directory and returns all that are remembered, oldest first.
 func beginRun(dir disk.Dir, this run) (runs []run, err error) {
 	p, err := disk.ReadFile(dir, "runs")
 	if err == nil && len(p) > 0 {
@@ -74,7 +74,7 @@ func (s *served) position() wire.Position {
 }
 
 // Position implements wire.Positioner.
-func (g gate) Position(ns string) (wire.Position, bool) {
+func (g rpcHandler) Position(ns string) (wire.Position, bool) {
 	s, err := g.h.namespace(ns)
 	if err != nil {
 		return wire.Position{}, false
@@ -91,8 +91,8 @@ func (h *Hub) checkRollback(ctx context.Context, s *served, p identity.Peer) err
 	if s.group.log.Barrier(ctx) != nil { // a node that does not lead may just lag
 		return fabric.Unavailable
 	}
-	s.rewinding.Lock()
-	defer s.rewinding.Unlock()
+	s.newHistory.Lock()
+	defer s.newHistory.Unlock()
 	now := s.position()
 	if !isBehind(now, seen, s.runs) {
 		return nil

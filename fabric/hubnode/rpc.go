@@ -21,12 +21,12 @@ import (
 // defaultAbsence is the default of config.Hub.Absence.
 const defaultAbsence = 30 * 24 * time.Hour
 
-// gate answers the calls of spokes that come over the wire: it checks grants, and hands sessions to
-// the namespaces' engines. It implements wire.Deps.
-type gate struct{ h *Hub }
+// rpcHandler answers the calls of remote spokes: it checks their grants and passes their sessions to the namespaces'
+// engines. It implements wire.Deps.
+type rpcHandler struct{ h *Hub }
 
 // Join implements wire.Deps.
-func (g gate) Join(ctx context.Context, secretHash [32]byte, spokeName, node string, csr []byte) (cert, ca []byte, err error) {
+func (g rpcHandler) Join(ctx context.Context, secretHash [32]byte, spokeName, node string, csr []byte) (cert, ca []byte, err error) {
 	c := system.Command{RedeemToken: &system.Redeem{Hash: secretHash, Spoke: spokeName}}
 	if _, err := g.h.change(ctx, "join", c); err != nil {
 		return nil, nil, err
@@ -36,10 +36,10 @@ func (g gate) Join(ctx context.Context, secretHash [32]byte, spokeName, node str
 }
 
 // Site implements wire.Deps.
-func (g gate) Site(ctx context.Context, p identity.Peer) ([]byte, error) {
+func (g rpcHandler) Site(ctx context.Context, p identity.Peer) ([]byte, error) {
 	v, done, err := g.h.view(ctx)
 	if err != nil {
-		return nil, g.elsewhere(g.h.system, err)
+		return nil, g.redirect(g.h.system, err)
 	}
 	defer done()
 	s, ok := system.GetSpoke(v, p.Spoke)
@@ -63,27 +63,27 @@ func (g gate) Site(ctx context.Context, p identity.Peer) ([]byte, error) {
 	return json.Marshal(doc)
 }
 
-// granted gives a namespace and whether the peer may only read it. A node that lags, as after a crash, may know
-// of neither yet: it refuses only after it has caught up.
-func (g gate) granted(ctx context.Context, p identity.Peer, ns string) (*served, bool, error) {
-	if n, readOnly, err := g.grantedHere(p, ns); err == nil {
+// authorize returns a namespace and whether the peer may only read it. A lagging replica may not have the namespace or
+// the grant yet, so the node catches up before it refuses.
+func (g rpcHandler) authorize(ctx context.Context, p identity.Peer, ns string) (*served, bool, error) {
+	if n, readOnly, err := g.authorizeLocally(p, ns); err == nil {
 		return n, readOnly, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, tendEvery)
+	ctx, cancel := context.WithTimeout(ctx, reconcileEvery)
 	defer cancel()
 	if v, done, err := g.h.view(ctx); err == nil {
 		defer done()
 		_, exists := system.GetNamespace(v, ns)
-		if n, readOnly, err := g.grantedHere(p, ns); !exists || fabric.CodeOf(err) != fabric.NotExist {
+		if n, readOnly, err := g.authorizeLocally(p, ns); !exists || fabric.CodeOf(err) != fabric.NotExist {
 			return n, readOnly, err
 		}
 	}
-	return nil, false, g.elsewhere(g.h.system, fabric.Unavailable)
+	return nil, false, g.redirect(g.h.system, fabric.Unavailable)
 }
 
-// grantedHere is granted by what this node knows.
-func (g gate) grantedHere(p identity.Peer, ns string) (*served, bool, error) {
-	if p.Spoke == system.HomeSpoke { // of another node of this hub, which signed its certificate
+// authorizeLocally is authorize without catching up.
+func (g rpcHandler) authorizeLocally(p identity.Peer, ns string) (*served, bool, error) {
+	if p.Spoke == system.HomeSpoke { // the colocated spoke of another hub node, which signed its certificate
 		n, err := g.h.namespace(ns)
 		return n, false, err
 	}
@@ -98,10 +98,10 @@ func (g gate) grantedHere(p identity.Peer, ns string) (*served, bool, error) {
 	return n, grant.ReadOnly, err
 }
 
-// elsewhere tells who is refused because this node does not lead where to go.
-func (g gate) elsewhere(led *group, err error) error {
+// redirect turns an Unavailable error into a redirect to the group's leader.
+func (g rpcHandler) redirect(led *group, err error) error {
 	if fabric.CodeOf(err) == fabric.Unavailable {
-		if addr := g.h.leads(led); addr != "" {
+		if addr := g.h.leaderAddr(led); addr != "" {
 			return &wire.Elsewhere{Hub: addr}
 		}
 	}
@@ -109,61 +109,61 @@ func (g gate) elsewhere(led *group, err error) error {
 }
 
 // Open implements wire.Deps.
-func (g gate) Open(ctx context.Context, p identity.Peer, speaks fabric.Versions, ns string, old namespace.Ticket) (wire.Session, namespace.Ticket, namespace.Info, rights.Lease, error) {
-	n, readOnly, err := g.granted(ctx, p, ns)
+func (g rpcHandler) Open(ctx context.Context, p identity.Peer, speaks fabric.Versions, ns string, old namespace.Ticket) (wire.Session, namespace.Ticket, namespace.Info, rights.Lease, error) {
+	n, readOnly, err := g.authorize(ctx, p, ns)
 	if err == nil {
-		err = g.h.fits(ctx, p.SessionName(), speaks)
+		err = g.h.checkVersion(ctx, p.SessionName(), speaks)
 	}
 	if err == nil {
-		err = g.elsewhere(n.group, g.h.checkRollback(ctx, n, p))
+		err = g.redirect(n.group, g.h.checkRollback(ctx, n, p))
 	}
 	if err == nil {
-		err = g.elsewhere(n.group, g.h.copyLimits(ctx, n, p.Spoke))
+		err = g.redirect(n.group, g.h.copyLimits(ctx, n, p.Spoke))
 	}
 	if err != nil {
 		return nil, namespace.Ticket{}, namespace.Info{}, rights.Lease{}, err
 	}
 	s, t, info, lease, err := n.engine.OpenSpeaking(ctx, p.SessionName(), speaks.Max, readOnly, old)
 	if err != nil {
-		return nil, t, info, lease, g.elsewhere(n.group, err)
+		return nil, t, info, lease, g.redirect(n.group, err)
 	}
 	return s, t, info, lease, nil
 }
 
 // Resume implements wire.Deps.
-func (g gate) Resume(ctx context.Context, p identity.Peer, ns string, t namespace.Ticket) (wire.Session, error) {
-	n, _, err := g.granted(ctx, p, ns)
+func (g rpcHandler) Resume(ctx context.Context, p identity.Peer, ns string, t namespace.Ticket) (wire.Session, error) {
+	n, _, err := g.authorize(ctx, p, ns)
 	if err != nil {
 		return nil, err
 	}
 	if err := g.h.checkRollback(ctx, n, p); err != nil {
-		return nil, g.elsewhere(n.group, err)
+		return nil, g.redirect(n.group, err)
 	}
 	s, err := n.engine.Resume(ctx, p.SessionName(), t)
 	if err != nil {
-		return nil, g.elsewhere(n.group, err)
+		return nil, g.redirect(n.group, err)
 	}
 	return s, nil
 }
 
 // Content implements wire.Deps.
-func (g gate) Content(ctx context.Context, p identity.Peer, ns string, t namespace.Ticket) (storage.Blobs, error) {
-	n, _, err := g.granted(ctx, p, ns)
+func (g rpcHandler) Content(ctx context.Context, p identity.Peer, ns string, t namespace.Ticket) (storage.Blobs, error) {
+	n, _, err := g.authorize(ctx, p, ns)
 	if err != nil {
 		return nil, err
 	}
 	return n.engine.Replica(p.SessionName(), t)
 }
 
-// Certify implements wire.Deps. It reads the current state, so a node that lags renews nothing revoked.
-func (g gate) Certify(ctx context.Context, r identity.Renewal) ([]byte, error) {
+// Certify implements wire.Deps. It catches up first, so that a lagging node does not renew a revoked spoke.
+func (g rpcHandler) Certify(ctx context.Context, r identity.Renewal) ([]byte, error) {
 	p, err := g.h.ca.Applicant(r, cmp.Or(g.h.cfg.Absence.Duration, defaultAbsence))
 	if err != nil {
 		return nil, err
 	}
 	v, done, err := g.h.view(ctx)
 	if err != nil {
-		return nil, g.elsewhere(g.h.system, err)
+		return nil, g.redirect(g.h.system, err)
 	}
 	defer done()
 	if s, ok := system.GetSpoke(v, p.Spoke); !ok || s.Revoked {

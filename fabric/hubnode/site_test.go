@@ -59,7 +59,7 @@ func (s *site) join(name string) (fabric.Portal, *spokenode.Node) {
 		if err != nil {
 			s.t.Fatal(err)
 		}
-		return &beside{engine: served.engine, node: name}
+		return &inProcessConnector{engine: served.engine, node: name}
 	}, spokenode.Deps{Host: thisMachine})
 	if err != nil {
 		s.t.Fatal(err)

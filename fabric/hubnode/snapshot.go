@@ -13,7 +13,7 @@ import (
 
 // Snapshots implements admin.Node.
 func (a Admin) Snapshots(ctx context.Context, ns string) ([]admin.Snapshot, error) {
-	s, err := a.served(ctx, "list snapshots", ns)
+	s, err := a.syncedNamespace(ctx, "list snapshots", ns)
 	if err != nil {
 		return nil, err
 	}
@@ -29,7 +29,7 @@ func (a Admin) Snapshots(ctx context.Context, ns string) ([]admin.Snapshot, erro
 
 // TakeSnapshot implements admin.Node.
 func (a Admin) TakeSnapshot(ctx context.Context, x admin.Snapshot) error {
-	s, err := a.led(ctx, "take snapshot", x.Namespace)
+	s, err := a.leadingNamespace(ctx, "take snapshot", x.Namespace)
 	if err != nil {
 		return err
 	}
@@ -39,21 +39,21 @@ func (a Admin) TakeSnapshot(ctx context.Context, x admin.Snapshot) error {
 		return err
 	}
 	op := &namespace.TakeSnapshot{Name: x.Name, Root: dir, Path: "/" + strings.Join(names, "/")}
-	return named("snapshot "+x.Name, s.engine.TakeSnapshot(ctx, op, !x.Crash))
+	return withOp("snapshot "+x.Name, s.engine.TakeSnapshot(ctx, op, !x.Crash))
 }
 
 // DropSnapshot implements admin.Node.
 func (a Admin) DropSnapshot(ctx context.Context, x admin.Snapshot) error {
-	s, err := a.led(ctx, "remove snapshot", x.Namespace)
+	s, err := a.leadingNamespace(ctx, "remove snapshot", x.Namespace)
 	if err != nil {
 		return err
 	}
-	return named("snapshot "+x.Name, s.engine.DropSnapshot(ctx, x.Name))
+	return withOp("snapshot "+x.Name, s.engine.DropSnapshot(ctx, x.Name))
 }
 
 // Schedule implements admin.Node.
 func (a Admin) Schedule(ctx context.Context, ns string) (admin.Schedule, error) {
-	s, err := a.served(ctx, "schedule", ns)
+	s, err := a.syncedNamespace(ctx, "schedule", ns)
 	if err != nil {
 		return admin.Schedule{}, err
 	}
@@ -64,9 +64,9 @@ func (a Admin) Schedule(ctx context.Context, ns string) (admin.Schedule, error) 
 
 // SetSchedule implements admin.Node.
 func (a Admin) SetSchedule(ctx context.Context, x admin.Schedule) error {
-	s, err := a.led(ctx, "schedule", x.Namespace)
+	s, err := a.leadingNamespace(ctx, "schedule", x.Namespace)
 	if err != nil {
 		return err
 	}
-	return named("schedule", s.engine.SetSchedule(ctx, x.Tiers))
+	return withOp("schedule", s.engine.SetSchedule(ctx, x.Tiers))
 }

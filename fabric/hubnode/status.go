@@ -8,7 +8,7 @@ import (
 
 // Describe adds what the hub node knows to a status that lists the namespaces of its colocated spoke.
 func (h *Hub) Describe(s *admin.Status) {
-	s.Node, s.Speaks, s.Level = h.cfg.Name, h.cfg.Versions(), h.level()
+	s.Node, s.Speaks, s.Level = h.cfg.Name, h.cfg.Versions(), h.clusterVersion()
 	s.Bucket, s.Expires = h.Requests(), h.ca.Expires()
 	s.Members = h.describeMembers()
 	s.Problems = append(s.Problems, h.problems(s.Members)...)
@@ -38,11 +38,11 @@ func (h *Hub) describe(n *admin.Namespace) {
 	for _, s := range served.engine.Status().Sessions {
 		n.Sessions = append(n.Sessions, s.Node)
 	}
-	scrubbed := served.garbage.Scrubbed()
+	scrubbed := served.collector.Scrubbed()
 	n.Scrubbed, n.BadPacks, n.Lost = scrubbed.Bytes, scrubbed.Bad, scrubbed.Lost
 	v, done := served.group.state.View()
 	defer done()
 	n.Usage = namespace.Usage(v, fabric.RootIno)
 	n.Unconfirmed = namespace.Restored(v) != 0
-	n.Held, n.Added = heldIn(v), h.added(v)
+	n.Held, n.Added = heldIn(v), h.bytesAdded(v)
 }

@@ -12,19 +12,20 @@ import (
 	"github.com/spokefs/spokefs/fabric/system"
 )
 
-// versionOf is the highest version of a session's node.
+// versionOf returns the highest cluster version that a session's node supports.
 func versionOf(s *namespace.Session) uint32 { return max(s.Version, fabric.VersionBase) }
 
-// level is the version that the hub works at, as this node knows it.
-func (h *Hub) level() uint32 {
+// clusterVersion returns the cluster version according to this node's replica.
+func (h *Hub) clusterVersion() uint32 {
 	v, done := h.system.state.View()
 	defer done()
 	return system.Level(v)
 }
 
-// fits says whether a node speaks the hub's level. Unsupported: it does not; Unavailable: this node cannot tell.
-func (h *Hub) fits(ctx context.Context, node string, speaks fabric.Versions) error {
-	if speaks.Min > h.level() && h.system.sync(ctx) != nil { // it may have been raised
+// checkVersion returns Unsupported if a node does not support the cluster version, and Unavailable if this node cannot
+// tell.
+func (h *Hub) checkVersion(ctx context.Context, node string, speaks fabric.Versions) error {
+	if speaks.Min > h.clusterVersion() && h.system.sync(ctx) != nil { // it may have been raised
 		return fabric.Unavailable
 	}
 	v, done := h.system.state.View()
@@ -32,15 +33,15 @@ func (h *Hub) fits(ctx context.Context, node string, speaks fabric.Versions) err
 	return system.Fits(v, node, speaks).Err("version")
 }
 
-// raise makes the level at least to, if all nodes of the hub and all live sessions have announced it (A58).
-// Unsupported names one that has not.
-func (h *Hub) raise(ctx context.Context, to uint32) error {
-	if to <= h.level() {
+// raiseVersion raises the cluster version to at least to. Every hub node and every live session must support it, or
+// they would diverge on newer commands; an Unsupported error names one that does not.
+func (h *Hub) raiseVersion(ctx context.Context, to uint32) error {
+	if to <= h.clusterVersion() {
 		return nil
 	}
-	op := fmt.Sprint("raise the level to ", to)
+	op := fmt.Sprint("raise the cluster version to ", to)
 	behind := func(node string, most uint32) error {
-		return &fabric.Error{Op: op, Code: fabric.Unsupported, Err: fmt.Errorf("%s speaks version %d at most: upgrade it", node, most)}
+		return &fabric.Error{Op: op, Code: fabric.Unsupported, Err: fmt.Errorf("%s supports cluster version %d at most: upgrade it", node, most)}
 	}
 	if most := h.cfg.Versions().Max; most < to { // a hub of one node has no members
 		return behind(h.cfg.Name, most)
@@ -55,7 +56,7 @@ func (h *Hub) raise(ctx context.Context, to uint32) error {
 		if err := n.group.sync(ctx); err != nil {
 			return err
 		}
-		for _, s := range h.guests(n) {
+		for _, s := range h.remoteSessions(n) {
 			if versionOf(&s) < to {
 				return behind(s.Node, versionOf(&s))
 			}
@@ -70,5 +71,5 @@ func (a Admin) Raise(ctx context.Context) error {
 	if err := a.onlyHub("raise"); err != nil {
 		return err
 	}
-	return a.hub.raise(ctx, a.hub.cfg.Versions().Max)
+	return a.hub.raiseVersion(ctx, a.hub.cfg.Versions().Max)
 }

@@ -44,8 +44,8 @@ func TestRollingUpgrade(t *testing.T) {
 		if !errors.Is(err, fabric.Unsupported) || !strings.Contains(err.Error(), node) {
 			t.Fatalf("while %s is old: %v", node, err)
 		}
-		if g, _, _ := h.hub.grantOf("west", "main"); g.Protocols != nil || h.hub.level() != 2 {
-			t.Fatalf("level %d, %+v", h.hub.level(), g)
+		if g, _, _ := h.hub.grantOf("west", "main"); g.Protocols != nil || h.hub.clusterVersion() != 2 {
+			t.Fatalf("level %d, %+v", h.hub.clusterVersion(), g)
 		}
 	}
 	hubAt(old)

@@ -15,27 +15,27 @@ import (
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
-// packsOf is what the keys of a namespace's packs start with.
-func packsOf(info namespace.Info) string { return fmt.Sprintf("%s-%016x", info.Name, info.ID) }
+// packPrefix returns the key prefix of a namespace's packs.
+func packPrefix(info namespace.Info) string { return fmt.Sprintf("%s-%016x", info.Name, info.ID) }
 
-// collect starts the collector of a namespace; its marks are in the namespace's folder.
-func (h *Hub) collect(s *served, dir disk.Dir) error {
+// startCollector starts a namespace's garbage collector, with its scratch space in dir.
+func (h *Hub) startCollector(s *served, dir disk.Dir) error {
 	marks, err := h.openScratch(dir)
 	if err != nil {
 		return err
 	}
 	cfg := hub.CollectConfig{Every: h.cfg.Collect.Duration, Orphan: h.cfg.Orphan.Duration, DrainAfter: h.cfg.Drain.Duration,
 		ScrubEvery: h.cfg.Scrub.Duration, ScrubBytes: h.cfg.ScrubBudget.Bytes}
-	s.garbage = hub.NewCollector(cfg, hub.CollectDeps{
-		Log: s.group.log, State: s.group.state, Packs: packs{s.packs}, Bucket: h.bucket, Prefix: packsOf(s.info),
+	s.collector = hub.NewCollector(cfg, hub.CollectDeps{
+		Log: s.group.log, State: s.group.state, Packs: packStore{s.packs}, Bucket: h.bucket, Prefix: packPrefix(s.info),
 		Hasher: chunk.New(s.info.DigestKey), Marks: marks, Renewed: s.engine.Heard, Boot: h.deps.Boot, Wall: h.deps.Now,
 		Recover: s.engine.Recover, Slog: h.slog.With("namespace", s.info.Name),
 	})
 	h.done.Go(func() {
-		s.garbage.Run(h.ctx)
-		s.garbage.Close()
+		s.collector.Run(h.ctx)
+		s.collector.Close()
 		if err := marks.Close(); err != nil {
-			h.slog.Warn("cannot close the collector's marks", "err", err)
+			h.slog.Warn("cannot close the garbage collector's scratch space", "err", err)
 		}
 	})
 	return nil
@@ -50,11 +50,11 @@ func (h *Hub) openScratch(dir disk.Dir) (Scratch, error) {
 
 // Garbage implements admin.Node.
 func (a Admin) Garbage(ctx context.Context, name string) (out admin.Garbage, err error) {
-	s, err := a.served(ctx, "gc", name)
+	s, err := a.syncedNamespace(ctx, "gc", name)
 	if err != nil {
 		return out, err
 	}
-	r, err := s.garbage.Report(ctx)
+	r, err := s.collector.Report(ctx)
 	if err != nil {
 		return out, &fabric.Error{Op: "gc", Code: fabric.Unavailable, Err: err}
 	}
@@ -68,17 +68,17 @@ func (a Admin) Garbage(ctx context.Context, name string) (out admin.Garbage, err
 
 // Collect implements admin.Node. That the last collection still waits is no error.
 func (a Admin) Collect(ctx context.Context, name string) error {
-	s, err := a.led(ctx, "gc", name)
+	s, err := a.leadingNamespace(ctx, "gc", name)
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithCancel(ctx) // the hub does not wait for an operator
+	ctx, cancel := context.WithCancel(ctx) // canceled at shutdown too, which must not wait for this call
 	defer cancel()
 	defer context.AfterFunc(a.hub.ctx, cancel)()
-	if err := s.garbage.Reap(ctx); err != nil {
+	if err := s.collector.Reap(ctx); err != nil {
 		return err
 	}
-	if err := s.garbage.Collect(ctx); err != nil && !errors.Is(err, fabric.Precondition) {
+	if err := s.collector.Collect(ctx); err != nil && !errors.Is(err, fabric.Precondition) {
 		return err
 	}
 	return nil
@@ -86,29 +86,29 @@ func (a Admin) Collect(ctx context.Context, name string) error {
 
 // Undelete implements admin.Node.
 func (a Admin) Undelete(ctx context.Context, u admin.Undelete) (int, error) {
-	s, err := a.led(ctx, "undelete", u.Namespace)
+	s, err := a.leadingNamespace(ctx, "undelete", u.Namespace)
 	if err != nil {
 		return 0, err
 	}
-	return s.garbage.Undelete(ctx, u.Packs)
+	return s.collector.Undelete(ctx, u.Packs)
 }
 
 // Verify implements admin.Node.
 func (a Admin) Verify(ctx context.Context, step admin.ScrubStep) (admin.Verified, error) {
-	s, err := a.led(ctx, "scrub", step.Namespace)
+	s, err := a.leadingNamespace(ctx, "scrub", step.Namespace)
 	if err != nil {
 		return admin.Verified{}, err
 	}
-	v, err := s.garbage.Verify(ctx, step.After, step.OnlyBad)
+	v, err := s.collector.Verify(ctx, step.After, step.OnlyBad)
 	return admin.Verified(v), err
 }
 
 // Heal implements admin.Node.
 func (a Admin) Heal(ctx context.Context, name string) (admin.Damage, error) {
-	s, err := a.led(ctx, "scrub", name)
+	s, err := a.leadingNamespace(ctx, "scrub", name)
 	if err != nil {
 		return admin.Damage{}, err
 	}
-	d, err := s.garbage.Heal(ctx)
+	d, err := s.collector.Heal(ctx)
 	return admin.Damage(d), err
 }
