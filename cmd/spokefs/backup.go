@@ -23,21 +23,21 @@ func (c *hubBackup) Run(ctx context.Context) error {
 
 type hubRestore struct {
 	logging
-	Config string `arg:"" type:"existingfile" help:"The hub's config file: its bucket, and a data folder that is empty."`
-	Backup string `help:"Which backup. Default: the newest." placeholder:"NAME"`
-	List   bool   `help:"Only list the backups; a name begins with its time in UTC."`
+	Config string `arg:"" type:"existingfile" help:"The hub's config file. Its data directory must be empty."`
+	Backup string `help:"The backup to use. Default: the newest." placeholder:"NAME"`
+	List   bool   `help:"Only list the backups. Each name begins with its time in UTC."`
 	Verify bool   `help:"Only test the backup: restore it into a temporary directory and check it. Safe while the hub runs."`
 }
 
 // Help is shown by --help.
 func (hubRestore) Help() string {
-	return `The restore is refused while a hub uses the bucket. Afterwards the hub that made the backup can no longer
-start. To practise, use --verify, which writes nothing to the bucket.
+	return `The restore is refused while a hub uses the bucket. Afterwards, the hub that made the backup can no longer
+start. To practice, use --verify, which writes nothing to the bucket.
 
-Files come back as they were at the backup. What spokes have written since and not published is
-published where nothing changed, and is in .spokefs-parked otherwise. NFS clients mount again.
+Files return to their state at the backup. Writes that spokes have not published yet are applied to unchanged
+files, and moved to .spokefs-parked otherwise. NFS clients must mount again.
 
-Then start the hub, look whether all is there, and run 'spokefs hub confirm'.`
+Then start the hub, check the files, and run 'spokefs hub confirm'.`
 }
 
 // Run implements the command.

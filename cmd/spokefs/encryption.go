@@ -12,13 +12,13 @@ type hubKeys struct{ target }
 
 // Help is shown by --help.
 func (hubKeys) Help() string {
-	return `A hub encrypts its bucket if its config file names a master key when it first starts:
+	return `A hub encrypts its bucket if its config file names a master key at its first start:
 
   [hub.encryption]
   key_file = "/etc/spokefs/master"    # umask 077; openssl rand -hex 32 > /etc/spokefs/master
 
-Each namespace has data keys of its own, and so have the backups. They are in the bucket, wrapped by
-the master key. Keep a copy of that elsewhere: without it nothing can be read.`
+Each namespace has its own data keys, and so do the backups. They are stored in the bucket, wrapped with the
+master key. Keep a copy of the master key elsewhere: without it, nothing can be read.`
 }
 
 // Run implements the command.
@@ -38,25 +38,25 @@ func (c *hubKeys) Run(ctx context.Context) error {
 type hubRotate struct {
 	target
 	Namespace string `arg:"" optional:"" help:"Namespace that gets a new data key."`
-	Rewrite   bool   `help:"Let the next collection copy all of its packs under the new key." xor:"what"`
+	Rewrite   bool   `help:"Also re-encrypt all of its packs at the next garbage collection." xor:"what"`
 	Backups   bool   `help:"Give the backups a new data key." xor:"what"`
-	Master    bool   `help:"Wrap all data keys by the first master key." xor:"what"`
+	Master    bool   `help:"Rewrap all data keys with the first master key." xor:"what"`
 }
 
 // Help is shown by --help.
 func (hubRotate) Help() string {
-	return `A new data key is for what is written from now on; the older ones stay for reading.
+	return `A new data key encrypts future writes. Older keys are kept for reading.
 
-To replace the master key: add the new one as the last line of the key file at every hub node; then
-make it the first line at every node; run 'spokefs hub rotate --master'; remove the old line. No node
-needs a restart, and no content is read or written.`
+To replace the master key, add the new one as the last line of the key file on every hub node. Then make it the
+first line on every node, run 'spokefs hub rotate --master', and remove the old line. This needs no restart, and
+rewrites no file content.`
 }
 
 // Run implements the command.
 func (c *hubRotate) Run(ctx context.Context) (err error) {
 	switch {
 	case (c.Namespace != "") == (c.Backups || c.Master):
-		err = errors.New("rotate: give a namespace, --backups or --master")
+		err = errors.New("rotate needs exactly one of a namespace, --backups and --master")
 	case c.Master:
 		err = c.node().Rewrap(ctx)
 	default:

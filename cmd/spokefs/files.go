@@ -18,35 +18,35 @@ import (
 	"github.com/spokefs/spokefs/fabric/admin"
 )
 
-// place is a path in a portal, written "portal:/path".
-type place struct{ portal, path string }
+// portalPath is a path in a portal, written "portal:/path".
+type portalPath struct{ portal, path string }
 
-// parsePlace splits "portal:/path"; ok is false for a local path.
-func parsePlace(s string) (p place, ok bool) {
+// parsePortalPath splits "portal:/path"; ok is false for a local path.
+func parsePortalPath(s string) (p portalPath, ok bool) {
 	portal, rest, found := strings.Cut(s, ":")
 	if !found || strings.Contains(portal, "/") {
-		return place{}, false
+		return portalPath{}, false
 	}
-	return place{portal, path.Join("/", rest)}, true
+	return portalPath{portal, path.Join("/", rest)}, true
 }
 
-func mustPlace(s string) (place, error) {
-	p, ok := parsePlace(s)
+func requirePortalPath(s string) (portalPath, error) {
+	p, ok := parsePortalPath(s)
 	if !ok {
-		return p, fmt.Errorf("%q is not portal:/path", s)
+		return p, fmt.Errorf("invalid path %q: want portal:/path", s)
 	}
 	return p, nil
 }
 
 type lsCmd struct {
 	target
-	Long bool   `short:"l" help:"With mode, owner, size and time."`
-	Path string `arg:"" help:"portal:/path"`
+	Long bool   `short:"l" help:"Also show mode, links, owner, size and modification time."`
+	Path string `arg:"" help:"What to list, as portal:/path."`
 }
 
 // Run implements the command.
 func (c *lsCmd) Run(ctx context.Context) error {
-	p, err := mustPlace(c.Path)
+	p, err := requirePortalPath(c.Path)
 	if err != nil {
 		return err
 	}
@@ -70,7 +70,7 @@ func (c *lsCmd) Run(ctx context.Context) error {
 	return nil
 }
 
-// mode is an inode's type and mode bits as Go has them.
+// mode converts an inode's type and permissions to an fs.FileMode.
 func mode(a fabric.Attr) fs.FileMode {
 	m := fs.FileMode(a.Mode & fabric.ModePerm)
 	switch a.Type {
@@ -92,12 +92,12 @@ func mode(a fabric.Attr) fs.FileMode {
 
 type catCmd struct {
 	target
-	Path string `arg:"" help:"portal:/path"`
+	Path string `arg:"" help:"The file, as portal:/path."`
 }
 
 // Run implements the command.
 func (c *catCmd) Run(ctx context.Context) error {
-	p, err := mustPlace(c.Path)
+	p, err := requirePortalPath(c.Path)
 	if err != nil {
 		return err
 	}
@@ -106,15 +106,15 @@ func (c *catCmd) Run(ctx context.Context) error {
 
 type cpCmd struct {
 	target
-	Recursive bool   `short:"r" help:"Copy directories with all they hold."`
+	Recursive bool   `short:"r" help:"Copy directories recursively."`
 	From      string `arg:"" help:"A local path, or portal:/path."`
-	To        string `arg:"" help:"A local path, or portal:/path. Exactly one of the two is in a portal."`
+	To        string `arg:"" help:"A local path, or portal:/path. Exactly one of the two must be in a portal."`
 }
 
 // Run implements the command.
 func (c *cpCmd) Run(ctx context.Context) error {
-	from, out := parsePlace(c.From)
-	to, in := parsePlace(c.To)
+	from, out := parsePortalPath(c.From)
+	to, in := parsePortalPath(c.To)
 	switch {
 	case in && !out:
 		return c.push(ctx, c.node(), c.From, to)
@@ -125,7 +125,7 @@ func (c *cpCmd) Run(ctx context.Context) error {
 }
 
 // push copies a local file or tree into a portal. Links are not followed and not copied.
-func (c *cpCmd) push(ctx context.Context, n *admin.Client, from string, to place) error {
+func (c *cpCmd) push(ctx context.Context, n *admin.Client, from string, to portalPath) error {
 	return filepath.WalkDir(from, func(name string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -141,7 +141,7 @@ func (c *cpCmd) push(ctx context.Context, n *admin.Client, from string, to place
 		case d.IsDir():
 			return n.MakeDir(ctx, to.portal, dst)
 		case !d.Type().IsRegular():
-			notef("%s is not a regular file: left out", name)
+			notef("%s is not a regular file; skipped", name)
 			return nil
 		}
 		f, err := os.Open(name)
@@ -154,7 +154,7 @@ func (c *cpCmd) push(ctx context.Context, n *admin.Client, from string, to place
 }
 
 // pull copies a file or tree of a portal to a local path.
-func (c *cpCmd) pull(ctx context.Context, n *admin.Client, from place, to string) error {
+func (c *cpCmd) pull(ctx context.Context, n *admin.Client, from portalPath, to string) error {
 	if !c.Recursive {
 		if st, err := os.Stat(to); err == nil && st.IsDir() {
 			to = filepath.Join(to, path.Base(from.path))
@@ -172,14 +172,14 @@ func (c *cpCmd) pull(ctx context.Context, n *admin.Client, from place, to string
 		if e.Name != filepath.Base(e.Name) || e.Name == ".." || e.Name == "." {
 			return fmt.Errorf("refusing the name %q", e.Name)
 		}
-		src, dst := place{from.portal, path.Join(from.path, e.Name)}, filepath.Join(to, e.Name)
+		src, dst := portalPath{from.portal, path.Join(from.path, e.Name)}, filepath.Join(to, e.Name)
 		switch e.Attr.Type {
 		case fabric.TypeDir:
 			err = c.pull(ctx, n, src, dst)
 		case fabric.TypeFile:
 			err = pullFile(ctx, n, src, dst)
 		default:
-			notef("%s is not a regular file: left out", src.path)
+			notef("%s is not a regular file; skipped", src.path)
 		}
 		if err != nil {
 			return err
@@ -189,7 +189,7 @@ func (c *cpCmd) pull(ctx context.Context, n *admin.Client, from place, to string
 }
 
 // pullFile copies one file. A regular file is replaced only once all of the new content has arrived.
-func pullFile(ctx context.Context, n *admin.Client, from place, to string) error {
+func pullFile(ctx context.Context, n *admin.Client, from portalPath, to string) error {
 	return replaceFile(to, func(w io.Writer) error { return n.Read(ctx, from.portal, from.path, w) })
 }
 

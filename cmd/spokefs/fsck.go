@@ -13,18 +13,18 @@ import (
 type fsckCmd struct {
 	target
 	Namespace string `arg:"" optional:"" help:"Namespace to check. Default: all."`
-	Repair    bool   `help:"Mend what can be mended, and print each repair."`
+	Repair    bool   `help:"Repair what can be repaired, and print each repair."`
 	Offline   string `type:"existingfile" placeholder:"CONFIG" help:"Check the stopped hub node of this config file."`
 }
 
 // Help is shown by --help.
 func (fsckCmd) Help() string {
-	return `Checks link counts, parents, that all is reachable from the root, sizes, quotas, and the index against
-the one in each pack (a GET per pack; 'spokefs scrub' reads the content). Clients go on meanwhile.
+	return `Checks link counts, parents, reachability from the root, sizes and quotas, and compares the index with that of each
+pack (one GET per pack; 'spokefs scrub' reads the content). Clients can keep working meanwhile.
 
-Nothing changes without --repair. No repair removes a file: what has lost its name is put into
-/lost+found. With several hub nodes check each first: one that alone has problems is to be replaced,
-not repaired. The exit status is 1 if a problem is left.`
+Nothing changes without --repair. A repair never removes a file: one without a name is moved to /lost+found. In a
+hub with several nodes, check each node first, and replace a node that alone has problems instead of repairing it.
+The exit status is 1 if a problem remains.`
 }
 
 // Run implements the command.

@@ -9,22 +9,23 @@ import (
 
 type gcCmd struct {
 	target
-	DryRun    bool   `help:"Only explain what is there."`
-	Namespace string `arg:"" help:"Namespace to look at."`
+	DryRun    bool   `help:"Only report; collect nothing."`
+	Namespace string `arg:"" help:"The namespace."`
 }
 
-// Help implements kong's HelpProvider.
+// Help is shown by --help.
 func (*gcCmd) Help() string {
-	return `Every object of the namespace in the bucket is of one kind:
+	return `Each of the namespace's objects in the bucket is of one kind:
+
   live       in use
-  young      written, or used anew, since the last collection: the next one judges
-  uploading  registered and not finished
-  dead       nothing names what is in it: a collection condemns it
-  thin       less than half of it is in use: that is copied, and the rest becomes garbage
-  waiting    condemned: it can be read, and taken back by undelete-pack
-  due        condemned long enough ago: it is deleted when all spokes have been heard
-  deleting   on its way
-  unknown    not written by this hub, or from before a restore: never touched`
+  young      written or reused since the last collection; the next one decides
+  uploading  registered, but not finished
+  dead       unreferenced; the next collection condemns it
+  thin       less than half in use; the used part is copied, and the rest becomes garbage
+  waiting    condemned, but still readable, and recoverable with undelete-pack
+  due        past its grace period; deleted once every spoke has renewed its lease
+  deleting   being deleted
+  unknown    not written by this hub, or written after the restored backup; never touched`
 }
 
 // Run implements the command.
@@ -53,15 +54,15 @@ func (c *gcCmd) Run(ctx context.Context) error {
 		printLine("missing", k)
 	}
 	if g.MissingPacks > 0 {
-		return fmt.Errorf("gc: %d packs are not in the bucket", g.MissingPacks)
+		return fmt.Errorf("gc: %d packs are missing from the bucket", g.MissingPacks)
 	}
 	return nil
 }
 
 type undeleteCmd struct {
 	target
-	Namespace string   `arg:"" help:"Namespace of the packs."`
-	Packs     []string `arg:"" optional:"" help:"Their keys, without the bucket's prefix. Default: all that the last collection condemned."`
+	Namespace string   `arg:"" help:"The namespace of the packs."`
+	Packs     []string `arg:"" optional:"" help:"Their object keys, without the bucket's prefix. Default: all that the last collection condemned."`
 }
 
 // Run implements the command.
@@ -70,6 +71,6 @@ func (c *undeleteCmd) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	printLine(n, "packs taken back")
+	printLine(n, "packs recovered")
 	return nil
 }

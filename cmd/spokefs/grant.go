@@ -15,18 +15,18 @@ import (
 type spokeGrant struct {
 	target
 	Spoke     string      `arg:"" help:"The spoke's name."`
-	Namespace string      `arg:""`
-	ReadOnly  bool        `help:"Refuse every change."`
-	UIDs      []string    `name:"uids" help:"Users in whose name it may make changes, such as 1000-1999,65534. Default: all."`
-	GIDs      []string    `name:"gids" help:"The same for groups."`
-	Bytes     config.Size `help:"How much it may add to the namespace, such as 500GiB. Default: no limit."`
-	Protocols []string    `help:"Protocols by which it may show the namespace: nfs, fuse, s3. Default: all."`
+	Namespace string      `arg:"" help:"The namespace."`
+	ReadOnly  bool        `help:"Allow no changes."`
+	UIDs      []string    `name:"uids" help:"User IDs that may make changes, such as 1000-1999,65534. Default: all."`
+	GIDs      []string    `name:"gids" help:"Group IDs that may make changes. Default: all."`
+	Bytes     config.Size `help:"How much the spoke may add to the namespace, such as 500GiB. Default: no limit."`
+	Protocols []string    `help:"Protocols over which the spoke may export the namespace: nfs, fuse, s3. Default: all."`
 }
 
 // Help is shown by --help.
 func (spokeGrant) Help() string {
-	return `The grant is replaced as a whole: what is not named is not limited. It holds for running nodes too.
-Ids limit changes, not reading: a spoke can read all of a namespace that it is granted.`
+	return `The grant is replaced as a whole, so limits that are not given are removed. It also applies to running nodes.
+User and group IDs restrict changes, not reads: a spoke can read all of a namespace that it is granted.`
 }
 
 // Run implements the command.
@@ -47,8 +47,8 @@ func (c *spokeGrant) Run(ctx context.Context) (err error) {
 
 type spokeWithdraw struct {
 	target
-	Spoke     string `arg:""`
-	Namespace string `arg:""`
+	Spoke     string `arg:"" help:"The spoke's name."`
+	Namespace string `arg:"" help:"The namespace."`
 }
 
 // Run implements the command.
@@ -72,7 +72,7 @@ func parseIDs(flag string, ranges []string) (ids namespace.IDs, err error) {
 	return ids, nil
 }
 
-// grantText is a grant for people.
+// grantText formats a grant.
 func grantText(g *system.Grant) string {
 	var limits []string
 	for _, r := range g.UIDs {

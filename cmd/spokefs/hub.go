@@ -15,9 +15,9 @@ import (
 	"github.com/spokefs/spokefs/fabric/hubnode"
 )
 
-// logging is how a daemon logs.
+// logging has the log flags of the commands that run a node.
 type logging struct {
-	LogLevel slog.Level `help:"Least level to log: debug, info, warn or error." default:"info"`
+	LogLevel slog.Level `help:"Lowest level to log: debug, info, warn or error." default:"info"`
 	LogJSON  bool       `help:"Log as JSON."`
 }
 
@@ -29,10 +29,10 @@ func (l logging) logger() *slog.Logger {
 	return slog.New(slog.NewTextHandler(os.Stderr, o))
 }
 
-// closeTime is how long a stop may take to publish what is dirty.
+// closeTime is how long a stopping node may take to publish its dirty data.
 const closeTime = 60 * time.Second
 
-// minProcs is the least GOMAXPROCS of a node. A goroutine that waits for the disk or for /dev/fuse keeps its
+// minProcs is the minimum GOMAXPROCS of a node. A goroutine that waits for the disk or for /dev/fuse keeps its
 // processor until the runtime notices, and with two of those the cores stand idle.
 const minProcs = 8
 
@@ -62,27 +62,27 @@ func serve(ctx context.Context, cfg config.Config, log *slog.Logger, ready func(
 type hubCmd struct {
 	Start  hubRun    `cmd:"" name:"run" default:"withargs" help:"Run a hub node from a config file; 'run' may be left out."`
 	Token  hubToken  `cmd:"" help:"Print a token with which one more node can join the hub."`
-	Nodes  hubNodes  `cmd:"" help:"List the hub's nodes, and which groups each leads."`
-	Remove hubRemove `cmd:"" help:"Take a node out of the hub, dead or alive."`
-	Raise  hubRaise  `cmd:"" help:"After all nodes were upgraded: work at the new version. There is no way back."`
+	Nodes  hubNodes  `cmd:"" help:"List the hub's nodes, their state and the groups that each leads."`
+	Remove hubRemove `cmd:"" help:"Remove a node from the hub, whether or not it is running."`
+	Raise  hubRaise  `cmd:"" aliases:"finalize-upgrade" help:"Finalize an upgrade by raising the cluster version. Cannot be undone."`
 
-	Backup  hubBackup  `cmd:"" help:"Save the metadata to the bucket now; a hub does it by itself every hour."`
-	Restore hubRestore `cmd:"" help:"Make a hub whose disks are lost anew, from its bucket alone."`
-	Confirm hubConfirm `cmd:"" help:"After a restore: all is in order, and the bucket may be cleaned again."`
+	Backup  hubBackup  `cmd:"" help:"Back up the metadata to the bucket now. A hub also does this every hour."`
+	Restore hubRestore `cmd:"" help:"Rebuild a hub from the metadata backups in its bucket."`
+	Confirm hubConfirm `cmd:"" help:"Confirm a restore and re-enable garbage collection."`
 
-	Keys   hubKeys   `cmd:"" help:"List the keys that the bucket is encrypted with."`
-	Rotate hubRotate `cmd:"" help:"Replace a data key, or the master key."`
+	Keys   hubKeys   `cmd:"" help:"List the keys that encrypt the bucket."`
+	Rotate hubRotate `cmd:"" help:"Rotate a data key or the master key."`
 }
 
 type hubRun struct {
 	logging
-	Config string `arg:"" type:"existingfile" help:"TOML file with a [hub] table; a [spoke] table configures the spoke beside it."`
-	Join   string `help:"Become a node of the hub that this token is for; has no effect once that is done." placeholder:"TOKEN"`
+	Config string `arg:"" type:"existingfile" help:"TOML file with a [hub] table. An optional [spoke] table configures the spoke in the hub's process."`
+	Join   string `help:"Join the hub that issued this token. Ignored once the node has joined." placeholder:"TOKEN"`
 }
 
 // Help is shown by --help.
 func (hubRun) Help() string {
-	return `The least a file needs:
+	return `A config file for a hub on S3:
 
   [hub]
   data = "/var/lib/spokefs/hub"
@@ -94,16 +94,16 @@ func (hubRun) Help() string {
   bucket = "spokefs"
   credentials = "/etc/spokefs/s3"
 
-Without [hub.bucket] packs are kept in a folder of data. Unknown keys are refused.
-Whether the bucket is encrypted is chosen before the first start: see 'spokefs hub keys --help'.
+Without [hub.bucket], content is stored inside the data directory. Unknown keys are refused.
+Encryption must be chosen before the first start: see 'spokefs hub keys --help'.
 
-A hub that survives the loss of a node has three of them, or five. Each has a file of its own with
+To survive the loss of a node, a hub needs three or five. Each has its own file, with the same bucket and:
 
   name = "hub-2"
-  cluster = "10.0.0.2:7071"     # where the others reach it
+  cluster = "10.0.0.2:7071"     # where the other nodes reach this one
 
-and the same bucket. Start the first one; then, for each of the others, 'spokefs hub token' at the first
-and 'spokefs hub FILE --join TOKEN' there.`
+Start the first node. For each further node, run 'spokefs hub token' on the first and
+'spokefs hub FILE --join TOKEN' on the new one.`
 }
 
 // Run implements the command.
@@ -129,7 +129,7 @@ func loadHub(path string) (config.Config, error) {
 	return cfg, err
 }
 
-// announce tells whoever started this process where things are.
+// announce prints the node's endpoints, and then "ready" for scripts that wait for it.
 func announce(p *node.Process) error {
 	s, err := p.Status(context.Background())
 	if err != nil {
@@ -144,7 +144,7 @@ func announce(p *node.Process) error {
 
 type hubToken struct {
 	target
-	TTL time.Duration `help:"How long the token is good; an hour at most." default:"1h"`
+	TTL time.Duration `help:"How long the token is valid; at most an hour." default:"1h"`
 }
 
 // Run implements the command.
@@ -164,7 +164,7 @@ func (c *hubNodes) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	rows := [][]string{{"NODE", "STATE", "SPOKES AT", "NODES AT", "LEADS"}}
+	rows := [][]string{{"NODE", "STATE", "ADDRESS", "CLUSTER ADDRESS", "LEADS"}}
 	for _, m := range all {
 		rows = append(rows, []string{m.Name, m.State, m.Addr, m.Cluster, strings.Join(m.Leads, ",")})
 	}
@@ -179,8 +179,8 @@ type hubRemove struct {
 
 // Help is shown by --help.
 func (hubRemove) Help() string {
-	return `The node is a member no more once the others have agreed; a running one ends. Replace a dead node by
-removing it and joining another with an empty data folder, which may have the same name.`
+	return `The node is removed once a majority has agreed, and stops if it is running. To replace a dead node, remove it and
+join one with an empty data directory. The new node may have the same name.`
 }
 
 // Run implements the command.

@@ -16,38 +16,37 @@ import (
 type importCmd struct {
 	target
 	Source  string `arg:"" help:"s3://bucket or s3://bucket/prefix."`
-	Into    string `arg:"" help:"NAMESPACE, or NAMESPACE:/path, which is made if need be."`
-	Migrate bool   `help:"Then copy the bytes into the hub's own bucket, in the background. Holds for later runs too."`
-	Wait    bool   `help:"Stay until the migration is over."`
-	Pause   bool   `help:"Let this import rest until it is run again."`
-	UID     uint32 `help:"Owner of new files and directories."`
-	GID     uint32 `help:"Their group."`
+	Into    string `arg:"" help:"NAMESPACE, or NAMESPACE:/path. The path is created if necessary."`
+	Migrate bool   `help:"Also copy the data into the hub's own bucket, in the background. Later runs then do so too."`
+	Wait    bool   `help:"Wait until the migration has finished."`
+	Pause   bool   `help:"Pause this import until it is run again."`
+	UID     uint32 `help:"User ID of new files and directories."`
+	GID     uint32 `help:"Group ID of new files and directories."`
 }
 
-// Help implements kong's HelpProvider.
+// Help is shown by --help.
 func (*importCmd) Help() string {
-	return `Each object becomes a file with its size and time. No byte is copied: the hub reads the object when
-somebody reads the file. The source is never written.
+	return `Each object becomes a file with the same size and modification time. No data is copied: the hub reads the object
+when a client reads the file. The source is never written.
 
-The hub does the work, and goes on where it was after a restart. This command only watches: Ctrl-C leaves
-the import running, and 'spokefs imports' shows it.
+The hub does the work, and resumes it after a restart. This command only shows the progress: Ctrl-C leaves the
+import running, and 'spokefs imports' shows it again.
 
-Run it again to pick up new, changed and deleted objects. Until then a file whose object has changed fails
-with an I/O error where it is not cached. Files that were written here are left alone.
+Run the import again to pick up new, changed and deleted objects. Until then, reading the uncached parts of a
+changed object fails with an I/O error. Files that were written through spokefs are left alone.
 
-The hub reaches the source with the endpoint and credentials of its own bucket, unless a [[hub.source]]
-in its file says otherwise.`
+The hub uses the endpoint and credentials of its own bucket, unless a [[hub.source]] in its config file has others.`
 }
 
 func (c *importCmd) request() (admin.ImportRequest, error) {
 	scheme, rest, ok := strings.Cut(c.Source, "://")
 	bucket, prefix, _ := strings.Cut(rest, "/")
 	if !ok || !strings.EqualFold(scheme, "s3") || bucket == "" {
-		return admin.ImportRequest{}, fmt.Errorf("%q is not s3://bucket/prefix", c.Source)
+		return admin.ImportRequest{}, fmt.Errorf("invalid source %q: want s3://bucket or s3://bucket/prefix", c.Source)
 	}
-	into, ok := parsePlace(c.Into)
+	into, ok := parsePortalPath(c.Into)
 	if !ok {
-		into = place{c.Into, "/"}
+		into = portalPath{c.Into, "/"}
 	}
 	folder := func(p string) string {
 		if p == "" {
@@ -72,7 +71,7 @@ func (c *importCmd) Run(ctx context.Context) error {
 	}
 	job, err := c.watch(ctx, node, &r)
 	if err != nil {
-		return fmt.Errorf("%w; the hub goes on with the import, see 'spokefs imports %s'", err, r.Namespace)
+		return fmt.Errorf("%w; the hub continues the import; see 'spokefs imports %s'", err, r.Namespace)
 	}
 	printLine(importProgress(&job))
 	for _, note := range job.Notes {
@@ -83,18 +82,18 @@ func (c *importCmd) Run(ctx context.Context) error {
 	}
 	switch {
 	case job.Error != "":
-		return fmt.Errorf("%s; the hub keeps trying, unless told to --pause", job.Error)
+		return fmt.Errorf("%s; the hub will retry until the import is paused with --pause", job.Error)
 	case job.Paused:
-		return errors.New("somebody has paused the import")
+		return errors.New("the import was paused")
 	case job.Unreadable > 0:
 		return fmt.Errorf("%d files could not be migrated; the hub's log has their keys and the reasons", job.Unreadable)
 	case job.Active():
-		printf("the files can be used; 'spokefs imports %s' shows how the migration goes\n", r.Namespace)
+		printf("the files can be used; 'spokefs imports %s' shows the migration's progress\n", r.Namespace)
 	}
 	return nil
 }
 
-// watch shows progress until there is nothing to wait for: on a terminal in one line, else a line in 5 s.
+// watch shows progress until there is nothing to wait for: in place on a terminal, and otherwise every 5 s.
 func (c *importCmd) watch(ctx context.Context, node *admin.Client, r *admin.ImportRequest) (namespace.Import, error) {
 	const poll, erase = 200 * time.Millisecond, "\r\x1b[K"
 	format, every := "%s\n", 25
@@ -109,7 +108,7 @@ func (c *importCmd) watch(ctx context.Context, node *admin.Client, r *admin.Impo
 		}
 		at := slices.IndexFunc(all, func(i namespace.Import) bool { return i.ID() == r.Spec.ID() })
 		if at < 0 {
-			return namespace.Import{}, errors.New("the hub does not list it")
+			return namespace.Import{}, errors.New("the hub does not list the import")
 		}
 		job := all[at]
 		if !job.Active() || job.Error != "" || job.Stage == namespace.ImportMigrating && !c.Wait {
@@ -122,7 +121,7 @@ func (c *importCmd) watch(ctx context.Context, node *admin.Client, r *admin.Impo
 	}
 }
 
-// importProgress says in a line how far an import is. A bucket does not tell how many objects it has.
+// importProgress formats an import's progress. There is no total, because a bucket does not report its size.
 func importProgress(i *namespace.Import) string {
 	line := fmt.Sprintf("%s: %d objects, %s", i.Stage, i.Listed, size(i.Bytes))
 	if i.Paused {
@@ -144,7 +143,7 @@ func importProgress(i *namespace.Import) string {
 
 type importsCmd struct {
 	target
-	Namespace string `arg:"" help:"Namespace to look at."`
+	Namespace string `arg:"" help:"The namespace."`
 }
 
 // Run implements the command.

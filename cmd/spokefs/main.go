@@ -1,5 +1,5 @@
-// Command spokefs is the one binary of spokefs: hub, spoke, mounts and the operator's verbs.
-// There is a file per command: flags and help here, the work in cmd/spokefs/node and below.
+// Command spokefs is the one binary of spokefs: hub, spoke, mounts and admin commands.
+// Each command has a file here with its flags, help and output. After changing them, run `make docs`.
 package main
 
 import (
@@ -16,15 +16,15 @@ import (
 
 // cli is the grammar: a field per command.
 type cli struct {
-	Up        upCmd        `cmd:"" help:"Run a hub and a spoke in one process, with defaults: the first thing to try."`
+	Up        upCmd        `cmd:"" help:"Run a hub and a spoke in one process with default settings. Start here."`
 	Demo      demoCmd      `cmd:"" help:"Load a real tree at a hub, read it at a spoke over a shaped link by FUSE, NFS and S3, and check every byte."`
 	Bench     benchCmd     `cmd:"" help:"Run benchmarks."`
-	Hub       hubCmd       `cmd:"" help:"Run a hub node from a config file."`
-	Spoke     spokeCmd     `cmd:"" help:"Run a spoke node, or make this machine one."`
+	Hub       hubCmd       `cmd:"" help:"Run and manage hub nodes."`
+	Spoke     spokeCmd     `cmd:"" help:"Run, join and manage spokes."`
 	Mount     mountCmd     `cmd:"" help:"Mount a portal on this machine through its spoke."`
-	Status    statusCmd    `cmd:"" help:"Tell how a node is."`
+	Status    statusCmd    `cmd:"" help:"Show node status."`
 	Namespace namespaceCmd `cmd:"" help:"Create and list namespaces."`
-	Portal    portalCmd    `cmd:"" help:"Create, list and remove portals: the subtrees that spokes show."`
+	Portal    portalCmd    `cmd:"" help:"Create, list and remove portals: the subtrees that spokes export."`
 	Key       keyCmd       `cmd:"" help:"Create, list and remove S3 keys."`
 	Ls        lsCmd        `cmd:"" help:"List a directory of a portal."`
 	Cat       catCmd       `cmd:"" help:"Print a file of a portal."`
@@ -33,27 +33,27 @@ type cli struct {
 	Pin       pinCmd       `cmd:"" help:"Fetch a subtree into a spoke's cache and keep it there."`
 	Unpin     unpinCmd     `cmd:"" help:"Remove the pins at and below a path."`
 	Evict     evictCmd     `cmd:"" help:"Drop a subtree from a spoke's cache."`
-	Import    importCmd    `cmd:"" help:"Make files of the objects in an S3 bucket, without copying them."`
-	Imports   importsCmd   `cmd:"" help:"List the imports of a namespace, and how far they are."`
+	Import    importCmd    `cmd:"" help:"Import the objects of an S3 bucket as files, without copying them."`
+	Imports   importsCmd   `cmd:"" help:"List a namespace's imports and their progress."`
 	Snapshot  snapshotCmd  `cmd:"" help:"Create, list, remove and schedule snapshots, and restore from them."`
-	History   historyCmd   `cmd:"" help:"List the versions that snapshots have of a file."`
-	Quota     quotaCmd     `cmd:"" help:"Limit namespaces and directories."`
-	Revoke    revokeCmd    `cmd:"" help:"Release files that are held for a spoke that is cut off."`
-	Outcome   outcomeCmd   `cmd:"" help:"At the hub: tell what became of a change whose outcome was unknown."`
+	History   historyCmd   `cmd:"" help:"List the versions of a file in snapshots."`
+	Quota     quotaCmd     `cmd:"" help:"Set, list and remove quotas on namespaces and directories."`
+	Revoke    revokeCmd    `cmd:"" help:"Release files that are held for an unreachable spoke."`
+	Outcome   outcomeCmd   `cmd:"" help:"Look up the result of an interrupted operation by its ID (hub only)."`
 	Jobs      jobsCmd      `cmd:"" help:"Show the jobs that are reading through this node, and what prefetch does for them."`
-	Explain   explainCmd   `cmd:"" help:"Say why a file is or is not in the cache."`
+	Explain   explainCmd   `cmd:"" help:"Explain why a file is or is not in the cache."`
 	Trace     traceCmd     `cmd:"" help:"Record the reads of a namespace at this node, for 'bench prefetch --trace'."`
-	Fsck      fsckCmd      `cmd:"" help:"Check the hub's metadata and its packs' index; prints each finding."`
-	GC        gcCmd        `cmd:"" name:"gc" help:"Explain every byte in the bucket, and collect garbage."`
-	Scrub     scrubCmd     `cmd:"" help:"Read and verify all packs of a namespace now, and heal the bad ones."`
-	Undelete  undeleteCmd  `cmd:"" name:"undelete-pack" help:"Take back packs that are condemned and not deleted yet."`
+	Fsck      fsckCmd      `cmd:"" help:"Check the hub's metadata and pack index, and optionally repair them."`
+	GC        gcCmd        `cmd:"" name:"gc" help:"Collect garbage, and account for every byte in the bucket."`
+	Scrub     scrubCmd     `cmd:"" help:"Verify all packs of a namespace now, and repair the damaged ones."`
+	Undelete  undeleteCmd  `cmd:"" name:"undelete-pack" help:"Recover condemned packs that have not been deleted yet."`
 	Version   versionCmd   `cmd:"" help:"Print the version."`
 }
 
 const about = `spokefs shows one set of files at many sites, coherent and at local speed.
 
-A hub keeps namespaces: metadata in a replicated log, content as deduplicated chunks in a bucket.
-Spokes elsewhere show portals of them as NFS, FUSE and S3.
+A hub stores namespaces: metadata in a replicated log, content as deduplicated chunks in a bucket.
+Spokes at other sites cache them, and export portals over NFS, FUSE and S3.
 
 Start with 'spokefs up', or 'spokefs demo' to see it work on a tree of yours.`
 

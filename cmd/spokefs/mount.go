@@ -12,15 +12,15 @@ import (
 type mountCmd struct {
 	logging
 	Portal string `arg:"" help:"Portal to mount."`
-	Dir    string `arg:"" help:"Directory to mount it on; made if it is not there." type:"path"`
-	Data   string `help:"Data folder of a node that has joined a hub." required:"" type:"path"`
-	Wan    string `help:"If the node is started: shape its link to the hub, as 40ms,200mbit."`
+	Dir    string `arg:"" help:"The mount point. It is created if necessary." type:"path"`
+	Data   string `help:"Data directory of a node that has joined a hub." required:"" type:"path"`
+	Wan    string `help:"If this command starts the node: simulate a slow link to the hub, such as 40ms,200mbit."`
 }
 
 // Help is shown by --help.
 func (mountCmd) Help() string {
-	return `Asks the node with that data folder to mount, and returns. Where none runs, runs the node in the
-foreground with this one mount, until it is interrupted.`
+	return `Asks the node with that data directory to mount the portal, and returns. If the node is not running, this command
+runs it in the foreground with that one mount, until it is interrupted.`
 }
 
 // Run implements the command.

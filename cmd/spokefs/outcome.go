@@ -10,7 +10,7 @@ import (
 
 type outcomeCmd struct {
 	target
-	ID string `arg:"" help:"From the spoke's log, or the S3 header x-spokefs-op-id."`
+	ID string `arg:"" help:"The operation's ID, from the spoke's log or the S3 header x-spokefs-op-id."`
 }
 
 // Run implements the command.
@@ -20,13 +20,13 @@ func (c *outcomeCmd) Run(ctx context.Context) error {
 	case err != nil:
 		return err
 	case o.Fate == namespace.Forgotten:
-		return errors.New("the hub does not know that session: outcomes are kept for 24 hours after its end")
+		return errors.New("unknown session: outcomes are kept for only 24 hours after a session ends")
 	case o.Fate == namespace.Never:
-		printLine("not carried out, and it will not be")
+		printLine("not applied, and it never will be")
 	case o.Fate == namespace.Pending:
-		printLine("not carried out so far; its session lives, so it still may be")
+		printLine("not applied so far; its session is still open, so it may be yet")
 	case len(o.Codes) == 0:
-		printLine("it reached the hub, which has not kept whether it succeeded")
+		printLine("it reached the hub, but the result was not kept")
 	default:
 		printLine("it reached the hub, with the result", o.Codes)
 	}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/spokefs/spokefs/fabric/admin"
@@ -9,18 +10,18 @@ import (
 )
 
 type quotaCmd struct {
-	Set    quotaSet    `cmd:"" help:"Limit what a namespace, or a directory and all below it, may hold."`
-	List   quotaList   `cmd:"" help:"List the quotas of a namespace, and what is used of them."`
-	Remove quotaRemove `cmd:"" help:"End a limit."`
+	Set    quotaSet    `cmd:"" help:"Limit the size of a namespace or a directory tree."`
+	List   quotaList   `cmd:"" help:"List a namespace's quotas and their usage."`
+	Remove quotaRemove `cmd:"" help:"Remove a quota."`
 }
 
-// limited is a directory of a namespace, as an operator names it.
-type limited struct {
-	Path string `arg:"" help:"NAMESPACE for all of it, or NAMESPACE:/path."`
+// quotaPath is the argument that names a quota's directory.
+type quotaPath struct {
+	Path string `arg:"" help:"NAMESPACE, or NAMESPACE:/path for one directory tree."`
 }
 
-func (l limited) quota() admin.Quota {
-	if p, ok := parsePlace(l.Path); ok {
+func (l quotaPath) quota() admin.Quota {
+	if p, ok := parsePortalPath(l.Path); ok {
 		return admin.Quota{Namespace: p.portal, Path: p.path}
 	}
 	return admin.Quota{Namespace: l.Path, Path: "/"}
@@ -28,9 +29,9 @@ func (l limited) quota() admin.Quota {
 
 type quotaSet struct {
 	target
-	limited
-	Bytes string `help:"Most bytes of data, such as 500GiB."`
-	Files int64  `help:"Most files and directories."`
+	quotaPath
+	Bytes string `help:"Maximum size of the data, such as 500GiB."`
+	Files int64  `help:"Maximum number of files and directories."`
 }
 
 // Run implements the command.
@@ -43,14 +44,14 @@ func (c *quotaSet) Run(ctx context.Context) error {
 		}
 	}
 	if q.Bytes, q.Inodes = size.Bytes, c.Files; q.Bytes == 0 && q.Inodes == 0 {
-		return fmt.Errorf("say --bytes, --files or both")
+		return errors.New("--bytes or --files is required, and must not be 0")
 	}
 	return c.node().SetQuota(ctx, q)
 }
 
 type quotaList struct {
 	target
-	Namespace string `arg:""`
+	Namespace string `arg:"" help:"The namespace."`
 }
 
 // Run implements the command.
@@ -75,7 +76,7 @@ func (c *quotaList) Run(ctx context.Context) error {
 
 type quotaRemove struct {
 	target
-	limited
+	quotaPath
 }
 
 // Run implements the command.

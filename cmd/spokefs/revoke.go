@@ -9,22 +9,22 @@ import (
 
 type revokeCmd struct {
 	target
-	Path       string `arg:"" help:"NAMESPACE for all that is held in it, or NAMESPACE:/path for what is at or below that."`
-	AcceptLoss bool   `required:"" help:"Say that others may go on without what fsync has acknowledged at that spoke."`
+	Path       string `arg:"" help:"NAMESPACE for all of its held files, or NAMESPACE:/path for those at or below a path."`
+	AcceptLoss bool   `required:"" help:"Confirm that other sites may continue without writes that fsync has acknowledged at that spoke."`
 }
 
-// Help is the long text of --help.
+// Help is shown by --help.
 func (*revokeCmd) Help() string {
-	return `A file is held when a spoke is cut off that has acknowledged writes to it under --durable=spoke.
-'spokefs status' at the hub lists such files. After this command other sites see them as they were last
-published. If the spoke comes back, its writes are applied where nobody has changed the file, and else
-put into /.spokefs-parked.`
+	return `A file is held when a spoke that has acknowledged writes to it under --durable=spoke becomes unreachable.
+'spokefs status' at the hub lists held files. After this command, other sites see them as they were last
+published. If the spoke comes back, its writes are applied to unchanged files, and moved to /.spokefs-parked
+otherwise.`
 }
 
 // Run implements the command.
 func (c *revokeCmd) Run(ctx context.Context) error {
 	l := admin.Loss{Namespace: c.Path, Path: "/"}
-	if p, ok := parsePlace(c.Path); ok {
+	if p, ok := parsePortalPath(c.Path); ok {
 		l = admin.Loss{Namespace: p.portal, Path: p.path}
 	}
 	released, err := c.node().AcceptLoss(ctx, l)
@@ -34,16 +34,16 @@ func (c *revokeCmd) Run(ctx context.Context) error {
 	return err
 }
 
-// heldRows is how many held files status prints of a namespace; --json has all.
+// heldRows is how many of a namespace's held files status prints; --json has all.
 const heldRows = 20
 
-// printWriteBack tells what of a namespace is not at the hub, where an operator may have to act.
+// printWriteBack reports a namespace's data that has not reached the hub.
 func printWriteBack(n *admin.Namespace) {
 	if n.Lapsed > 0 {
 		printf("%s: the lease lapsed %v ago\n", n.Name, n.Lapsed.Round(time.Second))
 	}
 	if n.Steps > 0 {
-		printf("%s: %d changes of names are not yet at the hub\n", n.Name, n.Steps)
+		printf("%s: %d deferred operations have not reached the hub\n", n.Name, n.Steps)
 	}
 	if n.Journal != "" {
 		printf("%s: durable=spoke on a %s journal; %d files and directories depend on it now\n", n.Name, n.Journal, n.SingleCopy)
@@ -51,10 +51,10 @@ func printWriteBack(n *admin.Namespace) {
 	if len(n.Held) == 0 {
 		return
 	}
-	printf("%s: %d held for spokes that are cut off; see 'spokefs revoke --help'\n", n.Name, len(n.Held))
+	printf("%s: %d held for unreachable spokes; see 'spokefs revoke --help'\n", n.Name, len(n.Held))
 	rows := [][]string{{"  HELD", "DIRTY AT", "SINCE", "UNTIL"}}
 	for _, h := range n.Held[:min(len(n.Held), heldRows)] {
-		until := "it is back"
+		until := "the spoke is back"
 		if !h.Until.IsZero() {
 			until = h.Until.Format(time.DateTime)
 		}

@@ -13,16 +13,16 @@ import (
 
 type scrubCmd struct {
 	target
-	Bad       bool   `help:"Only the packs that are known as bad: after objects were brought back."`
-	Namespace string `arg:"" help:"Namespace whose packs are read."`
+	Bad       bool   `help:"Verify only the packs that are known to be bad, for example after restoring their objects."`
+	Namespace string `arg:"" help:"The namespace."`
 }
 
 // Help is shown by --help.
 func (scrubCmd) Help() string {
-	return `A hub does this by itself within 30 days ('scrub' in [hub]); this command does it now, at full speed.
+	return `A hub scrubs in the background once per 30 days (scrub in [hub]). This command does it now, at full speed.
 
-What files need of a missing or damaged pack is copied into a new one: from what is intact of it, or
-from the cache of any spoke. For what is left the hub asks the spokes again every minute.`
+The blobs that files need from a missing or damaged pack are copied into a new one, from its intact parts or from
+any spoke's cache. The hub asks the spokes for the remaining blobs every minute.`
 }
 
 // Run implements the command.
@@ -39,13 +39,13 @@ func (c *scrubCmd) Run(ctx context.Context) error {
 		return err
 	}
 	if left.Blobs == 0 {
-		printLine("no file lacks anything of the packs that were read")
+		printLine("no damage: every referenced blob of the verified packs is intact")
 		return nil
 	}
 	for _, path := range left.Files {
 		printLine("affected", path)
 	}
-	return fmt.Errorf("scrub: %d blobs are not healed: bring the bad objects back, then run this with --bad; or write the files again", left.Blobs)
+	return fmt.Errorf("scrub: %d blobs could not be repaired: restore the bad objects and run scrub with --bad, or rewrite the files", left.Blobs)
 }
 
 func (c *scrubCmd) verify(ctx context.Context) (bad []string, err error) {

@@ -12,32 +12,32 @@ import (
 )
 
 type snapshotCmd struct {
-	Create   snapshotCreate   `cmd:"" help:"Keep a namespace, or a directory of it, as it is now."`
+	Create   snapshotCreate   `cmd:"" help:"Take a snapshot of a namespace or a directory tree."`
 	List     snapshotList     `cmd:"" help:"List the snapshots of a namespace."`
 	Remove   snapshotRemove   `cmd:"" help:"Remove a snapshot."`
-	Restore  snapshotRestore  `cmd:"" help:"Bring a file or tree back from a snapshot, without copying its bytes."`
+	Restore  snapshotRestore  `cmd:"" help:"Restore a file or tree from a snapshot, without copying its data."`
 	Schedule snapshotSchedule `cmd:"" help:"Show or set when snapshots are taken, and which are kept."`
 }
 
 type snapshotCreate struct {
 	target
 	Namespace string `arg:"" help:"NAMESPACE, or NAMESPACE:/path for one directory."`
-	Name      string `arg:"" help:"It is then at .snapshot/NAME of every directory that it has, over every protocol."`
-	Crash     bool   `help:"Do not wait for what is written at spokes and not published yet."`
+	Name      string `arg:"" help:"The snapshot appears as .snapshot/NAME in each of its directories, over every protocol."`
+	Crash     bool   `help:"Do not wait for writes that spokes have not published yet."`
 }
 
 // Run implements the command.
 func (c *snapshotCreate) Run(ctx context.Context) error {
-	p, ok := parsePlace(c.Namespace)
+	p, ok := parsePortalPath(c.Namespace)
 	if !ok {
-		p = place{c.Namespace, "/"}
+		p = portalPath{c.Namespace, "/"}
 	}
 	return c.node().TakeSnapshot(ctx, admin.Snapshot{Namespace: p.portal, Path: p.path, Name: c.Name, Crash: c.Crash})
 }
 
 type snapshotList struct {
 	target
-	Namespace string `arg:""`
+	Namespace string `arg:"" help:"The namespace."`
 }
 
 // Run implements the command.
@@ -48,7 +48,7 @@ func (c *snapshotList) Run(ctx context.Context) error {
 	}
 	rows := [][]string{{"SNAPSHOT", "PATH", "TAKEN", "BY"}}
 	for _, s := range all {
-		by := "hand"
+		by := "operator"
 		if s.Auto {
 			by = "schedule"
 		}
@@ -60,8 +60,8 @@ func (c *snapshotList) Run(ctx context.Context) error {
 
 type snapshotRemove struct {
 	target
-	Namespace string `arg:""`
-	Name      string `arg:""`
+	Namespace string `arg:"" help:"The namespace."`
+	Name      string `arg:"" help:"The snapshot's name."`
 }
 
 // Run implements the command.
@@ -71,14 +71,14 @@ func (c *snapshotRemove) Run(ctx context.Context) error {
 
 type snapshotRestore struct {
 	target
-	Path     string `arg:"" help:"portal:/path, as it was called then."`
-	Snapshot string `arg:""`
-	To       string `help:"Path in the portal to put it at. Default: where it was. Files there are replaced, others stay." placeholder:"/PATH"`
+	Path     string `arg:"" help:"What to restore, as portal:/path at the time of the snapshot."`
+	Snapshot string `arg:"" help:"The snapshot's name."`
+	To       string `help:"Destination in the portal. Default: the original path. Files of the same name are replaced; others stay." placeholder:"/PATH"`
 }
 
 // Run implements the command.
 func (c *snapshotRestore) Run(ctx context.Context) error {
-	p, err := mustPlace(c.Path)
+	p, err := requirePortalPath(c.Path)
 	if err != nil {
 		return err
 	}
@@ -87,9 +87,9 @@ func (c *snapshotRestore) Run(ctx context.Context) error {
 
 type snapshotSchedule struct {
 	target
-	Namespace string            `arg:""`
-	Keep      map[string]uint32 `help:"Keep the first snapshot of each of the last COUNT periods of that length that had one. May be given several times; one is taken in each of the shortest periods." placeholder:"1h=24"`
-	Never     bool              `help:"Take none from now on; those there are stay."`
+	Namespace string            `arg:"" help:"The namespace."`
+	Keep      map[string]uint32 `help:"PERIOD=COUNT keeps the first snapshot of each of the last COUNT periods that have one. May be repeated; a snapshot is taken once per shortest period." placeholder:"1h=24"`
+	Never     bool              `help:"Disable scheduled snapshots. Existing snapshots are kept."`
 }
 
 // Run implements the command.
@@ -119,12 +119,12 @@ func (c *snapshotSchedule) Run(ctx context.Context) error {
 
 type historyCmd struct {
 	target
-	Path string `arg:"" help:"portal:/path"`
+	Path string `arg:"" help:"The file, as portal:/path."`
 }
 
 // Run implements the command.
 func (c *historyCmd) Run(ctx context.Context) error {
-	p, err := mustPlace(c.Path)
+	p, err := requirePortalPath(c.Path)
 	if err != nil {
 		return err
 	}

@@ -8,18 +8,20 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/cmd/spokefs/node"
+	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/spokenode"
+	"github.com/spokefs/spokefs/fabric/system"
 )
 
 type spokeCmd struct {
 	Start    spokeRun      `cmd:"" name:"run" help:"Run a spoke node from a config file."`
-	Join     spokeJoin     `cmd:"" help:"Make a data folder of this machine a node of a spoke, by a token from the hub."`
-	Token    spokeToken    `cmd:"" help:"At the hub: make a spoke known and print a token for one node of it."`
-	List     spokeList     `cmd:"" help:"At the hub: list the spokes and what they are granted."`
-	Grant    spokeGrant    `cmd:"" help:"At the hub: say what a spoke may do in a namespace."`
-	Withdraw spokeWithdraw `cmd:"" help:"At the hub: take a namespace from a spoke."`
-	Revoke   spokeRevoke   `cmd:"" help:"At the hub: let a spoke in no more."`
+	Join     spokeJoin     `cmd:"" help:"Join this machine to a spoke, with a token from the hub."`
+	Token    spokeToken    `cmd:"" help:"Register a spoke and print a join token for it (hub only)."`
+	List     spokeList     `cmd:"" help:"List the spokes and their grants (hub only)."`
+	Grant    spokeGrant    `cmd:"" help:"Set what a spoke may do in a namespace (hub only)."`
+	Withdraw spokeWithdraw `cmd:"" help:"Remove a spoke's access to a namespace (hub only)."`
+	Revoke   spokeRevoke   `cmd:"" help:"Revoke a spoke: end its sessions and stop renewing its certificates (hub only)."`
 }
 
 type spokeRun struct {
@@ -29,7 +31,7 @@ type spokeRun struct {
 
 // Help is shown by --help.
 func (spokeRun) Help() string {
-	return `The least a file needs, after 'spokefs spoke join':
+	return `A config file for a node that has run 'spokefs spoke join':
 
   [spoke]
   data = "/var/lib/spokefs/spoke"
@@ -44,11 +46,10 @@ func (spokeRun) Help() string {
   portal = "data"
   dir = "/mnt/data"
 
-memory = "2GiB" in [spoke] is what the process aims to stay within.
-Each front end is served only if it is named. Unknown keys are refused.
+Only the front ends that the file names are started. Unknown keys are refused.
 
-After a kill -9, start it again: it takes away the dead mounts of the killed process, also if that waits for
-one of them and does not end, and publishes what was written.`
+After a crash or kill -9, start the node again. It removes the dead mounts of the old process, even if that is
+stuck on one of them, and publishes the writes in its journal.`
 }
 
 // Run implements the command.
@@ -64,8 +65,8 @@ func (c *spokeRun) Run(ctx context.Context) error {
 }
 
 type spokeJoin struct {
-	Token string `arg:"" help:"The token that 'spokefs spoke token' printed at the hub. It works once, within an hour."`
-	Data  string `help:"Data folder of the node. One that has joined this spoke before keeps its name and journal." required:"" type:"path"`
+	Token string `arg:"" help:"The token that 'spokefs spoke token' printed at the hub."`
+	Data  string `help:"The node's data directory. One that has joined this spoke before keeps its name and journal." required:"" type:"path"`
 }
 
 // Run implements the command.
@@ -73,15 +74,15 @@ func (c *spokeJoin) Run(ctx context.Context) error {
 	if err := spokenode.Join(ctx, c.Data, c.Token, node.Host(slog.Default())); err != nil {
 		return err
 	}
-	printf("joined; run it with a config file whose [spoke] has data = %q\n", c.Data)
+	printf("joined; now run 'spokefs spoke run FILE' with data = %q in the file's [spoke] table\n", c.Data)
 	return nil
 }
 
 type spokeToken struct {
 	target
 	Spoke     string        `arg:"" help:"The spoke's name."`
-	Namespace []string      `help:"Namespaces to grant in addition to those it has; ro:NAME to read only. A revoked spoke is admitted again with only these."`
-	TTL       time.Duration `help:"How long the token is good." default:"1h"`
+	Namespace []string      `help:"Namespaces to grant in addition to those it has; ro:NAME for read-only. A revoked spoke is readmitted with only these."`
+	TTL       time.Duration `help:"How long the token is valid; at most an hour for a single use." default:"1h"`
 	Uses      int           `help:"How many nodes may use it." default:"1"`
 }
 
@@ -120,8 +121,19 @@ func (c *spokeList) Run(ctx context.Context) error {
 
 type spokeRevoke struct {
 	target
-	Spoke string `arg:""`
+	Spoke string `arg:"" help:"The spoke's name."`
 }
 
 // Run implements the command.
 func (c *spokeRevoke) Run(ctx context.Context) error { return c.node().Revoke(ctx, c.Spoke) }
+
+// tokenFor asks a hub for a join token that grants namespaces to a spoke. The prefix "ro:" makes a grant
+// read-only.
+func tokenFor(ctx context.Context, n *admin.Client, spoke string, namespaces []string, ttl time.Duration, uses int) (string, error) {
+	j := admin.Join{Spoke: spoke, TTL: ttl, Uses: uses}
+	for _, name := range trimmed(namespaces) {
+		name, ro := strings.CutPrefix(name, "ro:")
+		j.Grants = append(j.Grants, system.Grant{Namespace: name, ReadOnly: ro})
+	}
+	return n.Token(ctx, j)
+}

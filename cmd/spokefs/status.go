@@ -15,7 +15,7 @@ import (
 
 type statusCmd struct {
 	target
-	JSON bool `help:"Print all of it as JSON."`
+	JSON bool `help:"Print the full status as JSON."`
 }
 
 // Run implements the command.
@@ -43,7 +43,7 @@ func (c *statusCmd) Run(ctx context.Context) error {
 		}
 		printLine("hub nodes:", strings.Join(nodes, ", "))
 	}
-	printStanding(&s)
+	printVersions(&s)
 	rows := [][]string{{"NAMESPACE", "STATE", "SESSIONS", "DIRTY", "PARKED", "BYTES", "FILES"}}
 	for _, n := range s.Namespaces {
 		state := n.State
@@ -70,7 +70,7 @@ func (c *statusCmd) Run(ctx context.Context) error {
 			printf("%s was restored or rolled back: check it with 'spokefs fsck', then run 'spokefs hub confirm'\n", n.Name)
 		}
 		if n.Lost > 0 {
-			printf("%s lacks %d blobs in the bucket: 'spokefs scrub --bad %[1]s' names the files\n", n.Name, n.Lost)
+			printf("%s: %d blobs are missing from the bucket; 'spokefs scrub --bad %[1]s' lists the affected files\n", n.Name, n.Lost)
 		}
 	}
 	printf("cache %s of %s, %d hits, %d misses, %d corrupt\n", size(s.Cache.Bytes), size(s.Cache.Limit), s.Cache.Hits, s.Cache.Misses, s.Cache.Corrupt)
@@ -86,21 +86,21 @@ func (c *statusCmd) Run(ctx context.Context) error {
 		printf("bucket %d PUT, %d GET, %d other requests\n", r.Puts, r.Gets, r.All()-r.Puts-r.Gets)
 	}
 	if s.Bucket.Fault != "" {
-		printLine("the bucket fails:", s.Bucket.Fault)
+		printLine("PROBLEM: bucket requests are failing:", s.Bucket.Fault)
 	}
 	printf("wan   %s received, %s sent; clients read %s\n", size(s.Wan.Received), size(s.Wan.Sent), size(s.Wan.Asked))
 	return nil
 }
 
-// printStanding tells on what terms the node works with the others.
-func printStanding(s *admin.Status) {
-	printf("speaks %v; the hub works at level %d\n", s.Speaks, s.Level)
-	what := "authority"
+// printVersions prints the cluster version and the state of the node's certificate.
+func printVersions(s *admin.Status) {
+	printf("cluster version %d; this node supports %v\n", s.Level, s.Speaks)
+	what := "certificate authority"
 	if s.Role == "spoke" {
 		what = "certificate"
 	}
 	printf("%s valid until %s\n", what, s.Expires.Local().Format(time.DateTime))
 	if s.Renewal != "" {
-		printLine("its renewal fails:", s.Renewal)
+		printLine("PROBLEM: certificate renewal is failing:", s.Renewal)
 	}
 }

@@ -21,22 +21,22 @@ import (
 )
 
 type upCmd struct {
-	Data  string `help:"Folder of all state; it survives stop and start." default:"${data}" type:"path"`
-	Wan   string `help:"Shape the link between hub and spoke, as 40ms,200mbit." placeholder:"RTT,RATE"`
-	NFS   string `name:"nfs" help:"Address of NFS and MOUNT." default:"127.0.0.1:12049"`
-	S3    string `name:"s3" help:"Address of S3." default:"127.0.0.1:19000"`
-	Hub   string `help:"Address of the hub." default:"127.0.0.1:17070"`
-	Mount string `help:"Mount point of the portal; empty: mnt in the data folder." type:"path"`
-	Debug bool   `help:"Log what happens."`
+	Data  string `help:"Directory for all state, which is kept across restarts." default:"${data}" type:"path"`
+	Wan   string `help:"Simulate a slow link between hub and spoke, such as 40ms,200mbit." placeholder:"RTT,RATE"`
+	NFS   string `name:"nfs" help:"Listen address for NFS and MOUNT." default:"127.0.0.1:12049"`
+	S3    string `name:"s3" help:"Listen address for S3." default:"127.0.0.1:19000"`
+	Hub   string `help:"Listen address of the hub." default:"127.0.0.1:17070"`
+	Mount string `help:"FUSE mount point. Default: mnt in the data directory." type:"path"`
+	Debug bool   `help:"Log debug messages."`
 }
 
 // Help is shown by --help.
 func (upCmd) Help() string {
-	return `One process runs a hub with one voter, its packs in a local folder, and a spoke that reaches it over
-gRPC and TLS. They serve one namespace, "main". Stop it with Ctrl-C; start it again and all is there.`
+	return `Runs a hub of one node that stores its content in a local directory, and a spoke that connects to it over gRPC and
+TLS. They serve one namespace, "main". Stop it with Ctrl-C; the files are still there at the next start.`
 }
 
-// upFiles are the folders of an `up`.
+// hubData and spokeData return the data directories of the two nodes.
 func (c *upCmd) hubData() string   { return filepath.Join(c.Data, "hub") }
 func (c *upCmd) spokeData() string { return filepath.Join(c.Data, "spoke") }
 
@@ -63,7 +63,7 @@ func (c *upCmd) Run(ctx context.Context) error {
 	})
 }
 
-// prepare makes the namespace and the spoke's node, the first time.
+// prepare creates the namespace and joins the spoke, unless an earlier run has.
 func prepare(ctx context.Context, hub *node.Process, spokeData string) error {
 	err := hub.CreateNamespace(ctx, "main")
 	if err != nil && !errors.Is(err, fabric.Exist) {
@@ -123,12 +123,12 @@ func (c *upCmd) spoke(ctx context.Context, hub *node.Process, log *slog.Logger) 
 		if err != nil {
 			return err
 		}
-		c.tell(s, key, noFUSE)
+		c.printUsage(s, key, noFUSE)
 		return nil
 	})
 }
 
-// key returns the S3 key of an `up`, made once and kept in its folder. One that was removed stays removed.
+// key returns the S3 key of an `up`, created once and kept in its data directory. One that was removed stays removed.
 func (c *upCmd) key(ctx context.Context, hub *node.Process) (system.Key, error) {
 	file := filepath.Join(c.Data, "s3-key")
 	p, _ := os.ReadFile(file) // none at the first start
@@ -146,8 +146,8 @@ func (c *upCmd) key(ctx context.Context, hub *node.Process) (system.Key, error) 
 	return k, hub.SetKey(ctx, k)
 }
 
-// tell prints how to use what runs.
-func (c *upCmd) tell(s admin.Status, key system.Key, noFUSE error) {
+// printUsage prints how to reach each protocol.
+func (c *upCmd) printUsage(s admin.Status, key system.Key, noFUSE error) {
 	printLine("spokefs is up: a hub and a spoke in one process.")
 	for _, e := range s.Endpoints {
 		switch e.Protocol {
@@ -161,7 +161,7 @@ func (c *upCmd) tell(s admin.Status, key system.Key, noFUSE error) {
 		}
 	}
 	if noFUSE != nil {
-		printf("  FUSE   not here: %v\n", noFUSE)
+		printf("  FUSE   unavailable: %v\n", noFUSE)
 	}
 	socket := ""
 	if c.Data != filepath.Clean(defaultData()) || os.Getenv("SPOKEFS_SOCKET") != "" {

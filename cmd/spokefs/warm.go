@@ -32,7 +32,7 @@ type subtreeArg struct {
 }
 
 func (a subtreeArg) subtree(ctx context.Context) (admin.Subtree, error) {
-	if p, ok := parsePlace(a.Path); ok {
+	if p, ok := parsePortalPath(a.Path); ok {
 		return admin.Subtree{Portal: p.portal, Path: p.path}, nil
 	}
 	status, err := a.spokeNode().Status(ctx)
