@@ -14,7 +14,7 @@ export SPOKEFS_REQUIRE_TOOLS = 1
 endif
 export CGO_ENABLED ?= 0
 
-.PHONY: release prefetch help build up demo test e2e faults chaos race sim index cachescale import soak explore mutants fuzz bench lint clean
+.PHONY: docs release prefetch help build up demo test e2e faults chaos race sim index cachescale import soak explore mutants fuzz bench lint clean
 
 help: ## this list
 	@grep -hE '^[a-z0-9]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 12
@@ -86,6 +86,9 @@ bench: build ## the figures to reach, into docs/benchmarks.md (SCALE=0.05: a tri
 	$(GO) build -trimpath -o bin/bench ./e2e/bench/run
 	tools=$$(e2e/tools.sh bench) && eval "$$tools" && ./bin/bench -scale $(SCALE) -gonfs bin/gonfs \
 		$(if $(filter 1,$(SCALE)),-page docs/benchmarks.md) $(BENCH)
+
+docs: ## generate docs/reference/{cli,config}.md from the help texts and from fabric/config
+	$(GO) test -count=1 ./cmd/spokefs -run 'Test(CLI|Config)Reference' -update
 
 release: build ## record this commit's API, commands, config keys, routes and a small store, for later commits to keep (as root)
 	name=$$(git rev-parse --short=7 HEAD) && $(GO) test -count=1 ./e2e/compat ./cmd/spokefs -run 'TestAPI|TestReleasedInterface' -record $$name && \

@@ -60,7 +60,7 @@ type Hub struct {
 	// Encryption names the master keys that encrypt the bucket: 64 hexadecimal digits each, the current one first.
 	// Whether a bucket is encrypted is decided at the hub's first start.
 	Encryption Encryption `toml:"encryption"`
-	// Sources describe how to reach a bucket that is imported. Without an entry, the settings of `[hub.bucket]`
+	// Sources says how to reach one bucket that is imported. Without an entry, the settings of `[hub.bucket]`
 	// apply. All nodes of a hub need the same entries.
 	Sources []Source `toml:"source"`
 
