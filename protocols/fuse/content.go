@@ -24,8 +24,8 @@ func (f *files) file(fh uint64) *openFile {
 	return f.open[fh]
 }
 
-// opened opens an inode as the flags of open(2) say, beside those of m, and fills the answer.
-func (f *files) opened(ctx context.Context, fs fabric.FS, a *fabric.Attr, flags uint32, m fabric.OpenMode, out *fuse.OpenOut) error {
+// openInode opens an inode with the flags of open(2) in addition to m, and fills the reply.
+func (f *files) openInode(ctx context.Context, fs fabric.FS, a *fabric.Attr, flags uint32, m fabric.OpenMode, out *fuse.OpenOut) error {
 	switch flags & syscall.O_ACCMODE {
 	case syscall.O_RDONLY:
 		m |= fabric.OpenRead
@@ -43,7 +43,7 @@ func (f *files) opened(ctx context.Context, fs fabric.FS, a *fabric.Attr, flags 
 	out.OpenFlags = cacheFlags(flags, a, f.directMaps)
 	o.direct = out.OpenFlags&fuse.FOPEN_DIRECT_IO != 0
 	if f.readOnly && !o.write {
-		out.OpenFlags |= fuse.FOPEN_NOFLUSH // a close has nothing to tell, locks neither: a request less
+		out.OpenFlags |= fuse.FOPEN_NOFLUSH // a close has no errors to report and no locks to free
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -65,7 +65,7 @@ func (f *files) Create(cancel <-chan struct{}, in *fuse.CreateIn, name string, o
 	return f.status(fabric.Stale)
 }
 
-// create makes and opens a file. The mode bits do not bind the open that creates (N14).
+// create creates and opens a file. As in POSIX, the new file's mode bits do not restrict this open.
 func (f *files) create(ctx context.Context, in *fuse.CreateIn, name string, out *fuse.CreateOut) error {
 	fs, dir, m := f.as(ctx, &in.InHeader), f.ino(in.NodeId), fabric.OpenOwner
 	a, _, err := fs.Make(ctx, dir, name, fabric.NodeSpec{Type: fabric.TypeFile, Mode: uint16(in.Mode) & fabric.ModeAll})
@@ -79,12 +79,12 @@ func (f *files) create(ctx context.Context, in *fuse.CreateIn, name string, out 
 		}
 	}
 	if err == nil {
-		err = f.opened(ctx, fs, &a, in.Flags, m, &out.OpenOut)
+		err = f.openInode(ctx, fs, &a, in.Flags, m, &out.OpenOut)
 	}
 	if err != nil {
 		return err
 	}
-	if taken && in.Flags&syscall.O_TRUNC != 0 { // the kernel takes the file for new, and will not ask
+	if taken && in.Flags&syscall.O_TRUNC != 0 { // the kernel believes that the file is new, and will not truncate it
 		cut, err := fs.SetAttr(ctx, a.Ino, fabric.SetAttr{Set: fabric.SetSize})
 		if err != nil {
 			f.Release(nil, &fuse.ReleaseIn{Fh: out.Fh})
@@ -111,7 +111,7 @@ func (f *files) Open(cancel <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut)
 		}
 	}
 	if err == nil {
-		err = f.opened(ctx, fs, &a, in.Flags, 0, out)
+		err = f.openInode(ctx, fs, &a, in.Flags, 0, out)
 	}
 	f.retries.end(in.Pid)
 	return f.status(f.retries.expect(in.Pid, err))
@@ -132,8 +132,8 @@ func (f *files) Read(cancel <-chan struct{}, in *fuse.ReadIn, buf []byte) (fuse.
 	return fuse.ReadResultData(buf[:n]), fuse.OK
 }
 
-// Write implements fuse.RawFileSystem. Written-back pages of a shared map come here too, and go
-// where they belong also in a file opened with O_APPEND.
+// Write implements fuse.RawFileSystem. Written-back pages of a shared map come here too. They keep
+// their offsets even in a file opened with O_APPEND.
 func (f *files) Write(cancel <-chan struct{}, in *fuse.WriteIn, data []byte) (uint32, fuse.Status) {
 	ctx := f.beginChange(cancel, in.Pid)
 	defer ctx.end()

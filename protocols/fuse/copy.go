@@ -9,10 +9,10 @@ import (
 )
 
 const (
-	// cloneFrom is the length from which a copy is a change at the hub, which moves no bytes but takes
-	// its time; below, bytes are read and written here.
+	// cloneFrom is the length from which a copy is a clone at the hub, which moves no bytes but takes round trips.
+	// Shorter copies are read and written locally.
 	cloneFrom = 1 << 20
-	// maxCopy is the most that one call copies: the answer has 32 bits.
+	// maxCopy is the most that one call copies: the reply has 32 bits.
 	maxCopy = 1 << 30
 )
 
@@ -49,8 +49,8 @@ func (f *files) CopyFileRange(cancel <-chan struct{}, in *fuse.CopyFileRangeIn) 
 	return uint32(n), f.status(err)
 }
 
-// clone puts a part of a file into another, or the same, at an offset. It fails where the mode bits
-// say no to what the open files may, and if the target changes meanwhile.
+// clone puts a part of a file into another, or the same, at an offset. It fails if the current mode bits
+// forbid it, even though the files are open, and if the target changes meanwhile.
 func (f *files) clone(ctx context.Context, fs fabric.FS, to fabric.File, src fabric.Part, off int64) error {
 	if err := extend(ctx, to, off); err != nil {
 		return err

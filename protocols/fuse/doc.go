@@ -1,24 +1,25 @@
-// Package fuse shows a portal as a file system of the local kernel. Each operation is a short
-// translation to fabric.FS; node ids are inode numbers, so there is no table of paths.
+// Package fuse mounts a portal in the local kernel. Each operation is a short translation to fabric.FS. Node IDs are
+// inode numbers, so there is no table of paths.
 //
 // # What the kernel caches
 //
-// Attributes for as long as Attr.Fresh says, which ends with the lease. Pages of files opened for
-// reading, dropped by recalls and by other front ends' changes (the mount is an Observer); files
-// opened for writing bypass the page cache where the kernel can still map them (pages.go).
-// Names not at all on read-write portals, where a
-// notification about a name can wait for a request that waits for it (A14); on read-only ones as
-// long as attributes, those of directories for a moment (entry.go).
+//   - Attributes, for as long as Attr.Fresh says, which ends with the lease.
+//   - Pages of files that are open for reading. The mount is an Observer, and drops them on a recall or a change by
+//     another front end. Writers bypass the page cache wherever the kernel can still map their files (pages.go).
+//   - Names, on read-only portals only (entry.go). Elsewhere, invalidating a name could deadlock with a request that
+//     changes its directory.
 //
-// # Locks and goroutines
+// # Requests and signals
 //
-// go-fuse runs a goroutine per request. A notification to the kernel is sent with no lock held and
-// never from a request. A fatal signal to the caller ends a request at once. A handled one ends it
-// only if it changes nothing and the node is cut off from its hub (Config.Grace).
+// go-fuse runs a goroutine per request. Notifications to the kernel are sent with no lock held, and never from a
+// request. A fatal signal to the caller ends a request at once. A handled signal ends it only if it changes nothing
+// and the node's lease has lapsed (Config.Grace).
 //
-// flock and fcntl locks on a read-write portal are the hub's, and reach all sites; on a read-only one
-// they are the kernel's own, for this mount alone.
+// # Locks and close
 //
-// A close frees fcntl locks (FLUSH), starts the flush and does not wait for it: that, and the end of
-// flock locks, comes with RELEASE. Under Policy.SyncOnClose it waits as fsync does.
+// On a read-write portal, flock and fcntl locks are kept by the hub and bind all sites. On a read-only portal the
+// kernel keeps them, for this mount only.
+//
+// A close frees the process's fcntl locks (FLUSH). The last close frees flock locks and starts to publish the file
+// (RELEASE), and does not wait for either. Under Policy.SyncOnClose a close waits as fsync does.
 package fuse

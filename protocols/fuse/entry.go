@@ -11,18 +11,18 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// On a read-only portal the kernel keeps a name under the right on the inode that it names: whoever removes
-// or moves the name recalls that right. So the name has to go whenever the inode is invalidated (A14).
+// On a read-only portal the kernel caches a name under the read right on the inode that it names, which a removal or
+// rename recalls. So the name must be dropped whenever the inode is invalidated.
 
-// A directory's name is not taken from the kernel, which would detach what is mounted below it and fail getcwd
-// in it though nothing may have changed. It is kept for dirNameTime, which is waited out in full, since the kernel
-// counts from when the caller woke up; dirNameSlack is for its coarse clock.
+// A directory's name is never invalidated, because that would detach mounts below it and make getcwd fail there,
+// although nothing may have changed. It is cached for only dirNameTime, and an invalidation waits that long in full,
+// since the kernel counts from when the caller woke up. dirNameSlack allows for the kernel's coarse clock.
 const (
 	dirNameTime  = 50 * time.Millisecond
 	dirNameSlack = 20 * time.Millisecond
 )
 
-// keptName is the one name of a node that the kernel may have.
+// keptName is the one name of a node that the kernel may have cached.
 type keptName struct {
 	parent uint64
 	name   string
@@ -30,8 +30,8 @@ type keptName struct {
 	asked  uint64 // files.drops when it was given
 }
 
-// found is entry for a name that was looked up or listed; asked is what files.drops was before that. What an
-// invalidation may have overtaken is not kept: the kernel ignores those of nodes that it does not have yet.
+// found fills the reply for a name that was looked up or listed. asked is files.drops from before the lookup. If an
+// invalidation has begun since, the reply must not be cached, because the kernel ignores those of nodes it does not know yet.
 func (f *files) found(parent uint64, name string, a fabric.Attr, asked uint64, out *fuse.EntryOut) {
 	f.entry(&a, out)
 	f.mu.Lock()
@@ -51,10 +51,10 @@ func (f *files) found(parent uint64, name string, a fabric.Attr, asked uint64, o
 	f.names[out.NodeId] = keptName{parent, strings.Clone(name), dir, asked}
 }
 
-// dropNames returns when the kernel no longer uses the names that it has of nodes, or ctx has ended. It may have
+// dropNames returns when the kernel no longer uses its cached names of nodes, or ctx has ended. It may have
 // to wait for requests in their directories. drops is the number of the invalidation.
 func (f *files) dropNames(ctx context.Context, nodes []uint64, drops uint64) {
-	outlast := sync.OnceFunc(func() { time.Sleep(dirNameTime + dirNameSlack) })
+	waitForExpiry := sync.OnceFunc(func() { time.Sleep(dirNameTime + dirNameSlack) })
 	for _, node := range nodes {
 		f.mu.Lock()
 		kept, ok := f.names[node]
@@ -63,12 +63,12 @@ func (f *files) dropNames(ctx context.Context, nodes []uint64, drops uint64) {
 		case !ok || ctx.Err() != nil:
 			continue
 		case kept.dir:
-			outlast()
+			waitForExpiry()
 		default:
 			f.server.EntryNotify(kept.parent, kept.name)
 		}
 		f.mu.Lock()
-		if f.names[node].asked < drops { // else it was given anew meanwhile
+		if f.names[node].asked < drops { // otherwise it was looked up again meanwhile
 			delete(f.names, node)
 		}
 		f.mu.Unlock()

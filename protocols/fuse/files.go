@@ -17,7 +17,7 @@ import (
 
 // files implements fuse.RawFileSystem over one portal.
 type files struct {
-	fuse.RawFileSystem // answers ENOSYS to what is not here
+	fuse.RawFileSystem // answers ENOSYS to all other operations
 	portal             fabric.Portal
 	root               fabric.Ino
 	readOnly           bool
@@ -41,7 +41,7 @@ type files struct {
 	pageWrites map[uint64]int         // by node; see countPageWrite
 	lastAttrs  map[uint64]fuse.Attr   // of known nodes that can be in use without keeping their inode alive
 	groups     map[fuse.Caller]groups
-	explained  time.Time // when the log was last told of an EIO
+	lastEIOLog time.Time // when an EIO was last logged
 }
 
 func newFiles(cfg Config, p fabric.Portal, log *slog.Logger) *files {
@@ -57,7 +57,7 @@ func newFiles(cfg Config, p fabric.Portal, log *slog.Logger) *files {
 // String implements fuse.RawFileSystem.
 func (f *files) String() string { return "spokefs:" + f.portal.Name() }
 
-// ino is the inode of a node id: the kernel calls the root 1.
+// ino returns the inode of a node ID. The kernel's ID of the root is always 1.
 func (f *files) ino(node uint64) fabric.Ino {
 	if node == fuse.FUSE_ROOT_ID {
 		return f.root
@@ -100,7 +100,7 @@ func (f *files) attr(a *fabric.Attr, out *fuse.Attr) {
 	setTime(a.Ctime, &out.Ctime, &out.Ctimensec)
 }
 
-// entry fills the answer of a lookup, and counts it.
+// entry fills the reply to a lookup, and counts the kernel's reference.
 func (f *files) entry(a *fabric.Attr, out *fuse.EntryOut) {
 	out.NodeId, out.Generation = f.node(a.Ino), 1
 	f.attr(a, &out.Attr)
@@ -144,7 +144,7 @@ func (f *files) Invalidate(ctx context.Context, keys []fabric.Key) error {
 		for _, k := range keys {
 			f.drop(k)
 		}
-		// Keys with entries are those of one change, and say themselves which names go.
+		// If there are entry keys, they list exactly the names that have changed.
 		if f.readOnly && !slices.ContainsFunc(keys, func(k fabric.Key) bool { return k.Kind == fabric.KeyEntry }) {
 			nodes := make([]uint64, len(keys))
 			for i, k := range keys {
@@ -161,7 +161,7 @@ func (f *files) Invalidate(ctx context.Context, keys []fabric.Key) error {
 	}
 }
 
-// drop tells the kernel to forget one thing; what it does not have is forgotten already.
+// drop invalidates one key in the kernel. An error only means that the kernel did not have it.
 func (f *files) drop(k fabric.Key) {
 	switch k.Kind {
 	case fabric.KeyAttr:
@@ -169,15 +169,15 @@ func (f *files) drop(k fabric.Key) {
 	case fabric.KeyPages:
 		f.dropPages(f.node(k.Ino), k.Off, k.Len)
 	case fabric.KeyEntry:
-		if f.readOnly { // elsewhere no name is kept
+		if f.readOnly { // other mounts cache no names
 			f.server.EntryNotify(f.node(k.Ino), k.Name)
 		}
 	}
 }
 
-// notifies is how many inodes the kernel is told of at a time. One waits for the reads of it that are
-// under way, which may wait for the hub: the others must not wait for that one.
-const notifies = 256
+// maxNotifications is how many inodes are invalidated at once. Each waits for the reads of its inode, which may wait
+// for the hub, and must not hold up the others.
+const maxNotifications = 256
 
 // InvalidateAll implements fabric.Observer.
 func (f *files) InvalidateAll(ctx context.Context) error {
@@ -192,10 +192,10 @@ func (f *files) InvalidateAll(ctx context.Context) error {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		defer f.dropNames(ctx, nodes, drops) // last: a lookup that waits for the hub holds it up
+		defer f.dropNames(ctx, nodes, drops) // last, because a lookup that waits for the hub can block it
 		var wg sync.WaitGroup
 		defer wg.Wait()
-		slots := make(chan struct{}, notifies)
+		slots := make(chan struct{}, maxNotifications)
 		for _, n := range nodes {
 			select {
 			case slots <- struct{}{}:

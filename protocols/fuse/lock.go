@@ -10,10 +10,10 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// locker gives the view that locks are taken with: the kernel has checked how the file is open.
+// locker returns the view that locks are taken with: the kernel has checked how the file is open.
 func (f *files) locker() fabric.FS { return f.portal.As(fabric.Cred{From: f.from}) }
 
-// lock is the kernel's word for a lock in ours.
+// lock converts the kernel's description of a lock.
 func (f *files) lock(in *fuse.LkIn) fabric.Lock {
 	l := fabric.Lock{Kind: fabric.LockPosix, Exclusive: in.Lk.Typ == syscall.F_WRLCK, Start: in.Lk.Start, End: in.Lk.End, Owner: in.Owner, PID: in.Lk.Pid}
 	if in.LkFlags&fuse.FUSE_LK_FLOCK != 0 {
@@ -81,24 +81,24 @@ func (f *files) SetLkw(cancel <-chan struct{}, in *fuse.LkIn) fuse.Status {
 	return f.lockStatus(f.locker().Lock(ctx, f.ino(in.NodeId), f.lock(in)))
 }
 
-// unlock frees all that an owner has of a file.
+// unlock frees all of an owner's locks of one kind on a file.
 func (f *files) unlock(cancel <-chan struct{}, h *fuse.InHeader, kind fabric.LockKind, owner uint64) fuse.Status {
 	ctx := f.beginChange(cancel, h.Pid)
 	defer ctx.end()
 	if f.readOnly {
-		return fuse.OK // locks there are the kernel's own
+		return fuse.OK // the kernel keeps the locks of such a mount
 	}
 	return f.lockStatus(f.locker().Unlock(ctx, f.ino(h.NodeId), fabric.Lock{Kind: kind, End: fabric.LockEnd, Owner: owner}))
 }
 
 // Flush implements fuse.RawFileSystem. A process that closes any descriptor of a file loses its fcntl
-// locks on it; what was written is flushed by the release, unless the portal wants that before.
+// locks on it; its writes are published after the release, unless the portal has SyncOnClose.
 func (f *files) Flush(cancel <-chan struct{}, in *fuse.FlushIn) fuse.Status {
 	synced := fuse.OK
 	if o := f.file(in.Fh); o != nil && o.write && (f.portal.Policy().SyncOnClose || fabric.IsControlFile(o.file)) {
 		synced = f.Fsync(cancel, &fuse.FsyncIn{InHeader: in.InHeader, Fh: in.Fh})
 	}
-	unlocked := f.unlock(cancel, &in.InHeader, fabric.LockPosix, in.LockOwner) // a close that fails has closed too
+	unlocked := f.unlock(cancel, &in.InHeader, fabric.LockPosix, in.LockOwner) // a failed close still closes the descriptor
 	f.noteClose(in, unlocked == fuse.OK)
 	return cmp.Or(synced, unlocked)
 }

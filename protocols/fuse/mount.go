@@ -47,10 +47,10 @@ func (c Config) WithDefaults() Config {
 	return c
 }
 
-// ErrUnavailable says that this machine cannot mount: no /dev/fuse, or no permission.
+// ErrUnavailable means that this machine cannot mount: no /dev/fuse, or no permission.
 var ErrUnavailable = errors.New("FUSE is not available here")
 
-// Available says whether this process can mount, and why not.
+// Available returns nil if this process can mount, and otherwise the reason.
 func Available() error {
 	f, err := os.OpenFile("/dev/fuse", os.O_RDWR, 0)
 	if err != nil {
@@ -76,7 +76,7 @@ type Mount struct {
 }
 
 // New mounts a portal on dir, which must be a directory, and serves it until Unmount. Dead mounts
-// that earlier processes left there are taken away first (case F8).
+// that earlier processes left there are detached first.
 func New(cfg Config, portal fabric.Portal, dir string, log *slog.Logger) (*Mount, error) {
 	if err := Available(); err != nil {
 		return nil, fmt.Errorf("fuse: %w", err)
@@ -96,7 +96,7 @@ func New(cfg Config, portal fabric.Portal, dir string, log *slog.Logger) (*Mount
 	if err != nil || !st.IsDir() {
 		return nil, fmt.Errorf("fuse: %s is not a directory: %w", dir, errors.Join(err, syscall.ENOTDIR))
 	}
-	real, err := filepath.EvalSymlinks(dir) // before there is somebody to ask
+	real, err := filepath.EvalSymlinks(dir) // before the mount exists, so that it is not asked
 	if err != nil {
 		return nil, fmt.Errorf("fuse: %w", err)
 	}
@@ -128,8 +128,8 @@ func New(cfg Config, portal fabric.Portal, dir string, log *slog.Logger) (*Mount
 	return m, nil
 }
 
-// newest is the last mount on a directory. The mount itself is not asked: a process that waits for
-// its own answers cannot be killed.
+// newest returns the latest mount on a directory. It does not stat the mount, because a process that waits for
+// its own replies cannot be killed.
 func newest(dir string) Place {
 	table, _ := os.ReadFile(mountTable)
 	for _, p := range slices.Backward(places(string(table))) {
@@ -140,8 +140,8 @@ func newest(dir string) Place {
 	return Place{Dir: dir}
 }
 
-// readAhead widens the kernel's window, which a mount starts with at 128 KiB; without permission
-// it stays.
+// readAhead widens the kernel's window, which a mount starts with at 128 KiB; that needs root,
+// and a failure is ignored.
 func readAhead(p Place, kib int) {
 	os.WriteFile("/sys/class/bdi/"+p.Dev+"/read_ahead_kb", []byte(strconv.Itoa(kib)), 0o644)
 }
@@ -149,7 +149,7 @@ func readAhead(p Place, kib int) {
 // Dir is where it is mounted.
 func (m *Mount) Dir() string { return m.dir }
 
-// Place names the mount for who has to end it if this process is killed.
+// Place identifies the mount, so that another process can end it if this one is killed.
 func (m *Mount) Place() Place { return m.place }
 
 // Wait returns when the mount has ended, by Unmount or from outside.

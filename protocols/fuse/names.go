@@ -99,7 +99,7 @@ func (f *files) SetAttr(cancel <-chan struct{}, in *fuse.SetAttrIn, out *fuse.At
 	}
 	fs := f.portal.As(who)
 	if h := f.file(in.Fh); in.Valid&fuse.FATTR_FH != 0 && h != nil && h.write && s.Set == fabric.SetSize {
-		// ftruncate goes by what the open was allowed, and not by the mode bits of now.
+		// ftruncate is permitted by the open, whatever the mode bits are now.
 		if a, err := fs.Stat(ctx, f.ino(in.NodeId)); err == nil {
 			fs = f.portal.As(fabric.Cred{UID: a.UID, GID: a.GID, From: f.from})
 		}
@@ -240,8 +240,8 @@ func (f *files) Access(cancel <-chan struct{}, in *fuse.AccessIn) fuse.Status {
 	return f.status(err)
 }
 
-// system starts the names of attributes that mean something to the kernel, such as ACLs: kept as
-// mere bytes they would promise what nobody enforces.
+// system starts the names of attributes that mean something to the kernel, such as ACLs: if they were merely
+// stored, they would promise what nothing enforces.
 const system = "system."
 
 // GetXAttr implements fuse.RawFileSystem.

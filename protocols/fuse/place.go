@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Place names one mount of spokefs on this machine, also after the process behind it was killed: on
-// one directory there may be several, and others later.
+// Place identifies one mount of spokefs on this machine, even after its process was killed. The directory alone would
+// not, since several can be mounted on it.
 type Place struct {
 	Dir string `json:"dir"`
 	Dev string `json:"dev"` // device number as the kernel's table of mounts has it, "0:57"
@@ -25,7 +25,7 @@ const fsType = "fuse.spokefs"
 // mountTable is the kernel's table of mounts.
 const mountTable = "/proc/self/mountinfo"
 
-// places gives the mounts of spokefs that a table of mounts has, later ones last.
+// places returns the mounts of spokefs in a mount table, oldest first.
 func places(table string) []Place {
 	var out []Place
 	for line := range strings.Lines(table) {
@@ -43,10 +43,9 @@ func places(table string) []Place {
 // unescape undoes what the kernel does to paths in its table.
 var unescape = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
 
-// End ends mounts whose process was killed: each request under way fails, which frees who waits for
-// an answer, the process itself among them; then the mount is taken out of the tree. A place whose
-// mount is gone is passed over. Nothing is asked of a mount, so that a dead one holds nobody up. The
-// caller knows that nobody serves them.
+// End aborts and detaches mounts whose process was killed. That fails their requests in flight, which frees the
+// callers, including the killed process itself. Mounts that are gone are skipped. End sends no request to any mount, so
+// a dead one cannot block it. The caller must know that no process serves them.
 func End(dead []Place) error {
 	table, err := os.ReadFile(mountTable)
 	if err != nil {
@@ -68,12 +67,12 @@ func End(dead []Place) error {
 	return errors.Join(errs...)
 }
 
-// abort ends a mount's connection by the kernel's file for that, where it is shown.
+// abort ends a mount's connection through the fusectl file system, if that is mounted.
 func abort(p Place) {
 	_, minor, _ := strings.Cut(p.Dev, ":")
 	f, err := os.OpenFile(filepath.Join("/sys/fs/fuse/connections", minor, "abort"), os.O_WRONLY, 0)
 	if err != nil {
-		return // unmounting by force does it, too, if this is root
+		return // a forced unmount by root also aborts it
 	}
 	defer f.Close()
 	f.WriteString("1")

@@ -17,7 +17,7 @@ type request struct {
 	thread    uint32 // of the caller
 	changes   bool   // it must not be answered with EINTR while its caller lives
 
-	watch    sync.Once     // makes the two below, if somebody waits: most requests never do
+	watch    sync.Once     // creates the two channels below on first use, since most requests never wait
 	done     chan struct{} // the context has ended
 	answered chan struct{}
 }
@@ -49,7 +49,7 @@ func (r *request) giveUp(waited time.Duration) bool {
 	return lapsed && !r.changes
 }
 
-// end says that the request is answered. go-fuse uses its channel again after that.
+// end marks the request as answered. go-fuse reuses its interrupt channel afterwards.
 func (r *request) end() {
 	r.watch.Do(func() {})
 	if r.answered != nil {

@@ -13,13 +13,13 @@ import (
 // there can always be opened, what the second walk finds is kept alive until it is used.
 
 const (
-	// maxRetries bounds the threads whose second walk is awaited; more take their chance.
+	// maxRetries bounds the threads whose second walk is awaited; further threads may get ESTALE.
 	maxRetries = 1024
 	// maxRaces bounds how often one request starts over because a name has changed under it.
 	maxRaces = 64
 )
 
-// retries are the second walks under way, by thread.
+// retries are the second walks in flight, by thread.
 type retries struct {
 	mu sync.Mutex // guards by, and what is in it
 	by map[uint32]*retry
@@ -56,7 +56,7 @@ func (r *retries) expect(thread uint32, err error) error {
 	return err
 }
 
-// of gives what a thread has found last; ok says whether it is on its second walk.
+// of returns what a thread has found last; ok reports whether it is on its second walk.
 func (r *retries) of(thread uint32) (found pinned, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -66,7 +66,7 @@ func (r *retries) of(thread uint32) (found pinned, ok bool) {
 	return found, false
 }
 
-// pin keeps an inode that a thread has found, in place of the one before. Stale: it is gone already.
+// pin keeps an inode that a thread has found, in place of the one before. It returns Stale if the inode is gone already.
 func (r *retries) pin(ctx context.Context, fs fabric.FS, thread uint32, a *fabric.Attr) (err error) {
 	p := pinned{ino: a.Ino}
 	switch a.Type {
@@ -87,7 +87,7 @@ func (r *retries) pin(ctx context.Context, fs fabric.FS, thread uint32, a *fabri
 	return nil
 }
 
-// end lets go of what a thread has found.
+// end releases what a thread has pinned.
 func (r *retries) end(thread uint32) {
 	r.mu.Lock()
 	w := r.by[thread]

@@ -43,27 +43,27 @@ var statuses = map[fabric.Code]syscall.Errno{
 	fabric.Internal:     syscall.EIO,
 }
 
-// explainEvery is the least time between two lines of the log about EIO: a program may try again without end.
-const explainEvery = time.Second
+// eioLogInterval is the minimum time between two log lines about EIO, since a program may retry forever.
+const eioLogInterval = time.Second
 
-// status is the kernel's word for an error. EIO stands for many causes, so the log has the one that it was.
+// status converts an error for the kernel. EIO stands for many causes, so the actual one is logged.
 func (f *files) status(err error) fuse.Status {
 	if err == nil {
 		return fuse.OK
 	}
 	errno := statuses[fabric.CodeOf(err)]
-	if errno == syscall.EIO && f.mayExplain() {
-		f.log.Warn("fuse: a call fails with EIO", "portal", f.portal.Name(), "err", err)
+	if errno == syscall.EIO && f.mayLogEIO() {
+		f.log.Warn("fuse: request failed with EIO", "portal", f.portal.Name(), "err", err)
 	}
 	return fuse.Status(errno)
 }
 
-func (f *files) mayExplain() bool {
+func (f *files) mayLogEIO() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if time.Since(f.explained) < explainEvery {
+	if time.Since(f.lastEIOLog) < eioLogInterval {
 		return false
 	}
-	f.explained = time.Now()
+	f.lastEIOLog = time.Now()
 	return true
 }

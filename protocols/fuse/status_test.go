@@ -28,7 +28,7 @@ func TestTheLogExplainsEIO(t *testing.T) {
 			for range 100 {
 				f.status(&fabric.Error{Op: "flush", Code: fabric.Corrupt})
 			}
-			time.Sleep(explainEvery)
+			time.Sleep(eioLogInterval)
 		}
 		if got := said.String(); strings.Count(got, "\n") != 2 || strings.Count(got, "flush") != 2 {
 			t.Errorf("two bursts of errors left in the log:\n%s", got)
