@@ -7,7 +7,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// The limits of RFC 5531 on what a caller says of itself.
+// The limits of RFC 5531 on credentials.
 const (
 	maxAuthBody    = 400
 	maxMachineName = 255
@@ -23,14 +23,14 @@ const (
 // nobody is the user and group of a caller with AUTH_NONE.
 const nobody = 65534
 
-// The ways in which a call cannot be read. errShort, errNotCall and errAuthBody leave nothing to
-// answer; errRPCVersion is answered RPC_MISMATCH, errBadCred AUTH_BADCRED, with the xid read.
+// The errors of a malformed call. errRPCVersion is answered with RPC_MISMATCH and errBadCred with AUTH_BADCRED.
+// The others get no reply.
 var (
-	errShort      = errors.New("nfs: call ends early")
-	errNotCall    = errors.New("nfs: not a call")
+	errShort      = errors.New("nfs: truncated call")
+	errNotCall    = errors.New("nfs: record is not an RPC call")
 	errAuthBody   = errors.New("nfs: auth body over 400 bytes")
 	errRPCVersion = errors.New("nfs: RPC version is not 2")
-	errBadCred    = errors.New("nfs: bad credentials")
+	errBadCred    = errors.New("nfs: malformed credentials")
 )
 
 // call is the header of one RPC call; args is what follows, in the record's memory.
@@ -87,7 +87,7 @@ func parseCall(record []byte) (call, error) {
 	if err != nil {
 		return c, err
 	}
-	if _, _, err := authBody(&w); err != nil { // the verifier says nothing under these flavours
+	if _, _, err := authBody(&w); err != nil { // these flavours do not use the verifier
 		return c, err
 	}
 	c.args = w.b

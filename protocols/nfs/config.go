@@ -10,7 +10,7 @@ import (
 type Config struct {
 	// MaxIO is the largest READ and WRITE, bytes. 1 MiB: what Linux asks for at most.
 	MaxIO int
-	// MaxRecord is the largest RPC record, bytes: MaxIO and 8 KiB for all around it.
+	// MaxRecord is the largest RPC record, bytes: MaxIO and 8 KiB for headers.
 	MaxRecord int
 	// MaxFragments is how many fragments one record may have. 64: real clients send one.
 	MaxFragments int
@@ -18,7 +18,7 @@ type Config struct {
 	MaxList int
 	// Outstanding is how many calls of one connection run at once. 128: twice Linux's slots.
 	Outstanding int
-	// PerClient is how many connections one address may have. 64: a node with nconnect=16 thrice.
+	// PerClient is how many connections one address may have. 64: four mounts with nconnect=16.
 	PerClient int
 	// Connections is how many there may be in all. 4096.
 	Connections int
@@ -35,11 +35,11 @@ type Config struct {
 	// RecordTime is how long the rest of a record may take after its first byte, and how long a
 	// reply may wait for a client that does not read. 60 s.
 	RecordTime time.Duration
-	// Mounts is how many mounts DUMP remembers. 1024; it is for show.
+	// Mounts is how many mounts DUMP remembers. 1024.
 	Mounts int
 }
 
-// WithDefaults fills in what is zero.
+// WithDefaults returns c with its zero fields filled.
 func (c Config) WithDefaults() Config {
 	setInt := func(p *int, v int) {
 		if *p == 0 {

@@ -8,9 +8,9 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// under returns a client's claim under a policy: root is squashed unless it says otherwise, and
-// nobody is whom the policy names. A caller who is nobody keeps its other groups.
-func under(c fabric.Cred, p *fabric.Policy) fabric.Cred {
+// squash returns the credentials that a client claims as a policy maps them. Root, unless the policy allows it, and
+// user 65534 become the policy's squash user. User 65534 keeps its other groups.
+func squash(c fabric.Cred, p *fabric.Policy) fabric.Cred {
 	uid, gid := p.SquashUID, p.SquashGID
 	if uid == 0 {
 		uid = nobody
@@ -41,7 +41,7 @@ func under(c fabric.Cred, p *fabric.Policy) fabric.Cred {
 	return out
 }
 
-// admits says whether a portal may be used over NFS from an address.
+// admits reports whether a portal may be used over NFS from an address.
 func admits(p *fabric.Policy, from netip.Addr) bool {
 	if len(p.Protocols) > 0 && !slices.Contains(p.Protocols, "nfs") {
 		return false

@@ -10,13 +10,13 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// fileKey names an open file: a caller's, in one direction.
+// fileKey identifies a file that is open for one caller, for reading or for writing.
 type fileKey struct {
 	portal string
 	ino    fabric.Ino
 	who    uint64 // a hash of the credentials, under a seed of this process
 	mode   fabric.OpenMode
-	hold   time.Duration // it stays open for so long at least after a call
+	hold   time.Duration // the minimum time for which it stays open after a call
 }
 
 // openFile is a fabric.File in use or kept for the next call.
@@ -31,8 +31,8 @@ type openFile struct {
 	last time.Time // of the last call's end; guarded by files.mu
 }
 
-// files keeps files open between calls, so that a stream of WRITEs is one open file. It is bounded;
-// what does not fit is opened for one call.
+// files keeps files open between calls, so that a stream of WRITEs is one open file. When it is full
+// and all files are in use, a file is opened for one call only.
 type files struct {
 	limit int
 	idle  time.Duration
@@ -56,7 +56,7 @@ func (f *files) key(portal string, ino fabric.Ino, who *fabric.Cred, mode fabric
 	return fileKey{portal: portal, ino: ino, who: maphash.Bytes(f.seed, buf), mode: mode}
 }
 
-// get gives the open file of a key, opening it by open if needed. The caller calls put.
+// get returns the open file of a key, opening it by open if needed. The caller calls put.
 func (f *files) get(ctx context.Context, key fileKey, open func() (fabric.File, error)) (o *openFile, fresh bool, err error) {
 	f.mu.Lock()
 	if o := f.set[key]; o != nil {
@@ -77,7 +77,7 @@ func (f *files) get(ctx context.Context, key fileKey, open func() (fabric.File, 
 	o = &openFile{key: key, ready: make(chan struct{}), refs: 1}
 	var out *openFile
 	if len(f.set) >= f.limit {
-		out = f.longestIdle()
+		out = f.evictLocked()
 	}
 	if len(f.set) < f.limit {
 		f.set[key], o.kept = o, true
@@ -95,9 +95,8 @@ func (f *files) get(ctx context.Context, key fileKey, open func() (fabric.File, 
 	return o, true, nil
 }
 
-// longestIdle takes the file that has been idle for longest out of the set; nil if all are in use.
-// mu is held.
-func (f *files) longestIdle() (out *openFile) {
+// evictLocked removes the file that has been idle for longest from the set. It returns nil if all are in use.
+func (f *files) evictLocked() (out *openFile) {
 	for _, o := range f.set {
 		if o.refs == 0 && (out == nil || o.last.Before(out.last)) {
 			out = o
@@ -110,7 +109,7 @@ func (f *files) longestIdle() (out *openFile) {
 	return out
 }
 
-// put ends a call's use.
+// put releases a file that get returned.
 func (f *files) put(o *openFile) {
 	f.mu.Lock()
 	o.refs--
@@ -126,7 +125,7 @@ func (f *files) put(o *openFile) {
 	}
 }
 
-// run closes what is idle, until ctx ends.
+// run closes idle files until ctx ends.
 func (f *files) run(ctx context.Context) {
 	t := time.NewTicker(max(f.idle/3, time.Millisecond))
 	defer t.Stop()
@@ -140,8 +139,7 @@ func (f *files) run(ctx context.Context) {
 	}
 }
 
-// sweep closes what no call uses and is due. Closing may wait (a portal can make it do
-// so); it happens with no lock held.
+// sweep closes the unused files that are due. Closing can block, so no lock is held meanwhile.
 func (f *files) sweep(due func(*openFile) bool) {
 	var out []*openFile
 	f.mu.Lock()
@@ -154,12 +152,12 @@ func (f *files) sweep(due func(*openFile) bool) {
 	}
 	f.mu.Unlock()
 	for _, o := range out {
-		// Its errors show at COMMIT, by the verifier; nobody waits for this.
+		// If data is lost, the client learns it from the verifier of its COMMIT.
 		o.file.Close(context.Background())
 	}
 }
 
-// closeAll closes what no call uses; of the others the last call does it.
+// closeAll closes all unused files.
 func (f *files) closeAll() {
 	f.sweep(func(*openFile) bool { return true })
 }

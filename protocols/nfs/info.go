@@ -6,8 +6,8 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// about resolves the handle of FSSTAT, FSINFO and PATHCONF.
-func (s *Server) about(r *request) (o object, bad bool, err error) {
+// resolveOnlyArg decodes and resolves a handle that is a call's only argument. bad reports a malformed call.
+func (s *Server) resolveOnlyArg(r *request) (o object, bad bool, err error) {
 	h := r.in.handle()
 	if r.in.bad {
 		return o, true, nil
@@ -17,7 +17,7 @@ func (s *Server) about(r *request) (o object, bad bool, err error) {
 }
 
 func (s *Server) fsstat(ctx context.Context, r *request) uint32 {
-	o, bad, err := s.about(r)
+	o, bad, err := s.resolveOnlyArg(r)
 	if bad {
 		return acceptGarbageArgs
 	}
@@ -38,7 +38,7 @@ func (s *Server) fsstat(ctx context.Context, r *request) uint32 {
 }
 
 func (s *Server) fsinfo(ctx context.Context, r *request) uint32 {
-	o, bad, err := s.about(r)
+	o, bad, err := s.resolveOnlyArg(r)
 	if bad {
 		return acceptGarbageArgs
 	}
@@ -59,7 +59,7 @@ func (s *Server) fsinfo(ctx context.Context, r *request) uint32 {
 }
 
 func (s *Server) pathconf(ctx context.Context, r *request) uint32 {
-	o, bad, err := s.about(r)
+	o, bad, err := s.resolveOnlyArg(r)
 	if bad {
 		return acceptGarbageArgs
 	}

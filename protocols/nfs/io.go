@@ -7,9 +7,8 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// open gives an open file for a READ or WRITE. The owner may whatever the mode bits say, for the
-// client checked them when the file was opened or made (case N14); who may execute may read, for
-// that is how a client runs a program.
+// open returns an open file for a READ or WRITE. The owner is exempt from the mode bits, because the client checked
+// them when it opened or created the file. Execute permission allows reading, because that is how a client runs a program.
 func (s *Server) open(ctx context.Context, o *object, mode fabric.OpenMode) (*openFile, error) {
 	want, key := fabric.PermRead, s.files.key(o.portal.Name(), o.ino, &o.who, mode)
 	if mode == fabric.OpenWrite {
@@ -18,7 +17,7 @@ func (s *Server) open(ctx context.Context, o *object, mode fabric.OpenMode) (*op
 		key.hold = o.policy.OrphanHold
 	}
 	f, fresh, err := s.files.get(ctx, key, func() (fabric.File, error) {
-		if _, err := o.live(ctx); err != nil {
+		if _, err := o.linkedAttr(ctx); err != nil {
 			return nil, err
 		}
 		f, err := o.fs.Open(ctx, o.ino, mode|fabric.OpenOwner)
@@ -33,7 +32,7 @@ func (s *Server) open(ctx context.Context, o *object, mode fabric.OpenMode) (*op
 		return f, err
 	}
 	// The mode may have changed since it was opened.
-	a, err := o.live(ctx)
+	a, err := o.linkedAttr(ctx)
 	switch {
 	case err != nil:
 	case mode == fabric.OpenWrite && o.policy.ReadOnly && !fabric.IsControlFile(f.file):
@@ -92,7 +91,7 @@ func (s *Server) read(ctx context.Context, r *request) uint32 {
 	return acceptSuccess
 }
 
-// How stable a WRITE is to be.
+// The stability levels of a WRITE.
 const (
 	unstable = 0
 	fileSync = 2
@@ -112,7 +111,7 @@ func (s *Server) write(ctx context.Context, r *request) uint32 {
 	if off > uint64(fabric.MaxFileSize)-uint64(count) {
 		return s.failWcc(ctx, r, &o, fabric.TooBig)
 	}
-	// Before the write: should the data be lost at once, the client must see that it has changed.
+	// The verifier is read first, so that the client sees it change even if the data is lost right after the write.
 	verifier := o.portal.Verifier()
 	f, err := s.open(ctx, &o, fabric.OpenWrite)
 	if err != nil {
@@ -123,7 +122,7 @@ func (s *Server) write(ctx context.Context, r *request) uint32 {
 	if len(data) > 0 {
 		_, c, err = f.file.WriteAt(ctx, data, int64(off))
 	} else {
-		c = o.same(ctx)
+		c = o.unchanged(ctx)
 	}
 	committed := uint32(unstable)
 	if err == nil && how != unstable {
@@ -152,13 +151,13 @@ func (s *Server) commit(ctx context.Context, r *request) uint32 {
 	if err != nil {
 		return s.failWcc(ctx, r, &o, err)
 	}
-	before := o.same(ctx)
+	before := o.unchanged(ctx)
 	if err := o.fs.Sync(ctx, o.ino); err != nil {
 		return s.failWcc(ctx, r, &o, err)
 	}
-	// After the sync: what was lost before it shows here.
+	// The verifier is read after the sync, so that it reflects any loss before it.
 	verifier := o.portal.Verifier()
-	c := o.same(ctx)
+	c := o.unchanged(ctx)
 	if before.After.Type != fabric.TypeNone {
 		c.Before = before.Before
 	}

@@ -14,10 +14,10 @@ const (
 	cookieDotDot = 2
 )
 
-// listHead is what a reply has besides its entries: status, attributes, verifier, two ends; bytes.
+// listHead is the size of a reply without entries: status, attributes, verifier, end of list and EOF flag.
 const listHead = 4 + 88 + 8 + 4 + 4
 
-// page is a READDIR or READDIRPLUS reply in the making.
+// page is a READDIR or READDIRPLUS reply that is being built.
 type page struct {
 	r    *request
 	o    *object
@@ -27,7 +27,7 @@ type page struct {
 	n    int // entries
 }
 
-// add appends an entry, or says that it does not fit.
+// add appends an entry, and reports whether it fitted.
 func (p *page) add(name string, cookie uint64, a *fabric.Attr) bool {
 	names := 4 + 8 + 4 + len(name) + pad(len(name)) + 8
 	size := names
@@ -59,7 +59,7 @@ func (p *page) add(name string, cookie uint64, a *fabric.Attr) bool {
 
 func (s *Server) readdir(ctx context.Context, r *request) uint32 {
 	h, cookie := r.in.handle(), r.in.u64()
-	r.in.u64() // cookies are good for ever, so the verifier says nothing
+	r.in.u64() // cookies never expire, so the verifier is ignored
 	count := r.in.u32()
 	if r.in.bad {
 		return acceptGarbageArgs
@@ -78,7 +78,7 @@ func (s *Server) readdirplus(ctx context.Context, r *request) uint32 {
 	return s.list(ctx, r, h, cookie, page{r: r, plus: true, dirs: int(min(dirs, limit)), max: int(min(count, limit))})
 }
 
-// list answers both.
+// list answers READDIR and READDIRPLUS.
 func (s *Server) list(ctx context.Context, r *request, h []byte, cookie uint64, p page) uint32 {
 	o, err := s.resolve(r, h)
 	if err != nil {
@@ -104,7 +104,7 @@ func (s *Server) list(ctx context.Context, r *request, h []byte, cookie uint64, 
 		r.out.post(&self, o.fsid)
 		return acceptSuccess
 	}
-	// What was listed before an error is good; the client meets the error at the next page.
+	// Entries that were listed before an error are sent. The client gets the error with the next page.
 	if err != nil && p.n == 0 {
 		r.out.p = r.out.p[:start]
 		return s.failAttr(ctx, r, &o, err)

@@ -8,11 +8,11 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// defaultMode is the mode of what is made without one.
+// defaultMode is used if a call gives no mode.
 const defaultMode = 0o644
 
-// place decodes a diropargs3.
-func (d *dec) place() (dir []byte, name string) { return d.handle(), d.name() }
+// dirOp decodes a diropargs3.
+func (d *dec) dirOp() (dir []byte, name string) { return d.handle(), d.name() }
 
 // How CREATE treats a name that exists.
 const (
@@ -22,7 +22,7 @@ const (
 )
 
 func (s *Server) create(ctx context.Context, r *request) uint32 {
-	h, name := r.in.place()
+	h, name := r.in.dirOp()
 	how := r.in.u32()
 	spec := fabric.NodeSpec{Type: fabric.TypeFile}
 	var set fabric.SetAttr
@@ -30,7 +30,7 @@ func (s *Server) create(ctx context.Context, r *request) uint32 {
 	case createUnchecked, createGuarded:
 		set = r.in.sattr()
 	case createExclusive:
-		// Attributes follow by SETATTR. A zero verifier would not be one.
+		// Attributes follow by SETATTR. To Make, a zero verifier means none.
 		spec.Verifier = max(r.in.u64(), 1)
 		set = fabric.SetAttr{Set: fabric.SetMode, Mode: 0o600}
 	default:
@@ -43,7 +43,7 @@ func (s *Server) create(ctx context.Context, r *request) uint32 {
 }
 
 func (s *Server) mkdir(ctx context.Context, r *request) uint32 {
-	h, name := r.in.place()
+	h, name := r.in.dirOp()
 	set := r.in.sattr()
 	if r.in.bad {
 		return acceptGarbageArgs
@@ -55,7 +55,7 @@ func (s *Server) mkdir(ctx context.Context, r *request) uint32 {
 }
 
 func (s *Server) symlink(ctx context.Context, r *request) uint32 {
-	h, name := r.in.place()
+	h, name := r.in.dirOp()
 	set := r.in.sattr()
 	spec := fabric.NodeSpec{Type: fabric.TypeSymlink, Target: r.in.name()}
 	if r.in.bad {
@@ -66,7 +66,7 @@ func (s *Server) symlink(ctx context.Context, r *request) uint32 {
 }
 
 func (s *Server) mknod(ctx context.Context, r *request) uint32 {
-	h, name := r.in.place()
+	h, name := r.in.dirOp()
 	var spec fabric.NodeSpec
 	var set fabric.SetAttr
 	switch r.in.u32() {
@@ -94,15 +94,15 @@ func (s *Server) mknod(ctx context.Context, r *request) uint32 {
 			return s.failWcc(ctx, r, &o, err)
 		}
 		r.out.u32(uint32(nfsv3.NFS3ERR_BADTYPE))
-		c := o.same(ctx)
+		c := o.unchanged(ctx)
 		r.out.wcc(&c, o.fsid)
 		return acceptSuccess
 	}
 	return s.make(ctx, r, h, name, spec, set, false)
 }
 
-// make makes an inode and gives it those attributes that Make does not take. reuse: a regular file
-// of that name is as good, cut to the size asked for.
+// make creates an inode and then sets the attributes that Make does not take. With reuse, an existing regular file of
+// that name is accepted, and truncated if set has a size.
 func (s *Server) make(ctx context.Context, r *request, h []byte, name string, spec fabric.NodeSpec, set fabric.SetAttr, reuse bool) uint32 {
 	spec.Mode = defaultMode
 	if set.Set&fabric.SetMode != 0 {
@@ -113,7 +113,7 @@ func (s *Server) make(ctx context.Context, r *request, h []byte, name string, sp
 		return s.failWcc(ctx, r, &d, err)
 	}
 	if c := fabric.CheckName(name); c != fabric.OK {
-		return s.failWcc(ctx, r, &d, c) // to Make an empty name means something else
+		return s.failWcc(ctx, r, &d, c) // Make would take an empty name for a temporary file
 	}
 	a, c, err := d.fs.Make(ctx, d.ino, name, spec)
 	made := err == nil
@@ -121,7 +121,7 @@ func (s *Server) make(ctx context.Context, r *request, h []byte, name string, sp
 	case err == nil:
 		set.Set &^= fabric.SetMode
 		if d.who.UID != 0 {
-			set.Set &^= fabric.SetUID | fabric.SetGID // as Linux: it is the caller's
+			set.Set &^= fabric.SetUID | fabric.SetGID // as on Linux, the caller owns the new inode
 		}
 		if spec.Type != fabric.TypeFile || set.Size == 0 {
 			set.Set &^= fabric.SetSize
@@ -131,7 +131,7 @@ func (s *Server) make(ctx context.Context, r *request, h []byte, name string, sp
 		if err == nil && a.Type != fabric.TypeFile {
 			err = fabric.Exist
 		}
-		c = d.same(ctx)
+		c = d.unchanged(ctx)
 		set.Set &= fabric.SetSize
 	}
 	if err == nil && set.Set != 0 {
@@ -163,7 +163,7 @@ func (s *Server) rmdir(ctx context.Context, r *request) uint32 {
 }
 
 func (s *Server) unlink(ctx context.Context, r *request, k fabric.RemoveKind) uint32 {
-	h, name := r.in.place()
+	h, name := r.in.dirOp()
 	if r.in.bad {
 		return acceptGarbageArgs
 	}
@@ -181,8 +181,8 @@ func (s *Server) unlink(ctx context.Context, r *request, k fabric.RemoveKind) ui
 }
 
 func (s *Server) rename(ctx context.Context, r *request) uint32 {
-	h1, old := r.in.place()
-	h2, name := r.in.place()
+	h1, old := r.in.dirOp()
+	h2, name := r.in.dirOp()
 	if r.in.bad {
 		return acceptGarbageArgs
 	}
@@ -200,7 +200,7 @@ func (s *Server) rename(ctx context.Context, r *request) uint32 {
 	}
 	s.fail(r, err)
 	if err != nil {
-		src, dst = from.same(ctx), to.same(ctx)
+		src, dst = from.unchanged(ctx), to.unchanged(ctx)
 	} else if dst.After.Type == fabric.TypeNone {
 		dst = src // one directory, one change
 	}
@@ -211,7 +211,7 @@ func (s *Server) rename(ctx context.Context, r *request) uint32 {
 
 func (s *Server) link(ctx context.Context, r *request) uint32 {
 	h := r.in.handle()
-	hd, name := r.in.place()
+	hd, name := r.in.dirOp()
 	if r.in.bad {
 		return acceptGarbageArgs
 	}
@@ -233,7 +233,7 @@ func (s *Server) link(ctx context.Context, r *request) uint32 {
 		if at := o.stat(ctx); at != nil {
 			a = *at
 		}
-		c = d.same(ctx)
+		c = d.unchanged(ctx)
 	}
 	r.out.post(&a, o.fsid)
 	r.out.wcc(&c, d.fsid)

@@ -8,13 +8,13 @@ import (
 	"golang.org/x/sync/semaphore"
 )
 
-// smallBlock is the size up to which blocks do not count: what calls without data need, in bytes.
+// smallBlock is the size up to which blocks do not count against the budget. Calls without data need no more.
 const smallBlock = 8 << 10
 
 // middleBlock is the capacity of middle blocks, bytes: a READ of 128 KiB, or a WRITE with its header.
 const middleBlock = 136 << 10
 
-// memory gives pooled blocks of three capacities. All but the small ones hold a share of one budget
+// memory hands out pooled blocks of three capacities. All but the small ones hold a share of one budget
 // while they are in use, so that clients wait rather than fill the process's memory.
 type memory struct {
 	largest int
@@ -27,7 +27,7 @@ func newMemory(largest int, budget int64) *memory {
 	return &memory{largest: largest, budget: semaphore.NewWeighted(budget)}
 }
 
-// block is pooled memory. Whoever has it gives it back once, by free.
+// block is pooled memory. Its holder must call free exactly once.
 type block struct {
 	p     []byte
 	share int64 // of the budget
@@ -63,7 +63,7 @@ func (m *memory) uncount(b *block) {
 	}
 }
 
-// get gives a block of n bytes, at most the largest. It waits for budget.
+// get returns a block of n bytes, at most the largest. It waits for budget.
 func (m *memory) get(ctx context.Context, n int) (*block, error) {
 	kind, size := m.kind(n)
 	b := &block{}
@@ -94,7 +94,7 @@ func (m *memory) adopt(ctx context.Context, p []byte) (*block, error) {
 	return b, nil
 }
 
-// free gives a block back; nil is nothing.
+// free returns a block to its pool. b may be nil.
 func (m *memory) free(b *block) {
 	if b == nil {
 		return
@@ -111,8 +111,8 @@ func (m *memory) free(b *block) {
 	}
 }
 
-// spare gives pooled memory that a record of about n bytes can grow into, of no certain capacity and
-// uncounted; nil if there is none.
+// spare returns a pooled buffer for a record of about n bytes, or nil. Its capacity may be less, and it does not count
+// against the budget until it is adopted.
 func (m *memory) spare(n int) []byte {
 	kind, _ := m.kind(n)
 	if p, ok := m.pools[kind].Get().(*[]byte); ok {

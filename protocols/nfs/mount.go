@@ -15,7 +15,7 @@ import (
 // maxPath is the longest path MNT takes, bytes (MNTPATHLEN).
 const maxPath = 1024
 
-// mounts remembers who mounted what, for DUMP. It is for show: clients come and go without a word.
+// mounts remembers who mounted what, for DUMP. It is advisory, since clients need not say that they unmount.
 type mounts struct {
 	mu   sync.Mutex // guards list
 	list []mounted
@@ -107,8 +107,8 @@ func mountStatus(err error) nfsv3.Nfsstat3 {
 }
 
 // export finds the directory that a client mounts: "/portal", "/portal/sub", or "/" if there is
-// exactly one export. As with other servers the path is looked up as root; what the client may do
-// there is another matter.
+// exactly one export. As with other servers the path is looked up as root; permissions apply
+// to the calls that follow.
 func (s *Server) export(ctx context.Context, r *request, dir string) (h fabric.Handle, err error) {
 	steps := strings.FieldsFunc(cleanPath(dir), func(c rune) bool { return c == '/' })
 	if len(steps) == 0 {

@@ -49,8 +49,8 @@ func (s *Server) nfs(ctx context.Context, r *request) uint32 {
 	if r.proc >= uint32(len(procedures)) {
 		return acceptProcUnavail
 	}
-	r.once = r.proc >= notTwiceFrom && r.proc <= notTwiceTo
-	if r.conn != nil && (r.once || r.proc == procSetattr) {
+	r.nonIdempotent = r.proc >= firstNonIdempotent && r.proc <= lastNonIdempotent
+	if r.conn != nil && (r.nonIdempotent || r.proc == procSetattr) {
 		// The first copy of a retransmitted call gives the reply; others would only use up the connection's slots.
 		if _, r.silent = r.conn.changing.LoadOrStore(r.xid, nil); r.silent {
 			return acceptSuccess
@@ -61,7 +61,7 @@ func (s *Server) nfs(ctx context.Context, r *request) uint32 {
 	return procedures[r.proc](s, ctx, r)
 }
 
-// handle decodes a handle; resolve makes it an object when all arguments are decoded.
+// handle decodes a file handle. It is resolved only after all arguments have been decoded.
 func (d *dec) handle() []byte { return d.opaque(64) }
 
 // resolve finds what a handle names and checks that this client may use its portal.
@@ -74,9 +74,9 @@ func (s *Server) resolve(r *request, h []byte) (o object, err error) {
 	if !r.admitted(&o.policy) {
 		return o, fabric.Denied
 	}
-	o.who = under(r.who, &o.policy)
+	o.who = squash(r.who, &o.policy)
 	o.who.Commit = fabric.CommitReply
-	if r.once {
+	if r.nonIdempotent {
 		o.who.Op = r.key(o.portal)
 	}
 	o.fs = o.portal.As(o.who)
@@ -84,8 +84,8 @@ func (s *Server) resolve(r *request, h []byte) (o object, err error) {
 	return o, nil
 }
 
-// statusFor is the status of an error. A call ends before its answer only when it changed nothing and
-// took longer than Config.Stuck, or when the connection is gone and nobody reads the answer: the client comes back.
+// statusFor returns the NFS status of an error. A call is canceled only if it has changed nothing and exceeded
+// Config.Stuck, or if its connection is gone. In both cases the client will retry.
 func statusFor(err error) nfsv3.Nfsstat3 {
 	c := fabric.CodeOf(err)
 	if c == fabric.Canceled {
@@ -95,8 +95,8 @@ func statusFor(err error) nfsv3.Nfsstat3 {
 	return st
 }
 
-// givenUp says whether a portal's clients are no longer to wait for the hub (Policy.FailAfter).
-func givenUp(p fabric.Portal) bool {
+// failAfterPassed reports whether a portal's calls should fail rather than wait for the hub.
+func failAfterPassed(p fabric.Portal) bool {
 	age, lapsed := p.Lapsed()
 	limit := p.Policy().FailAfter
 	return lapsed && limit > 0 && age >= limit
@@ -105,7 +105,7 @@ func givenUp(p fabric.Portal) bool {
 // fail appends the status of an error, and logs those that are our own fault.
 func (s *Server) fail(r *request, err error) {
 	st := statusFor(err)
-	if st == nfsv3.NFS3ERR_JUKEBOX && r.portal != nil && givenUp(r.portal) {
+	if st == nfsv3.NFS3ERR_JUKEBOX && r.portal != nil && failAfterPassed(r.portal) {
 		st = nfsv3.NFS3ERR_IO
 	}
 	if st == nfsv3.NFS3ERR_SERVERFAULT {
@@ -114,7 +114,7 @@ func (s *Server) fail(r *request, err error) {
 	r.out.u32(uint32(st))
 }
 
-// stat gives an object's attributes for a reply, nil if they are not to be had.
+// stat returns an object's attributes for a reply, or nil if they are unavailable.
 func (o *object) stat(ctx context.Context) *fabric.Attr {
 	if o.fs == nil {
 		return nil
@@ -126,10 +126,9 @@ func (o *object) stat(ctx context.Context) *fabric.Attr {
 	return &a
 }
 
-// live gives an object's attributes; Stale if it has no name left. Its inode may be there yet, held
-// by whoever had it open, but an NFS client cannot hold a file open that another removed, unless the
-// portal has OrphanHold.
-func (o *object) live(ctx context.Context) (fabric.Attr, error) {
+// linkedAttr returns an object's attributes, or Stale if it has been unlinked. Another client may still have the inode
+// open, but NFS clients can use an unlinked file only if the portal has OrphanHold.
+func (o *object) linkedAttr(ctx context.Context) (fabric.Attr, error) {
 	a, err := o.fs.Stat(ctx, o.ino)
 	if err == nil && a.Nlink == 0 && (o.policy.OrphanHold == 0 || a.Type != fabric.TypeFile) {
 		err = fabric.Stale
@@ -144,8 +143,8 @@ func (s *Server) failAttr(ctx context.Context, r *request, o *object, err error)
 	return acceptSuccess
 }
 
-// same is the wcc_data of something that did not change.
-func (o *object) same(ctx context.Context) (c fabric.Change) {
+// unchanged returns the wcc_data of an object that the call did not change.
+func (o *object) unchanged(ctx context.Context) (c fabric.Change) {
 	if a := o.stat(ctx); a != nil {
 		c.Before, c.After = a.Version(), *a
 	}
@@ -155,7 +154,7 @@ func (o *object) same(ctx context.Context) (c fabric.Change) {
 // failWcc answers an error whose reply carries wcc_data: nothing changed.
 func (s *Server) failWcc(ctx context.Context, r *request, o *object, err error) uint32 {
 	s.fail(r, err)
-	c := o.same(ctx)
+	c := o.unchanged(ctx)
 	r.out.wcc(&c, o.fsid)
 	return acceptSuccess
 }
@@ -168,7 +167,7 @@ func (s *Server) getattr(ctx context.Context, r *request) uint32 {
 	o, err := s.resolve(r, h)
 	var a fabric.Attr
 	if err == nil {
-		a, err = o.live(ctx)
+		a, err = o.linkedAttr(ctx)
 	}
 	s.fail(r, err)
 	if err == nil {
@@ -180,7 +179,7 @@ func (s *Server) getattr(ctx context.Context, r *request) uint32 {
 func (s *Server) setattr(ctx context.Context, r *request) uint32 {
 	h, set := r.in.handle(), r.in.sattr()
 	if r.in.boolean() {
-		r.once = true
+		r.nonIdempotent = true
 		set.Set |= fabric.SetGuard
 		set.Guard = r.in.time()
 	}
@@ -231,7 +230,7 @@ const (
 	accessExecute = 0x20
 )
 
-// accessOf gives the bits that permissions stand for.
+// accessOf converts permissions to the bits of ACCESS.
 func accessOf(dir bool, p fabric.Perm) (bits uint32) {
 	if p&fabric.PermRead != 0 {
 		bits |= accessRead

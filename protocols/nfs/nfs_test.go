@@ -34,7 +34,7 @@ func be(vs ...uint32) []byte {
 
 const last = 0x80000000
 
-// TestRecords is D1.
+// Records with impossible lengths or endless fragments are refused.
 func TestRecords(t *testing.T) {
 	cfg := Config{MaxRecord: 12, MaxFragments: 3}
 	for _, c := range []struct {
@@ -108,7 +108,7 @@ func header(rpc uint32, cred []byte) []byte {
 
 func sys(body []byte) []byte { return slices.Concat(be(authSys, uint32(len(body))), body) }
 
-// TestCalls is D2, D3, D4 and the RPC version of D7.
+// Call headers with oversized credentials, too many groups or another RPC version are refused.
 func TestCalls(t *testing.T) {
 	gids := make([]uint32, 17)
 	for _, c := range []struct {

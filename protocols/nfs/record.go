@@ -7,15 +7,15 @@ import (
 	"slices"
 )
 
-// The reasons to give up a connection: after any of them its framing is lost.
+// These errors lose a connection's framing, so it is closed.
 var (
-	errRecordTooLong = errors.New("nfs: record over the limit")
+	errRecordTooLong = errors.New("nfs: record too long")
 	errFragments     = errors.New("nfs: too many fragments in a record")
 	errRecordEmpty   = errors.New("nfs: empty record")
 )
 
-// recordStep is how much memory is taken ahead of the bytes that have come, so that a mark which
-// promises much costs little until it is kept.
+// recordStep is how much memory is allocated ahead of the received bytes, so that a record mark with a large length
+// costs little until the data arrives.
 const recordStep = 64 << 10
 
 // recordReader joins the fragments of RPC records (RFC 5531, section 11).

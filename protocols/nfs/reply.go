@@ -23,13 +23,13 @@ func appendAccepted(b []byte, xid, state uint32) []byte {
 	return appendWords(b, xid, 1, 0, authNone, 0, state)
 }
 
-// appendMismatch says that of this program only versions low to high are served.
+// appendMismatch appends the reply that only versions low to high of a program are served.
 func appendMismatch(b []byte, xid, low, high uint32) []byte {
 	return appendWords(appendAccepted(b, xid, acceptProgMismatch), low, high)
 }
 
-// appendRefused appends the reply to a call that parseCall could not read; ok is false where
-// there is nobody to answer.
+// appendRefused appends the reply to a call that parseCall could not read; ok is false if
+// it gets none.
 func appendRefused(b []byte, xid uint32, err error) (reply []byte, ok bool) {
 	switch err {
 	case errRPCVersion:

@@ -19,16 +19,16 @@ type programs map[uint32]program
 
 // request is one call and its reply.
 type request struct {
-	s    *Server
-	conn *conn // nil over UDP
-	from netip.Addr
-	xid  uint32
-	proc uint32
-	args []byte
-	who  fabric.Cred // what the client claims
-	once bool        // it must not have its effect twice
-	in   dec
-	out  enc // a record mark, the header and the results
+	s             *Server
+	conn          *conn // nil over UDP
+	from          netip.Addr
+	xid           uint32
+	proc          uint32
+	args          []byte
+	who           fabric.Cred // what the client claims
+	nonIdempotent bool        // a retransmission must not take effect again
+	in            dec
+	out           enc // a record mark, the header and the results
 
 	silent bool // it gets no reply
 
@@ -41,7 +41,7 @@ type request struct {
 // markSize is the size of a record mark, bytes.
 const markSize = 4
 
-// run decodes a call and makes the reply; false if there is nobody to answer.
+// run decodes a call and makes the reply; ok is false if the call gets no reply.
 func (r *request) run(ctx context.Context, record []byte, all programs) (ok bool) {
 	buf := append(r.out.p[:0], zeros[:markSize]...)
 	c, err := parseCall(record)

@@ -59,7 +59,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 }
 
 // answerer makes the reply to one record in r.out, whose first markSize bytes are left for the
-// record mark; false if there is nobody to answer, which ends the connection.
+// record mark; it returns false if the record gets no reply, which closes the connection.
 type answerer func(ctx context.Context, r *request, record []byte) bool
 
 // answerer returns the answerer of the NFS port.
@@ -73,9 +73,9 @@ func (s *Server) listen(ctx context.Context, l net.Listener, answer answerer) er
 	stop := context.AfterFunc(ctx, func() { l.Close() })
 	defer stop()
 	defer l.Close()
-	// ends is for connections. Accept's error is judged by ctx itself, which is over before l is
-	// closed; a context made of it may be so only after.
-	ends, cancel := context.WithCancel(ctx)
+	// connCtx is for the connections. An error of Accept is judged by ctx, which is done before l is closed, whereas
+	// a derived context may be done only afterwards.
+	connCtx, cancel := context.WithCancel(ctx)
 	var done sync.WaitGroup
 	defer done.Wait()
 	defer cancel()
@@ -88,9 +88,9 @@ func (s *Server) listen(ctx context.Context, l net.Listener, answer answerer) er
 			if errors.Is(err, net.ErrClosed) {
 				return err
 			}
-			// Such as too many open files: it passes.
+			// A temporary error, such as too many open files.
 			pause = min(max(2*pause, 5*time.Millisecond), time.Second)
-			s.log.Warn("nfs: accept", "error", err, "pause", pause)
+			s.log.Warn("nfs: accept failed; will retry", "error", err, "pause", pause)
 			select {
 			case <-time.After(pause):
 			case <-ctx.Done():
@@ -106,7 +106,7 @@ func (s *Server) listen(ctx context.Context, l net.Listener, answer answerer) er
 		}
 		done.Go(func() {
 			defer s.leave(from)
-			s.serve(ends, c, from, answer)
+			s.serve(connCtx, c, from, answer)
 		})
 	}
 }
@@ -119,7 +119,7 @@ func addrOf(a net.Addr) netip.Addr {
 	return p.Addr().Unmap()
 }
 
-// enter counts a connection, or refuses it.
+// enter counts a new connection, and reports whether the limits allow it.
 func (s *Server) enter(from netip.Addr) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -168,7 +168,7 @@ func (s *Server) serve(ctx context.Context, nc net.Conn, from netip.Addr, answer
 	defer nc.Close()
 	defer done.Wait()
 	defer cancel()
-	in := bufio.NewReaderSize(nc, 512) // what is larger is read past it
+	in := bufio.NewReaderSize(nc, 512) // larger reads bypass the buffer
 	records := newRecordReader(in, s.cfg)
 	for {
 		select {
@@ -179,7 +179,7 @@ func (s *Server) serve(ctx context.Context, nc net.Conn, from netip.Addr, answer
 		b, record, err := s.record(ctx, nc, in, records)
 		if err != nil {
 			if errors.Is(err, errRecordTooLong) || errors.Is(err, errFragments) || errors.Is(err, errRecordEmpty) {
-				s.log.Warn("nfs: connection closed", "client", from, "error", err)
+				s.log.Warn("nfs: closing a connection after a malformed record", "client", from, "error", err)
 			}
 			return
 		}
@@ -192,8 +192,8 @@ func (s *Server) serve(ctx context.Context, nc net.Conn, from netip.Addr, answer
 	}
 }
 
-// record waits for the next record and gives it in a block. A client may be silent for ever, but not
-// within a record, and holds no memory while it is.
+// record waits for the next record and returns it with its block. A client may be idle between records for any time,
+// and holds no memory meanwhile.
 func (s *Server) record(ctx context.Context, nc net.Conn, in *bufio.Reader, records *recordReader) (*block, []byte, error) {
 	nc.SetReadDeadline(time.Time{})
 	mark, err := in.Peek(markSize)

@@ -191,7 +191,7 @@ func pipe(t *testing.T, cfg Config, f *fake) net.Conn {
 
 func sendTo(c net.Conn, record []byte) { c.Write(append(be(uint32(len(record))|1<<31), record...)) }
 
-// recvFrom gives a reply's xid and its results.
+// recvFrom returns a reply's xid and its results.
 func recvFrom(t *testing.T, c net.Conn) (xid uint32, results []byte) {
 	t.Helper()
 	var mark [4]byte
@@ -212,7 +212,7 @@ func readOf(xid uint32, ino fabric.Ino) []byte {
 	return callOf(xid, programNFS, 6, handleOf(ino), be(0, 0, 100))
 }
 
-// Case N3: a call that waits does not hold up others of its connection.
+// A call that waits does not hold up others of its connection.
 func TestSlowReadsDoNotBlock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFake()
@@ -304,7 +304,7 @@ func TestFilesStayOpenForAWhile(t *testing.T) {
 	})
 }
 
-// A30: a file is removed between two READs.
+// A file is removed between two READs.
 func TestOrphanHold(t *testing.T) {
 	const stale = 70
 	for _, c := range []struct {
@@ -345,7 +345,7 @@ func TestSquash(t *testing.T) {
 		{"nobody keeps its groups", fabric.Cred{UID: nobody, GID: 2000, Groups: []uint32{0, 7}}, fabric.Policy{}, nobody, 2000, []uint32{nobody, 7}},
 		{"nobody is whom the policy names", fabric.Cred{UID: nobody, GID: nobody}, fabric.Policy{SquashUID: 3, SquashGID: 4, NoRootSquash: true}, 3, 4, nil},
 	} {
-		got := under(c.claim, &c.policy)
+		got := squash(c.claim, &c.policy)
 		if got.UID != c.uid || got.GID != c.gid || !equal(got.Groups, c.groups) {
 			t.Errorf("%s: %+v", c.name, got)
 		}

@@ -6,8 +6,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// statusOf is the NFS status of a code; ok is false of Canceled, which gets no reply, and of codes
-// that nobody has mapped.
+// statusOf returns the NFS status of a code. ok is false for Canceled and for unknown codes.
 func statusOf(c fabric.Code) (s nfsv3.Nfsstat3, ok bool) {
 	switch c {
 	case fabric.OK:

@@ -2,8 +2,8 @@ package nfs
 
 import "encoding/binary"
 
-// dec decodes XDR. After the first error bad is set and everything is zero; the caller looks once,
-// at the end. Slices point into the input.
+// dec decodes XDR. After the first error bad is set and everything is zero; the caller checks it
+// once, at the end. Slices point into the input.
 type dec struct {
 	p   []byte
 	bad bool
@@ -33,7 +33,7 @@ func (d *dec) u64() uint64 {
 	return 0
 }
 
-// boolean takes 0 and 1 alone.
+// boolean accepts only 0 and 1.
 func (d *dec) boolean() bool {
 	v := d.u32()
 	if v > 1 {
@@ -54,7 +54,7 @@ func (d *dec) opaque(limit int) []byte {
 	return p
 }
 
-// name is a string that FS checks; a record bounds it.
+// name decodes a string. The record limits its length, and the FS checks the rest.
 func (d *dec) name() string { return string(d.opaque(1 << 20)) }
 
 // pad is how many zero bytes follow n bytes of data.

@@ -11,12 +11,12 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// notTwice are the procedures that must not have their effect twice: CREATE to LINK. SETATTR is one
-// of them if it has a guard, which its own effect breaks.
+// The procedures from CREATE to LINK must not take effect twice. Nor must a SETATTR with a guard, because its own
+// effect breaks the guard.
 const (
-	notTwiceFrom = 8
-	notTwiceTo   = 15
-	procSetattr  = 2
+	firstNonIdempotent = 8
+	lastNonIdempotent  = 15
+	procSetattr        = 2
 )
 
 // withoutDeadline returns the context for work that must not end in JUKEBOX. To a client that status
@@ -36,11 +36,10 @@ func afterChange(err error) error {
 	return err
 }
 
-// key names a request for the file system, so that one which comes again, because its answer was
-// lost, is answered as the first time, by whatever node after whatever restart (A34). The address has
-// no port: a client that connects again may have another.
+// key identifies a request to the file system, so that a retransmission gets the first reply, from any node and after
+// any restart. It leaves out the client's port, which may change when the client reconnects.
 func (r *request) key(p fabric.Portal) (key [16]byte) {
-	secret := p.Handle(0) // all nodes make the same, and no client has seen the handle of no inode
+	secret := p.Handle(0) // equal on all nodes, and never shown to a client
 	mac := hmac.New(sha256.New, secret[:])
 	from := r.from.As16()
 	mac.Write(from[:])
