@@ -43,13 +43,13 @@ func (s *store) ListBuckets(ctx context.Context, in s3response.ListBucketsInput)
 		if err != nil {
 			return out, failed(ctx, err)
 		}
-		out.Buckets.Bucket = append(out.Buckets.Bucket, s3response.ListAllMyBucketsEntry{Name: name, CreationDate: wall(a.Btime)})
+		out.Buckets.Bucket = append(out.Buckets.Bucket, s3response.ListAllMyBucketsEntry{Name: name, CreationDate: s3Time(a.Btime)})
 	}
 	return out, nil
 }
 
-// wall is a file's time as S3 shows it, in whole seconds.
-func wall(t fabric.Time) time.Time { return time.Unix(0, int64(t)).UTC().Truncate(time.Second) }
+// s3Time returns a file's time as S3 shows it, in whole seconds.
+func s3Time(t fabric.Time) time.Time { return time.Unix(0, int64(t)).UTC().Truncate(time.Second) }
 
 // HeadBucket implements backend.Backend.
 func (s *store) HeadBucket(ctx context.Context, in *s3.HeadBucketInput) (*s3.HeadBucketOutput, error) {
@@ -137,7 +137,7 @@ func (s *store) PutBucketAcl(ctx context.Context, bucket string, data []byte) er
 	return failed(ctx, v.SetXattr(ctx, v.Root(), aclXattr, data, fabric.XattrAny))
 }
 
-// What follows is not kept by spokefs: there is none, which is what each of these says.
+// spokefs has none of the following configurations, and each method reports its absence.
 
 // GetBucketVersioning implements backend.Backend.
 func (s *store) GetBucketVersioning(ctx context.Context, bucket string) (s3response.GetBucketVersioningOutput, error) {
@@ -257,7 +257,7 @@ func (s *store) GetObjectTagging(ctx context.Context, bucket, key, version strin
 	return tags, err
 }
 
-// GetObjectAcl implements backend.Backend: the owner has all, and there is no more to it.
+// GetObjectAcl implements backend.Backend: the only grant is full control for the caller.
 func (s *store) GetObjectAcl(ctx context.Context, in *s3.GetObjectAclInput) (*s3.GetObjectAclOutput, error) {
 	err := s.atObject(ctx, str(in.Bucket), str(in.Key), str(in.VersionId), func(*view, fabric.Ino, meta) error { return nil })
 	if err != nil {

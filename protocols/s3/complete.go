@@ -16,14 +16,14 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// CompleteMultipartUpload implements backend.Backend. Said again it answers from the object.
+// CompleteMultipartUpload implements backend.Backend. A repeated request is answered from the object.
 func (s *store) CompleteMultipartUpload(ctx context.Context, in *s3.CompleteMultipartUploadInput) (s3response.CompleteMultipartUploadResult, string, error) {
 	var none s3response.CompleteMultipartUploadResult
 	v, err := s.open(ctx, str(in.Bucket))
 	if err != nil {
 		return none, "", err
 	}
-	c, err := again(ctx, func() (content, error) { return v.complete(ctx, in) })
+	c, err := retryOvertaken(ctx, func() (content, error) { return v.complete(ctx, in) })
 	if err != nil { // an earlier or concurrent copy of the request may have taken the upload away
 		o, e := v.stat(ctx, str(in.Key))
 		if e != nil || o.content.Upload == "" || o.content.Upload != str(in.UploadId) {
@@ -107,7 +107,7 @@ func choose(u *upload, named []types.CompletedPart, stored []part) ([]part, erro
 	return out, nil
 }
 
-// composed describes the object that parts make.
+// composed returns the description and size of the object that consists of parts.
 func composed(u *upload, in *s3.CompleteMultipartUploadInput, parts []part) (content, int64, error) {
 	c := content{Upload: u.id, By: cmp.Or(u.head.By, "crc64nvme"), Kind: cmp.Or(u.head.Kind, types.ChecksumTypeFullObject)}
 	if in.ChecksumType != "" && in.ChecksumType != c.Kind {
@@ -142,7 +142,7 @@ func composed(u *upload, in *s3.CompleteMultipartUploadInput, parts []part) (con
 	return c, size, nil
 }
 
-// composeSum makes the object's checksum of its parts'. One that cannot be is left out.
+// composeSum combines the parts' checksums into the object's. It returns "" if they cannot be combined.
 func composeSum(c content, parts []part) (string, error) {
 	algorithm := types.ChecksumAlgorithm(strings.ToUpper(c.By))
 	if c.Kind == types.ChecksumTypeComposite {

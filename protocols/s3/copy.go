@@ -14,7 +14,7 @@ import (
 
 // CopyObject implements backend.Backend. Within a namespace no bytes move.
 func (s *store) CopyObject(ctx context.Context, in s3response.CopyObjectInput) (s3response.CopyObjectOutput, error) {
-	return again(ctx, func() (s3response.CopyObjectOutput, error) {
+	return retryOvertaken(ctx, func() (s3response.CopyObjectOutput, error) {
 		out, err := s.copyObject(ctx, in)
 		if errors.Is(err, errSourceChanged) {
 			err = errOvertaken
@@ -47,7 +47,7 @@ func (s *store) openSource(ctx context.Context, name string, conditions backend.
 		return nil, err
 	}
 	conditions.IfMatch = from.content.current(conditions.IfMatch)
-	if err := backend.EvaluatePreconditions(from.content.ETag, wall(from.attr.Mtime), conditions); err != nil {
+	if err := backend.EvaluatePreconditions(from.content.ETag, s3Time(from.attr.Mtime), conditions); err != nil {
 		from.close(ctx)
 		return nil, err
 	}
@@ -96,7 +96,7 @@ func (s *store) copyObject(ctx context.Context, in s3response.CopyObjectInput) (
 	if err != nil {
 		return none, err
 	}
-	mtime := wall(a.Mtime)
+	mtime := s3Time(a.Mtime)
 	sum := c.checksum()
 	return s3response.CopyObjectOutput{CopyObjectResult: &s3response.CopyObjectResult{
 		ETag: &c.ETag, LastModified: &mtime, ChecksumType: sum.Type,
@@ -106,7 +106,7 @@ func (s *store) copyObject(ctx context.Context, in s3response.CopyObjectInput) (
 	}}, nil
 }
 
-// copiedMeta is what the copy has beside its content.
+// copiedMeta returns the headers and tags of a copy.
 func copiedMeta(m meta, in s3response.CopyObjectInput) (meta, error) {
 	tags := m.Tags
 	if in.MetadataDirective == types.MetadataDirectiveReplace {

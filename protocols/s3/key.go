@@ -12,13 +12,13 @@ import (
 // hidden is the directory at a bucket's root that no key reaches.
 const hidden = fabric.HiddenDir
 
-// path is a key as the tree has it.
+// path is a key split into file names.
 type path struct {
 	segments []string
 	dir      bool // the key ends in '/'
 }
 
-// parseKey turns a key into a path, by A53: bytes, split on '/' only, nothing cleaned.
+// parseKey splits a key at each '/'. It never normalises one: a segment that is not a valid file name is refused.
 func parseKey(key string) (path, error) {
 	if len(key) > 1024 {
 		return path{}, s3err.GetKeyTooLongErr(int64(len(key)), 1024)
@@ -35,7 +35,7 @@ func parseKey(key string) (path, error) {
 		}
 	}
 	top := p.segments
-	if len(top) > 2 && top[0] == fabric.SnapshotDir { // the bucket as it was
+	if len(top) > 2 && top[0] == fabric.SnapshotDir { // a key in a snapshot
 		top = top[2:]
 	}
 	if top[0] == hidden {
@@ -44,13 +44,13 @@ func parseKey(key string) (path, error) {
 	return p, nil
 }
 
-// isRoot says whether the keys that start with base are all of the bucket, now or in a snapshot.
+// isRoot reports whether the keys that start with base are all of the bucket, now or in a snapshot.
 func isRoot(base string) bool {
 	dir, rest, _ := strings.Cut(base, "/")
 	return base == "" || dir == fabric.SnapshotDir && strings.Count(rest, "/") == 1
 }
 
-// parent is the path of the directory that p is in, and p's name there.
+// parent returns the path of p's directory, and p's name in it.
 func (p path) parent() (dirs []string, name string) {
 	n := len(p.segments) - 1
 	return p.segments[:n], p.segments[n]
@@ -79,7 +79,7 @@ func atKey[T any](ctx context.Context, v *view, key string, use func(a fabric.At
 	if err != nil {
 		return none, err
 	}
-	return again(ctx, func() (T, error) {
+	return retryOvertaken(ctx, func() (T, error) {
 		a, _, err := v.find(ctx, p)
 		if err != nil {
 			return none, err

@@ -15,7 +15,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// listing is what is asked of a list.
+// listing holds the parameters of a list request.
 type listing struct {
 	prefix    string
 	delimiter string
@@ -29,7 +29,7 @@ type item struct {
 	attr fabric.Attr
 }
 
-// page is what a list answers: keys and prefixes, each once, in byte order, max in all.
+// page is the result of a listing: at most listing.max distinct keys and prefixes, in byte order.
 type page struct {
 	objects  []item
 	prefixes []string
@@ -143,7 +143,7 @@ func push(waiting []fabric.Entry, e fabric.Entry) []fabric.Entry {
 	return waiting
 }
 
-// start gives the first name to look at in the directory of base, what names must start with,
+// start returns the first name to look at in the directory of base, what names must start with,
 // and whether that is one name.
 func (w *walker) start(base string) (from, only string, exact bool) {
 	if len(w.l.prefix) > len(base) {
@@ -186,7 +186,7 @@ func (w *walker) enterInode(ctx context.Context, e fabric.Entry, base string) er
 		return nil
 	}
 	if w.l.after > key && !strings.HasPrefix(w.l.after, key) {
-		return nil // all below is at or before it
+		return nil // all of its keys are before the marker
 	}
 	if w.l.delimiter == "/" && len(key) > len(w.l.prefix) {
 		if gone, err := w.v.emptied(ctx, e.Attr.Ino); gone || err != nil && !errors.Is(err, fabric.Denied) {
@@ -218,7 +218,7 @@ func (w *walker) shown(ctx context.Context, dir fabric.Ino) (bool, error) {
 	return !has, err
 }
 
-// key takes a key into the page, or folds it into a prefix.
+// key adds a key to the page, or its common prefix if it has the delimiter.
 func (w *walker) key(i item) error {
 	if !strings.HasPrefix(i.key, w.l.prefix) {
 		return nil
@@ -239,7 +239,7 @@ func (w *walker) key(i item) error {
 	return nil
 }
 
-// prefix takes a common prefix into the page, once. One that the marker is, or is in, was shown.
+// prefix adds a common prefix to the page, once. If the marker starts with it, an earlier page has shown it.
 func (w *walker) prefix(p string) error {
 	if p <= w.l.after || p == w.page.last {
 		return nil
@@ -266,7 +266,7 @@ func (w *walker) room() error {
 // listWorkers is how many objects of a page are described at once.
 const listWorkers = 16
 
-// contents gives the page's keys in S3's form.
+// contents returns the page's keys in S3's form.
 func (v *view) contents(ctx context.Context, p page) ([]s3response.Object, error) {
 	out := make([]s3response.Object, len(p.objects))
 	errs := make([]error, listWorkers)
@@ -302,7 +302,7 @@ func (v *view) entry(ctx context.Context, i *item, out *s3response.Object) error
 	if err != nil {
 		return err
 	}
-	size, mtime := a.Size, wall(a.Mtime)
+	size, mtime := a.Size, s3Time(a.Mtime)
 	if a.Type == fabric.TypeDir {
 		size = 0
 	}

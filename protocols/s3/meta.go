@@ -32,12 +32,12 @@ type meta struct {
 	Tags        map[string]string `json:"tags,omitempty"`
 }
 
-// content describes an object's bytes, in fabric.ContentXattr as JSON: it goes with them.
+// content describes an object's bytes. It is stored as JSON in fabric.ContentXattr, which a change of them removes.
 type content struct {
 	ETag   string             `json:"etag"` // with quotes
 	Sum    string             `json:"sum,omitempty"`
 	By     string             `json:"by,omitempty"`   // the checksum's algorithm
-	Kind   types.ChecksumType `json:"kind,omitempty"` // of the whole, or of parts' checksums
+	Kind   types.ChecksumType `json:"kind,omitempty"` // over the whole object, or over its parts' checksums
 	Upload string             `json:"upload,omitempty"`
 	Parts  []int64            `json:"parts,omitempty"` // where each part ends; only if they are few
 
@@ -48,7 +48,7 @@ type content struct {
 // maxPartsKept bounds content.Parts, so that the attribute stays small.
 const maxPartsKept = 1000
 
-// load reads a JSON attribute into out; ok is false if there is none, or none of ours.
+// load reads a JSON attribute into out; ok is false if it is missing or malformed.
 func (v *view) load(ctx context.Context, ino fabric.Ino, name string, out any) (ok bool, err error) {
 	p := make([]byte, 1024)
 	n, err := v.Xattr(ctx, ino, name, p)
@@ -125,7 +125,7 @@ func (v *view) metaOf(ctx context.Context, ino fabric.Ino, c *content) (m meta, 
 	return m, err
 }
 
-// emptyETag is the MD5 of nothing.
+// emptyETag is the ETag of an empty object.
 const emptyETag = "\"d41d8cd98f00b204e9800998ecf8427e\""
 
 // checksum is c's checksum in the gateway's form.
@@ -160,7 +160,7 @@ func (c *content) checksum() s3response.Checksum {
 	return sum
 }
 
-// ptr gives nil for "".
+// ptr returns nil for "".
 func ptr(s string) *string {
 	if s == "" {
 		return nil
@@ -168,7 +168,7 @@ func ptr(s string) *string {
 	return &s
 }
 
-// str gives "" for nil.
+// str returns "" for nil.
 func str(s *string) string {
 	if s == nil {
 		return ""

@@ -40,7 +40,7 @@ type upload struct {
 // uploadXattr holds an uploadHead as JSON.
 const uploadXattr = "user.spokefs.s3.upload"
 
-// uploadHead is what was said when the upload was opened.
+// uploadHead holds the parameters with which an upload was created.
 type uploadHead struct {
 	Key   string             `json:"key"`
 	Owner string             `json:"owner"`
@@ -55,7 +55,7 @@ func (v *view) owns(ctx context.Context, h *uploadHead) bool {
 	return v.who.UID == 0 || h.Owner == account(ctx).Access || h.UID != nil && *h.UID == v.who.UID
 }
 
-// uploads returns the directory of open uploads, made if it is not there. It is the gateway's own.
+// uploads returns the directory of open uploads, and creates it if needed. It belongs to root.
 func (v *view) uploads(ctx context.Context) (fabric.Ino, error) {
 	root := v.asRoot()
 	dir := v.Root()
@@ -238,7 +238,7 @@ func (s *store) UploadPartCopy(ctx context.Context, in *s3.UploadPartCopyInput) 
 	}
 	sum := c.checksum()
 	return s3response.CopyPartResult{
-		ETag: &c.ETag, LastModified: wall(a.Mtime),
+		ETag: &c.ETag, LastModified: s3Time(a.Mtime),
 		ChecksumCRC32: sum.CRC32, ChecksumCRC32C: sum.CRC32C, ChecksumCRC64NVME: sum.CRC64NVME,
 		ChecksumSHA1: sum.SHA1, ChecksumSHA256: sum.SHA256,
 	}, nil
@@ -293,7 +293,7 @@ func (s *store) ListParts(ctx context.Context, in *s3.ListPartsInput) (s3respons
 		marker = maxParts
 	}
 	n := int(aws.ToInt32(in.MaxParts))
-	parts, err := again(ctx, func() ([]part, error) {
+	parts, err := retryOvertaken(ctx, func() ([]part, error) {
 		if _, err := v.upload(ctx, str(in.Key), u.id); err != nil {
 			return nil, err
 		}
@@ -311,7 +311,7 @@ func (s *store) ListParts(ctx context.Context, in *s3.ListPartsInput) (s3respons
 		parts = parts[:n]
 	}
 	for _, p := range parts {
-		entry := s3response.Part{PartNumber: int(p.number), ETag: p.content.ETag, Size: p.attr.Size, LastModified: wall(p.attr.Mtime)}
+		entry := s3response.Part{PartNumber: int(p.number), ETag: p.content.ETag, Size: p.attr.Size, LastModified: s3Time(p.attr.Mtime)}
 		if u.head.By != "" {
 			sum := p.content.checksum()
 			entry.ChecksumCRC32, entry.ChecksumCRC32C, entry.ChecksumCRC64NVME = sum.CRC32, sum.CRC32C, sum.CRC64NVME
@@ -348,7 +348,7 @@ func (s *store) ListMultipartUploads(ctx context.Context, in *s3.ListMultipartUp
 			break
 		}
 		all = append(all, s3response.Upload{
-			Key: head.Key, UploadID: e.Name, Initiated: wall(e.Attr.Btime), StorageClass: types.StorageClassStandard,
+			Key: head.Key, UploadID: e.Name, Initiated: s3Time(e.Attr.Btime), StorageClass: types.StorageClassStandard,
 			Owner: s3response.Owner{ID: head.Owner}, Initiator: s3response.Initiator{ID: head.Owner},
 			ChecksumAlgorithm: types.ChecksumAlgorithm(strings.ToUpper(head.By)), ChecksumType: head.Kind,
 		})
@@ -386,7 +386,7 @@ func (s *store) AbortMultipartUpload(ctx context.Context, in *s3.AbortMultipartU
 	if err != nil {
 		return err
 	}
-	if t := in.IfMatchInitiatedTime; t != nil && t.Unix() != wall(u.attr.Btime).Unix() {
+	if t := in.IfMatchInitiatedTime; t != nil && t.Unix() != s3Time(u.attr.Btime).Unix() {
 		return s3err.GetAPIError(s3err.ErrPreconditionFailed)
 	}
 	return v.asRoot().drop(ctx, &u)

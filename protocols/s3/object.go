@@ -18,7 +18,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// object is all that a HEAD tells.
+// object holds everything that a HEAD returns.
 type object struct {
 	attr    fabric.Attr
 	meta    meta
@@ -90,7 +90,7 @@ func (v *view) objectOf(ctx context.Context, a fabric.Attr) (o object, err error
 	return o, err
 }
 
-// part gives the range of one part of an object; an object put whole is its own part 1.
+// part returns the range of one part of an object. An object from a single PUT has only part 1.
 func (o *object) part(n int32) (off, size int64, count int32, err error) {
 	ends := o.content.Parts
 	if len(ends) == 0 {
@@ -135,7 +135,7 @@ func checkVersion(key, version string) error {
 
 // head evaluates the conditions and the range of a request, and returns the headers of its answer.
 func (o *object) head(ctx context.Context, in *s3.HeadObjectInput) (_ *s3.HeadObjectOutput, err error) {
-	mtime := wall(o.attr.Mtime)
+	mtime := s3Time(o.attr.Mtime)
 	wanted := str(in.Range)
 	if have := str(header(ctx, "If-Range")); have != "" && have != o.content.ETag && have != o.content.versionTag && have != mtime.Format(http.TimeFormat) {
 		wanted = "" // the client has parts of another version, and gets all of this one
@@ -263,7 +263,7 @@ func (b *body) Read(p []byte) (int, error) {
 }
 
 // bodyPiece is how much of a body is read at once, in bytes. Left to itself, the HTTP library reads 4 KiB
-// and then 32 KiB at a time, and each read of a file has its price.
+// and then 32 KiB at a time, and each read of a file has a fixed cost.
 const bodyPiece = 256 << 10
 
 var bodyPieces = sync.Pool{New: func() any { return new([bodyPiece]byte) }}
@@ -293,7 +293,7 @@ func (b *body) Close() error {
 	return b.f.Close(context.WithoutCancel(b.ctx))
 }
 
-// DeleteObject implements backend.Backend. A key that is not there is deleted already.
+// DeleteObject implements backend.Backend. Deleting a missing key succeeds.
 func (s *store) DeleteObject(ctx context.Context, in *s3.DeleteObjectInput) (*s3.DeleteObjectOutput, error) {
 	v, err := s.open(ctx, str(in.Bucket))
 	if err != nil {
@@ -306,7 +306,7 @@ func (s *store) DeleteObject(ctx context.Context, in *s3.DeleteObjectInput) (*s3
 	if err != nil {
 		return nil, err
 	}
-	return again(ctx, func() (*s3.DeleteObjectOutput, error) { return &s3.DeleteObjectOutput{}, v.remove(ctx, p, in) })
+	return retryOvertaken(ctx, func() (*s3.DeleteObjectOutput, error) { return &s3.DeleteObjectOutput{}, v.remove(ctx, p, in) })
 }
 
 // remove makes one attempt to delete a key.
@@ -324,7 +324,7 @@ func (v *view) remove(ctx context.Context, p path, in *s3.DeleteObjectInput) err
 		if err != nil {
 			return err
 		}
-		err = backend.EvaluateObjectDeletePreconditions(c.ETag, wall(a.Mtime), a.Size, backend.ObjectDeletePreconditions{
+		err = backend.EvaluateObjectDeletePreconditions(c.ETag, s3Time(a.Mtime), a.Size, backend.ObjectDeletePreconditions{
 			IfMatch: c.current(in.IfMatch), IfMatchLastModTime: in.IfMatchLastModifiedTime, IfMatchSize: in.IfMatchSize,
 		})
 		if err != nil {
@@ -396,7 +396,7 @@ func (s *store) GetObjectAttributes(ctx context.Context, in *s3.GetObjectAttribu
 	if err != nil {
 		return out, err
 	}
-	mtime := wall(o.attr.Mtime)
+	mtime := s3Time(o.attr.Mtime)
 	out.ETag, out.ObjectSize, out.LastModified = backend.TrimEtag(&o.content.ETag), &o.attr.Size, &mtime
 	out.StorageClass = types.StorageClassStandard
 	if sum := o.content.checksum(); sum.Algorithm != "" {

@@ -75,10 +75,10 @@ func (s *store) PutObject(ctx context.Context, in s3response.PutObjectInput) (s3
 // sum is a checksum that a client declared, or the default.
 type sum struct {
 	by    string // algorithm, lower case
-	value string // "" if it comes with the body or was not said
+	value string // "" if it is in a trailer or was not given
 }
 
-// declared finds which checksum a PUT brings.
+// declared returns the checksum that a PUT declares.
 func declared(in s3response.PutObjectInput) sum {
 	return firstSum([]sum{
 		{"crc32", str(in.ChecksumCRC32)}, {"crc32c", str(in.ChecksumCRC32C)}, {"sha1", str(in.ChecksumSHA1)},
@@ -100,14 +100,14 @@ func firstSum(said []sum, algorithm types.ChecksumAlgorithm) sum {
 	return sum{by: "crc64nvme"}
 }
 
-// maxHeard is how much of a body is read that is refused already, in bytes: who still sends would find the
-// connection broken, and not the answer.
-const maxHeard = 64 << 20
+// maxDrain is how many bytes of a refused body are still read. Otherwise a client that is still sending would see a
+// broken connection instead of the error.
+const maxDrain = 64 << 20
 
-// drain reads the rest of a body that is refused. If that fails, nobody waits for the answer.
+// drain reads the rest of a body that is refused. If that fails, the client is gone.
 func drain(r io.Reader) {
 	if r != nil {
-		io.CopyN(io.Discard, r, maxHeard)
+		io.CopyN(io.Discard, r, maxDrain)
 	}
 }
 
@@ -124,7 +124,7 @@ func (v *view) receive(ctx context.Context, ino fabric.Ino, r io.Reader, want su
 	if e := failed(ctx, f.Close(context.WithoutCancel(ctx))); err == nil {
 		err = e
 	}
-	return size, c, err // as it is: the gateway knows its own errors by their type
+	return size, c, err // not wrapped, because the gateway recognises its errors by type
 }
 
 // fill copies a body into a file and computes what describes it. The gateway's readers check

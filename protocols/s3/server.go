@@ -23,7 +23,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// Key is an access key and who its holder is.
+// Key is an access key and the user that it acts as.
 type Key struct {
 	Access  string
 	Secret  string
@@ -200,7 +200,7 @@ func (i *iam) ResolveAccounts(accesses []string) ([]string, error) {
 	return unknown, nil
 }
 
-// Accounts are the hub's to administer, not S3's.
+// Accounts are administered at the hub, not through S3.
 
 // CreateAccount implements auth.IAMService.
 func (i *iam) CreateAccount(auth.Account) error {
@@ -236,13 +236,13 @@ type store struct {
 // String implements backend.Backend.
 func (s *store) String() string { return "spokefs" }
 
-// account is who the gateway says is calling.
+// account returns the caller that the gateway has authenticated.
 func account(ctx context.Context) auth.Account {
 	a, _ := ctx.Value("account").(auth.Account)
 	return a
 }
 
-// cred is the caller as the files know it.
+// cred returns the caller's POSIX credentials.
 func cred(ctx context.Context) fabric.Cred {
 	a := account(ctx)
 	if a.Access == "" { // anonymous
@@ -261,7 +261,7 @@ type view struct {
 	publishBy time.Time
 }
 
-// open gives the caller's view of a bucket, if its key may use it.
+// open returns the caller's view of a bucket, if its key may use it.
 func (s *store) open(ctx context.Context, bucket string) (*view, error) {
 	if !s.mayUse(ctx, bucket) {
 		return nil, s3err.GetAPIError(s3err.ErrAccessDenied)
@@ -270,12 +270,12 @@ func (s *store) open(ctx context.Context, bucket string) (*view, error) {
 	if fabric.CodeOf(err) == fabric.Unavailable { // the portal's directory could not be looked up
 		return nil, failed(ctx, err)
 	}
-	if err != nil || !shows(p) {
+	if err != nil || !allowsS3(p) {
 		return nil, s3err.GetBucketErr(s3err.ErrNoSuchBucket, bucket)
 	}
 	markStale(ctx, p)
 	who := cred(ctx)
-	who.FailAfter = fabric.Stuck // a client that hangs up is not noticed: its request would keep its place
+	who.FailAfter = fabric.Stuck // a client that hangs up is not noticed, so its request would keep its slot
 	return &view{FS: p.As(who), portal: p, bucket: bucket, who: who, publishBy: time.Now().Add(publishWait)}, nil
 }
 
@@ -288,7 +288,7 @@ func (s *store) mayUse(ctx context.Context, bucket string) bool {
 // staleHeader has the seconds since the lease lapsed, in answers of a portal that serves what is stale.
 const staleHeader = "x-spokefs-stale"
 
-// markStale sets that header. The gateway hands the request itself to its backend, as the context.
+// markStale sets staleHeader. The gateway hands the request itself to its backend, as the context.
 func markStale(ctx context.Context, p fabric.Portal) {
 	request, ok := ctx.(*fasthttp.RequestCtx)
 	if age, stale := p.Stale(); ok && stale {
@@ -296,13 +296,13 @@ func markStale(ctx context.Context, p fabric.Portal) {
 	}
 }
 
-// shows says whether the portal may be shown by S3.
-func shows(p fabric.Portal) bool {
+// allowsS3 reports whether a portal may be served as a bucket.
+func allowsS3(p fabric.Portal) bool {
 	protocols := p.Policy().Protocols
 	return len(protocols) == 0 || slices.Contains(protocols, "s3")
 }
 
-// asRoot is the same bucket without mode bits in the way, for what is the gateway's own.
+// asRoot returns root's view of the same bucket, for the gateway's own files.
 func (v *view) asRoot() *view {
 	root := fabric.Cred{FailAfter: v.who.FailAfter}
 	return &view{FS: v.portal.As(root), portal: v.portal, bucket: v.bucket, who: root, publishBy: v.publishBy}

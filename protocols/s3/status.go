@@ -44,17 +44,17 @@ var statuses = map[fabric.Code]s3err.ErrorCode{
 	fabric.Internal:     s3err.ErrInternalError,
 }
 
-// errHeld is ours: S3 has no such error, and SlowDown would make clients try again for what may take days.
+// errHeld is not an error of Amazon's S3. SlowDown would make clients retry for what may be days.
 var errHeld = s3err.APIError{Code: "FileHeld", HTTPStatusCode: http.StatusConflict,
 	Description: "The newest version of the object is at a site that cannot be reached."}
 
-// opHeader has the id of a change whose outcome is unknown (A35).
+// opHeader carries the ID of a change whose outcome is unknown, for `spokefs outcome`.
 const opHeader = "x-spokefs-op-id"
 
 // retryAfter is when a client should ask again for what is unavailable, in seconds.
 const retryAfter = "5"
 
-// failed is toS3 for the request that ctx is, whose answer gets those headers.
+// failed converts an error with toS3, and sets the response headers that go with it.
 func failed(ctx context.Context, err error) error {
 	if err == nil {
 		return nil
@@ -71,7 +71,7 @@ func failed(ctx context.Context, err error) error {
 	return toS3(err)
 }
 
-// toS3 turns an error of the FS into one of S3. One that is S3's already stays.
+// toS3 converts an error of the FS to an S3 error. An S3 error is returned unchanged.
 func toS3(err error) error {
 	var mine s3err.S3Error
 	if errors.As(err, &mine) {

@@ -26,7 +26,7 @@ var errSourceChanged = errors.New("the object changed during the copy")
 // key in one step. It returns the file's attributes as they were then.
 func (v *view) write(ctx context.Context, to *target, m meta, fill func(fabric.Ino) (content, error)) (fabric.Attr, error) {
 	dirs, _ := to.parent()
-	a, err := again(ctx, func() (a fabric.Attr, err error) {
+	a, err := retryOvertaken(ctx, func() (a fabric.Attr, err error) {
 		if to.ifMatch != nil || to.ifNoneMatch != nil { // before the body is read
 			if _, _, err := v.evaluate(ctx, to); err != nil {
 				return a, err
@@ -52,7 +52,7 @@ func (v *view) write(ctx context.Context, to *target, m meta, fill func(fabric.I
 	}
 	if err == nil {
 		made := a
-		if a, err = again(ctx, func() (fabric.Attr, error) { return v.bind(ctx, &made, to) }); err != nil {
+		if a, err = retryOvertaken(ctx, func() (fabric.Attr, error) { return v.bind(ctx, &made, to) }); err != nil {
 			v.pruneImplicit(ctx, dirs)
 		}
 	}
@@ -158,7 +158,7 @@ func (v *view) putDir(ctx context.Context, to *target, m meta) error {
 	if _, _, err := v.evaluate(ctx, to); err != nil && !errors.Is(err, errOvertaken) {
 		return err
 	}
-	_, err := again(ctx, func() (fabric.Ino, error) {
+	_, err := retryOvertaken(ctx, func() (fabric.Ino, error) {
 		dir, err := v.makeDirs(ctx, to.segments)
 		if err != nil {
 			return 0, err
@@ -173,7 +173,7 @@ func (v *view) putDir(ctx context.Context, to *target, m meta) error {
 
 // mayCreate refuses a key that the caller could not write, judged by the deepest of its directories that exists.
 func (v *view) mayCreate(ctx context.Context, p path) error {
-	_, err := again(ctx, func() (fabric.Perm, error) {
+	_, err := retryOvertaken(ctx, func() (fabric.Perm, error) {
 		dirs, _ := p.parent()
 		dir := v.Root()
 		if len(dirs) > 0 {

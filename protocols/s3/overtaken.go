@@ -21,8 +21,8 @@ var errOvertaken = s3err.APIError{
 // maxAttempts bounds how often one request starts over. Then the client is told to try again.
 const maxAttempts = 64
 
-// again repeats attempt while it is overtaken. An attempt that fails must have changed no object.
-func again[T any](ctx context.Context, attempt func() (T, error)) (out T, err error) {
+// retryOvertaken repeats attempt while it is overtaken. An attempt that fails must have changed no object.
+func retryOvertaken[T any](ctx context.Context, attempt func() (T, error)) (out T, err error) {
 	for range maxAttempts {
 		if out, err = attempt(); !errors.Is(err, errOvertaken) {
 			return out, err
@@ -31,7 +31,7 @@ func again[T any](ctx context.Context, attempt func() (T, error)) (out T, err er
 	return out, failed(ctx, fabric.Unavailable)
 }
 
-// overtakenIf is failed, but for the codes which mean that what the caller looked up is out of date.
+// overtakenIf is like failed, but returns errOvertaken for the given codes, which mean that what the caller looked up is out of date.
 func overtakenIf(ctx context.Context, err error, codes ...fabric.Code) error {
 	for _, c := range codes {
 		if errors.Is(err, c) {
