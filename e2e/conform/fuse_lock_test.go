@@ -28,7 +28,7 @@ func twoSites(t *testing.T, name, content string) (a, b string) {
 }
 
 // A counter in a file, counted up under flock by several processes at each of two sites: who has the
-// lock reads what the last holder wrote (A36).
+// lock reads what the last holder wrote.
 func TestFUSELocksGuard(t *testing.T) {
 	if _, err := exec.LookPath("flock"); err != nil {
 		harness.Lacking(t, err)

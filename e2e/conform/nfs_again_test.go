@@ -8,7 +8,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/system"
 )
 
-// Case D8 and rule A34: a client that got no answer sends its request again, to the same server after a
+// A client that got no answer sends its request again, to the same server after a
 // restart or to another spoke's. It gets the first answer, and nothing happens twice.
 func TestNFSRequestsAgain(t *testing.T) {
 	dir := t.TempDir()

@@ -9,7 +9,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/system"
 )
 
-// Cases N1 and N10: handles, file numbers and the file system's number outlive the server.
+// Handles, file numbers and the file system's number outlive the server.
 func TestNFSHandlesOutliveTheServer(t *testing.T) {
 	dir := t.TempDir()
 	open := system.Portal{Name: "main", Namespace: "main", Path: "/", NoRootSquash: true}
@@ -34,12 +34,12 @@ func TestNFSHandlesOutliveTheServer(t *testing.T) {
 	}
 	p = r.want(0, 7, h, uint64(5), 1, 0, "!")
 	if bytes.Equal(p[len(p)-8:], verifier) {
-		t.Error("the write verifier is that of before the restart (case N7)")
+		t.Error("the write verifier is that of before the restart")
 	}
 	r.want(0, 3, root, "f")
 }
 
-// Cases N1 and N5: another spoke takes the same handles, and a race has one winner over both.
+// Another spoke takes the same handles, and a race has one winner over both.
 func TestNFSTwoSpokes(t *testing.T) {
 	s := newNFS(t)
 	other, err := s.site.Join(t.Context(), "other")

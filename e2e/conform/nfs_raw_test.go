@@ -29,7 +29,7 @@ func (s *nfsSite) raw(t *testing.T, uid uint32) *rawNFS {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	return &rawNFS{t: t, c: c, uid: uid, xid: rand.Uint32()} // else two of them would be taken for one (A34)
+	return &rawNFS{t: t, c: c, uid: uid, xid: rand.Uint32()} // else two of them would be taken for one
 }
 
 // x encodes words and opaques: uint32 and int as a word, uint64 as two, []byte and string with
@@ -131,7 +131,7 @@ func (r *rawNFS) mnt(export string) []byte {
 	return p[8:56]
 }
 
-// D1, D2 and D4: what is no record, and who is nobody.
+// What is no record, and who is nobody.
 func TestNFSBadRecords(t *testing.T) {
 	s := newNFS(t)
 	closed := func(r *rawNFS) {
@@ -140,7 +140,7 @@ func TestNFSBadRecords(t *testing.T) {
 			t.Errorf("answered % x", p)
 		}
 	}
-	// D1: lengths that cannot be, fragments without end.
+	// Lengths that cannot be, fragments without end.
 	for _, mark := range []uint32{0xffffffff, 0x7fffffff, 1 << 31, 1<<20 + 8<<10 + 1} {
 		r := s.raw(t, 0)
 		r.c.Write(x(mark))
@@ -151,13 +151,13 @@ func TestNFSBadRecords(t *testing.T) {
 		r.c.Write(x(4, 0)) // the server may close before all are sent
 	}
 	closed(r)
-	// D2: credentials over 400 bytes, and over the record.
+	// Credentials over 400 bytes, and over the record.
 	for _, cred := range [][]byte{x(1, make([]byte, 404)), x(1, 1<<20), x(1, 0xffffffff)} {
 		r := s.raw(t, 0)
 		r.send(x(1, 0, 2, 100003, 3, 0, raw(cred), 0, 0))
 		closed(r)
 	}
-	// D4: too many groups.
+	// Too many groups.
 	for _, n := range []any{17, 0x80000000, 0xffffffff} {
 		r := s.raw(t, 0)
 		r.send(x(1, 0, 2, 100003, 3, 0, 1, x(0, "h", 0, 0, n, raw(make([]byte, 68))), 0, 0))
@@ -167,12 +167,12 @@ func TestNFSBadRecords(t *testing.T) {
 	}
 }
 
-// D3 and D5 to D7: what cannot be decoded, is not a handle, or is not served.
+// What cannot be decoded, is not a handle, or is not served.
 func TestNFSBadInput(t *testing.T) {
 	s := newNFS(t)
 	r := s.raw(t, 1000)
 	h := r.mnt("/main")
-	// D3: an opaque longer than the record; arguments that end early; handles too long.
+	// An opaque longer than the record; arguments that end early; handles too long.
 	for _, args := range [][]byte{x(0xffffffff, raw(make([]byte, 10))), x(48), nil, x(make([]byte, 65))} {
 		if st, _ := r.call(100003, 1, raw(args)); st != 4 {
 			t.Errorf("GETATTR with % x: accept state %d", args, st)
@@ -187,7 +187,7 @@ func TestNFSBadInput(t *testing.T) {
 			t.Errorf("%s: accept state %d", name, st)
 		}
 	}
-	// D5, D6: handles of other lengths, altered ones, of a removed file.
+	// Handles of other lengths, altered ones, of a removed file.
 	for _, n := range []int{0, 1, 47, 49, 64} {
 		r.want(10001, 1, append(bytes.Clone(h), make([]byte, 64)...)[:n])
 	}
@@ -204,7 +204,7 @@ func TestNFSBadInput(t *testing.T) {
 	r.want(70, 1, gone)
 	r.want(70, 6, gone, uint64(0), 1)
 	r.want(70, 7, gone, uint64(0), 1, 0, "x")
-	// D7: other versions, programs and procedures; NULL with a body.
+	// Other versions, programs and procedures; NULL with a body.
 	r.send(x(7, 0, 3, 100003, 3, 0, 0, 0, 0, 0))
 	if p, err := r.recv(); err != nil || !bytes.Equal(p, x(7, 1, 1, 0, 2, 2)) {
 		t.Errorf("RPC version 3: % x, %v", p, err)
@@ -229,7 +229,7 @@ func TestNFSProcedures(t *testing.T) {
 	r := s.raw(t, 1000)
 	h := r.mnt("/main")
 
-	// EXCLUSIVE: the same verifier twice is one file, another is refused (case N5).
+	// EXCLUSIVE: the same verifier twice is one file, another is refused.
 	p := r.want(0, 8, h, "excl", 2, uint64(77))
 	first := bytes.Clone(p[8:56])
 	if p = r.want(0, 8, h, "excl", 2, uint64(77)); !bytes.Equal(p[8:56], first) {
@@ -290,7 +290,7 @@ func TestNFSNodesAndFailures(t *testing.T) {
 	if p = r.want(0, 5, bytes.Clone(p[8:56])); !bytes.Equal(p[88:], x("to/there")) {
 		t.Errorf("readlink % x", p[88:])
 	}
-	// Every failure carries attributes of before and after (case N8).
+	// Every failure carries attributes of before and after.
 	for proc, args := range map[int][]any{
 		12: {h, "none"}, 13: {h, "second"}, 9: {h, "second", noAttrs}, 8: {h, "second", 1, noAttrs},
 	} {
@@ -302,7 +302,7 @@ func TestNFSNodesAndFailures(t *testing.T) {
 	for _, proc := range []int{18, 19, 20} {
 		r.want(0, proc, h)
 	}
-	// Case N14: the owner reads and writes a file of mode 0 by its handle, and ACCESS shows the mode.
+	// The owner reads and writes a file of mode 0 by its handle, and ACCESS shows the mode.
 	p = r.want(0, 8, h, "closed", 1, raw(append(x(1, 0), make([]byte, 20)...)))
 	closed := bytes.Clone(p[8:56])
 	r.want(0, 7, closed, uint64(0), 4, 0, "mine")
@@ -372,7 +372,7 @@ func TestNFSCookies(t *testing.T) {
 		if len(seen) != 102 || seen["."] != 1 || seen[".."] != 1 || len(all) != 102 || all[0] != 1 || all[1] != 2 {
 			t.Fatalf("plus %v: %d names in %d entries, cookies %v", plus, len(seen), len(all), all[:2])
 		}
-		// A page can be asked for again after its first entry is gone (case N4).
+		// A page can be asked for again after its first entry is gone.
 		again, _, _ := r.page(plus, h, all[50], 800)
 		r.want(0, 12, h, again[0])
 		later, _, _ := r.page(plus, h, all[50], 800)

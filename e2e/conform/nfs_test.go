@@ -212,7 +212,7 @@ func TestNFSCallersAreHeldToTheirIDs(t *testing.T) {
 			t.Errorf("%s changes the mode of what it does not own", name)
 		}
 	}
-	// Case N14: the owner writes what it made read-only; nobody else does.
+	// The owner writes what it made read-only; nobody else does.
 	if _, err := one.FS().Create("/ro", 0o444); err != nil {
 		t.Fatal(err)
 	}
