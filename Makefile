@@ -13,6 +13,9 @@ ifneq ($(REQUIRE),)
 export SPOKEFS_REQUIRE_TOOLS = 1
 endif
 export CGO_ENABLED ?= 0
+# Tests also run the costly assertions (internal/invariant). bin/spokefs is built without them.
+test e2e faults chaos race sim soak: export GOFLAGS += -tags=invariants
+build: export GOFLAGS := $(GOFLAGS)
 
 .PHONY: docs release prefetch help build up demo test e2e faults chaos race sim index cachescale import soak explore mutants fuzz bench lint clean
 

@@ -25,19 +25,20 @@ var shipped = []string{"cache/...", "cmd/...", "fabric/...", "internal/...", "pr
 // package. Test files are bound by it too, but may import suites and the packages in testOnly.
 var table = map[string]rule{
 	// 0 words
-	"fabric":       {},
-	"fabric/kv":    {},
-	"storage":      {},
-	"storage/disk": {},
-	"proto/...":    {},
-	"prefetch":     {imports: []string{"fabric"}},
+	"fabric":             {},
+	"fabric/kv":          {},
+	"storage":            {},
+	"storage/disk":       {},
+	"internal/invariant": {pure: true},
+	"proto/...":          {},
+	"prefetch":           {imports: []string{"fabric"}},
 
 	// 1 core
 	"storage/chunk":            {imports: []string{"storage"}},
 	"cache/evict":              {imports: []string{"storage"}, pure: true},
 	"fabric/manifest":          {imports: []string{"storage", "storage/chunk"}},
-	"fabric/rights":            {imports: []string{"fabric"}, pure: true},
-	"fabric/namespace":         {imports: []string{"fabric", "fabric/kv", "storage"}, pure: true},
+	"fabric/rights":            {imports: []string{"fabric", "internal/invariant"}, pure: true},
+	"fabric/namespace":         {imports: []string{"fabric", "fabric/kv", "storage", "internal/invariant"}, pure: true},
 	"fabric/collect":           {imports: []string{"fabric", "fabric/kv", "fabric/namespace", "storage"}, pure: true},
 	"fabric/system":            {imports: []string{"fabric", "fabric/kv", "fabric/namespace", "storage"}, pure: true},
 	"prefetch/internal/format": {imports: []string{"prefetch"}},
@@ -75,7 +76,7 @@ var table = map[string]rule{
 	"fabric/hub/internal/group": {imports: []string{"fabric", "fabric/kv", "fabric/namespace", "storage", "storage/pack"}},
 	"fabric/hub/maintenance":    {imports: []string{"fabric", "fabric/collect", "fabric/hub/internal/group", "fabric/kv", "fabric/manifest", "fabric/namespace", "storage", "storage/chunk", "storage/pack"}},
 	"fabric/hub":                {imports: []string{"fabric", "fabric/collect", "fabric/hub/internal/group", "fabric/hub/maintenance", "fabric/kv", "fabric/namespace", "fabric/system", "fabric/rights", "fabric/manifest", "storage", "storage/chunk", "storage/pack"}},
-	"fabric/spoke":              {imports: []string{"fabric", "fabric/spoke/internal/...", "fabric/namespace", "fabric/rights", "fabric/manifest", "cache", "cache/journal", "prefetch", "prefetch/engine", "storage", "storage/chunk"}},
+	"fabric/spoke":              {imports: []string{"fabric", "fabric/spoke/internal/...", "fabric/namespace", "fabric/rights", "fabric/manifest", "cache", "cache/journal", "prefetch", "prefetch/engine", "storage", "storage/chunk", "internal/invariant"}},
 	"fabric/spoke/internal/...": {imports: []string{"fabric", "fabric/spoke/internal/content", "fabric/namespace", "fabric/manifest", "cache", "cache/journal", "prefetch", "prefetch/engine", "storage", "storage/chunk"}},
 	"fabric/wire":               {imports: []string{"fabric", "fabric/namespace", "fabric/system", "fabric/rights", "fabric/identity", "storage", "proto/..."}},
 	"fabric/admin":              {imports: []string{"fabric", "prefetch", "fabric/namespace", "fabric/system", "fabric/rights", "fabric/identity", "storage", "proto/..."}},

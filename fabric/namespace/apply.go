@@ -6,6 +6,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/kv"
+	"github.com/spokefs/spokefs/internal/invariant"
 )
 
 // machine holds the state of applying one command.
@@ -39,6 +40,9 @@ func Apply(v kv.View, index uint64, c Command) Result {
 	res := Result{Verdict: Applied, Index: index, Ops: make([]OpResult, len(c.Ops))}
 	for i, o := range c.Ops {
 		res.Ops[i] = m.applyOnce(o, fromSession)
+		if invariant.Enabled {
+			m.assertContentStored(o, &res.Ops[i])
+		}
 	}
 	save(v, []byte{keyCounters}, func(w *writer) { w.counters(&m.c) })
 	if fromSession {
@@ -88,6 +92,9 @@ func (m *machine) remember(res *Result) {
 	id := m.sess.ID
 	if _, ok := GetSession(m.v, id); !ok {
 		return
+	}
+	if invariant.Enabled {
+		m.assertNextInSlot()
 	}
 	m.v.Set(slotKey(id, m.from.Slot), binary.BigEndian.AppendUint32(nil, m.from.Seq))
 	p := AppendResult(nil, res)

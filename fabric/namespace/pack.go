@@ -6,6 +6,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/kv"
+	"github.com/spokefs/spokefs/internal/invariant"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -166,7 +167,12 @@ func Packs(v kv.View) iter.Seq[Pack] {
 	}
 }
 
-func (m *machine) putPack(p *Pack) { save(m.v, numberKey(p.Number), func(w *writer) { w.pack(p) }) }
+func (m *machine) putPack(p *Pack) {
+	if invariant.Enabled {
+		m.assertPackChange(p)
+	}
+	save(m.v, numberKey(p.Number), func(w *writer) { w.pack(p) })
+}
 
 func (m *machine) packBegin(o *PackBegin) OpResult {
 	if o.Key == "" || len(o.Key) > storage.MaxKeyLen {

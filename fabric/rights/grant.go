@@ -209,6 +209,9 @@ func (t *Table) tryGrant(now fabric.Instant, w *want, blocked bool, out []Effect
 	if s.overdue > 0 {
 		right = 0
 	}
+	if right != 0 {
+		t.assertNoConflict(i, s, right)
+	}
 	return true, t.answer(w, right, out)
 }
 

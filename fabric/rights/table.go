@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/invariant"
 )
 
 // Config holds the limits of a Table.
@@ -360,6 +361,9 @@ func (t *Table) reconnected(e Reconnected, out []Effect) []Effect {
 func (t *Table) tick(now fabric.Instant, stalled bool, out []Effect) []Effect {
 	if !t.leading {
 		return out
+	}
+	if invariant.Enabled {
+		t.assertCounts()
 	}
 	t.recalls = slices.DeleteFunc(t.recalls, func(h *holder) bool {
 		h.listed = h.recalled || h.publishing

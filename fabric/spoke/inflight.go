@@ -6,6 +6,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/internal/invariant"
 )
 
 // inflight counts the commands in flight by what they may change. The hub may have applied a command, and other sites
@@ -40,8 +41,11 @@ func (f *inflight) count(names []entryName, attrs []fabric.Ino, by int) {
 }
 
 func addCount[K comparable](m map[K]int, k K, by int) {
-	if m[k] += by; m[k] == 0 {
+	switch m[k] += by; {
+	case m[k] == 0:
 		delete(m, k)
+	case m[k] < 0: // it would hide a later command in flight
+		invariant.Violated("more commands finished than began for %v", k)
 	}
 }
 

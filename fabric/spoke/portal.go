@@ -140,7 +140,8 @@ func (p *portal) foundRoot() fabric.Ino {
 }
 
 // findRoot looks up the portal's root, once. If the hub does not answer, the last known root is used, so that the
-// portal's policy decides what its calls do. Without one, it fails with Unavailable some time after the lease has lapsed.
+// portal's policy decides what its calls do. Without one, it fails with Unavailable some time after the lease has
+// lapsed.
 func (p *portal) findRoot() error {
 	if p.foundRoot() != 0 {
 		return nil

@@ -17,7 +17,8 @@ func (v *view) StatFSAt(ctx context.Context, ino fabric.Ino) (fabric.Usage, erro
 	})
 }
 
-// preallocation is the quota that an open file has set aside. The tree's reservation counts it like an unpublished write.
+// preallocation is the quota that an open file has set aside. The tree's reservation counts it like an unpublished
+// write.
 type preallocation struct {
 	mu    sync.Mutex // guards what follows; locked before tree.mu
 	tree  *byteReservation

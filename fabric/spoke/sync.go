@@ -82,9 +82,13 @@ func (s *Spoke) syncFile(ctx context.Context, ino fabric.Ino) error {
 	if err := s.lockFlush(ctx, f); err != nil {
 		return err
 	}
+	written := f.lastSeq()
 	done := make(chan error, 1)
 	s.workers.Go(func() {
 		err := s.flushVersion(s.ctx, f, s.putNow)
+		if err == nil {
+			f.assertPublished(written)
+		}
 		f.flush.Unlock()
 		done <- err
 	})
