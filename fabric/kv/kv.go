@@ -1,15 +1,15 @@
-// Package kv is the view of ordered keys that state machines read and write: one batch over one
-// store. fabric/state provides it on Pebble; Mem is the reference.
+// Package kv defines the ordered key-value view that state machines read and write. fabric/state implements it on
+// Pebble, and Mem is the reference implementation.
 package kv
 
 import "iter"
 
-// View is one batch. What it wrote, it reads. Keys and values given are copied; keys and values
-// handed out are valid until the next call. A failed read sticks: state checks before it writes.
-// One goroutine at a time.
+// View is one batch over a store, and reads its own writes. It copies the keys and values that it is given. Those that
+// it returns are valid until the next call. A read error is sticky, and fabric/state checks it before it commits. A
+// View is not safe for concurrent use.
 type View interface {
 	Get(key []byte) (value []byte, ok bool)
-	// Scan gives pairs with from <= key < to in order; to nil means to the end. The view must
+	// Scan returns pairs with from <= key < to in order; to nil means to the end. The view must
 	// not be written during a scan.
 	Scan(from, to []byte) iter.Seq2[[]byte, []byte]
 	Set(key, value []byte)

@@ -74,7 +74,7 @@ func (m *Mem) DeleteRange(from, to []byte) {
 	m.keys = slices.Delete(m.keys, i, j)
 }
 
-// Clone is an independent copy; values are shared, as they are never changed.
+// Clone returns an independent copy. It shares the values, which are never modified.
 func (m *Mem) Clone() *Mem {
 	return &Mem{keys: slices.Clone(m.keys), values: maps.Clone(m.values)}
 }
