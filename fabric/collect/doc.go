@@ -1,11 +1,9 @@
-// Package collect decides what the collector of garbage does: which blobs are alive, and from that
-// what becomes of each pack. It is a pure core. fabric/hub reads the nodes, logs and deletes; the
-// rules that hold whatever anybody decided are in fabric/namespace (A42).
+// Package collect makes the garbage collector's decisions: which blobs are live, and what becomes of each pack. It is
+// pure. fabric/hub/maintenance reads manifests, logs and deletes, and fabric/namespace enforces the safety rules.
 //
 // # Marking
 //
-// A [Marker] goes from the roots to the chunks and notes each blob once, in ordered keys that the
-// engine keeps in sorted runs on its disk. So memory does not grow with the number of blobs: it holds
-// one queue of nodes, last in first out, and a counter per pack. What a node names is noted too, and
-// a later collection reads from the bucket only nodes that are new.
+// A [Marker] walks from the roots to the chunks and marks each blob once, in a key-value view on disk. So memory does
+// not grow with the number of blobs: it holds a stack of manifest nodes and a counter per pack. The children of each
+// manifest node are stored too, so a later collection reads only new ones from the bucket.
 package collect

@@ -7,7 +7,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 )
 
-// Use is what a pack holds, in numbers and stored bytes of blobs.
+// Use counts the blobs in a pack and their stored bytes.
 type Use struct {
 	Blobs, Live          int
 	BlobBytes, LiveBytes int64
@@ -23,8 +23,8 @@ func (u *Use) Add(b namespace.Indexed, alive bool) {
 	}
 }
 
-// copied is the size of a pack with what is alive alone: each blob has an entry of 46 bytes there, and
-// head and foot have 64. So a copy is not taken for thin again.
+// copied returns the size that a pack would have with only its live blobs, including 46 bytes of index per blob and 64
+// for header and footer. So a compacted copy never counts as thin.
 func (u Use) copied() int64 { return u.LiveBytes + 46*int64(u.Live) + 64 }
 
 // Fate is what becomes of a pack.
@@ -32,17 +32,17 @@ type Fate uint8
 
 // The fates.
 const (
-	Keep    Fate = iota // enough of it is alive
-	Young               // newer than the collection, or named since it began: the next one judges
-	Upload              // registered, and not finished for less than the waiting time
-	Condemn             // nothing of it is alive, or its upload was given up
-	Compact             // little of it is alive: that is to be copied
-	Wait                // condemned; the waiting time has not passed
-	Delete              // condemned, and nobody may need it
-	Finish              // the intent to delete it is logged
+	Keep    Fate = iota // enough of it is live
+	Young               // finished or referenced since the collection began; the next one decides
+	Upload              // an unfinished upload within the grace period
+	Condemn             // nothing in it is live, or its upload was abandoned
+	Compact             // little of it is live, so that part is copied
+	Wait                // condemned, and within the grace period
+	Delete              // condemned, and past the grace period
+	Finish              // its deletion is logged
 )
 
-// String is how the operator reads it.
+// String returns the fate as operators see it.
 func (f Fate) String() string {
 	return [...]string{"live", "young", "uploading", "dead", "thin", "waiting", "due", "deleting"}[f]
 }
@@ -51,9 +51,9 @@ func (f Fate) String() string {
 type Rules struct {
 	// Orphan is how long condemned packs, and uploads that nobody finished, stay.
 	Orphan time.Duration
-	// Thin is the share of a pack's size that must be alive, or it is compacted (A44).
+	// Thin is the share of a pack's size that must be alive, or it is compacted.
 	Thin float64
-	// Backup is when the oldest backup was begun, 0 if there is none: it names what was condemned later.
+	// Backup is when the oldest backup was begun, or 0. It may reference packs that were condemned later.
 	Backup fabric.Time
 }
 

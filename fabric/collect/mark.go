@@ -8,20 +8,20 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// Keys of the marks. They are nobody else's, and need not survive a restart.
+// Keys in the Marker's private view, which need not survive a restart.
 const (
-	keyMark  byte = 'm' // sum: the blob is alive
-	keyParts byte = 'p' // sum of a node -> its level, and what it names
+	keyMark  byte = 'm' // sum of a live blob
+	keyParts byte = 'p' // sum of a manifest node -> its level and children
 )
 
 // Marker finds what is alive.
 type Marker struct {
 	marks kv.View
-	queue []storage.Ref // marked nodes whose parts are not
+	queue []storage.Ref // marked manifest nodes whose children are not marked yet
 	count int
 }
 
-// NewMarker starts without a mark. What marks knows of nodes from before is used.
+// NewMarker clears the marks, and keeps the children of manifest nodes that it knows from earlier collections.
 func NewMarker(marks kv.View) *Marker {
 	marks.DeleteRange([]byte{keyMark}, []byte{keyMark + 1})
 	return &Marker{marks: marks}
@@ -29,7 +29,7 @@ func NewMarker(marks kv.View) *Marker {
 
 func key(kind byte, s namespace.Sum) []byte { return append([]byte{kind}, s[:]...) }
 
-// Mark says that a blob is alive, and so is what it names.
+// Mark marks a blob, and so everything below it, as live.
 func (m *Marker) Mark(r storage.Ref, k storage.Kind) {
 	if m.mark(namespace.SumOf(r)) && k == storage.Node {
 		m.queue = append(m.queue, r)
@@ -46,18 +46,18 @@ func (m *Marker) mark(s namespace.Sum) (fresh bool) {
 	return true
 }
 
-// Len is how many blobs are marked.
+// Len returns how many blobs are marked.
 func (m *Marker) Len() int { return m.count }
 
-// Alive says whether a blob was marked.
+// Alive reports whether a blob was marked.
 func (m *Marker) Alive(s namespace.Sum) bool {
 	_, ok := m.marks.Get(key(keyMark, s))
 	return ok
 }
 
-// Next gives at most n nodes that the engine is to read and hand to Parts. None: all that is alive
-// below what was marked so far is marked. Marking a bounded number of roots between two ends of
-// Next keeps the queue bounded: by the width of a node times the depth of a tree for each.
+// Next returns at most n manifest nodes that the caller must read and pass to Parts. It returns none once everything
+// below the marked blobs is marked. To bound the queue, mark a bounded number of roots at a time: each adds at most a
+// node's width times the tree's depth.
 func (m *Marker) Next(n int) []storage.Ref {
 	var out []storage.Ref
 	for len(m.queue) > 0 && len(out) < n {
@@ -72,7 +72,7 @@ func (m *Marker) Next(n int) []storage.Ref {
 	return out
 }
 
-// Parts says what a node names.
+// Parts records the children of a manifest node.
 func (m *Marker) Parts(node storage.Ref, level int, parts []storage.Ref) {
 	p := []byte{byte(level)}
 	for _, r := range parts {
@@ -100,10 +100,10 @@ func (m *Marker) follow(p []byte) {
 	}
 }
 
-// Forget drops what is known of a node that is no more.
+// Forget drops the stored children of a deleted manifest node.
 func Forget(marks kv.View, s namespace.Sum) { marks.Delete(key(keyParts, s)) }
 
-// Index lists the blobs of v, and whether each is alive. It reads both in their order, once.
+// Index yields the indexed blobs of v and whether each is live, in one ordered pass.
 func (m *Marker) Index(v kv.View) iter.Seq2[namespace.Indexed, bool] {
 	return func(yield func(namespace.Indexed, bool) bool) {
 		next, stop := iter.Pull2(m.marks.Scan([]byte{keyMark}, []byte{keyMark + 1}))

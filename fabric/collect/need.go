@@ -6,8 +6,8 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// Above adds to lost every node that needs one of them, through any number of nodes between. It reads
-// all that marks knows of nodes once per level of the deepest tree.
+// Above adds to lost every manifest node that has a descendant in lost. It scans all known manifest nodes once per
+// level of the deepest tree.
 func Above(marks kv.View, lost map[namespace.Sum]bool) {
 	for grown := true; grown; {
 		grown = false
@@ -19,7 +19,7 @@ func Above(marks kv.View, lost map[namespace.Sum]bool) {
 	}
 }
 
-// names says whether a node has a part in lost.
+// names reports whether a manifest node has a child in lost.
 func names(p []byte, lost map[namespace.Sum]bool) bool {
 	step := 16
 	if p[0] > 0 {
