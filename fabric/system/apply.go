@@ -28,8 +28,7 @@ type record interface {
 
 func key(kind byte, name string) []byte { return append([]byte{kind}, name...) }
 
-// get reads one record. What is stored was encoded here: a record that does not decode is damage
-// that kv has checksums against.
+// get reads one record. It panics if the record does not decode, because we encoded it and the store has checksums.
 func get[T record](v kv.View, kind byte, name string) (r T, ok bool) {
 	p, ok := v.Get(key(kind, name))
 	if !ok {
@@ -63,7 +62,7 @@ func count(v kv.View, kind byte) int {
 	return n
 }
 
-// Namespaces, Portals, Spokes and Keys list the records of a kind by name.
+// Namespaces, lists the namespaces by name.
 func Namespaces(v kv.View) iter.Seq[Namespace] { return list[Namespace](v, kindNamespace) }
 
 // Portals lists the portals by name.
@@ -83,7 +82,7 @@ func Members(v kv.View) iter.Seq[Member] {
 	}
 }
 
-// GetMember reads one node of the hub by its ID, also one that was removed.
+// GetMember reads a hub node by its ID, even if it was removed.
 func GetMember(v kv.View, id string) (Member, bool) { return get[Member](v, kindMember, id) }
 
 // Keys lists the S3 keys by access key.
@@ -152,24 +151,24 @@ func fail(code fabric.Code, format string, args ...any) Result {
 	return Result{Code: code, Why: fmt.Sprintf(format, args...)}
 }
 
-// room refuses a record over its kind's limit.
+// room refuses a new record if its kind is at its limit.
 func room(v kv.View, kind byte, name string, limit int) (Result, bool) {
 	if _, ok := v.Get(key(kind, name)); ok || count(v, kind) < limit {
 		return Result{}, true
 	}
-	return fail(fabric.NoSpace, "%d are the most", limit), false
+	return fail(fabric.NoSpace, "the limit of %d is reached", limit), false
 }
 
 func createNamespace(v kv.View, n *Namespace) Result {
 	if code := checkName(n.Info.Name); code != fabric.OK {
-		return fail(code, "a namespace's name has 3 to %d of a-z, 0-9, -", MaxName)
+		return fail(code, "a namespace name must be 3 to %d characters from a-z, 0-9 and -", MaxName)
 	}
 	if n.Info.ID == 0 || n.Info.History == 0 || n.Info.Chunking.Algorithm == 0 {
-		return fail(fabric.Invalid, "a namespace without id, history or chunking")
+		return fail(fabric.Invalid, "a namespace needs an ID, a history and chunking parameters")
 	}
 	for other := range Namespaces(v) {
 		if other.Info.Name != n.Info.Name && other.Info.ID == n.Info.ID {
-			return fail(fabric.Exist, "id %#x is namespace %s's", n.Info.ID, other.Info.Name)
+			return fail(fabric.Exist, "ID %#x is already used by namespace %s", n.Info.ID, other.Info.Name)
 		}
 	}
 	if old, ok := GetNamespace(v, n.Info.Name); ok {
@@ -207,13 +206,13 @@ func setPortal(v kv.View, p *Portal) Result {
 
 func setSpoke(v kv.View, s, was *Spoke) Result {
 	if now, ok := v.Get(key(kindSpoke, s.Name)); ok && was != nil && !bytes.Equal(now, encode(was)) && !bytes.Equal(now, encode(s)) {
-		return fail(fabric.Stale, "spoke %s was changed meanwhile: look at it, and try again", s.Name)
+		return fail(fabric.Stale, "spoke %s was changed concurrently; check it and try again", s.Name)
 	}
 	if code := checkName(s.Name); code != fabric.OK {
-		return fail(code, "a spoke's name has 3 to %d of a-z, 0-9, -", MaxName)
+		return fail(code, "a spoke name must be 3 to %d characters from a-z, 0-9 and -", MaxName)
 	}
 	if s.Name == HomeSpoke || s.Name == HubRole {
-		return fail(fabric.Invalid, "%q is what the hub itself is called", s.Name)
+		return fail(fabric.Invalid, "the name %q is reserved for the hub", s.Name)
 	}
 	for _, g := range s.Grants {
 		if !g.Valid() || checkProtocols(g.Protocols) != fabric.OK {
@@ -232,12 +231,12 @@ func setSpoke(v kv.View, s, was *Spoke) Result {
 
 func createToken(v kv.View, t *Token, now fabric.Time) Result {
 	if t.Uses < 1 || t.Uses > MaxUses || t.Expires <= now {
-		return fail(fabric.Invalid, "a token needs 1 to %d uses and time to come", MaxUses)
+		return fail(fabric.Invalid, "a token needs 1 to %d uses and an expiry time in the future", MaxUses)
 	}
 	if _, ok := GetSpoke(v, t.Spoke); !ok && t.Spoke != HubRole {
 		return fail(fabric.NotExist, "spoke %q does not exist", t.Spoke)
 	}
-	var past [][]byte // those past their time make room
+	var past [][]byte // expired tokens are deleted to make room
 	for old := range list[Token](v, kindToken) {
 		if old.Expires <= now {
 			past = append(past, key(kindToken, string(old.Hash[:])))
@@ -253,7 +252,7 @@ func createToken(v kv.View, t *Token, now fabric.Time) Result {
 	return Result{}
 }
 
-// redeem answers Denied for whatever is wrong: a stranger learns nothing from it.
+// redeem returns the same Denied for every problem, so that an unauthenticated caller learns nothing.
 func redeem(v kv.View, r *Redeem, now fabric.Time) Result {
 	t, ok := get[Token](v, kindToken, string(r.Hash[:]))
 	if !ok || t.Spoke != r.Spoke || t.Expires <= now || t.Uses < 1 {
@@ -273,7 +272,7 @@ func redeem(v kv.View, r *Redeem, now fabric.Time) Result {
 
 func setKey(v kv.View, k *Key) Result {
 	if len(k.Access) < 3 || len(k.Access) > 128 || len(k.Secret) < 8 || len(k.Secret) > 128 {
-		return fail(fabric.Invalid, "an access key has 3 to 128 bytes, its secret 8 to 128")
+		return fail(fabric.Invalid, "an access key must be 3 to 128 bytes long, and its secret 8 to 128")
 	}
 	if r, ok := room(v, kindKey, k.Access, MaxKeys); !ok {
 		return r
@@ -282,13 +281,13 @@ func setKey(v kv.View, k *Key) Result {
 	return Result{}
 }
 
-// setMember takes a node in, or its new addresses and versions.
+// setMember adds a hub node, or updates its addresses and versions.
 func setMember(v kv.View, m *Member) Result {
 	if code := m.check(); code != fabric.OK {
-		return fail(code, "node %q: a name has 3 to %d of a-z, 0-9, -, and both addresses are needed", m.Name, MaxName)
+		return fail(code, "node %q: the name must be 3 to %d characters from a-z, 0-9 and -, and both addresses are required", m.Name, MaxName)
 	}
 	if old, ok := GetMember(v, m.ID); ok && old.Removed {
-		return fail(fabric.Denied, "node %s was removed; start it with an empty data folder to join again", old.Name)
+		return fail(fabric.Denied, "node %s was removed; start it with an empty data directory to join again", old.Name)
 	}
 	if r := Fits(v, m.Name, m.versions()); r.Code != fabric.OK {
 		return r
@@ -303,13 +302,13 @@ func setMember(v kv.View, m *Member) Result {
 		}
 	}
 	if n >= MaxMembers || count(v, kindMember) >= maxRemoved {
-		return fail(fabric.NoSpace, "%d nodes are the most", MaxMembers)
+		return fail(fabric.NoSpace, "a hub can have at most %d nodes", MaxMembers)
 	}
 	v.Set(key(kindMember, m.ID), encode(m))
 	return Result{}
 }
 
-// removeMember marks a node, whose ID stays taken.
+// removeMember marks a hub node as removed. Its ID is never reused.
 func removeMember(v kv.View, name string) Result {
 	n, gone := 0, Member{}
 	for m := range Members(v) {
@@ -328,7 +327,7 @@ func removeMember(v kv.View, name string) Result {
 	return Result{}
 }
 
-// reborn forgets the hub's nodes.
+// reborn forgets the hub's nodes after a restore.
 func reborn(v kv.View) Result {
 	v.DeleteRange([]byte{kindMember}, []byte{kindMember + 1})
 	for _, n := range slices.Collect(Namespaces(v)) {

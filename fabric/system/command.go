@@ -15,10 +15,10 @@ const Version = 1
 // MaxCommand bounds an encoded command, in bytes.
 const MaxCommand = 64 << 10
 
-// Command is one administrative change: exactly one field but Version, Wall and Was is set.
+// Command is one administrative change. Apart from Version, Wall and Was, exactly one field is set.
 type Command struct {
 	Version int
-	Wall    fabric.Time // the proposer's stamp; decides when tokens expire
+	Wall    fabric.Time // the proposer's time, which decides when tokens expire
 
 	CreateNamespace *Namespace `json:",omitempty"`
 	SetPortal       *Portal    `json:",omitempty"` // creates or replaces
@@ -30,12 +30,11 @@ type Command struct {
 	RemoveKey       string     `json:",omitempty"`
 	SetMember       *Member    `json:",omitempty"` // creates or replaces
 	RemoveMember    string     `json:",omitempty"` // its name
-	Raise           uint32     `json:",omitempty"` // the Level, to at least this
-	// Reborn forgets the hub's nodes, and which of them began what: they are gone, and this state was
-	// restored to go on without them.
+	Raise           uint32     `json:",omitempty"` // raises the cluster version to at least this
+	// Reborn forgets the hub's nodes and which of them started which group, after the state was restored without them.
 	Reborn bool `json:",omitempty"`
 
-	// Was, beside SetSpoke, is the spoke that the new one was made from. Stale: it has changed since.
+	// Was, makes SetSpoke conditional. It fails with Stale unless the stored spoke equals Was.
 	Was *Spoke `json:",omitempty"`
 }
 
@@ -45,15 +44,15 @@ type Redeem struct {
 	Spoke string
 }
 
-// Result is what Apply gives for a Command.
+// Result is the result of a Command.
 type Result struct {
 	Version int
 	Code    fabric.Code
-	Why     string `json:",omitempty"` // for people
+	Why     string `json:",omitempty"` // an explanation for the operator
 	Spoke   *Spoke `json:",omitempty"` // of RedeemToken
 }
 
-// Err is the result as an error; nil if it succeeded.
+// Err returns the result as an error, or nil if it succeeded.
 func (r Result) Err(op string) error {
 	if r.Code == fabric.OK {
 		return nil
@@ -65,7 +64,7 @@ func (r Result) Err(op string) error {
 	return e
 }
 
-// Encode gives a command's bytes for the log.
+// Encode returns a command's bytes for the log.
 func (c Command) Encode() []byte {
 	c.Version = Version
 	return encode(c)
@@ -78,7 +77,7 @@ func DecodeResult(p []byte) (Result, error) {
 	return r, err
 }
 
-// encode is for our own types, none of which can fail.
+// encode marshals one of our own types, which cannot fail.
 func encode(v any) []byte {
 	p, err := json.Marshal(v)
 	if err != nil {
@@ -98,7 +97,7 @@ func decode(p []byte, v any) error {
 		return &fabric.Error{Op: "decode", Code: fabric.Invalid, Err: err}
 	}
 	if _, err := d.Token(); err != io.EOF {
-		return &fabric.Error{Op: "decode", Code: fabric.Invalid, Err: fmt.Errorf("bytes after the object")}
+		return &fabric.Error{Op: "decode", Code: fabric.Invalid, Err: fmt.Errorf("trailing bytes after the JSON object")}
 	}
 	return nil
 }

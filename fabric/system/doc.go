@@ -1,15 +1,14 @@
-// Package system is the state machine of a hub's system group: which namespaces, portals, spokes,
-// join tokens and S3 keys there are. Like fabric/namespace it is a pure core: [Apply] takes a view
-// of ordered keys and a committed [Command] and gives one [Result] on every replica. What is
-// random or read from a clock comes with the command.
+// Package system is the state machine of a hub's system group, which records its namespaces, portals, spokes, join
+// tokens, S3 keys and nodes. Like fabric/namespace it is pure: [Apply] takes a view of ordered keys and a committed
+// [Command], and returns the same [Result] on every replica. Random values and times come with the command.
 //
-// Administration is rare, so commands and records are JSON objects with a version
-// (docs/formats/system.md); unknown fields are refused.
+// Administration is rare, so commands and records are versioned JSON objects (docs/formats/system.md). Unknown fields
+// are refused.
 //
 // # Invariants
 //
-//   - A portal names a namespace that exists; a grant of a spoke too.
-//   - A token is redeemed at most Uses times, and never after Expires or by another spoke's name.
-//   - Every command is idempotent: said again it changes nothing and succeeds, unless it says
-//     something else of the same name (Exist).
+//   - Portals and access grants refer to namespaces that exist.
+//   - A token is redeemed at most Uses times, never after Expires, and only for its own spoke.
+//   - Every command is idempotent. Repeating it changes nothing and succeeds, but a different one for the same name
+//     fails with Exist.
 package system

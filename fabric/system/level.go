@@ -11,14 +11,13 @@ import (
 // level is the record of Level.
 type level struct{ Level uint32 }
 
-// Level is the version that the hub works at: all its nodes and sessions speak it, and no command needs a later
-// one (A58).
+// Level returns the cluster version. All hub nodes and sessions support it, and no command needs a later one.
 func Level(v kv.View) uint32 {
 	l, _ := get[level](v, kindLevel, "")
 	return max(l.Level, fabric.VersionBase)
 }
 
-// Needs is the level from which on c may be proposed. Below it, some node would refuse what the others apply.
+// Needs returns the cluster version that c requires. Below it, some node would refuse a command that the others apply.
 func (c Command) Needs() uint32 {
 	if p := c.SetPortal; p != nil && (p.Prefetch != "" || p.PrivilegedPorts) {
 		return fabric.VersionPortalOptions
@@ -29,7 +28,7 @@ func (c Command) Needs() uint32 {
 	return fabric.VersionBase
 }
 
-// Fits says whether a node can work at the hub's level; Unsupported tells what to do about it.
+// Fits checks that a node supports the cluster version. Otherwise it returns Unsupported with advice.
 func Fits(v kv.View, node string, speaks fabric.Versions) Result {
 	const text = "%s speaks %v and the hub works at level %d: %s"
 	switch l := Level(v); {
@@ -41,13 +40,13 @@ func Fits(v kv.View, node string, speaks fabric.Versions) Result {
 	return Result{}
 }
 
-// versions is what the node has announced; one that has not is of the first level.
+// versions returns the versions that the node has announced, or the first version if it has announced none.
 func (m *Member) versions() fabric.Versions {
 	return cmp.Or(m.Speaks, fabric.Versions{Min: fabric.VersionBase, Max: fabric.VersionBase})
 }
 
-// raise checks the hub's nodes here, so that none can join in between. Sessions are in other groups, and for the
-// proposer to check.
+// raise checks the hub's nodes in the same step, so that none can join in between. Sessions are in other groups, and
+// the proposer must check them.
 func raise(v kv.View, to uint32) Result {
 	if to <= Level(v) {
 		return Result{}

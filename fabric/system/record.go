@@ -20,11 +20,11 @@ const (
 	MaxTokens     = 4096
 	MaxKeys       = 4096
 	MaxUses       = 100_000 // of one token
-	MaxMembers    = 7       // nodes of the hub at a time
-	maxRemoved    = 4096    // nodes that were
+	MaxMembers    = 7       // current nodes of the hub
+	maxRemoved    = 4096    // removed nodes that are remembered
 )
 
-// Names that no spoke can have: HomeSpoke is the one beside each hub node, HubRole stands for a hub
+// Names that no spoke can have. HomeSpoke is the spoke that runs beside each hub node, and HubRole stands for a hub
 // node in a join token.
 const (
 	HomeSpoke = "home"
@@ -34,8 +34,8 @@ const (
 // Namespace is one namespace of the hub. Its Info.ReadOnly is never set here.
 type Namespace struct {
 	Info namespace.Info
-	// First are the nodes that begin its group. A node that is not among them, or has lost its disk
-	// since and so has another ID, waits to be taken in.
+	// First lists the nodes that start its Raft group. Any other node waits to be added, including one that lost its
+	// disk and so has a new ID.
 	First []Member `json:",omitempty"`
 }
 
@@ -44,13 +44,13 @@ type Member struct {
 	ID      string
 	Name    string
 	Addr    string // where spokes reach it
-	Cluster string // where the hub's other nodes do
+	Cluster string // where the hub's other nodes reach it
 	Removed bool   `json:",omitempty"`
 
 	Speaks fabric.Versions `json:",omitzero"`
 }
 
-// Portal is a subtree that spokes show under one policy.
+// Portal is a subtree that spokes serve under one policy.
 type Portal struct {
 	Name      string
 	Namespace string
@@ -73,7 +73,7 @@ type Portal struct {
 	Prefetch       string        `json:",omitempty"`
 }
 
-// check says whether m makes sense by itself.
+// check validates m by itself.
 func (m *Member) check() fabric.Code {
 	if len(m.ID) > 2*MaxName || len(m.Addr) > 255 || len(m.Cluster) > 255 {
 		return fabric.NameTooLong
@@ -84,21 +84,21 @@ func (m *Member) check() fabric.Code {
 	return checkName(m.Name)
 }
 
-// Grant lets a spoke work in a namespace (A51).
+// Grant gives a spoke access to a namespace.
 type Grant struct {
 	Namespace string
 	ReadOnly  bool `json:",omitempty"`
 	namespace.Limits
-	// Protocols are those by which the spoke may show it; empty: all.
+	// Protocols are those that the spoke may serve it with; empty means all.
 	Protocols []string `json:",omitempty"`
 }
 
-// Shows says whether the grant allows a protocol.
+// Shows reports whether the grant allows a protocol.
 func (g *Grant) Shows(protocol string) bool {
 	return len(g.Protocols) == 0 || slices.Contains(g.Protocols, protocol)
 }
 
-// Narrow gives a portal as the grant lets it be shown; ok is false if no protocol is left.
+// Narrow returns a portal restricted to what the grant allows. ok is false if no protocol is left.
 func (g *Grant) Narrow(p Portal) (_ Portal, ok bool) {
 	p.ReadOnly = p.ReadOnly || g.ReadOnly
 	if len(p.Protocols) == 0 {
@@ -116,16 +116,16 @@ type Spoke struct {
 	Revoked bool `json:",omitempty"`
 }
 
-// Token lets a node join as a spoke, Uses times before Expires (A56). Hash is SHA-256 of the
-// token's secret; the secret itself is nowhere.
+// Token lets nodes join a spoke, Uses times before Expires. Hash is the SHA-256 of the token's secret, which is not
+// stored.
 type Token struct {
 	Hash    [32]byte
 	Spoke   string
 	Expires fabric.Time
-	Uses    int // left
+	Uses    int // remaining
 }
 
-// Key is an S3 access key and who its holder is in the files.
+// Key is an S3 access key and the POSIX identity of its requests.
 type Key struct {
 	Access  string
 	Secret  string
@@ -134,8 +134,8 @@ type Key struct {
 	Buckets []string `json:",omitempty"` // portals it may use; empty: all
 }
 
-// checkName says whether s can name a namespace, portal or spoke: as an S3 bucket's name, since
-// portals are buckets.
+// checkName checks the name of a namespace, portal or spoke. The rules are those of S3 bucket names, since portals are
+// buckets.
 func checkName(s string) fabric.Code {
 	if len(s) > MaxName {
 		return fabric.NameTooLong
@@ -146,7 +146,7 @@ func checkName(s string) fabric.Code {
 	return fabric.OK
 }
 
-// check says whether p makes sense by itself.
+// check validates p by itself.
 func (p *Portal) check() fabric.Code {
 	if c := checkName(p.Name); c != fabric.OK {
 		return c
@@ -166,7 +166,7 @@ func checkProtocols(all []string) fabric.Code {
 	return fabric.OK
 }
 
-// Policy is the portal's policy as front ends have it.
+// Policy returns the portal's policy in the form that front ends use.
 func (p *Portal) Policy() fabric.Policy {
 	return fabric.Policy{
 		ReadOnly: p.ReadOnly, Protocols: p.Protocols, Clients: p.Clients,
@@ -176,7 +176,7 @@ func (p *Portal) Policy() fabric.Policy {
 	}
 }
 
-// Granted gives the grant of a spoke for a namespace.
+// Granted returns the grant of a spoke for a namespace.
 func (s *Spoke) Granted(ns string) (Grant, bool) {
 	for _, g := range s.Grants {
 		if g.Namespace == ns && !s.Revoked {
