@@ -2,33 +2,33 @@ package fabric
 
 import "time"
 
-// Ino names an inode for ever: a counter in the lower 48 bits, in the upper 16 the snapshot that it
-// is seen in. Numbers are never reused. 0 is none; RootIno is every namespace's root.
+// Ino identifies an inode for ever. The lower 48 bits are a counter, and the upper 16 name the snapshot in which it is
+// seen. Numbers are never reused. 0 means no inode.
 type Ino uint64
 
 // RootIno is the root directory of a namespace.
 const RootIno Ino = 1
 
-// Instant is CLOCK_BOOTTIME of one machine, in ns. Wall time decides nothing.
+// Instant is a reading of one machine's CLOCK_BOOTTIME, in ns. Leases and deadlines use it instead of wall time.
 type Instant int64
 
-// Add is the instant d later.
+// Add returns the instant d after i.
 func (i Instant) Add(d time.Duration) Instant { return i + Instant(d) }
 
-// Sub is the time from u to i.
+// Sub returns the time from u to i.
 func (i Instant) Sub(u Instant) time.Duration { return time.Duration(i - u) }
 
 // Time is wall time in ns since the Unix epoch; it may be negative.
 type Time int64
 
-// Term is a Raft leader's number.
+// Term is a Raft term.
 type Term uint64
 
-// Cookie is a place in a listing. Cookies belong to entries, grow, and are never reused within
-// a directory. 0 is the start; values below FirstCookie are left to front ends for . and ...
+// Cookie is a position in a listing. Each entry has one; they grow and are never reused within a directory. 0 is the
+// start, and values below FirstCookie are left to front ends for "." and "..".
 type Cookie uint64
 
-// FirstCookie is the least cookie of an entry.
+// FirstCookie is the smallest cookie of an entry.
 const FirstCookie Cookie = 3
 
 // Type is the kind of an inode.
@@ -64,16 +64,16 @@ type Attr struct {
 	GID    uint32
 	Nlink  uint32
 	Rdev   uint64 // devices: major<<32 | minor
-	Size   int64  // bytes; of a symlink its target's length
+	Size   int64  // in bytes; for a symlink, the length of its target
 	Used   int64  // bytes of data, holes not counted
 	Atime  Time
 	Mtime  Time
 	Ctime  Time
 	Btime  Time
-	Iver   uint64 // grows with each change; the change attribute
+	Iver   uint64 // the change attribute, which grows with each change
 	Parent Ino    // directories only
-	Tree   Ino    // the directory whose quota it counts for; 0: none
-	// Fresh is how long from now a client may use these attributes without asking; 0: not at all.
+	Tree   Ino    // the directory whose quota it counts against, or 0
+	// Fresh is how long from now a client may cache these attributes.
 	Fresh time.Duration
 }
 
@@ -85,12 +85,12 @@ type Version struct {
 	Ctime Time
 }
 
-// Version is the part of a that Change.Before has.
+// Version returns the part of a that Change.Before holds.
 func (a *Attr) Version() Version {
 	return Version{Iver: a.Iver, Size: a.Size, Mtime: a.Mtime, Ctime: a.Ctime}
 }
 
-// Change tells what an operation did to one inode, atomically: NFSv3's wcc_data.
+// Change describes atomically what an operation did to one inode, like NFSv3's wcc_data.
 type Change struct {
 	Before Version
 	After  Attr
@@ -99,7 +99,7 @@ type Change struct {
 // SetBits says which fields of a SetAttr count.
 type SetBits uint16
 
-// The bits of SetAttr.Set. A "now" bit takes the authority's time and needs only write permission.
+// The bits of SetAttr.Set. A "now" bit uses the hub's time and needs only write permission.
 const (
 	SetMode SetBits = 1 << iota
 	SetUID
@@ -111,8 +111,7 @@ const (
 	SetMtimeNow
 	// SetGuard: fail with Precondition unless the ctime is Guard (NFSv3 SETATTR).
 	SetGuard
-	// SetKillPriv drops setuid, and setgid where group execution is on, as a write by
-	// another than root does.
+	// SetKillPriv clears setuid, and setgid if the group may execute, as a write by a non-root user does.
 	SetKillPriv
 )
 
@@ -128,19 +127,19 @@ type SetAttr struct {
 	Guard Time
 }
 
-// NodeSpec describes an inode to make. Owner is the caller; the group is the caller's, or the
-// directory's where that has the setgid bit. The caller has applied its umask.
+// NodeSpec describes an inode to create. It belongs to the caller and the caller's group, or to the directory's group
+// if that has the setgid bit. The caller has applied its umask.
 type NodeSpec struct {
 	Type   Type
 	Mode   uint16
 	Rdev   uint64
 	Target string // symlinks
-	// Verifier, if not zero, is NFSv3's exclusive create: a name that exists with the same
-	// verifier is answered as if it had just been made.
+	// Verifier, , if not zero, requests NFSv3's exclusive create: if the name exists with the same verifier, the create
+	// succeeds.
 	Verifier uint64
 }
 
-// Cond is a precondition evaluated in the same step as the change it guards.
+// Cond is a precondition that is checked atomically with the change that it guards.
 type Cond struct {
 	Absent bool   // the name must not exist
 	Ino    Ino    // if not 0: the name must be this inode …
@@ -164,7 +163,7 @@ type RenameMode uint8
 const (
 	RenameReplace RenameMode = iota
 	RenameNoReplace
-	RenameExchange // the two names change places; both must be there
+	RenameExchange // the two names swap their inodes; both must exist
 )
 
 // XattrMode says what SetXattr expects.
@@ -194,20 +193,20 @@ type OpenMode uint8
 const (
 	OpenRead OpenMode = 1 << iota
 	OpenWrite
-	// OpenFixed: the File shows the version met at Open until it is closed; read only.
+	// OpenFixed opens read-only, and shows the version at the time of Open until the File is closed.
 	OpenFixed
-	// OpenOwner: skip the mode bits where the caller owns the file (FUSE's creating open, NFS
-	// by handle: case N14).
+	// OpenOwner skips the mode bits if the caller owns the file, as a creating open on FUSE and access by NFS handle
+	// require.
 	OpenOwner
 )
 
-// Part is a piece of a file that Clone takes, which may be the target as it was: Len bytes from Off
-// on, to its end if Len is -1. Invalid if the file is shorter.
+// Part is a range that Clone takes from a file, which may be the target itself: Len bytes from Off, or up to the end if
+// Len is -1. The clone is Invalid if the file is shorter.
 type Part struct {
 	Ino  Ino
 	Off  int64
 	Len  int64
-	Cond Cond // Iver: the version the caller saw
+	Cond Cond // Iver, if set, is the version that the file must have
 }
 
 // Entry is one name of a listing.
@@ -217,14 +216,14 @@ type Entry struct {
 	Attr   Attr // Attr.Ino is always set; the rest is zero if Attr.Type is TypeNone
 }
 
-// Pos is where a listing starts: after a cookie (they grow) or, ByName, at a name, in byte order.
+// Pos is where a listing starts: after a cookie or, with ByName, at a name in byte order.
 type Pos struct {
 	After  Cookie
 	ByName bool
 	At     string // the first name to show is >= At
 }
 
-// Usage answers statfs. Limits without a quota are what the bucket is said to hold.
+// Usage is the answer to statfs. Without a quota, the limits are a nominal capacity.
 type Usage struct {
 	Bytes, FreeBytes   int64
 	Inodes, FreeInodes int64

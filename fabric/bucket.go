@@ -1,11 +1,10 @@
 package fabric
 
-// Buckets is how many buckets of inodes there are.
+// Buckets is the number of inode groups.
 const Buckets = 4096
 
-// Bucket groups inodes for what is noted of many at once: which sessions may hold rights on them
-// (A19). It depends on the number alone, since a handle reaches an inode without its directory; inodes
-// that were made together share one.
+// Bucket returns the inode's group, for which the log records the sessions that may hold rights. It depends only on the
+// number, because a handle reaches an inode without its directory. Inodes that were created together share a group.
 func (i Ino) Bucket() uint16 {
 	return uint16(uint64(i) >> 10 * 0x9e3779b97f4a7c15 >> 52)
 }

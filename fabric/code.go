@@ -6,11 +6,11 @@ import (
 	"fmt"
 )
 
-// Code says why a call failed, in the closed set that every protocol maps once. The set is
-// append-only: values cross the wire. A Code is an error; hot paths return it bare.
+// Code says why a call failed. Each protocol maps the codes in one table. Values cross the wire, so the set is
+// append-only. A Code is an error, and hot paths return it unwrapped.
 type Code uint8
 
-// The codes. OK never leaves a call as an error.
+// The codes. OK is never returned as an error.
 const (
 	OK           Code = iota
 	NotExist          // no such name
@@ -21,23 +21,23 @@ const (
 	Denied            // mode bits forbid it
 	NotOwner          // only the owner or root may
 	ReadOnly          // the portal or grant is read-only
-	Invalid           // an argument makes no sense
+	Invalid           // an argument is invalid
 	NameTooLong       // over MaxName or MaxTarget
 	TooBig            // over MaxFileSize, or a value over its limit
 	Loop              // too many levels
 	CrossDevice       // two namespaces or portals
 	TooManyLinks      // over MaxLinks
-	Unsupported       // this file system or object cannot
+	Unsupported       // not supported by this file system or object
 	NoXattr           // no such extended attribute
-	BadCookie         // a listing position nobody gave out
-	BadHandle         // not a handle of ours
+	BadCookie         // a listing position that was never issued
+	BadHandle         // not a handle that we issued
 	Precondition      // a Cond did not hold
 	Locked            // another holds the lock
 	Stale             // the inode is gone
 	NoSpace           // the store is full
 	Quota             // over a quota
 	Unavailable       // no quorum, hub, bucket or lease now; try again
-	Held              // dirty at a site that is cut off
+	Held              // has unpublished data at a partitioned site
 	Fenced            // the session or right was lost while data was dirty
 	Unknown           // the outcome is not known
 	Corrupt           // no good copy of the bytes
@@ -57,7 +57,7 @@ var codeNames = [...]string{
 	"corrupt", "canceled", "internal",
 }
 
-// String is the code in words.
+// String returns the code's description.
 func (c Code) String() string {
 	if int(c) < len(codeNames) {
 		return codeNames[c]
@@ -68,7 +68,7 @@ func (c Code) String() string {
 // Error makes a Code an error.
 func (c Code) Error() string { return c.String() }
 
-// Error is a Code with what one layer knows about it.
+// Error is a Code with context.
 type Error struct {
 	Op   string // the operation, such as "read"
 	Ino  Ino    // 0 if none
@@ -91,7 +91,7 @@ func (e *Error) Error() string {
 	return s
 }
 
-// Unwrap gives the code and the cause, so that errors.Is(err, fabric.NotExist) works.
+// Unwrap returns the code and the cause, so that errors.Is(err, fabric.NotExist) works.
 func (e *Error) Unwrap() []error {
 	if e.Err == nil {
 		return []error{e.Code}
@@ -99,7 +99,7 @@ func (e *Error) Unwrap() []error {
 	return []error{e.Code, e.Err}
 }
 
-// CodeOf is the code of err: OK of nil, Canceled of a context's end, Internal of what carries none.
+// CodeOf returns the code of err: OK for nil, Canceled for a context error, and Internal if it has no code.
 func CodeOf(err error) Code {
 	if err == nil {
 		return OK
@@ -114,9 +114,9 @@ func CodeOf(err error) Code {
 	return Internal
 }
 
-// OpID names a command whose outcome a node could not learn; the hub can tell it (A35). It is the cause of the
-// error that the caller gets, where errors.As finds it.
+// OpID identifies a command whose outcome a node could not learn, so that it can be looked up at the hub. It is the
+// cause of the caller's error, where errors.As finds it.
 type OpID string
 
-// Error makes an OpID a cause.
+// Error implements error.
 func (id OpID) Error() string { return "operation " + string(id) }

@@ -2,42 +2,42 @@ package fabric
 
 import "time"
 
-// Watcher names a registered Observer; 0 is nobody.
+// Watcher identifies a registered Observer. 0 means none.
 type Watcher uint32
 
-// Cred is who calls. It is a value: front ends make one per request.
+// Cred identifies a caller. Front ends make one per request.
 type Cred struct {
 	UID    uint32
 	GID    uint32
 	Groups []uint32 // supplementary, at most MaxGroups; not changed after use
-	// From is the observer that needs not be told of this call's changes (A14).
+	// From is the caller's own observer, which is not told of this call's changes.
 	From Watcher
-	// Op is the front end's key for a request that may come again (A34); zero: none.
+	// Op is the front end's key for a request that may be retransmitted, or zero.
 	Op [16]byte
 	// Commit is when the caller needs its changes to be durable.
 	Commit Commit
-	// FailAfter stands in for Policy.FailAfter where that is 0; 0: the caller waits until the hub is back.
+	// FailAfter applies if Policy.FailAfter is 0. If both are 0, the caller waits until the hub is back.
 	FailAfter time.Duration
 }
 
-// Commit is what a protocol promises of durability (A23).
+// Commit is the durability that a protocol promises.
 type Commit uint8
 
 // The promises.
 const (
-	// CommitHub: names and attributes are durable at the hub when their change returns, data when Sync does,
-	// whatever the portal says. That is S3.
+	// CommitHub makes names and attributes durable at the hub before their change returns, and data before Sync does,
+	// whatever the portal says. S3 uses it.
 	CommitHub Commit = iota
-	// CommitReply: the same, but as durable as the portal says. That is NFSv3.
+	// CommitReply is like CommitHub, but only as durable as the portal says. NFSv3 uses it.
 	CommitReply
-	// CommitSync: names, attributes and data are as durable as the portal says when Sync returns. That is POSIX.
+	// CommitSync makes names, attributes and data as durable as the portal says when Sync returns, as POSIX does.
 	CommitSync
 )
 
-// Root is the caller that mode bits do not bind.
+// Root returns the caller that mode bits do not restrict.
 func Root() Cred { return Cred{} }
 
-// In says whether gid is among the caller's groups.
+// In reports whether gid is among the caller's groups.
 func (c *Cred) In(gid uint32) bool {
 	if c.GID == gid {
 		return true
@@ -50,8 +50,8 @@ func (c *Cred) In(gid uint32) bool {
 	return false
 }
 
-// May says which of want the mode bits of a grant the caller: owner, group, others, in POSIX's
-// order. Root may all but execute a file that nobody may.
+// May returns the part of want that the mode bits of a give the caller. Root may do everything except execute a file
+// without any execute bit.
 func (c *Cred) May(a *Attr, want Perm) Perm {
 	if c.UID == 0 {
 		if a.Type != TypeDir && a.Mode&0o111 == 0 {
@@ -69,9 +69,9 @@ func (c *Cred) May(a *Attr, want Perm) Perm {
 	return want & Perm(bits&7)
 }
 
-// Owns says whether the caller may do what only the owner may.
+// Owns reports whether the caller may do what only the owner may.
 func (c *Cred) Owns(a *Attr) bool { return c.UID == 0 || c.UID == a.UID }
 
-// SessionID names a spoke node's session with one group: random, never reused (A1). The zero
-// value is the hub itself.
+// SessionID identifies a spoke node's session with one namespace. It is random and never reused. The zero value stands
+// for the hub itself.
 type SessionID [16]byte

@@ -1,20 +1,19 @@
-// Package fabric holds the words of spokefs: inode numbers, attributes, callers, error codes,
-// and the interfaces between what speaks to clients and what keeps the files.
+// Package fabric defines the types that all of spokefs shares: inode numbers, attributes, callers, error codes, and the
+// interfaces between the front ends and the file system.
 //
-// A front end (NFS, FUSE, S3) is given a set of [Portals]. A [Portal] is one exported subtree
-// under one [Policy]; [Portal.As] turns it into an [FS] for one caller. Everything a front end
-// does, it does through those three and the [File] that FS.Open returns. The one real
-// implementation is fabric/spoke; fabric/memfs is the smallest correct one and the oracle of
-// every comparison; fabric/fstest is the suite that both pass.
+// A front end (NFS, FUSE, S3) is given a set of [Portals]. A [Portal] is one exported subtree under one [Policy], and
+// [Portal.As] turns it into an [FS] for one caller. Front ends use only those and the [File] that FS.Open returns.
+// fabric/spoke is the real implementation. fabric/memfs is the smallest correct one, which tests compare against, and
+// fabric/fstest is the suite that both pass.
 //
-// The package imports nothing of the project and starts nothing: no goroutine, clock or lock.
+// The package imports nothing from the project and has no goroutines, clocks or locks.
 //
-// # Rules every FS keeps
+// # Rules for every FS
 //
-//   - A call that starts after another returned, at any site and over any protocol, sees its effect.
-//   - An error changes nothing, but for Unknown, whose outcome is not known.
-//   - Names are byte strings of 1 to MaxName bytes without '/' and NUL; they are never normalised.
-//     "." and ".." are answered by Lookup alone.
-//   - Times are wall-clock nanoseconds; they decide nothing. What decides is iver, the epoch and
-//     CLOCK_BOOTTIME ([Instant]).
+//   - A call that starts after another has returned sees its effect, at any site and over any protocol.
+//   - A call that fails changes nothing, except that the outcome of Unknown and Fenced is open.
+//   - Names are byte strings of 1 to MaxName bytes without '/' or NUL, and are never normalized. Only Lookup accepts
+//     "." and "..".
+//   - Times are wall-clock nanoseconds, and coherence never depends on them. It depends on change attributes, epochs
+//     and CLOCK_BOOTTIME ([Instant]).
 package fabric

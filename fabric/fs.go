@@ -10,26 +10,24 @@ import (
 // HandleLen is the length of a Handle in bytes.
 const HandleLen = 48
 
-// Handle is an inode as NFS clients keep it (A38): authenticated, bound to its portal, valid on
-// every node and across restarts.
+// Handle is an NFS file handle. It is authenticated, bound to its portal, and valid on every node and across restarts.
 type Handle [HandleLen]byte
 
-// Portals is what a front end is given. The set changes live.
+// Portals is the set of portals that a front end serves. It can change at any time.
 type Portals interface {
-	// Portal gives the portal of that name, or NotExist.
+	// Portal returns the portal of that name, or NotExist.
 	Portal(name string) (Portal, error)
 	// Names lists the portals, sorted.
 	Names() []string
-	// Resolve gives the portal and inode a handle was made for: BadHandle if it is not ours or
+	// Resolve returns the portal and inode a handle was made for: BadHandle if it is not ours or
 	// was altered, Stale if its portal or history is gone.
 	Resolve(h []byte) (Portal, Ino, error)
 }
 
-// Policy is what a portal lets its clients do. Front ends enforce Clients and squashing; the FS
-// enforces ReadOnly.
+// Policy is what a portal allows its clients. Front ends enforce Clients and squashing, and the FS enforces ReadOnly.
 type Policy struct {
 	ReadOnly bool
-	// Protocols lists who may show the portal ("nfs", "fuse", "s3"); empty: all.
+	// Protocols lists the protocols that serve the portal ("nfs", "fuse", "s3"). Empty means all.
 	Protocols []string
 	// Clients are the networks that may use it over NFS; empty: loopback only.
 	Clients []netip.Prefix
@@ -37,64 +35,64 @@ type Policy struct {
 	NoRootSquash bool
 	// PrivilegedPorts admits NFS calls only from source ports below 1024, which only a client's root can use.
 	PrivilegedPorts bool
-	// SquashUID and SquashGID are who a squashed caller becomes; 0 means 65534.
+	// SquashUID and SquashGID are the identity of a squashed caller; 0 means 65534.
 	SquashUID, SquashGID uint32
-	// FailAfter is for how long after the lease has lapsed calls wait for the hub; then they are Unavailable.
-	// 0: as Cred.FailAfter says.
+	// FailAfter is how long after the end of the lease calls keep waiting for the hub before they return Unavailable.
+	// If it is 0, Cred.FailAfter applies.
 	FailAfter time.Duration
-	// DurableAtSpoke lets Sync return once the node's journal has the changes, and not the hub (A26).
+	// DurableAtSpoke lets Sync return once the changes are in the node's journal, without waiting for the hub.
 	DurableAtSpoke bool
-	// HoldMax is how long other sites are kept from such a file when its node is cut off; 0: until it is back.
+	// HoldMax is how long other sites are kept from such a file when its node is partitioned; 0 means until it returns.
 	HoldMax time.Duration
-	// StaleOK is for how long after the lease has lapsed what is cached may still be read; 0: not at all.
+	// StaleOK is how long after the end of the lease cached data may still be read.
 	StaleOK time.Duration
-	// SyncOnClose makes a FUSE close of a file that is open for writing wait as Sync does, and tell its error.
+	// SyncOnClose makes a FUSE close of a file that is open for writing wait like Sync and report its error.
 	SyncOnClose bool
-	// OrphanHold is how long NFS keeps a file open after a READ, so that its readers go on if it loses its last
-	// name (A30); 0: they get Stale.
+	// OrphanHold is how long NFS keeps a file open after a READ, so that readers can continue if it is unlinked. If it
+	// is 0, they get Stale.
 	OrphanHold time.Duration
 	// Prefetch is the prefetch mode: "off", "frugal", "balanced" or "eager". Empty leaves it to the node.
 	Prefetch string
 }
 
-// Portal is one exported subtree under one policy. All methods may be called at any time.
+// Portal is one exported subtree under one policy. It is safe for concurrent use.
 type Portal interface {
 	Name() string
 	Policy() Policy
-	// As gives the caller's view; cheap, once per request.
+	// As returns a caller's view. It is cheap enough to call for each request.
 	As(who Cred) FS
-	// Watch registers o; from is what its own requests put into Cred.From (A14).
+	// Watch registers o. The front end puts from into Cred.From in its own requests.
 	Watch(o Observer) (from Watcher, stop func())
 	Handle(ino Ino) Handle
 	// Resolve is Portals.Resolve for this portal alone; a handle of another one is BadHandle.
 	Resolve(h []byte) (Ino, error)
-	// Verifier changes when data written but not synced may have been lost: restart, loss of
-	// the session, loss of W with data unflushed. It is NFS's write verifier.
+	// Verifier is the NFS write verifier. It changes whenever unsynced data may have been lost: at a restart, with the
+	// session, or when W is lost with data unflushed.
 	Verifier() uint64
 	// ID is a stable number for st_dev and NFS's fsid, equal at every site.
 	ID() uint64
-	// Lapsed says whether the lease of this node has run out, and how long ago.
+	// Lapsed reports whether the lease of this node has run out, and how long ago.
 	Lapsed() (age time.Duration, ok bool)
-	// Stale says whether reads are answered from what was cached when the lease lapsed (Policy.StaleOK), and
+	// Stale reports whether reads are answered from what was cached when the lease lapsed (Policy.StaleOK), and
 	// how long ago that was.
 	Stale() (age time.Duration, ok bool)
 }
 
-// StaleXattr is an extended attribute that every inode has while its portal is Stale: the age in whole seconds,
-// in decimal. It is not listed, so that no copy takes it along.
+// StaleXattr is an extended attribute that every inode has while its portal is Stale. Its value is the age in whole
+// seconds, in decimal. It is not listed, so copies do not get it.
 const StaleXattr = "user.spokefs.stale"
 
-// KeyKind says what of an inode a Key names.
+// KeyKind says which part of an inode a Key names.
 type KeyKind uint8
 
 // The kinds of keys.
 const (
 	KeyAttr  KeyKind = iota // the attributes
-	KeyPages                // content from Off on, Len bytes; Len 0: to the end. Attributes too
+	KeyPages                // the attributes, and Len bytes of content from Off (to the end if Len is 0)
 	KeyEntry                // the entry Name of directory Ino
 )
 
-// Key is one thing that an observer may hold.
+// Key is one thing that an observer may have cached.
 type Key struct {
 	Kind KeyKind
 	Ino  Ino
@@ -103,59 +101,58 @@ type Key struct {
 	Name string
 }
 
-// Observer drops what a front end or its kernel holds. Returning nil lets the recall be
-// acknowledged or the local change be answered (A14). It must obey ctx, never call FS, and is
-// called on a goroutine of its own, with no lock held; calls may overlap.
+// Observer drops what a front end or its kernel has cached. Once it returns, the recall is acknowledged or the local
+// change is answered. It must honour ctx and must never call the FS. It is called with no lock held, possibly
+// concurrently.
 type Observer interface {
 	Invalidate(ctx context.Context, keys []Key) error
-	// InvalidateAll drops everything: a new term (A5), or the lease may lapse (A6).
+	// InvalidateAll drops everything, after a leader change or when the lease may lapse.
 	InvalidateAll(ctx context.Context) error
 }
 
-// FS is one caller's view of a portal. Calls may overlap; arguments are not kept. Errors carry a
-// Code. Every call may answer Unavailable, Canceled or Internal; others are named where they are
-// not plain POSIX. A change that answers Unavailable, Canceled or Held has not happened and will
-// not; one that answers Unknown or Fenced may have, or may yet.
+// FS is one caller's view of a portal. It is safe for concurrent use, and does not retain arguments.
+//
+// Errors carry a Code. Any call may return Unavailable, Canceled or Internal; other codes are documented where they
+// differ from POSIX. A change that returns Unavailable, Canceled or Held has not happened and will not. One that
+// returns Unknown or Fenced may have happened, or may yet.
 type FS interface {
 	// Root is the portal's root directory.
 	Root() Ino
 	StatFS(ctx context.Context) (Usage, error)
-	// Lookup answers "." and ".." too (the portal root's ".." is itself); all else refuses them.
+	// Lookup is the only method that accepts "." and "..". The portal's root is its own parent.
 	Lookup(ctx context.Context, dir Ino, name string) (Attr, error)
-	// Walk follows path from dir and returns the attributes of each step that exists; with the
-	// error of the first that does not. Symbolic links are not followed: NotDir. At most one
-	// hub call. It needs search permission on each directory.
+	// Walk follows path from dir and returns the attributes of each component that exists, with the error for the first
+	// that does not. It needs search permission on each directory, returns NotDir at a symbolic link, and makes at most
+	// one hub call.
 	Walk(ctx context.Context, dir Ino, path []string) ([]Attr, error)
 	Stat(ctx context.Context, ino Ino) (Attr, error)
-	// Access gives the part of want that the caller has.
+	// Access returns the part of want that the caller has.
 	Access(ctx context.Context, ino Ino, want Perm) (Perm, error)
 	SetAttr(ctx context.Context, ino Ino, set SetAttr) (Change, error)
-	// Make creates an inode; Exist if the name is taken. A regular file made with an empty name
-	// has no name yet and waits for Replace or Discard; it goes with the node's session if neither
-	// comes. The Change is dir's.
+	// Make creates an inode. A regular file with an empty name is created unlinked, and waits for Replace or Discard or
+	// ends with the node's session. The Change is dir's.
 	Make(ctx context.Context, dir Ino, name string, spec NodeSpec) (Attr, Change, error)
 	// Link adds a name to a file; the Change is dir's.
 	Link(ctx context.Context, ino, dir Ino, name string) (Attr, Change, error)
-	// Replace binds name to ino in one step if what was there meets cond (Precondition); a file
-	// that had the name loses it, a directory there is IsDir. ino is an unnamed file of Make, or
-	// any file. The content must be synced before. The Change is dir's.
+	// Replace atomically points name at ino if the name's current inode satisfies cond, and otherwise returns
+	// Precondition. An existing file loses the name; an existing directory gives IsDir. ino may be any file, including
+	// an unlinked one from Make, and must be synced first. The Change is dir's.
 	Replace(ctx context.Context, ino, dir Ino, name string, cond Cond) (Attr, Change, error)
-	// Discard drops an unnamed file of Make, now or when its last File is closed; Invalid for
-	// another.
+	// Discard drops an unlinked file from Make, now or at its last close. It returns Invalid for any other inode.
 	Discard(ctx context.Context, ino Ino) error
 	Rename(ctx context.Context, from Ino, old string, to Ino, name string, m RenameMode) (src, dst Change, err error)
-	// Remove takes a name away; Precondition if cond does not hold. The Change is dir's.
+	// Remove removes a name, or returns Precondition if cond does not hold. The Change is dir's.
 	Remove(ctx context.Context, dir Ino, name string, k RemoveKind, cond Cond) (Change, error)
-	// ReadDir lists dir from a place on, without "." and "..", with attributes where they are
-	// to be had. An error ends the listing. BadCookie is never needed: a cookie whose entry is
-	// gone goes on with the next.
+	// ReadDir lists dir from a position on, without "." and "..", and with attributes where they are available. An
+	// error ends the listing. A cookie whose entry is gone continues with the next entry, so it never returns
+	// BadCookie.
 	ReadDir(ctx context.Context, dir Ino, from Pos) iter.Seq2[Entry, error]
 	ReadLink(ctx context.Context, ino Ino) (string, error)
-	// Open opens a regular file (IsDir, else Invalid for other types). It needs R or W at the
-	// hub, and waits while the file is under change (A30).
+	// Open opens a regular file. It returns IsDir for a directory and Invalid for other types, and waits while another
+	// node is changing the file.
 	Open(ctx context.Context, ino Ino, m OpenMode) (File, error)
-	// Clone makes dst's content the concatenation of parts; one change, no bytes moved (A41).
-	// Precondition if a part is not at the version its Cond names.
+	// Clone atomically makes dst the concatenation of parts, without copying data. It returns Precondition if a part is
+	// not at the version in its Cond.
 	Clone(ctx context.Context, dst Ino, parts []Part) (Change, error)
 	// Xattr copies the value into p and returns its length; p may be nil to ask the length;
 	// Invalid if p is not nil and too short.
@@ -163,21 +160,21 @@ type FS interface {
 	ListXattr(ctx context.Context, ino Ino) ([]string, error)
 	SetXattr(ctx context.Context, ino Ino, name string, value []byte, m XattrMode) error
 	RemoveXattr(ctx context.Context, ino Ino, name string) error
-	// Lock takes an advisory lock, seen at all sites (A36), and waits for it until ctx ends; who gives
-	// up has what it had before. Loop: fcntl locks of this node wait for each other; NoSpace: too many
-	// locks on the inode; ReadOnly on such a portal. Locks of a node go with its session.
+	// Lock takes an advisory lock that binds all sites, and waits for it until ctx ends. A caller that gives up keeps
+	// the locks that it had before. It returns Loop for a deadlock among this node's fcntl locks, NoSpace if the inode
+	// has too many locks, and ReadOnly on a read-only portal. Locks end with the node's session.
 	Lock(ctx context.Context, ino Ino, l Lock) error
 	TryLock(ctx context.Context, ino Ino, l Lock) error // Locked if another has it
-	// TestLock gives a lock that TryLock would fail on.
+	// TestLock returns a lock that would make TryLock fail.
 	TestLock(ctx context.Context, ino Ino, l Lock) (holder Lock, free bool, err error)
-	// Unlock frees what l.Owner has of l's range; nothing is no error.
+	// Unlock releases l.Owner's locks in l's range. It is not an error if there are none.
 	Unlock(ctx context.Context, ino Ino, l Lock) error
-	// Sync makes a file or directory, and all changes of names before it, as durable as portal and caller
-	// say (Cred.Commit). Fenced: some of it is parked.
+	// Sync makes a file or directory, and all earlier namespace changes, as durable as the portal and Cred.Commit
+	// require. Fenced means that some of it was parked.
 	Sync(ctx context.Context, ino Ino) error
 }
 
-// File is an open file; it outlives its last name. Calls may overlap.
+// File is an open file, which stays usable after it is unlinked. It is safe for concurrent use.
 type File interface {
 	Ino() Ino
 	// Stat is FS.Stat, but of the fixed version for OpenFixed.
@@ -186,19 +183,19 @@ type File interface {
 	ReadAt(ctx context.Context, p []byte, off int64) (int, error)
 	// WriteAt writes all of p or fails.
 	WriteAt(ctx context.Context, p []byte, off int64) (int, Change, error)
-	// Append writes p at the end, wherever that is by then (A29).
+	// Append atomically writes p at the end of the file.
 	Append(ctx context.Context, p []byte) (off int64, c Change, err error)
 	// Punch makes n bytes at off a hole; the size stays.
 	Punch(ctx context.Context, off, n int64) (Change, error)
-	// NextData gives the first range with data at or after off; start is the size if none.
+	// NextData returns the first range with data at or after off; start is the size if none.
 	NextData(ctx context.Context, off int64) (start, end int64, err error)
 	Sync(ctx context.Context) error
-	// Close starts the flush and waits for it only if the portal says so. The File is dead
-	// after, whatever the error.
+	// Close starts the flush, and waits for it only if the portal says so. The File cannot be used afterwards, even
+	// after an error.
 	Close(ctx context.Context) error
 }
 
-// Extender is a File that can grow without the risk of cutting off what another has written meanwhile.
+// Extender is a File that can grow without the risk of truncating what another site has written meanwhile.
 type Extender interface {
 	// Extend makes the file at least size bytes long, in one step.
 	Extend(ctx context.Context, size int64) (Change, error)

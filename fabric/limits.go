@@ -13,7 +13,7 @@ const (
 	MaxLinks      = 65000          // names of one file, and subdirectories of one directory
 	MaxGroups     = 64             // supplementary groups a Cred may carry
 	MaxFileSize   = int64(1) << 50 // bytes
-	// MaxInline is the size up to which content travels inside a command (A49), in bytes.
+	// MaxInline is the size up to which content travels inside a command, in bytes.
 	MaxInline = 16 << 10
 )
 
@@ -21,6 +21,5 @@ const (
 // content or size drops it, in the same step. S3 keeps ETag and checksums in it.
 const ContentXattr = "user.spokefs.content"
 
-// Stuck is how long a front end waits on Unavailable or Held before it tells a client to come
-// back, when its protocol can say so.
+// Stuck is how long a front end waits on Unavailable or Held before it tells a client to retry, if its protocol can.
 const Stuck = 5 * time.Second

@@ -2,8 +2,8 @@ package fabric
 
 import "strings"
 
-// CheckName says whether name can be an entry: Invalid if it is empty, "." or "..", or has '/'
-// or NUL; NameTooLong over MaxName bytes; else OK.
+// CheckName validates the name of an entry. It returns Invalid if name is empty, "." or "..", or contains '/' or NUL,
+// and NameTooLong above MaxName bytes.
 func CheckName(name string) Code {
 	if len(name) > MaxName {
 		return NameTooLong
@@ -14,5 +14,5 @@ func CheckName(name string) Code {
 	return OK
 }
 
-// HiddenDir is the directory in a portal's root where front ends keep what is their own.
+// HiddenDir is the directory in a portal's root where front ends keep their own state.
 const HiddenDir = ".spokefs"

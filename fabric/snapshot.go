@@ -1,7 +1,7 @@
 package fabric
 
-// SnapshotDir is the name under which every directory shows itself as it was: `.snapshot/NAME` is
-// the directory at the time of the snapshot NAME. It is reserved, and listings leave it out.
+// SnapshotDir is the reserved name under which every directory shows its snapshots: .snapshot/NAME is the directory as
+// it was in the snapshot NAME. Listings omit it.
 const SnapshotDir = ".snapshot"
 
 // SnapshotNames is the Snapshot of the directories named SnapshotDir themselves.
@@ -9,11 +9,11 @@ const SnapshotNames uint16 = 1<<16 - 1
 
 const snapshotShift = 48
 
-// Snapshot is the number of the snapshot that an inode is seen in; 0 is the present.
+// Snapshot returns the number of the snapshot in which an inode is seen, or 0 for the live tree.
 func (i Ino) Snapshot() uint16 { return uint16(i >> snapshotShift) }
 
-// In is the same inode as seen in a snapshot, which has a number of its own there.
+// In returns the number of the same inode in a snapshot.
 func (i Ino) In(snapshot uint16) Ino { return i.Live() | Ino(snapshot)<<snapshotShift }
 
-// Live is the same inode as it is now.
+// Live returns the number of the same inode in the live tree.
 func (i Ino) Live() Ino { return i & (1<<snapshotShift - 1) }

@@ -4,21 +4,21 @@ import (
 	"fmt"
 )
 
-// The versions of what nodes say to each other and put into logs (A58).
+// Cluster versions, which determine what nodes send to each other and write to logs.
 const (
-	VersionBase          = 2 // at which a hub begins
-	VersionLimits        = 3 // grants have ids, bytes and protocols
+	VersionBase          = 2 // the version of a new hub
+	VersionLimits        = 3 // access grants can limit IDs, bytes and protocols
 	VersionPortalOptions = 4 // portals have a prefetch mode, and may require privileged ports
 )
 
-// Versions are those from Min to Max.
+// Versions is the range of cluster versions from Min to Max.
 type Versions struct{ Min, Max uint32 }
 
-// Spoken are the versions of this program: its own and all released ones.
+// Spoken returns the cluster versions that this program supports: its own and all released ones.
 func Spoken() Versions { return Versions{VersionBase, VersionPortalOptions} }
 
-// Has says whether version is among them.
+// Has reports whether version is among them.
 func (v Versions) Has(version uint32) bool { return v.Min <= version && version <= v.Max }
 
-// String is the range in words.
+// String returns the range as text.
 func (v Versions) String() string { return fmt.Sprintf("versions %d to %d", v.Min, v.Max) }
