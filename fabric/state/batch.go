@@ -9,17 +9,17 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// batch is the kv.View of the commands of one call of Apply. They write into the store's recent, unless they need
-// keys in order: from then on all goes into a batch of Pebble's, which has to be committed before views see it.
+// batch is the kv.View for the commands of one call of Apply. They write to the store's recent writes until they need
+// keys in order. From then on everything goes into a Pebble batch, which views see only once it is committed.
 type batch struct {
 	reader
 	store   *store
-	index   uint64 // the first of the call
+	index   uint64 // of the call's first command
 	recent  *recent
-	spilled *pebble.Batch // nil: nothing is
+	spilled *pebble.Batch // nil until something is spilled
 }
 
-// begin gives the batch that follows what is applied. Machine.writing is held.
+// begin returns the batch for the next commands. The caller holds Machine.writing.
 func (m *Machine) begin() *batch {
 	s := m.store
 	return &batch{reader: reader{s.db}, store: s, index: m.applied + 1, recent: s.now.recent}
@@ -59,7 +59,7 @@ func (b *batch) DeleteRange(from, to []byte) {
 	must(b.spilled.DeleteRange(stored(nil, from), end(to), nil))
 }
 
-// order makes all that was written readable in order.
+// order makes all writes so far visible to ordered scans.
 func (b *batch) order() {
 	if b.spilled == nil {
 		b.spilled = b.store.db.NewIndexedBatch()
@@ -68,10 +68,10 @@ func (b *batch) order() {
 		return
 	}
 	b.spill()
-	b.recent = newRecent(0) // views go on reading the other
+	b.recent = newRecent(0) // open views keep reading the old one
 }
 
-// spill copies what is recent into Pebble's batch, in the order of keys: each insertion begins where the last ended.
+// spill copies the recent writes into the Pebble batch in key order, which makes each insertion cheap.
 func (b *batch) spill() {
 	entries, _ := b.recent.between(nil, nil, math.MaxUint64)
 	var key []byte
@@ -85,7 +85,7 @@ func (b *batch) spill() {
 	}
 }
 
-// commit hands all that is written to Pebble, as the state at an index. Machine.writing is held.
+// commit commits all writes to Pebble as the state at an index. The caller holds Machine.writing.
 func (m *Machine) commit(b *batch, index uint64) {
 	if b.spilled == nil {
 		b.spilled = b.store.db.NewBatch()
@@ -100,14 +100,14 @@ func (m *Machine) commit(b *batch, index uint64) {
 	b.store.share(index)
 }
 
-// commitRecent is commit between two calls of Apply. Machine.writing is held.
+// commitRecent commits between two calls of Apply. The caller holds Machine.writing.
 func (m *Machine) commitRecent() {
 	if m.store.now.index != m.applied {
 		m.commit(m.begin(), m.applied)
 	}
 }
 
-// tryCommit commits r if it is the store's still, and nobody is writing.
+// tryCommit commits r if it is still the store's current set and nobody is writing.
 func (m *Machine) tryCommit(r *recent) {
 	if !m.writing.TryLock() {
 		return

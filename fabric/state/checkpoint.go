@@ -17,15 +17,15 @@ import (
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
-// In a machine's folder are its database and its checkpoints, a folder each. Restore makes a
-// checkpoint the database of the next generation: "live", "live-1" and so on; the newest counts.
+// A machine's directory holds its database and its checkpoints, each in a subdirectory. Restore turns a checkpoint into
+// the next generation of the database ("live", "live-1" and so on), and the newest generation is the one in use.
 const live = "live"
 
 // store is the database of one generation.
 type store struct {
 	db         *pebble.DB
 	generation int
-	views      sync.WaitGroup // who reads from it
+	views      sync.WaitGroup // open views of it
 	now        *shared        // since the last commit
 	hot        hot
 }
@@ -37,7 +37,7 @@ func folderOf(generation int) string {
 	return live + "-" + strconv.Itoa(generation)
 }
 
-// generationOf is the reverse; ok is false for a checkpoint.
+// generationOf parses the name of a database directory. ok is false for a checkpoint.
 func generationOf(name string) (g int, ok bool) {
 	if name == live {
 		return 0, true
@@ -47,10 +47,10 @@ func generationOf(name string) (g int, ok bool) {
 	return g, ok && err == nil && g > 0
 }
 
-// partial ends the name of a checkpoint that is being made.
+// partial is the suffix of a checkpoint that is still being written.
 const partial = ".part"
 
-// tidy removes what a crash left and gives the newest generation.
+// tidy removes the leftovers of a crash and returns the newest generation.
 func (m *Machine) tidy() (newest int, err error) {
 	all, err := m.dir.List()
 	if err != nil {
@@ -69,7 +69,7 @@ func (m *Machine) tidy() (newest int, err error) {
 	return newest, err
 }
 
-// Checkpoint makes all that is applied durable, and a copy of it under that name.
+// Checkpoint makes the applied state durable and saves a copy of it under name.
 func (m *Machine) Checkpoint(name string) error {
 	if err := m.Forget(name); err != nil {
 		return err
@@ -88,7 +88,7 @@ func (m *Machine) Checkpoint(name string) error {
 	return m.dir.Sync()
 }
 
-// Checkpoints lists those that are there.
+// Checkpoints lists the existing checkpoints.
 func (m *Machine) Checkpoints() ([]string, error) {
 	all, err := m.dir.List()
 	if err != nil {
@@ -105,8 +105,7 @@ func (m *Machine) Checkpoints() ([]string, error) {
 	return names, nil
 }
 
-// Restore replaces the state by a checkpoint, which stays. Views that are open go on showing what
-// they did.
+// Restore replaces the state with a checkpoint, which is kept. Open views keep showing the old state.
 func (m *Machine) Restore(name string) error {
 	if _, err := m.dir.Stat(name); err != nil {
 		return fmt.Errorf("state: restore: %w", err)
@@ -136,7 +135,7 @@ func (m *Machine) Restore(name string) error {
 	return m.Checkpoint(name)
 }
 
-// Forget removes a checkpoint; a missing one is success. One that is being exported goes after that.
+// Forget removes a checkpoint, if it exists. One that is being exported is removed afterwards.
 func (m *Machine) Forget(name string) error {
 	m.mu.Lock()
 	busy := m.reading[name] > 0
@@ -160,7 +159,7 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Export gives a checkpoint as a stream of size bytes, for another node.
+// Export returns a checkpoint as a stream of size bytes, for another node.
 func (m *Machine) Export(name string) (io.ReadCloser, int64, error) {
 	if _, err := m.dir.Stat(name); err != nil {
 		return nil, 0, fmt.Errorf("state: export: %w", err)
@@ -188,7 +187,7 @@ func (m *Machine) Export(name string) (io.ReadCloser, int64, error) {
 	return r, size, nil
 }
 
-// exported ends a reading of a checkpoint, and the checkpoint if that was waited for.
+// exported ends one export of a checkpoint, and removes the checkpoint if Forget is waiting for that.
 func (m *Machine) exported(name string) {
 	m.mu.Lock()
 	m.reading[name]--
@@ -200,7 +199,7 @@ func (m *Machine) exported(name string) {
 	}
 	m.mu.Unlock()
 	if doomed {
-		_ = m.Forget(name) // else the next tidying does it
+		_ = m.Forget(name) // if this fails, the next start removes it
 	}
 }
 
@@ -210,7 +209,7 @@ func export(out io.Writer, dir disk.Dir, files []disk.Info) error {
 	w.Write(binary.LittleEndian.AppendUint16(head, uint16(len(files))))
 	for _, info := range files {
 		if !info.Plain || len(info.Name) > maxFileName {
-			return fmt.Errorf("state: %s is no file of a checkpoint", info.Name)
+			return fmt.Errorf("state: %s is not a checkpoint file", info.Name)
 		}
 		head := binary.LittleEndian.AppendUint16(nil, uint16(len(info.Name)))
 		w.Write(append(binary.LittleEndian.AppendUint64(head, uint64(info.Size)), info.Name...))
@@ -228,11 +227,10 @@ func export(out io.Writer, dir disk.Dir, files []disk.Info) error {
 		}
 		w.Write(binary.LittleEndian.AppendUint32(nil, sum.Sum32()))
 	}
-	return w.Flush() // an earlier error sticks
+	return w.Flush() // also returns an earlier write error
 }
 
-// Import makes a checkpoint of what Export gave at another node, durably. Nothing is left of one that
-// fails.
+// Import durably creates a checkpoint from another node's Export. If it fails, it leaves nothing behind.
 func (m *Machine) Import(name string, r io.Reader) error {
 	part := name + partial
 	if err := m.dir.RemoveAll(part); err != nil {
@@ -287,7 +285,7 @@ func importFile(dir disk.Dir, r io.Reader) error {
 	if _, err := io.ReadFull(r, name); err != nil {
 		return err
 	}
-	f, err := dir.Open(string(name), disk.CreateNew) // which refuses what is no plain name
+	f, err := dir.Open(string(name), disk.CreateNew) // Open refuses anything but a plain file name
 	if err != nil {
 		return err
 	}

@@ -6,5 +6,5 @@ func (m *Machine) Blocks() (touched, read int64) {
 	return c.Hits + c.Misses, c.Misses
 }
 
-// Compacting says whether the database reads blocks for itself.
+// Compacting reports whether the database reads blocks for itself.
 func (m *Machine) Compacting() bool { return m.store.db.Metrics().Compact.NumInProgress > 0 }

@@ -6,9 +6,9 @@ const (
 	maxHotValue = 512  // bytes
 )
 
-// hot keeps what commands have read lately, absences too. Every command reads the same few records
-// (counters, its session, a directory), and each read of Pebble's searches all its levels. It is behind
-// recent, and Machine.writing guards it.
+// hot caches the records and absences that commands have read recently. Every command reads the same few records
+// (counters, its session, a directory), and each Pebble read searches all levels. It is consulted after recent.
+// Machine.writing guards it.
 type hot map[string]*record
 
 type record struct {
@@ -16,7 +16,8 @@ type record struct {
 	exists bool
 }
 
-// read keeps the result of a read, and its memory. When full it starts over: what is hot is back at once.
+// read caches the result of a read and takes ownership of it. When the cache is full it is cleared, since hot records
+// return at once.
 func (h hot) read(key []byte, r record) {
 	if len(r.value) > maxHotValue {
 		return
@@ -27,7 +28,7 @@ func (h hot) read(key []byte, r record) {
 	h[string(key)] = &r
 }
 
-// written follows a write of a record, if it is kept. It takes the value's memory.
+// written updates a cached record after a write, and takes ownership of the value.
 func (h hot) written(key string, now record) {
 	if len(now.value) > maxHotValue {
 		delete(h, key)

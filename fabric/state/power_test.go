@@ -31,7 +31,7 @@ func sets(m *Machine, n uint64) {
 
 // Whenever the power is lost, the state is that of one index, no older than what a checkpoint made
 // durable, so that the log goes on from there. What was not synced is lost whole: Pebble relies on
-// names of one folder to become durable in order, as on ext4 and XFS.
+// names of one directory to become durable in order, as on ext4 and XFS.
 func TestPowerLoss(t *testing.T) {
 	var durable atomic.Uint64 // by a checkpoint that has returned
 	steps := map[string]func(m *Machine) error{
@@ -84,7 +84,7 @@ func TestPowerLoss(t *testing.T) {
 }
 
 // A full disk ends the process, by name, instead of keeping it waiting; with room it goes on where it
-// was (A28).
+// was.
 func TestFullDisk(t *testing.T) {
 	var full disk.Full
 	mem := disk.NewMem()

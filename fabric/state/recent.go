@@ -6,18 +6,16 @@ import (
 	"sync"
 )
 
-// recent is what commands have written and Pebble does not have yet. To insert a record there costs several times
-// what it does here, less in a large sorted batch, and most records of a busy namespace (counters, directories, slots)
-// are written again before one is full.
-//
-// One goroutine writes, and it alone may read without mu.
+// recent holds the writes that Pebble does not have yet. An insertion costs several times less here than there, and
+// most records of a busy namespace (counters, directories, slots) are overwritten before they reach Pebble. One
+// goroutine writes, and only that one may read without mu.
 type recent struct {
 	mu      sync.RWMutex
 	records map[string]*version
-	// kinds has the records by the first byte of their keys, each in the order of its first write. That is nearly the
-	// order of keys where those have growing numbers, which makes sorting cheap.
+	// kinds groups the records by the first byte of their keys, in the order of their first write. For keys with
+	// growing numbers that is nearly key order, which makes sorting cheap.
 	kinds [256][]*version
-	bytes int // that all versions take
+	bytes int // of all versions
 }
 
 // entry is a record with its key.
@@ -26,10 +24,10 @@ type entry struct {
 	record
 }
 
-// version is a record as one call of Apply left it. Older ones stay for the views that began before.
+// version is a record's value after one call of Apply. Older versions are kept for views that began earlier.
 type version struct {
 	entry
-	index uint64 // the first of that call
+	index uint64 // of that call's first command
 	older *version
 }
 
@@ -46,7 +44,7 @@ func kind(key []byte) int {
 	return int(key[0])
 }
 
-// at gives the version that was the newest at an index, or nil.
+// at returns the version that was the newest at an index, or nil.
 func (v *version) at(index uint64) *version {
 	for v != nil && v.index > index {
 		v = v.older
@@ -54,7 +52,7 @@ func (v *version) at(index uint64) *version {
 	return v
 }
 
-// put keeps a record and its memory.
+// put stores a record and takes ownership of its memory.
 func (r *recent) put(key []byte, now record, index uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -74,7 +72,7 @@ func (r *recent) put(key []byte, now record, index uint64) {
 	}
 }
 
-// get gives a record as it was at an index; ok is false if it had not been written by then.
+// get returns a record as it was at an index; ok is false if it had not been written by then.
 func (r *recent) get(key []byte, index uint64) (_ record, ok bool) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
@@ -84,8 +82,8 @@ func (r *recent) get(key []byte, index uint64) (_ record, ok bool) {
 	return record{}, false
 }
 
-// between gives the records from one key up to another (nil: to the end) as they were at an index, in order, and how
-// many it had to look at for that.
+// between returns, in order, the records from one key up to another (or the end, if nil) as they were at an index, and
+// how many it had to examine.
 func (r *recent) between(from, to []byte, index uint64) (found []entry, looked int) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()

@@ -12,19 +12,18 @@ import (
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
-// Scratch is a kv.View for work that is larger than memory and need not survive: sorted runs on disk
-// under a few MiB of memory. What is written is there at once, without a batch. A failed write or
-// read panics, as it does in a Machine: the disk is the same one.
+// Scratch is a kv.View for temporary data that is larger than memory. It keeps sorted runs on disk and uses a few MiB
+// of memory. Writes are visible at once. An I/O error panics, as in a Machine, which is on the same disk.
 type Scratch struct {
 	db *pebble.DB
 }
 
 var _ kv.View = (*Scratch)(nil)
 
-// scratchMemory is the size of the block cache, and of what is gathered before it is written.
+// scratchMemory is the size of the block cache and of the memtable.
 const scratchMemory = 8 << 20
 
-// OpenScratch makes an empty Scratch in a folder of dir, whatever was there.
+// OpenScratch creates an empty Scratch in a subdirectory of dir, replacing any earlier one.
 func OpenScratch(dir disk.Dir, name string) (*Scratch, error) {
 	if err := dir.RemoveAll(name); err != nil {
 		return nil, fmt.Errorf("scratch: %w", err)
@@ -83,5 +82,5 @@ func (s *Scratch) Delete(key []byte) { must(s.db.Delete(key, pebble.NoSync)) }
 // DeleteRange implements kv.View.
 func (s *Scratch) DeleteRange(from, to []byte) { must(s.db.DeleteRange(from, to, pebble.NoSync)) }
 
-// Close ends it.
+// Close closes the database.
 func (s *Scratch) Close() error { return s.db.Close() }

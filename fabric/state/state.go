@@ -1,18 +1,17 @@
-// Package state keeps a group's state machine on Pebble and applies what is committed. It knows
-// nothing of what commands mean: an apply function does (fabric/namespace, fabric/system). It
-// satisfies consensus.Machine.
+// Package state stores a Raft group's state machine in Pebble and applies committed commands to it. An apply function
+// (fabric/namespace, fabric/system) gives the commands their meaning. It implements consensus.Machine.
 //
 // # Durability
 //
-// The commands of one or more calls are one batch, and the applied index is in it. There is no write-ahead
-// log: the Raft log is it. What is not flushed is lost with the process and applied again from
-// the log, which is why Checkpoint flushes, and the log is truncated only after one.
+// The commands of one or more calls form one batch, which includes the applied index. The Raft log serves as the
+// write-ahead log: what is not flushed is lost with the process and applied again. So Checkpoint flushes, and the log
+// is truncated only after a checkpoint.
 //
 // # Concurrency
 //
-// One goroutine at a time applies, makes checkpoints and restores them; any number read through views, each a
-// consistent snapshot of Pebble and of the recent writes that it does not have yet. A database that
-// Restore has replaced lives until its last view ends.
+// One goroutine at a time applies commands, makes checkpoints and restores them. Any number read through views, each a
+// consistent snapshot of Pebble and the recent writes. A database that Restore has replaced stays open until its last
+// view ends.
 package state
 
 import (
@@ -31,18 +30,18 @@ import (
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
-// Config of a Machine. WithDefaults fills zero fields.
+// Config configures a Machine. WithDefaults fills in the zero fields.
 type Config struct {
 	// Cache is the size of the block cache in bytes. Default 64 MiB: a hub has a few groups.
 	Cache int64
-	// MemTable is how much is gathered in memory before it is written, in bytes. Default 32 MiB.
+	// MemTable is the size of Pebble's memtable in bytes. Default 32 MiB.
 	MemTable uint64
-	// Recent is how many bytes of writes are gathered before Pebble gets them. Default 2 MiB: some thousand
-	// creations, and a few milliseconds for the call that hands them over.
+	// Recent is how many bytes of writes are collected before Pebble gets them. Default 2 MiB, which is a few thousand
+	// creates and takes a few milliseconds to commit.
 	Recent int
-	// Apply carries out one command and gives its result.
+	// Apply executes one command and returns its result.
 	Apply func(v kv.View, index uint64, cmd []byte) []byte
-	// Fatal is called when the state cannot be written, as on a full disk (A28); it must not return.
+	// Fatal is called when the state cannot be written, as on a full disk; it must not return.
 	// Default: panic.
 	Fatal func(error)
 }
@@ -64,7 +63,7 @@ func (c Config) WithDefaults() Config {
 	return c
 }
 
-// The user's keys are behind one byte, so that the machine's own cannot meet them.
+// The user's keys have a one-byte prefix, which separates them from the machine's own.
 var (
 	prefix     = byte('k')
 	appliedKey = []byte("applied")
@@ -75,17 +74,17 @@ type Machine struct {
 	cfg Config
 	dir disk.Dir
 
-	// writing is held to change the state, and taken before mu. Who has it may read store and applied.
+	// writing is held to change the state, and is locked before mu. Its holder may read store and applied.
 	writing sync.Mutex
 
 	mu      sync.RWMutex // guards all below
 	store   *store
 	applied uint64
-	reading map[string]int // checkpoints that are being exported, by how many
+	reading map[string]int // exports in progress, by checkpoint
 	doomed  map[string]bool
 }
 
-// Open opens the state in dir, or makes it.
+// Open opens or creates the state in dir.
 func Open(cfg Config, dir disk.Dir) (*Machine, error) {
 	m := &Machine{cfg: cfg.WithDefaults(), dir: dir, reading: map[string]int{}, doomed: map[string]bool{}}
 	newest, err := m.tidy()
@@ -114,8 +113,8 @@ func (m *Machine) open(generation int) (*store, uint64, error) {
 		FormatMajorVersion: pebble.FormatValueSeparation, Logger: quiet{m.cfg.Fatal},
 		CompactionConcurrencyRange: func() (int, int) { return 1, 2 },
 	}
-	// Pebble would try again for ever, while Apply waits.
-	o.EventListener = &pebble.EventListener{BackgroundError: func(err error) { m.cfg.Fatal(fmt.Errorf("state: cannot be written: %w", err)) }}
+	// Pebble would retry for ever while Apply waits.
+	o.EventListener = &pebble.EventListener{BackgroundError: func(err error) { m.cfg.Fatal(fmt.Errorf("state: write failed: %w", err)) }}
 	for i := range o.Levels {
 		o.Levels[i].FilterPolicy = bloom.FilterPolicy(10)
 		o.Levels[i].Compression = func() *sstable.CompressionProfile { return sstable.FastestCompression }
@@ -138,31 +137,30 @@ func (m *Machine) open(generation int) (*store, uint64, error) {
 	return s, s.now.index, nil
 }
 
-// newCache makes a cache with room for so many bytes of blocks. Pebble takes the size of its memtables,
-// of which it keeps two, off the cache.
+// newCache returns a cache with room for so many bytes of blocks. Pebble also charges its two memtables to the cache.
 func newCache(blocks int64, memTable uint64) *pebble.Cache {
 	return pebble.NewCache(blocks + 2*int64(memTable))
 }
 
-// quiet drops Pebble's chatter; what fails comes back as an error.
+// quiet discards Pebble's log messages. Failures are returned as errors anyway.
 type quiet struct{ fatal func(error) }
 
 func (quiet) Infof(string, ...any)  {}
 func (quiet) Errorf(string, ...any) {}
 
-// Fatalf is called when Pebble cannot go on: neither can we (A28).
+// Fatalf is called when Pebble cannot continue, and then neither can we.
 func (q quiet) Fatalf(format string, args ...any) { q.fatal(fmt.Errorf("state: "+format, args...)) }
 
-// Applied is the index of the last command applied.
+// Applied returns the index of the last applied command.
 func (m *Machine) Applied() uint64 {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.applied
 }
 
-// Apply carries out committed commands as one batch. Commands of indexes that were applied before
-// the call are skipped, with a nil result; several commands may share an index. A failure to
-// write ends the process: the log says it happened, and the state could not.
+// Apply applies committed commands as one batch. Several may share an index. Those whose index was applied before the
+// call are skipped and get a nil result. A write error ends the process, because the state could no longer follow the
+// log.
 func (m *Machine) Apply(indexes []uint64, cmds [][]byte) [][]byte {
 	m.writing.Lock()
 	defer m.writing.Unlock()
@@ -183,7 +181,7 @@ func (m *Machine) Apply(indexes []uint64, cmds [][]byte) [][]byte {
 	return out
 }
 
-// Hash digests the whole state: equal on all replicas at equal index (I8). It reads everything.
+// Hash returns a digest of the whole state, which is equal on all replicas at the same index. It reads every record.
 func (m *Machine) Hash() [32]byte {
 	v, done := m.View()
 	defer done()

@@ -12,7 +12,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 )
 
-// shared is what all views between two commits read: what Pebble had at the first, and what is written since.
+// shared is the data behind all views between two commits: a Pebble snapshot, and the writes since.
 type shared struct {
 	stored *pebble.Snapshot
 	index  uint64 // of stored
@@ -20,8 +20,8 @@ type shared struct {
 	users  atomic.Int64 // views, and the store while it is the newest
 }
 
-// share makes what the database has now, which is the state at an index, the ground of the next views. Machine.mu
-// is held, or nobody knows the store yet.
+// share makes the database's current content, the state at an index, the base of the next views. The caller holds
+// Machine.mu, unless the store is not in use yet.
 func (s *store) share(index uint64) {
 	size := 0
 	if s.now != nil {
@@ -38,7 +38,7 @@ func (s *shared) release() {
 	}
 }
 
-// View is a consistent view of what is applied now; it must not be written. done frees it.
+// View returns a consistent, read-only view of the applied state. done releases it.
 func (m *Machine) View() (kv.View, func()) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -70,7 +70,7 @@ func (v *view) Get(key []byte) ([]byte, bool) {
 	return slices.Clip(r.value), r.exists
 }
 
-// fewRecent is how many recent records a scan looks through without wanting them stored.
+// fewRecent is how many recent records a scan may examine before it asks for them to be committed.
 const fewRecent = 64
 
 // Scan implements kv.View.
@@ -78,7 +78,7 @@ func (v *view) Scan(from, to []byte) iter.Seq2[[]byte, []byte] {
 	return func(yield func([]byte, []byte) bool) {
 		over, looked := v.recent.between(from, to, v.index)
 		if looked > fewRecent {
-			v.m.tryCommit(v.recent) // for the scans to come
+			v.m.tryCommit(v.recent) // speeds up later scans
 		}
 		next := func() bool {
 			e := over[0]
@@ -101,7 +101,7 @@ func (v *view) Scan(from, to []byte) iter.Seq2[[]byte, []byte] {
 	}
 }
 
-const viewWritten = "state: a view is written"
+const viewWritten = "state: write to a read-only view"
 
 // Set implements kv.View.
 func (*view) Set(_, _ []byte) { panic(viewWritten) }
@@ -112,13 +112,13 @@ func (*view) Delete([]byte) { panic(viewWritten) }
 // DeleteRange implements kv.View.
 func (*view) DeleteRange(_, _ []byte) { panic(viewWritten) }
 
-// reader reads the user's keys from Pebble. A failure ends the process: the log says what the state is, and it is not.
+// reader reads the user's keys from Pebble. A read error ends the process, because the state is then unknown.
 type reader struct{ from pebble.Reader }
 
-// stored is the user's key as Pebble has it.
+// stored returns a user's key with its prefix.
 func stored[K string | []byte](dst []byte, key K) []byte { return append(append(dst, prefix), key...) }
 
-// end is stored for the end of a range, of which nil is the last.
+// end returns the stored form of a range's end, where nil means the end of all user keys.
 func end(key []byte) []byte {
 	if key == nil {
 		return []byte{prefix + 1}
