@@ -10,30 +10,29 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// GroupConfig says how a Group behaves. The zero value is three nodes for whom everything takes no time.
+// GroupConfig configures a Group. The zero value is three nodes without any delay.
 type GroupConfig struct {
-	// Nodes is how many there are. Default 3.
+	// Nodes is the number of nodes. Default 3.
 	Nodes int
 	Seed  uint64
-	// Commit is how long an entry takes until a quorum has it, Lag how long another node than the leader
-	// takes to apply it. A barrier has no bytes. nil: no time. They are called without a lock.
+	// Commit returns how long an entry takes to reach a quorum, and Lag how long a follower takes to apply it. A
+	// barrier has no bytes. nil means no delay. They are called without a lock.
 	Commit func(entry []byte) time.Duration
 	Lag    func(node int, entry []byte) time.Duration
-	// Forget says that a proposal is answered Unknown though nothing is wrong: it commits all the same,
-	// unless the leader changes before. nil: never.
+	// Forget decides whether a proposal is answered with Unknown although nothing is wrong. It still commits, unless
+	// the leader changes first. nil means never.
 	Forget func(entry []byte) bool
 }
 
-// Group is the log of several nodes, each with a replica that applies it in its own time. Leaders
-// change when told, and one that is cut off goes on believing until it is told otherwise. As in Raft,
-// of what a leader had not committed when the next one was elected, the first part may be committed
-// after all and the rest never; who proposed it hears Unknown. With a Commit or a Lag it needs timers, and is
-// meant for a testing/synctest bubble.
+// Group models the log of several nodes, each with a replica that applies it at its own pace. Leaders change on
+// command, and a partitioned one keeps believing that it leads. As in Raft, a prefix of a deposed leader's uncommitted
+// entries may still commit, and their proposers get Unknown. With a Commit or a Lag it uses timers, and is meant for a
+// testing/synctest bubble.
 type Group struct {
 	cfg   GroupConfig
 	nodes []*Node
 
-	mu     sync.Mutex // guards all below and what Nodes have; held while a replica applies
+	mu     sync.Mutex // guards the fields below and those of the Nodes; held while a replica applies
 	rng    *rand.Rand
 	log    []*proposal // committed
 	term   fabric.Term
@@ -50,7 +49,7 @@ type Node struct {
 	ours    bool
 	cut     bool
 	changed chan struct{}
-	flight  []*proposal // of a leader, not committed, in order
+	flight  []*proposal // a leader's uncommitted entries, in order
 }
 
 // proposal is an entry; a barrier has no cmd.
@@ -61,10 +60,10 @@ type proposal struct {
 	result  []byte
 	err     error
 	over    bool
-	done    chan struct{} // closed when over
+	done    chan struct{} // closed when it has an outcome
 }
 
-// NewGroup makes a group whose node 0 leads the first term. apply gives each node's machine.
+// NewGroup returns a group whose node 0 leads the first term. apply returns each node's state machine.
 func NewGroup(cfg GroupConfig, apply func(node int) Apply) *Group {
 	if cfg.Nodes == 0 {
 		cfg.Nodes = 3
@@ -77,7 +76,7 @@ func NewGroup(cfg GroupConfig, apply func(node int) Apply) *Group {
 	return g
 }
 
-// Node gives a node's end.
+// Node returns a node's end.
 func (g *Group) Node(i int) *Node { return g.nodes[i] }
 
 // Propose implements hub.Log.
@@ -105,7 +104,7 @@ func (n *Node) Leading() (fabric.Term, bool, <-chan struct{}) {
 	return n.term, n.ours, n.changed
 }
 
-// send puts an entry into flight and waits for its end.
+// send proposes an entry and waits for its outcome.
 func (n *Node) send(ctx context.Context, p *proposal) error {
 	if ctx.Err() != nil {
 		return fabric.Unavailable
@@ -135,7 +134,7 @@ func (n *Node) send(ctx context.Context, p *proposal) error {
 	}
 }
 
-// later commits an entry in its time.
+// later commits an entry after its delay.
 func (g *Group) later(p *proposal) {
 	if g.cfg.Commit == nil {
 		g.commit(p.from, p)
@@ -144,12 +143,12 @@ func (g *Group) later(p *proposal) {
 	time.AfterFunc(g.cfg.Commit(p.cmd), func() { g.commit(p.from, p) })
 }
 
-// commit: a quorum has p, and so all that its leader sent before it.
+// commit commits p and everything that its leader sent before it.
 func (g *Group) commit(n *Node, p *proposal) {
 	g.mu.Lock()
 	if p.over || n.term != g.term || n.cut {
 		g.mu.Unlock()
-		return // decided already, or by the next election, or once a quorum is in reach again
+		return // already decided, or left to the next election or the end of the partition
 	}
 	for i, q := range n.flight {
 		g.enter(q)
@@ -163,7 +162,7 @@ func (g *Group) commit(n *Node, p *proposal) {
 	g.spread(p.cmd)
 }
 
-// enter makes an entry a committed one; mu is held.
+// enter appends an entry to the committed log. The caller holds mu.
 func (g *Group) enter(p *proposal) {
 	g.log = append(g.log, p)
 	g.counts.Entries++
@@ -172,7 +171,7 @@ func (g *Group) enter(p *proposal) {
 	}
 }
 
-// spread lets the others apply what is committed, each in its time.
+// spread lets the followers apply the committed entries, each after its lag.
 func (g *Group) spread(entry []byte) {
 	for _, n := range g.nodes {
 		learn := func() {
@@ -190,7 +189,7 @@ func (g *Group) spread(entry []byte) {
 	}
 }
 
-// catchUp applies all that is committed, and answers who proposed it here; mu is held.
+// catchUp applies all committed entries and answers their proposers at this node. The caller holds mu.
 func (n *Node) catchUp() {
 	for ; n.applied < len(n.g.log); n.applied++ {
 		p := n.g.log[n.applied]
@@ -212,15 +211,15 @@ func (p *proposal) end(err error) {
 	}
 }
 
-// Elect makes a node the leader of the next term. It must be able to reach a quorum. A leader before it
-// that is cut off goes on believing.
+// Elect makes a node the leader of the next term. It must be able to reach a quorum. A partitioned former leader keeps
+// believing that it leads.
 func (g *Group) Elect(i int) {
 	g.mu.Lock()
 	for _, old := range g.nodes {
 		if old.term != g.term || len(old.flight) == 0 {
 			continue
 		}
-		// The new leader's log has the first part of what was under way, and commits it with its own.
+		// The new leader's log has a prefix of the entries in flight, and commits it with its own.
 		kept := g.rng.IntN(len(old.flight) + 1)
 		for _, p := range old.flight[:kept] {
 			g.counts.Late++
@@ -228,7 +227,7 @@ func (g *Group) Elect(i int) {
 		}
 		g.counts.Lost += len(old.flight) - kept
 		if !old.ours {
-			old.flight = nil // who proposed them has heard Unknown
+			old.flight = nil // their proposers have received Unknown
 		}
 	}
 	g.term++
@@ -253,8 +252,8 @@ func (g *Group) StepDown(i int) {
 	}
 }
 
-// stepDown answers all that is under way with Unknown. Entries of the present term stay in flight: the
-// next election decides on them. mu is held.
+// stepDown answers all pending proposals with Unknown. Entries of the current term stay in flight until the next
+// election decides them. The caller holds mu.
 func (n *Node) stepDown() {
 	n.ours = false
 	for _, p := range n.flight {
@@ -272,7 +271,7 @@ func (n *Node) turn() {
 	n.changed = make(chan struct{})
 }
 
-// Cut takes a node away from the others, or brings it back. It must not be needed for a quorum.
+// Cut partitions a node from the others, or heals the partition. The node must not be needed for a quorum.
 func (g *Group) Cut(i int, cut bool) {
 	n := g.nodes[i]
 	g.mu.Lock()
@@ -303,7 +302,7 @@ func (g *Group) Settle() {
 	}
 }
 
-// Counts reads what happened so far.
+// Counts returns the counts so far.
 func (g *Group) Counts() Counts {
 	g.mu.Lock()
 	defer g.mu.Unlock()

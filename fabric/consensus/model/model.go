@@ -1,7 +1,6 @@
-// Package model is hub.Log as a seeded model, for tests and simulation: one group's log that can
-// answer Unknown to a proposal which commits at once, later, or never, and that changes its
-// leader when told. Given the same seed and the same order of calls it does the same. It keeps
-// nothing on disk, and starts no goroutine.
+// Package model is a seeded model of hub.Log for tests and simulation. It can answer Unknown to a proposal that commits
+// at once, later or never, and changes its leader on command. The same seed and order of calls give the same behaviour.
+// It keeps nothing on disk.
 package model
 
 import (
@@ -12,12 +11,11 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// Config says what goes wrong. The zero value is a log that never fails.
+// Config says which faults occur. The zero value is a log that never fails.
 type Config struct {
 	Seed uint64
-	// Unknown is the share of proposals that are answered Unknown. A third each commits at once,
-	// commits within the next Late entries or at the next election, and never commits. Exactly
-	// once must survive.
+	// Unknown is the share of proposals that are answered with Unknown. A third of them commit at once, a third within
+	// the next Late entries or at the next election, and a third never.
 	Unknown float64
 	// Late bounds how many entries a late one may lag. Default 8.
 	Late int
@@ -28,7 +26,7 @@ type Config struct {
 // Apply carries out a committed command.
 type Apply func(index uint64, cmd []byte) (result []byte)
 
-// Log is the model. Calls may overlap; they take effect one at a time.
+// Log is the model. Concurrent calls take effect one at a time.
 type Log struct {
 	cfg   Config
 	apply Apply
@@ -114,7 +112,7 @@ func (l *Log) Leading() (fabric.Term, bool, <-chan struct{}) {
 	return l.term, l.ours, l.changed
 }
 
-// Depose ends this node's leadership; others may commit meanwhile: what is in limbo may.
+// Depose ends this node's leadership. Entries with an unknown outcome may still commit.
 func (l *Log) Depose() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -144,7 +142,7 @@ func (l *Log) Elect() {
 	l.turn()
 }
 
-// Counts reads what happened so far.
+// Counts returns the counts so far.
 func (l *Log) Counts() Counts {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -161,7 +159,7 @@ func (l *Log) commit(cmd []byte) []byte {
 	return l.apply(l.index, cmd)
 }
 
-// entry takes an index, after the late entries that are due.
+// entry returns the next index, after committing the late entries that are due.
 func (l *Log) entry() {
 	for len(l.limbo) > 0 && l.limbo[0].at <= l.index+1 {
 		e := l.limbo[0]
