@@ -9,16 +9,16 @@ import (
 	"github.com/spokefs/spokefs/storage/chunk"
 )
 
-// Tree is a new content: its root and the nodes that may not be stored yet, children first.
+// Tree is a new manifest: its root, and the nodes that may not be stored yet, children first.
 type Tree struct {
-	Root  storage.Ref // zero: one hole of Size bytes
+	Root  storage.Ref // zero if the file is one hole
 	Size  int64
-	Used  int64 // bytes that are no hole
+	Used  int64 // bytes of data, not counting holes
 	Nodes []storage.Blob
 }
 
-// Builder makes a tree of items that come in order. One goroutine. The memory it needs is that of
-// the nodes, which Take hands out on the way.
+// Builder builds a tree from items in file order. It is not safe for concurrent use. It holds only the nodes that Take
+// has not returned yet.
 type Builder struct {
 	h      *chunk.Hasher
 	levels []*row
@@ -27,11 +27,11 @@ type Builder struct {
 	used   int64
 }
 
-// NewBuilder gives an empty one.
+// NewBuilder returns an empty Builder.
 func NewBuilder(h *chunk.Hasher) *Builder { return &Builder{h: h} }
 
-// Add appends n bytes of the file: of the chunk ref from at on, or a hole if ref is zero. Nothing
-// is added for n = 0. ErrInvalid: not in the chunk, or the file would have 2⁶³ bytes.
+// Add appends n bytes from offset at of the chunk ref, or a hole if ref is zero. It does nothing if n is 0. It returns
+// ErrInvalid if the range is outside the chunk or the file would reach 2⁶³ bytes.
 func (b *Builder) Add(ref storage.Ref, at uint32, n int64) error {
 	it, err := leaf(ref, at, n)
 	if err != nil || n == 0 {
@@ -47,14 +47,14 @@ func (b *Builder) Add(ref storage.Ref, at uint32, n int64) error {
 	return nil
 }
 
-// Take gives the finished nodes not taken yet, children first.
+// Take returns the finished nodes not taken yet, children first.
 func (b *Builder) Take() []storage.Blob {
 	nodes := b.nodes
 	b.nodes = nil
 	return nodes
 }
 
-// Done ends the file. Nodes are those not taken. The Builder is spent.
+// Done finishes the file and returns the nodes that were not taken. The Builder cannot be used afterwards.
 func (b *Builder) Done() Tree {
 	t := Tree{Size: b.size, Used: b.used}
 	if b.used == 0 {
@@ -80,8 +80,7 @@ func (b *Builder) row(level int) *row {
 	return b.levels[level]
 }
 
-// rise hands the finished nodes of a level to the one above, once there are two of them: a single
-// one may be the root.
+// rise passes a level's finished nodes to the level above once there are two, since a single one may be the root.
 func (b *Builder) rise(level int) {
 	r := b.row(level)
 	if r.made < 2 {
@@ -108,13 +107,13 @@ func leaf(ref storage.Ref, at uint32, n int64) (Item, error) {
 	return it, nil
 }
 
-// row cuts the items of one level into nodes.
+// row groups the items of one level into nodes.
 type row struct {
 	h     *chunk.Hasher
 	level int
-	nodes *[]storage.Blob // where finished ones go
+	nodes *[]storage.Blob // receives the finished nodes
 
-	held Item // the last item: at level 0 the next may join it
+	held Item // the last item, which at level 0 may still merge with the next
 	has  bool
 
 	raw       []byte // the node being made
@@ -122,7 +121,7 @@ type row struct {
 	sum, used int64
 
 	out  []Item // finished nodes, as items of the level above
-	made int    // how many there were ever
+	made int    // nodes finished so far
 }
 
 func (r *row) add(it Item) {
@@ -135,7 +134,7 @@ func (r *row) add(it Item) {
 	r.held, r.has = it, true
 }
 
-// settle puts the held item into the node, which may end with it. It says whether no node is open.
+// settle adds the held item to the node, which may end there. It reports whether no node is open.
 func (r *row) settle() bool {
 	if r.has {
 		r.put(r.held)
@@ -174,8 +173,8 @@ func (r *row) cut() {
 	r.n, r.sum, r.used = 0, 0, 0
 }
 
-// Build makes the tree of a file of size bytes from extents in order; what none covers is a hole.
-// ErrInvalid: overlapping, out of order or range, or not in their chunks.
+// Build builds the tree of a file of size bytes from ordered extents. Gaps become holes. It returns ErrInvalid if
+// extents overlap, are out of order or range, or lie outside their chunks.
 func Build(h *chunk.Hasher, size int64, extents []Extent) (Tree, error) {
 	b := NewBuilder(h)
 	for _, e := range extents {
@@ -195,8 +194,8 @@ func Build(h *chunk.Hasher, size int64, extents []Extent) (Tree, error) {
 	return b.Done(), nil
 }
 
-// Single gives 1 to storage.MaxRaw bytes as one chunk under one node: what inline content becomes in a
-// pack. The chunk may share p's memory.
+// Single returns 1 to storage.MaxRaw bytes as one chunk under one node, which is the form of inline data in a pack. The
+// chunk may share p's memory.
 func Single(h *chunk.Hasher, p []byte) (data, root storage.Blob) {
 	data = h.Seal(storage.Chunk, p, nil)
 	tree, err := Build(h, int64(len(p)), []Extent{{Len: int64(len(p)), Ref: data.Ref}})

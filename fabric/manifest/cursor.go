@@ -17,9 +17,9 @@ type step struct {
 	i     int
 }
 
-// seek goes to the item that has the byte at off, 0 ≤ off < size.
+// seek moves to the item that contains the byte at off, where 0 ≤ off < size.
 func (c *cursor) seek(off int64) error {
-	// Go up to a node that has it, then down.
+	// Go up to a node that contains it, then down.
 	for len(c.path) > 0 {
 		s := &c.path[len(c.path)-1]
 		if off >= s.start && off < s.start+s.node.Sum() {
@@ -41,7 +41,7 @@ func (c *cursor) seek(off int64) error {
 	return c.down(off)
 }
 
-// down goes from the last step to level.
+// down descends from the last node of the path to the cursor's level.
 func (c *cursor) down(off int64) error {
 	for {
 		s := c.path[len(c.path)-1]
@@ -58,14 +58,14 @@ func (c *cursor) down(off int64) error {
 	}
 }
 
-// item is the one the cursor is at, and where it starts.
+// item returns the current item and its offset in the file.
 func (c *cursor) item() (it Item, start int64) {
 	s := c.path[len(c.path)-1]
 	return s.node.Item(s.i), s.start + s.node.end(s.i-1)
 }
 
-// node is where the node of the item starts.
+// node returns the offset of the current item's node.
 func (c *cursor) node() (start int64) { return c.path[len(c.path)-1].start }
 
-// first says whether the item is the first of its node.
+// first reports whether the item is the first of its node.
 func (c *cursor) first() bool { return c.path[len(c.path)-1].i == 0 }

@@ -2,9 +2,9 @@ package manifest
 
 import "github.com/spokefs/spokefs/storage"
 
-// Diff yields the ranges in which two files map to different places, in order, passing over what
-// is shared without loading it. Where one file is longer, what it has more is a difference. Equal
-// content that is cut differently differs (A48). Adjacent ranges are not joined.
+// Diff yields, in order, the ranges in which two files refer to different chunks or offsets. It skips shared subtrees
+// without loading them. The tail of the longer file counts as a difference, and so does equal content that is chunked
+// differently. Adjacent ranges are not merged.
 func Diff(src Source, a storage.Ref, aSize int64, b storage.Ref, bSize int64, yield func(off, n int64) bool) error {
 	var x, y front
 	x.start(a, aSize)
@@ -44,8 +44,7 @@ func Diff(src Source, a storage.Ref, aSize int64, b storage.Ref, bSize int64, yi
 	}
 }
 
-// front is what is left of a file: items still to compare, the next last. Nodes are not opened
-// before they must be.
+// front is a stack of a file's items that are still to be compared. Nodes are expanded only when necessary.
 type front struct{ stack []piece }
 
 type piece struct {
@@ -80,7 +79,7 @@ func (f *front) skip(n int64) {
 	p.Item = part(p.Item, n, p.Len)
 }
 
-// open puts a node's items in its place.
+// open replaces a node with its items.
 func (f *front) open(src Source) error {
 	p := f.stack[len(f.stack)-1]
 	n, err := src.get(p.Ref, p.level, p.Len)

@@ -9,7 +9,7 @@ import (
 // The shape of an External tree. Values are part of the format.
 const (
 	externalChunk  = 1 << 20  // bytes of each chunk but the last: one ranged GET
-	externalFanOut = MinItems // the most for which no item ends a node by what it is
+	externalFanOut = MinItems // the largest for which no item's content can end a node early
 )
 
 // External is the manifest of an imported object. It follows from the size alone, so it is computed when
@@ -19,7 +19,7 @@ type External struct {
 	Size   int64 // bytes, 0 to 2⁵⁰
 }
 
-// reach is the bytes of file under a full blob of a height.
+// reach returns the bytes of the file that a full blob of a height covers.
 func reach(height uint8) int64 {
 	n := int64(externalChunk)
 	for range height {
@@ -28,7 +28,7 @@ func reach(height uint8) int64 {
 	return n
 }
 
-// height is the root's.
+// height returns the height of the root.
 func (e External) height() uint8 {
 	h := uint8(1)
 	for reach(h) < e.Size {
@@ -37,7 +37,7 @@ func (e External) height() uint8 {
 	return h
 }
 
-// Root is the tree's; zero if the object is empty.
+// Root returns the tree's root, which is zero for an empty object.
 func (e External) Root() storage.Ref {
 	if e.Size == 0 {
 		return storage.Ref{}
@@ -60,7 +60,7 @@ func (e External) item(height uint8, off int64) Item {
 	return Item{Len: n, Used: n, Ref: at.Ref(uint32(length))}
 }
 
-// Offset is where in the object a blob begins; ok is false if ref is none of this tree.
+// Offset returns where in the object a blob begins. ok is false if ref is not in this tree.
 func (e External) Offset(ref storage.Ref) (off int64, ok bool) {
 	a := ref.Address()
 	if e.Size == 0 || a.Height > e.height() || int64(a.Index) > (e.Size-1)/reach(a.Height) {
@@ -70,12 +70,12 @@ func (e External) Offset(ref storage.Ref) (off int64, ok bool) {
 	return off, e.item(a.Height, off).Ref == ref
 }
 
-// Node is a Source of the tree's nodes. ErrCorrupt: ref is none of them.
+// Node is a Source of the tree's nodes. It returns ErrCorrupt if ref is not one of them.
 func (e External) Node(ref storage.Ref) (Node, error) {
 	off, ok := e.Offset(ref)
 	height := ref.Address().Height
 	if !ok || height == 0 {
-		return Node{}, bad("%s is no node of an object of %d bytes", ref, e.Size)
+		return Node{}, bad("%s is not a node of an object of %d bytes", ref, e.Size)
 	}
 	level := height - 1
 	raw := append(make([]byte, 0, ref.Len), 'M', version, level, 0, 0, 0, 0, 0)

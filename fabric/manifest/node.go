@@ -23,11 +23,11 @@ const (
 	MaxNode = headLen + MaxItems*innerItem
 )
 
-// Item is one entry of a node. In a leaf it is Len bytes of the chunk Ref from At on, or a hole if
-// Ref is zero. Above it is a child node that covers Len bytes of file, Used of them data.
+// Item is one entry of a node. In a leaf it is Len bytes of the chunk Ref from offset At, or a hole if Ref is zero. In
+// an inner node it is a child that covers Len bytes of the file, of which Used are data.
 type Item struct {
 	Len  int64
-	Used int64 // bytes that are no hole; of a leaf's item 0 or Len
+	Used int64 // bytes of data; in a leaf, 0 or Len
 	Ref  storage.Ref
 	At   uint32 // leaf: offset in the chunk
 }
@@ -35,10 +35,10 @@ type Item struct {
 // Node is a checked view of a node's bytes. The zero Node has no items.
 type Node struct{ raw []byte }
 
-// Level is 0 for a leaf.
+// Level returns the node's level, which is 0 for a leaf.
 func (n Node) Level() int { return int(n.raw[2]) }
 
-// Len is the number of items.
+// Len returns the number of items.
 func (n Node) Len() int {
 	if n.raw == nil {
 		return 0
@@ -46,13 +46,13 @@ func (n Node) Len() int {
 	return int(binary.LittleEndian.Uint16(n.raw[4:]))
 }
 
-// Bytes is the node as it is stored.
+// Bytes returns the node's stored form.
 func (n Node) Bytes() []byte { return n.raw }
 
-// Sum is the bytes of file that the node covers.
+// Sum returns the bytes of the file that the node covers.
 func (n Node) Sum() int64 { return n.end(n.Len() - 1) }
 
-// Used is how many of them are data.
+// Used returns how many of those bytes are data.
 func (n Node) Used() int64 {
 	if n.Level() > 0 {
 		return n.used(n.Len() - 1)
@@ -71,7 +71,7 @@ func (n Node) width() int {
 	return innerItem
 }
 
-// end is the offset in the node of the first byte after item i; of -1 it is 0.
+// end returns the offset in the node at which item i ends, and 0 for i = -1.
 func (n Node) end(i int) int64 {
 	if i < 0 {
 		return 0
@@ -87,7 +87,7 @@ func (n Node) used(i int) int64 {
 	return int64(binary.LittleEndian.Uint64(n.raw[headLen+i*innerItem+44:]))
 }
 
-// Item gives item i.
+// Item returns item i.
 func (n Node) Item(i int) Item {
 	p := n.raw[headLen+i*n.width():]
 	it := Item{Len: n.end(i) - n.end(i-1)}
@@ -102,7 +102,7 @@ func (n Node) Item(i int) Item {
 	return it
 }
 
-// find gives the item that has the byte at off of the node, 0 ≤ off < Sum.
+// find returns the item that contains the byte at off in the node, where 0 ≤ off < Sum.
 func (n Node) find(off int64) int {
 	lo, hi := 0, n.Len()-1
 	for lo < hi {
@@ -125,14 +125,14 @@ func appendItem(raw []byte, level int, it Item, sum, used int64) []byte {
 	return binary.LittleEndian.AppendUint32(raw, it.At)
 }
 
-// Decode checks raw, whose digest the caller has checked, and gives a view of it; raw must not
-// change after. What is no node is ErrCorrupt.
+// Decode validates raw and returns a view of it, or ErrCorrupt. The caller has checked the digest and must not change
+// raw afterwards.
 func Decode(raw []byte) (Node, error) {
 	if len(raw) < headLen+leafItem || raw[0] != 'M' || raw[1] != version {
-		return Node{}, bad("no node of version %d", version)
+		return Node{}, bad("not a node of version %d", version)
 	}
 	if raw[2] > MaxLevel || raw[3] != 0 || raw[6] != 0 || raw[7] != 0 {
-		return Node{}, bad("level or reserved bytes")
+		return Node{}, bad("invalid level or reserved bytes")
 	}
 	n := Node{raw}
 	if n.Len() == 0 || n.Len() > MaxItems || len(raw) != headLen+n.Len()*n.width() {
@@ -148,7 +148,7 @@ func Decode(raw []byte) (Node, error) {
 			return Node{}, err
 		}
 		if i > 0 && n.Level() == 0 && joins(last, it) {
-			return Node{}, bad("items %d and %d are one", i-1, i)
+			return Node{}, bad("items %d and %d should be merged", i-1, i)
 		}
 		if i+1 < n.Len() && i+1 >= MinItems && ends(it) {
 			return Node{}, bad("item %d ends a node", i)
@@ -158,19 +158,19 @@ func Decode(raw []byte) (Node, error) {
 	return n, nil
 }
 
-// check looks at one item by itself.
+// check validates one item by itself.
 func (n Node) check(i int, it Item) error {
 	switch {
 	case n.Level() > 0:
 		if it.Ref.Len < headLen+leafItem || it.Ref.Len > MaxNode {
-			return bad("child %d is no node", i)
+			return bad("child %d is not a node", i)
 		}
 		if it.Used < 0 || it.Used > it.Len {
 			return bad("child %d has %d of %d bytes", i, it.Used, it.Len)
 		}
 	case it.Ref.IsZero():
 		if binary.LittleEndian.Uint32(n.raw[headLen+i*leafItem+44:]) != 0 {
-			return bad("hole %d has a place in a chunk", i)
+			return bad("hole %d has a chunk offset", i)
 		}
 	default:
 		if it.Ref.Len > storage.MaxRaw || int64(it.At)+it.Len > int64(it.Ref.Len) {
@@ -180,7 +180,7 @@ func (n Node) check(i int, it Item) error {
 	return nil
 }
 
-// joins says whether b continues a, so that the two are one item.
+// joins reports whether b continues a, so that the two are one item.
 func joins(a, b Item) bool {
 	if a.Ref.IsZero() || b.Ref.IsZero() {
 		return a.Ref == b.Ref
@@ -188,11 +188,10 @@ func joins(a, b Item) bool {
 	return a.Ref == b.Ref && int64(a.At)+a.Len == int64(b.At)
 }
 
-// oneIn is how many items end a node: one in so many, after MinItems.
+// After MinItems, one item in oneIn ends a node.
 const oneIn = 64
 
-// ends says whether a node with enough items ends after it. It looks at what the item is, not at
-// where it is.
+// ends reports whether a node with enough items ends after it. That depends on the item's content, not its position.
 func ends(it Item) bool {
 	z := binary.LittleEndian.Uint64(it.Ref.Sum[:])
 	z += uint64(it.Len)*0x9e3779b97f4a7c15 + uint64(it.At)*0xd1b54a32d192ed03
@@ -205,7 +204,7 @@ func bad(format string, args ...any) error {
 	return fmt.Errorf("manifest: %s: %w", fmt.Sprintf(format, args...), storage.ErrCorrupt)
 }
 
-// Summary is what an index keeps of a node.
+// Summary is what the index stores about a node.
 type Summary struct {
 	Level    int
 	Sum      int64         // bytes of file it covers
@@ -213,8 +212,8 @@ type Summary struct {
 	Children []storage.Ref // each once, in order of first use
 }
 
-// Summarize checks raw as Decode does and says what it covers and names (A48). Kinds and sums of
-// the children are the caller's to check: chunks if Level is 0, else nodes of Level−1.
+// Summarize validates raw like Decode and returns its length and children. The caller must check the children's kinds
+// and lengths: chunks if Level is 0, and otherwise nodes of Level−1.
 func Summarize(raw []byte) (Summary, error) {
 	n, err := Decode(raw)
 	if err != nil {

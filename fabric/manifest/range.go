@@ -17,7 +17,7 @@ type Range struct {
 	extents  []Extent
 }
 
-// span is a node to load: it covers sum bytes of the file from start on.
+// span is a node to load, which covers sum bytes of the file from start.
 type span struct {
 	ref        storage.Ref
 	start, sum int64
@@ -41,8 +41,8 @@ func NewRange(root storage.Ref, size, off, n int64) *Range {
 	return r
 }
 
-// Need lists the nodes that the next Step wants, in the order of the file. None: all is known.
-// Valid until Step.
+// Need returns the nodes that the next Step needs, in file order, or none if the extents are known. The slice is valid
+// until Step.
 func (r *Range) Need() []storage.Ref { return r.need }
 
 // Step goes down one level; src has what Need listed.

@@ -7,11 +7,10 @@ import (
 	"github.com/spokefs/spokefs/storage/chunk"
 )
 
-// Splice gives the tree of a file after changes: extents of the new file, in order and without
-// overlap, that lie over what it had. The file had oldSize bytes under root and has size after:
-// what is beyond is cut off, what is new and not covered is a hole. It reads and makes only the
-// nodes near the changes and above; the result is that of Build of all items. Nodes may have some
-// that exist already. ErrInvalid as for Build.
+// Splice returns the tree of a file after changes, which are ordered, non-overlapping extents that replace what was
+// there. The file had oldSize bytes under root and now has size: it is truncated, or extended with a hole. Splice reads
+// and rewrites only the nodes near the changes and their ancestors, and its result equals that of Build. Nodes may
+// include some that already exist. It returns ErrInvalid as Build does.
 func Splice(h *chunk.Hasher, src Source, root storage.Ref, oldSize, size int64, changes []Extent) (Tree, error) {
 	edits, err := toEdits(oldSize, size, changes)
 	if err != nil {
@@ -39,19 +38,19 @@ func Splice(h *chunk.Hasher, src Source, root storage.Ref, oldSize, size int64, 
 	return s.crown(top.Level(), edits[0].with, size)
 }
 
-// edit puts items in the place of the bytes [lo, hi) of the old file.
+// edit replaces the bytes [lo, hi) of the old file with items.
 type edit struct {
 	lo, hi int64
 	with   []Item
 }
 
-// toEdits checks changes and says in terms of the old file what they do.
+// toEdits validates changes and expresses them in offsets of the old file.
 func toEdits(oldSize, size int64, changes []Extent) ([]edit, error) {
 	if size < 0 || oldSize < 0 {
 		return nil, fmt.Errorf("manifest: size %d after %d: %w", size, oldSize, storage.ErrInvalid)
 	}
 	var edits []edit
-	at := int64(0) // of the new file, up to where all is known
+	at := int64(0) // the new file is accounted for up to here
 	put := func(lo, hi int64, it Item) {
 		edits = append(edits, edit{min(lo, oldSize), min(hi, oldSize), []Item{it}})
 	}
@@ -94,8 +93,8 @@ func (s *splicer) cursor(level int) *cursor {
 	return &cursor{src: s.src, root: s.root, size: s.size, level: level}
 }
 
-// align widens edits to whole items of the old leaves: what they cut off is put back beside what
-// they bring. The result is in order; edits may touch, not overlap.
+// align widens edits to whole items of the old leaves, and adds the parts that they cut off to their new items. The
+// result is ordered, and edits may touch but not overlap.
 func (s *splicer) align(edits []edit) ([]edit, error) {
 	var out []edit
 	cur := s.cursor(0)
@@ -148,16 +147,15 @@ func part(it Item, from, to int64) Item {
 	return it
 }
 
-// pass carries out edits of one level's items and gives the edits of the level above: which of its
-// items, the nodes of this level, go, and what comes. It makes nodes anew from where an edit
-// starts until a node ends where an old one did.
+// pass applies edits to the items of one level, and returns the resulting edits of the level above. It rebuilds nodes
+// from the start of an edit until a new node ends where an old one did.
 func (s *splicer) pass(level int, edits []edit) ([]edit, error) {
 	var out []edit
 	cur := s.cursor(level)
 	for i := 0; i < len(edits); {
 		from := edits[i].lo
 		if from == s.size || level == 0 && from > 0 {
-			from-- // the item before may join the first new one, so its node is made anew too
+			from-- // the previous item may merge with the first new one, so rebuild its node too
 		}
 		if err := cur.seek(from); err != nil {
 			return nil, err
@@ -193,8 +191,7 @@ func (s *splicer) pass(level int, edits []edit) ([]edit, error) {
 	return out, nil
 }
 
-// crown makes the levels above a root that became several nodes, or finds the root beneath one
-// that has a single child left.
+// crown adds levels above a root that became several nodes, or descends from one that has a single child left.
 func (s *splicer) crown(level int, items []Item, size int64) (Tree, error) {
 	for len(items) > 1 {
 		level++
@@ -239,7 +236,7 @@ func (s *splicer) crown(level int, items []Item, size int64) (Tree, error) {
 	return t, nil
 }
 
-// made decodes the new nodes, by name.
+// made returns the new nodes, decoded, by their refs.
 func (s *splicer) made() (map[storage.Ref]Node, error) {
 	made := make(map[storage.Ref]Node, len(s.nodes))
 	for _, b := range s.nodes {

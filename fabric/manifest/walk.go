@@ -12,11 +12,11 @@ type Extent struct {
 	At       uint32
 }
 
-// Source gives the node of a name, its digest checked; the node must not change. Errors come back
-// from the call that asked, as they are. The caller's closure carries its context.
+// Source returns the node for a ref, with its digest verified. The node must not change afterwards. Its errors are
+// passed on unchanged.
 type Source func(ref storage.Ref) (Node, error)
 
-// get loads a node and holds it to what its parent (or the caller) says of it; level -1 is any.
+// get loads a node and checks it against the level and length that its parent gives. Level -1 accepts any.
 func (src Source) get(ref storage.Ref, level int, sum int64) (Node, error) {
 	n, err := src(ref)
 	if err != nil {
@@ -34,9 +34,8 @@ func (src Source) get(ref storage.Ref, level int, sum int64) (Node, error) {
 	return n, nil
 }
 
-// Walk yields the extents of n bytes at off of a file of size bytes, in order, cut to that range;
-// what is beyond size is left out. It stops without an error when yield returns false. It does
-// not allocate if src does not.
+// Walk yields, in order, the extents of n bytes at off in a file of size bytes, clipped to that range and to the file.
+// It stops without an error when yield returns false. It allocates only if src does.
 func Walk(src Source, root storage.Ref, size, off, n int64, yield func(Extent) bool) error {
 	if off < 0 || n <= 0 || off >= size {
 		return nil
@@ -84,7 +83,7 @@ func (w *walk) node(ref storage.Ref, level int, start, sum int64) (goOn bool, er
 	return true, nil
 }
 
-// clip is the part of a leaf's item at from that lies in [off, end).
+// clip returns the part of a leaf's item at from that lies in [off, end).
 func clip(it Item, from, off, end int64) Extent {
 	lo, hi := max(from, off), min(from+it.Len, end)
 	e := Extent{Off: lo, Len: hi - lo, Ref: it.Ref}
@@ -94,7 +93,7 @@ func clip(it Item, from, off, end int64) Extent {
 	return e
 }
 
-// Extents gives all extents of a file, which may be many.
+// Extents returns all extents of a file, which may be many.
 func Extents(src Source, root storage.Ref, size int64) ([]Extent, error) {
 	var all []Extent
 	err := Walk(src, root, size, 0, size, func(e Extent) bool {
