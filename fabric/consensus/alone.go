@@ -9,14 +9,13 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// alone is the raft network of a hub with one voter: there is nobody to listen to, and so no port
-// that a stranger could reach.
+// alone is the Raft network of a hub with one voter. It has no peers, and so opens no port.
 type alone struct {
 	once   sync.Once
 	closed chan struct{}
 }
 
-// Alone is the stream layer of a group with one voter.
+// Alone returns the stream layer of a group with one voter.
 func Alone() raft.StreamLayer { return &alone{closed: make(chan struct{})} }
 
 // Accept implements net.Listener.

@@ -1,23 +1,21 @@
-// Package consensus is hub.Log on hashicorp/raft with its log in raft-wal: it puts the commands
-// of one group in one durable order and hands them to a [Machine]. It is not a state machine and
-// knows nothing of what commands mean.
+// Package consensus implements hub.Log with hashicorp/raft and raft-wal. It puts the commands of one group into one
+// durable order and passes them to a [Machine], without knowing what they mean.
 //
-// # What is written
+// # Entries
 //
-// Commands offered at about the same time are coalesced into one Raft entry
-// (docs/formats/raft-entry.md), so that one fsync serves many. A barrier is an entry's place in
-// that queue without a command: it returns once an entry proposed after the call is applied here
-// (A3). Neither raft's leader lease nor VerifyLeader is used anywhere: both can be fooled.
+// Commands that are proposed at about the same time are coalesced into one Raft entry (docs/formats/raft-entry.md), so
+// that one fsync serves many. A barrier joins that queue without a command, and returns once an entry that was proposed
+// after the call has been applied here. Raft's leader lease and VerifyLeader are never used, because neither proves
+// leadership.
 //
 // # Durability
 //
-// The Raft log is the write-ahead log of the machine, which writes without one. A snapshot is a
-// checkpoint of the machine's store, kept beside it; what goes into raft's snapshot file is only
-// the checkpoint's name. Before raft truncates its log, the machine has flushed. A failed write
-// or fsync of the log calls Deps.Fatal, which must not return (A28).
+// The Raft log is the machine's write-ahead log. A snapshot is a checkpoint of the machine's store, and Raft's snapshot
+// file holds only its name. The machine is flushed before Raft truncates its log. A failed write or fsync of the log
+// calls Deps.Fatal, which must not return.
 //
 // # Goroutines and locks
 //
-// New starts raft's goroutines and one proposer; Close ends them all. mu guards the standing
-// alone and is never held across I/O.
+// New starts Raft's goroutines and one proposer, and Close ends them. Log.mu guards only the leadership state and is
+// never held across I/O.
 package consensus

@@ -29,8 +29,7 @@ func appendEntry(dst []byte, cmds [][]byte) []byte {
 	return dst
 }
 
-// decodeEntry appends the commands of an entry to dst; they share p's memory. Corrupt if p is
-// not what appendEntry wrote.
+// decodeEntry appends the commands of an entry to dst. They share p's memory. It returns Corrupt if p is malformed.
 func decodeEntry(p []byte, dst [][]byte) ([][]byte, error) {
 	if len(p) < entryHead || p[0] != entryVersion ||
 		binary.LittleEndian.Uint32(p[1:]) != crc32.Checksum(p[entryHead:], castagnoli) {

@@ -17,16 +17,15 @@ type fsm struct {
 	cmds    [][]byte
 	counts  []int
 
-	mu   sync.Mutex    // guards what follows
-	seen uint64        // index of the last entry that came here, with commands or without
+	mu   sync.Mutex    // guards the fields below
+	seen uint64        // index of the last entry received, with or without commands
 	more chan struct{} // closed and replaced when seen grows
 }
 
 func newFSM(m Machine) *fsm { return &fsm{machine: m, more: make(chan struct{})} }
 
-// ApplyBatch implements raft.BatchingFSM: all commands of all entries are one batch of the
-// machine. An entry that does not decode passed a checksum when it was written: the log is
-// damaged, and going on would split the replicas, so it stops the process.
+// ApplyBatch implements raft.BatchingFSM. The commands of all entries are one batch of the machine. An entry that does
+// not decode means that the log is damaged. Continuing would make the replicas diverge, so it stops the process.
 func (f *fsm) ApplyBatch(entries []*raft.Log) []any {
 	f.indexes, f.cmds, f.counts = f.indexes[:0], f.cmds[:0], f.counts[:0]
 	for _, e := range entries {
@@ -91,12 +90,12 @@ func (f *fsm) await(ctx context.Context, index uint64) error {
 	}
 }
 
-// snapshot is what raft's snapshot store keeps: which checkpoint of the machine it stands for.
+// snapshot is what Raft's snapshot store holds: a reference to a checkpoint of the machine.
 type snapshot struct {
 	Version    int    `json:"version"`
 	Checkpoint string `json:"checkpoint"`
 	Applied    uint64 `json:"applied"` // the machine's index
-	Seen       uint64 `json:"seen"`    // the log's: entries without commands count
+	Seen       uint64 `json:"seen"`    // the log's index, which also counts entries without commands
 }
 
 // checkpointPrefix begins the names of the checkpoints that are this package's.
@@ -122,8 +121,8 @@ func (s *snapshot) Persist(sink raft.SnapshotSink) error {
 // Release implements raft.FSMSnapshot.
 func (s *snapshot) Release() {}
 
-// Restore implements raft.FSM. The checkpoint is on this machine: snapshots has put it there if it
-// came from another.
+// Restore implements raft.FSM. The checkpoint is already local, because the snapshot store imports one that comes from
+// another node.
 func (f *fsm) Restore(r io.ReadCloser) error {
 	defer r.Close()
 	s, _, err := readSnapshot(r)

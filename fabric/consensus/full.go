@@ -6,10 +6,10 @@ import (
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
-// leastRoom is what the log needs to go on, in bytes: each of its files takes its room when it is made.
+// leastRoom is the free space that the log needs, in bytes. Its files are allocated in full when they are created.
 const leastRoom = 16 << 20
 
-// naming gives a Fatal that says so if the disk is full: the log's own error does not.
+// naming returns a Fatal that mentions a full disk, which the log's own error does not.
 func naming(d disk.Dir, fatal func(error)) func(error) {
 	return func(err error) {
 		if _, free, e := d.Usage(); e == nil && free < leastRoom {

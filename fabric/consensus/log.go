@@ -19,23 +19,22 @@ import (
 
 // Machine applies what is committed. One goroutine at a time calls it.
 type Machine interface {
-	// Apply carries out committed commands, several of which may share an index, as one batch with
-	// the last index in it, and returns a result each. Indexes up to Applied()'s value at the call
-	// were carried out before: they get a nil result.
+	// Apply applies committed commands as one batch that includes the last index, and returns a result for each.
+	// Several may share an index. Those with an index up to Applied() get a nil result.
 	Apply(indexes []uint64, cmds [][]byte) [][]byte
-	// Applied is the index of the last command carried out and flushed or not.
+	// Applied returns the index of the last applied command, whether or not it is flushed.
 	Applied() uint64
-	// Checkpoint makes all that is applied durable, and a copy of it under that name.
+	// Checkpoint makes the applied state durable and saves a copy of it under name.
 	Checkpoint(name string) error
-	// Checkpoints lists those that are there.
+	// Checkpoints lists the existing checkpoints.
 	Checkpoints() ([]string, error)
-	// Restore replaces the state by a checkpoint, which stays.
+	// Restore replaces the state with a checkpoint, which is kept.
 	Restore(name string) error
-	// Forget removes a checkpoint; a missing one is success. One that is being read goes after that.
+	// Forget removes a checkpoint, if it exists. One that is being exported is removed afterwards.
 	Forget(name string) error
-	// Export gives a checkpoint as a stream of size bytes, for another node.
+	// Export returns a checkpoint as a stream of size bytes, for another node.
 	Export(name string) (files io.ReadCloser, size int64, err error)
-	// Import makes a checkpoint of such a stream, durably. Nothing is left of one that fails.
+	// Import durably creates a checkpoint from such a stream. If it fails, it leaves nothing behind.
 	Import(name string, files io.Reader) error
 }
 
@@ -45,30 +44,30 @@ type Voter struct {
 	Addr string // where its peers reach it
 }
 
-// Config of one group's log. WithDefaults fills zero fields.
+// Config configures one group's log. WithDefaults fills in the zero fields.
 type Config struct {
 	// Group names the group on the shared listener.
 	Group string
 	// Node is this hub node's name.
 	Node string
-	// Voters is the first configuration of a new group, the same at each of its first members. Empty:
-	// this node waits until the group's leader takes it in.
+	// Voters is the initial configuration of a new group, and must be the same at each founding member. If it is empty,
+	// this node waits for the leader to add it.
 	Voters []Voter
-	// Election is how long a follower waits for its leader; failover is about twice that.
-	// Default 500ms: three of them are within the 3 s of figure F13.
+	// Election is how long a follower waits for its leader. Failover takes about twice as long. Default 500 ms, so that
+	// three rounds fit into a 3 s failover.
 	Election time.Duration
 	// MaxEntry bounds the bytes of one coalesced entry. Default 1 MiB, a command's own limit.
 	MaxEntry int
-	// MaxQueue bounds the proposals waiting; more wait at the door. Default 4096.
+	// MaxQueue limits the queued proposals; further ones block. Default 4096.
 	MaxQueue int
-	// MaxInFlight bounds the entries proposed and not committed. Default 2: while they are written
-	// the next gathers commands. More make smaller entries, each with a sync at every node.
+	// MaxInFlight limits the entries that are proposed and not yet committed. While they are written, the next one
+	// collects commands. More would make smaller entries, each with an fsync at every node. Default 2.
 	MaxInFlight int
 	// SnapshotEvery is the number of entries between snapshots. Default 50,000.
 	SnapshotEvery uint64
 	// Trailing is the number of entries kept after a snapshot for followers that lag. Default 100,000.
 	Trailing uint64
-	// Segment is the size of the log's files in bytes; they go one by one. Default 16 MiB.
+	// Segment is the size of the log's files in bytes, and the unit in which it is truncated. Default 16 MiB.
 	Segment int
 	// MaxLog is the size of the log in bytes at which it is cut to half of that, however few entries
 	// it has. Default 2 GiB.
@@ -110,14 +109,13 @@ func (c Config) WithDefaults() Config {
 	return c
 }
 
-// Deps are the edges of a Log.
+// Deps are the dependencies of a Log.
 type Deps struct {
 	// Disk holds the Raft log. It must have a path: raft-wal opens its own files.
 	Disk disk.Dir
 	// Stream reaches the group's other nodes; Mux makes one from a shared listener.
 	Stream raft.StreamLayer
-	// Relay, if not nil, is another such layer, for what is proposed at one node and has to be at the
-	// leader.
+	// Relay, , if not nil, is a second stream layer that carries followers' proposals to the leader.
 	Relay raft.StreamLayer
 	// Fatal is called when the log cannot be written; it must not return.
 	Fatal func(error)
@@ -138,7 +136,7 @@ type Log struct {
 	cancel    context.CancelFunc
 	done      sync.WaitGroup
 
-	mu       sync.Mutex // guards the standing below
+	mu       sync.Mutex // guards the leadership state below
 	ours     bool
 	standing chan struct{} // closed when ours or the term changes
 }
@@ -146,7 +144,7 @@ type Log struct {
 // proposal waits in the queue. A nil cmd is a barrier.
 type proposal struct {
 	cmd    []byte
-	answer chan answer // has room for one
+	answer chan answer // capacity 1
 }
 
 type answer struct {
@@ -155,7 +153,7 @@ type answer struct {
 	err    error
 }
 
-// New opens the log, or makes it, and starts taking part in the group.
+// New opens or creates the log and starts taking part in the group.
 func New(cfg Config, m Machine, deps Deps) (*Log, error) {
 	cfg = cfg.WithDefaults()
 	if deps.Disk.Path() == "" {
@@ -207,13 +205,13 @@ func (l *Log) start(store durable, snaps *snapshots, logger hclogger) error {
 	conf := raft.DefaultConfig()
 	conf.LocalID = raft.ServerID(l.cfg.Node)
 	conf.HeartbeatTimeout, conf.ElectionTimeout = l.cfg.Election, l.cfg.Election
-	conf.LeaderLeaseTimeout = l.cfg.Election            // leadership is proved by a committed entry, not by this lease, so a busy leader need not be hasty
+	conf.LeaderLeaseTimeout = l.cfg.Election            // a committed entry proves leadership, not this lease, so a busy leader need not step down early
 	conf.BatchApplyCh, conf.MaxAppendEntries = true, 64 // raft reads that many before MaxMessage applies
 	conf.SnapshotThreshold, conf.TrailingLogs = l.cfg.SnapshotEvery, l.cfg.Trailing
 	conf.SnapshotInterval = 30 * time.Second
 	conf.NoSnapshotRestoreOnStart = true // the machine's own store is at least as new
 	conf.NotifyCh, conf.Logger = led, logger
-	conf.ShutdownOnRemove = false // who runs this node ends it
+	conf.ShutdownOnRemove = false // our caller shuts the node down
 
 	exists, err := raft.HasExistingState(store, store, snaps)
 	if err != nil {
@@ -233,7 +231,7 @@ func (l *Log) start(store durable, snaps *snapshots, logger hclogger) error {
 			return err
 		}
 	}
-	recent, err := raft.NewLogCache(16*l.cfg.MaxInFlight, store) // else each entry is read back to be sent, and applied
+	recent, err := raft.NewLogCache(16*l.cfg.MaxInFlight, store) // otherwise each entry is read back from disk to be sent and applied
 	if err != nil {
 		return err
 	}
@@ -247,7 +245,7 @@ func (l *Log) start(store durable, snaps *snapshots, logger hclogger) error {
 	return nil
 }
 
-// durable makes a failed write of the log the end of the process (A28).
+// durable makes a failed write to the log end the process.
 type durable struct {
 	*wal.WAL
 	fatal func(error)
@@ -265,7 +263,7 @@ func (d durable) StoreLogs(e []*raft.Log) error {
 	return err
 }
 
-// watch keeps the standing: whether we lead.
+// watch tracks whether this node leads.
 func (l *Log) watch(led <-chan bool) {
 	for {
 		select {
@@ -281,15 +279,14 @@ func (l *Log) watch(led <-chan bool) {
 	}
 }
 
-// Leading implements hub.Log: the term, whether we lead it, and a channel closed when that changes.
+// Leading implements hub.Log.
 func (l *Log) Leading() (t fabric.Term, ours bool, changed <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return fabric.Term(l.raft.CurrentTerm()), l.ours && l.raft.State() == raft.Leader, l.standing
 }
 
-// Propose implements hub.Log: it returns the result of cmd, applied here. Unavailable: it was not
-// proposed. Unknown: it may have been; send the same bytes again.
+// Propose implements hub.Log.
 func (l *Log) Propose(ctx context.Context, cmd []byte) ([]byte, error) {
 	if len(cmd) == 0 || len(cmd) > l.cfg.MaxEntry {
 		return nil, &fabric.Error{Op: "propose", Code: fabric.Invalid, Err: fmt.Errorf("command of %d bytes", len(cmd))}
@@ -298,7 +295,7 @@ func (l *Log) Propose(ctx context.Context, cmd []byte) ([]byte, error) {
 	return a.result, a.err
 }
 
-// Barrier implements hub.Log: it returns once an entry proposed after the call is applied here.
+// Barrier implements hub.Log.
 func (l *Log) Barrier(ctx context.Context) error { return l.enqueue(ctx, nil).err }
 
 // enqueue proposes a command, or a barrier if cmd is nil, and waits for its answer.
@@ -327,8 +324,8 @@ func (l *Log) enqueue(ctx context.Context, cmd []byte) answer {
 	}
 }
 
-// propose gathers what waits into entries. The place in flight is taken first, so that commands
-// gather while the log is busy and go out one by one while it is not.
+// propose coalesces queued proposals into entries. It takes an in-flight slot first, so commands accumulate while the
+// log is busy and go out singly while it is idle.
 func (l *Log) propose() {
 	var last flight
 	for {
@@ -358,8 +355,9 @@ type flight struct {
 	settled   <-chan struct{}
 }
 
-// gather waits for a proposal and takes all others then waiting that fit; nil at the end. An entry costs a sync and
-// messages at every node, whatever is in it: so while the last one is under way, the next waits to be as large.
+// gather waits for a proposal and takes all other queued ones that fit. It returns nil when the log closes. An entry
+// costs an fsync and messages at every node whatever its size, so while the previous one is in flight, the next waits
+// to become as large.
 func (l *Log) gather(last flight) (batch []*proposal) {
 	// A command has at most MaxEntry bytes, so an entry has less than twice that.
 	for size := 0; size < l.cfg.MaxEntry && len(batch) < l.cfg.MaxQueue; {
@@ -390,7 +388,7 @@ func encodeBatch(batch []*proposal) []byte {
 	return appendEntry(make([]byte, 0, size), cmds)
 }
 
-// settle answers a batch when its entry is applied, or its fate known not to be known.
+// settle answers a batch once its entry is applied, or its outcome has become unknowable.
 func settle(batch []*proposal, future raft.ApplyFuture) {
 	err := future.Error()
 	if err != nil {
@@ -425,8 +423,8 @@ func (l *Log) Snapshot() error {
 	return err
 }
 
-// Close gives leadership to another member, if there is one, and releases the files. Proposals in
-// flight answer Unknown.
+// Close transfers leadership to another member, if there is one, and closes the files. Proposals in flight return
+// Unknown.
 func (l *Log) Close() error {
 	l.yield()
 	err := l.raft.Shutdown().Error()

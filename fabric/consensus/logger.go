@@ -10,14 +10,14 @@ import (
 
 type hclogger = hclog.Logger
 
-// newLogger sends raft's errors to s: it warns of every election, a first one too.
+// newLogger sends Raft's errors to s. It drops warnings, which Raft logs for every election.
 func newLogger(s *slog.Logger) hclogger {
 	return hclog.New(&hclog.LoggerOptions{
 		Name: "raft", Level: hclog.Error, DisableTime: true, Output: &lines{s},
 	})
 }
 
-// lines makes a log record of each line written.
+// lines turns each line written to it into a log record.
 type lines struct{ slog *slog.Logger }
 
 // Write implements io.Writer; hclog writes one line a call.

@@ -10,21 +10,19 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// changeTime bounds how long a change of members waits to be taken in; its outcome is seen by the
-// next look.
+// changeTime bounds the wait for a membership change to be accepted. The next call of Settle sees its outcome.
 const changeTime = 10 * time.Second
 
-// near is how many entries a new member may lag to become a voter: from then on it can only lag for
-// as long as the log takes to send them.
+// near is how many entries a new member may lag and still become a voter.
 const near = 1000
 
-// Leader is the member that leads, as far as this node knows; its ID is "" if none is known.
+// Leader returns the leader as far as this node knows. Its ID is empty if none is known.
 func (l *Log) Leader() Voter {
 	addr, id := l.raft.LeaderWithID()
 	return Voter{ID: string(id), Addr: string(addr)}
 }
 
-// Voters are the group's members that vote, as far as this node knows.
+// Voters returns the voting members as far as this node knows.
 func (l *Log) Voters() ([]Voter, error) {
 	f := l.raft.GetConfiguration()
 	if err := f.Error(); err != nil {
@@ -39,11 +37,11 @@ func (l *Log) Voters() ([]Voter, error) {
 	return out, nil
 }
 
-// servers are the group's members, as far as this node knows.
+// servers returns all members as far as this node knows.
 func (l *Log) servers() []raft.Server { return l.raft.GetConfiguration().Configuration().Servers }
 
-// Removed says whether the group goes on without this node, which has been a member. One that was away then
-// gets no entry any more that could tell it, so it asks those that it knew.
+// Removed reports whether this node has been removed from the group. A node that was offline at the time gets no entry
+// that says so, so it asks the members that it knew.
 func (l *Log) Removed(ctx context.Context) bool {
 	if l.relay == nil || l.Leader().ID != "" {
 		return false
@@ -53,9 +51,8 @@ func (l *Log) Removed(ctx context.Context) bool {
 	})
 }
 
-// Settle makes one step towards the members that are wanted, if this node leads: call it again and
-// again. A new one is filled before it votes, so that the group never waits for it; one that is not
-// wanted goes, this node last. done says that nothing was left to do.
+// Settle makes one step towards the wanted membership if this node leads. Call it repeatedly until done. A new member
+// catches up before it votes, so the group never waits for it. Unwanted members are removed, this node last.
 func (l *Log) Settle(ctx context.Context, want []Voter) (done bool, err error) {
 	f := l.raft.GetConfiguration()
 	if err := f.Error(); err != nil {
@@ -97,8 +94,8 @@ func (l *Log) Settle(ctx context.Context, want []Voter) (done bool, err error) {
 	return true, nil
 }
 
-// filled reports whether a member has nearly all of the log. One that has applied nothing is not
-// filled however short the log is: it may still need a checkpoint of any size.
+// filled reports whether a member has nearly all of the log. One that has applied nothing has not, however short the
+// log is, because it may still need a checkpoint of any size.
 func (l *Log) filled(ctx context.Context, addr string) bool {
 	if l.relay == nil {
 		return false
@@ -107,8 +104,7 @@ func (l *Log) filled(ctx context.Context, addr string) bool {
 	return err == nil && index > 0 && index+near >= l.raft.CommitIndex()
 }
 
-// Hand gives leadership to a member, if this node has it and that one could go on at once. An error is
-// a member that is not there, or lags.
+// Hand transfers leadership to a member, if this node leads. It fails if that member is unreachable or lags.
 func (l *Log) Hand(ctx context.Context, to Voter) error {
 	if !l.filled(ctx, to.Addr) {
 		return &fabric.Error{Op: "hand over to " + to.ID, Code: fabric.Unavailable}
@@ -116,7 +112,7 @@ func (l *Log) Hand(ctx context.Context, to Voter) error {
 	return l.raft.LeadershipTransferToServer(raft.ServerID(to.ID), raft.ServerAddress(to.Addr)).Error()
 }
 
-// yield gives leadership to whichever member is nearest to having all; there may be none.
+// yield transfers leadership to the most up-to-date member, if there is one.
 func (l *Log) yield() {
 	if l.raft.State() != raft.Leader {
 		return
@@ -124,5 +120,5 @@ func (l *Log) yield() {
 	if v, err := l.Voters(); err != nil || len(v) < 2 {
 		return
 	}
-	_ = l.raft.LeadershipTransfer().Error() // else they elect one when we are gone
+	_ = l.raft.LeadershipTransfer().Error() // if this fails, they elect a leader once we are gone
 }

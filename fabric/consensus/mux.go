@@ -12,8 +12,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Mux shares one listener among the groups of a hub node: a connection starts with the length
-// and the name of the group it is for. The listener and dialer bring TLS.
+// Mux shares one listener among the groups of a hub node. A connection starts with the length and name of its group.
+// The listener and dialer provide TLS.
 type Mux struct {
 	listener net.Listener
 	dial     func(ctx context.Context, addr string) (net.Conn, error)
@@ -77,7 +77,7 @@ func (m *Mux) route(c net.Conn) {
 	}
 }
 
-// Layer is the group's share of the Mux, for Deps.Stream.
+// Layer returns a group's stream layer, for Deps.Stream.
 func (m *Mux) Layer(group string) raft.StreamLayer {
 	l := &layer{mux: m, group: group, conns: make(chan net.Conn), closed: make(chan struct{})}
 	m.mu.Lock()

@@ -15,7 +15,7 @@ import (
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
-// written makes a log of n commands and gives its folder, its segment and where the last byte in that is.
+// written makes a log of n commands and gives its directory, its segment and where the last byte in that is.
 func written(t *testing.T, n int) (path, segment string, end int) {
 	path = t.TempDir()
 	l := listen(t)
@@ -87,7 +87,7 @@ func TestTornTail(t *testing.T) {
 	}
 }
 
-// A full disk ends the process by name; what was acknowledged before is there once it has room (A28).
+// A full disk ends the process by name; what was acknowledged before is there once it has room.
 func TestFullDisk(t *testing.T) {
 	path := t.TempDir()
 	if err := unix.Mount("tmpfs", path, "tmpfs", 0, "mode=0700,size=40m"); err != nil {

@@ -17,7 +17,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// What one node asks of another; docs/protocols/hubs.md.
+// The requests between nodes; see docs/protocols/hubs.md.
 const (
 	askCommand byte = 1 // propose this
 	askBarrier byte = 2 // propose an entry without a command
@@ -44,7 +44,7 @@ type relay struct {
 	ended bool
 }
 
-// line is a connection to another node; one request at a time.
+// line is a connection to another node, which carries one request at a time.
 type line struct {
 	addr string
 	net.Conn
@@ -55,8 +55,8 @@ func newRelay(l *Log, layer raft.StreamLayer) *relay {
 	return &relay{log: l, layer: layer, places: make(chan struct{}, maxRelayed), conns: map[net.Conn]bool{}}
 }
 
-// Anywhere is the group's log for whoever does not need to lead: what is proposed goes to the leader,
-// whichever node that is. It implements hub.Log, but for Leading, which is this node's.
+// Anywhere returns a hub.Log that sends proposals to the leader, whichever node that is. Its Leading method still
+// describes this node.
 type Anywhere struct{ *Log }
 
 // Propose implements hub.Log.
@@ -97,8 +97,8 @@ func (a Anywhere) ask(ctx context.Context, cmd []byte) ([]byte, error) {
 	return x.result, x.err
 }
 
-// whileLeads ends a context when this node no longer takes a member for the leader: one that is frozen or cut
-// off neither answers nor hangs up.
+// whileLeads cancels a context when a member is no longer the leader as far as this node knows. A frozen or partitioned
+// one would neither answer nor hang up.
 func (l *Log) whileLeads(ctx context.Context, leader Voter) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	go func() {
@@ -113,13 +113,13 @@ func (l *Log) whileLeads(ctx context.Context, leader Voter) (context.Context, co
 	return ctx, cancel
 }
 
-// reached asks a node which entry it has applied.
+// reached asks a node for its applied index.
 func (r *relay) reached(ctx context.Context, addr string) (uint64, error) {
 	x := r.call(ctx, addr, askReached, nil)
 	return x.index, x.err
 }
 
-// call makes one request. Unavailable: it was not sent; Unknown: it was, and no answer came.
+// call makes one request. It returns Unavailable if it was not sent, and Unknown if it was sent and got no reply.
 func (r *relay) call(ctx context.Context, addr string, kind byte, cmd []byte) answer {
 	c, err := r.take(addr)
 	if err != nil {
@@ -161,7 +161,7 @@ func readAnswer(r io.Reader, limit int) (a answer, err error) {
 	return a, err
 }
 
-// take gives a connection to a node, an idle one if there is one.
+// take returns a connection to a node, an idle one if there is one.
 func (r *relay) take(addr string) (*line, error) {
 	r.mu.Lock()
 	for len(r.idle) > 0 {
@@ -185,7 +185,7 @@ func (r *relay) take(addr string) (*line, error) {
 	return &line{addr: addr, Conn: conn, r: bufio.NewReader(conn)}, nil
 }
 
-// own notes a connection, so that close ends it; false if it is too late.
+// own registers a connection so that close ends it. It reports false if the relay is already closed.
 func (r *relay) own(c net.Conn) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -268,14 +268,14 @@ func (r *relay) answer(c net.Conn) {
 	}
 }
 
-// do carries out a request: at a node that does not lead a proposal is refused, not passed on.
+// do executes a request. A node that does not lead refuses a proposal and does not pass it on.
 func (r *relay) do(kind byte, cmd []byte) answer {
 	ctx, cancel := context.WithTimeout(r.log.ctx, relayTime)
 	defer cancel()
 	switch {
 	case kind == askReached:
 		seen, _ := r.log.fsm.last()
-		if seen == 0 { // nothing since the start, which began from a snapshot if there was one
+		if seen == 0 { // nothing applied since the start, which may have been from a snapshot
 			seen = r.log.raft.AppliedIndex()
 		}
 		return answer{index: seen}

@@ -11,10 +11,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// snapshots is raft's store of snapshots. What it keeps is a line that names a checkpoint of the
-// machine, which is a folder beside the machine's own. A follower that lags behind the log is sent
-// that line and the files of the checkpoint after it; there the store takes them apart again. So a
-// snapshot costs no copy, and raft's own stream fills a new voter.
+// snapshots is Raft's snapshot store. It keeps one line per snapshot, which names a checkpoint of the machine. A
+// follower that is behind the log receives that line followed by the checkpoint's files, and its store separates them
+// again. So a snapshot needs no copy, and Raft's own stream fills a new voter.
 type snapshots struct {
 	raft.SnapshotStore
 	machine Machine
@@ -48,7 +47,7 @@ func decodeSnapshot(line []byte) (s snapshot, err error) {
 	return s, nil
 }
 
-// head reads what the store itself keeps of a snapshot.
+// head reads the stored line of a snapshot.
 func (s *snapshots) head(id string) (*raft.SnapshotMeta, snapshot, []byte, error) {
 	meta, r, err := s.SnapshotStore.Open(id)
 	if err != nil {
@@ -86,7 +85,7 @@ func (s *snapshots) Create(version raft.SnapshotVersion, index, term uint64, con
 	return &sink{SnapshotSink: inner, store: s}, nil
 }
 
-// prune forgets the checkpoints that no snapshot stands for any more.
+// prune removes the checkpoints that no snapshot refers to.
 func (s *snapshots) prune() error {
 	all, err := s.List()
 	if err != nil {
@@ -105,15 +104,15 @@ func (s *snapshots) prune() error {
 		return err
 	}
 	for _, name := range names {
-		if !needed[name] && strings.HasPrefix(name, checkpointPrefix) { // others may keep some too
+		if !needed[name] && strings.HasPrefix(name, checkpointPrefix) { // other packages may keep checkpoints too
 			err = errors.Join(err, s.machine.Forget(name))
 		}
 	}
 	return err
 }
 
-// mend makes machine and snapshots agree after a crash in the middle of a restore: what the log no
-// longer has must be in the machine, and a snapshot must have its checkpoint.
+// mend reconciles the machine and the snapshots after a crash during a restore. The machine must have what the log no
+// longer has, and each snapshot must have its checkpoint.
 func (s *snapshots) mend() error {
 	all, err := s.List()
 	if err != nil || len(all) == 0 {
@@ -135,12 +134,12 @@ func (s *snapshots) mend() error {
 			return s.prune()
 		}
 	}
-	// What is there now is at least as new, and who is given it skips what it has.
+	// The current state is at least as new, and a receiver skips the entries that it already has.
 	return s.machine.Checkpoint(newest.Checkpoint)
 }
 
-// inherit begins a group whose state came out of a backup. Its log begins after a snapshot: a member
-// that joins could not make that state from entries, and is sent it.
+// inherit starts a group from a state that was restored from a backup. Its log begins after a snapshot, because a new
+// member could not rebuild that state from entries.
 func (l *Log) inherit(snaps *snapshots, first raft.Configuration) error {
 	state, err := l.fsm.Snapshot()
 	if err != nil {
@@ -154,7 +153,7 @@ func (l *Log) inherit(snaps *snapshots, first raft.Configuration) error {
 	return state.Persist(sink)
 }
 
-// sink takes a snapshot: of this node, which is a line, or of a leader's, with files after it.
+// sink receives a snapshot: just the line if it is local, or the line and files from a leader.
 type sink struct {
 	raft.SnapshotSink
 	store *snapshots
@@ -198,7 +197,7 @@ func (k *sink) Write(p []byte) (int, error) {
 		k.files, k.done = w, make(chan error, 1)
 		go func() {
 			err := k.store.machine.Import(k.snap.Checkpoint, r)
-			r.CloseWithError(err) // a writer that goes on is told
+			r.CloseWithError(err) // fails any further writes
 			k.done <- err
 		}()
 	}
@@ -208,7 +207,7 @@ func (k *sink) Write(p []byte) (int, error) {
 	return n, nil
 }
 
-// Close implements io.Closer: the snapshot counts from here on.
+// Close implements io.Closer. It makes the snapshot valid.
 func (k *sink) Close() error {
 	if err := k.end(nil); err != nil {
 		return errors.Join(err, k.SnapshotSink.Cancel())
@@ -225,7 +224,7 @@ func (k *sink) Cancel() error {
 	return k.SnapshotSink.Cancel()
 }
 
-// end ends an import that is under way and waits for it.
+// end ends an import that is in progress and waits for it.
 func (k *sink) end(why error) error {
 	if k.files == nil {
 		return nil

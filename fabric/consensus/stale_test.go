@@ -16,7 +16,7 @@ import (
 type held struct {
 	*raft.InmemTransport
 
-	mu    sync.Mutex                      // guards what follows
+	mu    sync.Mutex                      // guards the fields below
 	hold  map[raft.ServerID]chan struct{} // closed when the answers of that one come
 	apart bool                            // nothing new gets through
 }
@@ -121,7 +121,7 @@ func staleLeader(t *testing.T) (old *raft.Raft, second func()) {
 		t.Fatal(err)
 	}
 
-	// Both followers answer, and the answers are on their way.
+	// Both followers answer, and the answers are in flight.
 	first, later := make(chan struct{}), make(chan struct{})
 	tr := trans[0]
 	tr.mu.Lock()
@@ -165,7 +165,7 @@ func staleLeader(t *testing.T) (old *raft.Raft, second func()) {
 	return old, func() { close(later) }
 }
 
-// Why a read waits for an entry of its own (A3): raft's VerifyLeader takes answers that were given before
+// Why a read waits for an entry of its own: raft's VerifyLeader takes answers that were given before
 // it was asked. A barrier cannot be answered from the past.
 func TestOldAnswersProveNothing(t *testing.T) {
 	ask := func(t *testing.T, question func(r *raft.Raft) error) (err error) {
