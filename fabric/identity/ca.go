@@ -23,11 +23,12 @@ import (
 
 const (
 	caFile = "ca.pem"
-	// caLife is how long the authority lives; there is no rollover yet.
+	// caLife is the lifetime of the certificate authority. There is no rollover yet.
 	caLife = 20 * 365 * 24 * time.Hour
-	// CertLife is how long the certificate of a spoke node lives (A56).
+	// CertLife is how long the certificate of a spoke node lives.
 	CertLife = 24 * time.Hour
-	// hubLife is the same for a hub node. A short one would protect nothing: the node has the authority's key.
+	// hubLife is the lifetime of a hub node's certificate. A short one would protect nothing, since the node has the
+	// authority's key.
 	hubLife = 90 * 24 * time.Hour
 	// skew allows for clocks that are behind the hub's.
 	skew = 10 * time.Minute
@@ -35,7 +36,7 @@ const (
 	maxCSR = 8 << 10
 )
 
-// CA is the hub's certificate authority. Its methods may be called at the same time.
+// CA is the hub's certificate authority. It is safe for concurrent use.
 type CA struct {
 	// Now is the wall clock; time.Now if nil. Set it before the first call.
 	Now func() time.Time
@@ -45,8 +46,8 @@ type CA struct {
 	cert   *x509.Certificate
 }
 
-// OpenCA reads the authority of a directory, or makes it there. domain names the deployment, as a
-// DNS name in small letters; Invalid if it is none, or not the one the authority was made with.
+// OpenCA reads the authority in a directory, or creates it there. domain is the deployment's name, a lower-case DNS
+// name. It returns Invalid if domain is malformed or differs from the existing authority's.
 func OpenCA(dir disk.Dir, domain string) (*CA, error) {
 	if !validDomain(domain) {
 		return nil, failed("open ca", fabric.Invalid, fmt.Errorf("domain %q", domain))
@@ -64,7 +65,7 @@ func OpenCA(dir disk.Dir, domain string) (*CA, error) {
 	}
 	ca := &CA{domain: domain, key: key, cert: certs[0]}
 	if u := certs[0].URIs; len(u) != 1 || u[0].Host != domain {
-		return nil, failed("open ca", fabric.Invalid, fmt.Errorf("the authority is not of %s", domain))
+		return nil, failed("open ca", fabric.Invalid, fmt.Errorf("the authority was not created for domain %s", domain))
 	}
 	return ca, nil
 }
@@ -98,10 +99,10 @@ func makeCA(dir disk.Dir, domain string) (*CA, error) {
 	return &CA{domain: domain, key: key, cert: cert}, nil
 }
 
-// Export is the whole authority, key and all, for another node of the hub: PEM, a secret.
+// Export returns the authority with its private key as PEM, for another hub node. It is a secret.
 func (ca *CA) Export() ([]byte, error) { return encode(ca.key, ca.cert.Raw) }
 
-// ImportCA makes a directory hold what Export gave at another node, for OpenCA. Corrupt: it is none.
+// ImportCA stores another node's Export in a directory, for OpenCA. It returns Corrupt if the data is malformed.
 func ImportCA(dir disk.Dir, p []byte) error {
 	if _, _, err := decode(p, 1); err != nil {
 		return failed("import ca", fabric.Corrupt, err)
@@ -129,21 +130,21 @@ func (ca *CA) now() time.Time {
 	return time.Now()
 }
 
-// Domain is the name of the deployment.
+// Domain returns the name of the deployment.
 func (ca *CA) Domain() string { return ca.domain }
 
-// Cert is the authority's own certificate, DER. Do not change it.
+// Cert returns the authority's own certificate in DER. The caller must not modify it.
 func (ca *CA) Cert() []byte { return ca.cert.Raw }
 
-// Expires is when the authority ends, and with it all that it has signed.
+// Expires returns when the authority, and with it every certificate that it signed, expires.
 func (ca *CA) Expires() time.Time { return ca.cert.NotAfter }
 
-// Pin is what a join token says of the authority.
+// Pin returns the hash by which join tokens identify the authority.
 func (ca *CA) Pin() [32]byte { return sha256.Sum256(ca.cert.Raw) }
 
-// Server makes a key and certificate for a hub. hosts are names and addresses it may also be
-// reached under; the first is its name, "hub" if there is none. The chain has the authority in it,
-// for those who have no more than its pin. It serves as a client's too, between hubs.
+// Server creates a key and certificate for a hub node, for use as a server and, between hub nodes, as a client. hosts
+// are its other names and addresses; the first is its own name, which defaults to "hub". The chain includes the
+// authority, for peers that have only its pin.
 func (ca *CA) Server(hosts ...string) (tls.Certificate, error) {
 	name := "hub"
 	if len(hosts) > 0 {
@@ -170,9 +171,9 @@ func (ca *CA) Server(hosts ...string) (tls.Certificate, error) {
 	return tls.Certificate{Certificate: [][]byte{der, ca.cert.Raw}, PrivateKey: key}, nil
 }
 
-// Sign makes a certificate for a spoke's node from a request in DER, of which only the public key
-// is used. Invalid: the request is not signed by its key, the key is not ECDSA P-256, or a name
-// has other characters than a-z, A-Z, 0-9, '.', '_', '-'.
+// Sign issues a spoke node's certificate from a DER request, of which it uses only the public key. It returns Invalid
+// if the request is not signed by its key, the key is not ECDSA P-256, or a name has characters other than a-z, A-Z,
+// 0-9, '.', '_' and '-'.
 func (ca *CA) Sign(csrDER []byte, spoke, node string) ([]byte, error) {
 	if len(csrDER) > maxCSR {
 		return nil, failed("sign", fabric.TooBig, nil)

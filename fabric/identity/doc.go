@@ -1,16 +1,14 @@
-// Package identity says who is who between nodes: the hub's certificate authority, the identity a
-// spoke node keeps, the TLS settings of both ends, and join tokens (A56).
+// Package identity authenticates nodes to each other. It has the hub's certificate authority, the identity that a spoke
+// node stores, the TLS settings of both ends, and join tokens.
 //
 // # Names
 //
-// A spoke node's certificate has one URI, spiffe://DOMAIN/spoke/SPOKE/NODE, and may only be a
-// client's. A hub's has spiffe://DOMAIN/hub/HOST and the DNS name hub.DOMAIN, which is what spokes
-// check, whatever address they dialled. What a request for a certificate says about names, uses or
-// authority is ignored: only its public key counts.
+// A spoke node's certificate has one URI, spiffe://DOMAIN/spoke/SPOKE/NODE, and is valid only for clients. A hub's has
+// spiffe://DOMAIN/hub/HOST and the DNS name hub.DOMAIN, which spokes check whatever address they dialled. Of a
+// certificate request only the public key is used.
 //
 // # Files
 //
-// The authority is one file, ca.pem; an identity is one file, identity.pem: key, certificate, the
-// authority's certificate. Both are mode 0600, written beside and renamed. Nothing here has
-// goroutines; the one lock guards the certificate that a hub shows.
+// The authority is stored in ca.pem. An identity is stored in identity.pem, with its key, its certificate and the
+// authority's certificate. Both have mode 0600 and are replaced atomically.
 package identity

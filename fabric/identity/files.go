@@ -23,7 +23,7 @@ func failed(op string, code fabric.Code, err error) error {
 	return &fabric.Error{Op: op, Code: code, Err: err}
 }
 
-// read gives a whole small file. A missing one is io/fs's ErrNotExist.
+// read returns a whole small file. A missing one is io/fs's ErrNotExist.
 func read(dir disk.Dir, name string) ([]byte, error) {
 	f, err := dir.Open(name, disk.ReadOnly)
 	if err != nil {
@@ -44,7 +44,7 @@ func read(dir disk.Dir, name string) ([]byte, error) {
 	return p, nil
 }
 
-// replace writes a whole file beside the old one, and renames it once it is durable.
+// replace replaces a file atomically and durably.
 func replace(dir disk.Dir, name string, p []byte) error {
 	f, err := dir.Open(name+".new", disk.Create)
 	if err != nil {
@@ -73,7 +73,7 @@ func fill(f disk.File, p []byte) error {
 	return f.Sync()
 }
 
-// encode is a key and certificates as PEM.
+// encode returns a key and certificates as PEM.
 func encode(key *ecdsa.PrivateKey, certs ...[]byte) ([]byte, error) {
 	der, err := x509.MarshalECPrivateKey(key)
 	if err != nil {
@@ -86,7 +86,7 @@ func encode(key *ecdsa.PrivateKey, certs ...[]byte) ([]byte, error) {
 	return p, nil
 }
 
-// decode is the reverse, of exactly n certificates.
+// decode parses a key and exactly n certificates from PEM.
 func decode(p []byte, n int) (key *ecdsa.PrivateKey, certs []*x509.Certificate, err error) {
 	for {
 		var b *pem.Block
@@ -110,7 +110,7 @@ func decode(p []byte, n int) (key *ecdsa.PrivateKey, certs []*x509.Certificate, 
 		return nil, nil, fmt.Errorf("want a key and %d certificates, found %d", n, len(certs))
 	}
 	if !key.PublicKey.Equal(certs[0].PublicKey) {
-		return nil, nil, fmt.Errorf("the key is not the certificate's")
+		return nil, nil, fmt.Errorf("the key does not match the certificate")
 	}
 	return key, certs, nil
 }

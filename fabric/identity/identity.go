@@ -22,7 +22,7 @@ import (
 
 const identityFile = "identity.pem"
 
-// Identity is what a spoke node proves itself with. Do not change it.
+// Identity is a spoke node's key and certificates. It is immutable.
 type Identity struct {
 	Key  *ecdsa.PrivateKey
 	Cert *x509.Certificate
@@ -42,8 +42,8 @@ func NewKeyAndCSR() (*ecdsa.PrivateKey, []byte, error) {
 	return key, csr, nil
 }
 
-// New puts an identity together from what a hub answered, and checks that it fits: the certificate
-// is key's, a spoke node's, and signed by ca. Invalid if not.
+// New builds an identity from a hub's reply. It returns Invalid unless the certificate is for key, is a spoke node's,
+// and is signed by ca.
 func New(key *ecdsa.PrivateKey, certDER, caDER []byte) (*Identity, error) {
 	cert, err := x509.ParseCertificate(certDER)
 	if err != nil {
@@ -71,7 +71,7 @@ func (id *Identity) check() error {
 	return err
 }
 
-// Load reads a node's identity. NotExist: the node has not joined; Corrupt: it is not one.
+// Load reads a node's identity. It returns NotExist if the node has not joined, and Corrupt if the file is malformed.
 func Load(dir disk.Dir) (*Identity, error) {
 	p, err := read(dir, identityFile)
 	switch {
@@ -91,7 +91,7 @@ func Load(dir disk.Dir) (*Identity, error) {
 	return id, nil
 }
 
-// Save writes the identity, in place of one that is there; it is durable on return.
+// Save durably writes the identity, replacing any existing one.
 func (id *Identity) Save(dir disk.Dir) error {
 	p, err := encode(id.Key, id.Cert.Raw, id.CA.Raw)
 	if err == nil {
@@ -103,7 +103,7 @@ func (id *Identity) Save(dir disk.Dir) error {
 	return nil
 }
 
-// Peer says who this is.
+// Peer returns the node that the identity names.
 func (id *Identity) Peer() Peer {
 	p, _ := peerOf(id.Cert) // checked when the identity was made
 	return p
@@ -116,11 +116,11 @@ type Peer struct {
 	Node   string
 }
 
-// String is the node's name among all nodes: what sessions are kept under.
+// String returns the node's unique name, under which its sessions are recorded.
 func (p Peer) String() string { return "spiffe://" + p.Domain + "/spoke/" + p.Spoke + "/" + p.Node }
 
-// PeerOf is who the other end of a connection is. Denied: it showed no certificate that was
-// verified, or not a spoke node's.
+// PeerOf returns the spoke node at the other end of a connection. It returns Denied unless that showed a verified spoke
+// certificate.
 func PeerOf(s tls.ConnectionState) (Peer, error) {
 	if len(s.VerifiedChains) == 0 || len(s.VerifiedChains[0]) == 0 {
 		return Peer{}, failed("peer", fabric.Denied, errors.New("no certificate"))
@@ -143,16 +143,16 @@ func peerOf(c *x509.Certificate) (Peer, error) {
 	return Peer{Domain: domain, Spoke: path[1], Node: path[2]}, nil
 }
 
-// uriOf is the one URI that all our certificates have.
+// uriOf returns the single URI that each of our certificates has.
 func uriOf(c *x509.Certificate) (domain string, path []string, err error) {
 	if len(c.URIs) != 1 || c.URIs[0].Scheme != "spiffe" {
-		return "", nil, errors.New("not a certificate of ours")
+		return "", nil, errors.New("not a spokefs certificate")
 	}
 	u := c.URIs[0]
 	return u.Host, strings.Split(strings.TrimPrefix(u.Path, "/"), "/"), nil
 }
 
-// hubRole says whether a certificate is a hub's.
+// hubRole reports whether a certificate is a hub's.
 func hubRole(c *x509.Certificate) error {
 	_, path, err := uriOf(c)
 	if err != nil {
@@ -164,10 +164,9 @@ func hubRole(c *x509.Certificate) error {
 	return nil
 }
 
-// ServerTLS is a hub's end: TLS 1.3, clients have a certificate of ca. With allowNoClientCert they
-// may also show none, as one must that is about to join: what such a client may do is then up to
-// the listener's table (A52). hosts are as in Server. The hub's certificate is made anew when half
-// of its life is over, so a hub may run for as long as it likes.
+// ServerTLS returns a hub's TLS 1.3 configuration, which requires client certificates from ca. With allowNoClientCert a
+// client may show none, as a joining node must, and the listener decides what it may do. hosts are as in Server. The
+// hub's certificate is renewed at half of its lifetime.
 func ServerTLS(ca *CA, allowNoClientCert bool, hosts ...string) (*tls.Config, error) {
 	own := &hubCert{ca: ca, hosts: hosts}
 	if _, err := own.get(nil); err != nil {
@@ -185,8 +184,8 @@ func ServerTLS(ca *CA, allowNoClientCert bool, hosts ...string) (*tls.Config, er
 	}, nil
 }
 
-// HubTLS is both ends of a connection between nodes of a hub: TLS 1.3, and each shows a hub's
-// certificate of ca. hosts are as in Server.
+// HubTLS returns the TLS 1.3 configurations for both ends of a connection between hub nodes, each of which shows a hub
+// certificate from ca. hosts are as in Server.
 func HubTLS(ca *CA, hosts ...string) (*tls.Config, error) {
 	c, err := ServerTLS(ca, false, hosts...)
 	if err != nil {
@@ -204,7 +203,7 @@ type hubCert struct {
 	ca    *CA
 	hosts []string
 
-	mu   sync.Mutex // guards what follows
+	mu   sync.Mutex // guards the fields below
 	cert *tls.Certificate
 	made time.Time
 }
@@ -224,7 +223,7 @@ func (h *hubCert) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	return h.cert, nil
 }
 
-// ClientTLS is a spoke node's end: TLS 1.3, and the other end is a hub of the same authority.
+// ClientTLS returns a spoke node's TLS 1.3 configuration, which accepts only a hub of the same authority.
 func ClientTLS(id *Identity) *tls.Config {
 	pool := x509.NewCertPool()
 	pool.AddCert(id.CA)
@@ -235,12 +234,12 @@ func ClientTLS(id *Identity) *tls.Config {
 	}
 }
 
-// JoinTLS is for a node that has no identity yet: it shows no certificate, and takes a hub whose
+// JoinTLS returns the configuration of a node without an identity. It shows no certificate, and accepts a hub whose
 // chain has the pinned authority.
 func JoinTLS(pin [32]byte) *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13,
-		// The authority is only known by its pin: VerifyConnection does what is skipped here.
+		// We know only the authority's pin, so VerifyConnection does the verification.
 		InsecureSkipVerify: true,
 		VerifyConnection:   func(s tls.ConnectionState) error { return verifyPinned(s.PeerCertificates, pin) },
 	}
@@ -266,11 +265,11 @@ func verifyPinned(chain []*x509.Certificate, pin [32]byte) error {
 	return errors.New("the hub is not the one the token is for")
 }
 
-// Fits says whether this is the identity that token was to give node: signed by the authority of
-// its pin, under these names. Invalid if not.
+// Fits returns Invalid unless this is the identity that token should give node: signed by the pinned authority, with
+// those names.
 func (id *Identity) Fits(token Token, node string) error {
 	if id.Pin() != token.Pin {
-		return failed("identity", fabric.Invalid, errors.New("the authority is not the token's"))
+		return failed("identity", fabric.Invalid, errors.New("the authority does not match the token"))
 	}
 	if p := id.Peer(); p.Spoke != token.Spoke || p.Node != node {
 		return failed("identity", fabric.Invalid, fmt.Errorf("the certificate is for %s", p))

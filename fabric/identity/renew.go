@@ -13,25 +13,25 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// Renewal asks for a node's next certificate. It proves by itself who asks, since a certificate that has
-// expired opens no connection.
+// Renewal is a request for a node's next certificate. It carries its own proof of identity, because an expired
+// certificate cannot open a connection.
 type Renewal struct {
 	Cert  []byte // the node's last one, DER
 	CSR   []byte // for a new key, DER
 	Proof []byte // the signature of CSR by the key of Cert
 }
 
-// digest is what Proof signs. The prefix keeps it apart from what the key signs in TLS.
+// digest returns what Proof signs. Its prefix separates it from what the key signs in TLS.
 func (r *Renewal) digest() []byte {
 	sum := sha256.Sum256(append([]byte("spokefs-renewal-v1\x00"), r.CSR...))
 	return sum[:]
 }
 
-// Due says whether less than half of a certificate's life is left.
+// Due reports whether less than half of a certificate's life is left.
 func (id *Identity) Due(now time.Time) bool { return id.Cert.NotAfter.Sub(now) <= CertLife/2 }
 
-// Renew gives the node's next identity, with a new key. ask takes the request to the hub, and returns the
-// certificate. Invalid: that is not one for this node.
+// Renew returns the node's next identity, with a new key. ask sends the request to the hub and returns the certificate.
+// It returns Invalid if that is not for this node.
 func (id *Identity) Renew(ask func(Renewal) ([]byte, error)) (*Identity, error) {
 	key, csr, err := NewKeyAndCSR()
 	if err != nil {
@@ -52,11 +52,11 @@ func (id *Identity) Renew(ask func(Renewal) ([]byte, error)) (*Identity, error) 
 	return next, err
 }
 
-// Pin is that of the node's authority, as in a join token.
+// Pin returns the pin of the node's authority, as in a join token.
 func (id *Identity) Pin() [32]byte { return sha256.Sum256(id.CA.Raw) }
 
-// Applicant is the node that asks for a renewal. Denied: it has no certificate of ca or not its key, or the
-// certificate expired more than absence ago. Whether its spoke is revoked is for the caller to know.
+// Applicant returns the node that asks for a renewal. It returns Denied if the certificate is not from ca, the proof is
+// not by its key, or it expired more than absence ago. The caller must check whether the spoke is revoked.
 func (ca *CA) Applicant(r Renewal, absence time.Duration) (Peer, error) {
 	denied := func(err error) (Peer, error) { return Peer{}, failed("renew", fabric.Denied, err) }
 	cert, err := x509.ParseCertificate(r.Cert)
@@ -79,8 +79,7 @@ func (ca *CA) Applicant(r Renewal, absence time.Duration) (Peer, error) {
 	return p, nil
 }
 
-// RenewingTLS is ClientTLS for a node whose identity is replaced while it runs: each new connection shows
-// what current gives then.
+// RenewingTLS is ClientTLS for a node whose identity is replaced while it runs. Each new connection calls current.
 func RenewingTLS(current func() *Identity) *tls.Config {
 	c := ClientTLS(current())
 	c.Certificates = nil

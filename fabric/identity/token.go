@@ -14,7 +14,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// tokenPrefix tells what a token is, and its version (docs/formats/token.md).
+// tokenPrefix identifies a token and its version (docs/formats/token.md).
 const tokenPrefix = "spokefs-join-v1."
 
 // Limits of tokens, in bytes.
@@ -24,8 +24,8 @@ const (
 	maxToken  = 4 << 10
 )
 
-// Token lets a node join: it says where the hub is, which authority to trust, and has the secret
-// that the hub keeps a hash of. Whoever has it can join as a node of Spoke.
+// Token lets its bearer join as a node of Spoke. It has the hub's address, the authority to trust, and a secret whose
+// hash the hub stores.
 type Token struct {
 	Hub    string   // host:port
 	Spoke  string   // the spoke it is for
@@ -40,7 +40,7 @@ type tokenJSON struct {
 	Pin    []byte `json:"ca"`
 }
 
-// NewToken makes a token with a fresh secret. Invalid: hub is not host:port, or spoke no name.
+// NewToken returns a token with a new secret. It returns Invalid if hub is not host:port or spoke is not a valid name.
 func NewToken(hub, spoke string, pin [32]byte) (Token, error) {
 	t := Token{Hub: hub, Spoke: spoke, Secret: make([]byte, SecretLen), Pin: pin}
 	if _, err := rand.Read(t.Secret); err != nil {
@@ -65,7 +65,7 @@ func (t Token) check() error {
 	return nil
 }
 
-// Text is the token as it is handed to a node. It is a secret.
+// Text returns the form in which a token is given to a node. It is a secret.
 func (t Token) Text() string {
 	p, _ := json.Marshal(tokenJSON{t.Hub, t.Spoke, t.Secret, t.Pin[:]}) // cannot fail
 	return tokenPrefix + base64.RawURLEncoding.EncodeToString(p)
@@ -74,8 +74,8 @@ func (t Token) Text() string {
 // String hides the secret, so that a token in a log does no harm.
 func (t Token) String() string { return "join token of " + t.Spoke + " at " + t.Hub }
 
-// ParseToken is the reverse of Text; spaces around it are dropped. Invalid if it is anything else.
-// The error does not quote it.
+// ParseToken parses the result of Text, ignoring surrounding spaces. It returns Invalid for anything else, without
+// quoting it.
 func ParseToken(s string) (Token, error) {
 	bad := func(err error) (Token, error) { return Token{}, failed("parse token", fabric.Invalid, err) }
 	s = strings.TrimSpace(s)
@@ -100,5 +100,5 @@ func ParseToken(s string) (Token, error) {
 	return t, nil
 }
 
-// HashSecret is what the hub keeps of a token's secret, and finds it by.
+// HashSecret returns the hash under which the hub stores a token.
 func HashSecret(secret []byte) [32]byte { return sha256.Sum256(secret) }
