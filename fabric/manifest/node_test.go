@@ -112,7 +112,7 @@ func nodeBytes(t testing.TB, n int) []byte {
 	return s.nodes[build(t, s, int64(n)*1000, long(n, 1000)).Root].Bytes()
 }
 
-// D63, what one node shows.
+// Damage that one node shows by itself.
 func TestDecodeRefusesBadNodes(t *testing.T) {
 	inner := nodeBytes(t, 1000)
 	leaf := nodeBytes(t, 20)
@@ -169,7 +169,7 @@ func TestDecodeRefusesBadNodes(t *testing.T) {
 	}
 }
 
-// D63, what only shows on the way down: a parent that lies about its child.
+// Damage that shows only on the way down: a parent that lies about its child.
 func TestWalkRefusesLies(t *testing.T) {
 	s := newStore()
 	tree := build(t, s, 1_000_000, long(1000, 1000))

@@ -11,7 +11,7 @@ import (
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
-// BenchmarkCreate is what each voter spends on a create of figure F10, with and without the recent writes kept apart.
+// BenchmarkCreate is what each voter spends on a create, with and without the recent writes kept apart.
 func BenchmarkCreate(b *testing.B) {
 	for name, recent := range map[string]int{"recent": 0, "direct": 1} {
 		b.Run(name, func(b *testing.B) { creates(b, recent) })
