@@ -1,10 +1,7 @@
-// Package storage holds the words for content: the Ref that names a blob, the Blobs interface
-// through which chunks and manifest nodes are fetched and put, and the Bucket beneath it that
-// keeps whole objects.
+// Package storage defines the types for content: the Ref that names a blob, the Blobs interface for fetching and
+// storing chunks and manifest nodes, and the Bucket beneath it that stores whole objects.
 //
-// A blob is immutable and named by what it holds, so any copy anywhere is right for ever; every
-// layer that hands one out has checked it against its Ref (A47). One Blobs serves one dedup
-// domain, which is a namespace.
-//
-// The package imports nothing of the project.
+// A blob is immutable and named by its content, so every copy is valid for ever. Each layer that hands one to a client
+// has verified it against its Ref. One Blobs serves one namespace, which is the scope of deduplication. The package
+// imports nothing from the project.
 package storage

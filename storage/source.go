@@ -13,10 +13,10 @@ var ErrChanged = errors.New("the imported object was changed or deleted at its s
 // ErrArchived means that an object must be restored from an archive storage class before it can be read.
 var ErrArchived = errors.New("the object is archived in its bucket")
 
-// Source is somebody else's bucket. It is only read, and its objects may change at any time. Calls may
-// overlap.
+// Source is a bucket to import from. We only read it, and its objects may change at any time. It must be safe for
+// concurrent use.
 type Source interface {
-	// List gives the next objects whose key starts with prefix and is greater than after, in byte
+	// List returns the next objects whose key starts with prefix and is greater than after, in byte
 	// order. more says that others may follow; then the page is not empty.
 	List(ctx context.Context, prefix, after string) (page []SourceObject, more bool, err error)
 	// Get fills p from offset off of the object that has that ETag, or fails with ErrChanged.
@@ -35,18 +35,18 @@ type SourceObject struct {
 // ObjectID names one version of one imported object, for ever.
 type ObjectID [16]byte
 
-// Address names a blob of an imported object by where it is: nobody has read it, so it has no digest
+// Address names a blob of an imported object by its position. It has no digest, because nobody has read it yet
 // (docs/formats/external.md).
 type Address struct {
 	Object ObjectID
-	Height uint8  // 0: a chunk; else a manifest node of level Height−1
+	Height uint8  // 0 for a chunk; otherwise a manifest node of level Height−1
 	Index  uint32 // among the blobs of that height
 }
 
-// externalMark ends the Sum of an external Ref. One digest in 2⁸⁸ does.
+// externalMark ends the Sum of an external Ref. A real digest ends like this with probability 2⁻⁸⁸.
 const externalMark = "\x00external\x00\x01"
 
-// Ref is the external Ref of the blob at a, which has n bytes.
+// Ref returns the external Ref of the blob at a, which has n bytes.
 func (a Address) Ref(n uint32) Ref {
 	r := Ref{Len: n}
 	copy(r.Sum[:], a.Object[:])
@@ -56,10 +56,10 @@ func (a Address) Ref(n uint32) Ref {
 	return r
 }
 
-// External says whether r holds an Address instead of a digest. Such a blob is never in a pack.
+// External reports whether r holds an Address instead of a digest. Such a blob is never in a pack.
 func (r Ref) External() bool { return string(r.Sum[21:]) == externalMark }
 
-// Address is that of an external Ref.
+// Address returns the address in an external Ref.
 func (r Ref) Address() Address {
 	return Address{Object: ObjectID(r.Sum[:16]), Height: r.Sum[16], Index: binary.BigEndian.Uint32(r.Sum[17:])}
 }

@@ -8,7 +8,7 @@ import (
 	"iter"
 )
 
-// Limits of blobs (coherence.md 1.10).
+// Limits of blobs.
 const (
 	MaxRaw    = 4 << 20         // bytes of a blob, not compressed
 	MaxFrame  = MaxRaw + 64<<10 // bytes of a message that carries one
@@ -17,7 +17,7 @@ const (
 	MaxKeyLen = 512             // bytes of an object's key
 )
 
-// Errors of Blobs and Bucket, told apart by errors.Is. What carries none of them is unexpected.
+// Errors of Blobs and Bucket, for use with errors.Is. Any other error is unexpected.
 var (
 	ErrNotExist    = errors.New("does not exist")
 	ErrExist       = errors.New("exists already with other content")
@@ -35,10 +35,10 @@ type Ref struct {
 	Len uint32
 }
 
-// IsZero says whether r names nothing.
+// IsZero reports whether r names nothing.
 func (r Ref) IsZero() bool { return r == Ref{} }
 
-// String is the first bytes of the sum and the length, for logs.
+// String returns a short form for logs: the first bytes of the sum, and the length.
 func (r Ref) String() string { return fmt.Sprintf("%s+%d", hex.EncodeToString(r.Sum[:8]), r.Len) }
 
 // Append encodes r in RefLen bytes: sum, length little endian.
@@ -67,8 +67,8 @@ const (
 	Zstd Form = 2 // one zstd frame
 )
 
-// Kind tells a chunk from a manifest node. Refs of the two never meet: a node's digest is keyed
-// apart. The values are part of stored formats.
+// Kind distinguishes chunks from manifest nodes. Their digests use different keys, so their Refs never collide. The
+// values are part of stored formats.
 type Kind uint8
 
 // The kinds.
@@ -103,17 +103,19 @@ func (c Class) String() string {
 	return [...]string{"demand", "readahead", "upload", "prefetch", "scrub"}[c]
 }
 
-// Blobs keeps one dedup domain. No Delete: the hub collects packs. Calls may overlap.
+// Blobs stores the blobs of one namespace. It has no Delete, because the hub collects whole packs. It must be safe for
+// concurrent use.
 type Blobs interface {
-	// Fetch yields each blob once, in any order; Data lives until the next step. A bad one
-	// yields its Ref and an error; the rest follow. A zero Ref with an error ends it.
+	// Fetch yields each blob once, in any order. Data is valid until the next iteration. A blob that cannot be read
+	// yields its Ref and an error, and the rest follow. An error with a zero Ref ends the fetch.
 	Fetch(ctx context.Context, c Class, refs []Ref) iter.Seq2[Blob, error]
-	// FetchRange is Fetch of what n bytes at off of a file need, nodes first; the hub walks.
+	// FetchRange fetches the blobs needed for n bytes at off of a file, manifest nodes first. The hub walks the
+	// manifest.
 	FetchRange(ctx context.Context, c Class, root Ref, off, n int64) iter.Seq2[Blob, error]
-	// Put returns once all are durable; a node whose children are neither stored nor before
-	// it in blobs is refused with ErrInvalid, and so is a blob that is not what its Ref says.
+	// Put returns once all blobs are durable. It returns ErrInvalid for a blob that does not match its Ref, and for a
+	// manifest node whose children are neither stored nor earlier in blobs.
 	Put(ctx context.Context, c Class, blobs []Blob) error
-	// Missing appends to dst what must be uploaded; the rest is pinned for this session.
+	// Missing appends to dst the refs that must be uploaded, and pins the others for this session.
 	Missing(ctx context.Context, refs, dst []Ref) ([]Ref, error)
 }
 
@@ -123,17 +125,18 @@ type Object struct {
 	Size int64 // bytes that it takes in the store
 }
 
-// Bucket keeps objects under keys that are written once. Calls may overlap.
+// Bucket stores objects under keys that are written once. It must be safe for concurrent use.
 type Bucket interface {
-	// Put stores body under a key nobody had. It returns once it is durable. The same key with
-	// the same bytes is success (an ambiguous answer retried), with others ErrExist.
+	// Put durably stores body under a new key. Repeating it with the same bytes succeeds, so that an ambiguous reply
+	// can be retried. With other bytes it returns ErrExist.
 	Put(ctx context.Context, key string, body []byte) error
-	// Get fills p from offset off of an object; a shorter object is ErrCorrupt, none ErrNotExist.
+	// Get fills p from offset off of an object. It returns ErrCorrupt if the object is too short, and ErrNotExist if it
+	// is missing.
 	Get(ctx context.Context, key string, off int64, p []byte) error
-	// Size is the object's length, or ErrNotExist.
+	// Size returns the object's length, or ErrNotExist.
 	Size(ctx context.Context, key string) (int64, error)
-	// Delete removes an object; a missing one is success.
+	// Delete removes an object. It succeeds if the object is already gone.
 	Delete(ctx context.Context, key string) error
-	// List gives objects whose key starts with prefix and is greater than after, in byte order.
+	// List returns objects whose key starts with prefix and is greater than after, in byte order.
 	List(ctx context.Context, prefix, after string) iter.Seq2[Object, error]
 }

@@ -2,8 +2,7 @@ package storage
 
 import "context"
 
-// PutMissing uploads those of at most MaxBatch blobs that to does not have, each once and in order; the
-// rest is pinned.
+// PutMissing uploads, once each and in order, those of blobs (at most MaxBatch) that to lacks. The others are pinned.
 func PutMissing(ctx context.Context, to Blobs, blobs []Blob) error {
 	refs := make([]Ref, len(blobs))
 	for i := range blobs {
