@@ -8,14 +8,14 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// Config of a Codec.
+// Config configures a Codec.
 type Config struct {
-	// Workers is how many callers compress, and how many decompress, at a time; each costs about
-	// 2 MiB once used. Default: GOMAXPROCS, since the work is all CPU.
+	// Workers limits the concurrent compressions, and the concurrent decompressions. Each worker costs about 2 MiB once
+	// used. Default GOMAXPROCS.
 	Workers int
 }
 
-// WithDefaults fills what is zero.
+// WithDefaults fills in the zero fields.
 func (c Config) WithDefaults() Config {
 	if c.Workers <= 0 {
 		c.Workers = runtime.GOMAXPROCS(0)
@@ -29,13 +29,13 @@ type Codec struct {
 	dec *zstd.Decoder
 }
 
-// NewCodec gives a codec; it owns no goroutine and needs no end.
+// NewCodec returns a codec. It has no goroutines and needs no closing.
 func NewCodec(cfg Config) *Codec {
 	cfg = cfg.WithDefaults()
 	// The digest is the checksum. A single segment states its length and needs no window.
 	enc, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderCRC(false),
 		zstd.WithEncoderConcurrency(cfg.Workers), zstd.WithSingleSegment(true), zstd.WithWindowSize(storage.MaxRaw))
-	if err != nil { // only wrong options
+	if err != nil { // only invalid options fail
 		panic(err)
 	}
 	dec, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(cfg.Workers),
@@ -44,7 +44,7 @@ func NewCodec(cfg Config) *Codec {
 	if err != nil {
 		panic(err)
 	}
-	enc.EncodeAll([]byte{0}, nil) // makes its workers now, not in the first caller's test bubble
+	enc.EncodeAll([]byte{0}, nil) // creates its workers now, and not in the first caller's synctest bubble
 	return &Codec{enc: enc, dec: dec}
 }
 
@@ -64,15 +64,15 @@ func (c *Codec) Compress(dst, raw []byte) ([]byte, storage.Form) {
 // smallest is the length below which no frame is worth its header.
 const smallest = 32
 
-// worth says whether n stored bytes for size raw ones are few enough to pay for decoding them.
+// worth reports whether compressing size bytes to n saves enough to pay for decoding them.
 func worth(n, size int) bool { return n*100 <= size*97 }
 
-// Decompress gives the raw bytes of b, which are as many as its Ref says; their digest is not
-// looked at. The result is where Verify says.
+// Decompress returns the raw bytes of b. It checks their length against the Ref, but not their digest. The result's
+// memory is as described at Verify.
 func (c *Codec) Decompress(b storage.Blob, dst []byte) ([]byte, error) {
 	n := int(b.Ref.Len)
 	if n == 0 || b.Ref.Len > storage.MaxRaw {
-		return nil, corrupt(b.Ref, "is of no allowed length")
+		return nil, corrupt(b.Ref, "has an invalid length")
 	}
 	switch b.Form {
 	case storage.Raw:
@@ -85,7 +85,7 @@ func (c *Codec) Decompress(b storage.Blob, dst []byte) ([]byte, error) {
 			return nil, corrupt(b.Ref, "is longer compressed: %d bytes", len(b.Data))
 		}
 		if err := checkFrame(b.Data, uint64(n)); err != nil {
-			return nil, corrupt(b.Ref, "is no frame: %v", err)
+			return nil, corrupt(b.Ref, "is not a zstd frame: %v", err)
 		}
 		if cap(dst) < n {
 			dst = make([]byte, 0, n)
@@ -99,6 +99,6 @@ func (c *Codec) Decompress(b storage.Blob, dst []byte) ([]byte, error) {
 		}
 		return raw, nil
 	default:
-		return nil, corrupt(b.Ref, "is of form %d", b.Form)
+		return nil, corrupt(b.Ref, "has unknown form %d", b.Form)
 	}
 }

@@ -10,11 +10,11 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// FastCDC is the one algorithm there is; the number is part of what a namespace records.
+// FastCDC is the only chunking algorithm. Namespaces record this number.
 const FastCDC = 1
 
-// Params say how content is cut. A namespace keeps the ones it was made with: other cuts find
-// nothing of what is stored.
+// Params are the chunking parameters. A namespace keeps those that it was created with, because other boundaries would
+// not match the stored chunks.
 type Params struct {
 	Algorithm uint8
 	Min       uint32 // bytes; only the last chunk of a stream is shorter
@@ -27,10 +27,10 @@ func Default() Params {
 	return Params{Algorithm: FastCDC, Min: 16 << 10, Mean: 64 << 10, Max: 256 << 10}
 }
 
-// minParam keeps the table of chunks of a file sane.
+// minParam keeps the number of chunks in a file reasonable.
 const minParam = 64
 
-// Validate refuses parameters that cannot cut: 64 ≤ Min < Mean < Max ≤ storage.MaxRaw.
+// Validate checks that 64 ≤ Min < Mean < Max ≤ storage.MaxRaw.
 func (p Params) Validate() error {
 	if p.Algorithm != FastCDC {
 		return fmt.Errorf("chunking algorithm %d is unknown: %w", p.Algorithm, storage.ErrInvalid)
@@ -42,20 +42,20 @@ func (p Params) Validate() error {
 	return nil
 }
 
-// ease is how much rarer than one in Mean cuts are before Mean, and more frequent after it: it
-// draws sizes together.
+// ease is the factor by which a boundary is less likely before Mean and more likely after it, which narrows the
+// distribution of sizes.
 const ease = 4
 
-// Cutter finds the ends of the chunks of one stream. One goroutine at a time.
+// Cutter finds the chunk boundaries of one stream. It is not safe for concurrent use.
 type Cutter struct {
 	gear       *[256]uint64
 	params     Params
-	hard, easy uint64 // a cut is where the rolling hash is below
+	hard, easy uint64 // a boundary is where the rolling hash is below these
 	hash       uint64
 	size       uint32 // bytes of the chunk so far
 }
 
-// Cutter gives a cutter at the start of a stream, with cuts of this key. p must be valid.
+// Cutter returns a cutter at the start of a stream, whose boundaries depend on this Hasher's key. p must be valid.
 func (h *Hasher) Cutter(p Params) *Cutter {
 	if err := p.Validate(); err != nil {
 		panic(err)
@@ -64,9 +64,8 @@ func (h *Hasher) Cutter(p Params) *Cutter {
 	return &Cutter{gear: &h.gear, params: p, hard: one / ease, easy: one * ease}
 }
 
-// Next reads on in the stream and says where the chunk it is in ends: n bytes of p belong to it,
-// and end says that it ends there. Without end, n is len(p). The end of the stream ends the last
-// chunk; that is the caller's to see.
+// Next consumes the next bytes of the stream. n bytes of p belong to the current chunk, and end means that it ends
+// there; otherwise n is len(p). The caller must end the last chunk at the end of the stream.
 func (c *Cutter) Next(p []byte) (n int, end bool) {
 	if c.size < c.params.Min {
 		n = min(len(p), int(c.params.Min-c.size))

@@ -37,7 +37,7 @@ func text(seed uint64, n int) []byte {
 	return b[:n]
 }
 
-// cut gives the chunks of p, read in pieces of the lengths that piece gives.
+// cut returns the chunks of p, read in pieces of the lengths that piece gives.
 func cut(c *Cutter, p []byte, piece func() int) [][]byte {
 	var out [][]byte
 	from, at := 0, 0

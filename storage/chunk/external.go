@@ -5,8 +5,8 @@ import "github.com/spokefs/spokefs/storage"
 // tagLen is the length of the tag that ends the Data of an external blob, in bytes.
 const tagLen = 32
 
-// SealExternal is Seal for the bytes that an external Ref names. That holds no digest, so the blob carries
-// a tag, by which Verify knows that these are the bytes that the hub read for this Ref.
+// SealExternal is Seal for the bytes of an external Ref. Such a Ref has no digest, so the blob carries a tag by which
+// Verify knows that the hub read these bytes for it.
 func (h *Hasher) SealExternal(ref storage.Ref, k storage.Kind, raw []byte) storage.Blob {
 	b := h.Seal(k, raw, nil)
 	tag := h.tag(ref, b.Ref)

@@ -8,17 +8,17 @@ import (
 
 // What is wrong with a frame.
 var (
-	errHeader   = errors.New("its header is not one")
+	errHeader   = errors.New("its header is malformed")
 	errSkip     = errors.New("it is a skippable frame")
 	errDict     = errors.New("it needs a dictionary")
-	errLength   = errors.New("it states another length")
+	errLength   = errors.New("it states a different length")
 	errSegment  = errors.New("it is not a single segment")
 	errBlock    = errors.New("its blocks are cut or of an unknown type")
 	errTrailing = errors.New("bytes follow it")
 )
 
-// checkFrame sees, without decoding, that data is exactly one frame of size raw bytes: a decoder
-// would take several, and skip what is no frame at all.
+// checkFrame checks, without decoding, that data is exactly one frame of size raw bytes. A decoder would accept
+// several, and skip skippable ones.
 func checkFrame(data []byte, size uint64) error {
 	var h zstd.Header
 	if err := h.Decode(data); err != nil || h.HeaderSize > len(data) {

@@ -9,7 +9,7 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// Hasher names the content of one dedup domain. Safe for concurrent use.
+// Hasher computes the Refs of one namespace. It is safe for concurrent use.
 type Hasher struct {
 	codec  *Codec
 	gear   [256]uint64
@@ -23,7 +23,7 @@ type digest struct {
 	sum  [32]byte
 }
 
-// New gives the Hasher of a namespace's digest key. Its codec is its own; NewWith shares one.
+// New returns the Hasher of a namespace's digest key. Its codec is its own; NewWith shares one.
 func New(key [32]byte) *Hasher { return NewWith(key, NewCodec(Config{})) }
 
 // NewWith is New with a codec that may serve several namespaces.
@@ -40,14 +40,14 @@ func newDigest(context string, key [32]byte) func() any {
 	blake3.DeriveKey(context, key[:], sub[:])
 	return func() any {
 		hash, err := blake3.NewKeyed(sub[:])
-		if err != nil { // only a key of another length
+		if err != nil { // only a key of the wrong length fails
 			panic(err)
 		}
 		return &digest{hash: hash}
 	}
 }
 
-// Chunk names a chunk of 1 to storage.MaxRaw bytes; no bytes have the zero Ref.
+// Chunk returns the Ref of a chunk of 1 to storage.MaxRaw bytes, or the zero Ref for no bytes.
 func (h *Hasher) Chunk(p []byte) storage.Ref { return sum(&h.chunks, p) }
 
 // Node names a manifest node.
@@ -74,8 +74,8 @@ func sum(pool *sync.Pool, p []byte) storage.Ref {
 	return r
 }
 
-// Seal makes a blob of 1 to storage.MaxRaw raw bytes. Its Data is raw itself, or is appended to
-// dst (which may be nil): the blob lives as long as both.
+// Seal makes a blob of 1 to storage.MaxRaw raw bytes. Its Data is either raw itself or appended to dst, which may be
+// nil, so both must outlive the blob.
 func (h *Hasher) Seal(k storage.Kind, raw, dst []byte) storage.Blob {
 	if len(raw) == 0 || len(raw) > storage.MaxRaw {
 		panic(fmt.Sprintf("chunk: a blob of %d bytes", len(raw)))
@@ -84,11 +84,11 @@ func (h *Hasher) Seal(k storage.Kind, raw, dst []byte) storage.Blob {
 	return storage.Blob{Ref: h.Ref(k, raw), Kind: k, Form: form, Data: data}
 }
 
-// Verify gives the raw bytes of b if they are what its Ref names, else ErrCorrupt. They are b.Data
-// itself if b is raw, else they are in dst's memory where its capacity allows, else new.
+// Verify returns the raw bytes of b if they match its Ref, and otherwise ErrCorrupt. They are b.Data itself if b is
+// raw. Otherwise they are in dst if its capacity allows, or in new memory.
 func (h *Hasher) Verify(b storage.Blob, dst []byte) (raw []byte, err error) {
 	if b.Kind != storage.Chunk && b.Kind != storage.Node {
-		return nil, corrupt(b.Ref, "is of kind %d", b.Kind)
+		return nil, corrupt(b.Ref, "has unknown kind %d", b.Kind)
 	}
 	if b.Ref.External() {
 		return h.verifyExternal(b, dst)

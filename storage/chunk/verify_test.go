@@ -39,7 +39,7 @@ func TestNamesDependOnKeyAndKind(t *testing.T) {
 	}
 }
 
-// frames that decode, but are not the one form allowed, and frames that do not (D49).
+// frames that decode, but are not the one form allowed, and frames that do not.
 func badFrames(t testing.TB, raw []byte) map[string][]byte {
 	enc := func(o ...zstd.EOption) []byte {
 		w, err := zstd.NewWriter(nil, o...)
