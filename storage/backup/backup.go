@@ -1,13 +1,10 @@
-// Package backup keeps folders of a hub in its bucket, so that the bucket alone is enough to start
-// again: what a file holds is uploaded once, and a manifest names the files of one moment.
+// Package backup saves a hub's directories to its bucket, so that the bucket alone is enough to restore the hub. Each
+// file's content is uploaded once, and a manifest lists the files of one moment.
 //
-// # Keys
+// A backup's name starts with its time. Its files are backup/files/NAME/N. Its manifest, backup/manifests/NAME, is
+// written last, and a backup without one does not exist. No key is used twice. The format is in docs/formats/backup.md.
 //
-// A backup's name starts with its time. Files are backup/files/NAME/N, the manifest, written last, is
-// backup/manifests/NAME: a backup without one does not exist. No key is used twice (A40). The format is in
-// docs/formats/backup.md.
-//
-// One process saves and prunes at a time; others may read.
+// Only one process at a time may save and prune, while others may read.
 package backup
 
 import (
@@ -26,7 +23,7 @@ import (
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
-// Prefix starts all keys of backups; whoever looks for garbage leaves them alone.
+// Prefix starts all keys of backups. Garbage collection must leave them alone.
 const Prefix = "backup/"
 
 const (
@@ -35,33 +32,33 @@ const (
 	version   = 1
 	// maxManifest bounds a manifest, in bytes: some 100,000 files.
 	maxManifest = 32 << 20
-	// maxFile bounds a file: it is in memory while it is uploaded.
+	// maxFile limits a file, which is held in memory while it is uploaded.
 	maxFile = 1 << 30
 )
 
 // Manifest is one backup.
 type Manifest struct {
 	Version int       `json:"version"`
-	Cluster string    `json:"cluster"` // whose it is
-	Taken   time.Time `json:"taken"`   // when it began: what is in it is not older
+	Cluster string    `json:"cluster"` // ID of the hub cluster
+	Taken   time.Time `json:"taken"`   // when the backup began; its content is no older
 	Files   []File    `json:"files"`
 }
 
 // File is one file of a backup.
 type File struct {
-	Path string `json:"path"` // in the hub's folder, with '/'
+	Path string `json:"path"` // in the hub's directory, with '/'
 	Size int64  `json:"size"`
 	Sum  string `json:"sum"` // SHA-256, hexadecimal
 	Key  string `json:"key"`
 }
 
-// Source is a folder whose plain files are saved, under a path. Files do not change meanwhile.
+// Source is a directory whose plain files are saved, under a path. Files do not change meanwhile.
 type Source struct {
 	Path string
 	Dir  disk.Dir
 }
 
-// Save uploads what the last backup does not have, and then the manifest. It gives the backup's name.
+// Save uploads the files that the last backup lacks and then the manifest, and returns the backup's name.
 func Save(ctx context.Context, b storage.Bucket, cluster string, now time.Time, from []Source) (string, error) {
 	known, err := reusable(ctx, b)
 	if err != nil {
@@ -97,8 +94,8 @@ func Save(ctx context.Context, b storage.Bucket, cluster string, now time.Time, 
 	return name, nil
 }
 
-// reusable gives, by their sums, the files of the last backup that are still in the bucket. A backup
-// that has lost objects, or whose manifest is damaged, must not spoil those after it.
+// reusable returns, by checksum, the last backup's files that are still in the bucket. A backup with lost objects or a
+// damaged manifest must not spoil later ones.
 func reusable(ctx context.Context, b storage.Bucket) (map[string]File, error) {
 	known := map[string]File{}
 	names, err := List(ctx, b)
@@ -166,7 +163,7 @@ func read(dir disk.Dir, name string) ([]byte, error) {
 	return p, err
 }
 
-// List gives the names of the backups there are, oldest first.
+// List returns the names of all backups, oldest first.
 func List(ctx context.Context, b storage.Bucket) (names []string, err error) {
 	for o, err := range b.List(ctx, manifests, "") {
 		if err != nil {
@@ -177,7 +174,7 @@ func List(ctx context.Context, b storage.Bucket) (names []string, err error) {
 	return names, nil
 }
 
-// Read gives the manifest of a backup.
+// Read returns the manifest of a backup.
 func Read(ctx context.Context, b storage.Bucket, name string) (m Manifest, err error) {
 	defer func() {
 		if err != nil {
@@ -206,8 +203,7 @@ func Read(ctx context.Context, b storage.Bucket, name string) (m Manifest, err e
 	return m, nil
 }
 
-// Restore writes the files of a backup below dir, checked and durable. What is there already with
-// another content is an error.
+// Restore durably writes the verified files of a backup below dir. An existing file with other content is an error.
 func Restore(ctx context.Context, b storage.Bucket, m Manifest, dir disk.Dir) error {
 	for _, f := range m.Files {
 		if err := restore(ctx, b, f, dir); err != nil {
@@ -247,9 +243,8 @@ func restore(ctx context.Context, b storage.Bucket, f File, dir disk.Dir) error 
 	return errors.Join(err, out.Sync(), out.Close(), dir.Sync())
 }
 
-// Prune keeps the newest backups and removes the others, with the files that only they have. It gives
-// the time of the oldest one left: what somebody removed from the bucket's other objects after that
-// would be missing in it.
+// Prune keeps the newest backups and removes the others, with the files that only they use. It returns the time of the
+// oldest one left. Packs that were in use at that time must stay in the bucket.
 func Prune(ctx context.Context, b storage.Bucket, keep int) (oldest time.Time, err error) {
 	names, err := List(ctx, b)
 	if err != nil || len(names) == 0 {
@@ -280,7 +275,7 @@ func Prune(ctx context.Context, b storage.Bucket, keep int) (oldest time.Time, e
 		if err != nil {
 			return oldest, fmt.Errorf("backup: list: %w", err)
 		}
-		if o.Key >= files+names[0] { // of a backup that is kept, or was not finished lately
+		if o.Key >= files+names[0] { // belongs to a kept backup, or a recent unfinished one
 			break
 		}
 		if !used[o.Key] {

@@ -57,7 +57,7 @@ func open(t *testing.T) disk.Dir {
 	return dir
 }
 
-// contents reads the files of a folder.
+// contents reads the files of a directory.
 func contents(t *testing.T, dir disk.Dir) map[string]string {
 	t.Helper()
 	out := map[string]string{}
@@ -75,7 +75,7 @@ func contents(t *testing.T, dir disk.Dir) map[string]string {
 	return out
 }
 
-// TestBackups changes a folder between backups, restores each, and prunes.
+// TestBackups changes a directory between backups, restores each, and prunes.
 func TestBackups(t *testing.T) {
 	b, src := &counted{Bucket: &mem.Bucket{}}, open(t)
 	big := strings.Repeat("big", 100_000)
@@ -131,7 +131,7 @@ func TestBackups(t *testing.T) {
 	}
 }
 
-// TestBadBackups gives errors, and no files, for what is not as it was saved.
+// TestBadBackups returns errors, and no files, for what is not as it was saved.
 func TestBadBackups(t *testing.T) {
 	b, src, ctx := &mem.Bucket{}, open(t), t.Context()
 	write(t, src, "f", "content")
