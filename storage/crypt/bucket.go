@@ -1,11 +1,11 @@
-// Package crypt is a storage.Bucket that encrypts what it keeps in another one, with AES-256-GCM.
+// Package crypt is a storage.Bucket that encrypts objects with AES-256-GCM before it stores them in another. An object
+// is a sequence of equal-sized segments that can each be decrypted alone, so a ranged read is one ranged GET.
 //
-// An object is a row of segments of one size, each of which can be opened by itself: a ranged read
-// is one ranged GET. The first element of an object's key is its scope, a namespace or the backups.
-// Each scope has data keys of its own. They are kept in the same bucket, wrapped by a KMS, so that the
-// bucket and the master key are enough to read all of it. The formats are in docs/formats/encryption.md.
+// The first element of an object's key is its scope: a namespace, or the backups. Each scope has its own data keys,
+// which are stored in the same bucket, wrapped by a KMS. So the bucket and the master key are enough to read
+// everything. The formats are in docs/formats/encryption.md.
 //
-// No goroutines. Calls may overlap, from several processes too.
+// It has no goroutines, and is safe for concurrent use, also by several processes.
 package crypt
 
 import (
@@ -28,7 +28,7 @@ type Bucket struct {
 	next storage.Bucket
 	kms  KMS
 
-	mu     sync.Mutex // guards both; not held across I/O
+	mu     sync.Mutex // guards both maps; never held across I/O
 	keys   map[keyName][]byte
 	newest map[string]choice // by scope
 }
@@ -41,7 +41,7 @@ type choice struct {
 
 var _ storage.Bucket = (*Bucket)(nil)
 
-// New encrypts what goes into next. It makes no request.
+// New returns a Bucket that encrypts what it stores in next. It makes no request.
 func New(next storage.Bucket, kms KMS) *Bucket {
 	return &Bucket{next: next, kms: kms, keys: map[keyName][]byte{}, newest: map[string]choice{}}
 }
@@ -51,7 +51,7 @@ func scopeOf(key string) string {
 	return scope
 }
 
-// cipherOf gives the cipher of an object under a data key of its scope.
+// cipherOf returns the cipher of an object under a data key of its scope.
 func (b *Bucket) cipherOf(ctx context.Context, key string, id uint64) (cipher.AEAD, error) {
 	secret, err := b.dataKey(ctx, keyName{scopeOf(key), id})
 	if err != nil {
@@ -77,7 +77,7 @@ func (b *Bucket) Put(ctx context.Context, key string, body []byte) error {
 	if !errors.Is(taken, storage.ErrExist) {
 		return taken
 	}
-	// Nonces are random: the same body put again is another object, and only its plain text tells.
+	// Nonces are random, so a repeated Put can be recognized only by comparing the plain text.
 	if size, err := b.Size(ctx, key); err != nil || size != int64(len(body)) {
 		return cmp.Or(err, taken)
 	}
@@ -103,14 +103,14 @@ func (b *Bucket) Get(ctx context.Context, key string, off int64, p []byte) error
 	return err
 }
 
-// read fills p, which is not empty and may reach into the padding, and gives the object's size.
+// read fills p, which is not empty and may reach into the padding, and returns the object's size.
 func (b *Bucket) read(ctx context.Context, key string, off int64, p []byte) (size int64, damage error) {
 	first, last := off/payloadLen, (off+int64(len(p))-1)/payloadLen
 	stored := make([]byte, (last-first+1)*segmentLen)
 	if err := b.next.Get(ctx, key, first*segmentLen, stored); err != nil {
 		return 0, err
 	}
-	var gcm cipher.AEAD // all segments of an object have the same
+	var gcm cipher.AEAD // the same for all segments of an object
 	plain := make([]byte, 0, payloadLen)
 	for n := first; n <= last; n++ {
 		s := segment(stored[(n-first)*segmentLen:][:segmentLen])

@@ -19,11 +19,11 @@ const (
 	maxWrapped = 4 << 10 // bytes
 )
 
-// Refresh is how long a Bucket may go on writing with a data key after another process has rotated it.
+// Refresh is how long a Bucket may keep writing with a data key after another process has rotated it.
 const Refresh = time.Minute
 
-// keyName names a data key. The upper half of id counts rotations. The lower half is random, so
-// processes that make a key at the same time need not agree: both keys are good.
+// keyName names a data key. The upper half of id counts rotations. The lower half is random, so processes that create a
+// key at the same time need not agree: both keys are valid.
 type keyName struct {
 	scope string
 	id    uint64
@@ -61,7 +61,7 @@ func list(ctx context.Context, stored storage.Bucket, start string) (keys []Key,
 	return keys, nil
 }
 
-// dataKey unwraps a data key, once. ErrCorrupt: the bucket has no intact copy.
+// dataKey unwraps and caches a data key. It returns ErrCorrupt if the bucket has no intact copy.
 func (b *Bucket) dataKey(ctx context.Context, name keyName) ([]byte, error) {
 	b.mu.Lock()
 	secret := b.keys[name]
@@ -74,7 +74,7 @@ func (b *Bucket) dataKey(ctx context.Context, name keyName) ([]byte, error) {
 		return nil, err
 	}
 	err = fmt.Errorf("it is not in the bucket: %w", storage.ErrCorrupt)
-	for _, k := range copies { // several while it is being wrapped anew
+	for _, k := range copies { // several while it is being wrapped again
 		if secret, err = b.unwrap(ctx, k); err == nil {
 			b.mu.Lock()
 			defer b.mu.Unlock()
@@ -89,7 +89,7 @@ func (b *Bucket) unwrap(ctx context.Context, k Key) ([]byte, error) {
 	wrapped := make([]byte, k.object.Size)
 	err := b.next.Get(ctx, k.object.Key, 0, wrapped)
 	if errors.Is(err, storage.ErrNotExist) {
-		return nil, fmt.Errorf("it is being wrapped anew: %w", storage.ErrUnavailable)
+		return nil, fmt.Errorf("it is being wrapped again: %w", storage.ErrUnavailable)
 	}
 	if err != nil {
 		return nil, err
@@ -97,7 +97,7 @@ func (b *Bucket) unwrap(ctx context.Context, k Key) ([]byte, error) {
 	return b.kms.Unwrap(ctx, k.Master, wrapped, k.name.String())
 }
 
-// store writes one more copy of a data key, under the current master key, and sees that it reads back.
+// store writes another copy of a data key under the current master key, and checks that it reads back.
 func (b *Bucket) store(ctx context.Context, name keyName, secret []byte) error {
 	master, wrapped, err := b.kms.Wrap(ctx, secret, name.String())
 	if err != nil {
@@ -117,7 +117,7 @@ func (b *Bucket) store(ctx context.Context, name keyName, secret []byte) error {
 	return err
 }
 
-// current gives the id of the newest data key of a scope, which it makes if there is none.
+// current returns the ID of a scope's newest data key, and creates one if there is none.
 func (b *Bucket) current(ctx context.Context, scope string) (uint64, error) {
 	b.mu.Lock()
 	c, ok := b.newest[scope]
@@ -135,7 +135,7 @@ func (b *Bucket) current(ctx context.Context, scope string) (uint64, error) {
 	return b.choose(scope, id), nil
 }
 
-// last is the id of a scope's newest key in the bucket, 0 if there is none.
+// last returns the ID of a scope's newest key in the bucket, or 0.
 func (b *Bucket) last(ctx context.Context, scope string) (uint64, error) {
 	keys, err := list(ctx, b.next, scope+"/")
 	if len(keys) == 0 {
@@ -163,7 +163,7 @@ func (b *Bucket) create(ctx context.Context, scope string, version uint64) (uint
 	return b.choose(scope, name.id), nil
 }
 
-// Rotate gives a scope a new data key for what is written from now on. The older ones stay, for reading.
+// Rotate gives a scope a new data key for future writes. The older ones stay for reading.
 func (b *Bucket) Rotate(ctx context.Context, scope string) error {
 	id, err := b.last(ctx, scope)
 	if err == nil {
@@ -172,7 +172,7 @@ func (b *Bucket) Rotate(ctx context.Context, scope string) error {
 	return err
 }
 
-// Unlock unwraps all data keys, so that a wrong master key shows now and not at some read.
+// Unlock unwraps all data keys, so that a wrong master key shows now and not at some later read.
 func (b *Bucket) Unlock(ctx context.Context) error {
 	keys, err := Keys(ctx, b.next)
 	for i := 0; err == nil && i < len(keys); i++ {
@@ -181,8 +181,8 @@ func (b *Bucket) Unlock(ctx context.Context) error {
 	return err
 }
 
-// Rewrap puts all data keys under the current master key; no other object is touched. It may stop
-// anywhere, and run in several processes: a copy is deleted only by who has written a later one.
+// Rewrap wraps all data keys with the current master key, and touches no other object. It is safe to interrupt or to
+// run in several processes, because a copy is deleted only by a process that has written a later one.
 func (b *Bucket) Rewrap(ctx context.Context) error {
 	keys, err := Keys(ctx, b.next)
 	if err != nil {

@@ -9,23 +9,24 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// KMS wraps data keys by master keys that it does not give away. It is asked once per data key and
-// process. Its errors are storage's: ErrUnavailable may be tried again. Calls may overlap.
+// KMS wraps data keys with master keys that it never reveals. It is called once per data key and process. It returns
+// storage errors, of which ErrUnavailable may be retried. It must be safe for concurrent use.
 type KMS interface {
 	// Wrap encrypts a data key under the current master key, bound to label, into at most 4 KiB. master
 	// names that master key in at most 64 letters, digits and hyphens.
 	Wrap(ctx context.Context, key []byte, label string) (master string, wrapped []byte, err error)
-	// Unwrap is the reverse. ErrDenied: there is no such master key. ErrCorrupt: wrapped is not authentic.
+	// Unwrap decrypts a wrapped key. It returns ErrDenied if there is no such master key, and ErrCorrupt if wrapped is
+	// not authentic.
 	Unwrap(ctx context.Context, master string, wrapped []byte, label string) ([]byte, error)
 }
 
-// MasterKeys is the KMS of a text, such as a file's: keys of 64 hexadecimal digits with white space
-// between them. The first wraps, all unwrap. The text is asked for at each use, so it may change.
+// MasterKeys is a KMS that reads its keys from a text, such as a file: keys of 64 hexadecimal digits, separated by
+// white space. The first wraps, and all unwrap. The text is read at each use, so it may change.
 type MasterKeys func() (string, error)
 
 var _ KMS = MasterKeys(nil)
 
-// parse gives one key at least. Its errors show nothing of the text.
+// parse returns at least one key. Its errors never quote the text.
 func (m MasterKeys) parse() (keys [][]byte, err error) {
 	text, err := m()
 	if err != nil {

@@ -17,14 +17,14 @@ const (
 	payloadLen = segmentLen - headLen - 12 - 16 // nonce and tag
 )
 
-// segment is segmentLen bytes of an object. Its head can be trusted once it has opened.
+// segment is segmentLen bytes of an object. Its header can be trusted only after it has been decrypted.
 type segment []byte
 
 func (s segment) known() bool   { return string(s[:4]) == magic }
 func (s segment) keyID() uint64 { return binary.BigEndian.Uint64(s[4:]) }
 func (s segment) size() int64   { return int64(binary.BigEndian.Uint64(s[12:])) }
 
-// open decrypts the nth segment of an object into the capacity of dst; false: it is not that.
+// open decrypts the nth segment of an object into dst's capacity. It reports false if the segment is not authentic.
 func (s segment) open(gcm cipher.AEAD, n int64, dst []byte) bool {
 	_, err := gcm.Open(dst[:0], nil, s[headLen:], associated(s, n))
 	return err == nil
@@ -35,7 +35,7 @@ func associated(head []byte, n int64) []byte {
 	return binary.BigEndian.AppendUint64(head[:headLen:headLen], uint64(n))
 }
 
-// seal encrypts a whole object. The last segment is padded: a reader need not know where that is.
+// seal encrypts a whole object. It pads the last segment, so that a reader need not know which one that is.
 func seal(gcm cipher.AEAD, keyID uint64, body []byte) []byte {
 	head := binary.BigEndian.AppendUint64([]byte(magic), keyID)
 	head = binary.BigEndian.AppendUint64(head, uint64(len(body)))
