@@ -2,12 +2,12 @@ package pack
 
 import "github.com/spokefs/spokefs/storage"
 
-// Builder makes the object of a pack. Chunks come first and nodes after them, each in the order they
-// were added: so a node comes after its children, neighbours stay together, and who follows manifests
-// reads all nodes of a pack at once. The zero Builder is empty and ready.
+// Builder builds a pack object. Chunks come first and manifest nodes after them, each in the order in which they were
+// added. So a node follows its children, neighbours stay together, and one read gets all nodes of a pack. The zero
+// value is ready to use.
 type Builder struct {
 	chunks, nodes []Entry
-	body, tail    []byte // of chunks, with the head; of nodes
+	body, tail    []byte // the header and chunks; the manifest nodes
 	children      int
 }
 
@@ -27,13 +27,13 @@ func (b *Builder) Add(e Entry, data []byte) {
 	b.chunks, b.body = append(b.chunks, e), append(b.body, data...)
 }
 
-// Len is the number of blobs.
+// Len returns the number of blobs.
 func (b *Builder) Len() int { return len(b.chunks) + len(b.nodes) }
 
-// Size is the number of their bytes.
+// Size returns the total size of the blobs.
 func (b *Builder) Size() int { return len(b.body) + len(b.tail) }
 
-// Seal gives the object and where everything is in it. The Builder must not be used after it.
+// Seal returns the object and its entries. The Builder must not be used afterwards.
 func (b *Builder) Seal() (object []byte, entries []Entry) {
 	at := uint32(len(b.body))
 	for i := range b.nodes {

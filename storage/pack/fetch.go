@@ -14,7 +14,7 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// Missing implements storage.Blobs; what is there is not pinned here (A41): the hub logs that.
+// Missing implements storage.Blobs. It pins nothing; the hub logs the pins.
 func (s *Store) Missing(ctx context.Context, refs, dst []storage.Ref) ([]storage.Ref, error) {
 	if err := ctx.Err(); err != nil {
 		return dst, err
@@ -259,7 +259,7 @@ func (s *Store) FetchRange(ctx context.Context, c storage.Class, root storage.Re
 	}
 }
 
-// ranger is one FetchRange.
+// ranger holds the state of one FetchRange.
 type ranger struct {
 	s     *Store
 	ctx   context.Context
@@ -270,7 +270,7 @@ type ranger struct {
 
 func (f *ranger) source(r storage.Ref) (manifest.Node, error) { return f.nodes[r], nil }
 
-// fetch yields nodes that did not come yet and keeps them; false ends it all.
+// fetch yields and remembers the manifest nodes that have not been yielded yet. It reports false to stop.
 func (f *ranger) fetch(refs []storage.Ref) bool {
 	var want []storage.Ref
 	for _, r := range refs {
@@ -293,7 +293,7 @@ func (f *ranger) fetch(refs []storage.Ref) bool {
 
 func (f *ranger) keep(b storage.Blob) error {
 	if b.Kind != storage.Node {
-		return fmt.Errorf("blob %s is no node: %w", b.Ref, storage.ErrInvalid)
+		return fmt.Errorf("blob %s is not a manifest node: %w", b.Ref, storage.ErrInvalid)
 	}
 	raw, err := f.s.deps.Hasher.Verify(b, nil)
 	if err != nil {

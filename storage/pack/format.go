@@ -29,7 +29,7 @@ type Entry struct {
 	Kind     storage.Kind
 	Form     storage.Form
 	Off, Len uint32        // of the stored bytes in the object
-	Sum      uint64        // of a node: bytes of file it covers; not in the object
+	Sum      uint64        // for a manifest node, the bytes of the file that it covers; not stored in the object
 	Children []storage.Ref // of a node; not in the object
 	Owner    Owner         // who uploaded it; not in the object
 }
@@ -66,8 +66,8 @@ func checksum(head, index []byte) (sum [32]byte) {
 	return sum
 }
 
-// Read gives what a whole object says it holds. ErrCorrupt: it is no pack of a known version, its
-// index is damaged, or entries overlap or lie outside. Blobs themselves are verified by their Ref.
+// Read returns the entries of a whole pack object. It returns ErrCorrupt if the version is unknown, the index is
+// damaged, or entries overlap or lie outside the object. It does not verify the blobs.
 func Read(object []byte) ([]Entry, error) {
 	if len(object) < headLen+footLen || string(object[:4]) != headMagic {
 		return nil, bad("no pack")
@@ -81,7 +81,7 @@ func Read(object []byte) ([]Entry, error) {
 	return readTail(object[:headLen], object, int64(len(object)))
 }
 
-// ReadIndex is Read of a pack in a bucket, by one GET of its end.
+// ReadIndex returns the entries of a pack in a bucket, with one GET of its end.
 func ReadIndex(ctx context.Context, b storage.Bucket, key string, size int64) ([]Entry, error) {
 	if size < headLen+footLen {
 		return nil, bad("no pack")

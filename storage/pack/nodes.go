@@ -7,10 +7,10 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// maxNodes is how many nodes each half of the cache of nodes keeps: 26 MiB at the most.
+// maxNodes is the capacity of each generation of the node cache, which is at most 26 MiB.
 const maxNodes = 2048
 
-// nodes keeps verified nodes: each range of a file needs those above it again.
+// nodes caches verified manifest nodes, because each range of a file needs their ancestors again.
 type nodes struct {
 	mu       sync.Mutex // guards all; blobs do not change
 	now, old map[storage.Ref]storage.Blob

@@ -8,12 +8,12 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// OwnerKey is the object that says whose a prefix is.
+// OwnerKey is the object that says which hub cluster owns a prefix.
 const OwnerKey = "OWNER"
 
-// Own claims prefix in a bucket for a hub cluster, or sees that it has it (A40): it must succeed
-// before anything else is written there. ErrDenied: another cluster has it; the error names it.
-// ErrCorrupt: the OWNER object is not one.
+// Own claims a prefix of a bucket for a hub cluster, or checks an existing claim. It must succeed before anything else
+// is written there. It returns ErrDenied, naming the owner, if another cluster has the prefix, and ErrCorrupt if the
+// OWNER object is malformed.
 func Own(ctx context.Context, b storage.Bucket, prefix, cluster string) error {
 	key := OwnerKey
 	if prefix != "" {
@@ -33,7 +33,7 @@ func Own(ctx context.Context, b storage.Bucket, prefix, cluster string) error {
 	return fmt.Errorf("%s: the bucket belongs to cluster %q: %w", key, owner, storage.ErrDenied)
 }
 
-// OwnerOf returns the cluster that has claimed a bucket, without writing. ErrNotExist: none has.
+// OwnerOf returns the cluster that has claimed a bucket, or ErrNotExist. It writes nothing.
 func OwnerOf(ctx context.Context, b storage.Bucket) (string, error) {
 	return readOwner(ctx, b, OwnerKey)
 }

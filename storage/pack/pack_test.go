@@ -307,7 +307,6 @@ func TestDamageInTheBucketIsSeen(t *testing.T) {
 	}
 }
 
-// D56.
 func TestOwner(t *testing.T) {
 	ctx := t.Context()
 	b := &mem.Bucket{}
@@ -363,7 +362,6 @@ func TestGolden(t *testing.T) {
 	}
 }
 
-// D48.
 func TestReadRefusesDamage(t *testing.T) {
 	good, entries := sample()
 	if _, err := Read(good); err != nil {

@@ -19,7 +19,7 @@ type batch struct {
 	full    chan struct{} // closed when nothing more goes in
 	done    chan struct{} // closed after err and refused are set
 	err     error
-	refused map[storage.Ref]bool // nodes that the index did not take
+	refused map[storage.Ref]bool // manifest nodes that the index refused
 }
 
 // Put implements storage.Blobs for the hub itself.
@@ -74,7 +74,7 @@ func (s *Store) PutFor(ctx context.Context, _ storage.Class, owner Owner, blobs 
 	return s.wait(ctx, mine, blobs)
 }
 
-// opened gives the open pack, or opens one once fewer than Writers+1 are unfinished.
+// opened returns the open pack, or opens one once fewer than Writers+1 are unfinished.
 func (s *Store) opened(ctx context.Context) (*batch, error) {
 	s.mu.Lock()
 	b := s.open
@@ -96,14 +96,14 @@ func (s *Store) opened(ctx context.Context) (*batch, error) {
 		return s.open, nil
 	}
 	s.open = &batch{full: make(chan struct{}), done: make(chan struct{})}
-	s.queue <- s.open // has room: one place per slot
+	s.queue <- s.open // never blocks: it has room for every slot
 	return s.open, nil
 }
 
-var errEnded = fmt.Errorf("pack: the store has ended: %w", storage.ErrUnavailable)
+var errEnded = fmt.Errorf("pack: store is closed: %w", storage.ErrUnavailable)
 
-// add puts blobs into b, as many as it has room for, if b is open still; a full b is closed. It takes
-// them all at once: the time for company must not end between the blobs of one Put.
+// add adds as many blobs to b as fit, if b is still open, and closes it when it is full. It adds them all at once, so
+// that the linger time cannot end between the blobs of one Put.
 func (s *Store) add(b *batch, entries []Entry, blobs []storage.Blob) (n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -133,7 +133,7 @@ func (s *Store) wait(ctx context.Context, batches []*batch, blobs []storage.Blob
 			}
 			for i := range blobs {
 				if b.refused[blobs[i].Ref] {
-					return fmt.Errorf("node %s names what was collected: %w", blobs[i].Ref, storage.ErrInvalid)
+					return fmt.Errorf("node %s references a blob that was garbage collected: %w", blobs[i].Ref, storage.ErrInvalid)
 				}
 			}
 		case <-ctx.Done():
@@ -145,14 +145,14 @@ func (s *Store) wait(ctx context.Context, batches []*batch, blobs []storage.Blob
 	return nil
 }
 
-// fact is what is known of a blob that a node may name.
+// fact is what is known about a blob that a manifest node may reference.
 type fact struct {
 	kind  storage.Kind
 	sum   int64
 	level int // of a node; -1 not known
 }
 
-// check verifies blobs (A48) and makes their entries.
+// check verifies blobs and makes their entries.
 func (s *Store) check(ctx context.Context, owner Owner, blobs []storage.Blob) ([]Entry, error) {
 	entries := make([]Entry, len(blobs))
 	known := make(map[storage.Ref]fact, len(blobs))
@@ -185,7 +185,7 @@ func (s *Store) check(ctx context.Context, owner Owner, blobs []storage.Blob) ([
 	return entries, nil
 }
 
-// checkNode holds a node's items to what is before it or indexed.
+// checkNode checks a manifest node's items against the earlier blobs and the index.
 func (s *Store) checkNode(ctx context.Context, n manifest.Node, children []storage.Ref, known map[storage.Ref]fact) error {
 	var ask []storage.Ref
 	for _, r := range children {
@@ -215,13 +215,13 @@ func (s *Store) checkNode(ctx context.Context, n manifest.Node, children []stora
 			fits = f.kind == storage.Node && f.sum == it.Len && (f.level < 0 || f.level == n.Level()-1)
 		}
 		if !fits {
-			return fmt.Errorf("child %s is not as its parent says: %w", it.Ref, storage.ErrInvalid)
+			return fmt.Errorf("child %s does not match its parent: %w", it.Ref, storage.ErrInvalid)
 		}
 	}
 	return nil
 }
 
-// try repeats f while the other side is unavailable.
+// try retries f while it returns ErrUnavailable.
 func (s *Store) try(ctx context.Context, f func() error) error {
 	wait := s.cfg.Backoff
 	for n := 1; ; n++ {
@@ -243,7 +243,7 @@ func (s *Store) try(ctx context.Context, f func() error) error {
 // crockford is the alphabet of ULIDs.
 var crockford = base32.NewEncoding("0123456789ABCDEFGHJKMNPQRSTVWXYZ").WithPadding(base32.NoPadding)
 
-// key makes a key nobody had: <namespace>/<2 hex>/<ULID>-<incarnation> (A40).
+// key returns a new, unique key: <namespace>/<2 hex>/<ULID>-<incarnation>.
 func (s *Store) key() (string, error) {
 	var id [16]byte
 	ms := uint64(s.deps.Wall().UnixMilli())
@@ -261,7 +261,7 @@ func (s *Store) key() (string, error) {
 
 var keyForm = regexp.MustCompile(`/[0-9a-f]{2}/[0-9A-Z]{26}-\w+$`)
 
-// IsKey says whether a key has the form that those of packs have.
+// IsKey reports whether a key has the form that those of packs have.
 func IsKey(key string) bool { return keyForm.MatchString(key) }
 
 // ulid writes 128 bits as 26 characters of five: two zero bits come first.

@@ -173,8 +173,8 @@ func (s *Store) ranged(ctx context.Context, key string, off int64, dst []byte) e
 	return ofBucket(err)
 }
 
-// ofBucket gives an error of the bucket the kind that it has for clients. That the hub's credentials or
-// settings are refused is not about them or their data: they wait until an operator has mended it.
+// ofBucket maps a bucket error to what clients should see. If the bucket refuses the hub's credentials or settings,
+// that is not about them or their data, so they wait until an operator has fixed it.
 func ofBucket(err error) error {
 	if errors.Is(err, storage.ErrDenied) || errors.Is(err, storage.ErrInvalid) {
 		return fmt.Errorf("%w: %v", storage.ErrUnavailable, err)

@@ -2,7 +2,7 @@ package pack
 
 import "slices"
 
-// span is a range of a pack that is in memory, or on its way there. Its bytes are not verified.
+// span is a range of a pack that is in memory or being read. Its bytes are not verified.
 type span struct {
 	key      string
 	off, end int64

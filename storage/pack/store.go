@@ -11,7 +11,7 @@ import (
 	"github.com/spokefs/spokefs/storage/chunk"
 )
 
-// Owner is the session on whose behalf blobs are put; zero is the hub.
+// Owner is the session on whose behalf blobs are stored. Zero stands for the hub.
 type Owner [16]byte
 
 // Location is where a blob is; one without a Key is unknown.
@@ -21,55 +21,57 @@ type Location struct {
 	Kind     storage.Kind
 	Form     storage.Form
 	Off, Len uint32
-	Sum      uint64 // of a node: bytes of file it covers
-	Gone     bool   // it can be fetched still, or should be, but counts as missing
+	Sum      uint64 // for a manifest node, the bytes of the file that it covers
+	Gone     bool   // counts as missing, although it may still be readable
 }
 
-// Index is the replicated index of packs; the hub's state keeps it. Of its errors those that are
-// storage.ErrUnavailable may be tried again with the same arguments.
+// Index is the replicated index of packs in the hub's state. A call that returns storage.ErrUnavailable may be retried
+// with the same arguments.
 type Index interface {
 	// Begin registers a key before its PUT.
 	Begin(ctx context.Context, key string) error
-	// End indexes a finished pack and pins its blobs for their owners. An entry that names what is
-	// neither indexed nor before it is left out. ErrUnavailable also if the pack was given up.
+	// End indexes a finished pack and pins its blobs for their owners. It skips an entry that references a blob that is
+	// neither indexed nor earlier in the pack. It also returns ErrUnavailable if the collector has given the pack up.
 	End(ctx context.Context, key string, size int64, entries []Entry) error
 	// Locate appends a Location for each ref.
 	Locate(ctx context.Context, refs []storage.Ref, dst []Location) ([]Location, error)
 }
 
-// Config of a Store.
+// Config configures a Store.
 type Config struct {
-	// Namespace starts all keys. Needed.
+	// Namespace is the prefix of all keys. Required.
 	Namespace string
-	// Incarnation of this process ends them, so that no two writers share a key. Needed.
+	// Incarnation identifies this process in its keys, so that no two writers share one. Required.
 	Incarnation string
-	// Target is when a pack is full, in bytes. Default 16 MiB: few requests, still one GET.
+	// Target is the size at which a pack is full, in bytes. Default 16 MiB, which needs few requests and is still read
+	// with one GET.
 	Target int
-	// Linger is how long a pack waits for company. Default 4 ms: below a bucket's PUT by far.
+	// Linger is how long a pack waits for more blobs. Default 4 ms, far less than a PUT takes.
 	Linger time.Duration
-	// MaxEntries of a pack. Default and at most 4096: with MaxChildren, its command stays below 1 MiB.
+	// MaxEntries limits the blobs in a pack. Together with MaxChildren it keeps the pack's command below 1 MiB. Default
+	// and maximum 4096.
 	MaxEntries int
-	// MaxChildren of all nodes in a pack. Default 16,384 (576 KiB in the command).
+	// MaxChildren limits the children of all manifest nodes in a pack. Default 16,384, which is 576 KiB in the command.
 	MaxChildren int
-	// Writers is how many packs are written at once. Default 8: hides a PUT of 100 ms at 1 GB/s.
+	// Writers is how many packs are written at once. Default 8, which hides a PUT latency of 100 ms at 1 GB/s.
 	Writers int
 	// Gap is the most unwanted bytes that a GET reads between two wanted blobs. Default 64 KiB.
 	Gap int
 	// MaxGet is how many bytes a GET reads at most, if it is for several blobs. Default 4 MiB.
 	MaxGet int
-	// Readers is how many GETs one Fetch has under way. Default 8.
+	// Readers is how many GETs one Fetch has in progress. Default 8.
 	Readers int
-	// Whole is after how many bytes read in order the Store begins to read ahead in a pack. Default 1 MiB.
+	// Whole is how many bytes must be read in order before the Store reads ahead in a pack. Default 1 MiB.
 	Whole int
 	// Cache is how many bytes of recent packs are kept; a quarter more is for their nodes. Default 64 MiB.
 	Cache int
-	// Attempts at a PUT or a log entry before the pack is given up. Default 6.
+	// Attempts is how often a PUT or a log entry is tried before the pack is given up. Default 6.
 	Attempts int
-	// Backoff before the second attempt; it doubles. Default 50 ms.
+	// Backoff is the pause before the second attempt, and doubles after that. Default 50 ms.
 	Backoff time.Duration
 }
 
-// WithDefaults fills fields that are 0.
+// WithDefaults fills in the zero fields.
 func (c Config) WithDefaults() Config {
 	set := func(p *int, v int) {
 		if *p <= 0 {
@@ -95,7 +97,7 @@ func (c Config) WithDefaults() Config {
 	return c
 }
 
-// Deps are the edges of a Store.
+// Deps are the dependencies of a Store.
 type Deps struct {
 	Bucket storage.Bucket
 	Index  Index
@@ -120,11 +122,11 @@ type Store struct {
 	deps  Deps
 	queue chan *batch   // opened packs, for the writers
 	slots chan struct{} // one per pack not finished
-	lone  chan struct{} // the pack being written that is not full
+	lone  chan struct{} // held while a partial pack is being written
 	ended chan struct{} // closed when Run ends
 
 	mu   sync.Mutex // guards open and what is in it
-	open *batch     // takes blobs; nil: the next Put opens one
+	open *batch     // accepts blobs; if nil, the next Put opens one
 
 	randMu sync.Mutex // guards deps.Rand, which need not allow overlapping calls
 
@@ -138,7 +140,7 @@ type Store struct {
 
 var _ storage.Blobs = (*Store)(nil)
 
-// New gives a Store; Puts wait until Run runs.
+// New returns a Store; Puts wait until Run runs.
 func New(cfg Config, deps Deps) *Store {
 	cfg = cfg.WithDefaults()
 	return &Store{
@@ -148,7 +150,7 @@ func New(cfg Config, deps Deps) *Store {
 	}
 }
 
-// Run writes packs until ctx ends; Puts then waiting, and later ones, are ErrUnavailable. Once only.
+// Run writes packs until ctx ends. Waiting and later Puts then return ErrUnavailable. Call it only once.
 func (s *Store) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	for range s.cfg.Writers {
@@ -174,8 +176,8 @@ func (s *Store) finish(ctx context.Context, b *batch) {
 	select {
 	case <-b.full:
 	case <-linger.C:
-		// Of packs that are not full one is written at a time: the next one grows meanwhile. So one
-		// writer alone waits for nobody, and many share an object, however slow all are.
+		// Only one partial pack is written at a time, and the next one grows meanwhile. So a single writer waits for
+		// nobody, and many writers share an object however slow they are.
 		select {
 		case s.lone <- struct{}{}:
 			defer func() { <-s.lone }()
@@ -191,7 +193,7 @@ func (s *Store) finish(ctx context.Context, b *batch) {
 	}
 	s.mu.Unlock()
 	if b.err = s.write(ctx, b); b.err != nil && ctx.Err() != nil {
-		b.err = errEnded // whatever the bucket made of that
+		b.err = errEnded // whatever error the bucket returned for the cancellation
 	}
 	close(b.done)
 	<-s.slots
@@ -199,7 +201,7 @@ func (s *Store) finish(ctx context.Context, b *batch) {
 
 func (s *Store) write(ctx context.Context, b *batch) error {
 	if b.Len() == 0 {
-		return nil // whoever opened it came too late, and opens another
+		return nil // the Put that opened it added nothing, and will open another
 	}
 	key, err := s.key()
 	if err != nil {
@@ -219,7 +221,7 @@ func (s *Store) write(ctx context.Context, b *batch) error {
 	return s.taken(ctx, b)
 }
 
-// taken finds the nodes that the index left out: what they name was collected since they were checked.
+// taken finds the manifest nodes that the index skipped, because their children were collected after they were checked.
 func (s *Store) taken(ctx context.Context, b *batch) error {
 	var nodes []storage.Ref
 	for i := range b.nodes {
