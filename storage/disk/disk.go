@@ -1,4 +1,4 @@
-// Package disk is the only door to local files: caches, journals, Raft logs, state and the folder that
+// Package disk is the only way to local files: caches, journals, Raft logs, state and the directory that
 // may be a hub's bucket reach the machine's file system through a [Dir], and nothing else does. [OS] is
 // the real one. [Mem] is one in memory whose power can be cut, and [Faulty] fails as planned: they are
 // for tests.
@@ -8,7 +8,7 @@
 // Bytes written are durable after File.Sync, names after Dir.Sync of the directory they are in; a
 // directory is as durable as the one it is in once Dir.Dir has made it. What is not synced may be there
 // after a power loss or not, each piece for itself. A failed Sync is final: the file's earlier bytes
-// may be gone, and the caller must stop (A28).
+// may be gone, and the caller must stop.
 package disk
 
 import (
@@ -25,14 +25,14 @@ var (
 	ErrName    = errors.New("not a plain file name")
 )
 
-// Mode says how Open opens.
+// Mode says how Open opens a file.
 type Mode uint8
 
 // The modes.
 const (
 	ReadOnly  Mode = iota // must exist
 	ReadWrite             // must exist
-	Create                // read and write, made if it is not there
+	Create                // read and write; created if it does not exist
 	CreateNew             // read and write, must not exist
 )
 
@@ -44,7 +44,7 @@ type Info struct {
 	Plain bool // a regular file: neither directory, link, device nor FIFO
 }
 
-// File is an open file. ReadAt and WriteAt may overlap with anything.
+// File is an open file. ReadAt and WriteAt may be called concurrently with any method.
 type File interface {
 	io.ReaderAt
 	io.WriterAt
@@ -65,25 +65,24 @@ type Dir interface {
 	Open(name string, m Mode) (File, error)
 	// Rename replaces atomically; durable after Sync.
 	Rename(old, name string) error
-	// Link gives a file a second name in the directory; ErrExist if the name is taken. Durable after
-	// Sync.
+	// Link gives a file a second name in the directory, or returns ErrExist if that is taken. It is durable after Sync.
 	Link(old, name string) error
 	Remove(name string) error
-	// RemoveAll removes a subdirectory with all it holds; a missing one is success.
+	// RemoveAll removes a subdirectory and its contents. It succeeds if there is none.
 	RemoveAll(name string) error
-	// List gives the entries, sorted by name.
+	// List returns the entries, sorted by name.
 	List() ([]Info, error)
 	Stat(name string) (Info, error)
 	// Sync makes the names of this directory durable.
 	Sync() error
-	// Dir opens a subdirectory, made (mode 0700) if it is not there; its name is durable then.
+	// Dir opens a subdirectory. If it does not exist, it is durably created with mode 0700.
 	Dir(name string) (Dir, error)
-	// Lock holds name for this process until closed; ErrLocked if another has it.
+	// Lock locks name for this process until the result is closed. It returns ErrLocked if another process has it.
 	Lock(name string) (io.Closer, error)
-	// Usage is the size of the file system and what is free of it, in bytes.
+	// Usage returns the size and the free space of the file system, in bytes.
 	Usage() (total, free int64, err error)
-	// VFS is the same directory as Pebble wants it: a file system and the path in it.
+	// VFS returns the directory in the form that Pebble needs: a file system and a path in it.
 	VFS() (fs vfs.FS, path string)
-	// Path is the directory's path in the machine's file system, "" where it has none.
+	// Path returns the directory's path in the operating system, or "" if it has none.
 	Path() string
 }

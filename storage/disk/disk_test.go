@@ -31,7 +31,7 @@ func open(t *testing.T) (disk.Dir, string) {
 	return d, path
 }
 
-// What is not a regular file is refused, and nothing behind it is touched (D52).
+// What is not a regular file is refused, and nothing behind it is touched.
 func TestOpenTakesRegularFilesOnly(t *testing.T) {
 	d, path := open(t)
 	outside := filepath.Join(t.TempDir(), "outside")

@@ -10,14 +10,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Op is what is done to a disk.
+// Op is a kind of disk operation.
 type Op uint8
 
 // The operations.
 const (
-	OpOpen    Op = iota // of a file, which may be made by it
+	OpOpen    Op = iota // opening a file, which may create it
 	OpRead              // of bytes
-	OpWrite             // of bytes; a longer file is truncated by it, too
+	OpWrite             // writing or truncating
 	OpSync              // of a file
 	OpSyncDir           // of a directory
 	OpName              // link, rename, make a directory
@@ -25,7 +25,7 @@ const (
 	OpLook              // list, stat, usage
 )
 
-// Changes says whether the disk may be another after op.
+// Changes reports whether op may modify the disk.
 func (op Op) Changes() bool { return op != OpRead && op != OpLook }
 
 // Plan is asked before each operation on a disk, and gives the error that it fails with, or nil: an
@@ -45,14 +45,14 @@ func Nth(n int64, err error) Plan {
 	}
 }
 
-// Full is a disk that can be filled up: while on, nothing that needs room succeeds. Its Plan fits
-// Faulty.
+// Full simulates a disk that fills up. While it is on, everything that needs space fails. Pass its Plan to Faulty.
 type Full struct{ on atomic.Bool }
 
-// Set fills the disk, or makes room.
+// Set turns the full state on or off.
 func (f *Full) Set(full bool) { f.on.Store(full) }
 
-// Plan fails with ENOSPC what writes bytes or makes names. An Open is let through: whether it makes a file is not known.
+// Plan fails writes and new names with ENOSPC. It lets Open through, because it cannot tell whether that creates a
+// file.
 func (f *Full) Plan(op Op, _ string) error {
 	if f.on.Load() && (op == OpWrite || op == OpName) {
 		return unix.ENOSPC
@@ -66,7 +66,7 @@ type faulty struct {
 	plan Plan
 }
 
-// Faulty is d with the failures of a plan, for d's subdirectories and its VFS too.
+// Faulty returns d with the failures of a plan, which also apply to its subdirectories and its VFS.
 func Faulty(d Dir, p Plan) Dir { return faulty{d, p} }
 
 func (d faulty) fail(op Op, name string) error { return told(d.plan(op, name)) }
@@ -176,7 +176,7 @@ func (d faulty) VFS() (vfs.FS, string) {
 	})), path
 }
 
-// vfsOps says what Pebble's operations are; what is missing never fails.
+// vfsOps maps Pebble's operations to ours. Those that are not listed never fail.
 var vfsOps = map[errorfs.OpKind]Op{
 	errorfs.OpCreate: OpOpen, errorfs.OpOpen: OpOpen, errorfs.OpReuseForWrite: OpOpen,
 	errorfs.OpLink: OpName, errorfs.OpRename: OpName, errorfs.OpMkdirAll: OpName,
@@ -226,7 +226,7 @@ func (f faultyFile) Sync() error {
 	return f.File.Sync()
 }
 
-// Truncate implements File: a shorter file needs no room.
+// Truncate implements File. Shrinking a file needs no space.
 func (f faultyFile) Truncate(size int64) error {
 	if old, err := f.Size(); err != nil {
 		return err
@@ -238,5 +238,5 @@ func (f faultyFile) Truncate(size int64) error {
 	return f.File.Truncate(size)
 }
 
-// Fd implements File: reads must come this way.
+// Fd implements File. It returns no descriptor, so that all reads go through the plan.
 func (f faultyFile) Fd() (uintptr, bool) { return 0, false }

@@ -29,8 +29,7 @@ type memFS struct {
 	locked map[*memNode]bool
 }
 
-// memNode is a file or a directory. What is as a power loss would leave it at worst is beside what is
-// seen now.
+// memNode is a file or a directory. It holds both its current state and its synced state.
 type memNode struct {
 	isDir bool
 
@@ -38,20 +37,20 @@ type memNode struct {
 	low, high    int    // of data, the range that may differ from synced
 
 	names, kept map[string]*memNode // of a directory
-	changes     []memChange         // that make names of kept, in order
+	changes     []memChange         // unsynced changes that turn kept into names, in order
 }
 
-// memChange is one step of a directory that was not synced. It happens whole or not at all.
+// memChange is one unsynced change to a directory. A power loss keeps or loses it as a whole.
 type memChange struct {
 	name string
-	node *memNode // nil: the name goes
-	from string   // of a rename: this name goes; else ""
+	node *memNode // nil if the name is removed
+	from string   // the old name of a rename, or ""
 }
 
 // sector is the piece that a power loss keeps or loses whole, in bytes.
 const sector = 512
 
-// NewMem is an empty file system.
+// NewMem returns an empty file system.
 func NewMem() *Mem { return newMem(newMemDir()) }
 
 func newMem(root *memNode) *Mem {
@@ -142,7 +141,7 @@ func (n *memNode) change(ch memChange) {
 	n.changes = append(n.changes, ch)
 }
 
-// touch says that data[from:to] may differ from synced.
+// touch records that data[from:to] may differ from synced.
 func (n *memNode) touch(from, to int) {
 	if n.low >= n.high {
 		n.low, n.high = from, to
@@ -277,7 +276,7 @@ func (d memDir) Link(old, name string) error {
 	return link(n, d.node, name)
 }
 
-// link gives a file another name; mu is held.
+// link gives a file another name. The caller holds mu.
 func link(n, dir *memNode, name string) error {
 	if n.isDir {
 		return memErr("link", name, unix.EPERM)
@@ -320,7 +319,7 @@ func (d memDir) RemoveAll(name string) error {
 	return nil
 }
 
-// removeAll empties a directory, as far down as it goes: each name is a change of its own.
+// removeAll empties a directory recursively. Each name is a separate change.
 func removeAll(n *memNode) {
 	for _, name := range slices.Sorted(maps.Keys(n.names)) {
 		removeAll(n.names[name])
@@ -414,7 +413,7 @@ func (l memLock) Close() error {
 	return nil
 }
 
-// memSize is what a Mem says of its room, in bytes; nothing holds it to that.
+// memSize is the capacity that a Mem reports, in bytes. It is not enforced.
 const memSize = 1 << 40
 
 // Usage implements Dir.

@@ -25,7 +25,7 @@ func seeds(n uint64) (from, to uint64) {
 
 func rng(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 1)) }
 
-// read gives a file, or ok is false if there is none.
+// read returns a file, or ok is false if there is none.
 func read(t *testing.T, d disk.Dir, name string) (p []byte, ok bool) {
 	t.Helper()
 	f, err := d.Open(name, disk.ReadOnly)
@@ -116,7 +116,7 @@ func TestCrashKeepsWhatIsSynced(t *testing.T) {
 	}
 }
 
-// prefix says whether sector is what p has at at, with zeros behind its end.
+// prefix reports whether sector is what p has at at, with zeros behind its end.
 func prefix(p []byte, at int, sector []byte) bool {
 	want := make([]byte, len(sector))
 	if at < len(p) {

@@ -21,7 +21,7 @@ type memFile struct {
 	at       int  // of Read and Write, which only Pebble uses, one at a time
 }
 
-// open takes the lock, or tells why the file cannot be used.
+// open takes the lock, or returns why the file cannot be used.
 func (f *memFile) open(op string, write bool) (unlock func(), err error) {
 	f.fs.mu.Lock()
 	switch {
@@ -136,10 +136,10 @@ func (f *memFile) Close() error {
 	return nil
 }
 
-// memVFS is a Mem as Pebble wants it. Paths are absolute.
+// memVFS adapts a Mem to Pebble's vfs.FS. Paths are absolute.
 type memVFS struct{ fs *memFS }
 
-// walk gives the directory of a path, its last name, and the node there, or nil; mu is held.
+// walk returns the directory of a path, its last name, and the node there, or nil; mu is held.
 func (v memVFS) walk(op, name string) (dir *memNode, base string, n *memNode, err error) {
 	n = v.fs.root
 	for part := range strings.SplitSeq(strings.Trim(path.Clean(name), "/"), "/") {
@@ -155,7 +155,7 @@ func (v memVFS) walk(op, name string) (dir *memNode, base string, n *memNode, er
 	return dir, base, n, nil
 }
 
-// there is walk for what must be there.
+// there is walk for a path that must exist.
 func (v memVFS) there(op, name string) (dir *memNode, base string, n *memNode, err error) {
 	dir, base, n, err = v.walk(op, name)
 	if err == nil && n == nil {
@@ -357,7 +357,7 @@ func (memVFS) GetDiskUsage(string) (vfs.DiskUsage, error) {
 // Unwrap implements vfs.FS.
 func (memVFS) Unwrap() vfs.FS { return nil }
 
-// pebbleFile is a file as Pebble wants it.
+// pebbleFile adapts a file to Pebble's vfs.File.
 type pebbleFile struct{ *memFile }
 
 // Read implements vfs.File.
@@ -402,7 +402,7 @@ func (f pebbleFile) Stat() (vfs.FileInfo, error) {
 	return memInfo{f.node.info(path.Base(f.name))}, nil
 }
 
-// memInfo is an Info as Pebble wants it.
+// memInfo adapts an Info to Pebble's file info.
 type memInfo struct{ Info }
 
 // Name implements fs.FileInfo.

@@ -16,8 +16,8 @@ import (
 // osDir is a directory of the machine's file system.
 type osDir struct{ path string }
 
-// OS opens a directory of the machine's file system, made (mode 0700) with its parents if it is
-// not there; the names made are durable.
+// OS opens a directory of the operating system. If it does not exist, it and its parents are durably created with mode
+// 0700.
 func OS(path string) (Dir, error) {
 	path, err := filepath.Abs(path)
 	if err != nil {
@@ -64,7 +64,7 @@ func (d osDir) at(name string) (string, error) {
 	return filepath.Join(d.path, name), nil
 }
 
-// told turns "no space" into ErrNoSpace.
+// told maps "no space" errors to ErrNoSpace.
 func told(err error) error {
 	if errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) {
 		return fmt.Errorf("%w: %w", ErrNoSpace, err)
@@ -79,7 +79,7 @@ func (d osDir) Open(name string, m Mode) (File, error) {
 		return nil, err
 	}
 	flags := [...]int{os.O_RDONLY, os.O_RDWR, os.O_RDWR | os.O_CREATE, os.O_RDWR | os.O_CREATE | os.O_EXCL}[m]
-	// O_NONBLOCK keeps a FIFO that somebody left here from hanging the open.
+	// O_NONBLOCK keeps a stray FIFO from blocking the open.
 	f, err := os.OpenFile(path, flags|unix.O_NOFOLLOW|unix.O_NONBLOCK|unix.O_CLOEXEC, 0o600)
 	if err != nil {
 		return nil, told(err)
@@ -210,7 +210,7 @@ func (d osDir) Dir(name string) (Dir, error) {
 	return osDir{path}, nil
 }
 
-// Lock implements Dir, by flock: it ends with the process, however that ends.
+// Lock implements Dir with flock, so the lock ends with the process, however that ends.
 func (d osDir) Lock(name string) (io.Closer, error) {
 	path, err := d.at(name)
 	if err != nil {
@@ -254,7 +254,7 @@ func (f osFile) WriteAt(p []byte, off int64) (int, error) {
 	return n, told(err)
 }
 
-// Sync implements File. A disk that gives room only when it writes says here that there is none.
+// Sync implements File. A file system that allocates late reports ENOSPC here.
 func (f osFile) Sync() error { return told(unix.Fdatasync(int(f.File.Fd()))) }
 
 // Truncate implements File.
