@@ -1,5 +1,5 @@
-// Package folder is a storage.Bucket in a local folder: the embedded default of a hub, and the
-// quick one of tests. An object is a file; a '/' of its key is a folder. A key is written once:
+// Package folder is a storage.Bucket in a local directory: the embedded default of a hub, and the
+// quick one of tests. An object is a file; a '/' of its key is a directory. A key is written once:
 // the file is made under a temporary name, synced, and given its own name only if nobody has it.
 //
 // No goroutines; calls may overlap, from several processes too.
@@ -31,7 +31,7 @@ type Bucket struct{ path string }
 // that none can start like that.
 const temporary = "%tmp-"
 
-// New is the bucket in a folder of the machine's file system.
+// New returns the bucket in a directory of the operating system.
 func New(dir disk.Dir) (*Bucket, error) {
 	if dir.Path() == "" {
 		return nil, fmt.Errorf("folder: the disk has no path")
@@ -55,7 +55,7 @@ func (b *Bucket) at(key string) (string, error) {
 	return filepath.Join(b.path, filepath.Join(segments...)), nil
 }
 
-// told maps an error of the file system, once.
+// told maps a file system error to a storage error.
 func told(err error) error {
 	switch {
 	case err == nil:
@@ -65,7 +65,7 @@ func told(err error) error {
 	case errors.Is(err, disk.ErrNoSpace):
 		return fmt.Errorf("%w (make room on its disk): %w", storage.ErrNoSpace, err)
 	case errors.Is(err, fs.ErrPermission):
-		return fmt.Errorf("%w (check the folder's owner and mode): %w", storage.ErrDenied, err)
+		return fmt.Errorf("%w (check the directory's owner and mode): %w", storage.ErrDenied, err)
 	}
 	return err
 }
@@ -111,7 +111,7 @@ func (b *Bucket) put(path string, body []byte) error {
 	return errors.Join(err, b.syncUp(dir))
 }
 
-// compare lets the same bytes be put again.
+// compare lets a Put of the same bytes succeed again.
 func (b *Bucket) compare(path, name string, body []byte) error {
 	old, err := os.ReadFile(path)
 	if err != nil {
@@ -185,7 +185,7 @@ func (b *Bucket) Delete(_ context.Context, key string) error {
 	return nil
 }
 
-// List implements storage.Bucket. It reads the names of all that has the prefix first.
+// List implements storage.Bucket. It reads all matching names before it yields any.
 func (b *Bucket) List(ctx context.Context, prefix, after string) iter.Seq2[storage.Object, error] {
 	return func(yield func(storage.Object, error) bool) {
 		var all []storage.Object
