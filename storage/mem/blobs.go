@@ -1,7 +1,7 @@
 // Package mem keeps objects and blobs in memory: the smallest correct Bucket, and the reference
 // Blobs that others are compared with. It is for tests and for what is lost with the process.
 //
-// Blobs checks all it takes (A48) and has what it took for ever; pins need no memory here, since
+// Blobs checks all it takes and has what it took for ever; pins need no memory here, since
 // nothing is ever collected. One mutex each, held for map operations only; no goroutines.
 package mem
 
@@ -16,7 +16,7 @@ import (
 	"github.com/spokefs/spokefs/storage/chunk"
 )
 
-// Blobs keeps one dedup domain in memory.
+// Blobs stores the blobs of one namespace in memory.
 type Blobs struct {
 	h  *chunk.Hasher
 	mu sync.Mutex // guards all; entries do not change
@@ -31,7 +31,7 @@ type entry struct {
 
 var _ storage.Blobs = (*Blobs)(nil)
 
-// New gives an empty one for the namespace of h's key.
+// New returns an empty Blobs for the namespace of h's key.
 func New(h *chunk.Hasher) *Blobs { return &Blobs{h: h, all: map[storage.Ref]entry{}} }
 
 // Fetch implements storage.Blobs.
@@ -83,7 +83,7 @@ func (s *Blobs) FetchRange(ctx context.Context, c storage.Class, root storage.Re
 		node := func(r storage.Ref) (manifest.Node, error) {
 			e, err := s.get(r)
 			if err == nil && e.blob.Kind != storage.Node {
-				err = fmt.Errorf("blob %s is no node: %w", r, storage.ErrInvalid)
+				err = fmt.Errorf("blob %s is not a manifest node: %w", r, storage.ErrInvalid)
 			}
 			if err == nil && !seen[r] {
 				seen[r] = true
@@ -161,7 +161,7 @@ func (s *Blobs) Put(ctx context.Context, _ storage.Class, blobs []storage.Blob) 
 	return nil
 }
 
-// checkNode holds a node's items to what is stored or comes before it (A48).
+// checkNode checks a manifest node's items against the stored blobs and the earlier ones of the same Put.
 func (s *Blobs) checkNode(n manifest.Node, fresh map[storage.Ref]entry) error {
 	for i := range n.Len() {
 		it := n.Item(i)
@@ -180,7 +180,7 @@ func (s *Blobs) checkNode(n manifest.Node, fresh map[storage.Ref]entry) error {
 			fits = e.blob.Kind == storage.Node && e.node.Level() == n.Level()-1 && e.node.Sum() == it.Len && e.node.Used() == it.Used
 		}
 		if !fits {
-			return fmt.Errorf("child %s is not as its parent says: %w", it.Ref, storage.ErrInvalid)
+			return fmt.Errorf("child %s does not match its parent: %w", it.Ref, storage.ErrInvalid)
 		}
 	}
 	return nil

@@ -13,12 +13,12 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// sourcePage is the length of a Source's pages: short, so that few objects make many.
+// sourcePage is the length of a Source's pages. It is short, so that tests need few objects for many pages.
 const sourcePage = 3
 
 // Source implements storage.Source. The zero Source is empty.
 type Source struct {
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	objects map[string]sourceObject
 	read    int64
 }
@@ -48,7 +48,7 @@ func (s *Source) Delete(keys ...string) {
 	}
 }
 
-// BytesRead is how many bytes Get has given.
+// BytesRead returns how many bytes Get has returned.
 func (s *Source) BytesRead() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
