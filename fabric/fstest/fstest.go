@@ -29,7 +29,7 @@ type World struct {
 	// Kernels look names up before they ask whether the caller may change them.
 	AnyError bool
 	// Shake, if not nil, is called by Random from time to time, when no file is open: it may drop
-	// caches or start sites anew. It gives the portals to go on with.
+	// caches or start sites again. It gives the portals to go on with.
 	Shake func(t *testing.T) []fabric.Portal
 }
 
@@ -50,7 +50,7 @@ type env struct {
 	dir  fabric.Ino
 }
 
-// as gives a caller's view of the next site.
+// as returns a caller's view of the next site.
 func (e *env) as(who fabric.Cred) fabric.FS {
 	e.turn++
 	return e.w.Portals[e.turn%len(e.w.Portals)].As(who)
@@ -165,7 +165,7 @@ func (e *env) write(ino fabric.Ino, off int64, p string) {
 	same(e, "bytes written", n, len(p))
 }
 
-// read gives all of a file.
+// read returns all of a file.
 func (e *env) read(ino fabric.Ino) string {
 	e.Helper()
 	f, err := e.as(root).Open(e.ctx, ino, fabric.OpenRead)
@@ -194,7 +194,7 @@ func (e *env) stat(ino fabric.Ino) fabric.Attr {
 	return a
 }
 
-// lookup gives the inode of a name, 0 if there is none.
+// lookup returns the inode of a name, 0 if there is none.
 func (e *env) lookup(dir fabric.Ino, name string) fabric.Ino {
 	e.Helper()
 	a, err := e.as(root).Lookup(e.ctx, dir, name)
@@ -205,7 +205,7 @@ func (e *env) lookup(dir fabric.Ino, name string) fabric.Ino {
 	return a.Ino
 }
 
-// list gives a listing as root.
+// list returns a listing as root.
 func (e *env) list(dir fabric.Ino, from fabric.Pos) []fabric.Entry {
 	e.Helper()
 	var out []fabric.Entry
@@ -216,7 +216,7 @@ func (e *env) list(dir fabric.Ino, from fabric.Pos) []fabric.Entry {
 	return out
 }
 
-// names gives the names of a listing.
+// names returns the names of a listing.
 func names(list []fabric.Entry) (out []string) {
 	for _, d := range list {
 		out = append(out, d.Name)

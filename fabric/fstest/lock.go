@@ -10,7 +10,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// at gives root's view at one site: an owner of locks is at home there.
+// at returns root's view at one site: an owner of locks is at home there.
 func (e *env) at(site int) fabric.FS { return e.w.Portals[site%len(e.w.Portals)].As(root) }
 
 func flock(owner uint64, exclusive bool) fabric.Lock {

@@ -40,7 +40,7 @@ type racer struct {
 	mine map[string]fabric.Ino
 }
 
-// fs gives root's view at one of the sites.
+// fs returns root's view at one of the sites.
 func (r *racer) fs() fabric.FS { return r.w.Portals[r.rng.IntN(len(r.w.Portals))].As(root) }
 
 // name draws one of the caller's names that is there, or one that is not.

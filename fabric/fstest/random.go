@@ -72,7 +72,7 @@ type twoFiles struct {
 
 var people = []fabric.Cred{root, root, owner, member, other}
 
-// sites gives a caller's view of both.
+// sites returns a caller's view of both.
 func (p *pair) sites(who fabric.Cred) (got, want fabric.FS) {
 	return p.w.Portals[p.rng.IntN(len(p.w.Portals))].As(who), p.ref.As(who)
 }
@@ -107,7 +107,7 @@ var sizes = []int64{0, 1, 100, 4096, 16 << 10, 16<<10 + 1, 70_000, 200_000}
 
 func (p *pair) size() int64 { return sizes[p.rng.IntN(len(sizes))] }
 
-// fill gives n bytes that differ from those of other calls.
+// fill returns n bytes that differ from those of other calls.
 func (p *pair) fill(n int64) []byte {
 	out, x := make([]byte, n), byte(p.rng.Uint32())|1
 	for i := range out {
@@ -121,7 +121,7 @@ func (p *pair) say(format string, args ...any) {
 	p.trail = append(p.trail, fmt.Sprintf(format, args...))
 }
 
-// errs compares errors, and says whether there was none.
+// errs compares errors, and reports whether there was none.
 func (p *pair) errs(got, want error) bool {
 	p.say("    %v", fabric.CodeOf(want))
 	if other := p.w.AnyError && got != nil && want != nil; !other && fabric.CodeOf(got) != fabric.CodeOf(want) {

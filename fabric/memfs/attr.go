@@ -47,7 +47,7 @@ func (v *view) setAttr(ino fabric.Ino, set *fabric.SetAttr) (ch fabric.Change, e
 	return ch, nil
 }
 
-// maySet says whether the caller may make all of the changes.
+// maySet reports whether the caller may make all of the changes.
 func (v *view) maySet(n *node, set *fabric.SetAttr) error {
 	owns, root := v.who.Owns(&n.Attr), v.who.UID == 0
 	writes := owns || v.may(n, fabric.PermWrite) == nil
@@ -146,7 +146,7 @@ func (v *view) ListXattr(_ context.Context, ino fabric.Ino) ([]string, error) {
 	return slices.Sorted(maps.Keys(n.xattrs)), nil
 }
 
-// mayXattr gives an inode whose attribute of this name the caller may set or remove.
+// mayXattr returns an inode whose attribute of this name the caller may set or remove.
 func (v *view) mayXattr(ino fabric.Ino, name string, size int) (*node, error) {
 	if err := v.writes(); err != nil {
 		return nil, err

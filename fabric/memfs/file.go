@@ -67,7 +67,7 @@ func (c content) used(size int64) (n int64) {
 	return n
 }
 
-// data gives the first range with data at or after off.
+// data returns the first range with data at or after off.
 func (c content) data(off, size int64) (start, end int64) {
 	blocks := slices.Sorted(maps.Keys(c))
 	i, _ := slices.BinarySearch(blocks, off/blockSize)
@@ -200,7 +200,7 @@ func (v *view) clone(dst fabric.Ino, parts []fabric.Part) (ch fabric.Change, err
 	return ch, nil
 }
 
-// part gives a file that Clone may take a part of, whose length it fills.
+// part returns a file that Clone may take a part of, whose length it fills.
 func (v *view) part(p *fabric.Part) (*node, error) {
 	n, err := v.get(p.Ino)
 	if err == nil && p.Len == -1 {

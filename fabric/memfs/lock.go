@@ -17,7 +17,7 @@ func (h held) excludes(o held) bool {
 	return (h.at != o.at || h.Owner != o.Owner) && (h.Exclusive || o.Exclusive) && h.Meets(&o.Lock)
 }
 
-// lockable gives an inode, and the lock as it is kept. mu is held.
+// lockable returns an inode, and the lock as it is kept. mu is held.
 func (v *view) lockable(ino fabric.Ino, l fabric.Lock) (*node, held, error) {
 	if err := v.writes(); err != nil {
 		return nil, held{}, err
@@ -31,7 +31,7 @@ func (v *view) lockable(ino fabric.Ino, l fabric.Lock) (*node, held, error) {
 	return n, held{l, v.p}, err
 }
 
-// inTheWay gives a lock that h cannot be beside.
+// inTheWay returns a lock that h cannot be beside.
 func (n *node) inTheWay(h held) (held, bool) {
 	i := slices.IndexFunc(n.locks, h.excludes)
 	if i < 0 {

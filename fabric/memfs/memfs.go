@@ -38,7 +38,7 @@ type Store struct {
 	now      fabric.Time // the last time given out; it only grows
 	watchers map[fabric.Watcher]fabric.Observer
 	watcher  fabric.Watcher
-	unlocked chan struct{} // closed and made anew with each Unlock
+	unlocked chan struct{} // closed and made again with each Unlock
 }
 
 // node is an inode.
@@ -115,7 +115,7 @@ func (s *Store) Resolve(h []byte) (fabric.Portal, fabric.Ino, error) {
 	return nil, 0, fabric.BadHandle
 }
 
-// tick gives the time of a change, later than all before. mu is held.
+// tick returns the time of a change, later than all before. mu is held.
 func (s *Store) tick() fabric.Time {
 	s.now = max(s.now+1, fabric.Time(s.wall().UnixNano()))
 	return s.now

@@ -6,7 +6,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// edit gives a directory and what a change of its names starts from; the permission is asked for by
+// edit returns a directory and what a change of its names starts from; the permission is asked for by
 // mayEdit, after the errors that come before it.
 func (v *view) edit(dir fabric.Ino) (*node, fabric.Change, error) {
 	if err := v.writes(); err != nil {
@@ -131,7 +131,7 @@ func checkSpec(spec *fabric.NodeSpec) error {
 	return nil
 }
 
-// fill gives a new inode its owner and kind.
+// fill returns a new inode its owner and kind.
 func (v *view) fill(n, d *node, spec *fabric.NodeSpec) *node {
 	n.Mode, n.UID, n.GID = spec.Mode&fabric.ModeAll, v.who.UID, v.who.GID
 	if d.Mode&fabric.ModeSetgid != 0 {
@@ -151,7 +151,7 @@ func (v *view) fill(n, d *node, spec *fabric.NodeSpec) *node {
 	return n
 }
 
-// linkable gives an inode that may have one more name in a directory.
+// linkable returns an inode that may have one more name in a directory.
 func (v *view) linkable(ino fabric.Ino, d *node, name string) (*node, error) {
 	n, err := v.get(ino)
 	switch {
@@ -217,7 +217,7 @@ func (v *view) Discard(_ context.Context, ino fabric.Ino) error {
 	return nil
 }
 
-// meets says whether what a name is (nil: nothing) is what a condition asks.
+// meets reports whether what a name is (nil: nothing) is what a condition asks.
 func meets(c fabric.Cond, n *node) bool {
 	switch {
 	case c.Absent && n != nil:
@@ -230,7 +230,7 @@ func meets(c fabric.Cond, n *node) bool {
 	return n.Ino == c.Ino && (c.Iver == 0 || c.Iver == n.Iver)
 }
 
-// at gives what a name is, nil if nothing.
+// at returns what a name is, nil if nothing.
 func (v *view) at(d *node, name string) *node { return v.s.nodes[d.entries[name].ino] }
 
 // Replace implements fabric.FS.

@@ -64,7 +64,7 @@ func (v *view) rename(from fabric.Ino, old string, to fabric.Ino, name string, m
 	return src, dst, keys, nil
 }
 
-// ends gives what is to be moved and what is in its place (nil: nothing).
+// ends returns what is to be moved and what is in its place (nil: nothing).
 func (v *view) ends(a *node, old string, b *node, name string) (n, target *node, err error) {
 	for _, c := range []fabric.Code{fabric.CheckName(old), fabric.CheckName(name)} {
 		if c != fabric.OK {
@@ -83,7 +83,7 @@ func (v *view) ends(a *node, old string, b *node, name string) (n, target *node,
 	return n, v.at(b, name), nil
 }
 
-// mayRename says whether n may move from a to b, in place of target.
+// mayRename reports whether n may move from a to b, in place of target.
 func (v *view) mayRename(a, b, n, target *node, m fabric.RenameMode) error {
 	if err := v.sticky(a, n); err != nil {
 		return err

@@ -29,7 +29,7 @@ func (v *view) StatFS(context.Context) (fabric.Usage, error) {
 	return u, nil
 }
 
-// get gives an inode. mu is held, here and in all helpers below.
+// get returns an inode. mu is held, here and in all helpers below.
 func (v *view) get(ino fabric.Ino) (*node, error) {
 	if n := v.s.nodes[ino]; n != nil {
 		return n, nil
@@ -37,7 +37,7 @@ func (v *view) get(ino fabric.Ino) (*node, error) {
 	return nil, fabric.Stale
 }
 
-// dir gives a directory.
+// dir returns a directory.
 func (v *view) dir(ino fabric.Ino) (*node, error) {
 	n, err := v.get(ino)
 	if err == nil && n.Type != fabric.TypeDir {
@@ -54,7 +54,7 @@ func (v *view) may(n *node, want fabric.Perm) error {
 	return nil
 }
 
-// search gives a directory in which the caller may look for names.
+// search returns a directory in which the caller may look for names.
 func (v *view) search(ino fabric.Ino) (*node, error) {
 	n, err := v.dir(ino)
 	if err == nil {

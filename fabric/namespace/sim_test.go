@@ -66,7 +66,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 	return w
 }
 
-// apply returns a command to both replicas, through its encoding.
+// apply sends a command to both replicas, through its encoding.
 func (w *world) apply(c Command) Result {
 	w.index++
 	c.Wall = fabric.Time(w.index * 10)
@@ -84,7 +84,7 @@ func (w *world) apply(c Command) Result {
 		w.t.Fatalf("replicas answer %+v and %+v", res[0], res[1])
 	}
 	if r := res[0]; outdated && r.Index == w.index && len(r.Ops) > 0 && r.Ops[0].Code == fabric.OK {
-		w.t.Fatalf("%+v is published over a change that its node has not seen (A22)", c.Ops[0])
+		w.t.Fatalf("%+v is published over a change that its node has not seen", c.Ops[0])
 	}
 	q := AppendResult(nil, &res[0])
 	again, err := DecodeResult(q)

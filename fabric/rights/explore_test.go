@@ -326,7 +326,7 @@ func walk(way []uint8, l exploringLimits) *exploring {
 	return x
 }
 
-// print returns a state its fingerprint. What is in progress is in no order.
+// print returns the fingerprint of a state. Messages in flight are unordered.
 func print(x *exploring) uint64 {
 	flight := x.flight
 	x.flight = nil

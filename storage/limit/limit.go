@@ -33,7 +33,7 @@ type Config struct {
 	Batch int
 }
 
-// WithDefaults fills fields that are 0 and have a default.
+// WithDefaults fills in the zero fields and have a default.
 func (c Config) WithDefaults() Config {
 	if c.Burst <= 0 {
 		c.Burst = 250 * time.Millisecond

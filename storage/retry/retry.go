@@ -28,7 +28,7 @@ type Config struct {
 	Longest time.Duration
 }
 
-// WithDefaults fills fields that are 0.
+// WithDefaults fills in the zero fields.
 func (c Config) WithDefaults() Config {
 	if c.Attempts <= 0 {
 		c.Attempts = 5

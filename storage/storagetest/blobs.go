@@ -19,15 +19,15 @@ import (
 func Blobs(t *testing.T, make func(t *testing.T, h *chunk.Hasher) storage.Blobs) {
 	h := chunk.New([32]byte{42})
 	for name, f := range map[string]func(*testing.T, *suite){
-		"put, missing, fetch":       putFetch,
-		"range":                     fetchRange,
-		"orphans are refused":       orphans,
-		"forged blobs are refused":  forged,
-		"batches are bounded":       bounds,
-		"cancelled calls end":       cancelled,
-		"breaking off a fetch":      breakOff,
-		"names of another key":      foreign,
-		"lies about children (D63)": lies,
+		"put, missing, fetch":      putFetch,
+		"range":                    fetchRange,
+		"orphans are refused":      orphans,
+		"forged blobs are refused": forged,
+		"batches are bounded":      bounds,
+		"cancelled calls end":      cancelled,
+		"breaking off a fetch":     breakOff,
+		"names of another key":     foreign,
+		"lies about children":      lies,
 	} {
 		t.Run(name, func(t *testing.T) { f(t, &suite{h: h, b: make(t, h)}) })
 	}
@@ -252,7 +252,7 @@ func breakOff(t *testing.T, s *suite) {
 	}
 }
 
-// D64: what is known elsewhere is unknown here.
+// What is known elsewhere is unknown here.
 func foreign(t *testing.T, s *suite) {
 	blobs, _ := s.file(3)
 	s.put(t, blobs)
