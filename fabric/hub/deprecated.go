@@ -4,7 +4,7 @@ import "github.com/spokefs/spokefs/fabric/hub/maintenance"
 
 // These types have moved.
 //
-// Use the types of package maintenance.
+// Deprecated: Use the types of package maintenance.
 type (
 	Collector     = maintenance.Collector
 	CollectConfig = maintenance.Config
@@ -19,12 +19,12 @@ type (
 
 // NewCollector has moved.
 //
-// Use [maintenance.New].
+// Deprecated: Use [maintenance.New].
 func NewCollector(cfg maintenance.Config, deps maintenance.Deps) *maintenance.Collector {
 	return maintenance.New(cfg, deps)
 }
 
 // CheckTree has moved.
 //
-// Use [maintenance.CheckTree].
+// Deprecated: Use [maintenance.CheckTree].
 func CheckTree(s State) []maintenance.Finding { return maintenance.CheckTree(s) }
