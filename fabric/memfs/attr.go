@@ -76,7 +76,7 @@ func (v *view) maySet(n *node, set *fabric.SetAttr) error {
 	return nil
 }
 
-// set makes the changes but the size's.
+// set applies all changes except the size.
 func (v *view) set(n *node, set *fabric.SetAttr) {
 	has := func(b fabric.SetBits) bool { return set.Set&b != 0 }
 	if has(fabric.SetUID) {
@@ -108,7 +108,7 @@ func (v *view) set(n *node, set *fabric.SetAttr) {
 	}
 }
 
-// killPriv drops setuid, and setgid where it is no mark of mandatory locking.
+// killPriv clears setuid, and setgid unless it only signals mandatory locking.
 func killPriv(n *node) {
 	n.Mode &^= fabric.ModeSetuid
 	if n.Mode&0o010 != 0 {
@@ -146,7 +146,7 @@ func (v *view) ListXattr(_ context.Context, ino fabric.Ino) ([]string, error) {
 	return slices.Sorted(maps.Keys(n.xattrs)), nil
 }
 
-// mayXattr returns an inode whose attribute of this name the caller may set or remove.
+// mayXattr returns an inode after checking that the caller may set or remove this xattr.
 func (v *view) mayXattr(ino fabric.Ino, name string, size int) (*node, error) {
 	if err := v.writes(); err != nil {
 		return nil, err

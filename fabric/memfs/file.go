@@ -8,11 +8,10 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// blockSize is how finely holes are kept, in bytes.
+// blockSize is the granularity of holes, in bytes.
 const blockSize = 4096
 
-// content is the bytes of a file by block; a block that is not there is a hole. Bytes of a block
-// beyond the end of the file are zero.
+// content holds a file's bytes by block. A missing block is a hole, and bytes beyond the end of the file are zero.
 type content map[int64]*[blockSize]byte
 
 // each calls f with the parts of [off, off+n) that lie in one block each.
@@ -45,7 +44,7 @@ func (c content) write(p []byte, off int64) {
 	})
 }
 
-// punch makes [off, end) zeros, and its whole blocks holes; end may be far beyond the last block.
+// punch zeroes [off, end) and turns its whole blocks into holes. end may be far beyond the last block.
 func (c content) punch(off, end int64) {
 	for b, block := range c {
 		from, to := max(off-b*blockSize, 0), min(end-b*blockSize, blockSize)
@@ -59,7 +58,7 @@ func (c content) punch(off, end int64) {
 	}
 }
 
-// used is the bytes of data of a file of this size.
+// used returns the bytes of data in a file of this size.
 func (c content) used(size int64) (n int64) {
 	for b := range c {
 		n += min(blockSize, size-b*blockSize)
@@ -90,7 +89,7 @@ func (c content) clone() content {
 	return out
 }
 
-// resized follows a change of content: what hangs on it is made right. mu is held.
+// resized updates the attributes that depend on the content, after it has changed. The caller holds mu.
 func (v *view) resized(n *node, size int64) {
 	n.Size, n.Used = size, n.content.used(size)
 	delete(n.xattrs, fabric.ContentXattr)
@@ -200,7 +199,7 @@ func (v *view) clone(dst fabric.Ino, parts []fabric.Part) (ch fabric.Change, err
 	return ch, nil
 }
 
-// part returns a file that Clone may take a part of, whose length it fills.
+// part returns the source file of a part after checking it, and fills in the part's length.
 func (v *view) part(p *fabric.Part) (*node, error) {
 	n, err := v.get(p.Ino)
 	if err == nil && p.Len == -1 {
@@ -233,7 +232,7 @@ type file struct {
 // Ino implements fabric.File.
 func (f *file) Ino() fabric.Ino { return f.n.Ino }
 
-// shown is the inode that readers of this File see.
+// shown returns the inode that readers of this File see.
 func (f *file) shown() *node {
 	if f.fixed != nil {
 		return f.fixed
@@ -267,7 +266,7 @@ func (f *file) ReadAt(_ context.Context, p []byte, off int64) (int, error) {
 	return len(p), nil
 }
 
-// change makes a change of content and tells the observers. off < 0: at the end.
+// change changes the content and tells the observers. A negative off means the end of the file.
 func (f *file) change(ctx context.Context, off, n int64, do func(c content, off int64)) (int64, fabric.Change, error) {
 	at, ch, err := f.locked(off, n, do)
 	if err == nil {

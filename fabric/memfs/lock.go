@@ -7,7 +7,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// held is a lock on an inode; at says which site's, since owners are a site's own.
+// held is a lock on an inode. at identifies its site, because owners are unique only within a site.
 type held struct {
 	fabric.Lock
 	at *portal
@@ -31,7 +31,7 @@ func (v *view) lockable(ino fabric.Ino, l fabric.Lock) (*node, held, error) {
 	return n, held{l, v.p}, err
 }
 
-// inTheWay returns a lock that h cannot be beside.
+// inTheWay returns a lock that conflicts with h.
 func (n *node) inTheWay(h held) (held, bool) {
 	i := slices.IndexFunc(n.locks, h.excludes)
 	if i < 0 {
@@ -40,7 +40,7 @@ func (n *node) inTheWay(h held) (held, bool) {
 	return n.locks[i], true
 }
 
-// free takes h's range out of what its owner has.
+// free removes h's range from its owner's locks.
 func (n *node) free(h held) {
 	var rest []held
 	for _, x := range n.locks {
@@ -74,7 +74,7 @@ func (v *view) TryLock(_ context.Context, ino fabric.Ino, l fabric.Lock) error {
 	}
 	n.free(h)
 	whole := h
-	n.locks = slices.DeleteFunc(n.locks, func(x held) bool { // what it touches is one with it
+	n.locks = slices.DeleteFunc(n.locks, func(x held) bool { // merge adjacent locks
 		touches := h.Start > 0 && x.End == h.Start-1 || x.Start > 0 && h.End == x.Start-1
 		same := x.at == h.at && x.Kind == h.Kind && x.Owner == h.Owner && x.Exclusive == h.Exclusive
 		if touches && same {
@@ -86,7 +86,7 @@ func (v *view) TryLock(_ context.Context, ino fabric.Ino, l fabric.Lock) error {
 	return nil
 }
 
-// Lock implements fabric.FS. Who waits tries again after each Unlock; nobody looks for deadlocks.
+// Lock implements fabric.FS. Waiters retry after each Unlock, and deadlocks are not detected.
 func (v *view) Lock(ctx context.Context, ino fabric.Ino, l fabric.Lock) error {
 	for {
 		v.s.mu.Lock()

@@ -20,7 +20,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// The room that StatFS tells of, in bytes and inodes.
+// The capacity that StatFS reports, in bytes and inodes.
 const (
 	capacity       = int64(1) << 50
 	capacityInodes = int64(1) << 40
@@ -35,7 +35,7 @@ type Store struct {
 	nodes    map[fabric.Ino]*node
 	portals  map[string]*portal
 	next     fabric.Ino
-	now      fabric.Time // the last time given out; it only grows
+	now      fabric.Time // the last time stamp; it only grows
 	watchers map[fabric.Watcher]fabric.Observer
 	watcher  fabric.Watcher
 	unlocked chan struct{} // closed and made again with each Unlock
@@ -45,7 +45,7 @@ type Store struct {
 type node struct {
 	fabric.Attr
 	opens    int
-	unnamed  bool // made without a name, and has had none yet
+	unnamed  bool // created without a name and not linked since
 	target   string
 	verifier uint64
 	xattrs   map[string][]byte
@@ -60,8 +60,8 @@ type entry struct {
 	cookie fabric.Cookie
 }
 
-// New makes a namespace of an empty root directory, with this mode, of root. wall is for times of
-// files; time.Now if nil.
+// New returns a namespace with an empty root directory that has this mode and belongs to root. wall stamps files, and
+// defaults to time.Now.
 func New(mode uint16, wall func() time.Time) *Store {
 	if wall == nil {
 		wall = time.Now
@@ -74,7 +74,7 @@ func New(mode uint16, wall func() time.Time) *Store {
 	return s
 }
 
-// Show makes the directory root a portal, or changes how it is shown.
+// Show serves the directory root as a portal, or changes the portal's policy.
 func (s *Store) Show(name string, root fabric.Ino, policy fabric.Policy) fabric.Portal {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -134,13 +134,13 @@ func (s *Store) newNode(t fabric.Type) *node {
 	return n
 }
 
-// touch moves what every change of an inode moves. mu is held.
+// touch advances an inode's change attribute and ctime. The caller holds mu.
 func (s *Store) touch(n *node) {
 	n.Iver++
 	n.Ctime = s.tick()
 }
 
-// drop forgets an inode that nothing leads to any more. mu is held.
+// drop forgets an inode that has no name and is not open. The caller holds mu.
 func (s *Store) drop(n *node) {
 	if n.Nlink == 0 && n.opens == 0 && !n.unnamed {
 		delete(s.nodes, n.Ino)
@@ -165,7 +165,7 @@ func (p *portal) Policy() fabric.Policy { return p.policy }
 // As implements fabric.Portal.
 func (p *portal) As(who fabric.Cred) fabric.FS { return &view{p: p, s: p.s, who: who} }
 
-// Verifier implements fabric.Portal: nothing is ever lost but all of it.
+// Verifier implements fabric.Portal. It never changes, because no write is lost while the Store exists.
 func (p *portal) Verifier() uint64 { return binary.BigEndian.Uint64(p.s.key[:]) }
 
 // ID implements fabric.Portal.
@@ -215,7 +215,7 @@ func (p *portal) Resolve(h []byte) (fabric.Ino, error) {
 	return ino, nil
 }
 
-// tell tells all observers but one what changed, and waits for them. mu is not held.
+// tell invalidates all observers but one, and waits for them. The caller must not hold mu.
 func (s *Store) tell(ctx context.Context, skip fabric.Watcher, keys ...fabric.Key) {
 	s.mu.Lock()
 	watchers := maps.Clone(s.watchers)
@@ -223,7 +223,7 @@ func (s *Store) tell(ctx context.Context, skip fabric.Watcher, keys ...fabric.Ke
 	delete(watchers, skip)
 	var told sync.WaitGroup
 	for _, o := range watchers {
-		told.Go(func() { _ = o.Invalidate(ctx, keys) }) // who cannot is the front end's to end
+		told.Go(func() { _ = o.Invalidate(ctx, keys) }) // an observer that fails is its front end's problem
 	}
 	told.Wait()
 }

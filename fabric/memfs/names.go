@@ -6,8 +6,8 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// edit returns a directory and what a change of its names starts from; the permission is asked for by
-// mayEdit, after the errors that come before it.
+// edit returns a directory and the start of its Change. mayEdit checks the permission later, because other errors take
+// precedence.
 func (v *view) edit(dir fabric.Ino) (*node, fabric.Change, error) {
 	if err := v.writes(); err != nil {
 		return nil, fabric.Change{}, err
@@ -21,7 +21,7 @@ func (v *view) edit(dir fabric.Ino) (*node, fabric.Change, error) {
 
 func (v *view) mayEdit(d *node) error { return v.may(d, fabric.PermWrite|fabric.PermExec) }
 
-// sticky keeps a caller from taking away the names of others in a sticky directory.
+// sticky forbids a caller to remove other users' names in a sticky directory.
 func (v *view) sticky(d, n *node) error {
 	if d.Mode&fabric.ModeSticky != 0 && !v.who.Owns(&d.Attr) && !v.who.Owns(&n.Attr) {
 		return fabric.NotOwner
@@ -52,7 +52,7 @@ func (v *view) changed(d *node, ch *fabric.Change) {
 	ch.After = d.Attr
 }
 
-// unlink counts one name less.
+// unlink decrements the link count.
 func (v *view) unlink(n *node) {
 	v.s.touch(n)
 	if n.Nlink--; n.Type == fabric.TypeDir {
@@ -61,7 +61,7 @@ func (v *view) unlink(n *node) {
 	v.s.drop(n)
 }
 
-// told are the keys of a changed name.
+// told returns the observer keys for a changed name.
 func told(dir fabric.Ino, name string, inos ...fabric.Ino) []fabric.Key {
 	keys := []fabric.Key{{Kind: fabric.KeyEntry, Ino: dir, Name: name}, {Kind: fabric.KeyAttr, Ino: dir}}
 	for _, ino := range inos {
@@ -131,7 +131,7 @@ func checkSpec(spec *fabric.NodeSpec) error {
 	return nil
 }
 
-// fill returns a new inode its owner and kind.
+// fill sets the owner and type of a new inode.
 func (v *view) fill(n, d *node, spec *fabric.NodeSpec) *node {
 	n.Mode, n.UID, n.GID = spec.Mode&fabric.ModeAll, v.who.UID, v.who.GID
 	if d.Mode&fabric.ModeSetgid != 0 {
@@ -168,7 +168,7 @@ func (v *view) linkable(ino fabric.Ino, d *node, name string) (*node, error) {
 	return n, v.mayEdit(d)
 }
 
-// relink counts one name more.
+// relink increments the link count.
 func (v *view) relink(n *node) {
 	n.Nlink++
 	n.unnamed = false
@@ -217,7 +217,7 @@ func (v *view) Discard(_ context.Context, ino fabric.Ino) error {
 	return nil
 }
 
-// meets reports whether what a name is (nil: nothing) is what a condition asks.
+// meets reports whether the inode of a name (nil if there is none) satisfies a condition.
 func meets(c fabric.Cond, n *node) bool {
 	switch {
 	case c.Absent && n != nil:
@@ -230,7 +230,7 @@ func meets(c fabric.Cond, n *node) bool {
 	return n.Ino == c.Ino && (c.Iver == 0 || c.Iver == n.Iver)
 }
 
-// at returns what a name is, nil if nothing.
+// at returns the inode of a name, or nil.
 func (v *view) at(d *node, name string) *node { return v.s.nodes[d.entries[name].ino] }
 
 // Replace implements fabric.FS.

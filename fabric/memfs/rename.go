@@ -64,7 +64,7 @@ func (v *view) rename(from fabric.Ino, old string, to fabric.Ino, name string, m
 	return src, dst, keys, nil
 }
 
-// ends returns what is to be moved and what is in its place (nil: nothing).
+// ends returns the inode to move, and the one that it replaces or nil.
 func (v *view) ends(a *node, old string, b *node, name string) (n, target *node, err error) {
 	for _, c := range []fabric.Code{fabric.CheckName(old), fabric.CheckName(name)} {
 		if c != fabric.OK {
@@ -120,7 +120,7 @@ func (v *view) mayRename(a, b, n, target *node, m fabric.RenameMode) error {
 	return nil
 }
 
-// mayMoveDir refuses to move a directory below itself; one that gets another parent is changed.
+// mayMoveDir refuses to move a directory below itself, and checks write permission if its parent changes.
 func (v *view) mayMoveDir(a, b, n, target *node) error {
 	if a != b {
 		if err := v.may(n, fabric.PermWrite); err != nil {

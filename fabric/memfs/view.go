@@ -46,7 +46,7 @@ func (v *view) dir(ino fabric.Ino) (*node, error) {
 	return n, err
 }
 
-// may is an error unless the caller has all of want.
+// may returns an error unless the caller has all of want.
 func (v *view) may(n *node, want fabric.Perm) error {
 	if v.who.May(&n.Attr, want) != want {
 		return fabric.Denied
@@ -63,7 +63,7 @@ func (v *view) search(ino fabric.Ino) (*node, error) {
 	return n, err
 }
 
-// check is the error of a code, nil if it is OK.
+// check returns a code as an error, or nil for OK.
 func check(c fabric.Code) error {
 	if c == fabric.OK {
 		return nil
