@@ -1,5 +1,5 @@
-// Package logtest is the suite for hub.Log: the seeded model and the real log must both pass it.
-// It judges a log by a machine of its own, which remembers in which order commands came.
+// Package logtest is the test suite for hub.Log, which both the seeded model and the real log must pass. It uses a
+// state machine that records the order in which commands arrive.
 package logtest
 
 import (
@@ -13,18 +13,17 @@ import (
 	"github.com/spokefs/spokefs/fabric/hub"
 )
 
-// Apply is what the log has to call with each committed command, in order, once per index or more
-// often for commands that share one.
+// Apply is what the log must call with each committed command, in order. Several commands may share an index.
 type Apply func(index uint64, cmd []byte) (result []byte)
 
-// System is a log that leads.
+// System is a log under test, which must be the leader.
 type System struct {
 	Log hub.Log
 	// Disturb makes the log lose its leadership and returns once it leads again, in a later term.
 	Disturb func()
 }
 
-// Run runs the suite. start gives a fresh log on apply each time; it cleans up by t.Cleanup.
+// Run runs the suite. start returns a new log that calls apply, and cleans up with t.Cleanup.
 func Run(t *testing.T, start func(t *testing.T, apply Apply) System) {
 	for name, test := range map[string]func(t *testing.T, s *suite){
 		"order": order, "concurrent": concurrent, "barrier": barrier, "empty": empty,
@@ -38,7 +37,7 @@ func Run(t *testing.T, start func(t *testing.T, apply Apply) System) {
 	}
 }
 
-// suite is the machine: its result is the place of a command's first application.
+// suite is the state machine. A command's result is the position at which it was first applied.
 type suite struct {
 	System
 	t *testing.T
@@ -89,7 +88,7 @@ func (s *suite) send(cmd string) (at int, err error) {
 	}
 }
 
-// order: one after the other, each gets its own result, in that order.
+// order checks that sequential commands get their own results, in order.
 func order(t *testing.T, s *suite) {
 	last := 0
 	for i := range 50 {
@@ -101,7 +100,7 @@ func order(t *testing.T, s *suite) {
 	}
 }
 
-// concurrent: many at once, each gets its own result, all have places.
+// concurrent checks that concurrent commands all get their own results.
 func concurrent(t *testing.T, s *suite) {
 	const workers, each = 16, 25
 	var wg sync.WaitGroup
@@ -134,8 +133,7 @@ func concurrent(t *testing.T, s *suite) {
 	}
 }
 
-// barrier: what was answered before a barrier was asked for is applied here once it returns, and
-// many may wait at once.
+// barrier checks that everything answered before a barrier is applied when it returns, also with many waiters.
 func barrier(t *testing.T, s *suite) {
 	var wg sync.WaitGroup
 	for w := range 8 {
@@ -159,7 +157,7 @@ func barrier(t *testing.T, s *suite) {
 	wg.Wait()
 }
 
-// empty: an idle log serves barriers too, and they are no commands.
+// empty checks that an idle log serves barriers, and that they are not commands.
 func empty(t *testing.T, s *suite) {
 	for range 3 {
 		err := s.Log.Barrier(t.Context())
@@ -175,7 +173,7 @@ func empty(t *testing.T, s *suite) {
 	}
 }
 
-// leading: it leads a term; a disturbance closes the channel and brings a later one.
+// leading checks that losing leadership closes the channel and starts a later term.
 func leading(t *testing.T, s *suite) {
 	term, ours, changed := s.Log.Leading()
 	if term == 0 || !ours {
@@ -193,7 +191,7 @@ func leading(t *testing.T, s *suite) {
 	}
 }
 
-// canceled: a caller that gives up hears of it, and the log goes on.
+// canceled checks that a cancelled caller gets an error and that the log continues.
 func canceled(t *testing.T, s *suite) {
 	ctx, stop := context.WithCancel(t.Context())
 	stop()
@@ -208,7 +206,7 @@ func canceled(t *testing.T, s *suite) {
 	}
 }
 
-// unknown: over changes of leader, sending the same bytes until they are answered loses nothing.
+// unknown checks that resending the same bytes across leader changes loses nothing.
 func unknown(t *testing.T, s *suite) {
 	const workers, each = 8, 30
 	var wg sync.WaitGroup
