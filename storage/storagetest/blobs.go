@@ -1,5 +1,5 @@
-// Package storagetest has the contract of storage's interfaces as suites that any implementation
-// runs: a factory goes in, failures come out. Only tests import it.
+// Package storagetest has test suites for the interfaces of package storage, which every implementation runs. Only
+// tests import it.
 package storagetest
 
 import (
@@ -15,7 +15,7 @@ import (
 	"github.com/spokefs/spokefs/storage/chunk"
 )
 
-// Blobs runs the contract of storage.Blobs. make gives a new empty store for the hasher's key.
+// Blobs tests a storage.Blobs. make returns a new, empty store for the hasher's key.
 func Blobs(t *testing.T, make func(t *testing.T, h *chunk.Hasher) storage.Blobs) {
 	h := chunk.New([32]byte{42})
 	for name, f := range map[string]func(*testing.T, *suite){
@@ -38,7 +38,7 @@ type suite struct {
 	b storage.Blobs
 }
 
-// file stores n chunks of some KiB and their nodes, and gives all.
+// file stores n chunks of a few KiB and their manifest nodes, and returns all of them.
 func (s *suite) file(n int) (blobs []storage.Blob, tree manifest.Tree) {
 	var extents []manifest.Extent
 	off := int64(0)
@@ -80,7 +80,7 @@ func putFetch(t *testing.T, s *suite) {
 		t.Fatalf("empty: %d missing of %d, %v", len(missing), len(refs), err)
 	}
 	s.put(t, blobs)
-	s.put(t, blobs) // again is success
+	s.put(t, blobs) // a second Put succeeds too
 	absent := s.h.Chunk([]byte("never put"))
 	if missing, err = s.b.Missing(t.Context(), append(refs, absent), nil); err != nil || !slices.Equal(missing, []storage.Ref{absent}) {
 		t.Fatalf("full: %v missing, %v", missing, err)
@@ -252,7 +252,7 @@ func breakOff(t *testing.T, s *suite) {
 	}
 }
 
-// What is known elsewhere is unknown here.
+// A blob stored in another namespace is unknown here.
 func foreign(t *testing.T, s *suite) {
 	blobs, _ := s.file(3)
 	s.put(t, blobs)

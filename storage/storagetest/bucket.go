@@ -12,7 +12,7 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// Bucket holds a storage.Bucket to its contract. open gives an empty one.
+// Bucket tests a storage.Bucket. open returns an empty one.
 func Bucket(t *testing.T, open func(t *testing.T) storage.Bucket) {
 	t.Run("put and get", func(t *testing.T) {
 		b := open(t)

@@ -11,7 +11,7 @@ import (
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
-// Dir holds a disk.Dir to its contract, but for what a power loss leaves. open gives an empty one.
+// Dir tests a disk.Dir, except for power loss. open returns an empty one.
 func Dir(t *testing.T, open func(t *testing.T) disk.Dir) {
 	t.Run("names are plain", func(t *testing.T) { namesArePlain(t, open(t)) })
 	t.Run("modes", func(t *testing.T) { modes(t, open(t)) })
