@@ -34,7 +34,7 @@ func testAccess(e *env) {
 	e.want("of what is not", err, fabric.Stale)
 }
 
-// testGone is what may be asked of an inode that is not there.
+// testGone checks the errors for an inode that no longer exists.
 func testGone(e *env) {
 	ino := e.make(root, "f", fabric.TypeFile, 0o644)
 	_, err := e.as(root).Remove(e.ctx, e.dir, "f", fabric.RemoveFile, fabric.Cond{})
@@ -141,7 +141,7 @@ func testGuard(e *env) {
 	same(e, "nothing to set: after", e.stat(f), before)
 }
 
-// testAllOrNothing: an error changes nothing, though a part of what was asked for was allowed.
+// testAllOrNothing checks that a refused change changes nothing, even if part of it was allowed.
 func testAllOrNothing(e *env) {
 	f := e.file(owner, "f", "text")
 	e.must(e.set(root, f, fabric.SetAttr{Set: fabric.SetMode, Mode: 0o646}))
@@ -240,7 +240,7 @@ func testXattrErrors(e *env) {
 	e.must(e.as(root).SetXattr(e.ctx, f, "trusted.b", nil, fabric.XattrAny))
 }
 
-// testDescription: the attribute that describes a content goes with it.
+// testDescription checks that a write drops the xattr that describes the content.
 func testDescription(e *env) {
 	f, src := e.file(root, "f", "text"), e.file(root, "src", "source")
 	for what, change := range map[string]func() error{

@@ -6,8 +6,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// testCloneParts puts ranges of files together, of the target itself too: so bytes are copied from
-// one place to another without being moved.
+// testCloneParts checks clones of ranges, including ranges of the target itself.
 func testCloneParts(e *env) {
 	text := func(c string) string { return strings.Repeat(c+"123456789abcde\n", 20_000) } // 320,000 bytes
 	a, b, small := e.file(owner, "a", text("a")), e.file(owner, "b", text("b")), e.file(owner, "small", "0123456789")

@@ -280,7 +280,7 @@ func testPrivileges(e *env) {
 	}
 }
 
-// testPrivilegesGiven: what is given after a write that takes privileges away stays.
+// testPrivilegesGiven checks that setuid stays if it is set after the write that cleared it.
 func testPrivilegesGiven(e *env) {
 	f := e.file(owner, "f", "x")
 	e.must(e.set(owner, f, fabric.SetAttr{Set: fabric.SetMode, Mode: 0o4755}))
@@ -332,7 +332,7 @@ func testClone(e *env) {
 	same(e, "a change of the clone is none of the source", e.read(small), "Small")
 }
 
-// testCloneErrors: what the target holds, published or not, stays.
+// testCloneErrors checks that a failed clone leaves the target's content, published or not.
 func testCloneErrors(e *env) {
 	src, secret := e.file(owner, "src", "source"), e.file(owner, "secret", "s")
 	e.must(e.set(root, secret, fabric.SetAttr{Set: fabric.SetMode, Mode: 0o600}))
@@ -363,7 +363,7 @@ func testCloneErrors(e *env) {
 	}
 }
 
-// testChanges: what a call says of before and after is what Stat says.
+// testChanges checks that a call's Before and After agree with Stat.
 func testChanges(e *env) {
 	f := e.file(root, "f", "")
 	h := e.open(f, fabric.OpenWrite)
@@ -443,7 +443,7 @@ func (o *observer) told(k fabric.KeyKind, ino fabric.Ino, name string) bool {
 	return false
 }
 
-// testObservers: when a change is answered, the node's other observers were told of it.
+// testObservers checks that the node's other observers have been told of a change when it returns.
 func testObservers(e *env) {
 	f := e.file(root, "f", "")
 	for _, p := range e.w.Portals {

@@ -15,21 +15,21 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// World is what is tested: one namespace, at one or more sites.
+// World is the system under test: one namespace, at one or more sites.
 type World struct {
-	// Portals show the namespace's root at each site; its mode must let root of the tests make
-	// directories. Calls go to them in turn.
+	// Portals serve the namespace's root at each site, and calls go to them in turn. The root directory must let uid 0
+	// create directories.
 	Portals []fabric.Portal
-	// ReadOnly shows it without the right to change it; nil: that is not tested.
+	// ReadOnly is a read-only portal of the same root. If it is nil, those cases do not run.
 	ReadOnly fabric.Portal
 	// IverLags allows the change attribute to stand still over a change that meets the publication of others.
 	// It must still never go back, and ctime must grow.
 	IverLags bool
-	// AnyError: of several reasons to refuse a call the client may name another than the FS would.
-	// Kernels look names up before they ask whether the caller may change them.
+	// AnyError accepts any of the applicable errors when there are several. Kernels look names up before they check the
+	// permission to change them.
 	AnyError bool
-	// Shake, if not nil, is called by Random from time to time, when no file is open: it may drop
-	// caches or start sites again. It gives the portals to go on with.
+	// Shake, , if not nil, is called by Random from time to time while no file is open. It may drop caches or restart
+	// sites, and returns the portals to continue with.
 	Shake func(t *testing.T) []fabric.Portal
 }
 
@@ -41,7 +41,7 @@ var (
 	other  = fabric.Cred{UID: 1002, GID: 1002}
 )
 
-// env is one case at work, in a directory of its own, in which all may do all.
+// env is one running case, with its own world-writable directory.
 type env struct {
 	*testing.T
 	w    *World
@@ -80,7 +80,7 @@ var cases = []struct {
 	name string
 	run  func(e *env)
 }{
-	{"usage", testUsage}, // first: what other cases leave is freed and published behind them
+	{"usage", testUsage}, // first, because what other cases leave behind is freed and published later
 	{"lookup", testLookup}, {"walk", testWalk}, {"make", testMake}, {"make errors", testMakeErrors},
 	{"exclusive", testExclusive}, {"link", testLink}, {"remove", testRemove}, {"sticky", testSticky},
 	{"conditions", testConditions}, {"unnamed", testUnnamed}, {"discard", testDiscard}, {"replace errors", testReplaceErrors},
@@ -105,7 +105,7 @@ func (e *env) must(err error) {
 	}
 }
 
-// want reports an error that is not the one that was to come.
+// want reports an error that is not the expected one.
 func (e *env) want(what string, err error, code fabric.Code) {
 	e.Helper()
 	if fabric.CodeOf(err) != code {
@@ -152,7 +152,7 @@ func (e *env) openAs(who fabric.Cred, ino fabric.Ino, m fabric.OpenMode) fabric.
 	e.Helper()
 	f, err := e.as(who).Open(e.ctx, ino, m)
 	e.must(err)
-	e.Cleanup(func() { f.Close(context.Background()) }) // a second time is an error, and no harm
+	e.Cleanup(func() { f.Close(context.Background()) }) // a second Close fails harmlessly
 	return f
 }
 
@@ -179,7 +179,7 @@ func (e *env) readFile(f fabric.File) string {
 	e.Helper()
 	a, err := f.Stat(e.ctx)
 	e.must(err)
-	p := make([]byte, a.Size+1) // a read that ends early does not fill it
+	p := make([]byte, a.Size+1) // one more, so that a read past the end shows
 	n, err := f.ReadAt(e.ctx, p, 0)
 	e.must(err)
 	same(e, "bytes read of a file by its size", int64(n), a.Size)
@@ -232,8 +232,7 @@ func (e *env) sync(ino fabric.Ino) {
 	}
 }
 
-// gone waits until an inode that lost its last name is no more: whoever may have had it open gives
-// it up on their own time, and until then it may be seen.
+// gone waits until an unlinked inode has been freed. Nodes that may have had it open release it asynchronously.
 func (e *env) gone(ino fabric.Ino) {
 	e.Helper()
 	e.want("an inode without names", while(fabric.OK, func() error {
@@ -242,8 +241,8 @@ func (e *env) gone(ino fabric.Ino) {
 	}), fabric.Stale)
 }
 
-// while repeats f as long as it answers code, and gives its first other answer. Only the time limit of
-// the test ends it: how long others take to clean up depends on the machine.
+// while repeats f as long as it returns code, and returns its first other result. Only the test's timeout ends it,
+// because the time that cleanup takes depends on the machine.
 func while(code fabric.Code, f func() error) error {
 	for {
 		if err := f(); fabric.CodeOf(err) != code {
@@ -253,7 +252,7 @@ func while(code fabric.Code, f func() error) error {
 	}
 }
 
-// changed reports what of an inode does not move with a change of it.
+// changed reports the attributes that failed to advance with a change of an inode.
 func (e *env) changed(what string, before, after fabric.Attr) {
 	e.Helper()
 	if after.Iver < before.Iver || after.Iver == before.Iver && !e.w.IverLags || after.Ctime <= before.Ctime {

@@ -10,7 +10,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// at returns root's view at one site: an owner of locks is at home there.
+// at returns root's view at one site, to which a lock owner is tied.
 func (e *env) at(site int) fabric.FS { return e.w.Portals[site%len(e.w.Portals)].As(root) }
 
 func flock(owner uint64, exclusive bool) fabric.Lock {
@@ -23,7 +23,7 @@ func posix(owner uint64, exclusive bool, from, end uint64) fabric.Lock {
 
 func testLocks(e *env) {
 	f := e.file(root, "f", "text")
-	// Owner i is at home at site i.
+	// Owner i belongs to site i.
 	try := func(l fabric.Lock) error { return e.at(int(l.Owner)).TryLock(e.ctx, f, l) }
 	free := func(l fabric.Lock) { e.must(e.at(int(l.Owner)).Unlock(e.ctx, f, l)) }
 	e.must(try(flock(1, false)))
@@ -54,18 +54,18 @@ func testLocks(e *env) {
 	}
 }
 
-// testLockRanges: what an owner locks and frees is split and joined, as POSIX has it.
+// testLockRanges checks that an owner's locks are split and merged as in POSIX.
 func testLockRanges(e *env) {
 	f := e.file(root, "f", "text")
 	a, b := e.at(0), e.at(1)
-	// seen is what owner 2 at the other site is told of a byte: the lock that keeps it from writing there.
+	// seen returns the lock that keeps owner 2, at the other site, from writing a byte.
 	seen := func(what string, at, from, end uint64, exclusive bool) {
 		e.Helper()
 		l, free, err := b.TestLock(e.ctx, f, posix(2, true, at, at))
 		e.must(err)
 		want := posix(1, exclusive, from, end)
 		if len(e.w.Portals) > 1 {
-			want.PID = 0 // means nothing there
+			want.PID = 0 // meaningless at another site
 		}
 		if free || l != want {
 			e.Errorf("%s: byte %d: free %v, %+v, want %+v", what, at, free, l, want)
@@ -97,7 +97,7 @@ func testLockRanges(e *env) {
 	isFree("after all", 20)
 }
 
-// testLockWaits: who waits gets the lock when it is free, who gives up leaves none behind.
+// testLockWaits checks that a waiter gets the lock when it is free, and that one that gives up leaves none behind.
 func testLockWaits(e *env) {
 	f := e.file(root, "f", "text")
 	for _, l := range []func(owner uint64) fabric.Lock{
@@ -152,13 +152,13 @@ func testLockWaits(e *env) {
 	}
 }
 
-// eventually repeats what may fail with Locked while others clean up behind them.
+// eventually repeats a call that may fail with Locked while other nodes clean up.
 func (e *env) eventually(what string, f func() error) {
 	e.Helper()
 	e.want(what, while(fabric.Locked, f), fabric.OK)
 }
 
-// testLocksGuard: who has the lock reads what the last one wrote, wherever that was.
+// testLocksGuard checks that a lock's holder reads what the previous holder wrote at any site.
 func testLocksGuard(e *env) {
 	f := e.file(root, "counter", "0")
 	const owners, turns = 4, 5

@@ -10,9 +10,8 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// Race lets several callers create, rename, remove, look up and list in one directory at once. What
-// a caller was answered is so from then on, until the same caller changes it: names are its own,
-// the directory is not.
+// Race lets several callers create, rename, remove, look up and list in one directory at once. Each caller has its own
+// names, so the result of its call must hold until it changes the name again.
 func Race(t *testing.T, w World, seed uint64) {
 	e := newEnv(t, &w, fmt.Sprint("race ", seed))
 	const callers, steps = 6, 60
@@ -29,7 +28,7 @@ func Race(t *testing.T, w World, seed uint64) {
 	all.Wait()
 }
 
-// racer is one caller; mine is what its names are, 0: gone.
+// racer is one caller. mine maps its names to their inodes, or to 0 if removed.
 type racer struct {
 	t    *testing.T
 	w    *World
@@ -43,7 +42,7 @@ type racer struct {
 // fs returns root's view at one of the sites.
 func (r *racer) fs() fabric.FS { return r.w.Portals[r.rng.IntN(len(r.w.Portals))].As(root) }
 
-// name draws one of the caller's names that is there, or one that is not.
+// name picks one of the caller's names that exists, or one that does not.
 func (r *racer) name(there bool) string {
 	for range 20 {
 		name := fmt.Sprintf("%d-%d", r.id, r.rng.IntN(8))

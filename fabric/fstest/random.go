@@ -45,7 +45,7 @@ func Random(t *testing.T, got, want World, seed uint64, steps int) {
 	}
 }
 
-// pair is the two file systems at work.
+// pair is the two file systems being compared.
 type pair struct {
 	t     *testing.T
 	ctx   context.Context
@@ -91,7 +91,7 @@ func (p *pair) twinOf(want fabric.Ino) *twin {
 	return nil
 }
 
-// any draws an inode, of one kind if there are many; it may be gone.
+// any picks an inode, preferably of one kind. It may have been removed.
 func (p *pair) any(kind fabric.Type) *twin {
 	for range 20 {
 		if n := p.nodes[p.rng.IntN(len(p.nodes))]; n.kind == kind {
@@ -116,7 +116,7 @@ func (p *pair) fill(n int64) []byte {
 	return out
 }
 
-// say adds to the trail.
+// say adds a line to the trace.
 func (p *pair) say(format string, args ...any) {
 	p.trail = append(p.trail, fmt.Sprintf(format, args...))
 }
@@ -158,7 +158,7 @@ func (p *pair) attr(got, want fabric.Attr) {
 	n.last, n.lastRef = got, want
 }
 
-// explicit keeps times that a caller set, which are small here, and makes one of all others.
+// explicit keeps times that a caller set, which are small here, and maps all others to one value.
 func explicit(t fabric.Time) fabric.Time {
 	if t < 1<<20 {
 		return t
@@ -211,7 +211,7 @@ func (p *pair) makeOne(who fabric.Cred, got, want fabric.FS) {
 func (p *pair) linkOne(who fabric.Cred, got, want fabric.FS) {
 	n, dir, name := p.any(fabric.TypeFile), p.any(fabric.TypeDir), p.name()
 	if a, err := want.Stat(p.ctx, n.want); err != nil || a.Nlink == 0 {
-		return // where a file without names lives on is its site's to say
+		return // where an unlinked file stays alive depends on its site
 	}
 	if p.rng.IntN(2) == 0 {
 		p.say("replace %d %#x in %#x %q", who.UID, n.got, dir.got, name)
@@ -264,7 +264,7 @@ func (p *pair) setOne(who fabric.Cred, got, want fabric.FS) {
 	p.errs(err, errRef)
 }
 
-// live draws an inode that has a name.
+// live picks an inode that has a name.
 func (p *pair) live() *twin {
 	for range 50 {
 		n := p.nodes[p.rng.IntN(len(p.nodes))]

@@ -224,7 +224,7 @@ func (p *pair) compareContent(got, want fabric.FS, n *twin) {
 		p.t.Errorf("inode %#x: content differs: %d bytes, want %d, error %v", n.got, k, l, err)
 		return
 	}
-	for off := int64(0); ; { // what is between data is zero
+	for off := int64(0); ; { // the gaps between data must be zero
 		start, end, err := f.NextData(p.ctx, off)
 		if err != nil || start < off || end < start || end > size {
 			p.t.Errorf("inode %#x: data from %d: %d to %d, %v", n.got, off, start, end, err)

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// Seeds runs f with n seeds, half of them in short tests, as subtests: SPOKEFS_SEEDS sets another number, SPOKEFS_SEED one seed
-// alone.
+// Seeds runs f as subtests with n seeds, or half as many in short tests. SPOKEFS_SEEDS sets another number, and
+// SPOKEFS_SEED runs one seed.
 func Seeds(t *testing.T, n uint64, f func(t *testing.T, seed uint64)) {
 	from := uint64(1)
 	if testing.Short() {
