@@ -13,6 +13,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/host"
 	"github.com/spokefs/spokefs/fabric/hub"
+	"github.com/spokefs/spokefs/fabric/hub/maintenance"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/state"
 	"github.com/spokefs/spokefs/storage"
@@ -57,17 +58,17 @@ func findings(name string, run func(note func(...hub.Finding)) error) (out []adm
 	}
 	defer func() {
 		if r := recover(); r != nil { // the state panics on a record that it cannot decode
-			note(hub.Finding{What: fmt.Sprintf("%v: replace this hub node, or restore a backup", r)})
+			note(maintenance.Finding{What: fmt.Sprintf("%v: replace this hub node, or restore a backup", r)})
 		}
 	}()
 	if err := run(note); err != nil {
-		note(hub.Finding{What: "fsck did not finish: " + err.Error()})
+		note(maintenance.Finding{What: "fsck did not finish: " + err.Error()})
 	}
 	return out
 }
 
-func examine(ctx context.Context, s hub.State, c *hub.Collector, note func(...hub.Finding)) error {
-	note(hub.CheckTree(s)...)
+func examine(ctx context.Context, s hub.State, c *maintenance.Collector, note func(...hub.Finding)) error {
+	note(maintenance.CheckTree(s)...)
 	found, err := c.CheckPacks(ctx, false)
 	note(found...)
 	return err
@@ -166,6 +167,6 @@ func examineDir(ctx context.Context, all disk.Dir, name string, bucket storage.B
 	defer marks.Close()
 	hasher := chunk.New(info.DigestKey)
 	store := pack.New(pack.Config{}, pack.Deps{Bucket: bucket, Index: hub.NewIndex(nil, m, on.Now), Hasher: hasher})
-	deps := hub.CollectDeps{State: m, Packs: store, Bucket: bucket, Hasher: hasher, Marks: marks, Boot: on.Boot}
-	return examine(ctx, m, hub.NewCollector(hub.CollectConfig{}, deps), note)
+	deps := maintenance.Deps{State: m, Packs: store, Bucket: bucket, Hasher: hasher, Marks: marks, Boot: on.Boot}
+	return examine(ctx, m, maintenance.New(maintenance.Config{}, deps), note)
 }

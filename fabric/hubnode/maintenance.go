@@ -8,7 +8,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/collect"
-	"github.com/spokefs/spokefs/fabric/hub"
+	"github.com/spokefs/spokefs/fabric/hub/maintenance"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/state"
 	"github.com/spokefs/spokefs/storage/chunk"
@@ -24,9 +24,9 @@ func (h *Hub) startCollector(s *served, dir disk.Dir) error {
 	if err != nil {
 		return err
 	}
-	cfg := hub.CollectConfig{Every: h.cfg.Collect.Duration, Orphan: h.cfg.Orphan.Duration, DrainAfter: h.cfg.Drain.Duration,
+	cfg := maintenance.Config{Every: h.cfg.Collect.Duration, Orphan: h.cfg.Orphan.Duration, DrainAfter: h.cfg.Drain.Duration,
 		ScrubEvery: h.cfg.Scrub.Duration, ScrubBytes: h.cfg.ScrubBudget.Bytes}
-	s.collector = hub.NewCollector(cfg, hub.CollectDeps{
+	s.collector = maintenance.New(cfg, maintenance.Deps{
 		Log: s.group.log, State: s.group.state, Packs: packStore{s.packs}, Bucket: h.bucket, Prefix: packPrefix(s.info),
 		Hasher: chunk.New(s.info.DigestKey), Marks: marks, Renewed: s.engine.Heard, Boot: h.deps.Boot, Wall: h.deps.Now,
 		Recover: s.engine.Recover, Slog: h.slog.With("namespace", s.info.Name),

@@ -15,6 +15,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/fsutil"
 	"github.com/spokefs/spokefs/fabric/hub"
+	"github.com/spokefs/spokefs/fabric/hub/maintenance"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
@@ -30,7 +31,7 @@ type served struct {
 	group      *group
 	packs      *pack.Store
 	engine     *hub.Namespace
-	collector  *hub.Collector
+	collector  *maintenance.Collector
 	runs       []run      // only in a hub of one node
 	newHistory sync.Mutex // serializes the responses to a rollback
 }
