@@ -59,7 +59,7 @@ func TestStorm(t *testing.T) {
 		}
 	}
 	for _, n := range []*harness.Node{p.world.Hub, p.spoke} {
-		if n.Logged("an observer did not drop") { // a deadlock that a time limit has broken
+		if n.Logged("kernel cache invalidation failed") { // a deadlock that a time limit has broken
 			t.Error("an invalidation hung")
 		}
 	}

@@ -70,7 +70,7 @@ func TestFsckRepairs(t *testing.T) {
 		}
 		found, err := fsck(admin.Fsck{})
 		must(t, err)
-		mentions(t, found, "has no name", "1 blobs that are not in the index", "lacks 1", "has 1 at a wrong place")
+		mentions(t, found, "has no name", "1 blobs that are not in the index", "lacks 1", "a wrong location for 1")
 		found, err = fsck(admin.Fsck{Repair: true})
 		mentions(t, found, "into a new pack", "/lost+found/")
 		if err != nil || slices.ContainsFunc(found, func(p admin.Problem) bool { return p.Repaired == "" }) {
