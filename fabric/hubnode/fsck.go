@@ -32,7 +32,7 @@ func (a Admin) Fsck(ctx context.Context, f admin.Fsck) (out []admin.Problem, err
 	}
 	for _, s := range a.hub.allServed() {
 		if name := s.info.Name; f.Namespace == "" || f.Namespace == name {
-			out = append(out, findings(name, func(note func(...hub.Finding)) error {
+			out = append(out, findings(name, func(note func(...maintenance.Finding)) error {
 				if f.Repair {
 					if err := a.repair(ctx, name, note); err != nil {
 						return err
@@ -50,8 +50,8 @@ func (a Admin) Fsck(ctx context.Context, f admin.Fsck) (out []admin.Problem, err
 
 // findings collects what run reports about a namespace. A failure of run becomes one more finding, so that the repairs
 // made before it are still reported.
-func findings(name string, run func(note func(...hub.Finding)) error) (out []admin.Problem) {
-	note := func(found ...hub.Finding) {
+func findings(name string, run func(note func(...maintenance.Finding)) error) (out []admin.Problem) {
+	note := func(found ...maintenance.Finding) {
 		for _, f := range found {
 			out = append(out, admin.Problem{Namespace: name, Ino: f.Ino, What: f.What, Repaired: f.Repaired})
 		}
@@ -67,7 +67,7 @@ func findings(name string, run func(note func(...hub.Finding)) error) (out []adm
 	return out
 }
 
-func examine(ctx context.Context, s hub.State, c *maintenance.Collector, note func(...hub.Finding)) error {
+func examine(ctx context.Context, s hub.State, c *maintenance.Collector, note func(...maintenance.Finding)) error {
 	note(maintenance.CheckTree(s)...)
 	found, err := c.CheckPacks(ctx, false)
 	note(found...)
@@ -75,7 +75,7 @@ func examine(ctx context.Context, s hub.State, c *maintenance.Collector, note fu
 }
 
 // repair reports and logs each repair. Packs come first, because file sizes are checked against their index.
-func (a Admin) repair(ctx context.Context, name string, note func(...hub.Finding)) error {
+func (a Admin) repair(ctx context.Context, name string, note func(...maintenance.Finding)) error {
 	s, err := a.leadingNamespace(ctx, "repair", name)
 	if err != nil {
 		return err
@@ -133,7 +133,7 @@ func checkStopped(ctx context.Context, cfg config.Hub, only string, on host.Host
 		return nil, &fabric.Error{Op: "namespace " + only, Code: fabric.NotExist}
 	}
 	for _, e := range list {
-		out = append(out, findings(e.Name, func(note func(...hub.Finding)) error {
+		out = append(out, findings(e.Name, func(note func(...maintenance.Finding)) error {
 			return examineDir(ctx, all, e.Name, bucket, on, note)
 		})...)
 	}
@@ -141,7 +141,7 @@ func checkStopped(ctx context.Context, cfg config.Hub, only string, on host.Host
 }
 
 // examineDir opens the state of a namespace without its log.
-func examineDir(ctx context.Context, all disk.Dir, name string, bucket storage.Bucket, on host.Host, note func(...hub.Finding)) error {
+func examineDir(ctx context.Context, all disk.Dir, name string, bucket storage.Bucket, on host.Host, note func(...maintenance.Finding)) error {
 	dir, err := all.Dir(name)
 	if err != nil {
 		return err
