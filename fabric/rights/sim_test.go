@@ -1020,6 +1020,11 @@ func (n *simNode) act() {
 }
 
 func (s *sim) run() {
+	defer func() {
+		if r := recover(); r != nil { // name the seed of a failed assertion
+			panic(fmt.Sprintf("seed %d: %v", s.seed, r))
+		}
+	}()
 	s.elect()
 	for _, n := range s.nodes {
 		n.start()
