@@ -1,5 +1,5 @@
-// Package sim runs whole nodes by seed: real hub engines and real spokes in a testing/synctest bubble, over
-// edges that are simulated. It is tests only; `make sim SEED=n` replays one seed, `make soak SEEDS=n` runs many.
+// Package sim runs whole nodes by seed: the code of packages hubnode and spokenode, in a testing/synctest bubble, on
+// simulated machines. It is tests only; `make sim SEED=n` replays one seed, `make soak SEEDS=n` runs many.
 //
 // # World
 //
@@ -7,6 +7,9 @@
 // spokes with a disk, a clock and a link each, two clients at each. Clients work as those of FUSE do, through a
 // kernel that keeps pages and attributes, as those of NFS, which keep nothing and compare the write verifier,
 // or put and get whole objects. They share a few files, directories, objects and a log, so that they meet.
+//
+// The hub nodes run their real start, bucket ownership checks, reconcile loop, grant enforcement and garbage
+// collector. The system group never fails, and Raft itself, TLS, joining and the front ends are not simulated.
 //
 // # A seed
 //
@@ -27,6 +30,6 @@
 //
 // The same seed gives the same trace, of which a hash is compared. Go runs goroutines that wake at one instant
 // in any order, so what happens to an operation is drawn from what it is, not from when it comes (chance_test.go),
-// and no two delays are equal. One thread runs it all. Nothing here reaches into a node: it stands on spoke.Hub,
-// hub.Log and the Deps.
+// and no two delays are equal. One thread runs it all. Nothing here reaches into a node: it uses only
+// host.Host, hubnode.Deps, wire.Deps and spoke.Hub.
 package sim

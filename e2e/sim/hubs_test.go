@@ -7,61 +7,22 @@ import (
 	"iter"
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/consensus/model"
 	"github.com/spokefs/spokefs/fabric/hub"
-	"github.com/spokefs/spokefs/fabric/kv"
+	"github.com/spokefs/spokefs/fabric/hubnode"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
+	"github.com/spokefs/spokefs/storage/disk"
 	"github.com/spokefs/spokefs/storage/mem"
-	"github.com/spokefs/spokefs/storage/pack"
 )
-
-// replica is the committed state at one hub node.
-type replica struct {
-	mu sync.Mutex // guards what follows
-	kv kv.Mem
-	// view shares its memory with kv, which is copied before a change if view has readers.
-	view    *kv.Mem
-	readers int
-}
-
-func (s *replica) apply(index uint64, cmd []byte) []byte {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.readers > 0 {
-		s.kv = *s.kv.Clone()
-	}
-	s.view, s.readers = nil, 0
-	c, err := namespace.DecodeCommand(cmd)
-	if err != nil {
-		return namespace.AppendResult(nil, &namespace.Result{Verdict: namespace.Refused})
-	}
-	res := namespace.Apply(&s.kv, index, c)
-	return namespace.AppendResult(nil, &res)
-}
-
-// View implements hub.State.
-func (s *replica) View() (kv.View, func()) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.view == nil {
-		s.view = new(s.kv)
-	}
-	v := s.view
-	s.readers++
-	return v, func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		if s.view == v {
-			s.readers--
-		}
-	}
-}
 
 // essence names a command by what it does: not by what goroutines that run at one instant may get in
 // either order, its slot and the keys of packs.
@@ -95,7 +56,13 @@ type hubs struct {
 	nodes  []*hubNode
 	bucket *bucket
 	info   namespace.Info
+
+	// The system group never fails: all nodes share one replica, and its log commits at once.
+	system    *replica
+	systemLog hub.Log
 }
+
+func hubName(i int) string { return fmt.Sprint("hub", i) }
 
 // hubNode is one hub node: a replica that lasts, and processes that come and go.
 type hubNode struct {
@@ -103,9 +70,10 @@ type hubNode struct {
 	i     int
 	state *replica
 	clock *clock
+	disk  *disk.Mem
 
 	mu      sync.Mutex // guards what follows
-	running *hub.Namespace
+	running *hubnode.Hub
 	life    context.Context // ends with the process
 	stop    func()
 	runs    int
@@ -125,12 +93,34 @@ func newHubs(w *world) *hubs {
 			return w.faulty() && w.chance.of("forget", essence(entry)).Float64() < w.faults.forget
 		},
 	}, func(node int) model.Apply {
-		n := &hubNode{w: w, i: node, state: &replica{}, clock: newClock(w.rng, w.start)}
+		n := &hubNode{w: w, i: node, state: &replica{machine: applyNamespace}, disk: disk.NewMem(), clock: newClock(w.rng, w.start)}
 		h.nodes = append(h.nodes, n)
+		if err := disk.WriteFile(n.disk, "cluster", []byte("sim")); err != nil { // as joining leaves it
+			panic(err)
+		}
 		n.state.apply(0, namespace.AppendCommand(nil, &namespace.Command{Wall: 1, Ops: []namespace.Op{&namespace.Init{Info: h.info, Mode: 0o777}}}))
 		return n.state.apply
 	})
+	h.system = &replica{machine: system.Apply}
+	h.systemLog = model.NewGroup(model.GroupConfig{Nodes: 1}, func(int) model.Apply { return h.system.apply }).Node(0)
+	h.system.apply(0, system.Command{CreateNamespace: &system.Namespace{Info: h.info}}.Encode())
+	portal := system.Portal{Name: "main", Namespace: h.info.Name, Path: "/", DurableAtSpoke: w.writeBack == durableAtSpoke}
+	h.system.apply(0, system.Command{SetPortal: &portal}.Encode())
 	return h
+}
+
+// admin returns the admin operations of the first node.
+func (h *hubs) admin() hubnode.Admin {
+	node, _ := h.nodes[0].process()
+	return node.Admin(func(context.Context) error { return nil })
+}
+
+// leader returns the node that was elected last.
+func (h *hubs) leader() int {
+	return slices.IndexFunc(h.nodes, func(n *hubNode) bool {
+		term, _, _ := h.group.Node(n.i).Leading()
+		return term == h.term()
+	})
 }
 
 // term is the newest that any node has been elected for.
@@ -150,31 +140,61 @@ func (w *world) disk(r *rand.Rand) time.Duration {
 	return between(r, 200*time.Microsecond, 10*time.Millisecond)
 }
 
-// process is the engine that runs here, until life ends.
-func (n *hubNode) process() (e *hub.Namespace, life context.Context) {
+// process returns the hub node that runs here, until life ends.
+func (n *hubNode) process() (h *hubnode.Hub, life context.Context) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.running, n.life
 }
 
-// begin starts a process of this node.
+// begin starts a process of this node, and returns when it serves. A start fails while the bucket does.
 func (n *hubNode) begin() {
-	w, log := n.w, n.w.hubs.group.Node(n.i)
+	for {
+		err := n.start()
+		if err == nil || n.w.ctx.Err() != nil {
+			return
+		}
+		if !errors.Is(err, storage.ErrUnavailable) {
+			panic(fmt.Sprintf("seed %d: %s does not start: %v", n.w.seed, hubName(n.i), err))
+		}
+		pause(n.w.ctx, between(n.w.chance.of("hub start", n.i), 100*time.Millisecond, time.Second))
+	}
+}
+
+func (n *hubNode) start() error {
+	w, name := n.w, hubName(n.i)
+	n.runs++
+	cfg := &config.Hub{Name: name, Data: "/", Listen: name + ":7070", Cluster: name + ":7071"}
+	h, err := hubnode.Open(w.ctx, *cfg.WithDefaults(), hubnode.Deps{
+		Host: w.host(name, n.clock, n.disk, n.runs),
+		OpenGroup: func(group string) (hubnode.Log, hubnode.State, error) {
+			if group == "system" {
+				return fixedGroup{w.hubs.systemLog, func() int { return 0 }}, w.hubs.system, nil
+			}
+			return fixedGroup{w.hubs.group.Node(n.i), w.hubs.leader}, n.state, nil
+		},
+		OpenScratch: func() hubnode.Scratch { return &scratch{} },
+	})
+	if err != nil {
+		return err
+	}
 	ctx, stop := context.WithCancel(w.ctx)
+	w.bg.Go(func() {
+		select {
+		case <-ctx.Done():
+		case err := <-h.Failed():
+			w.fail("%s has stopped: %v", name, err)
+		}
+		h.Close()
+	})
+	h.Reconcile()
+	for _, err := h.Engine(w.hubs.info.Name); err != nil && pause(ctx, 7*time.Millisecond); {
+		_, err = h.Engine(w.hubs.info.Name)
+	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.runs++
-	packs := pack.New(pack.Config{Namespace: "sim", Incarnation: fmt.Sprintf("h%d-%d", n.i, n.runs)}, pack.Deps{
-		Bucket: w.hubs.bucket, Index: hub.NewIndex(log, n.state, n.clock.Wall), Hasher: chunk.New(w.hubs.info.DigestKey),
-		Wall: n.clock.Wall, Rand: newStream(w.seed, byte(10+n.i))})
-	n.running = hub.New(hub.Config{}, hub.Deps{Log: log, State: n.state, Packs: packs, Rand: newStream(w.seed^uint64(n.runs)<<32, byte(20+n.i)),
-		Boot: n.clock.Boot, Wall: n.clock.Wall, Slog: w.slog(fmt.Sprint("hub", n.i))})
-	e := n.running
-	var done sync.WaitGroup
-	done.Go(func() { _ = packs.Run(ctx) })
-	done.Go(func() { _ = e.Run(ctx) })
-	w.bg.Go(done.Wait)
-	n.life, n.stop = ctx, stop
+	n.running, n.life, n.stop = h, ctx, stop
+	return nil
 }
 
 // end ends the process, as kill -9 does for those who see it.

@@ -1,20 +1,24 @@
 package sim
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"sync"
 	"time"
 
-	"github.com/spokefs/spokefs/cache"
 	"github.com/spokefs/spokefs/cache/journal"
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke"
-	"github.com/spokefs/spokefs/storage"
-	"github.com/spokefs/spokefs/storage/chunk"
+	"github.com/spokefs/spokefs/fabric/spokenode"
+	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/fabric/wire"
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
@@ -28,7 +32,6 @@ type node struct {
 
 	mu      sync.Mutex // guards what follows
 	disk    *disk.Mem
-	ticket  namespace.Ticket
 	process *process
 	started chan struct{} // closed when a process serves, replaced when it ends
 	crashes int
@@ -37,6 +40,7 @@ type node struct {
 // process is one run of the spoke.
 type process struct {
 	node   *node
+	server *spokenode.Node
 	spoke  *spoke.Spoke
 	portal fabric.Portal
 	ctx    context.Context // ends when it dies
@@ -45,28 +49,11 @@ type process struct {
 
 func newNode(w *world, i int) *node {
 	name := fmt.Sprint("spoke", i)
+	if err := w.hubs.admin().SetGrant(w.ctx, admin.Grant{Spoke: name, Grant: system.Grant{Namespace: w.hubs.info.Name}}); err != nil {
+		w.fail("grant %s: %v", name, err)
+	}
 	return &node{w: w, i: i, name: name, clock: newClock(w.rng, w.start), disk: disk.NewMem(), started: make(chan struct{}),
 		link: &wan{w: w, name: name, calls: map[string]int{}, turned: make(chan struct{})}}
-}
-
-// tickets keeps tickets for one process; it implements spoke.Tickets.
-type tickets struct{ *process }
-
-// Load implements spoke.Tickets.
-func (t tickets) Load() (namespace.Ticket, error) {
-	t.node.mu.Lock()
-	defer t.node.mu.Unlock()
-	return t.node.ticket, nil
-}
-
-// Save implements spoke.Tickets. What a dead process saves is on no disk.
-func (t tickets) Save(ticket namespace.Ticket) error {
-	t.node.mu.Lock()
-	defer t.node.mu.Unlock()
-	if t.ctx.Err() == nil {
-		t.node.ticket = ticket
-	}
-	return nil
 }
 
 // begin starts a process on the disk as it is, and returns when it serves.
@@ -74,33 +61,21 @@ func (n *node) begin() error {
 	ctx, die := context.WithCancel(n.w.ctx)
 	p := &process{node: n, ctx: ctx, die: die}
 	n.mu.Lock()
-	root := n.disk
+	machine := n.w.host(n.name, n.clock, n.disk, n.crashes)
 	n.mu.Unlock()
-	sub := func(name string) disk.Dir {
-		d, err := root.Dir(name)
-		if err != nil {
-			panic(err)
-		}
-		return d
+	tune := func(s *spoke.Config, j *journal.Config) {
+		*s, j.Segment = n.w.config, 256<<10
 	}
-	j, err := journal.Open(journal.Config{Quota: 4 << 20, Segment: 256 << 10}, sub("journal"), n.name)
-	if err != nil {
+	cfg := config.Spoke{Cache: config.Size{Bytes: 4 << 20}, Journal: config.Size{Bytes: 4 << 20}}
+	connector := func(string) spoke.Connector { return &conn{l: n.link, node: n, life: ctx} }
+	var err error
+	if p.server, err = spokenode.Open(cfg, connector, spokenode.Deps{Host: machine, Tune: tune}); err != nil {
+		die()
 		return fmt.Errorf("%s: %w", n.name, err)
 	}
-	log := n.w.slog(n.name)
-	p.spoke, err = spoke.New(ctx, n.w.config, spoke.Deps{
-		Connector: &conn{l: n.link, node: n, life: ctx}, Tickets: tickets{p}, Journal: j,
-		OpenCache: func(h *chunk.Hasher, blobs storage.Blobs) (*cache.Store, error) {
-			return cache.Open(cache.Config{Capacity: 4 << 20}, cache.Deps{Disk: sub("cache"), Blobs: blobs, Verify: h.Verify, Slog: log})
-		},
-		Boot: n.clock.Boot, Wall: n.clock.Wall, Slog: log,
-	})
-	if err != nil {
-		return fmt.Errorf("%s: %w", n.name, err)
-	}
-	site := spoke.NewSite()
-	site.Set("main", p.spoke, "/", fabric.Policy{DurableAtSpoke: n.w.writeBack == durableAtSpoke})
-	if p.portal, err = site.Portal("main"); err != nil {
+	if err := p.serve(); err != nil {
+		die()
+		p.server.Close(ctx)
 		return fmt.Errorf("%s: %w", n.name, err)
 	}
 	n.mu.Lock()
@@ -109,6 +84,28 @@ func (n *node) begin() error {
 	close(n.started)
 	n.w.chance.happened(n.name, "serves")
 	return nil
+}
+
+func (n *node) peer() identity.Peer { return identity.Peer{Spoke: n.name, Node: "1"} }
+
+// serve asks the hub what to serve, until it gets an answer, and serves it.
+func (p *process) serve() error {
+	n := p.node
+	var site system.Site
+	for {
+		text, err := call(p.ctx, n.link, "site", 0, func(ctx context.Context, e wire.Deps) ([]byte, error) { return e.Site(ctx, n.peer()) })
+		if fabric.CodeOf(err) == fabric.Unavailable {
+			continue
+		}
+		if err = cmp.Or(err, json.Unmarshal(text, &site)); err == nil {
+			err = p.server.Serve(p.ctx, site)
+		}
+		if err == nil {
+			p.spoke = p.server.Namespaces()[n.w.hubs.info.Name]
+			p.portal, err = p.server.Site.Portal("main")
+		}
+		return err
+	}
 }
 
 // running waits for a process that serves; nil if ctx ends first.
@@ -142,7 +139,7 @@ func (n *node) crash(r *rand.Rand, power bool) {
 	n.process, n.started = nil, make(chan struct{})
 	n.crashes++
 	n.mu.Unlock()
-	n.w.bg.Go(func() { _ = p.spoke.Close(p.ctx) }) // what is left of it in our memory
+	n.w.bg.Go(func() { _ = p.server.Close(p.ctx) }) // what is left of it in our memory
 }
 
 // halt ends what still runs.
@@ -153,7 +150,7 @@ func (n *node) halt() {
 	n.mu.Unlock()
 	if p != nil {
 		p.die()
-		n.w.bg.Go(func() { _ = p.spoke.Close(p.ctx) })
+		n.w.bg.Go(func() { _ = p.server.Close(p.ctx) })
 	}
 }
 

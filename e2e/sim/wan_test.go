@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/fabric/hub"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke"
+	"github.com/spokefs/spokefs/fabric/wire"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -112,7 +112,7 @@ func (l *wan) broken(ctx context.Context, r *rand.Rand) <-chan struct{} {
 
 // call carries a request to the hub that answered last and its answer back. One that finds no leader
 // tries the next hub next time.
-func call[T any](ctx context.Context, l *wan, what string, args any, f func(ctx context.Context, e *hub.Namespace) (T, error)) (T, error) {
+func call[T any](ctx context.Context, l *wan, what string, args any, f func(ctx context.Context, e wire.Deps) (T, error)) (T, error) {
 	type answer struct {
 		v   T
 		err error
@@ -132,7 +132,7 @@ func call[T any](ctx context.Context, l *wan, what string, args any, f func(ctx 
 	to := l.hub
 	l.calls[what]++
 	l.mu.Unlock()
-	engine, life := l.w.hubs.nodes[to].process()
+	process, life := l.w.hubs.nodes[to].process()
 	there, cancel := context.WithCancel(context.WithValue(life, lifeKey{}, life))
 	done := make(chan answer, 1)
 	late := l.w.faulty() && r.Float64() < l.w.faults.late
@@ -142,7 +142,7 @@ func call[T any](ctx context.Context, l *wan, what string, args any, f func(ctx 
 		if late {
 			pause(there, delay)
 		}
-		v, err := f(there, engine)
+		v, err := f(there, process.Handler())
 		if there.Err() == nil { // else it ends in one of several ways, and nobody hears which
 			l.w.chance.happened(l.name, what, args, fabric.CodeOf(err))
 		}
@@ -214,8 +214,8 @@ func (c *conn) Connect(ctx context.Context, old namespace.Ticket) (spoke.Link, e
 	if c.life.Err() != nil {
 		return spoke.Link{}, fabric.Denied
 	}
-	o, err := call(ctx, c.l, "connect", old.Epoch, func(ctx context.Context, e *hub.Namespace) (o opened, err error) {
-		_, o.t, o.info, o.lease, err = e.Open(ctx, c.node.name, false, old)
+	o, err := call(ctx, c.l, "connect", old.Epoch, func(ctx context.Context, e wire.Deps) (o opened, err error) {
+		_, o.t, o.info, o.lease, err = e.Open(ctx, c.node.peer(), fabric.Spoken(), c.l.w.hubs.info.Name, old)
 		return o, err
 	})
 	if err != nil {
@@ -227,13 +227,13 @@ func (c *conn) Connect(ctx context.Context, old namespace.Ticket) (spoke.Link, e
 
 // session makes a call of the session. A process that has ended hears that all is lost: what it does
 // with that reaches nobody.
-func session[T any](ctx context.Context, c *conn, what string, args any, f func(ctx context.Context, s *hub.Session) (T, error)) (T, error) {
+func session[T any](ctx context.Context, c *conn, what string, args any, f func(ctx context.Context, s wire.Session) (T, error)) (T, error) {
 	var none T
 	if c.life.Err() != nil {
 		return none, fabric.Fenced
 	}
-	v, err := call(ctx, c.l, what, args, func(ctx context.Context, e *hub.Namespace) (T, error) {
-		s, err := e.Resume(ctx, c.node.name, c.ticket)
+	v, err := call(ctx, c.l, what, args, func(ctx context.Context, e wire.Deps) (T, error) {
+		s, err := e.Resume(ctx, c.node.peer(), c.l.w.hubs.info.Name, c.ticket)
 		if err != nil {
 			return none, err
 		}
@@ -247,7 +247,7 @@ func session[T any](ctx context.Context, c *conn, what string, args any, f func(
 
 // Renew implements spoke.Hub.
 func (c *conn) Renew(ctx context.Context, dropped fabric.Term, open []fabric.Ino) (rights.Lease, error) {
-	return session(ctx, c, "renew", dropped, func(ctx context.Context, s *hub.Session) (rights.Lease, error) {
+	return session(ctx, c, "renew", dropped, func(ctx context.Context, s wire.Session) (rights.Lease, error) {
 		term := c.l.w.hubs.term()
 		lease, err := s.Renew(ctx, dropped, open)
 		if err == nil && lease.Term < term {
@@ -263,7 +263,7 @@ func (c *conn) Acquire(ctx context.Context, w []rights.Want) ([]rights.Grant, []
 		g []rights.Grant
 		n []namespace.Inode
 	}
-	a, err := session(ctx, c, "acquire", w, func(ctx context.Context, s *hub.Session) (a answer, err error) {
+	a, err := session(ctx, c, "acquire", w, func(ctx context.Context, s wire.Session) (a answer, err error) {
 		a.g, a.n, err = s.Acquire(ctx, w)
 		return a, err
 	})
@@ -276,7 +276,7 @@ func (c *conn) Lookup(ctx context.Context, dir fabric.Ino, path []string, want i
 		g []rights.Grant
 		f []namespace.Found
 	}
-	a, err := session(ctx, c, "lookup", fmt.Sprint(dir, path), func(ctx context.Context, s *hub.Session) (a answer, err error) {
+	a, err := session(ctx, c, "lookup", fmt.Sprint(dir, path), func(ctx context.Context, s wire.Session) (a answer, err error) {
 		a.g, a.f, err = s.Lookup(ctx, dir, path, want)
 		return a, err
 	})
@@ -290,7 +290,7 @@ func (c *conn) List(ctx context.Context, dir fabric.Ino, from fabric.Pos, n int)
 		d   []namespace.Dirent
 		eof bool
 	}
-	a, err := session(ctx, c, "list", fmt.Sprint(dir, from), func(ctx context.Context, s *hub.Session) (a answer, err error) {
+	a, err := session(ctx, c, "list", fmt.Sprint(dir, from), func(ctx context.Context, s wire.Session) (a answer, err error) {
 		a.g, a.d, a.eof, err = s.List(ctx, dir, from, n)
 		return a, err
 	})
@@ -299,7 +299,7 @@ func (c *conn) List(ctx context.Context, dir fabric.Ino, from fabric.Pos, n int)
 
 // Peek implements spoke.Hub.
 func (c *conn) Peek(ctx context.Context, inos []fabric.Ino) ([]namespace.Inode, error) {
-	return session(ctx, c, "peek", inos, func(ctx context.Context, s *hub.Session) ([]namespace.Inode, error) {
+	return session(ctx, c, "peek", inos, func(ctx context.Context, s wire.Session) ([]namespace.Inode, error) {
 		return s.Peek(ctx, inos)
 	})
 }
@@ -314,7 +314,7 @@ func unnumbered(g []rights.Grant) (out []string) {
 
 // Release implements spoke.Hub.
 func (c *conn) Release(ctx context.Context, g []rights.Grant) error {
-	_, err := session(ctx, c, "release", unnumbered(g), func(ctx context.Context, s *hub.Session) (struct{}, error) {
+	_, err := session(ctx, c, "release", unnumbered(g), func(ctx context.Context, s wire.Session) (struct{}, error) {
 		return struct{}{}, s.Release(ctx, g)
 	})
 	return err
@@ -322,7 +322,7 @@ func (c *conn) Release(ctx context.Context, g []rights.Grant) error {
 
 // Ack implements spoke.Hub.
 func (c *conn) Ack(ctx context.Context, a []rights.Ack) error {
-	_, err := session(ctx, c, "ack", fmt.Sprint(a[0].Ino, a[0].Kept, a[0].Open), func(ctx context.Context, s *hub.Session) (struct{}, error) {
+	_, err := session(ctx, c, "ack", fmt.Sprint(a[0].Ino, a[0].Kept, a[0].Open), func(ctx context.Context, s wire.Session) (struct{}, error) {
 		return struct{}{}, s.Ack(ctx, a)
 	})
 	return err
@@ -335,7 +335,7 @@ func (c *conn) Apply(ctx context.Context, cmd namespace.Command) ([]rights.Grant
 		res []byte
 	}
 	p := namespace.AppendCommand(nil, &cmd)
-	a, err := session(ctx, c, "apply", essence(p), func(ctx context.Context, s *hub.Session) (a answer, err error) {
+	a, err := session(ctx, c, "apply", essence(p), func(ctx context.Context, s wire.Session) (a answer, err error) {
 		cmd, err := namespace.DecodeCommand(p)
 		if err != nil {
 			return a, err
@@ -352,7 +352,7 @@ func (c *conn) Apply(ctx context.Context, cmd namespace.Command) ([]rights.Grant
 
 // Await implements spoke.Hub.
 func (c *conn) Await(ctx context.Context, ino fabric.Ino, locks []fabric.Lock) error {
-	_, err := session(ctx, c, "await", ino, func(ctx context.Context, s *hub.Session) (struct{}, error) {
+	_, err := session(ctx, c, "await", ino, func(ctx context.Context, s wire.Session) (struct{}, error) {
 		return struct{}{}, s.Await(ctx, ino, locks)
 	})
 	return err
@@ -360,12 +360,12 @@ func (c *conn) Await(ctx context.Context, ino fabric.Ino, locks []fabric.Lock) e
 
 // StatFS implements spoke.Hub.
 func (c *conn) StatFS(ctx context.Context, dir fabric.Ino) (fabric.Usage, error) {
-	return session(ctx, c, "statfs", dir, func(ctx context.Context, s *hub.Session) (fabric.Usage, error) { return s.StatFS(ctx, dir) })
+	return session(ctx, c, "statfs", dir, func(ctx context.Context, s wire.Session) (fabric.Usage, error) { return s.StatFS(ctx, dir) })
 }
 
 // Close implements spoke.Hub.
 func (c *conn) Close(ctx context.Context) error {
-	_, err := session(ctx, c, "close", 0, func(ctx context.Context, s *hub.Session) (struct{}, error) {
+	_, err := session(ctx, c, "close", 0, func(ctx context.Context, s wire.Session) (struct{}, error) {
 		return struct{}{}, s.Close(ctx)
 	})
 	return err
@@ -380,10 +380,10 @@ func (c *conn) Events(ctx context.Context) iter.Seq2[rights.Message, error] {
 		}
 		r := c.l.w.chance.of(c.l.name, "events")
 		type source struct {
-			*hub.Session
+			wire.Session
 			life context.Context
 		}
-		s, err := session(ctx, c, "events", 0, func(ctx context.Context, s *hub.Session) (source, error) {
+		s, err := session(ctx, c, "events", 0, func(ctx context.Context, s wire.Session) (source, error) {
 			return source{s, ctx.Value(lifeKey{}).(context.Context)}, nil
 		})
 		if err != nil {
@@ -472,7 +472,7 @@ func (b blobs) carry(ctx context.Context, what string, args any, f func(ctx cont
 			list []storage.Blob
 			errs []error
 		}
-		a, err := session(ctx, b.c, what, args, func(ctx context.Context, s *hub.Session) (a answer, err error) {
+		a, err := session(ctx, b.c, what, args, func(ctx context.Context, s wire.Session) (a answer, err error) {
 			a.list, a.errs = copied(f(ctx, s.Blobs()))
 			return a, nil
 		})
@@ -510,7 +510,7 @@ func (b blobs) Put(ctx context.Context, class storage.Class, list []storage.Blob
 		list[i].Data = append([]byte(nil), list[i].Data...) // it may arrive after we have gone
 	}
 	list = append([]storage.Blob(nil), list...)
-	_, err := session(ctx, b.c, "put", refs, func(ctx context.Context, s *hub.Session) (struct{}, error) {
+	_, err := session(ctx, b.c, "put", refs, func(ctx context.Context, s wire.Session) (struct{}, error) {
 		return struct{}{}, s.Blobs().Put(ctx, class, list)
 	})
 	return storageError(ctx, err)
@@ -519,7 +519,7 @@ func (b blobs) Put(ctx context.Context, class storage.Class, list []storage.Blob
 // Missing implements storage.Blobs.
 func (b blobs) Missing(ctx context.Context, refs, dst []storage.Ref) ([]storage.Ref, error) {
 	refs = append([]storage.Ref(nil), refs...)
-	missing, err := session(ctx, b.c, "missing", refs, func(ctx context.Context, s *hub.Session) ([]storage.Ref, error) {
+	missing, err := session(ctx, b.c, "missing", refs, func(ctx context.Context, s wire.Session) ([]storage.Ref, error) {
 		return s.Blobs().Missing(ctx, refs, nil)
 	})
 	return append(dst, missing...), storageError(ctx, err)

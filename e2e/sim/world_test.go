@@ -115,12 +115,16 @@ func run(t *testing.T, seed uint64) outcome {
 		w.chance.start = w.start
 		ctx, stop := context.WithCancel(context.Background())
 		w.ctx = ctx
+		w.healed = true // until the hub has started
 		w.faults = drawFaults(w.rng)
 		w.faults.kernels = seed%10 == 6
 		w.hubs = newHubs(w)
 		for _, h := range w.hubs.nodes {
 			h.begin()
 		}
+		w.mu.Lock()
+		w.healed = false
+		w.mu.Unlock()
 		watchdog := time.AfterFunc(faultyFor+healedFor+5*time.Minute, func() {
 			panic(fmt.Sprintf("seed %d does not end: %v %v", seed, w.wrong, w.stuck()))
 		})
@@ -130,6 +134,7 @@ func run(t *testing.T, seed uint64) outcome {
 		}
 		stop()
 		w.bg.Wait()
+		w.hubs.group.Settle() // the garbage collector may have been at work
 		watchdog.Stop()
 	})
 	o := outcome{seed: seed, hash: w.chance.hash, steps: w.chance.count, ops: len(w.events), faults: w.faults}
@@ -214,7 +219,7 @@ func (w *world) end(now map[int]loss) {
 		p := n.process
 		n.process = nil
 		n.mu.Unlock()
-		if err := p.spoke.Close(w.ctx); err != nil {
+		if err := p.server.Close(w.ctx); err != nil {
 			w.fail("%s does not stop cleanly: %v", n.name, err)
 		}
 	}
@@ -259,7 +264,8 @@ func (n *node) loss() loss {
 // stuck lists the operations under way.
 func (w *world) stuck() (out []string) {
 	for _, h := range w.hubs.nodes {
-		if e, _ := h.process(); e.Status().Rights.Leading {
+		node, _ := h.process()
+		if e, err := node.Engine(w.hubs.info.Name); err == nil && e.Status().Rights.Leading {
 			out = append(out, fmt.Sprintf("hub%d: %+v;", h.i, e.Status().Rights))
 		}
 	}
