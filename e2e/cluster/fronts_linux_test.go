@@ -256,6 +256,7 @@ func frontEnds(t *testing.T, seed uint64) {
 		dir := filepath.Join(w.Dir, site+"-mnt")
 		must(t, n.Mount(t.Context(), dir))
 		mounts = append(mounts, dir)
+		must(t, os.Mkdir(filepath.Join(dir, site), 0o755))
 		workers = append(workers,
 			add(dialS3(t, w, n), "", put, put, copyKey, remove),
 			add(dialNFS(t, n), "", rename, rename, rename, remove),
@@ -306,9 +307,10 @@ func frontEnds(t *testing.T, seed uint64) {
 	}
 }
 
-// renameToAndFro returns a step that renames a file which nobody else touches, so that no rename may fail.
-func renameToAndFro(t *testing.T, p protocol, name string) func() error {
-	from, to := name+".a", name+".b"
+// renameToAndFro returns a step that renames a file in a directory which nobody else uses. So no rename may fail, and
+// each is sent to the hub at once, even if that is paused.
+func renameToAndFro(t *testing.T, p protocol, dir string) func() error {
+	from, to := dir+"/a", dir+"/b"
 	must(t, p.do(harness.FileOp{Kind: harness.Overwrite, Path: from}).Err())
 	return func() error {
 		defer func() { from, to = to, from }()

@@ -1,6 +1,7 @@
 package mutants
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -100,8 +101,8 @@ func TestApply(t *testing.T) {
 // seedOf finds the seed a simulation was at: all of them name it in what they say last.
 var seedOf = regexp.MustCompile(`seed[ =](\d+)`)
 
-// failures finds the start of what a failed test has logged.
-var failures = regexp.MustCompile(`(?m)(^ +\w+_test\.go:\d+: .*\n){1,8}`)
+// failure finds the start of what a test has logged.
+var failure = regexp.MustCompile(`(?m)(^ +\w+_test\.go:\d+: .*\n){1,8}`)
 
 // TestMutants runs each mutant until it is caught. SPOKEFS_MUTANTS is "all", which writes the table, or a
 // pattern of names.
@@ -174,7 +175,7 @@ func (m *mutant) run(t *testing.T) string {
 	if err == nil {
 		return "not caught"
 	}
-	t.Logf("%s fails with:\n%s", m.name, failures.Find(out))
+	t.Logf("%s fails with:\n%s", m.name, failure.Find(out[bytes.LastIndex(out, []byte("=== RUN"))+1:]))
 	if seeds := seedOf.FindAllSubmatch(out, -1); seeds != nil {
 		return m.control(string(seeds[len(seeds)-1][1]))
 	}

@@ -78,10 +78,16 @@ func (all portmapper) answer(b, record []byte, local netip.Addr) (reply []byte, 
 		out.u32(all.port(program, version, protocol, false))
 	case c.procedure == 3, c.procedure == 9 && c.version == 4: // GETADDR, GETVERSADDR
 		program, version, network, dialed := in.u32(), in.u32(), in.name(), in.name()
-		if a, ok := hostOfUniversal(dialed); ok && !a.IsUnspecified() {
-			local = a // behind NAT, only the client knows the address at which it reaches us
+		port := all.port(program, version, protocols[network], c.procedure == 9)
+		a, ok := hostOfUniversal(dialed)
+		switch { // behind NAT, only the client knows the address and port at which it reaches us
+		case !ok || a.IsUnspecified():
+			out.name(universalAddress(local, port))
+		case program == programPortmap && port != 0:
+			out.name(dialed)
+		default:
+			out.name(universalAddress(a, port))
 		}
-		out.name(universalAddress(local, all.port(program, version, protocols[network], c.procedure == 9)))
 	case c.procedure == 4: // DUMP
 		all.dump(&out, v2, local)
 	default:

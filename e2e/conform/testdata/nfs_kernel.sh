@@ -103,7 +103,7 @@ if touch /tmp/a/repo/root 2>/dev/null; then echo 'squashed root wrote in a 0755 
 [ "$(stat -c %u /tmp/a/byroot)" = 65534 ]
 step tools
 rpcinfo -p $SERVER | grep nlockmgr
-rpcinfo -t $SERVER nfs | grep 'version 3 ready'
+rpcinfo -T tcp $SERVER nfs 3 | grep 'version 3 ready'
 showmount -e $SERVER | grep '^/main '
 
 step locks are refused without nolock
