@@ -41,9 +41,11 @@ test: build ## install what the tests need, run all but the end-to-end suites
 e2e: build ## real processes, mounts and clients
 	tools=$$(e2e/tools.sh) && eval "$$tools" && $(GO) test -count=1 -p 1 -timeout 1h $$($(GO) list ./... | grep -E '$(SLOW)')
 
-FAULTS = Chaos|FiveVoters|RandomKills|Storm|HubLeaderIsKilled|HeldFiles|StaleOK|FailAfter|FUSELocks|FUSEModeBits|NFSRequestsAgain
+FAULTS = Chaos|FiveVoters|RandomKills|Storm|HubLeaderIsKilled|HeldFiles|StaleOK|FailAfter|FUSELocks|FUSEModeBits|NFSRequestsAgain|$(CLIENTS)
+# The front ends with real clients and outside suites.
+CLIENTS = FrontEndsAreLinearizable|FUSEPosix|FUSECalls|FUSESharedMap|FUSEOnAnOlderKernel|NFSKernelClient|KernelNFSReadsADataSet|S3$$|Versitygw
 
-faults: ## the part of e2e that CI has time for: hub nodes and spokes under faults, locks, requests sent again
+faults: ## the part of e2e that CI has time for: hub nodes and spokes under faults, real clients, outside suites
 	tools=$$(e2e/tools.sh) && eval "$$tools" && $(GO) test -count=1 -p 1 -timeout 20m -run '^Test($(FAULTS))' ./e2e/cluster ./e2e/conform
 
 chaos: ## the long runs between real processes: random kills for 20 minutes, two sites in one directory for 10
