@@ -13,12 +13,13 @@ const headSteps = 64
 type thinking struct {
 	time  time.Duration
 	bytes int64
+	reads int64
 }
 
 func (t *thinking) add(gap time.Duration, bytes, fileSize int64) {
-	t.time, t.bytes = t.time+gap, t.bytes+bytes
+	t.time, t.bytes, t.reads = t.time+gap, t.bytes+bytes, t.reads+1
 	if t.bytes > 16*fileSize { // forget, so that a new pace can take over
-		t.time, t.bytes = t.time/2, t.bytes/2
+		t.time, t.bytes, t.reads = t.time/2, t.bytes/2, t.reads/2
 	}
 }
 
@@ -47,11 +48,16 @@ func (p *Planner) headsFor(s *dataSet) int64 {
 	}
 	forReadAhead := min(max(s.share/8, 2*p.link.Window(true)), s.share/3)
 	budget := float64(s.share - forReadAhead)
-	needed := p.link.Latency() * 3 / 2
-	if s.heads > 0 {
-		needed /= 2
+	head := budget / float64(len(s.files))
+	if s.heads > 0 { // so that a job near the limits does not change back and forth
+		head *= 1.5
 	}
-	if s.thinking.over(budget/float64(len(s.files))) < needed {
+	// A head must last longer than a fetch takes, and for more than the first read.
+	if s.thinking.over(head) < p.link.Latency()*3/2 || head*float64(s.thinking.reads) < 2*float64(s.thinking.bytes) {
+		return 0
+	}
+	// Where the link is the limit, whole files are better: they need no room for read-ahead, and keep the link busy.
+	if bandwidth, _ := p.link.Measured(); s.pace.peak*(1-budget/wanted) > 0.95*float64(bandwidth) {
 		return 0
 	}
 	return int64(headSteps * budget / wanted)
