@@ -37,6 +37,7 @@ type Trace struct {
 }
 
 // LimitDemand slows a trace down, if need be, until its jobs together read at most rate bytes per second.
+// Lead stays as it is, since a longer one would hide every miss.
 func (t *Trace) LimitDemand(rate float64) {
 	if len(t.Reads) == 0 {
 		return
@@ -47,7 +48,6 @@ func (t *Trace) LimitDemand(rate float64) {
 		bytes, first, last = bytes+r.Length, min(first, r.Time), max(last, r.Time)
 	}
 	factor := max(1, float64(bytes)/rate/max(last-first, time.Millisecond).Seconds())
-	t.Lead = time.Duration(float64(t.Lead) * factor)
 	for i := range t.Reads {
 		t.Reads[i].Time = first + time.Duration(float64(t.Reads[i].Time-first)*factor)
 	}

@@ -192,7 +192,7 @@ func TestLimitDemandSlowsOnlyWhatIsFaster(t *testing.T) {
 	trace := &Trace{Lead: 100 * ms, Reads: []Read{{Time: time.Second, Length: 4e6}, {Time: 2 * time.Second, Length: 4e6}}}
 	trace.LimitDemand(10e6)
 	trace.LimitDemand(2e6)
-	if trace.Lead != 400*ms || trace.Reads[0].Time != time.Second || trace.Reads[1].Time != 5*time.Second {
+	if trace.Lead != 100*ms || trace.Reads[0].Time != time.Second || trace.Reads[1].Time != 5*time.Second {
 		t.Errorf("got %+v, want it four times as slow", trace)
 	}
 }
