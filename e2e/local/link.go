@@ -10,16 +10,18 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke"
+	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
-// Link is the way of a spoke's metadata to the hub, which takes time and can be severed; chunks travel at once.
+// Link carries the metadata of a spoke to the hub. It takes time and can be severed. Chunks arrive at once by default.
 // It is meant for a testing/synctest bubble, where leases run out at no cost. It implements spoke.Connector.
 type Link struct {
 	beside
-	rtt     time.Duration
-	severed atomic.Bool
-	denied  atomic.Bool
+	rtt         time.Duration
+	slowContent atomic.Bool
+	severed     atomic.Bool
+	denied      atomic.Bool
 }
 
 // Far starts a Volatile spoke behind a Link.
@@ -39,6 +41,9 @@ func (l *Link) Heal() { l.severed.Store(false) }
 
 // Deny says whether Denied takes the place of all messages, as when a grant is withdrawn.
 func (l *Link) Deny(on bool) { l.denied.Store(on) }
+
+// DelayContent makes fetches of content take a round trip too, from the next session on.
+func (l *Link) DelayContent() { l.slowContent.Store(true) }
 
 // cross takes one message over the link.
 func (l *Link) cross() error {
@@ -67,6 +72,9 @@ func (l *Link) trip(call func() error) error {
 func (l *Link) Connect(ctx context.Context, old namespace.Ticket) (link spoke.Link, err error) {
 	err = l.trip(func() error { link, err = l.beside.Connect(ctx, old); return err })
 	link.Hub = farHub{link.Hub, l}
+	if l.slowContent.Load() {
+		link.Blobs = farBlobs{link.Blobs, l}
+	}
 	return link, err
 }
 
@@ -139,4 +147,22 @@ func (h farHub) Events(ctx context.Context) iter.Seq2[rights.Message, error] {
 			}
 		}
 	}
+}
+
+// farBlobs is content behind a Link. Only fetches are delayed.
+type farBlobs struct {
+	storage.Blobs
+	l *Link
+}
+
+// Fetch implements storage.Blobs.
+func (b farBlobs) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
+	time.Sleep(b.l.rtt)
+	return b.Blobs.Fetch(ctx, c, refs)
+}
+
+// FetchRange implements storage.Blobs.
+func (b farBlobs) FetchRange(ctx context.Context, c storage.Class, root storage.Ref, off, n int64) iter.Seq2[storage.Blob, error] {
+	time.Sleep(b.l.rtt)
+	return b.Blobs.FetchRange(ctx, c, root, off, n)
 }

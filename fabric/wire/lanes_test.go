@@ -137,3 +137,17 @@ func TestTransfersShareOut(t *testing.T) {
 		}
 	}
 }
+
+func TestDemandNeverSharesAConnectionWithPrefetch(t *testing.T) {
+	n := &hubNode{lanes: []*lane{{}, {}, {}}}
+	for range 100 {
+		if l := n.pickLane(storage.Demand); l.ahead.Load() > 0 {
+			t.Fatal("a demand read got a connection that carries a prefetch")
+		}
+		for _, c := range []storage.Class{storage.Prefetch, storage.ReadAhead} {
+			if n.pickLane(c) == n.lanes[0] {
+				t.Fatalf("class %v got the connection that is kept for demand reads", c)
+			}
+		}
+	}
+}

@@ -4,6 +4,9 @@ import (
 	"archive/zip"
 	"bytes"
 	"encoding/binary"
+	"encoding/json"
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 
@@ -75,4 +78,30 @@ func FuzzParse(f *testing.F) {
 			}
 		}
 	})
+}
+
+// testdata/generate.py wrote the files with pyarrow, NumPy and safetensors.
+func TestParseRealFiles(t *testing.T) {
+	load := func(name string) []byte {
+		data, err := os.ReadFile(filepath.Join("testdata", name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return data
+	}
+	var members map[string][][3]int64
+	if err := json.Unmarshal(load("members.json"), &members); err != nil || len(members) != 3 {
+		t.Fatalf("%d files, %v", len(members), err)
+	}
+	for name, want := range members {
+		file := load(name)
+		got, err := Parse(prefetch.KindOf(name), bytes.NewReader(file), int64(len(file)))
+		// A zip member's local header may be longer than the index says, so its length is close but not exact.
+		same := slices.EqualFunc(got, want, func(m Member, w [3]int64) bool {
+			return m.Off == w[0] && int64(m.Column) == w[2] && (m.Len == w[1] || name == "sample.npz" && m.Len < w[1] && m.Len >= w[1]-32)
+		})
+		if err != nil || !same {
+			t.Errorf("%s: got %v, %v; want %v", name, got, err, want)
+		}
+	}
 }

@@ -1,0 +1,68 @@
+package spoke_test
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"testing"
+
+	"github.com/spokefs/spokefs/e2e/local"
+	"github.com/spokefs/spokefs/fabric"
+)
+
+// Each case makes the calls that a front end makes for a file that nobody at its site has read.
+func TestAColdSmallFileCostsOneRoundTrip(t *testing.T) {
+	read := func(s *farSite, ino fabric.Ino, p []byte, off int) {
+		f, err := s.fs().Open(s.t.Context(), ino, fabric.OpenRead)
+		s.must(err)
+		_, err = f.ReadAt(s.t.Context(), p, int64(off))
+		s.must(err)
+		s.must(f.Close(s.t.Context()))
+	}
+	inPieces := func(s *farSite, p []byte) { // NFS has no open, so each READ opens the file
+		ino := s.ino("set/file")
+		for off := 0; off < len(p); off += 32 << 10 {
+			read(s, ino, p[off:min(len(p), off+32<<10)], off)
+		}
+	}
+	whole := func(s *farSite, p []byte) { read(s, s.ino("set/file"), p, 0) }
+	lookUpDirectory := func(s *farSite) { s.ino("set") }
+	list := func(s *farSite) {
+		for _, err := range s.fs().ReadDir(s.t.Context(), s.ino("set"), fabric.Pos{}) {
+			s.must(err)
+		}
+	}
+	for name, c := range map[string]struct {
+		before func(*farSite)
+		read   func(*farSite, []byte)
+	}{
+		"FUSE":                 {lookUpDirectory, whole},
+		"FUSE after a listing": {list, whole},
+		"NFS":                  {lookUpDirectory, inPieces},
+		"NFS after a listing":  {list, inPieces},
+		"S3": {func(*farSite) {}, func(s *farSite, p []byte) {
+			path, err := s.fs().Walk(s.t.Context(), fabric.RootIno, []string{"set", "file"})
+			s.must(err)
+			read(s, path[1].Ino, p, 0)
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			for _, size := range []int{1000, 100_000, 250_000} {
+				twoSites(t, fabric.Policy{}, func(t *testing.T, _ *local.Hub, a, b *farSite) {
+					want, got := make([]byte, size), make([]byte, size)
+					rand.NewChaCha8([32]byte{}).Read(want)
+					a.mkdir("set")
+					a.sync(a.add("set/file", string(want)))
+					list(b) // takes the write rights back from the writer
+					b.DelayContent()
+					b.crash(100)
+					_, err := b.fs().Stat(t.Context(), fabric.RootIno)
+					b.must(err)
+					c.before(b)
+					if n := trips(func() { c.read(b, got) }); n != 1 || !bytes.Equal(got, want) {
+						t.Errorf("%d bytes took %d round trips, want 1; right bytes: %v", size, n, bytes.Equal(got, want))
+					}
+				})
+			}
+		})
+	}
+}
