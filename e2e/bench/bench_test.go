@@ -26,7 +26,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-var form = regexp.MustCompile(`^figure F[0-9]+ (-|[0-9.]+) [A-Za-z/]+ target(<=|>=)[0-9.]+ (ok|short|unmeasured: .+)( [a-z]+=[0-9]+)*( peer absent)?$`)
+var form = regexp.MustCompile(`^figure [a-z][a-z0-9-]+ (-|[0-9.]+) [A-Za-z/]+ target(<=|>=)[0-9.]+ (ok|short|unmeasured: .+)( [a-z]+=[0-9]+)*( peer absent)?$`)
 
 // The whole benchmark on a tiny data set: all lines are there and well formed; what is read is held
 // against its hash within.
@@ -48,7 +48,7 @@ func TestRun(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := []string{"F1", "F2", "F3", "F4", "F5", "F6", "F7", "F8", "F10", "F11", "F13", "F14", "F15", "F16", "F17"}
+	want := reportOrder
 	var got []string
 	for _, l := range r.Lines() {
 		if !form.MatchString(l) {
@@ -61,7 +61,7 @@ func TestRun(t *testing.T) {
 	}
 	for _, f := range r.figures {
 		for _, c := range f.conditions {
-			if c.absent == "" && c.value <= 0 && c.target != 0 || f.id == "F14" && c.value != 0 {
+			if c.absent == "" && c.value <= 0 && c.target != 0 || f.id == lostFsyncs && c.value != 0 {
 				t.Errorf("%s, %s: %v", f.id, c.what, c.value)
 			}
 		}
@@ -70,16 +70,16 @@ func TestRun(t *testing.T) {
 
 func TestLines(t *testing.T) {
 	for want, f := range map[string]figure{
-		"figure F3 1.27 ratio target>=1 ok": {id: "F3", conditions: []condition{{value: 1.27, unit: "ratio", target: 1}}},
+		"figure warm-nfs-read 1.27 ratio target>=1 ok": {id: warmNFSRead, conditions: []condition{{value: 1.27, unit: "ratio", target: 1}}},
 		// The condition that misses most speaks, whichever way its target lies.
-		"figure F6 0.50 busy target>=0.95 short": {id: "F6", conditions: []condition{
+		"figure first-copy 0.50 busy target>=0.95 short": {id: firstCopy, conditions: []condition{
 			{value: 1.2, unit: "ratio", target: 1.03, most: true}, {value: 0.5, unit: "busy", target: 0.95}}},
-		"figure F4 0.80 ratio target>=0.70 ok peer absent": {id: "F4", conditions: []condition{
+		"figure warm-small-files 0.80 ratio target>=0.70 ok peer absent": {id: warmSmallFiles, conditions: []condition{
 			{value: 0.8, unit: "ratio", target: 0.7}, {unit: "ratio", target: 3, peer: true, absent: noPeer}}},
-		"figure F10 9000 creates/s target>=8000 short voters=1": {id: "F10", note: "voters=1", conditions: []condition{{value: 9000, unit: "creates/s", target: 8000}}},
-		"figure F8 - ms target<=55 unmeasured: not root":        {id: "F8", conditions: []condition{{unit: "ms", target: 55, most: true, absent: "not root"}}},
-		"figure F6 1.0341 ratio target<=1.03 short":             {id: "F6", conditions: []condition{{value: 1.0341, unit: "ratio", target: 1.03, most: true}}},
-		"figure F1 3 allocs target<=0 short":                    {id: "F1", conditions: []condition{{value: 3, unit: "allocs", most: true}}},
+		"figure create-rate 9000 creates/s target>=8000 short voters=1": {id: createRate, note: "voters=1", conditions: []condition{{value: 9000, unit: "creates/s", target: 8000}}},
+		"figure cold-first-byte - ms target<=55 unmeasured: not root":   {id: coldFirstByte, conditions: []condition{{unit: "ms", target: 55, most: true, absent: "not root"}}},
+		"figure first-copy 1.0341 ratio target<=1.03 short":             {id: firstCopy, conditions: []condition{{value: 1.0341, unit: "ratio", target: 1.03, most: true}}},
+		"figure cached-read 3 allocs target<=0 short":                   {id: cachedRead, conditions: []condition{{value: 3, unit: "allocs", most: true}}},
 	} {
 		if got := f.line(); got != want || !form.MatchString(got) {
 			t.Errorf("%q, want %q", got, want)

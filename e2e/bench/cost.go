@@ -14,7 +14,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// cost is F15: the requests to the bucket for small files, which nobody syncs, and for a large file
+// cost measures bucket-requests: the requests to the bucket for small files, which nobody syncs, and for a large file
 // that is read where nothing of it is cached. Both are counts, so they depend on no clock but the
 // spoke's patience with a file that comes alone.
 func (b *bench) cost(ctx context.Context) error {
@@ -33,7 +33,7 @@ func (b *bench) cost(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	b.report.figure(figure{id: "F15", what: "requests to the bucket", conditions: []condition{
+	b.report.figure(figure{id: bucketRequests, what: "requests to the bucket", conditions: []condition{
 		{what: "per TiB of files of 64 KiB on average", value: perTiB, unit: "requests/TiB", target: 90_000, most: true},
 		{what: "GETs for a file of 1 GiB that is nowhere cached", value: gets, unit: "requests", target: 80, most: true},
 	}})

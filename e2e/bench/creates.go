@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// creates tells how many empty files a hub of one node makes, durable when they are answered; F10 is
+// creates tells how many empty files a hub of one node makes, durable when they are answered; create-rate is
 // that of three.
 func (b *bench) creates(ctx context.Context) error {
 	b.say("creates")

@@ -1,7 +1,7 @@
 // Package bench measures spokefs against the figures it is to reach, with real processes and real
 // clients: `make bench`. It prints one line per figure,
 //
-//	figure F3 1.27 ratio target>=1.00 ok
+//	figure warm-nfs-read 1.27 ratio target>=1.00 ok
 //
 // and writes them, with what they were made from, to docs/benchmarks.md.
 //

@@ -19,17 +19,17 @@ const (
 	longRTT  = 150 * time.Millisecond
 )
 
-// distant measures what crosses a link: F6 to F8, and F16.
+// distant runs the benchmarks that cross a link: first-copy, edited-copy, cold-first-byte and remote-small-files.
 func (b *bench) distant(ctx context.Context) error {
-	f6 := figure{id: "F6", what: "first copy over the WAN, FUSE, 16 readers in the order of the listing"}
-	f7 := figure{id: "F7", what: "second, edited version over the WAN, as a tree of its own"}
-	f8 := figure{id: "F8", what: "cold first byte at 40 ms RTT, one path component"}
-	f16 := figure{id: "F16", what: "F4's second epoch with the hub 40 ms away", conditions: []condition{{what: "against a spoke beside the hub", unit: "ratio", target: 0.95}}}
+	first := figure{id: firstCopy, what: "first copy over the WAN, FUSE, 16 readers in the order of the listing"}
+	edited := figure{id: editedCopy, what: "second, edited version over the WAN, as a tree of its own"}
+	latency := figure{id: coldFirstByte, what: "cold first byte at 40 ms RTT, one path component"}
+	epochs := figure{id: remoteSmallFiles, what: "the second epoch of warm-small-files with the hub 40 ms away", conditions: []condition{{what: "against a spoke beside the hub", unit: "ratio", target: 0.95}}}
 	if b.unlinked != nil {
-		f6.conditions = []condition{{what: "bytes against unique compressed chunks", unit: "ratio", target: 1.03, most: true}}
-		f7.conditions = []condition{{what: "bytes against new unique compressed chunks", unit: "ratio", target: 1.1, most: true}}
-		f8.conditions = []condition{{what: "names leased", unit: "ms", target: 55, most: true}}
-		for _, f := range []figure{f6, f7, f8, f16} {
+		first.conditions = []condition{{what: "bytes against unique compressed chunks", unit: "ratio", target: 1.03, most: true}}
+		edited.conditions = []condition{{what: "bytes against new unique compressed chunks", unit: "ratio", target: 1.1, most: true}}
+		latency.conditions = []condition{{what: "names leased", unit: "ms", target: 55, most: true}}
+		for _, f := range []figure{first, edited, latency, epochs} {
 			f.conditions[0].absent = b.unlinked.Error()
 			b.report.figure(f)
 		}
@@ -60,30 +60,30 @@ func (b *bench) distant(ctx context.Context) error {
 		}
 		c, err := b.copy(ctx, far, part)
 		if err == nil {
-			err = b.resident(far, fmt.Sprintf("F6, %v RTT", rtt))
+			err = b.resident(far, fmt.Sprintf("first-copy, %v RTT", rtt))
 		}
 		if err != nil {
 			return err
 		}
 		t.add(fmt.Sprintf("first copy, %v RTT", rtt), c.cells(least)...)
-		f6.conditions = append(f6.conditions,
+		first.conditions = append(first.conditions,
 			condition{what: fmt.Sprintf("bytes against unique compressed chunks, %v RTT", rtt), value: c.mb / (float64(least) / 1e6), unit: "ratio", target: 1.03, most: true},
 			condition{what: fmt.Sprintf("link busy, %v RTT", rtt), value: c.busy, unit: "busy", target: 0.95})
 	}
-	b.report.figure(f6)
-	if err := b.second(ctx, far, bound, part, t, &f7); err != nil {
+	b.report.figure(first)
+	if err := b.second(ctx, far, bound, part, t, &edited); err != nil {
 		return err
 	}
-	if err := errors.Join(b.farEpochs(ctx, far, f16), b.retire(far)); err != nil {
+	if err := errors.Join(b.farEpochs(ctx, far, epochs), b.retire(far)); err != nil {
 		return err
 	}
-	return b.firstBytes(ctx, &f8)
+	return b.firstBytes(ctx, &latency)
 }
 
-// farEpochs is F16: shuffled epochs over the small files that crossed the link, there and at a spoke
+// farEpochs measures remote-small-files: shuffled epochs over the small files that crossed the link, there and at a spoke
 // beside the hub in turns, pages dropped. The first of each does not count. They are many, since
 // the difference to be told is smaller than that of two epochs at one spoke.
-func (b *bench) farEpochs(ctx context.Context, far *process, f16 figure) error {
+func (b *bench) farEpochs(ctx context.Context, far *process, epochs figure) error {
 	b.say("epochs, far and near")
 	near, err := b.spoke(ctx, b.home)
 	if err != nil {
@@ -105,9 +105,9 @@ func (b *bench) farEpochs(ctx context.Context, far *process, f16 figure) error {
 		}
 	}
 	rate := median(rates[0][1:])
-	f16.conditions[0].value = rate / median(rates[1][1:])
-	f16.conditions = append(f16.conditions, versus("JuiceFS as far away", rate, b.juice.far, 50), versus("rclone mount beside its store, as for F4", rate, b.rcloneFiles, 5))
-	b.report.figure(f16)
+	epochs.conditions[0].value = rate / median(rates[1][1:])
+	epochs.conditions = append(epochs.conditions, versus("JuiceFS as far away", rate, b.juice.far, 50), versus("rclone mount beside its store, as for warm-small-files", rate, b.rcloneFiles, 5))
+	b.report.figure(epochs)
 	return b.retire(near)
 }
 
@@ -166,7 +166,7 @@ func folders(files []*file) (out []string) {
 }
 
 // second writes the edited version at the hub and reads it at the spoke that has the first.
-func (b *bench) second(ctx context.Context, far *process, bound *bound, part []*file, t *table, f7 *figure) error {
+func (b *bench) second(ctx context.Context, far *process, bound *bound, part []*file, t *table, edited *figure) error {
 	b.say("second version")
 	v2, err := edit(b.local, part, 2)
 	if err != nil {
@@ -184,15 +184,15 @@ func (b *bench) second(ctx context.Context, far *process, bound *bound, part []*
 		return err
 	}
 	t.add(fmt.Sprintf("second version, %v RTT", shortRTT), c.cells(least)...)
-	f7.conditions = []condition{{what: "bytes against new unique compressed chunks", value: c.mb / (float64(least) / 1e6), unit: "ratio", target: 1.1, most: true}}
-	b.report.figure(*f7)
+	edited.conditions = []condition{{what: "bytes against new unique compressed chunks", value: c.mb / (float64(least) / 1e6), unit: "ratio", target: 1.1, most: true}}
+	b.report.figure(*edited)
 	return nil
 }
 
-// firstBytes is F8: at new spokes, one after the other, files of the root and a key of S3. The very first
+// firstBytes measures cold-first-byte: at new spokes, one after the other, files of the root and a key of S3. The very first
 // file pays for new connections (TCP begins slowly) and is told apart: cold is a file whose name and
 // bytes are unknown at a spoke that is at work.
-func (b *bench) firstBytes(ctx context.Context, f8 *figure) error {
+func (b *bench) firstBytes(ctx context.Context, latency *figure) error {
 	b.say("first bytes")
 	spokes := min(b.cfg.Spokes, 5)
 	var fresh, cold, leased, keys []float64
@@ -252,12 +252,12 @@ func (b *bench) firstBytes(ctx context.Context, f8 *figure) error {
 	b.report.tables = append(b.report.tables, t)
 	t.add("a new spoke's first file", number(median(fresh)))
 	rtt := float64(shortRTT.Milliseconds())
-	f8.conditions = []condition{
+	latency.conditions = []condition{
 		{what: "names leased, median", value: median(leased), unit: "ms", target: rtt + 15, most: true},
 		{what: "wholly cold, median", value: median(cold), unit: "ms", target: 2*rtt + 15, most: true},
 		{what: "S3 key of three components, cold, median", value: median(keys), unit: "ms", target: 2*rtt + 15, most: true},
 	}
-	b.report.figure(*f8)
+	b.report.figure(*latency)
 	return nil
 }
 

@@ -14,7 +14,7 @@ import (
 
 const (
 	syncers   = 4
-	syncPause = 20 * time.Millisecond // between the files of one: they must not be what F13 measures
+	syncPause = 20 * time.Millisecond // between a writer's files, so that their load does not distort leader-failover
 )
 
 // fsyncs are writers that sync one new file after the other.

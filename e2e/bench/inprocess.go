@@ -15,8 +15,8 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// inProcess measures below the front ends, on a hub and a spoke in this process: F1's allocations and
-// F10.
+// inProcess measures below the front ends, on a hub and a spoke in this process: the allocations of cached-read, and
+// create-rate.
 func (b *bench) inProcess(ctx context.Context) (err error) {
 	b.say("below the front ends")
 	dir := filepath.Join(b.dir, "in")

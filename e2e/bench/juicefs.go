@@ -20,7 +20,7 @@ type juiceRates struct {
 // maxFarFiles bounds an epoch of JuiceFS over the link, where each file takes several round trips.
 const maxFarFiles = 200
 
-// juiceFS measures JuiceFS for F4, F10 and F16, if it and Redis are on the PATH. Its caches are as it comes,
+// juiceFS measures JuiceFS for warm-small-files, create-rate and remote-small-files, if it and Redis are on the PATH. Its caches are as it comes,
 // its objects in a local folder, and its metadata in one Redis that syncs each change.
 func (b *bench) juiceFS(ctx context.Context) (err error) {
 	_, noJuice := exec.LookPath("juicefs")

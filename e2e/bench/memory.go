@@ -16,7 +16,7 @@ const (
 	openStreams = 1000
 )
 
-// resident notes for F17 the most memory that a spoke has had so far.
+// resident records a spoke's peak memory so far, for spoke-memory.
 func (b *bench) resident(n *process, what string) error {
 	p, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.cmd.Process.Pid))
 	if err != nil {
@@ -31,7 +31,7 @@ func (b *bench) resident(n *process, what string) error {
 	return nil
 }
 
-// memory is F17: what the steps before have noted, and a cold spoke at which many streams are open, each
+// memory measures spoke-memory: what the steps before have noted, and a cold spoke at which many streams are open, each
 // reading its own part of the shards.
 func (b *bench) memory(ctx context.Context) error {
 	b.say("%d streams", openStreams)
@@ -45,7 +45,7 @@ func (b *bench) memory(ctx context.Context) error {
 	if err := b.resident(n, fmt.Sprintf("%d open streams by FUSE, cold", openStreams)); err != nil {
 		return err
 	}
-	b.report.figure(figure{id: "F17", what: fmt.Sprintf("a spoke's peak resident memory against its setting of %d MiB", spokeMiB), conditions: b.peaks})
+	b.report.figure(figure{id: spokeMemory, what: fmt.Sprintf("a spoke's peak resident memory against its setting of %d MiB", spokeMiB), conditions: b.peaks})
 	return b.retire(n)
 }
 

@@ -26,7 +26,7 @@ type near struct {
 	reads *table
 }
 
-// nearby measures warm and cold reads through each front end: F1 to F5.
+// nearby measures warm and cold reads through each front end, at a spoke beside the hub.
 func (b *bench) nearby(ctx context.Context) error {
 	n, err := b.spoke(ctx, b.home)
 	if err != nil {
@@ -50,7 +50,7 @@ func (b *bench) nearby(ctx context.Context) error {
 		}
 	}
 	w.s3.idle()
-	return errors.Join(b.resident(n, "F1 to F5"), b.retire(n))
+	return errors.Join(b.resident(n, "the reads beside the hub"), b.retire(n))
 }
 
 // readOnly mounts a portal that nobody writes by, as training data has: the kernel may keep its names.
@@ -74,7 +74,7 @@ func (w *near) readOnly(ctx context.Context) error {
 	}
 }
 
-// readers is how many read at once, but for F4.
+// readers is the number of concurrent readers, except in warm-small-files.
 const readers = 16
 
 // cold reads each third of the small files, and one shard each, by another front end; what is cold for
@@ -210,7 +210,7 @@ func median(v []float64) float64 {
 	return s[len(s)/2]
 }
 
-// quiet is F1: reads of what is held and cached cost nothing upstream. A call costs bytes, so where
+// quiet measures cached-read: reads of what is held and cached cost nothing upstream. A call costs bytes, so where
 // there are no bytes there was no call.
 func (w *near) quiet(ctx context.Context) error {
 	shard := &w.data.shards[0]
@@ -235,14 +235,14 @@ func (w *near) quiet(ctx context.Context) error {
 		}
 		least = min(least, after-before)
 	}
-	w.report.figure(figure{id: "F1", what: "read, leased and cached", conditions: []condition{
+	w.report.figure(figure{id: cachedRead, what: "read, leased and cached", conditions: []condition{
 		{what: fmt.Sprintf("WAN bytes of hub calls and chunks, over %d reads by NFS", n), value: float64(least), unit: "bytes", target: 0, most: true},
 		{what: "a lookup, a stat and a read of 128 KiB, below the front end", value: w.allocs, unit: "allocs", target: 0, most: true},
 	}})
 	return nil
 }
 
-// streams is F2, and the same by S3.
+// streams measures warm-fuse-read, and the same by S3.
 func (w *near) streams(ctx context.Context) error {
 	w.say("streams")
 	shards := refs(w.data.shards)
@@ -252,7 +252,7 @@ func (w *near) streams(ctx context.Context) error {
 	}
 	w.row("FUSE, shards in sequence, warm, pages dropped", l, f, "MB/s")
 	peer := versus("rclone mount (of the FUSE peers the one that a package installs)", f, w.rcloneMB, 2)
-	w.report.figure(figure{id: "F2", what: "warm FUSE sequential read, page cache dropped for both", conditions: []condition{
+	w.report.figure(figure{id: warmFUSERead, what: "warm FUSE sequential read, page cache dropped for both", conditions: []condition{
 		{what: "against the local file system", value: f / l, unit: "ratio", target: 0.9}, peer,
 	}})
 	for _, x := range []struct {
@@ -268,13 +268,13 @@ func (w *near) streams(ctx context.Context) error {
 	return nil
 }
 
-// epochs is F4, and small files by the other front ends.
+// epochs measures warm-small-files, and small files by the other front ends.
 func (w *near) epochs(ctx context.Context) error {
 	w.say("small files")
 	small := refs(w.data.small)
 	const eight = 8
 	var peers []condition
-	f4 := figure{id: "F4", what: "warm small files over FUSE, 8 readers, page cache dropped for both"}
+	fig := figure{id: warmSmallFiles, what: "warm small files over FUSE, 8 readers, page cache dropped for both"}
 	for _, x := range []struct {
 		name string
 		r    mounted
@@ -287,10 +287,10 @@ func (w *near) epochs(ctx context.Context) error {
 			peers = []condition{versus("JuiceFS, "+x.name, f, w.juice.near, 3), versus("rclone mount, "+x.name, f, w.rcloneFiles, 6)}
 		}
 		w.row("FUSE, "+x.name+", small files, 8 readers, warm, pages dropped", l, f, "files/s")
-		f4.conditions = append(f4.conditions, condition{what: "against the local file system, " + x.name, value: f / l, unit: "ratio", target: 0.7})
+		fig.conditions = append(fig.conditions, condition{what: "against the local file system, " + x.name, value: f / l, unit: "ratio", target: 0.7})
 	}
-	f4.conditions = append(f4.conditions, peers...)
-	w.report.figure(f4)
+	fig.conditions = append(fig.conditions, peers...)
+	w.report.figure(fig)
 	for _, x := range []struct {
 		name string
 		r    reader

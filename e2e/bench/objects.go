@@ -8,7 +8,7 @@ import (
 	"github.com/zeebo/xxh3"
 )
 
-// objects is F5: ranges of a shard by S3, and listings, against other servers of the same bytes.
+// objects measures warm-s3-read: ranges of a shard by S3, and listings, against other servers of the same bytes.
 func (w *near) objects(ctx context.Context) error {
 	w.say("S3")
 	peers, closePeers, err := w.s3Peers(ctx)
@@ -56,7 +56,7 @@ func (w *near) objects(ctx context.Context) error {
 			}
 		}
 	}
-	f := figure{id: "F5", what: "S3 of cached data, against the best of MinIO and versitygw"}
+	f := figure{id: warmS3Read, what: "S3 of cached data, against the best of MinIO and versitygw"}
 	for i, what := range []string{"GET of 64 MiB ranges", "GET of 1 MiB ranges, 8 at once", "LIST"} {
 		c := condition{what: what, unit: "ratio", target: []float64{1, 1, 2}[i], peer: true, absent: noPeer}
 		if len(peers) > 0 {

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// pipelines is F3: one connection with 16 READs under way, of pages that are in the server's page
+// pipelines measures warm-nfs-read: one connection with 16 READs under way, of pages that are in the server's page
 // cache, against other servers of the same bytes.
 func (w *near) pipelines(ctx context.Context) error {
 	w.say("pipelined NFS reads")
@@ -41,7 +41,7 @@ func (w *near) pipelines(ctx context.Context) error {
 			}
 		}
 	}
-	f := figure{id: "F3", what: "warm NFS read over one connection, pipelined"}
+	f := figure{id: warmNFSRead, what: "warm NFS read over one connection, pipelined"}
 	for _, s := range servers {
 		t.add(s.name, number(rates[fmt.Sprint(s.name, 1<<20)]), number(rates[fmt.Sprint(s.name, 128<<10)]), number(s.cpu/s.gb))
 	}

@@ -12,9 +12,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// rclone measures rclone mount as F2 and F4 measure us: a full cache on the same disk, over a versitygw
+// rclone measures rclone mount as warm-fuse-read and warm-small-files measure us: a full cache on the same disk, over a versitygw
 // of the same files. Its listings are trusted for ever, which makes it fast and stale. Small files are
-// those that cross the link for F6, since it takes long to fill.
+// those that cross the link for first-copy, since it takes long to fill.
 func (w *near) rclone(ctx context.Context) (err error) {
 	program, lookErr := exec.LookPath("rclone")
 	gateway := os.Getenv("SPOKEFS_VERSITYGW")

@@ -1,7 +1,6 @@
 package bench
 
 import (
-	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -82,7 +81,7 @@ func number(v float64) string {
 	return strconv.FormatFloat(v, 'f', digits, 64)
 }
 
-// figure is one of the figures to reach.
+// figure is the result of one named benchmark, with its targets.
 type figure struct {
 	id         string
 	what       string
@@ -158,10 +157,10 @@ func (r *Report) Lines() []string {
 	return out
 }
 
-// figure adds one, in the order of their numbers.
+// figure adds a benchmark's result, keeping the order of reportOrder.
 func (r *Report) figure(f figure) {
 	r.figures = append(r.figures, f)
-	slices.SortFunc(r.figures, func(a, b figure) int { return cmp.Or(len(a.id)-len(b.id), cmp.Compare(a.id, b.id)) })
+	slices.SortFunc(r.figures, func(a, b figure) int { return slices.Index(reportOrder, a.id) - slices.Index(reportOrder, b.id) })
 }
 
 // WriteTo writes the report as a part of a Markdown page.

@@ -16,7 +16,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/system"
 )
 
-// The tree of F11, at scale 1, and the links that it is unpacked behind.
+// The tree of remote-unpack, at scale 1, and the links that it is unpacked behind.
 const (
 	treeFiles  = 5000
 	treeFanOut = 50 // files in a directory
@@ -33,12 +33,12 @@ type unpacker struct {
 	run func(ctx context.Context, spoke *harness.Node, dir string) (time.Duration, error)
 }
 
-// unpacking is the world of F11, in whose folder are tree, a git repository, and tree.tar.
+// unpacking is the setup of remote-unpack. Its directory holds tree, a git repository, and tree.tar.
 type unpacking struct {
 	*harness.World
 }
 
-// unpack measures F11: real tar and git behind a short link and a long one.
+// unpack measures remote-unpack: real tar and git behind a short link and a long one.
 func (b *bench) unpack(ctx context.Context) (err error) {
 	w, err := harness.NewWorld(b.cfg.Binary, portal)
 	if err != nil {
@@ -49,7 +49,7 @@ func (b *bench) unpack(ctx context.Context) (err error) {
 	if err := u.prepare(ctx, files); err != nil {
 		return err
 	}
-	f11 := figure{id: "F11", what: fmt.Sprintf("%d small files made at %v RTT, against the same at %v", files, farRTT, nearRTT)}
+	fig := figure{id: remoteUnpack, what: fmt.Sprintf("%d small files made at %v RTT, against the same at %v", files, farRTT, nearRTT)}
 	t := &table{title: fmt.Sprintf("Unpacking %d small files", files), heads: []string{"what", "RTT", "seconds", "then until all is at the hub"}}
 	b.report.tables = append(b.report.tables, t)
 	for i, p := range []unpacker{
@@ -60,7 +60,7 @@ func (b *bench) unpack(ctx context.Context) (err error) {
 		c := condition{what: fmt.Sprintf("%s: of 1.5 times that and %d RTT", p.what, p.trips), unit: "ratio", target: 1, most: true}
 		if p.absent != nil {
 			c.absent = p.absent.Error()
-			f11.conditions = append(f11.conditions, c)
+			fig.conditions = append(fig.conditions, c)
 			continue
 		}
 		var took [2]time.Duration
@@ -73,9 +73,9 @@ func (b *bench) unpack(ctx context.Context) (err error) {
 			t.add(p.what, rtt.String(), number(took[j].Seconds()), number(behind.Seconds()))
 		}
 		c.value = float64(took[1]) / float64(took[0]*3/2+time.Duration(p.trips)*farRTT)
-		f11.conditions = append(f11.conditions, c)
+		fig.conditions = append(fig.conditions, c)
 	}
-	b.report.figure(f11)
+	b.report.figure(fig)
 	return nil
 }
 

@@ -20,7 +20,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/system"
 )
 
-// maxFailovers is how often the leader is killed for F13; less below a tenth of the full scale.
+// maxFailovers is how often the leader is killed for leader-failover; less below a tenth of the full scale.
 const maxFailovers = 9
 
 // cluster is a hub of three processes, and a spoke in this one that reaches it over the wire.
@@ -32,7 +32,7 @@ type cluster struct {
 	spoke *spokenode.Remote
 }
 
-// voters measures what a hub of three nodes does: F10, F13 and F14.
+// voters measures what a hub of three nodes does: create-rate, leader-failover and lost-fsyncs.
 func (b *bench) voters(ctx context.Context) (err error) {
 	b.say("a hub of three nodes")
 	c := &cluster{b: b, dir: filepath.Join(b.dir, "v")}
@@ -52,7 +52,7 @@ func (b *bench) voters(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	b.report.figure(figure{id: "F10", what: "creates per second, one group, durable, three voters on this machine", conditions: []condition{
+	b.report.figure(figure{id: createRate, what: "creates per second, one group, durable, three voters on this machine", conditions: []condition{
 		{what: fmt.Sprintf("over the wire, %d callers, a command each", makers), value: made, unit: "creates/s", target: 8000},
 		{what: "the same under W on the directories, an fsync each", value: synced, unit: "creates/s", target: 8000},
 		versus("JuiceFS through its mount, on one Redis that syncs each change", made, b.juice.creates, 2),
@@ -66,7 +66,7 @@ func (b *bench) voters(ctx context.Context) (err error) {
 	return c.survivors(ctx, writers)
 }
 
-// survivors is F14: the spoke that wrote goes, and a new one reads all that was acknowledged.
+// survivors measures lost-fsyncs: a new spoke replaces the writing one and reads every acknowledged file.
 func (c *cluster) survivors(ctx context.Context, writers *fsyncs) error {
 	old := c.spoke
 	c.spoke = nil
@@ -78,8 +78,8 @@ func (c *cluster) survivors(ctx context.Context, writers *fsyncs) error {
 		return err
 	}
 	lost, err := writers.lost(ctx, p.As(fabric.Root()))
-	c.b.report.figure(figure{id: "F14", what: "acknowledged fsyncs lost", conditions: []condition{
-		{what: fmt.Sprintf("of %d during the kills of F13, read at a new spoke", len(writers.acked)), value: float64(lost), unit: "files", most: true},
+	c.b.report.figure(figure{id: lostFsyncs, what: "acknowledged fsyncs lost", conditions: []condition{
+		{what: fmt.Sprintf("of %d during the leader kills, read at a new spoke", len(writers.acked)), value: float64(lost), unit: "files", most: true},
 	}})
 	return err
 }
@@ -211,10 +211,10 @@ func (c *cluster) failover(ctx context.Context, fs fabric.FS, writers *fsyncs) e
 	}
 	writers.stop()
 	slices.Sort(waits)
-	c.b.report.figure(figure{id: "F13", what: "the hub's leader killed: the first operation after, a create", conditions: []condition{
+	c.b.report.figure(figure{id: leaderFailover, what: "the hub's leader killed: the first operation after, a create", conditions: []condition{
 		{what: fmt.Sprintf("median of %d", failovers), value: waits[len(waits)/2], unit: "s", target: 3, most: true},
 		{what: "the longest", value: waits[len(waits)-1], unit: "s", target: 5, most: true},
-		{what: "operations that failed, those of F14's writers too", value: float64(failed + writers.failed), unit: "errors", target: 0, most: true},
+		{what: "operations that failed, including the concurrent fsync writers", value: float64(failed + writers.failed), unit: "errors", target: 0, most: true},
 	}})
 	return nil
 }

@@ -47,11 +47,11 @@ type bench struct {
 	key       system.Key
 	all       []*process // to stop, the last first
 	spokes    int
-	allocs    float64     // of F1, below the front ends
+	allocs    float64     // of cached-read, below the front ends
 	made      float64     // creates a second, below the front ends
-	peaks     []condition // of F17
+	peaks     []condition // of spoke-memory
 
-	rcloneMB, rcloneFiles float64 // per second, as for F2 and F4; 0: there is none
+	rcloneMB, rcloneFiles float64 // per second, as for warm-fuse-read and warm-small-files; 0: there is none
 	juice                 juiceRates
 }
 

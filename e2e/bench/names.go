@@ -1,0 +1,28 @@
+package bench
+
+// The names of the benchmarks, as they appear in the output and in docs/benchmarks.md.
+const (
+	cachedRead       = "cached-read"
+	warmFUSERead     = "warm-fuse-read"
+	warmNFSRead      = "warm-nfs-read"
+	warmSmallFiles   = "warm-small-files"
+	warmS3Read       = "warm-s3-read"
+	firstCopy        = "first-copy"
+	editedCopy       = "edited-copy"
+	coldFirstByte    = "cold-first-byte"
+	createRate       = "create-rate"
+	remoteUnpack     = "remote-unpack"
+	leaderFailover   = "leader-failover"
+	lostFsyncs       = "lost-fsyncs"
+	bucketRequests   = "bucket-requests"
+	remoteSmallFiles = "remote-small-files"
+	spokeMemory      = "spoke-memory"
+)
+
+// reportOrder lists every benchmark in the order in which a report shows them.
+var reportOrder = []string{
+	cachedRead, warmFUSERead, warmNFSRead, warmSmallFiles, warmS3Read,
+	firstCopy, editedCopy, coldFirstByte,
+	createRate, remoteUnpack, leaderFailover, lostFsyncs,
+	bucketRequests, remoteSmallFiles, spokeMemory,
+}
