@@ -19,10 +19,10 @@ build: export GOFLAGS := $(GOFLAGS)
 
 .PHONY: docs release prefetch help build up demo test e2e faults chaos race sim index cachescale import soak explore mutants fuzz bench lint clean
 
-help: ## this list
+help: ## list these targets
 	@grep -hE '^[a-z0-9]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 12
 
-build: ## bin/spokefs
+build: ## build bin/spokefs
 	$(GO) build -trimpath -o bin/spokefs ./cmd/spokefs
 
 up: build ## build and run a hub and a spoke in one process (UP="--wan 40ms,200mbit")
@@ -38,55 +38,55 @@ test: build ## install what the tests need, run all but the end-to-end suites
 	tools=$$(e2e/tools.sh) && eval "$$tools" && $(GO) test -count=1 -timeout 15m $$($(GO) list ./... | grep -vE '$(SLOW)') && $(MAKE) race
 
 # -count=1: the cache of go test does not see the program that these build.
-e2e: build ## real processes, mounts and clients
+e2e: build ## run the end-to-end suites: real processes, mounts and clients
 	tools=$$(e2e/tools.sh) && eval "$$tools" && $(GO) test -count=1 -p 1 -timeout 1h $$($(GO) list ./... | grep -E '$(SLOW)')
 
 FAULTS = Chaos|FiveVoters|RandomKills|Storm|HubLeaderIsKilled|HeldFiles|StaleOK|FailAfter|FUSELocks|FUSEModeBits|NFSRequestsAgain|$(CLIENTS)
 # The front ends with real clients and outside suites.
 CLIENTS = FrontEndsAreLinearizable|FUSEPosix|FUSECalls|FUSESharedMap|FUSEOnAnOlderKernel|NFSKernelClient|KernelNFSReadsADataSet|S3$$|Versitygw
 
-faults: ## the part of e2e that CI has time for: hub nodes and spokes under faults, real clients, outside suites
+faults: ## run the part of e2e that CI has time for: hub nodes and spokes under faults, real clients, outside suites
 	tools=$$(e2e/tools.sh) && eval "$$tools" && $(GO) test -count=1 -p 1 -timeout 20m -run '^Test($(FAULTS))' ./e2e/cluster ./e2e/conform
 
-chaos: ## the long runs between real processes: random kills for 20 minutes, two sites in one directory for 10
+chaos: ## run the long fault tests: random kills for 20 minutes, two sites in one directory for 10
 	tools=$$(e2e/tools.sh) && eval "$$tools" && SPOKEFS_KILLS=20m SPOKEFS_STORM=10m $(GO) test -count=1 -v -timeout 1h -run 'TestRandomKills|TestStorm' ./e2e/cluster
 
-race: ## the race detector on everything short
+race: ## run the short tests under the race detector
 	CGO_ENABLED=1 $(GO) test -race -short -timeout 30m ./fabric/... ./cache/... ./storage/... ./prefetch/... ./internal/... ./protocols/... ./cmd/...
 
-sim: ## seeded simulation and random operations; SEED=n replays one seed, SEEDS=n runs that many
+sim: ## run the seeded simulations; SEED=n replays one seed, SEEDS=n runs that many
 	SPOKEFS_SEED=$(SEED) SPOKEFS_SEEDS=$(SEEDS) $(GO) test -count=1 -v -run 'TestSim' ./fabric/rights ./fabric/namespace
 	SPOKEFS_SEED=$(SEED) SPOKEFS_SEEDS=$(SEEDS) SPOKEFS_REPLAY=1 $(GO) test -count=1 -timeout 1h -v -run 'TestSim|TestReplay' ./e2e/sim
 	SPOKEFS_SEED=$(SEED) SPOKEFS_SEEDS=$(SEEDS) $(GO) test -count=1 -run 'TestRandom|TestRace|TestStepsAre' ./fabric/memfs ./fabric/spoke
 	SPOKEFS_SEED=$(SEED) SPOKEFS_SEEDS=$(SEEDS) $(GO) test -count=1 -timeout 1h -run 'TestSimCollect' ./fabric/hub
 
-index: ## ten million chunks in the index of the hub: bytes on disk for each, and time to find one
+index: ## measure bytes per chunk and lookup time in a hub index of ten million chunks
 	SPOKEFS_CHUNKS=10000000 $(GO) test -count=1 -v -timeout 2h -run TestIndexIsSmallAndFlat ./fabric/state
 
-cachescale: ## a cache of ten million chunks: time to start, memory and open files
+cachescale: ## measure startup time, memory and open files of a cache of ten million chunks
 	SPOKEFS_CHUNKS=10000000 $(GO) test -count=1 -v -timeout 1h -run TestALargeCacheStartsSmall ./cache
 
-import: ## a generated listing of a million objects, imported over a restart of the hub: the CPU time it takes
+import: ## measure the CPU time to import a generated listing of a million objects across a hub restart
 	SPOKEFS_OBJECTS=1000000 $(GO) test -count=1 -v -timeout 1h -run TestImportGoesOnAfterARestart ./fabric/hubnode
 
-soak: ## whole nodes by seed, SEEDS=n of them from FIRST=n on; goes on after one that fails
+soak: ## simulate whole nodes for SEEDS=n seeds starting at FIRST=n, continuing after a failure
 	SPOKEFS_ALL=1 SPOKEFS_FIRST=$(FIRST) SPOKEFS_SEEDS=$(SEEDS) $(GO) test -count=1 -timeout 0 -v -run 'TestSim' ./e2e/sim
 
-explore: ## every state of a small world of rights; WORLD="inodes questions lost states"
+explore: ## explore every state of a small model of the rights protocol; WORLD="inodes questions lost states"
 	SPOKEFS_EXPLORE="$(WORLD)" $(GO) test -count=1 -timeout 0 -v -run 'TestExplore' ./fabric/rights
 
 mutants: ## plant each bug of e2e/mutants, and write which seed catches it into docs/correctness.md
 	SPOKEFS_MUTANTS=all $(GO) test -count=1 -timeout 0 -v -run 'TestMutants' ./e2e/mutants
 
-prefetch: build ## the prefetch cache in the simulator, against simple caches and an oracle (PREFETCH="--gen guard")
+prefetch: build ## simulate the prefetch cache against simple caches and an oracle (PREFETCH="--gen guard")
 	./bin/spokefs bench prefetch $(PREFETCH)
 
-fuzz: ## every fuzz target for FUZZTIME (10s)
+fuzz: ## run every fuzz target for FUZZTIME (10s)
 	@for p in $$($(GO) list ./...); do for f in $$($(GO) test -list '^Fuzz' $$p 2>/dev/null | grep ^Fuzz); do \
 		echo "$$p $$f"; $(GO) test -run '^$$' -fuzz "^$$f$$" -fuzztime $${FUZZTIME:-10s} $$p || exit 1; done; done
 
 # A trial on a smaller data set does not touch the page.
-bench: build ## the figures to reach, into docs/benchmarks.md (SCALE=0.05: a trial; BENCH="more flags")
+bench: build ## run the benchmarks and update docs/benchmarks.md (SCALE=0.05: a trial; BENCH="more flags")
 	cd e2e/bench/gonfs && $(GO) build -trimpath -o ../../../bin/gonfs .
 	$(GO) build -trimpath -o bin/bench ./e2e/bench/run
 	tools=$$(e2e/tools.sh bench) && eval "$$tools" && ./bin/bench -scale $(SCALE) -gonfs bin/gonfs \
@@ -99,11 +99,11 @@ release: build ## record this commit's API, commands, config keys, routes and a 
 	name=$$(git rev-parse --short=7 HEAD) && $(GO) test -count=1 ./e2e/compat ./cmd/spokefs -run 'TestAPI|TestReleasedInterface' -record $$name && \
 		e2e/compat/make-store.sh bin/spokefs encrypted e2e/compat/testdata/store-$$name-encrypted.tar.zst
 
-lint: ## gofmt, vet, staticcheck; ruff and mypy
+lint: ## run gofmt, vet, staticcheck, ruff and mypy
 	@out=$$(gofmt -l $$(git ls-files '*.go' | grep -v '\.pb\.go$$')); [ -z "$$out" ] || { echo "not gofmt-ed: $$out"; exit 1; }
 	$(GO) vet ./...
 	tools=$$(e2e/tools.sh lint) && eval "$$tools" && $$SPOKEFS_STATICCHECK ./... && \
 		cd deploy/python && ruff check --no-cache . && mypy --cache-dir=/dev/null
 
-clean: ## what make made
+clean: ## remove build output
 	rm -rf bin
