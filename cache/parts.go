@@ -63,7 +63,9 @@ func (s *Store) joinAll(class storage.Class, parts []Part) (flights []*flight) {
 			req = nil
 		}
 	}
-	s.sendLocked(req, s.fetch)
+	if req != nil { // the method value would cost a warm read an allocation
+		s.sendLocked(req, s.fetch)
+	}
 	return flights
 }
 
