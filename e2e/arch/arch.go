@@ -83,7 +83,7 @@ var table = map[string]rule{
 	"fabric/observe":            {imports: []string{"fabric", "storage"}},
 
 	// Nodes: the control plane, without front ends
-	"fabric/fsutil":      {imports: []string{"fabric"}},
+	"fabric/fsutil":      {imports: []string{"fabric"}, testImports: []string{"fabric/namespace", "fabric/spoke"}},
 	"fabric/host":        {imports: []string{"fabric", "fabric/config", "storage", "storage/disk"}},
 	"internal/diskcache": {imports: []string{"cache", "fabric/admin", "fabric/config", "fabric/host", "storage/disk"}},
 	"internal/bootclock": {},

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/spokefs/spokefs/fabric"
 )
@@ -31,38 +30,62 @@ func snapshotsOf(ctx context.Context, fs fabric.FS, dir fabric.Ino) (out []fabri
 	return out, nil
 }
 
+// covering is a snapshot of a directory on the way to a path.
+type covering struct {
+	fabric.Entry
+	rest []string // of the path, below that directory
+}
+
+// find returns what the snapshot has at the path.
+func (c covering) find(ctx context.Context, fs fabric.FS) (fabric.Attr, error) {
+	if len(c.rest) == 0 {
+		return c.Attr, nil
+	}
+	attrs, err := fs.Walk(ctx, c.Attr.Ino, c.rest)
+	if err != nil {
+		return fabric.Attr{}, err
+	}
+	return attrs[len(attrs)-1], nil
+}
+
+// snapshotsAlong lists the snapshots of the root and of each directory of a path, as far as the path still exists.
+func snapshotsAlong(ctx context.Context, fs fabric.FS, path []string) (all []covering, err error) {
+	for dir, depth := fs.Root(), 0; ; depth++ {
+		here, err := snapshotsOf(ctx, fs, dir)
+		if err != nil {
+			return nil, err
+		}
+		for _, e := range here {
+			if !slices.ContainsFunc(all, func(c covering) bool { return c.Name == e.Name }) {
+				all = append(all, covering{e, path[depth:]})
+			}
+		}
+		if depth == len(path) {
+			return all, nil
+		}
+		next, err := fs.Lookup(ctx, dir, path[depth])
+		if fabric.CodeOf(err) == fabric.NotExist || err == nil && next.Type != fabric.TypeDir {
+			return all, nil
+		} else if err != nil {
+			return nil, err
+		}
+		dir = next.Ino
+	}
+}
+
 // History lists the versions of a path, oldest first. It follows the path and not the inode, so versions may be
-// different files. It looks at the snapshots that are visible in the root and in the path's own directory.
+// different files.
 func History(ctx context.Context, fs fabric.FS, path string) ([]Version, error) {
 	names := Split(path)
 	if len(names) == 0 {
 		return nil, &fabric.Error{Op: "history of the root directory", Code: fabric.Invalid}
 	}
-	roots, err := snapshotsOf(ctx, fs, fs.Root())
+	all, err := snapshotsAlong(ctx, fs, names)
 	if err != nil {
 		return nil, err
 	}
-	type seen struct {
-		fabric.Entry
-		path []string
-	}
-	var all []seen
-	for _, e := range roots {
-		all = append(all, seen{e, names})
-	}
 	now, err := fs.Walk(ctx, fs.Root(), names)
-	if len(now) >= len(names)-1 && len(names) > 1 {
-		near, err := snapshotsOf(ctx, fs, now[len(names)-2].Ino)
-		if err != nil {
-			return nil, err
-		}
-		for _, e := range near {
-			if !slices.ContainsFunc(all, func(s seen) bool { return s.Name == e.Name }) {
-				all = append(all, seen{e, names[len(names)-1:]})
-			}
-		}
-	}
-	slices.SortStableFunc(all, func(a, b seen) int { return cmp.Compare(a.Cookie, b.Cookie) })
+	slices.SortStableFunc(all, func(a, b covering) int { return cmp.Compare(a.Cookie, b.Cookie) })
 	var out []Version
 	add := func(a fabric.Attr, names ...string) {
 		if n := len(out) - 1; n >= 0 && out[n].Attr.Ino.Live() == a.Ino.Live() && out[n].Attr.Iver == a.Iver {
@@ -72,8 +95,8 @@ func History(ctx context.Context, fs fabric.FS, path string) ([]Version, error) 
 		out = append(out, Version{Snapshots: names, Attr: a})
 	}
 	for _, s := range all {
-		if attrs, err := fs.Walk(ctx, s.Attr.Ino, s.path); err == nil {
-			add(attrs[len(attrs)-1], s.Name)
+		if a, err := s.find(ctx, fs); err == nil {
+			add(a, s.Name)
 		}
 	}
 	if err == nil {
@@ -88,9 +111,17 @@ func History(ctx context.Context, fs fabric.FS, path string) ([]Version, error) 
 // Restore copies a file or tree from a snapshot to a path, sharing its content. Files at the destination are
 // replaced one by one, each atomically; files that the snapshot lacks stay.
 func Restore(ctx context.Context, fs fabric.FS, snapshot, from, to string) error {
-	was, err := Lookup(ctx, fs, strings.Join(append([]string{fabric.SnapshotDir, snapshot}, Split(from)...), "/"))
+	all, err := snapshotsAlong(ctx, fs, Split(from))
 	if err != nil {
 		return err
+	}
+	i := slices.IndexFunc(all, func(c covering) bool { return c.Name == snapshot })
+	if i < 0 {
+		return &fabric.Error{Op: fmt.Sprintf("snapshot %q of %s", snapshot, from), Code: fabric.NotExist}
+	}
+	was, err := all[i].find(ctx, fs)
+	if err != nil {
+		return withOp(fmt.Sprintf("%s in snapshot %q", from, snapshot), err)
 	}
 	if len(Split(to)) == 0 {
 		return restoreAll(ctx, fs, was.Ino, fs.Root())

@@ -1,0 +1,50 @@
+package fsutil_test
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/spokefs/spokefs/e2e/local"
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/fsutil"
+	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/spoke"
+)
+
+func TestASnapshotOfADirectoryIsFoundFromAbove(t *testing.T) {
+	h, ctx := local.NewHub(t), t.Context()
+	fs := h.Beside("a", spoke.Config{}).Portal("main").As(fabric.Root())
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	must(fsutil.MkdirAll(ctx, fs, "/models/small"))
+	must(fsutil.ReplaceFile(ctx, fs, "/models/small/weights", strings.NewReader("old")))
+	models, err := fsutil.Lookup(ctx, fs, "/models")
+	must(err)
+	must(h.Engine().TakeSnapshot(ctx, &namespace.TakeSnapshot{Name: "r3", Root: models.Ino}, true))
+	_, _, err = fs.Rename(ctx, models.Ino, "small", fs.Root(), "elsewhere", fabric.RenameReplace)
+	must(err)
+
+	for _, path := range []string{"/models", "/models/small/weights"} {
+		if versions, err := fsutil.History(ctx, fs, path); err != nil || strings.Join(versions[0].Snapshots, " ") != "r3" {
+			t.Errorf("history of %s: %+v, %v", path, versions, err)
+		}
+	}
+	must(fsutil.Restore(ctx, fs, "r3", "/models", "/copy"))
+	must(fsutil.Restore(ctx, fs, "r3", "/models/small/weights", "/weights"))
+	for _, path := range []string{"/copy/small/weights", "/weights"} {
+		var got strings.Builder
+		if err := fsutil.ReadFile(ctx, fs, path, &got); err != nil || got.String() != "old" {
+			t.Errorf("%s has %q: %v", path, &got, err)
+		}
+	}
+	for _, missing := range [][2]string{{"r4", "/models"}, {"r3", "/models/typo"}, {"r3", "/elsewhere"}} {
+		if err := fsutil.Restore(ctx, fs, missing[0], missing[1], "/x"); !errors.Is(err, fabric.NotExist) {
+			t.Errorf("restoring %v: got %v, want NotExist", missing, err)
+		}
+	}
+}
