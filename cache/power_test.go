@@ -55,7 +55,7 @@ func TestPowerLoss(t *testing.T) {
 	}
 }
 
-// Reads go past a cache whose disk is full, and it fills again once there is room (case F9).
+// Reads bypass a cache whose disk is full, and the cache fills again once there is room.
 func TestFullDisk(t *testing.T) {
 	r := newRig(t, Config{})
 	r.store.Close()

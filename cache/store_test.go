@@ -165,7 +165,7 @@ func TestCapacityHolds(t *testing.T) {
 	}
 }
 
-// One flight a chunk; a reader that gives up does not end the others' (case C3).
+// Concurrent readers of a chunk share one fetch, and a reader that gives up does not cancel it for the others.
 func TestOneFlight(t *testing.T) {
 	r := newRig(t, Config{})
 	ref, raw := r.put(9, 70_000)

@@ -122,7 +122,7 @@ func TestNumbersDoNotComeAgain(t *testing.T) {
 	}
 }
 
-// A failed fsync is fatal, and is never tried again (A28).
+// A failed fsync is fatal, and is never retried.
 func TestFailedFsyncIsFatal(t *testing.T) {
 	dir, err := disk.OS(t.TempDir())
 	if err != nil {

@@ -38,7 +38,7 @@ func TestGolden(t *testing.T) {
 	}
 	for _, g := range goldenRecords {
 		r := g.rec
-		if !note(&r) {
+		if !isMeta(&r) {
 			r.Seq = 0 // Append sets it
 		}
 		if _, _, err := j.Append(r, []byte(g.data)); err != nil {

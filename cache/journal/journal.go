@@ -1,19 +1,19 @@
-// Package journal keeps a node's writes to one namespace until the hub has them. A record is in
-// the kernel's hands when Append returns, so it survives the process; Sync makes it survive the
-// machine. Records are read back by their place: they are the dirty overlay of the files.
+// Package journal keeps a node's writes to one namespace until the hub has them. A record has reached
+// the kernel when Append returns, so it survives a crash of the process. Sync makes it survive a power
+// loss. Records are read back by their Place, and form the dirty overlay of the files.
 //
-// It has its own files and its own quota, apart from the chunk cache: what is here exists nowhere
-// else and is never evicted (A25 to A28).
+// The journal has its own files and quota, separate from the chunk cache, because its data exists
+// nowhere else and must never be evicted.
 //
 // # On disk
 //
-// Records are appended to segment files (docs/formats/journal.md). A segment goes when all in it
-// is done and no older one is left, so that the note "published" outlives what it speaks of.
+// Records are appended to segment files (docs/formats/journal.md). A segment is removed when all its
+// records are done and no older segment is left, so a Published record outlives the records it covers.
 //
 // # Failure
 //
-// A failed write or fsync is final: the journal takes no more records, Append and Sync answer the
-// error, and the node must stop (A28).
+// A failed write or fsync is final, unless the disk was merely full: Append and Sync return the error
+// from then on, and the node must stop.
 package journal
 
 import (
@@ -26,22 +26,22 @@ import (
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
-// Place is where a record's data is.
+// Place locates a record in the journal.
 type Place struct {
 	segment uint64
 	off     int64
 	size    int32 // of the whole record
 }
 
-// Config of a Journal. WithDefaults fills zero fields.
+// Config configures a Journal. WithDefaults fills zero fields.
 type Config struct {
-	// Quota bounds the bytes of records not done. Default 4 GiB.
+	// Quota limits the bytes of records that are not done. Default 4 GiB.
 	Quota int64
 	// Shared, if not nil, also bounds them together with those of other journals.
 	Shared *Limit
 	// Segment is the size at which a file is full. Default 64 MiB.
 	Segment int64
-	// Fatal, if not nil, is called when an fsync has failed, to end the process (A28). It must not call the journal.
+	// Fatal, if not nil, is called when an fsync has failed, to end the process. It must not call the journal.
 	Fatal func(error)
 }
 
@@ -56,17 +56,17 @@ func (c Config) WithDefaults() Config {
 	return c
 }
 
-// ErrFull says that the quota is used up: wait for the flush, or give up (A25). If it is the disk that
-// is full, and not the quota, the error is ErrNoRoom as well.
+// ErrFull means that the quota is used up: the caller should wait for a flush or fail the write. If the
+// disk is full rather than the quota, the error also matches ErrNoRoom.
 var (
 	ErrFull   = errors.New("the journal is full")
 	ErrNoRoom = disk.ErrNoSpace
 )
 
-// ErrDone says that a record is done, and its space was given back.
+// ErrDone means that a record is done and its space has been freed.
 var ErrDone = errors.New("the record has left the journal")
 
-// ErrForeign says that the folder is another node's journal, or another namespace's.
+// ErrForeign means that the directory holds the journal of another node or namespace.
 var ErrForeign = errors.New("the journal is another node's")
 
 // segment is one file of records.
@@ -77,12 +77,12 @@ type segment struct {
 	live   int64 // bytes of records not done
 }
 
-// Journal is the journal of one namespace at one node. Calls may overlap.
+// Journal is the journal of one namespace at one node. It is safe for concurrent use.
 type Journal struct {
 	cfg     Config
 	dir     disk.Dir
 	share   *share
-	old     []found    // of earlier runs, until Replay
+	old     []found    // records from earlier runs, kept until Replay
 	syncMu  sync.Mutex // one fsync at a time; taken before mu
 	durable uint64     // appended, as of the last fsync; syncMu guards it
 
@@ -91,15 +91,15 @@ type Journal struct {
 	live     int64
 	seq      uint64
 	marked   uint64 // the seq of the last synced record
-	appended uint64 // counts records, and notes but synced; what earlier runs left is one
+	appended uint64 // counts all records except synced ones; those of earlier runs count as one
 	head     [headLen]byte
 	failed   error
 }
 
 func segmentName(n uint64) string { return fmt.Sprintf("%016x%s", n, suffix) }
 
-// Open opens the journal in dir, or makes it. owner names the node and the namespace; a journal
-// made for another is ErrForeign, and left as it is.
+// Open opens or creates the journal in dir. owner names the node and the namespace. If the journal
+// belongs to another owner, Open returns ErrForeign and leaves it unchanged.
 func Open(cfg Config, dir disk.Dir, owner string) (*Journal, error) {
 	j := &Journal{cfg: cfg.WithDefaults(), dir: dir, appended: 1}
 	if err := j.own(owner); err != nil {
@@ -112,43 +112,44 @@ func Open(cfg Config, dir disk.Dir, owner string) (*Journal, error) {
 	return j, nil
 }
 
-// Append writes a record; data has r.Len bytes if it is a Write or a Step. ErrFull changes nothing. The
-// record's Seq and Place are returned. 0 allocations.
+// Append writes a record and returns its Place and Seq. For a Write or a Step, data has r.Len bytes.
+// If it returns ErrFull, nothing has changed. It does not allocate.
 func (j *Journal) Append(r Record, data []byte) (Place, uint64, error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return j.append(r, data)
+	return j.appendLocked(r, data)
 }
 
-// note says whether a record is about others: it has no number of its own and takes no room.
-func note(r *Record) bool { return r.Type == Published || r.Type == Promised || r.Type == synced }
+// isMeta reports whether a record only describes other records. Such a record has no Seq of its own and
+// does not count against the quota.
+func isMeta(r *Record) bool { return r.Type == Published || r.Type == Promised || r.Type == synced }
 
-// append is Append; mu is held.
-func (j *Journal) append(r Record, data []byte) (Place, uint64, error) {
+// appendLocked implements Append.
+func (j *Journal) appendLocked(r Record, data []byte) (Place, uint64, error) {
 	n := int64(headLen + len(data))
 	if j.failed != nil {
 		return Place{}, 0, j.failed
 	}
-	if !note(&r) && (j.live+n > j.cfg.Quota || !j.share.take(n)) {
+	if !isMeta(&r) && (j.live+n > j.cfg.Quota || !j.share.take(n)) {
 		return Place{}, 0, ErrFull
 	}
-	if !note(&r) {
+	if !isMeta(&r) {
 		r.Seq = j.seq + 1
 	}
 	encodeHead(j.head[:], &r, crc32.Checksum(data, castagnoli))
-	s, err := j.room(n)
+	s, err := j.segmentForLocked(n)
 	if err == nil {
-		err = j.write(s, data)
+		err = j.writeLocked(s, data)
 	}
 	if errors.Is(err, ErrNoRoom) && j.failed == nil && j.live == 0 && s != nil && s.size > 0 {
-		// All that takes room is at the hub: begin anew without it.
-		if s, err = j.roll(); err == nil {
-			j.trim()
-			err = j.write(s, data)
+		// The hub has everything, so start a new segment and free the old ones.
+		if s, err = j.rollLocked(); err == nil {
+			j.trimLocked()
+			err = j.writeLocked(s, data)
 		}
 	}
 	if err != nil {
-		if !note(&r) {
+		if !isMeta(&r) {
 			j.share.give(n)
 		}
 		return Place{}, 0, err
@@ -159,16 +160,16 @@ func (j *Journal) append(r Record, data []byte) (Place, uint64, error) {
 	if r.Type != synced {
 		j.appended++
 	}
-	if !note(&r) {
+	if !isMeta(&r) {
 		s.live += n
 		j.live += n
 	}
 	return p, r.Seq, nil
 }
 
-// write puts the record of which head has the head at the end of a segment; mu is held. Without room
-// the segment stays as it was, and the error is ErrFull.
-func (j *Journal) write(s *segment, data []byte) error {
+// writeLocked appends j.head and data to a segment. If the disk is full, it leaves the segment
+// unchanged and returns ErrFull.
+func (j *Journal) writeLocked(s *segment, data []byte) error {
 	_, err := s.file.WriteAt(j.head[:], s.size)
 	if err == nil && len(data) > 0 {
 		_, err = s.file.WriteAt(data, s.size+headLen)
@@ -177,7 +178,7 @@ func (j *Journal) write(s *segment, data []byte) error {
 		return nil
 	}
 	if errors.Is(err, disk.ErrNoSpace) {
-		// What was written of it goes: a segment that is not the last must end with a record.
+		// Remove the partial record: only the last segment may have a torn tail.
 		cut := s.file.Truncate(s.size)
 		if cut == nil {
 			return fmt.Errorf("%w: %w", ErrFull, err)
@@ -188,23 +189,23 @@ func (j *Journal) write(s *segment, data []byte) error {
 	return j.failed
 }
 
-// room gives the segment to append to; mu is held.
-func (j *Journal) room(n int64) (*segment, error) {
+// segmentForLocked returns the segment to which n bytes should be appended.
+func (j *Journal) segmentForLocked(n int64) (*segment, error) {
 	if len(j.segments) > 0 {
 		if s := j.segments[len(j.segments)-1]; s.size+n <= j.cfg.Segment || s.size == 0 {
 			return s, nil
 		}
 	}
-	return j.roll()
+	return j.rollLocked()
 }
 
-// roll begins a segment; mu is held.
-func (j *Journal) roll() (*segment, error) {
+// rollLocked starts a new segment.
+func (j *Journal) rollLocked() (*segment, error) {
 	number := uint64(1)
 	if len(j.segments) > 0 {
 		last := j.segments[len(j.segments)-1]
-		if err := last.file.Sync(); err != nil { // Sync has only the newest to care for
-			j.fsyncFailed(err)
+		if err := last.file.Sync(); err != nil { // so that Sync needs to sync only the newest segment
+			j.fsyncFailedLocked(err)
 			return nil, j.failed
 		}
 		number = last.number + 1
@@ -225,7 +226,7 @@ func (j *Journal) roll() (*segment, error) {
 	return s, nil
 }
 
-// ReadAt reads the data of a record, from offset off of it. ErrDone: it is there no more.
+// ReadAt reads a record's data from offset off. It returns ErrDone if the record has been removed.
 func (j *Journal) ReadAt(p Place, dst []byte, off int64) error {
 	if off+int64(len(dst)) > int64(p.size)-headLen {
 		return errors.New("journal: a read beyond its record")
@@ -241,7 +242,7 @@ func (j *Journal) ReadAt(p Place, dst []byte, off int64) error {
 	return err
 }
 
-// fileOf gives the segment of a record; nil if it has been removed.
+// fileOf returns the segment file of a record, or nil if it has been removed.
 func (j *Journal) fileOf(p Place) disk.File {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -258,7 +259,7 @@ func (j *Journal) first() uint64 {
 	return j.segments[0].number
 }
 
-// Done says that a record is at the hub, or is not wanted: its space is free.
+// Done frees the space of a record that the hub has or that is no longer needed.
 func (j *Journal) Done(p Place) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -269,27 +270,27 @@ func (j *Journal) Done(p Place) {
 	j.segments[i].live -= int64(p.size)
 	j.live -= int64(p.size)
 	j.share.give(int64(p.size))
-	j.trim()
+	j.trimLocked()
 }
 
-// trim removes the oldest segments as far as all in them is done; mu is held.
-func (j *Journal) trim() {
+// trimLocked removes the oldest segments while all their records are done.
+func (j *Journal) trimLocked() {
 	for len(j.segments) > 1 && j.segments[0].live <= 0 {
 		s := j.segments[0]
 		if err := j.dir.Remove(segmentName(s.number)); err != nil {
-			return // it is found again, and done again, after a restart
+			return // a restart finds the segment and tries again
 		}
 		s.file.Close()
 		j.segments = j.segments[1:]
-		// A power loss must not bring back this one without the next, which may go soon.
+		// A power loss must not restore this segment without the next one, which may be removed soon.
 		if err := j.dir.Sync(); err != nil {
-			j.fsyncFailed(err)
+			j.fsyncFailedLocked(err)
 			return
 		}
 	}
 }
 
-// Sync makes all records appended before the call durable. One fsync serves all who wait.
+// Sync makes all records appended before the call durable. Concurrent callers share one fsync.
 func (j *Journal) Sync() error {
 	j.mu.Lock()
 	want := j.appended
@@ -310,7 +311,7 @@ func (j *Journal) Sync() error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if err != nil && !errors.Is(err, fs.ErrClosed) {
-		j.fsyncFailed(err)
+		j.fsyncFailedLocked(err)
 		return j.failed
 	}
 	if err != nil && f == j.segments[len(j.segments)-1].file { // else it was synced, done and removed meanwhile
@@ -318,16 +319,16 @@ func (j *Journal) Sync() error {
 	}
 	j.durable = appended
 	if seq > j.marked {
-		// It tells damage from what a power loss tore. It is durable with the next fsync, or when the
-		// kernel writes; without room there is none.
-		if _, _, err := j.append(Record{Type: synced, Seq: seq}, nil); err == nil {
+		// This record lets recovery tell damage from a torn tail. It becomes durable with the next fsync or
+		// kernel writeback, and is skipped if the disk is full.
+		if _, _, err := j.appendLocked(Record{Type: synced, Seq: seq}, nil); err == nil {
 			j.marked = seq
 		}
 	}
 	return j.failed
 }
 
-// Live is the bytes of records not done, and the most there may be.
+// Live returns the bytes of records that are not done, and the quota.
 func (j *Journal) Live() (live, quota int64) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -346,8 +347,9 @@ func (j *Journal) Close() error {
 	return errors.Join(errs...)
 }
 
-// fsyncFailed ends all use of the journal: the kernel may have dropped what it could not write. mu is held.
-func (j *Journal) fsyncFailed(err error) {
+// fsyncFailedLocked stops all use of the journal. A retry could succeed although the kernel has dropped
+// the pages that it could not write.
+func (j *Journal) fsyncFailedLocked(err error) {
 	j.failed = fmt.Errorf("journal: fsync: %w", err)
 	if j.cfg.Fatal != nil {
 		j.cfg.Fatal(j.failed)

@@ -93,7 +93,7 @@ func TestEveryTornTailIsCutOff(t *testing.T) {
 	}
 }
 
-// A flip in the middle is damage to what was acknowledged: an error, never other data (D51).
+// A flipped bit in the middle damages acknowledged data. It must cause an error, never wrong data.
 func TestAFlipIsNeverOtherData(t *testing.T) {
 	path := t.TempDir()
 	fill(t, path, 6)

@@ -20,10 +20,10 @@ type found struct {
 	place Place
 }
 
-// ownerFile has the owner's name.
+// ownerFile is the file that holds the owner's name.
 const ownerFile = "OWNER"
 
-// own reads the owner's name, or writes it.
+// own checks the owner's name, or writes it for a new journal.
 func (j *Journal) own(owner string) error {
 	f, err := j.dir.Open(ownerFile, disk.ReadOnly)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -47,7 +47,7 @@ func (j *Journal) own(owner string) error {
 	return nil
 }
 
-// take writes the owner's name. It is whole under its own name, whenever the power is lost.
+// take writes the owner's name atomically, so that a power loss cannot leave a partial file.
 func (j *Journal) take(owner string) error {
 	const fresh = ownerFile + ".new"
 	f, err := j.dir.Open(fresh, disk.Create)
@@ -64,10 +64,9 @@ func (j *Journal) take(owner string) error {
 	return errors.Join(j.dir.Rename(fresh, ownerFile), j.dir.Sync())
 }
 
-// load reads the records of earlier runs. A record that does not check ends the last segment: a power
-// loss keeps what was not synced piece by piece, so that good records may follow a torn one. Where a
-// sync had covered it, and in an older segment, it is damage, and an error: writes that were
-// acknowledged would be lost.
+// load reads the records of earlier runs. An invalid record ends the last segment, even if good
+// records follow it, because a power loss can keep any pieces of what was not synced. An invalid record
+// that was synced, or is in an older segment, is an error: acknowledged writes would be lost.
 func (j *Journal) load() error {
 	entries, err := j.dir.List()
 	if err != nil {
@@ -115,10 +114,10 @@ func (j *Journal) read(s *segment, last bool) error {
 		if !ok {
 			break
 		}
-		if !note(&rec) && rec.Seq <= j.seq {
+		if !isMeta(&rec) && rec.Seq <= j.seq {
 			return fmt.Errorf("record %d at %d comes twice or out of order", rec.Seq, s.size)
 		}
-		// A Published too: the records it speaks of may be gone, and their numbers must not come again.
+		// This includes Published: the records it covers may be gone, and their numbers must not be reused.
 		j.seq = max(j.seq, rec.Seq)
 		if rec.Type == synced {
 			j.marked = max(j.marked, rec.Seq)
@@ -142,7 +141,7 @@ func (j *Journal) read(s *segment, last bool) error {
 	return errors.Join(s.file.Truncate(s.size), s.file.Sync())
 }
 
-// decode reads the record at s.size; ok is false if there is none that checks.
+// decode reads the record at s.size; ok is false if there is no valid one.
 func (j *Journal) decode(s *segment, size int64, data []byte) (rec Record, n int64, ok bool, err error) {
 	var head [headLen]byte
 	if size-s.size < headLen {
@@ -170,7 +169,7 @@ func (j *Journal) decode(s *segment, size int64, data []byte) (rec Record, n int
 	return rec, headLen + length, true, nil
 }
 
-// syncedAfter says whether what is from s.size on had been synced: a good record after it tells so.
+// syncedAfter reports whether a later valid record shows that the data at s.size had been synced.
 func (j *Journal) syncedAfter(s *segment, size int64) (bool, error) {
 	const window = 1 << 20
 	buf := make([]byte, min(size, window+headLen))
@@ -191,7 +190,7 @@ func (j *Journal) syncedAfter(s *segment, size int64) (bool, error) {
 	return false, nil
 }
 
-// Replay gives the records of earlier runs that are not known to be at the hub, in order, and
+// Replay returns the records of earlier runs that are not known to be at the hub, in order, and
 // forgets the rest. A Promised among them needs no Done. Call it once, before the first Append of a run that has any.
 func (j *Journal) Replay(yield func(r Record, p Place) error) error {
 	j.mu.Lock()

@@ -10,29 +10,29 @@ import (
 // Type is the kind of a record. Values are part of the format.
 type Type uint8
 
-// The types. 17 to 31 are reserved for names (A26).
+// The record types. 17 to 31 are reserved for changes of names.
 const (
 	Write     Type = 1  // Len bytes at Off
 	Truncate  Type = 2  // the size is Off
 	Punch     Type = 3  // Len bytes at Off are a hole
-	Published Type = 4  // what this file has up to Seq is at the hub, whose version of it is Base
+	Published Type = 4  // the hub has this file's records up to Seq, as version Base
 	synced    Type = 5  // all records up to Seq were durable before this was written
-	Promised  Type = 6  // what this file has up to Seq is acknowledged as durable
-	Step      Type = 16 // a change of names, in Len bytes; Ino is 0, and so is that of its Published
+	Promised  Type = 6  // this file's records up to Seq were acknowledged as durable
+	Step      Type = 16 // a deferred op of Len bytes; Ino is 0 here and in its Published record
 )
 
-// Record is what is known of one write beside its data.
+// Record describes one journal entry, without its data.
 type Record struct {
 	Type Type
 	Ino  fabric.Ino
-	Base uint64 // the inode's iver when W was taken, or after the last publish
+	Base uint64 // the inode's change attribute when W was taken, or after the last publish
 	Off  int64
 	Len  int64
-	Seq  uint64      // grows with each record of the journal; set by Append, but for notes
-	At   fabric.Time // the file's mtime after it
+	Seq  uint64      // grows with each record of the journal; set by Append, except for Published and Promised
+	At   fabric.Time // the file's mtime after the change
 }
 
-// Form of a record's head, little endian: magic 4, version 1, type 1, reserved 2, ino 8, base 8,
+// Layout of a record's header, little endian: magic 4, version 1, type 1, reserved 2, ino 8, base 8,
 // off 8, len 8, seq 8, at 8, reserved for an HMAC 16, CRC32C of the data 4, CRC32C of the head 4.
 const (
 	headLen = 84

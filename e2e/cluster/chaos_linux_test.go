@@ -293,7 +293,7 @@ func (r round) fillSpoke() {
 	r.progress(east)
 }
 
-// fillLeader: a node that cannot write its log ends (A28), and the others go on.
+// fillLeader fills the leader's disk. A node that cannot write its log exits, and the others continue.
 func (r round) fillLeader() {
 	n := r.leader()
 	full := &r.disks[n.Data()].Full

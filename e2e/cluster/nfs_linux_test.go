@@ -111,7 +111,7 @@ func writeThrough(t *testing.T, g *harness.Guest, strike func()) {
 }
 
 // writeOne writes a file: in place, or as a new one that is renamed. The mount is hard, so nothing
-// may fail but what was carried out before its answer was lost (until A34).
+// may fail, except a request that was executed before its reply was lost.
 func writeOne(g *harness.Guest, i int) error {
 	op := harness.FileOp{Kind: harness.Overwrite, Path: name(i), Data: through(i), Sync: true}
 	if i%3 != 0 {

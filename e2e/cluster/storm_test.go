@@ -15,7 +15,7 @@ import (
 )
 
 // Two sites create, rename, append, read and list in one directory at full speed, for SPOKEFS_STORM. Nothing
-// hangs (A14), no call fails but for a name that another was faster with, and no append is lost.
+// may deadlock, no append may be lost, and a call may fail only if it loses a race for a name.
 func TestStorm(t *testing.T) {
 	p := start(t, nil)
 	must(t, os.WriteFile(filepath.Join(p.home, "log"), nil, 0o644))

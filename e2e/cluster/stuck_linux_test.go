@@ -27,7 +27,7 @@ func stuck(n *harness.Node) bool {
 
 // A spoke is killed while it waits for a request to its own mount, which only it can answer: the
 // kernel does not end it, and it keeps its data folder. The next start ends the mount, so the old
-// process ends and the new one has folder and mount (case F8).
+// process exits and the new one gets the data directory and the mount point.
 func TestRestartAfterAKillThatDidNotEnd(t *testing.T) {
 	p := start(t, nil)
 	mnt := filepath.Dir(p.away)

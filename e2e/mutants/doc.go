@@ -1,5 +1,5 @@
-// Package mutants proves that the simulations notice what they are for. Each text file here plants one bug:
-// which rule of the protocol it breaks, which simulation has to find it, and which text of which file becomes
-// what. The plain test holds each to the source, so that none goes stale; `make mutants` builds each one over
-// the tree, runs up to 1,000 seeds, and writes the table in docs/correctness.md.
+// Package mutants checks that the simulations find bugs. Each text file here plants one bug. It names the
+// rule that the bug breaks and the simulation that must find it, and quotes source text with its replacement.
+// TestApply checks that every quote is still in the source. `make mutants` builds each mutant, runs up to
+// 1,000 seeds, and writes the table in docs/correctness.md.
 package mutants

@@ -315,7 +315,7 @@ func (c *client) mode(p *process, fs fabric.FS, f file) {
 	}
 }
 
-// stat looks at an inode, whose ctime never goes back for who looks twice (I10).
+// stat gets an inode's attributes and checks that its ctime never goes back for this client.
 func (c *client) stat(p *process, fs fabric.FS, ino fabric.Ino) (a fabric.Attr, err error) {
 	l := c.node.loss()
 	if c.manner == likeFUSE {

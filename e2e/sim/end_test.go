@@ -31,7 +31,7 @@ func (w *world) last(c *client, n *node) error {
 	return w.counted(p, fs)
 }
 
-// counted looks whether each record that was synced is in the log, and none twice (I3, I5).
+// counted checks that every synced record is in the log, and that none appears twice.
 func (w *world) counted(p *process, fs fabric.FS) error {
 	h, err := fs.Open(p.ctx, w.log.ino, fabric.OpenRead)
 	if err != nil {

@@ -92,7 +92,7 @@ func (k *kernel) drop(ctx context.Context, ino fabric.Ino) error {
 		case <-c:
 		case <-ctx.Done():
 			if w := k.p.node.w; errors.Is(ctx.Err(), context.DeadlineExceeded) && !w.faulty() && !w.cutSince(began) && !w.hubs.bucket.downSince(began) {
-				w.fail("%s: an invalidation of inode %#x waits for a request that waits for it (A14)", k.p.node.name, uint64(ino))
+				w.fail("%s: an invalidation of inode %#x waits for a request that waits for it", k.p.node.name, uint64(ino))
 			}
 			return ctx.Err()
 		}

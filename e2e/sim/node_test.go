@@ -203,7 +203,7 @@ func (n *node) cuts(r *rand.Rand) {
 	}
 }
 
-// servesNothing checks a node that has been cut off for longer than a lease (A7). Its clients would seldom
+// servesNothing checks a node that has been partitioned for longer than a lease. Its clients would seldom
 // notice: by then they all wait for the hub.
 func (n *node) servesNothing() {
 	now, cancel := context.WithCancel(n.w.ctx)

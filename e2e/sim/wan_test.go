@@ -251,7 +251,7 @@ func (c *conn) Renew(ctx context.Context, dropped fabric.Term, open []fabric.Ino
 		term := c.l.w.hubs.term()
 		lease, err := s.Renew(ctx, dropped, open)
 		if err == nil && lease.Term < term {
-			c.l.w.fail("the leader of term %d answered a renewal that came in term %d (A3)", lease.Term, term)
+			c.l.w.fail("the leader of term %d answered a renewal that came in term %d", lease.Term, term)
 		}
 		return lease, err
 	})

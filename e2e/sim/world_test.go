@@ -227,7 +227,7 @@ func (w *world) end(now map[int]loss) {
 	w.chance.happened("end", digest(dump(&w.hubs.nodes[0].state.kv)))
 }
 
-// same looks whether the replicas are equal and whole (I7, I8).
+// same checks that the replicas are equal and pass fsck.
 func (w *world) same() {
 	first := dump(&w.hubs.nodes[0].state.kv)
 	for _, h := range w.hubs.nodes[1:] {

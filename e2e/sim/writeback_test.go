@@ -9,13 +9,13 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// writeBack is how much a seed lets spokes answer before the hub has it. Data they always do.
+// writeBack is what a seed lets spokes acknowledge before the hub has it. That always includes file data.
 type writeBack uint8
 
 const (
 	dataOnly       writeBack = iota
-	namesToo                 // A23
-	durableAtSpoke           // and A26
+	namesToo                 // deferred operations
+	durableAtSpoke           // deferred operations and durable=spoke
 	writeBacks
 )
 

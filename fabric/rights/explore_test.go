@@ -202,7 +202,7 @@ func (x *exploring) unused(by int, m Intent) {
 	}
 }
 
-// check is I6.
+// check verifies that no two nodes use conflicting rights.
 func (x *exploring) check() {
 	for ino := fabric.Ino(1); ino <= maxExplored; ino++ {
 		for i, n := range x.nodes {

@@ -914,7 +914,7 @@ func (s *sim) checkChange(id fabric.SessionID, intents []Intent) {
 	}
 }
 
-// check is I6.
+// check verifies that no two nodes use conflicting rights at the same real instant.
 func (s *sim) check() {
 	for _, ino := range simFiles {
 		writer, reader := -1, -1

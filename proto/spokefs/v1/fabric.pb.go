@@ -28,7 +28,7 @@ type Problem struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Code          uint32                 `protobuf:"varint,1,opt,name=code,proto3" json:"code,omitempty"`       // fabric.Code
 	Storage       uint32                 `protobuf:"varint,2,opt,name=storage,proto3" json:"storage,omitempty"` // an error of package storage, 0 if none
-	Hub           string                 `protobuf:"bytes,3,opt,name=hub,proto3" json:"hub,omitempty"`          // Unavailable: where spokes reach the node that leads, if it is known
+	Hub           string                 `protobuf:"bytes,3,opt,name=hub,proto3" json:"hub,omitempty"`          // Unavailable: the leader's address, if it is known
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -122,7 +122,7 @@ func (*Empty) Descriptor() ([]byte, []int) {
 
 type HelloRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Min           uint32                 `protobuf:"varint,1,opt,name=min,proto3" json:"min,omitempty"` // versions of this protocol that the node speaks
+	Min           uint32                 `protobuf:"varint,1,opt,name=min,proto3" json:"min,omitempty"` // protocol versions that the node supports
 	Max           uint32                 `protobuf:"varint,2,opt,name=max,proto3" json:"max,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -336,7 +336,7 @@ func (x *JoinReply) GetCa() []byte {
 	return nil
 }
 
-// JoinHub is sent by what is to be a node of the hub itself.
+// JoinHub admits a new hub node.
 type JoinHubRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Secret        []byte                 `protobuf:"bytes,1,opt,name=secret,proto3" json:"secret,omitempty"`
@@ -392,7 +392,7 @@ func (x *JoinHubRequest) GetMember() []byte {
 type JoinHubReply struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Authority     []byte                 `protobuf:"bytes,1,opt,name=authority,proto3" json:"authority,omitempty"` // the hub's authority with its key, PEM
-	Cluster       string                 `protobuf:"bytes,2,opt,name=cluster,proto3" json:"cluster,omitempty"`     // under which the hub owns its bucket
+	Cluster       string                 `protobuf:"bytes,2,opt,name=cluster,proto3" json:"cluster,omitempty"`     // the ID under which the hub owns its bucket
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -441,10 +441,10 @@ func (x *JoinHubReply) GetCluster() string {
 	return ""
 }
 
-// Certify renews the certificate of a spoke node, also one that has expired.
+// Certify renews the certificate of a spoke node, even if it has expired.
 type CertifyRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Cert          []byte                 `protobuf:"bytes,1,opt,name=cert,proto3" json:"cert,omitempty"`   // the last one, DER
+	Cert          []byte                 `protobuf:"bytes,1,opt,name=cert,proto3" json:"cert,omitempty"`   // the current certificate, DER
 	Csr           []byte                 `protobuf:"bytes,2,opt,name=csr,proto3" json:"csr,omitempty"`     // DER
 	Proof         []byte                 `protobuf:"bytes,3,opt,name=proof,proto3" json:"proof,omitempty"` // docs/formats/token.md
 	unknownFields protoimpl.UnknownFields
@@ -629,8 +629,8 @@ func (x *SiteReply) GetSite() []byte {
 type ConnectRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	Old           []byte                 `protobuf:"bytes,2,opt,name=old,proto3" json:"old,omitempty"`       // ticket of a session to go on with, empty if none
-	Speaks        *HelloRequest          `protobuf:"bytes,3,opt,name=speaks,proto3" json:"speaks,omitempty"` // as in Hello: the session keeps it
+	Old           []byte                 `protobuf:"bytes,2,opt,name=old,proto3" json:"old,omitempty"`       // ticket of a session to reopen, empty if none
+	Speaks        *HelloRequest          `protobuf:"bytes,3,opt,name=speaks,proto3" json:"speaks,omitempty"` // as in Hello; recorded with the session
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1713,7 +1713,7 @@ func (x *Invalidation) GetTerm() uint64 {
 type Dentry struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          []byte                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Ino           uint64                 `protobuf:"varint,2,opt,name=ino,proto3" json:"ino,omitempty"` // 0: there is none
+	Ino           uint64                 `protobuf:"varint,2,opt,name=ino,proto3" json:"ino,omitempty"` // 0 if the name does not exist
 	Cookie        uint64                 `protobuf:"varint,3,opt,name=cookie,proto3" json:"cookie,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1775,7 +1775,7 @@ type Push struct {
 	Ino           uint64                 `protobuf:"varint,1,opt,name=ino,proto3" json:"ino,omitempty"`
 	Change        uint64                 `protobuf:"varint,2,opt,name=change,proto3" json:"change,omitempty"`
 	Term          uint64                 `protobuf:"varint,3,opt,name=term,proto3" json:"term,omitempty"`
-	Dir           []byte                 `protobuf:"bytes,4,opt,name=dir,proto3" json:"dir,omitempty"` // an inode with its attributes alone
+	Dir           []byte                 `protobuf:"bytes,4,opt,name=dir,proto3" json:"dir,omitempty"` // an inode with only its attributes
 	Entries       []*Dentry              `protobuf:"bytes,5,rep,name=entries,proto3" json:"entries,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2404,7 +2404,7 @@ func (x *ApplyReply) GetResult() []byte {
 	return nil
 }
 
-// Commands are calls of Apply, numbered over the stream from 0 on.
+// Commands are calls of Apply, numbered from 0 across the stream.
 type Commands struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Commands      [][]byte               `protobuf:"bytes,1,rep,name=commands,proto3" json:"commands,omitempty"`
@@ -2497,7 +2497,7 @@ func (x *Outcomes) GetOutcomes() []*Outcome {
 type Outcome struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Number        uint64                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
-	Reply         *ApplyReply            `protobuf:"bytes,2,opt,name=reply,proto3" json:"reply,omitempty"` // none: it failed, and a call of Apply tells why
+	Reply         *ApplyReply            `protobuf:"bytes,2,opt,name=reply,proto3" json:"reply,omitempty"` // absent if it failed; resend it with Apply to learn why
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2814,7 +2814,7 @@ func (x *FetchRangeRequest) GetN() int64 {
 	return 0
 }
 
-// Frame is one blob, or why there is none. It and PutFrame are sent raw: docs/protocols/wire.md.
+// Frame is one blob or an error. It and PutFrame are sent raw: docs/protocols/wire.md.
 type Frame struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Ref           []byte                 `protobuf:"bytes,1,opt,name=ref,proto3" json:"ref,omitempty"`
@@ -2893,8 +2893,8 @@ func (x *Frame) GetData() []byte {
 
 type PutFrame struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Class         uint32                 `protobuf:"varint,1,opt,name=class,proto3" json:"class,omitempty"` // of the first frame
-	Count         uint32                 `protobuf:"varint,2,opt,name=count,proto3" json:"count,omitempty"` // of the first frame: blobs to come
+	Class         uint32                 `protobuf:"varint,1,opt,name=class,proto3" json:"class,omitempty"` // first frame only
+	Count         uint32                 `protobuf:"varint,2,opt,name=count,proto3" json:"count,omitempty"` // first frame only: the number of blobs to come
 	Blob          *Frame                 `protobuf:"bytes,3,opt,name=blob,proto3" json:"blob,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

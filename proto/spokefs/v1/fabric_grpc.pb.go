@@ -47,7 +47,7 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Fabric is everything but content. All calls from Renew on belong to a session, which the
+// Fabric has all calls except those for content. All calls from Renew on belong to a session, which the
 // metadata names.
 type FabricClient interface {
 	Hello(ctx context.Context, in *HelloRequest, opts ...grpc.CallOption) (*HelloReply, error)
@@ -296,7 +296,7 @@ func (c *fabricClient) Close(ctx context.Context, in *CloseRequest, opts ...grpc
 // All implementations must embed UnimplementedFabricServer
 // for forward compatibility.
 //
-// Fabric is everything but content. All calls from Renew on belong to a session, which the
+// Fabric has all calls except those for content. All calls from Renew on belong to a session, which the
 // metadata names.
 type FabricServer interface {
 	Hello(context.Context, *HelloRequest) (*HelloReply, error)
