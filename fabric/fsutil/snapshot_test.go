@@ -42,7 +42,7 @@ func TestASnapshotOfADirectoryIsFoundFromAbove(t *testing.T) {
 			t.Errorf("%s has %q: %v", path, &got, err)
 		}
 	}
-	for _, missing := range [][2]string{{"r4", "/models"}, {"r3", "/models/typo"}, {"r3", "/elsewhere"}} {
+	for _, missing := range [][2]string{{"r4", "/models"}, {"r3", "/models/typo"}, {"r3", "/"}} {
 		if err := fsutil.Restore(ctx, fs, missing[0], missing[1], "/x"); !errors.Is(err, fabric.NotExist) {
 			t.Errorf("restoring %v: got %v, want NotExist", missing, err)
 		}
