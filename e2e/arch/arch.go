@@ -1,6 +1,6 @@
-// Package arch checks the shape of the project: which package may import which, which libraries
-// have which doors, which cores are pure. Its table is the one place where layers are written
-// down; a change of it comes with a decision record.
+// Package arch checks the project's structure: which packages may import each other, which may import
+// each library, and that the cores are pure. Its table defines the layers, and a change to it needs a
+// decision record.
 package arch
 
 // module is the path all packages of ours start with.
@@ -11,7 +11,7 @@ type rule struct {
 	imports []string
 	// testImports lists what only its tests may import, in addition to testOnly.
 	testImports []string
-	// pure: a core, which decides and does nothing: no goroutine, channel, clock, lock, I/O or
+	// pure marks a core, which only makes decisions: it has no goroutine, channel, clock, lock, I/O or
 	// random source, and no range over a map without a reason given in a comment.
 	pure bool
 }
@@ -24,7 +24,7 @@ var shipped = []string{"cache/...", "cmd/...", "fabric/...", "internal/...", "pr
 // table lists every package that exists; packages not listed fail, and so do entries without a
 // package. Test files are bound by it too, but may import suites and the packages in testOnly.
 var table = map[string]rule{
-	// 0 words
+	// Types and interfaces
 	"fabric":             {},
 	"fabric/kv":          {},
 	"storage":            {},
@@ -33,7 +33,7 @@ var table = map[string]rule{
 	"proto/...":          {},
 	"prefetch":           {imports: []string{"fabric"}},
 
-	// 1 core
+	// Cores
 	"storage/chunk":            {imports: []string{"storage"}},
 	"cache/evict":              {imports: []string{"storage"}, pure: true},
 	"fabric/manifest":          {imports: []string{"storage", "storage/chunk"}},
@@ -47,7 +47,7 @@ var table = map[string]rule{
 	"prefetch/listing":         {imports: []string{"fabric", "prefetch"}, pure: true},
 	"prefetch/gate":            {imports: []string{"fabric", "prefetch"}, pure: true},
 
-	// 2 engine
+	// Engines
 	"storage/mem":            {imports: []string{"storage", "storage/chunk", "fabric/manifest"}},
 	"storage/folder":         {imports: []string{"storage", "storage/disk"}},
 	"storage/s3":             {imports: []string{"storage", "internal/textfile"}},
@@ -72,7 +72,7 @@ var table = map[string]rule{
 	"fabric/hub/logtest":     {imports: []string{"fabric", "fabric/hub"}},
 	"protocols/internal/...": {imports: []string{"fabric"}},
 
-	// 3 role
+	// Roles
 	"fabric/hub/internal/group": {imports: []string{"fabric", "fabric/kv", "fabric/namespace", "storage", "storage/pack"}},
 	"fabric/hub/maintenance":    {imports: []string{"fabric", "fabric/collect", "fabric/hub/internal/group", "fabric/kv", "fabric/manifest", "fabric/namespace", "storage", "storage/chunk", "storage/pack"}},
 	"fabric/hub":                {imports: []string{"fabric", "fabric/collect", "fabric/hub/internal/group", "fabric/hub/maintenance", "fabric/kv", "fabric/namespace", "fabric/system", "fabric/rights", "fabric/manifest", "storage", "storage/chunk", "storage/pack"}},
@@ -95,7 +95,7 @@ var table = map[string]rule{
 		"storage", "storage/backup", "storage/chunk", "storage/crypt", "storage/disk", "storage/pack"},
 		testImports: []string{"internal/machine", "storage/folder"}},
 
-	// 4 front
+	// Front ends
 	"protocols/nfs":  {imports: []string{"fabric", "protocols/internal/..."}},
 	"protocols/fuse": {imports: []string{"fabric", "protocols/internal/..."}},
 	"protocols/s3":   {imports: []string{"fabric", "protocols/internal/..."}},
@@ -113,7 +113,7 @@ var table = map[string]rule{
 	"internal/demo":       {imports: []string{"fabric/admin", "internal/nfsclient", "internal/testbed", "protocols/fuse"}},
 	"internal/trainbench": {imports: []string{"fabric/admin", "internal/nfsclient", "internal/plan", "internal/planfs", "internal/randperm", "internal/testbed"}},
 
-	// 5, 6
+	// Commands and end-to-end tests
 	"cmd/spokefs/node": {imports: shipped},
 	"cmd/spokefs":      {imports: shipped},
 	"e2e/...":          {imports: all},
@@ -122,8 +122,8 @@ var table = map[string]rule{
 // testOnly may be imported by any test, and by nothing else outside e2e.
 var testOnly = []string{"fabric/fstest", "fabric/memfs", "storage/chunk", "fabric/hub/logtest", "storage/storagetest", "storage/mem", "storage/disk", "fabric/kv", "fabric/consensus/model", "e2e/..."}
 
-// doors says which packages may import a library; the key is a prefix of its import paths.
-var doors = map[string][]string{
+// importers says which packages may import a library; the key is a prefix of its import paths.
+var importers = map[string][]string{
 	"github.com/cockroachdb/pebble/v2/vfs": {"storage/disk"},
 	"github.com/cockroachdb/pebble/v2":     {"fabric/state", "cache", "storage/disk"},
 	"github.com/hashicorp/raft":            {"fabric/consensus"},

@@ -106,8 +106,8 @@ func TestImports(t *testing.T) {
 			}
 		}
 		for _, imp := range p.Imports {
-			if lib, holders := door(imp); lib != "" && !anyMatch(holders, path) {
-				t.Errorf("%s imports %s; the doors to it are %v", path, imp, holders)
+			if lib, holders := importersOf(imp); lib != "" && !anyMatch(holders, path) {
+				t.Errorf("%s imports %s; only %v may", path, imp, holders)
 			}
 		}
 		if p.Doc == "" && len(p.GoFiles) > 0 && !strings.HasPrefix(path, "proto/") {
@@ -121,9 +121,9 @@ func TestImports(t *testing.T) {
 	}
 }
 
-// door finds the longest library prefix that has doors.
-func door(imp string) (lib string, holders []string) {
-	for l, h := range doors {
+// importersOf returns the longest prefix of imp in the importers table, and the packages that may import it.
+func importersOf(imp string) (lib string, holders []string) {
+	for l, h := range importers {
 		if strings.HasPrefix(imp, l) && len(l) > len(lib) {
 			lib, holders = l, h
 		}

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// Main is the program. It returns the exit status: figures that are short are no failure.
+// Main runs the benchmarks and returns the exit status. A missed target is not a failure.
 func Main() int {
 	if os.Getenv(routerEnv) != "" {
 		if err := router(); err != nil {
@@ -23,15 +23,15 @@ func Main() int {
 	}
 	cfg := Config{Log: os.Stderr, Spokes: 5}
 	flag.StringVar(&cfg.Binary, "spokefs", "bin/spokefs", "the `binary` to measure")
-	flag.StringVar(&cfg.Dir, "dir", "", "`folder` on the file system to compare with; the temporary one if empty")
-	flag.Float64Var(&cfg.Scale, "scale", 1, "of the data set: 1 is 20,000 files and 2 GiB of shards")
-	flag.Int64Var(&cfg.Mbit, "mbit", 200, "of the link, per second")
-	flag.DurationVar(&cfg.Least, "least", 3*time.Second, "how long a rate is measured")
+	flag.StringVar(&cfg.Dir, "dir", "", "`directory` on the file system to compare with (default: the temporary directory)")
+	flag.Float64Var(&cfg.Scale, "scale", 1, "size of the data set: 1 is 20,000 files and 2 GiB of shards")
+	flag.Int64Var(&cfg.Mbit, "mbit", 200, "link rate in Mbit/s")
+	flag.DurationVar(&cfg.Least, "least", 3*time.Second, "minimum time for which each rate is measured")
 	flag.StringVar(&cfg.GoNFS, "gonfs", "", "a go-nfs `server` to compare with")
 	flag.BoolVar(&cfg.Peers, "peers", true, "compare with other servers where they are installed")
-	flag.BoolVar(&cfg.Keep, "keep", false, "leave the folder")
-	page := flag.String("page", "", "Markdown `file` whose part between the bench marks is to be replaced")
-	steps := flag.String("steps", "", "`some` of in, juicefs, voters, near, far, memory, creates, unpack, cost, train, for a look at the figures that they give; all if empty")
+	flag.BoolVar(&cfg.Keep, "keep", false, "keep the working directory")
+	page := flag.String("page", "", "Markdown `file` in which to replace the results between the bench markers")
+	steps := flag.String("steps", "", "comma-separated `steps` to run: in, juicefs, voters, near, far, memory, creates, unpack, cost, train (default: all)")
 	flag.Parse()
 	if *steps != "" {
 		cfg.Steps = strings.Split(*steps, ",")
@@ -60,7 +60,7 @@ func Main() int {
 	return 0
 }
 
-// The marks between which a page holds the newest run.
+// A page holds the latest results between these markers.
 const (
 	beginMark = "<!-- bench: begin -->\n"
 	endMark   = "<!-- bench: end -->\n"

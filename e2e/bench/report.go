@@ -8,21 +8,21 @@ import (
 	"strings"
 )
 
-// noPeer is why a peer is absent.
+// noPeer is the reason given when another server could not be measured.
 const noPeer = "not installed, or not asked for"
 
-// condition is one of the things that a figure asks for.
+// condition is one measurement of a benchmark, with its target.
 type condition struct {
 	what   string
 	value  float64
 	unit   string
 	target float64
-	most   bool   // the target is the most, not the least
+	most   bool   // the target is a maximum, not a minimum
 	peer   bool   // it compares with another server
-	absent string // why it could not be measured; "": it was
+	absent string // why it could not be measured; empty if it was
 }
 
-// versus is the condition that our rate be so many times a peer's, which is 0 if the peer is absent.
+// versus returns the condition that our rate is at least times a peer's. theirs is 0 if the peer is absent.
 func versus(peer string, ours, theirs, times float64) condition {
 	c := condition{what: "against " + peer, unit: "ratio", target: times, peer: true, absent: noPeer}
 	if theirs > 0 {
@@ -31,7 +31,7 @@ func versus(peer string, ours, theirs, times float64) condition {
 	return c
 }
 
-// miss is how far the value is from the target, as a share of the target; 0 and less: reached.
+// miss returns the shortfall as a fraction of the target. Zero or less means that the target is met.
 func (c condition) miss() float64 {
 	d := c.target - c.value
 	if c.most {
@@ -43,7 +43,7 @@ func (c condition) miss() float64 {
 	return d / c.target
 }
 
-// measured writes the value, with as many digits as tell it from the target.
+// measured formats the value with enough digits to distinguish it from the target.
 func (c condition) measured() string {
 	if s := number(c.value); s != number(c.target) || c.value == c.target {
 		return s
@@ -58,7 +58,7 @@ func (c condition) sign() string {
 	return ">="
 }
 
-// verdict says in words how the value stands to the target.
+// verdict describes whether the target is met.
 func (c condition) verdict() string {
 	switch m := c.miss(); {
 	case c.absent != "":
@@ -89,8 +89,8 @@ type figure struct {
 	note       string // ends the line, as "voters=1": the figure is short whatever its value
 }
 
-// line is the figure as one line: the condition that is farthest from its target speaks for all.
-// A peer that is not installed is named; what else could not be measured is counted.
+// line formats the figure as one line, using its worst condition. The line notes a missing peer and
+// counts the other conditions that could not be measured.
 func (f figure) line() string {
 	var worst *condition
 	absent, unmeasured := false, 0
@@ -140,7 +140,7 @@ type table struct {
 
 func (t *table) add(what string, cells ...string) { t.rows = append(t.rows, row{what, cells}) }
 
-// Report is what a run found.
+// Report holds the results of a run.
 type Report struct {
 	machine string
 	data    string
@@ -148,7 +148,7 @@ type Report struct {
 	tables  []*table
 }
 
-// Lines are the figures, one line each.
+// Lines returns one line per benchmark.
 func (r *Report) Lines() []string {
 	var out []string
 	for _, f := range r.figures {

@@ -1,3 +1,3 @@
-// Package cluster holds spokefs together under violence: real processes that are really killed, and
-// what was acknowledged must still be there.
+// Package cluster injects faults into real spokefs processes, and checks that everything they
+// acknowledged survives. See docs/testing.md.
 package cluster

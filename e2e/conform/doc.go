@@ -1,3 +1,3 @@
-// Package conform holds front ends against what their clients rely on: real kernels, real programs
-// and outside suites, on a hub with spokes beside it.
+// Package conform tests the front ends with real kernels, real programs and outside suites,
+// against a hub and its spokes.
 package conform

@@ -1,3 +1,3 @@
-// Package harness runs real clients against a server of this machine. What it needs of the machine
-// (programs, kernel modules, privileges) it asks for first and names what is missing.
+// Package harness runs real clients against a local server. It first checks for the programs, kernel
+// modules and privileges that it needs, and names any that are missing.
 package harness

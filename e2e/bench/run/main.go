@@ -1,4 +1,4 @@
-// Command run measures spokefs against the figures it is to reach; see package bench.
+// Command run runs the benchmarks; see package bench.
 package main
 
 import (

@@ -5,7 +5,7 @@ step() { echo "== $*"; }
 s3() { "$AWS" --endpoint-url "$ENDPOINT" s3 "$@" --only-show-errors; }
 api() { "$AWS" --endpoint-url "$ENDPOINT" s3api "$@"; }
 mkdir -p ~/.aws
-printf '[default]\ns3 =\n  signature_version = s3v4\n' >~/.aws/config # version 1 signs links by SigV2 otherwise, which is refused (A54)
+printf '[default]\ns3 =\n  signature_version = s3v4\n' >~/.aws/config # otherwise version 1 presigns URLs with SigV2, which the server refuses
 fails() { if "$@" >/dev/null 2>&1; then echo "this should have failed: $*"; exit 1; fi; }
 
 step cp there and back
