@@ -176,14 +176,15 @@ func TestRunsAreRepeatable(t *testing.T) {
 }
 
 // With whole files cached, a group of interleaved readers that draws only uncached files outruns the link.
-func TestSteadyStreamsNeverWaitAfterTheirFirstEpochs(t *testing.T) {
-	for seed := range uint64(3) {
-		trace, err := Generate("tfrecord", testSeed+1+seed, 1)
+func TestSteadyStreamsHardlyWait(t *testing.T) {
+	// With 8, the files read last are in the way at the turn of an epoch. With 11, one is also the next epoch's first.
+	for _, seed := range []uint64{8, 11, testSeed + 1} {
+		trace, err := Generate("tfrecord", seed, 1)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if r := run(t, trace, central, Learned); r.WarmHitRatio < 0.98 {
-			t.Errorf("seed %d: hit ratio %.3f in the later epochs, want at least 0.98", seed, r.WarmHitRatio)
+		if r := run(t, trace, central, Learned); r.WarmHitRatio < 0.98 || r.AU < 0.95 {
+			t.Errorf("seed %d: hit ratio %.3f in the later epochs and AU %.3f, want at least 0.98 and 0.95", seed, r.WarmHitRatio, r.AU)
 		}
 	}
 }

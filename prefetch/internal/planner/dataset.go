@@ -46,6 +46,7 @@ type dataSet struct {
 	cursor   epochCursor
 	orders   orders
 	thinking thinking
+	bestLink int64 // the highest bandwidth measured while it was read
 	heads    int64 // how much of the start of each file is kept, in headSteps; 0 if files are kept whole
 
 	held      []int32 // units

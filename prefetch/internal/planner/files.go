@@ -76,6 +76,7 @@ const (
 	late        // a read waited for its fetch
 	unaccounted // its fetch is not counted for any model
 	finished    // read to its end while in flight
+	consumed    // read to its end in its last visit
 )
 
 // fileTable holds files and their units, and finds a file by its inode number. It uses open addressing because

@@ -30,6 +30,8 @@ func (t *thinking) over(n float64) time.Duration {
 
 // sizeHeads decides how much of the start of each file a data set keeps.
 func (p *Planner) sizeHeads(s *dataSet) {
+	bandwidth, _ := p.link.Measured()
+	s.bestLink = max(s.bestLink, bandwidth)
 	steps := p.headsFor(s)
 	if steps == s.heads+1 && s.heads > 0 { // the share wavers, and each change costs fetches
 		return
@@ -49,15 +51,13 @@ func (p *Planner) headsFor(s *dataSet) int64 {
 	forReadAhead := min(max(s.share/8, 2*p.link.Window(true)), s.share/3)
 	budget := float64(s.share - forReadAhead)
 	head := budget / float64(len(s.files))
-	if s.heads > 0 { // so that a job near the limits does not change back and forth
-		head *= 1.5
-	}
-	// A head must last longer than a fetch takes, and for more than the first read.
-	if s.thinking.over(head) < p.link.Latency()*3/2 || head*float64(s.thinking.reads) < 2*float64(s.thinking.bytes) {
+	// A head must last longer than a fetch takes, and for more than the first read. That is tested only once, since
+	// a job that has fallen behind reads without a pause.
+	if s.heads == 0 && (s.thinking.over(head) < p.link.Latency()*3/2 || head*float64(s.thinking.reads) < 2*float64(s.thinking.bytes)) {
 		return 0
 	}
 	// Where the link is the limit, whole files are better: they need no room for read-ahead, and keep the link busy.
-	if bandwidth, _ := p.link.Measured(); s.pace.peak*(1-budget/wanted) > 0.95*float64(bandwidth) {
+	if s.pace.peak*(1-budget/wanted) > 0.95*float64(s.bestLink) {
 		return 0
 	}
 	return int64(headSteps * budget / wanted)

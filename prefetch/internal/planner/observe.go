@@ -33,7 +33,7 @@ func (p *Planner) Observe(a *prefetch.Access) {
 	f := &s.files[n]
 	starts := a.Op == prefetch.Open || a.Op == prefetch.Read && a.Off == 0
 	others := uint32(min(256, max(8, len(s.files)/4)))
-	if f.visits == 0 || starts && (f.idle(p.now) > revisitAfter || s.seq-f.lastSeq > others || s.readThrough(f)) {
+	if f.visits == 0 || starts && (f.idle(p.now) > revisitAfter || s.seq-f.lastSeq > others || s.readThrough(f)) || s.missedAgain(f, a) {
 		p.visit(s, n, a)
 	} else if a.Op == prefetch.Read && f.units() > 1 && f.idle(p.now) < staleAfter {
 		s.thinking.add(f.idle(p.now), a.Len, f.size)
@@ -65,6 +65,16 @@ func (s *dataSet) readThrough(f *file) bool {
 		return read(0) && s.seq-f.lastSeq > 8
 	}
 	return n > 4 && read(0) && read(n/2) && read(n-2)
+}
+
+// missedAgain reports whether a read misses a block that this visit has finished and let go. Then a second pass
+// began before the first had ended, as when a file is the last of one epoch and the first of the next.
+func (s *dataSet) missedAgain(f *file, a *prefetch.Access) bool {
+	if a.Op != prefetch.Read || a.Hit != prefetch.Miss || f.units() == 1 {
+		return false
+	}
+	un := &s.units[f.unitAt(a.Off+a.Len/2)]
+	return un.visit == f.visits && un.flags&consumed != 0 && un.slot == 0
 }
 
 // visit takes the start of a client's pass over a file.
@@ -183,6 +193,7 @@ func (p *Planner) use(s *dataSet, u int32, a *prefetch.Access, sequential bool) 
 		return
 	}
 	un.visit = f.visits
+	un.flags &^= consumed
 	r := s.rangeOf(u)
 	if !s.isLoose() {
 		s.template.touch(r, f.size, sequential)

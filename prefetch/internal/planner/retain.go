@@ -111,7 +111,8 @@ func (p *Planner) settle(s *dataSet, u int32, a *prefetch.Access) {
 // finish takes a held unit that has been read. It stays held until its space is wanted: what is read last in an
 // epoch is then there at the start of the next.
 func (p *Planner) finish(s *dataSet, u int32) {
-	if un := &s.units[u]; !s.retains() {
+	un := &s.units[u]
+	if un.flags |= consumed; !s.retains() {
 		p.letGo(s, u, Unhold)
 	} else if un.flags&spare == 0 {
 		un.flags |= spare
@@ -137,7 +138,7 @@ func (p *Planner) adoptable(s *dataSet, u int32) bool {
 func (p *Planner) need(s *dataSet, u int32) int {
 	un := &s.units[u]
 	f := &s.files[un.file]
-	read := un.visit == f.visits && un.flags&spare != 0
+	read := un.visit == f.visits && un.flags&consumed != 0
 	switch {
 	case un.flags&inFlight != 0 || s.isLoose():
 		return 0
