@@ -103,7 +103,7 @@ lint: ## run gofmt, vet, staticcheck, ruff and mypy
 	@out=$$(gofmt -l $$(git ls-files '*.go' | grep -v '\.pb\.go$$')); [ -z "$$out" ] || { echo "not gofmt-ed: $$out"; exit 1; }
 	$(GO) vet ./...
 	tools=$$(e2e/tools.sh lint) && eval "$$tools" && $$SPOKEFS_STATICCHECK ./... && \
-		cd deploy/python && ruff check --no-cache . && mypy --cache-dir=/dev/null
+		cd deploy/python && ruff check --no-cache --config pyproject.toml $$(git ls-files ":/*.py") && mypy --cache-dir=/dev/null
 
 clean: ## remove build output
 	rm -rf bin

@@ -46,5 +46,6 @@ def safetensors(path: Path) -> list[list[int]]:
     return sorted([data.index(a.tobytes()), a.nbytes, 0] for a in ARRAYS.values())
 
 
-members = {f"sample.{write.__name__}": write(HERE / f"sample.{write.__name__}") for write in (parquet, npz, safetensors)}
+writers = {"sample.parquet": parquet, "sample.npz": npz, "sample.safetensors": safetensors}
+members = {name: write(HERE / name) for name, write in writers.items()}
 (HERE / "members.json").write_text(json.dumps(members) + "\n")
