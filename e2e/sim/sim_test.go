@@ -20,6 +20,7 @@ var kept = []uint64{
 	8219,  // a node whose Connects were not answered for a lease under a new leader never came back
 	6313,  // a read that waited at the hub while a recall of W, ahead of its grant, waited for the kernel
 	17150, // a session lost during the replay ended the start for good
+	893,   // a page of a listing arrived while the lease had lapsed, and its names were cached as absent
 	431,   // a new session waited for the kernel, the kernel for a read, the read for the session
 }
 

@@ -216,6 +216,7 @@ func (l *listing) fetch(ctx context.Context) ([]fabric.Entry, error) {
 	for _, g := range a.got {
 		s.acceptGrantLocked(a.ss, g)
 	}
+	after := l.pos.After
 	out := make([]fabric.Entry, 0, len(a.page))
 	for i := range a.page {
 		e := &a.page[i]
@@ -228,18 +229,20 @@ func (l *listing) fetch(ctx context.Context) ([]fabric.Entry, error) {
 		l.pos.After, l.pos.At = e.Cookie, e.Name+"\x00"
 	}
 	l.eof = a.eof
-	l.collectLocked(a.page)
+	l.collectLocked(after, a.page)
 	return out, nil
 }
 
-// collectLocked adds a page to the directory's partial listing. After the last page the directory is complete,
-// provided that D was held without a break and no change of our own came in between.
-func (l *listing) collectLocked(page []namespace.Dirent) {
+// collectLocked adds the page that follows a cookie to the directory's partial listing. After the last page the
+// directory is complete, provided that no page is missing, D was held without a break and no change of our own came
+// in between.
+func (l *listing) collectLocked(after fabric.Cookie, page []namespace.Dirent) {
 	d, p := l.r.s.meta.dir(l.dir), l.partial
 	if d == nil || d != l.cachedDir || d.partial != p {
 		return
 	}
-	if d.ownChanges != p.ownChanges || len(p.seen)+len(page) > l.r.s.cfg.Entries {
+	gap := after >= fabric.FirstCookie && after > p.upTo // an earlier page arrived while the lease had lapsed
+	if gap || d.ownChanges != p.ownChanges || len(p.seen)+len(page) > l.r.s.cfg.Entries {
 		d.partial = nil
 		return
 	}
