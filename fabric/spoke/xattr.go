@@ -21,11 +21,10 @@ func (v *view) Xattr(ctx context.Context, ino fabric.Ino, name string, p []byte)
 	}
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
-	st, err := v.resolver().loadInode(ctx, ino, false)
+	x, err := v.loadXattrs(ctx, ino)
 	if err != nil {
 		return 0, err
 	}
-	x := v.s.visibleXattrs(ino, st.Xattrs)
 	i := sort.Search(len(x), func(i int) bool { return x[i].Name >= name })
 	if i == len(x) || x[i].Name != name {
 		return 0, fabric.NoXattr
@@ -41,26 +40,37 @@ func copyValue(p, value []byte) (int, error) {
 	return len(value), nil
 }
 
-// visibleXattrs hides the xattr that describes the content if the file has unpublished writes.
-func (s *Spoke) visibleXattrs(ino fabric.Ino, x []namespace.Xattr) []namespace.Xattr {
+// loadXattrs returns an inode's xattrs, without the one that describes the content if there are unpublished writes.
+func (v *view) loadXattrs(ctx context.Context, ino fabric.Ino) ([]namespace.Xattr, error) {
+	// Checked first too, because a publish may end right after the old xattrs have been loaded.
+	wasDirty := v.s.hasUnpublishedWrites(ino)
+	st, err := v.resolver().loadInode(ctx, ino, false)
+	if err != nil {
+		return nil, err
+	}
+	if wasDirty || v.s.hasUnpublishedWrites(ino) {
+		return withoutContentXattr(st.Xattrs), nil
+	}
+	return st.Xattrs, nil
+}
+
+func (s *Spoke) hasUnpublishedWrites(ino fabric.Ino) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if n := s.meta.inodes[ino]; n != nil && n.file != nil && !n.file.clean() {
-		return withoutContentXattr(x)
-	}
-	return x
+	n := s.meta.inodes[ino]
+	return n != nil && n.file != nil && !n.file.clean()
 }
 
 // ListXattr implements fabric.FS.
 func (v *view) ListXattr(ctx context.Context, ino fabric.Ino) ([]string, error) {
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
-	st, err := v.resolver().loadInode(ctx, ino, false)
+	all, err := v.loadXattrs(ctx, ino)
 	if err != nil {
 		return nil, err
 	}
 	var out []string
-	for _, x := range v.s.visibleXattrs(ino, st.Xattrs) {
+	for _, x := range all {
 		out = append(out, x.Name)
 	}
 	return out, nil
