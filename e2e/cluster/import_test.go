@@ -51,7 +51,7 @@ func TestImport(t *testing.T) {
 	put("folder/", "")
 
 	run(w.Hub, false, "nowhere", "import", "s3://nowhere", "main")
-	run(w.Hub, false, "its own objects", "import", "s3://"+m.Bucket, "main")
+	run(w.Hub, false, "the hub's own objects", "import", "s3://"+m.Bucket, "main")
 	run(w.Hub, true, "done: 8 objects, 33.0 MiB, 7 added\n", "import", "s3://datasets/v1", "main:/data")
 	put("changed", "new")
 	remove("deleted")
