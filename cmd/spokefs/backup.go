@@ -10,19 +10,24 @@ import (
 	"github.com/spokefs/spokefs/fabric/hubnode"
 )
 
-type hubBackup struct{ target }
+type hubBackup struct {
+	target
+	output
+}
 
 // Run implements the command.
 func (c *hubBackup) Run(ctx context.Context) error {
+	bar := startBar("backing up")
 	name, err := c.node().Backup(ctx)
-	if err == nil {
-		printLine(name)
+	if bar.Stop(); err != nil {
+		return err
 	}
-	return err
+	return c.show(object{"backup": name}, func() { printLine(name) })
 }
 
 type hubRestore struct {
 	logging
+	output
 	Config string `arg:"" type:"existingfile" help:"The hub's config file. Its data directory must be empty."`
 	Backup string `help:"The backup to use. Default: the newest." placeholder:"NAME"`
 	List   bool   `help:"Only list the backups. Each name begins with its time in UTC."`
@@ -48,42 +53,56 @@ func (c *hubRestore) Run(ctx context.Context) error {
 	}
 	if c.List {
 		names, err := hubnode.Backups(ctx, *cfg.Hub, node.Host(c.logger()))
-		for _, name := range names {
-			printLine(name)
+		if err != nil {
+			return err
 		}
-		return err
+		return c.show(names, func() {
+			for _, name := range names {
+				printLine(name)
+			}
+		})
 	}
 	if c.Verify {
 		return c.verify(ctx, *cfg.Hub)
 	}
+	bar := startBar("restoring")
 	m, err := hubnode.Restore(ctx, *cfg.Hub, c.Backup, node.Host(c.logger()))
-	if err != nil {
+	if bar.Stop(); err != nil {
 		return err
 	}
-	printf(`restored the hub as of %s
+	return c.show(object{"taken": m.Taken}, func() {
+		printf(`restored the hub as of %s
 Revocations, removed S3 keys and changes to its grants and portals were repeated. All other changes since then are
 lost. Start the hub, check 'spokefs spoke list' and the files, then run 'spokefs hub confirm'.
 `, m.Taken.Local().Format(time.DateTime))
-	return nil
+	})
 }
 
 func (c *hubRestore) verify(ctx context.Context, cfg config.Hub) error {
+	bar := startBar("verifying")
 	m, found, err := hubnode.VerifyBackup(ctx, cfg, c.Backup, node.Host(c.logger()))
-	if err != nil {
+	if bar.Stop(); err != nil {
 		return err
 	}
-	for _, p := range found {
-		printf("%s: %q\n", p.Namespace, p.What)
-	}
 	taken := m.Taken.Local().Format(time.DateTime)
+	err = c.show(object{"taken": m.Taken, "problems": orEmpty(found)}, func() {
+		for _, p := range found {
+			printf("%s: %q\n", p.Namespace, p.What)
+		}
+		if len(found) == 0 {
+			printf("the backup of %s can be restored\n", taken)
+		}
+	})
 	if len(found) > 0 {
 		return fmt.Errorf("the backup of %s has %d problems", taken, len(found))
 	}
-	printf("the backup of %s can be restored\n", taken)
-	return nil
+	return err
 }
 
-type hubConfirm struct{ target }
+type hubConfirm struct {
+	target
+	output
+}
 
 // Run implements the command.
-func (c *hubConfirm) Run(ctx context.Context) error { return c.node().Confirm(ctx) }
+func (c *hubConfirm) Run(ctx context.Context) error { return c.done(c.node().Confirm(ctx)) }

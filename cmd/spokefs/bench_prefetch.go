@@ -3,13 +3,13 @@ package main
 import (
 	"context"
 	"encoding/csv"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"runtime"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -20,6 +20,7 @@ import (
 )
 
 type benchPrefetchCmd struct {
+	output
 	Gen    []string        `placeholder:"NAME" xor:"input" help:"Workloads to generate; 'guard' stands for those with nothing to predict. Default: the eleven training workloads."`
 	Trace  string          `type:"existingfile" placeholder:"FILE" xor:"input" help:"Replay a CSV trace, such as one from 'spokefs trace'."`
 	Policy string          `enum:"learned,planned" default:"learned" help:"learned: no hints. planned: the job submits its orders."`
@@ -32,7 +33,6 @@ type benchPrefetchCmd struct {
 	Demand float64         `placeholder:"MB/S" help:"Slow each workload down until it reads at most this many megabytes a second."`
 	Mount  bool            `help:"Also play each workload in real time on a FUSE mount with the same cache and link."`
 	Save   string          `type:"path" placeholder:"FILE" help:"Write the one generated workload as a trace, for 'bench train --trace'."`
-	JSON   bool            `help:"Print every figure as JSON."`
 }
 
 // Help is shown by --help.
@@ -72,6 +72,8 @@ func (c *benchPrefetchCmd) Run(ctx context.Context) error {
 		}
 	}
 	scores := make([]mountScore, len(traces)*len(c.Cache)*len(c.Link)*len(c.RTT))
+	bar := startBar("simulating")
+	var finished atomic.Int64
 	g, simulating := errgroup.WithContext(ctx)
 	g.SetLimit(runtime.GOMAXPROCS(0))
 	for i := range scores {
@@ -81,10 +83,13 @@ func (c *benchPrefetchCmd) Run(ctx context.Context) error {
 			if err = simulating.Err(); err == nil {
 				scores[i].Score, err = replay.Evaluate(traces[i/rtts/links/caches], setting, replay.Policy(c.Policy))
 			}
+			n := finished.Add(1)
+			bar.Set(n, int64(len(scores)), fmt.Sprintf("%d of %d", n, len(scores)))
 			return err
 		})
 	}
-	if err := g.Wait(); err != nil {
+	err = g.Wait()
+	if bar.Stop(); err != nil {
 		return err
 	}
 	for i := 0; c.Mount && i < len(scores); i++ {
@@ -92,11 +97,7 @@ func (c *benchPrefetchCmd) Run(ctx context.Context) error {
 			return err
 		}
 	}
-	if c.JSON {
-		return writeJSON(scores)
-	}
-	printScores(scores)
-	return nil
+	return c.show(scores, func() { printScores(scores) })
 }
 
 func (c *benchPrefetchCmd) traces() (all []*replay.Trace, err error) {
@@ -172,10 +173,4 @@ func printScores(scores []mountScore) {
 	if scored > 1 {
 		fmt.Printf("mean G %.2f\n", sum/float64(scored))
 	}
-}
-
-func writeJSON(v any) error {
-	e := json.NewEncoder(os.Stdout)
-	e.SetIndent("", "  ")
-	return e.Encode(v)
 }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -48,8 +47,8 @@ type benchTrainCmd struct {
 	Prepare bool   `group:"With DIR" help:"Only write the data set, e.g. at the hub before measuring at a spoke."`
 	Socket  string `group:"With DIR" placeholder:"PATH" help:"Socket of the spoke that serves DIR, to report hit ratio and WAN bytes."`
 
-	JSON bool   `help:"Print the result as JSON."`
-	SVG  string `name:"svg" type:"path" placeholder:"FILE" help:"Also draw the result as a chart."`
+	output
+	SVG string `name:"svg" type:"path" placeholder:"FILE" help:"Also draw the result as a chart."`
 }
 
 // Help is shown by --help.
@@ -73,16 +72,14 @@ func (c *benchTrainCmd) Run(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		return d.WriteTo(ctx, c.Dir, os.Stderr)
+		return c.done(d.WriteTo(ctx, c.Dir, os.Stderr))
 	}
 	report, err := trainbench.Run(ctx, cfg)
 	if err != nil {
 		return err
 	}
 	if c.JSON {
-		e := json.NewEncoder(os.Stdout)
-		e.SetIndent("", "  ")
-		err = e.Encode(report)
+		err = writeJSON(report)
 	} else {
 		err = report.WriteText(os.Stdout)
 	}

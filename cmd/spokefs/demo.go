@@ -8,9 +8,9 @@ import (
 )
 
 type demoCmd struct {
+	output
 	Dir  string `arg:"" optional:"" type:"existingdir" help:"Tree to load. Default: the Go toolchain's own source."`
 	Wan  string `help:"Link between hub and spoke." default:"40ms,200mbit"`
-	JSON bool   `help:"Print the table as JSON."`
 	Keep bool   `help:"Leave the folder with logs and state, and say where it is."`
 }
 

@@ -8,7 +8,10 @@ import (
 	"github.com/spokefs/spokefs/fabric/admin"
 )
 
-type hubKeys struct{ target }
+type hubKeys struct {
+	target
+	output
+}
 
 // Help is shown by --help.
 func (hubKeys) Help() string {
@@ -31,12 +34,12 @@ func (c *hubKeys) Run(ctx context.Context) error {
 	for _, k := range keys {
 		rows = append(rows, []string{k.Scope + "/", fmt.Sprint(k.Version), k.Master})
 	}
-	table(rows)
-	return nil
+	return c.show(keys, func() { table(rows) })
 }
 
 type hubRotate struct {
 	target
+	output
 	Namespace string `arg:"" optional:"" help:"Namespace that gets a new data key."`
 	Rewrite   bool   `help:"Also re-encrypt all of its packs at the next garbage collection." xor:"what"`
 	Backups   bool   `help:"Give the backups a new data key." xor:"what"`
@@ -65,5 +68,5 @@ func (c *hubRotate) Run(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	return (&hubKeys{c.target}).Run(ctx)
+	return (&hubKeys{c.target, c.output}).Run(ctx)
 }

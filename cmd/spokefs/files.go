@@ -1,8 +1,10 @@
 package main
 
 import (
+	"bufio"
 	"context"
 	"crypto/rand"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
@@ -11,11 +13,13 @@ import (
 	"path"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/internal/progress"
 )
 
 // portalPath is a path in a portal, written "portal:/path".
@@ -40,6 +44,7 @@ func requirePortalPath(s string) (portalPath, error) {
 
 type lsCmd struct {
 	target
+	output
 	Long bool   `short:"l" help:"Also show mode, links, owner, size and modification time."`
 	Path string `arg:"" help:"What to list, as portal:/path."`
 }
@@ -53,6 +58,9 @@ func (c *lsCmd) Run(ctx context.Context) error {
 	fs, err := c.node().List(ctx, p.portal, p.path)
 	if err != nil {
 		return err
+	}
+	if c.JSON {
+		return writeJSON(each(fs, fileJSON))
 	}
 	var rows [][]string
 	for _, f := range fs {
@@ -92,6 +100,7 @@ func mode(a fabric.Attr) fs.FileMode {
 
 type catCmd struct {
 	target
+	output
 	Path string `arg:"" help:"The file, as portal:/path."`
 }
 
@@ -101,27 +110,97 @@ func (c *catCmd) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return c.node().Read(ctx, p.portal, p.path, os.Stdout)
+	if !c.JSON {
+		return c.node().Read(ctx, p.portal, p.path, os.Stdout)
+	}
+	// The content is streamed, because it may not fit in memory. An error leaves the document unfinished.
+	out := bufio.NewWriter(os.Stdout)
+	out.WriteString(`{"content": "`)
+	content := base64.NewEncoder(base64.StdEncoding, out)
+	if err := errors.Join(c.node().Read(ctx, p.portal, p.path, content), content.Close()); err != nil {
+		return err
+	}
+	out.WriteString("\"}\n")
+	return out.Flush()
 }
 
 type cpCmd struct {
 	target
+	output
 	Recursive bool   `short:"r" help:"Copy directories recursively."`
 	From      string `arg:"" help:"A local path, or portal:/path."`
 	To        string `arg:"" help:"A local path, or portal:/path. Exactly one of the two must be in a portal."`
+
+	bar           *progress.Bar
+	files         int
+	copied, total atomic.Int64 // bytes; the total is 0 until it is known
 }
 
 // Run implements the command.
 func (c *cpCmd) Run(ctx context.Context) error {
 	from, out := parsePortalPath(c.From)
 	to, in := parsePortalPath(c.To)
-	switch {
-	case in && !out:
-		return c.push(ctx, c.node(), c.From, to)
-	case out && !in:
-		return c.pull(ctx, c.node(), from, c.To)
+	if in == out {
+		return fmt.Errorf("exactly one of %q and %q must be portal:/path", c.From, c.To)
 	}
-	return fmt.Errorf("exactly one of %q and %q must be portal:/path", c.From, c.To)
+	c.bar = startBar("copying")
+	n := c.node()
+	measuring, stopMeasuring := context.WithCancel(ctx)
+	defer stopMeasuring()
+	measure := time.AfterFunc(progress.Delay, func() { // a short copy is spared the second walk
+		if in {
+			c.total.Store(localSize(measuring, c.From))
+		} else {
+			c.total.Store(portalSize(measuring, n, from))
+		}
+	})
+	defer measure.Stop()
+	if !c.bar.Enabled() {
+		measure.Stop()
+	}
+	var err error
+	if in {
+		err = c.push(ctx, n, c.From, to)
+	} else {
+		err = c.pull(ctx, n, from, c.To)
+	}
+	if c.bar.Stop(); err != nil {
+		return err
+	}
+	return c.show(object{"files": c.files, "bytes": c.copied.Load()}, func() {})
+}
+
+// Write counts bytes as copied.
+func (c *cpCmd) Write(p []byte) (int, error) {
+	setBytes(c.bar, c.copied.Add(int64(len(p))), c.total.Load())
+	return len(p), nil
+}
+
+// localSize returns the size of the regular files in a tree, for a progress bar. The copy reports any errors.
+func localSize(ctx context.Context, root string) (total int64) {
+	filepath.WalkDir(root, func(_ string, d fs.DirEntry, err error) error {
+		if err == nil && d.Type().IsRegular() {
+			if info, err := d.Info(); err == nil {
+				total += info.Size()
+			}
+		}
+		return ctx.Err()
+	})
+	return total
+}
+
+// portalSize is localSize for a tree in a portal.
+func portalSize(ctx context.Context, n *admin.Client, root portalPath) (total int64) {
+	entries, _ := n.List(ctx, root.portal, root.path)
+	for _, e := range entries {
+		switch e.Attr.Type {
+		case fabric.TypeDir:
+			total += portalSize(ctx, n, portalPath{root.portal, path.Join(root.path, e.Name)})
+		case fabric.TypeFile:
+			total += e.Attr.Size
+		}
+	}
+	return total
 }
 
 // push copies a local file or tree into a portal. Links are not followed and not copied.
@@ -141,7 +220,7 @@ func (c *cpCmd) push(ctx context.Context, n *admin.Client, from string, to porta
 		case d.IsDir():
 			return n.MakeDir(ctx, to.portal, dst)
 		case !d.Type().IsRegular():
-			notef("%s is not a regular file; skipped", name)
+			noteTo(c.bar, "%s is not a regular file; skipped", name)
 			return nil
 		}
 		f, err := os.Open(name)
@@ -149,7 +228,8 @@ func (c *cpCmd) push(ctx context.Context, n *admin.Client, from string, to porta
 			return err
 		}
 		defer f.Close()
-		return n.Write(ctx, to.portal, dst, f)
+		c.files++
+		return n.Write(ctx, to.portal, dst, io.TeeReader(f, c))
 	})
 }
 
@@ -159,7 +239,7 @@ func (c *cpCmd) pull(ctx context.Context, n *admin.Client, from portalPath, to s
 		if st, err := os.Stat(to); err == nil && st.IsDir() {
 			to = filepath.Join(to, path.Base(from.path))
 		}
-		return pullFile(ctx, n, from, to)
+		return c.pullFile(ctx, n, from, to)
 	}
 	entries, err := n.List(ctx, from.portal, from.path)
 	if err != nil {
@@ -177,9 +257,9 @@ func (c *cpCmd) pull(ctx context.Context, n *admin.Client, from portalPath, to s
 		case fabric.TypeDir:
 			err = c.pull(ctx, n, src, dst)
 		case fabric.TypeFile:
-			err = pullFile(ctx, n, src, dst)
+			err = c.pullFile(ctx, n, src, dst)
 		default:
-			notef("%s is not a regular file; skipped", src.path)
+			noteTo(c.bar, "%s is not a regular file; skipped", src.path)
 		}
 		if err != nil {
 			return err
@@ -189,8 +269,9 @@ func (c *cpCmd) pull(ctx context.Context, n *admin.Client, from portalPath, to s
 }
 
 // pullFile copies one file. A regular file is replaced only once all of the new content has arrived.
-func pullFile(ctx context.Context, n *admin.Client, from portalPath, to string) error {
-	return replaceFile(to, func(w io.Writer) error { return n.Read(ctx, from.portal, from.path, w) })
+func (c *cpCmd) pullFile(ctx context.Context, n *admin.Client, from portalPath, to string) error {
+	c.files++
+	return replaceFile(to, func(w io.Writer) error { return n.Read(ctx, from.portal, from.path, io.MultiWriter(w, c)) })
 }
 
 // replaceFile gives a path the content that fill writes, and leaves it as it was if that fails. It follows a

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 
@@ -12,6 +13,7 @@ import (
 
 type fsckCmd struct {
 	target
+	output
 	Namespace string `arg:"" optional:"" help:"Namespace to check. Default: all."`
 	Repair    bool   `help:"Repair what can be repaired, and print each repair."`
 	Offline   string `type:"existingfile" placeholder:"CONFIG" help:"Check the stopped hub node of this config file."`
@@ -29,27 +31,34 @@ The exit status is 1 if a problem remains.`
 
 // Run implements the command.
 func (c *fsckCmd) Run(ctx context.Context) error {
+	bar := startBar("checking")
 	found, err := c.check(ctx, admin.Fsck{Namespace: c.Namespace, Repair: c.Repair})
-	left := 0
-	for _, p := range found {
-		if p.Ino != 0 {
-			p.What = fmt.Sprintf("inode %#x: %s", uint64(p.Ino), p.What)
-		}
-		printf("%s: %s\n", p.Namespace, p.What)
-		if p.Repaired == "" {
-			left++
-		} else {
-			printLine("  repaired:", p.Repaired)
-		}
-	}
-	if err != nil {
+	if bar.Stop(); err != nil && len(found) == 0 {
 		return err
 	}
-	if left > 0 {
-		return fmt.Errorf("fsck: %d problems", left)
+	left := 0
+	for _, p := range found {
+		if p.Repaired == "" {
+			left++
+		}
 	}
-	printLine("clean")
-	return nil
+	if err == nil && left > 0 {
+		err = fmt.Errorf("fsck: %d problems", left)
+	}
+	return errors.Join(err, c.show(object{"clean": err == nil, "problems": orEmpty(found)}, func() {
+		for _, p := range found {
+			if p.Ino != 0 {
+				p.What = fmt.Sprintf("inode %#x: %s", uint64(p.Ino), p.What)
+			}
+			printf("%s: %s\n", p.Namespace, p.What)
+			if p.Repaired != "" {
+				printLine("  repaired:", p.Repaired)
+			}
+		}
+		if err == nil {
+			printLine("clean")
+		}
+	}))
 }
 
 func (c *fsckCmd) check(ctx context.Context, f admin.Fsck) ([]admin.Problem, error) {

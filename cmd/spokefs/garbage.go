@@ -9,6 +9,7 @@ import (
 
 type gcCmd struct {
 	target
+	output
 	DryRun    bool   `help:"Only report; collect nothing."`
 	Namespace string `arg:"" help:"The namespace."`
 }
@@ -30,15 +31,27 @@ func (*gcCmd) Help() string {
 
 // Run implements the command.
 func (c *gcCmd) Run(ctx context.Context) error {
+	bar := startBar("gc")
+	defer bar.Stop()
 	if !c.DryRun {
+		bar.Set(0, 0, "collecting garbage")
 		if err := c.node().Collect(ctx, c.Namespace); err != nil {
 			return err
 		}
 	}
+	bar.Set(0, 0, "accounting for the bucket's objects")
 	g, err := c.node().Garbage(ctx, c.Namespace)
-	if err != nil {
+	if bar.Stop(); err != nil {
 		return err
 	}
+	err = c.show(g, func() { printGarbage(g) })
+	if g.MissingPacks > 0 {
+		return fmt.Errorf("gc: %d packs are missing from the bucket", g.MissingPacks)
+	}
+	return err
+}
+
+func printGarbage(g admin.Garbage) {
 	rows, objects, bytes, live := [][]string{{"KIND", "OBJECTS", "BYTES", "IN USE"}}, 0, int64(0), int64(0)
 	for _, k := range g.Kinds {
 		objects, bytes, live = objects+k.Objects, bytes+k.Bytes, live+k.Live
@@ -53,14 +66,11 @@ func (c *gcCmd) Run(ctx context.Context) error {
 	for _, k := range g.Missing {
 		printLine("missing", k)
 	}
-	if g.MissingPacks > 0 {
-		return fmt.Errorf("gc: %d packs are missing from the bucket", g.MissingPacks)
-	}
-	return nil
 }
 
 type undeleteCmd struct {
 	target
+	output
 	Namespace string   `arg:"" help:"The namespace of the packs."`
 	Packs     []string `arg:"" optional:"" help:"Their object keys, without the bucket's prefix. Default: all that the last collection condemned."`
 }
@@ -71,6 +81,5 @@ func (c *undeleteCmd) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	printLine(n, "packs recovered")
-	return nil
+	return c.show(object{"recovered": n}, func() { printLine(n, "packs recovered") })
 }

@@ -14,6 +14,7 @@ import (
 
 type spokeGrant struct {
 	target
+	output
 	Spoke     string      `arg:"" help:"The spoke's name."`
 	Namespace string      `arg:"" help:"The namespace."`
 	ReadOnly  bool        `help:"Allow no changes."`
@@ -42,18 +43,19 @@ func (c *spokeGrant) Run(ctx context.Context) (err error) {
 	if g.GIDs, err = parseIDs("--gids", c.GIDs); err != nil {
 		return err
 	}
-	return c.node().SetGrant(ctx, admin.Grant{Spoke: c.Spoke, Grant: g})
+	return c.done(c.node().SetGrant(ctx, admin.Grant{Spoke: c.Spoke, Grant: g}))
 }
 
 type spokeWithdraw struct {
 	target
+	output
 	Spoke     string `arg:"" help:"The spoke's name."`
 	Namespace string `arg:"" help:"The namespace."`
 }
 
 // Run implements the command.
 func (c *spokeWithdraw) Run(ctx context.Context) error {
-	return c.node().SetGrant(ctx, admin.Grant{Spoke: c.Spoke, Grant: system.Grant{Namespace: c.Namespace}, Withdraw: true})
+	return c.done(c.node().SetGrant(ctx, admin.Grant{Spoke: c.Spoke, Grant: system.Grant{Namespace: c.Namespace}, Withdraw: true}))
 }
 
 func parseIDs(flag string, ranges []string) (ids namespace.IDs, err error) {

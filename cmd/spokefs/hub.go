@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"runtime"
-	"runtime/debug"
 	"strings"
 	"time"
 
@@ -29,36 +27,6 @@ func (l logging) logger() *slog.Logger {
 	return slog.New(slog.NewTextHandler(os.Stderr, o))
 }
 
-// closeTime is how long a stopping node may take to publish its dirty data.
-const closeTime = 60 * time.Second
-
-// minProcs is the minimum GOMAXPROCS of a node. A goroutine that waits for the disk or for /dev/fuse keeps its
-// processor until the runtime notices, and with two of those the cores stand idle.
-const minProcs = 8
-
-// serve runs a configuration until ctx ends, and calls ready when it serves.
-func serve(ctx context.Context, cfg config.Config, log *slog.Logger, ready func(p *node.Process) error) error {
-	if cfg.Hub == nil && cfg.Spoke != nil && cfg.Spoke.Memory.Bytes > 0 {
-		debug.SetMemoryLimit(cfg.Spoke.Memory.Bytes)
-	}
-	if os.Getenv("GOMAXPROCS") == "" && runtime.GOMAXPROCS(0) < minProcs {
-		runtime.GOMAXPROCS(minProcs)
-	}
-	p, err := node.Start(ctx, cfg, version(), log)
-	if err != nil {
-		return err
-	}
-	if err = ready(p); err == nil {
-		err = p.Wait(ctx)
-	}
-	c, cancel := context.WithTimeout(context.Background(), closeTime)
-	defer cancel()
-	if e := p.Close(c); err == nil {
-		err = e
-	}
-	return err
-}
-
 type hubCmd struct {
 	Start  hubRun    `cmd:"" name:"run" default:"withargs" help:"Run a hub node from a config file; 'run' may be left out."`
 	Token  hubToken  `cmd:"" help:"Print a token with which one more node can join the hub."`
@@ -76,6 +44,7 @@ type hubCmd struct {
 
 type hubRun struct {
 	logging
+	output
 	Config string `arg:"" type:"existingfile" help:"TOML file with a [hub] table. An optional [spoke] table configures the spoke in the hub's process."`
 	Join   string `help:"Join the hub that issued this token. Ignored once the node has joined." placeholder:"TOKEN"`
 }
@@ -117,7 +86,7 @@ func (c *hubRun) Run(ctx context.Context) error {
 			return err
 		}
 	}
-	return serve(ctx, cfg, c.logger(), announce)
+	return serve(ctx, cfg, c.Config, c.logger(), c.announce)
 }
 
 // loadHub reads a config file that must be a hub's.
@@ -129,34 +98,25 @@ func loadHub(path string) (config.Config, error) {
 	return cfg, err
 }
 
-// announce prints the node's endpoints, and then "ready" for scripts that wait for it.
-func announce(p *node.Process) error {
-	s, err := p.Status(context.Background())
-	if err != nil {
-		return err
-	}
-	for _, e := range s.Endpoints {
-		printf("%-5s %s  %s\n", e.Protocol, e.Address, e.Note)
-	}
-	printLine("ready")
-	return nil
-}
-
 type hubToken struct {
 	target
+	output
 	TTL time.Duration `help:"How long the token is valid; at most an hour." default:"1h"`
 }
 
 // Run implements the command.
 func (c *hubToken) Run(ctx context.Context) error {
 	t, err := c.node().HubToken(ctx, c.TTL)
-	if err == nil {
-		printLine(t)
+	if err != nil {
+		return err
 	}
-	return err
+	return c.show(object{"token": t}, func() { printLine(t) })
 }
 
-type hubNodes struct{ target }
+type hubNodes struct {
+	target
+	output
+}
 
 // Run implements the command.
 func (c *hubNodes) Run(ctx context.Context) error {
@@ -168,12 +128,12 @@ func (c *hubNodes) Run(ctx context.Context) error {
 	for _, m := range all {
 		rows = append(rows, []string{m.Name, m.State, m.Addr, m.Cluster, strings.Join(m.Leads, ",")})
 	}
-	table(rows)
-	return nil
+	return c.show(all, func() { table(rows) })
 }
 
 type hubRemove struct {
 	target
+	output
 	Name string `arg:"" help:"The node's name, as 'spokefs hub nodes' lists it."`
 }
 
@@ -184,9 +144,12 @@ join one with an empty data directory. The new node may have the same name.`
 }
 
 // Run implements the command.
-func (c *hubRemove) Run(ctx context.Context) error { return c.node().RemoveMember(ctx, c.Name) }
+func (c *hubRemove) Run(ctx context.Context) error { return c.done(c.node().RemoveMember(ctx, c.Name)) }
 
-type hubRaise struct{ target }
+type hubRaise struct {
+	target
+	output
+}
 
 // Run implements the command.
-func (c *hubRaise) Run(ctx context.Context) error { return c.node().Raise(ctx) }
+func (c *hubRaise) Run(ctx context.Context) error { return c.done(c.node().Raise(ctx)) }

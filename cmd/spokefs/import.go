@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -15,6 +14,7 @@ import (
 
 type importCmd struct {
 	target
+	output
 	Source  string `arg:"" help:"s3://bucket or s3://bucket/prefix."`
 	Into    string `arg:"" help:"NAMESPACE, or NAMESPACE:/path. The path is created if necessary."`
 	Migrate bool   `help:"Also copy the data into the hub's own bucket, in the background. Later runs then do so too."`
@@ -67,19 +67,13 @@ func (c *importCmd) Run(ctx context.Context) error {
 	}
 	node := c.node()
 	if err := node.Import(ctx, r); err != nil || c.Pause {
-		return err
+		return c.done(err)
 	}
 	job, err := c.watch(ctx, node, &r)
 	if err != nil {
 		return fmt.Errorf("%w; the hub continues the import; see 'spokefs imports %s'", err, r.Namespace)
 	}
-	printLine(importProgress(&job))
-	for _, note := range job.Notes {
-		printLine("skipped", note)
-	}
-	if job.Archived > 0 {
-		printf("%d objects are archived: reading their files fails until they are restored in the source bucket\n", job.Archived)
-	}
+	err = c.show(importJSON(job), func() { printImport(&job) })
 	switch {
 	case job.Error != "":
 		return fmt.Errorf("%s; the hub will retry until the import is paused with --pause", job.Error)
@@ -87,21 +81,28 @@ func (c *importCmd) Run(ctx context.Context) error {
 		return errors.New("the import was paused")
 	case job.Unreadable > 0:
 		return fmt.Errorf("%d files could not be migrated; the hub's log has their keys and the reasons", job.Unreadable)
-	case job.Active():
+	case job.Active() && !c.JSON:
 		printf("the files can be used; 'spokefs imports %s' shows the migration's progress\n", r.Namespace)
 	}
-	return nil
+	return err
 }
 
-// watch shows progress until there is nothing to wait for: in place on a terminal, and otherwise every 5 s.
-func (c *importCmd) watch(ctx context.Context, node *admin.Client, r *admin.ImportRequest) (namespace.Import, error) {
-	const poll, erase = 200 * time.Millisecond, "\r\x1b[K"
-	format, every := "%s\n", 25
-	if st, err := os.Stderr.Stat(); err == nil && st.Mode()&os.ModeCharDevice != 0 {
-		format, every = erase+"%s", 1
-		defer fmt.Fprint(os.Stderr, erase)
+func printImport(job *namespace.Import) {
+	printLine(importProgress(job))
+	for _, note := range job.Notes {
+		printLine("skipped", note)
 	}
-	for n := 1; ; n++ {
+	if job.Archived > 0 {
+		printf("%d objects are archived: reading their files fails until they are restored in the source bucket\n", job.Archived)
+	}
+}
+
+// watch shows progress until there is nothing to wait for.
+func (c *importCmd) watch(ctx context.Context, node *admin.Client, r *admin.ImportRequest) (namespace.Import, error) {
+	const poll = 200 * time.Millisecond
+	bar := startBar("import")
+	defer bar.Stop()
+	for {
 		all, err := node.Imports(ctx, r.Namespace)
 		if err != nil {
 			return namespace.Import{}, err
@@ -114,9 +115,11 @@ func (c *importCmd) watch(ctx context.Context, node *admin.Client, r *admin.Impo
 		if !job.Active() || job.Error != "" || job.Stage == namespace.ImportMigrating && !c.Wait {
 			return job, nil
 		}
-		if n%every == 0 {
-			fmt.Fprintf(os.Stderr, format, importProgress(&job))
+		var total int64 // unknown until the listing is complete
+		if job.Stage == namespace.ImportMigrating {
+			total = job.Bytes
 		}
+		bar.Set(job.MigratedBytes, total, importProgress(&job))
 		time.Sleep(poll)
 	}
 }
@@ -143,6 +146,7 @@ func importProgress(i *namespace.Import) string {
 
 type importsCmd struct {
 	target
+	output
 	Namespace string `arg:"" help:"The namespace."`
 }
 
@@ -156,6 +160,5 @@ func (c *importsCmd) Run(ctx context.Context) error {
 	for _, i := range all {
 		rows = append(rows, []string{"s3://" + i.Bucket + "/" + i.Prefix, "/" + i.Path, importProgress(&i), i.Error})
 	}
-	table(rows)
-	return nil
+	return c.show(each(all, importJSON), func() { table(rows) })
 }

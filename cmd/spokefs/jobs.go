@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -13,7 +14,7 @@ import (
 
 type jobsCmd struct {
 	target
-	JSON bool `help:"Print every figure as JSON."`
+	output
 }
 
 // Run implements the command.
@@ -73,7 +74,6 @@ func printJob(j *prefetch.Job) {
 
 type explainCmd struct {
 	subtreeArg
-	JSON bool `help:"Print the explanation as JSON."`
 }
 
 // Run implements the command.
@@ -102,6 +102,7 @@ func (c *explainCmd) Run(ctx context.Context) error {
 
 type traceCmd struct {
 	target
+	output
 	Portal string        `arg:"" help:"A portal of the namespace whose reads are recorded."`
 	For    time.Duration `help:"Stop after this long. Default: at Ctrl-C."`
 	Output string        `short:"o" type:"path" placeholder:"FILE" required:"" help:"Where to write the trace; it must not exist. Use - for standard output."`
@@ -111,6 +112,9 @@ type traceCmd struct {
 func (c *traceCmd) Run(ctx context.Context) (err error) {
 	if c.For < 0 {
 		return fmt.Errorf("--for must not be negative, got %v", c.For)
+	}
+	if c.JSON && c.Output == "-" {
+		return errors.New("--json needs a file for --output, because the trace is CSV")
 	}
 	out := &lineWriter{w: os.Stdout}
 	if c.Output != "-" {
@@ -125,10 +129,10 @@ func (c *traceCmd) Run(ctx context.Context) (err error) {
 	if !out.wrote && c.Output != "-" {
 		os.Remove(c.Output)
 	}
-	if ctx.Err() != nil {
-		return nil
+	if err != nil && ctx.Err() == nil {
+		return err
 	}
-	return err
+	return c.show(object{"file": c.Output}, func() {})
 }
 
 // lineWriter passes on whole lines only, so that an interrupted trace does not end in half a row.

@@ -19,6 +19,7 @@ type keyCmd struct {
 
 type keyCreate struct {
 	target
+	output
 	UID     uint32   `help:"POSIX user ID for requests signed with this key." default:"65534"`
 	GID     uint32   `help:"POSIX group ID for requests signed with this key." default:"65534"`
 	Buckets []string `help:"Portals that the key may use. Default: all."`
@@ -31,8 +32,11 @@ func (c *keyCreate) Run(ctx context.Context) error {
 	if err := c.node().SetKey(ctx, k); err != nil {
 		return err
 	}
-	printf("AWS_ACCESS_KEY_ID=%s\nAWS_SECRET_ACCESS_KEY=%s\n", k.Access, k.Secret)
-	return nil
+	created := keyJSON(k)
+	created["secret_access_key"] = k.Secret
+	return c.show(created, func() {
+		printf("AWS_ACCESS_KEY_ID=%s\nAWS_SECRET_ACCESS_KEY=%s\n", k.Access, k.Secret)
+	})
 }
 
 // newKey returns a random S3 key.
@@ -45,7 +49,10 @@ func newKey() system.Key {
 	}
 }
 
-type keyList struct{ target }
+type keyList struct {
+	target
+	output
+}
 
 // Run implements the command.
 func (c *keyList) Run(ctx context.Context) error {
@@ -61,14 +68,14 @@ func (c *keyList) Run(ctx context.Context) error {
 		}
 		rows = append(rows, []string{k.Access, fmt.Sprint(k.UID), fmt.Sprint(k.GID), buckets})
 	}
-	table(rows)
-	return nil
+	return c.show(each(ks, keyJSON), func() { table(rows) })
 }
 
 type keyRemove struct {
 	target
+	output
 	Key string `arg:"" help:"The access key ID."`
 }
 
 // Run implements the command.
-func (c *keyRemove) Run(ctx context.Context) error { return c.node().RemoveKey(ctx, c.Key) }
+func (c *keyRemove) Run(ctx context.Context) error { return c.done(c.node().RemoveKey(ctx, c.Key)) }

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/signal"
 	"reflect"
+	"runtime"
 	"runtime/debug"
 	"syscall"
 	"time"
@@ -16,6 +17,8 @@ import (
 
 // cli is the grammar: a field per command.
 type cli struct {
+	ShowVersion kong.VersionFlag `name:"version" help:"Print the version."`
+
 	Up        upCmd        `cmd:"" help:"Run a hub and a spoke in one process with default settings. Start here."`
 	Demo      demoCmd      `cmd:"" help:"Load a real tree at a hub, read it at a spoke over a shaped link by FUSE, NFS and S3, and check every byte."`
 	Bench     benchCmd     `cmd:"" help:"Run benchmarks."`
@@ -74,7 +77,7 @@ func grammar() []kong.Option {
 		kong.Name("spokefs"), kong.Description(about), kong.UsageOnError(),
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true, NoExpandSubcommands: true}),
 		kong.TypeMapper(reflect.TypeFor[time.Duration](), kong.MapperFunc(durationMapper)),
-		kong.Vars{"version": version(), "data": defaultData()},
+		kong.Vars{"version": "spokefs " + version(), "data": defaultData()},
 	}
 }
 
@@ -107,10 +110,10 @@ func defaultData() string {
 	return "/var/lib/spokefs"
 }
 
-type versionCmd struct{}
+type versionCmd struct{ output }
 
 // Run implements the command.
-func (versionCmd) Run() error {
-	printLine("spokefs", version())
-	return nil
+func (c *versionCmd) Run() error {
+	build := object{"version": version(), "go": runtime.Version(), "os": runtime.GOOS, "arch": runtime.GOARCH}
+	return c.show(build, func() { printLine("spokefs", version()) })
 }

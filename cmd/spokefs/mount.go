@@ -11,6 +11,7 @@ import (
 
 type mountCmd struct {
 	logging
+	output
 	Portal string `arg:"" help:"Portal to mount."`
 	Dir    string `arg:"" help:"The mount point. It is created if necessary." type:"path"`
 	Data   string `help:"Data directory of a node that has joined a hub." required:"" type:"path"`
@@ -29,11 +30,11 @@ func (c *mountCmd) Run(ctx context.Context) error {
 	if _, err := os.Stat(socket); err == nil {
 		n := admin.Dial(socket)
 		if _, err := n.Status(ctx); err == nil {
-			return n.Mount(ctx, admin.Mount{Portal: c.Portal, Dir: c.Dir})
+			return c.done(n.Mount(ctx, admin.Mount{Portal: c.Portal, Dir: c.Dir}))
 		}
 	} else if !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
 	s := &config.Spoke{Data: c.Data, Wan: c.Wan, FUSE: []config.FUSEMount{{Portal: c.Portal, Dir: c.Dir}}}
-	return serve(ctx, config.Config{Spoke: s.WithDefaults()}, c.logger(), announce)
+	return serve(ctx, config.Config{Spoke: s.WithDefaults()}, "", c.logger(), c.announce)
 }

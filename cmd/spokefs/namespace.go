@@ -15,6 +15,7 @@ type namespaceCmd struct {
 
 type namespaceCreate struct {
 	target
+	output
 	Name  string `arg:"" help:"3 to 63 characters from a-z, 0-9 and -."`
 	Owner string `help:"Owner of the root directory, as names or IDs. Default: root." placeholder:"USER[:GROUP]"`
 	Mode  string `help:"Permissions of the root directory. Default: 755 with --owner, otherwise 1777, which lets every user create files, as in /tmp." placeholder:"OCTAL"`
@@ -54,10 +55,13 @@ func (c *namespaceCreate) Run(ctx context.Context) (err error) {
 	}
 	notef("created namespace and portal %s; its root directory has owner %d:%d and mode %o", c.Name, root.UID, root.GID, root.Mode)
 	notef("NFS mounts are allowed from the spoke's own machine, with root squashed; see 'spokefs portal create --help'")
-	return nil
+	return c.done(nil)
 }
 
-type namespaceList struct{ target }
+type namespaceList struct {
+	target
+	output
+}
 
 // Run implements the command.
 func (c *namespaceList) Run(ctx context.Context) error {
@@ -69,9 +73,9 @@ func (c *namespaceList) Run(ctx context.Context) error {
 	for _, n := range s.Namespaces {
 		rows = append(rows, []string{n.Name, fmt.Sprintf("%#x", n.ID), size(n.Usage.Bytes - n.Usage.FreeBytes), fmt.Sprint(n.Usage.Inodes - n.Usage.FreeInodes)})
 	}
-	table(rows)
+	err = c.show(each(s.Namespaces, namespaceJSON), func() { table(rows) })
 	for _, problem := range s.Problems { // the list may be incomplete
 		notef("%s", problem)
 	}
-	return nil
+	return err
 }

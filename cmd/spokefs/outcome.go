@@ -10,6 +10,7 @@ import (
 
 type outcomeCmd struct {
 	target
+	output
 	ID string `arg:"" help:"The operation's ID, from the spoke's log or the S3 header x-spokefs-op-id."`
 }
 
@@ -21,6 +22,8 @@ func (c *outcomeCmd) Run(ctx context.Context) error {
 		return err
 	case o.Fate == namespace.Forgotten:
 		return errors.New("unknown session: outcomes are kept for only 24 hours after a session ends")
+	case c.JSON:
+		return writeJSON(object{"status": o.Fate, "results": each(o.Codes, fabric.Code.String)})
 	case o.Fate == namespace.Never:
 		printLine("not applied, and it never will be")
 	case o.Fate == namespace.Pending:

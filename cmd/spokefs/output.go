@@ -2,12 +2,15 @@ package main
 
 import (
 	"fmt"
+	"io"
 	"os"
 	"strconv"
 	"strings"
 	"text/tabwriter"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/spokefs/spokefs/internal/progress"
 )
 
 // File names and object keys are chosen by users, and reach the operator's terminal in listings and errors. Commands
@@ -46,8 +49,28 @@ func printf(format string, args ...any) { fmt.Printf(format, printableArgs(args)
 func printLine(args ...any) { fmt.Println(printableArgs(args)...) }
 
 // notef prints a remark for the user on standard error.
-func notef(format string, args ...any) {
-	fmt.Fprintf(os.Stderr, "spokefs: "+format+"\n", printableArgs(args)...)
+func notef(format string, args ...any) { noteTo(os.Stderr, format, args...) }
+
+func noteTo(w io.Writer, format string, args ...any) {
+	fmt.Fprintf(w, "spokefs: "+format+"\n", printableArgs(args)...)
+}
+
+// startBar starts a progress bar on standard error. It must be stopped before the result is printed.
+func startBar(label string) *progress.Bar { return progress.Start(os.Stderr, label) }
+
+// withBar runs a call that reports no progress of its own, and shows how long it has taken.
+func withBar(label string, call func() error) error {
+	defer startBar(label).Stop()
+	return call()
+}
+
+// setBytes shows a number of bytes on a bar. A total of 0 means that it is unknown.
+func setBytes(bar *progress.Bar, done, total int64) {
+	if total == 0 {
+		bar.Set(0, 0, size(done))
+		return
+	}
+	bar.Set(done, total, size(done)+" of "+size(total))
 }
 
 // printError indents the further lines of an error, so that none can pass for a message of its own.

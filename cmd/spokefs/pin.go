@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 
 	"github.com/spokefs/spokefs/fabric/admin"
 )
@@ -31,10 +32,14 @@ func (c *unpinCmd) Run(ctx context.Context) error {
 		return err
 	}
 	pins, err := c.spokeNode().Unpin(ctx, at)
-	for _, pin := range pins {
-		printLine("unpinned", quoteSubtree(pin.Subtree))
+	if err != nil && len(pins) == 0 {
+		return err
 	}
-	return err
+	return errors.Join(err, c.show(pins, func() {
+		for _, pin := range pins {
+			printLine("unpinned", quoteSubtree(pin.Subtree))
+		}
+	}))
 }
 
 type evictCmd struct{ subtreeArg }
@@ -45,13 +50,15 @@ func (c *evictCmd) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	bar := startBar("evicting")
 	e, err := c.spokeNode().Evict(ctx, at)
-	if err != nil {
+	if bar.Stop(); err != nil {
 		return err
 	}
-	printf("evicted %s of %d files\n", size(e.Bytes), e.Files)
-	if e.PinnedBytes > 0 {
-		printf("%s are pinned and stay\n", size(e.PinnedBytes))
-	}
-	return nil
+	return c.show(e, func() {
+		printf("evicted %s of %d files\n", size(e.Bytes), e.Files)
+		if e.PinnedBytes > 0 {
+			printf("%s are pinned and stay\n", size(e.PinnedBytes))
+		}
+	})
 }

@@ -21,6 +21,7 @@ type portalCmd struct {
 
 type portalCreate struct {
 	target
+	output
 	Name            string   `arg:"" help:"Also the name of its S3 bucket: 3 to 63 characters from a-z, 0-9 and -."`
 	Namespace       string   `help:"The namespace to export." required:""`
 	Path            string   `help:"The subtree to export." default:"/"`
@@ -60,11 +61,11 @@ func (c *portalCreate) Run(ctx context.Context) (err error) {
 		return err
 	}
 	if err := c.node().SetPortal(ctx, p); err != nil || old == nil {
-		return err
+		return c.done(err)
 	}
 	was, err := json.Marshal(old)
 	notef("portal %s was replaced, and options not given have their defaults. It was: %s", p.Name, string(was))
-	return err
+	return c.done(err)
 }
 
 // portalNamed returns a portal, or nil if there is none of that name.
@@ -78,7 +79,10 @@ func portalNamed(ctx context.Context, n *admin.Client, name string) (*system.Por
 	return nil, err
 }
 
-type portalList struct{ target }
+type portalList struct {
+	target
+	output
+}
 
 // Run implements the command.
 func (c *portalList) Run(ctx context.Context) error {
@@ -122,14 +126,16 @@ func (c *portalList) Run(ctx context.Context) error {
 		clients := cmp.Or(strings.ReplaceAll(strings.Trim(fmt.Sprint(p.Clients), "[]"), " ", ","), "loopback")
 		rows = append(rows, []string{p.Name, p.Namespace, p.Path, mode, protocols, clients})
 	}
-	table(rows)
-	return nil
+	return c.show(each(ps, portalJSON), func() { table(rows) })
 }
 
 type portalRemove struct {
 	target
+	output
 	Name string `arg:"" help:"The portal's name."`
 }
 
 // Run implements the command.
-func (c *portalRemove) Run(ctx context.Context) error { return c.node().RemovePortal(ctx, c.Name) }
+func (c *portalRemove) Run(ctx context.Context) error {
+	return c.done(c.node().RemovePortal(ctx, c.Name))
+}

@@ -29,6 +29,7 @@ func (l quotaPath) quota() admin.Quota {
 
 type quotaSet struct {
 	target
+	output
 	quotaPath
 	Bytes string `help:"Maximum size of the data, such as 500GiB."`
 	Files int64  `help:"Maximum number of files and directories."`
@@ -46,11 +47,12 @@ func (c *quotaSet) Run(ctx context.Context) error {
 	if q.Bytes, q.Inodes = size.Bytes, c.Files; q.Bytes == 0 && q.Inodes == 0 {
 		return errors.New("--bytes or --files is required, and must not be 0")
 	}
-	return c.node().SetQuota(ctx, q)
+	return c.done(c.node().SetQuota(ctx, q))
 }
 
 type quotaList struct {
 	target
+	output
 	Namespace string `arg:"" help:"The namespace."`
 }
 
@@ -70,14 +72,16 @@ func (c *quotaList) Run(ctx context.Context) error {
 	for _, q := range all {
 		rows = append(rows, []string{q.Path, size(q.Used), of(q.Bytes, size(q.Bytes)), fmt.Sprint(q.UsedInodes), of(q.Inodes, fmt.Sprint(q.Inodes))})
 	}
-	table(rows)
-	return nil
+	return c.show(all, func() { table(rows) })
 }
 
 type quotaRemove struct {
 	target
+	output
 	quotaPath
 }
 
 // Run implements the command.
-func (c *quotaRemove) Run(ctx context.Context) error { return c.node().RemoveQuota(ctx, c.quota()) }
+func (c *quotaRemove) Run(ctx context.Context) error {
+	return c.done(c.node().RemoveQuota(ctx, c.quota()))
+}

@@ -44,6 +44,8 @@ The exit status is 0 on success, 80 for an invalid command line, and 1 for any o
 Commands marked *admin* talk to a running node. ` + "`--socket PATH` or `SPOKEFS_SOCKET`" + ` selects it by its admin socket or its data
 directory; the default is the node that ` + "`spokefs up`" + ` runs. Control characters in file names are printed as escapes.
 
+Every command takes ` + "`--json`" + `, which prints its result as [one JSON document](../operate/scripting.md).
+
 `
 
 func TestCLIReference(t *testing.T) {
@@ -81,7 +83,7 @@ func describeCommand(t *testing.T, name string, cmd *kong.Node) string {
 	for _, f := range cmd.Flags {
 		if f.Name == "socket" && len(f.Envs) > 0 {
 			kind = " *(admin)*"
-		} else if !f.Hidden {
+		} else if !f.Hidden && f.Name != "json" {
 			summary := "--" + f.Name
 			if !f.IsBool() {
 				summary += " " + cmp.Or(f.PlaceHolder, "VALUE")

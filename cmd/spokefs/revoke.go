@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric/admin"
@@ -9,6 +10,7 @@ import (
 
 type revokeCmd struct {
 	target
+	output
 	Path       string `arg:"" help:"NAMESPACE for all of its held files, or NAMESPACE:/path for those at or below a path."`
 	AcceptLoss bool   `required:"" help:"Confirm that other sites may continue without writes that fsync has acknowledged at that spoke."`
 }
@@ -28,10 +30,14 @@ func (c *revokeCmd) Run(ctx context.Context) error {
 		l = admin.Loss{Namespace: p.portal, Path: p.path}
 	}
 	released, err := c.node().AcceptLoss(ctx, l)
-	for _, h := range released {
-		printf("released %s:%s, dirty at %s\n", l.Namespace, h.Path, h.Node)
+	if err != nil && len(released) == 0 {
+		return err
 	}
-	return err
+	return errors.Join(err, c.show(released, func() {
+		for _, h := range released {
+			printf("released %s:%s, dirty at %s\n", l.Namespace, h.Path, h.Node)
+		}
+	}))
 }
 
 // heldRows is how many of a namespace's held files status prints; --json has all.

@@ -3,16 +3,13 @@ package main
 import (
 	"context"
 	"fmt"
-	"os"
-
-	"github.com/vbauerster/mpb/v8"
-	"github.com/vbauerster/mpb/v8/decor"
 
 	"github.com/spokefs/spokefs/fabric/admin"
 )
 
 type scrubCmd struct {
 	target
+	output
 	Bad       bool   `help:"Verify only the packs that are known to be bad, for example after restoring their objects."`
 	Namespace string `arg:"" help:"The namespace."`
 }
@@ -27,39 +24,47 @@ any spoke's cache. The hub asks the spokes for the remaining blobs every minute.
 
 // Run implements the command.
 func (c *scrubCmd) Run(ctx context.Context) error {
-	bad, err := c.verify(ctx)
-	for _, key := range bad {
-		printLine("bad", key)
-	}
+	bad, left, err := c.scrub(ctx)
 	if err != nil {
+		for _, key := range bad {
+			notef("bad %s", key)
+		}
 		return err
 	}
-	left, err := c.node().Heal(ctx, c.Namespace)
-	if err != nil {
-		return err
+	err = c.show(object{"bad_packs": orEmpty(bad), "lost_blobs": left.Blobs, "affected_files": orEmpty(left.Files)}, func() {
+		for _, key := range bad {
+			printLine("bad", key)
+		}
+		for _, path := range left.Files {
+			printLine("affected", path)
+		}
+		if left.Blobs == 0 {
+			printLine("no damage: every referenced blob of the verified packs is intact")
+		}
+	})
+	if left.Blobs > 0 {
+		return fmt.Errorf("scrub: %d blobs could not be repaired: restore the bad objects and run scrub with --bad, or rewrite the files", left.Blobs)
 	}
-	if left.Blobs == 0 {
-		printLine("no damage: every referenced blob of the verified packs is intact")
-		return nil
-	}
-	for _, path := range left.Files {
-		printLine("affected", path)
-	}
-	return fmt.Errorf("scrub: %d blobs could not be repaired: restore the bad objects and run scrub with --bad, or rewrite the files", left.Blobs)
+	return err
 }
 
-func (c *scrubCmd) verify(ctx context.Context) (bad []string, err error) {
-	progress := mpb.New(mpb.WithOutput(os.Stderr), mpb.WithWidth(50))
-	defer progress.Wait()
-	bar := progress.AddBar(0, mpb.AppendDecorators(decor.CountersKibiByte("% .1f / % .1f")))
-	defer bar.Abort(false)
-	for n, step := c.node(), (admin.ScrubStep{Namespace: c.Namespace, OnlyBad: c.Bad}); ; {
+// scrub verifies the packs and repairs the bad ones. It returns their keys, and the damage that is left.
+func (c *scrubCmd) scrub(ctx context.Context) (bad []string, left admin.Damage, err error) {
+	bar := startBar("scrub")
+	defer bar.Stop()
+	n, step := c.node(), admin.ScrubStep{Namespace: c.Namespace, OnlyBad: c.Bad}
+	for read := int64(0); ; {
 		v, err := n.Verify(ctx, step)
-		bad, step.After = append(bad, v.Bad...), v.Last
-		bar.SetTotal(bar.Current()+v.Read+v.Left, false)
-		bar.IncrInt64(v.Read)
-		if err != nil || v.Left == 0 {
-			return bad, err
+		bad, step.After, read = append(bad, v.Bad...), v.Last, read+v.Read
+		if err != nil {
+			return bad, left, err
 		}
+		if v.Left == 0 {
+			break
+		}
+		setBytes(bar, read, read+v.Left)
 	}
+	bar.Set(0, 0, "repairing")
+	left, err = n.Heal(ctx, c.Namespace)
+	return bad, left, err
 }

@@ -21,6 +21,7 @@ type snapshotCmd struct {
 
 type snapshotCreate struct {
 	target
+	output
 	Namespace string `arg:"" help:"NAMESPACE, or NAMESPACE:/path for one directory."`
 	Name      string `arg:"" help:"The snapshot appears as .snapshot/NAME in each of its directories, over every protocol."`
 	Crash     bool   `help:"Do not wait for writes that spokes have not published yet."`
@@ -32,11 +33,14 @@ func (c *snapshotCreate) Run(ctx context.Context) error {
 	if !ok {
 		p = portalPath{c.Namespace, "/"}
 	}
-	return c.node().TakeSnapshot(ctx, admin.Snapshot{Namespace: p.portal, Path: p.path, Name: c.Name, Crash: c.Crash})
+	return c.done(withBar("taking the snapshot", func() error {
+		return c.node().TakeSnapshot(ctx, admin.Snapshot{Namespace: p.portal, Path: p.path, Name: c.Name, Crash: c.Crash})
+	}))
 }
 
 type snapshotList struct {
 	target
+	output
 	Namespace string `arg:"" help:"The namespace."`
 }
 
@@ -54,23 +58,24 @@ func (c *snapshotList) Run(ctx context.Context) error {
 		}
 		rows = append(rows, []string{s.Name, s.Path, time.Unix(0, int64(s.Taken)).Format(time.DateTime), by})
 	}
-	table(rows)
-	return nil
+	return c.show(each(all, snapshotJSON), func() { table(rows) })
 }
 
 type snapshotRemove struct {
 	target
+	output
 	Namespace string `arg:"" help:"The namespace."`
 	Name      string `arg:"" help:"The snapshot's name."`
 }
 
 // Run implements the command.
 func (c *snapshotRemove) Run(ctx context.Context) error {
-	return c.node().DropSnapshot(ctx, admin.Snapshot{Namespace: c.Namespace, Name: c.Name})
+	return c.done(c.node().DropSnapshot(ctx, admin.Snapshot{Namespace: c.Namespace, Name: c.Name}))
 }
 
 type snapshotRestore struct {
 	target
+	output
 	Path     string `arg:"" help:"What to restore, as portal:/path at the time of the snapshot."`
 	Snapshot string `arg:"" help:"The snapshot's name."`
 	To       string `help:"Destination in the portal. Default: the original path. Files of the same name are replaced; others stay." placeholder:"/PATH"`
@@ -82,11 +87,14 @@ func (c *snapshotRestore) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return c.node().Restore(ctx, admin.Restore{Portal: p.portal, Path: p.path, Snapshot: c.Snapshot, To: c.To})
+	return c.done(withBar("restoring", func() error {
+		return c.node().Restore(ctx, admin.Restore{Portal: p.portal, Path: p.path, Snapshot: c.Snapshot, To: c.To})
+	}))
 }
 
 type snapshotSchedule struct {
 	target
+	output
 	Namespace string            `arg:"" help:"The namespace."`
 	Keep      map[string]uint32 `help:"PERIOD=COUNT keeps the first snapshot of each of the last COUNT periods that have one. May be repeated; a snapshot is taken once per shortest period." placeholder:"1h=24"`
 	Never     bool              `help:"Disable scheduled snapshots. Existing snapshots are kept."`
@@ -103,7 +111,7 @@ func (c *snapshotSchedule) Run(ctx context.Context) error {
 		s.Tiers = append(s.Tiers, namespace.Tier{Every: every, Keep: count})
 	}
 	if len(s.Tiers) > 0 || c.Never {
-		return c.node().SetSchedule(ctx, s)
+		return c.done(c.node().SetSchedule(ctx, s))
 	}
 	s, err := c.node().Schedule(ctx, c.Namespace)
 	if err != nil {
@@ -113,12 +121,12 @@ func (c *snapshotSchedule) Run(ctx context.Context) error {
 	for _, t := range s.Tiers {
 		rows = append(rows, []string{t.Every.String(), fmt.Sprint(t.Keep)})
 	}
-	table(rows)
-	return nil
+	return c.show(each(s.Tiers, tierJSON), func() { table(rows) })
 }
 
 type historyCmd struct {
 	target
+	output
 	Path string `arg:"" help:"The file, as portal:/path."`
 }
 
@@ -140,6 +148,5 @@ func (c *historyCmd) Run(ctx context.Context) error {
 		}
 		rows = append(rows, []string{time.Unix(0, int64(v.Attr.Mtime)).Format(time.DateTime), fmt.Sprint(v.Attr.Size), in})
 	}
-	table(rows)
-	return nil
+	return c.show(each(all, fileVersionJSON), func() { table(rows) })
 }

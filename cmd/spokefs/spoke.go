@@ -26,6 +26,7 @@ type spokeCmd struct {
 
 type spokeRun struct {
 	logging
+	output
 	Config string `arg:"" type:"existingfile" help:"TOML file with a [spoke] table."`
 }
 
@@ -61,10 +62,11 @@ func (c *spokeRun) Run(ctx context.Context) error {
 	if cfg.Spoke == nil || cfg.Hub != nil {
 		return fmt.Errorf("%s needs a [spoke] table and no [hub]", c.Config)
 	}
-	return serve(ctx, cfg, c.logger(), announce)
+	return serve(ctx, cfg, c.Config, c.logger(), c.announce)
 }
 
 type spokeJoin struct {
+	output
 	Token string `arg:"" help:"The token that 'spokefs spoke token' printed at the hub."`
 	Data  string `help:"The node's data directory. One that has joined this spoke before keeps its name and journal." required:"" type:"path"`
 }
@@ -74,12 +76,14 @@ func (c *spokeJoin) Run(ctx context.Context) error {
 	if err := spokenode.Join(ctx, c.Data, c.Token, node.Host(slog.Default())); err != nil {
 		return err
 	}
-	printf("joined; now run 'spokefs spoke run FILE' with data = %q in the file's [spoke] table\n", c.Data)
-	return nil
+	return c.show(object{"data": c.Data}, func() {
+		printf("joined; now run 'spokefs spoke run FILE' with data = %q in the file's [spoke] table\n", c.Data)
+	})
 }
 
 type spokeToken struct {
 	target
+	output
 	Spoke     string        `arg:"" help:"The spoke's name."`
 	Namespace []string      `help:"Namespaces to grant in addition to those it has; ro:NAME for read-only. A revoked spoke is readmitted with only these."`
 	TTL       time.Duration `help:"How long the token is valid; at most an hour for a single use." default:"1h"`
@@ -89,13 +93,16 @@ type spokeToken struct {
 // Run implements the command.
 func (c *spokeToken) Run(ctx context.Context) error {
 	t, err := tokenFor(ctx, c.node(), c.Spoke, c.Namespace, c.TTL, c.Uses)
-	if err == nil {
-		printLine(t)
+	if err != nil {
+		return err
 	}
-	return err
+	return c.show(object{"token": t}, func() { printLine(t) })
 }
 
-type spokeList struct{ target }
+type spokeList struct {
+	target
+	output
+}
 
 // Run implements the command.
 func (c *spokeList) Run(ctx context.Context) error {
@@ -115,17 +122,17 @@ func (c *spokeList) Run(ctx context.Context) error {
 		}
 		rows = append(rows, []string{s.Name, strings.Join(grants, ","), state})
 	}
-	table(rows)
-	return nil
+	return c.show(each(all, spokeJSON), func() { table(rows) })
 }
 
 type spokeRevoke struct {
 	target
+	output
 	Spoke string `arg:"" help:"The spoke's name."`
 }
 
 // Run implements the command.
-func (c *spokeRevoke) Run(ctx context.Context) error { return c.node().Revoke(ctx, c.Spoke) }
+func (c *spokeRevoke) Run(ctx context.Context) error { return c.done(c.node().Revoke(ctx, c.Spoke)) }
 
 // tokenFor asks a hub for a join token that grants namespaces to a spoke. The prefix "ro:" makes a grant
 // read-only.

@@ -21,6 +21,7 @@ import (
 )
 
 type upCmd struct {
+	output
 	Data  string `help:"Directory for all state, which is kept across restarts." default:"${data}" type:"path"`
 	Wan   string `help:"Simulate a slow link between hub and spoke, such as 40ms,200mbit." placeholder:"RTT,RATE"`
 	NFS   string `name:"nfs" help:"Listen address for NFS and MOUNT." default:"127.0.0.1:12049"`
@@ -55,7 +56,7 @@ func (c *upCmd) Run(ctx context.Context) error {
 	if host, port, err := net.SplitHostPort(c.Hub); err == nil && port != "0" && (host == "" || net.ParseIP(host).IsUnspecified()) {
 		hc.Advertise = net.JoinHostPort("127.0.0.1", port) // the only spoke runs here
 	}
-	return serve(ctx, config.Config{Hub: hc.WithDefaults()}, log, func(hub *node.Process) error {
+	return serve(ctx, config.Config{Hub: hc.WithDefaults()}, "", log, func(hub *node.Process) error {
 		if err := prepare(ctx, hub, c.spokeData()); err != nil {
 			return err
 		}
@@ -118,13 +119,13 @@ func (c *upCmd) spoke(ctx context.Context, hub *node.Process, log *slog.Logger) 
 		}
 		sc.FUSE = []config.FUSEMount{{Portal: "main", Dir: dir}}
 	}
-	return serve(ctx, config.Config{Spoke: sc.WithDefaults()}, log, func(p *node.Process) error {
+	return serve(ctx, config.Config{Spoke: sc.WithDefaults()}, "", log, func(p *node.Process) error {
 		s, err := p.Status(ctx)
 		if err != nil {
 			return err
 		}
-		c.printUsage(s, key, noFUSE)
-		return nil
+		up := object{"ready": true, "data": c.Data, "endpoints": s.Endpoints, "access_key_id": key.Access, "secret_access_key": key.Secret}
+		return c.show(up, func() { c.printUsage(s, key, noFUSE) })
 	})
 }
 

@@ -3,15 +3,11 @@ package main
 import (
 	"context"
 	"fmt"
-	"os"
 	"path"
 	"path/filepath"
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/vbauerster/mpb/v8"
-	"github.com/vbauerster/mpb/v8/decor"
 
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
@@ -28,6 +24,7 @@ type warmCmd struct {
 // subtreeArg is the argument of the commands that work on a subtree.
 type subtreeArg struct {
 	target
+	output
 	Path string `arg:"" help:"portal:/path, or a path on one of the node's FUSE mounts."`
 }
 
@@ -71,10 +68,9 @@ func (a subtreeArg) start(ctx context.Context, r admin.WarmRequest, detach bool)
 		return err
 	}
 	if detach {
-		printLine(job.ID)
-		return nil
+		return a.show(job, func() { printLine(job.ID) })
 	}
-	return followWarm(ctx, a.spokeNode(), job.ID, !r.Pin)
+	return a.followWarm(ctx, a.spokeNode(), job.ID, !r.Pin)
 }
 
 type warmStart struct {
@@ -90,7 +86,10 @@ func (c *warmStart) Run(ctx context.Context) error {
 	return c.start(ctx, admin.WarmRequest{Include: c.Include, Exclude: c.Exclude, Budget: c.Budget.Bytes}, c.Detach)
 }
 
-type warmList struct{ target }
+type warmList struct {
+	target
+	output
+}
 
 // Run implements the command.
 func (c *warmList) Run(ctx context.Context) error {
@@ -106,14 +105,14 @@ func (c *warmList) Run(ctx context.Context) error {
 		}
 		rows = append(rows, []string{fmt.Sprint(j.ID), kind, j.State, fmt.Sprint(j.Files), size(j.DoneBytes), size(j.Bytes), quoteSubtree(j.Subtree), j.Error})
 	}
-	table(rows)
-	return nil
+	return c.show(jobs, func() { table(rows) })
 }
 
 func quoteSubtree(s admin.Subtree) string { return fmt.Sprintf("%q", s.Portal+":"+s.Path) }
 
 type warmJobArg struct {
 	target
+	output
 	ID int `arg:"" help:"The job's ID."`
 }
 
@@ -124,15 +123,17 @@ type (
 )
 
 // Run implements the command.
-func (c *warmWait) Run(ctx context.Context) error { return followWarm(ctx, c.spokeNode(), c.ID, false) }
+func (c *warmWait) Run(ctx context.Context) error {
+	return c.followWarm(ctx, c.spokeNode(), c.ID, false)
+}
 
 // Run implements the command.
 func (c *warmCancel) Run(ctx context.Context) error {
 	job, err := c.spokeNode().CancelWarm(ctx, c.ID)
-	if err == nil {
-		printf("job %d is %s\n", job.ID, job.State)
+	if err != nil {
+		return err
 	}
-	return err
+	return c.show(job, func() { printf("job %d is %s\n", job.ID, job.State) })
 }
 
 // Run implements the command.
@@ -141,11 +142,11 @@ func (c *warmResume) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return followWarm(ctx, c.spokeNode(), job.ID, !job.Pin)
+	return c.followWarm(ctx, c.spokeNode(), job.ID, !job.Pin)
 }
 
 // followWarm shows a job's progress and outcome. An interrupt cancels the job if cancel is set.
-func followWarm(ctx context.Context, n admin.Warmer, id int, cancel bool) error {
+func (o output) followWarm(ctx context.Context, n admin.Warmer, id int, cancel bool) error {
 	job, err := pollWarm(ctx, n, id)
 	if ctx.Err() != nil {
 		if !cancel {
@@ -160,6 +161,8 @@ func followWarm(ctx context.Context, n admin.Warmer, id int, cancel bool) error 
 		return fmt.Errorf("job %d was canceled; 'spokefs warm resume %[1]d' continues it", id)
 	case job.State == admin.WarmFailed:
 		return fmt.Errorf("job %d failed: %s", id, job.Error)
+	case o.JSON:
+		return writeJSON(job)
 	}
 	outcome := "cached"
 	if job.Pin {
@@ -174,11 +177,8 @@ func followWarm(ctx context.Context, n admin.Warmer, id int, cancel bool) error 
 
 func pollWarm(ctx context.Context, n admin.Warmer, id int) (admin.WarmJob, error) {
 	const interval = 100 * time.Millisecond
-	progress := mpb.New(mpb.WithOutput(os.Stderr), mpb.WithWidth(40))
-	bar := progress.AddBar(0, mpb.PrependDecorators(decor.Name(fmt.Sprintf("job %d ", id))),
-		mpb.AppendDecorators(decor.CountersKibiByte("% .1f / % .1f"), decor.Elapsed(decor.ET_STYLE_GO, decor.WC{W: 8})))
-	defer progress.Wait()
-	defer bar.Abort(true)
+	bar := startBar(fmt.Sprint("job ", id))
+	defer bar.Stop()
 	for {
 		jobs, err := n.WarmJobs(ctx)
 		if err != nil {
@@ -191,8 +191,7 @@ func pollWarm(ctx context.Context, n admin.Warmer, id int) (admin.WarmJob, error
 		if !jobs[i].Active() {
 			return jobs[i], nil
 		}
-		bar.SetTotal(jobs[i].Bytes, false)
-		bar.SetCurrent(jobs[i].DoneBytes)
+		setBytes(bar, jobs[i].DoneBytes, jobs[i].Bytes)
 		time.Sleep(interval)
 	}
 }

@@ -113,6 +113,10 @@ var table = map[string]rule{
 	"internal/demo":       {imports: []string{"fabric/admin", "internal/nfsclient", "internal/testbed", "protocols/fuse"}},
 	"internal/trainbench": {imports: []string{"fabric/admin", "internal/nfsclient", "internal/plan", "internal/planfs", "internal/randperm", "internal/testbed"}},
 
+	// Parts of the command line
+	"internal/progress": {},
+	"internal/reload":   {imports: []string{"fabric/config"}},
+
 	// Commands and end-to-end tests
 	"cmd/spokefs/node": {imports: shipped},
 	"cmd/spokefs":      {imports: shipped},

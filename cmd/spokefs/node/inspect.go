@@ -64,6 +64,9 @@ func (p *Process) Trace(ctx context.Context, portal string, duration time.Durati
 	}
 	t := traceWriter{rows: csv.NewWriter(w), lanes: map[uint32]int{}}
 	lost, err := sp.Trace(ctx, func() { io.WriteString(w, "# lead=0\ntime,stream,file,offset,length,size\n") }, t.write)
+	if duration != 0 && errors.Is(err, context.DeadlineExceeded) {
+		err = nil // the time was over before the recording began
+	}
 	if lost > 0 {
 		fmt.Fprintf(w, "# %d accesses were left out\n", lost)
 	}

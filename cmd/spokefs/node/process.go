@@ -20,6 +20,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spokenode"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/internal/machine"
+	"github.com/spokefs/spokefs/internal/reload"
 	"github.com/spokefs/spokefs/internal/warmup"
 	"github.com/spokefs/spokefs/protocols/s3"
 	"github.com/spokefs/spokefs/storage/disk"
@@ -39,6 +40,7 @@ type Process struct {
 	remote    *spokenode.Remote // nil at a hub
 	frontEnds *frontEnds
 	warmer    *warmup.Manager
+	reloader  *reload.Reloader
 	running   bool // Start has succeeded
 
 	startup startup
@@ -63,7 +65,7 @@ func Reclaim(path string, log *slog.Logger) error { return machine.Reclaim(path,
 
 // Start opens the node that a configuration describes and starts serving. The caller must call Close.
 func Start(ctx context.Context, cfg config.Config, version string, log *slog.Logger) (p *Process, err error) {
-	p = &Process{version: version, log: log, started: time.Now()}
+	p = &Process{version: version, log: log, started: time.Now(), reloader: reload.New(cfg)}
 	defer func() {
 		if err != nil {
 			c, cancel := context.WithTimeout(context.Background(), 5*time.Second)
@@ -112,6 +114,9 @@ func Start(ctx context.Context, cfg config.Config, version string, log *slog.Log
 	}
 	if p.hub == nil || p.hub.Replicated() { // pick up changes made at other nodes
 		p.frontEnds.run("refresh", p.refreshLoop)
+	}
+	if cfg.Spoke != nil {
+		p.OnReload("spoke.fuse", p.frontEnds.reloadMounts(front.FUSE))
 	}
 	p.startWarmer()
 	p.running = true

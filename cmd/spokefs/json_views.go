@@ -1,0 +1,93 @@
+package main
+
+import (
+	"fmt"
+	"time"
+	"unicode/utf8"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/system"
+)
+
+// The hub stores these records under their Go field names, and times as nanoseconds. The functions below give them the
+// form of all other JSON output: names in snake case, times in RFC 3339, and durations in fields that end in _ns.
+
+func timeJSON(t fabric.Time) time.Time { return time.Unix(0, int64(t)).UTC() }
+
+var typeNames = map[fabric.Type]string{
+	fabric.TypeFile: "file", fabric.TypeDir: "directory", fabric.TypeSymlink: "symlink", fabric.TypeFifo: "fifo",
+	fabric.TypeSocket: "socket", fabric.TypeChar: "character device", fabric.TypeBlock: "block device",
+}
+
+func attrJSON(a fabric.Attr) object {
+	return object{
+		"type": typeNames[a.Type], "mode": fmt.Sprintf("%04o", a.Mode), "links": a.Nlink, "uid": a.UID, "gid": a.GID,
+		"size": a.Size, "modified": timeJSON(a.Mtime),
+	}
+}
+
+func fileJSON(f admin.File) object {
+	o := attrJSON(f.Attr)
+	if o["name"] = f.Name; !utf8.ValidString(f.Name) {
+		o["raw_name"] = []byte(f.Name)
+	}
+	return o
+}
+
+func fileVersionJSON(v admin.Version) object {
+	o := attrJSON(v.Attr)
+	o["snapshots"] = orEmpty(v.Snapshots)
+	return o
+}
+
+func snapshotJSON(s admin.Snapshot) object {
+	return object{"namespace": s.Namespace, "name": s.Name, "path": s.Path, "taken": timeJSON(s.Taken), "auto": s.Auto}
+}
+
+func tierJSON(t namespace.Tier) object { return object{"every_ns": t.Every, "keep": t.Keep} }
+
+func namespaceJSON(n admin.Namespace) object {
+	return object{
+		"name": n.Name, "id": fmt.Sprintf("%#x", n.ID),
+		"bytes": n.Usage.Bytes - n.Usage.FreeBytes, "files": n.Usage.Inodes - n.Usage.FreeInodes,
+	}
+}
+
+func portalJSON(p system.Portal) object {
+	durable := "hub"
+	if p.DurableAtSpoke {
+		durable = "spoke"
+	}
+	return object{
+		"name": p.Name, "namespace": p.Namespace, "path": p.Path, "read_only": p.ReadOnly, "protocols": orEmpty(p.Protocols),
+		"clients": orEmpty(p.Clients), "no_root_squash": p.NoRootSquash, "privileged_ports": p.PrivilegedPorts,
+		"durable": durable, "hold_max_ns": p.HoldMax, "stale_ok_ns": p.StaleOK, "fail_after_ns": p.FailAfter,
+		"sync_on_close": p.SyncOnClose, "orphan_hold_ns": p.OrphanHold, "prefetch": p.Prefetch,
+	}
+}
+
+// keyJSON leaves out the secret.
+func keyJSON(k system.Key) object {
+	return object{"access_key_id": k.Access, "uid": k.UID, "gid": k.GID, "buckets": orEmpty(k.Buckets)}
+}
+
+func spokeJSON(s system.Spoke) object {
+	ids := func(r namespace.IDRange) object { return object{"first": r.First, "last": r.Last} }
+	return object{"name": s.Name, "revoked": s.Revoked, "grants": each(s.Grants, func(g system.Grant) object {
+		return object{
+			"namespace": g.Namespace, "read_only": g.ReadOnly, "uids": each(g.UIDs, ids), "gids": each(g.GIDs, ids),
+			"bytes": g.Bytes, "protocols": orEmpty(g.Protocols),
+		}
+	})}
+}
+
+func importJSON(i namespace.Import) object {
+	return object{
+		"source": "s3://" + i.Bucket + "/" + i.Prefix, "path": "/" + i.Path, "stage": i.Stage.String(), "paused": i.Paused,
+		"error": i.Error, "listed": i.Listed, "bytes": i.Bytes, "added": i.Added, "updated": i.Updated, "removed": i.Removed,
+		"skipped": i.Skipped, "notes": orEmpty(i.Notes), "archived": i.Archived, "migrate": i.Migrate, "migrated": i.Migrated,
+		"migrated_bytes": i.MigratedBytes, "unreadable": i.Unreadable,
+	}
+}

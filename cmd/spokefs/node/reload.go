@@ -1,0 +1,72 @@
+package node
+
+import (
+	"errors"
+	"path/filepath"
+	"slices"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/config"
+)
+
+// OnReload makes a config key, or a whole table, take effect at SIGHUP:
+//
+//	p.OnReload("spoke.limit", func(c config.Config) error { return limiter.Set(c.Spoke.Limit) })
+//
+// apply runs at every reload with a valid configuration, which has the [hub] and [spoke] tables that the process was
+// started with. docs/operate/reload.md lists the reloadable keys.
+func (p *Process) OnReload(key string, apply func(config.Config) error) {
+	p.reloader.Handle(key, apply)
+}
+
+// Reload reads the config file again, applies what can change, and logs the outcome. The process keeps running
+// whatever the file contains. It must not be called at the same time as Close.
+func (p *Process) Reload(file string) {
+	cfg, err := config.Load(file)
+	if err != nil {
+		p.log.Error("config not reloaded; the old settings stay in effect", "err", err)
+		return
+	}
+	result, err := p.reloader.Reload(cfg)
+	if len(result.NeedRestart) > 0 {
+		p.log.Warn("changed settings need a restart", "keys", result.NeedRestart)
+	}
+	if err != nil {
+		p.log.Error("config not reloaded in full", "applied", result.Applied, "err", err)
+		return
+	}
+	p.log.Info("config reloaded", "applied", result.Applied)
+}
+
+// reloadMounts returns a handler that mounts what was added to the file, and unmounts what was removed from it. Mounts
+// made with 'spokefs mount' are left alone.
+func (f *frontEnds) reloadMounts(started []config.FUSEMount) func(config.Config) error {
+	current := slices.Clone(started)
+	return func(cfg config.Config) error {
+		var errs []error
+		current = slices.DeleteFunc(current, func(m config.FUSEMount) bool {
+			if slices.Contains(cfg.Spoke.FUSE, m) {
+				return false
+			}
+			dir, err := filepath.Abs(m.Dir)
+			if err == nil {
+				err = f.unmount(dir)
+			}
+			if !errors.Is(err, fabric.NotExist) { // the operator may have unmounted it
+				errs = append(errs, err)
+			}
+			return true
+		})
+		for _, m := range cfg.Spoke.FUSE {
+			if slices.Contains(current, m) {
+				continue
+			}
+			if err := f.mount(m.Portal, m.Dir); err != nil {
+				errs = append(errs, err)
+			} else {
+				current = append(current, m)
+			}
+		}
+		return errors.Join(errs...)
+	}
+}

@@ -1,0 +1,82 @@
+package main
+
+import (
+	"context"
+	"log/slog"
+	"os"
+	"os/signal"
+	"runtime"
+	"runtime/debug"
+	"syscall"
+	"time"
+
+	"github.com/spokefs/spokefs/cmd/spokefs/node"
+	"github.com/spokefs/spokefs/fabric/config"
+)
+
+// closeTime is how long a stopping node may take to publish its dirty data.
+const closeTime = 60 * time.Second
+
+// minProcs is the minimum GOMAXPROCS of a node. A goroutine that waits for the disk or for /dev/fuse keeps its
+// processor until the runtime notices, and with two of those the cores stand idle.
+const minProcs = 8
+
+// serve runs a configuration until ctx ends, and calls ready when it serves. SIGHUP reloads the file that the
+// configuration came from. If file is empty, SIGHUP stops the node cleanly instead, unless nohup has turned it off.
+func serve(ctx context.Context, cfg config.Config, file string, log *slog.Logger, ready func(p *node.Process) error) error {
+	hangups := make(chan os.Signal, 1) // one that arrives during the start waits here
+	if file != "" {
+		signal.Notify(hangups, syscall.SIGHUP) // never undone, so that it cannot kill a node that is stopping
+	} else if !signal.Ignored(syscall.SIGHUP) {
+		var stop func()
+		ctx, stop = signal.NotifyContext(ctx, syscall.SIGHUP)
+		defer stop()
+	}
+	if cfg.Hub == nil && cfg.Spoke != nil && cfg.Spoke.Memory.Bytes > 0 {
+		debug.SetMemoryLimit(cfg.Spoke.Memory.Bytes)
+	}
+	if os.Getenv("GOMAXPROCS") == "" && runtime.GOMAXPROCS(0) < minProcs {
+		runtime.GOMAXPROCS(minProcs)
+	}
+	p, err := node.Start(ctx, cfg, version(), log)
+	if err != nil {
+		return err
+	}
+	if err = ready(p); err == nil {
+		err = waitAndReload(ctx, p, file, hangups)
+	}
+	c, cancel := context.WithTimeout(context.Background(), closeTime)
+	defer cancel()
+	if e := p.Close(c); err == nil {
+		err = e
+	}
+	return err
+}
+
+// waitAndReload is p.Wait, with a reload for each signal.
+func waitAndReload(ctx context.Context, p *node.Process, file string, hangups <-chan os.Signal) error {
+	ended := make(chan error, 1)
+	go func() { ended <- p.Wait(ctx) }()
+	for {
+		select {
+		case err := <-ended:
+			return err
+		case <-hangups:
+			p.Reload(file)
+		}
+	}
+}
+
+// announce prints the node's endpoints, and then "ready" for scripts that wait for it.
+func (o output) announce(p *node.Process) error {
+	s, err := p.Status(context.Background())
+	if err != nil {
+		return err
+	}
+	return o.show(object{"ready": true, "node": s.Node, "endpoints": orEmpty(s.Endpoints)}, func() {
+		for _, e := range s.Endpoints {
+			printf("%-5s %s  %s\n", e.Protocol, e.Address, e.Note)
+		}
+		printLine("ready")
+	})
+}

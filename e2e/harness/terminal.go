@@ -1,0 +1,68 @@
+package harness
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"sync"
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+// Terminal is a pseudo-terminal that records what is written to it.
+type Terminal struct {
+	// File is the side that a program writes to.
+	File *os.File
+
+	mu    sync.Mutex
+	shown strings.Builder
+}
+
+// NewTerminal opens a terminal of 120 columns, which is closed at the end of the test.
+func NewTerminal(t *testing.T) *Terminal {
+	t.Helper()
+	master, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
+	if err != nil {
+		Lacking(t, err)
+	}
+	fd := int(master.Fd())
+	number, err := unix.IoctlGetInt(fd, unix.TIOCGPTN)
+	err = errors.Join(err, unix.IoctlSetPointerInt(fd, unix.TIOCSPTLCK, 0), unix.IoctlSetWinsize(fd, unix.TIOCSWINSZ, &unix.Winsize{Row: 40, Col: 120}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	term := &Terminal{}
+	if term.File, err = os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { term.File.Close() })
+	go func() { // ends when the other side is closed
+		defer master.Close()
+		for p := make([]byte, 4096); ; {
+			n, err := master.Read(p)
+			if err != nil {
+				return
+			}
+			term.mu.Lock()
+			term.shown.Write(p[:n])
+			term.mu.Unlock()
+		}
+	}()
+	return term
+}
+
+// Await waits until a text has been written to the terminal, and returns all that has been.
+func (term *Terminal) Await(t *testing.T, text string) (shown string) {
+	t.Helper()
+	Eventually(t, "the terminal shows "+text, func() error {
+		term.mu.Lock()
+		defer term.mu.Unlock()
+		if shown = term.shown.String(); !strings.Contains(shown, text) {
+			return fmt.Errorf("it shows %q", shown)
+		}
+		return nil
+	})
+	return shown
+}
