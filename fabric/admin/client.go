@@ -38,6 +38,12 @@ func Dial(socket string) *Client {
 	return &Client{http: &http.Client{Transport: t}}
 }
 
+// NewClient returns a client that sends its requests through t, which decides where they go.
+func NewClient(t http.RoundTripper) *Client {
+	noRedirects := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	return &Client{http: &http.Client{Transport: t, CheckRedirect: noRedirects}}
+}
+
 // clientError has a message that is already complete, and wraps the error with the code.
 type clientError struct {
 	message string
@@ -54,8 +60,8 @@ func (c *Client) call(ctx context.Context, method, path string, body io.Reader, 
 		return err
 	}
 	resp, err := c.http.Do(req)
-	if failed, ok := errors.AsType[*clientError](err); ok {
-		return failed // without the URL, which means nothing to the user
+	if failed, ok := errors.AsType[*url.Error](err); ok {
+		return failed.Err // without the URL, which means nothing to the user
 	} else if err != nil {
 		return err
 	}

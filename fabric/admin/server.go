@@ -153,28 +153,42 @@ func send(w http.ResponseWriter, v any, err error) {
 	json.NewEncoder(w).Encode(v) // an error means that the client has gone
 }
 
+// SendError responds with err in the form that Client expects.
+func SendError(w http.ResponseWriter, err error) { send(w, nil, err) }
+
 // Serve answers on l until ctx ends.
-func Serve(ctx context.Context, l net.Listener, n Node) error { return serve(ctx, l, Handler(n)) }
+func Serve(ctx context.Context, l net.Listener, n Node) error {
+	return ServeHandler(ctx, l, Handler(n))
+}
 
 // ServeStarting is Serve for a node that is still starting. Until ready is closed it does not touch n, and fails
 // every request with Unavailable and the text that stage returns.
 func ServeStarting(ctx context.Context, l net.Listener, n Node, ready <-chan struct{}, stage func() string) error {
-	handler := sync.OnceValue(func() http.Handler { return Handler(n) })
-	return serve(ctx, l, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return ServeHandler(ctx, l, WhileStarting(ready, stage, func() http.Handler { return Handler(n) }))
+}
+
+// WhileStarting returns a handler that fails every request as ServeStarting does until ready is closed. It then calls
+// next once, and passes requests to its result.
+func WhileStarting(ready <-chan struct{}, stage func() string, next func() http.Handler) http.Handler {
+	handler := sync.OnceValue(next)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		select {
 		case <-ready:
 			handler().ServeHTTP(w, r)
 		default:
 			send(w, nil, &fabric.Error{Op: "the node is still starting", Code: fabric.Unavailable, Err: errors.New(stage())})
 		}
-	}))
+	})
 }
 
-func serve(ctx context.Context, l net.Listener, h http.Handler) error {
-	s := &http.Server{Handler: h, ReadHeaderTimeout: 10 * time.Second, MaxHeaderBytes: 64 << 10}
+// ServeHandler answers on l until ctx ends. It speaks HTTP/1, and HTTP/2 without TLS, which a spoke's tunnel carries.
+func ServeHandler(ctx context.Context, l net.Listener, h http.Handler) error {
+	s := &http.Server{Handler: h, ReadHeaderTimeout: 10 * time.Second, MaxHeaderBytes: 64 << 10, Protocols: new(http.Protocols)}
+	s.Protocols.SetHTTP1(true)
+	s.Protocols.SetUnencryptedHTTP2(true)
 	stop := context.AfterFunc(ctx, func() { s.Close() })
 	defer stop()
-	if err := s.Serve(l); err != nil && !errors.Is(err, http.ErrServerClosed) {
+	if err := s.Serve(l); err != nil && !errors.Is(err, http.ErrServerClosed) && ctx.Err() == nil {
 		return fmt.Errorf("admin: %w", err)
 	}
 	return nil

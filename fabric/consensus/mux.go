@@ -125,11 +125,16 @@ func (l *layer) Addr() net.Addr { return l.mux.listener.Addr() }
 func (l *layer) Dial(addr raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	c, err := l.mux.dial(ctx, string(addr))
+	return l.mux.Dial(ctx, string(addr), l.group)
+}
+
+// Dial connects to a layer of the node at addr.
+func (m *Mux) Dial(ctx context.Context, addr, group string) (net.Conn, error) {
+	c, err := m.dial(ctx, addr)
 	if err != nil {
 		return nil, err
 	}
-	if _, err := c.Write(append([]byte{byte(len(l.group))}, l.group...)); err != nil {
+	if _, err := c.Write(append([]byte{byte(len(group))}, group...)); err != nil {
 		c.Close()
 		return nil, err
 	}

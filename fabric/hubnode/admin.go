@@ -1,6 +1,7 @@
 package hubnode
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -207,6 +208,11 @@ func (a Admin) syncedNamespace(ctx context.Context, op, name string) (*served, e
 		return nil, err
 	}
 	s, err := a.hub.namespace(name)
+	if err != nil && a.hub.peers != nil { // another node may have just created it
+		if err = cmp.Or(a.hub.system.sync(ctx), a.hub.serveAll(ctx)); err == nil {
+			s, err = a.hub.namespace(name)
+		}
+	}
 	if err != nil {
 		return nil, err
 	}

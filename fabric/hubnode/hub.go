@@ -52,6 +52,7 @@ type Hub struct {
 	ca          *identity.CA
 	colocated   *colocated
 	backups     backupScheduler
+	tunnels     tunnels
 	refresh     func(context.Context) error // of the colocated spoke; see Admin
 
 	ctx    context.Context // ends with Close

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -202,6 +203,11 @@ func (r *Remote) setHubs(hubs []string) error {
 	r.hubs = now
 	r.link.setHubs(hubs)
 	return disk.WriteFile(r.Dir(), "hub", []byte(now))
+}
+
+// ServeHub answers the hub's admin calls until ctx ends. They arrive over connections that this node opens.
+func (r *Remote) ServeHub(ctx context.Context, handler http.Handler) error {
+	return admin.ServeHandler(ctx, r.client.Tunnels(ctx), handler)
 }
 
 // Problem describes why the node is out of touch with its hub, or returns "".

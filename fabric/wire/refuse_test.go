@@ -36,6 +36,16 @@ var everyCall = map[string]func(ctx context.Context, c *Conn) error{
 		_, err := c.fabric.Site(ctx, &pb.SiteRequest{})
 		return err
 	},
+	tunnelMethod: func(ctx context.Context, c *Conn) error {
+		stream, err := route{c.c, "", calls}.NewStream(ctx, &tunnelService.Streams[0], tunnelMethod)
+		if err == nil {
+			err = stream.RecvMsg(&pb.Empty{})
+		}
+		if errors.Is(fromStatus(ctx, "tunnel", err), fabric.Unsupported) {
+			return nil // it was admitted, and the fake hub takes no tunnels
+		}
+		return err
+	},
 	pb.Fabric_Connect_FullMethodName: func(ctx context.Context, c *Conn) error {
 		_, err := c.fabric.Connect(ctx, &pb.ConnectRequest{Namespace: testNamespace})
 		return err

@@ -119,6 +119,7 @@ func Start(ctx context.Context, cfg config.Config, version string, log *slog.Log
 		p.OnReload("spoke.fuse", p.frontEnds.reloadMounts(front.FUSE))
 	}
 	p.startWarmer()
+	p.serveFabric()
 	p.running = true
 	close(p.startup.done)
 	return p, nil
