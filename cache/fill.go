@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/spokefs/spokefs/internal/observe"
+	"github.com/spokefs/spokefs/internal/wanlimit"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -30,6 +32,13 @@ func (f *flight) wait(ctx context.Context) ([]byte, error) {
 	select {
 	case <-f.done:
 		return f.raw, f.err
+	default:
+	}
+	_, step := observe.StartStep(ctx, "spoke.wait_for_chunk")
+	defer step.End(nil)
+	select {
+	case <-f.done:
+		return f.raw, f.err
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
@@ -39,6 +48,7 @@ func (f *flight) wait(ctx context.Context) ([]byte, error) {
 // It implements storage.QueueWatcher.
 type request struct {
 	store   *Store
+	ctx     context.Context // ends with the store
 	blobs   storage.Blobs
 	class   storage.Class
 	flights []*flight
@@ -82,7 +92,7 @@ func (s *Store) claimLocked(req **request, ref storage.Ref, class storage.Class,
 		return f, false
 	}
 	if *req == nil {
-		*req = &request{store: s, blobs: s.blobs, class: class}
+		*req = &request{store: s, ctx: s.ctx, blobs: s.blobs, class: class}
 	}
 	f.req = *req
 	f.req.flights = append(f.req.flights, f)
@@ -90,14 +100,17 @@ func (s *Store) claimLocked(req **request, ref storage.Ref, class storage.Class,
 }
 
 // sendLocked runs a request, if not nil, once a slot is free. Demand has slots of its own, which other
-// classes cannot fill.
-func (s *Store) sendLocked(req *request, run func(*request)) {
+// classes cannot fill. The request outlives its cause, but stays part of its trace.
+func (s *Store) sendLocked(cause context.Context, req *request, run func(*request)) {
 	if req == nil {
 		return
 	}
 	if s.closed {
 		s.failLocked(req, context.Canceled)
 		return
+	}
+	if req.ctx = observe.Inherit(s.ctx, cause); wanlimit.IsEssential(cause) {
+		req.ctx = wanlimit.Essential(req.ctx)
 	}
 	slots := s.aheadSlots
 	if req.class == storage.Demand {
@@ -115,12 +128,12 @@ func (s *Store) sendLocked(req *request, run func(*request)) {
 }
 
 // join returns the flight that brings a blob to a reader, or nil if the blob is cached and force is false.
-func (s *Store) join(ref storage.Ref, force bool) *flight {
+func (s *Store) join(ctx context.Context, ref storage.Ref, force bool) *flight {
 	s.pool.mu.Lock()
 	defer s.pool.mu.Unlock()
 	var req *request
 	f, created := s.claimLocked(&req, ref, storage.Demand, force)
-	s.sendLocked(req, s.fetch)
+	s.sendLocked(ctx, req, s.fetch)
 	if f != nil {
 		s.countMiss(created)
 	}
@@ -147,7 +160,7 @@ func (s *Store) fetch(req *request) {
 		open[f.ref] = f
 	}
 	failure := errFetchEnded
-	for b, err := range req.blobs.Fetch(storage.WithQueueWatcher(s.ctx, req), req.class, refs) {
+	for b, err := range req.blobs.Fetch(storage.WithQueueWatcher(req.ctx, req), req.class, refs) {
 		if f := open[b.Ref]; f != nil {
 			delete(open, b.Ref)
 			s.land(req, f, b, err)
@@ -229,11 +242,11 @@ func (s *Store) fill(ctx context.Context, class storage.Class, refs []storage.Re
 		}
 		claimed(ref)
 		if req != nil && len(req.flights) >= s.cfg.Batch {
-			s.sendLocked(req, s.fetch)
+			s.sendLocked(ctx, req, s.fetch)
 			req = nil
 		}
 	}
-	s.sendLocked(req, s.fetch)
+	s.sendLocked(ctx, req, s.fetch)
 	s.pool.mu.Unlock()
 
 	var errs []error
@@ -257,7 +270,7 @@ func (s *Store) FillRange(ctx context.Context, class storage.Class, root storage
 	var req *request
 	s.pool.mu.Lock()
 	f, created := s.claimLocked(&req, root, class, false)
-	s.sendLocked(req, func(req *request) { s.fetchRange(req, off, n) })
+	s.sendLocked(ctx, req, func(req *request) { s.fetchRange(req, off, n) })
 	s.pool.mu.Unlock()
 	if f == nil {
 		return nil
@@ -278,7 +291,7 @@ func (s *Store) fetchRange(req *request, off, n int64) {
 	root := req.flights[0]
 	var top storage.Blob
 	failure := errFetchEnded
-	for b, err := range req.blobs.FetchRange(storage.WithQueueWatcher(s.ctx, req), req.class, root.ref, off, n) {
+	for b, err := range req.blobs.FetchRange(storage.WithQueueWatcher(req.ctx, req), req.class, root.ref, off, n) {
 		switch {
 		case err != nil:
 			failure = err

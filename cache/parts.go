@@ -12,6 +12,8 @@ type Part struct {
 	Ref storage.Ref
 	Off int64
 	Dst []byte
+	// Place identifies the file and the offset at which the blob lies in it, for Stats.Shared. It may be 0.
+	Place uint64
 }
 
 // ReadParts fills all parts, and fetches the missing blobs together. If it has to wait for any, it calls missed
@@ -22,7 +24,7 @@ func (s *Store) ReadParts(ctx context.Context, class storage.Class, parts []Part
 			return fmt.Errorf("cache: %d bytes at %d are outside blob %v: %w", len(p.Dst), p.Off, p.Ref, storage.ErrCorrupt)
 		}
 	}
-	flights := s.joinAll(class, parts)
+	flights := s.joinAll(ctx, class, parts)
 	if flights != nil {
 		missed()
 	}
@@ -40,11 +42,14 @@ func (s *Store) ReadParts(ctx context.Context, class storage.Class, parts []Part
 			}
 		}
 	}
+	for i := range parts {
+		s.sharing.read(&parts[i])
+	}
 	return nil
 }
 
 // joinAll returns the flight of each part, or nil in its place if its blob is cached. It returns nil if all are.
-func (s *Store) joinAll(class storage.Class, parts []Part) (flights []*flight) {
+func (s *Store) joinAll(ctx context.Context, class storage.Class, parts []Part) (flights []*flight) {
 	s.pool.mu.Lock()
 	defer s.pool.mu.Unlock()
 	var req *request
@@ -59,12 +64,12 @@ func (s *Store) joinAll(class storage.Class, parts []Part) (flights []*flight) {
 		flights[i] = f
 		s.countMiss(created)
 		if req != nil && len(req.flights) >= s.cfg.Batch {
-			s.sendLocked(req, s.fetch)
+			s.sendLocked(ctx, req, s.fetch)
 			req = nil
 		}
 	}
 	if req != nil { // the method value would cost a warm read an allocation
-		s.sendLocked(req, s.fetch)
+		s.sendLocked(ctx, req, s.fetch)
 	}
 	return flights
 }

@@ -66,6 +66,8 @@ type Deps struct {
 	// Verify checks a blob against its name and returns its raw bytes, in dst if they fit.
 	Verify func(b storage.Blob, dst []byte) ([]byte, error)
 	Slog   *slog.Logger
+	// CountShared turns Stats.Shared on, which takes 4 MiB.
+	CountShared bool
 }
 
 // Stats counts what a Store did since it was opened, and describes what the cache holds.
@@ -82,6 +84,7 @@ type Stats struct {
 	Reused int64 // bytes of unprotected blobs that were recently read more than once
 
 	Rewritten int64 // bytes moved by compaction
+	Shared    int64 // bytes read from blobs that were cached because they also lie at another place; an estimate
 }
 
 // Store is the chunk cache of one namespace at one node.
@@ -91,6 +94,7 @@ type Store struct {
 	pool     *Pool
 	space    *space
 	ownsPool bool
+	sharing  *sharing // may be nil
 
 	// Guarded by pool.mu.
 	blobs   storage.Blobs
@@ -137,6 +141,9 @@ func newStore(p *Pool, sp *space, deps Deps) *Store {
 		demandSlots: make(chan struct{}, cfg.Flights),
 		aheadSlots:  make(chan struct{}, cfg.Flights),
 	}
+	if deps.CountShared {
+		s.sharing = &sharing{}
+	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.done.Go(s.warmer)
 	return s
@@ -177,7 +184,7 @@ func (s *Store) ReadAt(ctx context.Context, ref storage.Ref, p []byte, off int64
 			s.hitBytes.Add(int64(len(p)))
 			return len(p), nil
 		}
-		f = s.join(ref, again)
+		f = s.join(ctx, ref, again)
 	}
 	if err := s.readFlight(ctx, f, p, off); err != nil {
 		return 0, err
@@ -247,6 +254,7 @@ func (s *Store) take(b storage.Blob, class storage.Class) error {
 
 // putFetched counts and stores a verified blob.
 func (s *Store) putFetched(b storage.Blob, raw []byte, class storage.Class) {
+	s.sharing.forget(&b.Ref)
 	s.fetchedRaw.Add(int64(len(raw)))
 	s.fetched.Add(int64(len(b.Data)))
 	ahead := class == storage.Prefetch || class == storage.ReadAhead
@@ -287,7 +295,7 @@ func (s *Store) Stats() Stats {
 		HitBytes: s.hitBytes.Load(), FetchedRaw: s.fetchedRaw.Load(), Fetched: s.fetched.Load(),
 		Corrupt: sp.corrupt, Evicted: sp.evicted, Unwritten: s.unwritten.Load(),
 		Bytes: sp.bytes, Limit: s.pool.limit, Warmed: s.warmed.Load(), WarmedUsed: s.warmedUsed.Load(),
-		Kept: totals.Kept, Pinned: totals.Pinned, Reused: totals.Reused, Rewritten: sp.rewritten,
+		Kept: totals.Kept, Pinned: totals.Pinned, Reused: totals.Reused, Rewritten: sp.rewritten, Shared: s.sharing.total(),
 	}
 }
 

@@ -14,6 +14,8 @@ type Report struct {
 	// Lost counts accesses that the models did not see because they had fallen behind.
 	Lost int64 `json:"lost_accesses"`
 	Jobs []Job `json:"jobs"`
+	// Total adds up all models of all jobs, also of those that are no longer listed.
+	Total ModelReport `json:"total,omitzero"`
 }
 
 // Job is the reading of one data set. The job with ID 0 stands for all reads outside data sets.

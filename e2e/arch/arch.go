@@ -80,7 +80,6 @@ var table = map[string]rule{
 	"fabric/spoke/internal/...": {imports: []string{"fabric", "fabric/spoke/internal/content", "fabric/namespace", "fabric/manifest", "cache", "cache/journal", "prefetch", "prefetch/engine", "storage", "storage/chunk"}},
 	"fabric/wire":               {imports: []string{"fabric", "fabric/namespace", "fabric/system", "fabric/rights", "fabric/identity", "storage", "proto/..."}},
 	"fabric/admin":              {imports: []string{"fabric", "prefetch", "fabric/namespace", "fabric/system", "fabric/rights", "fabric/identity", "storage", "proto/..."}},
-	"fabric/observe":            {imports: []string{"fabric", "storage"}},
 
 	// Nodes: the control plane, without front ends
 	"fabric/fsutil":      {imports: []string{"fabric"}, testImports: []string{"fabric/namespace", "fabric/spoke"}},
@@ -99,6 +98,10 @@ var table = map[string]rule{
 	"protocols/nfs":  {imports: []string{"fabric", "protocols/internal/..."}},
 	"protocols/fuse": {imports: []string{"fabric", "protocols/internal/..."}},
 	"protocols/s3":   {imports: []string{"fabric", "protocols/internal/..."}},
+
+	// Monitoring and WAN limits
+	"internal/observe":  {imports: []string{"fabric"}},
+	"internal/wanlimit": {imports: []string{"fabric", "storage"}},
 
 	// Hints: plans, warm-up and pins
 	"internal/treewalk": {imports: []string{"fabric"}},
@@ -123,6 +126,9 @@ var table = map[string]rule{
 	"e2e/...":          {imports: all},
 }
 
+// hooks may be imported by any package that imports something of ours and is not a pure core.
+var hooks = []string{"internal/observe", "internal/wanlimit"}
+
 // testOnly may be imported by any test, and by nothing else outside e2e.
 var testOnly = []string{"fabric/fstest", "fabric/memfs", "storage/chunk", "fabric/hub/logtest", "storage/storagetest", "storage/mem", "storage/disk", "fabric/kv", "fabric/consensus/model", "e2e/..."}
 
@@ -134,12 +140,12 @@ var importers = map[string][]string{
 	"github.com/aws/":                      {"storage/s3", "protocols/s3", "internal/trainbench", "internal/demo", "e2e/..."},
 	"github.com/versity/":                  {"protocols/s3"},
 	"github.com/hanwen/go-fuse":            {"protocols/fuse", "e2e/..."},
+	"go.opentelemetry.io/":                 {"internal/observe", "internal/tracing", "e2e/..."},
 	"github.com/buildbarn/go-xdr":          {"protocols/nfs"},
 	"google.golang.org/grpc":               {"fabric/wire", "fabric/admin", "proto/..."},
 }
 
 // planned lists entries whose package is still to come.
 var planned = map[string]bool{
-	"fabric/observe":         true,
 	"protocols/internal/...": true,
 }

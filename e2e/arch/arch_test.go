@@ -95,6 +95,9 @@ func TestImports(t *testing.T) {
 			continue
 		}
 		used[key] = true
+		if len(r.imports) > 0 && !r.pure {
+			r.imports = slices.Concat(r.imports, hooks)
+		}
 		for _, imp := range p.Imports {
 			if of, mine := ours(imp); mine && !anyMatch(r.imports, of) {
 				t.Errorf("%s imports %s, which its row does not allow", path, of)

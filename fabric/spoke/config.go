@@ -130,8 +130,10 @@ type Deps struct {
 	OpenCache func(h *chunk.Hasher, blobs storage.Blobs) (*cache.Store, error)
 	// PrefetchState keeps what the prefetch cache has learned over a restart; nil keeps nothing.
 	PrefetchState engine.Store
-	Journal       *journal.Journal
-	Boot          func() fabric.Instant
-	Wall          func() time.Time
-	Slog          *slog.Logger
+	// MayPrefetch, if set, returns an error while nothing may be fetched before a client asks for it.
+	MayPrefetch func() error
+	Journal     *journal.Journal
+	Boot        func() fabric.Instant
+	Wall        func() time.Time
+	Slog        *slog.Logger
 }

@@ -30,6 +30,13 @@ func (s *Spoke) SubmitPlan(plan prefetch.Plan) error {
 	return s.prefetch.Submit(s.ctx, plan)
 }
 
+func (s *Spoke) mayPrefetch() error {
+	if s.deps.MayPrefetch == nil {
+		return nil
+	}
+	return s.deps.MayPrefetch()
+}
+
 // prefetchMode returns the mode of a portal at this node. A node that has prefetch off overrides the portal.
 func (s *Spoke) prefetchMode(policy *fabric.Policy) prefetch.Mode {
 	mode, err := prefetch.ParseMode(policy.Prefetch)
@@ -90,6 +97,7 @@ func (r *observedRead) missed() {
 func (r *observedRead) end() {
 	if r.access.Hit == prefetch.Miss {
 		r.access.Op, r.access.Waited = prefetch.Wait, r.s.deps.Boot().Sub(r.began)
+		r.s.counters.waitedFor(r.access.Waited)
 	}
 	r.s.prefetch.Observe(&r.access)
 }
@@ -99,6 +107,7 @@ func (s *Spoke) observeOpen(a prefetch.Access, cached bool, began fabric.Instant
 	s.prefetch.Observe(&a)
 	if !cached {
 		a.Op, a.Hit, a.Waited = prefetch.Wait, prefetch.Miss, s.deps.Boot().Sub(began)
+		s.counters.waitedFor(a.Waited)
 		s.prefetch.Observe(&a)
 	}
 }
@@ -131,6 +140,9 @@ func (m metadata) Known(ino fabric.Ino) (namespace.Content, bool) {
 
 func (m metadata) Acquire(ctx context.Context, inos []fabric.Ino) ([]namespace.Content, []bool, error) {
 	s := m.s
+	if err := s.mayPrefetch(); err != nil {
+		return nil, nil, err
+	}
 	contents, asked := make([]namespace.Content, len(inos)), make([]bool, len(inos))
 	var wants []rights.Want
 	place := map[fabric.Ino]int{}
@@ -159,6 +171,9 @@ func (m metadata) Acquire(ctx context.Context, inos []fabric.Ino) ([]namespace.C
 }
 
 func (m metadata) List(ctx context.Context, dir fabric.Ino, yield func(engine.Entry) bool) error {
+	if err := m.s.mayPrefetch(); err != nil {
+		return err
+	}
 	return m.s.strict().eachEntry(ctx, dir, fabric.Pos{}, func(e *fabric.Entry) bool {
 		if e.Attr.Type != fabric.TypeFile && e.Attr.Type != fabric.TypeDir {
 			return true

@@ -95,7 +95,7 @@ func (h *handle) readVersion(ctx context.Context, v *content.Version, p []byte, 
 	r := observedRead{s: h.s, access: h.access}
 	r.access.Op, r.access.Off, r.access.Len, r.access.Size = prefetch.Read, off, min(int64(len(p)), v.Base.Size-off), v.Base.Size
 	defer r.end()
-	return len(p), h.s.content.Read(ctx, v, p, off, storage.Demand, &content.Reader{Missed: r.missed, WholeSmallFiles: speculates(h.access.Mode)})
+	return len(p), h.s.content.Read(ctx, v, p, off, storage.Demand, &content.Reader{Missed: r.missed, WholeSmallFiles: speculates(h.access.Mode), File: uint64(h.ino)})
 }
 
 // fetchInodeForRead fetches the inode for a read that has no valid read right.

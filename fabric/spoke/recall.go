@@ -23,6 +23,7 @@ func (s *Spoke) runEvents(ss *session) {
 			pause = 0
 			switch m := m.(type) {
 			case *rights.Recall:
+				s.counters.recalls.Add(1)
 				s.handleRecall(ss, *m)
 			case *rights.Invalidation:
 				s.step(ss, rights.Invalidated{Invalidation: *m})

@@ -104,6 +104,7 @@ func (s *Spoke) runRenewals(ss *session) {
 		switch {
 		case sessionLost(err):
 			s.deps.Slog.Warn("session lost", "epoch", ss.link.Ticket.Epoch)
+			s.counters.sessionsLost.Add(1)
 			s.mu.Lock()
 			ss.lost = true
 			s.mu.Unlock()
@@ -158,6 +159,7 @@ func (s *Spoke) renew(ss *session) error {
 		return err
 	}
 	answered := s.deps.Boot()
+	s.counters.roundTrip.Store(int64(answered.Sub(sent)))
 	s.mu.Lock()
 	s.clock.skew = rights.HubTime(lease, sent, answered, answered) - fabric.Time(s.deps.Wall().UnixNano())
 	s.mu.Unlock()

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spokefs/spokefs/cache/journal"
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/observe"
 )
 
 // Sync implements fabric.FS.
@@ -84,8 +85,10 @@ func (s *Spoke) syncFile(ctx context.Context, ino fabric.Ino) error {
 	}
 	written := f.lastSeq()
 	done := make(chan error, 1)
+	flushing, step := observe.StartStep(observe.Inherit(s.ctx, ctx), "spoke.flush")
 	s.workers.Go(func() {
-		err := s.flushVersion(s.ctx, f, s.putNow)
+		err := s.flushVersion(flushing, f, s.putNow)
+		step.End(err)
 		if err == nil {
 			f.assertPublished(written)
 		}

@@ -8,12 +8,14 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
+	"github.com/spokefs/spokefs/internal/wanlimit"
 	"github.com/spokefs/spokefs/storage"
 )
 
 // upload stores a version at the hub. It waits for the parts of the base that it has to fetch, just as it waits
 // for the hub to take the new blobs.
 func (s *Spoke) upload(ctx context.Context, v *content.Version, put content.Putter) (c namespace.Content, err error) {
+	ctx = wanlimit.Essential(ctx)
 	err = s.refetch(ctx, 0, func() (err error) {
 		c, err = s.content.Upload(ctx, v, put)
 		return err

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spokefs/spokefs/cache/journal"
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/wanlimit"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -85,7 +86,8 @@ type fetchRetry struct {
 
 // again waits before the next attempt and returns nil, or returns the error with which to give up.
 func (r *fetchRetry) again(ctx context.Context, s *Spoke, err error) error {
-	transient := errors.Is(err, storage.ErrUnavailable) || errors.Is(err, storage.ErrDenied) && sessionLost(err)
+	transient := errors.Is(err, storage.ErrUnavailable) || errors.Is(err, storage.ErrDenied) && sessionLost(err) ||
+		errors.Is(err, wanlimit.ErrBudgetSpent) && wanlimit.IsEssential(ctx) // it had joined a client's fetch
 	if !transient || s.ctx.Err() != nil || r.limit > 0 && r.waited >= r.limit {
 		return err
 	}

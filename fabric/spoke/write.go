@@ -119,6 +119,7 @@ func (s *Spoke) write(ctx context.Context, ino fabric.Ino, c contentChange) (off
 		off, ch, ok, err := s.journalWrite(n, f, &c)
 		if ok {
 			if c.record.Type == journal.Write {
+				s.counters.written.Add(int64(len(c.data)))
 				s.observers.invalidatePages(ctx, ino, off, int64(len(c.data)), c.skip)
 			} else {
 				s.observers.invalidatePages(ctx, ino, 0, 0, c.skip)

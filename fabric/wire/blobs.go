@@ -222,5 +222,6 @@ func (b blobs) Missing(ctx context.Context, refs, dst []storage.Ref) ([]storage.
 	if err != nil {
 		return dst, err
 	}
+	b.s.c.count.notSent.Add(max(0, rawSize(refs)-rawSize(missing)))
 	return append(dst, missing...), nil
 }

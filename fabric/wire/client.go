@@ -21,6 +21,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/internal/wanlimit"
 	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -43,9 +44,10 @@ type Client struct {
 
 // counters is what a client counts.
 type counters struct {
-	sent, received                             atomic.Int64
-	rawIn, storedIn, rawOut, storedOut, blobIn atomic.Int64
-	blobOut, dials                             atomic.Int64
+	sent, received                                        atomic.Int64
+	rawIn, storedIn, rawOut, storedOut, blobIn            atomic.Int64
+	blobOut, dials                                        atomic.Int64
+	messagesIn, messagesOut, shrunkIn, shrunkOut, notSent atomic.Int64
 }
 
 // Stats counts what a client has done. Bytes are measured on the sockets, including TLS. Raw and Stored are the
@@ -59,6 +61,10 @@ type Stats struct {
 	BlobsOut       int64
 	RawOut         int64
 	StoredOut      int64
+
+	MessagesIn, MessagesOut int64 // bytes of all gRPC messages as transferred, blobs included
+	ShrunkIn, ShrunkOut     int64 // bytes by which compression shrank the messages other than blobs
+	NotSent                 int64 // raw bytes of blobs that the hub turned out to have
 }
 
 // Stats returns the counts.
@@ -66,7 +72,9 @@ func (c *Client) Stats() Stats {
 	n := &c.count
 	return Stats{Dials: n.dials.Load(), Sent: n.sent.Load(), Received: n.received.Load(),
 		BlobsIn: n.blobIn.Load(), RawIn: n.rawIn.Load(), StoredIn: n.storedIn.Load(),
-		BlobsOut: n.blobOut.Load(), RawOut: n.rawOut.Load(), StoredOut: n.storedOut.Load()}
+		BlobsOut: n.blobOut.Load(), RawOut: n.rawOut.Load(), StoredOut: n.storedOut.Load(),
+		MessagesIn: n.messagesIn.Load(), MessagesOut: n.messagesOut.Load(),
+		ShrunkIn: n.shrunkIn.Load(), ShrunkOut: n.shrunkOut.Load(), NotSent: n.notSent.Load()}
 }
 
 // Dial returns a client of the hub whose nodes are at addrs (host:port). It discovers other hub nodes when they lead,
@@ -157,7 +165,8 @@ func (n *hubNode) close() error {
 func (c *Client) newConn(addr string) (*grpc.ClientConn, error) {
 	return grpc.NewClient("passthrough:///"+addr,
 		grpc.WithTransportCredentials(credentials.NewTLS(c.tls)),
-		grpc.WithContextDialer(c.connect), grpc.WithUnaryInterceptor(compressRequest),
+		grpc.WithContextDialer(c.connect), grpc.WithChainUnaryInterceptor(c.limitUnary, compressRequest),
+		grpc.WithStreamInterceptor(c.limitStream), grpc.WithStatsHandler(clientMeter{&c.count}),
 		grpc.WithStaticStreamWindowSize(c.cfg.Window), grpc.WithStaticConnWindowSize(c.cfg.Window),
 		grpc.WithReadBufferSize(c.cfg.Buffer), grpc.WithWriteBufferSize(c.cfg.Buffer),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessage), grpc.MaxCallSendMsgSize(maxMessage)),
@@ -176,24 +185,31 @@ func (c *Client) connect(ctx context.Context, addr string) (net.Conn, error) {
 		return nil, err
 	}
 	c.count.dials.Add(1)
-	return &counted{Conn: conn, n: &c.count}, nil
+	return &counted{Conn: conn, n: &c.count, limiter: c.cfg.Limiter}, nil
 }
 
 // counted counts the bytes of a connection.
 type counted struct {
 	net.Conn
-	n *counters
+	n       *counters
+	limiter *wanlimit.Limiter // may be nil
 }
 
 func (c *counted) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	c.n.received.Add(int64(n))
+	if c.limiter != nil {
+		c.limiter.Received(n)
+	}
 	return n, err
 }
 
 func (c *counted) Write(p []byte) (int, error) {
 	n, err := c.Conn.Write(p)
 	c.n.sent.Add(int64(n))
+	if c.limiter != nil {
+		c.limiter.Sent(n)
+	}
 	return n, err
 }
 

@@ -7,6 +7,8 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/identity"
+	"github.com/spokefs/spokefs/internal/observe"
+	"github.com/spokefs/spokefs/internal/wanlimit"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -60,6 +62,11 @@ type Config struct {
 	MaxBackoff time.Duration
 	// Dialer opens a client's connections. Default net.Dialer. See Shape.
 	Dialer DialFunc
+
+	// Limiter, if set, limits a client's traffic.
+	Limiter *wanlimit.Limiter
+	// Meter, if set, counts, times and traces the calls that a server answers.
+	Meter *observe.Meter
 }
 
 // WithDefaults fills the fields that are zero.

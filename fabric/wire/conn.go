@@ -42,7 +42,12 @@ func (s *Conn) with(ctx context.Context) context.Context {
 }
 
 // Blobs returns the namespace's blobs.
-func (s *Conn) Blobs() storage.Blobs { return blobs{s} }
+func (s *Conn) Blobs() storage.Blobs {
+	if limiter := s.c.cfg.Limiter; limiter != nil {
+		return limitedBlobs{blobs{s}, limiter}
+	}
+	return blobs{s}
+}
 
 // tooLong reports whether a reply did not fit into a message. A call that changes nothing is then split in two.
 func tooLong(err error) bool {

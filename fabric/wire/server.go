@@ -108,9 +108,10 @@ func NewServer(cfg Config, tlsConfig *tls.Config, deps Deps) (*Server, error) {
 	if s.now == nil {
 		s.now = time.Now
 	}
+	meter := newServerMeter(s)
 	s.grpc = grpc.NewServer(
 		grpc.Creds(newAnonLimiter(credentials.NewTLS(tlsConfig), cfg.MaxStrangers)),
-		grpc.UnaryInterceptor(s.unary), grpc.StreamInterceptor(s.stream),
+		grpc.ChainUnaryInterceptor(meter.unary, s.unary), grpc.ChainStreamInterceptor(meter.stream, s.stream),
 		grpc.StaticStreamWindowSize(cfg.Window), grpc.StaticConnWindowSize(cfg.Window),
 		grpc.ReadBufferSize(cfg.Buffer), grpc.WriteBufferSize(cfg.Buffer),
 		grpc.MaxRecvMsgSize(maxMessage), grpc.MaxSendMsgSize(maxMessage),

@@ -29,6 +29,7 @@ type files struct {
 	log                *slog.Logger
 	retries            retries
 	drops              atomic.Uint64 // invalidations begun
+	spans              *sync.Map     // of traced requests, by their interrupt channel; nil if traces are off
 
 	mu         sync.Mutex // guards what follows
 	next       uint64

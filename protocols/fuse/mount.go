@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/observe"
 )
 
 // Config of a mount. WithDefaults fills zero fields.
@@ -29,6 +30,8 @@ type Config struct {
 	// Grace is how long a request that changes nothing goes on after its caller handled a signal; then it
 	// answers EINTR if the node's lease has lapsed. Waits for locks end at once. Default fabric.Stuck, which outlasts a change of the hub's leader.
 	Grace time.Duration
+	// Meter, if set, counts, times and traces requests.
+	Meter *observe.Meter
 	// Debug prints every request to standard error.
 	Debug bool
 }
@@ -105,7 +108,7 @@ func New(cfg Config, portal fabric.Portal, dir string, log *slog.Logger) (*Mount
 	// The kernel has to check mode bits too: it never asks us before it opens a FIFO, connects to a socket, runs
 	// a program or follows a name that it has cached.
 	options := []string{"default_permissions"}
-	server, err := fuse.NewServer(fs, dir, &fuse.MountOptions{
+	server, err := fuse.NewServer(measure(fs, cfg.Meter), dir, &fuse.MountOptions{
 		AllowOther: root, DirectMountStrict: root, DirectMount: root, Options: options,
 		FsName: "spokefs:" + portal.Name(), Name: "spokefs",
 		MaxWrite: 1 << 20, MaxReadAhead: 1 << 20, MaxBackground: cfg.MaxBackground,

@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/spokefs/spokefs/internal/observe"
 )
 
 // request is the context of one request of the kernel.
@@ -94,7 +96,13 @@ func (r *request) Err() error {
 func (*request) Deadline() (time.Time, bool) { return time.Time{}, false }
 
 // Value implements context.Context.
-func (*request) Value(any) any { return nil }
+func (r *request) Value(key any) any {
+	if r.files == nil || r.files.spans == nil || key != (observe.SpanKey{}) {
+		return nil
+	}
+	span, _ := r.files.spans.Load(r.interrupt)
+	return span
+}
 
 func closed(c <-chan struct{}) bool {
 	select {

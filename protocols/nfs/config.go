@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/observe"
 )
 
 // Config holds the server's limits. Zero fields take their defaults.
@@ -37,6 +38,8 @@ type Config struct {
 	RecordTime time.Duration
 	// Mounts is how many mounts DUMP remembers. 1024.
 	Mounts int
+	// Meter, if set, counts, times and traces calls.
+	Meter *observe.Meter
 }
 
 // WithDefaults returns c with its zero fields filled.

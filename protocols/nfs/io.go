@@ -132,6 +132,7 @@ func (s *Server) write(ctx context.Context, r *request) uint32 {
 	if err != nil {
 		return s.failWcc(ctx, r, &o, err)
 	}
+	r.written = len(data)
 	r.out.u32(0)
 	r.out.wcc(&c, o.fsid)
 	r.out.u32(count)

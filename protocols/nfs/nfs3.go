@@ -58,7 +58,7 @@ func (s *Server) nfs(ctx context.Context, r *request) uint32 {
 		defer r.conn.changing.Delete(r.xid)
 		ctx = r.withoutDeadline(ctx)
 	}
-	return procedures[r.proc](s, ctx, r)
+	return s.runMeasured(ctx, r)
 }
 
 // handle decodes a file handle. It is resolved only after all arguments have been decoded.
@@ -67,7 +67,7 @@ func (d *dec) handle() []byte { return d.opaque(64) }
 // resolve finds what a handle names and checks that this client may use its portal.
 func (s *Server) resolve(r *request, h []byte) (o object, err error) {
 	o.portal, o.ino, err = s.portals.Resolve(h)
-	if r.portal = o.portal; err != nil {
+	if r.portal, r.ino = o.portal, o.ino; err != nil {
 		return o, err
 	}
 	o.policy = o.portal.Policy()
@@ -104,6 +104,7 @@ func failAfterPassed(p fabric.Portal) bool {
 
 // fail appends the status of an error, and logs those that are our own fault.
 func (s *Server) fail(r *request, err error) {
+	r.err = err
 	st := statusFor(err)
 	if st == nfsv3.NFS3ERR_JUKEBOX && r.portal != nil && failAfterPassed(r.portal) {
 		st = nfsv3.NFS3ERR_IO

@@ -32,7 +32,10 @@ type request struct {
 
 	silent bool // it gets no reply
 
-	portal fabric.Portal // of the last handle that was resolved, if any
+	portal  fabric.Portal // of the last handle that was resolved, if any
+	ino     fabric.Ino    // likewise
+	written int           // bytes, by a WRITE
+	err     error         // why the call failed
 
 	data    *block // holds payload
 	payload []byte // goes after out, padded

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/observe"
 )
 
 // Server serves portals over NFSv3. New starts nothing; Serve and ServePortmap own goroutines and
@@ -24,6 +25,7 @@ type Server struct {
 	mem     *memory
 	files   *files
 	mounts  mounts
+	ops     [len(procedureNames)]*observe.Op
 	// requests keeps *request with its reply's memory, which MaxList bounds.
 	requests sync.Pool
 
@@ -36,7 +38,7 @@ type Server struct {
 func New(cfg Config, portals fabric.Portals, log *slog.Logger) *Server {
 	cfg = cfg.WithDefaults()
 	return &Server{
-		cfg: cfg, portals: portals, log: log,
+		cfg: cfg, portals: portals, log: log, ops: procedureOps(cfg.Meter),
 		mem:      newMemory(cfg.MaxRecord, cfg.Memory),
 		files:    newFiles(cfg.OpenFiles, cfg.IdleFile),
 		clients:  map[netip.Addr]int{},

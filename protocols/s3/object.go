@@ -226,7 +226,7 @@ func (s *store) GetObject(ctx context.Context, in *s3.GetObjectInput) (*s3.GetOb
 	if out.ContentRange != nil {
 		fmt.Sscanf(*out.ContentRange, "bytes %d-", &off)
 	}
-	out.Body = newBody(o.file, off, *out.ContentLength)
+	out.Body = newBody(o.file, off, *out.ContentLength).partOf(ctx)
 	return out, nil
 }
 
@@ -238,6 +238,7 @@ type body struct {
 	end    int64
 	ctx    context.Context
 	cancel context.CancelFunc
+	call   *measuredCall // may be nil
 }
 
 func newBody(f fabric.File, off, size int64) *body {
@@ -259,6 +260,7 @@ func (b *body) Read(p []byte) (int, error) {
 	if err == nil && n == 0 && len(p) > 0 {
 		err = io.ErrUnexpectedEOF
 	}
+	b.call.sent(n, err)
 	return n, err
 }
 

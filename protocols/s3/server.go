@@ -21,6 +21,7 @@ import (
 	"github.com/versity/versitygw/s3err"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/observe"
 )
 
 // Key is an access key and the user that it acts as.
@@ -58,6 +59,8 @@ type Config struct {
 	IdleTimeout time.Duration
 	// StallTimeout closes a connection that stops in the middle of a request for this long. Default 1m.
 	StallTimeout time.Duration
+	// Meter, if set, counts, times and traces requests.
+	Meter *observe.Meter
 }
 
 // WithDefaults returns c with its zero fields filled.
@@ -140,7 +143,7 @@ func (s *Server) serve(ctx context.Context, listeners ...net.Listener) error {
 	// The gateway's own limit must stay out of the way: an evicted connection counts until its goroutine has ended.
 	gateway, err := s3api.New(s.store, root, s.cfg.Region, s.iam, nil, nil, nil, nil,
 		s3api.WithConcurrencyLimiter(fasthttp.DefaultConcurrency, s.cfg.MaxRequests), s3api.WithMpMaxParts(maxParts),
-		s3api.WithAdminServer(), s3api.WithQuiet(), s3api.WithKeepAlive(), s3api.WithHealth("/spokefs-health"), s3api.WithMiddleware("/", admit))
+		s3api.WithAdminServer(), s3api.WithQuiet(), s3api.WithKeepAlive(), s3api.WithHealth("/spokefs-health"), s3api.WithMiddleware("/", measure(s.cfg.Meter)))
 	if err != nil {
 		return err
 	}

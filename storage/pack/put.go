@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"sync/atomic"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric/manifest"
+	"github.com/spokefs/spokefs/internal/observe"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -19,7 +21,8 @@ type batch struct {
 	full    chan struct{} // closed when nothing more goes in
 	done    chan struct{} // closed after err and refused are set
 	err     error
-	refused map[storage.Ref]bool // manifest nodes that the index refused
+	traced  atomic.Pointer[context.Context] // has the span of a traced Put, which the pack's upload joins
+	refused map[storage.Ref]bool            // manifest nodes that the index refused
 }
 
 // Put implements storage.Blobs for the hub itself.
@@ -65,6 +68,9 @@ func (s *Store) PutFor(ctx context.Context, _ storage.Class, owner Owner, blobs 
 			for end = i; end < len(blobs) && blobs[end].Kind != storage.Node; {
 				end++
 			}
+		}
+		if observe.Traced(ctx) {
+			b.traced.CompareAndSwap(nil, new(observe.Inherit(context.Background(), ctx)))
 		}
 		n := s.add(b, entries[i:end], blobs[i:end])
 		if i += n; n > 0 && (len(mine) == 0 || mine[len(mine)-1] != b) {

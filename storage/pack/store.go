@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/spokefs/spokefs/internal/observe"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
 )
@@ -200,6 +201,9 @@ func (s *Store) finish(ctx context.Context, b *batch) {
 }
 
 func (s *Store) write(ctx context.Context, b *batch) error {
+	if cause := b.traced.Load(); cause != nil {
+		ctx = observe.Inherit(ctx, *cause)
+	}
 	if b.Len() == 0 {
 		return nil // the Put that opened it added nothing, and will open another
 	}

@@ -103,3 +103,13 @@ func (a *Account) Report() (all []prefetch.ModelReport) {
 	}
 	return all
 }
+
+// AddTo adds the figures of all models to a total.
+func (a *Account) AddTo(total *prefetch.ModelReport) {
+	for _, n := range a.models {
+		total.Fetched += n.fetched
+		total.Used += n.used
+		total.Late += n.late
+		total.Wasted += n.wasted
+	}
+}

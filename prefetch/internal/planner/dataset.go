@@ -165,7 +165,9 @@ func (p *Planner) newSet(c detect.Candidate, files int) *dataSet {
 // drop forgets a data set. Its fetches in flight are given back when they end.
 func (p *Planner) drop(s *dataSet) {
 	p.unholdAll(s)
-	s.dropped = true
+	if s.dropped = true; s != p.loose { // the next loose set takes the account over
+		s.account.AddTo(&p.dropped)
+	}
 	p.sets = slices.DeleteFunc(p.sets, func(other *dataSet) bool { return other == s })
 }
 

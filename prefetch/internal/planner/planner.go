@@ -88,6 +88,7 @@ type Planner struct {
 	loose   *dataSet   // files that are in no data set
 	sets    []*dataSet // the most recently used first
 	lastID  int
+	dropped prefetch.ModelReport      // the total of the data sets that were forgotten
 	surveys map[detect.Candidate]bool // in progress
 	saved   []savedSet                // from an earlier run, and not seen again yet
 

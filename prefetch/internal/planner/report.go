@@ -11,10 +11,10 @@ import (
 
 // Report returns the figures of each job.
 func (p *Planner) Report(now fabric.Instant) prefetch.Report {
-	var r prefetch.Report
+	r := prefetch.Report{Total: p.dropped}
 	r.Bandwidth, r.RTT = p.link.Measured()
 	for _, s := range append(slices.Clone(p.sets), p.loose) {
-		if s.isLoose() && s.opens == 0 {
+		if s.account.AddTo(&r.Total); s.isLoose() && s.opens == 0 {
 			continue
 		}
 		job := prefetch.Job{

@@ -2,6 +2,7 @@ package content
 
 import (
 	"context"
+	"math/bits"
 
 	"github.com/spokefs/spokefs/cache"
 	"github.com/spokefs/spokefs/fabric/manifest"
@@ -15,6 +16,8 @@ type Reader struct {
 	Missed func()
 	// WholeSmallFiles lets the first read of a small file fetch all of it.
 	WholeSmallFiles bool
+	// File identifies the file, so that the cache can tell what deduplication saves.
+	File uint64
 }
 
 const (
@@ -72,7 +75,7 @@ func (s *Store) readBase(ctx context.Context, c *namespace.Content, dst []byte, 
 		if part := dst[e.Off-off:][:e.Len]; e.Ref.IsZero() {
 			clear(part)
 		} else {
-			parts = append(parts, cache.Part{Ref: e.Ref, Off: int64(e.At), Dst: part})
+			parts = append(parts, cache.Part{Ref: e.Ref, Off: int64(e.At), Dst: part, Place: r.placeOf(e)})
 		}
 		return true
 	})
@@ -80,6 +83,14 @@ func (s *Store) readBase(ctx context.Context, c *namespace.Content, dst []byte, 
 		return err
 	}
 	return s.cache.ReadParts(ctx, class, parts, func() { missed(r) })
+}
+
+// placeOf returns the cache.Part.Place of an extent's chunk. r may be nil.
+func (r *Reader) placeOf(e manifest.Extent) uint64 {
+	if r == nil {
+		return 0
+	}
+	return bits.RotateLeft64(r.File, 36) + uint64(e.Off-int64(e.At))
 }
 
 func missed(r *Reader) {

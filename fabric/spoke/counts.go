@@ -1,0 +1,113 @@
+package spoke
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/prefetch"
+)
+
+// counters holds what only monitoring reads.
+type counters struct {
+	written, waits, waited, recalls, sessionsLost, roundTrip atomic.Int64
+}
+
+func (c *counters) waitedFor(d time.Duration) {
+	c.waits.Add(1)
+	c.waited.Add(int64(d))
+}
+
+// Counts is what a spoke has done since it started, and how far it is behind the hub.
+type Counts struct {
+	Read, Written int64         // bytes, by clients
+	Waits         int64         // opens and reads that waited for the hub
+	Waited        time.Duration // by all of them together
+	Recalls       int64
+	SessionsLost  int64
+	RoundTrip     time.Duration // of the last lease renewal
+	LeaseLeft     time.Duration
+	Lag           time.Duration // the age of the oldest change that the hub does not have
+}
+
+// Counts returns the current counts.
+func (s *Spoke) Counts() Counts {
+	n := &s.counters
+	c := Counts{
+		Read: s.bytesRead.Load(), Written: n.written.Load(), Waits: n.waits.Load(), Waited: time.Duration(n.waited.Load()),
+		Recalls: n.recalls.Load(), SessionsLost: n.sessionsLost.Load(), RoundTrip: time.Duration(n.roundTrip.Load()),
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now := s.deps.Boot()
+	if s.sess != nil {
+		c.LeaseLeft = max(0, s.sess.rights.Until().Sub(now))
+	}
+	if len(s.deferred.ops) > 0 {
+		c.Lag = now.Sub(s.deferred.ops[0].since)
+	}
+	for _, n := range s.dirty {
+		c.Lag = max(c.Lag, n.file.dirtyFor(now))
+	}
+	return c
+}
+
+// dirtyFor returns for how long the file has had unpublished writes. f may be nil.
+func (f *file) dirtyFor(now fabric.Instant) time.Duration {
+	if f == nil {
+		return 0
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !f.dirty {
+		return 0
+	}
+	return now.Sub(f.dirtySince)
+}
+
+// PathOf returns a path of an inode in the namespace, from cached names alone. A part that is not cached is written
+// as "#" and its inode number.
+func (s *Spoke) PathOf(ino fabric.Ino) string { return (&pathFinder{s: s}).find(ino) }
+
+// HotFile is a file that clients have read.
+type HotFile struct {
+	Path   string
+	Bytes  int64
+	Waited time.Duration
+}
+
+// maxHotFiles bounds the files that HotFiles keeps count of. Files beyond them are left out.
+const maxHotFiles = 1 << 16
+
+// HotFiles watches reads until ctx ends, and returns the n files of which most was read.
+func (s *Spoke) HotFiles(ctx context.Context, n int) ([]HotFile, error) {
+	seen := map[fabric.Ino]HotFile{}
+	_, err := s.prefetch.Trace(ctx, func() {}, func(a *prefetch.Access) bool {
+		f, known := seen[a.Ino]
+		switch {
+		case !known && len(seen) == maxHotFiles:
+		case a.Op == prefetch.Read:
+			f.Bytes += max(a.Len, 0)
+			seen[a.Ino] = f
+		case a.Op == prefetch.Wait:
+			f.Waited += a.Waited
+			seen[a.Ino] = f
+		}
+		return true
+	})
+	inos := slices.SortedFunc(maps.Keys(seen), func(a, b fabric.Ino) int {
+		return cmp.Or(cmp.Compare(seen[b].Bytes, seen[a].Bytes), cmp.Compare(a, b))
+	})
+	var hot []HotFile
+	paths := pathFinder{s: s}
+	for _, ino := range inos[:min(n, len(inos))] {
+		f := seen[ino]
+		f.Path = paths.find(ino)
+		hot = append(hot, f)
+	}
+	return hot, err
+}
