@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 	"os/user"
+	"path/filepath"
 	"reflect"
 	"slices"
 	"strconv"
@@ -23,6 +24,21 @@ func durationMapper(ctx *kong.DecodeContext, target reflect.Value) error {
 	}
 	d, err := config.ParseDuration(text)
 	target.SetInt(int64(d))
+	return err
+}
+
+// pathMapper makes a path absolute. Unlike kong's own, it takes "~" from $HOME, as the shell and the config file do.
+func pathMapper(ctx *kong.DecodeContext, target reflect.Value) error {
+	var text string
+	if err := ctx.Scan.PopValueInto("path", &text); err != nil || text == "-" || text == "" {
+		target.SetString(text)
+		return err
+	}
+	path, err := config.ExpandHome(text)
+	if err == nil {
+		path, err = filepath.Abs(path)
+	}
+	target.SetString(path)
 	return err
 }
 

@@ -29,6 +29,8 @@ func (l logging) logger() *slog.Logger {
 
 type hubCmd struct {
 	Start  hubRun    `cmd:"" name:"run" default:"withargs" help:"Run a hub node from a config file; 'run' may be left out."`
+	Init   hubInit   `cmd:"" help:"Set up and start the first node of a new hub."`
+	Join   hubJoin   `cmd:"" help:"Set up and start a further node of a hub, with a token from it."`
 	Token  hubToken  `cmd:"" help:"Print a token with which one more node can join the hub."`
 	Nodes  hubNodes  `cmd:"" help:"List the hub's nodes, their state and the groups that each leads."`
 	Remove hubRemove `cmd:"" help:"Remove a node from the hub, whether or not it is running."`
@@ -51,7 +53,7 @@ type hubRun struct {
 
 // Help is shown by --help.
 func (hubRun) Help() string {
-	return `A config file for a hub on S3:
+	return `'spokefs hub init' and 'spokefs hub join' write the config file. One for a hub on S3:
 
   [hub]
   data = "/var/lib/spokefs/hub"

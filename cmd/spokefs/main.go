@@ -6,6 +6,7 @@ import (
 	"context"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"reflect"
 	"runtime"
 	"runtime/debug"
@@ -25,6 +26,7 @@ type cli struct {
 	Hub       hubCmd       `cmd:"" help:"Run and manage hub nodes."`
 	Spoke     spokeCmd     `cmd:"" help:"Run, join and manage spokes."`
 	Mount     mountCmd     `cmd:"" help:"Mount a portal on this machine through its spoke."`
+	Umount    umountCmd    `cmd:"" aliases:"unmount" help:"Unmount a portal."`
 	Status    statusCmd    `cmd:"" help:"Show node status."`
 	Namespace namespaceCmd `cmd:"" help:"Create and list namespaces."`
 	Portal    portalCmd    `cmd:"" help:"Create, list and remove portals: the subtrees that spokes export."`
@@ -58,11 +60,15 @@ const about = `spokefs shows one set of files at many sites, coherent and at loc
 A hub stores namespaces: metadata in a replicated log, content as deduplicated chunks in a bucket.
 Spokes at other sites cache them, and export portals over NFS, FUSE and S3.
 
-Start with 'spokefs up', or 'spokefs demo' to see it work on a tree of yours.`
+Start with 'spokefs up', or 'spokefs demo' to see it work on a tree of yours. To set up a real hub,
+see 'spokefs hub init --help'.`
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+	if filepath.Base(os.Args[0]) == helperName {
+		os.Exit(mountHelper(ctx, os.Args[1:]))
+	}
 	var c cli
 	k := kong.Parse(&c, append(grammar(), kong.BindTo(ctx, (*context.Context)(nil)))...)
 	if err := k.Run(); err != nil {
@@ -77,6 +83,7 @@ func grammar() []kong.Option {
 		kong.Name("spokefs"), kong.Description(about), kong.UsageOnError(),
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true, NoExpandSubcommands: true}),
 		kong.TypeMapper(reflect.TypeFor[time.Duration](), kong.MapperFunc(durationMapper)),
+		kong.NamedMapper("path", kong.MapperFunc(pathMapper)),
 		kong.Vars{"version": "spokefs " + version(), "data": defaultData()},
 	}
 }

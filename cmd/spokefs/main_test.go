@@ -35,6 +35,7 @@ func must(t *testing.T, err error) {
 type shell struct {
 	t   *testing.T
 	dir string
+	env []string // more variables
 }
 
 func newShell(t *testing.T) shell {
@@ -45,7 +46,7 @@ func newShell(t *testing.T) shell {
 	dir, err := os.MkdirTemp("", "cli") // short, for the admin socket
 	must(t, err)
 	t.Cleanup(func() { os.RemoveAll(dir) })
-	return shell{t, dir}
+	return shell{t: t, dir: dir}
 }
 
 func (s shell) addr() string {
@@ -65,6 +66,7 @@ func (s shell) command(line string) *exec.Cmd {
 	cmd := exec.Command(self, strings.Split(line, " ")...)
 	cmd.Dir = s.dir
 	cmd.Env = []string{asProgram + "=1", "HOME=" + s.dir, "PATH=" + os.Getenv("PATH"), "AWS_EC2_METADATA_DISABLED=true"}
+	cmd.Env = append(cmd.Env, s.env...)
 	return cmd
 }
 

@@ -1,12 +1,14 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
 
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/internal/setup"
 )
 
 type mountCmd struct {
@@ -14,7 +16,7 @@ type mountCmd struct {
 	output
 	Portal string `arg:"" help:"Portal to mount."`
 	Dir    string `arg:"" help:"The mount point. It is created if necessary." type:"path"`
-	Data   string `help:"Data directory of a node that has joined a hub." required:"" type:"path"`
+	Data   string `help:"Data directory of a node that has joined a hub. Default: the one that 'spokefs spoke join' uses." type:"path"`
 	Wan    string `help:"If this command starts the node: simulate a slow link to the hub, such as 40ms,200mbit."`
 }
 
@@ -26,6 +28,7 @@ runs it in the foreground with that one mount, until it is interrupted.`
 
 // Run implements the command.
 func (c *mountCmd) Run(ctx context.Context) error {
+	c.Data = cmp.Or(c.Data, setup.DefaultLayout(setup.Spoke).Data)
 	socket := socketOf(c.Data)
 	if _, err := os.Stat(socket); err == nil {
 		n := admin.Dial(socket)

@@ -42,7 +42,8 @@ const cliIntro = `# Command reference
 The exit status is 0 on success, 80 for an invalid command line, and 1 for any other error.
 
 Commands marked *admin* talk to a running node. ` + "`--socket PATH` or `SPOKEFS_SOCKET`" + ` selects it by its admin socket or its data
-directory; the default is the node that ` + "`spokefs up`" + ` runs. Control characters in file names are printed as escapes.
+directory; the default is the node that ` + "`spokefs up`" + ` runs, or else the one that was set up on this machine.
+Control characters in file names are printed as escapes.
 
 Every command takes ` + "`--json`" + `, which prints its result as [one JSON document](../operate/scripting.md).
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/cmd/spokefs/node"
+	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 )
 
@@ -74,9 +75,13 @@ func (o output) announce(p *node.Process) error {
 		return err
 	}
 	return o.show(object{"ready": true, "node": s.Node, "endpoints": orEmpty(s.Endpoints)}, func() {
-		for _, e := range s.Endpoints {
-			printf("%-5s %s  %s\n", e.Protocol, e.Address, e.Note)
-		}
+		printEndpoints(s.Endpoints)
 		printLine("ready")
 	})
+}
+
+func printEndpoints(all []admin.Endpoint) {
+	for _, e := range all {
+		printf("%-5s %s  %s\n", e.Protocol, e.Address, e.Note)
+	}
 }

@@ -3,20 +3,17 @@ package main
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"strings"
 	"time"
 
-	"github.com/spokefs/spokefs/cmd/spokefs/node"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
-	"github.com/spokefs/spokefs/fabric/spokenode"
 	"github.com/spokefs/spokefs/fabric/system"
 )
 
 type spokeCmd struct {
 	Start    spokeRun      `cmd:"" name:"run" help:"Run a spoke node from a config file."`
-	Join     spokeJoin     `cmd:"" help:"Join this machine to a spoke, with a token from the hub."`
+	Join     spokeJoin     `cmd:"" help:"Set up and start a spoke node, with a token from the hub."`
 	Token    spokeToken    `cmd:"" help:"Register a spoke and print a join token for it (hub only)."`
 	List     spokeList     `cmd:"" help:"List the spokes and their grants (hub only)."`
 	Grant    spokeGrant    `cmd:"" help:"Set what a spoke may do in a namespace (hub only)."`
@@ -32,7 +29,7 @@ type spokeRun struct {
 
 // Help is shown by --help.
 func (spokeRun) Help() string {
-	return `A config file for a node that has run 'spokefs spoke join':
+	return `'spokefs spoke join' writes the config file. One with all three protocols:
 
   [spoke]
   data = "/var/lib/spokefs/spoke"
@@ -63,22 +60,6 @@ func (c *spokeRun) Run(ctx context.Context) error {
 		return fmt.Errorf("%s needs a [spoke] table and no [hub]", c.Config)
 	}
 	return serve(ctx, cfg, c.Config, c.logger(), c.announce)
-}
-
-type spokeJoin struct {
-	output
-	Token string `arg:"" help:"The token that 'spokefs spoke token' printed at the hub."`
-	Data  string `help:"The node's data directory. One that has joined this spoke before keeps its name and journal." required:"" type:"path"`
-}
-
-// Run implements the command.
-func (c *spokeJoin) Run(ctx context.Context) error {
-	if err := spokenode.Join(ctx, c.Data, c.Token, node.Host(slog.Default())); err != nil {
-		return err
-	}
-	return c.show(object{"data": c.Data}, func() {
-		printf("joined; now run 'spokefs spoke run FILE' with data = %q in the file's [spoke] table\n", c.Data)
-	})
 }
 
 type spokeToken struct {

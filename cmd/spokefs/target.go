@@ -7,11 +7,12 @@ import (
 
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/internal/setup"
 )
 
 // target selects the node that a command talks to.
 type target struct {
-	Socket string `help:"The node's admin socket, or its data directory. Default: the node that 'spokefs up' runs." env:"SPOKEFS_SOCKET" placeholder:"PATH"`
+	Socket string `help:"The node's admin socket, or its data directory. Default: the node of 'spokefs up', or else the one that was set up on this machine." env:"SPOKEFS_SOCKET" placeholder:"PATH"`
 }
 
 // node returns a client of the node. Without --socket it prefers the hub of 'spokefs up'.
@@ -31,6 +32,12 @@ func (t target) dial(roles ...string) *admin.Client {
 	for _, role := range append([]string{""}, roles...) {
 		if _, err := os.Stat(socketOf(filepath.Join(path, role))); err == nil {
 			return admin.Dial(socketOf(filepath.Join(path, role)))
+		}
+	}
+	for _, role := range roles {
+		socket := socketOf(setup.DefaultLayout(setup.Role(role)).Data)
+		if _, err := os.Stat(socket); err == nil && t.Socket == "" {
+			return admin.Dial(socket)
 		}
 	}
 	return admin.Dial(socketOf(path))

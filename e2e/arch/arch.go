@@ -118,7 +118,10 @@ var table = map[string]rule{
 
 	// Parts of the command line
 	"internal/progress": {},
-	"internal/reload":   {imports: []string{"fabric/config"}},
+	"internal/mounts":   {imports: []string{"fabric/config"}},
+	"internal/setup": {imports: []string{"fabric/admin", "fabric/config", "fabric/host", "fabric/hubnode", "fabric/identity", "fabric/spokenode",
+		"fabric/system", "fabric/wire", "storage", "storage/crypt", "storage/pack"}},
+	"internal/reload": {imports: []string{"fabric/config"}},
 
 	// Commands and end-to-end tests
 	"cmd/spokefs/node": {imports: shipped},

@@ -164,6 +164,7 @@ func (sh *shell) run(ctx context.Context, script string) (string, error) {
 // serve starts a server as if in a terminal of its own, and waits until it is ready. At the end of the test it gets a
 // Ctrl-C, and must exit cleanly.
 func (sh *shell) serve(t *testing.T, s step) {
+	s.script = strings.ReplaceAll(s.script, "\\\n", "") // join continued lines
 	last := strings.LastIndex(strings.TrimSpace(s.script), "\n") + 1
 	ctx, interrupt := context.WithCancel(context.Background())
 	cmd := sh.command(ctx, s.script[:last]+"exec "+s.script[last:])

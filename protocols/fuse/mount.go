@@ -165,6 +165,10 @@ func (m *Mount) Wait(ctx context.Context) {
 	}
 }
 
+// Forget releases a mount that was ended from outside. Unmount then does nothing, because the directory may have
+// another mount by now.
+func (m *Mount) Forget() { m.once.Do(m.stop) }
+
 // unmountTime bounds how long Unmount waits for the last request. A container that was started meanwhile may
 // have a copy of the mount, and the kernel goes on asking for that.
 const unmountTime = 5 * time.Second

@@ -42,8 +42,14 @@ type frontEnds struct {
 	mountable fabric.Portals // what NFS and FUSE show: the portals with their .spokefs directories
 
 	mu        sync.Mutex // guards the fields below
-	mounts    []*fuse.Mount
-	endpoints []admin.Endpoint
+	mounts    []portalMount
+	endpoints []admin.Endpoint // other than mounts
+}
+
+// portalMount is a mount and the name of its portal.
+type portalMount struct {
+	*fuse.Mount
+	portal string
 }
 
 // addEndpoint records where a protocol is served.
@@ -57,7 +63,11 @@ func (f *frontEnds) addEndpoint(e admin.Endpoint) {
 func (f *frontEnds) list() []admin.Endpoint {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return slices.Clone(f.endpoints)
+	all := slices.Clone(f.endpoints)
+	for _, m := range f.mounts {
+		all = append(all, admin.Endpoint{Protocol: "fuse", Address: m.Dir(), Note: "portal " + m.portal})
+	}
+	return all
 }
 
 // startFrontEnds starts the front ends that a spoke's configuration names.
@@ -119,11 +129,32 @@ func (f *frontEnds) mount(portal, dir string) error {
 	if err != nil {
 		return err
 	}
-	f.addEndpoint(admin.Endpoint{Protocol: "fuse", Address: m.Dir(), Note: "portal " + portal})
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.mounts = append(f.mounts, m)
+	f.mounts = append(f.mounts, portalMount{m, portal})
+	f.done.Go(func() { f.forgetWhenUnmounted(m) })
 	return f.recordMountsLocked()
+}
+
+// forgetWhenUnmounted drops a mount once somebody else has unmounted it.
+func (f *frontEnds) forgetWhenUnmounted(m *fuse.Mount) {
+	m.Wait(f.ctx)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if i := slices.IndexFunc(f.mounts, func(p portalMount) bool { return p.Mount == m }); i >= 0 {
+		m.Forget()
+		f.mounts = slices.Delete(f.mounts, i, i+1)
+		if err := f.recordMountsLocked(); err != nil {
+			f.log.Warn("cannot record an unmount", "dir", m.Dir(), "err", err)
+		}
+	}
+}
+
+// isMounted reports whether a portal is mounted on a directory.
+func (f *frontEnds) isMounted(portal, dir string) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.ContainsFunc(f.mounts, func(m portalMount) bool { return m.portal == portal && m.Dir() == dir })
 }
 
 // recordMountsLocked writes the mounts into the data directories, so that a successor can abort them if this process is
@@ -147,10 +178,6 @@ func (f *frontEnds) unmount(dir string) error {
 	for i, m := range slices.Backward(f.mounts) { // the uppermost, if there are several
 		if m.Dir() == dir {
 			f.mounts = slices.Delete(f.mounts, i, i+1)
-			at := func(e admin.Endpoint) bool { return e.Protocol == "fuse" && e.Address == dir }
-			if i := slices.IndexFunc(f.endpoints, at); i >= 0 {
-				f.endpoints = slices.Delete(f.endpoints, i, i+1)
-			}
 			return errors.Join(m.Unmount(), f.recordMountsLocked())
 		}
 	}

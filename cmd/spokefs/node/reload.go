@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/config"
 )
 
@@ -38,35 +37,26 @@ func (p *Process) Reload(file string) {
 	p.log.Info("config reloaded", "applied", result.Applied)
 }
 
-// reloadMounts returns a handler that mounts what was added to the file, and unmounts what was removed from it. Mounts
-// made with 'spokefs mount' are left alone.
-func (f *frontEnds) reloadMounts(started []config.FUSEMount) func(config.Config) error {
-	current := slices.Clone(started)
+// reloadMounts returns a handler that unmounts what was removed from the file, and mounts what it names and is not
+// mounted. Other mounts are left alone.
+func (f *frontEnds) reloadMounts(previous []config.FUSEMount) func(config.Config) error {
+	mounted := func(m config.FUSEMount) (dir string, ok bool) {
+		dir, err := filepath.Abs(m.Dir)
+		return dir, err == nil && f.isMounted(m.Portal, dir)
+	}
 	return func(cfg config.Config) error {
 		var errs []error
-		current = slices.DeleteFunc(current, func(m config.FUSEMount) bool {
-			if slices.Contains(cfg.Spoke.FUSE, m) {
-				return false
-			}
-			dir, err := filepath.Abs(m.Dir)
-			if err == nil {
-				err = f.unmount(dir)
-			}
-			if !errors.Is(err, fabric.NotExist) { // the operator may have unmounted it
-				errs = append(errs, err)
-			}
-			return true
-		})
-		for _, m := range cfg.Spoke.FUSE {
-			if slices.Contains(current, m) {
-				continue
-			}
-			if err := f.mount(m.Portal, m.Dir); err != nil {
-				errs = append(errs, err)
-			} else {
-				current = append(current, m)
+		for _, m := range previous {
+			if dir, ok := mounted(m); ok && !slices.Contains(cfg.Spoke.FUSE, m) {
+				errs = append(errs, f.unmount(dir))
 			}
 		}
+		for _, m := range cfg.Spoke.FUSE {
+			if _, ok := mounted(m); !ok {
+				errs = append(errs, f.mount(m.Portal, m.Dir))
+			}
+		}
+		previous = cfg.Spoke.FUSE
 		return errors.Join(errs...)
 	}
 }

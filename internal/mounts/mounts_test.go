@@ -1,0 +1,34 @@
+package mounts
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestParse(t *testing.T) {
+	got := Parse(`40 22 0:57 / /mnt/my\040data rw,nosuid shared:9 master:1 - fuse.spokefs spokefs:main rw,user_id=0
+41 22 0:58 / /no-source rw - tmpfs  rw
+`)
+	want := Table{{"0:57", "/mnt/my data", Type, "spokefs:main", "rw,user_id=0"}, {"0:58", "/no-source", "tmpfs", "", "rw"}}
+	if !slices.Equal(got, want) {
+		t.Errorf("%+v", got)
+	}
+}
+
+func TestParseHelperArgs(t *testing.T) {
+	for args, want := range map[string]string{
+		"spokefs:main /mnt -o rw,_netdev,x-systemd.automount,data=/d,wait=5s -t fuse.spokefs": "{main /mnt /d 5s false} <nil>",
+		"main /mnt -sf -o sync":  "{main /mnt  1m0s true} <nil>",
+		"main /mnt -o sync":      `"sync": not supported`,
+		"main /mnt -s -o ro":     "--read-only",
+		"main /mnt -o wait=5":    "needs one of the units",
+		"main /mnt -N /other/ns": "-N is not supported",
+		"main":                   "usage:",
+	} {
+		if got := fmt.Sprint(ParseHelperArgs(strings.Fields(args))); !strings.Contains(got, want) {
+			t.Errorf("%s: %s", args, got)
+		}
+	}
+}

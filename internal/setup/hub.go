@@ -1,0 +1,254 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"net/url"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/fabric/host"
+	"github.com/spokefs/spokefs/fabric/hubnode"
+	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/crypt"
+	"github.com/spokefs/spokefs/storage/pack"
+)
+
+// HubOptions describes a hub node. Only Layout and Bucket are required.
+type HubOptions struct {
+	Layout
+	// Name defaults to the machine's host name.
+	Name string
+	// Address is the host of the addresses below. It defaults to the host of Listen, or to the machine's only address.
+	Address                    string
+	Listen, Advertise, Cluster string
+
+	// Bucket is s3://BUCKET[/PREFIX], or a directory.
+	Bucket, Endpoint, Region string
+	// Credentials and MasterKey are files to copy. Without Credentials, those in the environment are saved.
+	Credentials, MasterKey string
+	// Encrypt generates a master key, unless MasterKey names one.
+	Encrypt bool
+}
+
+// InitHub prepares the first node of a new hub.
+func InitHub(ctx context.Context, o HubOptions, h host.Host) (*Result, error) {
+	return prepareHub(o, "hub init", h, func(cfg config.Hub) error { return checkUnused(ctx, cfg, h) })
+}
+
+// JoinHub prepares a further node, and adds it to the hub that issued the token.
+func JoinHub(ctx context.Context, o HubOptions, token string, h host.Host) (*Result, error) {
+	return prepareHub(o, "hub join", h, func(cfg config.Hub) error {
+		// A node that joined without the master key would count towards the majority, and could never start.
+		if _, err := hubnode.Backups(ctx, cfg, h); err != nil {
+			return fmt.Errorf("%w\nGive this node the same --bucket, --endpoint and --master-key as the first", err)
+		}
+		return hubnode.Join(ctx, cfg, token, h)
+	})
+}
+
+func prepareHub(o HubOptions, command string, h host.Host, finish func(config.Hub) error) (_ *Result, err error) {
+	if err := o.checkNoConfig(); err != nil {
+		return nil, err
+	}
+	for _, marker := range []string{"node", "cluster"} {
+		if _, err := os.Stat(filepath.Join(o.Data, marker)); err == nil {
+			return nil, fmt.Errorf("%s already holds a hub node: start it with its config file, or choose another --data", o.Data)
+		}
+	}
+	hostname, _ := os.Hostname() // without one, --name is required
+	if o, err = o.complete(hostname, h.Addrs()); err != nil {
+		return nil, err
+	}
+	bucket, err := parseBucket(o.Bucket, o.Endpoint, o.Region)
+	if err != nil {
+		return nil, err
+	}
+	r := &Result{Layout: o.Layout}
+	defer func() {
+		if err != nil {
+			r.undo()
+		}
+	}()
+	if bucket.Kind == "s3" {
+		if bucket.Credentials, err = r.saveSecret("credentials", o.Credentials, credentialsFromEnv(os.Getenv)); err != nil {
+			return nil, err
+		}
+	}
+	newKey := ""
+	if o.Encrypt {
+		newKey = hex.EncodeToString(h.RandomBytes("master key", 32)) + "\n"
+	}
+	keyFile, err := r.saveSecret("master-key", o.MasterKey, newKey)
+	if err != nil {
+		return nil, err
+	}
+	d := newDocument(command)
+	d.table("[hub]", "name", o.Name, "data", o.Data, "listen", o.Listen, "advertise", o.Advertise, "cluster", o.Cluster)
+	d.table("[hub.bucket]", "kind", bucket.Kind, "path", bucket.Path, "endpoint", bucket.Endpoint, "region", bucket.Region,
+		"bucket", bucket.Bucket, "prefix", bucket.Prefix, "credentials", bucket.Credentials)
+	d.table("[hub.encryption]", "key_file", keyFile)
+	if err := r.createConfig(d.String()); err != nil {
+		return nil, err
+	}
+	if err := checkStartable(o.Data, r.Settings); err != nil {
+		return nil, err
+	}
+	if err := os.MkdirAll(filepath.Dir(o.Data), 0o755); err != nil { // a service's user must be able to pass through it
+		return nil, err
+	}
+	return r, finish(*r.Settings.Hub)
+}
+
+var (
+	validName  = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{1,61}[a-z0-9]$`)
+	notInAName = regexp.MustCompile(`[^a-z0-9]+`)
+)
+
+// The default ports.
+const (
+	listenPort  = "7070"
+	clusterPort = "7071"
+)
+
+// CheckName checks the name of a hub node or a namespace, which the hub would refuse only after the set-up.
+func CheckName(flag, name string) error {
+	if !validName.MatchString(name) {
+		return fmt.Errorf("%s must be 3 to 63 characters from a-z, 0-9 and -, got %q", flag, name)
+	}
+	return nil
+}
+
+// complete fills in the name and the addresses.
+func (o HubOptions) complete(hostname string, machine []netip.Addr) (HubOptions, error) {
+	if o.Name == "" {
+		short, _, _ := strings.Cut(strings.ToLower(hostname), ".")
+		if o.Name = strings.Trim(notInAName.ReplaceAllString(short, "-"), "-"); len(o.Name) < 3 {
+			o.Name = "hub-" + o.Name
+		}
+	}
+	if err := CheckName("--name", o.Name); err != nil {
+		return o, err
+	}
+	if _, _, err := net.SplitHostPort(o.Address); err == nil {
+		return o, fmt.Errorf("--address must be a host without a port, got %q; --listen and --cluster choose the ports", o.Address)
+	}
+	o.Address = strings.Trim(o.Address, "[]")
+	if isWildcard(o.Address) && o.Address != "" {
+		return o, fmt.Errorf("--address must be one that other machines can dial, got %q; to listen on all, add --listen :7070", o.Address)
+	}
+	if host, _, err := net.SplitHostPort(o.Listen); err == nil && !isWildcard(host) {
+		o.Address = cmp.Or(o.Address, host)
+	}
+	if o.Address == "" {
+		if v4 := slices.DeleteFunc(slices.Clone(machine), netip.Addr.Is6); len(v4) > 0 {
+			machine = v4
+		}
+		if len(machine) != 1 {
+			return o, fmt.Errorf("this machine has the addresses %v: pass the one that other machines dial in --address", machine)
+		}
+		o.Address = machine[0].String()
+	}
+	o.Listen = cmp.Or(o.Listen, net.JoinHostPort(o.Address, listenPort))
+	o.Cluster = cmp.Or(o.Cluster, net.JoinHostPort(o.Address, clusterPort))
+	// What other machines are told must not be a wildcard.
+	if host, port, err := net.SplitHostPort(o.Listen); err == nil && isWildcard(host) {
+		o.Advertise = cmp.Or(o.Advertise, net.JoinHostPort(o.Address, port))
+	}
+	if host, port, err := net.SplitHostPort(o.Cluster); err == nil && isWildcard(host) {
+		o.Cluster = net.JoinHostPort(o.Address, port)
+	}
+	return o, nil
+}
+
+func isWildcard(host string) bool { return host == "" || net.ParseIP(host).IsUnspecified() }
+
+// parseBucket accepts s3://BUCKET[/PREFIX], or a directory. A bare word is refused, because it could be either.
+func parseBucket(location, endpoint, region string) (config.Bucket, error) {
+	scheme, rest, isURL := strings.Cut(strings.TrimSpace(location), "://")
+	name, prefix, _ := strings.Cut(rest, "/")
+	switch {
+	case isURL && strings.EqualFold(scheme, "s3") && name != "":
+		if u, err := url.Parse(endpoint); err == nil && u.User != nil {
+			return config.Bucket{}, errors.New("--endpoint must not contain a user or a password: use --credentials")
+		}
+		return config.Bucket{Kind: "s3", Bucket: name, Prefix: strings.Trim(prefix, "/"), Endpoint: endpoint, Region: region}, nil
+	case !isURL && strings.Contains(location, "/") && !strings.HasPrefix(strings.ToLower(location), "s3:"):
+		path, err := config.ExpandHome(location)
+		if err == nil {
+			path, err = filepath.Abs(path)
+		}
+		return config.Bucket{Kind: "folder", Path: path}, err
+	}
+	return config.Bucket{}, fmt.Errorf("--bucket must be s3://BUCKET, s3://BUCKET/PREFIX or the path of a directory, got %q; a server's URL goes in --endpoint", location)
+}
+
+// credentialsFromEnv returns the text of a credentials file, or "" if the environment has no credentials.
+func credentialsFromEnv(getenv func(string) string) (text string) {
+	if getenv("AWS_ACCESS_KEY_ID") == "" {
+		return ""
+	}
+	for _, name := range []string{"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"} {
+		if value := getenv(name); value != "" {
+			text += name + "=" + value + "\n"
+		}
+	}
+	return text
+}
+
+// saveSecret copies a file, or else writes a text, next to the config file. It returns the path, or "" if there is
+// neither. A file that is already in that place is used as it is.
+func (r *Result) saveSecret(kind, from, text string) (string, error) {
+	path := r.secretFile(kind)
+	if from == path {
+		return path, nil
+	}
+	if from != "" {
+		content, err := os.ReadFile(from)
+		if err != nil {
+			return "", err
+		}
+		if text = string(content); text == "" {
+			return "", fmt.Errorf("%s is empty", from)
+		}
+	}
+	if text == "" {
+		return "", nil
+	}
+	return path, r.create(path, text, 0o600)
+}
+
+// checkUnused fails for a bucket that a new hub could not use.
+func checkUnused(ctx context.Context, cfg config.Hub, h host.Host) error {
+	if cfg.Encryption.KeyFile != "" {
+		if _, _, err := crypt.MasterKeys(cfg.Encryption.MasterKeys).Wrap(ctx, make([]byte, 32), "test"); err != nil {
+			return fmt.Errorf("--master-key: %w", err)
+		}
+	}
+	b, err := h.OpenBucket(ctx, cfg.Bucket)
+	if err != nil {
+		return err
+	}
+	switch _, err := pack.OwnerOf(ctx, b); {
+	case err == nil:
+		return errors.New("the bucket already belongs to a hub: choose another prefix, add this node with 'spokefs hub join', " +
+			"or rebuild a lost hub with 'spokefs hub restore'")
+	case !errors.Is(err, storage.ErrNotExist):
+		return err
+	}
+	// A HEAD request cannot tell a missing object from a missing bucket, but a PUT can.
+	probe := "claims/probe-" + hex.EncodeToString(h.RandomBytes("probe", 16))
+	if err := b.Put(ctx, probe, []byte("init\n")); err != nil {
+		return err
+	}
+	return b.Delete(ctx, probe)
+}
