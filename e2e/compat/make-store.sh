@@ -6,7 +6,7 @@
 set -euo pipefail
 bin=$(readlink -f "$1") kind=$2 out=$(readlink -f "$3")
 dir=$(mktemp -d) hub='' spoke=''
-trap 'kill -9 $hub $spoke 2>/dev/null; umount -l "$dir/mnt" 2>/dev/null; rm -rf --one-file-system "$dir"' EXIT
+trap 'set +e; kill -9 $hub $spoke 2>/dev/null; umount -l "$dir/mnt" 2>/dev/null; rm -rf --one-file-system "$dir"' EXIT
 cd "$dir"
 umask 077
 
