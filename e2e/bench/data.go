@@ -159,6 +159,13 @@ func records(p []byte, seed uint64) {
 	}
 }
 
+// inMemory generates a file's bytes and notes their sum.
+func (f *file) inMemory() payload {
+	p := f.content()
+	f.sum = xxh3.Hash128(p)
+	return payload{f, p}
+}
+
 // write makes the files below dir and notes their sums.
 func write(dir string, fs []*file) error {
 	for _, f := range fs {

@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/spokefs/spokefs/e2e/harness"
 )
 
 // juiceRates is what JuiceFS does in a second; 0: it was not measured.
@@ -23,9 +26,7 @@ const maxFarFiles = 200
 // juiceFS measures JuiceFS for warm-small-files, create-rate and remote-small-files, if it and Redis are on the PATH. Its caches are as it comes,
 // its objects in a local folder, and its metadata in one Redis that syncs each change.
 func (b *bench) juiceFS(ctx context.Context) (err error) {
-	_, noJuice := exec.LookPath("juicefs")
-	_, noRedis := exec.LookPath("redis-server")
-	if !b.cfg.Peers || errors.Join(noJuice, noRedis, b.unlinked) != nil {
+	if !b.cfg.Peers || !hasJuiceFS() || b.unlinked != nil {
 		return nil
 	}
 	b.say("JuiceFS")
@@ -102,4 +103,46 @@ func (b *bench) juiceFar(ctx context.Context, m mounted) (err error) {
 	files := b.data.quarter()
 	b.juice.far, err = warmRate(ctx, m, files[:min(len(files), maxFarFiles)], 8, pass.rate)
 	return err
+}
+
+func hasJuiceFS() bool {
+	_, noJuice := exec.LookPath("juicefs")
+	_, noRedis := exec.LookPath("redis-server")
+	return noJuice == nil && noRedis == nil
+}
+
+// formatJuiceFS makes a volume in MinIO, and starts its Redis, which syncs each change.
+func (b *bench) formatJuiceFS(ctx context.Context, store *objectStore, dir string) (redis *process, addr string, err error) {
+	if addr, err = harness.FreeAddr(); err != nil {
+		return nil, "", err
+	}
+	host, port, _ := net.SplitHostPort(addr)
+	redis, err = b.start("redis", nil, nil, "redis-server", "--bind", host, "--port", port, "--dir", dir, "--save", "", "--appendonly", "yes", "--appendfsync", "always")
+	if err != nil {
+		return nil, "", err
+	}
+	if err := reachable(ctx, redis, addr); err != nil {
+		return nil, "", errors.Join(err, redis.kill())
+	}
+	format := exec.CommandContext(ctx, "juicefs", "format", "--storage", "minio", "--bucket", store.Endpoint+"/juicefs",
+		"--access-key", peerCred, "--secret-key", peerCred, "--trash-days", "0", "redis://"+addr+"/1", portal)
+	if out, err := format.CombinedOutput(); err != nil {
+		return nil, "", errors.Join(fmt.Errorf("juicefs format: %w: %s", err, out), redis.kill())
+	}
+	return redis, addr, nil
+}
+
+// withJuiceFSOnMinIO calls measure with a mount of JuiceFS in its default settings, or with "" if there is none.
+func (t *transfers) withJuiceFSOnMinIO(ctx context.Context, measure func(dir string) error) error {
+	if !t.cfg.Peers || !hasJuiceFS() {
+		return measure("")
+	}
+	redis, addr, err := t.formatJuiceFS(ctx, t.store, t.dir)
+	if err != nil {
+		return err
+	}
+	dir := filepath.Join(t.dir, "juicefs-mnt")
+	err = t.withMount(ctx, "juicefs", dir, ".stats", func() error { return measure(dir) },
+		"juicefs", "mount", "--no-usage-report", "--no-bgjob", "--backup-meta", "0", "--cache-dir", filepath.Join(t.dir, "juicefs"), "redis://"+addr+"/1", dir)
+	return errors.Join(err, redis.kill())
 }

@@ -16,6 +16,10 @@ const (
 	lostFsyncs       = "lost-fsyncs"
 	bucketRequests   = "bucket-requests"
 	remoteSmallFiles = "remote-small-files"
+	checkpointWrite  = "checkpoint-write"
+	longLink         = "long-link"
+	transferCPU      = "transfer-cpu"
+	smallFileLoad    = "small-file-load"
 	spokeMemory      = "spoke-memory"
 )
 
@@ -23,6 +27,7 @@ const (
 var reportOrder = []string{
 	cachedRead, warmFUSERead, warmNFSRead, warmSmallFiles, warmS3Read,
 	firstCopy, editedCopy, coldFirstByte,
+	checkpointWrite, longLink, transferCPU, smallFileLoad,
 	createRate, remoteUnpack, leaderFailover, lostFsyncs,
 	bucketRequests, remoteSmallFiles, spokeMemory,
 }

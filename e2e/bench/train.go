@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/spokefs/spokefs/e2e/harness"
 	"github.com/spokefs/spokefs/internal/testbed"
 	"github.com/spokefs/spokefs/internal/trainbench"
 )
@@ -27,7 +26,7 @@ type training struct {
 	work  string // its directory
 	job   trainbench.Job
 	set   *trainbench.Dataset
-	store *harness.MinIO // only the address and keys are used
+	store *objectStore
 	table *table
 }
 
@@ -58,11 +57,10 @@ func (b *bench) train(ctx context.Context) (err error) {
 	if err := t.measure(ctx, "local disk", t.work); err != nil {
 		return err
 	}
-	server, err := t.startMinIO(ctx, minio)
-	if err != nil {
+	if t.store, err = t.startMinIO(ctx, minio, t.work); err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, server.kill()) }()
+	defer func() { err = errors.Join(err, t.store.server.kill()) }()
 	if b.cfg.Peers {
 		if err := errors.Join(t.rcloneMount(ctx), t.juiceMount(ctx)); err != nil {
 			return err
@@ -132,12 +130,7 @@ func (c trainCase) String() string {
 }
 
 func (t *training) spokes(ctx context.Context) (err error) {
-	secret := filepath.Join(t.work, "secret")
-	if err := os.WriteFile(secret, []byte(t.store.Access+"\n"+t.store.Secret+"\n"), 0o600); err != nil {
-		return err
-	}
-	bucket := fmt.Sprintf("kind = \"s3\"\nendpoint = %q\nbucket = \"packs\"\ncredentials = %q", t.store.Endpoint, secret)
-	hub, err := testbed.StartHub(ctx, testbed.HubConfig{Binary: t.cfg.Binary, Dir: t.work, Bucket: bucket})
+	hub, err := testbed.StartHub(ctx, testbed.HubConfig{Binary: t.cfg.Binary, Dir: t.work, Bucket: t.store.hubBucket})
 	if err != nil {
 		return err
 	}

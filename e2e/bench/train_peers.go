@@ -9,39 +9,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"golang.org/x/sys/unix"
 
-	"github.com/spokefs/spokefs/e2e/harness"
 	"github.com/spokefs/spokefs/fabric/wire"
 	"github.com/spokefs/spokefs/internal/trainbench"
 )
-
-// startMinIO starts a server on the loopback interface, with a bucket for each system.
-func (t *training) startMinIO(ctx context.Context, program string) (*process, error) {
-	addr, err := harness.FreeAddr()
-	if err != nil {
-		return nil, err
-	}
-	t.store = &harness.MinIO{Endpoint: "http://" + addr, Access: peerCred, Secret: peerCred}
-	env := []string{"MINIO_ROOT_USER=" + peerCred, "MINIO_ROOT_PASSWORD=" + peerCred, "MINIO_BROWSER=off", "MINIO_UPDATE=off"}
-	n, err := t.start("train-minio", nil, env, program, "server", "--quiet", "--address", addr, "--console-address", "127.0.0.1:0", filepath.Join(t.work, "minio"))
-	if err != nil {
-		return nil, err
-	}
-	deadline := time.Now().Add(time.Minute) // it listens before it can serve
-	for buckets := []string{"packs", "plain", "juicefs"}; len(buckets) > 0; {
-		if _, err := t.store.Client().CreateBucket(ctx, &s3.CreateBucketInput{Bucket: &buckets[0]}); err == nil {
-			buckets = buckets[1:]
-		} else if ctx.Err() != nil || time.Now().After(deadline) {
-			return nil, errors.Join(err, n.tail(), n.kill())
-		}
-		time.Sleep(100 * time.Millisecond)
-	}
-	return n, nil
-}
 
 // relays forwards local ports to servers over one link, shaped like a spoke's.
 type relays struct {
@@ -89,14 +63,12 @@ func (r *relays) close() {
 	}
 }
 
-func (t *training) storeAddr() string { return t.store.Endpoint[len("http://"):] }
-
 // withMount runs a program that mounts dir, and calls f once marker has appeared there.
-func (t *training) withMount(ctx context.Context, name, dir, marker string, f func() error, program string, args ...string) error {
+func (b *bench) withMount(ctx context.Context, name, dir, marker string, f func() error, program string, args ...string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
-	n, err := t.start(name, nil, []string{"AWS_CA_BUNDLE=", "AWS_EC2_METADATA_DISABLED=true"}, program, args...)
+	n, err := b.start(name, nil, []string{"AWS_CA_BUNDLE=", "AWS_EC2_METADATA_DISABLED=true"}, program, args...)
 	if err != nil {
 		return err
 	}
@@ -127,7 +99,7 @@ func (t *training) rcloneMount(ctx context.Context) error {
 		return err
 	}
 	defer link.close()
-	addr, err := link.to(ctx, t.storeAddr())
+	addr, err := link.to(ctx, t.store.addr())
 	if err != nil {
 		return err
 	}
@@ -144,30 +116,15 @@ func (t *training) rcloneMount(ctx context.Context) error {
 // juiceMount measures JuiceFS with metadata caches of one hour. Its Redis is beside the MinIO.
 func (t *training) juiceMount(ctx context.Context) (err error) {
 	const name = "JuiceFS, torch order, cache 30 %"
-	_, noJuice := exec.LookPath("juicefs")
-	_, noRedis := exec.LookPath("redis-server")
-	if errors.Join(noJuice, noRedis) != nil {
+	if !hasJuiceFS() {
 		t.table.add(name, "not installed", "", "", "", "")
 		return nil
 	}
-	addr, err := harness.FreeAddr()
-	if err != nil {
-		return err
-	}
-	host, port, _ := net.SplitHostPort(addr)
-	redis, err := t.start("train-redis", nil, nil, "redis-server", "--bind", host, "--port", port, "--dir", t.work, "--save", "")
+	redis, addr, err := t.formatJuiceFS(ctx, t.store, t.work)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, redis.kill()) }()
-	if err := reachable(ctx, redis, addr); err != nil {
-		return err
-	}
-	format := exec.CommandContext(ctx, "juicefs", "format", "--storage", "minio", "--bucket", t.store.Endpoint+"/juicefs",
-		"--access-key", peerCred, "--secret-key", peerCred, "--trash-days", "0", "redis://"+addr+"/1", portal)
-	if out, err := format.CombinedOutput(); err != nil {
-		return fmt.Errorf("juicefs format: %w: %s", err, out)
-	}
 	mount := func(site, meta, objects string, f func(dir string) error) error {
 		dir := filepath.Join(t.work, site+"-mnt")
 		return t.withMount(ctx, site, dir, ".stats", func() error { return f(dir) },
@@ -176,7 +133,7 @@ func (t *training) juiceMount(ctx context.Context) (err error) {
 			"--free-space-ratio", "0.01", "--attr-cache", "3600", "--entry-cache", "3600", "--dir-entry-cache", "3600", "--open-cache", "3600",
 			"redis://"+meta+"/1", dir)
 	}
-	if err := mount("train-juicefs-near", addr, t.storeAddr(), func(dir string) error { return t.set.WriteTo(ctx, dir, nil) }); err != nil {
+	if err := mount("train-juicefs-near", addr, t.store.addr(), func(dir string) error { return t.set.WriteTo(ctx, dir, nil) }); err != nil {
 		return err
 	}
 	link, err := newRelays()
@@ -185,7 +142,7 @@ func (t *training) juiceMount(ctx context.Context) (err error) {
 	}
 	defer link.close()
 	meta, metaErr := link.to(ctx, addr)
-	objects, objectsErr := link.to(ctx, t.storeAddr())
+	objects, objectsErr := link.to(ctx, t.store.addr())
 	if err := errors.Join(metaErr, objectsErr); err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric/admin"
@@ -24,7 +25,7 @@ type Config struct {
 	Spokes int           // cold ones whose first bytes are timed, at most 5
 	Keep   bool          // leave the folder
 	Log    io.Writer     // what is under way
-	Steps  []string      // of "in", "juicefs", "voters", "near", "far", "memory", "creates", "unpack", "cost", "train"; empty: all
+	Steps  []string      // of "in", "juicefs", "voters", "near", "far", "write", "link", "memory", "creates", "unpack", "cost", "train"; empty: all
 	Peers  bool          // compare with other servers where they are installed
 	// GoNFS is a program "gonfs ADDR DIR", a go-nfs server to compare with; empty: none.
 	GoNFS string
@@ -55,6 +56,9 @@ type bench struct {
 	juice                 juiceRates
 }
 
+// ownHub lists the steps that start their own hub.
+var ownHub = []string{"cost", "voters", "write", "link", "train"}
+
 // Run measures everything and leaves nothing behind.
 func Run(ctx context.Context, cfg Config) (r *Report, err error) {
 	dir, err := os.MkdirTemp(cfg.Dir, "sfb")
@@ -67,7 +71,7 @@ func Run(ctx context.Context, cfg Config) (r *Report, err error) {
 	b.report.machine = machine(dir)
 	b.report.data = fmt.Sprintf("Data: %d files of %.1f MB in folders, %d shards of %.0f MiB; scale %s.", len(b.data.small), float64(bytesOf(refs(b.data.small)))/1e6,
 		len(b.data.shards), float64(b.data.shards[0].size)/(1<<20), number(cfg.Scale))
-	if len(cfg.Steps) == 0 || slices.ContainsFunc(cfg.Steps, func(s string) bool { return s != "cost" && s != "voters" && s != "train" }) { // those have their own hubs
+	if len(cfg.Steps) == 0 || slices.ContainsFunc(cfg.Steps, func(s string) bool { return !slices.Contains(ownHub, s) }) {
 		if err := b.prepare(ctx); err != nil {
 			return nil, err
 		}
@@ -75,7 +79,10 @@ func Run(ctx context.Context, cfg Config) (r *Report, err error) {
 	for _, s := range []struct {
 		name string
 		run  func(context.Context) error
-	}{{"in", b.inProcess}, {"juicefs", b.juiceFS}, {"voters", b.voters}, {"near", b.nearby}, {"far", b.distant}, {"memory", b.memory}, {"creates", b.creates}, {"unpack", b.unpack}, {"cost", b.cost}, {"train", b.train}} {
+	}{
+		{"in", b.inProcess}, {"juicefs", b.juiceFS}, {"voters", b.voters}, {"near", b.nearby}, {"far", b.distant}, {"write", b.writes}, {"link", b.longLink},
+		{"memory", b.memory}, {"creates", b.creates}, {"unpack", b.unpack}, {"cost", b.cost}, {"train", b.train},
+	} {
 		if len(cfg.Steps) > 0 && !slices.Contains(cfg.Steps, s.name) {
 			continue
 		}
@@ -197,8 +204,8 @@ func copyFile(to, from string) error {
 	return errors.Join(err, out.Close())
 }
 
-// spoke joins a new, cold spoke at a site, mounts its portal, and gives it.
-func (b *bench) spoke(ctx context.Context, at *site) (*process, error) {
+// spoke joins a new, cold spoke at a site, and mounts its portal. settings are further lines of its [spoke] table.
+func (b *bench) spoke(ctx context.Context, at *site, settings ...string) (*process, error) {
 	b.spokes++
 	name := fmt.Sprintf("sp%d", b.spokes)
 	data := filepath.Join(b.dir, name)
@@ -215,7 +222,7 @@ func (b *bench) spoke(ctx context.Context, at *site) (*process, error) {
 	if err := join.cmd.Wait(); err != nil {
 		return nil, errors.Join(fmt.Errorf("join: %w", err), join.tail())
 	}
-	n, err := run(ctx, b.cfg.Binary, b.dir, name, at, fmt.Sprintf("[spoke]\ndata = %q\nmemory = \"%dMiB\"\n[spoke.nfs]\nlisten = \"127.0.0.1:0\"\n[spoke.s3]\nlisten = \"127.0.0.1:0\"\n", data, spokeMiB), "spoke", "run")
+	n, err := run(ctx, b.cfg.Binary, b.dir, name, at, fmt.Sprintf("[spoke]\ndata = %q\nmemory = \"%dMiB\"\n%s\n[spoke.nfs]\nlisten = \"127.0.0.1:0\"\n[spoke.s3]\nlisten = \"127.0.0.1:0\"\n", data, spokeMiB, strings.Join(settings, "\n")), "spoke", "run")
 	if err != nil {
 		return nil, err
 	}

@@ -1,0 +1,52 @@
+package bench
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"github.com/spokefs/spokefs/e2e/harness"
+)
+
+// objectStore is a MinIO on the loopback interface, with a bucket for each system that is measured.
+type objectStore struct {
+	harness.MinIO // only the address and keys are used
+	server        *process
+	hubBucket     string // the keys of [hub.bucket] for it
+}
+
+// startMinIO starts a server that keeps its data in dir.
+func (b *bench) startMinIO(ctx context.Context, program, dir string) (*objectStore, error) {
+	addr, err := harness.FreeAddr()
+	if err != nil {
+		return nil, err
+	}
+	secret := filepath.Join(dir, "secret")
+	if err := os.WriteFile(secret, []byte(peerCred+"\n"+peerCred+"\n"), 0o600); err != nil {
+		return nil, err
+	}
+	s := &objectStore{MinIO: harness.MinIO{Endpoint: "http://" + addr, Access: peerCred, Secret: peerCred}}
+	s.hubBucket = fmt.Sprintf("kind = \"s3\"\nendpoint = %q\nbucket = \"packs\"\ncredentials = %q", s.Endpoint, secret)
+	env := []string{"MINIO_ROOT_USER=" + peerCred, "MINIO_ROOT_PASSWORD=" + peerCred, "MINIO_BROWSER=off", "MINIO_UPDATE=off"}
+	s.server, err = b.start("minio", nil, env, program, "server", "--quiet", "--address", addr, "--console-address", "127.0.0.1:0", filepath.Join(dir, "minio"))
+	if err != nil {
+		return nil, err
+	}
+	deadline := time.Now().Add(time.Minute) // it listens before it can serve
+	for buckets := []string{"packs", "plain", "juicefs"}; len(buckets) > 0; {
+		if _, err := s.Client().CreateBucket(ctx, &s3.CreateBucketInput{Bucket: &buckets[0]}); err == nil {
+			buckets = buckets[1:]
+		} else if ctx.Err() != nil || time.Now().After(deadline) {
+			return nil, errors.Join(err, s.server.tail(), s.server.kill())
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
+	return s, nil
+}
+
+func (s *objectStore) addr() string { return s.Endpoint[len("http://"):] }
