@@ -6,6 +6,8 @@ SHELL := /bin/bash
 GO ?= go
 SEEDS ?= 300
 SCALE ?= 1
+LINK ?= 150ms,1gbit
+MIB ?= 2048
 WORLD ?= 2 2 1 10000000
 # REQUIRE=1 makes a test fail where it would skip for want of a tool; CI sets it.
 REQUIRE ?=
@@ -17,7 +19,7 @@ export CGO_ENABLED ?= 0
 test e2e faults chaos race sim soak: export GOFLAGS += -tags=invariants
 build: export GOFLAGS := $(GOFLAGS)
 
-.PHONY: docs release prefetch help build up demo test e2e faults chaos race sim index cachescale import soak explore mutants fuzz bench lint clean
+.PHONY: link docs release prefetch help build up demo test e2e faults chaos race sim index cachescale import soak explore mutants fuzz bench lint clean
 
 help: ## list these targets
 	@grep -hE '^[a-z0-9]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 12
@@ -80,6 +82,9 @@ mutants: ## plant each bug of e2e/mutants, and write which seed catches it into 
 
 prefetch: build ## simulate the prefetch cache against simple caches and an oracle (PREFETCH="--gen guard")
 	./bin/spokefs bench prefetch $(PREFETCH)
+
+link: ## write and read one file over a simulated link, in simulated time (LINK=150ms,1gbit MIB=2048)
+	SPOKEFS_LINK=$(LINK) SPOKEFS_MIB=$(MIB) $(GO) test -count=1 -v -timeout 1h -run TestOneFileFillsALongLink ./fabric/spoke
 
 fuzz: ## run every fuzz target for FUZZTIME (10s)
 	@for p in $$($(GO) list ./...); do for f in $$($(GO) test -list '^Fuzz' $$p 2>/dev/null | grep ^Fuzz); do \

@@ -23,11 +23,12 @@ type flight struct {
 
 	// Guarded by Pool.mu.
 	req      *request // responsible for the blob; nil once the flight is over
+	awaited  bool     // by a reader, who needs raw
 	score    uint32
 	released bool
 }
 
-// wait returns the blob's bytes, which must not be changed.
+// wait returns the blob's bytes if the flight is awaited. They must not be changed.
 func (f *flight) wait(ctx context.Context) ([]byte, error) {
 	select {
 	case <-f.done:
@@ -135,6 +136,7 @@ func (s *Store) join(ctx context.Context, ref storage.Ref, force bool) *flight {
 	f, created := s.claimLocked(&req, ref, storage.Demand, force)
 	s.sendLocked(ctx, req, s.fetch)
 	if f != nil {
+		f.awaited = true
 		s.countMiss(created)
 	}
 	return f
@@ -179,7 +181,6 @@ func (s *Store) land(req *request, f *flight, b storage.Blob, err error) {
 	case err != nil:
 	case b.Form == storage.Raw:
 		raw, err = s.deps.Verify(b, nil)
-		raw = slices.Clone(raw) // b.Data is valid only until the next blob arrives
 	default:
 		raw, err = s.deps.Verify(b, make([]byte, 0, f.ref.Len))
 	}
@@ -188,6 +189,14 @@ func (s *Store) land(req *request, f *flight, b storage.Blob, err error) {
 	}
 	s.pool.mu.Lock()
 	defer s.pool.mu.Unlock()
+	switch {
+	case !f.awaited:
+		raw = nil
+	case b.Form == storage.Raw: // b.Data is valid only until the next blob arrives
+		s.pool.mu.Unlock()
+		raw = slices.Clone(raw)
+		s.pool.mu.Lock()
+	}
 	if f.req == req {
 		s.finishLocked(f, raw, err)
 	}

@@ -61,7 +61,7 @@ func (s *Store) joinAll(ctx context.Context, class storage.Class, parts []Part) 
 		if flights == nil {
 			flights = make([]*flight, len(parts))
 		}
-		flights[i] = f
+		flights[i], f.awaited = f, true
 		s.countMiss(created)
 		if req != nil && len(req.flights) >= s.cfg.Batch {
 			s.sendLocked(ctx, req, s.fetch)

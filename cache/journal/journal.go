@@ -115,17 +115,30 @@ func Open(cfg Config, dir disk.Dir, owner string) (*Journal, error) {
 // Append writes a record and returns its Place and Seq. For a Write or a Step, data has r.Len bytes.
 // If it returns ErrFull, nothing has changed. It does not allocate.
 func (j *Journal) Append(r Record, data []byte) (Place, uint64, error) {
+	sum := crc32.Checksum(data, castagnoli)
 	j.mu.Lock()
-	defer j.mu.Unlock()
-	return j.appendLocked(r, data)
+	p, seq, err := j.appendLocked(r, data, sum)
+	var f disk.File
+	if end := p.off + int64(p.size); p.off/writeBehind != end/writeBehind {
+		f = j.segments[len(j.segments)-1].file
+	}
+	j.mu.Unlock()
+	if f != nil {
+		disk.StartSync(f)
+	}
+	return p, seq, err
 }
+
+// writeBehind is after how many bytes the disk is told to start writing. It then works while more is appended, and the
+// fsync of a full segment, which stops all writers, has little left to do.
+const writeBehind = 4 << 20
 
 // isMeta reports whether a record only describes other records. Such a record has no Seq of its own and
 // does not count against the quota.
 func isMeta(r *Record) bool { return r.Type == Published || r.Type == Promised || r.Type == synced }
 
-// appendLocked implements Append.
-func (j *Journal) appendLocked(r Record, data []byte) (Place, uint64, error) {
+// appendLocked implements Append. sum is the checksum of data.
+func (j *Journal) appendLocked(r Record, data []byte, sum uint32) (Place, uint64, error) {
 	n := int64(headLen + len(data))
 	if j.failed != nil {
 		return Place{}, 0, j.failed
@@ -136,7 +149,7 @@ func (j *Journal) appendLocked(r Record, data []byte) (Place, uint64, error) {
 	if !isMeta(&r) {
 		r.Seq = j.seq + 1
 	}
-	encodeHead(j.head[:], &r, crc32.Checksum(data, castagnoli))
+	encodeHead(j.head[:], &r, sum)
 	s, err := j.segmentForLocked(n)
 	if err == nil {
 		err = j.writeLocked(s, data)
@@ -261,6 +274,12 @@ func (j *Journal) first() uint64 {
 
 // Done frees the space of a record that the hub has or that is no longer needed.
 func (j *Journal) Done(p Place) {
+	j.Release(p)
+	j.Trim()
+}
+
+// Release is Done without I/O. It frees the record's quota, and the next Trim frees its disk space.
+func (j *Journal) Release(p Place) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	i := int(p.segment - j.first())
@@ -270,24 +289,43 @@ func (j *Journal) Done(p Place) {
 	j.segments[i].live -= int64(p.size)
 	j.live -= int64(p.size)
 	j.share.give(int64(p.size))
-	j.trimLocked()
 }
 
-// trimLocked removes the oldest segments while all their records are done.
-func (j *Journal) trimLocked() {
-	for len(j.segments) > 1 && j.segments[0].live <= 0 {
-		s := j.segments[0]
-		if err := j.dir.Remove(segmentName(s.number)); err != nil {
-			return // a restart finds the segment and tries again
-		}
-		s.file.Close()
-		j.segments = j.segments[1:]
-		// A power loss must not restore this segment without the next one, which may be removed soon.
-		if err := j.dir.Sync(); err != nil {
-			j.fsyncFailedLocked(err)
+// Trim removes the oldest segments while all their records are done.
+func (j *Journal) Trim() {
+	for {
+		j.mu.Lock()
+		f := j.removeOldestLocked()
+		j.mu.Unlock()
+		if f == nil {
 			return
 		}
+		f.Close() // frees the file's pages and blocks, which takes long
 	}
+}
+
+// trimLocked is Trim for a caller that needs the space before it unlocks.
+func (j *Journal) trimLocked() {
+	for f := j.removeOldestLocked(); f != nil; f = j.removeOldestLocked() {
+		f.Close()
+	}
+}
+
+// removeOldestLocked removes the oldest segment if all its records are done, and returns its file for closing, or nil.
+func (j *Journal) removeOldestLocked() disk.File {
+	if len(j.segments) <= 1 || j.segments[0].live > 0 || j.failed != nil {
+		return nil
+	}
+	s := j.segments[0]
+	if err := j.dir.Remove(segmentName(s.number)); err != nil {
+		return nil // a restart finds the segment and tries again
+	}
+	j.segments = j.segments[1:]
+	// A power loss must not restore this segment without the next one, which may be removed soon.
+	if err := j.dir.Sync(); err != nil {
+		j.fsyncFailedLocked(err)
+	}
+	return s.file
 }
 
 // Sync makes all records appended before the call durable. Concurrent callers share one fsync.
@@ -321,7 +359,7 @@ func (j *Journal) Sync() error {
 	if seq > j.marked {
 		// This record lets recovery tell damage from a torn tail. It becomes durable with the next fsync or
 		// kernel writeback, and is skipped if the disk is full.
-		if _, _, err := j.appendLocked(Record{Type: synced, Seq: seq}, nil); err == nil {
+		if _, _, err := j.appendLocked(Record{Type: synced, Seq: seq}, nil, 0); err == nil {
 			j.marked = seq
 		}
 	}

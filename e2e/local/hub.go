@@ -64,6 +64,8 @@ type Bucket struct {
 	Slow atomic.Bool // they take a minute: for a testing/synctest bubble
 	// SlowPuts makes every upload take a minute.
 	SlowPuts atomic.Bool
+	// Latency is added to every request. Set it before the first.
+	Latency time.Duration
 }
 
 // Put implements storage.Bucket.
@@ -71,6 +73,7 @@ func (b *Bucket) Put(ctx context.Context, key string, data []byte) error {
 	if b.SlowPuts.Load() {
 		time.Sleep(time.Minute)
 	}
+	time.Sleep(b.Latency)
 	return b.Bucket.Put(ctx, key, data)
 }
 
@@ -82,6 +85,7 @@ func (b *Bucket) Get(ctx context.Context, key string, off int64, p []byte) error
 	if b.Slow.Load() {
 		time.Sleep(time.Minute)
 	}
+	time.Sleep(b.Latency)
 	return b.Bucket.Get(ctx, key, off, p)
 }
 
@@ -139,17 +143,24 @@ func (h *Hub) serve() {
 	if h.addr != "" {
 		return
 	}
-	dir, err := disk.OS(h.t.TempDir())
+	l, err := net.Listen("tcp", "127.0.0.1:0")
 	h.must(err)
-	h.ca, err = identity.OpenCA(dir, "example.org")
-	h.must(err)
+	h.addr = l.Addr().String()
+	h.serveOn(l)
+}
+
+// serveOn serves the wire on a listener.
+func (h *Hub) serveOn(l net.Listener) {
+	h.t.Helper()
+	if h.ca == nil {
+		ca, err := identity.OpenCA(disk.NewMem(), "example.org")
+		h.must(err)
+		h.ca = ca
+	}
 	tls, err := identity.ServerTLS(h.ca, true)
 	h.must(err)
 	s, err := wire.NewServer(wire.Config{}, tls, gate{h})
 	h.must(err)
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	h.must(err)
-	h.addr = l.Addr().String()
 	h.done.Go(func() { _ = s.Serve(h.ctx, l) })
 }
 

@@ -25,12 +25,13 @@ type Spoke struct {
 	*spoke.Spoke
 	Site *spoke.Site // its portals are "main", and "read-only"
 
-	hub       *Hub
-	cfg       spoke.Config
-	dir       disk.Dir
-	connector spoke.Connector
-	journal   *journal.Journal
-	tickets   tickets
+	hub        *Hub
+	cfg        spoke.Config
+	dir        disk.Dir
+	connector  spoke.Connector
+	journal    *journal.Journal
+	tickets    tickets
+	cacheBytes int64
 }
 
 // tickets keeps a ticket in memory; it implements spoke.Tickets.
@@ -98,6 +99,7 @@ func (r *wired) Connect(ctx context.Context, old namespace.Ticket) (spoke.Link, 
 	if err != nil {
 		return spoke.Link{}, err
 	}
+	conn.OpenLanes()
 	return spoke.Link{Hub: conn, Blobs: conn.Blobs(), Info: info, Ticket: ticket, Lease: lease}, nil
 }
 
@@ -169,7 +171,11 @@ func (h *Hub) join(cfg spoke.Config, c spoke.Connector) *Spoke {
 
 func (h *Hub) joinOn(dir disk.Dir, cfg spoke.Config, c spoke.Connector) *Spoke {
 	h.t.Helper()
-	s := &Spoke{hub: h, cfg: cfg, dir: dir, connector: c}
+	return h.startSpoke(&Spoke{hub: h, cfg: cfg, dir: dir, connector: c, cacheBytes: 64 << 20})
+}
+
+func (h *Hub) startSpoke(s *Spoke) *Spoke {
+	h.t.Helper()
 	h.must(s.start())
 	h.t.Cleanup(func() {
 		if err := s.stop(); err != nil {
@@ -236,7 +242,7 @@ func (s *Spoke) start() error {
 	s.Spoke, err = spoke.New(s.hub.ctx, s.cfg, spoke.Deps{
 		Connector: s.connector, Tickets: &s.tickets, Journal: s.journal,
 		OpenCache: func(hs *chunk.Hasher, blobs storage.Blobs) (*cache.Store, error) {
-			return cache.Open(cache.Config{Capacity: 64 << 20}, cache.Deps{Disk: sub("cache"), Blobs: blobs, Verify: hs.Verify, Slog: log})
+			return cache.Open(cache.Config{Capacity: s.cacheBytes}, cache.Deps{Disk: sub("cache"), Blobs: blobs, Verify: hs.Verify, Slog: log})
 		},
 		Boot: s.hub.boot, Wall: time.Now, Slog: log,
 	})

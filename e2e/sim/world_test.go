@@ -106,6 +106,9 @@ func run(t *testing.T, seed uint64) outcome {
 	runtime.GC()
 	w := &world{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 11)), chance: newChance(seed), writeBack: writeBack(seed % uint64(writeBacks)),
 		config: spoke.Config{Page: 8, Idle: 2 * time.Second, Shared: time.Second}}
+	if seed%5 == 3 { // files are then uploaded in several batches, and flushes follow their writers
+		w.config.UploadBatch, w.config.UploadWindow = 4<<10, 64<<10
+	}
 	if os.Getenv("SPOKEFS_TRACE") != "" {
 		w.chance.trace = func(line string) { t.Log(line) }
 	}

@@ -55,6 +55,8 @@ type Hub struct {
 	Orphan Duration `toml:"orphan"`
 	// Bucket is where file content and metadata backups are stored. All nodes of a hub need the same bucket.
 	Bucket Bucket `toml:"bucket"`
+	// Link tunes the connections from spokes, for links of many Gbit/s.
+	Link HubLink `toml:"link"`
 	// Backup schedules the metadata backups in the bucket.
 	Backup Backup `toml:"backup"`
 	// Encryption names the master keys that encrypt the bucket: 64 hexadecimal digits each, the current one first.
@@ -155,6 +157,8 @@ type Spoke struct {
 	// PrefetchMode is "off", "frugal", "balanced" (the default) or "eager". It applies to portals that set no
 	// mode, except that "off" applies to all.
 	PrefetchMode string `toml:"prefetch_mode"`
+	// Link tunes the connections to the hub, for links of many Gbit/s.
+	Link SpokeLink `toml:"link"`
 	// NFS configures the NFS server.
 	NFS NFS `toml:"nfs"`
 	// S3 configures the S3 server.
@@ -164,6 +168,29 @@ type Spoke struct {
 
 	// Speaks overrides the supported cluster versions, so that tests can stand in for other releases.
 	Speaks fabric.Versions `toml:"-"`
+}
+
+// SpokeLink overrides how a spoke uses its link to the hub. The defaults fill about 2 Gbit/s at 100 ms.
+type SpokeLink struct {
+	// Window is how many bytes one connection may have in flight, from 1MiB to 1GiB. Raise the kernel's socket buffers
+	// and `hub.link.window` to match. Default 16MiB, of which 4MiB are expected to be usable.
+	Window Size `toml:"window"`
+	// MinConnections is the least number of connections for file content. Default 3.
+	MinConnections int `toml:"min_connections"`
+	// MaxConnections is the most that are opened when the measured rate and delay call for them, up to 256. Default 16.
+	MaxConnections int `toml:"max_connections"`
+	// InFlight limits the bytes that one namespace has on their way, for uploads and for read-ahead each; at least
+	// 16MiB. Uploads are held in memory. Default 256MiB, and for uploads at most an eighth of `spoke.memory`.
+	InFlight Size `toml:"in_flight"`
+}
+
+// HubLink overrides what a hub node lets each spoke send.
+type HubLink struct {
+	// Window is how many bytes a spoke may have in flight on one connection, from 1MiB to 1GiB. Default 16MiB.
+	Window Size `toml:"window"`
+	// Uploads is how many uploads of up to 16MiB one spoke node may have in progress per namespace, up to 1024. Half as
+	// many packs are written to the bucket at once. Default 16.
+	Uploads int `toml:"uploads"`
 }
 
 // NFS configures the NFS front end.

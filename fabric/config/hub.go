@@ -72,6 +72,7 @@ func (c *Hub) validate() error {
 		checkAddress("hub.advertise", c.Advertise, true),
 		checkAddress("hub.cluster", c.Cluster, true),
 		c.Bucket.validate(), c.Bucket.validateSSE(), c.Encryption.validate(), c.DiskCache().validate("hub"),
+		c.Link.validate(),
 	}
 	for _, s := range c.Sources {
 		errs = append(errs, checkS3("hub.source", s.Bucket, s.Endpoint, s.Credentials))

@@ -50,6 +50,7 @@ func (c *Spoke) validate() error {
 		atLeast("spoke.memory", c.Memory, 512<<20),
 		atLeast("spoke.journal", c.Journal, 16<<20),
 		c.DiskCache().validate("spoke"),
+		c.Link.validate(),
 	}
 	for _, addr := range c.Hubs() {
 		errs = append(errs, checkAddress("spoke.hub", addr, true))

@@ -273,7 +273,7 @@ func (h *Hub) Listen() (addr string, err error) {
 	if err != nil {
 		return "", errors.Join(err, l.Close())
 	}
-	s, err := wire.NewServer(wire.Config{Speaks: h.cfg.Versions()}, tls, rpcHandler{h})
+	s, err := wire.NewServer(wire.Config{Speaks: h.cfg.Versions(), Window: int32(h.cfg.Link.Window.Bytes), MaxPuts: h.cfg.Link.Uploads}, tls, rpcHandler{h})
 	if err != nil {
 		return "", errors.Join(err, l.Close())
 	}

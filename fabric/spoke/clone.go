@@ -34,6 +34,7 @@ func (s *Spoke) clone(ctx context.Context, dst fabric.Ino, parts []fabric.Part, 
 // compose builds the content of a clone and records the versions of its sources.
 func (s *Spoke) compose(ctx context.Context, op *namespace.Clone, parts []fabric.Part, v *view) error {
 	c := s.content.Compose(ctx, s.putNow)
+	defer c.Close()
 	total := int64(0)
 	for i, p := range parts {
 		st, err := v.prepareCloneSource(ctx, &p)

@@ -22,7 +22,7 @@ type Config struct {
 	// Entries limits the cached names and absences of all directories together. Default 4 × Inodes.
 	Entries int
 	// Linger is how long a write waits for further writes before it is flushed, unless the file is synced, closed or
-	// recalled. A deferred op waits a twentieth of it. Default 1 s.
+	// recalled, or four UploadBatches are waiting. A deferred op waits a twentieth of it. Default 1 s.
 	Linger time.Duration
 	// Quantum is the longest time for which local writers keep W while another site waits. It must be far below the
 	// lease. Default 1 s; if negative, W is given back at once.
@@ -32,6 +32,9 @@ type Config struct {
 	// UploadBatch is how many compressed bytes of a file are uploaded together. The hub stores them as one object.
 	// Default 15.5 MiB.
 	UploadBatch int
+	// UploadWindow limits the compressed bytes that are uploaded or wait for the link, beside one batch per file. Default
+	// 256 MiB.
+	UploadWindow int64
 	// Bundle is how many compressed bytes background flushes of several files upload together. Default 15.5 MiB, which
 	// with header and index is just below the hub's pack size.
 	Bundle int
@@ -91,6 +94,7 @@ func (c Config) WithDefaults() Config {
 	set(&c.Backlog, 1<<20)
 	set(&c.InodeCredit, 1024)
 	c.Idle, c.Shared = cmp.Or(c.Idle, 5*time.Second), cmp.Or(c.Shared, time.Minute)
+	c.UploadWindow = cmp.Or(c.UploadWindow, 256<<20)
 	if c.Quiet == 0 {
 		c.Quiet = 500 * time.Millisecond
 	}

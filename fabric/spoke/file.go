@@ -42,6 +42,7 @@ type file struct {
 	dirty        bool
 	seq          uint64   // of the newest record
 	records      []record // unpublished journal records
+	unflushed    int64    // bytes written since the last flush took its snapshot
 	dirtySince   fabric.Instant
 	urgent       bool // closed or synced: flush without lingering
 	// replaying is set while it is undecided whether writes of the previous process may be published.
@@ -194,7 +195,7 @@ func (f *file) applyLocked(r journal.Record, place journal.Place, seq uint64) {
 	switch r.Type {
 	case journal.Write:
 		f.overlay.Put(content.Piece{Off: r.Off, Len: r.Len, Place: place, Seq: seq})
-		f.size = max(f.size, r.Off+r.Len)
+		f.size, f.unflushed = max(f.size, r.Off+r.Len), f.unflushed+r.Len
 	case journal.Punch:
 		f.overlay.Put(content.Piece{Off: r.Off, Len: r.Len, Hole: true, Seq: seq})
 	case journal.Truncate:
@@ -216,7 +217,17 @@ func (f *file) applyLocked(r journal.Record, place journal.Place, seq uint64) {
 func (f *file) flushDue(now fabric.Instant, linger time.Duration, named bool) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.dirty && !f.needsReconcile && !f.replaying && (f.urgent && named || now.Sub(f.dirtySince) >= linger)
+	return f.dirty && !f.needsReconcile && !f.replaying && ((f.urgent || f.streamingLocked()) && named || now.Sub(f.dirtySince) >= linger)
+}
+
+// streamingLocked reports whether so much has been written that waiting for more would only leave the link idle.
+func (f *file) streamingLocked() bool { return f.unflushed >= 4*int64(f.s.cfg.UploadBatch) }
+
+// streaming is streamingLocked for a caller without f.mu.
+func (f *file) streaming() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.streamingLocked()
 }
 
 // inline reports whether the file's content travels in its publish.

@@ -90,9 +90,13 @@ func (s *Spoke) runFlusher() {
 func (s *Spoke) flushInBackground(f *file, sem chan struct{}) {
 	release := sync.OnceFunc(func() { <-sem })
 	defer release()
+	streaming := f.streaming() // then its next flush must not wait for other files
+	if streaming {
+		defer s.flusher.wake()
+	}
 	defer f.flush.Unlock()
 	putBatched := func(ctx context.Context, blobs []storage.Blob, last bool) error {
-		if !last {
+		if !last || streaming {
 			return s.putBlobs(ctx, blobs)
 		}
 		b, err := s.flusher.batcher.Join(ctx, blobs, func() bool { return f.waiters.Load() > 0 })
@@ -102,7 +106,7 @@ func (s *Spoke) flushInBackground(f *file, sem chan struct{}) {
 		release() // other files may be chunked meanwhile
 		return b.Wait(ctx)
 	}
-	if err := s.flushVersion(s.ctx, f, putBatched); err != nil && s.ctx.Err() == nil {
+	if err := s.flushVersion(s.ctx, f, putBatched, streaming); err != nil && s.ctx.Err() == nil {
 		s.deps.Slog.Warn("flush failed; will retry", "ino", f.ino, "err", err)
 		sleep(s.ctx, 200*time.Millisecond)
 	}
@@ -129,7 +133,7 @@ func (s *Spoke) flushFile(ctx context.Context, f *file) error {
 		return err
 	}
 	defer f.flush.Unlock()
-	return s.flushVersion(ctx, f, s.putNow)
+	return s.flushVersion(ctx, f, s.putNow, false)
 }
 
 // lockFlush locks f.flush. If a background flush holds it, that flush stops waiting for other files to share its
@@ -144,8 +148,9 @@ func (s *Spoke) lockFlush(ctx context.Context, f *file) error {
 	return f.flush.Acquire(ctx)
 }
 
-// flushVersion uploads and publishes the file's current content. The caller holds f.flush.
-func (s *Spoke) flushVersion(ctx context.Context, f *file, store content.Putter) error {
+// flushVersion uploads and publishes the file's current content and, with follow, what is appended meanwhile. The
+// caller holds f.flush.
+func (s *Spoke) flushVersion(ctx context.Context, f *file, store content.Putter, follow bool) error {
 	ss, err := s.session(ctx)
 	if err != nil {
 		return err
@@ -162,13 +167,14 @@ func (s *Spoke) flushVersion(ctx context.Context, f *file, store content.Putter)
 		}
 		return nil
 	}
-	v := content.Version{Base: f.base, Over: append(content.Overlay(nil), f.overlay...), Size: f.size, Whole: f.uploadAll, Sent: &f.uploaded}
+	snap := &flushSnapshot{f: f}
+	snap.takeLocked(right&rights.W != 0)
 	f.uploaded.Store(0)
-	op := &namespace.Publish{Ino: f.ino, Base: f.hubIver, Mtime: f.mtime, Atime: f.atime, Ctime: f.ctime, Changes: max(1, f.localChanges),
-		KillPriv: f.killPriv, Unheld: right&rights.W == 0}
-	seq, fenced := f.seq, f.lockLost
-	f.publishing, f.localChanges = op, op.Changes
+	fenced := f.lockLost
 	f.mu.Unlock()
+	if follow {
+		snap.follow(ss)
+	}
 	if moved && !fenced {
 		ours, err := s.hubHasMarker(ctx, f.ino)
 		if err != nil {
@@ -180,7 +186,8 @@ func (s *Spoke) flushVersion(ctx context.Context, f *file, store content.Putter)
 		return s.handleRefusedPublish(f, fabric.Fenced)
 	}
 
-	res, err := s.uploadAndPublish(ctx, ss, &v, op, store, func(a fabric.Attr) { s.finishPublish(f, op, a, seq) })
+	res, err := s.uploadAndPublish(ctx, ss, &snap.version, &snap.op, store, func(a fabric.Attr) { s.finishPublish(f, &snap.op, a, snap.seq) })
+	s.journal.Trim()
 	if errors.Is(err, storage.ErrChanged) { // the imported object has changed, which counts as another writer
 		return s.handleRefusedPublish(f, fabric.Fenced)
 	}
@@ -193,7 +200,7 @@ func (s *Spoke) flushVersion(ctx context.Context, f *file, store content.Putter)
 	f.mu.Lock()
 	left := f.written()
 	f.mu.Unlock()
-	s.settleQuota(f, left, res.Attr.Used-v.Base.Used)
+	s.settleQuota(f, left, res.Attr.Used-snap.version.Base.Used)
 	return nil
 }
 
@@ -223,7 +230,8 @@ func (s *Spoke) uploadAndPublish(ctx context.Context, ss *session, v *content.Ve
 	return res, err
 }
 
-// finishPublish makes the published content the file's base, and frees the journal records up to seq.
+// finishPublish makes the published content the file's base, and releases the journal records up to seq. The
+// caller trims the journal, which takes too long for the locks held here.
 func (s *Spoke) finishPublish(f *file, op *namespace.Publish, a fabric.Attr, seq uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -238,7 +246,7 @@ func (s *Spoke) finishPublish(f *file, op *namespace.Publish, a fabric.Attr, seq
 		if r.seq > seq {
 			kept = append(kept, r)
 		} else {
-			s.journal.Done(r.place)
+			s.journal.Release(r.place)
 		}
 	}
 	if f.records = kept; f.publishing != nil {

@@ -87,7 +87,7 @@ func (s *Spoke) syncFile(ctx context.Context, ino fabric.Ino) error {
 	done := make(chan error, 1)
 	flushing, step := observe.StartStep(observe.Inherit(s.ctx, ctx), "spoke.flush")
 	s.workers.Go(func() {
-		err := s.flushVersion(flushing, f, s.putNow)
+		err := s.flushVersion(flushing, f, s.putNow, false)
 		step.End(err)
 		if err == nil {
 			f.assertPublished(written)

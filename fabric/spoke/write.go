@@ -215,7 +215,10 @@ func (s *Spoke) journalWrite(n *inode, f *file, c *contentChange) (off int64, ch
 	defer s.mu.Unlock()
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.applyLocked(r, place, seq)
+	wasStreaming := f.streamingLocked()
+	if f.applyLocked(r, place, seq); !wasStreaming && f.streamingLocked() {
+		s.flusher.wake()
+	}
 	f.ctime = r.At
 	if c.killPriv {
 		f.killPriv, f.killPrivSeq = true, seq

@@ -133,7 +133,7 @@ func (s *Node) Attach(ctx context.Context, name string) error {
 	}
 	history, _ := strconv.ParseUint(string(seen), 16, 64) // none at the first start
 	a := &attached{}
-	conf, journalConf := spoke.Config{Inodes: int(s.cfg.Memory.Bytes / (4 << 10)), PrefetchMode: s.cfg.Mode()}, s.journalConfig()
+	conf, journalConf := spokeConfig(s.cfg), s.journalConfig()
 	if s.deps.Tune != nil {
 		s.deps.Tune(&conf, &journalConf)
 	}

@@ -37,6 +37,7 @@ func (r *remoteConnector) Connect(ctx context.Context, old namespace.Ticket) (sp
 	if err != nil {
 		return spoke.Link{}, err
 	}
+	conn.OpenLanes()
 	return spoke.Link{Hub: conn, Blobs: conn.Blobs(), Info: info, Ticket: ticket, Lease: lease}, nil
 }
 
@@ -126,7 +127,7 @@ func OpenRemote(cfg config.Spoke, deps Deps) (*Remote, error) {
 	r := &Remote{name: id.Peer().SessionName(), cert: certificate{dir: dir}}
 	r.cert.id.Store(id)
 	r.link.log = log
-	wc := wire.Config{Speaks: cfg.Versions(), Dialer: r.link.watchDials(dial)}
+	wc := wireConfig(cfg, r.link.watchDials(dial))
 	hubs := cfg.Hubs()
 	if len(hubs) == 0 {
 		p, err := disk.ReadFile(dir, "hub")

@@ -75,8 +75,9 @@ func (b blobs) fetch(ctx context.Context, c storage.Class, refs []storage.Ref, o
 		for tries := 0; ; {
 			before := len(got)
 			at := b.s.c.leaderOf(b.s.ns)
-			l := at.node.pickLane(c)
-			err, stop := b.readStream(ctx, at, l, c, open, refs, got, yield)
+			l, release := b.s.c.takeLane(at.node, isAhead(c))
+			err, stop := b.readStream(ctx, at, l, open, refs, got, yield)
+			release()
 			if stop || err == nil {
 				return
 			}
@@ -96,10 +97,9 @@ func (b blobs) fetch(ctx context.Context, c storage.Class, refs []storage.Ref, o
 	}
 }
 
-// readStream reads one stream until it ends or fails, and releases the lane. stop means that the caller has stopped
+// readStream reads one stream until it ends or fails. stop means that the caller has stopped
 // iterating or already has its error.
-func (b blobs) readStream(ctx context.Context, at *leaderGuess, l *lane, c storage.Class, open opener, refs []storage.Ref, got map[storage.Ref]bool, yield func(storage.Blob, error) bool) (err error, stop bool) {
-	defer l.leave(c)
+func (b blobs) readStream(ctx context.Context, at *leaderGuess, l *lane, open opener, refs []storage.Ref, got map[storage.Ref]bool, yield func(storage.Blob, error) bool) (err error, stop bool) {
 	call, cancel := at.bind(b.s.with(ctx))
 	defer cancel()
 	if err := at.node.negotiate(call); err != nil {
@@ -109,15 +109,18 @@ func (b blobs) readStream(ctx context.Context, at *leaderGuess, l *lane, c stora
 	if err != nil {
 		return err, false
 	}
+	var f inFrame
+	defer f.free()
 	for {
-		f, err := stream.Recv()
+		f.free()
+		err := stream.RecvMsg(&f)
 		if errors.Is(err, io.EOF) {
 			return nil, false
 		}
 		if err != nil {
 			return err, false
 		}
-		blob, err := getBlob(f)
+		blob, err := getBlob(&f.Frame)
 		if err != nil {
 			yield(storage.Blob{}, fmt.Errorf("%w: malformed blob frame", storage.ErrCorrupt))
 			return nil, true
@@ -158,15 +161,27 @@ func (b blobs) Put(ctx context.Context, c storage.Class, list []storage.Blob) er
 	if len(list) == 0 {
 		return ctx.Err()
 	}
-	leave, err := b.s.c.gates.enter(ctx, c)
+	size := 0
+	for i := range list {
+		size += len(list[i].Data)
+	}
+	large := c == storage.Upload && size > smallPut
+	var err error
+	sent, leave := func() {}, func() {}
+	if large {
+		sent, leave, err = b.s.c.uploads.enter(ctx)
+	} else {
+		leave, err = b.s.c.gates.enter(ctx, c)
+	}
 	if err != nil {
 		return err
 	}
 	defer leave()
 	for tries := 1; ; tries++ {
 		at := b.s.c.leaderOf(b.s.ns)
-		l := at.node.pickLane(c)
-		err := b.put(ctx, at, l, c, list)
+		l, release := b.s.c.takeLane(at.node, large)
+		err := b.put(ctx, at, l, c, list, func() { release(); sent() })
+		release()
 		if err == nil {
 			return nil
 		}
@@ -177,8 +192,8 @@ func (b blobs) Put(ctx context.Context, c storage.Class, list []storage.Blob) er
 	}
 }
 
-func (b blobs) put(ctx context.Context, at *leaderGuess, l *lane, c storage.Class, list []storage.Blob) error {
-	defer l.leave(c)
+// put makes one attempt. It calls sent when only the reply is still to come.
+func (b blobs) put(ctx context.Context, at *leaderGuess, l *lane, c storage.Class, list []storage.Blob, sent func()) error {
 	call, cancel := at.bind(b.s.with(ctx))
 	defer cancel()
 	if err := at.node.negotiate(call); err != nil {
@@ -201,6 +216,7 @@ func (b blobs) put(ctx context.Context, at *leaderGuess, l *lane, c storage.Clas
 		n.rawOut.Add(int64(list[i].Ref.Len))
 		n.storedOut.Add(int64(len(list[i].Data)))
 	}
+	sent()
 	_, err = stream.CloseAndRecv()
 	return err
 }

@@ -87,17 +87,24 @@ func (c chunksServer) Put(stream pb.Chunks_PutServer) error {
 	blobs := who.blobs
 	var class storage.Class
 	var part []storage.Blob
+	var held []*inPutFrame // of part
 	total, size, want := 0, 0, -1
 	flush := func() error {
 		if len(part) == 0 {
 			return nil
 		}
 		err := blobs.Put(ctx, class, part)
-		part, size = nil, 0
+		if err == nil { // otherwise the store may still be reading them
+			for _, f := range held {
+				f.free()
+			}
+		}
+		part, held, size = nil, nil, 0
 		return err
 	}
 	for {
-		f, err := stream.Recv()
+		f := &inPutFrame{}
+		err := stream.RecvMsg(f)
 		if errors.Is(err, io.EOF) {
 			break
 		}
@@ -105,16 +112,16 @@ func (c chunksServer) Put(stream pb.Chunks_PutServer) error {
 			return err
 		}
 		if want < 0 {
-			if class, err = getClass(f.Class); err != nil {
+			if class, err = getClass(f.class); err != nil {
 				return err
 			}
-			want = int(f.Count)
+			want = int(f.count)
 		}
-		b, err := getBlob(f.Blob)
+		b, err := getBlob(&f.Frame)
 		if total++; err != nil || total > storage.MaxBatch {
 			return storage.ErrInvalid
 		}
-		part = append(part, b)
+		part, held = append(part, b), append(held, f)
 		if size += len(b.Data); size >= c.s.cfg.MaxBatch {
 			if err := flush(); err != nil {
 				return err

@@ -14,9 +14,9 @@ import (
 // a few transfers of the lower classes at once, and the hub sends no frame of a lower class while it is sending one of
 // a higher class.
 
-// slots limits a client's concurrent transfers of each class; 0 means no limit. Background uploads leave one of a
-// session's Puts (Config.MaxPuts) free for flushes that a caller waits for.
-var slots = [storage.Classes]int{storage.ReadAhead: 32, storage.Upload: 3, storage.Prefetch: 16, storage.Scrub: 2}
+// slots limits a client's concurrent transfers of each class; 0 means no limit. Of uploads it counts only the small
+// ones; uploadGate admits the others.
+var slots = [storage.Classes]int{storage.ReadAhead: 32, storage.Upload: 8, storage.Prefetch: 16, storage.Scrub: 2}
 
 // maxWaiting bounds the transfers of a class that wait.
 const maxWaiting = 4096

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/experimental"
 	"google.golang.org/grpc/keepalive"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -23,17 +24,18 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/internal/wanlimit"
 	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
-	"github.com/spokefs/spokefs/storage"
 )
 
 // Client is a spoke node's connection to the hub. It finds the hub node that leads each namespace. To each hub node it
 // has one connection for renewals, recalls and acks, so that they never queue behind anything long, one for other
 // calls, and several for content. It connects on demand and reconnects after a break. It is safe for concurrent use.
 type Client struct {
-	cfg   Config
-	tls   *tls.Config
-	gates *classLimiter
-	count counters
+	cfg     Config
+	tls     *tls.Config
+	gates   *classLimiter
+	count   counters
+	gauge   linkGauge
+	uploads uploadGate
 
 	positions positions
 
@@ -81,6 +83,10 @@ func (c *Client) Stats() Stats {
 // and connects on first use. tlsConfig comes from identity.ClientTLS.
 func Dial(cfg Config, tlsConfig *tls.Config, addrs ...string) (*Client, error) {
 	c := &Client{cfg: cfg.WithDefaults(), tls: tlsConfig, gates: newClassLimiter(), spots: map[string]*leaderGuess{}}
+	c.uploads.conns = func() int {
+		up, _ := c.linkConns()
+		return up
+	}
 	if err := c.SetHubs(addrs); err != nil {
 		c.Close()
 		return nil, err
@@ -120,28 +126,18 @@ func (c *Client) SetHubs(addrs []string) error {
 	return nil
 }
 
-// lane is a connection for content.
-type lane struct {
-	conn   *grpc.ClientConn
-	chunks pb.ChunksClient
-	busy   atomic.Int64 // transfers in progress
-	ahead  atomic.Int64 // those of them that are prefetches
-}
+// spareIdle is after how long an unused connection beyond Config.ContentConns is closed.
+const spareIdle = time.Minute
 
-func (l *lane) count(c storage.Class, change int64) {
-	l.busy.Add(change)
-	if isAhead(c) {
-		l.ahead.Add(change)
-	}
-}
-
-func (l *lane) leave(c storage.Class) { l.count(c, -1) }
-
-// dial creates a hubNode and its connections.
+// dial creates a hubNode and its connections, which are opened when they are first used.
 func (c *Client) dial(addr string) (*hubNode, error) {
 	n := &hubNode{addr: addr, ours: c.cfg.Speaks}
-	for range content + c.cfg.ContentConns {
-		cc, err := c.newConn(addr)
+	for i := range content + c.cfg.MaxContentConns {
+		idle := time.Duration(0) // never
+		if i >= content+c.cfg.ContentConns {
+			idle = spareIdle
+		}
+		cc, err := c.newConn(addr, idle)
 		if err != nil {
 			n.close()
 			return nil, err
@@ -162,7 +158,7 @@ func (n *hubNode) close() error {
 	return errors.Join(errs...)
 }
 
-func (c *Client) newConn(addr string) (*grpc.ClientConn, error) {
+func (c *Client) newConn(addr string, idle time.Duration) (*grpc.ClientConn, error) {
 	return grpc.NewClient("passthrough:///"+addr,
 		grpc.WithTransportCredentials(credentials.NewTLS(c.tls)),
 		grpc.WithContextDialer(c.connect), grpc.WithChainUnaryInterceptor(c.limitUnary, compressRequest),
@@ -174,7 +170,7 @@ func (c *Client) newConn(addr string) (*grpc.ClientConn, error) {
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: c.cfg.Keepalive, Timeout: c.cfg.Keepalive, PermitWithoutStream: true}),
 		grpc.WithConnectParams(grpc.ConnectParams{MinConnectTimeout: 5 * time.Second,
 			Backoff: backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: c.cfg.MaxBackoff}}),
-		grpc.WithIdleTimeout(0), grpc.WithDisableServiceConfig(), grpc.WithNoProxy(),
+		experimental.WithBufferPool(&frameBuffers), grpc.WithIdleTimeout(idle), grpc.WithDisableServiceConfig(), grpc.WithNoProxy(),
 	)
 }
 

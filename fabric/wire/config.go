@@ -20,12 +20,17 @@ type Config struct {
 	// Speaks is the range of cluster versions that this end announces. Default fabric.Spoken().
 	Speaks fabric.Versions
 	// Window is the flow control window of a stream and of a connection, in bytes, and so the most that a peer can make
-	// us buffer. It limits a transfer to ContentConns × Window per round trip, which is 1.3 Gbit/s per connection at
+	// us buffer. It limits each connection to Window per round trip, which is 1.3 Gbit/s at
 	// 100 ms. Default 16 MiB, the most that gRPC would choose itself.
 	Window int32
-	// ContentConns is the number of a client's connections for content. The first carries no prefetch. More of them
-	// fill a longer link, and a lost packet stalls only its own. Default 3.
+	// SocketWindow is how many bytes a connection is expected to keep in flight, which decides how many a link needs.
+	// Default 4 MiB, the most that Linux lets a socket's send buffer grow to unless it is tuned, or Window if smaller.
+	SocketWindow int32
+	// ContentConns is the least number of a client's connections for content. The first carries no prefetch and no large
+	// uploads, and a lost packet stalls only its own connection. Default 3.
 	ContentConns int
+	// MaxContentConns is how many a client uses if the link's measured rate and delay call for them. Default 16.
+	MaxContentConns int
 	// Buffer is the size of a connection's read and write buffers, in bytes. Default 256 KiB; larger ones gain nothing.
 	Buffer int
 	// Keepalive is the idle time after which a connection is probed. After twice as long it is closed. Default 10 s,
@@ -37,7 +42,7 @@ type Config struct {
 	// MaxAge is the age at which a server asks for a connection to be replaced, so that none outlives a certificate
 	// that is renewed in time. Default 4 h.
 	MaxAge time.Duration
-	// MaxConns limits a server's connections. A node uses 2 + ContentConns. Default 4096.
+	// MaxConns limits a server's connections. A node uses 2 beside those for content. Default 4096.
 	MaxConns int
 	// MaxStrangers limits the connections without a client certificate, each of which lasts at most 30 s. Default 64.
 	MaxStrangers int
@@ -50,7 +55,7 @@ type Config struct {
 	MaxBatch int
 
 	// MaxPuts limits one session's concurrent Puts at a server; others wait. With MaxBatch it bounds the memory that a
-	// node can make a server use. Default 4.
+	// node can make a server use. Default 16.
 	MaxPuts int
 
 	// Patience is how long a client waits for a connection to come back before an interrupted transfer fails. Default
@@ -73,7 +78,10 @@ type Config struct {
 func (c Config) WithDefaults() Config {
 	set(&c.Speaks, fabric.Spoken())
 	set(&c.Window, 16<<20)
+	set(&c.MaxContentConns, max(c.ContentConns, 16))
 	set(&c.ContentConns, 3)
+	c.ContentConns = min(c.ContentConns, c.MaxContentConns)
+	set(&c.SocketWindow, min(c.Window, 4<<20))
 	set(&c.Buffer, 256<<10)
 	set(&c.Keepalive, 10*time.Second)
 	set(&c.Handshake, 10*time.Second)
@@ -83,7 +91,7 @@ func (c Config) WithDefaults() Config {
 	set(&c.MaxSessions, 4096)
 	set(&c.MaxItems, 65536)
 	set(&c.MaxBatch, 16<<20)
-	set(&c.MaxPuts, 4)
+	set(&c.MaxPuts, 16)
 	set(&c.Patience, 10*time.Second)
 	set(&c.Retries, 3)
 	set(&c.MaxBackoff, 2*time.Second)

@@ -70,7 +70,7 @@ func frameOf(before []byte, f *pb.Frame) (mem.BufferSlice, error) {
 }
 
 // framePool is a mem.BufferPool with a size class per power of two, whose buffers are not cleared:
-// frameOf overwrites every byte that is sent. gRPC's own pool clears 1 MiB for any frame above 32 KiB.
+// its users overwrite every byte that they pass on. gRPC's own pool clears 1 MiB for any frame above 32 KiB.
 type framePool [bits.UintSize]sync.Pool
 
 var frameBuffers framePool
@@ -92,20 +92,46 @@ func (p *framePool) Put(buf *[]byte) { p[bits.Len(uint(cap(*buf)))-1].Put(buf) }
 // Unmarshal implements encoding.CodecV2.
 func (c frames) Unmarshal(data mem.BufferSlice, v any) error {
 	switch v := v.(type) {
-	case *pb.Frame:
-		return readFrame(data.Materialize(), v)
-	case *pb.PutFrame:
-		p := data.Materialize()
+	case *inFrame:
+		return readFrame(v.fill(data), &v.Frame)
+	case *inPutFrame:
+		p := v.fill(data)
 		if len(p) < putHead || p[1]|p[2]|p[3] != 0 {
 			return errBadFrame
 		}
-		v.Class, v.Count, v.Blob = uint32(p[0]), binary.LittleEndian.Uint32(p[4:]), &pb.Frame{}
-		return readFrame(p[putHead:], v.Blob)
+		v.class, v.count = uint32(p[0]), binary.LittleEndian.Uint32(p[4:])
+		return readFrame(p[putHead:], &v.Frame)
 	}
 	return c.CodecV2.Unmarshal(data, v)
 }
 
-// readFrame decodes a frame, which takes ownership of p.
+// inFrame is a Frame that was received into a pooled buffer.
+type inFrame struct {
+	pb.Frame
+	buf *[]byte
+}
+
+// inPutFrame is a PutFrame that was received likewise.
+type inPutFrame struct {
+	inFrame
+	class, count uint32
+}
+
+func (f *inFrame) fill(data mem.BufferSlice) []byte {
+	f.buf = frameBuffers.Get(data.Len())
+	data.CopyTo(*f.buf)
+	return *f.buf
+}
+
+// free ends the use of the frame's data.
+func (f *inFrame) free() {
+	if f.buf != nil {
+		frameBuffers.Put(f.buf)
+		f.buf = nil
+	}
+}
+
+// readFrame decodes a frame, which then points into p.
 func readFrame(p []byte, f *pb.Frame) error {
 	if len(p) < frameHead || p[3] != 0 {
 		return errBadFrame

@@ -30,6 +30,10 @@ func decodeFrame(p []byte, m any) error {
 	return encoding.GetCodecV2(chunkCodec).Unmarshal(mem.BufferSlice{mem.SliceBuffer(p)}, m)
 }
 
+func (f *inPutFrame) message() *pb.PutFrame {
+	return &pb.PutFrame{Class: f.class, Count: f.count, Blob: &f.Frame}
+}
+
 // goldenFrame and goldenPut are the bytes of docs/protocols/wire.md, of version 2.
 const (
 	goldenFrame = "01020000" + "0a0b00000000000000000000000000000000000000000000000000000000000c" + "03000000" + "616263"
@@ -49,13 +53,13 @@ func TestGoldenFrames(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var f pb.PutFrame
-	if err := decodeFrame(raw, &f); err != nil || !proto.Equal(&f, put) {
+	var f inPutFrame
+	if err := decodeFrame(raw, &f); err != nil || !proto.Equal(f.message(), put) {
 		t.Errorf("%v, %v", &f, err)
 	}
 	// What has no data says why.
 	missing := &pb.Frame{Ref: blob.Ref.Append(nil), Error: 1}
-	var g pb.Frame
+	var g inFrame
 	if err := decodeFrame(encodeFrame(t, missing), &g); err != nil || g.Error != 1 || len(g.Data) != 0 {
 		t.Errorf("%v, %v", &g, err)
 	}
@@ -67,14 +71,14 @@ func TestFramesThatAreNone(t *testing.T) {
 		t.Fatal(err)
 	}
 	for n := range putHead + frameHead {
-		if decodeFrame(good[:n], &pb.PutFrame{}) == nil {
+		if decodeFrame(good[:n], &inPutFrame{}) == nil {
 			t.Errorf("%d bytes are a frame", n)
 		}
 	}
 	for _, i := range []int{1, 2, 3, putHead + 3} { // bytes that are 0
 		bad := bytes.Clone(good)
 		bad[i] = 1
-		if decodeFrame(bad, &pb.PutFrame{}) == nil {
+		if decodeFrame(bad, &inPutFrame{}) == nil {
 			t.Errorf("byte %d may be anything", i)
 		}
 	}
@@ -103,12 +107,12 @@ func FuzzFrames(f *testing.F) {
 		f.Add(p)
 	}
 	f.Fuzz(func(t *testing.T, p []byte) {
-		var frame pb.Frame
-		if decodeFrame(bytes.Clone(p), &frame) == nil && !bytes.Equal(encodeFrame(t, &frame), p) {
+		var frame inFrame
+		if decodeFrame(bytes.Clone(p), &frame) == nil && !bytes.Equal(encodeFrame(t, &frame.Frame), p) {
 			t.Error("a Frame changed")
 		}
-		var put pb.PutFrame
-		if decodeFrame(bytes.Clone(p), &put) == nil && !bytes.Equal(encodeFrame(t, &put), p) {
+		var put inPutFrame
+		if decodeFrame(bytes.Clone(p), &put) == nil && !bytes.Equal(encodeFrame(t, put.message()), p) {
 			t.Error("a PutFrame changed")
 		}
 	})

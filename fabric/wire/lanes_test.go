@@ -67,7 +67,7 @@ func (c *boggy) Close() error {
 func TestRecallsWaitForNothing(t *testing.T) {
 	w := newWorld(t, Config{})
 	var b bog
-	w.client = w.dial(t, Config{Dialer: b.dial, ContentConns: 1}, w.id)
+	w.client = w.dial(t, Config{Dialer: b.dial, MaxContentConns: 1}, w.id)
 	c, s := w.connect(t), w.hub.session
 	s.events = []rights.Message{&rights.Waiting{Ino: 7}}
 	noise(t, w, c, 1, 100)
@@ -138,15 +138,15 @@ func TestTransfersShareOut(t *testing.T) {
 	}
 }
 
-func TestDemandNeverSharesAConnectionWithPrefetch(t *testing.T) {
-	n := &hubNode{lanes: []*lane{{}, {}, {}}}
+func TestDemandNeverSharesAConnectionWithBulk(t *testing.T) {
+	c, n := &Client{cfg: Config{}.WithDefaults()}, &hubNode{lanes: []*lane{{}, {}, {}}}
 	for range 100 {
-		if l := n.pickLane(storage.Demand); l.ahead.Load() > 0 {
-			t.Fatal("a demand read got a connection that carries a prefetch")
+		if l, _ := c.takeLane(n, false); l.bulk.Load() > 0 {
+			t.Fatal("a demand read got a connection that carries a bulk transfer")
 		}
-		for _, c := range []storage.Class{storage.Prefetch, storage.ReadAhead} {
-			if n.pickLane(c) == n.lanes[0] {
-				t.Fatalf("class %v got the connection that is kept for demand reads", c)
+		for range 2 {
+			if l, _ := c.takeLane(n, true); l == n.lanes[0] {
+				t.Fatal("a bulk transfer got the connection that is kept for demand reads")
 			}
 		}
 	}

@@ -6,13 +6,13 @@ import (
 	"io"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
 	"github.com/spokefs/spokefs/fabric"
 	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
-	"github.com/spokefs/spokefs/storage"
 )
 
 // Elsewhere is the error of a hub node that does not lead a namespace, and names the node that probably does. It
@@ -40,25 +40,6 @@ const (
 	calls
 	content
 )
-
-// pickLane picks the least busy lane for a transfer, which must release it afterwards. Bytes in a connection's buffers
-// cannot be overtaken, so prefetches stay off the first lane and demand reads stay off the prefetch lanes.
-func (n *hubNode) pickLane(c storage.Class) *lane {
-	lanes := n.lanes
-	if isAhead(c) && len(lanes) > 1 {
-		lanes = lanes[1:]
-	}
-	best := lanes[0]
-	for _, l := range lanes[1:] {
-		if l.busy.Load() < best.busy.Load() && (c != storage.Demand || l.ahead.Load() == 0) {
-			best = l
-		}
-	}
-	best.count(c, 1)
-	return best
-}
-
-func isAhead(c storage.Class) bool { return c == storage.ReadAhead || c == storage.Prefetch }
 
 // negotiate negotiates the version once. It returns gRPC errors.
 func (n *hubNode) negotiate(ctx context.Context) error {
@@ -175,7 +156,10 @@ func (r route) Invoke(ctx context.Context, method string, args, reply any, opts 
 		call, done := at.bind(ctx)
 		err := at.node.negotiate(call)
 		if err == nil {
-			err = at.node.conns[r.kind].Invoke(call, method, args, reply, opts...)
+			began := time.Now()
+			if err = at.node.conns[r.kind].Invoke(call, method, args, reply, opts...); err == nil {
+				r.c.gauge.noteCall(began, time.Since(began))
+			}
 		}
 		done()
 		if p, ok := decodePosition(trailer[positionKey]); ok {

@@ -93,8 +93,13 @@ func (s Shape) Dialer(dial DialFunc) DialFunc {
 	}
 }
 
-// piece is the most that one step of a shaped connection moves, in bytes.
-const piece = 16 << 10
+// piece is the most that one step of a shaped connection moves, in bytes: one TLS record, or on a fast link two.
+func (s Shape) piece() int {
+	if s.BitsPerSecond >= 500e6 {
+		return 32 << 10
+	}
+	return 16 << 10
+}
 
 // shaped is our end of a pipe whose other end is pumped to and from the real connection. Deadlines
 // are the pipe's.
@@ -139,8 +144,9 @@ func (l *line) take(n int) time.Time {
 
 // parcel is a block of bytes in transit.
 type parcel struct {
-	data []byte
-	due  time.Time
+	buf *[]byte
+	n   int
+	due time.Time
 }
 
 // pump copies bytes from one connection to another, delayed and in order. When either end closes, it delivers the rest
@@ -151,12 +157,12 @@ func (l *line) pump(to, from net.Conn) {
 	go func() {
 		defer close(queue)
 		for {
-			p := make([]byte, piece)
-			n, err := from.Read(p)
+			buf := frameBuffers.Get(l.shape.piece())
+			n, err := from.Read(*buf)
 			if n > 0 {
 				taken := l.take(n)
 				select {
-				case queue <- parcel{p[:n], taken.Add(l.shape.RTT / 2)}:
+				case queue <- parcel{buf, n, taken.Add(l.shape.RTT / 2)}:
 				case <-dead:
 					return
 				}
@@ -173,9 +179,10 @@ func (l *line) pump(to, from net.Conn) {
 		defer to.Close()
 		for p := range queue {
 			time.Sleep(time.Until(p.due))
-			if _, err := to.Write(p.data); err != nil {
+			if _, err := to.Write((*p.buf)[:p.n]); err != nil {
 				return
 			}
+			frameBuffers.Put(p.buf)
 		}
 	}()
 }
@@ -183,6 +190,6 @@ func (l *line) pump(to, from net.Conn) {
 // depth is the length of a connection's queue, in pieces: twice what the line holds, plus some for small ones.
 func (s Shape) depth() int {
 	const least, most = 256, 4096
-	line := int64(float64(s.BitsPerSecond) / 8 * s.RTT.Seconds() / piece)
+	line := int64(float64(s.BitsPerSecond) / 8 * s.RTT.Seconds() / float64(s.piece()))
 	return int(min(least+2*line, most))
 }

@@ -276,3 +276,15 @@ func (f osFile) Punch(off, n int64) error {
 
 // Fd implements File.
 func (f osFile) Fd() (uintptr, bool) { return f.File.Fd(), true }
+
+// StartSync asks the disk to begin writing a file's changes, so that a later Sync is short. It promises nothing, and
+// that Sync reports any error.
+func StartSync(f File) {
+	file, ok := f.(osFile)
+	if !ok {
+		return
+	}
+	if raw, err := file.SyscallConn(); err == nil { // unlike Fd, it is safe beside a Close
+		raw.Control(func(fd uintptr) { unix.SyncFileRange(int(fd), 0, 0, unix.SYNC_FILE_RANGE_WRITE) })
+	}
+}

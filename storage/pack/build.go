@@ -1,6 +1,10 @@
 package pack
 
-import "github.com/spokefs/spokefs/storage"
+import (
+	"slices"
+
+	"github.com/spokefs/spokefs/storage"
+)
 
 // Builder builds a pack object. Chunks come first and manifest nodes after them, each in the order in which they were
 // added. So a node follows its children, neighbours stay together, and one read gets all nodes of a pack. The zero
@@ -25,6 +29,14 @@ func (b *Builder) Add(e Entry, data []byte) {
 	}
 	e.Off = uint32(len(b.body))
 	b.chunks, b.body = append(b.chunks, e), append(b.body, data...)
+}
+
+// reserve makes room for blobs of n bytes in all, and for their index.
+func (b *Builder) reserve(n, blobs int) {
+	if b.body == nil {
+		b.body = appendHead(nil)
+	}
+	b.body = slices.Grow(b.body, n+len(b.tail)+(b.Len()+blobs)*entryLen+footLen)
 }
 
 // Len returns the number of blobs.

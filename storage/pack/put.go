@@ -25,6 +25,8 @@ type batch struct {
 	refused map[storage.Ref]bool            // manifest nodes that the index refused
 }
 
+func newBatch() *batch { return &batch{full: make(chan struct{}), done: make(chan struct{})} }
+
 // Put implements storage.Blobs for the hub itself.
 func (s *Store) Put(ctx context.Context, c storage.Class, blobs []storage.Blob) error {
 	return s.PutFor(ctx, c, Owner{}, blobs)
@@ -41,6 +43,9 @@ func (s *Store) PutFor(ctx context.Context, _ storage.Class, owner Owner, blobs 
 	entries, err := s.check(ctx, owner, blobs)
 	if err != nil {
 		return err
+	}
+	if s.fillsPack(entries, blobs) {
+		return s.putAlone(ctx, entries, blobs)
 	}
 	var mine []*batch
 	for i := 0; i < len(blobs); {
@@ -80,7 +85,52 @@ func (s *Store) PutFor(ctx context.Context, _ storage.Class, owner Owner, blobs 
 	return s.wait(ctx, mine, blobs)
 }
 
-// opened returns the open pack, or opens one once fewer than Writers+1 are unfinished.
+// fillsPack reports whether the blobs fit into one pack and take at least three quarters of it.
+func (s *Store) fillsPack(entries []Entry, blobs []storage.Blob) bool {
+	children := 0
+	for i := range entries {
+		children += len(entries[i].Children)
+	}
+	size := sizeOf(blobs)
+	return 4*size >= 3*s.cfg.Target && size+headLen <= s.cfg.Target && len(blobs) <= s.cfg.MaxEntries && children <= s.cfg.MaxChildren
+}
+
+func sizeOf(blobs []storage.Blob) (n int) {
+	for i := range blobs {
+		n += len(blobs[i].Data)
+	}
+	return n
+}
+
+// putAlone writes blobs as a pack of their own. That keeps a file's chunks together when several files are uploaded
+// at once, and copies them outside the lock.
+func (s *Store) putAlone(ctx context.Context, entries []Entry, blobs []storage.Blob) error {
+	if err := s.takeSlot(ctx); err != nil {
+		return err
+	}
+	b := newBatch()
+	b.reserve(sizeOf(blobs), len(blobs))
+	for i := range blobs {
+		b.Add(entries[i], blobs[i].Data)
+	}
+	close(b.full)
+	s.queue <- b
+	return s.wait(ctx, []*batch{b}, blobs)
+}
+
+// takeSlot waits until fewer than Writers+1 packs are unfinished.
+func (s *Store) takeSlot(ctx context.Context) error {
+	select {
+	case s.slots <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-s.ended:
+		return errEnded
+	}
+}
+
+// opened returns the open pack, or opens one.
 func (s *Store) opened(ctx context.Context) (*batch, error) {
 	s.mu.Lock()
 	b := s.open
@@ -88,12 +138,8 @@ func (s *Store) opened(ctx context.Context) (*batch, error) {
 	if b != nil {
 		return b, nil
 	}
-	select {
-	case s.slots <- struct{}{}:
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	case <-s.ended:
-		return nil, errEnded
+	if err := s.takeSlot(ctx); err != nil {
+		return nil, err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -101,7 +147,7 @@ func (s *Store) opened(ctx context.Context) (*batch, error) {
 		<-s.slots
 		return s.open, nil
 	}
-	s.open = &batch{full: make(chan struct{}), done: make(chan struct{})}
+	s.open = newBatch()
 	s.queue <- s.open // never blocks: it has room for every slot
 	return s.open, nil
 }
@@ -116,6 +162,7 @@ func (s *Store) add(b *batch, entries []Entry, blobs []storage.Blob) (n int) {
 	if s.open != b {
 		return 0
 	}
+	b.reserve(min(sizeOf(blobs), max(s.cfg.Target-b.Size(), 0)), len(blobs))
 	for n = range entries {
 		e, data := entries[n], blobs[n].Data
 		if b.Len() > 0 && (b.Len() == s.cfg.MaxEntries || b.children+len(e.Children) > s.cfg.MaxChildren ||

@@ -9,7 +9,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/md5"
-	"encoding/base64"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -64,11 +63,12 @@ const maxBackoff = 250 * time.Millisecond
 
 // Bucket implements storage.Bucket.
 type Bucket struct {
-	cfg    Config
-	client *s3.Client
-	region atomic.Pointer[string]
-	found  *sdkCredentials // used if cfg names no credentials
-	public atomic.Bool     // no credentials were found, and Source has succeeded without
+	cfg      Config
+	client   *s3.Client
+	region   atomic.Pointer[string]
+	found    *sdkCredentials // used if cfg names no credentials
+	public   atomic.Bool     // no credentials were found, and Source has succeeded without
+	needsMD5 atomic.Bool     // the store does not verify CRC32C
 }
 
 // New returns the bucket. It makes no request.
@@ -135,26 +135,21 @@ func (b *Bucket) Put(ctx context.Context, key string, body []byte) error {
 	if err != nil {
 		return err
 	}
-	sum := md5.Sum(body) // the one checksum that every store verifies
-	in := &s3.PutObjectInput{
+	in := s3.PutObjectInput{
 		Bucket: &b.cfg.Bucket, Key: k, IfNoneMatch: aws.String("*"),
-		ContentLength: aws.Int64(int64(len(body))), ContentMD5: aws.String(base64.StdEncoding.EncodeToString(sum[:])),
+		ContentLength:        aws.Int64(int64(len(body))),
 		ServerSideEncryption: types.ServerSideEncryption(b.cfg.SSE),
 	}
 	if b.cfg.SSEKey != "" {
 		in.SSEKMSKeyId = &b.cfg.SSEKey
 	}
-	_, err = request(b, func(o option) (*s3.PutObjectOutput, error) {
-		in.Body = bytes.NewReader(body)
-		return b.client.PutObject(ctx, in, o)
-	})
-	if err = b.wrap("put", key, err); errors.Is(err, storage.ErrExist) {
+	if err = b.wrap("put", key, b.putChecked(ctx, key, in, body)); errors.Is(err, storage.ErrExist) {
 		return b.compare(ctx, key, body, err)
 	}
 	return err
 }
 
-// compare lets a repeated PUT succeed if the existing object has the same content.
+// compare returns nil if the stored object has the given content, and otherwise taken.
 func (b *Bucket) compare(ctx context.Context, key string, body []byte, taken error) error {
 	k, _ := b.key(key)
 	head, err := b.head(ctx, k)

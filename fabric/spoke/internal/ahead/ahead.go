@@ -27,6 +27,10 @@ type Metadata interface {
 // holdScore is the eviction score of held chunks.
 const holdScore = 2
 
+// manifestLead is how far beyond a read-ahead a manifest is fetched at most, which takes about 200 kB. Later
+// read-aheads then need one round trip instead of two.
+const manifestLead = 256 << 20
+
 // Source implements engine.Source.
 type Source struct {
 	Metadata
@@ -75,6 +79,10 @@ func (s *Source) Fetch(ctx context.Context, urgent bool, ranges []engine.Range) 
 	}
 	if err := s.content.FetchManifests(ctx, class, parts); err != nil {
 		return engine.Result{}, err
+	}
+	if last := parts[len(parts)-1]; urgent && last.Off+last.Len < last.Content.Size && !last.Content.Root.IsZero() {
+		last.Off, last.Len = last.Off+last.Len, min(64*(last.Off+last.Len), manifestLead)
+		s.content.WarmManifest(class, last)
 	}
 	res := engine.Result{Bytes: make([]int64, len(ranges))}
 	var refs, shared []storage.Ref

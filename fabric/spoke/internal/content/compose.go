@@ -15,9 +15,9 @@ type Composer struct {
 	tree *manifest.Builder
 }
 
-// Compose returns an empty Composer that stores new blobs with put.
+// Compose returns an empty Composer that stores new blobs with put. It must be closed.
 func (s *Store) Compose(ctx context.Context, put Putter) *Composer {
-	return &Composer{chunker{s: s, ctx: ctx, v: &Version{}, src: s.source(ctx), store: put}, manifest.NewBuilder(s.hasher)}
+	return &Composer{chunker{s: s, ctx: ctx, v: &Version{}, src: s.source(ctx), out: s.newSender(ctx, put, nil)}, manifest.NewBuilder(s.hasher)}
 }
 
 // Add appends n bytes at off of a file's content. Inline bytes become a chunk.
@@ -28,7 +28,7 @@ func (c *Composer) Add(content *namespace.Content, off, n int64) error {
 	if content.Inline != nil {
 		blob := c.s.hasher.Seal(storage.Chunk, content.Inline[off:off+n], nil)
 		blob.Data = slices.Clone(blob.Data)
-		if err := c.add(blob); err != nil {
+		if err := c.out.add(blob); err != nil {
 			return err
 		}
 		return c.tree.Add(blob.Ref, 0, n)
@@ -53,21 +53,19 @@ func (c *Composer) Add(content *namespace.Content, off, n int64) error {
 // Finish completes the manifest and uploads its nodes.
 func (c *Composer) Finish() (namespace.Content, error) {
 	tree := c.tree.Done()
-	for _, n := range tree.Nodes {
-		if err := c.add(n); err != nil {
-			return namespace.Content{}, err
-		}
-	}
-	if err := c.send(true); err != nil {
+	if err := c.out.finish(tree.Nodes); err != nil {
 		return namespace.Content{}, err
 	}
 	return namespace.Content{Size: tree.Size, Used: tree.Used, Root: tree.Root}, nil
 }
 
+// Close ends the uploads that are still running.
+func (c *Composer) Close() { c.out.close() }
+
 // copyUp adds part of an imported file by copying its bytes. No stored manifest node may name the chunks of
 // such a file, because they can vanish with their source.
 func (c *Composer) copyUp(content *namespace.Content, off, n int64) error {
-	part := chunker{s: c.s, ctx: c.ctx, v: &Version{Base: *content, Size: off + n}, src: c.src, all: true, store: c.store}
+	part := chunker{s: c.s, ctx: c.ctx, v: &Version{Base: *content, Size: off + n}, src: c.src, all: true, out: c.out}
 	if _, err := part.region(off); err != nil {
 		return err
 	}
@@ -76,5 +74,5 @@ func (c *Composer) copyUp(content *namespace.Content, off, n int64) error {
 			return err
 		}
 	}
-	return part.send(false)
+	return nil
 }

@@ -1,6 +1,7 @@
 package content
 
 import (
+	"slices"
 	"sort"
 
 	"github.com/spokefs/spokefs/cache/journal"
@@ -70,6 +71,19 @@ func (o *Overlay) Put(p Piece) {
 	}
 	copy(old[i:], mid)
 	*o = old
+}
+
+// after returns the first piece that ends after off, or nil.
+func (o Overlay) after(off int64) *Piece {
+	if i := sort.Search(len(o), func(i int) bool { return o[i].End() > off }); i < len(o) {
+		return &o[i]
+	}
+	return nil
+}
+
+// ChangedBefore reports whether a piece newer than seq begins before off.
+func (o Overlay) ChangedBefore(off int64, seq uint64) bool {
+	return slices.ContainsFunc(o, func(p Piece) bool { return p.Seq > seq && p.Off < off })
 }
 
 // DropThrough drops the pieces up to and including seq, which are in the published content.

@@ -99,3 +99,25 @@ func (s *Store) FetchManifests(ctx context.Context, class storage.Class, ranges 
 	}
 	return nil
 }
+
+// WarmManifest starts to fetch the manifest nodes of a range whose parents are cached, and does not wait for them.
+func (s *Store) WarmManifest(class storage.Class, r Range) {
+	var missing []storage.Ref
+	var visit func(ref storage.Ref, off, end int64, depth int)
+	visit = func(ref storage.Ref, off, end int64, depth int) {
+		node, err := s.localNode(ref)
+		if err != nil {
+			missing = append(missing, ref)
+			return
+		}
+		for i, at := 0, int64(0); node.Level() > 0 && depth < manifest.MaxLevel && i < node.Len() && at < end; i++ {
+			child := node.Item(i)
+			if at+child.Len > off && !child.Ref.IsZero() {
+				visit(child.Ref, off-at, end-at, depth+1)
+			}
+			at += child.Len
+		}
+	}
+	visit(r.Content.Root, r.Off, r.Off+r.Len, 0)
+	s.cache.Warm(missing, class)
+}

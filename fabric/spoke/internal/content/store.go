@@ -4,6 +4,7 @@
 package content
 
 import (
+	"runtime"
 	"sync/atomic"
 
 	"github.com/spokefs/spokefs/cache"
@@ -14,9 +15,10 @@ import (
 
 // Config holds a Store's parameters.
 type Config struct {
-	Chunking    chunk.Params
-	UploadBatch int // stored bytes that are chunked before they are uploaded
-	Nodes       int // bytes of decoded manifest nodes kept in memory
+	Chunking     chunk.Params
+	UploadBatch  int   // stored bytes that are chunked before they are uploaded
+	UploadWindow int64 // stored bytes in flight from which on each file waits for its own batches
+	Nodes        int   // bytes of decoded manifest nodes kept in memory
 }
 
 // Store gives access to the content of one namespace. Calls may overlap.
@@ -26,11 +28,14 @@ type Store struct {
 	cache   *cache.Store
 	journal *journal.Journal
 	nodes   nodeCache
+
+	sealers   chan struct{} // semaphore for blocks that are being hashed and compressed
+	uploading atomic.Int64  // stored bytes of the batches in flight
 }
 
 // New returns a Store.
 func New(cfg Config, h *chunk.Hasher, c *cache.Store, j *journal.Journal) *Store {
-	return &Store{cfg: cfg, hasher: h, cache: c, journal: j, nodes: nodeCache{limit: cfg.Nodes}}
+	return &Store{cfg: cfg, hasher: h, cache: c, journal: j, nodes: nodeCache{limit: cfg.Nodes}, sealers: make(chan struct{}, runtime.GOMAXPROCS(0))}
 }
 
 // Version is the content of a file at one moment: the published base under the writes made since.
@@ -40,4 +45,7 @@ type Version struct {
 	Size  int64
 	Whole bool          // upload the base too, because the hub may not have it
 	Sent  *atomic.Int64 // counts the bytes uploaded; may be nil
+	// Grow, if not nil, is called when an upload nears the end. It may replace Over and Size with those of a later
+	// version whose first cut bytes are the same. It reports whether a later call could still do so.
+	Grow func(cut int64) bool
 }

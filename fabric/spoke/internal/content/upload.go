@@ -3,15 +3,17 @@ package content
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/manifest"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/chunk"
 )
 
-// Putter makes blobs durable at the hub. last reports whether they are the last blobs of a file.
-type Putter func(ctx context.Context, blobs []storage.Blob, last bool) error
+// An upload is a pipeline. The caller's goroutine reads and cuts blocks (this file), all cores hash and compress them
+// (seal.go), and several batches travel at once (send.go).
 
 // Upload turns a version into content that can be published: inline if it is small, otherwise chunks and
 // manifest nodes stored at the hub.
@@ -28,9 +30,10 @@ func (s *Store) Upload(ctx context.Context, v *Version, store Putter) (namespace
 	return c, err
 }
 
-// chunks uploads what of a version is not in its base, or all of it.
+// chunks uploads the parts of a version that are not in its base, or all of it.
 func (s *Store) chunks(ctx context.Context, v *Version, store Putter, all bool) (namespace.Content, error) {
-	c := chunker{s: s, ctx: ctx, v: v, src: s.source(ctx), all: all, store: store}
+	c := chunker{s: s, ctx: ctx, v: v, src: s.source(ctx), all: all, out: s.newSender(ctx, store, v.Sent)}
+	defer c.out.close()
 	base := v.Base
 	if all {
 		base = namespace.Content{}
@@ -47,28 +50,24 @@ func (s *Store) chunks(ctx context.Context, v *Version, store Putter, all bool) 
 		if err != nil {
 			return namespace.Content{}, err
 		}
-		s.cache.Add(n.Ref, storage.Node, raw) // like its chunks: what was written here is read without the hub
-		if err := c.add(n); err != nil {
-			return namespace.Content{}, err
-		}
+		s.cache.Add(n.Ref, storage.Node, raw)
 	}
-	if err := c.send(true); err != nil {
+	if err := c.out.finish(tree.Nodes); err != nil {
 		return namespace.Content{}, err
 	}
 	return namespace.Content{Size: tree.Size, Used: tree.Used, Root: tree.Root}, nil
 }
 
-// chunker cuts the changed parts of a version into chunks and uploads them in batches.
+// chunker cuts the changed parts of a version into chunks.
 type chunker struct {
 	s       *Store
 	ctx     context.Context
 	v       *Version
 	src     manifest.Source
 	all     bool // nothing of the base can stay
-	store   Putter
+	out     *sender
+	sealing []*block // oldest first
 	extents []manifest.Extent
-	batch   []storage.Blob
-	bytes   int
 }
 
 // run cuts each dirty range, from the start of the chunk that it is in to where the cuts meet
@@ -78,11 +77,10 @@ func (c *chunker) run() error {
 		_, err := c.region(0)
 		return err
 	}
-	at := int64(0)
-	for i := range c.v.Over {
-		p := &c.v.Over[i]
-		if p.End() <= at || p.Off >= c.v.Size {
-			continue
+	for at := int64(0); at < c.v.Size; {
+		p := c.v.Over.after(at)
+		if p == nil || p.Off >= c.v.Size {
+			break
 		}
 		start, err := c.chunkStart(max(p.Off, at))
 		if err != nil {
@@ -127,72 +125,122 @@ func (c *chunker) boundary(off int64) (bool, error) {
 
 // clean says whether the overlay has nothing between off and the next chunk's possible end.
 func (c *chunker) clean(off int64) bool {
-	for i := range c.v.Over {
-		p := &c.v.Over[i]
-		if p.End() > off {
-			return p.Off > off+int64(c.s.cfg.Chunking.Max) || p.Off >= c.v.Size
-		}
-	}
-	return true
+	p := c.v.Over.after(off)
+	return p == nil || p.Off > off+int64(c.s.cfg.Chunking.Max) || p.Off >= c.v.Size
 }
 
 // holeMin is the least hole that is kept as one, in bytes; shorter ones are zeros in a chunk.
 const holeMin = 64 << 10
 
-// region cuts from off on and gives the place where the base is good again, or the end.
+// maxBlock is the size of a block in bytes, unless chunks are larger. Much larger ones would not stay in the CPU's cache.
+const maxBlock = 1 << 20
+
+// region cuts from off on, and returns where the base is good again, or the end.
 func (c *chunker) region(off int64) (int64, error) {
+	defer c.abandon()
 	cutter := c.s.hasher.Cutter(c.s.cfg.Chunking)
-	max := int64(c.s.cfg.Chunking.Max)
-	buf := make([]byte, 0, min(max, c.v.Size))
-	start := off // of buf
-	for {
-		if len(buf) == 0 {
-			if n := c.hole(start); n >= holeMin {
-				c.extents = append(c.extents, manifest.Extent{Off: start, Len: n})
-				start += n
-				cutter.Reset()
-			}
-			if start >= c.v.Size {
-				return c.v.Size, nil
-			}
-		}
-		want := min(max, c.v.Size-start) - int64(len(buf))
-		if n := c.data(start+int64(len(buf)), want); n < want {
-			want = n
-		}
-		if want > 0 {
-			at := len(buf)
-			buf = buf[:int64(at)+want]
-			if err := c.s.Read(c.ctx, c.v, buf[at:], start+int64(at), storage.Upload, nil); err != nil {
+	for ended := false; !ended; {
+		c.grow(off)
+		if n := c.hole(off); n >= holeMin {
+			if err := c.collect(0); err != nil {
 				return 0, err
 			}
+			c.extents = append(c.extents, manifest.Extent{Off: off, Len: n})
+			off += n
 		}
-		cutter.Reset()
-		n, _ := cutter.Next(buf)
-		if err := c.chunk(start, buf[:n]); err != nil {
+		if off >= c.v.Size {
+			break
+		}
+		b, err := c.read(off)
+		if err != nil {
 			return 0, err
 		}
-		start += int64(n)
-		buf = buf[:copy(buf, buf[n:])]
-		if start >= c.v.Size {
-			return c.v.Size, nil
+		if off, ended, err = c.cut(b, cutter); err != nil {
+			return 0, err
 		}
-		if !c.all && c.clean(start) {
-			good, err := c.boundary(start)
-			if err != nil {
-				return 0, err
-			}
-			if good {
-				return start, nil
-			}
+		if c.sealing = append(c.sealing, b); ended {
+			c.s.seal(b)
+		} else {
+			c.s.sealInBackground(b)
 		}
+		if err := c.collect(cap(c.s.sealers)); err != nil {
+			return 0, err
+		}
+	}
+	return min(off, c.v.Size), c.collect(0)
+}
+
+// growMargin is how far before its end a version tries to grow. Writes over NFS arrive a little out of order, and the
+// version can grow only as long as none of them falls into what has been cut.
+const growMargin = 16 << 20
+
+// growWait is how long an upload that has caught up with the writer waits for more.
+const growWait = 20 * time.Millisecond
+
+// grow lets the version grow if off is near its end. While earlier batches keep the link busy, it costs nothing to wait
+// for the writer.
+func (c *chunker) grow(off int64) {
+	if c.v.Grow == nil || c.v.Size-off >= growMargin {
+		return
+	}
+	if later := c.v.Grow(off); later && c.v.Size-off <= c.blockSize() && c.s.uploading.Load() > 0 {
+		time.Sleep(growWait)
+		c.v.Grow(off)
 	}
 }
 
-// data is how far from off there is no hole worth keeping, want at the most.
+func (c *chunker) blockSize() int64 { return max(maxBlock, 4*int64(c.s.cfg.Chunking.Max)) }
+
+// read reads the next block. It ends at a hole, and soon after the dirty range.
+func (c *chunker) read(off int64) (*block, error) {
+	n := min(c.blockSize(), c.v.Size-off)
+	if !c.all {
+		n = min(n, c.dirtyEnd(off, n)-off+int64(c.s.cfg.Chunking.Max))
+	}
+	n = c.data(off, n)
+	b := &block{off: off, buf: getBuffer(int(n))}
+	return b, c.s.Read(c.ctx, c.v, *b.buf, off, storage.Upload, nil)
+}
+
+// dirtyEnd returns the end of the last write in n bytes at off, or off if there is none.
+func (c *chunker) dirtyEnd(off, n int64) int64 {
+	end := off
+	c.v.Over.Spans(off, off+n, func(sp Span) bool {
+		if sp.Piece != nil {
+			end = sp.Off + sp.Len
+		}
+		return true
+	})
+	return end
+}
+
+// cut finds the chunks of a block and returns the offset after the last. Bytes beyond it belong to the next block.
+// ended reports that the region ends there.
+func (c *chunker) cut(b *block, cutter *chunk.Cutter) (off int64, ended bool, err error) {
+	off = b.off
+	for rest := *b.buf; len(rest) > 0; {
+		cutter.Reset()
+		n, whole := cutter.Next(rest)
+		if end := off + int64(n); !whole && end < c.v.Size && c.hole(end) < holeMin {
+			break
+		}
+		b.chunks, rest, off = append(b.chunks, rest[:n]), rest[n:], off+int64(n)
+		if off >= c.v.Size {
+			return off, true, nil
+		}
+		if !c.all && c.clean(off) {
+			if ended, err = c.boundary(off); ended || err != nil {
+				return off, ended, err
+			}
+		}
+	}
+	return off, false, nil
+}
+
+// data returns how many bytes from off come before a hole that is worth keeping, and at most want.
 func (c *chunker) data(off, want int64) int64 {
 	const step = 256 << 10
-	for at := off; at < off+want; at += step {
+	for at := off + step; at < off+want; at += step {
 		if c.hole(at) >= holeMin {
 			return at - off
 		}
@@ -200,36 +248,31 @@ func (c *chunker) data(off, want int64) int64 {
 	return want
 }
 
-// chunk takes one chunk: it is named now and uploaded with its batch.
-func (c *chunker) chunk(off int64, raw []byte) error {
-	b := c.s.hasher.Seal(storage.Chunk, raw, nil)
-	if b.Form == storage.Raw {
-		b.Data = append([]byte(nil), b.Data...)
+// collect passes sealed blocks on in order, until at most keep are left.
+func (c *chunker) collect(keep int) error {
+	for len(c.sealing) > keep {
+		b := c.sealing[0]
+		c.sealing[0], c.sealing = nil, c.sealing[1:]
+		b.wait()
+		off := b.off
+		for _, blob := range b.blobs {
+			c.extents = append(c.extents, manifest.Extent{Off: off, Len: int64(blob.Ref.Len), Ref: blob.Ref})
+			off += int64(blob.Ref.Len)
+			if err := c.out.add(blob); err != nil {
+				return err
+			}
+		}
+		if b.buf != nil {
+			c.out.recycle(b.buf)
+		}
 	}
-	c.s.cache.Add(b.Ref, storage.Chunk, raw)
-	c.extents = append(c.extents, manifest.Extent{Off: off, Len: int64(len(raw)), Ref: b.Ref})
-	return c.add(b)
+	return nil
 }
 
-func (c *chunker) add(b storage.Blob) error {
-	c.batch = append(c.batch, b)
-	c.bytes += len(b.Data)
-	if c.bytes < c.s.cfg.UploadBatch && len(c.batch) < storage.MaxBatch {
-		return nil
+// abandon waits for the blocks that a failure has left, because the cache may be closed next.
+func (c *chunker) abandon() {
+	for _, b := range c.sealing {
+		b.wait()
 	}
-	return c.send(false)
-}
-
-// send uploads a batch.
-func (c *chunker) send(last bool) error {
-	if len(c.batch) == 0 {
-		return nil
-	}
-	batch, bytes := c.batch, c.bytes
-	c.batch, c.bytes = nil, 0
-	err := c.store(c.ctx, batch, last)
-	if err == nil && c.v.Sent != nil {
-		c.v.Sent.Add(int64(bytes))
-	}
-	return err
+	c.sealing = nil
 }

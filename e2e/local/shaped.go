@@ -1,0 +1,83 @@
+package local
+
+import (
+	"context"
+	"net"
+	"sync"
+	"testing"
+"time"
+
+	"github.com/spokefs/spokefs/fabric/identity"
+	"github.com/spokefs/spokefs/fabric/spoke"
+	"github.com/spokefs/spokefs/fabric/wire"
+	"github.com/spokefs/spokefs/storage/disk"
+)
+
+// ParseShape parses a link such as "40ms,200mbit", for tests that may not import package wire.
+func ParseShape(t testing.TB, s string) wire.Shape {
+	shape, err := wire.ParseShape(s)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return shape
+}
+
+// Shaped starts a spoke that reaches the hub by gRPC and TLS over a simulated link, with a cache of the given size. It
+// uses no sockets, so in a testing/synctest bubble transfers take exactly as long as the link and the protocol make them.
+func (h *Hub) Shaped(name string, cfg spoke.Config, shape wire.Shape, cacheBytes int64) *Spoke {
+	h.t.Helper()
+	l := &pipeListener{conns: make(chan net.Conn), closed: make(chan struct{})}
+	h.serveOn(l)
+	token, err := identity.NewToken("hub:1", name, h.ca.Pin())
+	h.must(err)
+	id, err := wire.Join(h.ctx, wire.Config{Dialer: l.dial}, token, "n1")
+	h.must(err)
+	link := wire.Config{Dialer: shape.Dialer(l.dial)}
+	r := &wired{dialer: func() (*wire.Client, error) { return wire.Dial(link, identity.ClientTLS(id), token.Hub) }}
+	h.must(r.dial())
+	h.t.Cleanup(func() {
+r.cut()
+time.Sleep(2*shape.RTT) // the link delivers what is still on its way
+})
+	dir, err := disk.OS(h.t.TempDir())
+	h.must(err)
+	return h.startSpoke(&Spoke{hub: h, cfg: cfg, dir: dir, connector: r, cacheBytes: cacheBytes})
+}
+
+// pipeListener accepts connections within this process.
+type pipeListener struct {
+	conns  chan net.Conn
+	closed chan struct{}
+	once   sync.Once
+}
+
+func (l *pipeListener) dial(ctx context.Context, _ string) (net.Conn, error) {
+	near, far := net.Pipe()
+	select {
+	case l.conns <- far:
+		return near, nil
+	case <-l.closed:
+		return nil, net.ErrClosed
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// Accept implements net.Listener.
+func (l *pipeListener) Accept() (net.Conn, error) {
+	select {
+	case c := <-l.conns:
+		return c, nil
+	case <-l.closed:
+		return nil, net.ErrClosed
+	}
+}
+
+// Close implements net.Listener.
+func (l *pipeListener) Close() error {
+	l.once.Do(func() { close(l.closed) })
+	return nil
+}
+
+// Addr implements net.Listener.
+func (l *pipeListener) Addr() net.Addr { return &net.TCPAddr{} }

@@ -1,0 +1,89 @@
+package content
+
+import (
+	"bytes"
+	"math/bits"
+	"sync"
+
+	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/chunk"
+)
+
+// block is consecutive chunks of a file in one buffer: the unit in which they are hashed and compressed.
+type block struct {
+	off    int64
+	buf    *[]byte // nil once no blob points into it
+	chunks [][]byte
+	blobs  []storage.Blob // one per chunk, set by seal
+	sealed chan struct{}  // nil if it was sealed at once
+}
+
+// sealInBackground starts seal on another core. It waits while all cores are sealing.
+func (s *Store) sealInBackground(b *block) {
+	b.sealed = make(chan struct{})
+	s.sealers <- struct{}{}
+	go func() {
+		defer close(b.sealed)
+		s.seal(b)
+		<-s.sealers
+	}()
+}
+
+func (b *block) wait() {
+	if b.sealed != nil {
+		<-b.sealed
+	}
+}
+
+// seal turns a block's chunks into blobs, and caches them so that this node reads its own writes without the hub.
+func (s *Store) seal(b *block) {
+	scratch := getBuffer(2 * int(s.cfg.Chunking.Max))
+	defer putBuffers(scratch)
+	b.blobs = make([]storage.Blob, len(b.chunks))
+	rawBytes := 0
+	for i, raw := range b.chunks {
+		// A sample cannot see repeats of random bytes, so it is trusted only after a chunk that did not compress.
+		if i > 0 && b.blobs[i-1].Form == storage.Raw && chunk.LooksRandom(raw) {
+			b.blobs[i] = storage.Blob{Ref: s.hasher.Chunk(raw), Kind: storage.Chunk, Form: storage.Raw, Data: raw}
+		} else {
+			b.blobs[i] = s.hasher.Seal(storage.Chunk, raw, (*scratch)[:0])
+		}
+		if b.blobs[i].Form == storage.Raw {
+			rawBytes += len(raw)
+		} else {
+			b.blobs[i].Data = bytes.Clone(b.blobs[i].Data)
+		}
+		s.cache.Add(b.blobs[i].Ref, storage.Chunk, raw)
+	}
+	if 4*rawBytes >= 3*cap(*b.buf) {
+		return
+	}
+	// Batches are limited by their stored bytes, so they must not hold on to buffers that are mostly unused.
+	for i := range b.blobs {
+		if b.blobs[i].Form == storage.Raw {
+			b.blobs[i].Data = bytes.Clone(b.blobs[i].Data)
+		}
+	}
+	putBuffers(b.buf)
+	b.buf = nil
+}
+
+// buffers holds unused buffers by the logarithm of their capacity.
+var buffers [bits.UintSize]sync.Pool
+
+// getBuffer returns n bytes with any content.
+func getBuffer(n int) *[]byte {
+	class := bits.Len(uint(max(n, 1) - 1))
+	buf, _ := buffers[class].Get().(*[]byte)
+	if buf == nil {
+		buf = new(make([]byte, 1<<class))
+	}
+	*buf = (*buf)[:n]
+	return buf
+}
+
+func putBuffers(list ...*[]byte) {
+	for _, buf := range list {
+		buffers[bits.Len(uint(cap(*buf)-1))].Put(buf)
+	}
+}

@@ -1,0 +1,100 @@
+package spoke_test
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strconv"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/spokefs/spokefs/e2e/local"
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/spoke"
+)
+
+// clientRate is how fast the client writes and reads, in bytes per second. Computing takes no simulated time.
+const clientRate = 1e9
+
+// TestOneFileFillsALongLink runs the real protocol in simulated time, so the result does not depend on the machine.
+// `make link` runs it with a faster link and a larger file.
+func TestOneFileFillsALongLink(t *testing.T) {
+	if testing.Short() {
+		t.Skip("moves hundreds of megabytes")
+	}
+	shape := local.ParseShape(t, cmp.Or(os.Getenv("SPOKEFS_LINK"), "150ms,100mbit"))
+	size := must[int64](t)(strconv.ParseInt(cmp.Or(os.Getenv("SPOKEFS_MIB"), "256"), 10, 64)) << 20
+	synctest.Test(t, func(t *testing.T) {
+		h := local.NewHub(t)
+		h.Bucket.Latency = 50 * time.Millisecond
+		buf, want := make([]byte, 1<<20), make([]byte, 1<<20)
+		// measure opens the file at a new spoke, and calls step for each MiB.
+		measure := func(name string, open func(fabric.FS) fabric.File, step func(fabric.File, int64)) {
+			fs := h.Shaped(name, spoke.Config{}, shape, 2*size+1<<30).Portal("main").As(fabric.Root())
+			f, noise := open(fs), rand.NewChaCha8([32]byte{})
+			stop := timeLookups(t, fs)
+			began := time.Now()
+			for off := int64(0); off < size; off += int64(len(want)) {
+				noise.Read(want)
+				step(f, off)
+				time.Sleep(time.Duration(len(want)) * time.Second / clientRate)
+			}
+			if err := cmp.Or(f.Sync(t.Context()), f.Close(t.Context())); err != nil {
+				t.Fatal(err)
+			}
+			share, slowest := float64(size)*8/time.Since(began).Seconds()/float64(shape.BitsPerSecond), stop()
+			t.Logf("%s over %v: %.3f of the link; the slowest lookup meanwhile took %v", name, shape, share, slowest)
+			if share < 0.9 || slowest > shape.RTT+20*time.Millisecond {
+				t.Error("want 0.9 of the link, and lookups within a round trip and 20 ms")
+			}
+		}
+		var file fabric.Attr
+		measure("written", func(fs fabric.FS) fabric.File {
+			file.Ino = makeFile(t, fs, "large", "")
+			return must[fabric.File](t)(fs.Open(t.Context(), file.Ino, fabric.OpenWrite))
+		}, func(f fabric.File, off int64) {
+			if _, _, err := f.WriteAt(t.Context(), want, off); err != nil {
+				t.Fatal(err)
+			}
+		})
+		measure("read", func(fs fabric.FS) fabric.File {
+			file = must[fabric.Attr](t)(fs.Lookup(t.Context(), fabric.RootIno, "large"))
+			return must[fabric.File](t)(fs.Open(t.Context(), file.Ino, fabric.OpenRead))
+		}, func(f fabric.File, off int64) {
+			if n, err := f.ReadAt(t.Context(), buf, off); err != nil || !bytes.Equal(buf[:n], want) {
+				t.Fatalf("at %d: %d bytes, %v", off, n, err)
+			}
+		})
+	})
+}
+
+// timeLookups looks up missing names at the hub until stop is called, which returns the longest time that one took.
+func timeLookups(t *testing.T, fs fabric.FS) (stop func() time.Duration) {
+	var times []time.Duration
+	var wg sync.WaitGroup
+	ended := make(chan struct{})
+	wg.Go(func() {
+		for {
+			began := time.Now()
+			if _, err := fs.Lookup(t.Context(), fabric.RootIno, fmt.Sprint("missing", len(times))); fabric.CodeOf(err) != fabric.NotExist {
+				t.Error(err)
+			}
+			times = append(times, time.Since(began))
+			select {
+			case <-ended:
+				return
+			case <-time.After(10 * time.Millisecond):
+			}
+		}
+	})
+	return func() time.Duration {
+		close(ended)
+		wg.Wait()
+		return slices.Max(times)
+	}
+}

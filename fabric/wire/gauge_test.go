@@ -1,0 +1,87 @@
+package wire
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// Each round moves what the link or the connections allow, whichever is less.
+func TestConnectionsFollowTheLink(t *testing.T) {
+	for _, c := range []struct {
+		bits        float64
+		rtt         time.Duration
+		window      int32
+		least, most int
+	}{
+		{200e6, 40 * time.Millisecond, 4 << 20, 1, 1},
+		{1e9, 150 * time.Millisecond, 4 << 20, 5, 10},
+		{100e9, 100 * time.Millisecond, 64 << 20, 25, 51},
+		{25e9, 100 * time.Microsecond, 4 << 20, 7, 13},
+	} {
+		var g linkGauge
+		now, conns, sent := time.Unix(1e9, 0), 1, 0.0
+		for range 20 {
+			g.noteCall(now, 3*c.rtt)
+			g.noteCall(now, c.rtt)
+			rtt, rate, _ := g.estimate(now, int64(sent), 0)
+			conns = connsFor(rate, rtt, c.window, 256)
+			sent += min(c.bits/8, float64(conns)*min(float64(c.window)/c.rtt.Seconds(), connRate)) / 2
+			now = now.Add(time.Second / 2)
+		}
+		if conns < c.least || conns > c.most {
+			t.Errorf("%+v: %d connections", c, conns)
+		}
+		if _, rate, _ := g.estimate(now.Add(time.Minute), int64(sent), 0); connsFor(rate, c.rtt, c.window, 256) != 1 {
+			t.Errorf("%+v: after a quiet minute the rate is %g", c, rate)
+		}
+	}
+}
+
+func TestUploadGate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := &uploadGate{conns: func() int { return 1 }}
+		type turn struct {
+			n           int
+			sent, leave func()
+		}
+		turns := make(chan turn, 8)
+		second, cancel := context.WithCancel(t.Context())
+		for n := range 6 {
+			ctx := t.Context()
+			if n == 1 {
+				ctx = second
+			}
+			go func() {
+				if sent, leave, err := g.enter(ctx); err == nil {
+					turns <- turn{n, sent, leave}
+				}
+			}()
+			synctest.Wait()
+		}
+		cancel()
+		next := func(want int) turn {
+			synctest.Wait()
+			if len(turns) != 1 {
+				t.Fatalf("%d Puts were admitted in place of number %d", len(turns), want)
+			}
+			got := <-turns
+			if got.n != want {
+				t.Fatalf("Put %d was admitted before %d", got.n, want)
+			}
+			return got
+		}
+		first := next(0)
+		synctest.Wait()
+		first.sent()
+		for _, n := range []int{2, 3, 4} {
+			next(n).sent()
+		}
+		if synctest.Wait(); len(turns) > 0 {
+			t.Fatal("a fifth Put was admitted while four wait for the hub")
+		}
+		first.leave()
+		next(5)
+	})
+}
