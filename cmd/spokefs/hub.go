@@ -19,6 +19,14 @@ type logging struct {
 	LogJSON  bool       `help:"Log as JSON."`
 }
 
+// loggerFor is logger for a node whose config file may ask for JSON too.
+func (l logging) loggerFor(cfg config.Config) *slog.Logger {
+	if l.LogJSON = l.LogJSON || cfg.Log.JSON; l.LogJSON {
+		slog.SetDefault(l.logger()) // for libraries that use package log
+	}
+	return l.logger()
+}
+
 func (l logging) logger() *slog.Logger {
 	o := &slog.HandlerOptions{Level: l.LogLevel}
 	if l.LogJSON {
@@ -88,7 +96,7 @@ func (c *hubRun) Run(ctx context.Context) error {
 			return err
 		}
 	}
-	return serve(ctx, cfg, c.Config, c.logger(), c.announce)
+	return serve(ctx, cfg, c.Config, c.loggerFor(cfg), c.announce)
 }
 
 // loadHub reads a config file that must be a hub's.

@@ -27,7 +27,8 @@ type cli struct {
 	Spoke     spokeCmd     `cmd:"" help:"Run, join and manage spokes."`
 	Mount     mountCmd     `cmd:"" help:"Mount a portal on this machine through its spoke."`
 	Umount    umountCmd    `cmd:"" aliases:"unmount" help:"Unmount a portal."`
-	Status    statusCmd    `cmd:"" help:"Show node status."`
+	Status    statusCmd    `cmd:"" help:"Show the state of a node or of the whole fabric, and what to do about each problem."`
+	Top       topCmd       `cmd:"" help:"Show a live view of throughput, cache hits, WAN traffic, jobs and hot paths."`
 	Namespace namespaceCmd `cmd:"" help:"Create and list namespaces."`
 	Portal    portalCmd    `cmd:"" help:"Create, list and remove portals: the subtrees that spokes export."`
 	Key       keyCmd       `cmd:"" help:"Create, list and remove S3 keys."`

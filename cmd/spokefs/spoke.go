@@ -59,7 +59,7 @@ func (c *spokeRun) Run(ctx context.Context) error {
 	if cfg.Spoke == nil || cfg.Hub != nil {
 		return fmt.Errorf("%s needs a [spoke] table and no [hub]", c.Config)
 	}
-	return serve(ctx, cfg, c.Config, c.logger(), c.announce)
+	return serve(ctx, cfg, c.Config, c.loggerFor(cfg), c.announce)
 }
 
 type spokeToken struct {

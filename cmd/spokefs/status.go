@@ -2,10 +2,8 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -15,37 +13,157 @@ import (
 
 type statusCmd struct {
 	target
-	JSON bool `help:"Print the full status as JSON."`
+	output
+	Check bool `help:"Exit with status 1 if there is a problem."`
+}
+
+// Help is shown by --help.
+func (statusCmd) Help() string {
+	return `At a hub node this shows the whole fabric: the hub's nodes, every spoke with its round trip and lag, the
+bucket and the last backup. At a spoke it shows that node. Each problem comes with what to do about it; with --json they
+are in "findings".
+
+  spokefs status --check > /dev/null || echo "spokefs needs attention"`
+}
+
+// fullStatus is a node's status with that of the fabric. Its findings are those of all nodes.
+type fullStatus struct {
+	admin.Status
+	Fabric  *admin.Fabric `json:"fabric,omitempty"`
+	Healthy bool          `json:"healthy"`
 }
 
 // Run implements the command.
 func (c *statusCmd) Run(ctx context.Context) error {
-	s, err := c.spokeNode().Status(ctx)
+	s, err := c.gather(ctx)
 	if err != nil {
 		return err
 	}
-	if c.JSON {
-		e := json.NewEncoder(os.Stdout)
-		e.SetIndent("", "  ")
-		return e.Encode(s)
+	if err := c.show(s, s.print); err != nil || s.Healthy || !c.Check {
+		return err
 	}
+	return fmt.Errorf("not healthy: %s", s.Findings[0].Summary)
+}
+
+func (c *statusCmd) gather(ctx context.Context) (s fullStatus, err error) {
+	if s.Status, err = c.spokeNode().Status(ctx); err != nil {
+		return s, err
+	}
+	hub := s.Status
+	if s.Link != nil { // 'spokefs up' runs a hub beside the spoke
+		if hub, err = c.node().Status(ctx); err != nil {
+			return s, err
+		}
+	}
+	if len(hub.Groups) > 0 {
+		all, err := c.node().Fabric(ctx)
+		if err != nil {
+			return s, err
+		}
+		findings := slices.Clone(all.Findings)
+		for _, own := range s.Findings { // the hub may not reach this spoke
+			if s.Link != nil && !slices.ContainsFunc(findings, func(f admin.Finding) bool { return f.Code == own.Code && f.Node == own.Node }) {
+				findings = append(findings, own)
+			}
+		}
+		s.Fabric, s.Findings = &all, findings
+	}
+	if s.Findings == nil {
+		s.Findings = findingsOfOlderNode(&s.Status)
+	}
+	s.Healthy = len(s.Findings) == 0
+	return s, nil
+}
+
+// findingsOfOlderNode returns the problems of a node from before findings existed, as during an upgrade.
+func findingsOfOlderNode(s *admin.Status) []admin.Finding {
+	problems := slices.Clone(s.Problems)
+	if s.Bucket.Fault != "" {
+		problems = append(problems, "bucket requests are failing: "+s.Bucket.Fault)
+	}
+	if s.Renewal != "" {
+		problems = append(problems, "certificate renewal is failing: "+s.Renewal)
+	}
+	return each(problems, func(p string) admin.Finding {
+		return admin.Finding{Severity: admin.Warning, Node: s.Node, Summary: p, Action: "See the node's log."}
+	})
+}
+
+// print puts the problems last, where they stay on the screen.
+func (s fullStatus) print() {
 	printf("%s %s, version %s, pid %d, up %v\n", s.Role, s.Node, s.Version, s.PID, s.Up.Round(time.Second))
 	for _, e := range s.Endpoints {
 		printf("  %-5s %s  %s\n", e.Protocol, e.Address, e.Note)
 	}
-	for _, problem := range s.Problems {
-		printLine("PROBLEM:", problem)
-	}
 	if len(s.Members) > 0 {
-		var nodes []string
-		for _, m := range s.Members {
-			nodes = append(nodes, m.Name+" "+m.State)
-		}
-		printLine("hub nodes:", strings.Join(nodes, ", "))
+		printLine("hub nodes:", strings.Join(each(s.Members, func(m admin.Member) string { return m.Name + " " + m.State }), ", "))
 	}
-	printVersions(&s)
+	printVersions(&s.Status)
+	printCaches(&s.Status)
+	printLink(&s.Status)
+	printLine()
+	printNamespaces(s.Namespaces)
+	if s.Fabric != nil {
+		printFabric(s.Fabric, s.Time)
+	}
+	printLine()
+	if s.Healthy {
+		printLine("no problems")
+	}
+	for _, f := range s.Findings {
+		printLine("PROBLEM:", f.Summary)
+		printLine("  where:", strings.TrimSpace(f.Node+" ("+strings.TrimSpace(f.Severity+" "+f.Code)+")"))
+		printLine("  to do:", f.Action)
+	}
+}
+
+// printVersions prints the cluster version and the state of the node's certificate.
+func printVersions(s *admin.Status) {
+	printf("cluster version %d; this node supports %v\n", s.Level, s.Speaks)
+	what := "certificate authority"
+	if s.Role == "spoke" {
+		what = "certificate"
+	}
+	printf("%s valid until %s\n", what, s.Expires.Local().Format(time.DateTime))
+}
+
+func printCaches(s *admin.Status) {
+	printf("cache %s of %s, %d hits, %d misses, %d corrupt\n", size(s.Cache.Bytes), size(s.Cache.Limit), s.Cache.Hits, s.Cache.Misses, s.Cache.Corrupt)
+	if c := s.HubCache; c != nil {
+		printf("hub cache %s of %s, %d hits, %d corrupt\n", size(c.Bytes), size(c.Limit), c.Hits, c.Corrupt)
+	}
+}
+
+func printLink(s *admin.Status) {
+	printf("wan   %s received, %s sent; clients read %s\n", size(s.Wan.Received), size(s.Wan.Sent), size(s.Wan.Asked))
+	l := s.Link
+	if l == nil {
+		return
+	}
+	printf("saved %s by the cache, %s by deduplication, %s by compression\n", size(l.Down.SavedByCache+l.Up.SavedByCache),
+		size(l.Down.SavedByDeduplication+l.Up.SavedByDeduplication), size(l.Down.SavedByCompression+l.Up.SavedByCompression))
+	if l.Down.Rate > 0 || l.Up.Rate > 0 || l.EgressLimit > 0 {
+		printf("limit %s down, %s up; egress today %s\n", rateLimit(l.Down.Rate), rateLimit(l.Up.Rate), egress(l.EgressToday, l.EgressLimit))
+	}
+}
+
+func rateLimit(bytesPerSecond int64) string {
+	if bytesPerSecond == 0 {
+		return "none"
+	}
+	return fmt.Sprintf("%g Mbit/s", float64(bytesPerSecond)*8/1e6)
+}
+
+func egress(used, limit int64) string {
+	if limit == 0 {
+		return size(used)
+	}
+	return size(used) + " of " + size(limit)
+}
+
+func printNamespaces(all []admin.Namespace) {
 	rows := [][]string{{"NAMESPACE", "STATE", "SESSIONS", "DIRTY", "PARKED", "BYTES", "FILES"}}
-	for _, n := range s.Namespaces {
+	for _, n := range all {
 		state := n.State
 		switch {
 		case n.Leading:
@@ -61,46 +179,50 @@ func (c *statusCmd) Run(ctx context.Context) error {
 		})
 	}
 	table(rows)
-	for _, n := range s.Namespaces {
+	for _, n := range all {
 		printWriteBack(&n)
 		for _, spoke := range slices.Sorted(maps.Keys(n.Added)) {
 			printf("%s: spoke %s has used %s of its grant\n", n.Name, spoke, size(n.Added[spoke]))
 		}
-		if n.Unconfirmed {
-			printf("%s was restored or rolled back: check it with 'spokefs fsck', then run 'spokefs hub confirm'\n", n.Name)
-		}
-		if n.Lost > 0 {
-			printf("%s: %d blobs are missing from the bucket; 'spokefs scrub --bad %[1]s' lists the affected files\n", n.Name, n.Lost)
-		}
 	}
-	printf("cache %s of %s, %d hits, %d misses, %d corrupt\n", size(s.Cache.Bytes), size(s.Cache.Limit), s.Cache.Hits, s.Cache.Misses, s.Cache.Corrupt)
-	if c := s.HubCache; c != nil {
-		printf("hub cache %s of %s, %d hits, %d corrupt\n", size(c.Bytes), size(c.Limit), c.Hits, c.Corrupt)
-	}
-	for _, d := range s.CacheDisks {
-		if d.Error != "" {
-			printf("cache directory %q is out of use: %q\n", d.Dir, d.Error)
-		}
-	}
-	if r := s.Bucket; r.All() > 0 {
-		printf("bucket %d PUT, %d GET, %d other requests\n", r.Puts, r.Gets, r.All()-r.Puts-r.Gets)
-	}
-	if s.Bucket.Fault != "" {
-		printLine("PROBLEM: bucket requests are failing:", s.Bucket.Fault)
-	}
-	printf("wan   %s received, %s sent; clients read %s\n", size(s.Wan.Received), size(s.Wan.Sent), size(s.Wan.Asked))
-	return nil
 }
 
-// printVersions prints the cluster version and the state of the node's certificate.
-func printVersions(s *admin.Status) {
-	printf("cluster version %d; this node supports %v\n", s.Level, s.Speaks)
-	what := "certificate authority"
-	if s.Role == "spoke" {
-		what = "certificate"
+func printFabric(f *admin.Fabric, now time.Time) {
+	printLine()
+	rows := [][]string{{"HUB NODE", "STATE", "VERSION", "UPTIME", "LEADS"}}
+	for _, n := range f.Hubs {
+		rows = append(rows, nodeRow(n, strings.Join(n.Leads, ",")))
 	}
-	printf("%s valid until %s\n", what, s.Expires.Local().Format(time.DateTime))
-	if s.Renewal != "" {
-		printLine("PROBLEM: certificate renewal is failing:", s.Renewal)
+	table(rows)
+	if len(f.Spokes) > 0 {
+		printLine()
+		rows = [][]string{{"SPOKE NODE", "STATE", "VERSION", "UPTIME", "LEASE", "ROUND TRIP", "LAG", "UNSYNCED", "EGRESS TODAY"}}
+		for _, n := range f.Spokes {
+			rows = append(rows, nodeRow(n, n.Lease, n.RoundTrip.Round(100*time.Microsecond).String(), n.Lag.Round(time.Second).String(),
+				size(n.Unsynced), egress(n.EgressToday, n.EgressLimit)))
+		}
+		table(rows)
 	}
+	printLine()
+	state, r := "ok", f.Bucket
+	if r.Fault != "" {
+		state = "failing"
+	}
+	printf("bucket %d PUT, %d GET, %d other requests; %s\n", r.Puts, r.Gets, r.All()-r.Puts-r.Gets, state)
+	if f.LastBackup.IsZero() {
+		printLine("last backup not known yet; the hub checks a minute after it starts")
+	} else {
+		printf("last backup %s, %v ago\n", f.LastBackup.Local().Format(time.DateTime), max(0, now.Sub(f.LastBackup)).Round(time.Second))
+	}
+}
+
+// nodeRow returns a node's row of a table, with dashes in place of the figures if it did not answer.
+func nodeRow(n admin.FabricNode, figures ...string) []string {
+	cells := append([]string{n.Version, n.Up.Round(time.Second).String()}, figures...)
+	for i := range cells {
+		if n.Error != "" || cells[i] == "" {
+			cells[i] = "-"
+		}
+	}
+	return append([]string{n.Name, n.State}, cells...)
 }

@@ -88,7 +88,7 @@ var table = map[string]rule{
 	"internal/bootclock": {},
 	"internal/machine":   {imports: []string{"internal/bootclock", "fabric", "fabric/config", "fabric/host", "protocols/fuse", "storage/..."}},
 	"fabric/spokenode": {imports: []string{"cache/...", "fabric", "fabric/admin", "fabric/config", "fabric/host", "fabric/identity",
-		"fabric/namespace", "fabric/spoke", "fabric/system", "fabric/wire", "internal/diskcache", "storage", "storage/chunk", "storage/disk"},
+		"fabric/namespace", "fabric/rights", "fabric/spoke", "fabric/system", "fabric/wire", "internal/diskcache", "storage", "storage/chunk", "storage/disk"},
 		testImports: []string{"internal/machine"}},
 	"fabric/hubnode": {imports: []string{"cache", "fabric/...", "internal/diskcache",
 		"storage", "storage/backup", "storage/chunk", "storage/crypt", "storage/disk", "storage/pack"},
@@ -101,6 +101,9 @@ var table = map[string]rule{
 
 	// Monitoring and WAN limits
 	"internal/observe":  {imports: []string{"fabric"}},
+	"internal/tracing":  {imports: []string{"internal/observe"}},
+	"internal/health":   {imports: []string{"fabric/admin"}},
+	"internal/metrics":  {imports: []string{"fabric/admin", "internal/health"}},
 	"internal/wanlimit": {imports: []string{"fabric", "storage"}},
 
 	// Hints: plans, warm-up and pins
@@ -143,6 +146,7 @@ var importers = map[string][]string{
 	"github.com/aws/":                      {"storage/s3", "protocols/s3", "internal/trainbench", "internal/demo", "e2e/..."},
 	"github.com/versity/":                  {"protocols/s3"},
 	"github.com/hanwen/go-fuse":            {"protocols/fuse", "e2e/..."},
+	"github.com/prometheus/":               {"internal/metrics", "e2e/..."},
 	"go.opentelemetry.io/":                 {"internal/observe", "internal/tracing", "e2e/..."},
 	"github.com/buildbarn/go-xdr":          {"protocols/nfs"},
 	"google.golang.org/grpc":               {"fabric/wire", "fabric/admin", "proto/..."},

@@ -74,6 +74,7 @@ func Handler(n Node) http.Handler {
 	planRoutes(mux, n)
 	inspectRoutes(mux, n)
 	warmRoutes(mux, n)
+	monitorRoutes(mux, n)
 	return mux
 }
 

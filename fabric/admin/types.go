@@ -36,6 +36,15 @@ type Status struct {
 	Renewal string          `json:"renewal,omitempty"` // spoke: why the last certificate renewal failed
 	Speaks  fabric.Versions `json:"speaks"`
 	Level   uint32          `json:"level"` // the cluster version
+
+	// Findings says what is wrong at this node and what to do. It includes all of Problems.
+	Findings     []Finding     `json:"findings"`
+	Time         time.Time     `json:"time,omitzero"`           // by the node's clock
+	RefreshError string        `json:"refresh_error,omitempty"` // why namespaces, portals and keys cannot be updated
+	JournalLimit int64         `json:"journal_limit,omitempty"`
+	Link         *Link         `json:"link,omitempty"`   // spoke
+	Groups       []Group       `json:"groups,omitempty"` // hub
+	Backup       *BackupStatus `json:"backup,omitempty"` // hub
 }
 
 // Namespace is one namespace as the node sees it. Fields marked "hub" are zero at a spoke.
@@ -67,6 +76,9 @@ type Namespace struct {
 	Unconfirmed bool `json:"unconfirmed,omitempty"`
 
 	Added map[string]int64 `json:"added,omitempty"` // hub: bytes, by spoke whose grant limits them
+
+	Spoke *SpokeCounts `json:"spoke,omitempty"`
+	Hub   *HubCounts   `json:"hub,omitempty"` // hub
 }
 
 // Endpoint is where a protocol is served.

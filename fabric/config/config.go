@@ -12,6 +12,10 @@ type Config struct {
 	Hub *Hub `toml:"hub"`
 	// Spoke configures a spoke node. In a hub's file it configures the spoke inside the hub's process.
 	Spoke *Spoke `toml:"spoke"`
+	// Log configures what the node writes to standard error.
+	Log Log `toml:"log"`
+	// Tracing sends OpenTelemetry traces of a sample of clients' requests to a collector.
+	Tracing Tracing `toml:"tracing"`
 }
 
 // Hub configures a hub node.
@@ -65,6 +69,8 @@ type Hub struct {
 	// Sources says how to reach one bucket that is imported. Without an entry, the settings of `[hub.bucket]`
 	// apply. All nodes of a hub need the same entries.
 	Sources []Source `toml:"source"`
+	// Metrics serves the metrics and health checks of the hub node, and of the spoke in its process.
+	Metrics Metrics `toml:"metrics"`
 
 	// Speaks overrides the supported cluster versions, so that tests can stand in for other releases.
 	Speaks fabric.Versions `toml:"-"`
@@ -165,6 +171,10 @@ type Spoke struct {
 	S3 S3 `toml:"s3"`
 	// FUSE mounts a portal on this machine.
 	FUSE []FUSEMount `toml:"fuse"`
+	// Metrics serves the node's metrics and health checks.
+	Metrics Metrics `toml:"metrics"`
+	// Limits bounds this node's traffic with the hub. SIGHUP reloads it. Not in a hub's file.
+	Limits Limits `toml:"limits"`
 
 	// Speaks overrides the supported cluster versions, so that tests can stand in for other releases.
 	Speaks fabric.Versions `toml:"-"`
@@ -219,4 +229,39 @@ type FUSEMount struct {
 	Portal string `toml:"portal"`
 	// Dir is the mount point, which is created if it does not exist. Required.
 	Dir string `toml:"dir" type:"path"`
+}
+
+// Metrics configures the endpoint for monitoring.
+type Metrics struct {
+	// Listen is the address for /metrics, /healthz and /readyz, in plain HTTP and without authentication. Default: off.
+	Listen string `toml:"listen" type:"address"`
+}
+
+// Limits bounds a spoke node's traffic with its hub.
+type Limits struct {
+	// DownloadRate limits the traffic from the hub, such as "200mbit" or "25MB/s"; at least 1mbit. Default: no limit.
+	DownloadRate Rate `toml:"download_rate" type:"rate"`
+	// UploadRate limits the traffic to the hub likewise.
+	UploadRate Rate `toml:"upload_rate" type:"rate"`
+	// DailyEgress limits the bytes from the hub per UTC day; at least 1MiB. Prefetch stops at 80% of it, and reads of
+	// data that is not cached fail at 100%. Default: no limit.
+	DailyEgress Size `toml:"daily_egress"`
+}
+
+// Log configures a node's log.
+type Log struct {
+	// Level is the lowest level to log: "debug", "info", "warn" or "error". It overrides `--log-level`. SIGHUP reloads it.
+	Level string `toml:"level"`
+	// JSON writes each line as a JSON object, as `--log-json` does.
+	JSON bool `toml:"json"`
+	// Slow is the duration from which an operation is logged as slow; "0s" logs none. SIGHUP reloads it. Default 5s.
+	Slow *Duration `toml:"slow"`
+}
+
+// Tracing configures traces.
+type Tracing struct {
+	// Endpoint is the URL of a collector that takes OTLP over HTTP, such as "http://127.0.0.1:4318". Default: no traces.
+	Endpoint string `toml:"endpoint"`
+	// Sample is the share of clients' requests that start a trace, from 0 to 1. Default 0.001.
+	Sample *float64 `toml:"sample" type:"number"`
 }

@@ -41,6 +41,7 @@ func parse(name string, text []byte, dir string) (c Config, err error) {
 		if c.Spoke != nil {
 			err = errors.Join(err, c.Spoke.WithDefaults().validate())
 		}
+		err = errors.Join(err, c.validateMonitoring())
 	}
 	if err != nil {
 		return c, fmt.Errorf("%s: %w", name, err)
@@ -96,7 +97,9 @@ func describeType(goType string) string {
 		return "true or false, without quotes"
 	case "[]string":
 		return `a list such as ["a", "b"]`
-	case "config.Size", "config.Duration":
+	case "float64":
+		return "a number without quotes"
+	case "config.Size", "config.Duration", "config.Rate":
 		return "a number and a unit in quotes"
 	}
 	return "a table"

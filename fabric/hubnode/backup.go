@@ -18,8 +18,9 @@ import (
 // backupScheduler saves a hub's metadata to its bucket: the state of every group, and the certificate authority.
 // Together with the packs, that is enough to rebuild the hub.
 type backupScheduler struct {
-	hub *Hub
-	mu  sync.Mutex // one backup at a time
+	hub    *Hub
+	mu     sync.Mutex // one backup at a time
+	record backupRecord
 }
 
 // checkpointName names the state checkpoint that a backup uploads.
@@ -57,6 +58,7 @@ func (s *backupScheduler) run() {
 			continue
 		}
 		names, err := backup.List(h.ctx, h.bucket)
+		s.record.saw(names...)
 		if left := untilBackup(names, h.cfg.Backup.Every.Duration, h.deps.Now()); err == nil && left > 0 {
 			wait = left
 		} else {
@@ -94,9 +96,14 @@ func (h *Hub) BackupAtStop(ctx context.Context) {
 }
 
 // save makes a backup, prunes old ones, and returns the new one's name.
-func (s *backupScheduler) save(ctx context.Context) (string, error) {
+func (s *backupScheduler) save(ctx context.Context) (name string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	defer func() {
+		if ctx.Err() == nil {
+			s.record.attempted(name, err)
+		}
+	}()
 	h := s.hub
 	id, err := h.clusterID()
 	if err != nil {
@@ -131,7 +138,7 @@ func (s *backupScheduler) save(ctx context.Context) (string, error) {
 		}
 		from = append(from, backup.Source{Path: path.Join(at, "state", "live"), Dir: dir})
 	}
-	name, err := backup.Save(ctx, h.bucket, id, began, from)
+	name, err = backup.Save(ctx, h.bucket, id, began, from)
 	if err != nil {
 		return "", err
 	}

@@ -31,6 +31,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/fabric/wire"
 	"github.com/spokefs/spokefs/internal/diskcache"
+	"github.com/spokefs/spokefs/internal/observe"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/disk"
 )
@@ -76,6 +77,8 @@ type Deps struct {
 	OpenGroup func(name string) (Log, State, error)
 	// OpenScratch, if set, replaces the garbage collector's scratch space on disk.
 	OpenScratch func() Scratch
+	// Meter, if set, counts, times and traces the calls of spokes and the requests to the bucket.
+	Meter *observe.Meter
 }
 
 // Scratch is a temporary key-value store.
@@ -273,7 +276,7 @@ func (h *Hub) Listen() (addr string, err error) {
 	if err != nil {
 		return "", errors.Join(err, l.Close())
 	}
-	s, err := wire.NewServer(wire.Config{Speaks: h.cfg.Versions(), Window: int32(h.cfg.Link.Window.Bytes), MaxPuts: h.cfg.Link.Uploads}, tls, rpcHandler{h})
+	s, err := wire.NewServer(wire.Config{Speaks: h.cfg.Versions(), Window: int32(h.cfg.Link.Window.Bytes), MaxPuts: h.cfg.Link.Uploads, Meter: h.deps.Meter}, tls, rpcHandler{h})
 	if err != nil {
 		return "", errors.Join(err, l.Close())
 	}

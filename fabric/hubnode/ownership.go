@@ -109,7 +109,7 @@ func (h *Hub) ownBucket(ctx context.Context) error {
 	if t.generation, err = readGeneration(h.dir); err != nil {
 		return err
 	}
-	h.ownedBucket, h.stored = t, &countingBucket{Bucket: t, slog: h.slog}
+	h.ownedBucket, h.stored = t, newCountingBucket(t, h.deps.Meter, h.slog)
 	_, err = h.dir.Stat("system")
 	isNew := err != nil && !h.self.Joined
 	claimed, err := exists(ctx, raw, pack.OwnerKey)

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/internal/observe"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -16,9 +17,48 @@ import (
 // counted. It also records why requests fail, since spokes learn only the kind of error.
 type countingBucket struct {
 	storage.Bucket
-	puts, gets, heads, deletes, lists atomic.Int64
+	puts, gets, heads, deletes, lists requestCounter
 	slog                              *slog.Logger
 	reading, writing                  atomic.Pointer[error] // the errors of the last GET and the last PUT; nil after a success
+}
+
+// newCountingBucket returns b with its requests counted. meter may be nil.
+func newCountingBucket(b storage.Bucket, meter *observe.Meter, log *slog.Logger) *countingBucket {
+	c := &countingBucket{Bucket: b, slog: log}
+	for name, counter := range map[string]*requestCounter{"put": &c.puts, "get": &c.gets, "head": &c.heads, "delete": &c.deletes, "list": &c.lists} {
+		counter.op = meter.Op(observe.Bucket, name)
+	}
+	return c
+}
+
+// requestCounter counts one kind of request.
+type requestCounter struct {
+	atomic.Int64
+	op *observe.Op
+}
+
+// measure makes a request that moves some bytes of an object.
+func (c *requestCounter) measure(ctx context.Context, key string, bytes int, request func() error) error {
+	c.Add(1)
+	call := c.op.BeginIn(ctx)
+	err := request()
+	call.End(resultOf(ctx, key, bytes, err))
+	return err
+}
+
+func resultOf(ctx context.Context, key string, bytes int, err error) observe.Result {
+	switch {
+	case err == nil:
+		return observe.Result{Name: key, Bytes: int64(bytes)}
+	case isBucketFault(ctx, err):
+		return observe.Result{Name: key, Outcome: observe.Failed, Err: err}
+	}
+	return observe.Result{Name: key, Outcome: observe.Refused, Err: err}
+}
+
+// isBucketFault reports whether an error concerns the bucket, rather than the caller or a single object.
+func isBucketFault(ctx context.Context, err error) bool {
+	return ctx.Err() == nil && !errors.Is(err, storage.ErrNotExist) && !errors.Is(err, storage.ErrExist) && !errors.Is(err, storage.ErrCorrupt)
 }
 
 // record stores a request's outcome, and logs when failures begin and when they end.
@@ -28,9 +68,7 @@ func (c *countingBucket) record(ctx context.Context, fault *atomic.Pointer[error
 		if fault.Swap(nil) != nil {
 			c.slog.Info("bucket requests succeed again")
 		}
-	case ctx.Err() != nil, errors.Is(err, storage.ErrNotExist), errors.Is(err, storage.ErrExist), errors.Is(err, storage.ErrCorrupt):
-		// These concern the caller or a single object, not the bucket.
-	case fault.Swap(&err) == nil:
+	case isBucketFault(ctx, err) && fault.Swap(&err) == nil:
 		c.slog.Error("bucket requests are failing", "err", err)
 	}
 	return err
@@ -49,39 +87,49 @@ const listPageSize = 1000
 
 // Put implements storage.Bucket.
 func (c *countingBucket) Put(ctx context.Context, key string, body []byte) error {
-	c.puts.Add(1)
-	return c.record(ctx, &c.writing, c.Bucket.Put(ctx, key, body))
+	return c.record(ctx, &c.writing, c.puts.measure(ctx, key, len(body), func() error { return c.Bucket.Put(ctx, key, body) }))
 }
 
 // Get implements storage.Bucket.
 func (c *countingBucket) Get(ctx context.Context, key string, off int64, p []byte) error {
-	c.gets.Add(1)
-	return c.record(ctx, &c.reading, c.Bucket.Get(ctx, key, off, p))
+	return c.record(ctx, &c.reading, c.gets.measure(ctx, key, len(p), func() error { return c.Bucket.Get(ctx, key, off, p) }))
 }
 
 // Size implements storage.Bucket.
-func (c *countingBucket) Size(ctx context.Context, key string) (int64, error) {
-	c.heads.Add(1)
-	return c.Bucket.Size(ctx, key)
+func (c *countingBucket) Size(ctx context.Context, key string) (size int64, err error) {
+	err = c.heads.measure(ctx, key, 0, func() (err error) {
+		size, err = c.Bucket.Size(ctx, key)
+		return err
+	})
+	return size, err
 }
 
 // Delete implements storage.Bucket.
 func (c *countingBucket) Delete(ctx context.Context, key string) error {
-	c.deletes.Add(1)
-	return c.Bucket.Delete(ctx, key)
+	return c.deletes.measure(ctx, key, 0, func() error { return c.Bucket.Delete(ctx, key) })
 }
 
-// List implements storage.Bucket.
+// List implements storage.Bucket. A page's request lasts until its first object, because the rest is the caller's time.
 func (c *countingBucket) List(ctx context.Context, prefix, after string) iter.Seq2[storage.Object, error] {
 	return func(yield func(storage.Object, error) bool) {
-		n := 0
+		n, call := 0, c.lists.op.BeginIn(ctx)
+		endPage := func(err error) {
+			c.lists.Add(1)
+			call.End(resultOf(ctx, prefix, 0, err))
+		}
 		for o, err := range c.Bucket.List(ctx, prefix, after) {
 			if n%listPageSize == 0 {
-				c.lists.Add(1)
+				endPage(err)
 			}
 			if n++; !yield(o, err) {
 				return
 			}
+			if n%listPageSize == 0 {
+				call = c.lists.op.BeginIn(ctx)
+			}
+		}
+		if n == 0 {
+			endPage(nil)
 		}
 	}
 }

@@ -7,7 +7,13 @@ import (
 )
 
 // Describe adds what the hub node knows to a status that lists the namespaces of its colocated spoke.
-func (h *Hub) Describe(s *admin.Status) {
+func (h *Hub) Describe(s *admin.Status) { h.describeNode(s, true) }
+
+// DescribeBriefly is Describe without the list of held files, whose paths take a scan of the namespace to find.
+func (h *Hub) DescribeBriefly(s *admin.Status) { h.describeNode(s, false) }
+
+func (h *Hub) describeNode(s *admin.Status, listHeld bool) {
+	s.Groups, s.Backup = h.describeGroups(), h.backups.record.status(h.cfg.Backup.Every.Duration)
 	s.Node, s.Speaks, s.Level = h.cfg.Name, h.cfg.Versions(), h.clusterVersion()
 	s.Bucket, s.Expires = h.Requests(), h.ca.Expires()
 	s.Members = h.describeMembers()
@@ -17,7 +23,7 @@ func (h *Hub) Describe(s *admin.Status) {
 		s.HubCache, s.CacheDisks = &c, append(s.CacheDisks, disks...)
 	}
 	for i := range s.Namespaces {
-		h.describe(&s.Namespaces[i])
+		h.describe(&s.Namespaces[i], listHeld)
 	}
 }
 
@@ -25,7 +31,7 @@ func (h *Hub) Describe(s *admin.Status) {
 func (h *Hub) Problems() []string { return h.problems(h.describeMembers()) }
 
 // describe adds what the hub knows of a namespace.
-func (h *Hub) describe(n *admin.Namespace) {
+func (h *Hub) describe(n *admin.Namespace, listHeld bool) {
 	served, err := h.namespace(n.Name)
 	if err != nil {
 		return
@@ -35,7 +41,8 @@ func (h *Hub) describe(n *admin.Namespace) {
 	voters, _ := served.group.log.Voters()
 	n.Voters = len(voters)
 	n.Applied = served.group.state.Applied()
-	for _, s := range served.engine.Status().Sessions {
+	engine := served.engine.Status()
+	for _, s := range engine.Sessions {
 		n.Sessions = append(n.Sessions, s.Node)
 	}
 	scrubbed := served.collector.Scrubbed()
@@ -44,5 +51,12 @@ func (h *Hub) describe(n *admin.Namespace) {
 	defer done()
 	n.Usage = namespace.Usage(v, fabric.RootIno)
 	n.Unconfirmed = namespace.Restored(v) != 0
-	n.Held, n.Added = heldIn(v), h.bytesAdded(v)
+	n.Added = h.bytesAdded(v)
+	n.Hub = &admin.HubCounts{
+		Commands: engine.Counts.Applied, Recalls: engine.Counts.Recalls, RecallsPending: engine.Rights.Recalls,
+		Expired: engine.Counts.Expired, HeldFiles: countHeld(v),
+	}
+	if listHeld {
+		n.Held = heldIn(v)
+	}
 }

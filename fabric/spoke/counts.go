@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -15,6 +16,9 @@ import (
 // counters holds what only monitoring reads.
 type counters struct {
 	written, waits, waited, recalls, sessionsLost, roundTrip atomic.Int64
+
+	mu         sync.Mutex // guards prefetched
+	prefetched prefetch.ModelReport
 }
 
 func (c *counters) waitedFor(d time.Duration) {
@@ -54,6 +58,27 @@ func (s *Spoke) Counts() Counts {
 		c.Lag = max(c.Lag, n.file.dirtyFor(now))
 	}
 	return c
+}
+
+// PrefetchTotal returns the prefetched bytes that were used, late and wasted. The figures never decrease, although the
+// planner corrects its own. If the planner does not answer before ctx ends, they are those of the last call.
+func (s *Spoke) PrefetchTotal(ctx context.Context) prefetch.ModelReport {
+	r, _ := s.prefetch.Report(ctx)
+	s.counters.mu.Lock()
+	defer s.counters.mu.Unlock()
+	t := &s.counters.prefetched
+	t.Used, t.Late, t.Wasted = max(t.Used, r.Total.Used), max(t.Late, r.Total.Late), max(t.Wasted, r.Total.Wasted)
+	return *t
+}
+
+// SpokeOf returns the spoke that serves a portal, or nil. Unlike PortalAndSpoke, it never waits for the hub.
+func (t *Site) SpokeOf(portal string) *Spoke {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	if p := t.portals[portal]; p != nil {
+		return p.s
+	}
+	return nil
 }
 
 // dirtyFor returns for how long the file has had unpublished writes. f may be nil.

@@ -59,6 +59,10 @@ type Deps struct {
 	host.Host
 	// Tune, if set, adjusts the settings of each namespace that the config file has no keys for.
 	Tune func(*spoke.Config, *journal.Config)
+	// CountShared makes the cache count what deduplication saves readers. OpenRemote sets it.
+	CountShared bool
+
+	mayPrefetch func() error // set by OpenRemote
 }
 
 // Open opens a node's data directory and cache. Serve or Attach then begins to serve namespaces.
@@ -142,9 +146,9 @@ func (s *Node) Attach(ctx context.Context, name string) error {
 	}
 	a.spoke, err = spoke.New(ctx, conf, spoke.Deps{
 		Connector: s.connector(name), Tickets: tickets{dir, s.dir.LockID}, Journal: a.journal, History: history,
-		PrefetchState: prefetchState{dir},
+		PrefetchState: prefetchState{dir}, MayPrefetch: s.deps.mayPrefetch,
 		OpenCache: func(h *chunk.Hasher, blobs storage.Blobs) (*cache.Store, error) {
-			return s.cache.Open(name, cache.Deps{Blobs: blobs, Verify: h.Verify, Slog: s.slog})
+			return s.cache.Open(name, cache.Deps{Blobs: blobs, Verify: h.Verify, Slog: s.slog, CountShared: s.deps.CountShared})
 		},
 		Boot: s.deps.Boot, Wall: s.deps.Wall, Slog: s.slog.With("namespace", name),
 	})

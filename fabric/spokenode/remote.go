@@ -22,6 +22,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/fabric/wire"
+	"github.com/spokefs/spokefs/internal/wanlimit"
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
@@ -29,6 +30,7 @@ import (
 type remoteConnector struct {
 	client    *wire.Client
 	namespace string
+	traffic   *traffic
 }
 
 // Connect implements spoke.Connector.
@@ -38,7 +40,7 @@ func (r *remoteConnector) Connect(ctx context.Context, old namespace.Ticket) (sp
 		return spoke.Link{}, err
 	}
 	conn.OpenLanes()
-	return spoke.Link{Hub: conn, Blobs: conn.Blobs(), Info: info, Ticket: ticket, Lease: lease}, nil
+	return spoke.Link{Hub: countedConn{conn, r.traffic}, Blobs: conn.Blobs(), Info: info, Ticket: ticket, Lease: lease}, nil
 }
 
 // dialer returns dial, behind a simulated slow link if wan describes one.
@@ -94,6 +96,8 @@ type Remote struct {
 	name           string // of this node in its certificate
 	client         *wire.Client
 	link           hubLink
+	limiter        *wanlimit.Limiter
+	traffic        traffic
 	hubs           string        // the addresses that the hub last announced; "" if the config file sets them
 	clusterVersion atomic.Uint32 // as the hub last announced it
 
@@ -101,7 +105,7 @@ type Remote struct {
 	seen   []byte     // the log positions that were last saved
 
 	cert certificate
-	stop context.CancelFunc // stops the certificate's renewal
+	stop context.CancelFunc // stops the goroutines in done
 	done sync.WaitGroup
 }
 
@@ -127,7 +131,10 @@ func OpenRemote(cfg config.Spoke, deps Deps) (*Remote, error) {
 	r := &Remote{name: id.Peer().SessionName(), cert: certificate{dir: dir}}
 	r.cert.id.Store(id)
 	r.link.log = log
+	r.limiter = wanlimit.New(wanLimits(cfg.Limits), loadEgress(dir, log), deps.Now)
+	deps.mayPrefetch, deps.CountShared = r.limiter.MayPrefetch, true
 	wc := wireConfig(cfg, r.link.watchDials(dial))
+	wc.Limiter = r.limiter
 	hubs := cfg.Hubs()
 	if len(hubs) == 0 {
 		p, err := disk.ReadFile(dir, "hub")
@@ -143,13 +150,14 @@ func OpenRemote(cfg config.Spoke, deps Deps) (*Remote, error) {
 	if err := r.loadSeen(dir); err != nil {
 		log.Warn("cannot read the saved log positions; a rollback of the hub would go unnoticed", "err", err)
 	}
-	if r.Spoke, err = Open(cfg, func(ns string) spoke.Connector { return &remoteConnector{r.client, ns} }, deps); err != nil {
+	if r.Spoke, err = Open(cfg, func(ns string) spoke.Connector { return &remoteConnector{r.client, ns, &r.traffic} }, deps); err != nil {
 		r.client.Close()
 		return nil, err
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	r.stop = stop
 	r.done.Go(func() { r.cert.renewLoop(ctx, r.client, log) })
+	r.done.Go(func() { r.watchBudget(ctx) })
 	return r, nil
 }
 

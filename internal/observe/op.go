@@ -59,6 +59,14 @@ type Counts struct {
 	Buckets         [len(Bounds) + 1]int64 // not cumulative; the last has no upper bound
 }
 
+// Reads reports whether the operation reads file content. The operations that move content have the same few names in all protocols.
+func (c *Counts) Reads() bool { return c.Name == "read" || c.Name == "get" || c.Name == "get_object" }
+
+// Writes reports whether the operation writes file content.
+func (c *Counts) Writes() bool {
+	return c.Name == "write" || c.Name == "put" || c.Name == "put_object" || c.Name == "upload_part"
+}
+
 func (op *Op) counts() Counts {
 	c := Counts{Protocol: op.protocol, Name: op.name}
 	for i := range op.shards {

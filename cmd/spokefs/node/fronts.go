@@ -15,6 +15,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/spokenode"
 	"github.com/spokefs/spokefs/internal/machine"
+	"github.com/spokefs/spokefs/internal/observe"
 	"github.com/spokefs/spokefs/internal/planfs"
 	"github.com/spokefs/spokefs/protocols/fuse"
 	"github.com/spokefs/spokefs/protocols/s3"
@@ -33,6 +34,7 @@ func (s s3Keys) Key(access string) (s3.Key, bool) {
 // frontEnds are a node's running front ends.
 type frontEnds struct {
 	log      *slog.Logger
+	meter    *observe.Meter
 	dataDirs []disk.Dir // of this process; their lock files list its mounts
 	ctx      context.Context
 	cancel   context.CancelFunc
@@ -71,8 +73,8 @@ func (f *frontEnds) list() []admin.Endpoint {
 }
 
 // startFrontEnds starts the front ends that a spoke's configuration names.
-func startFrontEnds(cfg config.Spoke, dataDirs []disk.Dir, portals fabric.Portals, keys s3.Keys, buckets s3.Buckets, submit planfs.Submit, log *slog.Logger) (*frontEnds, error) {
-	f := &frontEnds{log: log, dataDirs: dataDirs, failed: make(chan error, 1)}
+func startFrontEnds(cfg config.Spoke, dataDirs []disk.Dir, portals fabric.Portals, keys s3.Keys, buckets s3.Buckets, submit planfs.Submit, meter *observe.Meter, log *slog.Logger) (*frontEnds, error) {
+	f := &frontEnds{log: log, meter: meter, dataDirs: dataDirs, failed: make(chan error, 1)}
 	f.ctx, f.cancel = context.WithCancel(context.Background())
 	f.mountable = planfs.New(f.ctx, portals, submit, log)
 	if err := f.start(cfg, portals, keys, buckets); err != nil {
@@ -90,7 +92,7 @@ func (f *frontEnds) start(cfg config.Spoke, portals fabric.Portals, keys s3.Keys
 		if err != nil {
 			return err
 		}
-		f.run("S3", s3.New(s3.Config{Listen: addr, Region: cfg.S3.Region}, portals, keys, buckets).Run)
+		f.run("S3", s3.New(s3.Config{Listen: addr, Region: cfg.S3.Region, Meter: f.meter}, portals, keys, buckets).Run)
 		f.addEndpoint(admin.Endpoint{Protocol: "s3", Address: "http://" + addr})
 	}
 	for _, m := range cfg.FUSE {
@@ -125,7 +127,7 @@ func (f *frontEnds) mount(portal, dir string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil && !errors.Is(err, os.ErrExist) {
 		f.log.Debug("mount point", "dir", dir, "err", err) // it may be a dead mount of an earlier process, which New clears
 	}
-	m, err := fuse.New(fuse.Config{}, p, dir, f.log)
+	m, err := fuse.New(fuse.Config{Meter: f.meter}, p, dir, f.log)
 	if err != nil {
 		return err
 	}

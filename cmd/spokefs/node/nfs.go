@@ -21,7 +21,7 @@ func (f *frontEnds) startNFS(cfg config.NFS, portals fabric.Portals) error {
 	if err != nil {
 		return fmt.Errorf("nfs: %w", err)
 	}
-	s := nfs.New(nfs.Config{}, portals, f.log)
+	s := nfs.New(nfs.Config{Meter: f.meter}, portals, f.log)
 	f.run("NFS", func(ctx context.Context) error { return s.Serve(ctx, l) })
 	f.addEndpoint(admin.Endpoint{Protocol: "nfs", Address: l.Addr().String(), Note: "NFS v3 and MOUNT"})
 	if cfg.Portmap == "" {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -44,6 +43,7 @@ type Process struct {
 	running   bool // Start has succeeded
 
 	startup startup
+	monitor monitor
 	admin   *adminServer // nil until the socket is open
 
 	refreshFailure atomic.Pointer[string] // of the last periodic refresh; empty if it succeeded
@@ -65,7 +65,10 @@ func Reclaim(path string, log *slog.Logger) error { return machine.Reclaim(path,
 
 // Start opens the node that a configuration describes and starts serving. The caller must call Close.
 func Start(ctx context.Context, cfg config.Config, version string, log *slog.Logger) (p *Process, err error) {
-	p = &Process{version: version, log: log, started: time.Now(), reloader: reload.New(cfg)}
+	p = &Process{version: version, started: time.Now(), reloader: reload.New(cfg)}
+	p.monitor.logLevel.Store(cfg.Log.LowestLevel())
+	log = slog.New(leveled{log.Handler(), &p.monitor.logLevel})
+	p.log = log
 	defer func() {
 		if err != nil {
 			c, cancel := context.WithTimeout(context.Background(), 5*time.Second)
@@ -79,6 +82,9 @@ func Start(ctx context.Context, cfg config.Config, version string, log *slog.Log
 	defer stopReports()
 	go p.startup.report(reporting, log)
 	if err := machine.Preflight(log); err != nil {
+		return p, err
+	}
+	if err := p.startMonitor(ctx, cfg); err != nil {
 		return p, err
 	}
 	var front config.Spoke
@@ -106,7 +112,7 @@ func Start(ctx context.Context, cfg config.Config, version string, log *slog.Log
 		dataDirs = append(dataDirs, p.hub.Dir())
 	}
 	p.startup.enter("starting the front ends")
-	if p.frontEnds, err = startFrontEnds(front, dataDirs, p.spoke.Site, s3Keys{p.spoke}, buckets, p.submitPlan, log); err != nil {
+	if p.frontEnds, err = startFrontEnds(front, dataDirs, p.spoke.Site, s3Keys{p.spoke}, buckets, p.submitPlan, p.monitor.meter, log); err != nil {
 		return p, err
 	}
 	if p.hub != nil {
@@ -129,7 +135,7 @@ func Start(ctx context.Context, cfg config.Config, version string, log *slog.Log
 func (p *Process) openHub(ctx context.Context, cfg config.Config) (config.Spoke, error) {
 	var err error
 	p.startup.enter("opening the hub's bucket and replaying its Raft logs")
-	if p.hub, err = hubnode.Open(ctx, *cfg.Hub, hubnode.Deps{Host: Host(p.log)}); err != nil {
+	if p.hub, err = hubnode.Open(ctx, *cfg.Hub, hubnode.Deps{Host: Host(p.log), Meter: p.monitor.meter}); err != nil {
 		return config.Spoke{}, err
 	}
 	if err := p.openAdmin(cfg.Hub.Data); err != nil {
@@ -166,6 +172,10 @@ func (p *Process) openSpoke(ctx context.Context, cfg config.Spoke) error {
 		return err
 	}
 	p.spoke = p.remote.Spoke
+	p.OnReload("spoke.limits", func(c config.Config) error {
+		p.remote.SetLimits(c.Spoke.Limits)
+		return nil
+	})
 	p.startup.enterFunc(func() string { return cmp.Or(p.remote.Problem(), attachStage) })
 	if err := p.openAdmin(cfg.Data); err != nil {
 		return err
@@ -216,22 +226,6 @@ func (p *Process) reportedElsewhere(err error) bool {
 	return errors.Is(err, fabric.Unavailable) || p.remote != nil && p.remote.Problem() != ""
 }
 
-// Status implements admin.Node.
-func (p *Process) Status(context.Context) (admin.Status, error) {
-	s := admin.Status{Role: "spoke", Version: p.version, PID: os.Getpid(), Up: time.Since(p.started), Endpoints: p.frontEnds.list()}
-	if p.remote != nil {
-		p.remote.Describe(&s)
-	} else {
-		s.Role = "hub+spoke"
-		p.spoke.Describe(&s)
-		p.hub.Describe(&s)
-	}
-	if failure := p.refreshFailure.Load(); failure != nil && *failure != "" {
-		s.Problems = append(s.Problems, "cannot update namespaces, portals and keys: "+*failure)
-	}
-	return s, nil
-}
-
 // Wait returns nil when ctx ends, or the error of a part that has failed for good.
 func (p *Process) Wait(ctx context.Context) error {
 	var hub <-chan error
@@ -252,6 +246,8 @@ func (p *Process) Wait(ctx context.Context) error {
 
 // Close stops the front ends, publishes dirty data until ctx ends, and closes the node.
 func (p *Process) Close(ctx context.Context) error {
+	p.monitor.drain()
+	defer p.monitor.close()
 	var errs []error
 	if p.admin != nil {
 		p.admin.stop()

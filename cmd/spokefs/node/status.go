@@ -1,0 +1,53 @@
+package node
+
+import (
+	"context"
+	"os"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/hubnode"
+	"github.com/spokefs/spokefs/internal/health"
+	"github.com/spokefs/spokefs/internal/metrics"
+)
+
+// Status implements admin.Node.
+func (p *Process) Status(ctx context.Context) (admin.Status, error) {
+	return p.status(ctx, (*hubnode.Hub).Describe), nil
+}
+
+// briefStatus is Status without the list of held files. It is cheap enough to ask for every second.
+func (p *Process) briefStatus(ctx context.Context) admin.Status {
+	return p.status(ctx, (*hubnode.Hub).DescribeBriefly)
+}
+
+func (p *Process) snapshot(ctx context.Context) *metrics.Snapshot {
+	return &metrics.Snapshot{Status: p.briefStatus(ctx), Ops: p.monitor.meter.Counts()}
+}
+
+// prefetchTimeout bounds how long a status waits for the figures of busy prefetch engines.
+const prefetchTimeout = time.Second
+
+func (p *Process) status(ctx context.Context, describeHub func(*hubnode.Hub, *admin.Status)) admin.Status {
+	s := admin.Status{
+		Role: "spoke", Version: p.version, PID: os.Getpid(), Up: time.Since(p.started), Time: time.Now(),
+		Endpoints: append(p.frontEnds.list(), p.monitor.endpoints...),
+	}
+	if p.remote != nil {
+		p.remote.Describe(&s)
+		s.Link = p.remote.Link()
+	} else {
+		s.Role = "hub+spoke"
+		p.spoke.Describe(&s)
+		describeHub(p.hub, &s)
+	}
+	ctx, cancel := context.WithTimeout(ctx, prefetchTimeout)
+	defer cancel()
+	p.spoke.Measure(ctx, &s)
+	if failure := p.refreshFailure.Load(); failure != nil && *failure != "" {
+		s.RefreshError = *failure
+		s.Problems = append(s.Problems, "cannot update namespaces, portals and keys: "+*failure)
+	}
+	s.Findings = health.Check(&s)
+	return s
+}

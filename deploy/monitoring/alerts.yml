@@ -1,0 +1,174 @@
+# Prometheus alert rules for spokefs. Each alert has an entry in docs/operate/runbook.md.
+# After a change, run: promtool test rules alerts_test.yml
+groups:
+  - name: spokefs-nodes
+    rules:
+      - alert: SpokefsNodeUnreachable
+        expr: up{job=~"spokefs.*"} == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Prometheus cannot scrape {{ $labels.instance }}."
+          runbook: docs/operate/runbook.md#spokefsnodeunreachable
+      - alert: SpokefsNotReady
+        expr: spokefs_ready == 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has not been ready for 15 minutes."
+          runbook: docs/operate/runbook.md#spokefsnotready
+      - alert: SpokefsPortalsStale
+        expr: spokefs_portals_stale == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot update its namespaces, portals and keys."
+          runbook: docs/operate/runbook.md#spokefsportalsstale
+      - alert: SpokefsCacheDiskFailed
+        expr: spokefs_cache_disks_failed > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has a cache directory that is out of use."
+          runbook: docs/operate/runbook.md#spokefscachediskfailed
+      - alert: SpokefsCertificateRenewalFailing
+        expr: >-
+          spokefs_certificate_renewal_failing == 1
+          or spokefs_certificate_expiry_timestamp_seconds{certificate="spoke"} - time() < 6 * 3600
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot renew its certificate."
+          runbook: docs/operate/runbook.md#spokefscertificaterenewalfailing
+      - alert: SpokefsAuthorityExpiring
+        expr: spokefs_certificate_expiry_timestamp_seconds{certificate="authority"} - time() < 90 * 86400
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate authority of {{ $labels.instance }} expires within 90 days."
+          runbook: docs/operate/runbook.md#spokefsauthorityexpiring
+  - name: spokefs-clients
+    rules:
+      - alert: SpokefsRequestsFailing
+        expr: >-
+          sum without (operation, outcome) (rate(spokefs_request_errors_total{outcome="failed"}[5m]))
+          / sum without (operation) (rate(spokefs_requests_total[5m])) > 0.01
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "More than 1% of {{ $labels.protocol }} requests fail at {{ $labels.instance }}."
+          runbook: docs/operate/runbook.md#spokefsrequestsfailing
+      - alert: SpokefsRequestsSlow
+        expr: rate(spokefs_slow_operations_total[5m]) > 0.1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.protocol }} operations at {{ $labels.instance }} are often slow."
+          runbook: docs/operate/runbook.md#spokefsrequestsslow
+  - name: spokefs-spokes
+    rules:
+      - alert: SpokefsHubUnreachable
+        expr: spokefs_wan_connected == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot reach its hub."
+          runbook: docs/operate/runbook.md#spokefshubunreachable
+      - alert: SpokefsLeaseLapsed
+        expr: spokefs_lease_state{state="lapsed"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The lease of {{ $labels.instance }} on {{ $labels.namespace }} has lapsed."
+          runbook: docs/operate/runbook.md#spokefsleaselapsed
+      - alert: SpokefsUnsyncedData
+        expr: spokefs_unsynced_age_seconds > 600
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Changes to {{ $labels.namespace }} at {{ $labels.instance }} have not reached the hub for 10 minutes."
+          runbook: docs/operate/runbook.md#spokefsunsynceddata
+      - alert: SpokefsJournalFull
+        expr: sum without (namespace) (spokefs_unsynced_bytes) / spokefs_journal_limit_bytes > 0.9
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The journal of {{ $labels.instance }} is nearly full."
+          runbook: docs/operate/runbook.md#spokefsjournalfull
+      - alert: SpokefsFilesParked
+        expr: increase(spokefs_parked_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has parked changes to {{ $labels.namespace }}."
+          runbook: docs/operate/runbook.md#spokefsfilesparked
+      - alert: SpokefsEgressBudgetLow
+        expr: spokefs_wan_egress_stopped{traffic="prefetch"} == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "The daily egress budget of {{ $labels.instance }} has stopped prefetch."
+          runbook: docs/operate/runbook.md#spokefsegressbudgetlow
+      - alert: SpokefsEgressBudgetSpent
+        expr: spokefs_wan_egress_stopped{traffic="reads"} == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "The daily egress budget of {{ $labels.instance }} has stopped reads."
+          runbook: docs/operate/runbook.md#spokefsegressbudgetspent
+  - name: spokefs-hub
+    rules:
+      - alert: SpokefsHubNodeDown
+        expr: spokefs_hub_member_up == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot reach hub node {{ $labels.member }}."
+          runbook: docs/operate/runbook.md#spokefshubnodedown
+      - alert: SpokefsNoLeader
+        expr: spokefs_raft_has_leader == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Raft group {{ $labels.group }} has no leader, according to {{ $labels.instance }}."
+          runbook: docs/operate/runbook.md#spokefsnoleader
+      - alert: SpokefsLeaderFlapping
+        expr: changes(spokefs_raft_term[15m]) > 4
+        labels: {severity: warning}
+        annotations:
+          summary: "Raft group {{ $labels.group }} keeps holding elections, according to {{ $labels.instance }}."
+          runbook: docs/operate/runbook.md#spokefsleaderflapping
+      - alert: SpokefsFilesHeld
+        expr: spokefs_held_files > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Files of {{ $labels.namespace }} are held for a spoke that is away, according to {{ $labels.instance }}."
+          runbook: docs/operate/runbook.md#spokefsfilesheld
+      - alert: SpokefsBucketFailing
+        expr: spokefs_bucket_failing == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Requests of {{ $labels.instance }} to the bucket are failing."
+          runbook: docs/operate/runbook.md#spokefsbucketfailing
+      - alert: SpokefsDataLost
+        expr: spokefs_lost_blobs > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The bucket has lost content of {{ $labels.namespace }}, according to {{ $labels.instance }}."
+          runbook: docs/operate/runbook.md#spokefsdatalost
+      - alert: SpokefsBackupOld
+        expr: >-
+          spokefs_backup_age_seconds > 3 * spokefs_backup_interval_seconds
+          or spokefs_backup_failing == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Metadata backups of {{ $labels.instance }} are failing or overdue."
+          runbook: docs/operate/runbook.md#spokefsbackupold
+      - alert: SpokefsRestoreUnconfirmed
+        expr: spokefs_restore_unconfirmed == 1
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "The restore of {{ $labels.namespace }} is not confirmed, according to {{ $labels.instance }}."
+          runbook: docs/operate/runbook.md#spokefsrestoreunconfirmed

@@ -1,0 +1,126 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+)
+
+// Fabric is the state of all nodes, as one hub node has gathered it.
+type Fabric struct {
+	Hubs   []FabricNode `json:"hub_nodes"`
+	Spokes []FabricNode `json:"spoke_nodes"`
+	// Bucket adds up the requests of the hub nodes that answered.
+	Bucket Requests `json:"bucket"`
+	// LastBackup is zero if none of them has made or seen one.
+	LastBackup time.Time `json:"last_backup,omitzero"`
+	Findings   []Finding `json:"findings"`
+}
+
+// FabricNode is one node of a Fabric. If it did not answer, only Name, State and Error are set.
+type FabricNode struct {
+	Name    string        `json:"name"`  // a hub node, SPOKE/NODE, or a spoke that has no node connected
+	State   string        `json:"state"` // one of the states of a Member
+	Error   string        `json:"error,omitempty"`
+	Version string        `json:"version,omitempty"`
+	Up      time.Duration `json:"up_ns,omitempty"`
+	Leads   []string      `json:"leads,omitempty"` // hub: Raft groups
+
+	// These are the worst, or the sum, over a spoke node's namespaces.
+	Lease     string        `json:"lease,omitempty"`
+	RoundTrip time.Duration `json:"round_trip_ns,omitempty"`
+	Lag       time.Duration `json:"lag_ns,omitempty"`
+	Unsynced  int64         `json:"unsynced_bytes,omitempty"`
+
+	EgressToday int64 `json:"egress_today,omitempty"`
+	EgressLimit int64 `json:"egress_limit,omitempty"`
+}
+
+// Activity is what a node did during a short time.
+type Activity struct {
+	Node      string             `json:"node"`
+	Interval  time.Duration      `json:"interval_ns"`
+	Protocols []ProtocolActivity `json:"protocols"`
+
+	// Hits and Misses count reads of chunks. A chunk that was still on its way is a miss.
+	Hits     int64         `json:"cache_hits"`
+	Misses   int64         `json:"cache_misses"`
+	Waited   time.Duration `json:"waited_ns"` // for data, by all readers together
+	Received int64         `json:"wan_received_bytes"`
+	Sent     int64         `json:"wan_sent_bytes"`
+
+	// These are as at the end of the interval.
+	Cache    Cache            `json:"cache"`
+	Unsynced int64            `json:"unsynced_bytes"`
+	Link     *Link            `json:"link,omitempty"`
+	Jobs     []PrefetchReport `json:"jobs"`
+	Findings []Finding        `json:"findings"`
+
+	Hot []HotPath `json:"hot_paths"` // most bytes first
+}
+
+// ProtocolActivity is the requests of one protocol that ended during an Activity.
+type ProtocolActivity struct {
+	Protocol string        `json:"protocol"` // a front end, "hub" or "bucket"
+	Requests int64         `json:"requests"`
+	Failed   int64         `json:"failed"`
+	Read     int64         `json:"read_bytes"`
+	Written  int64         `json:"written_bytes"`
+	Time     time.Duration `json:"time_ns"` // added up
+}
+
+// HotPath is a file that clients read during an Activity.
+type HotPath struct {
+	Namespace string        `json:"namespace"`
+	Path      string        `json:"path"`
+	Bytes     int64         `json:"bytes"`
+	Waited    time.Duration `json:"waited_ns"`
+}
+
+// The limits of an Activity.
+const (
+	MinActivity, MaxActivity = 100 * time.Millisecond, time.Minute
+	MaxHotPaths              = 50
+)
+
+// Monitor is an optional interface of a Node that can show more than its own status.
+type Monitor interface {
+	// Fabric asks every node for its status. Only a hub node can.
+	Fabric(ctx context.Context) (Fabric, error)
+	// Activity watches the node for an interval, and returns at its end.
+	Activity(ctx context.Context, interval time.Duration) (Activity, error)
+}
+
+func monitorRoutes(mux *http.ServeMux, n Node) {
+	node, ok := n.(Monitor)
+	if !ok {
+		return
+	}
+	mux.HandleFunc("GET /v1/fabric", func(w http.ResponseWriter, r *http.Request) {
+		v, err := node.Fabric(r.Context())
+		send(w, v, err)
+	})
+	mux.HandleFunc("GET /v1/activity", func(w http.ResponseWriter, r *http.Request) {
+		interval, err := time.ParseDuration(cmp.Or(r.URL.Query().Get("for"), "1s"))
+		if err != nil {
+			send(w, nil, &fabric.Error{Op: "activity", Code: fabric.Invalid, Err: err})
+			return
+		}
+		v, err := node.Activity(r.Context(), interval)
+		send(w, v, err)
+	})
+}
+
+// Fabric implements Monitor.
+func (c *Client) Fabric(ctx context.Context) (Fabric, error) {
+	return get[Fabric](ctx, c, "/v1/fabric")
+}
+
+// Activity implements Monitor.
+func (c *Client) Activity(ctx context.Context, interval time.Duration) (Activity, error) {
+	return get[Activity](ctx, c, "/v1/activity?"+url.Values{"for": {interval.String()}}.Encode())
+}

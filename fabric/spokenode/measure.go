@@ -1,0 +1,45 @@
+package spokenode
+
+import (
+	"context"
+
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/spoke"
+	"github.com/spokefs/spokefs/internal/wanlimit"
+)
+
+// Measure adds the counts of each namespace to a status that Describe has filled.
+func (s *Node) Measure(ctx context.Context, status *admin.Status) {
+	status.JournalLimit = s.journalConfig().Quota
+	spokes := s.Namespaces()
+	for i := range status.Namespaces {
+		n := &status.Namespaces[i]
+		if sp := spokes[n.Name]; sp != nil {
+			n.Spoke = countsOf(ctx, sp)
+		}
+	}
+}
+
+func countsOf(ctx context.Context, sp *spoke.Spoke) *admin.SpokeCounts {
+	c, cached, prefetched := sp.Counts(), sp.Cache().Stats(), sp.PrefetchTotal(ctx)
+	return &admin.SpokeCounts{
+		Read: c.Read, Written: c.Written, Waits: c.Waits, Waited: c.Waited,
+		Hits: cached.Hits, Misses: cached.Misses, Late: cached.Late,
+		PrefetchUsed: prefetched.Used, PrefetchLate: prefetched.Late, PrefetchWasted: prefetched.Wasted,
+		Rights: sp.Status().Rights, Recalls: c.Recalls, SessionsLost: c.SessionsLost,
+		LeaseLeft: c.LeaseLeft, RoundTrip: c.RoundTrip, Lag: c.Lag,
+	}
+}
+
+// Link describes the node's link to its hub.
+func (r *Remote) Link() *admin.Link {
+	limits := r.limiter.Status()
+	l := &admin.Link{
+		Error: r.Problem(), EgressToday: limits.Bytes, EgressLimit: limits.DailyEgress,
+		PrefetchStopped: limits.Stage >= wanlimit.PrefetchStopped, ReadsStopped: limits.Stage == wanlimit.ReadsStopped,
+	}
+	l.Down, l.Up = r.traffic.flows(r.Spoke, r.client)
+	l.Down.Rate, l.Down.Throttled = limits.Download, limits.DownloadWaited
+	l.Up.Rate, l.Up.Throttled = limits.Upload, limits.UploadWaited
+	return l
+}

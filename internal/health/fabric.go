@@ -1,0 +1,143 @@
+package health
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/spokefs/spokefs/fabric/admin"
+)
+
+// Answer is what one node said when it was asked for its status.
+type Answer struct {
+	Name   string // as the hub knows the node, whatever the node says
+	Status admin.Status
+	Err    error
+}
+
+// maxSpokeFindings bounds the findings that one spoke node can add.
+const maxSpokeFindings = 20
+
+// Combine makes one view of a fabric. The first of hubs is the node that asked, and must have a status. admitted names
+// the spokes that may connect.
+func Combine(hubs, spokes []Answer, admitted []string) admin.Fabric {
+	v := view{out: admin.Fabric{Hubs: []admin.FabricNode{}, Spokes: []admin.FabricNode{}, Findings: []admin.Finding{}}}
+	var sessions []string
+	for i := range hubs {
+		v.addHub(&hubs[i], hubs[0].Status.Members)
+		for _, n := range hubs[i].Status.Namespaces {
+			sessions = append(sessions, n.Sessions...)
+		}
+	}
+	for i := range spokes {
+		v.addSpoke(&spokes[i])
+	}
+	for _, name := range admitted {
+		v.addSilentNodes(name, sessions)
+	}
+	byName := func(a, b admin.FabricNode) int { return cmp.Compare(a.Name, b.Name) }
+	slices.SortFunc(v.out.Hubs, byName)
+	slices.SortFunc(v.out.Spokes, byName)
+	sorted(v.out.Findings)
+	return v.out
+}
+
+// view is a Fabric that is being put together.
+type view struct{ out admin.Fabric }
+
+func (v *view) addHub(a *Answer, members []admin.Member) {
+	node := admin.FabricNode{Name: a.Name, State: admin.MemberUp}
+	if i := slices.IndexFunc(members, func(m admin.Member) bool { return m.Name == a.Name }); i >= 0 {
+		node.State = members[i].State
+	}
+	if a.Err != nil {
+		node.Error = a.Err.Error()
+		if node.State != admin.MemberDown { // which is a finding already
+			node.State = admin.MemberUnknown
+			v.addUnreachable(a.Name, "hub node %s does not report its status: %v", a.Name, a.Err)
+		}
+		v.out.Hubs = append(v.out.Hubs, node)
+		return
+	}
+	s, bucket := &a.Status, &v.out.Bucket
+	if node.Version, node.Up = s.Version, s.Up; node.State != admin.MemberJoining {
+		node.State = admin.MemberUp // it has answered, perhaps before the next probe
+	}
+	for _, g := range s.Groups {
+		if g.Leading {
+			node.Leads = append(node.Leads, g.Name)
+		}
+	}
+	v.out.Hubs = append(v.out.Hubs, node)
+	*bucket = admin.Requests{
+		Puts: bucket.Puts + s.Bucket.Puts, Gets: bucket.Gets + s.Bucket.Gets, Heads: bucket.Heads + s.Bucket.Heads,
+		Deletes: bucket.Deletes + s.Bucket.Deletes, Lists: bucket.Lists + s.Bucket.Lists, Fault: cmp.Or(bucket.Fault, s.Bucket.Fault),
+	}
+	if s.Backup != nil && s.Backup.Last.After(v.out.LastBackup) {
+		v.out.LastBackup = s.Backup.Last
+	}
+	earlier := v.out.Findings
+	for _, f := range Check(s) {
+		if !slices.ContainsFunc(earlier, func(g admin.Finding) bool { return same(f, g) }) {
+			v.out.Findings = append(v.out.Findings, f)
+		}
+	}
+}
+
+// same reports whether two hub nodes have found the same problem.
+func same(f, g admin.Finding) bool {
+	replicated := f.Code == noLeader.Code || f.Code == filesHeld.Code || f.Code == restoreUnconfirmed.Code
+	return f.Code == g.Code && f.Namespace == g.Namespace && (replicated || f.Node == g.Node)
+}
+
+// leaseStates goes from best to worst.
+var leaseStates = []string{"live", "jeopardy", "lapsed"}
+
+// addSpoke judges a spoke by its figures. Its own findings are not used, so it cannot speak for the hub or tell the
+// operator what to do.
+func (v *view) addSpoke(a *Answer) {
+	if a.Err != nil {
+		v.out.Spokes = append(v.out.Spokes, admin.FabricNode{Name: a.Name, State: admin.MemberDown, Error: a.Err.Error()})
+		v.addUnreachable(a.Name, "spoke node %s does not report its status: %v", a.Name, a.Err)
+		return
+	}
+	s := a.Status
+	s.Node, s.Members, s.Groups, s.Bucket, s.Namespaces = a.Name, nil, nil, admin.Requests{}, slices.Clone(s.Namespaces)
+	node := admin.FabricNode{Name: a.Name, State: admin.MemberUp, Version: s.Version, Up: s.Up}
+	for i := range s.Namespaces {
+		n := &s.Namespaces[i]
+		n.Hub, n.Lost, n.Unconfirmed = nil, 0, false
+		if node.Unsynced += n.Bytes; slices.Index(leaseStates, n.State) > slices.Index(leaseStates, node.Lease) {
+			node.Lease = n.State
+		}
+		if n.Spoke != nil {
+			node.RoundTrip, node.Lag = max(node.RoundTrip, n.Spoke.RoundTrip), max(node.Lag, n.Spoke.Lag)
+		}
+	}
+	if s.Link != nil {
+		node.EgressToday, node.EgressLimit = s.Link.EgressToday, s.Link.EgressLimit
+	}
+	found := Check(&s)
+	v.out.Spokes, v.out.Findings = append(v.out.Spokes, node), append(v.out.Findings, found[:min(len(found), maxSpokeFindings)]...)
+}
+
+// addSilentNodes adds the nodes of a spoke that have a session but could not be asked, or else the spoke itself if it
+// has no node at all.
+func (v *view) addSilentNodes(spoke string, sessions []string) {
+	for _, name := range sessions {
+		if strings.HasPrefix(name, spoke+"/") && !slices.ContainsFunc(v.out.Spokes, func(n admin.FabricNode) bool { return n.Name == name }) {
+			v.out.Spokes = append(v.out.Spokes, admin.FabricNode{Name: name, State: admin.MemberUnknown,
+				Error: "it has a session but takes no admin calls: it is starting, has just stopped, or runs an older release"})
+		}
+	}
+	if !slices.ContainsFunc(v.out.Spokes, func(n admin.FabricNode) bool { return strings.HasPrefix(n.Name, spoke+"/") }) {
+		v.out.Spokes = append(v.out.Spokes, admin.FabricNode{Name: spoke, State: admin.MemberDown, Error: "no node is connected"})
+		v.addUnreachable(spoke, "no node of spoke %s is connected", spoke)
+	}
+}
+
+func (v *view) addUnreachable(node, format string, args ...any) {
+	f := findings{node: node}
+	f.add(nodeUnreachable, "", format, args...)
+	v.out.Findings = append(v.out.Findings, f.all...)
+}

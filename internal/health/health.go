@@ -1,0 +1,211 @@
+// Package health decides from the status of nodes what is wrong and what to do about it. Each kind of finding has an
+// alert of the same name in deploy/monitoring, and an entry in docs/operate/runbook.md.
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric/admin"
+)
+
+// Kind is one kind of problem.
+type Kind struct{ Code, Severity, Action string }
+
+// The kinds.
+var (
+	nodeUnreachable = Kind{"SpokefsNodeUnreachable", admin.Warning,
+		"Check that the node runs and can reach the hub. If a spoke is gone for good, run 'spokefs spoke revoke NAME'."}
+	hubNodeDown = Kind{"SpokefsHubNodeDown", admin.Warning,
+		"Start the node. If it is gone for good, run 'spokefs hub remove NAME' and join a new one."}
+	noLeader = Kind{"SpokefsNoLeader", admin.Critical,
+		"Start hub nodes until a majority runs, and check that they reach each other's cluster addresses."}
+	hubUnreachable = Kind{"SpokefsHubUnreachable", admin.Critical,
+		"Run 'spokefs status' at the hub, then check the network from this node to the hub's listen address."}
+	leaseLapsed = Kind{"SpokefsLeaseLapsed", admin.Critical,
+		"Restore the connection to the hub. Clients continue by themselves."}
+	portalsStale = Kind{"SpokefsPortalsStale", admin.Warning,
+		"Fix the cause, which the node's log has too. The node retries every few seconds."}
+	unsyncedData = Kind{"SpokefsUnsyncedData", admin.Warning,
+		"Check the link to the hub, spoke.limits.upload_rate and the bucket. Keep this node's data directory: it has the only copy."}
+	journalFull = Kind{"SpokefsJournalFull", admin.Warning,
+		"Check that uploads make progress. Raise spoke.journal if clients write in bursts larger than it."}
+	filesHeld = Kind{"SpokefsFilesHeld", admin.Critical,
+		"Bring the spoke back. To give up its changes instead, run 'spokefs revoke' on the files."}
+	bucketFailing = Kind{"SpokefsBucketFailing", admin.Critical,
+		"Check the store, the credentials and the settings in [hub.bucket]. The hub retries by itself."}
+	dataLost = Kind{"SpokefsDataLost", admin.Critical,
+		"Run 'spokefs scrub --bad NAMESPACE' to list the files, and keep the spokes running: their caches may repair them."}
+	restoreUnconfirmed = Kind{"SpokefsRestoreUnconfirmed", admin.Warning,
+		"Check the namespace with 'spokefs fsck', then run 'spokefs hub confirm'."}
+	backupOld = Kind{"SpokefsBackupOld", admin.Warning,
+		"Run 'spokefs hub backup', and fix what it reports."}
+	renewalFailing = Kind{"SpokefsCertificateRenewalFailing", admin.Warning,
+		"Check that the hub is reachable, that this spoke is not revoked, and that both clocks are right."}
+	authorityExpiring = Kind{"SpokefsAuthorityExpiring", admin.Warning,
+		"No node can connect once it has expired. Plan the move to a new hub, as the runbook describes."}
+	cacheDiskFailed = Kind{"SpokefsCacheDiskFailed", admin.Warning,
+		"Repair or replace the disk, or remove it from cache_dirs, and restart the node. No data is lost."}
+	prefetchStopped = Kind{"SpokefsEgressBudgetLow", admin.Warning,
+		"Wait until 00:00 UTC, or raise spoke.limits.daily_egress and send the node SIGHUP."}
+	readsStopped = Kind{"SpokefsEgressBudgetSpent", admin.Critical, prefetchStopped.Action}
+)
+
+// Kinds lists every kind of finding.
+var Kinds = []Kind{
+	nodeUnreachable, hubNodeDown, noLeader, hubUnreachable, leaseLapsed, portalsStale, unsyncedData, journalFull, filesHeld, bucketFailing,
+	dataLost, restoreUnconfirmed, backupOld, renewalFailing, authorityExpiring, cacheDiskFailed, prefetchStopped, readsStopped,
+}
+
+// The thresholds, which the alert rules repeat.
+const (
+	maxLag           = 10 * time.Minute
+	maxJournalShare  = 0.9
+	maxBackupPeriods = 3
+	authorityNotice  = 90 * 24 * time.Hour
+)
+
+// findings collects the findings of one node.
+type findings struct {
+	node string
+	all  []admin.Finding
+}
+
+func (f *findings) add(k Kind, namespace, format string, args ...any) {
+	f.all = append(f.all, admin.Finding{
+		Code: k.Code, Severity: k.Severity, Action: k.Action, Node: f.node, Namespace: namespace, Summary: fmt.Sprintf(format, args...),
+	})
+}
+
+// Check returns what is wrong according to one node's status, the critical findings first.
+func Check(s *admin.Status) []admin.Finding {
+	f := &findings{node: s.Node, all: []admin.Finding{}}
+	f.checkHub(s)
+	f.checkSpoke(s)
+	for i := range s.Namespaces {
+		f.checkNamespace(&s.Namespaces[i])
+	}
+	for _, d := range s.CacheDisks {
+		if d.Error != "" {
+			f.add(cacheDiskFailed, "", "cache directory %q is out of use: %s", d.Dir, d.Error)
+		}
+	}
+	return sorted(f.all)
+}
+
+func sorted(all []admin.Finding) []admin.Finding {
+	slices.SortStableFunc(all, func(a, b admin.Finding) int { return cmp.Compare(a.Severity, b.Severity) }) // "critical" < "warning"
+	return all
+}
+
+func (f *findings) checkHub(s *admin.Status) {
+	reachable := 0
+	for _, m := range s.Members {
+		switch m.State {
+		case admin.MemberUp, admin.MemberJoining:
+			reachable++
+		case admin.MemberDown:
+			seen := "not seen since " + s.Node + " started"
+			if !m.LastSeen.IsZero() {
+				seen = fmt.Sprintf("last seen %v ago", s.Time.Sub(m.LastSeen).Round(time.Second))
+			}
+			f.add(hubNodeDown, "", "hub node %s is down (%s): %s", m.Name, seen, m.Error)
+			f.all[len(f.all)-1].Node = m.Name
+		}
+	}
+	if groups := leaderless(s); groups != "" {
+		f.add(noLeader, "", "no leader for %s: changes need a majority of the hub's nodes, and %d of %d are reachable",
+			groups, max(reachable, 1), max(len(s.Members), 1))
+	}
+	if s.Bucket.Fault != "" {
+		f.add(bucketFailing, "", "bucket requests are failing: %s", s.Bucket.Fault)
+	}
+	if b := s.Backup; b != nil && LeadsHub(s) {
+		if age := s.Time.Sub(b.Last); b.Error != "" {
+			f.add(backupOld, "", "the last metadata backup failed: %s", b.Error)
+		} else if !b.Last.IsZero() && age > maxBackupPeriods*b.Every {
+			f.add(backupOld, "", "the last metadata backup is %v old, and one is due every %v", age.Round(time.Minute), b.Every)
+		}
+	}
+	if LeadsHub(s) && s.Expires.Sub(s.Time) < authorityNotice {
+		f.add(authorityExpiring, "", "the hub's certificate authority expires on %s", s.Expires.UTC().Format(time.DateOnly))
+	}
+}
+
+// LeadsHub reports whether a node leads the system group, and so makes the backups.
+func LeadsHub(s *admin.Status) bool {
+	return slices.ContainsFunc(s.Groups, func(g admin.Group) bool { return g.Name == "system" && g.Leading })
+}
+
+// leaderless returns the names of the groups that have no leader, or "".
+func leaderless(s *admin.Status) string {
+	var names []string
+	for _, g := range s.Groups {
+		if g.Leader == "" {
+			names = append(names, g.Name)
+		}
+	}
+	return strings.Join(names, ", ")
+}
+
+func (f *findings) checkSpoke(s *admin.Status) {
+	if l := s.Link; l != nil {
+		if l.Error != "" {
+			f.add(hubUnreachable, "", "%s", l.Error)
+		}
+		if l.ReadsStopped {
+			f.add(readsStopped, "", "the daily egress budget is used up: reads of data that is not cached fail")
+		} else if l.PrefetchStopped {
+			f.add(prefetchStopped, "", "%.0f%% of the daily egress budget is used: prefetch has stopped", 100*float64(l.EgressToday)/float64(l.EgressLimit))
+		}
+	}
+	if s.RefreshError != "" {
+		f.add(portalsStale, "", "cannot update namespaces, portals and keys: %s", s.RefreshError)
+	}
+	if s.Renewal != "" {
+		f.add(renewalFailing, "", "certificate renewal is failing: %s", s.Renewal)
+	}
+	var unsynced int64
+	for i := range s.Namespaces {
+		unsynced += s.Namespaces[i].Bytes
+	}
+	if share := float64(unsynced) / float64(max(s.JournalLimit, 1)); s.JournalLimit > 0 && share > maxJournalShare {
+		f.add(journalFull, "", "the journal is %.0f%% full: writers wait for uploads", 100*share)
+	}
+}
+
+func (f *findings) checkNamespace(n *admin.Namespace) {
+	if lapsed(n) {
+		f.add(leaseLapsed, n.Name, "the lease on %s lapsed %v ago: clients wait, fail or read stale data, as each portal says", n.Name, n.Lapsed.Round(time.Second))
+	}
+	if n.Spoke != nil && n.Spoke.Lag > maxLag {
+		f.add(unsyncedData, n.Name, "changes to %s from %v ago have not reached the hub", n.Name, n.Spoke.Lag.Round(time.Second))
+	}
+	if n.Hub != nil && n.Hub.HeldFiles > 0 {
+		f.add(filesHeld, n.Name, "%d files of %s are held for a spoke that is away, and no other site can use them", n.Hub.HeldFiles, n.Name)
+	}
+	if n.Lost > 0 {
+		f.add(dataLost, n.Name, "%d blobs of %s are missing from the bucket", n.Lost, n.Name)
+	}
+	if n.Unconfirmed {
+		f.add(restoreUnconfirmed, n.Name, "%s was restored or rolled back, and garbage collection waits for confirmation", n.Name)
+	}
+}
+
+func lapsed(n *admin.Namespace) bool { return n.State == "lapsed" }
+
+// NotReady returns why a node that has started should get no clients, or "" if it can serve them.
+func NotReady(s *admin.Status) string {
+	if groups := leaderless(s); groups != "" {
+		return "no leader for " + groups
+	}
+	for i := range s.Namespaces {
+		if n := &s.Namespaces[i]; lapsed(n) {
+			return "the lease on " + n.Name + " has lapsed"
+		}
+	}
+	return ""
+}
