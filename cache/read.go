@@ -58,10 +58,7 @@ func (p *Pool) readRecord(seg *segment, at int64, n uint32, dst []byte, off int6
 	defer p.files.release(&seg.data)
 	buf := bufferPool.Get().(*buffers)
 	defer bufferPool.Put(buf)
-	r, err := readHead(f, at, n, buf)
-	if err == nil {
-		err = r.readData(f, at, dst, off, buf)
-	}
+	r, err := readBlob(f, at, n, dst, off, buf)
 	r.sums = nil
 	return r, err
 }

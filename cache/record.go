@@ -41,6 +41,7 @@ func recordLen(n uint32) int64 { return int64(headLen(n)) + int64(n) }
 type buffers struct {
 	head  [maxHead]byte
 	block [blockSize]byte
+	tail  [blockSize]byte
 }
 
 var bufferPool = sync.Pool{New: func() any { return new(buffers) }}
@@ -86,12 +87,8 @@ func decodeHead(p []byte) (record, bool) {
 
 func cacheable(ref storage.Ref) bool { return ref.Len > 0 && ref.Len <= storage.MaxRaw }
 
-// readHead reads the head of the record at an offset, whose blob has n bytes.
-func readHead(f disk.File, at int64, n uint32, buf *buffers) (record, error) {
-	head := buf.head[:headLen(n)]
-	if _, err := f.ReadAt(head, at); err != nil {
-		return record{}, err
-	}
+// parseHead decodes the head of a record whose blob must have n bytes.
+func parseHead(head []byte, n uint32) (record, error) {
 	r, ok := decodeHead(head)
 	if !ok {
 		return r, mismatch(head)
@@ -107,58 +104,57 @@ var errZeros = errors.New("checksum mismatch in zeroed data")
 
 var zeros [32]byte
 
-func mismatch(p []byte) error {
-	if bytes.Contains(p, zeros[:]) {
-		return errZeros
+func mismatch(pieces ...[]byte) error {
+	for _, p := range pieces {
+		if bytes.Contains(p, zeros[:]) {
+			return errZeros
+		}
 	}
 	return errChecksum
 }
 
-// readData fills dst from offset off of the blob whose record starts at offset at, and checks every
-// block that it touches.
-func (r record) readData(f disk.File, at int64, dst []byte, off int64, buf *buffers) error {
-	at += int64(headLen(r.ref.Len))
-	for len(dst) > 0 {
-		b := off / blockSize
-		start := b * blockSize
-		left := int64(r.ref.Len) - start
-		p := dst[:wholeBlocks(int64(len(dst)), left)]
-		whole := off == start && len(p) > 0
-		if !whole {
-			p = buf.block[:min(left, blockSize)]
-		}
-		if _, err := f.ReadAt(p, at+start); err != nil {
-			return err
-		}
-		if err := r.check(p, int(b)); err != nil {
-			return err
-		}
-		n := len(p)
-		if !whole {
-			n = copy(dst, p[off-start:])
-		}
-		dst, off = dst[n:], off+int64(n)
+// readBlob fills dst from offset off of the blob of n bytes whose record starts at offset at, and checks every block
+// that it touches. A read from the first block takes one system call, and any other two.
+func readBlob(f disk.File, at int64, n uint32, dst []byte, off int64, buf *buffers) (record, error) {
+	start, end := off-off%blockSize, off+int64(len(dst))
+	lead := buf.block[:off-start]
+	tail := buf.tail[:min((blockSize-end%blockSize)%blockSize, int64(n)-end)]
+	head := buf.head[:headLen(n)]
+	var err error
+	if start == 0 {
+		err = disk.ReadVectorAt(f, at, head, lead, dst, tail)
+	} else if _, err = f.ReadAt(head, at); err == nil {
+		err = disk.ReadVectorAt(f, at+int64(len(head))+start, lead, dst, tail)
 	}
-	return nil
+	if err != nil {
+		return record{}, err
+	}
+	r, err := parseHead(head, n)
+	if err != nil {
+		return r, err
+	}
+	return r, r.check(int(start/blockSize), lead, dst, tail)
 }
 
-// wholeBlocks returns how many of n bytes form whole blocks, when left bytes of the blob remain. The
-// last block of a blob may be short.
-func wholeBlocks(n, left int64) int64 {
-	if n >= left {
-		return left
+// check compares whole blocks, from number b on, with their checksums. The blocks are the pieces put together.
+func (r record) check(b int, pieces ...[]byte) error {
+	left := 0
+	for _, p := range pieces {
+		left += len(p)
 	}
-	return n - n%blockSize
-}
-
-// check compares whole blocks, from number b on, with their checksums.
-func (r record) check(p []byte, b int) error {
-	for ; len(p) > 0; b++ {
-		n := min(len(p), blockSize)
-		if crc32.Checksum(p[:n], castagnoli) != binary.LittleEndian.Uint32(r.sums[4*b:]) {
-			return mismatch(p[:n])
+	sum, summed := uint32(0), 0
+	for _, p := range pieces {
+		for len(p) > 0 {
+			n := min(len(p), blockSize-summed)
+			sum, summed, left, p = crc32.Update(sum, castagnoli, p[:n]), summed+n, left-n, p[n:]
+			if summed < blockSize && left > 0 {
+				continue
+			}
+			if sum != binary.LittleEndian.Uint32(r.sums[4*b:]) {
+				return mismatch(pieces...)
+			}
+			sum, summed, b = 0, 0, b+1
 		}
-		p = p[n:]
 	}
 	return nil
 }

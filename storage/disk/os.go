@@ -288,3 +288,22 @@ func StartSync(f File) {
 		raw.Control(func(fd uintptr) { unix.SyncFileRange(int(fd), 0, 0, unix.SYNC_FILE_RANGE_WRITE) })
 	}
 }
+
+// ReadVectorAt fills the buffers from consecutive bytes at off, with one system call where it can. The file must not be
+// closed meanwhile.
+func ReadVectorAt(f File, off int64, buffers ...[]byte) error {
+	done := 0
+	if file, ok := f.(osFile); ok {
+		done, _ = unix.Preadv(int(file.File.Fd()), buffers, off) // what it leaves is read below, which reports errors
+		done = max(done, 0)
+	}
+	for _, p := range buffers {
+		if done < len(p) {
+			if _, err := f.ReadAt(p[done:], off+int64(done)); err != nil {
+				return err
+			}
+		}
+		done, off = max(done-len(p), 0), off+int64(len(p))
+	}
+	return nil
+}
