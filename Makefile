@@ -43,9 +43,9 @@ test: build ## install what the tests need, run all but the end-to-end suites
 e2e: build ## run the end-to-end suites: real processes, mounts and clients
 	tools=$$(e2e/tools.sh) && eval "$$tools" && $(GO) test -count=1 -p 1 -timeout 1h $$($(GO) list ./... | grep -E '$(SLOW)')
 
-FAULTS = Chaos|FiveVoters|RandomKills|Storm|HubLeaderIsKilled|HeldFiles|StaleOK|FailAfter|FUSELocks|FUSEModeBits|NFSRequestsAgain|$(CLIENTS)
+FAULTS = Chaos|FiveVoters|RandomKills|Storm|HubLeaderIsKilled|HeldFiles|StaleOK|FailAfter|FUSELocks|NFSRequestsAgain|$(CLIENTS)
 # The front ends with real clients and outside suites.
-CLIENTS = FrontEndsAreLinearizable|FUSEPosix|FUSECalls|FUSESharedMap|FUSEOnAnOlderKernel|NFSKernelClient|KernelNFSReadsADataSet|S3$$|Versitygw
+CLIENTS = FrontEndsAreLinearizable|FUSEPosix|FUSEMode|ReadOnlyMount|FUSECalls|FUSESharedMap|FUSEOnAnOlderKernel|NFSKernelClient|KernelNFSReadsADataSet|S3$$|Versitygw
 
 faults: ## run the part of e2e that CI has time for: hub nodes and spokes under faults, real clients, outside suites
 	tools=$$(e2e/tools.sh) && eval "$$tools" && $(GO) test -count=1 -p 1 -timeout 20m -run '^Test($(FAULTS))' ./e2e/cluster ./e2e/conform

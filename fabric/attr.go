@@ -198,6 +198,9 @@ const (
 	// OpenOwner skips the mode bits if the caller owns the file, as a creating open on FUSE and access by NFS handle
 	// require.
 	OpenOwner
+	// OpenLazy opens a regular file for root to read, without waiting for the hub. Errors come with the first read, and
+	// the file need not stay usable after it is unlinked.
+	OpenLazy
 )
 
 // Part is a range that Clone takes from a file, which may be the target itself: Len bytes from Off, or up to the end if

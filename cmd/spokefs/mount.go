@@ -14,10 +14,12 @@ import (
 type mountCmd struct {
 	logging
 	output
-	Portal string `arg:"" help:"Portal to mount."`
-	Dir    string `arg:"" help:"The mount point. It is created if necessary." type:"path"`
-	Data   string `help:"Data directory of a node that has joined a hub. Default: the one that 'spokefs spoke join' uses." type:"path"`
-	Wan    string `help:"If this command starts the node: simulate a slow link to the hub, such as 40ms,200mbit."`
+	Portal      string      `arg:"" help:"Portal to mount."`
+	Dir         string      `arg:"" help:"The mount point. It is created if necessary." type:"path"`
+	Data        string      `help:"Data directory of a node that has joined a hub. Default: the one that 'spokefs spoke join' uses." type:"path"`
+	NoOpen      bool        `help:"For small files on a read-only portal: open them without asking the node. A file that is removed or replaced stops being readable at once."`
+	Passthrough config.Size `help:"For large files on a read-only portal: use this much disk for copies that the kernel reads directly. Open files see changes only after the next open." placeholder:"SIZE"`
+	Wan         string      `help:"If this command starts the node: simulate a slow link to the hub, such as 40ms,200mbit."`
 }
 
 // Help is shown by --help.
@@ -33,11 +35,12 @@ func (c *mountCmd) Run(ctx context.Context) error {
 	if _, err := os.Stat(socket); err == nil {
 		n := admin.Dial(socket)
 		if _, err := n.Status(ctx); err == nil {
-			return c.done(n.Mount(ctx, admin.Mount{Portal: c.Portal, Dir: c.Dir}))
+			return c.done(n.Mount(ctx, admin.Mount{Portal: c.Portal, Dir: c.Dir, NoOpen: c.NoOpen, Passthrough: c.Passthrough.Bytes}))
 		}
 	} else if !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	s := &config.Spoke{Data: c.Data, Wan: c.Wan, FUSE: []config.FUSEMount{{Portal: c.Portal, Dir: c.Dir}}}
+	m := config.FUSEMount{Portal: c.Portal, Dir: c.Dir, NoOpen: c.NoOpen, Passthrough: c.Passthrough}
+	s := &config.Spoke{Data: c.Data, Wan: c.Wan, FUSE: []config.FUSEMount{m}}
 	return serve(ctx, config.Config{Spoke: s.WithDefaults()}, "", c.logger(), c.announce)
 }

@@ -95,9 +95,10 @@ var table = map[string]rule{
 		testImports: []string{"internal/machine", "storage/folder"}},
 
 	// Front ends
-	"protocols/nfs":  {imports: []string{"fabric", "protocols/internal/..."}},
-	"protocols/fuse": {imports: []string{"fabric", "protocols/internal/..."}},
-	"protocols/s3":   {imports: []string{"fabric", "protocols/internal/..."}},
+	"protocols/nfs":                  {imports: []string{"fabric", "protocols/internal/..."}},
+	"protocols/fuse":                 {imports: []string{"fabric", "protocols/internal/...", "protocols/fuse/internal/copies"}},
+	"protocols/fuse/internal/copies": {},
+	"protocols/s3":                   {imports: []string{"fabric", "protocols/internal/..."}},
 
 	// Monitoring and WAN limits
 	"internal/observe":  {imports: []string{"fabric"}},

@@ -229,6 +229,12 @@ type FUSEMount struct {
 	Portal string `toml:"portal"`
 	// Dir is the mount point, which is created if it does not exist. Required.
 	Dir string `toml:"dir" type:"path"`
+	// NoOpen makes small files faster on a read-only portal. A file that is removed or replaced then stops being
+	// readable at once, also for those who have it open.
+	NoOpen bool `toml:"no_open"`
+	// Passthrough is the disk space, beside `spoke.cache`, for copies of large files that the kernel reads directly; at
+	// least 8MiB. It needs a read-only portal and excludes `no_open`. Default: off.
+	Passthrough Size `toml:"passthrough"`
 }
 
 // Metrics configures the endpoint for monitoring.

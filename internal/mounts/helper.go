@@ -20,6 +20,9 @@ type Request struct {
 	Data string
 	// Wait is how long to wait for a node that is still starting.
 	Wait time.Duration
+	// NoOpen and Passthrough are the keys of [[spoke.fuse]] with these names.
+	NoOpen      bool
+	Passthrough config.Size
 	// Fake asks for everything but the mount itself.
 	Fake bool
 }
@@ -58,10 +61,14 @@ func ParseHelperArgs(args []string) (Request, error) {
 			r.Data = value
 		case key == "wait":
 			r.Wait, err = config.ParseDuration(value)
+		case option == "no_open":
+			r.NoOpen = true
+		case key == "passthrough":
+			err = r.Passthrough.UnmarshalText([]byte(value))
 		case key == "ro":
 			err = errors.New("mount a portal that was created with --read-only instead")
 		case !sloppy && !slices.Contains(harmless, key) && key != "comment" && !strings.HasPrefix(strings.ToLower(key), "x-"):
-			err = errors.New("not supported; the options of spokefs are data and wait")
+			err = errors.New("not supported; the options of spokefs are data, wait, no_open and passthrough")
 		}
 		if err != nil {
 			return r, fmt.Errorf("mount option %q: %w", option, err)

@@ -1,6 +1,7 @@
 package fuse
 
 import (
+	"cmp"
 	"context"
 	"syscall"
 
@@ -8,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/protocols/fuse/internal/copies"
 )
 
 // openFile is a file that the kernel has open.
@@ -16,6 +18,9 @@ type openFile struct {
 	write  bool
 	direct bool // it bypasses the page cache
 	locks  fileLocks
+
+	node    *openNode    // nil unless the mount has Config.Passthrough
+	filling *copies.Copy // gets what is read; may be nil
 }
 
 func (f *files) file(fh uint64) *openFile {
@@ -44,6 +49,12 @@ func (f *files) openInode(ctx context.Context, fs fabric.FS, a *fabric.Attr, fla
 	o.direct = out.OpenFlags&fuse.FOPEN_DIRECT_IO != 0
 	if f.readOnly && !o.write {
 		out.OpenFlags |= fuse.FOPEN_NOFLUSH // a close has no errors to report and no locks to free
+	}
+	if f.passthrough != nil && !o.write {
+		if err := f.choosePassthrough(ctx, o, out); err != nil {
+			file.Close(ctx)
+			return err
+		}
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -101,6 +112,9 @@ const openToExecute = 0x20
 
 // Open implements fuse.RawFileSystem.
 func (f *files) Open(cancel <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.Status {
+	if f.noOpen {
+		return fuse.ENOSYS // the kernel does not ask again
+	}
 	ctx := f.begin(cancel, in.Pid)
 	defer ctx.end()
 	fs := f.as(ctx, &in.InHeader)
@@ -121,13 +135,17 @@ func (f *files) Open(cancel <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut)
 func (f *files) Read(cancel <-chan struct{}, in *fuse.ReadIn, buf []byte) (fuse.ReadResult, fuse.Status) {
 	ctx := f.begin(cancel, in.Pid)
 	defer ctx.end()
-	o := f.file(in.Fh)
+	o, done, err := f.reader(ctx, in.NodeId, in.Fh)
 	if o == nil {
-		return nil, fuse.EBADF
+		return nil, cmp.Or(f.status(err), fuse.EBADF)
 	}
-	n, err := o.file.ReadAt(ctx, buf[:min(int(in.Size), len(buf))], int64(in.Offset))
-	if err != nil {
+	buf = buf[:min(int(in.Size), len(buf))]
+	n, err := o.file.ReadAt(ctx, buf, int64(in.Offset))
+	if done(n < len(buf)); err != nil {
 		return nil, f.status(err)
+	}
+	if o.filling != nil {
+		o.filling.Fill(buf[:n], int64(in.Offset))
 	}
 	return fuse.ReadResultData(buf[:n]), fuse.OK
 }
@@ -167,7 +185,10 @@ func (f *files) Fsync(cancel <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
 	ctx := f.begin(cancel, in.Pid)
 	defer ctx.end()
 	o := f.file(in.Fh)
-	if o == nil {
+	switch {
+	case f.noOpen:
+		return fuse.OK
+	case o == nil:
 		return fuse.EBADF
 	}
 	return f.status(o.file.Sync(ctx))
@@ -182,6 +203,9 @@ func (f *files) Release(cancel <-chan struct{}, in *fuse.ReleaseIn) {
 	delete(f.open, in.Fh)
 	f.mu.Unlock()
 	f.releaseLocks(cancel, in, o)
+	if o != nil && o.node != nil {
+		f.releasePassthrough(o)
+	}
 	if o != nil {
 		o.file.Close(ctx)
 	}
@@ -192,10 +216,11 @@ func (f *files) Release(cancel <-chan struct{}, in *fuse.ReleaseIn) {
 func (f *files) Lseek(cancel <-chan struct{}, in *fuse.LseekIn, out *fuse.LseekOut) fuse.Status {
 	ctx := f.begin(cancel, in.Pid)
 	defer ctx.end()
-	o := f.file(in.Fh)
+	o, done, err := f.reader(ctx, in.NodeId, in.Fh)
 	if o == nil {
-		return fuse.EBADF
+		return cmp.Or(f.status(err), fuse.EBADF)
 	}
+	defer done(false)
 	a, err := o.file.Stat(ctx)
 	if err != nil {
 		return f.status(err)

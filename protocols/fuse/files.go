@@ -21,7 +21,10 @@ type files struct {
 	portal             fabric.Portal
 	root               fabric.Ino
 	readOnly           bool
-	directMaps         bool // the kernel allows shared maps of files that bypass its page cache
+	noOpen             bool
+	reading            readingFiles // only with noOpen
+	passthrough        *passthrough // nil if it is off
+	directMaps         bool         // the kernel allows shared maps of files that bypass its page cache
 	server             *fuse.Server
 	from               fabric.Watcher
 	grace              time.Duration
@@ -50,6 +53,7 @@ func newFiles(cfg Config, p fabric.Portal, log *slog.Logger) *files {
 		RawFileSystem: fuse.NewDefaultRawFileSystem(), portal: p, root: p.As(fabric.Root()).Root(), readOnly: p.Policy().ReadOnly,
 		grace: cfg.Grace, log: log, retries: retries{by: map[uint32]*retry{}}, names: map[uint64]keptName{},
 		open: map[uint64]*openFile{}, dirs: map[uint64]*openDir{}, known: map[uint64]uint64{}, groups: map[fuse.Caller]groups{},
+		noOpen: cfg.NoOpen, reading: readingFiles{byNode: map[uint64]*readingFile{}},
 		dying: threadIsDying, locking: map[uint64][]*openFile{},
 		unnamed: map[uint64]tmpfile{}, pageWrites: map[uint64]int{}, lastAttrs: map[uint64]fuse.Attr{},
 	}

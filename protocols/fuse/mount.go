@@ -19,6 +19,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/internal/observe"
+	"github.com/spokefs/spokefs/protocols/fuse/internal/copies"
 )
 
 // Config of a mount. WithDefaults fills zero fields.
@@ -32,6 +33,14 @@ type Config struct {
 	Grace time.Duration
 	// Meter, if set, counts, times and traces requests.
 	Meter *observe.Meter
+	// NoOpen lets the kernel open and close files without asking, which makes small files as fast as local ones. A file
+	// that is removed or replaced then stops being readable at once. It needs a read-only portal.
+	NoOpen bool
+	// Passthrough is how many bytes of large files are copied into CopiesDir, from where the kernel reads them itself.
+	// Those reads are not verified, and see other sites' changes only after the file's next open. It needs a read-only
+	// portal, and excludes NoOpen. On a kernel without passthrough it has no effect.
+	Passthrough int64
+	CopiesDir   string
 	// Debug prints every request to standard error.
 	Debug bool
 }
@@ -48,6 +57,22 @@ func (c Config) WithDefaults() Config {
 		c.Grace = fabric.Stuck
 	}
 	return c
+}
+
+// check refuses options that do not go together, or not with the portal.
+func (c Config) check(portal fabric.Portal) error {
+	var problem error
+	switch {
+	case c.NoOpen && c.Passthrough > 0:
+		problem = errors.New("a mount cannot have both no-open and passthrough: mount the portal twice")
+	case (c.NoOpen || c.Passthrough > 0) && !portal.Policy().ReadOnly:
+		problem = errors.New("no-open and passthrough need a portal that was created with --read-only")
+	case c.Passthrough < 0 || c.Passthrough > 0 && c.Passthrough < copies.MinSize:
+		problem = fmt.Errorf("passthrough needs at least %d MiB", copies.MinSize>>20)
+	default:
+		return nil
+	}
+	return &fabric.Error{Op: "mount " + portal.Name(), Code: fabric.Invalid, Err: problem}
 }
 
 // ErrUnavailable means that this machine cannot mount: no /dev/fuse, or no permission.
@@ -74,7 +99,7 @@ type Mount struct {
 	place  Place
 	server *fuse.Server
 	files  *files
-	stop   func() // watching
+	stop   func() // ends the watch, and removes the copies for passthrough
 	once   sync.Once
 }
 
@@ -83,6 +108,9 @@ type Mount struct {
 func New(cfg Config, portal fabric.Portal, dir string, log *slog.Logger) (*Mount, error) {
 	if err := Available(); err != nil {
 		return nil, fmt.Errorf("fuse: %w", err)
+	}
+	if err := cfg.check(portal); err != nil {
+		return nil, err
 	}
 	cfg = cfg.WithDefaults()
 	dir, err := filepath.Abs(dir)
@@ -108,6 +136,9 @@ func New(cfg Config, portal fabric.Portal, dir string, log *slog.Logger) (*Mount
 	// The kernel has to check mode bits too: it never asks us before it opens a FIFO, connects to a socket, runs
 	// a program or follows a name that it has cached.
 	options := []string{"default_permissions"}
+	if cfg.NoOpen {
+		options = append(options, "ro") // nothing else could refuse an open for writing
+	}
 	server, err := fuse.NewServer(measure(fs, cfg.Meter), dir, &fuse.MountOptions{
 		AllowOther: root, DirectMountStrict: root, DirectMount: root, Options: options,
 		FsName: "spokefs:" + portal.Name(), Name: "spokefs",
@@ -120,7 +151,12 @@ func New(cfg Config, portal fabric.Portal, dir string, log *slog.Logger) (*Mount
 	}
 	m := &Mount{dir: dir, server: server, files: fs}
 	fs.server, fs.directMaps = server, server.KernelSettings().Flags64()&fuse.CAP_DIRECT_IO_ALLOW_MMAP != 0
-	fs.from, m.stop = portal.Watch(fs)
+	fs.startPassthrough(cfg)
+	from, unwatch := portal.Watch(fs)
+	fs.from, m.stop = from, func() {
+		unwatch()
+		fs.stopPassthrough()
+	}
 	go server.Serve()
 	if err := server.WaitMount(); err != nil {
 		m.Unmount()

@@ -8,12 +8,13 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/fsutil"
 )
 
 // Mount implements admin.Node.
 func (p *Process) Mount(_ context.Context, m admin.Mount) error {
-	return p.frontEnds.mount(m.Portal, m.Dir)
+	return p.frontEnds.mount(config.FUSEMount{Portal: m.Portal, Dir: m.Dir, NoOpen: m.NoOpen, Passthrough: config.Size{Bytes: m.Passthrough}})
 }
 
 // Unmount implements admin.Node.

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"path/filepath"
 	"slices"
 	"sync"
 
@@ -33,13 +34,14 @@ func (s s3Keys) Key(access string) (s3.Key, bool) {
 
 // frontEnds are a node's running front ends.
 type frontEnds struct {
-	log      *slog.Logger
-	meter    *observe.Meter
-	dataDirs []disk.Dir // of this process; their lock files list its mounts
-	ctx      context.Context
-	cancel   context.CancelFunc
-	done     sync.WaitGroup
-	failed   chan error // the error of a server that stopped by itself; has room for one
+	log       *slog.Logger
+	meter     *observe.Meter
+	dataDirs  []disk.Dir // of this process; their lock files list its mounts
+	copiesDir string     // for passthrough
+	ctx       context.Context
+	cancel    context.CancelFunc
+	done      sync.WaitGroup
+	failed    chan error // the error of a server that stopped by itself; has room for one
 
 	mountable fabric.Portals // what NFS and FUSE show: the portals with their .spokefs directories
 
@@ -75,6 +77,10 @@ func (f *frontEnds) list() []admin.Endpoint {
 // startFrontEnds starts the front ends that a spoke's configuration names.
 func startFrontEnds(cfg config.Spoke, dataDirs []disk.Dir, portals fabric.Portals, keys s3.Keys, buckets s3.Buckets, submit planfs.Submit, meter *observe.Meter, log *slog.Logger) (*frontEnds, error) {
 	f := &frontEnds{log: log, meter: meter, dataDirs: dataDirs, failed: make(chan error, 1)}
+	f.copiesDir = filepath.Join(cfg.Data, "passthrough-copies")
+	if err := os.RemoveAll(f.copiesDir); err != nil { // what a killed process has left
+		return nil, err
+	}
 	f.ctx, f.cancel = context.WithCancel(context.Background())
 	f.mountable = planfs.New(f.ctx, portals, submit, log)
 	if err := f.start(cfg, portals, keys, buckets); err != nil {
@@ -96,7 +102,7 @@ func (f *frontEnds) start(cfg config.Spoke, portals fabric.Portals, keys s3.Keys
 		f.addEndpoint(admin.Endpoint{Protocol: "s3", Address: "http://" + addr})
 	}
 	for _, m := range cfg.FUSE {
-		if err := f.mount(m.Portal, m.Dir); err != nil {
+		if err := f.mount(m); err != nil {
 			return err
 		}
 	}
@@ -116,7 +122,8 @@ func (f *frontEnds) run(name string, serve func(ctx context.Context) error) {
 }
 
 // mount mounts a portal.
-func (f *frontEnds) mount(portal, dir string) error {
+func (f *frontEnds) mount(c config.FUSEMount) error {
+	portal, dir := c.Portal, c.Dir
 	p, err := f.mountable.Portal(portal)
 	if err != nil {
 		return fmt.Errorf("portal %s: %w", portal, err)
@@ -127,7 +134,7 @@ func (f *frontEnds) mount(portal, dir string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil && !errors.Is(err, os.ErrExist) {
 		f.log.Debug("mount point", "dir", dir, "err", err) // it may be a dead mount of an earlier process, which New clears
 	}
-	m, err := fuse.New(fuse.Config{Meter: f.meter}, p, dir, f.log)
+	m, err := fuse.New(fuse.Config{Meter: f.meter, NoOpen: c.NoOpen, Passthrough: c.Passthrough.Bytes, CopiesDir: f.copiesDir}, p, dir, f.log)
 	if err != nil {
 		return err
 	}

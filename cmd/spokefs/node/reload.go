@@ -53,7 +53,7 @@ func (f *frontEnds) reloadMounts(previous []config.FUSEMount) func(config.Config
 		}
 		for _, m := range cfg.Spoke.FUSE {
 			if _, ok := mounted(m); !ok {
-				errs = append(errs, f.mount(m.Portal, m.Dir))
+				errs = append(errs, f.mount(m))
 			}
 		}
 		previous = cfg.Spoke.FUSE

@@ -1,0 +1,225 @@
+package conform
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/spokefs/spokefs/e2e/harness"
+	sites "github.com/spokefs/spokefs/e2e/local"
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/spoke"
+	"github.com/spokefs/spokefs/protocols/fuse"
+)
+
+// modeMount is a read-only mount with one file, and another site that writes it.
+type modeMount struct {
+	t      *testing.T
+	reader *sites.Spoke
+	opens  atomic.Int64 // that reached the spoke
+	path   string
+	copies string
+	other  fabric.FS
+	file   fabric.File
+}
+
+// countingPortal and countingFS count opens.
+type (
+	countingPortal struct {
+		fabric.Portal
+		opens *atomic.Int64
+	}
+	countingFS struct {
+		fabric.FS
+		opens *atomic.Int64
+	}
+)
+
+func (p countingPortal) As(who fabric.Cred) fabric.FS { return countingFS{p.Portal.As(who), p.opens} }
+
+func (fs countingFS) Open(ctx context.Context, ino fabric.Ino, m fabric.OpenMode) (fabric.File, error) {
+	fs.opens.Add(1)
+	return fs.FS.Open(ctx, ino, m)
+}
+
+func mountInMode(t *testing.T, cfg fuse.Config) *modeMount {
+	if err := fuse.Available(); err != nil {
+		harness.Lacking(t, err)
+	}
+	h, dir := sites.NewHub(t), t.TempDir()
+	m := &modeMount{t: t, reader: h.Beside("reader", spoke.Config{}), path: filepath.Join(dir, "f"), copies: t.TempDir()}
+	m.other, cfg.CopiesDir = h.Beside("writer", spoke.Config{}).Portal("main").As(fabric.Root()), m.copies
+	a, _, err := m.other.Make(t.Context(), fabric.RootIno, "f", fabric.NodeSpec{Type: fabric.TypeFile, Mode: 0o640})
+	m.must(err)
+	m.file, err = m.other.Open(t.Context(), a.Ino, fabric.OpenWrite)
+	m.must(err)
+	mount, err := fuse.New(cfg, countingPortal{m.reader.Portal("read-only"), &m.opens}, dir, slog.Default())
+	m.must(err)
+	t.Cleanup(func() {
+		m.must(mount.Unmount())
+		if left, _ := os.ReadDir(m.copies); len(left) > 0 {
+			t.Errorf("the mount has left %v", left)
+		}
+	})
+	return m
+}
+
+func (m *modeMount) must(err error) {
+	m.t.Helper()
+	if err != nil {
+		m.t.Fatal(err)
+	}
+}
+
+// edition is a file of which every word names its version.
+func edition(version uint64, size int) []byte {
+	return bytes.Repeat(binary.LittleEndian.AppendUint64(nil, version), size/8)
+}
+
+// write overwrites the file in place at the other site.
+func (m *modeMount) write(p []byte) {
+	_, _, err := m.file.WriteAt(m.t.Context(), p, 0)
+	m.must(errors.Join(err, m.file.Sync(m.t.Context())))
+}
+
+func (m *modeMount) expect(want []byte) {
+	m.t.Helper()
+	if got, err := os.ReadFile(m.path); err != nil || !bytes.Equal(got, want) {
+		m.t.Fatalf("read %d bytes of %d, equal %v: %v", len(got), len(want), bytes.Equal(got, want), err)
+	}
+}
+
+const largeFile = 9 << 20
+
+// In every mode, a file that is opened after another site's write has returned shows that write, and readers never
+// keep the writer from its right.
+func TestFUSEModesAreCoherent(t *testing.T) {
+	for name, c := range map[string]struct {
+		cfg          fuse.Config
+		size, writes int
+	}{"default": {size: 300 << 10, writes: 40}, "no-open": {fuse.Config{NoOpen: true}, 300 << 10, 40}, "passthrough": {fuse.Config{Passthrough: 64 << 20}, largeFile, 6}} {
+		t.Run(name, func(t *testing.T) {
+			m := mountInMode(t, c.cfg)
+			m.write(edition(0, c.size))
+			var written atomic.Uint64
+			ctx, stop := context.WithCancel(t.Context())
+			var readers sync.WaitGroup
+			defer readers.Wait()
+			defer stop()
+			for range 3 {
+				readers.Go(func() {
+					for ctx.Err() == nil {
+						floor := written.Load()
+						got, err := os.ReadFile(m.path)
+						for off := 0; off < len(got) && err == nil; off += 4096 {
+							if v := binary.LittleEndian.Uint64(got[off:]); v < floor {
+								t.Errorf("version %d at %d, after version %d was written", v, off, floor)
+								return
+							}
+						}
+						if err != nil || len(got) != c.size {
+							t.Errorf("%d bytes: %v", len(got), err)
+							return
+						}
+					}
+				})
+			}
+			for v := range uint64(c.writes) {
+				m.write(edition(v+1, c.size))
+				written.Store(v + 1)
+				m.expect(edition(v+1, c.size))
+			}
+			if lost := m.reader.Counts().SessionsLost; lost > 0 {
+				t.Errorf("the reader lost %d sessions", lost)
+			}
+		})
+	}
+}
+
+func TestFUSEModeNoOpen(t *testing.T) {
+	m, want := mountInMode(t, fuse.Config{NoOpen: true}), edition(1, 100_000)
+	m.write(want)
+	m.must(m.file.Close(t.Context()))
+	m.expect(want)
+	before := m.opens.Load()
+	for range 100 {
+		m.expect(want)
+	}
+	if n := m.opens.Load() - before; n > 10 { // the kernel may drop pages at any time
+		t.Errorf("%d of 100 opens of a cached file reached the spoke", n)
+	}
+	if _, err := os.OpenFile(m.path, os.O_RDWR, 0); !errors.Is(err, unix.EROFS) {
+		t.Errorf("open for writing: %v", err)
+	}
+	if os.Geteuid() == 0 {
+		reachable(filepath.Dir(filepath.Dir(m.path)))
+		run(t, "/", true, "test -f "+m.path+"; if cat "+m.path+"; then echo 'the mode bits were ignored'; exit 1; fi")
+	}
+}
+
+func TestFUSEModePassthrough(t *testing.T) {
+	var major, minor int
+	release, _ := os.ReadFile("/proc/sys/kernel/osrelease")
+	if fmt.Sscanf(string(release), "%d.%d", &major, &minor); os.Geteuid() != 0 || 100*major+minor < 609 {
+		harness.Lacking(t, errors.New("passthrough needs root and Linux 6.9"))
+	}
+	m, want := mountInMode(t, fuse.Config{Passthrough: 64 << 20}), edition(1, largeFile+8)
+	m.write(want)
+	m.must(m.file.Close(t.Context()))
+	// The kernel reports a close a little later, and only then can the file change its mode.
+	var held *os.File
+	harness.Eventually(t, "a read that bypasses the spoke", func() error {
+		f, err := os.Open(m.path)
+		m.must(errors.Join(err, unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED)))
+		before := m.reader.Asked()
+		if m.expect(want); m.reader.Asked() != before {
+			return errors.Join(errors.New("the spoke served it"), f.Close())
+		}
+		held = f
+		return nil
+	})
+	defer held.Close()
+
+	for _, size := range []int{largeFile + 1<<20, 1 << 20} { // changed in place while it is open
+		want = edition(uint64(size), size)
+		_, err := m.other.SetAttr(t.Context(), m.file.Ino(), fabric.SetAttr{Set: fabric.SetSize})
+		m.must(err)
+		m.file, err = m.other.Open(t.Context(), m.file.Ino(), fabric.OpenWrite)
+		m.must(err)
+		m.write(want)
+		f, err := os.Open(m.path)
+		m.must(err)
+		mapped, err := unix.Mmap(int(f.Fd()), 0, size, unix.PROT_READ, unix.MAP_SHARED)
+		m.must(err)
+		if !bytes.Equal(mapped, want) {
+			t.Errorf("a new map of %d bytes shows old content", size)
+		}
+		m.must(errors.Join(unix.Munmap(mapped), f.Close()))
+		m.expect(want)
+	}
+}
+
+func TestFUSEModesThatAreRefused(t *testing.T) {
+	if err := fuse.Available(); err != nil {
+		harness.Lacking(t, err)
+	}
+	s := sites.NewHub(t).Default("a")
+	for _, c := range []struct {
+		portal string
+		cfg    fuse.Config
+	}{{"main", fuse.Config{NoOpen: true}}, {"main", fuse.Config{Passthrough: 1 << 30}}, {"read-only", fuse.Config{Passthrough: 1}}, {"read-only", fuse.Config{NoOpen: true, Passthrough: 1 << 30}}} {
+		if _, err := fuse.New(c.cfg, s.Portal(c.portal), t.TempDir(), slog.Default()); fabric.CodeOf(err) != fabric.Invalid {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}

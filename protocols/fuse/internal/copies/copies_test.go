@@ -1,0 +1,68 @@
+package copies
+
+import (
+	"bytes"
+	"errors"
+	"math/rand/v2"
+	"os"
+	"testing"
+	"time"
+)
+
+func newSet(t *testing.T, limit int64, now *time.Time) func(node uint64, v Version) *Copy {
+	s, err := New(t.TempDir(), limit, func() time.Time { return *now })
+	if err != nil {
+		t.Fatal(err)
+	}
+	return func(node uint64, v Version) *Copy {
+		c, err := s.Use(node, v)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return c
+	}
+}
+
+func TestACopyIsUsedOnlyWhenComplete(t *testing.T) {
+	data := make([]byte, MinSize+100)
+	rand.NewChaCha8([32]byte{}).Read(data)
+	v := Version{Size: int64(len(data)), Iver: 1}
+	c := newSet(t, 1<<30, new(time.Time))(1, v)
+	defer c.Release()
+	for _, part := range [][2]int{{2 * page, len(data)}, {2 * page, 3 * page}, {0, page + 1}, {page + 2, 2 * page}, {page, 2 * page}} {
+		if c.Holds(v) {
+			t.Fatalf("complete before %v", part)
+		}
+		c.Fill(data[part[0]:part[1]], int64(part[0]))
+	}
+	if got, err := os.ReadFile(c.path); err != nil || !bytes.Equal(got, data) || !c.Holds(v) || c.Holds(Version{Size: v.Size, Iver: 2}) {
+		t.Errorf("%d bytes, complete %v: %v", len(got), c.Holds(v), err)
+	}
+	later, broken := Version{Size: v.Size, Iver: 2}, errors.New("broken")
+	if err := c.Rewrite(later, func([]byte, int64) (int, error) { return 0, broken }); err != broken || c.Holds(v) || c.Holds(later) {
+		t.Errorf("after a failed rewrite the copy is still valid: %v", err)
+	}
+	if err := c.Rewrite(Version{Size: 2 << 30}, nil); err != ErrNoRoom {
+		t.Errorf("a rewrite beyond the limit: %v", err)
+	}
+}
+
+func TestTheLimitHolds(t *testing.T) {
+	now, v := time.Unix(1e9, 0), Version{Size: MinSize}
+	use := newSet(t, 2*MinSize, &now)
+	if use(9, Version{Size: MinSize - 1}) != nil || use(9, Version{Size: 3 * MinSize}) != nil {
+		t.Error("a file that is too small or too large got a copy")
+	}
+	inUse, idle := use(1, v), use(2, v)
+	defer inUse.Release()
+	idle.Release()
+	if use(3, v) != nil || use(1, Version{Size: MinSize, Iver: 1}) != nil {
+		t.Error("a copy was replaced that is in use, or was a moment ago")
+	}
+	now = now.Add(keepFor)
+	third := use(3, v)
+	if _, err := os.Stat(idle.path); third == nil || err == nil || use(4, v) != nil {
+		t.Fatalf("exactly the idle copy must make room: %v", err)
+	}
+	third.Release()
+}

@@ -1,0 +1,82 @@
+package fuse
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+)
+
+// With Config.NoOpen the kernel opens and closes files by itself, and a READ names only the node. We then open the file
+// for as long as it is being read, so that the prefetch cache sees one visit.
+
+const (
+	// readIdle is how long a file stays open after a read that did not reach its end.
+	readIdle = 2 * time.Second
+	// maxReading bounds the files that stay open between reads.
+	maxReading = 4096
+)
+
+// readingFiles are the files that are open for such reads.
+type readingFiles struct {
+	mu     sync.Mutex // guards byNode, and what is in it
+	byNode map[uint64]*readingFile
+}
+
+type readingFile struct {
+	openFile
+	users int
+	idle  *time.Timer // nil until it has been left open
+}
+
+// reader returns the file for a request that reads, or nil. done must be called afterwards, and is told whether the end
+// of the file was reached.
+func (f *files) reader(ctx context.Context, node, fh uint64) (o *openFile, done func(atEnd bool), err error) {
+	if !f.noOpen {
+		return f.file(fh), func(bool) {}, nil
+	}
+	set := &f.reading
+	set.mu.Lock()
+	defer set.mu.Unlock()
+	r := set.byNode[node]
+	if r == nil {
+		// The kernel has checked the mode bits. An ordinary open could wait for a recall that waits for this read.
+		file, err := f.asRoot().Open(ctx, f.ino(node), fabric.OpenRead|fabric.OpenLazy)
+		if err != nil {
+			return nil, nil, err
+		}
+		r = &readingFile{openFile: openFile{file: file}}
+		set.byNode[node] = r
+	}
+	r.users++
+	return &r.openFile, func(atEnd bool) { set.leave(node, r, atEnd) }, nil
+}
+
+func (set *readingFiles) leave(node uint64, r *readingFile, atEnd bool) {
+	set.mu.Lock()
+	r.users--
+	switch atEnd = atEnd || len(set.byNode) > maxReading; {
+	case atEnd:
+	case r.idle == nil:
+		r.idle = time.AfterFunc(readIdle, func() { set.closeIfUnused(node, r) })
+	default:
+		r.idle.Reset(readIdle)
+	}
+	set.mu.Unlock()
+	if atEnd {
+		set.closeIfUnused(node, r)
+	}
+}
+
+func (set *readingFiles) closeIfUnused(node uint64, r *readingFile) {
+	set.mu.Lock()
+	unused := r.users == 0 && set.byNode[node] == r
+	if unused {
+		delete(set.byNode, node)
+	}
+	set.mu.Unlock()
+	if unused {
+		r.file.Close(context.Background())
+	}
+}
