@@ -6,6 +6,8 @@ const (
 	warmFUSERead     = "warm-fuse-read"
 	warmNFSRead      = "warm-nfs-read"
 	warmSmallFiles   = "warm-small-files"
+	hotSmallFiles    = "hot-small-files"
+	readLatency      = "read-latency"
 	warmS3Read       = "warm-s3-read"
 	firstCopy        = "first-copy"
 	editedCopy       = "edited-copy"
@@ -25,7 +27,7 @@ const (
 
 // reportOrder lists every benchmark in the order in which a report shows them.
 var reportOrder = []string{
-	cachedRead, warmFUSERead, warmNFSRead, warmSmallFiles, warmS3Read,
+	cachedRead, warmFUSERead, warmNFSRead, warmSmallFiles, hotSmallFiles, warmS3Read, readLatency,
 	firstCopy, editedCopy, coldFirstByte,
 	checkpointWrite, longLink, transferCPU, smallFileLoad,
 	createRate, remoteUnpack, leaderFailover, lostFsyncs,

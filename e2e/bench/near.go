@@ -20,10 +20,11 @@ type near struct {
 	n     *process
 	local mounted
 	fuse  mounted
-	fixed mounted // by FUSE, of a read-only portal
-	nfs   *nfsReader
-	s3    *object
-	reads *table
+	// Mounts of a read-only portal, in each mode.
+	fixed, noOpen, passthrough mounted
+	nfs                        *nfsReader
+	s3                         *object
+	reads                      *table
 }
 
 // nearby measures warm and cold reads through each front end, at a spoke beside the hub.
@@ -44,7 +45,7 @@ func (b *bench) nearby(ctx context.Context) error {
 	defer w.nfs.close()
 	defer w.s3.idle()
 	b.report.tables = append(b.report.tables, w.reads)
-	for _, step := range []func(context.Context) error{w.cold, w.warm, w.quiet, w.rclone, w.streams, w.pipelines, w.epochs, w.objects} {
+	for _, step := range []func(context.Context) error{w.cold, w.warm, w.quiet, w.rclone, w.streams, w.pipelines, w.epochs, w.objects, w.latencies} {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -53,25 +54,26 @@ func (b *bench) nearby(ctx context.Context) error {
 	return errors.Join(b.resident(n, "the reads beside the hub"), b.retire(n))
 }
 
-// readOnly mounts a portal that nobody writes by, as training data has: the kernel may keep its names.
+// readOnly mounts a read-only portal, as training data has, in each mode.
 func (w *near) readOnly(ctx context.Context) error {
 	const name = portal + "-ro"
-	dir := w.mount(w.n) + "-ro"
 	if err := w.hub.admin.SetPortal(ctx, system.Portal{Name: name, Namespace: portal, Path: "/", ReadOnly: true}); err != nil {
 		return err
 	}
-	w.fixed = mounted{dir, 1 << 20, w.n.data}
-	for { // the spoke sees new portals in a moment
-		err := w.n.admin.Mount(ctx, admin.Mount{Portal: name, Dir: dir})
-		if fabric.CodeOf(err) != fabric.NotExist {
+	modes := []admin.Mount{{}, {NoOpen: true}, {Passthrough: 2 * max(bytesOf(refs(w.data.shards)), 8<<20)}}
+	for i, m := range []*mounted{&w.fixed, &w.noOpen, &w.passthrough} {
+		*m = mounted{fmt.Sprint(w.mount(w.n), "-ro", i), 1 << 20, w.n.data}
+		modes[i].Portal, modes[i].Dir = name, m.dir
+		err := w.n.admin.Mount(ctx, modes[i])
+		for fabric.CodeOf(err) == fabric.NotExist { // the spoke sees new portals in a moment
+			time.Sleep(100 * time.Millisecond)
+			err = w.n.admin.Mount(ctx, modes[i])
+		}
+		if err != nil {
 			return err
 		}
-		select {
-		case <-time.After(100 * time.Millisecond):
-		case <-ctx.Done():
-			return ctx.Err()
-		}
 	}
+	return nil
 }
 
 // readers is the number of concurrent readers, except in warm-small-files.
@@ -251,9 +253,18 @@ func (w *near) streams(ctx context.Context) error {
 		return err
 	}
 	w.row("FUSE, shards in sequence, warm, pages dropped", l, f, "MB/s")
-	peer := versus("rclone mount (of the FUSE peers the one that a package installs)", f, w.rcloneMB, 2)
+	if _, err := readAll(ctx, w.passthrough, shards, 1); err != nil { // makes the copies
+		return err
+	}
+	local, direct, err := w.compare(ctx, w.passthrough, shards, 1, true, pass.mb)
+	if err != nil {
+		return err
+	}
+	w.row("FUSE with passthrough, the same", local, direct, "MB/s")
 	w.report.figure(figure{id: warmFUSERead, what: "warm FUSE sequential read, page cache dropped for both", conditions: []condition{
-		{what: "against the local file system", value: f / l, unit: "ratio", target: 0.9}, peer,
+		{what: "against the local file system, with passthrough", value: direct / local, unit: "ratio", target: 0.9},
+		{what: "the same in the default mode", value: f / l, unit: "ratio", target: 0.9},
+		versus("rclone mount, in the default mode", f, w.rcloneMB, 2),
 	}})
 	for _, x := range []struct {
 		name string
@@ -268,17 +279,19 @@ func (w *near) streams(ctx context.Context) error {
 	return nil
 }
 
-// epochs measures warm-small-files, and small files by the other front ends.
+// epochs measures warm-small-files and hot-small-files, and small files by the other front ends.
 func (w *near) epochs(ctx context.Context) error {
 	w.say("small files")
 	small := refs(w.data.small)
 	const eight = 8
 	var peers []condition
-	fig := figure{id: warmSmallFiles, what: "warm small files over FUSE, 8 readers, page cache dropped for both"}
+	warm := figure{id: warmSmallFiles, what: "warm small files over FUSE, 8 readers, page cache dropped for both"}
+	hot := figure{id: hotSmallFiles, what: "small files in the page cache over FUSE, 8 readers"}
 	for _, x := range []struct {
-		name string
-		r    mounted
-	}{{"read-write portal", w.fuse}, {"read-only portal", w.fixed}} {
+		name      string
+		r         mounted
+		warm, hot float64 // targets
+	}{{"read-only portal with no-open", w.noOpen, 0.9, 0.9}, {"read-only portal", w.fixed, 0.9, 0.9}, {"read-write portal", w.fuse, 0.8, 0.4}} {
 		l, f, err := w.compare(ctx, x.r, small, eight, true, pass.rate)
 		if err != nil {
 			return err
@@ -287,14 +300,20 @@ func (w *near) epochs(ctx context.Context) error {
 			peers = []condition{versus("JuiceFS, "+x.name, f, w.juice.near, 3), versus("rclone mount, "+x.name, f, w.rcloneFiles, 6)}
 		}
 		w.row("FUSE, "+x.name+", small files, 8 readers, warm, pages dropped", l, f, "files/s")
-		fig.conditions = append(fig.conditions, condition{what: "against the local file system, " + x.name, value: f / l, unit: "ratio", target: 0.7})
+		warm.conditions = append(warm.conditions, condition{what: "against the local file system, " + x.name, value: f / l, unit: "ratio", target: x.warm})
+		if l, f, err = w.compare(ctx, x.r, small, eight, false, pass.rate); err != nil {
+			return err
+		}
+		w.row("the same, hot", l, f, "files/s")
+		hot.conditions = append(hot.conditions, condition{what: "against the local file system, " + x.name, value: f / l, unit: "ratio", target: x.hot})
 	}
-	fig.conditions = append(fig.conditions, peers...)
-	w.report.figure(fig)
+	warm.conditions = append(warm.conditions, peers...)
+	w.report.figure(warm)
+	w.report.figure(hot)
 	for _, x := range []struct {
 		name string
 		r    reader
-	}{{"FUSE", w.fuse}, {"NFS", w.nfs}, {"S3", w.s3}} {
+	}{{"NFS", w.nfs}, {"S3", w.s3}} {
 		l, s, err := w.compare(ctx, x.r, small, readers, false, pass.rate)
 		if err != nil {
 			return err

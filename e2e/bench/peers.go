@@ -190,7 +190,7 @@ func (w *near) nfsPeers(ctx context.Context) (out []nfsServer, stop func(), err 
 		if err != nil {
 			return out, stop, err
 		}
-		r, err := dialNFS(ctx, w.home, addr, addr, "/", 1)
+		r, err := dialNFS(ctx, w.home, addr, addr, "/", readers)
 		if err != nil {
 			return out, stop, errors.Join(err, n.stop())
 		}
@@ -216,7 +216,7 @@ LOG { Default_Log_Level = WARN; }
 	if err != nil {
 		return nil, err
 	}
-	r, err := dialNFS(ctx, w.home, fmt.Sprintf("127.0.0.1:%d", port), fmt.Sprintf("127.0.0.1:%d", port+1), w.bench.local, 1)
+	r, err := dialNFS(ctx, w.home, fmt.Sprintf("127.0.0.1:%d", port), fmt.Sprintf("127.0.0.1:%d", port+1), w.bench.local, readers)
 	if err != nil {
 		return nil, errors.Join(err, n.stop())
 	}

@@ -16,7 +16,7 @@ func (w *near) pipelines(ctx context.Context) error {
 	}
 	defer closePeers()
 	servers := append([]nfsServer{{name: "spokefs", node: w.n, r: w.nfs}}, peers...)
-	t := &table{title: "NFS, one connection, 16 READs under way, hot", heads: []string{"server", "1 MiB, MB/s", "128 KiB, MB/s", "CPU s/GB"}}
+	t := &table{title: "NFS, one connection, 16 READs under way, hot", heads: []string{"server", "1 MiB, MB/s", "128 KiB, MB/s", "CPU s/GB", "small files/s, 16 connections"}}
 	w.report.tables = append(w.report.tables, t)
 	rates := map[string]float64{}
 	shard := &w.data.shards[0]
@@ -41,14 +41,18 @@ func (w *near) pipelines(ctx context.Context) error {
 			}
 		}
 	}
+	files, err := w.smallFileRates(ctx, servers)
+	if err != nil {
+		return err
+	}
 	f := figure{id: warmNFSRead, what: "warm NFS read over one connection, pipelined"}
 	for _, s := range servers {
-		t.add(s.name, number(rates[fmt.Sprint(s.name, 1<<20)]), number(rates[fmt.Sprint(s.name, 128<<10)]), number(s.cpu/s.gb))
+		t.add(s.name, number(rates[fmt.Sprint(s.name, 1<<20)]), number(rates[fmt.Sprint(s.name, 128<<10)]), number(s.cpu/s.gb), number(files[s.name]))
 	}
 	for _, p := range []struct {
 		name   string
 		target float64
-	}{{"nfs-ganesha", 1}, {"go-nfs", 3}} {
+	}{{"nfs-ganesha", 1.25}, {"go-nfs", 3}} {
 		s := find(servers, p.name)
 		for i, size := range sizes {
 			c := condition{what: []string{"1 MiB", "128 KiB"}[i] + " against " + p.name, unit: "ratio", target: p.target, peer: true, absent: noPeer}
@@ -65,9 +69,27 @@ func (w *near) pipelines(ctx context.Context) error {
 			f.conditions = append(f.conditions, c)
 		}
 	}
-	f.conditions = append(f.conditions, condition{what: "128 KiB with a backend that takes 2 ms, against go-nfs", unit: "ratio", target: 15, absent: "no backend with a delay yet"})
+	f.conditions = append(f.conditions, versus("nfs-ganesha, small files", files["spokefs"], files["nfs-ganesha"], 1))
 	w.report.figure(f)
 	return nil
+}
+
+// smallFileRates returns how many hot small files each server delivers in a second, with a LOOKUP and a READ for each.
+func (w *near) smallFileRates(ctx context.Context, servers []nfsServer) (map[string]float64, error) {
+	all, rates := map[string][]float64{}, map[string]float64{}
+	for round := range uint64(rounds + 1) { // the first makes them hot
+		for _, s := range servers {
+			p, err := readAll(ctx, s.r, shuffled(w.data.quarter(), round), readers)
+			if err != nil {
+				return nil, fmt.Errorf("%s: %w", s.name, err)
+			}
+			if round > 0 {
+				all[s.name] = append(all[s.name], p.rate())
+				rates[s.name] = median(all[s.name])
+			}
+		}
+	}
+	return rates, nil
 }
 
 // nfsServer is one of those compared, and what it has cost.
