@@ -19,13 +19,15 @@ func TestParse(t *testing.T) {
 
 func TestParseHelperArgs(t *testing.T) {
 	for args, want := range map[string]string{
-		"spokefs:main /mnt -o rw,_netdev,x-systemd.automount,data=/d,wait=5s -t fuse.spokefs": "{main /mnt /d 5s false} <nil>",
-		"main /mnt -sf -o sync":  "{main /mnt  1m0s true} <nil>",
-		"main /mnt -o sync":      `"sync": not supported`,
-		"main /mnt -s -o ro":     "--read-only",
-		"main /mnt -o wait=5":    "needs one of the units",
-		"main /mnt -N /other/ns": "-N is not supported",
-		"main":                   "usage:",
+		"spokefs:main /mnt -o rw,_netdev,x-systemd.automount,data=/d,wait=5s -t fuse.spokefs": "{main /mnt /d 5s false 0B false} <nil>",
+		"main /mnt -sf -o sync":                 "{main /mnt  1m0s false 0B true} <nil>",
+		"main /mnt -o no_open,passthrough=2GiB": "1m0s true 2",
+		"main /mnt -o passthrough=2":            "passthrough=2",
+		"main /mnt -o sync":                     `"sync": not supported`,
+		"main /mnt -s -o ro":                    "--read-only",
+		"main /mnt -o wait=5":                   "needs one of the units",
+		"main /mnt -N /other/ns":                "-N is not supported",
+		"main":                                  "usage:",
 	} {
 		if got := fmt.Sprint(ParseHelperArgs(strings.Fields(args))); !strings.Contains(got, want) {
 			t.Errorf("%s: %s", args, got)
