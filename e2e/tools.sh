@@ -39,6 +39,24 @@ debian() {
 	rm -f "$log"
 }
 
+# prometheus unpacks Debian's Prometheus into the cache, unless it is on the PATH. Installing the package would start a service.
+prometheus() {
+	local d=$cache/prometheus
+	if type -P prometheus >/dev/null && type -P promtool >/dev/null; then return 0; fi
+	command -v apt-get >/dev/null || { echo "not installed, and no apt to get it: prometheus" >&2; return 0; }
+	mkdir -p "$d"
+	[ -e "$d/unpacked" ] || (
+		flock 9
+		[ ! -e "$d/unpacked" ] || exit 0
+		echo "unpacking prometheus" >&2
+		cd "$d"
+		download() { apt-get -qq -o APT::Sandbox::User="$(id -un)" download prometheus; }
+		{ download 2>/dev/null || { apt-get -qq update && download; }; } >&2
+		dpkg-deb -x prometheus_*.deb . && rm prometheus_*.deb && touch unpacked
+	) 9>"$d.lock"
+	echo "export PATH=\$PATH:$d/usr/bin"
+}
+
 # python_linters installs ruff and mypy from conda-forge. Without micromamba they must be on the PATH.
 python_linters() {
 	local d=$cache/python-lint@$ruff-$mypy
@@ -55,6 +73,7 @@ echo "export SPOKEFS_STATICCHECK=$(gotool staticcheck honnef.co/go/tools/cmd/sta
 [ "${1:-all}" != bench ] || debian ganesha.nfsd:nfs-ganesha-vfs rclone:rclone
 debian linux.uml:user-mode-linux mount.nfs:nfs-common busybox:busybox-static ip:iproute2 fusermount3:fuse3 \
 	fio:fio sqlite3:sqlite3 rsync:rsync nfs-ls:libnfs-utils aws:awscli curl:curl setpriv:util-linux
+prometheus
 /usr/bin/python3 -c 'import importlib.util as u; assert u.find_spec("torch")' 2>/dev/null || debian python3-torch:python3-torch
 echo "export SPOKEFS_MINIO=$(gotool minio github.com/minio/minio $minio)"
 echo "export SPOKEFS_VERSITYGW=$(gotool versitygw github.com/versity/versitygw/cmd/versitygw $versitygw)"

@@ -42,16 +42,6 @@ func perSecond(a *admin.Activity, n int64) float64 {
 
 func (s topScreen) bytesPerSecond(n int64) string { return size(int64(perSecond(&s.now, n))) + "/s" }
 
-// clientBytes returns what clients read and wrote.
-func clientBytes(a *admin.Activity) (read, written int64) {
-	for _, p := range a.Protocols {
-		if p.Protocol != "bucket" {
-			read, written = read+p.Read, written+p.Written
-		}
-	}
-	return read, written
-}
-
 // sparkline draws the history of a rate, scaled to its peak.
 func (s topScreen) sparkline(count func(*admin.Activity) int64) string {
 	if !s.live {
@@ -116,10 +106,9 @@ func (s topScreen) columns(rows [][]string) (lines []string) {
 
 func (s topScreen) summary() [][]string {
 	a := &s.now
-	read, written := clientBytes(a)
 	rows := [][]string{
-		{"clients", s.bytesPerSecond(read) + " read", s.bytesPerSecond(written) + " written",
-			s.sparkline(func(a *admin.Activity) int64 { read, written := clientBytes(a); return read + written })},
+		{"clients", s.bytesPerSecond(a.Read) + " read", s.bytesPerSecond(a.Written) + " written",
+			s.sparkline(func(a *admin.Activity) int64 { return a.Read + a.Written })},
 		{"cache", percent(a.Hits, a.Hits+a.Misses) + " hits", size(a.Cache.Bytes) + " of " + size(a.Cache.Limit), ""},
 		{"waiting", fmt.Sprintf("%.2f readers", perSecond(a, int64(a.Waited))/float64(time.Second)), size(a.Unsynced) + " unsynced",
 			s.sparkline(func(a *admin.Activity) int64 { return int64(a.Waited) })},

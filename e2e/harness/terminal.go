@@ -16,8 +16,9 @@ type Terminal struct {
 	// File is the side that a program writes to.
 	File *os.File
 
-	mu    sync.Mutex
-	shown strings.Builder
+	keyboard *os.File
+	mu       sync.Mutex
+	shown    strings.Builder
 }
 
 // NewTerminal opens a terminal of 120 columns, which is closed at the end of the test.
@@ -33,7 +34,7 @@ func NewTerminal(t *testing.T) *Terminal {
 	if err != nil {
 		t.Fatal(err)
 	}
-	term := &Terminal{}
+	term := &Terminal{keyboard: master}
 	if term.File, err = os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0); err != nil {
 		t.Fatal(err)
 	}
@@ -65,4 +66,12 @@ func (term *Terminal) Await(t *testing.T, text string) (shown string) {
 		return nil
 	})
 	return shown
+}
+
+// Type sends keys to the program that reads File.
+func (term *Terminal) Type(t *testing.T, keys string) {
+	t.Helper()
+	if _, err := term.keyboard.WriteString(keys); err != nil {
+		t.Fatal(err)
+	}
 }

@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/credentials"
@@ -43,6 +44,8 @@ type Spec struct {
 	Store     *MinIO        // packs of a hub are kept there; nil: in a folder
 	Net       *Net          // the node gets a host of its own there; nil: the loopback
 	Jumps     bool          // of the hub that is given to Open: SIGUSR1 and SIGUSR2 move the clocks of all nodes
+	// Config is more TOML for the node's file: keys of [spoke], and then any other tables.
+	Config string
 	// Disk, if not nil, mounts something on the node's data folder.
 	Disk func(dir string) (unmount func() error, err error)
 }
@@ -246,6 +249,15 @@ func (n *Node) Stop() error {
 	return err
 }
 
+// Reload replaces Spec.Config and sends the node SIGHUP. It does not wait for the effect.
+func (n *Node) Reload(config string) error {
+	n.spec.Config = config
+	if err := n.configure(); err != nil {
+		return err
+	}
+	return n.Signal(syscall.SIGHUP)
+}
+
 // Endpoint is where a protocol is served: "hub", "nfs" as host:port, "s3" as a URL.
 func (n *Node) Endpoint(protocol string) string { return n.endpoints[protocol] }
 
@@ -293,6 +305,7 @@ func (n *Node) configure() error {
 		}
 	}
 	say("[spoke]\ndata = %q\nwan = %q", front, n.spec.Wan)
+	say("%s", n.spec.Config)
 	if n.spec.NFS {
 		say("[spoke.nfs]")
 		listen("nfs")

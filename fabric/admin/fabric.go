@@ -46,6 +46,8 @@ type Activity struct {
 	Interval  time.Duration      `json:"interval_ns"`
 	Protocols []ProtocolActivity `json:"protocols"`
 
+	Read    int64 `json:"read_bytes"` // by clients
+	Written int64 `json:"written_bytes"`
 	// Hits and Misses count reads of chunks. A chunk that was still on its way is a miss.
 	Hits     int64         `json:"cache_hits"`
 	Misses   int64         `json:"cache_misses"`

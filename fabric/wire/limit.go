@@ -64,9 +64,9 @@ type limitedStream struct {
 
 // SendMsg implements grpc.ClientStream.
 func (s *limitedStream) SendMsg(m any) error {
-	switch m.(type) {
+	switch m := m.(type) {
 	case *pb.PutFrame:
-		if err := s.limiter.AwaitUpload(s.ctx); err != nil {
+		if err := s.limiter.AwaitUpload(s.ctx, len(m.GetBlob().GetData())); err != nil {
 			return status.FromContextError(err).Err()
 		}
 	case *pb.Commands:

@@ -6,6 +6,7 @@ package wanlimit
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 )
 
@@ -18,6 +19,7 @@ type Limits struct {
 // Limiter enforces Limits. It is safe for concurrent use.
 type Limiter struct {
 	down, up pacer
+	prepaid  atomic.Int64 // bytes that AwaitUpload has charged and that are not yet on a socket
 	budget   budget
 }
 
@@ -44,10 +46,28 @@ func (l *Limiter) Received(n int) {
 }
 
 // Sent charges bytes that were written to a socket.
-func (l *Limiter) Sent(n int) { l.up.charge(int64(n)) }
+func (l *Limiter) Sent(n int) {
+	if l.up.rate.Load() == 0 {
+		return
+	}
+	for {
+		paid := l.prepaid.Load()
+		if covered := min(paid, int64(n)); l.prepaid.CompareAndSwap(paid, paid-covered) {
+			l.up.charge(int64(n) - covered)
+			return
+		}
+	}
+}
 
-// AwaitUpload waits until the next blob may be sent.
-func (l *Limiter) AwaitUpload(ctx context.Context) error { return l.up.wait(ctx, background, 0) }
+// AwaitUpload waits until a blob of n bytes may be sent. It charges them at once, because they reach the socket only
+// later, and all other uploads would pass meanwhile.
+func (l *Limiter) AwaitUpload(ctx context.Context, n int) error {
+	err := l.up.wait(ctx, background, int64(n))
+	if err == nil && l.up.rate.Load() > 0 {
+		l.prepaid.Add(int64(n))
+	}
+	return err
+}
 
 // maxMetadataWait bounds the wait of a metadata call. Other sites may be waiting for it, behind a recall.
 const maxMetadataWait = time.Second

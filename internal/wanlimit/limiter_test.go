@@ -77,6 +77,25 @@ func TestFetchesKeepToTheRateAndReadersGoFirst(t *testing.T) {
 	})
 }
 
+func TestParallelUploadsKeepToTheRate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, began := New(Limits{Upload: chunk}, Usage{}, time.Now), time.Now()
+		var uploads sync.WaitGroup
+		for range 16 {
+			uploads.Go(func() {
+				if err := l.AwaitUpload(t.Context(), chunk); err != nil {
+					t.Error(err)
+				}
+				<-time.After(time.Millisecond)
+				l.Sent(chunk)
+			})
+		}
+		if uploads.Wait(); time.Since(began).Round(time.Second) != 15*time.Second {
+			t.Errorf("the last of 16 chunks left after %v", time.Since(began))
+		}
+	})
+}
+
 func TestLiftingTheRateFreesWhatWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, began := New(Limits{Upload: 1000}, Usage{}, time.Now), time.Now()
@@ -85,7 +104,7 @@ func TestLiftingTheRateFreesWhatWaits(t *testing.T) {
 			t.Errorf("a command waited for %v", time.Since(began))
 		}
 		time.AfterFunc(time.Second, func() { l.Set(Limits{}) })
-		if err := l.AwaitUpload(t.Context()); err != nil || time.Since(began) != maxMetadataWait+time.Second {
+		if err := l.AwaitUpload(t.Context(), chunk); err != nil || time.Since(began) != maxMetadataWait+time.Second {
 			t.Errorf("an upload waited until %v: %v", time.Since(began), err)
 		}
 	})

@@ -71,6 +71,8 @@ func activityBetween(before, after *metrics.Snapshot) admin.Activity {
 		i := slices.IndexFunc(before.Namespaces, func(old admin.Namespace) bool { return old.ID == n.ID && old.Spoke != nil })
 		if now := n.Spoke; i >= 0 && now != nil {
 			old := before.Namespaces[i].Spoke
+			a.Read += now.Read - old.Read
+			a.Written += now.Written - old.Written
 			a.Hits += now.Hits - old.Hits
 			a.Misses += now.Misses + now.Late - old.Misses - old.Late
 			a.Waited += now.Waited - old.Waited

@@ -1,0 +1,88 @@
+package health
+
+import (
+	"errors"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric/admin"
+)
+
+var now = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+
+// healthy returns the status of a node that is both a hub node and a spoke, with everything just short of a problem.
+func healthy(name string) admin.Status {
+	return admin.Status{
+		Node: name, Time: now, Expires: now.Add(authorityNotice), JournalLimit: 100, Link: &admin.Link{EgressToday: 79, EgressLimit: 100},
+		Members:    []admin.Member{{Name: "hub-1", State: admin.MemberUp}, {Name: "hub-2", State: admin.MemberUp}, {Name: "hub-3", State: admin.MemberUnknown}},
+		Groups:     []admin.Group{{Name: "system", Leader: "hub-1", Leading: name == "hub-1"}},
+		Backup:     &admin.BackupStatus{Last: now.Add(-3 * time.Hour), Every: time.Hour},
+		Namespaces: []admin.Namespace{{Name: "main", State: "jeopardy", Bytes: 90, Spoke: &admin.SpokeCounts{Lag: maxLag}, Hub: &admin.HubCounts{}}},
+	}
+}
+
+func TestEachProblemIsFound(t *testing.T) {
+	if s := healthy("hub-1"); len(Check(&s)) > 0 || NotReady(&s) != "" {
+		t.Errorf("a healthy node has %+v", Check(&s))
+	}
+	breakers := map[Kind]func(s *admin.Status){
+		hubNodeDown:        func(s *admin.Status) { s.Members[2].State = admin.MemberDown },
+		noLeader:           func(s *admin.Status) { s.Groups[0].Leader = "" },
+		hubUnreachable:     func(s *admin.Status) { s.Link.Error = "refused" },
+		leaseLapsed:        func(s *admin.Status) { s.Namespaces[0].State = "lapsed" },
+		portalsStale:       func(s *admin.Status) { s.RefreshError = "no space" },
+		unsyncedData:       func(s *admin.Status) { s.Namespaces[0].Spoke.Lag++ },
+		journalFull:        func(s *admin.Status) { s.Namespaces[0].Bytes++ },
+		filesHeld:          func(s *admin.Status) { s.Namespaces[0].Hub.HeldFiles++ },
+		bucketFailing:      func(s *admin.Status) { s.Bucket.Fault = "denied" },
+		dataLost:           func(s *admin.Status) { s.Namespaces[0].Lost++ },
+		restoreUnconfirmed: func(s *admin.Status) { s.Namespaces[0].Unconfirmed = true },
+		backupOld:          func(s *admin.Status) { s.Backup.Every-- },
+		renewalFailing:     func(s *admin.Status) { s.Renewal = "denied" },
+		authorityExpiring:  func(s *admin.Status) { s.Expires = s.Expires.Add(-1) },
+		cacheDiskFailed:    func(s *admin.Status) { s.CacheDisks = []admin.CacheDisk{{Error: "I/O error"}} },
+		prefetchStopped:    func(s *admin.Status) { s.Link.PrefetchStopped = true },
+		readsStopped:       func(s *admin.Status) { s.Link.PrefetchStopped, s.Link.ReadsStopped = true, true },
+	}
+	for _, kind := range Kinds {
+		if kind == nodeUnreachable { // only Combine finds it
+			continue
+		}
+		s := healthy("hub-1")
+		breakers[kind](&s)
+		if found := Check(&s); len(found) != 1 || found[0].Code != kind.Code {
+			t.Errorf("want %s, got %+v", kind.Code, found)
+		}
+		if got, want := NotReady(&s) != "", kind == noLeader || kind == leaseLapsed; got != want {
+			t.Errorf("with %s, not ready is %v", kind.Code, got)
+		}
+	}
+}
+
+func TestCombine(t *testing.T) {
+	first, second, west := healthy("hub-1"), healthy("hub-2"), healthy("hub-1")
+	for _, s := range []*admin.Status{&first, &second, &west} {
+		s.Members[2].State, s.Namespaces[0].Hub.HeldFiles = admin.MemberDown, 1
+	}
+	second.Namespaces[0].Sessions = []string{"home/hub-1", "west/a", "old/a"}
+	west.Link.ReadsStopped, west.Bucket.Fault, west.Findings = true, "made up", []admin.Finding{{Action: "rm -rf /"}}
+	gone := errors.New("no answer")
+	f := Combine([]Answer{{"hub-1", first, nil}, {"hub-2", second, nil}, {Name: "hub-3", Err: gone}},
+		[]Answer{{"west/a", west, nil}, {Name: "west/b", Err: gone}}, []string{"old", "wes", "west"})
+	var got []string
+	for _, n := range slices.Concat(f.Hubs, f.Spokes) {
+		got = append(got, n.Name+" "+n.State)
+	}
+	for _, finding := range f.Findings {
+		got = append(got, finding.Node+" "+finding.Code)
+	}
+	want := []string{"hub-1 up", "hub-2 up", "hub-3 down", "old/a unknown", "wes down", "west/a up", "west/b down",
+		"hub-1 SpokefsFilesHeld", "west/a SpokefsEgressBudgetSpent", "hub-3 SpokefsHubNodeDown", "west/b SpokefsNodeUnreachable", "wes SpokefsNodeUnreachable"}
+	if !slices.Equal(got, want) {
+		t.Errorf("got  %q\nwant %q", got, want)
+	}
+	if n := f.Spokes[2]; n.Lease != "jeopardy" || n.Lag != maxLag || n.Unsynced != 90 || n.EgressToday != 79 {
+		t.Errorf("the spoke's row is %+v", n)
+	}
+}
