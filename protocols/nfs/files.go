@@ -95,11 +95,21 @@ func (f *files) get(ctx context.Context, key fileKey, open func() (fabric.File, 
 	return o, true, nil
 }
 
-// evictLocked removes the file that has been idle for longest from the set. It returns nil if all are in use.
+// evictSample is how many idle files an eviction compares. Looking at all took a tenth of a small file's READ.
+const evictSample = 16
+
+// evictLocked removes a file that has been idle for long from the set. It returns nil if all are in use.
 func (f *files) evictLocked() (out *openFile) {
+	seen := 0
 	for _, o := range f.set {
-		if o.refs == 0 && (out == nil || o.last.Before(out.last)) {
+		if o.refs > 0 {
+			continue
+		}
+		if out == nil || o.last.Before(out.last) {
 			out = o
+		}
+		if seen++; seen == evictSample {
+			break
 		}
 	}
 	if out != nil {
