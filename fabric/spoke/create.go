@@ -38,7 +38,34 @@ func (v *view) Make(ctx context.Context, dir fabric.Ino, name string, spec fabri
 	if err != nil {
 		return fabric.Attr{}, r.Dir, err
 	}
+	if v.who.Commit == fabric.CommitReply && !v.mayDefer() && name != "" {
+		v.s.listForCreates(dir)
+	}
 	return v.s.resultAttr(&r), r.Dir, nil
+}
+
+// listForCreates lists a small directory in the background while an NFS client fills it. The client looks each name up
+// before it creates it, which takes a round trip unless all entries are cached.
+func (s *Spoke) listForCreates(dir fabric.Ino) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	run, now := &s.meta.inode(dir).creates, s.deps.Boot()
+	if d := s.meta.dir(dir); d == nil || d.complete {
+		return
+	}
+	if now >= run.lastAtHub.Add(s.cfg.Idle) {
+		run.atHub = 0
+	}
+	run.atHub, run.lastAtHub = run.atHub+1, now
+	// A listing fails if the next create overtakes it, so it is tried again, ever more rarely.
+	if run.atHub >= 2 && run.atHub&(run.atHub-1) == 0 && !run.tooLarge {
+		s.workers.Go(func() {
+			_, err := s.listAll(s.ctx, dir, 1)
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			run.tooLarge = fabric.CodeOf(err) == fabric.TooBig
+		})
+	}
 }
 
 // run executes a namespace op. It defers the op if it can, and sends it to the hub otherwise.
@@ -90,6 +117,11 @@ type createRun struct {
 	acquiring      bool
 	creates        int // creates of this run that found the directory without W
 	pagesTried     int // length of the longest listing of this run that did not reach the end
+
+	// For creates that cannot be deferred.
+	atHub     int
+	lastAtHub fabric.Instant
+	tooLarge  bool // to list
 }
 
 // Deferring needs a complete listing. A run may list listPages pages, or one page for every createsPerPage creates.

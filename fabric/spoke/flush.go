@@ -95,8 +95,8 @@ func (s *Spoke) flushInBackground(f *file, sem chan struct{}) {
 		defer s.flusher.wake()
 	}
 	defer f.flush.Unlock()
-	putBatched := func(ctx context.Context, blobs []storage.Blob, last bool) error {
-		if !last || streaming {
+	putBatched := func(ctx context.Context, blobs []storage.Blob, about content.About) error {
+		if !about.Last || streaming {
 			return s.putBlobs(ctx, blobs)
 		}
 		b, err := s.flusher.batcher.Join(ctx, blobs, func() bool { return f.waiters.Load() > 0 })

@@ -98,3 +98,51 @@ func timeLookups(t *testing.T, fs fabric.FS) (stop func() time.Duration) {
 		return slices.Max(times)
 	}
 }
+
+// An NFS client looks the name up, creates the file, writes it and commits it. Each step waits for the hub if it must.
+func TestRoundTripsOfAnNFSCreate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h, ctx := local.NewHub(t), t.Context()
+		fs := h.Shaped("far", spoke.Config{}, local.ParseShape(t, rtt.String()), 64<<20).Portal("main").As(fabric.Cred{Commit: fabric.CommitReply})
+		<-time.After(10 * time.Second) // a renewal has measured the link
+		dir, _, err := fs.Make(ctx, fabric.RootIno, "dir", fabric.NodeSpec{Type: fabric.TypeDir, Mode: 0o755})
+		if err != nil {
+			t.Fatal(err)
+		}
+		create := func(name string, content []byte) int {
+			began := time.Now()
+			if _, err := fs.Lookup(ctx, dir.Ino, name); fabric.CodeOf(err) != fabric.NotExist {
+				t.Fatal(err)
+			}
+			if err := fs.Sync(ctx, makeFileIn(t, fs, dir.Ino, name, content)); err != nil {
+				t.Fatal(err)
+			}
+			return int(time.Since(began) / rtt)
+		}
+		content, noise := make([]byte, 100_000), rand.NewChaCha8([32]byte{})
+		var took []int
+		for i := range 5 {
+			noise.Read(content)
+			took = append(took, create(fmt.Sprint(i), content))
+		}
+		if want := []int{4, 4, 3, 3, 3}; !slices.Equal(took, want) {
+			t.Errorf("round trips per file: %v, want %v", took, want)
+		}
+		before := bucketBytes(t, h)
+		if create("copy", content); bucketBytes(t, h) != before {
+			t.Error("a copy of a cached file was uploaded again")
+		}
+	})
+}
+
+// makeFileIn creates and writes a file, and leaves it open as the NFS server does.
+func makeFileIn(t *testing.T, fs fabric.FS, dir fabric.Ino, name string, content []byte) fabric.Ino {
+	a, _, err := fs.Make(t.Context(), dir, name, fabric.NodeSpec{Type: fabric.TypeFile, Mode: 0o644})
+	if err == nil {
+		_, _, err = must[fabric.File](t)(fs.Open(t.Context(), a.Ino, fabric.OpenWrite)).WriteAt(t.Context(), content, 0)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return a.Ino
+}

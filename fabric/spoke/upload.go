@@ -24,15 +24,32 @@ func (s *Spoke) upload(ctx context.Context, v *content.Version, put content.Putt
 }
 
 // putNow is the Putter for a file that somebody waits for.
-func (s *Spoke) putNow(ctx context.Context, blobs []storage.Blob, _ bool) error {
+func (s *Spoke) putNow(ctx context.Context, blobs []storage.Blob, about content.About) error {
+	if about.New && about.Bytes <= maxUnasked && time.Duration(s.counters.roundTrip.Load()) >= farHub {
+		return s.putWith(ctx, func(to storage.Blobs) error { return to.Put(ctx, storage.Upload, blobs) })
+	}
 	return s.putBlobs(ctx, blobs)
 }
 
-// putBlobs uploads the blobs that the hub lacks, and retries while it is unavailable.
+// If the hub is far, sending a few bytes that it probably lacks is quicker than asking first.
+const (
+	maxUnasked = 256 << 10
+	farHub     = 10 * time.Millisecond
+)
+
+// putBlobs uploads the blobs that the hub lacks.
 func (s *Spoke) putBlobs(ctx context.Context, blobs []storage.Blob) error {
+	return s.putWith(ctx, func(to storage.Blobs) error { return storage.PutMissing(ctx, to, blobs) })
+}
+
+// putWith runs an upload, and repeats it while the hub is unavailable.
+func (s *Spoke) putWith(ctx context.Context, put func(storage.Blobs) error) error {
 	var pause time.Duration
 	for {
-		err := s.tryPutBlobs(ctx, blobs)
+		ss, err := s.session(ctx)
+		if err == nil {
+			err = put(ss.link.Blobs)
+		}
 		if err == nil {
 			s.flusher.stored.Add(1)
 		}
@@ -43,12 +60,4 @@ func (s *Spoke) putBlobs(ctx context.Context, blobs []storage.Blob) error {
 			return err
 		}
 	}
-}
-
-func (s *Spoke) tryPutBlobs(ctx context.Context, blobs []storage.Blob) error {
-	ss, err := s.session(ctx)
-	if err != nil {
-		return err
-	}
-	return storage.PutMissing(ctx, ss.link.Blobs, blobs)
 }

@@ -11,11 +11,12 @@ import (
 
 // block is consecutive chunks of a file in one buffer: the unit in which they are hashed and compressed.
 type block struct {
-	off    int64
-	buf    *[]byte // nil once no blob points into it
-	chunks [][]byte
-	blobs  []storage.Blob // one per chunk, set by seal
-	sealed chan struct{}  // nil if it was sealed at once
+	off      int64
+	buf      *[]byte // nil once no blob points into it
+	chunks   [][]byte
+	blobs    []storage.Blob // one per chunk, set by seal
+	uncached int            // how many of them were not in the cache before
+	sealed   chan struct{}  // nil if it was sealed at once
 }
 
 // sealInBackground starts seal on another core. It waits while all cores are sealing.
@@ -52,6 +53,9 @@ func (s *Store) seal(b *block) {
 			rawBytes += len(raw)
 		} else {
 			b.blobs[i].Data = bytes.Clone(b.blobs[i].Data)
+		}
+		if !s.cache.Has(b.blobs[i].Ref) {
+			b.uncached++
 		}
 		s.cache.Add(b.blobs[i].Ref, storage.Chunk, raw)
 	}

@@ -8,9 +8,18 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// Putter makes blobs durable at the hub. last reports whether they are the last blobs of a file; all other calls for
-// that file have then returned. Calls that are not the last may overlap. After a success it must not use the blobs' data.
-type Putter func(ctx context.Context, blobs []storage.Blob, last bool) error
+// Putter makes blobs durable at the hub. Calls may overlap. After a success it must not use the blobs' data.
+type Putter func(ctx context.Context, blobs []storage.Blob, about About) error
+
+// About describes the blobs of one call of a Putter.
+type About struct {
+	Bytes int
+	// Last marks the last blobs of a file. All other calls for that file have returned.
+	Last bool
+	// New means that they are all that is uploaded of the file, and that this node had none of their chunks cached. So
+	// the hub probably lacks them.
+	New bool
+}
 
 // sender uploads the blobs of one file in batches, several at once. It must be closed.
 type sender struct {
@@ -22,9 +31,10 @@ type sender struct {
 	fail    context.CancelCauseFunc
 	running sync.WaitGroup
 
-	open   batch
-	flying []batch // oldest first
-	seen   map[storage.Ref]bool
+	open     batch
+	flying   []batch // oldest first
+	seen     map[storage.Ref]bool
+	uncached int // chunks that this node did not have
 }
 
 // batch is the blobs of one Put.
@@ -124,11 +134,24 @@ func (u *sender) sendInOrder(last bool) error {
 }
 
 func (u *sender) store(b batch, last bool) error {
-	err := u.put(u.ctx, b.blobs, last)
+	about := About{Bytes: b.bytes, Last: last}
+	if last {
+		about.New = len(b.blobs) == len(u.seen) && u.uncached > 0 && u.uncached == chunksIn(b.blobs)
+	}
+	err := u.put(u.ctx, b.blobs, about)
 	if err == nil && u.sent != nil {
 		u.sent.Add(int64(b.bytes))
 	}
 	return err
+}
+
+func chunksIn(blobs []storage.Blob) (n int) {
+	for i := range blobs {
+		if blobs[i].Kind == storage.Chunk {
+			n++
+		}
+	}
+	return n
 }
 
 // finish uploads the manifest nodes, and returns once everything is stored.

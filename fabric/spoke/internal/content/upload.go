@@ -254,6 +254,7 @@ func (c *chunker) collect(keep int) error {
 		b := c.sealing[0]
 		c.sealing[0], c.sealing = nil, c.sealing[1:]
 		b.wait()
+		c.out.uncached += b.uncached
 		off := b.off
 		for _, blob := range b.blobs {
 			c.extents = append(c.extents, manifest.Extent{Off: off, Len: int64(blob.Ref.Len), Ref: blob.Ref})
