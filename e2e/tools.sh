@@ -72,7 +72,7 @@ echo "export SPOKEFS_STATICCHECK=$(gotool staticcheck honnef.co/go/tools/cmd/sta
 [ "${1:-all}" != lint ] || { python_linters; exit 0; }
 [ "${1:-all}" != bench ] || debian ganesha.nfsd:nfs-ganesha-vfs rclone:rclone
 debian linux.uml:user-mode-linux mount.nfs:nfs-common busybox:busybox-static ip:iproute2 fusermount3:fuse3 \
-	fio:fio sqlite3:sqlite3 rsync:rsync nfs-ls:libnfs-utils aws:awscli curl:curl setpriv:util-linux
+	fio:fio sqlite3:sqlite3 rsync:rsync nfs-ls:libnfs-utils aws:awscli curl:curl setpriv:util-linux groff:groff-base
 prometheus
 /usr/bin/python3 -c 'import importlib.util as u; assert u.find_spec("torch")' 2>/dev/null || debian python3-torch:python3-torch
 echo "export SPOKEFS_MINIO=$(gotool minio github.com/minio/minio $minio)"

@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -14,6 +15,8 @@ import (
 	"time"
 
 	"github.com/alecthomas/kong"
+
+	"github.com/spokefs/spokefs/internal/completion"
 )
 
 // cli is the grammar: a field per command.
@@ -54,6 +57,12 @@ type cli struct {
 	Scrub     scrubCmd     `cmd:"" help:"Verify all packs of a namespace now, and repair the damaged ones."`
 	Undelete  undeleteCmd  `cmd:"" name:"undelete-pack" help:"Recover condemned packs that have not been deleted yet."`
 	Version   versionCmd   `cmd:"" help:"Print the version."`
+
+	Doctor     doctorCmd     `cmd:"" help:"Check this machine, its config files, ports, disks, clock and bucket."`
+	Config     configCmd     `cmd:"" help:"Check config files."`
+	Support    supportCmd    `cmd:"" name:"support-bundle" help:"Collect what is needed to report a problem, without secrets."`
+	Completion completionCmd `cmd:"" help:"Print a shell's completion script."`
+	Man        manCmd        `cmd:"" help:"Write the manual pages."`
 }
 
 const about = `spokefs shows one set of files at many sites, coherent and at local speed.
@@ -69,6 +78,10 @@ func main() {
 	defer stop()
 	if filepath.Base(os.Args[0]) == helperName {
 		os.Exit(mountHelper(ctx, os.Args[1:]))
+	}
+	if len(os.Args) > 1 && os.Args[1] == completion.Verb {
+		fmt.Println(completion.Complete(documentedGrammar(), os.Args[2:]))
+		return
 	}
 	var c cli
 	k := kong.Parse(&c, append(grammar(), kong.BindTo(ctx, (*context.Context)(nil)))...)
@@ -89,8 +102,14 @@ func grammar() []kong.Option {
 	}
 }
 
-// version is the module's version and revision, as the build recorded them.
+// release is set by 'make dist', with the linker's -X flag.
+var release string
+
+// version is the release, or else the module's version and revision as the build recorded them.
 func version() string {
+	if release != "" {
+		return release
+	}
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		return "unknown"

@@ -121,6 +121,11 @@ var table = map[string]rule{
 	"internal/trainbench": {imports: []string{"fabric/admin", "internal/nfsclient", "internal/plan", "internal/planfs", "internal/randperm", "internal/testbed"}},
 
 	// Parts of the command line
+	"internal/completion": {},
+	"internal/manpage":    {},
+	"internal/doctor": {imports: []string{"fabric/admin", "fabric/config", "fabric/host", "fabric/hubnode", "fabric/identity", "internal/machine",
+		"internal/mounts", "protocols/fuse", "storage", "storage/pack"}, testImports: []string{"storage/folder"}},
+	"internal/support":  {imports: []string{"fabric/admin", "fabric/config", "fabric/host", "internal/doctor", "internal/mounts", "internal/textfile"}},
 	"internal/progress": {},
 	"internal/mounts":   {imports: []string{"fabric/config"}},
 	"internal/setup": {imports: []string{"fabric/admin", "fabric/config", "fabric/host", "fabric/hubnode", "fabric/identity", "fabric/spokenode",

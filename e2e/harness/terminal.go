@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"strings"
 	"sync"
 	"testing"
@@ -52,6 +53,20 @@ func NewTerminal(t *testing.T) *Terminal {
 		}
 	}()
 	return term
+}
+
+// Start starts a program with the terminal as its controlling terminal. It is killed at the end of the test.
+func (term *Terminal) Start(t *testing.T, cmd *exec.Cmd) {
+	t.Helper()
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = term.File, term.File, term.File
+	cmd.SysProcAttr = &unix.SysProcAttr{Setsid: true, Setctty: true}
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		cmd.Process.Kill()
+		cmd.Wait()
+	})
 }
 
 // Await waits until a text has been written to the terminal, and returns all that has been.

@@ -37,6 +37,9 @@ var unsuitable = map[int64]string{
 	unix.FUSE_SUPER_MAGIC: "is on FUSE: it must not be on a mount that this node serves",
 }
 
+// Unsuitable says why a data directory should not be on a file system of a type, or returns "".
+func Unsuitable(fsType int64) string { return unsuitable[fsType] }
+
 // checkDataDir refuses a data directory that other users can change, and warns about an unsuitable file system.
 func checkDataDir(path string, log *slog.Logger) error {
 	var st unix.Stat_t
