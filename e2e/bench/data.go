@@ -8,6 +8,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"strings"
 
 	"github.com/zeebo/xxh3"
 )
@@ -185,6 +186,12 @@ func put(dir string, f *file, p []byte) error {
 	return os.WriteFile(name, p, 0o644)
 }
 
+// The trees that are copied over the link.
+const (
+	firstTree  = "copy/v1"
+	secondTree = "copy/v2"
+)
+
 // What the second version changes.
 const (
 	editShare   = 0.01 // of bytes
@@ -193,7 +200,7 @@ const (
 	newShare    = 0.05 // of files
 )
 
-// edit writes the second version of files as a tree of its own, below v2 in dir: one byte in a
+// edit writes the second version of files as a tree of its own, below secondTree in dir: one byte in a
 // hundred lies in a piece written anew, one file in a hundred has another name, one in twenty is
 // new.
 func edit(dir string, fs []*file, seed uint64) ([]*file, error) {
@@ -201,7 +208,8 @@ func edit(dir string, fs []*file, seed uint64) ([]*file, error) {
 	var out []*file
 	for i, f := range fs {
 		g := *f
-		g.path = path.Join("v2", f.path)
+		moved := path.Join(secondTree, strings.TrimPrefix(f.path, firstTree))
+		g.path = moved
 		if r.Float64() < renameShare {
 			g.path += "-renamed"
 		}
@@ -212,7 +220,7 @@ func edit(dir string, fs []*file, seed uint64) ([]*file, error) {
 		}
 		out = append(out, &g)
 		if f.kind != shard && r.Float64() < newShare {
-			n := &file{path: fmt.Sprintf("%s-new%d", path.Join("v2", f.path), i), size: lognormal(r), seed: r.Uint64()}
+			n := &file{path: fmt.Sprintf("%s-new%d", moved, i), size: lognormal(r), seed: r.Uint64()}
 			if err := put(dir, n, n.content()); err != nil {
 				return nil, err
 			}

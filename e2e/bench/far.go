@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
@@ -35,7 +36,10 @@ func (b *bench) distant(ctx context.Context) error {
 		}
 		return nil
 	}
-	part := b.data.part()
+	part, err := b.treeOf(ctx, b.data.part())
+	if err != nil {
+		return err
+	}
 	bound := newBound()
 	least, err := bound.add(b.local, part)
 	if err != nil {
@@ -58,7 +62,7 @@ func (b *bench) distant(ctx context.Context) error {
 		if far, err = b.spoke(ctx, b.far); err != nil {
 			return err
 		}
-		c, err := b.copy(ctx, far, part)
+		c, err := b.copy(ctx, far, firstTree, part)
 		if err == nil {
 			err = b.resident(far, fmt.Sprintf("first-copy, %v RTT", rtt))
 		}
@@ -78,6 +82,22 @@ func (b *bench) distant(ctx context.Context) error {
 		return err
 	}
 	return b.firstBytes(ctx, &latency)
+}
+
+// treeOf loads copies of files as a tree of their own. Among the other files, prefetch would also fetch those that the
+// benchmark never reads.
+func (b *bench) treeOf(ctx context.Context, files []*file) (tree []*file, err error) {
+	for _, f := range files {
+		twin := *f
+		twin.path = path.Join(firstTree, f.path)
+		name := filepath.Join(b.local, filepath.FromSlash(twin.path))
+		if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o755), os.Link(mounted{dir: b.local}.at(f), name)); err != nil {
+			return nil, err
+		}
+		tree = append(tree, &twin)
+	}
+	_, err = b.load(ctx, tree)
+	return tree, err
 }
 
 // farEpochs measures remote-small-files: shuffled epochs over the small files that crossed the link, there and at a spoke
@@ -123,8 +143,9 @@ func (c copied) cells(least int64) []string {
 	return []string{number(c.seconds), number(c.mb), number(float64(least) / 1e6), fmt.Sprintf("%.0f %%", 100*c.busy), fmt.Sprint(c.dropped)}
 }
 
-// copy lists the folders of files at a spoke and reads the files in that order, as cp -r does.
-func (b *bench) copy(ctx context.Context, at *process, files []*file) (c copied, err error) {
+// copy lists a tree at a spoke and reads its files in that order, as rsync does.
+func (b *bench) copy(ctx context.Context, at *process, tree string, files []*file) (c copied, err error) {
+	buffers := newReadBuffers(files, readers)
 	bytes, err := at.wan(ctx)
 	if err != nil {
 		return c, err
@@ -135,12 +156,10 @@ func (b *bench) copy(ctx context.Context, at *process, files []*file) (c copied,
 	}
 	began := time.Now()
 	mnt := b.mount(at)
-	for _, dir := range folders(files) {
-		if _, err := os.ReadDir(filepath.Join(mnt, dir)); err != nil {
-			return c, err
-		}
+	if err := filepath.WalkDir(filepath.Join(mnt, tree), func(_ string, _ fs.DirEntry, err error) error { return err }); err != nil {
+		return c, err
 	}
-	if _, err := readAll(ctx, mounted{dir: mnt, size: 1 << 20}, files, readers); err != nil {
+	if _, err := buffers.readAll(ctx, mounted{dir: mnt, size: 1 << 20}, files); err != nil {
 		return c, err
 	}
 	c.seconds = time.Since(began).Seconds()
@@ -153,16 +172,6 @@ func (b *bench) copy(ctx context.Context, at *process, files []*file) (c copied,
 	c.busy = float64(after.down-before.down) / (float64(b.cfg.Mbit) * 1e6 / 8 * c.seconds)
 	c.dropped = after.dropped - before.dropped
 	return c, err
-}
-
-// folders lists those that files are in, in order.
-func folders(files []*file) (out []string) {
-	for _, f := range files {
-		if dir := path.Dir(f.path); !slices.Contains(out, dir) {
-			out = append(out, dir)
-		}
-	}
-	return out
 }
 
 // second writes the edited version at the hub and reads it at the spoke that has the first.
@@ -179,7 +188,7 @@ func (b *bench) second(ctx context.Context, far *process, bound *bound, part []*
 	if _, err := b.load(ctx, v2); err != nil {
 		return err
 	}
-	c, err := b.copy(ctx, far, v2)
+	c, err := b.copy(ctx, far, secondTree, v2)
 	if err != nil {
 		return err
 	}

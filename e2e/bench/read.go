@@ -149,28 +149,58 @@ func (p pass) mb() float64 { return float64(p.bytes) / 1e6 / p.seconds }
 // readAll reads files by several workers, in the given order, and holds each against its sum. One
 // worker's time is that of its reads alone; of several, the comparing (a few per cent) counts too.
 func readAll(ctx context.Context, r reader, files []*file, workers int) (pass, error) {
-	p := pass{files: len(files), bytes: bytesOf(files)}
-	most := int64(0)
+	return newReadBuffers(files, workers).readAll(ctx, r, files)
+}
+
+// readBuffers are the buffers for one reading of files. Their pages are touched beforehand, which can take seconds.
+type readBuffers struct {
+	small [][]byte // one per worker
+	large chan []byte
+}
+
+// smallRead is the largest file that fits into a worker's own buffer.
+const smallRead = 4 << 20
+
+func newReadBuffers(files []*file, workers int) readBuffers {
+	most, large := int64(0), 0
 	for _, f := range files {
-		most = max(most, f.size)
+		if most = max(most, f.size); f.size > smallRead {
+			large++
+		}
 	}
-	bufs := make([][]byte, workers)
-	for i := range bufs {
-		bufs[i] = make([]byte, most+1) // one more, to see a file that is too long
-		clear(bufs[i])                 // its pages are paid for now
+	touched := func(size int64) []byte {
+		p := make([]byte, size+1) // one more, to see a file that is too long
+		clear(p)
+		return p
 	}
+	b := readBuffers{large: make(chan []byte, workers)}
+	for i := range workers {
+		if b.small = append(b.small, touched(min(most, smallRead))); i < large {
+			b.large <- touched(most)
+		}
+	}
+	return b
+}
+
+func (b readBuffers) readAll(ctx context.Context, r reader, files []*file) (pass, error) {
+	p, workers := pass{files: len(files), bytes: bytesOf(files)}, len(b.small)
 	var reading time.Duration // of the one worker
 	began := time.Now()
 	err := each(ctx, workers, len(files), func(ctx context.Context, worker, i int) error {
+		buf := b.small[worker]
+		if files[i].size > smallRead {
+			buf = <-b.large
+			defer func() { b.large <- buf }()
+		}
 		asked := time.Now()
-		n, err := r.read(ctx, files[i], bufs[worker])
+		n, err := r.read(ctx, files[i], buf)
 		if err != nil {
 			return fmt.Errorf("read %s: %w", files[i].path, err)
 		}
 		if workers == 1 {
 			reading += time.Since(asked)
 		}
-		return files[i].intact(bufs[worker][:n])
+		return files[i].intact(buf[:n])
 	})
 	p.seconds = time.Since(began).Seconds()
 	if workers == 1 {
