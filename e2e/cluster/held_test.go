@@ -99,6 +99,7 @@ func TestHeldFiles(t *testing.T) {
 	p.says(p.Hub, "released main:/released", "revoke", "--accept-loss", "main:/released")
 	p.must(read("released").Do(p.home).Err())
 	p.says(p.Hub, "1 held", "status")
+	p.says(p.Hub, "SpokefsFilesHeld", "status")
 
 	p.must(p.spoke.Start(t.Context()))
 	harness.Eventually(t, "the file is held no more", func() error { return read("kept").Do(p.home).Err() })

@@ -127,10 +127,17 @@ func TestLeasesAreRenewedWhileTransfersWaitForTheRate(t *testing.T) {
 			t.Errorf("%s: %.0f bytes in %v, want at most %.0f", direction, got, time.Since(began), most)
 		}
 	}
+	if m.value(t, `unsynced_age_seconds{namespace="main"}`) == 0 || m.value(t, `unsynced_bytes{namespace="main"}`) == 0 {
+		t.Error("the waiting upload does not count as unsynced")
+	}
 	must(t, spoke.Reload(withMetrics))
 	must(t, <-done)
 	must(t, <-done)
 	read(t, w.Hub, "/ours", ours)
+	m = scrape(t, spoke)
+	if m[`prefetch_bytes_total{namespace="main",result="used"}`]+m[`prefetch_bytes_total{namespace="main",result="late"}`] == 0 {
+		t.Error("read-ahead is not counted")
+	}
 }
 
 func TestTheDailyBudgetStopsPrefetchAndThenReads(t *testing.T) {

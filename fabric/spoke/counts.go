@@ -1,10 +1,7 @@
 package spoke
 
 import (
-	"cmp"
 	"context"
-	"maps"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -92,47 +89,4 @@ func (f *file) dirtyFor(now fabric.Instant) time.Duration {
 		return 0
 	}
 	return now.Sub(f.dirtySince)
-}
-
-// PathOf returns a path of an inode in the namespace, from cached names alone. A part that is not cached is written
-// as "#" and its inode number.
-func (s *Spoke) PathOf(ino fabric.Ino) string { return (&pathFinder{s: s}).find(ino) }
-
-// HotFile is a file that clients have read.
-type HotFile struct {
-	Path   string
-	Bytes  int64
-	Waited time.Duration
-}
-
-// maxHotFiles bounds the files that HotFiles keeps count of. Files beyond them are left out.
-const maxHotFiles = 1 << 16
-
-// HotFiles watches reads until ctx ends, and returns the n files of which most was read.
-func (s *Spoke) HotFiles(ctx context.Context, n int) ([]HotFile, error) {
-	seen := map[fabric.Ino]HotFile{}
-	_, err := s.prefetch.Trace(ctx, func() {}, func(a *prefetch.Access) bool {
-		f, known := seen[a.Ino]
-		switch {
-		case !known && len(seen) == maxHotFiles:
-		case a.Op == prefetch.Read:
-			f.Bytes += max(a.Len, 0)
-			seen[a.Ino] = f
-		case a.Op == prefetch.Wait:
-			f.Waited += a.Waited
-			seen[a.Ino] = f
-		}
-		return true
-	})
-	inos := slices.SortedFunc(maps.Keys(seen), func(a, b fabric.Ino) int {
-		return cmp.Or(cmp.Compare(seen[b].Bytes, seen[a].Bytes), cmp.Compare(a, b))
-	})
-	var hot []HotFile
-	paths := pathFinder{s: s}
-	for _, ino := range inos[:min(n, len(inos))] {
-		f := seen[ino]
-		f.Path = paths.find(ino)
-		hot = append(hot, f)
-	}
-	return hot, err
 }

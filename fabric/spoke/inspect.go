@@ -88,12 +88,7 @@ func (f *pathFinder) find(ino fabric.Ino) string {
 	}
 	found := ""
 	for depth := 0; ino != fabric.RootIno && ino != 0 && depth < maxDepth; depth++ {
-		var parent fabric.Ino
-		if n := f.s.meta.inodes[ino]; n != nil {
-			if parent = n.parent; n.state.Type == fabric.TypeDir {
-				parent = n.state.Parent
-			}
-		}
+		parent := f.s.meta.parentOf(ino)
 		if f.names[ino] == "" {
 			f.names[ino] = fmt.Sprintf("#%d", ino)
 			if d := f.s.meta.dirs[parent]; d != nil {

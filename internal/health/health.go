@@ -185,7 +185,7 @@ func (f *findings) checkNamespace(n *admin.Namespace) {
 		f.add(unsyncedData, n.Name, "changes to %s from %v ago have not reached the hub", n.Name, n.Spoke.Lag.Round(time.Second))
 	}
 	if n.Hub != nil && n.Hub.HeldFiles > 0 {
-		f.add(filesHeld, n.Name, "%d files of %s are held for a spoke that is away, and no other site can use them", n.Hub.HeldFiles, n.Name)
+		f.add(filesHeld, n.Name, "files of %s are held for a spoke that is away, and no other site can use them (%d in all)", n.Name, n.Hub.HeldFiles)
 	}
 	if n.Lost > 0 {
 		f.add(dataLost, n.Name, "%d blobs of %s are missing from the bucket", n.Lost, n.Name)
