@@ -97,8 +97,9 @@ bench: build ## run the benchmarks and update docs/benchmarks.md (SCALE=0.05: a 
 	tools=$$(e2e/tools.sh bench) && eval "$$tools" && ./bin/bench -scale $(SCALE) -gonfs bin/gonfs \
 		$(if $(filter 1,$(SCALE)),-page docs/benchmarks.md) $(BENCH)
 
-docs: ## generate docs/reference/{cli,config,metrics}.md from the help texts, fabric/config and internal/metrics
+docs: ## generate docs/reference/{cli,config,metrics,api}.md from the help texts, fabric/config, internal/metrics and internal/rest
 	$(GO) test -count=1 ./cmd/spokefs -run 'Test(CLI|Config)Reference' -update
+	$(GO) test -count=1 ./internal/rest -run Reference -update
 	$(GO) test -count=1 ./internal/metrics -run TestReference -update
 
 release: build ## record this commit's API, commands, config keys, routes and a small store, for later commits to keep (as root)

@@ -9,13 +9,14 @@ const (
 	VersionBase          = 2 // the version of a new hub
 	VersionLimits        = 3 // access grants can limit IDs, bytes and protocols
 	VersionPortalOptions = 4 // portals have a prefetch mode, and may require privileged ports
+	VersionAccounts      = 5 // the hub has users, groups and API tokens, and can remove namespaces
 )
 
 // Versions is the range of cluster versions from Min to Max.
 type Versions struct{ Min, Max uint32 }
 
 // Spoken returns the cluster versions that this program supports: its own and all released ones.
-func Spoken() Versions { return Versions{VersionBase, VersionPortalOptions} }
+func Spoken() Versions { return Versions{VersionBase, VersionAccounts} }
 
 // Has reports whether version is among them.
 func (v Versions) Has(version uint32) bool { return v.Min <= version && version <= v.Max }

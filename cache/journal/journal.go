@@ -378,6 +378,9 @@ func (j *Journal) Close() error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.share.leave()
+	if j.failed == nil {
+		j.failed = errors.New("journal: closed") // a later Sync must not be taken for a failed fsync
+	}
 	var errs []error
 	for _, s := range j.segments {
 		errs = append(errs, s.file.Close())

@@ -32,7 +32,15 @@ type cli struct {
 	Umount    umountCmd    `cmd:"" aliases:"unmount" help:"Unmount a portal."`
 	Status    statusCmd    `cmd:"" help:"Show the state of a node or of the whole fabric, and what to do about each problem."`
 	Top       topCmd       `cmd:"" help:"Show a live view of throughput, cache hits, WAN traffic, jobs and hot paths."`
-	Namespace namespaceCmd `cmd:"" help:"Create and list namespaces."`
+	Login     loginCmd     `cmd:"" help:"Log in to a hub's admin API, so that commands work from this machine."`
+	Logout    logoutCmd    `cmd:"" help:"Forget a hub that you have logged in to."`
+	Context   contextCmd   `cmd:"" help:"List and choose among the hubs that you have logged in to."`
+	Whoami    whoamiCmd    `cmd:"" help:"Show your user and roles at the hub."`
+	User      userCmd      `cmd:"" help:"Manage the users of the admin API."`
+	Group     groupCmd     `cmd:"" help:"Manage groups of users."`
+	Token     tokenCmd     `cmd:"" help:"Create, list and remove API tokens."`
+	Audit     auditCmd     `cmd:"" help:"Show who changed what, and who was refused."`
+	Namespace namespaceCmd `cmd:"" help:"Create, list and remove namespaces."`
 	Portal    portalCmd    `cmd:"" help:"Create, list and remove portals: the subtrees that spokes export."`
 	Key       keyCmd       `cmd:"" help:"Create, list and remove S3 keys."`
 	Ls        lsCmd        `cmd:"" help:"List a directory of a portal."`

@@ -11,6 +11,7 @@ import (
 type namespaceCmd struct {
 	Create namespaceCreate `cmd:"" help:"Create an empty namespace, and a portal of the same name that exports all of it."`
 	List   namespaceList   `cmd:"" help:"List the namespaces."`
+	Remove namespaceRemove `cmd:"" help:"Remove a namespace with all of its files and snapshots."`
 }
 
 type namespaceCreate struct {

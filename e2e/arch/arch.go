@@ -62,6 +62,7 @@ var table = map[string]rule{
 	"cache/journal":          {imports: []string{"fabric", "storage/disk"}},
 	"fabric/config":          {imports: []string{"fabric", "prefetch", "internal/textfile"}},
 	"internal/textfile":      {},
+	"internal/password":      {},
 	"fabric/identity":        {imports: []string{"fabric", "storage/disk"}},
 	"fabric/consensus":       {imports: []string{"fabric", "storage/disk"}},
 	"fabric/consensus/model": {imports: []string{"fabric"}},
@@ -90,9 +91,17 @@ var table = map[string]rule{
 	"fabric/spokenode": {imports: []string{"cache/...", "fabric", "fabric/admin", "fabric/config", "fabric/host", "fabric/identity",
 		"fabric/namespace", "fabric/rights", "fabric/spoke", "fabric/system", "fabric/wire", "internal/diskcache", "storage", "storage/chunk", "storage/disk"},
 		testImports: []string{"internal/machine"}},
-	"fabric/hubnode": {imports: []string{"cache", "fabric/...", "internal/diskcache",
+	"fabric/hubnode": {imports: []string{"cache", "fabric/...", "internal/audit", "internal/diskcache", "internal/password",
 		"storage", "storage/backup", "storage/chunk", "storage/crypt", "storage/disk", "storage/pack"},
 		testImports: []string{"internal/machine", "storage/folder"}},
+
+	// The admin API: roles, the audit log and REST
+	"internal/keylimit": {},
+	"internal/audit":    {imports: []string{"fabric", "fabric/admin", "internal/keylimit", "storage/disk"}},
+	"internal/gateway":  {imports: []string{"fabric", "fabric/admin", "fabric/hubnode", "fabric/namespace", "fabric/system", "internal/audit", "internal/keylimit"}},
+	"fabric/api":        {imports: []string{"fabric", "fabric/admin", "fabric/system", "prefetch"}},
+	"internal/rest": {imports: []string{"fabric", "fabric/admin", "fabric/api", "fabric/config", "fabric/hubnode", "fabric/namespace", "fabric/system",
+		"internal/gateway", "prefetch", "storage/backup"}},
 
 	// Front ends
 	"protocols/nfs":                  {imports: []string{"fabric", "protocols/internal/..."}},

@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"net/http"
+	"net/url"
 )
 
 // Backups has a hub's operations for disaster recovery.
@@ -13,7 +14,21 @@ type Backups interface {
 	Confirm(ctx context.Context) error
 }
 
+// BackupLister is an optional interface of a Node that lists the backups in its bucket.
+type BackupLister interface {
+	// ListBackups returns their names, oldest first. Each begins with its time in UTC.
+	ListBackups(ctx context.Context) ([]string, error)
+}
+
+// ListBackups implements BackupLister.
+func (c *Client) ListBackups(ctx context.Context) ([]string, error) {
+	return get[[]string](ctx, c, "/v1/backups")
+}
+
 func backupRoutes(mux *http.ServeMux, n Node) {
+	if l, ok := n.(BackupLister); ok {
+		query(mux, "/v1/backups", func(ctx context.Context, _ url.Values) (any, error) { return l.ListBackups(ctx) })
+	}
 	post(mux, "/v1/backup", func(ctx context.Context, _ *struct{}) (any, error) { return n.Backup(ctx) })
 	post(mux, "/v1/confirm", func(ctx context.Context, _ *struct{}) (any, error) { return nil, n.Confirm(ctx) })
 }

@@ -44,6 +44,28 @@ func NewClient(t http.RoundTripper) *Client {
 	return &Client{http: &http.Client{Transport: t, CheckRedirect: noRedirects}}
 }
 
+// NodeHeader names the node at which a hub node should run a request: a hub node, SPOKE/NODE, or a spoke of one node.
+const NodeHeader = "Spokefs-Node"
+
+// At returns a client whose calls run at another node, which the hub node behind c reaches. It returns c if node is "".
+func (c *Client) At(node string) *Client {
+	if node == "" {
+		return c
+	}
+	return NewClient(nodeTransport{c.http.Transport, node})
+}
+
+type nodeTransport struct {
+	next http.RoundTripper
+	node string
+}
+
+func (t nodeTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	r = r.Clone(r.Context())
+	r.Header.Set(NodeHeader, t.node)
+	return t.next.RoundTrip(r)
+}
+
 // clientError has a message that is already complete, and wraps the error with the code.
 type clientError struct {
 	message string

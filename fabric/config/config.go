@@ -71,9 +71,43 @@ type Hub struct {
 	Sources []Source `toml:"source"`
 	// Metrics serves the metrics and health checks of the hub node, and of the spoke in its process.
 	Metrics Metrics `toml:"metrics"`
+	// API serves the admin API over TLS, for `spokefs login` and other clients.
+	API API `toml:"api"`
 
 	// Speaks overrides the supported cluster versions, so that tests can stand in for other releases.
 	Speaks fabric.Versions `toml:"-"`
+}
+
+// API configures a hub node's admin API.
+type API struct {
+	// Listen is the address on which the API is served over TLS, such as "0.0.0.0:7443". Default: it is not served.
+	Listen string `toml:"listen" type:"address"`
+	// CertFile is a PEM file with your own certificate and its chain. It is read again every 10s. Default: a
+	// certificate from the hub's own authority, which `spokefs login` pins by its fingerprint.
+	CertFile string `toml:"cert_file" type:"path"`
+	// KeyFile is the PEM file with the key of `cert_file`, readable only by its owner.
+	KeyFile string `toml:"key_file" type:"path"`
+	// Names are further host names and addresses for the default certificate, such as that of a load balancer.
+	Names []string `toml:"names"`
+	// Session is how long a sign-in with a password or OIDC lasts: 1m to 30d. Default 12h.
+	Session Duration `toml:"session"`
+	// OIDC lets people sign in through an OpenID Connect provider.
+	OIDC OIDC `toml:"oidc"`
+}
+
+// OIDC names an OpenID Connect provider.
+type OIDC struct {
+	// Issuer is the provider's URL, exactly as its tokens have it. It must be https, except on loopback.
+	Issuer string `toml:"issuer"`
+	// ClientID is the audience of ID tokens: a public client that may use the device flow. Required with `issuer`.
+	ClientID string `toml:"client_id"`
+	// NameClaim is the claim that identifies a person, who must not be able to choose its value. Default "email",
+	// which also needs `email_verified`.
+	NameClaim string `toml:"name_claim"`
+	// GroupsClaim is the claim that lists a person's groups. Default "groups".
+	GroupsClaim string `toml:"groups_claim"`
+	// Scopes are those that `spokefs login` asks for. Default ["openid", "email"].
+	Scopes []string `toml:"scopes"`
 }
 
 // Bucket says where packs and backups are stored.

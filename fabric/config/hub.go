@@ -22,6 +22,7 @@ func (c *Hub) WithDefaults() *Hub {
 	c.Lease.Duration = cmp.Or(c.Lease.Duration, 15*time.Second)
 	c.Backup.Every.Duration = cmp.Or(c.Backup.Every.Duration, time.Hour)
 	c.Backup.Keep = cmp.Or(c.Backup.Keep, 48)
+	c.API.setDefaults()
 	b := &c.Bucket
 	if b.Kind = normalize(b.Kind); b.Endpoint+b.Bucket+b.Prefix+b.Credentials == "" { // otherwise validate asks for it
 		b.Kind = cmp.Or(b.Kind, "folder")
@@ -71,6 +72,7 @@ func (c *Hub) validate() error {
 		checkAddress("hub.listen", c.Listen, c.Cluster != "" && c.Advertise == ""),
 		checkAddress("hub.advertise", c.Advertise, true),
 		checkAddress("hub.cluster", c.Cluster, true),
+		c.API.validate(),
 		c.Bucket.validate(), c.Bucket.validateSSE(), c.Encryption.validate(), c.DiskCache().validate("hub"),
 		c.Link.validate(),
 	}

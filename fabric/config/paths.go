@@ -54,6 +54,8 @@ func (c *Config) resolvePaths(dir string) error {
 		resolve("hub.bucket.path", &h.Bucket.Path, "OWNER")
 		resolve("hub.bucket.credentials", &h.Bucket.Credentials, "")
 		resolve("hub.encryption.key_file", &h.Encryption.KeyFile, "")
+		resolve("hub.api.cert_file", &h.API.CertFile, "")
+		resolve("hub.api.key_file", &h.API.KeyFile, "")
 		for i := range h.Sources {
 			resolve("hub.source.credentials", &h.Sources[i].Credentials, "")
 		}

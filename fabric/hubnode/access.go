@@ -18,7 +18,7 @@ import (
 )
 
 // This file keeps a restore from giving back access that was taken away after the backup. Revocations and changes
-// to existing grants and portals are written to the bucket when they take effect, and a restore repeats them.
+// to existing grants, portals and accounts are written to the bucket when they take effect, and a restore repeats them.
 
 // recordRevocation writes a revocation that has taken effect to the bucket.
 func (h *Hub) recordRevocation(ctx context.Context, r backup.Revocation) error {
@@ -105,11 +105,26 @@ func (a accessChanges) replay(m *state.Machine, log *slog.Logger) error {
 }
 
 // fitToBackup adapts a recorded command to a state that lacks what was created after the backup. It also names
-// the spoke or portal that the command changes, or returns "" if the backup does not have it.
+// what the command changes, or returns "" if the backup does not have it.
 func fitToBackup(v kv.View, recorded system.Command) (c system.Command, name string) {
 	missing := func(namespace string) bool {
 		_, ok := system.GetNamespace(v, namespace)
 		return !ok
+	}
+	if r := recorded.RemoveNamespace; r != nil {
+		r.Force = true
+		return recorded, "namespace " + r.Name
+	}
+	if name := changedAccount(v, &recorded); name != "" {
+		missingRole := func(b system.RoleBinding) bool { return b.Namespace != "" && missing(b.Namespace) }
+		if u := recorded.SetUser; u != nil {
+			u.Roles = slices.DeleteFunc(u.Roles, missingRole)
+			u.Groups = slices.DeleteFunc(u.Groups, func(name string) bool { _, ok := system.GetGroup(v, name); return !ok })
+		}
+		if g := recorded.SetGroup; g != nil {
+			g.Roles = slices.DeleteFunc(g.Roles, missingRole)
+		}
+		return recorded, name
 	}
 	if now := recorded.SetSpoke; now != nil {
 		s, ok := system.GetSpoke(v, now.Name)

@@ -216,7 +216,7 @@ func (a Admin) syncedNamespace(ctx context.Context, op, name string) (*served, e
 	if err != nil {
 		return nil, err
 	}
-	return s, s.group.sync(ctx)
+	return s, s.whileServed(ctx, s.group.sync)
 }
 
 // leadingNamespace is syncedNamespace for an operation that only the namespace's leader can perform.

@@ -11,6 +11,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/fsutil"
 	"github.com/spokefs/spokefs/fabric/host"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/internal/audit"
 	"github.com/spokefs/spokefs/storage/backup"
 	"github.com/spokefs/spokefs/storage/disk"
 )
@@ -114,29 +115,45 @@ func (s *backupScheduler) save(ctx context.Context) (name string, err error) {
 		return "", err
 	}
 	from, began := []backup.Source{{Path: "ca", Dir: ca}}, h.deps.Now()
-	// The system group goes first, so that every namespace it lists has a state in the backup.
-	groups := map[string]*group{"system": h.system}
-	order := []string{"system"}
-	h.mu.Lock()
-	for name, n := range h.served {
-		at := path.Join("namespaces", name)
-		groups[at], order = n.group, append(order, at)
-	}
-	h.mu.Unlock()
-	for _, at := range order {
-		g := groups[at]
-		if err := g.sync(ctx); err != nil { // another node may lead it, and be ahead
-			return "", err
-		}
-		if err := g.state.Checkpoint(checkpointName); err != nil {
-			return "", err
-		}
-		defer g.state.Forget(checkpointName)
-		dir, err := subdir(h.dir, path.Join(at, "state", checkpointName))
+	if _, err := h.dir.Stat(audit.DirName); err == nil {
+		dir, err := h.dir.Dir(audit.DirName)
 		if err != nil {
 			return "", err
 		}
+		from = append(from, backup.Source{Path: audit.DirName, Dir: dir}) // its files only grow, so any prefix is valid
+	}
+	// The system group goes first, so that every namespace it lists has a state in the backup.
+	checkpoint := func(g *group, at string) error {
+		if err := g.state.Checkpoint(checkpointName); err != nil {
+			return err
+		}
+		dir, err := subdir(h.dir, path.Join(at, "state", checkpointName))
 		from = append(from, backup.Source{Path: path.Join(at, "state", "live"), Dir: dir})
+		return err
+	}
+	if err := h.system.sync(ctx); err != nil { // another node may lead it, and be ahead
+		return "", err
+	}
+	if err := checkpoint(h.system, "system"); err != nil {
+		return "", err
+	}
+	defer h.system.state.Forget(checkpointName)
+	if err := h.serveAll(ctx); err != nil {
+		return "", err
+	}
+	for _, n := range h.allServed() {
+		if err := n.whileServed(ctx, n.group.sync); err != nil {
+			return "", err
+		}
+		n.checkpointing.Lock()
+		defer n.checkpointing.Unlock()
+		if n.removed {
+			return "", errRemoved
+		}
+		if err := checkpoint(n.group, path.Join("namespaces", n.localName)); err != nil {
+			return "", err
+		}
+		defer n.group.state.Forget(checkpointName)
 	}
 	name, err = backup.Save(ctx, h.bucket, id, began, from)
 	if err != nil {
@@ -174,6 +191,14 @@ func (a Admin) Backup(ctx context.Context) (string, error) {
 		return "", err
 	}
 	return a.hub.backups.save(ctx)
+}
+
+// ListBackups implements admin.BackupLister.
+func (a Admin) ListBackups(ctx context.Context) ([]string, error) {
+	if err := a.onlyHub("list backups"); err != nil {
+		return nil, err
+	}
+	return backup.List(ctx, a.hub.bucket)
 }
 
 // Confirm implements admin.Node.

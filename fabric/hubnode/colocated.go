@@ -174,5 +174,6 @@ func (h *Hub) Site(ctx context.Context) (system.Site, error) {
 	for n := range system.Namespaces(v) {
 		site.Grants = append(site.Grants, system.Grant{Namespace: n.Info.Name})
 	}
+	siteNamespaces(v, &site)
 	return site, nil
 }

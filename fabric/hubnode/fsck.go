@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
@@ -32,6 +33,10 @@ func (a Admin) Fsck(ctx context.Context, f admin.Fsck) (out []admin.Problem, err
 	}
 	for _, s := range a.hub.allServed() {
 		if name := s.info.Name; f.Namespace == "" || f.Namespace == name {
+			if found, ok := a.repairAtLeader(ctx, name, f); ok {
+				out = append(out, found...)
+				continue
+			}
 			out = append(out, findings(name, func(note func(...maintenance.Finding)) error {
 				if f.Repair {
 					if err := a.repair(ctx, name, note); err != nil {
@@ -46,6 +51,20 @@ func (a Admin) Fsck(ctx context.Context, f admin.Fsck) (out []admin.Problem, err
 		}
 	}
 	return out, nil
+}
+
+// repairAtLeader has another node repair a namespace. ok is false if no repair is wanted, or no other node did it.
+func (a Admin) repairAtLeader(ctx context.Context, name string, f admin.Fsck) (found []admin.Problem, ok bool) {
+	if !f.Repair {
+		return nil, false
+	}
+	link, _ := a.hub.Leader(ctx, name) // without a leader, the attempt at this node reports that
+	if link == nil {
+		return nil, false
+	}
+	f.Namespace = name
+	found, err := link.Client().Fsck(ctx, f)
+	return found, err == nil
 }
 
 // findings collects what run reports about a namespace. A failure of run becomes one more finding, so that the repairs
@@ -129,15 +148,21 @@ func checkStopped(ctx context.Context, cfg config.Hub, only string, on host.Host
 	if err != nil {
 		return nil, err
 	}
-	if list = slices.DeleteFunc(list, func(e disk.Info) bool { return only != "" && e.Name != only }); only != "" && len(list) == 0 {
+	if list = slices.DeleteFunc(list, func(e disk.Info) bool { return only != "" && nameOfDir(e.Name) != only }); only != "" && len(list) == 0 {
 		return nil, &fabric.Error{Op: "namespace " + only, Code: fabric.NotExist}
 	}
 	for _, e := range list {
-		out = append(out, findings(e.Name, func(note func(...maintenance.Finding)) error {
+		out = append(out, findings(nameOfDir(e.Name), func(note func(...maintenance.Finding)) error {
 			return examineDir(ctx, all, e.Name, bucket, on, note)
 		})...)
 	}
 	return out, nil
+}
+
+// nameOfDir returns the name of the namespace in a directory.
+func nameOfDir(localName string) string {
+	name, _, _ := strings.Cut(localName, ".")
+	return name
 }
 
 // examineDir opens the state of a namespace without its log.

@@ -20,6 +20,7 @@ import (
 	"log/slog"
 	"net"
 	"sync"
+	"sync/atomic"
 
 	"github.com/spokefs/spokefs/cache"
 	"github.com/spokefs/spokefs/fabric"
@@ -63,8 +64,9 @@ type Hub struct {
 
 	sources sync.Map // import sources: bucket name -> storage.Source
 
-	opening     sync.Mutex              // serializes the opening of namespaces
-	cacheStores map[string]*cache.Store // by namespace; guarded by opening
+	opening      sync.Mutex              // serializes the opening of namespaces
+	cacheStores  map[string]*cache.Store // by namespace; guarded by opening
+	removalsSeen atomic.Uint64           // the number of removed namespaces that dropRemoved has dealt with
 
 	mu     sync.Mutex // guards served
 	served map[string]*served
@@ -201,6 +203,9 @@ func (h *Hub) now() fabric.Time { return fabric.Time(h.deps.Now().UnixNano()) }
 
 // Dir returns the node's data directory.
 func (h *Hub) Dir() disk.Dir { return h.dir }
+
+// Name returns the node's name among the hub's nodes.
+func (h *Hub) Name() string { return h.cfg.Name }
 
 // Replicated reports whether the hub may have other nodes.
 func (h *Hub) Replicated() bool { return h.peers != nil }

@@ -31,8 +31,8 @@ func (h *Hub) startCollector(s *served, dir disk.Dir) error {
 		Hasher: chunk.New(s.info.DigestKey), Marks: marks, Renewed: s.engine.Heard, Boot: h.deps.Boot, Wall: h.deps.Now,
 		Recover: s.engine.Recover, Slog: h.slog.With("namespace", s.info.Name),
 	})
-	h.done.Go(func() {
-		s.collector.Run(h.ctx)
+	s.done.Go(func() {
+		s.collector.Run(s.ctx)
 		s.collector.Close()
 		if err := marks.Close(); err != nil {
 			h.slog.Warn("cannot close the garbage collector's scratch space", "err", err)
@@ -74,7 +74,7 @@ func (a Admin) Collect(ctx context.Context, name string) error {
 	}
 	ctx, cancel := context.WithCancel(ctx) // canceled at shutdown too, which must not wait for this call
 	defer cancel()
-	defer context.AfterFunc(a.hub.ctx, cancel)()
+	defer context.AfterFunc(s.ctx, cancel)()
 	if err := s.collector.Reap(ctx); err != nil {
 		return err
 	}

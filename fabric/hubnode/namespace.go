@@ -34,6 +34,14 @@ type served struct {
 	collector  *maintenance.Collector
 	runs       []run      // only in a hub of one node
 	newHistory sync.Mutex // serializes the responses to a rollback
+	localName  string     // of its directory and group
+
+	ctx  context.Context // ends when the namespace is removed or the hub closes
+	stop context.CancelCauseFunc
+	done sync.WaitGroup // of its goroutines
+
+	checkpointing sync.Mutex // held while a backup uses the state's files; guards removed
+	removed       bool
 }
 
 // CreateNamespace creates an empty namespace and serves it.
@@ -52,7 +60,7 @@ func (h *Hub) CreateNamespace(ctx context.Context, name string) error {
 	if _, err := h.change(ctx, "create namespace", system.Command{CreateNamespace: &n}); err != nil {
 		return err
 	}
-	if err := h.serve(ctx, n); err != nil {
+	if err := h.serveAll(ctx); err != nil {
 		return err
 	}
 	s, err := h.namespace(name)
@@ -62,8 +70,11 @@ func (h *Hub) CreateNamespace(ctx context.Context, name string) error {
 	return s.initRoot(ctx, h.now())
 }
 
-// serveAll serves every namespace that the system group lists.
+// serveAll serves every namespace that the system group lists, and no other.
 func (h *Hub) serveAll(ctx context.Context) error {
+	if err := h.dropRemoved(); err != nil {
+		return fmt.Errorf("stop a removed namespace: %w", err)
+	}
 	v, done := h.system.state.View()
 	all := slices.Collect(system.Namespaces(v))
 	done()
@@ -80,19 +91,27 @@ func (h *Hub) serve(ctx context.Context, n system.Namespace) error {
 	h.opening.Lock()
 	defer h.opening.Unlock()
 	info := n.Info
-	if _, err := h.namespace(info.Name); err == nil {
+	if old, err := h.namespace(info.Name); err == nil {
+		if old.localName == n.LocalName() {
+			return nil
+		}
+		return &fabric.Error{Op: "serve", Code: fabric.Unavailable, Err: errors.New("an earlier namespace of that name is being removed")}
+	}
+	v, done := h.system.state.View()
+	removed := system.WasRemoved(v, n.LocalName()) // since the caller read n
+	if done(); removed {
 		return nil
 	}
 	all, err := h.dir.Dir("namespaces")
 	if err != nil {
 		return err
 	}
-	dir, err := all.Dir(info.Name)
+	dir, err := all.Dir(n.LocalName())
 	if err != nil {
 		return err
 	}
-	s := &served{info: info}
-	if s.group, err = h.openGroup(dir, "ns-"+info.Name, h.initialVoters(n.First), applyNamespace); err != nil {
+	s := &served{info: info, localName: n.LocalName()}
+	if s.group, err = h.openGroup(dir, "ns-"+s.localName, h.initialVoters(n.First), applyNamespace); err != nil {
 		return err
 	}
 	if h.peers == nil {
@@ -115,13 +134,16 @@ func (h *Hub) serve(ctx context.Context, n system.Namespace) error {
 		Source: h.source, Hasher: hasher,
 		Boot: h.deps.Boot, Wall: h.deps.Wall, Rand: h.deps.Rand("sessions"), Slog: h.slog.With("namespace", info.Name),
 	})
+	s.ctx, s.stop = context.WithCancelCause(h.ctx)
 	if err := h.startCollector(s, dir); err != nil {
+		s.stop(err)
 		s.group.close()
 		return err
 	}
-	h.done.Go(func() { s.packs.Run(h.ctx) })
-	h.done.Go(func() { s.engine.Run(h.ctx) })
-	h.done.Go(func() { (&grantEnforcer{h: h, n: s}).run(h.ctx) })
+	s.done.Go(func() { s.packs.Run(s.ctx) })
+	s.done.Go(func() { s.engine.Run(s.ctx) })
+	s.done.Go(func() { (&grantEnforcer{h: h, n: s}).run(s.ctx) })
+	h.done.Go(s.done.Wait)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.served[info.Name] = s
@@ -164,7 +186,10 @@ func (h *Hub) allServed() []*served {
 func (h *Hub) proposeToAll(ctx context.Context, op namespace.Op) error {
 	c := namespace.Command{Wall: h.now(), Ops: []namespace.Op{op}}
 	for _, s := range h.allServed() {
-		if _, err := s.group.propose(ctx, namespace.AppendCommand(nil, &c)); err != nil {
+		if err := s.whileServed(ctx, func(ctx context.Context) error {
+			_, err := s.group.propose(ctx, namespace.AppendCommand(nil, &c))
+			return err
+		}); err != nil && !errors.Is(err, errRemoved) {
 			return err
 		}
 	}

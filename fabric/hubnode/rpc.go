@@ -60,6 +60,7 @@ func (g rpcHandler) Site(ctx context.Context, p identity.Peer) ([]byte, error) {
 	for m := range system.Members(v) {
 		doc.Hubs = append(doc.Hubs, m.Addr)
 	}
+	siteNamespaces(v, &doc)
 	return json.Marshal(doc)
 }
 

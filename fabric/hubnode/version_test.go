@@ -70,9 +70,9 @@ func TestRollingUpgrade(t *testing.T) {
 func TestVersionsThatDoNotFit(t *testing.T) {
 	h := hubWithMain(t, t.TempDir())
 	s := h.west(t)
-	s.cfg.Spoke.Speaks = fabric.Versions{Min: 5, Max: 6}
-	s.refused(t, "speaks versions 5 to 6 and the hub versions 2 to 4")
-	s.cfg.Spoke.Speaks = fabric.Versions{Min: 3, Max: 4}
+	s.cfg.Spoke.Speaks = fabric.Versions{Min: 98, Max: 99}
+	s.refused(t, "speaks versions 98 to 99 and the hub "+fabric.Spoken().String())
+	s.cfg.Spoke.Speaks = fabric.Versions{Min: 3, Max: fabric.Spoken().Max}
 	s.refused(t, "spokefs hub raise")
 	must(t, h.Raise(t.Context()))
 	s.start(t)

@@ -6,6 +6,7 @@ import (
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/binary"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -51,6 +52,23 @@ func (t *Site) Remove(name string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	delete(t.portals, name)
+}
+
+// RemoveAllOf stops serving the portals of a namespace.
+func (t *Site) RemoveAllOf(s *Spoke) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	maps.DeleteFunc(t.portals, func(_ string, p *portal) bool { return p.s == s })
+}
+
+// NamespaceOf returns the name of a portal's namespace, or "" if the node does not serve the portal.
+func (t *Site) NamespaceOf(name string) string {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	if p := t.portals[name]; p != nil {
+		return p.s.info.Name
+	}
+	return ""
 }
 
 // Portal implements fabric.Portals. The portal's root must exist.

@@ -258,6 +258,9 @@ func (s *Spoke) reestablishSession() {
 
 // session returns the current session. If that is lost, it waits for the next one.
 func (s *Spoke) session(ctx context.Context) (*session, error) {
+	if s.abandoned.Load() {
+		return nil, fabric.Stale
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := s.awaitLocked(ctx, func() bool { return !s.sess.lost }); err != nil {

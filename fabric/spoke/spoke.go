@@ -41,6 +41,7 @@ type Spoke struct {
 	access    atomic.Pointer[accessGrant]
 	streams   atomic.Uint32 // the last number given to an open file
 	bytesRead atomic.Int64
+	abandoned atomic.Bool // see Abandon
 	counters  counters
 
 	// mu guards the fields below. One mutex covers them all because checking a right and using the cached value must

@@ -18,6 +18,9 @@ func (s *Spoke) awaitLocked(ctx context.Context, done func() bool) error {
 		if ctx.Err() != nil {
 			return contextError(ctx)
 		}
+		if s.abandoned.Load() {
+			return fabric.Stale
+		}
 		if s.ctx.Err() != nil {
 			return fabric.Unavailable
 		}

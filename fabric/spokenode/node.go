@@ -50,8 +50,10 @@ type Node struct {
 
 // attached is one namespace at this node.
 type attached struct {
-	spoke   *spoke.Spoke
-	journal *journal.Journal
+	spoke      *spoke.Spoke
+	journal    *journal.Journal
+	dir        disk.Dir
+	generation uint64 // as in system.Namespace
 }
 
 // Deps are the dependencies of a Node.
@@ -113,7 +115,9 @@ func (t tickets) Save(ticket namespace.Ticket) error {
 
 // Attach connects to a namespace and replays the journal that an earlier process left. It waits for the hub until ctx
 // ends.
-func (s *Node) Attach(ctx context.Context, name string) error {
+func (s *Node) Attach(ctx context.Context, name string) error { return s.attach(ctx, name, 0) }
+
+func (s *Node) attach(ctx context.Context, name string, generation uint64) error {
 	s.attaching.Lock()
 	defer s.attaching.Unlock()
 	if s.spokes[name] != nil { // writers hold both mutexes
@@ -127,6 +131,9 @@ func (s *Node) Attach(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
+	if err := enterGeneration(dir, generation); err != nil {
+		return err
+	}
 	journalDir, err := dir.Dir("journal")
 	if err != nil {
 		return err
@@ -136,7 +143,7 @@ func (s *Node) Attach(ctx context.Context, name string) error {
 		return err
 	}
 	history, _ := strconv.ParseUint(string(seen), 16, 64) // none at the first start
-	a := &attached{}
+	a := &attached{dir: dir, generation: generation}
 	conf, journalConf := spokeConfig(s.cfg), s.journalConfig()
 	if s.deps.Tune != nil {
 		s.deps.Tune(&conf, &journalConf)
@@ -145,7 +152,7 @@ func (s *Node) Attach(ctx context.Context, name string) error {
 		return err
 	}
 	a.spoke, err = spoke.New(ctx, conf, spoke.Deps{
-		Connector: s.connector(name), Tickets: tickets{dir, s.dir.LockID}, Journal: a.journal, History: history,
+		Connector: &sameNamespace{Connector: s.connector(name)}, Tickets: tickets{dir, s.dir.LockID}, Journal: a.journal, History: history,
 		PrefetchState: prefetchState{dir}, MayPrefetch: s.deps.mayPrefetch,
 		OpenCache: func(h *chunk.Hasher, blobs storage.Blobs) (*cache.Store, error) {
 			return s.cache.Open(name, cache.Deps{Blobs: blobs, Verify: h.Verify, Slog: s.slog, CountShared: s.deps.CountShared})

@@ -214,6 +214,9 @@ func (r *Remote) setHubs(hubs []string) error {
 	return disk.WriteFile(r.Dir(), "hub", []byte(now))
 }
 
+// Name returns the node's name, SPOKE/NODE.
+func (r *Remote) Name() string { return r.name }
+
 // ServeHub answers the hub's admin calls until ctx ends. They arrive over connections that this node opens.
 func (r *Remote) ServeHub(ctx context.Context, handler http.Handler) error {
 	return admin.ServeHandler(ctx, r.client.Tunnels(ctx), handler)

@@ -13,8 +13,11 @@ import (
 // Serve makes the node serve what the hub has assigned to it. It attaches new namespaces, and so may wait for the hub.
 func (s *Node) Serve(ctx context.Context, site system.Site) error {
 	s.applyGrants(site.Grants) // also before attaching, which may take long or fail
+	if err := s.detachRemoved(&site); err != nil {
+		return err
+	}
 	for _, g := range site.Grants {
-		if err := s.Attach(ctx, g.Namespace); err != nil {
+		if err := s.attach(ctx, g.Namespace, site.Generations[g.Namespace]); err != nil {
 			return err
 		}
 	}

@@ -82,6 +82,7 @@ type Machine struct {
 	applied uint64
 	reading map[string]int // exports in progress, by checkpoint
 	doomed  map[string]bool
+	retired bool
 }
 
 // Open opens or creates the state in dir.

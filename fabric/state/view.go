@@ -42,6 +42,9 @@ func (s *shared) release() {
 func (m *Machine) View() (kv.View, func()) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
+	if m.retired {
+		return &kv.Mem{}, func() {}
+	}
 	from := m.store
 	v := &view{reader: reader{from.now.stored}, m: m, recent: from.now.recent, index: m.applied}
 	s := from.now
@@ -51,6 +54,16 @@ func (m *Machine) View() (kv.View, func()) {
 		s.release()
 		from.views.Done()
 	}
+}
+
+// Retire makes later views empty, and waits until the others are released. Close is then safe although readers remain.
+// Nothing may be applied afterwards.
+func (m *Machine) Retire() {
+	m.mu.Lock()
+	m.retired = true
+	last := m.store
+	m.mu.Unlock()
+	last.views.Wait()
 }
 
 // view is a kv.View of the state at one index.

@@ -19,11 +19,15 @@ const (
 	kindKey       byte = 'k'
 	kindMember    byte = 'm' // by ID
 	kindLevel     byte = 'v' // without a name
+	kindRemovals  byte = 'r' // without a name
+	kindUser      byte = 'u'
+	kindGroup     byte = 'g'
+	kindAPIToken  byte = 'a' // by hash
 )
 
 // record is any stored type.
 type record interface {
-	Namespace | Portal | Spoke | Token | Key | Member | level
+	Namespace | Portal | Spoke | Token | Key | Member | level | Removals | User | Group | APIToken
 }
 
 func key(kind byte, name string) []byte { return append([]byte{kind}, name...) }
@@ -143,6 +147,22 @@ func apply(v kv.View, c *Command) Result {
 		return raise(v, c.Raise)
 	case c.Reborn:
 		return reborn(v)
+	case c.RemoveNamespace != nil:
+		return removeNamespace(v, c.RemoveNamespace)
+	case c.SetUser != nil:
+		return setUser(v, c.SetUser)
+	case c.RemoveUser != "":
+		return removeUser(v, c.RemoveUser)
+	case c.SetPassword != nil:
+		return setPassword(v, c.SetPassword)
+	case c.SetGroup != nil:
+		return setGroup(v, c.SetGroup)
+	case c.RemoveGroup != "":
+		return removeGroup(v, c.RemoveGroup)
+	case c.CreateAPIToken != nil:
+		return createAPIToken(v, c.CreateAPIToken, c.Wall)
+	case c.RemoveAPIToken != "":
+		return remove(v, kindAPIToken, c.RemoveAPIToken)
 	}
 	return fail(fabric.Invalid, "an empty command")
 }
@@ -180,6 +200,7 @@ func createNamespace(v kv.View, n *Namespace) Result {
 	if r, ok := room(v, kindNamespace, n.Info.Name, MaxNamespaces); !ok {
 		return r
 	}
+	n.Generation = GetRemovals(v).Count
 	v.Set(key(kindNamespace, n.Info.Name), encode(n))
 	return Result{}
 }

@@ -34,7 +34,16 @@ type Command struct {
 	// Reborn forgets the hub's nodes and which of them started which group, after the state was restored without them.
 	Reborn bool `json:",omitempty"`
 
-	// Was, makes SetSpoke conditional. It fails with Stale unless the stored spoke equals Was.
+	RemoveNamespace *Removal  `json:",omitempty"`
+	SetUser         *User     `json:",omitempty"` // creates or replaces
+	RemoveUser      string    `json:",omitempty"`
+	SetPassword     *Password `json:",omitempty"`
+	SetGroup        *Group    `json:",omitempty"` // creates or replaces
+	RemoveGroup     string    `json:",omitempty"`
+	CreateAPIToken  *APIToken `json:",omitempty"`
+	RemoveAPIToken  string    `json:",omitempty"` // its hash
+
+	// Was makes SetSpoke conditional. It fails with Stale unless the stored spoke equals Was.
 	Was *Spoke `json:",omitempty"`
 }
 

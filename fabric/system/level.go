@@ -19,6 +19,10 @@ func Level(v kv.View) uint32 {
 
 // Needs returns the cluster version that c requires. Below it, some node would refuse a command that the others apply.
 func (c Command) Needs() uint32 {
+	if c.RemoveNamespace != nil || c.SetUser != nil || c.SetPassword != nil || c.SetGroup != nil || c.CreateAPIToken != nil ||
+		c.RemoveUser+c.RemoveGroup+c.RemoveAPIToken != "" {
+		return fabric.VersionAccounts
+	}
 	if p := c.SetPortal; p != nil && (p.Prefetch != "" || p.PrivilegedPorts) {
 		return fabric.VersionPortalOptions
 	}

@@ -37,6 +37,8 @@ type Namespace struct {
 	// First lists the nodes that start its Raft group. Any other node waits to be added, including one that lost its
 	// disk and so has a new ID.
 	First []Member `json:",omitempty"`
+	// Generation is the number of namespaces that had been removed when this one was created. Apply sets it.
+	Generation uint64 `json:",omitempty"`
 }
 
 // Member is a node of the hub. An ID is never used again.

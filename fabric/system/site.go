@@ -9,4 +9,8 @@ type Site struct {
 	Keys    []Key    `json:"keys"`
 	// Hubs are the addresses of the hub's nodes; empty if the hub has only the node that answers.
 	Hubs []string `json:"hubs,omitempty"`
+	// Generations has the Namespace.Generation of each granted namespace, unless that is 0.
+	Generations map[string]uint64 `json:"generations,omitempty"`
+	// Removed has the IDs of the namespaces that were removed most recently.
+	Removed []uint64 `json:"removed,omitempty"`
 }

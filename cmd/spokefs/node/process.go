@@ -18,6 +18,8 @@ import (
 	"github.com/spokefs/spokefs/fabric/hubnode"
 	"github.com/spokefs/spokefs/fabric/spokenode"
 	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/internal/audit"
+	"github.com/spokefs/spokefs/internal/gateway"
 	"github.com/spokefs/spokefs/internal/machine"
 	"github.com/spokefs/spokefs/internal/reload"
 	"github.com/spokefs/spokefs/internal/warmup"
@@ -39,6 +41,8 @@ type Process struct {
 	remote    *spokenode.Remote // nil at a hub
 	frontEnds *frontEnds
 	warmer    *warmup.Manager
+	gateway   *gateway.Gateway
+	audit     *audit.Log
 	reloader  *reload.Reloader
 	running   bool // Start has succeeded
 
@@ -125,7 +129,9 @@ func Start(ctx context.Context, cfg config.Config, version string, log *slog.Log
 		p.OnReload("spoke.fuse", p.frontEnds.reloadMounts(front.FUSE))
 	}
 	p.startWarmer()
-	p.serveFabric()
+	if err := p.startGateway(cfg); err != nil {
+		return p, err
+	}
 	p.running = true
 	close(p.startup.done)
 	return p, nil
@@ -254,6 +260,9 @@ func (p *Process) Close(ctx context.Context) error {
 	}
 	if p.frontEnds != nil {
 		errs = append(errs, p.frontEnds.close())
+	}
+	if p.audit != nil {
+		errs = append(errs, p.audit.Close())
 	}
 	switch {
 	case p.remote != nil:

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"sync"
@@ -43,7 +44,8 @@ func (p *Process) openAdmin(data string) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	p.admin = &adminServer{cancel: cancel, failed: make(chan error, 1)}
 	p.admin.done.Go(func() {
-		if err := admin.ServeStarting(ctx, l, p, p.startup.done, p.startup.describe); err != nil {
+		handler := admin.WhileStarting(p.startup.done, p.startup.describe, func() http.Handler { return p.gateway.Socket() })
+		if err := admin.ServeHandler(ctx, peerListener{l}, handler); err != nil {
 			p.admin.failed <- err
 		}
 	})
@@ -54,3 +56,20 @@ func (s *adminServer) stop() {
 	s.cancel()
 	s.done.Wait()
 }
+
+const unknownPeer = "unknown, admin socket"
+
+// peerListener gives each connection the user and the process at its other end as its remote address, for the audit log.
+type peerListener struct{ net.Listener }
+
+func (l peerListener) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	return peerConn{conn.(*net.UnixConn)}, nil
+}
+
+type peerConn struct{ *net.UnixConn }
+
+func (c peerConn) RemoteAddr() net.Addr { return &net.UnixAddr{Net: "unix", Name: peerOf(c.UnixConn)} }

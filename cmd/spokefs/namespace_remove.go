@@ -1,0 +1,45 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
+)
+
+type namespaceRemove struct {
+	target
+	output
+	Name  string `arg:"" help:"The namespace."`
+	Force bool   `help:"Also remove the portals that export it. Without this flag, the command refuses while there are any."`
+	Purge bool   `help:"Also delete its objects from the bucket. No backup can bring it back then."`
+}
+
+// Help is shown by --help.
+func (namespaceRemove) Help() string {
+	return `Every hub node stops the namespace and deletes its metadata. Its sessions end, writes that spokes have not published
+are discarded, and the grants and roles in it are removed. The name can be used again.
+
+Without --purge its objects stay in the bucket, under the prefix that is printed, and restoring the hub from an earlier
+backup brings the namespace back. Nothing deletes them later: once they are not needed, delete that prefix yourself.`
+}
+
+// Run implements the command.
+func (c *namespaceRemove) Run(ctx context.Context) error {
+	r, err := c.node().RemoveNamespace(ctx, admin.NamespaceRemoval{Name: c.Name, Force: c.Force, Purge: c.Purge})
+	if errors.Is(err, fabric.NotEmpty) {
+		return fmt.Errorf("%w with --force", err)
+	}
+	if err != nil {
+		return err
+	}
+	fate := "stay in"
+	if r.Purged {
+		fate = "were deleted from"
+	}
+	return c.show(r, func() {
+		printf("removed namespace %s; its %d objects (%s) under %s %s the bucket\n", c.Name, r.Objects, size(r.Bytes), r.Prefix, fate)
+	})
+}

@@ -1,0 +1,236 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/term"
+
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/internal/password"
+)
+
+type userCmd struct {
+	Create   userCreate   `cmd:"" help:"Create a user of the admin API."`
+	Update   userUpdate   `cmd:"" help:"Change a user. What is not given stays."`
+	Password userPassword `cmd:"" help:"Set or remove a user's password, and end the user's sessions."`
+	List     userList     `cmd:"" help:"List the users."`
+	Remove   userRemove   `cmd:"" help:"Remove a user and the user's tokens."`
+}
+
+// parseRoles accepts ROLE and ROLE:NAMESPACE. An empty item gives no role, so that --role "" clears a list.
+func parseRoles(items []string) (roles system.Roles, err error) {
+	for _, item := range nonEmpty(items) {
+		name, namespace, scoped := strings.Cut(item, ":")
+		b := system.RoleBinding{Role: system.Role(strings.ToLower(strings.TrimSpace(name))), Namespace: strings.TrimSpace(namespace)}
+		if !b.Role.Valid() || scoped && b.Namespace == "" { // "admin:$UNSET" must not mean the whole hub
+			return nil, fmt.Errorf("--role must be viewer, operator or admin, optionally followed by :NAMESPACE, got %q", item)
+		}
+		roles = append(roles, b)
+	}
+	return roles, nil
+}
+
+func nonEmpty(items []string) []string {
+	return slices.DeleteFunc(trimmed(items), func(item string) bool { return item == "" })
+}
+
+func rolesText(roles system.Roles) string {
+	return cmp.Or(strings.Join(each(roles, system.RoleBinding.String), ","), "no role")
+}
+
+// userFlags are the settings of a user. A flag that is not given is nil.
+type userFlags struct {
+	Name     string         `arg:"" help:"1 to 63 characters from a-z, 0-9 and _.@+-."`
+	Role     *[]string      `placeholder:"ROLE[:NAMESPACE],..." help:"The user's roles: viewer, operator or admin, in the whole hub or in one namespace."`
+	Group    *[]string      `placeholder:"GROUP,..." help:"The user's groups."`
+	UID      *uint32        `name:"uid" placeholder:"ID" help:"The user's POSIX user ID."`
+	GIDs     *[]uint32      `name:"gids" placeholder:"ID,..." help:"The user's POSIX group IDs, the primary one first."`
+	OIDC     *string        `name:"oidc" placeholder:"NAME" help:"The name under which the identity provider knows the user, usually an e-mail address."`
+	TTL      *time.Duration `placeholder:"DURATION" help:"Disable the user after this long, such as 90d; 0s for never."`
+	Disabled *bool          `negatable:"enabled" help:"Refuse the user's password and tokens."`
+}
+
+func (f *userFlags) apply(u *admin.User) (err error) {
+	if f.Role != nil {
+		u.Roles, err = parseRoles(*f.Role)
+	}
+	if f.Group != nil {
+		u.Groups = nonEmpty(*f.Group)
+	}
+	if f.TTL != nil {
+		if u.Expires = (time.Time{}); *f.TTL != 0 {
+			u.Expires = time.Now().Add(*f.TTL)
+		}
+	}
+	u.UID, u.GIDs, u.OIDC, u.Disabled = cmp.Or(f.UID, u.UID), *cmp.Or(f.GIDs, &u.GIDs), *cmp.Or(f.OIDC, &u.OIDC), *cmp.Or(f.Disabled, &u.Disabled)
+	return err
+}
+
+// userNamed returns a user, or nil if there is none of that name.
+func userNamed(ctx context.Context, n *admin.Client, name string) (*admin.User, error) {
+	all, err := n.Users(ctx)
+	if i := slices.IndexFunc(all, func(u admin.User) bool { return u.Name == name }); i >= 0 {
+		return &all[i], nil
+	}
+	return nil, err
+}
+
+type userCreate struct {
+	target
+	output
+	userFlags
+	Password bool `help:"Ask for a password, or read it from standard input."`
+}
+
+// Help is shown by --help.
+func (userCreate) Help() string {
+	return `Make the first admin on a hub node, through its admin socket:
+
+  spokefs user create alice --role admin
+  spokefs token create laptop --user alice
+
+The first user raises the cluster version to 5, which all hub nodes and connected spokes must support.`
+}
+
+// Run implements the command.
+func (c *userCreate) Run(ctx context.Context) error {
+	n, u := c.node(), admin.User{Name: c.Name}
+	if err := c.apply(&u); err != nil {
+		return err
+	}
+	old, err := userNamed(ctx, n, c.Name)
+	if err != nil {
+		return err
+	}
+	if old != nil {
+		return fmt.Errorf("user %s exists; see 'spokefs user update --help'", c.Name)
+	}
+	change := admin.PasswordChange{User: c.Name}
+	if c.Password {
+		if change.Password, err = readNewPassword(ctx); err != nil {
+			return err
+		}
+	}
+	if err := n.SetUser(ctx, u); err != nil || !c.Password {
+		return c.done(err)
+	}
+	return c.done(n.SetPassword(ctx, change))
+}
+
+func readNewPassword(ctx context.Context) (string, error) {
+	text, err := readSecret(ctx, "New password")
+	if err = cmp.Or(err, password.Check(text)); err != nil || !term.IsTerminal(int(os.Stdin.Fd())) {
+		return text, err
+	}
+	again, err := readSecret(ctx, "New password again")
+	if err == nil && again != text {
+		err = errors.New("the passwords differ")
+	}
+	return text, err
+}
+
+type userUpdate struct {
+	target
+	output
+	userFlags
+}
+
+// Help is shown by --help.
+func (userUpdate) Help() string {
+	return `A list is replaced as a whole, and --role "" empties it. The change also applies to the user's existing tokens.`
+}
+
+// Run implements the command.
+func (c *userUpdate) Run(ctx context.Context) error {
+	n := c.node()
+	u, err := userNamed(ctx, n, c.Name)
+	if u == nil {
+		return cmp.Or(err, fmt.Errorf("no user is called %q", c.Name))
+	}
+	if err := c.apply(u); err != nil {
+		return err
+	}
+	return c.done(n.SetUser(ctx, *u))
+}
+
+type userPassword struct {
+	target
+	output
+	Name   string `arg:"" help:"The user."`
+	Remove bool   `help:"Remove the password, so that only tokens and OIDC work."`
+}
+
+// Help is shown by --help.
+func (userPassword) Help() string {
+	return `Asks for the password, or reads it from standard input. Users who are not admins of the hub can change only their
+own, and are first asked for the current one.`
+}
+
+// Run implements the command.
+func (c *userPassword) Run(ctx context.Context) error {
+	change := admin.PasswordChange{User: c.Name}
+	who, err := c.identity(ctx)
+	if err == errNotLoggedIn {
+		err = nil
+	} else if err == nil && who.User == c.Name && !who.Roles.Allow(system.Admin, "") {
+		change.Current, err = readSecret(ctx, "Current password")
+	}
+	if err == nil && !c.Remove {
+		change.Password, err = readNewPassword(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	return c.done(c.node().SetPassword(ctx, change))
+}
+
+type userList struct {
+	target
+	output
+}
+
+// Run implements the command.
+func (c *userList) Run(ctx context.Context) error {
+	all, err := c.node().Users(ctx)
+	if err != nil {
+		return err
+	}
+	rows := [][]string{{"USER", "ROLES", "GROUPS", "UID", "GIDS", "PASSWORD", "OIDC", "STATE"}}
+	for _, u := range all {
+		uid, hasPassword, state := "-", "no", "active"
+		if u.UID != nil {
+			uid = fmt.Sprint(*u.UID)
+		}
+		if u.HasPassword {
+			hasPassword = "yes"
+		}
+		switch {
+		case u.Disabled:
+			state = "disabled"
+		case u.Expires.After(time.Now()):
+			state = "active until " + localTime(u.Expires)
+		case !u.Expires.IsZero():
+			state = "expired"
+		}
+		gids := strings.Join(each(u.GIDs, func(id uint32) string { return fmt.Sprint(id) }), ",")
+		rows = append(rows, []string{u.Name, rolesText(u.Roles), cmp.Or(strings.Join(u.Groups, ","), "-"), uid, cmp.Or(gids, "-"), hasPassword, cmp.Or(u.OIDC, "-"), state})
+	}
+	return c.show(all, func() { table(rows) })
+}
+
+type userRemove struct {
+	target
+	output
+	Name string `arg:"" help:"The user."`
+}
+
+// Run implements the command.
+func (c *userRemove) Run(ctx context.Context) error { return c.done(c.node().RemoveUser(ctx, c.Name)) }

@@ -1,0 +1,60 @@
+package admin
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+)
+
+// NamespaceInfo describes a namespace of a hub.
+type NamespaceInfo struct {
+	Name   string `json:"name"`
+	ID     string `json:"id"`     // 16 hexadecimal digits; a namespace that reuses a name has a new one
+	Prefix string `json:"prefix"` // of its objects in the bucket, after the bucket's own prefix
+	Leader string `json:"leader,omitempty"`
+	Bytes  int64  `json:"bytes"`
+	Files  int64  `json:"files"` // including directories
+}
+
+// NamespaceRemoval asks to remove a namespace.
+type NamespaceRemoval struct {
+	Name  string `json:"name"`
+	Force bool   `json:"force,omitempty"` // also remove its portals
+	Purge bool   `json:"purge,omitempty"` // also delete its objects from the bucket
+}
+
+// RemovedNamespace says what became of the objects of a removed namespace.
+type RemovedNamespace struct {
+	Prefix  string `json:"prefix"`
+	Purged  bool   `json:"purged"` // false: the objects stay in the bucket
+	Objects int    `json:"objects"`
+	Bytes   int64  `json:"bytes"`
+}
+
+// NamespaceManager is an optional interface of a Node that lists and removes namespaces.
+type NamespaceManager interface {
+	Namespaces(ctx context.Context) ([]NamespaceInfo, error)
+	// RemoveNamespace ends the namespace's sessions, and deletes its metadata at every hub node. Without Force, it
+	// returns NotEmpty while a portal exports the namespace.
+	RemoveNamespace(ctx context.Context, r NamespaceRemoval) (RemovedNamespace, error)
+}
+
+func namespaceRoutes(mux *http.ServeMux, n Node) {
+	m, ok := n.(NamespaceManager)
+	if !ok {
+		return
+	}
+	query(mux, "/v1/namespaces", func(ctx context.Context, _ url.Values) (any, error) { return m.Namespaces(ctx) })
+	post(mux, "/v1/namespaces/remove", func(ctx context.Context, r *NamespaceRemoval) (any, error) { return m.RemoveNamespace(ctx, *r) })
+}
+
+// Namespaces implements NamespaceManager.
+func (c *Client) Namespaces(ctx context.Context) ([]NamespaceInfo, error) {
+	return get[[]NamespaceInfo](ctx, c, "/v1/namespaces")
+}
+
+// RemoveNamespace implements NamespaceManager.
+func (c *Client) RemoveNamespace(ctx context.Context, r NamespaceRemoval) (removed RemovedNamespace, err error) {
+	err = c.post(ctx, "/v1/namespaces/remove", r, decodeInto(&removed))
+	return removed, err
+}

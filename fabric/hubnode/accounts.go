@@ -1,0 +1,288 @@
+package hubnode
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/kv"
+	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/internal/password"
+)
+
+var _ admin.Accounts = Admin{}
+
+const (
+	// apiTokenPrefix lets secret scanners recognize an API token.
+	apiTokenPrefix = "spokefs-api-v1."
+	maxAPITokenTTL = 366 * 24 * time.Hour
+)
+
+func timeOf(t fabric.Time) time.Time {
+	if t == 0 {
+		return time.Time{}
+	}
+	return time.Unix(0, int64(t)).UTC()
+}
+
+func hashAPIToken(text string) string {
+	sum := sha256.Sum256([]byte(text))
+	return hex.EncodeToString(sum[:])
+}
+
+func describeToken(t system.APIToken) admin.APIToken {
+	return admin.APIToken{User: t.User, Name: t.Name, Roles: t.Roles, Session: t.Session, Created: timeOf(t.Created), Expires: timeOf(t.Expires)}
+}
+
+// setAccount commits a change to users, groups or tokens, and records it for restores if it changes an existing one.
+// With mustExist it returns NotExist otherwise.
+func (a Admin) setAccount(ctx context.Context, op string, c system.Command, mustExist bool) error {
+	if err := a.onlyHub(op); err != nil {
+		return err
+	}
+	v, done, err := a.hub.view(ctx)
+	if err != nil {
+		return err
+	}
+	exists := changedAccount(v, &c) != ""
+	if done(); mustExist && !exists {
+		return &fabric.Error{Op: op, Code: fabric.NotExist}
+	}
+	if _, err := a.hub.change(ctx, op, c); err != nil || !exists {
+		return err
+	}
+	return a.hub.recordAccessChange(ctx, c)
+}
+
+// changedAccount names the existing user, group or token that a command changes, or returns "".
+func changedAccount(v kv.View, c *system.Command) string {
+	user, group := c.RemoveUser, c.RemoveGroup
+	switch {
+	case c.SetUser != nil:
+		user = c.SetUser.Name
+	case c.SetPassword != nil:
+		user = c.SetPassword.User
+	case c.SetGroup != nil:
+		group = c.SetGroup.Name
+	}
+	if _, ok := system.GetUser(v, user); ok {
+		return "user " + user
+	}
+	if _, ok := system.GetGroup(v, group); ok {
+		return "group " + group
+	}
+	if t, ok := system.GetAPIToken(v, c.RemoveAPIToken); ok {
+		return fmt.Sprintf("token %s of %s", t.Name, t.User)
+	}
+	return ""
+}
+
+// Users implements admin.Accounts.
+func (a Admin) Users(ctx context.Context) ([]admin.User, error) {
+	all, err := list(ctx, a, "list users", func(v kv.View) func(func(system.User) bool) { return system.Users(v) })
+	out := make([]admin.User, len(all))
+	for i, u := range all {
+		out[i] = admin.User{Name: u.Name, Roles: u.Roles, Groups: u.Groups, UID: u.UID, GIDs: u.GIDs, Disabled: u.Disabled,
+			Expires: timeOf(u.Expires), OIDC: u.OIDC, HasPassword: u.Password != ""}
+	}
+	return out, err
+}
+
+// SetUser implements admin.Accounts.
+func (a Admin) SetUser(ctx context.Context, u admin.User) error {
+	record := system.User{Name: u.Name, Roles: u.Roles, Groups: u.Groups, UID: u.UID, GIDs: u.GIDs, Disabled: u.Disabled, OIDC: u.OIDC}
+	if !u.Expires.IsZero() {
+		if year := u.Expires.Year(); year < 2000 || year > 2200 {
+			return &fabric.Error{Op: "set user", Code: fabric.Invalid, Err: fmt.Errorf("the expiry must be in the years 2000 to 2200, got %d", year)}
+		}
+		record.Expires = fabric.Time(u.Expires.UnixNano())
+	}
+	return a.setAccount(ctx, "set user", system.Command{SetUser: &record}, false)
+}
+
+// RemoveUser implements admin.Accounts.
+func (a Admin) RemoveUser(ctx context.Context, name string) error {
+	return a.setAccount(ctx, "remove user "+name, system.Command{RemoveUser: name}, true)
+}
+
+// SetPassword implements admin.Accounts. It does not check p.Current.
+func (a Admin) SetPassword(ctx context.Context, p admin.PasswordChange) (err error) {
+	op, change := "set the password of user "+p.User, system.Password{User: p.User}
+	if p.Password != "" {
+		if change.Hash, err = password.Hash(ctx, p.Password); err != nil {
+			return &fabric.Error{Op: op, Code: fabric.Invalid, Err: err}
+		}
+	}
+	return a.setAccount(ctx, op, system.Command{SetPassword: &change}, true)
+}
+
+// Groups implements admin.Accounts.
+func (a Admin) Groups(ctx context.Context) ([]admin.UserGroup, error) {
+	all, err := list(ctx, a, "list groups", func(v kv.View) func(func(system.Group) bool) { return system.Groups(v) })
+	out := make([]admin.UserGroup, len(all))
+	for i, g := range all {
+		out[i] = admin.UserGroup(g)
+	}
+	return out, err
+}
+
+// SetGroup implements admin.Accounts.
+func (a Admin) SetGroup(ctx context.Context, g admin.UserGroup) error {
+	return a.setAccount(ctx, "set group", system.Command{SetGroup: new(system.Group(g))}, false)
+}
+
+// RemoveGroup implements admin.Accounts.
+func (a Admin) RemoveGroup(ctx context.Context, name string) error {
+	return a.setAccount(ctx, "remove group "+name, system.Command{RemoveGroup: name}, true)
+}
+
+// liveTokens returns the unexpired tokens of a user, or of all users if user is "".
+func (a Admin) liveTokens(ctx context.Context, user string) ([]system.APIToken, error) {
+	all, err := list(ctx, a, "list tokens", func(v kv.View) func(func(system.APIToken) bool) { return system.APITokens(v) })
+	return slices.DeleteFunc(all, func(t system.APIToken) bool { return t.Expires <= a.hub.now() || user != "" && t.User != user }), err
+}
+
+// APITokens implements admin.Accounts.
+func (a Admin) APITokens(ctx context.Context, user string) ([]admin.APIToken, error) {
+	all, err := a.liveTokens(ctx, user)
+	out := make([]admin.APIToken, len(all))
+	for i, t := range all {
+		out[i] = describeToken(t)
+	}
+	slices.SortFunc(out, func(a, b admin.APIToken) int { return cmp.Or(cmp.Compare(a.User, b.User), cmp.Compare(a.Name, b.Name)) })
+	return out, err
+}
+
+// CreateAPIToken implements admin.Accounts.
+func (a Admin) CreateAPIToken(ctx context.Context, r admin.TokenRequest) (admin.APIToken, error) {
+	if err := a.onlyHub("create token"); err != nil {
+		return admin.APIToken{}, err
+	}
+	return a.hub.issue(ctx, system.APIToken{User: r.User, Name: r.Name, Roles: r.Roles}, r.TTL)
+}
+
+// issue gives a token its secret and its times, and stores it.
+func (h *Hub) issue(ctx context.Context, t system.APIToken, ttl time.Duration) (admin.APIToken, error) {
+	if ttl <= 0 || ttl > maxAPITokenTTL {
+		return admin.APIToken{}, &fabric.Error{Op: "create token", Code: fabric.Invalid, Err: fmt.Errorf("ttl must be positive and at most 366 days, got %v", ttl)}
+	}
+	secret := apiTokenPrefix + base64.RawURLEncoding.EncodeToString(h.deps.RandomBytes("API token", 32))
+	t.Hash, t.Created = hashAPIToken(secret), h.now()
+	t.Expires = t.Created + fabric.Time(ttl)
+	if _, err := h.change(ctx, "create token", system.Command{CreateAPIToken: &t}); err != nil {
+		return admin.APIToken{}, err
+	}
+	issued := describeToken(t)
+	issued.Secret = secret
+	return issued, nil
+}
+
+// RemoveAPIToken implements admin.Accounts.
+func (a Admin) RemoveAPIToken(ctx context.Context, name admin.TokenName) error {
+	op := fmt.Sprintf("remove token %s of %s", name.Name, name.User)
+	all, err := a.liveTokens(ctx, name.User)
+	for _, t := range all {
+		if t.User == name.User && t.Name == name.Name {
+			return a.setAccount(ctx, op, system.Command{RemoveAPIToken: t.Hash}, true)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return &fabric.Error{Op: op, Code: fabric.NotExist}
+}
+
+// Sync returns once this node has every administrative change that was committed before the call.
+func (h *Hub) Sync(ctx context.Context) error { return h.system.sync(ctx) }
+
+// Identify returns the bearer of an API token according to this node's replica. Call Sync first, or a token that was
+// just removed may pass.
+func (h *Hub) Identify(token string) (admin.Identity, bool) {
+	v, done := h.system.state.View()
+	defer done()
+	t, roles, ok := system.Authenticate(v, hashAPIToken(token), h.now())
+	return admin.Identity{User: t.User, Token: t.Name, Roles: append(system.Roles{}, roles...), Narrowed: len(t.Roles) > 0,
+		Session: t.Session, Expires: timeOf(t.Expires)}, ok
+}
+
+// CheckPassword returns Denied unless the user may sign in with that password. An unknown user takes as long as a wrong
+// password and gets the same error.
+func (h *Hub) CheckPassword(ctx context.Context, user, text string) error {
+	v, done, err := h.view(ctx)
+	if err != nil {
+		return err
+	}
+	u, _ := system.GetUser(v, user)
+	done()
+	ok, err := password.Matches(ctx, u.Password, text)
+	if err == nil && !(ok && u.Active(h.now())) {
+		return &fabric.Error{Op: "sign in", Code: fabric.Denied, Err: errors.New("wrong user name or password, or the user is disabled")}
+	}
+	return err
+}
+
+// HasUser reports whether this node's replica has a user.
+func (h *Hub) HasUser(name string) bool {
+	v, done := h.system.state.View()
+	defer done()
+	_, ok := system.GetUser(v, name)
+	return ok
+}
+
+// OpenSession returns a token for a user who has proved their identity. oidcGroups come from ResolveOIDC.
+func (h *Hub) OpenSession(ctx context.Context, user string, oidcGroups []string, ttl time.Duration) (admin.APIToken, error) {
+	name := "session-" + hex.EncodeToString(h.deps.RandomBytes("session name", 4))
+	return h.issue(ctx, system.APIToken{User: user, Name: name, Groups: oidcGroups, Session: true}, ttl)
+}
+
+// ResolveOIDC returns the user name of somebody whom the identity provider knows by that name, and those of the claimed
+// groups that the hub knows. It also returns Denied, unless an active user has that OIDC name or there is such a group.
+func (h *Hub) ResolveOIDC(ctx context.Context, name string, claimed []string) (user string, groups []string, err error) {
+	v, done, err := h.view(ctx)
+	if err != nil {
+		return "", nil, err
+	}
+	defer done()
+	for g := range system.Groups(v) {
+		if g.OIDC != "" && slices.Contains(claimed, g.OIDC) {
+			groups = append(groups, g.OIDC)
+		}
+	}
+	user, admitted := system.ExternalPrefix+name, len(groups) > 0
+	for u := range system.Users(v) {
+		if u.OIDC != "" && u.OIDC == name {
+			user, admitted = u.Name, u.Active(h.now())
+		}
+	}
+	if !admitted {
+		err = &fabric.Error{Op: "sign in", Code: fabric.Denied, Err: fmt.Errorf("%.255q is disabled, or is neither a user nor in a group of this hub", name)}
+	}
+	return user, groups, err
+}
+
+// PortalNamespace returns the namespace of a portal according to this node's replica, or "" if there is no such portal.
+func (h *Hub) PortalNamespace(portal string) string {
+	v, done := h.system.state.View()
+	defer done()
+	p, _ := system.GetPortal(v, portal)
+	return p.Namespace
+}
+
+// SpokeNamespaces returns the namespaces that a spoke is granted according to this node's replica.
+func (h *Hub) SpokeNamespaces(spoke string) (names []string) {
+	v, done := h.system.state.View()
+	defer done()
+	s, _ := system.GetSpoke(v, spoke)
+	for _, g := range s.Grants {
+		names = append(names, g.Namespace)
+	}
+	return names
+}

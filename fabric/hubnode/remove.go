@@ -1,0 +1,181 @@
+package hubnode
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/kv"
+	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/system"
+)
+
+var _ admin.NamespaceManager = Admin{}
+
+// purgeWorkers is how many objects of a removed namespace are deleted at once.
+const purgeWorkers = 16
+
+// Namespaces implements admin.NamespaceManager.
+func (a Admin) Namespaces(ctx context.Context) ([]admin.NamespaceInfo, error) {
+	all, err := list(ctx, a, "list namespaces", func(v kv.View) func(func(system.Namespace) bool) { return system.Namespaces(v) })
+	out := make([]admin.NamespaceInfo, len(all))
+	for i, n := range all {
+		out[i] = admin.NamespaceInfo{Name: n.Info.Name, ID: fmt.Sprintf("%016x", n.Info.ID), Prefix: packPrefix(n.Info) + "/"}
+		if s, err := a.hub.namespace(n.Info.Name); err == nil && s.info.ID == n.Info.ID {
+			v, done := s.group.state.View()
+			u := namespace.Usage(v, fabric.RootIno)
+			done()
+			out[i].Bytes, out[i].Files, out[i].Leader = u.Bytes-u.FreeBytes, u.Inodes-u.FreeInodes, a.hub.nameOf(s.group.log.Leader().ID)
+		}
+	}
+	return out, err
+}
+
+// RemoveNamespace implements admin.NamespaceManager. The other hub nodes stop the namespace when they see the change.
+func (a Admin) RemoveNamespace(ctx context.Context, r admin.NamespaceRemoval) (out admin.RemovedNamespace, err error) {
+	op, h := "remove namespace "+r.Name, a.hub
+	if err := a.onlyHub(op); err != nil {
+		return out, err
+	}
+	n, err := h.namespaceRecord(ctx, r.Name)
+	if err != nil {
+		return out, err
+	}
+	c := system.Command{RemoveNamespace: &system.Removal{Name: r.Name, ID: n.Info.ID, Force: r.Force}}
+	if _, err := h.change(ctx, op, c); err != nil {
+		return out, err
+	}
+	ctx = h.ctx // the removal has taken effect, so finish it even if the caller has gone
+	out = admin.RemovedNamespace{Prefix: packPrefix(n.Info) + "/", Purged: r.Purge}
+	err = cmp.Or(h.serveAll(ctx), h.refresh(ctx))
+	if err == nil && r.Purge { // a restore must not bring back a namespace whose content is gone
+		err = h.recordAccessChange(ctx, c)
+	}
+	if err == nil {
+		err = h.sweep(ctx, &out)
+	}
+	if err != nil {
+		return out, fmt.Errorf("namespace %s was removed, but objects may remain under %s in the bucket: %w", r.Name, out.Prefix, err)
+	}
+	return out, nil
+}
+
+// namespaceRecord reads a namespace from the system group.
+func (h *Hub) namespaceRecord(ctx context.Context, name string) (system.Namespace, error) {
+	v, done, err := h.view(ctx)
+	if err != nil {
+		return system.Namespace{}, err
+	}
+	defer done()
+	n, ok := system.GetNamespace(v, name)
+	if !ok {
+		return n, &fabric.Error{Op: "namespace " + name, Code: fabric.NotExist}
+	}
+	return n, nil
+}
+
+// sweep counts the objects of a removed namespace, and deletes them if it is to be purged.
+func (h *Hub) sweep(ctx context.Context, r *admin.RemovedNamespace) error {
+	deletes, ctx := errgroup.WithContext(ctx)
+	deletes.SetLimit(purgeWorkers)
+	for o, err := range h.stored.List(ctx, r.Prefix, "") {
+		if err != nil {
+			return cmp.Or(deletes.Wait(), err)
+		}
+		r.Objects, r.Bytes = r.Objects+1, r.Bytes+o.Size
+		if r.Purged {
+			deletes.Go(func() error { return h.stored.Delete(ctx, o.Key) })
+		}
+	}
+	return deletes.Wait()
+}
+
+// dropRemoved stops the namespaces that were removed and deletes their directories, including those left from before
+// this node started.
+func (h *Hub) dropRemoved() error {
+	v, done := h.system.state.View()
+	defer done()
+	count := system.GetRemovals(v).Count
+	if count == h.removalsSeen.Load() {
+		return nil
+	}
+	h.opening.Lock()
+	defer h.opening.Unlock()
+	var errs []error
+	for _, s := range h.allServed() {
+		if system.WasRemoved(v, s.localName) {
+			errs = append(errs, h.stopServingLocked(s))
+		}
+	}
+	all, err := h.dir.Dir("namespaces")
+	if err != nil {
+		return err
+	}
+	entries, err := all.List()
+	for _, e := range entries {
+		if system.WasRemoved(v, e.Name) {
+			errs = append(errs, all.RemoveAll(e.Name))
+		}
+	}
+	if err = errors.Join(append(errs, err)...); err == nil {
+		h.removalsSeen.Store(count)
+	}
+	return err
+}
+
+// stopServingLocked ends a namespace's sessions and closes its group. The caller holds h.opening.
+func (h *Hub) stopServingLocked(s *served) error {
+	name := s.info.Name
+	h.mu.Lock()
+	delete(h.served, name)
+	h.mu.Unlock()
+	s.stop(errRemoved)
+	s.done.Wait()
+	err := s.group.log.Close()
+	s.checkpointing.Lock() // a backup may be reading the state's files
+	defer s.checkpointing.Unlock()
+	s.removed = true
+	if replica, ok := s.group.state.(interface{ Retire() }); ok {
+		replica.Retire() // calls of its sessions may still be in flight
+	}
+	err = errors.Join(err, s.group.state.Close())
+	if store := h.cacheStores[name]; store != nil {
+		delete(h.cacheStores, name)
+		err = errors.Join(err, store.Close())
+	}
+	h.slog.Info("namespace removed", "namespace", name, "objects", packPrefix(s.info)+"/")
+	return err
+}
+
+// siteNamespaces adds to a site which namespaces its grants refer to, and which were removed.
+func siteNamespaces(v kv.View, site *system.Site) {
+	site.Removed = system.GetRemovals(v).Recent
+	for _, g := range site.Grants {
+		if n, _ := system.GetNamespace(v, g.Namespace); n.Generation > 0 {
+			if site.Generations == nil {
+				site.Generations = map[string]uint64{}
+			}
+			site.Generations[g.Namespace] = n.Generation
+		}
+	}
+}
+
+var errRemoved = &fabric.Error{Op: "namespace", Code: fabric.NotExist, Err: errors.New("it was removed")}
+
+// whileServed makes a call that ends with errRemoved if the namespace is removed, instead of waiting for a leader that
+// will never come.
+func (s *served) whileServed(ctx context.Context, call func(context.Context) error) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(s.ctx, cancel)()
+	err := call(ctx)
+	if err != nil && errors.Is(context.Cause(s.ctx), errRemoved) {
+		return errRemoved
+	}
+	return err
+}

@@ -1,0 +1,17 @@
+package spoke
+
+import (
+	"context"
+
+	"github.com/spokefs/spokefs/fabric/namespace"
+)
+
+// Abandon is Close for a namespace that the hub has removed. It publishes nothing. Front ends may go on using the
+// spoke: it takes no more changes, and what would need the hub fails with Stale instead of waiting for it.
+func (s *Spoke) Abandon() {
+	s.Limit(namespace.Limits{}, true)
+	s.abandoned.Store(true)
+	now, cancel := context.WithCancel(context.Background())
+	cancel()
+	s.Close(now) // it reports that it could not publish
+}

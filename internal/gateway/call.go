@@ -1,0 +1,172 @@
+package gateway
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/system"
+)
+
+// call is one request, and what its rule has found out about it.
+type call struct {
+	g       *Gateway
+	rule    *Rule
+	caller  Caller
+	request *http.Request
+	target  string // the node that the request names, or ""
+
+	role      system.Role // that it needs
+	namespace string      // that it concerns; "" for the whole hub
+	portal    string      // from which namespace was derived, or ""
+	// check, if set, replaces the test of the role.
+	check func() error
+
+	body    []byte // the argument, encoded again so that the route reads exactly what was authorized; nil for a stream
+	details any    // the argument without secrets
+}
+
+// parser reads a request's arguments into the call.
+type parser func(c *call, w http.ResponseWriter) error
+
+// body parses a JSON argument. scope, if not nil, says what it concerns, and may erase secrets from it.
+func body[T any](scope func(c *call, arg *T)) parser {
+	return func(c *call, w http.ResponseWriter) (err error) {
+		arg := new(T)
+		d := json.NewDecoder(http.MaxBytesReader(w, c.request.Body, MaxBody))
+		d.DisallowUnknownFields()
+		if err = d.Decode(arg); err == nil {
+			c.body, err = json.Marshal(arg)
+		}
+		if err != nil {
+			return &fabric.Error{Op: "request", Code: fabric.Invalid, Err: err}
+		}
+		if c.details = arg; scope != nil {
+			scope(c, arg)
+		}
+		return nil
+	}
+}
+
+// inNamespace parses a JSON argument that concerns one namespace.
+func inNamespace[T any](name func(*T) string) parser {
+	return body(func(c *call, arg *T) { c.namespace = name(arg) })
+}
+
+// inPortal parses a JSON argument that concerns the namespace of one portal.
+func inPortal[T any](name func(*T) string) parser {
+	return body(func(c *call, arg *T) { c.usePortal(name(arg)) })
+}
+
+func itself(name *string) string { return *name }
+
+// namespaceParameter parses a request that names its namespace in the query.
+func namespaceParameter(c *call, _ http.ResponseWriter) error {
+	c.namespace = c.request.URL.Query().Get("namespace")
+	return nil
+}
+
+// portalParameter parses a request that names a portal and a path in the query.
+func portalParameter(c *call, _ http.ResponseWriter) error {
+	q := c.request.URL.Query()
+	c.details = admin.Subtree{Portal: q.Get("portal"), Path: q.Get("path")}
+	c.usePortal(q.Get("portal"))
+	return nil
+}
+
+// usePortal makes the call concern a portal's namespace. An unknown portal has none, and so needs the role in the whole
+// hub: the refusal is the same as for a portal of somebody else's.
+func (c *call) usePortal(name string) {
+	c.portal, c.namespace = name, c.g.namespaceOf(name)
+}
+
+func (g *Gateway) namespaceOf(portal string) string {
+	if g.deps.Hub == nil {
+		return g.deps.PortalNamespace(portal)
+	}
+	return g.deps.Hub.PortalNamespace(portal)
+}
+
+// sees reports whether the caller has the call's role in a namespace, or in the whole hub if that is "".
+func (c *call) sees(namespace string) bool { return c.caller.Roles.Allow(c.role, namespace) }
+
+// filtered reports whether the caller may see only a part of the answer.
+func (c *call) filtered() bool { return c.rule.Filter != nil && !c.caller.local && !c.sees("") }
+
+// authorize returns a *Refusal if the caller may not make the call.
+func (c *call) authorize() error {
+	switch {
+	case c.caller.local:
+		return nil
+	case c.rule.Role == "":
+		return forbidden("%s is available only on the admin socket of the node itself", c.rule.Action)
+	case c.target != "" && !c.seesTarget():
+		return forbidden("%s: no spoke called %.140q is granted a namespace in which you have the role %s", c.rule.Action, c.target, c.role)
+	case c.check != nil:
+		return c.check()
+	case !c.rule.PerNamespace:
+		return c.need("")
+	case c.rule.Filter != nil && c.caller.Roles.AllowSomewhere(c.role), c.sees(c.namespace):
+		return nil
+	}
+	return c.lacksRole()
+}
+
+// lacksRole returns the usual refusal. It does not name the namespace of a portal, which the caller may not know.
+func (c *call) lacksRole() error {
+	if c.portal != "" {
+		return forbidden("%s needs the role %s in the namespace of portal %.80q", c.rule.Action, c.role, c.portal)
+	}
+	return lacksRole(c.rule.Action, c.role, c.namespace)
+}
+
+func lacksRole(action string, role system.Role, namespace string) *Refusal {
+	if namespace == "" {
+		return forbidden("%s needs the role %s in the whole hub", action, role)
+	}
+	return forbidden("%s needs the role %s in namespace %.80q", action, role, namespace)
+}
+
+// Require checks that a caller has a role in a namespace, or in the whole hub if that is "", and records a refusal.
+func (g *Gateway) Require(caller Caller, action string, role system.Role, namespace string) error {
+	if caller.Roles.Allow(role, namespace) {
+		return nil
+	}
+	return g.refuse(caller, admin.AuditEntry{Action: action, Namespace: namespace}, lacksRole(action, role, namespace))
+}
+
+// seesTarget reports whether the caller may name the target. A role in one namespace reaches only its spokes.
+func (c *call) seesTarget() bool {
+	spoke, _, _ := strings.Cut(c.target, "/")
+	return c.sees("") || slices.ContainsFunc(c.g.deps.Hub.SpokeNamespaces(spoke), c.sees)
+}
+
+func (c *call) entry() admin.AuditEntry {
+	e := admin.AuditEntry{Action: c.rule.Action, Namespace: c.namespace, Target: c.target}
+	if details, err := json.Marshal(c.details); err == nil && !slices.Contains([]string{"null", "{}"}, string(details)) {
+		e.Details = details
+	}
+	return e
+}
+
+// filter builds a Rule.Filter from a function that reduces an answer of type T.
+func filter[T any](reduce func(c *call, answer T) T) func(*call, []byte) (any, error) {
+	return func(c *call, body []byte) (any, error) {
+		var answer T
+		if err := json.Unmarshal(body, &answer); err != nil {
+			return nil, fmt.Errorf("malformed answer to %s: %w", c.rule.Action, err)
+		}
+		return reduce(c, answer), nil
+	}
+}
+
+// only builds a Rule.Filter for a list. It keeps the items in whose namespace the caller has the role.
+func only[T any](namespace func(c *call, item T) string) func(*call, []byte) (any, error) {
+	return filter(func(c *call, all []T) []T {
+		return slices.DeleteFunc(all, func(item T) bool { return !c.sees(namespace(c, item)) })
+	})
+}
