@@ -341,11 +341,11 @@ func (l *Log) propose() {
 		future := l.raft.Apply(encodeBatch(batch), l.cfg.Election)
 		settled := make(chan struct{})
 		last = flight{len(batch), settled}
-		l.done.Go(func() {
+		go func() { // Close does not wait for it: raft never answers an entry that is still in its queue at shutdown
 			settle(batch, future)
 			close(settled)
 			<-l.inFlight
-		})
+		}()
 	}
 }
 

@@ -106,7 +106,7 @@ func (l *Log) filled(ctx context.Context, addr string) bool {
 
 // Hand transfers leadership to a member, if this node leads. It fails if that member is unreachable or lags.
 func (l *Log) Hand(ctx context.Context, to Voter) error {
-	if !l.filled(ctx, to.Addr) {
+	if !l.filled(ctx, to.Addr) || l.raft.State() != raft.Leader { // after a shutdown, raft might never answer
 		return &fabric.Error{Op: "hand over to " + to.ID, Code: fabric.Unavailable}
 	}
 	return l.raft.LeadershipTransferToServer(raft.ServerID(to.ID), raft.ServerAddress(to.Addr)).Error()
