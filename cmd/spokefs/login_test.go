@@ -94,13 +94,13 @@ func TestOperatingFromALaptop(t *testing.T) {
 	if out := laptop.run("token list --user alice"); strings.Count(out, "session-") != 1 {
 		t.Errorf("only the OIDC session should be left: %s", out)
 	}
-	expect(laptop, "", "audit --refused --user alice", true, "snapshot.create")
+	laptop.prints("audit --refused --user alice", "snapshot.create")
 
 	first.stop(syscall.SIGKILL)
 	laptop.prints("quota set data --files 100 --json", "true")
 	expect(laptop, "", "namespace remove data", false, "--force")
 	expect(laptop, "", "namespace remove data --force --purge", true, "were deleted from the bucket")
-	expect(sh, "", "audit -n 1 --socket hub-3", true, "namespace.remove")
+	sh.prints("audit -n 1 --socket hub-3", "namespace.remove")
 }
 
 func TestContextsGolden(t *testing.T) {

@@ -43,6 +43,7 @@ The exit status is 0 on success, 80 for an invalid command line, and 1 for any o
 
 Commands marked *admin* talk to a running node. ` + "`--socket PATH` or `SPOKEFS_SOCKET`" + ` selects it by its admin socket or its data
 directory; the default is the node that ` + "`spokefs up`" + ` runs, or else the one that was set up on this machine.
+After [` + "`spokefs login`" + `](../operate/admin-api.md#commands-from-another-machine) they talk to that hub instead. ` + "`--context NAME` chooses among hubs, and `--node NAME`" + ` runs the command at another hub node or at a spoke.
 Control characters in file names are printed as escapes.
 
 Every command takes ` + "`--json`" + `, which prints its result as [one JSON document](../operate/scripting.md).
@@ -82,7 +83,7 @@ func describeCommand(t *testing.T, name string, cmd *kong.Node) string {
 		row(arg.Summary(), arg)
 	}
 	for _, f := range cmd.Flags {
-		if f.Name == "socket" && len(f.Envs) > 0 {
+		if f.Name == "socket" && len(f.Envs) > 0 || f.Name == "context" || f.Name == "node" {
 			kind = " *(admin)*"
 		} else if !f.Hidden && f.Name != "json" {
 			summary := "--" + f.Name

@@ -114,6 +114,7 @@ type newHubNode struct {
 	Listen    string `placeholder:"HOST:PORT" help:"Where the node accepts spokes. Default: port 7070 of --address."`
 	Advertise string `placeholder:"HOST:PORT" help:"What spokes dial, if that is not --listen, as behind NAT."`
 	Cluster   string `placeholder:"HOST:PORT" help:"Where the node accepts the hub's other nodes. Default: port 7071 of --address."`
+	API       string `name:"api" placeholder:"HOST:PORT" help:"Serve the admin API there, such as 0.0.0.0:7443, for 'spokefs login'. Default: it is not served."`
 	newNode
 }
 
@@ -122,7 +123,7 @@ func (c *newHubNode) options() setup.HubOptions {
 		notef("the credentials in the environment are temporary: replace the saved ones before they expire")
 	}
 	return setup.HubOptions{
-		Layout: c.layout(setup.Hub), Name: c.Name, Address: c.Address, Listen: c.Listen, Advertise: c.Advertise, Cluster: c.Cluster,
+		Layout: c.layout(setup.Hub), Name: c.Name, Address: c.Address, Listen: c.Listen, Advertise: c.Advertise, Cluster: c.Cluster, API: c.API,
 		Bucket: c.Bucket, Endpoint: c.Endpoint, Region: c.Region, Credentials: c.Credentials, MasterKey: c.MasterKey,
 	}
 }

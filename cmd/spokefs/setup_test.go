@@ -90,8 +90,9 @@ func TestSevenCommandsSetUpAFabric(t *testing.T) {
 func TestAFailedSetUpLeavesNothingBehind(t *testing.T) {
 	sh := newShell(t)
 	taken := sh.addr()
-	hub := sh.start("hub init --bucket ./bucket --encrypt --json" + sh.hubMachine("hub") + " --listen " + taken)
+	hub := sh.start("hub init --bucket ./bucket --encrypt --json" + sh.hubMachine("hub") + " --api 127.0.0.1:0 --listen " + taken)
 	hub.await(`"ready": true`)
+	hub.await(`"protocol": "api"`)
 	original, err := os.ReadFile(sh.dir + "/hub.toml")
 	must(t, err)
 	hubToken, spokeToken := sh.run("hub token --socket hub"), sh.run("spoke token west --namespace main --socket hub")

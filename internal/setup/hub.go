@@ -31,6 +31,8 @@ type HubOptions struct {
 	// Address is the host of the addresses below. It defaults to the host of Listen, or to the machine's only address.
 	Address                    string
 	Listen, Advertise, Cluster string
+	// API is the address of the admin API, or "" for none.
+	API string
 
 	// Bucket is s3://BUCKET[/PREFIX], or a directory.
 	Bucket, Endpoint, Region string
@@ -96,6 +98,7 @@ func prepareHub(o HubOptions, command string, h host.Host, finish func(config.Hu
 	d.table("[hub]", "name", o.Name, "data", o.Data, "listen", o.Listen, "advertise", o.Advertise, "cluster", o.Cluster)
 	d.table("[hub.bucket]", "kind", bucket.Kind, "path", bucket.Path, "endpoint", bucket.Endpoint, "region", bucket.Region,
 		"bucket", bucket.Bucket, "prefix", bucket.Prefix, "credentials", bucket.Credentials)
+	d.table("[hub.api]", "listen", o.API)
 	d.table("[hub.encryption]", "key_file", keyFile)
 	if err := r.createConfig(d.String()); err != nil {
 		return nil, err

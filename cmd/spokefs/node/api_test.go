@@ -84,20 +84,26 @@ func TestAnyOfThreeNodesAnswers(t *testing.T) {
 	wantCode(t, "a token that another node has removed", got(elsewhere.Namespaces(ctx)).err, fabric.Denied)
 
 	// What a node has recorded outlives it.
-	snapshotsBy := func(c *api.Client) (who []string) {
-		for _, e := range got(c.Audit(ctx, api.AuditQuery{Namespace: "data"})).must(t).Items {
-			if e.Action == "snapshot.create" && e.Outcome == admin.AuditOK {
-				who = append(who, e.Node+" "+strings.Split(e.User, ":")[0]+" "+e.From[:3])
+	awaitLog := func(c *api.Client, unreachable string) {
+		const want = "[hub-3 local pid hub-3 root 127 hub-2 local pid hub-2 root 127 hub-1 local pid hub-1 root 127]"
+		harness.Eventually(t, "the audit log has every snapshot", func() error {
+			page := got(c.Audit(ctx, api.AuditQuery{Namespace: "data"})).must(t)
+			var who []string
+			for _, e := range page.Items {
+				if e.Action == "snapshot.create" && e.Outcome == admin.AuditOK {
+					who = append(who, e.Node+" "+strings.Split(e.User, ":")[0]+" "+e.From[:3])
+				}
 			}
-		}
-		return who
+			if fmt.Sprint(who) != want || fmt.Sprint(page.Unreachable) != unreachable {
+				return fmt.Errorf("%v, without %v", who, page.Unreachable)
+			}
+			return nil
+		})
 	}
-	const want = "[hub-3 local pid hub-3 root 127 hub-2 local pid hub-2 root 127 hub-1 local pid hub-1 root 127]"
-	equal(t, "audit log", fmt.Sprint(snapshotsBy(clients[0])), want)
+	awaitLog(clients[0], "[]")
 	failover := f.client(token, f.hubs[2], f.hubs[1])
 	f.hubs[2].stop()
-	equal(t, "audit log without hub-3", fmt.Sprint(snapshotsBy(failover)), want)
-	equal(t, "unreachable", fmt.Sprint(got(failover.Audit(ctx, api.AuditQuery{})).must(t).Unreachable), "[hub-3]")
+	awaitLog(failover, "[hub-3]")
 
 	// A namespace is removed and created again while a node is down, which must not bring the old one back.
 	old := got(failover.Namespace(ctx, "data")).must(t)
