@@ -146,3 +146,19 @@ func makeFileIn(t *testing.T, fs fabric.FS, dir fabric.Ino, name string, content
 	}
 	return a.Ino
 }
+
+func TestASyncDoesNotWaitForALargeUpload(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h, noise := local.NewHub(t), rand.NewChaCha8([32]byte{})
+		fs := h.Shaped("far", spoke.Config{UploadBatch: 2 << 20}, local.ParseShape(t, "20ms,16mbit"), 64<<20).Portal("main").As(fabric.Root())
+		large, small := make([]byte, 24<<20), make([]byte, 3<<19) // 12.6 and 0.8 s of the link
+		noise.Read(large)
+		noise.Read(small)
+		makeFileIn(t, fs, fabric.RootIno, "large", large)
+		<-time.After(2 * time.Second)
+		began := time.Now()
+		if err := fs.Sync(t.Context(), makeFileIn(t, fs, fabric.RootIno, "small", small)); err != nil || time.Since(began) > 4*time.Second {
+			t.Errorf("the sync took %v: %v", time.Since(began), err)
+		}
+	})
+}

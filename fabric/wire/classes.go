@@ -27,9 +27,14 @@ type classLimiter [storage.Classes]struct {
 	want atomic.Int64  // in progress and waiting
 }
 
-func newClassLimiter() *classLimiter {
+// newClassLimiter returns the limiter of a client that may use conns connections. The limits on fetching ahead are for
+// 16, and grow with more.
+func newClassLimiter(conns int) *classLimiter {
 	g := &classLimiter{}
 	for c, n := range slots {
+		if isAhead(storage.Class(c)) {
+			n = max(n, n*conns/16)
+		}
 		if n > 0 {
 			g[c].slot = make(chan struct{}, n)
 		}

@@ -68,7 +68,7 @@ func TestDemandOvertakes(t *testing.T) {
 
 func TestGatesAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newClassLimiter()
+		g := newClassLimiter(16)
 		ctx, cancel := context.WithCancel(t.Context())
 		leave, err := g.enter(ctx, storage.Scrub)
 		if err != nil {

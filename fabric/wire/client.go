@@ -82,7 +82,8 @@ func (c *Client) Stats() Stats {
 // Dial returns a client of the hub whose nodes are at addrs (host:port). It discovers other hub nodes when they lead,
 // and connects on first use. tlsConfig comes from identity.ClientTLS.
 func Dial(cfg Config, tlsConfig *tls.Config, addrs ...string) (*Client, error) {
-	c := &Client{cfg: cfg.WithDefaults(), tls: tlsConfig, gates: newClassLimiter(), spots: map[string]*leaderGuess{}}
+	cfg = cfg.WithDefaults()
+	c := &Client{cfg: cfg, tls: tlsConfig, gates: newClassLimiter(cfg.MaxContentConns), spots: map[string]*leaderGuess{}}
 	c.uploads.conns = func() int {
 		up, _ := c.linkConns()
 		return up
