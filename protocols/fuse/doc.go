@@ -9,6 +9,9 @@
 //   - Names, on read-only portals only (entry.go). Elsewhere, invalidating a name could deadlock with a request that
 //     changes its directory.
 //
+// A mount of a read-only portal can also leave opens to the kernel (noopen.go), or let it read copies of large files
+// directly (passthrough.go).
+//
 // # Requests and signals
 //
 // go-fuse runs a goroutine per request. Notifications to the kernel are sent with no lock held, and never from a
