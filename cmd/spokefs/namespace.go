@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/system"
 )
 
@@ -17,9 +18,10 @@ type namespaceCmd struct {
 type namespaceCreate struct {
 	target
 	output
-	Name  string `arg:"" help:"3 to 63 characters from a-z, 0-9 and -."`
-	Owner string `help:"Owner of the root directory, as names or IDs. Default: root." placeholder:"USER[:GROUP]"`
-	Mode  string `help:"Permissions of the root directory. Default: 755 with --owner, otherwise 1777, which lets every user create files, as in /tmp." placeholder:"OCTAL"`
+	Name      string      `arg:"" help:"3 to 63 characters from a-z, 0-9 and -."`
+	Owner     string      `help:"Owner of the root directory, as names or IDs. Default: root." placeholder:"USER[:GROUP]"`
+	Mode      string      `help:"Permissions of the root directory. Default: 755 with --owner, otherwise 1777, which lets every user create files, as in /tmp." placeholder:"OCTAL"`
+	ChunkSize config.Size `help:"Mean size of its chunks: a power of two from 16KiB to 1MiB. Larger ones need a smaller index, and make edits and random reads move more bytes. Default: 64KiB." placeholder:"SIZE"`
 }
 
 // openRoot is the mode of a root directory in which every user may create files.
@@ -45,7 +47,7 @@ func (c *namespaceCreate) Run(ctx context.Context) (err error) {
 	} else if old != nil && old.Namespace != c.Name {
 		return fmt.Errorf("portal %s already exports namespace %s: remove it or choose another name", c.Name, old.Namespace)
 	}
-	if err := n.CreateNamespace(ctx, c.Name); err != nil {
+	if err := n.CreateNamespaceWith(ctx, admin.NewNamespace{Name: c.Name, ChunkSize: c.ChunkSize.Bytes}); err != nil {
 		return err
 	}
 	if err := n.SetPortal(ctx, system.Portal{Name: c.Name, Namespace: c.Name, Path: "/"}); err != nil {

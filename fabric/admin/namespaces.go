@@ -14,6 +14,15 @@ type NamespaceInfo struct {
 	Leader string `json:"leader,omitempty"`
 	Bytes  int64  `json:"bytes"`
 	Files  int64  `json:"files"` // including directories
+	// ChunkSize is the mean size of its chunks, in bytes.
+	ChunkSize int64 `json:"chunk_size"`
+}
+
+// NewNamespace asks to create a namespace.
+type NewNamespace struct {
+	Name string `json:"name"`
+	// ChunkSize is the mean size of its chunks: a power of two from 16 KiB to 1 MiB, or 0 for the default.
+	ChunkSize int64 `json:"chunk_size,omitempty"`
 }
 
 // NamespaceRemoval asks to remove a namespace.
@@ -31,9 +40,11 @@ type RemovedNamespace struct {
 	Bytes   int64  `json:"bytes"`
 }
 
-// NamespaceManager is an optional interface of a Node that lists and removes namespaces.
+// NamespaceManager is an optional interface of a Node that lists, creates and removes namespaces.
 type NamespaceManager interface {
 	Namespaces(ctx context.Context) ([]NamespaceInfo, error)
+	// CreateNamespaceWith is Node.CreateNamespace with options.
+	CreateNamespaceWith(ctx context.Context, n NewNamespace) error
 	// RemoveNamespace ends the namespace's sessions, and deletes its metadata at every hub node. Without Force, it
 	// returns NotEmpty while a portal exports the namespace.
 	RemoveNamespace(ctx context.Context, r NamespaceRemoval) (RemovedNamespace, error)
@@ -45,12 +56,21 @@ func namespaceRoutes(mux *http.ServeMux, n Node) {
 		return
 	}
 	query(mux, "/v1/namespaces", func(ctx context.Context, _ url.Values) (any, error) { return m.Namespaces(ctx) })
+	post(mux, "/v1/namespaces/create", func(ctx context.Context, r *NewNamespace) (any, error) { return nil, m.CreateNamespaceWith(ctx, *r) })
 	post(mux, "/v1/namespaces/remove", func(ctx context.Context, r *NamespaceRemoval) (any, error) { return m.RemoveNamespace(ctx, *r) })
 }
 
 // Namespaces implements NamespaceManager.
 func (c *Client) Namespaces(ctx context.Context) ([]NamespaceInfo, error) {
 	return get[[]NamespaceInfo](ctx, c, "/v1/namespaces")
+}
+
+// CreateNamespaceWith implements NamespaceManager. Without options it also works with nodes of earlier releases.
+func (c *Client) CreateNamespaceWith(ctx context.Context, n NewNamespace) error {
+	if n.ChunkSize == 0 {
+		return c.CreateNamespace(ctx, n.Name)
+	}
+	return c.post(ctx, "/v1/namespaces/create", n, nil)
 }
 
 // RemoveNamespace implements NamespaceManager.

@@ -22,6 +22,11 @@ func (c *Client) PutNamespace(ctx context.Context, namespace string) (Namespace,
 	return put[Namespace](ctx, c, at("/namespaces/%s", namespace), nil)
 }
 
+// PutNamespaceWithChunkSize is PutNamespace with a mean chunk size, which an existing namespace must have too.
+func (c *Client) PutNamespaceWithChunkSize(ctx context.Context, namespace string, bytes int64) (Namespace, error) {
+	return put[Namespace](ctx, c, at("/namespaces/%s", namespace).with("chunk_size", fmt.Sprint(bytes)), nil)
+}
+
 // RemoveNamespace starts to remove a namespace. force also removes its portals, and purge deletes its objects.
 func (c *Client) RemoveNamespace(ctx context.Context, namespace string, force, purge bool) (Job, error) {
 	return call[Job](ctx, c, http.MethodDelete, at("/namespaces/%s", namespace).with("force", fmt.Sprint(force)).with("purge", fmt.Sprint(purge)), nil)

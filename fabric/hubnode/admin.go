@@ -14,6 +14,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/storage/backup"
+	"github.com/spokefs/spokefs/storage/chunk"
 )
 
 // Admin implements the operations of admin.Node that only a hub has. The zero Admin stands for a spoke, and fails
@@ -37,10 +38,20 @@ func (a Admin) onlyHub(op string) error {
 
 // CreateNamespace implements admin.Node.
 func (a Admin) CreateNamespace(ctx context.Context, name string) error {
-	if err := a.onlyHub("create namespace"); err != nil {
+	return a.CreateNamespaceWith(ctx, admin.NewNamespace{Name: name})
+}
+
+// CreateNamespaceWith implements admin.NamespaceManager.
+func (a Admin) CreateNamespaceWith(ctx context.Context, n admin.NewNamespace) error {
+	const op = "create namespace"
+	if err := a.onlyHub(op); err != nil {
 		return err
 	}
-	if err := a.hub.CreateNamespace(ctx, name); err != nil {
+	chunking, err := chunk.OfMean(n.ChunkSize)
+	if err != nil {
+		return &fabric.Error{Op: op, Code: fabric.Invalid, Err: err}
+	}
+	if err := a.hub.createNamespace(ctx, n.Name, chunking); err != nil {
 		return err
 	}
 	return a.hub.refresh(ctx)

@@ -46,8 +46,11 @@ type served struct {
 
 // CreateNamespace creates an empty namespace and serves it.
 func (h *Hub) CreateNamespace(ctx context.Context, name string) error {
+	return h.createNamespace(ctx, name, chunk.Default())
+}
+
+func (h *Hub) createNamespace(ctx context.Context, name string, p chunk.Params) error {
 	seed := h.deps.RandomBytes("namespace", 80)
-	p := chunk.Default()
 	info := namespace.Info{
 		ID: binary.BigEndian.Uint64(seed[64:]) | 1, Name: name, History: binary.BigEndian.Uint64(seed[72:]) | 1,
 		DigestKey: [32]byte(seed[:32]), HandleKey: [32]byte(seed[32:64]),

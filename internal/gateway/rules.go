@@ -59,6 +59,7 @@ func Rules() []Rule {
 
 		{Route: "GET /v1/namespaces", Action: "namespace.list", Role: viewer, PerNamespace: true, Filter: only(func(_ *call, n admin.NamespaceInfo) string { return n.Name })},
 		{Route: "POST /v1/namespaces", Action: "namespace.create", Role: adminRole, Audit: change, Parse: inNamespace(itself)},
+		{Route: "POST /v1/namespaces/create", Action: "namespace.create", Role: adminRole, Audit: change, Parse: inNamespace(func(n *admin.NewNamespace) string { return n.Name })},
 		{Route: "POST /v1/namespaces/remove", Action: "namespace.remove", Role: adminRole, Audit: change, Parse: inNamespace(func(r *admin.NamespaceRemoval) string { return r.Name })},
 
 		{Route: "GET /v1/portals", Action: "portal.list", Role: viewer, PerNamespace: true, Filter: only(func(_ *call, p system.Portal) string { return p.Namespace })},

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -24,7 +25,8 @@ func namespaceRoutes() []Route {
 	return []Route{
 		collection("GET /namespaces", "Namespaces", "GET /v1/namespaces", "List the namespaces.", namespaces, namespaceName),
 		item("GET "+ns, "Namespace", "GET /v1/namespaces", "Get a namespace.", namespaces, namespaceName),
-		route("PUT "+ns, "PutNamespace", "POST /v1/namespaces", "Create an empty namespace, unless it exists. No portal exports it yet.", putNamespace).creates(),
+		route("PUT "+ns, "PutNamespace", "POST /v1/namespaces", "Create an empty namespace, unless it exists. No portal exports it yet.", putNamespace).creates().with(
+			Parameter{Name: "chunk_size", Type: "integer", Help: "The mean size of its chunks in bytes: a power of two from 16384 to 1048576. Default 65536."}),
 		job("DELETE "+ns, "RemoveNamespace", "POST /v1/namespaces/remove", "Remove a namespace. The job's result is a RemovedNamespace.", removeNamespace).with(
 			Parameter{Name: "force", Type: "boolean", Help: "Also remove its portals. Otherwise the answer is 409 while there are any."},
 			Parameter{Name: "purge", Type: "boolean", Help: "Also delete its objects from the bucket."}),
@@ -97,12 +99,20 @@ func (r *request) checkNamespace(scope string) error {
 }
 
 func putNamespace(r *request, _ none) (api.Namespace, error) {
-	if err := r.node.CreateNamespace(r.ctx, r.namespace()); err == nil {
+	size, err := strconv.ParseInt(cmp.Or(r.param("chunk_size"), "0"), 10, 64)
+	if err != nil {
+		return api.Namespace{}, invalid("the parameter chunk_size must be a number of bytes, got %.80q", r.param("chunk_size"))
+	}
+	if err := r.node.CreateNamespaceWith(r.ctx, admin.NewNamespace{Name: r.namespace(), ChunkSize: size}); err == nil {
 		r.status = http.StatusCreated
 	} else if !errors.Is(err, fabric.Exist) {
 		return api.Namespace{}, err
 	}
-	return find(r, "namespace", namespaces, namespaceName)
+	n, err := find(r, "namespace", namespaces, namespaceName)
+	if err == nil && size != 0 && n.ChunkSize != size {
+		err = &fabric.Error{Op: "create namespace " + n.Name, Code: fabric.Exist, Err: fmt.Errorf("it exists with a chunk size of %d", n.ChunkSize)}
+	}
+	return n, err
 }
 
 func removeNamespace(r *request, _ none) (task, error) {

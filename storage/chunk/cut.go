@@ -27,6 +27,17 @@ func Default() Params {
 	return Params{Algorithm: FastCDC, Min: 16 << 10, Mean: 64 << 10, Max: 256 << 10}
 }
 
+// OfMean returns the parameters for a mean size that a user has chosen, or the default for 0.
+func OfMean(mean int64) (Params, error) {
+	if mean == 0 {
+		return Default(), nil
+	}
+	if mean < 16<<10 || mean > storage.MaxRaw/4 || mean&(mean-1) != 0 {
+		return Params{}, fmt.Errorf("the chunk size must be a power of two from 16KiB to 1MiB, not %d bytes", mean)
+	}
+	return Params{Algorithm: FastCDC, Min: uint32(mean / 4), Mean: uint32(mean), Max: uint32(4 * mean)}, nil
+}
+
 // minParam keeps the number of chunks in a file reasonable.
 const minParam = 64
 

@@ -103,6 +103,7 @@ var permissions = [][2]string{
 	{"admin:aaa", `GET /v1/audit?limit=1&namespace=aaa`},
 	{"viewer:*", `GET /v1/namespaces`},
 	{"admin", `POST /v1/namespaces "aaa"`},
+	{"admin", `POST /v1/namespaces/create {"name":"aaa"}`},
 	{"admin", `POST /v1/namespaces/remove {"name":"aaa"}`},
 	{"viewer:*", `GET /v1/portals`},
 	{"admin:aaa", `POST /v1/portals {"Name":"spare","Namespace":"aaa","Path":"/"}`},
