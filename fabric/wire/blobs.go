@@ -167,7 +167,8 @@ func (b blobs) Put(ctx context.Context, c storage.Class, list []storage.Blob) er
 	}
 	large := c == storage.Upload && size > smallPut
 	var err error
-	sent, leave := func() {}, func() {}
+	var leave func()
+	sent := func() {}
 	if large {
 		sent, leave, err = b.s.c.uploads.enter(ctx)
 	} else {
