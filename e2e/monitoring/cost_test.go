@@ -40,6 +40,8 @@ var quiet = slog.New(slog.DiscardHandler)
 //
 // Two spokes serve the same cached file, and take turns of about a millisecond each. The ratio is the median over all
 // pairs of turns, so that whatever else the machine does hits both alike. "control" has measuring off on both sides.
+//
+// The process reads its own FUSE mounts. If it is killed, it ends only after `umount -f` of them.
 func BenchmarkCostOnWarmReads(b *testing.B) {
 	site, err := node.Local(b.Context(), b.TempDir(), quiet)
 	must(b, err)
@@ -49,7 +51,7 @@ func BenchmarkCostOnWarmReads(b *testing.B) {
 	must(b, fsutil.ReplaceFile(b.Context(), portal.As(fabric.Root()), "/file", bytes.NewReader(noise(1, warmFile))))
 	meter := observe.NewMeter(observe.Config{Log: quiet})
 	meter.SetSlow(5 * time.Second)
-	on, off, control := serveWarm(b, site, "on", meter), serveWarm(b, site, "off", nil), serveWarm(b, site, "control", nil)
+	off, on, control := serveWarm(b, site, "off", nil), serveWarm(b, site, "on", meter), serveWarm(b, site, "control", nil)
 	for _, protocol := range []string{"fuse", "nfs", "s3"} {
 		for _, size := range []int{4 << 10, 128 << 10, mib} {
 			b.Run(fmt.Sprintf("%s/%dKiB", protocol, size>>10), func(b *testing.B) {
