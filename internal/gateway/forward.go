@@ -157,7 +157,10 @@ func (g *Gateway) forward(w http.ResponseWriter, c *call, link *hubnode.Link) er
 		return nil
 	}
 	defer resp.Body.Close()
-	// A spoke is not trusted with the status or with a type that a browser would run.
+	// A spoke is not trusted with the size, the status, or a type that a browser would run.
+	if link.Spoke != "" && !c.rule.Streams {
+		resp.Body = http.MaxBytesReader(nil, resp.Body, maxHeld)
+	}
 	kind, status := resp.Header.Get("Content-Type"), resp.StatusCode
 	if kind != jsonType && !strings.HasSuffix(kind, "ndjson") {
 		kind = "application/octet-stream"

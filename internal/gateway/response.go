@@ -32,11 +32,13 @@ func (h *heldResponse) Header() http.Header { return h.out.Header() }
 func (h *heldResponse) WriteHeader(status int) { h.status = cmp.Or(h.status, status) }
 
 func (h *heldResponse) Write(p []byte) (int, error) {
+	if !h.released && h.body.Len()+len(p) > maxHeld {
+		if h.Flush(); !h.released {
+			panic(http.ErrAbortHandler)
+		}
+	}
 	if h.released {
 		return h.out.Write(p)
-	}
-	if h.body.Len()+len(p) > maxHeld {
-		panic(http.ErrAbortHandler)
 	}
 	return h.body.Write(p)
 }

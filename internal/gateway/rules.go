@@ -36,6 +36,8 @@ type Rule struct {
 	Parse parser
 	// Filter admits callers who have the role in only some namespaces, and reduces the answer to those.
 	Filter func(c *call, answer []byte) (any, error)
+	// Streams allows a spoke an answer of any size, because no caller holds it in memory.
+	Streams bool
 	// WithoutQuorum serves the route while the hub has no leader, by the tokens that this node last knew.
 	WithoutQuorum bool
 }
@@ -113,7 +115,7 @@ func Rules() []Rule {
 
 		{Route: "GET /v1/list", Action: "file.list", Role: operator, PerNamespace: true, At: AnyNode, Parse: portalParameter},
 		{Route: "GET /v1/history", Action: "file.history", Role: operator, PerNamespace: true, At: AnyNode, Parse: portalParameter},
-		{Route: "GET /v1/file", Action: "file.read", Role: adminRole, PerNamespace: true, At: AnyNode, Parse: portalParameter},
+		{Route: "GET /v1/file", Action: "file.read", Role: adminRole, PerNamespace: true, At: AnyNode, Streams: true, Parse: portalParameter},
 		{Route: "PUT /v1/file", Action: "file.write", Role: adminRole, PerNamespace: true, At: AnyNode, Audit: file, Parse: portalParameter},
 		{Route: "PUT /v1/dir", Action: "file.mkdir", Role: adminRole, PerNamespace: true, At: AnyNode, Audit: file, Parse: portalParameter},
 		{Route: "POST /v1/access", Action: "file.access", Role: adminRole, PerNamespace: true, At: AnyNode, Audit: change, Parse: inPortal(func(a *admin.Access) string { return a.Portal })},
@@ -126,7 +128,7 @@ func Rules() []Rule {
 		{Route: "POST /v1/evict", Action: "warm.evict", Role: operator, PerNamespace: true, At: AnyNode, Audit: change, Parse: subtree},
 		{Route: "GET /v1/jobs", Action: "prefetch.jobs", Role: viewer, PerNamespace: true, At: AnyNode, Filter: only(func(_ *call, r admin.PrefetchReport) string { return r.Namespace })},
 		{Route: "GET /v1/explain", Action: "prefetch.explain", Role: operator, PerNamespace: true, At: AnyNode, Parse: portalParameter},
-		{Route: "GET /v1/trace", Action: "prefetch.trace", Role: operator, PerNamespace: true, At: AnyNode, Parse: portalParameter},
+		{Route: "GET /v1/trace", Action: "prefetch.trace", Role: operator, PerNamespace: true, At: AnyNode, Streams: true, Parse: portalParameter},
 		{Route: "POST /v1/plans", Action: "prefetch.plan", Role: operator, At: AnyNode},
 
 		{Route: "POST /v1/mounts", Action: "mount", Audit: change, Parse: inPortal(func(m *admin.Mount) string { return m.Portal })},
