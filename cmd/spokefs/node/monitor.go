@@ -35,7 +35,7 @@ type monitor struct {
 }
 
 func (p *Process) startMonitor(ctx context.Context, cfg config.Config) (err error) {
-	m, service := &p.monitor, "spokefs-spoke"
+	m, service := p.monitor, "spokefs-spoke"
 	listen := map[string]string{} // the key of each address
 	if cfg.Spoke != nil {
 		listen[cfg.Spoke.Metrics.Listen] = "spoke.metrics.listen"

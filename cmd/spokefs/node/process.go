@@ -47,7 +47,7 @@ type Process struct {
 	running   bool // Start has succeeded
 
 	startup startup
-	monitor monitor
+	monitor *monitor
 	admin   *adminServer // nil until the socket is open
 
 	refreshFailure atomic.Pointer[string] // of the last periodic refresh; empty if it succeeded
@@ -69,7 +69,7 @@ func Reclaim(path string, log *slog.Logger) error { return machine.Reclaim(path,
 
 // Start opens the node that a configuration describes and starts serving. The caller must call Close.
 func Start(ctx context.Context, cfg config.Config, version string, log *slog.Logger) (p *Process, err error) {
-	p = &Process{version: version, started: time.Now(), reloader: reload.New(cfg)}
+	p = &Process{version: version, monitor: &monitor{}, started: time.Now(), reloader: reload.New(cfg)}
 	p.monitor.logLevel.Store(cfg.Log.LowestLevel())
 	log = slog.New(leveled{log.Handler(), &p.monitor.logLevel})
 	p.log = log
