@@ -21,9 +21,11 @@ type Result struct {
 	Settings config.Config
 	// Written lists the files that were created, with the config file last.
 	Written []string
+
+	newDirs []string // directories that hold nothing but the node's files
 }
 
-// create writes a file that must not exist.
+// create writes a file that must not exist. It ignores the umask, because a service's user must read the config file.
 func (r *Result) create(path, content string, mode fs.FileMode) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
@@ -36,7 +38,7 @@ func (r *Result) create(path, content string, mode fs.FileMode) error {
 	}
 	r.Written = append(r.Written, path)
 	_, err = f.WriteString(content)
-	return errors.Join(err, f.Sync(), f.Close(), syncDir(filepath.Dir(path)))
+	return errors.Join(err, f.Chmod(mode), f.Sync(), f.Close(), syncDir(filepath.Dir(path)))
 }
 
 func syncDir(path string) error {
@@ -53,6 +55,17 @@ func (r *Result) createConfig(text string) (err error) {
 		return err
 	}
 	return r.create(r.Config, text, 0o644)
+}
+
+// isUnused reports whether a directory is missing, or has only what an empty disk or a failed set-up leaves there.
+func isUnused(dir string) bool {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return errors.Is(err, fs.ErrNotExist)
+	}
+	return !slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
+		return !slices.Contains([]string{"lost+found", "generation", "claims"}, e.Name())
+	})
 }
 
 // undo removes the files that were created.

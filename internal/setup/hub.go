@@ -76,6 +76,11 @@ func prepareHub(o HubOptions, command string, h host.Host, finish func(config.Hu
 		return nil, err
 	}
 	r := &Result{Layout: o.Layout}
+	for _, dir := range []string{o.Data, bucket.Path} {
+		if dir != "" && isUnused(dir) {
+			r.newDirs = append(r.newDirs, dir)
+		}
+	}
 	defer func() {
 		if err != nil {
 			r.undo()

@@ -86,10 +86,8 @@ func (r *Result) giveToHubUser() error {
 			errs = append(errs, os.Lchown(file, uid, gid))
 		}
 	}
-	// A join has filled the data directory. A directory bucket is new, or already in use by another node.
-	errs = append(errs, os.MkdirAll(hub.Data, 0o700), chownTree(hub.Data, uid, gid))
-	if hub.Bucket.Kind == "folder" {
-		errs = append(errs, chownTree(hub.Bucket.Path, uid, gid))
+	for _, dir := range r.newDirs { // never one that has somebody else's files
+		errs = append(errs, os.MkdirAll(dir, 0o700), chownTree(dir, uid, gid))
 	}
 	return errors.Join(errs...)
 }

@@ -3,6 +3,7 @@ package setup
 import (
 	"fmt"
 	"net/netip"
+	"os"
 	"strings"
 	"testing"
 
@@ -63,6 +64,21 @@ func TestResolveMounts(t *testing.T) {
 	} {
 		if got := fmt.Sprint(resolveMounts(strings.Fields(c[0]), strings.Fields(c[1]))); !strings.Contains(got, c[2]) {
 			t.Errorf("%s with the portals %s: %s", c[0], c[1], got)
+		}
+	}
+}
+
+func TestADirectoryWithOtherFilesIsNotUnused(t *testing.T) {
+	dir := t.TempDir() + "/data"
+	if !isUnused(dir) {
+		t.Error("a missing directory is in use")
+	}
+	for _, entry := range []string{"lost+found", "photos"} {
+		if err := os.MkdirAll(dir+"/"+entry, 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if got := isUnused(dir); got != (entry == "lost+found") {
+			t.Errorf("with %s: %v", entry, got)
 		}
 	}
 }
