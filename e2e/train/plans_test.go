@@ -201,7 +201,7 @@ func TestPythonWrapper(t *testing.T) {
 	if err := exec.Command(python, "-c", "import importlib.util as u; assert u.find_spec('torch')").Run(); err != nil {
 		harness.Lacking(t, fmt.Errorf("%s has no PyTorch; e2e/tools.sh installs it: %w", python, err))
 	}
-	cmd := exec.CommandContext(t.Context(), python, "-B", "-m", "unittest", "-v", "tests/test_sampler.py")
+	cmd := exec.CommandContext(t.Context(), python, "-B", "-m", "unittest", "-v", "tests/test_sampler.py", "tests/test_read.py")
 	cmd.Dir, cmd.Env = "../../deploy/python", append(os.Environ(), "SPOKEFS_TEST_MOUNT="+newSite(t).dir)
 	if out, err := cmd.CombinedOutput(); err != nil || strings.Contains(string(out), "Ran 0 tests") {
 		t.Fatalf("%v\n%s", err, out)
