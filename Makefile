@@ -19,13 +19,18 @@ export CGO_ENABLED ?= 0
 test e2e faults chaos race sim soak: export GOFLAGS += -tags=invariants
 build: export GOFLAGS := $(GOFLAGS)
 
-.PHONY: link docs release prefetch help build up demo test e2e faults chaos race sim index cachescale import soak explore mutants fuzz bench lint clean
+.PHONY: dist arm64 link docs release prefetch help build up demo test e2e faults chaos race sim index cachescale import soak explore mutants fuzz bench lint clean
 
 help: ## list these targets
 	@grep -hE '^[a-z0-9]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 12
 
 build: ## build bin/spokefs
 	$(GO) build -trimpath -o bin/spokefs ./cmd/spokefs
+
+ARCHES ?= amd64 arm64
+
+dist: ## build a tarball, a .deb and an .rpm into dist/ (ARCHES=amd64 skips the slow cross-build; VERSION=1.2.3)
+	GO=$(GO) deploy/packages/dist.sh dist $(ARCHES)
 
 up: build ## build and run a hub and a spoke in one process (UP="--wan 40ms,200mbit")
 	./bin/spokefs up $(UP)
@@ -55,6 +60,12 @@ chaos: ## run the long fault tests: random kills for 20 minutes, two sites in on
 
 race: ## run the short tests under the race detector
 	CGO_ENABLED=1 $(GO) test -race -short -timeout 30m ./fabric/... ./cache/... ./storage/... ./prefetch/... ./internal/... ./protocols/... ./cmd/...
+
+PACKAGES ?= ./fabric/... ./cache/... ./storage/... ./prefetch/... ./internal/... ./protocols/...
+
+# -trimpath shares the compiled libraries with 'make dist'.
+arm64: ## run the short tests for arm64 under qemu-user (PACKAGES="./storage/chunk ./cache")
+	e2e/tools.sh arm64 && GOARCH=arm64 $(GO) test -trimpath -short -exec qemu-aarch64 -timeout 2h $(PACKAGES)
 
 sim: ## run the seeded simulations; SEED=n replays one seed, SEEDS=n runs that many
 	SPOKEFS_SEED=$(SEED) SPOKEFS_SEEDS=$(SEEDS) $(GO) test -count=1 -v -run 'TestSim' ./fabric/rights ./fabric/namespace
@@ -113,4 +124,4 @@ lint: ## run gofmt, vet, staticcheck, ruff and mypy
 		cd deploy/python && ruff check --no-cache --config pyproject.toml $$(git ls-files ":/*.py") && mypy --cache-dir=/dev/null
 
 clean: ## remove build output
-	rm -rf bin
+	rm -rf bin dist

@@ -3,6 +3,8 @@
 #
 #   eval "$(e2e/tools.sh)"          all of it
 #   eval "$(e2e/tools.sh lint)"     the linter alone
+#   eval "$(e2e/tools.sh dist)"     the package builder alone
+#   eval "$(e2e/tools.sh arm64)"    the emulator alone
 #   eval "$(e2e/tools.sh bench)"    all of it, and servers to compare with
 #
 # Programs of Debian come by apt if we are root; Go programs are built once per version into the
@@ -11,6 +13,7 @@ set -euo pipefail
 minio=v0.0.0-20260212201848-7aac2a2c5b7c
 versitygw=v1.8.0
 staticcheck=v0.8.2
+nfpm=v2.48.0
 ruff=0.16.9
 mypy=2.3.0
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/spokefs-tools
@@ -68,13 +71,19 @@ python_linters() {
 }
 
 export PATH=$PATH:/usr/sbin:/sbin
+[ "${1:-all}" != arm64 ] || { debian qemu-aarch64:qemu-user; exit 0; }
+[ "${1:-all}" = lint ] || echo "export SPOKEFS_NFPM=$(gotool nfpm github.com/goreleaser/nfpm/v2/cmd/nfpm $nfpm)"
+[ "${1:-all}" != dist ] || exit 0
 echo "export SPOKEFS_STATICCHECK=$(gotool staticcheck honnef.co/go/tools/cmd/staticcheck $staticcheck)"
 [ "${1:-all}" != lint ] || { python_linters; exit 0; }
 [ "${1:-all}" != bench ] || debian ganesha.nfsd:nfs-ganesha-vfs rclone:rclone
 debian linux.uml:user-mode-linux mount.nfs:nfs-common busybox:busybox-static ip:iproute2 fusermount3:fuse3 \
-	fio:fio sqlite3:sqlite3 rsync:rsync nfs-ls:libnfs-utils aws:awscli curl:curl setpriv:util-linux groff:groff-base
+	fio:fio sqlite3:sqlite3 rsync:rsync nfs-ls:libnfs-utils aws:awscli curl:curl setpriv:util-linux groff:groff-base \
+	systemd-analyze:systemd
 prometheus
 /usr/bin/python3 -c 'import importlib.util as u; assert u.find_spec("torch")' 2>/dev/null || debian python3-torch:python3-torch
+# The test of 'go install' takes the libraries' go.mod files from the cache, and a build downloads only some of them.
+go -C "$(dirname "$0")" mod graph >/dev/null
 echo "export SPOKEFS_MINIO=$(gotool minio github.com/minio/minio $minio)"
 echo "export SPOKEFS_VERSITYGW=$(gotool versitygw github.com/versity/versitygw/cmd/versitygw $versitygw)"
 echo "export PATH=\$PATH:/usr/sbin:/sbin"

@@ -1,0 +1,66 @@
+#!/usr/bin/env bash
+# dist.sh OUTDIR ARCH...: builds a tarball, a .deb and an .rpm for each architecture (amd64, arm64), and their checksums.
+#
+# VERSION sets the version. By default it is the commit's tag, or else a development version from its time and hash.
+set -euo pipefail
+umask 022
+mkdir -p "$1"
+out=$(realpath "$1")
+shift
+cd "$(dirname "$0")/../.."
+repo=$PWD
+go=${GO:-go}
+tools=$(e2e/tools.sh dist)
+eval "$tools"
+
+if [ -z "${VERSION:-}" ]; then
+	VERSION=$(git describe --tags --exact-match --match 'v[0-9]*' 2>/dev/null ||
+		TZ=UTC git log -1 --date=format-local:%Y%m%d%H%M%S --format=0.1.0-dev.%cd.g%h)
+fi
+export VERSION=${VERSION#v}
+[[ $VERSION =~ ^[0-9]+\.[0-9]+\.[0-9]+(-[0-9A-Za-z.]+)?$ ]] || { echo "VERSION must be like 1.2.3 or 1.2.3-rc.1, got $VERSION" >&2; exit 1; }
+export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2>/dev/null || date +%s)}
+
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+
+# build ARCH builds the static program, once. GOFLAGS may have the tests' build tags.
+build() {
+	[ -f "$work/spokefs-$1" ] || GOFLAGS= CGO_ENABLED=0 GOOS=linux GOARCH=$1 \
+		"$go" -C "$repo" build -trimpath -ldflags "-s -w -X main.release=v$VERSION" -o "$work/spokefs-$1" ./cmd/spokefs
+}
+
+# Everything but the program is the same for all architectures. The tree has the layout of /usr/local.
+build "$("$go" env GOHOSTARCH)"
+native=$work/spokefs-$("$go" env GOHOSTARCH)
+tree=$work/tree
+mkdir -p "$tree"/{bin,sbin,lib/systemd/system,share/{doc/spokefs,bash-completion/completions,zsh/site-functions,fish/vendor_completions.d}}
+ln -s ../bin/spokefs "$tree/sbin/mount.fuse.spokefs"
+cp deploy/packages/*.service "$tree/lib/systemd/system"
+cp -r README.md LICENSE docs "$tree/share/doc/spokefs"
+"$native" man "$tree/share/man/man1" >/dev/null
+gzip -9n "$tree"/share/man/man1/*
+"$native" completion bash >"$tree/share/bash-completion/completions/spokefs"
+"$native" completion zsh >"$tree/share/zsh/site-functions/_spokefs"
+"$native" completion fish >"$tree/share/fish/vendor_completions.d/spokefs.fish"
+chmod -R u=rwX,go=rX "$tree"
+cp deploy/packages/{postinstall,preremove}.sh "$work"
+
+cd "$work"
+mkdir packages
+for arch; do
+	build "$arch"
+	cp "spokefs-$arch" tree/bin/spokefs
+	cp "$repo"/deploy/packages/*.service tree/lib/systemd/system
+	for format in deb rpm; do
+		ARCH=$arch "$SPOKEFS_NFPM" package --config "$repo/deploy/packages/nfpm.yaml" --packager $format --target packages >/dev/null
+	done
+	sed -i 's|/usr/bin/spokefs|/usr/local/bin/spokefs|' tree/lib/systemd/system/*
+	name=spokefs-$VERSION-linux-$arch
+	tar --create --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" --transform="s|^tree|$name|S" tree |
+		gzip -n >"packages/$name.tar.gz"
+done
+cd packages
+sha256sum -- * >../SHA256SUMS
+mv -- * ../SHA256SUMS "$out"
+sed "s|.*  |$out/|" "$out/SHA256SUMS"

@@ -1,0 +1,2 @@
+// Package packages tests the ways to install spokefs: the files that 'make dist' builds, and 'go install'.
+package packages

@@ -1,0 +1,52 @@
+#!/bin/bash
+# Installs the package and uses it with all of its defaults, as root.
+set -euxo pipefail
+trap 'tail -n 20 /run/spokefs-*.log' ERR
+fails() { if "$@"; then return 1; fi; }
+cd /
+mkdir -p /run/systemd/system
+rm -rf /etc/spokefs /var/lib/spokefs /mnt/* /etc/dpkg/dpkg.cfg.d # that last one may exclude man pages
+
+dpkg --install --no-triggers /tmp/spokefs.deb
+[ "$(spokefs --version)" = "spokefs v1.2.3" ]
+ls /usr/share/man/man1/spokefs-hub-init.1.gz /usr/share/bash-completion/completions/spokefs /usr/share/doc/spokefs/docs/getting-started.md
+problems=$(systemd-analyze verify --man=no /usr/lib/systemd/system/spokefs-{hub,spoke}.service 2>&1)
+fails grep spokefs <<<"$problems"
+
+umask 077
+
+# Three commands lead to a mount that every user can write to.
+spokefs hub init --bucket /srv/bucket --address 127.0.0.1 --encrypt
+token=$(spokefs spoke token west --namespace main)
+spokefs spoke join "$token" --mount /mnt/main
+[ "$(stat -c %U "/proc/$(cat /run/spokefs-hub.service.pid)/fd" /etc/spokefs/hub.master-key | uniq)" = spokefs ]
+setpriv --reuid 1000 --regid 1000 --clear-groups dd if=/usr/bin/dpkg of=/mnt/main/file bs=1M conv=fsync
+spokefs cat main:/file | cmp - /usr/bin/dpkg
+spokefs config check
+systemctl reload spokefs-hub spokefs-spoke
+
+# An entry of a private fstab, mounted by mount(8) through the helper.
+mkdir "/mnt/from fstab"
+echo 'spokefs:main /mnt/from\040fstab fuse.spokefs defaults,_netdev,nofail,x-systemd.requires=spokefs-spoke.service 0 0' >/tmp/fstab
+for _ in 1 2; do
+	mount --fstab /tmp/fstab --all
+done
+fails mount --fstab /tmp/fstab "/mnt/from fstab"
+[ "$(grep -c 'from.040fstab' /proc/self/mountinfo)" = 1 ]
+cmp "/mnt/from fstab/file" /usr/bin/dpkg
+umount "/mnt/from fstab"
+mount --fstab /tmp/fstab "/mnt/from fstab"
+spokefs umount "/mnt/from fstab"
+fails mount -t fuse.spokefs spokefs:typo "/mnt/from fstab"
+fails mount -t fuse.spokefs -o data=/nowhere,wait=1ms spokefs:main "/mnt/from fstab"
+fails mountpoint "/mnt/from fstab"
+
+# An upgrade leaves the nodes running. A removal stops them, and keeps their files.
+dpkg --install --no-triggers /tmp/spokefs.deb
+cmp /mnt/main/file /usr/bin/dpkg
+dpkg --purge --no-triggers spokefs
+fails mountpoint /mnt/main
+fails test -e /usr/bin/spokefs
+ls /etc/spokefs/hub.toml /etc/spokefs/hub.master-key /var/lib/spokefs/hub/ca /srv/bucket/OWNER
+grep "config reloaded" /run/spokefs-hub.service.log
+grep "config reloaded" /run/spokefs-spoke.service.log
