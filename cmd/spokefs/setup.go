@@ -63,6 +63,11 @@ func (c *newNode) start(ctx context.Context, r *setup.Result, firstRun func() er
 		if err != nil {
 			return err
 		}
+		for _, e := range s.Endpoints {
+			if e.Protocol == "api" { // its note is the certificate's fingerprint
+				next = append(next, nextStep{"sign in from another machine, with an API token", setup.Command("login", e.Address, "--fingerprint", e.Note)})
+			}
+		}
 		return c.report(r, &s, service, append(next, restart))
 	}
 	if c.Foreground || !r.HasService() {
@@ -114,7 +119,7 @@ type newHubNode struct {
 	Listen    string `placeholder:"HOST:PORT" help:"Where the node accepts spokes. Default: port 7070 of --address."`
 	Advertise string `placeholder:"HOST:PORT" help:"What spokes dial, if that is not --listen, as behind NAT."`
 	Cluster   string `placeholder:"HOST:PORT" help:"Where the node accepts the hub's other nodes. Default: port 7071 of --address."`
-	API       string `name:"api" placeholder:"HOST:PORT" help:"Serve the admin API there, such as 0.0.0.0:7443, for 'spokefs login'. Default: it is not served."`
+	API       string `name:"api" placeholder:"HOST:PORT" help:"Where the node serves the admin API over TLS, or 'off'. Default: port 7443 of --listen's host."`
 	newNode
 }
 
@@ -175,12 +180,19 @@ func (c *hubInit) nextSteps(r *setup.Result) (next []nextStep) {
 	if file := r.Settings.Hub.Encryption.KeyFile; file != "" {
 		join, needs = append(join, "--master-key", "KEYFILE"), needs+" and a copy of "+file
 	}
-	return append(next,
+	next = append(next,
 		nextStep{"add a spoke: create a token here", adminCommand(r, "spoke", "token", "SITE", "--namespace", c.Namespace)},
 		nextStep{"and use it on the spoke's machine", setup.Command("spoke", "join", "TOKEN", "--mount", "/mnt/"+c.Namespace)},
 		nextStep{"survive the loss of this machine with two more hub nodes: create a token here for each", adminCommand(r, "hub", "token")},
 		nextStep{"and use it on that machine, with " + needs, setup.Command(join...)},
 	)
+	if r.Settings.Hub.API.Listen != "" {
+		next = append(next,
+			nextStep{"manage the hub from other machines: create the first admin here", adminCommand(r, "user", "create", "NAME", "--role", "admin")},
+			nextStep{"and an API token for that admin", adminCommand(r, "token", "create", "laptop", "--user", "NAME")},
+		)
+	}
+	return next
 }
 
 type hubJoin struct {

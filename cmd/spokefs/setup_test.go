@@ -19,7 +19,7 @@ func (s shell) machine(name string) string {
 }
 
 func (s shell) hubMachine(name string) string {
-	return fmt.Sprintf("%s --name %s --listen %s --cluster %s", s.machine(name), name, s.addr(), s.addr())
+	return fmt.Sprintf("%s --name %s --listen %s --cluster %s --api %s", s.machine(name), name, s.addr(), s.addr(), s.addr())
 }
 
 // fails checks that a command fails with an error that contains a text.
@@ -79,6 +79,16 @@ func TestSevenCommandsSetUpAFabric(t *testing.T) {
 		return nil
 	})
 
+	// The printed commands also lead to a first admin who is signed in elsewhere.
+	sh.run(suggested("user create", "NAME", "alice"))
+	laptop := shell{t: t, dir: t.TempDir()}
+	login := laptop.command(suggested("login"))
+	login.Stdin = strings.NewReader(sh.run(suggested("token create", "NAME", "alice")))
+	if out, err := login.CombinedOutput(); err != nil {
+		t.Fatalf("login: %v\n%s", err, out)
+	}
+	laptop.prints("spoke list", "west")
+
 	// The files that were written are enough to start a node again, without the credentials in the environment.
 	must(t, first.stop(syscall.SIGTERM))
 	sh.env = nil
@@ -90,9 +100,8 @@ func TestSevenCommandsSetUpAFabric(t *testing.T) {
 func TestAFailedSetUpLeavesNothingBehind(t *testing.T) {
 	sh := newShell(t)
 	taken := sh.addr()
-	hub := sh.start("hub init --bucket ./bucket --encrypt --json" + sh.hubMachine("hub") + " --api 127.0.0.1:0 --listen " + taken)
+	hub := sh.start("hub init --bucket ./bucket --encrypt --json" + sh.hubMachine("hub") + " --listen " + taken)
 	hub.await(`"ready": true`)
-	hub.await(`"protocol": "api"`)
 	original, err := os.ReadFile(sh.dir + "/hub.toml")
 	must(t, err)
 	hubToken, spokeToken := sh.run("hub token --socket hub"), sh.run("spoke token west --namespace main --socket hub")

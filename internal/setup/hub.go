@@ -31,7 +31,7 @@ type HubOptions struct {
 	// Address is the host of the addresses below. It defaults to the host of Listen, or to the machine's only address.
 	Address                    string
 	Listen, Advertise, Cluster string
-	// API is the address of the admin API, or "" for none.
+	// API is the address of the admin API, or "off".
 	API string
 
 	// Bucket is s3://BUCKET[/PREFIX], or a directory.
@@ -126,6 +126,7 @@ var (
 const (
 	listenPort  = "7070"
 	clusterPort = "7071"
+	apiPort     = "7443"
 )
 
 // CheckName checks the name of a hub node or a namespace, which the hub would refuse only after the set-up.
@@ -168,6 +169,12 @@ func (o HubOptions) complete(hostname string, machine []netip.Addr) (HubOptions,
 	}
 	o.Listen = cmp.Or(o.Listen, net.JoinHostPort(o.Address, listenPort))
 	o.Cluster = cmp.Or(o.Cluster, net.JoinHostPort(o.Address, clusterPort))
+	if host, _, err := net.SplitHostPort(o.Listen); err == nil { // it listens where spokes are accepted
+		o.API = cmp.Or(o.API, net.JoinHostPort(host, apiPort))
+	}
+	if strings.EqualFold(o.API, "off") {
+		o.API = ""
+	}
 	// What other machines are told must not be a wildcard.
 	if host, port, err := net.SplitHostPort(o.Listen); err == nil && isWildcard(host) {
 		o.Advertise = cmp.Or(o.Advertise, net.JoinHostPort(o.Address, port))

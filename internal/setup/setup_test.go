@@ -16,13 +16,13 @@ func TestDefaultsOfAHubNode(t *testing.T) {
 		hostname, machine string
 		want              string
 	}{
-		{HubOptions{}, "Store_1.example.org", "10.0.0.1 fd00::1", "store-1 10.0.0.1:7070  10.0.0.1:7071"},
-		{HubOptions{}, "a", "fd00::1", "hub-a [fd00::1]:7070  [fd00::1]:7071"},
+		{HubOptions{}, "Store_1.example.org", "10.0.0.1 fd00::1", "store-1 10.0.0.1:7070  10.0.0.1:7071 10.0.0.1:7443"},
+		{HubOptions{}, "a", "fd00::1", "hub-a [fd00::1]:7070  [fd00::1]:7071 [fd00::1]:7443"},
 		{HubOptions{}, "vm", "10.0.0.1 172.17.0.1", "pass the one that other machines dial in --address"},
 		{HubOptions{}, "", "10.0.0.1", "--name must be"},
-		{HubOptions{Address: "[fd00::2]"}, "one", "", "one [fd00::2]:7070  [fd00::2]:7071"},
-		{HubOptions{Listen: "10.0.0.2:80"}, "one", "10.0.0.1 10.0.0.2", "one 10.0.0.2:80  10.0.0.2:7071"},
-		{HubOptions{Address: "hub.example.org", Listen: ":80", Cluster: "0.0.0.0:81"}, "one", "", "one :80 hub.example.org:80 hub.example.org:81"},
+		{HubOptions{Address: "[fd00::2]"}, "one", "", "one [fd00::2]:7070  [fd00::2]:7071 [fd00::2]:7443"},
+		{HubOptions{Listen: "10.0.0.2:80", API: "Off"}, "one", "10.0.0.1 10.0.0.2", "one 10.0.0.2:80  10.0.0.2:7071 "},
+		{HubOptions{Address: "hub.example.org", Listen: ":80", Cluster: "0.0.0.0:81"}, "one", "", "one :80 hub.example.org:80 hub.example.org:81 :7443"},
 		{HubOptions{Address: "10.0.0.1:7070"}, "one", "", "without a port"},
 		{HubOptions{Address: "0.0.0.0"}, "one", "", "one that other machines can dial"},
 	} {
@@ -31,7 +31,7 @@ func TestDefaultsOfAHubNode(t *testing.T) {
 			machine = append(machine, netip.MustParseAddr(addr))
 		}
 		o, err := c.given.complete(c.hostname, machine)
-		got := strings.Join([]string{o.Name, o.Listen, o.Advertise, o.Cluster}, " ")
+		got := strings.Join([]string{o.Name, o.Listen, o.Advertise, o.Cluster, o.API}, " ")
 		if err == nil && got != c.want || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%+v on %q: got %q, %v; want %q", c.given, c.hostname, got, err, c.want)
 		}
