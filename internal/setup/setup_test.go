@@ -62,7 +62,12 @@ func TestResolveMounts(t *testing.T) {
 		{"one=", "one", "the directory is missing"},
 		{"/a one=/a/", "one", "names /a twice"},
 	} {
-		if got := fmt.Sprint(resolveMounts(strings.Fields(c[0]), strings.Fields(c[1]))); !strings.Contains(got, c[2]) {
+		mounts, err := resolveMounts(strings.Fields(c[0]), strings.Fields(c[1]))
+		var pairs []string
+		for _, m := range mounts {
+			pairs = append(pairs, "{"+m.Portal+" "+m.Dir+"}")
+		}
+		if got := fmt.Sprint(pairs, err); !strings.Contains(got, c[2]) {
 			t.Errorf("%s with the portals %s: %s", c[0], c[1], got)
 		}
 	}
