@@ -5,7 +5,7 @@ import (
 	"net"
 	"sync"
 	"testing"
-"time"
+	"time"
 
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/spoke"
@@ -36,9 +36,9 @@ func (h *Hub) Shaped(name string, cfg spoke.Config, shape wire.Shape, cacheBytes
 	r := &wired{dialer: func() (*wire.Client, error) { return wire.Dial(link, identity.ClientTLS(id), token.Hub) }}
 	h.must(r.dial())
 	h.t.Cleanup(func() {
-r.cut()
-time.Sleep(2*shape.RTT) // the link delivers what is still on its way
-})
+		r.cut()
+		time.Sleep(2 * shape.RTT) // the link delivers what is still on its way
+	})
 	dir, err := disk.OS(h.t.TempDir())
 	h.must(err)
 	return h.startSpoke(&Spoke{hub: h, cfg: cfg, dir: dir, connector: r, cacheBytes: cacheBytes})
