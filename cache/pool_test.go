@@ -159,6 +159,9 @@ func TestARetiredDiskIsEmptied(t *testing.T) {
 
 func TestAFailingDiskIsTakenOut(t *testing.T) {
 	for name, fails := range map[string][]disk.Op{"reads": {disk.OpRead}, "writes": {disk.OpWrite}, "everything": {disk.OpRead, disk.OpWrite, disk.OpOpen, disk.OpRemove, disk.OpLook}} {
+		if testing.Short() && name != "everything" {
+			continue
+		}
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t, Config{})
 			r.store.Close()

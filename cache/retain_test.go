@@ -142,6 +142,9 @@ func (noPunchFile) Punch(int64, int64) error { return syscall.EOPNOTSUPP }
 
 // A training job keeps the cache full of blobs that it releases in random order.
 func TestRandomReleaseWastesLittle(t *testing.T) {
+	if testing.Short() {
+		t.Skip("counts bytes for a single caller, which is slow under the race detector")
+	}
 	for _, c := range []struct {
 		name            string
 		punch           bool

@@ -60,6 +60,9 @@ func fetchAll(t *testing.T, s *Store, c storage.Class, refs []storage.Ref) (n in
 }
 
 func TestShuffledReadsWasteLittle(t *testing.T) {
+	if testing.Short() {
+		t.Skip("counts bytes for a single caller, which is slow under the race detector")
+	}
 	for name, c := range map[string]struct{ files, chunks, chunkSize, read, filesPerFetch, chunksPerFetch int }{
 		"tiny files":               {3000, 1, 20_000, 300, 1, 1},
 		"tiny files in batches":    {3000, 1, 20_000, 1500, 250, 250},
