@@ -159,10 +159,10 @@ func TestARetiredDiskIsEmptied(t *testing.T) {
 
 func TestAFailingDiskIsTakenOut(t *testing.T) {
 	for name, fails := range map[string][]disk.Op{"reads": {disk.OpRead}, "writes": {disk.OpWrite}, "everything": {disk.OpRead, disk.OpWrite, disk.OpOpen, disk.OpRemove, disk.OpLook}} {
-		if testing.Short() && name != "everything" {
-			continue
-		}
 		t.Run(name, func(t *testing.T) {
+			if testing.Short() && name != "everything" {
+				t.Skip("one kind of failure is enough under the race detector, where each is slow")
+			}
 			r := newRig(t, Config{})
 			r.store.Close()
 			var broken atomic.Bool
