@@ -22,7 +22,7 @@ build: export GOFLAGS := $(GOFLAGS)
 .PHONY: dist arm64 link docs release prefetch help build up demo test e2e faults chaos race sim index cachescale import soak explore mutants fuzz bench lint clean
 
 help: ## list these targets
-	@grep -hE '^[a-z0-9]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 12
+	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 14
 
 build: ## build bin/spokefs
 	$(GO) build -trimpath -o bin/spokefs ./cmd/spokefs
@@ -39,7 +39,7 @@ demo: build ## load a tree at a hub, read it at a spoke, check every byte (DEMO=
 	./bin/spokefs demo $(DEMO)
 
 # The suites with processes that are killed, kernel clients and other people's programs.
-SLOW = /e2e/(cluster|conform|bench|demo)(/|$$)
+SLOW = /e2e/(cluster|conform|bench|demo|kube|regions|terraform)(/|$$)
 
 test: build ## install what the tests need, run all but the end-to-end suites
 	tools=$$(e2e/tools.sh) && eval "$$tools" && $(GO) test -count=1 -timeout 15m $$($(GO) list ./... | grep -vE '$(SLOW)') && $(MAKE) race
@@ -122,6 +122,8 @@ lint: ## run gofmt, vet, staticcheck, ruff and mypy
 	$(GO) vet ./...
 	tools=$$(e2e/tools.sh lint) && eval "$$tools" && $$SPOKEFS_STATICCHECK ./... && \
 		cd deploy/python && ruff check --no-cache --config pyproject.toml $$(git ls-files ":/*.py") && mypy --cache-dir=/dev/null
+
+-include *.mk
 
 clean: ## remove build output
 	rm -rf bin dist

@@ -141,6 +141,13 @@ var table = map[string]rule{
 		"fabric/system", "fabric/wire", "storage", "storage/crypt", "storage/pack"}},
 	"internal/reload": {imports: []string{"fabric/config"}},
 
+	// Kubernetes and Slurm
+	"protocols/csi/...":    {imports: []string{"fabric", "fabric/admin", "fabric/api", "fabric/config", "fabric/system", "prefetch", "internal/mounts", "protocols/csi/..."}},
+	"internal/mountkeeper": {},
+	"internal/kube": {imports: []string{"fabric", "fabric/admin", "fabric/api", "fabric/config", "fabric/identity", "fabric/system", "internal/setup",
+		"internal/textfile"}},
+	"internal/slurm": {imports: []string{"fabric", "fabric/admin", "fabric/config", "internal/mounts", "internal/treewalk"}},
+
 	// Commands and end-to-end tests
 	"cmd/spokefs/node": {imports: shipped},
 	"cmd/spokefs":      {imports: shipped},
@@ -155,19 +162,24 @@ var testOnly = []string{"fabric/fstest", "fabric/memfs", "storage/chunk", "fabri
 
 // importers says which packages may import a library; the key is a prefix of its import paths.
 var importers = map[string][]string{
-	"github.com/cockroachdb/pebble/v2/vfs": {"storage/disk"},
-	"github.com/cockroachdb/pebble/v2":     {"fabric/state", "cache", "storage/disk"},
-	"github.com/hashicorp/raft":            {"fabric/consensus"},
-	"github.com/aws/":                      {"storage/s3", "protocols/s3", "internal/trainbench", "internal/demo", "e2e/..."},
-	"github.com/versity/":                  {"protocols/s3"},
-	"github.com/hanwen/go-fuse":            {"protocols/fuse", "e2e/..."},
-	"github.com/prometheus/":               {"internal/metrics", "e2e/..."},
-	"go.opentelemetry.io/":                 {"internal/observe", "internal/tracing", "e2e/..."},
-	"github.com/buildbarn/go-xdr":          {"protocols/nfs"},
-	"google.golang.org/grpc":               {"fabric/wire", "fabric/admin", "proto/..."},
+	"github.com/cockroachdb/pebble/v2/vfs":    {"storage/disk"},
+	"github.com/cockroachdb/pebble/v2":        {"fabric/state", "cache", "storage/disk"},
+	"github.com/hashicorp/raft":               {"fabric/consensus"},
+	"github.com/aws/":                         {"storage/s3", "protocols/s3", "internal/trainbench", "internal/demo", "e2e/..."},
+	"github.com/versity/":                     {"protocols/s3"},
+	"github.com/hanwen/go-fuse":               {"protocols/fuse", "e2e/..."},
+	"github.com/prometheus/":                  {"internal/metrics", "e2e/..."},
+	"go.opentelemetry.io/":                    {"internal/observe", "internal/tracing", "e2e/..."},
+	"github.com/buildbarn/go-xdr":             {"protocols/nfs"},
+	"google.golang.org/grpc":                  {"fabric/wire", "fabric/admin", "proto/...", "protocols/csi/...", "e2e/..."},
+	"github.com/container-storage-interface/": {"protocols/csi/...", "e2e/..."},
 }
 
 // planned lists entries whose package is still to come.
 var planned = map[string]bool{
 	"protocols/internal/...": true,
+	"protocols/csi/...":      true,
+	"internal/mountkeeper":   true,
+	"internal/kube":          true,
+	"internal/slurm":         true,
 }
