@@ -71,6 +71,8 @@ func Handler(n Node) http.Handler {
 	post(mux, "/v1/held/revoke", func(ctx context.Context, l *Loss) (any, error) { return n.AcceptLoss(ctx, *l) })
 	backupRoutes(mux, n)
 	accessRoutes(mux, n)
+	removalRoutes(mux, n)
+	claimRoutes(mux, n)
 	accountRoutes(mux, n)
 	auditRoutes(mux, n)
 	namespaceRoutes(mux, n)

@@ -167,6 +167,11 @@ func (c *Client) PutDirectory(ctx context.Context, portal, path string) error {
 	return c.do(ctx, http.MethodPut, at("/portals/%s/directory", portal).with("path", path), nil)
 }
 
+// RemoveTree removes a file, or a directory and everything below it, as root. A missing path is no error.
+func (c *Client) RemoveTree(ctx context.Context, portal, path string) error {
+	return c.delete(ctx, at("/portals/%s/tree", portal).with("path", path))
+}
+
 // PutAccess sets the owner and the mode of a file or directory.
 func (c *Client) PutAccess(ctx context.Context, portal, path string, a Access) error {
 	return c.do(ctx, http.MethodPut, at("/portals/%s/access", portal).with("path", path), a)

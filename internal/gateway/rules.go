@@ -118,6 +118,7 @@ func Rules() []Rule {
 		{Route: "GET /v1/file", Action: "file.read", Role: adminRole, PerNamespace: true, At: AnyNode, Streams: true, Parse: portalParameter},
 		{Route: "PUT /v1/file", Action: "file.write", Role: adminRole, PerNamespace: true, At: AnyNode, Audit: file, Parse: portalParameter},
 		{Route: "PUT /v1/dir", Action: "file.mkdir", Role: adminRole, PerNamespace: true, At: AnyNode, Audit: file, Parse: portalParameter},
+		{Route: "POST /v1/tree/remove", Action: "file.remove", Role: adminRole, PerNamespace: true, At: AnyNode, Audit: change, Parse: inPortal(func(r *admin.TreeRemoval) string { return r.Portal })},
 		{Route: "POST /v1/access", Action: "file.access", Role: adminRole, PerNamespace: true, At: AnyNode, Audit: change, Parse: inPortal(func(a *admin.Access) string { return a.Portal })},
 
 		{Route: "GET /v1/warm", Action: "warm.list", Role: viewer, PerNamespace: true, At: AnyNode, Filter: only(func(c *call, j admin.WarmJob) string { return c.g.namespaceOf(j.Portal) })},

@@ -41,6 +41,9 @@ func portalRoutes() []Route {
 		route("PUT "+portal+"/directory", "PutDirectory", "PUT /v1/dir", "Create a directory and its parents, as root.", func(r *request, _ none) (none, error) {
 			return none{}, r.node.MakeDir(r.ctx, r.portal(), r.path())
 		}).with(pathParameter),
+		route("DELETE "+portal+"/tree", "RemoveTree", "POST /v1/tree/remove", "Remove a file, or a directory and everything below it, as root.", func(r *request, _ none) (none, error) {
+			return none{}, r.node.RemoveTree(r.ctx, admin.TreeRemoval{Portal: r.portal(), Path: r.path()})
+		}).with(Parameter{Name: "path", Type: "string", Help: "A path in the portal, other than its root."}),
 		route("PUT "+portal+"/access", "PutAccess", "POST /v1/access", "Set the owner and the mode of a file or directory.", putAccess).with(pathParameter),
 		job("POST "+portal+"/restores", "Restore", "POST /v1/restore", "Copy a file or tree out of a snapshot.", restore),
 	}

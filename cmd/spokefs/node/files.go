@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
@@ -12,13 +13,43 @@ import (
 	"github.com/spokefs/spokefs/fabric/fsutil"
 )
 
+// newPortalTime bounds the wait for a portal that this node does not serve yet.
+const newPortalTime = 5 * time.Second
+
+// fetchIfUnknown asks the hub for its portals if this node lacks one, which may just have been created.
+func (p *Process) fetchIfUnknown(ctx context.Context, portal string) {
+	if p.spoke.Site.NamespaceOf(portal) == "" {
+		ctx, cancel := context.WithTimeout(ctx, newPortalTime)
+		defer cancel()
+		p.refresh(ctx) // if that fails, the caller reports the missing portal
+	}
+}
+
 // Mount implements admin.Node.
-func (p *Process) Mount(_ context.Context, m admin.Mount) error {
+func (p *Process) Mount(ctx context.Context, m admin.Mount) error {
+	p.fetchIfUnknown(ctx, m.Portal)
+	if err := ctx.Err(); err != nil { // nobody would know of the mount
+		return err
+	}
 	return p.frontEnds.mount(config.FUSEMount{Portal: m.Portal, Dir: m.Dir, NoOpen: m.NoOpen, Passthrough: config.Size{Bytes: m.Passthrough}})
 }
 
 // Unmount implements admin.Node.
 func (p *Process) Unmount(_ context.Context, dir string) error { return p.frontEnds.unmount(dir) }
+
+// SetClaim implements admin.Claimer. A claim is a lock on one byte of the portal's root, which no front end locks.
+func (p *Process) SetClaim(ctx context.Context, c admin.Claim) error {
+	p.fetchIfUnknown(ctx, c.Portal)
+	fs, err := p.rootOf(c.Portal)
+	if err != nil {
+		return err
+	}
+	l := fabric.Lock{Kind: fabric.LockPosix, Exclusive: true, Start: c.Key, End: c.Key, Owner: c.Key}
+	if c.Release {
+		return fs.Unlock(ctx, fs.Root(), l)
+	}
+	return fs.TryLock(ctx, fs.Root(), l)
+}
 
 // rootOf returns root's view of a portal.
 func (p *Process) rootOf(portal string) (fabric.FS, error) {
@@ -99,6 +130,18 @@ func (p *Process) MakeDir(ctx context.Context, portal, path string) error {
 		return err
 	}
 	return fsutil.MkdirAll(ctx, fs, path)
+}
+
+// RemoveTree implements admin.TreeRemover.
+func (p *Process) RemoveTree(ctx context.Context, r admin.TreeRemoval) error {
+	fs, err := p.rootOf(r.Portal)
+	if err != nil {
+		return err
+	}
+	if r.KeepDir {
+		return fsutil.RemoveContents(ctx, fs, r.Path)
+	}
+	return fsutil.RemoveAll(ctx, fs, r.Path)
 }
 
 // History implements admin.Node.
