@@ -30,6 +30,7 @@ type cli struct {
 	Spoke     spokeCmd     `cmd:"" help:"Run, join and manage spokes."`
 	Mount     mountCmd     `cmd:"" help:"Mount a portal on this machine through its spoke."`
 	Umount    umountCmd    `cmd:"" aliases:"unmount" help:"Unmount a portal."`
+	CSI       csiCmd       `cmd:"" name:"csi" help:"Run the CSI driver for Kubernetes."`
 	Status    statusCmd    `cmd:"" help:"Show the state of a node or of the whole fabric, and what to do about each problem."`
 	Top       topCmd       `cmd:"" help:"Show a live view of throughput, cache hits, WAN traffic, jobs and hot paths."`
 	Login     loginCmd     `cmd:"" help:"Log in to a hub's admin API, so that commands work from this machine."`

@@ -178,7 +178,6 @@ var importers = map[string][]string{
 // planned lists entries whose package is still to come.
 var planned = map[string]bool{
 	"protocols/internal/...": true,
-	"protocols/csi/...":      true,
 	"internal/mountkeeper":   true,
 	"internal/kube":          true,
 	"internal/slurm":         true,

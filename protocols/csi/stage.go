@@ -1,0 +1,117 @@
+package csi
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+
+	"golang.org/x/sys/unix"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/internal/mounts"
+)
+
+// stage makes sure that the staging path has a working mount of the volume's portal, and opens the volume's directory
+// in it. It replaces a dead mount.
+func (n *node) stage(ctx context.Context, w wantedMount) (*mounts.Bind, *os.File, error) {
+	m, err := mountOn(w.staging)
+	if err != nil {
+		return nil, nil, err
+	}
+	if m != nil {
+		if portalOf(m) != w.portal {
+			return nil, nil, status.Errorf(codes.AlreadyExists, "%s has a mount of portal %s, not of %s", w.staging, portalOf(m), w.portal)
+		}
+		dir, err := n.open(ctx, m, w)
+		if !isDead(err) {
+			return m, dir, err
+		}
+		n.log.Warn("replacing a dead mount", "dir", w.staging, "portal", w.portal, "err", err)
+		if err := detachAll(ctx, w.staging); err != nil {
+			return nil, nil, err
+		}
+	}
+	m, dir, err := n.mount(ctx, w)
+	if err != nil { // Kubernetes does not unstage what has failed to stage
+		cleanup, cancel := context.WithTimeout(context.WithoutCancel(ctx), claimTime)
+		defer cancel()
+		if failed := n.unstage(cleanup, w.staging); failed != nil {
+			n.log.Warn("cannot remove an unusable mount", "dir", w.staging, "err", failed)
+		}
+		return nil, nil, err
+	}
+	if w.warm {
+		if err := n.warm(ctx, w); err != nil { // the volume works without it
+			n.log.Warn("cannot start to warm a volume", "portal", w.portal, "err", err)
+		}
+	}
+	return m, dir, nil
+}
+
+// mount asks the spoke for a mount. A spoke fetches a portal that it does not know yet.
+func (n *node) mount(ctx context.Context, w wantedMount) (*mounts.Bind, *os.File, error) {
+	// A stopped spoke would find the request to mount when it resumes, so it gets a harmless one first.
+	if _, err := n.spoke.WarmJobs(ctx); err != nil {
+		return nil, nil, status.Errorf(codes.Unavailable, "the spoke of this node does not answer: %v", err)
+	}
+	var err error
+	if w.singleNode {
+		err = n.claims.take(ctx, newClaimRecord(w.portal, w.volumeID, w.staging))
+	}
+	if err == nil {
+		err = n.spoke.Mount(ctx, admin.Mount{Portal: w.portal, Dir: w.staging, NoOpen: w.noOpen, Passthrough: w.passthrough.Bytes})
+	}
+	if err != nil && ignoreMissing(err) == nil {
+		return nil, nil, fmt.Errorf("%w (do the portal and its directory exist, and is this spoke granted their namespace?)", err)
+	} else if err != nil {
+		return nil, nil, err
+	}
+	m, err := mountOn(w.staging)
+	if err != nil {
+		return nil, nil, err
+	}
+	if m == nil || portalOf(m) != w.portal {
+		return nil, nil, status.Errorf(codes.FailedPrecondition,
+			"the spoke has mounted %s, but the driver does not see it: both need that directory with Bidirectional mount propagation", w.staging)
+	}
+	dir, err := n.open(ctx, m, w)
+	return m, dir, err
+}
+
+// open opens the volume's directory in its staging mount.
+func (n *node) open(ctx context.Context, m *mounts.Bind, w wantedMount) (*os.File, error) {
+	dir, err := ask(ctx, n, m, "open", func() (*os.File, error) { return openBeneath(m, w.path) })
+	switch {
+	case err == nil:
+		return dir, nil
+	case len(w.path) > 0 && errors.Is(err, fs.ErrNotExist):
+		return nil, status.Errorf(codes.NotFound, `volume attribute "path": portal %s has no directory %q`, w.portal, w.subdir())
+	case len(w.path) > 0 && (errors.Is(err, unix.ENOTDIR) || errors.Is(err, unix.ELOOP)):
+		return nil, invalid(`volume attribute "path": %q in portal %s is not a directory; symbolic links are not followed`, w.subdir(), w.portal)
+	}
+	return nil, fmt.Errorf("open %s: %w", w.staging, err)
+}
+
+// warm starts to fetch the volume into the spoke's cache, unless that is under way.
+func (n *node) warm(ctx context.Context, w wantedMount) error {
+	tree := admin.Subtree{Portal: w.portal, Path: w.subdir()}
+	jobs, err := n.spoke.WarmJobs(ctx)
+	if err != nil || slices.ContainsFunc(jobs, func(j admin.WarmJob) bool { return j.Subtree == tree && j.Active() }) {
+		return err
+	}
+	_, err = n.spoke.Warm(ctx, admin.WarmRequest{Subtree: tree})
+	return err
+}
+
+func (n *node) unstage(ctx context.Context, staging string) error {
+	if err := detachAll(ctx, staging); err != nil {
+		return err
+	}
+	n.claims.settle(ctx, staging)
+	return nil
+}
