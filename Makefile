@@ -48,7 +48,7 @@ test: build ## install what the tests need, run all but the end-to-end suites
 e2e: build ## run the end-to-end suites: real processes, mounts and clients
 	tools=$$(e2e/tools.sh) && eval "$$tools" && $(GO) test -count=1 -p 1 -timeout 1h $$($(GO) list ./... | grep -E '$(SLOW)')
 
-FAULTS = Chaos|FiveVoters|RandomKills|Storm|HubLeaderIsKilled|HeldFiles|StaleOK|FailAfter|FUSELocks|NFSRequestsAgain|$(CLIENTS)
+FAULTS = KeptMount|Chaos|FiveVoters|RandomKills|Storm|HubLeaderIsKilled|HeldFiles|StaleOK|FailAfter|FUSELocks|NFSRequestsAgain|$(CLIENTS)
 # The front ends with real clients and outside suites.
 CLIENTS = FrontEndsAreLinearizable|FUSEPosix|FUSEMode|ReadOnlyMount|FUSECalls|FUSESharedMap|FUSEOnAnOlderKernel|NFSKernelClient|KernelNFSReadsADataSet|S3$$|Versitygw
 

@@ -201,6 +201,9 @@ const (
 	// OpenLazy opens a regular file for root to read, without waiting for the hub. Errors come with the first read, and
 	// the file need not stay usable after it is unlinked.
 	OpenLazy
+	// OpenResumed continues a file that the node's previous process had open. The mode bits are not checked again, and
+	// Sync reports the writes that were parked when this process started.
+	OpenResumed
 )
 
 // Part is a range that Clone takes from a file, which may be the target itself: Len bytes from Off, or up to the end if

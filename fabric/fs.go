@@ -4,6 +4,7 @@ import (
 	"context"
 	"iter"
 	"net/netip"
+	"slices"
 	"time"
 )
 
@@ -53,6 +54,11 @@ type Policy struct {
 	OrphanHold time.Duration
 	// Prefetch is the prefetch mode: "off", "frugal", "balanced" or "eager". Empty leaves it to the node.
 	Prefetch string
+}
+
+// Allows reports whether a protocol may serve the portal.
+func (p Policy) Allows(protocol string) bool {
+	return len(p.Protocols) == 0 || slices.Contains(p.Protocols, protocol)
 }
 
 // Portal is one exported subtree under one policy. It is safe for concurrent use.

@@ -12,13 +12,14 @@ import (
 )
 
 type spokeCmd struct {
-	Start    spokeRun      `cmd:"" name:"run" help:"Run a spoke node from a config file."`
-	Join     spokeJoin     `cmd:"" help:"Set up and start a spoke node, with a token from the hub."`
-	Token    spokeToken    `cmd:"" help:"Register a spoke and print a join token for it (hub only)."`
-	List     spokeList     `cmd:"" help:"List the spokes and their grants (hub only)."`
-	Grant    spokeGrant    `cmd:"" help:"Set what a spoke may do in a namespace (hub only)."`
-	Withdraw spokeWithdraw `cmd:"" help:"Remove a spoke's access to a namespace (hub only)."`
-	Revoke   spokeRevoke   `cmd:"" help:"Revoke a spoke: end its sessions and stop renewing its certificates (hub only)."`
+	Start      spokeRun        `cmd:"" name:"run" help:"Run a spoke node from a config file."`
+	Join       spokeJoin       `cmd:"" help:"Set up and start a spoke node, with a token from the hub."`
+	KeepMounts spokeKeepMounts `cmd:"" help:"Keep a spoke node's FUSE mounts alive while it restarts."`
+	Token      spokeToken      `cmd:"" help:"Register a spoke and print a join token for it (hub only)."`
+	List       spokeList       `cmd:"" help:"List the spokes and their grants (hub only)."`
+	Grant      spokeGrant      `cmd:"" help:"Set what a spoke may do in a namespace (hub only)."`
+	Withdraw   spokeWithdraw   `cmd:"" help:"Remove a spoke's access to a namespace (hub only)."`
+	Revoke     spokeRevoke     `cmd:"" help:"Revoke a spoke: end its sessions and stop renewing its certificates (hub only)."`
 }
 
 type spokeRun struct {

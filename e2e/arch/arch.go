@@ -104,10 +104,10 @@ var table = map[string]rule{
 		"internal/gateway", "prefetch", "storage/backup"}},
 
 	// Front ends
-	"protocols/nfs":                  {imports: []string{"fabric", "protocols/internal/..."}},
-	"protocols/fuse":                 {imports: []string{"fabric", "protocols/internal/...", "protocols/fuse/internal/copies"}},
-	"protocols/fuse/internal/copies": {},
-	"protocols/s3":                   {imports: []string{"fabric", "protocols/internal/..."}},
+	"protocols/nfs":               {imports: []string{"fabric", "protocols/internal/..."}},
+	"protocols/fuse":              {imports: []string{"fabric", "protocols/internal/...", "protocols/fuse/internal/..."}},
+	"protocols/fuse/internal/...": {},
+	"protocols/s3":                {imports: []string{"fabric", "protocols/internal/..."}},
 
 	// Monitoring and WAN limits
 	"internal/observe":  {imports: []string{"fabric"}},
@@ -178,7 +178,6 @@ var importers = map[string][]string{
 // planned lists entries whose package is still to come.
 var planned = map[string]bool{
 	"protocols/internal/...": true,
-	"internal/mountkeeper":   true,
 	"internal/kube":          true,
 	"internal/slurm":         true,
 }

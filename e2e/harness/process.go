@@ -198,9 +198,12 @@ func (p *Process) Explain(err error) error {
 }
 
 // Logged says whether the program's log has a text.
-func (p *Process) Logged(text string) bool {
+func (p *Process) Logged(text string) bool { return p.TimesLogged(text) > 0 }
+
+// TimesLogged counts a text in the program's log, over all its starts.
+func (p *Process) TimesLogged(text string) int {
 	log, _ := os.ReadFile(p.log)
-	return strings.Contains(string(log), text)
+	return strings.Count(string(log), text)
 }
 
 // Require is the setting that makes a missing tool a failure; CI sets it.

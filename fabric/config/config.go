@@ -197,6 +197,9 @@ type Spoke struct {
 	// PrefetchMode is "off", "frugal", "balanced" (the default) or "eager". It applies to portals that set no
 	// mode, except that "off" applies to all.
 	PrefetchMode string `toml:"prefetch_mode"`
+	// MountKeeper is the socket of a `spokefs spoke keep-mounts` process, with which mounts survive a restart or crash
+	// of this node. It needs root. Not in a hub's file. Default: mounts end with the process.
+	MountKeeper string `toml:"mount_keeper" type:"path"`
 	// Link tunes the connections to the hub, for links of many Gbit/s.
 	Link SpokeLink `toml:"link"`
 	// NFS configures the NFS server.

@@ -98,6 +98,9 @@ func (c *Config) validateMonitoring() error {
 		if c.Hub != nil && c.Spoke.Limits != (Limits{}) {
 			errs = append(errs, errors.New("spoke.limits is not allowed in a hub's file: set it in the file of each spoke"))
 		}
+		if c.Hub != nil && c.Spoke.MountKeeper != "" {
+			errs = append(errs, errors.New("spoke.mount_keeper is not allowed in a hub's file: run a spoke of its own for such mounts"))
+		}
 	}
 	if c.Log.Level != "" && c.Log.LowestLevel() == nil {
 		errs = append(errs, fmt.Errorf("log.level must be debug, info, warn or error, got %q", c.Log.Level))

@@ -65,6 +65,7 @@ func (c *Config) resolvePaths(dir string) error {
 	}
 	if s := c.Spoke; s != nil {
 		resolve("spoke.data", &s.Data, "LOCK")
+		resolve("spoke.mount_keeper", &s.MountKeeper, "")
 		for i := range s.CacheDirs {
 			resolve("spoke.cache_dirs", &s.CacheDirs[i], "LOCK")
 		}

@@ -41,6 +41,9 @@ func (c *Spoke) Mode() prefetch.Mode {
 	return mode
 }
 
+// maxSocketPath is the kernel's limit for the path of a Unix socket.
+const maxSocketPath = 107
+
 func (c *Spoke) validate() error {
 	errs := []error{
 		require("spoke.data", c.Data),
@@ -51,6 +54,9 @@ func (c *Spoke) validate() error {
 		atLeast("spoke.journal", c.Journal, 16<<20),
 		c.DiskCache().validate("spoke"),
 		c.Link.validate(),
+	}
+	if len(c.MountKeeper) > maxSocketPath {
+		errs = append(errs, fmt.Errorf("spoke.mount_keeper must have at most %d bytes, got %d", maxSocketPath, len(c.MountKeeper)))
 	}
 	for _, addr := range c.Hubs() {
 		errs = append(errs, checkAddress("spoke.hub", addr, true))

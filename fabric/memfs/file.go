@@ -140,7 +140,7 @@ func (v *view) mayOpen(n *node, m fabric.OpenMode) error {
 		return fabric.IsDir
 	case n.Type != fabric.TypeFile:
 		return fabric.Invalid
-	case m&fabric.OpenOwner != 0 && v.who.Owns(&n.Attr):
+	case m&fabric.OpenResumed != 0, m&fabric.OpenOwner != 0 && v.who.Owns(&n.Attr):
 		return nil
 	}
 	var want fabric.Perm

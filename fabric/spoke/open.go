@@ -59,7 +59,9 @@ func (v *view) Open(ctx context.Context, ino fabric.Ino, m fabric.OpenMode) (fab
 	}
 	s.mu.Lock()
 	n := s.meta.inode(ino)
-	h.parks = n.parks
+	if m&fabric.OpenResumed == 0 {
+		h.parks = n.parks
+	}
 	s.describeLocked(n, &h.access)
 	s.mu.Unlock()
 	if m&fabric.OpenWrite == 0 {
@@ -100,7 +102,7 @@ func (v *view) mayOpen(a *fabric.Attr, m fabric.OpenMode) error {
 	default:
 		return fabric.Invalid
 	}
-	if m&fabric.OpenOwner != 0 && v.who.Owns(a) {
+	if m&fabric.OpenResumed != 0 || m&fabric.OpenOwner != 0 && v.who.Owns(a) {
 		return nil
 	}
 	var want fabric.Perm

@@ -29,6 +29,7 @@ type owner struct {
 	PID     int          `json:"pid"`
 	Started uint64       `json:"started"` // in clock ticks since boot, because PIDs are reused
 	Mounts  []fuse.Place `json:"mounts"`
+	Kept    []fuse.Place `json:"kept,omitempty"` // mounts that a keeper holds for the next process
 }
 
 // lockFile is the file that is locked.
@@ -58,7 +59,7 @@ func claim(path string, log *slog.Logger) (host.DataDir, error) {
 		log.Warn("cannot remove a dead mount", "err", err)
 	}
 	id, err := lockID(path)
-	if err = cmp.Or(err, RecordMounts(dir, nil)); err != nil {
+	if err = cmp.Or(err, RecordMounts(dir, nil, nil)); err != nil {
 		return host.DataDir{}, errors.Join(err, lock.Close())
 	}
 	return host.DataDir{Dir: dir, LockID: id, Unlock: lock.Close}, nil
@@ -73,13 +74,24 @@ func takeOver(dir disk.Dir, log *slog.Logger) (io.Closer, error) {
 	if err := abortMounts(o, log); err != nil {
 		return nil, fmt.Errorf("process %d was killed, but waits for its own mount: %w", o.PID, err)
 	}
-	for end := time.Now().Add(takeOverTimeout); ; time.Sleep(10 * time.Millisecond) {
-		lock, err := dir.Lock(lockFile)
-		if !errors.Is(err, disk.ErrLocked) {
-			return lock, err
+	lock, err := awaitLock(dir)
+	if errors.Is(err, disk.ErrLocked) && len(o.Kept) > 0 { // only now, because they are meant to outlive the process
+		if err := abortMounts(owner{PID: o.PID, Mounts: o.Kept}, log); err != nil {
+			return nil, fmt.Errorf("process %d was killed, but waits for its own mount: %w", o.PID, err)
 		}
-		if time.Now().After(end) {
-			return nil, fmt.Errorf("process %d was killed, but has not exited and still locks %s", o.PID, dir.Path())
+		lock, err = awaitLock(dir)
+	}
+	if errors.Is(err, disk.ErrLocked) {
+		return nil, fmt.Errorf("process %d was killed, but has not exited and still locks %s", o.PID, dir.Path())
+	}
+	return lock, err
+}
+
+// awaitLock tries to lock a directory for takeOverTimeout.
+func awaitLock(dir disk.Dir) (io.Closer, error) {
+	for end := time.Now().Add(takeOverTimeout); ; time.Sleep(10 * time.Millisecond) {
+		if lock, err := dir.Lock(lockFile); !errors.Is(err, disk.ErrLocked) || time.Now().After(end) {
+			return lock, err
 		}
 	}
 }
@@ -118,12 +130,12 @@ func readOwner(dir disk.Dir) owner {
 
 // RecordMounts writes this process and its mounts into a directory's lock file. It does not sync, since no mount
 // survives a reboot.
-func RecordMounts(dir disk.Dir, mounts []fuse.Place) error {
+func RecordMounts(dir disk.Dir, mounts, kept []fuse.Place) error {
 	self, err := readThread("/proc/self/stat")
 	if err != nil {
 		return err
 	}
-	p, err := json.Marshal(owner{PID: os.Getpid(), Started: self.started, Mounts: mounts})
+	p, err := json.Marshal(owner{PID: os.Getpid(), Started: self.started, Mounts: mounts, Kept: kept})
 	if err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/protocols/fuse/internal/copies"
+	"github.com/spokefs/spokefs/protocols/fuse/internal/opentable"
 )
 
 // openFile is a file that the kernel has open.
@@ -18,6 +19,9 @@ type openFile struct {
 	write  bool
 	direct bool // it bypasses the page cache
 	locks  fileLocks
+
+	record     *opentable.Entry // nil unless the mount is kept
+	freshPages bool             // the kernel dropped the node's pages when it was opened
 
 	node    *openNode    // nil unless the mount has Config.Passthrough
 	filling *copies.Copy // gets what is read; may be nil
@@ -30,7 +34,7 @@ func (f *files) file(fh uint64) *openFile {
 }
 
 // openInode opens an inode with the flags of open(2) in addition to m, and fills the reply.
-func (f *files) openInode(ctx context.Context, fs fabric.FS, a *fabric.Attr, flags uint32, m fabric.OpenMode, out *fuse.OpenOut) error {
+func (f *files) openInode(ctx context.Context, fs fabric.FS, who *fuse.Caller, a *fabric.Attr, flags uint32, m fabric.OpenMode, out *fuse.OpenOut) error {
 	switch flags & syscall.O_ACCMODE {
 	case syscall.O_RDONLY:
 		m |= fabric.OpenRead
@@ -57,9 +61,15 @@ func (f *files) openInode(ctx context.Context, fs fabric.FS, a *fabric.Attr, fla
 		}
 	}
 	f.mu.Lock()
-	defer f.mu.Unlock()
 	f.next++
 	out.Fh = f.next
+	f.mu.Unlock()
+	if err := f.recordOpen(o, who, m, out); err != nil {
+		file.Close(ctx)
+		return err
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	f.open[out.Fh] = o
 	return nil
 }
@@ -90,7 +100,7 @@ func (f *files) create(ctx context.Context, in *fuse.CreateIn, name string, out 
 		}
 	}
 	if err == nil {
-		err = f.openInode(ctx, fs, &a, in.Flags, m, &out.OpenOut)
+		err = f.openInode(ctx, fs, &in.Caller, &a, in.Flags, m, &out.OpenOut)
 	}
 	if err != nil {
 		return err
@@ -125,7 +135,7 @@ func (f *files) Open(cancel <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut)
 		}
 	}
 	if err == nil {
-		err = f.openInode(ctx, fs, &a, in.Flags, 0, out)
+		err = f.openInode(ctx, fs, &in.Caller, &a, in.Flags, 0, out)
 	}
 	f.retries.end(in.Pid)
 	return f.status(f.retries.expect(in.Pid, err))
@@ -207,6 +217,7 @@ func (f *files) Release(cancel <-chan struct{}, in *fuse.ReleaseIn) {
 		f.releasePassthrough(o)
 	}
 	if o != nil {
+		f.recordRelease(o)
 		o.file.Close(ctx)
 	}
 	f.discardTmpfile(ctx, in)

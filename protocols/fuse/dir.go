@@ -86,6 +86,10 @@ func (f *files) readDir(cancel <-chan struct{}, in *fuse.ReadIn, add addEntry) f
 	defer ctx.end()
 	f.mu.Lock()
 	d := f.dirs[in.Fh]
+	if d == nil && f.handover != nil { // an earlier process has opened it, and checked the mode bits
+		d = &openDir{opener: f.asRoot()}
+		f.dirs[in.Fh] = d
+	}
 	f.mu.Unlock()
 	if d == nil {
 		return fuse.EBADF

@@ -12,6 +12,11 @@
 // A mount of a read-only portal can also leave opens to the kernel (noopen.go), or let it read copies of large files
 // directly (passthrough.go).
 //
+// # Restarts
+//
+// A kept mount outlives its process (kept.go). The next process reopens the open files from a table in shared memory
+// (reopen.go), once the last one has finished its requests (handover.go).
+//
 // # Requests and signals
 //
 // go-fuse runs a goroutine per request. Notifications to the kernel are sent with no lock held, and never from a

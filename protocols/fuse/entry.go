@@ -47,7 +47,7 @@ func (f *files) found(parent uint64, name string, a fabric.Attr, asked uint64, o
 	if dir {
 		a.Fresh = min(a.Fresh, dirNameTime)
 	}
-	out.SetEntryTimeout(a.Fresh)
+	out.SetEntryTimeout(f.fresh(&a))
 	f.names[out.NodeId] = keptName{parent, strings.Clone(name), dir, asked}
 }
 
@@ -65,7 +65,7 @@ func (f *files) dropNames(ctx context.Context, nodes []uint64, drops uint64) {
 		case kept.dir:
 			waitForExpiry()
 		default:
-			f.server.EntryNotify(kept.parent, kept.name)
+			f.dropName(kept.parent, kept.name)
 		}
 		f.mu.Lock()
 		if f.names[node].asked < drops { // otherwise it was looked up again meanwhile

@@ -24,6 +24,7 @@ type files struct {
 	noOpen             bool
 	reading            readingFiles // only with noOpen
 	passthrough        *passthrough // nil if it is off
+	handover           *handover    // nil unless the mount is kept
 	directMaps         bool         // the kernel allows shared maps of files that bypass its page cache
 	server             *fuse.Server
 	from               fabric.Watcher
@@ -44,6 +45,7 @@ type files struct {
 	unnamed    map[uint64]tmpfile     // by node
 	pageWrites map[uint64]int         // by node; see countPageWrite
 	lastAttrs  map[uint64]fuse.Attr   // of known nodes that can be in use without keeping their inode alive
+	ownPages   map[uint64]bool        // known nodes whose pages were read from this process; nil unless the mount was taken over
 	groups     map[fuse.Caller]groups
 	lastEIOLog time.Time // when an EIO was last logged
 }
@@ -109,7 +111,7 @@ func (f *files) attr(a *fabric.Attr, out *fuse.Attr) {
 func (f *files) entry(a *fabric.Attr, out *fuse.EntryOut) {
 	out.NodeId, out.Generation = f.node(a.Ino), 1
 	f.attr(a, &out.Attr)
-	out.SetAttrTimeout(a.Fresh)
+	out.SetAttrTimeout(f.fresh(a))
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.known[out.NodeId]++
@@ -135,6 +137,7 @@ func (f *files) Forget(node, n uint64) {
 		delete(f.known, node)
 		delete(f.names, node)
 		delete(f.lastAttrs, node)
+		delete(f.ownPages, node)
 	} else {
 		f.known[node] -= n
 	}
@@ -146,6 +149,7 @@ func (f *files) Invalidate(ctx context.Context, keys []fabric.Key) error {
 	drops, done := f.drops.Add(1), make(chan struct{})
 	go func() {
 		defer close(done)
+		defer f.awaitExpiryIfMuted()
 		for _, k := range keys {
 			f.drop(k)
 		}
@@ -170,12 +174,12 @@ func (f *files) Invalidate(ctx context.Context, keys []fabric.Key) error {
 func (f *files) drop(k fabric.Key) {
 	switch k.Kind {
 	case fabric.KeyAttr:
-		f.server.InodeNotify(f.node(k.Ino), -1, 0)
+		f.dropInode(f.node(k.Ino), -1, 0)
 	case fabric.KeyPages:
 		f.dropPages(f.node(k.Ino), k.Off, k.Len)
 	case fabric.KeyEntry:
 		if f.readOnly { // other mounts cache no names
-			f.server.EntryNotify(f.node(k.Ino), k.Name)
+			f.dropName(f.node(k.Ino), k.Name)
 		}
 	}
 }
@@ -193,10 +197,16 @@ func (f *files) InvalidateAll(ctx context.Context) error {
 	for n := range f.known {
 		nodes = append(nodes, n)
 	}
+	for _, o := range f.open {
+		if n := f.node(o.file.Ino()); f.known[n] == 0 { // it was looked up by an earlier process
+			nodes = append(nodes, n)
+		}
+	}
 	f.mu.Unlock()
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
+		defer f.awaitExpiryIfMuted()
 		defer f.dropNames(ctx, nodes, drops) // last, because a lookup that waits for the hub can block it
 		var wg sync.WaitGroup
 		defer wg.Wait()

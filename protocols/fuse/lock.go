@@ -67,7 +67,7 @@ func (f *files) SetLk(cancel <-chan struct{}, in *fuse.LkIn) fuse.Status {
 	if fabric.CodeOf(err) == fabric.Locked && f.awaitReleases(ctx, closed) {
 		err = f.locker().TryLock(ctx, f.ino(in.NodeId), f.lock(in))
 	}
-	return f.lockStatus(err)
+	return f.lockStatus(f.recordLock(in.Fh, err))
 }
 
 // SetLkw implements fuse.RawFileSystem: it waits until the kernel interrupts it.
@@ -77,8 +77,11 @@ func (f *files) SetLkw(cancel <-chan struct{}, in *fuse.LkIn) fuse.Status {
 	}
 	f.noteLock(in)
 	ctx := &request{interrupt: cancel} // no grace: a signal is how this wait is meant to be ended
+	if f.handover != nil {
+		ctx.abandoned = f.handover.draining
+	}
 	defer ctx.end()
-	return f.lockStatus(f.locker().Lock(ctx, f.ino(in.NodeId), f.lock(in)))
+	return f.lockStatus(f.recordLock(in.Fh, f.locker().Lock(ctx, f.ino(in.NodeId), f.lock(in))))
 }
 
 // unlock frees all of an owner's locks of one kind on a file.

@@ -41,6 +41,9 @@ type Config struct {
 	// portal, and excludes NoOpen. On a kernel without passthrough it has no effect.
 	Passthrough int64
 	CopiesDir   string
+	// Kept makes a mount that can outlive this process: see Mount.Kept. It needs root, and excludes NoOpen and
+	// Passthrough.
+	Kept bool
 	// Debug prints every request to standard error.
 	Debug bool
 }
@@ -67,6 +70,10 @@ func (c Config) check(portal fabric.Portal) error {
 		problem = errors.New("a mount cannot have both no-open and passthrough: mount the portal twice")
 	case (c.NoOpen || c.Passthrough > 0) && !portal.Policy().ReadOnly:
 		problem = errors.New("no-open and passthrough need a portal that was created with --read-only")
+	case c.Kept && (c.NoOpen || c.Passthrough > 0):
+		problem = errors.New("a mount with no-open or passthrough cannot be kept over a restart")
+	case c.Kept && os.Geteuid() != 0:
+		problem = errors.New("only root can keep a mount over a restart")
 	case c.Passthrough < 0 || c.Passthrough > 0 && c.Passthrough < copies.MinSize:
 		problem = fmt.Errorf("passthrough needs at least %d MiB", copies.MinSize>>20)
 	default:
@@ -101,6 +108,7 @@ type Mount struct {
 	files  *files
 	stop   func() // ends the watch, and removes the copies for passthrough
 	once   sync.Once
+	kept   *keptState // nil unless the mount can outlive this process
 }
 
 // New mounts a portal on dir, which must be a directory, and serves it until Unmount. Dead mounts
@@ -113,58 +121,92 @@ func New(cfg Config, portal fabric.Portal, dir string, log *slog.Logger) (*Mount
 		return nil, err
 	}
 	cfg = cfg.WithDefaults()
-	dir, err := filepath.Abs(dir)
+	dir, real, err := mountPoint(dir)
 	if err != nil {
-		return nil, fmt.Errorf("fuse: %w", err)
+		return nil, err
 	}
-	st, err := os.Stat(dir)
-	for errors.Is(err, syscall.ENOTCONN) { // there may be several on top of each other
-		if err := detach(dir); err != nil {
-			return nil, err
-		}
-		st, err = os.Stat(dir)
+	m := &Mount{dir: dir, files: newFiles(cfg, portal, log)}
+	if cfg.Kept {
+		err = m.mountKept(cfg)
+	} else {
+		err = m.mountPlain(cfg)
 	}
-	if err != nil || !st.IsDir() {
-		return nil, fmt.Errorf("fuse: %s is not a directory: %w", dir, errors.Join(err, syscall.ENOTDIR))
-	}
-	real, err := filepath.EvalSymlinks(dir) // before the mount exists, so that it is not asked
-	if err != nil {
-		return nil, fmt.Errorf("fuse: %w", err)
-	}
-	fs := newFiles(cfg, portal, log)
-	root := os.Geteuid() == 0
-	// The kernel has to check mode bits too: it never asks us before it opens a FIFO, connects to a socket, runs
-	// a program or follows a name that it has cached.
-	options := []string{"default_permissions"}
-	if cfg.NoOpen {
-		options = append(options, "ro") // nothing else could refuse an open for writing
-	}
-	server, err := fuse.NewServer(measure(fs, cfg.Meter), dir, &fuse.MountOptions{
-		AllowOther: root, DirectMountStrict: root, DirectMount: root, Options: options,
-		FsName: "spokefs:" + portal.Name(), Name: "spokefs",
-		MaxWrite: 1 << 20, MaxReadAhead: 1 << 20, MaxBackground: cfg.MaxBackground,
-		DisableSplice: true, Debug: cfg.Debug, Logger: slog.NewLogLogger(slog.DiscardHandler, slog.LevelDebug),
-		ExtraCapabilities: fuse.CAP_DIRECT_IO_ALLOW_MMAP, EnableLocks: !fs.readOnly,
-	})
 	if err != nil {
 		return nil, fmt.Errorf("fuse: mount on %s: %w", dir, err)
 	}
-	m := &Mount{dir: dir, server: server, files: fs}
-	fs.server, fs.directMaps = server, server.KernelSettings().Flags64()&fuse.CAP_DIRECT_IO_ALLOW_MMAP != 0
-	fs.startPassthrough(cfg)
-	from, unwatch := portal.Watch(fs)
-	fs.from, m.stop = from, func() {
-		unwatch()
-		fs.stopPassthrough()
-	}
-	go server.Serve()
-	if err := server.WaitMount(); err != nil {
+	m.files.startPassthrough(cfg)
+	m.watch()
+	go m.server.Serve()
+	if err := m.server.WaitMount(); err != nil {
 		m.Unmount()
 		return nil, fmt.Errorf("fuse: mount on %s: %w", dir, err)
 	}
 	m.place = newest(real)
 	readAhead(m.place, cfg.ReadAheadKiB)
 	return m, nil
+}
+
+// mountPoint detaches the dead mounts on a directory. It returns its absolute path, and that path without symbolic links.
+func mountPoint(dir string) (abs, real string, err error) {
+	if abs, err = filepath.Abs(dir); err != nil {
+		return "", "", fmt.Errorf("fuse: %w", err)
+	}
+	st, err := os.Stat(abs)
+	for errors.Is(err, syscall.ENOTCONN) { // there may be several on top of each other
+		if err := detach(abs); err != nil {
+			return "", "", err
+		}
+		st, err = os.Stat(abs)
+	}
+	if err != nil || !st.IsDir() {
+		return "", "", fmt.Errorf("fuse: %s is not a directory: %w", abs, errors.Join(err, syscall.ENOTDIR))
+	}
+	if real, err = filepath.EvalSymlinks(abs); err != nil { // before the mount exists, so that it is not asked
+		return "", "", fmt.Errorf("fuse: %w", err)
+	}
+	return abs, real, nil
+}
+
+// maxRequest is the most that one request reads or writes.
+const maxRequest = 1 << 20
+
+// checkModes makes the kernel check mode bits too: it never asks us before it opens a FIFO, connects to a socket, runs
+// a program or follows a name that it has cached.
+const checkModes = "default_permissions"
+
+// mountPlain lets go-fuse make the mount.
+func (m *Mount) mountPlain(cfg Config) error {
+	root := os.Geteuid() == 0
+	options := fuse.MountOptions{
+		AllowOther: root, DirectMountStrict: root, DirectMount: root, Options: []string{checkModes},
+		FsName: m.files.String(), Name: "spokefs",
+	}
+	if cfg.NoOpen {
+		options.Options = append(options.Options, "ro") // nothing else could refuse an open for writing
+	}
+	return m.newServer(cfg, m.dir, options)
+}
+
+// newServer answers the kernel's first request. target is a mount point, or a connection as "/dev/fd/N".
+func (m *Mount) newServer(cfg Config, target string, o fuse.MountOptions) (err error) {
+	fs := m.files
+	o.MaxWrite, o.MaxReadAhead, o.MaxBackground = maxRequest, maxRequest, cfg.MaxBackground
+	o.DisableSplice, o.Debug, o.Logger = true, cfg.Debug, slog.NewLogLogger(slog.DiscardHandler, slog.LevelDebug)
+	o.ExtraCapabilities, o.EnableLocks = fuse.CAP_DIRECT_IO_ALLOW_MMAP, !fs.readOnly
+	if m.server, err = fuse.NewServer(measure(fs, cfg.Meter), target, &o); err != nil {
+		return err
+	}
+	fs.server, fs.directMaps = m.server, m.server.KernelSettings().Flags64()&fuse.CAP_DIRECT_IO_ALLOW_MMAP != 0
+	return nil
+}
+
+// watch makes the mount follow the portal's invalidations until it stops.
+func (m *Mount) watch() {
+	from, unwatch := m.files.portal.Watch(m.files)
+	m.files.from, m.stop = from, func() {
+		unwatch()
+		m.files.stopPassthrough()
+	}
 }
 
 // newest returns the latest mount on a directory. It does not stat the mount, because a process that waits for
@@ -203,7 +245,12 @@ func (m *Mount) Wait(ctx context.Context) {
 
 // Forget releases a mount that was ended from outside. Unmount then does nothing, because the directory may have
 // another mount by now.
-func (m *Mount) Forget() { m.once.Do(m.stop) }
+func (m *Mount) Forget() {
+	m.once.Do(func() {
+		m.stop()
+		m.kept.close()
+	})
+}
 
 // unmountTime bounds how long Unmount waits for the last request. A container that was started meanwhile may
 // have a copy of the mount, and the kernel goes on asking for that.
@@ -215,8 +262,9 @@ func (m *Mount) Unmount() error {
 	var err error
 	m.once.Do(func() {
 		m.stop()
+		defer m.kept.close()
 		done := make(chan error, 1)
-		go func() { done <- m.server.Unmount() }()
+		go func() { done <- m.unmountAndWait() }()
 		select {
 		case err = <-done:
 		case <-time.After(unmountTime):
@@ -232,5 +280,17 @@ func (m *Mount) Unmount() error {
 		}
 		err = exec.Command("fusermount3", "-u", "-z", m.dir).Run()
 	})
+	return err
+}
+
+// unmountAndWait unmounts a mount that is not in use, and waits for its last request.
+func (m *Mount) unmountAndWait() error {
+	if m.kept == nil {
+		return m.server.Unmount()
+	}
+	err := unix.Unmount(m.dir, 0)
+	if err == nil {
+		m.server.Wait()
+	}
 	return err
 }

@@ -47,7 +47,7 @@ func (f *files) GetAttr(cancel <-chan struct{}, in *fuse.GetAttrIn, out *fuse.At
 		return f.status(f.retries.expect(in.Pid, err))
 	}
 	f.attr(&a, &out.Attr)
-	out.SetTimeout(a.Fresh)
+	out.SetTimeout(f.fresh(&a))
 	return fuse.OK
 }
 
@@ -113,7 +113,7 @@ func (f *files) SetAttr(cancel <-chan struct{}, in *fuse.SetAttrIn, out *fuse.At
 		return f.status(err)
 	}
 	f.attr(&c.After, &out.Attr)
-	out.SetTimeout(c.After.Fresh)
+	out.SetTimeout(f.fresh(&c.After))
 	return fuse.OK
 }
 

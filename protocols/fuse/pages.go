@@ -54,13 +54,13 @@ const pageWriteWait = 50 * time.Millisecond
 // one and drops its pages if they have changed.
 func (f *files) dropPages(node uint64, off, n int64) {
 	if f.readOnly {
-		f.server.InodeNotify(node, off, n)
+		f.dropInode(node, off, n)
 		return
 	}
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		f.server.InodeNotify(node, off, n)
+		f.dropInode(node, off, n)
 	}()
 	for {
 		select {
@@ -69,7 +69,7 @@ func (f *files) dropPages(node uint64, off, n int64) {
 		case <-time.After(pageWriteWait):
 		}
 		if f.writesPages(node) {
-			f.server.InodeNotify(node, -1, 0)
+			f.dropInode(node, -1, 0)
 			return
 		}
 	}

@@ -15,9 +15,10 @@ import (
 // which may have taken effect. So the interrupt only starts a watch, which ends the request when giveUp says so.
 type request struct {
 	interrupt <-chan struct{}
-	files     *files // nil: the interrupt ends the request at once
-	thread    uint32 // of the caller
-	changes   bool   // it must not be answered with EINTR while its caller lives
+	abandoned <-chan struct{} // ends the request at once, because the mount is being handed over; may be nil
+	files     *files          // nil: the interrupt ends the request at once
+	thread    uint32          // of the caller
+	changes   bool            // it must not be answered with EINTR while its caller lives
 
 	watch    sync.Once     // creates the two channels below on first use, since most requests never wait
 	done     chan struct{} // the context has ended
@@ -26,12 +27,12 @@ type request struct {
 
 // begin returns the context of a request that is safe to repeat. It must be ended.
 func (f *files) begin(interrupt <-chan struct{}, thread uint32) *request {
-	return &request{interrupt: interrupt, files: f, thread: thread}
+	return &request{interrupt: interrupt, abandoned: f.overdue(), files: f, thread: thread}
 }
 
 // beginChange returns the context of a request that changes something. It must be ended.
 func (f *files) beginChange(interrupt <-chan struct{}, thread uint32) *request {
-	return &request{interrupt: interrupt, files: f, thread: thread, changes: true}
+	return &request{interrupt: interrupt, abandoned: f.overdue(), files: f, thread: thread, changes: true}
 }
 
 // checkEvery is how often an interrupted request looks at its caller. The kernel interrupts only once, so
@@ -73,8 +74,9 @@ func (r *request) await() {
 	case <-r.answered:
 		return
 	case <-r.interrupt:
+	case <-r.abandoned:
 	}
-	for began := time.Now(); r.files != nil && !r.giveUp(time.Since(began)); {
+	for began := time.Now(); r.files != nil && !closed(r.abandoned) && !r.giveUp(time.Since(began)); {
 		select {
 		case <-r.answered:
 			return
@@ -86,7 +88,7 @@ func (r *request) await() {
 
 // Err implements context.Context.
 func (r *request) Err() error {
-	if closed(r.interrupt) && closed(r.Done()) {
+	if (closed(r.interrupt) || closed(r.abandoned)) && closed(r.Done()) {
 		return context.Canceled
 	}
 	return nil

@@ -52,6 +52,9 @@ func (f *files) status(err error) fuse.Status {
 		return fuse.OK
 	}
 	errno := statuses[fabric.CodeOf(err)]
+	if errno == syscall.EINTR && f.handover != nil {
+		errno = f.handover.canceled()
+	}
 	if errno == syscall.EIO && f.mayLogEIO() {
 		f.log.Warn("fuse: request failed with EIO", "portal", f.portal.Name(), "err", err)
 	}

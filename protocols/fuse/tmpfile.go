@@ -17,7 +17,7 @@ func (f *files) Tmpfile(cancel <-chan struct{}, in *fuse.CreateIn, out *fuse.Cre
 	if err != nil {
 		return f.status(err)
 	}
-	if err := f.openInode(ctx, fs, &a, in.Flags, fabric.OpenOwner, &out.OpenOut); err != nil {
+	if err := f.openInode(ctx, fs, &in.Caller, &a, in.Flags, fabric.OpenOwner, &out.OpenOut); err != nil {
 		fs.Discard(context.WithoutCancel(ctx), a.Ino)
 		return f.status(err)
 	}

@@ -24,7 +24,6 @@ import (
 	"github.com/spokefs/spokefs/internal/reload"
 	"github.com/spokefs/spokefs/internal/warmup"
 	"github.com/spokefs/spokefs/protocols/s3"
-	"github.com/spokefs/spokefs/storage/disk"
 )
 
 // Process is everything that one spokefs process runs: a hub with its colocated spoke, or a spoke. It implements
@@ -40,6 +39,7 @@ type Process struct {
 	spoke     *spokenode.Node   // the hub's colocated spoke, or remote's
 	remote    *spokenode.Remote // nil at a hub
 	frontEnds *frontEnds
+	keeper    *keeper // nil unless mounts are kept
 	warmer    *warmup.Manager
 	gateway   *gateway.Gateway
 	audit     *audit.Log
@@ -111,12 +111,8 @@ func Start(ctx context.Context, cfg config.Config, version string, log *slog.Log
 		}
 		buckets = bucketsIn{p, ns}
 	}
-	dataDirs := []disk.Dir{p.spoke.Dir()}
-	if p.hub != nil {
-		dataDirs = append(dataDirs, p.hub.Dir())
-	}
 	p.startup.enter("starting the front ends")
-	if p.frontEnds, err = startFrontEnds(front, dataDirs, p.spoke.Site, s3Keys{p.spoke}, buckets, p.submitPlan, p.monitor.meter, log); err != nil {
+	if err := p.startFrontEnds(ctx, front, buckets); err != nil {
 		return p, err
 	}
 	if p.hub != nil {
@@ -184,6 +180,9 @@ func (p *Process) openSpoke(ctx context.Context, cfg config.Spoke) error {
 	})
 	p.startup.enterFunc(func() string { return cmp.Or(p.remote.Problem(), attachStage) })
 	if err := p.openAdmin(cfg.Data); err != nil {
+		return err
+	}
+	if p.keeper, err = connectKeeper(cfg.MountKeeper, p.log); err != nil {
 		return err
 	}
 	return p.remote.Refresh(ctx)
@@ -259,8 +258,9 @@ func (p *Process) Close(ctx context.Context) error {
 		p.admin.stop()
 	}
 	if p.frontEnds != nil {
-		errs = append(errs, p.frontEnds.close())
+		errs = append(errs, p.frontEnds.close(ctx))
 	}
+	defer p.keeper.close()
 	if p.audit != nil {
 		errs = append(errs, p.audit.Close())
 	}

@@ -1,0 +1,124 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/mountkeeper"
+	"github.com/spokefs/spokefs/protocols/fuse"
+)
+
+// keeper is a spoke's side of its mount keeper. Its methods do nothing on nil.
+type keeper struct {
+	client    *mountkeeper.Client
+	log       *slog.Logger
+	inherited []mountkeeper.Mount // from the previous process, and not yet taken over
+	following bool                // all inherited mounts have been dealt with
+}
+
+// connectKeeper fetches the mounts that the previous process has left. It must be called before sessions are opened.
+func connectKeeper(socket string, log *slog.Logger) (*keeper, error) {
+	if socket == "" {
+		return nil, nil
+	}
+	if os.Geteuid() != 0 {
+		return nil, errors.New("spoke.mount_keeper needs root")
+	}
+	client, inherited, err := mountkeeper.Connect(socket, log)
+	if err != nil {
+		return nil, err
+	}
+	if len(inherited) > 0 {
+		time.Sleep(fuse.KeptExpiry) // the previous process may have crashed just now
+	}
+	return &keeper{client: client, log: log, inherited: inherited}, nil
+}
+
+// resumeMounts takes over the inherited mounts. After an error, those that are left stay with the keeper.
+func (f *frontEnds) resumeMounts(ctx context.Context) error {
+	k := f.keeper
+	if k == nil {
+		return nil
+	}
+	errs := make([]error, len(k.inherited))
+	var all sync.WaitGroup
+	for i, m := range k.inherited {
+		all.Go(func() { errs[i] = f.resume(ctx, m) })
+	}
+	all.Wait()
+	k.inherited = nil
+	if err := errors.Join(errs...); err != nil {
+		return err
+	}
+	k.following = true
+	k.client.Start()
+	return nil
+}
+
+// resume takes over one mount, or closes its files.
+func (f *frontEnds) resume(ctx context.Context, held mountkeeper.Mount) error {
+	m, start, err := fuse.Resume(ctx, fuse.Config{Meter: f.meter}, f.mountable, fuse.Kept{ID: held.Key, Description: held.Description, Files: held.Files}, f.log)
+	if err != nil {
+		held.Close()
+		if fabric.CodeOf(err) == fabric.Unavailable {
+			return err
+		}
+		f.log.Error("cannot take over a mount", "err", err)
+		return nil
+	}
+	err = f.keeper.put(m)
+	start()
+	f.log.Info("took over a mount", "dir", m.Dir(), "portal", m.Portal())
+	return errors.Join(err, f.add(m))
+}
+
+// put gives a mount to the keeper, if it is one that can be kept.
+func (k *keeper) put(m *fuse.Mount) error {
+	kept, ok := m.Kept()
+	if !ok {
+		return nil
+	}
+	return k.client.Put(mountkeeper.Mount{Key: kept.ID, Description: kept.Description, Files: kept.Files})
+}
+
+// drop must be called before a mount is unmounted or forgotten.
+func (k *keeper) drop(m *fuse.Mount) {
+	if kept, ok := m.Kept(); ok {
+		k.client.Drop(kept.ID)
+	}
+}
+
+// keeperWait is how long a stopping spoke waits for a keeper that is being replaced at the same time.
+const keeperWait = 45 * time.Second
+
+// leave reports whether the mounts can be left to the keeper. They are served while it waits.
+func (k *keeper) leave(ctx context.Context) bool {
+	if k == nil {
+		return false
+	}
+	if !k.following { // the keeper does not yet rely on this process
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, keeperWait)
+	defer cancel()
+	if !k.client.Leave(ctx) {
+		k.log.Error("no mount keeper is running, so the mounts end with this process")
+		return false
+	}
+	return true
+}
+
+func (k *keeper) close() {
+	if k == nil {
+		return
+	}
+	k.client.Close()
+	for _, m := range k.inherited {
+		m.Close()
+	}
+}

@@ -1,0 +1,103 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/internal/machine"
+	"github.com/spokefs/spokefs/protocols/fuse"
+)
+
+// mount mounts a portal.
+func (f *frontEnds) mount(c config.FUSEMount) error {
+	portal, dir := c.Portal, c.Dir
+	p, err := f.mountable.Portal(portal)
+	if err != nil {
+		return fmt.Errorf("portal %s: %w", portal, err)
+	}
+	if !p.Policy().Allows("fuse") {
+		return &fabric.Error{Op: "mount " + portal, Code: fabric.Denied, Err: fmt.Errorf("the portal allows only the protocols %v", p.Policy().Protocols)}
+	}
+	if err := os.MkdirAll(dir, 0o755); err != nil && !errors.Is(err, os.ErrExist) {
+		f.log.Debug("mount point", "dir", dir, "err", err) // it may be a dead mount of an earlier process, which New clears
+	}
+	cfg := fuse.Config{Meter: f.meter, NoOpen: c.NoOpen, Passthrough: c.Passthrough.Bytes, CopiesDir: f.copiesDir}
+	cfg.Kept = f.keeper != nil && !cfg.NoOpen && cfg.Passthrough == 0
+	m, err := fuse.New(cfg, p, dir, f.log)
+	if err != nil {
+		return err
+	}
+	if err := f.keeper.put(m); err != nil {
+		return errors.Join(err, m.Unmount())
+	}
+	return f.add(m)
+}
+
+// add lists a mount until it is unmounted.
+func (f *frontEnds) add(m *fuse.Mount) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.mounts = append(f.mounts, m)
+	f.done.Go(func() { f.forgetWhenUnmounted(m) })
+	return f.recordMountsLocked()
+}
+
+// forgetWhenUnmounted drops a mount once somebody else has unmounted it.
+func (f *frontEnds) forgetWhenUnmounted(m *fuse.Mount) {
+	m.Wait(f.ctx)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if i := slices.Index(f.mounts, m); i >= 0 {
+		f.keeper.drop(m)
+		m.Forget()
+		f.mounts = slices.Delete(f.mounts, i, i+1)
+		if err := f.recordMountsLocked(); err != nil {
+			f.log.Warn("cannot record an unmount", "dir", m.Dir(), "err", err)
+		}
+	}
+}
+
+// isMounted reports whether a portal is mounted on a directory.
+func (f *frontEnds) isMounted(portal, dir string) bool {
+	dir, _ = filepath.Abs(dir)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.ContainsFunc(f.mounts, func(m *fuse.Mount) bool { return m.Portal() == portal && m.Dir() == dir })
+}
+
+// recordMountsLocked writes the mounts into the data directories, so that a successor can abort them if this process is
+// killed.
+func (f *frontEnds) recordMountsLocked() error {
+	var places, kept []fuse.Place
+	for _, m := range f.mounts {
+		if _, ok := m.Kept(); ok {
+			kept = append(kept, m.Place())
+		} else {
+			places = append(places, m.Place())
+		}
+	}
+	var errs []error
+	for _, dir := range f.dataDirs {
+		errs = append(errs, machine.RecordMounts(dir, places, kept))
+	}
+	return errors.Join(errs...)
+}
+
+// unmount removes a mount of this node.
+func (f *frontEnds) unmount(dir string) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for i, m := range slices.Backward(f.mounts) { // the uppermost, if there are several
+		if m.Dir() == dir {
+			f.mounts = slices.Delete(f.mounts, i, i+1)
+			f.keeper.drop(m)
+			return errors.Join(m.Unmount(), f.recordMountsLocked())
+		}
+	}
+	return &fabric.Error{Op: "unmount " + dir, Code: fabric.NotExist}
+}
