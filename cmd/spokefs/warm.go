@@ -102,6 +102,8 @@ func (c *warmList) Run(ctx context.Context) error {
 		kind := "warm"
 		if j.Pin {
 			kind = "pin"
+		} else if j.Holder != nil {
+			kind = "pin of " + j.Holder.Name
 		}
 		rows = append(rows, []string{fmt.Sprint(j.ID), kind, j.State, fmt.Sprint(j.Files), size(j.DoneBytes), size(j.Bytes), quoteSubtree(j.Subtree), j.Error})
 	}
@@ -133,7 +135,13 @@ func (c *warmCancel) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return c.show(job, func() { printf("job %d is %s\n", job.ID, job.State) })
+	return c.show(job, func() {
+		if job.Holder != nil {
+			printf("job %d, the pin of %s, is released\n", job.ID, job.Holder.Name)
+			return
+		}
+		printf("job %d is %s\n", job.ID, job.State)
+	})
 }
 
 // Run implements the command.
@@ -142,7 +150,7 @@ func (c *warmResume) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return c.followWarm(ctx, c.spokeNode(), job.ID, !job.Pin)
+	return c.followWarm(ctx, c.spokeNode(), job.ID, !job.Pin && job.Holder == nil)
 }
 
 // followWarm shows a job's progress and outcome. An interrupt cancels the job if cancel is set.
@@ -165,7 +173,7 @@ func (o output) followWarm(ctx context.Context, n admin.Warmer, id int, cancel b
 		return writeJSON(job)
 	}
 	outcome := "cached"
-	if job.Pin {
+	if job.Pin || job.Holder != nil {
 		outcome = "cached and pinned"
 	}
 	printf("job %d: %d files (%s) are %s\n", id, job.Files, size(job.Bytes), outcome)

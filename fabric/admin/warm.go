@@ -22,6 +22,8 @@ type WarmRequest struct {
 	Budget int64 `json:"budget,omitempty"`
 	// Pin keeps the whole subtree cached until it is unpinned. It excludes filters and a budget.
 	Pin bool `json:"pin,omitempty"`
+	// Holder takes only what its user may read, and keeps that cached until the job is canceled. It excludes Pin.
+	Holder *Holder `json:"holder,omitempty"`
 }
 
 // The states of a WarmJob.

@@ -30,7 +30,7 @@ const (
 func (m *Manager) work(ctx context.Context, j *job, r admin.WarmRequest) {
 	for {
 		err := m.runOnce(ctx, j, r)
-		if !r.Pin || errors.Is(err, fabric.NotExist) {
+		if !keeps(r) || errors.Is(err, fabric.NotExist) || r.Holder != nil && errors.Is(err, fabric.Denied) {
 			m.release(j)
 		}
 		if ctx.Err() != nil || !m.finish(j, err) {
@@ -101,7 +101,7 @@ func (m *Manager) runOnce(ctx context.Context, j *job, r admin.WarmRequest) erro
 		return err
 	}
 	j.held = next
-	m.update(j, func(s *admin.WarmJob) { s.State, s.Pinned = admin.WarmFetching, r.Pin })
+	m.update(j, func(s *admin.WarmJob) { s.State, s.Pinned = admin.WarmFetching, keeps(r) })
 	err = next.fetch(ctx, func(n int64) {
 		m.update(j, func(s *admin.WarmJob) { s.DoneBytes = min(s.Bytes, s.DoneBytes+n) })
 	})

@@ -1,6 +1,7 @@
 // Package warmup fills, pins and empties a node's cache by subtree. A warm-up and a pin are the same
 // job: scan the subtree, reserve and pin its blobs, fetch them, and verify that all are cached. A
-// warm-up then releases its blobs, and a pin keeps them and repeats the job from time to time.
+// warm-up then releases its blobs, and a pin keeps them and repeats the job from time to time. A warm-up
+// with a holder keeps its blobs like a pin, but apart from all other jobs on the same path.
 package warmup
 
 import (
@@ -38,6 +39,7 @@ type Cache interface {
 // Portal is a portal as root sees it, with the cache of its namespace.
 type Portal struct {
 	FS    fabric.FS
+	As    func(fabric.Cred) fabric.FS // another user's view
 	Cache Cache
 	// Blobs returns the manifest nodes and chunks of each file.
 	Blobs func(ctx context.Context, files []fabric.Ino) ([][]storage.Ref, error)
@@ -74,6 +76,9 @@ type job struct {
 	done   chan struct{}      // closed when its goroutine has ended
 	held   *selection         // the blobs that it has pinned; belongs to its goroutine while that runs
 }
+
+// keeps reports whether a job's blobs stay pinned once they are cached.
+func keeps(r admin.WarmRequest) bool { return r.Pin || r.Holder != nil }
 
 func (j *job) live() bool { return j.status.Active() || j.status.Pinned }
 
@@ -151,7 +156,7 @@ func (m *Manager) Warm(ctx context.Context, r admin.WarmRequest) (admin.WarmJob,
 	if err := validate(r); err != nil {
 		return admin.WarmJob{}, err
 	}
-	if _, _, err := m.open(ctx, r.Subtree); err != nil {
+	if _, _, err := m.open(ctx, r); err != nil {
 		return admin.WarmJob{}, err
 	}
 	m.control.Lock()
@@ -239,10 +244,15 @@ func (m *Manager) CancelWarm(_ context.Context, id int) (admin.WarmJob, error) {
 		return admin.WarmJob{}, fmt.Errorf("%w: job %d is a pin; unpin its path instead", fabric.Invalid, id)
 	}
 	j.halt()
+	m.release(j)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if j.status.Active() {
 		j.status.State = admin.WarmCanceled
+	}
+	if j.status.Holder != nil {
+		j.status.Pinned = false
+		m.jobs = slices.DeleteFunc(m.jobs, func(other *job) bool { return other == j })
 	}
 	return j.status, m.saveLocked()
 }

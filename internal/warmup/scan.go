@@ -34,6 +34,10 @@ func validate(r admin.WarmRequest) error {
 		return fmt.Errorf("%w: the budget must not be negative", fabric.Invalid)
 	case r.Pin && (r.Budget > 0 || len(patterns) > 0):
 		return fmt.Errorf("%w: a pin takes no filters and no budget", fabric.Invalid)
+	case r.Pin && r.Holder != nil:
+		return fmt.Errorf("%w: a pin takes no holder", fabric.Invalid)
+	case r.Holder != nil:
+		return validateHolder(r.Holder)
 	}
 	return nil
 }
@@ -49,11 +53,20 @@ func matchesAny(patterns []string, name string) bool {
 	})
 }
 
-func (m *Manager) open(ctx context.Context, at admin.Subtree) (p Portal, root fabric.Attr, err error) {
+// open finds the root of a request's subtree. For a request with a holder, the portal's FS is that user's view.
+func (m *Manager) open(ctx context.Context, at admin.WarmRequest) (p Portal, root fabric.Attr, err error) {
 	if p, err = m.deps.Portal(at.Portal); err != nil {
 		return p, root, fmt.Errorf("portal %q: %w", at.Portal, err)
 	}
+	var user *userView
+	if at.Holder != nil {
+		user = &userView{FS: p.FS, as: p.As, user: at.Holder}
+		p.FS = user
+	}
 	root, err = treewalk.Lookup(ctx, p.FS, p.FS.Root(), at.Path)
+	if err == nil && user != nil {
+		err = user.require(ctx, &root, neededToRead(&root))
+	}
 	if err == nil && root.Type != fabric.TypeDir && root.Type != fabric.TypeFile {
 		err = fmt.Errorf("%w: not a directory or regular file", fabric.Invalid)
 	}
@@ -65,7 +78,7 @@ func (m *Manager) open(ctx context.Context, at admin.Subtree) (p Portal, root fa
 
 // scan returns the files that pass a request's filters, in sorted order.
 func (m *Manager) scan(ctx context.Context, r admin.WarmRequest) (Portal, []treewalk.File, error) {
-	p, root, err := m.open(ctx, r.Subtree)
+	p, root, err := m.open(ctx, r)
 	keep := func(name string, dir bool) bool {
 		return !matchesAny(r.Exclude, name) && (dir || len(r.Include) == 0 || matchesAny(r.Include, name))
 	}
