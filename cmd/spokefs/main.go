@@ -51,6 +51,7 @@ type cli struct {
 	Pin       pinCmd       `cmd:"" help:"Fetch a subtree into a spoke's cache and keep it there."`
 	Unpin     unpinCmd     `cmd:"" help:"Remove the pins at and below a path."`
 	Evict     evictCmd     `cmd:"" help:"Drop a subtree from a spoke's cache."`
+	Slurm     slurmCmd     `cmd:"" help:"Pin what a Slurm job names while it runs, from the node's prolog and epilog."`
 	Import    importCmd    `cmd:"" help:"Import the objects of an S3 bucket as files, without copying them."`
 	Imports   importsCmd   `cmd:"" help:"List a namespace's imports and their progress."`
 	Snapshot  snapshotCmd  `cmd:"" help:"Create, list, remove and schedule snapshots, and restore from them."`
