@@ -105,7 +105,8 @@ func (c *cluster) install() {
 		"etc/slurm/slurm.conf":      read("testdata/slurm.conf"),
 		"etc/slurm/spokefs-prolog":  read("../../deploy/slurm/spokefs-prolog"),
 		"etc/slurm/spokefs-epilog":  read("../../deploy/slurm/spokefs-epilog"),
-		"etc/default/spokefs-slurm": fmt.Sprintf("SPOKEFS_SOCKET='%s'\nSPOKEFS_SLURM_WAIT=10m\n", c.spoke.Socket()),
+		"etc/default/spokefs-slurm": fmt.Sprintf("SPOKEFS_SOCKET='%s'\nSPOKEFS_SLURM_WAIT=10m\n. '%s/settings'\n", c.spoke.Socket(), c.dir),
+		"settings":                  "",                                                   // for a test to change
 		"usr/local/bin/logger":      fmt.Sprintf("#!/bin/sh\ncat >>'%s/syslog'\n", c.dir), // not to the machine's own log
 	} {
 		name = filepath.Join(c.dir, name)

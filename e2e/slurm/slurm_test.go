@@ -81,6 +81,7 @@ func TestSlurm(t *testing.T) {
 		{"pins last as long as their jobs", pinsLastAsLongAsTheirJobs},
 		{"a job pins only what its user may read", jobsPinOnlyWhatTheirUsersMayRead},
 		{"bad requests harm nothing", badRequestsHarmNothing},
+		{"the operator's settings", settingsApply},
 		{"the spoke is down", theSpokeIsDown}, // last, because the node's copy of the mount stays dead
 	} {
 		passed := t.Run(step.name, func(t *testing.T) {
@@ -179,6 +180,21 @@ func badRequestsHarmNothing(c *cluster) {
 		if _, err := os.Lstat(name); !errors.Is(err, os.ErrNotExist) {
 			c.Errorf("%s exists: %v", name, err)
 		}
+	}
+}
+
+func settingsApply(c *cluster) {
+	set := func(text string) { c.must(os.WriteFile(c.dir+"/settings", []byte(text), 0o644)) }
+	defer set("")
+	set("SPOKEFS_SLURM_BUDGET=600KiB")
+	limited := c.submit(alice, c.request("public", "cold"), "").awaitStart()
+	set("SPOKEFS_SLURM_WAIT=soon")
+	unserved := c.submit(alice, c.request("mixed"), "").awaitStart()
+	c.wantPinned("public/a", "cold/a")
+	limited.end().wantReport("1 more did not fit the budget")
+	unserved.end()
+	if log := c.contentOf(c.dir + "/syslog"); !strings.Contains(log, "soon") {
+		c.Errorf("the log does not name the bad setting:\n%s", log)
 	}
 }
 
