@@ -34,6 +34,9 @@ type Hub struct {
 	// Cluster is the address at which the hub's other nodes reach this one, such as "10.0.0.1:7071". Required on
 	// every node of a hub that has several.
 	Cluster string `toml:"cluster" type:"address"`
+	// ClusterAdvertise is the address that the hub's other nodes are told to dial. A host name is looked up at each
+	// connection, which suits a node whose IP address changes, such as a pod. Default: the IP address and port of `cluster`.
+	ClusterAdvertise string `toml:"cluster_advertise" type:"address"`
 	// Absence is how long after its certificate has expired a spoke node may still renew it without a token.
 	// Default 30d.
 	Absence Duration `toml:"absence"`

@@ -72,9 +72,13 @@ func (c *Hub) validate() error {
 		checkAddress("hub.listen", c.Listen, c.Cluster != "" && c.Advertise == ""),
 		checkAddress("hub.advertise", c.Advertise, true),
 		checkAddress("hub.cluster", c.Cluster, true),
+		checkAddress("hub.cluster_advertise", c.ClusterAdvertise, true),
 		c.API.validate(),
 		c.Bucket.validate(), c.Bucket.validateSSE(), c.Encryption.validate(), c.DiskCache().validate("hub"),
 		c.Link.validate(),
+	}
+	if c.ClusterAdvertise != "" {
+		errs = append(errs, require("with hub.cluster_advertise, hub.cluster", c.Cluster))
 	}
 	for _, s := range c.Sources {
 		errs = append(errs, checkS3("hub.source", s.Bucket, s.Endpoint, s.Credentials))

@@ -20,7 +20,7 @@ type addresses struct {
 // an address that is ambiguous.
 func advertise(c *config.Hub, machine []netip.Addr) (a addresses, err error) {
 	if c.Cluster != "" {
-		if a.cluster, err = replaceWildcard(c.Cluster, machine); err != nil {
+		if a.cluster, err = replaceWildcard(cmp.Or(c.ClusterAdvertise, c.Cluster), machine); err != nil {
 			return a, fmt.Errorf("hub.cluster = %q: %w: set it to the one that the other nodes dial", c.Cluster, err)
 		}
 		host, _, _ := net.SplitHostPort(a.cluster)

@@ -22,6 +22,19 @@ type peers struct {
 	contacts  contacts
 }
 
+// advertisedListener reports the address that other nodes dial. Raft tells followers to reach their leader there.
+type advertisedListener struct {
+	net.Listener
+	addr advertisedAddr
+}
+
+func (l advertisedListener) Addr() net.Addr { return l.addr }
+
+type advertisedAddr string
+
+func (advertisedAddr) Network() string  { return "tcp" }
+func (a advertisedAddr) String() string { return string(a) }
+
 // openPeers listens for the hub's other nodes.
 func openPeers(ca *identity.CA, cfg *config.Hub, h host.Host) (*peers, error) {
 	addrs, err := advertise(cfg, h.Addrs())
@@ -40,9 +53,10 @@ func openPeers(ca *identity.CA, cfg *config.Hub, h host.Host) (*peers, error) {
 	if err != nil {
 		return nil, fmt.Errorf("hub.cluster: %w", err)
 	}
-	if !isWildcard(cfg.Cluster) {
+	if !isWildcard(cfg.Cluster) && cfg.ClusterAdvertise == "" {
 		addrs.cluster = l.Addr().String()
 	}
+	l = advertisedListener{l, advertisedAddr(addrs.cluster)}
 	dial := func(ctx context.Context, addr string) (net.Conn, error) {
 		raw, err := h.Dial(ctx, addr)
 		if err != nil {
