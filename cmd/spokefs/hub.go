@@ -44,6 +44,8 @@ type hubCmd struct {
 	Remove hubRemove `cmd:"" help:"Remove a node from the hub, whether or not it is running."`
 	Raise  hubRaise  `cmd:"" aliases:"finalize-upgrade" help:"Finalize an upgrade by raising the cluster version. Cannot be undone."`
 
+	Prepare hubPrepare `cmd:"" help:"Make a node part of its hub without an operator, before 'hub run' starts it."`
+
 	Backup  hubBackup  `cmd:"" help:"Back up the metadata to the bucket now. A hub also does this every hour."`
 	Restore hubRestore `cmd:"" help:"Rebuild a hub from the metadata backups in its bucket."`
 	Confirm hubConfirm `cmd:"" help:"Confirm a restore and re-enable garbage collection."`
@@ -57,6 +59,8 @@ type hubRun struct {
 	output
 	Config string `arg:"" type:"existingfile" help:"TOML file with a [hub] table. An optional [spoke] table configures the spoke in the hub's process."`
 	Join   string `help:"Join the hub that issued this token. Ignored once the node has joined." placeholder:"TOKEN"`
+
+	Provision string `type:"existingfile" placeholder:"FILE" help:"Create the namespaces and tokens that this TOML file lists, and renew the tokens."`
 }
 
 // Help is shown by --help.
@@ -95,6 +99,9 @@ func (c *hubRun) Run(ctx context.Context) error {
 		if err := hubnode.Join(ctx, *cfg.Hub, c.Join, node.Host(c.logger())); err != nil {
 			return err
 		}
+	}
+	if c.Provision != "" {
+		return c.serveProvisioned(ctx, cfg, c.loggerFor(cfg))
 	}
 	return serve(ctx, cfg, c.Config, c.loggerFor(cfg), c.announce)
 }

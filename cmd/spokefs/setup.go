@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -221,11 +222,13 @@ func (c *hubJoin) Run(ctx context.Context) error {
 }
 
 type spokeJoin struct {
-	Token string      `arg:"" help:"The token that 'spokefs spoke token' printed at the hub."`
+	Token string      `arg:"" optional:"" help:"The token that 'spokefs spoke token' printed at the hub."`
 	Mount []string    `sep:"none" placeholder:"[PORTAL=]DIR" help:"Mount a portal here. PORTAL may be left out if the spoke has only one. May be repeated."`
 	NFS   string      `name:"nfs" placeholder:"HOST:PORT" help:"Serve NFS on this address, such as :2049."`
 	S3    string      `name:"s3" placeholder:"HOST:PORT" help:"Serve S3 on this address, such as 127.0.0.1:9000."`
 	Cache config.Size `placeholder:"SIZE" help:"Size of the cache on disk. Default: 10GiB."`
+
+	TokenFile string `type:"path" placeholder:"FILE" help:"Take the token from this file, and wait for the file and the hub. Needs --data, and only stores the certificate."`
 	newNode
 }
 
@@ -238,12 +241,23 @@ func (*spokeJoin) Help() string {
 ` + startHelp + `
 
 With --data and no other flag that configures or starts the node, it only stores the certificate there. Use that with
-a config file of your own, or for a node that was away too long: it keeps its name and its journal.`
+a config file of your own, or for a node that was away too long: it keeps its name and its journal.
+
+With --token-file, the command can run before each start of a node, for example in an init container. A node that
+has joined uses the token again only if its certificate has expired.`
 }
 
 // Run implements the command.
 func (c *spokeJoin) Run(ctx context.Context) error {
-	if c.Data != "" && len(c.Mount) == 0 && c.NFS+c.S3+c.Config == "" && c.Cache.Bytes == 0 && !c.Foreground && !c.NoStart {
+	dataOnly := c.Data != "" && len(c.Mount) == 0 && c.NFS+c.S3+c.Config == "" && c.Cache.Bytes == 0 && !c.Foreground && !c.NoStart
+	switch {
+	case (c.Token == "") == (c.TokenFile == ""):
+		return errors.New("give either a token or --token-file")
+	case c.TokenFile != "" && !dataOnly:
+		return errors.New("--token-file needs --data, and excludes the flags that configure or start the node")
+	case c.TokenFile != "":
+		return c.done(setup.PrepareSpoke(ctx, c.Data, c.TokenFile, node.Host(c.logger())))
+	case dataOnly:
 		return c.joinOnly(ctx)
 	}
 	if len(c.Mount) > 0 && !c.NoStart {

@@ -137,7 +137,7 @@ var table = map[string]rule{
 	"internal/support":  {imports: []string{"fabric/admin", "fabric/config", "fabric/host", "internal/doctor", "internal/mounts", "internal/textfile"}},
 	"internal/progress": {},
 	"internal/mounts":   {imports: []string{"fabric/config"}},
-	"internal/setup": {imports: []string{"fabric/admin", "fabric/config", "fabric/host", "fabric/hubnode", "fabric/identity", "fabric/spokenode",
+	"internal/setup": {imports: []string{"fabric/admin", "fabric/api", "fabric/config", "fabric/host", "fabric/hubnode", "fabric/identity", "fabric/spokenode",
 		"fabric/system", "fabric/wire", "storage", "storage/crypt", "storage/pack"}},
 	"internal/reload": {imports: []string{"fabric/config"}},
 
