@@ -1,0 +1,105 @@
+{{/*
+(prefix, table): a map as TOML, without its empty strings and lists. Keys and values are written as JSON, which TOML
+reads the same way, so that no value can add a key. Helm's toToml would write every number as a float.
+*/}}
+{{- define "spokefs.toml" -}}
+{{- $prefix := first . -}}
+{{- $tables := "" -}}
+{{- range $name, $value := last . }}
+  {{- $key := regexMatch "^[a-z0-9_]+$" $name | ternary $name (toJson $name) }}
+  {{- $path := print $prefix $key }}
+  {{- if kindIs "map" $value }}
+    {{- $tables = printf "%s\n[%s]\n%s" $tables $path (include "spokefs.toml" (list (print $path ".") $value)) }}
+  {{- else if and (kindIs "slice" $value) $value (kindIs "map" (first $value)) }}
+    {{- range $value }}
+      {{- $tables = printf "%s\n[[%s]]\n%s" $tables $path (include "spokefs.toml" (list (print $path ".") .)) }}
+    {{- end }}
+  {{- else if not (has (toJson $value) (list `""` "[]" "null")) }}
+    {{- printf "%s = %s\n" $key (toJson $value | replace "\x7f" `\u007f`) }}
+  {{- end }}
+{{- end }}
+{{- $tables }}
+{{- end }}
+
+{{/* (name of the value, the user's tables, the chart's tables): fails if both set a key. */}}
+{{- define "spokefs.checkOverlap" -}}
+{{- $path := first . -}}
+{{- $own := last . -}}
+{{- range $key, $value := index . 1 }}
+  {{- if and (kindIs "map" $value) (kindIs "map" (get $own $key)) }}
+    {{- include "spokefs.checkOverlap" (list (print $path "." $key) $value (get $own $key)) }}
+  {{- else if hasKey $own $key }}
+    {{- fail (printf "%s.%s is set by the chart or by another value" $path $key) }}
+  {{- end }}
+{{- end }}
+{{- end }}
+
+{{/* (name of the value, the user's tables, the chart's tables): a config file. */}}
+{{- define "spokefs.config" -}}
+{{- include "spokefs.checkOverlap" . }}
+{{- include "spokefs.toml" (list "" (mergeOverwrite (deepCopy (index . 1)) (last .))) }}
+{{- end }}
+
+{{/* (root, ordinal): the config file of a hub node. */}}
+{{- define "spokefs.hubConfig" -}}
+{{- $root := first . -}}
+{{- $hub := $root.Values.hub -}}
+{{- $pod := printf "%s-hub-%d.%s" $root.Release.Name (last .) (include "spokefs.host" (list $root "hub-pods")) -}}
+{{- $advertise := $pod -}}
+{{- if $hub.external.hosts }}{{ $advertise = index $hub.external.hosts (last .) }}{{ end -}}
+{{- $own := dict
+  "name" (printf "hub-%d" (last .))
+  "data" "/var/lib/spokefs/hub"
+  "listen" ":7070"
+  "advertise" (print $advertise ":7070")
+  "cluster" ":7071"
+  "cluster_advertise" (print $pod ":7071")
+  "cache" $hub.cache
+  "bucket" (dict "kind" "s3" "bucket" $hub.bucket.name "prefix" $hub.bucket.prefix "endpoint" $hub.bucket.endpoint "region" $hub.bucket.region)
+  "api" (dict "listen" ":7443" "names" (prepend $hub.external.hosts (include "spokefs.host" (list $root "hub"))))
+  "metrics" (dict "listen" ":9470") -}}
+{{- if $hub.masterKeySecret }}{{ $_ := set $own "encryption" (dict "key_env" "SPOKEFS_MASTER_KEY") }}{{ end -}}
+{{- include "spokefs.config" (list "hub.config" $hub.config (dict "hub" $own)) }}
+{{- end }}
+
+{{/* The hub's provisioning file, as JSON. */}}
+{{- define "spokefs.plan" -}}
+{{- $values := .Values -}}
+{{- $release := .Release.Name -}}
+{{- $ttl := $values.hub.tokenTTL -}}
+{{- $namespaces := list -}}
+{{- range $values.namespaces }}
+  {{- $namespaces = append $namespaces (dict "name" . "nfs_clients" $values.hub.nfsClients) }}
+{{- end }}
+{{- $join := list -}}
+{{- $api := list (dict "secret" (print $release "-hub-admin") "user" "hub-nodes" "whole_hub" true "ttl" $ttl) -}}
+{{- if $values.spoke.enabled }}
+  {{- $name := $values.spoke.name }}
+  {{- $address := print (include "spokefs.host" (list . "hub")) ":7070" }}
+  {{- $join = append $join (dict "secret" (print $release "-join-" $name) "spoke" $name "namespaces" $values.namespaces "ttl" $ttl "address" $address) }}
+  {{- if include "spokefs.csi" . }}
+    {{- $api = append $api (dict "secret" (print $release "-csi-" $name) "user" (print "csi-" $name) "namespaces" $values.namespaces "ttl" $ttl) }}
+  {{- end }}
+{{- end }}
+{{- range $values.hub.remoteSpokes }}
+  {{- $common := dict "namespaces" (.namespaces | default $values.namespaces) "ttl" (.tokenTTL | default "366d") }}
+  {{- $join = append $join (merge (dict "secret" (print $release "-join-" .name) "spoke" .name "read_only" .readOnly) $common) }}
+  {{- if not .readOnly }}
+    {{- $api = append $api (merge (dict "secret" (print $release "-csi-" .name) "user" (print "csi-" .name)) $common) }}
+  {{- end }}
+{{- end }}
+{{- toJson (dict "kubernetes" true "namespace" $namespaces "join_token" $join "api_token" $api) }}
+{{- end }}
+
+{{- define "spokefs.spokeConfig" -}}
+{{- $spoke := .Values.spoke -}}
+{{- $own := dict "data" "/var/lib/spokefs/spoke" "cache" $spoke.cache "metrics" (dict "listen" ":9470") -}}
+{{- if include "spokefs.csi" . }}
+  {{- $dirs := list }}
+  {{- range $spoke.cacheDirs }}{{ $dirs = append $dirs (print "/cache" .) }}{{ end }}
+  {{- $own = merge $own (dict "mount_keeper" "/var/lib/spokefs/keeper.sock" "cache_dirs" $dirs) }}
+{{- else }}
+  {{- $own = merge $own (dict "nfs" (dict "listen" ":2049" "portmap" ":111") "s3" (dict "listen" ":9000")) }}
+{{- end }}
+{{- include "spokefs.config" (list "spoke.config" $spoke.config (dict "spoke" $own)) }}
+{{- end }}

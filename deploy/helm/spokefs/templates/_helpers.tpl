@@ -1,0 +1,127 @@
+{{/* Helpers that take a list have the chart's root as its first element. */}}
+
+{{/* "true" if the CSI driver is installed. */}}
+{{- define "spokefs.csi" -}}
+{{- if and .Values.spoke.enabled (eq .Values.spoke.kind "DaemonSet") }}true{{ end -}}
+{{- end }}
+
+{{/* (root, component) */}}
+{{- define "spokefs.selector" -}}
+app.kubernetes.io/name: spokefs
+app.kubernetes.io/instance: {{ (first .).Release.Name | quote }}
+app.kubernetes.io/component: {{ last . }}
+{{- end }}
+
+{{/* (root, component, suffix): the name and labels of an object. */}}
+{{- define "spokefs.clusterMetadata" -}}
+{{- $root := first . -}}
+name: {{ $root.Release.Name }}-{{ last . }}
+labels:
+  {{- include "spokefs.selector" (initial .) | nindent 2 }}
+  app.kubernetes.io/managed-by: {{ $root.Release.Service }}
+{{- end }}
+
+{{/* (root, component, suffix): the same for an object in the release's namespace. It ends with the labels. */}}
+{{- define "spokefs.metadata" -}}
+namespace: {{ (first .).Release.Namespace | quote }}
+{{ include "spokefs.clusterMetadata" . }}
+{{- end }}
+
+{{/* (root, suffix): the DNS name of a Service. */}}
+{{- define "spokefs.host" -}}
+{{- $root := first . -}}
+{{ $root.Release.Name }}-{{ last . }}.{{ $root.Release.Namespace }}.svc.{{ $root.Values.clusterDomain }}
+{{- end }}
+
+{{/* (root, key of images, tag or "") */}}
+{{- define "spokefs.image" -}}
+{{- $values := (first .).Values -}}
+{{- $image := get $values.images (index . 1) -}}
+{{- $registry := $image.registry | default $values.registry | required "registry is required: the prefix of the images, as HOST or HOST/PATH" -}}
+image: {{ printf "%s/%s:%s" $registry $image.repository (last . | default $image.tag) | quote }}
+imagePullPolicy: {{ $values.imagePullPolicy }}
+{{- end }}
+
+{{/* (root, the values of a component): what all pods have in common. */}}
+{{- define "spokefs.pod" -}}
+enableServiceLinks: false
+{{- with (first .).Values.imagePullSecrets }}
+imagePullSecrets:
+  {{- range . }}
+  - name: {{ quote . }}
+  {{- end }}
+{{- end }}
+nodeSelector: {{ merge (dict) (last .).nodeSelector (dict "kubernetes.io/os" "linux") | toJson }}
+{{- with (last .).tolerations }}
+tolerations: {{ toJson . }}
+{{- end }}
+{{- with (last .).priorityClassName }}
+priorityClassName: {{ quote . }}
+{{- end }}
+{{- end }}
+
+{{/* What the pods of the spoke's DaemonSet and of the CSI node plugin have in common. */}}
+{{- define "spokefs.nodePod" -}}
+{{- $spoke := .Values.spoke -}}
+{{- include "spokefs.pod" (list . (dict
+  "nodeSelector" $spoke.nodeSelector
+  "tolerations" ($spoke.tolerations | default (list (dict "operator" "Exists")))
+  "priorityClassName" ($spoke.priorityClassName | default "system-node-critical"))) }}
+automountServiceAccountToken: false
+# When both pods are replaced at once, one holds the mounts until the other's successor has them.
+terminationGracePeriodSeconds: 120
+securityContext: {runAsUser: 0, runAsGroup: 0, seccompProfile: {type: RuntimeDefault}}
+{{- end }}
+
+{{- define "spokefs.nodeUpdates" -}}
+type: {{ .Values.spoke.updateStrategy }}
+{{- if eq .Values.spoke.updateStrategy "RollingUpdate" }}
+rollingUpdate: {maxSurge: 0, maxUnavailable: {{ toJson .Values.spoke.maxUnavailable }}}
+{{- end }}
+{{- end }}
+
+{{- define "spokefs.nonRoot" -}}
+runAsNonRoot: true
+runAsUser: 65532
+runAsGroup: 65532
+fsGroup: 65532
+fsGroupChangePolicy: OnRootMismatch
+seccompProfile: {type: RuntimeDefault}
+{{- end }}
+
+{{- define "spokefs.unprivileged" -}}
+securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+{{- end }}
+
+{{- define "spokefs.probes" -}}
+livenessProbe: {httpGet: {path: /healthz, port: metrics}, periodSeconds: 10, timeoutSeconds: 10, failureThreshold: 6}
+readinessProbe: {httpGet: {path: /readyz, port: metrics}, periodSeconds: 5, timeoutSeconds: 5, failureThreshold: 3}
+{{- end }}
+
+{{/* (storage values): the volumes of a StatefulSet. */}}
+{{- define "spokefs.claims" -}}
+persistentVolumeClaimRetentionPolicy: {whenDeleted: {{ ternary "Delete" "Retain" .deleteOnUninstall }}, whenScaled: Retain}
+volumeClaimTemplates:
+  - metadata: {name: data}
+    spec:
+      accessModes: [ReadWriteOnce]
+      {{- with .className }}
+      storageClassName: {{ quote . }}
+      {{- end }}
+      resources: {requests: {storage: {{ quote .size }}}}
+{{- end }}
+
+{{/* (root, component): the headless Service that names a component's pods and leads to their metrics. */}}
+{{- define "spokefs.podsService" -}}
+apiVersion: v1
+kind: Service
+metadata:
+  {{- include "spokefs.metadata" (append . (printf "%s-pods" (last .))) | nindent 2 }}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector:
+    {{- include "spokefs.selector" . | nindent 4 }}
+  ports:
+    - {name: metrics, port: 9470, targetPort: metrics}
+{{- end }}

@@ -1,0 +1,67 @@
+{{- /* Refuses the combinations of values that values.schema.json cannot describe. */}}
+{{- $hub := .Values.hub }}
+{{- $spoke := .Values.spoke }}
+{{- $csi := .Values.csi }}
+{{- if not (regexMatch "^[a-z]([a-z0-9-]{0,38}[a-z0-9])?$" .Release.Name) }}
+  {{- fail "the release name must begin with a letter, and have at most 40 characters from a-z, 0-9 and -" }}
+{{- end }}
+{{- if not (or $hub.enabled $spoke.enabled) }}
+  {{- fail "hub.enabled and spoke.enabled are both false" }}
+{{- end }}
+
+{{- if $hub.enabled }}
+  {{- $_ := required "hub.bucket.name is required" $hub.bucket.name }}
+  {{- if or $spoke.joinSecret $csi.api.urls $csi.api.secret }}
+    {{- fail "spoke.joinSecret and csi.api are for a hub elsewhere: set hub.enabled to false" }}
+  {{- end }}
+  {{- if $hub.external.hosts }}
+    {{- if ne (len $hub.external.hosts) (int $hub.replicas) }}
+      {{- fail (printf "hub.external.hosts needs one entry for each of the %d replicas" (int $hub.replicas)) }}
+    {{- end }}
+    {{- if not $hub.external.sourceRanges }}
+      {{- fail "hub.external.sourceRanges is required with hub.external.hosts" }}
+    {{- end }}
+  {{- end }}
+  {{- $names := ternary (list $spoke.name) (list) $spoke.enabled }}
+  {{- range $hub.remoteSpokes }}
+    {{- if has .name $names }}
+      {{- fail (printf "hub.remoteSpokes: another spoke is called %s" .name) }}
+    {{- end }}
+    {{- $names = append $names .name }}
+    {{- range .namespaces }}
+      {{- if not (has . $.Values.namespaces) }}
+        {{- fail (printf "hub.remoteSpokes: %s is not in namespaces" .) }}
+      {{- end }}
+    {{- end }}
+  {{- end }}
+  {{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace (print .Release.Name "-hub") }}
+  {{- if and $running (not $hub.allowShrink) (lt (int $hub.replicas) (int $running.spec.replicas)) }}
+    {{- fail "hub.replicas: remove the last nodes with 'spokefs hub remove' first, and then set hub.allowShrink" }}
+  {{- end }}
+{{- else }}
+  {{- $_ := required "spoke.joinSecret is required without a hub" $spoke.joinSecret }}
+  {{- if ne (empty $csi.api.urls) (empty $csi.api.secret) }}
+    {{- fail "csi.api.urls and csi.api.secret need each other" }}
+  {{- end }}
+  {{- if and (include "spokefs.csi" .) $csi.storageClasses (not $csi.api.urls) }}
+    {{- fail "csi.api is required without a hub, unless csi.storageClasses is empty" }}
+  {{- end }}
+{{- end }}
+
+{{- if include "spokefs.csi" . }}
+  {{- $names := list }}
+  {{- range $csi.storageClasses }}
+    {{- if has .name $names }}
+      {{- fail (printf "csi.storageClasses has %s twice" .name) }}
+    {{- end }}
+    {{- $names = append $names .name }}
+    {{- if and .namespace (not (has .namespace $.Values.namespaces)) }}
+      {{- fail (printf "csi.storageClasses: %s is not in namespaces" .namespace) }}
+    {{- end }}
+    {{- if and $hub.enabled (or (eq .name $hub.storage.className) (and .default (not $hub.storage.className))) }}
+      {{- fail (printf "hub.storage.className must name a class other than %s: the hub cannot store its metadata in itself" .name) }}
+    {{- end }}
+  {{- end }}
+{{- else if $spoke.cacheDirs }}
+  {{- fail "spoke.cacheDirs needs a spoke of kind DaemonSet" }}
+{{- end }}

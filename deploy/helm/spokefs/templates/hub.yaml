@@ -1,0 +1,118 @@
+{{- if .Values.hub.enabled }}
+{{- $hub := .Values.hub }}
+{{- $name := print .Release.Name "-hub" }}
+{{- $configs := dict }}
+{{- range until (int $hub.replicas) }}
+  {{- if or (not $hub.external.hosts) (lt . (len $hub.external.hosts)) }}
+    {{- $_ := set $configs (printf "%s-%d.toml" $name .) (include "spokefs.hubConfig" (list $ .)) }}
+  {{- end }}
+{{- end }}
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  {{- include "spokefs.metadata" (list . "hub" "hub") | nindent 2 }}
+data:
+  {{- toYaml $configs | nindent 2 }}
+  provision.toml: {{ include "spokefs.toml" (list "" (include "spokefs.plan" . | fromJson)) | toYaml | indent 2 | trim }}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  {{- include "spokefs.metadata" (list . "hub" "hub") | nindent 2 }}
+spec:
+  replicas: {{ $hub.replicas }}
+  serviceName: {{ $name }}-pods
+  # After a restart of all nodes, none is ready until a majority runs.
+  podManagementPolicy: Parallel
+  minReadySeconds: 10
+  selector:
+    matchLabels:
+      {{- include "spokefs.selector" (list . "hub") | nindent 6 }}
+  {{- include "spokefs.claims" $hub.storage | nindent 2 }}
+  template:
+    metadata:
+      labels:
+        {{- include "spokefs.selector" (list . "hub") | nindent 8 }}
+      {{- /* The provisioning file is read again while the hub runs, so its changes restart nothing. */}}
+      annotations: {{ merge (dict "spokefs.io/config" (include "spokefs.hubConfig" (list . 0) | sha256sum)) $hub.podAnnotations | toJson }}
+    spec:
+      {{- include "spokefs.pod" (list . $hub) | nindent 6 }}
+      serviceAccountName: {{ $name }}
+      terminationGracePeriodSeconds: 90
+      securityContext:
+        {{- include "spokefs.nonRoot" . | nindent 8 }}
+      {{- $selector := dict "matchLabels" (include "spokefs.selector" (list . "hub") | fromYaml) }}
+      {{- $machines := dict "labelSelector" $selector "topologyKey" "kubernetes.io/hostname" }}
+      affinity:
+        podAntiAffinity:
+          {{- if eq $hub.antiAffinity "required" }}
+          requiredDuringSchedulingIgnoredDuringExecution: [{{ toJson $machines }}]
+          {{- end }}
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - {weight: 100, podAffinityTerm: {labelSelector: {{ toJson $selector }}, topologyKey: topology.kubernetes.io/zone}}
+            - {weight: 100, podAffinityTerm: {{ toJson $machines }}}
+      initContainers:
+        - name: prepare
+          args:
+            - hub
+            - prepare
+            - /etc/spokefs/$(POD_NAME).toml
+            - --api=https://{{ include "spokefs.host" (list . "hub") }}:7443
+            - --token-file=/run/admin/token
+            - --ca-file=/run/admin/ca.crt
+            - --first=hub-0
+            {{- if $hub.restore }}
+            - --restore
+            {{- end }}
+          {{- include "spokefs.hubContainer" . | nindent 10 }}
+            - {name: admin, mountPath: /run/admin, readOnly: true}
+      containers:
+        - name: hub
+          args: [hub, run, /etc/spokefs/$(POD_NAME).toml, --provision=/etc/spokefs/provision.toml]
+          ports:
+            - {name: spokes, containerPort: 7070}
+            - {name: cluster, containerPort: 7071}
+            - {name: api, containerPort: 7443}
+            - {name: metrics, containerPort: 9470}
+          {{- include "spokefs.probes" . | nindent 10 }}
+          {{- include "spokefs.hubContainer" . | nindent 10 }}
+      volumes:
+        - {name: config, configMap: {name: {{ $name }}}}
+        - {name: admin, secret: {secretName: {{ $name }}-admin, defaultMode: 288}}
+        - {name: tmp, emptyDir: {}}
+{{- if gt (int $hub.replicas) 1 }}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  {{- include "spokefs.metadata" (list . "hub" "hub") | nindent 2 }}
+spec:
+  maxUnavailable: {{ div (int $hub.replicas) 2 }}
+  selector: {{ toJson $selector }}
+{{- end }}
+{{- end }}
+
+{{- /* What both containers of a hub node have in common. It ends with the list of mounts. */}}
+{{- define "spokefs.hubContainer" -}}
+{{- $hub := .Values.hub -}}
+{{ include "spokefs.image" (list . "spokefs" $hub.imageTag) }}
+{{ include "spokefs.unprivileged" . }}
+resources: {{ toJson $hub.resources }}
+env:
+  - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+  - {name: SPOKEFS_SOCKET, value: /var/lib/spokefs/hub}
+  {{- with $hub.masterKeySecret }}
+  - {name: SPOKEFS_MASTER_KEY, valueFrom: {secretKeyRef: {name: {{ quote . }}, key: key}}}
+  {{- end }}
+  {{- with $hub.bucket.credentialsSecret }}
+  - {name: AWS_ACCESS_KEY_ID, valueFrom: {secretKeyRef: {name: {{ quote . }}, key: AWS_ACCESS_KEY_ID}}}
+  - {name: AWS_SECRET_ACCESS_KEY, valueFrom: {secretKeyRef: {name: {{ quote . }}, key: AWS_SECRET_ACCESS_KEY}}}
+  {{- end }}
+  {{- range $hub.env }}
+  - {{ toJson . }}
+  {{- end }}
+volumeMounts:
+  - {name: data, mountPath: /var/lib/spokefs}
+  - {name: config, mountPath: /etc/spokefs, readOnly: true}
+  - {name: tmp, mountPath: /tmp}
+{{- end }}

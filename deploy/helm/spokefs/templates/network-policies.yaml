@@ -1,0 +1,58 @@
+{{- /* (root, component): the start of a policy, up to its rules. */}}
+{{- define "spokefs.policy" -}}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  {{- include "spokefs.metadata" (append . (last .)) | nindent 2 }}
+spec:
+  podSelector: {matchLabels: {{ include "spokefs.selector" . | fromYaml | toJson }}}
+  policyTypes: [Ingress]
+{{- end }}
+
+{{- /* A rule without peers would admit everybody, so each list is tested before its rule is written. */}}
+{{- $policy := .Values.networkPolicy }}
+{{- if $policy.enabled }}
+{{- $pods := dict }}
+{{- range list "hub" "spoke" "csi-controller" }}
+  {{- $_ := set $pods . (dict "podSelector" (dict "matchLabels" (include "spokefs.selector" (list $ .) | fromYaml))) }}
+{{- end }}
+
+{{- if .Values.hub.enabled }}
+{{- $clients := $policy.hubClients }}
+{{- range .Values.hub.external.sourceRanges }}{{ $clients = append $clients (dict "ipBlock" (dict "cidr" .)) }}{{ end }}
+{{ include "spokefs.policy" (list . "hub") }}
+  ingress:
+    - ports: [{port: 7071}]
+      from: {{ list $pods.hub | toJson }}
+    - ports: [{port: 7070}]
+      from: {{ concat (list $pods.hub $pods.spoke) $clients | toJson }}
+    - ports: [{port: 7443}]
+      from: {{ concat (list $pods.hub (get $pods "csi-controller")) $clients | toJson }}
+    {{- with $policy.metricsClients }}
+    - ports: [{port: 9470}]
+      from: {{ toJson . }}
+    {{- end }}
+{{- end }}
+
+{{- if .Values.spoke.enabled }}
+{{ include "spokefs.policy" (list . "spoke") }}
+  {{- $serves := and (not (include "spokefs.csi" .)) $policy.spokeClients }}
+  {{- if or $serves $policy.metricsClients }}
+  ingress:
+    {{- with $serves }}
+    - ports: [{port: 2049}, {port: 111}, {port: 111, protocol: UDP}, {port: 9000}]
+      from: {{ toJson . }}
+    {{- end }}
+    {{- with $policy.metricsClients }}
+    - ports: [{port: 9470}]
+      from: {{ toJson . }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+
+{{- if include "spokefs.csi" . }}
+{{ include "spokefs.policy" (list . "csi-node") }}
+{{ include "spokefs.policy" (list . "csi-controller") }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,129 @@
+{{- if .Values.spoke.enabled }}
+{{- $spoke := .Values.spoke }}
+{{- $name := print .Release.Name "-spoke" }}
+{{- $daemon := include "spokefs.csi" . }}
+{{- $config := include "spokefs.spokeConfig" . }}
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  {{- include "spokefs.metadata" (list . "spoke" "spoke") | nindent 2 }}
+data:
+  {{- toYaml (dict "spoke.toml" $config) | nindent 2 }}
+---
+{{ include "spokefs.podsService" (list . "spoke") }}
+---
+apiVersion: apps/v1
+kind: {{ $spoke.kind }}
+metadata:
+  {{- include "spokefs.metadata" (list . "spoke" "spoke") | nindent 2 }}
+spec:
+  {{- if $daemon }}
+  updateStrategy:
+    {{- include "spokefs.nodeUpdates" . | nindent 4 }}
+  {{- else }}
+  replicas: {{ $spoke.replicas }}
+  serviceName: {{ $name }}-pods
+  podManagementPolicy: Parallel
+  {{- include "spokefs.claims" $spoke.storage | nindent 2 }}
+  {{- end }}
+  selector:
+    matchLabels:
+      {{- include "spokefs.selector" (list . "spoke") | nindent 6 }}
+  template:
+    metadata:
+      labels:
+        {{- include "spokefs.selector" (list . "spoke") | nindent 8 }}
+      annotations: {{ merge (dict "spokefs.io/config" (sha256sum $config)) $spoke.podAnnotations | toJson }}
+    spec:
+      {{- if $daemon }}
+      {{- include "spokefs.nodePod" . | nindent 6 }}
+      # FUSE names a caller by its process ID, and the spoke reads its groups, such as fsGroup, from /proc.
+      hostPID: true
+      {{- else }}
+      {{- include "spokefs.pod" (list . $spoke) | nindent 6 }}
+      automountServiceAccountToken: false
+      terminationGracePeriodSeconds: 90
+      securityContext:
+        {{- include "spokefs.nonRoot" . | nindent 8 }}
+        sysctls: [{name: net.ipv4.ip_unprivileged_port_start, value: "111"}]
+      {{- end }}
+      initContainers:
+        - name: join
+          {{- include "spokefs.image" (list . "spokefs" $spoke.imageTag) | nindent 10 }}
+          args: [spoke, join, --token-file=/run/join/token, --data=/var/lib/spokefs/spoke]
+          {{- include "spokefs.unprivileged" . | nindent 10 }}
+          resources: {{ toJson $spoke.resources }}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/spokefs}
+            - {name: join, mountPath: /run/join, readOnly: true}
+      containers:
+        - name: spoke
+          {{- include "spokefs.image" (list . "spokefs" $spoke.imageTag) | nindent 10 }}
+          args: [spoke, run, /etc/spokefs/spoke.toml]
+          {{- if $daemon }}
+          securityContext: {privileged: true, readOnlyRootFilesystem: true}
+          {{- else }}
+          {{- include "spokefs.unprivileged" . | nindent 10 }}
+          {{- end }}
+          resources: {{ toJson $spoke.resources }}
+          env:
+            - {name: SPOKEFS_SOCKET, value: /var/lib/spokefs/spoke}
+            {{- range $spoke.env }}
+            - {{ toJson . }}
+            {{- end }}
+          ports:
+            - {name: metrics, containerPort: 9470}
+            {{- if not $daemon }}
+            - {name: nfs, containerPort: 2049}
+            - {name: portmap, containerPort: 111}
+            - {name: portmap-udp, containerPort: 111, protocol: UDP}
+            - {name: s3, containerPort: 9000}
+            {{- end }}
+          {{- include "spokefs.probes" . | nindent 10 }}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/spokefs}
+            - {name: config, mountPath: /etc/spokefs, readOnly: true}
+            - {name: tmp, mountPath: /tmp}
+            {{- if $daemon }}
+            - {name: fuse, mountPath: /dev/fuse}
+            - {name: kubelet, mountPath: {{ quote .Values.csi.kubeletDir }}, mountPropagation: Bidirectional}
+            {{- range $i, $dir := $spoke.cacheDirs }}
+            - {name: cache-{{ $i }}, mountPath: {{ print "/cache" $dir | quote }}}
+            {{- end }}
+            {{- end }}
+      volumes:
+        - {name: config, configMap: {name: {{ $name }}}}
+        - {name: tmp, emptyDir: {}}
+        - name: join
+          secret:
+            secretName: {{ $spoke.joinSecret | default (print .Release.Name "-join-" $spoke.name) | quote }}
+            items: [{key: token, path: token}]
+            defaultMode: 288
+        {{- if $daemon }}
+        - {name: data, hostPath: {path: {{ quote $spoke.hostPath }}, type: DirectoryOrCreate}}
+        - {name: fuse, hostPath: {path: /dev/fuse, type: CharDevice}}
+        - {name: kubelet, hostPath: {path: {{ quote .Values.csi.kubeletDir }}, type: Directory}}
+        {{- range $i, $dir := $spoke.cacheDirs }}
+        - {name: cache-{{ $i }}, hostPath: {path: {{ quote $dir }}, type: DirectoryOrCreate}}
+        {{- end }}
+        {{- end }}
+{{- if not $daemon }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  {{- include "spokefs.metadata" (list . "spoke" "spoke") | nindent 2 }}
+  annotations: {{ toJson $spoke.service.annotations }}
+spec:
+  type: {{ $spoke.service.type }}
+  # An NFS client's unsynced writes are at one node.
+  sessionAffinity: ClientIP
+  selector:
+    {{- include "spokefs.selector" (list . "spoke") | nindent 4 }}
+  ports:
+    - {name: nfs, port: 2049, targetPort: nfs}
+    - {name: portmap, port: 111, targetPort: portmap}
+    - {name: portmap-udp, port: 111, targetPort: portmap-udp, protocol: UDP}
+    - {name: s3, port: 9000, targetPort: s3}
+{{- end }}
+{{- end }}

@@ -1,0 +1,158 @@
+# The manual is docs/operate/kubernetes.md.
+
+# Required: the prefix of every image, as HOST or HOST/PATH.
+registry: ""
+# An image's own registry replaces the prefix above. A tag may be followed by @sha256:DIGEST.
+images:
+  spokefs: {registry: "", repository: spokefs, tag: dev}
+  provisioner: {registry: "", repository: sig-storage/csi-provisioner, tag: v6.3.0}
+  registrar: {registry: "", repository: sig-storage/csi-node-driver-registrar, tag: v2.18.0}
+  resizer: {registry: "", repository: sig-storage/csi-resizer, tag: v2.2.1}
+  snapshotter: {registry: "", repository: sig-storage/csi-snapshotter, tag: v8.6.0}
+imagePullPolicy: IfNotPresent
+# Names of Secrets.
+imagePullSecrets: []
+clusterDomain: cluster.local
+
+# The spokefs namespaces. The hub creates them, and this release's spoke and CSI driver may use them.
+namespaces: [main]
+
+hub:
+  enabled: true
+  # 1, 3 or 5.
+  replicas: 3
+  bucket:
+    # Required. The bucket must exist.
+    name: ""
+    prefix: ""
+    # Default: AWS.
+    endpoint: ""
+    region: ""
+    # A Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Default: the pod's role.
+    credentialsSecret: ""
+  # A Secret whose key "key" has the master key that encrypts the bucket. It cannot be added later.
+  masterKeySecret: ""
+  # Each node's volume holds the metadata and a cache of the bucket.
+  storage:
+    size: 50Gi
+    # Default: the cluster's default class. Never one of this chart's.
+    className: ""
+    # Whether 'helm uninstall' deletes the volumes.
+    deleteOnUninstall: false
+  cache: 10GiB
+  # "required" keeps the nodes on different machines; "preferred" also fits a smaller cluster.
+  antiAffinity: required
+  # The lifetime of the tokens that the hub keeps in Secrets. It renews them after half of it.
+  tokenTTL: 30d
+  # The networks that may mount the portals of new namespaces over NFS.
+  nfsClients: []
+  # Spokes of other clusters, each as {name: west, namespaces: [main], readOnly: false, tokenTTL: 366d}.
+  remoteSpokes: []
+  # One Service for each node, for spokes and API clients outside the cluster.
+  external:
+    # A DNS name or IP address for each node, in order. Empty: no such Services.
+    hosts: []
+    type: LoadBalancer
+    annotations: {}
+    # The networks that may connect, in the load balancers and in the NetworkPolicy. Required with hosts.
+    sourceRanges: []
+  # Lets node 0 restore the hub from its bucket. Turn it off again afterwards.
+  restore: false
+  # Allows fewer replicas than before, once 'spokefs hub remove' has removed the others.
+  allowShrink: false
+  # More tables for the config file, such as {hub: {backup: {every: 15m}}, log: {json: true}}.
+  config: {}
+  # Default: images.spokefs.tag.
+  imageTag: ""
+  serviceAccountAnnotations: {}
+  env: []
+  resources:
+    requests: {cpu: 500m, memory: 1Gi}
+  podAnnotations: {}
+  nodeSelector: {}
+  tolerations: []
+  priorityClassName: ""
+
+spoke:
+  enabled: true
+  # DaemonSet: a node on each machine, with the CSI driver. StatefulSet: NFS and S3 behind a Service, without it.
+  kind: DaemonSet
+  # The spoke's name at this release's hub.
+  name: cluster
+  # For a hub elsewhere: a Secret whose key "token" has a join token.
+  joinSecret: ""
+  cache: 10GiB
+  # DaemonSet: the directory on each machine for the certificate, the journal and, by default, the cache.
+  hostPath: /var/lib/spokefs
+  # DaemonSet: directories on each machine for the cache, one per disk.
+  cacheDirs: []
+  # DaemonSet: RollingUpdate or OnDelete, also for the CSI node plugin.
+  updateStrategy: RollingUpdate
+  maxUnavailable: 1
+  # StatefulSet only.
+  replicas: 1
+  storage:
+    size: 50Gi
+    className: ""
+    deleteOnUninstall: false
+  service:
+    type: ClusterIP
+    annotations: {}
+  # More tables for the config file, such as {spoke: {memory: 8GiB, limits: {download_rate: 2gbit}}}.
+  config: {}
+  imageTag: ""
+  env: []
+  resources:
+    requests: {cpu: 500m, memory: 1Gi}
+  podAnnotations: {}
+  # The CSI node plugin runs on the same machines.
+  nodeSelector: {}
+  # Default for a DaemonSet: all taints.
+  tolerations: []
+  # Default for a DaemonSet: system-node-critical.
+  priorityClassName: ""
+
+# The CSI driver is installed with a spoke of kind DaemonSet. A cluster can have only one.
+csi:
+  kubeletDir: /var/lib/kubelet
+  # For a hub elsewhere: the URLs of its admin API, and a Secret with the keys "token" and "ca.crt".
+  api:
+    urls: []
+    secret: ""
+  resizer: true
+  # Needs the VolumeSnapshot CRDs and their controller. It also creates a VolumeSnapshotClass.
+  snapshotter: false
+  imageTag: ""
+  # Of each of the driver's containers.
+  resources:
+    requests: {cpu: 10m, memory: 64Mi}
+  controller:
+    podAnnotations: {}
+    nodeSelector: {}
+    tolerations: []
+    priorityClassName: ""
+  # Each may also set namespace (default: the first of namespaces), durable, prefetch, warm, mountOptions,
+  # reclaimPolicy and default.
+  storageClasses:
+    - name: spokefs
+
+monitoring:
+  # These two need the Prometheus Operator.
+  serviceMonitor: false
+  alerts: false
+  # A ConfigMap with the label grafana_dashboard.
+  dashboards: false
+  # Added to these objects, for the selectors of your Prometheus and Grafana.
+  labels: {}
+
+# Limits incoming connections. Each list has NetworkPolicy peers, in addition to this release's own pods.
+networkPolicy:
+  enabled: true
+  # May reach the hub as spokes, or use its admin API.
+  hubClients: []
+  # May use NFS and S3. Default: the pods of all namespaces. NFS mounts come from the machines: add their ipBlock.
+  spokeClients:
+    - namespaceSelector: {}
+  # May read the metrics.
+  metricsClients:
+    - namespaceSelector: {}

@@ -1,0 +1,15 @@
+# Hub, spokes and CSI driver in one EKS cluster with HyperPod nodes. See ../hyperpod.md.
+hub:
+  bucket: {name: my-spokefs-bucket, region: us-west-2}
+  serviceAccountAnnotations:
+    eks.amazonaws.com/role-arn: arn:aws:iam::111122223333:role/spokefs-hub
+  storage: {size: 200Gi, className: gp3}
+  cache: 100GiB
+  nodeSelector: {eks.amazonaws.com/nodegroup: system}
+spoke:
+  nodeSelector: {sagemaker.amazonaws.com/compute-type: hyperpod}
+  cacheDirs: [/opt/dlami/nvme/spokefs]
+  cache: 2TiB
+csi:
+  controller:
+    nodeSelector: {eks.amazonaws.com/nodegroup: system}

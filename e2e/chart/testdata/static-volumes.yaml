@@ -1,0 +1,3 @@
+hub: {enabled: false}
+spoke: {joinSecret: join, updateStrategy: OnDelete}
+csi: {storageClasses: []}

@@ -1,0 +1,14 @@
+# Another user than the writer, who has only fsGroup in common with it.
+apiVersion: v1
+kind: Pod
+metadata: {name: reader}
+spec:
+  restartPolicy: Never
+  terminationGracePeriodSeconds: 1
+  securityContext: {runAsUser: 2000, runAsGroup: 2000, fsGroup: 3000}
+  containers:
+    - name: main
+      image: localhost/reader:test
+      args: [read-forever, /shards/0.bin]
+      volumeMounts: [{name: data, mountPath: /shards, subPath: shards}]
+  volumes: [{name: data, persistentVolumeClaim: {claimName: data}}]
