@@ -67,6 +67,9 @@ func (l *Log) Settle(ctx context.Context, want []Voter) (done bool, err error) {
 		id, addr := raft.ServerID(w.ID), raft.ServerAddress(w.Addr)
 		wanted[id] = true
 		s, member := have[id]
+		if old, ok := replaced(have, want, w); ok {
+			return false, l.raft.RemoveServer(old, 0, changeTime).Error()
+		}
 		switch {
 		case !member:
 			return false, l.raft.AddNonvoter(id, addr, 0, changeTime).Error()
@@ -92,6 +95,17 @@ func (l *Log) Settle(ctx context.Context, want []Voter) (done bool, err error) {
 		return false, l.raft.RemoveServer(s.ID, 0, changeTime).Error()
 	}
 	return true, nil
+}
+
+// replaced returns an unwanted member that has w's address. It must go first, because Raft refuses two members at one
+// address.
+func replaced(have map[raft.ServerID]raft.Server, want []Voter, w Voter) (raft.ServerID, bool) {
+	for id, s := range have {
+		if string(s.Address) == w.Addr && !slices.ContainsFunc(want, func(v Voter) bool { return v.ID == string(id) }) {
+			return id, true
+		}
+	}
+	return "", false
 }
 
 // filled reports whether a member has nearly all of the log. One that has applied nothing has not, however short the

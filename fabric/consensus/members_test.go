@@ -76,6 +76,29 @@ func TestNewMembersAreFilledAndLead(t *testing.T) {
 	}
 }
 
+// A node that has lost its disk comes back under a new ID at its old address.
+func TestANewMemberTakesTheAddressOfAnOldOne(t *testing.T) {
+	ms := startGroup(t, 3)
+	voters, err := ms[0].log.Voters()
+	if err != nil {
+		t.Fatal(err)
+	}
+	ms[2].stop()
+	l := listen(t)
+	voters[2].Addr = l.Addr().String()
+	settleMembers(t, voters, ms[:2]...)
+
+	voters[2].ID = "new"
+	ms[2] = startMember(t, t.TempDir(), "new", nil, l, &tape{})
+	leader := settleMembers(t, voters, ms...)
+	if got, err := leader.log.Voters(); err != nil || len(got) != 3 || !slices.Contains(got, voters[2]) {
+		t.Errorf("voters: %v, %v", got, err)
+	}
+	for _, m := range ms {
+		m.stop()
+	}
+}
+
 // startGroup starts a group of n voters.
 func startGroup(t *testing.T, n int) []*member {
 	var voters []Voter
