@@ -14,6 +14,7 @@ import (
 )
 
 func TestRestoreKeepsNarrowedAccess(t *testing.T) {
+	t.Parallel()
 	n, ctx := startSingle(t), t.Context()
 	must(t, n.CreateNamespace(ctx, "two"))
 	for _, name := range []string{"removed", "moved"} {

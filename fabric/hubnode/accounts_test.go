@@ -16,6 +16,7 @@ import (
 
 // A restore brings back users, tokens, the audit log and a removed namespace, but no access that was taken away since.
 func TestAccountsSurviveARestore(t *testing.T) {
+	t.Parallel()
 	h, ctx := hubWithMain(t, t.TempDir()), t.Context()
 	for _, name := range []string{"first", "removed", "purged"} {
 		must(t, h.CreateNamespace(ctx, name))
@@ -71,6 +72,7 @@ func TestAccountsSurviveARestore(t *testing.T) {
 }
 
 func TestAccountsAndRemovalWaitForTheUpgrade(t *testing.T) {
+	t.Parallel()
 	h, ctx := hubWithMain(t, t.TempDir()), t.Context()
 	s := h.west(t)
 	s.stop()

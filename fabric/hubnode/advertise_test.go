@@ -34,6 +34,7 @@ func TestAdvertisedAddresses(t *testing.T) {
 }
 
 func TestTokensCarryNoWildcard(t *testing.T) {
+	t.Parallel()
 	cfg := hubOn(t, "")
 	cfg.Listen = "0.0.0.0:7070" // the hub does not listen in this test
 	token, err := operate(t, cfg).hub.newToken("west")

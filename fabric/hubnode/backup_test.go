@@ -14,6 +14,7 @@ import (
 
 // A restored hub has forgotten its other node, and one that joins gets all of its state.
 func TestANodeJoinsARestoredHub(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts three nodes")
 	}
@@ -51,6 +52,7 @@ func TestANodeJoinsARestoredHub(t *testing.T) {
 // What the lost hub wrote after its backup is left alone until the restore is confirmed; an object that
 // is no pack, for ever.
 func TestConfirmRegistersLaterPacks(t *testing.T) {
+	t.Parallel()
 	bucket := t.TempDir()
 	o := operate(t, hubOn(t, "path = %q", bucket))
 	_, err := o.admin.Backup(t.Context())
@@ -74,6 +76,7 @@ func TestConfirmRegistersLaterPacks(t *testing.T) {
 
 // A spoke is stopped with unpublished writes to a file that the backup does not have.
 func TestASpokeThatWasDownParksAfterARestore(t *testing.T) {
+	t.Parallel()
 	bucket := t.TempDir()
 	o := operate(t, hubOn(t, "path = %q", bucket))
 	_, err := o.admin.Backup(t.Context())

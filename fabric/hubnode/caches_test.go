@@ -57,6 +57,7 @@ func rootOf(t *testing.T, sp *spokenode.Node, portal string) fabric.FS {
 }
 
 func TestOneCacheLimitForAllNamespaces(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("writes 75 MB")
 	}
@@ -90,6 +91,7 @@ func TestOneCacheLimitForAllNamespaces(t *testing.T) {
 }
 
 func TestCacheDirs(t *testing.T) {
+	t.Parallel()
 	s := newSite(t)
 	data, disk, broken := filepath.Join(s.dir, "spoke"), filepath.Join(s.dir, "disk"), filepath.Join(s.dir, "broken")
 	must(t, os.WriteFile(broken, nil, 0o600))
@@ -115,6 +117,7 @@ func TestCacheDirs(t *testing.T) {
 }
 
 func TestASpokeStartsOnAFullDisk(t *testing.T) {
+	t.Parallel()
 	harness.Root(t)
 	s := newSite(t)
 	data := filepath.Join(s.dir, "spoke")
@@ -139,6 +142,7 @@ func TestASpokeStartsOnAFullDisk(t *testing.T) {
 }
 
 func TestTheHubCacheSurvivesARestart(t *testing.T) {
+	t.Parallel()
 	cfg := hubOn(t, "")
 	cfg.Cache = &config.Size{Bytes: 64 << 20}
 	content := noise(1, 500_000)

@@ -80,6 +80,7 @@ func (n *testNode) age(t *testing.T, h *testNode, age time.Duration) {
 }
 
 func TestSpokeComesBack(t *testing.T) {
+	t.Parallel()
 	h := hubWithMain(t, t.TempDir())
 	s := h.west(t)
 	first, _ := s.stored(t)
@@ -110,6 +111,7 @@ func TestSpokeComesBack(t *testing.T) {
 }
 
 func TestTokenForTwo(t *testing.T) {
+	t.Parallel()
 	token := hubWithMain(t, t.TempDir()).tokenOf(t, "west", 2, system.Grant{Namespace: "main"})
 	for i, want := range []fabric.Code{fabric.OK, fabric.OK, fabric.Denied} {
 		if err := spokenode.Join(t.Context(), t.TempDir(), token, thisMachine); fabric.CodeOf(err) != want {
@@ -119,6 +121,7 @@ func TestTokenForTwo(t *testing.T) {
 }
 
 func TestHomeRenews(t *testing.T) {
+	t.Parallel()
 	o := newSite(t).hub.colocated
 	must(t, o.certify(time.Now()))
 	first := o.id.Load()

@@ -69,6 +69,7 @@ func (n *testNode) root(t *testing.T) fabric.FS {
 // A hub of three nodes: what is written at one is read at the others, whichever of them ends; a new node
 // takes the place of one that was removed.
 func TestHubOfThree(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	nodes := []*testNode{startNode(t, dir, 1, "")}
 	if err := nodes[0].CreateNamespace(t.Context(), "main"); err != nil {

@@ -12,6 +12,7 @@ import (
 // Small files that were written into two directories in turn leave the state, snapshot or not, and lie
 // directory by directory in one pack.
 func TestDrain(t *testing.T) {
+	t.Parallel()
 	cfg := hubOn(t, "")
 	cfg.Drain.Duration = 1
 	o := operate(t, cfg)

@@ -118,6 +118,7 @@ func TestAnEncryptedBucketShowsNothing(t *testing.T) {
 // Data key and master key are replaced while the hub runs. The bucket and the new master key are
 // enough then, even without the old data key.
 func TestRestoreAfterRotation(t *testing.T) {
+	t.Parallel()
 	bucket, file := filepath.Join(t.TempDir(), "bucket"), filepath.Join(t.TempDir(), "master")
 	older, newer := strings.Repeat("1", 64), strings.Repeat("2", 64)
 	with := func(keys string) config.Hub {

@@ -107,6 +107,7 @@ func (s *faultyStore) spoil(n int64, change func(body []byte) []byte) (happened 
 // A file is written under each fault. Status names bucket, key and remedy; without a restart the file is
 // stored once the fault is over. Then they are read cold, through damaged answers, without an error.
 func TestBucketFaults(t *testing.T) {
+	t.Parallel()
 	s, cfg := newFaultyStore(t)
 	o := operate(t, cfg)
 	fs := o.cold()

@@ -42,6 +42,7 @@ func mentions(t *testing.T, found []admin.Problem, wanted ...string) {
 
 // A file loses its name, one of its chunks its record, and another its place (docs/formats/records.md).
 func TestFsckRepairs(t *testing.T) {
+	t.Parallel()
 	for _, offline := range []bool{true, false} {
 		cfg := hubOn(t, "")
 		o := operate(t, cfg)
@@ -88,6 +89,7 @@ func TestFsckRepairs(t *testing.T) {
 }
 
 func TestFsckSaysWhatItCannotRepair(t *testing.T) {
+	t.Parallel()
 	cfg := hubOn(t, "")
 	o := operate(t, cfg)
 	synced(t, o.cold(), "f", noise(1, 100_000))

@@ -16,6 +16,7 @@ import (
 // TestGarbageGoes: a removed file's pack is explained, taken back once, and deleted; a file beside it
 // stays, and so does a removed one that a snapshot has. All parts are real, with a folder for a bucket.
 func TestGarbageGoes(t *testing.T) {
+	t.Parallel()
 	s := &site{t: t, dir: t.TempDir()}
 	c, err := config.Parse("test", fmt.Appendf(nil, "[hub]\ndata = %q\nlease = \"5s\"\norphan = \"1ms\"\n", filepath.Join(s.dir, "hub")))
 	if err != nil {

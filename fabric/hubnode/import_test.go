@@ -60,6 +60,7 @@ func (s *site) checkedBlobs() (n int) {
 // TestMigratedContentIsLikeAnyOther: bytes that a spoke has written before are not stored again, and the
 // collector tells what is alive before the migration and after.
 func TestMigratedContentIsLikeAnyOther(t *testing.T) {
+	t.Parallel()
 	s, src := newSite(t), &mem.Source{}
 	s.hub.sources.Store("b", src)
 	portal, _ := s.join("here")
@@ -182,6 +183,7 @@ func cpuTime() time.Duration {
 // A migration waits while the source's token is expired, and then copies all but the archived object. A spoke that
 // reads that object is told why it cannot.
 func TestImportWithExpiredTokenAndArchivedObject(t *testing.T) {
+	t.Parallel()
 	var expired atomic.Bool
 	expired.Store(true)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -10,6 +10,7 @@ import (
 )
 
 func TestOperatorAsksForAnOutcome(t *testing.T) {
+	t.Parallel()
 	h := hubWithMain(t, t.TempDir())
 	s, ticket, _, _, err := h.main(t).engine.Open(t.Context(), "west/1", false, namespace.Ticket{})
 	must(t, err)

@@ -43,6 +43,7 @@ func (n *testNode) admit(t *testing.T, spoke, namespace string) string {
 }
 
 func TestAHubRefusesABucketThatItHasNotUsed(t *testing.T) {
+	t.Parallel()
 	cfg := hubOn(t, "path = %q", t.TempDir())
 	o := operate(t, cfg)
 	must(t, os.Remove(filepath.Join(cfg.Bucket.Path, "OWNER")))
@@ -64,12 +65,14 @@ func (overwriting) Put(context.Context, string, []byte) error { return nil }
 func (overwriting) Delete(context.Context, string) error      { return nil }
 
 func TestAStoreMustHonourConditionalWrites(t *testing.T) {
+	t.Parallel()
 	if err := checkConditionalWrites(t.Context(), overwriting{}); !errors.Is(err, errOverwrites) {
 		t.Errorf("got %v", err)
 	}
 }
 
 func TestANodeWithAnotherBucketCannotJoin(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	first := startNode(t, dir, 1, "")
 	token, err := first.HubToken(t.Context(), time.Hour)
@@ -117,6 +120,7 @@ func TestRestoreBesideALiveHub(t *testing.T) {
 
 // The only backup is that of a clean stop. What is revoked after it stays revoked.
 func TestRestoreAfterACleanStopKeepsRevocations(t *testing.T) {
+	t.Parallel()
 	n, ctx := startSingle(t), t.Context()
 	synced(t, n.root(t), "file", noise(1, 100_000))
 	n.admit(t, "west", "main")
@@ -143,6 +147,7 @@ func TestRestoreAfterACleanStopKeepsRevocations(t *testing.T) {
 }
 
 func TestBackupSchedule(t *testing.T) {
+	t.Parallel()
 	now := time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
 	for ages, want := range map[[2]time.Duration]time.Duration{
 		{0, 0}: time.Minute, {4 * time.Minute, 0}: 4 * time.Minute, {9 * time.Hour, 50 * time.Minute}: 10 * time.Minute, {9 * time.Hour, 2 * time.Hour}: -time.Hour,
@@ -155,6 +160,7 @@ func TestBackupSchedule(t *testing.T) {
 }
 
 func TestATokenKeepsOtherGrants(t *testing.T) {
+	t.Parallel()
 	n := startSingle(t)
 	must(t, n.CreateNamespace(t.Context(), "two"))
 	n.admit(t, "west", "main")

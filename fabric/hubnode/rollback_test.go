@@ -26,6 +26,7 @@ func TestIsBehind(t *testing.T) {
 }
 
 func TestAHubPutBackFromACopyAgreesWithItsSpoke(t *testing.T) {
+	t.Parallel()
 	for name, restart := range map[string]bool{"running spoke": false, "restarted spoke": true} {
 		t.Run(name, func(t *testing.T) {
 			hub, ctx := startSingle(t), t.Context()

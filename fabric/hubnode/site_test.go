@@ -122,6 +122,7 @@ func noise(seed uint64, n int) []byte {
 }
 
 func TestTwoSpokesSeeEachOther(t *testing.T) {
+	t.Parallel()
 	s := newSite(t)
 	pa, _ := s.join("a")
 	pb, _ := s.join("b")
@@ -156,6 +157,7 @@ func TestTwoSpokesSeeEachOther(t *testing.T) {
 }
 
 func TestWhatWasClosedSurvivesRestarts(t *testing.T) {
+	t.Parallel()
 	s := newSite(t)
 	p, sp := s.join("a")
 	fs := p.As(fabric.Root())

@@ -68,6 +68,7 @@ func TestRollingUpgrade(t *testing.T) {
 }
 
 func TestVersionsThatDoNotFit(t *testing.T) {
+	t.Parallel()
 	h := hubWithMain(t, t.TempDir())
 	s := h.west(t)
 	s.cfg.Spoke.Speaks = fabric.Versions{Min: 98, Max: 99}
