@@ -48,7 +48,7 @@ test: build ## install what the tests need, run all but the end-to-end suites
 e2e: build ## run the end-to-end suites: real processes, mounts and clients
 	tools=$$(e2e/tools.sh) && eval "$$tools" && $(GO) test -count=1 -p 1 -timeout 1h $$($(GO) list ./... | grep -E '$(SLOW)')
 
-FAULTS = KeptMount|Chaos|FiveVoters|RandomKills|Storm|HubLeaderIsKilled|HeldFiles|StaleOK|FailAfter|FUSELocks|NFSRequestsAgain|$(CLIENTS)
+FAULTS = KeptMount|SiteFetchesOnce|SiteLosesANode|Chaos|FiveVoters|RandomKills|Storm|HubLeaderIsKilled|HeldFiles|StaleOK|FailAfter|FUSELocks|NFSRequestsAgain|$(CLIENTS)
 # The front ends with real clients and outside suites.
 CLIENTS = FrontEndsAreLinearizable|FUSEPosix|FUSEMode|ReadOnlyMount|FUSECalls|FUSESharedMap|FUSEOnAnOlderKernel|NFSKernelClient|KernelNFSReadsADataSet|S3$$|Versitygw
 
@@ -72,6 +72,7 @@ sim: ## run the seeded simulations; SEED=n replays one seed, SEEDS=n runs that m
 	SPOKEFS_SEED=$(SEED) SPOKEFS_SEEDS=$(SEEDS) SPOKEFS_REPLAY=1 $(GO) test -count=1 -timeout 1h -v -run 'TestSim|TestReplay' ./e2e/sim
 	SPOKEFS_SEED=$(SEED) SPOKEFS_SEEDS=$(SEEDS) $(GO) test -count=1 -run 'TestRandom|TestRace|TestStepsAre' ./fabric/memfs ./fabric/spoke
 	SPOKEFS_SEED=$(SEED) SPOKEFS_SEEDS=$(SEEDS) $(GO) test -count=1 -timeout 1h -run 'TestSimCollect' ./fabric/hub
+	SPOKEFS_SEED=$(SEED) SPOKEFS_SEEDS=$(SEEDS) $(GO) test -count=1 -timeout 1h -run 'TestSimSite' ./internal/sitecache
 
 index: ## measure bytes per chunk and lookup time in a hub index of ten million chunks
 	SPOKEFS_CHUNKS=10000000 $(GO) test -count=1 -v -timeout 2h -run TestIndexIsSmallAndFlat ./fabric/state
@@ -96,6 +97,10 @@ prefetch: build ## simulate the prefetch cache against simple caches and an orac
 
 link: ## write and read one file over a simulated link, in simulated time (LINK=150ms,1gbit MIB=2048)
 	SPOKEFS_LINK=$(LINK) SPOKEFS_MIB=$(MIB) $(GO) test -count=1 -v -timeout 1h -run TestOneFileFillsALongLink ./fabric/spoke
+
+site: ## measure the WAN bytes of a site whose nodes share a cache, as processes in network namespaces
+	SPOKEFS_SITE_MIB=128 SPOKEFS_SITE_NODES=16 $(GO) test -count=1 -v -run TestSiteFetchesOnce ./e2e/cluster
+	SPOKEFS_SITE_MIB=256 SPOKEFS_SITE_NODES=8 $(GO) test -count=1 -v -run 'TestSite(HoldsMore|Loses)' ./e2e/cluster
 
 fuzz: ## run every fuzz target for FUZZTIME (10s)
 	@for p in $$($(GO) list ./...); do for f in $$($(GO) test -list '^Fuzz' $$p 2>/dev/null | grep ^Fuzz); do \

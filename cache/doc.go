@@ -19,6 +19,11 @@
 // CRC32C. A bad blob is dropped, counted and fetched again. A missing blob is fetched once however
 // many readers wait for it, and a reader that gives up does not cancel the fetch.
 //
+// # Peers
+//
+// A store with a [Site] asks each missing blob of the node that owns it, and fetches its own share for the others
+// (site.go). Copies of other nodes' blobs are evicted first, unless they are read again.
+//
 // # Locks
 //
 // Pool.mu guards all state of the pool and its stores, and is never held across I/O. Offsets in a

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/spokefs/spokefs/internal/observe"
-	"github.com/spokefs/spokefs/internal/wanlimit"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -16,16 +15,21 @@ var errFetchEnded = fmt.Errorf("cache: the fetch ended early: %w", storage.ErrUn
 // flight is one blob that is being fetched. It lasts until the blob arrives or the fetch fails,
 // whether or not anybody still waits for it.
 type flight struct {
-	ref  storage.Ref
-	done chan struct{} // closed when raw and err are set
-	raw  []byte
-	err  error
+	ref      storage.Ref
+	run      Run
+	done     chan struct{} // closed when raw and err are set
+	raw      []byte
+	err      error
+	borrowed bool // it came from a peer
 
 	// Guarded by Pool.mu.
 	req      *request // responsible for the blob; nil once the flight is over
 	awaited  bool     // by a reader, who needs raw
 	score    uint32
 	released bool
+	direct   bool // it must come from the hub
+	failures int  // of peers
+	late     Peer // the peer that a reader has stopped waiting for
 }
 
 // wait returns the blob's bytes if the flight is awaited. They must not be changed.
@@ -45,96 +49,13 @@ func (f *flight) wait(ctx context.Context) ([]byte, error) {
 	}
 }
 
-// request is one call to storage.Blobs. Until it is sent, a demand request can take flights from it.
-// It implements storage.QueueWatcher.
-type request struct {
-	store   *Store
-	ctx     context.Context // ends with the store
-	blobs   storage.Blobs
-	class   storage.Class
-	flights []*flight
-	sent    bool // guarded by Pool.mu
-}
-
-// Queued implements storage.QueueWatcher.
-func (r *request) Queued() {
-	r.store.pool.mu.Lock()
-	defer r.store.pool.mu.Unlock()
-	r.sent = false
-}
-
-// Dequeued implements storage.QueueWatcher.
-func (r *request) Dequeued() []storage.Ref {
-	r.store.pool.mu.Lock()
-	defer r.store.pool.mu.Unlock()
-	r.sent = true
-	refs := make([]storage.Ref, 0, len(r.flights))
-	for _, f := range r.flights {
-		if f.req == r {
-			refs = append(refs, f.ref)
-		}
-	}
-	return refs
-}
-
-// claimLocked returns the flight of a blob, or nil if the blob is cached and force is false. If the
-// caller has to fetch the blob, because it is not in flight or because a demand read takes it from a
-// request that is still queued, the flight is added to *req, which is created if nil. created reports
-// whether the flight is new.
-func (s *Store) claimLocked(req **request, ref storage.Ref, class storage.Class, force bool) (f *flight, created bool) {
-	if _, cached := s.findLocked(ref); cached && !force {
-		return nil, false
-	}
-	f = s.flights[ref]
-	if created = f == nil; created {
-		f = &flight{ref: ref, done: make(chan struct{})}
-		s.flights[ref] = f
-	} else if class != storage.Demand || f.req.class == storage.Demand || f.req.sent {
-		return f, false
-	}
-	if *req == nil {
-		*req = &request{store: s, ctx: s.ctx, blobs: s.blobs, class: class}
-	}
-	f.req = *req
-	f.req.flights = append(f.req.flights, f)
-	return f, created
-}
-
-// sendLocked runs a request, if not nil, once a slot is free. Demand has slots of its own, which other
-// classes cannot fill. The request outlives its cause, but stays part of its trace.
-func (s *Store) sendLocked(cause context.Context, req *request, run func(*request)) {
-	if req == nil {
-		return
-	}
-	if s.closed {
-		s.failLocked(req, context.Canceled)
-		return
-	}
-	if req.ctx = observe.Inherit(s.ctx, cause); wanlimit.IsEssential(cause) {
-		req.ctx = wanlimit.Essential(req.ctx)
-	}
-	slots := s.aheadSlots
-	if req.class == storage.Demand {
-		slots = s.demandSlots
-	}
-	s.done.Go(func() {
-		select {
-		case slots <- struct{}{}:
-			run(req)
-			<-slots
-		case <-s.ctx.Done():
-			s.fail(req, s.ctx.Err())
-		}
-	})
-}
-
 // join returns the flight that brings a blob to a reader, or nil if the blob is cached and force is false.
-func (s *Store) join(ctx context.Context, ref storage.Ref, force bool) *flight {
+func (s *Store) join(ctx context.Context, ref storage.Ref, run Run, force bool) *flight {
 	s.pool.mu.Lock()
 	defer s.pool.mu.Unlock()
-	var req *request
-	f, created := s.claimLocked(&req, ref, storage.Demand, force)
-	s.sendLocked(ctx, req, s.fetch)
+	b := batch{class: storage.Demand}
+	f, created := s.claimLocked(&b, ref, run, force)
+	s.flushLocked(ctx, &b, 1)
 	if f != nil {
 		f.awaited = true
 		s.countMiss(created)
@@ -161,8 +82,12 @@ func (s *Store) fetch(req *request) {
 	for _, f := range req.flights {
 		open[f.ref] = f
 	}
+	source := req.blobs.Fetch
+	if req.peer != nil {
+		source = req.peer.Fetch
+	}
 	failure := errFetchEnded
-	for b, err := range req.blobs.Fetch(storage.WithQueueWatcher(req.ctx, req), req.class, refs) {
+	for b, err := range source(storage.WithQueueWatcher(req.ctx, req), req.class, refs) {
 		if f := open[b.Ref]; f != nil {
 			delete(open, b.Ref)
 			s.land(req, f, b, err)
@@ -185,7 +110,10 @@ func (s *Store) land(req *request, f *flight, b storage.Blob, err error) {
 		raw, err = s.deps.Verify(b, make([]byte, 0, f.ref.Len))
 	}
 	if err == nil {
-		s.putFetched(b, raw, req.class)
+		s.putFetched(b, raw, req.class, req.peer != nil)
+	} else if req.peer != nil {
+		s.refusePeerBlob(req, f, err)
+		return
 	}
 	s.pool.mu.Lock()
 	defer s.pool.mu.Unlock()
@@ -197,15 +125,23 @@ func (s *Store) land(req *request, f *flight, b storage.Blob, err error) {
 		raw = slices.Clone(raw)
 		s.pool.mu.Lock()
 	}
-	if f.req == req {
-		s.finishLocked(f, raw, err)
+	if f.req != req && (f.req == nil || err != nil) {
+		return
 	}
+	if f.late != nil && req.peer == nil && err == nil {
+		f.late.Avoid(ErrSlowPeer)
+	}
+	f.borrowed = req.peer != nil
+	s.finishLocked(f, raw, err)
 }
 
-// fail ends the flights that a request is still responsible for.
+// fail ends the flights that a request is still responsible for. Those of a peer go to another source.
 func (s *Store) fail(req *request, err error) {
 	s.pool.mu.Lock()
 	defer s.pool.mu.Unlock()
+	if req.peer != nil && !s.closed {
+		s.rerouteLocked(req)
+	}
 	s.failLocked(req, err)
 }
 
@@ -226,46 +162,56 @@ func (s *Store) finishLocked(f *flight, raw []byte, err error) {
 // Fill fetches those of refs that are missing, in few round trips. It returns when all have arrived or
 // failed.
 func (s *Store) Fill(ctx context.Context, class storage.Class, refs []storage.Ref) error {
-	_, err := s.fill(ctx, class, refs, func(storage.Ref) {})
+	_, err := s.fill(ctx, class, refs, nil, func(storage.Ref) {})
 	return err
 }
 
 // FillKeep is Fill combined with Keep: each blob has the score from the moment it is stored, and so do
 // those already cached or in flight. It returns the raw bytes that arrived because of this call.
 func (s *Store) FillKeep(ctx context.Context, class storage.Class, refs []storage.Ref, score uint32) (fetchedBytes int64, err error) {
-	return s.fill(ctx, class, refs, func(ref storage.Ref) { s.keepLocked(ref, score) })
+	return s.fill(ctx, class, refs, nil, func(ref storage.Ref) { s.keepLocked(ref, score) })
+}
+
+// FillRuns is FillKeep for blobs whose runs are known: runs is nil or as long as refs. Score 0 changes no scores.
+func (s *Store) FillRuns(ctx context.Context, class storage.Class, refs []storage.Ref, runs []Run, score uint32) (fetchedBytes int64, err error) {
+	return s.fill(ctx, class, refs, runs, func(ref storage.Ref) {
+		if score > 0 {
+			s.keepLocked(ref, score)
+		}
+	})
 }
 
 // fill calls claimed with the lock held for each blob, once that is cached or in flight.
-func (s *Store) fill(ctx context.Context, class storage.Class, refs []storage.Ref, claimed func(storage.Ref)) (fetched int64, err error) {
-	type awaited struct {
-		*flight
-		created bool
-	}
-	var flights []awaited
-	var req *request
+func (s *Store) fill(ctx context.Context, class storage.Class, refs []storage.Ref, runs []Run, claimed func(storage.Ref)) (fetched int64, err error) {
+	var flights []*flight
+	var created []bool
+	b := batch{class: class}
 	s.pool.mu.Lock()
-	for _, ref := range refs {
-		if f, created := s.claimLocked(&req, ref, class, false); f != nil {
-			flights = append(flights, awaited{f, created})
+	for i, ref := range refs {
+		var run Run
+		if runs != nil {
+			run = runs[i]
+		}
+		if f, isNew := s.claimLocked(&b, ref, run, false); f != nil {
+			flights, created = append(flights, f), append(created, isNew)
 		}
 		claimed(ref)
-		if req != nil && len(req.flights) >= s.cfg.Batch {
-			s.sendLocked(ctx, req, s.fetch)
-			req = nil
-		}
+		s.flushLocked(ctx, &b, s.cfg.Batch)
 	}
-	s.sendLocked(ctx, req, s.fetch)
+	s.flushLocked(ctx, &b, 1)
 	s.pool.mu.Unlock()
+	if class == storage.Demand {
+		defer s.limitWait(ctx, flights...)()
+	}
 
 	var errs []error
 	for i, f := range flights {
-		flights[i] = awaited{} // lets the blob's bytes be collected
+		flights[i] = nil // lets the blob's bytes be collected
 		if _, err := f.wait(ctx); err != nil {
 			if errs = append(errs, err); ctx.Err() != nil {
 				break
 			}
-		} else if f.created {
+		} else if created[i] {
 			fetched += int64(f.ref.Len)
 		}
 	}
@@ -275,11 +221,18 @@ func (s *Store) fill(ctx context.Context, class storage.Class, refs []storage.Re
 // FillRange fetches, in one round trip, the manifest nodes and chunks that n bytes at off of a file
 // need, if the file's root is not cached. The hub walks the manifest and also sends blobs that are
 // cached already, so n should be small. Chunks that fail to arrive are fetched when they are read.
+//
+// A store with peers fetches only the root, since each chunk has to come from its owner.
 func (s *Store) FillRange(ctx context.Context, class storage.Class, root storage.Ref, off, n int64) error {
-	var req *request
+	if s.HasPeers() {
+		return s.Fill(ctx, class, []storage.Ref{root})
+	}
+	b := batch{class: class, direct: true}
 	s.pool.mu.Lock()
-	f, created := s.claimLocked(&req, root, class, false)
-	s.sendLocked(ctx, req, func(req *request) { s.fetchRange(req, off, n) })
+	f, created := s.claimLocked(&b, root, 0, false)
+	for _, req := range b.requests {
+		s.sendLocked(ctx, req, func(req *request) { s.fetchRange(req, off, n) })
+	}
 	s.pool.mu.Unlock()
 	if f == nil {
 		return nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/spokefs/spokefs/cache/evict"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -14,6 +15,8 @@ type Part struct {
 	Dst []byte
 	// Place identifies the file and the offset at which the blob lies in it, for Stats.Shared. It may be 0.
 	Place uint64
+	// Run decides which node of the site fetches the blob. It may be 0.
+	Run Run
 }
 
 // ReadParts fills all parts, and fetches the missing blobs together. If it has to wait for any, it calls missed
@@ -27,10 +30,11 @@ func (s *Store) ReadParts(ctx context.Context, class storage.Class, parts []Part
 	flights := s.joinAll(ctx, class, parts)
 	if flights != nil {
 		missed()
+		defer s.limitWait(ctx, flights...)()
 	}
 	for i, p := range parts {
 		if flights == nil || flights[i] == nil {
-			if _, err := s.ReadAt(ctx, p.Ref, p.Dst, p.Off); err != nil {
+			if _, err := s.readAt(ctx, p.Ref, p.Run, p.Dst, p.Off); err != nil {
 				return err
 			}
 		}
@@ -52,9 +56,9 @@ func (s *Store) ReadParts(ctx context.Context, class storage.Class, parts []Part
 func (s *Store) joinAll(ctx context.Context, class storage.Class, parts []Part) (flights []*flight) {
 	s.pool.mu.Lock()
 	defer s.pool.mu.Unlock()
-	var req *request
+	b := batch{class: class}
 	for i, p := range parts {
-		f, created := s.claimLocked(&req, p.Ref, class, false)
+		f, created := s.claimLocked(&b, p.Ref, p.Run, false)
 		if f == nil {
 			continue
 		}
@@ -63,14 +67,9 @@ func (s *Store) joinAll(ctx context.Context, class storage.Class, parts []Part) 
 		}
 		flights[i], f.awaited = f, true
 		s.countMiss(created)
-		if req != nil && len(req.flights) >= s.cfg.Batch {
-			s.sendLocked(ctx, req, s.fetch)
-			req = nil
-		}
+		s.flushLocked(ctx, &b, s.cfg.Batch)
 	}
-	if req != nil { // the method value would cost a warm read an allocation
-		s.sendLocked(ctx, req, s.fetch)
-	}
+	s.flushLocked(ctx, &b, 1)
 	return flights
 }
 
@@ -85,6 +84,9 @@ func (s *Store) readFlight(ctx context.Context, f *flight, dst []byte, off int64
 	defer s.pool.mu.Unlock()
 	if id, ok := s.findLocked(f.ref); ok {
 		s.useLocked(id, len(dst))
+		if b := s.pool.index.Blob(id); f.borrowed && b.State.Queue() == evict.Probation { // it must not displace our own share
+			s.pool.index.Set(id, s.pool.policy.Release(b))
+		}
 	}
 	return nil
 }

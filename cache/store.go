@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/spokefs/spokefs/cache/evict"
 	"github.com/spokefs/spokefs/storage"
@@ -68,6 +69,10 @@ type Deps struct {
 	Slog   *slog.Logger
 	// CountShared turns Stats.Shared on, which takes 4 MiB.
 	CountShared bool
+	// Site, if not nil, has other nodes that fetch their share of the blobs.
+	Site Site
+	// AppendTag is as in chunk.Hasher. Serve needs it.
+	AppendTag func(dst []byte, b storage.Blob) []byte
 }
 
 // Stats counts what a Store did since it was opened, and describes what the cache holds.
@@ -83,6 +88,8 @@ type Stats struct {
 	Pinned int64 // bytes of pinned blobs
 	Reused int64 // bytes of unprotected blobs that were recently read more than once
 
+	FromPeers, ToPeers int64 // bytes exchanged with other nodes of the site; FetchedRaw and Fetched leave them out
+
 	Rewritten int64 // bytes moved by compaction
 	Shared    int64 // bytes read from blobs that were cached because they also lie at another place; an estimate
 }
@@ -97,19 +104,20 @@ type Store struct {
 	sharing  *sharing // may be nil
 
 	// Guarded by pool.mu.
-	blobs   storage.Blobs
-	flights map[storage.Ref]*flight
-	closed  bool
+	blobs       storage.Blobs
+	flights     map[storage.Ref]*flight
+	closed      bool
+	hurryLogged time.Time // when limitWait last logged
 
-	hits, misses, late, hitBytes, fetchedRaw, fetched, unwritten, warmed, warmedUsed atomic.Int64
+	hits, misses, late, hitBytes, fetchedRaw, fetched, unwritten, warmed, warmedUsed, fromPeers, toPeers atomic.Int64
 
-	warm        chan warming
-	warming     atomic.Int64  // bytes in warm, or being fetched from there
-	demandSlots chan struct{} // one per fetch that a reader waits for
-	aheadSlots  chan struct{} // one per other fetch
-	ctx         context.Context
-	cancel      context.CancelFunc
-	done        sync.WaitGroup
+	warm      chan warming
+	warming   atomic.Int64 // bytes in warm, or being fetched from there
+	hubSlots  slots
+	peerSlots slots
+	ctx       context.Context
+	cancel    context.CancelFunc
+	done      sync.WaitGroup
 }
 
 // Open opens or creates a cache of its own in one directory. To share a limit between namespaces, or to
@@ -137,9 +145,9 @@ func newStore(p *Pool, sp *space, deps Deps) *Store {
 	}
 	s := &Store{
 		cfg: cfg, deps: deps, pool: p, space: sp, blobs: deps.Blobs, flights: map[storage.Ref]*flight{},
-		warm:        make(chan warming, cfg.WarmQueue),
-		demandSlots: make(chan struct{}, cfg.Flights),
-		aheadSlots:  make(chan struct{}, cfg.Flights),
+		warm:      make(chan warming, cfg.WarmQueue),
+		hubSlots:  newSlots(cfg.Flights),
+		peerSlots: newSlots(cfg.Flights),
 	}
 	if deps.CountShared {
 		s.sharing = &sharing{}
@@ -171,6 +179,10 @@ func (s *Store) Has(ref storage.Ref) bool {
 // ReadAt copies bytes of a blob from offset off into p: len(p), or fewer at the blob's end. It fetches
 // the blob if it is not cached. Errors are those of storage.Blobs.
 func (s *Store) ReadAt(ctx context.Context, ref storage.Ref, p []byte, off int64) (int, error) {
+	return s.readAt(ctx, ref, 0, p, off)
+}
+
+func (s *Store) readAt(ctx context.Context, ref storage.Ref, run Run, p []byte, off int64) (int, error) {
 	if off < 0 || off >= int64(ref.Len) {
 		return 0, nil
 	}
@@ -184,8 +196,9 @@ func (s *Store) ReadAt(ctx context.Context, ref storage.Ref, p []byte, off int64
 			s.hitBytes.Add(int64(len(p)))
 			return len(p), nil
 		}
-		f = s.join(ctx, ref, again)
+		f = s.join(ctx, ref, run, again)
 	}
+	defer s.limitWait(ctx, f)()
 	if err := s.readFlight(ctx, f, p, off); err != nil {
 		return 0, err
 	}
@@ -243,7 +256,7 @@ func (s *Store) take(b storage.Blob, class storage.Class) error {
 	if err != nil {
 		return err
 	}
-	s.putFetched(b, raw, class)
+	s.putFetched(b, raw, class, false)
 	s.pool.mu.Lock()
 	defer s.pool.mu.Unlock()
 	if f := s.flights[b.Ref]; f != nil {
@@ -253,10 +266,14 @@ func (s *Store) take(b storage.Blob, class storage.Class) error {
 }
 
 // putFetched counts and stores a verified blob.
-func (s *Store) putFetched(b storage.Blob, raw []byte, class storage.Class) {
+func (s *Store) putFetched(b storage.Blob, raw []byte, class storage.Class, fromPeer bool) {
 	s.sharing.forget(&b.Ref)
-	s.fetchedRaw.Add(int64(len(raw)))
-	s.fetched.Add(int64(len(b.Data)))
+	if fromPeer {
+		s.fromPeers.Add(int64(len(raw)))
+	} else {
+		s.fetchedRaw.Add(int64(len(raw)))
+		s.fetched.Add(int64(len(b.Data)))
+	}
 	ahead := class == storage.Prefetch || class == storage.ReadAhead
 	if ahead {
 		s.warmed.Add(1)
@@ -296,6 +313,7 @@ func (s *Store) Stats() Stats {
 		Corrupt: sp.corrupt, Evicted: sp.evicted, Unwritten: s.unwritten.Load(),
 		Bytes: sp.bytes, Limit: s.pool.limit, Warmed: s.warmed.Load(), WarmedUsed: s.warmedUsed.Load(),
 		Kept: totals.Kept, Pinned: totals.Pinned, Reused: totals.Reused, Rewritten: sp.rewritten, Shared: s.sharing.total(),
+		FromPeers: s.fromPeers.Load(), ToPeers: s.toPeers.Load(),
 	}
 }
 

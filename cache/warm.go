@@ -40,25 +40,33 @@ func (s *Store) warmer() {
 			return
 		}
 		select {
-		case s.aheadSlots <- struct{}{}:
+		case s.hubSlots.ahead <- struct{}{}:
 		case <-s.ctx.Done():
 			return
 		}
 		refs, class := s.gather(first)
-		var req *request
+		b := batch{class: class}
 		s.pool.mu.Lock()
 		for _, ref := range refs {
-			s.claimLocked(&req, ref, class, false)
+			s.claimLocked(&b, ref, 0, false)
+		}
+		var toHub []*request
+		for _, req := range b.requests {
+			if req.peer == nil {
+				toHub = append(toHub, req)
+			} else {
+				s.sendLocked(s.ctx, req, s.fetch)
+			}
 		}
 		s.pool.mu.Unlock()
 		s.done.Go(func() {
-			if req != nil {
+			for _, req := range toHub {
 				s.fetch(req)
 			}
 			for _, ref := range refs {
 				s.warming.Add(-int64(ref.Len))
 			}
-			<-s.aheadSlots
+			<-s.hubSlots.ahead
 		})
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 type spokeKeepMounts struct {
 	logging
+	output
 	Socket string        `arg:"" type:"path" help:"The socket to listen on: the spoke's mount_keeper setting."`
 	Hold   time.Duration `help:"How long to keep mounts while no spoke is connected. Their requests wait meanwhile, and fail afterwards." default:"10m"`
 	Wait   time.Duration `help:"When told to stop, how long to wait for a spoke that is being replaced at the same time." default:"110s"`
@@ -35,6 +36,8 @@ func (c *spokeKeepMounts) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	printLine("ready")
+	if err := c.show(object{"ready": true}, func() { printLine("ready") }); err != nil {
+		return err
+	}
 	return k.Serve(ctx, mountkeeper.Config{Hold: c.Hold, Wait: c.Wait})
 }

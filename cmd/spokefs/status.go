@@ -132,6 +132,12 @@ func printCaches(s *admin.Status) {
 	if c := s.HubCache; c != nil {
 		printf("hub cache %s of %s, %d hits, %d corrupt\n", size(c.Bytes), size(c.Limit), c.Hits, c.Corrupt)
 	}
+	if c := s.SiteCache; c != nil {
+		printf("site cache %s on %d nodes; %s received from them, %s sent\n", size(c.Bytes), c.Nodes, size(c.Received), size(c.Sent))
+		for _, p := range c.Avoided {
+			printf("  avoiding %s at %s: %s\n", p.Name, p.Address, p.Reason)
+		}
+	}
 }
 
 func printLink(s *admin.Status) {

@@ -114,7 +114,12 @@ func (w *World) StartHub(ctx context.Context, spec Spec) error {
 
 // Join starts a spoke and joins it to the hub.
 func (w *World) Join(ctx context.Context, name string, spec Spec) (*Node, error) {
-	token, err := w.Hub.Admin.Token(ctx, admin.Join{Spoke: name, Grants: []system.Grant{{Namespace: w.name}}, TTL: time.Minute, Uses: 1})
+	return w.JoinSpoke(ctx, name, name, spec)
+}
+
+// JoinSpoke is Join for one of several nodes of a spoke.
+func (w *World) JoinSpoke(ctx context.Context, spoke, name string, spec Spec) (*Node, error) {
+	token, err := w.Hub.Admin.Token(ctx, admin.Join{Spoke: spoke, Grants: []system.Grant{{Namespace: w.name}}, TTL: time.Minute, Uses: 1})
 	if err != nil {
 		return nil, err
 	}

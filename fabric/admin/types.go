@@ -31,6 +31,7 @@ type Status struct {
 
 	HubCache   *Cache      `json:"hub_cache,omitempty"` // the hub node's cache of the bucket
 	CacheDisks []CacheDisk `json:"cache_disks,omitempty"`
+	SiteCache  *SiteCache  `json:"site_cache,omitempty"` // at a spoke with [spoke.peer]
 
 	Expires time.Time       `json:"expires"`           // of a spoke's certificate, or of a hub's certificate authority
 	Renewal string          `json:"renewal,omitempty"` // spoke: why the last certificate renewal failed

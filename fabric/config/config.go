@@ -205,6 +205,8 @@ type Spoke struct {
 	MountKeeper string `toml:"mount_keeper" type:"path"`
 	// Link tunes the connections to the hub, for links of many Gbit/s.
 	Link SpokeLink `toml:"link"`
+	// Peer makes the nodes of a spoke share one cache, so that a chunk crosses the WAN once for all. Not in a hub's file.
+	Peer Peer `toml:"peer"`
 	// NFS configures the NFS server.
 	NFS NFS `toml:"nfs"`
 	// S3 configures the S3 server.
@@ -218,6 +220,17 @@ type Spoke struct {
 
 	// Speaks overrides the supported cluster versions, so that tests can stand in for other releases.
 	Speaks fabric.Versions `toml:"-"`
+}
+
+// Peer configures a node's part in its site's cache.
+type Peer struct {
+	// Listen is the address for the spoke's other nodes, such as "10.0.0.5:7072". Default: the node shares nothing.
+	Listen string `toml:"listen" type:"address"`
+	// Advertise is the IP address and port that the other nodes dial. Default: `listen`. If that is a wildcard such as
+	// 0.0.0.0, the machine's only address is used.
+	Advertise string `toml:"advertise" type:"address"`
+	// ClientOnly makes the node read from the site's cache without holding a share of it.
+	ClientOnly bool `toml:"client_only"`
 }
 
 // SpokeLink overrides how a spoke uses its link to the hub. The defaults fill about 2 Gbit/s at 100 ms.

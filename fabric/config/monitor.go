@@ -98,6 +98,9 @@ func (c *Config) validateMonitoring() error {
 		if c.Hub != nil && c.Spoke.Limits != (Limits{}) {
 			errs = append(errs, errors.New("spoke.limits is not allowed in a hub's file: set it in the file of each spoke"))
 		}
+		if c.Hub != nil && c.Spoke.Peer != (Peer{}) {
+			errs = append(errs, errors.New("spoke.peer is not allowed in a hub's file: its spoke reads from the hub directly"))
+		}
 		if c.Hub != nil && c.Spoke.MountKeeper != "" {
 			errs = append(errs, errors.New("spoke.mount_keeper is not allowed in a hub's file: run a spoke of its own for such mounts"))
 		}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net/netip"
 	"strings"
 	"unicode"
 
@@ -41,6 +42,17 @@ func (c *Spoke) Mode() prefetch.Mode {
 	return mode
 }
 
+func (c Peer) validate() error {
+	if c == (Peer{}) {
+		return nil
+	}
+	var err error
+	if addr, bad := netip.ParseAddrPort(c.Advertise); c.Advertise != "" && (bad != nil || addr.Addr().IsUnspecified() || addr.Port() == 0) {
+		err = fmt.Errorf("spoke.peer.advertise must be an IP address and a port, such as \"10.0.0.5:7072\", got %q", c.Advertise)
+	}
+	return errors.Join(require("spoke.peer.listen", c.Listen), checkAddress("spoke.peer.listen", c.Listen, false), err)
+}
+
 // maxSocketPath is the kernel's limit for the path of a Unix socket.
 const maxSocketPath = 107
 
@@ -53,7 +65,7 @@ func (c *Spoke) validate() error {
 		atLeast("spoke.memory", c.Memory, 512<<20),
 		atLeast("spoke.journal", c.Journal, 16<<20),
 		c.DiskCache().validate("spoke"),
-		c.Link.validate(),
+		c.Link.validate(), c.Peer.validate(),
 	}
 	if len(c.MountKeeper) > maxSocketPath {
 		errs = append(errs, fmt.Errorf("spoke.mount_keeper must have at most %d bytes, got %d", maxSocketPath, len(c.MountKeeper)))

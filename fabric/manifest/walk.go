@@ -37,6 +37,31 @@ func (src Source) get(ref storage.Ref, level int, sum int64) (Node, error) {
 // Walk yields, in order, the extents of n bytes at off in a file of size bytes, clipped to that range and to the file.
 // It stops without an error when yield returns false. It allocates only if src does.
 func Walk(src Source, root storage.Ref, size, off, n int64, yield func(Extent) bool) error {
+	return walkRange(src, root, size, off, n, nil, yield)
+}
+
+// WalkRuns is Walk, and also yields the first chunk of each extent's run. A run is about 16 neighbouring chunks of one
+// leaf. Their digests decide where runs begin, so an edit or a copy of the file leaves most runs as they are.
+func WalkRuns(src Source, root storage.Ref, size, off, n int64, yield func(e Extent, first storage.Ref) bool) error {
+	var first storage.Ref
+	return walkRange(src, root, size, off, n, &first, func(e Extent) bool { return yield(e, first) })
+}
+
+// runStart returns the first chunk of the run of a leaf's item. The byte that decides is also the low byte of an
+// external ref's index.
+func (n Node) runStart(i int) storage.Ref {
+	ref := n.Item(i).Ref
+	for ; i > 0 && ref.Sum[20]%16 != 0; i-- {
+		before := n.Item(i - 1).Ref
+		if before.IsZero() {
+			break
+		}
+		ref = before
+	}
+	return ref
+}
+
+func walkRange(src Source, root storage.Ref, size, off, n int64, run *storage.Ref, yield func(Extent) bool) error {
 	if off < 0 || n <= 0 || off >= size {
 		return nil
 	}
@@ -48,7 +73,7 @@ func Walk(src Source, root storage.Ref, size, off, n int64, yield func(Extent) b
 		yield(Extent{Off: off, Len: end - off})
 		return nil
 	}
-	w := walk{src: src, off: off, end: end, yield: yield}
+	w := walk{src: src, off: off, end: end, run: run, yield: yield}
 	_, err := w.node(root, -1, 0, size)
 	return err
 }
@@ -56,6 +81,7 @@ func Walk(src Source, root storage.Ref, size, off, n int64, yield func(Extent) b
 type walk struct {
 	src      Source
 	off, end int64
+	run      *storage.Ref // if not nil, it is set before each yield
 	yield    func(Extent) bool
 }
 
@@ -74,6 +100,9 @@ func (w *walk) node(ref storage.Ref, level int, start, sum int64) (goOn bool, er
 		if n.Level() > 0 {
 			goOn, err = w.node(it.Ref, n.Level()-1, from, it.Len)
 		} else {
+			if w.run != nil {
+				*w.run = n.runStart(i)
+			}
 			goOn = w.yield(clip(it, from, w.off, w.end))
 		}
 		if !goOn || err != nil {

@@ -3,6 +3,7 @@ package spoke
 import (
 	"context"
 
+	"github.com/spokefs/spokefs/cache"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
@@ -23,24 +24,31 @@ func (t *Site) PortalAndSpoke(name string) (fabric.Portal, *Spoke, error) {
 // published content. A file that is inline or gone has none. It fetches missing inodes and manifest
 // nodes in batches, fetches no chunks, and checks no permissions.
 func (s *Spoke) FileBlobs(ctx context.Context, files []fabric.Ino) ([][]storage.Ref, error) {
+	blobs, _, err := s.FileRuns(ctx, files)
+	return blobs, err
+}
+
+// FileRuns is FileBlobs, and also returns each file's runs for cache.Store.FillRuns.
+func (s *Spoke) FileRuns(ctx context.Context, files []fabric.Ino) ([][]storage.Ref, [][]cache.Run, error) {
 	contents, err := s.publishedContents(ctx, files)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	ranges := make([]content.Range, len(files))
 	for i := range contents {
 		ranges[i] = content.Range{Content: &contents[i], Len: contents[i].Size}
 	}
 	if err := s.content.FetchManifests(ctx, storage.Prefetch, ranges); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	blobs := make([][]storage.Ref, len(files))
+	blobs, runs := make([][]storage.Ref, len(files)), make([][]cache.Run, len(files))
 	for i := range contents {
 		if blobs[i], err = s.content.AllBlobs(ctx, &contents[i]); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
+		runs[i] = s.content.Runs(blobs[i], ranges[i])
 	}
-	return blobs, nil
+	return blobs, runs, nil
 }
 
 // publishedContents asks the hub only for the inodes that are not cached under a valid read right.

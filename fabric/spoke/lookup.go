@@ -158,6 +158,9 @@ func (r resolver) lookupAtHub(ctx context.Context, dir fabric.Ino, path []string
 	if found := r.stalePath(dir, path); found != nil {
 		return found, nil
 	}
+	if s.cache.HasPeers() { // another node may have the content already
+		want = 0
+	}
 	return callHub(ctx, r, func(ctx context.Context, ss *session) ([]namespace.Found, error) {
 		s.mu.Lock()
 		asked := s.meta.replies

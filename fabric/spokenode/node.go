@@ -21,6 +21,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/internal/diskcache"
+	"github.com/spokefs/spokefs/internal/sitecache"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
 	"github.com/spokefs/spokefs/storage/disk"
@@ -39,6 +40,7 @@ type Node struct {
 
 	cache        *diskcache.Cache // shared by all namespaces
 	journalLimit *journal.Limit   // likewise
+	peers        *sitecache.Site  // nil unless the cache is shared with other nodes
 
 	attaching sync.Mutex // serializes Attach and Close; it is held while waiting for the hub, and taken before mu
 
@@ -54,6 +56,7 @@ type attached struct {
 	journal    *journal.Journal
 	dir        disk.Dir
 	generation uint64 // as in system.Namespace
+	granted    bool   // Node.mu guards it
 }
 
 // Deps are the dependencies of a Node.
@@ -151,11 +154,16 @@ func (s *Node) attach(ctx context.Context, name string, generation uint64) error
 	if a.journal, err = journal.Open(journalConf, journalDir, name); err != nil {
 		return err
 	}
+	connector := &sameNamespace{Connector: s.connector(name)}
 	a.spoke, err = spoke.New(ctx, conf, spoke.Deps{
-		Connector: &sameNamespace{Connector: s.connector(name)}, Tickets: tickets{dir, s.dir.LockID}, Journal: a.journal, History: history,
+		Connector: connector, Tickets: tickets{dir, s.dir.LockID}, Journal: a.journal, History: history,
 		PrefetchState: prefetchState{dir}, MayPrefetch: s.deps.mayPrefetch,
 		OpenCache: func(h *chunk.Hasher, blobs storage.Blobs) (*cache.Store, error) {
-			return s.cache.Open(name, cache.Deps{Blobs: blobs, Verify: h.Verify, Slog: s.slog, CountShared: s.deps.CountShared})
+			deps := cache.Deps{Blobs: blobs, Verify: h.Verify, Slog: s.slog, CountShared: s.deps.CountShared}
+			if s.peers != nil {
+				deps.Site, deps.AppendTag = s.peers.Namespace(connector.id.Load()), h.AppendTag
+			}
+			return s.cache.Open(name, deps)
 		},
 		Boot: s.deps.Boot, Wall: s.deps.Wall, Slog: s.slog.With("namespace", name),
 	})

@@ -105,7 +105,9 @@ type Remote struct {
 	seen   []byte     // the log positions that were last saved
 
 	cert certificate
-	stop context.CancelFunc // stops the goroutines in done
+	met  sync.Once       // of meetPeers
+	ctx  context.Context // of the goroutines in done
+	stop context.CancelFunc
 	done sync.WaitGroup
 }
 
@@ -154,10 +156,12 @@ func OpenRemote(cfg config.Spoke, deps Deps) (*Remote, error) {
 		r.client.Close()
 		return nil, err
 	}
-	ctx, stop := context.WithCancel(context.Background())
-	r.stop = stop
-	r.done.Go(func() { r.cert.renewLoop(ctx, r.client, log) })
-	r.done.Go(func() { r.watchBudget(ctx) })
+	if err := r.startPeers(); err != nil {
+		return nil, errors.Join(err, r.Spoke.Close(context.Background()), r.client.Close())
+	}
+	r.ctx, r.stop = context.WithCancel(context.Background())
+	r.done.Go(func() { r.cert.renewLoop(r.ctx, r.client, log) })
+	r.done.Go(func() { r.watchBudget(r.ctx) })
 	return r, nil
 }
 
@@ -197,6 +201,7 @@ func (r *Remote) refresh(ctx context.Context) error {
 	if err := r.Serve(ctx, doc); err != nil {
 		return err
 	}
+	r.meetPeers()
 	return r.setHubs(doc.Hubs)
 }
 
@@ -228,6 +233,7 @@ func (r *Remote) Problem() string { return r.link.problem() }
 // Describe adds the node and its connection to the hub to a status.
 func (r *Remote) Describe(s *admin.Status) {
 	r.Spoke.Describe(s)
+	s.SiteCache = r.describePeers()
 	w := r.client.Stats()
 	s.Wan.Sent, s.Wan.Received = w.Sent, w.Received
 	s.Node, s.Speaks, s.Level = r.name, r.cfg.Versions(), r.clusterVersion.Load()
@@ -245,7 +251,11 @@ func (r *Remote) Close(ctx context.Context) error {
 	r.saveSeen() // while the data directory is still locked
 	r.stop()
 	r.done.Wait()
-	return errors.Join(r.Spoke.Close(ctx), r.client.Close())
+	var err error
+	if r.peers != nil {
+		err = r.peers.Close()
+	}
+	return errors.Join(err, r.Spoke.Close(ctx), r.client.Close())
 }
 
 // loadSeen gives the client the positions that the last process saved.

@@ -46,6 +46,7 @@ func (s *Node) applyGrants(grants []system.Grant) {
 	site := system.Spoke{Grants: grants}
 	for name, a := range s.spokes {
 		g, ok := site.Granted(name)
+		a.granted = ok
 		a.spoke.Limit(g.Limits, g.ReadOnly || !ok)
 	}
 }

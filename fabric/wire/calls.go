@@ -58,6 +58,7 @@ func (f fabricServer) Site(ctx context.Context, _ *pb.SiteRequest) (*pb.SiteRepl
 	if err != nil {
 		return nil, err
 	}
+	f.s.introduce(ctx)
 	return &pb.SiteReply{Site: site}, nil
 }
 

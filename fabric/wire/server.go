@@ -82,6 +82,8 @@ type Server struct {
 
 	mu    sync.Mutex // guards known
 	known map[sessionKey]*cachedSession
+
+	introductions introductions
 }
 
 type sessionKey struct {

@@ -59,6 +59,20 @@ var cacheMetrics = section{"Cache and prefetch", "", []metric{
 	{"cache_limit_bytes", gauge, "cache", "Disk space that a cache may use.", perCache(func(c *admin.Cache) int64 { return c.Limit })},
 	{"cache_evictions_total", counter, "cache", "Blobs evicted.", perCache(func(c *admin.Cache) int64 { return c.Evictions })},
 	{"cache_corrupt_total", counter, "cache", "Damaged blobs that were dropped and fetched again.", perCache(func(c *admin.Cache) int64 { return c.Corrupt })},
+	{"site_cache_nodes", gauge, "state", "Live nodes that share the site's cache, this one included: used, or avoided after a failure.",
+		func(s *Snapshot, out samples) {
+			if c := s.SiteCache; c != nil {
+				out.add(float64(c.Nodes-len(c.Avoided)), "used")
+				out.add(float64(len(c.Avoided)), "avoided")
+			}
+		}},
+	{"site_cache_bytes_total", counter, "direction", "Content received from and sent to the site's other nodes.",
+		func(s *Snapshot, out samples) {
+			if c := s.SiteCache; c != nil {
+				out.add(float64(c.Received), "received")
+				out.add(float64(c.Sent), "sent")
+			}
+		}},
 	{"cache_disks_failed", gauge, "", "Cache directories that are out of use.",
 		ofNode(func(s *Snapshot) (failed float64) {
 			for _, d := range s.CacheDisks {

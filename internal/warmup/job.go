@@ -93,8 +93,11 @@ func (m *Manager) runOnce(ctx context.Context, j *job, r admin.WarmRequest) erro
 	if bytes > reservable(p.Cache) { // refuse before fetching the manifests of a huge tree
 		return doesNotFit(bytes, m.space.available(p.Cache, j.held), p.Cache)
 	}
-	next := &selection{p.Cache, make([][]storage.Ref, len(files))}
-	if err := p.eachBatch(ctx, files, func(first int, blobs [][]storage.Ref) { copy(next.blobs[first:], blobs) }); err != nil {
+	next := &selection{p.Cache, make([][]storage.Ref, len(files)), make([][]cache.Run, len(files))}
+	if err := p.eachBatch(ctx, files, func(first int, blobs [][]storage.Ref, runs [][]cache.Run) {
+		copy(next.blobs[first:], blobs)
+		copy(next.runs[first:], runs)
+	}); err != nil {
 		return err
 	}
 	if err := m.space.replace(j.held, next); err != nil {
@@ -113,22 +116,26 @@ func (s *selection) fetch(ctx context.Context, progress func(bytes int64)) error
 	var g errgroup.Group
 	g.SetLimit(fetchGroups)
 	var group []storage.Ref
+	var groupRuns []cache.Run
 	var size int64
 	flush := func() {
-		refs, bytes := group, size
-		group, size = nil, 0
+		refs, runs, bytes := group, groupRuns, size
+		group, groupRuns, size = nil, nil, 0
 		g.Go(func() error {
-			err := s.cache.Fill(ctx, storage.Prefetch, refs)
+			_, err := s.cache.FillRuns(ctx, storage.Prefetch, refs, runs, 0)
 			if err == nil {
 				progress(bytes)
 			}
 			return err
 		})
 	}
-	for _, refs := range s.blobs {
-		for _, ref := range refs {
+	for file, refs := range s.blobs {
+		for i, ref := range refs {
 			if ctx.Err() != nil {
 				return errors.Join(ctx.Err(), g.Wait())
+			}
+			if groupRuns = append(groupRuns, 0); s.runs[file] != nil {
+				groupRuns[len(group)] = s.runs[file][i]
 			}
 			if group, size = append(group, ref), size+int64(ref.Len); size >= groupBytes {
 				flush()
@@ -166,7 +173,7 @@ func (m *Manager) Evict(ctx context.Context, at admin.Subtree) (admin.Evicted, e
 	}
 	var mu sync.Mutex
 	result := admin.Evicted{Files: len(files)}
-	err = p.eachBatch(ctx, files, func(_ int, blobs [][]storage.Ref) {
+	err = p.eachBatch(ctx, files, func(_ int, blobs [][]storage.Ref, _ [][]cache.Run) {
 		mu.Lock()
 		defer mu.Unlock()
 		for _, refs := range blobs {

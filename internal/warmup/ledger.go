@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/spokefs/spokefs/cache"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -17,6 +18,7 @@ const reservablePercent = 80
 type selection struct {
 	cache Cache
 	blobs [][]storage.Ref // by file
+	runs  [][]cache.Run   // of blobs; nil for a file if the cache has no peers
 }
 
 // ledger counts the bytes that jobs have pinned, cached yet or not. A shared blob counts once.

@@ -28,7 +28,7 @@ const (
 
 // Cache is the part of cache.Store that jobs use.
 type Cache interface {
-	Fill(ctx context.Context, class storage.Class, refs []storage.Ref) error
+	FillRuns(ctx context.Context, class storage.Class, refs []storage.Ref, runs []cache.Run, score uint32) (int64, error)
 	Pin(refs []storage.Ref)
 	Unpin(refs []storage.Ref)
 	Evict(refs []storage.Ref) (bytes int64)
@@ -41,8 +41,8 @@ type Portal struct {
 	FS    fabric.FS
 	As    func(fabric.Cred) fabric.FS // another user's view
 	Cache Cache
-	// Blobs returns the manifest nodes and chunks of each file.
-	Blobs func(ctx context.Context, files []fabric.Ino) ([][]storage.Ref, error)
+	// Blobs returns the manifest nodes and chunks of each file, and their runs if the cache has peers.
+	Blobs func(ctx context.Context, files []fabric.Ino) ([][]storage.Ref, [][]cache.Run, error)
 }
 
 // Deps are the dependencies of a Manager.

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/spokefs/spokefs/cache"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/internal/treewalk"
@@ -105,7 +106,7 @@ func withinBudget(files []treewalk.File, budget int64) (_ []treewalk.File, bytes
 }
 
 // eachBatch calls f, concurrently, with the blobs of batches of files. first is the batch's index in files.
-func (p Portal) eachBatch(ctx context.Context, files []treewalk.File, f func(first int, blobs [][]storage.Ref)) error {
+func (p Portal) eachBatch(ctx context.Context, files []treewalk.File, f func(first int, blobs [][]storage.Ref, runs [][]cache.Run)) error {
 	g, groupCtx := errgroup.WithContext(ctx)
 	g.SetLimit(scanBatches)
 	for first := 0; first < len(files) && groupCtx.Err() == nil; first += scanBatch {
@@ -114,9 +115,9 @@ func (p Portal) eachBatch(ctx context.Context, files []treewalk.File, f func(fir
 			for _, file := range files[first:min(len(files), first+scanBatch)] {
 				inos = append(inos, file.Ino)
 			}
-			blobs, err := p.Blobs(groupCtx, inos)
+			blobs, runs, err := p.Blobs(groupCtx, inos)
 			if err == nil {
-				f(first, blobs)
+				f(first, blobs, runs)
 			}
 			return err
 		})

@@ -14,6 +14,16 @@ func (h *Hasher) SealExternal(ref storage.Ref, k storage.Kind, raw []byte) stora
 	return b
 }
 
+// AppendTag appends to dst what must follow a blob's raw bytes, b.Data, for Verify to accept them. Only an external
+// blob needs anything.
+func (h *Hasher) AppendTag(dst []byte, b storage.Blob) []byte {
+	if !b.Ref.External() {
+		return dst
+	}
+	tag := h.tag(b.Ref, h.Ref(b.Kind, b.Data))
+	return append(dst, tag[:]...)
+}
+
 // tag binds an external Ref to the digest of its bytes.
 func (h *Hasher) tag(external, digest storage.Ref) [tagLen]byte {
 	return h.Node(digest.Append(external.Append(nil))).Sum

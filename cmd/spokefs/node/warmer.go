@@ -22,7 +22,7 @@ func (p *Process) startWarmer() {
 			if err != nil {
 				return warmup.Portal{}, err
 			}
-			return warmup.Portal{FS: portal.As(fabric.Root()), As: portal.As, Cache: s.Cache(), Blobs: s.FileBlobs}, nil
+			return warmup.Portal{FS: portal.As(fabric.Root()), As: portal.As, Cache: s.Cache(), Blobs: s.FileRuns}, nil
 		},
 		Load: func() ([]byte, error) { return disk.ReadFile(p.spoke.Dir(), warmup.StateFile) },
 		Save: func(text []byte) error { return disk.WriteFile(p.spoke.Dir(), warmup.StateFile, text) },

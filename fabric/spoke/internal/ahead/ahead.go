@@ -106,8 +106,11 @@ func (s *Source) Fetch(ctx context.Context, urgent bool, ranges []engine.Range) 
 			refs = append(refs, root)
 		}
 	}
-	s.cache.Warm(shared, class)
-	_, err = s.cache.FillKeep(ctx, class, refs, holdScore)
+	runs := s.content.Runs(refs, parts...)
+	if runs == nil { // Warm knows no runs, and would ask the wrong peers
+		s.cache.Warm(shared, class)
+	}
+	_, err = s.cache.FillRuns(ctx, class, refs, runs, holdScore)
 	return res, err
 }
 
@@ -156,10 +159,14 @@ func (s *Source) Retain(r engine.Range, how engine.Retention) {
 		if h.root.IsZero() {
 			return
 		}
-		refs, _, _ := s.content.OwnedRefs(content.Range{Content: h.content(), Off: r.Off, Len: r.Len}, few[:0])
-		if how == engine.Release {
+		part := content.Range{Content: h.content(), Off: r.Off, Len: r.Len}
+		refs, _, _ := s.content.OwnedRefs(part, few[:0])
+		switch runs := s.content.Runs(refs, part); {
+		case runs != nil: // other nodes may want this node's share, whatever its own jobs expect
+			s.cache.ReleaseBorrowed(refs, runs)
+		case how == engine.Release:
 			s.cache.Release(refs)
-		} else {
+		default:
 			s.cache.Keep(refs, 0)
 		}
 		if h.ranges == 0 {
@@ -183,6 +190,9 @@ func (s *Source) ReadAt(ctx context.Context, ino fabric.Ino, p []byte, off int64
 func (s *Source) Space(held int64) int64 {
 	st := s.cache.Stats()
 	unpinned := max(0, st.Limit-st.Pinned)
+	if s.cache.HasPeers() { // the rest is for this node's share of the site's cache
+		return unpinned / 8
+	}
 	others := max(0, st.Kept-held)
 	return max(unpinned/8, unpinned-unpinned/16-others-min(st.Reused, unpinned/3))
 }

@@ -71,11 +71,11 @@ func (s *Store) readBase(ctx context.Context, c *namespace.Content, dst []byte, 
 	}
 	var few [24]cache.Part
 	parts := few[:0]
-	err := manifest.Walk(s.source(ctx), c.Root, c.Size, off, n, func(e manifest.Extent) bool {
+	err := s.walk(s.source(ctx), Range{c, off, n}, func(e manifest.Extent, run cache.Run) bool {
 		if part := dst[e.Off-off:][:e.Len]; e.Ref.IsZero() {
 			clear(part)
 		} else {
-			parts = append(parts, cache.Part{Ref: e.Ref, Off: int64(e.At), Dst: part, Place: r.placeOf(e)})
+			parts = append(parts, cache.Part{Ref: e.Ref, Off: int64(e.At), Dst: part, Place: r.placeOf(e), Run: run})
 		}
 		return true
 	})

@@ -3,6 +3,7 @@ package content
 import (
 	"context"
 
+	"github.com/spokefs/spokefs/cache"
 	"github.com/spokefs/spokefs/fabric/manifest"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/storage"
@@ -51,6 +52,36 @@ func (s *Store) OwnedRefs(r Range, dst []storage.Ref) (refs []storage.Ref, befor
 		return true
 	})
 	return dst, before, err == nil
+}
+
+// walk is manifest.Walk. If the cache has peers, it also yields the run of each chunk.
+func (s *Store) walk(src manifest.Source, r Range, yield func(manifest.Extent, cache.Run) bool) error {
+	c := r.Content
+	if !s.cache.HasPeers() {
+		return manifest.Walk(src, c.Root, c.Size, r.Off, r.Len, func(e manifest.Extent) bool { return yield(e, 0) })
+	}
+	return manifest.WalkRuns(src, c.Root, c.Size, r.Off, r.Len, func(e manifest.Extent, first storage.Ref) bool {
+		return yield(e, cache.RunOf(first))
+	})
+}
+
+// Runs returns the runs of blobs that lie in the ranges, or nil if the cache has no peers.
+func (s *Store) Runs(refs []storage.Ref, ranges ...Range) []cache.Run {
+	if !s.cache.HasPeers() {
+		return nil
+	}
+	known := make(map[storage.Ref]cache.Run, len(refs))
+	for _, r := range ranges {
+		s.walk(s.localNode, r, func(e manifest.Extent, run cache.Run) bool {
+			known[e.Ref] = run
+			return true
+		})
+	}
+	runs := make([]cache.Run, len(refs))
+	for i, ref := range refs {
+		runs[i] = known[ref]
+	}
+	return runs
 }
 
 // Range is Len bytes at Off of published content.

@@ -1,0 +1,176 @@
+// Package sitecache pools the caches of a spoke's nodes, so that a chunk crosses the WAN once per site.
+//
+// Nodes track each other with hashicorp/memberlist (gossip.go). Each run of chunks has one owner (placement.go), which
+// fetches it from the hub and serves it (server.go) to the others (peer.go). Package cache decides when to ask.
+// Chunks never change, so nodes that disagree about an owner only fetch twice. docs/protocols/peers.md has the protocol.
+package sitecache
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/memberlist"
+
+	"github.com/spokefs/spokefs/cache"
+)
+
+// Config describes this node.
+type Config struct {
+	Name      string         // unique in the site
+	Advertise netip.AddrPort // where the others reach Deps.Listener
+	Share     int64          // its weight, in bytes of cache; 0: it owns nothing
+}
+
+// Deps are the dependencies of a Site.
+type Deps struct {
+	Listener net.Listener
+	Dial     func(ctx context.Context, addr string) (net.Conn, error)
+	// TLS is for both ends of a connection, and must accept only the nodes of this spoke.
+	TLS *tls.Config
+	// Store returns the cache of a namespace that the spoke is granted, or nil.
+	Store func(namespace uint64) *cache.Store
+	Log   *slog.Logger
+}
+
+// Site is one node's view of its site.
+type Site struct {
+	cfg   Config
+	deps  Deps
+	self  share
+	conns *connPool
+	list  *memberlist.Memberlist
+
+	packets chan *memberlist.Packet
+	streams chan net.Conn
+
+	mu    sync.Mutex              // serializes changes of peers
+	peers atomic.Pointer[[]*peer] // the other live nodes
+
+	ctx  context.Context // ends with Close
+	stop context.CancelFunc
+	done sync.WaitGroup
+}
+
+// Start serves a site that has only this node so far.
+func Start(cfg Config, deps Deps) (*Site, error) {
+	s := &Site{
+		cfg: cfg, deps: deps, self: shareOf(cfg.Name, cfg.Share), conns: newConnPool(deps.Dial, deps.TLS),
+		packets: make(chan *memberlist.Packet, 256), streams: make(chan net.Conn),
+	}
+	s.peers.Store(new([]*peer))
+	s.ctx, s.stop = context.WithCancel(context.Background())
+	var err error
+	if s.list, err = memberlist.Create(s.gossipConfig()); err != nil {
+		s.stop()
+		return nil, fmt.Errorf("site cache: %w", err)
+	}
+	s.done.Go(s.accept)
+	s.done.Go(func() { s.conns.expire(s.ctx) })
+	return s, nil
+}
+
+// Addr returns the address at which the other nodes reach this one.
+func (s *Site) Addr() string { return s.cfg.Advertise.String() }
+
+// Join meets the nodes at those addresses that are not members yet, and through them the rest. It returns when one has
+// answered, or with the last error.
+func (s *Site) Join(addrs []string) (err error) {
+	known := map[string]bool{s.Addr(): true}
+	for _, p := range *s.peers.Load() {
+		known[p.addr] = true
+	}
+	addrs = slices.DeleteFunc(slices.Clone(addrs), func(a string) bool { return known[a] })
+	results := make(chan error, len(addrs))
+	for _, addr := range addrs {
+		go func() {
+			_, err := s.list.Join([]string{addr})
+			results <- err
+		}()
+	}
+	for range addrs {
+		if err = <-results; err == nil {
+			break
+		}
+	}
+	return err
+}
+
+// leaveTime is how long a stopping node tries to tell the others. They also find out by themselves.
+const leaveTime = time.Second
+
+// Close leaves the site.
+func (s *Site) Close() error {
+	s.list.Leave(leaveTime)
+	s.stop()
+	err := cmp.Or(s.list.Shutdown(), s.deps.Listener.Close())
+	s.done.Wait()
+	return err
+}
+
+// setPeer adds, replaces or, if p is nil, removes a node.
+func (s *Site) setPeer(name string, p *peer) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	all := slices.DeleteFunc(slices.Clone(*s.peers.Load()), func(q *peer) bool { return q.name == name })
+	if p != nil {
+		all = append(all, p)
+	}
+	s.peers.Store(&all)
+}
+
+// owner returns the peer that owns a run, or nil if this node does or nobody can.
+func (s *Site) owner(run cache.Run) (best *peer) {
+	highest, now := s.self.bid(uint64(run)), time.Now()
+	for _, p := range *s.peers.Load() {
+		if bid := p.share.bid(uint64(run)); bid > highest && p.trouble(now) == nil {
+			best, highest = p, bid
+		}
+	}
+	return best
+}
+
+// Namespace returns the site as the cache of one namespace uses it.
+func (s *Site) Namespace(id uint64) cache.Site { return namespaceSite{s, id} }
+
+type namespaceSite struct {
+	site *Site
+	id   uint64
+}
+
+// HasPeers implements cache.Site.
+func (n namespaceSite) HasPeers() bool { return len(*n.site.peers.Load()) > 0 }
+
+// Owner implements cache.Site.
+func (n namespaceSite) Owner(run cache.Run) cache.Peer {
+	if p := n.site.owner(run); p != nil {
+		return namespacePeer{p, n.id}
+	}
+	return nil
+}
+
+// Member is a node of the site.
+type Member struct {
+	Name, Addr string
+	Share      int64
+	Trouble    error // why this node avoids it at the moment, or nil
+}
+
+// Members returns the live nodes, this one included, sorted by name.
+func (s *Site) Members() []Member {
+	all := []Member{{Name: s.cfg.Name, Addr: s.Addr(), Share: s.cfg.Share}}
+	for _, p := range *s.peers.Load() {
+		all = append(all, Member{p.name, p.addr, int64(p.share.weight), p.trouble(time.Now())})
+	}
+	slices.SortFunc(all, func(a, b Member) int { return strings.Compare(a.Name, b.Name) })
+	return all
+}
