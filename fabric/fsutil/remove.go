@@ -1,16 +1,9 @@
 package fsutil
 
 import (
-	"cmp"
 	"context"
-	"sync"
 
 	"github.com/spokefs/spokefs/fabric"
-)
-
-const (
-	// removeBatch is how many entries of a directory are held in memory, and removeWorkers how many are removed at once.
-	removeBatch, removeWorkers = 1024, 16
 )
 
 // RemoveAll removes a path and everything below it. A symbolic link is removed itself, and a missing path is no error.
@@ -52,9 +45,8 @@ func findForRemoval(ctx context.Context, fs fabric.FS, path string) (dir fabric.
 	return parent.Ino, fabric.Entry{Name: name, Attr: a}, err
 }
 
-// ignoreMissing drops the errors that mean that somebody else has removed the file.
 func ignoreMissing(err error) error {
-	if code := fabric.CodeOf(err); code == fabric.NotExist || code == fabric.Stale {
+	if isMissing(err) {
 		return nil
 	}
 	return err
@@ -70,53 +62,8 @@ func removeEntry(ctx context.Context, fs fabric.FS, dir fabric.Ino, e fabric.Ent
 	return ignoreMissing(err)
 }
 
-// emptyDir lists a directory once, so that it ends even if somebody keeps adding files.
+// emptyDir lists a directory once. It removes files in parallel, so that they share the hub's commits.
 func emptyDir(ctx context.Context, fs fabric.FS, dir fabric.Ino) error {
-	var batch []fabric.Entry
-	for e, err := range fs.ReadDir(ctx, dir, fabric.Pos{}) {
-		if err != nil {
-			return err
-		}
-		if e.Attr.Type == fabric.TypeNone { // the listing came without attributes
-			a, err := fs.Stat(ctx, e.Attr.Ino)
-			if ignoreMissing(err) != nil {
-				return err
-			}
-			e.Attr.Type = a.Type
-		}
-		if batch = append(batch, e); len(batch) == removeBatch {
-			if err := removeEntries(ctx, fs, dir, batch); err != nil {
-				return err
-			}
-			batch = batch[:0]
-		}
-	}
-	return removeEntries(ctx, fs, dir, batch)
-}
-
-// removeEntries removes files in parallel, so that they share the hub's commits, and directories one after another.
-func removeEntries(ctx context.Context, fs fabric.FS, dir fabric.Ino, entries []fabric.Entry) error {
-	var workers sync.WaitGroup
-	var errs [removeWorkers]error
-	for w := range min(removeWorkers, len(entries)) {
-		workers.Go(func() {
-			for i := w; i < len(entries) && errs[w] == nil; i += removeWorkers {
-				if entries[i].Attr.Type != fabric.TypeDir {
-					errs[w] = removeEntry(ctx, fs, dir, entries[i])
-				}
-			}
-		})
-	}
-	workers.Wait()
-	if err := cmp.Or(errs[:]...); err != nil {
-		return err
-	}
-	for _, e := range entries {
-		if e.Attr.Type == fabric.TypeDir {
-			if err := removeEntry(ctx, fs, dir, e); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
+	return forEachEntry(ctx, fs, dir, func(a fabric.Attr) bool { return a.Type != fabric.TypeDir },
+		func(e fabric.Entry) error { return removeEntry(ctx, fs, dir, e) })
 }

@@ -3,7 +3,6 @@ package fsutil
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -106,109 +105,4 @@ func History(ctx context.Context, fs fabric.FS, path string) ([]Version, error) 
 		return nil, &fabric.Error{Op: path, Code: fabric.NotExist}
 	}
 	return out, nil
-}
-
-// Restore copies a file or tree from a snapshot to a path, sharing its content. Files at the destination are
-// replaced one by one, each atomically; files that the snapshot lacks stay.
-func Restore(ctx context.Context, fs fabric.FS, snapshot, from, to string) error {
-	all, err := snapshotsAlong(ctx, fs, Split(from))
-	if err != nil {
-		return err
-	}
-	i := slices.IndexFunc(all, func(c covering) bool { return c.Name == snapshot })
-	if i < 0 {
-		return &fabric.Error{Op: fmt.Sprintf("snapshot %q of %s", snapshot, from), Code: fabric.NotExist}
-	}
-	was, err := all[i].find(ctx, fs)
-	if err != nil {
-		return withOp(fmt.Sprintf("%s in snapshot %q", from, snapshot), err)
-	}
-	if len(Split(to)) == 0 {
-		return restoreAll(ctx, fs, was.Ino, fs.Root())
-	}
-	dir, name, err := lookupParent(ctx, fs, to)
-	if err != nil {
-		return err
-	}
-	return restore(ctx, fs, was, dir.Ino, name)
-}
-
-// restore recreates a snapshot's file or tree under a name in dir.
-func restore(ctx context.Context, fs fabric.FS, was fabric.Attr, dir fabric.Ino, name string) error {
-	spec := fabric.NodeSpec{Type: was.Type, Mode: was.Mode, Rdev: was.Rdev}
-	var made fabric.Attr
-	var err error
-	switch was.Type {
-	case fabric.TypeFile:
-		if made, _, err = fs.Make(ctx, dir, "", spec); err != nil {
-			return err
-		}
-		if _, err = fs.Clone(ctx, made.Ino, []fabric.Part{{Ino: was.Ino, Len: -1}}); err == nil {
-			if err = copyAttrs(ctx, fs, was, made.Ino); err == nil {
-				_, _, err = fs.Replace(ctx, made.Ino, dir, name, fabric.Cond{})
-			}
-		}
-		if err != nil {
-			fs.Discard(ctx, made.Ino) // if this fails, the file is freed with the session
-		}
-		return withOp("restore "+name, err)
-	case fabric.TypeSymlink:
-		if spec.Target, err = fs.ReadLink(ctx, was.Ino); err != nil {
-			return err
-		}
-	}
-	made, _, err = fs.Make(ctx, dir, name, spec)
-	if fabric.CodeOf(err) == fabric.Exist {
-		if made, err = fs.Lookup(ctx, dir, name); err == nil && made.Type != was.Type {
-			err = fmt.Errorf("a file of another type has that name: %w", fabric.Exist)
-		}
-	}
-	if err != nil {
-		return withOp("restore "+name, err)
-	}
-	if was.Type == fabric.TypeDir {
-		if err := restoreAll(ctx, fs, was.Ino, made.Ino); err != nil {
-			return err
-		}
-	}
-	return withOp("restore "+name, copyAttrs(ctx, fs, was, made.Ino))
-}
-
-func restoreAll(ctx context.Context, fs fabric.FS, was, dir fabric.Ino) error {
-	for e, err := range fs.ReadDir(ctx, was, fabric.Pos{}) {
-		if err != nil {
-			return err
-		}
-		a, err := fs.Stat(ctx, e.Attr.Ino)
-		if err != nil {
-			return err
-		}
-		if err := restore(ctx, fs, a, dir, e.Name); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// copyAttrs gives an inode the owner, mode, times and extended attributes of another.
-func copyAttrs(ctx context.Context, fs fabric.FS, was fabric.Attr, ino fabric.Ino) error {
-	names, err := fs.ListXattr(ctx, was.Ino)
-	if err != nil {
-		return err
-	}
-	for _, name := range names {
-		value := make([]byte, fabric.MaxXattrValue)
-		n, err := fs.Xattr(ctx, was.Ino, name, value)
-		if err != nil {
-			return err
-		}
-		if err := fs.SetXattr(ctx, ino, name, value[:n], fabric.XattrAny); err != nil {
-			return err
-		}
-	}
-	if _, err := fs.SetAttr(ctx, ino, fabric.SetAttr{Set: fabric.SetUID | fabric.SetGID, UID: was.UID, GID: was.GID}); err != nil {
-		return err
-	}
-	_, err = fs.SetAttr(ctx, ino, fabric.SetAttr{Set: fabric.SetMode | fabric.SetAtime | fabric.SetMtime, Mode: was.Mode, Atime: was.Atime, Mtime: was.Mtime})
-	return err
 }

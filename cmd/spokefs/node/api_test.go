@@ -198,6 +198,11 @@ func TestClientReachesEveryResource(t *testing.T) {
 	if !strings.Contains(first, `"next":"YQ"`) || !strings.Contains(second, `"raw_name"`) || strings.Contains(second, `"next"`) {
 		t.Errorf("pages: %s%s", first, second)
 	}
+	noError(t, c.PutDirectory(ctx, "data", "/doomed/below"))
+	noError(t, c.RemoveTree(ctx, "data", "/doomed"))
+	_, gone := c.Entries(ctx, "data", "/doomed")
+	equal(t, "a removed tree", fabric.CodeOf(gone), fabric.NotExist)
+	equal(t, "removing the root", fabric.CodeOf(c.RemoveTree(ctx, "data", "")), fabric.Invalid)
 	equal(t, "history", got(c.History(ctx, "data", "/dir/a")).must(t)[0].Snapshots[0], "one")
 	wait(got(c.Restore(ctx, "data", api.RestoreRequest{Snapshot: "one", Path: "/dir/a", To: "/back"})), nil)
 	equal(t, "restored size", got(c.Entries(ctx, "data", "/back")).must(t)[0].Size, 6)

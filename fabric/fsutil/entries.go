@@ -1,0 +1,67 @@
+package fsutil
+
+import (
+	"cmp"
+	"context"
+	"sync"
+
+	"github.com/spokefs/spokefs/fabric"
+)
+
+// entryBatch is how many entries of a directory are held in memory, and entryWorkers how many are handled at once.
+const entryBatch, entryWorkers = 1024, 16
+
+// forEachEntry calls do for each entry of a directory, with its attributes, until a call fails. Calls for entries that
+// are independent may overlap with each other, but never with the rest.
+func forEachEntry(ctx context.Context, fs fabric.FS, dir fabric.Ino, independent func(fabric.Attr) bool, do func(fabric.Entry) error) error {
+	var parallel, serial []fabric.Entry
+	flush := func() error {
+		err := inParallel(parallel, do)
+		for i := 0; i < len(serial) && err == nil; i++ {
+			err = do(serial[i])
+		}
+		parallel, serial = parallel[:0], serial[:0]
+		return err
+	}
+	for e, err := range fs.ReadDir(ctx, dir, fabric.Pos{}) {
+		if err == nil && e.Attr.Type == fabric.TypeNone { // the listing came without attributes
+			if e.Attr, err = fs.Stat(ctx, e.Attr.Ino); isMissing(err) {
+				continue
+			}
+		}
+		if err != nil {
+			return err
+		}
+		if independent(e.Attr) {
+			parallel = append(parallel, e)
+		} else {
+			serial = append(serial, e)
+		}
+		if len(parallel)+len(serial) == entryBatch {
+			if err := flush(); err != nil {
+				return err
+			}
+		}
+	}
+	return flush()
+}
+
+func inParallel(entries []fabric.Entry, do func(fabric.Entry) error) error {
+	var workers sync.WaitGroup
+	var errs [entryWorkers]error
+	for w := range min(entryWorkers, len(entries)) {
+		workers.Go(func() {
+			for i := w; i < len(entries) && errs[w] == nil; i += entryWorkers {
+				errs[w] = do(entries[i])
+			}
+		})
+	}
+	workers.Wait()
+	return cmp.Or(errs[:]...)
+}
+
+// isMissing reports whether an error means that somebody has removed the file.
+func isMissing(err error) bool {
+	code := fabric.CodeOf(err)
+	return code == fabric.NotExist || code == fabric.Stale
+}

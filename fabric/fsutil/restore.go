@@ -1,0 +1,125 @@
+package fsutil
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/spokefs/spokefs/fabric"
+)
+
+// Restore copies a file or tree from a snapshot to a path, sharing its content. Files at the destination are
+// replaced one by one, each atomically; files that the snapshot lacks stay. Hard links within the tree are kept.
+func Restore(ctx context.Context, fs fabric.FS, snapshot, from, to string) error {
+	all, err := snapshotsAlong(ctx, fs, Split(from))
+	if err != nil {
+		return err
+	}
+	i := slices.IndexFunc(all, func(c covering) bool { return c.Name == snapshot })
+	if i < 0 {
+		return &fabric.Error{Op: fmt.Sprintf("snapshot %q of %s", snapshot, from), Code: fabric.NotExist}
+	}
+	was, err := all[i].find(ctx, fs)
+	if err != nil {
+		return withOp(fmt.Sprintf("%s in snapshot %q", from, snapshot), err)
+	}
+	r := restorer{fs: fs, linked: map[fabric.Ino]fabric.Ino{}}
+	if len(Split(to)) == 0 {
+		return r.restoreAll(ctx, was.Ino, fs.Root())
+	}
+	dir, name, err := lookupParent(ctx, fs, to)
+	if err != nil {
+		return err
+	}
+	return r.restore(ctx, was, dir.Ino, name)
+}
+
+// maxLinked bounds the files with several names that a restore remembers. Beyond that, each name gets its own file.
+const maxLinked = 1 << 20
+
+type restorer struct {
+	fs     fabric.FS
+	linked map[fabric.Ino]fabric.Ino // the copies of files that have several names
+}
+
+// restore recreates a snapshot's file or tree under a name in dir.
+func (r restorer) restore(ctx context.Context, was fabric.Attr, dir fabric.Ino, name string) (err error) {
+	spec := fabric.NodeSpec{Type: was.Type, Mode: was.Mode, Rdev: was.Rdev}
+	switch was.Type {
+	case fabric.TypeFile:
+		return withOp("restore "+name, r.restoreFile(ctx, was, dir, name))
+	case fabric.TypeSymlink:
+		if spec.Target, err = r.fs.ReadLink(ctx, was.Ino); err != nil {
+			return err
+		}
+	}
+	made, _, err := r.fs.Make(ctx, dir, name, spec)
+	if fabric.CodeOf(err) == fabric.Exist {
+		if made, err = r.fs.Lookup(ctx, dir, name); err == nil && made.Type != was.Type {
+			err = fmt.Errorf("a file of another type has that name: %w", fabric.Exist)
+		}
+	}
+	if err != nil {
+		return withOp("restore "+name, err)
+	}
+	if was.Type == fabric.TypeDir {
+		if err := r.restoreAll(ctx, was.Ino, made.Ino); err != nil {
+			return err
+		}
+	}
+	return withOp("restore "+name, copyAttrs(ctx, r.fs, was, made.Ino))
+}
+
+func (r restorer) restoreFile(ctx context.Context, was fabric.Attr, dir fabric.Ino, name string) error {
+	if first := r.linked[was.Ino]; first != 0 {
+		// The first copy may be under another quota, or have been removed meanwhile.
+		if _, _, err := r.fs.Replace(ctx, first, dir, name, fabric.Cond{}); err == nil {
+			return nil
+		}
+	}
+	made, _, err := r.fs.Make(ctx, dir, "", fabric.NodeSpec{Type: fabric.TypeFile, Mode: was.Mode})
+	if err != nil {
+		return err
+	}
+	if _, err = r.fs.Clone(ctx, made.Ino, []fabric.Part{{Ino: was.Ino, Len: -1}}); err == nil {
+		if err = copyAttrs(ctx, r.fs, was, made.Ino); err == nil {
+			_, _, err = r.fs.Replace(ctx, made.Ino, dir, name, fabric.Cond{})
+		}
+	}
+	if err != nil {
+		r.fs.Discard(context.WithoutCancel(ctx), made.Ino) // if this fails, the file is freed with the session
+	} else if was.Nlink > 1 && len(r.linked) < maxLinked {
+		r.linked[was.Ino] = made.Ino
+	}
+	return err
+}
+
+// restoreAll restores the entries of a directory. Files with one name are restored in parallel, so that they share the
+// hub's commits.
+func (r restorer) restoreAll(ctx context.Context, was, dir fabric.Ino) error {
+	return forEachEntry(ctx, r.fs, was, func(a fabric.Attr) bool { return a.Type == fabric.TypeFile && a.Nlink == 1 },
+		func(e fabric.Entry) error { return r.restore(ctx, e.Attr, dir, e.Name) })
+}
+
+// copyAttrs gives an inode the owner, mode, times and extended attributes of another.
+func copyAttrs(ctx context.Context, fs fabric.FS, was fabric.Attr, ino fabric.Ino) error {
+	names, err := fs.ListXattr(ctx, was.Ino)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		value := make([]byte, fabric.MaxXattrValue)
+		n, err := fs.Xattr(ctx, was.Ino, name, value)
+		if err != nil {
+			return err
+		}
+		if err := fs.SetXattr(ctx, ino, name, value[:n], fabric.XattrAny); err != nil {
+			return err
+		}
+	}
+	if _, err := fs.SetAttr(ctx, ino, fabric.SetAttr{Set: fabric.SetUID | fabric.SetGID, UID: was.UID, GID: was.GID}); err != nil {
+		return err
+	}
+	_, err = fs.SetAttr(ctx, ino, fabric.SetAttr{Set: fabric.SetMode | fabric.SetAtime | fabric.SetMtime, Mode: was.Mode, Atime: was.Atime, Mtime: was.Mtime})
+	return err
+}
