@@ -359,6 +359,8 @@ func usageOf(v kv.View, tree fabric.Ino, u fabric.Usage) fabric.Usage {
 		}
 		if free := max(q.Inodes-q.UsedInodes, 0); q.Inodes > 0 && free < u.FreeInodes {
 			u.Inodes, u.FreeInodes = q.Inodes, free
+		} else if q.Inodes == 0 && t != fabric.RootIno { // so that the used inodes are those of the tree
+			u.Inodes = q.UsedInodes + u.FreeInodes
 		}
 	}
 	return u
