@@ -203,6 +203,10 @@ func (s *Node) Close(ctx context.Context) error {
 	defer s.mu.Unlock()
 	var errs []error
 	for name, a := range s.spokes {
+		if st := a.spoke.Status(); st.Dirty > 0 {
+			s.slog.Info("publishing before the stop; what does not finish stays in the journal for the next start",
+				"namespace", name, "unpublished_files", st.Dirty, "journal_bytes", st.Journal)
+		}
 		if err := a.spoke.Close(ctx); err != nil {
 			errs = append(errs, fmt.Errorf("namespace %s: %w", name, err))
 		}

@@ -101,6 +101,9 @@ type Remote struct {
 	hubs           string        // the addresses that the hub last announced; "" if the config file sets them
 	clusterVersion atomic.Uint32 // as the hub last announced it
 
+	// refreshing is held during a refresh, so that an older list of portals cannot replace a newer one.
+	refreshing chan struct{}
+
 	seenMu sync.Mutex // guards seen
 	seen   []byte     // the log positions that were last saved
 
@@ -130,7 +133,7 @@ func OpenRemote(cfg config.Spoke, deps Deps) (*Remote, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &Remote{name: id.Peer().SessionName(), cert: certificate{dir: dir}}
+	r := &Remote{name: id.Peer().SessionName(), cert: certificate{dir: dir}, refreshing: make(chan struct{}, 1)}
 	r.cert.id.Store(id)
 	r.link.log = log
 	r.limiter = wanlimit.New(wanLimits(cfg.Limits), loadEgress(dir, log), deps.Now)
@@ -184,6 +187,12 @@ func (r *Remote) Refresh(ctx context.Context) error {
 }
 
 func (r *Remote) refresh(ctx context.Context) error {
+	select {
+	case r.refreshing <- struct{}{}:
+		defer func() { <-r.refreshing }()
+	case <-ctx.Done():
+		return &fabric.Error{Op: "wait for the hub's list of portals", Code: fabric.Unavailable, Err: ctx.Err()}
+	}
 	r.saveSeen()
 	p, err := r.link.ask(ctx, r.client.Site)
 	if fabric.CodeOf(err) == fabric.Denied { // revoked
