@@ -20,8 +20,10 @@ import (
 )
 
 const (
-	// renewEvery is how often claims are taken again, because a spoke that restarts loses them.
+	// renewEvery is how often claims are taken again, because a spoke loses them with its session.
 	renewEvery = 10 * time.Second
+	// watchEvery is how often the driver looks whether the spoke has restarted, which also ends its claims.
+	watchEvery = 250 * time.Millisecond
 	// claimTime bounds a renewal or a release. One that fails is repeated in the next round.
 	claimTime = 3 * time.Second
 )
@@ -29,10 +31,11 @@ const (
 // claims keeps a single-node volume from being staged on two nodes. The spoke holds the claim, so it outlasts the
 // driver and ends with a lost node. Each is recorded as a symbolic link to its staging path (docs/formats/csi.md).
 type claims struct {
-	dir   string // of the links
-	spoke *admin.Client
-	paths *locks // the node's; a claim changes only under the lock of its staging path
-	log   *slog.Logger
+	dir    string // of the links
+	socket string // of the spoke
+	spoke  *admin.Client
+	paths  *locks // the node's; a claim changes only under the lock of its staging path
+	log    *slog.Logger
 }
 
 // claimRecord is a claim and the staging path that needs it.
@@ -87,15 +90,13 @@ func (c *claims) records() (all []claimRecord) {
 
 // settle renews the claims of a staging path that is mounted, and releases those of one that is not. The caller has the
 // path's lock.
-func (c *claims) settle(ctx context.Context, staging string) {
+func (c *claims) settle(ctx context.Context, staging string) (err error) {
 	for _, r := range c.records() {
-		if r.staging != staging {
-			continue
-		}
-		if err := c.settleOne(ctx, r); err != nil && ctx.Err() == nil {
-			c.log.Warn("cannot renew or release the claim of a single-node volume; will retry", "portal", r.Portal, "err", err)
+		if r.staging == staging {
+			err = errors.Join(err, c.settleOne(ctx, r))
 		}
 	}
+	return err
 }
 
 func (c *claims) settleOne(ctx context.Context, r claimRecord) error {
@@ -106,23 +107,57 @@ func (c *claims) settleOne(ctx context.Context, r claimRecord) error {
 		return err
 	}
 	r.Release = m == nil || portalOf(m) != r.Portal
-	if err := ignoreMissing(c.spoke.SetClaim(ctx, r.Claim)); err != nil || !r.Release {
-		return err
+	if err := ignoreMissing(c.spoke.SetClaim(ctx, r.Claim)); err != nil {
+		return fmt.Errorf("portal %s: %w", r.Portal, err)
+	}
+	if !r.Release {
+		return nil
 	}
 	return os.Remove(filepath.Join(c.dir, r.linkName()))
 }
 
-// keep settles all claims now and then periodically, until ctx ends.
-func (c *claims) keep(ctx context.Context) {
+// settleAll settles every claim, and returns how many there are.
+func (c *claims) settleAll(ctx context.Context) (n int, err error) {
+	for _, r := range c.records() {
+		unlock, busy := c.paths.lock(ctx, r.staging)
+		if busy != nil {
+			return n, busy
+		}
+		n, err = n+1, errors.Join(err, c.settle(ctx, r.staging))
+		unlock()
+	}
+	return n, err
+}
+
+// spokeStart returns when the spoke made its socket, or the zero time if there is none.
+func (c *claims) spokeStart() (t time.Time) {
+	if info, err := os.Stat(c.socket); err == nil {
+		t = info.ModTime()
+	}
+	return t
+}
+
+// keep settles all claims now, periodically, and whenever the spoke has started anew since known, until ctx ends.
+func (c *claims) keep(ctx context.Context, known time.Time) {
+	var due time.Time
 	for {
-		for _, r := range c.records() {
-			if unlock, err := c.paths.lock(ctx, r.staging); err == nil {
-				c.settle(ctx, r.staging)
-				unlock()
+		start := c.spokeStart()
+		restarted, periodic := !start.IsZero() && !start.Equal(known), !time.Now().Before(due)
+		if restarted || periodic {
+			n, err := c.settleAll(ctx)
+			if restarted && !errors.Is(err, fabric.Unavailable) { // otherwise it is still starting
+				if known, periodic = start, true; n > 0 && err == nil {
+					c.log.Info("claimed the single-node volumes again after a restart of the spoke", "volumes", n)
+				}
+			}
+			if periodic {
+				if due = time.Now().Add(renewEvery); err != nil && ctx.Err() == nil {
+					c.log.Warn("cannot renew or release the claim of a single-node volume; will retry", "err", err)
+				}
 			}
 		}
 		select {
-		case <-time.After(renewEvery):
+		case <-time.After(watchEvery):
 		case <-ctx.Done():
 			return
 		}

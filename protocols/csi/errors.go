@@ -3,6 +3,7 @@ package csi
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 
 	"google.golang.org/grpc/codes"
@@ -54,6 +55,14 @@ func required(field, value string) error {
 		return invalid("%s is required", field)
 	}
 	return nil
+}
+
+// atLimit explains the errors with which the hub refuses one record too many.
+func atLimit(err error, explanation string) error {
+	if code := fabric.CodeOf(err); code == fabric.TooBig || code == fabric.NoSpace {
+		return fmt.Errorf("%s: %w", explanation, err)
+	}
+	return err
 }
 
 // ignoreMissing drops the error that means that there was nothing to remove.

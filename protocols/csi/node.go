@@ -44,10 +44,10 @@ type NodeConfig struct {
 // ServeNode answers on l until ctx ends. It leaves all mounts in place.
 func ServeNode(ctx context.Context, l net.Listener, cfg NodeConfig) error {
 	n := &node{id: cfg.NodeID, spoke: admin.Dial(cfg.Socket), log: cfg.Log}
-	n.claims = claims{dir: cfg.ClaimsDir, spoke: n.spoke, paths: &n.paths, log: cfg.Log}
+	n.claims = claims{dir: cfg.ClaimsDir, socket: cfg.Socket, spoke: n.spoke, paths: &n.paths, log: cfg.Log}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	go n.claims.keep(ctx)
+	go n.claims.keep(ctx, n.claims.spokeStart())
 	return serve(ctx, l, cfg.Version, cfg.Log, func(g *grpc.Server) { spec.RegisterNodeServer(g, n) })
 }
 

@@ -158,7 +158,7 @@ func (a *access) addOption(option string) error {
 	case "noexec":
 		a.noExec = true
 	case "no_open":
-		a.noOpen = true
+		a.noOpen, a.readOnly = true, true
 	default:
 		return fmt.Errorf("not supported; the options of %s are ro, noexec, no_open and passthrough=SIZE", DriverName)
 	}

@@ -54,7 +54,6 @@ func (n *node) publish(ctx context.Context, w wantedMount, target string) error 
 // shows reports whether a mount is what a request asks for, alive or dead.
 func shows(m *mounts.Bind, w wantedMount) bool {
 	flags := bindFlags{readOnly: slices.Contains(m.Flags, "ro"), noExec: slices.Contains(m.Flags, "noexec")}
-	w.readOnly = w.readOnly || w.noOpen // such a mount is read-only from the start
 	return portalOf(m) == w.portal && strings.TrimSuffix(m.Root, "//deleted") == w.subdir() && flags == w.bindFlags
 }
 

@@ -93,7 +93,7 @@ func (p provisioner) takeSnapshot(ctx context.Context, v volume, name string) (*
 			return nil, err
 		}
 		if err := p.hub.TakeSnapshot(ctx, admin.Snapshot{Namespace: v.namespace, Name: name, Path: v.dir()}); err != nil {
-			return nil, err
+			return nil, atLimit(err, "the namespace cannot have more snapshots")
 		}
 		s, err = p.findSnapshot(ctx, snapshot{v.namespace, name})
 	}

@@ -112,6 +112,8 @@ func (n *node) unstage(ctx context.Context, staging string) error {
 	if err := detachAll(ctx, staging); err != nil {
 		return err
 	}
-	n.claims.settle(ctx, staging)
+	if err := n.claims.settle(ctx, staging); err != nil {
+		n.log.Warn("cannot release the claim of a single-node volume; will retry", "err", err)
+	}
 	return nil
 }

@@ -45,6 +45,10 @@ func (p provisioner) portal(ctx context.Context, name string) (*system.Portal, e
 	return nil, err
 }
 
+func (p provisioner) setPortal(ctx context.Context, portal system.Portal) error {
+	return atLimit(p.hub.SetPortal(ctx, portal), "the hub cannot have more portals, and each volume needs one")
+}
+
 func (p provisioner) exists(ctx context.Context, v volume) (bool, error) {
 	portal, err := p.portal(ctx, v.portal)
 	return portal != nil && v.owns(*portal), err
@@ -75,7 +79,7 @@ func (p provisioner) ensureAdminPortal(ctx context.Context, namespace string) (s
 	case err != nil:
 		return "", err
 	case have == nil:
-		return want.Name, p.hub.SetPortal(ctx, want)
+		return want.Name, p.setPortal(ctx, want)
 	case have.Namespace != namespace || have.Path != "/" || have.ReadOnly:
 		return "", status.Errorf(codes.FailedPrecondition, "portal %s must export all of namespace %s for writing; remove it, and the driver creates it again", want.Name, namespace)
 	}
@@ -106,7 +110,7 @@ func (p provisioner) createVolume(ctx context.Context, w wantedVolume) (int64, e
 		return 0, err
 	case have == nil:
 		if err = p.makeDir(ctx, w); err == nil {
-			err = p.hub.SetPortal(ctx, want)
+			err = p.setPortal(ctx, want)
 		}
 		if err != nil {
 			return 0, p.abandon(ctx, w.volume, err)
@@ -138,7 +142,7 @@ func (p provisioner) makeDir(ctx context.Context, w wantedVolume) error {
 	}
 	// This also fails for anything but a directory, which the next call would change as well.
 	if err := p.hub.SetQuota(ctx, admin.Quota{Namespace: w.namespace, Path: w.dir(), Bytes: w.capacity}); err != nil {
-		return err
+		return atLimit(err, "the namespace cannot have more quotas, and each volume needs one")
 	}
 	if from == nil {
 		return p.hub.SetAccess(ctx, admin.Access{Portal: portal, Path: w.dir(), Mode: volumeMode})

@@ -1,0 +1,36 @@
+package csi
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"golang.org/x/sys/unix"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/spokefs/spokefs/e2e/harness"
+)
+
+// The tests with real volumes use the way of newer kernels only.
+func TestBindOnOlderKernels(t *testing.T) {
+	harness.Root(t)
+	source, target := t.TempDir(), t.TempDir()
+	dir, err := os.Open(source)
+	if err == nil {
+		defer dir.Close()
+		err = errors.Join(os.WriteFile(filepath.Join(source, "file"), nil, 0o755), bindAndRemount(dir, target, bindFlags{readOnly: true, noExec: true}))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer unix.Unmount(target, unix.MNT_DETACH)
+	file := filepath.Join(target, "file")
+	if write, run := unix.Access(file, unix.W_OK), unix.Access(file, unix.X_OK); write != unix.EROFS || run != unix.EACCES {
+		t.Errorf("writing gives %v, and running %v", write, run)
+	}
+	if err := detachAll(t.Context(), target); status.Code(err) != codes.FailedPrecondition {
+		t.Errorf("unmounting another kind of file system: %v", err)
+	}
+}
