@@ -1,0 +1,17 @@
+# NFS and portmap of the spokes that the Helm chart runs as a StatefulSet. Apply it in their namespace.
+# A client that mounts without port options asks port 111 first, and is then sent to the port on which the spoke listens,
+# so both ports must keep their numbers.
+apiVersion: v1
+kind: Service
+metadata:
+  name: spokefs-nfs
+  namespace: spokefs
+spec:
+  selector:
+    app.kubernetes.io/name: spokefs
+    app.kubernetes.io/component: spoke
+  sessionAffinity: ClientIP # a client that reconnects finds its data in the same cache
+  ports:
+    - {name: nfs, port: 2049, protocol: TCP}
+    - {name: portmap, port: 111, protocol: TCP}
+    - {name: portmap-udp, port: 111, protocol: UDP}

@@ -1,0 +1,87 @@
+package csi
+
+import (
+	"context"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"testing"
+
+	spec "github.com/container-storage-interface/spec/lib/go/csi"
+	"google.golang.org/grpc/codes"
+)
+
+func (c *cluster) deleteSnapshot(id string) error {
+	_, err := c.controller.DeleteSnapshot(context.Background(), &spec.DeleteSnapshotRequest{SnapshotId: id})
+	return err
+}
+
+// packBytes returns the size of the content in the hub's bucket.
+func (c *cluster) packBytes(t *testing.T) (total int64) {
+	t.Helper()
+	garbage, err := c.Hub.Admin.Garbage(t.Context(), namespace)
+	check(t, err)
+	for _, kind := range garbage.Kinds {
+		total += kind.Bytes
+	}
+	return total
+}
+
+func TestSnapshotsAndClones(t *testing.T) {
+	c := open(t)
+	source := c.create(t, claim(8*mib))
+	writer := c.a.run(t, source)
+	weights := random(4 * mib)
+	writer.write(t, "model/weights", weights)
+	check(t, os.Link(writer.path("model/weights"), writer.path("linked")))
+	check(t, os.Symlink("model/weights", writer.path("latest")))
+	check(t, os.Chmod(writer.path("model"), 0o710))
+	check(t, os.WriteFile(writer.path("step"), []byte("1"), 0o644)) // not synced: the snapshot waits for it
+	stored := c.packBytes(t)
+	if stored < 4*mib {
+		t.Fatalf("the bucket has %d bytes", stored)
+	}
+
+	taken, err := c.controller.CreateSnapshot(t.Context(), &spec.CreateSnapshotRequest{Name: unique("snapshot"), SourceVolumeId: source.VolumeId})
+	check(t, err)
+	snapshot := taken.Snapshot.SnapshotId
+	writer.write(t, "step", []byte("2"))
+	cloned := c.create(t, fromVolume(claim(6*mib), source.VolumeId))
+	writer.write(t, "step", []byte("3"))
+
+	// The snapshot outlives its volume.
+	writer.stop(t)
+	check(t, c.delete(source.VolumeId))
+	wantTraces(t, c.traces(t, source), "directory", "snapshot")
+	restored := c.create(t, fromSnapshot(claim(6*mib), snapshot))
+	tooSmall := fromSnapshot(claim(mib), snapshot)
+	_, err = c.controller.CreateVolume(t.Context(), tooSmall)
+	wantCode(t, err, codes.OutOfRange, "does not fit")
+	wantTraces(t, c.tracesOf(t, "csi-"+tooSmall.Name+"-"))
+	check(t, c.deleteSnapshot(snapshot))
+	wantTraces(t, c.traces(t, source))
+
+	if grown := c.packBytes(t) - stored; grown > mib {
+		t.Errorf("a snapshot and two copies of %d bytes added %d bytes to the bucket", len(weights), grown)
+	}
+	for step, v := range map[string]*spec.Volume{"1": restored, "2": cloned} {
+		p := c.b.run(t, v)
+		wantNames(t, p.dir, "latest linked model step")
+		check(t, p.has("step", []byte(step)))
+		check(t, p.has("latest", weights))
+		if !os.SameFile(stat(t, p.path("linked")), stat(t, p.path("model/weights"))) {
+			t.Error("the copy has split a hard link")
+		}
+		if mode := stat(t, filepath.Join(p.dir, "model")).Mode().Perm(); mode != 0o710 {
+			t.Errorf("the copy of a directory has the mode %o", mode)
+		}
+		p.write(t, "step", []byte("own"))
+	}
+}
+
+func stat(t *testing.T, file string) fs.FileInfo {
+	t.Helper()
+	info, err := os.Stat(file)
+	check(t, err)
+	return info
+}
