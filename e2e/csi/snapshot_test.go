@@ -27,6 +27,14 @@ func (c *cluster) packBytes(t *testing.T) (total int64) {
 	return total
 }
 
+// readAtHub returns how many bytes have been read through the hub's own spoke, which makes the copies.
+func (c *cluster) readAtHub(t *testing.T) int64 {
+	t.Helper()
+	s, err := c.Hub.Admin.Status(t.Context())
+	check(t, err)
+	return s.Wan.Asked
+}
+
 func TestSnapshotsAndClones(t *testing.T) {
 	c := open(t)
 	source := c.create(t, claim(8*mib))
@@ -37,7 +45,7 @@ func TestSnapshotsAndClones(t *testing.T) {
 	check(t, os.Symlink("model/weights", writer.path("latest")))
 	check(t, os.Chmod(writer.path("model"), 0o710))
 	check(t, os.WriteFile(writer.path("step"), []byte("1"), 0o644)) // not synced: the snapshot waits for it
-	stored := c.packBytes(t)
+	stored, read := c.packBytes(t), c.readAtHub(t)
 	if stored < 4*mib {
 		t.Fatalf("the bucket has %d bytes", stored)
 	}
@@ -61,8 +69,8 @@ func TestSnapshotsAndClones(t *testing.T) {
 	check(t, c.deleteSnapshot(snapshot))
 	wantTraces(t, c.traces(t, source))
 
-	if grown := c.packBytes(t) - stored; grown > mib {
-		t.Errorf("a snapshot and two copies of %d bytes added %d bytes to the bucket", len(weights), grown)
+	if stored, read = c.packBytes(t)-stored, c.readAtHub(t)-read; stored >= int64(len(weights)) || read > 0 {
+		t.Errorf("a snapshot and two copies of %d bytes read %d bytes and stored %d", len(weights), read, stored)
 	}
 	for step, v := range map[string]*spec.Volume{"1": restored, "2": cloned} {
 		p := c.b.run(t, v)

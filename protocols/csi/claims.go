@@ -145,7 +145,7 @@ func (c *claims) keep(ctx context.Context, known time.Time) {
 		restarted, periodic := !start.IsZero() && !start.Equal(known), !time.Now().Before(due)
 		if restarted || periodic {
 			n, err := c.settleAll(ctx)
-			if restarted && !errors.Is(err, fabric.Unavailable) { // otherwise it is still starting
+			if restarted && !isTransient(err) { // otherwise it is still starting
 				if known, periodic = start, true; n > 0 && err == nil {
 					c.log.Info("claimed the single-node volumes again after a restart of the spoke", "volumes", n)
 				}

@@ -24,6 +24,7 @@ var grpcCodes = map[fabric.Code]codes.Code{
 	fabric.NoSpace:     codes.ResourceExhausted,
 	fabric.Unavailable: codes.Unavailable,
 	fabric.Unknown:     codes.Unavailable,
+	fabric.Fenced:      codes.Unavailable,
 	fabric.Held:        codes.Unavailable,
 	fabric.Canceled:    codes.Canceled,
 }
@@ -43,6 +44,16 @@ func toStatus(err error) error {
 		code = codes.Internal
 	}
 	return status.Error(code, err.Error())
+}
+
+// isTransient reports whether an error says only that a call did not get through, or not in time. Kubernetes then
+// repeats it.
+func isTransient(err error) bool {
+	switch status.Code(toStatus(err)) {
+	case codes.Unavailable, codes.DeadlineExceeded, codes.Canceled, codes.Aborted:
+		return true
+	}
+	return false
 }
 
 func invalid(format string, args ...any) error {

@@ -2,6 +2,7 @@ package csi
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 )
 
@@ -92,7 +94,8 @@ func (p provisioner) takeSnapshot(ctx context.Context, v volume, name string) (*
 		if err := p.mustExist(ctx, v); err != nil {
 			return nil, err
 		}
-		if err := p.hub.TakeSnapshot(ctx, admin.Snapshot{Namespace: v.namespace, Name: name, Path: v.dir()}); err != nil {
+		err = p.hub.TakeSnapshot(ctx, admin.Snapshot{Namespace: v.namespace, Name: name, Path: v.dir()})
+		if err != nil && !errors.Is(err, fabric.Exist) { // the request of an earlier controller may have got there first
 			return nil, atLimit(err, "the namespace cannot have more snapshots")
 		}
 		s, err = p.findSnapshot(ctx, snapshot{v.namespace, name})
@@ -101,7 +104,7 @@ func (p provisioner) takeSnapshot(ctx context.Context, v volume, name string) (*
 	case err != nil:
 		return nil, err
 	case s == nil:
-		return nil, status.Errorf(codes.Aborted, "snapshot %s was removed at the hub meanwhile", name)
+		return nil, status.Errorf(codes.Aborted, "snapshot %s was removed at the hub meanwhile, or is not of a volume", name)
 	case s.Path != v.dir():
 		return nil, status.Errorf(codes.AlreadyExists, "snapshot %s exists for another volume", name)
 	}

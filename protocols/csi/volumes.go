@@ -154,11 +154,10 @@ func (p provisioner) makeDir(ctx context.Context, w wantedVolume) error {
 	return err
 }
 
-// abandon removes what a failed creation has left, unless the error is one after which Kubernetes repeats the request
-// even if the claim is deleted. It returns that error.
+// abandon removes what a failed creation has left, and returns its error. Only after a transient one does Kubernetes
+// follow the request up even if the claim is deleted.
 func (p provisioner) abandon(ctx context.Context, v volume, cause error) error {
-	switch status.Code(toStatus(cause)) {
-	case codes.Unavailable, codes.DeadlineExceeded, codes.Canceled, codes.Aborted, codes.PermissionDenied:
+	if isTransient(cause) || errors.Is(cause, fabric.Denied) {
 		return cause
 	}
 	exists, err := p.exists(ctx, v)
