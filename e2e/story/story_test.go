@@ -1,0 +1,51 @@
+package story
+
+import (
+	"fmt"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/spokefs/spokefs/e2e/harness"
+	"github.com/spokefs/spokefs/protocols/fuse"
+)
+
+func TestMain(m *testing.M) {
+	if os.Getenv(standInVariable) == "" {
+		os.Exit(harness.Main(m))
+	}
+	if err := runStandIn(); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+}
+
+func TestShortStory(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts processes")
+	}
+	if err := fuse.Available(); err != nil {
+		harness.Lacking(t, err)
+	}
+	self, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	plan := Plan{
+		Command: []string{self}, Env: []string{standInVariable + "=1"},
+		Imported: 12, Written: 4, ShardBytes: 64 << 10,
+		FirstSteps: 8, LastSteps: 8, CheckpointEvery: 4,
+		Lease: 5 * time.Second, CutFor: time.Second,
+	}
+	report := Run(t, plan)
+	t.Logf("\n%s", report)
+
+	// Lower bounds, which no load can break, show that the data has crossed the links and that those delay it.
+	first, last := report.Rows[0], report.Rows[2]
+	if read := int64(plan.FirstSteps * plan.ShardBytes); first.Spokefs.WANBytes < read || first.Copied.WANBytes < 2*read {
+		t.Errorf("the job read %d bytes, but the WAN carried %d, and %d for the copies", read, first.Spokefs.WANBytes, first.Copied.WANBytes)
+	}
+	if first.Copied.FirstBatch < 2*homeToWest || last.Copied.FirstBatch < 2*homeToEast {
+		t.Errorf("copying took %v and %v, which is less than two round trips", first.Copied.FirstBatch, last.Copied.FirstBatch)
+	}
+}
