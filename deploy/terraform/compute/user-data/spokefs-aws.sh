@@ -1,0 +1,172 @@
+#!/bin/bash
+# spokefs-aws.sh start|stop: installs spokefs, and creates, restores or joins the hub. On a hub node it then admits
+# other nodes. systemd runs it again if it fails, so every step can be repeated.
+#
+# Tokens pass through the bucket, below join/:
+#   generation           the apply of the compute phase whose hub has been created or restored
+#   requests/NODE        written by a hub node that wants to join
+#   hub-tokens/NODE      the answer, for one use
+#   spoke-tokens/SPOKE   for all nodes of that spoke, renewed every 20 minutes
+set -euo pipefail
+shopt -s inherit_errexit
+. /etc/spokefs/aws.settings
+export PATH=/usr/local/bin:$PATH:/usr/sbin AWS_REGION=$region AWS_PAGER=
+config=/etc/spokefs/$role.toml data=/var/lib/spokefs/$role done=/var/lib/spokefs/$role.set-up
+export SPOKEFS_SOCKET=$data/admin.sock
+cd /
+
+fail() { echo "$*" >&2; exit 1; }
+get() { aws s3 cp --quiet "s3://$bucket/$1" -; }
+put() { aws s3 cp --quiet - "s3://$bucket/$1" <<<"$2"; }
+remove() { aws s3 rm --quiet "s3://$bucket/$1"; }
+as_hub() { runuser -u spokefs -- "$@"; }
+
+# list prints the keys with a prefix. Unlike get, it tells a missing object from a failure.
+list() {
+	aws s3api list-objects-v2 --bucket "$bucket" --prefix "$1" --query 'Contents[].[Key]' --output text | sed '/^None$/d'
+}
+
+# patiently repeats a command for about two minutes.
+patiently() {
+	for _ in {1..24}; do
+		"$@" 2>/dev/null && return
+		sleep 5
+	done
+	"$@"
+}
+
+install_package() {
+	local tarball=/var/tmp/spokefs.tar.gz
+	(umask 077 && rm -f $tarball && aws s3 cp --only-show-errors "s3://$bucket/compute/spokefs.tar.gz" $tarball)
+	sha256sum --check --quiet <<<"$package_sha256  $tarball"
+	tar -C /usr/local --strip-components=1 -xf $tarball
+	rm $tarball
+	systemctl daemon-reload
+	mkdir /var/lib/spokefs # last, because it says that the package is installed
+}
+
+start_node() {
+	systemctl enable --now "spokefs-$role.service"
+	patiently spokefs status >/dev/null
+}
+
+# found_hub starts a hub of one node: from the newest backup, or an empty one if the bucket has none.
+found_hub() {
+	if [ ! -e "$data/cluster" ]; then
+		find "$data" -mindepth 1 -delete # what an interrupted restore has left
+		local backups
+		backups=$(as_hub spokefs hub restore "$config" --list)
+		[ -z "$backups" ] || as_hub spokefs hub restore "$config"
+	fi
+	start_node
+	local namespaces
+	namespaces=$(spokefs namespace list | awk 'NR > 1 { print $1 }')
+	grep -qxF "$namespace" <<<"$namespaces" || spokefs namespace create "$namespace"
+	spokefs hub backup
+}
+
+join_hub() {
+	if [ ! -e "$data/node" ]; then
+		local token scratch=$data.join
+		remove "join/hub-tokens/$name"
+		put "join/requests/$name" "$generation"
+		token=$(patiently get "join/hub-tokens/$name") || fail "no hub node has answered the request to join"
+		rm -rf "$scratch"
+		install -d -o spokefs "$scratch" # for the config file that the command writes, which is not needed
+		as_hub spokefs hub join "$token" --no-start --config "$scratch/hub.toml" --data "$data" --name "$name" \
+			--bucket "s3://$bucket/hub" --region "$region" --advertise "$name.$zone:7070" >/dev/null
+		rm -rf "$scratch"
+	fi
+	start_node
+}
+
+set_up_hub() {
+	getent passwd spokefs >/dev/null || useradd --system --user-group --no-create-home --home-dir "$data" --shell /usr/sbin/nologin spokefs
+	install -d -o spokefs -g spokefs -m 700 "$data"
+	local founded
+	founded=$(list join/generation)
+	[ -z "$founded" ] || founded=$(get join/generation)
+	# A restore loses what came after the backup, so a node never decides on it while others may have the state.
+	if [ "$name" = hub-1 ] && { [ "$founded" != "$generation" ] || [ "$hub_nodes" = 1 ]; }; then
+		found_hub
+		put join/generation "$generation"
+	else
+		join_hub
+	fi
+}
+
+set_up_spoke() {
+	if [ ! -e "$data/identity.pem" ]; then
+		local token
+		token=$(patiently get "join/spoke-tokens/$name") || fail "the hub has not published a token for the spoke $name"
+		spokefs spoke join "$token" --data "$data"
+	fi
+	start_node
+}
+
+# admit_hub_nodes answers requests. A node that is replaced is removed in one round, and gets its token in the next.
+admit_hub_nodes() {
+	local requests key node state token
+	requests=$(list join/requests/)
+	for key in $requests; do
+		node=${key##*/}
+		[[ $node =~ ^hub-[1-5]$ ]] || continue
+		state=$(spokefs hub nodes | awk -v node="$node" '$1 == node { print $2 }')
+		if [ "$state" = down ]; then
+			spokefs hub remove "$node"
+		elif [ -z "$state" ]; then
+			token=$(spokefs hub token)
+			remove "$key"
+			put "join/hub-tokens/$node" "$token"
+		fi
+	done
+}
+
+admit_spokes() {
+	local wanted known spoke grant token
+	wanted=$(get compute/spokes)
+	known=$(spokefs spoke list)
+	for spoke in $wanted; do
+		[ -z "$(find "$published" -name "$spoke" -mmin -20)" ] || continue
+		# A grant would readmit a revoked spoke, and undo what an operator has changed.
+		case $(awk -v spoke="$spoke" '$1 == spoke { print $NF }' <<<"$known") in
+		revoked) continue ;;
+		admitted) grant=() ;;
+		*) grant=(--namespace "$namespace") ;;
+		esac
+		token=$(spokefs spoke token "$spoke" "${grant[@]}" --uses 1000 --ttl 1h)
+		put "join/spoke-tokens/$spoke" "$token"
+		touch "$published/$spoke"
+	done
+}
+
+# admit does its work only at the leader of the system group. A token names the node that made it, so a new leader
+# publishes new ones.
+admit() {
+	local published=/run/spokefs-aws
+	mkdir -p $published
+	while sleep 15; do
+		if spokefs hub nodes | awk -v node="$name" '$1 == node && $NF ~ /(^|,)system(,|$)/ { leads = 1 } END { exit !leads }'; then
+			admit_hub_nodes
+			admit_spokes
+		else
+			rm -f $published/*
+		fi
+	done
+}
+
+case ${1:-} in
+start)
+	if [ ! -e "$done" ]; then
+		[ -d /var/lib/spokefs ] || install_package
+		"set_up_$role"
+		touch "$done"
+	fi
+	[ "$role" = spoke ] || admit
+	;;
+stop)
+	# A hub of several nodes does not back up when it stops. EXIT_CODE is set if this service has merely failed.
+	[ "$role" = spoke ] || [ ! -e "$done" ] || [ -n "${EXIT_CODE:-}" ] || timeout 90 spokefs hub backup
+	;;
+*) fail "usage: $0 start|stop" ;;
+esac

@@ -1,0 +1,88 @@
+locals {
+  # The roles, and what each may do with the key.
+  key_actions = {
+    hub   = ["kms:Decrypt", "kms:GenerateDataKey"]
+    spoke = ["kms:Decrypt"]
+  }
+}
+
+resource "aws_iam_role" "node" {
+  for_each = local.key_actions
+
+  name = "${local.name}-${each.key}"
+  tags = local.tags
+  assume_role_policy = jsonencode({
+    Version   = "2012-10-17"
+    Statement = [{ Effect = "Allow", Principal = { Service = "ec2.amazonaws.com" }, Action = "sts:AssumeRole" }]
+  })
+}
+
+resource "aws_iam_instance_profile" "node" {
+  for_each = local.key_actions
+
+  name = "${local.name}-${each.key}"
+  role = aws_iam_role.node[each.key].name
+  tags = local.tags
+}
+
+resource "aws_iam_role_policy" "bucket" {
+  for_each = local.key_actions
+
+  name   = "bucket"
+  role   = aws_iam_role.node[each.key].name
+  policy = templatefile("${path.module}/policies/${each.key}.json", { bucket = local.bucket_arn })
+}
+
+resource "aws_iam_role_policy" "key" {
+  for_each = local.key_actions
+
+  name = "key"
+  role = aws_iam_role.node[each.key].name
+  policy = jsonencode({
+    Version = "2012-10-17"
+    Statement = [{
+      Effect    = "Allow"
+      Action    = each.value
+      Resource  = aws_kms_key.bucket.arn
+      Condition = { StringEquals = { "kms:ViaService" = "s3.${var.region}.amazonaws.com" } }
+    }]
+  })
+}
+
+# For a shell through Session Manager, so that no instance needs SSH. AmazonSSMManagedInstanceCore would also let
+# the instances read every parameter of the account.
+resource "aws_iam_role_policy" "session_manager" {
+  for_each = local.key_actions
+
+  name = "session-manager"
+  role = aws_iam_role.node[each.key].name
+  policy = jsonencode({
+    Version = "2012-10-17"
+    Statement = [{
+      Effect = "Allow"
+      Action = [
+        "ssm:UpdateInstanceInformation",
+        "ssmmessages:CreateControlChannel",
+        "ssmmessages:CreateDataChannel",
+        "ssmmessages:OpenControlChannel",
+        "ssmmessages:OpenDataChannel",
+      ]
+      Resource = "*"
+    }]
+  })
+}
+
+resource "aws_iam_role_policy" "import" {
+  count = length(var.import_buckets) > 0 ? 1 : 0
+
+  name = "import"
+  role = aws_iam_role.node["hub"].name
+  policy = jsonencode({
+    Version = "2012-10-17"
+    Statement = [{
+      Effect   = "Allow"
+      Action   = ["s3:ListBucket", "s3:GetObject"]
+      Resource = flatten([for name in var.import_buckets : ["${local.arn}:s3:::${name}", "${local.arn}:s3:::${name}/*"]])
+    }]
+  })
+}

@@ -1,0 +1,68 @@
+# These runs only plan, because a test could not destroy the bucket and the key afterwards.
+
+mock_provider "aws" {
+  mock_data "aws_caller_identity" {
+    defaults = { account_id = "111122223333" }
+  }
+
+  mock_data "aws_partition" {
+    defaults = { partition = "aws" }
+  }
+}
+
+variables {
+  deployment_id = "trial"
+  region        = "us-east-1"
+  tags          = { team = "ml", "spokefs:deployment" = "overridden" }
+}
+
+run "keeps_and_protects_the_data" {
+  command = plan
+
+  variables {
+    import_buckets = ["datasets"]
+  }
+
+  assert {
+    condition     = aws_s3_bucket.hub.bucket == "spokefs-trial-111122223333" && aws_iam_instance_profile.node["hub"].name == "spokefs-trial-hub" && aws_iam_instance_profile.node["spoke"].name == "spokefs-trial-spoke"
+    error_message = "The compute phase looks for other names."
+  }
+
+  assert {
+    condition     = aws_s3_bucket.hub.force_destroy != true && aws_s3_bucket_versioning.hub.versioning_configuration[0].status == "Enabled"
+    error_message = "The bucket does not keep its objects."
+  }
+
+  assert {
+    condition     = alltrue([for rule in aws_s3_bucket_lifecycle_configuration.hub.rule : length(rule.transition) == 0 && alltrue([for e in rule.expiration : coalesce(e.days, 0) == 0])])
+    error_message = "A lifecycle rule touches current objects."
+  }
+
+  assert {
+    condition     = one(aws_s3_bucket_server_side_encryption_configuration.hub.rule).apply_server_side_encryption_by_default[0].sse_algorithm == "aws:kms"
+    error_message = "The bucket is not encrypted with the key."
+  }
+
+  assert {
+    condition     = jsondecode(aws_iam_role_policy.import[0].policy).Statement[0].Resource == ["arn:aws:s3:::datasets", "arn:aws:s3:::datasets/*"]
+    error_message = "The hub cannot read the buckets to import."
+  }
+
+  assert {
+    condition     = jsondecode(aws_iam_role_policy.bucket["hub"].policy).Statement[0].Resource == ["arn:aws:s3:::spokefs-trial-111122223333"]
+    error_message = "The hub's policy names another bucket."
+  }
+}
+
+run "refuses_bad_values" {
+  command = plan
+
+  variables {
+    deployment_id    = "a/*"
+    region           = "Virginia"
+    import_buckets   = ["*"]
+    old_version_days = 1
+  }
+
+  expect_failures = [var.deployment_id, var.region, var.import_buckets, var.old_version_days]
+}

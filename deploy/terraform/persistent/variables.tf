@@ -1,0 +1,52 @@
+variable "deployment_id" {
+  description = "Names and tags everything. Both phases need the same value."
+  type        = string
+  nullable    = false
+
+  validation {
+    condition     = can(regex("^[a-z][a-z0-9-]{1,28}[a-z0-9]$", var.deployment_id))
+    error_message = "deployment_id must be 3 to 30 characters from a-z, 0-9 and -, start with a letter and not end with -."
+  }
+}
+
+variable "region" {
+  description = "The region of the bucket and the hub. Both phases need the same value."
+  type        = string
+  nullable    = false
+
+  validation {
+    condition     = can(regex("^[a-z]{2,4}(-[a-z]+)+-[0-9]+$", var.region))
+    error_message = "region must be the name of an AWS region, such as us-east-1."
+  }
+}
+
+variable "tags" {
+  description = "More tags for every resource."
+  type        = map(string)
+  default     = {}
+  nullable    = false
+}
+
+variable "import_buckets" {
+  description = "Buckets that the hub may read, for 'spokefs import'."
+  type        = set(string)
+  default     = []
+  nullable    = false
+
+  validation {
+    condition     = alltrue([for name in var.import_buckets : can(regex("^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$", name))])
+    error_message = "import_buckets must be names of buckets, without s3://, a prefix or a wildcard."
+  }
+}
+
+variable "old_version_days" {
+  description = "How long the bucket keeps deleted and replaced objects."
+  type        = number
+  default     = 14
+  nullable    = false
+
+  validation {
+    condition     = var.old_version_days >= 7 && floor(var.old_version_days) == var.old_version_days
+    error_message = "old_version_days must be a whole number of at least 7."
+  }
+}
