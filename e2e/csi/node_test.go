@@ -82,18 +82,28 @@ func TestReadOnly(t *testing.T) {
 	c := open(t)
 	v := c.create(t, claim(mib))
 	writer := c.a.run(t, v)
-	byField := c.a.pod(t, v, capability(readWriteMany))
-	byField.readOnly = true
-	for _, p := range []*pod{byField, c.a.pod(t, v, capability(readOnlyMany)), c.a.pod(t, v, capability(readWriteMany, "ro"))} {
-		p.start(t)
+	onlyReads := func(p *pod) {
+		t.Helper()
 		content := random(8)
 		writer.write(t, "file", content)
 		check(t, p.has("file", content))
 		wantErrno(t, os.WriteFile(p.path("file"), nil, 0o644), unix.EROFS)
 		wantErrno(t, os.Remove(p.path("file")), unix.EROFS)
 	}
-	byField.readOnly = false
-	wantCode(t, byField.publish(t.Context()), codes.AlreadyExists, "ro")
+	reader := c.a.pod(t, v, capability(readWriteMany))
+	reader.readOnly = true
+	onlyReads(reader.start(t))
+	reader.readOnly = false
+	wantCode(t, reader.publish(t.Context()), codes.AlreadyExists, "options ro")
+
+	for _, readOnly := range []*spec.VolumeCapability{capability(readOnlyMany), capability(readWriteMany, "ro")} {
+		p := c.b.pod(t, v, readOnly).start(t).start(t)
+		// A container runtime does this for a pod that does not itself say readOnly.
+		check(t, unix.Mount("", p.dir, "", unix.MS_BIND|unix.MS_REMOUNT, ""))
+		onlyReads(p)
+		wantCode(t, c.b.pod(t, v, capability(readWriteMany)).stage(t.Context()), codes.AlreadyExists, "read-only")
+		p.stop(t)
+	}
 }
 
 // touchAs creates a file in a pod's volume as user 1000 with one supplementary group.

@@ -10,7 +10,7 @@ import (
 type Bind struct {
 	Entry
 	Root  string   // the directory of the file system that it shows
-	Flags []string // such as "ro" and "noexec"
+	Flags []string // such as "ro" and "nosuid"
 }
 
 // Stack returns the mounts on a directory, uppermost first. The directory's path must be absolute and free of

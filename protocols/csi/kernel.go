@@ -136,31 +136,33 @@ func isDead(err error) bool {
 	return errors.Is(err, unix.ENOTCONN) || errors.Is(err, unix.ECONNABORTED) || errors.Is(err, unix.ESTALE)
 }
 
+const remountReadOnly = unix.MS_REMOUNT | unix.MS_RDONLY | unix.MS_NOSUID | unix.MS_NODEV
+
+// isReadOnly reports whether a mount's file system is read-only, and not only that mount of it.
+func isReadOnly(m *mounts.Bind) bool { return strings.HasPrefix(m.Options+",", "ro,") }
+
 func procPath(f *os.File) string { return fmt.Sprint("/proc/self/fd/", f.Fd()) }
 
 // bind mounts an open directory on target. It sends no request to the directory's server.
-func bind(dir *os.File, target string, flags bindFlags) error {
-	err := bindAtOnce(dir, target, flags)
+func bind(dir *os.File, target string, readOnly bool) error {
+	err := bindAtOnce(dir, target, readOnly)
 	if errors.Is(err, unix.ENOSYS) {
-		return bindAndRemount(dir, target, flags)
+		return bindAndRemount(dir, target, readOnly)
 	}
 	return err
 }
 
 // bindAtOnce sets the flags before the mount appears, so that its copies in other mount namespaces have them too. It
 // needs Linux 5.12.
-func bindAtOnce(dir *os.File, target string, flags bindFlags) error {
+func bindAtOnce(dir *os.File, target string, readOnly bool) error {
 	tree, err := unix.OpenTree(int(dir.Fd()), "", unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC|unix.AT_EMPTY_PATH)
 	if err != nil {
 		return err
 	}
 	defer unix.Close(tree)
 	attr := unix.MountAttr{Attr_set: unix.MOUNT_ATTR_NOSUID | unix.MOUNT_ATTR_NODEV}
-	if flags.readOnly {
+	if readOnly {
 		attr.Attr_set |= unix.MOUNT_ATTR_RDONLY
-	}
-	if flags.noExec {
-		attr.Attr_set |= unix.MOUNT_ATTR_NOEXEC
 	}
 	if err := unix.MountSetattr(tree, "", unix.AT_EMPTY_PATH, &attr); err != nil {
 		return err
@@ -170,18 +172,11 @@ func bindAtOnce(dir *os.File, target string, flags bindFlags) error {
 
 // bindAndRemount is for older kernels. A remount does not propagate to other mount namespaces, so there a container
 // depends on its runtime to make the mount read-only.
-func bindAndRemount(dir *os.File, target string, flags bindFlags) error {
-	if err := unix.Mount(procPath(dir), target, "", unix.MS_BIND, ""); err != nil || flags == (bindFlags{}) {
+func bindAndRemount(dir *os.File, target string, readOnly bool) error {
+	if err := unix.Mount(procPath(dir), target, "", unix.MS_BIND, ""); err != nil || !readOnly {
 		return err
 	}
-	remount := uintptr(unix.MS_BIND | unix.MS_REMOUNT | unix.MS_NOSUID | unix.MS_NODEV)
-	if flags.readOnly {
-		remount |= unix.MS_RDONLY
-	}
-	if flags.noExec {
-		remount |= unix.MS_NOEXEC
-	}
-	if err := unix.Mount("", target, "", remount, ""); err != nil {
+	if err := unix.Mount("", target, "", unix.MS_BIND|remountReadOnly, ""); err != nil {
 		return errors.Join(err, unix.Unmount(target, unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW))
 	}
 	return nil

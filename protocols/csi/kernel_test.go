@@ -20,15 +20,14 @@ func TestBindOnOlderKernels(t *testing.T) {
 	dir, err := os.Open(source)
 	if err == nil {
 		defer dir.Close()
-		err = errors.Join(os.WriteFile(filepath.Join(source, "file"), nil, 0o755), bindAndRemount(dir, target, bindFlags{readOnly: true, noExec: true}))
+		err = errors.Join(os.WriteFile(filepath.Join(source, "file"), nil, 0o755), bindAndRemount(dir, target, true))
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer unix.Unmount(target, unix.MNT_DETACH)
-	file := filepath.Join(target, "file")
-	if write, run := unix.Access(file, unix.W_OK), unix.Access(file, unix.X_OK); write != unix.EROFS || run != unix.EACCES {
-		t.Errorf("writing gives %v, and running %v", write, run)
+	if err := unix.Access(filepath.Join(target, "file"), unix.W_OK); err != unix.EROFS {
+		t.Errorf("writing gives %v", err)
 	}
 	if err := detachAll(t.Context(), target); status.Code(err) != codes.FailedPrecondition {
 		t.Errorf("unmounting another kind of file system: %v", err)

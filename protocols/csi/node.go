@@ -134,11 +134,12 @@ func (n *node) NodeStageVolume(ctx context.Context, r *spec.NodeStageVolumeReque
 		return nil, err
 	}
 	return &spec.NodeStageVolumeResponse{}, n.withPath(ctx, w.staging, callTime, func(ctx context.Context) error {
-		_, dir, err := n.stage(ctx, w)
+		m, dir, err := n.stage(ctx, w)
 		if err != nil {
 			return err
 		}
-		return dir.Close()
+		dir.Close()
+		return n.protect(ctx, m, w) // an earlier call may have ended before it did that
 	})
 }
 
@@ -151,9 +152,9 @@ func (n *node) NodePublishVolume(ctx context.Context, r *spec.NodePublishVolumeR
 	if target == w.staging {
 		return nil, invalid("target_path must differ from staging_target_path")
 	}
-	w.readOnly = w.readOnly || r.Readonly
+	readOnly := w.readOnly || r.Readonly
 	return &spec.NodePublishVolumeResponse{}, n.withPath(ctx, target, callTime, func(ctx context.Context) error {
-		return n.withPath(ctx, w.staging, callTime, func(ctx context.Context) error { return n.publish(ctx, w, target) })
+		return n.withPath(ctx, w.staging, callTime, func(ctx context.Context) error { return n.publish(ctx, w, target, readOnly) })
 	})
 }
 

@@ -2,6 +2,7 @@ package csi
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -97,12 +98,9 @@ func parseAttributes(id string, given map[string]string) (attributes, error) {
 // subdir is the volume's absolute path in its portal.
 func (a attributes) subdir() string { return "/" + strings.Join(a.path, "/") }
 
-// bindFlags are the options of one pod's mount.
-type bindFlags struct{ readOnly, noExec bool }
-
 // access is how a volume is to be mounted.
 type access struct {
-	bindFlags
+	readOnly    bool // for all pods
 	singleNode  bool
 	group       int // the pod's fsGroup, or -1
 	noOpen      bool
@@ -152,15 +150,15 @@ func (a *access) addOption(option string) error {
 		return a.passthrough.UnmarshalText([]byte(size))
 	}
 	switch option {
-	case "", "defaults", "rw", "exec", "nosuid", "nodev", "noatime", "relatime": // every mount behaves so
+	case "noexec", "nosuid", "nodev":
+		return errors.New("not supported, because container runtimes drop it")
+	case "", "defaults", "rw", "exec", "noatime", "relatime": // every mount behaves so
 	case "ro":
 		a.readOnly = true
-	case "noexec":
-		a.noExec = true
 	case "no_open":
 		a.noOpen, a.readOnly = true, true
 	default:
-		return fmt.Errorf("not supported; the options of %s are ro, noexec, no_open and passthrough=SIZE", DriverName)
+		return fmt.Errorf("not supported; the options of %s are ro, no_open and passthrough=SIZE", DriverName)
 	}
 	return nil
 }

@@ -21,6 +21,7 @@ func TestBadCapabilities(t *testing.T) {
 		"fsType":                    mount(many, &spec.VolumeCapability_MountVolume{FsType: "ext4"}),
 		"fsGroup":                   mount(many, &spec.VolumeCapability_MountVolume{VolumeMountGroup: "-1"}),
 		`"password"`:                mount(many, &spec.VolumeCapability_MountVolume{MountFlags: []string{"ro,password=secret"}}),
+		`"noexec"`:                  mount(many, &spec.VolumeCapability_MountVolume{MountFlags: []string{"noexec"}}),
 		`"passthrough"`:             mount(many, &spec.VolumeCapability_MountVolume{MountFlags: []string{"passthrough=much"}}),
 	} {
 		_, err := parseAccess(c)

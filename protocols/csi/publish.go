@@ -17,12 +17,12 @@ import (
 
 // publish binds the volume's directory to target. It stages the volume if it has to, because Kubernetes does not know
 // when a staging mount has died.
-func (n *node) publish(ctx context.Context, w wantedMount, target string) error {
+func (n *node) publish(ctx context.Context, w wantedMount, target string, readOnly bool) error {
 	old, err := mountOn(target)
 	if err != nil {
 		return err
 	}
-	if old != nil && !shows(old, w) {
+	if old != nil && !shows(old, w, readOnly) {
 		return status.Errorf(codes.AlreadyExists, "%s has a mount of %s in portal %s with the options %s",
 			target, old.Root, portalOf(old), strings.Join(old.Flags, ","))
 	}
@@ -31,7 +31,7 @@ func (n *node) publish(ctx context.Context, w wantedMount, target string) error 
 		return err
 	}
 	defer dir.Close()
-	if w.group >= 0 && !w.readOnly {
+	if w.group >= 0 && !readOnly {
 		if _, err := ask(ctx, n, staged, "chown", func() (bool, error) { return true, giveToGroup(staged, w) }); err != nil {
 			return fmt.Errorf("fsGroup %d: %w", w.group, err)
 		}
@@ -45,16 +45,15 @@ func (n *node) publish(ctx context.Context, w wantedMount, target string) error 
 	if err := os.MkdirAll(target, 0o750); err != nil {
 		return err
 	}
-	if err := bind(dir, target, w.bindFlags); err != nil {
+	if err := bind(dir, target, readOnly); err != nil {
 		return fmt.Errorf("bind %s to %s: %w", dir.Name(), target, err)
 	}
 	return nil
 }
 
 // shows reports whether a mount is what a request asks for, alive or dead.
-func shows(m *mounts.Bind, w wantedMount) bool {
-	flags := bindFlags{readOnly: slices.Contains(m.Flags, "ro"), noExec: slices.Contains(m.Flags, "noexec")}
-	return portalOf(m) == w.portal && strings.TrimSuffix(m.Root, "//deleted") == w.subdir() && flags == w.bindFlags
+func shows(m *mounts.Bind, w wantedMount, readOnly bool) bool {
+	return portalOf(m) == w.portal && strings.TrimSuffix(m.Root, "//deleted") == w.subdir() && slices.Contains(m.Flags, "ro") == readOnly
 }
 
 // groupBits let a directory's group use it, and pass that group on to what is created in it.

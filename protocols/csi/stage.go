@@ -27,6 +27,9 @@ func (n *node) stage(ctx context.Context, w wantedMount) (*mounts.Bind, *os.File
 		if portalOf(m) != w.portal {
 			return nil, nil, status.Errorf(codes.AlreadyExists, "%s has a mount of portal %s, not of %s", w.staging, portalOf(m), w.portal)
 		}
+		if isReadOnly(m) && !w.readOnly {
+			return nil, nil, status.Errorf(codes.AlreadyExists, "%s has a read-only mount of the volume", w.staging)
+		}
 		dir, err := n.open(ctx, m, w)
 		if !isDead(err) {
 			return m, dir, err
@@ -79,8 +82,23 @@ func (n *node) mount(ctx context.Context, w wantedMount) (*mounts.Bind, *os.File
 		return nil, nil, status.Errorf(codes.FailedPrecondition,
 			"the spoke has mounted %s, but the driver does not see it: both need that directory with Bidirectional mount propagation", w.staging)
 	}
+	if err := n.protect(ctx, m, w); err != nil {
+		return nil, nil, err
+	}
 	dir, err := n.open(ctx, m, w)
 	return m, dir, err
+}
+
+// protect makes the file system of a read-only volume read-only. The flag of a pod's mount is not enough: a container
+// runtime clears it unless the pod itself asks for read-only.
+func (n *node) protect(ctx context.Context, m *mounts.Bind, w wantedMount) error {
+	if !w.readOnly || isReadOnly(m) {
+		return nil
+	}
+	if _, err := ask(ctx, n, m, "remount", func() (bool, error) { return true, unix.Mount("", m.Dir, "", remountReadOnly, "") }); err != nil {
+		return fmt.Errorf("make %s read-only: %w", m.Dir, err)
+	}
+	return nil
 }
 
 // open opens the volume's directory in its staging mount.
