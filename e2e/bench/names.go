@@ -14,6 +14,7 @@ const (
 	coldFirstByte    = "cold-first-byte"
 	createRate       = "create-rate"
 	remoteUnpack     = "remote-unpack"
+	nfsUnpack        = "nfs-unpack"
 	leaderFailover   = "leader-failover"
 	lostFsyncs       = "lost-fsyncs"
 	bucketRequests   = "bucket-requests"
@@ -30,6 +31,6 @@ var reportOrder = []string{
 	cachedRead, warmFUSERead, warmNFSRead, warmSmallFiles, hotSmallFiles, warmS3Read, readLatency,
 	firstCopy, editedCopy, coldFirstByte,
 	checkpointWrite, longLink, transferCPU, smallFileLoad,
-	createRate, remoteUnpack, leaderFailover, lostFsyncs,
+	createRate, remoteUnpack, nfsUnpack, leaderFailover, lostFsyncs,
 	bucketRequests, remoteSmallFiles, spokeMemory,
 }

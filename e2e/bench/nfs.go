@@ -2,11 +2,13 @@ package bench
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"path"
 	"sync"
 
@@ -141,13 +143,23 @@ func (c *nfsConn) lookup(p string) ([]byte, error) {
 
 // handle makes a call that is answered with one.
 func (c *nfsConn) handle() ([]byte, error) {
-	if err := c.send(); err != nil {
-		return nil, err
-	}
-	r, err := c.reply()
+	r, err := c.exchange()
 	if err != nil {
 		return nil, err
 	}
+	return r.handle()
+}
+
+// exchange sends a call, and waits for its reply.
+func (c *nfsConn) exchange() (*reply, error) {
+	if err := c.send(); err != nil {
+		return nil, err
+	}
+	return c.reply()
+}
+
+// handle reads a handle, and passes over the rest of the reply.
+func (r *reply) handle() ([]byte, error) {
 	n := int(r.word())
 	if n > 64 {
 		return nil, fmt.Errorf("nfs: handle of %d bytes", n)
@@ -189,11 +201,9 @@ func (c *nfsConn) takeRead(buf []byte) (xid uint32, n int, eof bool, err error) 
 func (c *nfsConn) begin(program, proc uint32) {
 	c.xid++
 	c.out = append(c.out[:0], 0, 0, 0, 0)
-	for _, w := range []uint32{c.xid, 0, 2, program, 3, proc,
+	c.words(c.xid, 0, 2, program, 3, proc,
 		1, 20, 0, 0, 0, 0, 0, // AUTH_UNIX: stamp, machine, uid, gid, groups
-		0, 0} {
-		c.out = binary.BigEndian.AppendUint32(c.out, w)
-	}
+		0, 0)
 }
 
 func (c *nfsConn) opaque(p []byte) {
@@ -222,7 +232,10 @@ func (c *nfsConn) reply() (*reply, error) {
 	kind, accepted := r.word(), r.word()
 	r.word() // verifier: flavour, and its bytes
 	r.skip(int(r.word()+3) &^ 3)
-	if done, status := r.word(), r.word(); r.err == nil && kind|accepted|done|status != 1 {
+	const noEntry = 2
+	if done, status := r.word(), r.word(); r.err == nil && status == noEntry {
+		return nil, cmp.Or(r.end(), os.ErrNotExist)
+	} else if r.err == nil && (kind != 1 || accepted|done|status != 0) {
 		return nil, fmt.Errorf("nfs: the call failed: %d %d %d, status %d", kind, accepted, done, status)
 	}
 	return r, r.err

@@ -173,7 +173,7 @@ func (w *near) nfsPeers(ctx context.Context) (out []nfsServer, stop func(), err 
 	}
 	if w.home != nil {
 		if _, err := exec.LookPath("ganesha.nfsd"); err == nil {
-			s, err := w.ganesha(ctx)
+			s, err := w.ganesha(ctx, w.bench.local, "RO")
 			if err != nil {
 				return out, stop, err
 			}
@@ -201,22 +201,22 @@ func (w *near) nfsPeers(ctx context.Context) (out []nfsServer, stop func(), err 
 
 // ganesha starts nfs-ganesha in our network with a port mapper, which it insists on. Both have a
 // /run of their own, and end together: they hold copies of our mounts.
-func (w *near) ganesha(ctx context.Context) (*nfsServer, error) {
+func (b *bench) ganesha(ctx context.Context, dir, access string) (*nfsServer, error) {
 	const port = 20491
-	conf := filepath.Join(w.dir, "ganesha.conf")
+	conf := filepath.Join(b.dir, "ganesha.conf")
 	text := fmt.Sprintf(`NFS_CORE_PARAM { NFS_Port = %d; MNT_Port = %d; Protocols = 3; Enable_NLM = false; Enable_RQUOTA = false; Bind_addr = 127.0.0.1; }
-EXPORT { Export_Id = 1; Path = %s; Pseudo = /local; Protocols = 3; Access_Type = RO; Squash = None; SecType = sys; FSAL { Name = VFS; } }
+EXPORT { Export_Id = 1; Path = %s; Pseudo = /local; Protocols = 3; Access_Type = %s; Squash = None; SecType = sys; FSAL { Name = VFS; } }
 LOG { Default_Log_Level = WARN; }
-`, port, port+1, w.bench.local)
+`, port, port+1, dir, access)
 	if err := os.WriteFile(conf, []byte(text), 0o600); err != nil {
 		return nil, err
 	}
 	script := `mount -t tmpfs t /run && mkdir -p /run/rpcbind /run/ganesha && { rpcbind -w -f & } && sleep 0.2 && exec ganesha.nfsd -F -f "$1" -L "$2" -p /run/ganesha/pid`
-	n, err := w.peer(ctx, "ganesha", nil, fmt.Sprintf("127.0.0.1:%d", port+1), "unshare", "-m", "sh", "-c", script, "sh", conf, filepath.Join(w.dir, "ganesha.txt"))
+	n, err := b.peer(ctx, "ganesha", nil, fmt.Sprintf("127.0.0.1:%d", port+1), "unshare", "-m", "sh", "-c", script, "sh", conf, filepath.Join(b.dir, "ganesha.txt"))
 	if err != nil {
 		return nil, err
 	}
-	r, err := dialNFS(ctx, w.home, fmt.Sprintf("127.0.0.1:%d", port), fmt.Sprintf("127.0.0.1:%d", port+1), w.bench.local, readers)
+	r, err := dialNFS(ctx, b.home, fmt.Sprintf("127.0.0.1:%d", port), fmt.Sprintf("127.0.0.1:%d", port+1), dir, readers)
 	if err != nil {
 		return nil, errors.Join(err, n.stop())
 	}

@@ -25,7 +25,7 @@ type Config struct {
 	Spokes int           // cold ones whose first bytes are timed, at most 5
 	Keep   bool          // leave the folder
 	Log    io.Writer     // what is under way
-	Steps  []string      // of "in", "juicefs", "voters", "near", "far", "write", "link", "memory", "creates", "unpack", "cost", "train"; empty: all
+	Steps  []string      // of "in", "juicefs", "voters", "near", "far", "write", "tar", "link", "memory", "creates", "unpack", "cost", "train"; empty: all
 	Peers  bool          // compare with other servers where they are installed
 	// GoNFS is a program "gonfs ADDR DIR", a go-nfs server to compare with; empty: none.
 	GoNFS string
@@ -80,7 +80,7 @@ func Run(ctx context.Context, cfg Config) (r *Report, err error) {
 		name string
 		run  func(context.Context) error
 	}{
-		{"in", b.inProcess}, {"juicefs", b.juiceFS}, {"voters", b.voters}, {"near", b.nearby}, {"far", b.distant}, {"write", b.writes}, {"link", b.longLink},
+		{"in", b.inProcess}, {"juicefs", b.juiceFS}, {"voters", b.voters}, {"near", b.nearby}, {"far", b.distant}, {"write", b.writes}, {"tar", b.tarCalls}, {"link", b.longLink},
 		{"memory", b.memory}, {"creates", b.creates}, {"unpack", b.unpack}, {"cost", b.cost}, {"train", b.train},
 	} {
 		if len(cfg.Steps) > 0 && !slices.Contains(cfg.Steps, s.name) {
