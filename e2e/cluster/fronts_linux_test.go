@@ -22,7 +22,9 @@ import (
 
 	"github.com/spokefs/spokefs/e2e/harness"
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/fstest"
+	"github.com/spokefs/spokefs/fabric/system"
 )
 
 // copyKey is the kind of an operation that copies one key to the other. It is not atomic, so the history has it as a
@@ -77,6 +79,8 @@ type frontClient struct {
 	protocol
 	dir   string
 	kinds []string
+	// losesFiles marks a no-open mount, where a read fails if its file is replaced between the open and the read.
+	losesFiles bool
 
 	id      int
 	random  *rand.Rand
@@ -94,6 +98,9 @@ func (c *frontClient) step() error {
 	data := bytes.Repeat(fmt.Appendf(nil, "%02d-%08d;", c.id, c.steps), 1+c.random.IntN(40))
 	began := c.clock.Add(1)
 	value, r := c.perform(op, data)
+	if c.losesFiles && r.Errno == syscall.ESTALE {
+		return nil
+	}
 	if r.Errno != 0 && r.Errno != syscall.ENOENT {
 		return fmt.Errorf("%T: %s: %s", c.protocol, op.kind, r.Error)
 	}
@@ -230,7 +237,7 @@ func runRound(t *testing.T, steps int, workers, readers []func() error) {
 }
 
 // S3, NFS and FUSE clients at two spokes overwrite, read, copy, rename and delete the same keys, and append to a file
-// that the other site extends. Meanwhile the hub is paused for longer than a call's deadline, and signals arrive. No
+// that the other site extends. Read-only mounts in each mode read along. Meanwhile the hub is paused for longer than a call's deadline, and signals arrive. No
 // call may fail, and the history must be linearizable.
 func TestFrontEndsAreLinearizable(t *testing.T) {
 	needsFUSE(t)
@@ -248,6 +255,8 @@ func frontEnds(t *testing.T, seed uint64) {
 		clients = append(clients, &frontClient{protocol: p, dir: dir, kinds: kinds, id: id, random: rand.New(rand.NewPCG(seed, uint64(id))), clock: &clock})
 		return clients[id].step
 	}
+	must(t, w.Hub.Admin.SetPortal(t.Context(), system.Portal{Name: "fixed", Namespace: "main", Path: "/", ReadOnly: true}))
+	modes := map[string][]admin.Mount{"east": {{}, {Passthrough: 64 << 20}}, "west": {{NoOpen: true}}}
 	var workers, readers []func() error
 	var mounts []string
 	for _, site := range []string{"east", "west"} {
@@ -265,6 +274,12 @@ func frontEnds(t *testing.T, seed uint64) {
 			add(dialS3(t, w, n), site+"-hot/", put),
 			renameToAndFro(t, dialNFS(t, n), site))
 		readers = append(readers, add(dialS3(t, w, n), "", get), add(dialS3(t, w, n), site+"-hot/", get))
+		for i, mode := range modes[site] { // the kernel caches names there
+			mode.Portal, mode.Dir = "fixed", fmt.Sprint(dir, "-fixed", i)
+			must(t, n.Admin.Mount(t.Context(), mode))
+			workers = append(workers, add(mounted(mode.Dir), "", get))
+			clients[len(clients)-1].losesFiles = mode.NoOpen
+		}
 	}
 	must(t, os.WriteFile(filepath.Join(mounts[0], "log"), nil, 0o644))
 	appended, record := 0, func(i int) []byte { return fmt.Appendf(nil, "<%08d>", i) }

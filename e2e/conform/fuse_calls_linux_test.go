@@ -255,8 +255,8 @@ func TestFUSEOnAnOlderKernel(t *testing.T) {
 		busybox insmod /usr/lib/uml/modules/$(uname -r)/kernel/fs/fuse/fuse.ko
 		[ -e /dev/fuse ] || mknod /dev/fuse c 10 229
 		uname -r
-		SPOKEFS_REQUIRE_TOOLS=1 /host/program -test.v -test.timeout 5m -test.run '^TestFUSE(Calls|SharedMap)$'`)
-	if t.Log(out); err != nil || !strings.Contains(out, "--- PASS: TestFUSESharedMap") {
+		SPOKEFS_REQUIRE_TOOLS=1 /host/program -test.v -test.timeout 5m -test.run '^TestFUSE(Calls|SharedMap|ModePassthroughFallsBack|ModeNoOpen)$'`)
+	if t.Log(out); err != nil || !strings.Contains(out, "--- PASS: TestFUSESharedMap") || !strings.Contains(out, "passthrough is off") {
 		t.Errorf("the tests did not pass: %v", err)
 	}
 }

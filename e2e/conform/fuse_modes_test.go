@@ -209,6 +209,17 @@ func TestFUSEModePassthrough(t *testing.T) {
 	}
 }
 
+// A kernel without passthrough serves such a mount as usual. TestFUSEOnAnOlderKernel runs this on one.
+func TestFUSEModePassthroughFallsBack(t *testing.T) {
+	m := mountInMode(t, fuse.Config{Passthrough: 64 << 20})
+	for version := range uint64(2) {
+		want := edition(version, largeFile)
+		m.write(want)
+		m.expect(want)
+		m.expect(want)
+	}
+}
+
 func TestFUSEModesThatAreRefused(t *testing.T) {
 	if err := fuse.Available(); err != nil {
 		harness.Lacking(t, err)
