@@ -49,6 +49,9 @@ type Hub struct {
 	CacheDirs []string `toml:"cache_dirs" type:"list of paths"`
 	// CacheMinFree is the space that the cache leaves free on each disk. Default 5% of the disk, at most 1GiB.
 	CacheMinFree Size `toml:"cache_min_free"`
+	// StateCache is the memory in which each namespace caches blocks of its metadata and chunk index; at least 8MiB.
+	// Default 64MiB.
+	StateCache Size `toml:"state_cache"`
 	// Drain is how long a small file stays inline in the metadata before it moves to the bucket. Default 1h.
 	Drain Duration `toml:"drain"`
 	// Scrub is the period in which every pack is read and verified once. Default 30d.
@@ -155,6 +158,9 @@ type Encryption struct {
 	KeyFile string `toml:"key_file" type:"path"`
 	// KeyEnv is the name of an environment variable with the keys, instead of `key_file`.
 	KeyEnv string `toml:"key_env"`
+	// KMSKey is the ARN, ID or alias of a symmetric key in AWS KMS. Further ones, after commas, only decrypt, and so do
+	// the keys of `key_file` or `key_env` beside it.
+	KMSKey string `toml:"kms_key"`
 }
 
 // Source says how to reach a bucket that is imported.

@@ -66,6 +66,9 @@ func (c Encryption) MasterKeys() (string, error) {
 	return textfile.Read(c.KeyFile)
 }
 
+// KMSKeys returns the keys in KMSKey.
+func (c Encryption) KMSKeys() []string { return splitList(c.KMSKey) }
+
 func (c *Hub) validate() error {
 	errs := []error{
 		require("hub.data", c.Data),
@@ -75,7 +78,7 @@ func (c *Hub) validate() error {
 		checkAddress("hub.cluster_advertise", c.ClusterAdvertise, true),
 		c.API.validate(),
 		c.Bucket.validate(), c.Bucket.validateSSE(), c.Encryption.validate(), c.DiskCache().validate("hub"),
-		c.Link.validate(),
+		c.Link.validate(), atLeast("hub.state_cache", c.StateCache, 8<<20),
 	}
 	if c.ClusterAdvertise != "" {
 		errs = append(errs, require("with hub.cluster_advertise, hub.cluster", c.Cluster))
@@ -137,6 +140,8 @@ func (c *Bucket) validateSSE() error {
 
 func (c Encryption) validate() error {
 	switch {
+	case c.KMSKey != "" && len(c.KMSKeys()) == 0:
+		return errors.New("hub.encryption.kms_key must name a key")
 	case c.KeyFile != "" && c.KeyEnv != "":
 		return errors.New("hub.encryption: set key_file or key_env, not both")
 	case c.KeyEnv != "" && os.Getenv(c.KeyEnv) == "": // the value is not shown: it may be the key itself, by mistake

@@ -29,8 +29,10 @@ func (c *Spoke) Versions() fabric.Versions { return cmp.Or(c.Speaks, fabric.Spok
 func (c *Spoke) DiskCache() Cache { return Cache{c.Cache, c.CacheDirs, c.CacheMinFree} }
 
 // Hubs returns the addresses in Hub.
-func (c *Spoke) Hubs() []string {
-	return strings.FieldsFunc(c.Hub, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
+func (c *Spoke) Hubs() []string { return splitList(c.Hub) }
+
+func splitList(text string) []string {
+	return strings.FieldsFunc(text, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
 }
 
 // Mode returns the prefetch mode that Prefetch and PrefetchMode select. c must be valid.

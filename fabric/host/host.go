@@ -13,6 +13,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/crypt"
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
@@ -36,10 +37,15 @@ type Host struct {
 	// OpenBucket opens a hub's own bucket, and OpenSource one that is imported. Neither makes a request.
 	OpenBucket func(context.Context, config.Bucket) (storage.Bucket, error)
 	OpenSource func(context.Context, config.Source) (storage.Source, error)
+	// OpenKMS, if not nil, returns the service that has the master keys of config.Encryption.KMSKeys. older has the
+	// others, and may be nil.
+	OpenKMS func(ctx context.Context, keys []string, older crypt.KMS) (crypt.KMS, error)
 
 	// Listen and Dial make TCP connections.
 	Listen func(addr string) (net.Listener, error)
 	Dial   Dialer
+	// DialOut, if not nil, replaces Dial for a spoke's connections to its hub, which may need a proxy.
+	DialOut Dialer
 	// Addrs returns the machine's addresses that other machines could dial.
 	Addrs func() []netip.Addr
 
@@ -58,6 +64,14 @@ type DataDir struct {
 	// copy has another. So a process that finds its own LockID in a file knows that the file's writer is gone.
 	LockID string
 	Unlock func() error
+}
+
+// HubDialer returns how a spoke connects to its hub.
+func (h Host) HubDialer() Dialer {
+	if h.DialOut != nil {
+		return h.DialOut
+	}
+	return h.Dial
 }
 
 // RandomBytes returns n bytes from Rand.

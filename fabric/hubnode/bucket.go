@@ -14,5 +14,5 @@ func openDecrypted(ctx context.Context, c config.Hub, host host.Host) (storage.B
 	if err != nil {
 		return nil, err
 	}
-	return unlockBucket(ctx, c.Encryption, stored)
+	return unlockBucket(ctx, c.Encryption, stored, host)
 }

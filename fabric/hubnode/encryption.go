@@ -9,6 +9,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/fabric/host"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/backup"
 	"github.com/spokefs/spokefs/storage/crypt"
@@ -18,9 +19,23 @@ import (
 // backupScope is the scope of the data keys that encrypt backups.
 var backupScope = path.Clean(backup.Prefix)
 
+// masterKeys returns what wraps the data keys.
+func masterKeys(ctx context.Context, c config.Encryption, h host.Host) (keys crypt.KMS, err error) {
+	if c.KeyFile != "" || c.KeyEnv != "" {
+		keys = crypt.MasterKeys(c.MasterKeys)
+	}
+	switch {
+	case c.KMSKey == "":
+		return keys, nil
+	case h.OpenKMS == nil:
+		return nil, fmt.Errorf("hub.encryption.kms_key: this host has no KMS: %w", storage.ErrInvalid)
+	}
+	return h.OpenKMS(ctx, c.KMSKeys(), keys)
+}
+
 // initEncryption creates the first data key of an unused bucket if c asks for encryption. That marks the bucket as
 // encrypted.
-func initEncryption(ctx context.Context, c config.Encryption, stored storage.Bucket) error {
+func initEncryption(ctx context.Context, c config.Encryption, stored storage.Bucket, h host.Host) error {
 	if c == (config.Encryption{}) {
 		return nil
 	}
@@ -30,12 +45,16 @@ func initEncryption(ctx context.Context, c config.Encryption, stored storage.Buc
 	if keys, err := crypt.Keys(ctx, stored); err != nil || len(keys) > 0 {
 		return err
 	}
-	return crypt.New(stored, crypt.MasterKeys(c.MasterKeys)).Rotate(ctx, backupScope)
+	master, err := masterKeys(ctx, c, h)
+	if err != nil {
+		return err
+	}
+	return crypt.New(stored, master).Rotate(ctx, backupScope)
 }
 
 // unlockBucket returns the decrypted view of a bucket. It refuses a bucket that does not match c, so that a line
 // missing from the config file never causes plaintext to be written.
-func unlockBucket(ctx context.Context, c config.Encryption, stored storage.Bucket) (storage.Bucket, error) {
+func unlockBucket(ctx context.Context, c config.Encryption, stored storage.Bucket, h host.Host) (storage.Bucket, error) {
 	keys, err := crypt.Keys(ctx, stored)
 	switch wanted := c != (config.Encryption{}); {
 	case err != nil:
@@ -47,7 +66,11 @@ func unlockBucket(ctx context.Context, c config.Encryption, stored storage.Bucke
 	case len(keys) == 0:
 		return nil, fmt.Errorf("the bucket is not encrypted: remove [hub.encryption], or create a new hub on a new prefix: %w", storage.ErrInvalid)
 	}
-	b := crypt.New(stored, crypt.MasterKeys(c.MasterKeys))
+	master, err := masterKeys(ctx, c, h)
+	if err != nil {
+		return nil, err
+	}
+	b := crypt.New(stored, master)
 	return b, b.Unlock(ctx)
 }
 

@@ -66,7 +66,7 @@ func (h *Hub) openGroup(dir disk.Dir, name string, first []consensus.Voter, appl
 	if err != nil {
 		return nil, err
 	}
-	replica, err := state.Open(state.Config{Apply: apply}, stateDir)
+	replica, err := state.Open(state.Config{Apply: apply, Cache: h.cfg.StateCache.Bytes}, stateDir)
 	if err != nil {
 		return nil, err
 	}

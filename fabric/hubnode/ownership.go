@@ -129,14 +129,14 @@ func (h *Hub) ownBucket(ctx context.Context) error {
 		}
 	}
 	if !claimed {
-		if err := initEncryption(ctx, h.cfg.Encryption, h.stored); err != nil {
+		if err := initEncryption(ctx, h.cfg.Encryption, h.stored, h.deps.Host); err != nil {
 			return err
 		}
 		if err := pack.Own(ctx, h.stored, "", t.cluster); err != nil {
 			return err
 		}
 	}
-	h.bucket, err = unlockBucket(ctx, h.cfg.Encryption, h.stored)
+	h.bucket, err = unlockBucket(ctx, h.cfg.Encryption, h.stored, h.deps.Host)
 	return err
 }
 

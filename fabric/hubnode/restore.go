@@ -43,7 +43,7 @@ func Restore(ctx context.Context, cfg config.Hub, name string, h host.Host) (m b
 	if err != nil {
 		return m, err
 	}
-	b, err := unlockBucket(ctx, cfg.Encryption, stored)
+	b, err := unlockBucket(ctx, cfg.Encryption, stored, h)
 	if err != nil {
 		return m, err
 	}

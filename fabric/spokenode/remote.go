@@ -77,7 +77,7 @@ func Join(ctx context.Context, data, token string, h host.Host) error {
 	} else if fabric.CodeOf(err) != fabric.NotExist {
 		return err
 	}
-	id, err := wire.Join(ctx, wire.Config{Dialer: h.Dial}, t, node)
+	id, err := wire.Join(ctx, wire.Config{Dialer: h.HubDialer()}, t, node)
 	if err != nil {
 		return fmt.Errorf("join the hub at %s: %w", t.Hub, err)
 	}
@@ -129,7 +129,7 @@ func OpenRemote(cfg config.Spoke, deps Deps) (*Remote, error) {
 	if err != nil {
 		return nil, err
 	}
-	dial, err := dialer(cfg.Wan, deps.Dial)
+	dial, err := dialer(cfg.Wan, deps.HubDialer())
 	if err != nil {
 		return nil, err
 	}

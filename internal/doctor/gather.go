@@ -131,17 +131,17 @@ func gatherPorts(ctx context.Context, all []config.Listener, running bool, h hos
 				defer listener.Close() // held until the end, so that two keys with one address are noticed
 			}
 		} else if !strings.HasSuffix(l.Address, ":0") {
-			p.Error = tryDial(ctx, l.Address, h)
+			p.Error = tryDial(ctx, l.Address, h.Dial)
 		}
 		ports = append(ports, p)
 	}
 	return ports
 }
 
-func tryDial(ctx context.Context, address string, h host.Host) string {
+func tryDial(ctx context.Context, address string, dial host.Dialer) string {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	conn, err := h.Dial(ctx, address)
+	conn, err := dial(ctx, address)
 	if err == nil {
 		conn.Close()
 	}
@@ -159,7 +159,7 @@ func (n *Node) gatherHubLink(ctx context.Context, cfg config.Spoke, h host.Host)
 		hubs = strings.Split(readText(cfg.Data, "hub"), ",")
 	}
 	for _, address := range hubs {
-		n.Hubs = append(n.Hubs, Port{Address: address, Error: tryDial(ctx, address, h)})
+		n.Hubs = append(n.Hubs, Port{Address: address, Error: tryDial(ctx, address, h.HubDialer())})
 	}
 }
 

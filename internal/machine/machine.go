@@ -17,11 +17,16 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"golang.org/x/net/http/httpproxy"
+
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/host"
+	"github.com/spokefs/spokefs/internal/awskms"
 	"github.com/spokefs/spokefs/internal/bootclock"
+	"github.com/spokefs/spokefs/internal/proxydial"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/crypt"
 	"github.com/spokefs/spokefs/storage/disk"
 	"github.com/spokefs/spokefs/storage/folder"
 	"github.com/spokefs/spokefs/storage/s3"
@@ -33,15 +38,21 @@ func Host(log *slog.Logger) host.Host {
 		Boot: boot, Wall: wallClock, Now: time.Now,
 		Rand:  func(string) io.Reader { return rand.Reader },
 		Claim: func(path string) (host.DataDir, error) { return claim(path, log) }, OpenDir: disk.OS,
-		OpenBucket: openBucket, OpenSource: openSource,
+		OpenBucket: openBucket, OpenSource: openSource, OpenKMS: openKMS,
 		Listen: func(addr string) (net.Listener, error) { return net.Listen("tcp", addr) },
-		Dial: func(ctx context.Context, addr string) (net.Conn, error) {
-			return new(net.Dialer).DialContext(ctx, "tcp", addr)
-		},
+		Dial:   dial, DialOut: proxydial.New(httpproxy.FromEnvironment(), dial),
 		Addrs: machineAddrs,
 		Exit:  func() { os.Exit(1) },
 		Log:   log,
 	}
+}
+
+func dial(ctx context.Context, addr string) (net.Conn, error) {
+	return new(net.Dialer).DialContext(ctx, "tcp", addr)
+}
+
+func openKMS(ctx context.Context, keys []string, older crypt.KMS) (crypt.KMS, error) {
+	return awskms.New(ctx, keys, older)
 }
 
 // boot is the clock of leases. It keeps running while this machine is suspended, as other machines' clocks do.
