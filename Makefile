@@ -16,10 +16,10 @@ export SPOKEFS_REQUIRE_TOOLS = 1
 endif
 export CGO_ENABLED ?= 0
 # Tests also run the costly assertions (internal/invariant). bin/spokefs is built without them.
-test e2e faults chaos race sim soak: export GOFLAGS += -tags=invariants
+test e2e faults chaos race race-build sim soak site: export GOFLAGS += -tags=invariants
 build: export GOFLAGS := $(GOFLAGS)
 
-.PHONY: dist arm64 link docs release prefetch help build up demo test e2e faults chaos race sim index cachescale import soak explore mutants fuzz bench lint clean
+.PHONY: site race-build dist arm64 link docs release prefetch help build up demo test e2e faults chaos race sim index cachescale import soak explore mutants fuzz bench lint clean
 
 help: ## list these targets
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 14
@@ -60,6 +60,9 @@ chaos: ## run the long fault tests: random kills for 20 minutes, two sites in on
 
 race: ## run the short tests under the race detector
 	CGO_ENABLED=1 $(GO) test -race -short -timeout 30m ./fabric/... ./cache/... ./storage/... ./prefetch/... ./internal/... ./protocols/... ./cmd/...
+
+race-build: ## only compile for the race detector
+	CGO_ENABLED=1 $(GO) build -race -o /dev/null ./cmd/spokefs
 
 PACKAGES ?= ./fabric/... ./cache/... ./storage/... ./prefetch/... ./internal/... ./protocols/...
 
