@@ -29,6 +29,7 @@ var table = map[string]rule{
 	"fabric/kv":          {},
 	"storage":            {},
 	"storage/disk":       {},
+	"internal/bufpool":   {},
 	"internal/invariant": {pure: true},
 	"proto/...":          {},
 	"prefetch":           {imports: []string{"fabric"}},
@@ -159,7 +160,7 @@ var table = map[string]rule{
 }
 
 // hooks may be imported by any package that imports something of ours and is not a pure core.
-var hooks = []string{"internal/observe", "internal/wanlimit"}
+var hooks = []string{"internal/bufpool", "internal/observe", "internal/wanlimit"}
 
 // testOnly may be imported by any test, and by nothing else outside e2e.
 var testOnly = []string{"fabric/fstest", "fabric/memfs", "storage/chunk", "fabric/hub/logtest", "storage/storagetest", "storage/mem", "storage/disk", "fabric/kv", "fabric/consensus/model", "e2e/..."}
@@ -183,6 +184,5 @@ var importers = map[string][]string{
 // planned lists entries whose package is still to come.
 var planned = map[string]bool{
 	"protocols/internal/...": true,
-	"internal/kube":          true,
 	"internal/slurm":         true,
 }

@@ -3,8 +3,6 @@ package wire
 import (
 	"encoding/binary"
 	"errors"
-	"math/bits"
-	"sync"
 
 	"google.golang.org/grpc/encoding"
 	"google.golang.org/grpc/mem"
@@ -12,6 +10,7 @@ import (
 	// The codec of all other messages, which ours hands them to.
 	_ "google.golang.org/grpc/encoding/proto"
 
+	"github.com/spokefs/spokefs/internal/bufpool"
 	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -69,25 +68,9 @@ func frameOf(before []byte, f *pb.Frame) (mem.BufferSlice, error) {
 	return mem.BufferSlice{mem.NewBuffer(buf, pool)}, nil
 }
 
-// framePool is a mem.BufferPool with a size class per power of two, whose buffers are not cleared:
-// its users overwrite every byte that they pass on. gRPC's own pool clears 1 MiB for any frame above 32 KiB.
-type framePool [bits.UintSize]sync.Pool
-
-var frameBuffers framePool
-
-// Get implements mem.BufferPool.
-func (p *framePool) Get(n int) *[]byte {
-	class := bits.Len(uint(max(n, 1) - 1))
-	buf, _ := p[class].Get().(*[]byte)
-	if buf == nil {
-		buf = new(make([]byte, 1<<class))
-	}
-	*buf = (*buf)[:n]
-	return buf
-}
-
-// Put implements mem.BufferPool.
-func (p *framePool) Put(buf *[]byte) { p[bits.Len(uint(cap(*buf)))-1].Put(buf) }
+// frameBuffers is a mem.BufferPool whose buffers are not cleared: its users overwrite every byte that they pass on.
+// gRPC's own pool clears 1 MiB for any frame above 32 KiB.
+var frameBuffers bufpool.Pool
 
 // Unmarshal implements encoding.CodecV2.
 func (c frames) Unmarshal(data mem.BufferSlice, v any) error {

@@ -179,7 +179,7 @@ func (s *Store) get(ctx context.Context, c storage.Class, runs []run, yield func
 
 // deliver yields the blobs of a run and reports whether the caller wants more.
 func (s *Store) deliver(ctx context.Context, c storage.Class, r result, yield func(storage.Blob, error) bool) bool {
-	defer putBuffer(r.buf)
+	defer buffers.Put(r.buf)
 	if r.err != nil && ctx.Err() != nil {
 		yield(storage.Blob{}, ctx.Err())
 		return false
@@ -209,8 +209,8 @@ func (s *Store) unpack(p place, r result) (storage.Blob, error) {
 	if !r.verified {
 		var scratch []byte
 		if b.Form != storage.Raw {
-			buf := getBuffer(min(int64(p.ref.Len), storage.MaxRaw))
-			defer putBuffer(buf)
+			buf := buffers.Get(min(int(p.ref.Len), storage.MaxRaw))
+			defer buffers.Put(buf)
 			scratch = (*buf)[:0]
 		}
 		if _, err := s.deps.Hasher.Verify(b, scratch); err != nil {

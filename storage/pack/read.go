@@ -4,9 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/bits"
-	"sync"
 
+	"github.com/spokefs/spokefs/internal/bufpool"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -36,7 +35,7 @@ func (s *Store) read(ctx context.Context, c storage.Class, r run) result {
 	l := r.places[0].Location
 	dst := func() []byte {
 		if res.buf == nil {
-			res.buf = getBuffer(r.end - r.off)
+			res.buf = buffers.Get(int(r.end - r.off))
 			res.data = *res.buf
 		}
 		return res.data
@@ -182,21 +181,4 @@ func ofBucket(err error) error {
 	return err
 }
 
-// buffers holds read buffers by the logarithm of their capacity.
-var buffers [bits.UintSize]sync.Pool
-
-func getBuffer(n int64) *[]byte {
-	class := bits.Len64(uint64(max(n, 1) - 1))
-	buf, _ := buffers[class].Get().(*[]byte)
-	if buf == nil {
-		buf = new(make([]byte, 1<<class))
-	}
-	*buf = (*buf)[:n]
-	return buf
-}
-
-func putBuffer(buf *[]byte) {
-	if buf != nil {
-		buffers[bits.Len(uint(cap(*buf)-1))].Put(buf)
-	}
-}
+var buffers bufpool.Pool

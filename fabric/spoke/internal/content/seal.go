@@ -2,9 +2,8 @@ package content
 
 import (
 	"bytes"
-	"math/bits"
-	"sync"
 
+	"github.com/spokefs/spokefs/internal/bufpool"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
 )
@@ -38,8 +37,8 @@ func (b *block) wait() {
 
 // seal turns a block's chunks into blobs, and caches them so that this node reads its own writes without the hub.
 func (s *Store) seal(b *block) {
-	scratch := getBuffer(2 * int(s.cfg.Chunking.Max))
-	defer putBuffers(scratch)
+	scratch := buffers.Get(2 * int(s.cfg.Chunking.Max))
+	defer buffers.Put(scratch)
 	b.blobs = make([]storage.Blob, len(b.chunks))
 	rawBytes := 0
 	for i, raw := range b.chunks {
@@ -68,26 +67,14 @@ func (s *Store) seal(b *block) {
 			b.blobs[i].Data = bytes.Clone(b.blobs[i].Data)
 		}
 	}
-	putBuffers(b.buf)
+	buffers.Put(b.buf)
 	b.buf = nil
 }
 
-// buffers holds unused buffers by the logarithm of their capacity.
-var buffers [bits.UintSize]sync.Pool
+var buffers bufpool.Pool
 
-// getBuffer returns n bytes with any content.
-func getBuffer(n int) *[]byte {
-	class := bits.Len(uint(max(n, 1) - 1))
-	buf, _ := buffers[class].Get().(*[]byte)
-	if buf == nil {
-		buf = new(make([]byte, 1<<class))
-	}
-	*buf = (*buf)[:n]
-	return buf
-}
-
-func putBuffers(list ...*[]byte) {
+func putBuffers(list []*[]byte) {
 	for _, buf := range list {
-		buffers[bits.Len(uint(cap(*buf)-1))].Put(buf)
+		buffers.Put(buf)
 	}
 }

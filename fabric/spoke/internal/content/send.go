@@ -102,7 +102,7 @@ func (u *sender) reap(mustWait func() bool) error {
 			return err
 		}
 		u.flying[0], u.flying = batch{}, u.flying[1:]
-		putBuffers(b.buffers...)
+		putBuffers(b.buffers)
 	}
 	return nil
 }
@@ -129,7 +129,7 @@ func (u *sender) sendInOrder(last bool) error {
 			return err
 		}
 	}
-	putBuffers(b.buffers...)
+	putBuffers(b.buffers)
 	return nil
 }
 

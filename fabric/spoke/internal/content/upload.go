@@ -198,7 +198,7 @@ func (c *chunker) read(off int64) (*block, error) {
 		n = min(n, c.dirtyEnd(off, n)-off+int64(c.s.cfg.Chunking.Max))
 	}
 	n = c.data(off, n)
-	b := &block{off: off, buf: getBuffer(int(n))}
+	b := &block{off: off, buf: buffers.Get(int(n))}
 	return b, c.s.Read(c.ctx, c.v, *b.buf, off, storage.Upload, nil)
 }
 
