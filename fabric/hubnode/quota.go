@@ -43,7 +43,7 @@ func (a Admin) SetQuota(ctx context.Context, q admin.Quota) error {
 	if err != nil {
 		return err
 	}
-	path := "/" + strings.Join(fsutil.Split(q.Path), "/")
+	path := cleanPath(q.Path)
 	return withOp("quota of "+path, s.engine.SetQuota(ctx, &namespace.SetQuota{Dir: dir, Path: path, Bytes: q.Bytes, Inodes: q.Inodes}))
 }
 
@@ -54,8 +54,29 @@ func (a Admin) RemoveQuota(ctx context.Context, q admin.Quota) error {
 		return err
 	}
 	dir, err := s.directory(q.Path)
-	if err != nil {
+	if tree, ok := s.quotaTree(dir, cleanPath(q.Path)); ok {
+		dir = tree
+	} else if err != nil {
 		return err
 	}
 	return withOp("quota of "+q.Path, s.engine.DropQuota(ctx, dir))
+}
+
+func cleanPath(path string) string { return "/" + strings.Join(fsutil.Split(path), "/") }
+
+// quotaTree finds the quota of a directory, or else the one that is listed under its path. That one's directory has been
+// renamed.
+func (s *served) quotaTree(dir fabric.Ino, path string) (tree fabric.Ino, ok bool) {
+	v, done := s.group.state.View()
+	defer done()
+	for q := range namespace.Quotas(v) {
+		switch {
+		case q.Gone:
+		case q.Tree == dir:
+			return dir, true
+		case q.Path == path:
+			tree, ok = q.Tree, true
+		}
+	}
+	return tree, ok
 }

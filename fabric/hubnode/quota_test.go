@@ -1,0 +1,35 @@
+package hubnode
+
+import (
+	"testing"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/namespace"
+)
+
+// A quota goes with its directory. That of a renamed one can be removed by the path under which it is still listed.
+func TestAQuotaOutlivesItsPath(t *testing.T) {
+	t.Parallel()
+	h, ctx := startSingle(t), t.Context()
+	fs, names := h.root(t), []string{"removed", "renamed"}
+	for _, name := range names {
+		_, _, err := fs.Make(ctx, fs.Root(), name, fabric.NodeSpec{Type: fabric.TypeDir, Mode: 0o755})
+		must(t, err)
+		must(t, fs.Sync(ctx, fs.Root()))
+		must(t, h.SetQuota(ctx, admin.Quota{Namespace: "main", Path: name, Bytes: 1 << 20}))
+	}
+	_, err := fs.Remove(ctx, fs.Root(), "removed", fabric.RemoveDir, fabric.Cond{})
+	must(t, err)
+	_, _, err = fs.Rename(ctx, fs.Root(), "renamed", fs.Root(), "other", 0)
+	must(t, err)
+	must(t, fs.Sync(ctx, fs.Root()))
+	must(t, h.RemoveQuota(ctx, admin.Quota{Namespace: "main", Path: "renamed"}))
+	s, err := h.hub.namespace("main")
+	must(t, err)
+	v, done := s.group.state.View()
+	defer done()
+	for q := range namespace.Quotas(v) {
+		t.Errorf("left: %+v", q)
+	}
+}
