@@ -206,6 +206,7 @@ func TestConfigFiles(t *testing.T) {
 		{hub.Hub.Sources, []config.Source{{Bucket: "first", Anonymous: true}, {Bucket: "second"}}},
 		{hub.Tracing.SampleShare(), 0.25},
 		{spoke.CacheDirs, []string{"/cache/mnt/a", "/cache/mnt/b"}},
+		{spoke.Peer.Listen, "0.0.0.0:7072"},
 		{*spoke.Prefetch, false},
 		{plan.APITokens[2], setup.PlannedAPIToken{Secret: "fs-csi-west", User: "csi-west", Namespaces: []string{"data"}, TTL: config.Duration{Duration: 90 * 24 * time.Hour}}},
 		{plan.JoinTokens[2].ReadOnly, true},

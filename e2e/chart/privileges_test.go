@@ -74,8 +74,10 @@ func TestNetworkPolicies(t *testing.T) {
 			}
 			for _, rule := range policy.Get("ingress").List() {
 				from := rule.Get("from").List()
-				onlyHub := len(from) == 1 && from[0].Get("podSelector").String() == policy.Get("podSelector").String()
-				if len(from) == 0 || len(rule.Get("ports").List()) == 0 || strings.Contains(rule.Get("ports").String(), "7071") && !onlyHub {
+				onlyPeers := len(from) == 1 && from[0].Get("podSelector").String() == policy.Get("podSelector").String()
+				ports := rule.Get("ports").String()
+				internal := strings.Contains(ports, "7071") || strings.Contains(ports, "7072")
+				if len(from) == 0 || len(rule.Get("ports").List()) == 0 || internal && !onlyPeers {
 					t.Errorf("%s: the policy of %s admits too much: %v", name, id, rule)
 				}
 			}

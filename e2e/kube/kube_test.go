@@ -1,7 +1,9 @@
 package kube
 
 import (
+	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -34,6 +36,8 @@ func TestChartOnKubernetes(t *testing.T) {
 	c.step("the first hub pod loses its volume", func() { c.loseVolume(); r.goesOn() })
 	c.step("all hub pods get new addresses", func() { c.replaceHubPods(); r.goesOn(); c.checkRoundsLog(r.checked) })
 	c.step("kill the spoke", func() { c.killSpoke(r.checksum) })
+	c.step("a static volume shows existing files", c.readStaticVolume)
+	c.step("the controller's token is replaced", c.replaceToken)
 	c.step("a spoke behind a Service joins from another release", c.addServiceSpoke)
 	c.step("fewer hub nodes are refused", c.refuseShrinking)
 	c.step("uninstall", c.uninstall)
@@ -236,17 +240,57 @@ func (c *cluster) killSpoke(checksum string) {
 	c.t.Logf("the reader, whose open files need not survive a crash, last printed: %s", log)
 }
 
-// addServiceSpoke follows the manual for a second cluster, with a namespace in its place.
+func (c *cluster) readStaticVolume() {
+	c.spokefs("cp /etc/group main:/note")
+	c.kubectl("apply -f testdata/static.yaml")
+	c.kubectl("wait --for=condition=Ready pod/static --timeout=" + patience.String())
+	if got := c.shell("static", "cat /data/note; (: >/data/other) 2>&1 || true"); !strings.HasPrefix(got, note) || !strings.Contains(got, "Read-only") {
+		c.t.Errorf("want the file and a refused write, got: %s", got)
+	}
+	c.kubectl("delete pod/static pvc/static pv/static")
+}
+
+// secret returns one key of a Secret that the hub fills, once it is there.
+func (c *cluster) secret(name, key string) (value string) {
+	c.t.Helper()
+	c.eventually("the Secret "+name, func() error {
+		decoded, err := base64.StdEncoding.DecodeString(c.get("-n storage secret/" + name).Get("data").Map()[key].String())
+		if value = string(decoded); err == nil && value == "" {
+			err = errors.New("it lacks " + key)
+		}
+		return err
+	})
+	return value
+}
+
+// replaceToken takes the controller's token away. It needs the new one when the volume is deleted.
+func (c *cluster) replaceToken() {
+	old := c.secret("fs-csi-cluster", "name")
+	c.spokefs("token remove --user csi-cluster " + old)
+	c.eventually("a new token", func() error {
+		if c.secret("fs-csi-cluster", "name") == old {
+			return errors.New("the Secret has the old one")
+		}
+		return nil
+	})
+}
+
+// addServiceSpoke follows the manual for a second cluster, with a namespace in its place, and with the names of the
+// nodes' own Services in place of load balancers.
 func (c *cluster) addServiceSpoke() {
-	c.upgrade(nil, "hub.remoteSpokes[0].name=west")
+	c.upgrade([]string{"hub"}, "hub.remoteSpokes[0].name=west,hub.external.type=ClusterIP,hub.external.sourceRanges={10.88.0.0/24},"+
+		"hub.external.hosts={fs-hub-0.storage,fs-hub-1.storage,fs-hub-2.storage}")
+	c.awaitHub()
+	c.write("ca.crt", c.secret("fs-csi-west", "ca.crt"))
+	c.await("the admin API under an external name", "curl", "-sSf", "--max-time", "20", "--cacert", c.dir+"/ca.crt",
+		"--oauth2-bearer", c.secret("fs-csi-west", "token"), "https://fs-hub-1.storage:7443/api/v1/namespaces/main",
+		"--resolve", "fs-hub-1.storage:7443:"+c.get("-n storage service/fs-hub-1").Get("spec.clusterIP").String())
+
 	c.kubectl("create namespace west")
 	c.kubectl("label namespace west pod-security.kubernetes.io/enforce=restricted")
-	c.await("the join token", strings.Fields("kubectl -n storage wait secret/fs-join-west --for=jsonpath={.data.token}")...)
-	token := c.get("-n storage secret/fs-join-west").Get("data.token")
-	c.apply(fmt.Sprintf("{apiVersion: v1, kind: Secret, metadata: {name: join, namespace: west}, data: {token: %q}}", token))
-	c.helm("install", "west", "west", "-f", "testdata/values.yaml", "--set", "hub.enabled=false,spoke.kind=StatefulSet,spoke.replicas=2,spoke.joinSecret=join")
+	c.kubectl("-n west create secret generic join --from-literal=token=" + c.secret("fs-join-west", "token"))
+	c.helm("install", "west", "west", "-f", "testdata/values.yaml", "--set", "hub.enabled=false,spoke.kind=StatefulSet,spoke.replicas=2,spoke.siteCache=true,spoke.joinSecret=join")
 
-	c.spokefs("cp /etc/group main:/note")
 	key := strings.NewReplacer("AWS_ACCESS_KEY_ID=", "", "\nAWS_SECRET_ACCESS_KEY=", ":").Replace(c.spokefs("key create"))
 	address := c.get("-n west service/west-spoke").Get("spec.clusterIP").String()
 	got := c.await("S3 through the Service", "curl", "-sSf", "--max-time", "20", "--user", key, "--aws-sigv4", "aws:amz:us-east-1:s3",
@@ -257,11 +301,12 @@ func (c *cluster) addServiceSpoke() {
 	if exports := c.await("portmap and NFS through the Service", "showmount", "-e", address); !strings.Contains(exports, "/main") {
 		c.t.Errorf("the exports are:\n%s", exports)
 	}
+	c.await("a site cache", "bash", "-c", "kubectl -n west exec west-spoke-0 -c spoke -- spokefs status | grep 'site cache .* on 2 nodes'")
 	c.run("helm", "uninstall", "west", "-n", "west", "--wait", "--cascade=foreground", "--timeout", patience.String())
 }
 
 func (c *cluster) refuseShrinking() {
-	_, err := c.try(nil, "helm", "upgrade", "fs", chart.Dir, "-n", "storage", "--reuse-values", "--set", "hub.replicas=1")
+	_, err := c.try(nil, "helm", "upgrade", "fs", chart.Dir, "-n", "storage", "--reuse-values", "--set", "hub.replicas=1", "--set-json", "hub.external.hosts=[]")
 	if !strings.Contains(fmt.Sprint(err), "hub.allowShrink") {
 		c.t.Errorf("got %v", err)
 	}

@@ -82,6 +82,8 @@ spoke:
   # For a hub elsewhere: a Secret whose key "token" has a join token.
   joinSecret: ""
   cache: 10GiB
+  # Lets the spoke's nodes pool their caches, so that data crosses the link to the hub once for all of them.
+  siteCache: false
   # DaemonSet: the directory on each machine for the certificate, the journal and, by default, the cache.
   hostPath: /var/lib/spokefs
   # DaemonSet: directories on each machine for the cache, one per disk.

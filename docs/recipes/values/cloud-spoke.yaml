@@ -3,6 +3,7 @@ hub:
   enabled: false
 spoke:
   joinSecret: spokefs-join
+  siteCache: true
   cacheDirs: [/mnt/nvme/spokefs]
   cache: 1TiB
   config:

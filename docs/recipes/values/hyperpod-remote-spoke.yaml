@@ -3,6 +3,7 @@ hub:
   enabled: false
 spoke:
   joinSecret: spokefs-join
+  siteCache: true
   nodeSelector: {sagemaker.amazonaws.com/compute-type: hyperpod}
   cacheDirs: [/opt/dlami/nvme/spokefs]
   cache: 2TiB

@@ -44,6 +44,7 @@ hub:
   priorityClassName: system-cluster-critical
 spoke:
   cache: 3TB
+  siteCache: true
   hostPath: /data/spokefs
   cacheDirs: [/mnt/a, /mnt/b]
   maxUnavailable: 10%

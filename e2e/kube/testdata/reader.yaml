@@ -10,5 +10,7 @@ spec:
     - name: main
       image: localhost/reader:test
       args: [read-forever, /shards/0.bin]
+      # Without a request it gets almost no CPU while other pods start, which would look like a stalled mount.
+      resources: {requests: {cpu: 100m}}
       volumeMounts: [{name: data, mountPath: /shards, subPath: shards}]
   volumes: [{name: data, persistentVolumeClaim: {claimName: data}}]

@@ -94,6 +94,7 @@ reads the same way, so that no value can add a key. Helm's toToml would write ev
 {{- define "spokefs.spokeConfig" -}}
 {{- $spoke := .Values.spoke -}}
 {{- $own := dict "data" "/var/lib/spokefs/spoke" "cache" $spoke.cache "metrics" (dict "listen" ":9470") -}}
+{{- if $spoke.siteCache }}{{ $_ := set $own "peer" (dict "listen" "0.0.0.0:7072") }}{{ end -}}
 {{- if include "spokefs.csi" . }}
   {{- $dirs := list }}
   {{- range $spoke.cacheDirs }}{{ $dirs = append $dirs (print "/cache" .) }}{{ end }}

@@ -38,8 +38,12 @@ spec:
 {{- if .Values.spoke.enabled }}
 {{ include "spokefs.policy" (list . "spoke") }}
   {{- $serves := and (not (include "spokefs.csi" .)) $policy.spokeClients }}
-  {{- if or $serves $policy.metricsClients }}
+  {{- if or $serves $policy.metricsClients .Values.spoke.siteCache }}
   ingress:
+    {{- if .Values.spoke.siteCache }}
+    - ports: [{port: 7072}]
+      from: {{ list $pods.spoke | toJson }}
+    {{- end }}
     {{- with $serves }}
     - ports: [{port: 2049}, {port: 111}, {port: 111, protocol: UDP}, {port: 9000}]
       from: {{ toJson . }}

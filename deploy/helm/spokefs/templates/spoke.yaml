@@ -73,6 +73,9 @@ spec:
             {{- end }}
           ports:
             - {name: metrics, containerPort: 9470}
+            {{- if $spoke.siteCache }}
+            - {name: peers, containerPort: 7072}
+            {{- end }}
             {{- if not $daemon }}
             - {name: nfs, containerPort: 2049}
             - {name: portmap, containerPort: 111}
