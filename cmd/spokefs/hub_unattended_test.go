@@ -144,6 +144,10 @@ func TestProvisioning(t *testing.T) {
 	sh.write("unreachable", "%s", token.Text())
 	sh.run("spoke join --token-file unreachable --data a")
 	sh.run("spoke join --token-file missing --data a")
+	sh.write("a/hub", "%s", token.Hub) // as if the hub had moved while the node was stopped
+	sh.run("spoke join --token-file secrets/join/token --data a")
+	sh.write("a.toml", "[spoke]\ndata = '~/a'\n")
+	sh.start("spoke run a.toml").await("ready\n")
 	checkExpiredNodeRejoins(t, filepath.Join(sh.dir, "b"), filepath.Join(sh.dir, "secrets/join/token"))
 	token.Pin[0]++
 	sh.write("foreign", "%s", token.Text())

@@ -222,8 +222,8 @@ func checkJoined(ctx context.Context, id *identity.Identity, data, tokenFile str
 		return fmt.Errorf("%s has joined as %s, but the token is for another spoke or hub: choose another directory, "+
 			"or delete this one, which loses the writes that it has not published", data, id.Peer())
 	}
-	if h.Now().Before(id.Cert.NotAfter) {
-		return nil
+	if err := addHubAddress(data, t.Hub); err != nil || h.Now().Before(id.Cert.NotAfter) {
+		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
@@ -231,6 +231,17 @@ func checkJoined(ctx context.Context, id *identity.Identity, data, tokenFile str
 		h.Log.Warn("the node's certificate has expired, and the token did not replace it", "err", err)
 	}
 	return nil
+}
+
+// addHubAddress adds an address to those at which a node looks for its hub when it starts. It remembers the ones that the
+// hub last announced, and all of them may have changed while it was stopped.
+func addHubAddress(data, address string) error {
+	file := filepath.Join(data, "hub")
+	known, err := os.ReadFile(file)
+	if err != nil || slices.Contains(strings.Split(string(known), ","), address) {
+		return err
+	}
+	return replaceFile(file, fmt.Append(known, ",", address))
 }
 
 func readSpokeToken(file string) (identity.Token, error) {
