@@ -16,10 +16,10 @@ export SPOKEFS_REQUIRE_TOOLS = 1
 endif
 export CGO_ENABLED ?= 0
 # Tests also run the costly assertions (internal/invariant). bin/spokefs is built without them.
-test e2e faults chaos race race-build sim soak site: export GOFLAGS += -tags=invariants
+test e2e e2e-kube faults chaos race race-build sim soak site: export GOFLAGS += -tags=invariants
 build: export GOFLAGS := $(GOFLAGS)
 
-.PHONY: site race-build dist arm64 link docs release prefetch help build up demo test e2e faults chaos race sim index cachescale import soak explore mutants fuzz bench lint clean
+.PHONY: image e2e-kube e2e-regions terraform site race-build dist arm64 link docs release prefetch help build up demo test e2e faults chaos race sim index cachescale import soak explore mutants fuzz bench lint clean
 
 help: ## list these targets
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 14
@@ -47,6 +47,23 @@ test: build ## install what the tests need, run all but the end-to-end suites
 # -count=1: the cache of go test does not see the program that these build.
 e2e: build ## run the end-to-end suites: real processes, mounts and clients
 	tools=$$(e2e/tools.sh) && eval "$$tools" && $(GO) test -count=1 -p 1 -timeout 1h $$($(GO) list ./... | grep -E '$(SLOW)')
+
+IMAGE ?= spokefs:dev
+
+image: build ## build the container image into dist/spokefs-image.tar, without Docker (IMAGE=spokefs:dev)
+	mkdir -p dist
+	GOOS= GOARCH= $(GO) -C deploy/image run . -tag '$(IMAGE)' -o '$(CURDIR)/dist/spokefs-image.tar' '$(CURDIR)/bin/spokefs'
+
+e2e-kube: ## install the chart on a real one-node Kubernetes, and break things under a running reader (as root, with cgroup v1)
+	tools=$$(e2e/tools.sh && e2e/kube/tools.sh) && eval "$$tools" && SPOKEFS_REQUIRE_TOOLS=1 $(GO) test -count=1 -v -timeout 1h ./e2e/kube $(KUBE)
+
+e2e-regions: ## train with PyTorch FSDP across three regions and their faults, beside copying the data first (as root; SCALE=0.1: a trial)
+	tools=$$(e2e/tools.sh && e2e/regions/tools.sh) && eval "$$tools" && \
+		SPOKEFS_REQUIRE_TOOLS=1 SPOKEFS_SCALE=$(SCALE) $(GO) test -count=1 -v -timeout 2h ./e2e/regions
+
+terraform: ## validate and test deploy/terraform with mocks, and run its boot scripts against MinIO (as root)
+	tools=$$(e2e/tools.sh && e2e/terraform/tools.sh) && eval "$$tools" && \
+		SPOKEFS_REQUIRE_TOOLS=1 $(GO) test -count=1 -v -timeout 1h ./e2e/terraform
 
 FAULTS = KeptMount|SiteFetchesOnce|SiteLosesANode|Chaos|FiveVoters|RandomKills|Storm|HubLeaderIsKilled|HeldFiles|StaleOK|FailAfter|FUSELocks|NFSRequestsAgain|$(CLIENTS)
 # The front ends with real clients and outside suites.
@@ -128,10 +145,10 @@ release: build ## record this commit's API, commands, config keys, routes and a 
 lint: ## run gofmt, vet, staticcheck, ruff and mypy
 	@out=$$(gofmt -l $$(git ls-files '*.go' | grep -v '\.pb\.go$$')); [ -z "$$out" ] || { echo "not gofmt-ed: $$out"; exit 1; }
 	$(GO) vet ./...
-	tools=$$(e2e/tools.sh lint) && eval "$$tools" && $$SPOKEFS_STATICCHECK ./... && \
-		cd deploy/python && ruff check --no-cache --config pyproject.toml $$(git ls-files ":/*.py") && mypy --cache-dir=/dev/null
-
--include *.mk
+	$(GO) -C deploy/image vet .
+	tools=$$(e2e/tools.sh lint) && eval "$$tools" && $$SPOKEFS_STATICCHECK ./... && (cd deploy/image && $$SPOKEFS_STATICCHECK .) && \
+		cd deploy/python && ruff check --no-cache --config pyproject.toml $$(git ls-files ":/*.py") && mypy --cache-dir=/dev/null && \
+		cd ../examples/fsdp && mypy --cache-dir=/dev/null
 
 clean: ## remove build output
 	rm -rf bin dist

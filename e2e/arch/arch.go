@@ -184,5 +184,4 @@ var importers = map[string][]string{
 // planned lists entries whose package is still to come.
 var planned = map[string]bool{
 	"protocols/internal/...": true,
-	"internal/slurm":         true,
 }
