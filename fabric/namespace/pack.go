@@ -150,10 +150,12 @@ func FindPack(v kv.View, key string) (Pack, bool) {
 }
 
 // Packs lists all packs by their numbers, which grow.
-func Packs(v kv.View) iter.Seq[Pack] {
+func Packs(v kv.View) iter.Seq[Pack] { return PacksFrom(v, 0) }
+
+// PacksFrom lists the packs from a number on.
+func PacksFrom(v kv.View, number uint64) iter.Seq[Pack] {
 	return func(yield func(Pack) bool) {
-		from := []byte{keyNumber}
-		for k, value := range v.Scan(from, after(from)) {
+		for k, value := range v.Scan(numberKey(number), after([]byte{keyNumber})) {
 			r := reader{p: value[1:]}
 			p := r.pack()
 			if r.bad || value[0] != formatVersion {

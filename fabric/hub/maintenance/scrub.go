@@ -3,10 +3,10 @@ package maintenance
 import (
 	"context"
 	"fmt"
-	"sort"
 	"sync/atomic"
 	"time"
 
+	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/pack"
@@ -20,6 +20,10 @@ type scrubState struct {
 	begun bool
 	round int64  // number of the current period
 	last  uint64 // number of the last pack read
+
+	packs   int           // in all, as last counted
+	passed  int           // those up to last
+	counted time.Duration // when, by the clock
 
 	bytes, bad, lost atomic.Int64 // read without a lock
 }
@@ -44,40 +48,76 @@ func (c *Collector) Scrub(ctx context.Context) error {
 		return err
 	}
 	defer end()
-	all := c.packs(namespace.PackWhole, namespace.PackBad)
-	if len(all) == 0 {
+	s, now := &c.scrub, time.Duration(c.now())
+	if s.packs < manyPacks || (now-s.counted).Abs() >= recountEvery {
+		c.countPacks(now)
+	}
+	if s.packs == 0 {
 		return nil
 	}
-	now := time.Duration(c.now())
 	round := int64(now / c.cfg.ScrubEvery)
-	due := int(float64(now%c.cfg.ScrubEvery) / float64(c.cfg.ScrubEvery) * float64(len(all)-1))
-	s := &c.scrub
+	due := int(float64(now%c.cfg.ScrubEvery) / float64(c.cfg.ScrubEvery) * float64(s.packs-1))
 	if !s.begun {
-		s.begun, s.round, s.last = true, round, all[due].Number
+		s.begun, s.round = true, round
+		c.eachPack(0, namespace.PackWhole, func(p namespace.Pack) bool {
+			s.last, s.passed = p.Number, s.passed+1
+			return s.passed <= due
+		})
 	}
 	for budget := c.cfg.ScrubBytes; ; {
-		next := after(all, s.last)
-		if next == len(all) && s.round < round {
-			s.round, s.last, next = round, 0, 0
-		}
-		if next > due && s.round >= round {
+		p, ok := c.nextPack(s.last, namespace.PackWhole)
+		switch {
+		case !ok && s.round < round:
+			s.round, s.last, s.passed = round, 0, 0
+			continue
+		case !ok || s.passed > due && s.round >= round:
 			return nil
-		}
-		p := all[next]
-		if budget <= 0 {
-			c.deps.Slog.Warn("scrub is falling behind its schedule", "pack", p.Number, "due", all[due].Number)
+		case budget <= 0:
+			c.deps.Slog.Warn("scrub is falling behind its schedule", "packs_read", s.passed, "packs_due", due+1)
 			return nil
 		}
 		if _, _, err := c.verify(ctx, p, namespace.PackWhole); err != nil {
 			return err
 		}
-		s.last, budget = p.Number, budget-p.Size
+		s.last, s.passed, budget = p.Number, s.passed+1, budget-p.Size
 	}
 }
 
-// after returns the index of the first pack with a greater number.
-func after(all []namespace.Pack, number uint64) int {
-	return sort.Search(len(all), func(i int) bool { return all[i].Number > number })
+// From manyPacks on, the packs are counted only every recountEvery. The pace need not be exact.
+const (
+	manyPacks    = 10_000
+	recountEvery = time.Hour
+)
+
+func (c *Collector) countPacks(now time.Duration) {
+	s := &c.scrub
+	s.packs, s.passed, s.counted = 0, 0, now
+	c.eachPack(0, namespace.PackWhole, func(p namespace.Pack) bool {
+		if s.packs++; p.Number <= s.last {
+			s.passed++
+		}
+		return true
+	})
+}
+
+// eachPack visits the packs after a number whose state is from first to PackBad, until visit returns false.
+func (c *Collector) eachPack(last uint64, first namespace.PackState, visit func(namespace.Pack) bool) {
+	c.view(func(v kv.View) {
+		for p := range namespace.PacksFrom(v, last) {
+			if p.Number > last && p.State >= first && p.State <= namespace.PackBad && !visit(p) {
+				return
+			}
+		}
+	})
+}
+
+// nextPack returns the first pack that eachPack would visit.
+func (c *Collector) nextPack(last uint64, first namespace.PackState) (next namespace.Pack, ok bool) {
+	c.eachPack(last, first, func(p namespace.Pack) bool {
+		next, ok = p, true
+		return false
+	})
+	return next, ok
 }
 
 // Verified is what one call of Verify did.
@@ -94,23 +134,27 @@ func (c *Collector) Verify(ctx context.Context, last uint64, onlyBad bool) (v Ve
 		return v, err
 	}
 	defer end()
-	all := c.packs(namespace.PackWhole, namespace.PackBad)
-	for _, p := range all[after(all, last):] {
-		if onlyBad && p.State != namespace.PackBad {
-			continue
-		}
-		if v.Read >= c.cfg.ScrubBytes {
-			v.Left += p.Size
-			continue
+	first := namespace.PackWhole
+	if onlyBad {
+		first = namespace.PackBad
+	}
+	for v.Read < c.cfg.ScrubBytes {
+		p, ok := c.nextPack(last, first)
+		if !ok {
+			return v, nil
 		}
 		_, bad, err := c.verify(ctx, p, namespace.PackWhole)
 		if err != nil {
 			return v, err
 		}
-		if v.Last, v.Read = p.Number, v.Read+p.Size; bad {
+		if last, v.Last, v.Read = p.Number, p.Number, v.Read+p.Size; bad {
 			v.Bad = append(v.Bad, p.Key)
 		}
 	}
+	c.eachPack(last, first, func(p namespace.Pack) bool {
+		v.Left += p.Size
+		return true
+	})
 	return v, nil
 }
 
