@@ -42,11 +42,11 @@ type Config struct {
 	// MaxAge is the age at which a server asks for a connection to be replaced, so that none outlives a certificate
 	// that is renewed in time. Default 4 h.
 	MaxAge time.Duration
-	// MaxConns limits a server's connections. A node uses 2 beside those for content. Default 4096.
+	// MaxConns limits a server's connections. A node uses 2 beside those for content. Default 32768.
 	MaxConns int
 	// MaxStrangers limits the connections without a client certificate, each of which lasts at most 30 s. Default 64.
 	MaxStrangers int
-	// MaxSessions limits the sessions that a server caches. Default 4096.
+	// MaxSessions limits the sessions that a server caches. Default 32768.
 	MaxSessions int
 	// MaxItems limits the wants, grants, acks, inodes or path components in one call. Default 65,536.
 	MaxItems int
@@ -86,9 +86,9 @@ func (c Config) WithDefaults() Config {
 	set(&c.Keepalive, 10*time.Second)
 	set(&c.Handshake, 10*time.Second)
 	set(&c.MaxAge, identity.CertLife/6)
-	set(&c.MaxConns, 4096)
+	set(&c.MaxConns, 32768)
 	set(&c.MaxStrangers, 64)
-	set(&c.MaxSessions, 4096)
+	set(&c.MaxSessions, 32768)
 	set(&c.MaxItems, 65536)
 	set(&c.MaxBatch, 16<<20)
 	set(&c.MaxPuts, 16)

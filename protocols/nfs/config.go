@@ -21,7 +21,7 @@ type Config struct {
 	Outstanding int
 	// PerClient is how many connections one address may have. 64: four mounts with nconnect=16.
 	PerClient int
-	// Connections is how many there may be in all. 4096.
+	// Connections is how many there may be in all. 16384.
 	Connections int
 	// Memory is what records and READ data over 8 KiB may take in all, bytes, but for the record
 	// that each connection is reading and the reply that it is writing. 256 MiB.
@@ -60,7 +60,7 @@ func (c Config) WithDefaults() Config {
 	setInt(&c.MaxList, 64<<10)
 	setInt(&c.Outstanding, 128)
 	setInt(&c.PerClient, 64)
-	setInt(&c.Connections, 4096)
+	setInt(&c.Connections, 16384)
 	setInt(&c.OpenFiles, 1024)
 	setInt(&c.Mounts, 1024)
 	setTime(&c.IdleFile, 3*time.Second)
