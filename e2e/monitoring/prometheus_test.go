@@ -137,7 +137,8 @@ func dashboardQueries(t *testing.T) (queries []string) {
 
 func TestDashboardsAndAlertsAgainstPrometheus(t *testing.T) {
 	w := open(t, harness.Spec{Cluster: true})
-	spoke := join(t, w, harness.Spec{NFS: true, S3: true})
+	const withPeers = "[spoke.peer]\nlisten = '127.0.0.1:0'\n" // some metrics exist only then
+	spoke := join(t, w, harness.Spec{NFS: true, S3: true, Config: withPeers})
 	prometheus := startPrometheus(t, w.Hub, spoke)
 	_, err := w.Hub.Admin.Backup(t.Context())
 	must(t, err)
@@ -181,7 +182,7 @@ func TestDashboardsAndAlertsAgainstPrometheus(t *testing.T) {
 	if hasNumber(prometheus, `ALERTS{alertstate="firing"}`) == nil {
 		t.Error("an alert fires on a healthy fabric")
 	}
-	must(t, spoke.Reload("[spoke.limits]\ndaily_egress = '1MiB'\n"+withMetrics))
+	must(t, spoke.Reload("[spoke.limits]\ndaily_egress = '1MiB'\n"+withPeers+withMetrics))
 	harness.Eventually(t, "the budget's alert fires", func() error {
 		return hasNumber(prometheus, `ALERTS{alertname="SpokefsEgressBudgetSpent",alertstate="firing"}`)
 	})
