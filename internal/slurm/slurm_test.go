@@ -27,14 +27,14 @@ func TestPathsOfAComment(t *testing.T) {
 		{"try spokefs, notspokefs=/a", false, "[]"},
 		{"spokefs=", true, "[]"},
 		{"spokefs=/a,/b,,/a", true, `["/a" "/b"]`},
-		{"team=x;spokefs=/a;y=1 spokefs=link/../b", true, `["/a" "/work/link/../b"]`},
+		{"team=x;spokefs=/a;y=1 spokefs=link/../b", true, `["/a" "/project/link/../b"]`},
 		{`spokefs="/a b,c;d" spokefs=/e`, true, `["/a b,c;d" "/e"]`},
-		{"spokefs=-rf,/$(id)/*", true, `["/work/-rf" "/$(id)/*"]`},
+		{"spokefs=-rf,/$(id)/*", true, `["/project/-rf" "/$(id)/*"]`},
 		{`spokefs="/a b`, true, `the closing quote is missing in spokefs="/a`},
 		{"spokefs=" + strings.Join(many, ","), true, "the comment names 17 paths, and a job may name 16"},
 		{"spokefs=/" + strings.Repeat("a", maxComment), true, "the comment has 4105 bytes, and at most 4096 are read"},
 	} {
-		j := Job{WorkDir: "/work", Comment: c.comment}
+		j := Job{WorkDir: "/project", Comment: c.comment}
 		paths, err := j.paths()
 		got := fmt.Sprintf("%q", paths)
 		if err != nil {
