@@ -19,6 +19,8 @@ export CGO_ENABLED ?= 0
 test e2e e2e-kube faults chaos race race-build sim soak site: export GOFLAGS += -tags=invariants
 build: export GOFLAGS := $(GOFLAGS)
 
+-include *.mk
+
 .PHONY: image e2e-kube e2e-regions terraform site race-build dist arm64 link docs release prefetch help build up demo test e2e faults chaos race sim index cachescale import soak explore mutants fuzz bench lint clean
 
 help: ## list these targets

@@ -28,7 +28,7 @@ type Portals interface {
 // Policy is what a portal allows its clients. Front ends enforce Clients and squashing, and the FS enforces ReadOnly.
 type Policy struct {
 	ReadOnly bool
-	// Protocols lists the protocols that serve the portal ("nfs", "fuse", "s3"). Empty means all.
+	// Protocols lists the protocols that serve the portal (see [Protocols]). Empty means all.
 	Protocols []string
 	// Clients are the networks that may use it over NFS; empty: loopback only.
 	Clients []netip.Prefix
@@ -55,6 +55,9 @@ type Policy struct {
 	// Prefetch is the prefetch mode: "off", "frugal", "balanced" or "eager". Empty leaves it to the node.
 	Prefetch string
 }
+
+// Protocols returns the names of the protocols that can serve a portal. "http" is the files API and WebDAV.
+func Protocols() []string { return []string{"nfs", "fuse", "s3", "smb", "sftp", "ftp", "http"} }
 
 // Allows reports whether a protocol may serve the portal.
 func (p Policy) Allows(protocol string) bool {

@@ -74,7 +74,7 @@ func TestFlagsAcceptWhatPeopleType(t *testing.T) {
 	for line, want := range map[string]string{
 		"namespace create bad --mode 999":                    `--mode must be octal, such as 755 or 2775, got "999"`,
 		"namespace create bad --owner no-such-user":          `--owner must be USER or USER:GROUP`,
-		"portal create bad --namespace data --protocols smb": `--protocols must be nfs, fuse or s3, got "smb"`,
+		"portal create bad --namespace data --protocols afp": `--protocols must be among nfs, fuse, s3, smb, sftp, ftp, http, got "afp"`,
 		"portal create bad --namespace data --clients host":  `got "host"`,
 		"portal create bad --namespace data --fail-after 1M": `--fail-after: duration "1M" is ambiguous`,
 		"quota set data --bytes 1,5TB":                       `--bytes: invalid size "1,5TB"`,

@@ -13,6 +13,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/config"
 )
 
@@ -62,8 +63,8 @@ func trimmed(items []string) (out []string) {
 func parseProtocols(items []string) (out []string, err error) {
 	for _, item := range trimmed(items) {
 		name := strings.ToLower(item)
-		if !slices.Contains([]string{"nfs", "fuse", "s3"}, name) {
-			return nil, fmt.Errorf("--protocols must be nfs, fuse or s3, got %q", item)
+		if !slices.Contains(fabric.Protocols(), name) {
+			return nil, fmt.Errorf("--protocols must be among %s, got %q", strings.Join(fabric.Protocols(), ", "), item)
 		}
 		out = append(out, name)
 	}

@@ -21,7 +21,7 @@ type spokeGrant struct {
 	UIDs      []string    `name:"uids" help:"User IDs that may make changes, such as 1000-1999,65534. Default: all."`
 	GIDs      []string    `name:"gids" help:"Group IDs that may make changes. Default: all."`
 	Bytes     config.Size `help:"How much the spoke may add to the namespace, such as 500GiB. Default: no limit."`
-	Protocols []string    `help:"Protocols over which the spoke may export the namespace: nfs, fuse, s3. Default: all."`
+	Protocols []string    `help:"Protocols over which the spoke may export the namespace: nfs, fuse, s3, smb, sftp, ftp, http. Default: all."`
 }
 
 // Help is shown by --help.

@@ -26,7 +26,7 @@ type portalCreate struct {
 	Namespace       string   `help:"The namespace to export." required:""`
 	Path            string   `help:"The subtree to export." default:"/"`
 	ReadOnly        bool     `help:"Allow no changes."`
-	Protocols       []string `help:"Protocols that may serve it: nfs, fuse, s3. Default: all."`
+	Protocols       []string `help:"Protocols that may serve it: nfs, fuse, s3, smb, sftp, ftp, http. Default: all."`
 	Clients         []string `help:"Addresses or networks that may mount it over NFS, such as 10.0.0.5 or 10.0.0.0/8. Default: loopback only."`
 	NoRootSquash    bool     `help:"Treat user ID 0 of NFS clients as root."`
 	PrivilegedPorts bool     `help:"Accept NFS calls only from source ports below 1024, so that ordinary users of a client cannot claim another user ID."`

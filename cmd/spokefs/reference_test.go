@@ -8,6 +8,7 @@ import (
 	"go/parser"
 	"go/token"
 	"os"
+	"path/filepath"
 	"reflect"
 	"regexp"
 	"strings"
@@ -117,19 +118,34 @@ func describeCommand(t *testing.T, name string, cmd *kong.Node) string {
 }
 
 func TestConfigReference(t *testing.T) {
-	source, err := parser.ParseFile(token.NewFileSet(), "../../fabric/config/config.go", nil, parser.ParseComments)
+	intro, err := os.ReadFile("testdata/config-intro.md")
 	must(t, err)
-	comments := map[string]string{} // by Type.Field
-	for n := range ast.Preorder(source) {
-		if spec, ok := n.(*ast.TypeSpec); ok {
-			for _, f := range spec.Type.(*ast.StructType).Fields.List {
-				comments[spec.Name.Name+"."+f.Names[0].Name] = f.Doc.Text()
+	checkPage(t, "config.md", string(intro)+describeTable(t, reflect.TypeFor[config.Config](), "", fieldComments(t, "../../fabric/config")))
+}
+
+// fieldComments returns the comments of a package's struct fields, by Type.Field.
+func fieldComments(t *testing.T, dir string) map[string]string {
+	files, err := filepath.Glob(filepath.Join(dir, "*.go"))
+	must(t, err)
+	comments := map[string]string{}
+	for _, file := range files {
+		source, err := parser.ParseFile(token.NewFileSet(), file, nil, parser.ParseComments)
+		must(t, err)
+		for n := range ast.Preorder(source) {
+			spec, ok := n.(*ast.TypeSpec)
+			if !ok {
+				continue
+			}
+			if table, ok := spec.Type.(*ast.StructType); ok {
+				for _, f := range table.Fields.List {
+					for _, name := range f.Names {
+						comments[spec.Name.Name+"."+name.Name] = f.Doc.Text()
+					}
+				}
 			}
 		}
 	}
-	intro, err := os.ReadFile("testdata/config-intro.md")
-	must(t, err)
-	checkPage(t, "config.md", string(intro)+describeTable(t, reflect.TypeFor[config.Config](), "", comments))
+	return comments
 }
 
 // describeTable renders the keys of a table, and then its subtables.

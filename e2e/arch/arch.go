@@ -72,7 +72,7 @@ var table = map[string]rule{
 	"storage/storagetest":    {imports: []string{"storage", "storage/chunk", "storage/disk", "fabric/manifest"}},
 	"fabric/fstest":          {imports: []string{"fabric"}},
 	"fabric/hub/logtest":     {imports: []string{"fabric", "fabric/hub"}},
-	"protocols/internal/...": {imports: []string{"fabric"}},
+	"protocols/internal/...": {imports: []string{"fabric", "internal/login", "protocols/internal/..."}},
 
 	// Roles
 	"fabric/hub/internal/group": {imports: []string{"fabric", "fabric/kv", "fabric/namespace", "storage", "storage/pack"}},
@@ -106,13 +106,19 @@ var table = map[string]rule{
 	"internal/gateway":  {imports: []string{"fabric", "fabric/admin", "fabric/hubnode", "fabric/namespace", "fabric/system", "internal/audit", "internal/keylimit"}},
 	"fabric/api":        {imports: []string{"fabric", "fabric/admin", "fabric/system", "prefetch"}},
 	"internal/rest": {imports: []string{"fabric", "fabric/admin", "fabric/api", "fabric/config", "fabric/hubnode", "fabric/namespace", "fabric/system",
-		"internal/gateway", "prefetch", "storage/backup"}},
+		"internal/gateway", "internal/tlsfiles", "prefetch", "storage/backup"}},
 
 	// Front ends
-	"protocols/nfs":               {imports: []string{"fabric", "protocols/internal/..."}},
+	"protocols/nfs/...":           {imports: []string{"fabric", "protocols/internal/...", "protocols/nfs/..."}},
 	"protocols/fuse":              {imports: []string{"fabric", "protocols/internal/...", "protocols/fuse/internal/..."}},
 	"protocols/fuse/internal/...": {},
-	"protocols/s3":                {imports: []string{"fabric", "protocols/internal/..."}},
+	"protocols/s3/...":            {imports: []string{"fabric", "protocols/internal/...", "protocols/s3/...", "internal/keylimit", "internal/tlsfiles"}},
+	"protocols/sftp":              {imports: []string{"fabric", "protocols/internal/...", "internal/login"}},
+	"protocols/ftp":               {imports: []string{"fabric", "protocols/internal/...", "internal/login"}},
+	"protocols/web/...":           {imports: []string{"fabric", "protocols/internal/...", "protocols/web/...", "internal/login"}},
+	"protocols/smb/...":           {imports: []string{"fabric", "protocols/smb/...", "internal/login"}},
+	"internal/login":              {imports: []string{"fabric", "internal/keylimit"}},
+	"internal/tlsfiles":           {},
 
 	// Monitoring and WAN limits
 	"internal/observe":  {imports: []string{"fabric"}},
@@ -171,12 +177,14 @@ var importers = map[string][]string{
 	"github.com/cockroachdb/pebble/v2":        {"fabric/state", "cache", "storage/disk"},
 	"github.com/hashicorp/memberlist":         {"internal/sitecache"},
 	"github.com/hashicorp/raft":               {"fabric/consensus"},
-	"github.com/aws/":                         {"storage/s3", "internal/awskms", "protocols/s3", "internal/trainbench", "internal/demo", "e2e/..."},
-	"github.com/versity/":                     {"protocols/s3"},
+	"github.com/aws/":                         {"storage/s3", "internal/awskms", "protocols/s3/...", "internal/trainbench", "internal/demo", "e2e/..."},
+	"github.com/versity/":                     {"protocols/s3/..."},
 	"github.com/hanwen/go-fuse":               {"protocols/fuse", "e2e/..."},
+	"github.com/pkg/sftp":                     {"protocols/sftp", "e2e/..."},
+	"github.com/fclairamb/":                   {"protocols/ftp"},
 	"github.com/prometheus/":                  {"internal/metrics", "e2e/..."},
 	"go.opentelemetry.io/":                    {"internal/observe", "internal/tracing", "e2e/..."},
-	"github.com/buildbarn/go-xdr":             {"protocols/nfs"},
+	"github.com/buildbarn/go-xdr":             {"protocols/nfs/..."},
 	"google.golang.org/grpc":                  {"fabric/wire", "fabric/admin", "proto/...", "protocols/csi/...", "e2e/..."},
 	"github.com/container-storage-interface/": {"protocols/csi/...", "e2e/..."},
 }
@@ -184,4 +192,5 @@ var importers = map[string][]string{
 // planned lists entries whose package is still to come.
 var planned = map[string]bool{
 	"protocols/internal/...": true,
+	"protocols/sftp":         true, "protocols/ftp": true, "protocols/web/...": true, "protocols/smb/...": true, "internal/login": true,
 }

@@ -48,7 +48,7 @@ type Portal struct {
 	Namespace       string         `json:"namespace"`
 	Path            string         `json:"path"` // default "/"
 	ReadOnly        bool           `json:"read_only,omitempty"`
-	Protocols       []string       `json:"protocols,omitempty"` // nfs, fuse, s3; empty: all
+	Protocols       []string       `json:"protocols,omitempty"` // nfs, fuse, s3, smb, sftp, ftp, http; empty: all
 	Clients         []netip.Prefix `json:"clients,omitempty"`   // that may mount it over NFS; empty: loopback only
 	NoRootSquash    bool           `json:"no_root_squash,omitempty"`
 	PrivilegedPorts bool           `json:"privileged_ports,omitempty"`

@@ -217,6 +217,14 @@ type Spoke struct {
 	NFS NFS `toml:"nfs"`
 	// S3 configures the S3 server.
 	S3 S3 `toml:"s3"`
+	// SFTP configures the SFTP server.
+	SFTP SFTP `toml:"sftp"`
+	// FTP configures the server for FTP with TLS.
+	FTP FTP `toml:"ftp"`
+	// HTTP configures the server for the files API and WebDAV.
+	HTTP HTTP `toml:"http"`
+	// SMB configures the Samba server that the node runs.
+	SMB SMB `toml:"smb"`
 	// FUSE mounts a portal on this machine.
 	FUSE []FUSEMount `toml:"fuse"`
 	// Metrics serves the node's metrics and health checks.
@@ -260,26 +268,6 @@ type HubLink struct {
 	// Uploads is how many uploads of up to 16MiB one spoke node may have in progress per namespace, up to 1024. Half as
 	// many packs are written to the bucket at once. Default 16.
 	Uploads int `toml:"uploads"`
-}
-
-// NFS configures the NFS front end.
-type NFS struct {
-	// Listen is the address for NFS and MOUNT. Default: NFS is off.
-	Listen string `toml:"listen" type:"address"`
-	// Portmap is the address of the port mapper, TCP and UDP. Clients that mount without port options need it on
-	// port 111. Default: off.
-	Portmap string `toml:"portmap" type:"address"`
-}
-
-// S3 configures the S3 front end.
-type S3 struct {
-	// Listen is the address for S3. Default: S3 is off.
-	Listen string `toml:"listen" type:"address"`
-	// Region is the region that clients sign requests for. Default "us-east-1".
-	Region string `toml:"region"`
-	// BucketsIn is a namespace in which S3 clients may create buckets: directories of its root, each with its own
-	// portal. Only in a hub's file. Default: only the operator creates buckets.
-	BucketsIn string `toml:"buckets_in"`
 }
 
 // FUSEMount is one portal mounted on this machine.

@@ -61,9 +61,7 @@ const maxSocketPath = 107
 func (c *Spoke) validate() error {
 	errs := []error{
 		require("spoke.data", c.Data),
-		checkAddress("spoke.nfs.listen", c.NFS.Listen, false),
-		checkAddress("spoke.nfs.portmap", c.NFS.Portmap, false),
-		checkAddress("spoke.s3.listen", c.S3.Listen, false),
+		c.NFS.validate(), c.S3.validate(), c.SFTP.validate(), c.FTP.validate(), c.HTTP.validate(), c.SMB.validate(),
 		atLeast("spoke.memory", c.Memory, 512<<20),
 		atLeast("spoke.journal", c.Journal, 16<<20),
 		c.DiskCache().validate("spoke"),

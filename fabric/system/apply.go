@@ -291,17 +291,6 @@ func redeem(v kv.View, r *Redeem, now fabric.Time) Result {
 	return Result{Spoke: &s}
 }
 
-func setKey(v kv.View, k *Key) Result {
-	if len(k.Access) < 3 || len(k.Access) > 128 || len(k.Secret) < 8 || len(k.Secret) > 128 {
-		return fail(fabric.Invalid, "an access key must be 3 to 128 bytes long, and its secret 8 to 128")
-	}
-	if r, ok := room(v, kindKey, k.Access, MaxKeys); !ok {
-		return r
-	}
-	v.Set(key(kindKey, k.Access), encode(k))
-	return Result{}
-}
-
 // setMember adds a hub node, or updates its addresses and versions.
 func setMember(v kv.View, m *Member) Result {
 	if code := m.check(); code != fabric.OK {

@@ -19,6 +19,10 @@ func Level(v kv.View) uint32 {
 
 // Needs returns the cluster version that c requires. Below it, some node would refuse a command that the others apply.
 func (c Command) Needs() uint32 {
+	if c.SetPortal != nil && hasLaterProtocol(c.SetPortal.Protocols) ||
+		c.SetSpoke != nil && slices.ContainsFunc(c.SetSpoke.Grants, func(g Grant) bool { return hasLaterProtocol(g.Protocols) }) {
+		return fabric.VersionProtocols
+	}
 	if c.RemoveNamespace != nil || c.SetUser != nil || c.SetPassword != nil || c.SetGroup != nil || c.CreateAPIToken != nil ||
 		c.RemoveUser+c.RemoveGroup+c.RemoveAPIToken != "" {
 		return fabric.VersionAccounts
@@ -30,6 +34,11 @@ func (c Command) Needs() uint32 {
 		return fabric.VersionLimits
 	}
 	return fabric.VersionBase
+}
+
+// hasLaterProtocol reports whether a list has a protocol that versions before VersionProtocols refuse.
+func hasLaterProtocol(names []string) bool {
+	return slices.ContainsFunc(names, func(name string) bool { return name != "nfs" && name != "fuse" && name != "s3" })
 }
 
 // Fits checks that a node supports the cluster version. Otherwise it returns Unsupported with advice.

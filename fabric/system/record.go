@@ -127,15 +127,6 @@ type Token struct {
 	Uses    int // remaining
 }
 
-// Key is an S3 access key and the POSIX identity of its requests.
-type Key struct {
-	Access  string
-	Secret  string
-	UID     uint32
-	GID     uint32
-	Buckets []string `json:",omitempty"` // portals it may use; empty: all
-}
-
 // checkName checks the name of a namespace, portal or spoke. The rules are those of S3 bucket names, since portals are
 // buckets.
 func checkName(s string) fabric.Code {
@@ -161,7 +152,7 @@ func (p *Portal) check() fabric.Code {
 
 func checkProtocols(all []string) fabric.Code {
 	for _, proto := range all {
-		if proto != "nfs" && proto != "fuse" && proto != "s3" {
+		if !slices.Contains(fabric.Protocols(), proto) {
 			return fabric.Invalid
 		}
 	}

@@ -14,22 +14,11 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
-	"github.com/spokefs/spokefs/fabric/spokenode"
 	"github.com/spokefs/spokefs/internal/observe"
 	"github.com/spokefs/spokefs/internal/planfs"
 	"github.com/spokefs/spokefs/protocols/fuse"
-	"github.com/spokefs/spokefs/protocols/s3"
 	"github.com/spokefs/spokefs/storage/disk"
 )
-
-// s3Keys implements s3.Keys with the keys of a spoke node.
-type s3Keys struct{ node *spokenode.Node }
-
-// Key implements s3.Keys.
-func (s s3Keys) Key(access string) (s3.Key, bool) {
-	k, ok := s.node.Key(access)
-	return s3.Key{Access: k.Access, Secret: k.Secret, UID: k.UID, GID: k.GID, Buckets: k.Buckets}, ok
-}
 
 // frontEnds are a node's running front ends.
 type frontEnds struct {
@@ -70,7 +59,7 @@ func (f *frontEnds) list() []admin.Endpoint {
 
 // startFrontEnds starts the front ends that a spoke's configuration names.
 // After an error, p.frontEnds may still have to be closed.
-func (p *Process) startFrontEnds(ctx context.Context, cfg config.Spoke, buckets s3.Buckets) error {
+func (p *Process) startFrontEnds(ctx context.Context, cfg config.Spoke) error {
 	f := &frontEnds{log: p.log, meter: p.monitor.meter, keeper: p.keeper, dataDirs: []disk.Dir{p.spoke.Dir()}, failed: make(chan error, 1)}
 	if p.hub != nil {
 		f.dataDirs = append(f.dataDirs, p.hub.Dir())
@@ -84,20 +73,10 @@ func (p *Process) startFrontEnds(ctx context.Context, cfg config.Spoke, buckets 
 	if err := f.resumeMounts(ctx); err != nil {
 		return err
 	}
-	return f.start(cfg, p.spoke.Site, s3Keys{p.spoke}, buckets)
-}
-
-func (f *frontEnds) start(cfg config.Spoke, portals fabric.Portals, keys s3.Keys, buckets s3.Buckets) error {
-	if err := f.startNFS(cfg.NFS, f.mountable); err != nil {
-		return err
-	}
-	if addr := cfg.S3.Listen; addr != "" {
-		addr, err := withFixedPort(addr)
-		if err != nil {
+	for _, start := range []func(config.Spoke) error{p.startNFS, p.startS3, p.startTransfers, p.startSMB} {
+		if err := start(cfg); err != nil {
 			return err
 		}
-		f.run("S3", s3.New(s3.Config{Listen: addr, Region: cfg.S3.Region, Meter: f.meter}, portals, keys, buckets).Run)
-		f.addEndpoint(admin.Endpoint{Protocol: "s3", Address: "http://" + addr})
 	}
 	for _, m := range cfg.FUSE {
 		if f.keeper != nil && f.isMounted(m.Portal, m.Dir) {

@@ -6,14 +6,14 @@ import (
 	"fmt"
 	"net"
 
-	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/protocols/nfs"
 )
 
 // startNFS serves NFS and MOUNT on one port, and the port mapper if it is configured.
-func (f *frontEnds) startNFS(cfg config.NFS, portals fabric.Portals) error {
+func (p *Process) startNFS(spoke config.Spoke) error {
+	cfg, f := spoke.NFS, p.frontEnds
 	if cfg.Listen == "" {
 		return nil
 	}
@@ -21,7 +21,7 @@ func (f *frontEnds) startNFS(cfg config.NFS, portals fabric.Portals) error {
 	if err != nil {
 		return fmt.Errorf("nfs: %w", err)
 	}
-	s := nfs.New(nfs.Config{Meter: f.meter}, portals, f.log)
+	s := nfs.New(nfs.Config{Meter: f.meter}, f.mountable, f.log)
 	f.run("NFS", func(ctx context.Context) error { return s.Serve(ctx, l) })
 	f.addEndpoint(admin.Endpoint{Protocol: "nfs", Address: l.Addr().String(), Note: "NFS v3 and MOUNT"})
 	if cfg.Portmap == "" {

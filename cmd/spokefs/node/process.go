@@ -23,7 +23,6 @@ import (
 	"github.com/spokefs/spokefs/internal/machine"
 	"github.com/spokefs/spokefs/internal/reload"
 	"github.com/spokefs/spokefs/internal/warmup"
-	"github.com/spokefs/spokefs/protocols/s3"
 )
 
 // Process is everything that one spokefs process runs: a hub with its colocated spoke, or a spoke. It implements
@@ -104,15 +103,8 @@ func Start(ctx context.Context, cfg config.Config, version string, log *slog.Log
 	if err != nil {
 		return p, err
 	}
-	var buckets s3.Buckets
-	if ns := front.S3.BucketsIn; ns != "" {
-		if p.hub == nil {
-			return p, errors.New("spoke.s3.buckets_in is allowed only in a hub's config file")
-		}
-		buckets = bucketsIn{p, ns}
-	}
 	p.startup.enter("starting the front ends")
-	if err := p.startFrontEnds(ctx, front, buckets); err != nil {
+	if err := p.startFrontEnds(ctx, front); err != nil {
 		return p, err
 	}
 	if p.hub != nil {
