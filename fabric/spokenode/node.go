@@ -47,7 +47,8 @@ type Node struct {
 	mu     sync.Mutex // guards spokes
 	spokes map[string]*attached
 
-	keys atomic.Pointer[map[string]system.Key] // by access key ID
+	keys      atomic.Pointer[map[string]system.Key] // by access key ID
+	announced atomic.Pointer[system.Site]
 }
 
 // attached is one namespace at this node.

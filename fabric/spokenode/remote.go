@@ -197,6 +197,7 @@ func (r *Remote) refresh(ctx context.Context) error {
 	p, err := r.link.ask(ctx, r.client.Site)
 	if fabric.CodeOf(err) == fabric.Denied { // revoked
 		r.applyGrants(nil)
+		r.announced.Store(nil)
 		r.Show(nil)
 	}
 	if err != nil {

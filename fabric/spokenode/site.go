@@ -27,8 +27,17 @@ func (s *Node) Serve(ctx context.Context, site system.Site) error {
 		keys[k.Access] = k
 	}
 	s.keys.Store(&keys)
+	s.announced.Store(&site)
 	s.Show(site.Portals)
 	return nil
+}
+
+// Announced returns what the hub last assigned to the node, which must not be changed. It is empty before the first Serve.
+func (s *Node) Announced() *system.Site {
+	if site := s.announced.Load(); site != nil {
+		return site
+	}
+	return &system.Site{}
 }
 
 // Key returns the S3 key with that access key ID.
