@@ -18,11 +18,13 @@ import (
 )
 
 type userCmd struct {
-	Create   userCreate   `cmd:"" help:"Create a user of the admin API."`
-	Update   userUpdate   `cmd:"" help:"Change a user. What is not given stays."`
-	Password userPassword `cmd:"" help:"Set or remove a user's password, and end the user's sessions."`
-	List     userList     `cmd:"" help:"List the users."`
-	Remove   userRemove   `cmd:"" help:"Remove a user and the user's tokens."`
+	Create      userCreate      `cmd:"" help:"Create a user of the admin API."`
+	Update      userUpdate      `cmd:"" help:"Change a user. What is not given stays."`
+	Password    userPassword    `cmd:"" help:"Set or remove a user's password, and end the user's sessions."`
+	SSHKey      userSSHKeyCmd   `cmd:"" name:"ssh-key" help:"Manage the keys with which a user signs in to SFTP."`
+	SMBPassword userSMBPassword `cmd:"" name:"smb-password" help:"Generate a user's password for SMB."`
+	List        userList        `cmd:"" help:"List the users."`
+	Remove      userRemove      `cmd:"" help:"Remove a user and the user's tokens."`
 }
 
 // parseRoles accepts ROLE and ROLE:NAMESPACE. An empty item gives no role, so that --role "" clears a list.
@@ -51,8 +53,9 @@ type userFlags struct {
 	Name     string         `arg:"" help:"1 to 63 characters from a-z, 0-9 and _.@+-."`
 	Role     *[]string      `placeholder:"ROLE[:NAMESPACE],..." help:"The user's roles: viewer, operator or admin, in the whole hub or in one namespace."`
 	Group    *[]string      `placeholder:"GROUP,..." help:"The user's groups."`
-	UID      *uint32        `name:"uid" placeholder:"ID" help:"The user's POSIX user ID."`
+	UID      *uint32        `name:"uid" placeholder:"ID" help:"The user's POSIX user ID. Without one the user cannot use SMB, SFTP, FTP or HTTP."`
 	GIDs     *[]uint32      `name:"gids" placeholder:"ID,..." help:"The user's POSIX group IDs, the primary one first."`
+	Portals  *[]string      `placeholder:"PORTAL,..." help:"Limit the user's access to files to these portals. Default: all."`
 	OIDC     *string        `name:"oidc" placeholder:"NAME" help:"The name under which the identity provider knows the user, usually an e-mail address."`
 	TTL      *time.Duration `placeholder:"DURATION" help:"Disable the user after this long, such as 90d; 0s for never."`
 	Disabled *bool          `negatable:"enabled" help:"Refuse the user's password and tokens."`
@@ -64,6 +67,9 @@ func (f *userFlags) apply(u *admin.User) (err error) {
 	}
 	if f.Group != nil {
 		u.Groups = nonEmpty(*f.Group)
+	}
+	if f.Portals != nil {
+		u.Portals = nonEmpty(*f.Portals)
 	}
 	if f.TTL != nil {
 		if u.Expires = (time.Time{}); *f.TTL != 0 {
@@ -203,7 +209,7 @@ func (c *userList) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	rows := [][]string{{"USER", "ROLES", "GROUPS", "UID", "GIDS", "PASSWORD", "OIDC", "STATE"}}
+	rows := [][]string{{"USER", "ROLES", "GROUPS", "UID", "GIDS", "PASSWORD", "OIDC", "PORTALS", "STATE"}}
 	for _, u := range all {
 		uid, hasPassword, state := "-", "no", "active"
 		if u.UID != nil {
@@ -221,7 +227,8 @@ func (c *userList) Run(ctx context.Context) error {
 			state = "expired"
 		}
 		gids := strings.Join(each(u.GIDs, func(id uint32) string { return fmt.Sprint(id) }), ",")
-		rows = append(rows, []string{u.Name, rolesText(u.Roles), cmp.Or(strings.Join(u.Groups, ","), "-"), uid, cmp.Or(gids, "-"), hasPassword, cmp.Or(u.OIDC, "-"), state})
+		rows = append(rows, []string{u.Name, rolesText(u.Roles), cmp.Or(strings.Join(u.Groups, ","), "-"), uid, cmp.Or(gids, "-"), hasPassword, cmp.Or(u.OIDC, "-"),
+			cmp.Or(strings.Join(u.Portals, ","), "all"), state})
 	}
 	return c.show(all, func() { table(rows) })
 }

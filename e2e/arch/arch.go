@@ -72,7 +72,7 @@ var table = map[string]rule{
 	"storage/storagetest":    {imports: []string{"storage", "storage/chunk", "storage/disk", "fabric/manifest"}},
 	"fabric/fstest":          {imports: []string{"fabric"}},
 	"fabric/hub/logtest":     {imports: []string{"fabric", "fabric/hub"}},
-	"protocols/internal/...": {imports: []string{"fabric", "internal/login", "protocols/internal/..."}},
+	"protocols/internal/...": {imports: []string{"fabric", "fabric/fsutil", "internal/login", "protocols/internal/..."}},
 
 	// Roles
 	"fabric/hub/internal/group": {imports: []string{"fabric", "fabric/kv", "fabric/namespace", "storage", "storage/pack"}},
@@ -96,7 +96,7 @@ var table = map[string]rule{
 		"fabric/namespace", "fabric/rights", "fabric/spoke", "fabric/system", "fabric/wire", "internal/diskcache", "internal/sitecache",
 		"storage", "storage/chunk", "storage/disk"},
 		testImports: []string{"internal/machine"}},
-	"fabric/hubnode": {imports: []string{"cache", "fabric/...", "internal/audit", "internal/diskcache", "internal/password",
+	"fabric/hubnode": {imports: []string{"cache", "fabric/...", "internal/audit", "internal/diskcache", "internal/login", "internal/password",
 		"storage", "storage/backup", "storage/chunk", "storage/crypt", "storage/disk", "storage/pack"},
 		testImports: []string{"internal/machine", "storage/folder"}},
 
@@ -106,7 +106,7 @@ var table = map[string]rule{
 	"internal/gateway":  {imports: []string{"fabric", "fabric/admin", "fabric/hubnode", "fabric/namespace", "fabric/system", "internal/audit", "internal/keylimit"}},
 	"fabric/api":        {imports: []string{"fabric", "fabric/admin", "fabric/system", "prefetch"}},
 	"internal/rest": {imports: []string{"fabric", "fabric/admin", "fabric/api", "fabric/config", "fabric/hubnode", "fabric/namespace", "fabric/system",
-		"internal/gateway", "internal/tlsfiles", "prefetch", "storage/backup"}},
+		"internal/gateway", "internal/tlsfiles", "prefetch", "protocols/web/...", "storage/backup"}},
 
 	// Front ends
 	"protocols/nfs/...":           {imports: []string{"fabric", "protocols/internal/...", "protocols/nfs/..."}},
@@ -192,5 +192,5 @@ var importers = map[string][]string{
 // planned lists entries whose package is still to come.
 var planned = map[string]bool{
 	"protocols/internal/...": true,
-	"protocols/sftp":         true, "protocols/ftp": true, "protocols/web/...": true, "protocols/smb/...": true, "internal/login": true,
+	"protocols/sftp":         true, "protocols/ftp": true, "protocols/web/...": true, "protocols/smb/...": true,
 }

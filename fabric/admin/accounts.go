@@ -18,9 +18,11 @@ type User struct {
 	GIDs     []uint32     `json:"gids,omitempty"` // the primary group first
 	Disabled bool         `json:"disabled,omitempty"`
 	Expires  time.Time    `json:"expires,omitzero"`
-	OIDC     string       `json:"oidc,omitempty"` // the name under which the identity provider knows the user
+	OIDC     string       `json:"oidc,omitempty"`    // the name under which the identity provider knows the user
+	Portals  []string     `json:"portals,omitempty"` // the only ones in which the user may use files; empty means all
 
-	HasPassword bool `json:"has_password,omitempty"` // ignored in requests
+	HasPassword    bool `json:"has_password,omitempty"`     // ignored in requests
+	HasSMBPassword bool `json:"has_smb_password,omitempty"` // ignored in requests
 }
 
 // UserGroup gives roles to its members.
@@ -75,7 +77,7 @@ type Identity struct {
 // Accounts is an optional interface of a Node that manages users, groups and API tokens.
 type Accounts interface {
 	Users(ctx context.Context) ([]User, error)
-	// SetUser creates or replaces a user. The password and the tokens stay.
+	// SetUser creates or replaces a user. The passwords, SSH keys and tokens stay.
 	SetUser(ctx context.Context, u User) error
 	// RemoveUser also removes the user's tokens.
 	RemoveUser(ctx context.Context, name string) error
@@ -92,6 +94,7 @@ type Accounts interface {
 }
 
 func accountRoutes(mux *http.ServeMux, n Node) {
+	credentialRoutes(mux, n)
 	a, ok := n.(Accounts)
 	if !ok {
 		return

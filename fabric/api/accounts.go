@@ -3,7 +3,21 @@ package api
 import (
 	"context"
 	"net/http"
+
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/system"
 )
+
+// Credentials that are only for access to files.
+type (
+	SSHKey      = system.SSHKey
+	SMBPassword = admin.SMBPassword
+)
+
+// NewSSHKey is a public key in the format of authorized_keys, without options.
+type NewSSHKey struct {
+	Key string `json:"key"`
+}
 
 // SignInOptions returns what a client needs before it signs in. It needs no token.
 func (c *Client) SignInOptions(ctx context.Context) (SignInOptions, error) {
@@ -35,7 +49,7 @@ func (c *Client) User(ctx context.Context, name string) (User, error) {
 	return get[User](ctx, c, at("/users/%s", name))
 }
 
-// PutUser creates or replaces a user. The password and the tokens stay.
+// PutUser creates or replaces a user. The passwords, SSH keys and tokens stay.
 func (c *Client) PutUser(ctx context.Context, u User) (User, error) {
 	return put[User](ctx, c, at("/users/%s", u.Name), u)
 }
@@ -48,6 +62,31 @@ func (c *Client) RemoveUser(ctx context.Context, name string) error {
 // PutPassword sets or removes a password, and ends the user's sessions.
 func (c *Client) PutPassword(ctx context.Context, user string, p PasswordChange) error {
 	return c.do(ctx, http.MethodPut, at("/users/%s/password", user), p)
+}
+
+// CreateSMBPassword generates a user's password for SMB, in place of the previous one.
+func (c *Client) CreateSMBPassword(ctx context.Context, user string) (SMBPassword, error) {
+	return post[SMBPassword](ctx, c, at("/users/%s/smb-password", user), nil)
+}
+
+// RemoveSMBPassword removes a user's password for SMB.
+func (c *Client) RemoveSMBPassword(ctx context.Context, user string) error {
+	return c.delete(ctx, at("/users/%s/smb-password", user))
+}
+
+// SSHKeys lists a user's SSH keys.
+func (c *Client) SSHKeys(ctx context.Context, user string) ([]SSHKey, error) {
+	return list[SSHKey](ctx, c, at("/users/%s/ssh-keys", user))
+}
+
+// AddSSHKey lets a public key sign in to SFTP as a user.
+func (c *Client) AddSSHKey(ctx context.Context, user string, key NewSSHKey) (SSHKey, error) {
+	return post[SSHKey](ctx, c, at("/users/%s/ssh-keys", user), key)
+}
+
+// RemoveSSHKey removes an SSH key, and ends the sessions that it has opened.
+func (c *Client) RemoveSSHKey(ctx context.Context, user, fingerprint string) error {
+	return c.delete(ctx, at("/users/%s/ssh-keys/%s", user, fingerprint))
 }
 
 // Groups lists the groups.

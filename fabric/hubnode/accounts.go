@@ -15,16 +15,13 @@ import (
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/internal/login"
 	"github.com/spokefs/spokefs/internal/password"
 )
 
 var _ admin.Accounts = Admin{}
 
-const (
-	// apiTokenPrefix lets secret scanners recognize an API token.
-	apiTokenPrefix = "spokefs-api-v1."
-	maxAPITokenTTL = 366 * 24 * time.Hour
-)
+const maxAPITokenTTL = 366 * 24 * time.Hour
 
 func timeOf(t fabric.Time) time.Time {
 	if t == 0 {
@@ -56,10 +53,19 @@ func (a Admin) setAccount(ctx context.Context, op string, c system.Command, must
 	if done(); mustExist && !exists {
 		return &fabric.Error{Op: op, Code: fabric.NotExist}
 	}
-	if _, err := a.hub.change(ctx, op, c); err != nil || !exists {
+	if _, err := a.hub.change(ctx, op, c); err != nil {
 		return err
 	}
-	return a.hub.recordAccessChange(ctx, c)
+	if p := c.SetSMBPassword; p != nil { // an NT hash is a secret, so a restore removes the password instead
+		c.SetSMBPassword = &system.Password{User: p.User}
+	}
+	if exists {
+		err = a.hub.recordAccessChange(ctx, c)
+	}
+	if !a.hub.Replicated() { // otherwise the spoke polls, and a namespace without a leader must not delay this call
+		err = errors.Join(err, a.hub.refresh(ctx))
+	}
+	return err
 }
 
 // changedAccount names the existing user, group or token that a command changes, or returns "".
@@ -70,6 +76,12 @@ func changedAccount(v kv.View, c *system.Command) string {
 		user = c.SetUser.Name
 	case c.SetPassword != nil:
 		user = c.SetPassword.User
+	case c.SetSMBPassword != nil:
+		user = c.SetSMBPassword.User
+	case c.AddSSHKey != nil:
+		user = c.AddSSHKey.User
+	case c.RemoveSSHKey != nil:
+		user = c.RemoveSSHKey.User
 	case c.SetGroup != nil:
 		group = c.SetGroup.Name
 	}
@@ -91,14 +103,14 @@ func (a Admin) Users(ctx context.Context) ([]admin.User, error) {
 	out := make([]admin.User, len(all))
 	for i, u := range all {
 		out[i] = admin.User{Name: u.Name, Roles: u.Roles, Groups: u.Groups, UID: u.UID, GIDs: u.GIDs, Disabled: u.Disabled,
-			Expires: timeOf(u.Expires), OIDC: u.OIDC, HasPassword: u.Password != ""}
+			Expires: timeOf(u.Expires), OIDC: u.OIDC, Portals: u.Portals, HasPassword: u.Password != "", HasSMBPassword: u.NTHash != ""}
 	}
 	return out, err
 }
 
 // SetUser implements admin.Accounts.
 func (a Admin) SetUser(ctx context.Context, u admin.User) error {
-	record := system.User{Name: u.Name, Roles: u.Roles, Groups: u.Groups, UID: u.UID, GIDs: u.GIDs, Disabled: u.Disabled, OIDC: u.OIDC}
+	record := system.User{Name: u.Name, Roles: u.Roles, Groups: u.Groups, UID: u.UID, GIDs: u.GIDs, Disabled: u.Disabled, OIDC: u.OIDC, Portals: u.Portals}
 	if !u.Expires.IsZero() {
 		if year := u.Expires.Year(); year < 2000 || year > 2200 {
 			return &fabric.Error{Op: "set user", Code: fabric.Invalid, Err: fmt.Errorf("the expiry must be in the years 2000 to 2200, got %d", year)}
@@ -174,7 +186,7 @@ func (h *Hub) issue(ctx context.Context, t system.APIToken, ttl time.Duration) (
 	if ttl <= 0 || ttl > maxAPITokenTTL {
 		return admin.APIToken{}, &fabric.Error{Op: "create token", Code: fabric.Invalid, Err: fmt.Errorf("ttl must be positive and at most 366 days, got %v", ttl)}
 	}
-	secret := apiTokenPrefix + base64.RawURLEncoding.EncodeToString(h.deps.RandomBytes("API token", 32))
+	secret := login.TokenPrefix + base64.RawURLEncoding.EncodeToString(h.deps.RandomBytes("API token", 32))
 	t.Hash, t.Created = hashAPIToken(secret), h.now()
 	t.Expires = t.Created + fabric.Time(ttl)
 	if _, err := h.change(ctx, "create token", system.Command{CreateAPIToken: &t}); err != nil {

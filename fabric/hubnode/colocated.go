@@ -14,6 +14,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/fabric/wire"
+	"github.com/spokefs/spokefs/internal/login"
 )
 
 // colocated connects the spoke in a hub's process to the namespaces: directly to those that this node leads, and over
@@ -23,13 +24,15 @@ type colocated struct {
 	node string // the spoke's node name in sessions and certificates
 	id   atomic.Pointer[identity.Identity]
 
+	signIns *login.Limits // of the clients of all spokes, including this one
+
 	mu     sync.Mutex   // guards the fields below
 	client *wire.Client // nil while the hub has one node
 	hubs   []string
 }
 
 func newColocated(h *Hub) *colocated {
-	return &colocated{h: h, node: system.HomeSpoke + "/" + h.cfg.Name}
+	return &colocated{h: h, node: system.HomeSpoke + "/" + h.cfg.Name, signIns: login.NewLimits()}
 }
 
 // setMembers updates the addresses of the hub's nodes, and renews the spoke's certificate when it is due.
@@ -163,7 +166,7 @@ func (w *colocatedConnector) hasBetter(s wire.Session) bool {
 // Connector returns the colocated spoke's connector for a namespace, which need not be served yet.
 func (h *Hub) Connector(ns string) spoke.Connector { return &colocatedConnector{h.colocated, ns} }
 
-// Site returns what the colocated spoke serves: all namespaces, portals and keys.
+// Site returns what the colocated spoke serves: all namespaces, portals, keys and users.
 func (h *Hub) Site(ctx context.Context) (system.Site, error) {
 	v, done, err := h.view(ctx)
 	if err != nil {
@@ -174,6 +177,7 @@ func (h *Hub) Site(ctx context.Context) (system.Site, error) {
 	for n := range system.Namespaces(v) {
 		site.Grants = append(site.Grants, system.Grant{Namespace: n.Info.Name})
 	}
+	site.Users = system.FileUsers(v, site.Grants, h.now())
 	siteNamespaces(v, &site)
 	return site, nil
 }

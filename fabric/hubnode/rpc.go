@@ -55,8 +55,9 @@ func (g rpcHandler) Site(ctx context.Context, p identity.Peer) ([]byte, error) {
 		}
 	}
 	if slices.ContainsFunc(s.Grants, func(g system.Grant) bool { return g.Shows("s3") }) {
-		doc.Keys = slices.Collect(system.Keys(v))
+		doc.Keys, doc.NarrowedKeys = system.SplitKeys(system.Keys(v))
 	}
+	doc.Users = system.FileUsers(v, s.Grants, g.h.now())
 	for m := range system.Members(v) {
 		doc.Hubs = append(doc.Hubs, m.Addr)
 	}

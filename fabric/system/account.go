@@ -35,6 +35,10 @@ type User struct {
 	OIDC     string      `json:",omitempty"` // the name under which the identity provider knows the user
 	// Password is a salted hash, or empty. Only SetPassword changes it.
 	Password string `json:",omitempty"`
+
+	Portals []string `json:",omitempty"` // the only ones in which the user may use files; empty means all
+	SSHKeys []SSHKey `json:",omitempty"` // only AddSSHKey and RemoveSSHKey change them
+	NTHash  string   `json:",omitempty"` // of the SMB password; only SetSMBPassword changes it
 }
 
 // Active reports whether the user may sign in.
@@ -152,6 +156,9 @@ func setUser(v kv.View, u *User) Result {
 	if r := checkRoles(v, u.Roles); r.Code != fabric.OK {
 		return r
 	}
+	if r := checkUserPortals(u.Portals); r.Code != fabric.OK {
+		return r
+	}
 	for _, name := range u.Groups {
 		if _, ok := GetGroup(v, name); !ok {
 			return fail(fabric.NotExist, "group %q does not exist", name)
@@ -169,7 +176,7 @@ func setUser(v kv.View, u *User) Result {
 	if old.OIDC != "" && old.OIDC != u.OIDC {
 		endSessions(v, u.Name)
 	}
-	u.Password = old.Password
+	u.Password, u.SSHKeys, u.NTHash = old.Password, old.SSHKeys, old.NTHash
 	v.Set(key(kindUser, u.Name), encode(u))
 	return Result{}
 }

@@ -34,9 +34,14 @@ func (a *accounts) createNamespace(name string, id uint64) Namespace {
 	return n
 }
 
-// The golden file has one command a line. Its last line has the records that they leave.
 func TestAccountsGolden(t *testing.T) {
-	text, err := os.ReadFile("testdata/accounts-v1.golden")
+	checkAccountsGolden(t, "testdata/accounts-v1.golden", fabric.VersionAccounts)
+	checkAccountsGolden(t, "testdata/fileaccess-v1.golden", fabric.VersionProtocols)
+}
+
+// A golden file has one command a line. Its last line has the records that they leave.
+func checkAccountsGolden(t *testing.T, file string, needs uint32) {
+	text, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -46,7 +51,7 @@ func TestAccountsGolden(t *testing.T) {
 	lines := bytes.Split(bytes.TrimSpace(text), []byte("\n"))
 	for _, line := range lines[:len(lines)-1] {
 		var c Command
-		if err := decode(line, &c); err != nil || !bytes.Equal(c.Encode(), line) || c.Needs() != fabric.VersionAccounts {
+		if err := decode(line, &c); err != nil || !bytes.Equal(c.Encode(), line) || c.Needs() != needs {
 			t.Errorf("%s is now %s, and needs version %d: %v", line, c.Encode(), c.Needs(), err)
 		}
 		a.apply(fabric.OK, c)

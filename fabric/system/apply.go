@@ -163,6 +163,12 @@ func apply(v kv.View, c *Command) Result {
 		return createAPIToken(v, c.CreateAPIToken, c.Wall)
 	case c.RemoveAPIToken != "":
 		return remove(v, kindAPIToken, c.RemoveAPIToken)
+	case c.AddSSHKey != nil:
+		return addSSHKey(v, c.AddSSHKey)
+	case c.RemoveSSHKey != nil:
+		return removeSSHKey(v, c.RemoveSSHKey)
+	case c.SetSMBPassword != nil:
+		return setSMBPassword(v, c.SetSMBPassword)
 	}
 	return fail(fabric.Invalid, "an empty command")
 }

@@ -42,6 +42,9 @@ type Command struct {
 	RemoveGroup     string    `json:",omitempty"`
 	CreateAPIToken  *APIToken `json:",omitempty"`
 	RemoveAPIToken  string    `json:",omitempty"` // its hash
+	AddSSHKey       *UserKey  `json:",omitempty"`
+	RemoveSSHKey    *UserKey  `json:",omitempty"`
+	SetSMBPassword  *Password `json:",omitempty"` // with an NT hash
 
 	// Was makes SetSpoke conditional. It fails with Stale unless the stored spoke equals Was.
 	Was *Spoke `json:",omitempty"`

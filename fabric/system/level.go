@@ -19,8 +19,14 @@ func Level(v kv.View) uint32 {
 
 // Needs returns the cluster version that c requires. Below it, some node would refuse a command that the others apply.
 func (c Command) Needs() uint32 {
+	if c.SetKey != nil && c.SetKey.Narrowed() {
+		return fabric.VersionProtocols
+	}
 	if c.SetPortal != nil && hasLaterProtocol(c.SetPortal.Protocols) ||
 		c.SetSpoke != nil && slices.ContainsFunc(c.SetSpoke.Grants, func(g Grant) bool { return hasLaterProtocol(g.Protocols) }) {
+		return fabric.VersionProtocols
+	}
+	if c.AddSSHKey != nil || c.RemoveSSHKey != nil || c.SetSMBPassword != nil || c.SetUser != nil && len(c.SetUser.Portals) > 0 {
 		return fabric.VersionProtocols
 	}
 	if c.RemoveNamespace != nil || c.SetUser != nil || c.SetPassword != nil || c.SetGroup != nil || c.CreateAPIToken != nil ||

@@ -7,6 +7,10 @@ type Site struct {
 	Grants  []Grant  `json:"grants"`
 	Portals []Portal `json:"portals"`
 	Keys    []Key    `json:"keys"`
+	// NarrowedKeys are apart from Keys, where an older spoke would serve them with full rights.
+	NarrowedKeys []Key `json:"narrowed_keys,omitempty"`
+	// Users may sign in to SMB, SFTP, FTP and HTTP.
+	Users []FileUser `json:"users,omitempty"`
 	// Hubs are the addresses of the hub's nodes; empty if the hub has only the node that answers.
 	Hubs []string `json:"hubs,omitempty"`
 	// Generations has the Namespace.Generation of each granted namespace, unless that is 0.

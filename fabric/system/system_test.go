@@ -70,7 +70,7 @@ func TestRefusalsChangeNothing(t *testing.T) {
 		"no namespace":         {Command{SetPortal: &Portal{Name: "abc", Namespace: "other", Path: "/"}}, fabric.NotExist},
 		"path with dots":       {Command{SetPortal: &Portal{Name: "abc", Namespace: "data", Path: "/a/../b"}}, fabric.Invalid},
 		"relative path":        {Command{SetPortal: &Portal{Name: "abc", Namespace: "data", Path: "a"}}, fabric.Invalid},
-		"unknown protocol":     {Command{SetPortal: &Portal{Name: "abc", Namespace: "data", Path: "/", Protocols: []string{"ftp"}}}, fabric.Invalid},
+		"unknown protocol":     {Command{SetPortal: &Portal{Name: "abc", Namespace: "data", Path: "/", Protocols: []string{"gopher"}}}, fabric.Invalid},
 		"grant of nothing":     {Command{SetSpoke: &Spoke{Name: "east", Grants: []Grant{{Namespace: "other"}}}}, fabric.NotExist},
 		"token of nobody":      {Command{CreateToken: &Token{Spoke: "east", Uses: 1, Expires: 5}}, fabric.NotExist},
 		"token without time":   {Command{Wall: 5, CreateToken: &Token{Spoke: "west", Uses: 1, Expires: 5}}, fabric.Invalid},

@@ -128,6 +128,7 @@ func NewServer(cfg Config, tlsConfig *tls.Config, deps Deps) (*Server, error) {
 	pb.RegisterFabricServer(s.grpc, fabricServer{s: s})
 	pb.RegisterChunksServer(s.grpc, chunksServer{s: s})
 	s.grpc.RegisterService(&tunnelService, s)
+	s.grpc.RegisterService(&usersService, s)
 	if err := checkMethodRules(s.grpc.GetServiceInfo(), methods); err != nil {
 		return nil, err
 	}
@@ -165,6 +166,7 @@ var methods = map[string]role{
 	pb.Fabric_JoinHub_FullMethodName:    anyone,
 	pb.Fabric_Certify_FullMethodName:    anyone,
 	pb.Fabric_Site_FullMethodName:       node,
+	signInMethod:                        node,
 	tunnelMethod:                        node,
 	pb.Fabric_Connect_FullMethodName:    node,
 	pb.Fabric_Resume_FullMethodName:     owner,

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/crypto/ssh"
+
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/namespace"
@@ -139,11 +141,15 @@ func Rules() []Rule {
 		{Route: "POST /v1/users", Action: "user.set", Role: adminRole, Audit: change, Parse: body[admin.User](nil)},
 		{Route: "POST /v1/users/remove", Action: "user.remove", Role: adminRole, Audit: change, Parse: body[string](nil)},
 		{Route: "POST /v1/users/password", Action: "user.password", Role: adminRole, Audit: change, Parse: body(setPassword)},
+		{Route: "POST /v1/users/smb-password", Action: "user.smb-password", Role: adminRole, Audit: change, Parse: ofUser(func(r *admin.SMBPasswordRequest) string { return r.User })},
+		{Route: "GET /v1/ssh-keys", Action: "ssh-key.list", Role: adminRole, Parse: userParameter},
+		{Route: "POST /v1/ssh-keys", Action: "ssh-key.add", Role: adminRole, Audit: change, Parse: body(addSSHKey)},
+		{Route: "POST /v1/ssh-keys/remove", Action: "ssh-key.remove", Role: adminRole, Audit: change, Parse: ofUser(func(k *admin.SSHKeyName) string { return k.User })},
 		{Route: "GET /v1/groups", Action: "group.list", Role: adminRole},
 		{Route: "POST /v1/groups", Action: "group.set", Role: adminRole, Audit: change, Parse: body[admin.UserGroup](nil)},
 		{Route: "POST /v1/groups/remove", Action: "group.remove", Role: adminRole, Audit: change, Parse: body[string](nil)},
-		{Route: "GET /v1/api-tokens", Action: "token.list", Role: adminRole, Parse: listTokens},
-		{Route: "POST /v1/api-tokens", Action: "token.create", Role: adminRole, Audit: change, Parse: body(createToken)},
+		{Route: "GET /v1/api-tokens", Action: "token.list", Role: adminRole, Parse: userParameter},
+		{Route: "POST /v1/api-tokens", Action: "token.create", Role: adminRole, Audit: change, Parse: ofUser(func(r *admin.TokenRequest) string { return r.User })},
 		{Route: "POST /v1/api-tokens/remove", Action: "token.remove", Role: adminRole, Audit: change, Parse: body(removeToken)},
 	}
 }
@@ -257,12 +263,24 @@ func (c *call) ownAccount(user string) error {
 	return c.need("")
 }
 
-func listTokens(c *call, _ http.ResponseWriter) error {
+// userParameter admits whoever may manage the account that the query names.
+func userParameter(c *call, _ http.ResponseWriter) error {
 	c.check = func() error { return c.ownAccount(c.request.URL.Query().Get("user")) }
 	return nil
 }
 
-func createToken(c *call, r *admin.TokenRequest) {
+// ofUser admits whoever may manage the account that the body names.
+func ofUser[T any](user func(*T) string) parser {
+	return body(func(c *call, r *T) { c.check = func() error { return c.ownAccount(user(r)) } })
+}
+
+// addSSHKey audits only the key's fingerprint, because the text may be a private key that was sent by mistake.
+func addSSHKey(c *call, r *admin.SSHKeyRequest) {
+	details := map[string]any{"user": r.User}
+	if key, _, _, _, err := ssh.ParseAuthorizedKey([]byte(r.Key)); err == nil {
+		details["fingerprint"] = ssh.FingerprintSHA256(key)
+	}
+	c.details = details
 	c.check = func() error { return c.ownAccount(r.User) }
 }
 

@@ -21,3 +21,9 @@ func TestOnlyThePasswordMatches(t *testing.T) {
 
 // stored is a hash as hubs have stored it.
 const stored = "$argon2id$v=19$m=19456,t=2,p=1$KNd/IGQgGb/td4kf5DN4Aw$A1JGQlKVkKmjjGcaJFrkOmkUyOb4uVQtnsnW1G0i+YY"
+
+func TestNTHash(t *testing.T) {
+	if got := NTHash("Password"); got != "A4F49C406510BDCAB6824EE7C30FD852" {
+		t.Errorf("got %s", got)
+	}
+}

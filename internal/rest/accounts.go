@@ -32,7 +32,7 @@ func accountRoutes() []Route {
 
 		collection("GET /users", "Users", "GET /v1/users", "List the users.", users, userName),
 		item("GET /users/{user}", "User", "GET /v1/users", "Get a user.", users, userName),
-		route("PUT /users/{user}", "PutUser", "POST /v1/users", "Create or replace a user. The password and the tokens stay.",
+		route("PUT /users/{user}", "PutUser", "POST /v1/users", "Create or replace a user. The passwords, SSH keys and tokens stay.",
 			func(r *request, u api.User) (api.User, error) {
 				if err := cmp.Or(r.authorize(""), r.named("user", &u.Name)); err != nil {
 					return u, err
@@ -47,6 +47,26 @@ func accountRoutes() []Route {
 					return none{}, invalid(`the body is required; {"password": ""} removes the password`)
 				}
 				return none{}, r.node.SetPassword(r.ctx, admin.PasswordChange{User: r.PathValue("user"), Password: p.Password, Current: p.Current})
+			}),
+
+		route("POST /users/{user}/smb-password", "CreateSMBPassword", "POST /v1/users/smb-password", "Generate a password for SMB, in place of the previous one. Only this answer has it. Users may generate their own.",
+			func(r *request, _ none) (api.SMBPassword, error) {
+				return r.node.SetSMBPassword(r.ctx, admin.SMBPasswordRequest{User: r.PathValue("user")})
+			}).answers(http.StatusCreated),
+		route("DELETE /users/{user}/smb-password", "RemoveSMBPassword", "POST /v1/users/smb-password", "Remove a password for SMB. Users may remove their own.",
+			func(r *request, _ none) (none, error) {
+				_, err := r.node.SetSMBPassword(r.ctx, admin.SMBPasswordRequest{User: r.PathValue("user"), Remove: true})
+				return none{}, err
+			}),
+		collection("GET /users/{user}/ssh-keys", "SSHKeys", "GET /v1/ssh-keys", "List a user's SSH keys. Users may list their own.",
+			func(r *request) ([]api.SSHKey, error) { return r.node.SSHKeys(r.ctx, r.PathValue("user")) }, func(k api.SSHKey) string { return k.Fingerprint }),
+		route("POST /users/{user}/ssh-keys", "AddSSHKey", "POST /v1/ssh-keys", "Let a public key sign in to SFTP as a user. Users may add their own.",
+			func(r *request, k api.NewSSHKey) (api.SSHKey, error) {
+				return r.node.AddSSHKey(r.ctx, admin.SSHKeyRequest{User: r.PathValue("user"), Key: k.Key})
+			}).answers(http.StatusCreated),
+		route("DELETE /users/{user}/ssh-keys/{fingerprint}", "RemoveSSHKey", "POST /v1/ssh-keys/remove", "Remove an SSH key. Users may remove their own.",
+			func(r *request, _ none) (none, error) {
+				return none{}, r.node.RemoveSSHKey(r.ctx, admin.SSHKeyName{User: r.PathValue("user"), Fingerprint: r.PathValue("fingerprint")})
 			}),
 
 		collection("GET /tokens", "AllTokens", "GET /v1/api-tokens", "List the tokens and sessions of all users.", tokens, tokenKey),

@@ -1,0 +1,82 @@
+package hubnode
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/identity"
+	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/fabric/wire"
+	"github.com/spokefs/spokefs/internal/login"
+	"github.com/spokefs/spokefs/internal/password"
+)
+
+var _ wire.SignInChecker = rpcHandler{}
+
+// CheckSignIn implements wire.SignInChecker.
+func (g rpcHandler) CheckSignIn(ctx context.Context, p identity.Peer, request []byte) ([]byte, error) {
+	var r login.Request
+	if err := json.Unmarshal(request, &r); err != nil {
+		return nil, &fabric.Error{Op: "sign in", Code: fabric.Invalid, Err: err}
+	}
+	v, done := g.h.system.state.View()
+	s, ok := system.GetSpoke(v, p.Spoke)
+	if done(); !ok || s.Revoked || !system.GrantsSignIn(s.Grants) {
+		return nil, &fabric.Error{Op: "spoke " + p.Spoke, Code: fabric.Denied, Err: errors.New("it has no grant for a protocol to which users sign in")}
+	}
+	answer, err := login.EncodeAnswer(g.h.CheckFileUser(ctx, p.Spoke, r))
+	return answer, g.redirect(g.h.system, err)
+}
+
+// CheckFileUser checks the password or token that a client has given to a spoke. It returns a *login.Refusal unless the
+// client may use files.
+func (h *Hub) CheckFileUser(ctx context.Context, spoke string, r login.Request) (a login.Approval, err error) {
+	err = h.colocated.signIns.Attempt(spoke, r, h.deps.Now(), func() error {
+		var u system.User
+		if r.IsToken() {
+			u, a, err = h.approveToken(ctx, r)
+		} else {
+			u, a, err = h.approvePassword(ctx, r)
+		}
+		if err == nil && u.UID == nil {
+			return &login.Refusal{Reason: fmt.Sprintf("user %s has no uid, and so no access to files; see 'spokefs user update --help'", a.User)}
+		}
+		return err
+	})
+	return a, err
+}
+
+func (h *Hub) approveToken(ctx context.Context, r login.Request) (u system.User, a login.Approval, err error) {
+	v, done, err := h.view(ctx)
+	if err != nil {
+		return u, a, err
+	}
+	defer done()
+	t, _, ok := system.Authenticate(v, hashAPIToken(r.Secret), h.now())
+	switch {
+	case !ok || r.User != "" && r.User != t.User:
+		return u, a, &login.Refusal{Reason: "the token is unknown, expired or another user's, or its user is disabled"}
+	case len(t.Roles) > 0:
+		return u, a, &login.Refusal{Reason: fmt.Sprintf("token %s of %s is limited to roles, and so gives no access to files", t.Name, t.User)}
+	}
+	u, _ = system.GetUser(v, t.User)
+	return u, login.Approval{User: t.User, Credential: system.CredentialID(t.Hash), Expires: timeOf(t.Expires)}, nil
+}
+
+// approvePassword takes as long for an unknown user as for a wrong password.
+func (h *Hub) approvePassword(ctx context.Context, r login.Request) (u system.User, a login.Approval, err error) {
+	v, done, err := h.view(ctx)
+	if err != nil {
+		return u, a, err
+	}
+	u, _ = system.GetUser(v, r.User)
+	done()
+	ok, err := password.Matches(ctx, u.Password, r.Secret)
+	if err == nil && !(ok && u.Active(h.now())) {
+		err = &login.Refusal{Reason: "wrong user name or password, or the user is disabled"}
+	}
+	return u, login.Approval{User: u.Name, Credential: system.CredentialID(u.Password)}, err
+}
