@@ -21,7 +21,7 @@ build: export GOFLAGS := $(GOFLAGS)
 
 -include *.mk
 
-.PHONY: image e2e-kube e2e-regions terraform site race-build dist arm64 link docs release prefetch help build up demo test e2e faults chaos race sim index cachescale import soak explore mutants fuzz bench lint clean
+.PHONY: clouds image e2e-kube e2e-regions terraform site race-build dist arm64 link docs release prefetch help build up demo test e2e faults chaos race sim index cachescale import soak explore mutants fuzz bench lint clean
 
 help: ## list these targets
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 14
@@ -41,7 +41,7 @@ demo: build ## load a tree at a hub, read it at a spoke, check every byte (DEMO=
 	./bin/spokefs demo $(DEMO)
 
 # The suites with processes that are killed, kernel clients and other people's programs.
-SLOW = /e2e/(cluster|conform|bench|demo|kube|regions|terraform)(/|$$)
+SLOW = /e2e/(cluster|conform|bench|demo|kube|regions|terraform|clouds)(/|$$)
 
 test: build ## install what the tests need, run all but the end-to-end suites
 	tools=$$(e2e/tools.sh) && eval "$$tools" && $(GO) test -count=1 -timeout 15m $$($(GO) list ./... | grep -vE '$(SLOW)') && $(MAKE) race
@@ -66,6 +66,9 @@ e2e-regions: ## train with PyTorch FSDP across three regions and their faults, b
 terraform: ## validate and test deploy/terraform with mocks, and run its boot scripts against MinIO (as root)
 	tools=$$(e2e/tools.sh && e2e/terraform/tools.sh) && eval "$$tools" && \
 		SPOKEFS_REQUIRE_TOOLS=1 $(GO) test -count=1 -v -timeout 1h ./e2e/terraform
+
+clouds: ## run a hub and imports on emulators of Google Cloud Storage and Azure Blob Storage
+	tools=$$(e2e/clouds/tools.sh) && eval "$$tools" && SPOKEFS_REQUIRE_TOOLS=1 $(GO) test -count=1 -v ./e2e/clouds
 
 FAULTS = KeptMount|SiteFetchesOnce|SiteLosesANode|Chaos|FiveVoters|RandomKills|Storm|HubLeaderIsKilled|HeldFiles|StaleOK|FailAfter|FUSELocks|NFSRequestsAgain|$(CLIENTS)
 # The front ends with real clients and outside suites.

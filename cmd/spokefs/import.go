@@ -10,12 +10,13 @@ import (
 
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/storage"
 )
 
 type importCmd struct {
 	target
 	output
-	Source  string `arg:"" help:"s3://bucket or s3://bucket/prefix."`
+	Source  string `arg:"" help:"s3://BUCKET, gs://BUCKET or az://CONTAINER, optionally with /PREFIX."`
 	Into    string `arg:"" help:"NAMESPACE, or NAMESPACE:/path. The path is created if necessary."`
 	Migrate bool   `help:"Also copy the data into the hub's own bucket, in the background. Later runs then do so too."`
 	Wait    bool   `help:"Wait until the migration has finished."`
@@ -35,14 +36,14 @@ import running, and 'spokefs imports' shows it again.
 Run the import again to pick up new, changed and deleted objects. Until then, reading the uncached parts of a
 changed object fails with an I/O error. Files that were written through spokefs are left alone.
 
-The hub uses the endpoint and credentials of its own bucket, unless a [[hub.source]] in its config file has others.`
+The hub uses the endpoint and credentials of its own bucket if that is in the same cloud, and otherwise the machine's
+identity. A [[hub.source]] in its config file can name others.`
 }
 
 func (c *importCmd) request() (admin.ImportRequest, error) {
-	scheme, rest, ok := strings.Cut(c.Source, "://")
-	bucket, prefix, _ := strings.Cut(rest, "/")
-	if !ok || !strings.EqualFold(scheme, "s3") || bucket == "" {
-		return admin.ImportRequest{}, fmt.Errorf("invalid source %q: want s3://bucket or s3://bucket/prefix", c.Source)
+	from, ok := storage.ParseLocation(c.Source)
+	if !ok {
+		return admin.ImportRequest{}, fmt.Errorf("invalid source %q: want %s", c.Source, storage.LocationForms)
 	}
 	into, ok := parsePortalPath(c.Into)
 	if !ok {
@@ -55,7 +56,7 @@ func (c *importCmd) request() (admin.ImportRequest, error) {
 		return strings.TrimSuffix(p, "/") + "/"
 	}
 	return admin.ImportRequest{Namespace: into.portal, Pause: c.Pause, Spec: namespace.ImportSpec{
-		Bucket: bucket, Prefix: folder(prefix), Path: folder(into.path[1:]), UID: c.UID, GID: c.GID, Migrate: c.Migrate,
+		Bucket: from.SourceName(), Prefix: folder(from.Prefix), Path: folder(into.path[1:]), UID: c.UID, GID: c.GID, Migrate: c.Migrate,
 	}}, nil
 }
 
@@ -158,7 +159,7 @@ func (c *importsCmd) Run(ctx context.Context) error {
 	}
 	rows := [][]string{{"SOURCE", "PATH", "LAST RUN", "ERROR"}}
 	for _, i := range all {
-		rows = append(rows, []string{"s3://" + i.Bucket + "/" + i.Prefix, "/" + i.Path, importProgress(&i), i.Error})
+		rows = append(rows, []string{storage.SourceLocation(i.Bucket, i.Prefix).String(), "/" + i.Path, importProgress(&i), i.Error})
 	}
 	return c.show(each(all, importJSON), func() { table(rows) })
 }

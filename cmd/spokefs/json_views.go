@@ -9,6 +9,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/storage"
 )
 
 // The hub stores these records under their Go field names, and times as nanoseconds. The functions below give them the
@@ -85,7 +86,7 @@ func spokeJSON(s system.Spoke) object {
 
 func importJSON(i namespace.Import) object {
 	return object{
-		"source": "s3://" + i.Bucket + "/" + i.Prefix, "path": "/" + i.Path, "stage": i.Stage.String(), "paused": i.Paused,
+		"source": storage.SourceLocation(i.Bucket, i.Prefix).String(), "path": "/" + i.Path, "stage": i.Stage.String(), "paused": i.Paused,
 		"error": i.Error, "listed": i.Listed, "bytes": i.Bytes, "added": i.Added, "updated": i.Updated, "removed": i.Removed,
 		"skipped": i.Skipped, "notes": orEmpty(i.Notes), "archived": i.Archived, "migrate": i.Migrate, "migrated": i.Migrated,
 		"migrated_bytes": i.MigratedBytes, "unreadable": i.Unreadable,

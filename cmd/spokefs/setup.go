@@ -109,10 +109,10 @@ func (c *newNode) report(r *setup.Result, s *admin.Status, service string, next 
 
 // newHubNode has the flags that 'hub init' and 'hub join' share.
 type newHubNode struct {
-	Bucket      string `required:"" placeholder:"URL" help:"s3://BUCKET or s3://BUCKET/PREFIX. The bucket must exist. For a trial, the path of a directory."`
-	Endpoint    string `placeholder:"URL" env:"AWS_ENDPOINT_URL_S3,AWS_ENDPOINT_URL" help:"The S3 server. Default: AWS."`
+	Bucket      string `required:"" placeholder:"URL" help:"s3://BUCKET, gs://BUCKET or az://CONTAINER, optionally with /PREFIX. The bucket must exist. For a trial, the path of a directory."`
+	Endpoint    string `placeholder:"URL" env:"AWS_ENDPOINT_URL_S3,AWS_ENDPOINT_URL" help:"The server; for Azure, https://ACCOUNT.blob.core.windows.net. Default: the cloud's own."`
 	Region      string `env:"AWS_REGION,AWS_DEFAULT_REGION" help:"The bucket's region. Default: the one that the server names."`
-	Credentials string `type:"existingfile" placeholder:"FILE" help:"A file with the bucket's credentials, which is copied next to the config file. Default: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY are saved there; without those, the node uses what the AWS SDK finds, such as an instance role."`
+	Credentials string `type:"existingfile" placeholder:"FILE" help:"A file with the bucket's credentials, which is copied next to the config file. Default: those in the cloud's usual environment variables are saved there; without those, the node uses the machine's identity, such as an instance role."`
 	MasterKey   string `type:"existingfile" placeholder:"FILE" help:"A file with the key that encrypts the bucket, which is copied next to the config file."`
 
 	Name      string `help:"This node's name in the hub. Default: the host name."`

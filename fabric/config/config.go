@@ -73,7 +73,7 @@ type Hub struct {
 	// Whether a bucket is encrypted is decided at the hub's first start.
 	Encryption Encryption `toml:"encryption"`
 	// Sources says how to reach one bucket that is imported. Without an entry, the settings of `[hub.bucket]`
-	// apply. All nodes of a hub need the same entries.
+	// apply if it is in the same cloud. All nodes of a hub need the same entries.
 	Sources []Source `toml:"source"`
 	// Metrics serves the metrics and health checks of the hub node, and of the spoke in its process.
 	Metrics Metrics `toml:"metrics"`
@@ -118,22 +118,24 @@ type OIDC struct {
 
 // Bucket says where packs and backups are stored.
 type Bucket struct {
-	// Kind is "folder" (a local directory, the default) or "s3". Required if any of the S3 keys is set.
+	// Kind is "folder" (a local directory, the default), "s3", "gcs" (Google Cloud Storage) or "azure" (Azure Blob
+	// Storage). Required if any of the keys for a store is set.
 	Kind string `toml:"kind"`
 	// Path is the directory of a "folder" bucket. Default: "bucket" inside `hub.data`.
 	Path string `toml:"path" type:"path"`
-	// Endpoint is the URL of the S3 server. Default: AWS.
+	// Endpoint is the URL of the server; for Azure, that of the storage account. Default: the cloud's own.
 	Endpoint string `toml:"endpoint"`
-	// Bucket is the name of the S3 bucket.
+	// Bucket is the name of the bucket, or of the Azure container.
 	Bucket string `toml:"bucket"`
 	// Prefix is put before every key.
 	Prefix string `toml:"prefix"`
-	// Region is the bucket's region. Default: `AWS_REGION` or the AWS profile, else "us-east-1". If the store
+	// Region is the S3 bucket's region. Default: `AWS_REGION` or the AWS profile, else "us-east-1". If the store
 	// names another region, that one is used.
 	Region string `toml:"region"`
 	// Credentials is a file, readable only by its owner, with the access key, the secret and optionally a session
 	// token: one per line, as `AWS_ACCESS_KEY_ID=...` lines, as an AWS credentials file or as the AWS console's CSV.
-	// It is read for each request, so it can be replaced at any time. Default: what the AWS SDK finds.
+	// For Google it is a JSON credentials file, and for Azure a connection string, an account key or a SAS token. It can
+	// be replaced at any time. Default: what the cloud's SDK finds, such as the machine's identity.
 	Credentials string `toml:"credentials" type:"path"`
 	// SSE asks for server-side encryption: "AES256", "aws:kms" or "aws:kms:dsse". Default: the bucket's setting.
 	SSE string `toml:"sse"`
@@ -165,18 +167,18 @@ type Encryption struct {
 
 // Source says how to reach a bucket that is imported.
 type Source struct {
-	// Bucket is the name of the S3 bucket. Required.
+	// Bucket is the name of an S3 bucket, or else "gs://BUCKET" or "az://CONTAINER". Required.
 	Bucket string `toml:"bucket"`
-	// Endpoint is the URL of the S3 server. Default: AWS.
+	// Endpoint is the URL of the server; for Azure, that of the storage account. Default: the cloud's own.
 	Endpoint string `toml:"endpoint"`
 	// Region is the bucket's region, with the same default as `hub.bucket.region`.
 	Region string `toml:"region"`
-	// Credentials is a file like `hub.bucket.credentials`. Default: what the AWS SDK finds; if it finds nothing,
-	// requests are not signed.
+	// Credentials is a file like `hub.bucket.credentials`. Default: what the cloud's SDK finds; if it finds nothing,
+	// requests to S3 are not signed.
 	Credentials string `toml:"credentials" type:"path"`
 	// Anonymous sends unsigned requests, for a public bucket.
 	Anonymous bool `toml:"anonymous"`
-	// RequesterPays accepts the charges of a requester-pays bucket.
+	// RequesterPays accepts the charges of a requester-pays bucket in S3.
 	RequesterPays bool `toml:"requester_pays"`
 }
 

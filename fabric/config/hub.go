@@ -12,6 +12,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/internal/textfile"
+	"github.com/spokefs/spokefs/storage"
 )
 
 // WithDefaults fills c's zero fields and returns it.
@@ -42,18 +43,25 @@ func (c *Hub) DiskCache() Cache {
 	s := Cache{Dirs: c.CacheDirs, MinFree: c.CacheMinFree}
 	if c.Cache != nil {
 		s.Size = *c.Cache
-	} else if c.Bucket.Kind == "s3" || len(c.CacheDirs) > 0 {
+	} else if c.Bucket.Remote() || len(c.CacheDirs) > 0 {
 		s.Size = Size{defaultCache}
 	}
 	return s
 }
 
-// Source returns how to reach a bucket that is imported: by its own entry, or else like the hub's bucket.
+// Remote reports whether the bucket is in an object store rather than a local directory.
+func (c *Bucket) Remote() bool { return c.Kind == "s3" || c.Kind == "gcs" || c.Kind == "azure" }
+
+// Source returns how to reach a bucket that is imported: by its own entry, or else like the hub's bucket if that is in
+// the same cloud. bucket is a storage.Location.SourceName.
 func (c *Hub) Source(bucket string) Source {
 	for _, s := range c.Sources {
-		if s.Bucket == bucket {
+		if storage.SourceLocation(s.Bucket, "").SourceName() == bucket {
 			return s
 		}
+	}
+	if own := c.Bucket.Kind; storage.SourceLocation(bucket, "").Kind != own && (c.Bucket.Remote() || strings.Contains(bucket, "://")) {
+		return Source{Bucket: bucket}
 	}
 	return Source{Bucket: bucket, Endpoint: c.Bucket.Endpoint, Region: c.Bucket.Region, Credentials: c.Bucket.Credentials}
 }
@@ -84,10 +92,7 @@ func (c *Hub) validate() error {
 		errs = append(errs, require("with hub.cluster_advertise, hub.cluster", c.Cluster))
 	}
 	for _, s := range c.Sources {
-		errs = append(errs, checkS3("hub.source", s.Bucket, s.Endpoint, s.Credentials))
-		if s.Anonymous && (s.Credentials != "" || s.RequesterPays) {
-			errs = append(errs, fmt.Errorf("hub.source %q: anonymous excludes credentials and requester_pays", s.Bucket))
-		}
+		errs = append(errs, s.validate())
 	}
 	if c.Lease.Duration < 5*time.Second || c.Lease.Duration > 60*time.Second {
 		errs = append(errs, fmt.Errorf("hub.lease must be between 5s and 60s, got %v", c.Lease))
@@ -105,16 +110,31 @@ func (c *Bucket) validate() error {
 	switch c.Kind {
 	case "folder":
 		return nil
-	case "s3":
-		return checkS3("hub.bucket", c.Bucket, c.Endpoint, c.Credentials)
+	case "s3", "gcs", "azure":
+		return checkStore("hub.bucket", c.Bucket, c.Endpoint, c.Credentials)
 	case "":
 		return errors.New(`hub.bucket.kind is required with endpoint, bucket, prefix or credentials: set "s3" to use that store, ` +
 			`or "folder" if this hub has run without the key, since its data is then in a local directory`)
 	}
-	return fmt.Errorf(`hub.bucket.kind must be "folder" or "s3", got %q`, c.Kind)
+	return fmt.Errorf(`hub.bucket.kind must be "folder", "s3", "gcs" or "azure", got %q`, c.Kind)
 }
 
-func checkS3(table, bucket, endpoint, credentials string) error {
+func (s Source) validate() error {
+	name, kind := s.Bucket, "s3"
+	if l, ok := storage.ParseLocation(name); ok && l.Prefix == "" {
+		name, kind = l.Bucket, l.Kind
+	}
+	errs := []error{checkStore("hub.source", name, s.Endpoint, s.Credentials)}
+	if s.Anonymous && (s.Credentials != "" || s.RequesterPays) {
+		errs = append(errs, fmt.Errorf("hub.source %q: anonymous excludes credentials and requester_pays", s.Bucket))
+	}
+	if s.RequesterPays && kind != "s3" {
+		errs = append(errs, fmt.Errorf("hub.source %q: requester_pays is supported only for S3", s.Bucket))
+	}
+	return errors.Join(errs...)
+}
+
+func checkStore(table, bucket, endpoint, credentials string) error {
 	errs := []error{require(table+".bucket", bucket), checkSecret(table+".credentials", credentials)}
 	if strings.Contains(bucket, "://") {
 		errs = append(errs, fmt.Errorf("%s.bucket must be a bucket's name alone, without s3:// or a prefix, got %q", table, bucket))

@@ -18,7 +18,8 @@ import (
 // keys of all namespaces.
 func overlaps(c *config.Hub, s *namespace.ImportSpec) bool {
 	own := strings.TrimPrefix(strings.Trim(c.Bucket.Prefix, "/")+"/", "/")
-	return c.Bucket.Kind == "s3" && s.Bucket == c.Bucket.Bucket && c.Source(s.Bucket).Endpoint == c.Bucket.Endpoint &&
+	l := storage.SourceLocation(s.Bucket, s.Prefix)
+	return l.Kind == c.Bucket.Kind && l.Bucket == c.Bucket.Bucket && c.Source(s.Bucket).Endpoint == c.Bucket.Endpoint &&
 		(strings.HasPrefix(own, s.Prefix) || strings.HasPrefix(s.Prefix, own))
 }
 
@@ -41,7 +42,7 @@ func (a Admin) Import(ctx context.Context, r admin.ImportRequest) error {
 	if err != nil {
 		return err
 	}
-	what := fmt.Sprintf("import of s3://%s/%s to /%s", r.Spec.Bucket, r.Spec.Prefix, r.Spec.Path)
+	what := fmt.Sprintf("import of %s to /%s", storage.SourceLocation(r.Spec.Bucket, r.Spec.Prefix), r.Spec.Path)
 	switch {
 	case r.Pause:
 		return withOp(what, s.engine.PauseImport(ctx, r.Spec.ID()))

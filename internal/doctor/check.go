@@ -261,7 +261,7 @@ func checkBucket(b Bucket) []Finding {
 		r.add(Warning, "use an https:// endpoint", "requests cross the network without TLS")
 	}
 	if b.Error != "" {
-		r.add(Error, "check [hub.bucket]; the credentials must allow GetObject, PutObject, DeleteObject and ListBucket", "%s failed: %s", b.Failed, b.Error)
+		r.add(Error, "check [hub.bucket]; the credentials must allow reading, writing, deleting and listing objects", "%s failed: %s", b.Failed, b.Error)
 		return r.findings
 	}
 	if b.Overwrites && !b.AllowOverwrites {

@@ -68,7 +68,7 @@ type Disk struct {
 	Fsync  time.Duration // the median; 0 if it was not measured
 }
 
-// Bucket is how an S3 bucket has behaved with a small test object.
+// Bucket is how a bucket has behaved with a small test object.
 type Bucket struct {
 	PlainHTTP       bool // to another machine
 	AllowOverwrites bool // the setting

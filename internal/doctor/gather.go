@@ -95,7 +95,7 @@ func gatherNode(ctx context.Context, file string, h host.Host) Node {
 	n.Ports = gatherPorts(ctx, cfg.Listeners(), n.Running, h)
 	if hub := cfg.Hub; hub != nil {
 		n.Disks = gatherDisks("hub", hub.Data, 0, hub.DiskCache())
-		if hub.Bucket.Kind == "s3" {
+		if hub.Bucket.Remote() {
 			n.Bucket = gatherBucket(ctx, *hub, h)
 		} else {
 			n.Disks = append(n.Disks, gatherDisk("hub.bucket.path", hub.Bucket.Path, 0))

@@ -20,16 +20,12 @@ import (
 	"golang.org/x/net/http/httpproxy"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/host"
 	"github.com/spokefs/spokefs/internal/awskms"
 	"github.com/spokefs/spokefs/internal/bootclock"
 	"github.com/spokefs/spokefs/internal/proxydial"
-	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/crypt"
 	"github.com/spokefs/spokefs/storage/disk"
-	"github.com/spokefs/spokefs/storage/folder"
-	"github.com/spokefs/spokefs/storage/s3"
 )
 
 // Host returns this machine.
@@ -78,30 +74,6 @@ func lockID(path string) (string, error) {
 		return "", fmt.Errorf("lock of %s: %w", path, err)
 	}
 	return fmt.Sprintf("%s %d:%d", strings.TrimSpace(string(boot)), st.Dev, st.Ino), nil
-}
-
-// openBucket opens the bucket of a hub.
-func openBucket(ctx context.Context, c config.Bucket) (storage.Bucket, error) {
-	if c.Kind == "folder" {
-		dir, err := disk.OS(c.Path)
-		if err != nil {
-			return nil, err
-		}
-		return folder.New(dir)
-	}
-	return s3.New(ctx, s3.Config{Endpoint: c.Endpoint, Bucket: c.Bucket, Prefix: c.Prefix, Region: c.Region,
-		CredentialsFile: c.Credentials, SSE: c.SSE, SSEKey: c.SSEKey})
-}
-
-func openSource(ctx context.Context, c config.Source) (storage.Source, error) {
-	b, err := s3.New(ctx, s3.Config{
-		Bucket: c.Bucket, Endpoint: c.Endpoint, Region: c.Region,
-		CredentialsFile: c.Credentials, Anonymous: c.Anonymous, RequesterPays: c.RequesterPays,
-	})
-	if err != nil {
-		return nil, err
-	}
-	return b.Source(), nil
 }
 
 // machineAddrs returns the addresses of this machine that other machines could dial.

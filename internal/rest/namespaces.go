@@ -16,6 +16,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/api"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/storage"
 )
 
 var quotaPathParameter = Parameter{Name: "path", Type: "string", Help: "The directory. Default: the whole namespace."}
@@ -181,7 +182,7 @@ func imports(r *request) ([]api.Import, error) {
 	return convert(all, func(i namespace.Import) api.Import {
 		return api.Import{
 			ID:            fmt.Sprintf("%016x", uint64(i.ID())),
-			ImportRequest: api.ImportRequest{Source: "s3://" + i.Bucket + "/" + i.Prefix, Path: "/" + i.Path, UID: i.UID, GID: i.GID, Migrate: i.Migrate},
+			ImportRequest: api.ImportRequest{Source: storage.SourceLocation(i.Bucket, i.Prefix).String(), Path: "/" + i.Path, UID: i.UID, GID: i.GID, Migrate: i.Migrate},
 			Stage:         i.Stage.String(), Active: i.Active(), Paused: i.Paused, Error: i.Error, Listed: i.Listed, Bytes: i.Bytes,
 			Added: i.Added, Updated: i.Updated, Removed: i.Removed, Skipped: i.Skipped, Notes: i.Notes, Archived: i.Archived,
 			Migrated: i.Migrated, MigratedBytes: i.MigratedBytes, Unreadable: i.Unreadable,
@@ -205,10 +206,9 @@ func pauseImport(r *request, _ none) (api.Import, error) {
 }
 
 func runImport(r *request, i api.ImportRequest, pause bool) (api.Import, error) {
-	rest, ok := strings.CutPrefix(i.Source, "s3://")
-	bucket, prefix, _ := strings.Cut(rest, "/")
-	if !ok || bucket == "" {
-		return api.Import{}, invalid("source must be s3://bucket or s3://bucket/prefix, got %.200q", i.Source)
+	from, ok := storage.ParseLocation(i.Source)
+	if !ok {
+		return api.Import{}, invalid("source must be %s, got %.200q", storage.LocationForms, i.Source)
 	}
 	asDirectory := func(p string) string {
 		if p == "" {
@@ -216,7 +216,7 @@ func runImport(r *request, i api.ImportRequest, pause bool) (api.Import, error) 
 		}
 		return strings.TrimSuffix(p, "/") + "/"
 	}
-	spec := namespace.ImportSpec{Bucket: bucket, Prefix: asDirectory(prefix), Path: asDirectory(path.Join("/", i.Path)[1:]), UID: i.UID, GID: i.GID, Migrate: i.Migrate}
+	spec := namespace.ImportSpec{Bucket: from.SourceName(), Prefix: asDirectory(from.Prefix), Path: asDirectory(path.Join("/", i.Path)[1:]), UID: i.UID, GID: i.GID, Migrate: i.Migrate}
 	if err := r.node.Import(r.ctx, admin.ImportRequest{Namespace: r.namespace(), Spec: spec, Pause: pause}); err != nil {
 		return api.Import{}, err
 	}

@@ -34,7 +34,7 @@ type HubOptions struct {
 	// API is the address of the admin API, or "off".
 	API string
 
-	// Bucket is s3://BUCKET[/PREFIX], or a directory.
+	// Bucket is a URL such as s3://BUCKET/PREFIX, or a directory.
 	Bucket, Endpoint, Region string
 	// Credentials and MasterKey are files to copy. Without Credentials, those in the environment are saved.
 	Credentials, MasterKey string
@@ -86,8 +86,12 @@ func prepareHub(o HubOptions, command string, h host.Host, finish func(config.Hu
 			r.undo()
 		}
 	}()
-	if bucket.Kind == "s3" {
-		if bucket.Credentials, err = r.saveSecret("credentials", o.Credentials, credentialsFromEnv(os.Getenv)); err != nil {
+	if bucket.Remote() {
+		file := o.Credentials
+		if bucket.Kind == "gcs" {
+			file = cmp.Or(file, os.Getenv("GOOGLE_APPLICATION_CREDENTIALS"))
+		}
+		if bucket.Credentials, err = r.saveSecret("credentials", file, credentialsFromEnv(bucket.Kind, os.Getenv)); err != nil {
 			return nil, err
 		}
 	}
@@ -187,32 +191,42 @@ func (o HubOptions) complete(hostname string, machine []netip.Addr) (HubOptions,
 
 func isWildcard(host string) bool { return host == "" || net.ParseIP(host).IsUnspecified() }
 
-// parseBucket accepts s3://BUCKET[/PREFIX], or a directory. A bare word is refused, because it could be either.
+// parseBucket accepts a bucket's URL, or a directory. A bare word is refused, because it could be either.
 func parseBucket(location, endpoint, region string) (config.Bucket, error) {
-	scheme, rest, isURL := strings.Cut(strings.TrimSpace(location), "://")
-	name, prefix, _ := strings.Cut(rest, "/")
+	l, inCloud := storage.ParseLocation(strings.TrimSpace(location))
+	scheme, _, _ := strings.Cut(location, ":")
+	_, mistyped := storage.ParseLocation(scheme + "://bucket")
 	switch {
-	case isURL && strings.EqualFold(scheme, "s3") && name != "":
+	case inCloud:
 		if u, err := url.Parse(endpoint); err == nil && u.User != nil {
 			return config.Bucket{}, errors.New("--endpoint must not contain a user or a password: use --credentials")
 		}
-		return config.Bucket{Kind: "s3", Bucket: name, Prefix: strings.Trim(prefix, "/"), Endpoint: endpoint, Region: region}, nil
-	case !isURL && strings.Contains(location, "/") && !strings.HasPrefix(strings.ToLower(location), "s3:"):
+		if l.Kind != "s3" { // the flags have their defaults from AWS's variables
+			if region = ""; endpoint == os.Getenv("AWS_ENDPOINT_URL_S3") || endpoint == os.Getenv("AWS_ENDPOINT_URL") {
+				endpoint = ""
+			}
+		}
+		return config.Bucket{Kind: l.Kind, Bucket: l.Bucket, Prefix: strings.Trim(l.Prefix, "/"), Endpoint: endpoint, Region: region}, nil
+	case !mistyped && !strings.Contains(location, "://") && strings.Contains(location, "/"):
 		path, err := config.ExpandHome(location)
 		if err == nil {
 			path, err = filepath.Abs(path)
 		}
 		return config.Bucket{Kind: "folder", Path: path}, err
 	}
-	return config.Bucket{}, fmt.Errorf("--bucket must be s3://BUCKET, s3://BUCKET/PREFIX or the path of a directory, got %q; a server's URL goes in --endpoint", location)
+	return config.Bucket{}, fmt.Errorf("--bucket must be %s, or the path of a directory, got %q; a server's URL goes in --endpoint", storage.LocationForms, location)
 }
 
 // credentialsFromEnv returns the text of a credentials file, or "" if the environment has no credentials.
-func credentialsFromEnv(getenv func(string) string) (text string) {
-	if getenv("AWS_ACCESS_KEY_ID") == "" {
-		return ""
+func credentialsFromEnv(kind string, getenv func(string) string) (text string) {
+	var names []string
+	switch {
+	case kind == "s3" && getenv("AWS_ACCESS_KEY_ID") != "":
+		names = []string{"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"}
+	case kind == "azure" && getenv("AZURE_STORAGE_CONNECTION_STRING")+getenv("AZURE_STORAGE_KEY")+getenv("AZURE_STORAGE_SAS_TOKEN") != "":
+		names = []string{"AZURE_STORAGE_ACCOUNT", "AZURE_STORAGE_CONNECTION_STRING", "AZURE_STORAGE_KEY", "AZURE_STORAGE_SAS_TOKEN"}
 	}
-	for _, name := range []string{"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"} {
+	for _, name := range names {
 		if value := getenv(name); value != "" {
 			text += name + "=" + value + "\n"
 		}

@@ -1,0 +1,66 @@
+package azure
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestCredentialsAsPeopleSaveThem(t *testing.T) {
+	const sas, public = "sv=2024-11-04&sp=rl&sig=a%2Bb%3D", "https://acct.blob.core.windows.net"
+	key := strings.Repeat("a2V5", 21) + "aw=="
+	t.Setenv("AZURE_STORAGE_ACCOUNT", "")
+	for _, c := range []struct {
+		text, endpoint string
+		want           access
+	}{
+		{"DefaultEndpointsProtocol=https;AccountName=acct;AccountKey=" + key + ";EndpointSuffix=core.chinacloudapi.cn\r\n", "",
+			access{endpoint: "https://acct.blob.core.chinacloudapi.cn", account: "acct", key: key}},
+		{"BlobEndpoint=" + public + ";SharedAccessSignature=" + sas, "", access{endpoint: public, account: "acct", sas: sas}},
+		{"\ufeff# storage\nexport AZURE_STORAGE_ACCOUNT=acct\nexport AZURE_STORAGE_KEY='" + key + "'\n", "", access{endpoint: public, account: "acct", key: key}},
+		{`AZURE_STORAGE_CONNECTION_STRING="AccountName=acct;AccountKey=` + key + `"`, "", access{endpoint: public, account: "acct", key: key}},
+		{key + "\n", "http://127.0.0.1:10000/dev", access{endpoint: "http://127.0.0.1:10000/dev", account: "dev", key: key}},
+		{"?" + sas, public, access{endpoint: public, account: "acct", sas: sas}},
+		{key, "", access{}},
+		{"secret words", public, access{}},
+	} {
+		file := filepath.Join(t.TempDir(), "credentials")
+		if err := os.WriteFile(file, []byte(c.text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		got, err := findAccess(Config{Endpoint: c.endpoint, CredentialsFile: file})
+		if refuse := (c.want == access{}); refuse != (err != nil) || !refuse && got != c.want || refuse && strings.Contains(err.Error(), c.text) {
+			t.Errorf("%q: got %+v, %v; want %+v", c.text, got, err, c.want)
+		}
+	}
+}
+
+// Without credentials, the managed identity is used. The identity endpoint is ours.
+func TestManagedIdentity(t *testing.T) {
+	identity := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprintf(w, `{"access_token":"token","expires_on":"%d","resource":%q,"token_type":"Bearer"}`, time.Now().Add(time.Hour).Unix(), r.FormValue("resource"))
+	}))
+	defer identity.Close()
+	for name, value := range map[string]string{
+		"AZURE_TOKEN_CREDENTIALS": "ManagedIdentityCredential", "IDENTITY_ENDPOINT": identity.URL, "IDENTITY_HEADER": "header",
+		"AZURE_STORAGE_CONNECTION_STRING": "", "AZURE_STORAGE_KEY": "", "AZURE_STORAGE_SAS_TOKEN": "",
+	} {
+		t.Setenv(name, value)
+	}
+	store := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if w.Header().Set("Content-Length", "7"); r.Header.Get("Authorization") != "Bearer token" {
+			w.WriteHeader(http.StatusForbidden)
+		}
+	}))
+	defer store.Close()
+	c := New(Config{Container: "packs", Endpoint: store.URL + "/acct"})
+	c.web = store.Client()
+	if size, err := c.Size(t.Context(), "k"); size != 7 || err != nil {
+		t.Errorf("size %d, %v", size, err)
+	}
+}
