@@ -119,6 +119,7 @@ var table = map[string]rule{
 	"protocols/web/...":           {imports: []string{"fabric", "protocols/internal/...", "protocols/web/...", "internal/login"}},
 	"protocols/smb/...":           {imports: []string{"fabric", "protocols/smb/...", "internal/login"}},
 	"internal/login":              {imports: []string{"fabric", "internal/keylimit"}},
+	"internal/serverkeys":         {imports: []string{"storage/disk"}},
 	"internal/tlsfiles":           {},
 
 	// Monitoring and WAN limits
@@ -193,6 +194,5 @@ var importers = map[string][]string{
 
 // planned lists entries whose package is still to come.
 var planned = map[string]bool{
-	"protocols/internal/...": true,
-	"protocols/sftp":         true, "protocols/ftp": true, "protocols/web/...": true, "protocols/smb/...": true,
+	"protocols/smb/...": true,
 }

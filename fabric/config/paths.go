@@ -66,6 +66,11 @@ func (c *Config) resolvePaths(dir string) error {
 	if s := c.Spoke; s != nil {
 		resolve("spoke.data", &s.Data, "LOCK")
 		resolve("spoke.mount_keeper", &s.MountKeeper, "")
+		resolve("spoke.sftp.host_key_file", &s.SFTP.HostKeyFile, "")
+		resolve("spoke.ftp.cert_file", &s.FTP.CertFile, "")
+		resolve("spoke.ftp.key_file", &s.FTP.KeyFile, "")
+		resolve("spoke.http.cert_file", &s.HTTP.CertFile, "")
+		resolve("spoke.http.key_file", &s.HTTP.KeyFile, "")
 		for i := range s.CacheDirs {
 			resolve("spoke.cache_dirs", &s.CacheDirs[i], "LOCK")
 		}

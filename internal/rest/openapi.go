@@ -31,18 +31,19 @@ func OpenAPI() []byte {
 		}
 		paths[r.Path][strings.ToLower(r.Method)] = s.operation(r)
 	}
+	s.addFilesAPI(paths)
 	for _, result := range []any{api.CheckResult{}, api.ScrubResult{}, api.RemovedNamespace{}} { // they appear only in Job.Result
 		s.of(reflect.TypeOf(result))
 	}
 	text, err := json.MarshalIndent(object{
 		"openapi":  "3.0.3",
-		"info":     object{"title": "spokefs admin API", "version": "1", "description": "Durations are nanoseconds, in fields that end in _ns. Sizes are bytes."},
+		"info":     object{"title": "spokefs admin API", "version": "1", "description": "Durations are nanoseconds, in fields that end in _ns. Sizes are bytes. Spokes serve the operations with the tag files."},
 		"servers":  []object{{"url": api.Prefix}},
 		"security": []object{{"token": []string{}}},
 		"paths":    paths,
 		"components": object{
 			"schemas":         s.byName,
-			"securitySchemes": object{"token": object{"type": "http", "scheme": "bearer"}},
+			"securitySchemes": object{"token": object{"type": "http", "scheme": "bearer"}, "password": object{"type": "http", "scheme": "basic"}},
 			"responses":       object{"Error": object{"description": "The request failed.", "content": s.content(reflect.TypeFor[api.Error]())}},
 		},
 	}, "", " ")
@@ -166,6 +167,7 @@ func (s schemas) of(t reflect.Type) object {
 var schemaNames = map[string]string{
 	"admin.NamespaceInfo": "Namespace", "admin.Namespace": "NamespaceStatus", "admin.Member": "HubNode", "admin.APIToken": "Token",
 	"admin.UserGroup": "Group", "admin.Group": "RaftGroup",
+	"web.Entry": "FileEntry", "web.Listing": "FileListing", "web.Version": "FileVersion", "web.Versions": "FileVersions", "web.Destination": "FileDestination",
 }
 
 func (s schemas) structure(t reflect.Type) object {

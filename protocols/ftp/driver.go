@@ -1,0 +1,151 @@
+package ftp
+
+import (
+	"context"
+	"os"
+	"strings"
+	"sync"
+	"time"
+
+	ftpserver "github.com/fclairamb/ftpserverlib"
+	"github.com/spf13/afero"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/protocols/internal/conns"
+	"github.com/spokefs/spokefs/protocols/internal/userfs"
+)
+
+var (
+	_ ftpserver.ClientDriverExtensionFileList       = (*driver)(nil)
+	_ ftpserver.ClientDriverExtentionFileTransfer   = (*driver)(nil)
+	_ ftpserver.ClientDriverExtensionRemoveDir      = (*driver)(nil)
+	_ ftpserver.ClientDriverExtensionAvailableSpace = (*driver)(nil)
+)
+
+// driver is a client's view of the files. It implements ftpserver.ClientDriver.
+type driver struct {
+	ctx   context.Context
+	conn  *conns.Conn
+	fs    userfs.FS
+	files *sync.WaitGroup // counts open files
+}
+
+// replyError is an error as the client gets it.
+type replyError struct {
+	message string
+	code    error // one of the library's, which selects the reply's number; may be nil
+}
+
+func (e replyError) Error() string { return e.message }
+func (e replyError) Unwrap() error { return e.code }
+
+// reply translates an error of the file system.
+func reply(err error) error {
+	switch fabric.CodeOf(err) {
+	case fabric.OK:
+		return nil
+	case fabric.NoSpace, fabric.Quota, fabric.TooBig:
+		return replyError{userfs.Message(err), ftpserver.ErrStorageExceeded}
+	case fabric.NameTooLong:
+		return replyError{userfs.Message(err), ftpserver.ErrFileNameNotAllowed}
+	}
+	return replyError{message: userfs.Message(err)}
+}
+
+// plain leaves out the setuid, setgid and sticky bits, which the library lists in a form that clients cannot parse.
+func plain(i userfs.Info) os.FileInfo {
+	i.Attr.Mode &= fabric.ModePerm
+	return i
+}
+
+// Name implements afero.Fs.
+func (d *driver) Name() string { return "spokefs" }
+
+// Stat implements afero.Fs.
+func (d *driver) Stat(name string) (os.FileInfo, error) {
+	info, err := d.fs.Stat(d.ctx, name)
+	return plain(info), reply(err)
+}
+
+// ReadDir implements ftpserver.ClientDriverExtensionFileList. It leaves out names with line breaks, which would be taken
+// for further entries.
+func (d *driver) ReadDir(name string) (all []os.FileInfo, err error) {
+	defer d.conn.Hold()()
+	entries, err := d.fs.ListFollowing(d.ctx, name)
+	for _, e := range entries {
+		if !strings.ContainsAny(e.Base, "\r\n") {
+			all = append(all, plain(e))
+		}
+	}
+	return all, reply(err)
+}
+
+// Mkdir implements afero.Fs.
+func (d *driver) Mkdir(name string, _ os.FileMode) error {
+	_, err := d.fs.Make(d.ctx, name, fabric.NodeSpec{Type: fabric.TypeDir, Mode: userfs.DirMode})
+	return reply(err)
+}
+
+// MkdirAll implements afero.Fs.
+func (d *driver) MkdirAll(name string, _ os.FileMode) error {
+	_, err := d.fs.MkdirAll(d.ctx, name)
+	return reply(err)
+}
+
+// Remove implements afero.Fs.
+func (d *driver) Remove(name string) error {
+	return reply(d.fs.Remove(d.ctx, name, fabric.RemoveFile, fabric.Cond{}))
+}
+
+// RemoveDir implements ftpserver.ClientDriverExtensionRemoveDir.
+func (d *driver) RemoveDir(name string) error {
+	return reply(d.fs.Remove(d.ctx, name, fabric.RemoveDir, fabric.Cond{}))
+}
+
+// RemoveAll implements afero.Fs.
+func (d *driver) RemoveAll(name string) error {
+	defer d.conn.Hold()()
+	return reply(d.fs.RemoveAll(d.ctx, name))
+}
+
+// Rename implements afero.Fs.
+func (d *driver) Rename(from, to string) error {
+	_, err := d.fs.Rename(d.ctx, from, to, userfs.Same)
+	return reply(err)
+}
+
+// Chmod implements afero.Fs. The library passes the client's octal number as it is.
+func (d *driver) Chmod(name string, mode os.FileMode) error {
+	if mode > os.FileMode(fabric.ModeAll) {
+		return reply(fabric.Invalid)
+	}
+	return reply(d.fs.SetAttr(d.ctx, name, fabric.SetAttr{Set: fabric.SetMode, Mode: uint16(mode)}))
+}
+
+// Chtimes implements afero.Fs.
+func (d *driver) Chtimes(name string, _, mtime time.Time) error {
+	if !time.Unix(0, mtime.UnixNano()).Equal(mtime) {
+		return reply(userfs.Refusal(fabric.Invalid, "the time must be in the years 1678 to 2261"))
+	}
+	return reply(d.fs.SetAttr(d.ctx, name, fabric.SetAttr{Set: fabric.SetMtime, Mtime: fabric.Time(mtime.UnixNano())}))
+}
+
+// GetAvailableSpace implements ftpserver.ClientDriverExtensionAvailableSpace.
+func (d *driver) GetAvailableSpace(name string) (int64, error) {
+	u, err := d.fs.Usage(d.ctx, name)
+	return u.FreeBytes, reply(err)
+}
+
+// Chown is refused, because the library turns every name, and a missing group, into root.
+func (d *driver) Chown(string, int, int) error { return reply(fabric.Unsupported) }
+
+// Create is not used: the library calls GetHandle instead.
+func (d *driver) Create(string) (afero.File, error) { return nil, reply(fabric.Unsupported) }
+
+// Open is not used: the library calls ReadDir instead.
+func (d *driver) Open(string) (afero.File, error) { return nil, reply(fabric.Unsupported) }
+
+// OpenFile is not used: the library calls GetHandle instead.
+func (d *driver) OpenFile(string, int, os.FileMode) (afero.File, error) {
+	return nil, reply(fabric.Unsupported)
+}

@@ -1,0 +1,111 @@
+package ftp
+
+import (
+	"bufio"
+	"cmp"
+	"fmt"
+	"io"
+	"os"
+
+	ftpserver "github.com/fclairamb/ftpserverlib"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/protocols/internal/userfs"
+)
+
+// transfer is one download or upload. It implements ftpserver.FileTransfer.
+type transfer struct {
+	d        *driver
+	file     *userfs.File
+	offset   int64
+	in       *bufio.Reader // of a download
+	out      *bufio.Writer // of an upload
+	truncate bool          // is due at the first write, so that an upload that never starts leaves the file whole
+	cut      bool
+}
+
+// appender writes to the end of a file.
+type appender struct{ *userfs.File }
+
+func (a appender) Write(p []byte) (int, error) { return a.Append(p) }
+
+// GetHandle implements ftpserver.ClientDriverExtentionFileTransfer. offset is that of REST.
+func (d *driver) GetHandle(name string, flags int, offset int64) (_ ftpserver.FileTransfer, err error) {
+	t := &transfer{d: d, offset: offset, truncate: flags&os.O_TRUNC != 0}
+	switch {
+	case flags == os.O_RDONLY:
+		t.file, err = d.fs.OpenVersion(d.ctx, name)
+	case offset != 0:
+		t.file, err = d.fs.Open(d.ctx, name, os.O_WRONLY, 0)
+	default:
+		t.file, err = d.fs.Open(d.ctx, name, os.O_WRONLY|os.O_CREATE, userfs.FileMode)
+	}
+	if err != nil {
+		return nil, reply(err)
+	}
+	info, err := t.file.Stat()
+	if err == nil && (offset < 0 || offset > info.Size()) {
+		err = userfs.Refusal(fabric.Invalid, fmt.Sprintf("cannot resume at byte %d of a file of %d bytes", offset, info.Size()))
+	}
+	switch {
+	case err != nil:
+		t.file.Abandon()
+		return nil, reply(err)
+	case flags == os.O_RDONLY:
+		t.in = bufio.NewReaderSize(io.NewSectionReader(t.file, offset, info.Size()-offset), userfs.BufferSize)
+	case flags&os.O_APPEND != 0:
+		t.out = bufio.NewWriterSize(appender{t.file}, userfs.BufferSize)
+	default:
+		t.out = bufio.NewWriterSize(io.NewOffsetWriter(t.file, offset), userfs.BufferSize)
+	}
+	t.truncate = t.truncate && info.Size() > 0
+	d.files.Add(1)
+	return t, nil
+}
+
+// Seek implements io.Seeker. The library only repeats the offset of GetHandle.
+func (t *transfer) Seek(offset int64, whence int) (int64, error) {
+	if offset != t.offset || whence != io.SeekStart {
+		return 0, reply(fabric.Unsupported)
+	}
+	return offset, nil
+}
+
+// Read implements io.Reader.
+func (t *transfer) Read(p []byte) (int, error) {
+	defer t.d.conn.Hold()()
+	n, err := t.in.Read(p)
+	if err == io.EOF {
+		return n, err
+	}
+	return n, reply(err)
+}
+
+// Write implements io.Writer. The library also calls it for an empty file.
+func (t *transfer) Write(p []byte) (int, error) {
+	defer t.d.conn.Hold()()
+	if t.truncate {
+		if err := t.file.SetAttr(fabric.SetAttr{Set: fabric.SetSize}); err != nil {
+			return 0, reply(err)
+		}
+		t.truncate = false
+	}
+	n, err := t.out.Write(p)
+	return n, reply(err)
+}
+
+// TransferError implements ftpserver.FileTransferError.
+func (t *transfer) TransferError(error) { t.cut = true }
+
+// Close returns once a complete upload is durable. What has arrived of an interrupted one is kept, to be resumed.
+func (t *transfer) Close() (err error) {
+	defer t.d.files.Done()
+	defer t.d.conn.Hold()()
+	if t.out != nil {
+		err = t.out.Flush()
+	}
+	if t.cut || err != nil {
+		return reply(cmp.Or(err, t.file.Abandon()))
+	}
+	return reply(t.file.Close())
+}

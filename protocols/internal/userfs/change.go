@@ -1,0 +1,190 @@
+package userfs
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"path"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/fsutil"
+)
+
+// Make creates a directory or a symbolic link.
+func (f FS) Make(ctx context.Context, name string, spec fabric.NodeSpec) (_ Info, err error) {
+	defer f.measure("create", name)(&err)
+	p, err := f.entry(ctx, name, false)
+	if p.exists() && (err == nil || errors.Is(err, errTopLevel)) {
+		err = fabric.Exist
+	}
+	if err != nil {
+		return Info{}, err
+	}
+	a, _, err := p.fs.Make(ctx, p.dir, p.name(), spec)
+	return Info{p.name(), a}, err
+}
+
+// MkdirAll creates a directory and its missing parents.
+func (f FS) MkdirAll(ctx context.Context, name string) (Info, error) {
+	info, err := f.Stat(ctx, name)
+	if IsMissing(err) {
+		if _, err = f.MkdirAll(ctx, path.Dir(path.Clean("/"+name))); err == nil {
+			info, err = f.Make(ctx, name, fabric.NodeSpec{Type: fabric.TypeDir, Mode: DirMode})
+		}
+		if errors.Is(err, fabric.Exist) { // somebody else was faster
+			info, err = f.Stat(ctx, name)
+		}
+	}
+	if err == nil && !info.IsDir() {
+		err = fabric.NotDir
+	}
+	return info, err
+}
+
+// SetAttr changes the attributes of what a path leads to.
+func (f FS) SetAttr(ctx context.Context, name string, set fabric.SetAttr) (err error) {
+	defer f.measure("setattr", name)(&err)
+	p, err := f.findInPortal(ctx, name)
+	if err == nil {
+		_, err = p.fs.SetAttr(ctx, p.attr.Ino, set)
+	}
+	return err
+}
+
+// SetXattr sets an extended attribute.
+func (f FS) SetXattr(ctx context.Context, name, attr string, value []byte) (err error) {
+	defer f.measure("setattr", name)(&err)
+	p, err := f.findInPortal(ctx, name)
+	if err != nil {
+		return err
+	}
+	return p.fs.SetXattr(ctx, p.attr.Ino, attr, value, fabric.XattrAny)
+}
+
+func (f FS) findInPortal(ctx context.Context, name string) (place, error) {
+	p, err := f.find(ctx, name, true)
+	if err == nil && p.fs == nil {
+		err = errTopLevel
+	}
+	return p, err
+}
+
+// CheckWritable returns nil if the user may write to what a path leads to, or create it if it is missing.
+func (f FS) CheckWritable(ctx context.Context, name string) error {
+	p, err := f.entry(ctx, name, true)
+	if err != nil {
+		return err
+	}
+	return p.checkWritable(ctx, cmp.Or(p.attr.Ino, p.dir))
+}
+
+func (p *place) checkWritable(ctx context.Context, ino fabric.Ino) error {
+	if p.portal.Policy().ReadOnly || ino.Snapshot() != 0 {
+		return fabric.ReadOnly
+	}
+	may, err := p.fs.Access(ctx, ino, fabric.PermWrite)
+	if err == nil && may == 0 {
+		return fabric.Denied
+	}
+	return err
+}
+
+// Remove removes a name if cond holds. A directory must be empty.
+func (f FS) Remove(ctx context.Context, name string, kind fabric.RemoveKind, cond fabric.Cond) (err error) {
+	defer f.measure("remove", name)(&err)
+	p, err := f.entry(ctx, name, false)
+	if err == nil {
+		_, err = p.fs.Remove(ctx, p.dir, p.name(), kind, cond)
+	}
+	return err
+}
+
+// RemoveAll removes a name and everything below it. It follows no link there.
+func (f FS) RemoveAll(ctx context.Context, name string) (err error) {
+	defer f.measure("remove", name)(&err)
+	p, err := f.entry(ctx, name, false)
+	if err == nil && !p.exists() {
+		err = fabric.NotExist
+	}
+	if err == nil {
+		err = p.checkWritable(ctx, p.dir) // or the content would go, and the name stay
+	}
+	if err != nil {
+		return err
+	}
+	return p.removeAll(ctx)
+}
+
+func (p *place) removeAll(ctx context.Context) error {
+	return fsutil.RemoveAll(ctx, p.fs, path.Join(p.names...))
+}
+
+// pair resolves the source and the destination of an operation within one portal.
+func (f FS) pair(ctx context.Context, from, to string, follow bool) (src, dst place, err error) {
+	if src, err = f.entry(ctx, from, follow); err == nil && !src.exists() {
+		err = fabric.NotExist
+	}
+	if err == nil {
+		dst, err = f.entry(ctx, to, false)
+	}
+	if err == nil && src.portal.Name() != dst.portal.Name() {
+		err = errTwoPortals
+	}
+	return src, dst, err
+}
+
+// Link gives a file another name.
+func (f FS) Link(ctx context.Context, from, to string) (err error) {
+	defer f.measure("create", to)(&err)
+	src, dst, err := f.pair(ctx, from, to, false)
+	if err == nil {
+		_, _, err = src.fs.Link(ctx, src.attr.Ino, dst.dir, dst.name())
+	}
+	return err
+}
+
+// Overwrite says what may be lost when the destination of a rename or copy exists.
+type Overwrite uint8
+
+// The choices.
+const (
+	Nothing  Overwrite = iota
+	Same               // as in POSIX: a file for a file, and an empty directory for a directory
+	Anything           // also a directory with everything below it
+)
+
+var errNested = refusal(fabric.Invalid, "the source and the destination are the same, or one is inside the other")
+
+// Rename moves a name within a portal, and reports whether the destination existed.
+func (f FS) Rename(ctx context.Context, from, to string, o Overwrite) (replaced bool, err error) {
+	defer f.measure("rename", from)(&err)
+	src, dst, err := f.pair(ctx, from, to, false)
+	if err == nil && o == Anything && (src.contains(&dst) || dst.contains(&src)) {
+		err = errNested
+	}
+	if err != nil {
+		return false, err
+	}
+	return dst.exists(), move(ctx, &src, &dst, o)
+}
+
+// move renames src to dst. It removes a tree at dst only after src has taken its place.
+func move(ctx context.Context, src, dst *place, o Overwrite) error {
+	mode := fabric.RenameReplace
+	switch {
+	case o == Nothing:
+		mode = fabric.RenameNoReplace
+	case o == Anything && dst.exists() && (src.attr.Type == fabric.TypeDir || dst.attr.Type == fabric.TypeDir):
+		mode = fabric.RenameExchange
+	}
+	if _, _, err := src.fs.Rename(ctx, src.dir, src.name(), dst.dir, dst.name(), mode); err != nil || mode != fabric.RenameExchange {
+		return err
+	}
+	err := src.removeAll(ctx)
+	if err != nil { // what cannot be removed goes back to its place
+		ctx, cancel := cleanupContext(ctx)
+		defer cancel()
+		src.fs.Rename(ctx, src.dir, src.name(), dst.dir, dst.name(), mode)
+	}
+	return err
+}

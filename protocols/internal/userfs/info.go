@@ -1,0 +1,226 @@
+package userfs
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"iter"
+	"path"
+	"strings"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/fsutil"
+)
+
+// MaxListing bounds the entries of a directory for protocols that hold a whole listing in memory.
+const MaxListing = 250_000
+
+// Info describes a file. It implements fs.FileInfo.
+type Info struct {
+	Base string
+	Attr fabric.Attr
+}
+
+var fileTypes = [...]fs.FileMode{
+	fabric.TypeDir: fs.ModeDir, fabric.TypeSymlink: fs.ModeSymlink, fabric.TypeFifo: fs.ModeNamedPipe,
+	fabric.TypeSocket: fs.ModeSocket, fabric.TypeChar: fs.ModeDevice | fs.ModeCharDevice, fabric.TypeBlock: fs.ModeDevice,
+}
+
+// Mode implements fs.FileInfo.
+func (i Info) Mode() fs.FileMode {
+	mode := fileTypes[i.Attr.Type] | fs.FileMode(i.Attr.Mode&fabric.ModePerm)
+	for bit, flag := range map[uint16]fs.FileMode{fabric.ModeSetuid: fs.ModeSetuid, fabric.ModeSetgid: fs.ModeSetgid, fabric.ModeSticky: fs.ModeSticky} {
+		if i.Attr.Mode&bit != 0 {
+			mode |= flag
+		}
+	}
+	return mode
+}
+
+// Name implements fs.FileInfo.
+func (i Info) Name() string { return i.Base }
+
+// Size implements fs.FileInfo.
+func (i Info) Size() int64 { return i.Attr.Size }
+
+// ModTime implements fs.FileInfo.
+func (i Info) ModTime() time.Time { return time.Unix(0, int64(i.Attr.Mtime)).UTC() }
+
+// IsDir implements fs.FileInfo.
+func (i Info) IsDir() bool { return i.Attr.Type == fabric.TypeDir }
+
+// Sys implements fs.FileInfo.
+func (i Info) Sys() any { return nil }
+
+// Stat describes what a path leads to.
+func (f FS) Stat(ctx context.Context, name string) (Info, error) { return f.stat(ctx, name, true) }
+
+// Lstat is Stat, but describes a symbolic link itself.
+func (f FS) Lstat(ctx context.Context, name string) (Info, error) { return f.stat(ctx, name, false) }
+
+func (f FS) stat(ctx context.Context, name string, follow bool) (_ Info, err error) {
+	defer f.measure("stat", name)(&err)
+	p, err := f.find(ctx, name, follow)
+	return Info{path.Base("/" + name), p.attr}, err
+}
+
+// ReadLink returns the target of a symbolic link.
+func (f FS) ReadLink(ctx context.Context, name string) (string, error) {
+	p, err := f.find(ctx, name, false)
+	if err == nil && p.attr.Type != fabric.TypeSymlink {
+		err = refusal(fabric.Invalid, "not a symbolic link")
+	}
+	if err != nil {
+		return "", err
+	}
+	return p.fs.ReadLink(ctx, p.attr.Ino)
+}
+
+// Usage returns the space that is available at a path.
+func (f FS) Usage(ctx context.Context, name string) (fabric.Usage, error) {
+	p, err := f.find(ctx, name, true)
+	if err != nil || p.fs == nil {
+		return fabric.Usage{}, err
+	}
+	return fabric.StatFSAt(ctx, p.fs, p.attr.Ino)
+}
+
+// List returns the entries of a directory whose names come after a name, in byte order. An error ends the listing.
+func (f FS) List(ctx context.Context, name, after string) (_ iter.Seq2[Info, error], err error) {
+	defer f.measure("list", name)(&err)
+	p, err := f.find(ctx, name, true)
+	switch {
+	case err != nil:
+		return nil, err
+	case p.attr.Type != fabric.TypeDir:
+		return nil, fabric.NotDir
+	case p.fs == nil:
+		return f.listPortals(ctx, after), nil
+	case p.who.May(&p.attr, fabric.PermRead) == 0:
+		return nil, fabric.Denied
+	}
+	return func(yield func(Info, error) bool) {
+		for e, err := range p.fs.ReadDir(ctx, p.attr.Ino, fabric.Pos{ByName: true, At: after}) {
+			if err == nil && (e.Name <= after || isReserved(p.fs, p.attr.Ino, e.Name)) {
+				continue
+			}
+			if err == nil && e.Attr.Type == fabric.TypeNone { // the listing came without attributes
+				if e.Attr, err = p.fs.Stat(ctx, e.Attr.Ino); IsMissing(err) {
+					continue
+				}
+			}
+			if !yield(Info{e.Name, e.Attr}, err) || err != nil {
+				return
+			}
+		}
+	}, nil
+}
+
+func (f FS) listPortals(ctx context.Context, after string) iter.Seq2[Info, error] {
+	return func(yield func(Info, error) bool) {
+		for _, name := range f.portals.Names() {
+			if name <= after {
+				continue
+			}
+			if p, err := f.enter(ctx, name); !IsMissing(err) && (!yield(Info{name, p.attr}, err) || err != nil) {
+				return
+			}
+		}
+	}
+}
+
+// ListFollowing returns a whole directory for a protocol that knows only files and directories. A symbolic link appears as
+// its target. Special files are left out, and so are links that cannot be followed.
+func (f FS) ListFollowing(ctx context.Context, name string) (all []Info, err error) {
+	entries, err := f.List(ctx, name, "")
+	if err != nil {
+		return nil, err
+	}
+	for e, err := range entries {
+		if err == nil && e.Attr.Type == fabric.TypeSymlink {
+			if e, err = f.Stat(ctx, path.Join(name, e.Base)); err != nil && !isOutage(err) {
+				continue
+			}
+		}
+		switch {
+		case err != nil:
+			return nil, err
+		case len(all) == MaxListing:
+			return nil, refusal(fabric.TooBig, "the directory has too many entries for this protocol; use SFTP or the files API")
+		case e.Attr.Type == fabric.TypeFile || e.IsDir():
+			all = append(all, e)
+		}
+	}
+	return all, nil
+}
+
+// IsMissing reports whether an error means that a file does not exist, or no longer does.
+func IsMissing(err error) bool {
+	return errors.Is(err, fabric.NotExist) || errors.Is(err, fabric.Stale)
+}
+
+// Version is one version of a file or directory.
+type Version struct {
+	Info
+	Path      string   // at which this version can be read
+	Snapshots []string // that have it, oldest first
+}
+
+// Versions lists what the snapshots and the live tree have at a path, oldest first. The file need not exist any more.
+func (f FS) Versions(ctx context.Context, name string) (all []Version, err error) {
+	defer f.measure("list", name)(&err)
+	p, err := f.entry(ctx, name, true)
+	if IsMissing(err) && p.fs != nil { // a directory on the way is gone too
+		p.names, err = fsutil.Split(name)[1:], nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	if p.names[0] == fabric.HiddenDir {
+		return nil, errReserved
+	}
+	history, err := fsutil.History(ctx, p.fs, strings.Join(p.names, "/"))
+	for _, v := range history {
+		at := path.Join("/", p.portal.Name(), path.Join(p.names...))
+		if len(v.Snapshots) > 0 {
+			if at, err = f.pathInSnapshot(ctx, &p, v.Snapshots[0]); err != nil {
+				return nil, err
+			}
+		}
+		all = append(all, Version{Info{p.name(), v.Attr}, at, v.Snapshots})
+	}
+	return all, err
+}
+
+// pathInSnapshot returns the path of p in a snapshot, which may be that of any directory on the way.
+func (f FS) pathInSnapshot(ctx context.Context, p *place, snapshot string) (at string, err error) {
+	for i := range len(p.names) + 1 {
+		at = path.Join("/", p.portal.Name(), path.Join(p.names[:i]...), fabric.SnapshotDir, snapshot, path.Join(p.names[i:]...))
+		if _, err = f.find(ctx, at, false); !IsMissing(err) {
+			break
+		}
+	}
+	return at, err
+}
+
+// Xattr returns an extended attribute, or nil if there is none.
+func (f FS) Xattr(ctx context.Context, name, attr string) ([]byte, error) {
+	p, err := f.find(ctx, name, true)
+	if err != nil || p.fs == nil {
+		return nil, err
+	}
+	return readXattr(ctx, p.fs, p.attr.Ino, attr)
+}
+
+func readXattr(ctx context.Context, fs fabric.FS, ino fabric.Ino, attr string) ([]byte, error) {
+	_, err := fs.Xattr(ctx, ino, attr, nil)
+	if errors.Is(err, fabric.NoXattr) || errors.Is(err, fabric.Unsupported) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	value := make([]byte, fabric.MaxXattrValue)
+	n, err := fs.Xattr(ctx, ino, attr, value)
+	return value[:n], err
+}

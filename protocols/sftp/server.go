@@ -1,0 +1,158 @@
+// Package sftp serves portals over SFTP version 3. Its SSH server offers nothing else: no shell, commands or forwarding.
+package sftp
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"sync"
+	"time"
+
+	"golang.org/x/crypto/ssh"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/login"
+	"github.com/spokefs/spokefs/internal/observe"
+	"github.com/spokefs/spokefs/protocols/internal/conns"
+	"github.com/spokefs/spokefs/protocols/internal/userfs"
+)
+
+const (
+	maxAuthTries = 20 // per connection; an agent offers all its keys
+	maxChannels  = 10 // per connection
+)
+
+// Config holds the settings and dependencies of a server.
+type Config struct {
+	HostKey        ssh.Signer
+	MaxConnections int           // default 1024
+	IdleTimeout    time.Duration // without an SFTP request; default 5 minutes
+	Portals        fabric.Portals
+	Logins         *login.Service
+	Log            *slog.Logger
+	Meter          *observe.Meter // may be nil
+}
+
+type server struct {
+	Config
+	tree *userfs.Tree
+}
+
+// Serve answers clients until ctx ends. Then it closes their connections and returns nil.
+func Serve(ctx context.Context, l net.Listener, cfg Config) error {
+	cfg.IdleTimeout = cmp.Or(cfg.IdleTimeout, conns.DefaultIdle)
+	s := &server{cfg, userfs.NewTree(cfg.Portals, "sftp", cfg.Meter)}
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	limited := conns.Limit(ctx, l, cfg.MaxConnections, cfg.Log)
+	for {
+		conn, err := limited.Accept()
+		if ctx.Err() != nil {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		clients.Go(func() { s.serveConn(conn.(*conns.Conn)) })
+	}
+}
+
+// sessionKey is the key of the *login.Session in ssh.Permissions.ExtraData.
+type sessionKey struct{}
+
+func (s *server) sshConfig(ctx context.Context, ciphers []string) *ssh.ServerConfig {
+	permit := func(session *login.Session, err error) (*ssh.Permissions, error) {
+		switch {
+		case err == nil:
+			return &ssh.Permissions{ExtraData: map[any]any{sessionKey{}: session}}, nil
+		case login.RetryAfter(err) > 0:
+			return nil, &ssh.BannerError{Err: err, Message: err.Error() + "\n"}
+		case !errors.Is(err, fabric.Denied):
+			return nil, &ssh.BannerError{Err: err, Message: "the hub cannot be reached to check the password; try again\n"}
+		}
+		return nil, err
+	}
+	supported := ssh.SupportedAlgorithms()
+	conf := &ssh.ServerConfig{
+		ServerVersion:           serverVersion,
+		MaxAuthTries:            maxAuthTries,
+		Config:                  ssh.Config{KeyExchanges: supported.KeyExchanges, Ciphers: ciphers, MACs: supported.MACs},
+		PublicKeyAuthAlgorithms: supported.PublicKeyAuths,
+		PublicKeyCallback: func(c ssh.ConnMetadata, key ssh.PublicKey) (*ssh.Permissions, error) {
+			return permit(s.Logins.WithKey(c.User(), ssh.FingerprintSHA256(key)))
+		},
+		PasswordCallback: func(c ssh.ConnMetadata, password []byte) (*ssh.Permissions, error) {
+			return permit(s.Logins.WithSecret(ctx, "sftp", login.Request{User: c.User(), Secret: string(password), From: c.RemoteAddr().String()}))
+		},
+	}
+	conf.AddHostKey(s.HostKey)
+	return conf
+}
+
+func (s *server) serveConn(conn *conns.Conn) {
+	defer conn.Close()
+	greeted, ciphers := chooseCiphers(conn, time.Now().Add(conns.SignInTime))
+	client, channels, requests, err := ssh.NewServerConn(greeted, s.sshConfig(conn.Context(), ciphers))
+	if err != nil {
+		if refused, ok := errors.AsType[*ssh.ServerAuthError](err); ok && len(refused.Errors) > 1 { // the first is that of the method "none"
+			s.Log.Info("an SFTP client left without signing in", "from", conn.RemoteAddr().String(), "err", refused.Errors[len(refused.Errors)-1])
+		}
+		return
+	}
+	conn.SetDeadline(time.Time{})
+	conn.CloseWhenIdle(s.IdleTimeout)
+	session := client.Permissions.ExtraData[sessionKey{}].(*login.Session)
+	ctx, stop := s.Logins.Watch(conn.Context(), session)
+	context.AfterFunc(ctx, func() { conn.Close() })
+	go ssh.DiscardRequests(requests)
+
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer stop()
+	slots := make(chan struct{}, maxChannels)
+	for offered := range channels {
+		if offered.ChannelType() != "session" {
+			offered.Reject(ssh.Prohibited, "this server offers only SFTP")
+			continue
+		}
+		select {
+		case slots <- struct{}{}:
+			running.Go(func() {
+				defer func() { <-slots }()
+				s.serveChannel(ctx, conn, offered, s.tree.As(session.User))
+			})
+		default:
+			offered.Reject(ssh.ResourceShortage, "too many sessions on this connection")
+		}
+	}
+}
+
+// serveChannel waits for the request that starts SFTP, and serves it.
+func (s *server) serveChannel(ctx context.Context, conn *conns.Conn, offered ssh.NewChannel, fs userfs.FS) {
+	channel, requests, err := offered.Accept()
+	if err != nil {
+		return
+	}
+	defer channel.Close()
+	for r := range requests {
+		var subsystem struct{ Name string }
+		isSFTP := r.Type == "subsystem" && ssh.Unmarshal(r.Payload, &subsystem) == nil && subsystem.Name == "sftp"
+		isCommand := r.Type == "shell" || r.Type == "exec"
+		r.Reply(isSFTP || isCommand, nil) // a command is accepted only so that the client shows why it fails
+		if !isSFTP && !isCommand {
+			continue
+		}
+		go ssh.DiscardRequests(requests)
+		exit := struct{ Status uint32 }{1}
+		if isCommand {
+			channel.Stderr().Write([]byte("This server offers only SFTP. With scp before OpenSSH 9.0, use scp -s.\r\n"))
+		} else if err := serveSFTP(ctx, channel, conn, fs); err == nil {
+			exit.Status = 0
+		}
+		channel.SendRequest("exit-status", false, ssh.Marshal(exit))
+		return
+	}
+}
