@@ -1,75 +1,141 @@
 package collect
 
 import (
+	"cmp"
 	"iter"
+	"slices"
 
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/storage"
 )
 
-// Keys in the Marker's private view, which need not survive a restart.
+// Space is one set of marks in a scratch view. Each is a key prefix, followed by the sum of a live blob.
+type Space byte
+
+// The spaces. They are separate so that their tasks can run at the same time.
 const (
-	keyMark  byte = 'm' // sum of a live blob
-	keyParts byte = 'p' // sum of a manifest node -> its level and children
+	ForCollection Space = 'c'
+	ForRepair     Space = 'r' // has only manifest nodes
+	ForReport     Space = 'm'
 )
 
-// Marker finds what is alive.
-type Marker struct {
-	marks kv.View
-	queue []storage.Ref // marked manifest nodes whose children are not marked yet
-	count int
-}
-
-// NewMarker clears the marks, and keeps the children of manifest nodes that it knows from earlier collections.
-func NewMarker(marks kv.View) *Marker {
-	marks.DeleteRange([]byte{keyMark}, []byte{keyMark + 1})
-	return &Marker{marks: marks}
-}
+// The other keys of the view.
+const (
+	keyParts byte = 'p' // sum of a manifest node -> its level and children
+	keyOwner byte = 'o' // -> the collection that ForCollection belongs to
+)
 
 func key(kind byte, s namespace.Sum) []byte { return append([]byte{kind}, s[:]...) }
 
-// Mark marks a blob, and so everything below it, as live.
+// Clear removes the marks. The children of manifest nodes stay known.
+func (s Space) Clear(marks kv.View) { marks.DeleteRange([]byte{byte(s)}, []byte{byte(s) + 1}) }
+
+// Marker returns a Marker that adds to the marks. Several may work at once if the view allows it.
+func (s Space) Marker(marks kv.View) *Marker {
+	return &Marker{marks: marks, space: s, open: map[namespace.Sum]bool{}}
+}
+
+// KeySetter is a view that sets many keys faster at once than one by one.
+type KeySetter interface {
+	// SetKeys sets empty values, in order. keys is a run of keys that have size bytes each.
+	SetKeys(keys []byte, size int)
+}
+
+// Marker finds what is alive. It marks a manifest node only after everything below it, so marking can stop at any write
+// and be continued by another Marker.
+type Marker struct {
+	marks kv.View
+	space Space
+	queue []storage.Ref          // manifest nodes to look at
+	asked []storage.Ref          // those that Next last returned
+	open  map[namespace.Sum]bool // nodes that were asked for or expanded, and are not marked yet
+	inner []innerNode            // the expanded ones among them, which are marked once the queue is empty
+	keys  []byte                 // reused
+}
+
+type innerNode struct {
+	sum   namespace.Sum
+	level byte
+}
+
+// NewMarker clears the marks of ForReport, and returns a Marker for them.
+func NewMarker(marks kv.View) *Marker {
+	ForReport.Clear(marks)
+	return ForReport.Marker(marks)
+}
+
+// Mark declares a blob, and so everything below it, live. It is marked by the time that Next returns nothing.
 func (m *Marker) Mark(r storage.Ref, k storage.Kind) {
-	if m.mark(namespace.SumOf(r)) && k == storage.Node {
+	if k == storage.Node {
 		m.queue = append(m.queue, r)
+	} else {
+		m.set(namespace.SumOf(r))
 	}
 }
 
-func (m *Marker) mark(s namespace.Sum) (fresh bool) {
-	k := key(keyMark, s)
-	if _, known := m.marks.Get(k); known {
-		return false
-	}
-	m.marks.Set(k, nil)
-	m.count++
-	return true
+func (m *Marker) set(s namespace.Sum) { m.marks.Set(key(byte(m.space), s), nil) }
+
+func (m *Marker) all() iter.Seq2[[]byte, []byte] {
+	return m.marks.Scan([]byte{byte(m.space)}, []byte{byte(m.space) + 1})
 }
 
-// Len returns how many blobs are marked.
-func (m *Marker) Len() int { return m.count }
+// Len counts the marked blobs.
+func (m *Marker) Len() (n int) {
+	for range m.all() {
+		n++
+	}
+	return n
+}
 
 // Alive reports whether a blob was marked.
 func (m *Marker) Alive(s namespace.Sum) bool {
-	_, ok := m.marks.Get(key(keyMark, s))
+	_, ok := m.marks.Get(key(byte(m.space), s))
 	return ok
 }
 
-// Next returns at most n manifest nodes that the caller must read and pass to Parts. It returns none once everything
-// below the marked blobs is marked. To bound the queue, mark a bounded number of roots at a time: each adds at most a
-// node's width times the tree's depth.
+// Next returns at most n manifest nodes that the caller must read and pass to Parts. One that is not passed before the
+// next call is marked without its children. Next returns none once everything is marked. To bound the queue, mark a
+// bounded number of roots at a time: each adds at most a node's width times the tree's depth.
 func (m *Marker) Next(n int) []storage.Ref {
-	var out []storage.Ref
-	for len(m.queue) > 0 && len(out) < n {
+	for _, r := range m.asked {
+		if s := namespace.SumOf(r); !m.known(s) {
+			m.set(s)
+		}
+	}
+	m.asked = nil
+	for len(m.queue) > 0 && len(m.asked) < n {
 		r := m.queue[len(m.queue)-1]
 		m.queue = m.queue[:len(m.queue)-1]
-		if p, ok := m.marks.Get(key(keyParts, namespace.SumOf(r))); ok {
-			m.follow(append([]byte(nil), p...))
+		s := namespace.SumOf(r)
+		if _, open := m.open[s]; open || m.Alive(s) {
 			continue
 		}
-		out = append(out, r)
+		if p, ok := m.marks.Get(key(keyParts, s)); ok {
+			m.expand(s, slices.Clone(p))
+			continue
+		}
+		m.open[s], m.asked = false, append(m.asked, r)
 	}
-	return out
+	if len(m.asked) == 0 {
+		m.markInner()
+	}
+	return slices.Clone(m.asked)
+}
+
+// known reports whether Parts was called for a node that Next returned.
+func (m *Marker) known(s namespace.Sum) bool {
+	expanded, open := m.open[s]
+	return expanded || !open
+}
+
+func (m *Marker) markInner() {
+	slices.SortStableFunc(m.inner, func(a, b innerNode) int { return cmp.Compare(a.level, b.level) })
+	for _, n := range m.inner {
+		m.set(n.sum)
+	}
+	m.inner = m.inner[:0]
+	clear(m.open)
 }
 
 // Parts records the children of a manifest node.
@@ -83,30 +149,54 @@ func (m *Marker) Parts(node storage.Ref, level int, parts []storage.Ref) {
 		}
 	}
 	m.marks.Set(key(keyParts, namespace.SumOf(node)), p)
-	m.follow(p)
+	m.expand(namespace.SumOf(node), p)
 }
 
-func (m *Marker) follow(p []byte) {
+// expand marks the chunks of a leaf and then the leaf, or queues the children of another node.
+func (m *Marker) expand(node namespace.Sum, p []byte) {
 	level, p := p[0], p[1:]
-	if level == 0 {
-		for ; len(p) >= 16; p = p[16:] {
-			m.mark(namespace.Sum(p[:16]))
+	if level > 0 {
+		m.open[node], m.inner = true, append(m.inner, innerNode{node, level})
+		for ; len(p) >= storage.RefLen; p = p[storage.RefLen:] {
+			r, _ := storage.DecodeRef(p)
+			m.queue = append(m.queue, r)
 		}
 		return
 	}
-	for ; len(p) >= storage.RefLen; p = p[storage.RefLen:] {
-		r, _ := storage.DecodeRef(p)
-		m.Mark(r, storage.Node)
+	const size = 1 + len(node)
+	keys := m.keys[:0]
+	for ; len(p) >= len(node) && m.space != ForRepair; p = p[len(node):] {
+		keys = append(append(keys, byte(m.space)), p[:len(node)]...)
 	}
+	m.keys = append(append(keys, byte(m.space)), node[:]...)
+	if fast, ok := m.marks.(KeySetter); ok {
+		fast.SetKeys(m.keys, size)
+	} else {
+		for k := range slices.Chunk(m.keys, size) {
+			m.marks.Set(k, nil)
+		}
+	}
+	delete(m.open, node)
 }
 
-// Forget drops the stored children of a deleted manifest node.
+// Forget drops the stored children of a manifest node.
 func Forget(marks kv.View, s namespace.Sum) { marks.Delete(key(keyParts, s)) }
+
+// Unneeded yields the manifest nodes whose children are stored although they are not marked.
+func (m *Marker) Unneeded() iter.Seq[namespace.Sum] {
+	return func(yield func(namespace.Sum) bool) {
+		for k := range m.marks.Scan([]byte{keyParts}, []byte{keyParts + 1}) {
+			if s := namespace.Sum(k[1:]); !m.Alive(s) && !yield(s) {
+				return
+			}
+		}
+	}
+}
 
 // Index yields the indexed blobs of v and whether each is live, in one ordered pass.
 func (m *Marker) Index(v kv.View) iter.Seq2[namespace.Indexed, bool] {
 	return func(yield func(namespace.Indexed, bool) bool) {
-		next, stop := iter.Pull2(m.marks.Scan([]byte{keyMark}, []byte{keyMark + 1}))
+		next, stop := iter.Pull2(m.all())
 		defer stop()
 		mark, _, more := next()
 		for b := range namespace.Index(v) {

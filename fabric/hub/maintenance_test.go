@@ -44,6 +44,11 @@ type yard struct {
 	hurt    bool // something is damaged, so files are
 	deleted int
 	asked   int // times that nodes were, for lost blobs
+	fetched int // manifest nodes
+	marks   scratch
+	log     slog.Handler
+	// meanwhile, if not nil, is called at each of the collector's steps.
+	meanwhile func()
 }
 
 func (y *yard) apply(ops ...namespace.Op) namespace.Result {
@@ -62,6 +67,11 @@ func (y *yard) command(c namespace.Command) namespace.Result {
 
 // race lets clients go on, and time.
 func (y *yard) race() {
+	if f := y.meanwhile; f != nil {
+		y.meanwhile = nil
+		f()
+		y.meanwhile = f
+	}
 	for range min(y.rng.IntN(6), y.budget) {
 		y.budget--
 		y.clock += time.Duration(y.rng.IntN(int(time.Minute)))
@@ -71,8 +81,10 @@ func (y *yard) race() {
 
 // The collector's edges.
 
-func (y *yard) Propose(_ context.Context, cmd []byte) ([]byte, error) {
-	y.race()
+func (y *yard) Propose(ctx context.Context, cmd []byte) ([]byte, error) {
+	if y.race(); ctx.Err() != nil {
+		return nil, ctx.Err()
+	}
 	c, err := namespace.DecodeCommand(cmd)
 	if err != nil {
 		return nil, err
@@ -113,6 +125,7 @@ func (y *yard) Fetch(ctx context.Context, _ storage.Class, refs []storage.Ref) i
 	return func(yield func(storage.Blob, error) bool) {
 		for _, r := range refs {
 			b, err := y.read(r)
+			y.fetched++
 			if !yield(b, err) {
 				return
 			}
@@ -394,18 +407,51 @@ func (w *writer) missing(refs ...storage.Ref) (missing []storage.Ref) {
 }
 
 func newYard(t *testing.T, seed uint64, log slog.Handler) (*yard, *maintenance.Collector) {
-	y := &yard{t: t, rng: rand.New(rand.NewPCG(seed, 4)), clock: time.Hour, hasher: chunk.New([32]byte{1})}
+	y := &yard{t: t, rng: rand.New(rand.NewPCG(seed, 4)), clock: time.Hour, hasher: chunk.New([32]byte{1}), log: log}
 	y.apply(&namespace.Init{Info: namespace.Info{ID: 1, Name: "n", History: 1}, Mode: 0o777})
 	for i := range 4 {
 		w := &writer{y: y, node: fmt.Sprint("node", i)}
 		w.open()
 		y.clients = append(y.clients, w)
 	}
+	return y, y.collector()
+}
+
+// scratch is a view that can lose its latest writes.
+type scratch struct {
+	*kv.Mem
+	writes []func(kv.View)
+}
+
+func (s *scratch) write(f func(kv.View)) {
+	f(s.Mem)
+	s.writes = append(s.writes, f)
+}
+
+func (s *scratch) Set(key, value []byte) {
+	key, value = slices.Clone(key), slices.Clone(value)
+	s.write(func(v kv.View) { v.Set(key, value) })
+}
+
+func (s *scratch) Delete(key []byte) { s.write(func(v kv.View) { v.Delete(key) }) }
+
+func (s *scratch) DeleteRange(from, to []byte) { s.write(func(v kv.View) { v.DeleteRange(from, to) }) }
+
+func (s *scratch) lose(n int) {
+	s.Mem, s.writes = &kv.Mem{}, s.writes[:max(len(s.writes)-n, 0)]
+	for _, f := range s.writes {
+		f(s.Mem)
+	}
+}
+
+// collector starts a collector, as a new process does.
+func (y *yard) collector() *maintenance.Collector {
+	y.marks.lose(0)
 	now := func() fabric.Instant { return fabric.Instant(y.clock) }
-	return y, maintenance.New(maintenance.Config{Batch: 1 + y.rng.IntN(5), Orphan: time.Hour, DrainAfter: 1, DrainLeast: 1}, maintenance.Deps{
-		Log: y, State: y, Packs: y, Bucket: deletes{&y.bucket, y}, Hasher: y.hasher, Marks: &kv.Mem{},
+	return maintenance.New(maintenance.Config{Batch: 1 + y.rng.IntN(5), Orphan: time.Hour, DrainAfter: 1, DrainLeast: 1}, maintenance.Deps{
+		Log: y, State: y, Packs: y, Bucket: deletes{&y.bucket, y}, Hasher: y.hasher, Marks: &y.marks,
 		Renewed: func() fabric.Instant { return now() + 1 }, Boot: now, Recover: func(context.Context, []storage.Ref) { y.asked++ },
-		Wall: func() time.Time { return time.Unix(0, int64(y.clock)) }, Slog: slog.New(log),
+		Wall: func() time.Time { return time.Unix(0, int64(y.clock)) }, Slog: slog.New(y.log),
 	})
 }
 
@@ -428,8 +474,13 @@ func TestSimCollect(t *testing.T) {
 				for range 10 {
 					y.race()
 				}
-				if err := c.Collect(t.Context()); err != nil && !errors.Is(err, fabric.Precondition) && !errors.Is(err, fabric.Unavailable) {
-					t.Fatal(err)
+				for crashes := y.rng.IntN(3); y.collectOrCrash(c, crashes > 0); crashes-- {
+					y.marks.lose(y.rng.IntN(8))
+					c = y.collector()
+					y.budget += 20
+					for range 5 {
+						y.race()
+					}
 				}
 				y.clock += time.Duration(y.rng.IntN(int(2 * time.Hour)))
 				if _, err := c.Drain(t.Context()); err != nil {
@@ -448,6 +499,100 @@ func TestSimCollect(t *testing.T) {
 	}
 	if deleted == 0 {
 		t.Error("nothing was ever collected while clients were at work")
+	}
+}
+
+// collectOrCrash collects while scrub, repair and drain run too, and reports whether the process died first.
+func (y *yard) collectOrCrash(c *maintenance.Collector, mayCrash bool) (crashed bool) {
+	ctx, crash := context.WithCancel(y.t.Context())
+	defer crash()
+	y.meanwhile = func() {
+		var err error
+		switch y.rng.IntN(50) {
+		case 0, 1:
+			if mayCrash {
+				crash()
+			}
+		case 2:
+			_, err = c.Drain(y.t.Context())
+		case 3:
+			_, err = c.Heal(y.t.Context())
+			err = errors.Join(err, c.Scrub(y.t.Context()))
+		}
+		if err != nil {
+			y.t.Fatal(err)
+		}
+	}
+	err := c.Collect(ctx)
+	y.meanwhile = nil
+	if err != nil && ctx.Err() == nil && !errors.Is(err, fabric.Precondition) && !errors.Is(err, fabric.Unavailable) {
+		y.t.Fatal(err)
+	}
+	return err != nil && ctx.Err() != nil
+}
+
+// A collection that a restart interrupts goes on, and reads no manifest node twice.
+func TestCollectionResumes(t *testing.T) {
+	y, c := newYard(t, 1, slog.DiscardHandler)
+	for i := range 40 {
+		y.publish(fmt.Sprint(i), byte(i))
+	}
+	ctx, crash := context.WithCancel(t.Context())
+	y.meanwhile = func() {
+		if y.fetched >= 20 {
+			crash()
+		}
+	}
+	if err := c.Collect(ctx); err == nil || y.fetched > 30 {
+		t.Fatalf("the collection was not interrupted: %d nodes read, %v", y.fetched, err)
+	}
+	if err := y.collector().Collect(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if last := namespace.GetCollection(&y.kv); last.Gen != 1 || last.Stage != namespace.Sweeping || y.fetched != 40 {
+		t.Errorf("%+v after reading %d nodes, want the first collection and 40", last, y.fetched)
+	}
+}
+
+// A file of two levels is garbage when a collection lists some of its nodes, and is live again when that resumes.
+func TestResumedCollectionSparesWhatCameBack(t *testing.T) {
+	spared := false
+	for steps := 0; ; steps++ {
+		y, c := newYard(t, 1, slog.DiscardHandler)
+		letters := make([]byte, 8*manifest.MaxItems)
+		for i := range letters {
+			letters[i] = byte(y.rng.IntN(12))
+		}
+		y.publish("file", letters...)
+		file := y.files()[0]
+		y.publish("file", 20)
+		y.apply(&namespace.CloseSession{ID: y.clients[0].id, Epoch: y.clients[0].epoch}) // and its pins
+		ctx, crash := context.WithCancel(t.Context())
+		left := steps
+		y.meanwhile = func() {
+			if left--; left < 0 {
+				crash()
+			}
+		}
+		c.Collect(ctx)
+		if y.meanwhile = nil; namespace.GetCollection(&y.kv).Stage == namespace.Sweeping {
+			break
+		}
+		if len(y.clients[1].missing(file.Content.Root)) > 0 { // pins it, unless it is listed itself
+			continue
+		}
+		spared = spared || len(slices.Collect(namespace.Doomed(&y.kv))) > 0
+		y.meanwhile = func() { // compaction would hide it at the end
+			if garbage := slices.Collect(namespace.Doomed(&y.kv)); len(garbage) > 0 && namespace.GetCollection(&y.kv).Stage == namespace.Sweeping {
+				t.Fatalf("after a crash at step %d, the live nodes %x are garbage", steps, garbage)
+			}
+		}
+		if err := y.collector().Collect(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if !spared {
+		t.Error("no crash came between the listing of a child and that of the root")
 	}
 }
 

@@ -45,7 +45,7 @@ func (h *Hub) openScratch(dir disk.Dir) (Scratch, error) {
 	if h.deps.OpenScratch != nil {
 		return h.deps.OpenScratch(), nil
 	}
-	return state.OpenScratch(dir, "marks")
+	return state.ReopenScratch(dir, "marks")
 }
 
 // Garbage implements admin.Node.

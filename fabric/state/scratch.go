@@ -4,18 +4,24 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"runtime"
+	"slices"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
+	"github.com/cockroachdb/pebble/v2/sstable"
 
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
 // Scratch is a kv.View for temporary data that is larger than memory. It keeps sorted runs on disk and uses a few MiB
-// of memory. Writes are visible at once. An I/O error panics, as in a Machine, which is on the same disk.
+// of memory. It is safe for concurrent use, and writes are visible at once. An I/O error panics, as in a Machine, which
+// is on the same disk.
 type Scratch struct {
-	db *pebble.DB
+	db      *pebble.DB
+	discard func() error
 }
 
 var _ kv.View = (*Scratch)(nil)
@@ -28,6 +34,19 @@ func OpenScratch(dir disk.Dir, name string) (*Scratch, error) {
 	if err := dir.RemoveAll(name); err != nil {
 		return nil, fmt.Errorf("scratch: %w", err)
 	}
+	return openScratch(dir, name)
+}
+
+// ReopenScratch is OpenScratch, but keeps the content if it can be opened. After a crash that is what was written up to
+// some point.
+func ReopenScratch(dir disk.Dir, name string) (*Scratch, error) {
+	if s, err := openScratch(dir, name); err == nil {
+		return s, nil
+	}
+	return OpenScratch(dir, name)
+}
+
+func openScratch(dir disk.Dir, name string) (*Scratch, error) {
 	sub, err := dir.Dir(name)
 	if err != nil {
 		return nil, fmt.Errorf("scratch: %w", err)
@@ -37,14 +56,24 @@ func OpenScratch(dir disk.Dir, name string) (*Scratch, error) {
 	defer cache.Unref()
 	o := &pebble.Options{FS: vfs, Cache: cache, MemTableSize: scratchMemory, DisableWAL: true,
 		FormatMajorVersion: pebble.FormatValueSeparation, Logger: quiet{}}
+	s := &Scratch{discard: func() error { return dir.RemoveAll(name) }}
+	o.EventListener = &pebble.EventListener{DataCorruption: func(found pebble.DataCorruptionInfo) { s.must(found.Details) }}
+	o.CompactionConcurrencyRange = func() (int, int) { return 1, max(runtime.GOMAXPROCS(0)/2, 1) }
 	for i := range o.Levels {
+		o.Levels[i].Compression = func() *sstable.CompressionProfile { return sstable.NoCompression } // digests
 		o.Levels[i].FilterPolicy = bloom.FilterPolicy(10)
 	}
-	db, err := pebble.Open(path, o)
-	if err != nil {
+	if s.db, err = pebble.Open(path, o); err != nil {
 		return nil, fmt.Errorf("scratch: %w", err)
 	}
-	return &Scratch{db}, nil
+	return s, nil
+}
+
+// must panics on an error, after removing the files so that the next process does not meet the same damage.
+func (s *Scratch) must(err error) {
+	if err != nil {
+		must(errors.Join(err, s.discard()))
+	}
 }
 
 // Get implements kv.View.
@@ -53,9 +82,9 @@ func (s *Scratch) Get(key []byte) ([]byte, bool) {
 	if errors.Is(err, pebble.ErrNotFound) {
 		return nil, false
 	}
-	must(err)
+	s.must(err)
 	out := append([]byte(nil), p...)
-	must(closer.Close())
+	s.must(closer.Close())
 	return out, true
 }
 
@@ -63,8 +92,8 @@ func (s *Scratch) Get(key []byte) ([]byte, bool) {
 func (s *Scratch) Scan(from, to []byte) iter.Seq2[[]byte, []byte] {
 	return func(yield func([]byte, []byte) bool) {
 		it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: to})
-		must(err)
-		defer func() { must(it.Close()) }()
+		s.must(err)
+		defer func() { s.must(it.Close()) }()
 		for ok := it.First(); ok; ok = it.Next() {
 			if !yield(it.Key(), it.Value()) {
 				return
@@ -74,13 +103,31 @@ func (s *Scratch) Scan(from, to []byte) iter.Seq2[[]byte, []byte] {
 }
 
 // Set implements kv.View.
-func (s *Scratch) Set(key, value []byte) { must(s.db.Set(key, value, pebble.NoSync)) }
+func (s *Scratch) Set(key, value []byte) { s.must(s.db.Set(key, value, pebble.NoSync)) }
+
+// SetKeys implements collect.KeySetter.
+func (s *Scratch) SetKeys(keys []byte, size int) {
+	b := s.db.NewBatch()
+	for key := range slices.Chunk(keys, size) {
+		s.must(b.Set(key, nil, nil))
+	}
+	s.must(b.Commit(pebble.NoSync))
+	s.must(b.Close())
+}
 
 // Delete implements kv.View.
-func (s *Scratch) Delete(key []byte) { must(s.db.Delete(key, pebble.NoSync)) }
+func (s *Scratch) Delete(key []byte) { s.must(s.db.Delete(key, pebble.NoSync)) }
 
 // DeleteRange implements kv.View.
-func (s *Scratch) DeleteRange(from, to []byte) { must(s.db.DeleteRange(from, to, pebble.NoSync)) }
+func (s *Scratch) DeleteRange(from, to []byte) { s.must(s.db.DeleteRange(from, to, pebble.NoSync)) }
 
-// Close closes the database.
-func (s *Scratch) Close() error { return s.db.Close() }
+// Close writes what is in memory, unless the disk refuses that for long, and closes the database.
+func (s *Scratch) Close() error {
+	if flushed, err := s.db.AsyncFlush(); err == nil {
+		select {
+		case <-flushed:
+		case <-time.After(2 * time.Second):
+		}
+	}
+	return s.db.Close()
+}

@@ -47,14 +47,15 @@ const checkers = 16
 // every blob that files reference. It reads no chunks; scrub does that. With repair, which needs the leader, the live
 // and intact blobs of a pack that differs are copied into a new pack.
 func (c *Collector) CheckPacks(ctx context.Context, repair bool) (found []Finding, err error) {
-	end, err := c.begin()
+	end, err := c.begin(&c.inspecting)
 	if err != nil {
 		return nil, err
 	}
 	defer end()
 	v, done := c.deps.State.View()
 	defer done()
-	k := packCheck{c: c, v: v, marks: collect.NewMarker(c.deps.Marks)}
+	k := packCheck{c: c, v: v, marks: collect.NewMarker(c.marks)}
+	defer collect.ForReport.Clear(c.marks)
 	if found, err = k.mark(ctx); err != nil {
 		return found, err
 	}
@@ -82,7 +83,10 @@ func (c *Collector) CheckPacks(ctx context.Context, repair bool) (found []Findin
 // mark finds the live blobs, and reports those that the index lacks.
 func (k *packCheck) mark(ctx context.Context) (found []Finding, err error) {
 	unread, first := 0, error(nil)
-	err = k.c.markFrom(ctx, k.v, k.marks, func(err error) error {
+	var mu sync.Mutex
+	err = k.c.mark(ctx, collect.ForReport, namespace.Roots(k.v), func(err error) error {
+		mu.Lock()
+		defer mu.Unlock()
 		unread, first = unread+1, cmp.Or(first, err)
 		return unlessDamaged(err)
 	})

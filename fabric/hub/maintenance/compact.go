@@ -77,7 +77,7 @@ func (c *Collector) copyLive(ctx context.Context, m *collect.Marker, p namespace
 
 // Rewrite makes the next collection copy every pack that is in use now, as if it were thin.
 func (c *Collector) Rewrite(ctx context.Context) error {
-	end, err := c.begin()
+	end, err := c.begin(&c.inspecting)
 	if err != nil {
 		return err
 	}

@@ -1,5 +1,5 @@
 // Package maintenance looks after a namespace's packs in the bucket. A [Collector] collects garbage and compacts
-// (collect.go, compact.go, reap.go), moves inline data into packs (drain.go), verifies packs (scrub.go, check.go) and
+// (mark.go, collect.go, compact.go, reap.go), moves inline data into packs (drain.go), verifies packs (scrub.go, check.go) and
 // repairs damaged ones (heal.go).
 //
 // It needs only the namespace's log, state and bucket, not its sessions or rights. fabric/collect makes the

@@ -18,7 +18,7 @@ const packLoad = 15 << 20
 // Drain moves inline data that has been unchanged for DrainAfter into packs, keeping the files of a directory together.
 // It recalls no rights; a file that changes meanwhile stays inline. more means that it stopped at MaxListed files.
 func (c *Collector) Drain(ctx context.Context) (more bool, err error) {
-	end, err := c.begin()
+	end, err := c.begin(&c.repairing)
 	if err != nil {
 		return false, err
 	}

@@ -37,7 +37,7 @@ type Damage struct {
 // Heal copies the live blobs of bad packs into new ones, from the intact parts of the objects or else from the spokes'
 // caches. It asks the spokes for about Config.Look at most, and the next call continues.
 func (c *Collector) Heal(ctx context.Context) (Damage, error) {
-	end, err := c.begin()
+	end, err := c.begin(&c.repairing)
 	if err != nil {
 		return Damage{}, err
 	}
@@ -65,7 +65,8 @@ func (c *Collector) Heal(ctx context.Context) (Damage, error) {
 // survey finds the files that need bad packs, and their blobs in those packs.
 func (c *Collector) survey(ctx context.Context, bad []namespace.Pack) error {
 	h := &c.healing
-	if err := c.markRoots(ctx, collect.NewMarker(c.deps.Marks), unlessDamaged); err != nil {
+	collect.ForRepair.Clear(c.marks)
+	if err := c.markRoots(ctx, collect.ForRepair, unlessDamaged); err != nil { // for the children that it stores
 		return err
 	}
 	v, done := c.deps.State.View()
@@ -76,7 +77,7 @@ func (c *Collector) survey(ctx context.Context, bad []namespace.Pack) error {
 			lost[b.Sum] = true
 		}
 	}
-	collect.Above(c.deps.Marks, lost)
+	collect.Above(c.marks, lost)
 	var roots []storage.Ref
 	inos := map[fabric.Ino]bool{}
 	for r := range namespace.Roots(v) {

@@ -17,12 +17,12 @@ import (
 // Reap deletes the packs that were condemned long enough ago. It can stop anywhere and continue later at any node,
 // because the intent is logged first and a key is forgotten only once the bucket says that it is gone.
 func (c *Collector) Reap(ctx context.Context) error {
-	end, err := c.begin()
+	end, err := c.begin(&c.collecting)
 	if err != nil {
 		return err
 	}
 	defer end()
-	if c.deps.Renewed() <= c.condemnedAt {
+	if int64(c.deps.Renewed()) <= c.condemnedAt.Load() {
 		return nil // a session may not know of the condemnation yet
 	}
 	var due, going []namespace.Pack
@@ -94,9 +94,6 @@ func (c *Collector) dropFromIndex(ctx context.Context, doomed bool) error {
 			}
 		}
 	}, func(s []namespace.Sum) error {
-		for i := range s {
-			collect.Forget(c.deps.Marks, s[i])
-		}
 		_, err := c.propose(ctx, &namespace.Forget{Blobs: s})
 		return err
 	})

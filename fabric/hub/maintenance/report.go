@@ -35,13 +35,14 @@ func (s *Tally) add(bytes, live int64) { s.Objects++; s.Bytes += bytes; s.Live +
 
 // Report shows what a collection would do now, without changing anything. It lists the bucket.
 func (c *Collector) Report(ctx context.Context) (*Report, error) {
-	end, err := c.begin()
+	end, err := c.begin(&c.inspecting)
 	if err != nil {
 		return nil, err
 	}
 	defer end()
-	m := collect.NewMarker(c.deps.Marks)
-	if err := c.markRoots(ctx, m, abortMarking); err != nil {
+	m := collect.NewMarker(c.marks)
+	defer collect.ForReport.Clear(c.marks)
+	if err := c.markRoots(ctx, collect.ForReport, abortMarking); err != nil {
 		return nil, err
 	}
 	var objects []storage.Object // listed before the view is taken, so that every pack in it is registered
@@ -84,7 +85,7 @@ func (c *Collector) Report(ctx context.Context) (*Report, error) {
 // to be garbage with them. It returns NotExist if a key is not that of a condemned pack, which includes one already
 // being deleted.
 func (c *Collector) Undelete(ctx context.Context, keys []string) (restored int, err error) {
-	end, err := c.begin()
+	end, err := c.begin(&c.collecting)
 	if err != nil {
 		return 0, err
 	}

@@ -43,7 +43,7 @@ func (c *Collector) Scrubbed() Scrubbed {
 // Scrub reads and verifies the packs that have become due since the last call, up to Config.ScrubBytes. The next call
 // continues with the rest.
 func (c *Collector) Scrub(ctx context.Context) error {
-	end, err := c.begin()
+	end, err := c.begin(&c.repairing)
 	if err != nil {
 		return err
 	}
@@ -129,7 +129,7 @@ type Verified struct {
 
 // Verify scrubs on demand. It reads up to Config.ScrubBytes of the packs after last.
 func (c *Collector) Verify(ctx context.Context, last uint64, onlyBad bool) (v Verified, err error) {
-	end, err := c.begin()
+	end, err := c.begin(&c.repairing)
 	if err != nil {
 		return v, err
 	}
@@ -173,6 +173,9 @@ func (c *Collector) verify(ctx context.Context, p namespace.Pack, ifGood namespa
 	if err != nil && !bad {
 		return nil, false, err
 	}
+	if bad && !c.inUse(p.Number) { // a collection has taken it meanwhile
+		return nil, false, nil
+	}
 	c.scrub.bytes.Add(p.Size)
 	state := ifGood
 	switch {
@@ -187,6 +190,14 @@ func (c *Collector) verify(ctx context.Context, p namespace.Pack, ifGood namespa
 	}
 	_, err = c.propose(ctx, &namespace.SetPacks{Packs: []uint64{p.Number}, State: state})
 	return blobs, bad, err
+}
+
+func (c *Collector) inUse(number uint64) (yes bool) {
+	c.view(func(v kv.View) {
+		p, ok := namespace.GetPack(v, number)
+		yes = ok && p.State < namespace.PackCondemned
+	})
+	return yes
 }
 
 // intactBlobs returns the blobs of a pack that match their digests, and an error if there are others.
