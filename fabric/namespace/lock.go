@@ -19,7 +19,8 @@ func (*Lock) opcode() Opcode  { return opLock }
 func (o *Lock) put(w *writer) { w.uint(uint64(o.Ino)); w.lock(&o.Lock); w.bool(o.Behind) }
 func (o *Lock) get(r *reader) { o.Ino, o.Lock, o.Behind = fabric.Ino(r.uint()), r.lock(), r.bool() }
 
-// Unlock releases the owner's locks in a range. With Ino 0 it releases all of the session's locks.
+// Unlock releases the owner's locks in a range. With Ino 0 it releases all of the session's locks or, if the kind is
+// LockNFS, those that it inherited from an earlier process and has not taken again.
 type Unlock struct {
 	Ino  fabric.Ino
 	Lock fabric.Lock
@@ -49,6 +50,11 @@ type GrantedLock struct {
 	Session fabric.SessionID
 	Token   uint64
 }
+
+// inheritedToken replaces the token of a lock that outlives the process that took it.
+const inheritedToken = 1
+
+func (h *GrantedLock) inherited() bool { return h.Kind == fabric.LockNFS && h.Token == inheritedToken }
 
 // Locks is the lock table of one inode. Two locks never overlap if they have the same owner or one of them is
 // exclusive.
@@ -101,7 +107,8 @@ func (t Locks) With(h GrantedLock) Locks {
 	out := rest[:0]
 	whole := h
 	for _, x := range rest {
-		if x.sameOwner(&h) && x.Exclusive == h.Exclusive && (x.End+1 == h.Start && h.Start > 0 || h.End+1 == x.Start && x.Start > 0) {
+		adjacent := x.End+1 == h.Start && h.Start > 0 || h.End+1 == x.Start && x.Start > 0
+		if adjacent && x.sameOwner(&h) && x.Exclusive == h.Exclusive && !x.inherited() {
 			whole.Start, whole.End = min(whole.Start, x.Start), max(whole.End, x.End)
 			continue
 		}
@@ -211,6 +218,10 @@ func (m *machine) testLock(o *TestLock) (res OpResult) {
 }
 
 func (m *machine) unlock(o *Unlock) (res OpResult) {
+	if o.Ino == 0 && o.Lock.Kind == fabric.LockNFS {
+		m.keepLocks(m.sess.ID, func(h *GrantedLock) bool { return !h.inherited() })
+		return res
+	}
 	if o.Ino == 0 {
 		m.dropLocks(m.sess.ID)
 		return res
@@ -233,17 +244,31 @@ func (m *machine) unlock(o *Unlock) (res OpResult) {
 
 // dropLocks frees all that a session has locked.
 func (m *machine) dropLocks(id fabric.SessionID) {
+	m.keepLocks(id, func(*GrantedLock) bool { return false })
+}
+
+// inheritLocks passes the locks of NFS clients on to a session's next process. The owners of other locks have died.
+func (m *machine) inheritLocks(id fabric.SessionID) {
+	m.keepLocks(id, func(h *GrantedLock) bool {
+		h.Token = inheritedToken
+		return h.Kind == fabric.LockNFS
+	})
+}
+
+// keepLocks frees the locks of a session for which keep returns false. keep may change the others.
+func (m *machine) keepLocks(id fabric.SessionID, keep func(*GrantedLock) bool) {
 	for _, ino := range sessionInos(m.v, keyLocked, id) {
 		var rest Locks
 		for _, h := range GetLocks(m.v, ino) {
-			if h.Session != id {
+			if h.Session != id || keep(&h) {
 				rest = append(rest, h)
 			}
 		}
 		m.putLocks(ino, rest)
+		if !rest.of(id) {
+			m.v.Delete(sessionInoKey(keyLocked, id, ino))
+		}
 	}
-	from := sessionKey(keyLocked, id)
-	m.v.DeleteRange(from, after(from))
 }
 
 // freeLocks forgets the locks of a freed inode.

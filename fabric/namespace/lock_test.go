@@ -2,6 +2,7 @@ package namespace
 
 import (
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -61,6 +62,37 @@ func TestLocksAreBytes(t *testing.T) {
 			t.Fatalf("step %d: %+v gives %d pieces, want %d: %+v", step, h, len(table), pieces, table)
 		}
 	}
+}
+
+func TestLocksOfNFSClientsOutliveTheProcess(t *testing.T) {
+	s := newSlots(t)
+	nfs := func(start, end uint64) *Lock {
+		return &Lock{Ino: fabric.RootIno, Lock: fabric.Lock{Kind: fabric.LockNFS, Exclusive: true, Start: start, End: end, Owner: 1}}
+	}
+	expect := func(when string, want ...[2]uint64) {
+		t.Helper()
+		var got [][2]uint64
+		for _, h := range GetLocks(&s.v, fabric.RootIno) {
+			got = append(got, [2]uint64{h.Start, h.End})
+		}
+		if bad := Check(&s.v); !slices.Equal(got, want) || len(bad) != 0 {
+			t.Errorf("%s: locks %v, want %v; fsck: %v", when, got, want, bad)
+		}
+	}
+	s.send(1, nfs(0, 9))
+	s.send(2, &Lock{Ino: fabric.RootIno, Lock: fabric.Lock{Kind: fabric.LockPosix, Start: 20, End: 29, Owner: 2}})
+	for i, kind := range []fabric.LockKind{fabric.LockFlock, fabric.LockPosix} {
+		if r := s.send(uint32(3+i), &Lock{Ino: fabric.RootIno, Lock: fabric.Lock{Kind: kind, End: 5, Owner: 1}}).Ops[0]; r.Code != fabric.Locked {
+			t.Errorf("a lock of kind %d beside that of an NFS client: %v", kind, r.Code)
+		}
+	}
+	s.from.Epoch = s.hub(&Reopen{ID: s.from.Session, Epoch: s.from.Epoch}).Ops[0].Epoch
+	expect("after the restart", [2]uint64{0, 9})
+	s.send(1, nfs(0, 4))
+	s.send(2, &Unlock{Lock: fabric.Lock{Kind: fabric.LockNFS}})
+	expect("after the grace period", [2]uint64{0, 4})
+	s.hub(&ExpireSession{ID: s.from.Session, Epoch: s.from.Epoch})
+	expect("after the session")
 }
 
 func TestLocksEndWithTheSession(t *testing.T) {

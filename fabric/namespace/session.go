@@ -51,7 +51,7 @@ func (o *ExpireSession) put(w *writer) { w.session(o.ID); w.uint(o.Epoch) }
 func (o *ExpireSession) get(r *reader) { o.ID, o.Epoch = r.session(), r.uint() }
 
 // Reopen continues a session under its next epoch for a new process, and returns that Epoch. W rights and blob pins
-// stay. Slots start over, and locks and orphan pins end.
+// stay. Slots start over, and orphan pins end, as do locks other than those of NFS clients.
 type Reopen struct {
 	ID    fabric.SessionID
 	Epoch uint64 // the one that ends
@@ -165,7 +165,7 @@ func (m *machine) reopen(o *Reopen) OpResult {
 		return OpResult{Code: fabric.NotExist}
 	}
 	m.endOrphanPins(o.ID)
-	m.dropLocks(o.ID) // their owners died with the process
+	m.inheritLocks(o.ID)
 	m.saveResults(&s)
 	m.endRecords(o.ID, keySlot, keyResult, keyInterest)
 	for _, ino := range OwnedBy(m.v, o.ID) {

@@ -76,22 +76,48 @@ func (v *view) awaitLock(ctx context.Context, ino fabric.Ino, t *locktable.Table
 
 // Unlock implements fabric.FS. Every close calls it, so it is free for an owner without locks.
 func (v *view) Unlock(ctx context.Context, ino fabric.Ino, l fabric.Lock) error {
-	if v.s.lockTable().Idle(locktable.Key{Ino: ino, Kind: l.Kind, Owner: l.Owner}) {
+	t := v.s.lockTable()
+	inherited := l.Kind == fabric.LockNFS && t.Inherited() // only the hub knows who has such locks
+	if !inherited && t.Idle(locktable.Key{Ino: ino, Kind: l.Kind, Owner: l.Owner}) {
 		return nil
 	}
 	return v.runLockOp(ctx, ino, l, func(o *locktable.Owner, l fabric.Lock) (undo []namespace.Op, err error) {
-		if len(o.Granted()) == 0 {
+		if !inherited && len(o.Granted()) == 0 {
 			return nil, nil
 		}
 		res, err := v.s.sendOps(v.s.ctx, &namespace.Unlock{Ino: ino, Lock: l})
 		if err == nil && res[0].Code != fabric.OK {
 			err = res[0].Code
 		}
-		if err == nil {
+		if err == nil || fabric.CodeOf(err) == fabric.Stale { // a file's locks end with it
 			o.Freed(l)
 		}
 		return nil, err
 	})
+}
+
+// KeepInheritedLocks tells the spoke that its session may have locks that an earlier process took for NFS clients.
+// Close then leaves the session open, until ReleaseInheritedLocks has succeeded. It returns false if that
+// process's session has ended, and its locks with it.
+func (s *Spoke) KeepInheritedLocks() (kept bool) {
+	t := s.lockTable()
+	t.SetInherited(t.Continued())
+	return t.Continued()
+}
+
+// ReleaseInheritedLocks frees the locks of NFS clients that an earlier process took and this one has not taken again.
+// It needs fabric.VersionProtocols.
+func (s *Spoke) ReleaseInheritedLocks(ctx context.Context) error {
+	if s.access.Load().readOnly { // the hub would refuse; such a session cannot have taken any
+		s.lockTable().SetInherited(false)
+		return nil
+	}
+	res, err := s.sendOps(ctx, &namespace.Unlock{Lock: fabric.Lock{Kind: fabric.LockNFS}})
+	if err != nil {
+		return err
+	}
+	s.lockTable().SetInherited(false)
+	return codeError(res[0].Code)
 }
 
 // TestLock implements fabric.FS.

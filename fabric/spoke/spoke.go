@@ -121,6 +121,7 @@ func New(ctx context.Context, cfg Config, deps Deps) (*Spoke, error) {
 		Busy: func() bool { return len(s.flusher.chunking) > 0 }, Store: s.putBlobs, Go: s.workers.Go})
 	s.startPrefetch()
 	ss := s.startSession(link, sent)
+	s.lockTable().SetContinued(old.Epoch != 0 && link.Ticket.Session == old.Session)
 	s.workers.Go(s.runFlusher)
 	s.workers.Go(s.runReintegration)
 	if err := s.replay(ctx, ss, old.Epoch != 0 && link.Ticket.Session == old.Session); err != nil {
@@ -146,7 +147,7 @@ func (s *Spoke) Close(ctx context.Context) error {
 	s.mu.Lock()
 	sess := s.sess
 	s.mu.Unlock()
-	if sess != nil && err == nil {
+	if sess != nil && err == nil && !s.lockTable().OutlivesProcess() {
 		ctx, cancel := context.WithTimeout(ctx, sess.link.Lease.Length) // by then the session expires anyway
 		defer cancel()
 		if e := sess.link.Hub.Close(ctx); e == nil {

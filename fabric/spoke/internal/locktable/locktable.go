@@ -18,7 +18,8 @@ const maxWaiters = 4096
 
 // Table holds the locks and waiters of one session. It is safe for concurrent use.
 type Table struct {
-	lost chan struct{} // closed when the session is lost
+	lost                 chan struct{} // closed when the session is lost
+	continued, inherited atomic.Bool
 
 	mu         sync.Mutex // guards the fields below; nothing is called under it
 	owners     map[Key]*Owner
@@ -65,6 +66,30 @@ func (t *Table) Idle(key Key) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.owners[key] == nil
+}
+
+// SetContinued records whether the session is that of an earlier process.
+func (t *Table) SetContinued(is bool) { t.continued.Store(is) }
+
+// Continued returns what SetContinued has recorded.
+func (t *Table) Continued() bool { return t.continued.Load() }
+
+// SetInherited records whether the hub may have locks of NFS clients from an earlier process, which the table lacks.
+func (t *Table) SetInherited(may bool) { t.inherited.Store(may) }
+
+// Inherited returns what SetInherited has recorded.
+func (t *Table) Inherited() bool { return t.inherited.Load() }
+
+// OutlivesProcess reports whether the session has locks whose owners will still be there when this process has ended.
+func (t *Table) OutlivesProcess() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for key, o := range t.owners {
+		if key.Kind == fabric.LockNFS && len(o.granted) > 0 {
+			return true
+		}
+	}
+	return t.Inherited()
 }
 
 // Enter waits for exclusive use of an owner's locks. The only error is that of ctx.
@@ -188,9 +213,9 @@ func (t *Table) Deadlocked(w *Waiter) bool {
 }
 
 // deadlockedLocked reports whether the local owners that block w are waiting for w's owner, directly or indirectly. As
-// in Linux, only fcntl locks count.
+// in Linux, flock locks do not count.
 func (t *Table) deadlockedLocked(w *Waiter) bool {
-	if w.lock.Kind != fabric.LockPosix || !t.hasPosixLockLocked(w.lock.Owner) {
+	if w.lock.Kind == fabric.LockFlock || !t.hasRangeLockLocked(w.lock.Owner) {
 		return false
 	}
 	seen := map[uint64]bool{}
@@ -198,7 +223,7 @@ func (t *Table) deadlockedLocked(w *Waiter) bool {
 		at := todo[0]
 		todo = todo[1:]
 		for key, o := range t.owners {
-			if key.Ino != at.ino || seen[key.Owner] {
+			if key.Ino != at.ino || key.Kind == fabric.LockFlock || seen[key.Owner] {
 				continue
 			}
 			if _, inTheWay := o.granted.Conflict(namespace.GrantedLock{Lock: at.lock}); !inTheWay {
@@ -214,21 +239,21 @@ func (t *Table) deadlockedLocked(w *Waiter) bool {
 	return false
 }
 
-// hasPosixLockLocked reports whether an owner holds an fcntl lock on any inode.
-func (t *Table) hasPosixLockLocked(number uint64) bool {
+// hasRangeLockLocked reports whether an owner holds a byte-range lock on any inode.
+func (t *Table) hasRangeLockLocked(number uint64) bool {
 	for key, o := range t.owners {
-		if key.Kind == fabric.LockPosix && key.Owner == number && len(o.granted) > 0 {
+		if key.Kind != fabric.LockFlock && key.Owner == number && len(o.granted) > 0 {
 			return true
 		}
 	}
 	return false
 }
 
-// waitersOfLocked returns an owner's waiters for fcntl locks.
+// waitersOfLocked returns an owner's waiters for byte-range locks.
 func (t *Table) waitersOfLocked(number uint64) (out []*Waiter) {
 	for _, list := range t.waits {
 		for _, w := range list {
-			if w.lock.Kind == fabric.LockPosix && w.lock.Owner == number {
+			if w.lock.Kind != fabric.LockFlock && w.lock.Owner == number {
 				out = append(out, w)
 			}
 		}
