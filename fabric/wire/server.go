@@ -129,6 +129,7 @@ func NewServer(cfg Config, tlsConfig *tls.Config, deps Deps) (*Server, error) {
 	pb.RegisterChunksServer(s.grpc, chunksServer{s: s})
 	s.grpc.RegisterService(&tunnelService, s)
 	s.grpc.RegisterService(&usersService, s)
+	s.grpc.RegisterService(&frontEndsService, s)
 	if err := checkMethodRules(s.grpc.GetServiceInfo(), methods); err != nil {
 		return nil, err
 	}
@@ -167,6 +168,8 @@ var methods = map[string]role{
 	pb.Fabric_Certify_FullMethodName:    anyone,
 	pb.Fabric_Site_FullMethodName:       node,
 	signInMethod:                        node,
+	raiseMethod:                         node,
+	snapshotsMethod:                     node,
 	tunnelMethod:                        node,
 	pb.Fabric_Connect_FullMethodName:    node,
 	pb.Fabric_Resume_FullMethodName:     owner,

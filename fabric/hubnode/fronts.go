@@ -1,0 +1,63 @@
+package hubnode
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/identity"
+	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/fabric/wire"
+)
+
+var _ wire.FrontEndHelper = rpcHandler{}
+
+// RaiseVersion implements wire.FrontEndHelper. Only a spoke that could take an NFS lock has a reason to ask.
+func (g rpcHandler) RaiseVersion(ctx context.Context, p identity.Peer, to uint32) error {
+	v, done, err := g.h.view(ctx)
+	if err != nil {
+		return g.redirect(g.h.system, err)
+	}
+	s, ok := system.GetSpoke(v, p.Spoke)
+	done()
+	mayLock := func(grant system.Grant) bool { return !grant.ReadOnly && grant.Shows("nfs") }
+	if !ok || s.Revoked || to > fabric.VersionProtocols || !slices.ContainsFunc(s.Grants, mayLock) {
+		return fabric.Denied
+	}
+	return g.redirect(g.h.system, g.h.RaiseVersion(ctx, to))
+}
+
+// RaiseVersion raises the cluster version to at least the given one, if all nodes support it.
+func (h *Hub) RaiseVersion(ctx context.Context, to uint32) error { return h.raiseVersion(ctx, to) }
+
+// SnapshotTimes implements wire.FrontEndHelper.
+func (g rpcHandler) SnapshotTimes(ctx context.Context, p identity.Peer, ns string) ([]byte, error) {
+	if _, _, err := g.authorize(ctx, p, ns); err != nil {
+		return nil, err
+	}
+	times, err := g.h.SnapshotTimes(ctx, ns)
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(times)
+}
+
+// SnapshotTimes returns when the snapshots of a namespace were taken, by name.
+func (h *Hub) SnapshotTimes(ctx context.Context, ns string) (map[string]fabric.Time, error) {
+	n, err := h.namespace(ns)
+	if err == nil {
+		err = n.group.sync(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	v, done := n.group.state.View()
+	defer done()
+	times := map[string]fabric.Time{}
+	for s := range namespace.Snapshots(v) {
+		times[s.Name] = s.Taken
+	}
+	return times, nil
+}

@@ -1,0 +1,22 @@
+package spokenode
+
+import (
+	"context"
+	"encoding/json"
+
+	"github.com/spokefs/spokefs/fabric"
+)
+
+// RaiseVersion asks the hub to raise the cluster version to at least the given one.
+func (r *Remote) RaiseVersion(ctx context.Context, to uint32) error {
+	return r.client.RaiseVersion(ctx, to)
+}
+
+// SnapshotTimes returns when the snapshots of a namespace were taken, by name.
+func (r *Remote) SnapshotTimes(ctx context.Context, ns string) (times map[string]fabric.Time, err error) {
+	reply, err := r.client.SnapshotTimes(ctx, ns)
+	if err == nil {
+		err = json.Unmarshal(reply, &times)
+	}
+	return times, err
+}

@@ -1,0 +1,73 @@
+package wire
+
+import (
+	"context"
+
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/identity"
+)
+
+const (
+	raiseMethod     = "/spokefs.v1.FrontEnds/Raise"
+	snapshotsMethod = "/spokefs.v1.FrontEnds/Snapshots"
+)
+
+// FrontEndHelper is an optional interface of Deps, with what a spoke's front ends need outside of sessions.
+type FrontEndHelper interface {
+	// RaiseVersion raises the cluster version to at least the given one, if all nodes support it.
+	RaiseVersion(ctx context.Context, p identity.Peer, to uint32) error
+	// SnapshotTimes returns when a namespace's snapshots were taken, as JSON (docs/protocols/wire.md).
+	SnapshotTimes(ctx context.Context, p identity.Peer, ns string) ([]byte, error)
+}
+
+var frontEndsService = grpc.ServiceDesc{
+	ServiceName: "spokefs.v1.FrontEnds",
+	HandlerType: (*any)(nil),
+	Methods: []grpc.MethodDesc{
+		frontEndMethod("Raise", func(ctx context.Context, h FrontEndHelper, to *wrapperspb.UInt32Value) ([]byte, error) {
+			return nil, h.RaiseVersion(ctx, callerOf(ctx).peer, to.Value)
+		}),
+		frontEndMethod("Snapshots", func(ctx context.Context, h FrontEndHelper, ns *wrapperspb.StringValue) ([]byte, error) {
+			return h.SnapshotTimes(ctx, callerOf(ctx).peer, ns.Value)
+		}),
+	},
+}
+
+func frontEndMethod[Request any](name string, answer func(context.Context, FrontEndHelper, *Request) ([]byte, error)) grpc.MethodDesc {
+	handle := func(server any, ctx context.Context, decode func(any) error, intercept grpc.UnaryServerInterceptor) (any, error) {
+		request := new(Request)
+		if err := decode(request); err != nil {
+			return nil, err
+		}
+		info := &grpc.UnaryServerInfo{Server: server, FullMethod: "/spokefs.v1.FrontEnds/" + name}
+		return intercept(ctx, request, info, func(ctx context.Context, _ any) (any, error) {
+			helper, ok := server.(*Server).deps.(FrontEndHelper)
+			if !ok {
+				return nil, fabric.Unsupported
+			}
+			reply, err := answer(ctx, helper, request)
+			return wrapperspb.Bytes(reply), err
+		})
+	}
+	return grpc.MethodDesc{MethodName: name, Handler: handle}
+}
+
+// RaiseVersion asks the hub to raise the cluster version to at least the given one.
+func (c *Client) RaiseVersion(ctx context.Context, to uint32) error {
+	if err := (route{c, "", calls}).Invoke(ctx, raiseMethod, wrapperspb.UInt32(to), new(wrapperspb.BytesValue)); err != nil {
+		return fromStatus(ctx, "raise the cluster version", err)
+	}
+	return nil
+}
+
+// SnapshotTimes returns when a namespace's snapshots were taken, as JSON.
+func (c *Client) SnapshotTimes(ctx context.Context, ns string) ([]byte, error) {
+	var reply wrapperspb.BytesValue
+	if err := (route{c, "", calls}).Invoke(ctx, snapshotsMethod, wrapperspb.String(ns), &reply); err != nil {
+		return nil, fromStatus(ctx, "list snapshots", err)
+	}
+	return reply.Value, nil
+}
