@@ -37,6 +37,8 @@ type KernelNFS struct {
 	Program string
 	// Memory of the guest, such as "512M" (the default). It is a file in /dev/shm.
 	Memory string
+	// Modules are kernel modules that are loaded beside nfsv3, such as "cifs".
+	Modules []string
 }
 
 // The guest's side and ours of the link between them.
@@ -120,9 +122,23 @@ func (k KernelNFS) Run(ctx context.Context, script string) (output string, err e
 			return "", err
 		}
 	}
+	return k.runOn(ctx, dir, link{command: []string{"ip", "netns", "exec", n.name}, tap: tapName, server: hostAddr, addr: guestAddr + "/30"}, script)
+}
+
+// link is how a guest is connected.
+type link struct {
+	host         *Host    // where the guest runs
+	command      []string // that it is started with, if any
+	tap          string
+	options      string // of the guest's network device, each after a comma
+	server, addr string // the latter with the length of its prefix
+}
+
+// runOn is Run on a network that exists. dir is an empty folder for the guest's files.
+func (k KernelNFS) runOn(ctx context.Context, dir string, l link, script string) (string, error) {
 	files := map[string]string{
 		"first": firstInit, "second": secondInit, "script": script,
-		"env": fmt.Sprintf("SERVER=%s PORT=%d OUR=%s\n", hostAddr, k.NFS, guestAddr),
+		"env": fmt.Sprintf("SERVER=%s PORT=%d OUR=%s MODULES='nfsv3 %s'\n", l.server, k.NFS, l.addr, strings.Join(k.Modules, " ")),
 	}
 	for name, text := range files {
 		text = strings.ReplaceAll(text, "@DIR@", dir)
@@ -139,7 +155,7 @@ func (k KernelNFS) Run(ctx context.Context, script string) (output string, err e
 			return "", err
 		}
 	}
-	console, err := k.boot(ctx, dir, n.name)
+	console, err := k.boot(ctx, dir, l)
 	out, _ := os.ReadFile(filepath.Join(dir, "output"))
 	code, e := os.ReadFile(filepath.Join(dir, "code"))
 	switch {
@@ -155,16 +171,17 @@ func (k KernelNFS) Run(ctx context.Context, script string) (output string, err e
 func tail(s string, n int) string { return s[max(0, len(s)-n):] }
 
 // boot runs the guest to its end and gives its console.
-func (k KernelNFS) boot(ctx context.Context, dir, ns string) (string, error) {
+func (k KernelNFS) boot(ctx context.Context, dir string, l link) (string, error) {
 	memory := k.Memory
 	if memory == "" {
 		memory = "512M"
 	}
-	cmd := exec.Command("ip", "netns", "exec", ns, "linux.uml",
-		"mem="+memory, "umid="+ns, "uml_dir="+dir, "rootfstype=hostfs", "rootflags=/", "ro",
+	args := append(l.command, "linux.uml",
+		"mem="+memory, "umid="+filepath.Base(dir), "uml_dir="+dir, "rootfstype=hostfs", "rootflags=/", "ro",
 		"init="+filepath.Join(dir, "first"), "quiet",
-		"vec0:transport=tap,ifname="+tapName+",depth=256,gro=1,mtu=1500",
+		"vec0:transport=tap,ifname="+l.tap+",depth=256,gro=1,mtu=1500"+l.options,
 		"con=null", "con0=null,fd:1", "ssl=null")
+	cmd := exec.Command(args[0], args[1:]...)
 	for _, e := range os.Environ() {
 		if !strings.HasPrefix(e, "TMPDIR=") && !strings.HasPrefix(e, "TMP=") && !strings.HasPrefix(e, "TEMP=") {
 			cmd.Env = append(cmd.Env, e) // its memory goes to /dev/shm, not to a disk
@@ -184,7 +201,7 @@ func (k KernelNFS) boot(ctx context.Context, dir, ns string) (string, error) {
 	defer console.Close()
 	cmd.Stdout, cmd.Stderr = console, console
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	if err := cmd.Start(); err != nil {
+	if err := l.host.Do(cmd.Start); err != nil {
 		return "", err
 	}
 	// The guest is many processes; its group is all of them, and ours alone.
@@ -323,16 +340,18 @@ const secondInit = `#!/bin/busybox sh
 export PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin HOME=/tmp TERM=dumb
 b=/bin/busybox
 modules=/usr/lib/uml/modules/$($b uname -r)
-# modules.dep names what a module needs, the nearest first: load from the far end.
-order=
-for m in $($b sed -n 's,/nfsv3\.ko:,/nfsv3.ko,p' $modules/modules.dep); do order="$m $order"; done
-for m in $order; do $b insmod $modules/$m; done
 set -a
 . /host/env
 set +a
+# modules.dep names what a module needs, the nearest first: load from the far end.
+for name in $MODULES; do
+	order=
+	for m in $($b sed -n "s,/$name\.ko:,/$name.ko,p" $modules/modules.dep); do order="$m $order"; done
+	for m in $order; do $b insmod $modules/$m; done
+done
 $b ip link set lo up
 $b ip link set vec0 up
-$b ip addr add $OUR/30 dev vec0
+$b ip addr add $OUR dev vec0
 cd /tmp
 if [ -x /bin/bash ]; then shell=/bin/bash; else shell="$b sh"; fi
 $shell /host/script >/host/output 2>&1 </dev/null

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"os"
 	"os/exec"
 	"runtime"
 	"strings"
@@ -67,14 +68,45 @@ func (h *Host) IP(commands ...string) error {
 	})
 }
 
+// isolate gives the host a mount namespace with an empty /run, in which files of /etc have other content.
+func (h *Host) isolate(etc map[string]string) error {
+	if h == nil {
+		return errors.New("only a node on a Net can have its own /run")
+	}
+	return h.Do(func() error {
+		if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
+			return err
+		}
+		if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
+			return err
+		}
+		table, err := os.ReadFile("/proc/thread-self/mounts")
+		for line := range strings.Lines(string(table)) {
+			if f := strings.Fields(line); f[2] == "fuse.spokefs" { // the copy would keep another test's mount alive
+				unix.Unmount(f[1], unix.MNT_DETACH)
+			}
+		}
+		if err == nil {
+			err = unix.Mount("tmpfs", "/run", "tmpfs", 0, "mode=755")
+		}
+		for name, text := range etc {
+			if err == nil {
+				err = errors.Join(os.WriteFile("/run/"+name, []byte(text), 0o644), unix.Mount("/run/"+name, "/etc/"+name, "", unix.MS_BIND, ""))
+			}
+		}
+		return err
+	})
+}
+
 // Close lets the namespace end with the last process in it.
 func (h *Host) Close() { close(h.jobs) }
 
 // Net is hosts on one switch, which is a host itself. Nothing of it reaches the machine's own network.
 type Net struct {
-	Switch *Host
-	hosts  []*Host
-	cuts   map[[2]*Host]bool // from, to
+	Switch   *Host
+	hosts    []*Host
+	cuts     map[[2]*Host]bool // from, to
+	machines int
 }
 
 // OpenNet makes a network that ends with the test.

@@ -46,6 +46,8 @@ type Spec struct {
 	Jumps     bool          // of the hub that is given to Open: SIGUSR1 and SIGUSR2 move the clocks of all nodes
 	// Config is more TOML for the node's file: keys of [spoke], and then any other tables.
 	Config string
+	// Etc, if not nil, gives a node on a Net its own empty /run, and replaces these files of /etc for it.
+	Etc map[string]string
 	// Disk, if not nil, mounts something on the node's data folder.
 	Disk func(dir string) (unmount func() error, err error)
 }
@@ -144,6 +146,11 @@ func (w *World) node(name string, spec Spec, verb ...string) (*Node, error) {
 	n.bucket = w.bucket()
 	if err := n.settle(); err != nil {
 		return nil, err
+	}
+	if spec.Etc != nil {
+		if err := n.host.isolate(spec.Etc); err != nil {
+			return nil, err
+		}
 	}
 	if spec.Disk == nil {
 		return n, nil
@@ -263,6 +270,9 @@ func (n *Node) Reload(config string) error {
 	return n.Signal(syscall.SIGHUP)
 }
 
+// SetConfig replaces Spec.Config for the next start.
+func (n *Node) SetConfig(config string) { n.spec.Config = config }
+
 // Endpoint is where a protocol is served: "hub", "nfs" as host:port, "s3" as a URL.
 func (n *Node) Endpoint(protocol string) string { return n.endpoints[protocol] }
 
@@ -274,6 +284,9 @@ func (n *Node) Mount(ctx context.Context, dir string) error {
 	n.mounts = append(n.mounts, dir)
 	return nil
 }
+
+// Host is where the node runs.
+func (n *Node) Host() *Host { return n.host }
 
 // Data is the node's folder.
 func (n *Node) Data() string { return n.data }

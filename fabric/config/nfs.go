@@ -1,16 +1,39 @@
 package config
 
-import "errors"
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+)
 
 // NFS configures the NFS front end.
 type NFS struct {
-	// Listen is the address for NFS and MOUNT. Default: NFS is off.
+	// Listen is the address for NFS, MOUNT and locks. Default: NFS is off.
 	Listen string `toml:"listen" type:"address"`
-	// Portmap is the address of the port mapper, TCP and UDP. Clients that mount without port options need it on
-	// port 111. Default: off.
+	// Portmap is the address of a port mapper of the spoke's own, TCP and UDP, for a machine without rpcbind. Clients
+	// need one of the two on port 111 to take locks, and to mount without port options. Default: off.
 	Portmap string `toml:"portmap" type:"address"`
+	// Rpcbind says whether to register with the system's rpcbind: "on", "off" or "auto". "auto" registers if listen has
+	// port 2049 on an address other than loopback, and portmap is not set. Default: "auto".
+	Rpcbind string `toml:"rpcbind"`
+	// Groups says where a caller's supplementary groups come from: "client" takes the 16 at most that a call carries,
+	// and "server" looks the user up on this machine. Default: "client".
+	Groups string `toml:"groups"`
+	// LockGrace is how long clients have to reclaim their locks after a restart. Default: 45s.
+	LockGrace Duration `toml:"lock_grace"`
 }
 
 func (c NFS) validate() error {
-	return errors.Join(checkAddress("spoke.nfs.listen", c.Listen, false), checkAddress("spoke.nfs.portmap", c.Portmap, false))
+	errs := []error{checkAddress("spoke.nfs.listen", c.Listen, false), checkAddress("spoke.nfs.portmap", c.Portmap, false)}
+	if !slices.Contains([]string{"", "auto", "on", "off"}, c.Rpcbind) {
+		errs = append(errs, fmt.Errorf(`spoke.nfs.rpcbind must be "on", "off" or "auto", not %q`, c.Rpcbind))
+	}
+	if !slices.Contains([]string{"", "client", "server"}, c.Groups) {
+		errs = append(errs, fmt.Errorf(`spoke.nfs.groups must be "client" or "server", not %q`, c.Groups))
+	}
+	if d := c.LockGrace.Duration; d != 0 && (d < time.Second || d > 10*time.Minute) {
+		errs = append(errs, fmt.Errorf("spoke.nfs.lock_grace must be between 1s and 10m, not %v", d))
+	}
+	return errors.Join(errs...)
 }

@@ -1,10 +1,12 @@
 package nfs
 
 import (
+	"context"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/internal/observe"
+	"github.com/spokefs/spokefs/protocols/nfs/internal/lockmgr"
 )
 
 // Config holds the server's limits. Zero fields take their defaults.
@@ -40,6 +42,43 @@ type Config struct {
 	Mounts int
 	// Meter, if set, counts, times and traces calls.
 	Meter *observe.Meter
+
+	// LockNode, if set, lets locks survive a restart of the server.
+	LockNode LockNode
+	// LockGrace is how long clients have to reclaim their locks after a restart. 45 s.
+	LockGrace time.Duration
+	// LockClients is how many machines may hold locks. 4096.
+	LockClients int
+	// LockHolders is how many pairs of a process and a file may hold or wait for locks: a quarter of them for one
+	// machine. 65536.
+	LockHolders int
+	// LockWaits is how many requests may wait for a lock. 2048: half of what a spoke allows.
+	LockWaits int
+	// ClientPortmap is the port at which clients run their port mapper, which names the ports for callbacks. 111.
+	ClientPortmap int
+
+	// Groups, if set, returns the supplementary groups of a user, which then replace those in calls. It returns
+	// fabric.NotExist for an unknown user.
+	Groups func(ctx context.Context, uid uint32) ([]uint32, error)
+}
+
+// LockNode is what the lock manager needs from the node that runs it.
+type LockNode interface {
+	// EnableLocks makes sure that a portal's hub supports fabric.LockNFS. It is called before each lock.
+	EnableLocks(ctx context.Context, portal string) error
+	// LoadLockClients returns what SaveLockClients last stored, or nothing.
+	LoadLockClients() ([]byte, error)
+	// SaveLockClients atomically and durably stores the list of clients that have locks.
+	SaveLockClients([]byte) error
+	// KeepInheritedLocks is called at the start if an earlier process may have left locks at the hub. It reports,
+	// by fabric.Portal.ID, whether the hub has kept them.
+	KeepInheritedLocks() (kept map[uint64]bool)
+	// ReleaseInheritedLocks frees those that were not reclaimed.
+	ReleaseInheritedLocks(ctx context.Context) error
+}
+
+func (c Config) lockConfig(notify lockmgr.Notify) lockmgr.Config {
+	return lockmgr.Config{Node: c.LockNode, Notify: notify, Grace: c.LockGrace, Clients: c.LockClients, Holders: c.LockHolders, Waits: c.LockWaits}
 }
 
 // WithDefaults returns c with its zero fields filled.
@@ -63,6 +102,11 @@ func (c Config) WithDefaults() Config {
 	setInt(&c.Connections, 16384)
 	setInt(&c.OpenFiles, 1024)
 	setInt(&c.Mounts, 1024)
+	setInt(&c.LockClients, 4096)
+	setInt(&c.LockHolders, 65536)
+	setInt(&c.LockWaits, 2048)
+	setInt(&c.ClientPortmap, 111)
+	setTime(&c.LockGrace, 45*time.Second)
 	setTime(&c.IdleFile, 3*time.Second)
 	setTime(&c.Stuck, fabric.Stuck)
 	setTime(&c.RecordTime, time.Minute)

@@ -1,8 +1,13 @@
 // Package nfs serves portals over NFSv3, with MOUNT v3 on the same port and a portmap v2 and rpcbind
 // server on another. It translates calls to fabric.FS. It keeps no file
-// state but a bounded set of open fabric.Files, so that a stream of WRITEs is one open file.
+// state but locks and a bounded set of open fabric.Files, so that a stream of WRITEs is one open file.
 //
-// It has no NFSv4, no RPCSEC_GSS, and no UDP except for portmap. NLM locks are refused, so clients mount with nolock.
+// It has no NFSv4, no RPCSEC_GSS, and no UDP except for portmap and the status monitor.
+//
+// # Locks
+//
+// nlm.go and nsm.go speak the protocols of the lock manager and the status monitor, on the NFS port. Package lockmgr
+// keeps their state, and takes the locks at the hub.
 //
 // # Requests
 //

@@ -113,6 +113,9 @@ func (s *Server) write(ctx context.Context, r *request) uint32 {
 	}
 	// The verifier is read first, so that the client sees it change even if the data is lost right after the write.
 	verifier := o.portal.Verifier()
+	if err := s.locks.CheckWrite(ctx, r.from, o.portal, o.ino); err != nil {
+		return s.failWcc(ctx, r, &o, err)
+	}
 	f, err := s.open(ctx, &o, fabric.OpenWrite)
 	if err != nil {
 		return s.failWcc(ctx, r, &o, err)

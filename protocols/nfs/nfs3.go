@@ -74,7 +74,9 @@ func (s *Server) resolve(r *request, h []byte) (o object, err error) {
 	if !r.admitted(&o.policy) {
 		return o, fabric.Denied
 	}
-	o.who = squash(r.who, &o.policy)
+	if o.who, err = s.caller(r, &o); err != nil {
+		return o, err
+	}
 	o.who.Commit = fabric.CommitReply
 	if r.nonIdempotent {
 		o.who.Op = r.key(o.portal)

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// The programs that portmap knows, beside programNLM.
+// The programs that portmap knows, beside programNLM and programNSM.
 const (
 	programPortmap = 100000
 	programNFS     = 100003
@@ -20,10 +20,24 @@ const (
 type Ports struct {
 	NFS   uint16
 	Mount uint16
+	// Status is the port of the status monitor, which is also served over UDP.
+	Status uint16
 }
 
 // mapping says where one version of a program is served.
 type mapping struct{ program, version, protocol, port uint32 }
+
+// network returns rpcbind's name for the mapping's protocol at an address.
+func (m mapping) network(a netip.Addr) string {
+	name := "tcp"
+	if m.protocol == protocolUDP {
+		name = "udp"
+	}
+	if a.Is6() {
+		name += "6"
+	}
+	return name
+}
 
 // portmapper is the fixed list of what is served. Nothing can be registered from outside.
 type portmapper []mapping
@@ -35,6 +49,7 @@ func newPortmapper(p Ports, tcp, udp uint16) (all portmapper) {
 		{programPortmap, 2, protocolTCP, uint32(tcp)}, {programPortmap, 2, protocolUDP, uint32(udp)},
 		{programNFS, 3, protocolTCP, uint32(p.NFS)}, {programMount, 3, protocolTCP, uint32(p.Mount)},
 		{programNLM, versionNLM, protocolTCP, uint32(p.NFS)},
+		{programNSM, versionNSM, protocolTCP, uint32(p.Status)}, {programNSM, versionNSM, protocolUDP, uint32(p.Status)},
 	} {
 		if m.port != 0 {
 			all = append(all, m)
@@ -109,14 +124,7 @@ func (all portmapper) dump(out *enc, v2 bool, local netip.Addr) {
 			out.p = appendWords(out.p, m.protocol, m.port)
 			continue
 		}
-		network := "tcp"
-		if m.protocol == protocolUDP {
-			network = "udp"
-		}
-		if local.Is6() {
-			network += "6"
-		}
-		out.name(network)
+		out.name(m.network(local))
 		out.name(universalAddress(local, m.port))
 		out.name("spokefs")
 	}

@@ -72,14 +72,3 @@ func TestRpcbindNamesTheAddressThatWasAsked(t *testing.T) {
 		}
 	}
 }
-
-func TestLocksAreRefused(t *testing.T) {
-	const cookie = 0xc00c1e00
-	for procedure, want := range map[uint32]uint32{1: nlmNoLocks, 2: nlmNoLocks, 3: nlmGranted, 4: nlmGranted} {
-		c := pipe(t, Config{}, newFake())
-		sendTo(c, pmap(programNLM, versionNLM, procedure, 4, cookie))
-		if _, got := recvFrom(t, c); !bytes.Equal(got, be(4, cookie, want)) {
-			t.Errorf("procedure %d: % x", procedure, got)
-		}
-	}
-}

@@ -26,6 +26,7 @@ type request struct {
 	proc          uint32
 	args          []byte
 	who           fabric.Cred // what the client claims
+	groups        []uint32    // of the objects that it names, for a caller with too many
 	nonIdempotent bool        // a retransmission must not take effect again
 	in            dec
 	out           enc // a record mark, the header and the results

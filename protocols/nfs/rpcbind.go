@@ -8,7 +8,7 @@ import (
 )
 
 // ServePortmap answers portmap and rpcbind lookups on tcp and udp, either of which may be nil, until ctx
-// ends. mount.nfs without port options asks it for NFS, MOUNT and NLM, which are all on nfsPort.
+// ends. mount.nfs without port options asks it for NFS, MOUNT, NLM and NSM, which are all on nfsPort.
 // Nothing can be registered with it.
 func (s *Server) ServePortmap(ctx context.Context, tcp net.Listener, udp net.PacketConn, nfsPort int) error {
 	ctx, cancel := context.WithCancel(ctx)
@@ -20,7 +20,7 @@ func (s *Server) ServePortmap(ctx context.Context, tcp net.Listener, udp net.Pac
 	if udp != nil {
 		udpPort = portOf(udp.LocalAddr())
 	}
-	p := newPortmapper(Ports{NFS: uint16(nfsPort), Mount: uint16(nfsPort)}, tcpPort, udpPort)
+	p := newPortmapper(onePort(nfsPort), tcpPort, udpPort)
 	var errTCP, errUDP error
 	var done sync.WaitGroup
 	if tcp != nil {
@@ -36,7 +36,7 @@ func (s *Server) ServePortmap(ctx context.Context, tcp net.Listener, udp net.Pac
 	if udp != nil {
 		done.Go(func() {
 			defer cancel()
-			errUDP = packets(ctx, udp, p)
+			errUDP = packets(ctx, udp, func(out, in []byte, _ netip.Addr) ([]byte, bool) { return p.answer(out, in, netip.Addr{}) })
 		})
 	}
 	done.Wait()
@@ -46,13 +46,17 @@ func (s *Server) ServePortmap(ctx context.Context, tcp net.Listener, udp net.Pac
 	return errUDP
 }
 
+func onePort(port int) Ports {
+	return Ports{NFS: uint16(port), Mount: uint16(port), Status: uint16(port)}
+}
+
 func portOf(a net.Addr) uint16 {
 	p, _ := netip.ParseAddrPort(a.String())
 	return p.Port()
 }
 
 // packets answers datagrams, one after the other: the answers need no I/O.
-func packets(ctx context.Context, udp net.PacketConn, p portmapper) error {
+func packets(ctx context.Context, udp net.PacketConn, answer func(out, in []byte, from netip.Addr) ([]byte, bool)) error {
 	stop := context.AfterFunc(ctx, func() { udp.Close() })
 	defer stop()
 	defer udp.Close()
@@ -66,7 +70,7 @@ func packets(ctx context.Context, udp net.PacketConn, p portmapper) error {
 			}
 			return err
 		}
-		if reply, ok := p.answer(out, in[:n], netip.Addr{}); ok {
+		if reply, ok := answer(out, in[:n], addrOf(from)); ok {
 			udp.WriteTo(reply, from) // a lost answer is asked for again
 		}
 	}

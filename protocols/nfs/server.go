@@ -14,6 +14,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/internal/observe"
+	"github.com/spokefs/spokefs/protocols/nfs/internal/lockmgr"
 )
 
 // Server serves portals over NFSv3. New starts nothing; Serve and ServePortmap own goroutines and
@@ -25,6 +26,9 @@ type Server struct {
 	mem     *memory
 	files   *files
 	mounts  mounts
+	locks   *lockmgr.Manager
+	groups  *groupCache // nil if the groups in calls are believed
+	lockOps map[uint32]*observe.Op
 	ops     [len(procedureNames)]*observe.Op
 	// requests keeps *request with its reply's memory, which MaxList bounds.
 	requests sync.Pool
@@ -37,22 +41,26 @@ type Server struct {
 // New makes a server of the given portals.
 func New(cfg Config, portals fabric.Portals, log *slog.Logger) *Server {
 	cfg = cfg.WithDefaults()
-	return &Server{
+	s := &Server{
+		lockOps: lockOps(cfg.Meter), groups: newGroupCache(cfg.Groups, log),
 		cfg: cfg, portals: portals, log: log, ops: procedureOps(cfg.Meter),
 		mem:      newMemory(cfg.MaxRecord, cfg.Memory),
 		files:    newFiles(cfg.OpenFiles, cfg.IdleFile),
 		clients:  map[netip.Addr]int{},
 		requests: sync.Pool{New: func() any { return &request{out: enc{make([]byte, 0, 320)}} }},
 	}
+	s.locks = lockmgr.New(cfg.lockConfig(s.notifyRestart), portals, log)
+	return s
 }
 
-// Serve answers NFS, MOUNT and NLM on l until ctx ends or l fails; it closes l, waits for what runs,
+// Serve answers NFS, MOUNT, NLM and NSM on l until ctx ends or l fails; it closes l, waits for what runs,
 // and returns nil if ctx ended.
 func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var done sync.WaitGroup
 	done.Go(func() { s.files.run(ctx) })
+	done.Go(func() { s.locks.Run(ctx) })
 	err := s.listen(ctx, l, s.answerer())
 	cancel()
 	done.Wait()
@@ -66,7 +74,10 @@ type answerer func(ctx context.Context, r *request, record []byte) bool
 
 // answerer returns the answerer of the NFS port.
 func (s *Server) answerer() answerer {
-	all := programs{programNFS: {3, 3, s.nfs}, programMount: {3, 3, s.mount}, programNLM: {versionNLM, versionNLM, refuseLocks}}
+	all := programs{
+		programNFS: {3, 3, s.nfs}, programMount: {3, 3, s.mount},
+		programNLM: {versionNLM, versionNLM, s.nlm}, programNSM: {versionNSM, versionNSM, s.nsm},
+	}
 	return func(ctx context.Context, r *request, record []byte) bool { return r.run(ctx, record, all) }
 }
 

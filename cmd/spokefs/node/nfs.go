@@ -5,38 +5,77 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
+	"syscall"
 
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/protocols/nfs"
 )
 
-// startNFS serves NFS and MOUNT on one port, and the port mapper if it is configured.
+// startNFS serves NFS, MOUNT and locks on one port, and makes that port known as configured.
 func (p *Process) startNFS(spoke config.Spoke) error {
 	cfg, f := spoke.NFS, p.frontEnds
+	locks := &lockNode{node: p.spoke, hub: p.frontEndHub()}
 	if cfg.Listen == "" {
+		f.run("NFS", locks.releaseAbandoned)
 		return nil
 	}
-	l, err := net.Listen("tcp", cfg.Listen)
+	l, status, err := listenTCPAndUDP(cfg.Listen)
 	if err != nil {
 		return fmt.Errorf("nfs: %w", err)
 	}
-	s := nfs.New(nfs.Config{Meter: f.meter}, f.mountable, f.log)
+	server := nfs.Config{Meter: f.meter, LockNode: locks, LockGrace: cfg.LockGrace.Duration}
+	if cfg.Groups == "server" {
+		server.Groups = systemGroups
+	}
+	s := nfs.New(server, f.mountable, f.log)
 	f.run("NFS", func(ctx context.Context) error { return s.Serve(ctx, l) })
+	f.run("NFS status monitor", func(ctx context.Context) error { return s.ServeStatus(ctx, status) })
 	f.addEndpoint(admin.Endpoint{Protocol: "nfs", Address: l.Addr().String(), Note: "NFS v3 and MOUNT"})
+	addr := l.Addr().(*net.TCPAddr).AddrPort()
+	if usesRpcbind(cfg, addr) {
+		f.run("rpcbind", func(ctx context.Context) error { s.Register(ctx, nfs.RpcbindSocket, addr); return nil })
+	}
 	if cfg.Portmap == "" {
 		return nil
 	}
-	tcp, err := net.Listen("tcp", cfg.Portmap)
+	tcp, udp, err := listenTCPAndUDP(cfg.Portmap)
+	if errors.Is(err, syscall.EADDRINUSE) {
+		return fmt.Errorf(`portmap: %w; if this machine runs rpcbind, replace spoke.nfs.portmap by rpcbind = "on"`, err)
+	}
 	if err != nil {
 		return fmt.Errorf("portmap: %w", err)
 	}
-	udp, err := net.ListenPacket("udp", tcp.Addr().String())
-	if err != nil {
-		return errors.Join(fmt.Errorf("portmap: %w", err), tcp.Close())
-	}
-	port := l.Addr().(*net.TCPAddr).Port
-	f.run("portmap", func(ctx context.Context) error { return s.ServePortmap(ctx, tcp, udp, port) })
+	f.run("portmap", func(ctx context.Context) error { return s.ServePortmap(ctx, tcp, udp, int(addr.Port())) })
 	f.addEndpoint(admin.Endpoint{Protocol: "portmap", Address: tcp.Addr().String()})
 	return nil
+}
+
+// usesRpcbind reports whether a server on an address registers with the system's rpcbind. By default only the one that
+// is evidently the machine's NFS server does.
+func usesRpcbind(cfg config.NFS, addr netip.AddrPort) bool {
+	if cfg.Rpcbind == "on" || cfg.Rpcbind == "off" {
+		return cfg.Rpcbind == "on"
+	}
+	return cfg.Portmap == "" && addr.Port() == 2049 && !addr.Addr().Unmap().IsLoopback()
+}
+
+// listenTCPAndUDP listens on the same port for both. For port 0 it finds one that is free for both.
+func listenTCPAndUDP(addr string) (net.Listener, net.PacketConn, error) {
+	_, port, _ := net.SplitHostPort(addr)
+	for attempt := 1; ; attempt++ {
+		tcp, err := net.Listen("tcp", addr)
+		if err != nil {
+			return nil, nil, err
+		}
+		udp, err := net.ListenPacket("udp", tcp.Addr().String())
+		if err == nil {
+			return tcp, udp, nil
+		}
+		tcp.Close()
+		if port != "0" || attempt == 16 {
+			return nil, nil, err
+		}
+	}
 }

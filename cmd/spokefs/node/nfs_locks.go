@@ -1,0 +1,99 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/spokenode"
+	"github.com/spokefs/spokefs/storage/disk"
+)
+
+// lockClientsFile, in the data directory, lists the NFS clients that have locks.
+const lockClientsFile = "nfs-lock-clients"
+
+// lockNode implements nfs.LockNode.
+type lockNode struct {
+	node   *spokenode.Node
+	hub    frontEndHub
+	raised atomic.Bool // the hub has raised its version, and may not have announced that yet
+}
+
+// frontEndHub is what front ends ask of the hub, whether it is remote or in the same process.
+type frontEndHub interface {
+	RaiseVersion(ctx context.Context, to uint32) error
+	SnapshotTimes(ctx context.Context, ns string) (map[string]fabric.Time, error)
+}
+
+func (p *Process) frontEndHub() frontEndHub {
+	if p.hub != nil {
+		return p.hub
+	}
+	return p.remote
+}
+
+func (n *lockNode) enabled() bool {
+	return n.raised.Load() || n.node.Announced().Level >= fabric.VersionProtocols
+}
+
+func (n *lockNode) EnableLocks(ctx context.Context, _ string) error {
+	if n.enabled() {
+		return nil
+	}
+	err := n.hub.RaiseVersion(ctx, fabric.VersionProtocols)
+	switch fabric.CodeOf(err) {
+	case fabric.OK:
+		n.raised.Store(true)
+	case fabric.Unavailable, fabric.Canceled, fabric.Unknown:
+	default:
+		err = &fabric.Error{Op: "enable NFS locks", Code: fabric.Unsupported, Err: err}
+	}
+	return err
+}
+
+func (n *lockNode) LoadLockClients() ([]byte, error) {
+	return disk.ReadFile(n.node.Dir(), lockClientsFile)
+}
+
+func (n *lockNode) SaveLockClients(p []byte) error {
+	return disk.WriteFile(n.node.Dir(), lockClientsFile, p)
+}
+
+func (n *lockNode) KeepInheritedLocks() (kept map[uint64]bool) {
+	if !n.enabled() {
+		return nil
+	}
+	kept = map[uint64]bool{}
+	for _, s := range n.node.Namespaces() {
+		kept[s.Info().ID] = s.KeepInheritedLocks()
+	}
+	return kept
+}
+
+func (n *lockNode) ReleaseInheritedLocks(ctx context.Context) error {
+	if err := n.EnableLocks(ctx, ""); err != nil {
+		return err
+	}
+	var errs []error
+	for _, s := range n.node.Namespaces() {
+		errs = append(errs, s.ReleaseInheritedLocks(ctx))
+	}
+	return errors.Join(errs...)
+}
+
+// releaseAbandoned frees the locks of NFS clients at a node that no longer serves NFS.
+func (n *lockNode) releaseAbandoned(ctx context.Context) error {
+	if list, err := n.LoadLockClients(); err == nil && len(list) == 0 {
+		return nil
+	}
+	for n.ReleaseInheritedLocks(ctx) != nil || n.SaveLockClients(nil) != nil {
+		select {
+		case <-time.After(refreshEvery):
+		case <-ctx.Done():
+			return nil
+		}
+	}
+	return nil
+}
