@@ -44,7 +44,7 @@ gzip -9n "$tree"/share/man/man1/*
 "$native" completion zsh >"$tree/share/zsh/site-functions/_spokefs"
 "$native" completion fish >"$tree/share/fish/vendor_completions.d/spokefs.fish"
 chmod -R u=rwX,go=rX "$tree"
-cp deploy/packages/{postinstall,preremove}.sh "$work"
+cp deploy/packages/{postinstall.sh,preremove.sh,spokefs-spoke-smb.conf} "$work"
 
 cd "$work"
 mkdir packages

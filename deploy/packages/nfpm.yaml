@@ -23,6 +23,7 @@ contents:
   - {src: tree/share/fish/vendor_completions.d/spokefs.fish, dst: /usr/share/fish/vendor_completions.d/spokefs.fish}
   - {src: tree/share/zsh/site-functions/_spokefs, dst: /usr/share/zsh/vendor-completions/_spokefs, packager: deb}
   - {src: tree/share/zsh/site-functions/_spokefs, dst: /usr/share/zsh/site-functions/_spokefs, packager: rpm}
+  - {src: spokefs-spoke-smb.conf, dst: /usr/share/spokefs/}
   - {dst: /etc/spokefs, type: dir}
   - {dst: /var/lib/spokefs, type: dir}
 scripts:

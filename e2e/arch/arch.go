@@ -193,6 +193,4 @@ var importers = map[string][]string{
 }
 
 // planned lists entries whose package is still to come.
-var planned = map[string]bool{
-	"protocols/smb/...": true,
-}
+var planned = map[string]bool{}

@@ -212,7 +212,7 @@ func (m *Mount) watch() {
 // newest returns the latest mount on a directory. It does not stat the mount, because a process that waits for
 // its own replies cannot be killed.
 func newest(dir string) Place {
-	table, _ := os.ReadFile(mountTable)
+	table, _ := os.ReadFile("/proc/thread-self/mountinfo") // the thread may have a mount namespace of its own
 	for _, p := range slices.Backward(places(string(table))) {
 		if p.Dir == dir {
 			return p

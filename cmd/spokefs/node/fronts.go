@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
@@ -32,7 +33,8 @@ type frontEnds struct {
 	done      sync.WaitGroup
 	failed    chan error // the error of a server that stopped by itself; has room for one
 
-	mountable fabric.Portals // what NFS and FUSE show: the portals with their .spokefs directories
+	mountable fabric.Portals           // what NFS and FUSE show: the portals with their .spokefs directories
+	smb       atomic.Pointer[smbFront] // nil unless SMB is served
 
 	mu        sync.Mutex // guards the fields below
 	mounts    []*fuse.Mount
@@ -51,6 +53,9 @@ func (f *frontEnds) list() []admin.Endpoint {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	all := slices.Clone(f.endpoints)
+	if s := f.smb.Load(); s != nil {
+		all = append(all, s.endpoint())
+	}
 	for _, m := range f.mounts {
 		all = append(all, admin.Endpoint{Protocol: "fuse", Address: m.Dir(), Note: "portal " + m.Portal()})
 	}

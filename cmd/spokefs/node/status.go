@@ -49,5 +49,6 @@ func (p *Process) status(ctx context.Context, describeHub func(*hubnode.Hub, *ad
 		s.Problems = append(s.Problems, "cannot update namespaces, portals and keys: "+*failure)
 	}
 	s.Findings = health.Check(&s)
+	p.frontEnds.addProblems(&s)
 	return s
 }

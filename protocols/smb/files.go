@@ -1,0 +1,151 @@
+package smb
+
+import (
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+)
+
+// Paths in the sandbox. They are fixed, so that no path of the operator's choosing gets into smb.conf.
+const (
+	home           = "/run/spokefs-smb"
+	configFile     = home + "/smb.conf"
+	passwordFile   = home + "/private/smbpasswd"
+	connectionsDir = home + "/connections"
+	logDir         = home + "/log"
+)
+
+func mountDir(number int) string { return fmt.Sprint(home, "/shares/", number) }
+
+// The accounts that Samba needs for itself. No user can have these names.
+const (
+	rootAccount  = "spokefs=root"
+	guestAccount = "spokefs=guest"
+)
+
+// globalSettings are the same for every spoke.
+const globalSettings = `[global]
+server role = standalone server
+netbios name = SPOKEFS
+server string = spokefs
+disable netbios = yes
+load printers = no
+printing = bsd
+printcap name = /dev/null
+disable spoolss = yes
+host msdfs = no
+usershare max shares = 0
+enable core files = no
+logging = file
+
+private dir = ` + home + `/private
+binddns dir = ` + home + `/private
+lock directory = ` + home + `/lock
+state directory = ` + home + `/state
+cache directory = ` + home + `/cache
+pid directory = ` + home + `/pid
+ncalrpc dir = ` + home + `/ncalrpc
+
+passdb backend = smbpasswd:` + passwordFile + `
+guest account = ` + guestAccount + `
+map to guest = never
+restrict anonymous = 2
+ntlm auth = ntlmv2-only
+server min protocol = SMB2_10
+server signing = mandatory
+server multi channel support = no
+access based share enum = yes
+
+# Samba does not learn of other sites' changes, so nobody may cache.
+oplocks = no
+level2 oplocks = no
+smb2 leases = no
+kernel oplocks = no
+durable handles = no
+stat cache = no
+kernel change notify = no
+
+# Byte-range locks go to the hub. Checking them at each read and write would cost a round trip.
+posix locking = yes
+strict locking = no
+kernel share modes = no
+strict sync = yes
+
+map archive = no
+create mask = 0644
+directory mask = 0755
+wide links = no
+
+vfs objects = shadow_copy2
+shadow:snapdir = .snapshot
+shadow:snapdirseverywhere = yes
+shadow:format = ` + versionFormat + `
+shadow:sort = desc
+`
+
+// sambaConfig returns smb.conf. generation counts the plans.
+func sambaConfig(cfg Config, p plan, generation int) string {
+	var b strings.Builder
+	say := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
+	say("%s\nsmb ports = %d\nmax smbd processes = %d", globalSettings, cfg.Listen.Port(), cfg.MaxConnections)
+	if host := cfg.Listen.Addr().Unmap(); !host.IsUnspecified() {
+		say("interfaces = %s\nbind interfaces only = yes", host.WithZone(""))
+	}
+	if cfg.RequireEncryption {
+		say("server smb encrypt = required")
+	}
+	for _, s := range p.shares {
+		say("\n[%s]\npath = %s\nread only = %t", s.name, mountDir(s.mount), s.readOnly)
+		b.WriteString("valid users =")
+		for _, uid := range s.uids {
+			fmt.Fprintf(&b, " S-1-22-1-%d", uid) // Samba's ID of a Unix user
+		}
+		say("\npreexec = %s\npreexec close = yes", markCommand(generation, s.mount))
+	}
+	return b.String()
+}
+
+// passwords returns Samba's password file.
+func (p plan) passwords() string {
+	const noLanManHash = "XXXXXXXXXXXXXXXXXXXXXXXXXXXXXXXX"
+	var b strings.Builder
+	for _, a := range p.accounts {
+		fmt.Fprintf(&b, "%s:%d:%s:%s:[UX         ]:LCT-00000001:\n", a.name, a.uid, noLanManHash, a.ntHash)
+	}
+	return b.String()
+}
+
+// passwd returns the sandbox's /etc/passwd.
+func (p plan) passwd() string {
+	var b strings.Builder
+	own := []account{{name: rootAccount, gids: []uint32{0}}, {name: guestAccount, uid: 65534, gids: []uint32{65534}}}
+	for _, a := range slices.Concat(p.accounts, own) { // a lookup by uid finds the first
+		fmt.Fprintf(&b, "%s:x:%d:%d::/nonexistent:/bin/false\n", a.name, a.uid, a.gids[0])
+	}
+	return b.String()
+}
+
+// group returns the sandbox's /etc/group.
+func (p plan) group() string {
+	members := map[uint32][]string{0: nil, 65534: nil}
+	for _, a := range p.accounts {
+		for _, gid := range a.gids {
+			members[gid] = append(members[gid], a.name)
+		}
+	}
+	var b strings.Builder
+	for _, gid := range slices.Sorted(maps.Keys(members)) {
+		fmt.Fprintf(&b, "group=%d:x:%d:%s\n", gid, gid, strings.Join(members[gid], ","))
+	}
+	return b.String()
+}
+
+// dialAddress returns where this machine reaches a listener.
+func dialAddress(listen netip.AddrPort) string {
+	if listen.Addr().Unmap().IsUnspecified() {
+		listen = netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), listen.Port())
+	}
+	return listen.String()
+}
