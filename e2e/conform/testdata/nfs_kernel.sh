@@ -106,13 +106,13 @@ rpcinfo -p $SERVER | grep nlockmgr
 rpcinfo -T tcp $SERVER nfs 3 | grep 'version 3 ready'
 showmount -e $SERVER | grep '^/main '
 
-step locks are refused without nolock
+step locks work without nolock
 mkdir -p /tmp/c /run/rpcbind /var/lib/nfs/sm /var/lib/nfs/sm.bak
 ln -s /run /var/run
 rpcbind
 rpc.statd --no-notify
 mount.nfs $SERVER:/main /tmp/c -o vers=3,nosharecache
-{ LC_ALL=C flock /tmp/c/byroot true 2>&1 || true; } | grep 'No locks available'
+flock -n 7 7<>/tmp/c/byroot
 umount.nfs /tmp/c
 
 step umount
