@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/spokefs/spokefs/fabric"
 )
@@ -108,6 +109,9 @@ func copyAttrs(ctx context.Context, fs fabric.FS, was fabric.Attr, ino fabric.In
 		return err
 	}
 	for _, name := range names {
+		if strings.HasPrefix(name, "trusted.spokefs.") { // S3 policies and ACLs: access that was withdrawn stays so
+			continue
+		}
 		value := make([]byte, fabric.MaxXattrValue)
 		n, err := fs.Xattr(ctx, was.Ino, name, value)
 		if err != nil {

@@ -25,6 +25,7 @@ func TestASnapshotOfADirectoryIsFoundFromAbove(t *testing.T) {
 	must(fsutil.ReplaceFile(ctx, fs, "/models/small/weights", strings.NewReader("old")))
 	models, err := fsutil.Lookup(ctx, fs, "/models")
 	must(err)
+	must(fs.SetXattr(ctx, models.Ino, "trusted.spokefs.s3.acl", []byte("public-read"), fabric.XattrAny))
 	must(h.Engine().TakeSnapshot(ctx, &namespace.TakeSnapshot{Name: "r3", Root: models.Ino}, true))
 	_, _, err = fs.Rename(ctx, models.Ino, "small", fs.Root(), "elsewhere", fabric.RenameReplace)
 	must(err)
@@ -35,6 +36,11 @@ func TestASnapshotOfADirectoryIsFoundFromAbove(t *testing.T) {
 		}
 	}
 	must(fsutil.Restore(ctx, fs, "r3", "/models", "/copy"))
+	restored, err := fsutil.Lookup(ctx, fs, "/copy")
+	must(err)
+	if names, err := fs.ListXattr(ctx, restored.Ino); err != nil || len(names) > 0 {
+		t.Errorf("the restore has brought back %q: %v", names, err)
+	}
 	must(fsutil.Restore(ctx, fs, "r3", "/models/small/weights", "/weights"))
 	for _, path := range []string{"/copy/small/weights", "/weights"} {
 		var got strings.Builder

@@ -76,7 +76,9 @@ func TestAnOverwriteKeepsModeAndGroup(t *testing.T) {
 // confined is keys that are valid for the bucket "main" alone, and buckets that must not be touched.
 type confined struct{ t *testing.T }
 
-func (confined) Key(string) (Key, bool) { return Key{Buckets: []string{"main"}}, true }
+func (confined) Key(access string) (Key, bool) {
+	return Key{Access: access, Buckets: []string{"main"}}, true
+}
 
 func (c confined) CreateBucket(_ context.Context, name string, _ fabric.Cred) error {
 	c.t.Errorf("bucket %s was created", name)
@@ -135,7 +137,7 @@ func TestUnsupportedRequests(t *testing.T) {
 		"PUT /b/k|X-Amz-Server-Side-Encryption-Customer-Key: k": "x-amz-server-side-encryption-customer-key",
 		"POST /b/k?uploads|x-amz-object-lock-mode: COMPLIANCE":  "x-amz-object-lock-mode",
 		"PUT /b|x-amz-bucket-object-lock-enabled: true":         "x-amz-bucket-object-lock-enabled",
-		"PUT /b/k|x-amz-acl: public-read":                       "x-amz-acl",
+		"PUT /b/k|x-amz-acl: public-read-write":                 "x-amz-acl",
 		"PUT /b/k|Content-Range: bytes 0-1/9":                   "content-range",
 		"DELETE /b/k|If-Unmodified-Since: x":                    "if-unmodified-since",
 		"PUT /b/k?tagging|If-Match: x":                          "if-match",

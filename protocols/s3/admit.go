@@ -2,16 +2,12 @@ package s3
 
 import (
 	"context"
-	"maps"
 	"net/http"
 	"net/url"
 	"slices"
 	"strings"
 
-	"github.com/gofiber/fiber/v3"
 	"github.com/valyala/fasthttp"
-	"github.com/versity/versitygw/s3api/middlewares"
-	"github.com/versity/versitygw/s3api/utils"
 	"github.com/versity/versitygw/s3err"
 )
 
@@ -48,8 +44,8 @@ var (
 		http.MethodDelete: strings.Fields("tagging uploadId versionId"),
 		http.MethodPost:   strings.Fields("restore select select-type uploadId uploads versionId"),
 	}
-	// signatureV2 is let through for the gateway to say that it wants version 4.
-	signatureV2 = strings.Fields("AWSAccessKeyId Signature Expires")
+	// paramsV2 are left in a request only if its signature is incomplete, or in a preflight request.
+	paramsV2 = strings.Fields("AWSAccessKeyId Signature Expires")
 )
 
 // The names that are understood after "x-amz-". One that ends in "-" is a prefix.
@@ -61,9 +57,11 @@ var (
 	amzHeaders = strings.Fields("decoded-content-length trailer copy-source copy-source-range copy-source-if- " +
 		"metadata-directive tagging-directive tagging website-redirect-location if-match- max-parts part-number-marker " +
 		"object-attributes optional-object-attributes mp-object-size")
-	amzBucketHeaders = strings.Fields("acl grant- object-ownership confirm-remove-self-bucket-access")
+	amzBucketHeaders = strings.Fields("object-ownership")
 	// ownerOnlyACLs grant nothing to others. Many clients send one with every upload.
 	ownerOnlyACLs = strings.Fields("private bucket-owner-read bucket-owner-full-control")
+	// refusedACLs are the canned ACLs of S3 that spokefs lacks.
+	refusedACLs = strings.Fields("public-read-write aws-exec-read log-delivery-write")
 )
 
 func listed(list []string, name string) bool {
@@ -76,7 +74,7 @@ func listed(list []string, name string) bool {
 func harmless(name, value string) bool {
 	switch name {
 	case "acl":
-		return value == "" || slices.Contains(ownerOnlyACLs, value)
+		return !slices.Contains(refusedACLs, value)
 	case "bucket-object-lock-enabled":
 		return strings.EqualFold(value, "false")
 	case "object-lock-legal-hold":
@@ -88,9 +86,7 @@ func harmless(name, value string) bool {
 // unsupported returns the first query parameter or header of a request that is not understood, or "".
 func unsupported(r *fasthttp.Request) string {
 	method, query := string(r.Header.Method()), r.URI().QueryArgs()
-	path, _ := url.PathUnescape(string(r.URI().PathOriginal())) // the gateway refuses a path that does not decode
-	_, key, _ := strings.Cut(strings.TrimPrefix(path, "/"), "/")
-	params, onBucket := objectParams[method], strings.Trim(key, "/") == ""
+	params, onBucket := objectParams[method], resourceOf(r).key == ""
 	if onBucket {
 		params = bucketParams[method]
 	}
@@ -99,7 +95,7 @@ func unsupported(r *fasthttp.Request) string {
 		name := string(k)
 		switch amz, isAmz := strings.CutPrefix(strings.ToLower(name), "x-amz-"); {
 		case isAmz && harmless(amz, string(v)):
-		case !isAmz && (name == "" || strings.HasPrefix(name, "x-") || slices.Contains(signatureV2, name)): // S3 ignores x-
+		case !isAmz && (name == "" || strings.HasPrefix(name, "x-") || slices.Contains(paramsV2, name)): // S3 ignores x-
 		case slices.Contains(params, name):
 			subresource = subresource || name != "versionId"
 		default:
@@ -154,30 +150,13 @@ func oversized(r *fasthttp.Request) bool {
 	return !r.Header.IsPut() || slices.ContainsFunc([]string{"tagging", "retention", "legal-hold", "acl"}, query.Has)
 }
 
-// admit is the middleware that refuses what is not understood.
-func admit(c fiber.Ctx) error {
-	var err s3err.APIError
-	switch what := unsupported(c.Request()); {
-	case what != "" && c.Method() != http.MethodOptions:
-		err = notImplemented(what)
-	case oversized(c.Request()):
-		err = s3err.APIError{Code: "MaxMessageLengthExceeded", Description: "Your request was too big.", HTTPStatusCode: http.StatusBadRequest}
-	default:
-		return c.Next()
-	}
-	c.Response().Header.SetContentType(fiber.MIMEApplicationXML)
-	return c.Status(err.StatusCode()).Send(err.XMLBody(utils.EnsureRequestIDs(c)))
-}
-
-// checkForm refuses the fields of a form upload that are not understood. They are known only once the gateway
-// has read them from the body.
-func checkForm(ctx context.Context) error {
-	form, _ := ctx.Value(string(utils.ContextKeyObjectPostResult)).(middlewares.PostObjectResult)
-	for _, name := range slices.Sorted(maps.Keys(form.Fields)) {
-		amz, isAmz := strings.CutPrefix(strings.ToLower(name), "x-amz-")
-		if (isAmz || amz == "acl") && !harmless(amz, form.Fields[name]) && amz != "website-redirect-location" {
-			return notImplemented(name)
-		}
+// admit refuses what is not understood.
+func admit(r *fasthttp.Request) error {
+	switch what := unsupported(r); {
+	case what != "" && !r.Header.IsOptions():
+		return notImplemented(what)
+	case oversized(r):
+		return s3err.APIError{Code: "MaxMessageLengthExceeded", Description: "Your request was too big.", HTTPStatusCode: http.StatusBadRequest}
 	}
 	return nil
 }

@@ -1,29 +1,34 @@
 package s3
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"strings"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	"github.com/valyala/fasthttp"
+	"github.com/versity/versitygw/auth"
+	"github.com/versity/versitygw/backend"
 	"github.com/versity/versitygw/s3err"
 	"github.com/versity/versitygw/s3response"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/protocols/s3/internal/policy"
 )
 
-// Attributes of a bucket, kept on its root directory.
+// Attributes of a bucket that grant nothing, kept on its root directory.
 const (
-	aclXattr  = "user.spokefs.s3.acl"
-	tagsXattr = "user.spokefs.s3.tags"
+	creatorXattr = "user.spokefs.s3.acl" // an auth.ACL, of which only Owner is used
+	tagsXattr    = "user.spokefs.s3.tags"
 )
 
 // ListBuckets implements backend.Backend.
 func (s *store) ListBuckets(ctx context.Context, in s3response.ListBucketsInput) (s3response.ListAllMyBucketsResult, error) {
-	out := s3response.ListAllMyBucketsResult{Owner: s3response.CanonicalUser{ID: in.Owner}, Prefix: in.Prefix}
+	out := s3response.ListAllMyBucketsResult{Owner: s3response.CanonicalUser{ID: in.Owner, DisplayName: in.Owner}, Prefix: in.Prefix}
 	for _, name := range s.portals.Names() {
 		if !strings.HasPrefix(name, in.Prefix) || name <= in.ContinuationToken {
 			continue
@@ -53,43 +58,63 @@ func s3Time(t fabric.Time) time.Time { return time.Unix(0, int64(t)).UTC().Trunc
 
 // HeadBucket implements backend.Backend.
 func (s *store) HeadBucket(ctx context.Context, in *s3.HeadBucketInput) (*s3.HeadBucketOutput, error) {
-	if _, err := s.open(ctx, str(in.Bucket)); err != nil {
+	if _, err := s.authorize(ctx, str(in.Bucket), need{action: policy.ListBucket}); err != nil {
 		return nil, err
 	}
 	return &s3.HeadBucketOutput{}, nil
 }
 
-// CreateBucket implements backend.Backend.
-func (s *store) CreateBucket(ctx context.Context, in *s3.CreateBucketInput, acl []byte) error {
-	name := str(in.Bucket)
-	if s.buckets == nil || !s.mayUse(ctx, name) {
-		return s3err.GetAPIError(s3err.ErrAccessDenied)
+// CreateBucket implements backend.Backend. ACLs are on in the new bucket, unless the request turns them off.
+func (s *store) CreateBucket(ctx context.Context, in *s3.CreateBucketInput, creator []byte) error {
+	name, ownership := str(in.Bucket), str(header(ctx, "X-Amz-Object-Ownership"))
+	acl, err := cannedACL(requestedACL(ctx))
+	var tags map[string]string
+	if c := in.CreateBucketConfiguration; err == nil && c != nil {
+		tags, err = backend.ParseCreateBucketTags(c.Tags)
 	}
-	if err := s.buckets.CreateBucket(ctx, strings.Clone(name), cred(ctx)); err != nil {
-		if errors.Is(err, fabric.Exist) {
-			return s3err.GetBucketErr(s3err.ErrBucketAlreadyOwnedByYou, name)
-		}
-		return failed(ctx, err)
+	switch k, ok := s.keyFor(ctx, name); {
+	case s.buckets == nil || !ok || k.Access == "" || k.narrowed():
+		return errDenied
+	case err != nil:
+	case strings.Contains(name, "."): // valid in S3, but not as the name of a portal
+		err = s3err.GetBucketErr(s3err.ErrInvalidBucketName, name)
+	case acl != aclPrivate && ownership == string(types.ObjectOwnershipBucketOwnerEnforced):
+		err = s3err.GetAPIError(s3err.ErrInvalidBucketAclWithObjectOwnership)
+	case acl != aclPrivate:
+		err = s.enableSettings(ctx)
 	}
-	v, err := s.open(ctx, name)
 	if err != nil {
 		return err
 	}
-	return failed(ctx, v.asRoot().SetXattr(ctx, v.Root(), aclXattr, acl, fabric.XattrAny))
+	created := s.buckets.CreateBucket(ctx, strings.Clone(name), cred(ctx))
+	v, err := s.open(ctx, name)
+	switch exists := errors.Is(created, fabric.Exist); {
+	case exists && err == nil && v.mustOwn(ctx, v.Root()) == nil:
+		return s3err.GetBucketErr(s3err.ErrBucketAlreadyOwnedByYou, name)
+	case exists:
+		return s3err.GetBucketErr(s3err.ErrBucketAlreadyExists, name)
+	case created != nil || err != nil:
+		return cmp.Or(failed(ctx, created), err)
+	}
+	// Creating a private bucket does not raise the cluster version, so that the hub can still be rolled back.
+	err = cmp.Or(v.storeSetting(ctx, settingOwnership, ownership), failed(ctx, v.asRoot().SetXattr(ctx, v.Root(), creatorXattr, creator, fabric.XattrAny)))
+	if err == nil && acl != aclPrivate {
+		err = v.storeSetting(ctx, settingACL, acl)
+	}
+	if err == nil && len(tags) > 0 {
+		err = v.save(ctx, v.Root(), tagsXattr, tags)
+	}
+	return err
 }
 
 // DeleteBucket implements backend.Backend.
 func (s *store) DeleteBucket(ctx context.Context, bucket string) error {
-	v, err := s.open(ctx, bucket)
+	v, err := s.authorize(ctx, bucket, need{action: policy.DeleteWholeBucket})
 	if err != nil {
 		return err
 	}
-	root, err := v.Stat(ctx, v.Root())
-	if err != nil {
-		return failed(ctx, err)
-	}
-	if s.buckets == nil || !v.who.Owns(&root) || v.portal.Policy().ReadOnly {
-		return s3err.GetAPIError(s3err.ErrAccessDenied)
+	if s.buckets == nil || v.portal.Policy().ReadOnly {
+		return errDenied
 	}
 	v = v.asRoot() // a listing leaves out what the caller cannot read
 	page, err := v.list(ctx, listing{max: 1})
@@ -105,36 +130,43 @@ func (s *store) DeleteBucket(ctx context.Context, bucket string) error {
 	return failed(ctx, s.buckets.DeleteBucket(ctx, strings.Clone(bucket)))
 }
 
-// rootValue reads an attribute of a bucket's root; nil if it has none.
-func (s *store) rootValue(ctx context.Context, bucket, name string) ([]byte, error) {
-	v, err := s.open(ctx, bucket)
+// creator returns the access key that created the bucket, or "" if the operator did.
+func (v *view) creator(ctx context.Context) (string, error) {
+	var acl auth.ACL
+	_, err := v.load(ctx, v.Root(), creatorXattr, &acl)
+	return acl.Owner, err
+}
+
+// gatewayReads has the actions of the reads that the gateway answers by itself, or with a method that it also calls
+// for its own purposes. The key is the query parameter.
+var gatewayReads = map[string]policy.Action{
+	"location": policy.GetLocation, "versioning": policy.GetVersioning, "cors": policy.GetCORS, "ownershipControls": policy.GetOwnership,
+}
+
+// GetBucketAcl implements backend.Backend. The gateway asks for it with every request, after checking the
+// signature. The answer has no grants, so that the gateway admits no anonymous request by itself.
+func (s *store) GetBucketAcl(ctx context.Context, in *s3.GetBucketAclInput) ([]byte, error) {
+	v, err := s.open(ctx, str(in.Bucket))
 	if err != nil {
 		return nil, err
 	}
-	n, err := v.Xattr(ctx, v.Root(), name, nil)
-	if errors.Is(err, fabric.NoXattr) {
+	if request, ok := ctx.(*fasthttp.RequestCtx); ok && request.IsGet() {
+		for param, action := range gatewayReads {
+			if request.QueryArgs().Has(param) {
+				if _, err := s.authorize(ctx, v.bucket, need{action: action}); err != nil {
+					return nil, err
+				}
+			}
+		}
+	}
+	if header(ctx, "X-Amz-Expected-Bucket-Owner") == nil {
 		return nil, nil
 	}
+	owner, err := v.creator(ctx)
 	if err != nil {
-		return nil, failed(ctx, err)
+		return nil, err
 	}
-	p := make([]byte, n)
-	n, err = v.Xattr(ctx, v.Root(), name, p)
-	return p[:n], failed(ctx, err)
-}
-
-// GetBucketAcl implements backend.Backend. The gateway asks for it with every request.
-func (s *store) GetBucketAcl(ctx context.Context, in *s3.GetBucketAclInput) ([]byte, error) {
-	return s.rootValue(ctx, str(in.Bucket), aclXattr)
-}
-
-// PutBucketAcl implements backend.Backend.
-func (s *store) PutBucketAcl(ctx context.Context, bucket string, data []byte) error {
-	v, err := s.open(ctx, bucket)
-	if err != nil {
-		return err
-	}
-	return failed(ctx, v.SetXattr(ctx, v.Root(), aclXattr, data, fabric.XattrAny))
+	return json.Marshal(auth.ACL{Owner: owner})
 }
 
 // spokefs has none of the following configurations, and each method reports its absence.
@@ -143,22 +175,6 @@ func (s *store) PutBucketAcl(ctx context.Context, bucket string, data []byte) er
 func (s *store) GetBucketVersioning(ctx context.Context, bucket string) (s3response.GetBucketVersioningOutput, error) {
 	_, err := s.open(ctx, bucket)
 	return s3response.GetBucketVersioningOutput{}, err
-}
-
-// GetBucketPolicy implements backend.Backend.
-func (s *store) GetBucketPolicy(ctx context.Context, bucket string) ([]byte, error) {
-	if _, err := s.open(ctx, bucket); err != nil {
-		return nil, err
-	}
-	return nil, s3err.GetBucketErr(s3err.ErrNoSuchBucketPolicy, bucket)
-}
-
-// GetBucketCors implements backend.Backend.
-func (s *store) GetBucketCors(ctx context.Context, bucket string) ([]byte, error) {
-	if _, err := s.open(ctx, bucket); err != nil {
-		return nil, err
-	}
-	return nil, s3err.GetBucketErr(s3err.ErrNoSuchCORSConfiguration, bucket)
 }
 
 // GetBucketWebsite implements backend.Backend.
@@ -177,15 +193,9 @@ func (s *store) GetObjectLockConfiguration(ctx context.Context, bucket string) (
 	return nil, s3err.GetBucketErr(s3err.ErrObjectLockConfigurationNotFound, bucket)
 }
 
-// GetBucketOwnershipControls implements backend.Backend. Owners are the files' own.
-func (s *store) GetBucketOwnershipControls(ctx context.Context, bucket string) (types.ObjectOwnership, error) {
-	_, err := s.open(ctx, bucket)
-	return types.ObjectOwnershipBucketOwnerEnforced, err
-}
-
 // GetBucketTagging implements backend.Backend.
 func (s *store) GetBucketTagging(ctx context.Context, bucket string) (map[string]string, error) {
-	v, err := s.open(ctx, bucket)
+	v, err := s.authorize(ctx, bucket, need{action: policy.GetBucketTagging})
 	if err != nil {
 		return nil, err
 	}
@@ -199,7 +209,7 @@ func (s *store) GetBucketTagging(ctx context.Context, bucket string) (map[string
 
 // PutBucketTagging implements backend.Backend; nil removes the tags.
 func (s *store) PutBucketTagging(ctx context.Context, bucket string, tags map[string]string) error {
-	v, err := s.open(ctx, bucket)
+	v, err := s.authorize(ctx, bucket, need{action: policy.PutBucketTagging})
 	if err != nil {
 		return err
 	}
@@ -218,12 +228,9 @@ func (s *store) DeleteBucketTagging(ctx context.Context, bucket string) error {
 }
 
 // atObject calls use with the inode and metadata of an object, again if the object is replaced meanwhile.
-func (s *store) atObject(ctx context.Context, bucket, key, version string, use func(*view, fabric.Ino, meta) error) error {
-	v, err := s.open(ctx, bucket)
+func (s *store) atObject(ctx context.Context, bucket string, action policy.Action, key, version string, use func(*view, fabric.Ino, meta) error) error {
+	v, err := s.authorizeObject(ctx, bucket, action, key, version)
 	if err != nil {
-		return err
-	}
-	if err := checkVersion(key, version); err != nil {
 		return err
 	}
 	_, err = atKey(ctx, v, key, func(a fabric.Attr) (m meta, err error) {
@@ -237,7 +244,11 @@ func (s *store) atObject(ctx context.Context, bucket, key, version string, use f
 
 // PutObjectTagging implements backend.Backend.
 func (s *store) PutObjectTagging(ctx context.Context, bucket, key, version string, tags map[string]string) error {
-	return s.atObject(ctx, bucket, key, version, func(v *view, ino fabric.Ino, m meta) error {
+	return s.setTags(ctx, bucket, policy.PutObjectTagging, key, version, tags)
+}
+
+func (s *store) setTags(ctx context.Context, bucket string, action policy.Action, key, version string, tags map[string]string) error {
+	return s.atObject(ctx, bucket, action, key, version, func(v *view, ino fabric.Ino, m meta) error {
 		m.Tags = tags
 		return v.save(ctx, ino, metaXattr, m)
 	})
@@ -245,27 +256,5 @@ func (s *store) PutObjectTagging(ctx context.Context, bucket, key, version strin
 
 // DeleteObjectTagging implements backend.Backend.
 func (s *store) DeleteObjectTagging(ctx context.Context, bucket, key, version string) error {
-	return s.PutObjectTagging(ctx, bucket, key, version, nil)
-}
-
-// GetObjectTagging implements backend.Backend.
-func (s *store) GetObjectTagging(ctx context.Context, bucket, key, version string) (tags map[string]string, err error) {
-	err = s.atObject(ctx, bucket, key, version, func(_ *view, _ fabric.Ino, m meta) error {
-		tags = m.Tags
-		return nil
-	})
-	return tags, err
-}
-
-// GetObjectAcl implements backend.Backend: the only grant is full control for the caller.
-func (s *store) GetObjectAcl(ctx context.Context, in *s3.GetObjectAclInput) (*s3.GetObjectAclOutput, error) {
-	err := s.atObject(ctx, str(in.Bucket), str(in.Key), str(in.VersionId), func(*view, fabric.Ino, meta) error { return nil })
-	if err != nil {
-		return nil, err
-	}
-	owner := aws.String(account(ctx).Access)
-	return &s3.GetObjectAclOutput{
-		Owner:  &types.Owner{ID: owner},
-		Grants: []types.Grant{{Grantee: &types.Grantee{ID: owner, Type: types.TypeCanonicalUser}, Permission: types.PermissionFullControl}},
-	}, nil
+	return s.setTags(ctx, bucket, policy.DeleteObjectTagging, key, version, nil)
 }

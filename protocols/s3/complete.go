@@ -14,16 +14,17 @@ import (
 	"github.com/versity/versitygw/s3response"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/protocols/s3/internal/policy"
 )
 
 // CompleteMultipartUpload implements backend.Backend. A repeated request is answered from the object.
 func (s *store) CompleteMultipartUpload(ctx context.Context, in *s3.CompleteMultipartUploadInput) (s3response.CompleteMultipartUploadResult, string, error) {
 	var none s3response.CompleteMultipartUploadResult
-	v, err := s.open(ctx, str(in.Bucket))
+	v, err := s.authorize(ctx, str(in.Bucket), need{action: policy.PutObject, key: str(in.Key)})
 	if err != nil {
 		return none, "", err
 	}
-	c, err := retryOvertaken(ctx, func() (content, error) { return v.complete(ctx, in) })
+	c, err := retryOvertaken(ctx, func() (content, error) { return s.complete(ctx, v, in) })
 	if err != nil { // an earlier or concurrent copy of the request may have taken the upload away
 		o, e := v.stat(ctx, str(in.Key))
 		if e != nil || o.content.Upload == "" || o.content.Upload != str(in.UploadId) {
@@ -35,7 +36,7 @@ func (s *store) CompleteMultipartUpload(ctx context.Context, in *s3.CompleteMult
 }
 
 // complete makes one attempt to turn an upload into its object.
-func (v *view) complete(ctx context.Context, in *s3.CompleteMultipartUploadInput) (none content, err error) {
+func (s *store) complete(ctx context.Context, v *view, in *s3.CompleteMultipartUploadInput) (none content, err error) {
 	u, err := v.upload(ctx, str(in.Key), str(in.UploadId))
 	if err != nil {
 		return none, err
@@ -68,6 +69,9 @@ func (v *view) complete(ctx context.Context, in *s3.CompleteMultipartUploadInput
 		pieces[i] = fabric.Part{Ino: p.attr.Ino, Len: -1, Cond: fabric.Cond{Ino: p.attr.Ino, Iver: p.attr.Iver}}
 	}
 	to := target{path: p, ifMatch: in.IfMatch, ifNoneMatch: in.IfNoneMatch}
+	if to.acl, err = s.aclForNew(ctx, v.bucket, u.head.Key, u.head.ACL); err != nil {
+		return none, err
+	}
 	_, err = v.write(ctx, &to, u.head.Meta, func(ino fabric.Ino) (content, error) {
 		_, err := root.Clone(ctx, ino, pieces) // the parts are the gateway's, so it is the gateway that reads them
 		return c, overtakenIf(ctx, err, fabric.Precondition)
@@ -99,6 +103,15 @@ func choose(u *upload, named []types.CompletedPart, stored []part) ([]part, erro
 		if !ok || !backend.AreEtagsSame(*n.ETag, p.content.ETag) {
 			return nil, s3err.GetInvalidPartErr(u.id, *n.PartNumber, *n.ETag)
 		}
+		said := firstSum([]sum{
+			{"crc32", str(n.ChecksumCRC32)}, {"crc32c", str(n.ChecksumCRC32C)}, {"sha1", str(n.ChecksumSHA1)},
+			{"sha256", str(n.ChecksumSHA256)}, {"crc64nvme", str(n.ChecksumCRC64NVME)}, {"sha512", str(n.ChecksumSHA512)},
+			{"md5", str(n.ChecksumMD5)}, {"xxhash64", str(n.ChecksumXXHASH64)}, {"xxhash3", str(n.ChecksumXXHASH3)},
+			{"xxhash128", str(n.ChecksumXXHASH128)},
+		}, "")
+		if said.value != "" && said.by == p.content.By && said.value != p.content.Sum {
+			return nil, s3err.GetInvalidPartErr(u.id, *n.PartNumber, *n.ETag)
+		}
 		if i < len(named)-1 && p.attr.Size < minPartSize {
 			return nil, s3err.GetEntityTooSmallErr(p.attr.Size, minPartSize)
 		}
@@ -118,6 +131,9 @@ func composed(u *upload, in *s3.CompleteMultipartUploadInput, parts []part) (con
 	for i, p := range parts {
 		size += p.attr.Size
 		c.Parts = append(c.Parts, size)
+		if u.head.By != "" && len(parts) <= maxPartSumsKept {
+			c.PartSums = append(c.PartSums, p.content.Sum)
+		}
 		named[i] = types.CompletedPart{ETag: &p.content.ETag, PartNumber: &p.number}
 	}
 	if len(c.Parts) > maxPartsKept {
@@ -134,7 +150,9 @@ func composed(u *upload, in *s3.CompleteMultipartUploadInput, parts []part) (con
 	}
 	want := firstSum([]sum{
 		{"crc32", str(in.ChecksumCRC32)}, {"crc32c", str(in.ChecksumCRC32C)}, {"sha1", str(in.ChecksumSHA1)},
-		{"sha256", str(in.ChecksumSHA256)}, {"crc64nvme", str(in.ChecksumCRC64NVME)},
+		{"sha256", str(in.ChecksumSHA256)}, {"crc64nvme", str(in.ChecksumCRC64NVME)}, {"sha512", str(in.ChecksumSHA512)},
+		{"md5", str(in.ChecksumMD5)}, {"xxhash64", str(in.ChecksumXXHASH64)}, {"xxhash3", str(in.ChecksumXXHASH3)},
+		{"xxhash128", str(in.ChecksumXXHASH128)},
 	}, "")
 	if want.value != "" && (want.by != c.By || want.value != c.Sum) {
 		return c, 0, s3err.GetChecksumBadDigestErr(types.ChecksumAlgorithm(strings.ToUpper(want.by)))
@@ -179,6 +197,7 @@ func completed(in *s3.CompleteMultipartUploadInput, c content) s3response.Comple
 	return s3response.CompleteMultipartUploadResult{
 		Bucket: in.Bucket, Key: in.Key, ETag: &c.ETag, ChecksumType: &sum.Type,
 		ChecksumCRC32: sum.CRC32, ChecksumCRC32C: sum.CRC32C, ChecksumCRC64NVME: sum.CRC64NVME,
-		ChecksumSHA1: sum.SHA1, ChecksumSHA256: sum.SHA256,
+		ChecksumSHA1: sum.SHA1, ChecksumSHA256: sum.SHA256, ChecksumSHA512: sum.SHA512, ChecksumMD5: sum.MD5,
+		ChecksumXXHASH64: sum.XXHASH64, ChecksumXXHASH3: sum.XXHASH3, ChecksumXXHASH128: sum.XXHASH128,
 	}
 }

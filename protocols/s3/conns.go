@@ -1,6 +1,7 @@
 package s3
 
 import (
+	"crypto/tls"
 	"errors"
 	"io"
 	"net"
@@ -47,7 +48,7 @@ func (s *connSet) tryAdd(c *clientConn) bool {
 			return false
 		}
 		delete(s.conns, oldest)
-		oldest.Conn.Close()
+		oldest.socket.Close()
 	}
 	c.idleSince.Store(new(time.Now().Add(firstRequestTime)))
 	s.conns[c] = true
@@ -56,7 +57,10 @@ func (s *connSet) tryAdd(c *clientConn) bool {
 
 // stateChanged is the HTTP server's ConnState hook.
 func (s *connSet) stateChanged(nc net.Conn, state fasthttp.ConnState) {
-	c := nc.(*clientConn)
+	c, ok := nc.(*clientConn)
+	if !ok {
+		c = nc.(secureConn).clientConn
+	}
 	switch {
 	case state == fasthttp.StateIdle:
 		c.served = true
@@ -79,7 +83,7 @@ func (l limitedListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &clientConn{Conn: nc, set: l.set}
+	c := &clientConn{Conn: nc, socket: nc, set: l.set}
 	for !l.set.tryAdd(c) {
 		select {
 		case <-time.After(slotPoll):
@@ -88,12 +92,34 @@ func (l limitedListener) Accept() (net.Conn, error) {
 			return nil, net.ErrClosed
 		}
 	}
-	return c, nil
+	if l.set.cfg.TLS == nil {
+		return c, nil
+	}
+	session := tls.Server(nc, l.set.cfg.TLS)
+	c.Conn = session
+	return secureConn{c, session}, nil
 }
+
+// secureConn shows the HTTP server that a connection has TLS. The clientConn is above TLS, where it sees the end of
+// the session as the end of the connection.
+type secureConn struct {
+	*clientConn
+	session *tls.Conn
+}
+
+// Handshake is tls.Conn.Handshake with a deadline.
+func (c secureConn) Handshake() error {
+	c.session.SetDeadline(time.Now().Add(c.set.cfg.StallTimeout))
+	return c.session.Handshake()
+}
+
+// ConnectionState is tls.Conn.ConnectionState.
+func (c secureConn) ConnectionState() tls.ConnectionState { return c.session.ConnectionState() }
 
 // clientConn is a connection whose reads and writes fail when the client makes no progress.
 type clientConn struct {
 	net.Conn
+	socket    net.Conn // below TLS, if there is any; closing it never waits
 	set       *connSet
 	served    bool                      // a request has been answered
 	idleSince atomic.Pointer[time.Time] // nil during a request
@@ -138,7 +164,7 @@ func (c *clientConn) Write(p []byte) (int, error) {
 // Close implements net.Conn.
 func (c *clientConn) Close() error {
 	c.set.mu.Lock()
-	defer c.set.mu.Unlock()
 	delete(c.set.conns, c)
+	c.set.mu.Unlock()
 	return c.Conn.Close()
 }

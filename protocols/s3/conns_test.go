@@ -20,7 +20,7 @@ func serving(t *testing.T, cfg Config) (dial func(text string) net.Conn) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error)
-	go func() { done <- New(cfg, nil, noKeys{}, nil).serve(ctx, l) }()
+	go func() { done <- New(cfg, nil, anyKeys{}, nil).serve(ctx, l) }()
 	t.Cleanup(func() { cancel(); <-done })
 	return func(text string) net.Conn {
 		c, err := net.Dial("tcp", l.Addr().String())
@@ -70,5 +70,12 @@ func TestSilentConnectionsAreClosed(t *testing.T) {
 		if _, err := io.Copy(io.Discard, c); errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Errorf("the connection stays open after %q", sent)
 		}
+	}
+}
+
+func TestAChunkedBodyDoesNotSpoilTheNextRequest(t *testing.T) {
+	c := serving(t, Config{})("PUT /b/k?unknown HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nx\r\n0\r\n\r\n")
+	if r, err := http.ReadResponse(bufio.NewReader(c), nil); err != nil || !r.Close {
+		t.Errorf("the connection is kept with a body unread: %+v, %v", r, err)
 	}
 }

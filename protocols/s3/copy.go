@@ -1,8 +1,10 @@
 package s3
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/versity/versitygw/backend"
@@ -10,6 +12,7 @@ import (
 	"github.com/versity/versitygw/s3response"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/protocols/s3/internal/policy"
 )
 
 // CopyObject implements backend.Backend. Within a namespace no bytes move.
@@ -37,11 +40,13 @@ func (s *store) openSource(ctx context.Context, name string, conditions backend.
 		return nil, err
 	}
 	from := &source{key: key}
-	if from.view, err = s.open(ctx, bucket); err != nil {
+	if from.view, err = s.authorizeObject(ctx, bucket, policy.GetObject, key, version); err != nil {
 		return nil, err
 	}
-	if err := checkVersion(key, version); err != nil {
-		return nil, err
+	if want := header(ctx, "X-Amz-Source-Expected-Bucket-Owner"); want != nil {
+		if owner, err := from.view.creator(ctx); err != nil || owner != *want {
+			return nil, cmp.Or[error](err, errDenied)
+		}
 	}
 	if from.object, err = from.view.openObject(ctx, key); err != nil {
 		return nil, err
@@ -56,7 +61,7 @@ func (s *store) openSource(ctx context.Context, name string, conditions backend.
 
 // copyObject makes one attempt at a copy.
 func (s *store) copyObject(ctx context.Context, in s3response.CopyObjectInput) (none s3response.CopyObjectOutput, err error) {
-	v, err := s.open(ctx, str(in.Bucket))
+	v, err := s.authorize(ctx, str(in.Bucket), need{action: policy.PutObject, key: str(in.Key)})
 	if err != nil {
 		return none, err
 	}
@@ -69,7 +74,7 @@ func (s *store) copyObject(ctx context.Context, in s3response.CopyObjectInput) (
 	}
 	defer from.close(ctx)
 	to := target{ifMatch: header(ctx, "If-Match"), ifNoneMatch: header(ctx, "If-None-Match")}
-	if from.view.bucket == v.bucket && from.key == str(in.Key) {
+	if from.view.bucket == v.bucket && from.key == str(in.Key) && from.view.snapshot == "" {
 		if in.MetadataDirective != types.MetadataDirectiveReplace && in.TaggingDirective != types.TaggingDirectiveReplace {
 			return none, s3err.GetAPIError(s3err.ErrInvalidCopyDest)
 		}
@@ -82,6 +87,9 @@ func (s *store) copyObject(ctx context.Context, in s3response.CopyObjectInput) (
 	if to.path, err = parseKey(str(in.Key)); err != nil {
 		return none, err
 	}
+	if to.acl, err = s.aclForNew(ctx, v.bucket, str(in.Key), requestedACL(ctx)); err != nil {
+		return none, err
+	}
 	if to.dir {
 		if from.attr.Size > 0 {
 			return none, s3err.GetAPIError(s3err.ErrDirectoryObjectContainsData)
@@ -90,7 +98,7 @@ func (s *store) copyObject(ctx context.Context, in s3response.CopyObjectInput) (
 	}
 	var c content
 	a, err := v.write(ctx, &to, m, func(ino fabric.Ino) (_ content, err error) {
-		c, err = v.clone(ctx, ino, from)
+		c, err = v.clone(ctx, ino, from, strings.ToLower(string(in.ChecksumAlgorithm)))
 		return c, err
 	})
 	if err != nil {
@@ -125,15 +133,16 @@ func copiedMeta(m meta, in s3response.CopyObjectInput) (meta, error) {
 }
 
 // clone gives an empty file the content of a source. The bytes are read and written if the source is in another
-// namespace, has no description that goes with them, or has changed since it was opened.
-func (v *view) clone(ctx context.Context, ino fabric.Ino, from *source) (content, error) {
-	if from.view.portal.ID() == v.portal.ID() && from.content.Sum != "" {
+// namespace, is read as another user, lacks the checksum that is asked for, or has changed since it was opened.
+func (v *view) clone(ctx context.Context, ino fabric.Ino, from *source, algorithm string) (content, error) {
+	described := from.content.Sum != "" && cmp.Or(algorithm, from.content.By) == from.content.By
+	if from.view.portal.ID() == v.portal.ID() && from.view.who.UID == v.who.UID && described {
 		a := &from.attr
 		_, err := v.Clone(ctx, ino, []fabric.Part{{Ino: a.Ino, Len: -1, Cond: fabric.Cond{Ino: a.Ino, Iver: a.Iver}}})
 		if !errors.Is(err, fabric.Precondition) && !errors.Is(err, fabric.Stale) {
 			return from.content, failed(ctx, err)
 		}
 	}
-	_, c, err := v.receive(ctx, ino, from.reader(ctx, 0, from.attr.Size), sum{by: "crc64nvme"})
+	_, c, err := v.receive(ctx, ino, from.reader(ctx, 0, from.attr.Size), sum{by: cmp.Or(algorithm, "crc64nvme")})
 	return c, err
 }

@@ -1,6 +1,7 @@
 // Package s3 serves portals as S3 buckets. The protocol (SigV4 in all its modes, chunked bodies,
 // trailers, checksums, XML) is versitygw's; this package is its backend over fabric.Portals: keys
-// are paths, objects are files.
+// are paths, objects are files. What the gateway lacks is served before its routes (front.go), and
+// access is decided here (authorize.go).
 //
 // # Keys
 //

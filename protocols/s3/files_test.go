@@ -97,8 +97,8 @@ func TestTheETagOfAFileFollowsItsContent(t *testing.T) {
 	for _, size := range []int{100, 100_000} {
 		synctest.Test(t, func(t *testing.T) {
 			hub := local.NewHub(t)
-			here := &client{t.Context(), t, &store{portals: hub.Default("here").Site, keys: noKeys{}}, 0}
-			there := &client{t.Context(), t, &store{portals: hub.Default("there").Site, keys: noKeys{}}, 0}
+			here := &client{t.Context(), t, &store{portals: hub.Default("here").Site, keys: anyKeys{}}, 0}
+			there := &client{t.Context(), t, &store{portals: hub.Default("there").Site, keys: anyKeys{}}, 0}
 			here.edit("f", strings.Repeat("x", size))
 			first := *here.head("f").ETag
 			if !regexp.MustCompile(`^"[0-9a-f]{32}-1"$`).MatchString(first) {
@@ -245,7 +245,7 @@ func TestPrivateDirectoriesAreSkipped(t *testing.T) {
 func TestAKeyThatIsReplacedStaysInListings(t *testing.T) {
 	c := newClient(t)
 	c.must(c.put("k", "old"))
-	c.s = &store{keys: noKeys{}, portals: bareEntries{c.s.portals}}
+	c.s = &store{keys: anyKeys{}, portals: bareEntries{c.s.portals}}
 	c.lists("", "", "k")
 }
 

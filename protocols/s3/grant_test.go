@@ -13,9 +13,10 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-type noKeys struct{}
+// anyKeys knows every access key, and limits none.
+type anyKeys struct{}
 
-func (noKeys) Key(string) (Key, bool) { return Key{}, false }
+func (anyKeys) Key(access string) (Key, bool) { return Key{Access: access}, true }
 
 // The parts of an upload are root's, also at a spoke that is not granted root.
 func TestMultipartWithoutRoot(t *testing.T) {
@@ -25,8 +26,8 @@ func TestMultipartWithoutRoot(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	at, ctx := local.NewHub(t).Confined("a", 65534), t.Context()
-	s, bucket, key, one := &store{portals: at.Site, keys: noKeys{}}, "main", "key", int32(1)
+	at, ctx := local.NewHub(t).Confined("a", 65534), &client{Context: t.Context(), uid: 65534}
+	s, bucket, key, one := &store{portals: at.Site, keys: anyKeys{}}, "main", "key", int32(1)
 	u, err := s.CreateMultipartUpload(ctx, s3response.CreateMultipartUploadInput{Bucket: &bucket, Key: &key})
 	must(err)
 	part, err := s.UploadPart(ctx, &s3.UploadPartInput{Bucket: &bucket, Key: &key, UploadId: &u.UploadId, PartNumber: &one, Body: strings.NewReader("x")})

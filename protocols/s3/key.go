@@ -80,8 +80,13 @@ func atKey[T any](ctx context.Context, v *view, key string, use func(a fabric.At
 		return none, err
 	}
 	return retryOvertaken(ctx, func() (T, error) {
-		a, _, err := v.find(ctx, p)
-		if err != nil {
+		var a fabric.Attr
+		if v.snapshot != "" {
+			a, err = v.findPast(ctx, p, key)
+		} else {
+			a, _, err = v.find(ctx, p)
+		}
+		if err := v.checkACL(ctx, &a, err); err != nil {
 			return none, err
 		}
 		return use(a)

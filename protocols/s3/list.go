@@ -13,6 +13,7 @@ import (
 	"github.com/versity/versitygw/s3response"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/protocols/s3/internal/policy"
 )
 
 // listing holds the parameters of a list request.
@@ -49,15 +50,43 @@ type walker struct {
 }
 
 func (v *view) list(ctx context.Context, l listing) (page, error) {
+	return v.listFrom(ctx, l, v.Root(), "")
+}
+
+// listFrom lists the keys below a directory whose own key is base, as far as the caller's key may see them.
+func (v *view) listFrom(ctx context.Context, l listing, dir fabric.Ino, base string) (page, error) {
+	l, rollup := l.within(v.key.Prefix)
 	w := &walker{v: v, l: l}
 	if l.max <= 0 {
 		return w.page, nil
 	}
-	err := w.dir(ctx, v.Root(), "")
-	if err != nil && !errors.Is(err, errPageFull) {
+	if err := w.dir(ctx, dir, base); err != nil && !errors.Is(err, errPageFull) {
 		return w.page, failed(ctx, err)
 	}
+	if rollup != "" && w.page.last != "" {
+		return page{prefixes: []string{rollup}, last: rollup}, nil
+	}
 	return w.page, nil
+}
+
+// within narrows a listing to the prefix of the caller's key. If the delimiter comes before the
+// prefix ends, the whole result is the common prefix rollup, provided that the narrowed listing has anything.
+func (l listing) within(prefix string) (narrowed listing, rollup string) {
+	rest, above := strings.CutPrefix(prefix, l.prefix)
+	if live, _, _ := liveKey(l.prefix); strings.HasPrefix(live, prefix) {
+		return l, ""
+	} else if !above {
+		return listing{}, ""
+	}
+	head, _, found := strings.Cut(rest, l.delimiter)
+	if !found || l.delimiter == "" {
+		l.prefix = prefix
+		return l, ""
+	}
+	if rollup = l.prefix + head + l.delimiter; rollup <= l.after {
+		return listing{}, ""
+	}
+	return listing{prefix: prefix, delimiter: "/", max: min(l.max, 1)}, rollup
 }
 
 // dir walks the directory whose keys start with base.
@@ -268,13 +297,19 @@ const listWorkers = 16
 
 // contents returns the page's keys in S3's form.
 func (v *view) contents(ctx context.Context, p page) ([]s3response.Object, error) {
-	out := make([]s3response.Object, len(p.objects))
+	out, err := v.describeAll(ctx, p.objects)
+	return slices.DeleteFunc(out, func(o s3response.Object) bool { return o.Key == nil }), err
+}
+
+// describeAll calls entry for each item.
+func (v *view) describeAll(ctx context.Context, items []item) ([]s3response.Object, error) {
+	out := make([]s3response.Object, len(items))
 	errs := make([]error, listWorkers)
 	var wg sync.WaitGroup
-	for w := range min(listWorkers, len(p.objects)) {
+	for w := range min(listWorkers, len(items)) {
 		wg.Go(func() {
-			for i := w; i < len(p.objects) && errs[w] == nil; i += listWorkers {
-				errs[w] = v.entry(ctx, &p.objects[i], &out[i])
+			for i := w; i < len(items) && errs[w] == nil; i += listWorkers {
+				errs[w] = v.entry(ctx, &items[i], &out[i])
 			}
 		})
 	}
@@ -284,14 +319,22 @@ func (v *view) contents(ctx context.Context, p page) ([]s3response.Object, error
 			return nil, err
 		}
 	}
-	return slices.DeleteFunc(out, func(o s3response.Object) bool { return o.Key == nil }), nil
+	return out, nil
+}
+
+// owner returns the owner that listings show, which is the caller: files belong to users, which S3 has no names for.
+func (v *view) owner() *types.Owner {
+	if v.anonymous() {
+		return nil
+	}
+	return &types.Owner{ID: &v.key.Access, DisplayName: &v.key.Access}
 }
 
 // entry describes one key of a page. It leaves out empty if the key has been deleted since it was listed.
 func (v *view) entry(ctx context.Context, i *item, out *s3response.Object) error {
 	a := i.attr
 	c, err := v.describe(ctx, &a)
-	if errors.Is(err, errOvertaken) { // replaced since it was listed
+	if errors.Is(err, errOvertaken) && a.Ino.Snapshot() == 0 { // replaced since it was listed
 		var o object
 		o, err = v.stat(ctx, i.key)
 		a, c = o.attr, o.content
@@ -323,7 +366,7 @@ type listAnswer struct {
 }
 
 func (s *store) listed(ctx context.Context, bucket string, l listing) (a listAnswer, err error) {
-	v, err := s.open(ctx, bucket)
+	v, err := s.authorize(ctx, bucket, need{action: policy.ListBucket, key: l.prefix})
 	if err != nil {
 		return a, err
 	}
@@ -334,7 +377,7 @@ func (s *store) listed(ctx context.Context, bucket string, l listing) (a listAns
 		return a, err
 	}
 	a.contents, err = v.contents(ctx, a.page)
-	owner := &types.Owner{ID: new(account(ctx).Access)}
+	owner := v.owner()
 	for i := range a.contents {
 		a.contents[i].Key, a.contents[i].Owner = a.encoding.encodePtr(a.contents[i].Key), owner
 	}
@@ -375,26 +418,6 @@ func (s *store) ListObjectsV2(ctx context.Context, in *s3.ListObjectsV2Input) (s
 	}
 	if a.more {
 		out.NextContinuationToken = new(tokenAfter(a.last))
-	}
-	return out, err
-}
-
-// ListObjectVersions implements backend.Backend: each object has one version, called "null".
-func (s *store) ListObjectVersions(ctx context.Context, in *s3.ListObjectVersionsInput) (s3response.ListVersionsResult, error) {
-	a, err := s.listed(ctx, str(in.Bucket), listing{str(in.Prefix), str(in.Delimiter), keyOfToken(str(in.KeyMarker)), int(aws.ToInt32(in.MaxKeys))})
-	encode := a.encoding.encodePtr
-	out := s3response.ListVersionsResult{
-		Name: in.Bucket, Prefix: encode(in.Prefix), KeyMarker: encode(in.KeyMarker), VersionIdMarker: in.VersionIdMarker, MaxKeys: in.MaxKeys,
-		Delimiter: encode(in.Delimiter), EncodingType: types.EncodingType(a.encoding), CommonPrefixes: a.commonPrefixes, IsTruncated: &a.more,
-	}
-	for _, c := range a.contents {
-		out.Versions = append(out.Versions, s3response.ObjectVersion{
-			Key: c.Key, ETag: c.ETag, Size: c.Size, LastModified: c.LastModified, Owner: c.Owner,
-			IsLatest: aws.Bool(true), VersionId: aws.String("null"), StorageClass: types.ObjectVersionStorageClassStandard,
-		})
-	}
-	if a.more {
-		out.NextKeyMarker = a.encoding.nextMarker(a.last)
 	}
 	return out, err
 }

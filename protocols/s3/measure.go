@@ -93,10 +93,10 @@ func (b *body) partOf(request context.Context) *body {
 	return b
 }
 
-// measure returns the middleware that counts and times requests, around admit. meter may be nil.
-func measure(meter *observe.Meter) fiber.Handler {
+// measure returns the middleware that counts and times requests, around next. meter may be nil.
+func measure(meter *observe.Meter, next fiber.Handler) fiber.Handler {
 	if meter == nil {
-		return admit
+		return next
 	}
 	ops := map[string]*observe.Op{}
 	for _, name := range operationNames {
@@ -112,7 +112,7 @@ func measure(meter *observe.Meter) fiber.Handler {
 		if m.call.Traced() {
 			request.SetUserValue(observe.SpanKey{}, m.call.Span())
 		}
-		err := admit(c)
+		err := next(c)
 		status := c.Response().StatusCode()
 		if routing, ok := errors.AsType[*fiber.Error](err); ok {
 			status = routing.Code

@@ -34,37 +34,56 @@ type meta struct {
 
 // content describes an object's bytes. It is stored as JSON in fabric.ContentXattr, which a change of them removes.
 type content struct {
-	ETag   string             `json:"etag"` // with quotes
-	Sum    string             `json:"sum,omitempty"`
-	By     string             `json:"by,omitempty"`   // the checksum's algorithm
-	Kind   types.ChecksumType `json:"kind,omitempty"` // over the whole object, or over its parts' checksums
-	Upload string             `json:"upload,omitempty"`
-	Parts  []int64            `json:"parts,omitempty"` // where each part ends; only if they are few
+	ETag     string             `json:"etag"` // with quotes
+	Sum      string             `json:"sum,omitempty"`
+	By       string             `json:"by,omitempty"`   // the checksum's algorithm
+	Kind     types.ChecksumType `json:"kind,omitempty"` // over the whole object, or over its parts' checksums
+	Upload   string             `json:"upload,omitempty"`
+	Parts    []int64            `json:"parts,omitempty"`     // where each part ends; only if they are few
+	PartSums []string           `json:"part_sums,omitempty"` // only if they are few, and the upload named an algorithm
 
 	// versionTag is set if there is no stored description. See view.describe.
 	versionTag string
 }
 
-// maxPartsKept bounds content.Parts, so that the attribute stays small.
-const maxPartsKept = 1000
+// These bound content.Parts and content.PartSums, so that the attribute stays small.
+const (
+	maxPartsKept    = 1000
+	maxPartSumsKept = 200
+)
 
-// load reads a JSON attribute into out; ok is false if it is missing or malformed.
-func (v *view) load(ctx context.Context, ino fabric.Ino, name string, out any) (ok bool, err error) {
-	p := make([]byte, 1024)
-	n, err := v.Xattr(ctx, ino, name, p)
+// ofPart returns a description with the checksum of one part, if that is known. Part 0 is the whole object.
+func (c *content) ofPart(n int32) *content {
+	switch {
+	case n == 0 || c.Upload == "":
+		return c
+	case int(n) > len(c.PartSums):
+		return &content{}
+	}
+	return &content{By: c.By, Kind: c.Kind, Sum: c.PartSums[n-1]}
+}
+
+// xattr reads an attribute; ok is false if it is missing.
+func (v *view) xattr(ctx context.Context, ino fabric.Ino, name string) (value []byte, ok bool, err error) {
+	value = make([]byte, 1024)
+	n, err := v.Xattr(ctx, ino, name, value)
 	if errors.Is(err, fabric.Invalid) { // larger than that
-		if n, err = v.Xattr(ctx, ino, name, nil); err == nil {
-			p = make([]byte, n)
-			n, err = v.Xattr(ctx, ino, name, p)
-		}
+		value = make([]byte, fabric.MaxXattrValue)
+		n, err = v.Xattr(ctx, ino, name, value)
 	}
 	switch {
 	case errors.Is(err, fabric.NoXattr), errors.Is(err, fabric.Unsupported):
-		return false, nil
+		return nil, false, nil
 	case err != nil:
-		return false, failed(ctx, err)
+		return nil, false, failed(ctx, err)
 	}
-	return json.Unmarshal(p[:n], out) == nil, nil
+	return value[:n], true, nil
+}
+
+// load reads a JSON attribute into out; ok is false if it is missing or malformed.
+func (v *view) load(ctx context.Context, ino fabric.Ino, name string, out any) (ok bool, err error) {
+	p, ok, err := v.xattr(ctx, ino, name)
+	return ok && json.Unmarshal(p, out) == nil, err
 }
 
 // save writes a JSON attribute.
@@ -105,13 +124,17 @@ func (v *view) describe(ctx context.Context, a *fabric.Attr) (content, error) {
 // opaqueETag has the form of a multipart upload's ETag, which clients parse as hex and do not take for an MD5.
 func opaqueETag(sum [16]byte) string { return fmt.Sprintf(`"%x-1"`, sum) }
 
-// current returns the ETag of an If-Match condition in the form that c has now. A client that was given the tag of
-// an unpublished version can go on using it after the publication.
+// current returns the ETag of an If-Match condition in the form that c has now, without quotes. A client that was
+// given the tag of an unpublished version can go on using it after the publication.
 func (c *content) current(ifMatch *string) *string {
-	if ifMatch != nil && c.versionTag != "" && strings.Trim(*ifMatch, `"`) == strings.Trim(c.versionTag, `"`) {
-		return new(strings.Trim(c.ETag, `"`))
+	if ifMatch == nil {
+		return nil
 	}
-	return ifMatch
+	tag := strings.Trim(*ifMatch, `"`)
+	if tag == "*" || c.versionTag != "" && tag == strings.Trim(c.versionTag, `"`) {
+		tag = strings.Trim(c.ETag, `"`)
+	}
+	return &tag
 }
 
 // metaOf returns the headers and tags of an object whose content is c. User metadata and the content encoding

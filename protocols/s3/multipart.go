@@ -20,6 +20,7 @@ import (
 	"github.com/versity/versitygw/s3response"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/protocols/s3/internal/policy"
 )
 
 // Limits of multipart uploads.
@@ -48,6 +49,7 @@ type uploadHead struct {
 	Meta  meta               `json:"meta"`
 	By    string             `json:"by,omitempty"`
 	Kind  types.ChecksumType `json:"kind,omitempty"`
+	ACL   string             `json:"acl,omitempty"`
 }
 
 // owns reports whether the caller may see and change an upload: root, and the key or user that began it.
@@ -75,15 +77,27 @@ func (v *view) uploads(ctx context.Context) (fabric.Ino, error) {
 	return dir, nil
 }
 
+// existingUploads returns the directory of open uploads, if there is one and it is root's.
+func (v *view) existingUploads(ctx context.Context) (dir fabric.Ino, ok bool, err error) {
+	attrs, err := v.asRoot().Walk(ctx, v.Root(), []string{hidden, "uploads"})
+	if errors.Is(err, fabric.NotExist) || errors.Is(err, fabric.NotDir) {
+		return 0, false, nil
+	}
+	if err != nil {
+		return 0, false, failed(ctx, err)
+	}
+	return attrs[1].Ino, attrs[1].Type == fabric.TypeDir && attrs[1].UID == 0, nil
+}
+
 // upload finds an open upload of a key that the caller owns.
 func (v *view) upload(ctx context.Context, key, id string) (upload, error) {
 	u := upload{id: id}
 	if fabric.CheckName(id) != fabric.OK {
 		return u, s3err.GetNoSuchUploadErr(id)
 	}
-	dir, err := v.uploads(ctx)
-	if err != nil {
-		return u, err
+	dir, ok, err := v.existingUploads(ctx)
+	if !ok {
+		return u, cmp.Or[error](err, s3err.GetNoSuchUploadErr(id))
 	}
 	root := v.asRoot()
 	if u.attr, err = root.Lookup(ctx, dir, id); err != nil {
@@ -93,7 +107,7 @@ func (v *view) upload(ctx context.Context, key, id string) (upload, error) {
 		return u, failed(ctx, err)
 	}
 	u.dir = u.attr.Ino
-	ok, err := root.load(ctx, u.dir, uploadXattr, &u.head)
+	ok, err = root.load(ctx, u.dir, uploadXattr, &u.head)
 	switch {
 	case errors.Is(err, errOvertaken), err == nil && (!ok || u.head.Key != key):
 		err = s3err.GetNoSuchUploadErr(id)
@@ -106,7 +120,7 @@ func (v *view) upload(ctx context.Context, key, id string) (upload, error) {
 // CreateMultipartUpload implements backend.Backend.
 func (s *store) CreateMultipartUpload(ctx context.Context, in s3response.CreateMultipartUploadInput) (s3response.InitiateMultipartUploadResult, error) {
 	var out s3response.InitiateMultipartUploadResult
-	v, err := s.open(ctx, str(in.Bucket))
+	v, err := s.authorize(ctx, str(in.Bucket), need{action: policy.PutObject, key: str(in.Key)})
 	if err != nil {
 		return out, err
 	}
@@ -132,6 +146,9 @@ func (s *store) CreateMultipartUpload(ctx context.Context, in s3response.CreateM
 	if head.Meta.Tags, err = backend.ParseObjectTags(str(in.Tagging)); err != nil {
 		return out, err
 	}
+	if head.ACL, err = s.aclForNew(ctx, v.bucket, head.Key, requestedACL(ctx)); err != nil {
+		return out, err
+	}
 	dir, err := v.uploads(ctx)
 	if err != nil {
 		return out, err
@@ -152,7 +169,7 @@ func partName(n int32) string { return fmt.Sprintf("%05d", n) }
 
 // UploadPart implements backend.Backend. A part sent again replaces the one before.
 func (s *store) UploadPart(ctx context.Context, in *s3.UploadPartInput) (*s3.UploadPartOutput, error) {
-	v, err := s.open(ctx, str(in.Bucket))
+	v, err := s.authorize(ctx, str(in.Bucket), need{action: policy.PutObject, key: str(in.Key)})
 	if err != nil {
 		return nil, err
 	}
@@ -212,7 +229,7 @@ func (v *view) storePart(ctx context.Context, u *upload, number int32, r io.Read
 // UploadPartCopy implements backend.Backend. The bytes are read, since the part needs their MD5.
 func (s *store) UploadPartCopy(ctx context.Context, in *s3.UploadPartCopyInput) (s3response.CopyPartResult, error) {
 	var out s3response.CopyPartResult
-	v, err := s.open(ctx, str(in.Bucket))
+	v, err := s.authorize(ctx, str(in.Bucket), need{action: policy.PutObject, key: str(in.Key)})
 	if err != nil {
 		return out, err
 	}
@@ -280,7 +297,7 @@ func (v *view) parts(ctx context.Context, u *upload, after int32, n int) ([]part
 // ListParts implements backend.Backend.
 func (s *store) ListParts(ctx context.Context, in *s3.ListPartsInput) (s3response.ListPartsResult, error) {
 	var out s3response.ListPartsResult
-	v, err := s.open(ctx, str(in.Bucket))
+	v, err := s.authorize(ctx, str(in.Bucket), need{action: policy.ListParts, key: str(in.Key)})
 	if err != nil {
 		return out, err
 	}
@@ -323,39 +340,48 @@ func (s *store) ListParts(ctx context.Context, in *s3.ListPartsInput) (s3respons
 	return out, nil
 }
 
-// ListMultipartUploads implements backend.Backend.
-func (s *store) ListMultipartUploads(ctx context.Context, in *s3.ListMultipartUploadsInput) (s3response.ListMultipartUploadsResult, error) {
-	var out s3response.ListMultipartUploadsResult
-	v, err := s.open(ctx, str(in.Bucket))
-	if err != nil {
-		return out, err
-	}
-	dir, err := v.uploads(ctx)
-	if err != nil {
-		return out, err
+// openUploads returns the uploads that the caller may see, sorted by key.
+func (v *view) openUploads(ctx context.Context) (all []s3response.Upload, err error) {
+	dir, ok, err := v.existingUploads(ctx)
+	if !ok {
+		return nil, err
 	}
 	root := v.asRoot()
-	var all []s3response.Upload
 	for e, err := range root.ReadDir(ctx, dir, fabric.Pos{}) {
 		if err != nil {
-			return out, failed(ctx, err)
+			return nil, failed(ctx, err)
 		}
 		var head uploadHead
-		if ok, err := root.load(ctx, e.Attr.Ino, uploadXattr, &head); err != nil || !ok || !v.owns(ctx, &head) {
-			continue // being opened, just gone, or another user's
+		ok, err := root.load(ctx, e.Attr.Ino, uploadXattr, &head)
+		if err != nil || !ok || !v.owns(ctx, &head) || !strings.HasPrefix(head.Key, v.key.Prefix) {
+			continue // being opened, just gone, or not the caller's
 		}
 		if len(all) == maxUploads {
 			break
 		}
 		all = append(all, s3response.Upload{
 			Key: head.Key, UploadID: e.Name, Initiated: s3Time(e.Attr.Btime), StorageClass: types.StorageClassStandard,
-			Owner: s3response.Owner{ID: head.Owner}, Initiator: s3response.Initiator{ID: head.Owner},
+			Owner: s3response.Owner{ID: head.Owner, DisplayName: head.Owner}, Initiator: s3response.Initiator{ID: head.Owner, DisplayName: head.Owner},
 			ChecksumAlgorithm: types.ChecksumAlgorithm(strings.ToUpper(head.By)), ChecksumType: head.Kind,
 		})
 	}
 	slices.SortFunc(all, func(a, b s3response.Upload) int {
 		return cmp.Or(cmp.Compare(a.Key, b.Key), a.Initiated.Compare(b.Initiated), cmp.Compare(a.UploadID, b.UploadID))
 	})
+	return all, nil
+}
+
+// ListMultipartUploads implements backend.Backend.
+func (s *store) ListMultipartUploads(ctx context.Context, in *s3.ListMultipartUploadsInput) (s3response.ListMultipartUploadsResult, error) {
+	var out s3response.ListMultipartUploadsResult
+	v, err := s.authorize(ctx, str(in.Bucket), need{action: policy.ListUploads, key: str(in.Prefix)})
+	if err != nil {
+		return out, err
+	}
+	all, err := v.openUploads(ctx)
+	if err != nil {
+		return out, err
+	}
 	n := int(aws.ToInt32(in.MaxUploads))
 	page, err := backend.ListMultipartUploads(all, str(in.Prefix), str(in.Delimiter), str(in.KeyMarker), str(in.UploadIdMarker), n)
 	if err != nil {
@@ -378,7 +404,7 @@ func (s *store) ListMultipartUploads(ctx context.Context, in *s3.ListMultipartUp
 
 // AbortMultipartUpload implements backend.Backend.
 func (s *store) AbortMultipartUpload(ctx context.Context, in *s3.AbortMultipartUploadInput) error {
-	v, err := s.open(ctx, str(in.Bucket))
+	v, err := s.authorize(ctx, str(in.Bucket), need{action: policy.AbortUpload, key: str(in.Key)})
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package s3
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,11 +12,12 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	"github.com/valyala/fasthttp"
 	"github.com/versity/versitygw/backend"
 	"github.com/versity/versitygw/s3err"
-	"github.com/versity/versitygw/s3response"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/protocols/s3/internal/policy"
 )
 
 // object holds everything that a HEAD returns.
@@ -28,7 +30,7 @@ type object struct {
 
 // stat returns an object by its key.
 func (v *view) stat(ctx context.Context, key string) (object, error) {
-	return atKey(ctx, v, key, func(a fabric.Attr) (object, error) { return v.objectOf(ctx, a) })
+	return atKey(ctx, v, key, func(a fabric.Attr) (object, error) { return v.objectOf(ctx, key, a) })
 }
 
 // openObject returns one version of an object: its description, and its content unless it is a directory.
@@ -36,7 +38,7 @@ func (v *view) stat(ctx context.Context, key string) (object, error) {
 func (v *view) openObject(ctx context.Context, key string) (object, error) {
 	return atKey(ctx, v, key, func(a fabric.Attr) (o object, err error) {
 		if a.Type == fabric.TypeDir {
-			return v.objectOf(ctx, a)
+			return v.objectOf(ctx, key, a)
 		}
 		f, err := v.Open(ctx, a.Ino, fabric.OpenRead|fabric.OpenFixed)
 		if err != nil {
@@ -45,7 +47,7 @@ func (v *view) openObject(ctx context.Context, key string) (object, error) {
 		// A stored description is dropped by any change of content, so one that is still there after the
 		// open belongs to the version that was opened.
 		if a, err = f.Stat(ctx); err == nil {
-			o, err = v.objectOf(ctx, a)
+			o, err = v.objectOf(ctx, key, a)
 		}
 		if o.file = f; err != nil {
 			o.close(ctx)
@@ -67,7 +69,7 @@ func (o *object) reader(ctx context.Context, off, size int64) io.Reader {
 }
 
 // objectOf describes an inode as an object.
-func (v *view) objectOf(ctx context.Context, a fabric.Attr) (o object, err error) {
+func (v *view) objectOf(ctx context.Context, key string, a fabric.Attr) (o object, err error) {
 	o.attr = a
 	if a.Type == fabric.TypeDir {
 		if gone, _ := v.emptied(ctx, a.Ino); gone {
@@ -84,9 +86,10 @@ func (v *view) objectOf(ctx context.Context, a fabric.Attr) (o object, err error
 			o.meta.Type = "application/x-directory"
 		}
 	}
-	if o.meta.Type == "" {
-		o.meta.Type = "binary/octet-stream"
+	if o.meta.Type == "" && o.content.versionTag != "" { // not written by S3
+		o.meta.Type = guessType(key)
 	}
+	o.meta.Type = cmp.Or(o.meta.Type, defaultType)
 	return o, err
 }
 
@@ -111,11 +114,8 @@ func (o *object) part(n int32) (off, size int64, count int32, err error) {
 
 // HeadObject implements backend.Backend.
 func (s *store) HeadObject(ctx context.Context, in *s3.HeadObjectInput) (*s3.HeadObjectOutput, error) {
-	v, err := s.open(ctx, str(in.Bucket))
+	v, err := s.authorizeObject(ctx, str(in.Bucket), policy.GetObject, str(in.Key), str(in.VersionId))
 	if err != nil {
-		return nil, err
-	}
-	if err := checkVersion(str(in.Key), str(in.VersionId)); err != nil {
 		return nil, err
 	}
 	o, err := v.stat(ctx, str(in.Key))
@@ -123,14 +123,6 @@ func (s *store) HeadObject(ctx context.Context, in *s3.HeadObjectInput) (*s3.Hea
 		return nil, err
 	}
 	return o.head(ctx, in)
-}
-
-// checkVersion refuses every version of an object but the only one, "null".
-func checkVersion(key, version string) error {
-	if version != "" && version != "null" {
-		return s3err.GetNoSuchVersionErr(key, version)
-	}
-	return nil
 }
 
 // head evaluates the conditions and the range of a request, and returns the headers of its answer.
@@ -143,6 +135,10 @@ func (o *object) head(ctx context.Context, in *s3.HeadObjectInput) (_ *s3.HeadOb
 	err = backend.EvaluatePreconditions(o.content.ETag, mtime, backend.PreConditions{
 		IfMatch: o.content.current(in.IfMatch), IfNoneMatch: in.IfNoneMatch, IfModSince: in.IfModifiedSince, IfUnmodeSince: in.IfUnmodifiedSince,
 	})
+	if request, ok := ctx.(*fasthttp.RequestCtx); ok && hasCode(err, s3err.ErrNotModified) {
+		request.Response.Header.Set(fasthttp.HeaderETag, o.content.ETag)
+		request.Response.Header.SetLastModified(mtime)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -151,6 +147,7 @@ func (o *object) head(ctx context.Context, in *s3.HeadObjectInput) (_ *s3.HeadOb
 		ContentType: ptr(o.meta.Type), ContentEncoding: ptr(o.meta.Encoding), ContentDisposition: ptr(o.meta.Disposition),
 		ContentLanguage: ptr(o.meta.Language), CacheControl: ptr(o.meta.Cache), ExpiresString: ptr(o.meta.Expires),
 		WebsiteRedirectLocation: ptr(o.meta.Redirect), Metadata: o.meta.User, StorageClass: types.StorageClassStandard,
+		VersionId: pastID(in.VersionId),
 	}
 	if n := len(o.meta.Tags); n > 0 {
 		out.TagCount = aws.Int32(int32(n))
@@ -172,8 +169,8 @@ func (o *object) head(ctx context.Context, in *s3.HeadObjectInput) (_ *s3.HeadOb
 	if partial {
 		out.ContentRange = contentRange(off, size, o.attr.Size)
 	}
-	if in.ChecksumMode == types.ChecksumModeEnabled && !partial {
-		sum := o.content.checksum()
+	if in.ChecksumMode == types.ChecksumModeEnabled && (!partial || in.PartNumber != nil) {
+		sum := o.content.ofPart(aws.ToInt32(in.PartNumber)).checksum()
 		out.ChecksumCRC32, out.ChecksumCRC32C, out.ChecksumCRC64NVME = sum.CRC32, sum.CRC32C, sum.CRC64NVME
 		out.ChecksumSHA1, out.ChecksumSHA256, out.ChecksumType = sum.SHA1, sum.SHA256, sum.Type
 		out.ChecksumSHA512, out.ChecksumMD5 = sum.SHA512, sum.MD5
@@ -188,11 +185,8 @@ func contentRange(off, size, total int64) *string {
 
 // GetObject implements backend.Backend. The body is one version to its end.
 func (s *store) GetObject(ctx context.Context, in *s3.GetObjectInput) (*s3.GetObjectOutput, error) {
-	v, err := s.open(ctx, str(in.Bucket))
+	v, err := s.authorizeObject(ctx, str(in.Bucket), policy.GetObject, str(in.Key), str(in.VersionId))
 	if err != nil {
-		return nil, err
-	}
-	if err := checkVersion(str(in.Key), str(in.VersionId)); err != nil {
 		return nil, err
 	}
 	o, err := v.openObject(ctx, str(in.Key))
@@ -200,7 +194,7 @@ func (s *store) GetObject(ctx context.Context, in *s3.GetObjectInput) (*s3.GetOb
 		return nil, err
 	}
 	h, err := o.head(ctx, &s3.HeadObjectInput{
-		Range: in.Range, PartNumber: in.PartNumber,
+		Range: in.Range, PartNumber: in.PartNumber, VersionId: in.VersionId,
 		ChecksumMode: in.ChecksumMode, IfMatch: in.IfMatch, IfNoneMatch: in.IfNoneMatch,
 		IfModifiedSince: in.IfModifiedSince, IfUnmodifiedSince: in.IfUnmodifiedSince,
 	})
@@ -213,7 +207,7 @@ func (s *store) GetObject(ctx context.Context, in *s3.GetObjectInput) (*s3.GetOb
 		LastModified: h.LastModified, ContentType: h.ContentType, ContentEncoding: h.ContentEncoding,
 		ContentDisposition: h.ContentDisposition, ContentLanguage: h.ContentLanguage, CacheControl: h.CacheControl,
 		ExpiresString: h.ExpiresString, Metadata: h.Metadata, TagCount: h.TagCount, PartsCount: h.PartsCount,
-		WebsiteRedirectLocation: h.WebsiteRedirectLocation, StorageClass: h.StorageClass,
+		WebsiteRedirectLocation: h.WebsiteRedirectLocation, StorageClass: h.StorageClass, VersionId: h.VersionId,
 		ChecksumCRC32: h.ChecksumCRC32, ChecksumCRC32C: h.ChecksumCRC32C, ChecksumCRC64NVME: h.ChecksumCRC64NVME,
 		ChecksumSHA1: h.ChecksumSHA1, ChecksumSHA256: h.ChecksumSHA256, ChecksumType: h.ChecksumType,
 		ChecksumSHA512: h.ChecksumSHA512, ChecksumMD5: h.ChecksumMD5,
@@ -297,11 +291,8 @@ func (b *body) Close() error {
 
 // DeleteObject implements backend.Backend. Deleting a missing key succeeds.
 func (s *store) DeleteObject(ctx context.Context, in *s3.DeleteObjectInput) (*s3.DeleteObjectOutput, error) {
-	v, err := s.open(ctx, str(in.Bucket))
+	v, err := s.authorizeObject(ctx, str(in.Bucket), policy.DeleteObject, str(in.Key), str(in.VersionId))
 	if err != nil {
-		return nil, err
-	}
-	if err := checkVersion(str(in.Key), str(in.VersionId)); err != nil {
 		return nil, err
 	}
 	p, err := parseKey(str(in.Key))
@@ -361,56 +352,4 @@ func isUnavailable(err error) bool { return hasCode(err, s3err.ErrSlowDown) }
 func hasCode(err error, code s3err.ErrorCode) bool {
 	var api s3err.APIError
 	return errors.As(err, &api) && api.Code == s3err.GetAPIError(code).Code
-}
-
-// DeleteObjects implements backend.Backend.
-func (s *store) DeleteObjects(ctx context.Context, in *s3.DeleteObjectsInput) (s3response.DeleteResult, error) {
-	var out s3response.DeleteResult
-	if in.Delete == nil {
-		return out, nil
-	}
-	for _, o := range in.Delete.Objects {
-		_, err := s.DeleteObject(ctx, &s3.DeleteObjectInput{
-			Bucket: in.Bucket, Key: o.Key, VersionId: o.VersionId, IfMatch: o.ETag, IfMatchLastModifiedTime: o.LastModifiedTime, IfMatchSize: o.Size,
-		})
-		if err != nil {
-			out.Error = append(out.Error, s3err.ObjectDeleteError(o.Key, o.VersionId, err))
-			continue
-		}
-		if in.Delete.Quiet == nil || !*in.Delete.Quiet {
-			out.Deleted = append(out.Deleted, types.DeletedObject{Key: o.Key, VersionId: o.VersionId})
-		}
-	}
-	return out, nil
-}
-
-// GetObjectAttributes implements backend.Backend.
-func (s *store) GetObjectAttributes(ctx context.Context, in *s3.GetObjectAttributesInput) (s3response.GetObjectAttributesResponse, error) {
-	var out s3response.GetObjectAttributesResponse
-	v, err := s.open(ctx, str(in.Bucket))
-	if err != nil {
-		return out, err
-	}
-	if err := checkVersion(str(in.Key), str(in.VersionId)); err != nil {
-		return out, err
-	}
-	o, err := v.stat(ctx, str(in.Key))
-	if err != nil {
-		return out, err
-	}
-	mtime := s3Time(o.attr.Mtime)
-	out.ETag, out.ObjectSize, out.LastModified = backend.TrimEtag(&o.content.ETag), &o.attr.Size, &mtime
-	out.StorageClass = types.StorageClassStandard
-	if sum := o.content.checksum(); sum.Algorithm != "" {
-		out.Checksum = &types.Checksum{
-			ChecksumCRC32: sum.CRC32, ChecksumCRC32C: sum.CRC32C, ChecksumCRC64NVME: sum.CRC64NVME,
-			ChecksumSHA1: sum.SHA1, ChecksumSHA256: sum.SHA256, ChecksumType: sum.Type,
-			ChecksumSHA512: sum.SHA512, ChecksumMD5: sum.MD5,
-			ChecksumXXHASH64: sum.XXHASH64, ChecksumXXHASH3: sum.XXHASH3, ChecksumXXHASH128: sum.XXHASH128,
-		}
-	}
-	if n := len(o.content.Parts); n > 0 {
-		out.ObjectParts = &s3response.ObjectParts{MaxParts: n}
-	}
-	return out, nil
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/versity/versitygw/s3response"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/protocols/s3/internal/policy"
 )
 
 // copyBuf is how much of a body is written at once.
@@ -27,15 +28,13 @@ var buffers = sync.Pool{New: func() any { p := make([]byte, copyBuf); return &p 
 // PutObject implements backend.Backend.
 func (s *store) PutObject(ctx context.Context, in s3response.PutObjectInput) (s3response.PutObjectOutput, error) {
 	var none s3response.PutObjectOutput
-	v, err := s.open(ctx, str(in.Bucket))
+	v, err := s.authorize(ctx, str(in.Bucket), need{action: policy.PutObject, key: str(in.Key)})
 	if err != nil {
+		drain(in.Body)
 		return none, err
 	}
 	p, err := parseKey(str(in.Key))
 	if err != nil {
-		return none, err
-	}
-	if err := checkForm(ctx); err != nil {
 		return none, err
 	}
 	m := meta{
@@ -47,9 +46,16 @@ func (s *store) PutObject(ctx context.Context, in s3response.PutObjectInput) (s3
 		return none, err
 	}
 	to := target{path: p, ifMatch: in.IfMatch, ifNoneMatch: in.IfNoneMatch}
+	if to.acl, err = s.aclForNew(ctx, v.bucket, str(in.Key), requestedACL(ctx)); err != nil {
+		drain(in.Body)
+		return none, err
+	}
 	if p.dir {
 		if in.ContentLength != nil && *in.ContentLength != 0 {
 			return none, s3err.GetAPIError(s3err.ErrDirectoryObjectContainsData)
+		}
+		if _, _, err := fill(ctx, nil, in.Body, declared(in)); err != nil {
+			return none, err
 		}
 		return s3response.PutObjectOutput{ETag: emptyETag}, v.putDir(ctx, &to, m)
 	}
@@ -128,7 +134,7 @@ func (v *view) receive(ctx context.Context, ino fabric.Ino, r io.Reader, want su
 }
 
 // fill copies a body into a file and computes what describes it. The gateway's readers check
-// signatures and declared checksums, and fail at the end if they do not match.
+// signatures and declared checksums, and fail at the end if they do not match. Without a file the body must be empty.
 func fill(ctx context.Context, f fabric.File, r io.Reader, want sum) (int64, content, error) {
 	if r == nil {
 		r = strings.NewReader("")
@@ -152,6 +158,9 @@ func fill(ctx context.Context, f fabric.File, r io.Reader, want sum) (int64, con
 	var size int64
 	for {
 		n, err := fillBuffer(body, *buf)
+		if n > 0 && f == nil {
+			return 0, content{}, s3err.GetAPIError(s3err.ErrDirectoryObjectContainsData)
+		}
 		if n > 0 {
 			if _, _, werr := f.WriteAt(ctx, (*buf)[:n], size); werr != nil {
 				return size, content{}, failed(ctx, werr)

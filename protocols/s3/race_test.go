@@ -29,7 +29,7 @@ type client struct {
 }
 
 func (c *client) Value(key any) any {
-	if key == "account" {
+	if key == "account" && c.uid != anonymousUID {
 		return auth.Account{Access: fmt.Sprint("key", c.uid), UserID: c.uid, GroupID: c.uid}
 	}
 	return c.Context.Value(key)
@@ -47,7 +47,7 @@ func (c *client) must(err error) {
 var mainBucket = new("main")
 
 func newClient(t *testing.T) *client {
-	return &client{t.Context(), t, &store{portals: local.NewHub(t).Default("a").Site, keys: noKeys{}}, 0}
+	return &client{t.Context(), t, &store{portals: local.NewHub(t).Default("a").Site, keys: anyKeys{}}, 0}
 }
 
 func (c *client) put(key, body string) error {
@@ -204,7 +204,7 @@ func TestRequestsThatAreOvertaken(t *testing.T) {
 				plain.must(plain.put("d/k", old))
 				var calls atomic.Int64
 				raced := plain.as(0)
-				raced.s = &store{keys: noKeys{}, portals: paused{plain.s.portals, func() {
+				raced.s = &store{keys: anyKeys{}, portals: paused{plain.s.portals, func() {
 					if calls.Add(1) == at {
 						plain.must(c.other(plain))
 					}

@@ -3,13 +3,17 @@ package s3
 import (
 	"context"
 	"crypto/rand"
+	"crypto/tls"
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
+	"net/http"
 	"reflect"
 	"slices"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/gofiber/fiber/v3"
@@ -31,6 +35,10 @@ type Key struct {
 	UID     uint32
 	GID     uint32
 	Buckets []string // portals it may use; empty: all
+
+	ReadOnly bool
+	Prefix   string    // the directory that it is limited to, ending in a slash; empty: none
+	Expires  time.Time // zero: never
 }
 
 // Keys looks up access keys; it is asked on every request and answers from memory.
@@ -52,7 +60,20 @@ type Config struct {
 	Listen string
 	// Region that clients sign for. Default "us-east-1".
 	Region string
-	// MaxConnections and MaxRequests bound what is served at once. Default 4096 and 512.
+	// TLS, if set, makes the server speak HTTPS.
+	TLS *tls.Config
+	// Domain, if set, is a host name below which BUCKET.DOMAIN addresses a bucket.
+	Domain string
+	// UploadExpiry aborts a multipart upload that has had no new part for this long, unless a lifecycle rule
+	// applies to it. Default 7 days; negative: never.
+	UploadExpiry time.Duration
+	// EnableSettings, if set, is called before a bucket's setting is stored. It raises the cluster version to
+	// fabric.VersionProtocols, so that no spoke ignores the setting.
+	EnableSettings func(context.Context) error
+	// Log receives what happens outside requests. Default: nothing is logged.
+	Log *slog.Logger
+	// MaxConnections and MaxRequests bound what is served at once. Default 4096 and 512. A quarter of the
+	// requests may be anonymous.
 	MaxConnections int
 	MaxRequests    int
 	// IdleTimeout closes a connection that sends no request, or takes nothing of an answer, for this long. Default 5m.
@@ -80,6 +101,12 @@ func (c Config) WithDefaults() Config {
 	if c.StallTimeout == 0 {
 		c.StallTimeout = time.Minute
 	}
+	if c.UploadExpiry == 0 {
+		c.UploadExpiry = 7 * 24 * time.Hour
+	}
+	if c.Log == nil {
+		c.Log = slog.New(slog.DiscardHandler)
+	}
 	return c
 }
 
@@ -94,7 +121,7 @@ type Server struct {
 func New(cfg Config, portals fabric.Portals, keys Keys, buckets Buckets) *Server {
 	return &Server{
 		cfg: cfg.WithDefaults(), iam: &iam{keys: keys},
-		store: &store{portals: portals, keys: keys, buckets: buckets},
+		store: &store{portals: portals, keys: keys, buckets: buckets, enable: cfg.EnableSettings},
 	}
 }
 
@@ -137,24 +164,16 @@ func (s *Server) serve(ctx context.Context, listeners ...net.Listener) error {
 	for _, l := range listeners {
 		defer l.Close()
 	}
-	var secret [32]byte // of versitygw's root account, which nobody has
-	rand.Read(secret[:])
-	root := middlewares.RootUserConfig{Access: "root-" + hex.EncodeToString(secret[:8]), Secret: hex.EncodeToString(secret[8:])}
-	// The gateway's own limit must stay out of the way: an evicted connection counts until its goroutine has ended.
-	gateway, err := s3api.New(s.store, root, s.cfg.Region, s.iam, nil, nil, nil, nil,
-		s3api.WithConcurrencyLimiter(fasthttp.DefaultConcurrency, s.cfg.MaxRequests), s3api.WithMpMaxParts(maxParts),
-		s3api.WithAdminServer(), s3api.WithQuiet(), s3api.WithKeepAlive(), s3api.WithHealth("/spokefs-health"), s3api.WithMiddleware("/", measure(s.cfg.Meter)))
-	if err != nil {
-		return err
-	}
-	server, err := httpServer(gateway)
+	gateway, server, err := s.newGateway()
 	if err != nil {
 		return err
 	}
 	conns := &connSet{cfg: s.cfg, conns: map[*clientConn]bool{}}
 	server.ConnState = conns.stateChanged
 	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
+	var background sync.WaitGroup
+	defer background.Wait()
+	background.Go(func() { s.store.expireUploads(ctx, s.cfg.UploadExpiry, s.cfg.Log) })
 	failure := make(chan error, len(listeners))
 	for _, l := range listeners {
 		go func() { failure <- server.Serve(limitedListener{l, conns, ctx.Done()}) }()
@@ -167,20 +186,40 @@ func (s *Server) serve(ctx context.Context, listeners ...net.Listener) error {
 	return errors.Join(err, gateway.ShutDown())
 }
 
-// httpServer returns the gateway's HTTP server, ready to serve. The gateway keeps it in an unexported field, and
-// has no option for a listener or for timeouts.
-func httpServer(gateway *s3api.S3ApiServer) (*fasthttp.Server, error) {
+// newGateway returns the gateway, and its HTTP server ready to serve.
+func (s *Server) newGateway() (*s3api.S3ApiServer, *fasthttp.Server, error) {
+	var secret [32]byte // of versitygw's root account, which nobody has
+	rand.Read(secret[:])
+	root := middlewares.RootUserConfig{Access: "root-" + hex.EncodeToString(secret[:8]), Secret: hex.EncodeToString(secret[8:])}
+	f := &front{store: s.store, iam: s.iam, root: root, region: s.cfg.Region, anonymous: make(chan struct{}, (s.cfg.MaxRequests+3)/4)}
+	// The gateway's own limit must stay out of the way: an evicted connection counts until its goroutine has ended.
+	gateway, err := s3api.New(s.store, root, s.cfg.Region, s.iam, nil, nil, nil, nil,
+		s3api.WithConcurrencyLimiter(fasthttp.DefaultConcurrency, s.cfg.MaxRequests), s3api.WithMpMaxParts(maxParts),
+		s3api.WithAdminServer(), s3api.WithQuiet(), s3api.WithKeepAlive(), s3api.WithHealth("/spokefs-health"),
+		s3api.WithMiddleware("/", measure(s.cfg.Meter, finishChunked(f.handle))))
+	if err != nil {
+		return nil, nil, err
+	}
+	f.gateway = &gateway.Router.Ctrl
+	// The gateway keeps its server in an unexported field, and has no option for a listener or for timeouts.
 	field := reflect.ValueOf(gateway).Elem().FieldByName("app")
 	if !field.IsValid() || field.Type() != reflect.TypeFor[*fiber.App]() {
-		return nil, errors.New("this version of versitygw has no field app")
+		return nil, nil, errors.New("this version of versitygw has no field app")
 	}
 	app := (*fiber.App)(field.UnsafePointer())
+	keepAccounts(app)
 	app.Handler() // builds the routes
-	return app.Server(), nil
+	server := app.Server()
+	// Otherwise the HTTP server reads a whole form, into temporary files, before anyone has checked its signature.
+	server.DisablePreParseMultipartForm = true
+	if s.cfg.Domain != "" {
+		server.Handler = withVirtualHosts(s.cfg.Domain, server.Handler)
+	}
+	return gateway, server, nil
 }
 
 // iam answers versitygw's questions about accounts. Every key is an admin to the gateway, which
-// leaves the decision to the files' own rules and the key's list of buckets.
+// leaves the decision to store.authorize.
 type iam struct{ keys Keys }
 
 // GetUserAccount implements auth.IAMService.
@@ -188,6 +227,10 @@ func (i *iam) GetUserAccount(access string) (auth.Account, error) {
 	k, ok := i.keys.Key(access)
 	if !ok {
 		return auth.Account{}, auth.ErrNoSuchUser
+	}
+	if !k.Expires.IsZero() && !time.Now().Before(k.Expires) {
+		return auth.Account{}, s3err.APIError{Code: "InvalidAccessKeyId", HTTPStatusCode: http.StatusForbidden,
+			Description: "The access key expired at " + k.Expires.UTC().Format(time.RFC3339) + "."}
 	}
 	return auth.Account{Access: k.Access, Secret: k.Secret, Role: auth.RoleAdmin, UserID: int(k.UID), GroupID: int(k.GID)}, nil
 }
@@ -234,6 +277,9 @@ type store struct {
 	portals fabric.Portals
 	keys    Keys
 	buckets Buckets
+
+	enable   func(context.Context) error // Config.EnableSettings
+	policies policyCache
 }
 
 // String implements backend.Backend.
@@ -260,32 +306,42 @@ type view struct {
 	portal fabric.Portal
 	bucket string
 	who    fabric.Cred
+	key    Key // zero if the caller is anonymous
+	// snapshot is the name of the snapshot in which objects are looked up, if any.
+	snapshot string
+	// byACL limits the view to objects whose ACL admits the caller, and hideMissing hides which others exist.
+	byACL, hideMissing bool
 	// publishBy is until when the request waits for this node to publish files, so that they have their final ETags.
 	publishBy time.Time
 }
 
-// open returns the caller's view of a bucket, if its key may use it.
+// open returns the caller's view of a bucket, if its key may use it. Requests use store.authorize.
 func (s *store) open(ctx context.Context, bucket string) (*view, error) {
-	if !s.mayUse(ctx, bucket) {
-		return nil, s3err.GetAPIError(s3err.ErrAccessDenied)
+	key, ok := s.keyFor(ctx, bucket)
+	if !ok {
+		return nil, errDenied
 	}
 	p, err := s.portals.Portal(bucket)
 	if fabric.CodeOf(err) == fabric.Unavailable { // the portal's directory could not be looked up
 		return nil, failed(ctx, err)
 	}
-	if err != nil || !allowsS3(p) {
+	if err != nil || !p.Policy().Allows("s3") {
 		return nil, s3err.GetBucketErr(s3err.ErrNoSuchBucket, bucket)
 	}
 	markStale(ctx, p)
 	who := cred(ctx)
 	who.FailAfter = fabric.Stuck // a client that hangs up is not noticed, so its request would keep its slot
-	return &view{FS: p.As(who), portal: p, bucket: bucket, who: who, publishBy: time.Now().Add(publishWait)}, nil
+	return &view{FS: p.As(who), portal: p, bucket: bucket, who: who, key: key, publishBy: time.Now().Add(publishWait)}, nil
 }
 
-// mayUse reports whether the caller's key is valid for a bucket of that name.
-func (s *store) mayUse(ctx context.Context, bucket string) bool {
-	k, ok := s.keys.Key(account(ctx).Access)
-	return !ok || len(k.Buckets) == 0 || slices.Contains(k.Buckets, bucket)
+// keyFor returns the caller's key, if it is valid for a bucket of that name. An anonymous caller has the zero Key.
+func (s *store) keyFor(ctx context.Context, bucket string) (k Key, ok bool) {
+	access := account(ctx).Access
+	if access == "" {
+		return k, true
+	}
+	k, ok = s.keys.Key(access)
+	return k, ok && (len(k.Buckets) == 0 || slices.Contains(k.Buckets, bucket))
 }
 
 // staleHeader has the seconds since the lease lapsed, in answers of a portal that serves what is stale.
@@ -297,12 +353,6 @@ func markStale(ctx context.Context, p fabric.Portal) {
 	if age, stale := p.Stale(); ok && stale {
 		request.Response.Header.Set(staleHeader, strconv.Itoa(int(age.Seconds())))
 	}
-}
-
-// allowsS3 reports whether a portal may be served as a bucket.
-func allowsS3(p fabric.Portal) bool {
-	protocols := p.Policy().Protocols
-	return len(protocols) == 0 || slices.Contains(protocols, "s3")
 }
 
 // asRoot returns root's view of the same bucket, for the gateway's own files.

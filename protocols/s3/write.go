@@ -17,6 +17,7 @@ type target struct {
 	ifMatch, ifNoneMatch *string
 	// only is the version that the key must still have, if it is not zero. Otherwise errSourceChanged.
 	only fabric.Cond
+	acl  string // empty: private
 }
 
 // errSourceChanged ends a copy of an object onto itself that would undo another client's write.
@@ -49,6 +50,9 @@ func (v *view) write(ctx context.Context, to *target, m meta, fill func(fabric.I
 	}
 	if err == nil {
 		err = v.save(ctx, ino, metaXattr, m)
+	}
+	if err == nil && to.acl != "" {
+		err = v.setObjectACL(ctx, ino, to.acl)
 	}
 	if err == nil {
 		made := a
@@ -116,11 +120,7 @@ func (v *view) evaluate(ctx context.Context, to *target) (old fabric.Attr, cond 
 			return old, cond, err
 		}
 	}
-	ifMatch := c.current(to.ifMatch)
-	if ifMatch != nil {
-		ifMatch = new(strings.Trim(*ifMatch, `"`))
-	}
-	return old, now, backend.EvaluateObjectPutPreconditions(c.ETag, ifMatch, to.ifNoneMatch, exists)
+	return old, now, backend.EvaluateObjectPutPreconditions(c.ETag, c.current(to.ifMatch), to.ifNoneMatch, exists)
 }
 
 // inherit gives a new file the permissions and group of the one that it replaces, so that an overwrite opens it
@@ -153,8 +153,13 @@ func (v *view) inherit(ctx context.Context, file, old *fabric.Attr) error {
 	return failed(ctx, err)
 }
 
-// putDir makes the directory that a key "d/" is.
+// putDir makes the directory that a key "d/" is. One above the prefix of the caller's key is only created, as it would
+// be for an object below it.
 func (v *view) putDir(ctx context.Context, to *target, m meta) error {
+	if len(to.segments) < strings.Count(v.key.Prefix, "/") {
+		_, err := retryOvertaken(ctx, func() (fabric.Ino, error) { return v.makeDirs(ctx, to.segments) })
+		return err
+	}
 	if _, _, err := v.evaluate(ctx, to); err != nil && !errors.Is(err, errOvertaken) {
 		return err
 	}
@@ -165,6 +170,9 @@ func (v *view) putDir(ctx context.Context, to *target, m meta) error {
 		}
 		if err := v.SetXattr(ctx, dir, dirXattr, []byte(markKey), fabric.XattrAny); err != nil {
 			return 0, failed(ctx, err)
+		}
+		if err := v.setObjectACL(ctx, dir, to.acl); err != nil {
+			return 0, err
 		}
 		return dir, v.save(ctx, dir, metaXattr, m)
 	})

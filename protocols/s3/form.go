@@ -1,0 +1,210 @@
+package s3
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"errors"
+	"io"
+	"maps"
+	"mime"
+	"mime/multipart"
+	"slices"
+	"strings"
+
+	"github.com/gofiber/fiber/v3"
+	"github.com/valyala/fasthttp"
+	"github.com/versity/versitygw/auth"
+	"github.com/versity/versitygw/s3api/middlewares"
+	"github.com/versity/versitygw/s3api/utils"
+	"github.com/versity/versitygw/s3err"
+)
+
+// Form uploads are read here, because the gateway knows neither version 2 signatures nor ${filename}, and takes
+// the first field that has a file name for the content.
+
+// maxFormFields bounds what a form has before its file, in bytes. It is read before the signature is known.
+const maxFormFields = 64 << 10
+
+// upload serves a form upload.
+func (f *front) upload(c routed) error {
+	return f.respond(c, f.gateway.POSTObject, func(fiber.Ctx) error {
+		fields, file, err := readForm(c.Request())
+		if err != nil {
+			return err
+		}
+		if err := f.authenticateForm(c, fields); err != nil {
+			return err
+		}
+		if err := checkForm(fields); err != nil {
+			return err
+		}
+		content, err := newFormFile(file, c.bucket, fields)
+		if err != nil {
+			return err
+		}
+		c.Locals(requestedACLKey{}, cmp.Or(fields["acl"], fields["x-amz-acl"]))
+		// The gateway needs the size only to refuse content for a directory.
+		_, empty := content.r.Peek(1)
+		result := middlewares.PostObjectResult{Fields: fields, FileRdr: content}
+		if empty == nil {
+			result.ContentLength = 1
+		}
+		utils.ContextKeyObjectPostResult.Set(c, result)
+		utils.ContextKeyPublicBucket.Set(c, true) // keeps the gateway from checking the form's policy against that size
+		return nil
+	}, middlewares.ParseAcl(f.store))
+}
+
+// readForm reads a form up to its file. The fields' names are in lower case.
+func readForm(r *fasthttp.Request) (fields map[string]string, file io.Reader, err error) {
+	kind, params, err := mime.ParseMediaType(string(r.Header.ContentType()))
+	if err != nil || kind != fiber.MIMEMultipartForm {
+		return nil, nil, s3err.GetPreconditionFailedErr(s3err.ConditionPostBucket)
+	}
+	body := &io.LimitedReader{R: r.BodyStream(), N: maxFormFields}
+	if body.R == nil {
+		body.R = bytes.NewReader(r.Body())
+	}
+	form, fields := multipart.NewReader(body, params["boundary"]), map[string]string{}
+	for {
+		part, err := form.NextRawPart()
+		var value []byte
+		if err == nil && strings.EqualFold(part.FormName(), "file") {
+			body.N = maxPut + maxFormFields
+			if key, ok := fields["key"]; ok {
+				fields["key"] = strings.ReplaceAll(key, "${filename}", part.FileName())
+			}
+			return fields, part, nil
+		} else if err == nil {
+			value, err = io.ReadAll(part)
+		}
+		switch {
+		case err != nil && body.N == 0:
+			return nil, nil, s3err.GetMaxMessageLengthExceeded(maxFormFields)
+		case err != nil || part.FormName() == "":
+			return nil, nil, s3err.GetAPIError(s3err.ErrMalformedPOSTRequest)
+		}
+		name := strings.ToLower(part.FormName())
+		if earlier, ok := fields[name]; ok && strings.HasPrefix(name, "x-amz-meta-") {
+			value = append([]byte(earlier+","), value...)
+		}
+		fields[name] = string(value)
+	}
+}
+
+// authenticateForm checks the signature of a form's policy. It takes a version 2 signature out of the fields.
+func (f *front) authenticateForm(c routed, fields map[string]string) error {
+	if fields["awsaccesskeyid"]+fields["signature"] == "" {
+		return f.authenticateFormV4(c, fields)
+	}
+	for _, name := range []string{"key", "awsaccesskeyid", "signature", "policy"} {
+		if fields[name] == "" {
+			return s3err.PostAuth.MissingField(name)
+		}
+	}
+	a, err := f.iam.checkV2(fields["awsaccesskeyid"], fields["signature"], fields["policy"])
+	if err != nil {
+		return err
+	}
+	delete(fields, "awsaccesskeyid")
+	delete(fields, "signature")
+	authenticated(c, a)
+	return nil
+}
+
+// authenticateFormV4 has the gateway check a copy of the form that has an empty file.
+func (f *front) authenticateFormV4(c routed, fields map[string]string) error {
+	var body bytes.Buffer
+	form := multipart.NewWriter(&body)
+	_, params, _ := mime.ParseMediaType(c.Get("Content-Type")) // readForm has parsed it
+	err := form.SetBoundary(params["boundary"])
+	for name, value := range fields {
+		if name == "key" || name == "policy" || strings.HasPrefix(name, "x-amz-") {
+			err = errors.Join(err, form.WriteField(name, value))
+		}
+	}
+	if errors.Join(err, form.WriteField("file", ""), form.Close()) != nil {
+		return s3err.GetAPIError(s3err.ErrMalformedPOSTRequest)
+	}
+	c.request = new(fasthttp.Request)
+	c.request.SetBodyStream(&body, body.Len())
+	utils.ContextKeyAuthenticated.Delete(c) // only the form's own signature counts
+	if err := middlewares.AuthorizePostObject(f.root, f.iam, f.region)(sizedForm{c, body.Len()}); err != nil {
+		return err
+	}
+	if !utils.ContextKeyAuthenticated.IsSet(c) {
+		return errDenied
+	}
+	return nil
+}
+
+// sizedForm gives the copy of a form its own Content-Length.
+type sizedForm struct {
+	routed
+	size int
+}
+
+// Get implements fiber.Ctx.
+func (s sizedForm) Get(name string, fallback ...string) string {
+	if name == "Content-Length" {
+		return string(fasthttp.AppendUint(nil, s.size))
+	}
+	return s.routed.Get(name, fallback...)
+}
+
+// checkForm refuses the fields of a form that are not understood.
+func checkForm(fields map[string]string) error {
+	for _, name := range slices.Sorted(maps.Keys(fields)) {
+		amz, isAmz := strings.CutPrefix(name, "x-amz-")
+		if (isAmz || amz == "acl") && !harmless(amz, fields[name]) && amz != "website-redirect-location" {
+			return notImplemented(name)
+		}
+	}
+	return nil
+}
+
+// formFile is the content of a form upload. Reading it fails if its size is outside what the form's policy allows.
+type formFile struct {
+	r      *bufio.Reader
+	policy *auth.POSTPolicy
+	form   auth.PostPolicyEvalInput
+	// checked is the size at which the policy was last evaluated.
+	checked int64
+}
+
+// newFormFile checks a form against its policy.
+func newFormFile(file io.Reader, bucket string, fields map[string]string) (*formFile, error) {
+	p, err := auth.ParsePOSTPolicyBase64(fields["policy"])
+	if err != nil {
+		return nil, err
+	}
+	f := &formFile{r: bufio.NewReader(file), policy: p, form: auth.PostPolicyEvalInput{Bucket: bucket, Key: fields["key"], Fields: fields}}
+	return f, f.check(false)
+}
+
+// check evaluates the policy for the size so far. A size that is too small hides the conditions after it, so the
+// check at the end is the one that counts.
+func (f *formFile) check(atEnd bool) error {
+	f.checked = f.form.ContentLength
+	if f.checked > maxPut {
+		return s3err.GetEntityTooLargeErr(f.checked, maxPut)
+	}
+	err := f.policy.Evaluate(f.form)
+	if e, ok := errors.AsType[s3err.S3Error](err); ok && !atEnd && e.BaseError().Code == "EntityTooSmall" {
+		return nil
+	}
+	return err
+}
+
+// Read implements io.Reader.
+func (f *formFile) Read(p []byte) (int, error) {
+	n, err := f.r.Read(p)
+	if f.form.ContentLength += int64(n); err == io.EOF || f.form.ContentLength-f.checked >= copyBuf {
+		err = cmp.Or(f.check(err == io.EOF), err)
+	}
+	return n, err
+}
+
+// Length returns how many bytes have been read.
+func (f *formFile) Length() int64 { return f.form.ContentLength }
