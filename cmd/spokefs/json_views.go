@@ -70,10 +70,6 @@ func portalJSON(p system.Portal) object {
 }
 
 // keyJSON leaves out the secret.
-func keyJSON(k system.Key) object {
-	return object{"access_key_id": k.Access, "uid": k.UID, "gid": k.GID, "buckets": orEmpty(k.Buckets)}
-}
-
 func spokeJSON(s system.Spoke) object {
 	ids := func(r namespace.IDRange) object { return object{"first": r.First, "last": r.Last} }
 	return object{"name": s.Name, "revoked": s.Revoked, "grants": each(s.Grants, func(g system.Grant) object {

@@ -1,13 +1,16 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/base64"
 	"encoding/hex"
 	"fmt"
 	"strings"
+	"time"
 
+	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/system"
 )
 
@@ -17,18 +20,31 @@ type keyCmd struct {
 	Remove keyRemove `cmd:"" help:"Remove an S3 key."`
 }
 
+const maxKeyTTL = 100 * 365 * 24 * time.Hour
+
 type keyCreate struct {
 	target
 	output
 	UID     uint32   `help:"POSIX user ID for requests signed with this key." default:"65534"`
 	GID     uint32   `help:"POSIX group ID for requests signed with this key." default:"65534"`
 	Buckets []string `help:"Portals that the key may use. Default: all."`
+
+	ReadOnly bool           `help:"Refuse every change."`
+	Prefix   string         `placeholder:"DIR" help:"Limit the key to one directory of its buckets, such as team/results/."`
+	TTL      *time.Duration `placeholder:"DURATION" help:"Make the key expire after this long, such as 12h. Default: never."`
 }
 
 // Run implements the command.
 func (c *keyCreate) Run(ctx context.Context) error {
 	k := newKey()
 	k.UID, k.GID, k.Buckets = c.UID, c.GID, trimmed(c.Buckets)
+	k.ReadOnly, k.Prefix = c.ReadOnly, system.KeyPrefix(c.Prefix)
+	if c.TTL != nil {
+		if *c.TTL < time.Second || *c.TTL > maxKeyTTL {
+			return fmt.Errorf("--ttl must be between 1s and 100 years, got %v", *c.TTL)
+		}
+		k.Expires = fabric.Time(time.Now().Add(*c.TTL).UnixNano())
+	}
 	if err := c.node().SetKey(ctx, k); err != nil {
 		return err
 	}
@@ -49,6 +65,23 @@ func newKey() system.Key {
 	}
 }
 
+// keyExpiry returns when a key expires, or the zero time.
+func keyExpiry(k system.Key) time.Time {
+	if k.Expires == 0 {
+		return time.Time{}
+	}
+	return time.Unix(0, int64(k.Expires)).UTC()
+}
+
+func keyJSON(k system.Key) object {
+	out := object{"access_key_id": k.Access, "uid": k.UID, "gid": k.GID, "buckets": orEmpty(k.Buckets),
+		"read_only": k.ReadOnly, "prefix": k.Prefix, "expires": nil}
+	if k.Expires != 0 {
+		out["expires"] = keyExpiry(k)
+	}
+	return out
+}
+
 type keyList struct {
 	target
 	output
@@ -60,13 +93,17 @@ func (c *keyList) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	rows := [][]string{{"KEY", "UID", "GID", "BUCKETS"}}
+	rows := [][]string{{"KEY", "UID", "GID", "BUCKETS", "ACCESS", "PREFIX", "EXPIRES"}}
 	for _, k := range ks {
 		buckets := "all"
 		if len(k.Buckets) > 0 {
 			buckets = strings.Join(k.Buckets, ",")
 		}
-		rows = append(rows, []string{k.Access, fmt.Sprint(k.UID), fmt.Sprint(k.GID), buckets})
+		access := "read-write"
+		if k.ReadOnly {
+			access = "read-only"
+		}
+		rows = append(rows, []string{k.Access, fmt.Sprint(k.UID), fmt.Sprint(k.GID), buckets, access, cmp.Or(k.Prefix, "-"), localTime(keyExpiry(k))})
 	}
 	return c.show(each(ks, keyJSON), func() { table(rows) })
 }

@@ -135,6 +135,10 @@ type Key struct {
 	UID     *uint32  `json:"uid,omitempty"`               // default 65534
 	GID     *uint32  `json:"gid,omitempty"`               // default 65534
 	Buckets []string `json:"buckets,omitempty"`           // the portals that it may use; empty: all
+
+	ReadOnly bool      `json:"read_only,omitempty"`
+	Prefix   string    `json:"prefix,omitempty"` // the directory that it is limited to in each bucket, such as "team/results/"
+	Expires  time.Time `json:"expires,omitzero"` // default: never
 }
 
 // Snapshot is a snapshot of a namespace, or of one directory.

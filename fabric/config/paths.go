@@ -65,6 +65,8 @@ func (c *Config) resolvePaths(dir string) error {
 	}
 	if s := c.Spoke; s != nil {
 		resolve("spoke.data", &s.Data, "LOCK")
+		resolve("spoke.s3.cert_file", &s.S3.CertFile, "")
+		resolve("spoke.s3.key_file", &s.S3.KeyFile, "")
 		resolve("spoke.mount_keeper", &s.MountKeeper, "")
 		resolve("spoke.sftp.host_key_file", &s.SFTP.HostKeyFile, "")
 		resolve("spoke.ftp.cert_file", &s.FTP.CertFile, "")

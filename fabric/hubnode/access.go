@@ -25,9 +25,13 @@ func (h *Hub) recordRevocation(ctx context.Context, r backup.Revocation) error {
 	return notRecorded(backup.Revoke(ctx, h.bucket, h.deps.Now(), r))
 }
 
-// recordAccessChange writes a command that has taken effect to the bucket. It must not hold a secret.
+// recordAccessChange writes a command that has taken effect to the bucket. It must not hold a secret, other
+// than that of an S3 key, which is left out.
 func (h *Hub) recordAccessChange(ctx context.Context, c system.Command) error {
-	c.Was = nil
+	if c.Was = nil; c.SetKey != nil {
+		c.SetKey = new(*c.SetKey)
+		c.SetKey.Secret = ""
+	}
 	return notRecorded(backup.RecordAccessChange(ctx, h.bucket, h.deps.Now(), c.Encode()))
 }
 
@@ -38,7 +42,7 @@ func notRecorded(err error) error {
 	return nil
 }
 
-// changesAccess reports whether a command changes the grants of an existing spoke, or an existing portal.
+// changesAccess reports whether a command changes the grants of an existing spoke, or an existing portal or S3 key.
 func changesAccess(v kv.View, c *system.Command) bool {
 	switch {
 	case c.SetSpoke != nil:
@@ -47,6 +51,10 @@ func changesAccess(v kv.View, c *system.Command) bool {
 	case c.SetPortal != nil:
 		old, ok := system.GetPortal(v, c.SetPortal.Name)
 		return ok && !reflect.DeepEqual(old, *c.SetPortal)
+	case c.SetKey != nil:
+		old, ok := system.GetKey(v, c.SetKey.Access)
+		old.Secret = c.SetKey.Secret
+		return ok && !reflect.DeepEqual(old, *c.SetKey)
 	}
 	_, ok := system.GetPortal(v, c.RemovePortal)
 	return ok
@@ -133,6 +141,13 @@ func fitToBackup(v kv.View, recorded system.Command) (c system.Command, name str
 		}
 		s.Grants = slices.DeleteFunc(now.Grants, func(g system.Grant) bool { return missing(g.Namespace) })
 		return system.Command{SetSpoke: &s}, "spoke " + s.Name
+	}
+	if k := recorded.SetKey; k != nil {
+		old, ok := system.GetKey(v, k.Access)
+		if k.Secret = old.Secret; !ok {
+			return c, ""
+		}
+		return recorded, "S3 key " + k.Access
 	}
 	c.RemovePortal = recorded.RemovePortal
 	if p := recorded.SetPortal; p != nil {

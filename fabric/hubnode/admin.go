@@ -191,28 +191,6 @@ func (h *Hub) newToken(role string) (identity.Token, error) {
 	return identity.NewToken(addrs.spokes, role, h.ca.Pin())
 }
 
-// SetKey implements admin.Node.
-func (a Admin) SetKey(ctx context.Context, k system.Key) error {
-	return a.set(ctx, "set key", system.Command{SetKey: &k})
-}
-
-// RemoveKey implements admin.Node.
-func (a Admin) RemoveKey(ctx context.Context, access string) error {
-	if err := a.set(ctx, "remove key", system.Command{RemoveKey: access}); err != nil {
-		return err
-	}
-	return a.hub.recordRevocation(ctx, backup.Revocation{Key: access})
-}
-
-// Keys implements admin.Node.
-func (a Admin) Keys(ctx context.Context) ([]system.Key, error) {
-	keys, err := list(ctx, a, "list keys", func(v kv.View) func(func(system.Key) bool) { return system.Keys(v) })
-	for i := range keys {
-		keys[i].Secret = ""
-	}
-	return keys, err
-}
-
 // syncedNamespace returns a namespace after this node has caught up with its log.
 func (a Admin) syncedNamespace(ctx context.Context, op, name string) (*served, error) {
 	if err := a.onlyHub(op); err != nil {

@@ -23,7 +23,7 @@ func (s *Node) Serve(ctx context.Context, site system.Site) error {
 	}
 	s.applyGrants(site.Grants)
 	keys := make(map[string]system.Key, len(site.Keys))
-	for _, k := range site.Keys {
+	for _, k := range slices.Concat(site.Keys, site.NarrowedKeys) {
 		keys[k.Access] = k
 	}
 	s.keys.Store(&keys)

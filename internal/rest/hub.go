@@ -3,7 +3,6 @@ package rest
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"fmt"
 	"net/http"
 	"slices"
@@ -71,12 +70,7 @@ func hubRoutes() []Route {
 
 		collection("GET /keys", "Keys", "GET /v1/keys", "List the S3 keys, without secrets.", keys, keyID),
 		route("POST /keys", "CreateKey", "POST /v1/keys", "Generate an S3 key. Only this answer has its secret.", createKey).answers(http.StatusCreated),
-		route("PUT /keys/{key}", "PutKey", "POST /v1/keys", "Create or replace an S3 key with a given secret.", func(r *request, k api.Key) (api.Key, error) {
-			if err := cmp.Or(r.authorize(""), r.named("key", &k.ID)); err != nil {
-				return api.Key{}, err
-			}
-			return upsert(r, "key", keys, keyID, func() error { return r.node.SetKey(r.ctx, keyRecord(k)) })
-		}).creates(),
+		route("PUT /keys/{key}", "PutKey", "POST /v1/keys", "Create or replace an S3 key with a given secret.", putKey).creates(),
 		route("DELETE /keys/{key}", "RemoveKey", "POST /v1/keys/remove", "Remove an S3 key.", func(r *request, _ none) (none, error) {
 			if err := r.authorize(""); err != nil {
 				return none{}, err
@@ -140,28 +134,4 @@ func outcome(r *request, _ none) (api.Outcome, error) {
 	o, err := r.node.Outcome(r.ctx, fabric.OpID(r.PathValue("id")))
 	status := map[namespace.OpStatus]string{namespace.Forgotten: "forgotten", namespace.Never: "never", namespace.Pending: "pending"}[o.Fate]
 	return api.Outcome{Status: cmp.Or(status, "applied"), Codes: convert(o.Codes, api.CodeName)}, err
-}
-
-func keys(r *request) ([]api.Key, error) {
-	all, err := r.node.Keys(r.ctx)
-	return convert(all, describeKey), err
-}
-
-func keyID(k api.Key) string { return k.ID }
-
-func describeKey(k system.Key) api.Key {
-	return api.Key{ID: k.Access, Secret: k.Secret, UID: &k.UID, GID: &k.GID, Buckets: k.Buckets}
-}
-
-func keyRecord(k api.Key) system.Key {
-	return system.Key{Access: k.ID, Secret: k.Secret, UID: *cmp.Or(k.UID, new(nobody)), GID: *cmp.Or(k.GID, new(nobody)), Buckets: k.Buckets}
-}
-
-func createKey(r *request, k api.Key) (api.Key, error) {
-	if k.ID+k.Secret != "" {
-		return api.Key{}, invalid("POST generates the ID and the secret; use PUT to choose them")
-	}
-	k.ID, k.Secret = "SPOKE"+rand.Text()[:16], rand.Text()+rand.Text()
-	record := keyRecord(k)
-	return describeKey(record), r.node.SetKey(r.ctx, record)
 }

@@ -239,7 +239,11 @@ func TestClientReachesEveryResource(t *testing.T) {
 	wantCode(t, "remove a node", c.RemoveHubNode(ctx, "none"), fabric.NotExist)
 	wantCode(t, "join a hub of one node", got(c.CreateHubJoinToken(ctx, api.HubJoinRequest{})).err, fabric.Unsupported)
 
-	generated := got(c.CreateKey(ctx, api.Key{})).must(t)
+	expires := time.Date(2200, 1, 2, 3, 4, 5, 0, time.UTC)
+	generated := got(c.CreateKey(ctx, api.Key{ReadOnly: true, Prefix: "team", Expires: expires})).must(t)
+	listed := got(c.Keys(ctx)).must(t)[0]
+	equal(t, "limits of a key", fmt.Sprintf("%v %s %v", listed.ReadOnly, listed.Prefix, listed.Expires.Equal(expires)), "true team/ true")
+	wantCode(t, "a key that expires too late", got(c.CreateKey(ctx, api.Key{Expires: expires.AddDate(900, 0, 0)})).err, fabric.Invalid)
 	got(c.PutKey(ctx, api.Key{ID: "my/key", Secret: "my-secret", UID: new(uint32)})).must(t)
 	noError(t, c.RemoveKey(ctx, generated.ID))
 	keys := got(c.Keys(ctx)).must(t)

@@ -1,11 +1,17 @@
 package node
 
 import (
+	"cmp"
+	"context"
 	"errors"
+	"fmt"
+	"time"
 
+	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/spokenode"
+	"github.com/spokefs/spokefs/internal/tlsfiles"
 	"github.com/spokefs/spokefs/protocols/s3"
 )
 
@@ -15,7 +21,11 @@ type s3Keys struct{ node *spokenode.Node }
 // Key implements s3.Keys.
 func (s s3Keys) Key(access string) (s3.Key, bool) {
 	k, ok := s.node.Key(access)
-	return s3.Key{Access: k.Access, Secret: k.Secret, UID: k.UID, GID: k.GID, Buckets: k.Buckets}, ok
+	out := s3.Key{Access: k.Access, Secret: k.Secret, UID: k.UID, GID: k.GID, Buckets: k.Buckets, ReadOnly: k.ReadOnly, Prefix: k.Prefix}
+	if k.Expires != 0 {
+		out.Expires = time.Unix(0, int64(k.Expires))
+	}
+	return out, ok
 }
 
 // startS3 serves S3 if it is configured.
@@ -35,7 +45,24 @@ func (p *Process) startS3(spoke config.Spoke) error {
 	if err != nil {
 		return err
 	}
-	f.run("S3", s3.New(s3.Config{Listen: addr, Region: cfg.Region, Meter: f.meter}, p.spoke.Site, s3Keys{p.spoke}, buckets).Run)
-	f.addEndpoint(admin.Endpoint{Protocol: "s3", Address: "http://" + addr})
+	server, scheme := s3.Config{Listen: addr, Region: cfg.Region, Domain: cfg.Domain, Meter: f.meter, Log: p.log}, "http://"
+	server.EnableSettings = func(ctx context.Context) error {
+		if p.spoke.Announced().Level >= fabric.VersionProtocols {
+			return nil
+		}
+		return p.Raise(ctx)
+	}
+	if cfg.UploadExpiry != nil {
+		server.UploadExpiry = cmp.Or(cfg.UploadExpiry.Duration, -1)
+	}
+	if cfg.CertFile != "" {
+		pair, err := tlsfiles.Open(cfg.CertFile, cfg.KeyFile, p.log)
+		if err != nil {
+			return fmt.Errorf("spoke.s3: %w", err)
+		}
+		server.TLS, scheme = pair.Config(), "https://"
+	}
+	f.run("S3", s3.New(server, p.spoke.Site, s3Keys{p.spoke}, buckets).Run)
+	f.addEndpoint(admin.Endpoint{Protocol: "s3", Address: scheme + addr})
 	return nil
 }

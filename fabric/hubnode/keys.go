@@ -1,0 +1,55 @@
+package hubnode
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/kv"
+	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/storage/backup"
+)
+
+// expiredPerNewKey is how many expired keys are removed when a key is set, so that they never fill the table.
+const expiredPerNewKey = 4
+
+// SetKey implements admin.Node.
+func (a Admin) SetKey(ctx context.Context, k system.Key) error {
+	const op = "set key"
+	all, err := a.Keys(ctx)
+	if err != nil {
+		return err
+	}
+	now := fabric.Time(a.hub.deps.Now().UnixNano())
+	if k.Expires != 0 && k.Expires <= now {
+		return &fabric.Error{Op: op, Code: fabric.Invalid,
+			Err: fmt.Errorf("its expiry, %s, has passed", time.Unix(0, int64(k.Expires)).UTC().Format(time.RFC3339))}
+	}
+	expired := slices.DeleteFunc(all, func(old system.Key) bool { return old.Expires == 0 || old.Expires > now || old.Access == k.Access })
+	for _, old := range expired[:min(len(expired), expiredPerNewKey)] {
+		if err := a.set(ctx, op, system.Command{RemoveKey: old.Access}); err != nil && !errors.Is(err, fabric.NotExist) {
+			return err
+		}
+	}
+	return a.set(ctx, op, system.Command{SetKey: &k})
+}
+
+// RemoveKey implements admin.Node.
+func (a Admin) RemoveKey(ctx context.Context, access string) error {
+	if err := a.set(ctx, "remove key", system.Command{RemoveKey: access}); err != nil {
+		return err
+	}
+	return a.hub.recordRevocation(ctx, backup.Revocation{Key: access})
+}
+
+// Keys implements admin.Node.
+func (a Admin) Keys(ctx context.Context) ([]system.Key, error) {
+	keys, err := list(ctx, a, "list keys", func(v kv.View) func(func(system.Key) bool) { return system.Keys(v) })
+	for i := range keys {
+		keys[i].Secret = ""
+	}
+	return keys, err
+}
