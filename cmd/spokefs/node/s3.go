@@ -50,7 +50,7 @@ func (p *Process) startS3(spoke config.Spoke) error {
 		if p.spoke.Announced().Level >= fabric.VersionProtocols {
 			return nil
 		}
-		return p.Raise(ctx)
+		return p.frontEndHub().RaiseVersion(ctx, fabric.VersionProtocols)
 	}
 	if cfg.UploadExpiry != nil {
 		server.UploadExpiry = cmp.Or(cfg.UploadExpiry.Duration, -1)
