@@ -82,9 +82,10 @@ type Journal struct {
 	cfg     Config
 	dir     disk.Dir
 	share   *share
-	old     []found    // records from earlier runs, kept until Replay
-	syncMu  sync.Mutex // one fsync at a time; taken before mu
-	durable uint64     // appended, as of the last fsync; syncMu guards it
+	grown   chan struct{} // see Grown
+	old     []found       // records from earlier runs, kept until Replay
+	syncMu  sync.Mutex    // one fsync at a time; taken before mu
+	durable uint64        // appended, as of the last fsync; syncMu guards it
 
 	mu       sync.Mutex // guards what follows; held across the write of one record, which keeps them in order
 	segments []*segment
@@ -101,7 +102,7 @@ func segmentName(n uint64) string { return fmt.Sprintf("%016x%s", n, suffix) }
 // Open opens or creates the journal in dir. owner names the node and the namespace. If the journal
 // belongs to another owner, Open returns ErrForeign and leaves it unchanged.
 func Open(cfg Config, dir disk.Dir, owner string) (*Journal, error) {
-	j := &Journal{cfg: cfg.WithDefaults(), dir: dir, appended: 1}
+	j := &Journal{cfg: cfg.WithDefaults(), dir: dir, appended: 1, grown: make(chan struct{}, 1)}
 	if err := j.own(owner); err != nil {
 		return nil, fmt.Errorf("journal: %w", err)
 	}
@@ -125,6 +126,10 @@ func (j *Journal) Append(r Record, data []byte) (Place, uint64, error) {
 	j.mu.Unlock()
 	if f != nil {
 		disk.StartSync(f)
+	}
+	select {
+	case j.grown <- struct{}{}:
+	default:
 	}
 	return p, seq, err
 }

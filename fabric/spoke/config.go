@@ -136,8 +136,10 @@ type Deps struct {
 	PrefetchState engine.Store
 	// MayPrefetch, if set, returns an error while nothing may be fetched before a client asks for it.
 	MayPrefetch func() error
-	Journal     *journal.Journal
-	Boot        func() fabric.Instant
-	Wall        func() time.Time
-	Slog        *slog.Logger
+	// Mirror, if not nil, keeps a copy of the journal at another node.
+	Mirror  Mirror
+	Journal *journal.Journal
+	Boot    func() fabric.Instant
+	Wall    func() time.Time
+	Slog    *slog.Logger
 }

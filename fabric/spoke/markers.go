@@ -168,7 +168,7 @@ func (markers dirtyMarkers) applyCleared(ss *session, inos []fabric.Ino) {
 }
 
 // syncJournalBefore syncs the journal if ops set or clear a marker, or change a marked file. A replay applies a marked
-// file's journal over whatever the hub has, so the hub must never be ahead of the journal.
+// file's journal over whatever the hub has, so the hub must never be ahead of the journal or its copy.
 func (s *Spoke) syncJournalBefore(ops []namespace.Op) error {
 	s.mu.Lock()
 	needed := len(s.markers) > 0 && slices.ContainsFunc(ops, func(op namespace.Op) bool {
@@ -188,7 +188,8 @@ func (s *Spoke) syncJournalBefore(ops []namespace.Op) error {
 	if !needed {
 		return nil
 	}
-	return s.journal.Sync()
+	_, err := s.syncJournal(s.ctx)
+	return err
 }
 
 // hubHasMarker asks the hub whether a file has this node's marker. If so, no other node has changed the file, and any

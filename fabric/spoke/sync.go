@@ -1,6 +1,7 @@
 package spoke
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -109,8 +110,12 @@ func (s *Spoke) commitToJournal(ctx context.Context, ino fabric.Ino, hold time.D
 	if s.journalSyncPoint(ino) != nil {
 		return false, nil // syncing to the hub needs no journal space
 	}
-	if err := s.journal.Sync(); err != nil {
+	if enough, err := s.syncJournal(ctx); ctx.Err() != nil {
+		return false, contextError(ctx)
+	} else if err != nil {
 		return false, &fabric.Error{Op: "sync", Ino: ino, Code: storageCode(err), Err: err}
+	} else if !enough {
+		return false, nil
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -125,6 +130,24 @@ func (s *Spoke) commitToJournal(ctx context.Context, ino fabric.Ino, hold time.D
 		s.noteUseLocked(ino, s.deps.Boot())
 	}
 	return ss.ctx.Err() == nil && s.deps.Boot() < ss.rights.Until(), nil // without a lease the markers may be gone
+}
+
+// Mirror keeps a copy of a journal, which another node publishes if this one is lost.
+type Mirror interface {
+	// Sync returns once the copy has all records so far, or can no longer be published. enough reports whether the journal
+	// is then as durable as the operator has asked for.
+	Sync(ctx context.Context) (enough bool, err error)
+}
+
+// syncJournal syncs the journal, and its copy meanwhile. enough is as in Mirror.
+func (s *Spoke) syncJournal(ctx context.Context) (enough bool, err error) {
+	if s.deps.Mirror == nil {
+		return true, s.journal.Sync()
+	}
+	local := make(chan error, 1)
+	go func() { local <- s.journal.Sync() }()
+	enough, err = s.deps.Mirror.Sync(ctx)
+	return enough, cmp.Or(<-local, err)
 }
 
 // journalSyncPoint records that a file's current data is about to be acknowledged. From then on it is parked rather

@@ -23,11 +23,13 @@ const (
 	kindUser      byte = 'u'
 	kindGroup     byte = 'g'
 	kindAPIToken  byte = 'a' // by hash
+
+	kindJournalCopy byte = 'j' // by node and namespace
 )
 
 // record is any stored type.
 type record interface {
-	Namespace | Portal | Spoke | Token | Key | Member | level | Removals | User | Group | APIToken
+	Namespace | Portal | Spoke | Token | Key | Member | level | Removals | User | Group | APIToken | JournalCopy
 }
 
 func key(kind byte, name string) []byte { return append([]byte{kind}, name...) }
@@ -163,6 +165,8 @@ func apply(v kv.View, c *Command) Result {
 		return createAPIToken(v, c.CreateAPIToken, c.Wall)
 	case c.RemoveAPIToken != "":
 		return remove(v, kindAPIToken, c.RemoveAPIToken)
+	case c.SetJournalCopy != nil:
+		return setJournalCopy(v, c.SetJournalCopy, c.Wall)
 	case c.AddSSHKey != nil:
 		return addSSHKey(v, c.AddSSHKey)
 	case c.RemoveSSHKey != nil:

@@ -46,6 +46,8 @@ type Command struct {
 	RemoveSSHKey    *UserKey  `json:",omitempty"`
 	SetSMBPassword  *Password `json:",omitempty"` // with an NT hash
 
+	SetJournalCopy *JournalCopy `json:",omitempty"`
+
 	// Was makes SetSpoke conditional. It fails with Stale unless the stored spoke equals Was.
 	Was *Spoke `json:",omitempty"`
 }

@@ -19,7 +19,7 @@ func Level(v kv.View) uint32 {
 
 // Needs returns the cluster version that c requires. Below it, some node would refuse a command that the others apply.
 func (c Command) Needs() uint32 {
-	if c.SetKey != nil && c.SetKey.Narrowed() {
+	if c.SetKey != nil && c.SetKey.Narrowed() || c.SetJournalCopy != nil {
 		return fabric.VersionProtocols
 	}
 	if c.SetPortal != nil && hasLaterProtocol(c.SetPortal.Protocols) ||

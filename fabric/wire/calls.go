@@ -70,8 +70,7 @@ func (f fabricServer) Connect(ctx context.Context, r *pb.ConnectRequest) (*pb.Co
 			return nil, err
 		}
 	}
-	p := callerOf(ctx).peer
-	session, t, info, lease, err := f.s.deps.Open(ctx, p, getVersions(r.Speaks), r.Namespace, old)
+	p, session, t, info, lease, err := f.s.open(ctx, callerOf(ctx).peer, getVersions(r.Speaks), r.Namespace, old)
 	if err != nil {
 		return nil, err
 	}

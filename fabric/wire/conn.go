@@ -25,6 +25,7 @@ type Conn struct {
 	fabric  pb.FabricClient // the other calls
 	ticket  string
 	ns      string
+	standIn string // see standInKey
 
 	applying atomic.Int32 // calls of Apply in progress
 	mu       sync.Mutex   // guards pipe
@@ -38,6 +39,9 @@ func (c *Client) conn(ns string, t namespace.Ticket) *Conn {
 
 // with adds the session's ticket to a call.
 func (s *Conn) with(ctx context.Context) context.Context {
+	if s.standIn != "" {
+		ctx = metadata.AppendToOutgoingContext(ctx, standInKey, s.standIn)
+	}
 	return metadata.AppendToOutgoingContext(s.c.positions.present(ctx, s.ns), ticketKey, s.ticket, namespaceKey, s.ns)
 }
 

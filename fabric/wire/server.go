@@ -128,6 +128,7 @@ func NewServer(cfg Config, tlsConfig *tls.Config, deps Deps) (*Server, error) {
 	pb.RegisterFabricServer(s.grpc, fabricServer{s: s})
 	pb.RegisterChunksServer(s.grpc, chunksServer{s: s})
 	s.grpc.RegisterService(&tunnelService, s)
+	s.grpc.RegisterService(&journalsService, s)
 	s.grpc.RegisterService(&usersService, s)
 	s.grpc.RegisterService(&frontEndsService, s)
 	if err := checkMethodRules(s.grpc.GetServiceInfo(), methods); err != nil {
@@ -170,6 +171,7 @@ var methods = map[string]role{
 	signInMethod:                        node,
 	raiseMethod:                         node,
 	snapshotsMethod:                     node,
+	journalCopyMethod:                   node,
 	tunnelMethod:                        node,
 	pb.Fabric_Connect_FullMethodName:    node,
 	pb.Fabric_Resume_FullMethodName:     owner,
@@ -236,6 +238,9 @@ func (s *Server) admit(ctx context.Context, method string) (context.Context, err
 	}
 	c := caller{peer: p}
 	if role == owner {
+		if p, err = s.sessionOwner(ctx, p); err != nil {
+			return nil, err
+		}
 		// A renewal checks again that the node still has access.
 		k, err := s.session(ctx, p, method == pb.Fabric_Renew_FullMethodName)
 		content := strings.HasPrefix(method, chunksPrefix)

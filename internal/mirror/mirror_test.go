@@ -1,0 +1,233 @@
+package mirror
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"net"
+	"os"
+	"strconv"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/spokefs/spokefs/cache/journal"
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/storage/disk"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// world is a writer, a keeper, and a hub that is slow and loses answers.
+type world struct {
+	t       *testing.T
+	journal *journal.Journal
+	dir     disk.Dir // the writer's
+	kept    disk.Dir
+	keeper  *Keeper
+
+	mu      sync.Mutex // guards the fields below
+	random  *rand.Rand
+	serial  uint64
+	current bool
+	conn    net.Conn
+}
+
+func (w *world) roll(n int) int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.random.IntN(n)
+}
+
+func (w *world) record(ctx context.Context, serial uint64, keeper string) error {
+	applied := make(chan struct{})
+	time.AfterFunc(time.Duration(w.roll(300))*time.Millisecond, func() { // even if the caller has given up
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		if serial > w.serial {
+			w.serial, w.current = serial, keeper != ""
+		}
+		close(applied)
+	})
+	if w.roll(5) == 0 {
+		return fabric.Unavailable
+	}
+	select {
+	case <-applied:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (w *world) source(serial uint64) Source {
+	return Source{Version: version, Node: "writer", Namespace: "main", Serial: serial}
+}
+
+func (w *world) startSender() *Sender {
+	s, err := StartSender(SenderDeps{
+		Journal: w.journal, Dir: w.dir, Record: w.record, Log: slog.New(slog.DiscardHandler),
+		Source:  func() (Source, bool) { return w.source(0), true },
+		Keepers: func() []string { return []string{"keeper"} },
+		Dial: func(ctx context.Context, _ string) (net.Conn, error) {
+			near, far := net.Pipe()
+			go func() { w.keeper.Serve(ctx, "writer", far); far.Close() }()
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			w.conn = far
+			return near, nil
+		},
+	})
+	must(w.t, err)
+	return s
+}
+
+// publish is the hub's answer to a keeper while the writer is alive.
+func (w *world) publish(_ context.Context, s Source, _ disk.Dir) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.current && w.serial == s.Serial {
+		return fabric.Locked
+	}
+	return fabric.NotExist
+}
+
+// copied returns the data of the records in the copy that the hub takes for current, by number. ok is false if there is none.
+func (w *world) copied() (records map[uint64][]byte, ok bool) {
+	synctest.Wait()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	name := w.source(w.serial).dirName()
+	if _, err := w.kept.Stat(name); err != nil || !w.current {
+		return nil, false
+	}
+	dir, err := w.kept.Dir(name)
+	must(w.t, err)
+	dir, err = dir.Dir(journalDir)
+	must(w.t, err)
+	entries, err := dir.List()
+	must(w.t, err)
+	clone := disk.NewMem()
+	for _, e := range entries {
+		data, err := disk.ReadFile(dir, e.Name)
+		must(w.t, errors.Join(err, disk.WriteFile(clone, e.Name, data)))
+	}
+	j, err := journal.Open(journal.Config{}, clone, "main")
+	must(w.t, err)
+	defer j.Close()
+	records = map[uint64][]byte{}
+	must(w.t, j.Replay(func(r journal.Record, p journal.Place) error {
+		records[r.Seq] = make([]byte, r.Len)
+		return j.ReadAt(p, records[r.Seq], 0)
+	}))
+	return records, true
+}
+
+// Records are written, synced and published while streams break and the writer restarts. Whenever the hub takes a copy
+// for current, that has every unpublished record that Sync has returned for.
+func TestSimCopy(t *testing.T) {
+	seeds, _ := strconv.Atoi(os.Getenv("SPOKEFS_SEEDS"))
+	confirmed := 0
+	for seed := range uint64(cmp.Or(seeds, 10)) {
+		synctest.Test(t, func(t *testing.T) { confirmed += simulate(t, seed) })
+	}
+	if confirmed == 0 {
+		t.Error("Sync never found a copy")
+	}
+}
+
+func simulate(t *testing.T, seed uint64) (confirmed int) {
+	w := &world{t: t, dir: disk.NewMem(), kept: disk.NewMem(), random: rand.New(rand.NewPCG(seed, 0))}
+	var err error
+	w.journal, err = journal.Open(journal.Config{Segment: 2000}, disk.NewMem(), "main")
+	must(t, err)
+	w.keeper, err = StartKeeper(KeeperDeps{Dir: w.kept, Limit: 1 << 30, Accepts: func(Source) bool { return true }, Publish: w.publish, Log: slog.New(slog.DiscardHandler)})
+	must(t, err)
+	defer w.keeper.Close()
+	sender := w.startSender()
+	defer func() {
+		sender.Close(t.Context())
+		time.Sleep(time.Minute) // lets the last timers run
+	}()
+	type written struct {
+		place journal.Place
+		seq   uint64
+		data  []byte
+	}
+	var live []written
+	var synced uint64
+	for range 200 {
+		switch step := w.roll(40); {
+		case step == 0:
+			sender.Close(t.Context())
+			sender = w.startSender()
+		case step == 1:
+			w.mu.Lock()
+			if w.conn != nil {
+				w.conn.Close()
+			}
+			w.mu.Unlock()
+		case step < 8:
+			time.Sleep(time.Duration(w.roll(1500)) * time.Millisecond)
+		case step < 12:
+			for range w.roll(len(live) + 1) {
+				w.journal.Done(live[0].place)
+				live = live[1:]
+			}
+		case step < 20 && len(live) > 0:
+			copied, err := sender.Sync(t.Context())
+			must(t, err)
+			if synced = live[len(live)-1].seq; copied {
+				if _, ok := w.copied(); !ok {
+					t.Fatalf("seed %d: Sync reports a copy that the hub or the keeper does not have", seed)
+				}
+				confirmed++
+			}
+		default:
+			data := bytes.Repeat(fmt.Append(nil, w.roll(1000)), 1+w.roll(200))
+			place, seq, err := w.journal.Append(journal.Record{Type: journal.Write, Ino: 2, Len: int64(len(data))}, data)
+			must(t, err)
+			live = append(live, written{place, seq, data})
+		}
+		records, current := w.copied()
+		for _, r := range live {
+			if current && r.seq <= synced && !bytes.Equal(records[r.seq], r.data) {
+				t.Fatalf("seed %d: the current copy lacks record %d", seed, r.seq)
+			}
+		}
+	}
+	return confirmed
+}
+
+// A copy that an earlier release has left is found and published.
+func TestGoldenSource(t *testing.T) {
+	text, err := os.ReadFile("testdata/source-v1.golden")
+	must(t, err)
+	want := Source{Version: 1, Node: "n1a2b3c4d", Serial: 6, Namespace: "main", ID: 7, History: 9}
+	if now, _ := json.Marshal(want); !bytes.Equal(now, bytes.TrimSpace(text)) {
+		t.Errorf("the encoding has changed: %s", now)
+	}
+	kept, published := disk.NewMem(), make(chan Source, 1)
+	dir, err := kept.Dir(want.dirName())
+	must(t, errors.Join(err, disk.WriteFile(dir, sourceFile, text)))
+	k, err := StartKeeper(KeeperDeps{Dir: kept, Log: slog.New(slog.DiscardHandler), Publish: func(_ context.Context, s Source, _ disk.Dir) error {
+		published <- s
+		return nil
+	}})
+	must(t, err)
+	defer k.Close()
+	if got := <-published; got != want {
+		t.Errorf("got %+v", got)
+	}
+}
