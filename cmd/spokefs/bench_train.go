@@ -39,6 +39,7 @@ type benchTrainCmd struct {
 	RTT      time.Duration `group:"Without DIR" name:"rtt" default:"60ms" help:"Round-trip time between spoke and hub."`
 	Rate     string        `group:"Without DIR" default:"256mbit" help:"Rate of the link, in kbit, mbit or gbit."`
 	Cache    float64       `group:"Without DIR" default:"0.3" help:"Size of the spoke's cache as a share of the data set; never less than 64MiB."`
+	Nodes    int           `group:"Without DIR" default:"1" help:"Nodes of the spoke, up to 64, over which the ranks are spread. Each has that link and cache, and they share their caches."`
 	Protocol string        `group:"Without DIR" enum:"fuse,nfs,s3" default:"fuse" help:"One of ${enum}. NFS uses a userspace client."`
 	Mode     string        `group:"Without DIR" enum:",off,frugal,balanced,eager" default:"" help:"Prefetch mode of the 'on' row: off, frugal, balanced (default) or eager."`
 	OffLimit time.Duration `group:"Without DIR" default:"20s" help:"End each epoch of the 'off' row after this long; 0 runs it in full."`
@@ -96,7 +97,10 @@ func (c *benchTrainCmd) Run(ctx context.Context) error {
 func (c *benchTrainCmd) config() (trainbench.Config, error) {
 	cfg := trainbench.Config{
 		Dir: c.Dir, Socket: c.Socket, Rows: c.Rows, CacheShare: c.Cache, Protocol: c.Protocol, Mode: c.Mode,
-		OffLimit: c.OffLimit, Keep: c.Keep, Progress: os.Stderr, Link: c.Rate,
+		OffLimit: c.OffLimit, Keep: c.Keep, Progress: os.Stderr, Link: c.Rate, Nodes: c.Nodes,
+	}
+	if c.Nodes < 1 || c.Nodes > 64 {
+		return cfg, fmt.Errorf("--nodes must be from 1 to 64, got %d", c.Nodes)
 	}
 	if c.Dir == "" && (c.Prepare || c.Socket != "") {
 		return cfg, errors.New("--prepare and --socket need a directory")

@@ -76,6 +76,7 @@ type SpokeConfig struct {
 	Protocol   string // "fuse", "nfs" or "s3"; empty: NFS and S3
 	NoPrefetch bool
 	Mode       string // prefetch_mode; empty: the default
+	Nodes      int    // for StartSite: nodes that share their caches; 0 means 1
 }
 
 // Spoke is a running spoke that started with an empty cache.
@@ -93,7 +94,26 @@ type Spoke struct {
 func (h *Hub) StartSpoke(ctx context.Context, cfg SpokeConfig) (*Spoke, error) {
 	h.spokes++
 	name := fmt.Sprintf("spoke%d", h.spokes)
-	data := filepath.Join(h.cfg.Dir, name)
+	return h.startSpokeNode(ctx, name, filepath.Join(h.cfg.Dir, name), cfg)
+}
+
+// StartSite is StartSpoke for cfg.Nodes nodes. It also returns those that have started before an error.
+func (h *Hub) StartSite(ctx context.Context, cfg SpokeConfig) (nodes []*Spoke, err error) {
+	first, err := h.StartSpoke(ctx, cfg)
+	if err != nil {
+		return nil, err
+	}
+	for nodes = append(nodes, first); len(nodes) < cfg.Nodes; {
+		n, err := h.startSpokeNode(ctx, filepath.Base(first.data), fmt.Sprint(first.data, "-", len(nodes)), cfg)
+		if err != nil {
+			return nodes, err
+		}
+		nodes = append(nodes, n) // it has met the others when it is ready
+	}
+	return nodes, nil
+}
+
+func (h *Hub) startSpokeNode(ctx context.Context, name, data string, cfg SpokeConfig) (*Spoke, error) {
 	token, err := h.Admin.Token(ctx, admin.Join{Spoke: name, Grants: []system.Grant{{Namespace: Portal}}, TTL: 10 * time.Minute, Uses: 1})
 	if err != nil {
 		return nil, err
@@ -120,6 +140,9 @@ func (c SpokeConfig) toml(data string) string {
 		text += "prefetch = false\n"
 	case c.Mode != "":
 		text += fmt.Sprintf("prefetch_mode = %q\n", c.Mode)
+	}
+	if c.Nodes > 1 {
+		text += listen("peer")
 	}
 	switch c.Protocol {
 	case "fuse":

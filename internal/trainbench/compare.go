@@ -40,6 +40,7 @@ type Config struct {
 	CacheShare float64  // size of the spoke's cache over that of the data set
 	Protocol   string   // "fuse", "nfs" or "s3"
 	Mode       string   // prefetch mode of the "on" row; empty: the default
+	Nodes      int      // of the spoke, each with that link and cache; 0 means 1
 	OffLimit   time.Duration
 	Keep       bool // leave the working directory with its logs
 
@@ -135,8 +136,11 @@ func (c Config) measureRows(ctx context.Context, runner Runner, d *Dataset, repo
 	if err := Load(ctx, hub, d, c.Progress); err != nil {
 		return err
 	}
-	spoke := testbed.SpokeConfig{Link: c.Link, Cache: CacheSize(d, c.CacheShare), Protocol: c.Protocol, Mode: c.Mode}
+	spoke := testbed.SpokeConfig{Link: c.Link, Cache: CacheSize(d, c.CacheShare), Protocol: c.Protocol, Mode: c.Mode, Nodes: c.Nodes}
 	report.Protocol, report.Link, report.CacheBytes = spoke.Protocol, spoke.Link, spoke.Cache
+	if c.Nodes > 1 {
+		report.Nodes = c.Nodes
+	}
 	for _, name := range []string{"off", "on"} {
 		if !slices.Contains(c.Rows, name) {
 			continue
@@ -173,19 +177,30 @@ func Load(ctx context.Context, hub *testbed.Hub, d *Dataset, progress io.Writer)
 
 // RunOnSpoke runs a job or trace on a new spoke, with a cold cache, of a hub that holds d.
 func RunOnSpoke(ctx context.Context, runner Runner, d *Dataset, hub *testbed.Hub, cfg testbed.SpokeConfig, opt RunOptions) (row Row, err error) {
-	spoke, err := hub.StartSpoke(ctx, cfg)
+	nodes, err := hub.StartSite(ctx, cfg)
+	defer func() {
+		for _, n := range nodes {
+			err = errors.Join(err, n.Stop())
+		}
+	}()
 	if err != nil {
 		return row, err
 	}
-	defer func() { err = errors.Join(err, spoke.Stop()) }()
 	name := prefetchOn
 	if cfg.NoPrefetch {
 		name = prefetchOff
 	} else if cfg.Mode != "" {
 		name = fmt.Sprintf("%s (%s)", prefetchOn, cfg.Mode)
 	}
-	say(opt.Progress, "%s: the spoke's socket is %s", name, spoke.Socket)
-	var t Target
+	var targets []Target
+	for _, n := range nodes {
+		say(opt.Progress, "%s: the spoke's socket is %s", name, n.Socket)
+		targets = append(targets, spokeTarget(name, hub, n, cfg))
+	}
+	return runner.Run(ctx, d, spread(targets), opt)
+}
+
+func spokeTarget(name string, hub *testbed.Hub, spoke *testbed.Spoke, cfg testbed.SpokeConfig) (t Target) {
 	switch cfg.Protocol {
 	case "nfs":
 		t = nfsTarget(name, spoke.Address, "/"+testbed.Portal)
@@ -202,5 +217,5 @@ func RunOnSpoke(ctx context.Context, runner Runner, d *Dataset, hub *testbed.Hub
 		t.Submit = submitByAPI(spoke.Admin, testbed.Portal)
 	}
 	t.Counters = NodeCounters(spoke.Admin)
-	return runner.Run(ctx, d, t, opt)
+	return t
 }

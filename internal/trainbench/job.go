@@ -54,6 +54,11 @@ func (j Job) Run(ctx context.Context, d *Dataset, t Target, opt RunOptions) (Row
 	if err != nil {
 		return row, err
 	}
+	for i := 1; i < len(t.nodes); i++ {
+		if _, err := listFirst(ctx, d, t.nodes[i]); err != nil {
+			return row, err
+		}
+	}
 	orders := j.orders(d, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
 	submitted := 0
 	for epoch, ranks := range orders {
@@ -103,7 +108,9 @@ func (j Job) submit(ctx context.Context, d *Dataset, t Target, ranks [][]*File) 
 		for i, f := range files {
 			paths[i] = f.Path
 		}
-		g.Go(func() error { return t.Submit(ctx, fmt.Sprintf("bench-%d-rank%d", j.Seed, rank), d.Name, paths) })
+		g.Go(func() error {
+			return t.ofRank(rank).Submit(ctx, fmt.Sprintf("bench-%d-rank%d", j.Seed, rank), d.Name, paths)
+		})
 	}
 	if err := g.Wait(); err != nil {
 		return fmt.Errorf("submit plan: %w", err)
@@ -115,7 +122,6 @@ func (j Job) submit(ctx context.Context, d *Dataset, t Target, ranks [][]*File) 
 type epochRun struct {
 	job     Job
 	data    *Dataset
-	target  Target
 	workers []*worker
 	sources [][]*worker // by step: the workers, one per rank, whose batches it needs
 	steps   int
@@ -124,17 +130,18 @@ type epochRun struct {
 
 // worker is one loader process.
 type worker struct {
+	target  Target
 	batches []batch
 	slots   chan struct{}  // holds a token for each batch begun and not yet taken
 	ready   chan time.Time // when each batch was complete
 }
 
 func (j Job) newEpochRun(d *Dataset, t Target, ranks [][]*File) *epochRun {
-	r := &epochRun{job: j, data: d, target: t}
-	for _, files := range ranks {
+	r := &epochRun{job: j, data: d}
+	for rank, files := range ranks {
 		first := len(r.workers)
 		for range j.Workers {
-			r.workers = append(r.workers, &worker{slots: make(chan struct{}, prefetchFactor), ready: make(chan time.Time, prefetchFactor)})
+			r.workers = append(r.workers, &worker{target: t.ofRank(rank), slots: make(chan struct{}, prefetchFactor), ready: make(chan time.Time, prefetchFactor)})
 		}
 		for step, b := range j.batches(files) {
 			w := r.workers[first+b.worker]
@@ -154,7 +161,7 @@ func (r *epochRun) run(ctx context.Context, began time.Time, limit time.Duration
 	finished := make(chan struct{})
 	for _, w := range r.workers {
 		g.Go(func() error {
-			return r.target.withReader(r.data, r.job.Format != NPZ, &r.bytes, func(rd *reader) error { return w.load(ctx, rd, finished) })
+			return w.target.withReader(r.data, r.job.Format != NPZ, &r.bytes, func(rd *reader) error { return w.load(ctx, rd, finished) })
 		})
 	}
 	g.Go(func() error {

@@ -17,6 +17,7 @@ type Report struct {
 	Protocol   string `json:"protocol,omitempty"`
 	Link       string `json:"link,omitempty"`
 	CacheBytes int64  `json:"cache_bytes,omitempty"`
+	Nodes      int    `json:"nodes,omitempty"` // if there are several, each with that link and cache
 	Rows       []Row  `json:"rows"`
 }
 
@@ -81,6 +82,9 @@ func (r *Report) setting() []string {
 		}
 		lines = append(lines, fmt.Sprintf("Spoke: %s, %s; cold cache of %s (%.0f %% of the data)",
 			strings.ToUpper(r.Protocol), link, megabytes(r.CacheBytes), 100*float64(r.CacheBytes)/float64(max(1, r.Bytes))))
+	}
+	if r.Nodes > 1 {
+		lines = append(lines, fmt.Sprintf("Site: %d such nodes, which share their caches", r.Nodes))
 	}
 	return lines
 }

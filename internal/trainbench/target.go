@@ -20,6 +20,31 @@ type Target struct {
 	Submit SubmitFunc
 	// Counters samples the target's running totals. nil: it has none.
 	Counters func(ctx context.Context) (Counters, error)
+
+	nodes []Target // if not empty, a job's ranks use these in turn
+}
+
+// spread returns the target of a job whose ranks run on several nodes.
+func spread(nodes []Target) Target {
+	t := nodes[0]
+	t.nodes, t.Counters = nodes, func(ctx context.Context) (sum Counters, err error) {
+		for _, n := range nodes {
+			c, err := n.Counters(ctx)
+			if err != nil {
+				return sum, err
+			}
+			sum = Counters{sum.Reads + c.Reads, sum.Hits + c.Hits, sum.WANBytes + c.WANBytes}
+		}
+		return sum, nil
+	}
+	return t
+}
+
+func (t Target) ofRank(rank int) Target {
+	if len(t.nodes) == 0 {
+		return t
+	}
+	return t.nodes[rank%len(t.nodes)]
 }
 
 // Client is one worker's connection to a target. Calls do not overlap.
