@@ -21,7 +21,7 @@ build: export GOFLAGS := $(GOFLAGS)
 
 -include *.mk
 
-.PHONY: clouds image e2e-kube e2e-regions terraform site race-build dist arm64 link docs release prefetch help build up demo test e2e faults chaos race sim index cachescale import soak explore mutants fuzz bench lint clean
+.PHONY: scale clouds image e2e-kube e2e-regions terraform site race-build dist arm64 link docs release prefetch help build up demo test e2e faults chaos race sim index cachescale import soak explore mutants fuzz bench lint clean
 
 help: ## list these targets
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 14
@@ -70,7 +70,7 @@ terraform: ## validate and test deploy/terraform with mocks, and run its boot sc
 clouds: ## run a hub and imports on emulators of Google Cloud Storage and Azure Blob Storage
 	tools=$$(e2e/clouds/tools.sh) && eval "$$tools" && SPOKEFS_REQUIRE_TOOLS=1 $(GO) test -count=1 -v ./e2e/clouds
 
-FAULTS = KeptMount|SiteFetchesOnce|SiteLosesANode|Chaos|FiveVoters|RandomKills|Storm|HubLeaderIsKilled|HeldFiles|StaleOK|FailAfter|FUSELocks|NFSRequestsAgain|$(CLIENTS)
+FAULTS = KeptMount|SiteFetchesOnce|SiteLosesANode|SitePins|SiteJournal|SiteClientsMove|AttachedHubs|Chaos|FiveVoters|RandomKills|Storm|HubLeaderIsKilled|HeldFiles|StaleOK|FailAfter|FUSELocks|NFSRequestsAgain|$(CLIENTS)
 # The front ends with real clients and outside suites.
 CLIENTS = FrontEndsAreLinearizable|FUSEPosix|FUSEMode|ReadOnlyMount|FUSECalls|FUSESharedMap|FUSEOnAnOlderKernel|NFSKernelClient|KernelNFSReadsADataSet|S3$$|Versitygw
 
@@ -97,7 +97,7 @@ sim: ## run the seeded simulations; SEED=n replays one seed, SEEDS=n runs that m
 	SPOKEFS_SEED=$(SEED) SPOKEFS_SEEDS=$(SEEDS) SPOKEFS_REPLAY=1 $(GO) test -count=1 -timeout 1h -v -run 'TestSim|TestReplay' ./e2e/sim
 	SPOKEFS_SEED=$(SEED) SPOKEFS_SEEDS=$(SEEDS) $(GO) test -count=1 -run 'TestRandom|TestRace|TestStepsAre' ./fabric/memfs ./fabric/spoke
 	SPOKEFS_SEED=$(SEED) SPOKEFS_SEEDS=$(SEEDS) $(GO) test -count=1 -timeout 1h -run 'TestSimCollect' ./fabric/hub
-	SPOKEFS_SEED=$(SEED) SPOKEFS_SEEDS=$(SEEDS) $(GO) test -count=1 -timeout 1h -run 'TestSimSite' ./internal/sitecache
+	SPOKEFS_SEED=$(SEED) SPOKEFS_SEEDS=$(SEEDS) $(GO) test -count=1 -timeout 1h -run 'TestSimSite|TestSimCopy' ./internal/sitecache ./internal/mirror
 
 index: ## measure bytes per chunk and lookup time in a hub index of ten million chunks
 	SPOKEFS_CHUNKS=10000000 $(GO) test -count=1 -v -timeout 2h -run TestIndexIsSmallAndFlat ./fabric/state
@@ -126,6 +126,10 @@ link: ## write and read one file over a simulated link, in simulated time (LINK=
 site: ## measure the WAN bytes of a site whose nodes share a cache, as processes in network namespaces
 	SPOKEFS_SITE_MIB=128 SPOKEFS_SITE_NODES=16 $(GO) test -count=1 -v -run TestSiteFetchesOnce ./e2e/cluster
 	SPOKEFS_SITE_MIB=256 SPOKEFS_SITE_NODES=8 $(GO) test -count=1 -v -run 'TestSite(HoldsMore|Loses)' ./e2e/cluster
+
+scale: ## measure garbage collection at two sizes, and the hub and the membership with 1,000 nodes
+	for n in 3000 30000; do SPOKEFS_FILES=$$n $(GO) test -count=1 -v -timeout 1h -run TestMaintenance ./e2e/scale || exit 1; done
+	for n in 100 1000; do SPOKEFS_NODES=$$n SPOKEFS_RENEWALS=12 $(GO) test -count=1 -p 1 -v -timeout 1h -run 'TestHubWithManyNodes|TestMembership' ./e2e/scale ./internal/sitecache || exit 1; done
 
 fuzz: ## run every fuzz target for FUZZTIME (10s)
 	@for p in $$($(GO) list ./...); do for f in $$($(GO) test -list '^Fuzz' $$p 2>/dev/null | grep ^Fuzz); do \

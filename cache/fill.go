@@ -183,9 +183,12 @@ func (s *Store) FillRuns(ctx context.Context, class storage.Class, refs []storag
 
 // fill calls claimed with the lock held for each blob, once that is cached or in flight.
 func (s *Store) fill(ctx context.Context, class storage.Class, refs []storage.Ref, runs []Run, claimed func(storage.Ref)) (fetched int64, err error) {
+	return s.fillBatch(ctx, batch{class: class}, refs, runs, claimed)
+}
+
+func (s *Store) fillBatch(ctx context.Context, b batch, refs []storage.Ref, runs []Run, claimed func(storage.Ref)) (fetched int64, err error) {
 	var flights []*flight
 	var created []bool
-	b := batch{class: class}
 	s.pool.mu.Lock()
 	for i, ref := range refs {
 		var run Run
@@ -200,7 +203,7 @@ func (s *Store) fill(ctx context.Context, class storage.Class, refs []storage.Re
 	}
 	s.flushLocked(ctx, &b, 1)
 	s.pool.mu.Unlock()
-	if class == storage.Demand {
+	if b.class == storage.Demand {
 		defer s.limitWait(ctx, flights...)()
 	}
 

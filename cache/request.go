@@ -46,6 +46,7 @@ func (r *request) Dequeued() []storage.Ref {
 type batch struct {
 	class    storage.Class
 	direct   bool // ask the hub, whoever owns the blobs
+	from     Peer // if not nil, ask it likewise
 	requests []*request
 	size     int // flights in requests
 

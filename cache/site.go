@@ -59,6 +59,9 @@ func (s *Store) ownerOf(b *batch, f *flight) Peer {
 	if f.direct || s.deps.Site == nil {
 		return nil
 	}
+	if b.from != nil {
+		return b.from
+	}
 	if run := f.run.of(f.ref); run != b.lastRun {
 		b.lastRun, b.lastOwner = run, s.deps.Site.Owner(run)
 	}
@@ -128,6 +131,11 @@ func (s *Store) ReleaseBorrowed(refs []storage.Ref, runs []Run) {
 	}
 	s.Keep(own, 0)
 	s.Release(borrowed)
+}
+
+// FillFrom is Fill, but asks one peer, whoever owns the blobs.
+func (s *Store) FillFrom(ctx context.Context, from Peer, refs []storage.Ref) (fetchedBytes int64, err error) {
+	return s.fillBatch(ctx, batch{class: storage.Prefetch, from: from}, refs, nil, func(storage.Ref) {})
 }
 
 // Serve reads blobs for a peer, and fetches the missing ones from the hub. For each it calls deliver with its index in

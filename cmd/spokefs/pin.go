@@ -9,6 +9,7 @@ import (
 
 type pinCmd struct {
 	subtreeArg
+	Site   bool `help:"Pin it in the site's shared cache: each node holds its share, and any node can unpin it."`
 	Detach bool `help:"Print the job's ID and return at once."`
 }
 
@@ -20,7 +21,7 @@ Together they may take 80 % of the cache. 'spokefs warm list' shows them.`
 
 // Run implements the command.
 func (c *pinCmd) Run(ctx context.Context) error {
-	return c.start(ctx, admin.WarmRequest{Pin: true}, c.Detach)
+	return c.start(ctx, admin.WarmRequest{Pin: true, Site: c.Site}, c.Detach)
 }
 
 type unpinCmd struct{ subtreeArg }

@@ -51,7 +51,9 @@ func printWriteBack(n *admin.Namespace) {
 	if n.Steps > 0 {
 		printf("%s: %d deferred operations have not reached the hub\n", n.Name, n.Steps)
 	}
-	if n.Journal != "" {
+	if n.CopyAt != "" {
+		printf("%s: durable=spoke, with a second copy of the journal at %s\n", n.Name, n.CopyAt)
+	} else if n.Journal != "" {
 		printf("%s: durable=spoke on a %s journal; %d files and directories depend on it now\n", n.Name, n.Journal, n.SingleCopy)
 	}
 	if len(n.Held) == 0 {

@@ -15,6 +15,9 @@ type spokeCmd struct {
 	Start      spokeRun        `cmd:"" name:"run" help:"Run a spoke node from a config file."`
 	Join       spokeJoin       `cmd:"" help:"Set up and start a spoke node, with a token from the hub."`
 	KeepMounts spokeKeepMounts `cmd:"" help:"Keep a spoke node's FUSE mounts alive while it restarts."`
+	Attach     spokeAttach     `cmd:"" help:"Serve the portals of a further hub at a running node."`
+	Detach     spokeDetach     `cmd:"" help:"Stop serving an attached hub."`
+	Drain      spokeDrain      `cmd:"" help:"Hand a node's share of the site's cache to the others, before it is removed."`
 	Token      spokeToken      `cmd:"" help:"Register a spoke and print a join token for it (hub only)."`
 	List       spokeList       `cmd:"" help:"List the spokes and their grants (hub only)."`
 	Grant      spokeGrant      `cmd:"" help:"Set what a spoke may do in a namespace (hub only)."`

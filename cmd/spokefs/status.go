@@ -137,6 +137,16 @@ func printCaches(s *admin.Status) {
 		for _, p := range c.Avoided {
 			printf("  avoiding %s at %s: %s\n", p.Name, p.Address, p.Reason)
 		}
+		for _, j := range c.Journals {
+			state := "keeping"
+			if j.Orphaned {
+				state = "about to publish or remove"
+			}
+			printf("  %s the journal of %s for %s\n", state, j.Node, j.Namespace)
+		}
+	}
+	for _, h := range s.Hubs {
+		printAttachedHub(h)
 	}
 }
 

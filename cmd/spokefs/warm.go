@@ -78,12 +78,13 @@ type warmStart struct {
 	Include []string    `sep:"none" placeholder:"PATTERN" help:"Fetch only files that match, e.g. '*.jpg'. May be repeated."`
 	Exclude []string    `sep:"none" placeholder:"PATTERN" help:"Skip files and directories that match. May be repeated."`
 	Budget  config.Size `help:"Take files in sorted order up to this size, e.g. 50GiB."`
+	Site    bool        `help:"Fill the site's shared cache: each node fetches its share."`
 	Detach  bool        `help:"Print the job's ID and return at once."`
 }
 
 // Run implements the command.
 func (c *warmStart) Run(ctx context.Context) error {
-	return c.start(ctx, admin.WarmRequest{Include: c.Include, Exclude: c.Exclude, Budget: c.Budget.Bytes}, c.Detach)
+	return c.start(ctx, admin.WarmRequest{Include: c.Include, Exclude: c.Exclude, Budget: c.Budget.Bytes, Site: c.Site}, c.Detach)
 }
 
 type warmList struct {
@@ -104,6 +105,9 @@ func (c *warmList) Run(ctx context.Context) error {
 			kind = "pin"
 		} else if j.Holder != nil {
 			kind = "pin of " + j.Holder.Name
+		}
+		if j.Site {
+			kind = "site " + kind
 		}
 		rows = append(rows, []string{fmt.Sprint(j.ID), kind, j.State, fmt.Sprint(j.Files), size(j.DoneBytes), size(j.Bytes), quoteSubtree(j.Subtree), j.Error})
 	}
@@ -175,6 +179,9 @@ func (o output) followWarm(ctx context.Context, n admin.Warmer, id int, cancel b
 	outcome := "cached"
 	if job.Pin || job.Holder != nil {
 		outcome = "cached and pinned"
+	}
+	if job.Site {
+		outcome += fmt.Sprintf(" on %d nodes", job.Nodes)
 	}
 	printf("job %d: %d files (%s) are %s\n", id, job.Files, size(job.Bytes), outcome)
 	if job.OverBudget > 0 {

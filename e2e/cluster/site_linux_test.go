@@ -29,6 +29,7 @@ type site struct {
 	files    map[string][]byte
 	bytes    int64 // of files
 	cacheMiB int
+	added    int // nodes so far
 }
 
 // setting returns the value of a variable of the environment, with which 'make site' runs these tests at full size.
@@ -66,10 +67,10 @@ func (s *site) dir(n *harness.Node) string { return n.Data() + "-mnt" }
 // add starts a node, and waits until all know each other.
 func (s *site) add(config string) *harness.Node {
 	config = fmt.Sprintf("cache = \"%dMiB\"\n[spoke.peer]\nlisten = \":7072\"\n%s", s.cacheMiB, config)
-	n, err := s.world.JoinSpoke(s.t.Context(), "site", fmt.Sprint("node", len(s.nodes)), harness.Spec{Net: s.net, Wan: "20ms,10gbit", Config: config})
+	n, err := s.world.JoinSpoke(s.t.Context(), "site", fmt.Sprint("node", s.added), harness.Spec{Net: s.net, Wan: "20ms,10gbit", Config: config})
 	must(s.t, err)
 	must(s.t, n.Mount(s.t.Context(), s.dir(n)))
-	s.nodes = append(s.nodes, n)
+	s.nodes, s.added = append(s.nodes, n), s.added+1
 	s.awaitMembers(s.nodes)
 	return n
 }

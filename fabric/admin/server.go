@@ -79,6 +79,7 @@ func Handler(n Node) http.Handler {
 	planRoutes(mux, n)
 	inspectRoutes(mux, n)
 	warmRoutes(mux, n)
+	siteRoutes(mux, n)
 	monitorRoutes(mux, n)
 	return mux
 }

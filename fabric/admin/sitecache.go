@@ -8,6 +8,15 @@ type SiteCache struct {
 	Received int64         `json:"received_bytes"`
 	Sent     int64         `json:"sent_bytes"`
 	Avoided  []AvoidedPeer `json:"avoided,omitempty"`
+	Journals []KeptJournal `json:"journals,omitempty"`
+}
+
+// KeptJournal is the copy of another node's journal.
+type KeptJournal struct {
+	Node      string `json:"node"`
+	Namespace string `json:"namespace"`
+	// Orphaned means that the node no longer sends to it. It is published if the node is lost, and otherwise removed.
+	Orphaned bool `json:"orphaned,omitempty"`
 }
 
 // AvoidedPeer is a live node that is not being asked for chunks at the moment.

@@ -29,9 +29,10 @@ type Status struct {
 	Problems []string `json:"problems,omitempty"`
 	Members  []Member `json:"members,omitempty"` // at a hub with several nodes
 
-	HubCache   *Cache      `json:"hub_cache,omitempty"` // the hub node's cache of the bucket
-	CacheDisks []CacheDisk `json:"cache_disks,omitempty"`
-	SiteCache  *SiteCache  `json:"site_cache,omitempty"` // at a spoke with [spoke.peer]
+	HubCache   *Cache        `json:"hub_cache,omitempty"` // the hub node's cache of the bucket
+	CacheDisks []CacheDisk   `json:"cache_disks,omitempty"`
+	SiteCache  *SiteCache    `json:"site_cache,omitempty"` // at a spoke with [spoke.peer]
+	Hubs       []AttachedHub `json:"hubs,omitempty"`       // beside the node's own
 
 	Expires time.Time       `json:"expires"`           // of a spoke's certificate, or of a hub's certificate authority
 	Renewal string          `json:"renewal,omitempty"` // spoke: why the last certificate renewal failed
@@ -69,7 +70,8 @@ type Namespace struct {
 
 	Lapsed     time.Duration `json:"lapsed_ns,omitempty"`   // spoke: how long ago the lease lapsed
 	Steps      int           `json:"steps,omitempty"`       // spoke: deferred operations not yet published
-	Journal    string        `json:"journal,omitempty"`     // spoke: "single-copy" if a portal has durable=spoke
+	Journal    string        `json:"journal,omitempty"`     // spoke: "single-copy" or "two-copy" if a portal has durable=spoke
+	CopyAt     string        `json:"copy_at,omitempty"`     // spoke: the node with the journal's second copy
 	SingleCopy int           `json:"single_copy,omitempty"` // spoke: inodes whose durability rests on that journal now
 	Held       []Held        `json:"held,omitempty"`        // hub
 

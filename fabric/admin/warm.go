@@ -24,6 +24,8 @@ type WarmRequest struct {
 	Pin bool `json:"pin,omitempty"`
 	// Holder takes only what its user may read, and keeps that cached until the job is canceled. It excludes Pin.
 	Holder *Holder `json:"holder,omitempty"`
+	// Site makes it a job of all nodes that share a cache, each of which takes its share. It excludes Holder.
+	Site bool `json:"site,omitempty"`
 }
 
 // The states of a WarmJob.
@@ -47,6 +49,11 @@ type WarmJob struct {
 	DoneBytes  int64  `json:"done_bytes"`
 	OverBudget int    `json:"over_budget,omitempty"` // files left out
 	Error      string `json:"error,omitempty"`
+
+	// Of a job of the site:
+	SiteKey  string `json:"site_key,omitempty"`         // identifies it at all nodes
+	Nodes    int    `json:"nodes,omitempty"`            // that the site had when the job last ran
+	SiteView uint64 `json:"site_view,omitempty,string"` // identifies those nodes and their shares
 }
 
 // Active reports whether the job has yet to finish.

@@ -100,6 +100,11 @@ func (c *Client) Evict(ctx context.Context, n SpokeNode, s Subtree) (Evicted, er
 	return post[Evicted](ctx, c, n.at("/evictions"), s)
 }
 
+// Drain prepares a spoke node's removal.
+func (c *Client) Drain(ctx context.Context, n SpokeNode) (admin.Drained, error) {
+	return post[admin.Drained](ctx, c, n.at("/drain"), nil)
+}
+
 // PrefetchReports returns what prefetch does for the jobs that read at a spoke node.
 func (c *Client) PrefetchReports(ctx context.Context, n SpokeNode) ([]admin.PrefetchReport, error) {
 	return list[admin.PrefetchReport](ctx, c, n.at("/prefetch"))

@@ -247,6 +247,9 @@ type Peer struct {
 	Advertise string `toml:"advertise" type:"address"`
 	// ClientOnly makes the node read from the site's cache without holding a share of it.
 	ClientOnly bool `toml:"client_only"`
+	// CopyJournal keeps a second copy of the journal at another node, for namespaces with a `durable=spoke` portal. That
+	// node publishes it if this one is lost. While there is no copy, fsync waits for the hub.
+	CopyJournal bool `toml:"copy_journal"`
 }
 
 // SpokeLink overrides how a spoke uses its link to the hub. The defaults fill about 2 Gbit/s at 100 ms.

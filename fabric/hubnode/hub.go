@@ -240,6 +240,9 @@ func (h *Hub) view(ctx context.Context) (kv.View, func(), error) {
 	return v, done, nil
 }
 
+// Pin identifies the hub in its join tokens.
+func (h *Hub) Pin() [32]byte { return h.ca.Pin() }
+
 // Close stops all groups and unlocks the data directory.
 func (h *Hub) Close() error {
 	h.cancel()

@@ -40,3 +40,12 @@ func (id *Identity) verifySibling(chain []*x509.Certificate) error {
 	}
 	return err
 }
+
+// SiblingOf returns the name of the node at the other end of a connection that SiteTLS has verified.
+func SiblingOf(s tls.ConnectionState) string {
+	if len(s.PeerCertificates) == 0 {
+		return ""
+	}
+	p, _ := peerOf(s.PeerCertificates[0])
+	return p.Node
+}

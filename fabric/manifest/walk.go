@@ -47,6 +47,20 @@ func WalkRuns(src Source, root storage.Ref, size, off, n int64, yield func(e Ext
 	return walkRange(src, root, size, off, n, &first, func(e Extent) bool { return yield(e, first) })
 }
 
+// Runs returns the chunks of a leaf, by run. An inner node has none.
+func (n Node) Runs() (runs [][]storage.Ref) {
+	for i := 0; i < n.Len() && n.Level() == 0; i++ {
+		switch ref := n.Item(i).Ref; {
+		case ref.IsZero():
+		case len(runs) == 0 || n.runStart(i) != runs[len(runs)-1][0]:
+			runs = append(runs, []storage.Ref{ref})
+		default:
+			runs[len(runs)-1] = append(runs[len(runs)-1], ref)
+		}
+	}
+	return runs
+}
+
 // runStart returns the first chunk of the run of a leaf's item. The byte that decides is also the low byte of an
 // external ref's index.
 func (n Node) runStart(i int) storage.Ref {

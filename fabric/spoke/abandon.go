@@ -6,6 +6,13 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 )
 
+// Retire is Close for a namespace that the node stops serving while front ends may go on using the spoke, as in Abandon.
+func (s *Spoke) Retire(ctx context.Context) error {
+	s.Limit(namespace.Limits{}, true)
+	defer s.abandoned.Store(true)
+	return s.Close(ctx)
+}
+
 // Abandon is Close for a namespace that the hub has removed. It publishes nothing. Front ends may go on using the
 // spoke: it takes no more changes, and what would need the hub fails with Stale instead of waiting for it.
 func (s *Spoke) Abandon() {

@@ -21,6 +21,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/internal/diskcache"
+	"github.com/spokefs/spokefs/internal/mirror"
 	"github.com/spokefs/spokefs/internal/sitecache"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
@@ -47,6 +48,12 @@ type Node struct {
 	mu     sync.Mutex // guards spokes
 	spokes map[string]*attached
 
+	// startSender, if not nil, returns the sender of a journal's copy, or nil.
+	startSender func(namespace string, a *attached) (*mirror.Sender, error)
+
+	changingHubs sync.Mutex // serializes changes of further
+	further      atomic.Pointer[map[string]*furtherHub]
+
 	keys      atomic.Pointer[map[string]system.Key] // by access key ID
 	announced atomic.Pointer[system.Site]
 }
@@ -54,7 +61,9 @@ type Node struct {
 // attached is one namespace at this node.
 type attached struct {
 	spoke      *spoke.Spoke
+	started    atomic.Pointer[spoke.Spoke] // spoke, for goroutines that run before it is set
 	journal    *journal.Journal
+	sender     *mirror.Sender // may be nil
 	dir        disk.Dir
 	generation uint64 // as in system.Namespace
 	granted    bool   // Node.mu guards it
@@ -68,7 +77,12 @@ type Deps struct {
 	// CountShared makes the cache count what deduplication saves readers. OpenRemote sets it.
 	CountShared bool
 
+	// OwnHub, if set, returns the pin of the node's own hub, which cannot be attached again. OpenRemote sets it.
+	OwnHub func() [32]byte
+
 	mayPrefetch func() error // set by OpenRemote
+	within      *Node        // for a further hub: the node whose cache and front ends it shares
+	hubName     string       // and its name there
 }
 
 // Open opens a node's data directory and cache. Serve or Attach then begins to serve namespaces.
@@ -76,6 +90,12 @@ func Open(cfg config.Spoke, connector func(namespace string) spoke.Connector, de
 	dir, err := deps.Claim(cfg.Data)
 	if err != nil {
 		return nil, fmt.Errorf("spoke: %w", err)
+	}
+	if in := deps.within; in != nil {
+		return &Node{
+			cache: in.cache, journalLimit: in.journalLimit, Site: in.Site,
+			cfg: cfg, deps: deps, dir: dir, slog: deps.Log, connector: connector, spokes: map[string]*attached{},
+		}, nil
 	}
 	all, err := dir.Dir.Dir("namespaces")
 	var shared *diskcache.Cache
@@ -155,22 +175,31 @@ func (s *Node) attach(ctx context.Context, name string, generation uint64) error
 	if a.journal, err = journal.Open(journalConf, journalDir, name); err != nil {
 		return err
 	}
+	var copies spoke.Mirror
+	if s.startSender != nil {
+		if a.sender, err = s.startSender(name, a); err != nil {
+			return errors.Join(err, a.journal.Close())
+		} else if a.sender != nil {
+			copies = journalCopies{a.sender, s.cfg.Peer.CopyJournal}
+		}
+	}
 	connector := &sameNamespace{Connector: s.connector(name)}
 	a.spoke, err = spoke.New(ctx, conf, spoke.Deps{
-		Connector: connector, Tickets: tickets{dir, s.dir.LockID}, Journal: a.journal, History: history,
+		Connector: connector, Tickets: tickets{dir, s.dir.LockID}, Journal: a.journal, Mirror: copies, History: history,
 		PrefetchState: prefetchState{dir}, MayPrefetch: s.deps.mayPrefetch,
 		OpenCache: func(h *chunk.Hasher, blobs storage.Blobs) (*cache.Store, error) {
 			deps := cache.Deps{Blobs: blobs, Verify: h.Verify, Slog: s.slog, CountShared: s.deps.CountShared}
 			if s.peers != nil {
 				deps.Site, deps.AppendTag = s.peers.Namespace(connector.id.Load()), h.AppendTag
 			}
-			return s.cache.Open(name, deps)
+			return s.cache.Open(s.qualified(name), deps)
 		},
 		Boot: s.deps.Boot, Wall: s.deps.Wall, Slog: s.slog.With("namespace", name),
 	})
 	if err != nil {
-		return errors.Join(fmt.Errorf("namespace %s: %w", name, err), a.journal.Close())
+		return errors.Join(fmt.Errorf("namespace %s: %w", name, err), a.closeJournal(ctx))
 	}
+	a.started.Store(a.spoke)
 	s.mu.Lock()
 	s.spokes[name] = a
 	s.mu.Unlock()
@@ -198,23 +227,41 @@ func (s *Node) fatal(err error) {
 
 // Close publishes dirty data until ctx ends, and unlocks the data directory.
 func (s *Node) Close(ctx context.Context) error {
+	further := make(chan error, 1)
+	go func() { further <- s.closeHubs(ctx) }() // so that an unreachable hub does not use up the others' time
+	err := errors.Join(s.closeNamespaces(ctx), <-further)
+	if s.deps.within == nil {
+		err = errors.Join(err, s.cache.Close())
+	}
+	return errors.Join(err, s.dir.Unlock())
+}
+
+func (a *attached) closeJournal(ctx context.Context) error {
+	if a.sender != nil {
+		a.sender.Close(ctx)
+	}
+	return a.journal.Close()
+}
+
+func (s *Node) closeNamespaces(ctx context.Context) error {
 	s.attaching.Lock()
 	defer s.attaching.Unlock()
 	s.mu.Lock()
-	defer s.mu.Unlock()
+	all := s.spokes
+	s.spokes = map[string]*attached{}
+	s.mu.Unlock()
 	var errs []error
-	for name, a := range s.spokes {
+	for name, a := range all {
 		if st := a.spoke.Status(); st.Dirty > 0 {
 			s.slog.Info("publishing before the stop; what does not finish stays in the journal for the next start",
 				"namespace", name, "unpublished_files", st.Dirty, "journal_bytes", st.Journal)
 		}
-		if err := a.spoke.Close(ctx); err != nil {
+		if err := a.spoke.Retire(ctx); err != nil {
 			errs = append(errs, fmt.Errorf("namespace %s: %w", name, err))
 		}
-		errs = append(errs, a.journal.Close())
-		delete(s.spokes, name)
+		errs = append(errs, a.closeJournal(ctx))
 	}
-	return errors.Join(append(errs, s.cache.Close(), s.dir.Unlock())...)
+	return errors.Join(errs...)
 }
 
 // prefetchState keeps what the prefetch cache has learned in a namespace's directory.

@@ -43,6 +43,7 @@ func (r *Remote) startPeers() error {
 	if site.Advertise, err = peerAddress(cfg, l.Addr(), r.deps.Addrs); err == nil {
 		r.peers, err = sitecache.Start(site, sitecache.Deps{
 			Listener: l, Dial: r.deps.Dial, TLS: identity.SiteTLS(r.cert.id.Load), Store: r.grantedCache, Log: r.slog,
+			NodeOf: identity.SiblingOf,
 		})
 	}
 	if err != nil {
@@ -111,6 +112,9 @@ func (r *Remote) introduce() {
 	}
 }
 
+// Peers returns the nodes that share their cache with this one, or nil without [spoke.peer].
+func (r *Remote) Peers() *sitecache.Site { return r.peers }
+
 // describePeers returns the site's shared cache, or nil if the node is not part of one.
 func (r *Remote) describePeers() *admin.SiteCache {
 	if r.peers == nil {
@@ -123,7 +127,10 @@ func (r *Remote) describePeers() *admin.SiteCache {
 			out.Avoided = append(out.Avoided, admin.AvoidedPeer{Name: m.Name, Address: m.Addr, Reason: m.Trouble.Error()})
 		}
 	}
-	for _, sp := range r.Namespaces() {
+	for _, k := range r.keeper.Copies() {
+		out.Journals = append(out.Journals, admin.KeptJournal{Node: k.Node, Namespace: k.Namespace, Orphaned: k.Orphaned})
+	}
+	for _, sp := range r.ownNamespaces() {
 		c := sp.Cache().Stats()
 		out.Received, out.Sent = out.Received+c.FromPeers, out.Sent+c.ToPeers
 	}

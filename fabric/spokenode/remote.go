@@ -22,6 +22,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/fabric/wire"
+	"github.com/spokefs/spokefs/internal/mirror"
 	"github.com/spokefs/spokefs/internal/wanlimit"
 	"github.com/spokefs/spokefs/storage/disk"
 )
@@ -107,6 +108,9 @@ type Remote struct {
 	seenMu sync.Mutex // guards seen
 	seen   []byte     // the log positions that were last saved
 
+	keeper     *mirror.Keeper // of other nodes' journals; may be nil
+	standingIn sync.Mutex     // held while one is published
+
 	cert certificate
 	met  sync.Once       // of meetPeers
 	ctx  context.Context // of the goroutines in done
@@ -138,6 +142,7 @@ func OpenRemote(cfg config.Spoke, deps Deps) (*Remote, error) {
 	r.link.log = log
 	r.limiter = wanlimit.New(wanLimits(cfg.Limits), loadEgress(dir, log), deps.Now)
 	deps.mayPrefetch, deps.CountShared = r.limiter.MayPrefetch, true
+	deps.OwnHub = id.Pin
 	wc := wireConfig(cfg, r.link.watchDials(dial))
 	wc.Limiter = r.limiter
 	hubs := cfg.Hubs()
@@ -163,6 +168,10 @@ func OpenRemote(cfg config.Spoke, deps Deps) (*Remote, error) {
 		return nil, errors.Join(err, r.Spoke.Close(context.Background()), r.client.Close())
 	}
 	r.ctx, r.stop = context.WithCancel(context.Background())
+	r.startSender = r.newSender
+	if err := r.startKeeper(); err != nil {
+		return nil, errors.Join(err, r.Close(context.Background()))
+	}
 	r.done.Go(func() { r.cert.renewLoop(r.ctx, r.client, log) })
 	r.done.Go(func() { r.watchBudget(r.ctx) })
 	return r, nil
@@ -261,6 +270,9 @@ func (r *Remote) Close(ctx context.Context) error {
 	r.saveSeen() // while the data directory is still locked
 	r.stop()
 	r.done.Wait()
+	if r.keeper != nil {
+		r.keeper.Close()
+	}
 	var err error
 	if r.peers != nil {
 		err = r.peers.Close()

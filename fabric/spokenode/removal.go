@@ -46,7 +46,7 @@ func (s *Node) detach(name string, a *attached) error {
 	s.Site.RemoveAllOf(a.spoke)
 	s.slog.Warn("the namespace was removed at the hub", "namespace", name, "unpublished_files", a.spoke.Status().Dirty)
 	a.spoke.Abandon()
-	return errors.Join(a.journal.Close(), forget(a.dir))
+	return errors.Join(a.closeJournal(context.Background()), forget(a.dir))
 }
 
 // forget deletes what a node has stored about a namespace, except for cached chunks, which are evicted in time.

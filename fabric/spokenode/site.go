@@ -60,26 +60,55 @@ func (s *Node) applyGrants(grants []system.Grant) {
 	}
 }
 
-// Show makes the portals those that are given, of the namespaces that are attached.
+// Show makes the portals those that are given, of the namespaces that are attached. Those of a further hub get its name as
+// a prefix, and are left out if that name is taken or too long.
 func (s *Node) Show(portals []system.Portal) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	keep := map[string]bool{}
 	for _, p := range portals {
+		if s.deps.within != nil {
+			if p.Name = s.deps.hubName + "-" + p.Name; len(p.Name) > system.MaxName || s.Site.SpokeOf(p.Name) != nil && !s.showsLocked(p.Name) {
+				continue
+			}
+		}
 		if a := s.spokes[p.Namespace]; a != nil {
 			s.Site.Set(p.Name, a.spoke, p.Path, p.Policy())
 			keep[p.Name] = true
 		}
 	}
 	for _, name := range s.Site.Names() {
-		if !keep[name] {
+		if !keep[name] && s.showsLocked(name) {
 			s.Site.Remove(name)
 		}
 	}
 }
 
-// Namespaces returns the attached namespaces by name.
+// showsLocked reports whether a portal is one of this hub's.
+func (s *Node) showsLocked(portal string) bool {
+	a := s.spokes[s.Site.NamespaceOf(portal)]
+	return a != nil && a.spoke == s.Site.SpokeOf(portal)
+}
+
+// portals returns the names of this hub's portals at the node.
+func (s *Node) portals() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.DeleteFunc(s.Site.Names(), func(name string) bool { return !s.showsLocked(name) })
+}
+
+// Namespaces returns the attached namespaces by name. Those of further hubs are called HUB.NAME.
 func (s *Node) Namespaces() map[string]*spoke.Spoke {
+	all := s.ownNamespaces()
+	for _, h := range s.hubs() {
+		for name, sp := range h.ownNamespaces() {
+			all[h.qualified(name)] = sp
+		}
+	}
+	return all
+}
+
+func (s *Node) ownNamespaces() map[string]*spoke.Spoke {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	all := map[string]*spoke.Spoke{}
@@ -89,20 +118,45 @@ func (s *Node) Namespaces() map[string]*spoke.Spoke {
 	return all
 }
 
+// keeperOf returns the node that has a copy of a namespace's journal, or "".
+func (s *Node) keeperOf(namespace string) string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if a := s.spokes[namespace]; a != nil && a.sender != nil {
+		return a.sender.Keeper()
+	}
+	return ""
+}
+
 // Describe adds the node's portals, cache and namespaces to a status.
 func (s *Node) Describe(status *admin.Status) {
 	status.Portals = s.Site.Names()
 	status.Cache, status.CacheDisks = s.cache.Status()
-	all := s.Namespaces()
+	s.describeNamespaces(status, "")
+	for _, name := range slices.Sorted(maps.Keys(s.hubs())) {
+		if h := s.hubs()[name]; h != nil {
+			h.describeNamespaces(status, name+".")
+			described := h.describeHub()
+			if status.Hubs = append(status.Hubs, described); described.Problem != "" {
+				status.Problems = append(status.Problems, "the attached hub "+name+": "+described.Problem)
+			}
+		}
+	}
+}
+
+func (s *Node) describeNamespaces(status *admin.Status, prefix string) {
+	all := s.ownNamespaces()
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		sp := all[name]
 		st := sp.Status()
 		n := admin.Namespace{
-			Name: name, ID: sp.Info().ID, State: st.State, Term: st.Term,
+			Name: prefix + name, ID: sp.Info().ID, State: st.State, Term: st.Term,
 			Dirty: st.Dirty, Bytes: st.Journal, Parked: st.Parked, Lapsed: st.Lapsed, Steps: st.Steps, SingleCopy: st.SingleCopy,
 		}
-		if st.SingleCopy > 0 || s.Site.DurableAt(sp) {
-			n.Journal = "single-copy" // journals are not replicated
+		if n.CopyAt = s.keeperOf(name); n.CopyAt != "" {
+			n.Journal, n.SingleCopy = "two-copy", 0
+		} else if st.SingleCopy > 0 || s.Site.DurableAt(sp) {
+			n.Journal = "single-copy"
 		}
 		status.Namespaces = append(status.Namespaces, n)
 		c := sp.Cache().Stats()

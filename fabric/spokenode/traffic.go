@@ -59,7 +59,7 @@ func (t *traffic) flows(node *Node, client *wire.Client) (down, up admin.Flow) {
 	if t.clients == nil {
 		t.clients = map[uint64]clientBytes{}
 	}
-	for _, sp := range node.Namespaces() {
+	for _, sp := range node.ownNamespaces() {
 		c := sp.Counts()
 		t.clients[sp.Info().ID] = clientBytes{read: c.Read, written: c.Written, shared: sp.Cache().Stats().Shared}
 		out.pending += sp.Status().Journal

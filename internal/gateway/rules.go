@@ -134,6 +134,11 @@ func Rules() []Rule {
 		{Route: "GET /v1/trace", Action: "prefetch.trace", Role: operator, PerNamespace: true, At: AnyNode, Streams: true, Parse: portalParameter},
 		{Route: "POST /v1/plans", Action: "prefetch.plan", Role: operator, At: AnyNode},
 
+		{Route: "POST /v1/drain", Action: "spoke.drain", Role: operator, At: AnyNode, Audit: change, Parse: none},
+		// A hub must not make a node connect to other places.
+		{Route: "POST /v1/hubs/attach", Action: "spoke.attach", Audit: change, Parse: body(func(_ *call, a *admin.Attach) { a.Token = "" })},
+		{Route: "POST /v1/hubs/detach", Action: "spoke.detach", Audit: change, Parse: body[admin.Detach](nil)},
+
 		{Route: "POST /v1/mounts", Action: "mount", Audit: change, Parse: inPortal(func(m *admin.Mount) string { return m.Portal })},
 		{Route: "POST /v1/mounts/remove", Action: "unmount", Audit: change, Parse: body[string](nil)},
 

@@ -67,6 +67,8 @@ func spokeRoutes() []Route {
 		}).with(portalParameter, pathParameter),
 		route("POST "+spoke+"/evictions", "Evict", "POST /v1/evict", "Drop a subtree from the cache, except what is pinned.",
 			func(r *request, s api.Subtree) (api.Evicted, error) { return r.node.Evict(r.ctx, s) }),
+		route("POST "+spoke+"/drain", "Drain", "POST /v1/drain", "Hand a node's share of the site's cache to the other nodes, and publish its writes.",
+			func(r *request, _ none) (admin.Drained, error) { return r.node.Drain(r.ctx) }),
 		collection("GET "+spoke+"/prefetch", "PrefetchReports", "GET /v1/jobs", "List what prefetch does for the jobs that read at the node, by namespace.",
 			func(r *request) ([]admin.PrefetchReport, error) { return r.node.Jobs(r.ctx) }, func(p admin.PrefetchReport) string { return p.Namespace }),
 		route("GET "+spoke+"/explanation", "Explain", "GET /v1/explain", "Explain why a file is or is not in the cache.", func(r *request, _ none) (prefetch.Explanation, error) {

@@ -15,9 +15,10 @@ import (
 
 // The first byte of a request.
 const (
-	opFetch  = 'F'
-	opPacket = 'P' // of memberlist
-	opStream = 'S' // the rest of the connection is memberlist's
+	opFetch   = 'F'
+	opPacket  = 'P' // of memberlist
+	opStream  = 'S' // the rest of the connection is memberlist's
+	opService = 'R' // the rest of the connection is a Service's
 )
 
 // The first byte of a frame in the reply to a fetch.

@@ -28,7 +28,7 @@ type delegate struct{ s *Site }
 
 // NodeMeta implements memberlist.Delegate.
 func (d delegate) NodeMeta(int) []byte {
-	return binary.BigEndian.AppendUint64(nil, uint64(d.s.cfg.Share))
+	return binary.BigEndian.AppendUint64(nil, uint64(d.s.self.Load().weight))
 }
 
 // The rest of memberlist.Delegate is for messages of our own, and there are none.

@@ -14,6 +14,9 @@ type share struct {
 
 func shareOf(name string, bytes int64) share { return share{xxh3.HashString(name), float64(bytes)} }
 
+// mark identifies a share, and is 0 for a node that owns nothing.
+func (s share) mark() uint64 { return (s.seed | 1) * uint64(s.weight) }
+
 // bid is the node's score for a run, and the highest bid owns it. This is weighted rendezvous hashing: each node wins in
 // proportion to its weight, and when one comes or goes, no run moves between two others. All nodes of a site must
 // compute the same, so the formula is part of the protocol.

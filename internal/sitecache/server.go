@@ -68,6 +68,8 @@ func (s *Site) serveConn(raw net.Conn) {
 			err = s.serveFetch(c)
 		case opPacket:
 			err = s.takePacket(c)
+		case opService:
+			err = s.serveService(c)
 		case opStream:
 			select {
 			case s.streams <- c:

@@ -39,35 +39,49 @@ type Deps struct {
 	TLS *tls.Config
 	// Store returns the cache of a namespace that the spoke is granted, or nil.
 	Store func(namespace uint64) *cache.Store
-	Log   *slog.Logger
+	// NodeOf returns the name in the certificate of a connection's other end.
+	NodeOf func(tls.ConnectionState) string
+	Log    *slog.Logger
 }
 
 // Site is one node's view of its site.
 type Site struct {
 	cfg   Config
 	deps  Deps
-	self  share
+	self  atomic.Pointer[share]
 	conns *connPool
 	list  *memberlist.Memberlist
 
 	packets chan *memberlist.Packet
 	streams chan net.Conn
 
-	mu    sync.Mutex              // serializes changes of peers
-	peers atomic.Pointer[[]*peer] // the other live nodes
+	handlers sync.Map // Service to Handler
+
+	mu      sync.Mutex              // serializes changes of peers, and guards changed
+	changed chan struct{}           // see View
+	peers   atomic.Pointer[[]*peer] // the other live nodes
 
 	ctx  context.Context // ends with Close
 	stop context.CancelFunc
 	done sync.WaitGroup
 }
 
-// Start serves a site that has only this node so far.
-func Start(cfg Config, deps Deps) (*Site, error) {
+func newSite(cfg Config, deps Deps) *Site {
 	s := &Site{
-		cfg: cfg, deps: deps, self: shareOf(cfg.Name, cfg.Share), conns: newConnPool(deps.Dial, deps.TLS),
-		packets: make(chan *memberlist.Packet, 256), streams: make(chan net.Conn),
+		cfg: cfg, deps: deps,
+		packets: make(chan *memberlist.Packet, 256), streams: make(chan net.Conn), changed: make(chan struct{}),
 	}
 	s.peers.Store(new([]*peer))
+	s.self.Store(new(shareOf(cfg.Name, cfg.Share)))
+	s.Handle(serviceRuns, s.serveRuns)
+	s.Handle(serviceTake, Answer(s.take))
+	return s
+}
+
+// Start serves a site that has only this node so far.
+func Start(cfg Config, deps Deps) (*Site, error) {
+	s := newSite(cfg, deps)
+	s.conns = newConnPool(deps.Dial, deps.TLS)
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	var err error
 	if s.list, err = memberlist.Create(s.gossipConfig()); err != nil {
@@ -119,6 +133,7 @@ func (s *Site) Close() error {
 
 // setPeer adds, replaces or, if p is nil, removes a node.
 func (s *Site) setPeer(name string, p *peer) {
+	defer s.notify()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	all := slices.DeleteFunc(slices.Clone(*s.peers.Load()), func(q *peer) bool { return q.name == name })
@@ -130,13 +145,49 @@ func (s *Site) setPeer(name string, p *peer) {
 
 // owner returns the peer that owns a run, or nil if this node does or nobody can.
 func (s *Site) owner(run cache.Run) (best *peer) {
-	highest, now := s.self.bid(uint64(run)), time.Now()
+	highest, now := s.self.Load().bid(uint64(run)), time.Now()
 	for _, p := range *s.peers.Load() {
 		if bid := p.share.bid(uint64(run)); bid > highest && p.trouble(now) == nil {
 			best, highest = p, bid
 		}
 	}
 	return best
+}
+
+// placed returns the name of a run's owner among all nodes but one, even if it is being avoided; "" if there is none.
+func (s *Site) placed(run cache.Run, without string) (best string) {
+	highest := 0.0
+	if own := s.self.Load().bid(uint64(run)); own > 0 && without != s.cfg.Name {
+		best, highest = s.cfg.Name, own
+	}
+	for _, p := range *s.peers.Load() {
+		if bid := p.share.bid(uint64(run)); bid > highest && p.name != without {
+			best, highest = p.name, bid
+		}
+	}
+	return best
+}
+
+// Owns reports whether a run is in this node's share.
+func (s *Site) Owns(run cache.Run) bool { return s.placed(run, "") == s.cfg.Name }
+
+func (s *Site) notify() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	close(s.changed)
+	s.changed = make(chan struct{})
+}
+
+// View returns the other nodes, a number that is equal at all nodes that agree on the shares, and a channel that is
+// closed when either changes.
+func (s *Site) View() (others []string, view uint64, changed <-chan struct{}) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	view = s.self.Load().mark()
+	for _, p := range *s.peers.Load() {
+		others, view = append(others, p.name), view+p.share.mark()
+	}
+	return others, view, s.changed
 }
 
 // Namespace returns the site as the cache of one namespace uses it.
@@ -167,7 +218,7 @@ type Member struct {
 
 // Members returns the live nodes, this one included, sorted by name.
 func (s *Site) Members() []Member {
-	all := []Member{{Name: s.cfg.Name, Addr: s.Addr(), Share: s.cfg.Share}}
+	all := []Member{{Name: s.cfg.Name, Addr: s.Addr(), Share: int64(s.self.Load().weight)}}
 	for _, p := range *s.peers.Load() {
 		all = append(all, Member{p.name, p.addr, int64(p.share.weight), p.trouble(time.Now())})
 	}

@@ -93,7 +93,7 @@ func (w *world) add(spoke string, share int64) *node {
 	id, err := identity.New(key, cert, w.ca.Cert())
 	must(w.t, err)
 	n, log := &node{w: w, host: w.net.host(cfg.Advertise.String())}, slog.New(slog.DiscardHandler)
-	n.site, err = Start(cfg, Deps{Listener: n.host, Dial: n.host.dial, TLS: identity.SiteTLS(func() *identity.Identity { return id }), Store: n.granted, Log: log})
+	n.site, err = Start(cfg, Deps{Listener: n.host, Dial: n.host.dial, TLS: identity.SiteTLS(func() *identity.Identity { return id }), Store: n.granted, NodeOf: identity.SiblingOf, Log: log})
 	must(w.t, err)
 	n.store, err = cache.Open(cache.Config{}, cache.Deps{Disk: disk.NewMem(), Blobs: n, Verify: w.hasher.Verify, Site: n.site.Namespace(namespaceID), AppendTag: n.appendTag, Slog: log})
 	must(w.t, err)

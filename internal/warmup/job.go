@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -90,15 +91,27 @@ func (m *Manager) runOnce(ctx context.Context, j *job, r admin.WarmRequest) erro
 	}
 	files, bytes := withinBudget(all, r.Budget)
 	m.update(j, func(s *admin.WarmJob) { s.Files, s.Bytes, s.OverBudget = len(files), bytes, len(all)-len(files) })
-	if bytes > reservable(p.Cache) { // refuse before fetching the manifests of a huge tree
+	shared := r.Site && m.deps.Site != nil
+	if !shared && bytes > reservable(p.Cache) { // refuse before fetching the manifests of a huge tree
 		return doesNotFit(bytes, m.space.available(p.Cache, j.held), p.Cache)
 	}
 	next := &selection{p.Cache, make([][]storage.Ref, len(files)), make([][]cache.Run, len(files))}
-	if err := p.eachBatch(ctx, files, func(first int, blobs [][]storage.Ref, runs [][]cache.Run) {
+	var share atomic.Int64
+	scanning, stop := context.WithCancel(ctx)
+	defer stop()
+	err = p.eachBatch(scanning, files, func(first int, blobs [][]storage.Ref, runs [][]cache.Run) {
+		if shared && share.Add(m.keepShare(blobs, runs)) > reservable(p.Cache) {
+			stop()
+		}
 		copy(next.blobs[first:], blobs)
 		copy(next.runs[first:], runs)
-	}); err != nil {
+	})
+	if share.Load() > reservable(p.Cache) {
+		return fmt.Errorf("the node's share: %w", doesNotFit(share.Load(), m.space.available(p.Cache, j.held), p.Cache))
+	} else if err != nil {
 		return err
+	} else if shared {
+		m.update(j, func(s *admin.WarmJob) { s.Bytes = share.Load() })
 	}
 	if err := m.space.replace(j.held, next); err != nil {
 		return err

@@ -5,6 +5,7 @@
 package warmup
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -50,6 +51,9 @@ type Deps struct {
 	Portal func(name string) (Portal, error)
 	Load   func() ([]byte, error) // returns nothing if nothing was ever saved
 	Save   func([]byte) error     // replaces the saved state atomically
+	// Site is nil unless the node shares its cache. Shared, if set, reports whether that applies to a portal.
+	Site   Site
+	Shared func(portal string) bool
 	Log    *slog.Logger
 }
 
@@ -68,13 +72,17 @@ type Manager struct {
 	mu      sync.Mutex // guards what follows, and the status of each job
 	jobs    []*job     // in the order of their IDs
 	lastID  int
+	orders  map[string]Order // for jobs of the site, by key
+
+	reports reports
 }
 
 type job struct {
-	status admin.WarmJob
-	cancel context.CancelFunc // nil if the job has never run in this process
-	done   chan struct{}      // closed when its goroutine has ended
-	held   *selection         // the blobs that it has pinned; belongs to its goroutine while that runs
+	status  admin.WarmJob
+	outcome *admin.WarmJob     // of a warm-up that the whole site has finished
+	cancel  context.CancelFunc // nil if the job has never run in this process
+	done    chan struct{}      // closed when its goroutine has ended
+	held    *selection         // the blobs that it has pinned; belongs to its goroutine while that runs
 }
 
 // keeps reports whether a job's blobs stay pinned once they are cached.
@@ -84,7 +92,7 @@ func (j *job) live() bool { return j.status.Active() || j.status.Pinned }
 
 // New restores the saved pins and resumes the jobs that a shutdown interrupted.
 func New(deps Deps) *Manager {
-	m := &Manager{deps: deps, running: make(chan struct{}, maxRunning)}
+	m := &Manager{deps: deps, running: make(chan struct{}, maxRunning), orders: map[string]Order{}}
 	m.ctx, m.stop = context.WithCancel(context.Background())
 	if err := m.load(); err != nil {
 		m.unreadable = fmt.Errorf("cannot read the saved pins; repair or remove %s and restart the node: %w", StateFile, err)
@@ -96,6 +104,9 @@ func New(deps Deps) *Manager {
 		if j.live() {
 			m.startLocked(j)
 		}
+	}
+	if deps.Site != nil {
+		m.workers.Go(m.followSite)
 	}
 	return m
 }
@@ -109,9 +120,13 @@ func (m *Manager) Close() {
 }
 
 func (m *Manager) startLocked(j *job) {
-	j.status.State, j.status.Error = admin.WarmQueued, ""
+	j.status.State, j.status.Error, j.outcome = admin.WarmQueued, "", nil
 	if m.ctx.Err() != nil {
 		return
+	}
+	if j.status.Site && m.deps.Site != nil {
+		others, view, _ := m.deps.Site.View()
+		j.status.Nodes, j.status.SiteView = len(others)+1, view
 	}
 	ctx, cancel := context.WithCancel(m.ctx)
 	done, r := make(chan struct{}), j.status.WarmRequest
@@ -159,18 +174,29 @@ func (m *Manager) Warm(ctx context.Context, r admin.WarmRequest) (admin.WarmJob,
 	if _, _, err := m.open(ctx, r); err != nil {
 		return admin.WarmJob{}, err
 	}
+	if r.Site {
+		if err := m.checkSite(r); err != nil {
+			return admin.WarmJob{}, err
+		}
+		return m.order(ctx, siteKey(r), r, false)
+	}
 	m.control.Lock()
 	defer m.control.Unlock()
-	if same := m.find(func(s admin.WarmJob) bool { return r.Pin && s.Pin && s.Subtree == r.Subtree }); len(same) > 0 {
+	if same := m.find(func(s admin.WarmJob) bool { return r.Pin && s.Pin && !s.Site && s.Subtree == r.Subtree }); len(same) > 0 {
 		return m.restart(same[0])
 	}
+	return m.add(r, "")
+}
+
+// add starts a new job. The caller holds control.
+func (m *Manager) add(r admin.WarmRequest, siteKey string) (admin.WarmJob, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if live := m.pruneLocked(); live >= maxLive {
 		return admin.WarmJob{}, fmt.Errorf("%w: a node takes at most %d pins and unfinished jobs", fabric.TooBig, maxLive)
 	}
 	m.lastID++
-	j := &job{status: admin.WarmJob{ID: m.lastID, WarmRequest: r, State: admin.WarmQueued}}
+	j := &job{status: admin.WarmJob{ID: m.lastID, WarmRequest: r, State: admin.WarmQueued, SiteKey: siteKey}}
 	m.jobs = append(m.jobs, j)
 	if err := m.saveLocked(); err != nil {
 		m.jobs = m.jobs[:len(m.jobs)-1]
@@ -207,10 +233,25 @@ func (m *Manager) restart(j *job) (admin.WarmJob, error) {
 }
 
 // WarmJobs implements admin.Warmer.
-func (m *Manager) WarmJobs(context.Context) ([]admin.WarmJob, error) {
+func (m *Manager) WarmJobs(ctx context.Context) ([]admin.WarmJob, error) {
+	var others []report
+	var view uint64
+	if m.deps.Site != nil && len(m.find(func(s admin.WarmJob) bool { return s.Site })) > 0 {
+		others, view = m.askAll(ctx, nil)
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.statusesLocked(), m.unreadable
+	all := m.statusesLocked()
+	for i, j := range m.jobs {
+		if j.outcome != nil {
+			all[i] = *j.outcome
+		} else if j.status.Site && m.deps.Site != nil {
+			if all[i] = combine(j.status, others, view); !j.status.Pin && all[i].State == admin.WarmDone {
+				j.outcome = new(all[i])
+			}
+		}
+	}
+	return all, m.unreadable
 }
 
 func (m *Manager) statusesLocked() []admin.WarmJob {
@@ -221,46 +262,68 @@ func (m *Manager) statusesLocked() []admin.WarmJob {
 	return out
 }
 
-// ResumeWarm implements admin.Warmer.
-func (m *Manager) ResumeWarm(_ context.Context, id int) (admin.WarmJob, error) {
+// request returns what a job was started with. That never changes.
+func (m *Manager) request(j *job) (_ admin.WarmRequest, siteKey string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return j.status.WarmRequest, j.status.SiteKey
+}
+
+// change repeats or ends a job, at all nodes if it is the site's.
+func (m *Manager) change(ctx context.Context, j *job, end bool) (admin.WarmJob, error) {
+	if r, key := m.request(j); r.Site {
+		return m.order(ctx, key, r, end)
+	}
 	m.control.Lock()
 	defer m.control.Unlock()
-	j, err := m.byID(id)
-	if err != nil {
+	if _, err := m.byID(j.status.ID); err != nil { // it was removed meanwhile
 		return admin.WarmJob{}, err
+	} else if end {
+		return m.end(j)
 	}
 	return m.restart(j)
 }
 
-// CancelWarm implements admin.Warmer.
-func (m *Manager) CancelWarm(_ context.Context, id int) (admin.WarmJob, error) {
-	m.control.Lock()
-	defer m.control.Unlock()
+// ResumeWarm implements admin.Warmer.
+func (m *Manager) ResumeWarm(ctx context.Context, id int) (admin.WarmJob, error) {
 	j, err := m.byID(id)
 	if err != nil {
 		return admin.WarmJob{}, err
 	}
-	if j.status.Pin { // the request never changes, so it can be read without mu
+	return m.change(ctx, j, false)
+}
+
+// CancelWarm implements admin.Warmer.
+func (m *Manager) CancelWarm(ctx context.Context, id int) (admin.WarmJob, error) {
+	j, err := m.byID(id)
+	if err != nil {
+		return admin.WarmJob{}, err
+	}
+	if r, _ := m.request(j); r.Pin {
 		return admin.WarmJob{}, fmt.Errorf("%w: job %d is a pin; unpin its path instead", fabric.Invalid, id)
 	}
+	return m.change(ctx, j, true)
+}
+
+// end stops a job and releases its blobs. A job that kept them is forgotten. The caller holds control.
+func (m *Manager) end(j *job) (admin.WarmJob, error) {
 	j.halt()
 	m.release(j)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if j.status.Active() {
-		j.status.State = admin.WarmCanceled
+	if !j.status.Pin {
+		if j.status.Pinned = false; j.status.Active() {
+			j.status.State = admin.WarmCanceled
+		}
 	}
-	if j.status.Holder != nil {
-		j.status.Pinned = false
+	if keeps(j.status.WarmRequest) {
 		m.jobs = slices.DeleteFunc(m.jobs, func(other *job) bool { return other == j })
 	}
 	return j.status, m.saveLocked()
 }
 
 // Unpin implements admin.Warmer.
-func (m *Manager) Unpin(_ context.Context, at admin.Subtree) ([]admin.WarmJob, error) {
-	m.control.Lock()
-	defer m.control.Unlock()
+func (m *Manager) Unpin(ctx context.Context, at admin.Subtree) (removed []admin.WarmJob, err error) {
 	at.Path = path.Clean("/" + at.Path)
 	pins := m.find(func(s admin.WarmJob) bool {
 		return s.Pin && s.Portal == at.Portal && strings.HasPrefix(s.Path+"/", strings.TrimSuffix(at.Path, "/")+"/")
@@ -268,14 +331,11 @@ func (m *Manager) Unpin(_ context.Context, at admin.Subtree) ([]admin.WarmJob, e
 	if len(pins) == 0 {
 		return nil, fmt.Errorf("%w: no pin at or below %q", fabric.NotExist, at.Path)
 	}
-	var removed []admin.WarmJob
 	for _, j := range pins {
-		j.halt()
-		m.release(j)
-		removed = append(removed, j.status)
+		status, endErr := m.change(ctx, j, true)
+		if err = cmp.Or(err, endErr); status.ID != 0 {
+			removed = append(removed, status)
+		}
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.jobs = slices.DeleteFunc(m.jobs, func(j *job) bool { return slices.Contains(pins, j) })
-	return removed, m.saveLocked()
+	return removed, err
 }

@@ -3,6 +3,7 @@ package warmup
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 
 	"github.com/spokefs/spokefs/fabric/admin"
 )
@@ -13,9 +14,10 @@ const StateFile = "warm.json"
 const stateVersion = 1
 
 type state struct {
-	Version int             `json:"version"`
-	LastID  int             `json:"last_id"`
-	Jobs    []admin.WarmJob `json:"jobs"`
+	Version int              `json:"version"`
+	LastID  int              `json:"last_id"`
+	Jobs    []admin.WarmJob  `json:"jobs"`
+	Orders  map[string]Order `json:"orders,omitempty"`
 }
 
 func (m *Manager) load() error {
@@ -31,6 +33,7 @@ func (m *Manager) load() error {
 		return fmt.Errorf("it has version %d, and this release reads version %d", s.Version, stateVersion)
 	}
 	m.lastID = s.LastID
+	maps.Copy(m.orders, s.Orders)
 	for _, status := range s.Jobs {
 		m.jobs = append(m.jobs, &job{status: status})
 	}
@@ -41,7 +44,7 @@ func (m *Manager) saveLocked() error {
 	if m.unreadable != nil {
 		return m.unreadable
 	}
-	text, err := json.Marshal(state{stateVersion, m.lastID, m.statusesLocked()})
+	text, err := json.Marshal(state{stateVersion, m.lastID, m.statusesLocked(), m.orders})
 	if err == nil {
 		err = m.deps.Save(append(text, '\n'))
 	}

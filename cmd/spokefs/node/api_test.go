@@ -270,6 +270,7 @@ func TestClientReachesEveryResource(t *testing.T) {
 	equal(t, "explained size", got(c.Explain(ctx, west, api.Subtree{Portal: "data", Path: "/dir/a"})).must(t).Size, 6)
 	noError(t, c.RemovePins(ctx, west, dir))
 	equal(t, "evicted files", got(c.Evict(ctx, west, dir)).must(t).Files, 2)
+	equal(t, "drained bytes of a node without peers", got(c.Drain(ctx, west)).must(t).Bytes, 0)
 	equal(t, "prefetch report", got(c.PrefetchReports(ctx, west)).must(t)[0].Namespace, "data")
 	trace, w := io.Pipe()
 	go func() { w.CloseWithError(c.Trace(ctx, west, "data", 0, w)) }()

@@ -3,10 +3,14 @@ package node
 import (
 	"context"
 	"errors"
+	"maps"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/fabric/spokenode"
 	"github.com/spokefs/spokefs/storage/disk"
 )
@@ -38,19 +42,21 @@ func (n *lockNode) enabled() bool {
 	return n.raised.Load() || n.node.Announced().Level >= fabric.VersionProtocols
 }
 
-func (n *lockNode) EnableLocks(ctx context.Context, _ string) error {
-	if n.enabled() {
-		return nil
+func (n *lockNode) EnableLocks(ctx context.Context, portal string) (err error) {
+	if further := n.node.HubOf(portal); further != nil {
+		if further.Announced().Level < fabric.VersionProtocols {
+			err = further.RaiseVersion(ctx, fabric.VersionProtocols)
+		}
+	} else if !n.enabled() {
+		if err = n.hub.RaiseVersion(ctx, fabric.VersionProtocols); err == nil {
+			n.raised.Store(true)
+		}
 	}
-	err := n.hub.RaiseVersion(ctx, fabric.VersionProtocols)
 	switch fabric.CodeOf(err) {
-	case fabric.OK:
-		n.raised.Store(true)
-	case fabric.Unavailable, fabric.Canceled, fabric.Unknown:
-	default:
-		err = &fabric.Error{Op: "enable NFS locks", Code: fabric.Unsupported, Err: err}
+	case fabric.OK, fabric.Unavailable, fabric.Canceled, fabric.Unknown:
+		return err
 	}
-	return err
+	return &fabric.Error{Op: "enable NFS locks", Code: fabric.Unsupported, Err: err}
 }
 
 func (n *lockNode) LoadLockClients() ([]byte, error) {
@@ -62,14 +68,28 @@ func (n *lockNode) SaveLockClients(p []byte) error {
 }
 
 func (n *lockNode) KeepInheritedLocks() (kept map[uint64]bool) {
-	if !n.enabled() {
-		return nil
-	}
-	kept = map[uint64]bool{}
-	for _, s := range n.node.Namespaces() {
+	for _, s := range n.lockable() {
+		if kept == nil {
+			kept = map[uint64]bool{}
+		}
 		kept[s.Info().ID] = s.KeepInheritedLocks()
 	}
 	return kept
+}
+
+// lockable returns the namespaces whose hubs know NFS locks.
+func (n *lockNode) lockable() (all []*spoke.Spoke) {
+	for name, s := range n.node.Namespaces() {
+		if !strings.Contains(name, ".") && n.enabled() {
+			all = append(all, s)
+		}
+	}
+	for _, further := range n.node.FurtherHubs() {
+		if further.Announced().Level >= fabric.VersionProtocols {
+			all = slices.AppendSeq(all, maps.Values(further.Namespaces()))
+		}
+	}
+	return all
 }
 
 func (n *lockNode) ReleaseInheritedLocks(ctx context.Context) error {
@@ -77,7 +97,7 @@ func (n *lockNode) ReleaseInheritedLocks(ctx context.Context) error {
 		return err
 	}
 	var errs []error
-	for _, s := range n.node.Namespaces() {
+	for _, s := range n.lockable() {
 		errs = append(errs, s.ReleaseInheritedLocks(ctx))
 	}
 	return errors.Join(errs...)

@@ -103,6 +103,9 @@ func Start(ctx context.Context, cfg config.Config, version string, log *slog.Log
 	if err != nil {
 		return p, err
 	}
+	if err := p.openFurtherHubs(ctx, front); err != nil {
+		return p, err
+	}
 	p.startup.enter("starting the front ends")
 	if err := p.startFrontEnds(ctx, front); err != nil {
 		return p, err
@@ -146,7 +149,7 @@ func (p *Process) openHub(ctx context.Context, cfg config.Config) (config.Spoke,
 	}
 	front.WithDefaults()
 	p.startup.enter("opening the cache")
-	if p.spoke, err = spokenode.Open(front, p.hub.Connector, spokenode.Deps{Host: Host(p.log)}); err != nil {
+	if p.spoke, err = spokenode.Open(front, p.hub.Connector, spokenode.Deps{Host: Host(p.log), OwnHub: p.hub.Pin}); err != nil {
 		return front, err
 	}
 	if p.hub.Replicated() && len(front.FUSE) == 0 {

@@ -42,6 +42,9 @@ func (p *Process) startSMB(spoke config.Spoke) error {
 		Listen: addr, RequireEncryption: cfg.Encryption == "required", MaxConnections: cfg.MaxConnections,
 		Users: p.logins().Users, Mount: f.mountForSamba,
 		SnapshotTimes: func(ctx context.Context, portal string) (map[string]fabric.Time, error) {
+			if further := p.spoke.HubOf(portal); further != nil {
+				return further.SnapshotTimes(ctx, p.spoke.Site.NamespaceOf(portal))
+			}
 			return p.frontEndHub().SnapshotTimes(ctx, p.spoke.Site.NamespaceOf(portal))
 		},
 	}, p.spoke.Site, f.log)

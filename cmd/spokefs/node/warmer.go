@@ -5,6 +5,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/internal/sitecache"
 	"github.com/spokefs/spokefs/internal/warmup"
 	"github.com/spokefs/spokefs/storage/disk"
 )
@@ -14,9 +15,21 @@ var _ admin.WarmerNode = (*Process)(nil)
 // Warmer implements admin.WarmerNode.
 func (p *Process) Warmer() admin.Warmer { return p.warmer }
 
+// siteJobs implements warmup.Site.
+type siteJobs struct{ *sitecache.Site }
+
+func (s siteJobs) Exchange(ctx context.Context, node string, m warmup.Message) (warmup.Message, error) {
+	return sitecache.Call[warmup.Message](ctx, s.Site, node, sitecache.ServiceJobs, m)
+}
+
 // startWarmer restores pins and warm-up jobs. They stop with the front ends, before the caches close.
 func (p *Process) startWarmer() {
+	var site warmup.Site
+	if p.remote != nil && p.remote.Peers() != nil {
+		site = siteJobs{p.remote.Peers()}
+	}
 	p.warmer = warmup.New(warmup.Deps{
+		Site: site, Shared: func(portal string) bool { return p.spoke.HubOf(portal) == nil },
 		Portal: func(name string) (warmup.Portal, error) {
 			portal, s, err := p.spoke.Site.PortalAndSpoke(name)
 			if err != nil {
@@ -28,6 +41,11 @@ func (p *Process) startWarmer() {
 		Save: func(text []byte) error { return disk.WriteFile(p.spoke.Dir(), warmup.StateFile, text) },
 		Log:  p.log,
 	})
+	if site != nil {
+		p.remote.Peers().Handle(sitecache.ServiceJobs, sitecache.Answer(func(_ context.Context, _ string, m warmup.Message) (warmup.Message, error) {
+			return p.warmer.Exchange(m), nil
+		}))
+	}
 	p.frontEnds.run("warm-up", func(ctx context.Context) error {
 		<-ctx.Done()
 		p.warmer.Close()

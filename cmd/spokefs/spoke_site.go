@@ -1,0 +1,76 @@
+package main
+
+import (
+	"context"
+	"strings"
+
+	"github.com/spokefs/spokefs/fabric/admin"
+)
+
+type spokeAttach struct {
+	target
+	output
+	Name          string `arg:"" help:"A short name for the hub, from a-z and 0-9. Its portals appear as NAME-PORTAL."`
+	Token         string `arg:"" help:"From 'spokefs spoke token' at that hub."`
+	PeerListen    string `placeholder:"HOST:PORT" help:"Share the cache of this hub's data with the site's other nodes, as spoke.peer.listen does. It needs a port of its own."`
+	PeerAdvertise string `placeholder:"HOST:PORT" help:"As spoke.peer.advertise, for --peer-listen."`
+}
+
+// Help is shown by --help.
+func (spokeAttach) Help() string {
+	return `Run it at a spoke node or a hub node. The node goes on serving, and stays attached over restarts.
+
+The portals are served by the same front ends and cache, to this node's own users and S3 keys.
+The attached hub's users and keys have no access here.`
+}
+
+// Run implements the command.
+func (c *spokeAttach) Run(ctx context.Context) error {
+	h, err := c.spokeNode().AttachHub(ctx, admin.Attach{Name: c.Name, Token: strings.TrimSpace(c.Token), PeerListen: c.PeerListen, PeerAdvertise: c.PeerAdvertise})
+	if err != nil {
+		return err
+	}
+	return c.show(h, func() { printAttachedHub(h) })
+}
+
+func printAttachedHub(h admin.AttachedHub) {
+	printf("attached hub %s, as node %s; portals: %s\n", h.Name, h.Node, strings.Join(h.Portals, ", "))
+	if h.Problem != "" {
+		printf("  %s\n", h.Problem)
+	}
+}
+
+type spokeDetach struct {
+	target
+	output
+	Name       string `arg:"" help:"The name under which the hub was attached."`
+	AcceptLoss bool   `help:"Detach even if writes cannot be published within 30 s. They are then lost."`
+}
+
+// Run implements the command.
+func (c *spokeDetach) Run(ctx context.Context) error {
+	return c.done(c.spokeNode().DetachHub(ctx, admin.Detach{Name: c.Name, AcceptLoss: c.AcceptLoss}))
+}
+
+type spokeDrain struct {
+	target
+	output
+}
+
+// Help is shown by --help.
+func (spokeDrain) Help() string {
+	return `The node's share of the site's cache moves to the other nodes over the LAN, its writes are published, and the copies
+of other nodes' journals move away. It goes on serving its clients, and takes a share again when it restarts.`
+}
+
+// Run implements the command.
+func (c *spokeDrain) Run(ctx context.Context) error {
+	bar := startBar("draining")
+	d, err := c.spokeNode().Drain(ctx)
+	if bar.Stop(); err != nil {
+		return err
+	}
+	return c.show(d, func() {
+		printf("handed over %s and published %d files; the node can be stopped\n", size(d.Bytes), d.Files)
+	})
+}
