@@ -57,7 +57,7 @@ func (s *site) files() {
 	s.run("mkdir d; put local d/f")
 	info, err := os.Stat(filepath.Join(s.fuse, "d/f"))
 	must(t, err)
-	if st := info.Sys().(*syscall.Stat_t); st.Uid != 1001 || st.Gid != 100 || info.Size() != 8 || info.Mode() != 0o644 {
+	if st := info.Sys().(*syscall.Stat_t); st.Uid != 1001 || st.Gid != 100 || info.Size() != 8 || info.Mode() != 0o744 {
 		t.Errorf("the new file: %d:%d, %d bytes, %v", st.Uid, st.Gid, info.Size(), info.Mode())
 	}
 	s.write("d/f", "from the other site", 0)

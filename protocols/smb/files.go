@@ -73,8 +73,9 @@ strict locking = no
 kernel share modes = no
 strict sync = yes
 
-map archive = no
-create mask = 0644
+# Without the execute bit, Samba refuses even a file's owner an open for full access.
+map archive = yes
+create mask = 0744
 directory mask = 0755
 wide links = no
 
