@@ -295,7 +295,10 @@ func TestBadValues(t *testing.T) {
 	}
 
 	for values, want := range map[string]string{
-		"registry=":        "registry is required",
+		"registry=":              "registry is required",
+		"spoke.ftp.enabled=true": "spoke.ftp needs a spoke of kind StatefulSet",
+		"spoke.kind=StatefulSet,spoke.smb.enabled=true":                   "an image that has Samba",
+		"spoke.kind=StatefulSet,spoke.replicas=2,spoke.sftp.enabled=true": "hostKeySecret is required",
 		"hub.bucket.name=": "hub.bucket.name is required",
 		"hub.external.hosts={a.test},hub.external.sourceRanges={10.0.0.0/8}": "one entry for each of the 3 replicas",
 		"hub.replicas=1,hub.external.hosts={a.test}":                         "hub.external.sourceRanges is required",

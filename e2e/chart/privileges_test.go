@@ -15,20 +15,25 @@ func TestPodPrivileges(t *testing.T) {
 				}
 			}
 			spec, onEveryNode := pod.Get("spec"), strings.HasPrefix(id, "DaemonSet/")
+			samba := name == "protocols.yaml"
 			usesAPI := id == "StatefulSet/fs-hub" || id == "Deployment/fs-csi-controller"
 			check("service account token", usesAPI == (spec.Get("automountServiceAccountToken").Raw != false))
 			check("hostPID", (id == "DaemonSet/fs-spoke") == (spec.Get("hostPID").Raw == true))
 			check("hostNetwork or hostIPC", spec.Get("hostNetwork").Raw == nil && spec.Get("hostIPC").Raw == nil)
-			check("user", onEveryNode || spec.Get("securityContext.runAsNonRoot").Raw == true)
+			check("user", onEveryNode || samba || spec.Get("securityContext.runAsNonRoot").Raw == true)
 			check("seccomp profile", spec.Get("securityContext.seccompProfile.type").String() == "RuntimeDefault")
 			check("hostPath", onEveryNode || !slices.ContainsFunc(spec.Get("volumes").List(), func(v Value) bool { return v.Get("hostPath").Raw != nil }))
 			check("grace period for handing over mounts", !onEveryNode || spec.Get("terminationGracePeriodSeconds").Raw == 120)
 			for _, c := range containers(pod) {
 				container, security := c.Get("name").String(), c.Get("securityContext")
-				mounts := onEveryNode && (container == "spoke" || container == "plugin")
+				mounts := (onEveryNode || samba) && (container == "spoke" || container == "plugin")
 				check("privileged in "+container, mounts == (security.Get("privileged").Raw == true))
 				check("root file system in "+container, security.Get("readOnlyRootFilesystem").Raw == true)
-				check("capabilities in "+container, mounts || security.Get("allowPrivilegeEscalation").Raw == false && security.Get("capabilities").String() == "map[drop:[ALL]]")
+				capabilities := "map[drop:[ALL]]"
+				if samba {
+					capabilities = "map[add:[DAC_OVERRIDE] drop:[ALL]]"
+				}
+				check("capabilities in "+container, mounts || security.Get("allowPrivilegeEscalation").Raw == false && security.Get("capabilities").String() == capabilities)
 				if container == "hub" || container == "spoke" {
 					check("probes in "+container, c.Get("livenessProbe.httpGet.path").String() == "/healthz" && c.Get("readinessProbe.httpGet.path").String() == "/readyz")
 				}

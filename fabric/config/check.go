@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 )
 
 const (
@@ -85,7 +86,9 @@ func checkSecret(key, file string) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", key, err)
 	}
-	if st.Mode().Perm()&0o077 != 0 {
+	owner, _ := st.Sys().(*syscall.Stat_t) // Kubernetes mounts a Secret as root's, readable by the pod's group
+	lent := owner != nil && owner.Uid == 0 && int(owner.Gid) == os.Getegid() && st.Mode().Perm() == 0o440
+	if st.Mode().Perm()&0o077 != 0 && !lent {
 		return fmt.Errorf("%s: %s is readable by others (mode %o): run chmod 600 on it", key, file, st.Mode().Perm())
 	}
 	return nil

@@ -75,7 +75,7 @@ hub:
 
 spoke:
   enabled: true
-  # DaemonSet: a node on each machine, with the CSI driver. StatefulSet: NFS and S3 behind a Service, without it.
+  # DaemonSet: a node on each machine, with the CSI driver. StatefulSet: the network protocols behind a Service, without it.
   kind: DaemonSet
   # The spoke's name at this release's hub.
   name: cluster
@@ -100,6 +100,25 @@ spoke:
   service:
     type: ClusterIP
     annotations: {}
+  # StatefulSet only: more protocols behind the Service, for the hub's users.
+  sftp:
+    enabled: false
+    # A Secret of type kubernetes.io/ssh-auth with the host key. Without it each pod has a key of its own.
+    hostKeySecret: ""
+  ftp:
+    enabled: false
+    # How many ports there are for transfers, from 50000 on.
+    passivePorts: 10
+    # The Service's IPv4 address as clients see it. Those that use EPSV do not need it.
+    publicAddress: ""
+  # The files API and WebDAV.
+  http:
+    enabled: false
+  # SMB needs an image with Samba (imageTag), and makes the pods privileged.
+  smb:
+    enabled: false
+  # A Secret of type kubernetes.io/tls for FTP and HTTP. Without it each pod has a self-signed certificate.
+  tlsSecret: ""
   # More tables for the config file, such as {spoke: {memory: 8GiB, limits: {download_rate: 2gbit}}}.
   config: {}
   imageTag: ""

@@ -101,6 +101,16 @@ reads the same way, so that no value can add a key. Helm's toToml would write ev
   {{- $own = merge $own (dict "mount_keeper" "/var/lib/spokefs/keeper.sock" "cache_dirs" $dirs) }}
 {{- else }}
   {{- $own = merge $own (dict "nfs" (dict "listen" ":2049" "portmap" ":111") "s3" (dict "listen" ":9000")) }}
+  {{- $tls := ternary (dict) (dict "cert_file" "/run/tls/tls.crt" "key_file" "/run/tls/tls.key") (empty $spoke.tlsSecret) }}
+  {{- if $spoke.smb.enabled }}{{ $_ := set $own "smb" (dict "listen" ":445") }}{{ end }}
+  {{- if $spoke.http.enabled }}{{ $_ := set $own "http" (merge (dict "listen" ":8443") $tls) }}{{ end }}
+  {{- if $spoke.sftp.enabled }}
+    {{- $_ := set $own "sftp" (dict "listen" ":2022" "host_key_file" (ternary "" "/run/ssh/ssh-privatekey" (empty $spoke.sftp.hostKeySecret))) }}
+  {{- end }}
+  {{- if $spoke.ftp.enabled }}
+    {{- $range := printf "50000-%d" (add 49999 $spoke.ftp.passivePorts) }}
+    {{- $_ := set $own "ftp" (merge (dict "listen" ":2121" "passive_ports" $range "public_address" $spoke.ftp.publicAddress) $tls) }}
+  {{- end }}
 {{- end }}
 {{- include "spokefs.config" (list "spoke.config" $spoke.config (dict "spoke" $own)) }}
 {{- end }}

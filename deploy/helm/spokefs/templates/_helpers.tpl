@@ -125,3 +125,28 @@ spec:
   ports:
     - {name: metrics, port: 9470, targetPort: metrics}
 {{- end }}
+
+{{/* The ports at which a spoke of kind StatefulSet serves clients, as YAML with the key "ports". */}}
+{{- define "spokefs.clientPorts" -}}
+{{- $spoke := .Values.spoke -}}
+ports:
+  - {name: nfs, port: 2049}
+  - {name: portmap, port: 111}
+  - {name: portmap-udp, port: 111, protocol: UDP}
+  - {name: s3, port: 9000}
+  {{- if $spoke.smb.enabled }}
+  - {name: smb, port: 445}
+  {{- end }}
+  {{- if $spoke.sftp.enabled }}
+  - {name: sftp, port: 2022}
+  {{- end }}
+  {{- if $spoke.http.enabled }}
+  - {name: https, port: 8443}
+  {{- end }}
+  {{- if $spoke.ftp.enabled }}
+  - {name: ftp, port: 2121}
+  {{- range until (int $spoke.ftp.passivePorts) }}
+  - {name: ftp-data-{{ . }}, port: {{ add 50000 . }}}
+  {{- end }}
+  {{- end }}
+{{- end }}

@@ -65,3 +65,15 @@
 {{- else if $spoke.cacheDirs }}
   {{- fail "spoke.cacheDirs needs a spoke of kind DaemonSet" }}
 {{- end }}
+
+{{- range list "smb" "sftp" "ftp" "http" }}
+  {{- if and (get $spoke .).enabled (include "spokefs.csi" $) }}
+    {{- fail (printf "spoke.%s needs a spoke of kind StatefulSet" .) }}
+  {{- end }}
+{{- end }}
+{{- if and $spoke.sftp.enabled (gt (int $spoke.replicas) 1) (not $spoke.sftp.hostKeySecret) }}
+  {{- fail "spoke.sftp.hostKeySecret is required with several replicas, or clients would see the host key change" }}
+{{- end }}
+{{- if and $spoke.smb.enabled (not $spoke.imageTag) }}
+  {{- fail "spoke.smb needs spoke.imageTag: the tag of an image that has Samba, from deploy/image/Dockerfile.samba" }}
+{{- end }}

@@ -45,7 +45,10 @@ spec:
       from: {{ list $pods.spoke | toJson }}
     {{- end }}
     {{- with $serves }}
-    - ports: [{port: 2049}, {port: 111}, {port: 111, protocol: UDP}, {port: 9000}]
+    - ports:
+        {{- range (include "spokefs.clientPorts" $ | fromYaml).ports }}
+        - {{ omit . "name" | toJson }}
+        {{- end }}
       from: {{ toJson . }}
     {{- end }}
     {{- with $policy.metricsClients }}

@@ -3,6 +3,7 @@
 {{- $name := print .Release.Name "-spoke" }}
 {{- $daemon := include "spokefs.csi" . }}
 {{- $config := include "spokefs.spokeConfig" . }}
+{{- $ports := (include "spokefs.clientPorts" . | fromYaml).ports }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -43,15 +44,25 @@ spec:
       {{- include "spokefs.pod" (list . $spoke) | nindent 6 }}
       automountServiceAccountToken: false
       terminationGracePeriodSeconds: 90
+      {{- if $spoke.smb.enabled }}
+      # Samba acts as each user, on FUSE mounts in namespaces of its own.
+      securityContext: {runAsUser: 0, runAsGroup: 0, seccompProfile: {type: RuntimeDefault}}
+      {{- else }}
       securityContext:
         {{- include "spokefs.nonRoot" . | nindent 8 }}
         sysctls: [{name: net.ipv4.ip_unprivileged_port_start, value: "111"}]
+      {{- end }}
       {{- end }}
       initContainers:
         - name: join
           {{- include "spokefs.image" (list . "spokefs" $spoke.imageTag) | nindent 10 }}
           args: [spoke, join, --token-file=/run/join/token, --data=/var/lib/spokefs/spoke]
+          {{- if $spoke.smb.enabled }}
+          # The volume may have been written by a pod that was not root.
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL], add: [DAC_OVERRIDE]}}
+          {{- else }}
           {{- include "spokefs.unprivileged" . | nindent 10 }}
+          {{- end }}
           resources: {{ toJson $spoke.resources }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/spokefs}
@@ -60,7 +71,7 @@ spec:
         - name: spoke
           {{- include "spokefs.image" (list . "spokefs" $spoke.imageTag) | nindent 10 }}
           args: [spoke, run, /etc/spokefs/spoke.toml]
-          {{- if $daemon }}
+          {{- if or $daemon $spoke.smb.enabled }}
           securityContext: {privileged: true, readOnlyRootFilesystem: true}
           {{- else }}
           {{- include "spokefs.unprivileged" . | nindent 10 }}
@@ -77,16 +88,21 @@ spec:
             - {name: peers, containerPort: 7072}
             {{- end }}
             {{- if not $daemon }}
-            - {name: nfs, containerPort: 2049}
-            - {name: portmap, containerPort: 111}
-            - {name: portmap-udp, containerPort: 111, protocol: UDP}
-            - {name: s3, containerPort: 9000}
+            {{- range $ports }}
+            - {{ merge (dict "containerPort" .port) (omit . "port") | toJson }}
+            {{- end }}
             {{- end }}
           {{- include "spokefs.probes" . | nindent 10 }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/spokefs}
             - {name: config, mountPath: /etc/spokefs, readOnly: true}
             - {name: tmp, mountPath: /tmp}
+            {{- if $spoke.tlsSecret }}
+            - {name: tls, mountPath: /run/tls, readOnly: true}
+            {{- end }}
+            {{- if $spoke.sftp.hostKeySecret }}
+            - {name: ssh, mountPath: /run/ssh, readOnly: true}
+            {{- end }}
             {{- if $daemon }}
             - {name: fuse, mountPath: /dev/fuse}
             - {name: kubelet, mountPath: {{ quote .Values.csi.kubeletDir }}, mountPropagation: Bidirectional}
@@ -102,6 +118,12 @@ spec:
             secretName: {{ $spoke.joinSecret | default (print .Release.Name "-join-" $spoke.name) | quote }}
             items: [{key: token, path: token}]
             defaultMode: 288
+        {{- with $spoke.tlsSecret }}
+        - {name: tls, secret: {secretName: {{ quote . }}, defaultMode: 288}}
+        {{- end }}
+        {{- with $spoke.sftp.hostKeySecret }}
+        - {name: ssh, secret: {secretName: {{ quote . }}, defaultMode: 288}}
+        {{- end }}
         {{- if $daemon }}
         - {name: data, hostPath: {path: {{ quote $spoke.hostPath }}, type: DirectoryOrCreate}}
         - {name: fuse, hostPath: {path: /dev/fuse, type: CharDevice}}
@@ -119,14 +141,13 @@ metadata:
   annotations: {{ toJson $spoke.service.annotations }}
 spec:
   type: {{ $spoke.service.type }}
-  # An NFS client's unsynced writes are at one node.
+  # An NFS client's unsynced writes are at one node, and an FTP client's transfers must reach the node that it talks to.
   sessionAffinity: ClientIP
   selector:
     {{- include "spokefs.selector" (list . "spoke") | nindent 4 }}
   ports:
-    - {name: nfs, port: 2049, targetPort: nfs}
-    - {name: portmap, port: 111, targetPort: portmap}
-    - {name: portmap-udp, port: 111, targetPort: portmap-udp, protocol: UDP}
-    - {name: s3, port: 9000, targetPort: s3}
+    {{- range $ports }}
+    - {{ merge (dict "targetPort" .name) . | toJson }}
+    {{- end }}
 {{- end }}
 {{- end }}
