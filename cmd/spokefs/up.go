@@ -26,6 +26,11 @@ type upCmd struct {
 	Wan   string `help:"Simulate a slow link between hub and spoke, such as 40ms,200mbit." placeholder:"RTT,RATE"`
 	NFS   string `name:"nfs" help:"Listen address for NFS and MOUNT." default:"127.0.0.1:12049"`
 	S3    string `name:"s3" help:"Listen address for S3." default:"127.0.0.1:19000"`
+	All   bool   `help:"Also serve SMB, SFTP, FTP and HTTP, on 127.0.0.1 at the ports 14450, 12022, 12121 and 18443. SMB is left out without root and Samba."`
+	SMB   string `name:"smb" help:"Listen address for SMB." placeholder:"HOST:PORT"`
+	SFTP  string `name:"sftp" help:"Listen address for SFTP." placeholder:"HOST:PORT"`
+	FTP   string `name:"ftp" help:"Listen address for FTP with TLS." placeholder:"HOST:PORT"`
+	HTTP  string `name:"http" help:"Listen address for the files API and WebDAV." placeholder:"HOST:PORT"`
 	Hub   string `help:"Listen address of the hub." default:"127.0.0.1:17070"`
 	Mount string `help:"FUSE mount point. Default: mnt in the data directory." type:"path"`
 	Debug bool   `help:"Log debug messages."`
@@ -102,6 +107,11 @@ func (c *upCmd) spoke(ctx context.Context, hub *node.Process, log *slog.Logger) 
 		return err
 	}
 	sc := &config.Spoke{Data: c.spokeData(), Wan: c.Wan, NFS: config.NFS{Listen: c.NFS}, S3: config.S3{Listen: c.S3}}
+	noSMB := c.addProtocols(sc)
+	user, err := c.user(ctx, hub, sc)
+	if err != nil {
+		return err
+	}
 	status, err := hub.Status(ctx)
 	if err != nil {
 		return err
@@ -125,7 +135,10 @@ func (c *upCmd) spoke(ctx context.Context, hub *node.Process, log *slog.Logger) 
 			return err
 		}
 		up := object{"ready": true, "data": c.Data, "endpoints": s.Endpoints, "access_key_id": key.Access, "secret_access_key": key.Secret}
-		return c.show(up, func() { c.printUsage(s, key, noFUSE) })
+		if user.password != "" {
+			up["user"], up["password"], up["smb_password"] = upUserName, user.password, user.smbPassword
+		}
+		return c.show(up, func() { c.printUsage(s, key, user, noFUSE, noSMB) })
 	})
 }
 
@@ -148,7 +161,7 @@ func (c *upCmd) key(ctx context.Context, hub *node.Process) (system.Key, error) 
 }
 
 // printUsage prints how to reach each protocol.
-func (c *upCmd) printUsage(s admin.Status, key system.Key, noFUSE error) {
+func (c *upCmd) printUsage(s admin.Status, key system.Key, user upUser, noFUSE, noSMB error) {
 	printLine("spokefs is up: a hub and a spoke in one process.")
 	for _, e := range s.Endpoints {
 		switch e.Protocol {
@@ -159,10 +172,15 @@ func (c *upCmd) printUsage(s admin.Status, key system.Key, noFUSE error) {
 			printf("  NFS    mount -t nfs -o vers=3,proto=tcp,nolock,port=%s,mountport=%s 127.0.0.1:/main DIR\n", port, port)
 		case "s3":
 			printf("  S3     %s, bucket main\n         AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s\n", e.Address, key.Access, key.Secret)
+		default:
+			user.printUsage(e, c.spokeData())
 		}
 	}
 	if noFUSE != nil {
 		printf("  FUSE   unavailable: %v\n", noFUSE)
+	}
+	if noSMB != nil {
+		printf("  SMB    unavailable: %v\n", noSMB)
 	}
 	socket := ""
 	if c.Data != filepath.Clean(defaultData()) || os.Getenv("SPOKEFS_SOCKET") != "" {
