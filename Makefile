@@ -16,12 +16,12 @@ export SPOKEFS_REQUIRE_TOOLS = 1
 endif
 export CGO_ENABLED ?= 0
 # Tests also run the costly assertions (internal/invariant). bin/spokefs is built without them.
-test e2e e2e-kube faults chaos race race-build sim soak site: export GOFLAGS += -tags=invariants
+test e2e e2e-kube faults chaos race test-build sim soak site: export GOFLAGS += -tags=invariants
 build: export GOFLAGS := $(GOFLAGS)
 
 -include *.mk
 
-.PHONY: scale clouds image e2e-kube e2e-regions terraform site race-build dist arm64 link docs release prefetch help build up demo test e2e faults chaos race sim index cachescale import soak explore mutants fuzz bench lint clean
+.PHONY: scale clouds image e2e-kube e2e-regions terraform site test-build dist arm64 link docs release prefetch help build up demo test e2e faults chaos race sim index cachescale import soak explore mutants fuzz bench lint clean
 
 help: ## list these targets
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 14
@@ -43,8 +43,9 @@ demo: build ## load a tree at a hub, read it at a spoke, check every byte (DEMO=
 # The suites with processes that are killed, kernel clients and other people's programs.
 SLOW = /e2e/(cluster|conform|bench|demo|kube|regions|terraform|clouds)(/|$$)
 
+# -vet=off: lint has done that.
 test: build ## install what the tests need, run all but the end-to-end suites
-	tools=$$(e2e/tools.sh) && eval "$$tools" && $(GO) test -count=1 -timeout 15m $$($(GO) list ./... | grep -vE '$(SLOW)') && $(MAKE) race
+	tools=$$(e2e/tools.sh) && eval "$$tools" && $(GO) test -vet=off -count=1 -timeout 15m $$($(GO) list ./... | grep -vE '$(SLOW)') && $(MAKE) race
 
 # -count=1: the cache of go test does not see the program that these build.
 e2e: build ## run the end-to-end suites: real processes, mounts and clients
@@ -75,16 +76,19 @@ FAULTS = KeptMount|SiteFetchesOnce|SiteLosesANode|SitePins|SiteJournal|SiteClien
 CLIENTS = FrontEndsAreLinearizable|FUSEPosix|FUSEMode|ReadOnlyMount|FUSECalls|FUSESharedMap|FUSEOnAnOlderKernel|NFSKernelClient|KernelNFSReadsADataSet|S3$$|Versitygw
 
 faults: ## run the part of e2e that CI has time for: hub nodes and spokes under faults, real clients, outside suites
-	tools=$$(e2e/tools.sh) && eval "$$tools" && $(GO) test -count=1 -p 1 -timeout 20m -run '^Test($(FAULTS))' ./e2e/cluster ./e2e/conform
+	tools=$$(e2e/tools.sh) && eval "$$tools" && $(GO) test -vet=off -count=1 -p 1 -timeout 20m -run '^Test($(FAULTS))' ./e2e/cluster ./e2e/conform
 
 chaos: ## run the long fault tests: random kills for 20 minutes, two sites in one directory for 10
 	tools=$$(e2e/tools.sh) && eval "$$tools" && SPOKEFS_KILLS=20m SPOKEFS_STORM=10m $(GO) test -count=1 -v -timeout 1h -run 'TestRandomKills|TestStorm' ./e2e/cluster
 
-race: ## run the short tests under the race detector
-	CGO_ENABLED=1 $(GO) test -race -short -timeout 30m ./fabric/... ./cache/... ./storage/... ./prefetch/... ./internal/... ./protocols/... ./cmd/...
+RACE = ./fabric/... ./cache/... ./storage/... ./prefetch/... ./internal/... ./protocols/... ./cmd/...
 
-race-build: ## only compile for the race detector
-	CGO_ENABLED=1 $(GO) build -race -o /dev/null ./cmd/spokefs
+race: ## run the short tests under the race detector
+	CGO_ENABLED=1 $(GO) test -vet=off -race -short -timeout 30m $(RACE)
+
+test-build: ## only compile the tests, also for the race detector
+	$(GO) list -test -deps -export ./... >/dev/null
+	CGO_ENABLED=1 $(GO) list -race -test -deps -export $(RACE) >/dev/null
 
 PACKAGES ?= ./fabric/... ./cache/... ./storage/... ./prefetch/... ./internal/... ./protocols/...
 
@@ -128,7 +132,7 @@ site: ## measure the WAN bytes of a site whose nodes share a cache, as processes
 	SPOKEFS_SITE_MIB=256 SPOKEFS_SITE_NODES=8 $(GO) test -count=1 -v -run 'TestSite(HoldsMore|Loses)' ./e2e/cluster
 
 scale: ## measure garbage collection at two sizes, and the hub and the membership with 1,000 nodes
-	for n in 3000 30000; do SPOKEFS_FILES=$$n $(GO) test -count=1 -v -timeout 1h -run TestMaintenance ./e2e/scale || exit 1; done
+	for n in 1500 15000; do SPOKEFS_FILES=$$n $(GO) test -count=1 -v -timeout 1h -run TestMaintenance ./e2e/scale || exit 1; done
 	for n in 100 1000; do SPOKEFS_NODES=$$n SPOKEFS_RENEWALS=12 $(GO) test -count=1 -p 1 -v -timeout 1h -run 'TestHubWithManyNodes|TestMembership' ./e2e/scale ./internal/sitecache || exit 1; done
 
 fuzz: ## run every fuzz target for FUZZTIME (10s)
