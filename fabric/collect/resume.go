@@ -21,6 +21,9 @@ func Begin(marks kv.View, c namespace.Collection) {
 	marks.Set([]byte{keyOwner}, owner(c))
 }
 
+// Abandon makes the collection in progress not Resumable.
+func Abandon(marks kv.View) { marks.Delete([]byte{keyOwner}) }
+
 // Resumable reports whether this node may continue a collection. Only the node that began it may: if two listed garbage
 // by different marks, one could finish while the other had listed a node but not yet its parent.
 func Resumable(marks kv.View, c namespace.Collection) bool {

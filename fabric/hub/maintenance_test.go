@@ -554,6 +554,26 @@ func TestCollectionResumes(t *testing.T) {
 	}
 }
 
+// A manifest that was referenced during a collection is lost. Once its file is gone too, collections work again.
+func TestCollectionGoesOnWithoutALostManifest(t *testing.T) {
+	y, c := newYard(t, 1, slog.DiscardHandler)
+	y.publish("file", 1)
+	root, w := y.files()[0].Content.Root, y.clients[0]
+	y.hurt, y.meanwhile = true, func() { w.missing(root) }
+	if err := y.bucket.Delete(t.Context(), "pack1"); err != nil {
+		t.Fatal(err)
+	}
+	if err := c.Collect(t.Context()); !errors.Is(err, storage.ErrNotExist) {
+		t.Fatalf("with the manifest lost: %v", err)
+	}
+	y.meanwhile = nil
+	w.do(&namespace.Remove{Dir: fabric.RootIno, Name: "file", Expect: namespace.Expect{Unchecked: true}})
+	y.apply(&namespace.CloseSession{ID: w.id, Epoch: w.epoch})
+	if err := c.Collect(t.Context()); err != nil {
+		t.Error(err)
+	}
+}
+
 // A file of two levels is garbage when a collection lists some of its nodes, and is live again when that resumes.
 func TestResumedCollectionSparesWhatCameBack(t *testing.T) {
 	spared := false

@@ -14,12 +14,17 @@ import (
 
 // Collect marks the live blobs and condemns the packs without any. It continues a collection that this node left while
 // marking. It returns Precondition while the last collection's garbage still waits to be deleted.
-func (c *Collector) Collect(ctx context.Context) error {
+func (c *Collector) Collect(ctx context.Context) (err error) {
 	end, err := c.begin(&c.collecting)
 	if err != nil {
 		return err
 	}
 	defer end()
+	defer func() {
+		if damaged(err) { // the manifest may stop being needed, which only a new collection would notice
+			collect.Abandon(c.marks)
+		}
+	}()
 	gen, err := c.beginOrResume(ctx)
 	if err != nil {
 		return err
@@ -50,10 +55,12 @@ func (c *Collector) Collect(ctx context.Context) error {
 
 // beginOrResume returns the number of the collection to work on.
 func (c *Collector) beginOrResume(ctx context.Context) (gen uint64, err error) {
-	if last := c.collection(); collect.Resumable(c.marks, last) {
+	if collect.Resumable(c.marks, c.collection()) {
 		if err := c.deps.Log.Barrier(ctx); err != nil { // so that the view has all that the earlier attempt proposed
 			return 0, err
 		}
+	}
+	if last := c.collection(); collect.Resumable(c.marks, last) {
 		c.deps.Slog.Info("continuing an interrupted garbage collection", "collection", last.Gen)
 		return last.Gen, nil
 	}
