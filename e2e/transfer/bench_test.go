@@ -41,7 +41,7 @@ func startSSHD(b *testing.B, s shell) string {
 // BenchmarkSFTPRead has OpenSSH's sftp read one file from a spoke's warm cache, and from OpenSSH's server on the local disk,
 // in turn. It reports the medians, which include signing in. It needs root.
 func BenchmarkSFTPRead(b *testing.B) {
-	const size = 512 << 20
+	const size = 256 << 20
 	harness.Root(b)
 	w := openWorld(b, "", fronts(""))
 	ours, theirs := w.at(b, w.west), w.at(b, w.west)

@@ -74,6 +74,9 @@ func testSCP(s shell) {
 	s.hasLocal("back/sub/"+oddName, content)
 	s.run("scp", s.copyOptions(addr, "short", "alice@127.0.0.1:main/scp/sub/"+oddName)...)
 	s.hasRemote("main/scp/sub/"+oddName, content[:10])
+	must(s.t, os.Chmod(filepath.Join(s.dir, "short"), 0o444))
+	s.run("scp", s.copyOptions(addr, "short", "alice@127.0.0.1:main/scp/read-only")...)
+	s.hasRemote("main/scp/read-only", content[:10])
 }
 
 func testOnlySFTP(s shell) {

@@ -4,14 +4,12 @@ import (
 	"context"
 	"os"
 	"strings"
-	"sync"
 	"time"
 
 	ftpserver "github.com/fclairamb/ftpserverlib"
 	"github.com/spf13/afero"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/protocols/internal/conns"
 	"github.com/spokefs/spokefs/protocols/internal/userfs"
 )
 
@@ -24,10 +22,9 @@ var (
 
 // driver is a client's view of the files. It implements ftpserver.ClientDriver.
 type driver struct {
-	ctx   context.Context
-	conn  *conns.Conn
-	fs    userfs.FS
-	files *sync.WaitGroup // counts open files
+	ctx  context.Context
+	conn *client
+	fs   userfs.FS
 }
 
 // replyError is an error as the client gets it.

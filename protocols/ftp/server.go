@@ -40,9 +40,9 @@ type Config struct {
 type server struct {
 	Config
 	*conns.Listener
-	ctx   context.Context
-	tree  *userfs.Tree
-	users sync.WaitGroup // clients, and their open files
+	ctx     context.Context
+	tree    *userfs.Tree
+	running sync.WaitGroup // clients
 
 	mu       sync.Mutex // guards the fields below
 	clients  map[[2]string]*client
@@ -52,8 +52,9 @@ type server struct {
 // client is a control connection.
 type client struct {
 	*conns.Conn
-	signInTimer *time.Timer
-	signedIn    bool
+	signInTimer  *time.Timer
+	signedIn     bool
+	transferring sync.Mutex // held while a file is open
 }
 
 // Read implements net.Conn.
@@ -70,7 +71,7 @@ func Serve(ctx context.Context, l net.Listener, cfg Config) error {
 		Config: cfg, Listener: conns.Limit(ctx, l, cfg.MaxConnections, cfg.Log), ctx: ctx,
 		tree: userfs.NewTree(cfg.Portals, "ftp", cfg.Meter), clients: map[[2]string]*client{}, signedIn: map[netip.Addr]int{},
 	}
-	defer s.users.Wait()
+	defer s.running.Wait()
 	defer cancel()
 	return ftpserver.NewFtpServer(s).ListenAndServe()
 }
@@ -96,7 +97,7 @@ func (s *server) Accept() (net.Conn, error) {
 	}
 	c := &client{Conn: conn.(*conns.Conn), signInTimer: time.AfterFunc(conns.SignInTime, func() { conn.Close() })}
 	c.CloseWhenIdle(s.IdleTimeout)
-	s.users.Add(1)
+	s.running.Add(1)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.clients[ends(c)] = c
@@ -134,11 +135,16 @@ func (s *server) ClientConnected(cc ftpserver.ClientContext) (string, error) {
 
 // ClientDisconnected implements ftpserver.MainDriver.
 func (s *server) ClientDisconnected(cc ftpserver.ClientContext) {
-	defer s.users.Done()
 	c, ok := cc.Extra().(*client)
 	if !ok {
+		s.running.Done()
 		return
 	}
+	context.AfterFunc(c.Context(), func() { // the library does not wait for a transfer
+		c.transferring.Lock()
+		defer c.transferring.Unlock()
+		s.running.Done()
+	})
 	c.signInTimer.Stop()
 	if c.signedIn {
 		s.countSignedIn(c, -1)
@@ -174,13 +180,14 @@ func (s *server) AuthUser(cc ftpserver.ClientContext, user, password string) (ft
 	}
 	c.signInTimer.Stop()
 	c.signedIn = true
+	s.Log.Info("signed in", "protocol", "ftp", "user", session.Name, "from", c.RemoteAddr().String())
 	s.countSignedIn(c, 1)
 	ctx, stop := s.Logins.Watch(c.Context(), session)
 	context.AfterFunc(ctx, func() {
 		stop()
 		c.Close()
 	})
-	return &driver{ctx: ctx, conn: c.Conn, fs: s.tree.As(session.User), files: &s.users}, nil
+	return &driver{ctx: ctx, conn: c, fs: s.tree.As(session.User)}, nil
 }
 
 // WrapPassiveListener implements ftpserver.MainDriverExtensionPassiveWrapper.

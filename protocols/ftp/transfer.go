@@ -32,7 +32,15 @@ func (a appender) Write(p []byte) (int, error) { return a.Append(p) }
 // GetHandle implements ftpserver.ClientDriverExtentionFileTransfer. offset is that of REST.
 func (d *driver) GetHandle(name string, flags int, offset int64) (_ ftpserver.FileTransfer, err error) {
 	t := &transfer{d: d, offset: offset, truncate: flags&os.O_TRUNC != 0}
+	d.conn.transferring.Lock()
+	defer func() {
+		if err != nil {
+			d.conn.transferring.Unlock()
+		}
+	}()
 	switch {
+	case d.ctx.Err() != nil:
+		err = d.ctx.Err()
 	case flags == os.O_RDONLY:
 		t.file, err = d.fs.OpenVersion(d.ctx, name)
 	case offset != 0:
@@ -59,7 +67,6 @@ func (d *driver) GetHandle(name string, flags int, offset int64) (_ ftpserver.Fi
 		t.out = bufio.NewWriterSize(io.NewOffsetWriter(t.file, offset), userfs.BufferSize)
 	}
 	t.truncate = t.truncate && info.Size() > 0
-	d.files.Add(1)
 	return t, nil
 }
 
@@ -99,7 +106,7 @@ func (t *transfer) TransferError(error) { t.cut = true }
 
 // Close returns once a complete upload is durable. What has arrived of an interrupted one is kept, to be resumed.
 func (t *transfer) Close() (err error) {
-	defer t.d.files.Done()
+	defer t.d.conn.transferring.Unlock()
 	defer t.d.conn.Hold()()
 	if t.out != nil {
 		err = t.out.Flush()

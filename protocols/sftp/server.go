@@ -105,6 +105,7 @@ func (s *server) serveConn(conn *conns.Conn) {
 	conn.SetDeadline(time.Time{})
 	conn.CloseWhenIdle(s.IdleTimeout)
 	session := client.Permissions.ExtraData[sessionKey{}].(*login.Session)
+	s.Log.Info("signed in", "protocol", "sftp", "user", session.Name, "from", conn.RemoteAddr().String())
 	ctx, stop := s.Logins.Watch(conn.Context(), session)
 	context.AfterFunc(ctx, func() { conn.Close() })
 	go ssh.DiscardRequests(requests)

@@ -101,7 +101,12 @@ func (f davFile) Readdir(int) (all []fs.FileInfo, _ error) {
 	return all, nil
 }
 
-// storedProperty is an element of the JSON array in userfs.PropertiesXattr (docs/formats/webdav.md).
+// storedProperties is the JSON in userfs.PropertiesXattr (docs/formats/webdav.md).
+type storedProperties struct {
+	Version    int              `json:"version"`
+	Properties []storedProperty `json:"properties"`
+}
+
 type storedProperty struct {
 	Namespace string `json:"ns"`
 	Name      string `json:"name"`
@@ -114,17 +119,19 @@ func encodeProperties(all map[xml.Name]webdav.Property) []byte {
 	for _, name := range slices.SortedFunc(maps.Keys(all), func(a, b xml.Name) int { return strings.Compare(a.Space+" "+a.Local, b.Space+" "+b.Local) }) {
 		stored = append(stored, storedProperty{name.Space, name.Local, all[name].Lang, string(all[name].InnerXML)})
 	}
-	value, _ := json.Marshal(stored) // it has only strings
+	value, _ := json.Marshal(storedProperties{1, stored}) // it has only strings
 	return value
 }
 
 // decodeProperties leaves out what is not well-formed XML. Anyone who can write to the file can set the attribute through a
 // mount, and could otherwise forge the rest of a listing.
 func decodeProperties(value []byte) map[xml.Name]webdav.Property {
-	var stored []storedProperty
-	json.Unmarshal(value, &stored)
+	var stored storedProperties
 	all := map[xml.Name]webdav.Property{}
-	for _, p := range stored {
+	if json.Unmarshal(value, &stored) != nil || stored.Version != 1 {
+		return all
+	}
+	for _, p := range stored.Properties {
 		if name := (xml.Name{Space: p.Namespace, Local: p.Name}); isElement(p.Name, p.XML) && !isLive(name) {
 			all[name] = webdav.Property{XMLName: name, Lang: p.Language, InnerXML: []byte(p.XML)}
 		}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"sync"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -28,6 +29,9 @@ type File struct {
 	fs     fabric.FS
 	file   fabric.File
 	writes bool
+
+	mu     sync.RWMutex // held for reading while content is moved; guards closed
+	closed bool
 }
 
 // Open opens a file with the flags of package os, other than O_APPEND. mode is that of a new file.
@@ -104,6 +108,11 @@ func (f *File) do(op string, call func() (int, error)) (n int, err error) {
 	if err := f.ctx.Err(); err != nil { // cached data is served without a look at the context
 		return 0, err
 	}
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	if f.closed { // http.ServeContent may still be reading when it returns
+		return 0, os.ErrClosed
+	}
 	measured := f.tree.ops[op].Begin()
 	n, err = call()
 	measured.End(observe.Result{Outcome: outcomeOf(err), Bytes: int64(n), Portal: f.portal, Ino: f.file.Ino(), Err: err})
@@ -165,6 +174,9 @@ func (f *File) Close() (err error) {
 
 // Abandon closes the file without waiting for the hub. What was written is published later.
 func (f *File) Abandon() error {
+	f.mu.Lock()
+	f.closed = true
+	f.mu.Unlock()
 	ctx, cancel := cleanupContext(f.ctx)
 	defer cancel()
 	return f.file.Close(ctx)
