@@ -179,6 +179,7 @@ func TestConditionsOnACopy(t *testing.T) {
 	c.must(c.put("src", "source"))
 	for _, x := range []struct{ header, code, want string }{
 		{"If-None-Match: *", "PreconditionFailed", "precious"},
+		{"If-None-Match: " + etagOf("other") + ", " + etagOf("precious"), "PreconditionFailed", "precious"},
 		{"If-Match: " + etagOf("other"), "PreconditionFailed", "precious"},
 		{"If-Match: " + etagOf("precious"), "", "source"},
 	} {

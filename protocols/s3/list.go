@@ -392,7 +392,7 @@ func (s *store) ListObjects(ctx context.Context, in *s3.ListObjectsInput) (s3res
 	a, err := s.listed(ctx, str(in.Bucket), listing{str(in.Prefix), str(in.Delimiter), keyOfToken(str(in.Marker)), int(aws.ToInt32(in.MaxKeys))})
 	encode := a.encoding.encodePtr
 	out := s3response.ListObjectsResult{
-		Name: in.Bucket, Prefix: encode(in.Prefix), Marker: encode(ptr(str(in.Marker))), MaxKeys: in.MaxKeys, Delimiter: encode(in.Delimiter),
+		Name: in.Bucket, Prefix: encode(in.Prefix), Marker: encode(new(str(in.Marker))), MaxKeys: in.MaxKeys, Delimiter: encode(ptr(str(in.Delimiter))),
 		EncodingType: types.EncodingType(a.encoding), Contents: a.contents, CommonPrefixes: a.commonPrefixes, IsTruncated: &a.more,
 	}
 	if a.more {
@@ -413,7 +413,7 @@ func (s *store) ListObjectsV2(ctx context.Context, in *s3.ListObjectsV2Input) (s
 	encode := a.encoding.encodePtr
 	out := s3response.ListObjectsV2Result{
 		Name: in.Bucket, Prefix: encode(in.Prefix), StartAfter: encode(ptr(str(in.StartAfter))), ContinuationToken: in.ContinuationToken,
-		MaxKeys: in.MaxKeys, Delimiter: encode(in.Delimiter), EncodingType: types.EncodingType(a.encoding),
+		MaxKeys: in.MaxKeys, Delimiter: encode(ptr(str(in.Delimiter))), EncodingType: types.EncodingType(a.encoding),
 		Contents: a.contents, CommonPrefixes: a.commonPrefixes, IsTruncated: &a.more, KeyCount: new(int32(len(a.contents) + len(a.prefixes))),
 	}
 	if a.more {

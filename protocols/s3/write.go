@@ -120,6 +120,15 @@ func (v *view) evaluate(ctx context.Context, to *target) (old fabric.Attr, cond 
 			return old, cond, err
 		}
 	}
+	if tag := to.ifNoneMatch; tag != nil && *tag != "*" && to.ifMatch == nil { // the gateway knows only "*"
+		for one := range strings.SplitSeq(*tag, ",") {
+			one = strings.TrimPrefix(strings.TrimSpace(one), "W/")
+			if exists && backend.AreEtagsSame(*c.current(&one), c.ETag) {
+				return old, now, s3err.GetPreconditionFailedErr(s3err.ConditionIfNoneMatch)
+			}
+		}
+		return old, now, nil
+	}
 	return old, now, backend.EvaluateObjectPutPreconditions(c.ETag, c.current(to.ifMatch), to.ifNoneMatch, exists)
 }
 
