@@ -15,7 +15,6 @@ import (
 
 	"github.com/spokefs/spokefs/e2e/local"
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/fabric/namespace"
 )
 
 // anonymousUID makes a client that has no key.
@@ -38,9 +37,7 @@ func (c *client) limited(k Key) *client {
 func withSnapshots(t *testing.T) (*client, func(name string, dir fabric.Ino)) {
 	hub := local.NewHub(t)
 	c := &client{t.Context(), t, &store{portals: hub.Default("a").Site, keys: anyKeys{}}, 0}
-	return c, func(name string, dir fabric.Ino) {
-		c.must(hub.Engine().TakeSnapshot(c, &namespace.TakeSnapshot{Name: name, Root: dir}, true))
-	}
+	return c, func(name string, dir fabric.Ino) { hub.Snapshot(c, name, dir) }
 }
 
 // read returns the body of an object's version, or the error code.
