@@ -14,7 +14,8 @@ import (
 
 var _ wire.FrontEndHelper = rpcHandler{}
 
-// RaiseVersion implements wire.FrontEndHelper. Only a spoke that could take an NFS lock has a reason to ask.
+// RaiseVersion implements wire.FrontEndHelper. Only a spoke that could take an NFS lock, or store the setting of an S3
+// bucket, has a reason to ask.
 func (g rpcHandler) RaiseVersion(ctx context.Context, p identity.Peer, to uint32) error {
 	v, done, err := g.h.view(ctx)
 	if err != nil {
@@ -22,8 +23,8 @@ func (g rpcHandler) RaiseVersion(ctx context.Context, p identity.Peer, to uint32
 	}
 	s, ok := system.GetSpoke(v, p.Spoke)
 	done()
-	mayLock := func(grant system.Grant) bool { return !grant.ReadOnly && grant.Shows("nfs") }
-	if !ok || s.Revoked || to > fabric.VersionProtocols || !slices.ContainsFunc(s.Grants, mayLock) {
+	mayAsk := func(grant system.Grant) bool { return !grant.ReadOnly && (grant.Shows("nfs") || grant.Shows("s3")) }
+	if !ok || s.Revoked || to > fabric.VersionProtocols || !slices.ContainsFunc(s.Grants, mayAsk) {
 		return fabric.Denied
 	}
 	return g.redirect(g.h.system, g.h.RaiseVersion(ctx, to))

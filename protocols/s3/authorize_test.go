@@ -282,7 +282,7 @@ func TestAMountCannotGrantAccess(t *testing.T) {
 
 func TestSettingsWaitForTheClusterVersion(t *testing.T) {
 	root := newClient(t)
-	root.s.enable = func(context.Context) error { return fabric.Unsupported }
+	root.s.enable = func(context.Context, string) error { return fabric.Unsupported }
 	if err := root.setPolicy(publicRead); codeOf(err) != "InvalidBucketState" {
 		t.Errorf("got %v", err)
 	}

@@ -81,7 +81,7 @@ func (s *store) CreateBucket(ctx context.Context, in *s3.CreateBucketInput, crea
 	case acl != aclPrivate && ownership == string(types.ObjectOwnershipBucketOwnerEnforced):
 		err = s3err.GetAPIError(s3err.ErrInvalidBucketAclWithObjectOwnership)
 	case acl != aclPrivate:
-		err = s.enableSettings(ctx)
+		err = s.enableSettings(ctx, name)
 	}
 	if err != nil {
 		return err

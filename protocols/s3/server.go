@@ -69,7 +69,7 @@ type Config struct {
 	UploadExpiry time.Duration
 	// EnableSettings, if set, is called before a bucket's setting is stored. It raises the cluster version to
 	// fabric.VersionProtocols, so that no spoke ignores the setting.
-	EnableSettings func(context.Context) error
+	EnableSettings func(ctx context.Context, bucket string) error
 	// Log receives what happens outside requests. Default: nothing is logged.
 	Log *slog.Logger
 	// MaxConnections and MaxRequests bound what is served at once. Default 4096 and 512. A quarter of the
@@ -278,7 +278,7 @@ type store struct {
 	keys    Keys
 	buckets Buckets
 
-	enable   func(context.Context) error // Config.EnableSettings
+	enable   func(context.Context, string) error // Config.EnableSettings
 	policies policyCache
 }
 

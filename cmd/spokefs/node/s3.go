@@ -46,7 +46,10 @@ func (p *Process) startS3(spoke config.Spoke) error {
 		return err
 	}
 	server, scheme := s3.Config{Listen: addr, Region: cfg.Region, Domain: cfg.Domain, Meter: f.meter, Log: p.log}, "http://"
-	server.EnableSettings = func(ctx context.Context) error {
+	server.EnableSettings = func(ctx context.Context, bucket string) error {
+		if further := p.spoke.HubOf(bucket); further != nil {
+			return further.RaiseVersion(ctx, fabric.VersionProtocols)
+		}
 		if p.spoke.Announced().Level >= fabric.VersionProtocols {
 			return nil
 		}
