@@ -2,6 +2,7 @@ package s3
 
 import (
 	"context"
+	"io"
 	"net/http"
 	"net/url"
 	"slices"
@@ -52,7 +53,7 @@ var (
 var (
 	// amzAnywhere may be headers, query parameters of a presigned URL, or fields of a form.
 	amzAnywhere = strings.Fields("algorithm credential date expires signature signedheaders security-token content-sha256 " +
-		"checksum- sdk-checksum-algorithm meta- user-agent api-version te request-payer storage-class " +
+		"checksum- sdk-checksum-algorithm meta- user-agent api-version te request-payer " +
 		"expected-bucket-owner source-expected-bucket-owner bypass-governance-retention")
 	amzHeaders = strings.Fields("decoded-content-length trailer copy-source copy-source-range copy-source-if- " +
 		"metadata-directive tagging-directive tagging website-redirect-location if-match- max-parts part-number-marker " +
@@ -75,6 +76,8 @@ func harmless(name, value string) bool {
 	switch name {
 	case "acl":
 		return !slices.Contains(refusedACLs, value)
+	case "storage-class":
+		return value == "" || value == "STANDARD"
 	case "bucket-object-lock-enabled":
 		return strings.EqualFold(value, "false")
 	case "object-lock-legal-hold":
@@ -137,11 +140,19 @@ func notImplemented(what string) s3err.APIError {
 // memory; the largest valid one, a completion of 10,000 parts, has about 3 MiB.
 const maxDocument = 8 << 20
 
-// oversized reports whether a request declares a body beyond maxDocument that is not an object's content.
+// oversized reports whether a request has a body beyond maxDocument that is not an object's content. If such a body
+// declares no length, it is read into the request.
 func oversized(r *fasthttp.Request) bool {
-	if r.Header.ContentLength() <= maxDocument {
-		return false
+	if r.Header.ContentLength() != -1 || r.BodyStream() == nil || !hasDocument(r) {
+		return r.Header.ContentLength() > maxDocument && hasDocument(r)
 	}
+	body, err := io.ReadAll(io.LimitReader(r.BodyStream(), maxDocument+1))
+	r.SetBodyRaw(body)
+	return err != nil || len(body) > maxDocument
+}
+
+// hasDocument reports whether a request's body is something other than an object's content.
+func hasDocument(r *fasthttp.Request) bool {
 	query := r.URI().QueryArgs()
 	_, key, _ := strings.Cut(strings.Trim(string(r.URI().Path()), "/"), "/")
 	if key == "" {

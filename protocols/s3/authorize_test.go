@@ -236,6 +236,24 @@ func TestAPolicyLendsItsAuthorsRightsToANamedKey(t *testing.T) {
 	owner.lists("in/", "", "in/first in/x")
 }
 
+func TestAPrivateBucketIsNotListedToOthers(t *testing.T) {
+	root := newClient(t)
+	root.setAttr("", fabric.SetAttr{Set: fabric.SetUID, UID: 1})
+	sees := func(uid, want int) {
+		t.Helper()
+		c := root.as(uid)
+		if out, err := c.s.ListBuckets(c, s3response.ListBucketsInput{MaxBuckets: 10}); err != nil || len(out.Buckets.Bucket) != want {
+			t.Errorf("user %d sees %+v, want %d buckets: %v", uid, out.Buckets, want, err)
+		}
+	}
+	sees(2, 1)
+	root.must(root.s.PutBucketOwnershipControls(root, "main", types.ObjectOwnershipObjectWriter))
+	root.must(second(root.s.putBucketACL(root.withACL("private"), resource{bucket: "main"})))
+	sees(2, 0)
+	sees(1, 1)
+	sees(0, 1)
+}
+
 func TestPublicObjects(t *testing.T) {
 	root := newClient(t)
 	nobody, public := root.as(anonymousUID), root.withACL("public-read")

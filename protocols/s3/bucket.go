@@ -34,6 +34,9 @@ func (s *store) ListBuckets(ctx context.Context, in s3response.ListBucketsInput)
 			continue
 		}
 		v, err := s.open(ctx, name)
+		if err == nil && v.mustOwn(ctx, v.Root()) != nil { // others' private buckets are not shown
+			_, err = s.authorize(ctx, name, need{action: policy.GetLocation})
+		}
 		if isUnavailable(err) {
 			return out, err
 		}

@@ -35,6 +35,10 @@ func finishChunked(next fiber.Handler) fiber.Handler {
 		if request.Header.ContentLength() != -1 || request.BodyStream() == nil {
 			return next(c)
 		}
+		if hasDocument(request) { // admit reads it, or refuses it unread
+			c.Response().Header.SetConnectionClose()
+			return next(c)
+		}
 		body := &chunkedBody{r: request.BodyStream()}
 		utils.ContextKeyBodyReader.Set(c, body)
 		err := next(c)

@@ -2,8 +2,10 @@ package s3
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -77,5 +79,17 @@ func TestAChunkedBodyDoesNotSpoilTheNextRequest(t *testing.T) {
 	c := serving(t, Config{})("PUT /b/k?unknown HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nx\r\n0\r\n\r\n")
 	if r, err := http.ReadResponse(bufio.NewReader(c), nil); err != nil || !r.Close {
 		t.Errorf("the connection is kept with a body unread: %+v, %v", r, err)
+	}
+}
+
+func TestADocumentWithoutALengthIsLimited(t *testing.T) {
+	c := serving(t, Config{})("POST /b?delete HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n")
+	fmt.Fprintf(c, "%x\r\n%s", 2*maxDocument, make([]byte, maxDocument+1))
+	r, err := http.ReadResponse(bufio.NewReader(c), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if body, _ := io.ReadAll(r.Body); !bytes.Contains(body, []byte("MaxMessageLengthExceeded")) || !r.Close {
+		t.Errorf("%+v: %s", r, body)
 	}
 }
