@@ -19,9 +19,7 @@ export CGO_ENABLED ?= 0
 test e2e e2e-kube faults chaos race test-build sim soak site: export GOFLAGS += -tags=invariants
 build: export GOFLAGS := $(GOFLAGS)
 
--include *.mk
-
-.PHONY: scale clouds image e2e-kube e2e-regions terraform site test-build dist arm64 link docs release prefetch help build up demo test e2e faults chaos race sim index cachescale import soak explore mutants fuzz bench lint clean
+.PHONY: s3-clients smb-judges bench-sftp scale clouds image e2e-kube e2e-regions terraform site test-build dist arm64 link docs release prefetch help build up demo test e2e faults chaos race sim index cachescale import soak explore mutants fuzz bench lint clean
 
 help: ## list these targets
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 14
@@ -70,6 +68,15 @@ terraform: ## validate and test deploy/terraform with mocks, and run its boot sc
 
 clouds: ## run a hub and imports on emulators of Google Cloud Storage and Azure Blob Storage
 	tools=$$(e2e/clouds/tools.sh) && eval "$$tools" && SPOKEFS_REQUIRE_TOOLS=1 $(GO) test -count=1 -v ./e2e/clouds
+
+s3-clients: ## test S3 with boto3, rclone and s5cmd, and also with pyarrow, s3fs and dask (needs micromamba)
+	SPOKEFS_REQUIRE_TOOLS=1 SPOKEFS_S3_DATA=1 $(GO) test -count=1 -v -timeout 30m ./e2e/s3clients
+
+smb-judges: ## test SMB with the kernel's cifs client and smbtorture (as root)
+	tools=$$(e2e/tools.sh) && eval "$$tools" && SPOKEFS_REQUIRE_TOOLS=1 $(GO) test -count=1 -v -timeout 30m -run 'KernelClient|Smbtorture' ./e2e/smb -judges
+
+bench-sftp: ## compare a warm SFTP read with OpenSSH's server on the local disk (as root)
+	$(GO) test -count=1 ./e2e/transfer -run '^$$' -bench SFTPRead -benchtime 5x
 
 FAULTS = KeptMount|SiteFetchesOnce|SiteLosesANode|SitePins|SiteJournal|SiteClientsMove|AttachedHubs|Chaos|FiveVoters|RandomKills|Storm|HubLeaderIsKilled|HeldFiles|StaleOK|FailAfter|FUSELocks|NFSRequestsAgain|$(CLIENTS)
 # The front ends with real clients and outside suites.
