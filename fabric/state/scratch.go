@@ -20,8 +20,9 @@ import (
 // of memory. It is safe for concurrent use, and writes are visible at once. An I/O error panics, as in a Machine, which
 // is on the same disk.
 type Scratch struct {
-	db      *pebble.DB
-	discard func() error
+	db   *pebble.DB
+	dir  disk.Dir
+	name string // of its subdirectory
 }
 
 var _ kv.View = (*Scratch)(nil)
@@ -56,7 +57,7 @@ func openScratch(dir disk.Dir, name string) (*Scratch, error) {
 	defer cache.Unref()
 	o := &pebble.Options{FS: vfs, Cache: cache, MemTableSize: scratchMemory, DisableWAL: true,
 		FormatMajorVersion: pebble.FormatValueSeparation, Logger: quiet{}}
-	s := &Scratch{discard: func() error { return dir.RemoveAll(name) }}
+	s := &Scratch{dir: dir, name: name}
 	o.EventListener = &pebble.EventListener{DataCorruption: func(found pebble.DataCorruptionInfo) { s.must(found.Details) }}
 	o.CompactionConcurrencyRange = func() (int, int) { return 1, max(runtime.GOMAXPROCS(0)/2, 1) }
 	for i := range o.Levels {
@@ -72,7 +73,7 @@ func openScratch(dir disk.Dir, name string) (*Scratch, error) {
 // must panics on an error, after removing the files so that the next process does not meet the same damage.
 func (s *Scratch) must(err error) {
 	if err != nil {
-		must(errors.Join(err, s.discard()))
+		must(errors.Join(err, s.dir.RemoveAll(s.name)))
 	}
 }
 

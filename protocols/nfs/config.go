@@ -57,9 +57,14 @@ type Config struct {
 	// ClientPortmap is the port at which clients run their port mapper, which names the ports for callbacks. 111.
 	ClientPortmap int
 
-	// Groups, if set, returns the supplementary groups of a user, which then replace those in calls. It returns
-	// fabric.NotExist for an unknown user.
-	Groups func(ctx context.Context, uid uint32) ([]uint32, error)
+	// Groups, if set, has the supplementary groups of users, which then replace those in calls.
+	Groups GroupSource
+}
+
+// GroupSource looks up the groups of users.
+type GroupSource interface {
+	// GroupsOf returns fabric.NotExist for an unknown user.
+	GroupsOf(ctx context.Context, uid uint32) ([]uint32, error)
 }
 
 // LockNode is what the lock manager needs from the node that runs it.

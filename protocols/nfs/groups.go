@@ -37,11 +37,11 @@ type userGroups struct {
 	err   error
 }
 
-func newGroupCache(lookUp func(context.Context, uint32) ([]uint32, error), log *slog.Logger) *groupCache {
-	if lookUp == nil {
+func newGroupCache(source GroupSource, log *slog.Logger) *groupCache {
+	if source == nil {
 		return nil
 	}
-	return &groupCache{lookUp: lookUp, log: log, slots: make(chan struct{}, groupLookups), users: map[uint32]*userGroups{}}
+	return &groupCache{lookUp: source.GroupsOf, log: log, slots: make(chan struct{}, groupLookups), users: map[uint32]*userGroups{}}
 }
 
 // of returns a user's groups; an unknown user has none. If the lookup fails it returns Unavailable, so that the client

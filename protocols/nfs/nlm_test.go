@@ -184,13 +184,17 @@ func TestTruncatedLockCallsAreRefused(t *testing.T) {
 	r.expect(nlmTest, lockCall{process: 2, exclusive: true}, nlmGranted)
 }
 
+type groupFunc func(context.Context, uint32) ([]uint32, error)
+
+func (f groupFunc) GroupsOf(ctx context.Context, uid uint32) ([]uint32, error) { return f(ctx, uid) }
+
 func TestFailedGroupLookupsAreRepeated(t *testing.T) {
 	results := []error{context.DeadlineExceeded, nil}
-	c := newGroupCache(func(context.Context, uint32) ([]uint32, error) {
+	c := newGroupCache(groupFunc(func(context.Context, uint32) ([]uint32, error) {
 		err := results[0]
 		results = results[1:]
 		return []uint32{7}, err
-	}, slog.New(slog.DiscardHandler))
+	}), slog.New(slog.DiscardHandler))
 	if _, err := c.of(t.Context(), 1); fabric.CodeOf(err) != fabric.Unavailable {
 		t.Errorf("a failed lookup: %v", err)
 	}

@@ -242,7 +242,7 @@ func TestAPrivateBucketIsNotListedToOthers(t *testing.T) {
 	sees := func(uid, want int) {
 		t.Helper()
 		c := root.as(uid)
-		if out, err := c.s.ListBuckets(c, s3response.ListBucketsInput{MaxBuckets: 10}); err != nil || len(out.Buckets.Bucket) != want {
+		if out, err := c.s.ListBuckets(c, s3response.ListBucketsInput{Prefix: "main", MaxBuckets: 10}); err != nil || len(out.Buckets.Bucket) != want {
 			t.Errorf("user %d sees %+v, want %d buckets: %v", uid, out.Buckets, want, err)
 		}
 	}

@@ -67,9 +67,8 @@ type Config struct {
 	// UploadExpiry aborts a multipart upload that has had no new part for this long, unless a lifecycle rule
 	// applies to it. Default 7 days; negative: never.
 	UploadExpiry time.Duration
-	// EnableSettings, if set, is called before a bucket's setting is stored. It raises the cluster version to
-	// fabric.VersionProtocols, so that no spoke ignores the setting.
-	EnableSettings func(ctx context.Context, bucket string) error
+	// Cluster, if set, is asked before a bucket's setting is stored.
+	Cluster Cluster
 	// Log receives what happens outside requests. Default: nothing is logged.
 	Log *slog.Logger
 	// MaxConnections and MaxRequests bound what is served at once. Default 4096 and 512. A quarter of the
@@ -119,10 +118,18 @@ type Server struct {
 
 // New returns a server; buckets may be nil.
 func New(cfg Config, portals fabric.Portals, keys Keys, buckets Buckets) *Server {
-	return &Server{
-		cfg: cfg.WithDefaults(), iam: &iam{keys: keys},
-		store: &store{portals: portals, keys: keys, buckets: buckets, enable: cfg.EnableSettings},
+	s := &Server{cfg: cfg.WithDefaults(), iam: &iam{keys: keys}, store: &store{portals: portals, keys: keys, buckets: buckets}}
+	if cfg.Cluster != nil {
+		s.store.enable = cfg.Cluster.EnableSettings
 	}
+	return s
+}
+
+// Cluster is the nodes that serve the buckets.
+type Cluster interface {
+	// EnableSettings raises the cluster version of a bucket's hub to fabric.VersionProtocols, so that no spoke ignores the
+	// bucket's settings.
+	EnableSettings(ctx context.Context, bucket string) error
 }
 
 // Run serves until ctx ends.
@@ -278,7 +285,7 @@ type store struct {
 	keys    Keys
 	buckets Buckets
 
-	enable   func(context.Context, string) error // Config.EnableSettings
+	enable   func(context.Context, string) error // Cluster.EnableSettings
 	policies policyCache
 }
 

@@ -27,7 +27,7 @@ func (p *Process) startNFS(spoke config.Spoke) error {
 	}
 	server := nfs.Config{Meter: f.meter, LockNode: locks, LockGrace: cfg.LockGrace.Duration}
 	if cfg.Groups == "server" {
-		server.Groups = systemGroups
+		server.Groups = systemGroups{}
 	}
 	s := nfs.New(server, f.mountable, f.log)
 	f.run("NFS", func(ctx context.Context) error { return s.Serve(ctx, l) })

@@ -12,9 +12,12 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// systemGroups returns the groups that this machine gives a user. It asks getent where that is installed, because a
+// systemGroups implements nfs.GroupSource.
+type systemGroups struct{}
+
+// GroupsOf returns the groups that this machine gives a user. It asks getent where that is installed, because a
 // static binary reads only /etc/passwd and /etc/group, and so would miss LDAP and other name services.
-func systemGroups(ctx context.Context, uid uint32) ([]uint32, error) {
+func (systemGroups) GroupsOf(ctx context.Context, uid uint32) ([]uint32, error) {
 	number := strconv.FormatUint(uint64(uid), 10)
 	ids, err := groupsFromGetent(ctx, number)
 	if errors.Is(err, exec.ErrNotFound) {

@@ -28,6 +28,19 @@ func (s s3Keys) Key(access string) (s3.Key, bool) {
 	return out, ok
 }
 
+// s3Cluster implements s3.Cluster.
+type s3Cluster struct{ p *Process }
+
+func (c s3Cluster) EnableSettings(ctx context.Context, bucket string) error {
+	if further := c.p.spoke.HubOf(bucket); further != nil {
+		return further.RaiseVersion(ctx, fabric.VersionProtocols)
+	}
+	if c.p.spoke.Announced().Level >= fabric.VersionProtocols {
+		return nil
+	}
+	return c.p.frontEndHub().RaiseVersion(ctx, fabric.VersionProtocols)
+}
+
 // startS3 serves S3 if it is configured.
 func (p *Process) startS3(spoke config.Spoke) error {
 	cfg, f := spoke.S3, p.frontEnds
@@ -45,16 +58,7 @@ func (p *Process) startS3(spoke config.Spoke) error {
 	if err != nil {
 		return err
 	}
-	server, scheme := s3.Config{Listen: addr, Region: cfg.Region, Domain: cfg.Domain, Meter: f.meter, Log: p.log}, "http://"
-	server.EnableSettings = func(ctx context.Context, bucket string) error {
-		if further := p.spoke.HubOf(bucket); further != nil {
-			return further.RaiseVersion(ctx, fabric.VersionProtocols)
-		}
-		if p.spoke.Announced().Level >= fabric.VersionProtocols {
-			return nil
-		}
-		return p.frontEndHub().RaiseVersion(ctx, fabric.VersionProtocols)
-	}
+	server, scheme := s3.Config{Listen: addr, Region: cfg.Region, Domain: cfg.Domain, Cluster: s3Cluster{p}, Meter: f.meter, Log: p.log}, "http://"
 	if cfg.UploadExpiry != nil {
 		server.UploadExpiry = cmp.Or(cfg.UploadExpiry.Duration, -1)
 	}
