@@ -30,6 +30,14 @@ func drain[T any](seq func(func(T, error) bool)) (err error) {
 	return err
 }
 
+// unlessUnsupported returns nil for a call that was admitted, but that the fake hub does not serve.
+func unlessUnsupported(err error) error {
+	if errors.Is(err, fabric.Unsupported) {
+		return nil
+	}
+	return err
+}
+
 // everyCall makes one call of each method with a rule other than anyone.
 var everyCall = map[string]func(ctx context.Context, c *Conn) error{
 	pb.Fabric_Site_FullMethodName: func(ctx context.Context, c *Conn) error {
@@ -45,6 +53,18 @@ var everyCall = map[string]func(ctx context.Context, c *Conn) error{
 			return nil // it was admitted, and the fake hub takes no tunnels
 		}
 		return err
+	},
+	signInMethod: func(ctx context.Context, c *Conn) error {
+		_, err := c.c.CheckSignIn(ctx, nil)
+		return unlessUnsupported(err)
+	},
+	snapshotsMethod: func(ctx context.Context, c *Conn) error {
+		_, err := c.c.SnapshotTimes(ctx, testNamespace)
+		return unlessUnsupported(err)
+	},
+	raiseMethod: func(ctx context.Context, c *Conn) error { return unlessUnsupported(c.c.RaiseVersion(ctx, 2)) },
+	journalCopyMethod: func(ctx context.Context, c *Conn) error {
+		return unlessUnsupported(c.c.JournalCopy(ctx, JournalCopy{}))
 	},
 	pb.Fabric_Connect_FullMethodName: func(ctx context.Context, c *Conn) error {
 		_, err := c.fabric.Connect(ctx, &pb.ConnectRequest{Namespace: testNamespace})
