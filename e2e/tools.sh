@@ -81,6 +81,11 @@ debian linux.uml:user-mode-linux mount.nfs:nfs-common busybox:busybox-static ip:
 	fio:fio sqlite3:sqlite3 rsync:rsync nfs-ls:libnfs-utils aws:awscli curl:curl setpriv:util-linux groff:groff-base \
 	systemd-analyze:systemd
 prometheus
+# These suites also get their tools by themselves, but then several would use apt at once.
+if [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null; then
+	bash "$(dirname "$0")/harness/testdata/samba.sh" smbd:samba smbclient:smbclient '/usr/lib*/*/samba/vfs/shadow_copy2.so:samba-vfs-modules' >&2
+	"$(dirname "$0")/transfer/tools.sh" >/dev/null
+fi
 /usr/bin/python3 -c 'import importlib.util as u; assert u.find_spec("torch")' 2>/dev/null || debian python3-torch:python3-torch
 # The test of 'go install' takes the libraries' go.mod files from the cache, and a build downloads only some of them.
 go -C "$(dirname "$0")" mod graph >/dev/null

@@ -31,10 +31,39 @@ func build(tags string) (string, error) {
 	}
 	built.Store(dir, nil)
 	bin := filepath.Join(dir, "spokefs")
-	if out, err := exec.Command("go", "build", "-tags="+tags, "-ldflags=-w", "-o", bin, "github.com/spokefs/spokefs/cmd/spokefs").CombinedOutput(); err != nil {
+	// Linking takes many seconds, and go build skips it if the output is current. So all test processes build to one place.
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		cache = dir
+	}
+	shared := filepath.Join(cache, "spokefs-tools", "test-build", "spokefs-"+tags)
+	unlock, err := lockFile(shared + ".lock")
+	if err != nil {
+		return "", err
+	}
+	defer unlock()
+	if out, err := exec.Command("go", "build", "-tags="+tags, "-ldflags=-w", "-o", shared, "github.com/spokefs/spokefs/cmd/spokefs").CombinedOutput(); err != nil {
 		return "", fmt.Errorf("go build: %w: %s", err, out)
 	}
+	// Another process copies it: a file that this one has open for writing could not be run while another test forks.
+	if out, err := exec.Command("install", "-m", "755", shared, bin).CombinedOutput(); err != nil {
+		return "", fmt.Errorf("install: %w: %s", err, out)
+	}
 	return bin, nil
+}
+
+func lockFile(path string) (unlock func() error, err error) {
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		return nil, err
+	}
+	f, err := os.Create(path)
+	if err != nil {
+		return nil, err
+	}
+	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f.Close, nil
 }
 
 // Main is what TestMain of a package that uses Binary or a Guest exits with.
