@@ -183,6 +183,10 @@ func judged(events []*event, now map[int]loss) []porcupine.Operation {
 	for _, e := range events {
 		if e.in.verb == write && e.synced {
 			safe[e.in.v] = e.end
+			// A sync that outlasted the node's session: until it returned, only that node's clients were sure to see the data.
+			if e.loss != e.lossAtEnd {
+				lost[e.in.v] = e.node + 1
+			}
 		}
 	}
 	var ops []porcupine.Operation

@@ -22,6 +22,7 @@ var kept = []uint64{
 	17150, // a session lost during the replay ended the start for good
 	893,   // a page of a listing arrived while the lease had lapsed, and its names were cached as absent
 	431,   // a new session waited for the kernel, the kernel for a read, the read for the session
+	844,   // an fsync that began in one session and succeeded in the next
 }
 
 // number reads a number from the environment.
