@@ -170,5 +170,7 @@ lint: ## run gofmt, vet, staticcheck, ruff and mypy
 		cd deploy/python && ruff check --no-cache --config pyproject.toml $$(git ls-files ":/*.py") && mypy --cache-dir=/dev/null && \
 		cd ../examples/fsdp && mypy --cache-dir=/dev/null
 
+-include *.mk
+
 clean: ## remove build output
 	rm -rf bin dist

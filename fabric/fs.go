@@ -54,6 +54,8 @@ type Policy struct {
 	OrphanHold time.Duration
 	// Prefetch is the prefetch mode: "off", "frugal", "balanced" or "eager". Empty leaves it to the node.
 	Prefetch string
+	// Audit records who opens, changes, deletes or is refused which path.
+	Audit bool
 }
 
 // Protocols returns the names of the protocols that can serve a portal. "http" is the files API and WebDAV.

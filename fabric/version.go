@@ -11,13 +11,14 @@ const (
 	VersionPortalOptions = 4 // portals have a prefetch mode, and may require privileged ports
 	VersionAccounts      = 5 // the hub has users, groups and API tokens, and can remove namespaces
 	VersionProtocols     = 6 // users sign in to SMB, SFTP, FTP and HTTP, and S3 keys have scopes
+	VersionGovernance    = 7 // tenants, residency rules, access audits and encrypted spokes
 )
 
 // Versions is the range of cluster versions from Min to Max.
 type Versions struct{ Min, Max uint32 }
 
 // Spoken returns the cluster versions that this program supports: its own and all released ones.
-func Spoken() Versions { return Versions{VersionBase, VersionProtocols} }
+func Spoken() Versions { return Versions{VersionBase, VersionGovernance} }
 
 // Has reports whether version is among them.
 func (v Versions) Has(version uint32) bool { return v.Min <= version && version <= v.Max }

@@ -68,6 +68,10 @@ type cli struct {
 	Undelete  undeleteCmd  `cmd:"" name:"undelete-pack" help:"Recover condemned packs that have not been deleted yet."`
 	Version   versionCmd   `cmd:"" help:"Print the version."`
 
+	Tenants     tenantCommands    `embed:""`
+	Residencies residencyCommands `embed:""`
+	Consoles    consoleCommands   `embed:""`
+
 	Doctor     doctorCmd     `cmd:"" help:"Check this machine, its config files, ports, disks, clock and bucket."`
 	Config     configCmd     `cmd:"" help:"Check config files."`
 	Support    supportCmd    `cmd:"" name:"support-bundle" help:"Collect what is needed to report a problem, without secrets."`

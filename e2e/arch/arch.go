@@ -195,3 +195,10 @@ var importers = map[string][]string{
 
 // planned lists entries whose package is still to come.
 var planned = map[string]bool{}
+
+// allow adds a package to the table, or imports to its row.
+func allow(pkg string, imports ...string) {
+	r := table[pkg]
+	r.imports = append(r.imports, imports...)
+	table[pkg] = r
+}

@@ -81,6 +81,9 @@ func Handler(n Node) http.Handler {
 	warmRoutes(mux, n)
 	siteRoutes(mux, n)
 	monitorRoutes(mux, n)
+	tenantRoutes(mux, n)
+	residencyRoutes(mux, n)
+	consoleRoutes(mux, n)
 	return mux
 }
 

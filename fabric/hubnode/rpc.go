@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -54,10 +53,7 @@ func (g rpcHandler) Site(ctx context.Context, p identity.Peer) ([]byte, error) {
 			}
 		}
 	}
-	if slices.ContainsFunc(s.Grants, func(g system.Grant) bool { return g.Shows("s3") }) {
-		doc.Keys, doc.NarrowedKeys = system.SplitKeys(system.Keys(v))
-	}
-	doc.Users = system.FileUsers(v, s.Grants, g.h.now())
+	g.h.siteCredentials(v, &doc)
 	for m := range system.Members(v) {
 		doc.Hubs = append(doc.Hubs, m.Addr)
 	}

@@ -22,11 +22,7 @@ func (s *Node) Serve(ctx context.Context, site system.Site) error {
 		}
 	}
 	s.applyGrants(site.Grants)
-	keys := make(map[string]system.Key, len(site.Keys))
-	for _, k := range slices.Concat(site.Keys, site.NarrowedKeys) {
-		keys[k.Access] = k
-	}
-	s.keys.Store(&keys)
+	s.applyKeys(&site)
 	s.announced.Store(&site)
 	s.Show(site.Portals)
 	return nil
@@ -38,14 +34,6 @@ func (s *Node) Announced() *system.Site {
 		return site
 	}
 	return &system.Site{}
-}
-
-// Key returns the S3 key with that access key ID.
-func (s *Node) Key(access string) (k system.Key, ok bool) {
-	if keys := s.keys.Load(); keys != nil {
-		k, ok = (*keys)[access]
-	}
-	return k, ok
 }
 
 // applyGrants tells each attached namespace its grant; one without takes no more changes.

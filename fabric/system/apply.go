@@ -1,7 +1,6 @@
 package system
 
 import (
-	"bytes"
 	"fmt"
 	"iter"
 	"slices"
@@ -27,15 +26,10 @@ const (
 	kindJournalCopy byte = 'j' // by node and namespace
 )
 
-// record is any stored type.
-type record interface {
-	Namespace | Portal | Spoke | Token | Key | Member | level | Removals | User | Group | APIToken | JournalCopy
-}
-
 func key(kind byte, name string) []byte { return append([]byte{kind}, name...) }
 
 // get reads one record. It panics if the record does not decode, because we encoded it and the store has checksums.
-func get[T record](v kv.View, kind byte, name string) (r T, ok bool) {
+func get[T any](v kv.View, kind byte, name string) (r T, ok bool) {
 	p, ok := v.Get(key(kind, name))
 	if !ok {
 		return r, false
@@ -46,7 +40,7 @@ func get[T record](v kv.View, kind byte, name string) (r T, ok bool) {
 	return r, true
 }
 
-func list[T record](v kv.View, kind byte) iter.Seq[T] {
+func list[T any](v kv.View, kind byte) iter.Seq[T] {
 	return func(yield func(T) bool) {
 		for _, p := range v.Scan([]byte{kind}, []byte{kind + 1}) {
 			var r T
@@ -173,6 +167,8 @@ func apply(v kv.View, c *Command) Result {
 		return removeSSHKey(v, c.RemoveSSHKey)
 	case c.SetSMBPassword != nil:
 		return setSMBPassword(v, c.SetSMBPassword)
+	case c.Residency != nil:
+		return applyResidency(v, c.Residency, c.Wall)
 	}
 	return fail(fabric.Invalid, "an empty command")
 }
@@ -232,31 +228,6 @@ func setPortal(v kv.View, p *Portal) Result {
 		return r
 	}
 	v.Set(key(kindPortal, p.Name), encode(p))
-	return Result{}
-}
-
-func setSpoke(v kv.View, s, was *Spoke) Result {
-	if now, ok := v.Get(key(kindSpoke, s.Name)); ok && was != nil && !bytes.Equal(now, encode(was)) && !bytes.Equal(now, encode(s)) {
-		return fail(fabric.Stale, "spoke %s was changed concurrently; check it and try again", s.Name)
-	}
-	if code := checkName(s.Name); code != fabric.OK {
-		return fail(code, "a spoke name must be 3 to %d characters from a-z, 0-9 and -", MaxName)
-	}
-	if s.Name == HomeSpoke || s.Name == HubRole {
-		return fail(fabric.Invalid, "the name %q is reserved for the hub", s.Name)
-	}
-	for _, g := range s.Grants {
-		if !g.Valid() || checkProtocols(g.Protocols) != fabric.OK {
-			return fail(fabric.Invalid, "grant of %q: bad ids, bytes or protocol", g.Namespace)
-		}
-		if _, ok := GetNamespace(v, g.Namespace); !ok {
-			return fail(fabric.NotExist, "namespace %q does not exist", g.Namespace)
-		}
-	}
-	if r, ok := room(v, kindSpoke, s.Name, MaxSpokes); !ok {
-		return r
-	}
-	v.Set(key(kindSpoke, s.Name), encode(s))
 	return Result{}
 }
 

@@ -48,6 +48,8 @@ type Command struct {
 
 	SetJournalCopy *JournalCopy `json:",omitempty"`
 
+	Residency *ResidencyChange `json:",omitempty"`
+
 	// Was makes SetSpoke conditional. It fails with Stale unless the stored spoke equals Was.
 	Was *Spoke `json:",omitempty"`
 }

@@ -1,11 +1,7 @@
 package system
 
 import (
-	"net/netip"
-	"path"
-	"slices"
 	"strings"
-	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
@@ -52,29 +48,6 @@ type Member struct {
 	Speaks fabric.Versions `json:",omitzero"`
 }
 
-// Portal is a subtree that spokes serve under one policy.
-type Portal struct {
-	Name      string
-	Namespace string
-	Path      string // of the subtree, absolute; "/" is the whole namespace
-	ReadOnly  bool   `json:",omitempty"`
-	Protocols []string
-	// Clients are the networks that may mount it over NFS; empty: loopback only.
-	Clients         []netip.Prefix `json:",omitempty"`
-	NoRootSquash    bool           `json:",omitempty"`
-	PrivilegedPorts bool           `json:",omitempty"`
-	SquashUID       uint32         `json:",omitempty"`
-	SquashGID       uint32         `json:",omitempty"`
-	// As in fabric.Policy; durations in ns.
-	DurableAtSpoke bool          `json:",omitempty"`
-	HoldMax        time.Duration `json:",omitempty"`
-	StaleOK        time.Duration `json:",omitempty"`
-	SyncOnClose    bool          `json:",omitempty"`
-	OrphanHold     time.Duration `json:",omitempty"`
-	FailAfter      time.Duration `json:",omitempty"`
-	Prefetch       string        `json:",omitempty"`
-}
-
 // check validates m by itself.
 func (m *Member) check() fabric.Code {
 	if len(m.ID) > 2*MaxName || len(m.Addr) > 255 || len(m.Cluster) > 255 {
@@ -84,47 +57,6 @@ func (m *Member) check() fabric.Code {
 		return fabric.Invalid
 	}
 	return checkName(m.Name)
-}
-
-// Grant gives a spoke access to a namespace.
-type Grant struct {
-	Namespace string
-	ReadOnly  bool `json:",omitempty"`
-	namespace.Limits
-	// Protocols are those that the spoke may serve it with; empty means all.
-	Protocols []string `json:",omitempty"`
-}
-
-// Shows reports whether the grant allows a protocol.
-func (g *Grant) Shows(protocol string) bool {
-	return len(g.Protocols) == 0 || slices.Contains(g.Protocols, protocol)
-}
-
-// Narrow returns a portal restricted to what the grant allows. ok is false if no protocol is left.
-func (g *Grant) Narrow(p Portal) (_ Portal, ok bool) {
-	p.ReadOnly = p.ReadOnly || g.ReadOnly
-	if len(p.Protocols) == 0 {
-		p.Protocols = g.Protocols
-		return p, true
-	}
-	p.Protocols = slices.DeleteFunc(slices.Clone(p.Protocols), func(s string) bool { return !g.Shows(s) })
-	return p, len(p.Protocols) > 0
-}
-
-// Spoke is a site that may join.
-type Spoke struct {
-	Name    string
-	Grants  []Grant
-	Revoked bool `json:",omitempty"`
-}
-
-// Token lets nodes join a spoke, Uses times before Expires. Hash is the SHA-256 of the token's secret, which is not
-// stored.
-type Token struct {
-	Hash    [32]byte
-	Spoke   string
-	Expires fabric.Time
-	Uses    int // remaining
 }
 
 // checkName checks the name of a namespace, portal or spoke. The rules are those of S3 bucket names, since portals are
@@ -137,44 +69,4 @@ func checkName(s string) fabric.Code {
 		return fabric.Invalid
 	}
 	return fabric.OK
-}
-
-// check validates p by itself.
-func (p *Portal) check() fabric.Code {
-	if c := checkName(p.Name); c != fabric.OK {
-		return c
-	}
-	if !path.IsAbs(p.Path) || path.Clean(p.Path) != p.Path {
-		return fabric.Invalid
-	}
-	return checkProtocols(p.Protocols)
-}
-
-func checkProtocols(all []string) fabric.Code {
-	for _, proto := range all {
-		if !slices.Contains(fabric.Protocols(), proto) {
-			return fabric.Invalid
-		}
-	}
-	return fabric.OK
-}
-
-// Policy returns the portal's policy in the form that front ends use.
-func (p *Portal) Policy() fabric.Policy {
-	return fabric.Policy{
-		ReadOnly: p.ReadOnly, Protocols: p.Protocols, Clients: p.Clients,
-		NoRootSquash: p.NoRootSquash, PrivilegedPorts: p.PrivilegedPorts, SquashUID: p.SquashUID, SquashGID: p.SquashGID,
-		DurableAtSpoke: p.DurableAtSpoke, HoldMax: p.HoldMax, StaleOK: p.StaleOK, FailAfter: p.FailAfter,
-		SyncOnClose: p.SyncOnClose, OrphanHold: p.OrphanHold, Prefetch: p.Prefetch,
-	}
-}
-
-// Granted returns the grant of a spoke for a namespace.
-func (s *Spoke) Granted(ns string) (Grant, bool) {
-	for _, g := range s.Grants {
-		if g.Namespace == ns && !s.Revoked {
-			return g, true
-		}
-	}
-	return Grant{}, false
 }

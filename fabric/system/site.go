@@ -11,6 +11,7 @@ type Site struct {
 	NarrowedKeys []Key `json:"narrowed_keys,omitempty"`
 	// Users may sign in to SMB, SFTP, FTP and HTTP.
 	Users []FileUser `json:"users,omitempty"`
+	SiteTenants
 	// Hubs are the addresses of the hub's nodes; empty if the hub has only the node that answers.
 	Hubs []string `json:"hubs,omitempty"`
 	// Generations has the Namespace.Generation of each granted namespace, unless that is 0.

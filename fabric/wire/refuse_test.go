@@ -62,6 +62,9 @@ var everyCall = map[string]func(ctx context.Context, c *Conn) error{
 		_, err := c.c.SnapshotTimes(ctx, testNamespace)
 		return unlessUnsupported(err)
 	},
+	accessLogMethod: func(ctx context.Context, c *Conn) error {
+		return unlessUnsupported(c.c.StoreAccesses(ctx, testNamespace, nil))
+	},
 	raiseMethod: func(ctx context.Context, c *Conn) error { return unlessUnsupported(c.c.RaiseVersion(ctx, 2)) },
 	journalCopyMethod: func(ctx context.Context, c *Conn) error {
 		return unlessUnsupported(c.c.JournalCopy(ctx, JournalCopy{}))

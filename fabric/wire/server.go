@@ -131,6 +131,7 @@ func NewServer(cfg Config, tlsConfig *tls.Config, deps Deps) (*Server, error) {
 	s.grpc.RegisterService(&journalsService, s)
 	s.grpc.RegisterService(&usersService, s)
 	s.grpc.RegisterService(&frontEndsService, s)
+	s.grpc.RegisterService(&accessLogService, s)
 	if err := checkMethodRules(s.grpc.GetServiceInfo(), methods); err != nil {
 		return nil, err
 	}
@@ -170,6 +171,7 @@ var methods = map[string]role{
 	pb.Fabric_Site_FullMethodName:       node,
 	signInMethod:                        node,
 	raiseMethod:                         node,
+	accessLogMethod:                     node,
 	snapshotsMethod:                     node,
 	journalCopyMethod:                   node,
 	tunnelMethod:                        node,

@@ -51,6 +51,10 @@ const (
 
 // Rules returns the table of routes. To serve one more route remotely, add a row.
 func Rules() []Rule {
+	return slices.Concat(basicRules(), residencyRules(), consoleRules(), dataRules())
+}
+
+func basicRules() []Rule {
 	none := body[struct{}](nil)
 	quota := inNamespace(func(q *admin.Quota) string { return q.Namespace })
 	snapshot := inNamespace(func(s *admin.Snapshot) string { return s.Namespace })

@@ -1,0 +1,5 @@
+package admin
+
+import "net/http"
+
+func consoleRoutes(*http.ServeMux, Node) {}

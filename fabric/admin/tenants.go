@@ -1,0 +1,5 @@
+package admin
+
+import "net/http"
+
+func tenantRoutes(*http.ServeMux, Node) {}

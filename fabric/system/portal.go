@@ -1,0 +1,64 @@
+package system
+
+import (
+	"net/netip"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+)
+
+// Portal is a subtree that spokes serve under one policy.
+type Portal struct {
+	Name      string
+	Namespace string
+	Path      string // of the subtree, absolute; "/" is the whole namespace
+	ReadOnly  bool   `json:",omitempty"`
+	Protocols []string
+	// Clients are the networks that may mount it over NFS; empty: loopback only.
+	Clients         []netip.Prefix `json:",omitempty"`
+	NoRootSquash    bool           `json:",omitempty"`
+	PrivilegedPorts bool           `json:",omitempty"`
+	SquashUID       uint32         `json:",omitempty"`
+	SquashGID       uint32         `json:",omitempty"`
+	// As in fabric.Policy; durations in ns.
+	DurableAtSpoke bool          `json:",omitempty"`
+	HoldMax        time.Duration `json:",omitempty"`
+	StaleOK        time.Duration `json:",omitempty"`
+	SyncOnClose    bool          `json:",omitempty"`
+	OrphanHold     time.Duration `json:",omitempty"`
+	FailAfter      time.Duration `json:",omitempty"`
+	Prefetch       string        `json:",omitempty"`
+	Audit          bool          `json:",omitempty"`
+}
+
+// check validates p by itself.
+func (p *Portal) check() fabric.Code {
+	if c := checkName(p.Name); c != fabric.OK {
+		return c
+	}
+	if !path.IsAbs(p.Path) || path.Clean(p.Path) != p.Path {
+		return fabric.Invalid
+	}
+	return checkProtocols(p.Protocols)
+}
+
+func checkProtocols(all []string) fabric.Code {
+	for _, proto := range all {
+		if !slices.Contains(fabric.Protocols(), proto) {
+			return fabric.Invalid
+		}
+	}
+	return fabric.OK
+}
+
+// Policy returns the portal's policy in the form that front ends use.
+func (p *Portal) Policy() fabric.Policy {
+	return fabric.Policy{
+		ReadOnly: p.ReadOnly, Protocols: p.Protocols, Clients: p.Clients,
+		NoRootSquash: p.NoRootSquash, PrivilegedPorts: p.PrivilegedPorts, SquashUID: p.SquashUID, SquashGID: p.SquashGID,
+		DurableAtSpoke: p.DurableAtSpoke, HoldMax: p.HoldMax, StaleOK: p.StaleOK, FailAfter: p.FailAfter,
+		SyncOnClose: p.SyncOnClose, OrphanHold: p.OrphanHold, Prefetch: p.Prefetch, Audit: p.Audit,
+	}
+}

@@ -1,0 +1,86 @@
+package system
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/kv"
+	"github.com/spokefs/spokefs/fabric/namespace"
+)
+
+// Grant gives a spoke access to a namespace.
+type Grant struct {
+	Namespace string
+	ReadOnly  bool `json:",omitempty"`
+	namespace.Limits
+	// Protocols are those that the spoke may serve it with; empty means all.
+	Protocols []string `json:",omitempty"`
+}
+
+// Shows reports whether the grant allows a protocol.
+func (g *Grant) Shows(protocol string) bool {
+	return len(g.Protocols) == 0 || slices.Contains(g.Protocols, protocol)
+}
+
+// Narrow returns a portal restricted to what the grant allows. ok is false if no protocol is left.
+func (g *Grant) Narrow(p Portal) (_ Portal, ok bool) {
+	p.ReadOnly = p.ReadOnly || g.ReadOnly
+	if len(p.Protocols) == 0 {
+		p.Protocols = g.Protocols
+		return p, true
+	}
+	p.Protocols = slices.DeleteFunc(slices.Clone(p.Protocols), func(s string) bool { return !g.Shows(s) })
+	return p, len(p.Protocols) > 0
+}
+
+// Spoke is a site that may join.
+type Spoke struct {
+	Name    string
+	Grants  []Grant
+	Revoked bool `json:",omitempty"`
+}
+
+// Token lets nodes join a spoke, Uses times before Expires. Hash is the SHA-256 of the token's secret, which is not
+// stored.
+type Token struct {
+	Hash    [32]byte
+	Spoke   string
+	Expires fabric.Time
+	Uses    int // remaining
+}
+
+// Granted returns the grant of a spoke for a namespace.
+func (s *Spoke) Granted(ns string) (Grant, bool) {
+	for _, g := range s.Grants {
+		if g.Namespace == ns && !s.Revoked {
+			return g, true
+		}
+	}
+	return Grant{}, false
+}
+
+func setSpoke(v kv.View, s, was *Spoke) Result {
+	if now, ok := v.Get(key(kindSpoke, s.Name)); ok && was != nil && !bytes.Equal(now, encode(was)) && !bytes.Equal(now, encode(s)) {
+		return fail(fabric.Stale, "spoke %s was changed concurrently; check it and try again", s.Name)
+	}
+	if code := checkName(s.Name); code != fabric.OK {
+		return fail(code, "a spoke name must be 3 to %d characters from a-z, 0-9 and -", MaxName)
+	}
+	if s.Name == HomeSpoke || s.Name == HubRole {
+		return fail(fabric.Invalid, "the name %q is reserved for the hub", s.Name)
+	}
+	for _, g := range s.Grants {
+		if !g.Valid() || checkProtocols(g.Protocols) != fabric.OK {
+			return fail(fabric.Invalid, "grant of %q: bad ids, bytes or protocol", g.Namespace)
+		}
+		if _, ok := GetNamespace(v, g.Namespace); !ok {
+			return fail(fabric.NotExist, "namespace %q does not exist", g.Namespace)
+		}
+	}
+	if r, ok := room(v, kindSpoke, s.Name, MaxSpokes); !ok {
+		return r
+	}
+	v.Set(key(kindSpoke, s.Name), encode(s))
+	return Result{}
+}

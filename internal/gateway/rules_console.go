@@ -1,0 +1,3 @@
+package gateway
+
+func consoleRules() []Rule { return nil }

@@ -1,0 +1,3 @@
+package gateway
+
+func dataRules() []Rule { return nil }

@@ -1,0 +1,3 @@
+package gateway
+
+func residencyRules() []Rule { return nil }

@@ -1,0 +1,3 @@
+package rest
+
+func consoleRoutes() []Route { return nil }

@@ -1,0 +1,3 @@
+package rest
+
+func residencyRoutes() []Route { return nil }

@@ -1,0 +1,3 @@
+package rest
+
+func tenantRoutes() []Route { return nil }
