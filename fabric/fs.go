@@ -54,6 +54,8 @@ type Policy struct {
 	OrphanHold time.Duration
 	// Prefetch is the prefetch mode: "off", "frugal", "balanced" or "eager". Empty leaves it to the node.
 	Prefetch string
+	// Tenant owns the portal's namespace. Only its users and S3 keys reach the portal; if it is empty, only those without one.
+	Tenant string
 	// Audit records who opens, changes, deletes or is refused which path.
 	Audit bool
 }

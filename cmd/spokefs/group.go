@@ -22,12 +22,12 @@ type groupFlags struct {
 	target
 	output
 	Name string    `arg:"" help:"1 to 63 characters from a-z, 0-9 and _.@+-."`
-	Role *[]string `placeholder:"ROLE[:NAMESPACE],..." help:"The group's roles: viewer, operator or admin, in the whole hub or in one namespace."`
+	Role *[]string `placeholder:"ROLE[:NAMESPACE],..." help:"The group's roles: viewer, operator or admin, in the whole hub or tenant, or in one namespace."`
 	OIDC *string   `name:"oidc" placeholder:"NAME" help:"A group at the identity provider whose members belong to this one, even without a user."`
 }
 
-func (f *groupFlags) set(ctx context.Context, create bool) error {
-	n, g := f.node(), admin.UserGroup{Name: f.Name}
+func (f *groupFlags) set(ctx context.Context, create bool, tenant string) error {
+	n, g := f.node(), admin.UserGroup{Name: f.Name, Tenant: tenant}
 	all, err := n.Groups(ctx)
 	switch i := slices.IndexFunc(all, func(g admin.UserGroup) bool { return g.Name == f.Name }); {
 	case err != nil:
@@ -48,15 +48,24 @@ func (f *groupFlags) set(ctx context.Context, create bool) error {
 }
 
 type (
-	groupCreate struct{ groupFlags }
+	groupCreate struct {
+		groupFlags
+		tenantOption
+	}
 	groupUpdate struct{ groupFlags }
 )
 
 // Run implements the command.
-func (c *groupCreate) Run(ctx context.Context) error { return c.set(ctx, true) }
+func (c *groupCreate) Run(ctx context.Context) error {
+	tenant, err := c.tenant()
+	if err != nil {
+		return err
+	}
+	return c.set(ctx, true, tenant)
+}
 
 // Run implements the command.
-func (c *groupUpdate) Run(ctx context.Context) error { return c.set(ctx, false) }
+func (c *groupUpdate) Run(ctx context.Context) error { return c.set(ctx, false, "") }
 
 type groupList struct {
 	target
@@ -84,8 +93,11 @@ func (c *groupList) Run(ctx context.Context) error {
 		}
 		rows = append(rows, []string{g.Name, rolesText(g.Roles), cmp.Or(g.OIDC, "-"), strings.Join(members, ",")})
 		list = append(list, object{"name": g.Name, "roles": orEmpty(g.Roles), "oidc": g.OIDC, "members": members})
+		if g.Tenant != "" {
+			list[len(list)-1]["tenant"] = g.Tenant
+		}
 	}
-	return c.show(list, func() { table(rows) })
+	return c.show(list, func() { table(withTenants(rows, all, func(g admin.UserGroup) string { return g.Tenant })) })
 }
 
 type groupRemove struct {

@@ -32,11 +32,15 @@ type keyCreate struct {
 	ReadOnly bool           `help:"Refuse every change."`
 	Prefix   string         `placeholder:"DIR" help:"Limit the key to one directory of its buckets, such as team/results/."`
 	TTL      *time.Duration `placeholder:"DURATION" help:"Make the key expire after this long, such as 12h. Default: never."`
+	tenantOption
 }
 
 // Run implements the command.
-func (c *keyCreate) Run(ctx context.Context) error {
+func (c *keyCreate) Run(ctx context.Context) (err error) {
 	k := newKey()
+	if k.Tenant, err = c.tenant(); err != nil {
+		return err
+	}
 	k.UID, k.GID, k.Buckets = c.UID, c.GID, trimmed(c.Buckets)
 	k.ReadOnly, k.Prefix = c.ReadOnly, system.KeyPrefix(c.Prefix)
 	if c.TTL != nil {
@@ -79,6 +83,9 @@ func keyJSON(k system.Key) object {
 	if k.Expires != 0 {
 		out["expires"] = keyExpiry(k)
 	}
+	if k.Tenant != "" {
+		out["tenant"] = k.Tenant
+	}
 	return out
 }
 
@@ -105,7 +112,7 @@ func (c *keyList) Run(ctx context.Context) error {
 		}
 		rows = append(rows, []string{k.Access, fmt.Sprint(k.UID), fmt.Sprint(k.GID), buckets, access, cmp.Or(k.Prefix, "-"), localTime(keyExpiry(k))})
 	}
-	return c.show(each(ks, keyJSON), func() { table(rows) })
+	return c.show(each(ks, keyJSON), func() { table(withTenants(rows, ks, func(k system.Key) string { return k.Tenant })) })
 }
 
 type keyRemove struct {

@@ -3,7 +3,9 @@ package main
 import (
 	"context"
 	"fmt"
+	"time"
 
+	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/system"
@@ -22,6 +24,8 @@ type namespaceCreate struct {
 	Owner     string      `help:"Owner of the root directory, as names or IDs. Default: root." placeholder:"USER[:GROUP]"`
 	Mode      string      `help:"Permissions of the root directory. Default: 755 with --owner, otherwise 1777, which lets every user create files, as in /tmp." placeholder:"OCTAL"`
 	ChunkSize config.Size `help:"Mean size of its chunks: a power of two from 16KiB to 1MiB. Larger ones need a smaller index, and make edits and random reads move more bytes. Default: 64KiB." placeholder:"SIZE"`
+	tenantOption
+	Bytes config.Size `help:"The quota of a tenant's namespace. Default: if the tenant has a limit, an equal part for each namespace that it may have." placeholder:"SIZE"`
 }
 
 // openRoot is the mode of a root directory in which every user may create files.
@@ -41,17 +45,21 @@ func (c *namespaceCreate) Run(ctx context.Context) (err error) {
 			return err
 		}
 	}
+	tenant, err := c.tenant()
+	if err != nil {
+		return err
+	}
 	n := c.node()
 	if old, err := portalNamed(ctx, n, c.Name); err != nil {
 		return err
 	} else if old != nil && old.Namespace != c.Name {
 		return fmt.Errorf("portal %s already exports namespace %s: remove it or choose another name", c.Name, old.Namespace)
 	}
-	if err := n.CreateNamespaceWith(ctx, admin.NewNamespace{Name: c.Name, ChunkSize: c.ChunkSize.Bytes}); err != nil {
+	if err := n.CreateNamespaceWith(ctx, admin.NewNamespace{Name: c.Name, ChunkSize: c.ChunkSize.Bytes, Tenant: tenant, Bytes: c.Bytes.Bytes}); err != nil {
 		return err
 	}
 	if err := n.SetPortal(ctx, system.Portal{Name: c.Name, Namespace: c.Name, Path: "/"}); err != nil {
-		return err
+		return fmt.Errorf("the namespace was created, but not its portal; see 'spokefs portal create --help': %w", err)
 	}
 	if err := n.SetAccess(ctx, root); err != nil {
 		return fmt.Errorf("the namespace was created, but only root can write to it until you run chown or chmod on a mount: %w", err)
@@ -76,9 +84,32 @@ func (c *namespaceList) Run(ctx context.Context) error {
 	for _, n := range s.Namespaces {
 		rows = append(rows, []string{n.Name, fmt.Sprintf("%#x", n.ID), size(n.Usage.Bytes - n.Usage.FreeBytes), fmt.Sprint(n.Usage.Inodes - n.Usage.FreeInodes)})
 	}
-	err = c.show(each(s.Namespaces, namespaceJSON), func() { table(rows) })
+	tenants, list := namespaceTenants(ctx, c.node(), &s), each(s.Namespaces, namespaceJSON)
+	for i, n := range s.Namespaces {
+		if tenant := tenants[n.Name]; tenant != "" {
+			list[i]["tenant"] = tenant
+		}
+	}
+	err = c.show(list, func() {
+		table(withTenants(rows, s.Namespaces, func(n admin.Namespace) string { return tenants[n.Name] }))
+	})
 	for _, problem := range s.Problems { // the list may be incomplete
 		notef("%s", problem)
 	}
 	return err
+}
+
+// namespaceTenants returns the tenant of each namespace. It is empty at a spoke, and at a hub that has no quorum.
+func namespaceTenants(ctx context.Context, n *admin.Client, s *admin.Status) map[string]string {
+	if s.Level < fabric.VersionGovernance {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	all, _ := n.Namespaces(ctx)
+	tenants := map[string]string{}
+	for _, info := range all {
+		tenants[info.Name] = info.Tenant
+	}
+	return tenants
 }

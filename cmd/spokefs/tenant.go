@@ -1,3 +1,142 @@
 package main
 
-type tenantCommands struct{}
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/fabric/system"
+)
+
+type tenantCommands struct {
+	Tenant tenantCmd `cmd:"" help:"Manage tenants, which own namespaces, users and keys and see nothing of each other."`
+}
+
+type tenantCmd struct {
+	Create tenantCreate `cmd:"" help:"Create a tenant."`
+	Update tenantUpdate `cmd:"" help:"Change a tenant's limits or weight. What is not given stays."`
+	List   tenantList   `cmd:"" help:"List the tenants, with their limits and usage."`
+	Remove tenantRemove `cmd:"" help:"Remove a tenant that has no namespace, with its users, groups and S3 keys."`
+}
+
+// tenantOption is the flag that puts something new into a tenant.
+type tenantOption struct {
+	Tenant *string `placeholder:"NAME" help:"The tenant that owns it, which cannot be changed later. Default: your own, if you have one."`
+}
+
+// tenant returns the flag's value, or "" if it is not given.
+func (o tenantOption) tenant() (string, error) {
+	if o.Tenant != nil && *o.Tenant == "" { // --tenant "$UNSET" must not make an admin of the whole hub
+		return "", fmt.Errorf("--tenant is empty; name a tenant, or leave the flag out")
+	}
+	return *cmp.Or(o.Tenant, new("")), nil
+}
+
+// withTenants adds a column with the tenant of each item to a table, unless none has a tenant.
+func withTenants[T any](rows [][]string, items []T, tenant func(T) string) [][]string {
+	if slices.ContainsFunc(items, func(item T) bool { return tenant(item) != "" }) {
+		rows[0] = append(rows[0], "TENANT")
+		for i, item := range items {
+			rows[i+1] = append(rows[i+1], cmp.Or(tenant(item), "-"))
+		}
+	}
+	return rows
+}
+
+// managesAccounts reports whether somebody is an admin of the hub or of a tenant.
+func managesAccounts(who admin.Identity) bool {
+	return who.Roles.Allow(system.Admin, "") || who.TenantRole == system.Admin
+}
+
+// tenantFlags are the settings of a tenant. A flag that is not given is nil.
+type tenantFlags struct {
+	target
+	output
+	Name       string       `arg:"" help:"3 to 63 characters from a-z, 0-9 and -."`
+	Bytes      *config.Size `placeholder:"SIZE" help:"Limit the sum of its namespaces' quotas, such as 10TiB; 0 for no limit."`
+	Namespaces *int         `placeholder:"N" help:"Limit the number of its namespaces; 0 for no limit."`
+	Weight     *int         `placeholder:"N" help:"Its share of a spoke's cache and link, relative to the other tenants there: 1 to 10000. Default: 100."`
+}
+
+func (f *tenantFlags) set(ctx context.Context, create bool) error {
+	if f.Weight != nil && *f.Weight == 0 {
+		return fmt.Errorf("--weight must be from 1 to %d, got 0", system.MaxWeight)
+	}
+	n, t := f.node(), admin.Tenant{Name: f.Name}
+	all, err := n.Tenants(ctx)
+	switch i := slices.IndexFunc(all, func(t admin.Tenant) bool { return t.Name == f.Name }); {
+	case err != nil:
+		return err
+	case create && i >= 0:
+		return fmt.Errorf("tenant %s exists; see 'spokefs tenant update --help'", f.Name)
+	case !create && i < 0:
+		return fmt.Errorf("no tenant is called %q", f.Name)
+	case !create:
+		t = all[i]
+	}
+	if f.Bytes != nil {
+		t.MaxBytes = f.Bytes.Bytes
+	}
+	t.MaxNamespaces, t.Weight = *cmp.Or(f.Namespaces, &t.MaxNamespaces), *cmp.Or(f.Weight, &t.Weight)
+	return f.done(n.SetTenant(ctx, t))
+}
+
+type (
+	tenantCreate struct{ tenantFlags }
+	tenantUpdate struct{ tenantFlags }
+)
+
+// Help is shown by --help.
+func (tenantCreate) Help() string {
+	return `Give the tenant an administrator, who can then create its namespaces, users and keys:
+
+  spokefs tenant create acme --bytes 10TiB --namespaces 5
+  spokefs user create ann --tenant acme --role admin --password
+
+The first tenant raises the cluster version to 7, which all hub nodes and connected spokes must support.`
+}
+
+// Run implements the command.
+func (c *tenantCreate) Run(ctx context.Context) error { return c.set(ctx, true) }
+
+// Run implements the command.
+func (c *tenantUpdate) Run(ctx context.Context) error { return c.set(ctx, false) }
+
+type tenantList struct {
+	target
+	output
+}
+
+// Run implements the command.
+func (c *tenantList) Run(ctx context.Context) error {
+	all, err := c.node().Tenants(ctx)
+	if err != nil {
+		return err
+	}
+	rows := [][]string{{"TENANT", "NAMESPACES", "USED", "QUOTAS", "LIMIT", "WEIGHT"}}
+	for _, t := range all {
+		namespaces, limit := fmt.Sprint(len(t.Namespaces)), "none"
+		if t.MaxNamespaces > 0 {
+			namespaces += fmt.Sprint(" of ", t.MaxNamespaces)
+		}
+		if t.MaxBytes > 0 {
+			limit = size(t.MaxBytes)
+		}
+		rows = append(rows, []string{t.Name, namespaces, size(t.Bytes), size(t.Allotted), limit, fmt.Sprint(t.Weight)})
+	}
+	return c.show(all, func() { table(rows) })
+}
+
+type tenantRemove struct {
+	target
+	output
+	Name string `arg:"" help:"The tenant."`
+}
+
+// Run implements the command.
+func (c *tenantRemove) Run(ctx context.Context) error {
+	return c.done(c.node().RemoveTenant(ctx, c.Name))
+}

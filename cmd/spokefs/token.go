@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric/admin"
-	"github.com/spokefs/spokefs/fabric/system"
 )
 
 type tokenCmd struct {
@@ -71,7 +70,7 @@ func (c *tokenCreate) Run(ctx context.Context) (err error) {
 type tokenList struct {
 	target
 	output
-	User string `help:"Only this user's. Default: everybody's for an admin of the hub, and otherwise yours."`
+	User string `help:"Only this user's. Default: everybody's for an admin of the hub or tenant, and otherwise yours."`
 }
 
 // Run implements the command.
@@ -81,7 +80,7 @@ func (c *tokenList) Run(ctx context.Context) error {
 		if err != nil && err != errNotLoggedIn {
 			return err
 		}
-		if !who.Roles.Allow(system.Admin, "") {
+		if !managesAccounts(who) {
 			c.User = who.User
 		}
 	}

@@ -51,7 +51,7 @@ func rolesText(roles system.Roles) string {
 // userFlags are the settings of a user. A flag that is not given is nil.
 type userFlags struct {
 	Name     string         `arg:"" help:"1 to 63 characters from a-z, 0-9 and _.@+-."`
-	Role     *[]string      `placeholder:"ROLE[:NAMESPACE],..." help:"The user's roles: viewer, operator or admin, in the whole hub or in one namespace."`
+	Role     *[]string      `placeholder:"ROLE[:NAMESPACE],..." help:"The user's roles: viewer, operator or admin, in the whole hub or tenant, or in one namespace."`
 	Group    *[]string      `placeholder:"GROUP,..." help:"The user's groups."`
 	UID      *uint32        `name:"uid" placeholder:"ID" help:"The user's POSIX user ID. Without one the user cannot use SMB, SFTP, FTP or HTTP."`
 	GIDs     *[]uint32      `name:"gids" placeholder:"ID,..." help:"The user's POSIX group IDs, the primary one first."`
@@ -93,6 +93,7 @@ type userCreate struct {
 	target
 	output
 	userFlags
+	tenantOption
 	Password bool `help:"Ask for a password, or read it from standard input."`
 }
 
@@ -108,8 +109,9 @@ The first user raises the cluster version to 5, which all hub nodes and connecte
 
 // Run implements the command.
 func (c *userCreate) Run(ctx context.Context) error {
-	n, u := c.node(), admin.User{Name: c.Name}
-	if err := c.apply(&u); err != nil {
+	tenant, err := c.tenant()
+	n, u := c.node(), admin.User{Name: c.Name, Tenant: tenant}
+	if err := cmp.Or(err, c.apply(&u)); err != nil {
 		return err
 	}
 	old, err := userNamed(ctx, n, c.Name)
@@ -186,7 +188,7 @@ func (c *userPassword) Run(ctx context.Context) error {
 	who, err := c.identity(ctx)
 	if err == errNotLoggedIn {
 		err = nil
-	} else if err == nil && who.User == c.Name && !who.Roles.Allow(system.Admin, "") {
+	} else if err == nil && who.User == c.Name && !managesAccounts(who) {
 		change.Current, err = readSecret(ctx, "Current password")
 	}
 	if err == nil && !c.Remove {
@@ -230,7 +232,7 @@ func (c *userList) Run(ctx context.Context) error {
 		rows = append(rows, []string{u.Name, rolesText(u.Roles), cmp.Or(strings.Join(u.Groups, ","), "-"), uid, cmp.Or(gids, "-"), hasPassword, cmp.Or(u.OIDC, "-"),
 			cmp.Or(strings.Join(u.Portals, ","), "all"), state})
 	}
-	return c.show(all, func() { table(rows) })
+	return c.show(all, func() { table(withTenants(rows, all, func(u admin.User) string { return u.Tenant })) })
 }
 
 type userRemove struct {

@@ -20,6 +20,8 @@ type User struct {
 	Expires  time.Time    `json:"expires,omitzero"`
 	OIDC     string       `json:"oidc,omitempty"`    // the name under which the identity provider knows the user
 	Portals  []string     `json:"portals,omitempty"` // the only ones in which the user may use files; empty means all
+	// Tenant confines the user: a role without a namespace is one in the whole tenant. It cannot be changed.
+	Tenant string `json:"tenant,omitempty"`
 
 	HasPassword    bool `json:"has_password,omitempty"`     // ignored in requests
 	HasSMBPassword bool `json:"has_smb_password,omitempty"` // ignored in requests
@@ -30,13 +32,15 @@ type UserGroup struct {
 	Name  string       `json:"name"`
 	Roles system.Roles `json:"roles,omitempty"`
 	OIDC  string       `json:"oidc,omitempty"` // members of this group at the identity provider belong to it
+
+	Tenant string `json:"tenant,omitempty"` // of all its members; it cannot be changed
 }
 
 // PasswordChange sets a user's password, or removes it if Password is empty.
 type PasswordChange struct {
 	User     string `json:"user"`
 	Password string `json:"password"`
-	Current  string `json:"current,omitempty"` // needed unless the caller is an admin of the hub
+	Current  string `json:"current,omitempty"` // needed unless the caller is an admin of the hub or tenant
 }
 
 // TokenRequest asks for an API token.
@@ -72,6 +76,10 @@ type Identity struct {
 	Narrowed bool         `json:"narrowed,omitempty"` // the token has its own list of roles
 	Session  bool         `json:"session,omitempty"`
 	Expires  time.Time    `json:"expires"`
+
+	// A tenant's user has Roles only in the tenant's namespaces. TenantRole is the role in the whole tenant, if any.
+	Tenant     string      `json:"tenant,omitempty"`
+	TenantRole system.Role `json:"tenant_role,omitempty"`
 }
 
 // Accounts is an optional interface of a Node that manages users, groups and API tokens.

@@ -29,6 +29,7 @@ type AuditEntry struct {
 	From      string          `json:"from,omitempty"`  // the client's address, or its process
 	Action    string          `json:"action"`
 	Namespace string          `json:"namespace,omitempty"`
+	Tenant    string          `json:"tenant,omitempty"`  // whose admins may read it
 	Target    string          `json:"target,omitempty"`  // the node that the request named
 	Details   json.RawMessage `json:"details,omitempty"` // the arguments, without secrets
 	Outcome   string          `json:"outcome"`
@@ -40,6 +41,7 @@ type AuditEntry struct {
 type AuditQuery struct {
 	User      string
 	Namespace string
+	Tenant    string
 	Refused   bool // only refusals
 	Since     time.Time
 	Before    string // an entry's ID, such as AuditPage.Next
@@ -69,6 +71,7 @@ func (q AuditQuery) Values() url.Values {
 	}
 	set("user", q.User, q.User != "")
 	set("namespace", q.Namespace, q.Namespace != "")
+	set("tenant", q.Tenant, q.Tenant != "")
 	set("refused", "true", q.Refused)
 	set("since", q.Since.Format(time.RFC3339Nano), !q.Since.IsZero())
 	set("after", q.Before, q.Before != "")
@@ -78,7 +81,7 @@ func (q AuditQuery) Values() url.Values {
 
 // ParseAuditQuery is the inverse of AuditQuery.Values.
 func ParseAuditQuery(v url.Values) (q AuditQuery, err error) {
-	q = AuditQuery{User: v.Get("user"), Namespace: v.Get("namespace"), Before: v.Get("after")}
+	q = AuditQuery{User: v.Get("user"), Namespace: v.Get("namespace"), Tenant: v.Get("tenant"), Before: v.Get("after")}
 	if v.Has("refused") {
 		q.Refused, err = strconv.ParseBool(v.Get("refused"))
 	}

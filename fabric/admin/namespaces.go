@@ -15,7 +15,8 @@ type NamespaceInfo struct {
 	Bytes  int64  `json:"bytes"`
 	Files  int64  `json:"files"` // including directories
 	// ChunkSize is the mean size of its chunks, in bytes.
-	ChunkSize int64 `json:"chunk_size"`
+	ChunkSize int64  `json:"chunk_size"`
+	Tenant    string `json:"tenant,omitempty"`
 }
 
 // NewNamespace asks to create a namespace.
@@ -23,6 +24,10 @@ type NewNamespace struct {
 	Name string `json:"name"`
 	// ChunkSize is the mean size of its chunks: a power of two from 16 KiB to 1 MiB, or 0 for the default.
 	ChunkSize int64 `json:"chunk_size,omitempty"`
+	// Tenant owns it. The default is the caller's.
+	Tenant string `json:"tenant,omitempty"`
+	// Bytes is the quota of a tenant's namespace. If the tenant has a limit, the default is a part of that.
+	Bytes int64 `json:"bytes,omitempty"`
 }
 
 // NamespaceRemoval asks to remove a namespace.
@@ -67,7 +72,7 @@ func (c *Client) Namespaces(ctx context.Context) ([]NamespaceInfo, error) {
 
 // CreateNamespaceWith implements NamespaceManager. Without options it also works with nodes of earlier releases.
 func (c *Client) CreateNamespaceWith(ctx context.Context, n NewNamespace) error {
-	if n.ChunkSize == 0 {
+	if n == (NewNamespace{Name: n.Name}) {
 		return c.CreateNamespace(ctx, n.Name)
 	}
 	return c.post(ctx, "/v1/namespaces/create", n, nil)

@@ -139,6 +139,8 @@ type Key struct {
 	ReadOnly bool      `json:"read_only,omitempty"`
 	Prefix   string    `json:"prefix,omitempty"` // the directory that it is limited to in each bucket, such as "team/results/"
 	Expires  time.Time `json:"expires,omitzero"` // default: never
+
+	Tenant string `json:"tenant,omitempty"` // whose portals it reaches; default: the caller's
 }
 
 // Snapshot is a snapshot of a namespace, or of one directory.

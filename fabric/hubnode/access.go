@@ -85,14 +85,16 @@ func accessChangesSince(ctx context.Context, b storage.Bucket, since time.Time) 
 func (a accessChanges) replay(m *state.Machine, log *slog.Logger) error {
 	for _, recorded := range a.commands {
 		v, done := m.View()
-		c, name := fitToBackup(v, recorded)
-		if done(); name == "" {
-			continue
+		commands, name := withinTenants(v, recorded)
+		done()
+		for _, c := range commands {
+			if err := cmp.Or(applyOffline(m, system.Command{Raise: c.Needs()}), applyOffline(m, c)); err != nil {
+				return fmt.Errorf("repeat the change to %s: %w", name, err)
+			}
 		}
-		if err := cmp.Or(applyOffline(m, system.Command{Raise: c.Needs()}), applyOffline(m, c)); err != nil {
-			return fmt.Errorf("repeat the change to %s: %w", name, err)
+		if len(commands) > 0 {
+			log.Info("repeated an access change that came after the backup", "of", name)
 		}
-		log.Info("repeated an access change that came after the backup", "of", name)
 	}
 	for _, r := range a.revoked {
 		c := system.Command{RemoveKey: r.Key}
@@ -112,6 +114,57 @@ func (a accessChanges) replay(m *state.Machine, log *slog.Logger) error {
 	return nil
 }
 
+// withinTenants is fitToBackup for a backup in which a name may belong to another tenant than it did when the command
+// was recorded. Such a command does not concern what the backup has, and is left out.
+func withinTenants(v kv.View, recorded system.Command) (commands []system.Command, name string) {
+	if tenant := recorded.RemoveTenant; tenant != "" {
+		return removeAccounts(v, tenant), "tenant " + tenant
+	}
+	want, sets := cmp.Or(recorded.For, recorded.NamedTenant()), recorded.SetUser != nil || recorded.SetGroup != nil || recorded.SetKey != nil
+	account, have := changedAccount(v, &recorded)
+	switch {
+	case recorded.SetKey != nil:
+		k, _ := system.GetKey(v, recorded.SetKey.Access)
+		have = k.Tenant
+	case recorded.SetPortal != nil && want != "" && system.TenantOf(v, recorded.SetPortal.Namespace) != want:
+		recorded = system.Command{RemovePortal: recorded.SetPortal.Name}
+		fallthrough
+	case recorded.RemovePortal != "":
+		p, _ := system.GetPortal(v, recorded.RemovePortal)
+		have = system.TenantOf(v, p.Namespace)
+	case account == "" || recorded.RemoveAPIToken != "":
+		have = want
+	}
+	recorded.For = ""
+	if c, name := fitToBackup(v, recorded); name != "" && (have == want || want == "" && !sets) {
+		return []system.Command{c}, name
+	}
+	return nil, ""
+}
+
+// removeAccounts removes a tenant, or only its users, groups and keys if the backup still has namespaces of it.
+func removeAccounts(v kv.View, tenant string) (commands []system.Command) {
+	if _, ok := system.GetTenant(v, tenant); ok && len(system.TenantNamespaces(v, tenant)) == 0 {
+		return []system.Command{{RemoveTenant: tenant}}
+	}
+	for u := range system.Users(v) {
+		if u.Tenant == tenant {
+			commands = append(commands, system.Command{RemoveUser: u.Name})
+		}
+	}
+	for g := range system.Groups(v) {
+		if g.Tenant == tenant {
+			commands = append(commands, system.Command{RemoveGroup: g.Name})
+		}
+	}
+	for k := range system.Keys(v) {
+		if k.Tenant == tenant {
+			commands = append(commands, system.Command{RemoveKey: k.Access})
+		}
+	}
+	return commands
+}
+
 // fitToBackup adapts a recorded command to a state that lacks what was created after the backup. It also names
 // what the command changes, or returns "" if the backup does not have it.
 func fitToBackup(v kv.View, recorded system.Command) (c system.Command, name string) {
@@ -123,11 +176,13 @@ func fitToBackup(v kv.View, recorded system.Command) (c system.Command, name str
 		r.Force = true
 		return recorded, "namespace " + r.Name
 	}
-	if name := changedAccount(v, &recorded); name != "" {
-		missingRole := func(b system.RoleBinding) bool { return b.Namespace != "" && missing(b.Namespace) }
+	if name, tenant := changedAccount(v, &recorded); name != "" {
+		missingRole := func(b system.RoleBinding) bool {
+			return b.Namespace != "" && (missing(b.Namespace) || tenant != "" && system.TenantOf(v, b.Namespace) != tenant)
+		}
 		if u := recorded.SetUser; u != nil {
 			u.Roles = slices.DeleteFunc(u.Roles, missingRole)
-			u.Groups = slices.DeleteFunc(u.Groups, func(name string) bool { _, ok := system.GetGroup(v, name); return !ok })
+			u.Groups = slices.DeleteFunc(u.Groups, func(name string) bool { g, ok := system.GetGroup(v, name); return !ok || g.Tenant != tenant })
 		}
 		if g := recorded.SetGroup; g != nil {
 			g.Roles = slices.DeleteFunc(g.Roles, missingRole)

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -49,9 +50,13 @@ func (a Admin) setAccount(ctx context.Context, op string, c system.Command, must
 	if err != nil {
 		return err
 	}
-	exists := changedAccount(v, &c) != ""
+	name, tenant := changedAccount(v, &c)
+	exists := name != "" && (visible(ctx, tenant) || c.RemoveAPIToken != "")
+	c, err = confined(ctx, v, op, c)
 	if done(); mustExist && !exists {
 		return &fabric.Error{Op: op, Code: fabric.NotExist}
+	} else if err != nil {
+		return err
 	}
 	if _, err := a.hub.change(ctx, op, c); err != nil {
 		return err
@@ -68,8 +73,9 @@ func (a Admin) setAccount(ctx context.Context, op string, c system.Command, must
 	return err
 }
 
-// changedAccount names the existing user, group or token that a command changes, or returns "".
-func changedAccount(v kv.View, c *system.Command) string {
+// changedAccount names the existing user, group or token that a command changes, or returns "". It also returns the
+// tenant of a user or group.
+func changedAccount(v kv.View, c *system.Command) (name, tenant string) {
 	user, group := c.RemoveUser, c.RemoveGroup
 	switch {
 	case c.SetUser != nil:
@@ -85,32 +91,34 @@ func changedAccount(v kv.View, c *system.Command) string {
 	case c.SetGroup != nil:
 		group = c.SetGroup.Name
 	}
-	if _, ok := system.GetUser(v, user); ok {
-		return "user " + user
+	if u, ok := system.GetUser(v, user); ok {
+		return "user " + user, u.Tenant
 	}
-	if _, ok := system.GetGroup(v, group); ok {
-		return "group " + group
+	if g, ok := system.GetGroup(v, group); ok {
+		return "group " + group, g.Tenant
 	}
 	if t, ok := system.GetAPIToken(v, c.RemoveAPIToken); ok {
-		return fmt.Sprintf("token %s of %s", t.Name, t.User)
+		return fmt.Sprintf("token %s of %s", t.Name, t.User), ""
 	}
-	return ""
+	return "", ""
 }
 
 // Users implements admin.Accounts.
 func (a Admin) Users(ctx context.Context) ([]admin.User, error) {
 	all, err := list(ctx, a, "list users", func(v kv.View) func(func(system.User) bool) { return system.Users(v) })
+	all = slices.DeleteFunc(all, func(u system.User) bool { return !visible(ctx, u.Tenant) })
 	out := make([]admin.User, len(all))
 	for i, u := range all {
 		out[i] = admin.User{Name: u.Name, Roles: u.Roles, Groups: u.Groups, UID: u.UID, GIDs: u.GIDs, Disabled: u.Disabled,
-			Expires: timeOf(u.Expires), OIDC: u.OIDC, Portals: u.Portals, HasPassword: u.Password != "", HasSMBPassword: u.NTHash != ""}
+			Expires: timeOf(u.Expires), OIDC: u.OIDC, Portals: u.Portals, Tenant: u.Tenant, HasPassword: u.Password != "", HasSMBPassword: u.NTHash != ""}
 	}
 	return out, err
 }
 
 // SetUser implements admin.Accounts.
 func (a Admin) SetUser(ctx context.Context, u admin.User) error {
-	record := system.User{Name: u.Name, Roles: u.Roles, Groups: u.Groups, UID: u.UID, GIDs: u.GIDs, Disabled: u.Disabled, OIDC: u.OIDC, Portals: u.Portals}
+	record := system.User{Name: u.Name, Roles: u.Roles, Groups: u.Groups, UID: u.UID, GIDs: u.GIDs, Disabled: u.Disabled, OIDC: u.OIDC, Portals: u.Portals,
+		Tenant: cmp.Or(u.Tenant, admin.TenantOf(ctx))}
 	if !u.Expires.IsZero() {
 		if year := u.Expires.Year(); year < 2000 || year > 2200 {
 			return &fabric.Error{Op: "set user", Code: fabric.Invalid, Err: fmt.Errorf("the expiry must be in the years 2000 to 2200, got %d", year)}
@@ -139,6 +147,7 @@ func (a Admin) SetPassword(ctx context.Context, p admin.PasswordChange) (err err
 // Groups implements admin.Accounts.
 func (a Admin) Groups(ctx context.Context) ([]admin.UserGroup, error) {
 	all, err := list(ctx, a, "list groups", func(v kv.View) func(func(system.Group) bool) { return system.Groups(v) })
+	all = slices.DeleteFunc(all, func(g system.Group) bool { return !visible(ctx, g.Tenant) })
 	out := make([]admin.UserGroup, len(all))
 	for i, g := range all {
 		out[i] = admin.UserGroup(g)
@@ -148,6 +157,7 @@ func (a Admin) Groups(ctx context.Context) ([]admin.UserGroup, error) {
 
 // SetGroup implements admin.Accounts.
 func (a Admin) SetGroup(ctx context.Context, g admin.UserGroup) error {
+	g.Tenant = cmp.Or(g.Tenant, admin.TenantOf(ctx))
 	return a.setAccount(ctx, "set group", system.Command{SetGroup: new(system.Group(g))}, false)
 }
 
@@ -159,7 +169,20 @@ func (a Admin) RemoveGroup(ctx context.Context, name string) error {
 // liveTokens returns the unexpired tokens of a user, or of all users if user is "".
 func (a Admin) liveTokens(ctx context.Context, user string) ([]system.APIToken, error) {
 	all, err := list(ctx, a, "list tokens", func(v kv.View) func(func(system.APIToken) bool) { return system.APITokens(v) })
-	return slices.DeleteFunc(all, func(t system.APIToken) bool { return t.Expires <= a.hub.now() || user != "" && t.User != user }), err
+	return slices.DeleteFunc(all, func(t system.APIToken) bool {
+		return t.Expires <= a.hub.now() || user != "" && t.User != user || admin.TenantOf(ctx) != "" && !visible(ctx, a.hub.bearerTenant(t))
+	}), err
+}
+
+// bearerTenant returns the tenant of a token's user, or that of its groups if it is a session without a user.
+func (h *Hub) bearerTenant(t system.APIToken) string {
+	if !strings.HasPrefix(t.User, system.ExternalPrefix) {
+		return h.UserTenant(t.User)
+	}
+	v, done := h.system.state.View()
+	defer done()
+	b, _ := system.Identify(v, t.Hash, h.now())
+	return b.Tenant
 }
 
 // APITokens implements admin.Accounts.
@@ -189,7 +212,7 @@ func (h *Hub) issue(ctx context.Context, t system.APIToken, ttl time.Duration) (
 	secret := login.TokenPrefix + base64.RawURLEncoding.EncodeToString(h.deps.RandomBytes("API token", 32))
 	t.Hash, t.Created = hashAPIToken(secret), h.now()
 	t.Expires = t.Created + fabric.Time(ttl)
-	if _, err := h.change(ctx, "create token", system.Command{CreateAPIToken: &t}); err != nil {
+	if _, err := h.change(ctx, "create token", system.Command{CreateAPIToken: &t, For: admin.TenantOf(ctx)}); err != nil {
 		return admin.APIToken{}, err
 	}
 	issued := describeToken(t)
@@ -220,9 +243,10 @@ func (h *Hub) Sync(ctx context.Context) error { return h.system.sync(ctx) }
 func (h *Hub) Identify(token string) (admin.Identity, bool) {
 	v, done := h.system.state.View()
 	defer done()
-	t, roles, ok := system.Authenticate(v, hashAPIToken(token), h.now())
-	return admin.Identity{User: t.User, Token: t.Name, Roles: append(system.Roles{}, roles...), Narrowed: len(t.Roles) > 0,
-		Session: t.Session, Expires: timeOf(t.Expires)}, ok
+	b, ok := system.Identify(v, hashAPIToken(token), h.now())
+	t := b.Token
+	return admin.Identity{User: t.User, Token: t.Name, Roles: append(system.Roles{}, b.Roles...), Narrowed: len(t.Roles) > 0,
+		Session: t.Session, Expires: timeOf(t.Expires), Tenant: b.Tenant, TenantRole: b.TenantRole}, ok
 }
 
 // CheckPassword returns Denied unless the user may sign in with that password. An unknown user takes as long as a wrong

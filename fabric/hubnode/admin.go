@@ -12,6 +12,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/kv"
+	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/storage/backup"
 	"github.com/spokefs/spokefs/storage/chunk"
@@ -51,7 +52,11 @@ func (a Admin) CreateNamespaceWith(ctx context.Context, n admin.NewNamespace) er
 	if err != nil {
 		return &fabric.Error{Op: op, Code: fabric.Invalid, Err: err}
 	}
-	if err := a.hub.createNamespace(ctx, n.Name, chunking); err != nil {
+	record := system.Namespace{Info: namespace.Info{Name: n.Name}, Tenant: cmp.Or(n.Tenant, admin.TenantOf(ctx)), Bytes: n.Bytes}
+	if record.Tenant == "" && n.Bytes != 0 {
+		return &fabric.Error{Op: op, Code: fabric.Invalid, Err: errors.New("only a tenant's namespace is created with a quota; set the quota afterwards")}
+	}
+	if err := a.hub.createNamespace(ctx, record, chunking); err != nil {
 		return err
 	}
 	return a.hub.refresh(ctx)
@@ -68,7 +73,10 @@ func (a Admin) set(ctx context.Context, op string, c system.Command) error {
 		return err
 	}
 	record := changesAccess(v, &c)
-	done()
+	c, err = confined(ctx, v, op, c)
+	if done(); err != nil {
+		return err
+	}
 	if _, err := a.hub.change(ctx, op, c); err != nil {
 		return err
 	}

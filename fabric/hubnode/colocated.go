@@ -173,11 +173,13 @@ func (h *Hub) Site(ctx context.Context) (system.Site, error) {
 		return system.Site{}, err
 	}
 	defer done()
-	site := system.Site{Version: 1, Level: system.Level(v), Portals: slices.Collect(system.Portals(v)), Keys: slices.Collect(system.Keys(v))}
+	site := system.Site{Version: 1, Level: system.Level(v), Portals: slices.Collect(system.Portals(v))}
 	for n := range system.Namespaces(v) {
 		site.Grants = append(site.Grants, system.Grant{Namespace: n.Info.Name})
 	}
-	site.Users = system.FileUsers(v, site.Grants, h.now())
+	site.AddTenants(v, h.now())
+	// The hub's own keys work without a namespace too, to list no buckets.
+	site.Keys, site.NarrowedKeys = slices.DeleteFunc(slices.Collect(system.Keys(v)), func(k system.Key) bool { return k.Tenant != "" }), nil
 	siteNamespaces(v, &site)
 	return site, nil
 }

@@ -63,7 +63,7 @@ func (a Admin) SSHKeys(ctx context.Context, user string) ([]system.SSHKey, error
 	}
 	defer done()
 	u, ok := system.GetUser(v, user)
-	if !ok {
+	if !ok || !visible(ctx, u.Tenant) {
 		return nil, &fabric.Error{Op: op, Code: fabric.NotExist}
 	}
 	return append([]system.SSHKey{}, u.SSHKeys...), nil

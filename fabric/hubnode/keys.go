@@ -1,6 +1,7 @@
 package hubnode
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/storage/backup"
@@ -23,6 +25,7 @@ func (a Admin) SetKey(ctx context.Context, k system.Key) error {
 	if err != nil {
 		return err
 	}
+	k.Tenant = cmp.Or(k.Tenant, admin.TenantOf(ctx))
 	now := fabric.Time(a.hub.deps.Now().UnixNano())
 	if k.Expires != 0 && k.Expires <= now {
 		return &fabric.Error{Op: op, Code: fabric.Invalid,
@@ -48,6 +51,7 @@ func (a Admin) RemoveKey(ctx context.Context, access string) error {
 // Keys implements admin.Node.
 func (a Admin) Keys(ctx context.Context) ([]system.Key, error) {
 	keys, err := list(ctx, a, "list keys", func(v kv.View) func(func(system.Key) bool) { return system.Keys(v) })
+	keys = slices.DeleteFunc(keys, func(k system.Key) bool { return !visible(ctx, k.Tenant) })
 	for i := range keys {
 		keys[i].Secret = ""
 	}

@@ -35,6 +35,8 @@ type served struct {
 	runs       []run      // only in a hub of one node
 	newHistory sync.Mutex // serializes the responses to a rollback
 	localName  string     // of its directory and group
+	tenant     string
+	allotting  sync.Mutex // serializes changes of the root's quota, if there is a tenant
 
 	ctx  context.Context // ends when the namespace is removed or the hub closes
 	stop context.CancelCauseFunc
@@ -46,21 +48,35 @@ type served struct {
 
 // CreateNamespace creates an empty namespace and serves it.
 func (h *Hub) CreateNamespace(ctx context.Context, name string) error {
-	return h.createNamespace(ctx, name, chunk.Default())
+	return h.createNamespace(ctx, system.Namespace{Info: namespace.Info{Name: name}}, chunk.Default())
 }
 
-func (h *Hub) createNamespace(ctx context.Context, name string, p chunk.Params) error {
-	seed := h.deps.RandomBytes("namespace", 80)
-	info := namespace.Info{
+// createNamespace creates a namespace of which n has the name, the tenant and the allotment.
+func (h *Hub) createNamespace(ctx context.Context, n system.Namespace, p chunk.Params) error {
+	const op = "create namespace"
+	name, seed := n.Info.Name, h.deps.RandomBytes("namespace", 80)
+	n.Info = namespace.Info{
 		ID: binary.BigEndian.Uint64(seed[64:]) | 1, Name: name, History: binary.BigEndian.Uint64(seed[72:]) | 1,
 		DigestKey: [32]byte(seed[:32]), HandleKey: [32]byte(seed[32:64]),
 		Chunking: namespace.Chunking{Algorithm: p.Algorithm, Min: p.Min, Mean: p.Mean, Max: p.Max},
 	}
-	n := system.Namespace{Info: info}
 	if h.peers != nil {
 		n.First, _, _ = h.members()
 	}
-	if _, err := h.change(ctx, "create namespace", system.Command{CreateNamespace: &n}); err != nil {
+	c := system.Command{CreateNamespace: &n}
+	if n.Tenant != "" {
+		v, done, err := h.view(ctx)
+		if err != nil {
+			return err
+		}
+		if c, err = confined(ctx, v, op, c); err == nil {
+			err = h.firstAllotment(v, op, &n)
+		}
+		if done(); err != nil {
+			return err
+		}
+	}
+	if _, err := h.change(ctx, op, c); err != nil {
 		return err
 	}
 	if err := h.serveAll(ctx); err != nil {
@@ -70,7 +86,10 @@ func (h *Hub) createNamespace(ctx context.Context, name string, p chunk.Params) 
 	if err != nil {
 		return err
 	}
-	return s.initRoot(ctx, h.now())
+	if err := s.initRoot(ctx, h.now()); err != nil || n.Bytes == 0 {
+		return err
+	}
+	return h.awaitAllotment(ctx, s)
 }
 
 // serveAll serves every namespace that the system group lists, and no other.
@@ -113,7 +132,7 @@ func (h *Hub) serve(ctx context.Context, n system.Namespace) error {
 	if err != nil {
 		return err
 	}
-	s := &served{info: info, localName: n.LocalName()}
+	s := &served{info: info, localName: n.LocalName(), tenant: n.Tenant}
 	if s.group, err = h.openGroup(dir, "ns-"+s.localName, h.initialVoters(n.First), applyNamespace); err != nil {
 		return err
 	}
@@ -146,6 +165,9 @@ func (h *Hub) serve(ctx context.Context, n system.Namespace) error {
 	s.done.Go(func() { s.packs.Run(s.ctx) })
 	s.done.Go(func() { s.engine.Run(s.ctx) })
 	s.done.Go(func() { (&grantEnforcer{h: h, n: s}).run(s.ctx) })
+	if s.tenant != "" {
+		s.done.Go(func() { h.keepAllotment(s.ctx, s) })
+	}
 	h.done.Go(s.done.Wait)
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -44,7 +44,9 @@ func (a Admin) SetQuota(ctx context.Context, q admin.Quota) error {
 		return err
 	}
 	path := cleanPath(q.Path)
-	return withOp("quota of "+path, s.engine.SetQuota(ctx, &namespace.SetQuota{Dir: dir, Path: path, Bytes: q.Bytes, Inodes: q.Inodes}))
+	return a.hub.changeQuota(ctx, s, dir, q.Bytes, func() error {
+		return withOp("quota of "+path, s.engine.SetQuota(ctx, &namespace.SetQuota{Dir: dir, Path: path, Bytes: q.Bytes, Inodes: q.Inodes}))
+	})
 }
 
 // RemoveQuota implements admin.Node.
@@ -59,7 +61,15 @@ func (a Admin) RemoveQuota(ctx context.Context, q admin.Quota) error {
 	} else if err != nil {
 		return err
 	}
-	return withOp("quota of "+q.Path, s.engine.DropQuota(ctx, dir))
+	return a.hub.changeQuota(ctx, s, dir, 0, func() error { return withOp("quota of "+q.Path, s.engine.DropQuota(ctx, dir)) })
+}
+
+// changeQuota makes a change that limits a directory to bytes, within the limit of the namespace's tenant.
+func (h *Hub) changeQuota(ctx context.Context, s *served, dir fabric.Ino, bytes int64, change func() error) error {
+	if s.tenant == "" || dir != fabric.RootIno {
+		return change()
+	}
+	return h.allot(ctx, s, bytes, change)
 }
 
 func cleanPath(path string) string { return "/" + strings.Join(fsutil.Split(path), "/") }

@@ -26,7 +26,7 @@ func (a Admin) Namespaces(ctx context.Context) ([]admin.NamespaceInfo, error) {
 	out := make([]admin.NamespaceInfo, len(all))
 	for i, n := range all {
 		out[i] = admin.NamespaceInfo{Name: n.Info.Name, ID: fmt.Sprintf("%016x", n.Info.ID), Prefix: packPrefix(n.Info) + "/"}
-		out[i].ChunkSize = int64(n.Info.Chunking.Mean)
+		out[i].ChunkSize, out[i].Tenant = int64(n.Info.Chunking.Mean), n.Tenant
 		if s, err := a.hub.namespace(n.Info.Name); err == nil && s.info.ID == n.Info.ID {
 			v, done := s.group.state.View()
 			u := namespace.Usage(v, fabric.RootIno)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/identity"
+	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/fabric/wire"
 	"github.com/spokefs/spokefs/internal/login"
@@ -37,9 +38,9 @@ func (h *Hub) CheckFileUser(ctx context.Context, spoke string, r login.Request) 
 	err = h.colocated.signIns.Attempt(spoke, r, h.deps.Now(), func() error {
 		var u system.User
 		if r.IsToken() {
-			u, a, err = h.approveToken(ctx, r)
+			u, a, err = h.approveToken(ctx, spoke, r)
 		} else {
-			u, a, err = h.approvePassword(ctx, r)
+			u, a, err = h.approvePassword(ctx, spoke, r)
 		}
 		if err == nil && u.UID == nil {
 			return &login.Refusal{Reason: fmt.Sprintf("user %s has no uid, and so no access to files; see 'spokefs user update --help'", a.User)}
@@ -49,30 +50,38 @@ func (h *Hub) CheckFileUser(ctx context.Context, spoke string, r login.Request) 
 	return a, err
 }
 
-func (h *Hub) approveToken(ctx context.Context, r login.Request) (u system.User, a login.Approval, err error) {
+// servesTenant reports whether a spoke may sign in a tenant's users. To any other they are unknown.
+func servesTenant(v kv.View, spoke, tenant string) bool {
+	s, known := system.GetSpoke(v, spoke) // the colocated spoke has no record
+	return !known || system.SignsIn(v, s.Grants, tenant)
+}
+
+func (h *Hub) approveToken(ctx context.Context, spoke string, r login.Request) (u system.User, a login.Approval, err error) {
 	v, done, err := h.view(ctx)
 	if err != nil {
 		return u, a, err
 	}
 	defer done()
 	t, _, ok := system.Authenticate(v, hashAPIToken(r.Secret), h.now())
+	u, _ = system.GetUser(v, t.User)
 	switch {
-	case !ok || r.User != "" && r.User != t.User:
+	case !ok || !servesTenant(v, spoke, u.Tenant) || r.User != "" && r.User != t.User:
 		return u, a, &login.Refusal{Reason: "the token is unknown, expired or another user's, or its user is disabled"}
 	case len(t.Roles) > 0:
 		return u, a, &login.Refusal{Reason: fmt.Sprintf("token %s of %s is limited to roles, and so gives no access to files", t.Name, t.User)}
 	}
-	u, _ = system.GetUser(v, t.User)
 	return u, login.Approval{User: t.User, Credential: system.CredentialID(t.Hash), Expires: timeOf(t.Expires)}, nil
 }
 
 // approvePassword takes as long for an unknown user as for a wrong password.
-func (h *Hub) approvePassword(ctx context.Context, r login.Request) (u system.User, a login.Approval, err error) {
+func (h *Hub) approvePassword(ctx context.Context, spoke string, r login.Request) (u system.User, a login.Approval, err error) {
 	v, done, err := h.view(ctx)
 	if err != nil {
 		return u, a, err
 	}
-	u, _ = system.GetUser(v, r.User)
+	if u, _ = system.GetUser(v, r.User); !servesTenant(v, spoke, u.Tenant) {
+		u = system.User{}
+	}
 	done()
 	ok, err := password.Matches(ctx, u.Password, r.Secret)
 	if err == nil && !(ok && u.Active(h.now())) {

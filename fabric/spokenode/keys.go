@@ -3,6 +3,7 @@ package spokenode
 import (
 	"slices"
 
+	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/system"
 )
 
@@ -10,6 +11,12 @@ func (s *Node) applyKeys(site *system.Site) {
 	keys := make(map[string]system.Key, len(site.Keys))
 	for _, k := range slices.Concat(site.Keys, site.NarrowedKeys) {
 		keys[k.Access] = k
+	}
+	for _, t := range site.Tenants {
+		for _, k := range t.Keys {
+			k.Tenant = t.Name
+			keys[k.Access] = k
+		}
 	}
 	s.keys.Store(&keys)
 }
@@ -20,4 +27,14 @@ func (s *Node) Key(access string) (k system.Key, ok bool) {
 		k, ok = (*keys)[access]
 	}
 	return k, ok
+}
+
+// policyOf returns a portal's policy with its tenant. The tenants of a further hub get its name as a prefix, so that no
+// key or user of this node's own hub reaches them.
+func (s *Node) policyOf(p *system.Portal) fabric.Policy {
+	policy := p.Policy()
+	if tenant := s.Announced().TenantOf(p.Namespace); tenant != "" {
+		policy.Tenant = s.qualified(tenant)
+	}
+	return policy
 }

@@ -61,7 +61,7 @@ func (s *Node) Show(portals []system.Portal) {
 			}
 		}
 		if a := s.spokes[p.Namespace]; a != nil {
-			s.Site.Set(p.Name, a.spoke, p.Path, p.Policy())
+			s.Site.Set(p.Name, a.spoke, p.Path, s.policyOf(&p))
 			keep[p.Name] = true
 		}
 	}

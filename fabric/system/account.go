@@ -39,6 +39,9 @@ type User struct {
 	Portals []string `json:",omitempty"` // the only ones in which the user may use files; empty means all
 	SSHKeys []SSHKey `json:",omitempty"` // only AddSSHKey and RemoveSSHKey change them
 	NTHash  string   `json:",omitempty"` // of the SMB password; only SetSMBPassword changes it
+
+	// Tenant confines the user: a role without a namespace is one in the whole tenant.
+	Tenant string `json:",omitempty"`
 }
 
 // Active reports whether the user may sign in.
@@ -51,6 +54,8 @@ type Group struct {
 	Name  string
 	Roles Roles  `json:",omitempty"`
 	OIDC  string `json:",omitempty"` // members of this group at the identity provider belong to it
+
+	Tenant string `json:",omitempty"` // of all its members
 }
 
 // APIToken lets its bearer act as a user. Its secret is not stored.
@@ -91,34 +96,69 @@ func GetAPIToken(v kv.View, hash string) (APIToken, bool) {
 	return get[APIToken](v, kindAPIToken, hash)
 }
 
-// Authenticate returns the token with that hash and what it allows now. ok is false if the token is unknown or has
-// expired, or if its user is disabled or has expired.
+// Bearer is who has an API token, and what it allows.
+type Bearer struct {
+	Token APIToken
+	Roles Roles // for a tenant's user, all are bound to namespaces
+	// TenantRole is the role in the whole of Tenant, if any.
+	Tenant     string
+	TenantRole Role
+}
+
+// Authenticate is Identify without the tenant.
 func Authenticate(v kv.View, hash string, now fabric.Time) (t APIToken, roles Roles, ok bool) {
-	if t, ok = GetAPIToken(v, hash); !ok || t.Expires <= now {
-		return APIToken{}, nil, false
+	b, ok := Identify(v, hash, now)
+	return b.Token, b.Roles, ok
+}
+
+// Identify returns the token with that hash and what it allows now. ok is false if the token is unknown or has
+// expired, or if its user is disabled or has expired.
+func Identify(v kv.View, hash string, now fabric.Time) (b Bearer, ok bool) {
+	if b.Token, ok = GetAPIToken(v, hash); !ok || b.Token.Expires <= now {
+		return Bearer{}, false
 	}
-	if !strings.HasPrefix(t.User, ExternalPrefix) {
-		u, ok := GetUser(v, t.User)
+	groups := claimedGroups(v, b.Token.Groups)
+	if strings.HasPrefix(b.Token.User, ExternalPrefix) {
+		b.Tenant = tenantOfGroups(groups)
+	} else {
+		u, ok := GetUser(v, b.Token.User)
 		if !ok || !u.Active(now) {
-			return APIToken{}, nil, false
+			return Bearer{}, false
 		}
-		roles = u.Roles
+		b.Tenant, b.Roles = u.Tenant, u.Roles
 		for _, name := range u.Groups {
 			g, _ := GetGroup(v, name)
-			roles = append(roles, g.Roles...)
+			b.Roles = append(b.Roles, g.Roles...)
 		}
 	}
-	if len(t.Groups) > 0 {
-		for g := range Groups(v) {
-			if g.OIDC != "" && slices.Contains(t.Groups, g.OIDC) {
-				roles = append(roles, g.Roles...)
-			}
+	for _, g := range groups {
+		if g.Tenant == b.Tenant {
+			b.Roles = append(b.Roles, g.Roles...)
 		}
 	}
-	if len(t.Roles) > 0 {
-		roles = roles.Intersect(t.Roles)
+	if len(b.Token.Roles) > 0 {
+		b.Roles = b.Roles.Intersect(b.Token.Roles)
 	}
-	return t, roles, true
+	if b.Tenant != "" {
+		b.Roles, b.TenantRole = tenantRoles(v, b.Tenant, b.Roles)
+	}
+	return b, true
+}
+
+// claimedGroups returns the groups that have these names at the identity provider.
+func claimedGroups(v kv.View, claimed []string) []Group {
+	if len(claimed) == 0 {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Collect(Groups(v)), func(g Group) bool { return g.OIDC == "" || !slices.Contains(claimed, g.OIDC) })
+}
+
+// tenantOfGroups returns the tenant that all groups have, or else "", in which case only the hub's own groups count.
+func tenantOfGroups(groups []Group) string {
+	if len(groups) == 0 || slices.ContainsFunc(groups, func(g Group) bool { return g.Tenant != groups[0].Tenant }) {
+		return ""
+	}
+	return groups[0].Tenant
 }
 
 // validAccountName checks the name of a user, group or token. It admits e-mail addresses, but no colon.
@@ -131,7 +171,8 @@ func badAccountName(kind string) Result {
 	return fail(fabric.Invalid, "the name of a %s must be 1 to %d characters from a-z, 0-9 and _.@+-, and begin with a letter, a digit or _", kind, MaxName)
 }
 
-func checkRoles(v kv.View, roles Roles) Result {
+// checkRoles checks the roles of somebody of a tenant, or of the hub itself if that is "".
+func checkRoles(v kv.View, tenant string, roles Roles) Result {
 	if len(roles) > MaxBindings {
 		return fail(fabric.TooBig, "at most %d roles are allowed, got %d", MaxBindings, len(roles))
 	}
@@ -139,11 +180,18 @@ func checkRoles(v kv.View, roles Roles) Result {
 		if !b.Role.Valid() {
 			return fail(fabric.Invalid, "invalid role %q: want viewer, operator or admin", b.Role)
 		}
-		if _, ok := GetNamespace(v, b.Namespace); b.Namespace != "" && !ok {
-			return fail(fabric.NotExist, "namespace %q does not exist", b.Namespace)
+		if n, ok := GetNamespace(v, b.Namespace); b.Namespace != "" && (!ok || tenant != "" && n.Tenant != tenant) {
+			return fail(fabric.NotExist, "namespace %q does not exist%s", b.Namespace, inTenant(tenant))
 		}
 	}
 	return Result{}
+}
+
+func inTenant(tenant string) string {
+	if tenant == "" {
+		return ""
+	}
+	return " in tenant " + tenant
 }
 
 func setUser(v kv.View, u *User) Result {
@@ -153,15 +201,15 @@ func setUser(v kv.View, u *User) Result {
 	if len(u.Groups) > MaxBindings || len(u.GIDs) > MaxBindings || len(u.OIDC) > maxOIDCName {
 		return fail(fabric.TooBig, "a user can have at most %d groups and group IDs, and an OIDC name of %d bytes", MaxBindings, maxOIDCName)
 	}
-	if r := checkRoles(v, u.Roles); r.Code != fabric.OK {
+	if r := firstFailure(admitRecord(v, kindUser, "user", *u, MaxTenantUsers), checkRoles(v, u.Tenant, u.Roles)); r.Code != fabric.OK {
 		return r
 	}
 	if r := checkUserPortals(u.Portals); r.Code != fabric.OK {
 		return r
 	}
 	for _, name := range u.Groups {
-		if _, ok := GetGroup(v, name); !ok {
-			return fail(fabric.NotExist, "group %q does not exist", name)
+		if g, ok := GetGroup(v, name); !ok || g.Tenant != u.Tenant {
+			return fail(fabric.NotExist, "group %q does not exist%s", name, inTenant(u.Tenant))
 		}
 	}
 	for other := range Users(v) {
@@ -173,10 +221,13 @@ func setUser(v kv.View, u *User) Result {
 		return r
 	}
 	old, _ := GetUser(v, u.Name)
+	u.Password, u.SSHKeys, u.NTHash = old.Password, old.SSHKeys, old.NTHash
+	if r := admitSMBUser(v, u); r.Code != fabric.OK {
+		return r
+	}
 	if old.OIDC != "" && old.OIDC != u.OIDC {
 		endSessions(v, u.Name)
 	}
-	u.Password, u.SSHKeys, u.NTHash = old.Password, old.SSHKeys, old.NTHash
 	v.Set(key(kindUser, u.Name), encode(u))
 	return Result{}
 }
@@ -211,7 +262,7 @@ func setGroup(v kv.View, g *Group) Result {
 	if len(g.OIDC) > maxOIDCName {
 		return fail(fabric.TooBig, "an OIDC name can have at most %d bytes", maxOIDCName)
 	}
-	if r := checkRoles(v, g.Roles); r.Code != fabric.OK {
+	if r := firstFailure(admitRecord(v, kindGroup, "group", *g, MaxTenantGroups), checkRoles(v, g.Tenant, g.Roles)); r.Code != fabric.OK {
 		return r
 	}
 	if r, ok := room(v, kindGroup, g.Name, MaxGroups); !ok {
@@ -237,7 +288,8 @@ func createAPIToken(v kv.View, t *APIToken, now fabric.Time) Result {
 		return Result{} // the command was repeated
 	}
 	external := t.Session && strings.HasPrefix(t.User, ExternalPrefix) && len(t.User) <= len(ExternalPrefix)+maxOIDCName
-	if _, ok := GetUser(v, t.User); !ok && !external {
+	u, ok := GetUser(v, t.User)
+	if !ok && !external {
 		return fail(fabric.NotExist, "user %.80q does not exist", t.User)
 	}
 	if !validAccountName(t.Name) {
@@ -246,7 +298,7 @@ func createAPIToken(v kv.View, t *APIToken, now fabric.Time) Result {
 	if t.Hash == "" || t.Expires <= now {
 		return fail(fabric.Invalid, "a token needs a hash and an expiry time in the future")
 	}
-	if r := checkRoles(v, t.Roles); r.Code != fabric.OK {
+	if r := checkRoles(v, u.Tenant, t.Roles); r.Code != fabric.OK {
 		return r
 	}
 	var own []APIToken
@@ -264,6 +316,9 @@ func createAPIToken(v kv.View, t *APIToken, now fabric.Time) Result {
 			return fail(fabric.NoSpace, "a user can have at most %d tokens", MaxTokensPerUser)
 		}
 		remove(v, kindAPIToken, slices.MinFunc(sessions, func(a, b APIToken) int { return cmp.Compare(a.Created, b.Created) }).Hash)
+	}
+	if r := admitAPIToken(v, u.Tenant); r.Code != fabric.OK {
+		return r
 	}
 	if r, ok := room(v, kindAPIToken, t.Hash, MaxAPITokens); !ok {
 		return r

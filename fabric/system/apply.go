@@ -112,7 +112,13 @@ func Apply(v kv.View, _ uint64, cmd []byte) []byte {
 	if c.Version != Version {
 		return encode(Result{Version: Version, Code: fabric.Unsupported, Why: fmt.Sprintf("command version %d", c.Version)})
 	}
-	r := apply(v, &c)
+	var r Result
+	if c.For != "" {
+		r = confine(v, &c)
+	}
+	if r.Code == fabric.OK {
+		r = apply(v, &c)
+	}
 	r.Version = Version
 	return encode(r)
 }
@@ -124,7 +130,7 @@ func apply(v kv.View, c *Command) Result {
 	case c.SetPortal != nil:
 		return setPortal(v, c.SetPortal)
 	case c.RemovePortal != "":
-		return remove(v, kindPortal, c.RemovePortal)
+		return removePortal(v, c.RemovePortal)
 	case c.SetSpoke != nil:
 		return setSpoke(v, c.SetSpoke, c.Was)
 	case c.CreateToken != nil:
@@ -167,6 +173,12 @@ func apply(v kv.View, c *Command) Result {
 		return removeSSHKey(v, c.RemoveSSHKey)
 	case c.SetSMBPassword != nil:
 		return setSMBPassword(v, c.SetSMBPassword)
+	case c.SetTenant != nil:
+		return setTenant(v, c.SetTenant, c.Wall)
+	case c.RemoveTenant != "":
+		return removeTenant(v, c.RemoveTenant)
+	case c.SetAllotment != nil:
+		return setAllotment(v, c.SetAllotment)
 	case c.Residency != nil:
 		return applyResidency(v, c.Residency, c.Wall)
 	}
@@ -203,6 +215,9 @@ func createNamespace(v kv.View, n *Namespace) Result {
 		}
 		return fail(fabric.Exist, "namespace %s exists", n.Info.Name)
 	}
+	if r := admitNamespace(v, n); r.Code != fabric.OK {
+		return r
+	}
 	if r, ok := room(v, kindNamespace, n.Info.Name, MaxNamespaces); !ok {
 		return r
 	}
@@ -223,6 +238,9 @@ func setPortal(v kv.View, p *Portal) Result {
 	}
 	if _, ok := GetNamespace(v, p.Namespace); !ok {
 		return fail(fabric.NotExist, "namespace %q does not exist", p.Namespace)
+	}
+	if r := admitPortal(v, p); r.Code != fabric.OK {
+		return r
 	}
 	if r, ok := room(v, kindPortal, p.Name, MaxPortals); !ok {
 		return r

@@ -15,7 +15,7 @@ const Version = 1
 // MaxCommand bounds an encoded command, in bytes.
 const MaxCommand = 64 << 10
 
-// Command is one administrative change. Apart from Version, Wall and Was, exactly one field is set.
+// Command is one administrative change. Apart from Version, Wall, For and Was, exactly one field is set.
 type Command struct {
 	Version int
 	Wall    fabric.Time // the proposer's time, which decides when tokens expire
@@ -50,6 +50,12 @@ type Command struct {
 
 	Residency *ResidencyChange `json:",omitempty"`
 
+	SetTenant    *Tenant    `json:",omitempty"` // creates or replaces
+	RemoveTenant string     `json:",omitempty"`
+	SetAllotment *Allotment `json:",omitempty"`
+
+	// For confines the command to what belongs to a tenant.
+	For string `json:",omitempty"`
 	// Was makes SetSpoke conditional. It fails with Stale unless the stored spoke equals Was.
 	Was *Spoke `json:",omitempty"`
 }

@@ -49,15 +49,16 @@ func CredentialID(hash string) string {
 	return base64.RawStdEncoding.EncodeToString(sum[:9])
 }
 
-// FileUsers returns the active users that have a uid, as a spoke with these grants may know them.
+// FileUsers returns the active users that have a uid and no tenant, as a spoke with these grants may know them.
 func FileUsers(v kv.View, grants []Grant, now fabric.Time) (all []FileUser) {
-	if !GrantsSignIn(grants) {
-		return nil
-	}
-	smb := slices.ContainsFunc(grants, func(g Grant) bool { return g.Shows("smb") })
-	index := map[string]int{}
+	return fileUsers(v, map[string][]Grant{"": grants}, now)[""]
+}
+
+// fileUsers is FileUsers by tenant, given the spoke's grants by tenant.
+func fileUsers(v kv.View, grants map[string][]Grant, now fabric.Time) map[string][]FileUser {
+	all, index, tenantOf := map[string][]FileUser{}, map[string]int{}, map[string]string{}
 	for u := range Users(v) {
-		if u.UID == nil || !u.Active(now) {
+		if u.UID == nil || !u.Active(now) || !GrantsSignIn(grants[u.Tenant]) {
 			continue
 		}
 		f := FileUser{Name: u.Name, UID: *u.UID, GIDs: u.GIDs, Portals: u.Portals, Expires: u.Expires}
@@ -67,17 +68,18 @@ func FileUsers(v kv.View, grants []Grant, now fabric.Time) (all []FileUser) {
 		if u.Password != "" {
 			f.Credentials = append(f.Credentials, CredentialID(u.Password))
 		}
-		if smb {
+		if slices.ContainsFunc(grants[u.Tenant], func(g Grant) bool { return g.Shows("smb") }) {
 			f.NTHash = u.NTHash
 		}
-		index[u.Name], all = len(all), append(all, f)
+		index[u.Name], tenantOf[u.Name], all[u.Tenant] = len(all[u.Tenant]), u.Tenant, append(all[u.Tenant], f)
 	}
 	if len(all) == 0 {
 		return nil
 	}
 	for t := range APITokens(v) {
 		if i, ok := index[t.User]; ok && len(t.Roles) == 0 && now < t.Expires {
-			all[i].Credentials = append(all[i].Credentials, CredentialID(t.Hash))
+			f := &all[tenantOf[t.User]][i]
+			f.Credentials = append(f.Credentials, CredentialID(t.Hash))
 		}
 	}
 	return all
@@ -144,6 +146,6 @@ func setSMBPassword(v kv.View, p *Password) Result {
 	}
 	return changeUser(v, p.User, func(u *User) Result {
 		u.NTHash = p.Hash
-		return Result{}
+		return admitSMBUser(v, u)
 	})
 }

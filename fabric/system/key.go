@@ -21,6 +21,8 @@ type Key struct {
 	ReadOnly bool        `json:",omitempty"`
 	Prefix   string      `json:",omitempty"` // the directory that it is limited to, such as "a/b/"
 	Expires  fabric.Time `json:",omitempty"` // 0: never
+
+	Tenant string `json:",omitempty"` // it reaches only the portals of this tenant, or only those without one
 }
 
 // maxKeyPrefix is the length of the longest object key, in bytes.
@@ -71,6 +73,9 @@ func setKey(v kv.View, k *Key) Result {
 	}
 	if k.Expires < 0 {
 		return fail(fabric.Invalid, "a key cannot expire before 1970")
+	}
+	if r := admitRecord(v, kindKey, "key", *k, MaxTenantKeys); r.Code != fabric.OK {
+		return r
 	}
 	if r, ok := room(v, kindKey, k.Access, MaxKeys); !ok {
 		return r

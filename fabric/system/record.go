@@ -35,6 +35,9 @@ type Namespace struct {
 	First []Member `json:",omitempty"`
 	// Generation is the number of namespaces that had been removed when this one was created. Apply sets it.
 	Generation uint64 `json:",omitempty"`
+
+	Tenant string `json:",omitempty"`
+	Bytes  int64  `json:",omitempty"` // the part of the tenant's limit that it has, as in Allotment
 }
 
 // Member is a node of the hub. An ID is never used again.

@@ -78,7 +78,7 @@ func (l *Log) recordLocked(class Class, e *admin.AuditEntry) error {
 	if e.ID == "" {
 		e.ID, e.Time, e.Node = newID(now), now.UTC(), l.node
 	}
-	for _, text := range []*string{&e.User, &e.Action, &e.Namespace, &e.Target, &e.Error} {
+	for _, text := range []*string{&e.User, &e.Action, &e.Namespace, &e.Tenant, &e.Target, &e.Error} {
 		if len(*text) > maxText {
 			*text = strings.ToValidUTF8((*text)[:maxText], "") + "..."
 		}

@@ -49,7 +49,7 @@ func (l *Log) Query(q admin.AuditQuery) (page admin.AuditPage, err error) {
 }
 
 func matches(q *admin.AuditQuery, e *admin.AuditEntry) bool {
-	return (q.User == "" || e.User == q.User) && (q.Namespace == "" || e.Namespace == q.Namespace) &&
+	return (q.User == "" || e.User == q.User) && (q.Namespace == "" || e.Namespace == q.Namespace) && (q.Tenant == "" || e.Tenant == q.Tenant) &&
 		(!q.Refused || e.Outcome == admin.AuditRefused) && !e.Time.Before(q.Since) && (q.Before == "" || e.ID < q.Before)
 }
 

@@ -23,6 +23,8 @@ type call struct {
 	role      system.Role // that it needs
 	namespace string      // that it concerns; "" for the whole hub
 	portal    string      // from which namespace was derived, or ""
+	tenant    string      // that it concerns, unless that follows from the caller or the namespace
+	existing  bool        // a role in the caller's tenant suffices only if namespace is one of the tenant's
 	// check, if set, replaces the test of the role.
 	check func() error
 
@@ -106,11 +108,13 @@ func (c *call) authorize() error {
 		return forbidden("%s is available only on the admin socket of the node itself", c.rule.Action)
 	case c.target != "" && !c.seesTarget():
 		return forbidden("%s: no spoke called %.140q is granted a namespace in which you have the role %s", c.rule.Action, c.target, c.role)
+	case c.admitsTenant():
+		return nil
 	case c.check != nil:
 		return c.check()
 	case !c.rule.PerNamespace:
 		return c.need("")
-	case c.rule.Filter != nil && c.caller.Roles.AllowSomewhere(c.role), c.sees(c.namespace):
+	case c.rule.Filter != nil && c.caller.somewhere(c.role), c.sees(c.namespace):
 		return nil
 	}
 	return c.lacksRole()
@@ -136,6 +140,9 @@ func (g *Gateway) Require(caller Caller, action string, role system.Role, namesp
 	if caller.Roles.Allow(role, namespace) {
 		return nil
 	}
+	if caller.Tenant != "" && g.deps.Hub.NamespaceTenant(namespace) != caller.Tenant { // the caller may not know its name
+		return g.refuse(caller, admin.AuditEntry{Action: action}, forbidden("%s needs the role %s outside tenant %s", action, role, caller.Tenant))
+	}
 	return g.refuse(caller, admin.AuditEntry{Action: action, Namespace: namespace}, lacksRole(action, role, namespace))
 }
 
@@ -146,7 +153,7 @@ func (c *call) seesTarget() bool {
 }
 
 func (c *call) entry() admin.AuditEntry {
-	e := admin.AuditEntry{Action: c.rule.Action, Namespace: c.namespace, Target: c.target}
+	e := admin.AuditEntry{Action: c.rule.Action, Namespace: c.namespace, Tenant: c.tenant, Target: c.target}
 	if details, err := json.Marshal(c.details); err == nil && !slices.Contains([]string{"null", "{}"}, string(details)) {
 		e.Details = details
 	}

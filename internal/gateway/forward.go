@@ -80,6 +80,9 @@ func (c *call) link() (*hubnode.Link, error) {
 		return nil, invalid("it is available only on the admin socket of the node itself")
 	}
 	link, err := c.g.deps.Hub.LinkTo(c.target)
+	if link != nil && link.Spoke == "" && c.caller.Tenant != "" { // it has a spoke's name, and would not know the tenant
+		return nil, invalid("a tenant's user can name only spoke nodes")
+	}
 	if link != nil && link.Spoke != "" && c.rule.At != AnyNode {
 		return nil, invalid("it runs at the hub, and " + link.Name + " is a spoke node")
 	}

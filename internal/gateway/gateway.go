@@ -178,6 +178,9 @@ func (g *Gateway) serve(w http.ResponseWriter, r *http.Request, caller Caller) {
 
 // admit reads a request's arguments and decides whether the caller may make it.
 func (g *Gateway) admit(w http.ResponseWriter, r *http.Request, caller Caller, rule *Rule) (*call, error) {
+	if caller.Tenant != "" {
+		r = r.WithContext(admin.ForTenant(r.Context(), caller.Tenant))
+	}
 	c := &call{g: g, rule: rule, caller: caller, request: r, role: rule.Role, target: r.Header.Get(admin.NodeHeader)}
 	if rule.Parse != nil {
 		if err := rule.Parse(c, w); err != nil {
@@ -195,6 +198,9 @@ func (g *Gateway) admit(w http.ResponseWriter, r *http.Request, caller Caller, r
 // callers that must answer before they use the route.
 func (g *Gateway) Authorize(caller Caller, route, namespace string) error {
 	rule := rules[route]
+	if rule.PerTenant && caller.InTenant(rule.Role) {
+		return nil
+	}
 	if !rule.PerNamespace {
 		namespace = ""
 	}
@@ -203,7 +209,8 @@ func (g *Gateway) Authorize(caller Caller, route, namespace string) error {
 
 // refuse records a refusal, and returns it. The caller is known unless it has no token.
 func (g *Gateway) refuse(caller Caller, e admin.AuditEntry, refusal *Refusal) error {
-	e.User, e.Token, e.From, e.Error = caller.User, caller.Token, caller.From, refusal.Reason
+	e.Outcome, e.Error = admin.AuditRefused, refusal.Reason
+	g.attribute(&e, caller)
 	if err := g.deps.Audit.Refuse(e, caller.Token != "" || caller.local); err != nil {
 		g.deps.Log.Error("cannot record a refusal", "action", e.Action, "from", e.From, "err", err)
 	}
@@ -213,7 +220,8 @@ func (g *Gateway) refuse(caller Caller, e admin.AuditEntry, refusal *Refusal) er
 // begin records that a change is about to be made. A change that cannot be recorded is not made, except on a spoke's
 // socket, where the operator may need it to free the disk.
 func (g *Gateway) begin(class audit.Class, e *admin.AuditEntry, caller Caller) error {
-	e.User, e.Token, e.From, e.Outcome = caller.User, caller.Token, caller.From, admin.AuditStarted
+	g.attribute(e, caller)
+	e.Outcome = admin.AuditStarted
 	err := g.deps.Audit.Record(class, e)
 	if err == nil {
 		return nil

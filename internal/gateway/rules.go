@@ -32,8 +32,10 @@ type Rule struct {
 	Role   system.Role // that it needs; "" for a route that only the admin socket serves
 	// PerNamespace lets the role in the request's namespace suffice. Otherwise it is needed in the whole hub.
 	PerNamespace bool
-	At           Place
-	Audit        audit.Class // "" for a route that changes nothing
+	// PerTenant lets the role in the caller's whole tenant suffice. The route must heed admin.TenantOf.
+	PerTenant bool
+	At        Place
+	Audit     audit.Class // "" for a route that changes nothing
 	// Parse finds the request's namespace, and its arguments for the audit log.
 	Parse parser
 	// Filter admits callers who have the role in only some namespaces, and reduces the answer to those.
@@ -51,7 +53,7 @@ const (
 
 // Rules returns the table of routes. To serve one more route remotely, add a row.
 func Rules() []Rule {
-	return slices.Concat(basicRules(), residencyRules(), consoleRules(), dataRules())
+	return slices.Concat(basicRules(), tenantRules(), residencyRules(), consoleRules(), dataRules())
 }
 
 func basicRules() []Rule {
@@ -63,26 +65,26 @@ func basicRules() []Rule {
 		{Route: "GET /v1/status", Action: "status", Role: viewer, PerNamespace: true, At: AnyNode, Filter: filter(visibleStatus), WithoutQuorum: true},
 		{Route: "GET /v1/fabric", Action: "status.fabric", Role: viewer, WithoutQuorum: true},
 		{Route: "GET /v1/activity", Action: "activity", Role: operator, At: AnyNode}, // it names files
-		{Route: "GET /v1/audit", Action: "audit.read", Role: adminRole, PerNamespace: true, At: AnyNode, Parse: namespaceParameter},
+		{Route: "GET /v1/audit", Action: "audit.read", Role: adminRole, PerTenant: true, PerNamespace: true, At: AnyNode, Parse: auditQuery},
 
 		{Route: "GET /v1/namespaces", Action: "namespace.list", Role: viewer, PerNamespace: true, Filter: only(func(_ *call, n admin.NamespaceInfo) string { return n.Name })},
-		{Route: "POST /v1/namespaces", Action: "namespace.create", Role: adminRole, Audit: change, Parse: inNamespace(itself)},
-		{Route: "POST /v1/namespaces/create", Action: "namespace.create", Role: adminRole, Audit: change, Parse: inNamespace(func(n *admin.NewNamespace) string { return n.Name })},
-		{Route: "POST /v1/namespaces/remove", Action: "namespace.remove", Role: adminRole, Audit: change, Parse: inNamespace(func(r *admin.NamespaceRemoval) string { return r.Name })},
+		{Route: "POST /v1/namespaces", Action: "namespace.create", Role: adminRole, PerTenant: true, Audit: change, Parse: inNamespace(itself)},
+		{Route: "POST /v1/namespaces/create", Action: "namespace.create", Role: adminRole, PerTenant: true, Audit: change, Parse: body(func(c *call, n *admin.NewNamespace) { c.namespace, c.tenant = n.Name, n.Tenant })},
+		{Route: "POST /v1/namespaces/remove", Action: "namespace.remove", Role: adminRole, PerTenant: true, Audit: change, Parse: inExistingNamespace(func(r *admin.NamespaceRemoval) string { return r.Name })},
 
 		{Route: "GET /v1/portals", Action: "portal.list", Role: viewer, PerNamespace: true, Filter: only(func(_ *call, p system.Portal) string { return p.Namespace })},
 		{Route: "POST /v1/portals", Action: "portal.set", Role: adminRole, PerNamespace: true, Audit: change, Parse: body(setPortal)},
 		{Route: "POST /v1/portals/remove", Action: "portal.remove", Role: adminRole, PerNamespace: true, Audit: change, Parse: inPortal(itself)},
 
-		// A spoke gets the S3 keys of the whole hub, so no role in one namespace can admit one.
+		// A spoke gets the S3 keys of the whole hub or tenant, so no role in one namespace can admit one.
 		{Route: "GET /v1/spokes", Action: "spoke.list", Role: viewer, PerNamespace: true, Filter: filter(visibleSpokes)},
 		{Route: "POST /v1/tokens", Action: "spoke.token", Role: adminRole, Audit: change, Parse: body[admin.Join](nil)},
 		{Route: "POST /v1/spokes/grant", Action: "spoke.grant", Role: adminRole, Audit: change, Parse: inNamespace(func(g *admin.Grant) string { return g.Grant.Namespace })},
 		{Route: "POST /v1/spokes/revoke", Action: "spoke.revoke", Role: adminRole, Audit: change, Parse: body[string](nil)},
 
-		{Route: "GET /v1/keys", Action: "key.list", Role: viewer},
-		{Route: "POST /v1/keys", Action: "key.set", Role: adminRole, Audit: change, Parse: body(func(_ *call, k *system.Key) { k.Secret = "" })},
-		{Route: "POST /v1/keys/remove", Action: "key.remove", Role: adminRole, Audit: change, Parse: body[string](nil)},
+		{Route: "GET /v1/keys", Action: "key.list", Role: viewer, PerTenant: true},
+		{Route: "POST /v1/keys", Action: "key.set", Role: adminRole, PerTenant: true, Audit: change, Parse: body(func(c *call, k *system.Key) { k.Secret, c.tenant = "", k.Tenant })},
+		{Route: "POST /v1/keys/remove", Action: "key.remove", Role: adminRole, PerTenant: true, Audit: change, Parse: body[string](nil)},
 
 		{Route: "GET /v1/members", Action: "hub.nodes", Role: viewer, WithoutQuorum: true},
 		{Route: "POST /v1/members/token", Action: "hub.token", Role: adminRole, Audit: change, Parse: body[time.Duration](nil)},
@@ -146,20 +148,20 @@ func basicRules() []Rule {
 		{Route: "POST /v1/mounts", Action: "mount", Audit: change, Parse: inPortal(func(m *admin.Mount) string { return m.Portal })},
 		{Route: "POST /v1/mounts/remove", Action: "unmount", Audit: change, Parse: body[string](nil)},
 
-		{Route: "GET /v1/users", Action: "user.list", Role: adminRole},
-		{Route: "POST /v1/users", Action: "user.set", Role: adminRole, Audit: change, Parse: body[admin.User](nil)},
-		{Route: "POST /v1/users/remove", Action: "user.remove", Role: adminRole, Audit: change, Parse: body[string](nil)},
-		{Route: "POST /v1/users/password", Action: "user.password", Role: adminRole, Audit: change, Parse: body(setPassword)},
-		{Route: "POST /v1/users/smb-password", Action: "user.smb-password", Role: adminRole, Audit: change, Parse: ofUser(func(r *admin.SMBPasswordRequest) string { return r.User })},
-		{Route: "GET /v1/ssh-keys", Action: "ssh-key.list", Role: adminRole, Parse: userParameter},
-		{Route: "POST /v1/ssh-keys", Action: "ssh-key.add", Role: adminRole, Audit: change, Parse: body(addSSHKey)},
-		{Route: "POST /v1/ssh-keys/remove", Action: "ssh-key.remove", Role: adminRole, Audit: change, Parse: ofUser(func(k *admin.SSHKeyName) string { return k.User })},
-		{Route: "GET /v1/groups", Action: "group.list", Role: adminRole},
-		{Route: "POST /v1/groups", Action: "group.set", Role: adminRole, Audit: change, Parse: body[admin.UserGroup](nil)},
-		{Route: "POST /v1/groups/remove", Action: "group.remove", Role: adminRole, Audit: change, Parse: body[string](nil)},
-		{Route: "GET /v1/api-tokens", Action: "token.list", Role: adminRole, Parse: userParameter},
-		{Route: "POST /v1/api-tokens", Action: "token.create", Role: adminRole, Audit: change, Parse: ofUser(func(r *admin.TokenRequest) string { return r.User })},
-		{Route: "POST /v1/api-tokens/remove", Action: "token.remove", Role: adminRole, Audit: change, Parse: body(removeToken)},
+		{Route: "GET /v1/users", Action: "user.list", Role: adminRole, PerTenant: true},
+		{Route: "POST /v1/users", Action: "user.set", Role: adminRole, PerTenant: true, Audit: change, Parse: body(func(c *call, u *admin.User) { c.tenant = u.Tenant })},
+		{Route: "POST /v1/users/remove", Action: "user.remove", Role: adminRole, PerTenant: true, Audit: change, Parse: body(func(c *call, name *string) { c.concernsUser(*name) })},
+		{Route: "POST /v1/users/password", Action: "user.password", Role: adminRole, PerTenant: true, Audit: change, Parse: body(setPassword)},
+		{Route: "POST /v1/users/smb-password", Action: "user.smb-password", Role: adminRole, PerTenant: true, Audit: change, Parse: ofUser(func(r *admin.SMBPasswordRequest) string { return r.User })},
+		{Route: "GET /v1/ssh-keys", Action: "ssh-key.list", Role: adminRole, PerTenant: true, Parse: userParameter},
+		{Route: "POST /v1/ssh-keys", Action: "ssh-key.add", Role: adminRole, PerTenant: true, Audit: change, Parse: body(addSSHKey)},
+		{Route: "POST /v1/ssh-keys/remove", Action: "ssh-key.remove", Role: adminRole, PerTenant: true, Audit: change, Parse: ofUser(func(k *admin.SSHKeyName) string { return k.User })},
+		{Route: "GET /v1/groups", Action: "group.list", Role: adminRole, PerTenant: true},
+		{Route: "POST /v1/groups", Action: "group.set", Role: adminRole, PerTenant: true, Audit: change, Parse: body(func(c *call, g *admin.UserGroup) { c.tenant = g.Tenant })},
+		{Route: "POST /v1/groups/remove", Action: "group.remove", Role: adminRole, PerTenant: true, Audit: change, Parse: body[string](nil)},
+		{Route: "GET /v1/api-tokens", Action: "token.list", Role: adminRole, PerTenant: true, Parse: userParameter},
+		{Route: "POST /v1/api-tokens", Action: "token.create", Role: adminRole, PerTenant: true, Audit: change, Parse: ofUser(func(r *admin.TokenRequest) string { return r.User })},
+		{Route: "POST /v1/api-tokens/remove", Action: "token.remove", Role: adminRole, PerTenant: true, Audit: change, Parse: body(removeToken)},
 	}
 }
 
@@ -217,7 +219,7 @@ func warmJob(c *call, id *int) {
 		if c.sees("") {
 			return nil
 		}
-		if !c.caller.Roles.AllowSomewhere(c.role) {
+		if !c.caller.somewhere(c.role) {
 			return c.lacksRole()
 		}
 		jobs, err := c.targetClient().WarmJobs(c.request.Context())
@@ -280,7 +282,10 @@ func userParameter(c *call, _ http.ResponseWriter) error {
 
 // ofUser admits whoever may manage the account that the body names.
 func ofUser[T any](user func(*T) string) parser {
-	return body(func(c *call, r *T) { c.check = func() error { return c.ownAccount(user(r)) } })
+	return body(func(c *call, r *T) {
+		c.concernsUser(user(r))
+		c.check = func() error { return c.ownAccount(user(r)) }
+	})
 }
 
 // addSSHKey audits only the key's fingerprint, because the text may be a private key that was sent by mistake.
@@ -290,11 +295,13 @@ func addSSHKey(c *call, r *admin.SSHKeyRequest) {
 		details["fingerprint"] = ssh.FingerprintSHA256(key)
 	}
 	c.details = details
+	c.concernsUser(r.User)
 	c.check = func() error { return c.ownAccount(r.User) }
 }
 
 // removeToken also lets every token remove itself.
 func removeToken(c *call, t *admin.TokenName) {
+	c.concernsUser(t.User)
 	c.check = func() error {
 		if t.User == c.caller.User && t.Name == c.caller.Token {
 			return nil
@@ -306,6 +313,7 @@ func removeToken(c *call, t *admin.TokenName) {
 // setPassword asks users for their current password, so that a stolen token does not yield a lasting one.
 func setPassword(c *call, p *admin.PasswordChange) {
 	c.details = map[string]any{"user": p.User, "removed": p.Password == ""}
+	c.concernsUser(p.User)
 	c.check = func() error {
 		if err := c.ownAccount(p.User); err != nil || c.sees("") {
 			return err

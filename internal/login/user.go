@@ -27,11 +27,14 @@ type User struct {
 	Credentials []string
 	// NTHash is the hash of the user's SMB password in upper-case hexadecimal, or empty.
 	NTHash string
+	// Tenant is that of all portals that the user sees, or empty if they have none.
+	Tenant string
 }
 
 // Sees reports whether the user may use a portal with a protocol.
 func (u *User) Sees(p fabric.Portal, protocol string) bool {
-	return p.Policy().Allows(protocol) && (len(u.Portals) == 0 || slices.Contains(u.Portals, p.Name()))
+	policy := p.Policy()
+	return policy.Tenant == u.Tenant && policy.Allows(protocol) && (len(u.Portals) == 0 || slices.Contains(u.Portals, p.Name()))
 }
 
 // Cred returns the user's identity in a portal. Root, unless the policy allows it, and user 65534 become the policy's
@@ -55,7 +58,7 @@ func (u *User) Cred(p fabric.Policy) fabric.Cred {
 
 // sameRights reports whether two versions of a user may do the same.
 func (u *User) sameRights(v *User) bool {
-	return u.UID == v.UID && slices.Equal(u.GIDs, v.GIDs) && slices.Equal(u.Portals, v.Portals)
+	return u.Tenant == v.Tenant && u.UID == v.UID && slices.Equal(u.GIDs, v.GIDs) && slices.Equal(u.Portals, v.Portals)
 }
 
 func expired(at, now time.Time) bool { return !at.IsZero() && !now.Before(at) }

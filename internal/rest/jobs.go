@@ -52,6 +52,7 @@ func step(stage string, done, total int64) api.Progress {
 type jobRecord struct {
 	Job    api.Job
 	Needs  system.RoleBinding
+	Tenant string // of its namespace
 	cancel context.CancelFunc
 }
 
@@ -215,7 +216,7 @@ func startJob(r *request, prepare func() (task, error)) (started api.Job, err er
 		Job:   api.Job{ID: id, Kind: t.kind, Namespace: t.namespace, Node: s.hub.Name(), User: r.caller.User, State: api.JobRunning, Started: time.Now().UTC()},
 		Needs: system.RoleBinding{Role: cmp.Or(t.role, rule.Role), Namespace: t.namespace},
 	}
-	if t.hubWide {
+	if j.Tenant = s.hub.NamespaceTenant(t.namespace); t.hubWide {
 		j.Needs.Namespace = ""
 	}
 	err = s.gateway.Audited(r.caller, jobEntry("job.start", j.Job), func() (err error) {
@@ -232,7 +233,7 @@ func jobEntry(action string, j api.Job) *admin.AuditEntry {
 
 // sees reports whether the caller could have started a job, and so may see and cancel it.
 func (r *request) sees(j jobRecord) bool {
-	return r.caller.Roles.Allow(j.Needs.Role, j.Needs.Namespace)
+	return r.caller.SeesJob(j.Tenant, j.Needs)
 }
 
 func jobRoutes() []Route {
@@ -262,7 +263,9 @@ func findJob(r *request, action string) (api.Job, error) {
 	op := fmt.Sprintf("job %.80q", r.PathValue("job"))
 	found, err := r.server.jobs.everywhere(r.ctx, r.PathValue("job"), false)
 	switch {
-	case len(found) > 0:
+	case len(found) > 0 && r.sees(found[0]):
+		return found[0].Job, nil
+	case len(found) > 0 && r.caller.Tenant == "":
 		return found[0].Job, r.server.gateway.Require(r.caller, action, found[0].Needs.Role, found[0].Needs.Namespace)
 	case err != nil:
 		return api.Job{}, &fabric.Error{Op: op, Code: fabric.Unavailable, Err: err}

@@ -18,7 +18,7 @@ func keys(r *request) ([]api.Key, error) {
 func keyID(k api.Key) string { return k.ID }
 
 func describeKey(k system.Key) api.Key {
-	out := api.Key{ID: k.Access, Secret: k.Secret, UID: &k.UID, GID: &k.GID, Buckets: k.Buckets, ReadOnly: k.ReadOnly, Prefix: k.Prefix}
+	out := api.Key{ID: k.Access, Secret: k.Secret, UID: &k.UID, GID: &k.GID, Buckets: k.Buckets, ReadOnly: k.ReadOnly, Prefix: k.Prefix, Tenant: k.Tenant}
 	if k.Expires != 0 {
 		out.Expires = timeOf(k.Expires)
 	}
@@ -29,7 +29,7 @@ func describeKey(k system.Key) api.Key {
 func setKey(r *request, k api.Key) (api.Key, error) {
 	record := system.Key{
 		Access: k.ID, Secret: k.Secret, UID: *cmp.Or(k.UID, new(nobody)), GID: *cmp.Or(k.GID, new(nobody)), Buckets: k.Buckets,
-		ReadOnly: k.ReadOnly, Prefix: system.KeyPrefix(k.Prefix),
+		ReadOnly: k.ReadOnly, Prefix: system.KeyPrefix(k.Prefix), Tenant: cmp.Or(k.Tenant, r.caller.Tenant),
 	}
 	if !k.Expires.IsZero() {
 		if record.Expires = fabric.Time(k.Expires.UnixNano()); record.Expires <= 0 || !timeOf(record.Expires).Equal(k.Expires) {

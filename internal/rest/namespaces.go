@@ -27,7 +27,9 @@ func namespaceRoutes() []Route {
 		collection("GET /namespaces", "Namespaces", "GET /v1/namespaces", "List the namespaces.", namespaces, namespaceName),
 		item("GET "+ns, "Namespace", "GET /v1/namespaces", "Get a namespace.", namespaces, namespaceName),
 		route("PUT "+ns, "PutNamespace", "POST /v1/namespaces", "Create an empty namespace, unless it exists. No portal exports it yet.", putNamespace).creates().with(
-			Parameter{Name: "chunk_size", Type: "integer", Help: "The mean size of its chunks in bytes: a power of two from 16384 to 1048576. Default 65536."}),
+			Parameter{Name: "chunk_size", Type: "integer", Help: "The mean size of its chunks in bytes: a power of two from 16384 to 1048576. Default 65536."},
+			Parameter{Name: "tenant", Type: "string", Help: "The tenant that owns it. Default: the caller's."},
+			Parameter{Name: "bytes", Type: "integer", Help: "The quota of a tenant's new namespace. Default: a part of the tenant's limit, if it has one."}),
 		job("DELETE "+ns, "RemoveNamespace", "POST /v1/namespaces/remove", "Remove a namespace. The job's result is a RemovedNamespace.", removeNamespace).with(
 			Parameter{Name: "force", Type: "boolean", Help: "Also remove its portals. Otherwise the answer is 409 while there are any."},
 			Parameter{Name: "purge", Type: "boolean", Help: "Also delete its objects from the bucket."}),
@@ -104,16 +106,33 @@ func putNamespace(r *request, _ none) (api.Namespace, error) {
 	if err != nil {
 		return api.Namespace{}, invalid("the parameter chunk_size must be a number of bytes, got %.80q", r.param("chunk_size"))
 	}
-	if err := r.node.CreateNamespaceWith(r.ctx, admin.NewNamespace{Name: r.namespace(), ChunkSize: size}); err == nil {
+	bytes, err := strconv.ParseInt(cmp.Or(r.param("bytes"), "0"), 10, 64)
+	if err != nil {
+		return api.Namespace{}, invalid("the parameter bytes must be a number, got %.80q", r.param("bytes"))
+	}
+	creating := r.node.CreateNamespaceWith(r.ctx, admin.NewNamespace{Name: r.namespace(), ChunkSize: size, Tenant: r.param("tenant"), Bytes: bytes})
+	if creating == nil {
 		r.status = http.StatusCreated
-	} else if !errors.Is(err, fabric.Exist) {
-		return api.Namespace{}, err
+		r.renewRoles()
+	} else if !errors.Is(creating, fabric.Exist) {
+		return api.Namespace{}, creating
 	}
 	n, err := find(r, "namespace", namespaces, namespaceName)
+	if creating != nil && (errors.Is(err, fabric.NotExist) || err == nil && n.Tenant != cmp.Or(r.param("tenant"), n.Tenant)) {
+		return api.Namespace{}, creating // it is another tenant's
+	}
 	if err == nil && size != 0 && n.ChunkSize != size {
 		err = &fabric.Error{Op: "create namespace " + n.Name, Code: fabric.Exist, Err: fmt.Errorf("it exists with a chunk size of %d", n.ChunkSize)}
 	}
 	return n, err
+}
+
+// renewRoles gives a tenant's user the role in the namespace that the request has created.
+func (r *request) renewRoles() {
+	if r.caller.Tenant != "" {
+		r.caller.Roles = append(r.caller.Roles, api.RoleBinding{Role: r.caller.TenantRole, Namespace: r.namespace()})
+		r.node = r.server.gateway.Client(r.caller, "")
+	}
 }
 
 func removeNamespace(r *request, _ none) (task, error) {

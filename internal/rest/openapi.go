@@ -61,6 +61,8 @@ func (r Route) Needs() string {
 		return "no token"
 	case !ok:
 		return "any token"
+	case rule.PerTenant && !rule.PerNamespace:
+		return string(rule.Role) + " of the hub or tenant"
 	case !rule.PerNamespace:
 		return string(rule.Role) + " of the hub"
 	}

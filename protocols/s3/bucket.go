@@ -76,7 +76,7 @@ func (s *store) CreateBucket(ctx context.Context, in *s3.CreateBucketInput, crea
 		tags, err = backend.ParseCreateBucketTags(c.Tags)
 	}
 	switch k, ok := s.keyFor(ctx, name); {
-	case s.buckets == nil || !ok || k.Access == "" || k.narrowed():
+	case !s.makesBucketsOf(k.Tenant) || !ok || k.Access == "" || k.narrowed():
 		return errDenied
 	case err != nil:
 	case strings.Contains(name, "."): // valid in S3, but not as the name of a portal
@@ -110,13 +110,21 @@ func (s *store) CreateBucket(ctx context.Context, in *s3.CreateBucketInput, crea
 	return err
 }
 
+// makesBucketsOf reports whether the store can make and remove the buckets of a tenant, or those without one.
+func (s *store) makesBucketsOf(tenant string) bool {
+	if b, ok := s.buckets.(TenantBuckets); ok {
+		return b.Tenant() == tenant
+	}
+	return s.buckets != nil && tenant == ""
+}
+
 // DeleteBucket implements backend.Backend.
 func (s *store) DeleteBucket(ctx context.Context, bucket string) error {
 	v, err := s.authorize(ctx, bucket, need{action: policy.DeleteWholeBucket})
 	if err != nil {
 		return err
 	}
-	if s.buckets == nil || v.portal.Policy().ReadOnly {
+	if !s.makesBucketsOf(v.portal.Policy().Tenant) || v.portal.Policy().ReadOnly {
 		return errDenied
 	}
 	v = v.asRoot() // a listing leaves out what the caller cannot read

@@ -39,6 +39,8 @@ type Key struct {
 	ReadOnly bool
 	Prefix   string    // the directory that it is limited to, ending in a slash; empty: none
 	Expires  time.Time // zero: never
+
+	Tenant string // it reaches only the portals that have this fabric.Policy.Tenant
 }
 
 // Keys looks up access keys; it is asked on every request and answers from memory.
@@ -52,6 +54,12 @@ type Buckets interface {
 	CreateBucket(ctx context.Context, name string, who fabric.Cred) error
 	// DeleteBucket removes a portal that shows nothing; NotEmpty if it does.
 	DeleteBucket(ctx context.Context, name string) error
+}
+
+// TenantBuckets is an optional interface of Buckets whose portals may belong to a tenant. Only that tenant's keys can
+// then make and remove them.
+type TenantBuckets interface {
+	Tenant() string
 }
 
 // Config of the front end. WithDefaults fills zero fields.
@@ -332,7 +340,7 @@ func (s *store) open(ctx context.Context, bucket string) (*view, error) {
 	if fabric.CodeOf(err) == fabric.Unavailable { // the portal's directory could not be looked up
 		return nil, failed(ctx, err)
 	}
-	if err != nil || !p.Policy().Allows("s3") {
+	if err != nil || !p.Policy().Allows("s3") || key.Access != "" && key.Tenant != p.Policy().Tenant {
 		return nil, s3err.GetBucketErr(s3err.ErrNoSuchBucket, bucket)
 	}
 	markStale(ctx, p)

@@ -105,7 +105,7 @@ func userProblem(u, twin *login.User) string {
 		return "the hash of the SMB password is malformed"
 	case u.UID > maxUID:
 		return fmt.Sprintf("Samba needs a uid of at most %d", maxUID)
-	case twin != nil && !(slices.Equal(u.GIDs, twin.GIDs) && slices.Equal(u.Portals, twin.Portals)):
+	case twin != nil && !(u.Tenant == twin.Tenant && slices.Equal(u.GIDs, twin.GIDs) && slices.Equal(u.Portals, twin.Portals)):
 		return fmt.Sprintf("%q has the same uid with other groups or portals, and Samba cannot tell them apart", twin.Name)
 	}
 	return ""

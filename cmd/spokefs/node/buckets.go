@@ -24,6 +24,9 @@ func (b bucketsIn) root() (fabric.FS, error) {
 	return x.As(fabric.Root()), nil
 }
 
+// Tenant implements s3.TenantBuckets.
+func (b bucketsIn) Tenant() string { return b.p.hub.NamespaceTenant(b.namespace) }
+
 // CreateBucket implements s3.Buckets.
 func (b bucketsIn) CreateBucket(ctx context.Context, name string, who fabric.Cred) error {
 	if _, err := b.p.spoke.Site.Portal(name); err == nil {

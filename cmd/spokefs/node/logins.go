@@ -29,12 +29,18 @@ func (h *loginHub) Users() map[string]*login.User {
 		return known.byName
 	}
 	byName := make(map[string]*login.User, len(site.Users))
-	for _, u := range site.Users {
-		user := &login.User{Name: u.Name, UID: u.UID, GIDs: u.GIDs, Portals: u.Portals, Credentials: u.Credentials, NTHash: u.NTHash}
-		if u.Expires != 0 {
-			user.Expires = time.Unix(0, int64(u.Expires))
+	add := func(tenant string, users []system.FileUser) {
+		for _, u := range users {
+			user := &login.User{Name: u.Name, UID: u.UID, GIDs: u.GIDs, Portals: u.Portals, Credentials: u.Credentials, NTHash: u.NTHash, Tenant: tenant}
+			if u.Expires != 0 {
+				user.Expires = time.Unix(0, int64(u.Expires))
+			}
+			byName[u.Name] = user
 		}
-		byName[u.Name] = user
+	}
+	add("", site.Users)
+	for _, t := range site.Tenants {
+		add(t.Name, t.Users)
 	}
 	h.users.Store(&announcedUsers{site, byName})
 	return byName

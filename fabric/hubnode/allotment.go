@@ -1,0 +1,160 @@
+package hubnode
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/kv"
+	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/system"
+)
+
+// This file holds a tenant to its limit of bytes. The system group divides the limit among the tenant's namespaces, and
+// each namespace enforces its allotment as the quota of its root. That quota is never above the allotment.
+
+// addBytes adds two sizes without overflow.
+func addBytes(a, b int64) int64 { return a + min(b, math.MaxInt64-a) }
+
+func (s *served) usedBytes() int64 {
+	v, done := s.group.state.View()
+	defer done()
+	var inTrees int64 // Usage reports no more than the root's quota
+	for q := range namespace.Quotas(v) {
+		inTrees += q.Used
+	}
+	u := namespace.Usage(v, 0)
+	return max(u.Bytes-u.FreeBytes, inTrees)
+}
+
+// rootQuota returns the quota of the whole namespace, which is zero if there is none.
+func (s *served) rootQuota() namespace.Quota {
+	v, done := s.group.state.View()
+	defer done()
+	for q := range namespace.Quotas(v) {
+		if q.Tree == fabric.RootIno && !q.Gone {
+			return q
+		}
+	}
+	return namespace.Quota{}
+}
+
+// unallotted returns what the tenant's other namespaces leave of its limit. One whose quota was lowered below its usage
+// counts with that usage.
+func (h *Hub) unallotted(v kv.View, t system.Tenant, except string) int64 {
+	var taken int64
+	for _, n := range system.TenantNamespaces(v, t.Name) {
+		if n.Info.Name == except {
+			continue
+		}
+		if s, err := h.namespace(n.Info.Name); err == nil {
+			n.Bytes = max(n.Bytes, s.usedBytes())
+		}
+		taken = addBytes(taken, n.Bytes)
+	}
+	return max(t.MaxBytes-taken, 0)
+}
+
+func overLimit(op string, t system.Tenant, left int64) error {
+	return &fabric.Error{Op: op, Code: fabric.Quota, Err: fmt.Errorf(
+		"tenant %s is limited to %d bytes, of which its other namespaces leave %d; lower their quotas, and delete what exceeds them", t.Name, t.MaxBytes, left)}
+}
+
+// firstAllotment checks the quota of a new namespace, or chooses one if the tenant's limit requires that: an equal part
+// for each namespace that the tenant may have, and at most what is left.
+func (h *Hub) firstAllotment(v kv.View, op string, n *system.Namespace) error {
+	t, _ := system.GetTenant(v, n.Tenant)
+	if _, exists := system.GetNamespace(v, n.Info.Name); exists || t.MaxBytes == 0 {
+		return nil
+	}
+	left := h.unallotted(v, t, "")
+	if n.Bytes = cmp.Or(n.Bytes, min(left, max(t.MaxBytes/int64(max(t.MaxNamespaces, 1)), 1))); n.Bytes == 0 || n.Bytes > left {
+		return overLimit(op, t, left)
+	}
+	return nil
+}
+
+// allot calls setQuota, which gives the root of a tenant's namespace a quota of bytes, if the tenant's limit allows that.
+func (h *Hub) allot(ctx context.Context, s *served, bytes int64, setQuota func() error) error {
+	op := "quota of namespace " + s.info.Name
+	s.allotting.Lock()
+	defer s.allotting.Unlock()
+	v, done, err := h.view(ctx)
+	if err != nil {
+		return err
+	}
+	n, _ := system.GetNamespace(v, s.info.Name)
+	t, _ := system.GetTenant(v, n.Tenant)
+	left := h.unallotted(v, t, s.info.Name)
+	done()
+	record := func() error {
+		_, err := h.change(ctx, op, system.Command{SetAllotment: &system.Allotment{Namespace: s.info.Name, Bytes: bytes}})
+		return err
+	}
+	first, second := record, setQuota
+	if bytes > 0 && bytes <= n.Bytes {
+		first, second = setQuota, record
+	} else if t.MaxBytes > 0 && bytes > left {
+		return overLimit(op, t, left)
+	}
+	if err := first(); err != nil {
+		return err
+	}
+	return second()
+}
+
+// allotment returns a namespace's allotment according to this node's replica, and whether its quota exceeds that.
+func (h *Hub) allotment(s *served) (bytes int64, exceeded bool) {
+	v, done := h.system.state.View()
+	n, _ := system.GetNamespace(v, s.info.Name)
+	done()
+	quota := s.rootQuota().Bytes
+	return n.Bytes, n.Bytes > 0 && (quota == 0 || quota > n.Bytes)
+}
+
+// enforceAllotment lowers a namespace's quota to its allotment, if this node leads it.
+func (h *Hub) enforceAllotment(ctx context.Context, s *served) error {
+	s.allotting.Lock()
+	defer s.allotting.Unlock()
+	if _, exceeded := h.allotment(s); !exceeded || !s.engine.Leads() {
+		return nil
+	}
+	if err := h.system.sync(ctx); err != nil { // an earlier leader may have raised it
+		return err
+	}
+	bytes, exceeded := h.allotment(s)
+	if !exceeded {
+		return nil
+	}
+	return s.engine.SetQuota(ctx, &namespace.SetQuota{Dir: fabric.RootIno, Path: "/", Bytes: bytes, Inodes: s.rootQuota().Inodes})
+}
+
+// keepAllotment enforces the allotment until ctx ends. Its creator may not lead a new namespace, or may have crashed.
+func (h *Hub) keepAllotment(ctx context.Context, s *served) {
+	t := time.NewTicker(reconcileEvery)
+	defer t.Stop()
+	for {
+		select {
+		case <-t.C:
+			h.attempt(ctx, "set the quota of a tenant's namespace", func(ctx context.Context) error { return h.enforceAllotment(ctx, s) })
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// awaitAllotment returns once a new namespace has its quota.
+func (h *Hub) awaitAllotment(ctx context.Context, s *served) error {
+	return await(ctx, func(ctx context.Context) error {
+		if err := h.enforceAllotment(ctx, s); err != nil {
+			return err
+		}
+		if _, exceeded := h.allotment(s); exceeded {
+			return fabric.Unavailable
+		}
+		return nil
+	})
+}

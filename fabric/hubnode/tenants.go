@@ -1,0 +1,105 @@
+package hubnode
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/kv"
+	"github.com/spokefs/spokefs/fabric/system"
+)
+
+var _ admin.TenantManager = Admin{}
+
+// visible reports whether the caller may see what belongs to a tenant, or to the hub itself if that is "".
+func visible(ctx context.Context, tenant string) bool {
+	caller := admin.TenantOf(ctx)
+	return caller == "" || caller == tenant
+}
+
+// Tenants implements admin.TenantManager.
+func (a Admin) Tenants(ctx context.Context) ([]admin.Tenant, error) {
+	return list(ctx, a, "list tenants", func(v kv.View) func(func(admin.Tenant) bool) {
+		return func(yield func(admin.Tenant) bool) {
+			for t := range system.Tenants(v) {
+				if visible(ctx, t.Name) && !yield(a.hub.describeTenant(v, t)) {
+					return
+				}
+			}
+		}
+	})
+}
+
+func (h *Hub) describeTenant(v kv.View, t system.Tenant) admin.Tenant {
+	out := admin.Tenant{Name: t.Name, MaxBytes: t.MaxBytes, MaxNamespaces: t.MaxNamespaces, Weight: t.Weight, Created: timeOf(t.Created)}
+	for _, n := range system.TenantNamespaces(v, t.Name) {
+		out.Namespaces, out.Allotted = append(out.Namespaces, n.Info.Name), addBytes(out.Allotted, n.Bytes)
+		if s, err := h.namespace(n.Info.Name); err == nil {
+			out.Bytes += s.usedBytes()
+		}
+	}
+	return out
+}
+
+// SetTenant implements admin.TenantManager.
+func (a Admin) SetTenant(ctx context.Context, t admin.Tenant) error {
+	record := system.Tenant{Name: t.Name, MaxBytes: t.MaxBytes, MaxNamespaces: t.MaxNamespaces, Weight: cmp.Or(t.Weight, system.DefaultWeight)}
+	return a.set(ctx, "set tenant", system.Command{SetTenant: &record})
+}
+
+// RemoveTenant implements admin.TenantManager.
+func (a Admin) RemoveTenant(ctx context.Context, name string) error {
+	op := fmt.Sprintf("remove tenant %.80q", name)
+	all, err := a.Tenants(ctx)
+	if err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(all, func(t admin.Tenant) bool { return t.Name == name }) {
+		return &fabric.Error{Op: op, Code: fabric.NotExist}
+	}
+	c := system.Command{RemoveTenant: name}
+	if _, err := a.hub.change(ctx, op, c); err != nil {
+		return err
+	}
+	return errors.Join(a.hub.recordAccessChange(ctx, c), a.hub.refresh(ctx))
+}
+
+// confined limits a command to the caller's tenant, and checks that the tenant that it names exists. That keeps a
+// mistyped name from raising the cluster version.
+func confined(ctx context.Context, v kv.View, op string, c system.Command) (system.Command, error) {
+	c.For = admin.TenantOf(ctx)
+	if name := c.NamedTenant(); name != "" {
+		if _, ok := system.GetTenant(v, name); !ok || !visible(ctx, name) {
+			return c, &fabric.Error{Op: op, Code: fabric.NotExist, Err: fmt.Errorf("tenant %.80q does not exist", name)}
+		}
+	}
+	return c, nil
+}
+
+// NamespaceTenant returns the tenant of a namespace according to this node's replica, or "".
+func (h *Hub) NamespaceTenant(namespace string) string {
+	v, done := h.system.state.View()
+	defer done()
+	return system.TenantOf(v, namespace)
+}
+
+// UserTenant returns the tenant of a user according to this node's replica, or "".
+func (h *Hub) UserTenant(user string) string {
+	v, done := h.system.state.View()
+	defer done()
+	u, _ := system.GetUser(v, user)
+	return u.Tenant
+}
+
+// TenantCreated returns when a tenant was created according to this node's replica.
+func (h *Hub) TenantCreated(tenant string) (created time.Time, ok bool) {
+	v, done := h.system.state.View()
+	defer done()
+	t, ok := system.GetTenant(v, tenant)
+	return timeOf(t.Created), ok
+}
