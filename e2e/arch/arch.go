@@ -98,15 +98,16 @@ var table = map[string]rule{
 		"fabric/namespace", "fabric/rights", "fabric/spoke", "fabric/system", "fabric/wire", "internal/diskcache", "internal/mirror", "internal/sitecache",
 		"storage", "storage/chunk", "storage/disk"},
 		testImports: []string{"internal/machine"}},
-	"fabric/hubnode": {imports: []string{"cache", "fabric/...", "internal/audit", "internal/diskcache", "internal/login", "internal/password",
+	"fabric/hubnode": {imports: []string{"cache", "fabric/...", "internal/audit", "internal/dirtotals", "internal/diskcache", "internal/login", "internal/password",
 		"storage", "storage/backup", "storage/chunk", "storage/crypt", "storage/disk", "storage/pack"},
 		testImports: []string{"internal/machine", "storage/folder"}},
 
 	// The admin API: roles, the audit log and REST
-	"internal/keylimit": {},
-	"internal/audit":    {imports: []string{"fabric", "fabric/admin", "internal/keylimit", "storage/disk"}},
-	"internal/gateway":  {imports: []string{"fabric", "fabric/admin", "fabric/hubnode", "fabric/namespace", "fabric/system", "internal/audit", "internal/keylimit"}},
-	"fabric/api":        {imports: []string{"fabric", "fabric/admin", "fabric/system", "prefetch"}},
+	"internal/dirtotals": {imports: []string{"fabric", "fabric/kv", "fabric/namespace"}},
+	"internal/keylimit":  {},
+	"internal/audit":     {imports: []string{"fabric", "fabric/admin", "internal/keylimit", "storage/disk"}},
+	"internal/gateway":   {imports: []string{"fabric", "fabric/admin", "fabric/hubnode", "fabric/namespace", "fabric/system", "internal/audit", "internal/keylimit"}},
+	"fabric/api":         {imports: []string{"fabric", "fabric/admin", "fabric/system", "prefetch"}},
 	"internal/rest": {imports: []string{"fabric", "fabric/admin", "fabric/api", "fabric/config", "fabric/hubnode", "fabric/namespace", "fabric/system",
 		"internal/gateway", "internal/tlsfiles", "prefetch", "protocols/web/...", "storage", "storage/backup"}},
 

@@ -2,7 +2,11 @@ package admin
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
+	"net/http"
+	"net/url"
+	"strconv"
 	"unicode/utf8"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -36,4 +40,30 @@ func (f *File) UnmarshalJSON(p []byte) error {
 	err := json.Unmarshal(p, &j)
 	*f = File{cmp.Or(string(j.RawName), j.Name), j.Attr}
 	return err
+}
+
+// Pager is an optional interface of a Node that can list a part of a directory.
+type Pager interface {
+	// ListPage returns at most limit entries in the order of their names, from the given name on.
+	ListPage(ctx context.Context, portal, path, from string, limit int) ([]File, error)
+}
+
+// list answers with a page if the request has a limit.
+func list(r *http.Request, n Node, portal, path string) ([]File, error) {
+	query := r.URL.Query()
+	pager, ok := n.(Pager)
+	if !ok || !query.Has("limit") {
+		return n.List(r.Context(), portal, path)
+	}
+	limit, err := strconv.Atoi(query.Get("limit"))
+	if err != nil || limit < 1 {
+		return nil, &fabric.Error{Op: "limit", Code: fabric.Invalid, Err: err}
+	}
+	return pager.ListPage(r.Context(), portal, path, query.Get("from"), limit)
+}
+
+// ListPage implements Pager.
+func (c *Client) ListPage(ctx context.Context, portal, path, from string, limit int) ([]File, error) {
+	page := url.Values{"from": {from}, "limit": {strconv.Itoa(limit)}}
+	return get[[]File](ctx, c, withPath("/v1/list", portal, path)+"&"+page.Encode())
 }

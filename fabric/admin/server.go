@@ -84,6 +84,7 @@ func Handler(n Node) http.Handler {
 	tenantRoutes(mux, n)
 	residencyRoutes(mux, n)
 	consoleRoutes(mux, n)
+	totalRoutes(mux, n)
 	return mux
 }
 
@@ -109,7 +110,7 @@ func fileRoutes(mux *http.ServeMux, n Node) {
 	}
 	mux.HandleFunc("GET /v1/list", func(w http.ResponseWriter, r *http.Request) {
 		portal, path := where(r)
-		v, err := n.List(r.Context(), portal, path)
+		v, err := list(r, n, portal, path)
 		send(w, v, err)
 	})
 	mux.HandleFunc("GET /v1/file", func(w http.ResponseWriter, r *http.Request) {

@@ -75,6 +75,7 @@ type Entry struct {
 	Size      int64     `json:"size"`
 	Modified  time.Time `json:"modified"`
 	Snapshots []string  `json:"snapshots,omitempty"` // that have this version, oldest first
+	Total     *Total    `json:"total,omitempty"`     // of a directory, once the hub has counted it
 }
 
 // Access is the owner and the mode of a file or directory.

@@ -20,6 +20,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/internal/dirtotals"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
 	"github.com/spokefs/spokefs/storage/pack"
@@ -32,6 +33,7 @@ type served struct {
 	packs      *pack.Store
 	engine     *hub.Namespace
 	collector  *maintenance.Collector
+	totals     *dirtotals.Counter
 	runs       []run      // only in a hub of one node
 	newHistory sync.Mutex // serializes the responses to a rollback
 	localName  string     // of its directory and group
@@ -132,7 +134,7 @@ func (h *Hub) serve(ctx context.Context, n system.Namespace) error {
 	if err != nil {
 		return err
 	}
-	s := &served{info: info, localName: n.LocalName(), tenant: n.Tenant}
+	s := &served{info: info, localName: n.LocalName(), tenant: n.Tenant, totals: dirtotals.NewCounter()}
 	if s.group, err = h.openGroup(dir, "ns-"+s.localName, h.initialVoters(n.First), applyNamespace); err != nil {
 		return err
 	}
@@ -168,6 +170,7 @@ func (h *Hub) serve(ctx context.Context, n system.Namespace) error {
 	if s.tenant != "" {
 		s.done.Go(func() { h.keepAllotment(s.ctx, s) })
 	}
+	s.done.Go(func() { s.totals.Run(s.ctx, s.group.state) })
 	h.done.Go(s.done.Wait)
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -187,3 +187,15 @@ func Usage(v kv.View, dir fabric.Ino) fabric.Usage {
 	a, _ := GetAttr(v, dir)
 	return usageOf(v, a.Tree, u)
 }
+
+// Revision is a value that changes when files or names do.
+type Revision struct {
+	wall          fabric.Time
+	inodes, bytes int64
+}
+
+// CurrentRevision returns the namespace's Revision.
+func CurrentRevision(v kv.View) Revision {
+	c, _ := load(v, []byte{keyCounters}, (*reader).counters)
+	return Revision{c.wall, c.inodes, c.bytes}
+}

@@ -28,8 +28,6 @@ func portalRoutes() []Route {
 				return removeExisting(r, "portal", portals, portalName, r.node.RemovePortal)
 			}),
 
-		collection("GET "+portal+"/entries", "Entries", "GET /v1/list", "List a directory.", entries,
-			func(e api.Entry) string { return cmp.Or(string(e.RawName), e.Name) }).with(pathParameter),
 		collection("GET "+portal+"/history", "History", "GET /v1/history", "List the versions of a file in snapshots, oldest first.", history,
 			func(v version) string { return fmt.Sprintf("%010d", v.position) }).with(pathParameter),
 		route("GET "+portal+"/file", "ReadFile", "GET /v1/file", "Read a file, as root.", func(r *request, _ none) (stream, error) {
@@ -99,11 +97,6 @@ func describeEntry(f admin.File) api.Entry {
 		e.RawName = []byte(f.Name)
 	}
 	return e
-}
-
-func entries(r *request) ([]api.Entry, error) {
-	all, err := r.node.List(r.ctx, r.portal(), r.path())
-	return convert(all, describeEntry), err
 }
 
 // version is an entry with its place in a history, by which that is paged.

@@ -44,7 +44,7 @@ type Parameter struct {
 
 // Routes returns the table of routes.
 func Routes() []Route {
-	return slices.Concat(accountRoutes(), hubRoutes(), namespaceRoutes(), portalRoutes(), spokeRoutes(), jobRoutes(), tenantRoutes(), residencyRoutes(), consoleRoutes())
+	return slices.Concat(accountRoutes(), hubRoutes(), namespaceRoutes(), portalRoutes(), directoryRoutes(), spokeRoutes(), jobRoutes(), tenantRoutes(), residencyRoutes(), consoleRoutes())
 }
 
 // none stands for a missing body, and stream for one that is not JSON.
@@ -77,25 +77,34 @@ func route[In, Out any](pattern, id, uses, summary string, handle func(*request,
 // collection makes the row of a list. key orders the items, and must be unique.
 func collection[T any](pattern, id, uses, summary string, all func(*request) ([]T, error), key func(T) string) Route {
 	return route(pattern, id, uses, summary, func(r *request, _ none) (page api.Page[T], err error) {
-		limit, err := strconv.Atoi(cmp.Or(r.param("limit"), "100"))
-		if err != nil || limit < 1 || limit > 1000 {
-			return page, invalid("limit must be from 1 to 1000, got %q", r.param("limit"))
-		}
-		after, err := base64.RawURLEncoding.DecodeString(r.param("after"))
+		after, limit, err := r.paging()
 		if err != nil {
-			return page, invalid("after must be the value of next in an earlier page")
+			return page, err
 		}
 		items, err := all(r)
 		if err != nil {
 			return page, err
 		}
-		items = slices.DeleteFunc(items, func(item T) bool { return len(after) > 0 && key(item) <= string(after) })
+		items = slices.DeleteFunc(items, func(item T) bool { return after != "" && key(item) <= after })
 		slices.SortFunc(items, func(a, b T) int { return cmp.Compare(key(a), key(b)) })
 		if page.Items = append([]T{}, items[:min(len(items), limit)]...); len(items) > limit {
 			page.Next = base64.RawURLEncoding.EncodeToString([]byte(key(items[limit-1])))
 		}
 		return page, nil
 	}).with(limitParameter, afterParameter)
+}
+
+// paging returns the key after which a page begins, and its size.
+func (r *request) paging() (after string, limit int, err error) {
+	limit, err = strconv.Atoi(cmp.Or(r.param("limit"), "100"))
+	if err != nil || limit < 1 || limit > 1000 {
+		return "", 0, invalid("limit must be from 1 to 1000, got %q", r.param("limit"))
+	}
+	key, err := base64.RawURLEncoding.DecodeString(r.param("after"))
+	if err != nil {
+		return "", 0, invalid("after must be the value of next in an earlier page")
+	}
+	return string(key), limit, nil
 }
 
 var (

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -72,6 +73,15 @@ func (p *Process) lookup(ctx context.Context, portal, path string) (fabric.FS, f
 
 // List implements admin.Node.
 func (p *Process) List(ctx context.Context, portal, path string) ([]admin.File, error) {
+	return p.list(ctx, portal, path, fabric.Pos{}, math.MaxInt)
+}
+
+// ListPage implements admin.Pager.
+func (p *Process) ListPage(ctx context.Context, portal, path, from string, limit int) ([]admin.File, error) {
+	return p.list(ctx, portal, path, fabric.Pos{ByName: true, At: from}, limit)
+}
+
+func (p *Process) list(ctx context.Context, portal, path string, from fabric.Pos, limit int) ([]admin.File, error) {
 	fs, a, err := p.lookup(ctx, portal, path)
 	if err != nil {
 		return nil, err
@@ -81,11 +91,13 @@ func (p *Process) List(ctx context.Context, portal, path string) ([]admin.File, 
 		return []admin.File{{Name: names[len(names)-1], Attr: a}}, nil
 	}
 	out := []admin.File{}
-	for e, err := range fs.ReadDir(ctx, a.Ino, fabric.Pos{}) {
+	for e, err := range fs.ReadDir(ctx, a.Ino, from) {
 		if err != nil {
 			return nil, err
 		}
-		out = append(out, admin.File{Name: e.Name, Attr: e.Attr})
+		if out = append(out, admin.File{Name: e.Name, Attr: e.Attr}); len(out) == limit {
+			break
+		}
 	}
 	return out, nil
 }

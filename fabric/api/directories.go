@@ -1,0 +1,38 @@
+package api
+
+import (
+	"context"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric/admin"
+)
+
+// Total is what a directory contains, at any depth.
+type Total = admin.Total
+
+// Cached estimates how much of a directory each site has.
+type Cached struct {
+	Bytes   int64        `json:"bytes"`
+	Samples int          `json:"samples"`          // the number of bytes that were looked up
+	Counted time.Time    `json:"counted,omitzero"` // missing, like the sites, until the hub has counted the directory
+	Sites   []SiteCached `json:"sites"`
+}
+
+// SiteCached is the share of a directory's bytes that at least one node of a site has.
+type SiteCached struct {
+	Spoke  string  `json:"spoke"`
+	Nodes  int     `json:"nodes"` // that answered
+	Cached float64 `json:"cached"`
+	Pinned float64 `json:"pinned"`
+	Error  string  `json:"error,omitempty"` // why a node did not answer
+}
+
+// Total returns the size and the number of files of a directory.
+func (c *Client) Total(ctx context.Context, portal, path string) (Total, error) {
+	return get[Total](ctx, c, at("/portals/%s/total", portal).with("path", path))
+}
+
+// Cached estimates how much of a directory each site has cached.
+func (c *Client) Cached(ctx context.Context, portal, path string) (Cached, error) {
+	return get[Cached](ctx, c, at("/portals/%s/cached", portal).with("path", path))
+}

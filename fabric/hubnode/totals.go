@@ -1,0 +1,95 @@
+package hubnode
+
+import (
+	"context"
+	"path"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/internal/dirtotals"
+)
+
+// counted is a directory with the latest count of its namespace.
+type counted struct {
+	*served
+	dir   fabric.Ino
+	count *dirtotals.Count // nil until the first has finished
+	at    time.Time
+}
+
+func (a Admin) counted(ctx context.Context, op string, tree admin.Subtree) (c counted, err error) {
+	if err := a.onlyHub(op); err != nil {
+		return c, err
+	}
+	v, done, err := a.hub.view(ctx)
+	if err != nil {
+		return c, err
+	}
+	portal, ok := system.GetPortal(v, tree.Portal)
+	if done(); !ok {
+		return c, &fabric.Error{Op: "portal " + tree.Portal, Code: fabric.NotExist}
+	}
+	if c.served, err = a.syncedNamespace(ctx, op, portal.Namespace); err != nil {
+		return c, err
+	}
+	if c.dir, err = c.directory(path.Join(portal.Path, path.Join("/", tree.Path))); err != nil {
+		return c, err
+	}
+	c.count, c.at = c.totals.Latest()
+	return c, nil
+}
+
+func (c *counted) total(dir fabric.Ino) admin.Total {
+	if c.count != nil {
+		if t, ok := c.count.Of(dir); ok {
+			return admin.Total{Bytes: t.Bytes, Files: t.Files, Directories: t.Directories, Counted: c.at.UTC()}
+		}
+	}
+	return admin.Total{}
+}
+
+// Totals implements admin.Totals.
+func (a Admin) Totals(ctx context.Context, r admin.TotalsRequest) ([]admin.Total, error) {
+	c, err := a.counted(ctx, "total", r.Subtree)
+	if err != nil {
+		return nil, err
+	}
+	if len(r.Inodes) == 0 {
+		r.Inodes = []fabric.Ino{c.dir}
+	}
+	all := make([]admin.Total, len(r.Inodes))
+	for i, dir := range r.Inodes {
+		all[i] = c.total(dir)
+	}
+	return all, nil
+}
+
+// Sample implements admin.Totals.
+func (a Admin) Sample(ctx context.Context, tree admin.Subtree) (admin.Sample, error) {
+	c, err := a.counted(ctx, "sample", tree)
+	if err != nil {
+		return admin.Sample{}, err
+	}
+	sample := admin.Sample{Namespace: c.info.Name, Total: c.total(c.dir)}
+	if c.count == nil {
+		return sample, nil
+	}
+	points := c.count.Sample(c.group.state, c.dir, admin.SampleSize)
+	v, done := c.group.state.View()
+	defer done()
+	for _, p := range points {
+		file, ok := namespace.GetPartial(v, p.Ino)
+		if !ok || p.Offset >= file.Content.Size {
+			continue
+		}
+		point := admin.Point{Ino: p.Ino, Size: file.Content.Size, Offset: p.Offset}
+		if !file.Content.Root.IsZero() {
+			point.Root = file.Content.Root.Append(nil)
+		}
+		sample.Points = append(sample.Points, point)
+	}
+	return sample, nil
+}
