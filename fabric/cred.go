@@ -18,6 +18,8 @@ type Cred struct {
 	Commit Commit
 	// FailAfter applies if Policy.FailAfter is 0. If both are 0, the caller waits until the hub is back.
 	FailAfter time.Duration
+	// Origin is set by a front end if the portal has Policy.Audit. Calls without it are the node's own, and are not recorded.
+	Origin *Origin
 }
 
 // Commit is the durability that a protocol promises.

@@ -56,7 +56,7 @@ type Policy struct {
 	Prefetch string
 	// Tenant owns the portal's namespace. Only its users and S3 keys reach the portal; if it is empty, only those without one.
 	Tenant string
-	// Audit records who opens, changes, deletes or is refused which path.
+	// Audit records who opens, changes, deletes or is refused which path. A change of it also applies to Portals in use.
 	Audit bool
 }
 

@@ -65,7 +65,7 @@ func portalJSON(p system.Portal) object {
 		"name": p.Name, "namespace": p.Namespace, "path": p.Path, "read_only": p.ReadOnly, "protocols": orEmpty(p.Protocols),
 		"clients": orEmpty(p.Clients), "no_root_squash": p.NoRootSquash, "privileged_ports": p.PrivilegedPorts,
 		"durable": durable, "hold_max_ns": p.HoldMax, "stale_ok_ns": p.StaleOK, "fail_after_ns": p.FailAfter,
-		"sync_on_close": p.SyncOnClose, "orphan_hold_ns": p.OrphanHold, "prefetch": p.Prefetch,
+		"sync_on_close": p.SyncOnClose, "orphan_hold_ns": p.OrphanHold, "prefetch": p.Prefetch, "audit": p.Audit,
 	}
 }
 

@@ -41,6 +41,7 @@ type cli struct {
 	Group     groupCmd     `cmd:"" help:"Manage groups of users."`
 	Token     tokenCmd     `cmd:"" help:"Create, list and remove API tokens."`
 	Audit     auditCmd     `cmd:"" help:"Show who changed what, and who was refused."`
+	Accesses  accessesCmd  `cmd:"" help:"Show who used which path, through portals with --audit."`
 	Namespace namespaceCmd `cmd:"" help:"Create, list and remove namespaces."`
 	Portal    portalCmd    `cmd:"" help:"Create, list and remove portals: the subtrees that spokes export."`
 	Key       keyCmd       `cmd:"" help:"Create, list and remove S3 keys."`

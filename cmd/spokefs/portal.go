@@ -40,6 +40,7 @@ type portalCreate struct {
 	OrphanHold  time.Duration `help:"Let NFS clients keep reading a removed or replaced file until they pause for this long, such as 60s. Default: they get ESTALE."`
 
 	Prefetch string `placeholder:"MODE" help:"How much spokes fetch ahead: off, frugal, balanced or eager. Default: each spoke's prefetch_mode."`
+	Audit    bool   `help:"Record who opens, changes, deletes or is refused which path, at every site. 'spokefs accesses' shows it."`
 }
 
 // Run implements the command.
@@ -48,7 +49,7 @@ func (c *portalCreate) Run(ctx context.Context) (err error) {
 		Name: c.Name, Namespace: c.Namespace, Path: path.Join("/", c.Path),
 		ReadOnly: c.ReadOnly, NoRootSquash: c.NoRootSquash, PrivilegedPorts: c.PrivilegedPorts,
 		DurableAtSpoke: c.Durable == "spoke", HoldMax: c.HoldMax, StaleOK: c.StaleOK, FailAfter: c.FailAfter,
-		SyncOnClose: c.SyncOnClose, OrphanHold: c.OrphanHold, Prefetch: strings.ToLower(strings.TrimSpace(c.Prefetch)),
+		SyncOnClose: c.SyncOnClose, OrphanHold: c.OrphanHold, Prefetch: strings.ToLower(strings.TrimSpace(c.Prefetch)), Audit: c.Audit,
 	}
 	if p.Protocols, err = parseProtocols(c.Protocols); err != nil {
 		return err
@@ -110,6 +111,9 @@ func (c *portalList) Run(ctx context.Context) error {
 		}
 		if p.Prefetch != "" {
 			mode += ",prefetch=" + p.Prefetch
+		}
+		if p.Audit {
+			mode += ",audit"
 		}
 		if p.PrivilegedPorts {
 			mode += ",privileged-ports"

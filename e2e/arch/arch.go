@@ -95,14 +95,15 @@ var table = map[string]rule{
 	"internal/bootclock":       {},
 	"internal/machine":         {imports: []string{"internal/awskms", "internal/bootclock", "internal/objectstore/...", "internal/proxydial", "fabric", "fabric/config", "fabric/host", "protocols/fuse", "storage/..."}},
 	"fabric/spokenode": {imports: []string{"cache/...", "fabric", "fabric/admin", "fabric/config", "fabric/host", "fabric/identity",
-		"fabric/namespace", "fabric/rights", "fabric/spoke", "fabric/system", "fabric/wire", "internal/diskcache", "internal/mirror", "internal/sitecache",
+		"fabric/namespace", "fabric/rights", "fabric/spoke", "fabric/system", "fabric/wire", "internal/accesslog", "internal/diskcache", "internal/mirror", "internal/sitecache",
 		"storage", "storage/chunk", "storage/disk"},
 		testImports: []string{"internal/machine"}},
-	"fabric/hubnode": {imports: []string{"cache", "fabric/...", "internal/audit", "internal/dirtotals", "internal/diskcache", "internal/login", "internal/password",
+	"fabric/hubnode": {imports: []string{"cache", "fabric/...", "internal/accesslog", "internal/audit", "internal/dirtotals", "internal/diskcache", "internal/login", "internal/password",
 		"storage", "storage/backup", "storage/chunk", "storage/crypt", "storage/disk", "storage/pack"},
 		testImports: []string{"internal/machine", "storage/folder"}},
 
 	// The admin API: roles, the audit log and REST
+	"internal/accesslog": {imports: []string{"fabric", "fabric/admin", "storage", "storage/disk"}},
 	"internal/dirtotals": {imports: []string{"fabric", "fabric/kv", "fabric/namespace"}},
 	"internal/keylimit":  {},
 	"internal/audit":     {imports: []string{"fabric", "fabric/admin", "internal/keylimit", "storage/disk"}},

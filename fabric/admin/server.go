@@ -85,6 +85,7 @@ func Handler(n Node) http.Handler {
 	residencyRoutes(mux, n)
 	consoleRoutes(mux, n)
 	totalRoutes(mux, n)
+	accessAuditRoutes(mux, n)
 	return mux
 }
 

@@ -61,6 +61,7 @@ type Portal struct {
 	SyncOnClose     bool           `json:"sync_on_close,omitempty"`
 	OrphanHold      time.Duration  `json:"orphan_hold_ns,omitempty"`
 	Prefetch        string         `json:"prefetch,omitempty"` // off, frugal, balanced or eager
+	Audit           bool           `json:"audit,omitempty"`    // record who uses which path
 }
 
 // Entry is a file or directory, or one version of it.

@@ -63,6 +63,8 @@ type Hub struct {
 	// Orphan is how long unreferenced content stays in the bucket, where `spokefs undelete-pack` can recover it.
 	// Default 24h.
 	Orphan Duration `toml:"orphan"`
+	// AccessAudit is how long the access audit of portals is kept in the bucket. Default 400d.
+	AccessAudit Duration `toml:"access_audit"`
 	// Bucket is where file content and metadata backups are stored. All nodes of a hub need the same bucket.
 	Bucket Bucket `toml:"bucket"`
 	// Link tunes the connections from spokes, for links of many Gbit/s.

@@ -44,6 +44,8 @@ type served struct {
 	stop context.CancelCauseFunc
 	done sync.WaitGroup // of its goroutines
 
+	pathSearches pathSearches
+
 	checkpointing sync.Mutex // held while a backup uses the state's files; guards removed
 	removed       bool
 }
@@ -170,6 +172,7 @@ func (h *Hub) serve(ctx context.Context, n system.Namespace) error {
 	if s.tenant != "" {
 		s.done.Go(func() { h.keepAllotment(s.ctx, s) })
 	}
+	s.done.Go(func() { h.expireAccesses(s) })
 	s.done.Go(func() { s.totals.Run(s.ctx, s.group.state) })
 	h.done.Go(s.done.Wait)
 	h.mu.Lock()

@@ -46,7 +46,7 @@ func setAll(v reflect.Value, n *uint64) {
 	case reflect.Struct:
 		for i := range v.NumField() {
 			name := v.Type().Field(i).Name
-			local := (name == "From" || name == "Commit" || name == "FailAfter") && v.Type() == reflect.TypeFor[fabric.Cred]() || name == "Fresh" || name == "File"
+			local := (name == "From" || name == "Commit" || name == "FailAfter" || name == "Origin") && v.Type() == reflect.TypeFor[fabric.Cred]() || name == "Fresh" || name == "File"
 			if !local { // a Watcher, a time left and an open file mean something at one node only
 				setAll(v.Field(i), n)
 			}

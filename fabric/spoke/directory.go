@@ -159,6 +159,7 @@ func (m *metaCache) applyPush(ss *session, p *rights.Push) {
 	if d := m.dirs[p.Ino]; d != nil && p.Dir.Iver >= d.minIver {
 		for _, e := range p.Entries {
 			d.set(e.Name, entry{ino: e.Ino, cookie: e.Cookie, dirIver: p.Dir.Iver})
+			m.noteName(e.Ino, p.Ino, e.Name)
 		}
 		m.trimEntries(len(p.Entries))
 	}

@@ -131,7 +131,7 @@ func (s *Spoke) visibleEntries(dir fabric.Ino, names []namedEntry) []fabric.Entr
 		a := fabric.Attr{Ino: e.ino}
 		if n := s.meta.inodes[e.ino]; n != nil && n.stateValid && s.inflight.attrs[e.ino] == 0 && s.meta.valid(e.ino, rights.R) {
 			a = s.meta.attrOf(n)
-			n.parent, n.kind = dir, prefetch.KindOf(e.name)
+			s.meta.noteName(e.ino, dir, e.name)
 		}
 		out = append(out, fabric.Entry{Name: e.name, Cookie: e.cookie, Attr: a})
 	}

@@ -208,6 +208,9 @@ func (r resolver) snapshotDir(ctx context.Context, dir fabric.Ino) (fabric.Attr,
 	if fabric.CodeOf(err) == fabric.Stale {
 		err = fabric.NotExist
 	}
+	r.s.mu.Lock()
+	defer r.s.mu.Unlock()
+	r.s.meta.noteName(a.Ino, dir, fabric.SnapshotDir)
 	return a, err
 }
 

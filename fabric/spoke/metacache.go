@@ -50,6 +50,8 @@ type inode struct {
 	file              *file  // nil until the first local write
 	minHold           minHold
 	parent            fabric.Ino // where it was last found; see noteName
+	name              string     // and by which name
+	namedAt           uint64     // state.Iver then
 	kind              prefetch.Kind
 
 	createdHere bool      // a directory that this process created

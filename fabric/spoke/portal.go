@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/zeebo/xxh3"
@@ -21,12 +22,13 @@ import (
 
 // Site is the set of portals that a node serves. It implements fabric.Portals.
 type Site struct {
-	mu      sync.RWMutex // guards portals
+	mu      sync.RWMutex // guards the maps
 	portals map[string]*portal
+	audits  map[string]*atomic.Bool // by portal; kept after Remove, since a mount may outlive its portal
 }
 
 // NewSite returns an empty Site.
-func NewSite() *Site { return &Site{portals: map[string]*portal{}} }
+func NewSite() *Site { return &Site{portals: map[string]*portal{}, audits: map[string]*atomic.Bool{}} }
 
 // Set adds or replaces a portal. dir is the absolute path of its root in the namespace, which need not exist yet.
 func (t *Site) Set(name string, s *Spoke, dir string, policy fabric.Policy) {
@@ -44,7 +46,9 @@ func (t *Site) Set(name string, s *Spoke, dir string, policy fabric.Policy) {
 	if old := t.portals[name]; old != nil && old.s == s && slices.Equal(old.path, p.path) {
 		p.lastRoot = cmp.Or(old.foundRoot(), old.lastRoot)
 	}
-	t.portals[name] = p
+	p.audit = cmp.Or(t.audits[name], new(atomic.Bool))
+	p.audit.Store(policy.Audit)
+	t.portals[name], t.audits[name] = p, p.audit
 }
 
 // Remove stops serving a portal.
@@ -141,6 +145,7 @@ type portal struct {
 	path   []string
 	policy fabric.Policy
 	mode   prefetch.Mode
+	audit  *atomic.Bool // the current Policy.Audit, which a mount must follow
 	// lastRoot is the root that was found before the portal was last set, or 0.
 	lastRoot fabric.Ino
 
@@ -207,11 +212,19 @@ func (p *portal) lookupRoot(ctx context.Context) (fabric.Ino, error) {
 func (p *portal) Name() string { return p.name }
 
 // Policy implements fabric.Portal.
-func (p *portal) Policy() fabric.Policy { return p.policy }
+func (p *portal) Policy() fabric.Policy {
+	policy := p.policy
+	policy.Audit = p.audit.Load()
+	return policy
+}
 
 // As implements fabric.Portal.
 func (p *portal) As(who fabric.Cred) fabric.FS {
-	return &view{p: p, s: p.s, who: p.s.restrictGroups(who)}
+	v := &view{p: p, s: p.s, who: p.s.restrictGroups(who)}
+	if who.Origin != nil && p.audits() {
+		return auditedView{v}
+	}
+	return v
 }
 
 // Watch implements fabric.Portal.

@@ -2,6 +2,7 @@ package spoke
 
 import (
 	"context"
+	"strings"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
@@ -58,11 +59,15 @@ func firstBytes(mode prefetch.Mode) int {
 	return 0
 }
 
-// noteName remembers where a file was last found. It is only a hint for the models: a file may have
-// other names, or none by now.
+// noteName remembers where a file was last found. It is only a hint, for the models and the access audit: a file
+// may have other names, or none by now.
 func (m *metaCache) noteName(ino, dir fabric.Ino, name string) {
-	if n := m.inodes[ino]; n != nil {
-		n.parent, n.kind = dir, prefetch.KindOf(name)
+	n := m.inodes[ino]
+	if n == nil {
+		return
+	}
+	if n.namedAt = n.state.Iver; n.parent != dir || n.name != name {
+		n.parent, n.name, n.kind = dir, strings.Clone(name), prefetch.KindOf(name)
 	}
 }
 

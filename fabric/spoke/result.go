@@ -56,6 +56,7 @@ func (s *Spoke) applyResultLocked(ss *session, before map[fabric.Ino]*directory,
 			n := s.meta.inode(r.Attr.Ino)
 			n.orphanPinned, n.tmpfile = false, false
 		}
+		s.meta.noteNewName(o, r.Attr.Ino)
 		for j, t := range entryNames(o) {
 			d := s.meta.dirs[t.dir]
 			if d == nil {

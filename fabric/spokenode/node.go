@@ -20,6 +20,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/internal/accesslog"
 	"github.com/spokefs/spokefs/internal/diskcache"
 	"github.com/spokefs/spokefs/internal/mirror"
 	"github.com/spokefs/spokefs/internal/sitecache"
@@ -63,7 +64,8 @@ type attached struct {
 	spoke      *spoke.Spoke
 	started    atomic.Pointer[spoke.Spoke] // spoke, for goroutines that run before it is set
 	journal    *journal.Journal
-	sender     *mirror.Sender // may be nil
+	sender     *mirror.Sender      // may be nil
+	accesses   *accesslog.Recorder // nil only while attaching
 	dir        disk.Dir
 	generation uint64 // as in system.Namespace
 	granted    bool   // Node.mu guards it
@@ -183,10 +185,13 @@ func (s *Node) attach(ctx context.Context, name string, generation uint64) error
 			copies = journalCopies{a.sender, s.cfg.Peer.CopyJournal}
 		}
 	}
+	if a.accesses, err = s.startRecorder(name, dir); err != nil {
+		return errors.Join(err, a.closeJournal(ctx))
+	}
 	connector := &sameNamespace{Connector: s.connector(name)}
 	a.spoke, err = spoke.New(ctx, conf, spoke.Deps{
 		Connector: connector, Tickets: tickets{dir, s.dir.LockID}, Journal: a.journal, Mirror: copies, History: history,
-		PrefetchState: prefetchState{dir}, MayPrefetch: s.deps.mayPrefetch,
+		PrefetchState: prefetchState{dir}, MayPrefetch: s.deps.mayPrefetch, Audit: a.accesses.Record,
 		OpenCache: func(h *chunk.Hasher, blobs storage.Blobs) (*cache.Store, error) {
 			deps := cache.Deps{Blobs: blobs, Verify: h.Verify, Slog: s.slog, CountShared: s.deps.CountShared}
 			if s.peers != nil {
@@ -237,6 +242,9 @@ func (s *Node) Close(ctx context.Context) error {
 }
 
 func (a *attached) closeJournal(ctx context.Context) error {
+	if a.accesses != nil {
+		a.accesses.Close(ctx)
+	}
 	if a.sender != nil {
 		a.sender.Close(ctx)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/internal/accesslog"
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
@@ -51,7 +52,7 @@ func (s *Node) detach(name string, a *attached) error {
 
 // forget deletes what a node has stored about a namespace, except for cached chunks, which are evicted in time.
 func forget(dir disk.Dir) error {
-	errs := []error{dir.RemoveAll("journal")}
+	errs := []error{dir.RemoveAll("journal"), dir.RemoveAll(accesslog.SpoolDir)}
 	for _, file := range []string{"ticket", "history", "prefetch"} {
 		errs = append(errs, disk.WriteFile(dir, file, nil))
 	}

@@ -53,6 +53,7 @@ func (s *Node) applyGrants(grants []system.Grant) {
 func (s *Node) Show(portals []system.Portal) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.showAuditsLocked(portals)
 	keep := map[string]bool{}
 	for _, p := range portals {
 		if s.deps.within != nil {

@@ -96,6 +96,11 @@ type portal struct {
 	set *Portals
 }
 
+// RecordAccess implements fabric.AccessRecorder.
+func (p *portal) RecordAccess(who fabric.Origin, action, path, why string) {
+	fabric.RecordAccess(p.Portal, who, action, path, why)
+}
+
 // As implements fabric.Portal.
 func (p *portal) As(who fabric.Cred) fabric.FS {
 	return &view{FS: p.Portal.As(who), set: p.set, portal: p.Name(), who: who}

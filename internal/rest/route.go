@@ -44,7 +44,7 @@ type Parameter struct {
 
 // Routes returns the table of routes.
 func Routes() []Route {
-	return slices.Concat(accountRoutes(), hubRoutes(), namespaceRoutes(), portalRoutes(), directoryRoutes(), spokeRoutes(), jobRoutes(), tenantRoutes(), residencyRoutes(), consoleRoutes())
+	return slices.Concat(accountRoutes(), hubRoutes(), namespaceRoutes(), portalRoutes(), directoryRoutes(), accessAuditRoutes(), spokeRoutes(), jobRoutes(), tenantRoutes(), residencyRoutes(), consoleRoutes())
 }
 
 // none stands for a missing body, and stream for one that is not JSON.

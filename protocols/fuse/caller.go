@@ -26,10 +26,15 @@ func (f *files) asRoot() fabric.FS {
 	return f.portal.As(fabric.Cred{From: f.from, Commit: fabric.CommitSync})
 }
 
+// asRootFor is asRoot for what a user is recorded to have done.
+func (f *files) asRootFor(uid uint32) fabric.FS {
+	return f.portal.As(fabric.Cred{From: f.from, Commit: fabric.CommitSync, Origin: f.origin(uid)})
+}
+
 // cred returns the caller's credentials. Of a caller with more groups than a Cred can hold, it keeps
 // those that own the inodes of the request.
 func (f *files) cred(ctx context.Context, h *fuse.InHeader, others ...fabric.Ino) fabric.Cred {
-	who := fabric.Cred{UID: h.Uid, GID: h.Gid, From: f.from, Commit: fabric.CommitSync}
+	who := fabric.Cred{UID: h.Uid, GID: h.Gid, From: f.from, Commit: fabric.CommitSync, Origin: f.origin(h.Uid)}
 	if h.Uid == 0 {
 		return who
 	}

@@ -131,7 +131,7 @@ func (f *files) Open(cancel <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut)
 	a, err := fs.Stat(ctx, f.ino(in.NodeId))
 	if err == nil && in.Flags&openToExecute != 0 { // running a program needs no permission to read it
 		if may, _ := fs.Access(ctx, a.Ino, fabric.PermExec); may != 0 {
-			fs = f.asRoot()
+			fs = f.asRootFor(in.Uid)
 		}
 	}
 	if err == nil {

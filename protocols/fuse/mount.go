@@ -70,6 +70,8 @@ func (c Config) check(portal fabric.Portal) error {
 		problem = errors.New("a mount cannot have both no-open and passthrough: mount the portal twice")
 	case (c.NoOpen || c.Passthrough > 0) && !portal.Policy().ReadOnly:
 		problem = errors.New("no-open and passthrough need a portal that was created with --read-only")
+	case c.NoOpen && portal.Policy().Audit:
+		problem = errors.New("no-open would hide reads from the portal's access audit")
 	case c.Kept && (c.NoOpen || c.Passthrough > 0):
 		problem = errors.New("a mount with no-open or passthrough cannot be kept over a restart")
 	case c.Kept && os.Geteuid() != 0:
@@ -203,7 +205,12 @@ func (m *Mount) newServer(cfg Config, target string, o fuse.MountOptions) (err e
 // watch makes the mount follow the portal's invalidations until it stops.
 func (m *Mount) watch() {
 	from, unwatch := m.files.portal.Watch(m.files)
+	ctx, cancel := context.WithCancel(context.Background())
+	if m.files.noOpen {
+		go m.files.reportUnseenOpens(ctx)
+	}
 	m.files.from, m.stop = from, func() {
+		cancel()
 		unwatch()
 		m.files.stopPassthrough()
 	}

@@ -101,7 +101,7 @@ func (f *files) SetAttr(cancel <-chan struct{}, in *fuse.SetAttrIn, out *fuse.At
 	if h := f.file(in.Fh); in.Valid&fuse.FATTR_FH != 0 && h != nil && h.write && s.Set == fabric.SetSize {
 		// ftruncate is permitted by the open, whatever the mode bits are now.
 		if a, err := fs.Stat(ctx, f.ino(in.NodeId)); err == nil {
-			fs = f.portal.As(fabric.Cred{UID: a.UID, GID: a.GID, From: f.from})
+			fs = f.portal.As(fabric.Cred{UID: a.UID, GID: a.GID, From: f.from, Origin: who.Origin})
 		}
 	}
 	c, err := fs.SetAttr(ctx, f.ino(in.NodeId), s)

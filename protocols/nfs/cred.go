@@ -57,6 +57,17 @@ func (r *request) admitted(p *fabric.Policy) bool {
 	return admits(p, r.from) && (!p.PrivilegedPorts || r.conn != nil && r.conn.privileged)
 }
 
+// origin describes the caller for the access audit.
+func (r *request) origin() fabric.Origin {
+	return fabric.Origin{Protocol: "nfs", UID: r.who.UID, Client: r.from}
+}
+
+// refuse records that the client is not admitted to a portal, and returns the error for that.
+func (r *request) refuse(p fabric.Portal, path string) error {
+	fabric.RecordAccess(p, r.origin(), fabric.ActionConnect, path, "client not allowed")
+	return fabric.Denied
+}
+
 func isPrivileged(a net.Addr) bool {
 	tcp, ok := a.(*net.TCPAddr)
 	return ok && tcp.Port < 1024

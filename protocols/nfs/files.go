@@ -14,7 +14,8 @@ import (
 type fileKey struct {
 	portal string
 	ino    fabric.Ino
-	who    uint64 // a hash of the credentials, under a seed of this process
+	who    uint64        // a hash of the credentials, under a seed of this process
+	origin fabric.Origin // under an access audit, each client opens for itself
 	mode   fabric.OpenMode
 	hold   time.Duration // the minimum time for which it stays open after a call
 }
@@ -53,7 +54,11 @@ func (f *files) key(portal string, ino fabric.Ino, who *fabric.Cred, mode fabric
 	for _, g := range who.Groups {
 		buf = binary.BigEndian.AppendUint32(buf, g)
 	}
-	return fileKey{portal: portal, ino: ino, who: maphash.Bytes(f.seed, buf), mode: mode}
+	key := fileKey{portal: portal, ino: ino, who: maphash.Bytes(f.seed, buf), mode: mode}
+	if who.Origin != nil {
+		key.origin = *who.Origin
+	}
+	return key
 }
 
 // get returns the open file of a key, opening it by open if needed. The caller calls put.

@@ -23,7 +23,7 @@ func (s *Server) open(ctx context.Context, o *object, mode fabric.OpenMode) (*op
 		f, err := o.fs.Open(ctx, o.ino, mode|fabric.OpenOwner)
 		if mode == fabric.OpenRead && fabric.CodeOf(err) == fabric.Denied {
 			if p, e := o.fs.Access(ctx, o.ino, fabric.PermExec); e == nil && p != 0 {
-				return o.portal.As(fabric.Root()).Open(ctx, o.ino, mode)
+				return o.portal.As(fabric.Cred{Origin: o.who.Origin}).Open(ctx, o.ino, mode)
 			}
 		}
 		return f, err

@@ -124,7 +124,7 @@ func (s *Server) export(ctx context.Context, r *request, dir string) (h fabric.H
 	}
 	policy := p.Policy()
 	if !r.admitted(&policy) {
-		return h, fabric.Denied
+		return h, r.refuse(p, strings.Join(steps[1:], "/"))
 	}
 	fs := p.As(fabric.Root())
 	ino := fs.Root()

@@ -72,7 +72,7 @@ func (s *Server) resolve(r *request, h []byte) (o object, err error) {
 	}
 	o.policy = o.portal.Policy()
 	if !r.admitted(&o.policy) {
-		return o, fabric.Denied
+		return o, r.refuse(o.portal, "/")
 	}
 	if o.who, err = s.caller(r, &o); err != nil {
 		return o, err
@@ -80,6 +80,9 @@ func (s *Server) resolve(r *request, h []byte) (o object, err error) {
 	o.who.Commit = fabric.CommitReply
 	if r.nonIdempotent {
 		o.who.Op = r.key(o.portal)
+	}
+	if o.policy.Audit {
+		o.who.Origin = new(r.origin())
 	}
 	o.fs = o.portal.As(o.who)
 	o.fsid = o.portal.ID()

@@ -211,7 +211,7 @@ func (s *Server) newGateway() (*s3api.S3ApiServer, *fasthttp.Server, error) {
 	gateway, err := s3api.New(s.store, root, s.cfg.Region, s.iam, nil, nil, nil, nil,
 		s3api.WithConcurrencyLimiter(fasthttp.DefaultConcurrency, s.cfg.MaxRequests), s3api.WithMpMaxParts(maxParts),
 		s3api.WithAdminServer(), s3api.WithQuiet(), s3api.WithKeepAlive(), s3api.WithHealth("/spokefs-health"),
-		s3api.WithMiddleware("/", measure(s.cfg.Meter, finishChunked(f.handle))))
+		s3api.WithMiddleware("/", measure(s.cfg.Meter, auditRefusals(s.store.portals, finishChunked(f.handle)))))
 	if err != nil {
 		return nil, nil, err
 	}
@@ -332,6 +332,7 @@ type view struct {
 
 // open returns the caller's view of a bucket, if its key may use it. Requests use store.authorize.
 func (s *store) open(ctx context.Context, bucket string) (*view, error) {
+	markVerified(ctx)
 	key, ok := s.keyFor(ctx, bucket)
 	if !ok {
 		return nil, errDenied
@@ -341,11 +342,15 @@ func (s *store) open(ctx context.Context, bucket string) (*view, error) {
 		return nil, failed(ctx, err)
 	}
 	if err != nil || !p.Policy().Allows("s3") || key.Access != "" && key.Tenant != p.Policy().Tenant {
+		fabric.RecordAccess(p, originOf(ctx), fabric.ActionConnect, "/", "not allowed")
 		return nil, s3err.GetBucketErr(s3err.ErrNoSuchBucket, bucket)
 	}
 	markStale(ctx, p)
 	who := cred(ctx)
 	who.FailAfter = fabric.Stuck // a client that hangs up is not noticed, so its request would keep its slot
+	if p.Policy().Audit {
+		who.Origin = new(originOf(ctx))
+	}
 	return &view{FS: p.As(who), portal: p, bucket: bucket, who: who, key: key, publishBy: time.Now().Add(publishWait)}, nil
 }
 

@@ -123,7 +123,7 @@ func (s *server) serveConn(conn *conns.Conn) {
 		case slots <- struct{}{}:
 			running.Go(func() {
 				defer func() { <-slots }()
-				s.serveChannel(ctx, conn, offered, s.tree.As(session.User))
+				s.serveChannel(ctx, conn, offered, s.tree.As(session.User).From(conn.RemoteAddr().String()))
 			})
 		default:
 			offered.Reject(ssh.ResourceShortage, "too many sessions on this connection")

@@ -43,7 +43,12 @@ func withVersions(p fabric.Portal, times func(context.Context, string) (map[stri
 }
 
 // As implements fabric.Portal.
-func (p *versioned) As(who fabric.Cred) fabric.FS { return &versionedFS{p.Portal.As(who), p.names} }
+func (p *versioned) As(who fabric.Cred) fabric.FS {
+	if who.Origin != nil { // it comes from the FUSE mount that Samba uses
+		who.Origin = &fabric.Origin{Protocol: "smb", UID: who.Origin.UID}
+	}
+	return &versionedFS{p.Portal.As(who), p.names}
+}
 
 // versionCache keeps the second names until a SnapshotDir shows that snapshots have changed.
 type versionCache struct {

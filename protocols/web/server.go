@@ -131,7 +131,7 @@ func (s *server) serve(w http.ResponseWriter, r *http.Request) error {
 	}
 	ctx, stop := s.Logins.Watch(r.Context(), session)
 	defer stop()
-	req := &request{Request: r, w: w, ctx: ctx, server: s, user: session.Name, fs: s.tree.As(session.User)}
+	req := &request{Request: r, w: w, ctx: ctx, server: s, user: session.Name, fs: s.tree.As(session.User).From(r.RemoteAddr)}
 	if isAPI {
 		return req.serveAPI(apiPath)
 	}

@@ -58,7 +58,7 @@ func (p *Process) rootOf(portal string) (fabric.FS, error) {
 	if err != nil {
 		return nil, &fabric.Error{Op: "portal " + portal, Code: fabric.CodeOf(err)}
 	}
-	return x.As(fabric.Root()), nil
+	return x.As(fabric.Cred{Origin: &fabric.Origin{Protocol: "admin"}}), nil
 }
 
 // lookup returns root's view of a portal and the attributes of a path in it.

@@ -150,6 +150,10 @@ var permissions = [][2]string{
 	{"admin:aaa", `POST /v1/held/revoke {"namespace":"aaa"}`},
 	{"viewer:aaa", `POST /v1/outcome "aaa.00000000000000000000000000000001.1.1.1.make"`},
 	{"operator:aaa", `GET /v1/list?portal=aaa&path=/`},
+	{"admin", `GET /v1/access-audit`},
+	{"admin:aaa", `GET /v1/access-audit?namespace=aaa&namespace=bbb`},
+	{"admin", `GET /v1/access-audit/export`},
+	{"admin:aaa", `GET /v1/access-audit/export?namespace=aaa`},
 	{"operator:aaa", `POST /v1/totals {"portal":"aaa","path":"/"}`},
 	{"operator:aaa", `POST /v1/sample {"portal":"aaa","path":"/"}`},
 	{"operator:aaa", `POST /v1/probe {"namespace":"aaa"}`},
@@ -256,7 +260,7 @@ func TestRoles(t *testing.T) {
 					refusals++
 				}
 			}
-			if page, err := hub.socket.Audit(ctx, admin.AuditQuery{User: who.name, Refused: true, Limit: 1000}); len(page.Items) != refusals {
+			if page, err := hub.socket.Audit(ctx, admin.AuditQuery{User: who.name, Refused: true, Limit: 1000}); len(page.Items) < min(refusals, 100) || len(page.Items) > refusals { // beyond 100 at once, some are only counted
 				t.Errorf("%s: %d of %d refusals are in the audit log: %v", who.name, len(page.Items), refusals, err)
 			}
 		}

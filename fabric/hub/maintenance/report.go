@@ -3,6 +3,7 @@ package maintenance
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/collect"
@@ -10,6 +11,9 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/storage"
 )
+
+// AccessAuditDir follows a namespace's prefix in the keys of its access audit, which a Report leaves out.
+const AccessAuditDir = "/access/"
 
 // Report accounts for every byte of a namespace in the bucket.
 type Report struct {
@@ -50,7 +54,9 @@ func (c *Collector) Report(ctx context.Context) (*Report, error) {
 		if err != nil {
 			return nil, err
 		}
-		objects = append(objects, o)
+		if !strings.HasPrefix(o.Key, c.deps.Prefix+AccessAuditDir) {
+			objects = append(objects, o)
+		}
 	}
 	r := &Report{}
 	c.view(func(v kv.View) {

@@ -120,7 +120,7 @@ func (f FS) List(ctx context.Context, name, after string) (_ iter.Seq2[Info, err
 func (f FS) listPortals(ctx context.Context, after string) iter.Seq2[Info, error] {
 	return func(yield func(Info, error) bool) {
 		for _, name := range f.portals.Names() {
-			if name <= after {
+			if p, err := f.portals.Portal(name); name <= after || err != nil || !f.user.Sees(p, f.protocol) { // enter would audit a refusal
 				continue
 			}
 			if p, err := f.enter(ctx, name); !IsMissing(err) && (!yield(Info{name, p.attr}, err) || err != nil) {

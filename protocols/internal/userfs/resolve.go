@@ -7,6 +7,7 @@ package userfs
 import (
 	"context"
 	"errors"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -60,11 +61,19 @@ func NewTree(portals fabric.Portals, protocol string, meter *observe.Meter) *Tre
 // FS is one user's view of a Tree. It is safe for concurrent use.
 type FS struct {
 	*Tree
-	user *login.User
+	user   *login.User
+	client netip.Addr
 }
 
 // As returns a user's view.
-func (t *Tree) As(user *login.User) FS { return FS{t, user} }
+func (t *Tree) As(user *login.User) FS { return FS{Tree: t, user: user} }
+
+// From returns the view of a client at a host and port, which the access audit records.
+func (f FS) From(address string) FS {
+	client, _ := netip.ParseAddrPort(address)
+	f.client = client.Addr()
+	return f
+}
 
 // place is where a path leads.
 type place struct {
@@ -86,10 +95,18 @@ func (p *place) contains(q *place) bool {
 
 // enter returns the root of a portal. One that the user may not see does not exist.
 func (f FS) enter(ctx context.Context, name string) (p place, err error) {
-	if p.portal, err = f.portals.Portal(name); err != nil || !f.user.Sees(p.portal, f.protocol) {
+	if p.portal, err = f.portals.Portal(name); err != nil {
 		return p, fabric.NotExist
 	}
-	p.who = f.user.Cred(p.portal.Policy())
+	origin := fabric.Origin{Protocol: f.protocol, User: f.user.Name, UID: f.user.UID, Client: f.client}
+	if !f.user.Sees(p.portal, f.protocol) {
+		fabric.RecordAccess(p.portal, origin, fabric.ActionConnect, "/", "not allowed")
+		return p, fabric.NotExist
+	}
+	policy := p.portal.Policy()
+	if p.who = f.user.Cred(policy); policy.Audit {
+		p.who.Origin = new(origin)
+	}
 	p.who.FailAfter = failAfter
 	p.fs = p.portal.As(p.who)
 	p.attr, err = p.fs.Stat(ctx, p.fs.Root())

@@ -1,0 +1,176 @@
+package accesslog
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
+)
+
+const (
+	// MaxBatches is the most batches that one query may cover.
+	MaxBatches = 500_000
+	// readAtOnce batches are read together.
+	readAtOnce = 8
+	// maxHeld bounds the entries that an export holds back to sort them. Beyond it, they come out of order.
+	maxHeld = 200_000
+)
+
+// filter selects entries.
+type filter admin.AccessQuery
+
+func (f *filter) matches(e *admin.AccessEntry) bool {
+	if !f.Until.IsZero() && !e.Time.Before(f.Until) {
+		return false
+	}
+	if e.Action == fabric.ActionGap {
+		return !e.Until.Before(f.Since)
+	}
+	from, to := pathsOf(e)
+	return !e.Time.Before(f.Since) && (!f.Refused || e.Refused != "") &&
+		(f.Protocol == "" || f.Protocol == e.Protocol) && (f.Action == "" || f.Action == e.Action) &&
+		(f.User == "" || f.User == e.User || e.UID != nil && f.User == strconv.FormatUint(uint64(*e.UID), 10)) &&
+		(f.Path == "/" || within(from, f.Path) || within(to, f.Path))
+}
+
+func within(p, dir string) bool {
+	rest, ok := strings.CutPrefix(p, dir)
+	return ok && (rest == "" || rest[0] == '/')
+}
+
+// reading is a query whose batches have been listed.
+type reading struct {
+	filter
+	objects []object            // sorted by their beginning
+	gaps    []admin.AccessEntry // between the batches
+}
+
+func beginReading(ctx context.Context, stores []*Store, q admin.AccessQuery, now time.Time) (*reading, error) {
+	r := &reading{filter: filter(q)}
+	r.Path = path.Join("/", r.Path)
+	horizon := now
+	if !q.Until.IsZero() && q.Until.Add(silence).Before(now) {
+		horizon = q.Until.Add(silence)
+	}
+	for _, s := range stores {
+		first := len(r.objects)
+		if err := r.list(ctx, s); err != nil {
+			return nil, err
+		}
+		r.gaps = append(r.gaps, findGaps(r.objects[first:], horizon)...)
+	}
+	r.gaps = slices.DeleteFunc(r.gaps, func(e admin.AccessEntry) bool { return !r.matches(&e) })
+	r.objects = slices.DeleteFunc(r.objects, func(o object) bool { return o.Until.Before(q.Since) || !q.Until.IsZero() && !o.From.Before(q.Until) })
+	slices.SortStableFunc(r.objects, func(a, b object) int { return a.From.Compare(b.From) })
+	return r, nil
+}
+
+// list adds the batches of the period, and those just before and after it, which show whether it has gaps.
+func (r *reading) list(ctx context.Context, s *Store) error {
+	after := ""
+	if !r.Since.IsZero() {
+		after = s.keyAt(r.Since.Add(-silence))
+	}
+	for listed, err := range s.Bucket.List(ctx, s.Prefix, after) {
+		if err != nil {
+			return &fabric.Error{Op: "list the access audit", Code: fabric.Unavailable, Err: err}
+		}
+		o, ok := s.parseKey(listed.Key)
+		switch {
+		case !ok || r.Site != "" && o.site != r.Site:
+		case !r.Until.IsZero() && o.From.After(r.Until.Add(silence)):
+			return nil
+		case len(r.objects) == MaxBatches:
+			return &fabric.Error{Op: "access audit", Code: fabric.TooBig, Err: fmt.Errorf("the period has more than %d batches: ask for a shorter one, or for one site", MaxBatches)}
+		default:
+			r.objects = append(r.objects, o)
+		}
+	}
+	return nil
+}
+
+// read appends the matching entries of some batches.
+func (r *reading) read(ctx context.Context, objects []object, entries []admin.AccessEntry) ([]admin.AccessEntry, error) {
+	parts := make([][]admin.AccessEntry, len(objects))
+	g, ctx := errgroup.WithContext(ctx)
+	for i := range objects {
+		g.Go(func() (err error) {
+			parts[i], err = objects[i].read(ctx, &r.filter)
+			return err
+		})
+	}
+	err := g.Wait()
+	return append(entries, slices.Concat(parts...)...), err
+}
+
+func sortByTime(entries []admin.AccessEntry) {
+	slices.SortStableFunc(entries, func(a, b admin.AccessEntry) int { return a.Time.Compare(b.Time) })
+}
+
+// Search returns the newest entries that match. It reads batches from the newest back, until the page is certain.
+func Search(ctx context.Context, stores []*Store, q admin.AccessQuery, now time.Time) (page admin.AccessPage, err error) {
+	if q.Since.IsZero() {
+		q.Since = cmp.Or(q.Until, now).Add(-24 * time.Hour)
+	}
+	r, err := beginReading(ctx, stores, q, now)
+	if err != nil {
+		return page, err
+	}
+	slices.SortStableFunc(r.objects, func(a, b object) int { return a.Until.Compare(b.Until) })
+	found, limit := r.gaps, cmp.Or(q.Limit, 100)
+	for rest := r.objects; len(rest) > 0; {
+		n := max(0, len(rest)-readAtOnce)
+		if found, err = r.read(ctx, rest[n:], found); err != nil {
+			return page, err
+		}
+		sortByTime(found)
+		found, rest = found[max(0, len(found)-limit-1):], rest[:n]
+		if len(found) > limit && n > 0 && found[0].Time.After(rest[n-1].Until) {
+			break
+		}
+	}
+	sortByTime(found)
+	slices.Reverse(found)
+	if page.More = len(found) > limit; page.More {
+		// The next page begins before the last entry's time, so entries with one time must stay together.
+		cut := slices.IndexFunc(found, func(e admin.AccessEntry) bool { return e.Time.Equal(found[limit].Time) })
+		found = found[:cmp.Or(cut, limit)]
+	}
+	page.Entries = append([]admin.AccessEntry{}, found...)
+	return page, nil
+}
+
+// Export writes the entries that match as JSON lines, oldest first.
+func Export(ctx context.Context, stores []*Store, q admin.AccessQuery, now time.Time, w io.Writer) error {
+	r, err := beginReading(ctx, stores, q, now)
+	if err != nil {
+		return err
+	}
+	out := bufio.NewWriterSize(w, 64<<10)
+	lines := json.NewEncoder(out)
+	for held, rest := r.gaps, r.objects; len(held)+len(rest) > 0; {
+		n := min(len(rest), readAtOnce)
+		if held, err = r.read(ctx, rest[:n], held); err != nil {
+			return err
+		}
+		sortByTime(held)
+		for rest = rest[n:]; len(held) > 0 && (len(rest) == 0 || held[0].Time.Before(rest[0].From) || len(held) > maxHeld); held = held[1:] {
+			if err := lines.Encode(&held[0]); err != nil {
+				return err
+			}
+		}
+	}
+	return out.Flush()
+}
