@@ -2,7 +2,7 @@
 // fetched again, so nothing is synced. Dirty data is never here; it is in cache/journal.
 //
 // A [Pool] is the disk space of one node: one size limit, one index and one eviction policy
-// (cache/evict) for all namespaces. A [Store] is one namespace's view of a Pool, and fetches what is
+// (cache/evict) for all namespaces, or one policy for each [Tenant]. A [Store] is one namespace's view of a Pool, and fetches what is
 // missing.
 //
 // # On disk

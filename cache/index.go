@@ -75,17 +75,14 @@ type position struct {
 func (a position) before(b position) bool { return a.seq < b.seq || a.seq == b.seq && a.off < b.off }
 
 // index finds blobs by key and by age. It is a chained hash table whose entries are the slots of the
-// segments. It implements evict.Table.
+// segments.
 type index struct {
 	buckets   []evict.ID // 0 ends a chain
 	live      int
 	pages     []page // page 0 is unused
 	freePages []uint32
 	segments  []*segment // by seq
-	// hands holds, for each queue, a position before which it has no blob. For the main queue it is
-	// the position of the sweep.
-	hands [evict.Queues]position
-	clock int64 // bytes admitted
+	clock     int64      // bytes admitted
 }
 
 func newIndex() index { return index{buckets: make([]evict.ID, 256), pages: make([]page, 1)} }
@@ -220,8 +217,8 @@ func (x *index) setState(seg *segment, i int, st evict.State) {
 	}
 	seg.queued[from]--
 	seg.queued[to]++
-	if at := (position{seg.seq, s.off()}); to != evict.Main && at.before(x.hands[to]) {
-		x.hands[to] = at
+	if at, hand := (position{seg.seq, s.off()}), &seg.share().hands[to]; to != evict.Main && at.before(*hand) {
+		*hand = at
 	}
 }
 
@@ -232,10 +229,10 @@ func (x *index) segmentFrom(seq uint64) int {
 }
 
 // advance moves a queue's hand to its next blob, if there is one at or after the hand.
-func (x *index) advance(q evict.Queue) (evict.ID, bool) {
+func (x *share) advance(q evict.Queue) (evict.ID, bool) {
 	hand := &x.hands[q]
 	for _, seg := range x.segments[x.segmentFrom(hand.seq):] {
-		if seg.queued[q] == 0 {
+		if seg.queued[q] == 0 || seg.share() != x {
 			continue
 		}
 		i := 0
@@ -258,10 +255,10 @@ func slotFrom(slots []slot, off int64) (int, bool) {
 }
 
 // Oldest implements evict.Table.
-func (x *index) Oldest(q evict.Queue) (evict.ID, bool) { return x.advance(q) }
+func (x *share) Oldest(q evict.Queue) (evict.ID, bool) { return x.advance(q) }
 
 // Sweep implements evict.Table.
-func (x *index) Sweep() (evict.ID, bool) {
+func (x *share) Sweep() (evict.ID, bool) {
 	id, ok := x.advance(evict.Main)
 	if !ok {
 		x.hands[evict.Main] = position{}

@@ -91,7 +91,7 @@ func (p *Pool) adoptLocked(seg *segment, c *cleanup) {
 		s := &seg.slots[i]
 		used += roundUp(s.end()) - max(roundDown(s.off()), end)
 		end = roundUp(s.end())
-		p.index.insert(seg, i, p.policy.Admit(s.key, int64(s.size()), false))
+		p.index.insert(seg, i, seg.share().policy.Admit(s.key, int64(s.size()), false))
 	}
 	if seg.shelf.volume.noPunch {
 		garbage = roundUp(seg.size) - used

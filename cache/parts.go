@@ -85,7 +85,7 @@ func (s *Store) readFlight(ctx context.Context, f *flight, dst []byte, off int64
 	if id, ok := s.findLocked(f.ref); ok {
 		s.useLocked(id, len(dst))
 		if b := s.pool.index.Blob(id); f.borrowed && b.State.Queue() == evict.Probation { // it must not displace our own share
-			s.pool.index.Set(id, s.pool.policy.Release(b))
+			s.pool.index.Set(id, s.space.share.policy.Release(b))
 		}
 	}
 	return nil

@@ -23,7 +23,9 @@ type Pool struct {
 
 	mu         sync.Mutex // guards what follows, and the segments, volumes, spaces and flights
 	index      index
-	policy     evict.Policy
+	shares     []*share
+	tenants    map[string][]Tenant // by source
+	claims     []evict.Claim       // a buffer
 	volumes    []*volume
 	spaces     []*space
 	nextNumber uint64
@@ -43,6 +45,7 @@ type Pool struct {
 // space is the part of a pool that belongs to one namespace.
 type space struct {
 	name    string
+	share   *share
 	salt    uint64   // keeps the keys of different namespaces apart
 	shelves []*shelf // one per working volume
 	current *shelf   // receives the next records
@@ -78,6 +81,7 @@ func newPool(cfg Config, disks []Disk, log *slog.Logger) *Pool {
 		log = slog.New(slog.DiscardHandler)
 	}
 	p := &Pool{cfg: cfg, slog: log, files: newOpenFiles(cfg.WithDefaults().OpenFiles), index: newIndex(), nextNumber: 1}
+	p.shares, p.tenants = []*share{{index: &p.index}}, map[string][]Tenant{}
 	for _, d := range disks {
 		p.volumes = append(p.volumes, &volume{Disk: d, budget: unlimited})
 	}
@@ -145,7 +149,7 @@ func (p *Pool) space(name string) *space {
 			return sp
 		}
 	}
-	sp := &space{name: name, salt: xxh3.HashString(name), pins: map[uint64]uint32{}}
+	sp := &space{name: name, share: p.shares[0], salt: xxh3.HashString(name), pins: map[uint64]uint32{}}
 	p.spaces = append(p.spaces, sp)
 	return sp
 }
@@ -177,6 +181,7 @@ func (p *Pool) Open(namespace string, deps Deps) (*Store, error) {
 	default:
 		s = newStore(p, sp, deps)
 		sp.store = s
+		p.assignSharesLocked()
 	}
 	p.mu.Unlock()
 	if err != nil {

@@ -31,10 +31,10 @@ type hole struct {
 // cannot be punched. Less garbage means more rewriting.
 const maxGarbageShare = 4
 
-// evictLocked evicts until the cache takes at most target bytes. If only compaction can free more and
-// mayCompact is true, it starts a compaction and returns the segment; the caller must then call compact
-// and endCompaction.
-func (p *Pool) evictLocked(target int64, mayCompact bool, c *cleanup) *segment {
+// evictLocked evicts until the cache takes at most target bytes, to make room for a share or for none.
+// If only compaction can free more and mayCompact is true, it starts a compaction and returns the segment;
+// the caller must then call compact and endCompaction.
+func (p *Pool) evictLocked(to *share, target int64, mayCompact bool, c *cleanup) *segment {
 	if p.bytes <= target && p.index.live < maxBlobs {
 		return nil
 	}
@@ -43,7 +43,7 @@ func (p *Pool) evictLocked(target int64, mayCompact bool, c *cleanup) *segment {
 	extra := min(p.limit/256, 4<<20)
 	for p.garbage <= p.limit/maxGarbageShare {
 		needed := p.bytes > target || p.index.live >= maxBlobs
-		if !needed && p.bytes <= target-extra || !p.evictOneLocked(needed, c) {
+		if !needed && p.bytes <= target-extra || !p.evictOneLocked(to, needed, c) {
 			break
 		}
 	}
@@ -54,8 +54,8 @@ func (p *Pool) evictLocked(target int64, mayCompact bool, c *cleanup) *segment {
 	return slices.MaxFunc(p.index.segments, func(a, b *segment) int { return cmp.Compare(a.garbage, b.garbage) })
 }
 
-func (p *Pool) evictOneLocked(protected bool, c *cleanup) bool {
-	id, ok := p.policy.Victim(&p.index, p.limit, protected)
+func (p *Pool) evictOneLocked(to *share, protected bool, c *cleanup) bool {
+	id, ok := p.victimLocked(to, protected)
 	if ok {
 		seg, _ := p.index.locate(id)
 		seg.shelf.space.evicted++
@@ -83,7 +83,7 @@ func (p *Pool) shrinkTo(target int64) (freed bool) {
 		var c cleanup
 		p.mu.Lock()
 		before := p.bytes
-		wasteful := p.evictLocked(max(target, before-step), true, &c)
+		wasteful := p.evictLocked(nil, max(target, before-step), true, &c)
 		p.mu.Unlock()
 		p.clean(&c)
 		if wasteful != nil {
@@ -117,8 +117,8 @@ func (p *Pool) Yield() bool {
 
 // dropLocked removes a blob from the cache.
 func (p *Pool) dropLocked(id evict.ID, c *cleanup) {
-	p.policy.Remove(p.index.Blob(id))
 	seg, i := p.index.locate(id)
+	seg.share().policy.Remove(p.index.Blob(id))
 	p.freeLocked(seg, i, c)
 }
 
@@ -153,7 +153,7 @@ func (p *Pool) freeLocked(seg *segment, i int, c *cleanup) {
 func (p *Pool) forgetSegmentLocked(seg *segment) {
 	for i := range seg.slots {
 		if seg.slots[i].live() {
-			p.policy.Remove(p.index.Blob(seg.id(i)))
+			seg.share().policy.Remove(p.index.Blob(seg.id(i)))
 			p.index.remove(seg, i)
 		}
 	}

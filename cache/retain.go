@@ -71,7 +71,7 @@ func (s *Store) keepLocked(ref storage.Ref, score uint32) {
 		f.score, f.released = min(score, evict.MaxScore), false
 	}
 	if id, ok := s.findLocked(ref); ok {
-		s.pool.index.Set(id, s.pool.policy.Keep(s.pool.index.Blob(id), score))
+		s.pool.index.Set(id, s.space.share.policy.Keep(s.pool.index.Blob(id), score))
 	}
 }
 
@@ -84,7 +84,7 @@ func (s *Store) Release(refs []storage.Ref) {
 			f.score, f.released = 0, true
 		}
 		if id, ok := s.findLocked(ref); ok {
-			s.pool.index.Set(id, s.pool.policy.Release(s.pool.index.Blob(id)))
+			s.pool.index.Set(id, s.space.share.policy.Release(s.pool.index.Blob(id)))
 		}
 	})
 }
@@ -129,7 +129,7 @@ func (s *Store) Unpin(refs []storage.Ref) {
 
 func (s *Store) setPinnedLocked(ref storage.Ref, on bool) {
 	if id, ok := s.findLocked(ref); ok {
-		s.pool.index.Set(id, s.pool.policy.Pin(s.pool.index.Blob(id), on))
+		s.pool.index.Set(id, s.space.share.policy.Pin(s.pool.index.Blob(id), on))
 	}
 }
 
@@ -144,8 +144,8 @@ func (s *Store) unprotectAllLocked() {
 		for i := range seg.slots {
 			if st := seg.slots[i].state(); st.Pinned() || st.Score() > 0 {
 				id := seg.id(i)
-				p.index.Set(id, p.policy.Pin(p.index.Blob(id), false))
-				p.index.Set(id, p.policy.Keep(p.index.Blob(id), 0))
+				p.index.Set(id, s.space.share.policy.Pin(p.index.Blob(id), false))
+				p.index.Set(id, s.space.share.policy.Keep(p.index.Blob(id), 0))
 			}
 		}
 	}

@@ -47,6 +47,8 @@ type segment struct {
 	removed   bool
 }
 
+func (seg *segment) share() *share { return seg.shelf.space.share }
+
 func (seg *segment) empty() bool { return seg.dead == len(seg.slots) }
 
 // bytes is the disk space that the segment takes.

@@ -80,10 +80,14 @@ type Stats struct {
 	Hits, Misses, Late            int64 // reads: cached, fetched, joined a fetch in flight
 	HitBytes, FetchedRaw, Fetched int64 // bytes read from disk; fetched, uncompressed and as shipped
 	Corrupt, Evicted, Unwritten   int64 // blobs
-	Bytes, Limit                  int64 // on disk: this namespace's bytes, and the node's limit
+	Bytes, Limit                  int64 // on disk: this namespace's bytes, and the node's limit or what its tenant can have of that now
 	Warmed, WarmedUsed            int64 // blobs fetched before they were asked for; those that were read
 
-	// Like Limit, these cover all namespaces of the node.
+	// Tenant is guaranteed this many bytes. Both are zero in a pool without tenants.
+	Tenant     string
+	Guaranteed int64
+
+	// Like Limit, these cover all namespaces of the node, or of the tenant.
 	Kept   int64 // bytes of blobs with a score
 	Pinned int64 // bytes of pinned blobs
 	Reused int64 // bytes of unprotected blobs that were recently read more than once
@@ -211,7 +215,7 @@ func (s *Store) useLocked(id evict.ID, n int) {
 	if b.State.Unread() {
 		s.warmedUsed.Add(1)
 	}
-	s.pool.index.Set(id, s.pool.policy.Read(b, int64(n)))
+	s.pool.index.Set(id, s.space.share.policy.Read(b, int64(n)))
 }
 
 // ReadCached fills p with a whole blob and reports whether the blob was cached. It fetches nothing.
@@ -289,9 +293,9 @@ func (s *Store) put(ref storage.Ref, kind storage.Kind, raw []byte, ahead bool) 
 		switch f := s.flights[ref]; {
 		case f == nil:
 		case f.released:
-			p.index.Set(id, p.policy.Release(p.index.Blob(id)))
+			p.index.Set(id, s.space.share.policy.Release(p.index.Blob(id)))
 		default:
-			p.index.Set(id, p.policy.Keep(p.index.Blob(id), f.score))
+			p.index.Set(id, s.space.share.policy.Keep(p.index.Blob(id), f.score))
 		}
 	})
 	if err != nil {
@@ -306,12 +310,13 @@ func (s *Store) Yield() bool { return s.pool.Yield() }
 func (s *Store) Stats() Stats {
 	s.pool.mu.Lock()
 	defer s.pool.mu.Unlock()
-	sp, totals := s.space, s.pool.policy.Totals()
+	sp, totals := s.space, s.space.share.policy.Totals()
+	limit, guaranteed := s.pool.limitsLocked(sp.share)
 	return Stats{
 		Hits: s.hits.Load(), Misses: s.misses.Load(), Late: s.late.Load(),
 		HitBytes: s.hitBytes.Load(), FetchedRaw: s.fetchedRaw.Load(), Fetched: s.fetched.Load(),
 		Corrupt: sp.corrupt, Evicted: sp.evicted, Unwritten: s.unwritten.Load(),
-		Bytes: sp.bytes, Limit: s.pool.limit, Warmed: s.warmed.Load(), WarmedUsed: s.warmedUsed.Load(),
+		Bytes: sp.bytes, Limit: limit, Tenant: sp.share.name, Guaranteed: guaranteed, Warmed: s.warmed.Load(), WarmedUsed: s.warmedUsed.Load(),
 		Kept: totals.Kept, Pinned: totals.Pinned, Reused: totals.Reused, Rewritten: sp.rewritten, Shared: s.sharing.total(),
 		FromPeers: s.fromPeers.Load(), ToPeers: s.toPeers.Load(),
 	}
@@ -335,6 +340,7 @@ func (s *Store) Close() error {
 		defer p.mu.Unlock()
 		s.unprotectAllLocked()
 		s.space.store = nil
+		p.assignSharesLocked()
 	}
 	return nil
 }

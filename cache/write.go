@@ -38,11 +38,12 @@ func (p *Pool) put(sp *space, ref storage.Ref, kind storage.Kind, raw []byte, ah
 			p.freeLocked(r.seg, i, &c)
 		} else {
 			p.index.clock += int64(ref.Len)
-			p.policy.Age(&p.index, int64(ref.Len), p.limit)
+			limit, _ := p.limitsLocked(sp.share)
+			sp.share.policy.Age(sp.share, int64(ref.Len), limit)
 			id := r.seg.id(i)
-			p.index.insert(r.seg, i, p.policy.Admit(key, int64(ref.Len), ahead))
+			p.index.insert(r.seg, i, sp.share.policy.Admit(key, int64(ref.Len), ahead))
 			if sp.pins[key] > 0 {
-				p.index.Set(id, p.policy.Pin(p.index.Blob(id), true))
+				p.index.Set(id, sp.share.policy.Pin(p.index.Blob(id), true))
 			}
 			admitted(id)
 		}
@@ -82,10 +83,10 @@ func (p *Pool) reserve(sp *space, key uint64, n int64) (r reservation, err error
 		_, cached := p.index.Find(key)
 		switch {
 		case cached:
-		case p.closed || need > p.limit-p.policy.Totals().Pinned:
+		case p.closed || need > p.limit-p.pinnedLocked():
 			err = errNoRoom
 		default:
-			wasteful = p.evictLocked(p.limit-need, !compacted, &c)
+			wasteful = p.evictLocked(sp.share, p.limit-need, !compacted, &c)
 			// While compaction is freeing garbage, the cache may exceed its limit by one segment.
 			if wasteful == nil && p.bytes+need-min(p.garbage, p.segmentSize) > p.limit {
 				err = errNoRoom

@@ -217,6 +217,7 @@ func (r *Remote) refresh(ctx context.Context) error {
 		return fmt.Errorf("malformed or unsupported portal list from the hub: %w", errors.Join(err, fabric.Unsupported))
 	}
 	r.clusterVersion.Store(doc.Level)
+	r.shareLink(&doc)
 	if err := r.Serve(ctx, doc); err != nil {
 		return err
 	}

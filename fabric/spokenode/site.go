@@ -23,6 +23,7 @@ func (s *Node) Serve(ctx context.Context, site system.Site) error {
 	}
 	s.applyGrants(site.Grants)
 	s.applyKeys(&site)
+	s.shareCache(&site)
 	s.announced.Store(&site)
 	s.Show(site.Portals)
 	return nil

@@ -169,10 +169,10 @@ func (b blobs) Put(ctx context.Context, c storage.Class, list []storage.Blob) er
 	var err error
 	var leave func()
 	sent := func() {}
-	if large {
-		sent, leave, err = b.s.c.uploads.enter(ctx)
+	if gates := b.s.c.putGatesOf(b.s.ns); large {
+		sent, leave, err = gates.large.enter(ctx)
 	} else {
-		leave, err = b.s.c.gates.enter(ctx, c)
+		leave, err = gates.small.enter(ctx, c)
 	}
 	if err != nil {
 		return err

@@ -30,9 +30,12 @@ import (
 // has one connection for renewals, recalls and acks, so that they never queue behind anything long, one for other
 // calls, and several for content. It connects on demand and reconnects after a break. It is safe for concurrent use.
 type Client struct {
-	cfg     Config
-	tls     *tls.Config
-	gates   *classLimiter
+	cfg   Config
+	tls   *tls.Config
+	gates *classLimiter
+
+	tenantGates sync.Map // putGates by tenant
+
 	count   counters
 	gauge   linkGauge
 	uploads uploadGate

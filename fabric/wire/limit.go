@@ -5,7 +5,9 @@ import (
 	"iter"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/spokefs/spokefs/internal/wanlimit"
 	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
@@ -21,16 +23,54 @@ type limitedBlobs struct {
 }
 
 func (b limitedBlobs) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
-	return b.limiter.Fetch(ctx, b.blobs, c, refs)
+	return b.limiter.Fetch(wanlimit.For(ctx, b.s.ns), b.blobs, c, refs)
 }
 
 func (b limitedBlobs) FetchRange(ctx context.Context, c storage.Class, root storage.Ref, off, n int64) iter.Seq2[storage.Blob, error] {
-	return b.limiter.FetchRange(ctx, b.blobs, c, root, off, n)
+	return b.limiter.FetchRange(wanlimit.For(ctx, b.s.ns), b.blobs, c, root, off, n)
+}
+
+// forTenant makes a session's call count as one of its namespace.
+func forTenant(ctx context.Context) context.Context {
+	if md, _ := metadata.FromOutgoingContext(ctx); len(md[namespaceKey]) > 0 {
+		return wanlimit.For(ctx, md[namespaceKey][0])
+	}
+	return ctx
+}
+
+func messageSize(m any) int {
+	message, _ := m.(proto.Message)
+	return proto.Size(message)
+}
+
+// putGates admits the Puts of one tenant. A Put keeps its place while it waits for the rate, so tenants cannot share them.
+type putGates struct {
+	large *uploadGate
+	small *classLimiter
+}
+
+func (c *Client) putGatesOf(namespace string) putGates {
+	tenant := ""
+	if limiter := c.cfg.Limiter; limiter != nil {
+		tenant = limiter.TenantOf(namespace)
+	}
+	if tenant == "" {
+		return putGates{&c.uploads, c.gates}
+	}
+	gates, ok := c.tenantGates.Load(tenant)
+	if !ok {
+		gates, _ = c.tenantGates.LoadOrStore(tenant, putGates{&uploadGate{conns: c.uploads.conns}, newClassLimiter(c.cfg.MaxContentConns)})
+	}
+	return gates.(putGates)
 }
 
 // limitUnary is a client's interceptor.
 func (c *Client) limitUnary(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, call grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 	if limiter := c.cfg.Limiter; limiter != nil {
+		if limiter.Divided() {
+			ctx = forTenant(ctx)
+			defer func() { limiter.Exchanged(ctx, messageSize(req), messageSize(reply)) }()
+		}
 		switch req := req.(type) {
 		case *pb.LookupRequest:
 			if limiter.MayPrefetch() != nil {
@@ -52,7 +92,7 @@ func (c *Client) limitStream(ctx context.Context, desc *grpc.StreamDesc, cc *grp
 	if err != nil || c.cfg.Limiter == nil || !desc.ClientStreams {
 		return stream, err
 	}
-	return &limitedStream{stream, ctx, c.cfg.Limiter}, nil
+	return &limitedStream{stream, forTenant(ctx), c.cfg.Limiter}, nil
 }
 
 // limitedStream paces the messages that a client sends.
@@ -70,7 +110,9 @@ func (s *limitedStream) SendMsg(m any) error {
 			return status.FromContextError(err).Err()
 		}
 	case *pb.Commands:
-		s.limiter.AwaitCommand(s.ctx)
+		if s.limiter.AwaitCommand(s.ctx); s.limiter.Divided() {
+			s.limiter.Exchanged(s.ctx, messageSize(m), 0)
+		}
 	}
 	return s.ClientStream.SendMsg(m)
 }

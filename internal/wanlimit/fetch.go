@@ -3,6 +3,7 @@ package wanlimit
 import (
 	"context"
 	"iter"
+	"math"
 	"slices"
 
 	"github.com/spokefs/spokefs/storage"
@@ -12,7 +13,7 @@ import (
 // blobs are asked for in pieces.
 func (l *Limiter) Fetch(ctx context.Context, from storage.Blobs, class storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
 	return func(yield func(storage.Blob, error) bool) {
-		size := l.pieceSize(class)
+		size := l.pieceSize(ctx, class)
 		if size == 0 {
 			_, all := firstPiece(refs, 1<<62)
 			l.transfer(ctx, class, all, yield, func() iter.Seq2[storage.Blob, error] { return from.Fetch(ctx, class, refs) })
@@ -21,16 +22,17 @@ func (l *Limiter) Fetch(ctx context.Context, from storage.Blobs, class storage.C
 		watcher, unwatched := storage.QueueWatcherOf(ctx), storage.WithQueueWatcher(ctx, nil)
 		for rest, more := slices.Clone(refs), true; more && len(rest) > 0; {
 			_, reserved := firstPiece(rest, size)
-			var err error
-			if rest, err = l.awaitTurn(ctx, class, reserved, watcher, rest); err != nil {
+			turn, wanted, err := l.awaitTurn(ctx, class, reserved, watcher, rest)
+			if err != nil {
 				yield(storage.Blob{}, err)
 				return
 			}
-			piece, bytes := firstPiece(rest, size)
-			if rest = rest[len(piece):]; len(piece) > 0 {
-				more = l.transfer(ctx, class, bytes, yield, func() iter.Seq2[storage.Blob, error] { return from.Fetch(unwatched, class, piece) })
+			var received int64
+			piece, bytes := firstPiece(wanted, size)
+			if rest = wanted[len(piece):]; len(piece) > 0 {
+				more = l.transfer(ctx, class, bytes, counting(&received, yield), func() iter.Seq2[storage.Blob, error] { return from.Fetch(unwatched, class, piece) })
 			}
-			l.down.refund(reserved)
+			l.down.settle(turn, received)
 		}
 	}
 }
@@ -39,12 +41,14 @@ func (l *Limiter) Fetch(ctx context.Context, from storage.Blobs, class storage.C
 func (l *Limiter) FetchRange(ctx context.Context, from storage.Blobs, class storage.Class, root storage.Ref, off, n int64) iter.Seq2[storage.Blob, error] {
 	return func(yield func(storage.Blob, error) bool) {
 		if l.down.rate.Load() > 0 {
-			wanted, err := l.awaitTurn(ctx, class, n, storage.QueueWatcherOf(ctx), []storage.Ref{root})
+			turn, wanted, err := l.awaitTurn(ctx, class, n, storage.QueueWatcherOf(ctx), []storage.Ref{root})
 			if err != nil {
 				yield(storage.Blob{}, err)
 				return
 			}
-			defer l.down.refund(n)
+			var received int64
+			yield = counting(&received, yield)
+			defer func() { l.down.settle(turn, received) }()
 			if len(wanted) == 0 {
 				return
 			}
@@ -53,10 +57,18 @@ func (l *Limiter) FetchRange(ctx context.Context, from storage.Blobs, class stor
 	}
 }
 
+// counting returns a yield function that also adds up the bytes of the blobs as they were shipped.
+func counting(bytes *int64, yield func(storage.Blob, error) bool) func(storage.Blob, error) bool {
+	return func(b storage.Blob, err error) bool {
+		*bytes += int64(len(b.Data))
+		return yield(b, err)
+	}
+}
+
 // pieceSize returns how many bytes a fetch may ask for at once, or 0 for any number. Under a budget, a prefetch must
 // not reach far into the readers' share.
-func (l *Limiter) pieceSize(class storage.Class) int64 {
-	size := int64(l.down.bytesIn(quantum))
+func (l *Limiter) pieceSize(ctx context.Context, class storage.Class) int64 {
+	size := int64(math.Ceil(l.down.bytesIn(quantum) * l.down.portion(l.shares(ctx).down)))
 	if limit, _ := l.budget.snapshot(); limit > 0 && class != storage.Demand && (size == 0 || limit/50 < size) {
 		size = limit/50 + 1
 	}
@@ -65,21 +77,22 @@ func (l *Limiter) pieceSize(class storage.Class) int64 {
 
 // awaitTurn waits for the link and reserves bytes of it. It returns those of refs that are still wanted: meanwhile a
 // reader may have taken some over from a prefetch.
-func (l *Limiter) awaitTurn(ctx context.Context, class storage.Class, reserve int64, watcher storage.QueueWatcher, refs []storage.Ref) ([]storage.Ref, error) {
+func (l *Limiter) awaitTurn(ctx context.Context, class storage.Class, reserve int64, watcher storage.QueueWatcher, refs []storage.Ref) (*ticket, []storage.Ref, error) {
 	prio := background
 	if class == storage.Demand {
 		prio = demand
 	}
 	if watcher == nil {
-		return refs, l.down.wait(ctx, prio, reserve)
+		turn, err := l.down.admit(ctx, l.shares(ctx).down, prio, reserve)
+		return turn, refs, err
 	}
 	watcher.Queued()
-	err := l.down.wait(ctx, prio, reserve)
+	turn, err := l.down.admit(ctx, l.shares(ctx).down, prio, reserve)
 	wanted := map[storage.Ref]bool{}
 	for _, ref := range watcher.Dequeued() {
 		wanted[ref] = true
 	}
-	return slices.DeleteFunc(refs, func(ref storage.Ref) bool { return !wanted[ref] }), err
+	return turn, slices.DeleteFunc(refs, func(ref storage.Ref) bool { return !wanted[ref] }), err
 }
 
 // firstPiece returns the refs at the start that fit into size bytes, but at least one, and their uncompressed size.

@@ -21,6 +21,7 @@ type Limiter struct {
 	down, up pacer
 	prepaid  atomic.Int64 // bytes that AwaitUpload has charged and that are not yet on a socket
 	budget   budget
+	tenants  atomic.Pointer[tenants] // nil unless the link is divided
 }
 
 // New returns a Limiter that continues from what an earlier process had used. now is the clock of the budget's days.
@@ -62,7 +63,7 @@ func (l *Limiter) Sent(n int) {
 // AwaitUpload waits until a blob of n bytes may be sent. It charges them at once, because they reach the socket only
 // later, and all other uploads would pass meanwhile.
 func (l *Limiter) AwaitUpload(ctx context.Context, n int) error {
-	err := l.up.wait(ctx, background, int64(n))
+	_, err := l.up.admit(ctx, l.shares(ctx).up, background, int64(n))
 	if err == nil && l.up.rate.Load() > 0 {
 		l.prepaid.Add(int64(n))
 	}
@@ -73,18 +74,18 @@ func (l *Limiter) AwaitUpload(ctx context.Context, n int) error {
 const maxMetadataWait = time.Second
 
 // AwaitQuery delays a call that brings metadata, and small files with it, while the link is far over its rate.
-func (l *Limiter) AwaitQuery(ctx context.Context) { awaitMetadata(ctx, &l.down) }
+func (l *Limiter) AwaitQuery(ctx context.Context) { awaitMetadata(ctx, &l.down, l.shares(ctx).down) }
 
 // AwaitCommand is AwaitQuery for a call that sends them.
-func (l *Limiter) AwaitCommand(ctx context.Context) { awaitMetadata(ctx, &l.up) }
+func (l *Limiter) AwaitCommand(ctx context.Context) { awaitMetadata(ctx, &l.up, l.shares(ctx).up) }
 
-func awaitMetadata(ctx context.Context, p *pacer) {
+func awaitMetadata(ctx context.Context, p *pacer, s *share) {
 	if p.rate.Load() == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, maxMetadataWait)
 	defer cancel()
-	_ = p.wait(ctx, metadata, 0) // the call goes ahead in any case, and notices if its own context has ended
+	_, _ = p.admit(ctx, s, metadata, 0) // the call goes ahead in any case, and notices if its own context has ended
 }
 
 // Status is a snapshot of a Limiter.

@@ -36,6 +36,11 @@ type pacer struct {
 	balance float64    // bytes
 	at      time.Time  // of the balance
 	raised  chan struct{}
+
+	shares []*share    // none unless the link is divided
+	busy   []*share    // those with waiting transfers
+	lent   float64     // share.borrowed of the last borrower
+	timer  *time.Timer // of the next dispatch; may be nil
 }
 
 func (p *pacer) init() {
@@ -60,6 +65,7 @@ func (p *pacer) setRate(rate int64) {
 func (p *pacer) wakeLocked() {
 	close(p.raised)
 	p.raised = make(chan struct{})
+	p.dispatchLocked()
 }
 
 // addLocked brings the balance up to date and adds n bytes to it.
@@ -121,12 +127,21 @@ func (p *pacer) take(prio priority, reserve int64) (pause time.Duration, raised 
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.addLocked(0)
-	// A transfer in progress is charged twice, by its reservation and on the socket. Each priority may go that much
-	// deeper into debt than the one below, and so never waits for it.
-	floor := -2 * float64(prio) * p.bytesIn(quantum)
-	if short := floor - p.balance; short > 0 {
-		return max(time.Duration(short/p.bytesIn(time.Second)*float64(time.Second)), time.Millisecond), p.raised
+	if pause := timeToReach(-depth(prio), p.balance, p.bytesIn(time.Second)); pause > 0 {
+		return pause, p.raised
 	}
 	p.addLocked(-reserve)
 	return 0, nil
+}
+
+// depth returns the link time that a transfer may owe. A transfer in progress is charged twice, by its reservation and on
+// the socket. Each priority may go that much deeper into debt than the one below, and so never waits for it.
+func depth(prio priority) time.Duration { return 2 * time.Duration(prio) * quantum }
+
+// timeToReach returns how long a balance that fills at a rate takes to be worth floor, or 0 if it is.
+func timeToReach(floor time.Duration, balance, rate float64) time.Duration {
+	if short := rate*floor.Seconds() - balance; short > 0 {
+		return max(time.Duration(short/rate*float64(time.Second)), time.Millisecond)
+	}
+	return 0
 }

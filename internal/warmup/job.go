@@ -95,7 +95,7 @@ func (m *Manager) runOnce(ctx context.Context, j *job, r admin.WarmRequest) erro
 	if !shared && bytes > reservable(p.Cache) { // refuse before fetching the manifests of a huge tree
 		return doesNotFit(bytes, m.space.available(p.Cache, j.held), p.Cache)
 	}
-	next := &selection{p.Cache, make([][]storage.Ref, len(files)), make([][]cache.Run, len(files))}
+	next := &selection{p.Cache, p.Cache.Stats().Tenant, make([][]storage.Ref, len(files)), make([][]cache.Run, len(files))}
 	var share atomic.Int64
 	scanning, stop := context.WithCancel(ctx)
 	defer stop()

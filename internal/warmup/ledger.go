@@ -1,6 +1,7 @@
 package warmup
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"sync"
@@ -16,24 +17,31 @@ const reservablePercent = 80
 
 // selection is the blobs of a job's files.
 type selection struct {
-	cache Cache
-	blobs [][]storage.Ref // by file
-	runs  [][]cache.Run   // of blobs; nil for a file if the cache has no peers
+	cache  Cache
+	tenant string          // whose part of the cache it takes
+	blobs  [][]storage.Ref // by file
+	runs   [][]cache.Run   // of blobs; nil for a file if the cache has no peers
 }
 
 // ledger counts the bytes that jobs have pinned, cached yet or not. A shared blob counts once.
 type ledger struct {
 	mu    sync.Mutex
 	users map[uint64]int32 // by a prefix of the blob's hash
-	bytes int64
+	bytes map[string]int64 // by tenant
 }
 
-func reservable(c Cache) int64 { return c.Stats().Limit / 100 * reservablePercent }
+// guaranteed returns the size of the cache, or of the part that the namespace's tenant can always have.
+func guaranteed(c Cache) int64 {
+	st := c.Stats()
+	return cmp.Or(st.Guaranteed, st.Limit)
+}
+
+func reservable(c Cache) int64 { return guaranteed(c) / 100 * reservablePercent }
 
 func doesNotFit(need, available int64, c Cache) error {
 	mib := func(n int64) float64 { return float64(n) / (1 << 20) }
 	return fmt.Errorf("%w: it needs %.1f MiB, but only %.1f MiB are available (pins and running warm-ups may take %d %% of the cache of %.1f MiB)",
-		fabric.NoSpace, mib(need), mib(max(0, available)), reservablePercent, mib(c.Stats().Limit))
+		fabric.NoSpace, mib(need), mib(max(0, available)), reservablePercent, mib(guaranteed(c)))
 }
 
 func (l *ledger) countLocked(s *selection, delta int32) {
@@ -41,16 +49,16 @@ func (l *ledger) countLocked(s *selection, delta int32) {
 		return
 	}
 	if l.users == nil {
-		l.users = map[uint64]int32{}
+		l.users, l.bytes = map[uint64]int32{}, map[string]int64{}
 	}
 	for _, refs := range s.blobs {
 		for _, ref := range refs {
 			key := binary.LittleEndian.Uint64(ref.Sum[:])
 			if l.users[key] == 0 {
-				l.bytes += int64(ref.Len)
+				l.bytes[s.tenant] += int64(ref.Len)
 			}
 			if l.users[key] += delta; l.users[key] == 0 {
-				l.bytes -= int64(ref.Len)
+				l.bytes[s.tenant] -= int64(ref.Len)
 				delete(l.users, key)
 			}
 		}
@@ -63,7 +71,7 @@ func (l *ledger) available(c Cache, old *selection) int64 {
 	defer l.mu.Unlock()
 	l.countLocked(old, -1)
 	defer l.countLocked(old, 1)
-	return reservable(c) - l.bytes
+	return reservable(c) - l.bytes[c.Stats().Tenant]
 }
 
 // replace pins next and unpins old, or changes nothing if next does not fit. Either may be nil.
@@ -71,9 +79,10 @@ func (l *ledger) replace(old, next *selection) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.countLocked(old, -1)
-	if others := l.bytes; next != nil {
+	if next != nil {
+		others := l.bytes[next.tenant]
 		l.countLocked(next, 1)
-		if need, room := l.bytes-others, reservable(next.cache)-others; need > room {
+		if need, room := l.bytes[next.tenant]-others, reservable(next.cache)-others; need > room {
 			l.countLocked(next, -1)
 			l.countLocked(old, 1)
 			return doesNotFit(need, room, next.cache)
