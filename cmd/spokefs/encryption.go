@@ -32,9 +32,13 @@ func (c *hubKeys) Run(ctx context.Context) error {
 	}
 	rows := [][]string{{"OBJECTS", "VERSION", "MASTER KEY"}}
 	for _, k := range keys {
-		rows = append(rows, []string{k.Scope + "/", fmt.Sprint(k.Version), k.Master})
+		objects := k.Scope + "/"
+		if k.Tenant != "" && k.TenantKey == 0 {
+			objects = "(the tenant's data keys)"
+		}
+		rows = append(rows, []string{objects, fmt.Sprint(k.Version), k.Master})
 	}
-	return c.show(keys, func() { table(rows) })
+	return c.show(keys, func() { table(withTenants(rows, keys, func(k admin.DataKey) string { return k.Tenant })) })
 }
 
 type hubRotate struct {
@@ -60,6 +64,8 @@ func (c *hubRotate) Run(ctx context.Context) (err error) {
 	switch {
 	case (c.Namespace != "") == (c.Backups || c.Master):
 		err = errors.New("rotate needs exactly one of a namespace, --backups and --master")
+	case c.Backups && c.inTenant(ctx):
+		err = errors.New("only an admin of the hub can rotate the key of the backups")
 	case c.Master:
 		err = c.node().Rewrap(ctx)
 	default:

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -19,6 +20,7 @@ type tenantCmd struct {
 	Create tenantCreate `cmd:"" help:"Create a tenant."`
 	Update tenantUpdate `cmd:"" help:"Change a tenant's limits or weight. What is not given stays."`
 	List   tenantList   `cmd:"" help:"List the tenants, with their limits and usage."`
+	Rotate tenantRotate `cmd:"" help:"Give a tenant a new encryption key, and each of its namespaces a new data key."`
 	Remove tenantRemove `cmd:"" help:"Remove a tenant that has no namespace, with its users, groups and S3 keys."`
 }
 
@@ -30,7 +32,7 @@ type tenantOption struct {
 // tenant returns the flag's value, or "" if it is not given.
 func (o tenantOption) tenant() (string, error) {
 	if o.Tenant != nil && *o.Tenant == "" { // --tenant "$UNSET" must not make an admin of the whole hub
-		return "", fmt.Errorf("--tenant is empty; name a tenant, or leave the flag out")
+		return "", errors.New("--tenant is empty; name a tenant, or leave the flag out")
 	}
 	return *cmp.Or(o.Tenant, new("")), nil
 }
@@ -49,6 +51,12 @@ func withTenants[T any](rows [][]string, items []T, tenant func(T) string) [][]s
 // managesAccounts reports whether somebody is an admin of the hub or of a tenant.
 func managesAccounts(who admin.Identity) bool {
 	return who.Roles.Allow(system.Admin, "") || who.TenantRole == system.Admin
+}
+
+// inTenant reports whether the command runs as a tenant's user.
+func (t *target) inTenant(ctx context.Context) bool {
+	who, _ := t.identity(ctx)
+	return who.Tenant != ""
 }
 
 // tenantFlags are the settings of a tenant. A flag that is not given is nil.
@@ -128,6 +136,26 @@ func (c *tenantList) Run(ctx context.Context) error {
 		rows = append(rows, []string{t.Name, namespaces, size(t.Bytes), size(t.Allotted), limit, fmt.Sprint(t.Weight)})
 	}
 	return c.show(all, func() { table(rows) })
+}
+
+type tenantRotate struct {
+	target
+	output
+	Name string `arg:"" help:"The tenant."`
+}
+
+// Help is shown by --help.
+func (tenantRotate) Help() string {
+	return `The new key also wraps the tenant's older data keys. No file content is rewritten; for that, run
+'spokefs hub rotate NAMESPACE --rewrite'. The hub's bucket must be encrypted.`
+}
+
+// Run implements the command.
+func (c *tenantRotate) Run(ctx context.Context) error {
+	if c.Name == "" { // it would stand for the key of the backups
+		return errors.New("the tenant's name is empty")
+	}
+	return c.done(c.node().Rotate(ctx, admin.Rotation{Tenant: c.Name}))
 }
 
 type tenantRemove struct {

@@ -1,6 +1,7 @@
 package hubnode
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -91,10 +92,9 @@ func (a Admin) DataKeys(ctx context.Context) (out []admin.DataKey, err error) {
 		return nil, err
 	}
 	keys, err := crypt.Keys(ctx, a.hub.stored)
-	for _, k := range keys {
-		out = append(out, admin.DataKey{Scope: k.Scope, Version: k.Version, Master: k.Master})
-	}
-	return out, err
+	v, done := a.hub.system.state.View()
+	defer done()
+	return describeKeys(ctx, v, keys), err
 }
 
 // Rotate implements admin.Node.
@@ -103,10 +103,18 @@ func (a Admin) Rotate(ctx context.Context, r admin.Rotation) error {
 	if err != nil {
 		return err
 	}
-	if r == (admin.Rotation{}) {
+	switch tenant := cmp.Or(r.Tenant, admin.TenantOf(ctx)); {
+	case r.Tenant != "" && (r.Namespace != "" || r.Rewrite):
+		return &fabric.Error{Op: "rotate", Code: fabric.Invalid, Err: errors.New("name either a tenant or a namespace; only a namespace can be rewritten")}
+	case tenant != "" && r.Namespace == "" && !r.Rewrite:
+		return a.hub.rotateTenant(ctx, b, tenant)
+	case r == admin.Rotation{}:
 		return b.Rotate(ctx, backupScope)
 	}
 	s, err := a.leadingNamespace(ctx, "rotate", r.Namespace)
+	if err == nil && s.tenant != "" {
+		err = a.hub.mayRotate(ctx, packPrefix(s.info))
+	}
 	if err != nil {
 		return err
 	}

@@ -42,6 +42,11 @@ func (a Admin) SetKey(ctx context.Context, k system.Key) error {
 
 // RemoveKey implements admin.Node.
 func (a Admin) RemoveKey(ctx context.Context, access string) error {
+	if admin.TenantOf(ctx) != "" { // another tenant's key must look like one that does not exist
+		if own, err := a.Keys(ctx); !slices.ContainsFunc(own, func(k system.Key) bool { return k.Access == access }) {
+			return cmp.Or(err, error(&fabric.Error{Op: fmt.Sprintf("remove key %.80q", access), Code: fabric.NotExist}))
+		}
+	}
 	if err := a.set(ctx, "remove key", system.Command{RemoveKey: access}); err != nil {
 		return err
 	}

@@ -125,6 +125,7 @@ func (h *Hub) serve(ctx context.Context, n system.Namespace) error {
 	}
 	v, done := h.system.state.View()
 	removed := system.WasRemoved(v, n.LocalName()) // since the caller read n
+	h.useTenantKey(v, &n)
 	if done(); removed {
 		return nil
 	}

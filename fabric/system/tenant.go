@@ -2,6 +2,9 @@ package system
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
 	"iter"
 	"slices"
 	"strings"
@@ -38,6 +41,12 @@ type Tenant struct {
 	MaxNamespaces int   `json:",omitempty"` // 0: no limit
 	// Weight sets its share of a spoke's cache and link, relative to the other tenants there.
 	Weight int
+}
+
+// ID identifies the tenant among all that the hub has had. It names the tenant's keys in the bucket.
+func (t *Tenant) ID() uint64 {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s %d", t.Name, int64(t.Created)))
+	return binary.BigEndian.Uint64(sum[:])
 }
 
 // Allotment records the quota of the root of a tenant's namespace.

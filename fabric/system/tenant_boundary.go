@@ -51,7 +51,7 @@ func nameTaken(kind, name string) Result {
 	return fail(fabric.Exist, "the %s name %.80q is taken; choose another", kind, name)
 }
 
-// confine refuses a command that reaches beyond the tenant c.For. Others' records count as missing.
+// confine refuses a command that reaches beyond the tenant c.For. It reports others' records as missing.
 func confine(v kv.View, c *Command) Result {
 	own := func(kind, name, tenant string) Result {
 		if tenant != c.For {
@@ -61,14 +61,14 @@ func confine(v kv.View, c *Command) Result {
 	}
 	switch user := c.credentialsOf(); {
 	case user != "":
-		u, _ := GetUser(v, user)
-		return own("user", user, u.Tenant)
+		u, ok := GetUser(v, user)
+		return removes(ok || c.RemoveUser == "", own("user", user, u.Tenant))
 	case c.RemoveGroup != "":
-		g, _ := GetGroup(v, c.RemoveGroup)
-		return own("group", c.RemoveGroup, g.Tenant)
+		g, ok := GetGroup(v, c.RemoveGroup)
+		return removes(ok, own("group", c.RemoveGroup, g.Tenant))
 	case c.RemoveKey != "":
-		k, _ := GetKey(v, c.RemoveKey)
-		return own("key", c.RemoveKey, k.Tenant)
+		k, ok := GetKey(v, c.RemoveKey)
+		return removes(ok, own("key", c.RemoveKey, k.Tenant))
 	case c.RemoveAPIToken != "":
 		t, ok := GetAPIToken(v, c.RemoveAPIToken)
 		if u, known := GetUser(v, t.User); ok && known { // the proposer checks a session that has no user
@@ -76,8 +76,8 @@ func confine(v kv.View, c *Command) Result {
 		}
 		return Result{}
 	case c.RemovePortal != "":
-		p, _ := GetPortal(v, c.RemovePortal)
-		return own("portal", c.RemovePortal, TenantOf(v, p.Namespace))
+		p, ok := GetPortal(v, c.RemovePortal)
+		return removes(ok, own("portal", c.RemovePortal, TenantOf(v, p.Namespace)))
 	case c.SetPortal != nil:
 		old, exists := GetPortal(v, c.SetPortal.Name)
 		if exists && TenantOf(v, old.Namespace) != c.For || !exists && reservedForOthers(v, c.For, c.SetPortal.Name) {
@@ -100,6 +100,14 @@ func confine(v kv.View, c *Command) Result {
 		return firstFailure(own("tenant", c.SetGroup.Tenant, c.SetGroup.Tenant), keepsOIDC(old.Tenant == c.For, old.OIDC, c.SetGroup.OIDC))
 	}
 	return fail(fabric.Denied, "only an admin of the hub can make this change")
+}
+
+// removes returns the result of the check of a removal. Removing nothing succeeds, because the command may be repeated.
+func removes(exists bool, check Result) Result {
+	if !exists {
+		return Result{}
+	}
+	return check
 }
 
 // credentialsOf returns the user whom the command removes or whose credentials it changes, or "".

@@ -93,8 +93,8 @@ func basicRules() []Rule {
 		{Route: "GET /v1/backups", Action: "backup.list", Role: viewer},
 		{Route: "POST /v1/backup", Action: "backup.create", Role: operator, Audit: change, Parse: none},
 		{Route: "POST /v1/confirm", Action: "hub.confirm", Role: adminRole, Audit: change, Parse: none},
-		{Route: "POST /v1/encryption", Action: "encryption.list", Role: viewer, Parse: none},
-		{Route: "POST /v1/encryption/rotate", Action: "encryption.rotate", Role: adminRole, At: Leader, Audit: change, Parse: inNamespace(func(r *admin.Rotation) string { return r.Namespace })},
+		{Route: "POST /v1/encryption", Action: "encryption.list", Role: viewer, PerTenant: true, Parse: none},
+		{Route: "POST /v1/encryption/rotate", Action: "encryption.rotate", Role: adminRole, PerTenant: true, At: Leader, Audit: change, Parse: body(rotation)},
 		{Route: "POST /v1/encryption/rewrap", Action: "encryption.rewrap", Role: adminRole, Audit: change, Parse: none},
 
 		{Route: "GET /v1/quotas", Action: "quota.list", Role: viewer, PerNamespace: true, Parse: namespaceParameter},

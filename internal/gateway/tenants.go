@@ -48,6 +48,10 @@ func inExistingNamespace[T any](name func(*T) string) parser {
 	return body(func(c *call, arg *T) { c.namespace, c.existing = name(arg), true })
 }
 
+func rotation(c *call, r *admin.Rotation) {
+	c.namespace, c.tenant, c.existing = r.Namespace, r.Tenant, r.Namespace != ""
+}
+
 // auditQuery lets a tenant's users read only the entries of that tenant, and not those of an earlier one of its name.
 func auditQuery(c *call, _ http.ResponseWriter) error {
 	q, err := admin.ParseAuditQuery(c.request.URL.Query())

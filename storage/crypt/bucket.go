@@ -28,9 +28,10 @@ type Bucket struct {
 	next storage.Bucket
 	kms  KMS
 
-	mu     sync.Mutex // guards both maps; never held across I/O
-	keys   map[keyName][]byte
-	newest map[string]choice // by scope
+	mu      sync.Mutex // guards the maps; never held across I/O
+	keys    map[keyName][]byte
+	newest  map[string]choice // by scope
+	tenants map[string]uint64 // by scope
 }
 
 // choice is the data key for new objects of a scope.
@@ -43,7 +44,7 @@ var _ storage.Bucket = (*Bucket)(nil)
 
 // New returns a Bucket that encrypts what it stores in next. It makes no request.
 func New(next storage.Bucket, kms KMS) *Bucket {
-	return &Bucket{next: next, kms: kms, keys: map[keyName][]byte{}, newest: map[string]choice{}}
+	return &Bucket{next: next, kms: kms, keys: map[keyName][]byte{}, newest: map[string]choice{}, tenants: map[string]uint64{}}
 }
 
 func scopeOf(key string) string {

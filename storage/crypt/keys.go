@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -35,7 +36,7 @@ func (n keyName) String() string { return fmt.Sprintf("%s/%016x", n.scope, n.id)
 type Key struct {
 	Scope   string
 	Version int    // from 1 on
-	Master  string // the KMS's name of the key that wraps it
+	Master  string // the KMS's name of the key that wraps it; see also WrappedBy
 
 	name   keyName
 	object storage.Object
@@ -94,12 +95,15 @@ func (b *Bucket) unwrap(ctx context.Context, k Key) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	if wrapper, ok := k.wrapper(); ok {
+		return b.unwrapWith(ctx, wrapper, k.name, wrapped)
+	}
 	return b.kms.Unwrap(ctx, k.Master, wrapped, k.name.String())
 }
 
-// store writes another copy of a data key under the current master key, and checks that it reads back.
+// store writes another copy of a data key under the current key of the KMS or of its tenant, and checks that it reads back.
 func (b *Bucket) store(ctx context.Context, name keyName, secret []byte) error {
-	master, wrapped, err := b.kms.Wrap(ctx, secret, name.String())
+	master, wrapped, err := b.wrap(ctx, name, secret)
 	if err != nil {
 		return err
 	}
@@ -181,13 +185,17 @@ func (b *Bucket) Unlock(ctx context.Context) error {
 	return err
 }
 
-// Rewrap wraps all data keys with the current master key, and touches no other object. It is safe to interrupt or to
-// run in several processes, because a copy is deleted only by a process that has written a later one.
+// Rewrap wraps all keys that the KMS has wrapped with its current master key, and touches no other object. It is safe to
+// interrupt or to run in several processes, because a copy is deleted only by a process that has written a later one.
 func (b *Bucket) Rewrap(ctx context.Context) error {
 	keys, err := Keys(ctx, b.next)
 	if err != nil {
 		return err
 	}
+	return b.rewrap(ctx, slices.DeleteFunc(keys, func(k Key) bool { _, byTenant := k.wrapper(); return byTenant }))
+}
+
+func (b *Bucket) rewrap(ctx context.Context, keys []Key) error {
 	for i, k := range keys {
 		if i == 0 || keys[i-1].name != k.name {
 			secret, err := b.dataKey(ctx, k.name)

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -179,7 +181,9 @@ type boundary struct {
 }
 
 func newBoundary(t *testing.T) *boundary {
-	b := &boundary{testFabric: newFabric(t, 1, withAPI)}
+	master := filepath.Join(t.TempDir(), "master")
+	noError(t, os.WriteFile(master, []byte(strings.Repeat("1", 64)), 0o600))
+	b := &boundary{testFabric: newFabric(t, 1, withAPI+fmt.Sprintf("encryption.key_file = %q\n", master))}
 	hub, ctx := b.hubs[0], t.Context()
 	for _, name := range []string{"acme", knownName, hiddenName} {
 		noError(t, hub.socket.SetTenant(ctx, admin.Tenant{Name: name}))
@@ -204,6 +208,7 @@ func newBoundary(t *testing.T) *boundary {
 			return nil
 		})
 	}
+	noError(t, hub.socket.Rotate(ctx, admin.Rotation{Tenant: knownName}))
 	b.token(hiddenName, hiddenName)
 	b.zetaJob = got(b.client(b.token(knownName, knownName), hub).Scrub(ctx, hiddenName, api.ScrubRequest{})).must(t).ID
 	b.signIn()
@@ -252,6 +257,7 @@ func (b *boundary) others() string {
 	add(hub.Users(ctx))
 	add(hub.Groups(ctx))
 	add(hub.Keys(ctx))
+	add(hub.DataKeys(ctx))
 	add(hub.WarmJobs(ctx))
 	add(b.west.socket.WarmJobs(ctx))
 	for _, name := range []string{knownName, hiddenName} {
