@@ -156,10 +156,13 @@ func (s *Server) exported() (all []fabric.Portal) {
 	return all
 }
 
-// exports lists the portals and who may mount them.
+// exports lists the portals and who may mount them. Those of a tenant are listed only to such clients.
 func (s *Server) exports(r *request) {
 	for _, p := range s.exported() {
 		policy := p.Policy()
+		if policy.Tenant != "" && !r.admitted(&policy) {
+			continue
+		}
 		r.out.u32(1)
 		r.out.name("/" + p.Name())
 		groups := []string{"127.0.0.0/8", "::1/128"}
