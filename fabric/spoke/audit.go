@@ -65,7 +65,7 @@ func (v auditedView) pathOf(ino fabric.Ino, name string) string {
 		if n != nil && n.tmpfile {
 			return ""
 		}
-		if n == nil || !v.s.meta.nameHolds(n) || len(names) > fabric.MaxDepth {
+		if n == nil || !v.s.nameHoldsLocked(n) || len(names) > fabric.MaxDepth {
 			start = "#" + strconv.FormatUint(uint64(ino), 10)
 			break
 		}
@@ -85,10 +85,11 @@ func (v auditedView) pathOf(ino fabric.Ino, name string) string {
 	return b.String()
 }
 
-// nameHolds reports whether an inode still has the name by which it was found: its directory says so, or it has not
+// nameHoldsLocked reports whether an inode still has the name by which it was found: its directory says so, or it has not
 // changed since, as a rename would make it. An unlinked file keeps its last name.
-func (m *metaCache) nameHolds(n *inode) bool {
-	if d := m.dirs[n.parent]; d != nil && d.entries[n.name].ino == n.ino || n.ino.Snapshot() != 0 {
+func (s *Spoke) nameHoldsLocked(n *inode) bool {
+	d := s.meta.dir(n.parent)
+	if d != nil && d.entries[n.name].ino == n.ino && !s.nameChangingLocked(n.parent, n.name) || n.ino.Snapshot() != 0 {
 		return n.name != ""
 	}
 	return n.name != "" && n.stateValid && (n.state.Iver == n.namedAt || n.state.Nlink == 0)
