@@ -44,6 +44,20 @@ type Job struct {
 	CacheNeeded int64         `json:"cache_needed_bytes"`
 	Idle        time.Duration `json:"idle_ns"`
 	Models      []ModelReport `json:"models,omitempty"`
+	// Epochs has the latest epochs, oldest first. The last one is still running.
+	Epochs []EpochReport `json:"epochs,omitempty"`
+}
+
+// MaxEpochReports bounds Job.Epochs.
+const MaxEpochReports = 100
+
+// EpochReport is the part of a Job's counters that belongs to one epoch.
+type EpochReport struct {
+	Number int           `json:"number"`
+	Opens  int64         `json:"opens"`
+	Hits   int64         `json:"hits"`
+	Read   int64         `json:"read_bytes"`
+	Waited time.Duration `json:"waited_ns"`
 }
 
 // ModelReport says what became of the bytes that one model fetched. What is neither used, late nor wasted is

@@ -38,6 +38,7 @@ type dataSet struct {
 	hits    int64
 	read    int64
 	waited  time.Duration
+	byEpoch epochLog
 
 	queue    dueQueue
 	template template

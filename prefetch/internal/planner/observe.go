@@ -107,7 +107,11 @@ func (p *Planner) visit(s *dataSet, n int32, a *prefetch.Access) {
 		}
 	} else {
 		p.history.Add(history.Entry{Ino: f.ino, Size: f.size, Group: s.group()}) // the template knows which parts
-		p.follow(s, n)
+		before := s.counters()
+		if p.follow(s, n); s.epochs.Number != before.Number {
+			before.Opens, before.Hits = before.Opens-1, before.Hits-1 // this visit belongs to the new epoch
+			s.byEpoch.end(before)
+		}
 		p.applyTemplate(s, n)
 	}
 	p.openContainer(s, n)

@@ -23,7 +23,7 @@ func (p *Planner) Report(now fabric.Instant) prefetch.Report {
 			Idle: max(0, now.Sub(s.last)), Models: s.account.Report(),
 		}
 		if !s.isLoose() {
-			job.Epoch = s.epochs.Number
+			job.Epoch, job.Epochs = s.epochs.Number, s.byEpoch.report(s.counters())
 			// Prefetch cannot make bandwidth: what the link does not carry in an epoch must come from the cache.
 			if s.pace.peak > float64(r.Bandwidth) && r.Bandwidth > 0 {
 				job.CacheNeeded = int64(float64(s.bytes) * (1 - float64(r.Bandwidth)/s.pace.peak))
