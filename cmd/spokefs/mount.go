@@ -16,7 +16,7 @@ type mountCmd struct {
 	output
 	Portal      string      `arg:"" help:"Portal to mount."`
 	Dir         string      `arg:"" help:"The mount point. It is created if necessary." type:"path"`
-	Data        string      `help:"Data directory of a node that has joined a hub. Default: the one that 'spokefs spoke join' uses." type:"path"`
+	Data        string      `help:"Data directory of a node that has joined a hub. Default: the one that 'spokefs spoke join' uses, or else that of a running 'spokefs up'." type:"path"`
 	NoOpen      bool        `help:"For small files on a read-only portal: open them without asking the node. A file that is removed or replaced stops being readable at once."`
 	Passthrough config.Size `help:"For large files on a read-only portal: use this much disk for copies that the kernel reads directly. Open files see changes only after the next open." placeholder:"SIZE"`
 	Wan         string      `help:"If this command starts the node: simulate a slow link to the hub, such as 40ms,200mbit."`
@@ -28,9 +28,20 @@ func (mountCmd) Help() string {
 runs it in the foreground with that one mount, until it is interrupted.`
 }
 
+// defaultSpokeData returns the directory of this machine's spoke, or that of a running `up` if there is no such spoke.
+func defaultSpokeData() string {
+	joined, up := setup.DefaultLayout(setup.Spoke).Data, (&upCmd{Data: defaultData()}).spokeData()
+	if _, err := os.Stat(joined); errors.Is(err, os.ErrNotExist) {
+		if _, err := os.Stat(socketOf(up)); err == nil {
+			return up
+		}
+	}
+	return joined
+}
+
 // Run implements the command.
 func (c *mountCmd) Run(ctx context.Context) error {
-	c.Data = cmp.Or(c.Data, setup.DefaultLayout(setup.Spoke).Data)
+	c.Data = cmp.Or(c.Data, defaultSpokeData())
 	socket := socketOf(c.Data)
 	if _, err := os.Stat(socket); err == nil {
 		n := admin.Dial(socket)

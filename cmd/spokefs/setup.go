@@ -189,6 +189,7 @@ func (c *hubInit) nextSteps(r *setup.Result) (next []nextStep) {
 	)
 	if r.Settings.Hub.API.Listen != "" {
 		next = append(next,
+			nextStep{"open the web console: this prints a link that signs you in", adminCommand(r, "console")},
 			nextStep{"manage the hub from other machines: create the first admin here", adminCommand(r, "user", "create", "NAME", "--role", "admin")},
 			nextStep{"and an API token for that admin", adminCommand(r, "token", "create", "laptop", "--user", "NAME")},
 		)

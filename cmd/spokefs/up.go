@@ -1,8 +1,10 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net"
 	"os"
@@ -32,6 +34,7 @@ type upCmd struct {
 	FTP   string `name:"ftp" help:"Listen address for FTP with TLS." placeholder:"HOST:PORT"`
 	HTTP  string `name:"http" help:"Listen address for the files API and WebDAV." placeholder:"HOST:PORT"`
 	Hub   string `help:"Listen address of the hub." default:"127.0.0.1:17070"`
+	API   string `name:"api" help:"Listen address for the console and the admin API, or 'off'. Default: 127.0.0.1:17443, or a free port if that is taken." placeholder:"HOST:PORT"`
 	Mount string `help:"FUSE mount point. Default: mnt in the data directory." type:"path"`
 	Debug bool   `help:"Log debug messages."`
 }
@@ -61,13 +64,26 @@ func (c *upCmd) Run(ctx context.Context) error {
 	if host, port, err := net.SplitHostPort(c.Hub); err == nil && port != "0" && (host == "" || net.ParseIP(host).IsUnspecified()) {
 		hc.Advertise = net.JoinHostPort("127.0.0.1", port) // the only spoke runs here
 	}
-	return serve(ctx, config.Config{Hub: hc.WithDefaults()}, "", log, func(hub *node.Process) error {
-		if err := prepare(ctx, hub, c.spokeData()); err != nil {
-			return err
+	run := func(api string) error {
+		if api != "off" {
+			hc.API.Listen = api
 		}
-		return c.spoke(ctx, hub, log)
-	})
+		return serve(ctx, config.Config{Hub: hc.WithDefaults()}, "", log, func(hub *node.Process) error {
+			if err := prepare(ctx, hub, c.spokeData()); err != nil {
+				return err
+			}
+			return c.spoke(ctx, hub, log)
+		})
+	}
+	err := run(cmp.Or(c.API, upAPI))
+	if failed, ok := errors.AsType[*net.OpError](err); ok && c.API == "" && failed.Op == "listen" && fmt.Sprint(failed.Addr) == upAPI {
+		return run("127.0.0.1:0")
+	}
+	return err
 }
+
+// upAPI is where an `up` serves the console by default.
+const upAPI = "127.0.0.1:17443"
 
 // prepare creates the namespace and joins the spoke, unless an earlier run has.
 func prepare(ctx context.Context, hub *node.Process, spokeData string) error {
@@ -138,7 +154,14 @@ func (c *upCmd) spoke(ctx context.Context, hub *node.Process, log *slog.Logger) 
 		if user.password != "" {
 			up["user"], up["password"], up["smb_password"] = upUserName, user.password, user.smbPassword
 		}
-		return c.show(up, func() { c.printUsage(s, key, user, noFUSE, noSMB) })
+		var link admin.SignInLink
+		if c.API != "off" {
+			if link, err = hub.CreateSignInLink(ctx, admin.SignInLinkRequest{}); err != nil {
+				return err
+			}
+			up["console"] = link.URL
+		}
+		return c.show(up, func() { c.printUsage(s, key, user, link, noFUSE, noSMB) })
 	})
 }
 
@@ -161,7 +184,7 @@ func (c *upCmd) key(ctx context.Context, hub *node.Process) (system.Key, error) 
 }
 
 // printUsage prints how to reach each protocol.
-func (c *upCmd) printUsage(s admin.Status, key system.Key, user upUser, noFUSE, noSMB error) {
+func (c *upCmd) printUsage(s admin.Status, key system.Key, user upUser, link admin.SignInLink, noFUSE, noSMB error) {
 	printLine("spokefs is up: a hub and a spoke in one process.")
 	for _, e := range s.Endpoints {
 		switch e.Protocol {
@@ -185,6 +208,11 @@ func (c *upCmd) printUsage(s admin.Status, key system.Key, user upUser, noFUSE, 
 	socket := ""
 	if c.Data != filepath.Clean(defaultData()) || os.Getenv("SPOKEFS_SOCKET") != "" {
 		socket = " --socket " + c.Data
+	}
+	if link.URL != "" {
+		printf("  web    %s\n", link.URL)
+		printf("         The link signs in to the console once; 'spokefs console%s' prints another.\n", socket)
+		printf("         The browser will warn about the hub's own certificate.\n")
 	}
 	printf("  status spokefs status%s\n", socket)
 	printf("  admin  spokefs portal list%s\n", socket)

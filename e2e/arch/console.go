@@ -1,3 +1,6 @@
 package arch
 
-func init() { allow("fabric") }
+func init() {
+	allow("internal/console")
+	allow("internal/rest", "internal/console")
+}

@@ -38,6 +38,10 @@ type FabricNode struct {
 
 	EgressToday int64 `json:"egress_today,omitempty"`
 	EgressLimit int64 `json:"egress_limit,omitempty"`
+
+	// Download and Upload count the bytes on a spoke node's link since the node started.
+	Download *Flow `json:"download,omitempty"`
+	Upload   *Flow `json:"upload,omitempty"`
 }
 
 // Activity is what a node did during a short time.

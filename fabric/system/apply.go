@@ -165,6 +165,8 @@ func apply(v kv.View, c *Command) Result {
 		return createAPIToken(v, c.CreateAPIToken, c.Wall)
 	case c.RemoveAPIToken != "":
 		return remove(v, kindAPIToken, c.RemoveAPIToken)
+	case c.SetEgressPrice != nil:
+		return setEgressPrice(v, c.SetEgressPrice)
 	case c.SetJournalCopy != nil:
 		return setJournalCopy(v, c.SetJournalCopy, c.Wall)
 	case c.AddSSHKey != nil:

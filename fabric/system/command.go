@@ -48,6 +48,8 @@ type Command struct {
 
 	SetJournalCopy *JournalCopy `json:",omitempty"`
 
+	SetEgressPrice *EgressPrice `json:",omitempty"`
+
 	Residency *ResidencyChange `json:",omitempty"`
 
 	SetTenant    *Tenant    `json:",omitempty"` // creates or replaces

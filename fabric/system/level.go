@@ -22,7 +22,7 @@ func (c Command) Needs() uint32 {
 	if c.concernsTenants() || c.NamedTenant() != "" {
 		return fabric.VersionGovernance
 	}
-	if c.Residency != nil || c.SetPortal != nil && c.SetPortal.Audit {
+	if c.Residency != nil || c.SetEgressPrice != nil || c.SetPortal != nil && c.SetPortal.Audit {
 		return fabric.VersionGovernance
 	}
 	if c.SetKey != nil && c.SetKey.Narrowed() || c.SetJournalCopy != nil {

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -120,6 +121,28 @@ func (g *Gateway) SignInWithOIDC(ctx context.Context, from string, ttl time.Dura
 		return err
 	})
 	return g.openSession(ctx, caller, "oidc", groups, ttl, err)
+}
+
+// SignInWithLink opens a session for the user of a one-time link, which redeem uses up. A link without a user is for
+// admin.FirstAdmin.
+func (g *Gateway) SignInWithLink(ctx context.Context, from string, ttl time.Duration, redeem func() (user string, ok bool)) (admin.APIToken, error) {
+	caller := Caller{From: from}
+	err := g.attempt(&g.perAddress, keylimit.Network(from), func() error {
+		if err := g.deps.Hub.Sync(ctx); err != nil { // first, so that a hub without a leader does not use up the link
+			return err
+		}
+		user, ok := redeem()
+		if !ok {
+			return unauthorized("the link was used before, has expired, or is for another hub node; 'spokefs console' prints a new one")
+		}
+		if caller.User = cmp.Or(user, admin.FirstAdmin); user != "" || g.deps.Hub.HasUser(admin.FirstAdmin) {
+			return nil
+		}
+		// The first user raises the cluster version, so it is created only when somebody wants it.
+		first := admin.User{Name: admin.FirstAdmin, Roles: system.Roles{{Role: system.Admin}}}
+		return g.Client(Caller{Identity: admin.Identity{User: "local:sign-in-link"}, From: from, local: true}, "").SetUser(ctx, first)
+	})
+	return g.openSession(ctx, caller, "link", nil, ttl, err)
 }
 
 // openSession audits a sign-in, and opens its session unless the proof of identity has failed.

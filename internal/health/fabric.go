@@ -116,6 +116,7 @@ func (v *view) addSpoke(a *Answer) {
 	}
 	if s.Link != nil {
 		node.EgressToday, node.EgressLimit = s.Link.EgressToday, s.Link.EgressLimit
+		node.Download, node.Upload = &s.Link.Down, &s.Link.Up
 	}
 	found := Check(&s)
 	v.out.Spokes, v.out.Findings = append(v.out.Spokes, node), append(v.out.Findings, found[:min(len(found), maxSpokeFindings)]...)

@@ -72,7 +72,7 @@ func (r Route) Needs() string {
 // Tag returns the part of the API to which the route belongs.
 func (r Route) Tag() string {
 	switch first, _, _ := strings.Cut(r.Path[1:], "/"); first {
-	case "openapi.json", "sign-in", "sessions", "session":
+	case "openapi.json", "sign-in", "sessions", "session", "browser-sessions":
 		return "sessions"
 	case "users", "tokens", "groups":
 		return "users"

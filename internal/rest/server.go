@@ -22,6 +22,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/api"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/hubnode"
+	"github.com/spokefs/spokefs/internal/console"
 	"github.com/spokefs/spokefs/internal/gateway"
 )
 
@@ -41,11 +42,13 @@ type Server struct {
 	mux     *http.ServeMux
 	jobs    *jobs
 	oidc    oidcVerifier
+	links   *console.Links
 }
 
 // New returns a server whose jobs run until ctx ends.
-func New(ctx context.Context, cfg config.API, hub *hubnode.Hub, g *gateway.Gateway, log *slog.Logger) *Server {
-	s := &Server{cfg: cfg, hub: hub, gateway: g, log: log, mux: http.NewServeMux(), jobs: newJobs(ctx, hub), oidc: oidcVerifier{cfg: cfg.OIDC}}
+func New(ctx context.Context, cfg config.API, hub *hubnode.Hub, g *gateway.Gateway, links *console.Links, log *slog.Logger) *Server {
+	s := &Server{cfg: cfg, hub: hub, gateway: g, links: links, log: log, mux: http.NewServeMux(), jobs: newJobs(ctx, hub), oidc: oidcVerifier{cfg: cfg.OIDC}}
+	console.Register(s.mux)
 	for _, r := range Routes() {
 		s.mux.HandleFunc(r.Method+" "+api.Prefix+r.Path, func(w http.ResponseWriter, req *http.Request) { s.serve(w, req, &r) })
 	}
@@ -68,7 +71,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener, conf *tls.Config) er
 // Wait returns when the jobs have ended, after the context of New has.
 func (s *Server) Wait() { s.jobs.wait() }
 
-// ServeHTTP serves the REST API, and the routes of the admin socket for remote commands.
+// ServeHTTP serves the REST API, the console, and the routes of the admin socket for remote commands.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	http.NewResponseController(w).SetReadDeadline(time.Now().Add(anonymousTime)) // until the token is accepted
 	h := w.Header()
@@ -98,7 +101,7 @@ func (s *Server) serve(w http.ResponseWriter, req *http.Request, route *Route) {
 	r := &request{Request: req, ctx: req.Context(), w: w, server: s, route: route, status: route.Status[0]}
 	var err error
 	if !route.Public {
-		if r.caller, err = s.gateway.Authenticate(w, req, route.Uses); err != nil {
+		if r.caller, err = s.authenticate(w, req, route); err != nil {
 			sendError(w, err)
 			return
 		}

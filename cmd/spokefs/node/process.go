@@ -19,6 +19,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spokenode"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/internal/audit"
+	"github.com/spokefs/spokefs/internal/console"
 	"github.com/spokefs/spokefs/internal/gateway"
 	"github.com/spokefs/spokefs/internal/machine"
 	"github.com/spokefs/spokefs/internal/reload"
@@ -44,6 +45,8 @@ type Process struct {
 	audit     *audit.Log
 	reloader  *reload.Reloader
 	running   bool // Start has succeeded
+
+	signInLinks console.Links
 
 	startup startup
 	monitor *monitor

@@ -98,6 +98,10 @@ func (c rawClient) do(token, request string, headers ...string) (status int, ans
 var permissions = [][2]string{
 	{"viewer:*", `GET /v1/status`},
 	{"viewer", `GET /v1/fabric`},
+	{"viewer", `GET /v1/egress-price`},
+	{"operator", `POST /v1/egress-price {}`},
+	{"admin", `POST /v1/sign-in-links {}`},
+	{"admin", `POST /v1/sign-in-links {"user":"nobody"}`},
 	{"operator", `GET /v1/activity?for=1ns`},
 	{"admin", `GET /v1/audit?limit=1`},
 	{"admin:aaa", `GET /v1/audit?limit=1&namespace=aaa`},

@@ -1,0 +1,35 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/internal/console"
+)
+
+var _ admin.SignInLinker = (*Process)(nil)
+
+// CreateSignInLink implements admin.SignInLinker.
+func (p *Process) CreateSignInLink(ctx context.Context, r admin.SignInLinkRequest) (admin.SignInLink, error) {
+	const op = "create a sign-in link"
+	endpoints := p.frontEnds.list()
+	i := slices.IndexFunc(endpoints, func(e admin.Endpoint) bool { return e.Protocol == "api" })
+	if i < 0 {
+		return admin.SignInLink{}, &fabric.Error{Op: op, Code: fabric.Unsupported, Err: errors.New("only a hub node with hub.api.listen serves the console")}
+	}
+	if r.User != "" {
+		if err := p.hub.Sync(ctx); err != nil {
+			return admin.SignInLink{}, err
+		}
+		if !p.hub.HasUser(r.User) {
+			return admin.SignInLink{}, &fabric.Error{Op: op, Code: fabric.NotExist, Err: fmt.Errorf("user %.80q does not exist", r.User)}
+		}
+	}
+	code, expires := p.signInLinks.Issue(r.User, time.Now())
+	return admin.SignInLink{URL: console.URL(endpoints[i].Address, code), Expires: expires.UTC()}, nil
+}

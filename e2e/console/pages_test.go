@@ -1,0 +1,180 @@
+package console
+
+import (
+	"bytes"
+	"crypto/rand"
+	"encoding/csv"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/spokefs/spokefs/e2e/harness"
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/prefetch"
+)
+
+var (
+	manyFiles = flag.Int("files", 1200, "the size of the large directory")
+	pictures  = flag.String("pictures", "", "a directory for a picture of every page at both widths")
+)
+
+const trainFiles = 200
+
+// TestPages runs the flows one after the other on one fabric. Those that stop nodes come last.
+func TestPages(t *testing.T) {
+	need(t, installAll)
+	f := newFabric(t)
+	f.files(t, "/train", trainFiles, 32<<10)
+	f.files(t, "/models", 4, 1<<20)
+	f.addSpoke(t, "oregon", harness.Spec{Wan: "30ms,1gbit"})
+	f.addSpoke(t, "frankfurt", harness.Spec{})
+	t.Run("jobs and savings", f.jobsAndSavings)
+	t.Run("caches", f.caches)
+	t.Run("snapshots and quotas", f.snapshotsAndQuotas)
+	t.Run("large directory", f.largeDirectory)
+	t.Run("hostile names", f.hostileNames)
+	t.Run("viewer", f.viewer)
+	t.Run("admin of one namespace", f.scopedAdmin)
+	t.Run("keyboard", func(t *testing.T) { browse(t, f.url, "keyboard", nil) })
+	t.Run("widths and themes", func(t *testing.T) { browse(t, f.url, "widthsAndThemes", actions{"pictures": answers(*pictures)}) })
+	t.Run("fabric", f.fabric)
+	t.Run("outages", f.outages)
+}
+
+func asJSON(t *testing.T, v any) string {
+	text, err := json.Marshal(v)
+	must(t, err)
+	return string(text)
+}
+
+func (f *testFabric) jobsAndSavings(t *testing.T) {
+	oregon := f.spokes["oregon"]
+	train := func(string) string {
+		var job prefetch.Job
+		number := 0
+		harness.Eventually(t, "the spoke has seen three epochs", func() error {
+			epoch(t, oregon, "/train", trainFiles, number, func() {})
+			number++
+			reports, err := oregon.Admin.Jobs(t.Context())
+			must(t, err)
+			if job = reports[0].Jobs[0]; len(job.Epochs) < 3 {
+				return fmt.Errorf("%+v", job)
+			}
+			return nil
+		})
+		return asJSON(t, job)
+	}
+	read := func(string) string {
+		s, err := oregon.Admin.Status(t.Context())
+		must(t, err)
+		return fmt.Sprint(s.Link.Down.Logical)
+	}
+	browse(t, f.url, "jobsAndSavings", actions{"train": train, "bytes read": read})
+}
+
+func (f *testFabric) caches(t *testing.T) {
+	browse(t, f.url, "caches", actions{"cached": func(string) string {
+		x, err := f.spokes["oregon"].Admin.Explain(t.Context(), "main", "/models/0000002")
+		must(t, err)
+		switch {
+		case x.Pinned == x.Size:
+			return "pinned"
+		case x.Cached == x.Size:
+			return "all"
+		case x.Cached == 0:
+			return "none"
+		}
+		return asJSON(t, x)
+	}})
+}
+
+func (f *testFabric) snapshotsAndQuotas(t *testing.T) {
+	browse(t, f.url, "snapshotsAndQuotas", actions{
+		"write": does(func(text string) { f.write(t, "/notes.txt", []byte(text)) }),
+		"read": func(string) string {
+			var text strings.Builder
+			must(t, f.spokes["oregon"].Admin.Read(t.Context(), "main", "/notes.txt", &text))
+			return text.String()
+		},
+	})
+}
+
+func (f *testFabric) largeDirectory(t *testing.T) {
+	f.files(t, "/many", *manyFiles, 0)
+	browse(t, f.url, "largeDirectory", actions{"log": does(func(text string) { t.Log(text) })})
+}
+
+func (f *testFabric) hostileNames(t *testing.T) {
+	const formula = `=HYPERLINK("x",1+1)`
+	names := []string{"<script>alert(1)<script>", "&lt;b&gt;", formula, strings.Repeat("long", 60)}
+	for _, name := range append(names, "<script>alert(1)</script>", `<img src=x onerror=alert(1)> #?&%41+"'/inside`, "photo\u202egpj.exe", "not\xffUTF-8") {
+		f.write(t, "/odd/"+name, []byte(name))
+	}
+	for range 60 { // these fail, and fill more than a page of the audit log
+		f.Hub.Admin.CreateNamespace(t.Context(), formula)
+	}
+	browse(t, f.url, "hostileNames", actions{"names": answers(asJSON(t, names)), "check CSV": does(func(text string) {
+		rows, err := csv.NewReader(strings.NewReader(strings.TrimPrefix(text, "\ufeff"))).ReadAll()
+		must(t, err)
+		log, err := f.Hub.Admin.Audit(t.Context(), admin.AuditQuery{Limit: 1000})
+		must(t, err)
+		cells := slices.Concat(rows...)
+		if len(rows) != 1+len(log.Items) || !slices.Contains(cells, "'"+formula) || slices.Contains(cells, formula) {
+			t.Errorf("the log has %d entries, and its export is:\n%s", len(log.Items), text)
+		}
+	})})
+}
+
+func (f *testFabric) viewer(t *testing.T) {
+	ctx, hub := t.Context(), f.Hub.Admin
+	f.addUser(t, admin.User{Name: "victor", Roles: system.Roles{{Role: system.Viewer}}})
+	// Each list has a row, beside which an admin would get buttons.
+	must(t, hub.TakeSnapshot(ctx, admin.Snapshot{Namespace: "main", Name: "kept", Path: "/"}))
+	must(t, hub.SetQuota(ctx, admin.Quota{Namespace: "main", Path: "/train", Bytes: 10 << 20}))
+	_, err := f.spokes["oregon"].Admin.Warm(ctx, admin.WarmRequest{Subtree: admin.Subtree{Portal: "main", Path: "/models"}, Pin: true})
+	must(t, err)
+	browse(t, f.url, "viewer", nil)
+}
+
+func (f *testFabric) scopedAdmin(t *testing.T) {
+	must(t, f.Hub.Admin.CreateNamespace(t.Context(), "speech"))
+	f.exportAtOregon(t, "speech")
+	f.addUser(t, admin.User{Name: "sam", Roles: system.Roles{{Role: system.Admin, Namespace: "speech"}}})
+	browse(t, f.url, "scopedAdmin", actions{"user": answers("sam")})
+}
+
+func (f *testFabric) exportAtOregon(t *testing.T, namespace string) {
+	must(t, f.Hub.Admin.SetPortal(t.Context(), system.Portal{Name: namespace, Namespace: namespace, Path: "/"}))
+	must(t, f.Hub.Admin.SetGrant(t.Context(), admin.Grant{Spoke: "oregon", Grant: system.Grant{Namespace: namespace}}))
+}
+
+func (f *testFabric) fabric(t *testing.T) {
+	browse(t, f.url, "fabric", actions{
+		"traffic": does(func(string) {
+			content := make([]byte, 1<<20)
+			rand.Read(content)
+			must(t, f.Hub.Admin.Write(t.Context(), "main", "/fresh", bytes.NewReader(content)))
+			must(t, f.spokes["oregon"].Admin.Read(t.Context(), "main", "/fresh", io.Discard))
+		}),
+		"stop": does(func(name string) { must(t, f.spokes[name].Stop()) }),
+	})
+}
+
+func (f *testFabric) outages(t *testing.T) {
+	defer func() { f.Hub.Signal(syscall.SIGCONT) }()
+	browse(t, f.url, "outages", actions{
+		"pause hub":  does(func(string) { must(t, f.Hub.Signal(syscall.SIGSTOP)) }),
+		"resume hub": does(func(string) { must(t, f.Hub.Signal(syscall.SIGCONT)) }),
+		"stop hub":   does(func(string) { must(t, f.Hub.Stop()) }),
+		"start hub":  does(func(string) { must(t, f.Hub.Start(t.Context())) }),
+		"end sessions": does(func(string) {
+			must(t, f.Hub.Admin.SetPassword(t.Context(), admin.PasswordChange{User: "alice"}))
+		}),
+	})
+}

@@ -1,0 +1,64 @@
+package console
+
+import (
+	"crypto/rand"
+	"crypto/sha256"
+	"slices"
+	"sync"
+	"time"
+)
+
+// Limits of sign-in links.
+const (
+	LinkLifetime    = 15 * time.Minute
+	maxLinksPerUser = 8 // a further one replaces the oldest
+)
+
+// Links holds the unused sign-in links of one hub node, in memory. The zero value is ready, and safe for concurrent use.
+type Links struct {
+	mu  sync.Mutex
+	all []link // oldest first
+}
+
+type link struct {
+	hash    [sha256.Size]byte // of the code
+	user    string
+	expires time.Time
+}
+
+// Issue returns the code of a new link for a user.
+func (l *Links) Issue(user string, now time.Time) (code string, expires time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.all = slices.DeleteFunc(l.all, func(old link) bool { return !now.Before(old.expires) })
+	var own []int
+	for i, other := range l.all {
+		if other.user == user {
+			own = append(own, i)
+		}
+	}
+	if len(own) >= maxLinksPerUser {
+		l.all = slices.Delete(l.all, own[0], own[0]+1)
+	}
+	code, expires = rand.Text(), now.Add(LinkLifetime)
+	l.all = append(l.all, link{sha256.Sum256([]byte(code)), user, expires})
+	return code, expires
+}
+
+// Redeem uses up a link, and returns its user. ok is false if the code is unknown, used or expired.
+func (l *Links) Redeem(code string, now time.Time) (user string, ok bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	hash := sha256.Sum256([]byte(code))
+	i := slices.IndexFunc(l.all, func(other link) bool { return other.hash == hash && now.Before(other.expires) })
+	if i < 0 {
+		return "", false
+	}
+	user = l.all[i].user
+	l.all = slices.Delete(l.all, i, i+1)
+	return user, true
+}
+
+// URL returns the link with a code, for the API at address. The code is in the fragment, which browsers do not send, so
+// it reaches no log of a proxy.
+func URL(address, code string) string { return address + "/#/sign-in?link=" + code }

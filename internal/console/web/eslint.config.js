@@ -1,0 +1,14 @@
+import js from "@eslint/js";
+import ts from "typescript-eslint";
+
+const parsesHTML = "/^(innerHTML|outerHTML|insertAdjacentHTML|dangerouslySetInnerHTML)$/";
+
+export default ts.config(js.configs.recommended, {
+  files: ["**/*.ts", "**/*.tsx"],
+  extends: [ts.configs.recommendedTypeChecked],
+  languageOptions: { parserOptions: { projectService: true } },
+  rules: {
+    eqeqeq: "error",
+    "no-restricted-syntax": ["error", { selector: `:matches(Identifier, JSXIdentifier)[name=${parsesHTML}]`, message: "Users' text must stay text." }],
+  },
+});

@@ -1,0 +1,103 @@
+import type { ComponentType } from "preact";
+import { useEffect, useErrorBoundary, useLayoutEffect, useRef, useState } from "preact/hooks";
+import { csrfToken, get, messageOf, remove, setCSRFToken } from "./lib/api";
+import { useQuery } from "./lib/query";
+import { href, route } from "./lib/router";
+import { Me, MeContext, useMe } from "./lib/session";
+import type { Identity } from "./lib/types";
+import { AuditPage } from "./pages/audit";
+import { DataPage } from "./pages/data";
+import { FabricPage } from "./pages/fabric";
+import { JobsPage } from "./pages/jobs";
+import { SavingsPage } from "./pages/savings";
+import { SetupPage } from "./pages/setup";
+import { Brand, SignIn } from "./pages/signin";
+import { act, Overlays } from "./ui/dialog";
+import { Icon, type IconName } from "./ui/icon";
+import { type Children, Empty, Forbidden, Load, Name, Notice } from "./ui/layout";
+
+const pages: [id: IconName, title: string, ComponentType][] = [
+  ["fabric", "Fabric", FabricPage],
+  ["jobs", "Jobs", JobsPage],
+  ["savings", "Savings", SavingsPage],
+  ["data", "Data", DataPage],
+  ["setup", "Set-up", SetupPage],
+  ["audit", "Audit", AuditPage],
+];
+
+const themeKey = "spokefs.theme";
+document.documentElement.dataset.theme = localStorage.getItem(themeKey) ?? "system";
+
+export function App() {
+  const token = csrfToken.use();
+  const { page, params } = route.use();
+  return token && !(page === "sign-in" && params.link) ? <SignedIn key={token} /> : <SignIn />;
+}
+
+function SignedIn() {
+  const identity = useQuery([], () => get<Identity>("/session"), 30_000);
+  if (!identity.data) return <main class="alone"><Brand /><Load query={identity}>{() => null}</Load></main>;
+  return <MeContext.Provider value={new Me(identity.data)}><Shell /></MeContext.Provider>;
+}
+
+function Shell() {
+  const me = useMe();
+  const current = route.use().page || "fabric";
+  const Page = pages.find(([id]) => id === current)?.[2] ?? NoSuchPage;
+  const main = useRef<HTMLElement>(null);
+  const previous = useRef(current);
+  useEffect(() => {
+    if (previous.current !== current) main.current?.focus({ preventScroll: true }); // so that a screen reader starts there
+    previous.current = current;
+    scrollTo(0, 0);
+  }, [current]);
+  return (
+    <div class="shell">
+      <button class="skip" onClick={() => main.current?.focus()}>Skip to the content</button>
+      <aside>
+        <Brand />
+        <nav aria-label="Pages">
+          {pages.map(([id, title]) => <a key={id} href={href(id)} aria-current={id === current ? "page" : undefined}><Icon name={id} />{title}</a>)}
+        </nav>
+        <Account />
+      </aside>
+      <main ref={main} tabIndex={-1}>
+        <Boundary key={current}>
+          {me.canSomewhere("viewer") || me.canInTenant("viewer") ? <Page /> : <Forbidden>You have no role yet. Ask an admin of the hub for one.</Forbidden>}
+        </Boundary>
+      </main>
+      <Overlays />
+    </div>
+  );
+}
+
+const NoSuchPage = () => <Empty title="There is no such page"><a href={href("fabric")}>Show the fabric</a></Empty>;
+
+/** Keeps the navigation working if a page cannot be drawn. */
+function Boundary({ children }: Children) {
+  const [error] = useErrorBoundary(reportError) as [unknown, unknown];
+  return error ? <Notice tone="bad">This page has failed: {messageOf(error)}</Notice> : <>{children}</>;
+}
+
+function Account() {
+  const { user, tenant, tenant_role, roles } = useMe().identity;
+  const [theme, setTheme] = useState(document.documentElement.dataset.theme);
+  useLayoutEffect(() => localStorage.setItem(themeKey, (document.documentElement.dataset.theme = theme ?? "system")), [theme]);
+  const signOut = async () => {
+    await remove("/session");
+    setCSRFToken(null);
+    return "Signed out.";
+  };
+  const role = tenant ? `${tenant_role ?? "user"} of ${tenant}` : roles.map((b) => b.role + (b.namespace ? ` of ${b.namespace}` : "")).join(", ");
+  return (
+    <div class="account">
+      <p><strong><Name>{user}</Name></strong><small>{role}</small></p>
+      <select aria-label="Theme" value={theme} onChange={(event) => setTheme(event.currentTarget.value)}>
+        <option value="system">Auto</option>
+        <option value="light">Light</option>
+        <option value="dark">Dark</option>
+      </select>
+      <button onClick={() => act(signOut)}>Sign out</button>
+    </div>
+  );
+}

@@ -1,0 +1,50 @@
+import { at, list, messageOf } from "./api";
+import type { Spoke } from "./types";
+
+/** A connected node of a spoke. */
+export interface SpokeNode {
+  spoke: Spoke;
+  node: string;
+  /** SPOKE, or SPOKE/NODE if the spoke has several. */
+  label: string;
+  /** The start of the paths of its routes, which also take query. */
+  path: string;
+  query: { node: string };
+}
+
+export function nodesOf(spokes: Spoke[], namespace?: string): SpokeNode[] {
+  return spokes
+    .filter((spoke) => !spoke.revoked && (!namespace || spoke.grants.some((g) => g.namespace === namespace)))
+    .flatMap((spoke) =>
+      spoke.nodes.map((node) => ({
+        spoke,
+        node,
+        label: spoke.nodes.length > 1 ? `${spoke.name}/${node}` : spoke.name,
+        path: at`/spokes/${spoke.name}`,
+        query: { node },
+      })),
+    );
+}
+
+/** Lists the connected nodes, or those whose spoke is granted a namespace. */
+export const listNodes = async (namespace?: string) => nodesOf(await list<Spoke>("/spokes"), namespace);
+
+export interface Answers<N, T> { answers: [N, T][]; failures: string[] }
+
+/** Asks each node, so that one that fails does not hide the others. It leaves connections free for the user's own requests. */
+export async function askAll<N extends { label: string }, T>(nodes: N[], ask: (node: N) => Promise<T>): Promise<Answers<N, T>> {
+  const answers: [N, T][] = [];
+  const failures: string[] = [];
+  const queue = nodes.entries();
+  const work = async () => {
+    for (const [i, node] of queue) {
+      try {
+        answers[i] = [node, await ask(node)];
+      } catch (error) {
+        failures.push(`${node.label}: ${messageOf(error)}`);
+      }
+    }
+  };
+  await Promise.all(Array.from({ length: 4 }, work));
+  return { answers: answers.filter(Boolean), failures: failures.sort() };
+}

@@ -1,0 +1,108 @@
+// The fields of the admin API that the console uses. docs/reference/openapi.json has them all. Go sends null for an empty list in some places.
+
+export interface Page<T> { items: T[]; next?: string }
+
+export type Role = "viewer" | "operator" | "admin";
+export interface RoleBinding { role: Role; namespace?: string }
+export interface Identity { user: string; roles: RoleBinding[]; tenant?: string; tenant_role?: Role }
+export interface User { name: string; roles?: RoleBinding[]; groups?: string[]; uid?: number; disabled?: boolean; has_password?: boolean; tenant?: string }
+export interface Key { access_key_id: string; secret_access_key?: string; uid?: number; buckets?: string[]; read_only?: boolean; prefix?: string; expires?: string }
+
+export interface Finding { code: string; severity: "critical" | "warning"; node: string; namespace?: string; summary: string; action: string }
+
+export interface Flow {
+  logical: number;
+  pending: number;
+  saved_by_cache: number;
+  saved_by_deduplication: number;
+  saved_by_compression: number;
+  surplus: number;
+  metadata: number;
+  socket: number;
+}
+
+export interface FabricNode {
+  name: string;
+  state: "up" | "joining" | "unknown" | "down";
+  error?: string;
+  version?: string;
+  up_ns?: number;
+  leads?: string[];
+  lease?: string;
+  round_trip_ns?: number;
+  unsynced_bytes?: number;
+  download?: Flow;
+  upload?: Flow;
+}
+
+export interface Fabric { hub_nodes: FabricNode[]; spoke_nodes: FabricNode[]; bucket?: { fault?: string }; last_backup?: string; findings: Finding[] }
+export interface Endpoint { protocol: string; address: string }
+
+export interface Status {
+  node: string;
+  version: string;
+  up_ns: number;
+  endpoints: Endpoint[] | null;
+  findings: Finding[] | null;
+  namespaces: { name: string; spoke?: { round_trip_ns: number } }[] | null;
+}
+
+export interface Namespace { name: string; bytes: number; files: number; tenant?: string }
+export interface Portal { name: string; namespace: string; path: string; read_only?: boolean; protocols?: string[]; clients?: string[]; no_root_squash?: boolean; audit?: boolean }
+export interface Grant { namespace: string; read_only?: boolean; protocols?: string[] }
+export interface Spoke { name: string; revoked: boolean; grants: Grant[]; nodes: string[] }
+
+export interface Entry { name: string; raw_name?: string; type: string; mode: string; uid: number; gid: number; size: number; modified: string; snapshots?: string[] }
+export interface Snapshot { name: string; path: string; taken: string; auto: boolean }
+export interface Quota { path: string; bytes?: number; inodes?: number; used?: number; used_inodes?: number; counting?: boolean }
+export interface Job { id: string; state: string; error?: { message: string } }
+
+export interface WarmJob {
+  id: number;
+  portal: string;
+  path: string;
+  state: "queued" | "scanning" | "fetching" | "done" | "failed" | "canceled";
+  pin?: boolean;
+  pinned?: boolean;
+  files: number;
+  bytes: number;
+  done_bytes: number;
+  error?: string;
+}
+
+export interface Reads { opens: number; hits: number; read_bytes: number; waited_ns: number }
+export interface Epoch extends Reads { number: number }
+export interface Model { name: string; fetched_bytes: number; used_bytes: number; late_bytes: number; wasted_bytes: number }
+
+export interface TrainingJob extends Reads {
+  id: number;
+  path?: string;
+  plans?: string[];
+  pattern: string;
+  epoch?: number;
+  files: number;
+  bytes: number;
+  cache_needed_bytes: number;
+  idle_ns: number;
+  models?: Model[];
+  epochs?: Epoch[];
+}
+
+export interface PrefetchReport { namespace: string; jobs: TrainingJob[] | null }
+export interface EgressPrice { per_gib: number; currency: string }
+
+export interface AuditEntry {
+  id: string;
+  time: string;
+  node: string;
+  user?: string;
+  token?: string;
+  from?: string;
+  action: string;
+  namespace?: string;
+  target?: string;
+  details?: unknown;
+  outcome: string;
+  error?: string;
+  count?: number;
+}

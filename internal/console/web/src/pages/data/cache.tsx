@@ -1,0 +1,125 @@
+import { list, post, remove } from "../../lib/api";
+import { bytes, plural } from "../../lib/format";
+import { useQuery } from "../../lib/query";
+import { href } from "../../lib/router";
+import { useMe } from "../../lib/session";
+import { type Answers, askAll, listNodes, type SpokeNode } from "../../lib/sites";
+import type { Portal, WarmJob } from "../../lib/types";
+import { act, Confirm, FormDialog, Opens } from "../../ui/dialog";
+import { Check, Field, type Values } from "../../ui/form";
+import { Badge, Card, Empty, Failures, Load, Meter, Name } from "../../ui/layout";
+import { Table } from "../../ui/table";
+import { type Place, placeName } from "./place";
+
+const isActive = (j: WarmJob) => j.state === "queued" || j.state === "scanning" || j.state === "fetching";
+const jobName = (j: WarmJob) => `${j.portal}:${j.path}`;
+
+function useWarmJobs(namespace: string) {
+  const load = async () => askAll(await listNodes(namespace), (n) => list<WarmJob>(`${n.path}/warm-jobs`, n.query));
+  return useQuery([namespace], load, (all?: Answers<SpokeNode, WarmJob[]>) => (all?.answers.some(([, jobs]) => jobs.some(isActive)) ? 700 : 5000));
+}
+
+function Progress({ job }: { job: WarmJob }) {
+  if (job.state === "failed") return <><Badge tone="bad">Failed</Badge><small><Name>{job.error}</Name></small></>;
+  if (job.state === "fetching") return <><Meter label="Progress" part={job.done_bytes} whole={job.bytes} /><small>{bytes(job.done_bytes)} of {bytes(job.bytes)}</small></>;
+  if (isActive(job)) return <Badge tone="info">{job.state === "queued" ? "Queued" : "Scanning"}</Badge>;
+  if (job.pinned) return <Badge tone="good">Pinned</Badge>;
+  if (job.pin) return <Badge>Unpinned</Badge>;
+  return job.state === "done" ? <Badge tone="good">Warmed</Badge> : <Badge>Canceled</Badge>;
+}
+
+/** The sites that may cache a directory, with what can be done about it there. */
+export function SiteCaches({ place }: { place: Place }) {
+  const all = useWarmJobs(place.portal.namespace);
+  const empty = <Empty title="No spoke serves this namespace"><a href={href("setup/spokes")}>Add a spoke</a></Empty>;
+  return (
+    <Card title="This directory at each site">
+      <Load query={all}>
+        {({ answers, failures }) => {
+          const rows = answers.map(([node, jobs]) => {
+            const own = jobs.filter((j) => jobName(j) === placeName(place));
+            return { node, job: own.findLast(isActive) ?? own.findLast((j) => j.pinned) ?? own.at(-1) };
+          });
+          return (
+            <>
+              <Failures failures={failures} />
+              <Table rows={rows} rowKey={(r) => r.node.label} empty={failures.length === 0 && empty} columns={[
+                { title: "Site", cell: (r) => <Name>{r.node.label}</Name> },
+                { title: "Latest job", cell: (r) => (r.job ? <Progress job={r.job} /> : <span class="muted">none</span>) },
+                { title: "Actions", kind: "actions", cell: (r) => <CacheActions place={place} {...r} /> },
+              ]} />
+            </>
+          );
+        }}
+      </Load>
+    </Card>
+  );
+}
+
+function CacheActions({ place, node, job }: { place: Place; node: SpokeNode; job?: WarmJob }) {
+  const about = `${placeName(place)} at ${node.label}`;
+  const evict = async () => {
+    const done = await post<{ bytes: number; pinned_bytes: number }>(`${node.path}/evictions`, { portal: place.portal.name, path: place.path }, node.query);
+    return `Evicted ${bytes(done.bytes)}.` + (done.pinned_bytes > 0 ? ` ${bytes(done.pinned_bytes)} stay, because they are pinned.` : "");
+  };
+  return (
+    <>
+      {job && <JobAction node={node} job={job} />}
+      <Opens about={about} dialog={<StartWarming place={place} node={node} />}>Warm</Opens>
+      {!job?.pinned && <Opens about={about} dialog={<StartWarming place={place} node={node} pin />}>Pin</Opens>}
+      <Confirm verb="Evict" about={about} run={evict}>The node drops its copy, except what is pinned. No file is lost, but the next reads cross the WAN again.</Confirm>
+    </>
+  );
+}
+
+function StartWarming({ place, node, pin }: { place: Place; node: SpokeNode; pin?: boolean }) {
+  const verb = pin ? "Pin" : "Warm";
+  const start = async (v: Values) => {
+    await post(`${node.path}/warm-jobs`, { portal: place.portal.name, path: place.path, pin, site: v.checked("site"), include: v.words("include") }, node.query);
+    return `The ${pin ? "pin" : "warm-up"} has started.`;
+  };
+  return (
+    <FormDialog title={`${verb} ${placeName(place)} at ${node.label}`} submit={verb} onSubmit={start}>
+      <p>The node fetches everything below this path that it lacks{pin ? ", and keeps it until you unpin it." : ". The cache may evict it again when it needs room."}</p>
+      {!pin && <Field label="Only these files" name="include" hint="Optional. Shell patterns, such as *.jpg *.json." />}
+      {node.spoke.nodes.length > 1 && <Check name="site" label="Share it among the site's nodes" hint="For nodes that pool their caches: each takes its part." />}
+    </FormDialog>
+  );
+}
+
+function JobAction({ node, job }: { node: SpokeNode; job: WarmJob }) {
+  const about = `${jobName(job)} at ${node.label}`;
+  const call = (verb: string, done: string) => () => act(() => post(`${node.path}/warm-jobs/${job.id}/${verb}`, undefined, node.query).then(() => done));
+  const unpin = () => remove(`${node.path}/pins`, { ...node.query, portal: job.portal, path: job.path }).then(() => "Unpinned.");
+  if (job.pinned) return <Confirm verb="Unpin" about={about} run={unpin}>This also removes the pins below that path. The cache may then evict their data.</Confirm>;
+  if (job.pin) return null;
+  if (isActive(job)) return <button aria-label={`Stop warming ${about}`} onClick={call("cancel", "The warm-up is stopped.")}>Stop</button>;
+  return job.state === "done" ? null : <button aria-label={`Resume warming ${about}`} onClick={call("resume", "The warm-up continues.")}>Resume</button>;
+}
+
+export function WarmJobs({ namespace, portals }: { namespace: string; portals: Portal[] }) {
+  const me = useMe();
+  const all = useWarmJobs(namespace);
+  const empty = <Empty title="Nothing is being warmed or pinned">An operator starts that from a directory under Files.</Empty>;
+  return (
+    <Card title="Warm-ups and pins">
+      <Load query={all}>
+        {({ answers, failures }) => {
+          const rows = answers.flatMap(([node, jobs]) => jobs.filter((j) => portals.some((p) => p.name === j.portal)).map((job) => ({ node, job })).reverse());
+          return (
+            <>
+              <Failures failures={failures} />
+              <Table rows={rows} rowKey={(r) => `${r.node.label}:${r.job.id}`} empty={empty} columns={[
+                { title: "Path", cell: (r) => <Name>{jobName(r.job)}</Name> },
+                { title: "Site", cell: (r) => <Name>{r.node.label}</Name> },
+                { title: "State", cell: (r) => <Progress job={r.job} /> },
+                { title: "Size", kind: "number", cell: (r) => `${plural(r.job.files, "file")}, ${bytes(r.job.bytes)}` },
+                me.can("operator", namespace) && { title: "Actions", kind: "actions", cell: (r) => <JobAction {...r} /> },
+              ]} />
+            </>
+          );
+        }}
+      </Load>
+    </Card>
+  );
+}

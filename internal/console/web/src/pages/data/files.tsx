@@ -1,0 +1,91 @@
+import { useState } from "preact/hooks";
+import { at, get } from "../../lib/api";
+import { bytes, count, joinPath, time } from "../../lib/format";
+import { useQuery } from "../../lib/query";
+import { go } from "../../lib/router";
+import type { Entry, Page, Portal } from "../../lib/types";
+import { FormDialog, Opens } from "../../ui/dialog";
+import { Field, Select, type Values } from "../../ui/form";
+import { Icon } from "../../ui/icon";
+import { Card, Empty, Load, Name } from "../../ui/layout";
+import { Table } from "../../ui/table";
+import { SiteCaches } from "./cache";
+import { browseHref, child, type Place, placeName, placeQuery } from "./place";
+import { Versions } from "./snapshots";
+
+/** Only one page is fetched and drawn at a time, so the size of a directory does not matter. */
+const pageSize = 100;
+
+export function Files({ place, portals }: { place: Place; portals: Portal[] }) {
+  return (
+    <>
+      <div class="toolbar">
+        <Breadcrumbs place={place} />
+        <div class="actions">
+          <Opens dialog={<GoTo place={place} portals={portals} />}>Go to a path</Opens>
+          <Opens dialog={<Versions place={place} />} about="of this directory">Versions</Opens>
+        </div>
+      </div>
+      <SiteCaches place={place} />
+      <Listing key={placeName(place)} place={place} />
+    </>
+  );
+}
+
+function Breadcrumbs({ place: { portal, path } }: { place: Place }) {
+  const names = path.split("/").filter(Boolean);
+  return (
+    <nav class="breadcrumbs" aria-label="Path">
+      {[portal.name, ...names].map((name, i) => (
+        <a key={i} href={browseHref({ portal, path: joinPath(...names.slice(0, i)) })} aria-current={i === names.length ? "location" : undefined}><Name>{name}</Name></a>
+      ))}
+    </nav>
+  );
+}
+
+function GoTo({ place, portals }: { place: Place; portals: Portal[] }) {
+  const open = (v: Values) => {
+    go("data/files", { ...placeQuery(place), export: v.text("export"), path: joinPath(v.exact("path")) });
+    return Promise.resolve("");
+  };
+  return (
+    <FormDialog title="Go to a path" submit="Go" onSubmit={open}>
+      <Field label="Path" name="path" defaultValue={place.path} hint="A directory or a file in the export." />
+      <Select label="Export" name="export" options={portals.map((p) => p.name)} initial={place.portal.name} />
+    </FormDialog>
+  );
+}
+
+function Listing({ place }: { place: Place }) {
+  const [cursors, setCursors] = useState<string[]>([]); // of the pages after the first, up to this one
+  const after = cursors.at(-1);
+  const page = useQuery([after], () => get<Page<Entry>>(at`/portals/${place.portal.name}/entries`, { path: place.path, limit: pageSize, after }));
+  const next = page.data?.next;
+  const pager = (after || next) && (
+    <>
+      <span class="muted">Page {count(cursors.length + 1)}</span>
+      <button aria-disabled={!after} onClick={() => setCursors(cursors.slice(0, -1))}>Previous</button>
+      <button aria-disabled={!next} onClick={() => next && setCursors([...cursors, next])}>Next</button>
+    </>
+  );
+  return (
+    <Card title="Contents" actions={pager}>
+      <Load query={page}>{({ items }) => <Entries entries={items} place={place} />}</Load>
+    </Card>
+  );
+}
+
+function Entries({ entries, place }: { entries: Entry[]; place: Place }) {
+  // A name that is not UTF-8 arrives altered, and would name another file in a request.
+  const name = (e: Entry) => (e.type === "directory" && !e.raw_name ? <a href={browseHref(child(place, e.name))}><Name>{e.name}</Name></a> : <Name>{e.name}</Name>);
+  return (
+    <Table rows={entries} rowKey={(e) => e.raw_name ?? "/" + e.name} empty={<Empty title="This directory is empty" />} columns={[
+      { title: "Name", cell: (e) => <span class="entry"><Icon name={e.type === "directory" ? "data" : "file"} />{name(e)}</span> },
+      { title: "Size", kind: "number", cell: (e) => (e.type === "file" ? bytes(e.size) : e.type) },
+      { title: "Owner", kind: "number", cell: (e) => `${e.uid}:${e.gid}` },
+      { title: "Mode", kind: "number", cell: (e) => e.mode },
+      { title: "Modified", kind: "time", cell: (e) => time(e.modified) },
+      { title: "Actions", kind: "actions", cell: (e) => !e.raw_name && <Opens about={`of ${e.name}`} dialog={<Versions place={child(place, e.name)} />}>Versions</Opens> },
+    ]} />
+  );
+}

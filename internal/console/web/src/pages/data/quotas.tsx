@@ -1,0 +1,60 @@
+import { at, list, put, remove } from "../../lib/api";
+import { bytes, count, GiB } from "../../lib/format";
+import { useQuery } from "../../lib/query";
+import { useMe } from "../../lib/session";
+import type { Quota } from "../../lib/types";
+import { Confirm, FormDialog, Opens } from "../../ui/dialog";
+import { Field, type Values } from "../../ui/form";
+import { Badge, Card, Empty, Load, Meter, Name } from "../../ui/layout";
+import { Table } from "../../ui/table";
+import { pathInNamespace, type Place } from "./place";
+
+function Usage({ label, used = 0, limit, format }: { label: string; used?: number; limit?: number; format: (n: number) => string }) {
+  if (!limit) return <>{format(used)} <span class="muted">with no limit</span></>;
+  const tone = used >= limit ? "bad" : used >= 0.9 * limit ? "warn" : "info";
+  return <><Meter label={label} part={used} whole={limit} tone={tone} /><small>{format(used)} of {format(limit)}</small></>;
+}
+
+export function Quotas({ namespace, place }: { namespace: string; place?: Place }) {
+  const operates = useMe().can("operator", namespace);
+  const all = useQuery([namespace], () => list<Quota>(at`/namespaces/${namespace}/quotas`), 10_000);
+  const actions = (q: Quota) => (
+    <>
+      <Opens about={`the quota of ${q.path}`} dialog={<SetQuota namespace={namespace} quota={q} />}>Change</Opens>
+      <Confirm verb="Remove" about={`the quota of ${q.path}`} run={() => remove(at`/namespaces/${namespace}/quota`, { path: q.path }).then(() => "Removed the quota.")}>
+        The directory can then grow without this limit.
+      </Confirm>
+    </>
+  );
+  const add = operates && <Opens primary dialog={<SetQuota namespace={namespace} quota={{ path: place ? pathInNamespace(place) : "/" }} />}>Set a quota</Opens>;
+  return (
+    <Card title="Quotas" note="A quota limits a directory and everything below it." actions={add}>
+      <Load query={all}>
+        {(quotas) => (
+          <Table rows={quotas} rowKey={(q) => q.path} empty={<Empty title="There is no quota" />} columns={[
+            { title: "Directory", cell: (q) => <><Name>{q.path}</Name> {q.counting && <Badge tone="info">Counting</Badge>}</> },
+            { title: "Size", cell: (q) => <Usage label="Size" used={q.used} limit={q.bytes} format={bytes} /> },
+            { title: "Entries", cell: (q) => <Usage label="Entries" used={q.used_inodes} limit={q.inodes} format={count} /> },
+            operates && { title: "Actions", kind: "actions", cell: actions },
+          ]} />
+        )}
+      </Load>
+    </Card>
+  );
+}
+
+function SetQuota({ namespace, quota }: { namespace: string; quota: Quota }) {
+  const save = async (v: Values) => {
+    const limits = { bytes: Math.ceil((v.number("size") ?? 0) * GiB), inodes: v.number("entries") ?? 0 };
+    if (limits.bytes + limits.inodes === 0) throw new Error("Give a size, a number of entries, or both.");
+    await put(at`/namespaces/${namespace}/quota`, limits, { path: v.exact("path") });
+    return "The quota is set.";
+  };
+  return (
+    <FormDialog title="Set a quota" submit="Save" onSubmit={save}>
+      <Field label="Directory" name="path" required defaultValue={quota.path} readOnly={!!(quota.bytes || quota.inodes)} hint="In the namespace." />
+      <Field label="Size in GiB" name="size" type="number" min="0" max="8000000" step="any" defaultValue={quota.bytes ? String(quota.bytes / GiB) : ""} hint="Empty means no limit." />
+      <Field label="Entries" name="entries" type="number" min="0" max="1000000000000" defaultValue={String(quota.inodes ?? "")} hint="Files and directories. Empty means no limit." />
+    </FormDialog>
+  );
+}

@@ -1,0 +1,129 @@
+import { at, get, list } from "../lib/api";
+import { bytes, count, duration, percent, plural, sum } from "../lib/format";
+import { useQuery } from "../lib/query";
+import { href, route } from "../lib/router";
+import { type Me, useMe } from "../lib/session";
+import { askAll, listNodes } from "../lib/sites";
+import type { Epoch, Fabric, PrefetchReport, Reads, TrainingJob } from "../lib/types";
+import { Chart } from "../ui/chart";
+import { Badge, Card, Empty, Failures, Load, Meter, Name, Notice, PageHeader, Stat, Stats } from "../ui/layout";
+import { Table } from "../ui/table";
+
+interface Row { id: string; site: string; title: string; job: TrainingJob }
+
+/** A job counts as reading if it has opened a file within this time. */
+const activeNs = 30e9;
+
+async function loadJobs(me: Me) {
+  const hubs = me.can("viewer") ? (await get<Fabric>("/fabric")).hub_nodes.filter((n) => n.state === "up") : [];
+  const nodes = [...(await listNodes()), ...hubs.map((n) => ({ label: `hub node ${n.name}`, path: at`/hub/nodes/${n.name}`, query: {} }))];
+  const { answers, failures } = await askAll(nodes, (n) => list<PrefetchReport>(`${n.path}/prefetch`, n.query));
+  const rows = answers.flatMap(([node, reports]) =>
+    reports.flatMap(({ namespace, jobs }) =>
+      (jobs ?? []).map((job): Row => ({
+        id: `${node.label}:${namespace}:${job.id}`,
+        site: node.label,
+        title: job.id === 0 ? `Other reads of ${namespace}` : `${namespace}:${job.path ?? ""}`,
+        job,
+      })),
+    ),
+  );
+  return { rows: rows.sort((a, b) => Number(a.job.id === 0) - Number(b.job.id === 0)), failures };
+}
+
+const hits = (r: Reads) => Math.max(0, Math.min(r.hits, r.opens));
+const wasted = (job: TrainingJob) => sum(job.models ?? [], (m) => m.wasted_bytes);
+
+export function JobsPage() {
+  const me = useMe();
+  const jobs = useQuery([], () => loadJobs(me), 3000);
+  const chosen = route.use().params.job;
+  return (
+    <>
+      <PageHeader title="Jobs" lead="How long each training job waits for data, and what prefetch does for it." />
+      <Load query={jobs}>
+        {({ rows, failures }) => {
+          const current = rows.find((r) => r.id === chosen) ?? rows[0];
+          return (
+            <>
+              <Failures failures={failures} />
+              <JobList rows={rows} current={current} />
+              {current && <JobDetails key={current.id} {...current} />}
+            </>
+          );
+        }}
+      </Load>
+    </>
+  );
+}
+
+function JobList({ rows, current }: { rows: Row[]; current?: Row }) {
+  const empty = <Empty title="No job has read anything yet">A job appears here once it reads the files of a directory through a spoke.</Empty>;
+  return (
+    <Card title="All jobs" note="A job is the reading of one data set at one node, since that node started.">
+      <Table rows={rows} rowKey={(r) => r.id} empty={empty} columns={[
+        { title: "Data set", cell: (r) => <a href={href("jobs", { job: r.id })} aria-current={r === current}><Name>{r.title}</Name></a> },
+        { title: "Site", cell: (r) => <Name>{r.site}</Name> },
+        { title: "State", cell: (r) => (r.job.idle_ns < activeNs ? <Badge tone="good">Reading</Badge> : <Badge>Idle for {duration(r.job.idle_ns)}</Badge>) },
+        { title: "Epoch", kind: "number", cell: (r) => r.job.epoch ?? "–" },
+        { title: "Hit ratio", cell: (r) => <Meter label="Hit ratio" part={hits(r.job)} whole={r.job.opens} /> },
+        { title: "Waited", kind: "number", cell: (r) => duration(r.job.waited_ns) },
+        { title: "Wasted", kind: "number", cell: (r) => bytes(wasted(r.job)) },
+      ]} />
+    </Card>
+  );
+}
+
+function JobDetails({ title, site, job }: Row) {
+  const models = job.models ?? [];
+  const fetched = sum(models, (m) => m.fetched_bytes);
+  return (
+    <>
+      <h2 class="section"><Name>{title}</Name> <span class="muted">at <Name>{site}</Name></span></h2>
+      <Stats>
+        <Stat label="Waited for data" note="all readers together">{duration(job.waited_ns)}</Stat>
+        <Stat label="Hit ratio" note={`of ${plural(job.opens, "open")}`}>{percent(hits(job), job.opens)}</Stat>
+        <Stat label="Read" note={job.id !== 0 && `from ${plural(job.files, "file")} of ${bytes(job.bytes)}`}>{bytes(job.read_bytes)}</Stat>
+        <Stat label="Prefetch wasted" note={`of ${bytes(fetched)} fetched ahead`}>{bytes(wasted(job))}</Stat>
+      </Stats>
+      {job.cache_needed_bytes > 0 && <Notice>At the job's fastest pace, this link keeps up only if the cache holds {bytes(job.cache_needed_bytes)} of the data set.</Notice>}
+      {job.epochs && <Epochs epochs={job.epochs} />}
+      <Card title="Prefetch" note={<>Recognized: <strong><Name>{job.pattern}</Name></strong>{job.plans && <>, with plans from <Name>{job.plans.join(", ")}</Name></>}</>}>
+        <Table rows={models} rowKey={(m) => m.name} empty={<Empty title="Nothing was fetched ahead" />} columns={[
+          { title: "Model", cell: (m) => <Name>{m.name}</Name> },
+          { title: "Fetched", kind: "number", cell: (m) => bytes(m.fetched_bytes) },
+          { title: "Used", kind: "number", cell: (m) => bytes(m.used_bytes) },
+          { title: "Came late", kind: "number", cell: (m) => bytes(m.late_bytes) },
+          { title: "Wasted", kind: "number", cell: (m) => bytes(m.wasted_bytes) },
+        ]} />
+      </Card>
+    </>
+  );
+}
+
+function Epochs({ epochs }: { epochs: Epoch[] }) {
+  const x = epochs.map((e) => e.number);
+  return (
+    <>
+      <div class="columns">
+        <Card title="Hit ratio by epoch">
+          <Chart label="Hit ratio by epoch" bars="Epoch" x={x} top={100} steps={[25]} format={(v) => percent(v, 100)}
+            series={[{ label: "Hit ratio", values: epochs.map((e) => (100 * hits(e)) / Math.max(e.opens, 1)) }]} />
+        </Card>
+        <Card title="Wait by epoch">
+          <Chart label="Time waited by epoch" bars="Epoch" x={x} top={1e7} format={duration} series={[{ label: "Waited", values: epochs.map((e) => e.waited_ns) }]} />
+        </Card>
+      </div>
+      <details class="card">
+        <summary>The epochs in figures</summary>
+        <Table rows={epochs.toReversed()} rowKey={(e) => e.number} columns={[
+          { title: "Epoch", cell: (e) => e.number },
+          { title: "Opens", kind: "number", cell: (e) => count(e.opens) },
+          { title: "Hit ratio", kind: "number", cell: (e) => percent(hits(e), e.opens) },
+          { title: "Read", kind: "number", cell: (e) => bytes(e.read_bytes) },
+          { title: "Waited", kind: "number", cell: (e) => duration(e.waited_ns) },
+        ]} />
+      </details>
+    </>
+  );
+}

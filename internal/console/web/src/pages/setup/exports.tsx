@@ -1,0 +1,91 @@
+import { at, checkUnused, exists, get, put, remove } from "../../lib/api";
+import { joinPath, relativeTo } from "../../lib/format";
+import { useMe } from "../../lib/session";
+import type { Portal } from "../../lib/types";
+import { Confirm, FormDialog, Opens } from "../../ui/dialog";
+import { Check, Field, NameField, Select, type Values } from "../../ui/form";
+import { Badge, Card, Empty, Name } from "../../ui/layout";
+import { Table } from "../../ui/table";
+import { type Inventory, openToAll } from "./inventory";
+import { Mount } from "./mount";
+
+export function Exports({ namespaces, portals }: Inventory) {
+  const me = useMe();
+  const own = namespaces.map((n) => n.name).filter((name) => me.can("admin", name));
+  const create = own.length > 0 && <Opens primary dialog={<Create namespaces={own} portals={portals} />}>Create an export</Opens>;
+  const actions = (p: Portal) => (
+    <>
+      <Opens about={p.name} dialog={<Mount portal={p} />}>Mount</Opens>
+      {own.includes(p.namespace) && (
+        <>
+          <Opens about={p.name} dialog={<Change portal={p} />}>Change</Opens>
+          <Confirm verb="Remove" about={`export ${p.name}`} run={() => remove(at`/portals/${p.name}`).then(() => `Removed the export ${p.name}.`)}>
+            Its mounts stop working at every site. The files stay in the namespace.
+          </Confirm>
+        </>
+      )}
+    </>
+  );
+  return (
+    <Card title="Exports" note="An export is a directory of a namespace that clients mount. Commands and the API call it a portal." actions={create}>
+      <Table rows={portals} rowKey={(p) => p.name} empty={<Empty title="There is no export yet" />} columns={[
+        { title: "Name", cell: (p) => <><strong>{p.name}</strong> {p.read_only && <Badge>Read-only</Badge>} {p.audit && <Badge tone="info">Audited</Badge>}</> },
+        { title: "Directory", cell: (p) => <Name>{`${p.namespace}:${p.path}`}</Name> },
+        { title: "Protocols", cell: (p) => p.protocols?.join(", ") ?? "all" },
+        { title: "NFS clients", cell: (p) => p.clients?.join(", ") ?? "the spoke itself" },
+        { title: "Actions", kind: "actions", cell: actions },
+      ]} />
+    </Card>
+  );
+}
+
+function Options({ portal }: { portal?: Portal }) {
+  return (
+    <>
+      <Field label="NFS clients" name="clients" defaultValue={portal?.clients?.join(", ")}
+        hint="Addresses or networks, such as 10.1.0.0/16. If empty, only a spoke's own machine may mount it over NFS." />
+      <Check label="Read-only" name="read_only" initial={portal?.read_only} />
+      <Check label="Let root on NFS clients act as root" name="no_root_squash" initial={portal?.no_root_squash} />
+    </>
+  );
+}
+
+const network = (address: string) => (address.includes("/") ? address : address + (address.includes(":") ? "/128" : "/32"));
+
+const optionsOf = (v: Values) => ({ clients: v.words("clients").map(network), read_only: v.checked("read_only"), no_root_squash: v.checked("no_root_squash") });
+
+/** Creates the directory of a new export if it is missing and another export can reach it. */
+async function ensureDirectory({ namespace, path }: Portal, others: Portal[]) {
+  const parent = others.find((p) => p.namespace === namespace && !p.read_only && relativeTo(p.path, path));
+  if (!parent) return;
+  const query = { path: relativeTo(parent.path, path) };
+  if (await exists(at`/portals/${parent.name}/entries`, { ...query, limit: 1 })) return;
+  await put(at`/portals/${parent.name}/directory`, undefined, query);
+  await put(at`/portals/${parent.name}/access`, openToAll, query);
+}
+
+function Create({ namespaces, portals }: { namespaces: string[]; portals: Portal[] }) {
+  const create = async (v: Values) => {
+    const portal = { name: v.text("name"), namespace: v.text("namespace"), path: joinPath(v.exact("path")), ...optionsOf(v) };
+    await checkUnused(at`/portals/${portal.name}`, `The export ${portal.name}`);
+    await ensureDirectory(portal, portals);
+    return <Mount portal={await put<Portal>(at`/portals/${portal.name}`, portal)} />;
+  };
+  return (
+    <FormDialog title="Create an export" submit="Create" onSubmit={create}>
+      <NameField />
+      <Select label="Namespace" name="namespace" options={namespaces} />
+      <Field label="Directory" name="path" required defaultValue="/" hint="A missing one is created, and every user may create files in it." />
+      <Options />
+    </FormDialog>
+  );
+}
+
+function Change({ portal }: { portal: Portal }) {
+  const save = async (v: Values) => {
+    const resource = at`/portals/${portal.name}`;
+    await put(resource, { ...(await get<Portal>(resource)), ...optionsOf(v) }); // PUT replaces the options that this form lacks, too
+    return `Changed the export ${portal.name}.`;
+  };
+  return <FormDialog title={`Change the export ${portal.name}`} submit="Save" onSubmit={save}><Options portal={portal} /></FormDialog>;
+}

@@ -1,0 +1,65 @@
+import { at, list, post, remove } from "../../lib/api";
+import { s3Environment } from "../../lib/commands";
+import { time } from "../../lib/format";
+import { useQuery } from "../../lib/query";
+import { useMe } from "../../lib/session";
+import type { Key, Portal } from "../../lib/types";
+import { Copy } from "../../ui/copy";
+import { Confirm, Dialog, FormDialog, Opens } from "../../ui/dialog";
+import { Check, Field, Select, type Values } from "../../ui/form";
+import { Badge, Card, Empty, Load, Name } from "../../ui/layout";
+import { Table } from "../../ui/table";
+import type { Inventory } from "./inventory";
+
+export function Keys({ portals }: Inventory) {
+  const administers = useMe().canInTenant("admin");
+  const keys = useQuery([], () => list<Key>("/keys"));
+  const actions = ({ access_key_id: id }: Key) => (
+    <Confirm verb="Remove" about={`key ${id}`} run={() => remove(at`/keys/${id}`).then(() => "Removed the key.")}>Programs that use it lose their access at every site.</Confirm>
+  );
+  return (
+    <Card title="S3 keys" note="Each export is a bucket at the spokes that serve S3." actions={administers && <Opens primary dialog={<Create portals={portals} />}>Create an S3 key</Opens>}>
+      <Load query={keys}>
+        {(all) => (
+          <Table rows={all} rowKey={(k) => k.access_key_id} empty={<Empty title="There is no S3 key" />} columns={[
+            { title: "Access key ID", cell: (k) => <><code><Name>{k.access_key_id}</Name></code> {k.read_only && <Badge>Read-only</Badge>}</> },
+            { title: "Buckets", cell: (k) => <Name>{(k.buckets?.join(", ") ?? "all") + (k.prefix ? `, below ${k.prefix}` : "")}</Name> },
+            { title: "User ID", kind: "number", cell: (k) => k.uid },
+            { title: "Expires", kind: "time", cell: (k) => (k.expires ? time(k.expires) : "never") },
+            administers && { title: "Actions", kind: "actions", cell: actions },
+          ]} />
+        )}
+      </Load>
+    </Card>
+  );
+}
+
+function Create({ portals }: { portals: Portal[] }) {
+  const create = async (v: Values) => {
+    const days = v.number("days");
+    const key = await post<Key>("/keys", {
+      buckets: v.words("bucket"),
+      read_only: v.checked("read_only"),
+      uid: v.number("uid"),
+      gid: v.number("gid"),
+      expires: days && new Date(Date.now() + days * 86_400_000).toISOString(),
+    });
+    return (
+      <Dialog title="Your new S3 key">
+        <p>Copy the secret now. It is not shown again.</p>
+        <Copy label="Credentials, for a shell" text={s3Environment(key)} />
+      </Dialog>
+    );
+  };
+  return (
+    <FormDialog title="Create an S3 key" submit="Create" onSubmit={create}>
+      <Select label="Bucket" name="bucket" options={[...portals.map((p) => p.name), ["", "All buckets"]]} />
+      <div class="columns">
+        <Field label="User ID" name="uid" type="number" min="0" max="4294967294" required defaultValue="65534" hint="The key has this user's rights to files." />
+        <Field label="Group ID" name="gid" type="number" min="0" max="4294967294" required defaultValue="65534" />
+      </div>
+      <Field label="Expires after so many days" name="days" type="number" min="1" max="36500" hint="Empty means never." />
+      <Check label="Read-only" name="read_only" />
+    </FormDialog>
+  );
+}

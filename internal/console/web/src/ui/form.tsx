@@ -1,0 +1,116 @@
+import type { ComponentChildren, InputHTMLAttributes } from "preact";
+import { useId, useState } from "preact/hooks";
+import { messageOf } from "../lib/api";
+import { type Children, Notice } from "./layout";
+
+/** The values of a submitted form. */
+export class Values {
+  constructor(private data: FormData) {}
+
+  /** Returns a field as it was typed. Paths and passwords may begin or end with a space. */
+  exact(name: string): string {
+    return this.all(name)[0] ?? "";
+  }
+
+  text(name: string): string {
+    return this.exact(name).trim();
+  }
+
+  number(name: string): number | undefined {
+    return this.text(name) === "" ? undefined : Number(this.text(name));
+  }
+
+  checked(name: string): boolean {
+    return this.data.has(name);
+  }
+
+  all(name: string): string[] {
+    return this.data.getAll(name).filter((value) => typeof value === "string");
+  }
+
+  /** Splits a field at commas and spaces. */
+  words(name: string): string[] {
+    return this.text(name).split(/[\s,]+/).filter(Boolean);
+  }
+}
+
+interface FormProps extends Children {
+  onSubmit: (values: Values) => unknown;
+  buttons: (busy: boolean) => ComponentChildren;
+  class?: string;
+}
+
+/** Submits once at a time. If that fails, it shows why and keeps what was typed. */
+export function Form({ onSubmit, buttons, children, class: kind = "form" }: FormProps) {
+  const [busy, setBusy] = useState(false);
+  const [error, setError] = useState("");
+  const submit = async (form: HTMLFormElement) => {
+    setBusy(true);
+    setError("");
+    try {
+      await onSubmit(new Values(new FormData(form)));
+    } catch (failure) {
+      setError(messageOf(failure));
+    }
+    setBusy(false);
+  };
+  return (
+    <form class={kind} aria-busy={busy} onSubmit={(event) => { event.preventDefault(); if (!busy) void submit(event.currentTarget); }}>
+      {children}
+      {error && <Notice tone="bad">{error}</Notice>}
+      <div class="actions">{buttons(busy)}</div>
+    </form>
+  );
+}
+
+interface Labelled { label: string; hint?: string }
+
+function Labels({ label, hint, control }: Labelled & { control: (ids: { id: string; "aria-describedby"?: string }) => ComponentChildren }) {
+  const id = useId();
+  return (
+    <div class="field">
+      <label for={id}>{label}</label>
+      {control({ id, "aria-describedby": hint && `${id}-hint` })}
+      {hint && <small id={`${id}-hint`}>{hint}</small>}
+    </div>
+  );
+}
+
+export function Field({ label, hint, ...input }: Labelled & InputHTMLAttributes<HTMLInputElement>) {
+  return <Labels label={label} hint={hint} control={(ids) => <input autocomplete="off" autocapitalize="off" spellcheck={false} {...ids} {...input} />} />;
+}
+
+/** The name of a namespace, export or spoke. */
+export const NameField = ({ label = "Name" }: { label?: string }) => (
+  <Field label={label} name="name" required pattern="[a-z0-9\-]{3,63}" hint="3 to 63 lower-case letters, digits and hyphens." />
+);
+
+export type Option = string | [value: string, title: string];
+
+interface SelectProps extends Labelled { name?: string; options: Option[]; initial?: string; onChange?: (value: string) => void }
+
+export function Select({ label, hint, name, options, initial, onChange }: SelectProps) {
+  const pairs = options.map((o) => (typeof o === "string" ? [o, o] : o));
+  const [chosen, setChosen] = useState(initial);
+  const value = pairs.some(([v]) => v === chosen) ? chosen : pairs[0]?.[0];
+  const change = (to: string) => {
+    setChosen(to);
+    onChange?.(to);
+  };
+  return (
+    <Labels label={label} hint={hint} control={(ids) => (
+      <select {...ids} name={name} value={value} onChange={(event) => change(event.currentTarget.value)}>
+        {pairs.map(([v, title]) => <option key={v} value={v}>{title}</option>)}
+      </select>
+    )} />
+  );
+}
+
+export function Check({ label, hint, name, value, initial }: Labelled & { name: string; value?: string; initial?: boolean }) {
+  return (
+    <label class="check">
+      <input type="checkbox" name={name} value={value ?? "on"} defaultChecked={initial} />
+      <span>{label}{hint && <small>{hint}</small>}</span>
+    </label>
+  );
+}

@@ -1,0 +1,112 @@
+import assert from "node:assert/strict";
+import { type Console, eventually, host, shows } from "../browser";
+
+export async function caches(c: Console) {
+  await c.signIn("alice");
+  await c.follow("Data");
+  await c.follow("models");
+  const about = "main:/models at oregon";
+  const site = c.row("oregon", c.card("This directory at each site"));
+  assert.equal(await host("cached"), "none");
+  await c.submit(`Warm ${about}`, "Warm");
+  await shows(site, "Warmed");
+  assert.equal(await host("cached"), "all");
+
+  await c.submit(`Evict ${about}`, "Cancel");
+  assert.equal(await host("cached"), "all");
+  await c.submit(`Evict ${about}`, "Evict");
+  await c.announces(/Evicted [\d.]+ MiB/);
+  assert.equal(await host("cached"), "none");
+
+  await c.submit(`Pin ${about}`, "Pin");
+  await shows(site, "Pinned");
+  assert.equal(await host("cached"), "pinned");
+  await c.follow("Warm-ups and pins");
+  await c.submit(`Unpin ${about}`, "Unpin");
+  await c.announces("Unpinned");
+  assert.equal(await host("cached"), "all");
+}
+
+export async function snapshotsAndQuotas(c: Console) {
+  await c.signIn("alice");
+  await c.open("data/snapshots");
+  await shows(c.card("Snapshots"), "There is no snapshot");
+  await host("write", "first draft");
+  await c.submit("Take a snapshot", "Take the snapshot", { Name: "monday" });
+  await c.announces("Took the snapshot monday");
+  await host("write", "a mistake");
+
+  await c.follow("Files");
+  await c.button("Versions of notes.txt").click();
+  await shows(c.dialog, /In no snapshot yet[^]*9 B[^]*monday[^]*11 B/);
+  await c.submit("Restore from monday", "Restore");
+  await c.announces("Restored to /notes.txt");
+  assert.equal(await host("read"), "first draft");
+
+  await c.follow("Snapshots");
+  await c.submit("Remove snapshot monday", "Remove");
+  await shows(c.card("Snapshots"), "There is no snapshot");
+
+  await c.follow("Quotas");
+  await c.submit("Set a quota", "Save", { Directory: "/missing", "Size in GiB": "1" });
+  await shows(c.dialog.getByRole("alert"), "missing");
+  await c.fill(c.dialog, { Directory: "/models" });
+  await c.button("Save").click();
+  await shows(c.row("/models"), "4.0 MiB of 1.0 GiB");
+  await c.submit("Remove the quota of /models", "Remove");
+  await shows(c.card("Quotas"), "There is no quota");
+}
+
+/** The page fetches and draws 100 entries at a time, however many there are. */
+export async function largeDirectory(c: Console) {
+  await c.signIn("alice");
+  const listings: string[] = [];
+  c.page.on("request", (request) => request.url().includes("/entries") && listings.push(request.url()));
+  const names = () => c.card("Contents").locator(".entry").allInnerTexts();
+  const startsAt = async (first: number, step: () => Promise<void>) => {
+    const began = Date.now();
+    await step();
+    await eventually(async () => assert.deepEqual(await names(), Array.from({ length: 100 }, (_, i) => String(first + i).padStart(7, "0"))));
+    await host("log", `the page from entry ${first} took ${Date.now() - began} ms`);
+  };
+  await startsAt(0, () => c.open("data/files?path=/many"));
+  await startsAt(100, () => c.button("Next").click());
+  await startsAt(0, () => c.button("Previous").click());
+  assert.equal(listings.length, 3);
+}
+
+/** Names that look like markup or formulas stay text, on the page and in exported files. */
+export async function hostileNames(c: Console) {
+  const names = JSON.parse(await host("names")) as string[];
+  const directory = `<img src=x onerror=alert(1)> #?&%41+"'`;
+  await c.signIn("alice");
+  await c.open("data/files?path=/odd");
+  for (const name of names) await shows(c.card("Contents"), name);
+  await shows(c.card("Contents"), "photo\\u202egpj.exe");
+  await c.button("Versions of <script>alert(1)<script>").click();
+  await shows(c.dialog, /Versions of main:\/odd\/<script>alert\(1\)<script>[^]*In no snapshot yet/);
+  await c.button("Close").click();
+
+  await c.follow(directory);
+  await c.page.reload();
+  await shows(c.card("Contents"), "inside");
+  await c.submit(`Warm main:/odd/${directory} at oregon`, "Warm");
+  await shows(c.row("oregon"), "Warmed");
+  await c.submit("Go to a path", "Go", { Path: "/odd/<script>alert(1)</script>" }); // a directory, and a file in it
+  await shows(c.card("Contents"), "script>");
+  assert.equal(await c.main.locator("script, img").count(), 0);
+
+  await c.follow("Audit");
+  await c.fill(c.main, { Contains: "ONERROR" });
+  await c.button("Search").click();
+  await eventually(async () => assert.equal(await c.main.getByRole("row").count(), 2));
+  await shows(c.row("warm.start"), /alice[^]*<img src=x onerror/);
+  const [line, ...rest] = (await c.download("Export JSON lines")).split("\n");
+  assert.equal((JSON.parse(line!) as { details: { path: string } }).details.path, `/odd/${directory}`);
+  assert.deepEqual(rest, [""]);
+
+  await c.fill(c.main, { Contains: "" });
+  await c.button("Search").click();
+  await c.button("Next").waitFor();
+  await host("check CSV", await c.download("Export CSV"));
+}

@@ -1,0 +1,38 @@
+// Tests of the functions that need no browser.
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { test } from "node:test";
+import { nfsMount, parseAddress, shellWord } from "../src/lib/commands";
+import { csv } from "../src/lib/csv";
+import { bytes, joinPath, percent, relativeTo, visible } from "../src/lib/format";
+
+void test("a shell gets each word as it was", () => {
+  for (const word of ["plain", "", "a b", "it's", "$(echo x)", "`echo x`", "a\nb", "*", "~", "a;b", '"', "\\"]) {
+    assert.equal(execFileSync("sh", ["-c", `printf '[%s]' ${shellWord(word)}`], { encoding: "utf8" }), `[${word}]`);
+  }
+});
+
+void test("only a real address of a spoke gets into a command", () => {
+  assert.deepEqual(parseAddress("https://[::]:9000"), { host: "", port: "9000" });
+  assert.deepEqual(parseAddress("[fd00::1]:2049"), { host: "[fd00::1]", port: "2049" });
+  for (const bad of ["", "host", "a b:1", "-oremount:1", "host:1,exec", "$(x):1", "host:1\n"]) assert.equal(parseAddress(bad), undefined, bad);
+  const portal = { name: "data", namespace: "data", path: "/", read_only: true };
+  assert.equal(nfsMount(portal, { host: "10.1.0.5", port: "2049" }, true, "/mnt/d"), "mkdir -p /mnt/d && mount -t nfs -o vers=3,proto=tcp,ro 10.1.0.5:/data /mnt/d");
+});
+
+void test("no cell of a CSV file is a formula", () => {
+  for (const text of ["=1+1", "+1", "-1", "@SUM(A1)", "\t=1", "\r=1", " =1", "\u0001=1", "＝1", "'quoted"]) assert.equal(csv([[text]]), `\uFEFF"'${text}"\r\n`);
+  assert.equal(csv([['a",=1', "b\nc", -1, undefined]]), '\uFEFF"a"",=1","b\nc",-1,\r\n');
+});
+
+void test("paths", () => {
+  assert.equal(joinPath("/a/", "./b/../../..", " c"), "/ c");
+  assert.deepEqual(["/a", "/a/b", "/ab", "/"].map((path) => relativeTo("/a", path)), ["/", "/b", undefined, undefined]);
+  assert.equal(relativeTo("/", "/a"), "/a");
+});
+
+void test("figures and names", () => {
+  assert.deepEqual([0, 999, 1536, 150 << 20, 2 ** 40].map(bytes), ["0 B", "999 B", "1.5 KiB", "150 MiB", "1.0 TiB"]);
+  assert.deepEqual([percent(999, 1000), percent(0, 0)], ["99%", "–"]);
+  assert.equal(visible("a\nb\u202ec é"), "a\\u000ab\\u202ec é");
+});
