@@ -41,6 +41,7 @@ func TestPages(t *testing.T) {
 	t.Run("hostile names", f.hostileNames)
 	t.Run("viewer", f.viewer)
 	t.Run("admin of one namespace", f.scopedAdmin)
+	t.Run("tenant", func(t *testing.T) { browse(t, f.url, "tenant", nil) })
 	t.Run("keyboard", func(t *testing.T) { browse(t, f.url, "keyboard", nil) })
 	t.Run("widths and themes", func(t *testing.T) { browse(t, f.url, "widthsAndThemes", actions{"pictures": answers(*pictures)}) })
 	t.Run("fabric", f.fabric)
@@ -107,13 +108,13 @@ func (f *testFabric) snapshotsAndQuotas(t *testing.T) {
 
 func (f *testFabric) largeDirectory(t *testing.T) {
 	f.files(t, "/many", *manyFiles, 0)
-	browse(t, f.url, "largeDirectory", actions{"log": does(func(text string) { t.Log(text) })})
+	browse(t, f.url, "largeDirectory", actions{"files": answers(fmt.Sprint(*manyFiles)), "log": does(func(text string) { t.Log(text) })})
 }
 
 func (f *testFabric) hostileNames(t *testing.T) {
 	const formula = `=HYPERLINK("x",1+1)`
 	names := []string{"<script>alert(1)<script>", "&lt;b&gt;", formula, strings.Repeat("long", 60)}
-	for _, name := range append(names, "<script>alert(1)</script>", `<img src=x onerror=alert(1)> #?&%41+"'/inside`, "photo\u202egpj.exe", "not\xffUTF-8") {
+	for _, name := range append(names, "<script>alert(1)</script>/deeper", `<img src=x onerror=alert(1)> #?&%41+"'/inside`, "photo\u202egpj.exe", "not\xffUTF-8") {
 		f.write(t, "/odd/"+name, []byte(name))
 	}
 	for range 60 { // these fail, and fill more than a page of the audit log
@@ -144,14 +145,10 @@ func (f *testFabric) viewer(t *testing.T) {
 
 func (f *testFabric) scopedAdmin(t *testing.T) {
 	must(t, f.Hub.Admin.CreateNamespace(t.Context(), "speech"))
-	f.exportAtOregon(t, "speech")
+	must(t, f.Hub.Admin.SetPortal(t.Context(), system.Portal{Name: "speech", Namespace: "speech", Path: "/"}))
+	must(t, f.Hub.Admin.SetGrant(t.Context(), admin.Grant{Spoke: "oregon", Grant: system.Grant{Namespace: "speech"}}))
 	f.addUser(t, admin.User{Name: "sam", Roles: system.Roles{{Role: system.Admin, Namespace: "speech"}}})
-	browse(t, f.url, "scopedAdmin", actions{"user": answers("sam")})
-}
-
-func (f *testFabric) exportAtOregon(t *testing.T, namespace string) {
-	must(t, f.Hub.Admin.SetPortal(t.Context(), system.Portal{Name: namespace, Namespace: namespace, Path: "/"}))
-	must(t, f.Hub.Admin.SetGrant(t.Context(), admin.Grant{Spoke: "oregon", Grant: system.Grant{Namespace: namespace}}))
+	browse(t, f.url, "scopedAdmin", nil)
 }
 
 func (f *testFabric) fabric(t *testing.T) {

@@ -1,5 +1,5 @@
 /** Every page and tab of the console. */
 export const places = [
   "fabric", "jobs", "savings", "data/files", "data/cache", "data/snapshots", "data/quotas",
-  "setup/exports", "setup/spokes", "setup/namespaces", "setup/users", "setup/keys", "audit",
+  "setup/exports", "setup/spokes", "setup/namespaces", "setup/users", "setup/keys", "setup/tenants", "audit",
 ];

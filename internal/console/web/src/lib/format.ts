@@ -31,6 +31,11 @@ export function time(rfc3339: string): string {
   return new Date(t.getTime() - t.getTimezoneOffset() * 60_000).toISOString().slice(0, 19).replace("T", " ");
 }
 
+export function ago(rfc3339: string): string {
+  const ms = Date.now() - Date.parse(rfc3339);
+  return ms >= 60_000 ? `${duration(ms * 1e6)} ago` : "just now";
+}
+
 export function money(amount: number, currency: string): string {
   const small = amount !== 0 && Math.abs(amount) < 0.1;
   return amount.toLocaleString("en-US", { style: "currency", currency, ...(small && { maximumSignificantDigits: 2 }) });

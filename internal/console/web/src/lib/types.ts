@@ -6,6 +6,7 @@ export type Role = "viewer" | "operator" | "admin";
 export interface RoleBinding { role: Role; namespace?: string }
 export interface Identity { user: string; roles: RoleBinding[]; tenant?: string; tenant_role?: Role }
 export interface User { name: string; roles?: RoleBinding[]; groups?: string[]; uid?: number; disabled?: boolean; has_password?: boolean; tenant?: string }
+export interface Tenant { name: string; max_bytes?: number; max_namespaces?: number; weight?: number; namespaces?: string[]; bytes?: number }
 export interface Key { access_key_id: string; secret_access_key?: string; uid?: number; buckets?: string[]; read_only?: boolean; prefix?: string; expires?: string }
 
 export interface Finding { code: string; severity: "critical" | "warning"; node: string; namespace?: string; summary: string; action: string }
@@ -52,7 +53,23 @@ export interface Portal { name: string; namespace: string; path: string; read_on
 export interface Grant { namespace: string; read_only?: boolean; protocols?: string[] }
 export interface Spoke { name: string; revoked: boolean; grants: Grant[]; nodes: string[] }
 
-export interface Entry { name: string; raw_name?: string; type: string; mode: string; uid: number; gid: number; size: number; modified: string; snapshots?: string[] }
+export interface Total { bytes: number; files: number; directories: number; counted?: string }
+export interface SiteCached { spoke: string; nodes: number; cached: number; pinned: number; error?: string }
+export interface Cached { bytes: number; counted?: string; sites: SiteCached[] }
+
+export interface Entry {
+  name: string;
+  raw_name?: string;
+  type: string;
+  mode: string;
+  uid: number;
+  gid: number;
+  size: number;
+  modified: string;
+  snapshots?: string[];
+  total?: Total;
+}
+
 export interface Snapshot { name: string; path: string; taken: string; auto: boolean }
 export interface Quota { path: string; bytes?: number; inodes?: number; used?: number; used_inodes?: number; counting?: boolean }
 export interface Job { id: string; state: string; error?: { message: string } }

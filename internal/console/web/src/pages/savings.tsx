@@ -54,6 +54,7 @@ function Savings({ lead }: { lead: string }) {
 
 function Report({ nodes, price }: { nodes: FabricNode[]; price: EgressPrice }) {
   const down = total(nodes, "download");
+  const up = total(nodes, "upload");
   const saved = Math.max(0, down.logical - down.socket);
   const rows = nodes.flatMap((n) => (["download", "upload"] as const).map((direction) => [n.name, direction, ...fields.map((f) => n[direction]?.[f])]));
   const exportCSV = () => download("spokefs-savings.csv", csv([["node", "direction", ...fields], ...rows]));
@@ -66,7 +67,9 @@ function Report({ nodes, price }: { nodes: FabricNode[]; price: EgressPrice }) {
         <Stat label="Egress avoided" tone={saved > 0 ? "good" : "plain"} note={price.currency && bytes(saved)}>{price.currency ? cost(saved, price) : bytes(saved)}</Stat>
       </Stats>
       <Card title="Reads, by cause" note="From the hub to the spokes."><Waterfall flow={down} asked="Read by clients" /></Card>
-      <Card title="Writes, by cause" note="From the spokes to the hub."><Waterfall flow={total(nodes, "upload")} asked="Written by clients" /></Card>
+      <Card title="Writes, by cause" note="From the spokes to the hub.">
+        {up.logical > 0 ? <Waterfall flow={up} asked="Written by clients" /> : <Empty title="Clients have written nothing" />}
+      </Card>
       <Card title="By node" note="Each node counts from its last start." actions={<button onClick={exportCSV}>Export CSV</button>}>
         <Table rows={nodes} rowKey={(n) => n.name} columns={[
           { title: "Node", cell: (n) => <Name>{n.name}</Name> },

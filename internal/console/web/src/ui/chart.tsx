@@ -21,7 +21,7 @@ interface Props {
 }
 
 function options({ bars, series, format, top, steps }: Props, width: number): uPlot.Options {
-  const axis = { stroke: ink, grid, ticks: { show: false }, font: "12px system-ui, sans-serif" };
+  const axis = { stroke: ink, grid, ticks: { show: false }, font: "12px Inter, system-ui, sans-serif" };
   const clock = (s: number) => new Date(s * 1000).toLocaleTimeString("en-GB");
   const xText = (v: number) => (bars ? String(v) : clock(v));
   return {
@@ -35,7 +35,7 @@ function options({ bars, series, format, top, steps }: Props, width: number): uP
     },
     axes: [
       { ...axis, grid: { show: false }, size: 28, space: bars ? 30 : 90, incrs: [1, 2, 5, 10, 30, 60, 120, 300], values: (_, ticks) => ticks.map(xText) },
-      { ...axis, size: bars ? 56 : 84, space: 36, ...(steps && { incrs: steps }), values: (_, ticks) => ticks.map(format) },
+      { ...axis, size: bars ? 64 : 84, space: 36, ...(steps && { incrs: steps }), values: (_, ticks) => ticks.map(format) },
     ],
     series: [
       { label: bars ?? "Time", value: (_, v) => (v === null ? "–" : xText(v)) },

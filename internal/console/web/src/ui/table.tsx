@@ -13,11 +13,13 @@ interface Props<T> {
   columns: (Column<T> | false)[];
   rowKey: (row: T) => string | number;
   empty?: ComponentChildren;
+  /** How many rows are shown at first, and added by each press of a button. */
+  step?: number;
 }
 
 /** On a narrow screen, each row becomes a block in which the cells carry their column's title. */
-export function Table<T>({ rows, columns, rowKey, empty }: Props<T>) {
-  const [shown, more] = useFirst(rows, 200);
+export function Table<T>({ rows, columns, rowKey, empty, step = 200 }: Props<T>) {
+  const [shown, more] = useFirst(rows, step);
   const used = columns.filter((c) => c !== false);
   if (rows.length === 0) return <>{empty}</>;
   return (

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { type Console, host, shows } from "../browser";
+import { type Console, password, shows } from "../browser";
 import { places } from "../places";
 
 /** A viewer is offered nothing that changes anything, and the hub refuses such a request from the viewer's session. */
@@ -27,18 +27,41 @@ export async function viewer(c: Console) {
   c.refused.length = 0;
 }
 
-/** Somebody with a role in one namespace gets every page without an error, and sees nothing of the others. */
-export async function scopedAdmin(c: Console) {
-  await c.signIn(await host("user"));
+/** Checks that every page loads without an error, and names neither the namespace main nor its spoke frankfurt. */
+async function seesOnlyOwnPart(c: Console) {
   for (const place of places) {
     await c.open(place);
     assert.equal(await c.main.getByRole("alert").count(), 0, place);
     assert.doesNotMatch(await c.main.innerText(), /\bmain\b|frankfurt/, place);
   }
-  await c.open("fabric");
+}
+
+export async function scopedAdmin(c: Console) {
+  await c.signIn("sam");
   await shows(c.page.getByRole("listitem", { name: "oregon" }), "Healthy");
+  await seesOnlyOwnPart(c);
   await c.open("setup/exports");
-  const name = `${await host("user")}-results`;
-  await c.submit("Create an export", "Create", { Name: name, Directory: "/results" });
-  await shows(c.dialog, `spokefs mount ${name}`);
+  await c.submit("Create an export", "Create", { Name: "results", Directory: "/results" });
+  await shows(c.dialog, "spokefs mount results");
+}
+
+/** The hub's admin creates a tenant and its admin, who then starts from nothing. */
+export async function tenant(c: Console) {
+  await c.signIn("alice");
+  await c.open("setup/tenants");
+  await c.submit("Add a tenant", "Add", { Name: "acme" });
+  await c.announces("acme");
+  await c.follow("Users");
+  await c.submit("Add a user", "Add", { Name: "tess", Password: password, Tenant: "acme", Role: "admin" });
+  await shows(c.row("tess"), "admin of the tenant");
+  await c.button("Sign out").click();
+
+  await c.signIn("tess");
+  await seesOnlyOwnPart(c);
+  await c.open("setup/namespaces");
+  await c.submit("Create a namespace", "Create", { Name: "acme-data" });
+  await shows(c.card("Namespaces"), "acme-data");
+  await c.open("data/files");
+  await shows(c.card("Contents"), "This directory is empty");
+  await seesOnlyOwnPart(c);
 }

@@ -4,12 +4,15 @@ import { type Console, eventually, host, shows } from "../browser";
 export async function caches(c: Console) {
   await c.signIn("alice");
   await c.follow("Data");
+  await shows(c.row("models", c.card("Contents")), /4\.0 MiB\s+4\s/);
   await c.follow("models");
+  await shows(c.stat("Size"), "4.0 MiB");
   const about = "main:/models at oregon";
   const site = c.row("oregon", c.card("This directory at each site"));
-  assert.equal(await host("cached"), "none");
+  await shows(site, /\b0%/);
   await c.submit(`Warm ${about}`, "Warm");
-  await shows(site, "Warmed");
+  await shows(site, /100%[^]*Warmed/);
+  await shows(c.row("frankfurt"), /\b0%/);
   assert.equal(await host("cached"), "all");
 
   await c.submit(`Evict ${about}`, "Cancel");
@@ -17,9 +20,10 @@ export async function caches(c: Console) {
   await c.submit(`Evict ${about}`, "Evict");
   await c.announces(/Evicted [\d.]+ MiB/);
   assert.equal(await host("cached"), "none");
+  await shows(site, /\b0%/);
 
   await c.submit(`Pin ${about}`, "Pin");
-  await shows(site, "Pinned");
+  await shows(site, /100% pinned[^]*Pinned/);
   assert.equal(await host("cached"), "pinned");
   await c.follow("Warm-ups and pins");
   await c.submit(`Unpin ${about}`, "Unpin");
@@ -72,7 +76,13 @@ export async function largeDirectory(c: Console) {
   await startsAt(0, () => c.open("data/files?path=/many"));
   await startsAt(100, () => c.button("Next").click());
   await startsAt(0, () => c.button("Previous").click());
-  assert.equal(listings.length, 3);
+  const files = Number(await host("files"));
+  await startsAt(files - 100, async () => {
+    await c.page.getByLabel("Jump to a name").fill(String(files - 100).padStart(7, "0"));
+    await c.button("Jump").click();
+  });
+  assert.ok(listings.length > 0 && listings.every((url) => url.includes("limit=100")));
+  await shows(c.stat("Files"), files.toLocaleString("en-US"));
 }
 
 /** Names that look like markup or formulas stay text, on the page and in exported files. */
@@ -92,9 +102,12 @@ export async function hostileNames(c: Console) {
   await shows(c.card("Contents"), "inside");
   await c.submit(`Warm main:/odd/${directory} at oregon`, "Warm");
   await shows(c.row("oregon"), "Warmed");
-  await c.submit("Go to a path", "Go", { Path: "/odd/<script>alert(1)</script>" }); // a directory, and a file in it
-  await shows(c.card("Contents"), "script>");
+  await c.submit("Go to a path", "Go", { Path: "/odd/<script>alert(1)</script>" }); // a directory, and one in it
+  await shows(c.page.getByRole("navigation", { name: "Path" }), /<script>alert\(1\)<\s*script>/);
+  await shows(c.card("Contents"), "deeper");
   assert.equal(await c.main.locator("script, img").count(), 0);
+  await c.open("data/files?path=/missing");
+  await shows(c.main, "There is no such directory");
 
   await c.follow("Audit");
   await c.fill(c.main, { Contains: "ONERROR" });

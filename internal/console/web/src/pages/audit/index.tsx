@@ -6,10 +6,11 @@ import { Forbidden, Load, PageHeader } from "../../ui/layout";
 import { AdminLog } from "./admin";
 
 export function AuditPage() {
+  const me = useMe();
   return (
     <>
       <PageHeader title="Audit" lead="Search and export the record of who did what." />
-      {useMe().canSomewhere("admin") ? <Logs /> : <Forbidden>The audit logs need the role admin.</Forbidden>}
+      {me.canSomewhere("admin") || me.canInTenant("admin") ? <Logs /> : <Forbidden>The audit logs need the role admin.</Forbidden>}
     </>
   );
 }

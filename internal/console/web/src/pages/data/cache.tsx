@@ -1,10 +1,11 @@
-import { list, post, remove } from "../../lib/api";
-import { bytes, plural } from "../../lib/format";
-import { useQuery } from "../../lib/query";
+import { useEffect } from "preact/hooks";
+import { at, get, list, messageOf, post, remove } from "../../lib/api";
+import { bytes, percent, plural } from "../../lib/format";
+import { type Loaded, refresh, useQuery } from "../../lib/query";
 import { href } from "../../lib/router";
 import { useMe } from "../../lib/session";
 import { type Answers, askAll, listNodes, type SpokeNode } from "../../lib/sites";
-import type { Portal, WarmJob } from "../../lib/types";
+import type { Cached, Portal, WarmJob } from "../../lib/types";
 import { act, Confirm, FormDialog, Opens } from "../../ui/dialog";
 import { Check, Field, type Values } from "../../ui/form";
 import { Badge, Card, Empty, Failures, Load, Meter, Name } from "../../ui/layout";
@@ -28,31 +29,55 @@ function Progress({ job }: { job: WarmJob }) {
   return job.state === "done" ? <Badge tone="good">Warmed</Badge> : <Badge>Canceled</Badge>;
 }
 
-/** The sites that may cache a directory, with what can be done about it there. */
+/** How much of a directory each site has, with what can be done about it at each node. */
 export function SiteCaches({ place }: { place: Place }) {
   const all = useWarmJobs(place.portal.namespace);
+  const busy = all.data?.answers.some(([, jobs]) => jobs.some(isActive));
+  const load = () => get<Cached>(at`/portals/${place.portal.name}/cached`, { path: place.path });
+  const cached = useQuery([], load, (c) => (c?.counted ? 5000 : 1000));
+  useEffect(() => (busy ? refresh : undefined), [busy]); // so that the end of a job shows in the shares at once
   const empty = <Empty title="No spoke serves this namespace"><a href={href("setup/spokes")}>Add a spoke</a></Empty>;
   return (
-    <Card title="This directory at each site">
+    <Card title="This directory at each site" note="The cached shares are estimates from a sample, within about 6 points.">
       <Load query={all}>
         {({ answers, failures }) => {
-          const rows = answers.map(([node, jobs]) => {
+          const rows: SiteRow[] = answers.map(([node, jobs]) => {
             const own = jobs.filter((j) => jobName(j) === placeName(place));
-            return { node, job: own.findLast(isActive) ?? own.findLast((j) => j.pinned) ?? own.at(-1) };
+            return { label: node.label, spoke: node.spoke.name, node, job: own.findLast(isActive) ?? own.findLast((j) => j.pinned) ?? own.at(-1) };
           });
+          const away = (cached.data?.sites ?? []).filter((s) => s.spoke !== hubSite && !rows.some((r) => r.spoke === s.spoke));
           return (
             <>
               <Failures failures={failures} />
-              <Table rows={rows} rowKey={(r) => r.node.label} empty={failures.length === 0 && empty} columns={[
-                { title: "Site", cell: (r) => <Name>{r.node.label}</Name> },
+              <Table rows={[...rows, ...away.map(({ spoke }): SiteRow => ({ label: spoke, spoke }))]} step={10} rowKey={(r) => r.label} empty={empty} columns={[
+                { title: "Site", cell: (r) => <Name>{r.label}</Name> },
+                { title: "Cached at the site", cell: (r) => <Share cached={cached} spoke={r.spoke} /> },
                 { title: "Latest job", cell: (r) => (r.job ? <Progress job={r.job} /> : <span class="muted">none</span>) },
-                { title: "Actions", kind: "actions", cell: (r) => <CacheActions place={place} {...r} /> },
+                { title: "Actions", kind: "actions", cell: (r) => r.node && <CacheActions place={place} node={r.node} job={r.job} /> },
               ]} />
             </>
           );
         }}
       </Load>
     </Card>
+  );
+}
+
+interface SiteRow { label: string; spoke: string; node?: SpokeNode; job?: WarmJob }
+
+/** The spoke inside each hub node. */
+const hubSite = "home";
+
+function Share({ cached: { data, error }, spoke }: { cached: Loaded<Cached>; spoke: string }) {
+  const site = data?.sites.find((s) => s.spoke === spoke);
+  if (error) return <span class="muted">{messageOf(error)}</span>;
+  if (!site) return <span class="muted">counting…</span>;
+  return (
+    <>
+      {site.nodes > 0 && (data?.bytes ? <Meter label="Cached" part={site.cached} whole={1} /> : <span class="muted">no data to cache</span>)}
+      {site.pinned > 0 && <small>{percent(site.pinned, 1)} pinned</small>}
+      {site.error && <small><Name>{site.error}</Name></small>}
+    </>
   );
 }
 

@@ -1,13 +1,13 @@
 import { useState } from "preact/hooks";
-import { at, get } from "../../lib/api";
-import { bytes, count, joinPath, time } from "../../lib/format";
+import { at, get, hasStatus, messageOf } from "../../lib/api";
+import { ago, bytes, count, joinPath, time } from "../../lib/format";
 import { useQuery } from "../../lib/query";
 import { go } from "../../lib/router";
-import type { Entry, Page, Portal } from "../../lib/types";
+import type { Entry, Page, Portal, Total } from "../../lib/types";
 import { FormDialog, Opens } from "../../ui/dialog";
-import { Field, Select, type Values } from "../../ui/form";
+import { Field, Form, Select, type Values } from "../../ui/form";
 import { Icon } from "../../ui/icon";
-import { Card, Empty, Load, Name } from "../../ui/layout";
+import { Card, Empty, Load, Name, Stat, Stats } from "../../ui/layout";
 import { Table } from "../../ui/table";
 import { SiteCaches } from "./cache";
 import { browseHref, child, type Place, placeName, placeQuery } from "./place";
@@ -26,8 +26,26 @@ export function Files({ place, portals }: { place: Place; portals: Portal[] }) {
           <Opens dialog={<Versions place={place} />} about="of this directory">Versions</Opens>
         </div>
       </div>
+      <Directory key={placeName(place)} place={place} />
+    </>
+  );
+}
+
+function Directory({ place }: { place: Place }) {
+  const total = useQuery([], () => get<Total>(at`/portals/${place.portal.name}/total`, { path: place.path }), (t) => (t?.counted ? 10_000 : 500));
+  if (hasStatus(total.error, 400, 404)) return <Empty title="There is no such directory">{messageOf(total.error)}</Empty>;
+  const t = total.data;
+  const figure = (text: string) => (t?.counted ? text : <span class="muted">{total.error ? "Unknown" : "Counting…"}</span>);
+  return (
+    <>
+      <Stats>
+        <Stat label="Size">{figure(bytes(t?.bytes ?? 0))}</Stat>
+        <Stat label="Files">{figure(count(t?.files ?? 0))}</Stat>
+        <Stat label="Directories">{figure(count(t?.directories ?? 0))}</Stat>
+        <Stat label="Counted">{figure(ago(t?.counted ?? ""))}</Stat>
+      </Stats>
       <SiteCaches place={place} />
-      <Listing key={placeName(place)} place={place} />
+      <Listing place={place} />
     </>
   );
 }
@@ -50,38 +68,51 @@ function GoTo({ place, portals }: { place: Place; portals: Portal[] }) {
   };
   return (
     <FormDialog title="Go to a path" submit="Go" onSubmit={open}>
-      <Field label="Path" name="path" defaultValue={place.path} hint="A directory or a file in the export." />
+      <Field label="Path" name="path" defaultValue={place.path} hint="A directory in the export." />
       <Select label="Export" name="export" options={portals.map((p) => p.name)} initial={place.portal.name} />
     </FormDialog>
   );
 }
 
 function Listing({ place }: { place: Place }) {
+  const [from, setFrom] = useState("");
   const [cursors, setCursors] = useState<string[]>([]); // of the pages after the first, up to this one
   const after = cursors.at(-1);
-  const page = useQuery([after], () => get<Page<Entry>>(at`/portals/${place.portal.name}/entries`, { path: place.path, limit: pageSize, after }));
+  const load = () => get<Page<Entry>>(at`/portals/${place.portal.name}/entries`, { path: place.path, limit: pageSize, from, after });
+  const page = useQuery([from, after], load, (p) => (p?.items.some((e) => e.type === "directory" && !e.total) ? 2000 : 30_000));
   const next = page.data?.next;
-  const pager = (after || next) && (
+  const jump = (v: Values) => {
+    setFrom(v.exact("from"));
+    setCursors([]);
+  };
+  const pager = (from || after || next) && (
     <>
-      <span class="muted">Page {count(cursors.length + 1)}</span>
+      <Form class="actions" onSubmit={jump} buttons={() => <button>Jump</button>}><input name="from" aria-label="Jump to a name" placeholder="Jump to a name" autocomplete="off" /></Form>
       <button aria-disabled={!after} onClick={() => setCursors(cursors.slice(0, -1))}>Previous</button>
       <button aria-disabled={!next} onClick={() => next && setCursors([...cursors, next])}>Next</button>
     </>
   );
+  const empty = <Empty title={from ? "No name sorts at or after that one" : "This directory is empty"} />;
   return (
     <Card title="Contents" actions={pager}>
-      <Load query={page}>{({ items }) => <Entries entries={items} place={place} />}</Load>
+      <Load query={page}>{({ items }) => (items.length > 0 ? <Entries entries={items} place={place} /> : empty)}</Load>
     </Card>
   );
+}
+
+function sizeOf(e: Entry) {
+  if (e.type === "directory") return e.total ? bytes(e.total.bytes) : <span class="muted">counting…</span>;
+  return e.type === "file" ? bytes(e.size) : e.type;
 }
 
 function Entries({ entries, place }: { entries: Entry[]; place: Place }) {
   // A name that is not UTF-8 arrives altered, and would name another file in a request.
   const name = (e: Entry) => (e.type === "directory" && !e.raw_name ? <a href={browseHref(child(place, e.name))}><Name>{e.name}</Name></a> : <Name>{e.name}</Name>);
   return (
-    <Table rows={entries} rowKey={(e) => e.raw_name ?? "/" + e.name} empty={<Empty title="This directory is empty" />} columns={[
+    <Table rows={entries} rowKey={(e) => e.raw_name ?? "/" + e.name} columns={[
       { title: "Name", cell: (e) => <span class="entry"><Icon name={e.type === "directory" ? "data" : "file"} />{name(e)}</span> },
-      { title: "Size", kind: "number", cell: (e) => (e.type === "file" ? bytes(e.size) : e.type) },
+      { title: "Size", kind: "number", cell: sizeOf },
+      entries.some((e) => e.type === "directory") && { title: "Files", kind: "number", cell: (e) => e.total && count(e.total.files) },
       { title: "Owner", kind: "number", cell: (e) => `${e.uid}:${e.gid}` },
       { title: "Mode", kind: "number", cell: (e) => e.mode },
       { title: "Modified", kind: "time", cell: (e) => time(e.modified) },

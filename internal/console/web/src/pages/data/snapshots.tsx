@@ -90,14 +90,16 @@ export function Versions({ place }: { place: Place }) {
 
 function Restore({ place, snapshot }: { place: Place; snapshot: string }) {
   const restore = async (v: Values) => {
-    const to = joinPath(v.exact("to"));
-    await finished(await post<Job>(at`/portals/${place.portal.name}/restores`, { snapshot, path: place.path, to }));
+    const path = joinPath(v.exact("path"));
+    const to = joinPath(v.exact("to") || path);
+    await finished(await post<Job>(at`/portals/${place.portal.name}/restores`, { snapshot, path, to }));
     return `Restored to ${to}.`;
   };
   return (
-    <FormDialog title={`Restore ${placeName(place)} from ${snapshot}?`} submit="Restore" danger onSubmit={restore}>
+    <FormDialog title={`Restore from the snapshot ${snapshot}?`} submit="Restore" danger onSubmit={restore}>
       <p>Files of the same name at the destination are replaced, and their present content is lost unless a snapshot has it. Other files stay.</p>
-      <Field label="Restore to" name="to" required defaultValue={place.path} hint="Choose another path to keep both versions." />
+      <Field label="File or directory" name="path" required defaultValue={place.path} hint={`In the export ${place.portal.name}. It may have been deleted since.`} />
+      <Field label="Restore to" name="to" hint="Empty means in place. Choose another path to keep both versions." />
     </FormDialog>
   );
 }

@@ -1,4 +1,4 @@
-import { duration, plural, rate, time } from "../../lib/format";
+import { ago, duration, plural, rate } from "../../lib/format";
 import { href } from "../../lib/router";
 import type { Fabric } from "../../lib/types";
 import { Icon } from "../../ui/icon";
@@ -50,7 +50,7 @@ function Hub({ fabric }: { fabric: Fabric }) {
       {fabric.bucket && (
         <div class="member">
           <Icon name="bucket" />
-          <p>Bucket<small>{fabric.last_backup ? `backup ${time(fabric.last_backup).slice(0, 16)}` : "no backup yet"}</small></p>
+          <p>Bucket<small>{fabric.last_backup ? `backup ${ago(fabric.last_backup)}` : "no backup yet"}</small></p>
           <Badge tone={failing ? "bad" : "good"}>{failing ? "Failing" : "Healthy"}</Badge>
         </div>
       )}

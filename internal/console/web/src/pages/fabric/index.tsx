@@ -1,5 +1,5 @@
 import { useRef } from "preact/hooks";
-import { bytes, count, duration, rate, sum } from "../../lib/format";
+import { bytes, count, duration, plural, rate, sum } from "../../lib/format";
 import { useQuery } from "../../lib/query";
 import { href } from "../../lib/router";
 import { useMe } from "../../lib/session";
@@ -8,7 +8,7 @@ import { Chart } from "../../ui/chart";
 import { Badge, Card, Empty, Load, Name, PageHeader, Stat, Stats, useFirst } from "../../ui/layout";
 import { Table } from "../../ui/table";
 import { Diagram } from "./diagram";
-import { healthOf, loadFabric, type Rate, ratesBetween, totalRate } from "./model";
+import { healthOf, loadFabric, type Rate, ratesBetween, sitesOf, totalRate } from "./model";
 
 /** An answer of the hub, and the rates since the page was opened. */
 interface View { fabric: Fabric; rates: Map<string, Rate>; history: (Rate & { at: number })[] }
@@ -52,11 +52,12 @@ function Summary({ fabric, rates }: View) {
   const problems = fabric.findings.length;
   const critical = fabric.findings.filter((f) => f.severity === "critical").length;
   const flow = totalRate([...rates.values()]);
+  const unsynced = sum(fabric.spoke_nodes, (n) => n.unsynced_bytes);
   return (
     <Stats>
       <Stat label="Problems" tone={critical ? "bad" : problems ? "warn" : "good"} note={problems ? `${count(critical)} critical` : "nothing needs attention"}>{problems || "None"}</Stat>
       <Stat label="Hub nodes up" note={fabric.hub_nodes[0]?.version}>{up(fabric.hub_nodes)}</Stat>
-      <Stat label="Spoke nodes up" note={`${bytes(sum(fabric.spoke_nodes, (n) => n.unsynced_bytes))} not yet at the hub`}>{up(fabric.spoke_nodes)}</Stat>
+      <Stat label="Spoke nodes up" note={unsynced > 0 ? `${bytes(unsynced)} not yet at the hub` : plural(sitesOf(fabric.spoke_nodes).length, "site")}>{up(fabric.spoke_nodes)}</Stat>
       <Stat label="Hub to spokes" note={rates.size > 0 && `${rate(flow.up)} back`}>{rates.size > 0 ? rate(flow.down) : "–"}</Stat>
     </Stats>
   );

@@ -10,6 +10,7 @@ import type { Inventory } from "./inventory";
 import { Keys } from "./keys";
 import { Namespaces } from "./namespaces";
 import { Spokes } from "./spokes";
+import { Tenants } from "./tenants";
 import { Users } from "./users";
 
 const sections: { id: string; title: string; Section: ComponentType<Inventory>; shown?: (me: Me) => boolean }[] = [
@@ -18,6 +19,7 @@ const sections: { id: string; title: string; Section: ComponentType<Inventory>; 
   { id: "namespaces", title: "Namespaces", Section: Namespaces },
   { id: "users", title: "Users", Section: Users, shown: (me) => me.canInTenant("admin") },
   { id: "keys", title: "S3 keys", Section: Keys, shown: (me) => me.canInTenant("viewer") },
+  { id: "tenants", title: "Tenants", Section: Tenants, shown: (me) => me.canInTenant("viewer") },
 ];
 
 async function loadInventory(me: Me): Promise<Inventory> {

@@ -8,6 +8,7 @@ import { NameField, type Values } from "../../ui/form";
 import { Card, Empty } from "../../ui/layout";
 import { Table } from "../../ui/table";
 import { type Inventory, openToAll } from "./inventory";
+import { TenantSelect } from "./tenants";
 
 export function Namespaces({ namespaces, spokes }: Inventory) {
   const create = useMe().canInTenant("admin") && <Opens primary dialog={<Create />}>Create a namespace</Opens>;
@@ -33,7 +34,7 @@ function Create() {
       await checkUnused(at`/namespaces/${name}`, `The namespace ${name}`);
       await checkUnused(at`/portals/${name}`, `An export called ${name}`);
     }
-    await put(at`/namespaces/${name}`);
+    await put(at`/namespaces/${name}`, undefined, { tenant: v.text("tenant") });
     await put(at`/portals/${name}`, { namespace: name });
     await put(at`/portals/${name}/access`, openToAll);
     return `Created the namespace ${name}. Spokes serve it once they are granted it.`;
@@ -41,6 +42,7 @@ function Create() {
   return (
     <FormDialog title="Create a namespace" submit="Create" onSubmit={create}>
       <NameField />
+      <TenantSelect />
       <p class="muted">It gets an export of the same name, in whose top directory every user may create files.</p>
     </FormDialog>
   );

@@ -1,3 +1,4 @@
+import { useState } from "preact/hooks";
 import { at, checkUnused, list, put, remove } from "../../lib/api";
 import { useQuery } from "../../lib/query";
 import { useMe } from "../../lib/session";
@@ -7,6 +8,7 @@ import { Field, Select, type Values } from "../../ui/form";
 import { Badge, Card, Empty, Load, Name } from "../../ui/layout";
 import { Table } from "../../ui/table";
 import type { Inventory } from "./inventory";
+import { TenantSelect } from "./tenants";
 
 const minPassword = 12;
 
@@ -51,11 +53,12 @@ const PasswordField = () => (
 );
 
 function AddUser({ namespaces }: { namespaces: Namespace[] }) {
-  const { tenant } = useMe().identity;
+  const [tenant, setTenant] = useState(useMe().identity.tenant ?? "");
+  const scopes = namespaces.filter((n) => !tenant || n.tenant === tenant).map((n) => n.name);
   const add = async (v: Values) => {
     const [name, role, uid] = [v.text("name"), v.text("role"), v.number("uid")];
     await checkUnused(at`/users/${name}`, `The user ${name}`);
-    await put(at`/users/${name}`, { roles: role ? [{ role, namespace: v.text("namespace") }] : [], uid, gids: uid === undefined ? [] : [v.number("gid") ?? uid] });
+    await put(at`/users/${name}`, { tenant, roles: role ? [{ role, namespace: v.text("namespace") }] : [], uid, gids: uid === undefined ? [] : [v.number("gid") ?? uid] });
     await put(at`/users/${name}/password`, { password: v.exact("password") }).catch((error: Error) => {
       throw new Error(`The user ${name} was added, but has no password yet: ${error.message}`);
     });
@@ -71,8 +74,9 @@ function AddUser({ namespaces }: { namespaces: Namespace[] }) {
     <FormDialog title="Add a user" submit="Add" onSubmit={add}>
       <Field label="Name" name="name" required pattern="[a-z0-9_][a-z0-9_.@+\-]{0,62}" hint="Lower-case letters, digits and _ . @ + -" />
       <PasswordField />
+      <TenantSelect onChange={setTenant} />
       <Select label="Role" name="role" options={roles} />
-      <Select label="Applies to" name="namespace" options={[["", tenant ? "The whole tenant" : "The whole hub"], ...namespaces.map((n) => n.name)]} />
+      <Select label="Applies to" name="namespace" options={[["", tenant ? "The whole tenant" : "The whole hub"], ...scopes]} />
       <div class="columns">
         <Field label="User ID" name="uid" type="number" min="0" max="4294967294" hint="Optional, for access to files." />
         <Field label="Group ID" name="gid" type="number" min="0" max="4294967294" hint="Default: the user ID." />
