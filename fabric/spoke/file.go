@@ -132,12 +132,10 @@ func (f *file) noteHubChangeLocked(a *fabric.Attr) {
 		f.publishing = nil // the publish was applied, although its reply is still in flight
 		f.localChanges -= o.Changes
 		changes -= o.Changes
-		if f.localChanges == 0 {
-			f.ctime = a.Ctime
-			return
-		}
 	}
-	if changes > 0 {
+	if f.localChanges == 0 { // the hub has them all, so no publish will add to its ctime
+		f.ctime = a.Ctime
+	} else if changes > 0 {
 		f.ctime = max(f.ctime, a.Ctime) + 1 // later than the hub's, which others may have seen
 	}
 }
