@@ -21,6 +21,15 @@ func (r *rig) openOn(cfg Config, d disk.Dir) {
 
 // Whenever the power is lost, what is read afterwards is right: what the cache lost it fetches.
 func TestPowerLoss(t *testing.T) {
+	t.Run("clear", func(t *testing.T) { testPowerLoss(t, func(d disk.Dir) disk.Dir { return d }) })
+	t.Run("encrypted", func(t *testing.T) { testPowerLoss(t, encrypted) })
+}
+
+func encrypted(d disk.Dir) disk.Dir {
+	return disk.Encrypted(d, disk.Encryption{Key: [32]byte{1}, Disposable: true})
+}
+
+func testPowerLoss(t *testing.T, form func(disk.Dir) disk.Dir) {
 	cfg := Config{Capacity: 200_000, Segment: 100_000} // one segment goes on the way
 	r := newRig(t, cfg)
 	first := r.store
@@ -32,7 +41,7 @@ func TestPowerLoss(t *testing.T) {
 		refs, want = append(refs, ref), append(want, raw)
 	}
 	var losses []*disk.Mem
-	r.openOn(cfg, storagetest.Cuts(1, []int{0, 30, 70, 100}, func(left *disk.Mem) { losses = append(losses, left) }))
+	r.openOn(cfg, form(storagetest.Cuts(1, []int{0, 30, 70, 100}, func(left *disk.Mem) { losses = append(losses, left) })))
 	for i := range refs {
 		r.read(refs[i], want[i])
 	}
@@ -41,7 +50,7 @@ func TestPowerLoss(t *testing.T) {
 	}
 	kept := int64(0)
 	for _, left := range losses {
-		r.openOn(cfg, left)
+		r.openOn(cfg, form(left))
 		for i := range refs {
 			r.read(refs[i], want[i])
 		}

@@ -159,9 +159,12 @@ func (j *Journal) appendLocked(r Record, data []byte, sum uint32) (Place, uint64
 	if err == nil {
 		err = j.writeLocked(s, data)
 	}
-	if errors.Is(err, ErrNoRoom) && j.failed == nil && j.live == 0 && s != nil && s.size > 0 {
+	if errors.Is(err, ErrNoRoom) && j.failed == nil && j.live == 0 && s != nil && (s.size > 0 || len(j.segments) > 1) {
 		// The hub has everything, so start a new segment and free the old ones.
-		if s, err = j.rollLocked(); err == nil {
+		if err = nil; s.size > 0 {
+			s, err = j.rollLocked()
+		}
+		if err == nil {
 			j.trimLocked()
 			err = j.writeLocked(s, data)
 		}
@@ -207,10 +210,11 @@ func (j *Journal) writeLocked(s *segment, data []byte) error {
 	return j.failed
 }
 
-// segmentForLocked returns the segment to which n bytes should be appended.
+// segmentForLocked returns the segment to which n bytes should be appended. An encrypted one is not continued
+// after a restart or a failed write, because that would need a copy of it.
 func (j *Journal) segmentForLocked(n int64) (*segment, error) {
 	if len(j.segments) > 0 {
-		if s := j.segments[len(j.segments)-1]; s.size+n <= j.cfg.Segment || s.size == 0 {
+		if s := j.segments[len(j.segments)-1]; s.size == 0 || s.size+n <= j.cfg.Segment && !disk.WouldRewrite(s.file, s.size) {
 			return s, nil
 		}
 	}

@@ -35,6 +35,21 @@ var steps = map[string]func(j *Journal, w *work) error{
 type work struct {
 	places       []Place
 	synced, done int
+	form         form
+}
+
+// form is how a journal sees its disk.
+type form func(disk.Dir) disk.Dir
+
+var forms = map[string]form{
+	"clear":     func(d disk.Dir) disk.Dir { return d },
+	"encrypted": func(d disk.Dir) disk.Dir { return disk.Encrypted(d, disk.Encryption{Key: [32]byte{1}}) },
+}
+
+func inEachForm(t *testing.T, test func(*testing.T, form)) {
+	for name, f := range forms {
+		t.Run(name, func(t *testing.T) { test(t, f) })
+	}
 }
 
 // bytesOf is the data of a record.
@@ -56,7 +71,7 @@ func (w *work) append(j *Journal, n int64) error {
 // all that were synced, unless they were published, and of the others as many as there are.
 func (w *work) check(t *testing.T, left *disk.Mem) {
 	cfg := Config{Segment: 4000}
-	j, err := Open(cfg, left, "node")
+	j, err := Open(cfg, w.form(left), "node")
 	if err != nil {
 		t.Fatalf("the journal is refused: %v", err)
 	}
@@ -84,7 +99,7 @@ func (w *work) check(t *testing.T, left *disk.Mem) {
 	if err := errors.Join(err, j.Sync()); err != nil {
 		t.Fatal(err)
 	}
-	again, err := Open(cfg, left.Crash(nil, 0), "node")
+	again, err := Open(cfg, w.form(left.Crash(nil, 0)), "node")
 	if err != nil {
 		t.Fatalf("refused after another loss: %v", err)
 	}
@@ -97,13 +112,15 @@ func (w *work) check(t *testing.T, left *disk.Mem) {
 
 // Whatever three operations ran when the power was lost: what was synced is there, what is torn is
 // recognised, and the journal is never refused.
-func TestPowerLoss(t *testing.T) {
+func TestPowerLoss(t *testing.T) { inEachForm(t, testPowerLoss) }
+
+func testPowerLoss(t *testing.T, form form) {
 	for a, first := range steps {
 		for b, second := range steps {
 			for c, third := range steps {
 				t.Run(a+" "+b+" "+c, func(t *testing.T) {
-					w := &work{}
-					j, err := Open(Config{Segment: 4000}, storagetest.Cuts(1, []int{0, 30, 50, 80}, func(left *disk.Mem) { w.check(t, left) }), "node")
+					w := &work{form: form}
+					j, err := Open(Config{Segment: 4000}, form(storagetest.Cuts(1, []int{0, 30, 50, 80}, func(left *disk.Mem) { w.check(t, left) })), "node")
 					if err != nil {
 						t.Fatal(err)
 					}
@@ -117,8 +134,10 @@ func TestPowerLoss(t *testing.T) {
 }
 
 // A bit that flips in what was synced is told from a torn tail also if more was written after it.
-func TestDamageIsNoPowerLoss(t *testing.T) {
-	d := disk.NewMem()
+func TestDamageIsNoPowerLoss(t *testing.T) { inEachForm(t, testDamageIsNoPowerLoss) }
+
+func testDamageIsNoPowerLoss(t *testing.T, form form) {
+	d := form(disk.NewMem())
 	w := &work{}
 	j, err := Open(Config{}, d, "node")
 	if err := errors.Join(err, w.append(j, 100), w.append(j, 100), j.Sync(), w.append(j, 100), j.Close()); err != nil {

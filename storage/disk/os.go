@@ -280,6 +280,12 @@ func (f osFile) Fd() (uintptr, bool) { return f.File.Fd(), true }
 // StartSync asks the disk to begin writing a file's changes, so that a later Sync is short. It promises nothing, and
 // that Sync reports any error.
 func StartSync(f File) {
+	if e, ok := f.(*encryptedFile); ok {
+		e.with(false, func(s *sharedFile) error {
+			StartSync(s.file)
+			return nil
+		})
+	}
 	file, ok := f.(osFile)
 	if !ok {
 		return
@@ -292,6 +298,9 @@ func StartSync(f File) {
 // ReadVectorAt fills the buffers from consecutive bytes at off, with one system call where it can. The file must not be
 // closed meanwhile.
 func ReadVectorAt(f File, off int64, buffers ...[]byte) error {
+	if e, ok := f.(*encryptedFile); ok {
+		return e.readVectorAt(off, buffers)
+	}
 	done := 0
 	if file, ok := f.(osFile); ok {
 		done, _ = unix.Preadv(int(file.File.Fd()), buffers, off) // what it leaves is read below, which reports errors
