@@ -90,6 +90,9 @@ func grantText(g *system.Grant) string {
 	if g.ReadOnly {
 		text = "ro:" + text
 	}
+	if g.Barred {
+		limits = append(limits, "barred")
+	}
 	if limits = append(limits, g.Protocols...); len(limits) > 0 {
 		text += " (" + strings.Join(limits, ", ") + ")"
 	}

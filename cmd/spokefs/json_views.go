@@ -72,10 +72,10 @@ func portalJSON(p system.Portal) object {
 // keyJSON leaves out the secret.
 func spokeJSON(s system.Spoke) object {
 	ids := func(r namespace.IDRange) object { return object{"first": r.First, "last": r.Last} }
-	return object{"name": s.Name, "revoked": s.Revoked, "grants": each(s.Grants, func(g system.Grant) object {
+	return object{"name": s.Name, "revoked": s.Revoked, "labels": s.Labels, "grants": each(s.Grants, func(g system.Grant) object {
 		return object{
 			"namespace": g.Namespace, "read_only": g.ReadOnly, "uids": each(g.UIDs, ids), "gids": each(g.GIDs, ids),
-			"bytes": g.Bytes, "protocols": orEmpty(g.Protocols),
+			"bytes": g.Bytes, "protocols": orEmpty(g.Protocols), "barred": g.Barred,
 		}
 	})}
 }

@@ -223,11 +223,12 @@ func (c *hubJoin) Run(ctx context.Context) error {
 }
 
 type spokeJoin struct {
-	Token string      `arg:"" optional:"" help:"The token that 'spokefs spoke token' printed at the hub."`
-	Mount []string    `sep:"none" placeholder:"[PORTAL=]DIR" help:"Mount a portal here. PORTAL may be left out if the spoke has only one. May be repeated."`
-	NFS   string      `name:"nfs" placeholder:"HOST:PORT" help:"Serve NFS on this address, such as :2049."`
-	S3    string      `name:"s3" placeholder:"HOST:PORT" help:"Serve S3 on this address, such as 127.0.0.1:9000."`
-	Cache config.Size `placeholder:"SIZE" help:"Size of the cache on disk. Default: 10GiB."`
+	Token   string      `arg:"" optional:"" help:"The token that 'spokefs spoke token' printed at the hub."`
+	Mount   []string    `sep:"none" placeholder:"[PORTAL=]DIR" help:"Mount a portal here. PORTAL may be left out if the spoke has only one. May be repeated."`
+	NFS     string      `name:"nfs" placeholder:"HOST:PORT" help:"Serve NFS on this address, such as :2049."`
+	S3      string      `name:"s3" placeholder:"HOST:PORT" help:"Serve S3 on this address, such as 127.0.0.1:9000."`
+	Cache   config.Size `placeholder:"SIZE" help:"Size of the cache on disk. Default: 10GiB."`
+	Encrypt bool        `help:"Encrypt the cache and the journal, with a key that the hub hands out at each start."`
 
 	TokenFile string `type:"path" placeholder:"FILE" help:"Take the token from this file, and wait for the file and the hub. Needs --data, and only stores the certificate."`
 	newNode
@@ -250,7 +251,7 @@ has joined uses the token again only if its certificate has expired.`
 
 // Run implements the command.
 func (c *spokeJoin) Run(ctx context.Context) error {
-	dataOnly := c.Data != "" && len(c.Mount) == 0 && c.NFS+c.S3+c.Config == "" && c.Cache.Bytes == 0 && !c.Foreground && !c.NoStart
+	dataOnly := c.Data != "" && len(c.Mount) == 0 && c.NFS+c.S3+c.Config == "" && c.Cache.Bytes == 0 && !c.Encrypt && !c.Foreground && !c.NoStart
 	switch {
 	case (c.Token == "") == (c.TokenFile == ""):
 		return errors.New("give either a token or --token-file")
@@ -266,7 +267,7 @@ func (c *spokeJoin) Run(ctx context.Context) error {
 			return fmt.Errorf("--mount: %w; run 'spokefs doctor', or use --nfs", err)
 		}
 	}
-	o := setup.SpokeOptions{Layout: c.layout(setup.Spoke), Mounts: c.Mount, NFS: c.NFS, S3: c.S3, Cache: c.Cache}
+	o := setup.SpokeOptions{Layout: c.layout(setup.Spoke), Mounts: c.Mount, NFS: c.NFS, S3: c.S3, Cache: c.Cache, Encrypt: c.Encrypt}
 	r, err := setup.JoinSpoke(ctx, o, c.Token, node.Host(c.logger()))
 	if err != nil {
 		return err

@@ -22,7 +22,9 @@ type spokeCmd struct {
 	List       spokeList       `cmd:"" help:"List the spokes and their grants (hub only)."`
 	Grant      spokeGrant      `cmd:"" help:"Set what a spoke may do in a namespace (hub only)."`
 	Withdraw   spokeWithdraw   `cmd:"" help:"Remove a spoke's access to a namespace (hub only)."`
-	Revoke     spokeRevoke     `cmd:"" help:"Revoke a spoke: end its sessions and stop renewing its certificates (hub only)."`
+	Label      spokeLabel      `cmd:"" help:"Set a spoke's region, country and provider, for residency rules (hub only)."`
+	Nodes      spokeNodes      `cmd:"" help:"List the nodes that have been given a disk key or were revoked (hub only)."`
+	Revoke     spokeRevoke     `cmd:"" help:"Revoke a spoke or one node: end its sessions, and refuse it certificates and disk keys (hub only)."`
 }
 
 type spokeRun struct {
@@ -95,7 +97,7 @@ func (c *spokeList) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	rows := [][]string{{"SPOKE", "GRANTS", "STATE"}}
+	rows := [][]string{{"SPOKE", "GRANTS", "STATE", "LABELS"}}
 	for _, s := range all {
 		var grants []string
 		for _, g := range s.Grants {
@@ -105,7 +107,7 @@ func (c *spokeList) Run(ctx context.Context) error {
 		if s.Revoked {
 			state = "revoked"
 		}
-		rows = append(rows, []string{s.Name, strings.Join(grants, ","), state})
+		rows = append(rows, []string{s.Name, strings.Join(grants, ","), state, s.Labels.String()})
 	}
 	return c.show(each(all, spokeJSON), func() { table(rows) })
 }
@@ -113,11 +115,22 @@ func (c *spokeList) Run(ctx context.Context) error {
 type spokeRevoke struct {
 	target
 	output
-	Spoke string `arg:"" help:"The spoke's name."`
+	Spoke string `arg:"" help:"The spoke's name, or SPOKE/NODE for one node."`
+}
+
+// Help is shown by --help.
+func (spokeRevoke) Help() string {
+	return `A revoked spoke can be readmitted with a new token. A revoked node cannot, nor can an encrypted node of a revoked
+spoke: its disk stays unreadable, including any unpublished writes. Run 'spokefs spoke drain' first.`
 }
 
 // Run implements the command.
-func (c *spokeRevoke) Run(ctx context.Context) error { return c.done(c.node().Revoke(ctx, c.Spoke)) }
+func (c *spokeRevoke) Run(ctx context.Context) error {
+	if strings.Contains(c.Spoke, "/") {
+		return c.done(c.node().RevokeNode(ctx, c.Spoke))
+	}
+	return c.done(c.node().Revoke(ctx, c.Spoke))
+}
 
 // tokenFor asks a hub for a join token that grants namespaces to a spoke. The prefix "ro:" makes a grant
 // read-only.

@@ -92,6 +92,8 @@ type Spoke struct {
 	Revoked bool     `json:"revoked"`
 	Grants  []Grant  `json:"grants"`
 	Nodes   []string `json:"nodes"` // those that are connected to the hub node that answers
+	Labels  Labels   `json:"labels"`
+	Barred  []string `json:"barred,omitempty"` // the granted namespaces whose residency rules bar it
 }
 
 // SpokeNode selects a node of a spoke. Node may be empty if the spoke has only one.

@@ -200,6 +200,9 @@ type Spoke struct {
 	// Journal limits the writes that have not reached the hub, for all namespaces together; at least 16MiB.
 	// Default 4GiB.
 	Journal Size `toml:"journal"`
+	// Encrypt encrypts the cache and the journal with a key that the hub hands out at each start. Changing it keeps
+	// unpublished writes and empties the cache. Not in a hub's file. Default: the disk stays as it is, at first in the clear.
+	Encrypt *bool `toml:"encrypt"`
 	// Memory is the memory that the process aims to stay within; at least 512MiB. Each namespace caches one inode
 	// per 4KiB of it. Inside a hub's process it limits only the inodes. Default: no limit, and 262,144 inodes.
 	Memory Size `toml:"memory"`

@@ -101,6 +101,9 @@ func (c *Config) validateMonitoring() error {
 		if c.Hub != nil && c.Spoke.Peer != (Peer{}) {
 			errs = append(errs, errors.New("spoke.peer is not allowed in a hub's file: its spoke reads from the hub directly"))
 		}
+		if c.Hub != nil && c.Spoke.Encrypt != nil {
+			errs = append(errs, errors.New("spoke.encrypt is not allowed in a hub's file: the key would be on the same machine"))
+		}
 		if c.Hub != nil && c.Spoke.MountKeeper != "" {
 			errs = append(errs, errors.New("spoke.mount_keeper is not allowed in a hub's file: run a spoke of its own for such mounts"))
 		}

@@ -78,6 +78,9 @@ func (c *Spoke) validate() error {
 	}
 	for i, m := range c.FUSE {
 		errs = append(errs, require(fmt.Sprintf("spoke.fuse[%d].portal", i), m.Portal), require(fmt.Sprintf("spoke.fuse[%d].dir", i), m.Dir))
+		if c.Encrypt != nil && *c.Encrypt && m.Passthrough.Bytes > 0 {
+			errs = append(errs, fmt.Errorf("spoke.fuse[%d].passthrough keeps files in the clear, so spoke.encrypt excludes it", i))
+		}
 	}
 	return errors.Join(errs...)
 }

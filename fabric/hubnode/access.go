@@ -168,6 +168,9 @@ func removeAccounts(v kv.View, tenant string) (commands []system.Command) {
 // fitToBackup adapts a recorded command to a state that lacks what was created after the backup. It also names
 // what the command changes, or returns "" if the backup does not have it.
 func fitToBackup(v kv.View, recorded system.Command) (c system.Command, name string) {
+	if recorded.Residency != nil {
+		return fitResidency(v, recorded)
+	}
 	missing := func(namespace string) bool {
 		_, ok := system.GetNamespace(v, namespace)
 		return !ok

@@ -116,6 +116,7 @@ func (w *grantEnforcer) round(ctx context.Context, now time.Time) error {
 	for _, s := range w.h.remoteSessions(w.n) {
 		errs = append(errs, w.h.copyLimits(ctx, w.n, namespace.SpokeOf(s.Node)))
 	}
+	errs = append(errs, w.h.recordSessions(ctx, w.n), w.h.releasePurged(ctx, w.n))
 	if len(w.sessionsToEnd(now)) > 0 {
 		// This replica of the system group may lag behind the one that admitted them.
 		if err := w.h.system.sync(ctx); err != nil {

@@ -3,6 +3,7 @@
 //
 //   - hub.go and namespace.go open and close the node and its namespaces.
 //   - rpc.go answers spokes; grant.go and version.go decide which of them may have sessions.
+//   - residency*.go keep namespaces from barred spokes and record where they went; diskkey.go hands out disk keys.
 //   - members.go and health.go keep the hub's nodes together.
 //   - ownership.go, backup.go, restore.go and rollback.go guard the bucket and recover from it.
 //   - [Admin] has the operator's commands.
@@ -55,6 +56,7 @@ type Hub struct {
 	colocated   *colocated
 	backups     backupScheduler
 	tunnels     tunnels
+	verdicts    verdicts
 	refresh     func(context.Context) error // of the colocated spoke; see Admin
 
 	ctx    context.Context // ends with Close
@@ -216,7 +218,12 @@ func (h *Hub) change(ctx context.Context, op string, c system.Command) (system.R
 	if err := h.raiseVersion(ctx, c.Needs()); err != nil {
 		return system.Result{}, fmt.Errorf("%s: %w", op, err)
 	}
-	c.Wall = h.now()
+	if c.Wall == 0 {
+		c.Wall = h.now()
+	}
+	if c.SetSpoke != nil {
+		c.SetSpoke = c.SetSpoke.Plain()
+	}
 	p, err := h.system.propose(ctx, c.Encode())
 	for fabric.CodeOf(err) == fabric.Unknown && c.RedeemToken == nil && ctx.Err() == nil {
 		p, err = h.system.propose(ctx, c.Encode())

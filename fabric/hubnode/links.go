@@ -188,7 +188,7 @@ func (h *Hub) SpokeLinks() (all []Link) {
 	open := slices.Collect(maps.Values(h.tunnels.byName))
 	h.tunnels.mu.Unlock()
 	for _, t := range open {
-		if h.admitted(t.link.Spoke) {
+		if h.admitted(t.link.Spoke) && h.verdict(parseNodeName(t.link.Name), "") == nil {
 			all = append(all, t.link)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -45,7 +46,7 @@ func (g rpcHandler) Site(ctx context.Context, p identity.Peer) ([]byte, error) {
 	if !ok || s.Revoked {
 		return nil, &fabric.Error{Op: "spoke " + p.Spoke, Code: fabric.Denied, Err: errors.New("it is revoked or unknown")}
 	}
-	doc := system.Site{Version: 1, Level: system.Level(v), Grants: s.Grants}
+	doc := system.Site{Version: 1, Level: system.Level(v), Grants: s.Usable(), Residency: barredAnywhere(v, &s)}
 	for portal := range system.Portals(v) {
 		if grant, ok := s.Granted(portal.Namespace); ok {
 			if portal, ok := grant.Narrow(portal); ok {
@@ -89,6 +90,9 @@ func (g rpcHandler) authorizeLocally(p identity.Peer, ns string) (*served, bool,
 	defer done()
 	s, ok := system.GetSpoke(v, p.Spoke)
 	grant, may := s.Granted(ns)
+	if ok && !may && slices.ContainsFunc(s.Grants, func(g system.Grant) bool { return g.Namespace == ns && g.Barred }) {
+		return nil, false, &fabric.Error{Op: fmt.Sprintf("namespace %s for %s", ns, p.Spoke), Code: fabric.Denied, Err: wire.ErrBarred}
+	}
 	if !ok || !may {
 		return nil, false, &fabric.Error{Op: fmt.Sprintf("namespace %s for %s", ns, p.Spoke), Code: fabric.Denied}
 	}
@@ -111,6 +115,9 @@ func (g rpcHandler) Open(ctx context.Context, p identity.Peer, speaks fabric.Ver
 	n, readOnly, err := g.authorize(ctx, p, ns)
 	if err == nil {
 		err = g.h.checkVersion(ctx, p.SessionName(), speaks)
+	}
+	if err == nil {
+		err = g.redirect(g.h.system, g.h.recordHolder(ctx, n, nodeName(p)))
 	}
 	if err == nil {
 		err = g.redirect(n.group, g.h.checkRollback(ctx, n, p))
@@ -166,6 +173,9 @@ func (g rpcHandler) Certify(ctx context.Context, r identity.Renewal) ([]byte, er
 	defer done()
 	if s, ok := system.GetSpoke(v, p.Spoke); !ok || s.Revoked {
 		return nil, &fabric.Error{Op: "renew", Code: fabric.Denied, Err: fmt.Errorf("spoke %s is revoked", p.Spoke)}
+	}
+	if err := refuseRevoked(v, nodeName(p)); err != nil {
+		return nil, err
 	}
 	g.h.slog.Info("renewing a certificate", "node", p.SessionName())
 	return g.h.ca.Sign(r.CSR, p.Spoke, p.Node)

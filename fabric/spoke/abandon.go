@@ -22,3 +22,14 @@ func (s *Spoke) Abandon() {
 	cancel()
 	s.Close(now) // it reports that it could not publish
 }
+
+// Expel is Abandon for a namespace that the node may no longer have. Files that are still open cannot be read from what
+// is cached in memory or in a kernel either.
+func (s *Spoke) Expel() {
+	s.Abandon()
+	s.mu.Lock()
+	s.meta.forgetAll()
+	s.broadcastLocked()
+	s.mu.Unlock()
+	s.observers.invalidateAll(context.Background())
+}

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"net/http"
 	"path/filepath"
@@ -19,6 +20,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/identity"
+	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/internal/mirror"
 	"github.com/spokefs/spokefs/storage/disk"
 )
@@ -153,8 +155,16 @@ func (h *furtherHub) refreshLoop(ctx context.Context) {
 	}
 }
 
-// serveStatus tells a further hub about its own namespaces at this node, and refuses its other admin calls.
+// serveStatus tells a further hub about its own namespaces at this node, and publishes their writes on request. It refuses
+// other admin calls.
 func (h *furtherHub) serveStatus(w http.ResponseWriter, r *http.Request) {
+	var namespace string
+	if r.Method == http.MethodPost && r.URL.Path == "/v1/publish" && json.NewDecoder(io.LimitReader(r.Body, 1<<10)).Decode(&namespace) == nil {
+		if err := h.PublishWrites(r.Context(), namespace); err != nil {
+			admin.SendError(w, err)
+		}
+		return
+	}
 	if r.Method != http.MethodGet || r.URL.Path != "/v1/status" {
 		admin.SendError(w, &fabric.Error{Op: "admin call", Code: fabric.Denied, Err: errors.New("this node takes commands only from its own hub")})
 		return
@@ -278,7 +288,13 @@ func (s *Node) DetachHub(ctx context.Context, r admin.Detach) error {
 	s.setHub(r.Name, nil)
 	h.Show(nil)
 	err := disk.WriteFile(h.Dir(), attachmentFile, nil)
-	h.close(ctx) // it may report the writes whose loss was accepted
+	stored, _ := h.ungranted(&system.Site{})
+	h.close(ctx)                  // it may report the writes whose loss was accepted
+	for _, name := range stored { // its hub can no longer order that
+		if err := h.purgeCache(name); err != nil {
+			h.slog.Warn("cannot remove cached chunks; they are evicted in time", "namespace", name, "err", err)
+		}
+	}
 	all, dirErr := s.Dir().Dir(hubsDir)
 	if err = cmp.Or(err, dirErr); err != nil {
 		return err

@@ -33,14 +33,8 @@ type certificate struct {
 // renewLoop renews the certificate whenever it is due, until ctx ends.
 func (c *certificate) renewLoop(ctx context.Context, hub *wire.Client, log *slog.Logger) {
 	for {
-		if c.id.Load().Due(time.Now()) {
-			err := c.renew(ctx, hub)
-			if err != nil && ctx.Err() == nil {
-				log.Warn("cannot renew the certificate", "expires", c.id.Load().Cert.NotAfter, "err", err)
-			}
-			c.mu.Lock()
-			c.lastErr = err
-			c.mu.Unlock()
+		if err := c.renewIfDue(ctx, hub); err != nil && ctx.Err() == nil {
+			log.Warn("cannot renew the certificate", "expires", c.id.Load().Cert.NotAfter, "err", err)
 		}
 		select {
 		case <-time.After(certifyEvery):
@@ -48,6 +42,17 @@ func (c *certificate) renewLoop(ctx context.Context, hub *wire.Client, log *slog
 			return
 		}
 	}
+}
+
+func (c *certificate) renewIfDue(ctx context.Context, hub *wire.Client) error {
+	if !c.id.Load().Due(time.Now()) {
+		return nil
+	}
+	err := c.renew(ctx, hub)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.lastErr = err
+	return err
 }
 
 // renew makes one attempt. The old identity stays valid, so a crash at any point leaves a working one.

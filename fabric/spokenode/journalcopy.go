@@ -25,6 +25,9 @@ import (
 // copiesDir, in the data directory, has the copies of other nodes' journals.
 const copiesDir = "journal-copies"
 
+// standInSuffix names the part of the cache that is used while such a copy is published.
+const standInSuffix = ".stand-in"
+
 // journalCopies implements spoke.Mirror.
 type journalCopies struct {
 	sender   *mirror.Sender
@@ -79,7 +82,7 @@ func (r *Remote) startKeeper() error {
 	if _, err := r.Dir().Stat(copiesDir); err != nil && r.peers == nil {
 		return nil
 	}
-	dir, err := r.Dir().Dir(copiesDir)
+	dir, err := r.Private().Dir(copiesDir)
 	if err != nil {
 		return err
 	}
@@ -122,7 +125,7 @@ func (r *Remote) replayCopy(ctx context.Context, source mirror.Source, named wir
 	sp, err := spoke.New(ctx, spokeConfig(r.cfg), spoke.Deps{
 		Connector: connector, Tickets: noTickets{}, Journal: j, History: source.History, Boot: r.deps.Boot, Wall: r.deps.Wall, Slog: log,
 		OpenCache: func(h *chunk.Hasher, blobs storage.Blobs) (*cache.Store, error) {
-			return r.cache.Open(r.qualified(source.Namespace)+".stand-in", cache.Deps{Blobs: blobs, Verify: h.Verify, Slog: log})
+			return r.cache.Open(r.qualified(source.Namespace)+standInSuffix, cache.Deps{Blobs: blobs, Verify: h.Verify, Slog: log})
 		},
 	})
 	if err != nil {

@@ -20,6 +20,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/fabric/wire"
 	"github.com/spokefs/spokefs/internal/accesslog"
 	"github.com/spokefs/spokefs/internal/diskcache"
 	"github.com/spokefs/spokefs/internal/mirror"
@@ -29,12 +30,16 @@ import (
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
+// namespacesDir, in the data directory, has a directory for each namespace.
+const namespacesDir = "namespaces"
+
 // Node is a spoke node: a spoke.Spoke for each namespace that it is granted, and the portals that it serves.
 type Node struct {
-	cfg  config.Spoke
-	deps Deps
-	dir  host.DataDir
-	slog *slog.Logger
+	cfg     config.Spoke
+	deps    Deps
+	dir     host.DataDir
+	private disk.Dir // see Private
+	slog    *slog.Logger
 	// connector returns the connector for a namespace.
 	connector func(namespace string) spoke.Connector
 
@@ -57,6 +62,10 @@ type Node struct {
 
 	keys      atomic.Pointer[map[string]system.Key] // by access key ID
 	announced atomic.Pointer[system.Site]
+
+	barred  atomic.Pointer[[]wire.PurgeOrder]
+	purges  map[string]wire.PurgeReport // the last one of each namespace; mu guards it
+	onPurge atomic.Pointer[func(Purge) error]
 }
 
 // attached is one namespace at this node.
@@ -83,6 +92,7 @@ type Deps struct {
 	OwnHub func() [32]byte
 
 	mayPrefetch func() error // set by OpenRemote
+	diskKey     *[32]byte    // likewise; nil unless the disk is encrypted
 	within      *Node        // for a further hub: the node whose cache and front ends it shares
 	hubName     string       // and its name there
 }
@@ -93,25 +103,28 @@ func Open(cfg config.Spoke, connector func(namespace string) spoke.Connector, de
 	if err != nil {
 		return nil, fmt.Errorf("spoke: %w", err)
 	}
-	if in := deps.within; in != nil {
-		return &Node{
-			cache: in.cache, journalLimit: in.journalLimit, Site: in.Site,
-			cfg: cfg, deps: deps, dir: dir, slog: deps.Log, connector: connector, spokes: map[string]*attached{},
-		}, nil
+	return openClaimed(cfg, dir, connector, deps)
+}
+
+// openClaimed is Open for a claimed directory, which it unlocks if it fails.
+func openClaimed(cfg config.Spoke, dir host.DataDir, connector func(namespace string) spoke.Connector, deps Deps) (*Node, error) {
+	s := &Node{
+		cfg: cfg, deps: deps, dir: dir, private: withKey(dir.Dir, deps.diskKey, false), slog: deps.Log, connector: connector,
+		spokes: map[string]*attached{}, purges: map[string]wire.PurgeReport{},
 	}
-	all, err := dir.Dir.Dir("namespaces")
-	var shared *diskcache.Cache
-	if err == nil {
-		shared, err = diskcache.Open(cfg.DiskCache(), all, deps.Host) // on a full disk, this makes room
+	if in := deps.within; in != nil {
+		s.cache, s.journalLimit, s.Site = in.cache, in.journalLimit, in.Site
+		return s, nil
+	}
+	all, err := dir.Dir.Dir(namespacesDir)
+	if err == nil { // on a full disk, this makes room
+		s.cache, err = diskcache.OpenThrough(cfg.DiskCache(), all, deps.Host, func(dir disk.Dir) disk.Dir { return withKey(dir, deps.diskKey, true) })
 	}
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("spoke: %w", err), dir.Unlock())
 	}
-	return &Node{
-		cache: shared, journalLimit: journal.NewLimit(journal.Config{Quota: cfg.Journal.Bytes}.WithDefaults().Quota),
-		cfg: cfg, deps: deps, dir: dir, slog: deps.Log, connector: connector,
-		Site: spoke.NewSite(), spokes: map[string]*attached{},
-	}, nil
+	s.journalLimit, s.Site = journal.NewLimit(journal.Config{Quota: cfg.Journal.Bytes}.WithDefaults().Quota), spoke.NewSite()
+	return s, nil
 }
 
 // Dir returns the node's data directory.
@@ -149,7 +162,7 @@ func (s *Node) attach(ctx context.Context, name string, generation uint64) error
 	if s.spokes[name] != nil { // writers hold both mutexes
 		return nil
 	}
-	all, err := s.Dir().Dir("namespaces")
+	all, err := s.Private().Dir(namespacesDir)
 	if err != nil {
 		return err
 	}

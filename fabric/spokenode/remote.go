@@ -2,6 +2,7 @@ package spokenode
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/hex"
 	"encoding/json"
@@ -103,7 +104,9 @@ type Remote struct {
 	clusterVersion atomic.Uint32 // as the hub last announced it
 
 	// refreshing is held during a refresh, so that an older list of portals cannot replace a newer one.
-	refreshing chan struct{}
+	refreshing  chan struct{}
+	discarded   map[string]int        // files whose writes a purge has deleted, by namespace; refreshing guards it
+	purgeInputs map[string]purgeInput // likewise
 
 	seenMu sync.Mutex // guards seen
 	seen   []byte     // the log positions that were last saved
@@ -118,9 +121,14 @@ type Remote struct {
 	done sync.WaitGroup
 }
 
-// OpenRemote opens a spoke's data directory and prepares the connection to its hub, without waiting for it. Refresh
-// then begins to serve.
+// OpenRemote is OpenRemoteContext without a limit on the wait.
 func OpenRemote(cfg config.Spoke, deps Deps) (*Remote, error) {
+	return OpenRemoteContext(context.Background(), cfg, deps)
+}
+
+// OpenRemoteContext opens a spoke's data directory and prepares the connection to its hub. It waits for the hub, until
+// ctx ends, only if it needs the key of an encrypted disk. Refresh then begins to serve.
+func OpenRemoteContext(ctx context.Context, cfg config.Spoke, deps Deps) (*Remote, error) {
 	log := deps.Log
 	dir, err := deps.OpenDir(cfg.Data)
 	if err != nil {
@@ -138,6 +146,7 @@ func OpenRemote(cfg config.Spoke, deps Deps) (*Remote, error) {
 		return nil, err
 	}
 	r := &Remote{name: id.Peer().SessionName(), cert: certificate{dir: dir}, refreshing: make(chan struct{}, 1)}
+	r.discarded, r.purgeInputs = map[string]int{}, map[string]purgeInput{}
 	r.cert.id.Store(id)
 	r.link.log = log
 	r.limiter = wanlimit.New(wanLimits(cfg.Limits), loadEgress(dir, log), deps.Now)
@@ -160,7 +169,7 @@ func OpenRemote(cfg config.Spoke, deps Deps) (*Remote, error) {
 	if err := r.loadSeen(dir); err != nil {
 		log.Warn("cannot read the saved log positions; a rollback of the hub would go unnoticed", "err", err)
 	}
-	if r.Spoke, err = Open(cfg, func(ns string) spoke.Connector { return &remoteConnector{r.client, ns, &r.traffic} }, deps); err != nil {
+	if r.Spoke, err = r.openNode(ctx, cfg, deps); err != nil {
 		r.client.Close()
 		return nil, err
 	}
@@ -175,6 +184,19 @@ func OpenRemote(cfg config.Spoke, deps Deps) (*Remote, error) {
 	r.done.Go(func() { r.cert.renewLoop(r.ctx, r.client, log) })
 	r.done.Go(func() { r.watchBudget(r.ctx) })
 	return r, nil
+}
+
+func (r *Remote) openNode(ctx context.Context, cfg config.Spoke, deps Deps) (*Node, error) {
+	dir, err := deps.Claim(cfg.Data)
+	if err != nil {
+		return nil, fmt.Errorf("spoke: %w", err)
+	}
+	if deps.within == nil { // an attached hub's directory is under the key of the node's own hub
+		if deps.diskKey, err = r.unlockDisk(ctx, dir.Dir, cfg.Encrypt, deps); err != nil {
+			return nil, errors.Join(fmt.Errorf("spoke: %w", err), dir.Unlock())
+		}
+	}
+	return openClaimed(cfg, dir, func(ns string) spoke.Connector { return &remoteConnector{r.client, ns, &r.traffic} }, deps)
 }
 
 // Refresh asks the hub what this spoke should serve, and serves it. It retries an unreachable hub until ctx ends.
@@ -205,9 +227,7 @@ func (r *Remote) refresh(ctx context.Context) error {
 	r.saveSeen()
 	p, err := r.link.ask(ctx, r.client.Site)
 	if fabric.CodeOf(err) == fabric.Denied { // revoked
-		r.applyGrants(nil)
-		r.announced.Store(nil)
-		r.Show(nil)
+		r.refusedByHub(ctx)
 	}
 	if err != nil {
 		return err
@@ -218,11 +238,18 @@ func (r *Remote) refresh(ctx context.Context) error {
 	}
 	r.clusterVersion.Store(doc.Level)
 	r.shareLink(&doc)
+	var ruleErr error // it must not keep the node from serving the other namespaces
+	if doc.Residency {
+		r.applyGrants(doc.Grants) // so that nothing new is accepted meanwhile
+		ruleErr = r.followRules(ctx, &doc)
+	} else {
+		r.barred.Store(nil)
+	}
 	if err := r.Serve(ctx, doc); err != nil {
 		return err
 	}
 	r.meetPeers()
-	return r.setHubs(doc.Hubs)
+	return cmp.Or(r.setHubs(doc.Hubs), ruleErr)
 }
 
 // setHubs stores the addresses of the hub's nodes, so that the spoke can start with any of them.
@@ -260,6 +287,7 @@ func (r *Remote) Describe(s *admin.Status) {
 	if problem := r.Problem(); problem != "" {
 		s.Problems = append(s.Problems, problem)
 	}
+	s.Problems = append(s.Problems, r.purgeProblems()...)
 	var err error
 	if s.Expires, err = r.cert.status(); err != nil {
 		s.Renewal = err.Error()

@@ -32,19 +32,27 @@ func (s *Node) detachRemoved(site *system.Site) error {
 	return errors.Join(errs...)
 }
 
-func (s *Node) detach(name string, a *attached) error {
-	s.attaching.Lock()
-	defer s.attaching.Unlock()
+// removeLocked stops serving a namespace, and reports whether the caller is the one who must close it. The
+// caller holds s.attaching.
+func (s *Node) removeLocked(name string, a *attached) bool {
 	s.mu.Lock()
 	current := s.spokes[name] == a
 	if current {
 		delete(s.spokes, name)
 	}
 	s.mu.Unlock()
-	if !current {
+	if current {
+		s.Site.RemoveAllOf(a.spoke)
+	}
+	return current
+}
+
+func (s *Node) detach(name string, a *attached) error {
+	s.attaching.Lock()
+	defer s.attaching.Unlock()
+	if !s.removeLocked(name, a) {
 		return nil
 	}
-	s.Site.RemoveAllOf(a.spoke)
 	s.slog.Warn("the namespace was removed at the hub", "namespace", name, "unpublished_files", a.spoke.Status().Dirty)
 	a.spoke.Abandon()
 	return errors.Join(a.closeJournal(context.Background()), forget(a.dir))

@@ -132,7 +132,7 @@ func apply(v kv.View, c *Command) Result {
 	case c.RemovePortal != "":
 		return removePortal(v, c.RemovePortal)
 	case c.SetSpoke != nil:
-		return setSpoke(v, c.SetSpoke, c.Was)
+		return setSpoke(v, c.SetSpoke, c.Was, c.Wall)
 	case c.CreateToken != nil:
 		return createToken(v, c.CreateToken, c.Wall)
 	case c.RedeemToken != nil:

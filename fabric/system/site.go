@@ -18,4 +18,6 @@ type Site struct {
 	Generations map[string]uint64 `json:"generations,omitempty"`
 	// Removed has the IDs of the namespaces that were removed most recently.
 	Removed []uint64 `json:"removed,omitempty"`
+	// Residency means that some residency rule bars the spoke, so that its nodes must ask what to purge.
+	Residency bool `json:"residency,omitempty"`
 }

@@ -16,6 +16,8 @@ type Grant struct {
 	namespace.Limits
 	// Protocols are those that the spoke may serve it with; empty means all.
 	Protocols []string `json:",omitempty"`
+	// Barred means that the namespace's residency rule suspends the grant. Apply sets it.
+	Barred bool `json:",omitempty"`
 }
 
 // Shows reports whether the grant allows a protocol.
@@ -38,7 +40,8 @@ func (g *Grant) Narrow(p Portal) (_ Portal, ok bool) {
 type Spoke struct {
 	Name    string
 	Grants  []Grant
-	Revoked bool `json:",omitempty"`
+	Revoked bool   `json:",omitempty"`
+	Labels  Labels `json:",omitzero"` // SetSpoke keeps the stored ones
 }
 
 // Token lets nodes join a spoke, Uses times before Expires. Hash is the SHA-256 of the token's secret, which is not
@@ -50,17 +53,34 @@ type Token struct {
 	Uses    int // remaining
 }
 
-// Granted returns the grant of a spoke for a namespace.
+// Granted returns the grant of a spoke for a namespace, unless the spoke is revoked or barred from it.
 func (s *Spoke) Granted(ns string) (Grant, bool) {
 	for _, g := range s.Grants {
-		if g.Namespace == ns && !s.Revoked {
+		if g.Namespace == ns && !s.Revoked && !g.Barred {
 			return g, true
 		}
 	}
 	return Grant{}, false
 }
 
-func setSpoke(v kv.View, s, was *Spoke) Result {
+// Usable returns the grants that are not barred.
+func (s *Spoke) Usable() []Grant {
+	return slices.DeleteFunc(slices.Clone(s.Grants), func(g Grant) bool { return g.Barred })
+}
+
+// Plain returns the spoke without what Apply sets, which hub nodes before fabric.VersionGovernance would refuse.
+func (s Spoke) Plain() *Spoke {
+	s.Labels, s.Grants = Labels{}, slices.Clone(s.Grants)
+	for i := range s.Grants {
+		s.Grants[i].Barred = false
+	}
+	return &s
+}
+
+func setSpoke(v kv.View, s, was *Spoke, wall fabric.Time) Result {
+	old, _ := GetSpoke(v, s.Name)
+	s.Labels = old.Labels
+	s.derive(v)
 	if now, ok := v.Get(key(kindSpoke, s.Name)); ok && was != nil && !bytes.Equal(now, encode(was)) && !bytes.Equal(now, encode(s)) {
 		return fail(fabric.Stale, "spoke %s was changed concurrently; check it and try again", s.Name)
 	}
@@ -82,5 +102,8 @@ func setSpoke(v kv.View, s, was *Spoke) Result {
 		return r
 	}
 	v.Set(key(kindSpoke, s.Name), encode(s))
+	if s.Revoked {
+		revokeKeys(v, s.Name, wall)
+	}
 	return Result{}
 }

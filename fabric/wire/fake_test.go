@@ -118,8 +118,9 @@ type fakeHub struct {
 	owner   string
 	old     namespace.Ticket
 	resumed int
-	refuse  error         // of Resume
-	content storage.Blobs // of Content
+	refuse  error                // of Resume
+	content storage.Blobs        // of Content
+	shutOut func(ns string) bool // of Refuses
 }
 
 const testNamespace = "data"

@@ -65,6 +65,14 @@ var everyCall = map[string]func(ctx context.Context, c *Conn) error{
 	accessLogMethod: func(ctx context.Context, c *Conn) error {
 		return unlessUnsupported(c.c.StoreAccesses(ctx, testNamespace, nil))
 	},
+	purgesMethod: func(ctx context.Context, c *Conn) error {
+		_, err := c.c.Purges(ctx, PurgeRequest{})
+		return unlessUnsupported(err)
+	},
+	diskKeyMethod: func(ctx context.Context, c *Conn) error {
+		_, err := c.c.DiskKey(ctx, DiskKeyRequest{})
+		return unlessUnsupported(err)
+	},
 	raiseMethod: func(ctx context.Context, c *Conn) error { return unlessUnsupported(c.c.RaiseVersion(ctx, 2)) },
 	journalCopyMethod: func(ctx context.Context, c *Conn) error {
 		return unlessUnsupported(c.c.JournalCopy(ctx, JournalCopy{}))

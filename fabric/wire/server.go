@@ -132,6 +132,7 @@ func NewServer(cfg Config, tlsConfig *tls.Config, deps Deps) (*Server, error) {
 	s.grpc.RegisterService(&usersService, s)
 	s.grpc.RegisterService(&frontEndsService, s)
 	s.grpc.RegisterService(&accessLogService, s)
+	s.grpc.RegisterService(&disksService, s)
 	if err := checkMethodRules(s.grpc.GetServiceInfo(), methods); err != nil {
 		return nil, err
 	}
@@ -173,6 +174,8 @@ var methods = map[string]role{
 	raiseMethod:                         node,
 	accessLogMethod:                     node,
 	snapshotsMethod:                     node,
+	purgesMethod:                        node,
+	diskKeyMethod:                       node,
 	journalCopyMethod:                   node,
 	tunnelMethod:                        node,
 	pb.Fabric_Connect_FullMethodName:    node,
@@ -211,6 +214,7 @@ func checkMethodRules(services map[string]grpc.ServiceInfo, table map[string]rol
 // caller identifies the peer and session of a call. The interceptors put it in the context.
 type caller struct {
 	peer    identity.Peer
+	ns      string // of the session
 	key     sessionKey
 	session Session       // nil for content at a node that does not lead
 	blobs   storage.Blobs // only for the Chunks service
@@ -239,12 +243,20 @@ func (s *Server) admit(ctx context.Context, method string) (context.Context, err
 		return nil, err
 	}
 	c := caller{peer: p}
+	if role == node && method != purgesMethod { // a revoked node can still confirm a purge
+		if err := s.guard(c); err != nil {
+			return nil, err
+		}
+	}
 	if role == owner {
 		if p, err = s.sessionOwner(ctx, p); err != nil {
 			return nil, err
 		}
 		// A renewal checks again that the node still has access.
 		k, err := s.session(ctx, p, method == pb.Fabric_Renew_FullMethodName)
+		if method == pb.Fabric_Renew_FullMethodName && errors.Is(err, ErrBarred) { // so that the node stops retrying its calls
+			return nil, &fabric.Error{Op: "session", Code: fabric.Fenced, Err: ErrBarred}
+		}
 		content := strings.HasPrefix(method, chunksPrefix)
 		if content && errors.Is(err, fabric.Unavailable) {
 			k, err = s.replica(ctx, p, err)
@@ -252,7 +264,10 @@ func (s *Server) admit(ctx context.Context, method string) (context.Context, err
 		if err != nil {
 			return nil, err
 		}
-		c.key, c.session, c.puts, c.out = k.key, k.session, k.puts, k.out
+		c.ns, c.key, c.session, c.puts, c.out = k.ns, k.key, k.session, k.puts, k.out
+		if err := s.guard(c); err != nil {
+			return nil, err
+		}
 		if c.blobs = k.blobs; content && c.blobs == nil {
 			c.blobs = k.session.Blobs()
 		}
@@ -389,6 +404,9 @@ func (s *Server) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo,
 		return nil, toStatus(err, blobs)
 	}
 	res, err := h(ctx, req)
+	if c := callerOf(ctx); err == nil && c.ns != "" { // the call may have waited for long
+		err = s.guard(c)
+	}
 	if err != nil {
 		s.forgetIfEnded(ctx, err)
 		return nil, toStatus(err, blobs)
@@ -404,7 +422,7 @@ func (s *Server) stream(service any, ss grpc.ServerStream, info *grpc.StreamServ
 	if err != nil {
 		return toStatus(err, blobs)
 	}
-	err = h(service, &admitted{ServerStream: ss, ctx: ctx})
+	err = h(service, &admitted{ServerStream: ss, ctx: ctx, s: s})
 	s.forgetIfEnded(ctx, err)
 	return toStatus(err, blobs)
 }
@@ -413,6 +431,15 @@ func (s *Server) stream(service any, ss grpc.ServerStream, info *grpc.StreamServ
 type admitted struct {
 	grpc.ServerStream
 	ctx context.Context
+	s   *Server
 }
 
 func (a *admitted) Context() context.Context { return a.ctx }
+
+// SendMsg ends a stream whose caller has been shut out since it was opened.
+func (a *admitted) SendMsg(m any) error {
+	if err := a.s.guard(callerOf(a.ctx)); err != nil {
+		return err
+	}
+	return a.ServerStream.SendMsg(m)
+}

@@ -34,9 +34,14 @@ type Cache struct {
 // Open opens a cache in the configured directories, or else in home, which lies in the node's
 // data directory. If directories are configured, what home still holds moves to them.
 func Open(s config.Cache, home disk.Dir, h host.Host) (*Cache, error) {
+	return OpenThrough(s, home, h, func(dir disk.Dir) disk.Dir { return dir })
+}
+
+// OpenThrough is Open with each directory seen through view, which may encrypt it.
+func OpenThrough(s config.Cache, home disk.Dir, h host.Host, view func(disk.Dir) disk.Dir) (*Cache, error) {
 	c := &Cache{}
 	log := h.Log
-	disks := []cache.Disk{{Dir: home, Retired: len(s.Dirs) > 0}}
+	disks := []cache.Disk{{Dir: view(home), Retired: len(s.Dirs) > 0}}
 	for _, path := range s.Dirs {
 		dir, err := c.lockDir(h, path, home)
 		switch {
@@ -46,7 +51,7 @@ func Open(s config.Cache, home disk.Dir, h host.Host) (*Cache, error) {
 			log.Error("cannot use a cache directory; continuing without it", "dir", path, "err", err)
 			c.unusable = append(c.unusable, admin.CacheDisk{Dir: path, Error: err.Error()})
 		default:
-			disks = append(disks, cache.Disk{Dir: dir, Dedicated: !sameDevice(dir.Path(), home.Path())})
+			disks = append(disks, cache.Disk{Dir: view(dir), Dedicated: !sameDevice(dir.Path(), home.Path())})
 		}
 	}
 	var err error
@@ -116,6 +121,15 @@ func (c *Cache) unlock() error {
 		errs = append(errs, lock.Close())
 	}
 	c.locks = nil
+	return errors.Join(errs...)
+}
+
+// Purge is Pool.Purge. It also fails while a configured directory cannot be used, since that may have chunks.
+func (c *Cache) Purge(namespace string) error {
+	errs := []error{c.Pool.Purge(namespace)}
+	for _, d := range c.unusable {
+		errs = append(errs, fmt.Errorf("the cache directory %s cannot be used: %s", d.Dir, d.Error))
+	}
 	return errors.Join(errs...)
 }
 

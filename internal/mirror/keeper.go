@@ -50,8 +50,14 @@ type Keeper struct {
 	stop  context.CancelFunc
 	done  sync.WaitGroup
 
-	mu     sync.Mutex      // guards copies
-	copies map[Source]bool // true once the stream has ended
+	mu     sync.Mutex // guards copies, and their streams
+	copies map[Source]*keptCopy
+}
+
+type keptCopy struct {
+	stream net.Conn   // nil once it has ended
+	busy   sync.Mutex // held while the copy is published or removed, and taken before Keeper.mu
+	gone   bool       // busy guards it
 }
 
 // StartKeeper takes up the copies that an earlier process has left.
@@ -60,7 +66,7 @@ func StartKeeper(deps KeeperDeps) (*Keeper, error) {
 	if err != nil {
 		return nil, err
 	}
-	k := &Keeper{deps: deps, copies: map[Source]bool{}}
+	k := &Keeper{deps: deps, copies: map[Source]*keptCopy{}}
 	k.ctx, k.stop = context.WithCancel(context.Background())
 	for _, e := range entries {
 		var source Source
@@ -96,7 +102,7 @@ func (k *Keeper) Serve(_ context.Context, from string, conn net.Conn) error {
 		return err
 	case frame != frameSource || json.Unmarshal(hello.Data, &source) != nil || source.Version != version || source.Node != from:
 		return errMalformed
-	case !k.deps.Accepts(source) || !k.admit(source):
+	case !k.deps.Accepts(source) || !k.admit(source, conn):
 		return fmt.Errorf("the journal of %s for %s: %w", from, source.Namespace, fabric.Denied)
 	}
 	defer k.resolve(source)
@@ -117,13 +123,13 @@ func (k *Keeper) Serve(_ context.Context, from string, conn net.Conn) error {
 	return err
 }
 
-func (k *Keeper) admit(source Source) bool {
+func (k *Keeper) admit(source Source, conn net.Conn) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if _, known := k.copies[source]; known || len(k.copies) >= maxCopies {
 		return false
 	}
-	k.copies[source] = false
+	k.copies[source] = &keptCopy{stream: conn}
 	return true
 }
 
@@ -160,12 +166,13 @@ func (k *Keeper) receive(s *stream, c *journal.Copy) error {
 func (k *Keeper) resolve(source Source) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.copies[source] = true; k.ctx.Err() != nil {
+	c := &keptCopy{}
+	if k.copies[source] = c; k.ctx.Err() != nil {
 		return
 	}
 	k.done.Go(func() {
 		for logged := ""; ; {
-			err := k.publishOrRemove(source)
+			err := k.publishOrRemove(source, c)
 			if err == nil || k.ctx.Err() != nil {
 				return
 			}
@@ -182,11 +189,21 @@ func (k *Keeper) resolve(source Source) {
 	})
 }
 
-func (k *Keeper) publishOrRemove(source Source) error {
+func (k *Keeper) journalOf(source Source) (disk.Dir, error) {
 	dir, err := k.deps.Dir.Dir(source.dirName())
-	if err == nil {
-		dir, err = dir.Dir(journalDir)
+	if err != nil {
+		return nil, err
 	}
+	return dir.Dir(journalDir)
+}
+
+func (k *Keeper) publishOrRemove(source Source, c *keptCopy) error {
+	c.busy.Lock()
+	defer c.busy.Unlock()
+	if c.gone {
+		return nil
+	}
+	dir, err := k.journalOf(source)
 	if err == nil {
 		if err = k.deps.Publish(k.ctx, source, dir); err == nil {
 			k.deps.Log.Info("published the journal of a lost node", "node", source.Node, "namespace", source.Namespace)
@@ -195,13 +212,60 @@ func (k *Keeper) publishOrRemove(source Source) error {
 	if err != nil && fabric.CodeOf(err) != fabric.NotExist {
 		return err
 	}
-	if err := k.deps.Dir.RemoveAll(source.dirName()); err != nil {
+	return k.remove(source, c)
+}
+
+// remove deletes a copy. The caller holds c.busy.
+func (k *Keeper) remove(source Source, c *keptCopy) error {
+	if err := errors.Join(k.deps.Dir.RemoveAll(source.dirName()), k.deps.Dir.Sync()); err != nil {
 		return err
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	delete(k.copies, source)
+	c.gone = true
 	return nil
+}
+
+// Purge ends the streams of a namespace, and removes its copies unless keep says otherwise. busy means that some are
+// still in use, so that it must be called again.
+func (k *Keeper) Purge(namespace string, keep func(journal disk.Dir) (bool, error)) (busy bool, err error) {
+	idle := map[Source]*keptCopy{}
+	k.mu.Lock()
+	for source, c := range k.copies {
+		switch {
+		case source.Namespace != namespace:
+		case c.stream != nil:
+			c.stream.SetDeadline(time.Now()) // so that closing does not wait for the peer
+			c.stream.Close()
+			busy = true
+		default:
+			idle[source] = c
+		}
+	}
+	k.mu.Unlock()
+	for source, c := range idle {
+		if !c.busy.TryLock() {
+			busy = true
+			continue
+		}
+		if !c.gone {
+			err = errors.Join(err, k.purgeCopy(source, c, keep))
+		}
+		c.busy.Unlock()
+	}
+	return busy, err
+}
+
+func (k *Keeper) purgeCopy(source Source, c *keptCopy, keep func(journal disk.Dir) (bool, error)) error {
+	dir, err := k.journalOf(source)
+	if err != nil {
+		return err
+	}
+	if kept, err := keep(dir); kept || err != nil {
+		return err
+	}
+	return k.remove(source, c)
 }
 
 // Kept is a copy at this node.
@@ -214,8 +278,8 @@ type Kept struct {
 func (k *Keeper) Copies() (all []Kept) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	for source, ended := range k.copies {
-		all = append(all, Kept{source, ended})
+	for source, c := range k.copies {
+		all = append(all, Kept{source, c.stream == nil})
 	}
 	slices.SortFunc(all, func(a, b Kept) int { return strings.Compare(a.Node+"/"+a.Namespace, b.Node+"/"+b.Namespace) })
 	return all

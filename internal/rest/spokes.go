@@ -91,7 +91,13 @@ func spokes(r *request) ([]api.Spoke, error) {
 		nodes[l.Spoke] = append(nodes[l.Spoke], strings.TrimPrefix(l.Name, l.Spoke+"/"))
 	}
 	return convert(all, func(s system.Spoke) api.Spoke {
-		return api.Spoke{Name: s.Name, Revoked: s.Revoked, Grants: convert(s.Grants, describeGrant), Nodes: append([]string{}, nodes[s.Name]...)}
+		out := api.Spoke{Name: s.Name, Revoked: s.Revoked, Grants: convert(s.Grants, describeGrant), Nodes: append([]string{}, nodes[s.Name]...), Labels: s.Labels}
+		for _, g := range s.Grants {
+			if g.Barred {
+				out.Barred = append(out.Barred, g.Namespace)
+			}
+		}
+		return out
 	}), err
 }
 

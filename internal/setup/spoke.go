@@ -26,6 +26,7 @@ type SpokeOptions struct {
 	Mounts  []string
 	NFS, S3 string
 	Cache   config.Size
+	Encrypt bool
 }
 
 // JoinSpoke prepares a spoke node, and joins it to the hub that issued the token. A data directory that has already
@@ -79,6 +80,9 @@ func (o SpokeOptions) text(mounts []config.FUSEMount) string {
 	}
 	d := newDocument("spoke join")
 	d.table("[spoke]", "data", o.Data, "cache", cache)
+	if o.Encrypt {
+		d.WriteString("encrypt = true\n")
+	}
 	d.table("[spoke.nfs]", "listen", o.NFS)
 	d.table("[spoke.s3]", "listen", o.S3)
 	for _, m := range mounts {

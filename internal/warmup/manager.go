@@ -54,6 +54,8 @@ type Deps struct {
 	// Site is nil unless the node shares its cache. Shared, if set, reports whether that applies to a portal.
 	Site   Site
 	Shared func(portal string) bool
+	// Barred, if set, reports whether the node must keep nothing about a portal, whatever other nodes say.
+	Barred func(portal string) bool
 	Log    *slog.Logger
 }
 

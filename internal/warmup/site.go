@@ -144,6 +144,9 @@ func (m *Manager) obeyAll(orders map[string]Order) {
 	defer m.control.Unlock()
 	for _, key := range slices.Sorted(maps.Keys(orders)) {
 		o := orders[key]
+		if m.deps.Barred != nil && m.deps.Barred(o.Request.Portal) {
+			continue
+		}
 		err := validate(o.Request)
 		if err == nil && o.Request.Site && o.Request.Holder == nil {
 			_, err = m.obey(key, o)

@@ -27,7 +27,7 @@ type frontEnds struct {
 	meter     *observe.Meter
 	dataDirs  []disk.Dir // of this process; their lock files list its mounts
 	keeper    *keeper    // nil unless mounts are kept
-	copiesDir string     // for passthrough
+	copiesDir string     // for passthrough; "" if the disk is encrypted
 	ctx       context.Context
 	cancel    context.CancelFunc
 	done      sync.WaitGroup
@@ -73,6 +73,9 @@ func (p *Process) startFrontEnds(ctx context.Context, cfg config.Spoke) error {
 	if err := os.RemoveAll(f.copiesDir); err != nil { // what a killed process has left
 		return err
 	}
+	if p.spoke.Encrypted() {
+		f.copiesDir = ""
+	}
 	f.ctx, f.cancel = context.WithCancel(context.Background())
 	f.mountable, p.frontEnds = planfs.New(f.ctx, p.spoke.Site, p.submitPlan, p.log), f
 	if err := f.resumeMounts(ctx); err != nil {
@@ -85,6 +88,10 @@ func (p *Process) startFrontEnds(ctx context.Context, cfg config.Spoke) error {
 	}
 	for _, m := range cfg.FUSE {
 		if f.keeper != nil && f.isMounted(m.Portal, m.Dir) {
+			continue
+		}
+		if p.spoke.BarredPortal(m.Portal) {
+			p.log.Warn("not mounting a portal that a residency rule bars", "portal", m.Portal, "dir", m.Dir)
 			continue
 		}
 		if err := f.mount(m); err != nil {

@@ -26,7 +26,7 @@ func (p *Process) startGateway(cfg config.Config) error {
 	if p.hub != nil {
 		p.audit = audit.New(p.hub.Dir(), p.hub.Name(), time.Now)
 	} else {
-		p.audit = audit.New(p.spoke.Dir(), p.remote.Name(), time.Now)
+		p.audit = audit.New(p.spoke.Private(), p.remote.Name(), time.Now)
 	}
 	p.gateway = gateway.New(gateway.Deps{
 		Local: admin.Handler(p), Hub: p.hub, Audit: p.audit,

@@ -167,7 +167,8 @@ func (p *Process) openHub(ctx context.Context, cfg config.Config) (config.Spoke,
 // openSpoke opens a spoke that reaches its hub over the network.
 func (p *Process) openSpoke(ctx context.Context, cfg config.Spoke) error {
 	var err error
-	p.remote, err = spokenode.OpenRemote(cfg, spokenode.Deps{Host: Host(p.log)})
+	p.startup.enter("opening the data directory, which needs the hub if it is encrypted")
+	p.remote, err = spokenode.OpenRemoteContext(ctx, cfg, spokenode.Deps{Host: Host(p.log)})
 	if err != nil {
 		return err
 	}

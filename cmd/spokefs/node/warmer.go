@@ -37,10 +37,11 @@ func (p *Process) startWarmer() {
 			}
 			return warmup.Portal{FS: portal.As(fabric.Root()), As: portal.As, Cache: s.Cache(), Blobs: s.FileRuns}, nil
 		},
-		Load: func() ([]byte, error) { return disk.ReadFile(p.spoke.Dir(), warmup.StateFile) },
-		Save: func(text []byte) error { return disk.WriteFile(p.spoke.Dir(), warmup.StateFile, text) },
-		Log:  p.log,
+		Load: func() ([]byte, error) { return disk.ReadFile(p.spoke.Private(), warmup.StateFile) },
+		Save: func(text []byte) error { return disk.WriteFile(p.spoke.Private(), warmup.StateFile, text) },
+		Log:  p.log, Barred: p.spoke.BarredPortal,
 	})
+	p.spoke.OnPurge(p.purge)
 	if site != nil {
 		p.remote.Peers().Handle(sitecache.ServiceJobs, sitecache.Answer(func(_ context.Context, _ string, m warmup.Message) (warmup.Message, error) {
 			return p.warmer.Exchange(m), nil

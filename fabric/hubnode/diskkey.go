@@ -1,0 +1,64 @@
+package hubnode
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/identity"
+	"github.com/spokefs/spokefs/fabric/kv"
+	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/fabric/wire"
+)
+
+// DiskKey implements wire.Disks. The decision goes through the log, so that a lagging hub node cannot miss a revocation.
+func (g rpcHandler) DiskKey(ctx context.Context, p identity.Peer, r wire.DiskKeyRequest) ([]byte, error) {
+	if len(r.Salt) != 32 {
+		return nil, &fabric.Error{Op: "disk key", Code: fabric.Invalid, Err: errors.New("the salt must have 32 bytes")}
+	}
+	if !g.h.admitted(p.Spoke) { // before the cluster version is raised for it
+		if err := g.h.system.sync(ctx); err != nil {
+			return nil, g.redirect(g.h.system, err)
+		} else if !g.h.admitted(p.Spoke) {
+			return nil, &fabric.Error{Op: "spoke " + p.Spoke, Code: fabric.Denied, Err: errors.New("it is revoked or unknown")}
+		}
+	}
+	issue := &system.KeyIssue{NodeName: nodeName(p), Decrypting: r.Decrypting}
+	if err := g.h.note(ctx, "hand out a disk key", system.ResidencyChange{IssueKey: issue}); err != nil {
+		return nil, g.redirect(g.h.system, err)
+	}
+	g.h.slog.Info("handing out a disk key", "node", p.SessionName())
+	return g.h.ca.DiskKey(p, r.Salt)
+}
+
+// SpokeNodes implements admin.ResidencyManager.
+func (a Admin) SpokeNodes(ctx context.Context) ([]admin.SpokeNode, error) {
+	all, err := list(ctx, a, "list spoke nodes", func(v kv.View) func(func(system.SpokeNode) bool) { return system.SpokeNodes(v) })
+	out := make([]admin.SpokeNode, len(all))
+	for i, n := range all {
+		out[i] = admin.SpokeNode{Spoke: n.Spoke, Node: n.Node, Encrypted: n.Encrypted, KeysIssued: n.Keys, LastKey: timeOf(n.LastKey), Revoked: timeOf(n.Revoked)}
+	}
+	return out, err
+}
+
+// RevokeNode implements admin.ResidencyManager. It refuses an unknown name, because a typing error must not look like
+// a revocation.
+func (a Admin) RevokeNode(ctx context.Context, name string) error {
+	op, node := fmt.Sprintf("revoke node %.140q", name), parseNodeName(name)
+	v, done, err := a.view(ctx, op)
+	if err != nil {
+		return err
+	}
+	_, known := system.GetSpokeNode(v, node)
+	for n := range system.Namespaces(v) {
+		_, holds := system.GetHolder(v, n.Info.ID, node)
+		known = known || holds
+	}
+	if done(); !known && !slices.ContainsFunc(a.hub.SpokeLinks(), func(l Link) bool { return l.Name == name }) {
+		return &fabric.Error{Op: op, Code: fabric.NotExist, Err: errors.New("it is not connected, and the hub has no record of it; see 'spokefs spoke nodes'")}
+	}
+	return a.changeResidency(ctx, op, system.ResidencyChange{RevokeNode: &node})
+}

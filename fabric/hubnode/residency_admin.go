@@ -1,0 +1,277 @@
+package hubnode
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/kv"
+	"github.com/spokefs/spokefs/fabric/system"
+)
+
+var _ admin.ResidencyManager = Admin{}
+
+// publishTime is how long nodes that are about to be barred may take to publish their writes.
+const publishTime = 10 * time.Second
+
+// view is Hub.view for an operation that a spoke refuses.
+func (a Admin) view(ctx context.Context, op string) (kv.View, func(), error) {
+	if err := a.onlyHub(op); err != nil {
+		return nil, nil, err
+	}
+	return a.hub.view(ctx)
+}
+
+// changeResidency commits an operator's change, and records it for restores.
+func (a Admin) changeResidency(ctx context.Context, op string, change system.ResidencyChange) error {
+	c := system.Command{Wall: a.hub.now(), Residency: &change}
+	if _, err := a.hub.change(ctx, op, c); err != nil {
+		return err
+	}
+	return a.hub.recordAccessChange(a.hub.ctx, c) // it has taken effect, even if the caller has gone
+}
+
+// namespaceID returns the ID of a namespace, or of a removed one that had a rule.
+func namespaceID(v kv.View, name string) (uint64, error) {
+	n, _ := system.GetNamespace(v, name)
+	r, _ := system.GetRule(v, name)
+	if id := cmp.Or(n.Info.ID, r.ID); id != 0 {
+		return id, nil
+	}
+	return 0, &fabric.Error{Op: fmt.Sprintf("namespace %.80q", name), Code: fabric.NotExist}
+}
+
+// SetResidency implements admin.ResidencyManager.
+func (a Admin) SetResidency(ctx context.Context, r admin.ResidencySetting) (e admin.ResidencyEffect, err error) {
+	const op = "set the residency rule"
+	if err := r.Rule.Check(); err != nil {
+		return e, &fabric.Error{Op: op, Code: fabric.Invalid, Err: err}
+	}
+	v, done, err := a.view(ctx, op)
+	if err != nil {
+		return e, err
+	}
+	n, exists := system.GetNamespace(v, r.Namespace)
+	old, had := system.GetRule(v, r.Namespace)
+	for s := range system.Spokes(v) {
+		addEffect(&e, v, &n, &s, old.Rule.Bars(s.Labels), r.Rule.Bars(s.Labels))
+	}
+	if done(); !exists {
+		return admin.ResidencyEffect{}, &fabric.Error{Op: fmt.Sprintf("namespace %.80q", r.Namespace), Code: fabric.NotExist}
+	}
+	if r.DryRun || !had && r.Rule.IsZero() { // removing nothing is no reason to raise the cluster version
+		e.Applied = !r.DryRun
+		return e, nil
+	}
+	return a.applyEffect(ctx, op, e, system.ResidencyChange{SetRule: &system.NamespaceRule{Namespace: r.Namespace, ID: n.Info.ID, Rule: r.Rule}})
+}
+
+// SetLabels implements admin.ResidencyManager.
+func (a Admin) SetLabels(ctx context.Context, l admin.LabelSetting) (e admin.ResidencyEffect, err error) {
+	const op = "set labels"
+	if err := l.Labels.Check(); err != nil {
+		return e, &fabric.Error{Op: op, Code: fabric.Invalid, Err: err}
+	}
+	v, done, err := a.view(ctx, op)
+	if err != nil {
+		return e, err
+	}
+	s, exists := system.GetSpoke(v, l.Spoke)
+	for n := range system.Namespaces(v) {
+		r, _ := system.GetRule(v, n.Info.Name)
+		addEffect(&e, v, &n, &s, r.Rule.Bars(s.Labels), r.Rule.Bars(l.Labels))
+	}
+	if done(); !exists {
+		return e, &fabric.Error{Op: fmt.Sprintf("spoke %.80q", l.Spoke), Code: fabric.NotExist, Err: errors.New("'spokefs spoke token' or 'spokefs spoke grant' creates it")}
+	}
+	if l.DryRun {
+		return e, nil
+	}
+	return a.applyEffect(ctx, op, e, system.ResidencyChange{SetLabels: &system.SpokeLabels{Spoke: l.Spoke, Labels: l.Labels}})
+}
+
+// addEffect adds a spoke that is granted a namespace or has had it, if a change bars or admits it. was and will are the
+// reasons to bar it before and after.
+func addEffect(e *admin.ResidencyEffect, v kv.View, n *system.Namespace, s *system.Spoke, was, will string) {
+	_, had := system.GetPlacement(v, n.Info.ID, s.Name)
+	pair := admin.NamespaceAtSpoke{Namespace: n.Info.Name, Spoke: s.Name, Reason: will}
+	switch granted := hasGrant(s, n.Info.Name); {
+	case was == "" && will != "" && (had || granted):
+		e.Barred = append(e.Barred, pair)
+	case was != "" && will == "" && granted:
+		e.Admitted = append(e.Admitted, pair)
+	}
+}
+
+// applyEffect makes a change of labels or rules, after the nodes that it bars have had a chance to publish.
+func (a Admin) applyEffect(ctx context.Context, op string, e admin.ResidencyEffect, c system.ResidencyChange) (admin.ResidencyEffect, error) {
+	h := a.hub
+	if err := h.raiseVersion(ctx, fabric.VersionGovernance); err != nil {
+		return e, fmt.Errorf("%s: %w", op, err)
+	}
+	for _, b := range e.Barred {
+		if n, err := h.namespace(b.Namespace); err == nil {
+			if err := h.recordSessions(ctx, n); err != nil {
+				return e, err
+			}
+		}
+	}
+	e.Warnings = h.askToPublish(ctx, e.Barred)
+	err := a.changeResidency(ctx, op, c)
+	e.Applied = err == nil
+	return e, err
+}
+
+// askToPublish has the connected nodes of some spokes publish their writes, and returns a warning for each that did not.
+func (h *Hub) askToPublish(ctx context.Context, pairs []admin.NamespaceAtSpoke) (warnings []string) {
+	ctx, cancel := context.WithTimeout(ctx, publishTime)
+	defer cancel()
+	var mu sync.Mutex // guards warnings
+	var asking sync.WaitGroup
+	for _, l := range h.SpokeLinks() {
+		for _, p := range pairs {
+			if p.Spoke != l.Spoke {
+				continue
+			}
+			asking.Go(func() {
+				if err := l.Client().PublishWrites(ctx, p.Namespace); err != nil {
+					mu.Lock()
+					defer mu.Unlock()
+					warnings = append(warnings, fmt.Sprintf("%s did not publish all its writes to %s in time: %.200s", l.Name, p.Namespace, err))
+				}
+			})
+		}
+	}
+	asking.Wait()
+	slices.Sort(warnings)
+	return warnings
+}
+
+// DiscardWrites implements admin.ResidencyManager.
+func (a Admin) DiscardWrites(ctx context.Context, p admin.PurgeTarget) error {
+	const op = "discard unpublished writes"
+	if p.Node != "" {
+		return &fabric.Error{Op: op, Code: fabric.Invalid, Err: errors.New("name a spoke and not a node, because its other nodes may have copies of the journal")}
+	}
+	at, err := a.place(ctx, op, p)
+	if err != nil {
+		return err
+	}
+	return a.changeResidency(ctx, op, system.ResidencyChange{Discard: &at})
+}
+
+// WriteOff implements admin.ResidencyManager.
+func (a Admin) WriteOff(ctx context.Context, p admin.PurgeTarget) error {
+	const op = "write off"
+	at, err := a.place(ctx, op, p)
+	if err != nil {
+		return err
+	}
+	return a.changeResidency(ctx, op, system.ResidencyChange{WriteOff: &at})
+}
+
+// place finds the purge that a request names.
+func (a Admin) place(ctx context.Context, op string, p admin.PurgeTarget) (system.Place, error) {
+	at := system.Place{Namespace: p.Namespace, NodeName: system.NodeName{Spoke: p.Spoke, Node: p.Node}}
+	v, done, err := a.view(ctx, op)
+	if err != nil {
+		return at, err
+	}
+	defer done()
+	if at.ID, err = namespaceID(v, p.Namespace); err != nil {
+		return at, err
+	}
+	if placement, _ := system.GetPlacement(v, at.ID, p.Spoke); placement.Barred == 0 {
+		err = &fabric.Error{Op: op, Code: fabric.Precondition, Err: fmt.Errorf("no purge of namespace %s is due at spoke %.80q", p.Namespace, p.Spoke)}
+	}
+	return at, err
+}
+
+// Residency implements admin.ResidencyManager.
+func (a Admin) Residency(ctx context.Context, ns string) (r admin.Residency, err error) {
+	v, done, err := a.view(ctx, "show residency")
+	if err != nil {
+		return r, err
+	}
+	defer done()
+	id, err := namespaceID(v, ns)
+	if err != nil {
+		return r, err
+	}
+	rule, _ := system.GetRule(v, ns)
+	r = admin.Residency{Namespace: ns, Rule: rule.Rule, RuleSet: timeOf(rule.Since), RecordedSince: timeOf(system.RecordedSince(v)), Sites: []admin.ResidencySite{}}
+	for p := range system.Placements(v, id) {
+		r.Sites = append(r.Sites, describeSite(v, ns, rule.Rule, &p))
+	}
+	for s := range system.Spokes(v) {
+		if _, had := system.GetPlacement(v, id, s.Name); !had && hasGrant(&s, ns) {
+			r.Sites = append(r.Sites, describeSite(v, ns, rule.Rule, &system.Placement{ID: id, Spoke: s.Name}))
+		}
+	}
+	slices.SortFunc(r.Sites, func(a, b admin.ResidencySite) int { return cmp.Compare(a.Spoke, b.Spoke) })
+	return r, nil
+}
+
+func describeSite(v kv.View, ns string, rule system.ResidencyRule, p *system.Placement) admin.ResidencySite {
+	s, _ := system.GetSpoke(v, p.Spoke)
+	site := admin.ResidencySite{
+		Spoke: p.Spoke, Labels: s.Labels, Reason: rule.Bars(s.Labels), Granted: hasGrant(&s, ns), Nodes: []admin.ResidencyNode{},
+		First: timeOf(p.First), Barred: timeOf(p.Barred), BeforeRecords: p.Incomplete, Discard: p.Discard,
+	}
+	for _, l := range p.Labels {
+		site.LabelHistory = append(site.LabelHistory, admin.LabelsSince{Since: timeOf(l.Since), Labels: l.Labels})
+	}
+	var last fabric.Time
+	for h := range system.Holders(v, p.ID, p.Spoke) {
+		record, _ := system.GetSpokeNode(v, h.NodeName)
+		site.Nodes = append(site.Nodes, admin.ResidencyNode{
+			Node: h.Node, State: nodeState(&h, p.Barred != 0), First: timeOf(h.First), Purged: timeOf(h.Purged), WrittenOff: timeOf(h.WrittenOff),
+			Encrypted: record.Encrypted, UnpublishedFiles: h.Files, UnpublishedBytes: h.Bytes, DiscardedFiles: h.Discarded, Problem: h.Problem,
+		})
+		last = max(last, h.Purged)
+	}
+	if site.State = siteState(&site, p); site.State == admin.ResidencyPurged {
+		site.Purged = timeOf(last)
+	}
+	return site
+}
+
+func nodeState(h *system.Holder, barred bool) string {
+	switch {
+	case h.Purged != 0:
+		return admin.ResidencyPurged
+	case h.WrittenOff != 0:
+		return admin.ResidencyWrittenOff
+	case !barred:
+		return admin.ResidencyHolding
+	case h.Files > 0:
+		return admin.ResidencyUnpublished
+	}
+	return admin.ResidencyPurging
+}
+
+// siteState returns the state of a barred site's least advanced node.
+func siteState(site *admin.ResidencySite, p *system.Placement) string {
+	switch {
+	case site.Reason == "":
+		return admin.ResidencyAllowed
+	case p.Barred == 0:
+		return admin.ResidencyBarred
+	case len(site.Nodes) == 0 && p.WrittenOff != 0:
+		return admin.ResidencyWrittenOff
+	case len(site.Nodes) == 0:
+		return admin.ResidencyPurging
+	}
+	for _, state := range []string{admin.ResidencyUnpublished, admin.ResidencyPurging, admin.ResidencyWrittenOff} {
+		if slices.ContainsFunc(site.Nodes, func(n admin.ResidencyNode) bool { return n.State == state }) {
+			return state
+		}
+	}
+	return admin.ResidencyPurged
+}
