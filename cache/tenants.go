@@ -143,18 +143,22 @@ func (p *Pool) pinnedLocked() (bytes int64) {
 
 // TenantStats describes one tenant's part of a pool.
 type TenantStats struct {
-	Name              string
-	Bytes, Guaranteed int64
+	Name  string
+	Share float64 // that is guaranteed, from 0 to 1
+	Bytes int64
 }
 
 // Tenants describes the tenants that have an open store.
 func (p *Pool) Tenants() (all []TenantStats) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	claims := p.claimsLocked()
+	claims, weights := p.claimsLocked(), 0
+	for _, c := range claims {
+		weights += c.Weight
+	}
 	for i, sh := range p.shares {
 		if sh.weight > 0 {
-			all = append(all, TenantStats{sh.name, claims[i].Bytes, evict.Guarantee(claims, i, p.limit)})
+			all = append(all, TenantStats{sh.name, float64(sh.weight) / float64(weights), claims[i].Bytes})
 		}
 	}
 	return all

@@ -129,6 +129,7 @@ func printVersions(s *admin.Status) {
 
 func printCaches(s *admin.Status) {
 	printf("cache %s of %s, %d hits, %d misses, %d corrupt\n", size(s.Cache.Bytes), size(s.Cache.Limit), s.Cache.Hits, s.Cache.Misses, s.Cache.Corrupt)
+	printTenantShares(s.Tenants)
 	if c := s.HubCache; c != nil {
 		printf("hub cache %s of %s, %d hits, %d corrupt\n", size(c.Bytes), size(c.Limit), c.Hits, c.Corrupt)
 	}

@@ -48,6 +48,16 @@ func withTenants[T any](rows [][]string, items []T, tenant func(T) string) [][]s
 	return rows
 }
 
+func printTenantShares(all []admin.TenantShare) {
+	for _, t := range all {
+		who := "tenant " + t.Name
+		if t.Name == "" {
+			who = "no tenant"
+		}
+		printf("  %s: %s, and a guaranteed share of %.0f %%\n", who, size(t.CacheBytes), 100*t.Share)
+	}
+}
+
 // managesAccounts reports whether somebody is an admin of the hub or of a tenant.
 func managesAccounts(who admin.Identity) bool {
 	return who.Roles.Allow(system.Admin, "") || who.TenantRole == system.Admin

@@ -287,6 +287,16 @@ func (s *shared) tryCommands(t *testing.T) {
 	if fields := strings.Fields(s.operator.run("tenant list")); !slices.Contains(fields, "300") || !slices.Contains(fields, "zeta") {
 		t.Errorf("the operator lists %q", fields)
 	}
+	harness.Eventually(t, "the spoke has the new weight", func() error {
+		status, err := s.spoke.Admin.Status(t.Context())
+		if !slices.ContainsFunc(status.Tenants, func(t admin.TenantShare) bool { return t.Name == "acme" && t.Share == 0.6 }) {
+			return fmt.Errorf("%+v, %v", status.Tenants, err)
+		}
+		return nil
+	})
+	if out, _ := acme.try("", "status --node shared"); !strings.Contains(out, "share of 60 %") || strings.Contains(out, "zeta") {
+		t.Errorf("acme's admin sees the status %s", out)
+	}
 	for line, want := range map[string]string{
 		"tenant remove acme": "acme-data", "tenant update acme --bytes 1MiB": "add up to more", "tenant create acme": "exists", "tenant create Bad": "a-z",
 		"tenant update acme --weight 0": "--weight", "user create eve --role admin --tenant=": "--tenant is empty", "key create --tenant none": `"none" does not exist`,

@@ -22,6 +22,14 @@ type Tenant struct {
 	Bytes      int64     `json:"bytes"`          // in its files
 }
 
+// TenantShare is what a tenant has of one node.
+type TenantShare struct {
+	Name string `json:"name"` // empty for the namespaces without a tenant
+	// Share is its guaranteed part of the cache, from 0 to 1. At a node with one hub, it is that of the rate limits too.
+	Share      float64 `json:"share"`
+	CacheBytes int64   `json:"cache_bytes"` // that it has now, which may be more
+}
+
 // TenantManager is an optional interface of a Node that manages tenants.
 type TenantManager interface {
 	// Tenants lists the tenants. A tenant's user sees only that tenant.

@@ -33,6 +33,7 @@ type Status struct {
 	CacheDisks []CacheDisk   `json:"cache_disks,omitempty"`
 	SiteCache  *SiteCache    `json:"site_cache,omitempty"` // at a spoke with [spoke.peer]
 	Hubs       []AttachedHub `json:"hubs,omitempty"`       // beside the node's own
+	Tenants    []TenantShare `json:"tenants,omitempty"`
 
 	Expires time.Time       `json:"expires"`           // of a spoke's certificate, or of a hub's certificate authority
 	Renewal string          `json:"renewal,omitempty"` // spoke: why the last certificate renewal failed

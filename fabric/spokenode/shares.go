@@ -2,6 +2,7 @@ package spokenode
 
 import (
 	"github.com/spokefs/spokefs/cache"
+	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/internal/wanlimit"
 )
@@ -37,6 +38,13 @@ func (s *Node) shareCache(site *system.Site) {
 		all = append(all, c)
 	}
 	s.cache.SetTenants(s.deps.hubName, all)
+}
+
+func (s *Node) describeShares() (all []admin.TenantShare) {
+	for _, t := range s.cache.Tenants() {
+		all = append(all, admin.TenantShare{Name: t.Name, Share: t.Share, CacheBytes: t.Bytes})
+	}
+	return all
 }
 
 // shareLink divides the node's rate limits among the site's tenants.

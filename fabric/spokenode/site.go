@@ -122,6 +122,7 @@ func (s *Node) keeperOf(namespace string) string {
 func (s *Node) Describe(status *admin.Status) {
 	status.Portals = s.Site.Names()
 	status.Cache, status.CacheDisks = s.cache.Status()
+	status.Tenants = s.describeShares()
 	s.describeNamespaces(status, "")
 	for _, name := range slices.Sorted(maps.Keys(s.hubs())) {
 		if h := s.hubs()[name]; h != nil {

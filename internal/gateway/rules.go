@@ -251,6 +251,7 @@ func visibleStatus(c *call, s admin.Status) admin.Status {
 		Findings: findings, Time: s.Time,
 		Node: s.Node, Role: s.Role, Version: s.Version, Up: s.Up, Expires: s.Expires, Speaks: s.Speaks, Level: s.Level,
 		Namespaces: slices.DeleteFunc(s.Namespaces, func(n admin.Namespace) bool { return !c.sees(n.Name) }),
+		Tenants:    slices.DeleteFunc(s.Tenants, func(t admin.TenantShare) bool { return t.Name == "" || t.Name != c.caller.Tenant }),
 		Portals:    slices.DeleteFunc(s.Portals, func(portal string) bool { return !c.sees(c.g.namespaceOf(portal)) }),
 	}
 }

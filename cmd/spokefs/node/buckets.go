@@ -21,6 +21,9 @@ func (b bucketsIn) root() (fabric.FS, error) {
 	if err != nil {
 		return nil, err
 	}
+	if x.Policy().Tenant != b.Tenant() {
+		return nil, fabric.Denied // a tenant has taken the name
+	}
 	return x.As(fabric.Root()), nil
 }
 

@@ -1,9 +1,11 @@
 package node
 
 import (
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"testing"
@@ -146,6 +148,31 @@ func TestATenantsAdminCannotWidenTheirRights(t *testing.T) {
 	}
 	got(acme.CreateSMBPassword(ctx, "ann")).must(t)
 	failsWith(t, fabric.Exist, "another tenant's uid in Samba", errOf(zeta.CreateSMBPassword(ctx, "zoe")))
+}
+
+func TestATenantPinsOnlyWithinItsShare(t *testing.T) {
+	f := newFabric(t, 1, "[spoke]\ncache = '64MiB'\ndata = '"+t.TempDir()+"'\n")
+	ctx, hub := t.Context(), f.hubs[0].socket
+	for name, weight := range map[string]int{"small": 1, "large": 63} {
+		noError(t, hub.SetTenant(ctx, admin.Tenant{Name: name, Weight: weight}))
+		noError(t, hub.CreateNamespaceWith(ctx, admin.NewNamespace{Name: name, Tenant: name}))
+		noError(t, hub.SetPortal(ctx, system.Portal{Name: name, Namespace: name, Path: "/"}))
+	}
+	for _, pin := range []struct {
+		portal, path string
+		bytes        int64
+		want         string
+	}{{"large", "/a", 2 << 20, admin.WarmDone}, {"small", "/a", 500 << 10, admin.WarmDone}, {"small", "/b", 500 << 10, admin.WarmFailed}} {
+		noError(t, hub.Write(ctx, pin.portal, pin.path, io.LimitReader(rand.Reader, pin.bytes)))
+		id := got(hub.Warm(ctx, admin.WarmRequest{Subtree: admin.Subtree{Portal: pin.portal, Path: pin.path}, Pin: true})).must(t).ID
+		harness.Eventually(t, fmt.Sprintf("%+v", pin), func() error {
+			jobs, err := hub.WarmJobs(ctx)
+			if !slices.ContainsFunc(jobs, func(j admin.WarmJob) bool { return j.ID == id && j.State == pin.want }) {
+				return fmt.Errorf("%+v, %v", jobs, err)
+			}
+			return nil
+		})
+	}
 }
 
 func TestASpokeKnowsOnlyItsTenants(t *testing.T) {
