@@ -153,17 +153,35 @@ func BenchmarkShares(b *testing.B) {
 		})
 		b.Run(fmt.Sprintf("cache/tenants=%v", tenants), func(b *testing.B) {
 			const files = cacheSize / fileSize
-			c := openContest(b, tenants, files*3/4, 2*files, harness.Spec{Config: "cache = '128MiB'\n"})
+			c := openContest(b, tenants, files*3/4, files*3/2, harness.Spec{Config: "cache = '128MiB'\n"})
 			for file := range int64(files * 3 / 4) {
 				must(b, c.read(b.Context(), c.quiet, file))
 			}
 			report(b, c.cached(files*3/4)/(cacheSize*3/4), "%cached-alone", tenants)
-			for i := range int64(3 * 2 * files) { // three times each, which makes a file look worth keeping
-				must(b, c.read(b.Context(), c.greedy, i/3))
+			for file := 0; c.pin(c.greedy, file); file++ {
+			}
+			for i := range int64(3 * files * 3 / 2) {
+				must(b, c.read(b.Context(), c.greedy, i%(files*3/2)))
 			}
 			report(b, c.cached(files*3/4)/(cacheSize/2), "%share", tenants)
 		})
 	}
+}
+
+// pin pins a file, and reports whether there was room for it.
+func (c *contest) pin(l *workload, file int) bool {
+	ctx := c.t.Context()
+	job, err := c.spoke.Admin.Warm(ctx, admin.WarmRequest{Subtree: admin.Subtree{Portal: l.name, Path: fmt.Sprint("/", file)}, Pin: true})
+	must(c.t, err)
+	harness.Eventually(c.t, "the pin ends", func() error {
+		all, err := c.spoke.Admin.WarmJobs(ctx)
+		if i := slices.IndexFunc(all, func(j admin.WarmJob) bool { return j.ID == job.ID && !j.Active() }); i >= 0 {
+			job = all[i]
+			return nil
+		}
+		return fmt.Errorf("%+v, %v", all, err)
+	})
+	return job.State == admin.WarmDone
 }
 
 // cached returns how many bytes of the quiet party's files are in the spoke's cache.
