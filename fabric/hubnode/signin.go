@@ -53,7 +53,7 @@ func (h *Hub) CheckFileUser(ctx context.Context, spoke string, r login.Request) 
 // servesTenant reports whether a spoke may sign in a tenant's users. To any other they are unknown.
 func servesTenant(v kv.View, spoke, tenant string) bool {
 	s, known := system.GetSpoke(v, spoke) // the colocated spoke has no record
-	return !known || system.SignsIn(v, s.Grants, tenant)
+	return !known || system.SignsIn(v, s.Usable(), tenant)
 }
 
 func (h *Hub) approveToken(ctx context.Context, spoke string, r login.Request) (u system.User, a login.Approval, err error) {
