@@ -183,6 +183,7 @@ func (p *Planner) use(s *dataSet, u int32, a *prefetch.Access, sequential bool) 
 	un := &s.units[u]
 	f := &s.files[un.file]
 	missed := a.Hit != prefetch.Resident
+	s.orders.fetched = s.orders.fetched || missed || un.cost > 0
 	if un.cost > 0 {
 		if missed {
 			un.flags |= late

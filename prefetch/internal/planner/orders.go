@@ -60,6 +60,7 @@ type orders struct {
 	samples   int     // how often the sample has been started
 	heads     int     // samples that were searched from their start
 	searching bool
+	fetched   bool // a visit of the sample has needed the hub
 }
 
 // trusted reports whether a schedule explains the job, so that the epoch model is not needed.
@@ -98,7 +99,7 @@ func (o *orders) remove(gone *schedule) {
 }
 
 func (o *orders) restartSample(first []int32) {
-	o.sample, o.searched = append(o.sample[:0], first...), 0
+	o.sample, o.searched, o.fetched = append(o.sample[:0], first...), 0, false
 	o.samples++
 }
 
@@ -177,7 +178,7 @@ func (p *Planner) search(s *dataSet) {
 	if o.searching || len(s.files) < order.MinFiles || len(o.indexes) == 0 || len(o.sample) < max(size, 4*o.searched) {
 		return
 	}
-	if !s.epochs.Regular() && len(o.seeds) == 0 {
+	if (!s.epochs.Regular() || !o.fetched) && len(o.seeds) == 0 { // a job whose files are all cached needs the CPU more
 		return
 	}
 	if o.searched == 0 {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"flag"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"runtime"
 	"slices"
@@ -28,11 +29,12 @@ const (
 // world is a flat data set behind a link without delay. Its searches know only the seeds seen before.
 type world struct {
 	*Planner
-	files   int
-	room    int64
-	holding map[Range]bool // nil: not tracked
-	pending []func()
-	scan    bool
+	files    int
+	room     int64
+	holding  map[Range]bool // nil: not tracked
+	pending  []func()
+	scan     bool
+	searches int
 }
 
 func newWorld(files int, room int64) *world {
@@ -75,6 +77,7 @@ func (w *world) Survey(c detect.Candidate) {
 }
 
 func (w *world) Search(s *Search) {
+	w.searches++
 	for !s.Step() && w.scan {
 	}
 	w.pending = append(w.pending, func() { w.Searched(s) })
@@ -109,6 +112,29 @@ func (w *world) readAll(files []int32) float64 {
 		w.settleDown()
 	}
 	return float64(hits) / float64(len(files))
+}
+
+func TestNoSeedIsSoughtWhileEverythingIsCached(t *testing.T) {
+	const n = 1000
+	w, random := newWorld(n, 2*n*fileSize), rand.New(rand.NewPCG(1, 2))
+	searchesInEpoch := func(hit prefetch.Hit) int {
+		w.searches = 0
+		for _, file := range random.Perm(n) {
+			a := access(w.now.Add(5*time.Millisecond), int32(file))
+			a.Hit = hit
+			w.Observe(&a)
+			w.settleDown()
+		}
+		return w.searches
+	}
+	searchesInEpoch(prefetch.Miss)
+	searchesInEpoch(prefetch.Resident) // it may still use what was fetched ahead
+	if got := searchesInEpoch(prefetch.Resident); got != 0 {
+		t.Errorf("%d searches in an epoch without a miss", got)
+	}
+	if searchesInEpoch(prefetch.Miss) == 0 {
+		t.Error("no search once files are missed again")
+	}
 }
 
 func reload(t *testing.T, st State) State {
