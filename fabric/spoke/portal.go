@@ -6,6 +6,7 @@ import (
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/binary"
+	"hash"
 	"maps"
 	"path"
 	"slices"
@@ -148,6 +149,7 @@ type portal struct {
 	audit  *atomic.Bool // the current Policy.Audit, which a mount must follow
 	// lastRoot is the root that was found before the portal was last set, or 0.
 	lastRoot fabric.Ino
+	macs     sync.Pool // of keyed hash.Hash; setting the key costs more than a handle
 
 	mu   sync.Mutex // guards root
 	root fabric.Ino // 0 until findRoot has succeeded
@@ -256,7 +258,12 @@ func (p *portal) Handle(ino fabric.Ino) fabric.Handle {
 
 // mac authenticates the first 32 bytes of a handle.
 func (p *portal) mac(head []byte) []byte {
-	mac := hmac.New(sha256.New, p.s.info.HandleKey[:])
+	mac, ok := p.macs.Get().(hash.Hash)
+	if !ok {
+		mac = hmac.New(sha256.New, p.s.info.HandleKey[:])
+	}
+	defer p.macs.Put(mac)
+	mac.Reset()
 	mac.Write(head)
 	var id [8]byte
 	binary.BigEndian.PutUint64(id[:], p.s.info.ID)

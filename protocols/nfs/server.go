@@ -198,11 +198,21 @@ func (s *Server) serve(ctx context.Context, nc net.Conn, from netip.Addr, answer
 		}
 		done.Go(func() {
 			defer func() { <-slots }()
+			growStack(0)
 			if err := c.call(ctx, b, record); err != nil {
 				nc.Close() // the reader ends too
 			}
 		})
 	}
+}
+
+// growStack gives a new goroutine the stack that a call needs, while copying it is still cheap. Growing it step by
+// step, deep inside the call, took an eighth of the server's time.
+//
+//go:noinline
+func growStack(i int) byte {
+	var frame [10 << 10]byte
+	return frame[i]
 }
 
 // record waits for the next record and returns it with its block. A client may be idle between records for any time,
