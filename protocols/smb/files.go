@@ -110,7 +110,7 @@ func sambaConfig(cfg Config, p plan, generation int) string {
 
 // passwords returns Samba's password file.
 func (p plan) passwords() string {
-	const noLanManHash = "XXXXXXXXXXXXXXXXXXXXXXXXXXXXXXXX"
+	noLanManHash := strings.Repeat("X", 32)
 	var b strings.Builder
 	for _, a := range p.accounts {
 		fmt.Fprintf(&b, "%s:%d:%s:%s:[UX         ]:LCT-00000001:\n", a.name, a.uid, noLanManHash, a.ntHash)
