@@ -39,6 +39,7 @@ func TestPages(t *testing.T) {
 	t.Run("snapshots and quotas", f.snapshotsAndQuotas)
 	t.Run("large directory", f.largeDirectory)
 	t.Run("hostile names", f.hostileNames)
+	t.Run("access audit", f.accessAudit)
 	t.Run("viewer", f.viewer)
 	t.Run("admin of one namespace", f.scopedAdmin)
 	t.Run("tenant", func(t *testing.T) { browse(t, f.url, "tenant", nil) })
@@ -130,6 +131,10 @@ func (f *testFabric) hostileNames(t *testing.T) {
 			t.Errorf("the log has %d entries, and its export is:\n%s", len(log.Items), text)
 		}
 	})})
+}
+
+func (f *testFabric) accessAudit(t *testing.T) {
+	browse(t, f.url, "accessAudit", actions{"read": does(func(path string) { must(t, f.spokes["oregon"].Admin.Read(t.Context(), "main", path, io.Discard)) })})
 }
 
 func (f *testFabric) viewer(t *testing.T) {

@@ -7,9 +7,11 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/api"
+	"github.com/spokefs/spokefs/fabric/system"
 )
 
 // request makes a request that is written "METHOD PATH [BODY]". headers are names and values.
@@ -80,6 +82,14 @@ func TestSessions(t *testing.T) {
 	}
 	if _, err := f.Hub.Admin.CreateSignInLink(t.Context(), admin.SignInLinkRequest{User: "nobody"}); err == nil {
 		t.Error("got a link for a user who does not exist")
+	}
+
+	must(t, f.Hub.Admin.SetTenant(t.Context(), admin.Tenant{Name: "acme"}))
+	f.addUser(t, admin.User{Name: "tess", Tenant: "acme", Roles: system.Roles{{Role: system.Admin}}})
+	token, err := f.Hub.Admin.CreateAPIToken(t.Context(), admin.TokenRequest{User: "tess", Name: "test", TTL: time.Hour})
+	must(t, err)
+	for body, status := range map[string]int{`{"user":"tess"}`: 200, `{"user":"alice"}`: 403, `{}`: 403} {
+		expect(status, "POST /v1/sign-in-links "+body, "Authorization", "Bearer "+token.Secret)
 	}
 
 	policy := expect(200, "GET /").Header.Get("Content-Security-Policy")

@@ -63,7 +63,7 @@ function Shell() {
       </aside>
       <main ref={main} tabIndex={-1}>
         <Boundary key={current}>
-          {me.canSomewhere("viewer") || me.canInTenant("viewer") ? <Page /> : <Forbidden>You have no role yet. Ask an admin of the hub for one.</Forbidden>}
+          {me.canSomewhere("viewer") ? <Page /> : <Forbidden>You have no role yet. Ask an admin of the hub for one.</Forbidden>}
         </Boundary>
       </main>
       <Overlays />

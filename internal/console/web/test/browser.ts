@@ -83,6 +83,10 @@ export class Console {
       addEventListener("hashchange", () => setTimeout(drawn), { once: true });
       location.hash = hash;
     }), `#/${place}`);
+    await this.settled();
+  }
+
+  async settled() {
     await eventually(async () => assert.equal(await this.page.getByText("Loading…").count(), 0));
   }
 

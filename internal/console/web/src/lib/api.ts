@@ -47,17 +47,18 @@ export function at(parts: TemplateStringsArray, ...names: (string | number)[]): 
   return String.raw(parts, ...names.map(encodeURIComponent));
 }
 
-async function request<T>(method: string, path: string, query?: Query, body?: object): Promise<T> {
+/** Returns the response of a request that has succeeded. */
+async function send(method: string, path: string, query?: Query, body?: object, signal?: AbortSignal): Promise<Response> {
   const token = csrfToken.value;
   const response = await fetch("/api/v1" + path + queryString(query), {
     method,
     headers: { "Spokefs-CSRF": token ?? "", ...(body && { "Content-Type": "application/json" }) },
     body: body && JSON.stringify(body),
-    signal: method === "GET" ? AbortSignal.timeout(60_000) : undefined,
+    signal,
   }).catch(() => {
     throw new APIError(0, "The hub does not answer. Check that it runs, and that this machine can reach it.");
   });
-  if (response.ok) return (response.status === 204 ? undefined : await response.json()) as T;
+  if (response.ok) return response;
   if (response.status === 401 && path !== "/browser-sessions" && token && token === csrfToken.value) {
     sessionEnded.set(true);
     setCSRFToken(null);
@@ -65,6 +66,14 @@ async function request<T>(method: string, path: string, query?: Query, body?: ob
   const failure = (await response.json().catch(() => ({}))) as { message?: string };
   throw new APIError(response.status, failure.message ?? `The hub answered with status ${response.status}.`);
 }
+
+async function request<T>(method: string, path: string, query?: Query, body?: object): Promise<T> {
+  const response = await send(method, path, query, body, method === "GET" ? AbortSignal.timeout(60_000) : undefined);
+  return (response.status === 204 ? undefined : await response.json()) as T;
+}
+
+/** Fetches an answer that may be large. It fails if the hub breaks it off. */
+export const getBlob = async (path: string, query?: Query) => (await send("GET", path, query)).blob();
 
 export const get = <T>(path: string, query?: Query) => request<T>("GET", path, query);
 export const put = <T>(path: string, body?: object, query?: Query) => request<T>("PUT", path, query, body);

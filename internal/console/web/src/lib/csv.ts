@@ -10,7 +10,7 @@ function cell(value: Cell): string {
 /** Encodes rows as RFC 4180. The byte order mark tells spreadsheets that it is UTF-8. */
 export const csv = (rows: Cell[][]) => "\uFEFF" + rows.map((row) => row.map(cell).join(",") + "\r\n").join("");
 
-export function download(name: string, content: string) {
+export function download(name: string, content: string | Blob) {
   const link = document.createElement("a");
   link.href = URL.createObjectURL(new Blob([content], { type: "application/octet-stream" }));
   link.download = name;

@@ -16,7 +16,7 @@ export class Me {
   }
 
   canSomewhere(role: Role): boolean {
-    return this.identity.roles.some((b) => includes(b.role, role));
+    return this.identity.roles.some((b) => includes(b.role, role)) || this.canInTenant(role);
   }
 
   /** Whether the user has a role over users, keys and new namespaces: those of the hub, or of the user's tenant. */

@@ -113,6 +113,7 @@ export interface AuditEntry {
   time: string;
   node: string;
   user?: string;
+  tenant?: string;
   token?: string;
   from?: string;
   action: string;
@@ -122,4 +123,26 @@ export interface AuditEntry {
   outcome: string;
   error?: string;
   count?: number;
+}
+
+export interface AccessEntry {
+  time: string;
+  namespace?: string;
+  site?: string;
+  node?: string;
+  portal?: string;
+  protocol?: string;
+  user?: string;
+  uid?: number;
+  client?: string;
+  action: string;
+  path?: string;
+  to?: string;
+  raw_path?: string;
+  raw_to?: string;
+  refused?: string;
+  uncertain?: boolean;
+  until?: string;
+  reason?: string;
+  lost?: number;
 }

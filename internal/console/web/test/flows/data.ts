@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import type { AccessEntry } from "../../src/lib/types";
 import { type Console, eventually, host, shows } from "../browser";
 
 export async function caches(c: Console) {
@@ -122,4 +123,27 @@ export async function hostileNames(c: Console) {
   await c.button("Search").click();
   await c.button("Next").waitFor();
   await host("check CSV", await c.download("Export CSV"));
+}
+
+/** Turns the access audit on for an export, and finds, searches and exports what is then done at a spoke. */
+export async function accessAudit(c: Console) {
+  await c.signIn("alice");
+  await c.open("audit/access");
+  await shows(c.main, "No export records who uses its files");
+  await c.open("setup/exports");
+  await c.submit("Change main", "Save", { "Record who uses which path": true });
+  await shows(c.row("main:/"), "Audited");
+
+  await c.open("audit/access");
+  const path = "/odd/<script>alert(1)<script>";
+  await c.fill(c.main, { Path: path, Site: "oregon", Action: "read" });
+  await eventually(async () => { // the spoke learns of the option, and sends its entries, in the background
+    await host("read", path);
+    await c.button("Search").click();
+    await c.settled();
+    assert.match(await c.row(path).first().innerText({ timeout: 100 }), /oregon[^]*read/);
+  });
+  const entries = (await c.download("Export JSON lines")).trim().split("\n").map((line) => JSON.parse(line) as AccessEntry);
+  assert.ok(entries.some((e) => e.path === path) && entries.every((e) => e.action === "gap" || (e.path === path && e.site === "oregon")));
+  assert.ok((await c.download("Export CSV")).includes(`"read","${path}"`));
 }

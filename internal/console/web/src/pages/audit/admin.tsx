@@ -1,3 +1,4 @@
+import { get } from "../../lib/api";
 import { time } from "../../lib/format";
 import { useMe } from "../../lib/session";
 import type { AuditEntry } from "../../lib/types";
@@ -11,7 +12,9 @@ const log: Log<AuditEntry> = {
   title: "Administration",
   note: "Who changed what, and who was refused. Times are in your time zone.",
   fileName: "spokefs-audit",
-  csvFields: ["time", "node", "user", "token", "from", "action", "namespace", "target", "outcome", "error", "count", "details"],
+  csvFields: ["time", "node", "tenant", "user", "token", "from", "action", "namespace", "target", "outcome", "error", "count", "details"],
+  page: (query, limit, after) => get("/audit", { ...query, limit, after }),
+  warning: ({ unreachable }) => unreachable && `The latest entries of ${unreachable.join(", ")} may be missing, because those hub nodes do not answer.`,
   columns: [
     { title: "Time", kind: "time", cell: (e) => time(e.time) },
     { title: "User", cell: (e) => <><Name>{e.user ?? "–"}</Name><small><Name>{e.from}</Name></small></> },
@@ -26,12 +29,11 @@ export function AdminLog({ namespaces }: { namespaces: string[] }) {
   const everything = me.canInTenant("admin"); // an admin of one namespace must name it
   const options: Option[] = everything ? [["", "All"], ...namespaces] : namespaces;
   const parse = (v: Values) => ({
-    path: "/audit",
     text: v.text("text"),
     query: { user: v.text("user"), namespace: v.text("namespace"), refused: v.checked("refused"), since: timeField(v, "since") },
   });
   return (
-    <LogView log={log} initial={{ path: "/audit", query: { namespace: everything ? "" : namespaces[0] } }} parse={parse}>
+    <LogView log={log} initial={{ query: { namespace: everything ? "" : namespaces[0] } }} parse={parse}>
       <Field label="Contains" name="text" type="search" />
       <Field label="User" name="user" />
       <Select label="Namespace" name="namespace" options={options} />

@@ -9,7 +9,6 @@ import type { Tone } from "../../ui/layout";
 /** A user who has roles in only some namespaces gets the nodes that serve those, without traffic. */
 export async function loadFabric(me: Me): Promise<Fabric> {
   if (me.can("viewer")) return get<Fabric>("/fabric");
-  if (!me.canSomewhere("viewer")) return { hub_nodes: [], spoke_nodes: [], findings: [] };
   const [hub, nodes] = await Promise.all([get<Status>("/status"), listNodes()]);
   const statuses = new Map((await askAll(nodes, (n) => get<Status>(`${n.path}/status`, n.query))).answers);
   const describe = (name: string, s?: Status): FabricNode =>

@@ -46,13 +46,19 @@ function Options({ portal }: { portal?: Portal }) {
         hint="Addresses or networks, such as 10.1.0.0/16. If empty, only a spoke's own machine may mount it over NFS." />
       <Check label="Read-only" name="read_only" initial={portal?.read_only} />
       <Check label="Let root on NFS clients act as root" name="no_root_squash" initial={portal?.no_root_squash} />
+      <Check label="Record who uses which path" name="audit" initial={portal?.audit} />
     </>
   );
 }
 
 const network = (address: string) => (address.includes("/") ? address : address + (address.includes(":") ? "/128" : "/32"));
 
-const optionsOf = (v: Values) => ({ clients: v.words("clients").map(network), read_only: v.checked("read_only"), no_root_squash: v.checked("no_root_squash") });
+const optionsOf = (v: Values) => ({
+  clients: v.words("clients").map(network),
+  read_only: v.checked("read_only"),
+  no_root_squash: v.checked("no_root_squash"),
+  audit: v.checked("audit"),
+});
 
 /** Creates the directory of a new export if it is missing and another export can reach it. */
 async function ensureDirectory({ namespace, path }: Portal, others: Portal[]) {

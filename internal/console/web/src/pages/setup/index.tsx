@@ -22,15 +22,14 @@ const sections: { id: string; title: string; Section: ComponentType<Inventory>; 
   { id: "tenants", title: "Tenants", Section: Tenants, shown: (me) => me.canInTenant("viewer") },
 ];
 
-async function loadInventory(me: Me): Promise<Inventory> {
-  const load = <T,>(path: string) => (me.canSomewhere("viewer") ? list<T>(path) : Promise.resolve([])); // a new tenant has no namespace, and so no role
-  const [namespaces, portals, spokes] = await Promise.all([load<Namespace>("/namespaces"), load<Portal>("/portals"), load<Spoke>("/spokes")]);
+async function loadInventory(): Promise<Inventory> {
+  const [namespaces, portals, spokes] = await Promise.all([list<Namespace>("/namespaces"), list<Portal>("/portals"), list<Spoke>("/spokes")]);
   return { namespaces, portals, spokes };
 }
 
 export function SetupPage() {
   const me = useMe();
-  const inventory = useQuery([me.identity.roles], () => loadInventory(me), 3000);
+  const inventory = useQuery([], loadInventory, 3000);
   const shown = sections.filter((s) => s.shown?.(me) ?? true);
   const { tab } = route.use();
   const { id, Section } = shown.find((s) => s.id === tab) ?? shown[0]!;

@@ -27,13 +27,10 @@ export function Namespaces({ namespaces, spokes }: Inventory) {
 }
 
 function Create() {
-  const me = useMe();
   const create = async (v: Values) => {
     const name = v.text("name");
-    if (me.canSomewhere("viewer")) {
-      await checkUnused(at`/namespaces/${name}`, `The namespace ${name}`);
-      await checkUnused(at`/portals/${name}`, `An export called ${name}`);
-    }
+    await checkUnused(at`/namespaces/${name}`, `The namespace ${name}`);
+    await checkUnused(at`/portals/${name}`, `An export called ${name}`);
     await put(at`/namespaces/${name}`, undefined, { tenant: v.text("tenant") });
     await put(at`/portals/${name}`, { namespace: name });
     await put(at`/portals/${name}/access`, openToAll);
