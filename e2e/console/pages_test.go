@@ -46,6 +46,7 @@ func TestPages(t *testing.T) {
 	t.Run("keyboard", func(t *testing.T) { browse(t, f.url, "keyboard", nil) })
 	t.Run("widths and themes", func(t *testing.T) { browse(t, f.url, "widthsAndThemes", actions{"pictures": answers(*pictures)}) })
 	t.Run("fabric", f.fabric)
+	t.Run("residency", f.residency)
 	t.Run("outages", f.outages)
 }
 
@@ -57,27 +58,30 @@ func asJSON(t *testing.T, v any) string {
 
 func (f *testFabric) jobsAndSavings(t *testing.T) {
 	oregon := f.spokes["oregon"]
-	train := func(string) string {
-		var job prefetch.Job
+	job := func() prefetch.Job {
+		reports, err := oregon.Admin.Jobs(t.Context())
+		must(t, err)
+		if len(reports[0].Jobs) == 0 {
+			return prefetch.Job{}
+		}
+		return reports[0].Jobs[0]
+	}
+	train := func(string) {
 		number := 0
 		harness.Eventually(t, "the spoke has seen three epochs", func() error {
 			epoch(t, oregon, "/train", trainFiles, number, func() {})
-			number++
-			reports, err := oregon.Admin.Jobs(t.Context())
-			must(t, err)
-			if job = reports[0].Jobs[0]; len(job.Epochs) < 3 {
-				return fmt.Errorf("%+v", job)
+			if number++; len(job().Epochs) < 3 {
+				return fmt.Errorf("%+v", job())
 			}
 			return nil
 		})
-		return asJSON(t, job)
 	}
 	read := func(string) string {
 		s, err := oregon.Admin.Status(t.Context())
 		must(t, err)
 		return fmt.Sprint(s.Link.Down.Logical)
 	}
-	browse(t, f.url, "jobsAndSavings", actions{"train": train, "bytes read": read})
+	browse(t, f.url, "jobsAndSavings", actions{"train": does(train), "job": func(string) string { return asJSON(t, job()) }, "bytes read": read})
 }
 
 func (f *testFabric) caches(t *testing.T) {
@@ -165,6 +169,20 @@ func (f *testFabric) fabric(t *testing.T) {
 			must(t, f.spokes["oregon"].Admin.Read(t.Context(), "main", "/fresh", io.Discard))
 		}),
 		"stop": does(func(name string) { must(t, f.spokes[name].Stop()) }),
+	})
+}
+
+func (f *testFabric) residency(t *testing.T) {
+	oregon := f.spokes["oregon"]
+	browse(t, f.url, "residency", actions{
+		"read at oregon": does(func(string) { must(t, oregon.Admin.Read(t.Context(), "main", "/models/0000000", io.Discard)) }),
+		"stop oregon":    does(func(string) { must(t, oregon.Stop()) }),
+		"start oregon":   does(func(string) { must(t, oregon.Start(t.Context())) }),
+		"check CSV": does(func(text string) {
+			if !strings.Contains(text, `"main","oregon",,"us",,"purged"`) {
+				t.Errorf("the export is:\n%s", text)
+			}
+		}),
 	})
 }
 

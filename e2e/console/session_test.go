@@ -31,9 +31,9 @@ func (f *testFabric) request(t *testing.T, line string, headers ...string) (resp
 	return resp, string(text)
 }
 
-func TestSessions(t *testing.T) {
-	f := newFabric(t)
-	expect := func(status int, line string, headers ...string) *http.Response {
+// expecter returns a function that makes a request and checks its status.
+func (f *testFabric) expecter(t *testing.T) func(status int, line string, headers ...string) *http.Response {
+	return func(status int, line string, headers ...string) *http.Response {
 		t.Helper()
 		resp, body := f.request(t, line, headers...)
 		if resp.StatusCode != status {
@@ -41,6 +41,11 @@ func TestSessions(t *testing.T) {
 		}
 		return resp
 	}
+}
+
+func TestSessionsNeedBothHalves(t *testing.T) {
+	f := newFabric(t)
+	expect := f.expecter(t)
 	const signIn = `POST /api/v1/browser-sessions {"user":"alice","password":"` + password + `"}`
 	open := func() (cookie, csrf string) {
 		resp, body := f.request(t, signIn)
@@ -70,7 +75,11 @@ func TestSessions(t *testing.T) {
 	expect(201, change, "Cookie", cookie, api.CSRFHeader, csrf, "Sec-Fetch-Site", "same-origin")
 	expect(204, "DELETE /api/v1/session", "Cookie", cookie, api.CSRFHeader, csrf)
 	expect(401, "GET /api/v1/session", "Cookie", cookie, api.CSRFHeader, csrf)
+}
 
+func TestSignInLinks(t *testing.T) {
+	f := newFabric(t)
+	expect := f.expecter(t)
 	link, err := f.Hub.Admin.CreateSignInLink(t.Context(), admin.SignInLinkRequest{User: "alice"})
 	must(t, err)
 	_, code, _ := strings.Cut(link.URL, "link=")
@@ -92,6 +101,16 @@ func TestSessions(t *testing.T) {
 		expect(status, "POST /v1/sign-in-links "+body, "Authorization", "Bearer "+token.Secret)
 	}
 
+	f.addUser(t, admin.User{Name: admin.FirstAdmin, Tenant: "acme"})
+	link, err = f.Hub.Admin.CreateSignInLink(t.Context(), admin.SignInLinkRequest{})
+	must(t, err)
+	_, code, _ = strings.Cut(link.URL, "link=")
+	expect(401, `POST /api/v1/browser-sessions {"link":"`+code+`"}`)
+}
+
+func TestStaticFiles(t *testing.T) {
+	f := newFabric(t)
+	expect := f.expecter(t)
 	policy := expect(200, "GET /").Header.Get("Content-Security-Policy")
 	if !strings.Contains(policy, "default-src 'none'") || !strings.Contains(policy, "frame-ancestors 'none'") || strings.Contains(policy, "unsafe") {
 		t.Errorf("the content security policy is %q", policy)

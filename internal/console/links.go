@@ -20,20 +20,23 @@ type Links struct {
 	all []link // oldest first
 }
 
+// Holder is who a link signs in. It has the tenant, because a user's name can pass to another tenant while a link is unused.
+type Holder struct{ User, Tenant string }
+
 type link struct {
 	hash    [sha256.Size]byte // of the code
-	user    string
+	holder  Holder
 	expires time.Time
 }
 
-// Issue returns the code of a new link for a user.
-func (l *Links) Issue(user string, now time.Time) (code string, expires time.Time) {
+// Issue returns the code of a new link.
+func (l *Links) Issue(holder Holder, now time.Time) (code string, expires time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.all = slices.DeleteFunc(l.all, func(old link) bool { return !now.Before(old.expires) })
 	var own []int
 	for i, other := range l.all {
-		if other.user == user {
+		if other.holder == holder {
 			own = append(own, i)
 		}
 	}
@@ -41,22 +44,22 @@ func (l *Links) Issue(user string, now time.Time) (code string, expires time.Tim
 		l.all = slices.Delete(l.all, own[0], own[0]+1)
 	}
 	code, expires = rand.Text(), now.Add(LinkLifetime)
-	l.all = append(l.all, link{sha256.Sum256([]byte(code)), user, expires})
+	l.all = append(l.all, link{sha256.Sum256([]byte(code)), holder, expires})
 	return code, expires
 }
 
-// Redeem uses up a link, and returns its user. ok is false if the code is unknown, used or expired.
-func (l *Links) Redeem(code string, now time.Time) (user string, ok bool) {
+// Redeem uses up a link, and returns its holder. ok is false if the code is unknown, used or expired.
+func (l *Links) Redeem(code string, now time.Time) (holder Holder, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	hash := sha256.Sum256([]byte(code))
 	i := slices.IndexFunc(l.all, func(other link) bool { return other.hash == hash && now.Before(other.expires) })
 	if i < 0 {
-		return "", false
+		return Holder{}, false
 	}
-	user = l.all[i].user
+	holder = l.all[i].holder
 	l.all = slices.Delete(l.all, i, i+1)
-	return user, true
+	return holder, true
 }
 
 // URL returns the link with a code, for the API at address. The code is in the fragment, which browsers do not send, so

@@ -125,17 +125,20 @@ func (g *Gateway) SignInWithOIDC(ctx context.Context, from string, ttl time.Dura
 
 // SignInWithLink opens a session for the user of a one-time link, which redeem uses up. A link without a user is for
 // admin.FirstAdmin.
-func (g *Gateway) SignInWithLink(ctx context.Context, from string, ttl time.Duration, redeem func() (user string, ok bool)) (admin.APIToken, error) {
+func (g *Gateway) SignInWithLink(ctx context.Context, from string, ttl time.Duration, redeem func() (user, tenant string, ok bool)) (admin.APIToken, error) {
 	caller := Caller{From: from}
 	err := g.attempt(&g.perAddress, keylimit.Network(from), func() error {
 		if err := g.deps.Hub.Sync(ctx); err != nil { // first, so that a hub without a leader does not use up the link
 			return err
 		}
-		user, ok := redeem()
+		user, tenant, ok := redeem()
 		if !ok {
 			return unauthorized("the link was used before, has expired, or is for another hub node; 'spokefs console' prints a new one")
 		}
-		if caller.User = cmp.Or(user, admin.FirstAdmin); user != "" || g.deps.Hub.HasUser(admin.FirstAdmin) {
+		if caller.User = cmp.Or(user, admin.FirstAdmin); g.deps.Hub.UserTenant(caller.User) != tenant {
+			return unauthorized("the user " + caller.User + " belongs to another tenant than the link; make one with 'spokefs console --user NAME'")
+		}
+		if user != "" || g.deps.Hub.HasUser(admin.FirstAdmin) {
 			return nil
 		}
 		// The first user raises the cluster version, so it is created only when somebody wants it.

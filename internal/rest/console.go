@@ -39,7 +39,10 @@ func browserSignIn(r *request, c api.BrowserCredentials) (session api.BrowserSes
 	case c.Link == "" && c.User != "":
 		token, err = s.gateway.SignInWithPassword(r.ctx, r.RemoteAddr, c.User, c.Password, lifetime)
 	case c.Link != "" && c.User+c.Password == "":
-		token, err = s.gateway.SignInWithLink(r.ctx, r.RemoteAddr, lifetime, func() (string, bool) { return s.links.Redeem(c.Link, time.Now()) })
+		token, err = s.gateway.SignInWithLink(r.ctx, r.RemoteAddr, lifetime, func() (user, tenant string, ok bool) {
+			holder, ok := s.links.Redeem(c.Link, time.Now())
+			return holder.User, holder.Tenant, ok
+		})
 	default:
 		err = invalid("give either user and password, or link")
 	}

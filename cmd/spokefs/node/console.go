@@ -30,6 +30,6 @@ func (p *Process) CreateSignInLink(ctx context.Context, r admin.SignInLinkReques
 			return admin.SignInLink{}, &fabric.Error{Op: op, Code: fabric.NotExist, Err: fmt.Errorf("user %.80q does not exist", r.User)}
 		}
 	}
-	code, expires := p.signInLinks.Issue(r.User, time.Now())
+	code, expires := p.signInLinks.Issue(console.Holder{User: r.User, Tenant: p.hub.UserTenant(r.User)}, time.Now())
 	return admin.SignInLink{URL: console.URL(endpoints[i].Address, code), Expires: expires.UTC()}, nil
 }

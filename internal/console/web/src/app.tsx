@@ -9,6 +9,7 @@ import { AuditPage } from "./pages/audit";
 import { DataPage } from "./pages/data";
 import { FabricPage } from "./pages/fabric";
 import { JobsPage } from "./pages/jobs";
+import { ResidencyPage } from "./pages/residency";
 import { SavingsPage } from "./pages/savings";
 import { SetupPage } from "./pages/setup";
 import { Brand, SignIn } from "./pages/signin";
@@ -21,6 +22,7 @@ const pages: [id: IconName, title: string, ComponentType][] = [
   ["jobs", "Jobs", JobsPage],
   ["savings", "Savings", SavingsPage],
   ["data", "Data", DataPage],
+  ["residency", "Residency", ResidencyPage],
   ["setup", "Set-up", SetupPage],
   ["audit", "Audit", AuditPage],
 ];
@@ -86,7 +88,7 @@ function Account() {
   const signOut = async () => {
     await remove("/session");
     setCSRFToken(null);
-    return "Signed out.";
+    return "";
   };
   const role = tenant ? `${tenant_role ?? "user"} of ${tenant}` : roles.map((b) => b.role + (b.namespace ? ` of ${b.namespace}` : "")).join(", ");
   return (

@@ -5,10 +5,11 @@ import { Console, hung } from "./browser";
 import * as access from "./flows/access";
 import * as data from "./flows/data";
 import * as monitor from "./flows/monitor";
+import * as residency from "./flows/residency";
 import * as setup from "./flows/setup";
 import * as usability from "./flows/usability";
 
-const flows: Record<string, (c: Console) => Promise<void>> = { ...access, ...data, ...monitor, ...setup, ...usability };
+const flows: Record<string, (c: Console) => Promise<void>> = { ...access, ...data, ...monitor, ...residency, ...setup, ...usability };
 
 async function run(executablePath = "", url = "", name = "") {
   const browser = await chromium.launch({ executablePath, timeout: hung, args: ["--disable-gpu", "--disable-quic", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"] });

@@ -12,9 +12,11 @@ export interface SpokeNode {
   query: { node: string };
 }
 
-export function nodesOf(spokes: Spoke[], namespace?: string): SpokeNode[] {
+const serves = (spoke: Spoke, namespace: string) => spoke.grants.some((g) => g.namespace === namespace) && !spoke.barred?.includes(namespace);
+
+function nodesOf(spokes: Spoke[], namespace?: string): SpokeNode[] {
   return spokes
-    .filter((spoke) => !spoke.revoked && (!namespace || spoke.grants.some((g) => g.namespace === namespace)))
+    .filter((spoke) => !spoke.revoked && (!namespace || serves(spoke, namespace)))
     .flatMap((spoke) =>
       spoke.nodes.map((node) => ({
         spoke,
@@ -26,7 +28,7 @@ export function nodesOf(spokes: Spoke[], namespace?: string): SpokeNode[] {
     );
 }
 
-/** Lists the connected nodes, or those whose spoke is granted a namespace. */
+/** Lists the connected nodes, or those whose spoke may serve a namespace. */
 export const listNodes = async (namespace?: string) => nodesOf(await list<Spoke>("/spokes"), namespace);
 
 export interface Answers<N, T> { answers: [N, T][]; failures: string[] }

@@ -44,6 +44,7 @@ export interface Status {
   version: string;
   up_ns: number;
   endpoints: Endpoint[] | null;
+  portals: string[] | null;
   findings: Finding[] | null;
   namespaces: { name: string; spoke?: { round_trip_ns: number } }[] | null;
 }
@@ -51,7 +52,8 @@ export interface Status {
 export interface Namespace { name: string; bytes: number; files: number; tenant?: string }
 export interface Portal { name: string; namespace: string; path: string; read_only?: boolean; protocols?: string[]; clients?: string[]; no_root_squash?: boolean; audit?: boolean }
 export interface Grant { namespace: string; read_only?: boolean; protocols?: string[] }
-export interface Spoke { name: string; revoked: boolean; grants: Grant[]; nodes: string[] }
+export interface Labels { region?: string; country?: string; provider?: string }
+export interface Spoke { name: string; revoked: boolean; grants: Grant[]; nodes: string[]; labels?: Labels; barred?: string[] }
 
 export interface Total { bytes: number; files: number; directories: number; counted?: string }
 export interface SiteCached { spoke: string; nodes: number; cached: number; pinned: number; error?: string }

@@ -59,8 +59,8 @@ export async function tenant(c: Console) {
   await c.signIn("tess");
   await seesOnlyOwnPart(c);
   await c.open("setup/namespaces");
-  await c.submit("Create a namespace", "Create", { Name: "acme-data" });
-  await shows(c.card("Namespaces"), "acme-data");
+  await c.submit("Create a namespace", "Create", { Name: "vision" });
+  await shows(c.card("Namespaces"), "vision");
   await c.open("data/files");
   await shows(c.card("Contents"), "This directory is empty");
   await seesOnlyOwnPart(c);

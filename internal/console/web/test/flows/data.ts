@@ -8,28 +8,29 @@ export async function caches(c: Console) {
   await shows(c.row("models", c.card("Contents")), /4\.0 MiB\s+4\s/);
   await c.follow("models");
   await shows(c.stat("Size"), "4.0 MiB");
+  const spokeHas = (state: string) => eventually(async () => assert.equal(await host("cached"), state));
   const about = "main:/models at oregon";
   const site = c.row("oregon", c.card("This directory at each site"));
   await shows(site, /\b0%/);
   await c.submit(`Warm ${about}`, "Warm");
   await shows(site, /100%[^]*Warmed/);
   await shows(c.row("frankfurt"), /\b0%/);
-  assert.equal(await host("cached"), "all");
+  await spokeHas("all");
 
   await c.submit(`Evict ${about}`, "Cancel");
-  assert.equal(await host("cached"), "all");
+  await spokeHas("all");
   await c.submit(`Evict ${about}`, "Evict");
   await c.announces(/Evicted [\d.]+ MiB/);
-  assert.equal(await host("cached"), "none");
+  await spokeHas("none");
   await shows(site, /\b0%/);
 
   await c.submit(`Pin ${about}`, "Pin");
   await shows(site, /100% pinned[^]*Pinned/);
-  assert.equal(await host("cached"), "pinned");
+  await spokeHas("pinned");
   await c.follow("Warm-ups and pins");
   await c.submit(`Unpin ${about}`, "Unpin");
   await c.announces("Unpinned");
-  assert.equal(await host("cached"), "all");
+  await spokeHas("all");
 }
 
 export async function snapshotsAndQuotas(c: Console) {

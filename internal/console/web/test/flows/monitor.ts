@@ -29,15 +29,22 @@ export async function fabric(c: Console) {
 
 export async function jobsAndSavings(c: Console) {
   await c.signIn("alice");
-  const job = JSON.parse(await host("train")) as TrainingJob;
+  await host("train");
   await c.follow("Jobs");
   await c.follow("main:/train");
-  await shows(c.stat("Waited for data"), duration(job.waited_ns));
-  await shows(c.card("Prefetch"), job.pattern);
-  for (const model of job.models ?? []) await shows(c.card("Prefetch"), model.name);
   await c.page.getByRole("img", { name: "Hit ratio by epoch" }).locator("canvas").waitFor();
   await c.page.getByText("The epochs in figures").click();
-  for (const e of job.epochs!) await shows(c.page.locator("details"), `${e.number}\n\t\n${e.opens}\n\t\n${Math.floor((100 * e.hits) / e.opens)}%`);
+  await eventually(async () => { // the spoke counts in the background
+    const job = JSON.parse(await host("job")) as TrainingJob;
+    const text = (await c.main.innerText()).replace(/\s+/g, " ");
+    const expected = [
+      `Waited for data ${duration(job.waited_ns)}`,
+      `Recognized: ${job.pattern}`,
+      ...(job.models ?? []).map((m) => [m.name, ...[m.fetched_bytes, m.used_bytes, m.late_bytes, m.wasted_bytes].map(bytes)].join(" ")),
+      ...job.epochs!.map((e) => `${e.number} ${e.opens} ${Math.floor((100 * e.hits) / e.opens)}%`),
+    ];
+    assert.deepEqual(expected.filter((part) => !text.includes(part)), []);
+  });
 
   await c.follow("Savings");
   const read = Number(await host("bytes read"));
@@ -54,12 +61,16 @@ export async function jobsAndSavings(c: Console) {
 /** Takes the pictures of the README. */
 export async function screenshots(c: Console) {
   const dir = await host("directory");
+  await c.page.setViewportSize({ width: 1280, height: 870 });
   await c.signIn("alice");
-  await c.page.setViewportSize({ width: 1280, height: 860 });
-  await host("start training");
-  await host("finish training");
+  await c.page.getByRole("img", { name: "WAN throughput over time" }).waitFor();
+  await host("train");
+  await host("await epoch", "4");
   await c.page.screenshot({ path: `${dir}/console-fabric.png` });
+  await host("await epoch", "6");
   await c.page.emulateMedia({ colorScheme: "dark" });
   await c.open("jobs");
+  await c.follow("main:/datasets/images");
+  await shows(c.main, "main:/datasets/images at oregon");
   await c.page.screenshot({ path: `${dir}/console-jobs.png` });
 }

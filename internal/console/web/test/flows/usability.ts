@@ -27,7 +27,7 @@ export async function keyboard(c: Console) {
   await activate(c.button("Create an export"));
   await c.dialog.waitFor();
   await keys.type("typed\n");
-  await shows(c.dialog, "spokefs mount typed");
+  await shows(c.dialog, "Mount typed");
   await keys.press("Escape");
   await c.dialog.waitFor({ state: "detached" });
 

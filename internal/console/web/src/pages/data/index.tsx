@@ -1,5 +1,5 @@
 import { list } from "../../lib/api";
-import { bytes, count, joinPath } from "../../lib/format";
+import { bytes, joinPath } from "../../lib/format";
 import { useQuery } from "../../lib/query";
 import { go, href, route } from "../../lib/router";
 import { useMe } from "../../lib/session";
@@ -19,7 +19,7 @@ export function DataPage() {
   const { params } = route.use();
   const namespaces = all.data?.[0] ?? [];
   const namespace = params.namespace ? namespaces.find((n) => n.name === params.namespace) : namespaces[0];
-  const describe = (n: Namespace): [string, string] => [n.name, `${n.name} (${bytes(n.bytes)}, ${count(n.files)} entries)`];
+  const describe = (n: Namespace): [string, string] => [n.name, `${n.name} (${bytes(n.bytes)})`];
   return (
     <>
       <PageHeader title="Data" lead="Browse a namespace, move data close to the jobs, and get files back.">

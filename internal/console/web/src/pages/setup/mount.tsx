@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
 import { get } from "../../lib/api";
-import { fuseMount, isLoopback, nfsMount, parseAddress, persistentVolume, s3List } from "../../lib/commands";
+import { type Address, fuseMount, isLoopback, nfsMount, parseAddress, persistentVolume, s3List } from "../../lib/commands";
 import { useQuery } from "../../lib/query";
 import { href } from "../../lib/router";
 import { listNodes, type SpokeNode } from "../../lib/sites";
@@ -37,13 +37,13 @@ export function Mount({ portal }: { portal: Portal }) {
 }
 
 function AtSite({ portal, node, dir }: { portal: Portal; node: SpokeNode; dir: string }) {
-  const status = useQuery([], () => get<Status>(`${node.path}/status`, node.query));
+  const status = useQuery([], () => get<Status>(`${node.path}/status`, node.query), (s) => (s?.portals?.includes(portal.name) ? 30_000 : 500));
   const grant = node.spoke.grants.find((g) => g.namespace === portal.namespace);
   const allows = (protocol: string) => [portal.protocols, grant?.protocols].every((list) => list?.includes(protocol) ?? true);
   const served = { ...portal, read_only: portal.read_only || grant?.read_only };
   return (
     <Load query={status}>
-      {({ endpoints }) => (
+      {({ endpoints, portals }) => !portals?.includes(portal.name) ? <Notice><span><span class="spinner" />Waiting until {node.label} serves this export…</span></Notice> : (
         <>
           <OverNetwork portal={served} dir={dir} endpoints={(endpoints ?? []).filter((e) => e.protocol === "portmap" || allows(e.protocol))} />
           {allows("fuse") && <Copy label="FUSE, on the spoke's machine" text={fuseMount(portal, dir)} />}
@@ -62,15 +62,17 @@ function AtSite({ portal, node, dir }: { portal: Portal; node: SpokeNode; dir: s
 function OverNetwork({ portal, dir, endpoints }: { portal: Portal; dir: string; endpoints: Endpoint[] }) {
   const find = (protocol: string) => endpoints.find((e) => e.protocol === protocol)?.address ?? "";
   const [nfs, s3] = [parseAddress(find("nfs")), parseAddress(find("s3"))];
-  const [host, setHost] = useState(nfs?.host || s3?.host || "127.0.0.1");
+  const [typed, setTyped] = useState("");
   if (!nfs && !s3) return null;
+  const hostOf = (listener?: Address) => typed || listener?.host || "127.0.0.1";
   const portmapper = parseAddress(find("portmap"))?.port === "111";
   return (
     <>
-      <Field label="Address of the spoke" value={host} onInput={(event) => setHost(event.currentTarget.value.trim())} hint="As the client reaches it. 127.0.0.1 works on the spoke's own machine." />
-      {nfs && !portal.clients && !isLoopback(host) && <Notice tone="warn">This export admits no NFS client but the spoke's own machine. Change its NFS clients first.</Notice>}
-      {nfs && <Copy label="NFS, as root" text={nfsMount(portal, { host, port: nfs.port }, portmapper, dir)} />}
-      {s3 && <Copy label="S3, with an S3 key" text={s3List(portal, `${find("s3").startsWith("https:") ? "https" : "http"}://${host}:${s3.port}`)} />}
+      <Field label="Address of the spoke" placeholder={hostOf(nfs ?? s3)} value={typed} onInput={(event) => setTyped(event.currentTarget.value.trim())}
+        hint="As the client reaches it. 127.0.0.1 works on the spoke's own machine." />
+      {nfs && !portal.clients && !isLoopback(hostOf(nfs)) && <Notice tone="warn">This export admits no NFS client but the spoke's own machine. Change its NFS clients first.</Notice>}
+      {nfs && <Copy label="NFS, as root" text={nfsMount(portal, { host: hostOf(nfs), port: nfs.port }, portmapper, dir)} />}
+      {s3 && <Copy label="S3, with an S3 key" text={s3List(portal, `${find("s3").startsWith("https:") ? "https" : "http"}://${hostOf(s3)}:${s3.port}`)} />}
     </>
   );
 }

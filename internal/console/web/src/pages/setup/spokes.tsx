@@ -36,7 +36,7 @@ export function Spokes({ namespaces, portals, spokes }: Inventory) {
       <Table rows={spokes} rowKey={(s) => s.name} empty={<Empty title="There is no spoke yet">{namespaces.length === 0 && "Create a namespace first."}</Empty>} columns={[
         { title: "Name", cell: (s) => <strong>{s.name}</strong> },
         { title: "State", cell: (s) => <State spoke={s} /> },
-        { title: "Namespaces", cell: (s) => s.grants.map((g) => g.namespace + (g.read_only ? " (read-only)" : "")).join(", ") },
+        { title: "Namespaces", cell: (s) => s.grants.map((g) => g.namespace + (s.barred?.includes(g.namespace) ? " (barred)" : g.read_only ? " (read-only)" : "")).join(", ") },
         administers && { title: "Actions", kind: "actions", cell: actions },
       ]} />
     </Card>
