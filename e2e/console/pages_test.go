@@ -33,7 +33,7 @@ func TestPages(t *testing.T) {
 	f.files(t, "/train", trainFiles, 32<<10)
 	f.files(t, "/models", 4, 1<<20)
 	f.addSpoke(t, "oregon", harness.Spec{Wan: "30ms,1gbit"})
-	f.addSpoke(t, "frankfurt", harness.Spec{})
+	f.addSpoke(t, "frankfurt", harness.Spec{NFS: true, S3: true})
 	t.Run("jobs and savings", f.jobsAndSavings)
 	t.Run("caches", f.caches)
 	t.Run("snapshots and quotas", f.snapshotsAndQuotas)

@@ -63,5 +63,8 @@ export async function tenant(c: Console) {
   await shows(c.card("Namespaces"), "vision");
   await c.open("data/files");
   await shows(c.card("Contents"), "This directory is empty");
+  await c.open("setup/users");
+  await c.submit("Add a user", "Add", { Name: "tom", Password: password });
+  await shows(c.row("tom"), /viewer of the tenant\s+set/);
   await seesOnlyOwnPart(c);
 }

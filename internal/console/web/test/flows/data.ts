@@ -142,7 +142,7 @@ export async function accessAudit(c: Console) {
     await host("read", path);
     await c.button("Search").click();
     await c.settled();
-    assert.match(await c.row(path).first().innerText({ timeout: 100 }), /oregon[^]*read/);
+    assert.match((await c.row(path).allInnerTexts()).join(), /oregon[^]*read/);
   });
   const entries = (await c.download("Export JSON lines")).trim().split("\n").map((line) => JSON.parse(line) as AccessEntry);
   assert.ok(entries.some((e) => e.path === path) && entries.every((e) => e.action === "gap" || (e.path === path && e.site === "oregon")));

@@ -47,19 +47,29 @@ export async function widthsAndThemes(c: Console) {
   await c.signIn("alice");
   const pictures = await host("pictures");
   const brightness = () => c.page.evaluate(() => Number(/\d+/.exec(getComputedStyle(document.body).backgroundColor)));
-  for (const place of [...places, "data/files?path=/odd"]) {
-    await c.open(place);
+  const fits = async (name: string) => {
     for (const [width, colorScheme] of [[360, "dark"], [1280, "light"]] as const) {
       await c.page.setViewportSize({ width, height: 800 });
       await c.page.emulateMedia({ colorScheme });
       await eventually(async () => {
-        const tooWide = await c.page.locator("html, .table").evaluateAll((all) => all.filter((e) => e.scrollWidth > e.clientWidth).length);
-        assert.equal(tooWide, 0, `${place} scrolls sideways at ${width} pixels`);
+        const tooWide = await c.page.locator("html, dialog, .table").evaluateAll((all) => all.filter((e) => e.scrollWidth > e.clientWidth).length);
+        assert.equal(tooWide, 0, `${name} scrolls sideways at ${width} pixels`);
         assert.equal((await brightness()) < 128, colorScheme === "dark");
       });
-      if (pictures) await c.page.screenshot({ path: `${pictures}/${place.replace(/\W+/g, "-")}-${width}.png`, fullPage: true });
+      if (pictures) await c.page.screenshot({ path: `${pictures}/${name.replace(/\W+/g, "-")}-${width}.png`, fullPage: true });
     }
+  };
+  for (const place of [...places, "data/files?path=/odd"]) {
+    await c.open(place);
+    await fits(place);
   }
+  for (const [place, button] of [["setup/exports", "Mount main"], ["setup/spokes", "Add a spoke"]] as const) {
+    await c.open(place);
+    await c.button(button).click();
+    await c.settled();
+    await fits(button);
+  }
+  await c.button("Cancel").click();
   await c.page.getByLabel("Theme").selectOption("dark");
   await c.page.reload();
   await c.button("Sign out").waitFor();

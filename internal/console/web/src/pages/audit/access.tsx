@@ -16,7 +16,7 @@ function Action({ entry: e }: { entry: AccessEntry }) {
 }
 
 function Subject({ entry: e }: { entry: AccessEntry }) {
-  if (e.action === "gap") return <Name>{`${e.lost ? count(e.lost) : "Any"} entries ${e.until ? `until ${time(e.until)}` : "since then"} are missing: ${e.reason ?? ""}`}</Name>;
+  if (e.action === "gap") return <Name>{`${e.lost ? count(e.lost) + " entries are" : "Entries may be"} missing ${e.until ? `until ${time(e.until)}` : "since then"}: ${e.reason ?? ""}`}</Name>;
   return <><Name>{`${e.namespace ?? ""}:${e.path ?? ""}`}</Name>{e.to && <small>to <Name>{e.to}</Name></small>}<small><Name>{e.refused}</Name></small></>;
 }
 

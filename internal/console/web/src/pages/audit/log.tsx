@@ -51,7 +51,7 @@ async function find<T extends object>(log: Log<T>, { query, text }: Search, afte
 }
 
 async function allMatches<T extends object>(log: Log<T>, search: Search): Promise<Found<T>> {
-  const tooMany = new Error("Too many entries match. Narrow the search, or export them with 'spokefs audit'.");
+  const tooMany = new Error("Too many entries match. Narrow the search, or export them with 'spokefs audit' or 'spokefs accesses'.");
   if (log.lines) {
     const lines = await log.lines(search.query);
     if (lines.size > maxExportBytes) throw tooMany;
