@@ -32,7 +32,7 @@ func TestEncryptedDiskShowsNothingAndLosesNothing(t *testing.T) {
 	n := w.join("far", "rented", slowUpload)
 	w.runAt(n, true, "pinned", "pin", "main:/"+fileName("scan"))
 	w.killWithUnpublished(n, "first")
-	w.expectTraces(n, "in the clear", "audit cache journal [prefetch] warm.json")
+	w.expectTraces(n, "in the clear", "[access] audit cache journal [prefetch] warm.json")
 
 	// resume publishes the journal at full speed, and then slows the link down for the next file.
 	resume := func(config, name string) {

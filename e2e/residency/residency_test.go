@@ -53,7 +53,7 @@ func TestTighteningARulePurgesASite(t *testing.T) {
 	defer held.Close()
 	_, err = held.ReadAt(make([]byte, 100), 0)
 	must(t, err)
-	w.expectTraces(off, "before the rule", "[audit] cache journal [journal-copies] [prefetch] warm.json")
+	w.expectTraces(off, "before the rule", "[access] [audit] cache journal [journal-copies] [prefetch] warm.json")
 	must(t, off.Stop())
 
 	w.run("would bar far from main: country us is not allowed", "residency", "set", "main", "--allow", "country=de,fr", "--dry-run")
@@ -72,7 +72,7 @@ func TestTighteningARulePurgesASite(t *testing.T) {
 	w.expectTraces(running, "after its peer has come back", "[audit]")
 	w.run("main (barred)", "spoke", "list")
 	w.awaitFile(near, "latest", 100_000)
-	w.expectTraces(near, "at the spoke that is allowed", "[audit] cache")
+	w.expectTraces(near, "at the spoke that is allowed", "[access] [audit] cache")
 }
 
 // A node is lost with writes that only its journal and the copy have. Nothing deletes them before the operator says so.

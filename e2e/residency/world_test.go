@@ -48,7 +48,7 @@ func open(t testing.TB) world {
 		harness.Lacking(t, err)
 	}
 	w := world{harness.Open(t, harness.Spec{Lease: 5 * time.Second}), t}
-	w.run("", "portal", "create", "main", "--namespace=main", "--no-root-squash", "--durable=spoke")
+	w.run("", "portal", "create", "main", "--namespace=main", "--no-root-squash", "--durable=spoke", "--audit")
 	return w
 }
 
@@ -144,7 +144,7 @@ func (w world) traces(n *harness.Node) string {
 		}
 		if p = append(p, path...); bytes.Contains(p, []byte(nameMark)) || bytes.Contains(p, []byte(contentMark)) {
 			kind := filepath.Base(path)
-			for _, dir := range []string{"journal", "cache", "journal-copies", "audit"} {
+			for _, dir := range []string{"journal", "cache", "journal-copies", "audit", "access"} {
 				if strings.Contains(path, "/"+dir+"/") {
 					kind = dir
 				}

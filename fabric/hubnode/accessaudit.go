@@ -35,6 +35,9 @@ func (h *Hub) accessStore(s *served) *accesslog.Store {
 // StoreAccesses implements wire.AccessLog.
 func (g rpcHandler) StoreAccesses(ctx context.Context, p identity.Peer, ns string, batch []byte) error {
 	s, _, err := g.authorize(ctx, p, ns)
+	if err != nil && g.h.purging(nodeName(p), ns) { // its last accesses matter most, and it learns nothing by sending them
+		s, err = g.h.namespace(ns)
+	}
 	if err != nil {
 		return err
 	}

@@ -145,7 +145,7 @@ func (a Admin) Revoke(ctx context.Context, name string) error {
 	if err := a.set(ctx, "revoke spoke", system.Command{SetSpoke: &s}); err != nil {
 		return err
 	}
-	return a.hub.recordRevocation(ctx, backup.Revocation{Spoke: name})
+	return cmp.Or(a.hub.recordRevocation(ctx, backup.Revocation{Spoke: name}), a.hub.recordRevokedKeys(ctx, name))
 }
 
 // maxSingleUseTTL bounds the life of a single-use token, so that a leaked one is soon worthless.

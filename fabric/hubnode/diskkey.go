@@ -34,6 +34,14 @@ func (g rpcHandler) DiskKey(ctx context.Context, p identity.Peer, r wire.DiskKey
 	return g.h.ca.DiskKey(p, r.Salt)
 }
 
+// recordRevokedKeys tells restores which nodes a spoke's revocation has hit: not those that join after its readmission.
+func (h *Hub) recordRevokedKeys(ctx context.Context, spoke string) error {
+	if h.clusterVersion() < fabric.VersionGovernance {
+		return nil
+	}
+	return h.recordAccessChange(ctx, system.Command{Wall: h.now(), Residency: &system.ResidencyChange{RevokeNode: &system.NodeName{Spoke: spoke}}})
+}
+
 // SpokeNodes implements admin.ResidencyManager.
 func (a Admin) SpokeNodes(ctx context.Context) ([]admin.SpokeNode, error) {
 	all, err := list(ctx, a, "list spoke nodes", func(v kv.View) func(func(system.SpokeNode) bool) { return system.SpokeNodes(v) })

@@ -85,6 +85,16 @@ func (h *Hub) barred(spoke, ns string) bool {
 	return p.Barred != 0
 }
 
+// purging reports whether the hub waits for a node to confirm the purge of a namespace that it has had.
+func (h *Hub) purging(node system.NodeName, ns string) bool {
+	v, done := h.system.state.View()
+	defer done()
+	r, _ := system.GetRule(v, ns)
+	s, _ := system.GetSpoke(v, node.Spoke)
+	holder, known := system.GetHolder(v, r.ID, node)
+	return known && holder.Purged == 0 && hasGrant(&s, ns) && system.Barred(v, ns, &s)
+}
+
 // barredAnywhere reports whether any rule bars a spoke.
 func barredAnywhere(v kv.View, s *system.Spoke) bool {
 	for r := range system.Rules(v) {

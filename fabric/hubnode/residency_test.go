@@ -48,6 +48,15 @@ func (n *testNode) awaitWest(t *testing.T, state string) (site admin.ResidencySi
 	return site
 }
 
+// restore replaces a hub by one from a backup.
+func (n *testNode) restore(t *testing.T, backup string) {
+	n.stop()
+	must(t, os.RemoveAll(n.cfg.Hub.Data))
+	_, err := Restore(t.Context(), *n.cfg.Hub, backup, thisMachine)
+	must(t, err)
+	n.start(t)
+}
+
 // startPurging starts a spoke node that has nothing to purge beside its own files.
 func (n *testNode) startPurging(t *testing.T) {
 	n.start(t)
@@ -157,11 +166,25 @@ func TestHubRefusesABarredSpokeThatAsksAnyway(t *testing.T) {
 	if site := h.awaitWest(t, admin.ResidencyPurging); len(site.Nodes) != 1 || site.Nodes[0].First.IsZero() {
 		t.Errorf("the node is not on record: %+v", site)
 	}
+
+	// Its access audit is read, and found malformed, until it confirms the purge.
+	if err := c.StoreAccesses(ctx, "main", []byte("no batch")); fabric.CodeOf(err) != fabric.Invalid {
+		t.Errorf("the access audit before the confirmation: %v", err)
+	}
+	orders, err := c.Purges(ctx, wire.PurgeRequest{})
+	must(t, err)
+	must(t, second(c.Purges(ctx, wire.PurgeRequest{Reports: []wire.PurgeReport{{Namespace: "main", Barred: orders[0].Barred}}})))
+	if err := c.StoreAccesses(ctx, "main", []byte("no batch")); fabric.CodeOf(err) != fabric.Denied {
+		t.Errorf("the access audit after the confirmation: %v", err)
+	}
 }
 
 // Neither a grant, a token nor a restore lifts a rule, and the records outlive the restore.
 func TestRuleOutlivesGrantsTokensAndRestores(t *testing.T) {
 	t.Parallel()
+	if testing.Short() {
+		t.Skip("restores a hub")
+	}
 	h, ctx := hubWithMain(t, t.TempDir()), t.Context()
 	synced(t, h.root(t), "file", noise(1, 100_000))
 	west := h.west(t)
@@ -193,11 +216,7 @@ func TestRuleOutlivesGrantsTokensAndRestores(t *testing.T) {
 	barred(west, "a new grant")
 	barred(h.west(t), "a new token")
 
-	h.stop()
-	must(t, os.RemoveAll(h.cfg.Hub.Data))
-	_, err = Restore(ctx, *h.cfg.Hub, backup, thisMachine)
-	must(t, err)
-	h.start(t)
+	h.restore(t, backup)
 	barred(west, "a restore")
 	after := h.awaitWest(t, admin.ResidencyPurged)
 	if !slices.Equal(after.Nodes, before.Nodes) || !slices.Equal(after.LabelHistory, before.LabelHistory) || len(after.LabelHistory) != 3 {
@@ -269,6 +288,9 @@ func TestPurgeOfWhatTheHubHasNoRecordOf(t *testing.T) {
 
 func TestDiskKeyIsDeniedAfterRevocation(t *testing.T) {
 	t.Parallel()
+	if testing.Short() {
+		t.Skip("restores a hub")
+	}
 	h, ctx := hubWithMain(t, t.TempDir()), t.Context()
 	first, second, third := h.west(t), h.west(t), h.west(t)
 	backup, err := h.Backup(ctx)
@@ -305,22 +327,19 @@ func TestDiskKeyIsDeniedAfterRevocation(t *testing.T) {
 		t.Errorf("a new certificate: %v", err)
 	}
 
-	h.stop()
-	must(t, os.RemoveAll(h.cfg.Hub.Data))
-	_, err = Restore(ctx, *h.cfg.Hub, backup, thisMachine)
-	must(t, err)
-	h.start(t)
-	denied(first, "a restore")
-	if again, err := keyOf(second); err != nil || !bytes.Equal(again, secondKey) {
-		t.Errorf("a backup from before a key has lost it: %v", err)
-	}
-
 	must(t, h.Revoke(ctx, "west"))
 	denied(second, "the spoke's revocation")
 	h.tokenOf(t, "west", 1, system.Grant{Namespace: "main"})
 	denied(second, "the spoke's readmission")
-	if _, err := keyOf(third); err != nil {
-		t.Errorf("a node that never had a key: %v", err)
+	thirdKey, err := keyOf(third)
+	must(t, err)
+
+	h.restore(t, backup) // which revokes the spoke again
+	h.tokenOf(t, "west", 1, system.Grant{Namespace: "main"})
+	denied(first, "a restore")
+	denied(second, "a restore")
+	if again, err := keyOf(third); err != nil || !bytes.Equal(again, thirdKey) {
+		t.Errorf("a backup from before a key has lost it: %v", err)
 	}
 }
 

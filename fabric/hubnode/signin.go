@@ -25,7 +25,7 @@ func (g rpcHandler) CheckSignIn(ctx context.Context, p identity.Peer, request []
 	}
 	v, done := g.h.system.state.View()
 	s, ok := system.GetSpoke(v, p.Spoke)
-	if done(); !ok || s.Revoked || !system.GrantsSignIn(s.Grants) {
+	if done(); !ok || s.Revoked || !system.GrantsSignIn(s.Usable()) {
 		return nil, &fabric.Error{Op: "spoke " + p.Spoke, Code: fabric.Denied, Err: errors.New("it has no grant for a protocol to which users sign in")}
 	}
 	answer, err := login.EncodeAnswer(g.h.CheckFileUser(ctx, p.Spoke, r))

@@ -13,6 +13,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/fabric/wire"
+	"github.com/spokefs/spokefs/internal/accesslog"
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
@@ -215,6 +216,11 @@ func (s *Node) purgeDirectory(namespace string, keep func(journal disk.Dir) (boo
 	dir, err := all.Dir(namespace)
 	if err != nil {
 		return err
+	}
+	if _, err := dir.Stat(accesslog.SpoolDir); err == nil { // what an earlier process has not sent
+		if recorder, err := s.startRecorder(namespace, dir); err == nil {
+			recorder.Close(context.Background())
+		}
 	}
 	journalDir, err := dir.Dir("journal")
 	if err != nil {

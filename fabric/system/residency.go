@@ -30,7 +30,7 @@ type ResidencyChange struct {
 	WriteOff *Place       `json:",omitempty"` // stop waiting for the node, or without one for all of the spoke
 
 	IssueKey   *KeyIssue `json:",omitempty"`
-	RevokeNode *NodeName `json:",omitempty"`
+	RevokeNode *NodeName `json:",omitempty"` // without a node, all of the spoke that have had a key
 }
 
 // SpokeLabels are all labels of a spoke.

@@ -102,7 +102,7 @@ func setSpoke(v kv.View, s, was *Spoke, wall fabric.Time) Result {
 		return r
 	}
 	v.Set(key(kindSpoke, s.Name), encode(s))
-	if s.Revoked {
+	if s.Revoked && !old.Revoked && wall != 0 { // a restore repeats revocations last and without a time, so it uses RevokeNode
 		revokeKeys(v, s.Name, wall)
 	}
 	return Result{}

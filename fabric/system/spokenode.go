@@ -51,6 +51,10 @@ func issueKey(v kv.View, k *KeyIssue, now fabric.Time) Result {
 }
 
 func revokeNode(v kv.View, name NodeName, now fabric.Time) Result {
+	if name.Node == "" {
+		revokeKeys(v, name.Spoke, now)
+		return Result{}
+	}
 	if !name.valid() {
 		return fail(fabric.Invalid, "invalid node %.140q", name)
 	}
@@ -67,7 +71,7 @@ func revokeNode(v kv.View, name NodeName, now fabric.Time) Result {
 // their disks readable again.
 func revokeKeys(v kv.View, spoke string, now fabric.Time) {
 	for _, n := range slices.Collect(below[SpokeNode](v, kindSpokeNode, spoke)) {
-		n.Revoked = cmp.Or(n.Revoked, now, n.LastKey) // a restore repeats a revocation without its time
+		n.Revoked = cmp.Or(n.Revoked, now)
 		n.store(v)
 	}
 }

@@ -32,6 +32,9 @@ func awaitSite(t *testing.T, c *api.Client, namespace, state string) (site admin
 
 // The admin of a namespace sets its rule through REST at one hub node, and the other nodes enforce and report it.
 func TestResidencyThroughTheAPI(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts three hub nodes")
+	}
 	f, ctx := newFabric(t, 3, withAPI), t.Context()
 	f.namespace("aaa")
 	f.namespace("bbb")
