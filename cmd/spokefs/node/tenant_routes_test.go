@@ -196,6 +196,9 @@ func newBoundary(t *testing.T) *boundary {
 	noError(t, hub.socket.SetUser(ctx, admin.User{Name: "boss", Tenant: "acme", Roles: roles("admin")}))
 	noError(t, hub.socket.SetGrant(ctx, admin.Grant{Spoke: hiddenName, Grant: system.Grant{Namespace: hiddenName}}))
 	b.west, b.curl = b.spoke("west", ownName, knownName, hiddenName, hiddenName+"-hub"), b.raw(hub)
+	if status, answer, _ := b.curl.do(b.token(hiddenName+"-hub", "labels"), `PUT /api/v1/spokes/west/labels {"country":"fr"}`); status != http.StatusOK {
+		t.Fatalf("the hub's admin labels a spoke: %s", answer)
+	}
 	for _, n := range []*fabricNode{hub, b.west} {
 		for _, portal := range []string{hiddenName, ownName} { // the jobs 1 and 2
 			got(n.socket.Warm(ctx, admin.WarmRequest{Subtree: admin.Subtree{Portal: portal, Path: "/"}, Pin: true})).must(t)
@@ -297,6 +300,17 @@ func TestEveryRouteAcrossTheTenantBoundary(t *testing.T) {
 	}
 	if served < 40 {
 		t.Errorf("only %d reads showed the tenant its own things", served)
+	}
+
+	for request, want := range map[string]int{ // these need a body that no probe finds
+		`PUT namespaces/` + ownName + `/residency?dry_run=true {"hub_only":true}`: http.StatusOK,
+		`PUT namespaces/` + ownName + `/residency {"deny":{"country":["aq"]}}`:    http.StatusOK,
+		`GET access-audit?namespace=` + ownName:                                   http.StatusOK,
+		`PUT spokes/west/labels {"country":"de"}`:                                 http.StatusForbidden,
+	} {
+		if status, answer, _ := b.curl.do(b.bearer, strings.Replace(request, " ", " /api/v1/", 1)); status != want || strings.Contains(answer, "zeta") {
+			t.Errorf("%s: got %d %s, want %d", request, status, answer, want)
+		}
 	}
 
 	for i, p := range all {
