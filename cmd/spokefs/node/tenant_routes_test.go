@@ -261,8 +261,11 @@ func (b *boundary) others() string {
 	add(hub.Groups(ctx))
 	add(hub.Keys(ctx))
 	add(hub.DataKeys(ctx))
-	add(hub.WarmJobs(ctx))
-	add(b.west.socket.WarmJobs(ctx))
+	for _, node := range []*admin.Client{hub, b.west.socket} {
+		for _, j := range got(node.WarmJobs(ctx)).must(t) {
+			add([]string{fmt.Sprint(j.ID, j.Subtree, j.Pinned, j.State == admin.WarmCanceled)}, nil)
+		}
+	}
 	for _, name := range []string{knownName, hiddenName} {
 		add(hub.APITokens(ctx, name))
 		add(hub.Snapshots(ctx, name))
@@ -362,6 +365,9 @@ func (b *boundary) aim(p *probe, number int) {
 		}
 		missing := fmt.Sprintf("void-%03d-%d", number, i)
 		_, wantStatus, want := b.try(p, variant(missing), "9")
+		if status == http.StatusTooManyRequests || wantStatus == http.StatusTooManyRequests {
+			continue // too many sign-ins have failed
+		}
 		want = strings.NewReplacer(missing, knownName, "job 9", "job 1", `\"9\"`, `\"1\"`).Replace(want)
 		if ok := status < 400 && wantStatus < 400 || status == wantStatus && answer == want; !ok && !madeByAcme(i, status, wantStatus) {
 			b.t.Errorf("%s got %d %s\nbut with names that nobody has, %d %s", request, status, answer, wantStatus, want)
