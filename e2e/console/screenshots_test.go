@@ -19,9 +19,9 @@ func TestScreenshots(t *testing.T) {
 	}
 	const files = 600
 	f := newFabric(t)
-	f.files(t, "/datasets/images", files, 128<<10)
+	f.files(t, "/datasets/images", files, 160<<10)
 	f.files(t, "/datasets/speech", files, 256<<10)
-	oregon := f.addSpoke(t, "oregon", harness.Spec{Wan: "60ms,200mbit", Config: `cache = "48MiB"`})
+	oregon := f.addSpoke(t, "oregon", harness.Spec{Wan: "60ms,200mbit", Config: `cache = "64MiB"`})
 	frankfurt := f.addSpoke(t, "frankfurt", harness.Spec{Wan: "90ms,200mbit"})
 	f.addSpoke(t, "singapore", harness.Spec{Wan: "210ms,100mbit"})
 	var jobs sync.WaitGroup

@@ -65,7 +65,7 @@ export async function screenshots(c: Console) {
   await c.signIn("alice");
   await c.page.getByRole("img", { name: "WAN throughput over time" }).waitFor();
   await host("train");
-  await host("await epoch", "4");
+  await host("await epoch", "2");
   await c.page.screenshot({ path: `${dir}/console-fabric.png` });
   await host("await epoch", "6");
   await c.page.emulateMedia({ colorScheme: "dark" });
