@@ -18,6 +18,7 @@ import (
 
 	"github.com/spokefs/spokefs/e2e/harness"
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/internal/setup"
 	"github.com/spokefs/spokefs/protocols/fuse"
 )
 
@@ -90,6 +91,9 @@ func TestNewUser(t *testing.T) {
 	need(t, harness.Available)
 	need(t, fuse.Available)
 	need(t, func() error { _, err := exec.LookPath("aws"); return err })
+	if _, err := os.Stat(setup.DefaultLayout(setup.Spoke).Data); err == nil {
+		harness.Lacking(t, errors.New("this machine has a spoke of its own, which the copied 'spokefs mount' would use"))
+	}
 	sh := newTerminal(t)
 	link, url := sh.up("--api " + freeAddr(t))
 	hasGreeting := func(dir string) {

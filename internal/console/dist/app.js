@@ -541,11 +541,11 @@ R,{children:o.title})})},{title:"Site",cell:o=>r(R,{children:o.site})},{title:"S
 {title:"Epoch",kind:"number",cell:o=>o.job.epoch??"\u2013"},{title:"Hit ratio",cell:o=>r(io,{label:"Hit ratio",part:ys(o.job),whole:o.job.opens})},{title:"Waited",kind:"number",cell:o=>$t(o.job.waited_ns)},
 {title:"Wasted",kind:"number",cell:o=>K(uu(o.job))}]})})}function Sf({title:e,site:t,job:n}){let o=n.models??[],s=on(o,i=>i.fetched_bytes);return r(k,{children:[r("h2",{class:"section",children:[r(R,{
 children:e})," ",r("span",{class:"muted",children:["at ",r(R,{children:t})]})]}),r(Dn,{children:[r(Ke,{label:"Waited for data",note:"all readers together",children:$t(n.waited_ns)}),r(Ke,{label:"Hit r\
-atio",note:`of ${kt(n.opens,"open")}`,children:gn(ys(n),n.opens)}),r(Ke,{label:"Read",note:n.id!==0&&`the data set has ${kt(n.files,"file")}, ${K(n.bytes)}`,children:K(n.read_bytes)}),r(Ke,{label:"Pre\
-fetch wasted",note:`of ${K(s)} fetched ahead`,children:K(uu(n))})]}),n.cache_needed_bytes>0&&r(Ve,{children:["At the job's fastest pace, this link keeps up only if the cache holds ",K(n.cache_needed_bytes),
-" of the data set."]}),n.epochs&&r(Tf,{epochs:n.epochs}),r(ie,{title:"Prefetch",note:r(k,{children:["Recognized: ",r("strong",{children:r(R,{children:n.pattern})}),n.plans&&r(k,{children:[", with plan\
-s from ",r(R,{children:n.plans.join(", ")})]})]}),children:r(fe,{rows:o,rowKey:i=>i.name,empty:r(X,{title:"Nothing was fetched ahead"}),columns:[{title:"Model",cell:i=>r(R,{children:i.name})},{title:"\
-Fetched",kind:"number",cell:i=>K(i.fetched_bytes)},{title:"Used",kind:"number",cell:i=>K(i.used_bytes)},{title:"Came late",kind:"number",cell:i=>K(i.late_bytes)},{title:"Wasted",kind:"number",cell:i=>K(
+atio",note:`of ${kt(n.opens,"open")}`,children:gn(ys(n),n.opens)}),r(Ke,{label:"Read",note:n.id!==0&&`data set: ${kt(n.files,"file")}, ${K(n.bytes)}`,children:K(n.read_bytes)}),r(Ke,{label:"Prefetch w\
+asted",note:`of ${K(s)} fetched ahead`,children:K(uu(n))})]}),n.cache_needed_bytes>0&&r(Ve,{children:["At the job's fastest pace, this link keeps up only if the cache holds ",K(n.cache_needed_bytes),"\
+ of the data set."]}),n.epochs&&r(Tf,{epochs:n.epochs}),r(ie,{title:"Prefetch",note:r(k,{children:["Recognized: ",r("strong",{children:r(R,{children:n.pattern})}),n.plans&&r(k,{children:[", with plans\
+ from ",r(R,{children:n.plans.join(", ")})]})]}),children:r(fe,{rows:o,rowKey:i=>i.name,empty:r(X,{title:"Nothing was fetched ahead"}),columns:[{title:"Model",cell:i=>r(R,{children:i.name})},{title:"F\
+etched",kind:"number",cell:i=>K(i.fetched_bytes)},{title:"Used",kind:"number",cell:i=>K(i.used_bytes)},{title:"Came late",kind:"number",cell:i=>K(i.late_bytes)},{title:"Wasted",kind:"number",cell:i=>K(
 i.wasted_bytes)}]})})]})}function Tf({epochs:e}){let t=e.map(n=>n.number);return r(k,{children:[r("div",{class:"columns",children:[r(ie,{title:"Hit ratio by epoch",children:r(Cr,{label:"Hit ratio by e\
 poch",bars:"Epoch",x:t,top:100,steps:[25],format:n=>gn(n,100),series:[{label:"Hit ratio",values:e.map(n=>100*ys(n)/Math.max(n.opens,1))}]})}),r(ie,{title:"Wait by epoch",children:r(Cr,{label:"Time wai\
 ted by epoch",bars:"Epoch",x:t,top:1e7,format:$t,series:[{label:"Waited",values:e.map(n=>n.waited_ns)}]})})]}),r("details",{class:"card",children:[r("summary",{children:"The epochs in figures"}),r(fe,

@@ -83,7 +83,7 @@ function JobDetails({ title, site, job }: Row) {
       <Stats>
         <Stat label="Waited for data" note="all readers together">{duration(job.waited_ns)}</Stat>
         <Stat label="Hit ratio" note={`of ${plural(job.opens, "open")}`}>{percent(hits(job), job.opens)}</Stat>
-        <Stat label="Read" note={job.id !== 0 && `the data set has ${plural(job.files, "file")}, ${bytes(job.bytes)}`}>{bytes(job.read_bytes)}</Stat>
+        <Stat label="Read" note={job.id !== 0 && `data set: ${plural(job.files, "file")}, ${bytes(job.bytes)}`}>{bytes(job.read_bytes)}</Stat>
         <Stat label="Prefetch wasted" note={`of ${bytes(fetched)} fetched ahead`}>{bytes(wasted(job))}</Stat>
       </Stats>
       {job.cache_needed_bytes > 0 && <Notice>At the job's fastest pace, this link keeps up only if the cache holds {bytes(job.cache_needed_bytes)} of the data set.</Notice>}
