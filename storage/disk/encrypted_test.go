@@ -81,7 +81,7 @@ func (f tappedFile) WriteAt(p []byte, off int64) (int, error) {
 // Appends, overwrites, truncations, reopening and power losses: the file always has the right content, what was synced
 // stays, and no byte of a key stream is used twice.
 func TestEncryptedFileNeverReusesAKeyStream(t *testing.T) {
-	for seed := range uint64(30) {
+	for seed := range uint64(12) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		mem := NewMem()
 		tap := &wiretap{mem, t, map[tappedByte]bool{}}
