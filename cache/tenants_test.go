@@ -15,6 +15,9 @@ const (
 )
 
 func openShared(t *testing.T) (p *Pool, quiet, greedy *Store) {
+	if testing.Short() {
+		t.Skip("fills the cache several times, on one goroutine")
+	}
 	p = openPool(t, Config{Capacity: sharedCapacity}, Disk{Dir: disk.NewMem()})
 	return p, openStore(t, p, "quiet", Deps{}), openStore(t, p, "greedy", Deps{})
 }

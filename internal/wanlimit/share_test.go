@@ -110,6 +110,9 @@ func compete(t *testing.T, weights []int, loads ...load) (parts []float64) {
 }
 
 func TestATenantKeepsItsShareOfTheLink(t *testing.T) {
+	if testing.Short() {
+		t.Skip("simulates minutes of traffic")
+	}
 	reader, greedy := reads(1, storage.Demand, 4, chunk), reads(64, storage.Demand, 4, chunk)
 	for name, c := range map[string]struct {
 		weights       []int
