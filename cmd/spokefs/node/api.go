@@ -8,6 +8,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/internal/console"
 	"github.com/spokefs/spokefs/internal/rest"
 )
 
@@ -24,7 +25,8 @@ func (p *Process) startAPI(cfg config.API) error {
 		if err != nil {
 			return fmt.Errorf("hub.api.listen: %w", err)
 		}
-		server := rest.New(p.frontEnds.ctx, cfg, p.hub, p.gateway, &p.signInLinks, p.log)
+		p.signInLinks = new(console.Links)
+		server := rest.New(p.frontEnds.ctx, cfg, p.hub, p.gateway, p.signInLinks, p.log)
 		peers.HandleFunc(rest.JobsPath, server.ServeJobs)
 		p.frontEnds.addEndpoint(admin.Endpoint{Protocol: "api", Address: "https://" + p.hub.APIAddress(l.Addr().String()), Note: fingerprint})
 		p.frontEnds.run("admin API", func(ctx context.Context) error {

@@ -46,7 +46,7 @@ type Process struct {
 	reloader  *reload.Reloader
 	running   bool // Start has succeeded
 
-	signInLinks console.Links
+	signInLinks *console.Links // nil unless the node serves the admin API
 
 	startup startup
 	monitor *monitor
