@@ -19,6 +19,7 @@ export CGO_ENABLED ?= 0
 test e2e e2e-kube faults chaos race test-build sim soak site: export GOFLAGS += -tags=invariants
 build: export GOFLAGS := $(GOFLAGS)
 
+.PHONY: console lint-console console-screenshots bench-audit bench-encryption bench-tenants
 .PHONY: s3-clients smb-judges bench-sftp scale clouds image e2e-kube e2e-regions terraform site test-build dist arm64 link docs release prefetch help build up demo test e2e faults chaos race sim index cachescale import soak explore mutants fuzz bench lint clean
 
 help: ## list these targets
@@ -162,7 +163,7 @@ release: build ## record this commit's API, commands, config keys, routes and a 
 	name=$$(git rev-parse --short=7 HEAD) && $(GO) test -count=1 ./e2e/compat ./cmd/spokefs -run 'TestAPI|TestReleasedInterface' -record $$name && \
 		e2e/compat/make-store.sh bin/spokefs encrypted e2e/compat/testdata/store-$$name-encrypted.tar.zst
 
-lint: ## run gofmt, vet, staticcheck, ruff and mypy
+lint: lint-console ## run gofmt, vet, staticcheck, ruff, mypy, eslint and tsc
 	@out=$$(gofmt -l $$(git ls-files '*.go' | grep -v '\.pb\.go$$')); [ -z "$$out" ] || { echo "not gofmt-ed: $$out"; exit 1; }
 	$(GO) vet ./...
 	$(GO) -C deploy/image vet .
@@ -170,7 +171,23 @@ lint: ## run gofmt, vet, staticcheck, ruff and mypy
 		cd deploy/python && ruff check --no-cache --config pyproject.toml $$(git ls-files ":/*.py") && mypy --cache-dir=/dev/null && \
 		cd ../examples/fsdp && mypy --cache-dir=/dev/null
 
--include *.mk
+console: ## build the web console into internal/console/dist, which is committed (needs Node.js)
+	e2e/console/tools.sh npm && npm --prefix internal/console/web run --silent build
+
+lint-console: ## run tsc and eslint on the web console
+	e2e/console/tools.sh npm && npm --prefix internal/console/web run --silent lint
+
+console-screenshots: ## take the screenshots of the console that the README shows (as root)
+	SPOKEFS_REQUIRE_TOOLS=1 $(GO) test -count=1 ./e2e/console -run TestScreenshots -screenshots '$(CURDIR)/docs/images'
+
+bench-encryption: ## measure what encrypting a spoke's cache and journal costs (needs FUSE, and 8 GiB of disk)
+	$(GO) test -count=1 -timeout 30m ./e2e/residency -run '^$$' -bench Encryption -benchtime 7x
+
+bench-tenants: ## measure what a tenant keeps of its share of a spoke's cache and link beside a greedy one
+	$(GO) test -count=1 -timeout 30m ./e2e/tenants -run '^$$' -bench Shares -benchtime 1x
+
+bench-audit: ## measure what the access audit costs on cached small files (as root)
+	$(GO) test -count=1 ./e2e/monitoring -run '^$$' -bench AccessAudit -benchtime 200x
 
 clean: ## remove build output
 	rm -rf bin dist

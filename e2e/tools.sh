@@ -85,6 +85,7 @@ prometheus
 if [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null; then
 	bash "$(dirname "$0")/harness/testdata/samba.sh" smbd:samba smbclient:smbclient '/usr/lib*/*/samba/vfs/shadow_copy2.so:samba-vfs-modules' >&2
 	"$(dirname "$0")/transfer/tools.sh" >/dev/null
+	"$(dirname "$0")/console/tools.sh"
 fi
 /usr/bin/python3 -c 'import importlib.util as u; assert u.find_spec("torch")' 2>/dev/null || debian python3-torch:python3-torch
 # The test of 'go install' takes the libraries' go.mod files from the cache, and a build downloads only some of them.

@@ -6,10 +6,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/admin"
 )
 
-type consoleCommands struct {
-	Console consoleCmd `cmd:"" help:"Print a one-time link that signs in to the web console."`
-}
-
 type consoleCmd struct {
 	target
 	output

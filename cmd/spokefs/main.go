@@ -33,6 +33,7 @@ type cli struct {
 	CSI       csiCmd       `cmd:"" name:"csi" help:"Run the CSI driver for Kubernetes."`
 	Status    statusCmd    `cmd:"" help:"Show the state of a node or of the whole fabric, and what to do about each problem."`
 	Top       topCmd       `cmd:"" help:"Show a live view of throughput, cache hits, WAN traffic, jobs and hot paths."`
+	Console   consoleCmd   `cmd:"" help:"Print a one-time link that signs in to the web console."`
 	Login     loginCmd     `cmd:"" help:"Log in to a hub's admin API, so that commands work from this machine."`
 	Logout    logoutCmd    `cmd:"" help:"Forget a hub that you have logged in to."`
 	Context   contextCmd   `cmd:"" help:"List and choose among the hubs that you have logged in to."`
@@ -40,6 +41,8 @@ type cli struct {
 	User      userCmd      `cmd:"" help:"Manage the users of the admin API."`
 	Group     groupCmd     `cmd:"" help:"Manage groups of users."`
 	Token     tokenCmd     `cmd:"" help:"Create, list and remove API tokens."`
+	Tenant    tenantCmd    `cmd:"" help:"Manage tenants, which own namespaces, users and keys and see nothing of each other."`
+	Residency residencyCmd `cmd:"" help:"Say where a namespace may be cached, and see where it has been (hub only)."`
 	Audit     auditCmd     `cmd:"" help:"Show who changed what, and who was refused."`
 	Accesses  accessesCmd  `cmd:"" help:"Show who used which path, through portals with --audit."`
 	Namespace namespaceCmd `cmd:"" help:"Create, list and remove namespaces."`
@@ -68,10 +71,6 @@ type cli struct {
 	Scrub     scrubCmd     `cmd:"" help:"Verify all packs of a namespace now, and repair the damaged ones."`
 	Undelete  undeleteCmd  `cmd:"" name:"undelete-pack" help:"Recover condemned packs that have not been deleted yet."`
 	Version   versionCmd   `cmd:"" help:"Print the version."`
-
-	Tenants     tenantCommands    `embed:""`
-	Residencies residencyCommands `embed:""`
-	Consoles    consoleCommands   `embed:""`
 
 	Doctor     doctorCmd     `cmd:"" help:"Check this machine, its config files, ports, disks, clock and bucket."`
 	Config     configCmd     `cmd:"" help:"Check config files."`

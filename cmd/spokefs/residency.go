@@ -13,10 +13,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/system"
 )
 
-type residencyCommands struct {
-	Residency residencyCmd `cmd:"" help:"Say where a namespace may be cached, and see where it has been (hub only)."`
-}
-
 type residencyCmd struct {
 	Set      residencySet      `cmd:"" help:"Set a namespace's rule. Spokes that it bars lose their sessions and purge their caches."`
 	Remove   residencyRemove   `cmd:"" help:"Remove a namespace's rule."`

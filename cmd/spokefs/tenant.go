@@ -12,10 +12,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/system"
 )
 
-type tenantCommands struct {
-	Tenant tenantCmd `cmd:"" help:"Manage tenants, which own namespaces, users and keys and see nothing of each other."`
-}
-
 type tenantCmd struct {
 	Create tenantCreate `cmd:"" help:"Create a tenant."`
 	Update tenantUpdate `cmd:"" help:"Change a tenant's limits or weight. What is not given stays."`

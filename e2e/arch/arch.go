@@ -105,12 +105,13 @@ var table = map[string]rule{
 	// The admin API: roles, the audit log and REST
 	"internal/accesslog": {imports: []string{"fabric", "fabric/admin", "storage", "storage/disk"}},
 	"internal/dirtotals": {imports: []string{"fabric", "fabric/kv", "fabric/namespace"}},
+	"internal/console":   {},
 	"internal/keylimit":  {},
 	"internal/audit":     {imports: []string{"fabric", "fabric/admin", "internal/keylimit", "storage/disk"}},
 	"internal/gateway":   {imports: []string{"fabric", "fabric/admin", "fabric/hubnode", "fabric/namespace", "fabric/system", "internal/audit", "internal/keylimit"}},
 	"fabric/api":         {imports: []string{"fabric", "fabric/admin", "fabric/system", "prefetch"}},
 	"internal/rest": {imports: []string{"fabric", "fabric/admin", "fabric/api", "fabric/config", "fabric/hubnode", "fabric/namespace", "fabric/system",
-		"internal/gateway", "internal/tlsfiles", "prefetch", "protocols/web/...", "storage", "storage/backup"}},
+		"internal/console", "internal/gateway", "internal/tlsfiles", "prefetch", "protocols/web/...", "storage", "storage/backup"}},
 
 	// Front ends
 	"protocols/nfs/...":           {imports: []string{"fabric", "protocols/internal/...", "protocols/nfs/..."}},
@@ -197,10 +198,3 @@ var importers = map[string][]string{
 
 // planned lists entries whose package is still to come.
 var planned = map[string]bool{}
-
-// allow adds a package to the table, or imports to its row.
-func allow(pkg string, imports ...string) {
-	r := table[pkg]
-	r.imports = append(r.imports, imports...)
-	table[pkg] = r
-}

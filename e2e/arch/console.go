@@ -1,6 +1,0 @@
-package arch
-
-func init() {
-	allow("internal/console")
-	allow("internal/rest", "internal/console")
-}

@@ -1,3 +1,0 @@
-package arch
-
-func init() { allow("fabric") }
