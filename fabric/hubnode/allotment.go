@@ -22,12 +22,8 @@ func addBytes(a, b int64) int64 { return a + min(b, math.MaxInt64-a) }
 func (s *served) usedBytes() int64 {
 	v, done := s.group.state.View()
 	defer done()
-	var inTrees int64 // Usage reports no more than the root's quota
-	for q := range namespace.Quotas(v) {
-		inTrees += q.Used
-	}
-	u := namespace.Usage(v, 0)
-	return max(u.Bytes-u.FreeBytes, inTrees)
+	bytes, _ := namespace.Used(v)
+	return bytes
 }
 
 // rootQuota returns the quota of the whole namespace, which is zero if there is none.

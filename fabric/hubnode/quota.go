@@ -25,8 +25,7 @@ func (a Admin) Quotas(ctx context.Context, ns string) ([]admin.Quota, error) {
 		}
 		quota := admin.Quota{Namespace: ns, Path: q.Path, Bytes: q.Bytes, Inodes: q.Inodes, Used: q.Used, UsedInodes: q.UsedInodes, Counting: q.Counting}
 		if q.Tree == fabric.RootIno { // the root's quota also counts the trees that have their own
-			u := namespace.Usage(v, 0)
-			quota.Used, quota.UsedInodes = u.Bytes-u.FreeBytes, u.Inodes-u.FreeInodes
+			quota.Used, quota.UsedInodes = namespace.Used(v)
 		}
 		out = append(out, quota)
 	}

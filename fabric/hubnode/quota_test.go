@@ -1,10 +1,12 @@
 package hubnode
 
 import (
+	"bytes"
 	"testing"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/fsutil"
 	"github.com/spokefs/spokefs/fabric/namespace"
 )
 
@@ -31,5 +33,20 @@ func TestAQuotaOutlivesItsPath(t *testing.T) {
 	defer done()
 	for q := range namespace.Quotas(v) {
 		t.Errorf("left: %+v", q)
+	}
+}
+
+func TestUsageBeyondAQuotaIsListed(t *testing.T) {
+	t.Parallel()
+	h, ctx := startSingle(t), t.Context()
+	const size = 100_000
+	must(t, fsutil.ReplaceFile(ctx, h.root(t), "/file", bytes.NewReader(bytes.Repeat([]byte("x"), size))))
+	must(t, h.SetQuota(ctx, admin.Quota{Namespace: "main", Path: "/", Bytes: size / 2}))
+	quotas, err := h.Quotas(ctx, "main")
+	must(t, err)
+	all, err := h.Namespaces(ctx)
+	must(t, err)
+	if quotas[0].Used < size || all[0].Bytes != quotas[0].Used {
+		t.Errorf("got %+v and %+v", quotas, all)
 	}
 }

@@ -29,9 +29,9 @@ func (a Admin) Namespaces(ctx context.Context) ([]admin.NamespaceInfo, error) {
 		out[i].ChunkSize, out[i].Tenant = int64(n.Info.Chunking.Mean), n.Tenant
 		if s, err := a.hub.namespace(n.Info.Name); err == nil && s.info.ID == n.Info.ID {
 			v, done := s.group.state.View()
-			u := namespace.Usage(v, fabric.RootIno)
+			out[i].Bytes, out[i].Files = namespace.Used(v)
 			done()
-			out[i].Bytes, out[i].Files, out[i].Leader = u.Bytes-u.FreeBytes, u.Inodes-u.FreeInodes, a.hub.nameOf(s.group.log.Leader().ID)
+			out[i].Leader = a.hub.nameOf(s.group.log.Leader().ID)
 		}
 	}
 	return out, err

@@ -188,6 +188,12 @@ func Usage(v kv.View, dir fabric.Ino) fabric.Usage {
 	return usageOf(v, a.Tree, u)
 }
 
+// Used returns what the whole namespace holds. Unlike Usage, it may be more than the quota.
+func Used(v kv.View) (bytes, inodes int64) {
+	c, _ := load(v, []byte{keyCounters}, (*reader).counters)
+	return c.bytes, c.inodes
+}
+
 // Revision is a value that changes when files or names do.
 type Revision struct {
 	wall          fabric.Time
