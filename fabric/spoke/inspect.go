@@ -91,6 +91,9 @@ func (f *pathFinder) find(ino fabric.Ino) string {
 		parent := f.s.meta.parentOf(ino)
 		if f.names[ino] == "" {
 			f.names[ino] = fmt.Sprintf("#%d", ino)
+			if n := f.s.meta.inodes[ino]; n != nil && n.name != "" { // in case the directory's entries have been dropped
+				f.names[ino] = n.name
+			}
 			if d := f.s.meta.dirs[parent]; d != nil {
 				for name, e := range d.entries {
 					f.names[e.ino] = name
