@@ -85,14 +85,14 @@ func (v auditedView) pathOf(ino fabric.Ino, name string) string {
 	return b.String()
 }
 
-// nameHoldsLocked reports whether an inode still has the name by which it was found: its directory says so, or it has not
-// changed since, as a rename would make it. An unlinked file keeps its last name.
+// nameHoldsLocked reports whether an inode still has the name by which it was found: it has not changed since, as a
+// rename would make it, or its directory says so. An unlinked file keeps its last name.
 func (s *Spoke) nameHoldsLocked(n *inode) bool {
-	d := s.meta.dir(n.parent)
-	if d != nil && d.entries[n.name].ino == n.ino && !s.nameChangingLocked(n.parent, n.name) || n.ino.Snapshot() != 0 {
+	if n.name == "" || n.ino.Snapshot() != 0 || n.stateValid && (n.state.Iver == n.namedAt || n.state.Nlink == 0) {
 		return n.name != ""
 	}
-	return n.name != "" && n.stateValid && (n.state.Iver == n.namedAt || n.state.Nlink == 0)
+	d := s.meta.dir(n.parent)
+	return d != nil && d.entries[n.name].ino == n.ino && !s.nameChangingLocked(n.parent, n.name)
 }
 
 // Open implements fabric.FS.

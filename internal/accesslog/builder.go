@@ -1,8 +1,6 @@
 package accesslog
 
 import (
-	"bytes"
-	"encoding/json"
 	"hash/maphash"
 	"time"
 
@@ -41,7 +39,7 @@ type builder struct {
 	// emit takes a batch. If it has no room, the batch's entries are counted as lost.
 	emit func(batch []byte, last bool) (kept bool)
 
-	lines   bytes.Buffer
+	lines   []byte
 	entries int64
 	closed  time.Time // when the previous batch was
 	budget  time.Time // the time up to which closing batches has been paid for
@@ -65,7 +63,7 @@ func (b *builder) add(e *event) {
 	if b.isRepeat(e) || b.isFlood(e) {
 		return
 	}
-	if b.entries > 0 && (b.lines.Len() >= fullBatch || e.at.Sub(b.From).Abs() > maxSpan/2) {
+	if b.entries > 0 && (len(b.lines) >= fullBatch || e.at.Sub(b.From).Abs() > maxSpan/2) {
 		b.close(e.at, false)
 	}
 	entry := admin.AccessEntry{Time: e.at.UTC(), Portal: e.Portal, Action: e.Action, Inode: uint64(e.Ino), Refused: e.Refused, Uncertain: e.Uncertain}
@@ -86,7 +84,7 @@ func (b *builder) add(e *event) {
 		b.Until = e.at
 	}
 	b.entries++
-	json.NewEncoder(&b.lines).Encode(&entry) // it fails only for a year beyond 9999
+	b.lines = appendLine(b.lines, &entry)
 }
 
 func (b *builder) isRepeat(e *event) bool {
@@ -151,9 +149,9 @@ func (b *builder) close(now time.Time, last bool) {
 		b.From, b.Until = now, now
 	}
 	if b.lost > 0 {
-		json.NewEncoder(&b.lines).Encode(admin.AccessEntry{Time: b.lostSince.UTC(), Until: b.Until.UTC(), Action: fabric.ActionGap, Reason: b.lostReason, Lost: b.lost})
+		b.lines = appendLine(b.lines, &admin.AccessEntry{Time: b.lostSince.UTC(), Until: b.Until.UTC(), Action: fabric.ActionGap, Reason: b.lostReason, Lost: b.lost})
 	}
-	if b.Last = last; b.emit(encodeBatch(b.header, b.lines.Bytes()), last) {
+	if b.Last = last; b.emit(encodeBatch(b.header, b.lines), last) {
 		b.Seq, b.lost = b.Seq+1, 0
 	} else if b.entries > 0 {
 		b.lose(b.entries, b.From, "the node had no room for more unsent entries")
@@ -164,6 +162,5 @@ func (b *builder) close(now time.Time, last bool) {
 	if b.budget = b.budget.Add(batchEvery); b.budget.After(now.Add(batchEvery)) { // full batches must not run up a debt
 		b.budget = now.Add(batchEvery)
 	}
-	b.lines.Reset()
-	b.entries, b.closed = 0, now
+	b.lines, b.entries, b.closed = b.lines[:0], 0, now
 }
