@@ -7,10 +7,9 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 )
 
-const (
-	kindEgressPrice byte = '$' // without a name
-	maxEgressPrice       = 1e6
-)
+const kindEgressPrice byte = '$' // without a name
+
+const maxEgressPrice = 1e6
 
 // EgressPrice is what the operator pays for bytes that leave the hub. Only reports use it.
 type EgressPrice struct {
