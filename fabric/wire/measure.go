@@ -52,13 +52,21 @@ func (m serverMeter) unary(ctx context.Context, req any, info *grpc.UnaryServerI
 func (m serverMeter) stream(service any, ss grpc.ServerStream, info *grpc.StreamServerInfo, h grpc.StreamHandler) error {
 	call := m.begin(ss.Context(), info.FullMethod)
 	if call.Traced() {
-		ss = &admitted{ServerStream: ss, ctx: call.Context(ss.Context())}
+		ss = traced{ss, call.Context(ss.Context())}
 	}
 	err := h(service, ss)
 	// Streams other than transfers stay open for as long as their session uses them.
 	call.End(observe.Result{Outcome: outcomeOf(ss.Context(), err), Err: err, Waits: !strings.HasPrefix(info.FullMethod, chunksPrefix)})
 	return err
 }
+
+// traced is a stream whose context has its span.
+type traced struct {
+	grpc.ServerStream
+	ctx context.Context
+}
+
+func (t traced) Context() context.Context { return t.ctx }
 
 // outcomeOf classifies the status of a call. A caller that has gone, or is sent to the leader, is no failure.
 func outcomeOf(ctx context.Context, err error) observe.Outcome {
