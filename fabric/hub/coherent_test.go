@@ -215,7 +215,8 @@ func (n *spokeNode) act(ino fabric.Ino, want rights.Right) {
 	n.mu.Lock()
 	had, _ := n.held.Right(ino)
 	for _, e := range n.step(rights.Granted{Grant: g[0]}) {
-		if _, ok := e.(rights.Accepted); !ok || had&rights.W != 0 {
+		// Under W the cache is newer than the hub, unless W is granted anew while the old one is still being given back.
+		if _, ok := e.(rights.Accepted); !ok || had&rights.W != 0 && inodes[0].Iver <= n.cache[ino].iver {
 			continue
 		}
 		c := counter{iver: inodes[0].Iver, size: inodes[0].Size}
