@@ -154,7 +154,12 @@ func TestAFullSpoolCountsWhatItLoses(t *testing.T) {
 		n.read(0, 100, time.Minute)
 		n.cut.Store(false)
 		accesses, gaps := w.export(admin.AccessQuery{})
-		if len(gaps) != 1 || len(accesses) == 0 || len(accesses)+int(gaps[0].Lost) != 100 || gaps[0].Until.Sub(gaps[0].Time) < time.Hour {
+		// A batch that holds only a gap may still fit where one with an access did not, so there can be several gaps.
+		var lost int64
+		for _, gap := range gaps {
+			lost += gap.Lost
+		}
+		if lost == 0 || len(accesses) == 0 || len(accesses)+int(lost) != 100 || gaps[len(gaps)-1].Until.Sub(gaps[0].Time) < time.Hour {
 			t.Fatalf("got %d accesses and %+v", len(accesses), gaps)
 		}
 	})
