@@ -81,7 +81,7 @@ bench-sftp: ## compare a warm SFTP read with OpenSSH's server on the local disk 
 
 FAULTS = KeptMount|SiteFetchesOnce|SiteLosesANode|SitePins|SiteJournal|SiteClientsMove|AttachedHubs|Chaos|FiveVoters|RandomKills|Storm|HubLeaderIsKilled|HeldFiles|StaleOK|FailAfter|FUSELocks|NFSRequestsAgain|$(CLIENTS)
 # The front ends with real clients and outside suites.
-CLIENTS = FrontEndsAreLinearizable|FUSEPosix|FUSEMode|ReadOnlyMount|FUSECalls|FUSESharedMap|FUSEOnAnOlderKernel|NFSKernelClient|KernelNFSReadsADataSet|S3$$|Versitygw
+CLIENTS = FrontEndsAreLinearizable|Splice|FUSEPosix|FUSEMode|ReadOnlyMount|FUSECalls|FUSESharedMap|FUSEOnAnOlderKernel|NFSKernelClient|KernelNFSReadsADataSet|S3$$|Versitygw
 
 faults: ## run the part of e2e that CI has time for: hub nodes and spokes under faults, real clients, outside suites
 	tools=$$(e2e/tools.sh) && eval "$$tools" && $(GO) test -vet=off -count=1 -p 1 -timeout 20m -run '^Test($(FAULTS))' ./e2e/cluster ./e2e/conform

@@ -67,7 +67,7 @@ func (p *Pool) probePunching(segments []*segment) {
 	probed := map[*volume]bool{}
 	for _, seg := range segments {
 		v := seg.shelf.volume
-		if probed[v] {
+		if probed[v] || v.noPunch {
 			continue
 		}
 		if f, err := p.files.acquire(seg, &seg.data, disk.ReadWrite); err == nil {

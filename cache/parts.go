@@ -27,6 +27,9 @@ func (s *Store) ReadParts(ctx context.Context, class storage.Class, parts []Part
 			return fmt.Errorf("cache: %d bytes at %d are outside blob %v: %w", len(p.Dst), p.Off, p.Ref, storage.ErrCorrupt)
 		}
 	}
+	if s.readHits(parts) {
+		return nil
+	}
 	flights := s.joinAll(ctx, class, parts)
 	if flights != nil {
 		missed()
@@ -47,7 +50,7 @@ func (s *Store) ReadParts(ctx context.Context, class storage.Class, parts []Part
 		}
 	}
 	for i := range parts {
-		s.sharing.read(&parts[i])
+		s.sharing.read(new(parts[i].span()))
 	}
 	return nil
 }

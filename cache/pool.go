@@ -83,7 +83,7 @@ func newPool(cfg Config, disks []Disk, log *slog.Logger) *Pool {
 	p := &Pool{cfg: cfg, slog: log, files: newOpenFiles(cfg.WithDefaults().OpenFiles), index: newIndex(), nextNumber: 1}
 	p.shares, p.tenants = []*share{{index: &p.index}}, map[string][]Tenant{}
 	for _, d := range disks {
-		p.volumes = append(p.volumes, &volume{Disk: d, budget: unlimited})
+		p.volumes = append(p.volumes, &volume{Disk: d, budget: unlimited, noPunch: cfg.Splice})
 	}
 	return p
 }

@@ -20,6 +20,8 @@ const (
 	// blockSize is what one checksum covers, and so the least that a read costs.
 	blockSize = 16 << 10
 	maxHead   = recordFixed + 4*storage.MaxRaw/blockSize
+	// maxHeads is the room for the heads of the records that are read together.
+	maxHeads = 2 * maxHead
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -39,9 +41,17 @@ func recordLen(n uint32) int64 { return int64(headLen(n)) + int64(n) }
 
 // buffers is the memory that reading or writing one record needs.
 type buffers struct {
-	head  [maxHead]byte
+	head  [maxHeads]byte
 	block [blockSize]byte
 	tail  [blockSize]byte
+}
+
+// lead returns room for the bytes of a block that lie before offset off.
+func (b *buffers) lead(off int64) []byte { return b.block[:off%blockSize] }
+
+// trail returns room for the bytes of a block that lie after offset end, in a blob of n bytes.
+func (b *buffers) trail(end int64, n uint32) []byte {
+	return b.tail[:min((blockSize-end%blockSize)%blockSize, int64(n)-end)]
 }
 
 var bufferPool = sync.Pool{New: func() any { return new(buffers) }}
@@ -99,6 +109,15 @@ func parseHead(head []byte, n uint32) (record, error) {
 	return r, nil
 }
 
+// parseHeadOf decodes the head at the start of p, which must be that of the given blob.
+func parseHeadOf(p []byte, ref storage.Ref) (record, error) {
+	r, err := parseHead(p[:headLen(ref.Len)], ref.Len)
+	if err == nil && r.ref != ref {
+		err = errAbsent
+	}
+	return r, err
+}
+
 // errZeros is a checksum mismatch in bytes that contain a run of zeros, as a punched hole leaves.
 var errZeros = errors.New("checksum mismatch in zeroed data")
 
@@ -114,26 +133,28 @@ func mismatch(pieces ...[]byte) error {
 }
 
 // readBlob fills dst from offset off of the blob of n bytes whose record starts at offset at, and checks every block
-// that it touches. A read from the first block takes one system call, and any other two.
+// that it touches.
 func readBlob(f disk.File, at int64, n uint32, dst []byte, off int64, buf *buffers) (record, error) {
-	start, end := off-off%blockSize, off+int64(len(dst))
-	lead := buf.block[:off-start]
-	tail := buf.tail[:min((blockSize-end%blockSize)%blockSize, int64(n)-end)]
-	head := buf.head[:headLen(n)]
-	var err error
-	if start == 0 {
-		err = disk.ReadVectorAt(f, at, head, lead, dst, tail)
-	} else if _, err = f.ReadAt(head, at); err == nil {
-		err = disk.ReadVectorAt(f, at+int64(len(head))+start, lead, dst, tail)
-	}
-	if err != nil {
+	head, lead, tail := buf.head[:headLen(n)], buf.lead(off), buf.trail(off+int64(len(dst)), n)
+	if err := readAround(f, at, off-int64(len(lead)), [][]byte{head, lead, dst, tail}); err != nil {
 		return record{}, err
 	}
 	r, err := parseHead(head, n)
 	if err != nil {
 		return r, err
 	}
-	return r, r.check(int(start/blockSize), lead, dst, tail)
+	return r, r.check(int(off/blockSize), lead, dst, tail)
+}
+
+// readAround fills the buffers from offset at, and skips gap bytes after the first. A gap costs a second system call.
+func readAround(f disk.File, at, gap int64, buffers [][]byte) error {
+	if gap == 0 {
+		return disk.ReadVectorAt(f, at, buffers...)
+	}
+	if _, err := f.ReadAt(buffers[0], at); err != nil {
+		return err
+	}
+	return disk.ReadVectorAt(f, at+int64(len(buffers[0]))+gap, buffers[1:]...)
 }
 
 // check compares whole blocks, from number b on, with their checksums. The blocks are the pieces put together.

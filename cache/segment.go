@@ -42,6 +42,8 @@ type segment struct {
 	used     int64 // bytes of the disk blocks that its records occupy
 	garbage  int64 // bytes of evicted records that could not be punched out
 
+	checked []uint64 // a bit for each disk block: the record that starts there is intact; see trusts
+
 	hasHeader bool // the table's header has been written
 	inherited bool // written by an earlier process
 	removed   bool

@@ -25,8 +25,8 @@ func (s *sharing) slot(ref *storage.Ref) (slot *atomic.Uint32, tag uint32) {
 	return &s.slots[digest%sharingSlots], uint32(digest>>48) << 16
 }
 
-// read records a read of a part. The chunk moves to the part's place when it has been read to its end there.
-func (s *sharing) read(p *Part) {
+// read records a read of a span. The chunk moves to the span's place when it has been read to its end there.
+func (s *sharing) read(p *Span) {
 	if s == nil || p.Place == 0 {
 		return
 	}
@@ -37,8 +37,8 @@ func (s *sharing) read(p *Part) {
 	case old == 0 || old&^0xffff != tag:
 		slot.Store(now)
 	default:
-		s.bytes.Add(int64(len(p.Dst)))
-		if p.Off+int64(len(p.Dst)) == int64(p.Ref.Len) {
+		s.bytes.Add(p.Len)
+		if p.Off+p.Len == int64(p.Ref.Len) {
 			slot.Store(now)
 		}
 	}

@@ -11,7 +11,7 @@ func TestAChunkReadAtAnotherPlaceCountsAsSharedOnce(t *testing.T) {
 	readAt := func(place uint64, want int64) {
 		t.Helper()
 		for _, off := range []int64{0, 4} {
-			s.read(&Part{Ref: ref, Off: off, Dst: make([]byte, 4), Place: place})
+			s.read(&Span{Ref: ref, Off: off, Len: int64(4), Place: place})
 		}
 		if got := s.total(); got != want {
 			t.Errorf("after a read at place %d: %d bytes, want %d", place, got, want)

@@ -34,6 +34,9 @@ type Config struct {
 	MinFree int64
 	// OpenFiles bounds the files kept open. Default 512.
 	OpenFiles int
+	// Splice allows Store.Extents. The cache then punches no holes, which would put zeros into pages that a socket has
+	// yet to send. Evicted records may take a quarter of Capacity until their segments are compacted.
+	Splice bool
 }
 
 // WithDefaults returns c with its zero fields filled.

@@ -15,7 +15,7 @@ type volume struct {
 	bytes   int64
 	budget  int64  // the most that the cache may take, given the disk's free space
 	faults  [2]int // consecutive failures, by direction
-	noPunch bool   // the file system cannot punch holes
+	noPunch bool   // the file system cannot punch holes, or Config.Splice forbids it
 	err     error  // why it was taken out of use
 }
 

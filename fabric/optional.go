@@ -47,3 +47,12 @@ type Reserver interface {
 	// Quota if there is not enough.
 	Reserve(ctx context.Context, off, n int64) error
 }
+
+// ExtentReader is an optional interface of a File that can say where its bytes lie on the local disk, so that the kernel
+// can send them without a copy.
+type ExtentReader interface {
+	// ReadExtents calls use, in order, with the ranges of local files that hold n bytes at off, or fewer at the end of the
+	// file. A descriptor is valid during the call, and its bytes never change afterwards. It never waits for the network.
+	// If it or use reports false, the caller must discard what it has got, and call ReadAt.
+	ReadExtents(off, n int64, use func(fd uintptr, off, n int64) bool) bool
+}

@@ -25,6 +25,10 @@ type near struct {
 	nfs                        *nfsReader
 	s3                         *object
 	reads                      *table
+	// A second spoke, which splices.
+	splicing  *process
+	spliceNFS *nfsReader
+	spliceS3  *object
 }
 
 // nearby measures warm and cold reads through each front end, at a spoke beside the hub.
@@ -45,7 +49,7 @@ func (b *bench) nearby(ctx context.Context) error {
 	defer w.nfs.close()
 	defer w.s3.idle()
 	b.report.tables = append(b.report.tables, w.reads)
-	for _, step := range []func(context.Context) error{w.cold, w.warm, w.quiet, w.rclone, w.streams, w.pipelines, w.epochs, w.objects, w.latencies} {
+	for _, step := range []func(context.Context) error{w.cold, w.warm, w.quiet, w.rclone, w.streams, w.epochs, w.servers, w.latencies} {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -53,6 +57,30 @@ func (b *bench) nearby(ctx context.Context) error {
 	w.s3.idle()
 	return errors.Join(b.resident(n, "the reads beside the hub"), b.retire(n))
 }
+
+// servers compares NFS and S3 with other servers, by default and with the option splice.
+func (w *near) servers(ctx context.Context) (err error) {
+	if w.splicing, err = w.spoke(ctx, w.home, "splice = true"); err != nil {
+		return err
+	}
+	n := w.splicing
+	if _, err := readAll(ctx, mounted{dir: w.mount(n), size: 1 << 20}, append(w.data.quarter(), &w.data.shards[0]), readers); err != nil {
+		return err
+	}
+	if w.spliceNFS, err = dialNFS(ctx, w.home, n.endpoints["nfs"], n.endpoints["nfs"], "/"+portal, readers); err != nil {
+		return err
+	}
+	w.spliceS3 = newObject(w.home, n.endpoints["s3"], portal, w.key.Access, w.key.Secret)
+	if err = w.pipelines(ctx); err == nil {
+		err = w.objects(ctx)
+	}
+	w.spliceNFS.close()
+	w.spliceS3.idle()
+	return errors.Join(err, w.retire(n))
+}
+
+// withSplice names the second spoke in tables.
+const withSplice = "spokefs with splice"
 
 // readOnly mounts a read-only portal, as training data has, in each mode.
 func (w *near) readOnly(ctx context.Context) error {

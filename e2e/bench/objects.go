@@ -16,7 +16,7 @@ func (w *near) objects(ctx context.Context) error {
 		return err
 	}
 	defer closePeers()
-	servers := append([]s3Server{{"spokefs", w.s3}}, peers...)
+	servers := append([]s3Server{{"spokefs", w.s3}, {withSplice, w.spliceS3}}, peers...)
 	t := &table{title: "S3, hot", heads: []string{"server", "64 MiB ranges, MB/s", "1 MiB ranges, 8 at once, MB/s", "LIST, keys/s"}}
 	w.report.tables = append(w.report.tables, t)
 	shard := &w.data.shards[0]
@@ -51,7 +51,7 @@ func (w *near) objects(ctx context.Context) error {
 		v := best[s.name]
 		t.add(s.name, number(v[0]), number(v[1]), number(v[2]))
 		for i := range v {
-			if s.name != "spokefs" {
+			if s.name != "spokefs" && s.name != withSplice {
 				peer[i] = max(peer[i], v[i])
 			}
 		}
@@ -64,6 +64,9 @@ func (w *near) objects(ctx context.Context) error {
 		}
 		f.conditions = append(f.conditions, c)
 	}
+	spliced := versus("", best[withSplice][0], peer[0], 1.2)
+	spliced.what = "GET of 64 MiB ranges, with splice"
+	f.conditions = append(f.conditions, spliced)
 	w.report.figure(f)
 	return nil
 }

@@ -15,7 +15,7 @@ func (w *near) pipelines(ctx context.Context) error {
 		return err
 	}
 	defer closePeers()
-	servers := append([]nfsServer{{name: "spokefs", node: w.n, r: w.nfs}}, peers...)
+	servers := append([]nfsServer{{name: "spokefs", node: w.n, r: w.nfs}, {name: withSplice, node: w.splicing, r: w.spliceNFS}}, peers...)
 	t := &table{title: "NFS, one connection, 16 READs under way, hot", heads: []string{"server", "1 MiB, MB/s", "128 KiB, MB/s", "CPU s/GB", "small files/s, 16 connections"}}
 	w.report.tables = append(w.report.tables, t)
 	rates := map[string]float64{}
@@ -70,6 +70,11 @@ func (w *near) pipelines(ctx context.Context) error {
 		}
 	}
 	f.conditions = append(f.conditions, versus("nfs-ganesha, small files", files["spokefs"], files["nfs-ganesha"], 1))
+	for _, size := range sizes {
+		what := fmt.Sprintf("nfs-ganesha, %d KiB, with splice", size>>10)
+		f.conditions = append(f.conditions, versus(what, rates[fmt.Sprint(withSplice, size)], rates[fmt.Sprint("nfs-ganesha", size)], 1.25))
+	}
+	f.conditions = append(f.conditions, versus("nfs-ganesha, small files, with splice", files[withSplice], files["nfs-ganesha"], 1))
 	w.report.figure(f)
 	return nil
 }

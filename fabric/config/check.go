@@ -22,6 +22,7 @@ type Cache struct {
 	Size    Size
 	Dirs    []string
 	MinFree Size
+	Splice  bool
 }
 
 func (c Cache) validate(table string) error {

@@ -197,6 +197,9 @@ type Spoke struct {
 	CacheDirs []string `toml:"cache_dirs" type:"list of paths"`
 	// CacheMinFree is the space that the cache leaves free on each disk. Default 5% of the disk, at most 1GiB.
 	CacheMinFree Size `toml:"cache_min_free"`
+	// Splice sends cached data to NFS and S3 clients without copying it, and without checking it at each read. It
+	// excludes `encrypt`. Default false.
+	Splice bool `toml:"splice"`
 	// Journal limits the writes that have not reached the hub, for all namespaces together; at least 16MiB.
 	// Default 4GiB.
 	Journal Size `toml:"journal"`

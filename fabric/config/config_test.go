@@ -27,6 +27,7 @@ func TestConfigErrorsNameTheLine(t *testing.T) {
 		{"lease too long", "[hub]\ndata = \"/d\"\nlease = \"2m\"\n", "hub.lease"},
 		{"sse of a folder", "[hub]\ndata = \"/d\"\n[hub.bucket]\nsse = \"AES256\"\n", "hub.bucket.sse"},
 		{"master key for all to read", "[hub]\ndata = \"/d\"\n[hub.encryption]\nkey_file = \"" + secret + "\"\n", "chmod 600"},
+		{"splice on an encrypted node", "[spoke]\ndata = \"/d\"\nencrypt = true\nsplice = true\n", "spoke.encrypt excludes it"},
 		{"unknown bucket", "[hub]\ndata = \"/d\"\n[hub.bucket]\nkind = \"tape\"\n", "hub.bucket.kind"},
 		{"secret for all to read", "[hub]\ndata = \"/d\"\n[hub.bucket]\nkind = \"s3\"\nbucket = \"abc\"\ncredentials = \"" + secret + "\"\n", "chmod 600"},
 		{"cache directory twice", "[spoke]\ndata = \"/d\"\ncache_dirs = [\"/a\", \"/a/\"]\n", "spoke.cache_dirs lists"},

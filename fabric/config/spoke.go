@@ -26,7 +26,7 @@ func (c *Spoke) WithDefaults() *Spoke {
 func (c *Spoke) Versions() fabric.Versions { return cmp.Or(c.Speaks, fabric.Spoken()) }
 
 // DiskCache returns the settings of the node's chunk cache.
-func (c *Spoke) DiskCache() Cache { return Cache{c.Cache, c.CacheDirs, c.CacheMinFree} }
+func (c *Spoke) DiskCache() Cache { return Cache{c.Cache, c.CacheDirs, c.CacheMinFree, c.Splice} }
 
 // Hubs returns the addresses in Hub.
 func (c *Spoke) Hubs() []string { return splitList(c.Hub) }
@@ -69,6 +69,9 @@ func (c *Spoke) validate() error {
 	}
 	if len(c.MountKeeper) > maxSocketPath {
 		errs = append(errs, fmt.Errorf("spoke.mount_keeper must have at most %d bytes, got %d", maxSocketPath, len(c.MountKeeper)))
+	}
+	if c.Encrypt != nil && *c.Encrypt && c.Splice {
+		errs = append(errs, errors.New("spoke.splice sends the cache's files as they are, so spoke.encrypt excludes it"))
 	}
 	for _, addr := range c.Hubs() {
 		errs = append(errs, checkAddress("spoke.hub", addr, true))

@@ -55,7 +55,7 @@ func OpenThrough(s config.Cache, home disk.Dir, h host.Host, view func(disk.Dir)
 		}
 	}
 	var err error
-	if c.Pool, err = cache.OpenPool(cache.Config{Capacity: s.Size.Bytes, MinFree: s.MinFree.Bytes}, disks, log); err != nil {
+	if c.Pool, err = cache.OpenPool(cache.Config{Capacity: s.Size.Bytes, MinFree: s.MinFree.Bytes, Splice: s.Splice}, disks, log); err != nil {
 		return nil, errors.Join(err, c.unlock())
 	}
 	if limit := c.Stats().Limit; limit < s.Size.Bytes {

@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/protocols/internal/splice"
 )
 
 // open returns an open file for a READ or WRITE. The owner is exempt from the mode bits, because the client checked
@@ -64,12 +65,7 @@ func (s *Server) read(ctx context.Context, r *request) uint32 {
 	defer s.files.put(f)
 	n := 0
 	if count = min(count, uint32(s.cfg.MaxIO)); count > 0 && off <= math.MaxInt64 {
-		if r.data, err = s.mem.get(ctx, int(count)); err == nil && r.conn != nil && r.conn.hoarding() {
-			err = fabric.Unavailable
-		}
-		if err == nil {
-			n, err = f.file.ReadAt(ctx, r.data.p, int64(off))
-		}
+		n, err = r.readData(ctx, f.file, int64(off), int(count))
 	}
 	var a fabric.Attr
 	if err == nil {
@@ -85,10 +81,26 @@ func (s *Server) read(ctx context.Context, r *request) uint32 {
 	// A short read is the end, whatever the size is by now.
 	r.out.boolean(n < int(count) || off+uint64(n) >= uint64(a.Size))
 	r.out.u32(uint32(n))
-	if n > 0 {
+	return acceptSuccess
+}
+
+// readData reads the data of a READ's reply into r.spliced or r.payload, and returns its length.
+func (r *request) readData(ctx context.Context, f fabric.File, off int64, count int) (n int, err error) {
+	if r.conn != nil && r.conn.socket != nil {
+		if r.spliced = splice.Read(f, off, count); r.spliced != nil {
+			return r.spliced.Len(), nil
+		}
+	}
+	if r.data, err = r.s.mem.get(ctx, count); err != nil {
+		return 0, err
+	}
+	if r.conn != nil && r.conn.hoarding() {
+		return 0, fabric.Unavailable
+	}
+	if n, err = f.ReadAt(ctx, r.data.p, off); n > 0 {
 		r.payload = r.data.p[:n]
 	}
-	return acceptSuccess
+	return n, err
 }
 
 // The stability levels of a WRITE.

@@ -26,7 +26,7 @@ func procedureOps(meter *observe.Meter) (ops [len(procedureNames)]*observe.Op) {
 func (s *Server) runMeasured(ctx context.Context, r *request) uint32 {
 	call, header := s.ops[r.proc].Begin(), len(r.out.p)
 	state := procedures[r.proc](s, call.Context(ctx), r)
-	result := observe.Result{Outcome: outcomeOf(state, r.out.p[header:]), Bytes: int64(len(r.payload) + r.written), Ino: r.ino, Err: r.err}
+	result := observe.Result{Outcome: outcomeOf(state, r.out.p[header:]), Bytes: int64(r.dataLen() + r.written), Ino: r.ino, Err: r.err}
 	if r.portal != nil {
 		result.Portal = r.portal.Name()
 	}

@@ -6,6 +6,7 @@ import (
 	"net/netip"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/protocols/internal/splice"
 )
 
 // program is a range of versions and what answers them. It decodes r.in, appends to r.out and
@@ -38,8 +39,9 @@ type request struct {
 	written int           // bytes, by a WRITE
 	err     error         // why the call failed
 
-	data    *block // holds payload
-	payload []byte // goes after out, padded
+	data    *block       // holds payload
+	payload []byte       // goes after out, padded
+	spliced *splice.Data // takes the place of payload
 }
 
 // markSize is the size of a record mark, bytes.
@@ -74,11 +76,15 @@ func (r *request) run(ctx context.Context, record []byte, all programs) (ok bool
 // dropData frees the data of a READ's reply, if there is any.
 func (r *request) dropData() {
 	r.s.mem.free(r.data)
-	r.data, r.payload = nil, nil
+	r.spliced.Close()
+	r.data, r.payload, r.spliced = nil, nil, nil
 }
+
+// dataLen returns the length of a READ's data.
+func (r *request) dataLen() int { return len(r.payload) + r.spliced.Len() }
 
 // mark fills in the record mark: the reply is one last fragment.
 func (r *request) mark() {
-	n := len(r.out.p) - markSize + len(r.payload) + pad(len(r.payload))
+	n := len(r.out.p) - markSize + r.dataLen() + pad(r.dataLen())
 	binary.BigEndian.PutUint32(r.out.p, uint32(n)|1<<31)
 }

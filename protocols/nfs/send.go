@@ -52,6 +52,9 @@ func (c *conn) send(r *request) error {
 	defer c.writingSince.Store(nil)
 	c.net.SetWriteDeadline(now.Add(c.s.cfg.RecordTime))
 	r.mark()
+	if r.spliced != nil {
+		return r.spliced.Send(c.socket, r.out.p, zeros[:pad(r.dataLen())])
+	}
 	if r.payload == nil {
 		_, err := c.net.Write(r.out.p)
 		return err

@@ -10,10 +10,12 @@ import (
 	"net/netip"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/internal/observe"
+	"github.com/spokefs/spokefs/protocols/internal/splice"
 	"github.com/spokefs/spokefs/protocols/nfs/internal/lockmgr"
 )
 
@@ -155,9 +157,10 @@ func (s *Server) leave(from netip.Addr) {
 
 // conn is one connection.
 type conn struct {
-	s    *Server
-	net  net.Conn
-	from netip.Addr
+	s      *Server
+	net    net.Conn
+	socket syscall.RawConn // nil unless data can be spliced to it
+	from   netip.Addr
 	// privileged is whether the client's port is one that only its root can bind.
 	privileged bool
 	answer     answerer
@@ -175,7 +178,7 @@ func (s *Server) serve(ctx context.Context, nc net.Conn, from netip.Addr, answer
 	ctx, cancel := context.WithCancel(ctx)
 	stop := context.AfterFunc(ctx, func() { nc.Close() })
 	defer stop()
-	c := &conn{s: s, net: nc, from: from, privileged: isPrivileged(nc.RemoteAddr()), answer: answer, ctx: ctx, writer: make(chan struct{}, 1)}
+	c := &conn{s: s, net: nc, socket: splice.Socket(nc), from: from, privileged: isPrivileged(nc.RemoteAddr()), answer: answer, ctx: ctx, writer: make(chan struct{}, 1)}
 	slots := make(chan struct{}, s.cfg.Outstanding)
 	var done sync.WaitGroup
 	defer nc.Close()

@@ -7,9 +7,12 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/valyala/fasthttp"
+
+	"github.com/spokefs/spokefs/protocols/internal/splice"
 )
 
 const (
@@ -93,6 +96,7 @@ func (l limitedListener) Accept() (net.Conn, error) {
 		}
 	}
 	if l.set.cfg.TLS == nil {
+		c.raw = splice.Socket(nc)
 		return c, nil
 	}
 	session := tls.Server(nc, l.set.cfg.TLS)
@@ -119,7 +123,8 @@ func (c secureConn) ConnectionState() tls.ConnectionState { return c.session.Con
 // clientConn is a connection whose reads and writes fail when the client makes no progress.
 type clientConn struct {
 	net.Conn
-	socket    net.Conn // below TLS, if there is any; closing it never waits
+	socket    net.Conn        // below TLS, if there is any; closing it never waits
+	raw       syscall.RawConn // nil unless data can be spliced to it
 	set       *connSet
 	served    bool                      // a request has been answered
 	idleSince atomic.Pointer[time.Time] // nil during a request
@@ -159,6 +164,12 @@ func (c *clientConn) SetReadDeadline(t time.Time) error {
 func (c *clientConn) Write(p []byte) (int, error) {
 	c.SetWriteDeadline(time.Now().Add(c.set.cfg.IdleTimeout))
 	return c.Conn.Write(p)
+}
+
+// send is Write for spliced data.
+func (c *clientConn) send(data *splice.Data) error {
+	c.SetWriteDeadline(time.Now().Add(c.set.cfg.IdleTimeout))
+	return data.Send(c.raw, nil, nil)
 }
 
 // Close implements net.Conn.

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"sync"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -220,73 +219,8 @@ func (s *store) GetObject(ctx context.Context, in *s3.GetObjectInput) (*s3.GetOb
 	if out.ContentRange != nil {
 		fmt.Sscanf(*out.ContentRange, "bytes %d-", &off)
 	}
-	out.Body = newBody(o.file, off, *out.ContentLength).partOf(ctx)
+	out.Body = newBody(o.file, off, *out.ContentLength).partOf(ctx).sentTo(ctx)
 	return out, nil
-}
-
-// body reads a range of a file. It has a context of its own, since the request's ends when the
-// handler returns, before the body is read; Close ends it.
-type body struct {
-	f      fabric.File
-	off    int64
-	end    int64
-	ctx    context.Context
-	cancel context.CancelFunc
-	call   *measuredCall // may be nil
-}
-
-func newBody(f fabric.File, off, size int64) *body {
-	b := &body{f: f, off: off, end: off + size}
-	b.ctx, b.cancel = context.WithCancel(context.Background())
-	return b
-}
-
-// Read implements io.Reader.
-func (b *body) Read(p []byte) (int, error) {
-	if b.off == b.end {
-		return 0, io.EOF
-	}
-	if left := b.end - b.off; int64(len(p)) > left {
-		p = p[:left]
-	}
-	n, err := b.f.ReadAt(b.ctx, p, b.off)
-	b.off += int64(n)
-	if err == nil && n == 0 && len(p) > 0 {
-		err = io.ErrUnexpectedEOF
-	}
-	b.call.sent(n, err)
-	return n, err
-}
-
-// bodyPiece is how much of a body is read at once, in bytes. Left to itself, the HTTP library reads 4 KiB
-// and then 32 KiB at a time, and each read of a file has a fixed cost.
-const bodyPiece = 256 << 10
-
-var bodyPieces = sync.Pool{New: func() any { return new([bodyPiece]byte) }}
-
-// WriteTo implements io.WriterTo.
-func (b *body) WriteTo(w io.Writer) (sent int64, err error) {
-	buf := bodyPieces.Get().(*[bodyPiece]byte)
-	defer bodyPieces.Put(buf)
-	for {
-		n, err := b.Read(buf[:])
-		if err == io.EOF {
-			return sent, nil
-		}
-		if err == nil {
-			n, err = w.Write(buf[:n])
-			sent += int64(n)
-		}
-		if err != nil {
-			return sent, err
-		}
-	}
-}
-
-// Close implements io.Closer.
-func (b *body) Close() error {
-	b.cancel()
-	return b.f.Close(context.WithoutCancel(b.ctx))
 }
 
 // DeleteObject implements backend.Backend. Deleting a missing key succeeds.

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"unsafe"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"golang.org/x/sys/unix"
@@ -303,8 +304,7 @@ func ReadVectorAt(f File, off int64, buffers ...[]byte) error {
 	}
 	done := 0
 	if file, ok := f.(osFile); ok {
-		done, _ = unix.Preadv(int(file.File.Fd()), buffers, off) // what it leaves is read below, which reports errors
-		done = max(done, 0)
+		done = preadv(file.File.Fd(), buffers, off) // what it leaves is read below, which reports errors
 	}
 	for _, p := range buffers {
 		if done < len(p) {
@@ -315,4 +315,23 @@ func ReadVectorAt(f File, off int64, buffers ...[]byte) error {
 		done, off = max(done-len(p), 0), off+int64(len(p))
 	}
 	return nil
+}
+
+// preadv returns how many bytes one call has read. Unlike unix.Preadv, it does not allocate for many buffers.
+func preadv(fd uintptr, buffers [][]byte, off int64) int {
+	var vector [64]unix.Iovec
+	n := 0
+	for _, p := range buffers {
+		if len(p) > 0 && n < len(vector) {
+			vector[n].Base = &p[0]
+			vector[n].SetLen(len(p))
+			n++
+		}
+	}
+	// The kernel takes the offset in two words, and ignores the second where one holds it all.
+	done, _, errno := unix.Syscall6(unix.SYS_PREADV, fd, uintptr(unsafe.Pointer(&vector)), uintptr(n), uintptr(off), uintptr(off>>32), 0)
+	if errno != 0 {
+		return 0
+	}
+	return int(done)
 }

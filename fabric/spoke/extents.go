@@ -1,0 +1,44 @@
+package spoke
+
+import (
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
+)
+
+// ReadExtents implements fabric.ExtentReader. Like ReadAt, it checks the right before and after.
+func (h *handle) ReadExtents(off, n int64, use func(fd uintptr, off, n int64) bool) bool {
+	s := h.s
+	if !s.cache.Splices() || h.mode&fabric.OpenRead == 0 || off < 0 {
+		return false
+	}
+	v, ok := h.settledVersion()
+	if !ok || off >= v.Size {
+		return false
+	}
+	n = min(n, v.Size-off)
+	if !s.content.Extents(&v, off, n, uint64(h.ino), use) {
+		return false
+	}
+	r := h.beginRead(&v, off, n)
+	r.end()
+	if _, ok := h.settledVersion(); !ok || h.fenced() {
+		return false
+	}
+	s.bytesRead.Add(n)
+	return true
+}
+
+// settledVersion returns the version to read, if the node has the right to it and no recall is under way.
+func (h *handle) settledVersion() (v content.Version, ok bool) {
+	if h.fixed != nil {
+		return *h.fixed, true
+	}
+	s := h.s
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	n := s.meta.inodes[h.ino]
+	if !s.meta.readable(n) || s.sess.rights.Recalled(h.ino) {
+		return v, false
+	}
+	return n.version(), true
+}

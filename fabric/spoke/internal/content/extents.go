@@ -1,0 +1,22 @@
+package content
+
+import (
+	"github.com/spokefs/spokefs/cache"
+	"github.com/spokefs/spokefs/fabric/manifest"
+)
+
+// Extents is cache.Store.Extents for n bytes at off of a version. It reports false unless they all lie in cached
+// chunks. file is as in Reader.
+func (s *Store) Extents(v *Version, off, n int64, file uint64, use func(fd uintptr, off, n int64) bool) bool {
+	c := &v.Base
+	if len(v.Over) > 0 || c.Inline != nil || c.Root.IsZero() || off+n > c.Size {
+		return false
+	}
+	var few [24]cache.Span
+	spans, r, hole := few[:0], Reader{File: file}, false
+	err := manifest.Walk(s.localNode, c.Root, c.Size, off, n, func(e manifest.Extent) bool {
+		spans, hole = append(spans, cache.Span{Ref: e.Ref, Off: int64(e.At), Len: int64(e.Len), Place: r.placeOf(e)}), e.Ref.IsZero()
+		return !hole
+	})
+	return err == nil && !hole && s.cache.Extents(spans, use)
+}

@@ -1,0 +1,119 @@
+package s3
+
+import (
+	"bufio"
+	"context"
+	"io"
+	"sync"
+
+	"github.com/valyala/fasthttp"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/protocols/internal/splice"
+)
+
+// body reads a range of a file. It has a context of its own, since the request's ends when the
+// handler returns, before the body is read; Close ends it.
+type body struct {
+	f      fabric.File
+	off    int64
+	end    int64
+	ctx    context.Context
+	cancel context.CancelFunc
+	call   *measuredCall // may be nil
+	conn   *clientConn   // to which it is sent; nil if it cannot be spliced
+}
+
+func newBody(f fabric.File, off, size int64) *body {
+	b := &body{f: f, off: off, end: off + size}
+	b.ctx, b.cancel = context.WithCancel(context.Background())
+	return b
+}
+
+// sentTo lets a body be spliced to the connection of a request, unless that has TLS.
+func (b *body) sentTo(ctx context.Context) *body {
+	if request, ok := ctx.(*fasthttp.RequestCtx); ok {
+		if c, ok := request.Conn().(*clientConn); ok && c.raw != nil {
+			b.conn = c
+		}
+	}
+	return b
+}
+
+// Read implements io.Reader.
+func (b *body) Read(p []byte) (int, error) {
+	if b.off == b.end {
+		return 0, io.EOF
+	}
+	if left := b.end - b.off; int64(len(p)) > left {
+		p = p[:left]
+	}
+	n, err := b.f.ReadAt(b.ctx, p, b.off)
+	b.off += int64(n)
+	if err == nil && n == 0 && len(p) > 0 {
+		err = io.ErrUnexpectedEOF
+	}
+	b.call.sent(n, err)
+	return n, err
+}
+
+// bodyPiece is how much of a body is read at once, in bytes. Left to itself, the HTTP library reads 4 KiB
+// and then 32 KiB at a time, and each read of a file has a fixed cost.
+const bodyPiece = 256 << 10
+
+var bodyPieces = sync.Pool{New: func() any { return new([bodyPiece]byte) }}
+
+// WriteTo implements io.WriterTo.
+func (b *body) WriteTo(w io.Writer) (sent int64, err error) {
+	buf := bodyPieces.Get().(*[bodyPiece]byte)
+	defer bodyPieces.Put(buf)
+	for {
+		n, err := b.splice(w)
+		if sent += int64(n); err != nil {
+			return sent, err
+		}
+		if n > 0 {
+			continue
+		}
+		n, err = b.Read(buf[:])
+		if err == io.EOF {
+			return sent, nil
+		}
+		if err == nil {
+			n, err = w.Write(buf[:n])
+			sent += int64(n)
+		}
+		if err != nil {
+			return sent, err
+		}
+	}
+}
+
+// splicedPiece is how much of a body is spliced at once. It fits into one pipe, although its pages are not all full.
+const splicedPiece = 512 << 10
+
+// splice sends the next piece past w, which is the HTTP server's buffer for the connection. It returns 0 if the piece
+// must be copied instead.
+func (b *body) splice(w io.Writer) (int, error) {
+	buffered, ok := w.(*bufio.Writer)
+	if !ok || b.conn == nil {
+		return 0, nil
+	}
+	data := splice.Read(b.f, b.off, int(min(b.end-b.off, splicedPiece)))
+	if data == nil {
+		return 0, nil
+	}
+	defer data.Close()
+	b.off += int64(data.Len())
+	b.call.sent(data.Len(), nil)
+	if err := buffered.Flush(); err != nil {
+		return 0, err
+	}
+	return data.Len(), b.conn.send(data)
+}
+
+// Close implements io.Closer.
+func (b *body) Close() error {
+	b.cancel()
+	return b.f.Close(context.WithoutCancel(b.ctx))
+}
