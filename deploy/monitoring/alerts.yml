@@ -31,6 +31,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has a cache directory that is out of use."
           runbook: docs/operate/runbook.md#spokefscachediskfailed
+      - alert: SpokefsSMBIncomplete
+        expr: spokefs_smb_problems > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not serve all users and portals over SMB."
+          runbook: docs/operate/runbook.md#spokefssmbincomplete
       - alert: SpokefsCertificateRenewalFailing
         expr: >-
           spokefs_certificate_renewal_failing == 1

@@ -53,6 +53,18 @@ tests:
               runbook: docs/operate/runbook.md#spokefscachediskfailed
   - interval: 1m
     input_series:
+      - {series: 'spokefs_smb_problems{instance="bad"}', values: 2x60}
+      - {series: 'spokefs_smb_problems{instance="good"}', values: 0x60}
+    alert_rule_test:
+      - alertname: SpokefsSMBIncomplete
+        eval_time: 60m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad}
+            exp_annotations:
+              summary: "bad does not serve all users and portals over SMB."
+              runbook: docs/operate/runbook.md#spokefssmbincomplete
+  - interval: 1m
+    input_series:
       - {series: 'spokefs_certificate_renewal_failing{instance="bad"}', values: 1x60}
       - {series: 'spokefs_certificate_renewal_failing{instance="good"}', values: 0x60}
       - {series: 'spokefs_certificate_expiry_timestamp_seconds{instance="good",certificate="spoke"}', values: 43200x60}

@@ -44,6 +44,7 @@ type Status struct {
 	Findings     []Finding     `json:"findings"`
 	Time         time.Time     `json:"time,omitzero"`           // by the node's clock
 	RefreshError string        `json:"refresh_error,omitempty"` // why namespaces, portals and keys cannot be updated
+	SMBProblems  []string      `json:"smb_problems,omitempty"`  // what keeps Samba from serving all users and portals
 	JournalLimit int64         `json:"journal_limit,omitempty"`
 	Link         *Link         `json:"link,omitempty"`   // spoke
 	Groups       []Group       `json:"groups,omitempty"` // hub

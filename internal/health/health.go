@@ -49,6 +49,8 @@ var (
 		"No node can connect once it has expired. Plan the move to a new hub, as the runbook describes."}
 	cacheDiskFailed = Kind{"SpokefsCacheDiskFailed", admin.Warning,
 		"Repair or replace the disk, or remove it from cache_dirs, and restart the node. No data is lost."}
+	smbIncomplete = Kind{"SpokefsSMBIncomplete", admin.Warning,
+		"Change the user or portal. If Samba is down, the node's log has its messages."}
 	prefetchStopped = Kind{"SpokefsEgressBudgetLow", admin.Warning,
 		"Wait until 00:00 UTC, or raise spoke.limits.daily_egress and send the node SIGHUP."}
 	readsStopped = Kind{"SpokefsEgressBudgetSpent", admin.Critical, prefetchStopped.Action}
@@ -57,7 +59,7 @@ var (
 // Kinds lists every kind of finding.
 var Kinds = []Kind{
 	nodeUnreachable, hubNodeDown, noLeader, hubUnreachable, leaseLapsed, portalsStale, unsyncedData, journalFull, filesHeld, bucketFailing,
-	dataLost, restoreUnconfirmed, backupOld, renewalFailing, authorityExpiring, cacheDiskFailed, prefetchStopped, readsStopped,
+	dataLost, restoreUnconfirmed, backupOld, renewalFailing, authorityExpiring, cacheDiskFailed, smbIncomplete, prefetchStopped, readsStopped,
 }
 
 // The thresholds, which the alert rules repeat.
@@ -92,6 +94,9 @@ func Check(s *admin.Status) []admin.Finding {
 		if d.Error != "" {
 			f.add(cacheDiskFailed, "", "cache directory %q is out of use: %s", d.Dir, d.Error)
 		}
+	}
+	for _, problem := range s.SMBProblems {
+		f.add(smbIncomplete, "", "%s", problem)
 	}
 	return sorted(f.all)
 }

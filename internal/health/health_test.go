@@ -31,6 +31,7 @@ func TestEachProblemIsFound(t *testing.T) {
 		noLeader:           func(s *admin.Status) { s.Groups[0].Leader = "" },
 		hubUnreachable:     func(s *admin.Status) { s.Link.Error = "refused" },
 		leaseLapsed:        func(s *admin.Status) { s.Namespaces[0].State = "lapsed" },
+		smbIncomplete:      func(s *admin.Status) { s.SMBProblems = []string{"Samba is down"} },
 		portalsStale:       func(s *admin.Status) { s.RefreshError = "no space" },
 		unsyncedData:       func(s *admin.Status) { s.Namespaces[0].Spoke.Lag++ },
 		journalFull:        func(s *admin.Status) { s.Namespaces[0].Bytes++ },

@@ -19,6 +19,8 @@ var nodeMetrics = section{"Node", "Every node has these, and the standard `go_*`
 		ofNode(func(s *Snapshot) float64 { return bit(health.NotReady(&s.Status) == "") })},
 	{"portals_stale", gauge, "", "1 if the node reaches the hub but cannot apply its namespaces, portals and keys.",
 		ofNode(func(s *Snapshot) float64 { return bit(s.RefreshError != "") })},
+	{"smb_problems", gauge, "", "How many problems keep Samba from serving all users and portals.",
+		ofNode(func(s *Snapshot) float64 { return float64(len(s.SMBProblems)) })},
 	{"certificate_expiry_timestamp_seconds", gauge, "certificate", "When a spoke's certificate (spoke) or a hub's certificate authority (authority) expires.",
 		func(s *Snapshot, out samples) {
 			which := "authority"

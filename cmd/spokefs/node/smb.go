@@ -87,11 +87,6 @@ func (f *frontEnds) addProblems(status *admin.Status) {
 	if s == nil {
 		return
 	}
-	for _, problem := range s.server.Status().Problems {
-		status.Problems = append(status.Problems, problem)
-		status.Findings = append(status.Findings, admin.Finding{
-			Code: "SpokefsSMBIncomplete", Severity: admin.Warning, Node: status.Node, Summary: problem,
-			Action: "Change the user or portal. If Samba is down, the node's log has its messages.",
-		})
-	}
+	status.SMBProblems = s.server.Status().Problems
+	status.Problems = append(status.Problems, status.SMBProblems...)
 }

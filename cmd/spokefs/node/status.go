@@ -48,7 +48,7 @@ func (p *Process) status(ctx context.Context, describeHub func(*hubnode.Hub, *ad
 		s.RefreshError = *failure
 		s.Problems = append(s.Problems, "cannot update namespaces, portals and keys: "+*failure)
 	}
-	s.Findings = health.Check(&s)
 	p.frontEnds.addProblems(&s)
+	s.Findings = health.Check(&s)
 	return s
 }
