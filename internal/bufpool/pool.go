@@ -1,4 +1,5 @@
-// Package bufpool reuses byte buffers of any size.
+// Package bufpool reuses byte buffers of any size. Builds with the tag "invariants" overwrite a buffer when it is
+// returned, so that tests notice any later use.
 package bufpool
 
 import (
@@ -6,23 +7,48 @@ import (
 	"sync"
 )
 
-// Pool has a class of buffers per power of two. The zero Pool is ready for use.
-type Pool [bits.UintSize]sync.Pool
+const (
+	stepBits = 2
+	steps    = 1 << stepBits // classes per power of two
+	smallest = 64            // bytes
+)
+
+// Pool has classes of buffers whose sizes are at most a quarter apart. The zero Pool is ready for use.
+type Pool [steps * bits.UintSize]sync.Pool
+
+// classOf returns the largest class whose buffers have at most n bytes. n must be at least steps.
+func classOf(n int) int {
+	shift := bits.Len(uint(n)) - 1 - stepBits
+	return shift*steps + n>>shift - steps
+}
+
+func sizeOf(class int) int { return (steps + class%steps) << (class / steps) }
 
 // Get returns n bytes with any content.
 func (p *Pool) Get(n int) *[]byte {
-	class := bits.Len(uint(max(n, 1) - 1))
+	class := classOf(max(n, smallest)-1) + 1
 	buf, _ := p[class].Get().(*[]byte)
 	if buf == nil {
-		buf = new(make([]byte, 1<<class))
+		buf = new(make([]byte, sizeOf(class)))
 	}
 	*buf = (*buf)[:n]
 	return buf
 }
 
-// Put takes back a buffer from Get, or nil.
+// Put takes back a buffer from Get, or nil. Nothing may use its bytes afterwards. A buffer that is never returned is
+// garbage collected.
 func (p *Pool) Put(buf *[]byte) {
-	if buf != nil {
-		p[bits.Len(uint(cap(*buf)))-1].Put(buf)
+	if buf == nil || cap(*buf) < smallest {
+		return
+	}
+	if poisons {
+		poison(*buf)
+	}
+	p[classOf(cap(*buf))].Put(buf)
+}
+
+func poison(p []byte) {
+	for n := copy(p, "returned"); n < len(p); {
+		n += copy(p[n:], p[:min(n, 16<<10)])
 	}
 }

@@ -1,0 +1,5 @@
+//go:build invariants
+
+package bufpool
+
+const poisons = true
