@@ -72,6 +72,14 @@ func (t *ownedBucket) errSuperseded() error {
 		generationKey(t.generation+1), storage.ErrDenied)
 }
 
+// ReleasesBodies implements storage.Releaser.
+func (t *ownedBucket) ReleasesBodies() storage.Bucket {
+	if storage.ReleasesBodies(t.Bucket) {
+		return t
+	}
+	return nil
+}
+
 // Delete implements storage.Bucket.
 func (t *ownedBucket) Delete(ctx context.Context, key string) error {
 	t.mu.Lock()

@@ -90,6 +90,14 @@ func (c *countingBucket) Put(ctx context.Context, key string, body []byte) error
 	return c.record(ctx, &c.writing, c.puts.measure(ctx, key, len(body), func() error { return c.Bucket.Put(ctx, key, body) }))
 }
 
+// ReleasesBodies implements storage.Releaser.
+func (c *countingBucket) ReleasesBodies() storage.Bucket {
+	if storage.ReleasesBodies(c.Bucket) {
+		return c
+	}
+	return nil
+}
+
 // Get implements storage.Bucket.
 func (c *countingBucket) Get(ctx context.Context, key string, off int64, p []byte) error {
 	return c.record(ctx, &c.reading, c.gets.measure(ctx, key, len(p), func() error { return c.Bucket.Get(ctx, key, off, p) }))

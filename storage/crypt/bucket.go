@@ -20,6 +20,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/spokefs/spokefs/internal/bufpool"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -41,6 +42,9 @@ type choice struct {
 }
 
 var _ storage.Bucket = (*Bucket)(nil)
+
+// buffers holds encrypted segments.
+var buffers bufpool.Pool
 
 // New returns a Bucket that encrypts what it stores in next. It makes no request.
 func New(next storage.Bucket, kms KMS) *Bucket {
@@ -74,7 +78,11 @@ func (b *Bucket) Put(ctx context.Context, key string, body []byte) error {
 	if err != nil {
 		return fmt.Errorf("encrypt %s: %w", key, err)
 	}
-	taken := b.next.Put(ctx, key, seal(gcm, id, body))
+	sealed := buffers.Get(segmentsFor(len(body)) * segmentLen)
+	taken := b.next.Put(ctx, key, seal((*sealed)[:0], gcm, id, body))
+	if storage.ReleasesBodies(b.next) {
+		buffers.Put(sealed)
+	}
 	if !errors.Is(taken, storage.ErrExist) {
 		return taken
 	}
@@ -88,6 +96,9 @@ func (b *Bucket) Put(ctx context.Context, key string, body []byte) error {
 	}
 	return taken
 }
+
+// ReleasesBodies implements storage.Releaser.
+func (b *Bucket) ReleasesBodies() storage.Bucket { return b }
 
 // Get implements storage.Bucket. With ErrCorrupt, p still has the bytes of all segments that are intact.
 func (b *Bucket) Get(ctx context.Context, key string, off int64, p []byte) error {
@@ -107,7 +118,9 @@ func (b *Bucket) Get(ctx context.Context, key string, off int64, p []byte) error
 // read fills p, which is not empty and may reach into the padding, and returns the object's size.
 func (b *Bucket) read(ctx context.Context, key string, off int64, p []byte) (size int64, damage error) {
 	first, last := off/payloadLen, (off+int64(len(p))-1)/payloadLen
-	stored := make([]byte, (last-first+1)*segmentLen)
+	buf := buffers.Get(int(last-first+1) * segmentLen)
+	defer buffers.Put(buf)
+	stored := *buf
 	if err := b.next.Get(ctx, key, first*segmentLen, stored); err != nil {
 		return 0, err
 	}

@@ -35,13 +35,14 @@ func associated(head []byte, n int64) []byte {
 	return binary.BigEndian.AppendUint64(head[:headLen:headLen], uint64(n))
 }
 
-// seal encrypts a whole object. It pads the last segment, so that a reader need not know which one that is.
-func seal(gcm cipher.AEAD, keyID uint64, body []byte) []byte {
+func segmentsFor(size int) int { return max(1, (size+payloadLen-1)/payloadLen) }
+
+// seal appends a whole encrypted object to out. It pads the last segment, so that a reader need not know which
+// one that is.
+func seal(out []byte, gcm cipher.AEAD, keyID uint64, body []byte) []byte {
 	head := binary.BigEndian.AppendUint64([]byte(magic), keyID)
 	head = binary.BigEndian.AppendUint64(head, uint64(len(body)))
-	count := max(1, (len(body)+payloadLen-1)/payloadLen)
-	out := make([]byte, 0, count*segmentLen)
-	for n := range count {
+	for n := range segmentsFor(len(body)) {
 		plain := body[n*payloadLen:]
 		if len(plain) < payloadLen {
 			plain = append(make([]byte, 0, payloadLen), plain...)

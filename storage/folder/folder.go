@@ -82,6 +82,9 @@ func (b *Bucket) Put(_ context.Context, key string, body []byte) error {
 	return nil
 }
 
+// ReleasesBodies implements storage.Releaser.
+func (b *Bucket) ReleasesBodies() storage.Bucket { return b }
+
 func (b *Bucket) put(path string, body []byte) error {
 	dir, name := filepath.Split(path)
 	if err := os.MkdirAll(dir, 0o700); err != nil {

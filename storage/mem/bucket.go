@@ -44,6 +44,9 @@ func (b *Bucket) Put(ctx context.Context, key string, body []byte) error {
 	return nil
 }
 
+// ReleasesBodies implements storage.Releaser.
+func (b *Bucket) ReleasesBodies() storage.Bucket { return b }
+
 // Get implements storage.Bucket.
 func (b *Bucket) Get(ctx context.Context, key string, off int64, p []byte) error {
 	body, err := b.body(ctx, key)

@@ -1,7 +1,6 @@
 package s3
 
 import (
-	"bytes"
 	"context"
 	"crypto/md5"
 	"encoding/base64"
@@ -59,7 +58,9 @@ func (b *Bucket) putWithCRC(ctx context.Context, key string, in s3.PutObjectInpu
 
 func (b *Bucket) put(ctx context.Context, in *s3.PutObjectInput, body []byte, options ...option) (*s3.PutObjectOutput, error) {
 	return request(b, func(o option) (*s3.PutObjectOutput, error) {
-		in.Body = bytes.NewReader(body)
+		lent := newRequestBody(body)
+		defer lent.end()
+		in.Body = lent
 		return b.client.PutObject(ctx, in, append(options, o)...)
 	})
 }

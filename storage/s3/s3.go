@@ -85,7 +85,7 @@ func New(ctx context.Context, cfg Config) (*Bucket, error) {
 	// The SDK's own kind of client, so that it can add the certificates of AWS_CA_BUNDLE.
 	web := awshttp.NewBuildableClient().WithTimeout(cfg.Timeout).WithTransportOptions(func(t *http.Transport) {
 		t.MaxIdleConnsPerHost, t.MaxConnsPerHost = 64, 128
-		t.ReadBufferSize, t.WriteBufferSize = 256<<10, 256<<10
+		t.ReadBufferSize, t.WriteBufferSize, t.DialContext = ioSize, ioSize, withLargeWrites(t.DialContext)
 	})
 	opts := []func(*config.LoadOptions) error{config.WithRegion(cfg.Region), config.WithDefaultRegion("us-east-1"), config.WithHTTPClient(web)}
 	if cfg.AccessKey != "" {
@@ -148,6 +148,9 @@ func (b *Bucket) Put(ctx context.Context, key string, body []byte) error {
 	}
 	return err
 }
+
+// ReleasesBodies implements storage.Releaser.
+func (b *Bucket) ReleasesBodies() storage.Bucket { return b }
 
 // compare returns nil if the stored object has the given content, and otherwise taken.
 func (b *Bucket) compare(ctx context.Context, key string, body []byte, taken error) error {

@@ -1,0 +1,37 @@
+package s3
+
+import (
+	"context"
+	"io"
+	"net"
+
+	"github.com/spokefs/spokefs/internal/bufpool"
+)
+
+// ioSize is how many bytes one system call moves to or from a store.
+const ioSize = 256 << 10
+
+var buffers bufpool.Pool
+
+type dialFunc = func(ctx context.Context, network, addr string) (net.Conn, error)
+
+// withLargeWrites makes connections send bodies in pieces of ioSize. Without TLS, net/http bypasses its write buffer for
+// them, and makes a system call for every 32 KiB.
+func withLargeWrites(dial dialFunc) dialFunc {
+	return func(ctx context.Context, network, addr string) (net.Conn, error) {
+		conn, err := dial(ctx, network, addr)
+		if err != nil {
+			return nil, err
+		}
+		return largeWriter{conn}, nil
+	}
+}
+
+type largeWriter struct{ net.Conn }
+
+// ReadFrom implements io.ReaderFrom.
+func (c largeWriter) ReadFrom(r io.Reader) (int64, error) {
+	buf := buffers.Get(ioSize)
+	defer buffers.Put(buf)
+	return io.CopyBuffer(struct{ io.Writer }{c.Conn}, r, *buf)
+}
