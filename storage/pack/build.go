@@ -1,10 +1,6 @@
 package pack
 
-import (
-	"slices"
-
-	"github.com/spokefs/spokefs/storage"
-)
+import "github.com/spokefs/spokefs/storage"
 
 // Builder builds a pack object. Chunks come first and manifest nodes after them, each in the order in which they were
 // added. So a node follows its children, neighbours stay together, and one read gets all nodes of a pack. The zero
@@ -13,6 +9,7 @@ type Builder struct {
 	chunks, nodes []Entry
 	body, tail    []byte // the header and chunks; the manifest nodes
 	children      int
+	buf           *[]byte // the pooled buffer that body is in, if reserve was called
 }
 
 // Add appends a blob; data is copied.
@@ -36,7 +33,14 @@ func (b *Builder) reserve(n, blobs int) {
 	if b.body == nil {
 		b.body = appendHead(nil)
 	}
-	b.body = slices.Grow(b.body, n+len(b.tail)+(b.Len()+blobs)*entryLen+footLen)
+	need := b.Size() + n + (b.Len()+blobs)*entryLen + footLen
+	if need <= cap(b.body) {
+		return
+	}
+	old := b.buf
+	b.buf = buffers.Get(need)
+	b.body = append((*b.buf)[:0], b.body...)
+	buffers.Put(old)
 }
 
 // Len returns the number of blobs.

@@ -139,6 +139,7 @@ type result struct {
 	err      error
 	verified bool    // it came from the BlobCache
 	buf      *[]byte // if not nil, data is in this pooled buffer
+	span     *span   // if not nil, data is in this span, which must be released
 }
 
 // get reads runs, a few at a time, and yields their blobs.
@@ -156,9 +157,11 @@ func (s *Store) get(ctx context.Context, c storage.Class, runs []run, yield func
 	for range min(s.cfg.Readers, len(runs)) {
 		wg.Go(func() {
 			for i := next.Add(1) - 1; int(i) < len(runs); i = next.Add(1) - 1 {
+				r := s.read(ctx, c, runs[i])
 				select {
-				case results <- s.read(ctx, c, runs[i]):
+				case results <- r:
 				case <-ctx.Done():
+					s.release(r.span)
 					return
 				}
 			}
@@ -180,6 +183,7 @@ func (s *Store) get(ctx context.Context, c storage.Class, runs []run, yield func
 // deliver yields the blobs of a run and reports whether the caller wants more.
 func (s *Store) deliver(ctx context.Context, c storage.Class, r result, yield func(storage.Blob, error) bool) bool {
 	defer buffers.Put(r.buf)
+	defer s.release(r.span)
 	if r.err != nil && ctx.Err() != nil {
 		yield(storage.Blob{}, ctx.Err())
 		return false

@@ -12,9 +12,10 @@ import (
 // errGone is an indexed blob whose pack the bucket does not have.
 var errGone = fmt.Errorf("its pack is gone: %w", storage.ErrCorrupt)
 
-// remember keeps a pack that was just written, because it is likely to be read next.
-func (s *Store) remember(key string, body []byte) {
-	sp := &span{key: key, end: int64(len(body)), ready: make(chan struct{}), body: body}
+// remember keeps a pack that was just written, because it is likely to be read next. It takes over buf, which is the
+// pooled buffer of body or nil.
+func (s *Store) remember(key string, body []byte, buf *[]byte) {
+	sp := &span{key: key, end: int64(len(body)), ready: make(chan struct{}), body: body, buf: buf}
 	close(sp.ready)
 	s.readMu.Lock()
 	defer s.readMu.Unlock()
@@ -52,13 +53,24 @@ func (s *Store) read(ctx context.Context, c storage.Class, r run) result {
 		case body == nil:
 			res.err = s.ranged(ctx, l.Key, off, dst()[off-r.off:p.end-r.off])
 		case off == r.off && p.end == r.end:
-			res.data = body[off-p.span.off : p.end-p.span.off]
+			res.data, res.span = body[off-p.span.off:p.end-p.span.off], p.span
+			return res
 		default:
 			copy(dst()[off-r.off:p.end-r.off], body[off-p.span.off:])
 		}
+		s.release(p.span)
 		off = p.end
 	}
 	return res
+}
+
+// release ends the use of a span that plan has returned, or of nil.
+func (s *Store) release(sp *span) {
+	if sp != nil {
+		s.readMu.Lock()
+		defer s.readMu.Unlock()
+		sp.release()
+	}
 }
 
 // noteRead credits the allowances for a run and returns its stream, or nil for a run of nodes.
@@ -76,7 +88,7 @@ func (s *Store) noteRead(r run) *stream {
 // piece says how to get the bytes of a run up to end.
 type piece struct {
 	end   int64
-	span  *span  // contains them; nil if they need a GET of their own
+	span  *span  // contains them, and must be released; nil if they need a GET of their own
 	owner *spans // not nil if span is new in there, and the caller must fill it
 }
 
@@ -99,13 +111,14 @@ func (s *Store) plan(c storage.Class, r run, st *stream, off int64) piece {
 		used := min(end-off, in.unused)
 		in.unused -= used
 		cache.allowance.refund(used)
+		in.users++
 		return piece{end: end, span: in}
 	}
 	if to <= r.end {
 		return piece{end: to}
 	}
 
-	sp := &span{key: l.Key, off: off, end: r.end, ready: make(chan struct{})}
+	sp := &span{key: l.Key, off: off, end: r.end, ready: make(chan struct{}), users: 1}
 	memory := cache.limit - cache.pending
 	room := min(to-r.end, memory-(r.end-off))
 	switch {
@@ -142,12 +155,12 @@ func (s *Store) await(ctx context.Context, p piece) []byte {
 		return nil
 	}
 	if p.owner != nil {
-		body := make([]byte, sp.end-sp.off)
-		err := s.ranged(ctx, sp.key, sp.off, body)
+		buf := buffers.Get(int(sp.end - sp.off))
+		err := s.ranged(ctx, sp.key, sp.off, *buf)
 		s.readMu.Lock()
 		p.owner.pending -= sp.end - sp.off
-		if err == nil {
-			sp.body = body
+		if sp.buf = buf; err == nil {
+			sp.body = *buf
 		} else {
 			p.owner.drop(sp)
 		}

@@ -10,6 +10,22 @@ type span struct {
 	body     []byte        // nil if the GET failed
 	unused   int64         // bytes that were read ahead and that nobody has asked for since
 	dropped  bool
+
+	buf   *[]byte // if not nil, body is in this pooled buffer, which is returned once the span is dropped and has no users
+	users int     // reads that fill it, wait for it or point into it
+}
+
+// release ends one use.
+func (s *span) release() {
+	s.users--
+	s.recycle()
+}
+
+func (s *span) recycle() {
+	if s.dropped && s.users == 0 {
+		buffers.Put(s.buf)
+		s.buf, s.body = nil, nil
+	}
 }
 
 // cost is what a span counts towards the limit. The minimum bounds the number of spans too.
@@ -65,6 +81,7 @@ func (c *spans) drop(s *span) {
 		return
 	}
 	s.dropped = true
+	s.recycle()
 	if list := slices.DeleteFunc(c.byPack[s.key], func(o *span) bool { return o == s }); len(list) > 0 {
 		c.byPack[s.key] = list
 	} else {
@@ -75,6 +92,7 @@ func (c *spans) drop(s *span) {
 func (c *spans) dropPack(key string) {
 	for _, s := range c.byPack[key] {
 		s.dropped = true
+		s.recycle()
 	}
 	delete(c.byPack, key)
 }

@@ -64,7 +64,8 @@ type Config struct {
 	Readers int
 	// Whole is how many bytes must be read in order before the Store reads ahead in a pack. Default 1 MiB.
 	Whole int
-	// Cache is how many bytes of recent packs are kept; a quarter more is for their nodes. Default 64 MiB.
+	// Cache is how many bytes of recent packs are kept; a quarter more is for their nodes. Their buffers may
+	// be about twice as large. Default 64 MiB.
 	Cache int
 	// Attempts is how often a PUT or a log entry is tried before the pack is given up. Default 6.
 	Attempts int
@@ -218,8 +219,12 @@ func (s *Store) write(ctx context.Context, b *batch) error {
 	if err := s.try(ctx, func() error { return s.deps.Bucket.Put(ctx, key, body) }); err != nil {
 		return fmt.Errorf("pack %s: %w", key, ofBucket(err))
 	}
-	s.remember(key, body)
-	if err := s.try(ctx, func() error { return s.deps.Index.End(ctx, key, int64(len(body)), entries) }); err != nil {
+	if !storage.ReleasesBodies(s.deps.Bucket) {
+		b.buf = nil
+	}
+	size := int64(len(body))
+	s.remember(key, body, b.buf)
+	if err := s.try(ctx, func() error { return s.deps.Index.End(ctx, key, size, entries) }); err != nil {
 		return fmt.Errorf("pack %s: index: %w", key, err)
 	}
 	return s.taken(ctx, b)

@@ -54,7 +54,7 @@ func (c *Collector) compact(ctx context.Context, m *collect.Marker, thin []names
 
 // copyLive copies a pack's live, intact blobs that the index has in no other pack.
 func (c *Collector) copyLive(ctx context.Context, m *collect.Marker, p namespace.Pack, out *copier) error {
-	blobs, _, err := c.verify(ctx, p, namespace.PackWorn)
+	blobs, _, err := c.verify(ctx, p, namespace.PackWorn, make([]byte, p.Size))
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/internal/bufpool"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/pack"
 )
@@ -76,7 +77,7 @@ func (c *Collector) Scrub(ctx context.Context) error {
 			c.deps.Slog.Warn("scrub is falling behind its schedule", "packs_read", s.passed, "packs_due", due+1)
 			return nil
 		}
-		if _, _, err := c.verify(ctx, p, namespace.PackWhole); err != nil {
+		if _, err := c.scrubPack(ctx, p); err != nil {
 			return err
 		}
 		s.last, s.passed, budget = p.Number, s.passed+1, budget-p.Size
@@ -143,7 +144,7 @@ func (c *Collector) Verify(ctx context.Context, last uint64, onlyBad bool) (v Ve
 		if !ok {
 			return v, nil
 		}
-		_, bad, err := c.verify(ctx, p, namespace.PackWhole)
+		bad, err := c.scrubPack(ctx, p)
 		if err != nil {
 			return v, err
 		}
@@ -158,10 +159,19 @@ func (c *Collector) Verify(ctx context.Context, last uint64, onlyBad bool) (v Ve
 	return v, nil
 }
 
-// verify reads one pack, returns its intact blobs, and logs its state as bad or else as ifGood. A worn pack stays worn.
-// An error says nothing about the pack.
-func (c *Collector) verify(ctx context.Context, p namespace.Pack, ifGood namespace.PackState) (blobs []storage.Blob, bad bool, err error) {
-	object := make([]byte, p.Size)
+var buffers bufpool.Pool
+
+// scrubPack is verify for a caller that does not need the blobs.
+func (c *Collector) scrubPack(ctx context.Context, p namespace.Pack) (bad bool, err error) {
+	object := buffers.Get(int(p.Size))
+	defer buffers.Put(object)
+	_, bad, err = c.verify(ctx, p, namespace.PackWhole, *object)
+	return bad, err
+}
+
+// verify reads one pack into object, returns its intact blobs, and logs its state as bad or else as ifGood. A worn pack
+// stays worn. An error says nothing about the pack.
+func (c *Collector) verify(ctx context.Context, p namespace.Pack, ifGood namespace.PackState, object []byte) (blobs []storage.Blob, bad bool, err error) {
 	for range 2 { // the damage may have happened in transit
 		if err = c.deps.Bucket.Get(ctx, p.Key, 0, object); err == nil {
 			blobs, err = c.intactBlobs(object)
