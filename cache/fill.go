@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/spokefs/spokefs/internal/bufpool"
 	"github.com/spokefs/spokefs/internal/observe"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -24,7 +25,8 @@ type flight struct {
 
 	// Guarded by Pool.mu.
 	req      *request // responsible for the blob; nil once the flight is over
-	awaited  bool     // by a reader, who needs raw
+	readers  int      // who need raw and have not copied it yet
+	buf      *[]byte  // if not nil, raw is in this pooled buffer, which the last reader returns
 	score    uint32
 	released bool
 	direct   bool // it must come from the hub
@@ -32,7 +34,18 @@ type flight struct {
 	late     Peer // the peer that a reader has stopped waiting for
 }
 
-// wait returns the blob's bytes if the flight is awaited. They must not be changed.
+// fetchedBuffers holds the bytes of fetched blobs.
+var fetchedBuffers bufpool.Pool
+
+// leaveLocked ends one reader's use of raw. If a reader never calls it, the buffer is garbage collected.
+func (f *flight) leaveLocked() {
+	if f.readers--; f.readers == 0 {
+		fetchedBuffers.Put(f.buf)
+		f.buf = nil
+	}
+}
+
+// wait returns the blob's bytes, which only those counted in readers may use. They must not be changed.
 func (f *flight) wait(ctx context.Context) ([]byte, error) {
 	select {
 	case <-f.done:
@@ -57,7 +70,7 @@ func (s *Store) join(ctx context.Context, ref storage.Ref, run Run, force bool) 
 	f, created := s.claimLocked(&b, ref, run, force)
 	s.flushLocked(ctx, &b, 1)
 	if f != nil {
-		f.awaited = true
+		f.readers++
 		s.countMiss(created)
 	}
 	return f
@@ -102,12 +115,15 @@ func (s *Store) fetch(req *request) {
 // land verifies and stores a fetched blob and hands it to those who wait.
 func (s *Store) land(req *request, f *flight, b storage.Blob, err error) {
 	var raw []byte
+	var buf *[]byte
+	defer func() { fetchedBuffers.Put(buf) }()
 	switch {
 	case err != nil:
 	case b.Form == storage.Raw:
 		raw, err = s.deps.Verify(b, nil)
 	default:
-		raw, err = s.deps.Verify(b, make([]byte, 0, f.ref.Len))
+		buf = fetchedBuffers.Get(int(min(f.ref.Len, storage.MaxRaw)))
+		raw, err = s.deps.Verify(b, (*buf)[:0])
 	}
 	if err == nil {
 		s.putFetched(b, raw, req.class, req.peer != nil)
@@ -118,11 +134,12 @@ func (s *Store) land(req *request, f *flight, b storage.Blob, err error) {
 	s.pool.mu.Lock()
 	defer s.pool.mu.Unlock()
 	switch {
-	case !f.awaited:
+	case f.readers == 0 || err != nil:
 		raw = nil
 	case b.Form == storage.Raw: // b.Data is valid only until the next blob arrives
 		s.pool.mu.Unlock()
-		raw = slices.Clone(raw)
+		buf = fetchedBuffers.Get(len(raw))
+		raw = append((*buf)[:0], raw...)
 		s.pool.mu.Lock()
 	}
 	if f.req != req && (f.req == nil || err != nil) {
@@ -131,7 +148,9 @@ func (s *Store) land(req *request, f *flight, b storage.Blob, err error) {
 	if f.late != nil && req.peer == nil && err == nil {
 		f.late.Avoid(ErrSlowPeer)
 	}
-	f.borrowed = req.peer != nil
+	if f.borrowed = req.peer != nil; raw != nil {
+		f.buf, buf = buf, nil
+	}
 	s.finishLocked(f, raw, err)
 }
 

@@ -68,7 +68,8 @@ func (s *Store) joinAll(ctx context.Context, class storage.Class, parts []Part) 
 		if flights == nil {
 			flights = make([]*flight, len(parts))
 		}
-		flights[i], f.awaited = f, true
+		flights[i] = f
+		f.readers++
 		s.countMiss(created)
 		s.flushLocked(ctx, &b, s.cfg.Batch)
 	}
@@ -76,7 +77,7 @@ func (s *Store) joinAll(ctx context.Context, class storage.Class, parts []Part) 
 	return flights
 }
 
-// readFlight waits for a blob and fills dst from offset off.
+// readFlight waits for a blob and fills dst from offset off. It may be called once for each of the flight's readers.
 func (s *Store) readFlight(ctx context.Context, f *flight, dst []byte, off int64) error {
 	raw, err := f.wait(ctx)
 	if err != nil {
@@ -85,6 +86,7 @@ func (s *Store) readFlight(ctx context.Context, f *flight, dst []byte, off int64
 	copy(dst, raw[off:])
 	s.pool.mu.Lock()
 	defer s.pool.mu.Unlock()
+	f.leaveLocked()
 	if id, ok := s.findLocked(f.ref); ok {
 		s.useLocked(id, len(dst))
 		if b := s.pool.index.Blob(id); f.borrowed && b.State.Queue() == evict.Probation { // it must not displace our own share
