@@ -75,6 +75,8 @@ type segment struct {
 	file   disk.File
 	size   int64
 	live   int64 // bytes of records not done
+	synced int64 // size at the last fsync
+	padded int64 // the file may have zeros from size up to here
 }
 
 // Journal is the journal of one namespace at one node. It is safe for concurrent use.
@@ -86,15 +88,17 @@ type Journal struct {
 	old     []found       // records from earlier runs, kept until Replay
 	syncMu  sync.Mutex    // one fsync at a time; taken before mu
 	durable uint64        // appended, as of the last fsync; syncMu guards it
+	trimMu  sync.Mutex    // one Trim removes a segment at a time; taken before mu
 
-	mu       sync.Mutex // guards what follows; held across the write of one record, which keeps them in order
-	segments []*segment
-	live     int64
-	seq      uint64
-	marked   uint64 // the seq of the last synced record
-	appended uint64 // counts all records except synced ones; those of earlier runs count as one
-	head     [headLen]byte
-	failed   error
+	mu         sync.Mutex // guards what follows; held across the write of one record, which keeps them in order
+	segments   []*segment
+	live       int64
+	seq        uint64
+	marked     uint64         // the seq of the last synced record
+	appended   uint64         // counts all records except synced ones; those of earlier runs count as one
+	smallSyncs int            // in a row
+	small      [16 << 10]byte // the head of the record that is being written, and its data if that fits
+	failed     error
 }
 
 func segmentName(n uint64) string { return fmt.Sprintf("%016x%s", n, suffix) }
@@ -154,7 +158,7 @@ func (j *Journal) appendLocked(r Record, data []byte, sum uint32) (Place, uint64
 	if !isMeta(&r) {
 		r.Seq = j.seq + 1
 	}
-	encodeHead(j.head[:], &r, sum)
+	encodeHead(j.small[:headLen], &r, sum)
 	s, err := j.segmentForLocked(n)
 	if err == nil {
 		err = j.writeLocked(s, data)
@@ -188,10 +192,14 @@ func (j *Journal) appendLocked(r Record, data []byte, sum uint32) (Place, uint64
 	return p, r.Seq, nil
 }
 
-// writeLocked appends j.head and data to a segment. If the disk is full, it leaves the segment
+// writeLocked appends the head in j.small and data to a segment. If the disk is full, it leaves the segment
 // unchanged and returns ErrFull.
 func (j *Journal) writeLocked(s *segment, data []byte) error {
-	_, err := s.file.WriteAt(j.head[:], s.size)
+	first := j.small[:headLen]
+	if len(data) <= len(j.small)-headLen {
+		first, data = append(first, data...), nil
+	}
+	_, err := s.file.WriteAt(first, s.size)
 	if err == nil && len(data) > 0 {
 		_, err = s.file.WriteAt(data, s.size+headLen)
 	}
@@ -202,6 +210,7 @@ func (j *Journal) writeLocked(s *segment, data []byte) error {
 		// Remove the partial record: only the last segment may have a torn tail.
 		cut := s.file.Truncate(s.size)
 		if cut == nil {
+			s.padded = 0
 			return fmt.Errorf("%w: %w", ErrFull, err)
 		}
 		err = errors.Join(err, cut)
@@ -226,6 +235,10 @@ func (j *Journal) rollLocked() (*segment, error) {
 	number := uint64(1)
 	if len(j.segments) > 0 {
 		last := j.segments[len(j.segments)-1]
+		if err := last.unpad(); err != nil {
+			j.failed = fmt.Errorf("journal: %w", err)
+			return nil, j.failed
+		}
 		if err := last.file.Sync(); err != nil { // so that Sync needs to sync only the newest segment
 			j.fsyncFailedLocked(err)
 			return nil, j.failed
@@ -302,25 +315,45 @@ func (j *Journal) Release(p Place) {
 
 // Trim removes the oldest segments while all their records are done.
 func (j *Journal) Trim() {
-	for {
-		j.mu.Lock()
-		f := j.removeOldestLocked()
-		j.mu.Unlock()
-		if f == nil {
-			return
-		}
+	for f := j.removeOldest(); f != nil; f = j.removeOldest() {
 		f.Close() // frees the file's pages and blocks, which takes long
 	}
 }
 
+// removeOldest is removeOldestLocked, and then syncs the directory without stopping writers.
+func (j *Journal) removeOldest() disk.File {
+	j.trimMu.Lock()
+	defer j.trimMu.Unlock()
+	j.mu.Lock()
+	f := j.removeOldestLocked()
+	j.mu.Unlock()
+	if f == nil {
+		return nil
+	}
+	if err := j.dir.Sync(); err != nil {
+		j.mu.Lock()
+		defer j.mu.Unlock()
+		j.fsyncFailedLocked(err)
+	}
+	return f
+}
+
 // trimLocked is Trim for a caller that needs the space before it unlocks.
 func (j *Journal) trimLocked() {
-	for f := j.removeOldestLocked(); f != nil; f = j.removeOldestLocked() {
+	for {
+		if err := j.dir.Sync(); err != nil { // the first one covers a removal by a concurrent Trim
+			j.fsyncFailedLocked(err)
+		}
+		f := j.removeOldestLocked()
+		if f == nil {
+			return
+		}
 		f.Close()
 	}
 }
 
 // removeOldestLocked removes the oldest segment if all its records are done, and returns its file for closing, or nil.
+// The directory must be synced before the next call: a power loss must not restore a segment without the next one.
 func (j *Journal) removeOldestLocked() disk.File {
 	if len(j.segments) <= 1 || j.segments[0].live > 0 || j.failed != nil {
 		return nil
@@ -330,10 +363,6 @@ func (j *Journal) removeOldestLocked() disk.File {
 		return nil // a restart finds the segment and tries again
 	}
 	j.segments = j.segments[1:]
-	// A power loss must not restore this segment without the next one, which may be removed soon.
-	if err := j.dir.Sync(); err != nil {
-		j.fsyncFailedLocked(err)
-	}
 	return s.file
 }
 
@@ -346,14 +375,14 @@ func (j *Journal) Sync() error {
 	defer j.syncMu.Unlock()
 	j.mu.Lock()
 	err, seq, appended := j.failed, j.seq, j.appended
-	var f disk.File
-	if len(j.segments) > 0 {
-		f = j.segments[len(j.segments)-1].file
-	}
-	j.mu.Unlock()
-	if err != nil || f == nil || want <= j.durable {
+	if err != nil || len(j.segments) == 0 || want <= j.durable {
+		j.mu.Unlock()
 		return err
 	}
+	last := j.segments[len(j.segments)-1]
+	j.padLocked(last)
+	f := last.file
+	j.mu.Unlock()
 	err = f.Sync()
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -387,10 +416,13 @@ func (j *Journal) Close() error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.share.leave()
+	var errs []error
 	if j.failed == nil {
 		j.failed = errors.New("journal: closed") // a later Sync must not be taken for a failed fsync
+		if n := len(j.segments); n > 0 {
+			errs = append(errs, j.segments[n-1].unpad())
+		}
 	}
-	var errs []error
 	for _, s := range j.segments {
 		errs = append(errs, s.file.Close())
 	}

@@ -1,0 +1,45 @@
+package journal
+
+import "github.com/spokefs/spokefs/storage/disk"
+
+// An fsync after an append has to store the file's size and blocks as well as the data. So while small records are synced
+// one by one, zeros are written ahead of them. To a reader those are a torn tail, which only the last segment may have.
+const (
+	smallSync = 32 << 10 // the most bytes that a small fsync adds
+	padAfter  = 16       // small fsyncs in a row
+	padding   = 256 << 10
+)
+
+var zeros [16 << 10]byte // written in pieces, because the kernel may write a large folio whole when a part changes
+
+// padLocked is called before an fsync of the last segment.
+func (j *Journal) padLocked(s *segment) {
+	if j.smallSyncs++; s.size-s.synced > smallSync {
+		j.smallSyncs = 0
+	}
+	s.synced = s.size
+	if j.smallSyncs < padAfter || s.padded > s.size || !s.canOverwrite() {
+		return
+	}
+	const piece = int64(len(zeros))
+	for s.padded = s.size; s.padded < min(s.size+padding, j.cfg.Segment); {
+		at := s.padded
+		s.padded += piece - at%piece
+		if _, err := s.file.WriteAt(zeros[:s.padded-at], at); err != nil {
+			j.smallSyncs = 0 // records do not need it, and report their own errors
+			return
+		}
+	}
+}
+
+// canOverwrite reports whether the segment has records and could be overwritten in place, unlike an encrypted one.
+func (s *segment) canOverwrite() bool { return s.size > 0 && !disk.WouldRewrite(s.file, s.size-1) }
+
+// unpad removes the zeros after the last record.
+func (s *segment) unpad() error {
+	if s.padded <= s.size {
+		return nil
+	}
+	s.padded = 0
+	return s.file.Truncate(s.size)
+}
