@@ -14,7 +14,6 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/connectivity"
-	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/experimental"
 	"google.golang.org/grpc/keepalive"
 
@@ -164,11 +163,11 @@ func (n *hubNode) close() error {
 
 func (c *Client) newConn(addr string, idle time.Duration) (*grpc.ClientConn, error) {
 	return grpc.NewClient("passthrough:///"+addr,
-		grpc.WithTransportCredentials(credentials.NewTLS(c.tls)),
+		grpc.WithTransportCredentials(newBatchingTLS(c.tls, c.cfg.Buffer)),
 		grpc.WithContextDialer(c.connect), grpc.WithChainUnaryInterceptor(c.limitUnary, compressRequest),
 		grpc.WithStreamInterceptor(c.limitStream), grpc.WithStatsHandler(clientMeter{&c.count}),
 		grpc.WithStaticStreamWindowSize(c.cfg.Window), grpc.WithStaticConnWindowSize(c.cfg.Window),
-		grpc.WithReadBufferSize(c.cfg.Buffer), grpc.WithWriteBufferSize(c.cfg.Buffer),
+		grpc.WithReadBufferSize(0), grpc.WithWriteBufferSize(c.cfg.Buffer),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessage), grpc.MaxCallSendMsgSize(maxMessage)),
 		grpc.WithMaxHeaderListSize(maxHeader),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: c.cfg.Keepalive, Timeout: c.cfg.Keepalive, PermitWithoutStream: true}),

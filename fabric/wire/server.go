@@ -15,7 +15,6 @@ import (
 
 	"golang.org/x/net/netutil"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/experimental"
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/metadata"
@@ -113,10 +112,10 @@ func NewServer(cfg Config, tlsConfig *tls.Config, deps Deps) (*Server, error) {
 	}
 	meter := newServerMeter(s)
 	s.grpc = grpc.NewServer(
-		grpc.Creds(newAnonLimiter(credentials.NewTLS(tlsConfig), cfg.MaxStrangers)),
+		grpc.Creds(newAnonLimiter(newBatchingTLS(tlsConfig, cfg.Buffer), cfg.MaxStrangers)),
 		grpc.ChainUnaryInterceptor(meter.unary, s.unary), grpc.ChainStreamInterceptor(meter.stream, s.stream),
 		grpc.StaticStreamWindowSize(cfg.Window), grpc.StaticConnWindowSize(cfg.Window),
-		grpc.ReadBufferSize(cfg.Buffer), grpc.WriteBufferSize(cfg.Buffer),
+		grpc.ReadBufferSize(0), grpc.WriteBufferSize(cfg.Buffer),
 		experimental.BufferPool(&frameBuffers), grpc.MaxRecvMsgSize(maxMessage), grpc.MaxSendMsgSize(maxMessage),
 		grpc.MaxHeaderListSize(maxHeader), grpc.MaxConcurrentStreams(maxStreams),
 		grpc.ConnectionTimeout(cfg.Handshake),
