@@ -11,6 +11,7 @@ const (
 	stepBits = 2
 	steps    = 1 << stepBits // classes per power of two
 	smallest = 64            // bytes
+	large    = 4 << 20
 )
 
 // Pool has classes of buffers whose sizes are at most a quarter apart. The zero Pool is ready for use.
@@ -24,10 +25,13 @@ func classOf(n int) int {
 
 func sizeOf(class int) int { return (steps + class%steps) << (class / steps) }
 
-// Get returns n bytes with any content.
+// Get returns n bytes with any content. For a large n it prefers an idle buffer of up to twice the size to new memory.
 func (p *Pool) Get(n int) *[]byte {
 	class := classOf(max(n, smallest)-1) + 1
 	buf, _ := p[class].Get().(*[]byte)
+	for larger := 1; buf == nil && n > large && larger <= steps; larger++ {
+		buf, _ = p[class+larger].Get().(*[]byte)
+	}
 	if buf == nil {
 		buf = new(make([]byte, sizeOf(class)))
 	}

@@ -7,7 +7,7 @@ import (
 
 func TestSizes(t *testing.T) {
 	var p Pool
-	sizes := []int{0, 1, 16 << 20, 16<<20 + 1}
+	sizes := []int{0, 1, 16 << 20, 16<<20 + 1} // ascending, so that no larger buffer is idle
 	for n := 60; n < 5000; n++ {
 		sizes = append(sizes, n)
 	}
