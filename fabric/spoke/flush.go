@@ -60,6 +60,7 @@ func (s *Spoke) runFlusher() {
 		now := s.deps.Boot()
 		s.mu.Lock()
 		var due []*file
+		pause := pauseAfterScan(len(s.dirty))
 		for _, n := range s.dirty {
 			if n.file.flushDue(now, s.cfg.Linger, s.deferred.lastOf[n.ino] == 0) {
 				due = append(due, n.file)
@@ -82,7 +83,19 @@ func (s *Spoke) runFlusher() {
 				return
 			}
 		}
+		if pause > 0 {
+			sleep(s.ctx, pause)
+		}
 	}
+}
+
+// pauseAfterScan returns how long the flusher rests after it has looked at so many dirty files. Each close wakes it, so
+// the cost of loading many files would otherwise grow with the square of their number.
+func pauseAfterScan(dirty int) time.Duration {
+	if dirty < 128 {
+		return 0
+	}
+	return 20 * time.Millisecond
 }
 
 // flushInBackground flushes a file that nobody waits for, so its last blobs share an upload with those of other
