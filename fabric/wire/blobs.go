@@ -75,7 +75,7 @@ func (b blobs) fetch(ctx context.Context, c storage.Class, refs []storage.Ref, o
 		for tries := 0; ; {
 			before := len(got)
 			at := b.s.c.leaderOf(b.s.ns)
-			l, release := b.s.c.takeLane(at.node, isAhead(c))
+			l, release := b.s.c.takeLane(at.node, isBulk(c, refs))
 			err, stop := b.readStream(ctx, at, l, open, refs, got, yield)
 			release()
 			if stop || err == nil {

@@ -16,7 +16,7 @@ import (
 
 // slots limits a client's concurrent transfers of each class; 0 means no limit. Of uploads it counts only the small
 // ones; uploadGate admits the others.
-var slots = [storage.Classes]int{storage.ReadAhead: 32, storage.Upload: 8, storage.Prefetch: 16, storage.Scrub: 2}
+var slots = [storage.Classes]int{storage.ReadAhead: 64, storage.Upload: 8, storage.Prefetch: 16, storage.Scrub: 2}
 
 // maxWaiting bounds the transfers of a class that wait.
 const maxWaiting = 4096
@@ -27,8 +27,8 @@ type classLimiter [storage.Classes]struct {
 	want atomic.Int64  // in progress and waiting
 }
 
-// newClassLimiter returns the limiter of a client that may use conns connections. The limits on fetching ahead are for
-// 16, and grow with more.
+// newClassLimiter returns the limiter of a client that is configured for conns connections, or 0 by default. The limits
+// on fetching ahead grow from 16 connections on.
 func newClassLimiter(conns int) *classLimiter {
 	g := &classLimiter{}
 	for c, n := range slots {

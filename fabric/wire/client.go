@@ -84,8 +84,7 @@ func (c *Client) Stats() Stats {
 // Dial returns a client of the hub whose nodes are at addrs (host:port). It discovers other hub nodes when they lead,
 // and connects on first use. tlsConfig comes from identity.ClientTLS.
 func Dial(cfg Config, tlsConfig *tls.Config, addrs ...string) (*Client, error) {
-	cfg = cfg.WithDefaults()
-	c := &Client{cfg: cfg, tls: tlsConfig, gates: newClassLimiter(cfg.MaxContentConns), spots: map[string]*leaderGuess{}}
+	c := &Client{cfg: cfg.WithDefaults(), tls: tlsConfig, gates: newClassLimiter(cfg.MaxContentConns), spots: map[string]*leaderGuess{}}
 	c.uploads.conns = func() int {
 		up, _ := c.linkConns()
 		return up
@@ -129,18 +128,11 @@ func (c *Client) SetHubs(addrs []string) error {
 	return nil
 }
 
-// spareIdle is after how long an unused connection beyond Config.ContentConns is closed.
-const spareIdle = time.Minute
-
-// dial creates a hubNode and its connections, which are opened when they are first used.
+// dial creates a hubNode and its usual connections, which are opened when they are first used.
 func (c *Client) dial(addr string) (*hubNode, error) {
 	n := &hubNode{addr: addr, ours: c.cfg.Speaks}
-	for i := range content + c.cfg.MaxContentConns {
-		idle := time.Duration(0) // never
-		if i >= content+c.cfg.ContentConns {
-			idle = spareIdle
-		}
-		cc, err := c.newConn(addr, idle)
+	for range content + c.cfg.ContentConns {
+		cc, err := c.newConn(addr, 0) // never idle
 		if err != nil {
 			n.close()
 			return nil, err
@@ -148,15 +140,23 @@ func (c *Client) dial(addr string) (*hubNode, error) {
 		n.conns = append(n.conns, cc)
 	}
 	for _, cc := range n.conns[content:] {
-		n.lanes = append(n.lanes, &lane{conn: cc, chunks: pb.NewChunksClient(cc)})
+		n.lanes = append(n.lanes, newLane(cc))
 	}
 	return n, nil
 }
 
 func (n *hubNode) close() error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.closed = true
 	var errs []error
 	for _, cc := range n.conns {
 		errs = append(errs, cc.Close())
+	}
+	for _, l := range n.lanes {
+		if !slices.Contains(n.conns, l.conn) {
+			errs = append(errs, l.conn.Close())
+		}
 	}
 	return errors.Join(errs...)
 }

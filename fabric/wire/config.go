@@ -29,7 +29,7 @@ type Config struct {
 	// ContentConns is the least number of a client's connections for content. The first carries no prefetch and no large
 	// uploads, and a lost packet stalls only its own connection. Default 3.
 	ContentConns int
-	// MaxContentConns is how many a client uses if the link's measured rate and delay call for them. Default 16.
+	// MaxContentConns is how many a client uses if the link's measured rate and delay call for them. Default 64.
 	MaxContentConns int
 	// Buffer is the size of a connection's read and write buffers, in bytes. Default 256 KiB; larger ones gain nothing.
 	Buffer int
@@ -78,7 +78,7 @@ type Config struct {
 func (c Config) WithDefaults() Config {
 	set(&c.Speaks, fabric.Spoken())
 	set(&c.Window, 16<<20)
-	set(&c.MaxContentConns, max(c.ContentConns, 16))
+	set(&c.MaxContentConns, max(c.ContentConns, 64))
 	set(&c.ContentConns, 3)
 	c.ContentConns = min(c.ContentConns, c.MaxContentConns)
 	set(&c.SocketWindow, min(c.Window, 4<<20))

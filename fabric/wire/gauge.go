@@ -80,5 +80,10 @@ func connsFor(rate float64, rtt time.Duration, window int32, most int) int {
 func (c *Client) linkConns() (up, down int) {
 	rtt, upRate, downRate := c.gauge.estimate(time.Now(), c.count.sent.Load(), c.count.received.Load())
 	most := max(c.cfg.MaxContentConns-1, 1) // the first is kept for demand reads
+	// Read-ahead limits its own bytes in flight, and cannot grow while it waits for connections. So once one is not
+	// enough, they are opened for four times the rate.
+	if oneConn := float64(c.cfg.SocketWindow) / rtt.Seconds(); downRate > oneConn {
+		downRate += downRate - oneConn
+	}
 	return connsFor(upRate, rtt, c.cfg.SocketWindow, most), connsFor(downRate, rtt, c.cfg.SocketWindow, most)
 }

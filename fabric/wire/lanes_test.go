@@ -151,3 +151,10 @@ func TestDemandNeverSharesAConnectionWithBulk(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyLargeFetchesAheadAreBulk(t *testing.T) {
+	small, large := []storage.Ref{{Len: smallFetch}}, []storage.Ref{{Len: smallFetch}, {Len: 1}}
+	if isBulk(storage.ReadAhead, small) || isBulk(storage.Demand, large) || !isBulk(storage.ReadAhead, large) || !isBulk(storage.Prefetch, nil) {
+		t.Error("want only large fetches and ranges of read-ahead and prefetch to be bulk")
+	}
+}

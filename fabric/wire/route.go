@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -28,10 +29,13 @@ func (e *Elsewhere) Unwrap() error { return fabric.Unavailable }
 // hubNode is one node of the hub.
 type hubNode struct {
 	addr    string
-	conns   []*grpc.ClientConn // for control, for other calls, and one per lane
-	lanes   []*lane            // content
+	conns   []*grpc.ClientConn // for control, for other calls, and one for each of the usual lanes
 	ours    fabric.Versions
 	greeted atomic.Bool // it supports our version
+
+	mu     sync.Mutex // guards the fields below
+	lanes  []*lane    // the usual ones, and then those that the link has called for
+	closed bool
 }
 
 // The connections of a hubNode; from content on there is one per lane.
