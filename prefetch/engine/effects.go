@@ -46,6 +46,19 @@ func (e effects) Fetch(b *planner.Batch) {
 	})
 }
 
+func (e effects) Prepare(ranges []Range) {
+	source, ok := e.deps.Source.(Preparer)
+	if !ok {
+		return
+	}
+	e.start(requestTimeout, func(ctx context.Context) func() {
+		if err := source.Prepare(ctx, ranges); err != nil {
+			e.deps.Slog.Debug("fetching manifests ahead failed", "ranges", len(ranges), "err", err)
+		}
+		return func() {}
+	})
+}
+
 func (e effects) Retain(r Range, how Retention) { e.deps.Source.Retain(r, how) }
 
 func (e effects) Space(held int64) int64 { return e.deps.Source.Space(held) }

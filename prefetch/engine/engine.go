@@ -50,6 +50,12 @@ type Source interface {
 	Space(held int64) int64
 }
 
+// Preparer is a Source that can make a later Fetch faster.
+type Preparer interface {
+	// Prepare fetches what is needed to find the bytes of ranges, without those bytes, and holds nothing.
+	Prepare(ctx context.Context, ranges []Range) error
+}
+
 // Deps are the dependencies of an Engine.
 type Deps struct {
 	Source Source

@@ -141,6 +141,9 @@ func (d *learnedDriver) Fetch(batch *planner.Batch) {
 	})
 }
 
+// Prepare does nothing, which errs on the slow side: Fetch charges the round trip for manifests anyway.
+func (d *learnedDriver) Prepare([]planner.Range) {}
+
 func (d *learnedDriver) Retain(r planner.Range, how planner.Retention) {
 	to := [...]list{planner.Hold: held, planner.Rehold: held, planner.Unhold: small, planner.Release: released}[how]
 	f := d.tree.byIno[r.Ino]

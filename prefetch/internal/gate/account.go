@@ -82,6 +82,10 @@ func (a *Account) Allows(mode prefetch.Mode, n int64) bool {
 	return a.unread+n <= a.read+a.Credit
 }
 
+// Spare returns how many more bytes may be risked on a weak guess: what keeps the unread ones within a quarter of those
+// that clients needed.
+func (a *Account) Spare() int64 { return a.needed/4 - a.unread }
+
 // Silenced reports whether the guard has stopped a model for wasting.
 func (a *Account) Silenced(m Model) bool {
 	return a.models[m].recentWasted > guardCredit+a.models[m].recentUsed/4

@@ -54,6 +54,8 @@ const (
 type Effects interface {
 	// Fetch fetches and holds the ranges of a batch; the result goes to Done.
 	Fetch(*Batch)
+	// Prepare fetches the manifests of ranges that a later batch is expected to have. It has no result.
+	Prepare([]Range)
 	Retain(Range, Retention)
 	// List lists up to walk.MaxEntries entries of a directory; the result goes to Listed.
 	List(dir fabric.Ino)
@@ -102,6 +104,7 @@ type Planner struct {
 	link      *link.Estimator
 	batch     Batch // being filled
 	saturated bool  // the link has been full since the last tick
+	walked    bool  // a walk's files were fetched in this step
 
 	space, held int64
 	expiries    [2]fifo[expiry]
@@ -133,6 +136,7 @@ func (p *Planner) Step(now fabric.Instant) {
 		p.effects.List(dir)
 	}
 	p.dispatch(true)
+	p.prepareWalk()
 	p.dispatch(false)
 }
 

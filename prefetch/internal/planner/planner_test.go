@@ -83,6 +83,7 @@ func (w *world) Search(s *Search) {
 	w.pending = append(w.pending, func() { w.Searched(s) })
 }
 
+func (w *world) Prepare([]Range)                        {}
 func (w *world) Parse(fabric.Ino, prefetch.Kind, int64) {}
 func (w *world) Space(int64) int64                      { return w.room }
 

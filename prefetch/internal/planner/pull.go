@@ -126,7 +126,8 @@ func (s *dataSet) successorSize(fileSize int64) int64 {
 	return fileSize
 }
 
-// pullWalk takes the next file of a directory walk: all of a small file, and the start of a large one.
+// pullWalk takes the next file of a directory walk: all of a small file, and the start of a large one. A walk
+// that has read much gets enough of the start to keep the link busy until read-ahead takes over.
 func (p *Planner) pullWalk(b *Batch) bool {
 	for ; ; p.walker.Advance() {
 		next, ok := p.walker.Peek()
@@ -138,11 +139,28 @@ func (p *Planner) pullWalk(b *Batch) bool {
 		if !s.isLoose() || f.visits != 0 && f.idle(p.now) < time.Minute {
 			continue
 		}
-		for u := f.first; u <= f.unitAt(1<<wholeShift-1); u++ {
+		head := max(1<<wholeShift, min(p.link.Window(true), s.account.Spare()))
+		for u := f.first; u <= f.unitAt(head-1); u++ {
 			if v := p.offer(candidate{set: s, unit: u, model: gate.Walk, displaces: true}, b); v != refused {
+				p.walked = p.walked || v == issued
 				return v == issued
 			}
 		}
+	}
+}
+
+// prepareWalk fetches the manifests of a walk's next files, so that their batches take one round trip instead of two.
+func (p *Planner) prepareWalk() {
+	if !p.walked {
+		return
+	}
+	p.walked = false
+	var ranges []Range
+	for _, f := range p.walker.Upcoming(2*p.link.Window(true), 1<<wholeShift) {
+		ranges = append(ranges, Range{Ino: f.Ino, Len: min(f.Size, p.link.Window(true))})
+	}
+	if len(ranges) > 0 {
+		p.effects.Prepare(ranges)
 	}
 }
 

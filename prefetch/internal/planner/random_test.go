@@ -37,6 +37,8 @@ func (u *unruly) Fetch(b *Batch) {
 	u.later(func() { u.Done(u.now, b, res) })
 }
 
+func (u *unruly) Prepare([]Range) {}
+
 func (u *unruly) Retain(r Range, how Retention) {
 	u.holds[r] += [...]int{Hold: 1, Unhold: -1, Release: -1}[how]
 }

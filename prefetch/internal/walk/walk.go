@@ -16,9 +16,11 @@ const (
 	MaxEntries = 4096
 
 	smallDir    = 64 // files; such a directory is fetched whatever the order of the reads
+	fewVisits   = 3  // so many do not show an order yet
 	maxKnown    = 1 << 18
 	maxListings = 64 // in progress
 	maxAhead    = 8192
+	maxUpcoming = 512 // files
 	idle        = 30 * time.Second
 )
 
@@ -57,9 +59,12 @@ type dir struct {
 	last      [2]int16
 	travelled [2]int     // sum of the distances between successive visits
 	through   fabric.Ino // the subdirectory in which a file was last visited
+	crossed   bool       // the visits have moved between its subdirectories, or from its own files to one
+	shown     bool       // a client has listed it
 
 	walked   bool // its files are predicted
 	next     int  // the first file not yet predicted
+	prepared int  // the first file that Upcoming has not returned
 	expanded [2]bool
 	inQueue  [2]bool
 }
@@ -134,8 +139,13 @@ func (w *Walker) Visit(a *prefetch.Access) bool {
 	} else if w.strays++; w.strays%256 == 0 {
 		w.completed /= 2
 	}
+	// Whoever has listed a tree and then reads half a directory in order is taken to be copying the tree.
+	copying := w.listing.deep && d.shown && d.visits >= max(smallDir/2, len(d.place)/2) && d.inOrder()
+	if copying {
+		w.completed = max(w.completed, 2)
+	}
 	w.reading.deep = w.completed >= 2
-	w.climb(a)
+	w.climb(a, copying)
 	return d.walked
 }
 
@@ -165,20 +175,21 @@ func (w *Walker) step(d *dir, ino fabric.Ino) {
 // inOrder reports whether the visits to a directory move in small steps. Random ones jump a third of it.
 func (d *dir) inOrder() bool {
 	steps := d.visits - 1
-	return steps >= 3 && min(d.travelled[byName], d.travelled[asListed]) <= steps*len(d.place)/12
+	return steps >= fewVisits && min(d.travelled[byName], d.travelled[asListed]) <= steps*len(d.place)/12
 }
 
 // climb queues the directories in which a crawler has moved from one subdirectory to another. It never goes
-// higher than the crawler has, since that may be where the crawl ends.
-func (w *Walker) climb(a *prefetch.Access) {
+// higher than the crawler has read or, if it is copying, listed, since that may be where the crawl ends.
+func (w *Walker) climb(a *prefetch.Access, copying bool) {
 	child := a.Parent
 	for _, ino := range a.Above {
 		if ino == 0 {
 			return
 		}
 		up := w.dir(ino)
-		moved := up.through != 0 && up.through != child || up.visits+len(up.early) > 0
-		if up.through = child; moved && w.reading.deep {
+		up.crossed = up.crossed || up.through != 0 && up.through != child || up.visits+len(up.early) > 0
+		copying = copying && up.shown
+		if up.through = child; (up.crossed || copying) && w.reading.deep {
 			w.reading.pushBack(up)
 		}
 		child = ino
@@ -197,8 +208,9 @@ func (w *Walker) ClientListed(a *prefetch.Access) {
 		}
 		return
 	}
-	d := w.dirs[a.Ino]
-	if w.listing.deep = d != nil && d.requested; w.listing.deep {
+	d := w.dir(a.Ino)
+	d.shown = true
+	if w.listing.deep = d.requested; w.listing.deep {
 		w.listCredit = min(max(w.listCredit+4, maxListings), maxAhead)
 		w.listing.pushFront(d)
 	}
@@ -280,6 +292,29 @@ func (w *Walker) Advance() {
 	}
 }
 
+// Upcoming returns the files that Peek is about to reach, each once: those within lead bytes, where a file counts for
+// at most most bytes.
+func (w *Walker) Upcoming(lead, most int64) (files []File) {
+	var ahead int64
+	count := 0
+	w.reading.first(w, func(d *dir) bool {
+		if !w.hasFiles(d) {
+			return false
+		}
+		for i, f := range d.files[w.order()][d.next:] {
+			if d.next+i >= d.prepared {
+				files, d.prepared = append(files, f), d.next+i+1
+			}
+			ahead, count = ahead+min(f.Size, most), count+1
+			if ahead >= lead || count == maxUpcoming {
+				return true
+			}
+		}
+		return false
+	})
+	return files
+}
+
 // current returns the first queued directory with files left to predict.
 func (w *Walker) current() *dir {
 	return w.reading.first(w, func(d *dir) bool {
@@ -292,7 +327,7 @@ func (w *Walker) current() *dir {
 func (w *Walker) hasFiles(d *dir) bool {
 	if d.listed && !d.walked && !d.tooLarge {
 		small := len(d.place) <= smallDir
-		if d.walked = small || d.inOrder() || w.reading.deep && d.visits == 0; d.walked && !small && d.visits > 0 {
+		if d.walked = small || d.inOrder() || w.reading.deep && d.visits <= fewVisits; d.walked && !small && d.visits > 0 {
 			d.next = int(d.last[w.order()])
 		}
 	}

@@ -4,7 +4,10 @@ package ahead
 
 import (
 	"context"
+	"slices"
 	"sync"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/spokefs/spokefs/cache"
 	"github.com/spokefs/spokefs/fabric"
@@ -30,6 +33,13 @@ const holdScore = 2
 // manifestLead is how far beyond a read-ahead a manifest is fetched at most, which takes about 200 kB. Later
 // read-aheads then need one round trip instead of two.
 const manifestLead = 256 << 20
+
+// A connection holds 4 MiB unless the kernel is tuned. The engine has about eight fetches under way, and a client runs
+// 64 requests of read-ahead at once.
+const (
+	requestBytes = 2 << 20
+	maxRequests  = 8 // per fetch
+)
 
 // Source implements engine.Source.
 type Source struct {
@@ -110,8 +120,47 @@ func (s *Source) Fetch(ctx context.Context, urgent bool, ranges []engine.Range) 
 	if runs == nil { // Warm knows no runs, and would ask the wrong peers
 		s.cache.Warm(shared, class)
 	}
-	_, err = s.cache.FillRuns(ctx, class, refs, runs, holdScore)
-	return res, err
+	return res, s.fill(ctx, class, refs, runs)
+}
+
+// fill fetches and holds blobs. A request travels on one connection, so a large read-ahead is sent as several.
+func (s *Source) fill(ctx context.Context, class storage.Class, refs []storage.Ref, runs []cache.Run) error {
+	if class != storage.ReadAhead || runs != nil { // peers have connections of their own
+		_, err := s.cache.FillRuns(ctx, class, refs, runs, holdScore)
+		return err
+	}
+	var g errgroup.Group
+	for _, part := range split(refs) {
+		g.Go(func() error {
+			_, err := s.cache.FillRuns(ctx, class, part, nil, holdScore)
+			return err
+		})
+	}
+	return g.Wait()
+}
+
+// split divides refs into at most maxRequests parts of equal count, with at least requestBytes each on average.
+func split(refs []storage.Ref) [][]storage.Ref {
+	var bytes int64
+	for _, ref := range refs {
+		bytes += int64(ref.Len)
+	}
+	parts := int(min(max(bytes/requestBytes, 1), maxRequests))
+	return slices.Collect(slices.Chunk(refs, max(1, (len(refs)+parts-1)/parts)))
+}
+
+// Prepare implements engine.Preparer: it fetches the manifests of the files whose inodes are cached.
+func (s *Source) Prepare(ctx context.Context, ranges []engine.Range) error {
+	if _, _, err := s.Acquire(ctx, nil); err != nil { // it fails while nothing may be prefetched
+		return err
+	}
+	var parts []content.Range
+	for _, r := range ranges {
+		if c, ok := s.Known(r.Ino); ok {
+			parts = append(parts, content.Range{Content: &c, Off: r.Off, Len: r.Len})
+		}
+	}
+	return s.content.FetchManifests(ctx, storage.ReadAhead, parts)
 }
 
 // count changes the number of a file's held ranges and returns its record.
