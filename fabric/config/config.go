@@ -260,17 +260,18 @@ type Peer struct {
 	CopyJournal bool `toml:"copy_journal"`
 }
 
-// SpokeLink overrides how a spoke uses its link to the hub. The defaults fill about 2 Gbit/s at 100 ms.
+// SpokeLink overrides how a spoke uses its link to the hub. By default it follows the measured rate and delay.
 type SpokeLink struct {
 	// Window is how many bytes one connection may have in flight, from 1MiB to 1GiB. Raise the kernel's socket buffers
 	// and `hub.link.window` to match. Default 16MiB, of which 4MiB are expected to be usable.
 	Window Size `toml:"window"`
 	// MinConnections is the least number of connections for file content. Default 3.
 	MinConnections int `toml:"min_connections"`
-	// MaxConnections is the most that are opened when the measured rate and delay call for them, up to 256. Default 16.
+	// MaxConnections is the most that are opened when the measured rate and delay call for them, up to 256. Default 64.
 	MaxConnections int `toml:"max_connections"`
 	// InFlight limits the bytes that one namespace has on their way, for uploads and for read-ahead each; at least
-	// 16MiB. Uploads are held in memory. Default 256MiB, and for uploads at most an eighth of `spoke.memory`.
+	// 16MiB. Uploads are held in memory. Default for uploads: 256MiB, and at most an eighth of `spoke.memory`. For
+	// read-ahead: 1GiB, or a quarter of `spoke.memory` if that is less, but at least 256MiB.
 	InFlight Size `toml:"in_flight"`
 }
 

@@ -13,8 +13,20 @@ func spokeConfig(cfg config.Spoke) spoke.Config {
 	c := spoke.Config{Inodes: int(cfg.Memory.Bytes / (4 << 10)), PrefetchMode: cfg.Mode(), ReadAhead: inFlight, Prefetch: inFlight, UploadWindow: inFlight}
 	if inFlight == 0 {
 		c.UploadWindow = min(cfg.Memory.Bytes/8, spoke.Config{}.WithDefaults().UploadWindow)
+		c.Prefetch = readAheadLimit(cfg.Memory.Bytes)
+		c.ReadAhead = c.Prefetch
 	}
 	return c
+}
+
+// readAheadLimit returns the default limit on the bytes being fetched ahead, given the memory setting or 0. Below it
+// they follow the link. They go to the cache's disk, but wait in memory while that falls behind.
+func readAheadLimit(memory int64) int64 {
+	const least, most = 256 << 20, 1 << 30
+	if memory == 0 {
+		return most
+	}
+	return min(max(memory/4, least), most)
 }
 
 // wireConfig returns the settings of the connections to the hub.
