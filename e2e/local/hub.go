@@ -93,6 +93,7 @@ func (b *Bucket) Get(ctx context.Context, key string, off int64, p []byte) error
 type Hub struct {
 	Source mem.Source // is every bucket that is imported from
 	Bucket Bucket
+	Wire   wire.Config // of both ends of the links that Shaped makes from now on
 
 	t      testing.TB
 	engine *hub.Namespace
@@ -159,7 +160,7 @@ func (h *Hub) serveOn(l net.Listener) {
 	}
 	tls, err := identity.ServerTLS(h.ca, true)
 	h.must(err)
-	s, err := wire.NewServer(wire.Config{}, tls, gate{h})
+	s, err := wire.NewServer(h.Wire, tls, gate{h})
 	h.must(err)
 	h.done.Go(func() { _ = s.Serve(h.ctx, l) })
 }

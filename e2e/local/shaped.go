@@ -2,16 +2,30 @@ package local
 
 import (
 	"context"
+	"io"
 	"net"
 	"sync"
 	"testing"
 	"time"
+
+	"google.golang.org/grpc/encoding"
 
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/fabric/wire"
 	"github.com/spokefs/spokefs/storage/disk"
 )
+
+// The wire's compressor creates a channel on first use, which must not belong to one test's synctest bubble.
+func init() {
+	w, err := encoding.GetCompressor("zstd").Compress(io.Discard)
+	if err == nil {
+		_, err = w.Write([]byte{0})
+	}
+	if err != nil || w.Close() != nil {
+		panic("cannot start the wire's compressor")
+	}
+}
 
 // ParseShape parses a link such as "40ms,200mbit", for tests that may not import package wire.
 func ParseShape(t testing.TB, s string) wire.Shape {
@@ -32,7 +46,8 @@ func (h *Hub) Shaped(name string, cfg spoke.Config, shape wire.Shape, cacheBytes
 	h.must(err)
 	id, err := wire.Join(h.ctx, wire.Config{Dialer: l.dial}, token, "n1")
 	h.must(err)
-	link := wire.Config{Dialer: shape.Dialer(l.dial)}
+	link := h.Wire
+	link.Dialer = shape.Dialer(l.dial)
 	r := &wired{dialer: func() (*wire.Client, error) { return wire.Dial(link, identity.ClientTLS(id), token.Hub) }}
 	h.must(r.dial())
 	h.t.Cleanup(func() {
@@ -43,6 +58,9 @@ func (h *Hub) Shaped(name string, cfg spoke.Config, shape wire.Shape, cacheBytes
 	h.must(err)
 	return h.startSpoke(&Spoke{hub: h, cfg: cfg, dir: dir, connector: r, cacheBytes: cacheBytes})
 }
+
+// Traffic returns what a spoke from Shaped or Remote has sent and received.
+func (s *Spoke) Traffic() wire.Stats { return s.connector.(*wired).client.Stats() }
 
 // pipeListener accepts connections within this process.
 type pipeListener struct {

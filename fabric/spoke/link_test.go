@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -19,7 +20,7 @@ import (
 )
 
 // clientRate is how fast the client writes and reads, in bytes per second. Computing takes no simulated time.
-const clientRate = 1e9
+const clientRate = 1e10
 
 // TestOneFileFillsALongLink runs the real protocol in simulated time, so the result does not depend on the machine.
 // `make link` runs it with a faster link and a larger file.
@@ -27,50 +28,103 @@ func TestOneFileFillsALongLink(t *testing.T) {
 	if testing.Short() {
 		t.Skip("moves hundreds of megabytes")
 	}
-	shape := local.ParseShape(t, cmp.Or(os.Getenv("SPOKEFS_LINK"), "150ms,100mbit"))
+	link := cmp.Or(os.Getenv("SPOKEFS_LINK"), "150ms,100mbit")
 	size := must[int64](t)(strconv.ParseInt(cmp.Or(os.Getenv("SPOKEFS_MIB"), "256"), 10, 64)) << 20
 	synctest.Test(t, func(t *testing.T) {
 		h := local.NewHub(t)
 		h.Bucket.Latency = 50 * time.Millisecond
-		buf, want := make([]byte, 1<<20), make([]byte, 1<<20)
-		// measure opens the file at a new spoke, and calls step for each MiB.
-		measure := func(name string, open func(fabric.FS) fabric.File, step func(fabric.File, int64)) {
-			fs := h.Shaped(name, spoke.Config{}, shape, 2*size+1<<30).Portal("main").As(fabric.Root())
-			f, noise := open(fs), rand.NewChaCha8([32]byte{})
-			stop := timeLookups(t, fs)
-			began := time.Now()
-			for off := int64(0); off < size; off += int64(len(want)) {
-				noise.Read(want)
-				step(f, off)
-				time.Sleep(time.Duration(len(want)) * time.Second / clientRate)
-			}
-			if err := cmp.Or(f.Sync(t.Context()), f.Close(t.Context())); err != nil {
-				t.Fatal(err)
-			}
-			share, slowest := float64(size)*8/time.Since(began).Seconds()/float64(shape.BitsPerSecond), stop()
-			t.Logf("%s over %v: %.3f of the link; the slowest lookup meanwhile took %v", name, shape, share, slowest)
-			if share < 0.9 || slowest > shape.RTT+20*time.Millisecond {
+		for _, write := range []bool{true, false} {
+			x := transferFile(t, h, spoke.Config{}, link, size, write)
+			if x.share < 0.9 || x.slowestLookup > local.ParseShape(t, link).RTT+20*time.Millisecond {
 				t.Error("want 0.9 of the link, and lookups within a round trip and 20 ms")
 			}
 		}
-		var file fabric.Attr
-		measure("written", func(fs fabric.FS) fabric.File {
-			file.Ino = makeFile(t, fs, "large", "")
-			return must[fabric.File](t)(fs.Open(t.Context(), file.Ino, fabric.OpenWrite))
-		}, func(f fabric.File, off int64) {
-			if _, _, err := f.WriteAt(t.Context(), want, off); err != nil {
+	})
+}
+
+// A connection's window is a fifth of what this link holds, as 4 MiB are at 1.6 Gbit/s and 100 ms.
+func TestConnectionsFollowTheLinkUnlessTheyAreLimited(t *testing.T) {
+	if testing.Short() {
+		t.Skip("moves a hundred megabytes")
+	}
+	synctest.Test(t, func(t *testing.T) {
+		const link, size = "100ms,100mbit", 48 << 20
+		h := local.NewHub(t)
+		h.Wire.Window = 256 << 10
+		for _, write := range []bool{true, false} {
+			if x := transferFile(t, h, spoke.Config{UploadBatch: 9 << 17}, link, size, write); x.peak < 0.6 || x.conns < 6 || x.conns > 24 {
+				t.Error("want most of the link, with 6 to 24 connections")
+			}
+		}
+		h.Wire.MaxContentConns = 3
+		if x := transferFile(t, h, spoke.Config{}, link, size, false); x.peak > 0.5 || x.conns > 3 {
+			t.Error("want 3 connections, which cannot fill half of the link")
+		}
+	})
+}
+
+// TestSlopeOfLinks prints the table of docs/operate/link.md (`make slope`). Each connection holds 4 MiB, like a socket
+// of an untuned Linux kernel, and the file is 24 times what the link holds, but at least 512 MiB.
+func TestSlopeOfLinks(t *testing.T) {
+	links := strings.Fields(os.Getenv("SPOKEFS_LINKS"))
+	if len(links) == 0 {
+		t.Skip("a measurement: run make slope")
+	}
+	for _, link := range links {
+		t.Run(link, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				h, shape := local.NewHub(t), local.ParseShape(t, link)
+				h.Bucket.Latency, h.Wire.Window = 50*time.Millisecond, 4<<20
+				holds := int64(float64(shape.BitsPerSecond) / 8 * shape.RTT.Seconds())
+				for _, write := range []bool{true, false} {
+					transferFile(t, h, spoke.Config{ReadAhead: 1 << 30, Prefetch: 1 << 30}, link, max(24*holds>>20, 512)<<20, write)
+				}
+			})
+		})
+	}
+}
+
+// transfer is how one file crossed a link.
+type transfer struct {
+	share         float64 // of the link's rate, from the first byte to the last
+	peak          float64 // the same in the best eight round trips
+	conns         int64   // opened for content
+	slowestLookup time.Duration
+}
+
+// transferFile writes the file "large" at a new spoke, or reads it there and checks its bytes.
+func transferFile(t *testing.T, h *local.Hub, cfg spoke.Config, link string, size int64, write bool) (x transfer) {
+	ctx, shape := t.Context(), local.ParseShape(t, link)
+	far := h.Shaped(fmt.Sprint("far", time.Now().UnixNano()), cfg, shape, 2*size+1<<30)
+	fs, rate := far.Portal("main").As(fabric.Root()), float64(shape.BitsPerSecond)/8
+	var f fabric.File
+	what := "read"
+	if write {
+		what, f = "written", must[fabric.File](t)(fs.Open(ctx, makeFile(t, fs, "large", ""), fabric.OpenWrite))
+	} else {
+		f = must[fabric.File](t)(fs.Open(ctx, resolve(t, fs, "large"), fabric.OpenRead))
+	}
+	got, want, noise := make([]byte, 1<<20), make([]byte, 1<<20), rand.NewChaCha8([32]byte{})
+	stopLookups, stopSamples, began := timeLookups(t, fs), sampleBusy(far, rate, 8*shape.RTT), time.Now()
+	for off := int64(0); off < size; off += int64(len(want)) {
+		if noise.Read(want); write {
+			if _, _, err := f.WriteAt(ctx, want, off); err != nil {
 				t.Fatal(err)
 			}
-		})
-		measure("read", func(fs fabric.FS) fabric.File {
-			file = must[fabric.Attr](t)(fs.Lookup(t.Context(), fabric.RootIno, "large"))
-			return must[fabric.File](t)(fs.Open(t.Context(), file.Ino, fabric.OpenRead))
-		}, func(f fabric.File, off int64) {
-			if n, err := f.ReadAt(t.Context(), buf, off); err != nil || !bytes.Equal(buf[:n], want) {
-				t.Fatalf("at %d: %d bytes, %v", off, n, err)
-			}
-		})
-	})
+		} else if n, err := f.ReadAt(ctx, got, off); err != nil || !bytes.Equal(got[:n], want) {
+			t.Fatalf("at %d: %d bytes, %v", off, n, err)
+		}
+		time.Sleep(time.Duration(len(want)) * time.Second / clientRate)
+	}
+	if err := cmp.Or(f.Sync(ctx), f.Close(ctx)); err != nil {
+		t.Fatal(err)
+	}
+	x.share = float64(size) / time.Since(began).Seconds() / rate
+	x.peak, x.slowestLookup = float64(slices.Max(append(stopSamples(), 0)))/100, stopLookups()
+	x.conns = far.Traffic().Dials - 2
+	t.Logf("%d MiB %s over %v: %.3f of the link, at best %.2f, with %d connections; the slowest lookup meanwhile took %v",
+		size>>20, what, shape, x.share, x.peak, x.conns, x.slowestLookup)
+	return x
 }
 
 // timeLookups looks up missing names at the hub until stop is called, which returns the longest time that one took.
