@@ -143,6 +143,9 @@ func (c copied) cells(least int64) []string {
 	return []string{number(c.seconds), number(c.mb), number(float64(least) / 1e6), fmt.Sprintf("%.0f %%", 100*c.busy), fmt.Sprint(c.dropped)}
 }
 
+// busyPeriod is how often the log of a copy gives the share of the link that was busy.
+const busyPeriod = 300 * time.Millisecond
+
 // copy lists a tree at a spoke and reads its files in that order, as rsync does.
 func (b *bench) copy(ctx context.Context, at *process, tree string, files []*file) (c copied, err error) {
 	buffers := newReadBuffers(files, readers)
@@ -154,11 +157,14 @@ func (b *bench) copy(ctx context.Context, at *process, tree string, files []*fil
 	if err != nil {
 		return c, err
 	}
-	began := time.Now()
+	began, stop := time.Now(), b.link.sample(b.cfg.Mbit, busyPeriod)
+	var listed time.Duration
+	defer func() { b.say("listed in %.2f s; percent busy per %v: %v", listed.Seconds(), busyPeriod, stop()) }()
 	mnt := b.mount(at)
 	if err := filepath.WalkDir(filepath.Join(mnt, tree), func(_ string, _ fs.DirEntry, err error) error { return err }); err != nil {
 		return c, err
 	}
+	listed = time.Since(began)
 	if _, err := buffers.readAll(ctx, mounted{dir: mnt, size: 1 << 20}, files); err != nil {
 		return c, err
 	}

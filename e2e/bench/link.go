@@ -71,6 +71,31 @@ func (l *link) set(s shape) (traffic, error) {
 // carried gives what was carried so far.
 func (l *link) carried() (traffic, error) { return l.ask("-1 0 0\n") }
 
+// sample records how busy the way to the far site is in each period, in percent, until stop is called or the router fails.
+func (l *link) sample(mbit int64, period time.Duration) (stop func() []int) {
+	ended, result := make(chan struct{}), make(chan []int, 1)
+	go func() {
+		var shares []int
+		defer func() { result <- shares }()
+		last, err := l.carried()
+		for since := time.Now(); err == nil; since = time.Now() {
+			select {
+			case <-ended:
+				return
+			case <-time.After(period):
+			}
+			var now traffic
+			if now, err = l.carried(); err == nil {
+				shares, last = append(shares, int(100*8*float64(now.down-last.down)/(float64(mbit)*1e6*time.Since(since).Seconds()))), now
+			}
+		}
+	}()
+	return func() []int {
+		close(ended)
+		return <-result
+	}
+}
+
 func (l *link) ask(format string, args ...any) (t traffic, err error) {
 	l.pipe.Lock()
 	defer l.pipe.Unlock()

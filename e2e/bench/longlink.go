@@ -25,6 +25,12 @@ func (b *bench) longLink(ctx context.Context) error {
 		shape := fmt.Sprintf("wan = \"%v,1gbit\"", longRTT)
 		files := t.payloads(1, longLinkFile)
 		fig := figure{id: longLink, what: fmt.Sprintf("one file over 1 Gbit/s at %v", longRTT)}
+		idle, err := t.idleSpoke(ctx, shape)
+		if err != nil {
+			return err
+		}
+		lookups := &table{title: "Lookups at the hub meanwhile", heads: []string{"what", "lookups", "p50, ms", "p99, ms", "slowest, ms"}}
+		t.report.tables = append(t.report.tables, lookups)
 		for _, x := range []struct {
 			name     string
 			transfer func(dir string) (pass, error)
@@ -38,13 +44,16 @@ func (b *bench) longLink(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			stop := probeNames(t.mount(n))
+			stop, stopIdle := probeNames(filepath.Join(t.mount(n), probeDir)), probeNames(filepath.Join(t.mount(idle), probeDir))
 			m, err := t.meter(ctx, n, func() (pass, error) { return x.transfer(t.mount(n)) })
 			waits, probeErr := stop()
-			if err := errors.Join(err, probeErr, t.resident(n, "long-link, "+x.name), t.retire(n)); err != nil {
+			idleWaits, idleErr := stopIdle()
+			if err := errors.Join(err, probeErr, idleErr, t.resident(n, "long-link, "+x.name), t.retire(n)); err != nil {
 				return err
 			}
 			t.row(x.name, m)
+			lookups.add(x.name+", at the same spoke", spread(waits)...)
+			lookups.add(x.name+", at an idle spoke with a link of its own", spread(idleWaits)...)
 			fig.conditions = append(fig.conditions,
 				condition{what: "share of the link, " + x.name, value: m.mb() * 8e6 / longLinkBits, unit: "ratio", target: 0.9},
 				condition{what: "p99 of a lookup at the hub meanwhile", value: percentile(waits, 0.99), unit: "ms", target: float64(longRTT.Milliseconds() + 20), most: true})
@@ -52,6 +61,28 @@ func (b *bench) longLink(ctx context.Context) error {
 		t.report.figure(fig)
 		return nil
 	})
+}
+
+// probeDir is where names are looked up. In the file's own directory the kernel would make lookups wait for the file's
+// creation and renaming, which hold the directory's lock for their round trips.
+const probeDir = "probe"
+
+// idleSpoke creates probeDir and starts a spoke that moves no content. It shares only the hub and the machine's CPU
+// with the busy one, so its lookups show what those two cost.
+func (t *transfers) idleSpoke(ctx context.Context, shape string) (*process, error) {
+	creator, err := t.spoke(ctx, nil) // it would know without the hub that the directory is empty
+	if err != nil {
+		return nil, err
+	}
+	if err := errors.Join(os.Mkdir(filepath.Join(t.mount(creator), probeDir), 0o755), creator.settled(ctx), t.retire(creator)); err != nil {
+		return nil, err
+	}
+	return t.spoke(ctx, nil, shape)
+}
+
+// spread returns the number of times, their median, their 99th percentile and the longest.
+func spread(times []float64) []string {
+	return []string{fmt.Sprint(len(times)), number(percentile(times, 0.5)), number(percentile(times, 0.99)), number(percentile(times, 1))}
 }
 
 // probeNames looks up names that do not exist, one after the other, until stop is called. Each lookup takes a round trip.
