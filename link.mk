@@ -1,4 +1,4 @@
-SLOPE ?= 100ms,100mbit 100ms,1gbit 100ms,4gbit 100ms,10gbit
+SLOPE ?= 100ms,100mbit 100ms,1gbit 100ms,4gbit
 
 .PHONY: slope first-copy
 

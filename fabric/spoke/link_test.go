@@ -63,7 +63,7 @@ func TestConnectionsFollowTheLinkUnlessTheyAreLimited(t *testing.T) {
 	})
 }
 
-// TestSlopeOfLinks prints the table of docs/operate/link.md (`make slope`). Each connection holds 4 MiB, like a socket
+// TestSlopeOfLinks prints the figures of docs/operate/link.md (`make slope`). Each connection holds 4 MiB, like a socket
 // of an untuned Linux kernel, and the file is 24 times what the link holds, but at least 512 MiB.
 func TestSlopeOfLinks(t *testing.T) {
 	links := strings.Fields(os.Getenv("SPOKEFS_LINKS"))
