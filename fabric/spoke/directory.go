@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sort"
 	"strings"
+	"sync"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/rights"
@@ -25,9 +26,9 @@ type directory struct {
 	// startedEmpty is set if the directory had at most one entry when deferring began. Only such a directory gets a
 	// dirty marker, because a held directory keeps other sites from everything below it.
 	startedEmpty bool
-	// The entries in cookie and name order, sorted on first use after a change.
-	byCookie []namedEntry
-	byName   []namedEntry
+	// The entries in cookie and name order, copied on first use after a change.
+	byCookie *entryList
+	byName   *entryList
 	partial  *partialListing // nil unless a listing from the start is in progress
 }
 
@@ -72,30 +73,40 @@ func (d *directory) count() (n int) {
 	return n
 }
 
-// after returns the entries of a complete directory from a position on.
-func (d *directory) after(from fabric.Pos) []namedEntry {
-	d.sort()
-	if from.ByName {
-		i := sort.Search(len(d.byName), func(i int) bool { return d.byName[i].name >= from.At })
-		return d.byName[i:]
+// copyOfEntries returns the entries of a complete directory, for listings in one order.
+func (d *directory) copyOfEntries(byName bool) *entryList {
+	list := &d.byCookie
+	if byName {
+		list = &d.byName
 	}
-	i := sort.Search(len(d.byCookie), func(i int) bool { return d.byCookie[i].cookie > from.After })
-	return d.byCookie[i:]
+	if *list == nil {
+		all := make([]namedEntry, 0, len(d.entries))
+		for name, e := range d.entries {
+			if e.ino != 0 {
+				all = append(all, namedEntry{name, e})
+			}
+		}
+		*list = &entryList{entries: all}
+	}
+	return *list
 }
 
-// sort builds byCookie and byName if they are missing.
-func (d *directory) sort() {
-	if d.byCookie != nil {
-		return
+// entryList is the entries that a directory had at one moment. All its users ask for the same order.
+type entryList struct {
+	sorting sync.Once
+	entries []namedEntry
+}
+
+// after returns the entries from a position on. It must be called without Spoke.mu, because sorting a million
+// names takes seconds.
+func (l *entryList) after(from fabric.Pos) []namedEntry {
+	all := l.entries
+	if from.ByName {
+		l.sorting.Do(func() { slices.SortFunc(all, func(a, b namedEntry) int { return strings.Compare(a.name, b.name) }) })
+		return all[sort.Search(len(all), func(i int) bool { return all[i].name >= from.At }):]
 	}
-	for name, e := range d.entries {
-		if e.ino != 0 {
-			d.byCookie = append(d.byCookie, namedEntry{name, e})
-		}
-	}
-	d.byName = append([]namedEntry(nil), d.byCookie...)
-	sort.Slice(d.byCookie, func(i, j int) bool { return d.byCookie[i].cookie < d.byCookie[j].cookie })
-	sort.Slice(d.byName, func(i, j int) bool { return d.byName[i].name < d.byName[j].name })
+	l.sorting.Do(func() { slices.SortFunc(all, func(a, b namedEntry) int { return cmp.Compare(a.cookie, b.cookie) }) })
+	return all[sort.Search(len(all), func(i int) bool { return all[i].cookie > from.After }):]
 }
 
 // dir returns a directory's cached entries, or nil if D is not valid.

@@ -47,6 +47,7 @@ type listing struct {
 	r         resolver
 	dir       fabric.Ino
 	pos       fabric.Pos
+	whole     *entryList   // if not nil, cached is yet to be taken from it
 	cached    []namedEntry // the rest of a completely cached directory; read-only
 	eof       bool
 	cachedDir *directory // the directory's cache before the first page, or nil
@@ -118,7 +119,7 @@ func (l *listing) useCachedLocked() bool {
 	if d == nil || !d.complete || s.inflight.dirs[l.dir] != 0 || s.sess.rights.Suspended(l.dir) {
 		return false
 	}
-	l.cached, l.eof = d.after(l.pos), true
+	l.whole, l.eof = d.copyOfEntries(l.pos.ByName), true
 	return true
 }
 
@@ -144,6 +145,9 @@ func (l *listing) next(ctx context.Context) ([]fabric.Entry, error) {
 		l.r.s.mu.Lock()
 		l.useCachedLocked()
 		l.r.s.mu.Unlock()
+	}
+	if l.whole != nil {
+		l.cached, l.whole = l.whole.after(l.pos), nil
 	}
 	var page []fabric.Entry
 	var err error

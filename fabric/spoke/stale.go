@@ -103,5 +103,5 @@ func (r resolver) staleListing(dir fabric.Ino, from fabric.Pos) *listing {
 	if d == nil || !d.complete || !s.meta.validAtLapse(dir, rights.D) {
 		return nil
 	}
-	return &listing{r: r, dir: dir, cached: d.after(from), eof: true}
+	return &listing{r: r, dir: dir, pos: from, whole: d.copyOfEntries(from.ByName), eof: true}
 }
