@@ -14,7 +14,7 @@ func TestWrappersDoNotInheritThePromiseToReleaseBodies(t *testing.T) {
 	}
 	type embedding struct {
 		*mem.Bucket
-		kept [][]byte
+		_ []byte // makes the type uncomparable
 	}
 	for _, wrapper := range []storage.Bucket{struct{ storage.Bucket }{b}, embedding{Bucket: b}, &embedding{Bucket: b}} {
 		if storage.ReleasesBodies(wrapper) {
