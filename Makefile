@@ -8,6 +8,7 @@ SEEDS ?= 300
 SCALE ?= 1
 LINK ?= 150ms,1gbit
 MIB ?= 2048
+SLOPE ?= 100ms,100mbit 100ms,1gbit 100ms,4gbit 100ms,10gbit
 WORLD ?= 2 2 1 10000000
 # REQUIRE=1 makes a test fail where it would skip for want of a tool; CI sets it.
 REQUIRE ?=
@@ -19,7 +20,7 @@ export CGO_ENABLED ?= 0
 test e2e e2e-kube faults chaos race test-build sim soak site: export GOFLAGS += -tags=invariants
 build: export GOFLAGS := $(GOFLAGS)
 
-.PHONY: console lint-console console-screenshots bench-audit bench-encryption bench-tenants
+.PHONY: console lint-console console-screenshots bench-audit bench-encryption bench-tenants slope first-copy
 .PHONY: s3-clients smb-judges bench-sftp scale clouds image e2e-kube e2e-regions terraform site test-build dist arm64 link docs release prefetch help build up demo test e2e faults chaos race sim index cachescale import soak explore mutants fuzz bench lint clean
 
 help: ## list these targets
@@ -134,6 +135,12 @@ prefetch: build ## simulate the prefetch cache against simple caches and an orac
 
 link: ## write and read one file over a simulated link, in simulated time (LINK=150ms,1gbit MIB=2048)
 	SPOKEFS_LINK=$(LINK) SPOKEFS_MIB=$(MIB) $(GO) test -count=1 -v -timeout 1h -run TestOneFileFillsALongLink ./fabric/spoke
+
+slope: ## show the share of faster and faster links that the default settings reach, in simulated time (SLOPE="100ms,1gbit")
+	SPOKEFS_LINKS="$(SLOPE)" $(GO) test -count=1 -v -timeout 1h -run TestSlopeOfLinks ./fabric/spoke
+
+first-copy: ## copy a tree over a simulated link and show when the link idles, in simulated time (SCALE=1)
+	SPOKEFS_SCALE=$(SCALE) SPOKEFS_LINK="40ms,200mbit 150ms,200mbit" $(GO) test -count=1 -v -timeout 1h -run TestFirstCopyKeepsALinkBusy ./fabric/spoke
 
 site: ## measure the WAN bytes of a site whose nodes share a cache, as processes in network namespaces
 	SPOKEFS_SITE_MIB=128 SPOKEFS_SITE_NODES=16 $(GO) test -count=1 -v -run TestSiteFetchesOnce ./e2e/cluster
