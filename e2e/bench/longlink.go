@@ -29,6 +29,7 @@ func (b *bench) longLink(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		buffers := newReadBuffers(filesOf(files), 1) // beforehand, because touching them stalls the probes too
 		lookups := &table{title: "Lookups at the hub meanwhile", heads: []string{"what", "lookups", "p50, ms", "p99, ms", "slowest, ms"}}
 		t.report.tables = append(t.report.tables, lookups)
 		for _, x := range []struct {
@@ -37,7 +38,7 @@ func (b *bench) longLink(ctx context.Context) error {
 		}{
 			{"written", func(dir string) (pass, error) { return save(ctx, dir, files) }},
 			{"read cold", func(dir string) (pass, error) {
-				return readAll(ctx, mounted{dir: dir, size: 1 << 20}, filesOf(files), 1)
+				return buffers.readAll(ctx, mounted{dir: dir, size: 1 << 20}, filesOf(files))
 			}},
 		} {
 			n, err := t.spoke(ctx, nil, shape)
@@ -88,17 +89,21 @@ func spread(times []float64) []string {
 // probeNames looks up names that do not exist, one after the other, until stop is called. Each lookup takes a round trip.
 // stop returns their times in milliseconds.
 func probeNames(dir string) (stop func() ([]float64, error)) {
+	opened, err := os.OpenRoot(dir) // a whole path would be looked up in the file's directory too
+	if err != nil {
+		return func() ([]float64, error) { return nil, err }
+	}
 	var times []float64
 	ended, result := make(chan struct{}), make(chan error, 1)
 	probe := func() error {
 		asked := time.Now()
-		if _, err := os.Lstat(filepath.Join(dir, fmt.Sprint("missing", asked.UnixNano()))); !errors.Is(err, fs.ErrNotExist) {
+		if _, err := opened.Lstat(fmt.Sprint("missing", asked.UnixNano())); !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("lookup of a missing name: %v", err)
 		}
 		times = append(times, milliseconds(asked))
 		return nil
 	}
-	err := probe() // the first also acquires the directory
+	err = probe() // the first also acquires the directory
 	times = nil
 	go func() {
 		for more := true; more && err == nil; {
@@ -114,7 +119,7 @@ func probeNames(dir string) (stop func() ([]float64, error)) {
 	return func() ([]float64, error) {
 		close(ended)
 		err := <-result
-		return times, err
+		return times, errors.Join(err, opened.Close())
 	}
 }
 
