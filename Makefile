@@ -90,7 +90,9 @@ faults: ## run the part of e2e that CI has time for: hub nodes and spokes under 
 chaos: ## run the long fault tests: random kills for 20 minutes, two sites in one directory for 10
 	tools=$$(e2e/tools.sh) && eval "$$tools" && SPOKEFS_KILLS=20m SPOKEFS_STORM=10m $(GO) test -count=1 -v -timeout 1h -run 'TestRandomKills|TestStorm' ./e2e/cluster
 
-RACE = ./fabric/... ./cache/... ./storage/... ./prefetch/... ./internal/... ./protocols/... ./cmd/...
+# These and their tests start no goroutine, so the race detector would only make them slow.
+SEQUENTIAL = /(fabric/(namespace|rights|manifest)|prefetch/(replay|internal/planner)|internal/randperm)$$
+RACE = $$($(GO) list ./fabric/... ./cache/... ./storage/... ./prefetch/... ./internal/... ./protocols/... ./cmd/... | grep -vE '$(SEQUENTIAL)')
 
 race: ## run the short tests under the race detector
 	CGO_ENABLED=1 $(GO) test -vet=off -race -short -timeout 30m $(RACE)
