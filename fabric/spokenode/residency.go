@@ -95,11 +95,12 @@ func (r *Remote) followRules(ctx context.Context, site *system.Site) error {
 	if len(reports) == 0 {
 		return nil
 	}
-	if orders, err = r.client.Purges(ctx, wire.PurgeRequest{Reports: reports}); err != nil {
+	updated, err := r.client.Purges(ctx, wire.PurgeRequest{Reports: reports}) // readers may still have &orders
+	if err != nil {
 		return err
 	}
-	r.barred.Store(&orders)
-	for _, o := range orders {
+	r.barred.Store(&updated)
+	for _, o := range updated {
 		if !o.Due {
 			delete(r.discarded, o.Namespace)
 		}
