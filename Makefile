@@ -16,7 +16,7 @@ ifneq ($(REQUIRE),)
 export SPOKEFS_REQUIRE_TOOLS = 1
 endif
 export CGO_ENABLED ?= 0
-# Tests also run the costly assertions (internal/invariant). bin/spokefs is built without them.
+# Tests also run the costly assertions (internal/base/invariant). bin/spokefs is built without them.
 test e2e e2e-kube faults chaos race test-build sim soak site: export GOFLAGS += -tags=invariants
 build: export GOFLAGS := $(GOFLAGS)
 
@@ -91,7 +91,7 @@ chaos: ## run the long fault tests: random kills for 20 minutes, two sites in on
 	tools=$$(e2e/tools.sh) && eval "$$tools" && SPOKEFS_KILLS=20m SPOKEFS_STORM=10m $(GO) test -count=1 -v -timeout 1h -run 'TestRandomKills|TestStorm' ./e2e/cluster
 
 # These and their tests start no goroutine, so the race detector would only make them slow.
-SEQUENTIAL = /(fabric/(namespace|rights|manifest)|prefetch/(replay|internal/planner)|internal/randperm)$$
+SEQUENTIAL = /(fabric/(namespace|rights|manifest)|prefetch/(replay|internal/planner)|internal/base/randperm)$$
 RACE = $$($(GO) list ./fabric/... ./cache/... ./storage/... ./prefetch/... ./internal/... ./protocols/... ./cmd/... | grep -vE '$(SEQUENTIAL)')
 
 race: ## run the short tests under the race detector
@@ -112,7 +112,7 @@ sim: ## run the seeded simulations; SEED=n replays one seed, SEEDS=n runs that m
 	SPOKEFS_SEED=$(SEED) SPOKEFS_SEEDS=$(SEEDS) SPOKEFS_REPLAY=1 $(GO) test -count=1 -timeout 1h -v -run 'TestSim|TestReplay' ./e2e/sim
 	SPOKEFS_SEED=$(SEED) SPOKEFS_SEEDS=$(SEEDS) $(GO) test -count=1 -run 'TestRandom|TestRace|TestStepsAre' ./fabric/memfs ./fabric/spoke
 	SPOKEFS_SEED=$(SEED) SPOKEFS_SEEDS=$(SEEDS) $(GO) test -count=1 -timeout 1h -run 'TestSimCollect' ./fabric/hub
-	SPOKEFS_SEED=$(SEED) SPOKEFS_SEEDS=$(SEEDS) $(GO) test -count=1 -timeout 1h -run 'TestSimSite|TestSimCopy' ./internal/sitecache ./internal/mirror
+	SPOKEFS_SEED=$(SEED) SPOKEFS_SEEDS=$(SEEDS) $(GO) test -count=1 -timeout 1h -run 'TestSimSite|TestSimCopy' ./internal/site/sitecache ./fabric/spokenode/internal/mirror
 
 index: ## measure bytes per chunk and lookup time in a hub index of ten million chunks
 	SPOKEFS_CHUNKS=10000000 $(GO) test -count=1 -v -timeout 2h -run TestIndexIsSmallAndFlat ./fabric/state
@@ -150,7 +150,7 @@ site: ## measure the WAN bytes of a site whose nodes share a cache, as processes
 
 scale: ## measure garbage collection at two sizes, and the hub and the membership with 1,000 nodes
 	for n in 1500 15000; do SPOKEFS_FILES=$$n $(GO) test -count=1 -v -timeout 1h -run TestMaintenance ./e2e/scale || exit 1; done
-	for n in 100 1000; do SPOKEFS_NODES=$$n SPOKEFS_RENEWALS=12 $(GO) test -count=1 -p 1 -v -timeout 1h -run 'TestHubWithManyNodes|TestMembership' ./e2e/scale ./internal/sitecache || exit 1; done
+	for n in 100 1000; do SPOKEFS_NODES=$$n SPOKEFS_RENEWALS=12 $(GO) test -count=1 -p 1 -v -timeout 1h -run 'TestHubWithManyNodes|TestMembership' ./e2e/scale ./internal/site/sitecache || exit 1; done
 
 fuzz: ## run every fuzz target for FUZZTIME (10s)
 	@for p in $$($(GO) list ./...); do for f in $$($(GO) test -list '^Fuzz' $$p 2>/dev/null | grep ^Fuzz); do \
@@ -163,10 +163,10 @@ bench: build ## run the benchmarks and update docs/benchmarks.md (SCALE=0.05: a 
 	tools=$$(e2e/tools.sh bench) && eval "$$tools" && ./bin/bench -scale $(SCALE) -gonfs bin/gonfs \
 		$(if $(filter 1,$(SCALE)),-page docs/benchmarks.md) $(BENCH)
 
-docs: ## generate docs/reference/{cli,config,metrics,api}.md from the help texts, fabric/config, internal/metrics and internal/rest
+docs: ## generate docs/reference/{cli,config,metrics,api}.md from the help texts, fabric/config, internal/monitor/metrics and internal/control/rest
 	$(GO) test -count=1 ./cmd/spokefs -run 'Test(CLI|Config)Reference' -update
-	$(GO) test -count=1 ./internal/rest -run Reference -update
-	$(GO) test -count=1 ./internal/metrics -run TestReference -update
+	$(GO) test -count=1 ./internal/control/rest -run Reference -update
+	$(GO) test -count=1 ./internal/monitor/metrics -run TestReference -update
 
 release: build ## record this commit's API, commands, config keys, routes and a small store, for later commits to keep (as root)
 	name=$$(git rev-parse --short=7 HEAD) && $(GO) test -count=1 ./e2e/compat ./cmd/spokefs -run 'TestAPI|TestReleasedInterface' -record $$name && \
@@ -180,11 +180,11 @@ lint: lint-console ## run gofmt, vet, staticcheck, ruff, mypy, eslint and tsc
 		cd deploy/python && ruff check --no-cache --config pyproject.toml $$(git ls-files ":/*.py") && mypy --cache-dir=/dev/null && \
 		cd ../examples/fsdp && mypy --cache-dir=/dev/null
 
-console: ## build the web console into internal/console/dist, which is committed (needs Node.js)
-	e2e/console/tools.sh npm && npm --prefix internal/console/web run --silent build
+console: ## build the web console into internal/control/console/dist, which is committed (needs Node.js)
+	e2e/console/tools.sh npm && npm --prefix internal/control/console/web run --silent build
 
 lint-console: ## run tsc and eslint on the web console
-	e2e/console/tools.sh npm && npm --prefix internal/console/web run --silent lint
+	e2e/console/tools.sh npm && npm --prefix internal/control/console/web run --silent lint
 
 console-screenshots: ## take the screenshots of the console that the README shows (as root)
 	SPOKEFS_REQUIRE_TOOLS=1 $(GO) test -count=1 ./e2e/console -run TestScreenshots -screenshots '$(CURDIR)/docs/images'

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/spokefs/spokefs/internal/bufpool"
-	"github.com/spokefs/spokefs/internal/observe"
+	"github.com/spokefs/spokefs/internal/base/bufpool"
+	"github.com/spokefs/spokefs/internal/traffic/observe"
 	"github.com/spokefs/spokefs/storage"
 )
 

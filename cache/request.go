@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"github.com/spokefs/spokefs/internal/observe"
-	"github.com/spokefs/spokefs/internal/wanlimit"
+	"github.com/spokefs/spokefs/internal/traffic/observe"
+	"github.com/spokefs/spokefs/internal/traffic/wanlimit"
 	"github.com/spokefs/spokefs/storage"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/wire"
-	"github.com/spokefs/spokefs/internal/trainbench"
+	"github.com/spokefs/spokefs/internal/bench/trainbench"
 	"github.com/spokefs/spokefs/protocols/fuse"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"os"
 
-	"github.com/spokefs/spokefs/internal/demo"
+	"github.com/spokefs/spokefs/internal/bench/demo"
 )
 
 type demoCmd struct {

@@ -8,11 +8,11 @@ import (
 	"os"
 	"time"
 
+	"github.com/spokefs/spokefs/cmd/spokefs/internal/doctor"
+	"github.com/spokefs/spokefs/cmd/spokefs/internal/support"
 	"github.com/spokefs/spokefs/cmd/spokefs/node"
 	"github.com/spokefs/spokefs/fabric/config"
-	"github.com/spokefs/spokefs/internal/doctor"
 	"github.com/spokefs/spokefs/internal/setup"
-	"github.com/spokefs/spokefs/internal/support"
 )
 
 // configFiles is the argument of the commands that examine the nodes of this machine.

@@ -13,8 +13,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/spokefs/spokefs/cmd/spokefs/internal/doctor"
 	"github.com/spokefs/spokefs/e2e/harness"
-	"github.com/spokefs/spokefs/internal/doctor"
 )
 
 // doctor returns the findings as lines of "level check what".

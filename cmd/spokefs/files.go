@@ -17,9 +17,9 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/spokefs/spokefs/cmd/spokefs/internal/progress"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
-	"github.com/spokefs/spokefs/internal/progress"
 )
 
 // portalPath is a path in a portal, written "portal:/path".

@@ -6,11 +6,11 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/spokefs/spokefs/cmd/spokefs/internal/kube"
 	"github.com/spokefs/spokefs/cmd/spokefs/node"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/identity"
-	"github.com/spokefs/spokefs/internal/kube"
 	"github.com/spokefs/spokefs/internal/setup"
 )
 

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/mountkeeper"
+	"github.com/spokefs/spokefs/internal/host/mountkeeper"
 )
 
 type spokeKeepMounts struct {

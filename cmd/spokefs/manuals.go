@@ -9,8 +9,8 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"github.com/spokefs/spokefs/internal/completion"
-	"github.com/spokefs/spokefs/internal/manpage"
+	"github.com/spokefs/spokefs/cmd/spokefs/internal/completion"
+	"github.com/spokefs/spokefs/cmd/spokefs/internal/manpage"
 )
 
 // documentedGrammar returns the command tree with defaults that hold for any user.

@@ -10,7 +10,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/spokefs/spokefs/internal/progress"
+	"github.com/spokefs/spokefs/cmd/spokefs/internal/progress"
 )
 
 // File names and object keys are chosen by users, and reach the operator's terminal in listings and errors. Commands

@@ -7,8 +7,8 @@ import (
 	"os"
 	"time"
 
+	"github.com/spokefs/spokefs/cmd/spokefs/internal/slurm"
 	"github.com/spokefs/spokefs/fabric/config"
-	"github.com/spokefs/spokefs/internal/slurm"
 )
 
 type slurmCmd struct {

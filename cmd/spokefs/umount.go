@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 
 	"github.com/spokefs/spokefs/fabric/admin"
-	"github.com/spokefs/spokefs/internal/mounts"
+	"github.com/spokefs/spokefs/internal/host/mounts"
 	"github.com/spokefs/spokefs/internal/setup"
 )
 

@@ -16,7 +16,7 @@ import (
 	"github.com/spokefs/spokefs/e2e/harness"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/system"
-	"github.com/spokefs/spokefs/internal/nfsclient"
+	"github.com/spokefs/spokefs/internal/bench/nfsclient"
 	"github.com/spokefs/spokefs/protocols/fuse"
 )
 

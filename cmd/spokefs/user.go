@@ -14,7 +14,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/system"
-	"github.com/spokefs/spokefs/internal/password"
+	"github.com/spokefs/spokefs/internal/access/password"
 )
 
 type userCmd struct {

@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/testbed"
-	"github.com/spokefs/spokefs/internal/trainbench"
+	"github.com/spokefs/spokefs/internal/bench/testbed"
+	"github.com/spokefs/spokefs/internal/bench/trainbench"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/spokefs/spokefs/fabric/wire"
-	"github.com/spokefs/spokefs/internal/trainbench"
+	"github.com/spokefs/spokefs/internal/bench/trainbench"
 )
 
 // relays forwards local ports to servers over one link, shaped like a spoke's.

@@ -15,9 +15,9 @@ import (
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/container"
 
 	"github.com/spokefs/spokefs/e2e/harness"
-	"github.com/spokefs/spokefs/internal/objectstore"
-	"github.com/spokefs/spokefs/internal/objectstore/azure"
-	"github.com/spokefs/spokefs/internal/objectstore/gcs"
+	"github.com/spokefs/spokefs/internal/host/objectstore"
+	"github.com/spokefs/spokefs/internal/host/objectstore/azure"
+	"github.com/spokefs/spokefs/internal/host/objectstore/gcs"
 )
 
 func TestMain(m *testing.M) { os.Exit(harness.Main(m)) }

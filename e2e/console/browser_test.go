@@ -15,7 +15,7 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(harness.Main(m)) }
 
-const web = "../../internal/console/web"
+const web = "../../internal/control/console/web"
 
 func must(t *testing.T, err error) {
 	t.Helper()

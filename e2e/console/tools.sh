@@ -4,7 +4,7 @@
 #   e2e/console/tools.sh        the npm packages and Chromium
 #   e2e/console/tools.sh npm    the npm packages alone
 set -euo pipefail
-web=$(cd "$(dirname "$0")/../../internal/console/web" && pwd)
+web=$(cd "$(dirname "$0")/../../internal/control/console/web" && pwd)
 
 # packages installs what the lock file names, unless it has done so for this lock file.
 packages() (

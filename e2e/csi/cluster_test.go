@@ -24,7 +24,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/api"
 	"github.com/spokefs/spokefs/fabric/system"
-	"github.com/spokefs/spokefs/internal/mounts"
+	"github.com/spokefs/spokefs/internal/host/mounts"
 	"github.com/spokefs/spokefs/protocols/fuse"
 )
 

@@ -4,7 +4,7 @@ package demo
 import (
 	"context"
 
-	"github.com/spokefs/spokefs/internal/demo"
+	"github.com/spokefs/spokefs/internal/bench/demo"
 )
 
 type (

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/spokefs/spokefs/e2e/harness"
-	"github.com/spokefs/spokefs/internal/health"
+	"github.com/spokefs/spokefs/internal/monitor/health"
 )
 
 const deploy = "../../deploy/monitoring/"

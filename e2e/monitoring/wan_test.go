@@ -14,7 +14,7 @@ import (
 
 	"github.com/spokefs/spokefs/e2e/harness"
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/nfsclient"
+	"github.com/spokefs/spokefs/internal/bench/nfsclient"
 )
 
 // byteCounter is an io.Writer that counts.

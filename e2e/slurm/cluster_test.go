@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/spokefs/spokefs/e2e/harness"
-	"github.com/spokefs/spokefs/internal/mounts"
+	"github.com/spokefs/spokefs/internal/host/mounts"
 	"github.com/spokefs/spokefs/protocols/fuse"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/spokefs/spokefs/e2e/harness"
-	"github.com/spokefs/spokefs/internal/trainbench"
+	"github.com/spokefs/spokefs/internal/bench/trainbench"
 	"github.com/spokefs/spokefs/protocols/fuse"
 )
 

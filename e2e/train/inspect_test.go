@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric/system"
-	"github.com/spokefs/spokefs/internal/randperm"
-	"github.com/spokefs/spokefs/internal/testbed"
+	"github.com/spokefs/spokefs/internal/base/randperm"
+	"github.com/spokefs/spokefs/internal/bench/testbed"
 )
 
 // A job on a real mount is recognised, explained and traced, and its trace can be replayed.

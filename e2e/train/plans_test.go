@@ -17,8 +17,8 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/system"
-	"github.com/spokefs/spokefs/internal/nfsclient"
-	"github.com/spokefs/spokefs/internal/plan"
+	"github.com/spokefs/spokefs/internal/bench/nfsclient"
+	"github.com/spokefs/spokefs/internal/hints/plan"
 )
 
 // site is a hub and a spoke whose portal "main" is mounted at dir. The spoke also has a read-only

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/spokefs/spokefs/e2e/harness"
-	"github.com/spokefs/spokefs/internal/testbed"
+	"github.com/spokefs/spokefs/internal/bench/testbed"
 )
 
 // smallCache is a spoke with a cache of 64 MiB and no prefetching, and its hub.

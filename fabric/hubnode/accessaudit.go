@@ -14,7 +14,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/fabric/wire"
-	"github.com/spokefs/spokefs/internal/accesslog"
+	"github.com/spokefs/spokefs/internal/access/accesslog"
 )
 
 const (

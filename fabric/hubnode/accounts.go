@@ -16,8 +16,8 @@ import (
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/system"
-	"github.com/spokefs/spokefs/internal/login"
-	"github.com/spokefs/spokefs/internal/password"
+	"github.com/spokefs/spokefs/internal/access/login"
+	"github.com/spokefs/spokefs/internal/access/password"
 )
 
 var _ admin.Accounts = Admin{}

@@ -11,7 +11,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/system"
-	"github.com/spokefs/spokefs/internal/audit"
+	"github.com/spokefs/spokefs/internal/access/audit"
 )
 
 // A restore brings back users, tokens, the audit log and a removed namespace, but no access that was taken away since.

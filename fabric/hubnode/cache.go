@@ -2,7 +2,7 @@ package hubnode
 
 import (
 	"github.com/spokefs/spokefs/cache"
-	"github.com/spokefs/spokefs/internal/diskcache"
+	"github.com/spokefs/spokefs/internal/site/diskcache"
 	"github.com/spokefs/spokefs/storage/pack"
 )
 

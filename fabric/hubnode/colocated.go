@@ -14,7 +14,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/fabric/wire"
-	"github.com/spokefs/spokefs/internal/login"
+	"github.com/spokefs/spokefs/internal/access/login"
 )
 
 // colocated connects the spoke in a hub's process to the namespaces: directly to those that this node leads, and over

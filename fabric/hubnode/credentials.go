@@ -16,7 +16,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/system"
-	"github.com/spokefs/spokefs/internal/password"
+	"github.com/spokefs/spokefs/internal/access/password"
 )
 
 var _ admin.FileCredentials = Admin{}

@@ -32,8 +32,8 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/fabric/wire"
-	"github.com/spokefs/spokefs/internal/diskcache"
-	"github.com/spokefs/spokefs/internal/observe"
+	"github.com/spokefs/spokefs/internal/site/diskcache"
+	"github.com/spokefs/spokefs/internal/traffic/observe"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/disk"
 )

@@ -13,7 +13,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/spokenode"
 	"github.com/spokefs/spokefs/fabric/system"
-	"github.com/spokefs/spokefs/internal/machine"
+	"github.com/spokefs/spokefs/internal/host/machine"
 )
 
 var thisMachine = machine.Host(slog.New(slog.DiscardHandler))

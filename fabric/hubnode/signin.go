@@ -11,8 +11,8 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/fabric/wire"
-	"github.com/spokefs/spokefs/internal/login"
-	"github.com/spokefs/spokefs/internal/password"
+	"github.com/spokefs/spokefs/internal/access/login"
+	"github.com/spokefs/spokefs/internal/access/password"
 )
 
 var _ wire.SignInChecker = rpcHandler{}

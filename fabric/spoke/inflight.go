@@ -6,7 +6,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
-	"github.com/spokefs/spokefs/internal/invariant"
+	"github.com/spokefs/spokefs/internal/base/invariant"
 )
 
 // inflight counts the commands in flight by what they may change. The hub may have applied a command, and other sites

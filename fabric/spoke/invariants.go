@@ -1,6 +1,6 @@
 package spoke
 
-import "github.com/spokefs/spokefs/internal/invariant"
+import "github.com/spokefs/spokefs/internal/base/invariant"
 
 // lastSeq returns the journal sequence number of the file's newest write.
 func (f *file) lastSeq() uint64 {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/system"
-	"github.com/spokefs/spokefs/internal/accesslog"
+	"github.com/spokefs/spokefs/internal/access/accesslog"
 	"github.com/spokefs/spokefs/storage/disk"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric/config"
-	"github.com/spokefs/spokefs/internal/wanlimit"
+	"github.com/spokefs/spokefs/internal/traffic/wanlimit"
 	"github.com/spokefs/spokefs/storage/disk"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/identity"
-	"github.com/spokefs/spokefs/internal/sitecache"
+	"github.com/spokefs/spokefs/internal/site/sitecache"
 )
 
 // This file makes a node part of its site's shared cache.

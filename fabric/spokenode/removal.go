@@ -12,7 +12,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/fabric/system"
-	"github.com/spokefs/spokefs/internal/accesslog"
+	"github.com/spokefs/spokefs/internal/access/accesslog"
 	"github.com/spokefs/spokefs/storage/disk"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/fabric/wire"
-	"github.com/spokefs/spokefs/internal/accesslog"
+	"github.com/spokefs/spokefs/internal/access/accesslog"
 	"github.com/spokefs/spokefs/storage/disk"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/spokefs/spokefs/fabric/namespace"
-	"github.com/spokefs/spokefs/internal/machine"
+	"github.com/spokefs/spokefs/internal/host/machine"
 )
 
 // A ticket is good for the next process on the same folder, and not for one on a copy of it.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/identity"
-	"github.com/spokefs/spokefs/internal/observe"
-	"github.com/spokefs/spokefs/internal/wanlimit"
+	"github.com/spokefs/spokefs/internal/traffic/observe"
+	"github.com/spokefs/spokefs/internal/traffic/wanlimit"
 	"github.com/spokefs/spokefs/storage"
 )
 

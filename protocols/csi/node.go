@@ -19,7 +19,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/spokefs/spokefs/fabric/admin"
-	"github.com/spokefs/spokefs/internal/mounts"
+	"github.com/spokefs/spokefs/internal/host/mounts"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/spokefs/spokefs/fabric/config"
-	"github.com/spokefs/spokefs/internal/mounts"
+	"github.com/spokefs/spokefs/internal/host/mounts"
 )
 
 // defaultCapacity is the quota of a volume whose request names no size.

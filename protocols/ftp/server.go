@@ -15,8 +15,8 @@ import (
 	ftpserver "github.com/fclairamb/ftpserverlib"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/login"
-	"github.com/spokefs/spokefs/internal/observe"
+	"github.com/spokefs/spokefs/internal/access/login"
+	"github.com/spokefs/spokefs/internal/traffic/observe"
 	"github.com/spokefs/spokefs/protocols/internal/conns"
 	"github.com/spokefs/spokefs/protocols/internal/userfs"
 )

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/observe"
+	"github.com/spokefs/spokefs/internal/traffic/observe"
 )
 
 // request is the context of one request of the kernel.

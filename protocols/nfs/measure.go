@@ -6,7 +6,7 @@ import (
 
 	"github.com/buildbarn/go-xdr/pkg/protocols/nfsv3"
 
-	"github.com/spokefs/spokefs/internal/observe"
+	"github.com/spokefs/spokefs/internal/traffic/observe"
 )
 
 // procedureNames names the procedures in metrics, logs and traces.

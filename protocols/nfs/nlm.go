@@ -7,7 +7,7 @@ import (
 	"net/netip"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/observe"
+	"github.com/spokefs/spokefs/internal/traffic/observe"
 	"github.com/spokefs/spokefs/protocols/nfs/internal/lockmgr"
 )
 

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/observe"
+	"github.com/spokefs/spokefs/internal/traffic/observe"
 	"github.com/spokefs/spokefs/protocols/internal/splice"
 	"github.com/spokefs/spokefs/protocols/nfs/internal/lockmgr"
 )

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/memfs"
-	"github.com/spokefs/spokefs/internal/login"
+	"github.com/spokefs/spokefs/internal/access/login"
 )
 
 const someHash = "0123456789ABCDEF0123456789ABCDEF"

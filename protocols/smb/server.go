@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/login"
+	"github.com/spokefs/spokefs/internal/access/login"
 )
 
 // Config configures a Server.

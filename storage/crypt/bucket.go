@@ -20,7 +20,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/bufpool"
+	"github.com/spokefs/spokefs/internal/base/bufpool"
 	"github.com/spokefs/spokefs/storage"
 )
 

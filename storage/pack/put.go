@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric/manifest"
-	"github.com/spokefs/spokefs/internal/observe"
+	"github.com/spokefs/spokefs/internal/traffic/observe"
 	"github.com/spokefs/spokefs/storage"
 )
 

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/observe"
+	"github.com/spokefs/spokefs/internal/traffic/observe"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
 )

@@ -5,7 +5,7 @@ import (
 	"io"
 	"net"
 
-	"github.com/spokefs/spokefs/internal/bufpool"
+	"github.com/spokefs/spokefs/internal/base/bufpool"
 )
 
 // ioSize is how many bytes one system call moves to or from a store.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
-	"github.com/spokefs/spokefs/internal/metrics"
-	"github.com/spokefs/spokefs/internal/observe"
+	"github.com/spokefs/spokefs/internal/monitor/metrics"
+	"github.com/spokefs/spokefs/internal/traffic/observe"
 )
 
 // Activity implements admin.Monitor.

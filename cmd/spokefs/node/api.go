@@ -8,8 +8,8 @@ import (
 
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
-	"github.com/spokefs/spokefs/internal/console"
-	"github.com/spokefs/spokefs/internal/rest"
+	"github.com/spokefs/spokefs/internal/control/console"
+	"github.com/spokefs/spokefs/internal/control/rest"
 )
 
 // startAPI serves a hub node's admin API over TLS if that is configured, and answers the hub's other nodes.

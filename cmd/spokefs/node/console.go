@@ -9,7 +9,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
-	"github.com/spokefs/spokefs/internal/console"
+	"github.com/spokefs/spokefs/internal/control/console"
 )
 
 var _ admin.SignInLinker = (*Process)(nil)

@@ -8,8 +8,8 @@ import (
 
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
-	"github.com/spokefs/spokefs/internal/audit"
-	"github.com/spokefs/spokefs/internal/gateway"
+	"github.com/spokefs/spokefs/internal/access/audit"
+	"github.com/spokefs/spokefs/internal/control/gateway"
 )
 
 var _ admin.Auditor = (*Process)(nil)

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/mountkeeper"
+	"github.com/spokefs/spokefs/internal/host/mountkeeper"
 	"github.com/spokefs/spokefs/protocols/fuse"
 )
 

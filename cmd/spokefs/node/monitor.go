@@ -15,9 +15,9 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
-	"github.com/spokefs/spokefs/internal/metrics"
-	"github.com/spokefs/spokefs/internal/observe"
-	"github.com/spokefs/spokefs/internal/tracing"
+	"github.com/spokefs/spokefs/internal/monitor/metrics"
+	"github.com/spokefs/spokefs/internal/monitor/tracing"
+	"github.com/spokefs/spokefs/internal/traffic/observe"
 )
 
 // monitor is a process's metrics, health checks and traces. It starts first and stops last, so that a long start or

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/config"
-	"github.com/spokefs/spokefs/internal/machine"
+	"github.com/spokefs/spokefs/internal/host/machine"
 	"github.com/spokefs/spokefs/protocols/fuse"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/hubnode"
-	"github.com/spokefs/spokefs/internal/health"
+	"github.com/spokefs/spokefs/internal/monitor/health"
 )
 
 var _ admin.Monitor = (*Process)(nil)

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
-	"github.com/spokefs/spokefs/internal/plan"
+	"github.com/spokefs/spokefs/internal/hints/plan"
 	"github.com/spokefs/spokefs/prefetch"
 )
 

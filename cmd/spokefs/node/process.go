@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/spokefs/spokefs/cmd/spokefs/node/internal/reload"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
@@ -18,12 +19,11 @@ import (
 	"github.com/spokefs/spokefs/fabric/hubnode"
 	"github.com/spokefs/spokefs/fabric/spokenode"
 	"github.com/spokefs/spokefs/fabric/system"
-	"github.com/spokefs/spokefs/internal/audit"
-	"github.com/spokefs/spokefs/internal/console"
-	"github.com/spokefs/spokefs/internal/gateway"
-	"github.com/spokefs/spokefs/internal/machine"
-	"github.com/spokefs/spokefs/internal/reload"
-	"github.com/spokefs/spokefs/internal/warmup"
+	"github.com/spokefs/spokefs/internal/access/audit"
+	"github.com/spokefs/spokefs/internal/control/console"
+	"github.com/spokefs/spokefs/internal/control/gateway"
+	"github.com/spokefs/spokefs/internal/hints/warmup"
+	"github.com/spokefs/spokefs/internal/host/machine"
 )
 
 // Process is everything that one spokefs process runs: a hub with its colocated spoke, or a spoke. It implements

@@ -14,8 +14,8 @@ import (
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/api"
 	"github.com/spokefs/spokefs/fabric/system"
-	"github.com/spokefs/spokefs/internal/gateway"
-	"github.com/spokefs/spokefs/internal/rest"
+	"github.com/spokefs/spokefs/internal/control/gateway"
+	"github.com/spokefs/spokefs/internal/control/rest"
 )
 
 const withAPI = "api.listen = '127.0.0.1:0'\n"

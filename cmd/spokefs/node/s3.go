@@ -11,7 +11,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/spokenode"
-	"github.com/spokefs/spokefs/internal/tlsfiles"
+	"github.com/spokefs/spokefs/internal/base/tlsfiles"
 	"github.com/spokefs/spokefs/protocols/s3"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/hubnode"
-	"github.com/spokefs/spokefs/internal/health"
-	"github.com/spokefs/spokefs/internal/metrics"
+	"github.com/spokefs/spokefs/internal/monitor/health"
+	"github.com/spokefs/spokefs/internal/monitor/metrics"
 )
 
 // Status implements admin.Node.

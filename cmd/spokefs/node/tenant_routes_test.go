@@ -18,8 +18,8 @@ import (
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/api"
 	"github.com/spokefs/spokefs/fabric/system"
-	"github.com/spokefs/spokefs/internal/gateway"
-	"github.com/spokefs/spokefs/internal/rest"
+	"github.com/spokefs/spokefs/internal/control/gateway"
+	"github.com/spokefs/spokefs/internal/control/rest"
 )
 
 // The admin of tenant acme calls every route. Each kind of thing exists under each of these names.

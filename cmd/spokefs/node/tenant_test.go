@@ -16,7 +16,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/api"
 	"github.com/spokefs/spokefs/fabric/system"
-	"github.com/spokefs/spokefs/internal/login"
+	"github.com/spokefs/spokefs/internal/access/login"
 )
 
 // tenant creates a tenant, and returns a client of its admin, NAME-admin.

@@ -4,7 +4,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/spokefs/spokefs/internal/randperm"
+	"github.com/spokefs/spokefs/internal/base/randperm"
 )
 
 func identity(n int) []int32 {

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/randperm"
+	"github.com/spokefs/spokefs/internal/base/randperm"
 	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/prefetch/internal/detect"
 	"github.com/spokefs/spokefs/prefetch/internal/gate"

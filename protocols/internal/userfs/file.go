@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/observe"
+	"github.com/spokefs/spokefs/internal/traffic/observe"
 )
 
 // cleanupTime bounds the work that is done for a client that has gone.

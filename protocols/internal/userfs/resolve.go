@@ -14,8 +14,8 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/fsutil"
-	"github.com/spokefs/spokefs/internal/login"
-	"github.com/spokefs/spokefs/internal/observe"
+	"github.com/spokefs/spokefs/internal/access/login"
+	"github.com/spokefs/spokefs/internal/traffic/observe"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/memfs"
-	"github.com/spokefs/spokefs/internal/login"
+	"github.com/spokefs/spokefs/internal/access/login"
 )
 
 func must(t testing.TB, err error) {

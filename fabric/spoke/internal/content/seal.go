@@ -3,7 +3,7 @@ package content
 import (
 	"bytes"
 
-	"github.com/spokefs/spokefs/internal/bufpool"
+	"github.com/spokefs/spokefs/internal/base/bufpool"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
 )

@@ -1,0 +1,261 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/fabric/host"
+	"github.com/spokefs/spokefs/fabric/identity"
+	"github.com/spokefs/spokefs/internal/host/machine"
+	"github.com/spokefs/spokefs/internal/host/mounts"
+	"github.com/spokefs/spokefs/protocols/fuse"
+)
+
+// probeTimeout bounds each connection and each question to a node.
+const probeTimeout = 10 * time.Second
+
+// Gather collects the facts about this machine and the given config files. It is safe beside running nodes: it writes
+// only a temporary file in each data directory and a temporary object in each bucket.
+func Gather(ctx context.Context, files []string, h host.Host) Facts {
+	f := Facts{Machine: gatherMachine(h)}
+	for _, file := range files {
+		f.Nodes = append(f.Nodes, gatherNode(ctx, file, h))
+	}
+	return f
+}
+
+func text(err error) string {
+	if err == nil {
+		return ""
+	}
+	return err.Error()
+}
+
+// readText returns the trimmed content of a file, or "" if it cannot be read.
+func readText(path ...string) string {
+	content, _ := os.ReadFile(filepath.Join(path...))
+	return strings.TrimSpace(string(content))
+}
+
+// lastNumber returns the last of the numbers in a file of /proc or /sys, or 0.
+func lastNumber(path ...string) int64 {
+	words := strings.Fields("0 " + readText(path...))
+	n, _ := strconv.ParseInt(words[len(words)-1], 10, 64)
+	return n
+}
+
+func gatherMachine(h host.Host) Machine {
+	m := Machine{
+		Now: h.Now(), Kernel: readText("/proc/sys/kernel/osrelease"), FUSEError: text(fuse.Available()),
+		Swap:       strings.Contains(readText("/proc/swaps"), "\n"), // the first line is a header
+		TCPReceive: lastNumber("/proc/sys/net/ipv4/tcp_rmem"), TCPSend: lastNumber("/proc/sys/net/ipv4/tcp_wmem"),
+	}
+	if state, err := unix.Adjtimex(&unix.Timex{}); err == nil {
+		m.ClockSynced = new(state != unix.TIME_ERROR)
+	}
+	var limit unix.Rlimit
+	if unix.Getrlimit(unix.RLIMIT_NOFILE, &limit) == nil {
+		m.OpenFiles = limit.Max
+	}
+	table, _ := mounts.Read() // without /proc there is nothing to report
+	m.FUSEControl = slices.ContainsFunc(table, func(e mounts.Entry) bool { return e.Type == "fusectl" })
+	m.NFSMounts = nfsMounts(table, "/sys/class/bdi")
+	return m
+}
+
+// nfsMounts returns the mounts that could be of a spoke, which speaks only version 3.
+func nfsMounts(table mounts.Table, bdiDir string) (all []NFSMount) {
+	for _, e := range table {
+		if e.Type == "nfs" && readText(bdiDir, e.Device, "read_ahead_kb") != "" {
+			all = append(all, NFSMount{e.Dir, e.Device, lastNumber(bdiDir, e.Device, "read_ahead_kb")})
+		}
+	}
+	return all
+}
+
+func gatherNode(ctx context.Context, file string, h host.Host) Node {
+	cfg, err := config.LoadNode(file)
+	if err != nil {
+		return Node{File: file, ConfigError: err.Error()}
+	}
+	n := Node{File: file, IsHub: cfg.Hub != nil, WantsFUSE: cfg.Spoke != nil && len(cfg.Spoke.FUSE) > 0}
+	n.askNode(ctx, filepath.Join(cfg.DataDir(), "admin.sock"))
+	n.Ports = gatherPorts(ctx, cfg.Listeners(), n.Running, h)
+	if hub := cfg.Hub; hub != nil {
+		n.Disks = gatherDisks("hub", hub.Data, 0, hub.DiskCache())
+		if hub.Bucket.Remote() {
+			n.Bucket = gatherBucket(ctx, *hub, h)
+		} else {
+			n.Disks = append(n.Disks, gatherDisk("hub.bucket.path", hub.Bucket.Path, 0))
+		}
+	}
+	if spoke := cfg.Spoke; spoke != nil {
+		n.Disks = append(n.Disks, gatherDisks("spoke", spoke.Data, spoke.Journal.Bytes, spoke.DiskCache())...)
+		if !n.IsHub {
+			n.gatherHubLink(ctx, *spoke, h)
+		}
+	}
+	return n
+}
+
+func (n *Node) askNode(ctx context.Context, socket string) {
+	conn, err := net.DialTimeout("unix", socket, probeTimeout)
+	if err != nil {
+		return
+	}
+	conn.Close()
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	s, err := admin.Dial(socket).Status(ctx)
+	n.Running, n.StatusError, n.Problems = true, text(err), s.Problems
+}
+
+func gatherPorts(ctx context.Context, all []config.Listener, running bool, h host.Host) (ports []Port) {
+	for _, l := range all {
+		p := Port{Key: l.Key, Address: l.Address}
+		if !running {
+			listener, err := h.Listen(l.Address)
+			if p.Error = text(err); err == nil {
+				defer listener.Close() // held until the end, so that two keys with one address are noticed
+			}
+		} else if !strings.HasSuffix(l.Address, ":0") {
+			p.Error = tryDial(ctx, l.Address, h.Dial)
+		}
+		ports = append(ports, p)
+	}
+	return ports
+}
+
+func tryDial(ctx context.Context, address string, dial host.Dialer) string {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	conn, err := dial(ctx, address)
+	if err == nil {
+		conn.Close()
+	}
+	return text(err)
+}
+
+func (n *Node) gatherHubLink(ctx context.Context, cfg config.Spoke, h host.Host) {
+	id, err := loadIdentity(cfg.Data, h)
+	if n.JoinError = text(err); err != nil {
+		return
+	}
+	n.CertFrom, n.CertUntil = id.Cert.NotBefore, id.Cert.NotAfter
+	hubs := cfg.Hubs()
+	if len(hubs) == 0 {
+		hubs = strings.Split(readText(cfg.Data, "hub"), ",")
+	}
+	for _, address := range hubs {
+		n.Hubs = append(n.Hubs, Port{Address: address, Error: tryDial(ctx, address, h.HubDialer())})
+	}
+}
+
+func loadIdentity(data string, h host.Host) (*identity.Identity, error) {
+	if _, err := os.Stat(data); err != nil { // opening it would create it
+		return nil, err
+	}
+	dir, err := h.OpenDir(data)
+	if err != nil {
+		return nil, err
+	}
+	return identity.Load(dir)
+}
+
+// gatherDisks examines a data directory and the directories of its cache.
+func gatherDisks(table, data string, journal int64, cache config.Cache) []Disk {
+	if len(cache.Dirs) == 0 {
+		journal += cache.Size.Bytes
+	}
+	disks := []Disk{gatherDisk(table+".data", data, journal)}
+	if d := &disks[0]; d.Error == "" {
+		var err error
+		d.Fsync, err = measureFsync(nearestExisting(data))
+		d.Error = text(err)
+	}
+	for _, dir := range cache.Dirs {
+		disks = append(disks, gatherDisk(table+".cache_dirs", dir, cache.Size.Bytes/int64(len(cache.Dirs))))
+	}
+	return disks
+}
+
+func nearestExisting(path string) string {
+	for {
+		if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) || path == filepath.Dir(path) {
+			return path
+		}
+		path = filepath.Dir(path)
+	}
+}
+
+// gatherDisk examines a directory that may grow to budget bytes.
+func gatherDisk(key, path string, budget int64) Disk {
+	d := Disk{Key: key, Path: path, Wanted: budget}
+	existing := nearestExisting(path)
+	var st unix.Stat_t
+	var fsys unix.Statfs_t
+	for _, err := range []error{unix.Stat(existing, &st), unix.Statfs(existing, &fsys), unix.Access(existing+"/.", unix.W_OK)} {
+		if err != nil {
+			d.Error = err.Error()
+			return d
+		}
+	}
+	d.Device, d.Free, d.Unsuitable = uint64(st.Dev), int64(fsys.Bavail)*int64(fsys.Bsize), machine.Unsuitable(int64(fsys.Type))
+	if existing == path && budget > 0 {
+		d.Wanted = max(0, budget-usedBytes(path))
+	}
+	if existing == path && !strings.HasSuffix(key, "bucket.path") { // nodes of one hub may share that
+		d.Mode = st.Mode & 0o7777
+	}
+	return d
+}
+
+// usedBytes returns the size of the files in a tree, as far as they can be read.
+func usedBytes(root string) (total int64) {
+	filepath.WalkDir(root, func(_ string, e fs.DirEntry, err error) error {
+		if err == nil && e.Type().IsRegular() {
+			if info, err := e.Info(); err == nil {
+				total += info.Size()
+			}
+		}
+		return nil
+	})
+	return total
+}
+
+// measureFsync returns the median time of a few small, synced writes.
+func measureFsync(dir string) (time.Duration, error) {
+	f, err := os.CreateTemp(dir, ".doctor-")
+	if err != nil {
+		return 0, err
+	}
+	defer f.Close()
+	if err := os.Remove(f.Name()); err != nil {
+		return 0, err
+	}
+	var times [5]time.Duration
+	for i := range times {
+		start := time.Now()
+		if _, err := f.Write(make([]byte, 4096)); err != nil {
+			return 0, err
+		}
+		if err := f.Sync(); err != nil {
+			return 0, err
+		}
+		times[i] = time.Since(start)
+	}
+	slices.Sort(times[:])
+	return times[len(times)/2], nil
+}

@@ -1,0 +1,78 @@
+package rest
+
+import (
+	"crypto/rand"
+	"crypto/subtle"
+	"encoding/base64"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric/api"
+	"github.com/spokefs/spokefs/internal/control/gateway"
+)
+
+// A browser holds its session's token in two random halves whose XOR is the token: a cookie that scripts cannot read,
+// and a CSRF token that the page sends in a header. Browsers also send a cookie to the other ports of its host, such as
+// a spoke's files API, so the cookie alone must be worth nothing.
+
+var halfEncoding = base64.RawURLEncoding
+
+func splitToken(token string) (cookie, csrf string) {
+	pad, masked := make([]byte, len(token)), make([]byte, len(token))
+	rand.Read(pad)
+	subtle.XORBytes(masked, []byte(token), pad)
+	return halfEncoding.EncodeToString(masked), halfEncoding.EncodeToString(pad)
+}
+
+// joinToken returns "" unless the halves are well-formed.
+func joinToken(cookie, csrf string) string {
+	masked, cookieErr := halfEncoding.DecodeString(cookie)
+	pad, csrfErr := halfEncoding.DecodeString(csrf)
+	if cookieErr != nil || csrfErr != nil || len(masked) != len(pad) {
+		return ""
+	}
+	subtle.XORBytes(masked, masked, pad)
+	return string(masked)
+}
+
+// cookieName has the port, so that hubs on one host do not replace each other's sessions.
+func cookieName(r *http.Request) string {
+	if _, port, err := net.SplitHostPort(r.Host); err == nil {
+		return "__Host-spokefs-" + port
+	}
+	return "__Host-spokefs"
+}
+
+// setCookie removes the cookie if lifetime is negative.
+func setCookie(w http.ResponseWriter, r *http.Request, value string, lifetime time.Duration) {
+	http.SetCookie(w, &http.Cookie{
+		Name: cookieName(r), Value: value, Path: "/", MaxAge: int(lifetime / time.Second), Secure: true, HttpOnly: true, SameSite: http.SameSiteStrictMode,
+	})
+}
+
+// checkOrigin refuses a change that a browser makes for a page of another origin.
+func checkOrigin(r *http.Request) error {
+	if new(http.CrossOriginProtection).Check(r) != nil {
+		return &gateway.Refusal{Status: http.StatusForbidden, Reason: "the request comes from a page of another origin"}
+	}
+	return nil
+}
+
+// authenticate returns the caller of a request that has a bearer token, or both halves of a browser's session.
+func (s *Server) authenticate(w http.ResponseWriter, r *http.Request, route *Route) (gateway.Caller, error) {
+	cookie, err := r.Cookie(cookieName(r))
+	if err != nil || r.Header.Get("Authorization") != "" {
+		return s.gateway.Authenticate(w, r, route.Uses)
+	}
+	if err := checkOrigin(r); err != nil {
+		return gateway.Caller{}, err
+	}
+	r = r.Clone(r.Context())
+	r.Header.Set("Authorization", "Bearer "+joinToken(cookie.Value, r.Header.Get(api.CSRFHeader)))
+	caller, err := s.gateway.Authenticate(w, r, route.Uses)
+	if err == nil && route.ID == "SignOut" {
+		setCookie(w, r, "", -time.Second)
+	}
+	return caller, err
+}

@@ -1,0 +1,86 @@
+package rest
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/spokefs/spokefs/fabric/api"
+)
+
+var update = flag.Bool("update", false, "write the generated documents")
+
+func checkGenerated(t *testing.T, file, want string) {
+	t.Helper()
+	if *update {
+		if err := os.WriteFile(file, []byte(want), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got, err := os.ReadFile(file); string(got) != want {
+		t.Errorf("%s is out of date: run 'make docs' (%v)", file, err)
+	}
+}
+
+func TestOpenAPIReference(t *testing.T) {
+	checkGenerated(t, "../../../docs/reference/openapi.json", string(OpenAPI()))
+}
+
+func TestRoutesReference(t *testing.T) {
+	var page strings.Builder
+	page.WriteString(`# REST API
+
+<!-- Generated from internal/control/rest by 'make docs'. -->
+
+All paths are below ` + "`/api/v1`" + `. [The admin API](../operate/admin-api.md) explains tokens, errors, paging and jobs, and
+[openapi.json](openapi.json) has every field. A role is needed in the namespace that the request concerns, unless it says
+"of the hub". Lists also take ` + "`limit` and `after`" + `. The last column is the method of the Go client, ` + "`fabric/api`" + `.
+`)
+	tables, order := map[string]string{}, []string{}
+	for _, r := range Routes() {
+		if tables[r.Tag()] == "" {
+			order = append(order, r.Tag())
+		}
+		var query []string
+		for _, p := range r.Parameters {
+			if p != limitParameter && p != afterParameter {
+				query = append(query, p.Name)
+			}
+		}
+		request := strings.TrimSuffix(r.Method+" "+r.Path+"?"+strings.Join(query, "&"), "?")
+		status := strings.ReplaceAll(strings.Trim(fmt.Sprint(r.Status), "[]"), " ", ", ")
+		tables[r.Tag()] += fmt.Sprintf("| `%s` | %s | %s | %s | `%s` |\n", request, r.Summary, r.Needs(), status, r.ID)
+	}
+	for _, tag := range order {
+		fmt.Fprintf(&page, "\n## %s\n\n| Request | Purpose | Needs | Status | Go |\n|---|---|---|---|---|\n%s", strings.ToUpper(tag[:1])+tag[1:], tables[tag])
+	}
+	checkGenerated(t, "../../../docs/reference/api.md", page.String())
+}
+
+func TestTheClientHasEveryRoute(t *testing.T) {
+	seen := map[string]bool{}
+	for _, r := range Routes() {
+		method, ok := reflect.TypeFor[*api.Client]().MethodByName(r.ID)
+		if !ok || seen[r.ID] {
+			t.Errorf("%s %s: the client has no method %s, or two routes have that ID", r.Method, r.Path, r.ID)
+			continue
+		}
+		seen[r.ID] = true
+		want := r.out
+		if strings.HasPrefix(want.Name(), "Page[") {
+			want = want.Field(0).Type
+		}
+		switch want {
+		case noneType, streamType:
+			want = reflect.TypeFor[error]()
+		case reflect.TypeFor[[]version]():
+			want = reflect.TypeFor[[]api.Entry]()
+		}
+		if got := method.Type.Out(0); got != want {
+			t.Errorf("%s returns %v, and its route %v", r.ID, got, want)
+		}
+	}
+}

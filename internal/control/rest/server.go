@@ -1,0 +1,169 @@
+// Package rest serves a hub's REST API, whose resources package api defines. Each route is a row of a table, from which
+// the OpenAPI document is generated too. A route does its work by calling the routes of the admin socket through the
+// gateway, so that commands and REST clients have the same roles, audit log and forwarding.
+package rest
+
+import (
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"time"
+
+	"golang.org/x/net/netutil"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/api"
+	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/fabric/hubnode"
+	"github.com/spokefs/spokefs/internal/control/console"
+	"github.com/spokefs/spokefs/internal/control/gateway"
+)
+
+const (
+	maxConnections = 1024
+	// anonymousTime is how long a client may take to send its headers, and a body for which it has shown no token.
+	anonymousTime = 10 * time.Second
+	idleTime      = 2 * time.Minute
+)
+
+// Server is the REST API of one hub node.
+type Server struct {
+	cfg     config.API
+	hub     *hubnode.Hub
+	gateway *gateway.Gateway
+	log     *slog.Logger
+	mux     *http.ServeMux
+	jobs    *jobs
+	oidc    oidcVerifier
+	links   *console.Links
+}
+
+// New returns a server whose jobs run until ctx ends.
+func New(ctx context.Context, cfg config.API, hub *hubnode.Hub, g *gateway.Gateway, links *console.Links, log *slog.Logger) *Server {
+	s := &Server{cfg: cfg, hub: hub, gateway: g, links: links, log: log, mux: http.NewServeMux(), jobs: newJobs(ctx, hub), oidc: oidcVerifier{cfg: cfg.OIDC}}
+	console.Register(s.mux)
+	for _, r := range Routes() {
+		s.mux.HandleFunc(r.Method+" "+api.Prefix+r.Path, func(w http.ResponseWriter, req *http.Request) { s.serve(w, req, &r) })
+	}
+	return s
+}
+
+// Serve answers on l until ctx ends.
+func (s *Server) Serve(ctx context.Context, l net.Listener, conf *tls.Config) error {
+	server := &http.Server{
+		Handler: s, TLSConfig: conf, ReadHeaderTimeout: anonymousTime, IdleTimeout: idleTime, MaxHeaderBytes: 32 << 10,
+		ErrorLog: slog.NewLogLogger(s.log.Handler(), slog.LevelDebug), // anybody can cause failed handshakes
+	}
+	defer context.AfterFunc(ctx, func() { server.Close() })()
+	if err := server.ServeTLS(netutil.LimitListener(l, maxConnections), "", ""); ctx.Err() == nil {
+		return err
+	}
+	return nil
+}
+
+// Wait returns when the jobs have ended, after the context of New has.
+func (s *Server) Wait() { s.jobs.wait() }
+
+// ServeHTTP serves the REST API, the console, and the routes of the admin socket for remote commands.
+func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	http.NewResponseController(w).SetReadDeadline(time.Now().Add(anonymousTime)) // until the token is accepted
+	h := w.Header()
+	h.Set("Content-Type", "application/octet-stream") // a user's file must never pass for a page of this origin
+	h.Set("X-Content-Type-Options", "nosniff")
+	h.Set("Cache-Control", "no-store")
+	if strings.HasPrefix(r.URL.Path, "/v1/") {
+		s.gateway.Remote().ServeHTTP(w, r)
+		return
+	}
+	fallback, pattern := s.mux.Handler(r)
+	if pattern != "" {
+		s.mux.ServeHTTP(w, r)
+		return
+	}
+	verdict := httptest.NewRecorder()
+	fallback.ServeHTTP(verdict, r)
+	if allow := verdict.Header().Get("Allow"); allow != "" {
+		h.Set("Allow", allow)
+		sendJSON(w, http.StatusMethodNotAllowed, api.Error{Code: api.CodeName(fabric.Unsupported), Message: "this resource allows only " + allow})
+		return
+	}
+	sendError(w, &fabric.Error{Op: "resource", Code: fabric.NotExist, Err: errors.New("see " + api.Prefix + "/openapi.json")})
+}
+
+func (s *Server) serve(w http.ResponseWriter, req *http.Request, route *Route) {
+	r := &request{Request: req, ctx: req.Context(), w: w, server: s, route: route, status: route.Status[0]}
+	var err error
+	if !route.Public {
+		if r.caller, err = s.authenticate(w, req, route); err != nil {
+			sendError(w, err)
+			return
+		}
+		r.node = s.gateway.Client(r.caller, r.target())
+	}
+	var answer any
+	if err = r.checkParameters(); err == nil {
+		answer, err = route.handle(r)
+	}
+	switch {
+	case err != nil && r.streaming: // the status has been sent, so abort the response to signal the error
+		panic(http.ErrAbortHandler)
+	case err != nil:
+		sendError(w, err)
+	case route.out == streamType:
+	case route.out == noneType:
+		w.Header().Del("Content-Type")
+		w.WriteHeader(r.status)
+	default:
+		sendJSON(w, r.status, answer)
+	}
+}
+
+func sendJSON(w http.ResponseWriter, status int, v any) {
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(status)
+	json.NewEncoder(w).Encode(v) // an error means that the client has gone
+}
+
+func sendError(w http.ResponseWriter, err error) {
+	status := statusOf(fabric.CodeOf(err))
+	if refusal, ok := errors.AsType[*gateway.Refusal](err); ok {
+		status = refusal.Status
+		refusal.SetHeaders(w.Header())
+	}
+	sendJSON(w, status, describeError(err))
+}
+
+func describeError(err error) *api.Error {
+	return &api.Error{Code: api.CodeName(fabric.CodeOf(err)), Message: err.Error()}
+}
+
+func statusOf(code fabric.Code) int {
+	switch code {
+	case fabric.Invalid, fabric.NameTooLong, fabric.NotDir, fabric.IsDir, fabric.Loop, fabric.CrossDevice:
+		return http.StatusBadRequest
+	case fabric.Denied, fabric.NotOwner, fabric.ReadOnly:
+		return http.StatusForbidden
+	case fabric.NotExist:
+		return http.StatusNotFound
+	case fabric.Exist, fabric.NotEmpty, fabric.Precondition, fabric.Stale, fabric.Locked, fabric.Held, fabric.Unsupported, fabric.TooManyLinks:
+		return http.StatusConflict
+	case fabric.TooBig:
+		return http.StatusRequestEntityTooLarge
+	case fabric.Unavailable, fabric.Unknown, fabric.Fenced, fabric.Canceled:
+		return http.StatusServiceUnavailable
+	case fabric.NoSpace, fabric.Quota:
+		return http.StatusInsufficientStorage
+	}
+	return http.StatusInternalServerError
+}
+
+func invalid(format string, args ...any) error {
+	return &fabric.Error{Op: "request", Code: fabric.Invalid, Err: fmt.Errorf(format, args...)}
+}

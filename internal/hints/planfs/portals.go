@@ -1,0 +1,107 @@
+// Package planfs adds a hidden, virtual directory to the root of every portal, through which a job
+// submits plans with nothing but file operations:
+//
+//	.spokefs/plans/NAME     write a plan here; it is submitted by fsync or close
+//	.spokefs/results/NAME   the outcome, as JSON
+//
+// These files live only in the node's memory, and can be written on read-only portals too. If the
+// portal has a real .spokefs, that one is shown instead.
+package planfs
+
+import (
+	"context"
+	"log/slog"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/hints/plan"
+)
+
+// DirName is the name of the virtual directory.
+const DirName = ".spokefs"
+
+// Virtual inodes take the top 2^32 of the 2^48 inode numbers, which a namespace's counter never
+// reaches. Clients recognise the virtual directory by topIno, so it must not change.
+const (
+	topIno fabric.Ino = 0xffff_0000_0000 + iota
+	plansIno
+	resultsIno
+	_
+	firstFileIno // a plan has an even number, and its result the next one
+)
+
+func isVirtual(ino fabric.Ino) bool { return ino>>32 == topIno>>32 }
+
+// Submit resolves a plan with a user's permissions and hands it to the prefetcher.
+type Submit func(ctx context.Context, portal string, who fabric.Cred, doc *plan.Document) (plan.Result, error)
+
+// Portals wraps a set of portals. It implements fabric.Portals.
+type Portals struct {
+	fabric.Portals
+	submit Submit
+	log    *slog.Logger
+	ctx    context.Context // of submissions
+	busy   chan struct{}   // one slot per running submission
+
+	mu       sync.Mutex // guards what follows, and all drafts
+	drafts   map[fabric.Ino]*draft
+	names    map[draftKey]*draft
+	shadowed map[string]bool // portals whose real .spokefs has been logged
+	serial   uint32
+	clock    fabric.Time // of the latest change
+	dirTime  fabric.Time // when a draft was last created or removed
+}
+
+// New wraps portals. Submissions that are running when ctx ends are abandoned.
+func New(ctx context.Context, portals fabric.Portals, submit Submit, log *slog.Logger) *Portals {
+	return &Portals{
+		Portals: portals, submit: submit, log: log, ctx: ctx, busy: make(chan struct{}, maxSubmissions),
+		drafts: map[fabric.Ino]*draft{}, names: map[draftKey]*draft{}, shadowed: map[string]bool{},
+		serial:  rand.Uint32(), // so that NFS handles from before a restart are stale
+		dirTime: fabric.Time(time.Now().UnixNano()),
+	}
+}
+
+// Portal implements fabric.Portals.
+func (s *Portals) Portal(name string) (fabric.Portal, error) {
+	p, err := s.Portals.Portal(name)
+	if err != nil {
+		return nil, err
+	}
+	return &portal{p, s}, nil
+}
+
+// Resolve implements fabric.Portals.
+func (s *Portals) Resolve(h []byte) (fabric.Portal, fabric.Ino, error) {
+	p, ino, err := s.Portals.Resolve(h)
+	if p == nil {
+		return nil, ino, err
+	}
+	return &portal{p, s}, ino, err
+}
+
+func (s *Portals) warnShadowed(portal string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.shadowed[portal] {
+		s.shadowed[portal] = true
+		s.log.Warn("plans cannot be submitted through this portal's mounts: its root has a real "+DirName, "portal", portal)
+	}
+}
+
+type portal struct {
+	fabric.Portal
+	set *Portals
+}
+
+// RecordAccess implements fabric.AccessRecorder.
+func (p *portal) RecordAccess(who fabric.Origin, action, path, why string) {
+	fabric.RecordAccess(p.Portal, who, action, path, why)
+}
+
+// As implements fabric.Portal.
+func (p *portal) As(who fabric.Cred) fabric.FS {
+	return &view{FS: p.Portal.As(who), set: p.set, portal: p.Name(), who: who}
+}

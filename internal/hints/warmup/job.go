@@ -1,0 +1,202 @@
+package warmup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/spokefs/spokefs/cache"
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/internal/hints/treewalk"
+	"github.com/spokefs/spokefs/storage"
+)
+
+const (
+	// A job has up to fetchGroups requests of groupBytes in flight.
+	groupBytes  = 2 << 20
+	fetchGroups = 16
+	// A pin picks up changes to its subtree after refreshInterval, or retryInterval after a failure.
+	refreshInterval = time.Hour
+	retryInterval   = 5 * time.Minute
+)
+
+// work is a job's goroutine. If ctx ends it leaves the status alone, for whoever stopped it.
+func (m *Manager) work(ctx context.Context, j *job, r admin.WarmRequest) {
+	for {
+		err := m.runOnce(ctx, j, r)
+		if !keeps(r) || errors.Is(err, fabric.NotExist) || r.Holder != nil && errors.Is(err, fabric.Denied) {
+			m.release(j)
+		}
+		if ctx.Err() != nil || !m.finish(j, err) {
+			return
+		}
+		wait := refreshInterval
+		if err != nil {
+			m.deps.Log.Warn("cannot keep a pinned subtree cached; will retry", "portal", r.Portal, "path", r.Path, "err", err)
+			wait = retryInterval
+		}
+		select {
+		case <-time.After(wait):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// finish records the outcome of a run, and reports whether the job is an admitted pin.
+func (m *Manager) finish(j *job, err error) (pinned bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if err == nil {
+		j.status.State, j.status.DoneBytes = admin.WarmDone, j.status.Bytes
+	} else {
+		j.status.State, j.status.Error = admin.WarmFailed, err.Error()
+	}
+	// If this fails, the saved state still has the job as unfinished, and a restart runs it again.
+	if err := m.saveLocked(); err != nil {
+		m.deps.Log.Warn("cannot save the state of warm-up jobs", "err", err)
+	}
+	return j.status.Pinned
+}
+
+func (m *Manager) update(j *job, change func(*admin.WarmJob)) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	change(&j.status)
+}
+
+func (m *Manager) release(j *job) {
+	m.space.replace(j.held, nil) // releasing cannot fail
+	j.held = nil
+}
+
+func (m *Manager) runOnce(ctx context.Context, j *job, r admin.WarmRequest) error {
+	select {
+	case m.running <- struct{}{}:
+		defer func() { <-m.running }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	m.update(j, func(s *admin.WarmJob) { s.State, s.Error, s.DoneBytes = admin.WarmScanning, "", 0 })
+	p, all, err := m.scan(ctx, r)
+	if err != nil {
+		return err
+	}
+	files, bytes := withinBudget(all, r.Budget)
+	m.update(j, func(s *admin.WarmJob) { s.Files, s.Bytes, s.OverBudget = len(files), bytes, len(all)-len(files) })
+	shared := r.Site && m.deps.Site != nil
+	if !shared && bytes > reservable(p.Cache) { // refuse before fetching the manifests of a huge tree
+		return doesNotFit(bytes, m.space.available(p.Cache, j.held), p.Cache)
+	}
+	next := &selection{p.Cache, p.Cache.Stats().Tenant, make([][]storage.Ref, len(files)), make([][]cache.Run, len(files))}
+	var share atomic.Int64
+	scanning, stop := context.WithCancel(ctx)
+	defer stop()
+	err = p.eachBatch(scanning, files, func(first int, blobs [][]storage.Ref, runs [][]cache.Run) {
+		if shared && share.Add(m.keepShare(blobs, runs)) > reservable(p.Cache) {
+			stop()
+		}
+		copy(next.blobs[first:], blobs)
+		copy(next.runs[first:], runs)
+	})
+	if share.Load() > reservable(p.Cache) {
+		return fmt.Errorf("the node's share: %w", doesNotFit(share.Load(), m.space.available(p.Cache, j.held), p.Cache))
+	} else if err != nil {
+		return err
+	} else if shared {
+		m.update(j, func(s *admin.WarmJob) { s.Bytes = share.Load() })
+	}
+	if err := m.space.replace(j.held, next); err != nil {
+		return err
+	}
+	j.held = next
+	m.update(j, func(s *admin.WarmJob) { s.State, s.Pinned = admin.WarmFetching, keeps(r) })
+	err = next.fetch(ctx, func(n int64) {
+		m.update(j, func(s *admin.WarmJob) { s.DoneBytes = min(s.Bytes, s.DoneBytes+n) })
+	})
+	return next.verify(files, err)
+}
+
+// fetch fetches all blobs that are missing. It goes on after an error, and returns the first.
+func (s *selection) fetch(ctx context.Context, progress func(bytes int64)) error {
+	var g errgroup.Group
+	g.SetLimit(fetchGroups)
+	var group []storage.Ref
+	var groupRuns []cache.Run
+	var size int64
+	flush := func() {
+		refs, runs, bytes := group, groupRuns, size
+		group, groupRuns, size = nil, nil, 0
+		g.Go(func() error {
+			_, err := s.cache.FillRuns(ctx, storage.Prefetch, refs, runs, 0)
+			if err == nil {
+				progress(bytes)
+			}
+			return err
+		})
+	}
+	for file, refs := range s.blobs {
+		for i, ref := range refs {
+			if ctx.Err() != nil {
+				return errors.Join(ctx.Err(), g.Wait())
+			}
+			if groupRuns = append(groupRuns, 0); s.runs[file] != nil {
+				groupRuns[len(group)] = s.runs[file][i]
+			}
+			if group, size = append(group, ref), size+int64(ref.Len); size >= groupBytes {
+				flush()
+			}
+		}
+	}
+	flush()
+	return g.Wait()
+}
+
+// verify returns an error unless every blob is in the cache. cause is the error of the fetch, if any.
+func (s *selection) verify(files []treewalk.File, cause error) error {
+	missing, first := 0, ""
+	for i, refs := range s.blobs {
+		if slices.ContainsFunc(refs, func(ref storage.Ref) bool { return s.cache.State(ref).Presence != cache.Resident }) {
+			if missing++; missing == 1 {
+				first = files[i].Path()
+			}
+		}
+	}
+	if missing == 0 {
+		return nil
+	}
+	if cause == nil {
+		cause = errors.New("the cache did not keep them; check its disks")
+	}
+	return fmt.Errorf("%d of %d files are not cached, starting with %q: %v", missing, len(files), first, cause)
+}
+
+// Evict implements admin.Warmer.
+func (m *Manager) Evict(ctx context.Context, at admin.Subtree) (admin.Evicted, error) {
+	p, files, err := m.scan(ctx, admin.WarmRequest{Subtree: at})
+	if err != nil {
+		return admin.Evicted{}, err
+	}
+	var mu sync.Mutex
+	result := admin.Evicted{Files: len(files)}
+	err = p.eachBatch(ctx, files, func(_ int, blobs [][]storage.Ref, _ [][]cache.Run) {
+		mu.Lock()
+		defer mu.Unlock()
+		for _, refs := range blobs {
+			result.Bytes += p.Cache.Evict(refs)
+			for _, ref := range refs {
+				if st := p.Cache.State(ref); st.Pinned && st.Presence == cache.Resident {
+					result.PinnedBytes += int64(ref.Len)
+				}
+			}
+		}
+	})
+	return result, err
+}
