@@ -47,7 +47,7 @@ directory; the default is the node that ` + "`spokefs up`" + ` runs, or else the
 After [` + "`spokefs login`" + `](../operate/admin-api.md#commands-from-another-machine) they talk to that hub instead. ` + "`--context NAME` chooses among hubs, and `--node NAME`" + ` runs the command at another hub node or at a spoke.
 Control characters in file names are printed as escapes.
 
-Every command takes ` + "`--json`" + `, which prints its result as [one JSON document](../operate/scripting.md).
+Every command takes ` + "`--json`" + `, which prints its result as [one JSON document](../operate/admin-api.md#scripting).
 
 `
 

@@ -1,4 +1,4 @@
-# A hub on MinIO, two spokes and monitoring, for a trial on one machine. See docs/operate/compose.md.
+# A hub on MinIO, two spokes and monitoring, for a trial on one machine. See docs/operate/install.md.
 name: spokefs
 
 x-spokefs: &spokefs

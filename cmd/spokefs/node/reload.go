@@ -13,7 +13,7 @@ import (
 //	p.OnReload("spoke.limit", func(c config.Config) error { return limiter.Set(c.Spoke.Limit) })
 //
 // apply runs at every reload with a valid configuration, which has the [hub] and [spoke] tables that the process was
-// started with. docs/operate/reload.md lists the reloadable keys.
+// started with. docs/operate/upgrades.md lists the reloadable keys.
 func (p *Process) OnReload(key string, apply func(config.Config) error) {
 	p.reloader.Handle(key, apply)
 }
