@@ -16,6 +16,8 @@ ifneq ($(REQUIRE),)
 export SPOKEFS_REQUIRE_TOOLS = 1
 endif
 export CGO_ENABLED ?= 0
+# With the same flags everywhere, each library is compiled once, and clones share the compiler's cache.
+export GOFLAGS := $(GOFLAGS) -trimpath
 # Tests also run the costly assertions (internal/base/invariant). bin/spokefs is built without them.
 test e2e e2e-kube faults chaos race test-build sim soak site: export GOFLAGS += -tags=invariants
 build: export GOFLAGS := $(GOFLAGS)

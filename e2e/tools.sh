@@ -10,7 +10,8 @@
 # Programs of Debian come by apt if we are root; Go programs are built once per version into the
 # user's cache folder, outside the work tree, so that clones and jobs share them.
 set -euo pipefail
-minio=v0.0.0-20260212201848-7aac2a2c5b7c
+minio=2025.01.20.14.49.07
+minio_source=v0.0.0-20260212201848-7aac2a2c5b7c
 versitygw=v1.8.0
 staticcheck=v0.8.2
 nfpm=v2.48.0
@@ -24,7 +25,7 @@ gotool() {
 	mkdir -p "$d"
 	[ -x "$d/$1" ] || (
 		flock 9
-		[ -x "$d/$1" ] || { echo "building $1 $3" >&2; cd "$d" && GOFLAGS= GOBIN=$d nice go install "$2@$3" >&2; }
+		[ -x "$d/$1" ] || { echo "building $1 $3" >&2; cd "$d" && GOFLAGS=-trimpath GOBIN=$d nice go install "$2@$3" >&2; }
 	) 9>"$d.lock"
 	echo "$d/$1"
 }
@@ -60,6 +61,18 @@ prometheus() {
 	echo "export PATH=\$PATH:$d/usr/bin"
 }
 
+# minio_server prints the path of conda-forge's MinIO. Without micromamba it compiles MinIO, which takes minutes.
+minio_server() {
+	local d=$cache/minio-server@$minio
+	command -v micromamba >/dev/null || [ -x "$d/bin/minio" ] || { gotool minio github.com/minio/minio $minio_source; return; }
+	mkdir -p "$cache"
+	(
+		flock 9
+		[ -x "$d/bin/minio" ] || micromamba create -q -y -p "$d" -c conda-forge --override-channels "minio-server=$minio" >&2
+	) 9>"$d.lock"
+	echo "$d/bin/minio"
+}
+
 # python_linters installs ruff and mypy from conda-forge. Without micromamba they must be on the PATH.
 python_linters() {
 	local d=$cache/python-lint@$ruff-$mypy
@@ -90,6 +103,6 @@ fi
 /usr/bin/python3 -c 'import importlib.util as u; assert u.find_spec("torch")' 2>/dev/null || debian python3-torch:python3-torch
 # The test of 'go install' takes the libraries' go.mod files from the cache, and a build downloads only some of them.
 go -C "$(dirname "$0")" mod graph >/dev/null
-echo "export SPOKEFS_MINIO=$(gotool minio github.com/minio/minio $minio)"
+echo "export SPOKEFS_MINIO=$(minio_server)"
 echo "export SPOKEFS_VERSITYGW=$(gotool versitygw github.com/versity/versitygw/cmd/versitygw $versitygw)"
 echo "export PATH=\$PATH:/usr/sbin:/sbin"
