@@ -42,16 +42,23 @@ up: build ## build and run a hub and a spoke in one process (UP="--wan 40ms,200m
 demo: build ## load a tree at a hub, read it at a spoke, check every byte (DEMO="DIR --json")
 	./bin/spokefs demo $(DEMO)
 
-# The suites with processes that are killed, kernel clients and other people's programs.
-SLOW = /e2e/(cluster|conform|bench|demo|kube|regions|terraform|clouds)(/|$$)
+# Every test runs in make test, unless it says why it cannot. Those that do see which target runs them.
+export SPOKEFS_TARGET = $@
+WITH_TOOLS = tools=$$(e2e/tools.sh) && eval "$$tools" &&
+# -vet=off: lint has done that. -count=1: the cache of go test does not see the programs that tests build.
+GO_TEST = $(GO) test -vet=off -count=1
+# These stop nodes and wait for leases to end, so they run while the machine has little else to do.
+FAULTS = ./e2e/cluster ./e2e/conform
 
-# -vet=off: lint has done that.
-test: build ## install what the tests need, run all but the end-to-end suites
-	tools=$$(e2e/tools.sh) && eval "$$tools" && $(GO) test -vet=off -count=1 -timeout 15m $$($(GO) list ./... | grep -vE '$(SLOW)') && $(MAKE) race
+test: build faults ## install what the tests need, and run them
+	$(WITH_TOOLS) $(GO_TEST) -timeout 20m $$($(GO) list ./... | grep -vxF "$$($(GO) list $(FAULTS))")
+	$(MAKE) race
 
-# -count=1: the cache of go test does not see the program that these build.
-e2e: build ## run the end-to-end suites: real processes, mounts and clients
-	tools=$$(e2e/tools.sh) && eval "$$tools" && $(GO) test -count=1 -p 1 -timeout 1h $$($(GO) list ./... | grep -E '$(SLOW)')
+faults: ## run only the tests of nodes under faults, and of FUSE, NFS and S3 with real clients
+	$(WITH_TOOLS) $(GO_TEST) -timeout 30m $(FAULTS)
+
+e2e: ## run only the end-to-end suites: real processes, mounts and clients
+	$(WITH_TOOLS) $(GO_TEST) -timeout 1h ./e2e/...
 
 IMAGE ?= spokefs:dev
 
@@ -74,30 +81,23 @@ clouds: ## run a hub and imports on emulators of Google Cloud Storage and Azure 
 	tools=$$(e2e/clouds/tools.sh) && eval "$$tools" && SPOKEFS_REQUIRE_TOOLS=1 $(GO) test -count=1 -v ./e2e/clouds
 
 s3-clients: ## test S3 with boto3, rclone and s5cmd, and also with pyarrow, s3fs and dask (needs micromamba)
-	SPOKEFS_REQUIRE_TOOLS=1 SPOKEFS_S3_DATA=1 $(GO) test -count=1 -v -timeout 30m ./e2e/s3clients
+	SPOKEFS_REQUIRE_TOOLS=1 $(GO) test -count=1 -v -timeout 30m ./e2e/s3clients
 
 smb-judges: ## test SMB with the kernel's cifs client and smbtorture (as root)
-	tools=$$(e2e/tools.sh) && eval "$$tools" && SPOKEFS_REQUIRE_TOOLS=1 $(GO) test -count=1 -v -timeout 30m -run 'KernelClient|Smbtorture' ./e2e/smb -judges
+	$(WITH_TOOLS) SPOKEFS_REQUIRE_TOOLS=1 $(GO) test -count=1 -v -timeout 30m -run 'KernelClient|Smbtorture' ./e2e/smb -judges
 
 bench-sftp: ## compare a warm SFTP read with OpenSSH's server on the local disk (as root)
 	$(GO) test -count=1 ./e2e/transfer -run '^$$' -bench SFTPRead -benchtime 5x
 
-FAULTS = KeptMount|SiteFetchesOnce|SiteLosesANode|SitePins|SiteJournal|SiteClientsMove|AttachedHubs|Chaos|FiveVoters|RandomKills|Storm|HubLeaderIsKilled|HeldFiles|StaleOK|FailAfter|FUSELocks|NFSRequestsAgain|$(CLIENTS)
-# The front ends with real clients and outside suites.
-CLIENTS = FrontEndsAreLinearizable|Splice|FUSEPosix|FUSEMode|ReadOnlyMount|FUSECalls|FUSESharedMap|FUSEOnAnOlderKernel|NFSKernelClient|KernelNFSReadsADataSet|S3$$|Versitygw
-
-faults: ## run the part of e2e that CI has time for: hub nodes and spokes under faults, real clients, outside suites
-	tools=$$(e2e/tools.sh) && eval "$$tools" && $(GO) test -vet=off -count=1 -p 1 -timeout 20m -run '^Test($(FAULTS))' ./e2e/cluster ./e2e/conform
-
 chaos: ## run the long fault tests: random kills for 20 minutes, two sites in one directory for 10
-	tools=$$(e2e/tools.sh) && eval "$$tools" && SPOKEFS_KILLS=20m SPOKEFS_STORM=10m $(GO) test -count=1 -v -timeout 1h -run 'TestRandomKills|TestStorm' ./e2e/cluster
+	$(WITH_TOOLS) SPOKEFS_KILLS=20m SPOKEFS_STORM=10m $(GO) test -count=1 -v -timeout 1h -run 'TestRandomKills|TestStorm' ./e2e/cluster
 
 # These and their tests start no goroutine, so the race detector would only make them slow.
 SEQUENTIAL = /(fabric/(namespace|rights|manifest)|prefetch/(replay|internal/planner)|internal/base/randperm)$$
 RACE = $$($(GO) list ./fabric/... ./cache/... ./storage/... ./prefetch/... ./internal/... ./protocols/... ./cmd/... | grep -vE '$(SEQUENTIAL)')
 
 race: ## run the short tests under the race detector
-	CGO_ENABLED=1 $(GO) test -vet=off -race -short -timeout 30m $(RACE)
+	$(WITH_TOOLS) CGO_ENABLED=1 $(GO_TEST) -race -short -timeout 20m $(RACE)
 
 test-build: ## only compile the tests, also for the race detector
 	$(GO) list -test -deps -export ./... >/dev/null

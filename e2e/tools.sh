@@ -103,6 +103,7 @@ fi
 /usr/bin/python3 -c 'import importlib.util as u; assert u.find_spec("torch")' 2>/dev/null || debian python3-torch:python3-torch
 # The test of 'go install' takes the libraries' go.mod files from the cache, and a build downloads only some of them.
 go -C "$(dirname "$0")" mod graph >/dev/null
+"$(dirname "$0")/clouds/tools.sh"
 echo "export SPOKEFS_MINIO=$(minio_server)"
 echo "export SPOKEFS_VERSITYGW=$(gotool versitygw github.com/versity/versitygw/cmd/versitygw $versitygw)"
 echo "export PATH=\$PATH:/usr/sbin:/sbin"

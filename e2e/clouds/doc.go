@@ -1,2 +1,2 @@
-// Package clouds tests the hub on emulators of Google Cloud Storage and Azure Blob Storage. `make clouds` runs it.
+// Package clouds tests the hub on emulators of Google Cloud Storage and Azure Blob Storage.
 package clouds

@@ -9,7 +9,7 @@ cache=${XDG_CACHE_HOME:-$HOME/.cache}/spokefs-tools
 
 d=$cache/fake-gcs-server@$fake_gcs
 mkdir -p "$d"
-[ -x "$d/fake-gcs-server" ] || (cd "$d" && GOFLAGS= GOBIN=$d go install "github.com/fsouza/fake-gcs-server@$fake_gcs" >&2)
+[ -x "$d/fake-gcs-server" ] || (cd "$d" && GOFLAGS=-trimpath GOBIN=$d go install "github.com/fsouza/fake-gcs-server@$fake_gcs" >&2)
 echo "export SPOKEFS_FAKE_GCS=$d/fake-gcs-server"
 
 d=$cache/azurite@$azurite

@@ -259,6 +259,14 @@ func Lacking(t TB, why error) {
 	t.Skip(why)
 }
 
+// OnlyByTarget skips a test, with the reason, unless the named make target runs it. Every other test runs in make test.
+func OnlyByTarget(t TB, target, why string) {
+	t.Helper()
+	if os.Getenv("SPOKEFS_TARGET") != target {
+		t.Skip(why + ", so only 'make " + target + "' runs it")
+	}
+}
+
 // Root ends a test that must change its user, unless this user may.
 func Root(t TB) {
 	t.Helper()

@@ -57,6 +57,7 @@ func (c *cluster) write(name, text string) {
 
 // startCluster starts a node that ends with the test.
 func startCluster(t *testing.T) *cluster {
+	harness.OnlyByTarget(t, "e2e-kube", "it compiles Kubernetes and needs cgroup v1")
 	harness.Root(t)
 	if _, err := os.Stat("/sys/fs/cgroup/memory"); err != nil {
 		harness.Lacking(t, errors.New("the test node needs cgroup v1"))

@@ -26,6 +26,7 @@ var likeAContainer = []string{"unshare", "--mount", "--mount-proc", "sh", "-c", 
 
 // tools returns the Python that has PyTorch, and the example's directory.
 func tools(t *testing.T) (python, example string) {
+	harness.OnlyByTarget(t, "e2e-regions", "it needs a newer PyTorch than Debian has, and a quiet machine")
 	if python = os.Getenv("SPOKEFS_TORCH_PYTHON"); python == "" {
 		harness.Lacking(t, errors.New("SPOKEFS_TORCH_PYTHON is not set; 'make e2e-regions' installs PyTorch"))
 	}

@@ -52,11 +52,8 @@ func TestClients(t *testing.T) {
 	})
 }
 
-// TestDataLibraries needs a large download, so only 'make s3-clients' runs it.
 func TestDataLibraries(t *testing.T) {
-	if os.Getenv("SPOKEFS_S3_DATA") == "" {
-		t.Skip("'make s3-clients' runs it")
-	}
+	harness.OnlyByTarget(t, "s3-clients", "it needs a large download")
 	s := openSite(t, "data")
 	s.run(t, "python", "testdata/test_data.py", s.newKey(t, "--prefix", "lab/team"))
 	if got := s.file(t, "/arrow/part=1/part-0.parquet"); !strings.HasPrefix(got, "PAR1") {

@@ -23,7 +23,7 @@ var (
 
 func needJudges(t *testing.T) {
 	if !*judges {
-		t.Skip("run by make smb-judges")
+		t.Skip("it installs Samba's test suite and takes minutes, so only 'make smb-judges' runs it")
 	}
 }
 

@@ -33,6 +33,7 @@ type module struct {
 }
 
 func openModule(t *testing.T, name string) module {
+	harness.OnlyByTarget(t, "terraform", "it needs a download of 1.4 GB")
 	provider := os.Getenv("SPOKEFS_AWS_PROVIDER")
 	if os.Getenv("SPOKEFS_TOFU") == "" || provider == "" {
 		harness.Lacking(t, errors.New("SPOKEFS_TOFU or SPOKEFS_AWS_PROVIDER is not set; 'make terraform' installs them"))
