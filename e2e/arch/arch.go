@@ -122,7 +122,8 @@ var table = map[string]rule{
 	"protocols/ftp":                        {imports: []string{"fabric", "protocols/internal/...", "internal/access/login"}},
 	"protocols/web/...":                    {imports: []string{"fabric", "protocols/internal/...", "protocols/web/...", "internal/access/login"}},
 	"protocols/smb/...":                    {imports: []string{"fabric", "protocols/smb/...", "internal/access/login"}},
-	"internal/access/login":                {imports: []string{"fabric", "internal/base/keylimit"}},
+	"internal/access/squash":               {imports: []string{"fabric"}},
+	"internal/access/login":                {imports: []string{"fabric", "internal/access/squash", "internal/base/keylimit"}},
 	"cmd/spokefs/node/internal/serverkeys": {imports: []string{"storage/disk"}},
 	"internal/base/tlsfiles":               {},
 

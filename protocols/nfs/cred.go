@@ -8,39 +8,6 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// squash returns the credentials that a client claims as a policy maps them. Root, unless the policy allows it, and
-// user 65534 become the policy's squash user. User 65534 keeps its other groups.
-func squash(c fabric.Cred, p *fabric.Policy) fabric.Cred {
-	uid, gid := p.SquashUID, p.SquashGID
-	if uid == 0 {
-		uid = nobody
-	}
-	if gid == 0 {
-		gid = nobody
-	}
-	if c.UID == 0 && !p.NoRootSquash {
-		return fabric.Cred{UID: uid, GID: gid}
-	}
-	if c.UID == nobody {
-		if c.UID = uid; c.GID == nobody {
-			c.GID = gid
-		}
-	}
-	if p.NoRootSquash {
-		return c
-	}
-	out := fabric.Cred{UID: c.UID, GID: c.GID, Groups: slices.Clone(c.Groups)}
-	if out.GID == 0 {
-		out.GID = gid
-	}
-	for i, g := range out.Groups {
-		if g == 0 {
-			out.Groups[i] = gid
-		}
-	}
-	return out
-}
-
 // admits reports whether a portal may be used over NFS from an address.
 func admits(p *fabric.Policy, from netip.Addr) bool {
 	if len(p.Protocols) > 0 && !slices.Contains(p.Protocols, "nfs") {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/access/squash"
 )
 
 const (
@@ -91,13 +92,13 @@ func (c *groupCache) fill(ctx context.Context, uid uint32, u *userGroups) {
 func (s *Server) caller(r *request, o *object) (fabric.Cred, error) {
 	who := r.who
 	if s.groups == nil || who.UID == 0 {
-		return squash(who, &o.policy), nil
+		return squash.Apply(who, &o.policy), nil
 	}
 	var err error
 	if who.Groups, err = s.groups.of(r.conn.ctx, who.UID); err != nil {
 		return who, err
 	}
-	if who = squash(who, &o.policy); len(who.Groups) > fabric.MaxGroups {
+	if who = squash.Apply(who, &o.policy); len(who.Groups) > fabric.MaxGroups {
 		who.Groups = relevantGroups(r, o, who.Groups)
 	}
 	return who, nil

@@ -327,38 +327,6 @@ func TestOrphanHold(t *testing.T) {
 	}
 }
 
-func TestSquash(t *testing.T) {
-	groups := []uint32{0, 9}
-	for _, c := range []struct {
-		name   string
-		claim  fabric.Cred
-		policy fabric.Policy
-		uid    uint32
-		gid    uint32
-		groups []uint32
-	}{
-		{"a user", fabric.Cred{UID: 5, GID: 6, Groups: []uint32{7}}, fabric.Policy{}, 5, 6, []uint32{7}},
-		{"root", fabric.Cred{Groups: groups}, fabric.Policy{}, nobody, nobody, nil},
-		{"root, squashed to another", fabric.Cred{}, fabric.Policy{SquashUID: 3, SquashGID: 4}, 3, 4, nil},
-		{"root, let be", fabric.Cred{Groups: groups}, fabric.Policy{NoRootSquash: true}, 0, 0, groups},
-		{"root's groups", fabric.Cred{UID: 5, Groups: groups}, fabric.Policy{}, 5, nobody, []uint32{nobody, 9}},
-		{"nobody keeps its groups", fabric.Cred{UID: nobody, GID: 2000, Groups: []uint32{0, 7}}, fabric.Policy{}, nobody, 2000, []uint32{nobody, 7}},
-		{"nobody is whom the policy names", fabric.Cred{UID: nobody, GID: nobody}, fabric.Policy{SquashUID: 3, SquashGID: 4, NoRootSquash: true}, 3, 4, nil},
-	} {
-		got := squash(c.claim, &c.policy)
-		if got.UID != c.uid || got.GID != c.gid || !equal(got.Groups, c.groups) {
-			t.Errorf("%s: %+v", c.name, got)
-		}
-	}
-	if groups[0] != 0 {
-		t.Error("the claim was changed")
-	}
-}
-
-func equal(a, b []uint32) bool {
-	return bytes.Equal(be(a...), be(b...))
-}
-
 func TestAdmits(t *testing.T) {
 	net10 := []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}
 	for _, c := range []struct {

@@ -6,15 +6,12 @@
 package login
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/access/squash"
 )
-
-// nobody is the default user and group of a squashed caller.
-const nobody = 65534
 
 // User is somebody who may use files. It is immutable.
 type User struct {
@@ -37,23 +34,14 @@ func (u *User) Sees(p fabric.Portal, protocol string) bool {
 	return policy.Tenant == u.Tenant && policy.Allows(protocol) && (len(u.Portals) == 0 || slices.Contains(u.Portals, p.Name()))
 }
 
-// Cred returns the user's identity in a portal. Root, unless the policy allows it, and user 65534 become the policy's
-// squash user, as they do over NFS. Groups beyond fabric.MaxGroups are left out.
+// Cred returns the user's identity in a portal, squashed as its policy says. Groups beyond fabric.MaxGroups are left out.
 func (u *User) Cred(p fabric.Policy) fabric.Cred {
-	squashed := fabric.Cred{UID: cmp.Or(p.SquashUID, nobody), GID: cmp.Or(p.SquashGID, nobody)}
-	if u.UID == 0 && !p.NoRootSquash {
-		return squashed
-	}
-	c := fabric.Cred{UID: u.UID, GID: nobody}
+	c := fabric.Cred{UID: u.UID, GID: squash.Nobody}
 	if len(u.GIDs) > 0 {
-		c.GID, c.Groups = u.GIDs[0], u.GIDs[1:min(len(u.GIDs), 1+fabric.MaxGroups)]
+		c.GID = u.GIDs[0]
+		c.Groups = u.GIDs[1:min(len(u.GIDs), 1+fabric.MaxGroups)]
 	}
-	if c.UID == nobody {
-		if c.UID = squashed.UID; c.GID == nobody {
-			c.GID = squashed.GID
-		}
-	}
-	return c
+	return squash.Apply(c, &p)
 }
 
 // sameRights reports whether two versions of a user may do the same.
