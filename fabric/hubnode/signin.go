@@ -35,7 +35,7 @@ func (g rpcHandler) CheckSignIn(ctx context.Context, p identity.Peer, request []
 // CheckFileUser checks the password or token that a client has given to a spoke. It returns a *login.Refusal unless the
 // client may use files.
 func (h *Hub) CheckFileUser(ctx context.Context, spoke string, r login.Request) (a login.Approval, err error) {
-	err = h.colocated.signIns.Attempt(spoke, r, h.deps.Now(), func() error {
+	err = h.colocated.signIns.Attempt(ctx, spoke, r, h.deps.Now(), func() error {
 		var u system.User
 		if r.IsToken() {
 			u, a, err = h.approveToken(ctx, spoke, r)

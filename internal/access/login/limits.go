@@ -1,6 +1,8 @@
 package login
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -54,11 +56,7 @@ func NewLimits() *Limits {
 
 // Attempt runs check unless there have been too many failures, and counts a failure if check returns a Refusal. spoke is
 // empty at a spoke. Tokens cannot be guessed, so they do not count against their user.
-func (l *Limits) Attempt(spoke string, r Request, now time.Time, check func() error) error {
-	type allowance struct {
-		*keylimit.Limiter
-		key string
-	}
+func (l *Limits) Attempt(ctx context.Context, spoke string, r Request, now time.Time, check func() error) error {
 	all := []allowance{{&l.perAddress, spoke + addressKey(r.From)}}
 	if spoke != "" {
 		all = append(all, allowance{&l.perSpoke, spoke})
@@ -66,22 +64,29 @@ func (l *Limits) Attempt(spoke string, r Request, now time.Time, check func() er
 	if !r.IsToken() {
 		all = append(all, allowance{&l.perUser, r.User[:min(len(r.User), MaxName+1)]})
 	}
-	giveBack := func(taken []allowance) {
-		for _, a := range taken {
-			a.Return(a.key, now)
-		}
+	return attemptWithin(ctx, all, now, check)
+}
+
+// allowance is one key of a limiter.
+type allowance struct {
+	limiter *keylimit.Limiter
+	key     string
+}
+
+// attemptWithin runs check as an attempt of each allowance. They are always in one order, so waiters cannot deadlock.
+func attemptWithin(ctx context.Context, all []allowance, now time.Time, check func() error) (result error) {
+	if len(all) == 0 {
+		return check()
 	}
-	for i, a := range all { // before the check, or concurrent ones would all pass
-		if wait := a.Take(a.key, now); wait > 0 {
-			giveBack(all[:i])
-			return tooManyFailures(wait)
-		}
+	wait, err := all[0].limiter.Attempt(ctx, all[0].key, now, func() (failed bool) {
+		result = attemptWithin(ctx, all[1:], now, check)
+		refusal, refused := errors.AsType[*Refusal](result)
+		return refused && refusal.RetryAfter == 0
+	})
+	if wait > 0 {
+		return tooManyFailures(wait)
 	}
-	err := check()
-	if refusal, ok := errors.AsType[*Refusal](err); !ok || refusal.RetryAfter > 0 {
-		giveBack(all)
-	}
-	return err
+	return cmp.Or(err, result)
 }
 
 // addressKey bounds the key of an address, which a spoke may have made up.

@@ -154,10 +154,9 @@ func (s *Service) recall(key string, r Request) (*Session, error) {
 	defer s.mu.Unlock()
 	now := s.now()
 	if !r.IsToken() {
-		if wait := s.limits.perAddress.Take(addressKey(r.From), now); wait > 0 {
+		if wait := s.limits.perAddress.Wait(addressKey(r.From), now); wait > 0 {
 			return nil, tooManyFailures(wait)
 		}
-		s.limits.perAddress.Return(addressKey(r.From), now)
 	}
 	if c, ok := s.cache[key]; ok && now.Before(c.until) {
 		return s.session(c.Approval), nil
@@ -179,7 +178,7 @@ func (s *Service) ask(ctx context.Context, protocol, key string, r Request) (*Se
 	ctx, cancel := context.WithTimeout(ctx, hubTimeout)
 	defer cancel()
 	var a Approval
-	err := s.limits.Attempt("", r, s.now(), func() (err error) {
+	err := s.limits.Attempt(ctx, "", r, s.now(), func() (err error) {
 		a, err = s.hub.Check(ctx, r)
 		return err
 	})

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/access/squash"
 )
 
 // fakeHub knows alice, whose password is "right".
@@ -122,12 +123,12 @@ func TestFailuresAreLimited(t *testing.T) {
 func TestASpokeCannotEscapeTheHubsLimitByInventingAddresses(t *testing.T) {
 	limits, now, checked := NewLimits(), time.Now(), 0
 	for i := range 1000 {
-		limits.Attempt("west", Request{User: fmt.Sprint(i), From: fmt.Sprint(i)}, now, func() error {
+		limits.Attempt(t.Context(), "west", Request{User: fmt.Sprint(i), From: fmt.Sprint(i)}, now, func() error {
 			checked++
 			return &Refusal{}
 		})
 	}
-	if err := limits.Attempt("east", Request{User: "0"}, now, func() error { return nil }); checked != 200 || err != nil {
+	if err := limits.Attempt(t.Context(), "east", Request{User: "0"}, now, func() error { return nil }); checked != 200 || err != nil {
 		t.Errorf("%d guesses were checked, and another spoke gets %v", checked, err)
 	}
 }
@@ -167,11 +168,12 @@ func TestCred(t *testing.T) {
 		want   fabric.Cred
 	}{
 		{User{UID: 5, GIDs: []uint32{6, 7}}, fabric.Policy{}, fabric.Cred{UID: 5, GID: 6, Groups: []uint32{7}}},
-		{User{UID: 5}, fabric.Policy{}, fabric.Cred{UID: 5, GID: nobody}},
-		{User{GIDs: []uint32{0, 7}}, fabric.Policy{}, fabric.Cred{UID: nobody, GID: nobody}},
+		{User{UID: 5, GIDs: []uint32{0, 0}}, fabric.Policy{}, fabric.Cred{UID: 5, GID: squash.Nobody, Groups: []uint32{squash.Nobody}}},
+		{User{UID: 5}, fabric.Policy{}, fabric.Cred{UID: 5, GID: squash.Nobody}},
+		{User{GIDs: []uint32{0, 7}}, fabric.Policy{}, fabric.Cred{UID: squash.Nobody, GID: squash.Nobody}},
 		{User{}, fabric.Policy{SquashUID: 3, SquashGID: 4}, fabric.Cred{UID: 3, GID: 4}},
-		{User{UID: nobody}, fabric.Policy{SquashUID: 3, SquashGID: 4}, fabric.Cred{UID: 3, GID: 4}},
-		{User{}, fabric.Policy{NoRootSquash: true}, fabric.Cred{GID: nobody}},
+		{User{UID: squash.Nobody}, fabric.Policy{SquashUID: 3, SquashGID: 4}, fabric.Cred{UID: 3, GID: 4}},
+		{User{}, fabric.Policy{NoRootSquash: true}, fabric.Cred{GID: squash.Nobody}},
 	} {
 		if got := c.user.Cred(c.policy); !reflect.DeepEqual(got, c.want) {
 			t.Errorf("%+v in %+v: got %+v", c.user, c.policy, got)

@@ -42,16 +42,23 @@ func (g *Gateway) Authenticate(w http.ResponseWriter, r *http.Request, route str
 	if !strings.EqualFold(scheme, "Bearer") || token == "" {
 		return refuse(unauthorized("the request has no bearer token"))
 	}
-	_, known := g.deps.Hub.Identify(token)
-	if known {
-		http.NewResponseController(w).SetReadDeadline(time.Time{}) // before the wait for a leader, which may outlast it
-	} else if wait := g.perAddress.Take(network, now); wait > 0 { // it may be new, but finding out costs a round of consensus
-		return refuse(tooManyFailures(wait))
+	var identity admin.Identity
+	var ok bool
+	var err error
+	identify := func() (failed bool) {
+		err = g.sync(r.Context(), rules[route] != nil && rules[route].WithoutQuorum)
+		identity, ok = g.deps.Hub.Identify(token)
+		return err == nil && !ok
 	}
-	err := g.sync(r.Context(), rules[route] != nil && rules[route].WithoutQuorum)
-	identity, ok := g.deps.Hub.Identify(token)
-	if !known && (ok || err != nil) {
-		g.perAddress.Return(network, now)
+	if _, known := g.deps.Hub.Identify(token); known {
+		http.NewResponseController(w).SetReadDeadline(time.Time{}) // before the wait for a leader, which may outlast it
+		identify()
+	} else { // it may be new, but finding out costs a round of consensus
+		wait, canceled := g.perAddress.Attempt(r.Context(), network, now, identify)
+		if wait > 0 {
+			return refuse(tooManyFailures(wait))
+		}
+		err = cmp.Or(canceled, err)
 	}
 	switch {
 	case err != nil:
@@ -75,16 +82,17 @@ func (g *Gateway) sync(ctx context.Context, optional bool) error {
 	return nil
 }
 
-// attempt makes one try to prove an identity. It counts against the limiter unless it ends with anything but Denied.
-func (g *Gateway) attempt(limiter *keylimit.Limiter, key string, try func() error) error {
-	now := g.deps.Now()
-	if wait := limiter.Take(key, now); wait > 0 { // before the try, or concurrent ones would all pass
+// attempt makes one try to prove an identity. It counts against the limiter if it ends with Denied.
+func (g *Gateway) attempt(ctx context.Context, limiter *keylimit.Limiter, key string, try func() error) (err error) {
+	wait, canceled := limiter.Attempt(ctx, key, g.deps.Now(), func() (failed bool) {
+		err = try()
+		return errors.Is(err, fabric.Denied)
+	})
+	if wait > 0 {
 		return tooManyFailures(wait)
 	}
-	err := try()
 	if !errors.Is(err, fabric.Denied) {
-		limiter.Return(key, now)
-		return err
+		return cmp.Or(canceled, err)
 	}
 	if _, ok := errors.AsType[*Refusal](err); ok {
 		return err
@@ -93,8 +101,8 @@ func (g *Gateway) attempt(limiter *keylimit.Limiter, key string, try func() erro
 }
 
 func (g *Gateway) checkPassword(ctx context.Context, from, user, password string) error {
-	return g.attempt(&g.perAddress, keylimit.Network(from), func() error {
-		return g.attempt(&g.perLogin, user[:min(len(user), system.MaxName+1)], func() error {
+	return g.attempt(ctx, &g.perAddress, keylimit.Network(from), func() error {
+		return g.attempt(ctx, &g.perLogin, user[:min(len(user), system.MaxName+1)], func() error {
 			return g.deps.Hub.CheckPassword(ctx, user, password)
 		})
 	})
@@ -113,7 +121,7 @@ func (g *Gateway) SignInWithPassword(ctx context.Context, from, user, password s
 func (g *Gateway) SignInWithOIDC(ctx context.Context, from string, ttl time.Duration, verify func() (name string, groups []string, err error)) (admin.APIToken, error) {
 	caller := Caller{From: from}
 	var groups []string
-	err := g.attempt(&g.perAddress, keylimit.Network(from), func() error {
+	err := g.attempt(ctx, &g.perAddress, keylimit.Network(from), func() error {
 		name, claimed, err := verify()
 		if err == nil {
 			caller.User, groups, err = g.deps.Hub.ResolveOIDC(ctx, name, claimed)
@@ -127,7 +135,7 @@ func (g *Gateway) SignInWithOIDC(ctx context.Context, from string, ttl time.Dura
 // admin.FirstAdmin.
 func (g *Gateway) SignInWithLink(ctx context.Context, from string, ttl time.Duration, redeem func() (user, tenant string, ok bool)) (admin.APIToken, error) {
 	caller := Caller{From: from}
-	err := g.attempt(&g.perAddress, keylimit.Network(from), func() error {
+	err := g.attempt(ctx, &g.perAddress, keylimit.Network(from), func() error {
 		if err := g.deps.Hub.Sync(ctx); err != nil { // first, so that a hub without a leader does not use up the link
 			return err
 		}
