@@ -1,11 +1,13 @@
 package s3
 
 import (
+	"bytes"
 	"context"
 	"io"
 	"net/http"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/valyala/fasthttp"
@@ -161,11 +163,30 @@ func hasDocument(r *fasthttp.Request) bool {
 	return !r.Header.IsPut() || slices.ContainsFunc([]string{"tagging", "retention", "legal-hold", "acl"}, query.Has)
 }
 
+// decodedModes are the streaming payload modes whose framing the gateway takes off.
+var decodedModes = []string{
+	"STREAMING-UNSIGNED-PAYLOAD-TRAILER", "STREAMING-AWS4-HMAC-SHA256-PAYLOAD", "STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER",
+}
+
+// hasUndecodedFraming reports whether a body is cut into chunks that the gateway would store as content. It decodes only
+// some modes, and only if the request has a version 4 signature in its header.
+func hasUndecodedFraming(r *fasthttp.Request) bool {
+	mode := string(r.Header.Peek("X-Amz-Content-Sha256"))
+	if slices.Contains(decodedModes, mode) {
+		return !bytes.HasPrefix(r.Header.Peek("Authorization"), []byte("AWS4-")) && r.Header.IsPut()
+	}
+	length := string(r.Header.Peek("X-Amz-Decoded-Content-Length"))
+	isShorter := length != "" && r.Header.ContentLength() >= 0 && length != strconv.Itoa(r.Header.ContentLength())
+	return strings.HasPrefix(mode, "STREAMING-") || isShorter
+}
+
 // admit refuses what is not understood.
 func admit(r *fasthttp.Request) error {
 	switch what := unsupported(r); {
 	case what != "" && !r.Header.IsOptions():
 		return notImplemented(what)
+	case hasUndecodedFraming(r):
+		return notImplemented("x-amz-content-sha256:" + string(r.Header.Peek("X-Amz-Content-Sha256")))
 	case oversized(r):
 		return s3err.APIError{Code: "MaxMessageLengthExceeded", Description: "Your request was too big.", HTTPStatusCode: http.StatusBadRequest}
 	}

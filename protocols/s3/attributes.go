@@ -36,7 +36,7 @@ func (s *store) getAttributes(ctx context.Context, r resource) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	v, err := s.authorizeObject(ctx, r.bucket, policy.GetObject, r.key, r.version)
+	v, err := s.authorizeObject(ctx, r.bucket, policy.GetAttributes, r.key, r.version)
 	if err != nil {
 		return nil, err
 	}

@@ -25,6 +25,15 @@ type need struct {
 	key string
 	// past is set if the request names a version in a snapshot.
 	past bool
+	// narrower lists further actions that describe the request. The policy must not deny them.
+	narrower []policy.Action
+}
+
+// versionActions gives the narrower action of a request that names any version, also the current one.
+var versionActions = map[policy.Action]policy.Action{
+	policy.GetAttributes: policy.GetVersionAttributes, policy.GetObjectACL: policy.GetVersionACL,
+	policy.PutObjectACL: policy.PutVersionACL, policy.PutObjectTagging: policy.PutVersionTagging,
+	policy.DeleteObject: policy.DeleteVersion, policy.DeleteObjectTagging: policy.DeleteVersionTagging,
 }
 
 // pastActions gives the action that takes the place of another in a snapshot.
@@ -116,6 +125,13 @@ func decide(ctx context.Context, p *policy.Policy, n need) policy.Decision {
 		}
 		return conditionValue(ctx, name)
 	}}
+	for _, action := range n.narrower {
+		narrower := r
+		narrower.Action = action
+		if p.Decide(narrower) == policy.Deny {
+			return policy.Deny
+		}
+	}
 	d := p.Decide(r)
 	if action, ok := pastActions[n.action]; ok && (past || n.past) && d != policy.Deny {
 		r.Action = action

@@ -15,6 +15,7 @@ import (
 
 	"github.com/spokefs/spokefs/e2e/local"
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/protocols/s3/internal/policy"
 )
 
 // anonymousUID makes a client that has no key.
@@ -319,4 +320,20 @@ func TestStoredSettings(t *testing.T) {
 	root.reads("k", "", "AccessDenied")
 	root.must(root.s.DeleteBucketPolicy(root, "main"))
 	root.reads("k", "", "k")
+}
+
+func TestNarrowerActionsCanBeDenied(t *testing.T) {
+	root, _ := withSnapshots(t)
+	root.must(root.put("a", "content"))
+	root.must(root.setPolicy(
+		`'Effect':'Allow','Principal':'*','Action':['s3:GetObjectV*','s3:GetObjectAttributes'],'Resource':'ARN/*'`,
+		`'Effect':'Deny','Principal':'*','Action':['s3:DeleteObjectVersion','s3:GetObjectAttributes'],'Resource':'ARN/*'`))
+	root.reads("a", "", "content")
+	root.as(anonymousUID).reads("a", "", "AccessDenied")
+	_, attributes := root.s.authorizeObject(root, "main", policy.GetAttributes, "a", "")
+	_, version := root.s.DeleteObject(root, &s3.DeleteObjectInput{Bucket: mainBucket, Key: new("a"), VersionId: new("null")})
+	if codeOf(attributes) != "AccessDenied" || codeOf(version) != "AccessDenied" {
+		t.Errorf("the attributes: %v; deleting a version: %v", attributes, version)
+	}
+	root.must(root.remove("a"))
 }

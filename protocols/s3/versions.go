@@ -65,7 +65,15 @@ var errPastIsFixed = s3err.APIError{Code: "AccessDenied", HTTPStatusCode: http.S
 
 // authorizeObject is authorize for one version of an object. The view finds that version under the object's key.
 func (s *store) authorizeObject(ctx context.Context, bucket string, action policy.Action, key, version string) (*view, error) {
-	v, err := s.authorize(ctx, bucket, need{action, key, isPast(version)})
+	n := need{action: action, key: key, past: isPast(version)}
+	if action == policy.GetAttributes {
+		n.action = policy.GetObject
+		n.narrower = []policy.Action{action}
+	}
+	if narrower, ok := versionActions[action]; ok && version != "" {
+		n.narrower = append(n.narrower, narrower)
+	}
+	v, err := s.authorize(ctx, bucket, n)
 	if err != nil || !isPast(version) {
 		return v, err
 	}

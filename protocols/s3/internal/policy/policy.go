@@ -24,6 +24,15 @@ const (
 	DeleteObjectTagging     Action = "s3:DeleteObjectTagging"
 	AbortUpload             Action = "s3:AbortMultipartUpload"
 
+	// These are narrower cases of the actions above. Denying one has effect, and allowing it adds nothing.
+	GetAttributes        Action = "s3:GetObjectAttributes"
+	GetVersionAttributes Action = "s3:GetObjectVersionAttributes"
+	GetVersionACL        Action = "s3:GetObjectVersionAcl"
+	PutVersionACL        Action = "s3:PutObjectVersionAcl"
+	PutVersionTagging    Action = "s3:PutObjectVersionTagging"
+	DeleteVersion        Action = "s3:DeleteObjectVersion"
+	DeleteVersionTagging Action = "s3:DeleteObjectVersionTagging"
+
 	ListBucket        Action = "s3:ListBucket"
 	ListVersions      Action = "s3:ListBucketVersions"
 	ListUploads       Action = "s3:ListBucketMultipartUploads"
@@ -55,6 +64,9 @@ const (
 	writes
 	public    // it can be allowed to everyone
 	ownerOnly // no statement can allow it
+
+	// narrower is public because allowing it has no effect.
+	narrower = onObject | public
 )
 
 var actions = map[Action]traits{
@@ -63,6 +75,9 @@ var actions = map[Action]traits{
 	GetObjectACL: onObject, ListParts: onObject,
 	PutObject: onObject | writes, PutObjectTagging: onObject | writes, PutObjectACL: onObject | writes,
 	DeleteObject: onObject | writes, DeleteObjectTagging: onObject | writes, AbortUpload: onObject | writes,
+
+	GetAttributes: narrower, GetVersionAttributes: narrower, GetVersionACL: narrower, PutVersionACL: narrower,
+	PutVersionTagging: narrower, DeleteVersion: narrower, DeleteVersionTagging: narrower,
 
 	ListBucket: public, ListVersions: public, GetLocation: public,
 	ListUploads: 0, GetVersioning: 0, GetBucketTagging: 0, GetBucketACL: 0, GetCORS: 0, GetLifecycle: 0, GetOwnership: 0,
