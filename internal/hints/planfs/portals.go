@@ -4,8 +4,8 @@
 //	.spokefs/plans/NAME     write a plan here; it is submitted by fsync or close
 //	.spokefs/results/NAME   the outcome, as JSON
 //
-// These files live only in the node's memory, and can be written on read-only portals too. If the
-// portal has a real .spokefs, that one is shown instead.
+// These files live only in the node's memory, and can be written on read-only portals too. The
+// name is reserved, and hides the real directory in which S3 keeps its uploads.
 package planfs
 
 import (
@@ -20,7 +20,7 @@ import (
 )
 
 // DirName is the name of the virtual directory.
-const DirName = ".spokefs"
+const DirName = fabric.HiddenDir
 
 // Virtual inodes take the top 2^32 of the 2^48 inode numbers, which a namespace's counter never
 // reaches. Clients recognise the virtual directory by topIno, so it must not change.

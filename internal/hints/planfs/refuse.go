@@ -13,12 +13,18 @@ func (v *view) Link(ctx context.Context, ino, dir fabric.Ino, name string) (fabr
 	if isVirtual(ino) || isVirtual(dir) {
 		return fabric.Attr{}, fabric.Change{}, fabric.CrossDevice
 	}
+	if v.isTop(dir, name) {
+		return fabric.Attr{}, fabric.Change{}, fabric.Exist
+	}
 	return v.FS.Link(ctx, ino, dir, name)
 }
 
 func (v *view) Replace(ctx context.Context, ino, dir fabric.Ino, name string, cond fabric.Cond) (fabric.Attr, fabric.Change, error) {
 	if isVirtual(ino) || isVirtual(dir) {
 		return fabric.Attr{}, fabric.Change{}, fabric.CrossDevice
+	}
+	if v.isTop(dir, name) {
+		return fabric.Attr{}, fabric.Change{}, fabric.Denied
 	}
 	return v.FS.Replace(ctx, ino, dir, name, cond)
 }
@@ -27,6 +33,12 @@ func (v *view) Replace(ctx context.Context, ino, dir fabric.Ino, name string, co
 func (v *view) Rename(ctx context.Context, from fabric.Ino, old string, to fabric.Ino, name string, m fabric.RenameMode) (src, dst fabric.Change, err error) {
 	if isVirtual(from) || isVirtual(to) {
 		return src, dst, fabric.CrossDevice
+	}
+	if v.isTop(to, name) {
+		return src, dst, fabric.Denied
+	}
+	if err := v.checkNotTop(ctx, from, old); err != nil {
+		return src, dst, err
 	}
 	return v.FS.Rename(ctx, from, old, to, name, m)
 }

@@ -60,10 +60,10 @@ func (v *view) Stat(ctx context.Context, ino fabric.Ino) (fabric.Attr, error) {
 func (v *view) Lookup(ctx context.Context, dir fabric.Ino, name string) (fabric.Attr, error) {
 	if !isVirtual(dir) {
 		a, err := v.FS.Lookup(ctx, dir, name)
-		if name != DirName || dir != v.Root() {
+		if !v.isTop(dir, name) {
 			return a, err
 		}
-		if fabric.CodeOf(err) == fabric.NotExist {
+		if fabric.CodeOf(err) == fabric.NotExist || err == nil && isFrontEndState(&a) {
 			return v.Stat(ctx, topIno)
 		}
 		if err == nil {
@@ -132,6 +132,9 @@ func (v *view) Walk(ctx context.Context, dir fabric.Ino, path []string) ([]fabri
 }
 
 func (v *view) ReadDir(ctx context.Context, dir fabric.Ino, from fabric.Pos) iter.Seq2[fabric.Entry, error] {
+	if dir == v.Root() {
+		return v.readRoot(ctx, from)
+	}
 	if !isVirtual(dir) {
 		return v.FS.ReadDir(ctx, dir, from)
 	}
@@ -223,6 +226,9 @@ func (v *view) SetAttr(ctx context.Context, ino fabric.Ino, set fabric.SetAttr) 
 }
 
 func (v *view) Make(ctx context.Context, dir fabric.Ino, name string, spec fabric.NodeSpec) (a fabric.Attr, c fabric.Change, err error) {
+	if v.isTop(dir, name) {
+		return a, c, fabric.Exist
+	}
 	if !isVirtual(dir) {
 		return v.FS.Make(ctx, dir, name, spec)
 	}
@@ -252,6 +258,9 @@ func (v *view) Make(ctx context.Context, dir fabric.Ino, name string, spec fabri
 
 // Remove removes a plan file and its result. A plan that was submitted stays in effect.
 func (v *view) Remove(ctx context.Context, dir fabric.Ino, name string, k fabric.RemoveKind, cond fabric.Cond) (fabric.Change, error) {
+	if err := v.checkNotTop(ctx, dir, name); err != nil {
+		return fabric.Change{}, err
+	}
 	if !isVirtual(dir) {
 		return v.FS.Remove(ctx, dir, name, k, cond)
 	}
