@@ -103,9 +103,7 @@ func testLFTP(s shell) {
 	s.write("tree/sub/"+oddName, []byte("line\r\nline\n"))
 	s.write("half", big[:1<<20])
 	s.write("resumed", big[:12345])
-	script := fmt.Sprintf(`set cmd:fail-exit yes; set net:max-retries 1; set ftp:ssl-force yes; set ssl:ca-file %s
-		open -u "alice,%s" ftp://%s
-		mirror -R tree main/lftp
+	out := s.lftp(`mirror -R tree main/lftp
 		cd main/lftp
 		put half -o continued
 		put -c tree/big -o continued
@@ -114,8 +112,8 @@ func testLFTP(s shell) {
 		chmod 600 moved
 		mirror . back
 		ls
-		rm -r sub`, s.certificate(), password, s.node.Endpoint("ftp"))
-	contains(s.t, s.run("lftp", "--norc", "-c", script), "-rw------- ", "drwxr-xr-x")
+		rm -r sub`)
+	contains(s.t, out, "-rw------- ", "drwxr-xr-x")
 	s.hasLocal("resumed", big)
 	s.hasLocal("back/moved", big)
 	s.hasLocal("back/empty", nil)
@@ -151,20 +149,25 @@ func testCurl(s shell) {
 	contains(s.t, curl(api+"openapi.json"), `"/versions/{path}"`)
 }
 
+// rclone configures the remote "fabric" for a protocol, and returns a function that runs rclone.
+func (s shell) rclone(kind string) func(args ...string) string {
+	secret := strings.TrimSpace(s.run("rclone", "--config=", "obscure", password))
+	_, port, _ := strings.Cut(s.node.Endpoint(kind), ":")
+	s.write("rclone.conf", fmt.Appendf(nil, "[fabric]\ntype = %s\nuser = alice\n%s\n", kind, map[string]string{
+		"sftp":   fmt.Sprintf("host = 127.0.0.1\nport = %s\nkey_file = %s\nshell_type = none", port, s.w.key),
+		"ftp":    fmt.Sprintf("host = 127.0.0.1\nport = %s\npass = %s\nexplicit_tls = true\nno_check_certificate = true", port, secret),
+		"webdav": fmt.Sprintf("url = %s/dav\npass = %s", s.node.Endpoint("http"), secret),
+	}[kind]))
+	return func(args ...string) string {
+		s.t.Helper()
+		return s.run("rclone", append([]string{"--config=rclone.conf", "--retries=1", "--ca-cert", s.certificate()}, args...)...)
+	}
+}
+
 // rcloneTest syncs a tree to a directory and back, with several connections.
 func rcloneTest(kind string) func(shell) {
 	return func(s shell) {
-		secret := strings.TrimSpace(s.run("rclone", "--config=", "obscure", password))
-		_, port, _ := strings.Cut(s.node.Endpoint(kind), ":")
-		s.write("rclone.conf", fmt.Appendf(nil, "[fabric]\ntype = %s\nuser = alice\n%s\n", kind, map[string]string{
-			"sftp":   fmt.Sprintf("host = 127.0.0.1\nport = %s\nkey_file = %s\nshell_type = none", port, s.w.key),
-			"ftp":    fmt.Sprintf("host = 127.0.0.1\nport = %s\npass = %s\nexplicit_tls = true\nno_check_certificate = true", port, secret),
-			"webdav": fmt.Sprintf("url = %s/dav\npass = %s", s.node.Endpoint("http"), secret),
-		}[kind]))
-		rclone := func(args ...string) string {
-			s.t.Helper()
-			return s.run("rclone", append([]string{"--config=rclone.conf", "--retries=1", "--ca-cert", s.certificate()}, args...)...)
-		}
+		rclone := s.rclone(kind)
 		files := map[string][]byte{"sub/" + oddName: random(1 << 20), "empty": nil}
 		for i := range 10 {
 			files[fmt.Sprint("many/", i)] = random(i * 5000)

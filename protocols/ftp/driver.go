@@ -3,7 +3,6 @@ package ftp
 import (
 	"context"
 	"os"
-	"strings"
 	"time"
 
 	ftpserver "github.com/fclairamb/ftpserverlib"
@@ -24,7 +23,9 @@ var (
 type driver struct {
 	ctx  context.Context
 	conn *client
-	fs   userfs.FS
+	// command returns the FTP command that is being served.
+	command func() string
+	fs      userfs.FS
 }
 
 // replyError is an error as the client gets it.
@@ -49,33 +50,8 @@ func reply(err error) error {
 	return replyError{message: userfs.Message(err)}
 }
 
-// plain leaves out the setuid, setgid and sticky bits, which the library lists in a form that clients cannot parse.
-func plain(i userfs.Info) os.FileInfo {
-	i.Attr.Mode &= fabric.ModePerm
-	return i
-}
-
 // Name implements afero.Fs.
 func (d *driver) Name() string { return "spokefs" }
-
-// Stat implements afero.Fs.
-func (d *driver) Stat(name string) (os.FileInfo, error) {
-	info, err := d.fs.Stat(d.ctx, name)
-	return plain(info), reply(err)
-}
-
-// ReadDir implements ftpserver.ClientDriverExtensionFileList. It leaves out names with line breaks, which would be taken
-// for further entries.
-func (d *driver) ReadDir(name string) (all []os.FileInfo, err error) {
-	defer d.conn.Hold()()
-	entries, err := d.fs.ListFollowing(d.ctx, name)
-	for _, e := range entries {
-		if !strings.ContainsAny(e.Base, "\r\n") {
-			all = append(all, plain(e))
-		}
-	}
-	return all, reply(err)
-}
 
 // Mkdir implements afero.Fs.
 func (d *driver) Mkdir(name string, _ os.FileMode) error {

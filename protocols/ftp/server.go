@@ -187,7 +187,7 @@ func (s *server) AuthUser(cc ftpserver.ClientContext, user, password string) (ft
 		stop()
 		c.Close()
 	})
-	return &driver{ctx: ctx, conn: c, fs: s.tree.As(session.User).From(c.RemoteAddr().String())}, nil
+	return &driver{ctx: ctx, conn: c, command: cc.GetLastCommand, fs: s.tree.As(session.User).From(c.RemoteAddr().String())}, nil
 }
 
 // WrapPassiveListener implements ftpserver.MainDriverExtensionPassiveWrapper.

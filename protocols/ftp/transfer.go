@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 
 	ftpserver "github.com/fclairamb/ftpserverlib"
 
@@ -43,10 +44,8 @@ func (d *driver) GetHandle(name string, flags int, offset int64) (_ ftpserver.Fi
 		err = d.ctx.Err()
 	case flags == os.O_RDONLY:
 		t.file, err = d.fs.OpenVersion(d.ctx, name)
-	case offset != 0:
-		t.file, err = d.fs.Open(d.ctx, name, os.O_WRONLY, 0)
 	default:
-		t.file, err = d.fs.Open(d.ctx, name, os.O_WRONLY|os.O_CREATE, userfs.FileMode)
+		t.file, err = d.openForUpload(name, offset, t.truncate)
 	}
 	if err != nil {
 		return nil, reply(err)
@@ -68,6 +67,22 @@ func (d *driver) GetHandle(name string, flags int, offset int64) (_ ftpserver.Fi
 	}
 	t.truncate = t.truncate && info.Size() > 0
 	return t, nil
+}
+
+// openForUpload never writes to the target of a link, because the client cannot see that the name is one.
+func (d *driver) openForUpload(name string, offset int64, replaces bool) (*userfs.File, error) {
+	if info, err := d.fs.Lstat(d.ctx, name); err == nil && info.Attr.Type == fabric.TypeSymlink {
+		if !replaces || offset != 0 {
+			return nil, userfs.Refusal(fabric.Invalid, "this is a symbolic link; an upload can replace it, but not continue it")
+		}
+		if _, _, err := d.fs.Put(d.ctx, name, strings.NewReader(""), fabric.Cond{Ino: info.Attr.Ino, Iver: info.Attr.Iver}); err != nil {
+			return nil, err
+		}
+	}
+	if offset != 0 {
+		return d.fs.Open(d.ctx, name, os.O_WRONLY, 0)
+	}
+	return d.fs.Open(d.ctx, name, os.O_WRONLY|os.O_CREATE, userfs.FileMode)
 }
 
 // Seek implements io.Seeker. The library only repeats the offset of GetHandle.

@@ -60,13 +60,13 @@ func TestAnOverwriteKeepsModeAndGroup(t *testing.T) {
 	root := newClient(t)
 	root.must(root.put("d/k", "private"))
 	root.chmod("d/", 0o755, 1, 1)
-	root.chmod("d/k", 0o440, 1, 7)
+	root.chmod("d/k", 0o640, 1, 7)
 	v, err := root.s.open(root, "main")
 	root.must(err)
 	for _, c := range []*client{root.as(1), root} {
 		for _, write := range []func() error{func() error { return c.put("d/k", "new") }, func() error { return c.copy("d/k", "d/k") }} {
 			root.must(write())
-			if o, err := v.stat(root, "d/k"); err != nil || o.attr.Mode != 0o440 || o.attr.UID != 1 || o.attr.GID != 7 {
+			if o, err := v.stat(root, "d/k"); err != nil || o.attr.Mode != 0o640 || o.attr.UID != 1 || o.attr.GID != 7 {
 				t.Errorf("written by %d: mode %o, owner %d:%d, %v", c.uid, o.attr.Mode, o.attr.UID, o.attr.GID, err)
 			}
 		}

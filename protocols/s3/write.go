@@ -9,6 +9,7 @@ import (
 	"github.com/versity/versitygw/s3err"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/protocols/internal/overwrite"
 )
 
 // target is a key that is to be written, and the conditions on what it has now.
@@ -82,6 +83,9 @@ func (v *view) bind(ctx context.Context, file *fabric.Attr, to *target) (a fabri
 	old, cond, err := v.evaluate(ctx, to)
 	if err != nil {
 		return a, err
+	}
+	if err := overwrite.Check(&v.who, &old); err != nil {
+		return a, failed(ctx, err)
 	}
 	dirs, name := to.parent()
 	dir, err := v.makeDirs(ctx, dirs)

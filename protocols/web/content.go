@@ -79,6 +79,9 @@ func (r *request) putFile() (info userfs.Info, status int, err error) {
 	if err != nil {
 		return info, 0, missingParent(err)
 	}
+	if link, err := r.fs.Lstat(r.ctx, r.path); err == nil && link.Attr.Type == fabric.TypeSymlink && cond != (fabric.Cond{}) {
+		cond = fabric.Cond{Ino: link.Attr.Ino, Iver: link.Attr.Iver} // the client knows the target, but the link is replaced
+	}
 	info, replaced, err := r.fs.Put(r.ctx, r.path, http.MaxBytesReader(r.w, r.Body, r.server.MaxUpload), cond)
 	if err != nil {
 		return info, 0, missingParent(err)

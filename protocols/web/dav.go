@@ -195,12 +195,10 @@ func (d davRequest) propfind() error {
 		return fail(http.StatusForbidden, fabric.Unsupported, "Depth must be 0 or 1")
 	}
 	fs := newDAVFS(d.request)
-	if fs.known[d.path] = info; info.IsDir() && depth == "1" {
-		if fs.entries, err = d.fs.ListFollowing(d.ctx, d.path); err != nil {
+	fs.known[d.path] = info
+	if info.IsDir() && depth == "1" {
+		if err := fs.readDirectory(); err != nil {
 			return err
-		}
-		for _, e := range fs.entries {
-			fs.known[path.Join(d.path, e.Base)] = e
 		}
 	}
 	return d.delegate(fs)

@@ -24,12 +24,30 @@ import (
 // davFS is what package webdav needs of a webdav.FileSystem for one PROPFIND, PROPPATCH, LOCK or UNLOCK.
 type davFS struct {
 	*request
-	known   map[string]userfs.Info // by path
-	entries []userfs.Info          // of the request's directory
-	outage  error                  // why properties could not be read
+	known      map[string]userfs.Info // by path
+	entries    []userfs.Info          // of the request's directory
+	properties map[string][]byte      // of those entries, by path
+	outage     error                  // why properties could not be read
 }
 
-func newDAVFS(r *request) *davFS { return &davFS{request: r, known: map[string]userfs.Info{}} }
+func newDAVFS(r *request) *davFS {
+	return &davFS{request: r, known: map[string]userfs.Info{}, properties: map[string][]byte{}}
+}
+
+// readDirectory reads the entries of the request's directory and their properties. Package webdav would ask for the
+// properties one entry at a time, at a round trip to the hub each.
+func (d *davFS) readDirectory() (err error) {
+	if d.entries, err = d.fs.ListFollowing(d.ctx, d.path); err != nil {
+		return err
+	}
+	values, err := d.fs.Xattrs(d.ctx, d.path, d.entries, userfs.PropertiesXattr)
+	for i, e := range d.entries {
+		name := path.Join(d.path, e.Base)
+		d.known[name] = e
+		d.properties[name] = values[i]
+	}
+	return err
+}
 
 // Stat implements webdav.FileSystem.
 func (d *davFS) Stat(ctx context.Context, name string) (os.FileInfo, error) {
@@ -155,6 +173,9 @@ func isElement(name, content string) bool {
 
 // DeadProps implements webdav.DeadPropsHolder. A file that the user may not read has none.
 func (f davFile) DeadProps() (map[xml.Name]webdav.Property, error) {
+	if value, ok := f.fs.properties[path.Clean("/"+f.name)]; ok {
+		return decodeProperties(value), nil
+	}
 	value, err := f.fs.fs.Xattr(f.fs.ctx, f.name, userfs.PropertiesXattr)
 	if err != nil && statusOf(fabric.CodeOf(err)) >= http.StatusInternalServerError {
 		f.fs.outage = err

@@ -7,7 +7,6 @@ import (
 	"path"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/fabric/fsutil"
 )
 
 // Make creates a directory or a symbolic link.
@@ -89,36 +88,6 @@ func (p *place) checkWritable(ctx context.Context, ino fabric.Ino) error {
 	return err
 }
 
-// Remove removes a name if cond holds. A directory must be empty.
-func (f FS) Remove(ctx context.Context, name string, kind fabric.RemoveKind, cond fabric.Cond) (err error) {
-	defer f.measure("remove", name)(&err)
-	p, err := f.entry(ctx, name, false)
-	if err == nil {
-		_, err = p.fs.Remove(ctx, p.dir, p.name(), kind, cond)
-	}
-	return err
-}
-
-// RemoveAll removes a name and everything below it. It follows no link there.
-func (f FS) RemoveAll(ctx context.Context, name string) (err error) {
-	defer f.measure("remove", name)(&err)
-	p, err := f.entry(ctx, name, false)
-	if err == nil && !p.exists() {
-		err = fabric.NotExist
-	}
-	if err == nil {
-		err = p.checkWritable(ctx, p.dir) // or the content would go, and the name stay
-	}
-	if err != nil {
-		return err
-	}
-	return p.removeAll(ctx)
-}
-
-func (p *place) removeAll(ctx context.Context) error {
-	return fsutil.RemoveAll(ctx, p.fs, path.Join(p.names...))
-}
-
 // pair resolves the source and the destination of an operation within one portal.
 func (f FS) pair(ctx context.Context, from, to string, follow bool) (src, dst place, err error) {
 	if src, err = f.entry(ctx, from, follow); err == nil && !src.exists() {
@@ -168,20 +137,24 @@ func (f FS) Rename(ctx context.Context, from, to string, o Overwrite) (replaced 
 	return dst.exists(), move(ctx, &src, &dst, o)
 }
 
-// move renames src to dst. It removes a tree at dst only after src has taken its place.
+// move renames src to dst. It removes a tree at dst only if the user may remove all of it, and only after src has taken
+// its place.
 func move(ctx context.Context, src, dst *place, o Overwrite) error {
 	mode := fabric.RenameReplace
 	switch {
 	case o == Nothing:
 		mode = fabric.RenameNoReplace
 	case o == Anything && dst.exists() && (src.attr.Type == fabric.TypeDir || dst.attr.Type == fabric.TypeDir):
+		if err := dst.checkRemovable(ctx); err != nil {
+			return err
+		}
 		mode = fabric.RenameExchange
 	}
 	if _, _, err := src.fs.Rename(ctx, src.dir, src.name(), dst.dir, dst.name(), mode); err != nil || mode != fabric.RenameExchange {
 		return err
 	}
 	err := src.removeAll(ctx)
-	if err != nil { // what cannot be removed goes back to its place
+	if err != nil { // the tree has changed since the check, and what is left goes back to its place
 		ctx, cancel := cleanupContext(ctx)
 		defer cancel()
 		src.fs.Rename(ctx, src.dir, src.name(), dst.dir, dst.name(), mode)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io/fs"
-	"iter"
 	"path"
 	"strings"
 	"time"
@@ -12,9 +11,6 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/fsutil"
 )
-
-// MaxListing bounds the entries of a directory for protocols that hold a whole listing in memory.
-const MaxListing = 250_000
 
 // Info describes a file. It implements fs.FileInfo.
 type Info struct {
@@ -84,75 +80,6 @@ func (f FS) Usage(ctx context.Context, name string) (fabric.Usage, error) {
 		return fabric.Usage{}, err
 	}
 	return fabric.StatFSAt(ctx, p.fs, p.attr.Ino)
-}
-
-// List returns the entries of a directory whose names come after a name, in byte order. An error ends the listing.
-func (f FS) List(ctx context.Context, name, after string) (_ iter.Seq2[Info, error], err error) {
-	defer f.measure("list", name)(&err)
-	p, err := f.find(ctx, name, true)
-	switch {
-	case err != nil:
-		return nil, err
-	case p.attr.Type != fabric.TypeDir:
-		return nil, fabric.NotDir
-	case p.fs == nil:
-		return f.listPortals(ctx, after), nil
-	case p.who.May(&p.attr, fabric.PermRead) == 0:
-		return nil, fabric.Denied
-	}
-	return func(yield func(Info, error) bool) {
-		for e, err := range p.fs.ReadDir(ctx, p.attr.Ino, fabric.Pos{ByName: true, At: after}) {
-			if err == nil && (e.Name <= after || isReserved(p.fs, p.attr.Ino, e.Name)) {
-				continue
-			}
-			if err == nil && e.Attr.Type == fabric.TypeNone { // the listing came without attributes
-				if e.Attr, err = p.fs.Stat(ctx, e.Attr.Ino); IsMissing(err) {
-					continue
-				}
-			}
-			if !yield(Info{e.Name, e.Attr}, err) || err != nil {
-				return
-			}
-		}
-	}, nil
-}
-
-func (f FS) listPortals(ctx context.Context, after string) iter.Seq2[Info, error] {
-	return func(yield func(Info, error) bool) {
-		for _, name := range f.portals.Names() {
-			if p, err := f.portals.Portal(name); name <= after || err != nil || !f.user.Sees(p, f.protocol) { // enter would audit a refusal
-				continue
-			}
-			if p, err := f.enter(ctx, name); !IsMissing(err) && (!yield(Info{name, p.attr}, err) || err != nil) {
-				return
-			}
-		}
-	}
-}
-
-// ListFollowing returns a whole directory for a protocol that knows only files and directories. A symbolic link appears as
-// its target. Special files are left out, and so are links that cannot be followed.
-func (f FS) ListFollowing(ctx context.Context, name string) (all []Info, err error) {
-	entries, err := f.List(ctx, name, "")
-	if err != nil {
-		return nil, err
-	}
-	for e, err := range entries {
-		if err == nil && e.Attr.Type == fabric.TypeSymlink {
-			if e, err = f.Stat(ctx, path.Join(name, e.Base)); err != nil && !isOutage(err) {
-				continue
-			}
-		}
-		switch {
-		case err != nil:
-			return nil, err
-		case len(all) == MaxListing:
-			return nil, refusal(fabric.TooBig, "the directory has too many entries for this protocol; use SFTP or the files API")
-		case e.Attr.Type == fabric.TypeFile || e.IsDir():
-			all = append(all, e)
-		}
-	}
-	return all, nil
 }
 
 // IsMissing reports whether an error means that a file does not exist, or no longer does.

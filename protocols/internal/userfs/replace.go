@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/protocols/internal/overwrite"
 )
 
 // PropertiesXattr is the extended attribute that holds a file's WebDAV properties. Put keeps it, and Copy copies it.
@@ -25,21 +26,23 @@ const (
 )
 
 // Put creates or replaces a file with the content of r. The file appears whole and durable, or not at all. It belongs to
-// the user, and keeps the permissions of the one that it replaces. cond is checked atomically with the replacement.
+// the user, and keeps the permissions of the one that it replaces. A symbolic link is replaced itself, and its target
+// stays. cond is checked atomically with the replacement.
 func (f FS) Put(ctx context.Context, name string, r io.Reader, cond fabric.Cond) (_ Info, replaced bool, err error) {
-	p, err := f.entry(ctx, name, true)
-	if err == nil && p.exists() {
-		err = cmp.Or(checkRegular(&p.attr), p.checkWritable(ctx, p.attr.Ino))
+	p, err := f.entry(ctx, name, false)
+	inherits := p.exists() && p.attr.Type != fabric.TypeSymlink
+	if err == nil && inherits {
+		err = cmp.Or(checkRegular(&p.attr), overwrite.Check(&p.who, &p.attr))
 	}
 	if err != nil {
 		return Info{}, false, err
 	}
 	mode := uint16(FileMode)
-	if p.exists() {
+	if inherits {
 		mode = 0o600 // until it is complete
 	}
 	a, err := p.install(ctx, mode, cond, func(made fabric.Attr) error {
-		if err := f.fill(ctx, p, made, r); err != nil || !p.exists() {
+		if err := f.fill(ctx, p, made, r); err != nil || !inherits {
 			return err
 		}
 		return cmp.Or(copyProperties(ctx, p.fs, p.attr.Ino, made.Ino), p.keepAccess(ctx, made))
@@ -121,7 +124,7 @@ func (f FS) Copy(ctx context.Context, from, to string, o Overwrite, deep bool) (
 	case src.contains(&dst) || dst.contains(&src):
 		return false, errNested
 	case src.attr.Type != fabric.TypeDir:
-		if err := checkRegular(&src.attr); err != nil {
+		if err := cmp.Or(checkRegular(&src.attr), overwrite.Check(&dst.who, &dst.attr)); err != nil {
 			return false, err
 		}
 		if dst.attr.Type != fabric.TypeDir {
@@ -198,14 +201,8 @@ func copyTree(ctx context.Context, src fabric.Attr, dst *place, deep bool) (err 
 func copyEntries(ctx context.Context, from, to fabric.Ino, dst *place) error {
 	files, ctx := errgroup.WithContext(ctx)
 	files.SetLimit(copyWorkers)
-	for e, err := range dst.fs.ReadDir(ctx, from, fabric.Pos{}) {
-		if err == nil && isReserved(dst.fs, from, e.Name) {
-			continue
-		}
-		if err == nil && e.Attr.Type == fabric.TypeNone {
-			e.Attr, err = dst.fs.Stat(ctx, e.Attr.Ino)
-		}
-		child := place{fs: dst.fs, who: dst.who, names: []string{e.Name}, dir: to}
+	for e, err := range entriesOf(ctx, dst.fs, from, fabric.Pos{}) {
+		child := place{fs: dst.fs, who: dst.who, names: []string{e.Base}, dir: to}
 		if err == nil && e.Attr.Type == fabric.TypeFile {
 			files.Go(func() error { return copyTree(ctx, e.Attr, &child, true) })
 		} else if err == nil {

@@ -1,0 +1,106 @@
+package transfer
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/pkg/sftp"
+
+	"github.com/spokefs/spokefs/e2e/harness"
+	"github.com/spokefs/spokefs/fabric/admin"
+)
+
+// TestAChangeTouchesOnlyWhatItNames works on a directory that has links to a data set beside it.
+func TestAChangeTouchesOnlyWhatItNames(t *testing.T) {
+	t.Parallel()
+	w := openWorld(t, fronts(""), fronts(""))
+	alice := harness.OpenSFTP(t, w.west.Endpoint("sftp"), "alice", password)
+	all := clients(t, w.west, "alice")
+
+	changes := map[string]func(s shell, run string){
+		"lftp rm":     func(s shell, run string) { s.lftp("rm -r " + run) },
+		"lftp mirror": func(s shell, run string) { s.lftp("mirror -R --delete local " + run) },
+		"dav delete":  func(s shell, run string) { webAs(t, w.west, "alice").expect(204, "DELETE /dav/"+run) },
+		"rest delete": func(s shell, run string) { webAs(t, w.west, "alice").expect(204, "DELETE files/"+run+"?recursive") },
+	}
+	for _, kind := range []string{"ftp", "webdav"} {
+		changes["rclone sync "+kind] = func(s shell, run string) { s.rclone(kind)("sync", "local", "fabric:"+run) }
+		changes["rclone purge "+kind] = func(s shell, run string) { s.rclone(kind)("purge", "fabric:"+run) }
+	}
+	for _, kind := range []string{"ftp", "rest", "dav"} { // SFTP shows links, and writes through one as a mount does
+		changes["upload "+kind] = func(s shell, run string) {
+			must(s.t, all[kind].Put(run+"/latest", []byte("new")))
+			must(s.t, all[kind].Put(run+"/input", []byte("new")))
+			s.hasRemote(run+"/latest", []byte("new"))
+		}
+	}
+	for name, change := range changes {
+		t.Run(name, func(t *testing.T) {
+			s, dir := w.at(t, w.west), "main/"+strings.ReplaceAll(name, " ", "-")
+			must(t, alice.MkdirAll(dir+"/set"))
+			must(t, alice.MkdirAll(dir+"/run"))
+			must(t, all["sftp"].Put(dir+"/set/shard", []byte("data")))
+			must(t, alice.Symlink("../set", dir+"/run/input"))
+			must(t, alice.Symlink("../set/shard", dir+"/run/latest"))
+			s.write("local/latest", []byte("something else"))
+
+			change(s, dir+"/run")
+			s.hasRemote(dir+"/set/shard", []byte("data"))
+			if target, err := alice.ReadLink(dir + "/run/input"); err == nil {
+				t.Errorf("the link to %s is still there", target)
+			}
+		})
+	}
+	t.Run("a refused change removes nothing", func(t *testing.T) { testRefusedChange(t, w, alice) })
+	t.Run("ftp wildcards", func(t *testing.T) { testWildcards(t, w, alice) })
+}
+
+func testRefusedChange(t *testing.T, w *world, alice *sftp.Client) {
+	u := webAs(t, w.west, "alice")
+	for _, name := range []string{"new/file", "old/a", "old/private/b", "old/z"} {
+		u.expect(201, "PUT files/main/refused/"+name+"?parents data")
+	}
+	must(t, w.hub.Admin.SetAccess(t.Context(), admin.Access{Portal: "main", Path: "/refused/old/private", UID: 1002, Mode: 0o755}))
+	u.expect(403, "MOVE /dav/main/refused/new", "Destination", "/dav/main/refused/old")
+	u.expect(403, "COPY /dav/main/refused/new", "Destination", "/dav/main/refused/old")
+	u.expect(403, "DELETE /dav/main/refused/old")
+	u.expect(403, "DELETE files/main/refused/old?recursive")
+	for _, name := range []string{"new/file", "old/a", "old/private/b", "old/z"} {
+		u.reads("files/main/refused/"+name, "data")
+	}
+	if entries, err := alice.ReadDir("main/refused"); err != nil || len(entries) != 2 {
+		t.Errorf("%d entries are left: %v", len(entries), err)
+	}
+}
+
+func testWildcards(t *testing.T, w *world, alice *sftp.Client) {
+	must(t, alice.MkdirAll("main/glob/sub"))
+	for _, name := range []string{"a.txt", "b.txt", ".c.txt", "d.bin", "[a].txt", "sub/e.txt"} {
+		file, err := alice.Create("main/glob/" + name)
+		must(t, err)
+		must(t, file.Close())
+	}
+	c, err := harness.OpenFTP(t, w.west.Endpoint("ftp"), "alice", password)
+	must(t, err)
+	must(t, c.ChangeDir("/main/glob"))
+	for pattern, want := range map[string][]string{
+		"*.txt": {"[a].txt", "a.txt", "b.txt"}, "sub/?.txt": {"sub/e.txt"}, "[!ab].*": {"d.bin"}, ".*": {".c.txt"},
+		"[a].txt": {"[a].txt"}, "*.none": nil, "missing/*": nil,
+	} {
+		if got, err := c.NameList(pattern); !slices.Equal(got, want) || (err == nil) != (want != nil) {
+			t.Errorf("NLST %s: %q, %v", pattern, got, err)
+		}
+	}
+	if err := c.ChangeDir("s*"); err == nil {
+		t.Error("a pattern passes for a directory")
+	}
+}
+
+// lftp runs commands over FTP, and returns their output.
+func (s shell) lftp(commands string) string {
+	s.t.Helper()
+	const script = `set cmd:fail-exit yes; set net:max-retries 1; set ftp:ssl-force yes; set ssl:ca-file %s; open -u "alice,%s" ftp://%s; %s`
+	return s.run("lftp", "--norc", "-c", fmt.Sprintf(script, s.certificate(), password, s.node.Endpoint("ftp"), commands))
+}
