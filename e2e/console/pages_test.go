@@ -101,14 +101,19 @@ func (f *testFabric) caches(t *testing.T) {
 }
 
 func (f *testFabric) snapshotsAndQuotas(t *testing.T) {
-	browse(t, f.url, "snapshotsAndQuotas", actions{
-		"write": does(func(text string) { f.write(t, "/notes.txt", []byte(text)) }),
-		"read": func(string) string {
+	const file, twin = "/notes.txt", "/notes.txt\r"
+	reads := func(path string) func(string) string {
+		return func(string) string {
 			var text strings.Builder
-			must(t, f.spokes["oregon"].Admin.Read(t.Context(), "main", "/notes.txt", &text))
+			must(t, f.spokes["oregon"].Admin.Read(t.Context(), "main", path, &text))
 			return text.String()
-		},
+		}
+	}
+	write := does(func(text string) {
+		f.write(t, file, []byte(text))
+		f.write(t, twin, []byte(text))
 	})
+	browse(t, f.url, "snapshotsAndQuotas", actions{"write": write, "read": reads(file), "read twin": reads(twin)})
 }
 
 func (f *testFabric) largeDirectory(t *testing.T) {

@@ -34,6 +34,15 @@ export class Values {
   }
 }
 
+/** An input drops line breaks, which a path may have. So a field that was not edited yields the value that it was given. */
+function valuesOf(form: HTMLFormElement): Values {
+  const data = new FormData(form);
+  for (const input of form.querySelectorAll("input")) {
+    if (input.type === "text" && input.value === input.defaultValue.replace(/[\r\n]/g, "")) data.set(input.name, input.defaultValue);
+  }
+  return new Values(data);
+}
+
 interface FormProps extends Children {
   onSubmit: (values: Values) => unknown;
   buttons: (busy: boolean) => ComponentChildren;
@@ -48,7 +57,7 @@ export function Form({ onSubmit, buttons, children, class: kind = "form" }: Form
     setBusy(true);
     setError("");
     try {
-      await onSubmit(new Values(new FormData(form)));
+      await onSubmit(valuesOf(form));
     } catch (failure) {
       setError(messageOf(failure));
     }

@@ -43,11 +43,19 @@ export async function snapshotsAndQuotas(c: Console) {
   await host("write", "a mistake");
 
   await c.follow("Files");
-  await c.button("Versions of notes.txt").click();
+  await c.main.getByRole("button", { name: /^Versions of notes\.txt/ }).first().click();
   await shows(c.dialog, /In no snapshot yet[^]*9 B[^]*monday[^]*11 B/);
   await c.submit("Restore from monday", "Restore");
   await c.announces("Restored to /notes.txt");
   assert.equal(await host("read"), "first draft");
+
+  // The name of this file is that of the first, and a carriage return.
+  await host("write", "second draft");
+  await c.open("data/files");
+  await c.main.getByRole("button", { name: /^Versions of notes\.txt/ }).last().click();
+  await c.submit("Restore from monday", "Restore");
+  await eventually(async () => assert.equal(await host("read twin"), "first draft"));
+  assert.equal(await host("read"), "second draft");
 
   await c.follow("Snapshots");
   await c.submit("Remove snapshot monday", "Remove");
