@@ -24,11 +24,15 @@ var (
 	tree   = flag.String("tree", "../..", "the source tree whose API is recorded or compared")
 )
 
-// TestAPI compares the exported Go API with the record of each release.
+// TestAPI compares the exported Go API with the record of each release. Nothing may be gone, and nothing new
+// unless it is listed as intended.
 func TestAPI(t *testing.T) {
 	source := renderStub(load(t, "./..."))
 	if *record != "" {
 		if err := os.WriteFile("testdata/api-"+*record+".txt", source, 0o644); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(intendedFile, []byte(intendedHeader), 0o644); err != nil {
 			t.Fatal(err)
 		}
 		return
@@ -38,15 +42,19 @@ func TestAPI(t *testing.T) {
 		t.Fatal("no release is recorded")
 	}
 	now := typeCheck(t, source)
+	var released []*types.Package
 	for _, file := range records {
-		old, err := os.ReadFile(file)
+		text, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, change := range breaks(typeCheck(t, old), now) {
+		old := typeCheck(t, text)
+		released = append(released, old)
+		for _, change := range breaks(old, now) {
 			t.Errorf("%s: %s", filepath.Base(file), change)
 		}
 	}
+	checkIntended(t, additions(released, now))
 }
 
 func load(t *testing.T, patterns ...string) (out []*types.Package) {
@@ -105,6 +113,13 @@ var mayChangeValue = []string{"fabric.Codes"}
 
 var stubName = regexp.MustCompile(`[Xx]_(\w+?)__`)
 
+// withPackagePaths replaces the names of a stub in a text by those of the project.
+func withPackagePaths(text string) string {
+	return stubName.ReplaceAllStringFunc(text, func(name string) string {
+		return strings.ReplaceAll(name[2:len(name)-2], "_", "/") + "."
+	})
+}
+
 // breaks lists the incompatible changes between two stubs.
 func breaks(old, now *types.Package) (out []string) {
 	for _, c := range apidiff.Changes(old, now).Changes {
@@ -114,9 +129,7 @@ func breaks(old, now *types.Package) (out []string) {
 	}
 	out = append(out, renamedKeys(old, now)...)
 	for i := range out {
-		out[i] = stubName.ReplaceAllStringFunc(out[i], func(name string) string {
-			return strings.ReplaceAll(name[2:len(name)-2], "_", "/") + "."
-		})
+		out[i] = withPackagePaths(out[i])
 	}
 	return slices.DeleteFunc(out, func(change string) bool {
 		name, _, ok := strings.Cut(change, ": value changed")
