@@ -64,12 +64,12 @@ func portalJSON(p system.Portal) object {
 	return object{
 		"name": p.Name, "namespace": p.Namespace, "path": p.Path, "read_only": p.ReadOnly, "protocols": orEmpty(p.Protocols),
 		"clients": orEmpty(p.Clients), "no_root_squash": p.NoRootSquash, "privileged_ports": p.PrivilegedPorts,
+		"squash_uid": p.SquashUID, "squash_gid": p.SquashGID,
 		"durable": durable, "hold_max_ns": p.HoldMax, "stale_ok_ns": p.StaleOK, "fail_after_ns": p.FailAfter,
 		"sync_on_close": p.SyncOnClose, "orphan_hold_ns": p.OrphanHold, "prefetch": p.Prefetch, "audit": p.Audit,
 	}
 }
 
-// keyJSON leaves out the secret.
 func spokeJSON(s system.Spoke) object {
 	ids := func(r namespace.IDRange) object { return object{"first": r.First, "last": r.Last} }
 	return object{"name": s.Name, "revoked": s.Revoked, "labels": s.Labels, "grants": each(s.Grants, func(g system.Grant) object {

@@ -65,7 +65,7 @@ func (c *namespaceCreate) Run(ctx context.Context) (err error) {
 		return fmt.Errorf("the namespace was created, but only root can write to it until you run chown or chmod on a mount: %w", err)
 	}
 	notef("created namespace and portal %s; its root directory has owner %d:%d and mode %o", c.Name, root.UID, root.GID, root.Mode)
-	notef("NFS mounts are allowed from the spoke's own machine, with root squashed; see 'spokefs portal create --help'")
+	notef("NFS mounts are allowed from the spoke's own machine, with root squashed; see 'spokefs portal update --help'")
 	return c.done(nil)
 }
 

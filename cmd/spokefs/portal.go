@@ -5,9 +5,9 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"path"
 	"strings"
-	"time"
+
+	"github.com/alecthomas/kong"
 
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/system"
@@ -15,6 +15,7 @@ import (
 
 type portalCmd struct {
 	Create portalCreate `cmd:"" help:"Create a portal, or replace its options."`
+	Update portalUpdate `cmd:"" help:"Change some options of a portal, and keep the others."`
 	List   portalList   `cmd:"" help:"List the portals."`
 	Remove portalRemove `cmd:"" help:"Remove a portal; its files stay in the namespace."`
 }
@@ -22,39 +23,15 @@ type portalCmd struct {
 type portalCreate struct {
 	target
 	output
-	Name            string   `arg:"" help:"Also the name of its S3 bucket: 3 to 63 characters from a-z, 0-9 and -."`
-	Namespace       string   `help:"The namespace to export." required:""`
-	Path            string   `help:"The subtree to export." default:"/"`
-	ReadOnly        bool     `help:"Allow no changes."`
-	Protocols       []string `help:"Protocols that may serve it: nfs, fuse, s3, smb, sftp, ftp, http. Default: all."`
-	Clients         []string `help:"Addresses or networks that may mount it over NFS, such as 10.0.0.5 or 10.0.0.0/8. Default: loopback only."`
-	NoRootSquash    bool     `help:"Treat user ID 0 of NFS clients as root."`
-	PrivilegedPorts bool     `help:"Accept NFS calls only from source ports below 1024, so that ordinary users of a client cannot claim another user ID."`
-
-	Durable keyword       `help:"Where data is when fsync returns. hub: in the bucket. spoke: only on that spoke's disk; if the spoke then becomes unreachable, other sites cannot use the file." enum:"hub,spoke" default:"hub"`
-	HoldMax time.Duration `help:"With --durable=spoke: release a held file after this long, without its last writes, such as 1h. Default: hold it until the spoke is back."`
-	StaleOK time.Duration `name:"stale-ok" help:"Let a spoke that has lost the hub serve possibly stale cached data for this long, such as 10m. Default: never."`
-
-	FailAfter   time.Duration `help:"Fail requests (EIO, or 503 for S3) this long after the spoke's lease expires, such as 1m. By default FUSE and NFS block until the hub is back, and S3 fails after 5s."`
-	SyncOnClose bool          `help:"Make close on a FUSE mount wait and report errors as fsync does."`
-	OrphanHold  time.Duration `help:"Let NFS clients keep reading a removed or replaced file until they pause for this long, such as 60s. Default: they get ESTALE."`
-
-	Prefetch string `placeholder:"MODE" help:"How much spokes fetch ahead: off, frugal, balanced or eager. Default: each spoke's prefetch_mode."`
-	Audit    bool   `help:"Record who opens, changes, deletes or is refused which path, at every site. 'spokefs accesses' shows it."`
+	Name      string `arg:"" help:"Also the name of its S3 bucket: 3 to 63 characters from a-z, 0-9 and -."`
+	Namespace string `help:"The namespace to export." required:""`
+	portalOptions
 }
 
 // Run implements the command.
-func (c *portalCreate) Run(ctx context.Context) (err error) {
-	p := system.Portal{
-		Name: c.Name, Namespace: c.Namespace, Path: path.Join("/", c.Path),
-		ReadOnly: c.ReadOnly, NoRootSquash: c.NoRootSquash, PrivilegedPorts: c.PrivilegedPorts,
-		DurableAtSpoke: c.Durable == "spoke", HoldMax: c.HoldMax, StaleOK: c.StaleOK, FailAfter: c.FailAfter,
-		SyncOnClose: c.SyncOnClose, OrphanHold: c.OrphanHold, Prefetch: strings.ToLower(strings.TrimSpace(c.Prefetch)), Audit: c.Audit,
-	}
-	if p.Protocols, err = parseProtocols(c.Protocols); err != nil {
-		return err
-	}
-	if p.Clients, err = parseClients(c.Clients); err != nil {
+func (c *portalCreate) Run(ctx context.Context) error {
+	p := system.Portal{Name: c.Name, Namespace: c.Namespace}
+	if err := c.apply(&p, nil); err != nil {
 		return err
 	}
 	old, err := portalNamed(ctx, c.node(), p.Name)
@@ -65,8 +42,33 @@ func (c *portalCreate) Run(ctx context.Context) (err error) {
 		return c.done(err)
 	}
 	was, err := json.Marshal(old)
-	notef("portal %s was replaced, and options not given have their defaults. It was: %s", p.Name, string(was))
+	notef("portal %s was replaced, and options not given have their defaults; 'portal update' keeps them. It was: %s", p.Name, string(was))
 	return c.done(err)
+}
+
+type portalUpdate struct {
+	target
+	output
+	Name string `arg:"" help:"The portal's name."`
+	portalOptions
+}
+
+// Help is shown by --help.
+func (portalUpdate) Help() string {
+	return `Only the options that you give change. Turn one off with =false, as in --read-only=false. A list is replaced as a whole,
+and --clients "" empties it.`
+}
+
+// Run implements the command.
+func (c *portalUpdate) Run(ctx context.Context, line *kong.Context) error {
+	p, err := portalNamed(ctx, c.node(), c.Name)
+	if p == nil {
+		return cmp.Or(err, fmt.Errorf("no portal is called %q; 'spokefs portal create' makes one", c.Name))
+	}
+	if err := c.apply(p, line); err != nil {
+		return err
+	}
+	return c.done(c.node().SetPortal(ctx, *p))
 }
 
 // portalNamed returns a portal, or nil if there is none of that name.

@@ -1,7 +1,7 @@
 # Dynamic volumes through the stock csi-driver-nfs: each is a directory of the portal "volumes", without a quota.
 # The driver creates and removes them as root, so the portal must not squash root:
 #   spokefs namespace create volumes
-#   spokefs portal create volumes --namespace volumes --clients 10.0.0.0/8 --no-root-squash
+#   spokefs portal update volumes --clients 10.0.0.0/8 --no-root-squash
 apiVersion: storage.k8s.io/v1
 kind: StorageClass
 metadata:

@@ -1,5 +1,5 @@
 # The portal "data" through the stock csi-driver-nfs, and a claim for it. The portal must admit the cluster's nodes:
-#   spokefs portal create data --namespace data --clients 10.0.0.0/8
+#   spokefs portal update data --clients 10.0.0.0/8
 apiVersion: v1
 kind: PersistentVolume
 metadata:
