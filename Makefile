@@ -22,7 +22,7 @@ export GOFLAGS := $(GOFLAGS) -trimpath
 test e2e e2e-kube faults chaos race test-build sim soak site: export GOFLAGS += -tags=invariants
 build: export GOFLAGS := $(GOFLAGS)
 
-.PHONY: console lint-console console-screenshots bench-audit bench-encryption bench-tenants slope first-copy
+.PHONY: generate console lint-console console-screenshots bench-audit bench-encryption bench-tenants slope first-copy
 .PHONY: s3-clients smb-judges bench-sftp scale clouds image e2e-kube e2e-regions terraform site test-build dist arm64 link docs release prefetch help build up demo test e2e faults chaos race sim index cachescale import soak explore mutants fuzz bench lint clean
 
 help: ## list these targets
@@ -165,9 +165,12 @@ bench: build ## run the benchmarks and update docs/benchmarks.md (SCALE=0.05: a 
 	tools=$$(e2e/tools.sh bench) && eval "$$tools" && ./bin/bench -scale $(SCALE) -gonfs bin/gonfs \
 		$(if $(filter 1,$(SCALE)),-page docs/benchmarks.md) $(BENCH)
 
-docs: ## generate docs/reference/{cli,config,metrics,api}.md from the help texts, fabric/config, internal/monitor/metrics and internal/control/rest
+generate: ## write the admin routes, both Go clients, the OpenAPI document and the console's types from internal/control/ops
+	$(GO) run ./internal/control/ops/generate
+	$(GO) test -count=1 ./internal/control/ops -run Reference -update
+
+docs: generate ## also write the reference pages from the help texts, fabric/config and internal/monitor/metrics
 	$(GO) test -count=1 ./cmd/spokefs -run 'Test(CLI|Config)Reference' -update
-	$(GO) test -count=1 ./internal/control/rest -run Reference -update
 	$(GO) test -count=1 ./internal/monitor/metrics -run TestReference -update
 
 release: build ## record this commit's API, commands, config keys, routes and a small store, for later commits to keep (as root)

@@ -110,8 +110,11 @@ var table = map[string]rule{
 	"internal/access/audit":             {imports: []string{"fabric", "fabric/admin", "internal/base/keylimit", "storage/disk"}},
 	"internal/control/gateway":          {imports: []string{"fabric", "fabric/admin", "fabric/hubnode", "fabric/namespace", "fabric/system", "internal/access/audit", "internal/base/keylimit"}},
 	"fabric/api":                        {imports: []string{"fabric", "fabric/admin", "fabric/system", "prefetch"}},
-	"internal/control/rest": {imports: []string{"fabric", "fabric/admin", "fabric/api", "fabric/config", "fabric/hubnode", "fabric/namespace", "fabric/system",
-		"internal/control/console", "internal/control/gateway", "internal/base/tlsfiles", "prefetch", "protocols/web/...", "storage", "storage/backup"}},
+	"internal/control/rest": {imports: []string{"fabric", "fabric/admin", "fabric/api", "fabric/config", "fabric/hubnode", "fabric/system",
+		"internal/control/console", "internal/control/gateway", "internal/base/tlsfiles", "protocols/web/..."}},
+	"internal/control/ops": {imports: []string{"fabric", "fabric/admin", "fabric/api", "fabric/namespace", "fabric/system", "internal/access/audit",
+		"internal/control/gateway", "internal/control/rest", "prefetch", "storage", "storage/backup"}},
+	"internal/control/ops/generate": {},
 
 	// Front ends
 	"protocols/nfs/...":                    {imports: []string{"fabric", "protocols/internal/...", "protocols/nfs/..."}},

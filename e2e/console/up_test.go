@@ -86,7 +86,7 @@ func (s terminal) up(flags string) (link, url string) {
 	return link, url
 }
 
-// TestNewUser goes from 'spokefs up' to mounted exports, with only the lines that the console offers.
+// TestNewUser goes from 'spokefs up' to mounted portals, with only the lines that the console offers.
 func TestNewUser(t *testing.T) {
 	need(t, harness.Available)
 	need(t, fuse.Available)

@@ -61,14 +61,6 @@ type AccessPage struct {
 	More    bool          `json:"more"` // ask again, until the time of the last entry
 }
 
-// AccessAuditor is an optional interface of a Node that can read the access audit.
-type AccessAuditor interface {
-	// SearchAccesses looks at the 24 hours before the query's end, unless it has Since.
-	SearchAccesses(ctx context.Context, q AccessQuery) (AccessPage, error)
-	// ExportAccesses writes all that match as JSON lines, oldest first.
-	ExportAccesses(ctx context.Context, q AccessQuery, w io.Writer) error
-}
-
 // Values returns the query as URL parameters.
 func (q AccessQuery) Values() url.Values {
 	v := url.Values{}
@@ -118,42 +110,21 @@ func ParseAccessQuery(v url.Values) (q AccessQuery, err error) {
 	return q, nil
 }
 
-func accessAuditRoutes(mux *http.ServeMux, n Node) {
-	a, ok := n.(AccessAuditor)
-	if !ok {
-		return
+type accessExporter interface {
+	ExportAccesses(ctx context.Context, q AccessQuery, w io.Writer) error
+}
+
+func exportAccesses(w http.ResponseWriter, r *http.Request, n accessExporter) {
+	out := &trackingWriter{w: w}
+	q, err := ParseAccessQuery(r.URL.Query())
+	if err == nil {
+		w.Header().Set("Content-Type", "application/x-ndjson")
+		err = n.ExportAccesses(r.Context(), q, out)
 	}
-	query(mux, "/v1/access-audit", func(ctx context.Context, v url.Values) (any, error) {
-		q, err := ParseAccessQuery(v)
-		if err != nil {
-			return nil, err
-		}
-		return a.SearchAccesses(ctx, q)
-	})
-	mux.HandleFunc("GET /v1/access-audit/export", func(w http.ResponseWriter, r *http.Request) {
-		out := &trackingWriter{w: w}
-		q, err := ParseAccessQuery(r.URL.Query())
-		if err == nil {
-			w.Header().Set("Content-Type", "application/x-ndjson")
-			err = a.ExportAccesses(r.Context(), q, out)
-		}
-		if err != nil && out.started { // the status has been sent, so abort the response to signal the error
-			panic(http.ErrAbortHandler)
-		} else if err != nil {
-			send(w, nil, err)
-		}
-	})
+	out.finish(err)
 }
 
-// SearchAccesses implements AccessAuditor.
-func (c *Client) SearchAccesses(ctx context.Context, q AccessQuery) (AccessPage, error) {
-	return get[AccessPage](ctx, c, "/v1/access-audit?"+q.Values().Encode())
-}
-
-// ExportAccesses implements AccessAuditor.
+// ExportAccesses writes all entries of the access audit that match as JSON lines, oldest first.
 func (c *Client) ExportAccesses(ctx context.Context, q AccessQuery, w io.Writer) error {
-	return c.call(ctx, http.MethodGet, "/v1/access-audit/export?"+q.Values().Encode(), nil, func(r io.Reader) error {
-		_, err := io.Copy(w, r)
-		return err
-	})
+	return c.do(ctx, "GET /v1/access-audit/export", q.Values(), nil, w)
 }

@@ -1,9 +1,6 @@
 package admin
 
 import (
-	"context"
-	"net/http"
-	"net/url"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric/system"
@@ -80,96 +77,4 @@ type Identity struct {
 	// A tenant's user has Roles only in the tenant's namespaces. TenantRole is the role in the whole tenant, if any.
 	Tenant     string      `json:"tenant,omitempty"`
 	TenantRole system.Role `json:"tenant_role,omitempty"`
-}
-
-// Accounts is an optional interface of a Node that manages users, groups and API tokens.
-type Accounts interface {
-	Users(ctx context.Context) ([]User, error)
-	// SetUser creates or replaces a user. The passwords, SSH keys and tokens stay.
-	SetUser(ctx context.Context, u User) error
-	// RemoveUser also removes the user's tokens.
-	RemoveUser(ctx context.Context, name string) error
-	// SetPassword also ends the user's sessions.
-	SetPassword(ctx context.Context, p PasswordChange) error
-	Groups(ctx context.Context) ([]UserGroup, error)
-	// SetGroup creates or replaces a group.
-	SetGroup(ctx context.Context, g UserGroup) error
-	RemoveGroup(ctx context.Context, name string) error
-	// APITokens lists the unexpired tokens of a user, or of all users if user is "".
-	APITokens(ctx context.Context, user string) ([]APIToken, error)
-	CreateAPIToken(ctx context.Context, r TokenRequest) (APIToken, error)
-	RemoveAPIToken(ctx context.Context, t TokenName) error
-}
-
-func accountRoutes(mux *http.ServeMux, n Node) {
-	credentialRoutes(mux, n)
-	a, ok := n.(Accounts)
-	if !ok {
-		return
-	}
-	query(mux, "/v1/users", func(ctx context.Context, _ url.Values) (any, error) { return a.Users(ctx) })
-	post(mux, "/v1/users", func(ctx context.Context, u *User) (any, error) { return nil, a.SetUser(ctx, *u) })
-	post(mux, "/v1/users/remove", func(ctx context.Context, name *string) (any, error) { return nil, a.RemoveUser(ctx, *name) })
-	post(mux, "/v1/users/password", func(ctx context.Context, p *PasswordChange) (any, error) { return nil, a.SetPassword(ctx, *p) })
-	query(mux, "/v1/groups", func(ctx context.Context, _ url.Values) (any, error) { return a.Groups(ctx) })
-	post(mux, "/v1/groups", func(ctx context.Context, g *UserGroup) (any, error) { return nil, a.SetGroup(ctx, *g) })
-	post(mux, "/v1/groups/remove", func(ctx context.Context, name *string) (any, error) { return nil, a.RemoveGroup(ctx, *name) })
-	query(mux, "/v1/api-tokens", func(ctx context.Context, q url.Values) (any, error) { return a.APITokens(ctx, q.Get("user")) })
-	post(mux, "/v1/api-tokens", func(ctx context.Context, r *TokenRequest) (any, error) { return a.CreateAPIToken(ctx, *r) })
-	post(mux, "/v1/api-tokens/remove", func(ctx context.Context, t *TokenName) (any, error) { return nil, a.RemoveAPIToken(ctx, *t) })
-}
-
-// query serves a call whose arguments are query parameters.
-func query(mux *http.ServeMux, path string, f func(ctx context.Context, q url.Values) (any, error)) {
-	mux.HandleFunc("GET "+path, func(w http.ResponseWriter, r *http.Request) {
-		v, err := f(r.Context(), r.URL.Query())
-		send(w, v, err)
-	})
-}
-
-// Users implements Accounts.
-func (c *Client) Users(ctx context.Context) ([]User, error) { return get[[]User](ctx, c, "/v1/users") }
-
-// SetUser implements Accounts.
-func (c *Client) SetUser(ctx context.Context, u User) error { return c.post(ctx, "/v1/users", u, nil) }
-
-// RemoveUser implements Accounts.
-func (c *Client) RemoveUser(ctx context.Context, name string) error {
-	return c.post(ctx, "/v1/users/remove", name, nil)
-}
-
-// SetPassword implements Accounts.
-func (c *Client) SetPassword(ctx context.Context, p PasswordChange) error {
-	return c.post(ctx, "/v1/users/password", p, nil)
-}
-
-// Groups implements Accounts.
-func (c *Client) Groups(ctx context.Context) ([]UserGroup, error) {
-	return get[[]UserGroup](ctx, c, "/v1/groups")
-}
-
-// SetGroup implements Accounts.
-func (c *Client) SetGroup(ctx context.Context, g UserGroup) error {
-	return c.post(ctx, "/v1/groups", g, nil)
-}
-
-// RemoveGroup implements Accounts.
-func (c *Client) RemoveGroup(ctx context.Context, name string) error {
-	return c.post(ctx, "/v1/groups/remove", name, nil)
-}
-
-// APITokens implements Accounts.
-func (c *Client) APITokens(ctx context.Context, user string) ([]APIToken, error) {
-	return get[[]APIToken](ctx, c, "/v1/api-tokens?"+url.Values{"user": {user}}.Encode())
-}
-
-// CreateAPIToken implements Accounts.
-func (c *Client) CreateAPIToken(ctx context.Context, r TokenRequest) (t APIToken, err error) {
-	err = c.post(ctx, "/v1/api-tokens", r, decodeInto(&t))
-	return t, err
-}
-
-// RemoveAPIToken implements Accounts.
-func (c *Client) RemoveAPIToken(ctx context.Context, t TokenName) error {
-	return c.post(ctx, "/v1/api-tokens/remove", t, nil)
 }

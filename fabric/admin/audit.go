@@ -1,9 +1,7 @@
 package admin
 
 import (
-	"context"
 	"encoding/json"
-	"net/http"
 	"net/url"
 	"strconv"
 	"time"
@@ -56,11 +54,6 @@ type AuditPage struct {
 	Unreachable []string `json:"unreachable,omitempty"`
 }
 
-// Auditor is an optional interface of a Node that keeps an audit log.
-type Auditor interface {
-	Audit(ctx context.Context, q AuditQuery) (AuditPage, error)
-}
-
 // Values returns the query as URL parameters.
 func (q AuditQuery) Values() url.Values {
 	v := url.Values{}
@@ -95,23 +88,4 @@ func ParseAuditQuery(v url.Values) (q AuditQuery, err error) {
 		return q, &fabric.Error{Op: "audit", Code: fabric.Invalid, Err: err}
 	}
 	return q, nil
-}
-
-func auditRoutes(mux *http.ServeMux, n Node) {
-	a, ok := n.(Auditor)
-	if !ok {
-		return
-	}
-	query(mux, "/v1/audit", func(ctx context.Context, v url.Values) (any, error) {
-		q, err := ParseAuditQuery(v)
-		if err != nil {
-			return nil, err
-		}
-		return a.Audit(ctx, q)
-	})
-}
-
-// Audit implements Auditor.
-func (c *Client) Audit(ctx context.Context, q AuditQuery) (AuditPage, error) {
-	return get[AuditPage](ctx, c, "/v1/audit?"+q.Values().Encode())
 }

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"net/http"
 )
 
 // Encryption manages the keys of a hub's bucket. Its methods return Precondition if the bucket is not encrypted.
@@ -32,26 +31,4 @@ type Rotation struct {
 	Rewrite   bool   `json:"rewrite"` // the next collection copies all packs under the new key
 	// Tenant, in place of a namespace, gets a new key, and each of its namespaces a new data key.
 	Tenant string `json:"tenant,omitempty"`
-}
-
-func encryptionRoutes(mux *http.ServeMux, n Node) {
-	post(mux, "/v1/encryption", func(ctx context.Context, _ *struct{}) (any, error) { return n.DataKeys(ctx) })
-	post(mux, "/v1/encryption/rotate", func(ctx context.Context, r *Rotation) (any, error) { return nil, n.Rotate(ctx, *r) })
-	post(mux, "/v1/encryption/rewrap", func(ctx context.Context, _ *struct{}) (any, error) { return nil, n.Rewrap(ctx) })
-}
-
-// DataKeys implements Node.
-func (c *Client) DataKeys(ctx context.Context) (keys []DataKey, err error) {
-	err = c.post(ctx, "/v1/encryption", struct{}{}, decodeInto(&keys))
-	return keys, err
-}
-
-// Rotate implements Node.
-func (c *Client) Rotate(ctx context.Context, r Rotation) error {
-	return c.post(ctx, "/v1/encryption/rotate", r, nil)
-}
-
-// Rewrap implements Node.
-func (c *Client) Rewrap(ctx context.Context) error {
-	return c.post(ctx, "/v1/encryption/rewrap", struct{}{}, nil)
 }

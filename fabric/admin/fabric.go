@@ -1,13 +1,7 @@
 package admin
 
 import (
-	"cmp"
-	"context"
-	"net/http"
-	"net/url"
 	"time"
-
-	"github.com/spokefs/spokefs/fabric"
 )
 
 // Fabric is the state of all nodes, as one hub node has gathered it.
@@ -92,41 +86,3 @@ const (
 	MinActivity, MaxActivity = 100 * time.Millisecond, time.Minute
 	MaxHotPaths              = 50
 )
-
-// Monitor is an optional interface of a Node that can show more than its own status.
-type Monitor interface {
-	// Fabric asks every node for its status. Only a hub node can.
-	Fabric(ctx context.Context) (Fabric, error)
-	// Activity watches the node for an interval, and returns at its end.
-	Activity(ctx context.Context, interval time.Duration) (Activity, error)
-}
-
-func monitorRoutes(mux *http.ServeMux, n Node) {
-	node, ok := n.(Monitor)
-	if !ok {
-		return
-	}
-	mux.HandleFunc("GET /v1/fabric", func(w http.ResponseWriter, r *http.Request) {
-		v, err := node.Fabric(r.Context())
-		send(w, v, err)
-	})
-	mux.HandleFunc("GET /v1/activity", func(w http.ResponseWriter, r *http.Request) {
-		interval, err := time.ParseDuration(cmp.Or(r.URL.Query().Get("for"), "1s"))
-		if err != nil {
-			send(w, nil, &fabric.Error{Op: "activity", Code: fabric.Invalid, Err: err})
-			return
-		}
-		v, err := node.Activity(r.Context(), interval)
-		send(w, v, err)
-	})
-}
-
-// Fabric implements Monitor.
-func (c *Client) Fabric(ctx context.Context) (Fabric, error) {
-	return get[Fabric](ctx, c, "/v1/fabric")
-}
-
-// Activity implements Monitor.
-func (c *Client) Activity(ctx context.Context, interval time.Duration) (Activity, error) {
-	return get[Activity](ctx, c, "/v1/activity?"+url.Values{"for": {interval.String()}}.Encode())
-}

@@ -42,15 +42,15 @@ func (f *File) UnmarshalJSON(p []byte) error {
 	return err
 }
 
-// Pager is an optional interface of a Node that can list a part of a directory.
+// Pager is the part of a node that lists a page of a directory.
 type Pager interface {
-	// ListPage returns at most limit entries in the order of their names, from the given name on.
 	ListPage(ctx context.Context, portal, path, from string, limit int) ([]File, error)
 }
 
 // list answers with a page if the request has a limit.
-func list(r *http.Request, n Node, portal, path string) ([]File, error) {
+func list(r *http.Request, n Node) ([]File, error) {
 	query := r.URL.Query()
+	portal, path := query.Get("portal"), query.Get("path")
 	pager, ok := n.(Pager)
 	if !ok || !query.Has("limit") {
 		return n.List(r.Context(), portal, path)
@@ -62,8 +62,13 @@ func list(r *http.Request, n Node, portal, path string) ([]File, error) {
 	return pager.ListPage(r.Context(), portal, path, query.Get("from"), limit)
 }
 
-// ListPage implements Pager.
+// List lists a directory of a portal, as root.
+func (c *Client) List(ctx context.Context, portal, path string) ([]File, error) {
+	return call[[]File](ctx, c, "GET /v1/list", url.Values{"portal": {portal}, "path": {path}}, nil)
+}
+
+// ListPage returns at most limit entries in the order of their names, from the given name on.
 func (c *Client) ListPage(ctx context.Context, portal, path, from string, limit int) ([]File, error) {
-	page := url.Values{"from": {from}, "limit": {strconv.Itoa(limit)}}
-	return get[[]File](ctx, c, withPath("/v1/list", portal, path)+"&"+page.Encode())
+	query := url.Values{"portal": {portal}, "path": {path}, "from": {from}, "limit": {strconv.Itoa(limit)}}
+	return call[[]File](ctx, c, "GET /v1/list", query, nil)
 }

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"net/http"
 )
 
 // Collector has a hub's operations for garbage collection.
@@ -36,29 +35,6 @@ type GarbageKind struct {
 type Undelete struct {
 	Namespace string   `json:"namespace"`
 	Packs     []string `json:"packs"`
-}
-
-func garbageRoutes(mux *http.ServeMux, n Node) {
-	post(mux, "/v1/garbage", func(ctx context.Context, name *string) (any, error) { return n.Garbage(ctx, *name) })
-	post(mux, "/v1/garbage/collect", func(ctx context.Context, name *string) (any, error) { return nil, n.Collect(ctx, *name) })
-	post(mux, "/v1/garbage/undelete", func(ctx context.Context, u *Undelete) (any, error) { return n.Undelete(ctx, *u) })
-}
-
-// Garbage implements Node.
-func (c *Client) Garbage(ctx context.Context, namespace string) (g Garbage, err error) {
-	err = c.post(ctx, "/v1/garbage", namespace, decodeInto(&g))
-	return g, err
-}
-
-// Collect implements Node.
-func (c *Client) Collect(ctx context.Context, namespace string) error {
-	return c.post(ctx, "/v1/garbage/collect", namespace, nil)
-}
-
-// Undelete implements Node.
-func (c *Client) Undelete(ctx context.Context, u Undelete) (n int, err error) {
-	err = c.post(ctx, "/v1/garbage/undelete", u, decodeInto(&n))
-	return n, err
 }
 
 // Requests counts the requests that a hub has made to its bucket since it started.

@@ -1,8 +1,6 @@
 package admin
 
 import (
-	"context"
-
 	"github.com/spokefs/spokefs/fabric/system"
 )
 
@@ -11,9 +9,4 @@ type Grant struct {
 	Spoke    string       `json:"spoke"`
 	Grant    system.Grant `json:"grant"`
 	Withdraw bool         `json:"withdraw,omitempty"` // remove the grant instead of setting it
-}
-
-// SetGrant implements Node.
-func (c *Client) SetGrant(ctx context.Context, g Grant) error {
-	return c.post(ctx, "/v1/spokes/grant", g, nil)
 }

@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"context"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -21,10 +20,4 @@ type Held struct {
 type Loss struct {
 	Namespace string `json:"namespace"`
 	Path      string `json:"path"`
-}
-
-// AcceptLoss implements Node.
-func (c *Client) AcceptLoss(ctx context.Context, l Loss) (released []Held, err error) {
-	err = c.post(ctx, "/v1/held/revoke", l, decodeInto(&released))
-	return released, err
 }

@@ -1,10 +1,5 @@
 package admin
 
-import (
-	"context"
-	"net/http"
-)
-
 // Attach makes a node a spoke of a further hub.
 type Attach struct {
 	Name  string `json:"name"` // its portals appear as NAME-PORTAL
@@ -33,37 +28,4 @@ type AttachedHub struct {
 type Drained struct {
 	Bytes int64 `json:"bytes"` // of its cache, to other nodes
 	Files int   `json:"files"` // published
-}
-
-// SiteNode is an optional interface of a Node that can change its place in the fabric while it serves.
-type SiteNode interface {
-	AttachHub(ctx context.Context, r Attach) (AttachedHub, error)
-	DetachHub(ctx context.Context, r Detach) error
-	// Drain prepares a spoke node's removal.
-	Drain(ctx context.Context) (Drained, error)
-}
-
-func siteRoutes(mux *http.ServeMux, n Node) {
-	if node, ok := n.(SiteNode); ok {
-		post(mux, "/v1/hubs/attach", func(ctx context.Context, r *Attach) (any, error) { return node.AttachHub(ctx, *r) })
-		post(mux, "/v1/hubs/detach", func(ctx context.Context, r *Detach) (any, error) { return nil, node.DetachHub(ctx, *r) })
-		post(mux, "/v1/drain", func(ctx context.Context, _ *struct{}) (any, error) { return node.Drain(ctx) })
-	}
-}
-
-// AttachHub implements SiteNode.
-func (c *Client) AttachHub(ctx context.Context, r Attach) (h AttachedHub, err error) {
-	err = c.post(ctx, "/v1/hubs/attach", r, decodeInto(&h))
-	return h, err
-}
-
-// DetachHub implements SiteNode.
-func (c *Client) DetachHub(ctx context.Context, r Detach) error {
-	return c.post(ctx, "/v1/hubs/detach", r, nil)
-}
-
-// Drain implements SiteNode.
-func (c *Client) Drain(ctx context.Context) (d Drained, err error) {
-	err = c.post(ctx, "/v1/drain", struct{}{}, decodeInto(&d))
-	return d, err
 }

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"net/http"
 
 	"github.com/spokefs/spokefs/fabric/namespace"
 )
@@ -20,20 +19,4 @@ type ImportRequest struct {
 	Namespace string               `json:"namespace"`
 	Spec      namespace.ImportSpec `json:"spec"`
 	Pause     bool                 `json:"pause"`
-}
-
-func importRoutes(mux *http.ServeMux, n Node) {
-	post(mux, "/v1/imports", func(ctx context.Context, r *ImportRequest) (any, error) { return nil, n.Import(ctx, *r) })
-	post(mux, "/v1/imports/list", func(ctx context.Context, ns *string) (any, error) { return n.Imports(ctx, *ns) })
-}
-
-// Import implements Node.
-func (c *Client) Import(ctx context.Context, r ImportRequest) error {
-	return c.post(ctx, "/v1/imports", r, nil)
-}
-
-// Imports implements Node.
-func (c *Client) Imports(ctx context.Context, ns string) (all []namespace.Import, err error) {
-	err = c.post(ctx, "/v1/imports/list", ns, decodeInto(&all))
-	return all, err
 }

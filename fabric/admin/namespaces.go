@@ -2,8 +2,6 @@ package admin
 
 import (
 	"context"
-	"net/http"
-	"net/url"
 )
 
 // NamespaceInfo describes a namespace of a hub.
@@ -45,41 +43,14 @@ type RemovedNamespace struct {
 	Bytes   int64  `json:"bytes"`
 }
 
-// NamespaceManager is an optional interface of a Node that lists, creates and removes namespaces.
-type NamespaceManager interface {
-	Namespaces(ctx context.Context) ([]NamespaceInfo, error)
-	// CreateNamespaceWith is Node.CreateNamespace with options.
+type namespaceCreator interface {
 	CreateNamespaceWith(ctx context.Context, n NewNamespace) error
-	// RemoveNamespace ends the namespace's sessions, and deletes its metadata at every hub node. Without Force, it
-	// returns NotEmpty while a portal exports the namespace.
-	RemoveNamespace(ctx context.Context, r NamespaceRemoval) (RemovedNamespace, error)
 }
 
-func namespaceRoutes(mux *http.ServeMux, n Node) {
-	m, ok := n.(NamespaceManager)
-	if !ok {
-		return
-	}
-	query(mux, "/v1/namespaces", func(ctx context.Context, _ url.Values) (any, error) { return m.Namespaces(ctx) })
-	post(mux, "/v1/namespaces/create", func(ctx context.Context, r *NewNamespace) (any, error) { return nil, m.CreateNamespaceWith(ctx, *r) })
-	post(mux, "/v1/namespaces/remove", func(ctx context.Context, r *NamespaceRemoval) (any, error) { return m.RemoveNamespace(ctx, *r) })
-}
-
-// Namespaces implements NamespaceManager.
-func (c *Client) Namespaces(ctx context.Context) ([]NamespaceInfo, error) {
-	return get[[]NamespaceInfo](ctx, c, "/v1/namespaces")
-}
-
-// CreateNamespaceWith implements NamespaceManager. Without options it also works with nodes of earlier releases.
+// CreateNamespaceWith is CreateNamespace with options. Without them it also works with nodes of earlier releases.
 func (c *Client) CreateNamespaceWith(ctx context.Context, n NewNamespace) error {
 	if n == (NewNamespace{Name: n.Name}) {
 		return c.CreateNamespace(ctx, n.Name)
 	}
-	return c.post(ctx, "/v1/namespaces/create", n, nil)
-}
-
-// RemoveNamespace implements NamespaceManager.
-func (c *Client) RemoveNamespace(ctx context.Context, r NamespaceRemoval) (removed RemovedNamespace, err error) {
-	err = c.post(ctx, "/v1/namespaces/remove", r, decodeInto(&removed))
-	return removed, err
+	return c.do(ctx, "POST /v1/namespaces/create", nil, n, nil)
 }

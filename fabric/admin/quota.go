@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"net/http"
 )
 
 // Quota limits a directory tree.
@@ -23,28 +22,4 @@ type Quotas interface {
 	// SetQuota returns once the existing files have been counted.
 	SetQuota(ctx context.Context, q Quota) error
 	RemoveQuota(ctx context.Context, q Quota) error
-}
-
-func quotaRoutes(mux *http.ServeMux, n Node) {
-	mux.HandleFunc("GET /v1/quotas", func(w http.ResponseWriter, r *http.Request) {
-		v, err := n.Quotas(r.Context(), r.URL.Query().Get("namespace"))
-		send(w, v, err)
-	})
-	post(mux, "/v1/quotas", func(ctx context.Context, q *Quota) (any, error) { return nil, n.SetQuota(ctx, *q) })
-	post(mux, "/v1/quotas/remove", func(ctx context.Context, q *Quota) (any, error) { return nil, n.RemoveQuota(ctx, *q) })
-}
-
-// Quotas implements Node.
-func (c *Client) Quotas(ctx context.Context, ns string) ([]Quota, error) {
-	return get[[]Quota](ctx, c, withNamespace("/v1/quotas", ns))
-}
-
-// SetQuota implements Node.
-func (c *Client) SetQuota(ctx context.Context, q Quota) error {
-	return c.post(ctx, "/v1/quotas", q, nil)
-}
-
-// RemoveQuota implements Node.
-func (c *Client) RemoveQuota(ctx context.Context, q Quota) error {
-	return c.post(ctx, "/v1/quotas/remove", q, nil)
 }

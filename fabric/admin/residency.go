@@ -1,34 +1,10 @@
 package admin
 
 import (
-	"context"
-	"net/http"
-	"net/url"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric/system"
 )
-
-// ResidencyManager is an optional interface of a Node that decides where namespaces may be cached.
-type ResidencyManager interface {
-	Residency(ctx context.Context, namespace string) (Residency, error)
-	SetResidency(ctx context.Context, r ResidencySetting) (ResidencyEffect, error)
-	SetLabels(ctx context.Context, l LabelSetting) (ResidencyEffect, error)
-	// DiscardWrites has the nodes of a barred spoke delete their unpublished writes to a namespace.
-	DiscardWrites(ctx context.Context, p PurgeTarget) error
-	// WriteOff stops waiting for a node to confirm a purge, or for all nodes of a spoke.
-	WriteOff(ctx context.Context, p PurgeTarget) error
-	// SpokeNodes lists the nodes that have been given a disk key or were revoked.
-	SpokeNodes(ctx context.Context) ([]SpokeNode, error)
-	// RevokeNode makes the hub refuse SPOKE/NODE for good, including its disk key.
-	RevokeNode(ctx context.Context, name string) error
-}
-
-// WritePublisher is an optional interface of a Node that can be told to publish.
-type WritePublisher interface {
-	// PublishWrites returns when the hub has the node's writes to a namespace.
-	PublishWrites(ctx context.Context, namespace string) error
-}
 
 // ResidencySetting replaces a namespace's rule. The zero rule removes it.
 type ResidencySetting struct {
@@ -131,73 +107,4 @@ type SpokeNode struct {
 	KeysIssued int       `json:"keys_issued"` // one for each start
 	LastKey    time.Time `json:"last_key,omitzero"`
 	Revoked    time.Time `json:"revoked,omitzero"`
-}
-
-func residencyRoutes(mux *http.ServeMux, n Node) {
-	if p, ok := n.(WritePublisher); ok {
-		post(mux, "/v1/publish", func(ctx context.Context, namespace *string) (any, error) {
-			return nil, p.PublishWrites(ctx, *namespace)
-		})
-	}
-	m, ok := n.(ResidencyManager)
-	if !ok {
-		return
-	}
-	mux.HandleFunc("GET /v1/residency", func(w http.ResponseWriter, r *http.Request) {
-		v, err := m.Residency(r.Context(), r.URL.Query().Get("namespace"))
-		send(w, v, err)
-	})
-	mux.HandleFunc("GET /v1/spokes/nodes", func(w http.ResponseWriter, r *http.Request) {
-		v, err := m.SpokeNodes(r.Context())
-		send(w, v, err)
-	})
-	post(mux, "/v1/residency", func(ctx context.Context, r *ResidencySetting) (any, error) { return m.SetResidency(ctx, *r) })
-	post(mux, "/v1/residency/discard", func(ctx context.Context, p *PurgeTarget) (any, error) { return nil, m.DiscardWrites(ctx, *p) })
-	post(mux, "/v1/residency/write-off", func(ctx context.Context, p *PurgeTarget) (any, error) { return nil, m.WriteOff(ctx, *p) })
-	post(mux, "/v1/spokes/labels", func(ctx context.Context, l *LabelSetting) (any, error) { return m.SetLabels(ctx, *l) })
-	post(mux, "/v1/spokes/nodes/revoke", func(ctx context.Context, name *string) (any, error) { return nil, m.RevokeNode(ctx, *name) })
-}
-
-// Residency implements ResidencyManager.
-func (c *Client) Residency(ctx context.Context, namespace string) (r Residency, err error) {
-	err = c.call(ctx, http.MethodGet, "/v1/residency?namespace="+url.QueryEscape(namespace), nil, decodeInto(&r))
-	return r, err
-}
-
-// SetResidency implements ResidencyManager.
-func (c *Client) SetResidency(ctx context.Context, r ResidencySetting) (e ResidencyEffect, err error) {
-	err = c.post(ctx, "/v1/residency", r, decodeInto(&e))
-	return e, err
-}
-
-// SetLabels implements ResidencyManager.
-func (c *Client) SetLabels(ctx context.Context, l LabelSetting) (e ResidencyEffect, err error) {
-	err = c.post(ctx, "/v1/spokes/labels", l, decodeInto(&e))
-	return e, err
-}
-
-// DiscardWrites implements ResidencyManager.
-func (c *Client) DiscardWrites(ctx context.Context, p PurgeTarget) error {
-	return c.post(ctx, "/v1/residency/discard", p, nil)
-}
-
-// WriteOff implements ResidencyManager.
-func (c *Client) WriteOff(ctx context.Context, p PurgeTarget) error {
-	return c.post(ctx, "/v1/residency/write-off", p, nil)
-}
-
-// SpokeNodes implements ResidencyManager.
-func (c *Client) SpokeNodes(ctx context.Context) (all []SpokeNode, err error) {
-	err = c.call(ctx, http.MethodGet, "/v1/spokes/nodes", nil, decodeInto(&all))
-	return all, err
-}
-
-// RevokeNode implements ResidencyManager.
-func (c *Client) RevokeNode(ctx context.Context, name string) error {
-	return c.post(ctx, "/v1/spokes/nodes/revoke", name, nil)
-}
-
-// PublishWrites implements WritePublisher.
-func (c *Client) PublishWrites(ctx context.Context, namespace string) error {
-	return c.post(ctx, "/v1/publish", namespace, nil)
 }

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"net/http"
 )
 
 // Scrubber finds and repairs damage in the bucket. It must be called at the namespace's leader.
@@ -32,21 +31,4 @@ type Verified struct {
 type Damage struct {
 	Blobs int      `json:"blobs"`
 	Files []string `json:"files"` // samples of the affected files
-}
-
-func scrubRoutes(mux *http.ServeMux, n Node) {
-	post(mux, "/v1/scrub/verify", func(ctx context.Context, s *ScrubStep) (any, error) { return n.Verify(ctx, *s) })
-	post(mux, "/v1/scrub/heal", func(ctx context.Context, name *string) (any, error) { return n.Heal(ctx, *name) })
-}
-
-// Verify implements Node.
-func (c *Client) Verify(ctx context.Context, s ScrubStep) (v Verified, err error) {
-	err = c.post(ctx, "/v1/scrub/verify", s, decodeInto(&v))
-	return v, err
-}
-
-// Heal implements Node.
-func (c *Client) Heal(ctx context.Context, namespace string) (d Damage, err error) {
-	err = c.post(ctx, "/v1/scrub/heal", namespace, decodeInto(&d))
-	return d, err
 }

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -9,11 +10,11 @@ import (
 	"net"
 	"net/http"
 	"net/http/pprof"
+	"net/url"
 	"sync"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/fabric/system"
 )
 
 // maxBody bounds a request that is not a file's content, in bytes.
@@ -25,125 +26,105 @@ type errorResponse struct {
 	Error string      `json:"error"`
 }
 
-// Handler serves a node's API.
+// Handler serves a node's API. It has the route of each operation whose method the node has.
 func Handler(n Node) http.Handler {
 	mux := http.NewServeMux()
-	get := func(path string, f func(ctx context.Context) (any, error)) {
-		mux.HandleFunc("GET "+path, func(w http.ResponseWriter, r *http.Request) {
-			v, err := f(r.Context())
-			send(w, v, err)
+	addRoutes(mux, n)
+	mux.HandleFunc("GET /v1/list", func(w http.ResponseWriter, r *http.Request) {
+		v, err := list(r, n)
+		send(w, v, err)
+	})
+	if n, ok := implementer[accessExporter](n); ok {
+		mux.HandleFunc("GET /v1/access-audit/export", func(w http.ResponseWriter, r *http.Request) { exportAccesses(w, r, n) })
+	}
+	if n, ok := implementer[namespaceCreator](n); ok {
+		post(mux, "POST /v1/namespaces/create", func(ctx context.Context, r NewNamespace) (any, error) {
+			return nil, n.CreateNamespaceWith(ctx, r)
 		})
 	}
-	get("/v1/status", func(ctx context.Context) (any, error) { return n.Status(ctx) })
-	get("/v1/portals", func(ctx context.Context) (any, error) { return n.Portals(ctx) })
-	get("/v1/spokes", func(ctx context.Context) (any, error) { return n.Spokes(ctx) })
-	get("/v1/keys", func(ctx context.Context) (any, error) { return n.Keys(ctx) })
-	get("/v1/members", func(ctx context.Context) (any, error) { return n.Members(ctx) })
-
-	post(mux, "/v1/fsck", func(ctx context.Context, f *Fsck) (any, error) { return n.Fsck(ctx, *f) })
-	post(mux, "/v1/namespaces", func(ctx context.Context, name *string) (any, error) {
-		return nil, n.CreateNamespace(ctx, *name)
-	})
-	post(mux, "/v1/portals", func(ctx context.Context, p *system.Portal) (any, error) { return nil, n.SetPortal(ctx, *p) })
-	post(mux, "/v1/portals/remove", func(ctx context.Context, name *string) (any, error) { return nil, n.RemovePortal(ctx, *name) })
-	post(mux, "/v1/tokens", func(ctx context.Context, j *Join) (any, error) { return n.Token(ctx, *j) })
-	post(mux, "/v1/members/token", func(ctx context.Context, ttl *time.Duration) (any, error) { return n.HubToken(ctx, *ttl) })
-	post(mux, "/v1/members/remove", func(ctx context.Context, name *string) (any, error) { return nil, n.RemoveMember(ctx, *name) })
-	post(mux, "/v1/spokes/revoke", func(ctx context.Context, name *string) (any, error) { return nil, n.Revoke(ctx, *name) })
-	post(mux, "/v1/spokes/grant", func(ctx context.Context, g *Grant) (any, error) { return nil, n.SetGrant(ctx, *g) })
-	post(mux, "/v1/raise", func(ctx context.Context, _ *struct{}) (any, error) { return nil, n.Raise(ctx) })
-	post(mux, "/v1/outcome", func(ctx context.Context, id *fabric.OpID) (any, error) { return n.Outcome(ctx, *id) })
-	post(mux, "/v1/keys", func(ctx context.Context, k *system.Key) (any, error) { return nil, n.SetKey(ctx, *k) })
-	post(mux, "/v1/keys/remove", func(ctx context.Context, access *string) (any, error) { return nil, n.RemoveKey(ctx, *access) })
-	post(mux, "/v1/mounts", func(ctx context.Context, m *Mount) (any, error) { return nil, n.Mount(ctx, *m) })
-	post(mux, "/v1/mounts/remove", func(ctx context.Context, dir *string) (any, error) { return nil, n.Unmount(ctx, *dir) })
-
 	mux.HandleFunc("GET /debug/pprof/", pprof.Index)
 	mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
-
-	garbageRoutes(mux, n)
-	encryptionRoutes(mux, n)
-	scrubRoutes(mux, n)
-	fileRoutes(mux, n)
-	snapshotRoutes(mux, n)
-	quotaRoutes(mux, n)
-	importRoutes(mux, n)
-	post(mux, "/v1/held/revoke", func(ctx context.Context, l *Loss) (any, error) { return n.AcceptLoss(ctx, *l) })
-	backupRoutes(mux, n)
-	accessRoutes(mux, n)
-	removalRoutes(mux, n)
-	claimRoutes(mux, n)
-	accountRoutes(mux, n)
-	auditRoutes(mux, n)
-	namespaceRoutes(mux, n)
-	planRoutes(mux, n)
-	inspectRoutes(mux, n)
-	warmRoutes(mux, n)
-	siteRoutes(mux, n)
-	monitorRoutes(mux, n)
-	tenantRoutes(mux, n)
-	residencyRoutes(mux, n)
-	consoleRoutes(mux, n)
-	totalRoutes(mux, n)
-	accessAuditRoutes(mux, n)
 	return mux
 }
 
-// post serves a call whose argument is a JSON body.
-func post[T any](mux *http.ServeMux, path string, f func(ctx context.Context, arg *T) (any, error)) {
-	mux.HandleFunc("POST "+path, func(w http.ResponseWriter, r *http.Request) {
-		arg := new(T)
-		d := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxBody))
-		d.DisallowUnknownFields()
-		if err := d.Decode(arg); err != nil {
-			send(w, nil, &fabric.Error{Op: "request", Code: fabric.Invalid, Err: err})
-			return
+// implementer returns the node, or its Warmer, as an interface that it implements.
+func implementer[T any](n Node) (T, bool) {
+	if owner, ok := n.(WarmerNode); ok {
+		if warmer, ok := owner.Warmer().(T); ok {
+			return warmer, true
 		}
-		v, err := f(r.Context(), arg)
-		send(w, v, err)
-	})
-}
-
-// fileRoutes serves access to the files of portals. Paths are query parameters, because ServeMux cleans a URL's path.
-func fileRoutes(mux *http.ServeMux, n Node) {
-	where := func(r *http.Request) (portal, path string) {
-		return r.URL.Query().Get("portal"), r.URL.Query().Get("path")
 	}
-	mux.HandleFunc("GET /v1/list", func(w http.ResponseWriter, r *http.Request) {
-		portal, path := where(r)
-		v, err := list(r, n, portal, path)
-		send(w, v, err)
-	})
-	mux.HandleFunc("GET /v1/file", func(w http.ResponseWriter, r *http.Request) {
-		portal, path := where(r)
-		out := &trackingWriter{w: w}
-		if err := n.Read(r.Context(), portal, path, out); err != nil {
-			if out.started { // the status has been sent, so abort the response to signal the error
-				panic(http.ErrAbortHandler)
-			}
-			send(w, nil, err)
+	t, ok := n.(T)
+	return t, ok
+}
+
+// post serves a call whose argument is a JSON body. If its type has a method check, that may refuse it.
+func post[T any](mux *http.ServeMux, route string, f func(ctx context.Context, arg T) (any, error)) {
+	answer(mux, route, func(r *http.Request) (any, error) {
+		var arg T
+		d := json.NewDecoder(http.MaxBytesReader(nil, r.Body, maxBody))
+		d.DisallowUnknownFields()
+		if err := d.Decode(&arg); err != nil {
+			return nil, &fabric.Error{Op: "request", Code: fabric.Invalid, Err: err}
 		}
-	})
-	mux.HandleFunc("PUT /v1/file", func(w http.ResponseWriter, r *http.Request) {
-		portal, path := where(r)
-		send(w, nil, n.Write(r.Context(), portal, path, r.Body))
-	})
-	mux.HandleFunc("PUT /v1/dir", func(w http.ResponseWriter, r *http.Request) {
-		portal, path := where(r)
-		send(w, nil, n.MakeDir(r.Context(), portal, path))
+		if arg, ok := any(arg).(interface{ check() error }); ok {
+			if err := arg.check(); err != nil {
+				return nil, err
+			}
+		}
+		return f(r.Context(), arg)
 	})
 }
 
-// trackingWriter records whether the response has started.
+// answer serves a call whose result is JSON.
+func answer(mux *http.ServeMux, route string, f func(r *http.Request) (any, error)) {
+	mux.HandleFunc(route, func(w http.ResponseWriter, r *http.Request) {
+		v, err := f(r)
+		send(w, v, err)
+	})
+}
+
+// stream serves a call that writes its result.
+func stream(mux *http.ServeMux, route string, f func(r *http.Request, w io.Writer) error) {
+	mux.HandleFunc(route, func(w http.ResponseWriter, r *http.Request) {
+		out := &trackingWriter{w: w}
+		out.finish(f(r, out))
+	})
+}
+
+// parseDuration returns the query parameter "for". Its default is a second.
+func parseDuration(query url.Values) (time.Duration, error) {
+	d, err := time.ParseDuration(cmp.Or(query.Get("for"), "1s"))
+	if err != nil {
+		return 0, &fabric.Error{Op: "request", Code: fabric.Invalid, Err: err}
+	}
+	return d, nil
+}
+
+// trackingWriter sends each write to the client at once, and records whether the response has started.
 type trackingWriter struct {
-	w       io.Writer
+	w       http.ResponseWriter
 	started bool
 }
 
 // Write implements io.Writer.
-func (l *trackingWriter) Write(p []byte) (int, error) {
-	l.started = true
-	return l.w.Write(p)
+func (t *trackingWriter) Write(p []byte) (int, error) {
+	t.started = true
+	n, err := t.w.Write(p)
+	if flusher, ok := t.w.(http.Flusher); ok {
+		flusher.Flush()
+	}
+	return n, err
+}
+
+// finish reports an error. Once the status has been sent, it can only abort the response.
+func (t *trackingWriter) finish(err error) {
+	if err != nil && t.started {
+		panic(http.ErrAbortHandler)
+	}
+	if err != nil {
+		send(t.w, nil, err)
+	}
 }
 
 // send responds with v as JSON, or with err as an errorResponse and a matching status.

@@ -2,8 +2,6 @@ package admin
 
 import (
 	"context"
-	"net/http"
-	"net/url"
 	"time"
 )
 
@@ -30,16 +28,6 @@ type TenantShare struct {
 	CacheBytes int64   `json:"cache_bytes"` // that it has now, which may be more
 }
 
-// TenantManager is an optional interface of a Node that manages tenants.
-type TenantManager interface {
-	// Tenants lists the tenants. A tenant's user sees only that tenant.
-	Tenants(ctx context.Context) ([]Tenant, error)
-	// SetTenant creates a tenant or replaces its limits. It returns Quota for limits that the tenant already exceeds.
-	SetTenant(ctx context.Context, t Tenant) error
-	// RemoveTenant also removes the tenant's users, groups and S3 keys. It returns NotEmpty while it has a namespace.
-	RemoveTenant(ctx context.Context, name string) error
-}
-
 type tenantKey struct{}
 
 // ForTenant returns a context whose calls see and change only what belongs to a tenant. It has this effect only on
@@ -52,29 +40,4 @@ func ForTenant(ctx context.Context, tenant string) context.Context {
 func TenantOf(ctx context.Context) string {
 	tenant, _ := ctx.Value(tenantKey{}).(string)
 	return tenant
-}
-
-func tenantRoutes(mux *http.ServeMux, n Node) {
-	m, ok := n.(TenantManager)
-	if !ok {
-		return
-	}
-	query(mux, "/v1/tenants", func(ctx context.Context, _ url.Values) (any, error) { return m.Tenants(ctx) })
-	post(mux, "/v1/tenants", func(ctx context.Context, t *Tenant) (any, error) { return nil, m.SetTenant(ctx, *t) })
-	post(mux, "/v1/tenants/remove", func(ctx context.Context, name *string) (any, error) { return nil, m.RemoveTenant(ctx, *name) })
-}
-
-// Tenants implements TenantManager.
-func (c *Client) Tenants(ctx context.Context) ([]Tenant, error) {
-	return get[[]Tenant](ctx, c, "/v1/tenants")
-}
-
-// SetTenant implements TenantManager.
-func (c *Client) SetTenant(ctx context.Context, t Tenant) error {
-	return c.post(ctx, "/v1/tenants", t, nil)
-}
-
-// RemoveTenant implements TenantManager.
-func (c *Client) RemoveTenant(ctx context.Context, name string) error {
-	return c.post(ctx, "/v1/tenants/remove", name, nil)
 }

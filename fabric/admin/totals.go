@@ -1,9 +1,7 @@
 package admin
 
 import (
-	"context"
 	"fmt"
-	"net/http"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -54,49 +52,16 @@ const (
 	PointPinned
 )
 
-// Totals is an optional interface of a Node that can describe directory trees without walking them.
-type Totals interface {
-	Totals(ctx context.Context, r TotalsRequest) ([]Total, error)
-	// Sample picks bytes of a tree at the hub.
-	Sample(ctx context.Context, s Subtree) (Sample, error)
-	// Probe looks the points of a sample up in this node's cache.
-	Probe(ctx context.Context, s Sample) ([]PointState, error)
-}
-
-func totalRoutes(mux *http.ServeMux, n Node) {
-	node, ok := n.(Totals)
-	if !ok {
-		return
+func (r TotalsRequest) check() error {
+	if len(r.Inodes) > MaxTotals {
+		return &fabric.Error{Op: fmt.Sprintf("more than %d directories", MaxTotals), Code: fabric.TooBig}
 	}
-	post(mux, "/v1/totals", func(ctx context.Context, r *TotalsRequest) (any, error) {
-		if len(r.Inodes) > MaxTotals {
-			return nil, &fabric.Error{Op: fmt.Sprintf("more than %d directories", MaxTotals), Code: fabric.TooBig}
-		}
-		return node.Totals(ctx, *r)
-	})
-	post(mux, "/v1/sample", func(ctx context.Context, s *Subtree) (any, error) { return node.Sample(ctx, *s) })
-	post(mux, "/v1/probe", func(ctx context.Context, s *Sample) (any, error) {
-		if len(s.Points) > SampleSize {
-			return nil, &fabric.Error{Op: fmt.Sprintf("more than %d points", SampleSize), Code: fabric.TooBig}
-		}
-		return node.Probe(ctx, *s)
-	})
+	return nil
 }
 
-// Totals implements Totals.
-func (c *Client) Totals(ctx context.Context, r TotalsRequest) (all []Total, err error) {
-	err = c.post(ctx, "/v1/totals", r, decodeInto(&all))
-	return all, err
-}
-
-// Sample implements Totals.
-func (c *Client) Sample(ctx context.Context, s Subtree) (sample Sample, err error) {
-	err = c.post(ctx, "/v1/sample", s, decodeInto(&sample))
-	return sample, err
-}
-
-// Probe implements Totals.
-func (c *Client) Probe(ctx context.Context, s Sample) (states []PointState, err error) {
-	err = c.post(ctx, "/v1/probe", s, decodeInto(&states))
-	return states, err
+func (s Sample) check() error {
+	if len(s.Points) > SampleSize {
+		return &fabric.Error{Op: fmt.Sprintf("more than %d points", SampleSize), Code: fabric.TooBig}
+	}
+	return nil
 }

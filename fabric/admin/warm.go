@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"net/http"
 )
 
 // Subtree is a directory or file of a portal.
@@ -84,59 +83,7 @@ type Warmer interface {
 	Evict(ctx context.Context, s Subtree) (Evicted, error)
 }
 
-// WarmerNode is an optional interface of a Node that has a Warmer.
+// WarmerNode is a Node that leaves the operations of a Warmer to one.
 type WarmerNode interface {
 	Warmer() Warmer
-}
-
-func warmRoutes(mux *http.ServeMux, n Node) {
-	node, ok := n.(WarmerNode)
-	if !ok {
-		return
-	}
-	w := node.Warmer()
-	mux.HandleFunc("GET /v1/warm", func(out http.ResponseWriter, r *http.Request) {
-		v, err := w.WarmJobs(r.Context())
-		send(out, v, err)
-	})
-	post(mux, "/v1/warm", func(ctx context.Context, r *WarmRequest) (any, error) { return w.Warm(ctx, *r) })
-	post(mux, "/v1/warm/cancel", func(ctx context.Context, id *int) (any, error) { return w.CancelWarm(ctx, *id) })
-	post(mux, "/v1/warm/resume", func(ctx context.Context, id *int) (any, error) { return w.ResumeWarm(ctx, *id) })
-	post(mux, "/v1/unpin", func(ctx context.Context, s *Subtree) (any, error) { return w.Unpin(ctx, *s) })
-	post(mux, "/v1/evict", func(ctx context.Context, s *Subtree) (any, error) { return w.Evict(ctx, *s) })
-}
-
-// Warm implements Warmer.
-func (c *Client) Warm(ctx context.Context, r WarmRequest) (j WarmJob, err error) {
-	err = c.post(ctx, "/v1/warm", r, decodeInto(&j))
-	return j, err
-}
-
-// WarmJobs implements Warmer.
-func (c *Client) WarmJobs(ctx context.Context) ([]WarmJob, error) {
-	return get[[]WarmJob](ctx, c, "/v1/warm")
-}
-
-// CancelWarm implements Warmer.
-func (c *Client) CancelWarm(ctx context.Context, id int) (j WarmJob, err error) {
-	err = c.post(ctx, "/v1/warm/cancel", id, decodeInto(&j))
-	return j, err
-}
-
-// ResumeWarm implements Warmer.
-func (c *Client) ResumeWarm(ctx context.Context, id int) (j WarmJob, err error) {
-	err = c.post(ctx, "/v1/warm/resume", id, decodeInto(&j))
-	return j, err
-}
-
-// Unpin implements Warmer.
-func (c *Client) Unpin(ctx context.Context, s Subtree) (pins []WarmJob, err error) {
-	err = c.post(ctx, "/v1/unpin", s, decodeInto(&pins))
-	return pins, err
-}
-
-// Evict implements Warmer.
-func (c *Client) Evict(ctx context.Context, s Subtree) (e Evicted, err error) {
-	err = c.post(ctx, "/v1/evict", s, decodeInto(&e))
-	return e, err
 }

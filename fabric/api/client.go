@@ -15,6 +15,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"strings"
@@ -102,6 +103,12 @@ func (r resource) with(key, value string) resource {
 	return r
 }
 
+// withAll adds query parameters.
+func (r resource) withAll(query url.Values) resource {
+	maps.Copy(r.query, query)
+	return r
+}
+
 // open makes a request and returns the body of a successful answer. body is nil, an io.Reader, or a value for JSON.
 func (c *Client) open(ctx context.Context, method string, r resource, body any) (io.ReadCloser, error) {
 	content, isStream := body.(io.Reader)
@@ -148,18 +155,6 @@ func call[T any](ctx context.Context, c *Client, method string, r resource, body
 	return v, err
 }
 
-func get[T any](ctx context.Context, c *Client, r resource) (T, error) {
-	return call[T](ctx, c, http.MethodGet, r, nil)
-}
-
-func put[T any](ctx context.Context, c *Client, r resource, body any) (T, error) {
-	return call[T](ctx, c, http.MethodPut, r, body)
-}
-
-func post[T any](ctx context.Context, c *Client, r resource, body any) (T, error) {
-	return call[T](ctx, c, http.MethodPost, r, body)
-}
-
 // do makes a request whose answer has no body.
 func (c *Client) do(ctx context.Context, method string, r resource, body any) error {
 	answer, err := c.open(ctx, method, r, body)
@@ -167,10 +162,6 @@ func (c *Client) do(ctx context.Context, method string, r resource, body any) er
 		return err
 	}
 	return answer.Close()
-}
-
-func (c *Client) delete(ctx context.Context, r resource) error {
-	return c.do(ctx, http.MethodDelete, r, nil)
 }
 
 func (c *Client) download(ctx context.Context, r resource, w io.Writer) error {
@@ -185,7 +176,7 @@ func (c *Client) download(ctx context.Context, r resource, w io.Writer) error {
 // list fetches every page of a collection.
 func list[T any](ctx context.Context, c *Client, r resource) (all []T, err error) {
 	for r = r.with("limit", "1000"); ; {
-		page, err := get[Page[T]](ctx, c, r)
+		page, err := call[Page[T]](ctx, c, http.MethodGet, r, nil)
 		if err != nil {
 			return nil, err
 		}

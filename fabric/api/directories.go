@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric/admin"
@@ -25,14 +24,4 @@ type SiteCached struct {
 	Cached float64 `json:"cached"`
 	Pinned float64 `json:"pinned"`
 	Error  string  `json:"error,omitempty"` // why a node did not answer
-}
-
-// Total returns the size and the number of files of a directory.
-func (c *Client) Total(ctx context.Context, portal, path string) (Total, error) {
-	return get[Total](ctx, c, at("/portals/%s/total", portal).with("path", path))
-}
-
-// Cached estimates how much of a directory each site has cached.
-func (c *Client) Cached(ctx context.Context, portal, path string) (Cached, error) {
-	return get[Cached](ctx, c, at("/portals/%s/cached", portal).with("path", path))
 }

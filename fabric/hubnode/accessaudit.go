@@ -113,7 +113,7 @@ func (a Admin) accessStores(ctx context.Context, ns string) (stores []*accesslog
 	return stores, nil
 }
 
-// SearchAccesses implements admin.AccessAuditor.
+// SearchAccesses implements ops.Node.
 func (a Admin) SearchAccesses(ctx context.Context, q admin.AccessQuery) (admin.AccessPage, error) {
 	stores, err := a.accessStores(ctx, q.Namespace)
 	if err != nil {
@@ -122,7 +122,7 @@ func (a Admin) SearchAccesses(ctx context.Context, q admin.AccessQuery) (admin.A
 	return accesslog.Search(ctx, stores, q, a.hub.deps.Wall())
 }
 
-// ExportAccesses implements admin.AccessAuditor.
+// ExportAccesses implements ops.Node.
 func (a Admin) ExportAccesses(ctx context.Context, q admin.AccessQuery, w io.Writer) error {
 	stores, err := a.accessStores(ctx, q.Namespace)
 	if err != nil {

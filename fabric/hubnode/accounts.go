@@ -20,8 +20,6 @@ import (
 	"github.com/spokefs/spokefs/internal/access/password"
 )
 
-var _ admin.Accounts = Admin{}
-
 const maxAPITokenTTL = 366 * 24 * time.Hour
 
 func timeOf(t fabric.Time) time.Time {
@@ -103,7 +101,7 @@ func changedAccount(v kv.View, c *system.Command) (name, tenant string) {
 	return "", ""
 }
 
-// Users implements admin.Accounts.
+// Users implements ops.Node.
 func (a Admin) Users(ctx context.Context) ([]admin.User, error) {
 	all, err := list(ctx, a, "list users", func(v kv.View) func(func(system.User) bool) { return system.Users(v) })
 	all = slices.DeleteFunc(all, func(u system.User) bool { return !visible(ctx, u.Tenant) })
@@ -115,7 +113,7 @@ func (a Admin) Users(ctx context.Context) ([]admin.User, error) {
 	return out, err
 }
 
-// SetUser implements admin.Accounts.
+// SetUser implements ops.Node.
 func (a Admin) SetUser(ctx context.Context, u admin.User) error {
 	record := system.User{Name: u.Name, Roles: u.Roles, Groups: u.Groups, UID: u.UID, GIDs: u.GIDs, Disabled: u.Disabled, OIDC: u.OIDC, Portals: u.Portals,
 		Tenant: cmp.Or(u.Tenant, admin.TenantOf(ctx))}
@@ -128,12 +126,12 @@ func (a Admin) SetUser(ctx context.Context, u admin.User) error {
 	return a.setAccount(ctx, "set user", system.Command{SetUser: &record}, false)
 }
 
-// RemoveUser implements admin.Accounts.
+// RemoveUser implements ops.Node.
 func (a Admin) RemoveUser(ctx context.Context, name string) error {
 	return a.setAccount(ctx, "remove user "+name, system.Command{RemoveUser: name}, true)
 }
 
-// SetPassword implements admin.Accounts. It does not check p.Current.
+// SetPassword implements ops.Node. It does not check p.Current.
 func (a Admin) SetPassword(ctx context.Context, p admin.PasswordChange) (err error) {
 	op, change := "set the password of user "+p.User, system.Password{User: p.User}
 	if p.Password != "" {
@@ -144,7 +142,7 @@ func (a Admin) SetPassword(ctx context.Context, p admin.PasswordChange) (err err
 	return a.setAccount(ctx, op, system.Command{SetPassword: &change}, true)
 }
 
-// Groups implements admin.Accounts.
+// Groups implements ops.Node.
 func (a Admin) Groups(ctx context.Context) ([]admin.UserGroup, error) {
 	all, err := list(ctx, a, "list groups", func(v kv.View) func(func(system.Group) bool) { return system.Groups(v) })
 	all = slices.DeleteFunc(all, func(g system.Group) bool { return !visible(ctx, g.Tenant) })
@@ -155,13 +153,13 @@ func (a Admin) Groups(ctx context.Context) ([]admin.UserGroup, error) {
 	return out, err
 }
 
-// SetGroup implements admin.Accounts.
+// SetGroup implements ops.Node.
 func (a Admin) SetGroup(ctx context.Context, g admin.UserGroup) error {
 	g.Tenant = cmp.Or(g.Tenant, admin.TenantOf(ctx))
 	return a.setAccount(ctx, "set group", system.Command{SetGroup: new(system.Group(g))}, false)
 }
 
-// RemoveGroup implements admin.Accounts.
+// RemoveGroup implements ops.Node.
 func (a Admin) RemoveGroup(ctx context.Context, name string) error {
 	return a.setAccount(ctx, "remove group "+name, system.Command{RemoveGroup: name}, true)
 }
@@ -185,7 +183,7 @@ func (h *Hub) bearerTenant(t system.APIToken) string {
 	return b.Tenant
 }
 
-// APITokens implements admin.Accounts.
+// APITokens implements ops.Node.
 func (a Admin) APITokens(ctx context.Context, user string) ([]admin.APIToken, error) {
 	all, err := a.liveTokens(ctx, user)
 	out := make([]admin.APIToken, len(all))
@@ -196,7 +194,7 @@ func (a Admin) APITokens(ctx context.Context, user string) ([]admin.APIToken, er
 	return out, err
 }
 
-// CreateAPIToken implements admin.Accounts.
+// CreateAPIToken implements ops.Node.
 func (a Admin) CreateAPIToken(ctx context.Context, r admin.TokenRequest) (admin.APIToken, error) {
 	if err := a.onlyHub("create token"); err != nil {
 		return admin.APIToken{}, err
@@ -220,7 +218,7 @@ func (h *Hub) issue(ctx context.Context, t system.APIToken, ttl time.Duration) (
 	return issued, nil
 }
 
-// RemoveAPIToken implements admin.Accounts.
+// RemoveAPIToken implements ops.Node.
 func (a Admin) RemoveAPIToken(ctx context.Context, name admin.TokenName) error {
 	op := fmt.Sprintf("remove token %s of %s", name.Name, name.User)
 	all, err := a.liveTokens(ctx, name.User)

@@ -37,12 +37,12 @@ func (a Admin) onlyHub(op string) error {
 	return nil
 }
 
-// CreateNamespace implements admin.Node.
+// CreateNamespace implements ops.Node.
 func (a Admin) CreateNamespace(ctx context.Context, name string) error {
 	return a.CreateNamespaceWith(ctx, admin.NewNamespace{Name: name})
 }
 
-// CreateNamespaceWith implements admin.NamespaceManager.
+// CreateNamespaceWith implements ops.Node.
 func (a Admin) CreateNamespaceWith(ctx context.Context, n admin.NewNamespace) error {
 	const op = "create namespace"
 	if err := a.onlyHub(op); err != nil {
@@ -103,22 +103,22 @@ func list[T any](ctx context.Context, a Admin, op string, all func(v kv.View) fu
 	return out, nil
 }
 
-// Portals implements admin.Node.
+// Portals implements ops.Node.
 func (a Admin) Portals(ctx context.Context) ([]system.Portal, error) {
 	return list(ctx, a, "list portals", func(v kv.View) func(func(system.Portal) bool) { return system.Portals(v) })
 }
 
-// SetPortal implements admin.Node.
+// SetPortal implements ops.Node.
 func (a Admin) SetPortal(ctx context.Context, x system.Portal) error {
 	return a.set(ctx, "set portal", system.Command{SetPortal: &x})
 }
 
-// RemovePortal implements admin.Node.
+// RemovePortal implements ops.Node.
 func (a Admin) RemovePortal(ctx context.Context, name string) error {
 	return a.set(ctx, "remove portal", system.Command{RemovePortal: name})
 }
 
-// Spokes implements admin.Node.
+// Spokes implements ops.Node.
 func (a Admin) Spokes(ctx context.Context) ([]system.Spoke, error) {
 	return list(ctx, a, "list spokes", func(v kv.View) func(func(system.Spoke) bool) { return system.Spokes(v) })
 }
@@ -132,7 +132,7 @@ func (a Admin) spokeNamed(ctx context.Context, name string) (s system.Spoke, kno
 	return system.Spoke{Name: name}, false, err
 }
 
-// Revoke implements admin.Node.
+// Revoke implements ops.Node.
 func (a Admin) Revoke(ctx context.Context, name string) error {
 	s, known, err := a.spokeNamed(ctx, name)
 	if err != nil {
@@ -151,7 +151,7 @@ func (a Admin) Revoke(ctx context.Context, name string) error {
 // maxSingleUseTTL bounds the life of a single-use token, so that a leaked one is soon worthless.
 const maxSingleUseTTL = time.Hour
 
-// Token implements admin.Node.
+// Token implements ops.Node.
 func (a Admin) Token(ctx context.Context, j admin.Join) (string, error) {
 	if j.Uses < 1 || j.TTL <= 0 || j.Uses == 1 && j.TTL > maxSingleUseTTL {
 		return "", &fabric.Error{Op: "token", Code: fabric.Invalid, Err: fmt.Errorf("uses and ttl must be positive, and ttl at most %v for a single use; got uses %d and ttl %v", maxSingleUseTTL, j.Uses, j.TTL)}

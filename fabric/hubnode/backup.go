@@ -185,7 +185,7 @@ func Backups(ctx context.Context, cfg config.Hub, h host.Host) ([]string, error)
 	return backup.List(ctx, b)
 }
 
-// Backup implements admin.Node.
+// Backup implements ops.Node.
 func (a Admin) Backup(ctx context.Context) (string, error) {
 	if err := a.onlyHub("backup"); err != nil {
 		return "", err
@@ -193,7 +193,7 @@ func (a Admin) Backup(ctx context.Context) (string, error) {
 	return a.hub.backups.save(ctx)
 }
 
-// ListBackups implements admin.BackupLister.
+// ListBackups implements ops.Node.
 func (a Admin) ListBackups(ctx context.Context) ([]string, error) {
 	if err := a.onlyHub("list backups"); err != nil {
 		return nil, err
@@ -201,7 +201,7 @@ func (a Admin) ListBackups(ctx context.Context) ([]string, error) {
 	return backup.List(ctx, a.hub.bucket)
 }
 
-// Confirm implements admin.Node.
+// Confirm implements ops.Node.
 func (a Admin) Confirm(ctx context.Context) error {
 	if err := a.onlyHub("confirm"); err != nil {
 		return err

@@ -19,8 +19,6 @@ import (
 	"github.com/spokefs/spokefs/internal/access/password"
 )
 
-var _ admin.FileCredentials = Admin{}
-
 const minRSABits = 2048
 
 // parseSSHKey reads one line in the format of authorized_keys. Options are refused, because they would not be enforced.
@@ -51,7 +49,7 @@ func parseSSHKey(text string) (system.SSHKey, error) {
 	return system.SSHKey{Fingerprint: ssh.FingerprintSHA256(key), Type: key.Type(), Comment: comment}, nil
 }
 
-// SSHKeys implements admin.FileCredentials.
+// SSHKeys implements ops.Node.
 func (a Admin) SSHKeys(ctx context.Context, user string) ([]system.SSHKey, error) {
 	op := "list the SSH keys of user " + user
 	if err := a.onlyHub(op); err != nil {
@@ -69,7 +67,7 @@ func (a Admin) SSHKeys(ctx context.Context, user string) ([]system.SSHKey, error
 	return append([]system.SSHKey{}, u.SSHKeys...), nil
 }
 
-// AddSSHKey implements admin.FileCredentials.
+// AddSSHKey implements ops.Node.
 func (a Admin) AddSSHKey(ctx context.Context, r admin.SSHKeyRequest) (system.SSHKey, error) {
 	op := "add an SSH key of user " + r.User
 	key, err := parseSSHKey(r.Key)
@@ -79,7 +77,7 @@ func (a Admin) AddSSHKey(ctx context.Context, r admin.SSHKeyRequest) (system.SSH
 	return key, a.setAccount(ctx, op, system.Command{AddSSHKey: &system.UserKey{User: r.User, Key: key}}, true)
 }
 
-// RemoveSSHKey implements admin.FileCredentials.
+// RemoveSSHKey implements ops.Node.
 func (a Admin) RemoveSSHKey(ctx context.Context, name admin.SSHKeyName) error {
 	op := fmt.Sprintf("remove SSH key %s of user %s", name.Fingerprint, name.User)
 	all, err := a.SSHKeys(ctx, name.User)
@@ -93,7 +91,7 @@ func (a Admin) RemoveSSHKey(ctx context.Context, name admin.SSHKeyName) error {
 	return a.setAccount(ctx, op, system.Command{RemoveSSHKey: &system.UserKey{User: name.User, Key: all[i]}}, true)
 }
 
-// SetSMBPassword implements admin.FileCredentials.
+// SetSMBPassword implements ops.Node.
 func (a Admin) SetSMBPassword(ctx context.Context, r admin.SMBPasswordRequest) (p admin.SMBPassword, err error) {
 	op, change := "set the SMB password of user "+r.User, system.Password{User: r.User}
 	if err := a.onlyHub(op); err != nil {

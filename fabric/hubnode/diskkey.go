@@ -42,7 +42,7 @@ func (h *Hub) recordRevokedKeys(ctx context.Context, spoke string) error {
 	return h.recordAccessChange(ctx, system.Command{Wall: h.now(), Residency: &system.ResidencyChange{RevokeNode: &system.NodeName{Spoke: spoke}}})
 }
 
-// SpokeNodes implements admin.ResidencyManager.
+// SpokeNodes implements ops.Node.
 func (a Admin) SpokeNodes(ctx context.Context) ([]admin.SpokeNode, error) {
 	all, err := list(ctx, a, "list spoke nodes", func(v kv.View) func(func(system.SpokeNode) bool) { return system.SpokeNodes(v) })
 	out := make([]admin.SpokeNode, len(all))
@@ -52,7 +52,7 @@ func (a Admin) SpokeNodes(ctx context.Context) ([]admin.SpokeNode, error) {
 	return out, err
 }
 
-// RevokeNode implements admin.ResidencyManager. It refuses an unknown name, because a typing error must not look like
+// RevokeNode implements ops.Node. It refuses an unknown name, because a typing error must not look like
 // a revocation.
 func (a Admin) RevokeNode(ctx context.Context, name string) error {
 	op, node := fmt.Sprintf("revoke node %.140q", name), parseNodeName(name)

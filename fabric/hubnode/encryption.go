@@ -86,7 +86,7 @@ func (a Admin) encrypted(op string) (*crypt.Bucket, error) {
 	return b, nil
 }
 
-// DataKeys implements admin.Node.
+// DataKeys implements ops.Node.
 func (a Admin) DataKeys(ctx context.Context) (out []admin.DataKey, err error) {
 	if _, err := a.encrypted("list data keys"); err != nil {
 		return nil, err
@@ -97,7 +97,7 @@ func (a Admin) DataKeys(ctx context.Context) (out []admin.DataKey, err error) {
 	return describeKeys(ctx, v, keys), err
 }
 
-// Rotate implements admin.Node.
+// Rotate implements ops.Node.
 func (a Admin) Rotate(ctx context.Context, r admin.Rotation) error {
 	b, err := a.encrypted("rotate")
 	if err != nil {
@@ -124,7 +124,7 @@ func (a Admin) Rotate(ctx context.Context, r admin.Rotation) error {
 	return s.collector.Rewrite(ctx)
 }
 
-// Rewrap implements admin.Node.
+// Rewrap implements ops.Node.
 func (a Admin) Rewrap(ctx context.Context) error {
 	b, err := a.encrypted("rewrap")
 	if err != nil {

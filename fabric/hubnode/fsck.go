@@ -23,7 +23,7 @@ import (
 	"github.com/spokefs/spokefs/storage/pack"
 )
 
-// Fsck implements admin.Node.
+// Fsck implements ops.Node.
 func (a Admin) Fsck(ctx context.Context, f admin.Fsck) (out []admin.Problem, err error) {
 	if err := a.onlyHub("fsck"); err != nil {
 		return nil, err

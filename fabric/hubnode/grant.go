@@ -15,7 +15,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/system"
 )
 
-// SetGrant implements admin.Node.
+// SetGrant implements ops.Node.
 func (a Admin) SetGrant(ctx context.Context, g admin.Grant) error {
 	s, _, err := a.spokeNamed(ctx, g.Spoke)
 	if err != nil {

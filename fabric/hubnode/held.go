@@ -38,7 +38,7 @@ func heldIn(v kv.View) (all []admin.Held) {
 	return all
 }
 
-// AcceptLoss implements admin.Node.
+// AcceptLoss implements ops.Node.
 func (a Admin) AcceptLoss(ctx context.Context, l admin.Loss) (released []admin.Held, err error) {
 	s, err := a.leadingNamespace(ctx, "revoke", l.Namespace)
 	if err != nil {

@@ -36,7 +36,7 @@ func (h *Hub) source(bucket string) (storage.Source, error) {
 	return src.(storage.Source), nil
 }
 
-// Import implements admin.Node.
+// Import implements ops.Node.
 func (a Admin) Import(ctx context.Context, r admin.ImportRequest) error {
 	s, err := a.leadingNamespace(ctx, "import", r.Namespace)
 	if err != nil {
@@ -52,7 +52,7 @@ func (a Admin) Import(ctx context.Context, r admin.ImportRequest) error {
 	return withOp(what, s.engine.StartImport(ctx, r.Spec))
 }
 
-// Imports implements admin.Node.
+// Imports implements ops.Node.
 func (a Admin) Imports(ctx context.Context, ns string) ([]namespace.Import, error) {
 	s, err := a.syncedNamespace(ctx, "list imports", ns)
 	if err != nil {

@@ -18,7 +18,7 @@ import (
 // expiredPerNewKey is how many expired keys are removed when a key is set, so that they never fill the table.
 const expiredPerNewKey = 4
 
-// SetKey implements admin.Node.
+// SetKey implements ops.Node.
 func (a Admin) SetKey(ctx context.Context, k system.Key) error {
 	const op = "set key"
 	all, err := a.Keys(ctx)
@@ -26,6 +26,13 @@ func (a Admin) SetKey(ctx context.Context, k system.Key) error {
 		return err
 	}
 	k.Tenant = cmp.Or(k.Tenant, admin.TenantOf(ctx))
+	for _, bucket := range k.Buckets { // a tenant's admin must not learn whose the other buckets are
+		name := a.hub.PortalNamespace(bucket)
+		if owner := a.hub.NamespaceTenant(name); name != "" && owner != k.Tenant && admin.TenantOf(ctx) == "" {
+			return &fabric.Error{Op: op, Code: fabric.Invalid,
+				Err: fmt.Errorf("bucket %s has the tenant %q and the key %q, so the key could not open it", bucket, owner, k.Tenant)}
+		}
+	}
 	now := fabric.Time(a.hub.deps.Now().UnixNano())
 	if k.Expires != 0 && k.Expires <= now {
 		return &fabric.Error{Op: op, Code: fabric.Invalid,
@@ -40,7 +47,7 @@ func (a Admin) SetKey(ctx context.Context, k system.Key) error {
 	return a.set(ctx, op, system.Command{SetKey: &k})
 }
 
-// RemoveKey implements admin.Node.
+// RemoveKey implements ops.Node.
 func (a Admin) RemoveKey(ctx context.Context, access string) error {
 	if admin.TenantOf(ctx) != "" { // another tenant's key must look like one that does not exist
 		if own, err := a.Keys(ctx); !slices.ContainsFunc(own, func(k system.Key) bool { return k.Access == access }) {
@@ -53,7 +60,7 @@ func (a Admin) RemoveKey(ctx context.Context, access string) error {
 	return a.hub.recordRevocation(ctx, backup.Revocation{Key: access})
 }
 
-// Keys implements admin.Node.
+// Keys implements ops.Node.
 func (a Admin) Keys(ctx context.Context) ([]system.Key, error) {
 	keys, err := list(ctx, a, "list keys", func(v kv.View) func(func(system.Key) bool) { return system.Keys(v) })
 	keys = slices.DeleteFunc(keys, func(k system.Key) bool { return !visible(ctx, k.Tenant) })

@@ -48,7 +48,7 @@ func (h *Hub) openScratch(dir disk.Dir) (Scratch, error) {
 	return state.ReopenScratch(dir, "marks")
 }
 
-// Garbage implements admin.Node.
+// Garbage implements ops.Node.
 func (a Admin) Garbage(ctx context.Context, name string) (out admin.Garbage, err error) {
 	s, err := a.syncedNamespace(ctx, "gc", name)
 	if err != nil {
@@ -66,7 +66,7 @@ func (a Admin) Garbage(ctx context.Context, name string) (out admin.Garbage, err
 	return out, nil
 }
 
-// Collect implements admin.Node. That the last collection still waits is no error.
+// Collect implements ops.Node. That the last collection still waits is no error.
 func (a Admin) Collect(ctx context.Context, name string) error {
 	s, err := a.leadingNamespace(ctx, "gc", name)
 	if err != nil {
@@ -84,7 +84,7 @@ func (a Admin) Collect(ctx context.Context, name string) error {
 	return nil
 }
 
-// Undelete implements admin.Node.
+// Undelete implements ops.Node.
 func (a Admin) Undelete(ctx context.Context, u admin.Undelete) (int, error) {
 	s, err := a.leadingNamespace(ctx, "undelete", u.Namespace)
 	if err != nil {
@@ -93,7 +93,7 @@ func (a Admin) Undelete(ctx context.Context, u admin.Undelete) (int, error) {
 	return s.collector.Undelete(ctx, u.Packs)
 }
 
-// Verify implements admin.Node.
+// Verify implements ops.Node.
 func (a Admin) Verify(ctx context.Context, step admin.ScrubStep) (admin.Verified, error) {
 	s, err := a.leadingNamespace(ctx, "scrub", step.Namespace)
 	if err != nil {
@@ -103,7 +103,7 @@ func (a Admin) Verify(ctx context.Context, step admin.ScrubStep) (admin.Verified
 	return admin.Verified(v), err
 }
 
-// Heal implements admin.Node.
+// Heal implements ops.Node.
 func (a Admin) Heal(ctx context.Context, name string) (admin.Damage, error) {
 	s, err := a.leadingNamespace(ctx, "scrub", name)
 	if err != nil {

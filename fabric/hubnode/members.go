@@ -151,7 +151,7 @@ func (h *Hub) nameOf(id string) string {
 	return m.Name
 }
 
-// Members implements admin.Node. Without a leader it answers from what this node knows.
+// Members implements ops.Node. Without a leader it answers from what this node knows.
 func (a Admin) Members(ctx context.Context) ([]admin.Member, error) {
 	if err := a.onlyHub("list the hub's nodes"); err != nil {
 		return nil, err
@@ -162,7 +162,7 @@ func (a Admin) Members(ctx context.Context) ([]admin.Member, error) {
 	return a.hub.describeMembers(), nil
 }
 
-// HubToken implements admin.Node.
+// HubToken implements ops.Node.
 func (a Admin) HubToken(ctx context.Context, ttl time.Duration) (string, error) {
 	if err := a.onlyHub("hub token"); err != nil {
 		return "", err
@@ -176,7 +176,7 @@ func (a Admin) HubToken(ctx context.Context, ttl time.Duration) (string, error) 
 	return a.token(ctx, system.HubRole, ttl, 1)
 }
 
-// RemoveMember implements admin.Node.
+// RemoveMember implements ops.Node.
 func (a Admin) RemoveMember(ctx context.Context, name string) error {
 	return a.set(ctx, "remove node "+name, system.Command{RemoveMember: name})
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 )
 
-// Outcome implements admin.Node.
+// Outcome implements ops.Node.
 func (a Admin) Outcome(ctx context.Context, id fabric.OpID) (namespace.Outcome, error) {
 	name, from, err := namespace.ParseOpID(id)
 	if err != nil {

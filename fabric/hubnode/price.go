@@ -7,9 +7,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/system"
 )
 
-var _ admin.EgressPricer = Admin{}
-
-// EgressPrice implements admin.EgressPricer.
+// EgressPrice implements ops.Node.
 func (a Admin) EgressPrice(ctx context.Context) (admin.EgressPrice, error) {
 	if err := a.onlyHub("get the egress price"); err != nil {
 		return admin.EgressPrice{}, err
@@ -22,7 +20,7 @@ func (a Admin) EgressPrice(ctx context.Context) (admin.EgressPrice, error) {
 	return admin.EgressPrice(system.GetEgressPrice(v)), nil
 }
 
-// SetEgressPrice implements admin.EgressPricer.
+// SetEgressPrice implements ops.Node.
 func (a Admin) SetEgressPrice(ctx context.Context, p admin.EgressPrice) error {
 	const op = "set the egress price"
 	if err := a.onlyHub(op); err != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 )
 
-// Quotas implements admin.Node.
+// Quotas implements ops.Node.
 func (a Admin) Quotas(ctx context.Context, ns string) ([]admin.Quota, error) {
 	s, err := a.syncedNamespace(ctx, "list quotas", ns)
 	if err != nil {
@@ -32,7 +32,7 @@ func (a Admin) Quotas(ctx context.Context, ns string) ([]admin.Quota, error) {
 	return out, nil
 }
 
-// SetQuota implements admin.Node.
+// SetQuota implements ops.Node.
 func (a Admin) SetQuota(ctx context.Context, q admin.Quota) error {
 	s, err := a.leadingNamespace(ctx, "set quota", q.Namespace)
 	if err != nil {
@@ -48,7 +48,7 @@ func (a Admin) SetQuota(ctx context.Context, q admin.Quota) error {
 	})
 }
 
-// RemoveQuota implements admin.Node.
+// RemoveQuota implements ops.Node.
 func (a Admin) RemoveQuota(ctx context.Context, q admin.Quota) error {
 	s, err := a.leadingNamespace(ctx, "remove quota", q.Namespace)
 	if err != nil {

@@ -15,12 +15,10 @@ import (
 	"github.com/spokefs/spokefs/fabric/system"
 )
 
-var _ admin.NamespaceManager = Admin{}
-
 // purgeWorkers is how many objects of a removed namespace are deleted at once.
 const purgeWorkers = 16
 
-// Namespaces implements admin.NamespaceManager.
+// Namespaces implements ops.Node.
 func (a Admin) Namespaces(ctx context.Context) ([]admin.NamespaceInfo, error) {
 	all, err := list(ctx, a, "list namespaces", func(v kv.View) func(func(system.Namespace) bool) { return system.Namespaces(v) })
 	out := make([]admin.NamespaceInfo, len(all))
@@ -37,7 +35,7 @@ func (a Admin) Namespaces(ctx context.Context) ([]admin.NamespaceInfo, error) {
 	return out, err
 }
 
-// RemoveNamespace implements admin.NamespaceManager. The other hub nodes stop the namespace when they see the change.
+// RemoveNamespace implements ops.Node. The other hub nodes stop the namespace when they see the change.
 func (a Admin) RemoveNamespace(ctx context.Context, r admin.NamespaceRemoval) (out admin.RemovedNamespace, err error) {
 	op, h := "remove namespace "+r.Name, a.hub
 	if err := a.onlyHub(op); err != nil {

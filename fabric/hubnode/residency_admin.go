@@ -15,8 +15,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/system"
 )
 
-var _ admin.ResidencyManager = Admin{}
-
 // publishTime is how long nodes that are about to be barred may take to publish their writes.
 const publishTime = 10 * time.Second
 
@@ -47,7 +45,7 @@ func namespaceID(v kv.View, name string) (uint64, error) {
 	return 0, &fabric.Error{Op: fmt.Sprintf("namespace %.80q", name), Code: fabric.NotExist}
 }
 
-// SetResidency implements admin.ResidencyManager.
+// SetResidency implements ops.Node.
 func (a Admin) SetResidency(ctx context.Context, r admin.ResidencySetting) (e admin.ResidencyEffect, err error) {
 	const op = "set the residency rule"
 	if err := r.Rule.Check(); err != nil {
@@ -72,7 +70,7 @@ func (a Admin) SetResidency(ctx context.Context, r admin.ResidencySetting) (e ad
 	return a.applyEffect(ctx, op, e, system.ResidencyChange{SetRule: &system.NamespaceRule{Namespace: r.Namespace, ID: n.Info.ID, Rule: r.Rule}})
 }
 
-// SetLabels implements admin.ResidencyManager.
+// SetLabels implements ops.Node.
 func (a Admin) SetLabels(ctx context.Context, l admin.LabelSetting) (e admin.ResidencyEffect, err error) {
 	const op = "set labels"
 	if err := l.Labels.Check(); err != nil {
@@ -153,7 +151,7 @@ func (h *Hub) askToPublish(ctx context.Context, pairs []admin.NamespaceAtSpoke) 
 	return warnings
 }
 
-// DiscardWrites implements admin.ResidencyManager.
+// DiscardWrites implements ops.Node.
 func (a Admin) DiscardWrites(ctx context.Context, p admin.PurgeTarget) error {
 	const op = "discard unpublished writes"
 	if p.Node != "" {
@@ -166,7 +164,7 @@ func (a Admin) DiscardWrites(ctx context.Context, p admin.PurgeTarget) error {
 	return a.changeResidency(ctx, op, system.ResidencyChange{Discard: &at})
 }
 
-// WriteOff implements admin.ResidencyManager.
+// WriteOff implements ops.Node.
 func (a Admin) WriteOff(ctx context.Context, p admin.PurgeTarget) error {
 	const op = "write off"
 	at, err := a.place(ctx, op, p)
@@ -193,7 +191,7 @@ func (a Admin) place(ctx context.Context, op string, p admin.PurgeTarget) (syste
 	return at, err
 }
 
-// Residency implements admin.ResidencyManager.
+// Residency implements ops.Node.
 func (a Admin) Residency(ctx context.Context, ns string) (r admin.Residency, err error) {
 	v, done, err := a.view(ctx, "show residency")
 	if err != nil {

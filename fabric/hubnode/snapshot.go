@@ -11,7 +11,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 )
 
-// Snapshots implements admin.Node.
+// Snapshots implements ops.Node.
 func (a Admin) Snapshots(ctx context.Context, ns string) ([]admin.Snapshot, error) {
 	s, err := a.syncedNamespace(ctx, "list snapshots", ns)
 	if err != nil {
@@ -27,7 +27,7 @@ func (a Admin) Snapshots(ctx context.Context, ns string) ([]admin.Snapshot, erro
 	return out, nil
 }
 
-// TakeSnapshot implements admin.Node.
+// TakeSnapshot implements ops.Node.
 func (a Admin) TakeSnapshot(ctx context.Context, x admin.Snapshot) error {
 	s, err := a.leadingNamespace(ctx, "take snapshot", x.Namespace)
 	if err != nil {
@@ -42,7 +42,7 @@ func (a Admin) TakeSnapshot(ctx context.Context, x admin.Snapshot) error {
 	return withOp("snapshot "+x.Name, s.engine.TakeSnapshot(ctx, op, !x.Crash))
 }
 
-// DropSnapshot implements admin.Node.
+// DropSnapshot implements ops.Node.
 func (a Admin) DropSnapshot(ctx context.Context, x admin.Snapshot) error {
 	s, err := a.leadingNamespace(ctx, "remove snapshot", x.Namespace)
 	if err != nil {
@@ -51,7 +51,7 @@ func (a Admin) DropSnapshot(ctx context.Context, x admin.Snapshot) error {
 	return withOp("snapshot "+x.Name, s.engine.DropSnapshot(ctx, x.Name))
 }
 
-// Schedule implements admin.Node.
+// Schedule implements ops.Node.
 func (a Admin) Schedule(ctx context.Context, ns string) (admin.Schedule, error) {
 	s, err := a.syncedNamespace(ctx, "schedule", ns)
 	if err != nil {
@@ -62,7 +62,7 @@ func (a Admin) Schedule(ctx context.Context, ns string) (admin.Schedule, error) 
 	return admin.Schedule{Namespace: ns, Tiers: namespace.SnapshotSchedule(v)}, nil
 }
 
-// SetSchedule implements admin.Node.
+// SetSchedule implements ops.Node.
 func (a Admin) SetSchedule(ctx context.Context, x admin.Schedule) error {
 	s, err := a.leadingNamespace(ctx, "schedule", x.Namespace)
 	if err != nil {

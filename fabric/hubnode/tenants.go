@@ -14,15 +14,13 @@ import (
 	"github.com/spokefs/spokefs/fabric/system"
 )
 
-var _ admin.TenantManager = Admin{}
-
 // visible reports whether the caller may see what belongs to a tenant, or to the hub itself if that is "".
 func visible(ctx context.Context, tenant string) bool {
 	caller := admin.TenantOf(ctx)
 	return caller == "" || caller == tenant
 }
 
-// Tenants implements admin.TenantManager.
+// Tenants implements ops.Node.
 func (a Admin) Tenants(ctx context.Context) ([]admin.Tenant, error) {
 	return list(ctx, a, "list tenants", func(v kv.View) func(func(admin.Tenant) bool) {
 		return func(yield func(admin.Tenant) bool) {
@@ -46,13 +44,13 @@ func (h *Hub) describeTenant(v kv.View, t system.Tenant) admin.Tenant {
 	return out
 }
 
-// SetTenant implements admin.TenantManager.
+// SetTenant implements ops.Node.
 func (a Admin) SetTenant(ctx context.Context, t admin.Tenant) error {
 	record := system.Tenant{Name: t.Name, MaxBytes: t.MaxBytes, MaxNamespaces: t.MaxNamespaces, Weight: cmp.Or(t.Weight, system.DefaultWeight)}
 	return a.set(ctx, "set tenant", system.Command{SetTenant: &record})
 }
 
-// RemoveTenant implements admin.TenantManager.
+// RemoveTenant implements ops.Node.
 func (a Admin) RemoveTenant(ctx context.Context, name string) error {
 	op := fmt.Sprintf("remove tenant %.80q", name)
 	all, err := a.Tenants(ctx)

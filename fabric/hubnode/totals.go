@@ -51,7 +51,7 @@ func (c *counted) total(dir fabric.Ino) admin.Total {
 	return admin.Total{}
 }
 
-// Totals implements admin.Totals.
+// Totals implements ops.Node.
 func (a Admin) Totals(ctx context.Context, r admin.TotalsRequest) ([]admin.Total, error) {
 	c, err := a.counted(ctx, "total", r.Subtree)
 	if err != nil {
@@ -67,7 +67,7 @@ func (a Admin) Totals(ctx context.Context, r admin.TotalsRequest) ([]admin.Total
 	return all, nil
 }
 
-// Sample implements admin.Totals.
+// Sample implements ops.Node.
 func (a Admin) Sample(ctx context.Context, tree admin.Subtree) (admin.Sample, error) {
 	c, err := a.counted(ctx, "sample", tree)
 	if err != nil {

@@ -66,7 +66,7 @@ func (h *Hub) raiseVersion(ctx context.Context, to uint32) error {
 	return err
 }
 
-// Raise implements admin.Node.
+// Raise implements ops.Node.
 func (a Admin) Raise(ctx context.Context) error {
 	if err := a.onlyHub("raise"); err != nil {
 		return err

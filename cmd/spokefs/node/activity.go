@@ -16,7 +16,7 @@ import (
 	"github.com/spokefs/spokefs/internal/traffic/observe"
 )
 
-// Activity implements admin.Monitor.
+// Activity implements ops.Node.
 func (p *Process) Activity(ctx context.Context, interval time.Duration) (admin.Activity, error) {
 	if interval < admin.MinActivity || interval > admin.MaxActivity {
 		return admin.Activity{}, &fabric.Error{Op: "activity", Code: fabric.Invalid,

@@ -9,6 +9,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/internal/control/console"
+	"github.com/spokefs/spokefs/internal/control/ops"
 	"github.com/spokefs/spokefs/internal/control/rest"
 )
 
@@ -26,7 +27,9 @@ func (p *Process) startAPI(cfg config.API) error {
 			return fmt.Errorf("hub.api.listen: %w", err)
 		}
 		p.signInLinks = new(console.Links)
-		server := rest.New(p.frontEnds.ctx, cfg, p.hub, p.gateway, p.signInLinks, p.log)
+		server := rest.New(p.frontEnds.ctx, cfg, rest.Deps{
+			Routes: ops.Routes(), Hub: p.hub, Gateway: p.gateway, Links: p.signInLinks, Log: p.log,
+		})
 		peers.HandleFunc(rest.JobsPath, server.ServeJobs)
 		p.frontEnds.addEndpoint(admin.Endpoint{Protocol: "api", Address: "https://" + p.hub.APIAddress(l.Addr().String()), Note: fingerprint})
 		p.frontEnds.run("admin API", func(ctx context.Context) error {

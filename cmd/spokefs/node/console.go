@@ -12,9 +12,7 @@ import (
 	"github.com/spokefs/spokefs/internal/control/console"
 )
 
-var _ admin.SignInLinker = (*Process)(nil)
-
-// CreateSignInLink implements admin.SignInLinker.
+// CreateSignInLink implements ops.Node.
 func (p *Process) CreateSignInLink(ctx context.Context, r admin.SignInLinkRequest) (admin.SignInLink, error) {
 	const op = "create a sign-in link"
 	endpoints := p.frontEnds.list()

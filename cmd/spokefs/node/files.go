@@ -26,7 +26,7 @@ func (p *Process) fetchIfUnknown(ctx context.Context, portal string) {
 	}
 }
 
-// Mount implements admin.Node.
+// Mount implements ops.Node.
 func (p *Process) Mount(ctx context.Context, m admin.Mount) error {
 	p.fetchIfUnknown(ctx, m.Portal)
 	if err := ctx.Err(); err != nil { // nobody would know of the mount
@@ -35,10 +35,10 @@ func (p *Process) Mount(ctx context.Context, m admin.Mount) error {
 	return p.frontEnds.mount(config.FUSEMount{Portal: m.Portal, Dir: m.Dir, NoOpen: m.NoOpen, Passthrough: config.Size{Bytes: m.Passthrough}})
 }
 
-// Unmount implements admin.Node.
+// Unmount implements ops.Node.
 func (p *Process) Unmount(_ context.Context, dir string) error { return p.frontEnds.unmount(dir) }
 
-// SetClaim implements admin.Claimer. A claim is a lock on one byte of the portal's root, which no front end locks.
+// SetClaim implements ops.Node. A claim is a lock on one byte of the portal's root, which no front end locks.
 func (p *Process) SetClaim(ctx context.Context, c admin.Claim) error {
 	p.fetchIfUnknown(ctx, c.Portal)
 	fs, err := p.rootOf(c.Portal)
@@ -71,7 +71,7 @@ func (p *Process) lookup(ctx context.Context, portal, path string) (fabric.FS, f
 	return fs, a, err
 }
 
-// List implements admin.Node.
+// List implements ops.Node.
 func (p *Process) List(ctx context.Context, portal, path string) ([]admin.File, error) {
 	return p.list(ctx, portal, path, fabric.Pos{}, math.MaxInt)
 }
@@ -102,7 +102,7 @@ func (p *Process) list(ctx context.Context, portal, path string, from fabric.Pos
 	return out, nil
 }
 
-// SetAccess implements admin.AccessSetter.
+// SetAccess implements ops.Node.
 func (p *Process) SetAccess(ctx context.Context, to admin.Access) error {
 	if to.Mode > fabric.ModeAll {
 		return &fabric.Error{Op: fmt.Sprintf("mode %o", to.Mode), Code: fabric.Invalid}
@@ -117,7 +117,7 @@ func (p *Process) SetAccess(ctx context.Context, to admin.Access) error {
 	return fs.Sync(ctx, a.Ino)
 }
 
-// Read implements admin.Node.
+// Read implements ops.Node.
 func (p *Process) Read(ctx context.Context, portal, path string, w io.Writer) error {
 	fs, err := p.rootOf(portal)
 	if err != nil {
@@ -126,7 +126,7 @@ func (p *Process) Read(ctx context.Context, portal, path string, w io.Writer) er
 	return fsutil.ReadFile(ctx, fs, path, w)
 }
 
-// Write implements admin.Node.
+// Write implements ops.Node.
 func (p *Process) Write(ctx context.Context, portal, path string, r io.Reader) error {
 	fs, err := p.rootOf(portal)
 	if err != nil {
@@ -135,7 +135,7 @@ func (p *Process) Write(ctx context.Context, portal, path string, r io.Reader) e
 	return fsutil.ReplaceFile(ctx, fs, path, r)
 }
 
-// MakeDir implements admin.Node.
+// MakeDir implements ops.Node.
 func (p *Process) MakeDir(ctx context.Context, portal, path string) error {
 	fs, err := p.rootOf(portal)
 	if err != nil {
@@ -144,7 +144,7 @@ func (p *Process) MakeDir(ctx context.Context, portal, path string) error {
 	return fsutil.MkdirAll(ctx, fs, path)
 }
 
-// RemoveTree implements admin.TreeRemover.
+// RemoveTree implements ops.Node.
 func (p *Process) RemoveTree(ctx context.Context, r admin.TreeRemoval) error {
 	fs, err := p.rootOf(r.Portal)
 	if err != nil {
@@ -156,7 +156,7 @@ func (p *Process) RemoveTree(ctx context.Context, r admin.TreeRemoval) error {
 	return fsutil.RemoveAll(ctx, fs, r.Path)
 }
 
-// History implements admin.Node.
+// History implements ops.Node.
 func (p *Process) History(ctx context.Context, portal, path string) (out []admin.Version, err error) {
 	fs, err := p.rootOf(portal)
 	if err != nil {
@@ -169,7 +169,7 @@ func (p *Process) History(ctx context.Context, portal, path string) (out []admin
 	return out, err
 }
 
-// Restore implements admin.Node.
+// Restore implements ops.Node.
 func (p *Process) Restore(ctx context.Context, r admin.Restore) error {
 	fs, err := p.rootOf(r.Portal)
 	if err != nil {

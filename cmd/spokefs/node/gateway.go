@@ -10,9 +10,8 @@ import (
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/internal/access/audit"
 	"github.com/spokefs/spokefs/internal/control/gateway"
+	"github.com/spokefs/spokefs/internal/control/ops"
 )
-
-var _ admin.Auditor = (*Process)(nil)
 
 const (
 	// mirrorEvery is how often a hub node copies the audit logs of the others, and mirrorTimeout bounds one round.
@@ -29,7 +28,7 @@ func (p *Process) startGateway(cfg config.Config) error {
 		p.audit = audit.New(p.spoke.Private(), p.remote.Name(), time.Now)
 	}
 	p.gateway = gateway.New(gateway.Deps{
-		Local: admin.Handler(p), Hub: p.hub, Audit: p.audit,
+		Rules: ops.Rules(), Local: admin.Handler(p), Hub: p.hub, Audit: p.audit,
 		PortalNamespace: p.spoke.NamespaceOf, Refresh: p.refresh, Now: time.Now, Log: p.log,
 	})
 	p.frontEnds.run("audit log", p.keepAuditLog)
@@ -81,7 +80,7 @@ func (p *Process) mirrorAuditLogs(ctx context.Context) (failed []string) {
 	return slices.DeleteFunc(failed, func(name string) bool { return name == "" })
 }
 
-// Audit implements admin.Auditor.
+// Audit implements ops.Node.
 func (p *Process) Audit(ctx context.Context, q admin.AuditQuery) (admin.AuditPage, error) {
 	p.audit.Summarize() // if that fails, the periodic call reports it
 	unreachable := p.mirrorAuditLogs(ctx)

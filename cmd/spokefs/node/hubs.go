@@ -12,8 +12,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/config"
 )
 
-var _ admin.SiteNode = (*Process)(nil)
-
 // hubsTime is how long a starting node waits for further hubs, unless its config file mounts their portals.
 const hubsTime = 10 * time.Second
 
@@ -36,12 +34,12 @@ func (p *Process) openFurtherHubs(ctx context.Context, cfg config.Spoke) error {
 	return nil
 }
 
-// AttachHub implements admin.SiteNode.
+// AttachHub implements ops.Node.
 func (p *Process) AttachHub(ctx context.Context, r admin.Attach) (admin.AttachedHub, error) {
 	return p.spoke.AttachHub(ctx, r)
 }
 
-// DetachHub implements admin.SiteNode.
+// DetachHub implements ops.Node.
 func (p *Process) DetachHub(ctx context.Context, r admin.Detach) error {
 	for _, e := range p.frontEnds.list() {
 		if portal, ok := strings.CutPrefix(e.Note, "portal "); ok && strings.HasPrefix(p.spoke.NamespaceOf(portal), r.Name+".") {
@@ -51,7 +49,7 @@ func (p *Process) DetachHub(ctx context.Context, r admin.Detach) error {
 	return p.spoke.DetachHub(ctx, r)
 }
 
-// Drain implements admin.SiteNode.
+// Drain implements ops.Node.
 func (p *Process) Drain(ctx context.Context) (admin.Drained, error) {
 	if p.remote == nil {
 		return admin.Drained{}, &fabric.Error{Op: "drain", Code: fabric.Unsupported, Err: errors.New("this is a hub node; name a spoke node with --node")}

@@ -18,9 +18,7 @@ import (
 	"github.com/spokefs/spokefs/prefetch"
 )
 
-var _ admin.Inspector = (*Process)(nil)
-
-// Jobs implements admin.Inspector.
+// Jobs implements ops.Node.
 func (p *Process) Jobs(ctx context.Context) ([]admin.PrefetchReport, error) {
 	spokes := p.spoke.Namespaces()
 	var all []admin.PrefetchReport
@@ -34,7 +32,7 @@ func (p *Process) Jobs(ctx context.Context) ([]admin.PrefetchReport, error) {
 	return all, nil
 }
 
-// Explain implements admin.Inspector.
+// Explain implements ops.Node.
 func (p *Process) Explain(ctx context.Context, portal, path string) (prefetch.Explanation, error) {
 	x, sp, err := p.spoke.Site.PortalAndSpoke(portal)
 	if err != nil {
@@ -51,7 +49,7 @@ func (p *Process) Explain(ctx context.Context, portal, path string) (prefetch.Ex
 	return sp.Explain(ctx, a.Ino)
 }
 
-// Trace implements admin.Inspector.
+// Trace implements ops.Node.
 func (p *Process) Trace(ctx context.Context, portal string, duration time.Duration, w io.Writer) error {
 	_, sp, err := p.spoke.Site.PortalAndSpoke(portal)
 	if err != nil {

@@ -14,8 +14,6 @@ import (
 	"github.com/spokefs/spokefs/internal/monitor/health"
 )
 
-var _ admin.Monitor = (*Process)(nil)
-
 const (
 	// askTimeout is how long all nodes together may take to report their status.
 	askTimeout = 5 * time.Second
@@ -23,7 +21,7 @@ const (
 	maxAsking, maxSpokeStatus = 128, 2 << 20
 )
 
-// Fabric implements admin.Monitor. It needs no leader, since it is wanted most when there is none.
+// Fabric implements ops.Node. It needs no leader, since it is wanted most when there is none.
 func (p *Process) Fabric(ctx context.Context) (admin.Fabric, error) {
 	if p.hub == nil {
 		return admin.Fabric{}, &fabric.Error{Op: "fabric status", Code: fabric.Unsupported, Err: errors.New("only a hub node knows the other nodes")}

@@ -11,9 +11,7 @@ import (
 	"github.com/spokefs/spokefs/prefetch"
 )
 
-var _ admin.Planner = (*Process)(nil)
-
-// SubmitPlan implements admin.Planner. Whoever can open the socket can read every file as root, so
+// SubmitPlan implements ops.Node. Whoever can open the socket can read every file as root, so
 // paths are resolved as root.
 func (p *Process) SubmitPlan(ctx context.Context, r io.Reader) (admin.PlanResult, error) {
 	text, err := io.ReadAll(io.LimitReader(r, plan.MaxBytes+1))

@@ -10,9 +10,7 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-var _ admin.Totals = (*Process)(nil)
-
-// Probe implements admin.Totals. A node that does not serve the namespace has none of the points.
+// Probe implements ops.Node. A node that does not serve the namespace has none of the points.
 func (p *Process) Probe(_ context.Context, s admin.Sample) ([]admin.PointState, error) {
 	states := make([]admin.PointState, len(s.Points))
 	sp := p.spoke.Namespaces()[s.Namespace]

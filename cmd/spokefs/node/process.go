@@ -22,12 +22,13 @@ import (
 	"github.com/spokefs/spokefs/internal/access/audit"
 	"github.com/spokefs/spokefs/internal/control/console"
 	"github.com/spokefs/spokefs/internal/control/gateway"
+	"github.com/spokefs/spokefs/internal/control/ops"
 	"github.com/spokefs/spokefs/internal/hints/warmup"
 	"github.com/spokefs/spokefs/internal/host/machine"
 )
 
 // Process is everything that one spokefs process runs: a hub with its colocated spoke, or a spoke. It implements
-// admin.Node.
+// ops.Node.
 type Process struct {
 	hubAdmin // refuses everything at a spoke
 
@@ -60,7 +61,11 @@ type Process struct {
 // hubAdmin lets Process embed the hub's admin operations without exporting the field.
 type hubAdmin = hubnode.Admin
 
-var _ admin.Node = (*Process)(nil)
+// A process and its warmer have every admin operation between them.
+var _ ops.Node = struct {
+	*Process
+	admin.Warmer
+}{}
 
 // Host returns this machine, for the functions of packages hubnode and spokenode.
 func Host(log *slog.Logger) host.Host { return machine.Host(log) }

@@ -5,13 +5,10 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/spokenode"
 )
 
-var _ admin.WritePublisher = (*Process)(nil)
-
-// PublishWrites implements admin.WritePublisher.
+// PublishWrites implements ops.Node.
 func (p *Process) PublishWrites(ctx context.Context, namespace string) error {
 	return p.spoke.PublishWrites(ctx, namespace)
 }

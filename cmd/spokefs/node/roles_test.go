@@ -14,8 +14,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/api"
 	"github.com/spokefs/spokefs/fabric/system"
-	"github.com/spokefs/spokefs/internal/control/gateway"
-	"github.com/spokefs/spokefs/internal/control/rest"
+	"github.com/spokefs/spokefs/internal/control/ops"
 )
 
 const withAPI = "api.listen = '127.0.0.1:0'\n"
@@ -253,7 +252,7 @@ func TestRoles(t *testing.T) {
 		for _, p := range permissions {
 			tried[regexp.MustCompile(`^\S+ [^ ?]+`).FindString(p[1])] = true
 		}
-		for _, r := range gateway.Rules() {
+		for _, r := range ops.Rules() {
 			if !tried[r.Route] {
 				t.Errorf("add %s to permissions", r.Route)
 			}
@@ -293,7 +292,7 @@ func TestRoles(t *testing.T) {
 			"PutPortal": `{"namespace":"aaa"}`, "PutPassword": `{}`, "PutQuota": `{"bytes":1}`, "PutAccess": `{"mode":"777"}`, "Check": `{"namespace":"aaa"}`,
 			"StartImport": `{"source":"s3://none"}`, "Release": `{"accept_loss":true}`, "Warm": `{"portal":"aaa"}`, "Evict": `{"portal":"aaa"}`,
 		}
-		for _, r := range rest.Routes() {
+		for _, r := range ops.Routes() {
 			request := r.Method + " " + api.Prefix + regexp.MustCompile(`\{\w+\}`).ReplaceAllString(names.Replace(r.Path), "other")
 			for _, p := range r.Parameters {
 				if p.Required {
@@ -304,10 +303,7 @@ func TestRoles(t *testing.T) {
 			if status, _, _ := c.do("", request); (status == http.StatusUnauthorized) == r.Public {
 				t.Errorf("without a token, %s got %d", request, status)
 			}
-			rule, ruled := gateway.RuleOf(r.Uses)
-			if ruled != (r.Uses != "") {
-				t.Errorf("%s uses %q, which has no rule", r.ID, r.Uses)
-			}
+			rule, ruled := r.Rule, r.Rule.Route != ""
 			needs := string(rule.Role)
 			if rule.Filter != nil {
 				needs += ":*"

@@ -11,7 +11,7 @@ import (
 	"github.com/spokefs/spokefs/internal/monitor/metrics"
 )
 
-// Status implements admin.Node.
+// Status implements ops.Node.
 func (p *Process) Status(ctx context.Context) (admin.Status, error) {
 	return p.status(ctx, (*hubnode.Hub).Describe), nil
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/api"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/internal/control/gateway"
-	"github.com/spokefs/spokefs/internal/control/rest"
+	"github.com/spokefs/spokefs/internal/control/ops"
 )
 
 // The admin of tenant acme calls every route. Each kind of thing exists under each of these names.
@@ -144,7 +144,7 @@ func (p *probe) learn(answer string) bool {
 
 // probes has every row of both tables, with the routes that remove something last.
 func probes() (all []*probe) {
-	for _, r := range gateway.Rules() {
+	for _, r := range ops.Rules() {
 		p := probe{changes: r.Audit != ""}
 		if p.method, p.path, _ = strings.Cut(r.Route, " "); p.method != http.MethodPost {
 			p.parameters = strings.Fields("tenant namespace portal path user for")
@@ -154,7 +154,7 @@ func probes() (all []*probe) {
 			all = append(all, &p)
 		}
 	}
-	for _, r := range rest.Routes() {
+	for _, r := range ops.Routes() {
 		p := &probe{method: r.Method, path: api.Prefix + r.Path, changes: r.Method != http.MethodGet}
 		for _, q := range r.Parameters {
 			if q.Required || slices.Contains(strings.Fields("tenant namespace portal path user for"), q.Name) {

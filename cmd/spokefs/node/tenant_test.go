@@ -205,3 +205,18 @@ func TestASpokeKnowsOnlyItsTenants(t *testing.T) {
 		}
 	}
 }
+
+func TestATenantCanConnect(t *testing.T) {
+	f := newFabric(t, 1, withAPI+"[spoke]\ndata = '"+t.TempDir()+"'\n[spoke.s3]\nlisten = '127.0.0.1:0'\n")
+	ctx, hub := t.Context(), f.hubs[0].socket
+	acme := f.tenant(admin.Tenant{Name: "acme"})
+	noError(t, hub.CreateNamespaceWith(ctx, admin.NewNamespace{Name: "scans", Tenant: "acme"}))
+	noError(t, hub.SetPortal(ctx, system.Portal{Name: "scans", Namespace: "scans", Path: "/"}))
+	if all := got(acme.Status(ctx)).must(t).Endpoints; len(all) != 1 || all[0].Protocol != "s3" {
+		t.Errorf("the tenant sees the endpoints %+v", all)
+	}
+	key := system.Key{Access: "AKIAEXAMPLE000000001", Secret: "a secret that is long enough", Buckets: []string{"scans"}}
+	failsWith(t, fabric.Invalid, "a key outside the bucket's tenant", hub.SetKey(ctx, key))
+	key.Tenant = "acme"
+	noError(t, hub.SetKey(ctx, key))
+}

@@ -14,7 +14,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/internal/access/login"
 	"github.com/spokefs/spokefs/internal/base/tlsfiles"
-	"github.com/spokefs/spokefs/internal/control/rest"
+	"github.com/spokefs/spokefs/internal/control/ops"
 	"github.com/spokefs/spokefs/protocols/ftp"
 	"github.com/spokefs/spokefs/protocols/sftp"
 	"github.com/spokefs/spokefs/protocols/web"
@@ -96,7 +96,7 @@ func (p *Process) startHTTP(spoke config.Spoke, logins *login.Service) (err erro
 	return f.listenAndRun(cfg.Listen, endpoint, func(ctx context.Context, l net.Listener) error {
 		return web.Serve(ctx, l, web.Config{
 			TLS: conf, MaxConnections: cfg.MaxConnections, IdleTimeout: cfg.IdleTimeout.Duration, MaxUpload: cfg.MaxUpload.Bytes,
-			OpenAPI: sync.OnceValue(rest.OpenAPI), Portals: p.spoke.Site, Logins: logins, Log: p.log, Meter: f.meter,
+			OpenAPI: sync.OnceValue(ops.OpenAPI), Portals: p.spoke.Site, Logins: logins, Log: p.log, Meter: f.meter,
 		})
 	})
 }

@@ -49,7 +49,7 @@ func exists(name string) bool {
 }
 
 // submitByAPI posts plans to a node's socket.
-func submitByAPI(node admin.Planner, portal string) SubmitFunc {
+func submitByAPI(node *admin.Client, portal string) SubmitFunc {
 	return func(ctx context.Context, job, root string, files []string) error {
 		doc, err := json.Marshal(plan.Document{Job: job, Portal: portal, Root: root, Files: files})
 		if err == nil {

@@ -2,12 +2,10 @@ package gateway
 
 import (
 	"encoding/json"
-	"fmt"
 	"net/http"
 	"slices"
 	"strings"
 
-	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/system"
 )
@@ -30,54 +28,6 @@ type call struct {
 
 	body    []byte // the argument, encoded again so that the route reads exactly what was authorized; nil for a stream
 	details any    // the argument without secrets
-}
-
-// parser reads a request's arguments into the call.
-type parser func(c *call, w http.ResponseWriter) error
-
-// body parses a JSON argument. scope, if not nil, says what it concerns, and may erase secrets from it.
-func body[T any](scope func(c *call, arg *T)) parser {
-	return func(c *call, w http.ResponseWriter) (err error) {
-		arg := new(T)
-		d := json.NewDecoder(http.MaxBytesReader(w, c.request.Body, MaxBody))
-		d.DisallowUnknownFields()
-		if err = d.Decode(arg); err == nil {
-			c.body, err = json.Marshal(arg)
-		}
-		if err != nil {
-			return &fabric.Error{Op: "request", Code: fabric.Invalid, Err: err}
-		}
-		if c.details = arg; scope != nil {
-			scope(c, arg)
-		}
-		return nil
-	}
-}
-
-// inNamespace parses a JSON argument that concerns one namespace.
-func inNamespace[T any](name func(*T) string) parser {
-	return body(func(c *call, arg *T) { c.namespace = name(arg) })
-}
-
-// inPortal parses a JSON argument that concerns the namespace of one portal.
-func inPortal[T any](name func(*T) string) parser {
-	return body(func(c *call, arg *T) { c.usePortal(name(arg)) })
-}
-
-func itself(name *string) string { return *name }
-
-// namespaceParameter parses a request that names its namespace in the query.
-func namespaceParameter(c *call, _ http.ResponseWriter) error {
-	c.namespace = c.request.URL.Query().Get("namespace")
-	return nil
-}
-
-// portalParameter parses a request that names a portal and a path in the query.
-func portalParameter(c *call, _ http.ResponseWriter) error {
-	q := c.request.URL.Query()
-	c.details = admin.Subtree{Portal: q.Get("portal"), Path: q.Get("path")}
-	c.usePortal(q.Get("portal"))
-	return nil
 }
 
 // usePortal makes the call concern a portal's namespace. An unknown portal has none, and so needs the role in the whole
@@ -158,22 +108,4 @@ func (c *call) entry() admin.AuditEntry {
 		e.Details = details
 	}
 	return e
-}
-
-// filter builds a Rule.Filter from a function that reduces an answer of type T.
-func filter[T any](reduce func(c *call, answer T) T) func(*call, []byte) (any, error) {
-	return func(c *call, body []byte) (any, error) {
-		var answer T
-		if err := json.Unmarshal(body, &answer); err != nil {
-			return nil, fmt.Errorf("malformed answer to %s: %w", c.rule.Action, err)
-		}
-		return reduce(c, answer), nil
-	}
-}
-
-// only builds a Rule.Filter for a list. It keeps the items in whose namespace the caller has the role.
-func only[T any](namespace func(c *call, item T) string) func(*call, []byte) (any, error) {
-	return filter(func(c *call, all []T) []T {
-		return slices.DeleteFunc(all, func(item T) bool { return !c.sees(namespace(c, item)) })
-	})
 }

@@ -1,5 +1,5 @@
 // Package gateway stands between the callers of a node's admin API and the routes of package admin. For each request
-// it finds the route's rule in one table, checks the caller's roles, writes the audit log, and runs the request here or
+// it finds the route's rule, checks the caller's roles, writes the audit log, and runs the request here or
 // at the node that it concerns. The admin socket, remote commands and the REST API all go through it.
 package gateway
 
@@ -24,6 +24,7 @@ const MaxBody = 64 << 10
 
 // Deps are the dependencies of a Gateway.
 type Deps struct {
+	Rules []Rule
 	// Local serves the routes of package admin at this node.
 	Local http.Handler
 	// Hub is nil at a spoke.
@@ -40,13 +41,19 @@ type Deps struct {
 // Gateway is safe for concurrent use.
 type Gateway struct {
 	deps                 Deps
+	rules                map[string]*Rule // by route
 	perAddress, perLogin keylimit.Limiter // of failed sign-ins
 }
 
 // New returns the gateway of a node.
 func New(deps Deps) *Gateway {
+	rules := map[string]*Rule{}
+	for _, r := range deps.Rules {
+		rules[r.Route] = &r
+	}
 	return &Gateway{
 		deps:       deps,
+		rules:      rules,
 		perAddress: keylimit.Limiter{Burst: 10, Every: 6 * time.Second},
 		perLogin:   keylimit.Limiter{Burst: 20, Every: 30 * time.Second},
 	}
@@ -110,7 +117,8 @@ func (g *Gateway) Socket() http.Handler {
 // Remote returns the handler that serves the socket's routes to the bearers of API tokens.
 func (g *Gateway) Remote() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		caller, err := g.Authenticate(w, r, routeOf(r))
+		rule := g.rules[routeOf(r)]
+		caller, err := g.Authenticate(w, r, rule != nil && rule.WithoutQuorum)
 		if err != nil {
 			sendError(w, err)
 			return
@@ -122,7 +130,7 @@ func (g *Gateway) Remote() http.Handler {
 // Fabric returns the handler for requests that a hub node has already authorized and audited.
 func (g *Gateway) Fabric() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		rule := rules[routeOf(r)]
+		rule := g.rules[routeOf(r)]
 		switch atHub := g.deps.Hub != nil; {
 		case atHub && r.URL.Path == audit.MirrorPath:
 			g.deps.Audit.ServeHTTP(w, r)
@@ -138,7 +146,7 @@ func (g *Gateway) Fabric() http.Handler {
 func routeOf(r *http.Request) string { return r.Method + " " + r.URL.Path }
 
 func (g *Gateway) serve(w http.ResponseWriter, r *http.Request, caller Caller) {
-	rule := rules[routeOf(r)]
+	rule := g.rules[routeOf(r)]
 	if rule == nil && caller.local && r.Header.Get(admin.NodeHeader) == "" {
 		g.deps.Local.ServeHTTP(w, r)
 		return
@@ -196,8 +204,7 @@ func (g *Gateway) admit(w http.ResponseWriter, r *http.Request, caller Caller, r
 
 // Authorize checks that a caller has the role that a route needs in a namespace, and records a refusal. It is for
 // callers that must answer before they use the route.
-func (g *Gateway) Authorize(caller Caller, route, namespace string) error {
-	rule := rules[route]
+func (g *Gateway) Authorize(caller Caller, rule Rule, namespace string) error {
 	if rule.PerTenant && caller.InTenant(rule.Role) {
 		return nil
 	}

@@ -30,10 +30,9 @@ func tooManyFailures(wait time.Duration) *Refusal {
 	return &Refusal{Status: http.StatusTooManyRequests, Reason: reason, RetryAfter: wait}
 }
 
-// Authenticate returns the bearer of a request's token, and records a refusal. route is the one that the request will
-// use. A valid token passes even from an address with too many failures, which may be shared, and lifts the read
-// deadline of the request.
-func (g *Gateway) Authenticate(w http.ResponseWriter, r *http.Request, route string) (Caller, error) {
+// Authenticate returns the bearer of a request's token, and records a refusal. withoutQuorum is as in Rule. A valid
+// token passes even from an address with too many failures, which may be shared, and lifts the request's read deadline.
+func (g *Gateway) Authenticate(w http.ResponseWriter, r *http.Request, withoutQuorum bool) (Caller, error) {
 	caller, network, now := Caller{From: r.RemoteAddr}, keylimit.Network(r.RemoteAddr), g.deps.Now()
 	refuse := func(refusal *Refusal) (Caller, error) {
 		return Caller{}, g.refuse(caller, admin.AuditEntry{Action: routeOf(r)}, refusal)
@@ -46,7 +45,7 @@ func (g *Gateway) Authenticate(w http.ResponseWriter, r *http.Request, route str
 	var ok bool
 	var err error
 	identify := func() (failed bool) {
-		err = g.sync(r.Context(), rules[route] != nil && rules[route].WithoutQuorum)
+		err = g.sync(r.Context(), withoutQuorum)
 		identity, ok = g.deps.Hub.Identify(token)
 		return err == nil && !ok
 	}

@@ -11,14 +11,6 @@ import (
 // A tenant's user has roles only in the tenant's namespaces, so every rule that needs a role in the whole hub refuses
 // them. Rule.PerTenant opens a route to them, and admin.ForTenant then confines what it sees and changes.
 
-func tenantRules() []Rule {
-	return []Rule{
-		{Route: "GET /v1/tenants", Action: "tenant.list", Role: viewer, PerTenant: true},
-		{Route: "POST /v1/tenants", Action: "tenant.set", Role: adminRole, Audit: change, Parse: body(func(c *call, t *admin.Tenant) { c.tenant = t.Name })},
-		{Route: "POST /v1/tenants/remove", Action: "tenant.remove", Role: adminRole, Audit: change, Parse: body[string](nil)},
-	}
-}
-
 // InTenant reports whether the caller belongs to a tenant and has a role in all of it.
 func (c Caller) InTenant(role system.Role) bool {
 	return c.Tenant != "" && system.Roles{{Role: c.TenantRole}}.Allow(role, "")
@@ -43,17 +35,18 @@ func (c *call) admitsTenant() bool {
 	return c.rule.PerTenant && c.caller.InTenant(c.role) && c.target == "" && (!c.existing || c.sees(c.namespace))
 }
 
-// inExistingNamespace is inNamespace for a PerTenant route that does not check the namespace's tenant itself.
-func inExistingNamespace[T any](name func(*T) string) parser {
+// InExistingNamespace is InNamespace for a PerTenant route that does not check the namespace's tenant itself.
+func InExistingNamespace[T any](name func(*T) string) Parser {
 	return body(func(c *call, arg *T) { c.namespace, c.existing = name(arg), true })
 }
 
-func rotation(c *call, r *admin.Rotation) {
+// Rotation concerns the namespace or the tenant whose key is replaced.
+var Rotation = body(func(c *call, r *admin.Rotation) {
 	c.namespace, c.tenant, c.existing = r.Namespace, r.Tenant, r.Namespace != ""
-}
+})
 
-// auditQuery lets a tenant's users read only the entries of that tenant, and not those of an earlier one of its name.
-func auditQuery(c *call, _ http.ResponseWriter) error {
+// AuditQuery lets a tenant's users read only the entries of that tenant, and not those of an earlier one of its name.
+func AuditQuery(c *call, _ http.ResponseWriter) error {
 	q, err := admin.ParseAuditQuery(c.request.URL.Query())
 	if c.namespace = q.Namespace; c.caller.Tenant == "" {
 		return nil // the route reports the error

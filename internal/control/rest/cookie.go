@@ -63,14 +63,14 @@ func checkOrigin(r *http.Request) error {
 func (s *Server) authenticate(w http.ResponseWriter, r *http.Request, route *Route) (gateway.Caller, error) {
 	cookie, err := r.Cookie(cookieName(r))
 	if err != nil || r.Header.Get("Authorization") != "" {
-		return s.gateway.Authenticate(w, r, route.Uses)
+		return s.gateway.Authenticate(w, r, route.Rule.WithoutQuorum)
 	}
 	if err := checkOrigin(r); err != nil {
 		return gateway.Caller{}, err
 	}
 	r = r.Clone(r.Context())
 	r.Header.Set("Authorization", "Bearer "+joinToken(cookie.Value, r.Header.Get(api.CSRFHeader)))
-	caller, err := s.gateway.Authenticate(w, r, route.Uses)
+	caller, err := s.gateway.Authenticate(w, r, route.Rule.WithoutQuorum)
 	if err == nil && route.ID == "SignOut" {
 		setCookie(w, r, "", -time.Second)
 	}

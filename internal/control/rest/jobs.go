@@ -20,7 +20,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/api"
 	"github.com/spokefs/spokefs/fabric/hubnode"
 	"github.com/spokefs/spokefs/fabric/system"
-	"github.com/spokefs/spokefs/internal/control/gateway"
 )
 
 // JobsPath is where a hub node shows its jobs to the others.
@@ -33,18 +32,19 @@ const (
 	peerTimeout                   = 5 * time.Second
 )
 
-// task is the work of a job.
-type task struct {
-	kind      string
-	namespace string
-	// The job is visible to those who have role in its namespace or, with hubWide, in the whole hub. role defaults to
+// Task is the work of a job.
+type Task struct {
+	Kind      string
+	Namespace string
+	// The job is visible to those who have Role in its namespace or, with HubWide, in the whole hub. Role defaults to
 	// that of the route.
-	role    system.Role
-	hubWide bool
-	run     func(ctx context.Context, report func(api.Progress)) (result any, err error)
+	Role    system.Role
+	HubWide bool
+	Run     func(ctx context.Context, report func(api.Progress)) (result any, err error)
 }
 
-func step(stage string, done, total int64) api.Progress {
+// Step returns the progress of a job that has a few stages.
+func Step(stage string, done, total int64) api.Progress {
 	return api.Progress{Stage: stage, Done: done, Total: total, Unit: "steps"}
 }
 
@@ -75,7 +75,7 @@ func (js *jobs) wait() {
 }
 
 // start runs a job, unless this node has one with its ID.
-func (js *jobs) start(j *jobRecord, t task) (api.Job, error) {
+func (js *jobs) start(j *jobRecord, t Task) (api.Job, error) {
 	js.mu.Lock()
 	defer js.mu.Unlock()
 	running, own := 0, 0
@@ -100,7 +100,7 @@ func (js *jobs) start(j *jobRecord, t task) (api.Job, error) {
 	j.cancel, js.all = cancel, append(js.all, j)
 	js.running.Go(func() {
 		defer cancel()
-		result, err := t.run(ctx, func(p api.Progress) {
+		result, err := t.Run(ctx, func(p api.Progress) {
 			js.mu.Lock()
 			defer js.mu.Unlock()
 			j.Job.Progress = p
@@ -187,23 +187,23 @@ func askPeer(ctx context.Context, l hubnode.Link, id string, cancel bool) (found
 	return found, err
 }
 
-// job makes the row of a route that starts a job. prepare must check that the caller may start it.
-func job[In any](pattern, id, uses, summary string, prepare func(*request, In) (task, error)) Route {
-	return route(pattern, id, uses, summary, func(r *request, in In) (api.Job, error) {
-		j, err := startJob(r, func() (task, error) { return prepare(r, in) })
+// Job makes a route that starts a job. prepare must check that the caller may start it.
+func Job[In any](pattern, client, summary string, prepare func(*Request, In) (Task, error)) Route {
+	return Handle(pattern, client, summary, func(r *Request, in In) (api.Job, error) {
+		j, err := startJob(r, func() (Task, error) { return prepare(r, in) })
 		if err == nil {
-			r.w.Header().Set("Location", api.Prefix+"/jobs/"+j.ID)
+			r.SetLocation("/jobs/" + j.ID)
 		}
 		return j, err
-	}).answers(http.StatusAccepted)
+	}).Answers(http.StatusAccepted)
 }
 
-func startJob(r *request, prepare func() (task, error)) (started api.Job, err error) {
+func startJob(r *Request, prepare func() (Task, error)) (started api.Job, err error) {
 	s, key := r.server, r.Header.Get("Idempotency-Key")
-	sum := sha256.Sum256(fmt.Appendf(nil, "%q", []string{r.caller.User, cmp.Or(key, rand.Text()), r.Method, r.URL.String(), string(r.body)}))
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q", []string{r.Caller.User, cmp.Or(key, rand.Text()), r.Method, r.URL.String(), string(r.body)}))
 	id := hex.EncodeToString(sum[:12])
 	if key != "" { // before prepare, which would miss the namespace that the first request has removed
-		if found, _ := s.jobs.everywhere(r.ctx, id, false); len(found) > 0 && r.sees(found[0]) {
+		if found, _ := s.jobs.everywhere(r.Ctx, id, false); len(found) > 0 && r.sees(found[0]) {
 			return found[0].Job, nil
 		}
 	}
@@ -211,15 +211,14 @@ func startJob(r *request, prepare func() (task, error)) (started api.Job, err er
 	if err != nil {
 		return started, err
 	}
-	rule, _ := gateway.RuleOf(r.route.Uses)
 	j := &jobRecord{
-		Job:   api.Job{ID: id, Kind: t.kind, Namespace: t.namespace, Node: s.hub.Name(), User: r.caller.User, State: api.JobRunning, Started: time.Now().UTC()},
-		Needs: system.RoleBinding{Role: cmp.Or(t.role, rule.Role), Namespace: t.namespace},
+		Job:   api.Job{ID: id, Kind: t.Kind, Namespace: t.Namespace, Node: s.hub.Name(), User: r.Caller.User, State: api.JobRunning, Started: time.Now().UTC()},
+		Needs: system.RoleBinding{Role: cmp.Or(t.Role, r.route.Rule.Role), Namespace: t.Namespace},
 	}
-	if j.Tenant = s.hub.NamespaceTenant(t.namespace); t.hubWide {
+	if j.Tenant = s.hub.NamespaceTenant(t.Namespace); t.HubWide {
 		j.Needs.Namespace = ""
 	}
-	err = s.gateway.Audited(r.caller, jobEntry("job.start", j.Job), func() (err error) {
+	err = s.gateway.Audited(r.Caller, jobEntry("job.start", j.Job), func() (err error) {
 		started, err = s.jobs.start(j, t)
 		return err
 	})
@@ -232,43 +231,57 @@ func jobEntry(action string, j api.Job) *admin.AuditEntry {
 }
 
 // sees reports whether the caller could have started a job, and so may see and cancel it.
-func (r *request) sees(j jobRecord) bool {
-	return r.caller.SeesJob(j.Tenant, j.Needs)
+func (r *Request) sees(j jobRecord) bool {
+	return r.Caller.SeesJob(j.Tenant, j.Needs)
 }
 
+// jobRoutes check the role that each job needs, and so have no operation.
 func jobRoutes() []Route {
 	return []Route{
-		collection("GET /jobs", "Jobs", "", "List the jobs that the caller could have started, at the hub nodes that are up.", func(r *request) ([]api.Job, error) {
-			all, _ := r.server.jobs.everywhere(r.ctx, "", false)
-			return convert(slices.DeleteFunc(all, func(j jobRecord) bool { return !r.sees(j) }), func(j jobRecord) api.Job { return j.Job }), nil
-		}, func(j api.Job) string { return fmt.Sprintf("%020d%s", j.Started.UnixNano(), j.ID) }),
-		route("GET /jobs/{job}", "Job", "", "Get a job that the caller could have started, with its progress and result.",
-			func(r *request, _ none) (api.Job, error) { return findJob(r, "job.get") }),
-		route("POST /jobs/{job}/cancel", "CancelJob", "", "Ask a job that the caller could have started to stop.", func(r *request, _ none) (api.Job, error) {
-			j, err := findJob(r, "job.cancel")
-			if err != nil {
-				return j, err
-			}
-			return j, r.server.gateway.Audited(r.caller, jobEntry("job.cancel", j), func() error {
-				if found, err := r.server.jobs.everywhere(r.ctx, j.ID, true); len(found) == 0 && err != nil {
-					return &fabric.Error{Op: "cancel the job", Code: fabric.Unavailable, Err: err}
+		List("GET /jobs", "Jobs() []Job",
+			"List the jobs that the caller could have started, at the hub nodes that are up.",
+			visibleJobs,
+			func(j api.Job) string { return fmt.Sprintf("%020d%s", j.Started.UnixNano(), j.ID) }),
+		Handle("GET /jobs/{job}", "Job(job string) Job",
+			"Get a job that the caller could have started, with its progress and result.",
+			func(r *Request, _ None) (api.Job, error) { return findJob(r, "job.get") }),
+		Handle("POST /jobs/{job}/cancel", "CancelJob(job string) Job",
+			"Ask a job that the caller could have started to stop.",
+			func(r *Request, _ None) (api.Job, error) {
+				j, err := findJob(r, "job.cancel")
+				if err != nil {
+					return j, err
 				}
-				return nil
-			})
-		}).answers(http.StatusAccepted),
+				return j, r.Gateway.Audited(r.Caller, jobEntry("job.cancel", j), func() error {
+					if found, err := r.server.jobs.everywhere(r.Ctx, j.ID, true); len(found) == 0 && err != nil {
+						return &fabric.Error{Op: "cancel the job", Code: fabric.Unavailable, Err: err}
+					}
+					return nil
+				})
+			}).Answers(http.StatusAccepted),
 	}
 }
 
-func findJob(r *request, action string) (api.Job, error) {
+func findJob(r *Request, action string) (api.Job, error) {
 	op := fmt.Sprintf("job %.80q", r.PathValue("job"))
-	found, err := r.server.jobs.everywhere(r.ctx, r.PathValue("job"), false)
+	found, err := r.server.jobs.everywhere(r.Ctx, r.PathValue("job"), false)
 	switch {
 	case len(found) > 0 && r.sees(found[0]):
 		return found[0].Job, nil
-	case len(found) > 0 && r.caller.Tenant == "":
-		return found[0].Job, r.server.gateway.Require(r.caller, action, found[0].Needs.Role, found[0].Needs.Namespace)
+	case len(found) > 0 && r.Caller.Tenant == "":
+		return found[0].Job, r.Gateway.Require(r.Caller, action, found[0].Needs.Role, found[0].Needs.Namespace)
 	case err != nil:
 		return api.Job{}, &fabric.Error{Op: op, Code: fabric.Unavailable, Err: err}
 	}
 	return api.Job{}, &fabric.Error{Op: op, Code: fabric.NotExist, Err: errors.New("a node forgets its jobs when it restarts")}
+}
+
+func visibleJobs(r *Request) (visible []api.Job, _ error) {
+	all, _ := r.server.jobs.everywhere(r.Ctx, "", false)
+	for _, j := range all {
+		if r.sees(j) {
+			visible = append(visible, j.Job)
+		}
+	}
+	return visible, nil
 }

@@ -1,6 +1,7 @@
 package rest
 
 import (
+	"cmp"
 	"encoding"
 	"encoding/json"
 	"fmt"
@@ -14,7 +15,6 @@ import (
 
 	"github.com/spokefs/spokefs/fabric/api"
 	"github.com/spokefs/spokefs/fabric/system"
-	"github.com/spokefs/spokefs/internal/control/gateway"
 )
 
 type object = map[string]any
@@ -22,10 +22,10 @@ type object = map[string]any
 var pathVariable = regexp.MustCompile(`\{(\w+)\}`)
 
 // OpenAPI returns the OpenAPI 3.0 document of the routes.
-func OpenAPI() []byte {
-	s := schemas{byName: object{}, types: map[string]reflect.Type{}}
+func OpenAPI(routes []Route) []byte {
+	s := newSchemas()
 	paths := map[string]object{}
-	for _, r := range Routes() {
+	for _, r := range routes {
 		if paths[r.Path] == nil {
 			paths[r.Path] = object{}
 		}
@@ -55,18 +55,17 @@ func OpenAPI() []byte {
 
 // Needs describes who may use the route.
 func (r Route) Needs() string {
-	rule, ok := gateway.RuleOf(r.Uses)
-	switch {
+	switch rule := r.Rule; {
 	case r.Public:
 		return "no token"
-	case !ok:
+	case rule.Route == "":
 		return "any token"
 	case rule.PerTenant && !rule.PerNamespace:
 		return string(rule.Role) + " of the hub or tenant"
 	case !rule.PerNamespace:
 		return string(rule.Role) + " of the hub"
 	}
-	return string(rule.Role)
+	return string(r.Rule.Role)
 }
 
 // Tag returns the part of the API to which the route belongs.
@@ -88,6 +87,8 @@ type schemas struct {
 	types  map[string]reflect.Type
 }
 
+func newSchemas() schemas { return schemas{byName: object{}, types: map[string]reflect.Type{}} }
+
 func (s schemas) operation(r Route) object {
 	parameters := []object{}
 	for _, m := range pathVariable.FindAllStringSubmatch(r.Path, -1) {
@@ -96,21 +97,21 @@ func (s schemas) operation(r Route) object {
 	for _, p := range r.Parameters {
 		parameters = append(parameters, object{"name": p.Name, "in": "query", "required": p.Required, "description": p.Help, "schema": object{"type": p.Type}})
 	}
-	if r.out == reflect.TypeFor[api.Job]() && r.Tag() != "jobs" {
+	if r.Out == reflect.TypeFor[api.Job]() && r.Tag() != "jobs" {
 		parameters = append(parameters, object{"name": "Idempotency-Key", "in": "header", "schema": object{"type": "string"},
 			"description": "Repeating the request with the same key returns the first job."})
 	}
 	responses := object{"default": object{"$ref": "#/components/responses/Error"}}
 	for _, status := range r.Status {
 		response := object{"description": http.StatusText(status)}
-		if r.out != noneType {
-			response["content"] = s.content(r.out)
+		if r.Out != noneType {
+			response["content"] = s.content(r.Out)
 		}
 		responses[fmt.Sprint(status)] = response
 	}
 	op := object{"operationId": r.ID, "summary": r.Summary, "description": "Needs " + r.Needs() + ".", "tags": []string{r.Tag()}, "parameters": parameters, "responses": responses}
-	if r.in != noneType {
-		op["requestBody"] = object{"content": s.content(r.in)}
+	if r.In != noneType {
+		op["requestBody"] = object{"content": s.content(r.In)}
 	}
 	if r.Public {
 		op["security"] = []object{}
@@ -136,8 +137,6 @@ func (s schemas) of(t reflect.Type) object {
 		return object{"type": "string", "format": "byte"}
 	case reflect.TypeFor[system.Role]():
 		return object{"type": "string", "enum": []system.Role{system.Viewer, system.Operator, system.Admin}}
-	case reflect.TypeFor[version]():
-		return s.of(reflect.TypeFor[api.Entry]())
 	}
 	if t.Implements(reflect.TypeFor[encoding.TextMarshaler]()) {
 		return object{"type": "string"}
@@ -195,15 +194,25 @@ func (s schemas) structure(t reflect.Type) object {
 
 func (s schemas) properties(t reflect.Type) object {
 	all := object{}
+	for _, f := range jsonFields(t) {
+		all[f.name] = s.of(f.typ)
+	}
+	return all
+}
+
+// jsonField is a field of a struct as encoding/json writes it.
+type jsonField struct {
+	name     string
+	typ      reflect.Type
+	optional bool // it is left out if it is empty
+}
+
+func jsonFields(t reflect.Type) (all []jsonField) {
 	for _, f := range reflect.VisibleFields(t) {
-		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-		if !f.IsExported() || name == "-" || f.Anonymous && name == "" {
-			continue
+		name, options, _ := strings.Cut(f.Tag.Get("json"), ",")
+		if f.IsExported() && name != "-" && !(f.Anonymous && name == "") {
+			all = append(all, jsonField{cmp.Or(name, f.Name), f.Type, strings.Contains(options, "omit")})
 		}
-		if name == "" {
-			name = f.Name
-		}
-		all[name] = s.of(f.Type)
 	}
 	return all
 }

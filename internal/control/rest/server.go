@@ -1,6 +1,6 @@
-// Package rest serves a hub's REST API, whose resources package api defines. Each route is a row of a table, from which
-// the OpenAPI document is generated too. A route does its work by calling the routes of the admin socket through the
-// gateway, so that commands and REST clients have the same roles, audit log and forwarding.
+// Package rest serves a hub's REST API, whose resources package api defines and whose routes package ops lists. A route
+// does its work by calling the routes of the admin socket through the gateway, so that commands and REST clients have
+// the same roles, audit log and forwarding. The OpenAPI document is generated from the routes.
 package rest
 
 import (
@@ -36,6 +36,7 @@ const (
 // Server is the REST API of one hub node.
 type Server struct {
 	cfg     config.API
+	routes  []Route
 	hub     *hubnode.Hub
 	gateway *gateway.Gateway
 	log     *slog.Logger
@@ -45,11 +46,23 @@ type Server struct {
 	links   *console.Links
 }
 
+// Deps are the dependencies of a Server.
+type Deps struct {
+	Routes  []Route
+	Hub     *hubnode.Hub
+	Gateway *gateway.Gateway
+	Links   *console.Links
+	Log     *slog.Logger
+}
+
 // New returns a server whose jobs run until ctx ends.
-func New(ctx context.Context, cfg config.API, hub *hubnode.Hub, g *gateway.Gateway, links *console.Links, log *slog.Logger) *Server {
-	s := &Server{cfg: cfg, hub: hub, gateway: g, links: links, log: log, mux: http.NewServeMux(), jobs: newJobs(ctx, hub), oidc: oidcVerifier{cfg: cfg.OIDC}}
+func New(ctx context.Context, cfg config.API, deps Deps) *Server {
+	s := &Server{
+		cfg: cfg, routes: deps.Routes, hub: deps.Hub, gateway: deps.Gateway, links: deps.Links, log: deps.Log,
+		mux: http.NewServeMux(), jobs: newJobs(ctx, deps.Hub), oidc: oidcVerifier{cfg: cfg.OIDC},
+	}
 	console.Register(s.mux)
-	for _, r := range Routes() {
+	for _, r := range s.routes {
 		s.mux.HandleFunc(r.Method+" "+api.Prefix+r.Path, func(w http.ResponseWriter, req *http.Request) { s.serve(w, req, &r) })
 	}
 	return s
@@ -98,14 +111,14 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *Server) serve(w http.ResponseWriter, req *http.Request, route *Route) {
-	r := &request{Request: req, ctx: req.Context(), w: w, server: s, route: route, status: route.Status[0]}
+	r := &Request{Request: req, Ctx: req.Context(), Hub: s.hub, Gateway: s.gateway, Status: route.Status[0], w: w, server: s, route: route}
 	var err error
 	if !route.Public {
-		if r.caller, err = s.authenticate(w, req, route); err != nil {
+		if r.Caller, err = s.authenticate(w, req, route); err != nil {
 			sendError(w, err)
 			return
 		}
-		r.node = s.gateway.Client(r.caller, r.target())
+		r.Node = s.gateway.Client(r.Caller, r.target())
 	}
 	var answer any
 	if err = r.checkParameters(); err == nil {
@@ -116,12 +129,12 @@ func (s *Server) serve(w http.ResponseWriter, req *http.Request, route *Route) {
 		panic(http.ErrAbortHandler)
 	case err != nil:
 		sendError(w, err)
-	case route.out == streamType:
-	case route.out == noneType:
+	case route.Out == streamType:
+	case route.Out == noneType:
 		w.Header().Del("Content-Type")
-		w.WriteHeader(r.status)
+		w.WriteHeader(r.Status)
 	default:
-		sendJSON(w, r.status, answer)
+		sendJSON(w, r.Status, answer)
 	}
 }
 
@@ -164,6 +177,7 @@ func statusOf(code fabric.Code) int {
 	return http.StatusInternalServerError
 }
 
-func invalid(format string, args ...any) error {
+// Invalid returns the error for a malformed request.
+func Invalid(format string, args ...any) error {
 	return &fabric.Error{Op: "request", Code: fabric.Invalid, Err: fmt.Errorf(format, args...)}
 }

@@ -16,7 +16,7 @@ void test("only a real address of a spoke gets into a command", () => {
   assert.deepEqual(parseAddress("https://[::]:9000"), { host: "", port: "9000" });
   assert.deepEqual(parseAddress("[fd00::1]:2049"), { host: "[fd00::1]", port: "2049" });
   for (const bad of ["", "host", "a b:1", "-oremount:1", "host:1,exec", "$(x):1", "host:1\n"]) assert.equal(parseAddress(bad), undefined, bad);
-  const portal = { name: "data", namespace: "data", path: "/", read_only: true };
+  const portal = { name: "data", namespace: "data", path: "/", read_only: true, durable: "hub" };
   assert.equal(nfsMount(portal, { host: "10.1.0.5", port: "2049" }, true, "/mnt/d"), "mkdir -p /mnt/d && mount -t nfs -o vers=3,proto=tcp,ro 10.1.0.5:/data /mnt/d");
 });
 

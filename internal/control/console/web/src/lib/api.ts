@@ -69,7 +69,7 @@ async function send(method: string, path: string, query?: Query, body?: object, 
 
 async function request<T>(method: string, path: string, query?: Query, body?: object): Promise<T> {
   const response = await send(method, path, query, body, method === "GET" ? AbortSignal.timeout(60_000) : undefined);
-  return (response.status === 204 ? undefined : await response.json()) as T;
+  return (response.status === 204 ? undefined : withEmptyLists(await response.json())) as T;
 }
 
 /** Fetches an answer that may be large. It fails if the hub breaks it off. */
@@ -112,4 +112,12 @@ export async function finished(job: Job) {
     job = await get<Job>(at`/jobs/${job.id}`);
   }
   if (job.error) throw new Error(job.error.message);
+}
+
+/** Go sends null for an empty list, and for nothing else. The details of an audit entry stay as they were recorded. */
+function withEmptyLists(value: unknown): unknown {
+  if (value === null) return [];
+  if (Array.isArray(value)) return value.map(withEmptyLists);
+  if (typeof value !== "object") return value;
+  return Object.fromEntries(Object.entries(value).map(([key, field]) => [key, key === "details" ? field : withEmptyLists(field)]));
 }

@@ -25,5 +25,5 @@ export class Me {
   }
 }
 
-export const MeContext = createContext(new Me({ user: "", roles: [] }));
+export const MeContext = createContext(new Me({ user: "", token: "", roles: [], expires: "" }));
 export const useMe = () => useContext(MeContext);

@@ -4,17 +4,18 @@ import { bytes, duration, GiB, money, percent, sum } from "../lib/format";
 import { useQuery } from "../lib/query";
 import { href } from "../lib/router";
 import { useMe } from "../lib/session";
-import type { EgressPrice, Fabric, FabricNode, Flow } from "../lib/types";
+import type { EgressPrice, Fabric, FabricNode } from "../lib/types";
 import { FormDialog, Opens } from "../ui/dialog";
 import { Field, type Values } from "../ui/form";
 import { Card, Empty, Failures, Forbidden, Load, Name, PageHeader, Stat, Stats, type Tone } from "../ui/layout";
 import { Table } from "../ui/table";
 
 const fields = ["logical", "pending", "saved_by_cache", "saved_by_deduplication", "saved_by_compression", "surplus", "metadata", "socket"] as const;
+type Flow = Record<(typeof fields)[number], number>;
 type Direction = "download" | "upload";
 
 function total(nodes: FabricNode[], direction: Direction): Flow {
-  return Object.fromEntries(fields.map((field) => [field, sum(nodes, (n) => n[direction]?.[field])])) as Record<(typeof fields)[number], number>;
+  return Object.fromEntries(fields.map((field) => [field, sum(nodes, (n) => n[direction]?.[field])])) as Flow;
 }
 
 const cost = (n: number, price: EgressPrice) => (price.currency ? money((n / GiB) * price.per_gib, price.currency) : "–");

@@ -89,7 +89,7 @@ export function Field({ label, hint, ...input }: Labelled & InputHTMLAttributes<
   return <Labels label={label} hint={hint} control={(ids) => <input autocomplete="off" autocapitalize="off" spellcheck={false} {...ids} {...input} />} />;
 }
 
-/** The name of a namespace, export or spoke. */
+/** The name of a namespace, portal or spoke. */
 export const NameField = ({ label = "Name" }: { label?: string }) => (
   <Field label={label} name="name" required pattern="[a-z0-9\-]{3,63}" hint="3 to 63 lower-case letters, digits and hyphens." />
 );

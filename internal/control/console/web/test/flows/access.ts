@@ -23,7 +23,7 @@ export async function viewer(c: Console) {
   });
   assert.equal(status, 403);
   await c.open("setup/exports");
-  await shows(c.card("Exports"), "main:/");
+  await shows(c.card("Portals"), "main:/");
   c.refused.length = 0;
 }
 
@@ -41,7 +41,7 @@ export async function scopedAdmin(c: Console) {
   await shows(c.page.getByRole("listitem", { name: "oregon" }), "Healthy");
   await seesOnlyOwnPart(c);
   await c.open("setup/exports");
-  await c.submit("Create an export", "Create", { Name: "results", Directory: "/results" });
+  await c.submit("Create a portal", "Create", { Name: "results", Directory: "/results" });
   await shows(c.dialog, "spokefs mount results");
 }
 

@@ -134,11 +134,11 @@ export async function hostileNames(c: Console) {
   await host("check CSV", await c.download("Export CSV"));
 }
 
-/** Turns the access audit on for an export, and finds, searches and exports what is then done at a spoke. */
+/** Turns the access audit on for a portal, and finds, searches and exports what is then done at a spoke. */
 export async function accessAudit(c: Console) {
   await c.signIn("alice");
   await c.open("audit/access");
-  await shows(c.main, "No export records who uses its files");
+  await shows(c.main, "No portal records who uses its files");
   await c.open("setup/exports");
   await c.submit("Change main", "Save", { "Record who uses which path": true });
   await shows(c.row("main:/"), "Audited");

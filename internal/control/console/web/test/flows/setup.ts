@@ -8,8 +8,8 @@ export async function newUser(c: Console) {
   await shows(c.page.getByRole("listitem", { name: "up-spoke" }), "Healthy");
   assert.equal(c.page.url(), `${c.url}/#/fabric`, "the link's code stays in the address bar");
 
-  await c.follow("Mount an export");
-  await c.submit("Create an export", "Create", { Name: "main" });
+  await c.follow("Mount a portal");
+  await c.submit("Create a portal", "Create", { Name: "main" });
   await shows(c.dialog, "exists already");
   await c.fill(c.dialog, { Name: "team", Directory: "/teams/vision" });
   await c.button("Create", c.dialog).click();
@@ -27,7 +27,7 @@ export async function newUser(c: Console) {
   await c.button("Close").click();
 
   await c.follow("Spokes");
-  await c.submit("Add a spoke", "Create the join command", { Name: "lab", "Export to mount": "team", "Mount point": await host("directory", "lab") });
+  await c.submit("Add a spoke", "Create the join command", { Name: "lab", "Portal to mount": "team", "Mount point": await host("directory", "lab") });
   await shows(c.dialog, "Waiting for the node");
   await host("join", await c.copy("Join command"));
   await shows(c.dialog, "The node has joined.");
@@ -51,7 +51,7 @@ export async function newUser(c: Console) {
 export async function emptyHub(c: Console) {
   await c.page.goto(await host("link"));
   await shows(c.card("Topology"), "No spoke is connected");
-  for (const [page, text] of [["Jobs", "No job has read anything yet"], ["Savings", "No spoke is connected"], ["Data", "There is no namespace yet"], ["Set-up", "There is no export yet"]] as const) {
+  for (const [page, text] of [["Jobs", "No job has read anything yet"], ["Savings", "No spoke is connected"], ["Data", "There is no namespace yet"], ["Set-up", "There is no portal yet"]] as const) {
     await c.follow(page);
     await shows(c.main, text);
   }

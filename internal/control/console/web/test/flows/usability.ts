@@ -3,7 +3,7 @@ import type { Locator } from "playwright-core";
 import { type Console, eventually, host, password, shows } from "../browser";
 import { places } from "../places";
 
-/** Signs in, creates an export and removes it again without a mouse. */
+/** Signs in, creates a portal and removes it again without a mouse. */
 export async function keyboard(c: Console) {
   const keys = c.page.keyboard;
   const focused = (element: Locator) => element.evaluate((e) => e === document.activeElement);
@@ -24,14 +24,14 @@ export async function keyboard(c: Console) {
   await keys.type(password + "\n");
   await activate(c.page.getByRole("link", { name: "Set-up" }));
   await eventually(async () => assert.ok(await focused(c.main)));
-  await activate(c.button("Create an export"));
+  await activate(c.button("Create a portal"));
   await c.dialog.waitFor();
   await keys.type("typed\n");
   await shows(c.dialog, "Mount typed");
   await keys.press("Escape");
   await c.dialog.waitFor({ state: "detached" });
 
-  const remove = c.button("Remove export typed");
+  const remove = c.button("Remove portal typed");
   await activate(remove);
   await c.dialog.waitFor();
   await keys.press("Enter"); // on Cancel

@@ -30,7 +30,7 @@ function Logs() {
           if (own.length === 0) return <Empty title="There is no namespace yet" />;
           return (
             <>
-              {!portals.some((p) => p.audit) && <Notice><span>No export records who uses its files. <a href={href("setup/exports")}>Change an export</a> to turn that on.</span></Notice>}
+              {!portals.some((p) => p.audit) && <Notice><span>No portal records who uses its files. <a href={href("setup/exports")}>Change a portal</a> to turn that on.</span></Notice>}
               <AccessLog namespaces={own} />
             </>
           );

@@ -68,8 +68,8 @@ function GoTo({ place, portals }: { place: Place; portals: Portal[] }) {
   };
   return (
     <FormDialog title="Go to a path" submit="Go" onSubmit={open}>
-      <Field label="Path" name="path" defaultValue={place.path} hint="A directory in the export." />
-      <Select label="Export" name="export" options={portals.map((p) => p.name)} initial={place.portal.name} />
+      <Field label="Path" name="path" defaultValue={place.path} hint="A directory in the portal." />
+      <Select label="Portal" name="export" options={portals.map((p) => p.name)} initial={place.portal.name} />
     </FormDialog>
   );
 }
@@ -107,7 +107,7 @@ function sizeOf(e: Entry) {
 
 function Entries({ entries, place }: { entries: Entry[]; place: Place }) {
   // A name that is not UTF-8 arrives altered, and would name another file in a request.
-  const name = (e: Entry) => (e.type === "directory" && !e.raw_name ? <a href={browseHref(child(place, e.name))}><Name>{e.name}</Name></a> : <Name>{e.name}</Name>);
+  const name = (e: Entry) => (e.type === "directory" && !e.raw_name ? <a href={browseHref(child(place, e.name ?? ""))}><Name>{e.name}</Name></a> : <Name>{e.name}</Name>);
   return (
     <Table rows={entries} rowKey={(e) => e.raw_name ?? "/" + e.name} columns={[
       { title: "Name", cell: (e) => <span class="entry"><Icon name={e.type === "directory" ? "data" : "file"} />{name(e)}</span> },
@@ -116,7 +116,7 @@ function Entries({ entries, place }: { entries: Entry[]; place: Place }) {
       { title: "Owner", kind: "number", cell: (e) => `${e.uid}:${e.gid}` },
       { title: "Mode", kind: "number", cell: (e) => e.mode },
       { title: "Modified", kind: "time", cell: (e) => time(e.modified) },
-      { title: "Actions", kind: "actions", cell: (e) => !e.raw_name && <Opens about={`of ${e.name}`} dialog={<Versions place={child(place, e.name)} />}>Versions</Opens> },
+      { title: "Actions", kind: "actions", cell: (e) => !e.raw_name && <Opens about={`of ${e.name}`} dialog={<Versions place={child(place, e.name ?? "")} />}>Versions</Opens> },
     ]} />
   );
 }

@@ -44,7 +44,7 @@ function Sections({ namespace, portals }: { namespace: string; portals: Portal[]
   const current = tabs.find(([id]) => id === tab)?.[0] ?? (me.can("operator", namespace) ? "files" : "cache");
   const files = () => {
     if (!me.can("operator", namespace)) return <Forbidden>Seeing the names of files needs the role operator in this namespace.</Forbidden>;
-    if (!place) return <Empty title="This namespace has no export">Its files are reached through one. <a href={href("setup/exports")}>Create an export</a></Empty>;
+    if (!place) return <Empty title="This namespace has no portal">Its files are reached through one. <a href={href("setup/exports")}>Create a portal</a></Empty>;
     return <Files place={place} portals={portals} />;
   };
   return (

@@ -26,7 +26,7 @@ export function Quotas({ namespace, place }: { namespace: string; place?: Place 
       </Confirm>
     </>
   );
-  const add = operates && <Opens primary dialog={<SetQuota namespace={namespace} quota={{ path: place ? pathInNamespace(place) : "/" }} />}>Set a quota</Opens>;
+  const add = operates && <Opens primary dialog={<SetQuota namespace={namespace} quota={{ namespace, path: place ? pathInNamespace(place) : "/" }} />}>Set a quota</Opens>;
   return (
     <Card title="Quotas" note="A quota limits a directory and everything below it." actions={add}>
       <Load query={all}>

@@ -9,7 +9,7 @@ import { Badge, Card, Empty, Load, Name } from "../../ui/layout";
 import { Table } from "../../ui/table";
 import { pathInNamespace, type Place, placeName } from "./place";
 
-/** Finds a path of the namespace in the first writable export that shows it. */
+/** Finds a path of the namespace in the first writable portal that shows it. */
 function writablePlace(portals: Portal[], pathInNamespace: string): Place | undefined {
   for (const portal of portals) {
     const path = relativeTo(portal.path, pathInNamespace);
@@ -98,7 +98,7 @@ function Restore({ place, snapshot }: { place: Place; snapshot: string }) {
   return (
     <FormDialog title={`Restore from the snapshot ${snapshot}?`} submit="Restore" danger onSubmit={restore}>
       <p>Files of the same name at the destination are replaced, and their present content is lost unless a snapshot has it. Other files stay.</p>
-      <Field label="File or directory" name="path" required defaultValue={place.path} hint={`In the export ${place.portal.name}. It may have been deleted since.`} />
+      <Field label="File or directory" name="path" required defaultValue={place.path} hint={`In the portal ${place.portal.name}. It may have been deleted since.`} />
       <Field label="Restore to" name="to" hint="Empty means in place. Choose another path to keep both versions." />
     </FormDialog>
   );

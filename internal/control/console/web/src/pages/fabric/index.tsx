@@ -30,7 +30,7 @@ export function FabricPage() {
   return (
     <>
       <PageHeader title="Fabric" lead="The hub, its spokes and the links between them, live.">
-        {me.canSomewhere("admin") && <a class="button primary" href={href("setup/exports")}>Mount an export</a>}
+        {me.canSomewhere("admin") && <a class="button primary" href={href("setup/exports")}>Mount a portal</a>}
       </PageHeader>
       <Load query={view}>
         {(v) => (

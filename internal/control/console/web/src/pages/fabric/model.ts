@@ -16,6 +16,7 @@ export async function loadFabric(me: Me): Promise<Fabric> {
       ? { name, state: "up", version: s.version, up_ns: s.up_ns, round_trip_ns: Math.max(0, ...(s.namespaces ?? []).map((n) => n.spoke?.round_trip_ns ?? 0)) }
       : { name, state: "down", error: "it does not report its status" };
   return {
+    bucket: hub.bucket,
     hub_nodes: [describe(hub.node, hub)],
     spoke_nodes: nodes.map((n) => describe(`${n.spoke.name}/${n.node}`, statuses.get(n))),
     findings: hub.findings ?? [], // a spoke's own findings are not trusted to tell the user what to do

@@ -5,7 +5,7 @@ import { href, route } from "../../lib/router";
 import { type Me, useMe } from "../../lib/session";
 import type { Namespace, Portal, Spoke } from "../../lib/types";
 import { Badge, Load, PageHeader, Tabs } from "../../ui/layout";
-import { Exports } from "./exports";
+import { Portals } from "./portals";
 import type { Inventory } from "./inventory";
 import { Keys } from "./keys";
 import { Namespaces } from "./namespaces";
@@ -14,7 +14,7 @@ import { Tenants } from "./tenants";
 import { Users } from "./users";
 
 const sections: { id: string; title: string; Section: ComponentType<Inventory>; shown?: (me: Me) => boolean }[] = [
-  { id: "exports", title: "Exports", Section: Exports },
+  { id: "exports", title: "Portals", Section: Portals },
   { id: "spokes", title: "Spokes", Section: Spokes },
   { id: "namespaces", title: "Namespaces", Section: Namespaces },
   { id: "users", title: "Users", Section: Users, shown: (me) => me.canInTenant("admin") },
@@ -35,7 +35,7 @@ export function SetupPage() {
   const { id, Section } = shown.find((s) => s.id === tab) ?? shown[0]!;
   return (
     <>
-      <PageHeader title="Set-up" lead="Export data, add sites, and give people access." />
+      <PageHeader title="Set-up" lead="Share data, add sites, and give people access." />
       {me.can("admin") && inventory.data && <FirstSteps {...inventory.data} />}
       <Tabs page="setup" tabs={shown.map((s) => [s.id, s.title])} current={id} />
       <Load query={inventory}>{(all) => <Section {...all} />}</Load>
@@ -48,7 +48,7 @@ function FirstSteps({ namespaces, portals, spokes }: Inventory) {
   const steps = [
     { tab: "namespaces", done: namespaces.length > 0, title: "Create a namespace", text: "It holds one tree of files." },
     { tab: "spokes", done: spokes.some((s) => s.nodes.length > 0), title: "Add a spoke", text: "It caches and serves the files at a site." },
-    { tab: "exports", done: false, title: "Mount an export", text: "Copy the line for NFS, FUSE, S3 or Kubernetes." },
+    { tab: "exports", done: false, title: "Mount a portal", text: "Copy the line for NFS, FUSE, S3 or Kubernetes." },
   ];
   if (portals.length > 0 && steps.slice(0, -1).every((s) => s.done)) return null;
   return (

@@ -3,7 +3,7 @@ import { s3Environment } from "../../lib/commands";
 import { time } from "../../lib/format";
 import { useQuery } from "../../lib/query";
 import { useMe } from "../../lib/session";
-import type { Key, Portal } from "../../lib/types";
+import type { Key } from "../../lib/types";
 import { Copy } from "../../ui/copy";
 import { Confirm, Dialog, FormDialog, Opens } from "../../ui/dialog";
 import { Check, Field, Select, type Values } from "../../ui/form";
@@ -11,14 +11,14 @@ import { Badge, Card, Empty, Load, Name } from "../../ui/layout";
 import { Table } from "../../ui/table";
 import type { Inventory } from "./inventory";
 
-export function Keys({ portals }: Inventory) {
+export function Keys({ portals, namespaces }: Inventory) {
   const administers = useMe().canInTenant("admin");
   const keys = useQuery([], () => list<Key>("/keys"));
   const actions = ({ access_key_id: id }: Key) => (
     <Confirm verb="Remove" about={`key ${id}`} run={() => remove(at`/keys/${id}`).then(() => "Removed the key.")}>Programs that use it lose their access at every site.</Confirm>
   );
   return (
-    <Card title="S3 keys" note="Each export is a bucket at the spokes that serve S3." actions={administers && <Opens primary dialog={<Create portals={portals} />}>Create an S3 key</Opens>}>
+    <Card title="S3 keys" note="Each portal is a bucket at the spokes that serve S3." actions={administers && <Opens primary dialog={<Create portals={portals} namespaces={namespaces} />}>Create an S3 key</Opens>}>
       <Load query={keys}>
         {(all) => (
           <Table rows={all} rowKey={(k) => k.access_key_id} empty={<Empty title="There is no S3 key" />} columns={[
@@ -34,10 +34,12 @@ export function Keys({ portals }: Inventory) {
   );
 }
 
-function Create({ portals }: { portals: Portal[] }) {
+function Create({ portals, namespaces }: Pick<Inventory, "portals" | "namespaces">) {
   const create = async (v: Values) => {
     const days = v.number("days");
+    const bucket = portals.find((p) => p.name === v.text("bucket"));
     const key = await post<Key>("/keys", {
+      tenant: namespaces.find((n) => n.name === bucket?.namespace)?.tenant,
       buckets: v.words("bucket"),
       read_only: v.checked("read_only"),
       uid: v.number("uid"),

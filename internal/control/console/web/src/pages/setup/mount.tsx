@@ -10,7 +10,7 @@ import { Dialog } from "../../ui/dialog";
 import { Field, Select } from "../../ui/form";
 import { Load, Notice } from "../../ui/layout";
 
-/** Shows the lines with which a client gets at an export, for the protocols that the chosen site serves. */
+/** Shows the lines with which a client gets at a portal, for the protocols that the chosen site serves. */
 export function Mount({ portal }: { portal: Portal }) {
   const nodes = useQuery([], () => listNodes(portal.namespace), 3000);
   const [chosen, setChosen] = useState("");
@@ -43,7 +43,7 @@ function AtSite({ portal, node, dir }: { portal: Portal; node: SpokeNode; dir: s
   const served = { ...portal, read_only: portal.read_only || grant?.read_only };
   return (
     <Load query={status}>
-      {({ endpoints, portals }) => !portals?.includes(portal.name) ? <Notice><span><span class="spinner" />Waiting until {node.label} serves this export…</span></Notice> : (
+      {({ endpoints, portals }) => !portals?.includes(portal.name) ? <Notice><span><span class="spinner" />Waiting until {node.label} serves this portal…</span></Notice> : (
         <>
           <OverNetwork portal={served} dir={dir} endpoints={(endpoints ?? []).filter((e) => e.protocol === "portmap" || allows(e.protocol))} />
           {allows("fuse") && <Copy label="FUSE, on the spoke's machine" text={fuseMount(portal, dir)} />}
@@ -70,7 +70,7 @@ function OverNetwork({ portal, dir, endpoints }: { portal: Portal; dir: string; 
     <>
       <Field label="Address of the spoke" placeholder={hostOf(nfs ?? s3)} value={typed} onInput={(event) => setTyped(event.currentTarget.value.trim())}
         hint="As the client reaches it. 127.0.0.1 works on the spoke's own machine." />
-      {nfs && !portal.clients && !isLoopback(hostOf(nfs)) && <Notice tone="warn">This export admits no NFS client but the spoke's own machine. Change its NFS clients first.</Notice>}
+      {nfs && !portal.clients && !isLoopback(hostOf(nfs)) && <Notice tone="warn">This portal admits no NFS client but the spoke's own machine. Change its NFS clients first.</Notice>}
       {nfs && <Copy label="NFS, as root" text={nfsMount(portal, { host: hostOf(nfs), port: nfs.port }, portmapper, dir)} />}
       {s3 && <Copy label="S3, with an S3 key" text={s3List(portal, `${find("s3").startsWith("https:") ? "https" : "http"}://${hostOf(s3)}:${s3.port}`)} />}
     </>

@@ -30,7 +30,7 @@ function Create() {
   const create = async (v: Values) => {
     const name = v.text("name");
     await checkUnused(at`/namespaces/${name}`, `The namespace ${name}`);
-    await checkUnused(at`/portals/${name}`, `An export called ${name}`);
+    await checkUnused(at`/portals/${name}`, `A portal called ${name}`);
     await put(at`/namespaces/${name}`, undefined, { tenant: v.text("tenant") });
     await put(at`/portals/${name}`, { namespace: name });
     await put(at`/portals/${name}/access`, openToAll);
@@ -40,7 +40,7 @@ function Create() {
     <FormDialog title="Create a namespace" submit="Create" onSubmit={create}>
       <NameField />
       <TenantSelect />
-      <p class="muted">It gets an export of the same name, in whose top directory every user may create files.</p>
+      <p class="muted">It gets a portal of the same name, in whose top directory every user may create files.</p>
     </FormDialog>
   );
 }

@@ -32,7 +32,7 @@ export function Spokes({ namespaces, portals, spokes }: Inventory) {
     );
   };
   return (
-    <Card title="Spokes" note="A spoke is a site that caches the namespaces that it is granted, and serves their exports." actions={add}>
+    <Card title="Spokes" note="A spoke is a site that caches the namespaces that it is granted, and serves their portals." actions={add}>
       <Table rows={spokes} rowKey={(s) => s.name} empty={<Empty title="There is no spoke yet">{namespaces.length === 0 && "Create a namespace first."}</Empty>} columns={[
         { title: "Name", cell: (s) => <strong>{s.name}</strong> },
         { title: "State", cell: (s) => <State spoke={s} /> },
@@ -47,8 +47,8 @@ function NodeOptions({ portals }: { portals: Portal[] }) {
   return (
     <>
       <div class="columns">
-        <Select label="Export to mount" name="export" options={[...portals.map((p) => p.name), ["", "None"]]} />
-        <Field label="Mount point" name="dir" pattern="/.*" placeholder="/mnt/EXPORT" />
+        <Select label="Portal to mount" name="export" options={[...portals.map((p) => p.name), ["", "None"]]} />
+        <Field label="Mount point" name="dir" pattern="/.*" placeholder="/mnt/PORTAL" />
       </div>
       <div class="columns">
         <Field label="Serve NFS at" name="nfs" hint="Optional, such as :2049." />

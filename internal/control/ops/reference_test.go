@@ -1,4 +1,4 @@
-package rest
+package ops
 
 import (
 	"flag"
@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/spokefs/spokefs/fabric/api"
+	"github.com/spokefs/spokefs/internal/control/rest"
 )
 
 var update = flag.Bool("update", false, "write the generated documents")
@@ -21,7 +22,7 @@ func checkGenerated(t *testing.T, file, want string) {
 		}
 	}
 	if got, err := os.ReadFile(file); string(got) != want {
-		t.Errorf("%s is out of date: run 'make docs' (%v)", file, err)
+		t.Errorf("%s is out of date: run 'make generate' (%v)", file, err)
 	}
 }
 
@@ -33,7 +34,7 @@ func TestRoutesReference(t *testing.T) {
 	var page strings.Builder
 	page.WriteString(`# REST API
 
-<!-- Generated from internal/control/rest by 'make docs'. -->
+<!-- Generated from internal/control/ops by 'make docs'. -->
 
 All paths are below ` + "`/api/v1`" + `. [The admin API](../operate/admin-api.md) explains tokens, errors, paging and jobs, and
 [openapi.json](openapi.json) has every field. A role is needed in the namespace that the request concerns, unless it says
@@ -46,7 +47,7 @@ All paths are below ` + "`/api/v1`" + `. [The admin API](../operate/admin-api.md
 		}
 		var query []string
 		for _, p := range r.Parameters {
-			if p != limitParameter && p != afterParameter {
+			if p != rest.LimitParameter && p != rest.AfterParameter {
 				query = append(query, p.Name)
 			}
 		}
@@ -69,18 +70,21 @@ func TestTheClientHasEveryRoute(t *testing.T) {
 			continue
 		}
 		seen[r.ID] = true
-		want := r.out
+		want := r.Out
 		if strings.HasPrefix(want.Name(), "Page[") {
 			want = want.Field(0).Type
 		}
 		switch want {
-		case noneType, streamType:
+		case reflect.TypeFor[rest.None](), reflect.TypeFor[rest.Stream]():
 			want = reflect.TypeFor[error]()
-		case reflect.TypeFor[[]version]():
-			want = reflect.TypeFor[[]api.Entry]()
 		}
 		if got := method.Type.Out(0); got != want {
 			t.Errorf("%s returns %v, and its route %v", r.ID, got, want)
 		}
 	}
+}
+
+func TestConsoleTypesReference(t *testing.T) {
+	const header = "// Generated from internal/control/ops by 'make generate'. Do not edit.\n"
+	checkGenerated(t, "../console/web/src/lib/api-types.ts", header+rest.TypeScript(Routes()))
 }

@@ -9,17 +9,17 @@ import { Table } from "../../ui/table";
 import { type Inventory, openToAll } from "./inventory";
 import { Mount } from "./mount";
 
-export function Exports({ namespaces, portals }: Inventory) {
+export function Portals({ namespaces, portals }: Inventory) {
   const me = useMe();
   const own = namespaces.map((n) => n.name).filter((name) => me.can("admin", name));
-  const create = own.length > 0 && <Opens primary dialog={<Create namespaces={own} portals={portals} />}>Create an export</Opens>;
+  const create = own.length > 0 && <Opens primary dialog={<Create namespaces={own} portals={portals} />}>Create a portal</Opens>;
   const actions = (p: Portal) => (
     <>
       <Opens about={p.name} dialog={<Mount portal={p} />}>Mount</Opens>
       {own.includes(p.namespace) && (
         <>
           <Opens about={p.name} dialog={<Change portal={p} />}>Change</Opens>
-          <Confirm verb="Remove" about={`export ${p.name}`} run={() => remove(at`/portals/${p.name}`).then(() => `Removed the export ${p.name}.`)}>
+          <Confirm verb="Remove" about={`portal ${p.name}`} run={() => remove(at`/portals/${p.name}`).then(() => `Removed the portal ${p.name}.`)}>
             Its mounts stop working at every site. The files stay in the namespace.
           </Confirm>
         </>
@@ -27,8 +27,8 @@ export function Exports({ namespaces, portals }: Inventory) {
     </>
   );
   return (
-    <Card title="Exports" note="An export is a directory of a namespace that clients mount. Commands and the API call it a portal." actions={create}>
-      <Table rows={portals} rowKey={(p) => p.name} empty={<Empty title="There is no export yet" />} columns={[
+    <Card title="Portals" note="A portal is a directory of a namespace that clients mount." actions={create}>
+      <Table rows={portals} rowKey={(p) => p.name} empty={<Empty title="There is no portal yet" />} columns={[
         { title: "Name", cell: (p) => <><strong>{p.name}</strong> {p.read_only && <Badge>Read-only</Badge>} {p.audit && <Badge tone="info">Audited</Badge>}</> },
         { title: "Directory", cell: (p) => <Name>{`${p.namespace}:${p.path}`}</Name> },
         { title: "Protocols", cell: (p) => p.protocols?.join(", ") ?? "all" },
@@ -60,8 +60,8 @@ const optionsOf = (v: Values) => ({
   audit: v.checked("audit"),
 });
 
-/** Creates the directory of a new export if it is missing and another export can reach it. */
-async function ensureDirectory({ namespace, path }: Portal, others: Portal[]) {
+/** Creates the directory of a new portal if it is missing and another portal can reach it. */
+async function ensureDirectory({ namespace, path }: Pick<Portal, "namespace" | "path">, others: Portal[]) {
   const parent = others.find((p) => p.namespace === namespace && !p.read_only && relativeTo(p.path, path));
   if (!parent) return;
   const query = { path: relativeTo(parent.path, path) };
@@ -73,12 +73,12 @@ async function ensureDirectory({ namespace, path }: Portal, others: Portal[]) {
 function Create({ namespaces, portals }: { namespaces: string[]; portals: Portal[] }) {
   const create = async (v: Values) => {
     const portal = { name: v.text("name"), namespace: v.text("namespace"), path: joinPath(v.exact("path")), ...optionsOf(v) };
-    await checkUnused(at`/portals/${portal.name}`, `The export ${portal.name}`);
+    await checkUnused(at`/portals/${portal.name}`, `The portal ${portal.name}`);
     await ensureDirectory(portal, portals);
     return <Mount portal={await put<Portal>(at`/portals/${portal.name}`, portal)} />;
   };
   return (
-    <FormDialog title="Create an export" submit="Create" onSubmit={create}>
+    <FormDialog title="Create a portal" submit="Create" onSubmit={create}>
       <NameField />
       <Select label="Namespace" name="namespace" options={namespaces} />
       <Field label="Directory" name="path" required defaultValue="/" hint="A missing one is created, and every user may create files in it." />
@@ -91,7 +91,7 @@ function Change({ portal }: { portal: Portal }) {
   const save = async (v: Values) => {
     const resource = at`/portals/${portal.name}`;
     await put(resource, { ...(await get<Portal>(resource)), ...optionsOf(v) }); // PUT replaces the options that this form lacks, too
-    return `Changed the export ${portal.name}.`;
+    return `Changed the portal ${portal.name}.`;
   };
-  return <FormDialog title={`Change the export ${portal.name}`} submit="Save" onSubmit={save}><Options portal={portal} /></FormDialog>;
+  return <FormDialog title={`Change the portal ${portal.name}`} submit="Save" onSubmit={save}><Options portal={portal} /></FormDialog>;
 }

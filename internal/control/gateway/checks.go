@@ -1,0 +1,169 @@
+package gateway
+
+import (
+	"net/http"
+	"slices"
+
+	"golang.org/x/crypto/ssh"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/system"
+)
+
+// This file has the Parsers and Filters of operations for which one role in one namespace does not say enough.
+
+// need returns a refusal unless the caller has the call's role in a namespace.
+func (c *call) need(namespace string) error {
+	if c.sees(namespace) {
+		return nil
+	}
+	return lacksRole(c.rule.Action, c.role, namespace)
+}
+
+// SetPortal needs the role in the portal's namespace, and in that of a portal that it replaces.
+var SetPortal = body(func(c *call, p *system.Portal) {
+	c.namespace = p.Namespace
+	c.check = func() error {
+		if old := c.g.namespaceOf(p.Name); old != "" && !c.sees(old) {
+			return forbidden("portal %s exports a namespace in which you do not have the role %s", p.Name, c.role)
+		}
+		return c.need(p.Namespace)
+	}
+})
+
+// FsckCheck needs the role admin for a repair.
+var FsckCheck = body(func(c *call, f *admin.Fsck) {
+	c.namespace = f.Namespace
+	if f.Repair {
+		c.role = system.Admin
+	}
+})
+
+// WarmJob needs the role in the namespace of the job's portal, which only the job's node knows.
+var WarmJob = body(func(c *call, id *int) {
+	c.check = func() error {
+		if c.sees("") {
+			return nil
+		}
+		if !c.caller.somewhere(c.role) {
+			return c.lacksRole()
+		}
+		jobs, err := c.targetClient().WarmJobs(c.request.Context())
+		if err != nil {
+			return err
+		}
+		if i := slices.IndexFunc(jobs, func(j admin.WarmJob) bool { return j.ID == *id }); i >= 0 {
+			c.usePortal(jobs[i].Portal)
+		}
+		if !c.sees(c.namespace) {
+			return forbidden("%s needs the role %s in the namespace of job %d", c.rule.Action, c.role, *id)
+		}
+		return nil
+	}
+})
+
+// VisibleStatus lists the fields that it keeps, so that a new field is hidden until somebody has decided about it.
+var VisibleStatus = filter(func(c *call, s admin.Status) admin.Status {
+	findings := []admin.Finding{}
+	for _, f := range s.Findings {
+		if f.Namespace == "" { // it concerns the caller too, but its text may name other namespaces
+			f.Summary, f.Action = "the node has the problem "+f.Code, "Ask somebody with a role in the whole hub."
+		}
+		if f.Namespace == "" || c.sees(f.Namespace) {
+			findings = append(findings, f)
+		}
+	}
+	return admin.Status{
+		Findings: findings, Time: s.Time,
+		Node: s.Node, Role: s.Role, Version: s.Version, Up: s.Up, Expires: s.Expires, Speaks: s.Speaks, Level: s.Level,
+		Endpoints:  clientEndpoints(s.Endpoints),
+		Namespaces: slices.DeleteFunc(s.Namespaces, func(n admin.Namespace) bool { return !c.sees(n.Name) }),
+		Tenants:    slices.DeleteFunc(s.Tenants, func(t admin.TenantShare) bool { return t.Name == "" || t.Name != c.caller.Tenant }),
+		Portals:    slices.DeleteFunc(s.Portals, func(portal string) bool { return !c.sees(c.g.namespaceOf(portal)) }),
+	}
+})
+
+// clientEndpoints returns the addresses that clients connect to. It leaves out mounts and notes, which may name the
+// portals of others.
+func clientEndpoints(all []admin.Endpoint) (visible []admin.Endpoint) {
+	for _, e := range all {
+		if e.Protocol == "portmap" || e.Protocol != "fuse" && slices.Contains(fabric.Protocols(), e.Protocol) {
+			visible = append(visible, admin.Endpoint{Protocol: e.Protocol, Address: e.Address})
+		}
+	}
+	return visible
+}
+
+// VisibleSpokes keeps the spokes and grants of the caller's namespaces.
+var VisibleSpokes = filter(func(c *call, all []system.Spoke) []system.Spoke {
+	visible := []system.Spoke{}
+	for _, s := range all {
+		if s.Grants = slices.DeleteFunc(s.Grants, func(g system.Grant) bool { return !c.sees(g.Namespace) }); len(s.Grants) > 0 {
+			visible = append(visible, s)
+		}
+	}
+	return visible
+})
+
+// VisibleWarmJobs keeps the jobs in the portals of the caller's namespaces.
+var VisibleWarmJobs = filter(func(c *call, all []admin.WarmJob) []admin.WarmJob {
+	return slices.DeleteFunc(all, func(j admin.WarmJob) bool { return !c.sees(c.g.namespaceOf(j.Portal)) })
+})
+
+// ownAccount admits an admin of the hub, and the user themselves. A token that is narrower than its user must not make
+// a wider one or set a password, so it has no say in the account.
+func (c *call) ownAccount(user string) error {
+	if user == c.caller.User && !c.caller.Narrowed {
+		return nil
+	}
+	return c.need("")
+}
+
+// UserParameter admits whoever may manage the account that the query names.
+func UserParameter(c *call, _ http.ResponseWriter) error {
+	c.check = func() error { return c.ownAccount(c.request.URL.Query().Get("user")) }
+	return nil
+}
+
+// OfUser admits whoever may manage the account that the body names.
+func OfUser[T any](user func(*T) string) Parser {
+	return body(func(c *call, r *T) {
+		c.concernsUser(user(r))
+		c.check = func() error { return c.ownAccount(user(r)) }
+	})
+}
+
+// AddSSHKey audits only the key's fingerprint, because the text may be a private key that was sent by mistake.
+var AddSSHKey = body(func(c *call, r *admin.SSHKeyRequest) {
+	details := map[string]any{"user": r.User}
+	if key, _, _, _, err := ssh.ParseAuthorizedKey([]byte(r.Key)); err == nil {
+		details["fingerprint"] = ssh.FingerprintSHA256(key)
+	}
+	c.details = details
+	c.concernsUser(r.User)
+	c.check = func() error { return c.ownAccount(r.User) }
+})
+
+// RemoveToken also lets every token remove itself.
+var RemoveToken = body(func(c *call, t *admin.TokenName) {
+	c.concernsUser(t.User)
+	c.check = func() error {
+		if t.User == c.caller.User && t.Name == c.caller.Token {
+			return nil
+		}
+		return c.ownAccount(t.User)
+	}
+})
+
+// SetPassword asks users for their current password, so that a stolen token does not yield a lasting one.
+var SetPassword = body(func(c *call, p *admin.PasswordChange) {
+	c.details = map[string]any{"user": p.User, "removed": p.Password == ""}
+	c.concernsUser(p.User)
+	c.check = func() error {
+		if err := c.ownAccount(p.User); err != nil || c.sees("") {
+			return err
+		}
+		return c.g.checkPassword(c.request.Context(), c.caller.From, p.User, p.Current)
+	}
+})

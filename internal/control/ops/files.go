@@ -1,0 +1,184 @@
+package ops
+
+import (
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/api"
+	"github.com/spokefs/spokefs/internal/control/gateway"
+	"github.com/spokefs/spokefs/internal/control/rest"
+)
+
+// fileOps read and change a portal's files as root.
+func fileOps() []Op {
+	return []Op{
+		{
+			Call:   "List(portal, path string) []File",
+			Doc:    "lists a directory of a portal, as root.",
+			ByHand: true,
+			Rule: gateway.Rule{
+				Route: "GET /v1/list", Action: "file.list",
+				Role: operator, PerNamespace: true, At: gateway.AnyNode,
+				Parse: gateway.PortalParameter,
+			},
+			REST: []rest.Route{
+				rest.Handle("GET /portals/{portal}/entries", "Entries(portal, path string) []Entry",
+					"List a directory, by name.",
+					entries).
+					With(rest.LimitParameter, rest.AfterParameter, pathParameter, rest.Parameter{Name: "from", Type: "string", Help: "Leave out the names that sort before this one."}),
+			},
+		},
+		{
+			Call: "Read(portal, path string, w io.Writer)",
+			Doc:  "copies a file of a portal to w, as root.",
+			Rule: gateway.Rule{
+				Route: "GET /v1/file", Action: "file.read",
+				Role: adminRole, PerNamespace: true, At: gateway.AnyNode, Streams: true,
+				Parse: gateway.PortalParameter,
+			},
+			REST: []rest.Route{
+				rest.Handle("GET /portals/{portal}/file", "ReadFile(portal, path string, w io.Writer)",
+					"Read a file, as root.",
+					func(r *request, _ none) (rest.Stream, error) {
+						return rest.Stream{}, r.Node.Read(r.Ctx, r.Portal(), r.Path(), r)
+					}).With(pathParameter),
+			},
+		},
+		{
+			Call: "Write(portal, path string, r io.Reader)",
+			Doc:  "creates or replaces a file of a portal, as root.",
+			Rule: gateway.Rule{
+				Route: "PUT /v1/file", Action: "file.write", Audit: file,
+				Role: adminRole, PerNamespace: true, At: gateway.AnyNode,
+				Parse: gateway.PortalParameter,
+			},
+			REST: []rest.Route{
+				rest.Handle("PUT /portals/{portal}/file", "PutFile(portal, path string, content io.Reader)",
+					"Create or replace a file, as root.",
+					func(r *request, _ rest.Stream) (none, error) {
+						return none{}, r.Node.Write(r.Ctx, r.Portal(), r.Path(), r.Body)
+					}).With(pathParameter),
+			},
+		},
+		{
+			Call: "MakeDir(portal, path string)",
+			Doc:  "creates a directory and its parents, as root.",
+			Rule: gateway.Rule{
+				Route: "PUT /v1/dir", Action: "file.mkdir", Audit: file,
+				Role: adminRole, PerNamespace: true, At: gateway.AnyNode,
+				Parse: gateway.PortalParameter,
+			},
+			REST: []rest.Route{
+				rest.Handle("PUT /portals/{portal}/directory", "PutDirectory(portal, path string)",
+					"Create a directory and its parents, as root.",
+					func(r *request, _ none) (none, error) {
+						return none{}, r.Node.MakeDir(r.Ctx, r.Portal(), r.Path())
+					}).With(pathParameter),
+			},
+		},
+		{
+			Call: "RemoveTree(r TreeRemoval)",
+			Doc:  "removes a file or a tree as root, and follows no symbolic link. A missing path is no error.",
+			Rule: gateway.Rule{
+				Route: "POST /v1/tree/remove", Action: "file.remove", Audit: change,
+				Role: adminRole, PerNamespace: true, At: gateway.AnyNode,
+				Parse: gateway.InPortal(func(r *admin.TreeRemoval) string { return r.Portal }),
+			},
+			REST: []rest.Route{
+				rest.Handle("DELETE /portals/{portal}/tree", "RemoveTree(portal, path string)",
+					"Remove a file, or a directory and everything below it, as root.",
+					func(r *request, _ none) (none, error) {
+						return none{}, r.Node.RemoveTree(r.Ctx, admin.TreeRemoval{Portal: r.Portal(), Path: r.Path()})
+					}).With(rest.Parameter{Name: "path", Type: "string", Help: "A path in the portal, other than its root."}),
+			},
+		},
+		{
+			Call: "SetAccess(a Access)",
+			Doc:  "sets the owner and the mode of a file, as root.",
+			Rule: gateway.Rule{
+				Route: "POST /v1/access", Action: "file.access", Audit: change,
+				Role: adminRole, PerNamespace: true, At: gateway.AnyNode,
+				Parse: gateway.InPortal(func(a *admin.Access) string { return a.Portal }),
+			},
+			REST: []rest.Route{
+				rest.Handle("PUT /portals/{portal}/access", "PutAccess(portal, path string, a Access)",
+					"Set the owner and the mode of a file or directory.",
+					putAccess).With(pathParameter),
+			},
+		},
+	}
+}
+
+var pathParameter = rest.Parameter{Name: "path", Type: "string", Help: "A path in the portal. Default: its root."}
+
+var typeNames = map[fabric.Type]string{
+	fabric.TypeFile: "file", fabric.TypeDir: "directory", fabric.TypeSymlink: "symlink", fabric.TypeFifo: "fifo",
+	fabric.TypeSocket: "socket", fabric.TypeChar: "character device", fabric.TypeBlock: "block device",
+}
+
+func describeEntry(f admin.File) api.Entry {
+	a := f.Attr
+	e := api.Entry{Name: f.Name, Type: typeNames[a.Type], Mode: fmt.Sprintf("%04o", a.Mode), Links: a.Nlink, UID: a.UID, GID: a.GID, Size: a.Size, Modified: timeOf(a.Mtime)}
+	if !utf8.ValidString(f.Name) {
+		e.RawName = []byte(f.Name)
+	}
+	return e
+}
+
+func putAccess(r *request, a api.Access) (none, error) {
+	mode, err := strconv.ParseUint(strings.TrimPrefix(a.Mode, "0o"), 8, 12)
+	if err != nil {
+		return none{}, rest.Invalid(`mode must be octal, such as "755" or "2775", got %.80q`, a.Mode)
+	}
+	return none{}, r.Node.SetAccess(r.Ctx, admin.Access{Portal: r.Portal(), Path: r.Path(), UID: a.UID, GID: a.GID, Mode: uint16(mode)})
+}
+
+// entries reads only the page that was asked for, however large the directory is.
+func entries(r *request, _ none) (page api.Page[api.Entry], err error) {
+	after, limit, err := r.Paging()
+	if err != nil {
+		return page, err
+	}
+	from := r.Param("from")
+	if after != "" {
+		from = max(from, after+"\x00")
+	}
+	files, err := r.Node.ListPage(r.Ctx, r.Portal(), r.Path(), from, limit+1)
+	if err != nil {
+		return page, err
+	}
+	if len(files) > limit {
+		files, page.Next = files[:limit], base64.RawURLEncoding.EncodeToString([]byte(files[limit-1].Name))
+	}
+	page.Items = convert(files, describeEntry)
+	return page, addTotals(r, files, page.Items)
+}
+
+func addTotals(r *request, files []admin.File, items []api.Entry) error {
+	request := admin.TotalsRequest{Subtree: admin.Subtree{Portal: r.Portal()}}
+	var places []int
+	for i, f := range files {
+		if f.Attr.Type == fabric.TypeDir {
+			request.Inodes, places = append(request.Inodes, f.Attr.Ino), append(places, i)
+		}
+	}
+	if len(places) == 0 {
+		return nil
+	}
+	totals, err := r.Node.Totals(r.Ctx, request)
+	if errors.Is(err, fabric.NotExist) { // the portal is new, or of an attached hub
+		return nil
+	}
+	for i, t := range totals {
+		if !t.Counted.IsZero() {
+			items[places[i]].Total = &t
+		}
+	}
+	return err
+}

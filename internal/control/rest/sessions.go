@@ -1,0 +1,88 @@
+package rest
+
+import (
+	"encoding/json"
+	"encoding/pem"
+	"net/http"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/api"
+)
+
+// sessionRoutes need no role, and so have no operation.
+func sessionRoutes() []Route {
+	return []Route{
+		Handle("GET /openapi.json", "OpenAPI() json.RawMessage",
+			"Get this API's OpenAPI document.",
+			func(r *Request, _ None) (json.RawMessage, error) { return OpenAPI(r.server.routes), nil }).public(),
+		Handle("GET /sign-in", "SignInOptions() SignInOptions",
+			"Get the hub's certificate authority and identity provider.",
+			signInOptions).public(),
+		Handle("POST /sessions", "SignIn(with Credentials) Token",
+			"Sign in with a password or an OIDC ID token. The answer's `secret` is a bearer token.",
+			signIn).
+			public().Answers(http.StatusCreated),
+		Handle("GET /session", "Identity() Identity",
+			"Get the caller's user and roles.",
+			func(r *Request, _ None) (api.Identity, error) { return r.Caller.Identity, nil }),
+		Handle("DELETE /session", "SignOut()",
+			"Remove the token of this request.",
+			func(r *Request, _ None) (None, error) {
+				return None{}, r.Node.RemoveAPIToken(r.Ctx, admin.TokenName{User: r.Caller.User, Name: r.Caller.Token})
+			}),
+		Handle("POST /browser-sessions", "BrowserSignIn(with BrowserCredentials) BrowserSession",
+			"Sign in a browser with a password or a one-time link. Later requests need the cookie that this sets, and `csrf_token` in the header `"+api.CSRFHeader+"`.",
+			browserSignIn).public().Answers(http.StatusCreated),
+	}
+}
+
+func signInOptions(r *Request, _ None) (api.SignInOptions, error) {
+	o := api.SignInOptions{Authority: string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: r.Hub.Authority()}))}
+	if c := r.server.cfg.OIDC; c.Issuer != "" {
+		o.OIDC = &api.OIDCProvider{Issuer: c.Issuer, ClientID: c.ClientID, Scopes: c.Scopes}
+	}
+	return o, nil
+}
+
+func signIn(r *Request, c api.Credentials) (api.Token, error) {
+	http.NewResponseController(r.w).SetReadDeadline(time.Time{}) // the body has been read
+	s := r.server
+	switch {
+	case c.IDToken == "" && c.User != "":
+		return s.gateway.SignInWithPassword(r.Ctx, r.RemoteAddr, c.User, c.Password, s.cfg.Session.Duration)
+	case c.IDToken == "" || c.User+c.Password != "":
+		return api.Token{}, Invalid("give either user and password, or id_token")
+	case s.cfg.OIDC.Issuer == "":
+		return api.Token{}, Invalid("this hub node has no [hub.api.oidc]")
+	}
+	return s.gateway.SignInWithOIDC(r.Ctx, r.RemoteAddr, s.cfg.Session.Duration, func() (string, []string, error) {
+		return s.oidc.verify(r.Ctx, c.IDToken)
+	})
+}
+
+func browserSignIn(r *Request, c api.BrowserCredentials) (session api.BrowserSession, err error) {
+	if err := checkOrigin(r.Request); err != nil {
+		return session, err
+	}
+	http.NewResponseController(r.w).SetReadDeadline(time.Time{}) // the body has been read
+	s, lifetime := r.server, r.server.cfg.Session.Duration
+	var token api.Token
+	switch {
+	case c.Link == "" && c.User != "":
+		token, err = s.gateway.SignInWithPassword(r.Ctx, r.RemoteAddr, c.User, c.Password, lifetime)
+	case c.Link != "" && c.User+c.Password == "":
+		token, err = s.gateway.SignInWithLink(r.Ctx, r.RemoteAddr, lifetime, func() (user, tenant string, ok bool) {
+			holder, ok := s.links.Redeem(c.Link, time.Now())
+			return holder.User, holder.Tenant, ok
+		})
+	default:
+		err = Invalid("give either user and password, or link")
+	}
+	if err != nil {
+		return session, err
+	}
+	cookie, csrf := splitToken(token.Secret)
+	setCookie(r.w, r.Request, cookie, lifetime)
+	return api.BrowserSession{CSRFToken: csrf, Expires: token.Expires}, nil
+}
