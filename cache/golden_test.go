@@ -2,17 +2,14 @@ package cache
 
 import (
 	"bytes"
-	"flag"
 	"log/slog"
-	"os"
 	"testing"
 
+	"github.com/spokefs/spokefs/internal/base/golden"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
 	"github.com/spokefs/spokefs/storage/disk"
 )
-
-var rewrite = flag.Bool("rewrite", false, "write the golden files anew")
 
 // TestGolden holds docs/formats/cache.md: a chunk of two blocks, then a node.
 func TestGolden(t *testing.T) {
@@ -37,25 +34,14 @@ func TestGolden(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := content(t, d, segmentName(1))
-	if *rewrite {
-		if err := os.WriteFile(name, got, 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	want, err := os.ReadFile(name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !bytes.Equal(got, want) {
-		t.Errorf("%s differs; if the format changed on purpose, it needs a new version", name)
-	}
+	golden.Format(t, name, got)
 
 	d = disk.NewMem()
 	f, err := d.Open(segmentName(1), disk.Create)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := f.WriteAt(want, 0); err != nil {
+	if _, err := f.WriteAt(got, 0); err != nil {
 		t.Fatal(err)
 	}
 	f.Close()

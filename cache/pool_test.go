@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/spokefs/spokefs/internal/base/golden"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/disk"
 )
@@ -309,14 +310,7 @@ func TestGoldenTable(t *testing.T) {
 	r.store.Evict(refs[1:2])
 	r.store.Close()
 	got := content(t, d, tableName(1))
-	if *rewrite {
-		if err := os.WriteFile(name, got, 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if want, err := os.ReadFile(name); err != nil || !bytes.Equal(got, want) {
-		t.Fatalf("%s differs (%v); a changed format needs a new version", name, err)
-	}
+	golden.Format(t, name, got)
 	r.openOn(Config{}, d)
 	readAll(t, r.store, []storage.Ref{refs[0], refs[2]})
 	if r.store.Has(refs[1]) {

@@ -1,16 +1,13 @@
 package journal
 
 import (
-	"bytes"
 	"errors"
-	"flag"
 	"os"
 	"testing"
 
+	"github.com/spokefs/spokefs/internal/base/golden"
 	"github.com/spokefs/spokefs/storage/disk"
 )
-
-var rewrite = flag.Bool("rewrite", false, "write the golden files anew")
 
 // goldenRecords are one record of each type.
 var goldenRecords = []struct {
@@ -49,19 +46,8 @@ func TestGolden(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := content(t, d, segmentName(1))
-	if *rewrite {
-		if err := os.WriteFile(name, got, 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	want, err := os.ReadFile(name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !bytes.Equal(got, want) {
-		t.Errorf("%s differs; if the format changed on purpose, it needs a new version:\n%x", name, got)
-	}
-	readGolden(t, want, len(goldenRecords))
+	golden.Format(t, name, got)
+	readGolden(t, got, len(goldenRecords))
 	for _, v := range []string{"v1", "v2"} {
 		old, err := os.ReadFile("testdata/segment-" + v + ".golden")
 		if err != nil {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric/api"
+	"github.com/spokefs/spokefs/internal/base/atomicfile"
 )
 
 // contextsFile is what 'spokefs login' stores (docs/formats/contexts.md).
@@ -81,17 +82,11 @@ func (f *contextsFile) save() error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
 	}
-	tmp, err := os.CreateTemp(filepath.Dir(path), ".contexts-") // with mode 0600
+	text, err := json.MarshalIndent(f, "", "  ")
 	if err != nil {
 		return err
 	}
-	defer os.Remove(tmp.Name())
-	e := json.NewEncoder(tmp)
-	e.SetIndent("", "  ")
-	if err := errors.Join(e.Encode(f), tmp.Sync(), tmp.Close()); err != nil {
-		return err
-	}
-	return os.Rename(tmp.Name(), path)
+	return atomicfile.Write(path, append(text, '\n'), 0o600)
 }
 
 func (f *contextsFile) named(name string) (*hubContext, error) {

@@ -25,14 +25,17 @@ var shipped = []string{"cache/...", "cmd/...", "fabric/...", "internal/...", "pr
 // package. Test files are bound by it too, but may import suites and the packages in testOnly.
 var table = map[string]rule{
 	// Types and interfaces
-	"fabric":                  {},
-	"fabric/kv":               {},
-	"storage":                 {},
-	"storage/disk":            {},
-	"internal/base/bufpool":   {},
-	"internal/base/invariant": {pure: true},
-	"proto/...":               {},
-	"prefetch":                {imports: []string{"fabric"}},
+	"fabric":                   {},
+	"fabric/kv":                {},
+	"storage":                  {},
+	"storage/disk":             {},
+	"internal/base/bufpool":    {},
+	"internal/base/invariant":  {pure: true},
+	"internal/base/atomicfile": {},
+	"internal/base/golden":     {},
+	"internal/base/mountinfo":  {},
+	"proto/...":                {},
+	"prefetch":                 {imports: []string{"fabric"}},
 
 	// Cores
 	"storage/chunk":            {imports: []string{"storage"}},
@@ -176,10 +179,10 @@ var table = map[string]rule{
 }
 
 // hooks may be imported by any package that imports something of ours and is not a pure core.
-var hooks = []string{"internal/base/bufpool", "internal/traffic/observe", "internal/traffic/wanlimit"}
+var hooks = []string{"internal/base/atomicfile", "internal/base/mountinfo", "internal/base/bufpool", "internal/traffic/observe", "internal/traffic/wanlimit"}
 
 // testOnly may be imported by any test, and by nothing else outside e2e.
-var testOnly = []string{"fabric/fstest", "fabric/memfs", "storage/chunk", "fabric/hub/logtest", "storage/storagetest", "storage/mem", "storage/disk", "fabric/kv", "fabric/consensus/model", "e2e/..."}
+var testOnly = []string{"internal/base/golden", "fabric/fstest", "fabric/memfs", "storage/chunk", "fabric/hub/logtest", "storage/storagetest", "storage/mem", "storage/disk", "fabric/kv", "fabric/consensus/model", "e2e/..."}
 
 // importers says which packages may import a library; the key is a prefix of its import paths.
 var importers = map[string][]string{

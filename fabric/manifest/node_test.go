@@ -4,15 +4,12 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
-	"flag"
 	"fmt"
-	"os"
 	"testing"
 
+	"github.com/spokefs/spokefs/internal/base/golden"
 	"github.com/spokefs/spokefs/storage"
 )
-
-var rewrite = flag.Bool("rewrite", false, "write the golden files anew")
 
 // long is a file of n chunks of size bytes each.
 func long(n int, size int64) []Extent {
@@ -248,16 +245,5 @@ func TestGolden(t *testing.T) {
 	small := build(t, s, 2500, long(2, 1000))
 	fmt.Fprintf(&out, "%x\n", s.nodes[small.Root].Bytes())
 	const name = "testdata/golden.txt"
-	if *rewrite {
-		if err := os.WriteFile(name, out.Bytes(), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	want, err := os.ReadFile(name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !bytes.Equal(want, out.Bytes()) {
-		t.Errorf("%s differs; if the format changed on purpose, it needs a new version:\n%s", name, out.Bytes())
-	}
+	golden.Format(t, name, out.Bytes())
 }

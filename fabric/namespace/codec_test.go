@@ -3,20 +3,16 @@ package namespace
 import (
 	"bytes"
 	"errors"
-	"flag"
 	"fmt"
-	"os"
-	"path/filepath"
 	"reflect"
 	"strings"
 	"testing"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/kv"
+	"github.com/spokefs/spokefs/internal/base/golden"
 	"github.com/spokefs/spokefs/storage"
 )
-
-var update = flag.Bool("update", false, "write the golden files anew")
 
 // setAll sets every encoded field below v to a value that no other field has.
 func setAll(v reflect.Value, n *uint64) {
@@ -74,24 +70,6 @@ func ops() (out []Op) {
 
 func sample(o ...Op) Command { return Command{From: filled[Origin](), Wall: -5, Ops: o} }
 
-// golden compares got with a file of testdata, which -update writes.
-func golden(t *testing.T, name, got string) {
-	t.Helper()
-	path := filepath.Join("testdata", name)
-	if *update {
-		if err := os.WriteFile(path, []byte(got), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	want, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got != string(want) {
-		t.Errorf("%s differs: the format changed without a new version\n%s", name, got)
-	}
-}
-
 func TestEveryOpSurvivesItsEncoding(t *testing.T) {
 	var text strings.Builder
 	for _, o := range ops() {
@@ -103,7 +81,7 @@ func TestEveryOpSurvivesItsEncoding(t *testing.T) {
 			t.Errorf("%T: %v\n sent %+v\n got  %+v", o, err, c, d)
 		}
 	}
-	golden(t, "command-v1.golden", text.String())
+	golden.Format(t, "testdata/command-v1.golden", []byte(text.String()))
 }
 
 // survives checks one value's encoding, and that no part of it is taken for the whole.
@@ -139,7 +117,7 @@ func TestValuesSurviveTheirEncoding(t *testing.T) {
 	survives(t, &text, AppendTicket, DecodeTicket)
 	survives(t, &text, AppendResult, DecodeResult)
 	survives(t, &text, AppendStep, DecodeStep)
-	golden(t, "values-v1.golden", text.String())
+	golden.Format(t, "testdata/values-v1.golden", []byte(text.String()))
 }
 
 func TestBadCommandsAreRefused(t *testing.T) {
@@ -240,7 +218,7 @@ func TestRecordsAreAsWritten(t *testing.T) {
 	if bad := Check(v); len(bad) != 0 {
 		t.Errorf("fsck: %v", bad)
 	}
-	golden(t, "records-v1.golden", text.String())
+	golden.Format(t, "testdata/records-v1.golden", []byte(text.String()))
 }
 
 // again checks that what decodes also encodes and decodes to the same.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/kv"
+	"github.com/spokefs/spokefs/internal/base/golden"
 )
 
 // stepper is a namespace with one session, which has W on the root and an allotment.
@@ -49,7 +50,7 @@ func TestWriteBackRecords(t *testing.T) {
 	s.do(&MarkDirty{Inos: []fabric.Ino{fabric.RootIno}, Hold: time.Hour})
 	op := &Make{Dir: fabric.RootIno, Name: "twice", Spec: fabric.NodeSpec{Type: fabric.TypeFile}}
 	s.do(&Reintegrate{Steps: []DeferredOp{{Number: s.first, Op: op, Marked: true}, {Number: s.first + 1, Op: op}}})
-	golden(t, "writeback-v1.golden", s.records(keyDirty, keyReplayCursor))
+	golden.Format(t, "testdata/writeback-v1.golden", []byte(s.records(keyDirty, keyReplayCursor)))
 }
 
 func TestKeepMarksKeepsToItsRange(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/kv"
+	"github.com/spokefs/spokefs/internal/base/golden"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -83,5 +84,5 @@ func TestImportRecordsAreAsWritten(t *testing.T) {
 	for k, p := range s.v.Scan([]byte{keyImport}, []byte{keyObject + 1}) {
 		fmt.Fprintf(&text, "%x %x\n", k, p)
 	}
-	golden(t, "import-v1.golden", text.String())
+	golden.Format(t, "testdata/import-v1.golden", []byte(text.String()))
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/base/golden"
 )
 
 var staff = Limits{UIDs: IDs{{1000, 1999}}, GIDs: IDs{{100, 100}}}
@@ -32,7 +33,7 @@ func (s *slots) goldenRecords(t *testing.T, name string, kinds ...byte) {
 			fmt.Fprintf(&text, "%x %x\n", k, p)
 		}
 	}
-	golden(t, name, text.String())
+	golden.Format(t, "testdata/"+name, []byte(text.String()))
 }
 
 func TestEveryCallerIsChecked(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/base/golden"
 )
 
 // promising is a stepper that has credit for 10 inodes.
@@ -20,7 +21,7 @@ func promising(t *testing.T) *stepper {
 
 func TestPromiseRecord(t *testing.T) {
 	s := promising(t)
-	golden(t, "promises-v1.golden", s.records(keyReservations))
+	golden.Format(t, "testdata/promises-v1.golden", []byte(s.records(keyReservations)))
 	if problems := Check(s); len(problems) > 0 {
 		t.Error(problems)
 	}

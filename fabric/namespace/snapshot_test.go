@@ -9,6 +9,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/kv"
+	"github.com/spokefs/spokefs/internal/base/golden"
 )
 
 // records is what a view has of the tree, in text.
@@ -221,5 +222,5 @@ func TestSnapshotRecordsAreAsWritten(t *testing.T) {
 	for k, p := range w.v.Scan([]byte{keySnapshot}, []byte{keyKeptBy + 1}) {
 		fmt.Fprintf(&text, "%x %x\n", k, p)
 	}
-	golden(t, "snapshots-v1.golden", text.String())
+	golden.Format(t, "testdata/snapshots-v1.golden", []byte(text.String()))
 }

@@ -1,7 +1,6 @@
 package rights
 
 import (
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -11,9 +10,8 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/base/golden"
 )
-
-var rewrite = flag.Bool("rewrite", false, "write the outputs of testdata as they are")
 
 // script drives a Table and a Held from text: commands, "----", and what came out. Sessions are
 // letters, epochs 1. See testdata/*.txt for the commands.
@@ -335,7 +333,7 @@ func TestScripts(t *testing.T) {
 						out += s.run(t, line)
 					}
 				}
-				if out != want && !*rewrite {
+				if out != want && !golden.Updating() {
 					t.Errorf("block %d:\n%s\n---- want\n%s---- got\n%s", n+1, in, want, out)
 				}
 				if n > 0 {
@@ -343,11 +341,7 @@ func TestScripts(t *testing.T) {
 				}
 				got.WriteString(strings.TrimRight(in, "\n") + "\n----\n" + out)
 			}
-			if *rewrite {
-				if err := os.WriteFile(f, []byte(got.String()), 0o644); err != nil {
-					t.Fatal(err)
-				}
-			}
+			golden.File(t, f, []byte(got.String()))
 		})
 	}
 }

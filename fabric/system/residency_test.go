@@ -1,15 +1,14 @@
 package system
 
 import (
-	"bytes"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/kv"
+	"github.com/spokefs/spokefs/internal/base/golden"
 )
 
 func TestRuleBars(t *testing.T) {
@@ -139,12 +138,5 @@ func TestResidencyGolden(t *testing.T) {
 	remove(v, kindNamespace, "data")
 	got = append(got, dump(v)...)
 	const file = "testdata/residency-v1.golden"
-	if *rewrite {
-		if err := os.WriteFile(file, got, 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if golden, err := os.ReadFile(file); err != nil || !bytes.Equal(got, golden) {
-		t.Fatalf("the encoding has changed (%v):\n%s", err, got)
-	}
+	golden.Format(t, file, got)
 }

@@ -2,17 +2,14 @@ package system
 
 import (
 	"bytes"
-	"flag"
-	"os"
 	"slices"
 	"testing"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/internal/base/golden"
 )
-
-var rewrite = flag.Bool("rewrite", false, "write the golden files anew")
 
 func do(t *testing.T, v kv.View, c Command) Result {
 	t.Helper()
@@ -183,18 +180,7 @@ func TestGrantDoesNotUndoARevocation(t *testing.T) {
 func TestCommandGolden(t *testing.T) {
 	got := Command{Wall: 3, CreateNamespace: data()}.Encode()
 	const file = "testdata/command-v1.golden"
-	if *rewrite {
-		if err := os.WriteFile(file, got, 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	golden, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !bytes.Equal(got, golden) {
-		t.Fatalf("encoding changed: %s", got)
-	}
+	golden.Format(t, file, got)
 }
 
 func FuzzApply(f *testing.F) {

@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+
+	"github.com/spokefs/spokefs/internal/base/atomicfile"
 )
 
 // Secret holds a token and what belongs to it, by key.
@@ -61,23 +63,10 @@ func (d SecretDir) Write(_ context.Context, name string, s Secret) error {
 	}
 	for _, key := range secretKeys {
 		if value, ok := s[key]; ok {
-			if err := replaceFile(filepath.Join(dir, key), value); err != nil {
+			if err := atomicfile.Write(filepath.Join(dir, key), value, 0o600); err != nil {
 				return err
 			}
 		}
 	}
 	return syncDir(dir)
-}
-
-func replaceFile(path string, content []byte) error {
-	f, err := os.CreateTemp(filepath.Dir(path), ".new-")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(f.Name())
-	_, err = f.Write(content)
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	return os.Rename(f.Name(), path)
 }

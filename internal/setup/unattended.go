@@ -21,6 +21,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/spokenode"
 	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/internal/base/atomicfile"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/pack"
 )
@@ -241,7 +242,7 @@ func addHubAddress(data, address string) error {
 	if err != nil || slices.Contains(strings.Split(string(known), ","), address) {
 		return err
 	}
-	return replaceFile(file, fmt.Append(known, ",", address))
+	return atomicfile.Write(file, fmt.Append(known, ",", address), 0o600)
 }
 
 func readSpokeToken(file string) (identity.Token, error) {

@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/spokefs/spokefs/internal/base/mountinfo"
 )
 
 // Place identifies one mount of spokefs on this machine, even after its process was killed. The directory alone would
@@ -28,20 +30,13 @@ const mountTable = "/proc/self/mountinfo"
 // places returns the mounts of spokefs in a mount table, oldest first.
 func places(table string) []Place {
 	var out []Place
-	for line := range strings.Lines(table) {
-		// ID, parent, device, root, mount point, options …, "-", type, source, options
-		head, tail, ok := strings.Cut(line, " - ")
-		f := strings.Fields(head)
-		if !ok || len(f) < 5 || !strings.HasPrefix(tail, fsType+" ") {
-			continue
+	for _, m := range mountinfo.Parse(table) {
+		if m.Type == fsType {
+			out = append(out, Place{Dir: m.Dir, Dev: m.Device})
 		}
-		out = append(out, Place{Dir: unescape.Replace(f[4]), Dev: f[2]})
 	}
 	return out
 }
-
-// unescape undoes what the kernel does to paths in its table.
-var unescape = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
 
 // End aborts and detaches mounts whose process was killed. That fails their requests in flight, which frees the
 // callers, including the killed process itself. Mounts that are gone are skipped. End sends no request to any mount, so

@@ -3,16 +3,14 @@ package disk
 import (
 	"bytes"
 	"errors"
-	"flag"
 	"io"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"sync"
 	"testing"
-)
 
-var rewriteGolden = flag.Bool("rewrite", false, "write the golden file anew")
+	"github.com/spokefs/spokefs/internal/base/golden"
+)
 
 var testKey = [32]byte{1, 2, 3}
 
@@ -221,12 +219,8 @@ func TestEncryptedGoldenFile(t *testing.T) {
 	k := deriveKeyStream(testKey, bytes.Repeat([]byte{7}, saltLen))
 	_, err = k.writeAt(f, []byte(text), 0)
 	noError(t, errors.Join(err, k.writeHeader(f, false)))
-	if *rewriteGolden {
-		noError(t, os.WriteFile("testdata/"+name, content(t, mem, name), 0o644))
-	}
-	golden, err := os.ReadFile("testdata/" + name)
-	noError(t, err)
-	if !bytes.Equal(golden, content(t, mem, name)) || string(content(t, view(mem), name)) != text {
+	golden.Format(t, "testdata/"+name, content(t, mem, name))
+	if string(content(t, view(mem), name)) != text {
 		t.Error("the format has changed")
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"flag"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
@@ -19,11 +18,10 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/internal/base/golden"
 	"github.com/spokefs/spokefs/storage/disk"
 	"github.com/spokefs/spokefs/storage/mem"
 )
-
-var rewrite = flag.Bool("rewrite", false, "write the golden file anew")
 
 func TestMain(m *testing.M) {
 	decodeBatch(encodeBatch(header{}, nil)) // the codecs have channels, which must not belong to one test's simulation
@@ -286,12 +284,7 @@ func TestGolden(t *testing.T) {
 	b.add(&event{fabric.Access{Origin: alice, Portal: "data", Action: fabric.ActionWrite, Path: "/b", Ino: 9, Uncertain: true}, at.Add(time.Second)})
 	b.lose(3, at, "a reason")
 	b.close(at.Add(2*time.Second), true)
-	if *rewrite {
-		must(t, os.WriteFile(file, made, 0o644))
-	}
-	golden, err := os.ReadFile(file)
-	must(t, err)
-	want, wantLines, err := decodeBatch(golden)
+	want, wantLines, err := decodeBatch(golden.File(t, file, made))
 	must(t, err)
 	if got, lines, err := decodeBatch(made); err != nil || got != want || !bytes.Equal(lines, wantLines) { // compressors may differ
 		t.Errorf("the format has changed: %+v\n%s", got, lines)

@@ -1,33 +1,18 @@
 package ops
 
 import (
-	"flag"
 	"fmt"
-	"os"
 	"reflect"
 	"strings"
 	"testing"
 
 	"github.com/spokefs/spokefs/fabric/api"
+	"github.com/spokefs/spokefs/internal/base/golden"
 	"github.com/spokefs/spokefs/internal/control/rest"
 )
 
-var update = flag.Bool("update", false, "write the generated documents")
-
-func checkGenerated(t *testing.T, file, want string) {
-	t.Helper()
-	if *update {
-		if err := os.WriteFile(file, []byte(want), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if got, err := os.ReadFile(file); string(got) != want {
-		t.Errorf("%s is out of date: run 'make generate' (%v)", file, err)
-	}
-}
-
 func TestOpenAPIReference(t *testing.T) {
-	checkGenerated(t, "../../../docs/reference/openapi.json", string(OpenAPI()))
+	golden.Generated(t, "../../../docs/reference/openapi.json", string(OpenAPI()))
 }
 
 func TestRoutesReference(t *testing.T) {
@@ -58,7 +43,7 @@ All paths are below ` + "`/api/v1`" + `. [The admin API](../operate/admin-api.md
 	for _, tag := range order {
 		fmt.Fprintf(&page, "\n## %s\n\n| Request | Purpose | Needs | Status | Go |\n|---|---|---|---|---|\n%s", strings.ToUpper(tag[:1])+tag[1:], tables[tag])
 	}
-	checkGenerated(t, "../../../docs/reference/api.md", page.String())
+	golden.Generated(t, "../../../docs/reference/api.md", page.String())
 }
 
 func TestTheClientHasEveryRoute(t *testing.T) {
@@ -86,5 +71,5 @@ func TestTheClientHasEveryRoute(t *testing.T) {
 
 func TestConsoleTypesReference(t *testing.T) {
 	const header = "// Generated from internal/control/ops by 'make generate'. Do not edit.\n"
-	checkGenerated(t, "../console/web/src/lib/api-types.ts", header+rest.TypeScript(Routes()))
+	golden.Generated(t, "../console/web/src/lib/api-types.ts", header+rest.TypeScript(Routes()))
 }

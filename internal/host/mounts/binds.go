@@ -3,7 +3,8 @@ package mounts
 import (
 	"os"
 	"slices"
-	"strings"
+
+	"github.com/spokefs/spokefs/internal/base/mountinfo"
 )
 
 // Bind is a mount with what distinguishes it from other mounts of the same file system.
@@ -21,10 +22,9 @@ func Stack(dir string) ([]Bind, error) {
 }
 
 func parseStack(text, dir string) (stack []Bind) {
-	for line := range strings.Lines(text) {
-		if t := Parse(line); len(t) == 1 && t[0].Dir == dir {
-			fields := strings.Split(line, " ")
-			stack = append(stack, Bind{t[0], unescape.Replace(fields[3]), strings.Split(fields[5], ",")})
+	for _, m := range mountinfo.Parse(text) {
+		if m.Dir == dir {
+			stack = append(stack, Bind{entryOf(m), m.Root, m.Flags})
 		}
 	}
 	slices.Reverse(stack)

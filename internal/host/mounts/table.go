@@ -12,6 +12,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/spokefs/spokefs/internal/base/mountinfo"
 )
 
 // Type is the file system type of a mounted portal.
@@ -35,17 +37,16 @@ func Read() (Table, error) {
 	return Parse(string(text)), err
 }
 
-var unescape = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
-
 // Parse parses the format of /proc/self/mountinfo.
 func Parse(text string) (t Table) {
-	for line := range strings.Lines(text) {
-		before, after, _ := strings.Cut(strings.TrimSuffix(line, "\n"), " - ")
-		if head, tail := strings.Split(before, " "), strings.Split(after, " "); len(head) >= 5 && len(tail) >= 3 {
-			t = append(t, Entry{Device: head[2], Dir: unescape.Replace(head[4]), Type: tail[0], Source: unescape.Replace(tail[1]), Options: tail[2]})
-		}
+	for _, m := range mountinfo.Parse(text) {
+		t = append(t, entryOf(m))
 	}
 	return t
+}
+
+func entryOf(m mountinfo.Mount) Entry {
+	return Entry{Device: m.Device, Dir: m.Dir, Type: m.Type, Source: m.Source, Options: m.Options}
 }
 
 // At returns the uppermost mount on a directory, which may be named through symbolic links.

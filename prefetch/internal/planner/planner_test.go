@@ -2,7 +2,6 @@ package planner
 
 import (
 	"bytes"
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -12,13 +11,12 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/base/golden"
 	"github.com/spokefs/spokefs/internal/base/randperm"
 	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/prefetch/internal/detect"
 	"github.com/spokefs/spokefs/prefetch/internal/format"
 )
-
-var update = flag.Bool("update", false, "rewrite the golden file")
 
 const (
 	setDir   fabric.Ino = 5
@@ -201,18 +199,16 @@ func TestColumnsOfLaterRowGroupsAreFetched(t *testing.T) {
 }
 
 func TestStateGolden(t *testing.T) {
-	const golden = "testdata/state-v1.golden"
+	const file = "testdata/state-v1.golden"
 	order := randperm.Perm(9, 200)
-	if *update {
+	if golden.Updating() {
 		w := newWorld(200, 60*fileSize)
 		w.scan = true
 		w.readAll(order[:100])
 		data, _ := w.State().Encode()
-		if err := os.WriteFile(golden, data, 0o644); err != nil {
-			t.Fatal(err)
-		}
+		golden.File(t, file, data)
 	}
-	data, err := os.ReadFile(golden)
+	data, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}

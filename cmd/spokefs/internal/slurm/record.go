@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strconv"
 	"time"
+
+	"github.com/spokefs/spokefs/internal/base/atomicfile"
 )
 
 // record is what a prolog leaves for the epilog (docs/formats/slurm.md). A job's pins last as long as its record.
@@ -44,11 +46,7 @@ func (h Hooks) save(job uint32, r record) error {
 	if err := os.MkdirAll(h.StateDir, 0o700); err != nil {
 		return err
 	}
-	name := h.recordFile(job)
-	if err := os.WriteFile(name+".new", append(text, '\n'), 0o600); err != nil {
-		return err
-	}
-	return os.Rename(name+".new", name)
+	return atomicfile.Write(h.recordFile(job), append(text, '\n'), 0o600)
 }
 
 func (h Hooks) load(job uint32) (r record, err error) {
