@@ -172,6 +172,7 @@ generate: ## write the admin routes, both Go clients, the OpenAPI document and t
 docs: generate ## also write the reference pages from the help texts, fabric/config and internal/monitor/metrics
 	$(GO) test -count=1 ./cmd/spokefs -run 'Test(CLI|Config)Reference' -update
 	$(GO) test -count=1 ./internal/monitor/metrics -run TestReference -update
+	$(GO) test -count=1 ./e2e/manual -run Reference -update
 
 release: build ## record this commit's API, commands, config keys, routes and a small store, for later commits to keep (as root)
 	name=$$(git rev-parse --short=7 HEAD) && $(GO) test -count=1 ./e2e/compat ./cmd/spokefs -run 'TestAPI|TestReleasedInterface' -record $$name && \

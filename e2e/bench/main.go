@@ -1,7 +1,6 @@
 package bench
 
 import (
-	"bytes"
 	"context"
 	"flag"
 	"fmt"
@@ -77,9 +76,5 @@ func replace(page string, r *Report) error {
 	if !ok || !ok2 {
 		return fmt.Errorf("%s lacks the lines %q and %q", page, strings.TrimSpace(beginMark), strings.TrimSpace(endMark))
 	}
-	var b bytes.Buffer
-	b.WriteString(head + beginMark)
-	r.WriteTo(&b)
-	b.WriteString(endMark + tail)
-	return os.WriteFile(page, b.Bytes(), 0o644)
+	return os.WriteFile(page, []byte(head+beginMark+r.summary()+endMark+tail), 0o644)
 }

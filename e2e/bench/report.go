@@ -163,8 +163,8 @@ func (r *Report) figure(f figure) {
 	slices.SortFunc(r.figures, func(a, b figure) int { return slices.Index(reportOrder, a.id) - slices.Index(reportOrder, b.id) })
 }
 
-// WriteTo writes the report as a part of a Markdown page.
-func (r *Report) WriteTo(w io.Writer) (int64, error) {
+// summary returns the machine and the table of figures, as a part of a Markdown page.
+func (r *Report) summary() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s\n\n%s\n", r.machine, r.data)
 	fmt.Fprintf(&b, "\n| figure | condition | measured | target | |\n|---|---|---:|---:|---|\n")
@@ -179,6 +179,13 @@ func (r *Report) WriteTo(w io.Writer) (int64, error) {
 			id = ""
 		}
 	}
+	return b.String()
+}
+
+// WriteTo writes the summary and all details, as Markdown.
+func (r *Report) WriteTo(w io.Writer) (int64, error) {
+	var b strings.Builder
+	b.WriteString(r.summary())
 	for _, t := range r.tables {
 		fmt.Fprintf(&b, "\n**%s**\n\n| %s |\n|---%s|\n", t.title, strings.Join(t.heads, " | "), strings.Repeat("|---:", len(t.heads)-1))
 		for _, x := range t.rows {

@@ -1,4 +1,4 @@
-// Package manual tests the user's manual by running the commands of docs/getting-started.md.
+// Package manual tests the manual: its links, its indexes, and the commands of docs/getting-started.md.
 //
 // Each "sh" block of the page runs in bash and must succeed. A "text" block that follows is its exact output. A comment
 // on the line before a block changes that:
