@@ -2,13 +2,16 @@
 // found. A Schedule follows the job through its order; a Search looks for the order.
 package order
 
-import "math/bits"
+import (
+	"math/bits"
+	"slices"
+)
 
 // Schedule is an order of files, the job's position in it, and the position up to which files were fetched.
 // Loader workers run ahead of each other, so a visit matches any unread entry near the job's position.
 type Schedule struct {
 	files []int32 // by position
-	first []int32 // by file: its first unread position, or -1
+	first []int32 // by file: its first unread position, -1 if all are read, or absent
 	again []int32 // by position: the next position of the same file, or -1; nil if no file repeats
 
 	at        float64 // the middle of the positions being read
@@ -21,14 +24,17 @@ type Schedule struct {
 	ranks     ranks
 }
 
+// absent marks a file that the order does not have.
+const absent = -2
+
 // NewSchedule returns a Schedule at the start of an order. Files are numbered below n.
 func NewSchedule(files []int32, n int) *Schedule {
 	s := &Schedule{files: files, first: make([]int32, n), tolerance: min(max(len(files)/8, 32), 8192)}
 	for i := range s.first {
-		s.first[i] = -1
+		s.first[i] = absent
 	}
 	for pos := len(files) - 1; pos >= 0; pos-- {
-		later := s.first[files[pos]]
+		later := max(-1, s.first[files[pos]])
 		if later >= 0 && s.again == nil {
 			s.again = make([]int32, len(files))
 			for i := range s.again {
@@ -42,6 +48,19 @@ func NewSchedule(files []int32, n int) *Schedule {
 	}
 	return s
 }
+
+// Renumber gives each file f the number numbers[f], below n, and makes Peek start again at the job's position.
+func (s *Schedule) Renumber(numbers []int32, n int) {
+	files, first := make([]int32, len(s.files)), slices.Repeat([]int32{absent}, n)
+	for pos, file := range s.files {
+		files[pos] = numbers[file]
+		first[numbers[file]] = s.first[file]
+	}
+	s.files, s.first, s.next = files, first, 0
+}
+
+// Has reports whether a file is anywhere in the order.
+func (s *Schedule) Has(file int32) bool { return int(file) < len(s.first) && s.first[file] != absent }
 
 // Seek moves to a position at which the job was seen, with its visits spread over span positions. The order is
 // then beyond doubt, so far more disorder is tolerated.

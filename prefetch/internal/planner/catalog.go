@@ -127,7 +127,7 @@ func (p *Planner) Surveyed(now fabric.Instant, c detect.Candidate, cat *Catalog)
 }
 
 // setFor returns the data set that a catalog extends, or a new one. Other data sets that overlap the catalog are
-// dropped. It returns nil if a larger data set covers the catalog already.
+// dropped, or merged into it if they have plans. It returns nil if a larger data set covers the catalog already.
 func (p *Planner) setFor(c detect.Candidate, cat *Catalog) *dataSet {
 	overlap := make([]int, len(p.sets))
 	for _, ino := range cat.inos {
@@ -145,7 +145,11 @@ func (p *Planner) setFor(c detect.Candidate, cat *Catalog) *dataSet {
 		return nil
 	}
 	for i, s := range sets {
-		if overlap[i] > 0 && s != best {
+		switch {
+		case overlap[i] == 0 || s == best:
+		case len(s.orders.jobs()) > 0:
+			p.absorb(best, s)
+		default:
 			p.drop(s)
 		}
 	}

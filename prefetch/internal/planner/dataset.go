@@ -28,6 +28,7 @@ type dataSet struct {
 	fileTable
 	leastShift uint8
 	dropped    bool
+	planDirs   map[fabric.Ino]bool // directories of the files in its plans
 
 	mode    prefetch.Mode
 	account gate.Account
@@ -57,6 +58,8 @@ type dataSet struct {
 }
 
 func (s *dataSet) isLoose() bool { return s.id == 0 }
+
+func (s *dataSet) meanSize() int64 { return max(1, s.bytes/int64(max(1, len(s.files)))) }
 
 // group is the data set's group in the history.
 func (s *dataSet) group() uint8 {
@@ -156,7 +159,7 @@ func (p *Planner) newSet(c detect.Candidate, files int) *dataSet {
 		p.drop(oldest)
 	}
 	p.lastID++
-	s := &dataSet{id: p.lastID, Candidate: c, mode: p.loose.mode, last: p.now, epochs: epoch.New(0)}
+	s := &dataSet{id: p.lastID, Candidate: c, mode: p.loose.mode, last: p.now, epochs: epoch.New(0), planDirs: map[fabric.Ino]bool{}}
 	s.files = make([]file, 0, files)
 	s.cursor.restart(p.rand(math.MaxInt32))
 	p.sets = append(p.sets, s)

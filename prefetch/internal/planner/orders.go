@@ -1,22 +1,14 @@
 package planner
 
 import (
-	"fmt"
 	"slices"
 
-	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/internal/base/randperm"
-	"github.com/spokefs/spokefs/prefetch"
-	"github.com/spokefs/spokefs/prefetch/internal/detect"
 	"github.com/spokefs/spokefs/prefetch/internal/gate"
 	"github.com/spokefs/spokefs/prefetch/internal/order"
 )
 
 const (
-	// MaxPlans is the most plans that one data set may have in progress or queued, and MaxQueuedPlans the most of
-	// one job; a further one replaces that job's oldest.
-	MaxPlans, MaxQueuedPlans = 64, 4
-
 	maxInferred = 8
 	maxSample   = 8192
 	maxSeeds    = 4
@@ -25,16 +17,26 @@ const (
 // schedule is one epoch of a job whose order is known.
 type schedule struct {
 	*order.Schedule
-	job       string       // of a plan
-	found     *order.Found // of an inferred order
-	prev      *schedule    // the epoch before, until this one has begun
-	followed  bool         // the epoch after is known
-	lastMatch uint32
-	unit      int32 // the next unit to consider in the file that Peek returns
+	job        string       // of a plan
+	found      *order.Found // of an inferred order
+	prev       *schedule    // the epoch before, until this one has begun
+	followed   bool         // the epoch after is known
+	halfOver   bool
+	validation bool // it is a pass between two epochs
+	lastMatch  uint32
+	unit       int32 // the next unit to consider in the file that Peek returns
 }
 
+func (o *schedule) planned() bool { return o.found == nil && !o.validation }
+
+// over reports whether the job has finished or left the order.
+func (o *schedule) over() bool { return o.Dormant() || o.Matched() > 0 && o.Remaining() == 0 }
+
+// waiting reports whether the job has yet to get to the order, and so may never do.
+func (o *schedule) waiting() bool { return o.prev != nil || o.validation && o.Matched() == 0 }
+
 func (o *schedule) model() gate.Model {
-	if o.found == nil {
+	if o.planned() {
 		return gate.Plan
 	}
 	return gate.Order
@@ -55,6 +57,8 @@ type orders struct {
 	seeds   []uint32 // found recently, the newest last
 	repeats bool     // the job uses the same seed in every epoch
 
+	validation validation
+
 	sample    []int32 // visits that no schedule explains
 	searched  int     // the length of the sample at the last search
 	samples   int     // how often the sample has been started
@@ -65,13 +69,24 @@ type orders struct {
 
 // trusted reports whether a schedule explains the job, so that the epoch model is not needed.
 func (o *orders) trusted() bool {
-	return slices.ContainsFunc(o.list, func(s *schedule) bool { return s.Trusted() && s.offset() == 0 && s.Remaining() > 0 })
+	return !o.validation.unexplained() &&
+		slices.ContainsFunc(o.list, func(s *schedule) bool { return s.Trusted() && s.offset() == 0 && s.Remaining() > 0 })
+}
+
+// lanes returns how many schedules are being read side by side, as those of a job's ranks are.
+func (o *orders) lanes() (n int) {
+	for _, s := range o.list {
+		if s.offset() == 0 && !s.over() && !s.validation {
+			n++
+		}
+	}
+	return max(1, n)
 }
 
 // remaining returns the visits left in the epochs that have begun.
 func (o *orders) remaining() (visits int) {
 	for _, s := range o.list {
-		if s.prev == nil && !s.Dormant() {
+		if !s.waiting() && !s.Dormant() {
 			visits = max(visits, s.Remaining())
 		}
 	}
@@ -103,28 +118,57 @@ func (o *orders) restartSample(first []int32) {
 	o.samples++
 }
 
-// followOrders matches a visit against the schedules. begun is set if the visit began a new epoch.
-func (p *Planner) followOrders(s *dataSet, n int32, begun []int32) {
+// match returns the schedule that expects a visit, or nil. One rank's next epoch must not take the last visits of
+// another's present one, so the schedules that are due come first.
+func (o *orders) match(file int32) *schedule {
+	for _, due := range [...]bool{true, false} {
+		for _, sched := range o.list {
+			if offset := sched.offset(); (offset == 0) == due && offset <= max(32, sched.Len()/8) && sched.Match(file) {
+				return sched
+			}
+		}
+	}
+	return nil
+}
+
+// advance takes a visit that a schedule expected.
+func (p *Planner) advance(s *dataSet, sched *schedule, n int32) {
 	o := &s.orders
-	for _, sched := range o.list {
-		if sched.offset() > max(32, sched.Len()/8) || !sched.Match(n) {
-			continue
-		}
-		sched.lastMatch = s.seq
-		for sched.prev != nil && sched.Matched() >= 8 && s.seq-sched.prev.lastMatch >= 8 {
-			o.remove(sched.prev)
-		}
-		if sched.Trusted() && len(o.sample) > 0 {
-			o.restartSample(nil)
-		}
-		if sched.prev == nil && sched.Matched() >= min(1024, sched.Remaining()) {
-			p.predictNextEpoch(s, sched)
+	sched.lastMatch = s.seq
+	o.validation.matched(sched, n)
+	if sched.validation { // the epoch before it stays, since its job's next plan follows that
+		if sched.offset() == 0 {
+			sched.prev = nil
 		}
 		return
 	}
-	for _, sched := range o.list {
-		if sched.offset() == 0 {
-			sched.Miss()
+	for sched.prev != nil && sched.Matched() >= 8 && s.seq-sched.prev.lastMatch >= 8 {
+		o.remove(sched.prev)
+	}
+	if sched.Trusted() && len(o.sample) > 0 {
+		o.restartSample(nil)
+	}
+	if sched.prev == nil && sched.Matched() >= min(1024, sched.Remaining()) {
+		p.predictNextEpoch(s, sched)
+		if !sched.halfOver {
+			sched.halfOver = true
+			s.repeatValidation(sched)
+		}
+	}
+}
+
+// followOrders matches a visit against the schedules. begun is set if the visit began a new epoch.
+func (p *Planner) followOrders(s *dataSet, n int32, begun []int32) {
+	o := &s.orders
+	if sched := o.match(n); sched != nil {
+		p.advance(s, sched, n)
+		return
+	}
+	if !p.excuses(s, n) {
+		for _, sched := range o.list {
+			if sched.offset() == 0 {
+				sched.Miss()
+			}
 		}
 	}
 	switch {
@@ -248,57 +292,4 @@ func (p *Planner) Searched(job *Search) {
 	o.list = append(o.list, sched)
 	o.restartSample(nil)
 	o.heads = 0
-}
-
-// Submit takes a plan. An error means that nothing has changed.
-func (p *Planner) Submit(now fabric.Instant, plan prefetch.Plan) error {
-	p.now = max(p.now, now)
-	if len(plan.Files) == 0 || len(plan.Files) > MaxFiles {
-		return fmt.Errorf("a plan must have 1 to %d files, got %d", MaxFiles, len(plan.Files))
-	}
-	var s *dataSet
-	for i := 0; s == nil && i < len(plan.Files); i++ {
-		s, _ = p.find(plan.Files[i].Ino)
-	}
-	for _, other := range p.sets { // a rank's next share of a large data set may have nothing in common with its last
-		if s == nil && slices.ContainsFunc(other.orders.list, func(o *schedule) bool { return o.found == nil && o.job == plan.Job }) {
-			s = other
-		}
-	}
-	if s == nil || len(s.files)+len(plan.Files) > 2*MaxFiles {
-		s = p.newSet(detect.Candidate{Root: plan.Files[0].Parent}, len(plan.Files))
-	}
-	o := &s.orders
-	var queued []*schedule
-	for _, sched := range slices.Clone(o.list) {
-		if sched.found == nil && sched.job == plan.Job {
-			queued = append(queued, sched)
-		}
-	}
-	if len(queued) >= MaxQueuedPlans {
-		o.remove(queued[0])
-	} else if len(o.list) >= MaxPlans {
-		return fmt.Errorf("the data set has %d plans already, which is the limit", len(o.list))
-	}
-	files := make([]int32, 0, len(plan.Files))
-	for _, f := range plan.Files {
-		n := s.find(f.Ino)
-		if other, _ := p.find(f.Ino); other == nil && f.Size > 0 {
-			n = p.claim(s, f.Ino, f.Size)
-		}
-		if n >= 0 {
-			files = append(files, n)
-		}
-	}
-	sched := &schedule{Schedule: order.NewSchedule(files, len(s.files)), job: plan.Job}
-	if len(queued) > 0 {
-		sched.prev = queued[len(queued)-1]
-	}
-	o.list = append(o.list, sched)
-	s.last = p.now
-	s.pace.weight += 64 // a share of the cache before the first read
-	// The job has said what it will read, so it need not earn its first bytes.
-	s.account.Credit = max(s.account.Credit, 32<<20, 4*p.link.Window(true), min(32*s.bytes/int64(max(1, len(s.files))), p.cfg.InFlight*8))
-	p.divideSpace()
-	return nil
 }

@@ -73,7 +73,7 @@ func (p *Planner) pullScheduled(s *dataSet, b *Batch) bool {
 		}
 		// An epoch that has not begun may never begin, so only its first files are fetched. One pass
 		// is not worth more of the cache than that either.
-		if best == nil || distance > soon && (b.Urgent || (best.prev != nil || s.onePass()) && distance > best.offset()+2*soon) {
+		if best == nil || distance > soon && (b.Urgent || (best.waiting() || s.onePass()) && distance > best.offset()+2*soon) {
 			return false
 		}
 		c := candidate{set: s, model: best.model(), distance: distance, displaces: distance <= soon}
@@ -84,11 +84,11 @@ func (p *Planner) pullScheduled(s *dataSet, b *Batch) bool {
 	}
 }
 
-// soon returns how many of a job's next visits are urgent.
+// soon returns how many of the next visits of each schedule are urgent.
 func (p *Planner) soon(s *dataSet) int {
 	byTime := p.horizon() / max(s.pace.interval, 10*time.Microsecond)
-	mean := max(1, s.bytes/int64(max(1, len(s.files))))
-	return int(max(2, min(int64(byTime), 4*p.link.Window(true)/mean, p.space/4/mean)))
+	mean := s.meanSize()
+	return max(2, int(min(int64(byTime), 4*p.link.Window(true)/mean, p.space/4/mean))/s.orders.lanes())
 }
 
 // pullSuccessor takes what followed the present reads the last time they were made.

@@ -20,18 +20,13 @@ func (p *Planner) Report(now fabric.Instant) prefetch.Report {
 		job := prefetch.Job{
 			ID: s.id, Root: s.Root, Pattern: s.pattern(), Files: len(s.files), Bytes: s.bytes,
 			Opens: s.opens, Hits: s.hits, Read: s.read, Waited: s.waited, Held: s.heldBytes,
-			Idle: max(0, now.Sub(s.last)), Models: s.account.Report(),
+			Idle: max(0, now.Sub(s.last)), Models: s.account.Report(), Plans: s.orders.jobs(),
 		}
 		if !s.isLoose() {
 			job.Epoch, job.Epochs = s.epochs.Number, s.byEpoch.report(s.counters())
 			// Prefetch cannot make bandwidth: what the link does not carry in an epoch must come from the cache.
 			if s.pace.peak > float64(r.Bandwidth) && r.Bandwidth > 0 {
 				job.CacheNeeded = int64(float64(s.bytes) * (1 - float64(r.Bandwidth)/s.pace.peak))
-			}
-		}
-		for _, sched := range s.orders.list {
-			if sched.found == nil && !slices.Contains(job.Plans, sched.job) {
-				job.Plans = append(job.Plans, sched.job)
 			}
 		}
 		r.Jobs = append(r.Jobs, job)
@@ -44,7 +39,7 @@ func (s *dataSet) pattern() string {
 		return "other reads"
 	}
 	for _, sched := range s.orders.list {
-		if sched.Dormant() || sched.offset() > 0 {
+		if sched.Dormant() || sched.offset() > 0 || sched.validation {
 			continue
 		}
 		text := "submitted plan"

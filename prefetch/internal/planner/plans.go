@@ -1,0 +1,176 @@
+package planner
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/prefetch"
+	"github.com/spokefs/spokefs/prefetch/internal/detect"
+	"github.com/spokefs/spokefs/prefetch/internal/order"
+)
+
+const (
+	// MaxPlans is the most plans that one data set may have in progress or queued, and MaxQueuedPlans the most of
+	// one job; a further one replaces that job's oldest.
+	MaxPlans, MaxQueuedPlans = 128, 4
+
+	// maxPlanDirs bounds the directories by which a data set recognises the plans of further ranks.
+	maxPlanDirs = 4096
+	// planCredit is the least that each job with a plan may fetch before it has read anything.
+	planCredit = 32 << 20
+)
+
+// Submit takes a plan. An error means that nothing has changed.
+func (p *Planner) Submit(now fabric.Instant, plan prefetch.Plan) error {
+	p.now = max(p.now, now)
+	if len(plan.Files) == 0 || len(plan.Files) > MaxFiles {
+		return fmt.Errorf("a plan must have 1 to %d files, got %d", MaxFiles, len(plan.Files))
+	}
+	s, err := p.setForPlan(plan)
+	if err != nil {
+		return err
+	}
+	files := make([]int32, 0, len(plan.Files))
+	for _, f := range plan.Files {
+		n := s.find(f.Ino)
+		if n < 0 && f.Size > 0 {
+			n = p.claim(s, f.Ino, f.Size)
+		}
+		if n >= 0 {
+			files = append(files, n)
+		}
+		if f.Parent != 0 && len(s.planDirs) < maxPlanDirs {
+			s.planDirs[f.Parent] = true
+		}
+	}
+	p.queuePlan(s, plan.Job, files)
+	return nil
+}
+
+// queuePlan puts an order behind the job's earlier plans.
+func (p *Planner) queuePlan(s *dataSet, job string, files []int32) {
+	o := &s.orders
+	sched := &schedule{Schedule: order.NewSchedule(files, len(s.files)), job: job}
+	queued := o.plansOf(job)
+	if len(queued) > 0 {
+		sched.prev = queued[len(queued)-1]
+	}
+	o.list = append(o.list, sched)
+	if len(queued) >= MaxQueuedPlans {
+		o.remove(queued[0])
+	}
+	s.last = p.now
+	s.pace.weight += 64 // a share of the cache before the first read
+	// The job has said what it will read, so it need not earn its first bytes.
+	credit := max(planCredit, 4*p.link.Window(true), min(32*s.meanSize(), p.cfg.InFlight*8))
+	s.account.Credit = max(s.account.Credit, credit*int64(len(o.jobs())))
+	p.divideSpace()
+}
+
+// setForPlan returns the one data set that is to have all files of a plan. The data sets that have some of them merge.
+func (p *Planner) setForPlan(plan prefetch.Plan) (*dataSet, error) {
+	var sets []*dataSet
+	for _, s := range p.sets {
+		if slices.ContainsFunc(plan.Files, func(f prefetch.PlanFile) bool { return s.find(f.Ino) >= 0 }) {
+			sets = append(sets, s)
+		}
+	}
+	if len(sets) == 0 {
+		if i := slices.IndexFunc(p.sets, func(s *dataSet) bool { return s.expects(plan) }); i >= 0 {
+			sets = append(sets, p.sets[i])
+		}
+	}
+	files, plans := len(plan.Files), 0
+	for _, s := range sets {
+		files += len(s.files)
+		plans += s.orders.live()
+		if len(s.orders.plansOf(plan.Job)) >= MaxQueuedPlans {
+			plans--
+		}
+	}
+	if plans >= MaxPlans {
+		return nil, fmt.Errorf("the data set has %d plans already, which is the limit", plans)
+	}
+	if len(sets) == 0 || files > 2*MaxFiles {
+		for _, s := range sets {
+			p.drop(s)
+		}
+		return p.newSet(detect.Candidate{Root: plan.Files[0].Parent}, len(plan.Files)), nil
+	}
+	largest := slices.MaxFunc(sets, func(a, b *dataSet) int { return len(a.files) - len(b.files) })
+	for _, s := range sets {
+		if s != largest {
+			p.absorb(largest, s)
+		}
+	}
+	for _, sched := range slices.Clone(largest.orders.list) {
+		if len(largest.orders.list) >= MaxPlans && sched.over() {
+			largest.orders.remove(sched)
+		}
+	}
+	return largest, nil
+}
+
+// expects reports whether a plan that has no file of the data set belongs to it all the same. The ranks of a job
+// share directories but no files, and a rank's next share may have nothing in common with its last.
+func (s *dataSet) expects(plan prefetch.Plan) bool {
+	return len(s.orders.plansOf(plan.Job)) > 0 ||
+		slices.ContainsFunc(plan.Files, func(f prefetch.PlanFile) bool { return s.planDirs[f.Parent] })
+}
+
+// absorb moves the files, plans and counters of another data set into s. What the other held stays in the cache, and
+// its plans hold it again.
+func (p *Planner) absorb(s, other *dataSet) {
+	p.drop(other)
+	numbers := make([]int32, len(other.files))
+	for i, f := range other.files {
+		numbers[i] = s.addFile(f.ino, f.size, f.kind)
+		if other.epochs.Read(int32(i)) {
+			s.epochs.Visit(numbers[i])
+		}
+	}
+	for _, sched := range other.orders.list {
+		if sched.planned() {
+			sched.Renumber(numbers, len(s.files))
+			sched.lastMatch, sched.unit = s.seq, 0
+			s.orders.list = append(s.orders.list, sched)
+		}
+	}
+	s.opens += other.opens
+	s.hits += other.hits
+	s.read += other.read
+	s.waited += other.waited
+	s.pace.weight += other.pace.weight
+	s.account.Credit += other.account.Credit
+}
+
+// plansOf returns a job's plans, the oldest first.
+func (o *orders) plansOf(job string) (plans []*schedule) {
+	for _, sched := range o.list {
+		if sched.planned() && sched.job == job {
+			plans = append(plans, sched)
+		}
+	}
+	return plans
+}
+
+// jobs returns the names of the jobs that have a plan.
+func (o *orders) jobs() (names []string) {
+	for _, sched := range o.list {
+		if sched.planned() && !slices.Contains(names, sched.job) {
+			names = append(names, sched.job)
+		}
+	}
+	return names
+}
+
+// live counts the schedules that are in progress or queued.
+func (o *orders) live() (n int) {
+	for _, sched := range o.list {
+		if !sched.over() {
+			n++
+		}
+	}
+	return n
+}

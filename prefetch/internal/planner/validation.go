@@ -1,0 +1,105 @@
+package planner
+
+import (
+	"math/bits"
+	"slices"
+
+	"github.com/spokefs/spokefs/prefetch/internal/order"
+)
+
+// Between its epochs a job reads validation files, which often lie among the others but are in no known order. Such
+// visits do not speak against the orders, and they are expected again after the next epoch.
+
+const (
+	// minValidation is the fewest visits that count as a validation pass, and maxValidation the most that are remembered.
+	minValidation = 8
+	maxValidation = 1 << 20
+)
+
+// validation follows the visits to files that no order of training has.
+type validation struct {
+	visits []int32 // since the middle of the last epoch
+	run    int     // visits in a row that no schedule had
+	recent uint32  // one bit per recent visit that no schedule had
+}
+
+func (v *validation) add(file int32) {
+	if len(v.visits) < maxValidation {
+		v.visits = append(v.visits, file)
+	}
+}
+
+// unexplained reports whether many recent visits were to files that no schedule has.
+func (v *validation) unexplained() bool { return bits.OnesCount32(v.recent) > 4 }
+
+// matched takes a visit that a schedule expected.
+func (v *validation) matched(sched *schedule, file int32) {
+	v.run = 0
+	v.recent <<= 1
+	if sched.validation {
+		v.add(file)
+	}
+}
+
+// excuses takes a visit that no schedule expected, and reports whether the schedules stay in force. They do for a file
+// that none of them has, until the job has stayed away for longer than they are.
+func (p *Planner) excuses(s *dataSet, file int32) bool {
+	o, v := &s.orders, &s.orders.validation
+	v.recent <<= 1
+	length := 0
+	for _, sched := range o.list {
+		if sched.Has(file) && !sched.validation {
+			return false
+		}
+		length += sched.Len()
+	}
+	if length == 0 {
+		return false
+	}
+	v.add(file)
+	v.recent |= 1
+	v.run++
+	if v.run == minValidation && s.epochs.Number == 1 {
+		p.guessValidation(s)
+	}
+	return v.run <= length
+}
+
+// guessValidation takes the files that the first epoch has left over as the validation set, if they are few.
+func (p *Planner) guessValidation(s *dataSet) {
+	left := len(s.files) - s.epochs.Visited
+	if left == 0 || left > s.epochs.Visited/2 || int64(left)*s.meanSize() > s.share {
+		return
+	}
+	files := make([]int32, 0, left)
+	for n := range int32(len(s.files)) {
+		if !s.epochs.Read(n) {
+			files = append(files, n)
+		}
+	}
+	s.expectValidation(files, nil).Seek(0, len(files)) // in any order
+}
+
+// repeatValidation expects the last validation pass again after an epoch that is half over.
+func (s *dataSet) repeatValidation(epoch *schedule) {
+	o := &s.orders
+	if visits := o.validation.visits; len(visits) >= minValidation {
+		s.expectValidation(visits, epoch)
+	}
+	o.validation.visits = nil
+	for _, sched := range o.list {
+		if sched.validation && sched.Matched() == 0 && sched.prev == nil { // some jobs validate only every few epochs
+			sched.prev = epoch
+		}
+	}
+}
+
+func (s *dataSet) expectValidation(files []int32, after *schedule) *schedule {
+	o := &s.orders
+	if i := slices.IndexFunc(o.list, func(old *schedule) bool { return old.validation }); i >= 0 {
+		o.remove(o.list[i])
+	}
+	sched := &schedule{Schedule: order.NewSchedule(files, len(s.files)), validation: true, prev: after}
+	o.list = append(o.list, sched)
+	return sched
+}
