@@ -38,6 +38,9 @@ type Job struct {
 	// Read is the bytes that clients read, and Waited the time that their reads waited, added up.
 	Read   int64         `json:"read_bytes"`
 	Waited time.Duration `json:"waited_ns"`
+	// Fetched is about the bytes that were brought for the job, ahead or on demand. Read counts what the kernel read
+	// around a page fault too, so a job that maps its files may have used less than either.
+	Fetched int64 `json:"fetched_bytes,omitempty"`
 	// Held is the bytes that are protected from eviction for this job.
 	Held int64 `json:"held_bytes"`
 	// CacheNeeded is the cache size with which the link would keep up with the job, at its fastest pace so far.

@@ -57,6 +57,9 @@ func printJob(j *prefetch.Job) {
 	}
 	printf("  read %s in %d opens, hit ratio %.2f, waited %v in all; last read %v ago\n", size(j.Read), j.Opens,
 		float64(max(0, j.Hits))/float64(max(1, j.Opens)), j.Waited.Round(time.Millisecond), j.Idle.Round(time.Second))
+	if j.Fetched > 0 {
+		printf("  fetched %s, %.1f times what was read\n", size(j.Fetched), float64(j.Fetched)/float64(max(1, j.Read)))
+	}
 	if j.CacheNeeded > 0 {
 		printf("  holds %s; at its fastest pace this link needs a cache of %s\n", size(j.Held), size(j.CacheNeeded))
 	} else if j.ID != 0 {

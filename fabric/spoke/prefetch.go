@@ -11,6 +11,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
 	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/prefetch/engine"
+	"github.com/spokefs/spokefs/storage"
 )
 
 func (s *Spoke) startPrefetch() {
@@ -84,6 +85,30 @@ func (s *Spoke) describeLocked(n *inode, a *prefetch.Access) {
 	}
 }
 
+// minSparse is the size from which a file may be a data set of its own, and read at random.
+const minSparse = 16 << 20
+
+// ReadsMayBeWasted tells FUSE whether to keep the kernel from reading far around what a client touches: the file is
+// large, its format is not one that is read in large pieces, and some of it is not cached.
+func (h *handle) ReadsMayBeWasted() bool {
+	switch h.access.Kind {
+	case prefetch.Safetensors, prefetch.Parquet, prefetch.Zip, prefetch.Tar:
+		return false
+	}
+	if h.access.Size < minSparse {
+		return false
+	}
+	c, ok := metadata{h.s}.Known(h.ino)
+	const samples = 16
+	var few [2]storage.Ref
+	for i := int64(0); ok && i < samples; i++ {
+		var refs []storage.Ref
+		refs, ok = h.s.content.LocalRefs(&c, c.Size/(2*samples)*(2*i+1), min(1, c.Size), few[:0])
+		ok = ok && (len(refs) == 0 || h.s.cache.Has(refs[0]))
+	}
+	return !ok
+}
+
 // observedRead reports one read to the prefetch cache.
 type observedRead struct {
 	s      *Spoke
@@ -92,8 +117,9 @@ type observedRead struct {
 }
 
 // missed reports the read at once, so that read-ahead starts while the reader is waiting.
-func (r *observedRead) missed() {
+func (r *observedRead) missed(bytes int64) {
 	if r.access.Hit == prefetch.Resident {
+		r.access.Missing = bytes
 		r.access.Hit, r.began = prefetch.Miss, r.s.deps.Boot()
 		r.s.prefetch.Observe(&r.access)
 	}

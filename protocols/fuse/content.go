@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"syscall"
+	"time"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
@@ -51,6 +52,9 @@ func (f *files) openInode(ctx context.Context, fs fabric.FS, who *fuse.Caller, a
 	o.file = file
 	out.OpenFlags = cacheFlags(flags, a, f.directMaps)
 	o.direct = out.OpenFlags&fuse.FOPEN_DIRECT_IO != 0
+	if m&fabric.OpenRead != 0 {
+		f.window.fit(file, time.Now())
+	}
 	if f.readOnly && !o.write {
 		out.OpenFlags |= fuse.FOPEN_NOFLUSH // a close has no errors to report and no locks to free
 	}

@@ -32,6 +32,7 @@ type files struct {
 	dying              func(thread uint32) (dying, known bool)
 	log                *slog.Logger
 	retries            retries
+	window             window
 	drops              atomic.Uint64 // invalidations begun
 	spans              *sync.Map     // of traced requests, by their interrupt channel; nil if traces are off
 

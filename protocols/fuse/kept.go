@@ -144,6 +144,7 @@ func Resume(ctx context.Context, cfg Config, portals fabric.Portals, k Kept, log
 		state.clone.Close()
 		return nil, nil, fmt.Errorf("fuse: take over %s: %w", d.Dir, err)
 	}
+	m.files.window.start(setReadAhead(m.place), cfg.ReadAheadKiB)
 	m.files.handover.notifications.mute()
 	m.watch()
 	_, restored := portal.Resolve(d.RootHandle)

@@ -9,7 +9,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"sync"
 	"syscall"
 	"time"
@@ -26,7 +25,8 @@ import (
 type Config struct {
 	// MaxBackground bounds the kernel's read-ahead and asynchronous requests. Default 256.
 	MaxBackground int
-	// ReadAheadKiB is the kernel's read-ahead window. Default 1024: few requests for a stream.
+	// ReadAheadKiB is the kernel's read-ahead window. Default 1024: few requests for a stream. A large file that
+	// is not cached gets at most 128, since the window also sizes the read around a page fault.
 	ReadAheadKiB int
 	// Grace is how long a request that changes nothing goes on after its caller handled a signal; then it
 	// answers EINTR if the node's lease has lapsed. Waits for locks end at once. Default fabric.Stuck, which outlasts a change of the hub's leader.
@@ -144,7 +144,7 @@ func New(cfg Config, portal fabric.Portal, dir string, log *slog.Logger) (*Mount
 		return nil, fmt.Errorf("fuse: mount on %s: %w", dir, err)
 	}
 	m.place = newest(real)
-	readAhead(m.place, cfg.ReadAheadKiB)
+	m.files.window.start(setReadAhead(m.place), cfg.ReadAheadKiB)
 	return m, nil
 }
 
@@ -226,12 +226,6 @@ func newest(dir string) Place {
 		}
 	}
 	return Place{Dir: dir}
-}
-
-// readAhead widens the kernel's window, which a mount starts with at 128 KiB; that needs root,
-// and a failure is ignored.
-func readAhead(p Place, kib int) {
-	os.WriteFile("/sys/class/bdi/"+p.Dev+"/read_ahead_kb", []byte(strconv.Itoa(kib)), 0o644)
 }
 
 // Dir is where it is mounted.

@@ -30,16 +30,17 @@ type dataSet struct {
 	dropped    bool
 	planDirs   map[fabric.Ino]bool // directories of the files in its plans
 
-	mode    prefetch.Mode
-	account gate.Account
-	pace    pace
-	seq     uint32 // visits so far
-	last    fabric.Instant
-	opens   int64
-	hits    int64
-	read    int64
-	waited  time.Duration
-	byEpoch epochLog
+	mode     prefetch.Mode
+	account  gate.Account
+	pace     pace
+	seq      uint32 // visits so far
+	last     fabric.Instant
+	opens    int64
+	hits     int64
+	read     int64
+	demanded int64 // bytes that its reads fetched themselves
+	waited   time.Duration
+	byEpoch  epochLog
 
 	queue    dueQueue
 	template template
@@ -127,7 +128,7 @@ func (p *Planner) resetLoose() {
 	old := p.loose
 	p.drop(old)
 	p.loose = &dataSet{mode: old.mode, account: old.account, pace: old.pace, last: old.last,
-		opens: old.opens, hits: old.hits, read: old.read, waited: old.waited}
+		opens: old.opens, hits: old.hits, read: old.read, demanded: old.demanded, waited: old.waited}
 }
 
 // resizeFile follows a file that has been written. It waits for another access if a fetch is in the way.

@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/spokefs/spokefs/prefetch"
@@ -141,11 +142,14 @@ func (p *Planner) read(s *dataSet, n int32, a *prefetch.Access) {
 	}
 	s.read += a.Len
 	s.pace.bytes += a.Len
+	f := &s.files[n]
+	if a.Hit == prefetch.Miss && s.units[f.unitAt(a.Off+a.Len/2)].flags&inFlight == 0 {
+		s.demanded += cmp.Or(a.Missing, a.Len)
+	}
 	if a.Mode == prefetch.Off {
 		return
 	}
 	s.account.Read(a.Len)
-	f := &s.files[n]
 	sequential := false
 	if f.units() > 1 {
 		sequential = p.readAhead(s, n, a)

@@ -140,6 +140,7 @@ func (p *Planner) absorb(s, other *dataSet) {
 	s.opens += other.opens
 	s.hits += other.hits
 	s.read += other.read
+	s.demanded += other.fetched()
 	s.waited += other.waited
 	s.pace.weight += other.pace.weight
 	s.account.Credit += other.account.Credit

@@ -19,7 +19,7 @@ func (p *Planner) Report(now fabric.Instant) prefetch.Report {
 		}
 		job := prefetch.Job{
 			ID: s.id, Root: s.Root, Pattern: s.pattern(), Files: len(s.files), Bytes: s.bytes,
-			Opens: s.opens, Hits: s.hits, Read: s.read, Waited: s.waited, Held: s.heldBytes,
+			Opens: s.opens, Hits: s.hits, Read: s.read, Waited: s.waited, Held: s.heldBytes, Fetched: s.fetched(),
 			Idle: max(0, now.Sub(s.last)), Models: s.account.Report(), Plans: s.orders.jobs(),
 		}
 		if !s.isLoose() {
@@ -32,6 +32,13 @@ func (p *Planner) Report(now fabric.Instant) prefetch.Report {
 		r.Jobs = append(r.Jobs, job)
 	}
 	return r
+}
+
+// fetched returns the bytes that were brought for a data set, ahead or on demand.
+func (s *dataSet) fetched() int64 {
+	var ahead prefetch.ModelReport
+	s.account.AddTo(&ahead)
+	return ahead.Fetched + s.demanded
 }
 
 func (s *dataSet) pattern() string {

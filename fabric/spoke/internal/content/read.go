@@ -12,8 +12,8 @@ import (
 
 // Reader lets the caller of Read follow and steer what is fetched.
 type Reader struct {
-	// Missed is called before the read waits for the network, possibly more than once.
-	Missed func()
+	// Missed is called before the read waits for the network, possibly more than once, with about the bytes that it lacks.
+	Missed func(bytes int64)
 	// WholeSmallFiles lets the first read of a small file fetch all of it.
 	WholeSmallFiles bool
 	// File identifies the file, so that the cache can tell what deduplication saves.
@@ -64,7 +64,7 @@ func (s *Store) readBase(ctx context.Context, c *namespace.Content, dst []byte, 
 	}
 	n := int64(len(dst))
 	if !s.hasNode(c.Root) {
-		missed(r)
+		missed(r, n)
 		if err := s.fetchRoot(ctx, class, c, off, n, r != nil && r.WholeSmallFiles); err != nil {
 			return err
 		}
@@ -82,7 +82,17 @@ func (s *Store) readBase(ctx context.Context, c *namespace.Content, dst []byte, 
 	if err != nil {
 		return err
 	}
-	return s.cache.ReadParts(ctx, class, parts, func() { missed(r) })
+	return s.cache.ReadParts(ctx, class, parts, func() { missed(r, s.absentBytes(parts)) })
+}
+
+// absentBytes returns the length of those chunks of a read that are not cached.
+func (s *Store) absentBytes(parts []cache.Part) (bytes int64) {
+	for _, p := range parts {
+		if !s.cache.Has(p.Ref) {
+			bytes += int64(p.Ref.Len)
+		}
+	}
+	return bytes
 }
 
 // placeOf returns the cache.Part.Place of an extent's chunk. r may be nil.
@@ -93,9 +103,9 @@ func (r *Reader) placeOf(e manifest.Extent) uint64 {
 	return bits.RotateLeft64(r.File, 36) + uint64(e.Off-int64(e.At))
 }
 
-func missed(r *Reader) {
+func missed(r *Reader, bytes int64) {
 	if r != nil {
-		r.Missed()
+		r.Missed(bytes)
 	}
 }
 

@@ -1,0 +1,50 @@
+package fuse
+
+import (
+	"errors"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+)
+
+type fileWithCost struct {
+	fabric.File
+	wasteful bool
+}
+
+func (f fileWithCost) ReadsMayBeWasted() bool { return f.wasteful }
+
+func TestWindowIsNarrowWhileAnOpenerMayStillCopyIt(t *testing.T) {
+	var w window
+	var written []int
+	w.start(func(kib int) error {
+		written = append(written, kib)
+		return nil
+	}, 1024)
+	now := time.Unix(1e9, 0)
+	w.fit(fileWithCost{}, now)
+	w.fit(fileWithCost{wasteful: true}, now)
+	w.fit(fileWithCost{}, now.Add(narrowFor/2))
+	if want := []int{1024, narrowKiB}; !slices.Equal(written, want) {
+		t.Errorf("wrote %v, want %v", written, want)
+	}
+	w.fit(fileWithCost{}, now.Add(narrowFor))
+	if want := []int{1024, narrowKiB, 1024}; !slices.Equal(written, want) {
+		t.Errorf("wrote %v, want %v", written, want)
+	}
+}
+
+func TestWindowThatCannotBeSetIsLeftAlone(t *testing.T) {
+	var w window
+	tries := 0
+	w.start(func(int) error {
+		tries++
+		return errors.ErrUnsupported
+	}, 1024)
+	w.fit(fileWithCost{wasteful: true}, time.Unix(1e9, 0))
+	if tries != 1 {
+		t.Errorf("%d tries", tries)
+	}
+}
