@@ -41,6 +41,7 @@ const (
 type Access struct {
 	At             fabric.Instant
 	Stream         uint32 // who reads: a front end's handle or connection
+	Process        uint32 // the thread that opened the file, if the front end knows it
 	Op             Op
 	Ino, Parent    fabric.Ino
 	Off, Len, Size int64

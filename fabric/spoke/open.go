@@ -30,6 +30,7 @@ type handle struct {
 
 // Open implements fabric.FS.
 func (v *view) Open(ctx context.Context, ino fabric.Ino, m fabric.OpenMode) (fabric.File, error) {
+	thread := threadOf(ctx)
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
 	r := v.resolver()
@@ -53,7 +54,7 @@ func (v *view) Open(ctx context.Context, ino fabric.Ino, m fabric.OpenMode) (fab
 		return nil, err
 	}
 	h := &handle{history: s.history.Load(), v: v, s: s, ino: ino, mode: m}
-	h.access = prefetch.Access{Op: prefetch.Open, Stream: s.streams.Add(1), Ino: ino, Size: st.Size, Mode: v.p.mode}
+	h.access = prefetch.Access{Op: prefetch.Open, Stream: s.streams.Add(1), Process: thread, Ino: ino, Size: st.Size, Mode: v.p.mode}
 	if m&fabric.OpenFixed != 0 {
 		h.fixed, h.attr = s.versionWithAttr(ino, &st)
 	}

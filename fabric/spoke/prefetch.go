@@ -85,6 +85,14 @@ func (s *Spoke) describeLocked(n *inode, a *prefetch.Access) {
 	}
 }
 
+// threadOf returns the thread that made a request, or 0. Only FUSE knows it. It tells a loader's workers apart.
+func threadOf(ctx context.Context) uint32 {
+	if request, ok := ctx.(interface{ Thread() uint32 }); ok {
+		return request.Thread()
+	}
+	return 0
+}
+
 // minSparse is the size from which a file may be a data set of its own, and read at random.
 const minSparse = 16 << 20
 

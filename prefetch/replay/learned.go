@@ -177,8 +177,13 @@ func (d *learnedDriver) Survey(c detect.Candidate) {
 	d.later(time.Duration(len(files))*2*time.Microsecond, func() { d.planner.Surveyed(d.instant(), c, planner.NewCatalog(files)) })
 }
 
-// Search charges what a scan costs on one core: see BenchmarkSearch in package order.
+// Search charges what a scan costs on one core: see BenchmarkSearch in package order. A drawn seed is not sought,
+// since that would take minutes of real time for each run.
 func (d *learnedDriver) Search(s *planner.Search) {
+	if s.Drawn != nil {
+		d.later(planner.Tick, func() { d.planner.Searched(s) })
+		return
+	}
 	for !s.Step() && (d.setting.MaxSeed == 0 || s.Tried() < d.setting.MaxSeed) {
 	}
 	tried := s.Tried()

@@ -94,6 +94,9 @@ func (r *request) Err() error {
 	return nil
 }
 
+// Thread returns the caller's thread, by which the prefetch cache tells a loader's workers apart.
+func (r *request) Thread() uint32 { return r.thread }
+
 // Deadline implements context.Context.
 func (*request) Deadline() (time.Time, bool) { return time.Time{}, false }
 

@@ -25,11 +25,7 @@ func (g *mt19937) next() uint32 {
 	i := g.pos
 	g.pos = (i + 1) % stateLen
 	y := g.state[i]&0x80000000 | g.state[g.pos]&0x7fffffff
-	y = g.state[(i+twistOffset)%stateLen] ^ y>>1 ^ (y&1)*0x9908b0df
+	y = g.state[(i+twistOffset)%stateLen] ^ y>>1 ^ (y&1)*twistMatrix
 	g.state[i] = y
-
-	y ^= y >> 11
-	y ^= y << 7 & 0x9d2c5680
-	y ^= y << 15 & 0xefc60000
-	return y ^ y>>18
+	return temper(y)
 }

@@ -62,3 +62,21 @@ func TestEmpty(t *testing.T) {
 		t.Errorf("got %v", got)
 	}
 }
+
+func TestPairRecoversAnySeed(t *testing.T) {
+	const n = 8_000_000
+	for _, seed := range []uint32{0, 0x7fffffff, 0x80000001, 0xdeadbeef} {
+		g := NewGenerator(seed)
+		var draws [PairDistance + 1]uint32
+		g.Fill(draws[:])
+		pair := NewPair(n, int32(draws[0]%n), PairDistance+int32(draws[PairDistance]%(n-PairDistance)))
+		var found []uint32
+		for pair.Step(func(seed uint32) { found = append(found, seed) }) > 0 {
+		}
+		var first [1]uint32
+		FirstDraws([]uint32{seed}, first[:])
+		if !slices.Contains(found, seed) || len(found) > 2 || first[0] != draws[0] {
+			t.Errorf("seed %#x: found %#x; first draw %d, want %d", seed, found, first[0], draws[0])
+		}
+	}
+}

@@ -9,7 +9,7 @@ const MaxPrefix = 624 - 397
 // Seeding is a chain of dependent multiplications, so Scan seeds several generators side by side and only as far
 // as the draws need. That is about ten times as fast as seeding one whole generator after another.
 func Scan(first uint32, count, prefix int, visit func(seed uint32, draws []uint32)) {
-	const lanes, shift = 8, 397
+	const shift = twistOffset
 	var state [624][lanes]uint32
 	var draws [MaxPrefix]uint32
 	for done := 0; done < count; done += lanes {
@@ -24,11 +24,8 @@ func Scan(first uint32, count, prefix int, visit func(seed uint32, draws []uint3
 		for lane := range min(lanes, count-done) {
 			for i := range prefix {
 				y := state[i][lane]&0x80000000 | state[i+1][lane]&0x7fffffff
-				y = state[i+shift][lane] ^ y>>1 ^ -(y&1)&0x9908b0df
-				y ^= y >> 11
-				y ^= y << 7 & 0x9d2c5680
-				y ^= y << 15 & 0xefc60000
-				draws[i] = y ^ y>>18
+				y = state[i+shift][lane] ^ y>>1 ^ -(y&1)&twistMatrix
+				draws[i] = temper(y)
 			}
 			visit(base+uint32(lane), draws[:prefix])
 		}

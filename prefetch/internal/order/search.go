@@ -26,6 +26,14 @@ type Found struct {
 	Seed     uint32
 	// The sample begins at position Start and is spread over Span positions.
 	Start, Span int
+	// Learned is set if the search has added the index, which is the job's own numbering.
+	Learned bool
+
+	// Drawn is set if the seed came from the global generator. Origin says from where, or else Batch is the batch size
+	// that revealed the seed.
+	Drawn  bool
+	Origin *Origin
+	Batch  int
 }
 
 // Files returns the order.
@@ -53,6 +61,12 @@ type Search struct {
 	// then be from the start of an epoch. A longer prefix costs more and finds a smaller share of a job's ranks.
 	// 0 means no scan.
 	Prefix int
+	// After, if set, is where the seed of the epoch before was drawn. The next few draws are tried.
+	After *Origin
+	// Numbering, if set, is searched before the scan.
+	Numbering *Numbering
+	// Drawn, if set, makes this a search for a drawn seed and for nothing else.
+	Drawn *Drawn
 
 	sampled [][]uint64 // for each index, a bitmap of the sample by place in the index
 	next    uint32
@@ -61,10 +75,24 @@ type Search struct {
 
 // Step does a few milliseconds of work and reports whether the search is over.
 func (s *Search) Step() (done bool) {
-	if s.sampled == nil {
+	switch {
+	case s.found != nil:
+	case s.sampled == nil:
 		s.begin()
-		return s.found != nil || s.Prefix == 0
+	case s.Drawn != nil:
+		return s.stepDrawn()
+	case s.numbering():
+		s.stepNumbering()
+	default:
+		return s.Prefix == 0 || s.scan()
 	}
+	return s.found != nil || s.Prefix == 0 && s.Drawn == nil && !s.numbering()
+}
+
+func (s *Search) numbering() bool { return s.Numbering != nil && len(s.Numbering.trials) > 0 }
+
+// scan tries the next small seeds.
+func (s *Search) scan() (done bool) {
 	type candidate struct {
 		seed        uint32
 		index, hits int
@@ -100,19 +128,28 @@ func (s *Search) Result() (Found, bool) {
 	return *s.found, true
 }
 
-func (s *Search) begin() {
+// bitmap returns the sample by place in an index.
+func (s *Search) bitmap(index []int32) []uint64 {
 	sample := map[int32]bool{}
 	for _, file := range s.Sample {
 		sample[file] = true
 	}
+	sampled := make([]uint64, (len(index)+63)/64)
+	for place, file := range index {
+		if sample[file] {
+			sampled[place/64] |= 1 << (place % 64)
+		}
+	}
+	return sampled
+}
+
+func (s *Search) begin() {
 	s.sampled = make([][]uint64, len(s.Indexes))
 	for i, index := range s.Indexes {
-		s.sampled[i] = make([]uint64, (len(index)+63)/64)
-		for place, file := range index {
-			if sample[file] {
-				s.sampled[i][place/64] |= 1 << (place % 64)
-			}
-		}
+		s.sampled[i] = s.bitmap(index)
+	}
+	if s.Drawn != nil {
+		return
 	}
 	for i := range s.Indexes {
 		if s.check(Found{Index: i}) {
@@ -123,6 +160,12 @@ func (s *Search) begin() {
 				return
 			}
 		}
+	}
+	if s.After != nil {
+		s.tryDraws(&stream{generator: s.After.after, continues: true}, nearDraws, false)
+	}
+	if s.Numbering != nil {
+		s.Numbering.begin()
 	}
 }
 
@@ -173,6 +216,10 @@ func (s *Search) check(f Found) bool {
 	if m < 8 || m*2 < len(s.Sample) {
 		return false
 	}
+	tried := float64(Seeds)
+	if f.Drawn {
+		tried = 1 << 32
+	}
 	for _, k := range []int{m, m * 9 / 10, m * 3 / 4} {
 		f.Span = n + 1
 		for i := 0; i+k <= m; i++ {
@@ -182,7 +229,7 @@ func (s *Search) check(f Found) bool {
 		}
 		// The hypergeometric chance of k of the m in one window, times the windows, with room for the tail.
 		logChance := logChoose(f.Span, k) + logChoose(n-k, m-k) - logChoose(n, m) + math.Log(float64(n))
-		if logChance+math.Log(Seeds) < math.Log(1e-5) {
+		if logChance+math.Log(tried) < math.Log(1e-5) {
 			s.found = &f
 			return true
 		}

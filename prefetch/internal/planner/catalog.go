@@ -111,6 +111,9 @@ func (p *Planner) Surveyed(now fabric.Instant, c detect.Candidate, cat *Catalog)
 		}
 	}
 	s.orders.indexes = cat.indexes
+	if own := s.orders.numbering; own != nil {
+		s.orders.indexes = append(cat.indexes, own)
+	}
 	s.cursor.restart(p.rand(1 << 30))
 	slices.SortFunc(visited, func(a, b int32) int {
 		return cmp.Compare(p.loose.files[p.loose.find(s.files[a].ino)].lastSeq, p.loose.files[p.loose.find(s.files[b].ino)].lastSeq)
@@ -121,7 +124,7 @@ func (p *Planner) Surveyed(now fabric.Instant, c detect.Candidate, cat *Catalog)
 	for _, n := range visited {
 		s.pace.weight++
 		s.template.visit(s.files[n].size)
-		p.follow(s, n)
+		p.follow(s, n, p.loose.openedBy[p.loose.find(s.files[n].ino)])
 	}
 	p.divideSpace()
 }

@@ -42,6 +42,7 @@ type dataSet struct {
 	waited   time.Duration
 	byEpoch  epochLog
 
+	openedBy []uint32 // by file, the process of its last visit; only for the loose files
 	queue    dueQueue
 	template template
 	epochs   *epoch.Tracker // nil for the loose files
@@ -73,6 +74,8 @@ func (s *dataSet) group() uint8 {
 func (s *dataSet) addFile(ino fabric.Ino, size int64, kind prefetch.Kind) int32 {
 	if s.epochs != nil {
 		s.epochs.AddFile()
+	} else {
+		s.openedBy = append(s.openedBy, 0)
 	}
 	return s.add(ino, size, kind, max(s.leastShift, minShift))
 }

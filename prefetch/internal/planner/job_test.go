@@ -45,6 +45,7 @@ func (w *world) run(openings []opening) float64 {
 	hits := 0
 	for _, o := range openings {
 		a := access(w.now.Add(5*time.Millisecond), o.file)
+		a.Process = o.process
 		if w.holding[Range{a.Ino, 0, fileSize}] {
 			hits++
 		} else {

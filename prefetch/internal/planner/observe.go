@@ -8,6 +8,7 @@ import (
 	"github.com/spokefs/spokefs/prefetch/internal/detect"
 	"github.com/spokefs/spokefs/prefetch/internal/gate"
 	"github.com/spokefs/spokefs/prefetch/internal/history"
+	"github.com/spokefs/spokefs/prefetch/internal/order"
 	"github.com/spokefs/spokefs/prefetch/internal/readahead"
 )
 
@@ -101,6 +102,7 @@ func (p *Planner) visit(s *dataSet, n int32, a *prefetch.Access) {
 		return
 	}
 	if s.isLoose() {
+		s.openedBy[n] = a.Process
 		if walked := p.walker.Visit(a); !walked || a.Size >= detect.Large {
 			if c, ok := p.detector.Visit(a); ok {
 				p.survey(c)
@@ -109,7 +111,7 @@ func (p *Planner) visit(s *dataSet, n int32, a *prefetch.Access) {
 	} else {
 		p.history.Add(history.Entry{Ino: f.ino, Size: f.size, Group: s.group()}) // the template knows which parts
 		before := s.counters()
-		if p.follow(s, n); s.epochs.Number != before.Number {
+		if p.follow(s, n, a.Process); s.epochs.Number != before.Number {
 			before.Opens, before.Hits = before.Opens-1, before.Hits-1 // this visit belongs to the new epoch
 			s.byEpoch.end(before)
 		}
@@ -119,7 +121,9 @@ func (p *Planner) visit(s *dataSet, n int32, a *prefetch.Access) {
 }
 
 // follow shows a visit to the models of a data set's order.
-func (p *Planner) follow(s *dataSet, n int32) {
+func (p *Planner) follow(s *dataSet, n int32, process uint32) {
+	v := order.Visit{Process: process, File: n}
+	s.note(v)
 	wasRegular := s.epochs.Regular()
 	begun := s.epochs.Visit(n)
 	if s.proven = s.proven || begun != nil && s.epochs.Regular(); !s.proven && wasRegular && !s.epochs.Regular() && !s.retains() {
@@ -133,7 +137,7 @@ func (p *Planner) follow(s *dataSet, n int32) {
 	if begun != nil {
 		s.cursor.restart(p.rand(1 << 30))
 	}
-	p.followOrders(s, n, begun)
+	p.followOrders(s, v, begun)
 }
 
 func (p *Planner) read(s *dataSet, n int32, a *prefetch.Access) {

@@ -3,15 +3,8 @@ package planner
 import (
 	"slices"
 
-	"github.com/spokefs/spokefs/internal/base/randperm"
 	"github.com/spokefs/spokefs/prefetch/internal/gate"
 	"github.com/spokefs/spokefs/prefetch/internal/order"
-)
-
-const (
-	maxInferred = 8
-	maxSample   = 8192
-	maxSeeds    = 4
 )
 
 // schedule is one epoch of a job whose order is known.
@@ -57,14 +50,10 @@ type orders struct {
 	seeds   []uint32 // found recently, the newest last
 	repeats bool     // the job uses the same seed in every epoch
 
-	validation validation
+	numbering []int32 // the job's own, if it was learned; the last of indexes
 
-	sample    []int32 // visits that no schedule explains
-	searched  int     // the length of the sample at the last search
-	samples   int     // how often the sample has been started
-	heads     int     // samples that were searched from their start
-	searching bool
-	fetched   bool // a visit of the sample has needed the hub
+	validation validation
+	inquiry
 }
 
 // trusted reports whether a schedule explains the job, so that the epoch model is not needed.
@@ -113,11 +102,6 @@ func (o *orders) remove(gone *schedule) {
 	}
 }
 
-func (o *orders) restartSample(first []int32) {
-	o.sample, o.searched, o.fetched = append(o.sample[:0], first...), 0, false
-	o.samples++
-}
-
 // match returns the schedule that expects a visit, or nil. One rank's next epoch must not take the last visits of
 // another's present one, so the schedules that are due come first.
 func (o *orders) match(file int32) *schedule {
@@ -158,8 +142,8 @@ func (p *Planner) advance(s *dataSet, sched *schedule, n int32) {
 }
 
 // followOrders matches a visit against the schedules. begun is set if the visit began a new epoch.
-func (p *Planner) followOrders(s *dataSet, n int32, begun []int32) {
-	o := &s.orders
+func (p *Planner) followOrders(s *dataSet, v order.Visit, begun []int32) {
+	o, n := &s.orders, v.File
 	if sched := o.match(n); sched != nil {
 		p.advance(s, sched, n)
 		return
@@ -175,12 +159,13 @@ func (p *Planner) followOrders(s *dataSet, n int32, begun []int32) {
 	case begun != nil:
 		o.restartSample(begun)
 	case len(o.sample) < maxSample:
-		o.sample = append(o.sample, n)
+		o.sample = append(o.sample, v)
 	}
 	p.search(s)
 }
 
-// predictNextEpoch queues the order that a sampler will use next: that of the following seed.
+// predictNextEpoch queues the order that a sampler will use next: that of the following seed, or of the seed that
+// it will draw.
 func (p *Planner) predictNextEpoch(s *dataSet, sched *schedule) {
 	o := &s.orders
 	if sched.found == nil || sched.followed || sched.found.Index >= len(o.indexes) {
@@ -189,107 +174,21 @@ func (p *Planner) predictNextEpoch(s *dataSet, sched *schedule) {
 	if !sched.found.Shuffled && s.epochs.Number == 1 {
 		return // one pass in index order may well be a backup
 	}
+	if sched.found.Drawn && !sched.Trusted() {
+		return
+	}
 	sched.followed = true
 	o.remember(*sched.found)
 	found := *sched.found
-	if !o.repeats {
+	if found.Drawn {
+		var known bool
+		if found, known = found.Next(); !known {
+			return
+		}
+	} else if !o.repeats {
 		found.Seed++
 	}
 	next := &schedule{Schedule: order.NewSchedule(found.Files(o.indexes), len(s.files)), found: &found, prev: sched}
 	next.Follow(sched.Schedule)
 	o.list = append(o.list, next)
-}
-
-func (o *orders) remember(f order.Found) {
-	if f.Shuffled && !slices.Contains(o.seeds, f.Seed) {
-		o.seeds = append(o.seeds[max(0, len(o.seeds)-maxSeeds+1):], f.Seed)
-	}
-}
-
-// Search is a search for the order of one data set.
-type Search struct {
-	order.Search
-	set     *dataSet
-	samples int
-	from    int // where its sample begins in the data set's
-}
-
-// search starts a search each time the unexplained visits have grown fourfold. The first two of an epoch scan all
-// seeds, which takes seconds of CPU time and is done ever more rarely for a job whose seed is never found.
-func (p *Planner) search(s *dataSet) {
-	o := &s.orders
-	size := min(64, len(s.files)/4)
-	if o.searching || len(s.files) < order.MinFiles || len(o.indexes) == 0 || len(o.sample) < max(size, 4*o.searched) {
-		return
-	}
-	if (!s.epochs.Regular() || !o.fetched) && len(o.seeds) == 0 { // a job whose files are all cached needs the CPU more
-		return
-	}
-	if o.searched == 0 {
-		o.heads++
-	}
-	job := &Search{set: s, samples: o.samples}
-	switch scan := o.heads&(o.heads-1) == 0; {
-	case o.searched == 0:
-		if o.searched = size; scan {
-			job.Prefix = 32
-		}
-	case o.searched == size && scan && len(s.files) >= 32*size:
-		size *= 4
-		o.searched, job.Prefix = size, randperm.MaxPrefix
-	default:
-		o.searched = len(o.sample)
-		job.from = len(o.sample) - size
-	}
-	job.Indexes, job.Sample = o.indexes, slices.Clone(o.sample[job.from:][:size])
-	for _, seed := range slices.Backward(o.seeds) {
-		for _, near := range []uint32{seed, seed + 1, seed + 2} {
-			if !slices.Contains(job.Known, near) {
-				job.Known = append(job.Known, near)
-			}
-		}
-	}
-	o.searching = true
-	p.effects.Search(job)
-}
-
-// Searched takes a search that has ended.
-func (p *Planner) Searched(job *Search) {
-	s, o := job.set, &job.set.orders
-	o.searching = false
-	found, ok := job.Result()
-	if !ok || s.dropped {
-		return
-	}
-	if job.samples != o.samples { // the job has moved on, but the seed tells the next one
-		o.remember(found)
-		return
-	}
-	same := func(old *schedule) bool {
-		return old.found != nil && old.prev == nil && old.found.Shuffled == found.Shuffled && old.found.Seed == found.Seed
-	}
-	if slices.ContainsFunc(o.list, func(old *schedule) bool { return same(old) && !old.Dormant() && old.Remaining() > old.Len()/2 }) {
-		return // stragglers of a job that is being followed
-	}
-	if found.Shuffled && len(o.seeds) > 0 && s.epochs.Number > 1 && found.Start < found.Span {
-		o.repeats = found.Seed == o.seeds[len(o.seeds)-1]
-	}
-	o.remember(found)
-	inferred := 0
-	for _, old := range slices.Backward(slices.Clone(o.list)) {
-		if old.found == nil {
-			continue
-		}
-		if inferred++; old.Dormant() || old.offset() == 0 && old.Remaining() == 0 || inferred >= maxInferred {
-			o.remove(old)
-		}
-	}
-	sched := &schedule{Schedule: order.NewSchedule(found.Files(job.Indexes), len(s.files)), found: &found, lastMatch: s.seq}
-	sched.Seek(found.Start, found.Span)
-	for _, n := range o.sample[job.from:] {
-		sched.Match(n)
-	}
-	o.list = append(o.list, sched)
-	o.restartSample(nil)
-	o.heads = 0
 }

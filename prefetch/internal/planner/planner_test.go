@@ -32,6 +32,8 @@ type world struct {
 	holding  map[Range]bool // nil: not tracked
 	pending  []func()
 	scan     bool
+	drawn    int64 // how many drawn seeds a search may try
+	numbers  bool  // a job's own numbering is sought
 	searches int
 }
 
@@ -76,7 +78,11 @@ func (w *world) Survey(c detect.Candidate) {
 
 func (w *world) Search(s *Search) {
 	w.searches++
-	for !s.Step() && w.scan {
+	if !w.scan {
+		s.Prefix = 0
+	}
+	finish := w.scan || w.numbers && s.Numbering != nil
+	for (s.Drawn == nil || s.Drawn.Allowed <= w.drawn) && !s.Step() && (finish || s.Drawn != nil) {
 	}
 	w.pending = append(w.pending, func() { w.Searched(s) })
 }

@@ -54,6 +54,12 @@ func (s *dataSet) pattern() string {
 			if text = "index order"; sched.found.Shuffled {
 				text = fmt.Sprintf("shuffled with seed %d", sched.found.Seed)
 			}
+			if sched.found.Drawn {
+				text = fmt.Sprintf("shuffled with drawn seed %d", sched.found.Seed)
+			}
+			if own := s.orders.numbering; own != nil && sched.found.Index == len(s.orders.indexes)-1 {
+				text += fmt.Sprintf(", own numbering of %d files", len(own))
+			}
 		}
 		if local, all := sched.Ranks(); local < all {
 			text += fmt.Sprintf(", %d of %d ranks", local, all)

@@ -1,0 +1,204 @@
+package order
+
+import (
+	"slices"
+	"time"
+
+	"github.com/spokefs/spokefs/internal/base/randperm"
+)
+
+// A DataLoader with shuffle=True draws each epoch's seed from PyTorch's global generator. Such a seed is found in one
+// of two ways: among the draws that follow a popular torch.manual_seed, or from two positions of a long order.
+
+const (
+	// SeedTime is about what trying one seed takes on one core.
+	SeedTime = 200 * time.Nanosecond
+
+	// streamDepth is how many draws of a popular seed are tried. A model's initialisation takes one or two for each
+	// weight, so the most popular seeds get favouredShare times as many.
+	streamDepth, favouredShare = 1 << 23, 8
+	favouredSeeds              = 3
+	// nearDraws is how far the next epoch's seed is sought first, and maxGap how far ahead it is predicted.
+	nearDraws, maxGap = 1 << 12, 1 << 20
+	// maxPairCost admits data sets of 262,144 files or more, and pairBudget bounds all guesses together.
+	maxPairCost, pairBudget = 1 << 28, 1 << 30
+)
+
+var (
+	popularSeeds = []uint32{42, 0, 1, 1234, 123, 1337, 2, 3, 7, 10, 12345, 3407, 2023, 2024, 2025, 2026}
+	// batchSizes are the guesses of a loader's batch size. All above randperm.PairDistance are alike.
+	batchSizes = []int{256, 128, 64, 32, 16, 8, 4, 2, 1, 96, 192, 48, 24, 100, 200, 12, 50}
+)
+
+// Origin is the place in the global generator's stream from which a seed was drawn. It never changes.
+type Origin struct {
+	after randperm.Generator
+	gap   int // draws since the seed of the epoch before; 0 if unknown
+}
+
+// Next returns the order of the following epoch, if the job has shown how many draws lie between two seeds.
+func (f Found) Next() (next Found, ok bool) {
+	if f.Origin == nil || f.Origin.gap == 0 || f.Origin.gap > maxGap {
+		return next, false
+	}
+	origin := *f.Origin
+	f.Seed = origin.after.Advance(origin.gap)
+	f.Origin = &origin
+	return f, true
+}
+
+// stream is a search through the draws of one generator.
+type stream struct {
+	generator randperm.Generator
+	taken     int
+	share     int
+	continues bool // it begins at the seed of the epoch before
+}
+
+// guess is the elements at two positions of the order, if the loader has a certain batch size and index.
+type guess struct {
+	index, batch  int
+	first, second int32
+}
+
+// Drawn is the state of a search for a drawn seed. Its sample must be from the start of an epoch.
+type Drawn struct {
+	// Allowed is how many seeds may be tried before Step reports the end. It may be raised afterwards.
+	Allowed int64
+
+	streams []stream
+	guesses []guess
+	pair    *randperm.Pair // of guesses[0]
+	// Seeds tried by each method.
+	fromStreams, fromPairs int64
+}
+
+// NewDrawn returns a search through the popular seeds' streams, and that of last if it is not nil.
+func NewDrawn(last *Origin) *Drawn {
+	d := &Drawn{}
+	if last != nil {
+		d.streams = append(d.streams, stream{generator: last.after, share: favouredShare, continues: true})
+	}
+	for i, seed := range popularSeeds {
+		st := stream{generator: randperm.NewGenerator(seed), share: 1}
+		if i < favouredSeeds {
+			st.share = favouredShare
+		}
+		d.streams = append(d.streams, st)
+	}
+	return d
+}
+
+// Exhausted reports whether nothing is left to try.
+func (d *Drawn) Exhausted() bool { return len(d.streams) == 0 && len(d.guesses) == 0 }
+
+// Pairable reports whether a data set is large enough for AddWorkers.
+func Pairable(files int) bool { return randperm.PairCost(files) <= maxPairCost }
+
+// AddWorkers lets the search recover any seed from the first visits of the epoch. batch is the likeliest batch size,
+// or 0. It reports false if the workers have not yet come far enough.
+func (d *Drawn) AddWorkers(indexes [][]int32, visits []Visit, batch int) bool {
+	workers := byWorker(visits)
+	if len(workers) == 0 || len(workers[0]) <= randperm.PairDistance {
+		return false
+	}
+	for i, index := range indexes {
+		for _, size := range append([]int{batch}, batchSizes...) {
+			if size == 0 || !Pairable(len(index)) {
+				continue
+			}
+			number := randperm.PairDistance / size // of the batch, which the workers take in turn
+			files, at := workers[number%len(workers)], number/len(workers)*size+randperm.PairDistance%size
+			if at >= len(files) {
+				continue
+			}
+			g := guess{i, size, int32(slices.Index(index, workers[0][0])), int32(slices.Index(index, files[at]))}
+			same := func(other guess) bool { return other.first == g.first && other.second == g.second }
+			if g.first >= 0 && g.second >= 0 && !slices.ContainsFunc(d.guesses, same) {
+				d.guesses = append(d.guesses, g)
+			}
+		}
+	}
+	return true
+}
+
+// stepDrawn gives the two methods equal time.
+func (s *Search) stepDrawn() (done bool) {
+	switch d := s.Drawn; {
+	case d.Exhausted() || d.fromStreams+d.fromPairs >= d.Allowed:
+		return true
+	case len(d.guesses) > 0 && (d.fromPairs <= d.fromStreams || len(d.streams) == 0):
+		s.stepPair()
+	default:
+		s.stepStreams()
+	}
+	return s.found != nil
+}
+
+func (s *Search) stepPair() {
+	d := s.Drawn
+	g := d.guesses[0]
+	if d.pair == nil {
+		d.pair = randperm.NewPair(len(s.Indexes[g.index]), g.first, g.second)
+	}
+	tried := d.pair.Step(func(seed uint32) {
+		if s.found == nil {
+			s.check(Found{Index: g.index, Shuffled: true, Seed: seed, Drawn: true, Batch: g.batch})
+		}
+	})
+	d.fromPairs += int64(tried)
+	switch {
+	case d.fromPairs >= pairBudget:
+		d.guesses = nil
+	case tried == 0:
+		d.guesses, d.pair = d.guesses[1:], nil
+	}
+}
+
+// stepStreams goes on with the stream that is furthest behind its share.
+func (s *Search) stepStreams() {
+	d, behind := s.Drawn, 0
+	for i := range d.streams {
+		if a, b := &d.streams[i], &d.streams[behind]; a.taken*b.share < b.taken*a.share {
+			behind = i
+		}
+	}
+	st := &d.streams[behind]
+	// After a wrong prediction the sample lacks the visits that matched it by chance, and maybe the first.
+	s.tryDraws(st, seedsPerStep, !st.continues || st.taken >= 16*seedsPerStep)
+	d.fromStreams += seedsPerStep
+	if st.taken >= st.share*streamDepth {
+		d.streams = slices.Delete(d.streams, behind, behind+1)
+	}
+}
+
+// tryDraws tries the next n draws of a stream as seeds. If hurried, it passes over those whose first file is not in the
+// sample, which takes a tenth of the time.
+func (s *Search) tryDraws(st *stream, n int, hurried bool) {
+	before := *st
+	seeds, firsts := make([]uint32, n), make([]uint32, n)
+	st.generator.Fill(seeds)
+	st.taken += n
+	randperm.FirstDraws(seeds, firsts)
+	draws := make([]uint32, min(32, len(s.Sample)))
+	for i, index := range s.Indexes {
+		files := uint32(len(index))
+		need := unlikelyHits(len(draws), float64(len(s.Sample))/float64(files))
+		for at, seed := range seeds {
+			if hurried && countHits(firsts[at:at+1], files, s.sampled[i]) == 0 {
+				continue
+			}
+			g := randperm.NewGenerator(seed)
+			g.Fill(draws)
+			if countHits(draws, files, s.sampled[i]) < need || !s.check(Found{Index: i, Shuffled: true, Seed: seed, Drawn: true}) {
+				continue
+			}
+			s.found.Origin = &Origin{after: before.generator}
+			s.found.Origin.after.Advance(at + 1)
+			if st.continues {
+				s.found.Origin.gap = before.taken + at + 1
+			}
+			return
+		}
+	}
+}

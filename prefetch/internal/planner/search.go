@@ -1,0 +1,245 @@
+package planner
+
+import (
+	"slices"
+	"time"
+
+	"github.com/spokefs/spokefs/internal/base/randperm"
+	"github.com/spokefs/spokefs/prefetch/internal/order"
+)
+
+const (
+	maxInferred = 8
+	maxSample   = 8192
+	maxSeeds    = 4
+	// drawnSlice is how many seeds a search for a drawn seed tries before the planner decides whether it goes on.
+	drawnSlice = 1 << 20
+)
+
+// Search is a search for the order of one data set.
+type Search struct {
+	order.Search
+	set     *dataSet
+	samples int
+	from    int // where its sample begins in the data set's
+}
+
+// inquiry is the visits that no schedule explains, and the searches that have been made with them.
+type inquiry struct {
+	sample   []order.Visit
+	searched int  // the length of the sample at the last search
+	samples  int  // how often the sample has been started
+	heads    int  // samples that were searched from their start
+	scans    bool // all small seeds are tried for this sample
+	fetched  bool // a visit of the sample has needed the hub
+
+	searching bool
+	drawn     *Search       // the search of this sample for a drawn seed, if it is worth one
+	paired    bool          // drawn has the workers' first files, or has no use for them
+	waited    time.Duration // the data set's total when drawn began
+
+	processes [16]uint32    // of the latest visits, the newest last
+	firstPass []order.Visit // the first visit to each file, until the job's numbering is known or cannot be any more
+
+	// What the last drawn seed tells about the next.
+	wasDrawn bool
+	origin   *order.Origin
+	batch    int
+}
+
+// restartSample begins a new sample with the latest visits.
+func (q *inquiry) restartSample(latest []int32) {
+	q.sample, q.searched, q.fetched, q.drawn = q.sample[:0], 0, false, nil
+	for i, file := range latest {
+		q.sample = append(q.sample, order.Visit{Process: q.processes[len(q.processes)-len(latest)+i], File: file})
+	}
+	q.samples++
+}
+
+// note takes a visit before the epoch model sees it.
+func (s *dataSet) note(v order.Visit) {
+	o := &s.orders
+	copy(o.processes[:], o.processes[1:])
+	o.processes[len(o.processes)-1] = v.Process
+	switch {
+	case s.epochs.Number > 2 || o.trusted():
+		o.firstPass = nil
+	case v.Process != 0 && s.epochs.Last[v.File] == 0 && s.epochs.Number == 1:
+		o.firstPass = append(o.firstPass, v)
+	}
+}
+
+func filesOf(visits []order.Visit) []int32 {
+	files := make([]int32, len(visits))
+	for i, v := range visits {
+		files[i] = v.File
+	}
+	return files
+}
+
+// search starts a search each time the unexplained visits have grown fourfold, and in between goes on with that for a
+// drawn seed.
+func (p *Planner) search(s *dataSet) {
+	o := &s.orders
+	size := min(64, len(s.files)/4)
+	if o.searching || len(s.files) < order.MinFiles || len(o.indexes) == 0 {
+		return
+	}
+	if (!s.epochs.Regular() || !o.fetched) && len(o.seeds) == 0 { // a job whose files are all cached needs the CPU more
+		return
+	}
+	var job *Search
+	if len(o.sample) >= max(size, 4*o.searched) {
+		job = s.newSearch(size)
+	} else {
+		job = s.resumeDrawn()
+	}
+	if job != nil {
+		o.searching = true
+		p.effects.Search(job)
+	}
+}
+
+// newSearch returns the next search of a sample. The first two scan all small seeds, which takes seconds of CPU time
+// and is done ever more rarely for a job whose seed is never found.
+func (s *dataSet) newSearch(size int) *Search {
+	o := &s.orders
+	job := &Search{set: s, samples: o.samples}
+	switch {
+	case o.searched == 0:
+		o.heads++
+		o.searched = size
+		worthwhile := o.heads&(o.heads-1) == 0
+		o.scans, o.wasDrawn = worthwhile && !o.wasDrawn, false
+		if o.scans {
+			job.Prefix = 32
+		}
+		if worthwhile {
+			o.drawn = &Search{set: s, samples: o.samples}
+			o.drawn.Indexes, o.drawn.Sample, o.drawn.Drawn = o.indexes, filesOf(o.sample[:size]), order.NewDrawn(o.origin)
+			o.paired, o.waited = !order.Pairable(len(s.files)) || o.sample[0].Process == 0, s.waited
+		}
+		job.After = o.origin
+	case o.searched == size && o.scans && len(s.files) >= 32*size:
+		size *= 4
+		o.searched, job.Prefix = size, randperm.MaxPrefix
+	default:
+		o.searched = len(o.sample)
+		job.from = len(o.sample) - size
+	}
+	job.Indexes, job.Sample = o.indexes, filesOf(o.sample[job.from:][:size])
+	for _, seed := range slices.Backward(o.seeds) {
+		for _, near := range []uint32{seed, seed + 1, seed + 2} {
+			if !slices.Contains(job.Known, near) {
+				job.Known = append(job.Known, near)
+			}
+		}
+	}
+	if s.epochs.Number == 2 && len(o.firstPass) > 0 && len(o.sample) <= min(maxSample/4, len(o.firstPass)/4) {
+		job.Numbering = &order.Numbering{First: o.firstPass, Second: filesOf(o.sample), Files: len(s.files)}
+	}
+	return job
+}
+
+// resumeDrawn returns the search for a drawn seed if it may go on. It gets no more CPU time than the job's readers have
+// waited since it began.
+func (s *dataSet) resumeDrawn() *Search {
+	o := &s.orders
+	if o.drawn == nil {
+		return nil
+	}
+	d := o.drawn.Drawn
+	if time.Duration(d.Allowed+drawnSlice)*order.SeedTime > s.waited-o.waited {
+		return nil
+	}
+	if !o.paired && s.seq%64 == 0 { // two positions give the seed for certain, so they are worth waiting for
+		o.paired = d.AddWorkers(o.drawn.Indexes, o.sample, o.batch) || len(o.sample) == maxSample
+	}
+	if !o.paired || d.Exhausted() {
+		return nil
+	}
+	d.Allowed += drawnSlice
+	return o.drawn
+}
+
+// Searched takes a search that has ended.
+func (p *Planner) Searched(job *Search) {
+	s, o := job.set, &job.set.orders
+	o.searching = false
+	found, ok := job.Result()
+	switch {
+	case s.dropped:
+	case !ok:
+		if o.drawn != nil && p.now.Sub(s.last) < staleAfter {
+			p.search(s)
+		}
+	case job.samples != o.samples: // the job has moved on, but the seed tells the next one
+		o.learn(job, found)
+	case slices.ContainsFunc(o.list, func(old *schedule) bool { return old.follows(found) }): // these were stragglers
+		o.drawn = nil
+	default:
+		if found.Shuffled && !found.Drawn && len(o.seeds) > 0 && s.epochs.Number > 1 && found.Start < found.Span {
+			o.repeats = found.Seed == o.seeds[len(o.seeds)-1]
+		}
+		o.learn(job, found)
+		s.adopt(job, found)
+	}
+}
+
+// follows reports whether a schedule is the given order, and has most of it before it.
+func (o *schedule) follows(f order.Found) bool {
+	return o.found != nil && o.prev == nil && o.found.Shuffled == f.Shuffled && o.found.Seed == f.Seed &&
+		!o.Dormant() && o.Remaining() > o.Len()/2
+}
+
+// learn keeps what an order tells about later epochs.
+func (o *orders) learn(job *Search, f order.Found) {
+	o.remember(f)
+	if f.Learned {
+		o.indexes, o.numbering = job.Indexes, job.Indexes[f.Index]
+	}
+}
+
+func (o *orders) remember(f order.Found) {
+	switch {
+	case f.Drawn:
+		o.wasDrawn, o.origin, o.batch = true, f.Origin, f.Batch
+	case f.Shuffled && !slices.Contains(o.seeds, f.Seed):
+		o.seeds = append(o.seeds[max(0, len(o.seeds)-maxSeeds+1):], f.Seed)
+	}
+}
+
+// adopt makes a schedule of an order that was found, and brings it to where the job is by now.
+func (s *dataSet) adopt(job *Search, found order.Found) {
+	o := &s.orders
+	inferred := 0
+	for _, old := range slices.Backward(slices.Clone(o.list)) {
+		if old.found == nil {
+			continue
+		}
+		inferred++
+		mispredicted := old.found.Drawn && found.Drawn && !old.Trusted()
+		if old.Dormant() || mispredicted || old.offset() == 0 && old.Remaining() == 0 || inferred >= maxInferred {
+			o.remove(old)
+		}
+	}
+	files := found.Files(job.Indexes)
+	sched := &schedule{Schedule: order.NewSchedule(files, len(s.files)), found: &found, lastMatch: s.seq}
+	sched.Seek(found.Start, found.Span)
+	for _, v := range o.sample[job.from:] {
+		sched.Match(v.File)
+	}
+	if found.Drawn { // a long search may have outlasted the sample
+		for _, n := range files[:min(len(files), s.epochs.Visited+found.Span)] {
+			if s.epochs.Read(n) {
+				sched.Match(n)
+			}
+		}
+	}
+	if found.Learned { // the rest of the first pass was validation
+		o.validation.visits = slices.DeleteFunc(filesOf(job.Numbering.First), sched.Has)
+	}
+	o.list = append(o.list, sched)
+	o.restartSample(nil)
+	o.heads = 0
+}

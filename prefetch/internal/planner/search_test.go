@@ -1,0 +1,81 @@
+package planner
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/spokefs/spokefs/internal/base/randperm"
+	"github.com/spokefs/spokefs/prefetch/internal/order"
+)
+
+// With torch.manual_seed, each epoch's seed is a later draw of one stream.
+func TestShuffleAfterAPopularSeed(t *testing.T) {
+	const n = 3000
+	for _, c := range []struct {
+		seed    uint32
+		weights int
+		gaps    []int // draws from one epoch's seed to the next
+	}{{42, 100_000, []int{4, 4, 4}}, {1337, 9000, []int{4, 6, 20_000}}} {
+		w := newWorld(n, n*fileSize*3/10)
+		w.drawn = 2 * drawnSlice
+		stream := randperm.NewGenerator(c.seed)
+		for epoch, gap := range append([]int{c.weights}, c.gaps...) {
+			ratio := w.run(loader{1, 4, 16}.openings(randperm.Perm(stream.Advance(gap), n), 0))
+			predicted := epoch > 1 && gap == c.gaps[epoch-2]
+			if ratio < 0.93 || predicted && ratio < 0.995 {
+				t.Errorf("%+v, epoch %d: hit ratio %.3f", c, epoch+1, ratio)
+			}
+		}
+	}
+}
+
+func TestShuffleWithoutASeed(t *testing.T) {
+	const n, seed = 1_300_000, 0xc0ffee11
+	w := newWorld(n, n*fileSize*3/10)
+	w.drawn = 32 * drawnSlice
+	openings := loader{1, 8, 256}.openings(randperm.Perm(seed, n)[:16384], 500)
+	w.run(openings[:4000])
+	if ratio, pattern := w.run(openings[4000:]), w.sets[0].pattern(); ratio < 0.99 || !strings.Contains(pattern, "drawn seed 3237998097") {
+		t.Errorf("hit ratio %.3f with %q", ratio, pattern)
+	}
+}
+
+func TestSearchTakesNoMoreTimeThanTheJobHasWaited(t *testing.T) {
+	const n = 1000
+	w := newWorld(n, n*fileSize*3/10)
+	w.run(loader{1, 4, 16}.openings(randperm.Perm(0xc0ffee11, n), 0))
+	s := w.sets[0]
+	if spent := time.Duration(s.orders.drawn.Drawn.Allowed) * order.SeedTime; spent == 0 || spent > s.waited {
+		t.Errorf("the search was allowed %v, and the job waited %v", spent, s.waited)
+	}
+}
+
+func TestOwnNumberingIsLearnedFromTheFirstEpoch(t *testing.T) {
+	const n = 4000
+	shuffled := randperm.Perm(1<<30, n)
+	for name, c := range map[string]struct {
+		loader
+		seed           uint32
+		trained, drops int
+		validates      bool
+	}{
+		"random split":         {loader{2, 2, 8}, 0, 3601, 0, true},
+		"manifest":             {loader{4, 2, 5}, 42, n, 0, false},
+		"one file left out":    {loader{1, 4, 32}, 1, n - 1, 0, false},
+		"last batches dropped": {loader{2, 3, 24}, 0, n, n % 48, false},
+	} {
+		w := newWorld(n, n*fileSize*3/10)
+		w.numbers = true
+		for epoch := range uint32(4) {
+			files := pick(shuffled, randperm.Perm(c.seed+epoch, c.trained))
+			openings := c.openings(files[:c.trained-c.drops], 100+100*epoch)
+			if c.validates {
+				openings = append(openings, c.openings(shuffled[c.trained:], 150+100*epoch)...)
+			}
+			if ratio := w.run(openings); epoch > 0 && ratio < 0.95 {
+				t.Errorf("%s, epoch %d: hit ratio %.3f with %q", name, epoch+1, ratio, w.sets[0].pattern())
+			}
+		}
+	}
+}
