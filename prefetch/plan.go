@@ -13,4 +13,6 @@ type Plan struct {
 type PlanFile struct {
 	Ino, Parent fabric.Ino
 	Size        int64
+	// Len, if above 0, makes the entry a range of the file. Then all entries of the plan must be ranges.
+	Off, Len int64
 }

@@ -14,6 +14,8 @@ type Report struct {
 	// Lost counts accesses that the models did not see because they had fallen behind.
 	Lost int64 `json:"lost_accesses"`
 	Jobs []Job `json:"jobs"`
+	// Pending counts the fetches, the listings of data sets and the searches for orders that are in progress.
+	Pending int `json:"pending,omitempty"`
 	// Total adds up all models of all jobs, also of those that are no longer listed.
 	Total ModelReport `json:"total,omitzero"`
 }
@@ -31,6 +33,11 @@ type Job struct {
 	Epoch   int    `json:"epoch,omitempty"`
 	Files   int    `json:"files"`
 	Bytes   int64  `json:"bytes"`
+	// Records is the number of samples if they are ranges of the files. Bytes then includes the chunks around each, and
+	// each read of a sample counts as an open.
+	Records int `json:"records,omitempty"`
+	// Advice says in sentences what would help a job that waits.
+	Advice []string `json:"advice,omitempty"`
 
 	// Opens counts the times that a file was read, and Hits those in which no read waited for the hub.
 	Opens int64 `json:"opens"`
@@ -38,6 +45,8 @@ type Job struct {
 	// Read is the bytes that clients read, and Waited the time that their reads waited, added up.
 	Read   int64         `json:"read_bytes"`
 	Waited time.Duration `json:"waited_ns"`
+	// WaitedBytes is the part of Read whose reads waited.
+	WaitedBytes int64 `json:"waited_bytes,omitempty"`
 	// Fetched is about the bytes that were brought for the job, ahead or on demand. Read counts what the kernel read
 	// around a page fault too, so a job that maps its files may have used less than either.
 	Fetched int64 `json:"fetched_bytes,omitempty"`

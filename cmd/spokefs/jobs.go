@@ -50,6 +50,9 @@ func printJob(j *prefetch.Job) {
 		printf("\noutside data sets\n")
 	} else {
 		printf("\njob %d: %q, %d files, %s\n  %s; epoch %d", j.ID, j.Path, j.Files, size(j.Bytes), j.Pattern, j.Epoch)
+		if j.Records > 0 {
+			printf("; %d records", j.Records)
+		}
 		if len(j.Plans) > 0 {
 			printf("; plans of %s", strings.Trim(fmt.Sprintf("%q", j.Plans), "[]"))
 		}
@@ -58,12 +61,17 @@ func printJob(j *prefetch.Job) {
 	printf("  read %s in %d opens, hit ratio %.2f, waited %v in all; last read %v ago\n", size(j.Read), j.Opens,
 		float64(max(0, j.Hits))/float64(max(1, j.Opens)), j.Waited.Round(time.Millisecond), j.Idle.Round(time.Second))
 	if j.Fetched > 0 {
-		printf("  fetched %s, %.1f times what was read\n", size(j.Fetched), float64(j.Fetched)/float64(max(1, j.Read)))
+		read := float64(max(1, j.Read))
+		printf("  fetched %s, %.1f times what was read; %.0f %% of the bytes read needed no wait\n",
+			size(j.Fetched), float64(j.Fetched)/read, 100-100*float64(j.WaitedBytes)/read)
 	}
 	if j.CacheNeeded > 0 {
 		printf("  holds %s; at its fastest pace this link needs a cache of %s\n", size(j.Held), size(j.CacheNeeded))
 	} else if j.ID != 0 {
 		printf("  holds %s; the link alone carries its fastest pace so far\n", size(j.Held))
+	}
+	for _, line := range j.Advice {
+		printf("  advice: %s\n", line)
 	}
 	if len(j.Models) == 0 {
 		return

@@ -48,7 +48,7 @@ func (p *Process) submitPlan(ctx context.Context, name string, who fabric.Cred, 
 	}
 	resolved := prefetch.Plan{Job: result.Job, Files: make([]prefetch.PlanFile, len(files))}
 	for i, f := range files {
-		resolved.Files[i] = prefetch.PlanFile{Ino: f.Ino, Parent: f.Parent, Size: f.Size}
+		resolved.Files[i] = prefetch.PlanFile{Ino: f.Ino, Parent: f.Parent, Size: f.Size, Off: f.Off, Len: f.Len}
 	}
 	if err := s.SubmitPlan(resolved); fabric.CodeOf(err) == fabric.Internal { // the prefetcher's limits carry no code
 		return plan.Result{}, fmt.Errorf("plan: %w: %w", fabric.Invalid, err)

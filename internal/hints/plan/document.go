@@ -31,11 +31,13 @@ var ErrTooBig error = &fabric.Error{Op: "plan", Code: fabric.TooBig, Err: fmt.Er
 
 // Document is a plan. It has either Files or Sampler.
 type Document struct {
+	Version int      `json:"version,omitempty"` // 0 means 1
 	Job     string   `json:"job"`
 	Portal  string   `json:"portal,omitempty"`
 	Root    string   `json:"root"`            // relative to the portal's root
 	Files   Paths    `json:"files,omitempty"` // relative to Root, in the order of reading
 	Sampler *Sampler `json:"sampler,omitempty"`
+	Ranges  Ranges   `json:"ranges,omitempty"` // if set, these are the order of reading, and Files only names their files
 }
 
 // Sampler describes the order of one rank of PyTorch's DistributedSampler over the sorted files below
@@ -147,7 +149,7 @@ func (d *Document) validate() error {
 			return invalid("sampler.rank must be between 0 and %d, got %d", max(1, s.Replicas)-1, s.Rank)
 		}
 	}
-	return nil
+	return d.validateRanges()
 }
 
 // inside reports whether p is a relative path that stays below its base.

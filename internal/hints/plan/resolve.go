@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,6 +27,7 @@ const (
 type File struct {
 	Ino, Parent fabric.Ino
 	Size        int64
+	Off, Len    int64 // of a range; 0 for a whole file
 }
 
 // Result describes an accepted plan.
@@ -63,7 +65,7 @@ func (d *Document) Resolve(ctx context.Context, fs fabric.FS) ([]File, Result, e
 	if d.Sampler != nil {
 		err = d.Sampler.resolve(ctx, fs, root.Ino, out)
 	} else {
-		err = d.Files.resolve(ctx, fs, root.Ino, out)
+		err = d.Files.resolve(ctx, fs, root.Ino, d.Ranges, out)
 	}
 	if err != nil {
 		return nil, Result{}, err
@@ -83,7 +85,7 @@ func (c *collector) add(name string, t *target) {
 	if t.problem == "" {
 		c.files = append(c.files, t.File)
 		c.result.Files++
-		c.result.Bytes += t.Size
+		c.result.Bytes += cmp.Or(t.Len, t.Size)
 	} else if c.result.Skipped++; c.result.Skipped <= maxExamples {
 		c.result.Examples = append(c.result.Examples, fmt.Sprintf("%q: %s", name, t.problem))
 	}
@@ -102,7 +104,7 @@ func (s *Sampler) resolve(ctx context.Context, fs fabric.FS, root fabric.Ino, ou
 	}
 	for _, i := range randperm.Shard(randperm.Perm(uint32(s.Seed+s.Epoch), s.N), max(1, s.Replicas), s.Rank) {
 		f := &files[i]
-		t := target{File: File{f.Ino, f.Parent, f.Size}}
+		t := target{File: File{Ino: f.Ino, Parent: f.Parent, Size: f.Size}}
 		if !f.Readable {
 			t.problem = denied
 		}
@@ -111,7 +113,7 @@ func (s *Sampler) resolve(ctx context.Context, fs fabric.FS, root fabric.Ino, ou
 	return nil
 }
 
-func (p Paths) resolve(ctx context.Context, fs fabric.FS, root fabric.Ino, out *collector) error {
+func (p Paths) resolve(ctx context.Context, fs fabric.FS, root fabric.Ino, ranges Ranges, out *collector) error {
 	order := make([]*target, len(p))
 	byDir := map[string]map[string]*target{}
 	for i, name := range p {
@@ -137,6 +139,10 @@ func (p Paths) resolve(ctx context.Context, fs fabric.FS, root fabric.Ino, out *
 	}
 	if err := g.Wait(); err != nil {
 		return err
+	}
+	if ranges != nil {
+		ranges.collect(p, order, out)
+		return nil
 	}
 	for i, t := range order {
 		out.add(p[i], t)
@@ -224,7 +230,7 @@ func (r resolver) fill(ctx context.Context, dir fabric.Ino, a *fabric.Attr, t *t
 		return nil
 	}
 	readable, err := r.access.Readable(ctx, a)
-	if *t = (target{File: File{a.Ino, dir, a.Size}}); !readable {
+	if *t = (target{File: File{Ino: a.Ino, Parent: dir, Size: a.Size}}); !readable {
 		t.problem = denied
 	}
 	return err

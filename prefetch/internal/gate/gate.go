@@ -22,12 +22,13 @@ const (
 	Epoch
 	Order
 	Plan
+	Fill
 	Models // their number
 )
 
 // String returns the model's name in reports.
 func (m Model) String() string {
-	return [...]string{"stream", "template", "format", "successor", "walk", "listing", "epoch", "order", "plan"}[m]
+	return [...]string{"stream", "template", "format", "successor", "walk", "listing", "epoch", "order", "plan", "fill"}[m]
 }
 
 // Features describe a prediction.

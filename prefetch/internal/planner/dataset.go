@@ -26,21 +26,24 @@ type dataSet struct {
 	id int // 0 for the loose files
 	detect.Candidate
 	fileTable
+	records    *records // nil unless its entries are ranges of files
+	scatter    *scatter // nil until a read of a large file has missed
 	leastShift uint8
 	dropped    bool
 	planDirs   map[fabric.Ino]bool // directories of the files in its plans
 
-	mode     prefetch.Mode
-	account  gate.Account
-	pace     pace
-	seq      uint32 // visits so far
-	last     fabric.Instant
-	opens    int64
-	hits     int64
-	read     int64
-	demanded int64 // bytes that its reads fetched themselves
-	waited   time.Duration
-	byEpoch  epochLog
+	mode        prefetch.Mode
+	account     gate.Account
+	pace        pace
+	seq         uint32 // visits so far
+	last        fabric.Instant
+	opens       int64
+	hits        int64
+	read        int64
+	waitedBytes int64 // of reads that waited
+	demanded    int64 // bytes that its reads fetched themselves
+	waited      time.Duration
+	byEpoch     epochLog
 
 	openedBy []uint32 // by file, the process of its last visit; only for the loose files
 	queue    dueQueue
@@ -60,6 +63,18 @@ type dataSet struct {
 }
 
 func (s *dataSet) isLoose() bool { return s.id == 0 }
+
+func (s *dataSet) learned() bool { return s.records != nil && s.records.learned }
+
+// addCounters adds what another data set has counted of the same job.
+func (s *dataSet) addCounters(other *dataSet) {
+	s.opens += other.opens
+	s.hits += other.hits
+	s.read += other.read
+	s.demanded += other.fetched()
+	s.waited += other.waited
+	s.waitedBytes += other.waitedBytes
+}
 
 func (s *dataSet) meanSize() int64 { return max(1, s.bytes/int64(max(1, len(s.files)))) }
 
@@ -131,7 +146,7 @@ func (p *Planner) resetLoose() {
 	old := p.loose
 	p.drop(old)
 	p.loose = &dataSet{mode: old.mode, account: old.account, pace: old.pace, last: old.last,
-		opens: old.opens, hits: old.hits, read: old.read, demanded: old.demanded, waited: old.waited}
+		opens: old.opens, hits: old.hits, read: old.read, demanded: old.demanded, waitedBytes: old.waitedBytes, waited: old.waited}
 }
 
 // resizeFile follows a file that has been written. It waits for another access if a fetch is in the way.

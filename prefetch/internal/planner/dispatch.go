@@ -88,6 +88,7 @@ func (p *Planner) send(b *Batch) {
 		b.flight = p.link.Sent(p.now, b.bytes, b.Urgent)
 		sent := *b // b itself is reused, so that a step with nothing to fetch allocates nothing
 		*b = Batch{Urgent: b.Urgent}
+		p.fetches++
 		p.effects.Fetch(&sent)
 	}
 }
@@ -102,6 +103,9 @@ func (p *Planner) pull(s *dataSet, b *Batch) bool {
 	}
 	if b.Urgent {
 		return p.pullSuccessor(s, b) || s.isLoose() && p.pullWalk(b)
+	}
+	if s.scattered() {
+		return p.pullFill(s, b)
 	}
 	return !s.isLoose() && p.pullResidual(s, b)
 }
@@ -145,7 +149,7 @@ func (p *Planner) offer(c candidate, b *Batch) verdict {
 		un.flags |= unaccounted
 	}
 	p.watch(s, c.unit, c.model)
-	b.Ranges, b.units = append(b.Ranges, r), append(b.units, batchUnit{s, c.unit})
+	b.Ranges, b.units = append(b.Ranges, s.realRange(c.unit)), append(b.units, batchUnit{s, c.unit})
 	b.bytes += max(r.Len, minCharge)
 	return issued
 }
@@ -161,15 +165,20 @@ type Result struct {
 // Done takes the result of Effects.Fetch.
 func (p *Planner) Done(now fabric.Instant, b *Batch, res Result) {
 	p.now = max(p.now, now)
+	p.fetches--
 	var total int64
 	for i, bu := range b.units {
 		s, un := bu.set, &bu.set.units[bu.unit]
 		var fetched int64
+		length := s.rangeOf(bu.unit).Len
+		if s.records == nil { // the file may have got other units meanwhile
+			length = b.Ranges[i].Len
+		}
 		if res.Bytes != nil {
-			fetched = min(res.Bytes[i], b.Ranges[i].Len)
+			fetched = min(res.Bytes[i], length)
 			total += fetched
 		}
-		if excess := b.Ranges[i].Len - fetched; un.flags&unaccounted == 0 {
+		if excess := length - fetched; un.flags&unaccounted == 0 {
 			s.account.Fetched(un.model, -excess)
 			if un.cost > 0 {
 				un.cost = uint32(fetched)

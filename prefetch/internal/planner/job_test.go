@@ -46,7 +46,7 @@ func (w *world) run(openings []opening) float64 {
 	for _, o := range openings {
 		a := access(w.now.Add(5*time.Millisecond), o.file)
 		a.Process = o.process
-		if w.holding[Range{a.Ino, 0, fileSize}] {
+		if w.holding[Range{Ino: a.Ino, Len: fileSize}] {
 			hits++
 		} else {
 			a.Hit = prefetch.Miss

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/prefetch/internal/detect"
 	"github.com/spokefs/spokefs/prefetch/internal/gate"
@@ -28,10 +29,25 @@ func (p *Planner) Observe(a *prefetch.Access) {
 	if a.Size <= 0 || a.Op != prefetch.Open && a.Op != prefetch.Read && a.Op != prefetch.Wait {
 		return
 	}
+	r, begun := &noRun, false
+	if a.Op != prefetch.Open && a.Len > 0 && a.Size > 1<<wholeShift && !p.cfg.StreamsOnly {
+		r, begun = p.extendRun(a)
+	}
+	if a.Op != prefetch.Open && p.observeRecords(a, r.len) {
+		return
+	}
 	s, n := p.locate(a.Ino, a.Size, a.Kind)
 	if s.files[n].size != a.Size {
 		p.resizeFile(s, n, a.Size)
 	}
+	p.observeFile(s, n, a, r.len)
+	if a.Op == prefetch.Read && r != &noRun {
+		p.followJumps(s, a, r, begun)
+	}
+}
+
+// observeFile takes an access to a file. run is how many bytes its reader has read in a row.
+func (p *Planner) observeFile(s *dataSet, n int32, a *prefetch.Access, run int64) {
 	f := &s.files[n]
 	starts := a.Op == prefetch.Open || a.Op == prefetch.Read && a.Off == 0
 	others := uint32(min(256, max(8, len(s.files)/4)))
@@ -40,20 +56,59 @@ func (p *Planner) Observe(a *prefetch.Access) {
 	} else if a.Op == prefetch.Read && f.units() > 1 && f.idle(p.now) < staleAfter {
 		s.thinking.add(f.idle(p.now), a.Len, f.size)
 	}
-	f.lastAt, f.lastSeq = toMillis(p.now), s.seq
+	s.touch(f, a, p.now)
+	switch {
+	case a.Op == prefetch.Wait:
+		p.wait(s, f, a)
+	case a.Op == prefetch.Read && a.Len > 0:
+		s.count(a)
+		if a.Hit == prefetch.Miss && s.units[f.unitAt(a.Off+a.Len/2)].flags&inFlight == 0 {
+			s.demanded += cmp.Or(a.Missing, a.Len)
+		}
+		if s.scattered() && s.scatter.typical < minStream/2 && run < minStream {
+			p.readJump(s, f, a)
+		} else {
+			p.read(s, n, a)
+		}
+	}
+}
+
+// touch records the time of an access, and that the visit has waited.
+func (s *dataSet) touch(f *file, a *prefetch.Access, now fabric.Instant) {
+	f.lastAt, f.lastSeq = toMillis(now), s.seq
 	if a.Hit != prefetch.Resident && f.shift&waitedBit == 0 {
 		f.shift |= waitedBit
 		s.hits--
 	}
-	switch a.Op {
-	case prefetch.Read:
-		p.read(s, n, a)
-	case prefetch.Wait:
-		s.waited += a.Waited
-		if a.Len > 0 && a.Mode != prefetch.Off {
-			for u := f.unitAt(a.Off); u <= f.unitAt(a.Off+a.Len-1); u++ {
-				p.settle(s, u, a)
-			}
+}
+
+// count adds a client's read to the counters.
+func (s *dataSet) count(a *prefetch.Access) {
+	s.read += a.Len
+	s.pace.bytes += a.Len
+	if a.Hit != prefetch.Resident {
+		s.waitedBytes += a.Len
+	}
+}
+
+func (p *Planner) wait(s *dataSet, f *file, a *prefetch.Access) {
+	s.waited += a.Waited
+	if a.Len > 0 && a.Mode != prefetch.Off {
+		for u := f.unitAt(a.Off); u <= f.unitAt(a.Off+a.Len-1); u++ {
+			p.settle(s, u, a)
+		}
+	}
+}
+
+// readJump takes a read of a sample that is much smaller than a unit, so that nothing is worth fetching for it.
+func (p *Planner) readJump(s *dataSet, f *file, a *prefetch.Access) {
+	if a.Mode == prefetch.Off {
+		return
+	}
+	s.account.Read(a.Len)
+	for u := f.unitAt(a.Off); u <= f.unitAt(a.Off+a.Len-1); u++ {
+		if p.use(s, u, a, false); a.Hit == prefetch.Resident {
+			p.settle(s, u, a)
 		}
 	}
 }
@@ -98,7 +153,7 @@ func (p *Planner) visit(s *dataSet, n int32, a *prefetch.Access) {
 		return
 	}
 	s.mode = a.Mode
-	if p.cfg.StreamsOnly {
+	if p.cfg.StreamsOnly || s.scattered() {
 		return
 	}
 	if s.isLoose() {
@@ -109,7 +164,9 @@ func (p *Planner) visit(s *dataSet, n int32, a *prefetch.Access) {
 			}
 		}
 	} else {
-		p.history.Add(history.Entry{Ino: f.ino, Size: f.size, Group: s.group()}) // the template knows which parts
+		if s.records == nil {
+			p.history.Add(history.Entry{Ino: f.ino, Size: f.size, Group: s.group()}) // the template knows which parts
+		}
 		before := s.counters()
 		if p.follow(s, n, a.Process); s.epochs.Number != before.Number {
 			before.Opens, before.Hits = before.Opens-1, before.Hits-1 // this visit belongs to the new epoch
@@ -141,19 +198,11 @@ func (p *Planner) follow(s *dataSet, n int32, process uint32) {
 }
 
 func (p *Planner) read(s *dataSet, n int32, a *prefetch.Access) {
-	if a.Len <= 0 {
-		return
-	}
-	s.read += a.Len
-	s.pace.bytes += a.Len
-	f := &s.files[n]
-	if a.Hit == prefetch.Miss && s.units[f.unitAt(a.Off+a.Len/2)].flags&inFlight == 0 {
-		s.demanded += cmp.Or(a.Missing, a.Len)
-	}
-	if a.Mode == prefetch.Off {
+	if a.Len <= 0 || a.Mode == prefetch.Off {
 		return
 	}
 	s.account.Read(a.Len)
+	f := &s.files[n]
 	sequential := false
 	if f.units() > 1 {
 		sequential = p.readAhead(s, n, a)

@@ -9,6 +9,7 @@
 package planner
 
 import (
+	"slices"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -33,6 +34,8 @@ type Config struct {
 type Range struct {
 	Ino      fabric.Ino
 	Off, Len int64
+	// Shared is set for a record. It needs all chunks that it touches, and other ranges may need the same.
+	Shared bool
 }
 
 // Retention is what the cache should do with a range.
@@ -99,10 +102,13 @@ type Planner struct {
 	walker   walk.Walker
 	detector detect.Detector
 	layouts  map[fabric.Ino]*layout
+	runs     [32]run
+	scatters map[fabric.Ino]*scatter // of loose files
 
 	gate      gate.Gate
 	link      *link.Estimator
 	batch     Batch // being filled
+	fetches   int   // in flight
 	saturated bool  // the link has been full since the last tick
 	walked    bool  // a walk's files were fetched in this step
 
@@ -117,7 +123,7 @@ type Planner struct {
 // New returns a planner that knows nothing yet.
 func New(cfg Config, effects Effects) *Planner {
 	p := &Planner{cfg: cfg, effects: effects, link: link.New(cfg.InFlight), random: 1,
-		surveys: map[detect.Candidate]bool{}, layouts: map[fabric.Ino]*layout{}}
+		surveys: map[detect.Candidate]bool{}, layouts: map[fabric.Ino]*layout{}, scatters: map[fabric.Ino]*scatter{}}
 	p.loose = &dataSet{account: gate.Account{Credit: looseCredit}}
 	return p
 }
@@ -159,7 +165,12 @@ func (p *Planner) tick() {
 		if p.now.Sub(s.last) > setIdle {
 			p.unholdAll(s)
 			s.orders.list, s.cursor = nil, epochCursor{done: true}
+			s.scatter = nil
 		}
+	}
+	// Learned records help only a job that reads them in epochs.
+	if i := slices.IndexFunc(p.sets, func(s *dataSet) bool { return s.learned() && !s.epochs.Regular() && !s.orders.trusted() }); i >= 0 {
+		p.drop(p.sets[i])
 	}
 	p.space = p.effects.Space(p.held)
 	p.divideSpace()

@@ -110,7 +110,7 @@ func (w *world) readAll(files []int32) float64 {
 	hits := 0
 	for _, file := range files {
 		a := access(w.now.Add(5*time.Millisecond), file)
-		if w.holding[Range{a.Ino, 0, fileSize}] {
+		if w.holding[Range{Ino: a.Ino, Len: fileSize}] {
 			hits++
 		}
 		w.Observe(&a)
@@ -198,7 +198,7 @@ func TestColumnsOfLaterRowGroupsAreFetched(t *testing.T) {
 	w.Parsed(ino, members)
 	w.settleDown()
 	for i, m := range members {
-		if got := w.holding[Range{ino, m.Off + chunk/2, chunk / 2}]; got != (i%10 == 3) {
+		if got := w.holding[Range{Ino: ino, Off: m.Off + chunk/2, Len: chunk / 2}]; got != (i%10 == 3) {
 			t.Errorf("column chunk %d: fetched is %v", i, got)
 		}
 	}

@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -27,10 +28,34 @@ func (p *Planner) Submit(now fabric.Instant, plan prefetch.Plan) error {
 	if len(plan.Files) == 0 || len(plan.Files) > MaxFiles {
 		return fmt.Errorf("a plan must have 1 to %d files, got %d", MaxFiles, len(plan.Files))
 	}
-	s, err := p.setForPlan(plan)
+	ranges := plan.Files[0].Len > 0
+	if slices.ContainsFunc(plan.Files, func(f prefetch.PlanFile) bool { return f.Off < 0 || f.Len < 0 || f.Len > 0 != ranges }) {
+		return errors.New("a plan must have either whole files or ranges within files")
+	}
+	s, err := p.setForPlan(plan, ranges)
 	if err != nil {
 		return err
 	}
+	if ranges {
+		p.queuePlan(s, plan.Job, s.addRanges(plan))
+	} else {
+		p.queuePlan(s, plan.Job, p.addFiles(s, plan))
+	}
+	return nil
+}
+
+// addRanges returns the entries of a plan's ranges.
+func (s *dataSet) addRanges(plan prefetch.Plan) []int32 {
+	entries := make([]int32, len(plan.Files))
+	for i, f := range plan.Files {
+		entries[i] = s.addRecord(record{f.Ino, f.Off, f.Len})
+	}
+	s.sortRecords()
+	return entries
+}
+
+// addFiles returns the numbers of a plan's files, without those that are empty.
+func (p *Planner) addFiles(s *dataSet, plan prefetch.Plan) []int32 {
 	files := make([]int32, 0, len(plan.Files))
 	for _, f := range plan.Files {
 		n := s.find(f.Ino)
@@ -44,8 +69,7 @@ func (p *Planner) Submit(now fabric.Instant, plan prefetch.Plan) error {
 			s.planDirs[f.Parent] = true
 		}
 	}
-	p.queuePlan(s, plan.Job, files)
-	return nil
+	return files
 }
 
 // queuePlan puts an order behind the job's earlier plans.
@@ -60,7 +84,7 @@ func (p *Planner) queuePlan(s *dataSet, job string, files []int32) {
 	if len(queued) >= MaxQueuedPlans {
 		o.remove(queued[0])
 	}
-	s.last = p.now
+	s.last, s.scatter = p.now, nil
 	s.pace.weight += 64 // a share of the cache before the first read
 	// The job has said what it will read, so it need not earn its first bytes.
 	credit := max(planCredit, 4*p.link.Window(true), min(32*s.meanSize(), p.cfg.InFlight*8))
@@ -69,18 +93,8 @@ func (p *Planner) queuePlan(s *dataSet, job string, files []int32) {
 }
 
 // setForPlan returns the one data set that is to have all files of a plan. The data sets that have some of them merge.
-func (p *Planner) setForPlan(plan prefetch.Plan) (*dataSet, error) {
-	var sets []*dataSet
-	for _, s := range p.sets {
-		if slices.ContainsFunc(plan.Files, func(f prefetch.PlanFile) bool { return s.find(f.Ino) >= 0 }) {
-			sets = append(sets, s)
-		}
-	}
-	if len(sets) == 0 {
-		if i := slices.IndexFunc(p.sets, func(s *dataSet) bool { return s.expects(plan) }); i >= 0 {
-			sets = append(sets, p.sets[i])
-		}
-	}
+func (p *Planner) setForPlan(plan prefetch.Plan, ranges bool) (*dataSet, error) {
+	sets := p.setsOf(plan, ranges)
 	files, plans := len(plan.Files), 0
 	for _, s := range sets {
 		files += len(s.files)
@@ -92,10 +106,16 @@ func (p *Planner) setForPlan(plan prefetch.Plan) (*dataSet, error) {
 	if plans >= MaxPlans {
 		return nil, fmt.Errorf("the data set has %d plans already, which is the limit", plans)
 	}
-	if len(sets) == 0 || files > 2*MaxFiles {
-		for _, s := range sets {
+	for _, s := range slices.Clone(sets) {
+		if files > 2*MaxFiles || s.learned() { // the plan's ranges are exact
 			p.drop(s)
+			sets = slices.DeleteFunc(sets, func(other *dataSet) bool { return other == s })
 		}
+	}
+	if len(sets) == 0 && ranges {
+		return p.newRecordSet(plan.Files[0].Parent, len(plan.Files)), nil
+	}
+	if len(sets) == 0 {
 		return p.newSet(detect.Candidate{Root: plan.Files[0].Parent}, len(plan.Files)), nil
 	}
 	largest := slices.MaxFunc(sets, func(a, b *dataSet) int { return len(a.files) - len(b.files) })
@@ -112,6 +132,23 @@ func (p *Planner) setForPlan(plan prefetch.Plan) (*dataSet, error) {
 	return largest, nil
 }
 
+// setsOf returns the data sets that a plan belongs to.
+func (p *Planner) setsOf(plan prefetch.Plan, ranges bool) (sets []*dataSet) {
+	alike := slices.DeleteFunc(slices.Clone(p.sets), func(s *dataSet) bool { return (s.records != nil) != ranges })
+	for _, s := range alike {
+		if slices.ContainsFunc(plan.Files, func(f prefetch.PlanFile) bool { return s.hasRecordsOf(f.Ino) || s.find(f.Ino) >= 0 }) {
+			sets = append(sets, s)
+		}
+	}
+	if len(sets) > 0 {
+		return sets
+	}
+	if i := slices.IndexFunc(alike, func(s *dataSet) bool { return s.expects(plan) }); i >= 0 {
+		return alike[i : i+1]
+	}
+	return nil
+}
+
 // expects reports whether a plan that has no file of the data set belongs to it all the same. The ranks of a job
 // share directories but no files, and a rank's next share may have nothing in common with its last.
 func (s *dataSet) expects(plan prefetch.Plan) bool {
@@ -125,8 +162,12 @@ func (p *Planner) absorb(s, other *dataSet) {
 	p.drop(other)
 	numbers := make([]int32, len(other.files))
 	for i, f := range other.files {
-		numbers[i] = s.addFile(f.ino, f.size, f.kind)
-		if other.epochs.Read(int32(i)) {
+		if s.records != nil {
+			numbers[i] = s.addRecord(other.records.where[i])
+		} else {
+			numbers[i] = s.addFile(f.ino, f.size, f.kind)
+		}
+		if other.epochs.Read(int32(i)) && !s.epochs.Read(numbers[i]) {
 			s.epochs.Visit(numbers[i])
 		}
 	}
@@ -137,11 +178,7 @@ func (p *Planner) absorb(s, other *dataSet) {
 			s.orders.list = append(s.orders.list, sched)
 		}
 	}
-	s.opens += other.opens
-	s.hits += other.hits
-	s.read += other.read
-	s.demanded += other.fetched()
-	s.waited += other.waited
+	s.addCounters(other)
 	s.pace.weight += other.pace.weight
 	s.account.Credit += other.account.Credit
 }

@@ -88,7 +88,7 @@ func TestHoldsBalanceUnderRandomEvents(t *testing.T) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		u := &unruly{rand: r, sizes: make([]int64, 20+r.IntN(600)), holds: map[Range]int{}}
 		u.Planner = New(Config{InFlight: 64 << 20, ReadAhead: 16 << 20}, u)
-		size := func() int64 { return r.Int64N(1 << (10 + r.IntN(15))) }
+		size := func() int64 { return r.Int64N(1 << (10 + r.IntN(17))) }
 		for i := range u.sizes {
 			u.sizes[i] = size()
 		}
@@ -107,6 +107,9 @@ func TestHoldsBalanceUnderRandomEvents(t *testing.T) {
 				for i := range 1 + r.IntN(200) {
 					n := (file + i) % len(u.sizes)
 					plan.Files = append(plan.Files, prefetch.PlanFile{Ino: firstIno + fabric.Ino(n), Size: u.sizes[n]})
+					if f := &plan.Files[i]; file%3 == 0 {
+						f.Off, f.Len = r.Int64N(f.Size+1), 1+r.Int64N(2<<20)
+					}
 				}
 				u.Submit(u.now, plan)
 			case 5:

@@ -11,15 +11,19 @@ import (
 
 // Report returns the figures of each job.
 func (p *Planner) Report(now fabric.Instant) prefetch.Report {
-	r := prefetch.Report{Total: p.dropped}
+	r := prefetch.Report{Total: p.dropped, Pending: p.fetches + len(p.surveys)}
 	r.Bandwidth, r.RTT = p.link.Measured()
 	for _, s := range append(slices.Clone(p.sets), p.loose) {
-		if s.account.AddTo(&r.Total); s.isLoose() && s.opens == 0 {
+		if s.orders.searching {
+			r.Pending++
+		}
+		if s.account.AddTo(&r.Total); s.isLoose() && s.opens == 0 || s.superseded() {
 			continue
 		}
 		job := prefetch.Job{
 			ID: s.id, Root: s.Root, Pattern: s.pattern(), Files: len(s.files), Bytes: s.bytes,
-			Opens: s.opens, Hits: s.hits, Read: s.read, Waited: s.waited, Held: s.heldBytes, Fetched: s.fetched(),
+			Opens: s.opens, Hits: s.hits, Read: s.read, Waited: s.waited, WaitedBytes: s.waitedBytes,
+			Held: s.heldBytes, Fetched: s.fetched(),
 			Idle: max(0, now.Sub(s.last)), Models: s.account.Report(), Plans: s.orders.jobs(),
 		}
 		if !s.isLoose() {
@@ -29,6 +33,10 @@ func (p *Planner) Report(now fabric.Instant) prefetch.Report {
 				job.CacheNeeded = int64(float64(s.bytes) * (1 - float64(r.Bandwidth)/s.pace.peak))
 			}
 		}
+		if s.records != nil {
+			job.Files, job.Records = len(s.records.inFile), len(s.files)
+		}
+		job.Advice = p.advice(s, &job)
 		r.Jobs = append(r.Jobs, job)
 	}
 	return r
@@ -45,6 +53,9 @@ func (s *dataSet) pattern() string {
 	if s.isLoose() {
 		return "other reads"
 	}
+	if s.scattered() {
+		return "random reads inside large files"
+	}
 	for _, sched := range s.orders.list {
 		if sched.Dormant() || sched.offset() > 0 || sched.validation {
 			continue
@@ -53,6 +64,9 @@ func (s *dataSet) pattern() string {
 		if sched.found != nil {
 			if text = "index order"; sched.found.Shuffled {
 				text = fmt.Sprintf("shuffled with seed %d", sched.found.Seed)
+			}
+			if s.records != nil {
+				text = "repeated order"
 			}
 			if sched.found.Drawn {
 				text = fmt.Sprintf("shuffled with drawn seed %d", sched.found.Seed)
@@ -75,6 +89,11 @@ func (s *dataSet) pattern() string {
 // Explain returns the job that reads a file, and in sentences what the planner has decided about it.
 func (p *Planner) Explain(ino fabric.Ino) (job int, reasons []string) {
 	say := func(format string, args ...any) { reasons = append(reasons, fmt.Sprintf(format, args...)) }
+	if i := slices.IndexFunc(p.sets, func(s *dataSet) bool { return s.hasRecordsOf(ino) }); i >= 0 {
+		s := p.sets[i]
+		say("It has %d records of job %d (%s), which are fetched and kept one by one.", len(s.records.inFile[ino].entries), s.id, s.pattern())
+		return s.id, reasons
+	}
 	s, n := p.find(ino)
 	if s == nil {
 		say("It is in no data set that a job is reading.")
@@ -118,6 +137,10 @@ func (p *Planner) Explain(ino fabric.Ino) (job int, reasons []string) {
 func (p *Planner) outlook(s *dataSet, n int32, held bool) string {
 	var when string
 	switch d := s.orders.distance(n); {
+	case s.fills():
+		return "The job reads it at random and it fits into the cache, so it is fetched whole."
+	case s.scattered():
+		return "The job reads it at random, so the cache's own policy decides."
 	case d != never:
 		when = fmt.Sprintf("The job will read it after about %d other files", d)
 	case s.orders.trusted():

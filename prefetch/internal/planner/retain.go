@@ -21,7 +21,7 @@ const victimSample = 24
 
 // retains reports whether the planner knows better than the cache's own policy what to keep of a data set.
 func (s *dataSet) retains() bool {
-	return !s.isLoose() && !s.onePass() && (s.epochs.Regular() || len(s.orders.list) > 0)
+	return !s.isLoose() && !s.scattered() && !s.onePass() && (s.epochs.Regular() || len(s.orders.list) > 0)
 }
 
 // onePass reports whether a data set is being read for the first time and in index order, as a backup would.
@@ -67,7 +67,7 @@ func (p *Planner) letGo(s *dataSet, u int32, how Retention) {
 	r := s.rangeOf(u)
 	s.heldBytes -= r.Len
 	p.held -= r.Len
-	p.effects.Retain(r, how)
+	p.effects.Retain(s.realRange(u), how)
 }
 
 func (p *Planner) unholdAll(s *dataSet) {
@@ -90,15 +90,15 @@ func (p *Planner) settle(s *dataSet, u int32, a *prefetch.Access) {
 		return
 	case un.slot != 0:
 		if a.Op == prefetch.Wait { // something evicted it all the same
-			p.effects.Retain(r, Rehold)
+			p.effects.Retain(s.realRange(u), Rehold)
 		}
 	case s.retains() && (ended || r.Off+r.Len-a.Off > 2*a.Len) && p.adoptable(s, u):
 		p.hold(s, u)
-		p.effects.Retain(r, Hold)
+		p.effects.Retain(s.realRange(u), Hold)
 	case s.retains() && ended:
 		// Left to the cache's own policy, it would pass for reused data in the next epoch and crowd out the held units.
-		p.effects.Retain(r, Hold)
-		p.effects.Retain(r, Release)
+		p.effects.Retain(s.realRange(u), Hold)
+		p.effects.Retain(s.realRange(u), Release)
 		return
 	default:
 		return
@@ -142,6 +142,10 @@ func (p *Planner) need(s *dataSet, u int32) int {
 	switch {
 	case un.flags&inFlight != 0 || s.isLoose():
 		return 0
+	case read && s.justBegun(un.file, p.now):
+		return 0
+	case s.scattered():
+		return residual
 	case !read && f.visits != 0 && f.idle(p.now) < staleAfter: // its file is open
 		return 0
 	case un.cost > 0 && un.model == gate.Successor:
@@ -163,6 +167,9 @@ func (p *Planner) evict(s *dataSet, beyond int) bool {
 	// The queue of spares is enough for most calls. One that is needed again in this epoch is not spare any more.
 	for thisEpoch := max(min(beyond, residual), s.orders.remaining()); s.spares.len() > 0; {
 		u := s.spares.peek()
+		if s.justBegun(s.units[u].file, p.now) {
+			break
+		}
 		need := 0
 		if s.units[u].slot != 0 {
 			need = p.need(s, u)

@@ -109,7 +109,7 @@ func (s *dataSet) newSearch(size int) *Search {
 	case o.searched == 0:
 		o.heads++
 		o.searched = size
-		worthwhile := o.heads&(o.heads-1) == 0
+		worthwhile := o.heads&(o.heads-1) == 0 && s.records == nil
 		o.scans, o.wasDrawn = worthwhile && !o.wasDrawn, false
 		if o.scans {
 			job.Prefix = 32

@@ -82,8 +82,8 @@ func (p *Planner) State() State {
 		st.Reads = append(st.Reads, e.Group)
 	}
 	for _, s := range p.sets {
-		if len(s.orders.indexes) == 0 {
-			continue // made by a plan, which the job will submit again
+		if len(s.orders.indexes) == 0 || s.records != nil {
+			continue // made by a plan, which the job will submit again, or by an epoch of reads
 		}
 		st.Sets = append(st.Sets, savedSet{
 			Root: s.Root, Kind: s.Kind, Seeds: slices.Clone(s.orders.seeds), Repeats: s.orders.repeats,

@@ -58,6 +58,7 @@ type heldFile struct {
 	root   storage.Ref
 	ranges int32
 	size   int64
+	shared holdCounts // nil unless records are held
 }
 
 func (h heldFile) content() *namespace.Content { return &namespace.Content{Root: h.root, Size: h.size} }
@@ -102,7 +103,10 @@ func (s *Source) Fetch(ctx context.Context, urgent bool, ranges []engine.Range) 
 		}
 		first := len(refs)
 		var before storage.Ref
-		refs, before, _ = s.content.OwnedRefs(part, refs)
+		refs, before = s.chunksOf(ranges[i], part, refs)
+		if ranges[i].Shared {
+			s.share(ranges[i].Ino, refs[first:])
+		}
 		for _, ref := range refs[first:] {
 			if s.cache.State(ref).Presence == cache.Absent {
 				res.Bytes[i] += int64(ref.Len)
@@ -181,7 +185,11 @@ func (s *Source) setContent(ino fabric.Ino, c *namespace.Content) {
 	s.mu.Lock()
 	old, ok := s.held[ino]
 	if ok {
-		s.held[ino] = heldFile{root: c.Root, size: c.Size, ranges: old.ranges}
+		now := heldFile{root: c.Root, size: c.Size, ranges: old.ranges}
+		if old.root == c.Root {
+			now.shared = old.shared
+		}
+		s.held[ino] = now
 	}
 	s.mu.Unlock()
 	if !old.root.IsZero() && old.root != c.Root {
@@ -200,7 +208,10 @@ func (s *Source) Retain(r engine.Range, how engine.Retention) {
 		}
 		if c, ok := s.Known(r.Ino); ok && !c.Root.IsZero() {
 			s.setContent(r.Ino, &c)
-			refs, _, _ := s.content.OwnedRefs(content.Range{Content: &c, Off: r.Off, Len: r.Len}, append(few[:0], c.Root))
+			refs, _ := s.chunksOf(r, content.Range{Content: &c, Off: r.Off, Len: r.Len}, append(few[:0], c.Root))
+			if r.Shared && how == engine.Hold {
+				s.share(r.Ino, refs[1:])
+			}
 			s.cache.Keep(refs, holdScore)
 		}
 	case engine.Unhold, engine.Release:
@@ -209,7 +220,8 @@ func (s *Source) Retain(r engine.Range, how engine.Retention) {
 			return
 		}
 		part := content.Range{Content: h.content(), Off: r.Off, Len: r.Len}
-		refs, _, _ := s.content.OwnedRefs(part, few[:0])
+		refs, _ := s.chunksOf(r, part, few[:0])
+		refs = s.unshare(h, r, refs)
 		switch runs := s.content.Runs(refs, part); {
 		case runs != nil: // other nodes may want this node's share, whatever its own jobs expect
 			s.cache.ReleaseBorrowed(refs, runs)

@@ -1,0 +1,49 @@
+package planner
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/spokefs/spokefs/prefetch"
+)
+
+const addPlan = "start the job with 'spokefs run', or wrap its sampler in spokefs.PlannedSampler"
+
+// advice says what would help a job that waits for more than a tenth of its bytes. job is its report so far.
+func (p *Planner) advice(s *dataSet, job *prefetch.Job) (lines []string) {
+	if s.isLoose() || job.Waited < time.Second || job.WaitedBytes*10 <= job.Read {
+		return nil
+	}
+	say := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
+	known := false
+	for _, sched := range s.orders.list {
+		known = known || !sched.Dormant() && !sched.validation
+	}
+	switch {
+	case s.mode == prefetch.Frugal:
+		say("Frugal mode limits what is fetched ahead: use balanced mode.")
+	case s.fills():
+		say("The files fit into the cache and are being fetched whole. 'spokefs warm' does that before a job starts.")
+	case s.scattered():
+		say("The next reads are not known: %s. A cache of %s would hold the files.", addPlan, mebibytes(s.scatter.bytes*16/15))
+	case !known && s.records == nil && s.meanSize() > minScattered:
+		say("The next files are not known: submit their order with spokefs.submit.")
+	case !known:
+		say("The order is not known: %s.", addPlan)
+	}
+	if (s.scattered() || s.records != nil) && !s.fills() && job.Fetched > 3*job.Read {
+		say("Each sample brings the whole chunks that it lies in: read larger pieces, or shuffle blocks of samples.")
+	}
+	if job.CacheNeeded > s.share {
+		say("The link is too slow for the job: it needs a cache of %s, or a link of %.0f Mbit/s.",
+			mebibytes(job.CacheNeeded), s.pace.peak*(1-float64(s.share)/float64(s.bytes))*8/1e6)
+	}
+	return lines
+}
+
+func mebibytes(n int64) string {
+	if n >= 10<<30 {
+		return fmt.Sprintf("%d GiB", (n-1)>>30+1)
+	}
+	return fmt.Sprintf("%d MiB", (n-1)>>20+1)
+}

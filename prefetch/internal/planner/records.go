@@ -1,0 +1,223 @@
+package planner
+
+import (
+	"cmp"
+	"slices"
+	"sort"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/prefetch"
+	"github.com/spokefs/spokefs/prefetch/internal/detect"
+)
+
+// The samples of a job may be ranges of a few large files. A data set of such records gives each an entry in its table of
+// files, under an inode number that no file has, so that all models of orders and epochs work on it unchanged. Reads are
+// translated on their way in, and ranges on their way out.
+
+const (
+	page = 4 << 10
+	// chunkSlack is what a record costs the link and the cache beyond its length, since its ends lie inside chunks.
+	chunkSlack = 64 << 10
+	// maxOverlapped bounds the records that one read is compared with.
+	maxOverlapped = 256
+	// nearVisits is how soon an order must expect a record for any read that touches it to count as its visit.
+	nearVisits = 8
+)
+
+// record is a range of a real file.
+type record struct {
+	ino      fabric.Ino
+	off, len int64
+}
+
+func (r record) end() int64 { return r.off + r.len }
+
+// key returns the record's inode number in the table of files. Real ones have 48 bits.
+func (r record) key() fabric.Ino {
+	h := uint64(r.ino) * 0x9e3779b97f4a7c15
+	h = (h ^ h>>32 ^ uint64(r.off)) * 0xbf58476d1ce4e5b9
+	h = (h ^ h>>32 ^ uint64(r.len)) * 0x94d049bb133111eb
+	return fabric.Ino(h ^ h>>32 | 1<<63)
+}
+
+// size returns what the models count for the record.
+func (r record) size() int64 { return max(r.len, min(r.len+chunkSlack, 1<<wholeShift)) }
+
+// records is where the entries of a data set lie.
+type records struct {
+	where   []record // by entry
+	inFile  map[fabric.Ino]*fileRecords
+	learned bool // from reads, and not from a plan
+}
+
+type fileRecords struct {
+	entries  []int32 // by offset
+	longest  int64
+	unsorted bool
+}
+
+func (p *Planner) newRecordSet(root fabric.Ino, n int) *dataSet {
+	s := p.newSet(detect.Candidate{Root: root}, n)
+	s.records = &records{inFile: map[fabric.Ino]*fileRecords{}}
+	return s
+}
+
+// addRecord returns the entry of a record, and adds it if it is new. sortRecords must follow.
+func (s *dataSet) addRecord(r record) int32 {
+	if n := s.find(r.key()); n >= 0 {
+		return n
+	}
+	n := s.addFile(r.key(), r.size(), prefetch.NoSuffix)
+	in := s.records.inFile[r.ino]
+	if in == nil {
+		in = &fileRecords{}
+		s.records.inFile[r.ino] = in
+	}
+	s.records.where = append(s.records.where, r)
+	in.entries, in.longest, in.unsorted = append(in.entries, n), max(in.longest, r.len), true
+	return n
+}
+
+func (s *dataSet) sortRecords() {
+	where := s.records.where
+	for _, in := range s.records.inFile {
+		if in.unsorted {
+			slices.SortFunc(in.entries, func(a, b int32) int { return cmp.Compare(where[a].off, where[b].off) })
+			in.unsorted = false
+		}
+	}
+}
+
+// hasRecordsOf reports whether any entry of the data set is a range of a file.
+func (s *dataSet) hasRecordsOf(ino fabric.Ino) bool {
+	return s.records != nil && s.records.inFile[ino] != nil
+}
+
+// realRange returns a unit as a range of a real file. That of a record covers whole pages, as the kernel's reads do.
+func (s *dataSet) realRange(u int32) Range {
+	r := s.rangeOf(u)
+	if s.records == nil {
+		return r
+	}
+	rec := s.records.where[s.units[u].file]
+	from, to := (rec.off+r.Off)&^(page-1), min(rec.off+r.Off+r.Len, rec.end())
+	return Range{Ino: rec.ino, Off: from, Len: (to+page-1)&^(page-1) - from, Shared: true}
+}
+
+// observeRecords takes a read or a wait that may be of records. It reports false if the file's own models should see it.
+// run is how many bytes the reader has read in a row.
+func (p *Planner) observeRecords(a *prefetch.Access, run int64) bool {
+	i := slices.IndexFunc(p.sets, func(s *dataSet) bool { return s.hasRecordsOf(a.Ino) })
+	if i < 0 || a.Len <= 0 {
+		return false
+	}
+	s := p.sets[i]
+	in, where := s.records.inFile[a.Ino], s.records.where
+	first := sort.Search(len(in.entries), func(i int) bool { return where[in.entries[i]].off+in.longest > a.Off })
+	var few [maxOverlapped]int32
+	touched := few[:0]
+	for _, n := range in.entries[first:min(len(in.entries), first+4*maxOverlapped)] {
+		if where[n].off >= a.Off+a.Len || len(touched) == maxOverlapped {
+			break
+		}
+		if where[n].end() > a.Off {
+			touched = append(touched, n)
+		}
+	}
+	streaming := run > max(2<<wholeShift, 2*in.longest)
+	if a.Op == prefetch.Wait {
+		return !streaming && p.waitForRecord(s, touched, a)
+	}
+	return p.readRecords(s, touched, a, streaming) && !streaming
+}
+
+// readRecords decides which of the records that a read touches it is for. The kernel reads whole pages, and more around
+// a page fault, so most reads touch neighbours too.
+func (p *Planner) readRecords(s *dataSet, touched []int32, a *prefetch.Access, streaming bool) bool {
+	where := s.records.where
+	overlap := func(n int32) int64 { return min(where[n].end(), a.Off+a.Len) - max(where[n].off, a.Off) }
+	continued, best, bestDistance, visited := int32(-1), int32(-1), never, false
+	for _, n := range touched {
+		if s.beingRead(n, p.now) {
+			if continued < 0 || overlap(n) > overlap(continued) {
+				continued = n
+			}
+			continue
+		}
+		distance := s.orders.distance(n)
+		atStart := a.Off <= where[n].off+page // its first page may have come with its neighbour
+		switch {
+		case overlap(n) < min(page, where[n].len/2):
+		case distance <= nearVisits:
+			p.readRecord(s, n, a, true)
+			visited = true
+		case atStart && (best < 0 || distance < bestDistance || distance == bestDistance && overlap(n) > overlap(best)):
+			best, bestDistance = n, distance
+		}
+	}
+	switch {
+	case visited:
+	case continued >= 0:
+		p.readRecord(s, continued, a, false)
+	case best >= 0 && !streaming:
+		p.readRecord(s, best, a, true)
+	default:
+		return false
+	}
+	s.count(a)
+	if a.Hit == prefetch.Miss && !slices.ContainsFunc(touched, s.arriving) {
+		s.demanded += cmp.Or(a.Missing, a.Len)
+	}
+	return true
+}
+
+// beingRead reports whether a reader may still be in the middle of a record.
+func (s *dataSet) beingRead(n int32, now fabric.Instant) bool {
+	f := &s.files[n]
+	return f.visits != 0 && s.seq-f.lastSeq <= uint32(min(64, len(s.files)/4)) && f.idle(now) < staleAfter
+}
+
+// justBegun reports whether an entry is a record of a known order that must stay a little longer. Its visit is only its
+// first read, or even one that was meant for its neighbour.
+func (s *dataSet) justBegun(n int32, now fabric.Instant) bool {
+	return s.records != nil && len(s.orders.list) > 0 && s.beingRead(n, now) && s.seq-s.files[n].lastSeq < uint32(len(s.held)/4)
+}
+
+func (s *dataSet) arriving(n int32) bool { return s.units[s.files[n].first].flags&inFlight != 0 }
+
+// inRecord returns an access as one of a record's entry. Any read of a small record stands for all of it.
+func (s *dataSet) inRecord(n int32, a *prefetch.Access) prefetch.Access {
+	f, rec, in := &s.files[n], s.records.where[n], *a
+	in.Ino, in.Size, in.Off, in.Len = f.ino, f.size, 0, f.size
+	if f.units() > 1 {
+		in.Off = max(0, a.Off-rec.off)
+		in.Len = min(a.Off+a.Len, rec.end()) - rec.off - in.Off
+	}
+	return in
+}
+
+func (p *Planner) readRecord(s *dataSet, n int32, a *prefetch.Access, begins bool) {
+	f, in := &s.files[n], s.inRecord(n, a)
+	if begins {
+		p.visit(s, n, &in)
+	}
+	s.touch(f, a, p.now)
+	if begins || f.units() > 1 {
+		p.read(s, n, &in)
+	}
+	if a.Hit == prefetch.Miss && f.units() == 1 && a.Off+a.Len < s.records.where[n].end() {
+		p.wantRest(s, f.first)
+	}
+}
+
+// waitForRecord gives a wait to the record that was read last.
+func (p *Planner) waitForRecord(s *dataSet, touched []int32, a *prefetch.Access) bool {
+	touched = slices.DeleteFunc(touched, func(n int32) bool { return s.files[n].visits == 0 })
+	if len(touched) == 0 {
+		return false
+	}
+	n := slices.MinFunc(touched, func(a, b int32) int { return cmp.Compare(s.files[a].idle(p.now), s.files[b].idle(p.now)) })
+	in := s.inRecord(n, a)
+	p.wait(s, &s.files[n], &in)
+	return true
+}

@@ -1,0 +1,198 @@
+package planner
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/base/randperm"
+	"github.com/spokefs/spokefs/prefetch"
+	"github.com/spokefs/spokefs/prefetch/internal/detect"
+)
+
+// archive is samples of equal length in a few large files, read through a kernel.
+type archive struct {
+	*world
+	samples, shards int
+	length          int64
+	request         int64 // the most that the kernel reads at once
+	around          int64 // what it reads before and after
+	cached          map[start]int
+	fetched         int64
+}
+
+func newArchive(samples, shards int, length int64, cache float64) *archive {
+	a := &archive{samples: samples, shards: shards, length: length, request: 128 << 10, cached: map[start]int{}}
+	a.world = newWorld(0, int64(cache*float64(samples)*float64(length)))
+	a.Planner.effects = a
+	return a
+}
+
+func (a *archive) size() int64 { return 1000 + int64(a.samples/a.shards)*a.length }
+
+func (a *archive) record(sample int32) record {
+	return record{firstIno + fabric.Ino(int(sample)%a.shards), 1000 + int64(int(sample)/a.shards)*a.length, a.length}
+}
+
+func (a *archive) Fetch(b *Batch) {
+	res := Result{}
+	for _, r := range b.Ranges {
+		a.Retain(r, Hold)
+		a.fetched += r.Len
+		res.Bytes = append(res.Bytes, r.Len)
+	}
+	a.pending = append(a.pending, func() { a.Done(a.now, b, res) })
+}
+
+// Retain counts the holds of each page. What is returned to the cache's own policy stays only if all files fit.
+func (a *archive) Retain(r Range, how Retention) {
+	change := [...]int{Hold: 1, Unhold: -1, Release: -1}[how]
+	if change < 0 && a.room > a.size()*int64(a.shards) {
+		return
+	}
+	for at := r.Off / page; at <= (r.Off+r.Len-1)/page; at++ {
+		a.cached[start{r.Ino, at}] += change
+	}
+}
+
+func (a *archive) Survey(c detect.Candidate) {
+	var files []CatalogFile
+	for i := range a.shards {
+		files = append(files, CatalogFile{Name: fmt.Sprint(i), Ino: firstIno + fabric.Ino(i), Size: a.size()})
+	}
+	a.pending = append(a.pending, func() { a.Surveyed(a.now, c, NewCatalog(files)) })
+}
+
+func (a *archive) plan(job string, samples []int32) prefetch.Plan {
+	plan := prefetch.Plan{Job: job}
+	for _, sample := range samples {
+		r := a.record(sample)
+		plan.Files = append(plan.Files, prefetch.PlanFile{Ino: r.ino, Parent: setDir, Size: a.size(), Off: r.off, Len: r.len})
+	}
+	return plan
+}
+
+// read reads samples, and returns the share that was held.
+func (a *archive) read(openings []opening) float64 {
+	hits := 0
+	for _, o := range openings {
+		r, hit := a.record(o.file), prefetch.Resident
+		for at := r.off / page; at <= (r.end()-1)/page; at++ {
+			if a.cached[start{r.ino, at}] == 0 {
+				hit = prefetch.Miss
+			}
+		}
+		if hit == prefetch.Resident {
+			hits++
+		}
+		a.now = a.now.Add(8 * time.Millisecond)
+		end := min(a.size(), (r.end()+a.around+page-1)&^(page-1))
+		for off := max(0, r.off-a.around) &^ (page - 1); off < end; off += a.request {
+			read := prefetch.Access{At: a.now, Op: prefetch.Read, Process: o.process, Ino: r.ino, Parent: setDir,
+				Off: off, Len: min(a.request, end-off), Size: a.size(), Hit: hit}
+			if a.Observe(&read); hit == prefetch.Miss {
+				read.Op, read.Waited = prefetch.Wait, 60*time.Millisecond
+				a.Observe(&read)
+			}
+		}
+		a.settleDown()
+	}
+	return float64(hits) / float64(len(openings))
+}
+
+func (a *archive) job() prefetch.Job {
+	return slices.MaxFunc(a.Report(a.now).Jobs, func(x, y prefetch.Job) int { return int(x.Opens - y.Opens) })
+}
+
+func TestPlansOfRanges(t *testing.T) {
+	const n = 1200
+	for name, c := range map[string]struct {
+		loader
+		shards                  int
+		length, request, around int64
+	}{
+		"pread":              {loader{1, 4, 16}, 1, 110_000, 128 << 10, 0},
+		"one page at a time": {loader{2, 2, 8}, 3, 20_000, page, 0},
+		"read around faults": {loader{1, 4, 16}, 1, 32_768, 128 << 10, 40 << 10},
+		"large samples":      {loader{1, 2, 2}, 2, 1_300_000, 512 << 10, 0},
+	} {
+		a := newArchive(n, c.shards, c.length, 0.3)
+		a.request, a.around = c.request, c.around
+		for epoch := range uint32(2) {
+			samples := randperm.Perm(1<<31+epoch, n)
+			for rank := range c.ranks {
+				if err := a.Submit(a.now, a.plan(fmt.Sprint("rank", rank), randperm.Shard(samples, c.ranks, rank))); err != nil {
+					t.Fatal(err)
+				}
+			}
+			a.settleDown()
+			if ratio := a.read(c.openings(samples, 1)); ratio < 0.9 || ratio < 0.95 && c.around == 0 {
+				t.Errorf("%s, epoch %d: hit ratio %.3f", name, epoch+1, ratio)
+			}
+		}
+		if used := 2 * n * (c.length + 2*page); a.fetched > used*11/10 {
+			t.Errorf("%s: fetched %d bytes for %d", name, a.fetched, used)
+		}
+	}
+}
+
+func TestRecordsAreLearnedFromTheFirstEpoch(t *testing.T) {
+	const n = 2000
+	for name, c := range map[string]struct {
+		shards  int
+		repeats bool
+		want    float64
+		pattern string
+	}{
+		"shuffled once":       {1, true, 0.93, "repeated order"},
+		"shuffled shards":     {4, true, 0.93, "repeated order"},
+		"shuffled each epoch": {1, false, 0.4, "epochs in unknown order"},
+	} {
+		a := newArchive(n, c.shards, 110_000, 0.3)
+		for epoch, seed := 0, uint32(1<<31); epoch < 3; epoch++ {
+			ratio := a.read(loader{1, 4, 16}.openings(randperm.Perm(seed, n), uint32(1+10*epoch)))
+			if job := a.job(); epoch > 0 && (ratio < c.want || !strings.Contains(job.Pattern, c.pattern)) {
+				t.Errorf("%s, epoch %d: hit ratio %.3f with %q", name, epoch+1, ratio, job.Pattern)
+			}
+			if !c.repeats {
+				seed++
+			}
+		}
+		if used := int64(3 * n * 110_000); a.fetched > used {
+			t.Errorf("%s: fetched %d bytes ahead for %d", name, a.fetched, used)
+		}
+	}
+}
+
+func TestFileThatFitsIsFilled(t *testing.T) {
+	const n = 2000
+	a := newArchive(n, 1, 110_000, 1.5)
+	openings := loader{1, 4, 16}.openings(randperm.Perm(1<<31, n), 1)
+	if a.read(openings[:100]); a.fetched > 8<<20 {
+		t.Errorf("a hundred reads fetched %d bytes", a.fetched)
+	}
+	if ratio := a.read(openings[100:]); ratio < 0.93 || a.fetched > a.size()*11/10 {
+		t.Errorf("hit ratio %.3f, and %d bytes fetched of %d", ratio, a.fetched, a.size())
+	}
+}
+
+func TestRandomOffsetsFetchNothingAhead(t *testing.T) {
+	const n = 100_000
+	a, random := newArchive(n, 1, 2048, 0.3), rand.New(rand.NewPCG(1, 2))
+	a.request, a.around = 64<<10, 64<<10
+	var openings []opening
+	for range 3000 {
+		openings = append(openings, opening{1, random.Int32N(n)})
+	}
+	a.read(openings[:100])
+	a.fetched = 0
+	a.read(openings[100:])
+	job := a.job()
+	if a.fetched > job.Read/20 || !strings.Contains(job.Pattern, "random reads") || !strings.Contains(fmt.Sprint(job.Advice), "PlannedSampler") {
+		t.Errorf("%d bytes fetched ahead for %+v", a.fetched, job)
+	}
+}

@@ -1,0 +1,288 @@
+package planner
+
+import (
+	"math/bits"
+	"slices"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/prefetch"
+	"github.com/spokefs/spokefs/prefetch/internal/detect"
+	"github.com/spokefs/spokefs/prefetch/internal/format"
+	"github.com/spokefs/spokefs/prefetch/internal/gate"
+)
+
+// A job that jumps about inside large files defeats the models of whole files, and those of streams would fetch far
+// more than it reads. If the files fit, they are fetched whole. Otherwise the ranges that it reads are noted, and once
+// they come again they become a data set of records.
+
+const (
+	// minScattered is the smallest file in which jumps are followed, and maxJump the longest read that counts as one.
+	minScattered, maxJump = 16 << 20, 4 << 20
+	// Each judgeEvery jumps, the last judged ones decide whether the job reads at random.
+	judgeEvery, judged = 32, 256
+	// Files are filled after fillAfter jumps have missed, with up to fillRatio unread bytes for each that was read.
+	fillAfter, fillRatio = 128, 8
+	// minRecords and maxJumps bound the first pass from which records are learned; the latter for all data sets together.
+	minRecords, maxJumps = 256, 1 << 20
+	maxScatters          = 64 // of files outside data sets
+	// minStream is the run from which a job with small records gets read-ahead.
+	minStream = 512 << 10
+)
+
+// run is bytes that one reader has read in a row.
+type run struct {
+	record
+	process uint32
+	last    fabric.Instant
+	missed  bool
+	scatter *scatter // that has it as jumps[jump], or nil
+	jump    int
+}
+
+// extendRun returns the run that a read or a wait belongs to, and whether that is new.
+func (p *Planner) extendRun(a *prefetch.Access) (r *run, begun bool) {
+	oldest := &p.runs[0]
+	for i := range p.runs {
+		r := &p.runs[i]
+		var gap int64
+		if r.len >= 1<<wholeShift { // the requests of a stream overtake each other
+			gap = r.len / 2
+		}
+		if r.ino == a.Ino && r.process == a.Process && a.Off <= r.end()+gap && a.Off+a.Len >= r.off &&
+			p.now.Sub(r.last) < time.Second && (a.Op == prefetch.Wait || a.Off > r.off || a.Off+a.Len == r.off) {
+			end := max(r.end(), a.Off+a.Len)
+			r.off = min(r.off, a.Off)
+			r.len, r.last = end-r.off, p.now
+			return r, false
+		}
+		if r.last < oldest.last {
+			oldest = r
+		}
+	}
+	if a.Op == prefetch.Wait {
+		return &noRun, false
+	}
+	*oldest = run{record: record{a.Ino, a.Off, a.Len}, process: a.Process, last: p.now}
+	return oldest, true
+}
+
+// noRun stands for a run that has been forgotten. It is never changed.
+var noRun run
+
+// scatter follows the jumps in the large files of one data set, or in one loose file.
+type scatter struct {
+	jumps   []record
+	dropped int // jumps that are no longer in the list
+	missed  int
+	lastOff map[fabric.Ino]int64
+	files   []fabric.Ino // in the order of their first jumps
+	bytes   int64        // of those files
+	back    int          // jumps since the last judgement that went backwards in their file
+
+	random  bool
+	typical int64 // the median length of the latest jumps
+
+	// starts has the pages at which jumps began. It is nil once no records are to be learned.
+	starts  map[start]bool
+	repeats uint16 // one bit per recent jump that was made before
+	strays  int
+	records *dataSet // that was learned
+
+	fillFile int
+	fillUnit int32
+}
+
+type start struct {
+	ino  fabric.Ino
+	page int64
+}
+
+// scattered reports whether the data set is being read at random inside its files.
+func (s *dataSet) scattered() bool { return s.scatter != nil && s.scatter.random }
+
+// scatterOf returns the state for a read of a file. It is nil until a read has missed.
+func (p *Planner) scatterOf(s *dataSet, a *prefetch.Access) *scatter {
+	sc := s.scatter
+	if s.isLoose() {
+		sc = p.scatters[a.Ino]
+	}
+	if sc != nil || a.Hit == prefetch.Resident {
+		return sc
+	}
+	sc = &scatter{lastOff: map[fabric.Ino]int64{}, starts: map[start]bool{}}
+	if !s.isLoose() {
+		s.scatter = sc
+		return sc
+	}
+	if len(p.scatters) >= maxScatters {
+		clear(p.scatters)
+	}
+	p.scatters[a.Ino] = sc
+	return sc
+}
+
+// followJumps takes a read of a large file that belongs to no record.
+func (p *Planner) followJumps(s *dataSet, a *prefetch.Access, r *run, begun bool) {
+	if a.Size < minScattered || format.Indexed(a.Kind) || a.Mode == prefetch.Off {
+		return
+	}
+	sc := p.scatterOf(s, a)
+	if sc == nil {
+		return
+	}
+	if begun {
+		r.scatter, r.jump = sc, sc.dropped+len(sc.jumps)
+		sc.add(r.record, a.Size)
+	} else if r.scatter == sc && r.jump >= sc.dropped {
+		sc.jumps[r.jump-sc.dropped] = r.record
+	}
+	missed := a.Hit != prefetch.Resident && !r.missed
+	if missed {
+		r.missed = true
+		sc.missed++
+	}
+	if sc.random { // each jump counts as an open
+		s.countJump(begun, missed, p.now)
+	}
+	if begun && (sc.dropped+len(sc.jumps))%judgeEvery == 0 {
+		p.judge(s, sc, a)
+	}
+	if begun && sc.random && sc.starts != nil && bits.OnesCount16(sc.repeats) >= 11 {
+		p.learnRecords(s)
+	}
+}
+
+func (s *dataSet) countJump(begun, missed bool, now fabric.Instant) {
+	if begun {
+		s.opens++
+		s.hits++
+		s.pace.visit(now.Sub(s.last))
+		s.last = now
+	}
+	if missed {
+		s.hits--
+	}
+}
+
+func (sc *scatter) add(jump record, fileSize int64) {
+	last, known := sc.lastOff[jump.ino]
+	if !known {
+		sc.files = append(sc.files, jump.ino)
+		sc.bytes += fileSize
+	}
+	if jump.off < last {
+		sc.back++
+	}
+	sc.lastOff[jump.ino] = jump.off
+	sc.jumps = append(sc.jumps, jump)
+	if sc.starts == nil {
+		return
+	}
+	sc.strays += int(sc.repeats >> 15)
+	sc.repeats <<= 1
+	at := jump.off / page
+	if sc.starts[start{jump.ino, at - 1}] || sc.starts[start{jump.ino, at}] || sc.starts[start{jump.ino, at + 1}] {
+		sc.repeats |= 1
+	}
+	sc.starts[start{jump.ino, at}] = true
+}
+
+// judge decides whether a job reads at random: its latest jumps are short, go back and forth, and are spread over most
+// of the files that it has been in. A job that takes one file after another is left to the models of files.
+func (p *Planner) judge(s *dataSet, sc *scatter, a *prefetch.Access) {
+	latest := sc.jumps[max(0, len(sc.jumps)-judged):]
+	lengths, files := make([]int64, len(latest)), map[fabric.Ino]bool{}
+	for i, jump := range latest {
+		lengths[i], files[jump.ino] = jump.len, true
+	}
+	slices.Sort(lengths)
+	sc.typical = lengths[len(lengths)/2]
+	random := lengths[len(lengths)*3/4] <= maxJump && len(files) >= min(len(sc.files)*3/4, judged*3/8) &&
+		(sc.back >= judgeEvery/4 || sc.random && sc.back > 0) && sc.missed >= judgeEvery && len(s.orders.jobs()) == 0
+	sc.back = 0
+	p.boundJumps(s, sc)
+	if random && !sc.random {
+		if s.isLoose() {
+			delete(p.scatters, a.Ino)
+			s = p.newSet(detect.Candidate{Root: a.Parent, Kind: a.Kind}, 1)
+			p.claim(s, a.Ino, a.Size)
+			s.scatter = sc
+		}
+		p.unholdAll(s)
+		s.orders.list = nil
+	}
+	sc.random = random
+}
+
+// boundJumps gives up learning records if ranges repeat without epochs, or if there are too many.
+func (p *Planner) boundJumps(s *dataSet, sc *scatter) {
+	all := 0
+	for _, other := range p.sets {
+		if other.scatter != nil {
+			all += len(other.scatter.jumps)
+		}
+	}
+	if sc.strays > 32+len(sc.jumps)/4 || all > maxJumps || s.isLoose() && len(sc.jumps) > 4*judged {
+		sc.starts = nil
+	}
+	if old := len(sc.jumps) - judged; sc.starts == nil && old > 0 {
+		sc.jumps = slices.Clone(sc.jumps[old:])
+		sc.dropped += old
+	}
+}
+
+// fills reports whether the files that a job jumps about in are fetched whole.
+func (s *dataSet) fills() bool {
+	return s.scattered() && s.scatter.missed >= fillAfter && s.scatter.bytes <= s.share && s.mode != prefetch.Frugal
+}
+
+// pullFill takes the next unit of those files.
+func (p *Planner) pullFill(s *dataSet, b *Batch) bool {
+	if !s.fills() {
+		return false
+	}
+	s.account.Credit = max(s.account.Credit, (fillRatio-1)*s.read)
+	for sc := s.scatter; sc.fillFile < len(sc.files); sc.fillFile, sc.fillUnit = sc.fillFile+1, 0 {
+		for f := &s.files[s.find(sc.files[sc.fillFile])]; sc.fillUnit < f.units(); sc.fillUnit++ {
+			if v := p.offer(candidate{set: s, unit: f.first + sc.fillUnit, model: gate.Fill, distance: never}, b); v != refused {
+				return v == issued
+			}
+		}
+	}
+	return false
+}
+
+// learnRecords makes a data set of the ranges of a first pass, now that the second has begun. Its one index is the order
+// of that pass, so a search finds out whether the job repeats it.
+func (p *Planner) learnRecords(s *dataSet) {
+	sc := s.scatter
+	pass := sc.jumps[:len(sc.jumps)-bits.Len16(sc.repeats)]
+	if len(pass) < minRecords {
+		return
+	}
+	if sc.starts = nil; s.fills() {
+		return
+	}
+	set := p.newRecordSet(s.Root, len(pass))
+	var index []int32
+	for _, jump := range pass {
+		if n := set.addRecord(jump); int(n) == len(index) {
+			index = append(index, n)
+			set.epochs.Visit(n)
+		}
+	}
+	set.sortRecords()
+	set.records.learned, set.orders.indexes, set.mode, set.pace = true, [][]int32{index}, s.mode, s.pace
+	set.account.Read(set.bytes)
+	set.addCounters(s)
+	set.byEpoch.end(set.counters())
+	set.epochs.Turn()
+	s.pace.weight, sc.records = 0, set
+	p.divideSpace()
+}
+
+// superseded reports whether the data set's job is reported as one of records.
+func (s *dataSet) superseded() bool {
+	return s.scatter != nil && s.scatter.records != nil && !s.scatter.records.dropped
+}
