@@ -64,6 +64,7 @@ type cli struct {
 	Revoke    revokeCmd    `cmd:"" help:"Release files that are held for an unreachable spoke."`
 	Outcome   outcomeCmd   `cmd:"" help:"Look up the result of an interrupted operation by its ID (hub only)."`
 	Jobs      jobsCmd      `cmd:"" help:"Show the jobs that are reading through this node, and what prefetch does for them."`
+	Run       runCmd       `cmd:"" help:"Run a Python program so that its PyTorch loaders tell the mount what they will read."`
 	Explain   explainCmd   `cmd:"" help:"Explain why a file is or is not in the cache."`
 	Trace     traceCmd     `cmd:"" help:"Record the reads of a namespace at this node, for 'bench prefetch --trace'."`
 	Fsck      fsckCmd      `cmd:"" help:"Check the hub's metadata and pack index, and optionally repair them."`

@@ -196,12 +196,18 @@ umount /tmp/m # or the harness waits minutes for the connection to time out
 	s.wantText(out, "inode 281470681743360", longPlanResult, "Invalid argument", "refused", "cannot unmarshal number")
 }
 
-func TestPythonWrapper(t *testing.T) {
+// torchPython returns a Python that has PyTorch.
+func torchPython(t *testing.T) string {
 	const python = "/usr/bin/python3" // the one that Debian's python3-torch is for
 	if err := exec.Command(python, "-c", "import importlib.util as u; assert u.find_spec('torch')").Run(); err != nil {
 		harness.Lacking(t, fmt.Errorf("%s has no PyTorch; e2e/tools.sh installs it: %w", python, err))
 	}
-	cmd := exec.CommandContext(t.Context(), python, "-B", "-m", "unittest", "-v", "tests/test_sampler.py", "tests/test_read.py")
+	return python
+}
+
+func TestPythonWrapper(t *testing.T) {
+	cmd := exec.CommandContext(t.Context(), torchPython(t), "-B", "-m", "unittest", "-v",
+		"tests/test_sampler.py", "tests/test_read.py", "tests/test_ranges.py", "tests/test_install.py")
 	cmd.Dir, cmd.Env = "../../deploy/python", append(os.Environ(), "SPOKEFS_TEST_MOUNT="+newSite(t).dir)
 	if out, err := cmd.CombinedOutput(); err != nil || strings.Contains(string(out), "Ran 0 tests") {
 		t.Fatalf("%v\n%s", err, out)

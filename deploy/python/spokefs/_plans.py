@@ -6,13 +6,21 @@ import os
 import uuid
 from collections.abc import Iterable
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, NamedTuple
 
 StrPath = str | os.PathLike[str]
 
 _CONTROL_DIR = ".spokefs"
 # The inode number that tells the virtual directory from a real one of the same name.
 _CONTROL_INODE = 0xFFFF_0000_0000
+
+
+class Range(NamedTuple):
+    """A part of a file."""
+
+    path: StrPath
+    offset: int
+    length: int
 
 
 class PlanError(Exception):
@@ -32,12 +40,22 @@ class PlanResult:
     """The first skipped entries, each with its reason."""
 
 
-def submit(job: str, paths: Iterable[StrPath]) -> PlanResult:
+def submit(job: str, paths: Iterable[StrPath | Range]) -> PlanResult:
     """Announces that job will read paths in this order, after those of its earlier plans.
 
-    All paths must be on one spokefs mount. Raises PlanError on any failure.
+    They are either all paths or all Ranges, and must be on one spokefs mount. Raises PlanError on any failure.
     """
-    names = [os.fspath(path) for path in paths]
+    places = list(paths)
+    names = [os.fspath(place) for place in places if not isinstance(place, Range)]
+    document: dict[str, Any] = {"job": job}
+    if ranges := [place for place in places if isinstance(place, Range)]:
+        if names:
+            raise PlanError("a plan cannot have both whole files and ranges")
+        numbers: dict[StrPath, int] = {}
+        document.update(version=2, ranges=[])
+        for path, offset, length in ranges:
+            document["ranges"] += numbers.setdefault(path, len(numbers)), int(offset), int(length)
+        names = [os.path.realpath(path) for path in numbers]
     if not names:
         raise PlanError("the plan has no files")
     prefix = os.path.dirname(os.path.commonprefix(names))
@@ -45,7 +63,7 @@ def submit(job: str, paths: Iterable[StrPath]) -> PlanResult:
         root = os.path.realpath(prefix)
         mount = _mount_of(root)
         files = [name[len(prefix) :].lstrip("/") for name in names]
-        result = _deliver(mount, {"job": job, "root": os.path.relpath(root, mount), "files": files})
+        result = _deliver(mount, {**document, "root": os.path.relpath(root, mount), "files": files})
     except OSError as error:
         raise PlanError(str(error)) from error
     return PlanResult(

@@ -1,5 +1,6 @@
 """A sampler wrapper that submits each epoch's order as a plan."""
 
+import contextlib
 import copy
 import itertools
 import logging
@@ -7,10 +8,12 @@ import os
 import sys
 import threading
 import uuid
-from collections.abc import Callable, Iterable, Iterator, Sized
+from collections.abc import Iterable, Iterator, Sized
 from typing import Any, Generic, TypeVar, cast
 
-from ._plans import PlanResult, StrPath, submit
+from ._locate import Locator, Place, locator
+from ._maps import Maps
+from ._plans import PlanResult, Range, submit
 
 T = TypeVar("T")
 
@@ -30,18 +33,31 @@ class PlannedSampler(Generic[T]):
     Args:
         sampler: Any sampler or batch sampler.
         files: Where the samples are: a data set with a `samples` list such as torchvision's
-            ImageFolder, a Subset of one, a list of paths, or a function from index to path.
+            ImageFolder, a list of paths, a NumPy memory map, an HDF5, Hugging Face or Megatron data set,
+            an LMDB environment, a data set that has one of these as an attribute, a Subset or ConcatDataset
+            of those, or a function from index to a path, a Range or a list of either.
         job: The name that `spokefs jobs` shows. It must differ between ranks. The default is unique.
         lookahead: Whether to submit the next epoch of a DistributedSampler one epoch early.
+        advise: Whether to stop the kernel from reading around page faults in the files that have the ranges.
     """
 
-    def __init__(self, sampler: Iterable[T], files: object, *, job: str | None = None, lookahead: bool = True) -> None:
+    def __init__(
+        self,
+        sampler: Iterable[T],
+        files: object,
+        *,
+        job: str | None = None,
+        lookahead: bool = True,
+        advise: bool = True,
+    ) -> None:
         self.sampler = sampler
         self.job = job or f"torch-rank{os.environ.get('RANK', 0)}-{uuid.uuid4().hex[:8]}"
         self.last_result: PlanResult | None = None
         """The node's answer to the latest plan that it accepted."""
         self._files = files
         self._lookahead = lookahead
+        self._advise = advise
+        self._locate: Locator | None = None
         self._epoch_was_set = False
         self._previous_epoch: int | None = None
         self._announced: list[T] | None = None  # submitted early, and not yet begun
@@ -57,7 +73,7 @@ class PlannedSampler(Generic[T]):
         return getattr(self.sampler, name)
 
     def __getstate__(self) -> dict[str, Any]:
-        return {**self.__dict__, "_pending": None}
+        return {**self.__dict__, "_pending": None, "_locate": None}
 
     def set_epoch(self, epoch: int) -> None:
         """Passes the epoch on to the sampler, if it takes one."""
@@ -66,6 +82,7 @@ class PlannedSampler(Generic[T]):
             self.sampler.set_epoch(epoch)
 
     def __iter__(self) -> Iterator[T]:
+        self._prepare()
         # DataLoader draws its own seed between iter() and the first next(). Calling each when it would
         # have been called without the wrapper keeps the random stream, and so the order, the same.
         return self._iterate(iter(self.sampler))
@@ -75,9 +92,30 @@ class PlannedSampler(Generic[T]):
         if self._pending is not None:
             self._pending.join(timeout)
 
+    def _prepare(self) -> None:
+        """Finds the samples, and advises the kernel before the loader forks its workers."""
+        try:
+            self._locate = self._locate or locator(self._files)
+        except Exception as error:
+            self._warn(f"continuing without a plan: {error}")
+            return
+        if not self._advise or type(_unbatched(self.sampler)).__name__ == "SequentialSampler":
+            return
+        with contextlib.suppress(Exception):  # announcing the order reports it
+            if first := [os.path.realpath(place.path) for place in self._locate(0) if isinstance(place, Range)]:
+                maps, shards = Maps(), {_folder_and_suffix(path) for path in first}
+                maps.advise_random({path for path in maps.paths() if _folder_and_suffix(path) in shards})
+
+    def _take(self, source: Iterator[T]) -> list[T]:
+        """Returns the next indices or batches of source, about _WINDOW samples' worth."""
+        window = list(itertools.islice(source, 1))
+        if window:
+            window += itertools.islice(source, max(0, _WINDOW // max(1, len(_indices(window[0]))) - 1))
+        return window
+
     def _iterate(self, source: Iterator[T]) -> Iterator[T]:
         upcoming, taken = self._next_epoch(), 0
-        while window := _take(source):
+        while window := self._take(source):
             taken += len(window)
             announced, self._announced = self._announced, None
             if announced is None or window != announced:
@@ -90,10 +128,13 @@ class PlannedSampler(Generic[T]):
 
     def _next_epoch(self) -> list[T] | None:
         """Returns the start of the next epoch's order, if it can be known without side effects."""
-        if not self._lookahead or not _is_distributed_sampler(self.sampler):
+        if not self._lookahead or not _is_distributed_sampler(_unbatched(self.sampler)):
             return None
         try:
-            twin: Any = copy.copy(self.sampler)
+            outer: Any = copy.copy(self.sampler)
+            twin = outer
+            if _unbatched(outer) is not outer:
+                twin = outer.sampler = copy.copy(outer.sampler)
             previous, self._previous_epoch = self._previous_epoch, twin.epoch
             if previous is not None:  # Some jobs never advance the epoch.
                 twin.set_epoch(twin.epoch + (twin.epoch != previous))
@@ -101,24 +142,25 @@ class PlannedSampler(Generic[T]):
                 twin.set_epoch(twin.epoch + 1)
             else:
                 return None
-            return _take(iter(twin))
+            return self._take(iter(outer))
         except Exception as error:
             self._warn(f"cannot compute the next epoch's order: {error}")
             return None
 
     def _announce(self, order: list[T]) -> None:
         """Submits order in the background, after the plans before it."""
+        if self._locate is None:
+            return
         try:
             # On this thread, because the data set's code need not be thread-safe.
-            path_of = _path_function(self._files)
-            paths = [path_of(index) for item in order for index in _indices(item)]
+            paths = [place for item in order for index in _indices(item) for place in self._locate(index)]
             thread = threading.Thread(target=self._submit, args=(self._pending, paths), daemon=True)
             thread.start()
             self._pending = thread
         except Exception as error:
             self._warn(f"continuing without a plan: {error}")
 
-    def _submit(self, before: threading.Thread | None, paths: list[StrPath]) -> None:
+    def _submit(self, before: threading.Thread | None, paths: list[Place]) -> None:
         if before is not None:
             before.join()
         try:
@@ -135,38 +177,22 @@ class PlannedSampler(Generic[T]):
             _log.warning("spokefs: %s%s", message, detail)
 
 
-def _take(source: Iterator[T]) -> list[T]:
-    """Returns the next indices or batches of source, about _WINDOW files' worth."""
-    window = list(itertools.islice(source, 1))
-    if window:
-        window += itertools.islice(source, max(0, _WINDOW // max(1, len(_indices(window[0]))) - 1))
-    return window
-
-
 def _indices(item: object) -> list[Any]:
     """Returns the indices in a batch, or in a single index."""
     return item if isinstance(item, list) else [item]
+
+
+def _folder_and_suffix(path: str) -> tuple[str, str]:
+    return os.path.dirname(path), os.path.splitext(path)[1]
+
+
+def _unbatched(sampler: Any) -> Any:
+    """Returns the sampler inside one of PyTorch's own BatchSamplers, and any other as it is."""
+    batched = type(sampler) is getattr(sys.modules.get("torch.utils.data"), "BatchSampler", None)
+    return sampler.sampler if batched else sampler
 
 
 def _is_distributed_sampler(sampler: object) -> bool:
     """Reports whether the order depends only on seed and epoch. Subclasses that override it may not."""
     module = sys.modules.get("torch.utils.data.distributed")
     return module is not None and getattr(type(sampler), "__iter__", None) is module.DistributedSampler.__iter__
-
-
-def _path_function(files: Any) -> Callable[[Any], StrPath]:
-    if hasattr(files, "samples"):
-        return lambda index: _path_in(files.samples[index])
-    if hasattr(files, "indices") and hasattr(files, "dataset"):
-        inner = _path_function(files.dataset)
-        return lambda index: inner(files.indices[index])
-    if callable(files):
-        return cast(Callable[[Any], StrPath], files)
-    if isinstance(files, list | tuple):
-        return lambda index: _path_in(files[index])
-    # Indexing an unknown data set would load every sample.
-    raise TypeError(f"cannot find the paths in a {type(files).__name__}; pass a list of paths or a function")
-
-
-def _path_in(sample: Any) -> StrPath:
-    return cast(StrPath, sample[0] if isinstance(sample, tuple | list) else sample)

@@ -1,0 +1,79 @@
+package main
+
+import (
+	"bytes"
+	_ "embed"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"syscall"
+)
+
+//go:embed sitecustomize.py
+var pythonHook []byte
+
+type runCmd struct {
+	output
+	Command []string `arg:"" passthrough:"" help:"The command and its arguments, such as: python train.py. Its Python needs the package spokefs."`
+}
+
+// Run implements the command. The command replaces this process, so signals and the exit status are its own.
+func (c *runCmd) Run() error {
+	if c.Command[0] == "--" {
+		c.Command = c.Command[1:]
+	}
+	if len(c.Command) == 0 {
+		return errors.New("name a command, as in 'spokefs run -- python train.py'")
+	}
+	program, err := exec.LookPath(c.Command[0])
+	if err != nil {
+		return err
+	}
+	if err := hookPython(); err != nil {
+		fmt.Fprintf(os.Stderr, "spokefs: continuing without plans: %v\n", err)
+	}
+	if err := c.show(object{"program": program, "pythonpath": os.Getenv("PYTHONPATH")}, func() {}); err != nil {
+		return err
+	}
+	return fmt.Errorf("run %s: %w", program, syscall.Exec(program, c.Command, os.Environ()))
+}
+
+// hookPython puts pythonHook first on this process's PYTHONPATH. The file outlives the process, since the job starts
+// further interpreters.
+func hookPython() error {
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return err
+	}
+	dir := filepath.Join(cache, "spokefs", "run")
+	if err := writeHook(dir); err != nil {
+		return err
+	}
+	if rest := os.Getenv("PYTHONPATH"); rest != "" {
+		dir += string(os.PathListSeparator) + rest
+	}
+	return os.Setenv("PYTHONPATH", dir)
+}
+
+// writeHook replaces the file in one step, because all ranks of a job get here at once.
+func writeHook(dir string) error {
+	name := filepath.Join(dir, "sitecustomize.py")
+	if old, err := os.ReadFile(name); err == nil && bytes.Equal(old, pythonHook) {
+		return nil
+	}
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	f, err := os.CreateTemp(dir, "new")
+	if err != nil {
+		return err
+	}
+	defer os.Remove(f.Name())
+	_, err = f.Write(pythonHook)
+	if err := errors.Join(err, f.Close()); err != nil {
+		return err
+	}
+	return os.Rename(f.Name(), name)
+}

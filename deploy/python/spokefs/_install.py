@@ -1,0 +1,143 @@
+"""Makes every DataLoader of a process submit its order."""
+
+import contextlib
+import copy
+import importlib.abc
+import importlib.machinery
+import importlib.util
+import logging
+import random
+import sys
+import weakref
+from collections.abc import Iterator
+from types import ModuleType
+from typing import Any, TypeVar
+
+from ._sampler import PlannedSampler
+
+T = TypeVar("T")
+
+_log = logging.getLogger("spokefs")
+
+_LOADER_MODULE = "torch.utils.data.dataloader"
+# The packages whose samplers can be copied and run without side effects.
+_KNOWN = {"torch", "accelerate", "transformers", "lightning", "lightning_fabric", "pytorch_lightning"}
+
+
+def install() -> None:
+    """Makes every DataLoader in this process tell the spokefs mount its order, also those that frameworks build.
+
+    The loaders' own samplers run as they would have: the order comes from a copy. A loader whose order or samples
+    cannot be found costs one warning on the "spokefs" logger. It does not import PyTorch.
+    """
+    if module := sys.modules.get(_LOADER_MODULE):
+        _patch(module)
+    elif not any(isinstance(finder, _AfterImport) for finder in sys.meta_path):
+        sys.meta_path.insert(0, _AfterImport())
+
+
+class _AfterImport(importlib.abc.MetaPathFinder):
+    """Patches the DataLoader once its module has been run."""
+
+    def find_spec(self, name: str, *_: Any, **__: Any) -> importlib.machinery.ModuleSpec | None:
+        if name != _LOADER_MODULE:
+            return None
+        sys.meta_path.remove(self)
+        spec = importlib.util.find_spec(name)
+        if spec is not None and spec.loader is not None:
+            loader: Any = spec.loader
+            run = loader.exec_module
+
+            def run_and_patch(module: ModuleType) -> None:
+                run(module)
+                if module.__name__ == _LOADER_MODULE:
+                    _patch(module)
+
+            loader.exec_module = run_and_patch
+        return spec
+
+
+class _IndexSampler(property):
+    """Stands in for the property from which a DataLoader's iterators take their indices."""
+
+
+def _patch(module: ModuleType) -> None:
+    original = getattr(module.DataLoader, "_index_sampler", None)
+    if isinstance(original, _IndexSampler):
+        return
+    if not isinstance(original, property):
+        _log.warning("spokefs: continuing without plans: this version of PyTorch is not supported")
+        return
+    planned: weakref.WeakKeyDictionary[Any, _Foreseen[Any]] = weakref.WeakKeyDictionary()
+
+    def index_sampler(loader: Any) -> Any:
+        sampler = original.__get__(loader)
+        if isinstance(loader.dataset, module.IterableDataset) or any(
+            isinstance(part, PlannedSampler) for part in _chain(sampler)
+        ):
+            return sampler
+        if loader not in planned or planned[loader].sampler is not sampler:
+            planned[loader] = _Foreseen(sampler, loader.dataset)
+        return planned[loader]
+
+    module.DataLoader._index_sampler = _IndexSampler(index_sampler)
+
+
+class _Foreseen(PlannedSampler[T]):
+    """Takes the order from a copy of the sampler, so that the sampler itself draws nothing early."""
+
+    def _iterate(self, source: Iterator[T]) -> Iterator[T]:
+        foreseen = super()._iterate(self._rehearse())
+        while True:
+            try:
+                next(foreseen, None)
+            except Exception as error:
+                self._warn(f"continuing without a plan: {error}")
+            try:
+                yield next(source)
+            except StopIteration:
+                return
+
+    def _rehearse(self) -> Iterator[T]:
+        if self._locate is None:
+            return
+        keep: dict[int, Any] = {id(self._files): self._files}
+        torch = sys.modules["torch"]
+        for part in _chain(self.sampler):
+            if type(part) not in (list, range) and type(part).__iter__.__module__.split(".")[0] not in _KNOWN:
+                raise TypeError(f"a {type(part).__name__} may not be safe to copy; wrap it in spokefs.PlannedSampler")
+            for name, value in getattr(part, "__dict__", {}).items():
+                if isinstance(value, torch.Generator):  # older versions cannot copy one
+                    keep[id(value)] = torch.Generator(value.device).set_state(value.get_state())
+                elif name in ("data_source", "dataset") and not hasattr(value, "_sampler"):
+                    keep[id(value)] = value
+        yield from copy.deepcopy(self.sampler, keep)
+
+    def _take(self, source: Iterator[T]) -> list[T]:
+        with _same_random_state():
+            return super()._take(source)
+
+
+def _chain(sampler: Any) -> Iterator[Any]:
+    """Yields a sampler and those that it wraps."""
+    for _ in range(8):
+        if sampler is None:
+            return
+        yield sampler
+        own = getattr(sampler, "__dict__", {})
+        # Lightning keeps the sampler that it distributes in a data set.
+        sampler = own.get("batch_sampler", own.get("sampler", getattr(own.get("dataset"), "_sampler", None)))
+
+
+@contextlib.contextmanager
+def _same_random_state() -> Iterator[None]:
+    """Puts the global generators back as they were."""
+    torch, numpy = sys.modules["torch"], sys.modules.get("numpy")
+    states = torch.get_rng_state(), random.getstate(), numpy and numpy.random.get_state()
+    try:
+        yield
+    finally:
+        torch.set_rng_state(states[0])
+        random.setstate(states[1])
+        if numpy:
+            numpy.random.set_state(states[2])

@@ -1,0 +1,71 @@
+"""Finds where the samples of a data set are stored."""
+
+import bisect
+import contextlib
+import os
+from collections.abc import Callable
+from typing import Any
+
+from ._formats import ranges_of
+from ._plans import Range, StrPath
+
+Place = StrPath | Range
+Locator = Callable[[Any], list[Place]]
+
+
+def locator(data: Any) -> Locator:
+    """Returns the function from an index to the files or ranges of that sample. Raises TypeError if there is none."""
+    if hasattr(data, "samples"):
+        return lambda index: [_place_in(data.samples[index])]
+    if ranges := ranges_of(data):
+        return lambda index: [part for part in ranges(index) if part.length > 0]
+    if hasattr(data, "indices") and hasattr(data, "dataset"):
+        inner = locator(data.dataset)
+        return lambda index: inner(data.indices[index])
+    if hasattr(data, "cumulative_sizes") and hasattr(data, "datasets"):
+        return _concatenated([locator(part) for part in data.datasets], [0, *data.cumulative_sizes])
+    if callable(data):
+        return lambda index: found if isinstance(found := data(index), list) else [found]
+    if isinstance(data, list | tuple):
+        return lambda index: [_place_in(data[index])]
+    # Indexing an unknown data set would load every sample.
+    if parts := _attributes(data):
+        return lambda index: [place for part in parts for place in part(index)]
+    raise TypeError(f"cannot find the paths in a {type(data).__name__}; pass a list of paths or a function")
+
+
+def _place_in(sample: Any) -> Place:
+    place: Place = sample[0] if isinstance(sample, tuple | list) and not isinstance(sample, Range) else sample
+    return place
+
+
+def _concatenated(parts: list[Locator], starts: list[int]) -> Locator:
+    def locate(index: Any) -> list[Place]:
+        i = bisect.bisect_right(starts, index) - 1
+        return parts[i](index - starts[i])
+
+    return locate
+
+
+def _attributes(data: Any) -> list[Locator]:
+    """Returns the locators of those attributes of a data set that have one file or range for each of its samples."""
+    files: list[Locator] = []
+    ranges: list[tuple[int, Locator]] = []
+    for value in getattr(data, "__dict__", {}).values():
+        with contextlib.suppress(Exception):  # most attributes are something else
+            if callable(value) or isinstance(value, str) or _length(value) != len(data):
+                continue
+            locate = locator(value)
+            first = locate(0)[0]
+            if isinstance(first, Range):
+                ranges.append((first.length, locate))
+            elif isinstance(first, str | os.PathLike) and os.path.isfile(first):
+                files.append(locate)
+    # Labels share their pages with many samples, and so stay in the kernel's cache.
+    least = min(4096, max((length for length, _ in ranges), default=0))
+    return files or [locate for length, locate in ranges if length >= least]
+
+
+def _length(value: Any) -> int:
+    is_lmdb = type(value).__name__ == "Environment"
+    return int(value.stat()["entries"]) if is_lmdb else len(value)

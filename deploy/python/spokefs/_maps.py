@@ -1,0 +1,49 @@
+"""Finds the files behind this process's memory maps."""
+
+import bisect
+import ctypes
+import mmap
+import os
+from collections.abc import Container
+from typing import NamedTuple
+
+from ._plans import Range
+
+
+class _Map(NamedTuple):
+    start: int
+    end: int
+    offset: int
+    path: str
+
+
+class Maps:
+    """The files that were mapped when it was created."""
+
+    def __init__(self) -> None:
+        self._maps = []
+        with open("/proc/self/maps", "rb") as table:
+            for line in table:
+                fields = line.rstrip(b"\n").split(maxsplit=5)
+                if len(fields) == 6 and fields[5].startswith(b"/"):
+                    start, end = (int(address, 16) for address in fields[0].split(b"-"))
+                    self._maps.append(_Map(start, end, int(fields[2], 16), os.fsdecode(fields[5])))
+        self._starts = [found.start for found in self._maps]
+
+    def range_at(self, address: int, length: int) -> Range:
+        """Returns the part of a file that is mapped at an address."""
+        i = bisect.bisect_right(self._starts, address) - 1
+        if i < 0 or address >= self._maps[i].end:
+            raise TypeError("the samples are in memory, and not in a mapped file")
+        found = self._maps[i]
+        return Range(found.path, found.offset + address - found.start, length)
+
+    def advise_random(self, paths: Container[str]) -> None:
+        """Stops the kernel from reading around page faults in those files. Forked processes inherit that."""
+        madvise = ctypes.CDLL(None).madvise
+        for found in self._maps:
+            if found.path in paths:
+                madvise(ctypes.c_void_p(found.start), ctypes.c_size_t(found.end - found.start), mmap.MADV_RANDOM)
+
+    def paths(self) -> set[str]:
+        return {found.path for found in self._maps}

@@ -1,0 +1,58 @@
+"""Checks that install() announces each loader's order and changes none. It needs $SPOKEFS_TEST_MOUNT."""
+
+import random
+import unittest
+from collections.abc import Iterator
+from unittest import mock
+
+import torch
+from torch.utils.data import DataLoader, DistributedSampler, SubsetRandomSampler, WeightedRandomSampler
+
+import spokefs
+from spokefs import _sampler
+from tests.test_sampler import MOUNT, Folder, train
+
+
+class Reactive:
+    """Draws from a global generator for each index."""
+
+    def __iter__(self) -> Iterator[int]:
+        return (int(torch.randint(30, ())) for _ in range(30))
+
+
+class InstallTest(unittest.TestCase):
+    def setUp(self) -> None:
+        self.data = Folder(MOUNT / "installed")
+        self.addCleanup(setattr, DataLoader, "_index_sampler", DataLoader._index_sampler)
+
+    def loaders(self) -> list[DataLoader]:
+        return [
+            DataLoader(self.data, batch_size=4, shuffle=True, num_workers=2),
+            DataLoader(self.data, batch_size=None, shuffle=True, generator=torch.Generator().manual_seed(3)),
+            DataLoader(self.data, batch_size=4, sampler=WeightedRandomSampler([1.0] * 30, 20)),
+            DataLoader(self.data, batch_size=4, sampler=SubsetRandomSampler(range(10))),
+            DataLoader(self.data, batch_size=4, sampler=DistributedSampler(self.data, 2, 1)),
+        ]
+
+    def test_orders_are_announced_and_unchanged(self) -> None:
+        wanted = [(train(loader), torch.rand(1)) for loader in self.loaders()]
+        spokefs.install()
+        spokefs.install()
+        state = random.getstate()
+        for loader, want in zip(self.loaders(), wanted, strict=True):
+            with mock.patch.object(_sampler, "submit", wraps=spokefs.submit) as submit, self.assertNoLogs("spokefs"):
+                self.assertEqual((train(loader), torch.rand(1)), want)
+                loader._index_sampler.wait()
+            self.assertEqual([call.args[1] for call in submit.call_args_list][:3], want[0])
+        self.assertEqual(random.getstate(), state)
+
+    def test_a_loader_that_cannot_be_planned_costs_one_warning(self) -> None:
+        for data, sampler, warning in ((self.data, Reactive(), "safe to copy"), (["a"] * 30, None, "not on a mount")):
+            want = train(DataLoader(data, batch_size=4, sampler=sampler))
+            spokefs.install()
+            loader = DataLoader(data, batch_size=4, sampler=sampler)
+            with self.assertLogs("spokefs") as logs:
+                self.assertEqual(train(loader), want)
+                loader._index_sampler.wait()
+            self.assertEqual(len(logs.output), 1)
+            self.assertIn(warning, logs.output[0])
