@@ -27,6 +27,9 @@ func (s *Session) Apply(ctx context.Context, c namespace.Command) ([]rights.Gran
 		return nil, none, err
 	}
 	defer leave()
+	if err := s.expireBlockers(ctx, c.Ops); err != nil {
+		return nil, none, err
+	}
 	select {
 	case s.n.changes <- struct{}{}:
 		defer func() { <-s.n.changes }()
@@ -118,6 +121,7 @@ func (s *Session) attempt(ctx context.Context, c *namespace.Command) ([]rights.G
 	grants, err := s.finishCommand(c, id, creation, res)
 	n.sendPushes()
 	s.updateLockQueues(c.Ops, res.Ops)
+	n.retireQuotaHolders(c.Ops, res.Ops)
 	return grants, res, false, err
 }
 

@@ -250,6 +250,7 @@ func (n *Namespace) removeSession(id fabric.SessionID, epoch uint64) {
 	delete(n.pending.expiring, id)
 	n.stepLocked(rights.Expired{Session: id, Epoch: epoch})
 	n.dropLockWaitsLocked(id)
+	n.dropKeptLocksLocked(func(k keptLock) bool { return k.Session == id })
 	s.fenceLocked()
 }
 

@@ -51,6 +51,9 @@ type Config struct {
 	// Turn is how long a free lock is reserved for its first waiter. Default 2 s, which is enough for a distant node to
 	// answer.
 	Turn time.Duration
+	// KeepLocks is how long the locks of a mount are reserved for its node's next process, once that has connected.
+	// Default 1 min.
+	KeepLocks time.Duration
 	// SourceReads limits the concurrent GETs of one fetch of imported content, or of a migration. Each has a buffer of
 	// 1 MiB, or 8 MiB in a migration. Default 16.
 	SourceReads int
@@ -93,6 +96,9 @@ func (c Config) WithDefaults() Config {
 	set(&c.MaxLockWaits, 8192)
 	if c.RecoverWait == 0 {
 		c.RecoverWait = 5 * time.Second
+	}
+	if c.KeepLocks == 0 {
+		c.KeepLocks = time.Minute
 	}
 	if c.Turn == 0 {
 		c.Turn = 2 * time.Second
@@ -147,6 +153,7 @@ type Namespace struct {
 	highest      fabric.Ino
 	snapshotDirs snapshotDirs
 	lockQueues   map[fabric.Ino][]*lockWait // lock waiters, in order of arrival
+	keptLocks    map[fabric.Ino][]keptLock
 	counts       Counts
 }
 
@@ -183,6 +190,7 @@ func (n *Namespace) resetLocked() {
 	n.creations, n.highest = nil, 0
 	n.snapshotDirs.known = nil
 	n.lockQueues = map[fabric.Ino][]*lockWait{}
+	n.keptLocks = map[fabric.Ino][]keptLock{}
 }
 
 // Run serves until ctx ends. While it is not running, requests wait or return Unavailable.
@@ -317,6 +325,8 @@ type SessionStatus struct {
 	Epoch    uint64
 	ReadOnly bool
 	Messages int // queued for its event stream
+	// StalledLocks is how many owners wait for its locks while it is silent.
+	StalledLocks int
 }
 
 // Status returns the current state.
@@ -324,9 +334,10 @@ func (n *Namespace) Status() Status {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	st := Status{Rights: n.table.Stats(), Counts: n.counts, Creating: len(n.creations)}
+	stalled := n.stalledLocksLocked()
 	for _, s := range n.sessions {
 		st.Sessions = append(st.Sessions, SessionStatus{ID: s.id, Node: s.node, Epoch: s.epoch,
-			ReadOnly: s.readOnly, Messages: len(s.messages)})
+			ReadOnly: s.readOnly, Messages: len(s.messages), StalledLocks: stalled[s.id]})
 	}
 	sortStatus(st.Sessions)
 	return st

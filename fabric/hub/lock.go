@@ -20,6 +20,7 @@ type lockWait struct {
 	// notified is set if its node was told at since that the lock is free. Nobody else gets it meanwhile.
 	notified bool
 	since    fabric.Instant
+	holder   fabric.SessionID // of a lock that was in the way at the last look; zero if there was none
 }
 
 // Await implements spoke.Hub.
@@ -94,7 +95,8 @@ func (n *Namespace) setLockQueueLocked(ino fabric.Ino, queue []*lockWait) {
 	n.lockQueues[ino] = queue
 }
 
-// notifyLockWaiters notifies the waiters whose lock is free, in order of arrival.
+// notifyLockWaiters notifies the waiters whose lock is free, in order of arrival. Silent sessions that are in the way of the
+// others are made to expire.
 func (n *Namespace) notifyLockWaiters(ino fabric.Ino) {
 	n.mu.Lock()
 	none := len(n.lockQueues[ino]) == 0
@@ -107,10 +109,15 @@ func (n *Namespace) notifyLockWaiters(ino fabric.Ino) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, w := range n.lockQueues[ino] {
-		if _, taken := t.Conflict(w.GrantedLock); taken || w.notified || n.reservedForOtherLocked(ino, &w.GrantedLock) {
-			continue
+		blockers := n.lockBlockersLocked(ino, t, &w.GrantedLock)
+		w.holder = fabric.SessionID{}
+		for _, id := range blockers {
+			n.retireIfSilentLocked(id)
+			w.holder = id
 		}
-		n.notifyWaiterLocked(ino, w)
+		if len(blockers) == 0 && !w.notified {
+			n.notifyWaiterLocked(ino, w)
+		}
 	}
 }
 
@@ -120,17 +127,33 @@ func (n *Namespace) notifyWaiterLocked(ino fabric.Ino, w *lockWait) {
 	n.sendLocked(w.Session, &rights.LockAvailable{Ino: ino, Kind: w.Kind, Owner: w.Owner})
 }
 
-// reservedForOtherLocked reports whether a lock is reserved for another owner. Mere waiters block nobody, because an
-// owner that shares a lock with its holder may be what the holder is waiting for.
-func (n *Namespace) reservedForOtherLocked(ino fabric.Ino, h *namespace.GrantedLock) bool {
-	return slices.ContainsFunc(n.lockQueues[ino], func(w *lockWait) bool { return w.notified && w.Excludes(h) })
+// lockBlockersLocked returns the sessions of the other owners that are in the way of h: those that have a lock in granted, and
+// those for which one is reserved. Mere waiters block nobody, because an owner that shares a lock with its holder may be
+// what the holder is waiting for.
+func (n *Namespace) lockBlockersLocked(ino fabric.Ino, granted namespace.Locks, h *namespace.GrantedLock) (ids []fabric.SessionID) {
+	for _, w := range n.lockQueues[ino] {
+		if w.notified && w.Excludes(h) {
+			ids = append(ids, w.Session)
+		}
+	}
+	for _, k := range n.keptLocks[ino] {
+		if k.Excludes(h) {
+			ids = append(ids, k.Session)
+		}
+	}
+	for i := range granted {
+		if granted[i].Excludes(h) {
+			ids = append(ids, granted[i].Session)
+		}
+	}
+	return ids
 }
 
 // flagReservedLocksLocked sets Behind on the Lock ops whose lock is reserved for another owner.
 func (s *Session) flagReservedLocksLocked(ops []namespace.Op) {
 	for _, op := range ops {
 		if l, ok := op.(*namespace.Lock); ok {
-			l.Behind = s.n.reservedForOtherLocked(l.Ino, &namespace.GrantedLock{Lock: l.Lock.Whole(), Session: s.id})
+			l.Behind = len(s.n.lockBlockersLocked(l.Ino, nil, &namespace.GrantedLock{Lock: l.Lock.Whole(), Session: s.id})) > 0
 		}
 	}
 }
@@ -143,6 +166,9 @@ func (s *Session) updateLockQueues(ops []namespace.Op, res []namespace.OpResult)
 		}
 		switch op := op.(type) {
 		case *namespace.Lock:
+			if res[i].Code == fabric.OK && s.endKeptLocks(op) {
+				res[i].Number = 1
+			}
 			s.endLockAttempt(op, res[i].Code)
 			s.n.notifyLockWaiters(op.Ino) // the lock may have been downgraded from exclusive
 		case *namespace.Unlock:
@@ -175,7 +201,7 @@ func (s *Session) endLockAttempt(op *namespace.Lock, code fabric.Code) {
 	s.n.setLockQueueLocked(op.Ino, queue)
 }
 
-// dropLockWaitsLocked removes an ended session from the lock queues. runEffects then notifies the next waiters.
+// dropLockWaitsLocked removes an ended session or process from the lock queues. runEffects then notifies the next waiters.
 func (n *Namespace) dropLockWaitsLocked(id fabric.SessionID) {
 	for ino, queue := range n.lockQueues {
 		n.setLockQueueLocked(ino, slices.DeleteFunc(queue, func(w *lockWait) bool { return w.Session == id }))
@@ -199,6 +225,7 @@ func (n *Namespace) renotifyLocked(id fabric.SessionID) {
 func (n *Namespace) advanceLockQueues() {
 	n.mu.Lock()
 	now := n.deps.Boot()
+	n.dropKeptLocksLocked(func(k keptLock) bool { return now >= k.until })
 	inos := make([]fabric.Ino, 0, len(n.lockQueues))
 	for ino, queue := range n.lockQueues {
 		inos = append(inos, ino)

@@ -106,6 +106,7 @@ func (n *Namespace) reopen(leaderCtx context.Context, term fabric.Term, node str
 		}
 		return was, nil
 	}
+	n.keepLocks(was.id)
 	// This ignores the caller's ctx, because once proposed its outcome must be known.
 	res, err := n.propose(leaderCtx, &namespace.Reopen{ID: was.id, Epoch: was.epoch}, &namespace.Announce{Session: was.id, Version: version})
 	if err != nil {

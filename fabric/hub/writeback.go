@@ -118,8 +118,8 @@ func (n *Namespace) expireHolds(ctx context.Context) error {
 	})
 	n.mu.Lock()
 	for _, s := range n.sessions { // order does not matter: the table expires them in its own
-		if writers[s.node] && n.deps.Boot().Sub(s.lastRenewal) > rights.ExpireAfter(n.cfg.Rights.Lease) {
-			n.stepLocked(rights.Retired{Session: s.id, Epoch: s.epoch})
+		if writers[s.node] {
+			n.retireIfSilentLocked(s.id)
 		}
 	}
 	n.mu.Unlock()

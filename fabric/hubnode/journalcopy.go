@@ -72,6 +72,7 @@ func (g rpcHandler) mayStandIn(ctx context.Context, p identity.Peer, c wire.Jour
 	defer done()
 	for s := range namespace.Sessions(v) {
 		if s.Node == copyRecord(p, c).Node {
+			n.engine.ExpireIfSilent(s.ID)
 			return &fabric.Error{Op: "journal copy", Code: fabric.Locked, Err: errors.New("its node has a session")}
 		}
 	}

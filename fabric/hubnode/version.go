@@ -58,6 +58,7 @@ func (h *Hub) raiseVersion(ctx context.Context, to uint32) error {
 		}
 		for _, s := range h.remoteSessions(n) {
 			if versionOf(&s) < to {
+				n.engine.ExpireIfSilent(s.ID) // so that the next attempt succeeds
 				return behind(s.Node, versionOf(&s))
 			}
 		}

@@ -244,6 +244,11 @@ func (m *machine) reserve(o *Reserve) (res OpResult) {
 	return OpResult{Credit: want}
 }
 
+// ReservesBytes reports whether a session has reserved bytes of any quota.
+func ReservesBytes(v kv.View, id fabric.SessionID) bool {
+	return len(sessionInos(v, keyReservedBytes, id)) > 0
+}
+
 // endByteReservations ends all reservations of a session.
 func (m *machine) endByteReservations(id fabric.SessionID) {
 	for _, tree := range sessionInos(m.v, keyReservedBytes, id) {

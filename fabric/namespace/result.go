@@ -51,6 +51,7 @@ type OpResult struct {
 	Lock GrantedLock
 	// Again means that this is the stored result of a retransmitted request.
 	Again bool
-	// Number is the answer of KeepMarks, Allot and Reintegrate.
+	// Number is the answer of KeepMarks, Allot and Reintegrate. In that of Lock, the hub's leader sets it to 1 if it has kept
+	// the lock for the owner over a restart of its node.
 	Number uint64
 }

@@ -151,7 +151,8 @@ func (v *view) deferOpLocked(op namespace.Op) (r namespace.OpResult, ok bool) {
 		return r, v.who.Op == [16]byte{} // a retransmission may have succeeded before, which only the hub knows
 	}
 	data := namespace.AppendStep(nil, &step)
-	place, seq, err := s.journal.Append(journal.Record{Type: journal.Step, Len: int64(len(data))}, data)
+	lockedIn := s.lockTagLocked()
+	place, seq, err := s.journal.Append(journal.Record{Type: journal.Step, Len: int64(len(data)), LockedIn: lockedIn}, data)
 	if err != nil {
 		return r, false // sending it to the hub needs no journal space
 	}
@@ -161,7 +162,7 @@ func (v *view) deferOpLocked(op namespace.Op) (r namespace.OpResult, ok bool) {
 		credit.left--
 		credit.unsent++
 	}
-	p := queuedOp{DeferredOp: step, record: record{seq, place}, bytes: len(data), since: now, quota: credit}
+	p := queuedOp{DeferredOp: step, record: record{seq, place}, bytes: len(data), since: now, quota: credit, lockedIn: lockedIn}
 	s.deferred.push(p)
 	if !covered {
 		s.deferred.unprotected = seq

@@ -51,7 +51,9 @@ type file struct {
 	uploadAll      bool       // the hub may lack the chunks of base
 	tree           fabric.Ino // the quota tree that the file counts against
 	quotaPending   int64      // reserved bytes that its unpublished writes use
-	lockLost       bool       // written under a lock that was lost, and must be parked
+	lockLost       bool       // written under a lock that was lost; see outlivedLockLocked
+	lockedSeq      uint64     // the newest record that was written under a lock
+	lockedIn       uint32     // and the tag of its session
 	syncedSeq      uint64     // the newest record that Sync has acknowledged from the journal
 }
 
@@ -188,6 +190,7 @@ func (f *file) snapshot() content.Version {
 
 // applyLocked adds a journaled record to the overlay. The caller also holds f.writing.
 func (f *file) applyLocked(r journal.Record, place journal.Place, seq uint64) {
+	f.noteLockTagLocked(&r, seq)
 	f.seq = seq
 	f.records = append(f.records, record{seq, place})
 	switch r.Type {
@@ -247,6 +250,7 @@ func (f *file) discard() {
 		f.s.journal.Done(r.place)
 	}
 	f.records, f.overlay, f.dirty = nil, nil, false
+	f.lockLost = false
 }
 
 // hasSyncedData reports whether Sync has acknowledged any of the unpublished changes.

@@ -183,20 +183,19 @@ func (s *Spoke) flushVersion(ctx context.Context, f *file, store content.Putter,
 	snap := &flushSnapshot{f: f}
 	snap.takeLocked(right&rights.W != 0)
 	f.uploaded.Store(0)
-	fenced := f.lockLost
+	doubtful := moved || f.outlivedLockLocked(ss)
 	f.mu.Unlock()
 	if follow {
 		snap.follow(ss)
 	}
-	if moved && !fenced {
+	if doubtful {
 		ours, err := s.hubHasMarker(ctx, f.ino)
 		if err != nil {
 			return err
 		}
-		fenced = !ours
-	}
-	if fenced {
-		return s.handleRefusedPublish(f, fabric.Fenced)
+		if !ours {
+			return s.handleRefusedPublish(f, fabric.Fenced)
+		}
 	}
 
 	res, err := s.uploadAndPublish(ctx, ss, &snap.version, &snap.op, store, func(a fabric.Attr) { s.finishPublish(f, &snap.op, a, snap.seq) })
@@ -252,6 +251,7 @@ func (s *Spoke) finishPublish(f *file, op *namespace.Publish, a fabric.Attr, seq
 	defer f.mu.Unlock()
 	f.base, f.iver, f.uploadAll = op.Content, a.Iver, false
 	f.hubIver = max(f.hubIver, a.Iver)
+	f.lockLost = f.lockLost && f.seq > seq
 	f.overlay.DropThrough(seq)
 	f.killPriv, f.urgent = f.killPriv && f.killPrivSeq > seq, false
 	kept := f.records[:0]

@@ -3,6 +3,7 @@ package spoke
 import (
 	"context"
 	"sync/atomic"
+	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
@@ -11,14 +12,19 @@ import (
 
 // TryLock implements fabric.FS.
 func (v *view) TryLock(ctx context.Context, ino fabric.Ino, l fabric.Lock) error {
-	if err := v.checkWritable(); err != nil {
+	if err := v.checkLockable(l.Kind == fabric.LockNFS && !l.Exclusive); err != nil {
 		return err
 	}
-	var fileLost *atomic.Bool
-	if h, _ := l.File.(*handle); h != nil {
-		fileLost = &h.lockLost
-	}
-	return v.runLockOp(ctx, ino, l, func(o *locktable.Owner, l fabric.Lock) (undo []namespace.Op, err error) {
+	through, _ := l.File.(*handle)
+	return v.runLockOp(ctx, ino, l, func(t *locktable.Table, o *locktable.Owner, l fabric.Lock) (undo []namespace.Op, err error) {
+		if err := v.s.parkLostWrites(t); err != nil {
+			return nil, err
+		}
+		if !l.Exclusive { // it may replace an exclusive lock
+			if err := v.s.publishLockedWrites(t, o, ino, l); err != nil {
+				return nil, err
+			}
+		}
 		res, err := v.s.sendOps(v.s.ctx, &namespace.Lock{Ino: ino, Lock: l})
 		if err == nil && res[0].Code != fabric.OK {
 			err = res[0].Code
@@ -26,8 +32,30 @@ func (v *view) TryLock(ctx context.Context, ino fabric.Ino, l fabric.Lock) error
 		if err != nil {
 			return nil, err
 		}
-		return o.Took(ino, l, fileLost), nil
+		return v.recordLock(o, ino, l, through), nil
 	})
+}
+
+// checkLockable refuses a lock that the portal or the session cannot have. reader means that a read-only portal may.
+func (v *view) checkLockable(reader bool) error {
+	if reader && !v.s.access.Load().readOnly {
+		return v.checkAccessGrant()
+	}
+	return v.checkWritable()
+}
+
+// recordLock enters a granted lock into the table, and returns the ops that undo it. through may be nil.
+func (v *view) recordLock(o *locktable.Owner, ino fabric.Ino, l fabric.Lock, through *handle) (undo []namespace.Op) {
+	var fileLost, writers *atomic.Bool
+	if through != nil {
+		fileLost = &through.lockLost
+		writers = through.v.writerFence()
+	}
+	undo = o.Took(ino, l, fileLost)
+	if l.Exclusive && ino != v.p.root { // a lock on the root is a claim on the portal, which lasts as long as its mount
+		o.Guard(v.s.deps.Boot(), writers)
+	}
+	return undo
 }
 
 // Lock implements fabric.FS. It waits for the hub to say that the lock is available and then calls TryLock again, so a
@@ -54,11 +82,19 @@ func (v *view) Lock(ctx context.Context, ino fabric.Ino, l fabric.Lock) error {
 	}
 }
 
+// reportAgainEvery is how often a waiter repeats its report. An older one that was delayed may have replaced it at the hub.
+const reportAgainEvery = 10 * time.Second
+
 // awaitLock tries the lock each time the hub says that it is available. It returns Locked if the session was lost, and
 // with it the place in the queue.
 func (v *view) awaitLock(ctx context.Context, ino fabric.Ino, t *locktable.Table, w *locktable.Waiter, l fabric.Lock) error {
+	again := time.NewTicker(reportAgainEvery)
+	defer again.Stop()
 	for {
 		select {
+		case <-again.C:
+			v.s.reportWaiters(t, ino)
+			continue
 		case <-w.Available():
 		case <-t.Lost():
 			return fabric.Locked
@@ -74,16 +110,20 @@ func (v *view) awaitLock(ctx context.Context, ino fabric.Ino, t *locktable.Table
 	}
 }
 
-// Unlock implements fabric.FS. Every close calls it, so it is free for an owner without locks.
+// Unlock implements fabric.FS. It first publishes what was written under the lock. Every close calls it, so it is free
+// for an owner without locks.
 func (v *view) Unlock(ctx context.Context, ino fabric.Ino, l fabric.Lock) error {
 	t := v.s.lockTable()
 	inherited := l.Kind == fabric.LockNFS && t.Inherited() // only the hub knows who has such locks
 	if !inherited && t.Idle(locktable.Key{Ino: ino, Kind: l.Kind, Owner: l.Owner}) {
 		return nil
 	}
-	return v.runLockOp(ctx, ino, l, func(o *locktable.Owner, l fabric.Lock) (undo []namespace.Op, err error) {
+	return v.runLockOp(ctx, ino, l, func(t *locktable.Table, o *locktable.Owner, l fabric.Lock) (undo []namespace.Op, err error) {
 		if !inherited && len(o.Granted()) == 0 {
 			return nil, nil
+		}
+		if err := v.s.publishLockedWrites(t, o, ino, l); err != nil {
+			return nil, err
 		}
 		res, err := v.s.sendOps(v.s.ctx, &namespace.Unlock{Ino: ino, Lock: l})
 		if err == nil && res[0].Code != fabric.OK {
@@ -122,7 +162,7 @@ func (s *Spoke) ReleaseInheritedLocks(ctx context.Context) error {
 
 // TestLock implements fabric.FS.
 func (v *view) TestLock(ctx context.Context, ino fabric.Ino, l fabric.Lock) (fabric.Lock, bool, error) {
-	if err := v.checkWritable(); err != nil {
+	if err := v.checkLockable(l.Kind == fabric.LockNFS); err != nil {
 		return fabric.Lock{}, false, err
 	}
 	ctx, cancel := v.withFailAfter(ctx)
@@ -156,9 +196,12 @@ func (s *Spoke) ownsLock(h *namespace.GrantedLock) bool {
 	return h.Session == s.sess.link.Ticket.Session
 }
 
+// lockOp changes an owner's locks, and returns the ops that undo that.
+type lockOp func(t *locktable.Table, o *locktable.Owner, l fabric.Lock) (undo []namespace.Op, err error)
+
 // runLockOp runs the commands of one lock owner one at a time. If the caller gives up, the command still finishes and
 // is undone before the owner's next one.
-func (v *view) runLockOp(ctx context.Context, ino fabric.Ino, l fabric.Lock, do func(o *locktable.Owner, l fabric.Lock) (undo []namespace.Op, err error)) error {
+func (v *view) runLockOp(ctx context.Context, ino fabric.Ino, l fabric.Lock, do lockOp) error {
 	if c := l.Check(); c != fabric.OK {
 		return c
 	}
@@ -175,7 +218,7 @@ func (v *view) runLockOp(ctx context.Context, ino fabric.Ino, l fabric.Lock, do 
 	v.s.workers.Go(func() {
 		defer t.Exit(o)
 		before := o.Granted()
-		undo, err := do(o, l)
+		undo, err := do(t, o, l)
 		if err == nil && t.IsLost() { // the lock was lost with the session, or belongs to the next one
 			v.s.sendOps(v.s.ctx, &namespace.Unlock{Ino: ino, Lock: l})
 			err = fabric.Fenced
@@ -237,8 +280,9 @@ func (s *Spoke) handleLockAvailable(ino fabric.Ino, kind fabric.LockKind, number
 	}
 }
 
-// loseLocks ends the locks of a lost session. Open files through which locks were taken fail from now on. Unpublished
-// data of exclusively locked files will be parked, because the next holder may have read the older content.
+// loseLocks ends the locks of a lost session. Open files through which locks were taken fail from now on, and so do the
+// writes behind the holders' fences. Unpublished data of exclusively locked files will be parked, even if it is older
+// than the lock.
 func (s *Spoke) loseLocks() {
 	s.mu.Lock()
 	t := s.locks

@@ -63,7 +63,7 @@ func (s *Spoke) markableLocked(ino fabric.Ino) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	doubtful := f.publishing != nil && f.publishing.Unheld // it may be refused, which parks the later writes too
-	return !doubtful && !f.lockLost && !f.needsReconcile && !f.replaying && s.sameContent(&n.state.Content, &f.base)
+	return !doubtful && !f.outlivedLockLocked(s.sess) && !f.needsReconcile && !f.replaying && s.sameContent(&n.state.Content, &f.base)
 }
 
 // setMarkerLocked tries to get a marker logged; hasMarkerLocked tells whether it succeeded. It releases s.mu while it

@@ -19,6 +19,7 @@ type handle struct {
 	mode     fabric.OpenMode
 	fixed    *content.Version // the version that OpenFixed reads
 	lockLost atomic.Bool      // a lock taken through it was lost, so its reads and syncs fail
+	fence    *atomic.Bool     // see writerFence; nil unless it is a mount's and open for writing
 	attr     fabric.Attr      // of fixed
 	parks    uint64           // inode.parks as last reported through this handle; Spoke.mu guards it
 
@@ -54,6 +55,9 @@ func (v *view) Open(ctx context.Context, ino fabric.Ino, m fabric.OpenMode) (fab
 		return nil, err
 	}
 	h := &handle{history: s.history.Load(), v: v, s: s, ino: ino, mode: m}
+	if m&fabric.OpenWrite != 0 && v.who.Commit == fabric.CommitSync {
+		h.fence = v.writerFence()
+	}
 	h.access = prefetch.Access{Op: prefetch.Open, Stream: s.streams.Add(1), Process: thread, Ino: ino, Size: st.Size, Mode: v.p.mode}
 	if m&fabric.OpenFixed != 0 {
 		h.fixed, h.attr = s.versionWithAttr(ino, &st)
@@ -155,6 +159,9 @@ func (h *handle) Stat(ctx context.Context) (fabric.Attr, error) {
 func (h *handle) fenced() bool {
 	return h.lockLost.Load() || h.v.who.Commit == fabric.CommitSync && h.history != h.s.history.Load()
 }
+
+// writesFenced reports whether an open file takes no more writes.
+func (h *handle) writesFenced() bool { return h.fenced() || h.fence != nil && h.fence.Load() }
 
 // Close implements fabric.File. It starts to flush dirty data and does not wait.
 func (h *handle) Close(context.Context) error {

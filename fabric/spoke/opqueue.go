@@ -40,6 +40,8 @@ type queuedOp struct {
 	bytes int
 	since fabric.Instant
 	quota *inodeReservation // the reservation that its new inode came from, if any
+
+	lockedIn uint32 // as in journal.Record
 }
 
 // inodes returns the inodes that the op touches or creates.
@@ -147,7 +149,7 @@ func (s *Spoke) nextBatchLocked(ss *session) (ops []namespace.Op, rest time.Dura
 		if rest = min(rest, left); left <= 0 || b.awaited > b.done {
 			op := &namespace.Reintegrate{}
 			for i, bytes := 0, 0; i < min(len(b.ops), namespace.MaxSteps) && bytes < batchBytes; i++ {
-				op.Steps, bytes = append(op.Steps, b.ops[i].DeferredOp), bytes+b.ops[i].bytes
+				op.Steps, bytes = append(op.Steps, b.ops[i].inSession(ss)), bytes+b.ops[i].bytes
 			}
 			ops = append(ops, op)
 		}
@@ -252,6 +254,6 @@ func (s *Spoke) replayDeferredOp(r journal.Record, place journal.Place) error {
 	step.Open = false // a dead process has no open files
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.deferred.push(queuedOp{DeferredOp: step, record: record{r.Seq, place}, bytes: len(data)})
+	s.deferred.push(queuedOp{DeferredOp: step, record: record{r.Seq, place}, bytes: len(data), lockedIn: r.LockedIn})
 	return nil
 }

@@ -151,8 +151,8 @@ func (s *Spoke) loadRecovered(u *recoveredFile, f *file) {
 }
 
 // resolveRecovered decides what becomes of one file's recovered writes. They are flushed as usual if the base is
-// unchanged. They are dropped if the hub already has them, which means that the last process died right after
-// publishing. Otherwise they are parked.
+// unchanged and they have not outlived a lock. They are dropped if the hub already has them, which means that the last
+// process died right after publishing. Otherwise they are parked.
 func (s *Spoke) resolveRecovered(ctx context.Context, u *recoveredFile) error {
 	if u.file == nil {
 		_, f, err := s.openForWrite(ctx, u.ino)
@@ -177,11 +177,12 @@ func (s *Spoke) resolveRecovered(ctx context.Context, u *recoveredFile) error {
 	defer u.file.flush.Unlock()
 	s.mu.Lock()
 	state := s.dirty[u.ino].state
+	outlived := u.file.outlivedLock(s.sess)
 	s.mu.Unlock()
 	if s.deps.History != 0 && s.deps.History != s.history.Load() && createdAfter(&state.Attr, u.lastWritten()) {
 		return s.park(ctx, u.file)
 	}
-	ours := state.Iver == u.base
+	ours := state.Iver == u.base && !outlived
 	if !ours {
 		var err error
 		if ours, err = s.hubHasMarker(ctx, u.ino); err != nil {
@@ -290,7 +291,8 @@ func (s *Spoke) reacquireWrite(ctx context.Context, f *file) {
 		return
 	}
 	s.mu.Lock()
-	moved := s.baseChangedLocked(f) && s.markers[f.ino] == nil // with a marker, the flush asks the hub whose change it was
+	moved := s.baseChangedLocked(f) || f.outlivedLock(s.sess)
+	moved = moved && s.markers[f.ino] == nil // with a marker, the flush asks the hub whether others could use the file
 	s.mu.Unlock()
 	switch {
 	case fabric.CodeOf(err) == fabric.Stale:

@@ -44,6 +44,8 @@ type Spoke struct {
 	abandoned atomic.Bool // see Abandon
 	counters  counters
 
+	checkedLocks atomic.Pointer[locktable.Table] // the last one for which parkLostWrites has succeeded
+
 	// mu guards the fields below. One mutex covers them all because checking a right and using the cached value must
 	// be one critical section. It is never held across I/O, except for short journal records. The lock order is
 	// described at file.
@@ -53,6 +55,7 @@ type Spoke struct {
 	sess          *session
 	staleSessions int              // lost sessions from which observers may still cache something
 	locks         *locktable.Table // of the session
+	writerFences  map[writer]*atomic.Bool
 	clock         hubClock
 	meta          metaCache
 	inflight      inflight
@@ -89,6 +92,7 @@ func newSpoke(cfg Config, deps Deps) *Spoke {
 		inodeQuota: inodeQuotas{},
 		requests:   recent[requestKey, bool]{limit: 64 << 10},
 	}
+	s.writerFences = map[writer]*atomic.Bool{}
 	s.meta = newMetaCache(&cfg, deps.Boot, s.evictInodesLocked)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s
@@ -143,6 +147,7 @@ func (s *Spoke) Close(ctx context.Context) error {
 	if err == nil {
 		err = s.clearAllMarkers(ctx)
 	}
+	s.reportKeptLocks(ctx)
 	s.cancel()
 	s.mu.Lock()
 	sess := s.sess

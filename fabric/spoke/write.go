@@ -107,8 +107,12 @@ func (s *Spoke) write(ctx context.Context, ino fabric.Ino, c contentChange) (off
 	for {
 		n, f := s.writableFile(ino)
 		if f == nil {
+			locks := s.lockTable()
 			if err := s.requestWrite(ctx, ino); err != nil {
 				return 0, ch, err
+			}
+			if locks.LostExclusive(ino) { // the write may be the holder's, and NFS has no open file to tell that by
+				return 0, ch, fabric.Fenced
 			}
 			continue
 		}
@@ -190,12 +194,13 @@ func (s *Spoke) journalWrite(n *inode, f *file, c *contentChange) (off int64, ch
 	s.mu.Lock()
 	ok = s.meta.valid(n.ino, rights.W) && n.file == f && n.stateValid
 	was, base := n.state.Attr, n.state.Iver
+	lockedIn := s.lockTagLocked()
 	f.overlayAttr(&was) // under s.mu, because a finishing publish changes both
 	s.mu.Unlock()
 	if !ok {
 		return 0, ch, false, nil
 	}
-	if c.through != nil && c.through.fenced() { // checked after W, which may already be the next session's
+	if c.through != nil && c.through.writesFenced() { // checked after W, which may already be the next session's
 		return 0, ch, false, fabric.Fenced
 	}
 	ch.Before = was.Version()
@@ -207,6 +212,7 @@ func (s *Spoke) journalWrite(n *inode, f *file, c *contentChange) (off int64, ch
 		return 0, ch, false, &fabric.Error{Op: "write", Ino: n.ino, Code: fabric.TooBig}
 	}
 	r.Ino, r.Base, r.At = n.ino, base, max(s.now(), was.Ctime+1)
+	r.LockedIn = lockedIn
 	place, seq, err := s.journal.Append(r, c.data)
 	if err != nil {
 		return 0, ch, false, err

@@ -20,6 +20,7 @@ const maxWaiters = 4096
 type Table struct {
 	lost                 chan struct{} // closed when the session is lost
 	continued, inherited atomic.Bool
+	guarding             atomic.Int32 // owners whose locks guard writes; changed under mu
 
 	mu         sync.Mutex // guards the fields below; nothing is called under it
 	owners     map[Key]*Owner
@@ -27,12 +28,14 @@ type Table struct {
 	count      int                 // waiters in total
 	unreported map[fabric.Ino]bool // inodes whose waiters the hub must be told again
 	reporting  map[fabric.Ino]bool // inodes with a report in flight
+	kept       map[fabric.Ino][]fabric.Lock
+	lostInos   []fabric.Ino // the result of Lose
 }
 
 // New returns an empty table.
 func New() *Table {
 	return &Table{lost: make(chan struct{}), owners: map[Key]*Owner{}, waits: map[fabric.Ino][]*Waiter{},
-		unreported: map[fabric.Ino]bool{}, reporting: map[fabric.Ino]bool{}}
+		unreported: map[fabric.Ino]bool{}, reporting: map[fabric.Ino]bool{}, kept: map[fabric.Ino][]fabric.Lock{}}
 }
 
 // Key identifies one owner's locks of one kind on one inode.
@@ -50,6 +53,9 @@ type Owner struct {
 	busy    chan struct{} // semaphore of Enter; capacity 1
 	granted namespace.Locks
 	files   map[*atomic.Bool]bool // flags of the open files through which the locks were taken; Lose sets them
+	guard   *guard                // nil unless Guard was called since the owner last had no lock
+	guards  bool                  // it has a guard and an exclusive lock
+	kept    bool                  // its locks are to pass to the next process
 }
 
 // Waiter is a caller that waits for a lock.
@@ -85,7 +91,7 @@ func (t *Table) OutlivesProcess() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for key, o := range t.owners {
-		if key.Kind == fabric.LockNFS && len(o.granted) > 0 {
+		if (key.Kind == fabric.LockNFS || o.kept) && len(o.granted) > 0 {
 			return true
 		}
 	}
@@ -165,7 +171,7 @@ func (o *Owner) Took(ino fabric.Ino, l fabric.Lock, fileLost *atomic.Bool) (undo
 	if !done {
 		free(at, l.End)
 	}
-	o.granted = o.granted.With(namespace.GrantedLock{Lock: l})
+	o.setLocked(o.granted.With(namespace.GrantedLock{Lock: l}))
 	if fileLost != nil {
 		o.files[fileLost] = true
 	}
@@ -176,16 +182,35 @@ func (o *Owner) Took(ino fabric.Ino, l fabric.Lock, fileLost *atomic.Bool) (undo
 func (o *Owner) Freed(l fabric.Lock) {
 	o.t.mu.Lock()
 	defer o.t.mu.Unlock()
-	if o.granted = o.granted.Without(namespace.GrantedLock{Lock: l}); len(o.granted) == 0 {
+	o.setLocked(o.granted.Without(namespace.GrantedLock{Lock: l}))
+}
+
+// setLocked replaces the owner's locks.
+func (o *Owner) setLocked(granted namespace.Locks) {
+	o.granted = granted
+	if len(granted) == 0 {
 		clear(o.files)
+		o.guard = nil
 	}
+	guards := o.guard != nil && o.exclusive()
+	switch {
+	case guards && !o.guards:
+		o.t.guarding.Add(1)
+	case !guards && o.guards:
+		o.t.guarding.Add(-1)
+	}
+	o.guards = guards
+}
+
+func (o *Owner) exclusive() bool {
+	return slices.ContainsFunc(o.granted, func(h namespace.GrantedLock) bool { return h.Exclusive })
 }
 
 // Restore resets the owner's locks after the ops from Took were applied.
 func (o *Owner) Restore(before namespace.Locks) {
 	o.t.mu.Lock()
 	defer o.t.mu.Unlock()
-	o.granted = before
+	o.setLocked(before)
 }
 
 // AddWaiter registers a waiter. It returns Loop if waiting would deadlock, and NoSpace if there are too many waiters.
@@ -312,7 +337,7 @@ func (t *Table) NextReport(ino fabric.Ino) (list []fabric.Lock, more bool) {
 	for _, w := range t.waits[ino] {
 		list = append(list, w.lock)
 	}
-	return list, true
+	return append(list, t.kept[ino]...), true
 }
 
 // WaitedFor returns the inodes that have waiters.
@@ -334,11 +359,22 @@ func (t *Table) Lose() (exclusive []fabric.Ino) {
 		for lost := range o.files {
 			lost.Store(true)
 		}
-		if slices.ContainsFunc(o.granted, func(h namespace.GrantedLock) bool { return h.Exclusive }) {
+		if o.guards && o.guard.writers != nil {
+			o.guard.writers.Store(true)
+		}
+		if o.exclusive() {
 			exclusive = append(exclusive, o.key.Ino)
 		}
 	}
+	t.lostInos = exclusive
 	return exclusive
+}
+
+// LostExclusive reports whether an inode was locked exclusively when Lose was called.
+func (t *Table) LostExclusive(ino fabric.Ino) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return slices.Contains(t.lostInos, ino)
 }
 
 // Granted returns the owner's locks.

@@ -1,0 +1,81 @@
+package locktable
+
+import (
+	"maps"
+	"slices"
+	"sync/atomic"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/namespace"
+)
+
+// guard describes an owner whose exclusive locks protect writes.
+type guard struct {
+	since   fabric.Instant
+	writers *atomic.Bool
+}
+
+// Guard records that the exclusive lock which the owner has just taken protects writes. If writers is not nil, Lose sets
+// it while the owner has such a lock.
+func (o *Owner) Guard(now fabric.Instant, writers *atomic.Bool) {
+	o.t.mu.Lock()
+	defer o.t.mu.Unlock()
+	if !o.guards {
+		o.guard = &guard{now, writers}
+		o.setLocked(o.granted)
+	}
+}
+
+// Guarding reports whether any owner has a lock that protects writes. It takes no mutex.
+func (t *Table) Guarding() bool { return t.guarding.Load() > 0 }
+
+// Guards reports whether the owner has a lock in l's range that protects writes, and since when it has had any.
+func (o *Owner) Guards(l fabric.Lock) (since fabric.Instant, ok bool) {
+	if !o.guards {
+		return 0, false
+	}
+	return o.guard.since, slices.ContainsFunc(o.granted, func(h namespace.GrantedLock) bool { return h.Exclusive && h.Meets(&l) })
+}
+
+// Has reports whether the owner has exactly this lock.
+func (o *Owner) Has(l fabric.Lock) bool {
+	return slices.ContainsFunc(o.granted, func(h namespace.GrantedLock) bool { return h.Lock == l })
+}
+
+// Through returns the locks of the owners that have locked through an open file, which is named by its flag.
+func (t *Table) Through(fileLost *atomic.Bool) (locks []fabric.Lock) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, o := range t.owners {
+		if o.files[fileLost] {
+			locks = o.appendLocks(locks)
+		}
+	}
+	return locks
+}
+
+func (o *Owner) appendLocks(locks []fabric.Lock) []fabric.Lock {
+	for _, h := range o.granted {
+		locks = append(locks, h.Lock)
+	}
+	return locks
+}
+
+// Keep records that the locks which Through returns are to pass to the next process.
+func (t *Table) Keep(fileLost *atomic.Bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for key, o := range t.owners {
+		if o.files[fileLost] && !o.kept {
+			o.kept = true
+			t.kept[key.Ino] = o.appendLocks(t.kept[key.Ino])
+		}
+	}
+}
+
+// Kept returns the locks that Keep has recorded. The caller must not change the lists.
+func (t *Table) Kept() map[fabric.Ino][]fabric.Lock {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return maps.Clone(t.kept)
+}

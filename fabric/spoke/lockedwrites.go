@@ -1,0 +1,186 @@
+package spoke
+
+import (
+	"encoding/binary"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/spokefs/spokefs/cache/journal"
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/locktable"
+)
+
+// A node cannot tell which files a lock stands for. So every change that it makes while it holds an exclusive lock counts
+// as made under that lock. Such a change reaches the hub before the unlock, and never in a later session. See "Locks" in
+// docs/internals/coherence.md.
+
+// tag identifies the session in the journal. It is never 0, and stays the same when the session is reopened.
+func (ss *session) tag() uint32 { return binary.LittleEndian.Uint32(ss.link.Ticket.Session[:]) | 1 }
+
+// lockTagLocked returns the journal.Record.LockedIn of a change that is made now.
+func (s *Spoke) lockTagLocked() uint32 {
+	if s.locks.Guarding() {
+		return s.sess.tag()
+	}
+	return 0
+}
+
+// noteLockTagLocked records whether a new journal record was written under a lock. The caller holds f.mu.
+func (f *file) noteLockTagLocked(r *journal.Record, seq uint64) {
+	if r.LockedIn == 0 {
+		return
+	}
+	if f.underLockLocked() && f.lockedIn != r.LockedIn {
+		f.lockLost = true
+	}
+	f.lockedIn = r.LockedIn
+	f.lockedSeq = seq
+}
+
+// underLockLocked reports whether an unpublished change was made under a lock. The caller holds f.mu.
+func (f *file) underLockLocked() bool { return len(f.records) > 0 && f.records[0].seq <= f.lockedSeq }
+
+// outlivedLockLocked reports whether the unpublished changes must be parked, unless a dirty marker has kept the lock's
+// next holder from the file. The caller holds f.mu.
+func (f *file) outlivedLockLocked(ss *session) bool {
+	return f.lockLost || f.underLockLocked() && f.lockedIn != ss.tag()
+}
+
+// outlivedLock is outlivedLockLocked for a caller without f.mu.
+func (f *file) outlivedLock(ss *session) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.outlivedLockLocked(ss)
+}
+
+// inSession returns the op as a session sends it. One that has outlived its lock is made to conflict, so that the hub parks
+// the name that it adds and skips anything else.
+func (p *queuedOp) inSession(ss *session) namespace.DeferredOp {
+	step := p.DeferredOp
+	if p.lockedIn == 0 || p.lockedIn == ss.tag() || step.Marked {
+		return step
+	}
+	nowhere := fabric.Ino(step.Number) // no inode has this number before the op
+	switch op := step.Op.(type) {
+	case *namespace.Make:
+		changed := *op
+		changed.Dir = nowhere
+		step.Op = &changed
+	case *namespace.Link:
+		changed := *op
+		changed.Dir = nowhere
+		step.Op = &changed
+	case *namespace.Rename:
+		changed := *op
+		changed.From = nowhere
+		step.Op = &changed
+	case *namespace.Remove:
+		changed := *op
+		changed.Dir = nowhere
+		step.Op = &changed
+	case *namespace.SetAttr:
+		step.Base = 0 // no inode has this version
+	}
+	return step
+}
+
+// publishLockedWrites must be called before an owner gives up l's range of a file. If it has that exclusively, the call
+// returns once what was written under locks is published or parked. Deferred ops precede any command anyway.
+//
+// It passes over a large upload that was under way before the lock, which is most likely another program's. That stays
+// under W, and is parked if the session is lost.
+func (s *Spoke) publishLockedWrites(t *locktable.Table, o *locktable.Owner, ino fabric.Ino, l fabric.Lock) error {
+	since, ok := o.Guards(l)
+	if !ok {
+		return nil
+	}
+	return s.flushForLock(t, func(f *file) bool {
+		earlier := f.dirtySince < since && f.written() > int64(s.cfg.UploadBatch)
+		return f.ino == ino || f.underLockLocked() && !earlier
+	})
+}
+
+// parkLostWrites returns once no unpublished change has outlived its lock, so that a new holder at this node does not
+// read what is about to be parked. Only a session's first lock has to look.
+func (s *Spoke) parkLostWrites(t *locktable.Table) error {
+	if s.checkedLocks.Load() == t {
+		return nil
+	}
+	ss, err := s.strict().readySession(s.ctx)
+	if err == nil {
+		err = s.flushForLock(t, func(f *file) bool { return f.outlivedLockLocked(ss) })
+	}
+	if err == nil {
+		s.checkedLocks.Store(t)
+	}
+	return err
+}
+
+// flushForLock publishes or parks the dirty files that wanted selects, which is called under file.mu. It returns Fenced
+// if the session of t is lost.
+func (s *Spoke) flushForLock(t *locktable.Table, wanted func(*file) bool) error {
+	files := map[fabric.Ino]*file{}
+	s.mu.Lock()
+	for ino, n := range s.dirty {
+		n.file.mu.Lock()
+		if wanted(n.file) {
+			n.file.urgent = true
+			files[ino] = n.file
+		}
+		n.file.mu.Unlock()
+	}
+	s.mu.Unlock()
+	if len(files) > 1 {
+		s.flusher.wake() // it works on several at once
+	}
+	for _, ino := range slices.Sorted(maps.Keys(files)) {
+		var pause time.Duration
+		for !t.IsLost() && !s.settleForLock(files[ino]) {
+			if !backoff(s.ctx, &pause) {
+				return fabric.Unavailable
+			}
+		}
+	}
+	if t.IsLost() {
+		return fabric.Fenced
+	}
+	return nil
+}
+
+// settleForLock flushes a file, and reports false if that is worth another try. Data that the hub refuses is left to be
+// parked, or its lock could never be freed.
+func (s *Spoke) settleForLock(f *file) bool {
+	switch fabric.CodeOf(s.flushFile(s.ctx, f)) {
+	case fabric.OK, fabric.Fenced:
+	case fabric.Unavailable, fabric.Unknown, fabric.Canceled:
+		return false
+	default:
+		f.mu.Lock()
+		f.lockLost = f.dirty
+		f.mu.Unlock()
+	}
+	return true
+}
+
+// writer is a user of a portal's mounts.
+type writer struct {
+	portal string
+	uid    uint32
+}
+
+// writerFence returns the flag that is set when the caller loses an exclusive lock. The files that it then has open take no
+// more writes, since any of them may be what the lock stood for.
+func (v *view) writerFence() *atomic.Bool {
+	s, who := v.s, writer{v.p.name, v.who.UID}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	fence := s.writerFences[who]
+	if fence == nil || fence.Load() {
+		fence = new(atomic.Bool)
+		s.writerFences[who] = fence
+	}
+	return fence
+}
