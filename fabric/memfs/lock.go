@@ -19,7 +19,7 @@ func (h held) excludes(o held) bool {
 
 // lockable returns an inode, and the lock as it is kept. mu is held.
 func (v *view) lockable(ino fabric.Ino, l fabric.Lock) (*node, held, error) {
-	if err := v.writes(); err != nil {
+	if err := v.writes(); err != nil && l.Kind != fabric.LockNFS {
 		return nil, held{}, err
 	}
 	if err := check(l.Check()); err != nil {
@@ -66,6 +66,9 @@ func (v *view) TryLock(_ context.Context, ino fabric.Ino, l fabric.Lock) error {
 	v.s.mu.Lock()
 	defer v.s.mu.Unlock()
 	n, h, err := v.lockable(ino, l)
+	if err == nil && l.Exclusive {
+		err = v.writes()
+	}
 	if err != nil {
 		return err
 	}

@@ -125,14 +125,14 @@ func (s *Server) write(ctx context.Context, r *request) uint32 {
 	}
 	// The verifier is read first, so that the client sees it change even if the data is lost right after the write.
 	verifier := o.portal.Verifier()
-	if err := s.locks.CheckWrite(ctx, r.from, o.portal, o.ino); err != nil {
-		return s.failWcc(ctx, r, &o, err)
-	}
 	f, err := s.open(ctx, &o, fabric.OpenWrite)
 	if err != nil {
 		return s.failWcc(ctx, r, &o, err)
 	}
 	defer s.files.put(f)
+	if err := s.locks.CheckWrite(ctx, r.from, o.portal, o.ino); err != nil { // after the open, which may outlast a session
+		return s.failWcc(ctx, r, &o, err)
+	}
 	var c fabric.Change
 	if len(data) > 0 {
 		_, c, err = f.file.WriteAt(ctx, data, int64(off))

@@ -198,11 +198,21 @@ func (s *Server) runLock(ctx context.Context, r *request, proc uint32, a *lockAr
 		return other, err
 	}
 	switch {
-	case o.policy.ReadOnly || o.ino.Snapshot() != 0: // nobody can write there, so shared locks need no record
-		if a.exclusive && proc != nlmTest {
-			return other, fabric.ReadOnly
-		}
+	case (o.policy.ReadOnly || o.ino.Snapshot() != 0) && a.exclusive && proc != nlmTest:
+		return other, fabric.ReadOnly
+	case o.ino.Snapshot() != 0: // nobody can write there, so shared locks need no record
 		return other, nil
+	}
+	other, err = s.askManager(ctx, req, proc, a)
+	if code := fabric.CodeOf(err); o.policy.ReadOnly && (code == fabric.ReadOnly || code == fabric.Unsupported) {
+		return other, nil // the hub takes no locks from this spoke, which must not keep its clients from reading
+	}
+	return other, err
+}
+
+// askManager passes a TEST or LOCK to the lock manager.
+func (s *Server) askManager(ctx context.Context, req lockmgr.Request, proc uint32, a *lockArgs) (other fabric.Lock, err error) {
+	switch {
 	case proc == nlmTest:
 		other, free, err := s.locks.Test(ctx, req)
 		if err == nil && !free {

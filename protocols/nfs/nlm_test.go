@@ -130,7 +130,12 @@ func TestLockStatuses(t *testing.T) {
 	}
 	r.expect(nlmLock, lockCall{process: 2, offset: 1 << 63, length: 1<<63 + 1}, nlmTooBig)
 	r.expect(nlmLock, lockCall{portal: "frozen", exclusive: true}, nlmReadOnly)
-	r.expect(nlmLock, lockCall{portal: "frozen"}, nlmGranted)
+	r.expect(nlmLock, lockCall{portal: "frozen"}, nlmDenied)
+	r.expect(nlmTest, lockCall{portal: "frozen"}, nlmDenied)
+	r.expect(nlmLock, lockCall{portal: "frozen", process: 5, length: 2}, nlmGranted)
+	r.expect(nlmLock, lockCall{process: 3, length: 1, exclusive: true}, nlmDenied)
+	r.expect(nlmUnlock, lockCall{portal: "frozen", process: 5}, nlmGranted)
+	r.expect(nlmLock, lockCall{process: 3, length: 1, exclusive: true}, nlmGranted)
 	r.expect(nlmLock, lockCall{portal: "closed", length: 1}, nlmFailed)
 	r.expect(nlmUnlock, lockCall{portal: "closed", process: 1}, nlmFailed)
 

@@ -38,7 +38,7 @@ type holder struct {
 
 	// These belong to whoever has the turn.
 	held     ranges // what the client knows that it has
-	lost     ranges // exclusive locks that the client believes it has, and somebody else took
+	lost     ranges // exclusive locks that the client believes it has, and the hub does not
 	waits    map[fabric.Lock]*wait
 	releases int // how often something was released at the hub
 }
@@ -185,8 +185,25 @@ func (h *holder) restore(ctx context.Context, l fabric.Lock) error {
 	return err
 }
 
+// retake takes a lock that the client believes it has. An exclusive one must still be at the hub: otherwise another holder
+// may have come and gone, and the client would write on the strength of what it read before. It then returns Locked.
+func (h *holder) retake(ctx context.Context, l fabric.Lock) error {
+	if l.Exclusive {
+		stranger := l
+		stranger.Owner = ^l.Owner
+		found, free, err := h.fs.TestLock(ctx, h.ino, stranger)
+		if err != nil {
+			return err
+		}
+		if free || found.Kind != l.Kind || found.Owner != l.Owner {
+			return fabric.Locked
+		}
+	}
+	return h.fs.TryLock(ctx, h.ino, l)
+}
+
 // repair makes the hub agree with held. If the node's session may have been lost, and its locks with it, it takes again
-// those that are still free.
+// the shared ones that are still free.
 func (m *Manager) repair(ctx context.Context, h *holder) error {
 	if h.dirty.Swap(false) {
 		if err := h.restore(ctx, h.whole); err != nil {
@@ -198,7 +215,7 @@ func (m *Manager) repair(ctx context.Context, h *holder) error {
 		return nil
 	}
 	for _, l := range h.held {
-		switch err := h.fs.TryLock(ctx, h.ino, l); fabric.CodeOf(err) {
+		switch err := h.retake(ctx, l); fabric.CodeOf(err) {
 		case fabric.OK:
 		case fabric.Locked, fabric.Stale, fabric.ReadOnly, fabric.NoSpace:
 			m.lose(h, l)
@@ -213,9 +230,9 @@ func (m *Manager) repair(ctx context.Context, h *holder) error {
 // maxLost bounds the lost ranges of a holder. Beyond it, the whole file counts as lost.
 const maxLost = 1024
 
-// lose records that a lock went to somebody else. The protocol has no way to tell the client.
+// lose records that a lock has ended. The protocol has no way to tell the client.
 func (m *Manager) lose(h *holder, l fabric.Lock) {
-	m.log.Error("nfs: a client has lost a lock to another holder", "client", h.client.Addr, "name", h.client.Name,
+	m.log.Error("nfs: a client has lost a lock", "client", h.client.Addr, "name", h.client.Name,
 		"portal", h.portal, "inode", h.ino, "exclusive", l.Exclusive)
 	h.held = h.held.without(l)
 	if !l.Exclusive {

@@ -220,7 +220,12 @@ func (m *Manager) take(ctx context.Context, r Request, reclaim bool, taken func(
 		return err
 	}
 	l := r.lock()
-	switch err := h.fs.TryLock(ctx, h.ino, l); fabric.CodeOf(err) {
+	if reclaim {
+		err = h.retake(ctx, l)
+	} else {
+		err = h.fs.TryLock(ctx, h.ino, l)
+	}
+	switch fabric.CodeOf(err) {
 	case fabric.OK:
 		h.took(l)
 		if w := h.waits[l]; w != nil { // the client asked again before it got the callback
@@ -246,7 +251,7 @@ func (m *Manager) Unlock(ctx context.Context, r Request) error {
 	return h.restore(ctx, l)
 }
 
-// CheckWrite returns Fenced if a client has lost an exclusive lock on a file to somebody else, and has not yet unlocked
+// CheckWrite returns Fenced if a client has lost an exclusive lock on a file, and has not yet unlocked
 // it. A WRITE does not say which process it comes from.
 func (m *Manager) CheckWrite(ctx context.Context, from netip.Addr, p fabric.Portal, ino fabric.Ino) error {
 	if m.count.Load() == 0 {

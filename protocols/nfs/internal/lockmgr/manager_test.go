@@ -234,12 +234,25 @@ func TestLostSession(t *testing.T) {
 		write := func(from Request, want error) {
 			r.expect("write", r.CheckWrite(r.t.Context(), from.Addr, r, r.file), want)
 		}
-		r.lock(req, nil, nil)
+		shared := req
+		shared.Exclusive = false
+		r.lock(shared, nil, nil)
 		r.expect("expiry", fs.Unlock(r.t.Context(), r.file, req.lock()), nil)
 		r.verifier.Add(1)
 		r.expectLocked(2*sweepEvery, true)
+
+		r.lock(req, nil, nil)
+		r.verifier.Add(1) // as when another file was parked
 		write(req, nil)
 
+		r.expect("expiry", fs.Unlock(r.t.Context(), r.file, req.lock()), nil)
+		r.verifier.Add(1)
+		write(req, fabric.Fenced) // the lock is free, but another site may have had it
+		r.expect("a late reclaim", r.Reclaim(r.t.Context(), req), fabric.Locked)
+		r.expectLocked(2*sweepEvery, false)
+		r.unlock(req)
+
+		r.lock(req, nil, nil)
 		r.expect("expiry", fs.Unlock(r.t.Context(), r.file, req.lock()), nil)
 		r.expect("another site", fs.TryLock(r.t.Context(), r.file, outsider), nil)
 		r.verifier.Add(1)

@@ -57,7 +57,7 @@ func (m *Manager) runGrace() {
 }
 
 // notifyAll tries to reach the inherited clients. It outlasts the grace period, because a late reclaim still gets a
-// lock that is free.
+// shared lock that is free.
 func (m *Manager) notifyAll() {
 	ctx, cancel := context.WithTimeout(m.ctx, m.cfg.Grace+lateNotice)
 	defer cancel()
