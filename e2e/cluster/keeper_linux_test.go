@@ -158,14 +158,14 @@ func TestKeptMountSurvivesItsSpoke(t *testing.T) {
 			p.expect(`view = mmap.mmap(os.open("../mapped", os.O_RDONLY), 3, prot=mmap.PROT_READ); r = view[:]`, "old")
 			p.expect(`r = open("../closed").read()`, "old")
 			p.expect(`writer = os.open("../log", os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o444); os.write(writer, b"one ")`, "ok")
-			p.expect(`held = os.open("../held", os.O_RDWR | os.O_CREAT); fcntl.flock(held, fcntl.LOCK_EX)`, "ok")
+			p.expect(`held = os.open("../held", os.O_RDWR | os.O_CREAT); fcntl.flock(held, fcntl.LOCK_SH)`, "ok")
 			p.expect(`freed = os.open("../freed", os.O_RDWR | os.O_CREAT); fcntl.lockf(freed, fcntl.LOCK_EX); fcntl.lockf(freed, fcntl.LOCK_UN)`, "ok")
 			p.expect(`gone = os.open("../gone", os.O_RDWR | os.O_CREAT); os.unlink("../gone")`, "ok")
 
-			freed := "ok"
+			held := "ok"
 			if how == "killed" {
 				k.spoke.Kill()
-				freed = "EIO" // nobody knows that its lock was released
+				held = "EIO"
 			} else {
 				must(t, k.spoke.Stop())
 			}
@@ -181,8 +181,8 @@ func TestKeptMountSurvivesItsSpoke(t *testing.T) {
 			p.expect(`r = view[:]`, "new")
 			p.expect(`r = open("../closed").read()`, "new")
 			p.expect(`r = len(names | {e.name for e in listing})`, "300")
-			p.expect(`os.write(held, b"x")`, "EIO")
-			p.expect(`os.write(freed, b"x")`, freed)
+			p.expect(`os.write(held, b"x")`, held)
+			p.expect(`os.write(freed, b"x")`, "ok")
 			p.expect(`os.write(gone, b"x")`, "EIO")
 			p.expect(`os.close(held); fcntl.flock(open("../held"), fcntl.LOCK_EX | fcntl.LOCK_NB)`, "ok")
 
@@ -283,6 +283,47 @@ func TestKeptMountWaitsForALock(t *testing.T) {
 	fmt.Sscanf(unix.ByteSliceToString(name.Release[:]), "%d.%d", &major, &minor)
 	if got := waiter.result(); got != "ok" && (got != "ECONNABORTED" || major*100+minor >= 609) {
 		t.Errorf("the wait ended with %s", got)
+	}
+}
+
+// Locks last through a planned restart. If they end instead, their holder cannot write any more, and other users can.
+func TestKeptMountKeepsItsLocks(t *testing.T) {
+	k := startKept(t, system.Portal{})
+	holder, bystander, rival := startProgram(t, k.away), startProgram(t, k.away), startProgram(t, k.home)
+	const (
+		take = `a = os.open("a", os.O_RDWR | os.O_CREAT); fcntl.flock(a, fcntl.LOCK_EX); ` +
+			`b = os.open("b", os.O_RDWR | os.O_CREAT); fcntl.lockf(b, fcntl.LOCK_EX, 5, 10); data = os.open("data", os.O_RDWR | os.O_CREAT)`
+		release  = `os.close(a); os.close(b); os.close(data)`
+		tryFlock = `with open("a") as f: fcntl.flock(f, fcntl.LOCK_EX | fcntl.LOCK_NB); fcntl.flock(f, fcntl.LOCK_UN)`
+		tryRange = `with open("b", "r+") as f: fcntl.lockf(f, fcntl.LOCK_EX | fcntl.LOCK_NB, 1, 14)`
+	)
+	bystander.expect(`os.setgid(1000); os.setuid(1000); log = os.open("log", os.O_WRONLY | os.O_CREAT)`, "ok")
+	stop := func() { must(t, k.spoke.Stop()) }
+	for _, c := range []struct {
+		name          string
+		end           func()
+		locks, writes string
+	}{
+		{"planned", stop, "EAGAIN", "ok"},
+		{"crash", k.spoke.Kill, "ok", "EIO"},
+		{"longer than the lease", func() {
+			stop()
+			rival.expect(`with open("a") as f: fcntl.flock(f, fcntl.LOCK_EX); fcntl.flock(f, fcntl.LOCK_UN)`, "ok")
+		}, "ok", "EIO"},
+	} {
+		t.Log(c.name)
+		holder.expect(take, "ok")
+		c.end()
+		must(t, k.spoke.Start(t.Context()))
+		rival.expect(tryFlock, c.locks)
+		rival.expect(tryRange, c.locks)
+		for _, fd := range []string{"a", "b", "data"} {
+			holder.expect(`os.write(`+fd+`, b"x")`, c.writes)
+		}
+		bystander.expect(`os.write(log, b"x")`, "ok")
+		holder.expect(release, "ok")
+		rival.expect(`with open("a") as f: fcntl.flock(f, fcntl.LOCK_EX); fcntl.flock(f, fcntl.LOCK_UN)`, "ok")
+		rival.expect(tryRange, "ok")
 	}
 }
 

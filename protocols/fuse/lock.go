@@ -59,7 +59,9 @@ func (f *files) SetLk(cancel <-chan struct{}, in *fuse.LkIn) fuse.Status {
 	ctx := f.beginChange(cancel, in.Pid)
 	defer ctx.end()
 	if in.Lk.Typ == syscall.F_UNLCK {
-		return f.lockStatus(f.locker().Unlock(ctx, f.ino(in.NodeId), f.lock(in)))
+		err := f.locker().Unlock(ctx, f.ino(in.NodeId), f.lock(in))
+		f.recordUnlock(f.file(in.Fh))
+		return f.lockStatus(err)
 	}
 	f.noteLock(in)
 	closed := f.closedLockers(in) // before the attempt: a release may finish right after it
@@ -67,7 +69,7 @@ func (f *files) SetLk(cancel <-chan struct{}, in *fuse.LkIn) fuse.Status {
 	if fabric.CodeOf(err) == fabric.Locked && f.awaitReleases(ctx, closed) {
 		err = f.locker().TryLock(ctx, f.ino(in.NodeId), f.lock(in))
 	}
-	return f.lockStatus(f.recordLock(in.Fh, err))
+	return f.lockStatus(f.recordLock(in, f.lock(in), err))
 }
 
 // SetLkw implements fuse.RawFileSystem: it waits until the kernel interrupts it.
@@ -81,7 +83,8 @@ func (f *files) SetLkw(cancel <-chan struct{}, in *fuse.LkIn) fuse.Status {
 		ctx.abandoned = f.handover.draining
 	}
 	defer ctx.end()
-	return f.lockStatus(f.recordLock(in.Fh, f.locker().Lock(ctx, f.ino(in.NodeId), f.lock(in))))
+	l := f.lock(in)
+	return f.lockStatus(f.recordLock(in, l, f.locker().Lock(ctx, f.ino(in.NodeId), l)))
 }
 
 // unlock frees all of an owner's locks of one kind on a file.
@@ -106,5 +109,6 @@ func (f *files) Flush(cancel <-chan struct{}, in *fuse.FlushIn) fuse.Status {
 	}
 	unlocked := f.unlock(cancel, &in.InHeader, fabric.LockPosix, in.LockOwner) // a failed close still closes the descriptor
 	f.noteClose(in, unlocked == fuse.OK)
+	f.recordUnlock(f.file(in.Fh))
 	return cmp.Or(synced, unlocked)
 }

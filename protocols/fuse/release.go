@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
@@ -26,22 +27,27 @@ type fileLocks struct {
 	closed    time.Time     // when a descriptor was last closed
 	releasing bool          // its RELEASE has come
 	released  chan struct{} // closed when its locks are free; nil if it never asked for one
+
+	recording sync.Mutex // orders the changes of its lock flags in a kept mount's table; taken without files.mu
 }
 
 // noteLock records that a lock is asked for through an open file.
 func (f *files) noteLock(in *fuse.LkIn) {
+	if o := f.file(in.Fh); o != nil {
+		f.trackLock(in.NodeId, o, f.lock(in).Kind, in.Owner)
+	}
+}
+
+// trackLock makes the release of an open file free an owner's locks.
+func (f *files) trackLock(node uint64, o *openFile, kind fabric.LockKind, owner uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	o := f.open[in.Fh]
-	if o == nil {
-		return
-	}
 	if o.locks.released == nil {
 		o.locks.owners, o.locks.released = map[uint64]bool{}, make(chan struct{})
-		f.locking[in.NodeId] = append(f.locking[in.NodeId], o)
+		f.locking[node] = append(f.locking[node], o)
 	}
-	if in.LkFlags&fuse.FUSE_LK_FLOCK == 0 {
-		o.locks.owners[in.Owner] = true
+	if kind == fabric.LockPosix {
+		o.locks.owners[owner] = true
 	}
 }
 

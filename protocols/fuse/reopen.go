@@ -2,6 +2,7 @@ package fuse
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -13,8 +14,8 @@ import (
 	"github.com/spokefs/spokefs/protocols/fuse/internal/opentable"
 )
 
-// A kept mount records its open files, and the next process opens them again. Locks and unlinked files end with the
-// process, so a file that depends on either fails from then on.
+// A kept mount records its open files, and the next process opens them again. A file fails from then on if it was
+// unlinked, or depends on a lock that was not passed on.
 
 const (
 	// reopenWorkers is how many files are reopened or settled at once. Each may take a round trip to the hub.
@@ -62,15 +63,7 @@ func (f *files) recordRelease(o *openFile) {
 	}
 }
 
-// recordLock passes on the result of taking a lock through an open file.
-func (f *files) recordLock(fh uint64, err error) error {
-	if o := f.file(fh); err == nil && o != nil && o.record != nil {
-		return f.handover.table.Mark(o.record, opentable.Locked, true)
-	}
-	return err
-}
-
-// settleOpenFiles records what only this process can find out: which files have lost writes, and which hold no lock any more.
+// settleOpenFiles records what only this process can find out: which files have lost writes, and which locks the others have.
 func (f *files) settleOpenFiles(ctx context.Context) {
 	f.mu.Lock()
 	all := slices.Collect(maps.Values(f.open))
@@ -83,26 +76,14 @@ func (f *files) settleOpenFiles(ctx context.Context) {
 			if table.Has(o.record, opentable.Lost) {
 				return nil
 			}
-			if table.Has(o.record, opentable.Locked) && f.unlocked(ctx, o.file.Ino()) {
-				table.Mark(o.record, opentable.Locked, false)
-			}
 			if o.write && fabric.CodeOf(o.file.Sync(ctx)) == fabric.Fenced {
 				table.Mark(o.record, opentable.Lost, true)
 			}
+			f.passLocksOn(o)
 			return nil
 		})
 	}
 	g.Wait()
-}
-
-// unlocked reports whether it is certain that nobody has a lock on an inode.
-func (f *files) unlocked(ctx context.Context, ino fabric.Ino) bool {
-	for _, kind := range []fabric.LockKind{fabric.LockFlock, fabric.LockPosix} {
-		if _, free, err := f.locker().TestLock(ctx, ino, fabric.Lock{Kind: kind, Exclusive: true, End: fabric.LockEnd}); err != nil || !free {
-			return false
-		}
-	}
-	return true
 }
 
 // reopen continues the files of an earlier process. If the hub was restored, none can be.
@@ -111,26 +92,64 @@ func (f *files) reopen(ctx context.Context, entries []*opentable.Entry, restored
 	defer cancel()
 	var g errgroup.Group
 	g.SetLimit(reopenWorkers)
-	for _, e := range entries {
-		g.Go(func() error {
-			o := &openFile{write: e.Flags&opentable.Write != 0, direct: e.Flags&opentable.Direct != 0, record: e}
-			var err error = fabric.Fenced
-			if !restored && e.Flags&(opentable.Locked|opentable.Lost) == 0 {
-				mode := fabric.OpenResumed | flagIf(e.Flags&opentable.Read != 0, fabric.OpenRead) | flagIf(o.write, fabric.OpenWrite)
-				o.file, err = f.portal.As(fabric.Cred{UID: e.UID, GID: e.GID, From: f.from, Commit: fabric.CommitSync}).Open(ctx, fabric.Ino(e.Ino), mode)
-			}
-			if err != nil {
-				f.log.Warn("an open file did not survive the restart", "portal", f.portal.Name(), "ino", e.Ino, "locked", e.Flags&opentable.Locked != 0, "err", err)
-				o.file = lostFile(e.Ino)
-				f.handover.table.Mark(e, opentable.Lost, true)
-			}
-			f.mu.Lock()
-			defer f.mu.Unlock()
-			f.open[e.Handle] = o
-			return nil
-		})
+	all := make([]*openFile, len(entries))
+	errs := make([]error, len(entries))
+	for i, e := range entries {
+		all[i] = &openFile{write: e.Flags&opentable.Write != 0, direct: e.Flags&opentable.Direct != 0, record: e}
+		errs[i] = fabric.Fenced
+		if !restored && e.Flags&opentable.Lost == 0 {
+			g.Go(func() error {
+				errs[i] = f.reopenFile(ctx, all[i])
+				return nil
+			})
+		}
 	}
 	g.Wait()
+	lostLock := map[uint32]bool{} // by user, any of whose files may be what the lock stood for
+	for i, e := range entries {
+		if errs[i] != nil && e.Flags&opentable.Exclusive != 0 {
+			lostLock[e.UID] = true
+		}
+	}
+	for i, o := range all {
+		if errs[i] == nil && o.write && lostLock[o.record.UID] {
+			errs[i] = errUserLostLock
+		}
+		if errs[i] != nil {
+			f.loseFile(ctx, o, errs[i])
+		}
+		f.mu.Lock()
+		f.open[o.record.Handle] = o
+		f.mu.Unlock()
+	}
+}
+
+var errUserLostLock = errors.New("its user has lost an exclusive lock")
+
+// reopenFile opens one file again, with its locks.
+func (f *files) reopenFile(ctx context.Context, o *openFile) error {
+	e := o.record
+	mode := fabric.OpenResumed | flagIf(e.Flags&opentable.Read != 0, fabric.OpenRead) | flagIf(o.write, fabric.OpenWrite)
+	who := fabric.Cred{UID: e.UID, GID: e.GID, From: f.from, Commit: fabric.CommitSync}
+	file, err := f.portal.As(who).Open(ctx, fabric.Ino(e.Ino), mode)
+	if err != nil {
+		return err
+	}
+	o.file = file
+	return f.reclaimLocks(ctx, o)
+}
+
+// loseFile makes a file of an earlier process fail from now on.
+func (f *files) loseFile(ctx context.Context, o *openFile, why error) {
+	e := o.record
+	f.log.Warn("an open file did not survive the restart",
+		"portal", f.portal.Name(), "ino", e.Ino, "locked", e.Flags&opentable.Locked != 0, "err", why)
+	if o.file != nil {
+		o.file.Close(ctx)
+	}
+	o.file = lostFile(e.Ino)
+	f.handover.table.Mark(e, opentable.Lost, true)
+	f.handover.table.Mark(e, opentable.Locked|opentable.Exclusive, false)
 }
 
 // lostFile is an open file that could not be continued. It can only be closed.

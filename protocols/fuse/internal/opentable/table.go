@@ -17,11 +17,12 @@ type Flags uint32
 
 // The flags. Their values are part of the layout.
 const (
-	Read   Flags = 1 << iota
-	Write        // it is open for writing
-	Direct       // it bypasses the page cache
-	Locked       // it may hold a lock
-	Lost         // it cannot be continued
+	Read      Flags = 1 << iota
+	Write           // it is open for writing
+	Direct          // it bypasses the page cache
+	Locked          // it may hold a lock
+	Lost            // it cannot be continued
+	Exclusive       // it may hold an exclusive lock
 )
 
 // Entry is one open file.
@@ -39,7 +40,8 @@ const slotSize = 32
 
 // Table is safe for concurrent use.
 type Table struct {
-	file *os.File
+	file  *os.File
+	locks map[uint64][]Lock // by handle; see Locks
 
 	mu    sync.Mutex // guards the fields below, and the Flags of entries
 	slots int64
@@ -62,6 +64,9 @@ func Load(file *os.File) (*Table, []*Entry, error) {
 		return nil, nil, err
 	}
 	t := &Table{file: file}
+	if err := t.takeLocks(p); err != nil {
+		return nil, nil, err
+	}
 	var entries []*Entry
 	for le := binary.LittleEndian; len(p) >= slotSize; p, t.slots = p[slotSize:], t.slots+1 {
 		if handle := le.Uint64(p); handle != 0 {

@@ -3,6 +3,7 @@ package opentable
 import (
 	"encoding/hex"
 	"io"
+	"slices"
 	"testing"
 )
 
@@ -37,5 +38,29 @@ func TestLayout(t *testing.T) {
 	later := &Entry{Handle: 9}
 	if must(t, next.Add(later)); later.slot != closed.slot {
 		t.Errorf("slot %d was used", later.slot)
+	}
+}
+
+func TestLocksPassToOneProcess(t *testing.T) {
+	table, err := New()
+	must(t, err)
+	defer table.File().Close()
+	e := &Entry{Handle: 3, Flags: Locked | Exclusive}
+	locks := []Lock{{Flock: true, Exclusive: true, End: 1<<64 - 1, Owner: 7, PID: 8}}
+	must(t, table.Add(e))
+	must(t, table.AddLocks(e, locks))
+
+	const want = "0300000000000000" + "0000000000000000" + "0000000000000000" + "28000000" + "00000000" +
+		"0000000000000000" + "0300000000000000" + "0700000000000000" + "07000000" + "08000000" +
+		"0000000000000000" + "0000000000000000" + "ffffffffffffffff" + "0000000000000000"
+	if p, _ := io.ReadAll(table.File()); hex.EncodeToString(p) != want {
+		t.Errorf("the table is %x", p)
+	}
+	for _, want := range [][]Lock{locks, nil} {
+		next, entries, err := Load(table.File())
+		must(t, err)
+		if len(entries) != 1 || !slices.Equal(next.Locks(e), want) {
+			t.Errorf("loaded %v with the locks %v, want %v", entries, next.Locks(e), want)
+		}
 	}
 }
