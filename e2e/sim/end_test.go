@@ -28,6 +28,11 @@ func (w *world) last(c *client, n *node) error {
 			return err
 		}
 	}
+	if w.ledger != nil {
+		if err := w.checkLedger(p, fs); err != nil {
+			return err
+		}
+	}
 	return w.counted(p, fs)
 }
 

@@ -184,6 +184,7 @@ func judged(events []*event, now map[int]loss) []porcupine.Operation {
 		if e.in.verb == write && e.synced {
 			safe[e.in.v] = e.end
 			// A sync that outlasted the node's session: until it returned, only that node's clients were sure to see the data.
+			// That holds only without locks, and the ledger is checked without this allowance.
 			if e.loss != e.lossAtEnd {
 				lost[e.in.v] = e.node + 1
 			}
@@ -203,8 +204,11 @@ func judged(events []*event, now map[int]loss) []porcupine.Operation {
 	return ops
 }
 
-// check gives what is wrong with a history, and how many keys took too long to decide.
-func (h *history) check(now map[int]loss) (wrong []string, undecided int) {
+// decideTime is how long the checker may take for one key. It usually needs milliseconds.
+const decideTime = 2 * time.Minute
+
+// check gives what is wrong with a history. One that cannot be decided counts as wrong.
+func (h *history) check(now map[int]loss) (wrong []string) {
 	keys := map[string][]*event{}
 	for _, e := range h.events {
 		keys[e.key] = append(keys[e.key], e)
@@ -220,14 +224,14 @@ func (h *history) check(now map[int]loss) (wrong []string, undecided int) {
 			model, keys[k] = directory, doubted(keys[k], now)
 		}
 		ops := judged(keys[k], now)
-		switch porcupine.CheckOperationsTimeout(model, ops, 10*time.Second) {
+		switch porcupine.CheckOperationsTimeout(model, ops, decideTime) {
 		case porcupine.Illegal:
 			wrong = append(wrong, fmt.Sprintf("%s is not linearizable:\n%s", k, tell(model, ops)))
 		case porcupine.Unknown:
-			undecided++
+			wrong = append(wrong, fmt.Sprintf("the %d operations on %s cannot be decided in %v", len(ops), k, decideTime))
 		}
 	}
-	return wrong, undecided
+	return wrong
 }
 
 // until is the history as it was known at a moment: what had not returned may have happened or not.

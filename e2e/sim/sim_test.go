@@ -2,6 +2,7 @@ package sim
 
 import (
 	"os"
+	"slices"
 	"strconv"
 	"testing"
 )
@@ -25,6 +26,14 @@ var kept = []uint64{
 	844,   // an fsync that began in one session and succeeded in the next
 }
 
+// keptWithLocks are such seeds in which clients use locks.
+var keptWithLocks = []uint64{
+	16, // a delayed list of waiters replaced a newer one, and a waiter was never told of its turn
+}
+
+// hasLocks reports whether a seed's clients also keep a ledger under a lock. Those in kept found their faults without.
+func hasLocks(seed uint64) bool { return seed%2 == 0 && !slices.Contains(kept, seed) }
+
 // number reads a number from the environment.
 func number(name string) (n uint64, ok bool) {
 	n, err := strconv.ParseUint(os.Getenv(name), 10, 64)
@@ -45,7 +54,7 @@ func TestSim(t *testing.T) {
 		case !ok && testing.Short():
 			n = 10
 		case !ok:
-			n, seeds = 60, kept
+			n, seeds = 60, slices.Concat(kept, keptWithLocks)
 		}
 		for s := range n {
 			seeds = append(seeds, first+s)
@@ -64,10 +73,13 @@ func TestSim(t *testing.T) {
 		if t.Failed() && os.Getenv("SPOKEFS_ALL") == "" {
 			return
 		}
-		sum.steps, sum.ops, sum.open, sum.undecided = sum.steps+o.steps, sum.ops+o.ops, sum.open+o.open, sum.undecided+o.undecided
+		sum.steps += o.steps
+		sum.ops += o.ops
+		sum.open += o.open
+		sum.locked += o.locked
 	}
-	t.Logf("%d seeds: %d steps, %d operations, %d without outcome, %d histories undecided", len(seeds), sum.steps, sum.ops, sum.open, sum.undecided)
-	if len(seeds) >= 10 && (sum.ops < 50*len(seeds) || sum.open == 0) {
+	t.Logf("%d seeds: %d steps, %d operations, %d without outcome, %d records under locks", len(seeds), sum.steps, sum.ops, sum.open, sum.locked)
+	if len(seeds) >= 10 && (sum.ops < 50*len(seeds) || sum.open == 0 || sum.locked == 0) {
 		t.Error("the seeds did nothing, or nothing happened to them")
 	}
 }

@@ -48,6 +48,8 @@ type world struct {
 	dirs  [2]fabric.Ino
 	log   appended
 
+	ledger *ledger // nil in a seed without locks
+
 	writeBack writeBack
 
 	mu     sync.Mutex // guards what follows
@@ -57,14 +59,14 @@ type world struct {
 
 // outcome is what a seed came to.
 type outcome struct {
-	seed      uint64
-	hash      uint64
-	steps     int // things that happened at edges
-	ops       int // operations of clients
-	open      int // of them without an outcome
-	undecided int // histories that took too long
-	wrong     []string
-	faults    faults
+	seed   uint64
+	hash   uint64
+	steps  int // things that happened at edges
+	ops    int // operations of clients
+	open   int // of them without an outcome
+	locked int // records that were promised under a lock
+	wrong  []string
+	faults faults
 }
 
 func (w *world) fail(format string, args ...any) {
@@ -142,13 +144,16 @@ func run(t *testing.T, seed uint64) outcome {
 	})
 	o := outcome{seed: seed, hash: w.chance.hash, steps: w.chance.count, ops: len(w.events), faults: w.faults}
 	w.same()
-	wrong, undecided := w.check(now)
+	wrong := w.check(now)
 	for _, e := range w.events {
 		if e.open {
 			o.open++
 		}
 	}
-	o.undecided, o.wrong = undecided, append(w.wrong, wrong...)
+	if w.ledger != nil {
+		o.locked = len(w.ledger.promised)
+	}
+	o.wrong = append(w.wrong, wrong...)
 	return o
 }
 
@@ -165,6 +170,12 @@ func (w *world) live(now map[int]loss) {
 	if err := w.furnish(); err != nil {
 		w.fail("furnish: %v", err)
 		return
+	}
+	if hasLocks(w.seed) {
+		if err := w.furnishLedger(); err != nil {
+			w.fail("furnish the ledger: %v", err)
+			return
+		}
 	}
 	source := func(user string, i int) *rand.Rand { return w.chance.of("trouble", user, i) }
 	var trouble, clients sync.WaitGroup
@@ -193,6 +204,11 @@ func (w *world) live(now map[int]loss) {
 				c.act()
 			}
 		})
+	}
+	if w.ledger != nil {
+		for _, n := range w.nodes {
+			clients.Go(func() { w.keepLedger(n, quiet) })
+		}
 	}
 	pause(w.ctx, time.Until(w.start.Add(faultyFor)))
 	w.mu.Lock()
