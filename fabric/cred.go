@@ -20,6 +20,9 @@ type Cred struct {
 	FailAfter time.Duration
 	// Origin is set by a front end if the portal has Policy.Audit. Calls without it are the node's own, and are not recorded.
 	Origin *Origin
+	// Permit, if set, is asked with the portal's current policy at each call of the FS and of its open files, which
+	// returns Denied if it says no. It must be cheap, and must not change the policy.
+	Permit func(*Policy) bool
 }
 
 // Commit is the durability that a protocol promises.

@@ -69,6 +69,10 @@ func (p Policy) Allows(protocol string) bool {
 }
 
 // Portal is one exported subtree under one policy. It is safe for concurrent use.
+//
+// A Portal in use follows the options that say who may do what, except that it never becomes writable. While its name
+// shows no tree or another one, its Policy allows no protocol, and calls return Denied. Sync, Unlock, Discard and Close
+// still work then, so that callers can finish with what they have.
 type Portal interface {
 	Name() string
 	Policy() Policy

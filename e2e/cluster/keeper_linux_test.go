@@ -336,7 +336,7 @@ func inFlock(pid int) error {
 	return err
 }
 
-// A mount ends, rather than show another directory under its portal's name.
+// A mount refuses access, rather than show another directory under its portal's name, or the one beneath it.
 func TestKeptMountNeverShowsAnotherTree(t *testing.T) {
 	k := startKept(t, system.Portal{ReadOnly: true})
 	k.overwrite("f", "one")
@@ -347,14 +347,30 @@ func TestKeptMountNeverShowsAnotherTree(t *testing.T) {
 	must(t, k.spoke.Start(t.Context()))
 	p.expect(`r = open("f").read()`, "two")
 
-	must(t, k.spoke.Stop())
-	must(t, k.world.Hub.Admin.SetPortal(t.Context(), system.Portal{Name: "kept", Namespace: "main", Path: "/"}))
-	must(t, k.spoke.Start(t.Context()))
-	p.send(`os.listdir()`)
-	if got := p.result(); got != "ENOTCONN" && got != "ECONNABORTED" || mountsAt(t, k.away) != 0 || !k.spoke.Logged("now shows another directory") {
-		t.Errorf("listing: %s, with %d mounts", got, mountsAt(t, k.away))
+	p.expect(`f = os.open("f", os.O_RDONLY); r = os.pread(f, 9, 0)`, "two")
+	hub, ctx := k.world.Hub.Admin, t.Context()
+	restartAfter := func(change func() error) {
+		must(t, k.spoke.Stop())
+		must(t, change())
+		must(t, k.spoke.Start(ctx))
 	}
-	must(t, k.keeper.Stop())
+	show := func(path string) func() error {
+		return func() error {
+			return hub.SetPortal(ctx, system.Portal{Name: "kept", Namespace: "main", Path: path, ReadOnly: true})
+		}
+	}
+	for _, withdraw := range []func() error{show("/"), func() error { return hub.RemovePortal(ctx, "kept") }} {
+		restartAfter(withdraw)
+		p.expect(`os.listdir()`, "EACCES")
+		p.expect(`os.pread(f, 9, 0)`, "EACCES")
+		p.expect(fmt.Sprintf(`open(%q, "w")`, k.away+"/new"), "EACCES")
+		status, err := k.spoke.Admin.Status(ctx)
+		if err != nil || !strings.Contains(fmt.Sprint(status.Problems), "refuses all access") || mountsAt(t, k.away) != 1 {
+			t.Errorf("%d mounts, and the problems %q: %v", mountsAt(t, k.away), status.Problems, err)
+		}
+	}
+	restartAfter(show("/d"))
+	p.expect(`r = open("f").read()`, "two")
 }
 
 // Requests do not wait forever for a spoke that stays away, and an unmounted mount holds nobody up.

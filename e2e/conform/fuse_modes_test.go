@@ -173,7 +173,7 @@ func TestFUSEModePassthrough(t *testing.T) {
 	if fmt.Sscanf(string(release), "%d.%d", &major, &minor); os.Geteuid() != 0 || 100*major+minor < 609 {
 		harness.Lacking(t, errors.New("passthrough needs root and Linux 6.9"))
 	}
-	m, want := mountInMode(t, fuse.Config{Passthrough: 64 << 20}), edition(1, largeFile+8)
+	m, want := mountInMode(t, fuse.Config{Passthrough: largeFile + 8}), edition(1, largeFile+8)
 	m.write(want)
 	m.must(m.file.Close(t.Context()))
 	// The kernel reports a close a little later, and only then can the file change its mode.
@@ -190,7 +190,7 @@ func TestFUSEModePassthrough(t *testing.T) {
 	})
 	defer held.Close()
 
-	for _, size := range []int{largeFile + 1<<20, 1 << 20} { // changed in place while it is open
+	for _, size := range []int{largeFile + 1<<20, 1 << 20} { // changed in place while it is open, also beyond the limit
 		want = edition(uint64(size), size)
 		_, err := m.other.SetAttr(t.Context(), m.file.Ino(), fabric.SetAttr{Set: fabric.SetSize})
 		m.must(err)

@@ -23,7 +23,7 @@ func (p *portal) RecordAccess(who fabric.Origin, action, name, why string) {
 	}
 }
 
-func (p *portal) audits() bool { return p.audit.Load() && p.s.deps.Audit != nil }
+func (p *portal) audits() bool { return p.current().Audit && p.s.deps.Audit != nil }
 
 func isRefusal(err error) bool {
 	code := fabric.CodeOf(err)

@@ -16,6 +16,9 @@ const maxAwaitedUpload = 8 << 20
 
 // ContentID implements fabric.ContentIdentifier.
 func (v *view) ContentID(ctx context.Context, ino fabric.Ino, wait time.Duration) (id fabric.ContentID, ok bool, err error) {
+	if err := v.checkPermitted(); err != nil {
+		return id, false, err
+	}
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
 	if f := v.s.dirtyFile(ino); f != nil {

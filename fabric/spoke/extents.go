@@ -8,7 +8,7 @@ import (
 // ReadExtents implements fabric.ExtentReader. Like ReadAt, it checks the right before and after.
 func (h *handle) ReadExtents(off, n int64, use func(fd uintptr, off, n int64) bool) bool {
 	s := h.s
-	if !s.cache.Splices() || h.mode&fabric.OpenRead == 0 || off < 0 {
+	if !s.cache.Splices() || h.mode&fabric.OpenRead == 0 || off < 0 || h.v.checkPermitted() != nil {
 		return false
 	}
 	v, ok := h.settledVersion()

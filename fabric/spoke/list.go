@@ -14,6 +14,10 @@ import (
 // ReadDir implements fabric.FS.
 func (v *view) ReadDir(ctx context.Context, dir fabric.Ino, from fabric.Pos) iter.Seq2[fabric.Entry, error] {
 	return func(yield func(fabric.Entry, error) bool) {
+		if err := v.checkPermitted(); err != nil {
+			yield(fabric.Entry{}, err)
+			return
+		}
 		ctx, cancel := v.withFailAfter(ctx)
 		defer cancel()
 		r := v.resolver()
@@ -28,6 +32,11 @@ func (v *view) ReadDir(ctx context.Context, dir fabric.Ino, from fabric.Pos) ite
 		more := true
 		if err == nil {
 			err = r.eachEntry(ctx, dir, from, func(e *fabric.Entry) bool {
+				if err := v.checkPermitted(); err != nil { // a mount keeps a listing for as long as it is open
+					yield(fabric.Entry{}, err)
+					more = false
+					return false
+				}
 				v.s.observeEntry(dir, e, v.p.mode)
 				more = yield(*e, nil)
 				return more

@@ -10,6 +10,9 @@ import (
 
 // Lookup implements fabric.FS.
 func (v *view) Lookup(ctx context.Context, dir fabric.Ino, name string) (fabric.Attr, error) {
+	if err := v.checkPermitted(); err != nil {
+		return fabric.Attr{}, err
+	}
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
 	r := v.resolver()
@@ -37,6 +40,9 @@ func (v *view) Lookup(ctx context.Context, dir fabric.Ino, name string) (fabric.
 
 // Walk implements fabric.FS. It resolves the cached prefix of the path locally, and the rest in one call.
 func (v *view) Walk(ctx context.Context, dir fabric.Ino, path []string) ([]fabric.Attr, error) {
+	if err := v.checkPermitted(); err != nil {
+		return nil, err
+	}
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
 	r := v.resolver()

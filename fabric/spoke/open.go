@@ -31,6 +31,9 @@ type handle struct {
 
 // Open implements fabric.FS.
 func (v *view) Open(ctx context.Context, ino fabric.Ino, m fabric.OpenMode) (fabric.File, error) {
+	if err := v.checkPermitted(); err != nil {
+		return nil, err
+	}
 	thread := threadOf(ctx)
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
@@ -148,6 +151,9 @@ func (h *handle) Ino() fabric.Ino { return h.ino }
 
 // Stat implements fabric.File.
 func (h *handle) Stat(ctx context.Context) (fabric.Attr, error) {
+	if err := h.v.checkPermitted(); err != nil {
+		return fabric.Attr{}, err
+	}
 	if h.fixed != nil {
 		return h.attr, nil
 	}

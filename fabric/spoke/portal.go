@@ -7,12 +7,10 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"hash"
-	"maps"
 	"path"
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/zeebo/xxh3"
@@ -25,11 +23,11 @@ import (
 type Site struct {
 	mu      sync.RWMutex // guards the maps
 	portals map[string]*portal
-	audits  map[string]*atomic.Bool // by portal; kept after Remove, since a mount may outlive its portal
+	slots   map[string]*portalSlot // by name; kept after Remove, since a mount may outlive its portal
 }
 
 // NewSite returns an empty Site.
-func NewSite() *Site { return &Site{portals: map[string]*portal{}, audits: map[string]*atomic.Bool{}} }
+func NewSite() *Site { return &Site{portals: map[string]*portal{}, slots: map[string]*portalSlot{}} }
 
 // Set adds or replaces a portal. dir is the absolute path of its root in the namespace, which need not exist yet.
 func (t *Site) Set(name string, s *Spoke, dir string, policy fabric.Policy) {
@@ -47,23 +45,37 @@ func (t *Site) Set(name string, s *Spoke, dir string, policy fabric.Policy) {
 	if old := t.portals[name]; old != nil && old.s == s && slices.Equal(old.path, p.path) {
 		p.lastRoot = cmp.Or(old.foundRoot(), old.lastRoot)
 	}
-	p.audit = cmp.Or(t.audits[name], new(atomic.Bool))
-	p.audit.Store(policy.Audit)
-	t.portals[name], t.audits[name] = p, p.audit
+	if t.slots[name] == nil {
+		t.slots[name] = &portalSlot{observers: observers{log: s.observers.log}}
+	}
+	p.slot = t.slots[name]
+	p.slot.set(p)
+	t.portals[name] = p
 }
 
 // Remove stops serving a portal.
 func (t *Site) Remove(name string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	delete(t.portals, name)
+	t.removeLocked(name)
+}
+
+func (t *Site) removeLocked(name string) {
+	if p := t.portals[name]; p != nil {
+		p.slot.set(nil)
+		delete(t.portals, name)
+	}
 }
 
 // RemoveAllOf stops serving the portals of a namespace.
 func (t *Site) RemoveAllOf(s *Spoke) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	maps.DeleteFunc(t.portals, func(_ string, p *portal) bool { return p.s == s })
+	for name, p := range t.portals {
+		if p.s == s {
+			t.removeLocked(name)
+		}
+	}
 }
 
 // NamespaceOf returns the name of a portal's namespace, or "" if the node does not serve the portal.
@@ -144,9 +156,9 @@ type portal struct {
 	s      *Spoke
 	id     uint64
 	path   []string
-	policy fabric.Policy
+	policy fabric.Policy // as it was set; see current
 	mode   prefetch.Mode
-	audit  *atomic.Bool // the current Policy.Audit, which a mount must follow
+	slot   *portalSlot
 	// lastRoot is the root that was found before the portal was last set, or 0.
 	lastRoot fabric.Ino
 	macs     sync.Pool // of keyed hash.Hash; setting the key costs more than a handle
@@ -213,24 +225,15 @@ func (p *portal) lookupRoot(ctx context.Context) (fabric.Ino, error) {
 // Name implements fabric.Portal.
 func (p *portal) Name() string { return p.name }
 
-// Policy implements fabric.Portal.
-func (p *portal) Policy() fabric.Policy {
-	policy := p.policy
-	policy.Audit = p.audit.Load()
-	return policy
-}
-
 // As implements fabric.Portal.
 func (p *portal) As(who fabric.Cred) fabric.FS {
-	v := &view{p: p, s: p.s, who: p.s.restrictGroups(who)}
+	v := &view{p: p, s: p.s, who: p.s.restrictGroups(who), permit: who.Permit}
+	v.who.Permit = nil // ops keep their caller
 	if who.Origin != nil && p.audits() {
 		return auditedView{v}
 	}
 	return v
 }
-
-// Watch implements fabric.Portal.
-func (p *portal) Watch(o fabric.Observer) (fabric.Watcher, func()) { return p.s.observers.add(o) }
 
 // Verifier implements fabric.Portal.
 func (p *portal) Verifier() uint64 {

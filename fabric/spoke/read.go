@@ -21,6 +21,9 @@ const maxReadTries = 64
 
 // ReadAt implements fabric.File.
 func (h *handle) ReadAt(ctx context.Context, p []byte, off int64) (int, error) {
+	if err := h.v.checkPermitted(); err != nil {
+		return 0, err
+	}
 	if h.mode&fabric.OpenRead == 0 {
 		return 0, fabric.Denied
 	}
@@ -158,6 +161,9 @@ func (s *Spoke) versionWithAttr(ino fabric.Ino, st *namespace.Inode) (*content.V
 
 // NextData implements fabric.File.
 func (h *handle) NextData(ctx context.Context, off int64) (start, end int64, err error) {
+	if err := h.v.checkPermitted(); err != nil {
+		return 0, 0, err
+	}
 	ctx, cancel := h.v.withFailAfter(ctx)
 	defer cancel()
 	r := h.v.resolver()

@@ -10,6 +10,9 @@ import (
 
 // StatFSAt implements fabric.DirStatFS.
 func (v *view) StatFSAt(ctx context.Context, ino fabric.Ino) (fabric.Usage, error) {
+	if err := v.checkPermitted(); err != nil {
+		return fabric.Usage{}, err
+	}
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
 	return callHub(ctx, v.s.strict(), func(ctx context.Context, ss *session) (fabric.Usage, error) {
@@ -40,6 +43,9 @@ func (p *preallocation) release(n int64) {
 
 // Reserve implements fabric.Reserver.
 func (h *handle) Reserve(ctx context.Context, off, n int64) error {
+	if err := h.v.checkPermitted(); err != nil {
+		return err
+	}
 	switch {
 	case h.mode&fabric.OpenWrite == 0:
 		return fabric.Denied

@@ -13,11 +13,12 @@ import (
 
 // Stale implements fabric.Portal.
 func (p *portal) Stale() (age time.Duration, ok bool) {
-	if p.policy.StaleOK <= 0 {
+	limit := p.current().StaleOK
+	if limit <= 0 {
 		return 0, false
 	}
 	age, ok = p.Lapsed()
-	return age, ok && age < p.policy.StaleOK
+	return age, ok && age < limit
 }
 
 // mayBeStale reports whether the request is to be answered from the lapsed cache now.

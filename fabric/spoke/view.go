@@ -12,6 +12,8 @@ type view struct {
 	p   *portal
 	s   *Spoke
 	who fabric.Cred
+	// permit is the caller's Cred.Permit, or nil.
+	permit func(*fabric.Policy) bool
 }
 
 // Root implements fabric.FS.
@@ -24,6 +26,9 @@ func (v *view) StatFS(ctx context.Context) (fabric.Usage, error) {
 
 // Stat implements fabric.FS.
 func (v *view) Stat(ctx context.Context, ino fabric.Ino) (fabric.Attr, error) {
+	if err := v.checkPermitted(); err != nil {
+		return fabric.Attr{}, err
+	}
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
 	return v.resolver().stat(ctx, ino)
@@ -31,6 +36,9 @@ func (v *view) Stat(ctx context.Context, ino fabric.Ino) (fabric.Attr, error) {
 
 // Access implements fabric.FS.
 func (v *view) Access(ctx context.Context, ino fabric.Ino, want fabric.Perm) (fabric.Perm, error) {
+	if err := v.checkPermitted(); err != nil {
+		return 0, err
+	}
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
 	a, err := v.resolver().stat(ctx, ino)
@@ -46,7 +54,10 @@ func (v *view) Access(ctx context.Context, ino fabric.Ino, want fabric.Perm) (fa
 
 // checkWritable refuses a change on a read-only portal, in a snapshot, or beyond the access grant.
 func (v *view) checkWritable(inos ...fabric.Ino) error {
-	if v.p.policy.ReadOnly {
+	if err := v.checkPermitted(); err != nil {
+		return err
+	}
+	if v.p.policy.ReadOnly || v.p.current().ReadOnly {
 		return fabric.ReadOnly
 	}
 	for _, ino := range inos {
@@ -59,6 +70,9 @@ func (v *view) checkWritable(inos ...fabric.Ino) error {
 
 // ReadLink implements fabric.FS.
 func (v *view) ReadLink(ctx context.Context, ino fabric.Ino) (string, error) {
+	if err := v.checkPermitted(); err != nil {
+		return "", err
+	}
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
 	st, err := v.resolver().loadInode(ctx, ino, false)

@@ -78,7 +78,7 @@ func (h *handle) write(ctx context.Context, c contentChange) (int64, fabric.Chan
 	if h.mode&fabric.OpenWrite == 0 {
 		return 0, fabric.Change{}, fabric.Denied
 	}
-	if err := h.v.checkAccessGrant(); err != nil {
+	if err := h.v.checkWritable(); err != nil {
 		return 0, fabric.Change{}, err
 	}
 	ctx, cancel := h.v.withFailAfter(ctx)

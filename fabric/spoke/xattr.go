@@ -13,6 +13,9 @@ import (
 
 // Xattr implements fabric.FS.
 func (v *view) Xattr(ctx context.Context, ino fabric.Ino, name string, p []byte) (int, error) {
+	if err := v.checkPermitted(); err != nil {
+		return 0, err
+	}
 	if name == fabric.StaleXattr {
 		if age, ok := v.p.Stale(); ok {
 			return copyValue(p, strconv.AppendInt(nil, int64(age.Seconds()), 10))
@@ -63,6 +66,9 @@ func (s *Spoke) hasUnpublishedWrites(ino fabric.Ino) bool {
 
 // ListXattr implements fabric.FS.
 func (v *view) ListXattr(ctx context.Context, ino fabric.Ino) ([]string, error) {
+	if err := v.checkPermitted(); err != nil {
+		return nil, err
+	}
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
 	all, err := v.loadXattrs(ctx, ino)

@@ -225,31 +225,43 @@ func (r *Remote) refresh(ctx context.Context) error {
 		return &fabric.Error{Op: "wait for the hub's list of portals", Code: fabric.Unavailable, Err: ctx.Err()}
 	}
 	r.saveSeen()
-	p, err := r.link.ask(ctx, r.client.Site)
+	doc, err := r.askSite(ctx)
 	if fabric.CodeOf(err) == fabric.Denied { // revoked
 		r.refusedByHub(ctx)
 	}
 	if err != nil {
 		return err
 	}
-	var doc system.Site
-	if err := json.Unmarshal(p, &doc); err != nil || doc.Version != 1 {
-		return fmt.Errorf("malformed or unsupported portal list from the hub: %w", errors.Join(err, fabric.Unsupported))
-	}
 	r.clusterVersion.Store(doc.Level)
 	r.shareLink(&doc)
 	var ruleErr error // it must not keep the node from serving the other namespaces
-	if doc.Residency {
-		r.applyGrants(doc.Grants) // so that nothing new is accepted meanwhile
-		ruleErr = r.followRules(ctx, &doc)
-	} else {
-		r.barred.Store(nil)
-	}
-	if err := r.Serve(ctx, doc); err != nil {
+	err = r.announceAfter(ctx, &doc, r.askSite, func() error {
+		if doc.Residency {
+			r.applyGrants(doc.Grants) // so that nothing new is accepted meanwhile
+			ruleErr = r.followRules(ctx, &doc)
+		} else {
+			r.barred.Store(nil)
+		}
+		return r.attachAll(ctx, &doc)
+	})
+	if err != nil {
 		return err
 	}
 	r.meetPeers()
 	return cmp.Or(r.setHubs(doc.Hubs), ruleErr)
+}
+
+// askSite asks the hub what this spoke should serve.
+func (r *Remote) askSite(ctx context.Context) (system.Site, error) {
+	p, err := r.link.ask(ctx, r.client.Site)
+	if err != nil {
+		return system.Site{}, err
+	}
+	var doc system.Site
+	if err := json.Unmarshal(p, &doc); err != nil || doc.Version != 1 {
+		return system.Site{}, fmt.Errorf("malformed or unsupported portal list from the hub: %w", errors.Join(err, fabric.Unsupported))
+	}
+	return doc, nil
 }
 
 // setHubs stores the addresses of the hub's nodes, so that the spoke can start with any of them.

@@ -293,6 +293,7 @@ func (s *Node) purgeProblems() (problems []string) {
 // refusedByHub stops serving after the hub has refused the node. It still purges, if a rule says so.
 func (r *Remote) refusedByHub(ctx context.Context) {
 	r.applyGrants(nil)
+	r.keys.Store(nil)
 	r.announced.Store(nil)
 	r.Show(nil)
 	if err := r.followRules(ctx, &system.Site{}); err != nil && fabric.CodeOf(err) != fabric.Unsupported {

@@ -2,31 +2,78 @@ package spokenode
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
+	"sync"
+	"time"
 
+	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/fabric/system"
 )
 
 // Serve makes the node serve what the hub has assigned to it. It attaches new namespaces, and so may wait for the hub.
+// A namespace that cannot be attached does not hold back the rest.
 func (s *Node) Serve(ctx context.Context, site system.Site) error {
-	s.applyGrants(site.Grants) // also before attaching, which may take long or fail
-	if err := s.detachRemoved(&site); err != nil {
+	err := s.attachAll(ctx, &site)
+	s.announce(&site)
+	return err
+}
+
+// ServeLatest is Serve for what ask returns. It asks again while attaching takes long, so that the wait for one
+// namespace does not keep access to the others alive.
+func (s *Node) ServeLatest(ctx context.Context, ask func(context.Context) (system.Site, error)) error {
+	site, err := ask(ctx)
+	if err != nil {
 		return err
 	}
-	for _, g := range site.Grants {
-		if err := s.attach(ctx, g.Namespace, site.Generations[g.Namespace]); err != nil {
-			return err
+	return s.announceAfter(ctx, &site, ask, func() error { return s.attachAll(ctx, &site) })
+}
+
+// announceAfter announces site once prepare has returned. If that takes long, it announces newer ones from ask instead.
+func (s *Node) announceAfter(ctx context.Context, site *system.Site, ask func(context.Context) (system.Site, error), prepare func() error) error {
+	ctx, prepared := context.WithCancel(ctx)
+	var asking sync.WaitGroup
+	asking.Go(func() {
+		for {
+			select {
+			case <-time.After(refreshEvery):
+			case <-ctx.Done():
+				return
+			}
+			// A node that the hub refuses gets an empty site.
+			if newer, err := ask(ctx); err == nil || fabric.CodeOf(err) == fabric.Denied {
+				site = &newer
+			}
+			s.announce(site)
 		}
+	})
+	err := prepare()
+	prepared()
+	asking.Wait()
+	s.announce(site)
+	return err
+}
+
+// attachAll detaches the namespaces that were removed, and attaches those that are granted.
+func (s *Node) attachAll(ctx context.Context, site *system.Site) error {
+	s.applyGrants(site.Grants) // also before attaching, which may take long
+	errs := []error{s.detachRemoved(site)}
+	for _, g := range site.Grants {
+		errs = append(errs, s.attach(ctx, g.Namespace, site.Generations[g.Namespace]))
 	}
+	return errors.Join(errs...)
+}
+
+// announce applies a site's grants, keys, users and portals. It never waits for the hub.
+func (s *Node) announce(site *system.Site) {
 	s.applyGrants(site.Grants)
-	s.applyKeys(&site)
-	s.shareCache(&site)
-	s.announced.Store(&site)
+	s.applyKeys(site)
+	s.shareCache(site)
+	s.announced.Store(site)
 	s.Show(site.Portals)
-	return nil
 }
 
 // Announced returns what the hub last assigned to the node, which must not be changed. It is empty before the first Serve.
@@ -62,7 +109,8 @@ func (s *Node) Show(portals []system.Portal) {
 				continue
 			}
 		}
-		if a := s.spokes[p.Namespace]; a != nil {
+		// One that is yet to be detached must not be taken for a later namespace of its name.
+		if a := s.spokes[p.Namespace]; a != nil && a.generation >= s.Announced().Generations[p.Namespace] {
 			s.Site.Set(p.Name, a.spoke, p.Path, s.policyOf(&p))
 			keep[p.Name] = true
 		}

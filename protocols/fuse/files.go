@@ -53,7 +53,8 @@ type files struct {
 
 func newFiles(cfg Config, p fabric.Portal, log *slog.Logger) *files {
 	return &files{
-		RawFileSystem: fuse.NewDefaultRawFileSystem(), portal: p, root: p.As(fabric.Root()).Root(), readOnly: p.Policy().ReadOnly,
+		RawFileSystem: fuse.NewDefaultRawFileSystem(), portal: mountedPortal{p},
+		root: p.As(fabric.Root()).Root(), readOnly: p.Policy().ReadOnly,
 		grace: cfg.Grace, log: log, retries: retries{by: map[uint32]*retry{}}, names: map[uint64]keptName{},
 		open: map[uint64]*openFile{}, dirs: map[uint64]*openDir{}, known: map[uint64]uint64{}, groups: map[fuse.Caller]groups{},
 		noOpen: cfg.NoOpen, reading: readingFiles{byNode: map[uint64]*readingFile{}},
@@ -191,6 +192,9 @@ const maxNotifications = 256
 
 // InvalidateAll implements fabric.Observer.
 func (f *files) InvalidateAll(ctx context.Context) error {
+	if f.passthrough != nil && f.refuses() {
+		f.erasePassthrough()
+	}
 	drops := f.drops.Add(1)
 	f.mu.Lock()
 	nodes := make([]uint64, 0, len(f.known)+1)

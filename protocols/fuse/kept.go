@@ -113,13 +113,13 @@ func (m *Mount) Kept() (k Kept, ok bool) {
 // Portal returns the name of the mount's portal.
 func (m *Mount) Portal() string { return m.files.portal.Name() }
 
-// ErrGone means that a kept mount can never be served again.
-var ErrGone = errors.New("the mount has been ended")
+// ErrGone means that the tree of a kept mount is not served any more.
+var ErrGone = errors.New("the mount refuses all access")
 
 // Resume takes over a mount that an earlier process has left, and reopens its files. The mount then owns k's files. It
 // serves once start is called, which must come after its Kept has replaced k.
 //
-// If the portal no longer shows the same tree, Resume ends the mount and returns ErrGone.
+// If the portal no longer shows the same tree, the mount refuses all requests.
 func Resume(ctx context.Context, cfg Config, portals fabric.Portals, k Kept, log *slog.Logger) (m *Mount, start func(), err error) {
 	var d description
 	if err := json.Unmarshal(k.Description, &d); err != nil || d.Version != descriptionVersion || len(k.Files) != 2 {
@@ -127,7 +127,8 @@ func Resume(ctx context.Context, cfg Config, portals fabric.Portals, k Kept, log
 	}
 	portal, err := d.findPortal(portals)
 	if errors.Is(err, ErrGone) {
-		err = errors.Join(err, End([]Place{d.Place}))
+		log.Warn("a mount has lost its portal", "dir", d.Dir, "err", err)
+		portal, err = gonePortal{&d}, nil
 	}
 	if err != nil {
 		return nil, nil, fmt.Errorf("fuse: take over %s: %w", d.Dir, err)
@@ -166,8 +167,6 @@ func (d *description) findPortal(portals fabric.Portals) (fabric.Portal, error) 
 		return nil, err
 	case p.ID() != d.Namespace || p.As(fabric.Root()).Root() != d.Root:
 		return nil, fmt.Errorf("portal %s now shows another directory: %w", d.Portal, ErrGone)
-	case !p.Policy().Allows("fuse"):
-		return nil, fmt.Errorf("portal %s no longer allows FUSE: %w", d.Portal, ErrGone)
 	}
 	return p, nil
 }

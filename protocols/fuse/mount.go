@@ -262,7 +262,6 @@ const unmountTime = 5 * time.Second
 func (m *Mount) Unmount() error {
 	var err error
 	m.once.Do(func() {
-		m.stop()
 		defer m.kept.close()
 		done := make(chan error, 1)
 		go func() { done <- m.unmountAndWait() }()
@@ -270,11 +269,16 @@ func (m *Mount) Unmount() error {
 		case err = <-done:
 		case <-time.After(unmountTime):
 			abort(m.place)
-			return
 		}
 		if err == nil {
+			m.stop()
 			return
 		}
+		m.files.stopPassthrough()
+		go func() { // the files that are still open must learn of changes, and of the end of access
+			m.server.Wait()
+			m.stop()
+		}()
 		if os.Geteuid() == 0 {
 			err = unix.Unmount(m.dir, unix.MNT_DETACH)
 			return

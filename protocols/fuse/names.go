@@ -37,6 +37,10 @@ func (f *files) GetAttr(cancel <-chan struct{}, in *fuse.GetAttrIn, out *fuse.At
 	ctx := f.begin(cancel, in.Pid)
 	defer ctx.end()
 	a, err := f.as(ctx, &in.InHeader).Stat(ctx, f.ino(in.NodeId))
+	if fabric.CodeOf(err) == fabric.Denied && in.NodeId == fuse.FUSE_ROOT_ID {
+		out.Attr = f.closedRoot()
+		return fuse.OK
+	}
 	if fabric.CodeOf(err) == fabric.Stale {
 		if last, ok := f.removedAttr(in.NodeId); ok {
 			out.Attr = last

@@ -60,6 +60,13 @@ func (f *files) stopPassthrough() {
 	}
 }
 
+// erasePassthrough empties the copies. Nothing else stops the kernel from reading those that are open.
+func (f *files) erasePassthrough() {
+	if err := f.passthrough.copies.Erase(); err != nil {
+		f.log.Error("cannot erase the copies for passthrough; files that are open can still be read", "err", err)
+	}
+}
+
 func versionOf(a *fabric.Attr) copies.Version {
 	return copies.Version{Size: a.Size, Mtime: int64(a.Mtime), Ctime: int64(a.Ctime), Iver: a.Iver}
 }
@@ -98,15 +105,19 @@ func (f *files) choosePassthrough(ctx context.Context, o *openFile, out *fuse.Op
 	if err != nil {
 		return err
 	}
+	flags := uint32(fuse.FOPEN_PASSTHROUGH | fuse.FOPEN_NOFLUSH)
 	if n.backing == 0 {
 		f.startCopy(n, o, &a)
 	} else if !n.copy.Holds(versionOf(&a)) {
-		if err := f.refreshCopy(ctx, n.copy, a.Ino); err != nil {
+		switch err := f.refreshCopy(ctx, n.copy, a.Ino); {
+		case errors.Is(err, copies.ErrNoRoom):
+			flags |= fuse.FOPEN_DIRECT_IO // the kernel sends this file's reads to us after all
+		case err != nil:
 			return err
 		}
 	}
 	if n.opens, o.node = n.opens+1, n; n.backing != 0 {
-		out.OpenFlags, out.BackingID = fuse.FOPEN_PASSTHROUGH|fuse.FOPEN_NOFLUSH, n.backing
+		out.OpenFlags, out.BackingID = flags, n.backing
 	}
 	return nil
 }
@@ -149,11 +160,7 @@ func (f *files) refreshCopy(ctx context.Context, c *copies.Copy, ino fabric.Ino)
 	if err != nil {
 		return err
 	}
-	err = c.Rewrite(versionOf(&a), func(p []byte, off int64) (int, error) { return file.ReadAt(ctx, p, off) })
-	if errors.Is(err, copies.ErrNoRoom) {
-		return fabric.NoSpace
-	}
-	return err
+	return c.Rewrite(versionOf(&a), func(p []byte, off int64) (int, error) { return file.ReadAt(ctx, p, off) })
 }
 
 // releasePassthrough ends an open file's part in the mode of its node.

@@ -86,6 +86,7 @@ func (s *store) authorize(ctx context.Context, bucket string, n need) (*view, er
 	if err != nil {
 		return nil, err
 	}
+	v.store, v.need = s, n
 	if err := v.key.permits(n); err != nil {
 		return nil, err
 	}
@@ -142,6 +143,9 @@ func decide(ctx context.Context, p *policy.Policy, n need) policy.Decision {
 
 // conditionValue returns a condition key that depends only on the HTTP request.
 func conditionValue(ctx context.Context, name string) (value string, ok bool) {
+	if kept, ok := ctx.(*keptRequest); ok {
+		return kept.conditions[name], kept.conditions[name] != ""
+	}
 	request, ok := ctx.(*fasthttp.RequestCtx)
 	if !ok {
 		return "", false

@@ -22,6 +22,8 @@ type body struct {
 	cancel context.CancelFunc
 	call   *measuredCall // may be nil
 	conn   *clientConn   // to which it is sent; nil if it cannot be spliced
+
+	recheck func() error // may be nil
 }
 
 func newBody(f fabric.File, off, size int64) *body {
@@ -44,6 +46,10 @@ func (b *body) sentTo(ctx context.Context) *body {
 func (b *body) Read(p []byte) (int, error) {
 	if b.off == b.end {
 		return 0, io.EOF
+	}
+	if err := b.checkAllowed(); err != nil {
+		b.call.sent(0, err)
+		return 0, err
 	}
 	if left := b.end - b.off; int64(len(p)) > left {
 		p = p[:left]
@@ -96,7 +102,7 @@ const splicedPiece = 512 << 10
 // must be copied instead.
 func (b *body) splice(w io.Writer) (int, error) {
 	buffered, ok := w.(*bufio.Writer)
-	if !ok || b.conn == nil {
+	if !ok || b.conn == nil || b.checkAllowed() != nil {
 		return 0, nil
 	}
 	data := splice.Read(b.f, b.off, int(min(b.end-b.off, splicedPiece)))

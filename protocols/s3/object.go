@@ -219,7 +219,7 @@ func (s *store) GetObject(ctx context.Context, in *s3.GetObjectInput) (*s3.GetOb
 	if out.ContentRange != nil {
 		fmt.Sscanf(*out.ContentRange, "bytes %d-", &off)
 	}
-	out.Body = newBody(o.file, off, *out.ContentLength).partOf(ctx).sentTo(ctx)
+	out.Body = newBody(o.file, off, *out.ContentLength).partOf(ctx).sentTo(ctx).recheckedDuring(ctx, v, o.attr)
 	return out, nil
 }
 

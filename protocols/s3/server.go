@@ -302,7 +302,7 @@ func (s *store) String() string { return "spokefs" }
 
 // account returns the caller that the gateway has authenticated.
 func account(ctx context.Context) auth.Account {
-	a, _ := ctx.Value("account").(auth.Account)
+	a, _ := ctx.Value(accountValue).(auth.Account)
 	return a
 }
 
@@ -328,6 +328,9 @@ type view struct {
 	byACL, hideMissing bool
 	// publishBy is until when the request waits for this node to publish files, so that they have their final ETags.
 	publishBy time.Time
+	// store has authorized the view for need.
+	store *store
+	need  need
 }
 
 // open returns the caller's view of a bucket, if its key may use it. Requests use store.authorize.
@@ -348,6 +351,7 @@ func (s *store) open(ctx context.Context, bucket string) (*view, error) {
 	markStale(ctx, p)
 	who := cred(ctx)
 	who.FailAfter = fabric.Stuck // a client that hangs up is not noticed, so its request would keep its slot
+	who.Permit = s.permit(key, bucket)
 	if p.Policy().Audit {
 		who.Origin = new(originOf(ctx))
 	}
@@ -377,6 +381,6 @@ func markStale(ctx context.Context, p fabric.Portal) {
 
 // asRoot returns root's view of the same bucket, for the gateway's own files.
 func (v *view) asRoot() *view {
-	root := fabric.Cred{FailAfter: v.who.FailAfter}
+	root := fabric.Cred{FailAfter: v.who.FailAfter, Permit: v.who.Permit}
 	return &view{FS: v.portal.As(root), portal: v.portal, bucket: v.bucket, who: root, publishBy: v.publishBy}
 }

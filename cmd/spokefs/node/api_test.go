@@ -297,7 +297,7 @@ func TestRemovingANamespace(t *testing.T) {
 	west, away := f.spoke("west", "data", "kept"), f.spoke("away", "data")
 	noError(t, west.socket.Write(ctx, "data", "/old", bytes.NewReader(make([]byte, 1<<20))))
 	noError(t, west.socket.Write(ctx, "kept", "/old", bytes.NewReader(make([]byte, 1<<20))))
-	mounts := []fabric.FS{got(west.rootOf("data")).must(t), got(f.hubs[0].rootOf("data")).must(t)}
+	mounts := []fabric.FS{got(west.rootOf(t.Context(), "data")).must(t), got(f.hubs[0].rootOf(t.Context(), "data")).must(t)}
 	away.stop()
 	left := filepath.Join(away.cfg.Spoke.Data, "namespaces/data/journal/left-behind")
 	noError(t, os.WriteFile(left, nil, 0o600))

@@ -12,6 +12,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/fsutil"
+	"github.com/spokefs/spokefs/internal/control/gateway"
 )
 
 // newPortalTime bounds the wait for a portal that this node does not serve yet.
@@ -41,7 +42,7 @@ func (p *Process) Unmount(_ context.Context, dir string) error { return p.frontE
 // SetClaim implements ops.Node. A claim is a lock on one byte of the portal's root, which no front end locks.
 func (p *Process) SetClaim(ctx context.Context, c admin.Claim) error {
 	p.fetchIfUnknown(ctx, c.Portal)
-	fs, err := p.rootOf(c.Portal)
+	fs, err := p.rootOf(ctx, c.Portal)
 	if err != nil {
 		return err
 	}
@@ -53,17 +54,17 @@ func (p *Process) SetClaim(ctx context.Context, c admin.Claim) error {
 }
 
 // rootOf returns root's view of a portal.
-func (p *Process) rootOf(portal string) (fabric.FS, error) {
+func (p *Process) rootOf(ctx context.Context, portal string) (fabric.FS, error) {
 	x, err := p.spoke.Site.Portal(portal)
 	if err != nil {
 		return nil, &fabric.Error{Op: "portal " + portal, Code: fabric.CodeOf(err)}
 	}
-	return x.As(fabric.Cred{Origin: &fabric.Origin{Protocol: "admin"}}), nil
+	return x.As(fabric.Cred{Origin: gateway.Origin(ctx)}), nil
 }
 
 // lookup returns root's view of a portal and the attributes of a path in it.
 func (p *Process) lookup(ctx context.Context, portal, path string) (fabric.FS, fabric.Attr, error) {
-	fs, err := p.rootOf(portal)
+	fs, err := p.rootOf(ctx, portal)
 	if err != nil {
 		return nil, fabric.Attr{}, err
 	}
@@ -119,7 +120,7 @@ func (p *Process) SetAccess(ctx context.Context, to admin.Access) error {
 
 // Read implements ops.Node.
 func (p *Process) Read(ctx context.Context, portal, path string, w io.Writer) error {
-	fs, err := p.rootOf(portal)
+	fs, err := p.rootOf(ctx, portal)
 	if err != nil {
 		return err
 	}
@@ -128,7 +129,7 @@ func (p *Process) Read(ctx context.Context, portal, path string, w io.Writer) er
 
 // Write implements ops.Node.
 func (p *Process) Write(ctx context.Context, portal, path string, r io.Reader) error {
-	fs, err := p.rootOf(portal)
+	fs, err := p.rootOf(ctx, portal)
 	if err != nil {
 		return err
 	}
@@ -137,7 +138,7 @@ func (p *Process) Write(ctx context.Context, portal, path string, r io.Reader) e
 
 // MakeDir implements ops.Node.
 func (p *Process) MakeDir(ctx context.Context, portal, path string) error {
-	fs, err := p.rootOf(portal)
+	fs, err := p.rootOf(ctx, portal)
 	if err != nil {
 		return err
 	}
@@ -146,7 +147,7 @@ func (p *Process) MakeDir(ctx context.Context, portal, path string) error {
 
 // RemoveTree implements ops.Node.
 func (p *Process) RemoveTree(ctx context.Context, r admin.TreeRemoval) error {
-	fs, err := p.rootOf(r.Portal)
+	fs, err := p.rootOf(ctx, r.Portal)
 	if err != nil {
 		return err
 	}
@@ -158,7 +159,7 @@ func (p *Process) RemoveTree(ctx context.Context, r admin.TreeRemoval) error {
 
 // History implements ops.Node.
 func (p *Process) History(ctx context.Context, portal, path string) (out []admin.Version, err error) {
-	fs, err := p.rootOf(portal)
+	fs, err := p.rootOf(ctx, portal)
 	if err != nil {
 		return nil, err
 	}
@@ -171,7 +172,7 @@ func (p *Process) History(ctx context.Context, portal, path string) (out []admin
 
 // Restore implements ops.Node.
 func (p *Process) Restore(ctx context.Context, r admin.Restore) error {
-	fs, err := p.rootOf(r.Portal)
+	fs, err := p.rootOf(ctx, r.Portal)
 	if err != nil {
 		return err
 	}

@@ -65,12 +65,31 @@ func (f *frontEnds) forgetWhenUnmounted(m *fuse.Mount) {
 	}
 }
 
-// isMounted reports whether a portal is mounted on a directory.
+// isMounted reports whether a portal is mounted on a directory. A mount that refuses does not count if a new one would work.
 func (f *frontEnds) isMounted(portal, dir string) bool {
 	dir, _ = filepath.Abs(dir)
+	p, err := f.mountable.Portal(portal)
+	mountable := err == nil && p.Policy().Allows("fuse")
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return slices.ContainsFunc(f.mounts, func(m *fuse.Mount) bool { return m.Portal() == portal && m.Dir() == dir })
+	return slices.ContainsFunc(f.mounts, func(m *fuse.Mount) bool {
+		return m.Portal() == portal && m.Dir() == dir && !(mountable && m.Refuses())
+	})
+}
+
+// refusingMounts describes the mounts whose access has been withdrawn, unless another mount covers them.
+func (f *frontEnds) refusingMounts() (problems []string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	covered := map[string]bool{}
+	for _, m := range slices.Backward(f.mounts) {
+		if !covered[m.Dir()] && m.Refuses() {
+			problems = append(problems, fmt.Sprintf("the mount on %q refuses all access, because this node no longer serves "+
+				"that directory as portal %s over FUSE: unmount it", m.Dir(), m.Portal()))
+		}
+		covered[m.Dir()] = true
+	}
+	return problems
 }
 
 // recordMountsLocked writes the mounts into the data directories, so that a successor can abort them if this process is

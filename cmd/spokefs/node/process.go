@@ -201,11 +201,7 @@ func (p *Process) refresh(ctx context.Context) error {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	site, err := p.hub.Site(ctx)
-	if err != nil {
-		return err
-	}
-	return p.spoke.Serve(ctx, site)
+	return p.spoke.ServeLatest(ctx, p.hub.Site)
 }
 
 // refreshEvery bounds how long a spoke takes to see a new portal or key.

@@ -81,8 +81,9 @@ func (s *smbFront) endpoint() admin.Endpoint {
 	return admin.Endpoint{Protocol: "smb", Address: s.addr.String(), Note: note}
 }
 
-// addProblems adds to a status what keeps Samba from serving everything.
+// addProblems adds to a status what keeps the mounts and Samba from serving everything.
 func (f *frontEnds) addProblems(status *admin.Status) {
+	status.Problems = append(status.Problems, f.refusingMounts()...)
 	s := f.smb.Load()
 	if s == nil {
 		return

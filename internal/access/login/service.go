@@ -60,10 +60,7 @@ type Hub interface {
 }
 
 // Session is a user who has signed in.
-type Session struct {
-	*User
-	approval Approval
-}
+type Session struct{ *User }
 
 // Service signs users in at one node. It is safe for concurrent use.
 type Service struct {
@@ -101,13 +98,27 @@ func (s *Service) Users() map[string]*User {
 	return all
 }
 
-// session returns the session of an approval, or nil if the hub does not announce its user and credential.
-func (s *Service) session(a Approval) *Session {
+// approved returns the user of an approval, or nil if the hub does not announce the user and the credential.
+func (s *Service) approved(a Approval) *User {
 	u, now := s.hub.Users()[a.User], s.now()
 	if u == nil || expired(u.Expires, now) || expired(a.Expires, now) || !slices.Contains(u.Credentials, a.Credential) {
 		return nil
 	}
-	return &Session{u, a}
+	return u
+}
+
+// session returns the session of an approval, or nil if that does not hold.
+func (s *Service) session(a Approval) *Session {
+	u := s.approved(a)
+	if u == nil {
+		return nil
+	}
+	own := *u
+	own.signedIn = func() bool {
+		now := s.approved(a)
+		return now != nil && now.sameRights(u)
+	}
+	return &Session{&own}
 }
 
 // WithKey returns the session of a user who has the SSH key with that SHA-256 fingerprint. The caller must check that the
@@ -217,7 +228,7 @@ func (s *Service) Watch(ctx context.Context, session *Session) (_ context.Contex
 				return
 			case <-tick.C:
 			}
-			if now := s.session(session.approval); now == nil || !now.sameRights(session.User) {
+			if !session.signedIn() {
 				cancel(ErrEnded)
 			}
 		}

@@ -26,12 +26,28 @@ type User struct {
 	NTHash string
 	// Tenant is that of all portals that the user sees, or empty if they have none.
 	Tenant string
+
+	// signedIn is set for the user of a Session, and reports whether that still holds.
+	signedIn func() bool
 }
 
 // Sees reports whether the user may use a portal with a protocol.
 func (u *User) Sees(p fabric.Portal, protocol string) bool {
 	policy := p.Policy()
-	return policy.Tenant == u.Tenant && policy.Allows(protocol) && (len(u.Portals) == 0 || slices.Contains(u.Portals, p.Name()))
+	return u.admittedBy(&policy, protocol) && (len(u.Portals) == 0 || slices.Contains(u.Portals, p.Name()))
+}
+
+func (u *User) admittedBy(policy *fabric.Policy, protocol string) bool {
+	return policy.Tenant == u.Tenant && policy.Allows(protocol)
+}
+
+// Permit returns the fabric.Cred.Permit of a user who has entered a portal as who. It ends open files and transfers
+// as soon as the user's session ends, or the portal no longer admits the user with that identity.
+func (u *User) Permit(who fabric.Cred, protocol string) func(*fabric.Policy) bool {
+	return func(policy *fabric.Policy) bool {
+		now := u.Cred(*policy)
+		return u.admittedBy(policy, protocol) && now.UID == who.UID && now.GID == who.GID && (u.signedIn == nil || u.signedIn())
+	}
 }
 
 // Cred returns the user's identity in a portal, squashed as its policy says. Groups beyond fabric.MaxGroups are left out.

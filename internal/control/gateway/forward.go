@@ -112,6 +112,7 @@ func (c *call) outgoing() *http.Request {
 		Method: in.Method, URL: &url.URL{Scheme: "http", Host: "node", Path: in.URL.Path, RawQuery: in.URL.RawQuery}, Host: "node",
 		Header: http.Header{"Accept": in.Header["Accept"]}, Body: in.Body, ContentLength: in.ContentLength,
 	}
+	out.Header.Set(callerHeader, c.caller.header())
 	if c.body != nil {
 		out.Body, out.ContentLength = io.NopCloser(bytes.NewReader(c.body)), int64(len(c.body))
 	} else if in.Method == http.MethodGet || in.Body == nil {

@@ -51,6 +51,7 @@ func New(deps Deps) *Gateway {
 	for _, r := range deps.Rules {
 		rules[r.Route] = &r
 	}
+	deps.Local = withOrigins(deps.Local)
 	return &Gateway{
 		deps:       deps,
 		rules:      rules,
@@ -64,6 +65,8 @@ type Caller struct {
 	admin.Identity
 	From  string // an address, or a process of this machine
 	local bool   // it opened the admin socket, and may do everything
+
+	secret string // the token that it has shown, if any
 }
 
 // Refusal is the error of a request that the gateway did not let through. It unwraps to fabric.Denied.
@@ -161,6 +164,7 @@ func (g *Gateway) serve(w http.ResponseWriter, r *http.Request, caller Caller) {
 		sendError(w, err)
 		return
 	}
+	w = c.guardTransfer(w)
 	audited := rule.Audit != "" && !(caller.local && rule.Audit == audit.File)
 	if !audited && !c.filtered() && rule.At != Leader {
 		g.run(w, c) // as a stream

@@ -66,7 +66,7 @@ func (g *Gateway) Authenticate(w http.ResponseWriter, r *http.Request, withoutQu
 		return refuse(unauthorized("the token is unknown, expired or removed, or its user is disabled; sign in again"))
 	}
 	http.NewResponseController(w).SetReadDeadline(time.Time{})
-	caller.Identity = identity
+	caller.Identity, caller.secret = identity, token
 	return caller, nil
 }
 

@@ -108,6 +108,7 @@ func (f FS) enter(ctx context.Context, name string) (p place, err error) {
 		p.who.Origin = new(origin)
 	}
 	p.who.FailAfter = failAfter
+	p.who.Permit = f.user.Permit(p.who, f.protocol)
 	p.fs = p.portal.As(p.who)
 	p.attr, err = p.fs.Stat(ctx, p.fs.Root())
 	return p, err

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"sync"
+	"syscall"
 	"time"
 )
 
@@ -23,7 +24,7 @@ const (
 	page    = 4096
 )
 
-// ErrNoRoom means that the limit leaves no room for a copy.
+// ErrNoRoom means that the disk has no room for a copy.
 var ErrNoRoom = errors.New("no room for a copy of the file")
 
 // Version identifies a file's content.
@@ -37,6 +38,8 @@ type Set struct {
 	dir   string
 	limit int64
 	now   func() time.Time
+
+	writing sync.RWMutex // held for reading while a copy is written, and taken before mu
 
 	mu     sync.Mutex // guards the fields below, and those of the copies
 	byNode map[uint64]*Copy
@@ -56,6 +59,7 @@ type Copy struct {
 	lastUsed time.Time
 	filled   []uint64 // one bit per page
 	missing  int64    // pages
+	erasures int      // how often it was emptied
 }
 
 // New makes a directory for copies of at most limit bytes in all, below parent.
@@ -69,6 +73,28 @@ func New(parent string, limit int64, now func() time.Time) (*Set, error) {
 
 // Close removes the copies. The kernel can go on reading those that are open.
 func (s *Set) Close() error { return os.RemoveAll(s.dir) }
+
+// Erase removes the copies that are not in use, and empties the others, also for a kernel that has them open.
+func (s *Set) Erase() error {
+	var dead []*Copy
+	defer func() { remove(dead) }()
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var errs []error
+	for _, c := range s.byNode {
+		if c.users == 0 {
+			dead = append(dead, s.forgetLocked(c))
+			continue
+		}
+		s.bytes -= c.version.Size
+		c.version = Version{}
+		c.erasures++
+		errs = append(errs, c.file.Truncate(0))
+	}
+	return errors.Join(errs...)
+}
 
 // Use returns the copy of a version, which may be new and empty, and must be released. It returns nil if the file is
 // too small, there is no room, or a copy of another version is in use.
@@ -86,7 +112,7 @@ func (s *Set) Use(node uint64, v Version) (*Copy, error) {
 	}
 	flags := os.O_RDWR
 	if c == nil {
-		if v.Size < MinSize || !s.makeRoomLocked(v.Size, &dead) {
+		if v.Size < MinSize || !s.makeRoomLocked(v.Size, keepFor, &dead) {
 			return nil, nil
 		}
 		s.next++
@@ -109,8 +135,8 @@ func (s *Set) Use(node uint64, v Version) (*Copy, error) {
 	return c, nil
 }
 
-// makeRoomLocked forgets copies that have long been unused until n more bytes fit, and reports whether they do.
-func (s *Set) makeRoomLocked(n int64, dead *[]*Copy) bool {
+// makeRoomLocked forgets copies that have been unused for a time until n more bytes fit, and reports whether they do.
+func (s *Set) makeRoomLocked(n int64, unused time.Duration, dead *[]*Copy) bool {
 	if n > s.limit {
 		return false
 	}
@@ -119,7 +145,7 @@ func (s *Set) makeRoomLocked(n int64, dead *[]*Copy) bool {
 		if s.bytes+n <= s.limit {
 			break
 		}
-		if c.users == 0 && now.Sub(c.lastUsed) >= keepFor {
+		if c.users == 0 && now.Sub(c.lastUsed) >= unused {
 			*dead = append(*dead, s.forgetLocked(c))
 		}
 	}
@@ -140,12 +166,17 @@ func remove(dead []*Copy) {
 
 // Release ends one use.
 func (c *Copy) Release() {
+	var dead []*Copy
+	defer func() { remove(dead) }()
 	s := c.set
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if c.users, c.lastUsed = c.users-1, s.now(); c.users == 0 {
 		c.file.Close()
 		c.file = nil
+		if s.bytes > s.limit { // see Rewrite
+			dead = append(dead, s.forgetLocked(c))
+		}
 	}
 }
 
@@ -162,6 +193,8 @@ func (c *Copy) Holds(v Version) bool {
 // Fill stores bytes that were read from the file at off. They may be of a later version than the copy's. Then no open
 // will ask for the copy's version again, so they do no harm.
 func (c *Copy) Fill(p []byte, off int64) {
+	c.set.writing.RLock()
+	defer c.set.writing.RUnlock()
 	c.set.mu.Lock()
 	size, complete := c.version.Size, c.missing == 0
 	c.set.mu.Unlock()
@@ -185,37 +218,52 @@ func (c *Copy) Fill(p []byte, off int64) {
 	}
 }
 
-// Rewrite replaces the content of a complete copy in place, for those who have it open too. If it fails, the copy holds
-// no version. Calls must not overlap.
+// Rewrite replaces the content of a complete copy in place, for those who have it open too. A copy that has grown takes
+// the room of unused ones, and may exceed the limit for as long as it is in use. If Rewrite fails, the copy holds no
+// version. Calls must not overlap.
 func (c *Copy) Rewrite(v Version, read func(p []byte, off int64) (int, error)) error {
 	s := c.set
 	var dead []*Copy
 	s.mu.Lock()
-	fits := s.makeRoomLocked(v.Size-c.version.Size, &dead)
-	if fits {
-		s.bytes += v.Size - c.version.Size
-		c.version = Version{Size: v.Size}
-	}
+	s.makeRoomLocked(v.Size-c.version.Size, 0, &dead)
+	s.bytes += v.Size - c.version.Size
+	c.version = Version{Size: v.Size}
+	erasures := c.erasures
 	s.mu.Unlock()
 	remove(dead)
-	if !fits {
-		return ErrNoRoom
-	}
 	buf := make([]byte, 1<<20)
 	for off := int64(0); off < v.Size; off += int64(len(buf)) {
 		n, err := read(buf[:min(int64(len(buf)), v.Size-off)], off)
-		if err == nil {
-			_, err = c.file.WriteAt(buf[:n], off)
-		}
 		if err != nil {
 			return err
 		}
+		err = c.unlessErased(erasures, func() error {
+			_, err := c.file.WriteAt(buf[:n], off)
+			return err
+		})
+		if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
+			return ErrNoRoom
+		} else if err != nil {
+			return err
+		}
 	}
-	if err := c.file.Truncate(v.Size); err != nil {
-		return err
+	return c.unlessErased(erasures, func() error {
+		if err := c.file.Truncate(v.Size); err != nil {
+			return err
+		}
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		c.version = v
+		return nil
+	})
+}
+
+// unlessErased changes the copy's file, unless that would bring back what Erase has removed.
+func (c *Copy) unlessErased(erasures int, change func() error) error {
+	c.set.writing.RLock()
+	defer c.set.writing.RUnlock()
+	if c.erasures != erasures { // Erase holds both mutexes
+		return errors.New("the copy was erased")
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	c.version = v
-	return nil
+	return change()
 }

@@ -42,8 +42,40 @@ func TestACopyIsUsedOnlyWhenComplete(t *testing.T) {
 	if err := c.Rewrite(later, func([]byte, int64) (int, error) { return 0, broken }); err != broken || c.Holds(v) || c.Holds(later) {
 		t.Errorf("after a failed rewrite the copy is still valid: %v", err)
 	}
-	if err := c.Rewrite(Version{Size: 2 << 30}, nil); err != ErrNoRoom {
-		t.Errorf("a rewrite beyond the limit: %v", err)
+}
+
+func zeros(p []byte, _ int64) (int, error) {
+	clear(p)
+	return len(p), nil
+}
+
+func TestACopyInUseCanAlwaysGrow(t *testing.T) {
+	v := Version{Size: MinSize}
+	use := newSet(t, 2*MinSize, new(time.Time))
+	growing, idle := use(1, v), use(2, v)
+	growing.Fill(make([]byte, MinSize), 0)
+	idle.Release()
+	for _, size := range []int64{MinSize + 4, 2*MinSize + 4} {
+		larger := Version{Size: size, Iver: 1}
+		if err := growing.Rewrite(larger, zeros); err != nil || !growing.Holds(larger) {
+			t.Fatalf("growing to %d bytes: %v", size, err)
+		}
+	}
+	growing.Release()
+	if left, err := os.ReadDir(growing.set.dir); err != nil || len(left) != 0 || growing.set.bytes != 0 {
+		t.Errorf("%d copies of %d bytes are left beyond the limit: %v", len(left), growing.set.bytes, err)
+	}
+}
+
+func TestAnErasedCopyStaysEmpty(t *testing.T) {
+	v := Version{Size: MinSize}
+	c := newSet(t, 2*MinSize, new(time.Time))(1, v)
+	defer c.Release()
+	c.Fill(make([]byte, MinSize), 0)
+	err := c.Rewrite(Version{Size: MinSize, Iver: 1}, func(p []byte, _ int64) (int, error) { return len(p), c.set.Erase() })
+	c.Fill(make([]byte, page), 0)
+	if info, statErr := c.File().Stat(); err == nil || statErr != nil || info.Size() != 0 || c.Holds(v) {
+		t.Errorf("the rewrite: %v; the copy: %v, %v", err, info, statErr)
 	}
 }
 
