@@ -25,7 +25,7 @@ type accessesCmd struct {
 	User      string `help:"Only those of this user name, S3 access key or user ID."`
 	Protocol  string `help:"Only those through this protocol."`
 	Action    string `help:"Only read, write, list, create, delete, rename, link, setattr, lookup or connect."`
-	Path      string `help:"Only those at or below this path of the namespace."`
+	Path      string `help:"Only those at or below this path, also in snapshots: /PATH or NAMESPACE:/PATH."`
 	Refused   bool   `help:"Only refusals."`
 	Limit     int    `short:"n" default:"100" help:"How many of the latest entries to show, at most 1000."`
 	Export    bool   `help:"Print all entries as JSON lines."`
@@ -48,6 +48,10 @@ func (c *accessesCmd) Run(ctx context.Context) error {
 	if err := errors.Join(badSince, badUntil); err != nil {
 		return err
 	}
+	q, err := admin.ParseAccessQuery(q.Values()) // here too, since an older hub would answer that nobody did
+	if err != nil {
+		return err
+	}
 	if c.Export {
 		return c.node().ExportAccesses(ctx, q, os.Stdout)
 	}
@@ -61,6 +65,9 @@ func (c *accessesCmd) Run(ctx context.Context) error {
 	if page.More {
 		notef("there are older entries; --export prints all")
 	}
+	if len(page.Entries) == 0 {
+		notef("no entry matches in that period (by default 24 hours); only portals with --audit record any")
+	}
 	slices.Reverse(page.Entries)
 	rows := [][]string{{"TIME", "SITE", "PROTOCOL", "WHO", "ACTION", "PATH", "NOTE"}}
 	return c.show(page.Entries, func() { table(append(rows, each(page.Entries, accessRow)...)) })
@@ -69,10 +76,13 @@ func (c *accessesCmd) Run(ctx context.Context) error {
 func accessRow(e admin.AccessEntry) []string {
 	if e.Action == fabric.ActionGap {
 		note := fmt.Sprintf("node %s, until %s: %s", e.Node, localTime(e.Until), e.Reason)
+		if e.Node == "" {
+			note = fmt.Sprintf("portal %s, until %s: %s", e.Portal, localTime(e.Until), e.Reason)
+		}
 		if e.Lost > 0 {
 			note += fmt.Sprintf(" (%d entries)", e.Lost)
 		}
-		return []string{localTime(e.Time), e.Site, "-", "-", "GAP", e.Namespace + ":", note}
+		return []string{localTime(e.Time), cmp.Or(e.Site, "-"), "-", "-", "GAP", e.Namespace + ":", note}
 	}
 	who, note := e.User, ""
 	if who == "" && e.UID != nil {

@@ -6,9 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
+	"regexp"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -47,7 +51,7 @@ type AccessQuery struct {
 	Since, Until     time.Time // Until is excluded
 	User             string    // a name, an S3 access key or a user ID
 	Protocol, Action string
-	Path             string // selects it and what is below it
+	Path             string // selects it and what is below it, also in snapshots; may be NAMESPACE:/PATH
 	Refused          bool   // only refusals
 	Limit            int    // of a search: default 100, at most MaxAccessPage
 }
@@ -85,7 +89,57 @@ func (q AccessQuery) Values() url.Values {
 	return v
 }
 
-// ParseAccessQuery is the inverse of AccessQuery.Values.
+var (
+	accessFilters = strings.Fields("namespace site user protocol action path since until refused limit")
+	accessActions = []string{
+		fabric.ActionRead, fabric.ActionWrite, fabric.ActionList, fabric.ActionCreate, fabric.ActionDelete, fabric.ActionRename,
+		fabric.ActionLink, fabric.ActionSetAttr, fabric.ActionLookup, fabric.ActionConnect, fabric.ActionGap,
+	}
+	// The forms in which commands print a path and a caller.
+	printedPath = regexp.MustCompile(`(?s)^([a-z0-9-]+):(/.*)?$`)
+	printedUID  = regexp.MustCompile(`^uid ?(\d+)$`)
+)
+
+// checkFilters refuses a filter that could match nothing, since an empty answer would say that nobody did it.
+func (q *AccessQuery) checkFilters(v url.Values) error {
+	var errs []error
+	oneOf := func(what, got string, all []string) {
+		if got != "" && !slices.Contains(all, got) {
+			errs = append(errs, fmt.Errorf("%s must be one of %s, got %.80q", what, strings.Join(all, ", "), got))
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(v)) {
+		oneOf("a filter", name, accessFilters)
+		if len(v[name]) > 1 {
+			errs = append(errs, fmt.Errorf("the filter %.80q is given more than once", name))
+		}
+	}
+	oneOf("protocol", q.Protocol, append(fabric.Protocols(), "admin"))
+	oneOf("action", q.Action, accessActions)
+	if !q.Until.IsZero() && !q.Since.Before(q.Until) {
+		errs = append(errs, errors.New("since must be before until"))
+	}
+	if strings.ContainsAny(q.User, " ,") {
+		errs = append(errs, fmt.Errorf("user must be one name, S3 access key or user ID, got %.80q", q.User))
+	}
+	return errors.Join(errs...)
+}
+
+// readPrintedForms accepts a path and a user ID in the form in which commands print them.
+func (q *AccessQuery) readPrintedForms() error {
+	q.User = printedUID.ReplaceAllString(q.User, "$1")
+	parts := printedPath.FindStringSubmatch(q.Path)
+	if parts == nil {
+		return nil
+	}
+	if q.Namespace != "" && q.Namespace != parts[1] {
+		return fmt.Errorf("the path is in namespace %.80q, and the query asks for %.80q", parts[1], q.Namespace)
+	}
+	q.Namespace, q.Path = parts[1], parts[2]
+	return nil
+}
+
+// ParseAccessQuery is the inverse of AccessQuery.Values. It refuses a filter that it does not understand.
 func ParseAccessQuery(v url.Values) (q AccessQuery, err error) {
 	q = AccessQuery{
 		Namespace: v.Get("namespace"), Site: v.Get("site"), User: v.Get("user"), Protocol: v.Get("protocol"), Action: v.Get("action"), Path: v.Get("path"),
@@ -104,7 +158,8 @@ func ParseAccessQuery(v url.Values) (q AccessQuery, err error) {
 	if q.Limit, bad = strconv.Atoi(cmp.Or(v.Get("limit"), "100")); bad != nil || q.Limit < 1 || q.Limit > MaxAccessPage {
 		err = errors.Join(err, fmt.Errorf("limit must be from 1 to %d, got %.80q", MaxAccessPage, v.Get("limit")))
 	}
-	if err != nil {
+	err = errors.Join(err, q.readPrintedForms())
+	if err = errors.Join(err, q.checkFilters(v)); err != nil {
 		return q, &fabric.Error{Op: "access audit", Code: fabric.Invalid, Err: err}
 	}
 	return q, nil

@@ -3,6 +3,7 @@ package hubnode
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"io"
 	"sync"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/hub/maintenance"
 	"github.com/spokefs/spokefs/fabric/identity"
+	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/fabric/wire"
@@ -94,28 +96,110 @@ func (h *Hub) expireAccesses(s *served) {
 	}
 }
 
-// accessStores returns the store of one namespace, or of all if ns is empty.
-func (a Admin) accessStores(ctx context.Context, ns string) (stores []*accesslog.Store, err error) {
-	const op = "read the access audit"
-	if ns != "" {
-		s, err := a.syncedNamespace(ctx, op, ns)
-		if err != nil {
-			return nil, err
-		}
-		return []*accesslog.Store{a.hub.accessStore(s)}, nil
+// markAudit marks in the access audit a change of a portal that begins or ends a period without one. old is the portal
+// before the change, and now is nil if it is removed.
+func (h *Hub) markAudit(ctx context.Context, old system.Portal, now *system.Portal) error {
+	if now != nil && now.Namespace == old.Namespace && now.Audit == old.Audit {
+		return nil
 	}
+	s, err := h.namespace(old.Namespace)
+	if err != nil {
+		return err
+	}
+	if old.Audit {
+		return h.accessStore(s).MarkOff(ctx, old.Name, h.deps.Wall())
+	}
+	return h.accessStore(s).MarkOn(ctx, old.Name, h.deps.Wall())
+}
+
+// markTime bounds the wait for the bucket in markAuditChange.
+const markTime = 10 * time.Second
+
+// markAuditChange is markAudit for a command that is about to be made. old is the portal that it changes, if any. An
+// audit cannot be turned off without a mark, but nothing else fails for want of one.
+func (h *Hub) markAuditChange(ctx context.Context, old system.Portal, c *system.Command) error {
+	if old.Name == "" {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, markTime)
+	defer cancel()
+	err := h.markAudit(ctx, old, c.SetPortal)
+	if err != nil && !(old.Audit && c.SetPortal != nil && !c.SetPortal.Audit) {
+		h.slog.Warn("the access audit may not show when a portal was without one", "portal", old.Name, "err", err)
+		return nil
+	}
+	return err
+}
+
+// changedPortal returns the portal that a command replaces or removes, or the zero value. That of another tenant is left
+// out, because the command will be refused.
+func changedPortal(ctx context.Context, v kv.View, c *system.Command) system.Portal {
+	name := c.RemovePortal
+	if c.SetPortal != nil {
+		name = c.SetPortal.Name
+	}
+	if old, ok := system.GetPortal(v, name); ok && visible(ctx, system.TenantOf(v, old.Namespace)) {
+		return old
+	}
+	return system.Portal{}
+}
+
+// knowsSite reports whether a query's site, if any, is one that the caller may know. A tenant knows only its own.
+func knowsSite(ctx context.Context, v kv.View, q admin.AccessQuery) bool {
+	if q.Site == "" || q.Site == system.HomeSpoke {
+		return true
+	}
+	spoke, known := system.GetSpoke(v, q.Site)
+	_, granted := spoke.Granted(q.Namespace)
+	return known && (granted || admin.TenantOf(ctx) == "")
+}
+
+// accessStores returns the stores that a query reads.
+func (a Admin) accessStores(ctx context.Context, q admin.AccessQuery) (stores []*accesslog.Store, err error) {
+	const op = "read the access audit"
 	if err := a.onlyHub(op); err != nil {
 		return nil, err
 	}
-	for _, s := range a.hub.allServed() {
-		stores = append(stores, a.hub.accessStore(s))
+	all := a.hub.allServed()
+	if q.Namespace != "" {
+		s, err := a.syncedNamespace(ctx, op, q.Namespace)
+		if err != nil {
+			return nil, err
+		}
+		all = []*served{s}
+	}
+	v, done, err := a.hub.view(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	if !knowsSite(ctx, v, q) {
+		return nil, &fabric.Error{Op: op, Code: fabric.Invalid, Err: fmt.Errorf("no spoke is known as %.80q; ask without a site", q.Site)}
+	}
+	unaudited := map[string]map[string]bool{}
+	for _, s := range all {
+		unaudited[s.info.Name] = map[string]bool{}
+	}
+	for p := range system.Portals(v) {
+		if portals := unaudited[p.Namespace]; portals != nil {
+			portals[p.Name] = !p.Audit
+		}
+	}
+	user, _ := system.GetUser(v, q.User)
+	for _, s := range all {
+		store := a.hub.accessStore(s)
+		store.Unaudited = unaudited[s.info.Name]
+		if user.UID != nil && user.Tenant == system.TenantOf(v, s.info.Name) {
+			store.UIDs = map[string]uint32{user.Name: *user.UID}
+		}
+		stores = append(stores, store)
 	}
 	return stores, nil
 }
 
 // SearchAccesses implements ops.Node.
 func (a Admin) SearchAccesses(ctx context.Context, q admin.AccessQuery) (admin.AccessPage, error) {
-	stores, err := a.accessStores(ctx, q.Namespace)
+	stores, err := a.accessStores(ctx, q)
 	if err != nil {
 		return admin.AccessPage{}, err
 	}
@@ -124,7 +208,7 @@ func (a Admin) SearchAccesses(ctx context.Context, q admin.AccessQuery) (admin.A
 
 // ExportAccesses implements ops.Node.
 func (a Admin) ExportAccesses(ctx context.Context, q admin.AccessQuery, w io.Writer) error {
-	stores, err := a.accessStores(ctx, q.Namespace)
+	stores, err := a.accessStores(ctx, q)
 	if err != nil {
 		return err
 	}

@@ -73,8 +73,12 @@ func (a Admin) set(ctx context.Context, op string, c system.Command) error {
 		return err
 	}
 	record := changesAccess(v, &c)
+	portal := changedPortal(ctx, v, &c)
 	c, err = confined(ctx, v, op, c)
 	if done(); err != nil {
+		return err
+	}
+	if err := a.hub.markAuditChange(ctx, portal, &c); err != nil {
 		return err
 	}
 	if _, err := a.hub.change(ctx, op, c); err != nil {

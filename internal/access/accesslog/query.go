@@ -31,7 +31,8 @@ const (
 // filter selects entries.
 type filter admin.AccessQuery
 
-func (f *filter) matches(e *admin.AccessEntry) bool {
+// matches reports whether an entry of a store is selected.
+func (f *filter) matches(e *admin.AccessEntry, s *Store) bool {
 	if !f.Until.IsZero() && !e.Time.Before(f.Until) {
 		return false
 	}
@@ -41,13 +42,39 @@ func (f *filter) matches(e *admin.AccessEntry) bool {
 	from, to := pathsOf(e)
 	return !e.Time.Before(f.Since) && (!f.Refused || e.Refused != "") &&
 		(f.Protocol == "" || f.Protocol == e.Protocol) && (f.Action == "" || f.Action == e.Action) &&
-		(f.User == "" || f.User == e.User || e.UID != nil && f.User == strconv.FormatUint(uint64(*e.UID), 10)) &&
-		(f.Path == "/" || within(from, f.Path) || within(to, f.Path))
+		f.matchesUser(e, s) && (f.Path == "/" || f.matchesPath(from) || f.matchesPath(to))
+}
+
+// matchesUser finds a user by ID in the entries of protocols that have no names.
+func (f *filter) matchesUser(e *admin.AccessEntry, s *Store) bool {
+	if f.User == "" || f.User == e.User {
+		return true
+	}
+	if e.UID == nil {
+		return false
+	}
+	uid, known := s.UIDs[f.User]
+	return f.User == strconv.FormatUint(uint64(*e.UID), 10) || known && e.User == "" && uid == *e.UID
+}
+
+// matchesPath also selects a path whose beginning is unknown, because it may be the one.
+func (f *filter) matchesPath(p string) bool {
+	return within(p, f.Path) || within(livePath(p), f.Path) || strings.HasPrefix(p, "#")
 }
 
 func within(p, dir string) bool {
 	rest, ok := strings.CutPrefix(p, dir)
 	return ok && (rest == "" || rest[0] == '/')
+}
+
+// livePath takes ".snapshot/NAME" out of a path.
+func livePath(p string) string {
+	before, rest, past := strings.Cut(p, "/"+fabric.SnapshotDir+"/")
+	if !past {
+		return p
+	}
+	_, rest, _ = strings.Cut(rest, "/")
+	return path.Join("/", before, rest)
 }
 
 // reading is a query whose batches have been listed.
@@ -69,9 +96,13 @@ func beginReading(ctx context.Context, stores []*Store, q admin.AccessQuery, now
 		if err := r.list(ctx, s); err != nil {
 			return nil, err
 		}
-		r.gaps = append(r.gaps, findGaps(r.objects[first:], horizon)...)
+		gaps, err := s.pauses(ctx, now)
+		if err != nil {
+			return nil, err
+		}
+		gaps = append(gaps, findGaps(r.objects[first:], horizon)...)
+		r.gaps = append(r.gaps, slices.DeleteFunc(gaps, func(e admin.AccessEntry) bool { return !r.matches(&e, s) })...)
 	}
-	r.gaps = slices.DeleteFunc(r.gaps, func(e admin.AccessEntry) bool { return !r.matches(&e) })
 	r.objects = slices.DeleteFunc(r.objects, func(o object) bool { return o.Until.Before(q.Since) || !q.Until.IsZero() && !o.From.Before(q.Until) })
 	slices.SortStableFunc(r.objects, func(a, b object) int { return a.From.Compare(b.From) })
 	return r, nil

@@ -21,6 +21,10 @@ type Store struct {
 	Bucket    storage.Bucket
 	Prefix    string // of its keys
 	Namespace string
+
+	// Queries also need these:
+	Unaudited map[string]bool   // the namespace's portals that have no audit now
+	UIDs      map[string]uint32 // by name; at least of the user who is asked for
 }
 
 // object describes a stored batch. All of it is in the key, so that gaps can be found without reading.
@@ -150,11 +154,11 @@ func (o *object) read(ctx context.Context, f *filter) (entries []admin.AccessEnt
 		var e admin.AccessEntry
 		if json.Unmarshal(line, &e) != nil || e.Action != fabric.ActionGap && e.Time.Before(o.From) || e.Time.After(o.Until) {
 			damaged = true
-		} else if e.Namespace, e.Site, e.Node = o.store.Namespace, o.site, o.node; f.matches(&e) {
+		} else if e.Namespace, e.Site, e.Node = o.store.Namespace, o.site, o.node; f.matches(&e, o.store) {
 			entries = append(entries, e)
 		}
 	}
-	if gap := o.gap(o.From, o.Until, "a batch in the bucket is damaged"); damaged && f.matches(&gap) {
+	if gap := o.gap(o.From, o.Until, "a batch in the bucket is damaged"); damaged && f.matches(&gap, o.store) {
 		entries = append(entries, gap)
 	}
 	return entries, nil
