@@ -122,6 +122,9 @@ func (s *Session) attempt(ctx context.Context, c *namespace.Command) ([]rights.G
 	n.sendPushes()
 	s.updateLockQueues(c.Ops, res.Ops)
 	n.retireQuotaHolders(c.Ops, res.Ops)
+	if n.deps.Applied != nil {
+		n.deps.Applied(c, &res)
+	}
 	return grants, res, false, err
 }
 

@@ -114,6 +114,8 @@ type Deps struct {
 	// Source opens a bucket to import from, and Hasher is the namespace's. If both are nil, nothing can be imported.
 	Source func(bucket string) (storage.Source, error)
 	Hasher *chunk.Hasher
+	// Applied, if set, is called with each command of a session once it has been applied, and before it is answered.
+	Applied func(*namespace.Command, *namespace.Result)
 
 	State State
 	Packs Packs

@@ -64,6 +64,7 @@ func changesAccess(v kv.View, c *system.Command) bool {
 type accessChanges struct {
 	commands []system.Command
 	revoked  []backup.Revocation
+	settings []settingChange
 }
 
 func accessChangesSince(ctx context.Context, b storage.Bucket, since time.Time) (a accessChanges, err error) {
@@ -76,6 +77,9 @@ func accessChangesSince(ctx context.Context, b storage.Bucket, since time.Time) 
 		if err := json.Unmarshal(p, &a.commands[i]); err != nil {
 			return a, fmt.Errorf("malformed access change in the bucket: %w", err)
 		}
+	}
+	if a.settings, err = settingChangesSince(ctx, b, since); err != nil {
+		return a, err
 	}
 	a.revoked, err = backup.RevokedSince(ctx, b, since)
 	return a, err

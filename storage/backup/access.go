@@ -27,3 +27,19 @@ func AccessChangesSince(ctx context.Context, b storage.Bucket, since time.Time) 
 	})
 	return all, err
 }
+
+const (
+	settingsPrefix = Prefix + "settings/"
+	// maxSettingChange bounds a record, in bytes.
+	maxSettingChange = 128 << 10
+)
+
+// RecordSettingChange is RecordAccessChange for a setting that is stored in a namespace.
+func RecordSettingChange(ctx context.Context, b storage.Bucket, now time.Time, change []byte) error {
+	return putRecord(ctx, b, settingsPrefix, now, change)
+}
+
+// SettingChangesSince calls use with the changes of settings that a backup begun at that time may lack.
+func SettingChangesSince(ctx context.Context, b storage.Bucket, since time.Time, use func(change []byte) error) error {
+	return readRecords(ctx, b, settingsPrefix, since, maxSettingChange, use)
+}
