@@ -69,6 +69,16 @@ func TestAccessAudit(t *testing.T) {
 
 	t.Run("every protocol", func(t *testing.T) { f.awaitAccesses(t, useEveryProtocol(t, f, clients)...) })
 
+	t.Run("a search by name finds every protocol", func(t *testing.T) {
+		page, err := hub.SearchAccesses(ctx, admin.AccessQuery{User: user, Action: "delete"})
+		must(t, err)
+		for _, protocol := range []string{"fuse", "nfs", "smb", "sftp", "ftp", "http"} {
+			if !slices.ContainsFunc(page.Entries, func(e admin.AccessEntry) bool { return e.Protocol == protocol }) {
+				t.Errorf("%s is missing", protocol)
+			}
+		}
+	})
+
 	t.Run("callers that are not let in", func(t *testing.T) {
 		forged := s3Client{harness.S3(east.Endpoint("s3"), f.key.Access, "not the secret"), ctx, new("main")}
 		_, s3Err := forged.Get("forged")

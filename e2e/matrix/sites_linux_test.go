@@ -38,7 +38,9 @@ type fabric struct {
 
 func openFabric(t *testing.T) *fabric {
 	harness.NeedSamba(t)
-	f, ctx := &fabric{World: harness.Open(t, harness.Spec{})}, t.Context()
+	api, err := harness.FreeAddr()
+	must(t, err)
+	f, ctx := &fabric{World: harness.Open(t, harness.Spec{Config: fmt.Sprintf("[hub.api]\nlisten = %q\n", api)})}, t.Context()
 	f.key = system.Key{Access: "ALICE" + f.Key.Access, Secret: f.Key.Secret, UID: uid, GID: gid}
 	hub := f.Hub.Admin
 	must(t, hub.SetAccess(ctx, admin.Access{Portal: "main", Path: "/", Mode: 0o777}))

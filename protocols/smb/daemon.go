@@ -14,7 +14,10 @@ import (
 )
 
 // programs are the paths of Samba's programs.
-type programs struct{ smbd, smbcontrol string }
+type programs struct {
+	smbd, smbcontrol string
+	helpers          string // the directory of those that serve remote calls, or ""
+}
 
 var errNoSamba = errors.New("SMB needs Samba: install the packages samba and samba-vfs-modules on Debian or Ubuntu, or samba on RHEL, Fedora or SUSE")
 
@@ -43,7 +46,19 @@ func findSamba() (p programs, err error) {
 	if _, err := os.Stat(filepath.Join(modules, "vfs", "shadow_copy2.so")); err != nil {
 		return p, fmt.Errorf("the module shadow_copy2 is not in %s. %w", modules, errNoSamba)
 	}
+	p.helpers = findHelpers(p.smbd, modules)
 	return p, nil
+}
+
+// findHelpers looks where distributions keep the helpers, since smbd does not say.
+func findHelpers(smbd, modules string) string {
+	prefix := filepath.Dir(filepath.Dir(smbd))
+	for _, dir := range []string{prefix + "/libexec/samba", "/usr/libexec/samba", prefix + "/lib/samba", modules, modules + "/samba"} {
+		if _, err := os.Stat(filepath.Join(dir, "samba-dcerpcd")); err == nil {
+			return dir
+		}
+	}
+	return ""
 }
 
 // findProgram looks in the directories of PATH, and in the sbin beside each bin.

@@ -5,5 +5,6 @@
 // there, in memory.
 //
 // Once a second, the server works out from the portals and users what should be served (plan.go), writes it down for
-// Samba if it has changed (files.go), and ends the connections whose rights have changed (rights.go).
+// Samba if it has changed (files.go), and ends the connections (rights.go) and sessions (tickets.go) whose rights have
+// changed. shared.go says how a share differs from its portal.
 package smb

@@ -58,6 +58,19 @@ server signing = mandatory
 server multi channel support = no
 access based share enum = yes
 
+# Of the remote calls, clients need only the list of shares. This is for Samba before 4.16; see hideHelpers for later ones.
+rpc_server:default = disabled
+rpc_server:epmapper = disabled
+rpc_server:srvsvc = embedded
+rpc_server:winreg = embedded
+
+# A reply to a listing must come before the client gives up, however large the directory is.
+smb2 max trans = 65536
+
+# With asynchronous I/O Samba first answers "pending" without a signature, for which some clients drop the connection.
+aio read size = 0
+aio write size = 0
+
 # Samba does not learn of other sites' changes, so nobody may cache.
 oplocks = no
 level2 oplocks = no
@@ -87,7 +100,7 @@ shadow:sort = desc
 `
 
 // sambaConfig returns smb.conf. generation counts the plans.
-func sambaConfig(cfg Config, p plan, generation int) string {
+func sambaConfig(cfg Config, programs programs, p plan, generation int) string {
 	var b strings.Builder
 	say := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 	say("%s\nsmb ports = %d\nmax smbd processes = %d", globalSettings, cfg.Listen.Port(), cfg.MaxConnections)
@@ -97,11 +110,14 @@ func sambaConfig(cfg Config, p plan, generation int) string {
 	if cfg.RequireEncryption {
 		say("server smb encrypt = required")
 	}
+	if programs.helpers == "" { // there may be some that hideHelpers has not seen
+		say("rpc start on demand helpers = no")
+	}
 	for _, s := range p.shares {
 		say("\n[%s]\npath = %s\nread only = %t", s.name, mountDir(s.mount), s.readOnly)
-		b.WriteString("valid users =")
-		for _, uid := range s.uids {
-			fmt.Fprintf(&b, " S-1-22-1-%d", uid) // Samba's ID of a Unix user
+		b.WriteString("valid users = S-1-0-0") // nobody, since an empty list would admit everybody
+		for _, gid := range s.tickets {
+			fmt.Fprintf(&b, " S-1-22-2-%d", gid) // Samba's ID of a Unix group
 		}
 		say("\npreexec = %s\npreexec close = yes", markCommand(generation, s.mount))
 	}

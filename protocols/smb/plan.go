@@ -30,7 +30,8 @@ type share struct {
 	name     string
 	mount    int // the number of its mount
 	readOnly bool
-	uids     []uint32 // of those who may connect; never empty, which Samba would take for everybody
+	uids     []uint32 // of those who may connect
+	tickets  []uint32 // of the same users
 }
 
 // Samba's files have no way to quote text, so only names without special characters get into them. The hub accepts no
@@ -103,6 +104,10 @@ func userProblem(u, twin *login.User) string {
 		return "Samba does not allow that name"
 	case !ntHash.MatchString(u.NTHash):
 		return "the hash of the SMB password is malformed"
+	case u.UID == 0:
+		return "Samba would let uid 0 administer it, so give the user another uid"
+	case slices.ContainsFunc(u.GIDs, isTicket):
+		return fmt.Sprintf("the groups from %d to %d are reserved", firstTicket, lastTicket)
 	case u.UID > maxUID:
 		return fmt.Sprintf("Samba needs a uid of at most %d", maxUID)
 	case twin != nil && !(u.Tenant == twin.Tenant && slices.Equal(u.GIDs, twin.GIDs) && slices.Equal(u.Portals, twin.Portals)):

@@ -40,22 +40,18 @@ func parseConnection(name string) (c connection, ok bool) {
 type rights map[access]right
 
 type right struct {
-	terms string // the user's names, groups and passwords
+	terms string // the user's names, groups and passwords, and whether the share is read-only
 	since int
 }
 
 // next returns the rights under a new plan.
 func (old rights) next(p plan, generation int) rights {
-	terms := map[uint32]string{}
-	for _, a := range p.accounts {
-		terms[a.uid] += fmt.Sprint(a)
-	}
-	all := rights{}
+	accounts, all := p.terms(), rights{}
 	for _, s := range p.shares {
 		for _, uid := range s.uids {
-			key := access{s.mount, uid}
-			if all[key] = old[key]; all[key].terms != terms[uid] {
-				all[key] = right{terms[uid], generation}
+			key, terms := access{s.mount, uid}, fmt.Sprint(accounts[uid], s.readOnly)
+			if all[key] = old[key]; all[key].terms != terms {
+				all[key] = right{terms, generation}
 			}
 		}
 	}

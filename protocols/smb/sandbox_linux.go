@@ -58,6 +58,25 @@ func enterSandbox() error {
 	return errors.Join(os.Chmod(home+"/private", 0o700), os.Chmod(connectionsDir, os.ModeSticky|0o733), replaceEtc())
 }
 
+// neededHelpers are the one that lists shares, and the registry without which that does not start.
+var neededHelpers = []string{"rpcd_classic", "rpcd_winreg"}
+
+// hideHelpers covers the other programs in dir that serve remote calls, above all the one for accounts. Samba starts any
+// that it finds, and has no setting to choose among them. It must be called in the sandbox.
+func hideHelpers(dir string) error {
+	if dir == "" {
+		return nil
+	}
+	entries, err := os.ReadDir(dir)
+	errs := []error{err}
+	for _, e := range entries {
+		if strings.HasPrefix(e.Name(), "rpcd_") && !slices.Contains(neededHelpers, e.Name()) {
+			errs = append(errs, unix.Mount(os.DevNull, filepath.Join(dir, e.Name()), "", unix.MS_BIND, ""))
+		}
+	}
+	return errors.Join(errs...)
+}
+
 func mountMemory(dir string) error {
 	return unix.Mount("spokefs-smb", dir, "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, "mode=755")
 }

@@ -65,7 +65,9 @@ type Server struct {
 	// The rest belongs to the sandbox's goroutine.
 	programs   programs
 	mounts     map[string]*mount // by portal
+	retired    []*mount          // replaced in the last update; smbd may not have read that yet
 	lastMount  int
+	tickets    tickets
 	plan       plan
 	generation int // of the plan; 0 before the first
 	rights     rights
@@ -76,7 +78,7 @@ type Server struct {
 	tidied     time.Time
 }
 
-// mount is a portal's mount in the sandbox. A portal that changes gets a new one.
+// mount is a portal's mount in the sandbox. It follows who may do what, but needs a successor for other changes.
 type mount struct {
 	portal fabric.Portal
 	number int
@@ -103,6 +105,9 @@ func (s *Server) Serve(ctx context.Context, ready func()) (err error) {
 	}
 	return inSandbox(func() error {
 		defer s.stop()
+		if err := hideHelpers(s.programs.helpers); err != nil {
+			return fmt.Errorf("cannot turn off Samba's services for accounts: %w", err)
+		}
 		problems, err := s.update()
 		if err == nil {
 			err = s.start(ctx)
@@ -112,11 +117,9 @@ func (s *Server) Serve(ctx context.Context, ready func()) (err error) {
 		}
 		s.report(problems)
 		ready()
-		tick := time.NewTicker(updateEvery)
-		defer tick.Stop()
 		for {
 			select {
-			case <-tick.C:
+			case <-time.After(updateEvery): // a full pause, on which tickets and retired mounts rely
 				s.step(ctx)
 			case <-ctx.Done():
 				return nil
@@ -215,7 +218,7 @@ func (s *Server) stop() {
 		case <-time.After(fabric.Stuck):
 		}
 	}
-	for _, m := range s.mounts {
+	for _, m := range slices.AppendSeq(s.retired, maps.Values(s.mounts)) {
 		s.unmount(m)
 	}
 	if s.daemon != nil {
@@ -228,16 +231,17 @@ func (s *Server) update() (problems []string, err error) {
 	problems = s.updateMounts()
 	mounts := slices.SortedFunc(maps.Values(s.mounts), func(a, b *mount) int { return a.number - b.number })
 	p := makePlan(s.cfg.Users(), mounts)
+	s.tickets.issue(&p)
 	problems = append(problems, p.problems...)
 	if s.generation > 0 && reflect.DeepEqual(p, s.plan) {
 		return problems, nil
 	}
 	next := s.generation + 1
-	// smb.conf comes last, so that no connection with an old password counts as one under the new plan.
+	// The passwords come last, so that no session begins without its ticket.
 	err = errors.Join(replaceFile("/etc/passwd", p.passwd(), 0o644), replaceFile("/etc/group", p.group(), 0o644),
-		replaceFile(passwordFile, p.passwords(), 0o600), replaceFile(markFile, markScript, 0o644))
+		replaceFile(markFile, markScript, 0o644), replaceFile(configFile, sambaConfig(s.cfg, s.programs, p, next), 0o644))
 	if err == nil {
-		err = replaceFile(configFile, sambaConfig(s.cfg, p, next), 0o644)
+		err = replaceFile(passwordFile, p.passwords(), 0o600)
 	}
 	if err != nil {
 		return problems, err
@@ -256,8 +260,12 @@ func replaceFile(path, text string, mode os.FileMode) error {
 	return os.Rename(path+".new", path)
 }
 
-// updateMounts mounts the portals that allow SMB, and no others.
+// updateMounts mounts the portals that allow SMB, and no others. A mount that is no longer needed stays until the next
+// call, since smbd would refuse its clients for no reason until it has read its files again.
 func (s *Server) updateMounts() (problems []string) {
+	for _, m := range s.retired {
+		s.unmount(m)
+	}
 	old := s.mounts
 	s.mounts = map[string]*mount{}
 	for _, name := range s.portals.Names() {
@@ -278,9 +286,7 @@ func (s *Server) updateMounts() (problems []string) {
 		}
 		s.mounts[name] = m
 	}
-	for _, m := range old {
-		s.unmount(m)
-	}
+	s.retired = slices.Collect(maps.Values(old))
 	return problems
 }
 
@@ -296,7 +302,7 @@ func (s *Server) mount(p fabric.Portal) (m *mount, err error) {
 	if err := os.Mkdir(dir, 0); err != nil { // without its mount it is closed to users
 		return nil, err
 	}
-	if m.wait, err = s.cfg.Mount(withVersions(p, s.cfg.SnapshotTimes), dir); err != nil {
+	if m.wait, err = s.cfg.Mount(newSharedPortal(p, s.cfg.SnapshotTimes), dir); err != nil {
 		return nil, errors.Join(err, os.Remove(dir))
 	}
 	return m, nil

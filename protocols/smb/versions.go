@@ -32,24 +32,6 @@ func versionNames(taken map[string]fabric.Time) map[string]string {
 	return out
 }
 
-// versioned is a portal whose snapshots have second names.
-type versioned struct {
-	fabric.Portal
-	names *versionCache
-}
-
-func withVersions(p fabric.Portal, times func(context.Context, string) (map[string]fabric.Time, error)) fabric.Portal {
-	return &versioned{p, &versionCache{portal: p.Name(), times: times, turn: make(chan struct{}, 1)}}
-}
-
-// As implements fabric.Portal.
-func (p *versioned) As(who fabric.Cred) fabric.FS {
-	if who.Origin != nil { // it comes from the FUSE mount that Samba uses
-		who.Origin = &fabric.Origin{Protocol: "smb", UID: who.Origin.UID}
-	}
-	return &versionedFS{p.Portal.As(who), p.names}
-}
-
 // versionCache keeps the second names until a SnapshotDir shows that snapshots have changed.
 type versionCache struct {
 	portal string
@@ -80,6 +62,7 @@ func (c *versionCache) get(ctx context.Context, fs fabric.FS, dir fabric.Ino) (m
 	return c.names, nil
 }
 
+// versionedFS is an FS whose snapshots have second names.
 type versionedFS struct {
 	fabric.FS
 	names *versionCache
