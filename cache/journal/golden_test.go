@@ -63,16 +63,8 @@ func TestGoldenLockedRecord(t *testing.T) {
 	want := Record{Type: Truncate, Ino: 3, Base: 10, Off: 5, Seq: 2, At: 2, LockedIn: 0x01020304}
 	head := make([]byte, headLen)
 	encodeHead(head, &want, 0)
-	if *rewrite {
-		if err := os.WriteFile(name, head, 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	stored, err := os.ReadFile(name)
-	if err != nil || !bytes.Equal(head, stored) {
-		t.Fatalf("%s differs from %x: %v", name, head, err)
-	}
-	if got, _, ok := decodeHead(stored); !ok || got != want {
+	golden.Format(t, name, head)
+	if got, _, ok := decodeHead(head); !ok || got != want {
 		t.Errorf("it is read as %+v", got)
 	}
 }
