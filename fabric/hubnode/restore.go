@@ -150,10 +150,10 @@ func beginNewHistory(dir disk.Dir, later accessChanges, h host.Host) error {
 	}
 	for _, e := range list {
 		err := editState(all, e.Name, state.Config{Apply: applyNamespace}, func(m *state.Machine) error {
-			if err := applyOpOffline(m, now, &namespace.Reborn{History: randomID(h, "history")}); err != nil {
+			if _, err := applyOpOffline(m, now, namespace.Origin{}, &namespace.Reborn{History: randomID(h, "history")}); err != nil {
 				return err
 			}
-			return later.replaySettings(m, ids[e.Name], now, h.Log.With("namespace", e.Name))
+			return later.replaySettings(m, ids[e.Name], h)
 		})
 		if err != nil {
 			return fmt.Errorf("namespace %s: %w", e.Name, err)
@@ -162,38 +162,19 @@ func beginNewHistory(dir disk.Dir, later accessChanges, h host.Host) error {
 	return nil
 }
 
-// replaySettings applies the changes of settings to the restored state of one namespace.
-func (a accessChanges) replaySettings(m *state.Machine, id uint64, now fabric.Time, log *slog.Logger) error {
-	for _, c := range a.settings {
-		if c.Namespace != id {
-			continue
-		}
-		switch err := applyOpOffline(m, now, c.op()); fabric.CodeOf(err) {
-		case fabric.OK:
-			log.Info("repeated a change of an S3 policy or ACL that came after the backup", "attribute", c.Name, "inode", c.Ino)
-		case fabric.Stale, fabric.NotExist, fabric.NoXattr: // the backup does not have it
-		case fabric.TooBig: // which must not keep the hub from being restored
-			log.Error("an S3 policy or ACL is as in the backup, although it was changed later; set it again", "attribute", c.Name, "err", err)
-		default:
-			return fmt.Errorf("repeat the change to %s: %w", c.Name, err)
-		}
-	}
-	return nil
-}
-
-// applyOpOffline applies an op to a namespace's state that has no Raft log.
-func applyOpOffline(m *state.Machine, now fabric.Time, op namespace.Op) error {
-	c := namespace.Command{Wall: now, Ops: []namespace.Op{op}}
+// applyOpOffline applies an op to a namespace's state that has no Raft log. from is zero for the hub itself.
+func applyOpOffline(m *state.Machine, now fabric.Time, from namespace.Origin, op namespace.Op) (namespace.OpResult, error) {
+	c := namespace.Command{From: from, Wall: now, Ops: []namespace.Op{op}}
 	res, err := namespace.DecodeResult(m.Apply([]uint64{m.Applied() + 1}, [][]byte{namespace.AppendCommand(nil, &c)})[0])
 	switch {
 	case err != nil:
-		return err
+		return namespace.OpResult{}, err
 	case len(res.Ops) != 1:
-		return fabric.Internal
+		return namespace.OpResult{}, fabric.Internal
 	case res.Ops[0].Code != fabric.OK:
-		return res.Ops[0].Code
+		return res.Ops[0], res.Ops[0].Code
 	}
-	return nil
+	return res.Ops[0], nil
 }
 
 func editState(dir disk.Dir, name string, cfg state.Config, change func(m *state.Machine) error) error {

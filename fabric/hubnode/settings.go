@@ -11,7 +11,9 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/host"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/state"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/backup"
 )
@@ -108,4 +110,41 @@ func (c settingChange) op() namespace.Op {
 		return &namespace.RemoveXattr{Ino: c.Ino, Name: c.Name}
 	}
 	return &namespace.SetXattr{Ino: c.Ino, Name: c.Name, Value: c.Value}
+}
+
+// replaySettings applies the changes of settings to the restored state of the namespace with that ID.
+func (a accessChanges) replaySettings(m *state.Machine, id uint64, h host.Host) error {
+	for _, c := range a.settings {
+		if c.Namespace != id {
+			continue
+		}
+		log := h.Log.With("attribute", c.Name, "inode", c.Ino)
+		switch code, err := c.replay(m, h); {
+		case err != nil:
+			return fmt.Errorf("repeat the change to %s: %w", c.Name, err)
+		case code == fabric.OK:
+			log.Info("repeated a change of an S3 policy or ACL that came after the backup")
+		case code != fabric.Stale && code != fabric.NoXattr: // with those, the backup does not have what was changed
+			log.Error("an S3 policy or ACL is as in the backup, although it was changed later; set it again", "err", code)
+		}
+	}
+	return nil
+}
+
+// replay makes the change in a session of its own, since the state machine takes such ops only from sessions. If a node
+// holds the inode for its unpublished writes, the session must have that node's name.
+func (c settingChange) replay(m *state.Machine, h host.Host) (fabric.Code, error) {
+	v, done := m.View()
+	mark, _ := namespace.GetDirtyMark(v, c.Ino)
+	done()
+	now := fabric.Time(h.Now().UnixNano())
+	open := &namespace.OpenSession{Node: cmp.Or(mark.Node, "(restore)")}
+	copy(open.ID[:], h.RandomBytes("session", len(open.ID)))
+	opened, err := applyOpOffline(m, now, namespace.Origin{}, open)
+	if err != nil {
+		return fabric.OK, err
+	}
+	_, refusal := applyOpOffline(m, now, namespace.Origin{Session: open.ID, Epoch: opened.Epoch, Seq: 1}, c.op())
+	_, err = applyOpOffline(m, now, namespace.Origin{}, &namespace.ExpireSession{ID: open.ID, Epoch: opened.Epoch})
+	return fabric.CodeOf(refusal), err
 }
