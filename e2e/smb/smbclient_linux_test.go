@@ -224,6 +224,14 @@ func (s *site) supervision() {
 	s.awaitStatus("Samba running", "restarts: 1")
 	s.connect(s.alice)
 	processes := descendants(s.spoke.PID())
+	for _, pid := range processes { // with a mount's connection, Samba could wait for itself
+		descriptors, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", pid))
+		for _, link := range descriptors {
+			if target, _ := os.Readlink(link); target == "/dev/fuse" {
+				t.Fatalf("%s is a FUSE connection", link)
+			}
+		}
+	}
 	s.spoke.Kill()
 	harness.Eventually(t, "Samba ends with the spoke", func() error {
 		for _, pid := range processes {

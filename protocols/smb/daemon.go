@@ -9,7 +9,9 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
+	"syscall"
 	"time"
 )
 
@@ -96,8 +98,23 @@ type daemon struct {
 	err     error // why it ended; read after ended is closed
 }
 
+// keepDescriptors keeps this process's descriptors from its children. The FUSE library leaves a mount's connection open
+// for them. Samba must not have that, and would hang forever on its own mount once the spoke is killed.
+func keepDescriptors() error {
+	all, err := os.ReadDir("/proc/self/fd")
+	for _, e := range all {
+		if fd, err := strconv.Atoi(e.Name()); err == nil && fd > syscall.Stderr {
+			syscall.CloseOnExec(fd)
+		}
+	}
+	return err
+}
+
 // startDaemon must be called in the sandbox.
 func startDaemon(p programs, log *slog.Logger) (*daemon, error) {
+	if err := keepDescriptors(); err != nil {
+		return nil, err
+	}
 	in, orders, err := os.Pipe()
 	if err != nil {
 		return nil, err

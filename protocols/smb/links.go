@@ -12,8 +12,9 @@ import (
 // maxLinks is how many symbolic links the kernel follows in one path.
 const maxLinks = 40
 
-// linksToDir reports whether an entry of dir is a symbolic link that leads to a directory of the share.
-func (s *sharedFS) linksToDir(ctx context.Context, dir fabric.Ino, entry fabric.Attr) (bool, error) {
+// isHiddenLink reports whether an entry of dir is a symbolic link that leads to a directory, or to nothing that Samba
+// can show.
+func (s *sharedFS) isHiddenLink(ctx context.Context, dir fabric.Ino, entry fabric.Attr) (bool, error) {
 	at, err := entry, error(nil)
 	if at.Type == fabric.TypeNone {
 		at, err = s.Stat(ctx, entry.Ino)
@@ -30,19 +31,19 @@ func (s *sharedFS) linksToDir(ctx context.Context, dir fabric.Ino, entry fabric.
 		var target string
 		target, err = s.ReadLink(ctx, at.Ino)
 		if links++; links > maxLinks || strings.HasPrefix(target, "/") { // Samba follows neither
-			return false, nil
+			return true, nil
 		}
 		rest = append(strings.FieldsFunc(target, func(r rune) bool { return r == '/' }), rest...)
 		at = fabric.Attr{Ino: dir, Type: fabric.TypeDir}
 	}
 	leadsNowhere := []fabric.Code{fabric.NotExist, fabric.NotDir, fabric.Denied, fabric.Stale, fabric.NameTooLong, fabric.Invalid}
 	if slices.Contains(leadsNowhere, fabric.CodeOf(err)) {
-		return false, nil
+		return links > 0, nil
 	}
 	return err == nil && links > 0 && at.Type == fabric.TypeDir, err
 }
 
-// removeLinks empties a directory that has nothing but links to directories, and otherwise returns NotEmpty.
+// removeLinks empties a directory that has nothing but hidden links, and otherwise returns NotEmpty.
 func (s *sharedFS) removeLinks(ctx context.Context, parent fabric.Ino, name string) error {
 	dir, err := s.Lookup(ctx, parent, name)
 	if err != nil {
@@ -52,7 +53,7 @@ func (s *sharedFS) removeLinks(ctx context.Context, parent fabric.Ino, name stri
 	for e, err := range s.FS.ReadDir(ctx, dir.Ino, fabric.Pos{}) {
 		isLink := false
 		if err == nil {
-			isLink, err = s.linksToDir(ctx, dir.Ino, e.Attr)
+			isLink, err = s.isHiddenLink(ctx, dir.Ino, e.Attr)
 		}
 		if err != nil {
 			return err

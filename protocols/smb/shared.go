@@ -57,7 +57,7 @@ func (s *sharedFS) ReadDir(ctx context.Context, dir fabric.Ino, from fabric.Pos)
 		for e, err := range s.versionedFS.ReadDir(ctx, dir, from) {
 			hidden := err == nil && s.reserved(dir, e.Name)
 			if err == nil && !hidden {
-				hidden, err = s.linksToDir(ctx, dir, e.Attr)
+				hidden, err = s.isHiddenLink(ctx, dir, e.Attr)
 			}
 			if hidden {
 				continue
