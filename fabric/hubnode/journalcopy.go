@@ -25,6 +25,8 @@ func (g rpcHandler) JournalCopy(ctx context.Context, p identity.Peer, c wire.Jou
 	switch {
 	case c.Action == wire.CopyCheck:
 		return g.mayStandIn(ctx, p, c)
+	case c.Action == wire.CopyPermit:
+		return g.mayKeep(ctx, p, c)
 	case c.Action == wire.CopyDone:
 		if err := g.checkCurrent(ctx, p, c); err != nil {
 			return err
@@ -42,6 +44,24 @@ func (g rpcHandler) JournalCopy(ctx context.Context, p identity.Peer, c wire.Jou
 	}
 	_, err := g.h.change(ctx, "record the copy of a journal", system.Command{SetJournalCopy: record})
 	return g.redirect(g.h.system, err)
+}
+
+// mayKeep answers CopyPermit.
+func (g rpcHandler) mayKeep(ctx context.Context, p identity.Peer, c wire.JournalCopy) error {
+	if _, readOnly, err := g.authorize(ctx, p, c.Namespace); err != nil {
+		return err
+	} else if readOnly {
+		return fabric.ReadOnly
+	}
+	keeper := p
+	keeper.Node = c.Keeper
+	v, done := g.h.system.state.View()
+	node, _ := system.GetSpokeNode(v, nodeName(keeper))
+	done()
+	if node.Revoked != 0 {
+		return &fabric.Error{Op: "journal copy", Code: fabric.Precondition, Err: errors.New("that node is revoked")}
+	}
+	return g.redirect(g.h.system, g.h.raiseVersion(ctx, fabric.VersionProtocols))
 }
 
 // checkCurrent returns NotExist unless p keeps the current copy.

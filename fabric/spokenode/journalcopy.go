@@ -45,7 +45,7 @@ func (r *Remote) newSender(name string, a *attached) (*mirror.Sender, error) {
 		return nil, nil
 	}
 	return mirror.StartSender(mirror.SenderDeps{
-		Journal: a.journal, Dir: a.dir, Keepers: r.keepers, Log: r.slog.With("namespace", name),
+		Journal: a.journal, Dir: a.dir, Keepers: r.keepers, Replace: r.cfg.Peer.CopyJournal, Log: r.slog.With("namespace", name),
 		Source: func() (mirror.Source, bool) {
 			sp := a.started.Load()
 			if sp == nil || !r.cfg.Peer.CopyJournal || !r.Site.DurableAt(sp) {
@@ -56,10 +56,27 @@ func (r *Remote) newSender(name string, a *attached) (*mirror.Sender, error) {
 		Dial: func(ctx context.Context, node string) (net.Conn, error) {
 			return r.peers.Open(ctx, node, sitecache.ServiceJournal)
 		},
+		Permit: func(ctx context.Context, keeper string) error {
+			err := r.client.JournalCopy(ctx, wire.JournalCopy{Action: wire.CopyPermit, Node: r.nodeName(), Namespace: name, Keeper: keeper})
+			if fabric.CodeOf(err) == fabric.Invalid { // an older hub
+				return nil
+			}
+			return err
+		},
 		Record: func(ctx context.Context, serial uint64, keeper string) error {
 			return r.client.JournalCopy(ctx, wire.JournalCopy{Action: wire.CopyRecord, Node: r.nodeName(), Namespace: name, Serial: serial, Keeper: keeper})
 		},
 	})
+}
+
+// reliesOnCopy reports whether another node has a copy of writes that are not published yet.
+func (r *Remote) reliesOnCopy() bool {
+	for name, sp := range r.ownNamespaces() {
+		if sp.Status().Dirty > 0 && r.keeperOf(name) != "" {
+			return true
+		}
+	}
+	return false
 }
 
 func (r *Remote) nodeName() string { return r.cert.id.Load().Peer().Node }

@@ -315,8 +315,11 @@ func (r *Remote) Close(ctx context.Context) error {
 		r.keeper.Close()
 	}
 	var err error
+	if r.reliesOnCopy() { // which would be withdrawn if its stream ended first
+		err = r.closeNamespaces(ctx)
+	}
 	if r.peers != nil {
-		err = r.peers.Close()
+		err = errors.Join(err, r.peers.Close())
 	}
 	return errors.Join(err, r.Spoke.Close(ctx), r.client.Close())
 }

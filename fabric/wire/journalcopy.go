@@ -37,6 +37,9 @@ const (
 	CopyRecord = "record" // its node declares it the current one; without a Keeper, that there is none
 	CopyCheck  = "check"  // its keeper asks whether it may stand in: NotExist if the copy is old, Locked while the node has a session
 	CopyDone   = "done"   // its keeper has published it
+	// CopyPermit is its node's question whether Keeper may have a copy: Precondition if that is revoked, and Unsupported if
+	// the cluster version cannot be raised for it. An older hub answers Invalid.
+	CopyPermit = "permit"
 )
 
 // JournalCopies is an optional interface of Deps.

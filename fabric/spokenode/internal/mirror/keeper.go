@@ -171,6 +171,11 @@ func (k *Keeper) resolve(source Source) {
 		return
 	}
 	k.done.Go(func() {
+		select {
+		case <-time.After(retryEvery): // the node's request to record this copy may still be on its way
+		case <-k.ctx.Done():
+			return
+		}
 		for logged := ""; ; {
 			err := k.publishOrRemove(source, c)
 			if err == nil || k.ctx.Err() != nil {

@@ -42,6 +42,27 @@ type world struct {
 	serial  uint64
 	current bool
 	conn    net.Conn
+	// What the hub and the network do apart from chance:
+	tooOld, revoked, keeperAway bool
+}
+
+func (w *world) set(flag *bool, on bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	*flag = on
+}
+
+func (w *world) is(flag *bool) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return *flag
+}
+
+func (w *world) permit(context.Context, string) error {
+	if w.is(&w.revoked) {
+		return fabric.Precondition
+	}
+	return nil
 }
 
 func (w *world) roll(n int) int {
@@ -51,6 +72,9 @@ func (w *world) roll(n int) int {
 }
 
 func (w *world) record(ctx context.Context, serial uint64, keeper string) error {
+	if w.is(&w.tooOld) {
+		return fabric.Unsupported
+	}
 	applied := make(chan struct{})
 	time.AfterFunc(time.Duration(w.roll(300))*time.Millisecond, func() { // even if the caller has given up
 		w.mu.Lock()
@@ -77,10 +101,13 @@ func (w *world) source(serial uint64) Source {
 
 func (w *world) startSender() *Sender {
 	s, err := StartSender(SenderDeps{
-		Journal: w.journal, Dir: w.dir, Record: w.record, Log: slog.New(slog.DiscardHandler),
+		Journal: w.journal, Dir: w.dir, Record: w.record, Permit: w.permit, Replace: true, Log: slog.New(slog.DiscardHandler),
 		Source:  func() (Source, bool) { return w.source(0), true },
 		Keepers: func() []string { return []string{"keeper"} },
 		Dial: func(ctx context.Context, _ string) (net.Conn, error) {
+			if w.is(&w.keeperAway) {
+				return nil, fabric.Unavailable
+			}
 			near, far := net.Pipe()
 			go func() { w.keeper.Serve(ctx, "writer", far); far.Close() }()
 			w.mu.Lock()
@@ -138,22 +165,32 @@ func (w *world) copied() (records map[uint64][]byte, ok bool) {
 // for current, that has every unpublished record that Sync has returned for.
 func TestSimCopy(t *testing.T) {
 	seeds, _ := strconv.Atoi(os.Getenv("SPOKEFS_SEEDS"))
+	first, err := strconv.ParseUint(os.Getenv("SPOKEFS_SEED"), 10, 64)
+	if err == nil {
+		seeds = 1
+	}
 	confirmed := 0
-	for seed := range uint64(cmp.Or(seeds, 10)) {
-		synctest.Test(t, func(t *testing.T) { confirmed += simulate(t, seed) })
+	for i := range uint64(cmp.Or(seeds, 10)) {
+		synctest.Test(t, func(t *testing.T) { confirmed += simulate(t, first+i) })
 	}
 	if confirmed == 0 {
 		t.Error("Sync never found a copy")
 	}
 }
 
-func simulate(t *testing.T, seed uint64) (confirmed int) {
+// newWorld starts the keeper, which the caller must close.
+func newWorld(t *testing.T, seed uint64) *world {
 	w := &world{t: t, dir: disk.NewMem(), kept: disk.NewMem(), random: rand.New(rand.NewPCG(seed, 0))}
 	var err error
 	w.journal, err = journal.Open(journal.Config{Segment: 2000}, disk.NewMem(), "main")
 	must(t, err)
 	w.keeper, err = StartKeeper(KeeperDeps{Dir: w.kept, Limit: 1 << 30, Accepts: func(Source) bool { return true }, Publish: w.publish, Log: slog.New(slog.DiscardHandler)})
 	must(t, err)
+	return w
+}
+
+func simulate(t *testing.T, seed uint64) (confirmed int) {
+	w := newWorld(t, seed)
 	defer w.keeper.Close()
 	sender := w.startSender()
 	defer func() {
@@ -208,6 +245,88 @@ func simulate(t *testing.T, seed uint64) (confirmed int) {
 		}
 	}
 	return confirmed
+}
+
+// A writer has a synced record in a copy. Whatever happens next, Sync returns, and the copy lasts as long as it may.
+func TestACopyLastsAsLongAsItMay(t *testing.T) {
+	type writer struct {
+		*world
+		sender *Sender
+	}
+	sync := func(w *writer) bool {
+		ctx, cancel := context.WithTimeout(w.t.Context(), time.Minute)
+		defer cancel()
+		_, _, err := w.journal.Append(journal.Record{Type: journal.Truncate, Ino: 2}, nil)
+		must(w.t, err)
+		copied, err := w.sender.Sync(ctx)
+		must(w.t, err)
+		return copied
+	}
+	restart := func(w *writer) {
+		w.sender.Close(w.t.Context())
+		w.sender = w.startSender()
+	}
+	// expect lets some time pass, and checks all along whether the hub has a current copy with the first record.
+	expect := func(w *writer, want bool) {
+		for range 300 {
+			time.Sleep(100 * time.Millisecond)
+			if records, _ := w.copied(); (records[1] != nil) != want {
+				w.t.Fatalf("the copy has %d records", len(records))
+			}
+		}
+	}
+	for name, then := range map[string]func(w *writer){
+		"the writer restarts": func(w *writer) {
+			w.set(&w.keeperAway, true)
+			restart(w)
+			expect(w, true)
+			w.set(&w.keeperAway, false)
+			if !sync(w) {
+				w.t.Error("Sync has not waited for the new copy")
+			}
+			expect(w, true)
+		},
+		"the writer restarts, and finds no keeper": func(w *writer) {
+			w.set(&w.keeperAway, true)
+			restart(w)
+			sync(w)
+			expect(w, false)
+		},
+		"the keeper is revoked": func(w *writer) {
+			w.set(&w.revoked, true)
+			time.Sleep(30 * time.Second)
+			sync(w)
+			expect(w, false)
+		},
+		"the hub cannot record copies": func(w *writer) {
+			w.set(&w.tooOld, true)
+			w.set(&w.current, false)
+			restart(w)
+			for range 10 {
+				if sync(w) {
+					w.t.Error("Sync reports a copy")
+				}
+				time.Sleep(time.Second)
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := &writer{world: newWorld(t, 1)}
+				defer w.keeper.Close()
+				w.sender = w.startSender()
+				defer func() {
+					w.sender.Close(t.Context())
+					time.Sleep(time.Minute) // lets the last timers run
+				}()
+				time.Sleep(time.Minute)
+				if !sync(w) {
+					t.Fatal("there is no copy to begin with")
+				}
+				then(w)
+			})
+		})
+	}
 }
 
 // A copy that an earlier release has left is found and published.

@@ -22,6 +22,12 @@ const serialFile = "journal-copy"
 // retryEvery is the pause after a failure, and between looks for a keeper.
 const retryEvery = time.Second
 
+// replaceTime is how long a Sync waits for a keeper before the copy of an earlier process is given up.
+const replaceTime = 20 * time.Second
+
+// permitEvery is how often the hub is asked whether the keeper may still have the copy.
+const permitEvery = 2 * time.Second
+
 // SenderDeps are the dependencies of a Sender.
 type SenderDeps struct {
 	Journal *journal.Journal
@@ -31,6 +37,10 @@ type SenderDeps struct {
 	// Keepers returns the nodes that may keep the copy, the best first.
 	Keepers func() []string
 	Dial    func(ctx context.Context, node string) (net.Conn, error)
+	// Permit asks the hub whether a node may keep the copy. Precondition means that it no longer may.
+	Permit func(ctx context.Context, keeper string) error
+	// Replace means that a new copy is to be expected, so that the one of an earlier process is kept until then.
+	Replace bool
 	// Record has the hub record that keeper has the current copy, or with "" that none has. It returns Stale if the hub
 	// takes a later copy for current.
 	Record func(ctx context.Context, serial uint64, keeper string) error
@@ -48,9 +58,12 @@ type Sender struct {
 	mu       sync.Mutex    // guards the fields below
 	changed  chan struct{} // closed and replaced at each change
 	recorded bool          // the hub may take a copy for current
-	keeper   string        // the node whose copy the hub does take for current, while the stream lasts
-	wanted   journal.Position
-	durable  *journal.Position // at the keeper; nil without a stream
+	// inherited is set while the current copy may be that of an earlier process. waiting is when a Sync first waited for it.
+	inherited bool
+	waiting   time.Time
+	keeper    string // the node whose copy the hub does take for current, while the stream lasts
+	wanted    journal.Position
+	durable   *journal.Position // at the keeper; nil without a stream
 }
 
 // HasRecord reports whether a node has ever sent a copy of the journal in a namespace's directory. It then needs a Sender
@@ -60,7 +73,7 @@ func HasRecord(dir disk.Dir) bool {
 	return err == nil
 }
 
-// StartSender starts a Sender. Its first step is to withdraw the copy of an earlier process.
+// StartSender starts a Sender. Its first step is to replace or withdraw the copy of an earlier process.
 func StartSender(deps SenderDeps) (*Sender, error) {
 	text, err := disk.ReadFile(deps.Dir, serialFile)
 	s := &Sender{deps: deps, kick: make(chan struct{}, 1), changed: make(chan struct{}), recorded: len(text) > 0}
@@ -70,6 +83,7 @@ func StartSender(deps SenderDeps) (*Sender, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", serialFile, err)
 	}
+	s.inherited = s.recorded && deps.Replace
 	var ctx context.Context
 	ctx, s.stop = context.WithCancel(context.Background())
 	s.done.Go(func() { s.run(ctx) })
@@ -94,6 +108,9 @@ func (s *Sender) Sync(ctx context.Context) (copied bool, err error) {
 		}
 		settled, changed := !s.recorded || s.durable != nil && !s.durable.Before(end), s.changed
 		copied = s.keeper != ""
+		if s.inherited && s.waiting.IsZero() {
+			s.waiting = time.Now()
+		}
 		s.mu.Unlock()
 		if settled {
 			return copied, nil
@@ -132,12 +149,12 @@ func (s *Sender) Close(ctx context.Context) {
 func (s *Sender) run(ctx context.Context) {
 	var lastErr string
 	for failures := 0; ctx.Err() == nil; {
-		err := s.withdraw(ctx)
+		err := s.withdrawUnlessNeeded(ctx)
 		if source, wanted := s.deps.Source(); err == nil && wanted {
 			if keepers := s.deps.Keepers(); len(keepers) > 0 {
 				keeper := keepers[failures%len(keepers)]
 				err = fmt.Errorf("copy at %s: %w", keeper, s.send(ctx, source, keeper))
-				if failures++; s.recorded {
+				if failures++; s.recorded && !s.inherited && ctx.Err() == nil { // only this goroutine changes them
 					failures = 0
 					err = errors.Join(err, s.withdraw(ctx)) // at once, since Sync waits for it
 				}
@@ -154,6 +171,19 @@ func (s *Sender) run(ctx context.Context) {
 	}
 }
 
+// withdrawUnlessNeeded is withdraw, but keeps the copy of an earlier process while that may have the only other copy of
+// acknowledged writes, and no Sync has waited long.
+func (s *Sender) withdrawUnlessNeeded(ctx context.Context) error {
+	live, _ := s.deps.Journal.Live()
+	s.mu.Lock()
+	needed := s.inherited && live > 0 && (s.waiting.IsZero() || time.Since(s.waiting) < replaceTime)
+	s.mu.Unlock()
+	if needed {
+		return nil
+	}
+	return s.withdraw(ctx)
+}
+
 // nextSerial returns a number that is higher than any that was used.
 func (s *Sender) nextSerial() (uint64, error) {
 	s.serial += 2 // the odd numbers are for withdraw, which must work on a full disk
@@ -164,13 +194,17 @@ func (s *Sender) withdraw(ctx context.Context) error {
 	if !s.recorded { // only this goroutine changes it
 		return nil
 	}
-	if err := s.record(ctx, s.serial+1, ""); err != nil {
+	// Below the cluster version for copies, the hub has no record of any.
+	if err := s.record(ctx, s.serial+1, ""); err != nil && fabric.CodeOf(err) != fabric.Unsupported {
 		if fabric.CodeOf(err) == fabric.Stale { // the data directory is older than the hub's record
 			s.serial = 2*s.serial + 2
 		}
 		return fmt.Errorf("withdraw the copy at the hub: %w", err)
 	}
-	s.update(func() { s.recorded = false })
+	s.update(func() {
+		s.recorded = false
+		s.inherited = false
+	})
 	return nil
 }
 
@@ -180,8 +214,49 @@ func (s *Sender) record(ctx context.Context, serial uint64, keeper string) error
 	return s.deps.Record(ctx, serial, keeper)
 }
 
+// recordUntilKnown repeats record until the hub has answered. Ending the stream instead could make the keeper remove a copy
+// that the hub then records in place of an older one.
+func (s *Sender) recordUntilKnown(ctx context.Context, serial uint64, keeper string) error {
+	for {
+		err := s.record(ctx, serial, keeper)
+		code := fabric.CodeOf(err)
+		if code != fabric.Unavailable && code != fabric.Unknown && code != fabric.Canceled {
+			return err
+		}
+		select {
+		case <-time.After(retryEvery):
+		case <-ctx.Done():
+			return err
+		}
+	}
+}
+
+func (s *Sender) permit(ctx context.Context, keeper string) error {
+	ctx, cancel := context.WithTimeout(ctx, silence)
+	defer cancel()
+	return s.deps.Permit(ctx, keeper)
+}
+
+// awaitRefusal returns the hub's reason once keeper may no longer have the copy, or the error of ctx. A hub that cannot be
+// reached refuses nothing.
+func (s *Sender) awaitRefusal(ctx context.Context, keeper string) error {
+	for {
+		select {
+		case <-time.After(permitEvery):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		if err := s.permit(ctx, keeper); fabric.CodeOf(err) == fabric.Precondition {
+			return err
+		}
+	}
+}
+
 // send makes a new copy, and keeps it up to date until that fails.
 func (s *Sender) send(ctx context.Context, source Source, keeper string) error {
+	if err := s.permit(ctx, keeper); err != nil {
+		return err
+	}
 	conn, err := s.deps.Dial(ctx, keeper)
 	if err != nil {
 		return err
@@ -192,6 +267,7 @@ func (s *Sender) send(ctx context.Context, source Source, keeper string) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	context.AfterFunc(ctx, func() { conn.Close() })
+	recording.Go(func() { cancel(s.awaitRefusal(ctx, keeper)) })
 	hello := source
 	if hello.Serial, err = s.nextSerial(); err != nil {
 		return err
@@ -208,10 +284,10 @@ func (s *Sender) send(ctx context.Context, source Source, keeper string) error {
 	if err := t.sync(); err != nil { // what was synced without us meanwhile
 		return err
 	}
-	s.update(func() { s.durable = new(t.sent) })
+	s.synced(t)
 	known := make(chan string, 1)
 	recording.Go(func() {
-		if err := s.record(ctx, hello.Serial, keeper); err != nil {
+		if err := s.recordUntilKnown(ctx, hello.Serial, keeper); err != nil {
 			cancel(fmt.Errorf("record it at the hub: %w", err))
 		} else {
 			known <- keeper
@@ -225,6 +301,13 @@ func (s *Sender) send(ctx context.Context, source Source, keeper string) error {
 		return context.Cause(ctx)
 	}
 	return err
+}
+
+// synced records how far the new copy is durable. That counts only once the hub cannot take an older one for current.
+func (s *Sender) synced(t *tail) {
+	if !s.inherited { // only this goroutine changes it
+		s.update(func() { s.durable = new(t.sent) })
+	}
 }
 
 // follow sends what is appended, and syncs on demand, for as long as the copy fits. known has the keeper's name once the
@@ -241,12 +324,15 @@ func (s *Sender) follow(ctx context.Context, t *tail, known <-chan string, fits 
 		case keeper := <-known:
 			// Had the stream ended before that, the keeper would have been told that the copy is old, and removed it.
 			if err = t.sync(); err == nil {
-				s.update(func() { s.keeper, s.durable = keeper, new(t.sent) })
+				s.update(func() {
+					s.keeper, s.durable = keeper, new(t.sent)
+					s.inherited = false
+				})
 				s.deps.Log.Info("the journal has a second copy", "node", keeper)
 			}
 		case <-s.kick:
 			s.mu.Lock()
-			needed = s.durable.Before(s.wanted)
+			needed = s.durable != nil && s.durable.Before(s.wanted)
 			s.mu.Unlock()
 		case <-tick.C:
 			if needed = true; !fits() {
@@ -257,7 +343,7 @@ func (s *Sender) follow(ctx context.Context, t *tail, known <-chan string, fits 
 		}
 		if needed {
 			if err = t.sync(); err == nil {
-				s.update(func() { s.durable = new(t.sent) })
+				s.synced(t)
 			}
 		}
 		if err != nil {
