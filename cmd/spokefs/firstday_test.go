@@ -123,6 +123,11 @@ func TestASpokeReportsTroubleWithItsHub(t *testing.T) {
 	spoke = sh.start("spoke run spoke.toml")
 	spoke.await("connection refused")
 	sh.prints("status --socket spoke", "still starting: unavailable: cannot reach the hub")
+	if err := spoke.stop(syscall.SIGTERM); err != nil {
+		t.Errorf("a stop during the start: %v", err)
+	}
+	spoke = sh.start("spoke run spoke.toml")
+	spoke.await("connection refused")
 	sh.start("hub hub.toml").await("ready\n")
 	spoke.await("ready\n")
 

@@ -32,8 +32,10 @@ func TestSIGHUPReloadsTheConfig(t *testing.T) {
 	if !mounted("old") {
 		t.Error("a bad file ended the mount")
 	}
+	sh.prints("status --socket spoke", "PROBLEM: the last reload of the config file failed")
 	reload("journal = '1GiB'\nfuse = [{portal = 'data', dir = '~/new'}]", `msg="config reloaded" applied=[spoke.fuse]`)
 	spoke.await(`msg="changed settings need a restart" keys=[spoke.journal]`)
+	sh.prints("status --socket spoke", "no problems")
 	if mounted("old") || !mounted("new") {
 		t.Errorf("after the mount was moved: old %v, new %v", mounted("old"), mounted("new"))
 	}

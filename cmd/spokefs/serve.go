@@ -15,8 +15,8 @@ import (
 	"github.com/spokefs/spokefs/fabric/config"
 )
 
-// closeTime is how long a stopping node may take to publish its dirty data.
-const closeTime = 60 * time.Second
+// closeTime is how long a stopping node may take to publish its dirty data, as long as that makes progress.
+const closeTime = 30 * time.Minute
 
 // minProcs is the minimum GOMAXPROCS of a node. A goroutine that waits for the disk or for /dev/fuse keeps its
 // processor until the runtime notices, and with two of those the cores stand idle.
@@ -40,6 +40,10 @@ func serve(ctx context.Context, cfg config.Config, file string, log *slog.Logger
 		runtime.GOMAXPROCS(minProcs)
 	}
 	p, err := node.Start(ctx, cfg, version(), log)
+	if err != nil && ctx.Err() != nil { // a stop that was asked for is no failure
+		log.Info("stopped during the start", "err", err)
+		return nil
+	}
 	if err != nil {
 		return err
 	}

@@ -24,6 +24,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot update its namespaces, portals and keys."
           runbook: docs/operate/runbook.md#spokefsportalsstale
+      - alert: SpokefsReloadFailed
+        expr: spokefs_reload_failed == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} could not reload its config file."
+          runbook: docs/operate/runbook.md#spokefsreloadfailed
       - alert: SpokefsCacheDiskFailed
         expr: spokefs_cache_disks_failed > 0
         for: 5m
@@ -81,6 +88,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot reach its hub."
           runbook: docs/operate/runbook.md#spokefshubunreachable
+      - alert: SpokefsAttachedHubUnreachable
+        expr: spokefs_attached_hubs_unreachable > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot reach an attached hub."
+          runbook: docs/operate/runbook.md#spokefsattachedhubunreachable
       - alert: SpokefsLeaseLapsed
         expr: spokefs_lease_state{state="lapsed"} == 1
         for: 1m
@@ -102,6 +116,20 @@ groups:
         annotations:
           summary: "The journal of {{ $labels.instance }} is nearly full."
           runbook: docs/operate/runbook.md#spokefsjournalfull
+      - alert: SpokefsJournalCopyMissing
+        expr: spokefs_journal_copy_missing == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The journal of {{ $labels.namespace }} at {{ $labels.instance }} has no second copy."
+          runbook: docs/operate/runbook.md#spokefsjournalcopymissing
+      - alert: SpokefsJournalOrphaned
+        expr: spokefs_journal_copies_orphaned > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has the journal of a silent node, and has not published it."
+          runbook: docs/operate/runbook.md#spokefsjournalorphaned
       - alert: SpokefsFilesParked
         expr: increase(spokefs_parked_total[1h]) > 0
         labels: {severity: warning}
@@ -129,6 +157,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot reach hub node {{ $labels.member }}."
           runbook: docs/operate/runbook.md#spokefshubnodedown
+      - alert: SpokefsHubOfTwoNodes
+        expr: spokefs_hub_nodes == 2
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "The hub of {{ $labels.instance }} has two nodes."
+          runbook: docs/operate/runbook.md#spokefshuboftwonodes
       - alert: SpokefsNoLeader
         expr: spokefs_raft_has_leader == 0
         for: 1m
@@ -142,6 +177,13 @@ groups:
         annotations:
           summary: "Raft group {{ $labels.group }} keeps holding elections, according to {{ $labels.instance }}."
           runbook: docs/operate/runbook.md#spokefsleaderflapping
+      - alert: SpokefsLocksStalled
+        expr: spokefs_hub_locks_stalled > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Locks in {{ $labels.namespace }} wait for a silent node, according to {{ $labels.instance }}."
+          runbook: docs/operate/runbook.md#spokefslocksstalled
       - alert: SpokefsFilesHeld
         expr: spokefs_held_files > 0
         for: 5m

@@ -304,3 +304,75 @@ tests:
             exp_annotations:
               summary: "The restore of main is not confirmed, according to bad."
               runbook: docs/operate/runbook.md#spokefsrestoreunconfirmed
+  - interval: 1m
+    input_series:
+      - {series: 'spokefs_reload_failed{instance="bad"}', values: 1x60}
+      - {series: 'spokefs_reload_failed{instance="good"}', values: 0x60}
+    alert_rule_test:
+      - alertname: SpokefsReloadFailed
+        eval_time: 60m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad}
+            exp_annotations:
+              summary: "bad could not reload its config file."
+              runbook: docs/operate/runbook.md#spokefsreloadfailed
+  - interval: 1m
+    input_series:
+      - {series: 'spokefs_attached_hubs_unreachable{instance="bad"}', values: 1x60}
+      - {series: 'spokefs_attached_hubs_unreachable{instance="good"}', values: 0x60}
+    alert_rule_test:
+      - alertname: SpokefsAttachedHubUnreachable
+        eval_time: 60m
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: bad}
+            exp_annotations:
+              summary: "bad cannot reach an attached hub."
+              runbook: docs/operate/runbook.md#spokefsattachedhubunreachable
+  - interval: 1m
+    input_series:
+      - {series: 'spokefs_journal_copy_missing{instance="bad",namespace="main"}', values: 1x60}
+      - {series: 'spokefs_journal_copy_missing{instance="good",namespace="main"}', values: 0x60}
+    alert_rule_test:
+      - alertname: SpokefsJournalCopyMissing
+        eval_time: 60m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad, namespace: main}
+            exp_annotations:
+              summary: "The journal of main at bad has no second copy."
+              runbook: docs/operate/runbook.md#spokefsjournalcopymissing
+  - interval: 1m
+    input_series:
+      - {series: 'spokefs_journal_copies_orphaned{instance="bad"}', values: 1x60}
+      - {series: 'spokefs_journal_copies_orphaned{instance="good"}', values: 0x60}
+    alert_rule_test:
+      - alertname: SpokefsJournalOrphaned
+        eval_time: 60m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad}
+            exp_annotations:
+              summary: "bad has the journal of a silent node, and has not published it."
+              runbook: docs/operate/runbook.md#spokefsjournalorphaned
+  - interval: 1m
+    input_series:
+      - {series: 'spokefs_hub_nodes{instance="bad"}', values: 2x60}
+      - {series: 'spokefs_hub_nodes{instance="good"}', values: 3x60}
+    alert_rule_test:
+      - alertname: SpokefsHubOfTwoNodes
+        eval_time: 60m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad}
+            exp_annotations:
+              summary: "The hub of bad has two nodes."
+              runbook: docs/operate/runbook.md#spokefshuboftwonodes
+  - interval: 1m
+    input_series:
+      - {series: 'spokefs_hub_locks_stalled{instance="bad",namespace="main"}', values: 1x60}
+      - {series: 'spokefs_hub_locks_stalled{instance="good",namespace="main"}', values: 0x60}
+    alert_rule_test:
+      - alertname: SpokefsLocksStalled
+        eval_time: 60m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad, namespace: main}
+            exp_annotations:
+              summary: "Locks in main wait for a silent node, according to bad."
+              runbook: docs/operate/runbook.md#spokefslocksstalled

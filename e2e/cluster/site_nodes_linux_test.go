@@ -201,6 +201,20 @@ func TestSiteJournalCopyGrowsOld(t *testing.T) {
 	}
 }
 
+// A revoked node goes on running, and is no longer given the journal. Status says that the copy is missing.
+func TestSiteJournalLeavesARevokedNode(t *testing.T) {
+	t.Parallel() // most of its time is waiting
+	p := startCopyPair(t)
+	run(t, p.world, p.world.Hub, true, "", "spoke", "revoke", p.status(p.keeper).Node)
+	p.awaitCopy(false)
+	p.write("file", []byte("new"))
+	if n := p.status(p.writer).Namespaces[0]; n.CopyAt != "" || n.Dirty > 0 {
+		t.Errorf("fsync returned without the hub: %+v", n)
+	}
+	run(t, p.world, p.writer, true, "SpokefsJournalCopyMissing", "status")
+	p.keeper.Kill() // it cannot close its session
+}
+
 // balancer is one address in front of several nodes.
 type balancer struct {
 	net.Listener

@@ -44,6 +44,7 @@ type Status struct {
 	Findings     []Finding     `json:"findings"`
 	Time         time.Time     `json:"time,omitzero"`           // by the node's clock
 	RefreshError string        `json:"refresh_error,omitempty"` // why namespaces, portals and keys cannot be updated
+	ReloadError  string        `json:"reload_error,omitempty"`  // why the last reload of the config file failed
 	SMBProblems  []string      `json:"smb_problems,omitempty"`  // what keeps Samba from serving all users and portals
 	JournalLimit int64         `json:"journal_limit,omitempty"`
 	Link         *Link         `json:"link,omitempty"`   // spoke
@@ -70,12 +71,13 @@ type Namespace struct {
 	Lost     int64        `json:"lost,omitempty"`      // hub: blobs in use that are not healed yet
 	Usage    fabric.Usage `json:"usage"`
 
-	Lapsed     time.Duration `json:"lapsed_ns,omitempty"`   // spoke: how long ago the lease lapsed
-	Steps      int           `json:"steps,omitempty"`       // spoke: deferred operations not yet published
-	Journal    string        `json:"journal,omitempty"`     // spoke: "single-copy" or "two-copy" if a portal has durable=spoke
-	CopyAt     string        `json:"copy_at,omitempty"`     // spoke: the node with the journal's second copy
-	SingleCopy int           `json:"single_copy,omitempty"` // spoke: inodes whose durability rests on that journal now
-	Held       []Held        `json:"held,omitempty"`        // hub
+	Lapsed      time.Duration `json:"lapsed_ns,omitempty"`    // spoke: how long ago the lease lapsed
+	Steps       int           `json:"steps,omitempty"`        // spoke: deferred operations not yet published
+	Journal     string        `json:"journal,omitempty"`      // spoke: "single-copy" or "two-copy" if a portal has durable=spoke
+	CopyAt      string        `json:"copy_at,omitempty"`      // spoke: the node with the journal's second copy
+	CopyMissing bool          `json:"copy_missing,omitempty"` // spoke: copy_journal asks for a second copy, and there is none
+	SingleCopy  int           `json:"single_copy,omitempty"`  // spoke: inodes whose durability rests on that journal now
+	Held        []Held        `json:"held,omitempty"`         // hub
 
 	// Unconfirmed is set at a hub after a restore or rollback, until 'hub confirm'. No pack is deleted meanwhile.
 	Unconfirmed bool `json:"unconfirmed,omitempty"`

@@ -56,6 +56,12 @@ func (h *Hub) describe(n *admin.Namespace, listHeld bool) {
 		Commands: engine.Counts.Applied, Recalls: engine.Counts.Recalls, RecallsPending: engine.Rights.Recalls,
 		Expired: engine.Counts.Expired, HeldFiles: countHeld(v),
 	}
+	for _, s := range engine.Sessions {
+		if s.StalledLocks > 0 {
+			n.Hub.StalledLocks += s.StalledLocks
+			n.Hub.SilentNodes = append(n.Hub.SilentNodes, s.Node)
+		}
+	}
 	if listHeld {
 		n.Held = heldIn(v)
 	}

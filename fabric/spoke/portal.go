@@ -21,7 +21,8 @@ import (
 
 // Site is the set of portals that a node serves. It implements fabric.Portals.
 type Site struct {
-	mu      sync.RWMutex // guards the maps
+	mu      sync.RWMutex        // guards the maps
+	awaited map[string][]string // by hub; see SetAwaited
 	portals map[string]*portal
 	slots   map[string]*portalSlot // by name; kept after Remove, since a mount may outlive its portal
 }
@@ -94,7 +95,7 @@ func (t *Site) Portal(name string) (fabric.Portal, error) {
 	p := t.portals[name]
 	t.mu.RUnlock()
 	if p == nil {
-		return nil, fabric.NotExist
+		return nil, t.missingName(name)
 	}
 	if err := p.findRoot(); err != nil {
 		return nil, err
@@ -141,7 +142,7 @@ func (t *Site) Resolve(h []byte) (fabric.Portal, fabric.Ino, error) {
 	}
 	t.mu.RUnlock()
 	if p == nil {
-		return nil, 0, fabric.Stale
+		return nil, 0, t.missingID(id)
 	}
 	ino, err := p.Resolve(h)
 	if err != nil {

@@ -133,9 +133,25 @@ func (s *Node) openHub(name string, a attachment) (*furtherHub, error) {
 	}
 	h := &furtherHub{Remote: r, served: make(chan struct{})}
 	h.markServed = sync.OnceFunc(func() { close(h.served) })
+	s.Site.SetAwaited(name, []string{name + "-*"})
 	h.resume()
 	s.setHub(name, h)
 	return h, nil
+}
+
+// awaitUnattachedLocked records which of a hub's portals lack their namespace at this node. All others are known from now on.
+func (s *Node) awaitUnattachedLocked(portals []system.Portal) {
+	var names []string
+	for _, p := range portals {
+		switch {
+		case s.spokes[p.Namespace] != nil:
+		case s.deps.within == nil:
+			names = append(names, p.Name)
+		default:
+			names = append(names, s.deps.hubName+"-"+p.Name)
+		}
+	}
+	s.Site.SetAwaited(s.deps.hubName, names)
 }
 
 func (h *furtherHub) refreshLoop(ctx context.Context) {
@@ -219,6 +235,7 @@ func (s *Node) AttachHub(ctx context.Context, r admin.Attach) (admin.AttachedHub
 		if err = disk.WriteFile(h.Dir(), attachmentFile, append(text, '\n')); err != nil {
 			s.setHub(r.Name, nil)
 			h.close(ctx)
+			h.Show(nil)
 		}
 	}
 	if err != nil {
@@ -283,7 +300,7 @@ func (s *Node) DetachHub(ctx context.Context, r admin.Detach) error {
 	h.applyGrants(nil)
 	if err := h.publishAll(ctx); err != nil && !r.AcceptLoss {
 		h.resume()
-		return &fabric.Error{Op: "detach", Code: fabric.Precondition, Err: fmt.Errorf("%w; try again, or discard it with --accept-loss", err)}
+		return &fabric.Error{Op: "detach", Code: fabric.Precondition, Err: fmt.Errorf("%w; try again once the hub can be reached. --accept-loss would delete that data for good", err)}
 	}
 	s.setHub(r.Name, nil)
 	h.Show(nil)

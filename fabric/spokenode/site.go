@@ -120,6 +120,7 @@ func (s *Node) Show(portals []system.Portal) {
 			s.Site.Remove(name)
 		}
 	}
+	s.awaitUnattachedLocked(portals)
 }
 
 // showsLocked reports whether a portal is one of this hub's.
@@ -196,6 +197,7 @@ func (s *Node) describeNamespaces(status *admin.Status, prefix string) {
 			n.Journal, n.SingleCopy = "two-copy", 0
 		} else if st.SingleCopy > 0 || s.Site.DurableAt(sp) {
 			n.Journal = "single-copy"
+			n.CopyMissing = s.cfg.Peer.CopyJournal
 		}
 		status.Namespaces = append(status.Namespaces, n)
 		c := sp.Cache().Stats()

@@ -115,6 +115,7 @@ func (f *frontEnds) run(name string, serve func(ctx context.Context) error) {
 
 // close stops the front ends. Mounts go first, so that the kernel can write back its dirty pages.
 func (f *frontEnds) close(ctx context.Context) error {
+	f.keeper.endRetries()
 	handOver := f.keeper.leave(ctx)
 	f.mu.Lock()
 	var errs []error

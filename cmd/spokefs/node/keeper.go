@@ -19,6 +19,13 @@ type keeper struct {
 	log       *slog.Logger
 	inherited []mountkeeper.Mount // from the previous process, and not yet taken over
 	following bool                // all inherited mounts have been dealt with
+
+	// Mounts whose portals cannot be served yet stay with the keeper, and are tried again until stopRetries.
+	retrying    context.Context
+	stopRetries context.CancelFunc
+	retries     sync.WaitGroup
+	mu          sync.Mutex          // guards unserved
+	unserved    []mountkeeper.Mount // those that were still waiting then
 }
 
 // connectKeeper fetches the mounts that the previous process has left. It must be called before sessions are opened.
@@ -36,7 +43,9 @@ func connectKeeper(socket string, log *slog.Logger) (*keeper, error) {
 	if len(inherited) > 0 {
 		time.Sleep(fuse.KeptExpiry) // the previous process may have crashed just now
 	}
-	return &keeper{client: client, log: log, inherited: inherited}, nil
+	k := &keeper{client: client, log: log, inherited: inherited}
+	k.retrying, k.stopRetries = context.WithCancel(context.Background())
+	return k, nil
 }
 
 // resumeMounts takes over the inherited mounts. After an error, those that are left stay with the keeper.
@@ -48,7 +57,7 @@ func (f *frontEnds) resumeMounts(ctx context.Context) error {
 	errs := make([]error, len(k.inherited))
 	var all sync.WaitGroup
 	for i, m := range k.inherited {
-		all.Go(func() { errs[i] = f.resume(ctx, m) })
+		all.Go(func() { errs[i] = f.resumeNowOrLater(ctx, m) })
 	}
 	all.Wait()
 	k.inherited = nil
@@ -60,14 +69,58 @@ func (f *frontEnds) resumeMounts(ctx context.Context) error {
 	return nil
 }
 
-// resume takes over one mount, or closes its files.
+// resumeEvery is how often a mount whose portal is unavailable is tried again.
+const resumeEvery = 500 * time.Millisecond
+
+// resumeNowOrLater takes over one mount. If its portal is unavailable, the mount's requests wait until it is back.
+func (f *frontEnds) resumeNowOrLater(ctx context.Context, held mountkeeper.Mount) error {
+	k := f.keeper
+	if err := f.resume(ctx, held); fabric.CodeOf(err) != fabric.Unavailable {
+		return err
+	}
+	if err := k.client.Put(held); err != nil {
+		held.Close()
+		return err
+	}
+	f.log.Warn("a mount waits for its portal's hub", "mount", held.Key)
+	k.retries.Go(func() {
+		for {
+			select {
+			case <-time.After(resumeEvery):
+			case <-k.retrying.Done():
+				k.mu.Lock()
+				defer k.mu.Unlock()
+				k.unserved = append(k.unserved, held)
+				return
+			}
+			if err := f.resume(k.retrying, held); fabric.CodeOf(err) != fabric.Unavailable {
+				if err != nil {
+					f.log.Error("cannot record a mount that was taken over", "err", err)
+				}
+				return
+			}
+		}
+	})
+	return nil
+}
+
+// endRetries returns once no further mount is taken over.
+func (k *keeper) endRetries() {
+	if k != nil {
+		k.stopRetries()
+		k.retries.Wait()
+	}
+}
+
+// resume takes over one mount, or closes its files. After Unavailable it has done neither.
 func (f *frontEnds) resume(ctx context.Context, held mountkeeper.Mount) error {
 	m, start, err := fuse.Resume(ctx, fuse.Config{Meter: f.meter}, f.mountable, fuse.Kept{ID: held.Key, Description: held.Description, Files: held.Files}, f.log)
+	if fabric.CodeOf(err) == fabric.Unavailable {
+		return err
+	}
 	if err != nil {
+		f.keeper.client.Drop(held.Key)
 		held.Close()
-		if fabric.CodeOf(err) == fabric.Unavailable {
-			return err
-		}
 		f.log.Error("cannot take over a mount", "err", err)
 		return nil
 	}
@@ -117,8 +170,9 @@ func (k *keeper) close() {
 	if k == nil {
 		return
 	}
+	k.endRetries()
 	k.client.Close()
-	for _, m := range k.inherited {
+	for _, m := range append(k.inherited, k.unserved...) {
 		m.Close()
 	}
 }

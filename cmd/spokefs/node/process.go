@@ -54,6 +54,7 @@ type Process struct {
 	admin   *adminServer // nil until the socket is open
 
 	refreshFailure atomic.Pointer[string] // of the last periodic refresh; empty if it succeeded
+	reloadFailure  atomic.Pointer[string] // of the last reload; nil if it succeeded
 
 	mu sync.Mutex // serializes refresh
 }
@@ -161,6 +162,7 @@ func (p *Process) openHub(ctx context.Context, cfg config.Config) (config.Spoke,
 		return front, err
 	}
 	if p.hub.Replicated() && len(front.FUSE) == 0 {
+		p.spoke.Site.SetAwaited("", []string{"*"})
 		return front, nil // the other nodes may not be up yet, and may be waiting for this one
 	}
 	p.startup.enterFunc(func() string {
@@ -249,8 +251,10 @@ func (p *Process) Wait(ctx context.Context) error {
 	}
 }
 
-// Close stops the front ends, publishes dirty data until ctx ends, and closes the node.
+// Close stops the front ends, publishes dirty data until ctx ends or that makes no progress, and closes the node.
 func (p *Process) Close(ctx context.Context) error {
+	ctx, cancel := p.stopContext(ctx)
+	defer cancel()
 	p.monitor.drain()
 	defer p.monitor.close()
 	var errs []error

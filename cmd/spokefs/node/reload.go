@@ -24,6 +24,7 @@ func (p *Process) Reload(file string) {
 	cfg, err := config.Load(file)
 	if err != nil {
 		p.log.Error("config not reloaded; the old settings stay in effect", "err", err)
+		p.reloadFailure.Store(new(err.Error()))
 		return
 	}
 	result, err := p.reloader.Reload(cfg)
@@ -32,8 +33,10 @@ func (p *Process) Reload(file string) {
 	}
 	if err != nil {
 		p.log.Error("config not reloaded in full", "applied", result.Applied, "err", err)
+		p.reloadFailure.Store(new(err.Error()))
 		return
 	}
+	p.reloadFailure.Store(nil)
 	p.log.Info("config reloaded", "applied", result.Applied)
 }
 

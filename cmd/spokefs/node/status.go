@@ -48,6 +48,9 @@ func (p *Process) status(ctx context.Context, describeHub func(*hubnode.Hub, *ad
 		s.RefreshError = *failure
 		s.Problems = append(s.Problems, "cannot update namespaces, portals and keys: "+*failure)
 	}
+	if failure := p.reloadFailure.Load(); failure != nil {
+		s.ReloadError = *failure
+	}
 	p.frontEnds.addProblems(&s)
 	s.Findings = health.Check(&s)
 	return s

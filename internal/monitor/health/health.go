@@ -18,7 +18,7 @@ type Kind struct{ Code, Severity, Action string }
 // The kinds.
 var (
 	nodeUnreachable = Kind{"SpokefsNodeUnreachable", admin.Warning,
-		"Check that the node runs and can reach the hub. If a spoke is gone for good, run 'spokefs spoke revoke NAME'."}
+		"Check that the node runs and can reach the hub. Revoke a spoke only once its disks are gone: it can publish nothing afterwards."}
 	hubNodeDown = Kind{"SpokefsHubNodeDown", admin.Warning,
 		"Start the node. If it is gone for good, run 'spokefs hub remove NAME' and join a new one."}
 	noLeader = Kind{"SpokefsNoLeader", admin.Critical,
@@ -34,7 +34,7 @@ var (
 	journalFull = Kind{"SpokefsJournalFull", admin.Warning,
 		"Check that uploads make progress. Raise spoke.journal if clients write in bursts larger than it."}
 	filesHeld = Kind{"SpokefsFilesHeld", admin.Critical,
-		"Bring the spoke back. To give up its changes instead, run 'spokefs revoke' on the files."}
+		"Bring the spoke back, or the node with its journal's copy. Only if both disks are lost, run 'spokefs revoke' on the files."}
 	bucketFailing = Kind{"SpokefsBucketFailing", admin.Critical,
 		"Check the store, the credentials and the settings in [hub.bucket]. The hub retries by itself."}
 	dataLost = Kind{"SpokefsDataLost", admin.Critical,
@@ -53,6 +53,18 @@ var (
 		"Change the user or portal. If Samba is down, the node's log has its messages."}
 	prefetchStopped = Kind{"SpokefsEgressBudgetLow", admin.Warning,
 		"Wait until 00:00 UTC, or raise spoke.limits.daily_egress and send the node SIGHUP."}
+	locksStalled = Kind{"SpokefsLocksStalled", admin.Warning,
+		"Check that node and its link. Its locks are freed when its lease expires."}
+	journalOrphaned = Kind{"SpokefsJournalOrphaned", admin.Warning,
+		"Keep this node running and its data directory. It publishes the copy once the other node's lease has expired."}
+	copyMissing = Kind{"SpokefsJournalCopyMissing", admin.Warning,
+		"Check that another node of the site runs and can be reached, and that no node is too old. The node's log has the cause."}
+	attachedHubUnreachable = Kind{"SpokefsAttachedHubUnreachable", admin.Critical,
+		"Check that hub and the network to it. Clients of its portals continue by themselves."}
+	reloadFailed = Kind{"SpokefsReloadFailed", admin.Warning,
+		"Fix the config file and send the node SIGHUP. Do not restart it before 'spokefs config check' passes."}
+	hubOfTwo = Kind{"SpokefsHubOfTwoNodes", admin.Warning,
+		"Join a third node with 'spokefs hub token' and 'spokefs hub join'."}
 	readsStopped = Kind{"SpokefsEgressBudgetSpent", admin.Critical, prefetchStopped.Action}
 )
 
@@ -60,6 +72,7 @@ var (
 var Kinds = []Kind{
 	nodeUnreachable, hubNodeDown, noLeader, hubUnreachable, leaseLapsed, portalsStale, unsyncedData, journalFull, filesHeld, bucketFailing,
 	dataLost, restoreUnconfirmed, backupOld, renewalFailing, authorityExpiring, cacheDiskFailed, smbIncomplete, prefetchStopped, readsStopped,
+	locksStalled, journalOrphaned, copyMissing, attachedHubUnreachable, reloadFailed, hubOfTwo,
 }
 
 // The thresholds, which the alert rules repeat.
@@ -95,6 +108,9 @@ func Check(s *admin.Status) []admin.Finding {
 			f.add(cacheDiskFailed, "", "cache directory %q is out of use: %s", d.Dir, d.Error)
 		}
 	}
+	if s.ReloadError != "" {
+		f.add(reloadFailed, "", "the last reload of the config file failed: %s", s.ReloadError)
+	}
 	for _, problem := range s.SMBProblems {
 		f.add(smbIncomplete, "", "%s", problem)
 	}
@@ -120,6 +136,9 @@ func (f *findings) checkHub(s *admin.Status) {
 			f.add(hubNodeDown, "", "hub node %s is down (%s): %s", m.Name, seen, m.Error)
 			f.all[len(f.all)-1].Node = m.Name
 		}
+	}
+	if len(s.Members) == 2 {
+		f.add(hubOfTwo, "", "the hub has two nodes, and stops if either of them fails")
 	}
 	if groups := leaderless(s); groups != "" {
 		f.add(noLeader, "", "no leader for %s: changes need a majority of the hub's nodes, and %d of %d are reachable",
@@ -167,6 +186,14 @@ func (f *findings) checkSpoke(s *admin.Status) {
 			f.add(prefetchStopped, "", "%.0f%% of the daily egress budget is used: prefetch has stopped", 100*float64(l.EgressToday)/float64(l.EgressLimit))
 		}
 	}
+	for _, hub := range s.Hubs {
+		if hub.Problem != "" {
+			f.add(attachedHubUnreachable, "", "the attached hub %s: %s", hub.Name, hub.Problem)
+		}
+	}
+	for _, j := range OrphanedJournals(s) {
+		f.add(journalOrphaned, j.Namespace, "node %s is silent, and the copy of its journal for %s waits to be published", j.Node, j.Namespace)
+	}
 	if s.RefreshError != "" {
 		f.add(portalsStale, "", "cannot update namespaces, portals and keys: %s", s.RefreshError)
 	}
@@ -182,7 +209,33 @@ func (f *findings) checkSpoke(s *admin.Status) {
 	}
 }
 
+// OrphanedJournals returns the copies of journals at a node whose own nodes no longer send to them.
+func OrphanedJournals(s *admin.Status) (orphaned []admin.KeptJournal) {
+	sites := []*admin.SiteCache{s.SiteCache}
+	for _, hub := range s.Hubs {
+		sites = append(sites, hub.SiteCache)
+	}
+	for _, site := range sites {
+		if site == nil {
+			continue
+		}
+		for _, j := range site.Journals {
+			if j.Orphaned {
+				orphaned = append(orphaned, j)
+			}
+		}
+	}
+	return orphaned
+}
+
 func (f *findings) checkNamespace(n *admin.Namespace) {
+	if n.CopyMissing {
+		f.add(copyMissing, n.Name, "the journal of %s has no second copy, so fsync waits for the hub", n.Name)
+	}
+	if n.Hub != nil && n.Hub.StalledLocks > 0 {
+		f.add(locksStalled, n.Name, "locks in %s are waited for while %s is silent (%d waits)",
+			n.Name, strings.Join(n.Hub.SilentNodes, ", "), n.Hub.StalledLocks)
+	}
 	if lapsed(n) {
 		f.add(leaseLapsed, n.Name, "the lease on %s lapsed %v ago: clients wait, fail or read stale data, as each portal says", n.Name, n.Lapsed.Round(time.Second))
 	}

@@ -44,7 +44,15 @@ func TestEachProblemIsFound(t *testing.T) {
 		authorityExpiring:  func(s *admin.Status) { s.Expires = s.Expires.Add(-1) },
 		cacheDiskFailed:    func(s *admin.Status) { s.CacheDisks = []admin.CacheDisk{{Error: "I/O error"}} },
 		prefetchStopped:    func(s *admin.Status) { s.Link.PrefetchStopped = true },
-		readsStopped:       func(s *admin.Status) { s.Link.PrefetchStopped, s.Link.ReadsStopped = true, true },
+		locksStalled:       func(s *admin.Status) { s.Namespaces[0].Hub.StalledLocks++ },
+		journalOrphaned: func(s *admin.Status) {
+			s.SiteCache = &admin.SiteCache{Journals: []admin.KeptJournal{{}, {Orphaned: true}}}
+		},
+		copyMissing:            func(s *admin.Status) { s.Namespaces[0].CopyMissing = true },
+		attachedHubUnreachable: func(s *admin.Status) { s.Hubs = []admin.AttachedHub{{}, {Problem: "refused"}} },
+		reloadFailed:           func(s *admin.Status) { s.ReloadError = "unknown key" },
+		hubOfTwo:               func(s *admin.Status) { s.Members = s.Members[:2] },
+		readsStopped:           func(s *admin.Status) { s.Link.PrefetchStopped, s.Link.ReadsStopped = true, true },
 	}
 	for _, kind := range Kinds {
 		if kind == nodeUnreachable { // only Combine finds it

@@ -19,6 +19,15 @@ var nodeMetrics = section{"Node", "Every node has these, and the standard `go_*`
 		ofNode(func(s *Snapshot) float64 { return bit(health.NotReady(&s.Status) == "") })},
 	{"portals_stale", gauge, "", "1 if the node reaches the hub but cannot apply its namespaces, portals and keys.",
 		ofNode(func(s *Snapshot) float64 { return bit(s.RefreshError != "") })},
+	{"reload_failed", gauge, "", "1 if the last reload of the config file failed.",
+		ofNode(func(s *Snapshot) float64 { return bit(s.ReloadError != "") })},
+	{"attached_hubs_unreachable", gauge, "", "Attached hubs that do not answer, or refuse this node.",
+		ofNode(func(s *Snapshot) (unreachable float64) {
+			for _, hub := range s.Hubs {
+				unreachable += bit(hub.Problem != "")
+			}
+			return unreachable
+		})},
 	{"smb_problems", gauge, "", "How many problems keep Samba from serving all users and portals.",
 		ofNode(func(s *Snapshot) float64 { return float64(len(s.SMBProblems)) })},
 	{"certificate_expiry_timestamp_seconds", gauge, "certificate", "When a spoke's certificate (spoke) or a hub's certificate authority (authority) expires.",
@@ -119,6 +128,10 @@ var leaseMetrics = section{"Leases and write-back", "A hub node has these for th
 		perSpokeNamespace(func(n *admin.Namespace) float64 { return n.Spoke.Lag.Seconds() })},
 	{"journal_limit_bytes", gauge, "", "Unsynced bytes of all namespaces at which writers wait.",
 		ofNode(func(s *Snapshot) float64 { return float64(s.JournalLimit) })},
+	{"journal_copy_missing", gauge, "namespace", "1 if copy_journal asks for a second copy of the journal, and there is none.",
+		perSpokeNamespace(func(n *admin.Namespace) float64 { return bit(n.CopyMissing) })},
+	{"journal_copies_orphaned", gauge, "", "Copies of silent nodes' journals that wait here to be published.",
+		ofNode(func(s *Snapshot) float64 { return float64(len(health.OrphanedJournals(&s.Status))) })},
 	{"parked_total", counter, "namespace", "Files and operations that conflicted with another site's, and were parked.",
 		perSpokeNamespace(func(n *admin.Namespace) float64 { return float64(n.Parked) })},
 }}
@@ -158,6 +171,8 @@ var hubMetrics = section{"Hub", "Sessions, commands, recalls and scrubbing are c
 	{"hub_commands_total", counter, "namespace", "Changes committed for spokes.", perHubNamespace(func(n *admin.Namespace) float64 { return float64(n.Hub.Commands) })},
 	{"hub_recalls_total", counter, "namespace", "Recalls sent.", perHubNamespace(func(n *admin.Namespace) float64 { return float64(n.Hub.Recalls) })},
 	{"hub_recalls_pending", gauge, "namespace", "Recalls not yet answered.", perHubNamespace(func(n *admin.Namespace) float64 { return float64(n.Hub.RecallsPending) })},
+	{"hub_locks_stalled", gauge, "namespace", "Waits for locks whose node has missed a renewal of its lease.",
+		perHubNamespace(func(n *admin.Namespace) float64 { return float64(n.Hub.StalledLocks) })},
 	{"held_files", gauge, "namespace", "Files that no site can use, because a spoke that is away has changes to them.", perHubNamespace(func(n *admin.Namespace) float64 { return float64(n.Hub.HeldFiles) })},
 	{"namespace_bytes", gauge, "namespace", "Size of the namespace's files.", perHubNamespace(func(n *admin.Namespace) float64 { return float64(n.Usage.Bytes - n.Usage.FreeBytes) })},
 	{"namespace_inodes", gauge, "namespace", "Number of its files and directories.", perHubNamespace(func(n *admin.Namespace) float64 { return float64(n.Usage.Inodes - n.Usage.FreeInodes) })},
@@ -173,6 +188,7 @@ var raftMetrics = section{"Raft", "Each hub node reports its own view.", []metri
 	{"raft_term", gauge, "group", "The term, which rises with each election.", perGroup(func(g *admin.Group) float64 { return float64(g.Term) })},
 	{"raft_voters", gauge, "group", "Nodes that vote.", perGroup(func(g *admin.Group) float64 { return float64(g.Voters) })},
 	{"raft_applied_index", gauge, "group", "The last log entry that this node has applied.", perGroup(func(g *admin.Group) float64 { return float64(g.Applied) })},
+	{"hub_nodes", gauge, "", "Nodes of the hub.", ofHub(func(s *Snapshot) float64 { return float64(max(len(s.Members), 1)) })},
 	{"hub_member_up", gauge, "member", "0 if this node has not reached that hub node for 5 seconds.",
 		func(s *Snapshot, out samples) {
 			for _, m := range s.Members {

@@ -95,7 +95,9 @@ func (p *place) contains(q *place) bool {
 
 // enter returns the root of a portal. One that the user may not see does not exist.
 func (f FS) enter(ctx context.Context, name string) (p place, err error) {
-	if p.portal, err = f.portals.Portal(name); err != nil {
+	if p.portal, err = f.portals.Portal(name); fabric.CodeOf(err) == fabric.Unavailable {
+		return p, err
+	} else if err != nil {
 		return p, fabric.NotExist
 	}
 	origin := fabric.Origin{Protocol: f.protocol, User: f.user.Name, UID: f.user.UID, Client: f.client}

@@ -1,0 +1,50 @@
+package node
+
+import (
+	"context"
+	"time"
+)
+
+const (
+	// stopPatience is how long a stopping node waits without progress.
+	stopPatience = time.Minute
+	// leastProgress is how many bytes it must send in that time. Renewals alone send far fewer.
+	leastProgress = 256 << 10
+)
+
+// stopContext returns the context of Close, which ends once publishing makes no progress. A spoke with a keeper expects a
+// successor, for which its mounts wait, so it takes no longer than stopPatience.
+func (p *Process) stopContext(ctx context.Context) (context.Context, context.CancelFunc) {
+	if p.remote == nil || p.keeper != nil {
+		return context.WithTimeout(ctx, stopPatience)
+	}
+	hubs := append(p.spoke.FurtherHubs(), p.remote)
+	return whileGrowing(ctx, func() (sent int64) {
+		for _, hub := range hubs {
+			sent += hub.Link().Up.Socket
+		}
+		return sent
+	})
+}
+
+// whileGrowing returns a context that ends once sent has grown by less than leastProgress in stopPatience.
+func whileGrowing(ctx context.Context, sent func() int64) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	before := sent()
+	go func() {
+		defer cancel()
+		for {
+			select {
+			case <-time.After(stopPatience):
+			case <-ctx.Done():
+				return
+			}
+			now := sent()
+			if now-before < leastProgress {
+				return
+			}
+			before = now
+		}
+	}()
+	return ctx, cancel
+}
