@@ -30,6 +30,7 @@ var sims = map[string]struct{ pkg, test, seeds string }{
 	"rights":    {"fabric/rights", "^TestSim$", "1000"},
 	"namespace": {"fabric/namespace", "^TestSim$", "1000"},
 	"nodes":     {"e2e/sim", "^TestSim$", "1000"},
+	"copy":      {"fabric/spokenode/internal/mirror", "^TestSimCopy$", "1000"},
 	"fronts":    {"e2e/cluster", "^TestFrontEndsAreLinearizable$", "10"},
 }
 

@@ -84,25 +84,19 @@ func TestSim(t *testing.T) {
 	}
 }
 
-// TestReplay: one seed, one history. With a new source of chance in hub, spoke or simulation no two runs are
-// the same. On a busy machine a run may differ because the scheduler took a goroutine's turn away: a few are
-// allowed to, and it is not among the tests that must always pass.
+// TestReplay checks that every run of a seed has the same history, which a new source of chance in hub, spoke or simulation
+// would break. It is not among the tests that must always pass: Go preempts a goroutine after 10 ms of real time, which cannot
+// be turned off, and on a busy machine that can change the order of two goroutines.
 func TestReplay(t *testing.T) {
 	if os.Getenv("SPOKEFS_REPLAY") == "" {
 		t.Skip("needs a machine that is not overloaded: make sim")
 	}
 	for seed := range uint64(4) {
-		hashes := map[uint64]bool{}
-		for range 8 {
-			o := run(t, seed)
-			if hashes[o.hash] {
-				hashes = nil
-				break
+		first := run(t, seed).hash
+		for i := range 7 {
+			if hash := run(t, seed).hash; hash != first {
+				t.Errorf("seed %d: run %d has the hash %016x, and the first had %016x", seed, i+2, hash, first)
 			}
-			hashes[o.hash] = true
-		}
-		if hashes != nil {
-			t.Errorf("seed %d: %d runs, and no two are the same", seed, len(hashes))
 		}
 	}
 }
