@@ -99,6 +99,10 @@ type Portal interface {
 // seconds, in decimal. It is not listed, so copies do not get it.
 const StaleXattr = "user.spokefs.stale"
 
+// PublishedXattr is an extended attribute that every inode of a spoke has, with the value 1. Reading it waits until the hub has
+// all that the node has written to the namespace so far. It is not listed.
+const PublishedXattr = "user.spokefs.published"
+
 // KeyKind says which part of an inode a Key names.
 type KeyKind uint8
 

@@ -13,7 +13,7 @@ import (
 
 type slurmCmd struct {
 	Prolog slurmProlog `cmd:"" help:"Pin the paths that a job's comment names, and wait until they are cached."`
-	Epilog slurmEpilog `cmd:"" help:"Release a job's pins, and write a report into its working directory."`
+	Epilog slurmEpilog `cmd:"" help:"Release a job's pins, write a report into its working directory, and wait until its writes are at the hub."`
 }
 
 // slurmHook has the flags of both hooks. It takes no context: only this machine's spoke can serve the job.
@@ -60,17 +60,24 @@ func (c *slurmProlog) Run(ctx context.Context) error {
 	return c.done(nil)
 }
 
-type slurmEpilog struct{ slurmHook }
+type slurmEpilog struct {
+	slurmHook
+	Publish time.Duration `env:"SPOKEFS_SLURM_PUBLISH" default:"10m" help:"How long to wait for the node's writes to reach the hub. With 0 it does not wait."`
+}
 
 // Help is shown by --help.
 func (*slurmEpilog) Help() string { return slurmHelp }
 
 // Run implements the command.
 func (c *slurmEpilog) Run(ctx context.Context) error {
+	if c.Publish < 0 {
+		return fmt.Errorf("--publish must not be negative, got %v", c.Publish)
+	}
 	hooks, job, err := c.open()
 	if err != nil {
 		return err
 	}
+	hooks.Publish = c.Publish
 	report, err := hooks.Epilog(ctx, job)
 	if err != nil {
 		err = fmt.Errorf("job %d: %w", job.ID, err)

@@ -5,7 +5,11 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
+	"time"
 
+	"golang.org/x/sys/unix"
+
+	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/internal/host/mounts"
 	"github.com/spokefs/spokefs/internal/setup"
@@ -13,18 +17,54 @@ import (
 
 type umountCmd struct {
 	output
-	Dir  string `arg:"" placeholder:"DIR" help:"The mount point."`
-	Lazy bool   `short:"l" help:"Unmount even if it is in use. Open files keep working until they are closed."`
+	Dir  string        `arg:"" placeholder:"DIR" help:"The mount point."`
+	Lazy bool          `short:"l" help:"Unmount even if it is in use. Open files keep working until they are closed."`
+	Wait time.Duration `default:"10m" help:"How long to wait for written data to reach the hub. With 0 it does not wait."`
 }
 
 // Help is shown by --help.
 func (umountCmd) Help() string {
-	return `Also removes a dead mount, which fails with "Transport endpoint is not connected". The node keeps running, and
-goes on sending written data to the hub. A mount in its config file returns at the next reload or start.`
+	return `First waits until the hub has what the node has written to the portal's namespace. Also removes a dead mount, which
+fails with "Transport endpoint is not connected". The node keeps running. A mount in its config file returns at the next
+reload or start.`
 }
 
 // Run implements the command.
-func (c *umountCmd) Run() error { return c.done(mounts.Unmount(c.Dir, c.Lazy)) }
+func (c *umountCmd) Run(ctx context.Context) error {
+	if c.Wait < 0 {
+		return fmt.Errorf("--wait must not be negative, got %v", c.Wait)
+	}
+	if c.Wait > 0 {
+		if err := c.awaitPublished(ctx); err != nil {
+			return fmt.Errorf("%s stays mounted, because written data has not reached the hub: %w. "+
+				"Try again, or pass --wait=0 and keep the node running", c.Dir, err)
+		}
+	}
+	return c.done(mounts.Unmount(c.Dir, c.Lazy))
+}
+
+// awaitPublished asks the mount, so that it needs no access to the node's socket.
+func (c *umountCmd) awaitPublished(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, c.Wait)
+	defer cancel()
+	answer := make(chan error, 1)
+	go func() {
+		_, err := unix.Getxattr(c.Dir, fabric.PublishedXattr, nil)
+		for err == unix.EINTR {
+			_, err = unix.Getxattr(c.Dir, fabric.PublishedXattr, nil)
+		}
+		answer <- err
+	}()
+	select {
+	case err := <-answer:
+		if err == unix.EIO || err == unix.ENOSPC || err == unix.EDQUOT {
+			return err
+		}
+		return nil // other errors are those of a mount that is dead, of an older release, or not ours
+	case <-ctx.Done():
+		return fmt.Errorf("no answer within %v", c.Wait)
+	}
+}
 
 // helperName is the name under which mount(8) runs this program, through a link in /sbin.
 const helperName = "mount." + mounts.Type

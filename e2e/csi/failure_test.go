@@ -132,6 +132,7 @@ func briefly(t *testing.T, call func(context.Context) error) {
 	}
 }
 
+// A writable volume stays mounted while its spoke does not answer, since that may have writes to it. A read-only one goes.
 func TestUnpublishWithoutSpoke(t *testing.T) {
 	c := open(t)
 	m := c.ownMachine(t, harness.Spec{})
@@ -144,8 +145,9 @@ func TestUnpublishWithoutSpoke(t *testing.T) {
 		wantErrno(t, err, unix.ENOENT)
 	}
 
-	stopped, bystander := m.run(t, v), m.run(t, c.create(t, claim(mib)))
-	stopped.write(t, "file", []byte("kept"))
+	bystander := m.run(t, v)
+	bystander.write(t, "file", []byte("kept"))
+	stopped := m.pod(t, c.create(t, claim(mib)), capability(readWriteMany, "ro")).start(t)
 	defer m.spoke.Signal(syscall.SIGCONT)
 	freeze(t, m.spoke)
 	briefly(t, stopped.publish) // these leave system calls that wait for the mount
@@ -153,19 +155,20 @@ func TestUnpublishWithoutSpoke(t *testing.T) {
 	remove(stopped)
 	briefly(t, stopped.stage)
 	check(t, m.spoke.Signal(syscall.SIGCONT))
-	wantNames(t, bystander.dir, "")
+	wantNames(t, bystander.dir, "file")
 
-	killed := m.run(t, v)
+	killed := bystander
 	wantMounts(t, killed.staging, 1)
 	busy, err := os.Open(killed.path("file"))
 	check(t, err)
 	defer busy.Close()
 	m.spoke.Kill()
-	remove(killed)
-	remove(bystander)
-	wantCode(t, killed.stage(t.Context()), codes.Unavailable, "spoke")
+	wantCode(t, killed.unpublish(), codes.Unavailable, "not at the hub")
+	wantCode(t, killed.unstage(), codes.Unavailable, "not at the hub")
+	wantCode(t, stopped.stage(t.Context()), codes.Unavailable, "spoke")
 
 	check(t, m.spoke.Start(t.Context()))
+	remove(killed)
 	check(t, m.run(t, v).has("file", []byte("kept")))
 }
 
@@ -173,11 +176,10 @@ func TestLastWritesSurvive(t *testing.T) {
 	c := open(t)
 	m := c.ownMachine(t, harness.Spec{Wan: "2ms,80mbit", Config: "[spoke.limits]\nupload_rate = '1mbit'"})
 	v := c.create(t, claim(64*mib, "durable=spoke"))
-	job := func(name string, size int) (atHub func()) {
+	job := func(name string, size int) (p *pod, atHub func()) {
 		p, content := m.run(t, v), random(size)
 		p.write(t, name, content)
-		p.stop(t)
-		return func() {
+		return p, func() {
 			var got bytes.Buffer
 			check(t, c.Hub.Admin.Read(t.Context(), namespace, dirOf(v)+"/"+name, &got))
 			if !bytes.Equal(got.Bytes(), content) {
@@ -187,19 +189,58 @@ func TestLastWritesSurvive(t *testing.T) {
 	}
 
 	// The upload would take over a minute, so the spoke is killed at the end of its grace period.
-	verify := job("interrupted", 12*mib)
+	p, verify := job("interrupted", 12*mib)
 	check(t, m.spoke.Signal(syscall.SIGTERM))
 	awaitLog(t, &m.spoke.Process, "unpublished_files=")
 	check(t, m.spoke.Reload("")) // for its next start
 	m.spoke.Kill()
 	check(t, m.spoke.Start(t.Context()))
+	p.stop(t)
 	verify()
+}
 
-	verify = job("drained", 4*mib)
-	check(t, m.plugin.Stop())
-	check(t, m.spoke.Stop())
-	verify()
-	m.NodeClient = spec.NewNodeClient(restart(t, m.plugin))
+// Once a pod's volume is unmounted, its machine may go: the files that it has closed are at the hub.
+func TestClosedFilesSurviveTheirMachine(t *testing.T) {
+	c := open(t)
+	m := c.ownMachine(t, harness.Spec{Wan: "20ms,16mbit"})
+	for name, volume := range map[string]func(*spec.Volume) *spec.Volume{
+		"dynamic": func(v *spec.Volume) *spec.Volume { return v },
+		"static":  func(v *spec.Volume) *spec.Volume { return static("portal=" + v.VolumeContext["portal"]) },
+	} {
+		v, content := c.create(t, claim(64*mib)), random(2*mib)
+		p := m.run(t, volume(v))
+		check(t, os.WriteFile(p.path("model"), content, 0o644))
+		check(t, p.unpublish())
+		status, err := m.spoke.Admin.Status(t.Context())
+		check(t, err)
+		for _, n := range status.Namespaces {
+			if n.Dirty > 0 {
+				t.Errorf("%s: the spoke has %d unpublished files", name, n.Dirty)
+			}
+		}
+		p.stop(t)
+		check(t, c.b.run(t, v).has("model", content))
+	}
+}
+
+func TestDeleteAVolumeThatIsHeld(t *testing.T) {
+	c := open(t)
+	m := c.ownMachine(t, harness.Spec{Config: "[spoke.limits]\nupload_rate = '1mbit'"})
+	v := c.create(t, claim(64*mib, "durable=spoke", "hold-max=4h", "sync-on-close=true"))
+	portals, err := c.Hub.Admin.Portals(t.Context())
+	check(t, err)
+	for _, portal := range portals {
+		if portal.Name == v.VolumeContext["portal"] && (portal.HoldMax != 4*time.Hour || !portal.SyncOnClose) {
+			t.Errorf("the portal is %+v", portal)
+		}
+	}
+	p := m.run(t, v)
+	check(t, os.WriteFile(p.path("checkpoint"), random(12*mib), 0o644))
+	m.spoke.Kill()
+	harness.Eventually(t, "the volume is deleted", func() error { return c.delete(v.VolumeId) })
+	m.spoke.SetConfig("") // so that it parks the file quickly
+	check(t, m.spoke.Start(t.Context()))
+	p.stop(t)
 }
 
 func awaitLog(t *testing.T, p *harness.Process, text string) {
@@ -240,8 +281,9 @@ func TestSpokeReplacedUnderPods(t *testing.T) {
 	check(t, err)
 
 	check(t, m.spoke.Stop())
-	leaving.stop(t)
+	wantCode(t, leaving.unpublish(), codes.Unavailable, "not at the hub")
 	check(t, m.spoke.Start(ctx))
+	leaving.stop(t)
 	proceed.Close()
 	if got, err := io.ReadAll(out); string(got) != "content" {
 		t.Errorf("a file that was open during the upgrade has %q: %v", got, err)

@@ -36,11 +36,14 @@ type fabric struct {
 	smbPassword string
 }
 
-func openFabric(t *testing.T) *fabric {
+func openFabric(t *testing.T) *fabric { return openFabricWith(t, harness.Spec{}) }
+
+func openFabricWith(t *testing.T, spec harness.Spec) *fabric {
 	harness.NeedSamba(t)
 	api, err := harness.FreeAddr()
 	must(t, err)
-	f, ctx := &fabric{World: harness.Open(t, harness.Spec{Config: fmt.Sprintf("[hub.api]\nlisten = %q\n", api)})}, t.Context()
+	spec.Config += fmt.Sprintf("[hub.api]\nlisten = %q\n", api)
+	f, ctx := &fabric{World: harness.Open(t, spec)}, t.Context()
 	f.key = system.Key{Access: "ALICE" + f.Key.Access, Secret: f.Key.Secret, UID: uid, GID: gid}
 	hub := f.Hub.Admin
 	must(t, hub.SetAccess(ctx, admin.Access{Portal: "main", Path: "/", Mode: 0o777}))
@@ -53,8 +56,10 @@ func openFabric(t *testing.T) *fabric {
 }
 
 // site starts a spoke that serves every protocol.
-func (f *fabric) site(t *testing.T, name string) *harness.Node {
-	config := ""
+func (f *fabric) site(t *testing.T, name string) *harness.Node { return f.siteWith(t, name, "") }
+
+// siteWith is site with more keys of [spoke].
+func (f *fabric) siteWith(t *testing.T, name, config string) *harness.Node {
 	for _, table := range []string{"smb", "sftp", "ftp", "http"} {
 		addr, err := harness.FreeAddr()
 		must(t, err)

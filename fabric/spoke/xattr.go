@@ -24,6 +24,12 @@ func (v *view) Xattr(ctx context.Context, ino fabric.Ino, name string, p []byte)
 	}
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
+	if name == fabric.PublishedXattr {
+		if err := v.s.FlushAll(ctx); err != nil {
+			return 0, err
+		}
+		return copyValue(p, []byte("1"))
+	}
 	x, err := v.loadXattrs(ctx, ino)
 	if err != nil {
 		return 0, err

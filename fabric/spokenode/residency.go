@@ -58,8 +58,16 @@ func (s *Node) purgeOrders() []wire.PurgeOrder {
 	return nil
 }
 
-// PublishWrites returns when the hub has the node's writes to a namespace of its own hub.
+// PublishWrites returns when the hub has the node's writes to a namespace of its own hub. "" stands for all namespaces, those
+// of further hubs too.
 func (s *Node) PublishWrites(ctx context.Context, namespace string) error {
+	if namespace == "" {
+		var errs []error
+		for _, sp := range s.Namespaces() {
+			errs = append(errs, sp.FlushAll(ctx))
+		}
+		return errors.Join(errs...)
+	}
 	if sp := s.ownNamespaces()[namespace]; sp != nil {
 		return sp.FlushAll(ctx)
 	}

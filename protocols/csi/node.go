@@ -10,6 +10,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	spec "github.com/container-storage-interface/spec/lib/go/csi"
@@ -158,13 +159,35 @@ func (n *node) NodePublishVolume(ctx context.Context, r *spec.NodePublishVolumeR
 	})
 }
 
-// NodeUnpublishVolume needs neither the spoke nor an answer from the mount.
+// awaitPublished returns once the hub has what was written through the mount on dir. Kubernetes removes a machine whose
+// volumes are unmounted, and its journal with it. It repeats a call that fails.
+func (n *node) awaitPublished(ctx context.Context, volumeID, dir string) error {
+	m, err := mountOn(dir)
+	if err != nil || m == nil || isReadOnly(m) || slices.Contains(m.Flags, "ro") {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, callTime)
+	defer cancel()
+	namespace := "" // all, since a static volume does not name its own
+	if v, dynamic := parseVolume(volumeID); dynamic {
+		namespace = v.namespace
+	}
+	if err := n.spoke.PublishWrites(ctx, namespace); err != nil {
+		return status.Errorf(codes.Unavailable, "the spoke of this node may have writes to portal %s that are not at the hub yet: %v", portalOf(m), err)
+	}
+	return nil
+}
+
+// NodeUnpublishVolume needs no answer from the mount, and the spoke only if the mount is writable.
 func (n *node) NodeUnpublishVolume(ctx context.Context, r *spec.NodeUnpublishVolumeRequest) (*spec.NodeUnpublishVolumeResponse, error) {
 	target, err := resolve("target_path", r.TargetPath)
 	if err := cmp.Or(required("volume_id", r.VolumeId), err); err != nil {
 		return nil, err
 	}
 	return &spec.NodeUnpublishVolumeResponse{}, n.withPath(ctx, target, removalTime, func(ctx context.Context) error {
+		if err := n.awaitPublished(ctx, r.VolumeId, target); err != nil {
+			return err
+		}
 		if err := detachAll(ctx, target); err != nil {
 			return err
 		}
@@ -176,13 +199,16 @@ func (n *node) NodeUnpublishVolume(ctx context.Context, r *spec.NodeUnpublishVol
 }
 
 // NodeUnstageVolume does not ask the spoke to unmount: a stopped spoke would act on that later, perhaps on a newer
-// mount. The spoke notices the end of the mount, and goes on sending what was written.
+// mount. The spoke notices the end of the mount.
 func (n *node) NodeUnstageVolume(ctx context.Context, r *spec.NodeUnstageVolumeRequest) (*spec.NodeUnstageVolumeResponse, error) {
 	staging, err := resolve("staging_target_path", r.StagingTargetPath)
 	if err := cmp.Or(required("volume_id", r.VolumeId), err); err != nil {
 		return nil, err
 	}
 	return &spec.NodeUnstageVolumeResponse{}, n.withPath(ctx, staging, removalTime, func(ctx context.Context) error {
+		if err := n.awaitPublished(ctx, r.VolumeId, staging); err != nil {
+			return err
+		}
 		return n.unstage(ctx, staging)
 	})
 }

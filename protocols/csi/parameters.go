@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	spec "github.com/container-storage-interface/spec/lib/go/csi"
 	"google.golang.org/grpc/codes"
@@ -24,7 +25,10 @@ const defaultCapacity = 1 << 30
 type choices map[string][]string
 
 var (
-	classKeys     = choices{"namespace": nil, "durable": {"hub", "spoke"}, "prefetch": {"off", "frugal", "balanced", "eager"}, "warm": {"true", "false"}}
+	classKeys = choices{
+		"namespace": nil, "durable": {"hub", "spoke"}, "hold-max": nil, "sync-on-close": {"true", "false"},
+		"prefetch": {"off", "frugal", "balanced", "eager"}, "warm": {"true", "false"},
+	}
 	attributeKeys = choices{"portal": nil, "path": nil, "warm": {"true", "false"}}
 )
 
@@ -57,11 +61,27 @@ func checkName(kind, key, value string) error {
 type class struct {
 	namespace, prefetch  string
 	durableAtSpoke, warm bool
+	syncOnClose          bool
+	holdMax              time.Duration
 }
 
 func parseClass(p map[string]string) (class, error) {
+	c := class{
+		namespace: p["namespace"], prefetch: p["prefetch"], durableAtSpoke: p["durable"] == "spoke", warm: p["warm"] == "true",
+		syncOnClose: p["sync-on-close"] == "true",
+	}
 	err := cmp.Or(classKeys.check("parameter", p), checkName("parameter", "namespace", p["namespace"]))
-	return class{namespace: p["namespace"], prefetch: p["prefetch"], durableAtSpoke: p["durable"] == "spoke", warm: p["warm"] == "true"}, err
+	text, given := p["hold-max"]
+	if err != nil || !given {
+		return c, err
+	}
+	if c.holdMax, err = time.ParseDuration(text); err != nil || c.holdMax <= 0 {
+		return c, invalid(`parameter "hold-max" must be a positive duration, such as 4h; got %.80q`, text)
+	}
+	if !c.durableAtSpoke {
+		return c, invalid(`parameter "hold-max" needs "durable" to be spoke`)
+	}
+	return c, nil
 }
 
 // attributes say what a node mounts for a volume.

@@ -41,3 +41,12 @@ func TestCapacity(t *testing.T) {
 		}
 	}
 }
+
+func TestBadHoldTimes(t *testing.T) {
+	for _, c := range []struct{ durable, hold string }{{"hub", "1h"}, {"spoke", "long"}, {"spoke", "-1h"}, {"spoke", ""}} {
+		_, err := parseClass(map[string]string{"namespace": "main", "durable": c.durable, "hold-max": c.hold})
+		if s := status.Convert(err); s.Code() != codes.InvalidArgument || !strings.Contains(s.Message(), "hold-max") {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}

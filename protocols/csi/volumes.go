@@ -103,7 +103,7 @@ func (p provisioner) createVolume(ctx context.Context, w wantedVolume) (int64, e
 	}
 	want := system.Portal{
 		Name: w.portal, Namespace: w.namespace, Path: w.dir(), Protocols: []string{"fuse"},
-		DurableAtSpoke: w.class.durableAtSpoke, Prefetch: w.class.prefetch,
+		DurableAtSpoke: w.class.durableAtSpoke, Prefetch: w.class.prefetch, SyncOnClose: w.class.syncOnClose, HoldMax: w.class.holdMax,
 	}
 	switch have, err := p.portal(ctx, w.portal); {
 	case err != nil:
@@ -116,7 +116,8 @@ func (p provisioner) createVolume(ctx context.Context, w wantedVolume) (int64, e
 			return 0, p.abandon(ctx, w.volume, err)
 		}
 		quota.Bytes = w.capacity
-	case !w.owns(*have) || have.DurableAtSpoke != want.DurableAtSpoke || have.Prefetch != want.Prefetch:
+	case !w.owns(*have) || have.DurableAtSpoke != want.DurableAtSpoke || have.Prefetch != want.Prefetch ||
+		have.SyncOnClose != want.SyncOnClose || have.HoldMax != want.HoldMax:
 		return 0, status.Errorf(codes.AlreadyExists, "portal %s exists with other parameters or another source", w.portal)
 	case !satisfies(quota.Bytes, w.accepted):
 		return 0, status.Errorf(codes.AlreadyExists, "volume %s exists with a capacity of %d bytes", w.id(), quota.Bytes)
@@ -199,7 +200,7 @@ func (p provisioner) removeDir(ctx context.Context, v volume) error {
 		return err
 	}
 	// The quota goes once it is cheap to remove, and before the directory, by which alone it can be named.
-	if err = p.hub.RemoveTree(ctx, admin.TreeRemoval{Portal: portal, Path: v.dir(), KeepDir: true}); err == nil {
+	if err = p.emptyDir(ctx, portal, v); err == nil {
 		err = ignoreMissing(p.hub.RemoveQuota(ctx, admin.Quota{Namespace: v.namespace, Path: v.dir()}))
 	}
 	if errors.Is(err, fabric.NotDir) {
@@ -212,6 +213,19 @@ func (p provisioner) removeDir(ctx context.Context, v volume) error {
 		return err
 	}
 	return p.dropCloneSnapshot(ctx, v)
+}
+
+// emptyDir removes a volume's files, even those that are held for a node that is lost. If it returns, it parks its writes.
+func (p provisioner) emptyDir(ctx context.Context, portal string, v volume) error {
+	removal := admin.TreeRemoval{Portal: portal, Path: v.dir(), KeepDir: true}
+	err := p.hub.RemoveTree(ctx, removal)
+	if fabric.CodeOf(err) != fabric.Held {
+		return err
+	}
+	if _, err := p.hub.AcceptLoss(ctx, admin.Loss{Namespace: v.namespace, Path: v.dir()}); ignoreMissing(err) != nil {
+		return err
+	}
+	return p.hub.RemoveTree(ctx, removal)
 }
 
 // expandVolume returns the new capacity. A request that the volume already meets changes nothing.

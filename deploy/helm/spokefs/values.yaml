@@ -152,8 +152,8 @@ csi:
     nodeSelector: {}
     tolerations: []
     priorityClassName: ""
-  # Each may also set namespace (default: the first of namespaces), durable, prefetch, warm, mountOptions,
-  # reclaimPolicy and default.
+  # Each may also set namespace (default: the first of namespaces), durable, hold-max, sync-on-close, prefetch,
+  # warm, mountOptions, reclaimPolicy and default.
   storageClasses:
     - name: spokefs
 

@@ -18,6 +18,7 @@ import (
 // Spoke is the part of the admin API that the hooks use.
 type Spoke interface {
 	admin.Warmer
+	admin.WritePublisher
 	Status(ctx context.Context) (admin.Status, error)
 }
 
@@ -26,6 +27,8 @@ type Hooks struct {
 	Spoke Spoke
 	// StateDir has a record for each running job that asked for something. A reboot must empty it.
 	StateDir string
+	// Publish is how long an epilog waits for the node's writes to reach the hub. With 0 it does not wait.
+	Publish time.Duration
 }
 
 // PrologOptions are the operator's limits on a job.
@@ -141,9 +144,33 @@ func byID(jobs []admin.WarmJob, id int) (admin.WarmJob, bool) {
 	return admin.WarmJob{}, false
 }
 
-// Epilog releases the job's pins, and writes the report if the job has asked for something. It returns the report's
-// lines, which are safe to print.
+// Epilog releases the job's pins, and writes the report if the job has asked for something. It then waits until the hub has
+// the node's writes, since an idle node may be switched off. It returns the report's lines, which are safe to print.
 func (h Hooks) Epilog(ctx context.Context, j Job) ([]string, error) {
+	lines, err := h.finish(ctx, j)
+	return lines, errors.Join(err, h.awaitPublished(ctx))
+}
+
+func (h Hooks) awaitPublished(ctx context.Context) error {
+	if h.Publish == 0 {
+		return nil
+	}
+	probe, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	_, err := h.Spoke.WarmJobs(probe) // a spoke that hangs is not worth the whole wait
+	if err == nil {
+		ctx, cancel := context.WithTimeout(ctx, h.Publish)
+		defer cancel()
+		err = h.Spoke.PublishWrites(ctx, "")
+	}
+	if err != nil {
+		return fmt.Errorf("written data may not have reached the hub, so keep this node and its disk: %w", err)
+	}
+	return nil
+}
+
+// finish releases the job's pins, and writes its report.
+func (h Hooks) finish(ctx context.Context, j Job) ([]string, error) {
 	r, err := h.load(j.ID)
 	asked := !errors.Is(err, fs.ErrNotExist)
 	var errs []error

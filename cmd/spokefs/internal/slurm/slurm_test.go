@@ -158,6 +158,18 @@ func TestAnEpilogReleasesOnlyJobsThatHaveEnded(t *testing.T) {
 	}
 }
 
+func (*stuckSpoke) PublishWrites(ctx context.Context, _ string) error {
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+func TestAnEpilogReportsWritesThatAreNotPublished(t *testing.T) {
+	h := Hooks{Spoke: &stuckSpoke{}, StateDir: t.TempDir(), Publish: time.Millisecond}
+	if _, err := h.Epilog(t.Context(), Job{ID: 1}); err == nil || !strings.Contains(err.Error(), "keep this node") {
+		t.Error(err)
+	}
+}
+
 func TestAProgramThatHangsIsLeftBehind(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
 	defer cancel()

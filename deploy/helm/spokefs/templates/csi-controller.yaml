@@ -105,7 +105,7 @@ metadata:
 provisioner: csi.spokefs.io
 parameters:
   namespace: {{ .namespace | default (first $.Values.namespaces) | quote }}
-  {{- range $key, $value := pick . "durable" "prefetch" "warm" }}
+  {{- range $key, $value := pick . "durable" "hold-max" "sync-on-close" "prefetch" "warm" }}
   {{ $key }}: {{ quote $value }}
   {{- end }}
 reclaimPolicy: {{ .reclaimPolicy | default "Delete" }}
