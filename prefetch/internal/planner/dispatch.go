@@ -170,9 +170,9 @@ func (p *Planner) Done(now fabric.Instant, b *Batch, res Result) {
 	for i, bu := range b.units {
 		s, un := bu.set, &bu.set.units[bu.unit]
 		var fetched int64
-		length := s.rangeOf(bu.unit).Len
-		if s.records == nil { // the file may have got other units meanwhile
-			length = b.Ranges[i].Len
+		length := b.Ranges[i].Len
+		if s.records != nil { // a record is charged with the chunks around it
+			length = s.rangeOf(bu.unit).Len
 		}
 		if res.Bytes != nil {
 			fetched = min(res.Bytes[i], length)

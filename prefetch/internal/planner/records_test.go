@@ -196,3 +196,36 @@ func TestRandomOffsetsFetchNothingAhead(t *testing.T) {
 		t.Errorf("%d bytes fetched ahead for %+v", a.fetched, job)
 	}
 }
+
+// Whatever is read and planned in large files, the planner does not panic, and in the end has given back all that it held.
+func TestHoldsOfRecordsBalance(t *testing.T) {
+	for seed := range uint64(24) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		n := 600 * (1 + random.IntN(2))
+		a := newArchive(n, 1+random.IntN(3), 90_000+random.Int64N(1<<(10+random.IntN(11))), 0.3)
+		a.around = random.Int64N(2) << 16
+		for range 5 {
+			samples := randperm.Perm(random.Uint32N(3), n)[:[]int{8, 40, n / 2, n, n}[random.IntN(5)]]
+			if random.IntN(4) == 0 {
+				if err := a.Submit(a.now, a.plan(fmt.Sprint(random.IntN(2)), samples)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			for range 1 + 64/len(samples) {
+				a.read(loader{1, 1 + random.IntN(4), 4}.openings(samples, 1))
+			}
+			a.Report(a.now)
+			a.Explain(firstIno)
+			reload(t, a.State())
+		}
+		for round := 0; round < 100 && a.Busy(); round++ {
+			a.now = a.now.Add(2 * setIdle)
+			a.settleDown()
+		}
+		for at, holds := range a.cached {
+			if holds != 0 {
+				t.Fatalf("seed %d: %v is held %d times", seed, at, holds)
+			}
+		}
+	}
+}

@@ -148,7 +148,7 @@ func (p *Planner) followJumps(s *dataSet, a *prefetch.Access, r *run, begun bool
 	if begun && (sc.dropped+len(sc.jumps))%judgeEvery == 0 {
 		p.judge(s, sc, a)
 	}
-	if begun && sc.random && sc.starts != nil && bits.OnesCount16(sc.repeats) >= 11 {
+	if begun && s.scattered() && sc.starts != nil && bits.OnesCount16(sc.repeats) >= 11 {
 		p.learnRecords(s)
 	}
 }
