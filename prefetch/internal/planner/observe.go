@@ -33,7 +33,7 @@ func (p *Planner) Observe(a *prefetch.Access) {
 	if a.Op != prefetch.Open && a.Len > 0 && a.Size > 1<<wholeShift && !p.cfg.StreamsOnly {
 		r, begun = p.extendRun(a)
 	}
-	if a.Op != prefetch.Open && p.observeRecords(a, r.len) {
+	if a.Op != prefetch.Open && p.observeRecords(a, r.len, begun) {
 		return
 	}
 	s, n := p.locate(a.Ino, a.Size, a.Kind)
@@ -65,7 +65,7 @@ func (p *Planner) observeFile(s *dataSet, n int32, a *prefetch.Access, run int64
 		if a.Hit == prefetch.Miss && s.units[f.unitAt(a.Off+a.Len/2)].flags&inFlight == 0 {
 			s.demanded += cmp.Or(a.Missing, a.Len)
 		}
-		if s.scattered() && s.scatter.typical < minStream/2 && run < minStream {
+		if s.scattered() && !s.scatter.streams(run) {
 			p.readJump(s, f, a)
 		} else {
 			p.read(s, n, a)

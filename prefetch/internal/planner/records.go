@@ -105,8 +105,8 @@ func (s *dataSet) realRange(u int32) Range {
 }
 
 // observeRecords takes a read or a wait that may be of records. It reports false if the file's own models should see it.
-// run is how many bytes the reader has read in a row.
-func (p *Planner) observeRecords(a *prefetch.Access, run int64) bool {
+// run is how many bytes the reader has read in a row, and jumped is set if this read is the first of them.
+func (p *Planner) observeRecords(a *prefetch.Access, run int64, jumped bool) bool {
 	i := slices.IndexFunc(p.sets, func(s *dataSet) bool { return s.hasRecordsOf(a.Ino) })
 	if i < 0 || a.Len <= 0 {
 		return false
@@ -127,6 +127,13 @@ func (p *Planner) observeRecords(a *prefetch.Access, run int64) bool {
 	streaming := run > max(2<<wholeShift, 2*in.longest)
 	if a.Op == prefetch.Wait {
 		return !streaming && p.waitForRecord(s, touched, a)
+	}
+	if s.learned() { // such records overlap if the kernel reads around faults, but it begins each where it did before
+		touched = slices.DeleteFunc(touched, func(n int32) bool {
+			apart := max(a.Off-where[n].off, where[n].off-a.Off)
+			begins := jumped && apart <= page || (apart == 0 || streaming) && s.orders.distance(n) <= nearVisits
+			return !begins && (jumped || !s.beingRead(n, p.now))
+		})
 	}
 	return p.readRecords(s, touched, a, streaming) && !streaming
 }

@@ -147,12 +147,15 @@ func TestRecordsAreLearnedFromTheFirstEpoch(t *testing.T) {
 		repeats bool
 		want    float64
 		pattern string
+		around  int64
 	}{
-		"shuffled once":       {1, true, 0.93, "repeated order"},
-		"shuffled shards":     {4, true, 0.93, "repeated order"},
-		"shuffled each epoch": {1, false, 0.4, "epochs in unknown order"},
+		"shuffled once":       {1, true, 0.93, "repeated order", 0},
+		"read around faults":  {1, true, 0.8, "repeated order", 128 << 10},
+		"shuffled shards":     {4, true, 0.93, "repeated order", 0},
+		"shuffled each epoch": {1, false, 0.4, "epochs in unknown order", 0},
 	} {
 		a := newArchive(n, c.shards, 110_000, 0.3)
+		a.around = c.around
 		for epoch, seed := 0, uint32(1<<31); epoch < 3; epoch++ {
 			ratio := a.read(loader{1, 4, 16}.openings(randperm.Perm(seed, n), uint32(1+10*epoch)))
 			if job := a.job(); epoch > 0 && (ratio < c.want || !strings.Contains(job.Pattern, c.pattern)) {
@@ -162,7 +165,7 @@ func TestRecordsAreLearnedFromTheFirstEpoch(t *testing.T) {
 				seed++
 			}
 		}
-		if used := int64(3 * n * 110_000); a.fetched > used {
+		if used := 3 * n * (110_000 + 2*c.around); a.fetched > used {
 			t.Errorf("%s: fetched %d bytes ahead for %d", name, a.fetched, used)
 		}
 	}

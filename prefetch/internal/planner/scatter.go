@@ -26,7 +26,7 @@ const (
 	// minRecords and maxJumps bound the first pass from which records are learned; the latter for all data sets together.
 	minRecords, maxJumps = 256, 1 << 20
 	maxScatters          = 64 // of files outside data sets
-	// minStream is the run from which a job with small records gets read-ahead.
+	// minStream is the shortest run for which a job with small samples gets read-ahead.
 	minStream = 512 << 10
 )
 
@@ -100,6 +100,11 @@ type start struct {
 
 // scattered reports whether the data set is being read at random inside its files.
 func (s *dataSet) scattered() bool { return s.scatter != nil && s.scatter.random }
+
+// streams reports whether a run is worth reading ahead of: it is much longer than the job's samples, or those are large.
+func (sc *scatter) streams(run int64) bool {
+	return sc.typical >= 1<<wholeShift || run >= max(minStream, 3*sc.typical)
+}
 
 // scatterOf returns the state for a read of a file. It is nil until a read has missed.
 func (p *Planner) scatterOf(s *dataSet, a *prefetch.Access) *scatter {

@@ -1,0 +1,256 @@
+"""Runs real PyTorch loaders on a directory, and checks every sample. `make loaders` drives it.
+
+    loaders.py make KIND DIR --samples N --size BYTES
+    loaders.py run JOB DIR --samples N --size BYTES --epochs N --rate BYTES_PER_SECOND
+
+A run prints "epoch AU" after each epoch, and then waits for a line on its input. The accelerator's step is a sleep.
+With --rate 0 it prints "step" and waits for a line instead. Samples leave the kernel's cache once they are read, as
+they would in a data set that is far larger than memory.
+"""
+
+import argparse
+import ctypes
+import mmap
+import os
+import sys
+import time
+import zlib
+from collections.abc import Callable, Iterable, Sequence
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+import torch
+from torch.utils.data import DataLoader, Dataset, DistributedSampler, RandomSampler, random_split
+
+import spokefs
+
+BATCH, WORKERS, RANKS = 16, 2, 2
+
+
+def sample(index: int, size: int) -> bytes:
+    body = index.to_bytes(4, "little") + os.urandom(size - 8)
+    return body + zlib.crc32(body).to_bytes(4, "little")
+
+
+def check(data: Any, index: int | None = None) -> int:
+    """Stands for decoding, and returns the sample's size."""
+    data = bytes(data)
+    intact = zlib.crc32(data[:-4]).to_bytes(4, "little") == data[-4:]
+    if not intact or index not in (None, int.from_bytes(data[:4], "little")):
+        raise RuntimeError(f"sample {index} is wrong")
+    return len(data)
+
+
+def make(kind: str, folder: Path, count: int, size: int) -> None:
+    samples = (sample(i, size) for i in range(count))
+    folder.mkdir(parents=True)
+    if kind == "files":
+        for i, data in enumerate(samples):
+            path = folder / f"class{i * 8 // count}" / f"{i:07}.jpg"
+            path.parent.mkdir(exist_ok=True)
+            path.write_bytes(data)
+    elif kind in ("array", "pread"):
+        with open(folder / "rows.bin", "wb") as file:
+            file.writelines(samples)
+    elif kind == "hdf5":
+        import h5py
+
+        with h5py.File(folder / "rows.h5", "w") as store:
+            rows = store.create_dataset("rows", (count, size), "u1", chunks=(1, size))
+            for i, data in enumerate(samples):
+                rows[i] = np.frombuffer(data, "u1")
+    elif kind == "lmdb":
+        import lmdb
+
+        with lmdb.open(str(folder), map_size=4 * count * size, lock=False) as env, env.begin(write=True) as transaction:
+            for i, data in enumerate(samples):
+                transaction.put(b"%08d" % i, data)
+    elif kind == "arrow":
+        import datasets
+
+        datasets.Dataset.from_dict({"label": list(range(count)), "data": list(samples)}).save_to_disk(str(folder))
+    else:
+        raise ValueError(f"unknown kind of data set: {kind}")
+
+
+class Files(Dataset):
+    """Numbers its files as torchvision's ImageFolder does."""
+
+    def __init__(self, folder: Path) -> None:
+        self.samples = [(str(path), 0) for path in sorted(folder.glob("*/*.jpg"))]
+
+    def __len__(self) -> int:
+        return len(self.samples)
+
+    def __getitem__(self, index: int) -> int:
+        with open(self.samples[index][0], "rb") as file:
+            data = file.read()
+            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        return check(data, index)
+
+
+class Rows(Dataset):
+    """Takes its samples from one large file, which it keeps out of the kernel's cache."""
+
+    def __init__(self, path: Path, count: int, store: Any, read: Callable[[Any, int], int]) -> None:
+        self.path, self.count, self.store, self.read = str(path), count, store, read
+        self.descriptor = os.open(path, os.O_RDONLY)
+        self.reads = 0
+
+    def __len__(self) -> int:
+        return self.count
+
+    def __getitem__(self, index: int) -> int:
+        if self.reads % BATCH == 0:
+            self.forget()
+        self.reads += 1
+        return self.read(self.store, index)
+
+    def forget(self) -> None:
+        for line in Path("/proc/self/maps").read_text().splitlines():
+            if line.endswith(self.path):
+                start, end = (int(address, 16) for address in line.split()[0].split("-"))
+                ctypes.CDLL(None).madvise(ctypes.c_void_p(start), ctypes.c_size_t(end - start), mmap.MADV_DONTNEED)
+        os.posix_fadvise(self.descriptor, 0, 0, os.POSIX_FADV_DONTNEED)
+
+
+def lmdb_value(env: Any, index: int) -> int:
+    with env.begin(buffers=True) as transaction:
+        return check(transaction.get(b"%08d" % index), index)
+
+
+def open_data(kind: str, folder: Path, count: int, size: int) -> Dataset:
+    if kind == "files":
+        return Files(folder)
+    if kind == "array":
+        rows = np.memmap(folder / "rows.bin", np.uint8, "r", shape=(count, size))
+        return Rows(folder / "rows.bin", count, rows, lambda rows, i: check(rows[i].data, i))
+    if kind == "pread":
+        file = os.open(folder / "rows.bin", os.O_RDONLY)
+        return Rows(folder / "rows.bin", count, file, lambda file, i: check(os.pread(file, size, i * size), i))
+    if kind == "hdf5":
+        import h5py
+
+        rows = h5py.File(folder / "rows.h5")["rows"]
+        return Rows(folder / "rows.h5", count, rows, lambda rows, i: check(rows[i].data, i))
+    if kind == "lmdb":
+        import lmdb
+
+        env = lmdb.open(str(folder), readonly=True, lock=False, readahead=False)
+        return Rows(folder / "data.mdb", count, env, lmdb_value)
+    import datasets
+
+    table = datasets.load_from_disk(str(folder)).shuffle(seed=42, keep_in_memory=True)
+    return Rows(next(folder.glob("data-*.arrow")), count, table, lambda table, i: check(table[i]["data"]))
+
+
+def loader(data: Dataset, batch: int = BATCH, **options: Any) -> DataLoader:
+    return DataLoader(data, batch_size=batch, num_workers=WORKERS, collate_fn=sum, **options)
+
+
+class Accelerator:
+    """Measures the share of an epoch that is spent in steps."""
+
+    def __init__(self, rate: float) -> None:
+        self.rate, self.busy, self.began = rate, 0.0, time.monotonic()
+
+    def step(self, size: int) -> None:
+        if self.rate == 0:
+            self.say("step")
+        else:
+            time.sleep(size / self.rate)
+            self.busy += size / self.rate
+
+    def end_epoch(self) -> None:
+        self.say(f"epoch {100 * self.busy / (time.monotonic() - self.began):.1f}")
+        self.busy, self.began = 0.0, time.monotonic()
+
+    def say(self, line: str) -> None:
+        print(line, flush=True)
+        if not sys.stdin.readline():
+            raise EOFError("the input has ended")
+
+
+def train(gpu: Accelerator, epochs: int, *passes: Sequence[Iterable[int]]) -> None:
+    """Each pass has one loader for each rank, and the ranks take their steps together."""
+    for epoch in range(epochs):
+        for loaders in passes:
+            for each in loaders:
+                if hasattr(getattr(each, "sampler", None), "set_epoch"):
+                    each.sampler.set_epoch(epoch)
+            for sizes in zip(*loaders, strict=True):
+                gpu.step(sum(sizes))
+        gpu.end_epoch()
+
+
+def ranks(data: Dataset, shuffle: bool = True, planned: bool = False) -> list[DataLoader]:
+    samplers: list[Any] = [DistributedSampler(data, RANKS, rank, shuffle=shuffle) for rank in range(RANKS)]
+    if planned:
+        samplers = [spokefs.PlannedSampler(sampler, data) for sampler in samplers]
+    return [loader(data, BATCH // RANKS, sampler=sampler) for sampler in samplers]
+
+
+def fit_with_lightning(gpu: Accelerator, epochs: int, data: DataLoader) -> None:
+    import lightning
+
+    class Model(lightning.LightningModule):
+        def __init__(self) -> None:
+            super().__init__()
+            self.layer = torch.nn.Linear(1, 1)
+
+        def configure_optimizers(self) -> torch.optim.Optimizer:
+            return torch.optim.SGD(self.parameters(), 0.1)
+
+        def training_step(self, size: int) -> None:
+            gpu.step(size)
+
+        def on_train_epoch_end(self) -> None:
+            gpu.end_epoch()
+
+    quiet = dict.fromkeys(["logger", "enable_checkpointing", "enable_progress_bar", "enable_model_summary"], False)
+    lightning.Trainer(accelerator="cpu", max_epochs=epochs, **quiet).fit(Model(), data)
+
+
+def run(order: str, data: Dataset, epochs: int, gpu: Accelerator) -> None:
+    if order == "shuffle":
+        train(gpu, epochs, [loader(data, shuffle=True)])
+    elif order == "planned":
+        train(gpu, epochs, [loader(data, sampler=spokefs.PlannedSampler(RandomSampler(data), data))])
+    elif order == "once":
+        train(gpu, epochs, [loader(data, sampler=torch.randperm(len(data)).tolist())])
+    elif order in ("split", "plannedsplit"):
+        held_out = len(data) // 10
+        training, validation = random_split(data, [len(data) - held_out, held_out])
+        train(gpu, epochs, ranks(training, planned=order == "plannedsplit"), ranks(validation, shuffle=False))
+    elif order == "lightning":
+        fit_with_lightning(gpu, epochs, loader(data, shuffle=True))
+    elif order == "accelerate":
+        import accelerate
+
+        train(gpu, epochs, [accelerate.Accelerator(cpu=True).prepare(loader(data, shuffle=True))])
+    else:
+        raise ValueError(f"unknown order: {order}")
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("verb", choices=["make", "run"])
+    parser.add_argument("job", help="a kind of data set, and for a run its order, as in files-shuffle")
+    parser.add_argument("folder", type=Path)
+    parser.add_argument("--samples", type=int, required=True)
+    parser.add_argument("--size", type=int, required=True)
+    parser.add_argument("--epochs", type=int, default=2)
+    parser.add_argument("--rate", type=float, default=0)
+    args = parser.parse_args()
+    if args.verb == "make":
+        make(args.job, args.folder, args.samples, args.size)
+        return
+    kind, order = args.job.split("-")
+    torch.manual_seed(42)
+    torch.nn.Linear(100, 100)  # a model's weights come from the same generator as the loader's seeds
+    run(order, open_data(kind, args.folder, args.samples, args.size), args.epochs, Accelerator(args.rate))
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,266 @@
+package train
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"io/fs"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/spokefs/spokefs/e2e/harness"
+	"github.com/spokefs/spokefs/internal/bench/testbed"
+)
+
+var fullPython = flag.String("loaders", "", "run all loaders with this Python, which has their libraries; at full size unless -short is set")
+
+// loaderJob is a job of benchmarks/loaders.py, and what it must reach.
+type loaderJob struct {
+	name    string
+	wrapped bool    // it is started by 'spokefs run'
+	cache   float64 // as a share of the data set
+	hits    []float64
+	bytes   float64 // the most that may cross the link for each byte used
+}
+
+var (
+	// Without what they test, these jobs have hit ratios of 0.65 or less with files, and 0.3 or less with one large file.
+	shortJobs = []loaderJob{
+		{"files-shuffle", false, 0.3, []float64{0, 0.8}, 1.5},
+		{"files-split", false, 0.3, []float64{0, 0.78}, 1.5},
+		{"files-plannedsplit", false, 0.3, []float64{0.85, 0.85}, 1.5},
+		{"array-shuffle", true, 0.3, []float64{0.8, 0.8}, 2.5},
+		{"pread-once", false, 0.3, []float64{0, 0.55}, 3.5},
+		{"array-shuffle", false, 2, []float64{0.45}, 1.3},
+	}
+	furtherJobs = []loaderJob{
+		{"array-once", false, 0.3, []float64{0, 0.4}, 6},
+		{"files-lightning", true, 0.3, []float64{0.8, 0.8}, 1.5},
+		{"files-accelerate", true, 0.3, []float64{0.8, 0.8}, 1.5},
+		{"hdf5-shuffle", false, 0.3, []float64{0, 0.3}, 2.5},
+		{"hdf5-shuffle", true, 0.3, []float64{0.8, 0.8}, 2.5},
+		{"lmdb-shuffle", false, 0.3, []float64{0, 0.3}, 2.5},
+		{"lmdb-planned", false, 0.3, []float64{0.8, 0.8}, 2.5},
+		{"arrow-once", false, 0.3, []float64{0, 0.4}, 6},
+		{"arrow-once", true, 0.3, []float64{0.8, 0.8}, 3},
+	}
+)
+
+// loaderBench runs jobs at cold spokes of one hub.
+type loaderBench struct {
+	hub           *testbed.Hub
+	bin, python   string
+	local         string // has a folder for each kind of data set
+	link          string
+	samples, size int
+	// rate is the bytes per second that a job wants. With 0 it takes each step once prefetch has nothing left to do, so
+	// that the results do not depend on the machine's speed.
+	rate float64
+}
+
+// epochResult is what a job and its spoke measured in one epoch.
+type epochResult struct {
+	busy                 float64 // percent of the time
+	opens, hits, fetched int64
+}
+
+func (r epochResult) hitRatio() float64 { return float64(r.hits) / float64(max(1, r.opens)) }
+
+func TestRealLoaders(t *testing.T) {
+	needFUSE(t)
+	b := &loaderBench{python: *fullPython, link: "60ms,256mbit", samples: 2048, size: 110_000, rate: 14e6, local: t.TempDir()}
+	jobs := append(shortJobs, furtherJobs...)
+	if b.python == "" {
+		b.python, jobs = torchPython(t), shortJobs
+	}
+	if *fullPython == "" || testing.Short() {
+		b.link, b.samples, b.size, b.rate = "5ms", 960, 80_000, 0
+	}
+	dir, err := os.MkdirTemp("", "load") // short, because sockets are created below it
+	must(t, err)
+	t.Cleanup(func() { must(t, os.RemoveAll(dir)) })
+	b.bin, err = harness.Binary()
+	must(t, err)
+	b.hub, err = testbed.StartHub(t.Context(), testbed.HubConfig{Binary: b.bin, Dir: dir})
+	must(t, err)
+	t.Cleanup(func() { must(t, b.hub.Stop()) })
+	must(t, b.hub.Admin.Write(t.Context(), testbed.Portal, "ballast", io.LimitReader(rand.NewChaCha8([32]byte{}), ballast)))
+	for _, job := range jobs {
+		t.Run(fmt.Sprintf("%s,run=%v,cache=%v", job.name, job.wrapped, job.cache), func(t *testing.T) { b.check(t, job) })
+	}
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// The smallest cache is too large for a data set that a test can afford, so a pinned file takes part of it.
+const smallestCache, ballast = 64 << 20, 44 << 20
+
+// coldSpoke starts a spoke that has the given room in its cache.
+func (b *loaderBench) coldSpoke(t *testing.T, room int64) *testbed.Spoke {
+	cfg := testbed.SpokeConfig{Link: b.link, Cache: room, Protocol: "fuse"}
+	if room < smallestCache {
+		cfg.Cache += ballast
+	}
+	spoke, err := b.hub.StartSpoke(t.Context(), cfg)
+	must(t, err)
+	t.Cleanup(func() { must(t, spoke.Stop()) })
+	if room < smallestCache {
+		pin := exec.CommandContext(t.Context(), b.bin, "pin", testbed.Portal+":/ballast", "--socket", spoke.Socket)
+		if out, err := pin.CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+	}
+	return spoke
+}
+
+func (b *loaderBench) check(t *testing.T, job loaderJob) {
+	kind, _, _ := strings.Cut(job.name, "-")
+	b.prepare(t, kind)
+	used := float64(b.samples * b.size)
+	spoke := b.coldSpoke(t, int64(job.cache*used))
+	for i, r := range b.run(t, job, filepath.Join(spoke.Address, kind), spoke) {
+		t.Logf("epoch %d: AU %.0f, hit ratio %.2f, %.2f times the bytes used", i+1, r.busy, r.hitRatio(), float64(r.fetched)/used)
+		if r.hitRatio() < job.hits[i] || float64(r.fetched) > job.bytes*used {
+			t.Errorf("want a hit ratio of at least %.2f, and at most %.1f times the bytes", job.hits[i], job.bytes)
+		}
+	}
+	if t.Failed() {
+		report, _ := exec.Command(b.bin, "jobs", "--socket", spoke.Socket).CombinedOutput()
+		t.Logf("%s", report)
+	}
+	if b.rate > 0 {
+		job.wrapped, job.hits = false, job.hits[:1]
+		t.Logf("local disk: AU %.0f", b.run(t, job, filepath.Join(b.local, kind), nil)[0].busy)
+	}
+}
+
+// script returns the command for benchmarks/loaders.py. It ends with the test or after ten minutes, as do its workers.
+func (b *loaderBench) script(t *testing.T, wrapped bool, args ...string) *exec.Cmd {
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
+	t.Cleanup(cancel)
+	args = append([]string{b.python, "-B", "benchmarks/loaders.py", fmt.Sprint("--samples=", b.samples), fmt.Sprint("--size=", b.size)}, args...)
+	if wrapped {
+		args = append([]string{b.bin, "run", "--"}, args...)
+	}
+	pkg, err := filepath.Abs("../../deploy/python")
+	must(t, err)
+	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
+	cmd.Dir, cmd.Stderr, cmd.WaitDelay = pkg, t.Output(), time.Minute
+	cmd.Env = append(os.Environ(), "PYTHONPATH="+pkg, "XDG_CACHE_HOME="+b.local, "OMP_NUM_THREADS=1", "HF_HUB_OFFLINE=1",
+		"HF_DATASETS_DISABLE_PROGRESS_BARS=1")
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+	return cmd
+}
+
+// prepare makes a data set and copies it to the hub, unless an earlier job has done so.
+func (b *loaderBench) prepare(t *testing.T, kind string) {
+	if _, err := os.Stat(filepath.Join(b.local, kind)); err == nil {
+		return
+	}
+	must(t, b.script(t, false, "make", kind, filepath.Join(b.local, kind)).Run())
+	var copies errgroup.Group
+	copies.SetLimit(16)
+	err := fs.WalkDir(os.DirFS(b.local), kind, func(name string, e fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		if e.IsDir() {
+			return b.hub.Admin.MakeDir(t.Context(), testbed.Portal, "/"+name)
+		}
+		copies.Go(func() error {
+			f, err := os.Open(filepath.Join(b.local, name))
+			if err != nil {
+				return err
+			}
+			defer f.Close()
+			return b.hub.Admin.Write(t.Context(), testbed.Portal, name, f)
+		})
+		return nil
+	})
+	must(t, errors.Join(err, copies.Wait()))
+}
+
+// run runs a job on a folder, which is on the spoke's mount unless spoke is nil.
+func (b *loaderBench) run(t *testing.T, job loaderJob, folder string, spoke *testbed.Spoke) (epochs []epochResult) {
+	cmd := b.script(t, job.wrapped, "run", job.name, folder, fmt.Sprint("--epochs=", len(job.hits)), fmt.Sprint("--rate=", b.rate))
+	in, err := cmd.StdinPipe()
+	must(t, err)
+	out, err := cmd.StdoutPipe()
+	must(t, err)
+	before := totals(t, spoke)
+	must(t, cmd.Start())
+	defer func() {
+		if cmd.ProcessState == nil {
+			cmd.Cancel()
+			cmd.Wait()
+		}
+	}()
+	for lines := bufio.NewScanner(out); lines.Scan(); {
+		if text, ended := strings.CutPrefix(lines.Text(), "epoch "); ended {
+			now := totals(t, spoke)
+			busy, _ := strconv.ParseFloat(text, 64)
+			epochs = append(epochs, epochResult{busy, now.opens - before.opens, now.hits - before.hits, now.fetched - before.fetched})
+			before = now
+		} else if lines.Text() == "step" {
+			awaitPrefetch(t, spoke)
+		} else {
+			continue
+		}
+		io.WriteString(in, "\n")
+	}
+	if err := cmd.Wait(); err != nil || len(epochs) != len(job.hits) {
+		t.Fatalf("the job ended after %d epochs: %v", len(epochs), err)
+	}
+	return epochs
+}
+
+// totals returns a spoke's counters, or none for nil.
+func totals(t *testing.T, spoke *testbed.Spoke) (r epochResult) {
+	if spoke == nil {
+		return r
+	}
+	status, err := spoke.Admin.Status(t.Context())
+	must(t, err)
+	reports, err := spoke.Admin.Jobs(t.Context())
+	must(t, err)
+	r.fetched = status.Wan.Raw
+	for _, job := range reports[0].Jobs {
+		r.opens += job.Opens
+		r.hits += job.Hits
+	}
+	return r
+}
+
+// awaitPrefetch waits until prefetch has nothing in progress twice in a row, since it acts on reads after it has reported.
+func awaitPrefetch(t *testing.T, spoke *testbed.Spoke) {
+	deadline := time.Now().Add(2 * time.Minute)
+	for quiet := 0; quiet < 2; {
+		reports, err := spoke.Admin.Jobs(t.Context())
+		must(t, err)
+		if quiet++; reports[0].Pending > 0 {
+			quiet = 0
+			time.Sleep(10 * time.Millisecond)
+		}
+		if time.Now().After(deadline) {
+			t.Fatalf("prefetch does not come to rest: %+v", reports[0])
+		}
+	}
+}
