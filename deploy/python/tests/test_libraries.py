@@ -1,0 +1,58 @@
+"""Checks that samples are found in the files of other libraries. `make loaders` installs those and runs it."""
+
+import tempfile
+import unittest
+from pathlib import Path
+
+import datasets
+import h5py
+import lmdb
+import numpy as np
+
+from spokefs._locate import locator
+
+
+def stored(data: object, index: int) -> bytes:
+    """Returns the bytes at which a sample is said to be."""
+    return b"".join(Path(path).read_bytes()[offset : offset + length] for path, offset, length in locator(data)(index))
+
+
+class LibrariesTest(unittest.TestCase):
+    def setUp(self) -> None:
+        folder = tempfile.TemporaryDirectory()
+        self.addCleanup(folder.cleanup)
+        self.folder = folder.name
+        self.rows = np.random.default_rng(1).integers(0, 1 << 30, (12, 3000), dtype=np.int32)
+
+    def test_hdf5(self) -> None:
+        with h5py.File(f"{self.folder}/rows.h5", "w") as file:
+            file.create_dataset("plain", data=self.rows)
+            file.create_dataset("split", data=self.rows, chunks=(1, 1000))
+            file.create_dataset("joined", data=self.rows, chunks=(4, 3000))
+        with h5py.File(f"{self.folder}/rows.h5") as file:
+            self.assertEqual(stored(file["plain"], 5), self.rows[5].tobytes())
+            self.assertEqual(stored(file["split"], 5), self.rows[5].tobytes())
+            self.assertEqual(stored(file["joined"], 5), self.rows[4:8].tobytes())
+
+    def test_lmdb(self) -> None:
+        values = [row.tobytes()[: 7 + 1000 * i] for i, row in enumerate(self.rows)]  # in leaves, and on their own pages
+        with lmdb.open(self.folder) as env, env.begin(write=True) as transaction:
+            for i, value in enumerate(values):
+                transaction.put(b"%03d" % i, value)
+        with lmdb.open(self.folder, readonly=True, lock=False) as env:
+            self.assertEqual([stored(env, i) for i in range(len(values))], values)
+
+    def test_hugging_face(self) -> None:
+        raw = [row.tobytes() for row in self.rows]
+        fixed = datasets.Features({"x": datasets.Sequence(datasets.Value("int32"), length=3000)})
+        for name, data in {
+            "bytes": datasets.Dataset.from_dict({"x": raw}),
+            "structs": datasets.Dataset.from_dict({"x": [{"bytes": value, "path": "p"} for value in raw]}),
+            "lists": datasets.Dataset.from_dict({"x": list(self.rows)}),
+            "fixed": datasets.Dataset.from_dict({"x": list(self.rows)}, features=fixed),
+        }.items():
+            with self.subTest(name):
+                data.add_column("row", list(range(12))).save_to_disk(f"{self.folder}/{name}", num_shards=3)
+                loaded = datasets.load_from_disk(f"{self.folder}/{name}")
+                for view in (loaded.shuffle(seed=1), loaded.select(range(2, 9))):
+                    self.assertEqual([stored(view, i) for i in range(len(view))], [raw[row] for row in view["row"]])
