@@ -24,7 +24,7 @@ import (
 	"github.com/spokefs/spokefs/internal/bench/testbed"
 )
 
-var fullPython = flag.String("loaders", "", "run all loaders with this Python, which has their libraries; at full size unless -short is set")
+var fullPython = flag.String("loaders", "", "run all loaders with this Python; at full size unless -short is set")
 
 // loaderJob is a job of benchmarks/loaders.py, and what it must reach.
 type loaderJob struct {
@@ -155,7 +155,8 @@ func (b *loaderBench) check(t *testing.T, job loaderJob) {
 func (b *loaderBench) script(t *testing.T, wrapped bool, args ...string) *exec.Cmd {
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	t.Cleanup(cancel)
-	args = append([]string{b.python, "-B", "benchmarks/loaders.py", fmt.Sprint("--samples=", b.samples), fmt.Sprint("--size=", b.size)}, args...)
+	args = append(args, fmt.Sprint("--samples=", b.samples), fmt.Sprint("--size=", b.size))
+	args = append([]string{b.python, "-B", "benchmarks/loaders.py"}, args...)
 	if wrapped {
 		args = append([]string{b.bin, "run", "--"}, args...)
 	}

@@ -80,7 +80,7 @@ func (s *dataSet) addRecord(r record) int32 {
 
 func (s *dataSet) sortRecords() {
 	where := s.records.where
-	for _, in := range s.records.inFile {
+	for _, in := range s.records.inFile { // each is sorted by itself, in any order
 		if in.unsorted {
 			slices.SortFunc(in.entries, func(a, b int32) int { return cmp.Compare(where[a].off, where[b].off) })
 			in.unsorted = false

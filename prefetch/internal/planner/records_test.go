@@ -195,7 +195,8 @@ func TestRandomOffsetsFetchNothingAhead(t *testing.T) {
 	a.fetched = 0
 	a.read(openings[100:])
 	job := a.job()
-	if a.fetched > job.Read/20 || !strings.Contains(job.Pattern, "random reads") || !strings.Contains(fmt.Sprint(job.Advice), "PlannedSampler") {
+	advised := strings.Contains(fmt.Sprint(job.Advice), "PlannedSampler")
+	if a.fetched > job.Read/20 || !strings.Contains(job.Pattern, "random reads") || !advised {
 		t.Errorf("%d bytes fetched ahead for %+v", a.fetched, job)
 	}
 }
