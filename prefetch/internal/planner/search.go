@@ -149,7 +149,11 @@ func (s *dataSet) resumeDrawn() *Search {
 		return nil
 	}
 	d := o.drawn.Drawn
-	if time.Duration(d.Allowed+drawnSlice)*order.SeedTime > s.waited-o.waited {
+	budget := s.waited - o.waited
+	if o.sample[0].Process == 0 { // few clients of the other protocols are DataLoaders
+		budget /= 16
+	}
+	if time.Duration(d.Allowed+drawnSlice)*order.SeedTime > budget {
 		return nil
 	}
 	if !o.paired && s.seq%64 == 0 { // two positions give the seed for certain, so they are worth waiting for

@@ -21,7 +21,7 @@ func TestShuffleAfterAPopularSeed(t *testing.T) {
 		w.drawn = 2 * drawnSlice
 		stream := randperm.NewGenerator(c.seed)
 		for epoch, gap := range append([]int{c.weights}, c.gaps...) {
-			ratio := w.run(loader{1, 4, 16}.openings(randperm.Perm(stream.Advance(gap), n), 0))
+			ratio := w.run(loader{1, 4, 16}.openings(randperm.Perm(stream.Advance(gap), n), 100))
 			predicted := epoch > 1 && gap == c.gaps[epoch-2]
 			if ratio < 0.93 || predicted && ratio < 0.995 {
 				t.Errorf("%+v, epoch %d: hit ratio %.3f", c, epoch+1, ratio)
@@ -44,7 +44,7 @@ func TestShuffleWithoutASeed(t *testing.T) {
 func TestSearchTakesNoMoreTimeThanTheJobHasWaited(t *testing.T) {
 	const n = 1000
 	w := newWorld(n, n*fileSize*3/10)
-	w.run(loader{1, 4, 16}.openings(randperm.Perm(0xc0ffee11, n), 0))
+	w.run(loader{1, 4, 16}.openings(randperm.Perm(0xc0ffee11, n), 100))
 	s := w.sets[0]
 	if spent := time.Duration(s.orders.drawn.Drawn.Allowed) * order.SeedTime; spent == 0 || spent > s.waited {
 		t.Errorf("the search was allowed %v, and the job waited %v", spent, s.waited)
