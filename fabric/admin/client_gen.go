@@ -486,7 +486,7 @@ func (c *Client) Drain(ctx context.Context) (Drained, error) {
 	return call[Drained](ctx, c, "POST /v1/drain", nil, struct{}{})
 }
 
-// PublishWrites returns when the hub has the node's writes to a namespace.
+// PublishWrites returns when the hub has the node's writes to a namespace, or with "" to all.
 func (c *Client) PublishWrites(ctx context.Context, namespace string) error {
 	return c.do(ctx, "POST /v1/publish", nil, namespace, nil)
 }

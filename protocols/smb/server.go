@@ -18,6 +18,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/internal/access/login"
+	"github.com/spokefs/spokefs/internal/base/atomicfile"
 )
 
 // Config configures a Server.
@@ -238,10 +239,14 @@ func (s *Server) update() (problems []string, err error) {
 	}
 	next := s.generation + 1
 	// The passwords come last, so that no session begins without its ticket.
-	err = errors.Join(replaceFile("/etc/passwd", p.passwd(), 0o644), replaceFile("/etc/group", p.group(), 0o644),
-		replaceFile(markFile, markScript, 0o644), replaceFile(configFile, sambaConfig(s.cfg, s.programs, p, next), 0o644))
+	err = errors.Join(
+		atomicfile.Write("/etc/passwd", []byte(p.passwd()), 0o644),
+		atomicfile.Write("/etc/group", []byte(p.group()), 0o644),
+		atomicfile.Write(markFile, []byte(markScript), 0o644),
+		atomicfile.Write(configFile, []byte(sambaConfig(s.cfg, s.programs, p, next)), 0o644),
+	)
 	if err == nil {
-		err = replaceFile(passwordFile, p.passwords(), 0o600)
+		err = atomicfile.Write(passwordFile, []byte(p.passwords()), 0o600)
 	}
 	if err != nil {
 		return problems, err
@@ -251,13 +256,6 @@ func (s *Server) update() (problems []string, err error) {
 		s.daemon.order("reload")
 	}
 	return problems, nil
-}
-
-func replaceFile(path, text string, mode os.FileMode) error {
-	if err := os.WriteFile(path+".new", []byte(text), mode); err != nil {
-		return err
-	}
-	return os.Rename(path+".new", path)
 }
 
 // updateMounts mounts the portals that allow SMB, and no others. A mount that is no longer needed stays until the next

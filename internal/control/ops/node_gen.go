@@ -215,7 +215,7 @@ type Node interface {
 	Revoke(ctx context.Context, spoke string) error
 	// Drain prepares a spoke node's removal.
 	Drain(ctx context.Context) (admin.Drained, error)
-	// PublishWrites returns when the hub has the node's writes to a namespace.
+	// PublishWrites returns when the hub has the node's writes to a namespace, or with "" to all.
 	PublishWrites(ctx context.Context, namespace string) error
 	// Tenants lists the tenants. A tenant's user sees only that tenant.
 	Tenants(ctx context.Context) ([]admin.Tenant, error)

@@ -102,7 +102,7 @@ func spokeOps() []Op {
 		},
 		{
 			Call: "PublishWrites(namespace string)",
-			Doc:  "returns when the hub has the node's writes to a namespace.",
+			Doc:  `returns when the hub has the node's writes to a namespace, or with "" to all.`,
 			Rule: gateway.Rule{
 				Route: "POST /v1/publish", Action: "spoke.publish",
 				Role: operator, At: gateway.AnyNode,

@@ -18,7 +18,7 @@ import (
 // Spoke is the part of the admin API that the hooks use.
 type Spoke interface {
 	admin.Warmer
-	admin.WritePublisher
+	PublishWrites(ctx context.Context, namespace string) error
 	Status(ctx context.Context) (admin.Status, error)
 }
 
