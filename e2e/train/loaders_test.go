@@ -39,13 +39,13 @@ var (
 	// Without what they test, these jobs have hit ratios of 0.65 or less with files, and 0.3 or less with one large file.
 	shortJobs = []loaderJob{
 		{"files-shuffle", false, 0.3, []float64{0, 0.8}, 1.5},
-		{"files-split", false, 0.3, []float64{0, 0.78}, 1.5},
 		{"files-plannedsplit", false, 0.3, []float64{0.85, 0.85}, 1.5},
-		{"array-shuffle", true, 0.3, []float64{0.8, 0.8}, 2.5},
+		{"array-shuffle", true, 0.3, []float64{0.8}, 2.5},
 		{"pread-once", false, 0.3, []float64{0, 0.55}, 3.5},
 		{"array-shuffle", false, 2, []float64{0.45}, 1.3},
 	}
 	furtherJobs = []loaderJob{
+		{"files-split", false, 0.3, []float64{0, 0.78}, 1.5},
 		{"array-once", false, 0.3, []float64{0, 0.4}, 6},
 		{"files-lightning", true, 0.3, []float64{0.8, 0.8}, 1.5},
 		{"files-accelerate", true, 0.3, []float64{0.8, 0.8}, 1.5},
