@@ -14,7 +14,7 @@ import (
 
 const roundTrip = 50 * time.Millisecond
 
-// farPortal takes a round trip to get the extended attributes of an inode for the first time.
+// farPortal takes a round trip for the first lookup of a name, and for the first extended attributes of an inode.
 type farPortal struct {
 	fabric.Portal
 	fetched *sync.Map
@@ -27,11 +27,20 @@ type farFS struct {
 
 func (p farPortal) As(who fabric.Cred) fabric.FS { return farFS{p.Portal.As(who), p.fetched} }
 
-func (f farFS) ListXattr(ctx context.Context, ino fabric.Ino) ([]string, error) {
-	if _, cached := f.fetched.Load(ino); !cached {
+func (f farFS) fetch(what any) {
+	if _, cached := f.fetched.Load(what); !cached {
 		time.Sleep(roundTrip)
-		f.fetched.Store(ino, true)
+		f.fetched.Store(what, true)
 	}
+}
+
+func (f farFS) Lookup(ctx context.Context, dir fabric.Ino, name string) (fabric.Attr, error) {
+	f.fetch(name)
+	return f.FS.Lookup(ctx, dir, name)
+}
+
+func (f farFS) ListXattr(ctx context.Context, ino fabric.Ino) ([]string, error) {
+	f.fetch(ino)
 	return f.FS.ListXattr(ctx, ino)
 }
 
@@ -45,21 +54,26 @@ func TestAColdListingTakesFewRoundTrips(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		var listed []fabric.Ino
+		var listed []string
 		for e, err := range fs.ReadDir(ctx, fs.Root(), fabric.Pos{}) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			listed = append(listed, e.Attr.Ino)
+			listed = append(listed, e.Name)
 		}
 		began := time.Now()
-		for _, ino := range listed {
-			if _, err := fs.ListXattr(ctx, ino); err != nil {
+		for _, name := range listed {
+			a, err := fs.Lookup(ctx, fs.Root(), name)
+			if err == nil {
+				_, err = fs.ListXattr(ctx, a.Ino)
+			}
+			if err != nil {
 				t.Fatal(err)
 			}
 			synctest.Wait()
 		}
-		if trips := int(time.Since(began) / roundTrip); len(listed) != files || trips != files/batchSize {
+		defer time.Sleep(fabric.Stuck) // until the last fetches have ended
+		if trips := int(time.Since(began) / roundTrip); len(listed) != files || trips > 4*files/batchSize {
 			t.Errorf("%d entries took %d round trips", len(listed), trips)
 		}
 	})

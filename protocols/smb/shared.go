@@ -63,7 +63,7 @@ func (s *sharedFS) ReadDir(ctx context.Context, dir fabric.Ino, from fabric.Pos)
 				continue
 			}
 			if err == nil {
-				batch = s.portal.listed.add(batch, e.Attr.Ino)
+				batch = s.portal.listed.add(batch, dir, &e)
 			}
 			if !yield(e, err) || err != nil {
 				return
