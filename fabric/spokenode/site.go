@@ -32,8 +32,11 @@ func (s *Node) ServeLatest(ctx context.Context, ask func(context.Context) (syste
 	return s.announceAfter(ctx, &site, ask, func() error { return s.attachAll(ctx, &site) })
 }
 
+// siteSource returns what the hub assigns to the node now.
+type siteSource = func(context.Context) (system.Site, error)
+
 // announceAfter announces site once prepare has returned. If that takes long, it announces newer ones from ask instead.
-func (s *Node) announceAfter(ctx context.Context, site *system.Site, ask func(context.Context) (system.Site, error), prepare func() error) error {
+func (s *Node) announceAfter(ctx context.Context, site *system.Site, ask siteSource, prepare func() error) error {
 	ctx, prepared := context.WithCancel(ctx)
 	var asking sync.WaitGroup
 	asking.Go(func() {

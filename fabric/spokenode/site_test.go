@@ -41,7 +41,8 @@ func TestATroubledNamespaceKeepsNoKeyAlive(t *testing.T) {
 			dir, asked := t.TempDir(), new(atomic.Bool)
 			cfg, err := config.Parse("test", fmt.Appendf(nil, "[spoke]\ndata = %q\ncache = '64MiB'\n", dir))
 			must(err)
-			n, err := Open(*cfg.Spoke, func(string) spoke.Connector { return leaderless{asked} }, Deps{Host: machine.Host(slog.New(slog.DiscardHandler))})
+			deps := Deps{Host: machine.Host(slog.New(slog.DiscardHandler))}
+			n, err := Open(*cfg.Spoke, func(string) spoke.Connector { return leaderless{asked} }, deps)
 			must(err)
 			defer n.Close(t.Context())
 			must(os.WriteFile(filepath.Join(dir, namespacesDir, "unreadable"), nil, 0o600))
