@@ -54,9 +54,9 @@ type HubCounts struct {
 	RecallsPending int    `json:"recalls_pending"`
 	Expired        uint64 `json:"sessions_expired"`
 	HeldFiles      int    `json:"held_files"`
-	// StalledLocks is how many callers wait for the locks of silent nodes, and SilentNodes names those.
-	StalledLocks int      `json:"stalled_locks,omitempty"`
-	SilentNodes  []string `json:"silent_nodes,omitempty"`
+	// StalledLocks is how many callers wait for the locks of silent nodes, and SilentNode is one of those.
+	StalledLocks int    `json:"stalled_locks,omitempty"`
+	SilentNode   string `json:"silent_node,omitempty"`
 }
 
 // Flow accounts for one direction of a spoke's link to its hub, in bytes since the node started:

@@ -59,7 +59,7 @@ func (h *Hub) describe(n *admin.Namespace, listHeld bool) {
 	for _, s := range engine.Sessions {
 		if s.StalledLocks > 0 {
 			n.Hub.StalledLocks += s.StalledLocks
-			n.Hub.SilentNodes = append(n.Hub.SilentNodes, s.Node)
+			n.Hub.SilentNode = s.Node
 		}
 	}
 	if listHeld {

@@ -233,8 +233,7 @@ func (f *findings) checkNamespace(n *admin.Namespace) {
 		f.add(copyMissing, n.Name, "the journal of %s has no second copy, so fsync waits for the hub", n.Name)
 	}
 	if n.Hub != nil && n.Hub.StalledLocks > 0 {
-		f.add(locksStalled, n.Name, "locks in %s are waited for while %s is silent (%d waits)",
-			n.Name, strings.Join(n.Hub.SilentNodes, ", "), n.Hub.StalledLocks)
+		f.add(locksStalled, n.Name, "locks in %s are waited for while %s is silent (%d waits)", n.Name, n.Hub.SilentNode, n.Hub.StalledLocks)
 	}
 	if lapsed(n) {
 		f.add(leaseLapsed, n.Name, "the lease on %s lapsed %v ago: clients wait, fail or read stale data, as each portal says", n.Name, n.Lapsed.Round(time.Second))
