@@ -206,6 +206,7 @@ func (s *sites) count(t *testing.T) {
 
 // graceEnds restarts the spoke while two clients have locks, one of which has died.
 func (s *sites) graceEnds(t *testing.T) {
+	s.a.Run("flock -s 7") // its reclaim may come after the short grace period, which only a shared lock survives
 	s.b.Run("flock 7")
 	s.b.PowerOff()
 	must(t, s.spoke.Stop())
