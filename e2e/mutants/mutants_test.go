@@ -25,12 +25,14 @@ type mutant struct {
 
 type edit struct{ file, is, becomes string }
 
-// sims are the tests that have to find the bugs. Each takes SPOKEFS_SEEDS and SPOKEFS_SEED.
+// sims are the tests that have to find the bugs. Each takes SPOKEFS_SEEDS and SPOKEFS_SEED, or has no seeds: it then
+// plays a fixed table of stories, which counts as seed 0.
 var sims = map[string]struct{ pkg, test, seeds string }{
 	"rights":    {"fabric/rights", "^TestSim$", "1000"},
 	"namespace": {"fabric/namespace", "^TestSim$", "1000"},
 	"nodes":     {"e2e/sim", "^TestSim$", "1000"},
 	"copy":      {"fabric/spokenode/internal/mirror", "^TestSimCopy$", "1000"},
+	"locks":     {"fabric/spoke", "^TestALockProtectsWhatWasWrittenUnderIt$", ""},
 	"fronts":    {"e2e/cluster", "^TestFrontEndsAreLinearizable$", "10"},
 }
 
@@ -177,6 +179,9 @@ func (m *mutant) run(t *testing.T) string {
 		return "not caught"
 	}
 	t.Logf("%s fails with:\n%s", m.name, failure.Find(out[bytes.LastIndex(out, []byte("=== RUN"))+1:]))
+	if sims[m.sim].seeds == "" {
+		return m.control("0")
+	}
 	if seeds := seedOf.FindAllSubmatch(out, -1); seeds != nil {
 		return m.control(string(seeds[len(seeds)-1][1]))
 	}
