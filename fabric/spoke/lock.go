@@ -1,6 +1,7 @@
 package spoke
 
 import (
+	"cmp"
 	"context"
 	"sync/atomic"
 	"time"
@@ -39,7 +40,7 @@ func (v *view) TryLock(ctx context.Context, ino fabric.Ino, l fabric.Lock) error
 // checkLockable refuses a lock that the portal or the session cannot have. reader means that a read-only portal may.
 func (v *view) checkLockable(reader bool) error {
 	if reader && !v.s.access.Load().readOnly {
-		return v.checkAccessGrant()
+		return cmp.Or(v.checkPermitted(), v.checkAccessGrant())
 	}
 	return v.checkWritable()
 }
