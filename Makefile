@@ -22,7 +22,7 @@ export GOFLAGS := $(GOFLAGS) -trimpath
 test e2e e2e-kube faults chaos race test-build sim soak site: export GOFLAGS += -tags=invariants
 build: export GOFLAGS := $(GOFLAGS)
 
-.PHONY: generate console lint-console console-screenshots bench-audit bench-encryption bench-tenants slope first-copy
+.PHONY: loaders generate console lint-console console-screenshots bench-audit bench-encryption bench-tenants slope first-copy
 .PHONY: s3-clients smb-judges bench-sftp scale clouds image e2e-kube e2e-regions terraform site test-build dist arm64 link docs release prefetch help build up demo test e2e faults chaos race sim index cachescale import soak explore mutants fuzz bench lint clean
 
 help: ## list these targets
@@ -82,6 +82,14 @@ clouds: ## run a hub and imports on emulators of Google Cloud Storage and Azure 
 
 s3-clients: ## test S3 with boto3, rclone and s5cmd, and also with pyarrow, s3fs and dask (needs micromamba)
 	SPOKEFS_REQUIRE_TOOLS=1 $(GO) test -count=1 -v -timeout 30m ./e2e/s3clients
+
+LOADERS = $(HOME)/.cache/spokefs-tools/loaders
+
+loaders: ## run real PyTorch loaders at cold spokes (as root; needs micromamba)
+	[ -x $(LOADERS)/bin/python ] || micromamba create -q -y -p $(LOADERS) -c conda-forge --override-channels \
+		python=3.12 pytorch-cpu numpy datasets h5py python-lmdb lightning accelerate
+	cd deploy/python && $(LOADERS)/bin/python -B -m unittest tests/test_libraries.py
+	$(GO) test -count=1 -v -timeout 2h -run TestRealLoaders ./e2e/train -loaders $(LOADERS)/bin/python
 
 smb-judges: ## test SMB with the kernel's cifs client and smbtorture (as root)
 	$(WITH_TOOLS) SPOKEFS_REQUIRE_TOOLS=1 $(GO) test -count=1 -v -timeout 30m -run 'KernelClient|Smbtorture' ./e2e/smb -judges
