@@ -120,7 +120,7 @@ var table = map[string]rule{
 	"internal/control/ops/generate": {},
 
 	// Front ends
-	"protocols/nfs/...":                    {imports: []string{"fabric", "protocols/internal/...", "protocols/nfs/..."}},
+	"protocols/nfs/...":                    {imports: []string{"fabric", "internal/access/squash", "protocols/internal/...", "protocols/nfs/..."}},
 	"protocols/fuse":                       {imports: []string{"fabric", "protocols/internal/...", "protocols/fuse/internal/..."}},
 	"protocols/fuse/internal/...":          {},
 	"protocols/s3/...":                     {imports: []string{"fabric", "protocols/internal/...", "protocols/s3/...", "internal/base/keylimit", "internal/base/tlsfiles"}},

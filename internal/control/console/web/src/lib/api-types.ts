@@ -299,6 +299,8 @@ export interface HubCounts {
   recalls_pending: number;
   sessions_expired: number;
   held_files: number;
+  stalled_locks?: number;
+  silent_node?: string;
 }
 
 export interface HubJoinRequest {
@@ -470,6 +472,7 @@ export interface NamespaceStatus {
   steps?: number;
   journal?: string;
   copy_at?: string;
+  copy_missing?: boolean;
   single_copy?: number;
   held?: Held[];
   unconfirmed?: boolean;
@@ -552,10 +555,14 @@ export interface PrefetchJob {
   epoch?: number;
   files: number;
   bytes: number;
+  records?: number;
+  advice?: string[];
   opens: number;
   hits: number;
   read_bytes: number;
   waited_ns: number;
+  waited_bytes?: number;
+  fetched_bytes?: number;
   held_bytes: number;
   cache_needed_bytes: number;
   idle_ns: number;
@@ -577,6 +584,7 @@ export interface PrefetchReport {
   bandwidth: number;
   lost_accesses: number;
   jobs: PrefetchJob[];
+  pending?: number;
   total?: PrefetchModelReport;
 }
 
@@ -826,6 +834,7 @@ export interface Status {
   findings: Finding[];
   time?: string;
   refresh_error?: string;
+  reload_error?: string;
   smb_problems?: string[];
   journal_limit?: number;
   link?: Link;
