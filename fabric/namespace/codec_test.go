@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -13,6 +14,9 @@ import (
 	"github.com/spokefs/spokefs/internal/base/golden"
 	"github.com/spokefs/spokefs/storage"
 )
+
+// localToCaller lists the fields of fabric.Cred that do not leave the caller's node.
+var localToCaller = []string{"From", "Commit", "FailAfter", "Origin", "Permit"}
 
 // setAll sets every encoded field below v to a value that no other field has.
 func setAll(v reflect.Value, n *uint64) {
@@ -42,8 +46,8 @@ func setAll(v reflect.Value, n *uint64) {
 	case reflect.Struct:
 		for i := range v.NumField() {
 			name := v.Type().Field(i).Name
-			local := (name == "From" || name == "Commit" || name == "FailAfter" || name == "Origin") && v.Type() == reflect.TypeFor[fabric.Cred]() || name == "Fresh" || name == "File"
-			if !local { // a Watcher, a time left and an open file mean something at one node only
+			ofCaller := v.Type() == reflect.TypeFor[fabric.Cred]() && slices.Contains(localToCaller, name)
+			if !ofCaller && name != "Fresh" && name != "File" { // a time left and an open file mean something at one node only
 				setAll(v.Field(i), n)
 			}
 		}
