@@ -180,11 +180,19 @@ func hasUndecodedFraming(r *fasthttp.Request) bool {
 	return strings.HasPrefix(mode, "STREAMING-") || isShorter
 }
 
+// isUnsigned reports whether a request has no signature, in its header or its query.
+func isUnsigned(r *fasthttp.Request) bool {
+	query := r.URI().QueryArgs()
+	return len(r.Header.Peek("Authorization")) == 0 && !query.Has("X-Amz-Signature") && !query.Has("Signature")
+}
+
 // admit refuses what is not understood.
 func admit(r *fasthttp.Request) error {
 	switch what := unsupported(r); {
 	case what != "" && !r.Header.IsOptions():
 		return notImplemented(what)
+	case hasUndecodedFraming(r) && isUnsigned(r): // no policy or ACL lets everyone write
+		return errDenied
 	case hasUndecodedFraming(r):
 		return notImplemented("x-amz-content-sha256:" + string(r.Header.Peek("X-Amz-Content-Sha256")))
 	case oversized(r):

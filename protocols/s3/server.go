@@ -302,7 +302,10 @@ func (s *store) String() string { return "spokefs" }
 
 // account returns the caller that the gateway has authenticated.
 func account(ctx context.Context) auth.Account {
-	a, _ := ctx.Value(accountValue).(auth.Account)
+	if kept, ok := ctx.(*keptRequest); ok {
+		return kept.caller
+	}
+	a, _ := ctx.Value("account").(auth.Account)
 	return a
 }
 

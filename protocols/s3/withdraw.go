@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/versity/versitygw/auth"
+
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/protocols/s3/internal/policy"
 )
@@ -56,18 +58,16 @@ func (v *view) reauthorize(ctx context.Context, object *fabric.Attr) error {
 // keptRequest is a context with what policies can ask about a request whose handler has returned.
 type keptRequest struct {
 	context.Context
+	caller     auth.Account
 	conditions map[string]string
 }
-
-// accountValue is the key under which the gateway stores the caller.
-const accountValue = "account"
 
 // recheckedDuring makes a body fail once its request would be refused. request is valid only during the call.
 func (b *body) recheckedDuring(request context.Context, v *view, object fabric.Attr) *body {
 	if b.end-b.off <= bodyPiece { // it is read at once
 		return b
 	}
-	kept := &keptRequest{context.WithValue(b.ctx, accountValue, account(request)), map[string]string{}}
+	kept := &keptRequest{b.ctx, account(request), map[string]string{}}
 	for _, name := range []string{policy.SourceIP, policy.SecureTransport, policy.Referer, policy.Delimiter, policy.CannedACL} {
 		kept.conditions[name], _ = conditionValue(request, name)
 	}
