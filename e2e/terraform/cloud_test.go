@@ -39,10 +39,11 @@ type cloud struct {
 }
 
 func openCloud(t *testing.T, instances int) *cloud {
+	userData := openModule(t, "compute/user-data")
 	if _, err := os.Stat("/usr/bin/aws"); errors.Join(err, fuse.Available()) != nil {
 		harness.Lacking(t, errors.Join(err, fuse.Available()))
 	}
-	c := &cloud{T: t, userData: openModule(t, "compute/user-data"), files: t.TempDir(), hosts: map[string]string{}}
+	c := &cloud{T: t, userData: userData, files: t.TempDir(), hosts: map[string]string{}}
 	wan := harness.OpenWAN(t, make([]string, 1+instances)...)
 	for _, a := range wan.Regions {
 		for _, b := range wan.Regions {
