@@ -10,8 +10,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/spokefs/spokefs/e2e/harness"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/internal/base/randperm"
 	"github.com/spokefs/spokefs/internal/bench/testbed"
@@ -19,12 +19,13 @@ import (
 
 // A job on a real mount is recognised, explained and traced, and its trace can be replayed.
 func TestJobsExplainAndTrace(t *testing.T) {
-	const files, size, seed = 200, 40_000, 4242
+	// The folders are too large to be fetched whole. Otherwise the node might do that and never look for a job.
+	const files, perFolder, size, seed = 400, 100, 20_000, 4242
 	s := newSmallCache(t)
-	name := func(i int32) string { return fmt.Sprintf("set/c%d/%03d.jpg", i/50, i) }
+	name := func(i int32) string { return fmt.Sprintf("set/c%d/%03d.jpg", i/perFolder, i) }
 	for i := range int32(files) {
 		s.must(s.hub.Admin.MakeDir(s.Context(), testbed.Portal, filepath.Dir("/"+name(i))))
-		s.must(s.hub.Admin.Write(s.Context(), testbed.Portal, name(i), io.LimitReader(rand.NewChaCha8([32]byte{byte(i)}), size)))
+		s.must(s.hub.Admin.Write(s.Context(), testbed.Portal, name(i), io.LimitReader(rand.NewChaCha8([32]byte{byte(i), byte(i >> 8)}), size)))
 	}
 	read := func(order []int32) {
 		for _, i := range order {
@@ -37,7 +38,7 @@ func TestJobsExplainAndTrace(t *testing.T) {
 	// A node with prefetch off fetches nothing else, whatever the portal says.
 	s.must(s.hub.Admin.SetPortal(s.Context(), system.Portal{Name: testbed.Portal, Namespace: testbed.Portal, Path: "/", Prefetch: "eager"}))
 	read(order[:100])
-	s.spokefs(true, "0 B of 39.1 KiB cached", "explain", filepath.Join(s.spoke.Address, name(order[100])))
+	s.spokefs(true, "0 B of 19.5 KiB cached", "explain", filepath.Join(s.spoke.Address, name(order[100])))
 	s.spokefs(true, "Prefetch is off", "explain", testbed.Portal+":"+name(order[100]))
 	s.spokefs(false, "not a regular file", "explain", testbed.Portal+":set")
 
@@ -53,19 +54,29 @@ func TestJobsExplainAndTrace(t *testing.T) {
 	s.must(trace.Start())
 	lines := bufio.NewScanner(out)
 	lines.Scan() // the head is written once the node is recording
-	read(order[:100])
+	awaitJob := func(pattern string) {
+		harness.Eventually(t, "a job with the pattern "+pattern, func() error {
+			reports, err := spoke.Admin.Jobs(s.Context())
+			if err == nil && !strings.Contains(reports[0].Jobs[0].Pattern, pattern) {
+				err = fmt.Errorf("%+v", reports)
+			}
+			return err
+		})
+	}
+	read(order[:32])
+	awaitJob("epochs") // only a later read starts the search for the seed
+	read(order[32:100])
+	awaitJob(fmt.Sprint("shuffled with seed ", seed))
 
 	// The portal's mode counts before the node's: in frugal mode the rest would not come.
-	for want := fmt.Sprint("shuffled with seed ", seed); ; time.Sleep(20 * time.Millisecond) {
-		reports, err := spoke.Admin.Jobs(s.Context())
-		s.must(err)
+	harness.Eventually(t, "the last file is cached", func() error {
 		x, err := spoke.Admin.Explain(s.Context(), testbed.Portal, name(order[files-1]))
-		s.must(err)
-		if reports[0].Jobs[0].Pattern == want && x.Cached == size {
-			break
+		if err == nil && x.Cached != size {
+			err = fmt.Errorf("%+v", x)
 		}
-	}
-	s.spokefs(true, `job 1: "/set", 200 files`, "jobs")
+		return err
+	})
+	s.spokefs(true, `job 1: "/set", 400 files`, "jobs")
 	s.spokefs(true, "The job will read it after about", "explain", testbed.Portal+":"+name(order[150]))
 
 	var recorded strings.Builder
@@ -75,7 +86,7 @@ func TestJobsExplainAndTrace(t *testing.T) {
 	s.must(trace.Process.Signal(os.Interrupt))
 	io.Copy(io.Discard, out)
 	s.must(trace.Wait())
-	if rows := strings.Count(recorded.String(), ",40000\n"); rows < 100 {
+	if rows := strings.Count(recorded.String(), ",20000\n"); rows < 100 {
 		t.Errorf("the trace has %d rows:\n%s", rows, &recorded)
 	}
 	file := filepath.Join(t.TempDir(), "job.csv")
