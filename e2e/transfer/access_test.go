@@ -35,10 +35,11 @@ func testNoEscape(t *testing.T, w *world) {
 	for _, name := range []string{"secret", "jail/.spokefs/secret", "jail/inside"} {
 		must(t, files.Put("main/outer/"+name, []byte(name)))
 	}
-	for name, target := range map[string]string{
+	links := map[string]string{
 		"up": "..", "relative": "../secret", "absolute": "/main/outer/secret", "host": "/etc/passwd", "round": "sub/../../jail/inside",
 		"state": ".spokefs", "loop": "loop", "sub/good": "../inside", "named": "/jail/sub/good",
-	} {
+	}
+	for name, target := range links {
 		must(t, alice.Symlink(target, "main/outer/jail/"+name))
 	}
 	w.addPortal(t, system.Portal{Name: "jail", Path: "/outer/jail"})
@@ -58,9 +59,16 @@ func testNoEscape(t *testing.T, w *world) {
 			if got, err := c.Get(path); err == nil {
 				t.Errorf("%s reads %s: %q", protocol, path, got)
 			}
-			if c.Put(path, []byte("changed")) == nil {
-				t.Errorf("%s writes %s", protocol, path)
+			if c.Put(path, []byte("changed")) != nil {
+				continue
 			}
+			// An upload may replace a link itself, which stays within the portal.
+			target, isLink := links[strings.TrimPrefix(path, "jail/")]
+			if info, err := alice.Lstat("main/outer/" + path); !isLink || err != nil || !info.Mode().IsRegular() {
+				t.Fatalf("%s writes through %s", protocol, path)
+			}
+			must(t, alice.Remove("main/outer/"+path))
+			must(t, alice.Symlink(target, "main/outer/"+path))
 		}
 		if c.Rename("jail/inside", "jail/up/moved") == nil || c.Rename("jail/inside", "main/outer/moved") == nil {
 			t.Errorf("%s moves a file out", protocol)
