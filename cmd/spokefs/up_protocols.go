@@ -33,8 +33,12 @@ func (c *upCmd) addProtocols(s *config.Spoke) (noSMB error) {
 	return noSMB
 }
 
-// upUserName is the user of an `up`, who has the uid of whoever first ran it.
-const upUserName = "up"
+const (
+	// upUserName is the user of an `up`, who has the uid of whoever first ran it.
+	upUserName = "up"
+	// upRootUID takes the place of uid 0 once SMB is on, because nobody is root to Samba.
+	upRootUID = 1000
+)
 
 // upUser has that user's passwords.
 type upUser struct{ password, smbPassword string }
@@ -50,11 +54,21 @@ func (c *upCmd) user(ctx context.Context, hub *node.Process, s *config.Spoke) (u
 	}
 	file := filepath.Join(c.Data, "passwords")
 	saved, _ := os.ReadFile(file) // none at the first start
-	if !slices.ContainsFunc(users, func(u admin.User) bool { return u.Name == upUserName }) {
-		if err := hub.SetUser(ctx, admin.User{Name: upUserName, UID: new(uint32(os.Getuid())), GIDs: []uint32{uint32(os.Getgid())}}); err != nil {
+	account := admin.User{Name: upUserName, UID: new(uint32(os.Getuid())), GIDs: []uint32{uint32(os.Getgid())}}
+	found := slices.IndexFunc(users, func(u admin.User) bool { return u.Name == upUserName })
+	if found >= 0 {
+		account = users[found]
+	}
+	isRootOverSMB := s.SMB.Listen != "" && account.UID != nil && *account.UID == 0
+	if isRootOverSMB {
+		account.UID = new(uint32(upRootUID))
+	}
+	if found < 0 || isRootOverSMB {
+		if err := hub.SetUser(ctx, account); err != nil {
 			return u, err
 		}
-	} else if f := strings.Fields(string(saved)); len(f) == 2 {
+	}
+	if f := strings.Fields(string(saved)); found >= 0 && len(f) == 2 {
 		return upUser{f[0], f[1]}, nil
 	}
 	u.password = rand.Text()
