@@ -67,14 +67,15 @@ func (f *files) ReadDir(cancel <-chan struct{}, in *fuse.ReadIn, out *fuse.DirEn
 	return f.readDir(cancel, in, func(e *fabric.Entry, d fuse.DirEntry, _ uint64) bool { return out.AddDirEntry(d) })
 }
 
-// ReadDirPlus implements fuse.RawFileSystem.
+// ReadDirPlus implements fuse.RawFileSystem. It leaves out attributes that may be out of date: the kernel takes their
+// size even if it may not cache them, and would end a read that has just asked for the right one there.
 func (f *files) ReadDirPlus(cancel <-chan struct{}, in *fuse.ReadIn, out *fuse.DirEntryList) fuse.Status {
 	return f.readDir(cancel, in, func(e *fabric.Entry, d fuse.DirEntry, asked uint64) bool {
 		o := out.AddDirLookupEntry(d)
 		if o == nil {
 			return false
 		}
-		if e != nil && e.Attr.Type != fabric.TypeNone {
+		if e != nil && e.Attr.Type != fabric.TypeNone && e.Attr.Fresh > 0 && f.drops.Load() == asked {
 			f.found(in.NodeId, e.Name, e.Attr, asked, o)
 		}
 		return true

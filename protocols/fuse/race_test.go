@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
 
@@ -141,5 +142,53 @@ func TestLocksOfAnOpenFileEndWithItsLastClose(t *testing.T) {
 				t.Errorf("%s, after the last close: %v", name, st)
 			}
 		})
+	}
+}
+
+// heldListing is a portal whose listings have attributes that stay valid for a given time.
+type heldListing struct {
+	fabric.Portal
+	fabric.FS
+	fresh  time.Duration
+	listed func() // is called once an entry has been read
+}
+
+func (h heldListing) As(who fabric.Cred) fabric.FS {
+	h.FS = h.Portal.As(who)
+	return h
+}
+
+func (h heldListing) ReadDir(ctx context.Context, dir fabric.Ino, from fabric.Pos) iter.Seq2[fabric.Entry, error] {
+	return func(yield func(fabric.Entry, error) bool) {
+		for e, err := range h.FS.ReadDir(ctx, dir, from) {
+			e.Attr.Fresh = h.fresh
+			h.listed()
+			if !yield(e, err) {
+				return
+			}
+		}
+	}
+}
+
+func TestAListingGivesTheKernelNoSizeThatMayBeOld(t *testing.T) {
+	for name, c := range map[string]struct {
+		fresh        time.Duration
+		drops, given uint64
+	}{
+		"under a read right":    {time.Second, 0, 1},
+		"without a read right":  {0, 0, 0},
+		"after an invalidation": {time.Second, 1, 0},
+	} {
+		f := inMemory()
+		file, _ := create(t, f, "file")
+		before := f.known[file.NodeId]
+		f.portal = heldListing{Portal: f.portal, fresh: c.fresh, listed: func() { f.drops.Add(c.drops) }}
+		var dir fuse.OpenOut
+		f.OpenDir(nil, &fuse.OpenIn{InHeader: inRoot}, &dir)
+		st := f.ReadDirPlus(nil, &fuse.ReadIn{InHeader: inRoot, Fh: dir.Fh}, fuse.NewDirEntryList(make([]byte, 4096), 0))
+		if given := uint64(f.known[file.NodeId] - before); st != fuse.OK || given != c.given {
+			t.Errorf("%s: %v, and the attributes were given %d times", name, st, given)
+		}
+		f.ReleaseDir(&fuse.ReleaseIn{Fh: dir.Fh})
 	}
 }
