@@ -32,8 +32,32 @@ func (b *Bucket) wrapAs(op, key string, err error, advice string, kind error) er
 	if err == nil || errors.Is(err, context.Canceled) {
 		return err
 	}
+	if cause := plainCause(err); cause != "" {
+		return fmt.Errorf("s3: %s %s/%s%s: %w", op, b.cfg.Bucket, b.cfg.Prefix, key, explained{cause, []error{kind, err}})
+	}
 	return fmt.Errorf("s3: %s %s/%s%s: %w (%s): %w", op, b.cfg.Bucket, b.cfg.Prefix, key, kind, advice, err)
 }
+
+// plainCause returns the cause and the remedy of the errors that a first set-up often meets, and "" for others.
+func plainCause(err error) string {
+	if code, _ := response(err); code == "NoSuchBucket" {
+		return "the bucket does not exist (NoSuchBucket): create it, or check its name and the endpoint"
+	}
+	// The SDK's search ends at the machine's role. Its other failures, such as an expired login, say what is wrong.
+	if errors.Is(err, errNoCredentials) && strings.Contains(err.Error(), "no EC2 IMDS role found") {
+		return "no credentials found: name a file with them, set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or give this machine a role"
+	}
+	return ""
+}
+
+// explained stands for errors whose own text would not help.
+type explained struct {
+	text string
+	errs []error
+}
+
+func (e explained) Error() string   { return e.text }
+func (e explained) Unwrap() []error { return e.errs }
 
 // errShort means that an object ends before the requested range does.
 var errShort = errors.New("the object is too short")

@@ -38,6 +38,26 @@ func TestBucketOnMinIO(t *testing.T) {
 	})
 }
 
+func TestMistakesOfAFirstSetUpGetOneLine(t *testing.T) {
+	for _, name := range []string{"AWS_ACCESS_KEY_ID", "AWS_PROFILE", "AWS_WEB_IDENTITY_TOKEN_FILE", "AWS_CONTAINER_CREDENTIALS_FULL_URI"} {
+		t.Setenv(name, "")
+	}
+	t.Setenv("AWS_CONFIG_FILE", os.DevNull)
+	t.Setenv("AWS_SHARED_CREDENTIALS_FILE", os.DevNull)
+	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
+	srv := httptest.NewServer(coded(404, "NoSuchBucket"))
+	defer srv.Close()
+	for key, want := range map[string]string{"k": "the bucket does not exist", "": "no credentials found: name a file"} {
+		b, err := New(t.Context(), Config{Endpoint: srv.URL, Bucket: "b", AccessKey: key, Secret: key, Attempts: 1})
+		if err == nil {
+			err = b.Put(t.Context(), "key", []byte("x"))
+		}
+		if !errors.Is(err, storage.ErrUnavailable) || !strings.Contains(err.Error(), want) || len(err.Error()) > 160 {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}
+
 // A server that answers badly gives an error that says where, and what kind it is.
 func TestBadAnswers(t *testing.T) {
 	for name, c := range map[string]struct {
