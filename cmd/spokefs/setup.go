@@ -112,7 +112,7 @@ type newHubNode struct {
 	Bucket      string `required:"" placeholder:"URL" help:"s3://BUCKET, gs://BUCKET or az://CONTAINER, optionally with /PREFIX. The bucket must exist. For a trial, the path of a directory."`
 	Endpoint    string `placeholder:"URL" env:"AWS_ENDPOINT_URL_S3,AWS_ENDPOINT_URL" help:"The server; for Azure, https://ACCOUNT.blob.core.windows.net. Default: the cloud's own."`
 	Region      string `env:"AWS_REGION,AWS_DEFAULT_REGION" help:"The bucket's region. Default: the one that the server names."`
-	Credentials string `type:"existingfile" placeholder:"FILE" help:"A file with the bucket's credentials, which is copied next to the config file. Default: those in the cloud's usual environment variables are saved there; without those, the node uses the machine's identity, such as an instance role."`
+	Credentials string `type:"existingfile" placeholder:"FILE" help:"A file with the bucket's credentials, which is copied next to the config file. Default: those in the cloud's usual environment variables are saved there, or for a service the key of your AWS profile or gcloud login; without those, the node uses the machine's identity, such as an instance role."`
 	MasterKey   string `type:"existingfile" placeholder:"FILE" help:"A file with the key that encrypts the bucket, which is copied next to the config file."`
 
 	Name      string `help:"This node's name in the hub. Default: the host name."`
@@ -131,6 +131,7 @@ func (c *newHubNode) options() setup.HubOptions {
 	return setup.HubOptions{
 		Layout: c.layout(setup.Hub), Name: c.Name, Address: c.Address, Listen: c.Listen, Advertise: c.Advertise, Cluster: c.Cluster, API: c.API,
 		Bucket: c.Bucket, Endpoint: c.Endpoint, Region: c.Region, Credentials: c.Credentials, MasterKey: c.MasterKey,
+		Service: !c.Foreground && c.layout(setup.Hub).HasService(),
 	}
 }
 

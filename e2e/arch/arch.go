@@ -161,7 +161,7 @@ var table = map[string]rule{
 	"cmd/spokefs/internal/support":  {imports: []string{"fabric/admin", "fabric/config", "fabric/host", "cmd/spokefs/internal/doctor", "internal/host/mounts", "internal/base/textfile"}},
 	"cmd/spokefs/internal/progress": {},
 	"internal/host/mounts":          {imports: []string{"fabric/config"}},
-	"internal/setup": {imports: []string{"fabric/admin", "fabric/api", "fabric/config", "fabric/host", "fabric/hubnode", "fabric/identity", "fabric/spokenode",
+	"internal/setup": {imports: []string{"fabric", "fabric/admin", "fabric/api", "fabric/config", "fabric/host", "fabric/hubnode", "fabric/identity", "fabric/spokenode",
 		"fabric/system", "fabric/wire", "storage", "storage/crypt", "storage/pack"}},
 	"cmd/spokefs/node/internal/reload": {imports: []string{"fabric/config"}},
 
@@ -190,7 +190,7 @@ var importers = map[string][]string{
 	"github.com/cockroachdb/pebble/v2":        {"fabric/state", "cache", "storage/disk"},
 	"github.com/hashicorp/memberlist":         {"internal/site/sitecache"},
 	"github.com/hashicorp/raft":               {"fabric/consensus"},
-	"github.com/aws/":                         {"storage/s3", "internal/host/machine/internal/awskms", "protocols/s3/...", "internal/bench/trainbench", "internal/bench/demo", "e2e/..."},
+	"github.com/aws/":                         {"storage/s3", "internal/setup", "internal/host/machine/internal/awskms", "protocols/s3/...", "internal/bench/trainbench", "internal/bench/demo", "e2e/..."},
 	"github.com/versity/":                     {"protocols/s3/..."},
 	"github.com/hanwen/go-fuse":               {"protocols/fuse", "e2e/..."},
 	"github.com/Azure/":                       {"internal/host/objectstore/azure", "e2e/..."},

@@ -125,6 +125,11 @@ func (g rpcHandler) JoinHub(ctx context.Context, secretHash [32]byte, member []b
 	if err := g.h.findProbe(ctx, m.Probe); err != nil {
 		return nil, "", err
 	}
+	if m.Probe != "" { // whoever can write to the bucket may learn the nodes' names
+		if err := g.h.checkNameIsFree(ctx, m.Name); err != nil {
+			return nil, "", err
+		}
+	}
 	if _, err := g.h.change(ctx, "join hub", system.Command{RedeemToken: &system.Redeem{Hash: secretHash, Spoke: system.HubRole}}); err != nil {
 		return nil, "", err
 	}
@@ -137,4 +142,20 @@ func (g rpcHandler) JoinHub(ctx context.Context, secretHash [32]byte, member []b
 	}
 	authority, err := g.h.ca.Export()
 	return authority, id, err
+}
+
+// checkNameIsFree returns Exist if the hub has a node of that name. It comes before the token is used up, so that the join
+// can be repeated with another name.
+func (h *Hub) checkNameIsFree(ctx context.Context, name string) error {
+	v, done, err := h.view(ctx)
+	if err != nil {
+		return err
+	}
+	defer done()
+	for other := range system.Members(v) {
+		if other.Name == name {
+			return &fabric.Error{Op: "join hub", Code: fabric.Exist, Err: fmt.Errorf("another node is called %s", name)}
+		}
+	}
+	return nil
 }

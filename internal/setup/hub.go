@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/host"
 	"github.com/spokefs/spokefs/fabric/hubnode"
@@ -40,25 +41,32 @@ type HubOptions struct {
 	Credentials, MasterKey string
 	// Encrypt generates a master key, unless MasterKey names one.
 	Encrypt bool
+	// Service means that systemd will run the node, without this process's environment and home directory.
+	Service bool
 }
 
 // InitHub prepares the first node of a new hub.
 func InitHub(ctx context.Context, o HubOptions, h host.Host) (*Result, error) {
-	return prepareHub(o, "hub init", h, func(cfg config.Hub) error { return checkUnused(ctx, cfg, h) })
+	return prepareHub(ctx, o, "hub init", h, func(cfg config.Hub) error { return checkUnused(ctx, cfg, h) })
 }
 
 // JoinHub prepares a further node, and adds it to the hub that issued the token.
 func JoinHub(ctx context.Context, o HubOptions, token string, h host.Host) (*Result, error) {
-	return prepareHub(o, "hub join", h, func(cfg config.Hub) error {
+	return prepareHub(ctx, o, "hub join", h, func(cfg config.Hub) error {
 		// A node that joined without the master key would count towards the majority, and could never start.
 		if _, err := hubnode.Backups(ctx, cfg, h); err != nil {
 			return fmt.Errorf("%w\nGive this node the same --bucket, --endpoint and --master-key as the first", err)
 		}
-		return hubnode.Join(ctx, cfg, token, h)
+		err := hubnode.Join(ctx, cfg, token, h)
+		if fabric.CodeOf(err) == fabric.Exist {
+			return fmt.Errorf("the hub already has a node called %s: choose another name with --name. "+
+				"If this machine replaces that node, first run 'spokefs hub remove %[1]s' at the hub", cfg.Name)
+		}
+		return err
 	})
 }
 
-func prepareHub(o HubOptions, command string, h host.Host, finish func(config.Hub) error) (_ *Result, err error) {
+func prepareHub(ctx context.Context, o HubOptions, command string, h host.Host, finish func(config.Hub) error) (_ *Result, err error) {
 	if err := o.checkNoConfig(); err != nil {
 		return nil, err
 	}
@@ -91,7 +99,11 @@ func prepareHub(o HubOptions, command string, h host.Host, finish func(config.Hu
 		if bucket.Kind == "gcs" {
 			file = cmp.Or(file, os.Getenv("GOOGLE_APPLICATION_CREDENTIALS"))
 		}
-		if bucket.Credentials, err = r.saveSecret("credentials", file, credentialsFromEnv(bucket.Kind, os.Getenv)); err != nil {
+		text := credentialsFromEnv(bucket.Kind, os.Getenv)
+		if text == "" && o.Service {
+			text = credentialsFromHome(ctx, bucket.Kind)
+		}
+		if bucket.Credentials, err = r.saveSecret("credentials", file, text); err != nil {
 			return nil, err
 		}
 	}
@@ -102,6 +114,13 @@ func prepareHub(o HubOptions, command string, h host.Host, finish func(config.Hu
 	keyFile, err := r.saveSecret("master-key", o.MasterKey, newKey)
 	if err != nil {
 		return nil, err
+	}
+	confined := o.Service && bucket.Remote()
+	var environment []string
+	if confined {
+		if environment, err = r.saveEnvironment(); err != nil {
+			return nil, err
+		}
 	}
 	d := newDocument(command)
 	d.table("[hub]", "name", o.Name, "data", o.Data, "listen", o.Listen, "advertise", o.Advertise, "cluster", o.Cluster)
@@ -118,7 +137,14 @@ func prepareHub(o HubOptions, command string, h host.Host, finish func(config.Hu
 	if err := os.MkdirAll(filepath.Dir(o.Data), 0o755); err != nil { // a service's user must be able to pass through it
 		return nil, err
 	}
-	return r, finish(*r.Settings.Hub)
+	if !confined {
+		return r, finish(*r.Settings.Hub)
+	}
+	err = asService(environment, func() error { return finish(*r.Settings.Hub) })
+	if bucket.Credentials == "" && (errors.Is(err, storage.ErrUnavailable) || errors.Is(err, storage.ErrDenied)) {
+		err = fmt.Errorf("%w\nThe hub's service cannot use your login: pass --credentials, or give this machine a role on the bucket", err)
+	}
+	return r, err
 }
 
 var (

@@ -42,11 +42,11 @@ func (r *Result) StartService(ctx context.Context) error {
 		}
 	}
 	unit := r.Role.Unit()
-	if out, err := exec.CommandContext(ctx, "systemctl", "enable", "--now", unit).CombinedOutput(); err != nil {
-		return fmt.Errorf("systemctl enable --now %s: %w: %s", unit, err, bytes.TrimSpace(out))
-	}
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
+	if out, err := exec.CommandContext(ctx, "systemctl", "enable", "--now", unit).CombinedOutput(); err != nil {
+		return fmt.Errorf("%s does not start; 'journalctl -u %[1]s' has the reason: %w: %s", unit, err, bytes.TrimSpace(out))
+	}
 	err := AwaitNode(ctx, r.Data, func() bool { return exec.Command("systemctl", "is-active", "--quiet", unit).Run() == nil })
 	if err != nil {
 		return fmt.Errorf("%s does not serve; 'journalctl -u %[1]s' has the reason: %w", unit, err)
