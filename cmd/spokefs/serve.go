@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"time"
 
+	systemd "github.com/coreos/go-systemd/v22/daemon"
+
 	"github.com/spokefs/spokefs/cmd/spokefs/node"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
@@ -72,11 +74,14 @@ func waitAndReload(ctx context.Context, p *node.Process, file string, hangups <-
 	}
 }
 
-// announce prints the node's endpoints, and then "ready" for scripts that wait for it.
+// announce prints the node's endpoints, and then "ready" for scripts that wait for it. It also tells systemd.
 func (o output) announce(p *node.Process) error {
 	s, err := p.Status(context.Background())
 	if err != nil {
 		return err
+	}
+	if _, err := systemd.SdNotify(true, systemd.SdNotifyReady); err != nil {
+		notef("cannot tell systemd that the node is ready: %v", err)
 	}
 	return o.show(object{"ready": true, "node": s.Node, "endpoints": orEmpty(s.Endpoints)}, func() {
 		printEndpoints(s.Endpoints)

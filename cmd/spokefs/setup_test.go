@@ -2,12 +2,14 @@ package main
 
 import (
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/spokefs/spokefs/e2e/harness"
 	"github.com/spokefs/spokefs/protocols/fuse"
@@ -128,6 +130,7 @@ func TestAFailedSetUpLeavesNothingBehind(t *testing.T) {
 			t.Fatalf("spokefs %s left %v", line, left)
 		}
 	}
+	sh.fails("hub join "+hubToken+" --bucket ./bucket --master-key hub.master-key"+second+" --name hub", "choose another name with --name")
 	if now, err := os.ReadFile(sh.dir + "/hub.toml"); string(now) != string(original) {
 		t.Errorf("the config file is now %q, %v", now, err)
 	}
@@ -175,4 +178,35 @@ func TestUmount(t *testing.T) {
 	if entries, err := os.ReadDir(sh.dir + "/mnt"); err != nil || len(entries) > 0 {
 		t.Errorf("after a dead mount was removed: %v, %v", entries, err)
 	}
+}
+
+func TestASpokeTellsSystemdOfItsMountsAndWarnsOfHiddenFiles(t *testing.T) {
+	if err := fuse.Available(); err != nil {
+		harness.Lacking(t, err)
+	}
+	sh := newShell(t)
+	sh.startHub()
+	sh.write("file", "at the hub")
+	sh.run("cp file data:/file --socket hub")
+	must(t, os.Mkdir(sh.dir+"/mnt", 0o755))
+	sh.write("mnt/stray", "written while nothing was mounted")
+	manager, err := net.ListenPacket("unixgram", sh.dir+"/notify")
+	must(t, err)
+	defer manager.Close()
+	sh.run("spoke join " + sh.run("spoke token west --namespace data --socket hub") + " --data spoke")
+	sh.write("spoke.toml", "[spoke]\ndata = 'spoke'\nfuse = [{portal = 'data', dir = '~/mnt'}]")
+	sh.env = []string{"NOTIFY_SOCKET=" + sh.dir + "/notify"}
+	spoke := sh.start("spoke run spoke.toml")
+
+	must(t, manager.SetDeadline(time.Now().Add(2*time.Minute)))
+	notice := make([]byte, 100)
+	n, _, err := manager.ReadFrom(notice)
+	if string(notice[:n]) != "READY=1" {
+		t.Fatalf("systemd was told %q, %v", notice[:n], err)
+	}
+	if got, err := os.ReadFile(sh.dir + "/mnt/file"); string(got) != "at the hub" {
+		t.Errorf("once the spoke is ready, its mount has %q, %v", got, err)
+	}
+	spoke.await("the mount hides files")
+	spoke.stop(syscall.SIGTERM)
 }

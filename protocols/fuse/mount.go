@@ -127,6 +127,9 @@ func New(cfg Config, portal fabric.Portal, dir string, log *slog.Logger) (*Mount
 	if err != nil {
 		return nil, err
 	}
+	if newest(real).Dev == "" && holdsFiles(dir) { // another mount there is not asked
+		log.Warn("the mount hides files in its directory; a program may have written them while nothing was mounted there", "dir", dir)
+	}
 	m := &Mount{dir: dir, files: newFiles(cfg, portal, log)}
 	if cfg.Kept {
 		err = m.mountKept(cfg)
@@ -167,6 +170,16 @@ func mountPoint(dir string) (abs, real string, err error) {
 		return "", "", fmt.Errorf("fuse: %w", err)
 	}
 	return abs, real, nil
+}
+
+func holdsFiles(dir string) bool {
+	d, err := os.Open(dir)
+	if err != nil {
+		return false
+	}
+	defer d.Close()
+	names, _ := d.Readdirnames(1)
+	return len(names) > 0
 }
 
 // maxRequest is the most that one request reads or writes.
