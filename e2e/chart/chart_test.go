@@ -217,6 +217,24 @@ func TestConfigFiles(t *testing.T) {
 	}
 }
 
+func TestBucketsOfOtherClouds(t *testing.T) {
+	needHelm(t)
+	for kind, values := range map[string]string{
+		"gcs":   `hub.serviceAccountAnnotations.iam\.gke\.io/gcp-service-account=hub@project.test`,
+		"azure": `hub.serviceAccountAnnotations.azure\.workload\.identity/client-id=id,hub.bucket.endpoint=https://account.test`,
+	} {
+		objects, err := Render("-f", "testdata/hub-only.yaml", "--set", "hub.bucket.kind="+kind+","+values)
+		must(t, err)
+		r := release(objects)
+		cfg, err := config.Parse("hub.toml", []byte(r.object("ConfigMap/fs-hub").Get("data").Map()["fs-hub-0.toml"].String()))
+		must(t, err)
+		_, labelled := r.pods()["StatefulSet/fs-hub"].Get("metadata.labels").Map()["azure.workload.identity/use"]
+		if b := cfg.Hub.Bucket; b.Kind != kind || b.Bucket != "packs" || labelled != (kind == "azure") {
+			t.Errorf("%s: the bucket is %+v; the pod has Azure's label: %v", kind, b, labelled)
+		}
+	}
+}
+
 // A line that ends in --help is parsed in full: unknown commands, flags and extra arguments are refused.
 func TestCommandLines(t *testing.T) {
 	binary, err := harness.Binary()
@@ -299,7 +317,9 @@ func TestBadValues(t *testing.T) {
 		"spoke.ftp.enabled=true": "spoke.ftp needs a spoke of kind StatefulSet",
 		"spoke.kind=StatefulSet,spoke.smb.enabled=true":                   "an image that has Samba",
 		"spoke.kind=StatefulSet,spoke.replicas=2,spoke.sftp.enabled=true": "hostKeySecret is required",
-		"hub.bucket.name=": "hub.bucket.name is required",
+		"hub.bucket.name=":      "hub.bucket.name is required",
+		"hub.bucket.kind=azure": "hub.bucket.endpoint is required for Azure",
+		"hub.bucket.kind=gcs,hub.bucket.credentialsSecret=key":               "are for S3",
 		"hub.external.hosts={a.test},hub.external.sourceRanges={10.0.0.0/8}": "one entry for each of the 3 replicas",
 		"hub.replicas=1,hub.external.hosts={a.test}":                         "hub.external.sourceRanges is required",
 		"hub.remoteSpokes[0].name=cluster":                                   "another spoke is called cluster",

@@ -22,13 +22,15 @@ hub:
   # 1, 3 or 5.
   replicas: 3
   bucket:
-    # Required. The bucket must exist.
+    # s3, gcs or azure. The last two use the workload identity that serviceAccountAnnotations names.
+    kind: s3
+    # Required. The bucket, or the Azure container, must exist.
     name: ""
     prefix: ""
-    # Default: AWS.
+    # Default: the cloud's own. Required for Azure: https://ACCOUNT.blob.core.windows.net.
     endpoint: ""
     region: ""
-    # A Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Default: the pod's role.
+    # For S3: a Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Default: the pod's role.
     credentialsSecret: ""
   # A Secret whose key "key" has the master key that encrypts the bucket. It cannot be added later.
   masterKeySecret: ""

@@ -55,7 +55,7 @@ reads the same way, so that no value can add a key. Helm's toToml would write ev
   "cluster" ":7071"
   "cluster_advertise" (print $pod ":7071")
   "cache" $hub.cache
-  "bucket" (dict "kind" "s3" "bucket" $hub.bucket.name "prefix" $hub.bucket.prefix "endpoint" $hub.bucket.endpoint "region" $hub.bucket.region)
+  "bucket" (dict "kind" ($hub.bucket.kind | default "s3") "bucket" $hub.bucket.name "prefix" $hub.bucket.prefix "endpoint" $hub.bucket.endpoint "region" $hub.bucket.region)
   "api" (dict "listen" ":7443" "names" (prepend $hub.external.hosts (include "spokefs.host" (list $root "hub"))))
   "metrics" (dict "listen" ":9470") -}}
 {{- if $hub.masterKeySecret }}{{ $_ := set $own "encryption" (dict "key_env" "SPOKEFS_MASTER_KEY") }}{{ end -}}

@@ -11,6 +11,13 @@
 
 {{- if $hub.enabled }}
   {{- $_ := required "hub.bucket.name is required" $hub.bucket.name }}
+  {{- $cloud := $hub.bucket.kind | default "s3" }}
+  {{- if and (ne $cloud "s3") (or $hub.bucket.credentialsSecret $hub.bucket.region) }}
+    {{- fail "hub.bucket.credentialsSecret and hub.bucket.region are for S3: name a workload identity in hub.serviceAccountAnnotations" }}
+  {{- end }}
+  {{- if and (eq $cloud "azure") (not $hub.bucket.endpoint) }}
+    {{- fail "hub.bucket.endpoint is required for Azure: https://ACCOUNT.blob.core.windows.net" }}
+  {{- end }}
   {{- if or $spoke.joinSecret $csi.api.urls $csi.api.secret }}
     {{- fail "spoke.joinSecret and csi.api are for a hub elsewhere: set hub.enabled to false" }}
   {{- end }}
