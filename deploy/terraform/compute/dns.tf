@@ -4,7 +4,7 @@ resource "aws_route53_zone" "private" {
   tags    = local.tags
 
   dynamic "vpc" {
-    for_each = merge({ (local.hub_vpc) = var.region }, [for name, s in local.spokes : { (data.aws_subnet.spoke[name].vpc_id) = s.region }]...)
+    for_each = merge(var.dns_vpcs, { (local.hub_vpc) = var.region }, [for name, s in local.spokes : { (data.aws_subnet.spoke[name].vpc_id) = s.region }]...)
 
     content {
       vpc_id     = vpc.key

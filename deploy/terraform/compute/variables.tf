@@ -20,6 +20,18 @@ variable "region" {
   }
 }
 
+variable "dns_vpcs" {
+  description = "More VPCs that resolve the nodes' names, such as that of an EKS cluster with spokes: each VPC's ID and its region."
+  type        = map(string)
+  default     = {}
+  nullable    = false
+
+  validation {
+    condition     = alltrue([for id in keys(var.dns_vpcs) : startswith(id, "vpc-")])
+    error_message = "dns_vpcs must map the IDs of VPCs to their regions."
+  }
+}
+
 variable "tags" {
   description = "More tags for every resource."
   type        = map(string)

@@ -50,7 +50,8 @@ run "one_region" {
 
 run "two_regions" {
   variables {
-    spokes = { far = { subnet_id = "subnet-0f", region = "eu-west-1", nodes = 2, nfs_clients = ["10.1.0.0/16"] } }
+    dns_vpcs = { vpc-0e = "us-west-2" }
+    spokes   = { far = { subnet_id = "subnet-0f", region = "eu-west-1", nodes = 2, nfs_clients = ["10.1.0.0/16"] } }
   }
 
   override_data {
@@ -70,7 +71,7 @@ run "two_regions" {
   }
 
   assert {
-    condition     = { for vpc in aws_route53_zone.private.vpc : vpc.vpc_id => vpc.vpc_region } == { vpc-0a = "us-east-1", vpc-0f = "eu-west-1" }
+    condition     = { for vpc in aws_route53_zone.private.vpc : vpc.vpc_id => vpc.vpc_region } == { vpc-0a = "us-east-1", vpc-0e = "us-west-2", vpc-0f = "eu-west-1" }
     error_message = "Not every VPC can resolve the nodes' names."
   }
 
