@@ -22,7 +22,7 @@ export GOFLAGS := $(GOFLAGS) -trimpath
 test e2e e2e-kube faults chaos race test-build sim soak site: export GOFLAGS += -tags=invariants
 build: export GOFLAGS := $(GOFLAGS)
 
-.PHONY: loaders generate console lint-console console-screenshots bench-audit bench-encryption bench-tenants slope first-copy
+.PHONY: dist-all loaders generate console lint-console console-screenshots bench-audit bench-encryption bench-tenants slope first-copy
 .PHONY: s3-clients smb-judges bench-sftp scale clouds image e2e-kube e2e-regions terraform site test-build dist arm64 link docs release prefetch help build up demo test e2e faults chaos race sim index cachescale import soak explore mutants fuzz bench lint clean
 
 help: ## list these targets
@@ -35,6 +35,9 @@ ARCHES ?= amd64 arm64
 
 dist: ## build a tarball, a .deb and an .rpm into dist/ (ARCHES=amd64 skips the slow cross-build; VERSION=1.2.3)
 	GO=$(GO) deploy/packages/dist.sh dist $(ARCHES)
+
+dist-all: ## also build an image for each architecture, the Helm chart and the Python wheel (needs micromamba and pip)
+	GO=$(GO) deploy/packages/dist-all.sh dist $(ARCHES)
 
 up: build ## build and run a hub and a spoke in one process (UP="--wan 40ms,200mbit")
 	./bin/spokefs up $(UP)

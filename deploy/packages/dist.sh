@@ -1,7 +1,5 @@
 #!/usr/bin/env bash
 # dist.sh OUTDIR ARCH...: builds a tarball, a .deb and an .rpm for each architecture (amd64, arm64), and their checksums.
-#
-# VERSION sets the version. By default it is the commit's tag, or else a development version from its time and hash.
 set -euo pipefail
 umask 022
 mkdir -p "$1"
@@ -13,12 +11,8 @@ go=${GO:-go}
 tools=$(e2e/tools.sh dist)
 eval "$tools"
 
-if [ -z "${VERSION:-}" ]; then
-	VERSION=$(git describe --tags --exact-match --match 'v[0-9]*' 2>/dev/null ||
-		TZ=UTC git log -1 --date=format-local:%Y%m%d%H%M%S --format=0.1.0-dev.%cd.g%h)
-fi
-export VERSION=${VERSION#v}
-[[ $VERSION =~ ^[0-9]+\.[0-9]+\.[0-9]+(-[0-9A-Za-z.]+)?$ ]] || { echo "VERSION must be like 1.2.3 or 1.2.3-rc.1, got $VERSION" >&2; exit 1; }
+VERSION=$(deploy/packages/version.sh)
+export VERSION
 export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2>/dev/null || date +%s)}
 
 work=$(mktemp -d)
@@ -37,6 +31,7 @@ tree=$work/tree
 mkdir -p "$tree"/{bin,sbin,lib/systemd/system,share/{doc/spokefs,bash-completion/completions,zsh/site-functions,fish/vendor_completions.d}}
 ln -s ../bin/spokefs "$tree/sbin/mount.fuse.spokefs"
 cp deploy/packages/*.service "$tree/lib/systemd/system"
+install -D -t "$tree/share/spokefs/slurm" deploy/slurm/spokefs-{prolog,epilog}
 cp -r README.md LICENSE docs "$tree/share/doc/spokefs"
 "$native" man "$tree/share/man/man1" >/dev/null
 gzip -9n "$tree"/share/man/man1/*

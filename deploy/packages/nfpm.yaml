@@ -24,6 +24,7 @@ contents:
   - {src: tree/share/zsh/site-functions/_spokefs, dst: /usr/share/zsh/vendor-completions/_spokefs, packager: deb}
   - {src: tree/share/zsh/site-functions/_spokefs, dst: /usr/share/zsh/site-functions/_spokefs, packager: rpm}
   - {src: spokefs-spoke-smb.conf, dst: /usr/share/spokefs/}
+  - {src: tree/share/spokefs/slurm/*, dst: /usr/share/spokefs/slurm/}
   - {dst: /etc/spokefs, type: dir}
   - {dst: /var/lib/spokefs, type: dir}
 scripts:

@@ -10,6 +10,7 @@ rm -rf /etc/spokefs /var/lib/spokefs /mnt/* /etc/dpkg/dpkg.cfg.d # that last one
 dpkg --install --no-triggers /tmp/spokefs.deb
 [ "$(spokefs --version)" = "spokefs v1.2.3" ]
 ls /usr/share/man/man1/spokefs-hub-init.1.gz /usr/share/bash-completion/completions/spokefs /usr/share/doc/spokefs/docs/getting-started.md
+[ -x /usr/share/spokefs/slurm/spokefs-prolog ]
 problems=$(systemd-analyze verify --man=no /usr/lib/systemd/system/spokefs-{hub,spoke}.service 2>&1)
 fails grep spokefs <<<"$problems"
 
