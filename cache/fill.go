@@ -192,7 +192,9 @@ func (s *Store) FillKeep(ctx context.Context, class storage.Class, refs []storag
 }
 
 // FillRuns is FillKeep for blobs whose runs are known: runs is nil or as long as refs. Score 0 changes no scores.
-func (s *Store) FillRuns(ctx context.Context, class storage.Class, refs []storage.Ref, runs []Run, score uint32) (fetchedBytes int64, err error) {
+func (s *Store) FillRuns(
+	ctx context.Context, class storage.Class, refs []storage.Ref, runs []Run, score uint32,
+) (fetchedBytes int64, err error) {
 	return s.fill(ctx, class, refs, runs, func(ref storage.Ref) {
 		if score > 0 {
 			s.keepLocked(ref, score)
@@ -201,11 +203,15 @@ func (s *Store) FillRuns(ctx context.Context, class storage.Class, refs []storag
 }
 
 // fill calls claimed with the lock held for each blob, once that is cached or in flight.
-func (s *Store) fill(ctx context.Context, class storage.Class, refs []storage.Ref, runs []Run, claimed func(storage.Ref)) (fetched int64, err error) {
+func (s *Store) fill(
+	ctx context.Context, class storage.Class, refs []storage.Ref, runs []Run, claimed func(storage.Ref),
+) (fetched int64, err error) {
 	return s.fillBatch(ctx, batch{class: class}, refs, runs, claimed)
 }
 
-func (s *Store) fillBatch(ctx context.Context, b batch, refs []storage.Ref, runs []Run, claimed func(storage.Ref)) (fetched int64, err error) {
+func (s *Store) fillBatch(
+	ctx context.Context, b batch, refs []storage.Ref, runs []Run, claimed func(storage.Ref),
+) (fetched int64, err error) {
 	var flights []*flight
 	var created []bool
 	s.pool.mu.Lock()

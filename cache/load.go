@@ -198,7 +198,8 @@ func parseTable(slots []slot, table []byte, salt uint64, size int64) []slot {
 	evictions := false
 	for ; len(table) >= entryLen; table = table[entryLen:] {
 		hash := binary.LittleEndian.Uint64(table)
-		off, n := int64(binary.LittleEndian.Uint32(table[8:])), binary.LittleEndian.Uint32(table[12:])
+		off := int64(binary.LittleEndian.Uint32(table[8:]))
+		n := binary.LittleEndian.Uint32(table[12:])
 		switch {
 		case n == 0 && hash == evictionMark:
 			if i, ok := slotFrom(slots, off); ok {

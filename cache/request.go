@@ -82,7 +82,8 @@ func (s *Store) assignLocked(b *batch, f *flight) {
 	}
 	i := slices.IndexFunc(b.requests, func(r *request) bool { return r.peer == peer && r.class == class })
 	if i < 0 {
-		i, b.requests = len(b.requests), append(b.requests, &request{store: s, ctx: s.ctx, blobs: s.blobs, peer: peer, class: class})
+		i = len(b.requests)
+		b.requests = append(b.requests, &request{store: s, ctx: s.ctx, blobs: s.blobs, peer: peer, class: class})
 	}
 	f.req = b.requests[i]
 	f.req.flights = append(f.req.flights, f)

@@ -36,7 +36,8 @@ func (s *Store) State(ref storage.Ref) BlobState {
 	defer s.pool.mu.Unlock()
 	if id, ok := s.pool.index.Find(key); ok {
 		st := s.pool.index.Blob(id).State
-		return BlobState{Presence: Resident, Score: st.Score(), Pinned: st.Pinned(), Released: st.Queue() == evict.Released, Unread: st.Unread()}
+		return BlobState{Presence: Resident, Score: st.Score(), Pinned: st.Pinned(),
+			Released: st.Queue() == evict.Released, Unread: st.Unread()}
 	}
 	st := BlobState{Pinned: s.space.pins[key] > 0}
 	if f := s.flights[ref]; f != nil {

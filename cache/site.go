@@ -141,7 +141,9 @@ func (s *Store) FillFrom(ctx context.Context, from Peer, refs []storage.Ref) (fe
 // Serve reads blobs for a peer, and fetches the missing ones from the hub. For each it calls deliver with its index in
 // refs, and with its Raw form in *buf after the first reserved bytes. kind is 0 if the blob cannot be had here. An error
 // of deliver ends it.
-func (s *Store) Serve(ctx context.Context, class storage.Class, refs []storage.Ref, buf *[]byte, reserved int, deliver func(i int, kind storage.Kind) error) error {
+func (s *Store) Serve(
+	ctx context.Context, class storage.Class, refs []storage.Ref, buf *[]byte, reserved int, deliver func(i int, kind storage.Kind) error,
+) error {
 	flights, b := make([]*flight, len(refs)), batch{class: class, direct: true}
 	s.pool.mu.Lock()
 	for i, ref := range refs {

@@ -27,7 +27,8 @@ func (s *Store) Small(limit uint32) iter.Seq[storage.Blob] {
 					continue
 				}
 				data := buf[:at.size()]
-				if r, err := p.readRecord(seg, at.off(), at.size(), data, 0); err == nil && !yield(storage.Blob{Ref: r.ref, Kind: r.kind, Form: storage.Raw, Data: data}) {
+				if r, err := p.readRecord(seg, at.off(), at.size(), data, 0); err == nil &&
+					!yield(storage.Blob{Ref: r.ref, Kind: r.kind, Form: storage.Raw, Data: data}) {
 					return
 				}
 			}

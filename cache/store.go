@@ -319,7 +319,8 @@ func (s *Store) Stats() Stats {
 		Hits: s.hits.Load(), Misses: s.misses.Load(), Late: s.late.Load(),
 		HitBytes: s.hitBytes.Load(), FetchedRaw: s.fetchedRaw.Load(), Fetched: s.fetched.Load(),
 		Corrupt: sp.corrupt, Evicted: sp.evicted, Unwritten: s.unwritten.Load(),
-		Bytes: sp.bytes, Limit: limit, Tenant: sp.share.name, Guaranteed: guaranteed, Warmed: s.warmed.Load(), WarmedUsed: s.warmedUsed.Load(),
+		Bytes: sp.bytes, Limit: limit, Tenant: sp.share.name, Guaranteed: guaranteed,
+		Warmed: s.warmed.Load(), WarmedUsed: s.warmedUsed.Load(),
 		Kept: totals.Kept, Pinned: totals.Pinned, Reused: totals.Reused, Rewritten: sp.rewritten, Shared: s.sharing.total(),
 		FromPeers: s.fromPeers.Load(), ToPeers: s.toPeers.Load(),
 	}

@@ -40,7 +40,8 @@ a node's entries may be missing. Gaps are shown whichever user, protocol, action
 // Run implements the command.
 func (c *accessesCmd) Run(ctx context.Context) error {
 	q := admin.AccessQuery{
-		Namespace: c.Namespace, Site: c.Site, User: c.User, Protocol: strings.ToLower(c.Protocol), Action: strings.ToLower(c.Action), Path: c.Path, Refused: c.Refused,
+		Namespace: c.Namespace, Site: c.Site, User: c.User, Protocol: strings.ToLower(c.Protocol),
+		Action: strings.ToLower(c.Action), Path: c.Path, Refused: c.Refused,
 	}
 	var badSince, badUntil error
 	q.Since, badSince = parseMoment("--since", c.Since, time.Now())
@@ -107,7 +108,8 @@ func parseMoment(flag, text string, now time.Time) (time.Time, error) {
 	if text = strings.TrimSpace(text); text == "" {
 		return time.Time{}, nil
 	}
-	for _, layout := range []string{time.RFC3339, time.DateOnly, time.DateTime, "2006-01-02T15:04:05", "2006-01-02 15:04", "2006-01-02T15:04"} {
+	for _, layout := range []string{time.RFC3339, time.DateOnly, time.DateTime,
+		"2006-01-02T15:04:05", "2006-01-02 15:04", "2006-01-02T15:04"} {
 		if t, err := time.ParseInLocation(layout, text, time.Local); err == nil {
 			return t, nil
 		}

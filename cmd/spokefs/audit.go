@@ -43,14 +43,17 @@ func (c *auditCmd) Run(ctx context.Context) error {
 		if e.Target != "" {
 			details = append(details, "at "+e.Target)
 		}
-		rows = append(rows, []string{localTime(e.Time), cmp.Or(e.User, "-"), cmp.Or(e.From, "-"), e.Node, e.Action, e.Outcome, strings.Join(nonEmpty(details), " ")})
+		rows = append(rows, []string{
+			localTime(e.Time), cmp.Or(e.User, "-"), cmp.Or(e.From, "-"), e.Node, e.Action, e.Outcome, strings.Join(nonEmpty(details), " "),
+		})
 	}
 	return c.show(all, func() { table(rows) })
 }
 
 func (c *auditCmd) read(ctx context.Context) (all []admin.AuditEntry, err error) {
 	const pageSize = 1000
-	n, q := c.node(), admin.AuditQuery{User: c.User, Namespace: c.Namespace, Refused: c.Refused, Limit: pageSize}
+	n := c.node()
+	q := admin.AuditQuery{User: c.User, Namespace: c.Namespace, Refused: c.Refused, Limit: pageSize}
 	if c.Since > 0 {
 		q.Since = time.Now().Add(-c.Since)
 	}

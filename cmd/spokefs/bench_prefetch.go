@@ -141,7 +141,10 @@ func saveTrace(name string, t *replay.Trace) error {
 	fmt.Fprintf(f, "# lead=%g\n", t.Lead.Seconds())
 	w := csv.NewWriter(f)
 	for _, r := range t.Reads {
-		w.Write([]string{fmt.Sprintf("%.6f", r.Time.Seconds()), fmt.Sprint(r.Stream), r.File, fmt.Sprint(r.Offset), fmt.Sprint(r.Length), fmt.Sprint(r.Size)})
+		w.Write([]string{
+			fmt.Sprintf("%.6f",
+				r.Time.Seconds()), fmt.Sprint(r.Stream), r.File, fmt.Sprint(r.Offset), fmt.Sprint(r.Length), fmt.Sprint(r.Size),
+		})
 	}
 	w.Flush()
 	return errors.Join(w.Error(), f.Close())

@@ -130,7 +130,9 @@ func (c *benchTrainCmd) config() (trainbench.Config, error) {
 
 func (c *benchTrainCmd) job() (trainbench.Job, error) {
 	w, err := trainbench.WorkloadNamed(c.Workload)
-	w.Files, w.Size, w.Workers = cmp.Or(c.Files, w.Files), cmp.Or(c.Size.Bytes, w.Size), cmp.Or(c.Workers, w.Workers)
+	w.Files = cmp.Or(c.Files, w.Files)
+	w.Size = cmp.Or(c.Size.Bytes, w.Size)
+	w.Workers = cmp.Or(c.Workers, w.Workers)
 	w.Batch, w.Step = cmp.Or(c.Batch, w.Batch), cmp.Or(c.Step, w.Step)
 	job := trainbench.Job{
 		Workload: w, Ranks: c.Ranks, Epochs: c.Epochs, Order: trainbench.Order(c.Order), Seed: rand.Uint32N(1 << 20),

@@ -68,7 +68,8 @@ func loadContexts() (*contextsFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	if json.Unmarshal(text, f) != nil || f.Version != 1 || f.Contexts == nil || slices.Contains(slices.Collect(maps.Values(f.Contexts)), nil) {
+	if json.Unmarshal(text, f) != nil || f.Version != 1 || f.Contexts == nil ||
+		slices.Contains(slices.Collect(maps.Values(f.Contexts)), nil) {
 		return nil, fmt.Errorf("%s is damaged or from a later release: remove it and log in again", path)
 	}
 	return f, nil

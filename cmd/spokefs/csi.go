@@ -39,7 +39,9 @@ changes of the two files. The Helm chart runs it beside Kubernetes' provisioner.
 
 // Run implements the command.
 func (c *csiControllerCmd) Run(ctx context.Context) error {
-	controller, err := csi.NewController(csi.ControllerConfig{URLs: trimmed(c.API), TokenFile: c.TokenFile, CAFile: c.CAFile, Version: version(), Log: c.logger()})
+	controller, err := csi.NewController(csi.ControllerConfig{
+		URLs: trimmed(c.API), TokenFile: c.TokenFile, CAFile: c.CAFile, Version: version(), Log: c.logger(),
+	})
 	if err != nil {
 		return err
 	}

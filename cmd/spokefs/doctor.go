@@ -95,16 +95,19 @@ the network nor the data directory; 'spokefs doctor' does. The exit status is 1 
 func (c *configCheck) Run() error {
 	files := c.files()
 	if len(files) == 0 {
-		return fmt.Errorf("neither %s nor %s exists: name a config file", setup.DefaultLayout(setup.Hub).Config, setup.DefaultLayout(setup.Spoke).Config)
+		return fmt.Errorf("neither %s nor %s exists: name a config file",
+			setup.DefaultLayout(setup.Hub).Config, setup.DefaultLayout(setup.Spoke).Config)
 	}
 	var results []object
 	var valid []string
 	var errs []error
 	for _, file := range files {
 		if _, err := config.LoadNode(file); err != nil {
-			results, errs = append(results, object{"file": file, "valid": false, "error": err.Error()}), append(errs, err)
+			results = append(results, object{"file": file, "valid": false, "error": err.Error()})
+			errs = append(errs, err)
 		} else {
-			results, valid = append(results, object{"file": file, "valid": true}), append(valid, file)
+			results = append(results, object{"file": file, "valid": true})
+			valid = append(valid, file)
 		}
 	}
 	return errors.Join(append(errs, c.show(results, func() {

@@ -52,7 +52,10 @@ func (c *gcCmd) Run(ctx context.Context) error {
 }
 
 func printGarbage(g admin.Garbage) {
-	rows, objects, bytes, live := [][]string{{"KIND", "OBJECTS", "BYTES", "IN USE"}}, 0, int64(0), int64(0)
+	rows := [][]string{{"KIND", "OBJECTS", "BYTES", "IN USE"}}
+	objects := 0
+	bytes := int64(0)
+	live := int64(0)
 	for _, k := range g.Kinds {
 		objects, bytes, live = objects+k.Objects, bytes+k.Bytes, live+k.Live
 		if k.Objects > 0 {

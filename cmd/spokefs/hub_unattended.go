@@ -49,7 +49,8 @@ func (c *hubRun) serveProvisioned(ctx context.Context, cfg config.Config, log *s
 	if err != nil {
 		return err
 	}
-	p := setup.Provisioner{File: c.Provision, Hub: admin.Dial(socketOf(cfg.Hub.Data)), Store: setup.SecretDir(plan.Directory), Log: log, Now: time.Now}
+	p := setup.Provisioner{File: c.Provision, Hub: admin.Dial(socketOf(cfg.Hub.Data)),
+		Store: setup.SecretDir(plan.Directory), Log: log, Now: time.Now}
 	if plan.Kubernetes {
 		if p.Store, err = kube.InCluster(); err != nil {
 			return err

@@ -110,7 +110,9 @@ func (c *keyList) Run(ctx context.Context) error {
 		if k.ReadOnly {
 			access = "read-only"
 		}
-		rows = append(rows, []string{k.Access, fmt.Sprint(k.UID), fmt.Sprint(k.GID), buckets, access, cmp.Or(k.Prefix, "-"), localTime(keyExpiry(k))})
+		rows = append(rows, []string{
+			k.Access, fmt.Sprint(k.UID), fmt.Sprint(k.GID), buckets, access, cmp.Or(k.Prefix, "-"), localTime(keyExpiry(k)),
+		})
 	}
 	return c.show(each(ks, keyJSON), func() { table(withTenants(rows, ks, func(k system.Key) string { return k.Tenant })) })
 }

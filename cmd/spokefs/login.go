@@ -109,7 +109,8 @@ func (c *loginCmd) trust(ctx context.Context, h, old *hubContext) (err error) {
 	if err != nil || trusted {
 		return err
 	}
-	unknown := fmt.Sprintf("the hub's certificate has the fingerprint %s; compare it with what 'spokefs status' shows at the hub", fingerprint)
+	unknown := fmt.Sprintf("the hub's certificate has the fingerprint %s; compare it with what 'spokefs status' shows at the hub",
+		fingerprint)
 	if !term.IsTerminal(int(os.Stdin.Fd())) {
 		return errors.New(unknown + ", and pass it with --fingerprint")
 	}
@@ -297,4 +298,5 @@ func (t target) identity(ctx context.Context) (api.Identity, error) {
 	return hub.Identity(ctx)
 }
 
-var errNotLoggedIn = errors.New("this command talks to the admin socket, which has no user and allows everything; see 'spokefs login --help'")
+var errNotLoggedIn = errors.New("this command talks to the admin socket, which has no user and allows everything; " +
+	"see 'spokefs login --help'")

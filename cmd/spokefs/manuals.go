@@ -54,5 +54,7 @@ func (c *manCmd) Run() error {
 			return err
 		}
 	}
-	return c.show(object{"dir": c.Dir, "pages": slices.Sorted(maps.Keys(pages))}, func() { printf("wrote %d pages to %s\n", len(pages), c.Dir) })
+	return c.show(object{"dir": c.Dir, "pages": slices.Sorted(maps.Keys(pages))}, func() {
+		printf("wrote %d pages to %s\n", len(pages), c.Dir)
+	})
 }

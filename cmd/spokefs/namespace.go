@@ -55,7 +55,8 @@ func (c *namespaceCreate) Run(ctx context.Context) (err error) {
 	} else if old != nil && old.Namespace != c.Name {
 		return fmt.Errorf("portal %s already exports namespace %s: remove it or choose another name", c.Name, old.Namespace)
 	}
-	if err := n.CreateNamespaceWith(ctx, admin.NewNamespace{Name: c.Name, ChunkSize: c.ChunkSize.Bytes, Tenant: tenant, Bytes: c.Bytes.Bytes}); err != nil {
+	if err := n.CreateNamespaceWith(ctx,
+		admin.NewNamespace{Name: c.Name, ChunkSize: c.ChunkSize.Bytes, Tenant: tenant, Bytes: c.Bytes.Bytes}); err != nil {
 		return err
 	}
 	if err := n.SetPortal(ctx, system.Portal{Name: c.Name, Namespace: c.Name, Path: "/"}); err != nil {
@@ -82,7 +83,9 @@ func (c *namespaceList) Run(ctx context.Context) error {
 	}
 	rows := [][]string{{"NAMESPACE", "ID", "BYTES", "FILES"}}
 	for _, n := range s.Namespaces {
-		rows = append(rows, []string{n.Name, fmt.Sprintf("%#x", n.ID), size(n.Usage.Bytes - n.Usage.FreeBytes), fmt.Sprint(n.Usage.Inodes - n.Usage.FreeInodes)})
+		rows = append(rows, []string{
+			n.Name, fmt.Sprintf("%#x", n.ID), size(n.Usage.Bytes - n.Usage.FreeBytes), fmt.Sprint(n.Usage.Inodes - n.Usage.FreeInodes),
+		})
 	}
 	tenants, list := namespaceTenants(ctx, c.node(), &s), each(s.Namespaces, namespaceJSON)
 	for i, n := range s.Namespaces {

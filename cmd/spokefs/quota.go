@@ -70,7 +70,9 @@ func (c *quotaList) Run(ctx context.Context) error {
 	}
 	rows := [][]string{{"PATH", "USED", "OF", "FILES", "OF"}}
 	for _, q := range all {
-		rows = append(rows, []string{q.Path, size(q.Used), of(q.Bytes, size(q.Bytes)), fmt.Sprint(q.UsedInodes), of(q.Inodes, fmt.Sprint(q.Inodes))})
+		rows = append(rows, []string{
+			q.Path, size(q.Used), of(q.Bytes, size(q.Bytes)), fmt.Sprint(q.UsedInodes), of(q.Inodes, fmt.Sprint(q.Inodes)),
+		})
 	}
 	return c.show(all, func() { table(rows) })
 }

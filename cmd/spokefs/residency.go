@@ -170,7 +170,8 @@ func printResidency(r admin.Residency) {
 			rows = append(rows, []string{s.Spoke + "/" + n.Node, n.State, timeOrDash(n.First), timeOrDash(n.Purged), nodeNote(n)})
 		}
 		if s.State == admin.ResidencyUnpublished && !s.Discard {
-			advice = append(advice, fmt.Sprintf("%s keeps unpublished writes. Admit it again to publish them, or run 'spokefs residency discard %s %[1]s --accept-loss'.", s.Spoke, r.Namespace))
+			advice = append(advice, fmt.Sprintf("%s keeps unpublished writes. "+
+				"Admit it again to publish them, or run 'spokefs residency discard %s %[1]s --accept-loss'.", s.Spoke, r.Namespace))
 		}
 	}
 	table(rows)

@@ -43,7 +43,8 @@ func (c *scrubCmd) Run(ctx context.Context) error {
 		}
 	})
 	if left.Blobs > 0 {
-		return fmt.Errorf("scrub: %d blobs could not be repaired: restore the bad objects and run scrub with --bad, or rewrite the files", left.Blobs)
+		return fmt.Errorf("scrub: %d blobs could not be repaired: "+
+			"restore the bad objects and run scrub with --bad, or rewrite the files", left.Blobs)
 	}
 	return err
 }

@@ -66,7 +66,9 @@ func (c *newNode) start(ctx context.Context, r *setup.Result, firstRun func() er
 		}
 		for _, e := range s.Endpoints {
 			if e.Protocol == "api" { // its note is the certificate's fingerprint
-				next = append(next, nextStep{"sign in from another machine, with an API token", setup.Command("login", e.Address, "--fingerprint", e.Note)})
+				next = append(next, nextStep{
+					"sign in from another machine, with an API token", setup.Command("login", e.Address, "--fingerprint", e.Note),
+				})
 			}
 		}
 		return c.report(r, &s, service, append(next, restart))
@@ -129,7 +131,8 @@ func (c *newHubNode) options() setup.HubOptions {
 		notef("the credentials in the environment are temporary: replace the saved ones before they expire")
 	}
 	return setup.HubOptions{
-		Layout: c.layout(setup.Hub), Name: c.Name, Address: c.Address, Listen: c.Listen, Advertise: c.Advertise, Cluster: c.Cluster, API: c.API,
+		Layout: c.layout(setup.Hub), Name: c.Name, Address: c.Address,
+		Listen: c.Listen, Advertise: c.Advertise, Cluster: c.Cluster, API: c.API,
 		Bucket: c.Bucket, Endpoint: c.Endpoint, Region: c.Region, Credentials: c.Credentials, MasterKey: c.MasterKey,
 		Service: !c.Foreground && c.layout(setup.Hub).HasService(),
 	}
@@ -175,7 +178,8 @@ func (c *hubInit) nextSteps(r *setup.Result) (next []nextStep) {
 	if c.NoStart {
 		next = append(next, nextStep{"create a namespace", adminCommand(r, "namespace", "create", c.Namespace)})
 	}
-	join, needs := []string{"hub", "join", "TOKEN", "--bucket", c.Bucket}, "the bucket's credentials"
+	join := []string{"hub", "join", "TOKEN", "--bucket", c.Bucket}
+	needs := "the bucket's credentials"
 	if b := r.Settings.Hub.Bucket; b.Endpoint != "" {
 		join = append(join, "--endpoint", b.Endpoint)
 	}
@@ -191,7 +195,10 @@ func (c *hubInit) nextSteps(r *setup.Result) (next []nextStep) {
 	if r.Settings.Hub.API.Listen != "" {
 		next = append(next,
 			nextStep{"open the web console: this prints a link that signs you in", adminCommand(r, "console")},
-			nextStep{"manage the hub from other machines: create the first admin here", adminCommand(r, "user", "create", "NAME", "--role", "admin")},
+			nextStep{
+				"manage the hub from other machines: create the first admin here",
+				adminCommand(r, "user", "create", "NAME", "--role", "admin"),
+			},
 			nextStep{"and an API token for that admin", adminCommand(r, "token", "create", "laptop", "--user", "NAME")},
 		)
 	}
@@ -252,7 +259,8 @@ has joined uses the token again only if its certificate has expired.`
 
 // Run implements the command.
 func (c *spokeJoin) Run(ctx context.Context) error {
-	dataOnly := c.Data != "" && len(c.Mount) == 0 && c.NFS+c.S3+c.Config == "" && c.Cache.Bytes == 0 && !c.Encrypt && !c.Foreground && !c.NoStart
+	dataOnly := c.Data != "" && len(c.Mount) == 0 && c.NFS+c.S3+c.Config == "" &&
+		c.Cache.Bytes == 0 && !c.Encrypt && !c.Foreground && !c.NoStart
 	switch {
 	case (c.Token == "") == (c.TokenFile == ""):
 		return errors.New("give either a token or --token-file")

@@ -70,7 +70,9 @@ func (c *spokeNodes) Run(ctx context.Context) error {
 		if n.Encrypted {
 			form = "encrypted"
 		}
-		rows = append(rows, []string{n.Spoke + "/" + n.Node, form, strconv.Itoa(n.KeysIssued), timeOrDash(n.LastKey), timeOrDash(n.Revoked)})
+		rows = append(rows, []string{
+			n.Spoke + "/" + n.Node, form, strconv.Itoa(n.KeysIssued), timeOrDash(n.LastKey), timeOrDash(n.Revoked),
+		})
 	}
 	return c.show(orEmpty(all), func() { table(rows) })
 }

@@ -26,7 +26,9 @@ The attached hub's users and keys have no access here.`
 
 // Run implements the command.
 func (c *spokeAttach) Run(ctx context.Context) error {
-	h, err := c.spokeNode().AttachHub(ctx, admin.Attach{Name: c.Name, Token: strings.TrimSpace(c.Token), PeerListen: c.PeerListen, PeerAdvertise: c.PeerAdvertise})
+	h, err := c.spokeNode().AttachHub(ctx, admin.Attach{
+		Name: c.Name, Token: strings.TrimSpace(c.Token), PeerListen: c.PeerListen, PeerAdvertise: c.PeerAdvertise,
+	})
 	if err != nil {
 		return err
 	}

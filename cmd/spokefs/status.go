@@ -62,7 +62,8 @@ func (c *statusCmd) gather(ctx context.Context) (s fullStatus, err error) {
 		}
 		findings := slices.Clone(all.Findings)
 		for _, own := range s.Findings { // the hub may not reach this spoke
-			if s.Link != nil && !slices.ContainsFunc(findings, func(f admin.Finding) bool { return f.Code == own.Code && f.Node == own.Node }) {
+			if s.Link != nil &&
+				!slices.ContainsFunc(findings, func(f admin.Finding) bool { return f.Code == own.Code && f.Node == own.Node }) {
 				findings = append(findings, own)
 			}
 		}
@@ -128,7 +129,8 @@ func printVersions(s *admin.Status) {
 }
 
 func printCaches(s *admin.Status) {
-	printf("cache %s of %s, %d hits, %d misses, %d corrupt\n", size(s.Cache.Bytes), size(s.Cache.Limit), s.Cache.Hits, s.Cache.Misses, s.Cache.Corrupt)
+	printf("cache %s of %s, %d hits, %d misses, %d corrupt\n",
+		size(s.Cache.Bytes), size(s.Cache.Limit), s.Cache.Hits, s.Cache.Misses, s.Cache.Corrupt)
 	printTenantShares(s.Tenants)
 	if c := s.HubCache; c != nil {
 		printf("hub cache %s of %s, %d hits, %d corrupt\n", size(c.Bytes), size(c.Limit), c.Hits, c.Corrupt)
@@ -160,7 +162,8 @@ func printLink(s *admin.Status) {
 	printf("saved %s by the cache, %s by deduplication, %s by compression\n", size(l.Down.SavedByCache+l.Up.SavedByCache),
 		size(l.Down.SavedByDeduplication+l.Up.SavedByDeduplication), size(l.Down.SavedByCompression+l.Up.SavedByCompression))
 	if l.Down.Rate > 0 || l.Up.Rate > 0 || l.EgressLimit > 0 {
-		printf("limit %s down, %s up; egress today %s\n", rateLimit(l.Down.Rate), rateLimit(l.Up.Rate), egress(l.EgressToday, l.EgressLimit))
+		printf("limit %s down, %s up; egress today %s\n",
+			rateLimit(l.Down.Rate), rateLimit(l.Up.Rate), egress(l.EgressToday, l.EgressLimit))
 	}
 }
 

@@ -94,7 +94,8 @@ func (f *tenantFlags) set(ctx context.Context, create bool) error {
 	if f.Bytes != nil {
 		t.MaxBytes = f.Bytes.Bytes
 	}
-	t.MaxNamespaces, t.Weight = *cmp.Or(f.Namespaces, &t.MaxNamespaces), *cmp.Or(f.Weight, &t.Weight)
+	t.MaxNamespaces = *cmp.Or(f.Namespaces, &t.MaxNamespaces)
+	t.Weight = *cmp.Or(f.Weight, &t.Weight)
 	return f.done(n.SetTenant(ctx, t))
 }
 

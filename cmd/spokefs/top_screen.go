@@ -47,7 +47,8 @@ func (s topScreen) sparkline(count func(*admin.Activity) int64) string {
 	if !s.live {
 		return ""
 	}
-	bars, rates := []rune("▁▂▃▄▅▆▇█"), each(s.history, func(a admin.Activity) float64 { return perSecond(&a, max(0, count(&a))) })
+	bars := []rune("▁▂▃▄▅▆▇█")
+	rates := each(s.history, func(a admin.Activity) float64 { return perSecond(&a, max(0, count(&a))) })
 	peak := max(slices.Max(rates), 1)
 	return string(each(rates, func(r float64) rune { return bars[int(r/peak*float64(len(bars)-1))] }))
 }
@@ -117,7 +118,10 @@ func (s topScreen) summary() [][]string {
 		rows = append(rows,
 			[]string{"wan", s.bytesPerSecond(a.Received) + " down", s.bytesPerSecond(a.Sent) + " up",
 				s.sparkline(func(a *admin.Activity) int64 { return a.Received + a.Sent })},
-			[]string{"limits", rateLimit(l.Down.Rate) + " down", rateLimit(l.Up.Rate) + " up", "egress today " + egress(l.EgressToday, l.EgressLimit)})
+			[]string{
+				"limits", rateLimit(l.Down.Rate) + " down", rateLimit(l.Up.Rate) + " up",
+				"egress today " + egress(l.EgressToday, l.EgressLimit),
+			})
 	}
 	return rows
 }
@@ -129,8 +133,9 @@ func (s topScreen) protocols() [][]string {
 		if p.Requests > 0 {
 			mean = (p.Time / time.Duration(p.Requests)).Round(time.Microsecond).String()
 		}
-		rows = append(rows, []string{p.Protocol, fmt.Sprintf("%.0f", perSecond(&s.now, p.Requests)), fmt.Sprintf("%.0f", perSecond(&s.now, p.Failed)),
-			s.bytesPerSecond(p.Read), s.bytesPerSecond(p.Written), mean})
+		rows = append(rows,
+			[]string{p.Protocol, fmt.Sprintf("%.0f", perSecond(&s.now, p.Requests)), fmt.Sprintf("%.0f", perSecond(&s.now, p.Failed)),
+				s.bytesPerSecond(p.Read), s.bytesPerSecond(p.Written), mean})
 	}
 	return rows
 }
@@ -145,8 +150,9 @@ func (s topScreen) jobs() [][]string {
 	for _, r := range s.now.Jobs {
 		for _, j := range r.Jobs {
 			if j.ID != 0 {
-				all = append(all, job{j.Idle, []string{fmt.Sprint(j.ID), j.Pattern, fmt.Sprint(j.Epoch), size(j.Read), percent(j.Hits, j.Opens),
-					j.Waited.Round(time.Millisecond).String(), r.Namespace + ":" + j.Path}})
+				all = append(all,
+					job{j.Idle, []string{fmt.Sprint(j.ID), j.Pattern, fmt.Sprint(j.Epoch), size(j.Read), percent(j.Hits, j.Opens),
+						j.Waited.Round(time.Millisecond).String(), r.Namespace + ":" + j.Path}})
 			}
 		}
 	}

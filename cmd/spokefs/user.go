@@ -76,7 +76,10 @@ func (f *userFlags) apply(u *admin.User) (err error) {
 			u.Expires = time.Now().Add(*f.TTL)
 		}
 	}
-	u.UID, u.GIDs, u.OIDC, u.Disabled = cmp.Or(f.UID, u.UID), *cmp.Or(f.GIDs, &u.GIDs), *cmp.Or(f.OIDC, &u.OIDC), *cmp.Or(f.Disabled, &u.Disabled)
+	u.UID = cmp.Or(f.UID, u.UID)
+	u.GIDs = *cmp.Or(f.GIDs, &u.GIDs)
+	u.OIDC = *cmp.Or(f.OIDC, &u.OIDC)
+	u.Disabled = *cmp.Or(f.Disabled, &u.Disabled)
 	return err
 }
 
@@ -229,7 +232,8 @@ func (c *userList) Run(ctx context.Context) error {
 			state = "expired"
 		}
 		gids := strings.Join(each(u.GIDs, func(id uint32) string { return fmt.Sprint(id) }), ",")
-		rows = append(rows, []string{u.Name, rolesText(u.Roles), cmp.Or(strings.Join(u.Groups, ","), "-"), uid, cmp.Or(gids, "-"), hasPassword, cmp.Or(u.OIDC, "-"),
+		rows = append(rows, []string{u.Name, rolesText(u.Roles), cmp.Or(strings.Join(u.Groups, ","), "-"),
+			uid, cmp.Or(gids, "-"), hasPassword, cmp.Or(u.OIDC, "-"),
 			cmp.Or(strings.Join(u.Portals, ","), "all"), state})
 	}
 	return c.show(all, func() { table(withTenants(rows, all, func(u admin.User) string { return u.Tenant })) })

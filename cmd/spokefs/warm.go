@@ -109,7 +109,9 @@ func (c *warmList) Run(ctx context.Context) error {
 		if j.Site {
 			kind = "site " + kind
 		}
-		rows = append(rows, []string{fmt.Sprint(j.ID), kind, j.State, fmt.Sprint(j.Files), size(j.DoneBytes), size(j.Bytes), quoteSubtree(j.Subtree), j.Error})
+		rows = append(rows, []string{
+			fmt.Sprint(j.ID), kind, j.State, fmt.Sprint(j.Files), size(j.DoneBytes), size(j.Bytes), quoteSubtree(j.Subtree), j.Error,
+		})
 	}
 	return c.show(jobs, func() { table(rows) })
 }

@@ -79,29 +79,54 @@ var table = map[string]rule{
 
 	// Roles
 	"fabric/hub/internal/group": {imports: []string{"fabric", "fabric/kv", "fabric/namespace", "storage", "storage/pack"}},
-	"fabric/hub/maintenance":    {imports: []string{"fabric", "fabric/collect", "fabric/hub/internal/group", "fabric/kv", "fabric/manifest", "fabric/namespace", "storage", "storage/chunk", "storage/pack"}},
-	"fabric/hub":                {imports: []string{"fabric", "fabric/collect", "fabric/hub/internal/group", "fabric/hub/maintenance", "fabric/kv", "fabric/namespace", "fabric/system", "fabric/rights", "fabric/manifest", "storage", "storage/chunk", "storage/pack"}},
-	"fabric/spoke":              {imports: []string{"fabric", "fabric/spoke/internal/...", "fabric/namespace", "fabric/rights", "fabric/manifest", "cache", "cache/journal", "prefetch", "prefetch/engine", "storage", "storage/chunk", "internal/base/invariant"}},
-	"fabric/spoke/internal/...": {imports: []string{"fabric", "fabric/spoke/internal/content", "fabric/namespace", "fabric/manifest", "cache", "cache/journal", "prefetch", "prefetch/engine", "storage", "storage/chunk"}},
-	"fabric/wire":               {imports: []string{"fabric", "fabric/namespace", "fabric/system", "fabric/rights", "fabric/identity", "storage", "proto/..."}},
-	"fabric/admin":              {imports: []string{"fabric", "prefetch", "fabric/namespace", "fabric/system", "fabric/rights", "fabric/identity", "storage", "proto/..."}},
+	"fabric/hub/maintenance": {imports: []string{
+		"fabric", "fabric/collect", "fabric/hub/internal/group",
+		"fabric/kv", "fabric/manifest", "fabric/namespace", "storage", "storage/chunk", "storage/pack",
+	}},
+	"fabric/hub": {imports: []string{
+		"fabric", "fabric/collect", "fabric/hub/internal/group", "fabric/hub/maintenance", "fabric/kv", "fabric/namespace",
+		"fabric/system", "fabric/rights", "fabric/manifest", "storage", "storage/chunk", "storage/pack",
+	}},
+	"fabric/spoke": {imports: []string{
+		"fabric", "fabric/spoke/internal/...", "fabric/namespace", "fabric/rights", "fabric/manifest", "cache",
+		"cache/journal", "prefetch", "prefetch/engine", "storage", "storage/chunk", "internal/base/invariant",
+	}},
+	"fabric/spoke/internal/...": {imports: []string{
+		"fabric", "fabric/spoke/internal/content", "fabric/namespace", "fabric/manifest",
+		"cache", "cache/journal", "prefetch", "prefetch/engine", "storage", "storage/chunk",
+	}},
+	"fabric/wire": {imports: []string{
+		"fabric", "fabric/namespace", "fabric/system", "fabric/rights", "fabric/identity", "storage", "proto/...",
+	}},
+	"fabric/admin": {imports: []string{
+		"fabric", "prefetch", "fabric/namespace", "fabric/system", "fabric/rights", "fabric/identity", "storage", "proto/...",
+	}},
 
 	// Nodes: the control plane, without front ends
-	"fabric/fsutil":                            {imports: []string{"fabric"}, testImports: []string{"fabric/namespace", "fabric/spoke"}},
-	"fabric/host":                              {imports: []string{"fabric", "fabric/config", "storage", "storage/crypt", "storage/disk"}},
-	"internal/site/diskcache":                  {imports: []string{"cache", "fabric/admin", "fabric/config", "fabric/host", "storage/disk"}},
-	"internal/site/sitecache":                  {imports: []string{"cache", "fabric/manifest", "storage"}, testImports: []string{"fabric/identity"}},
+	"fabric/fsutil": {imports: []string{"fabric"}, testImports: []string{"fabric/namespace", "fabric/spoke"}},
+	"fabric/host":   {imports: []string{"fabric", "fabric/config", "storage", "storage/crypt", "storage/disk"}},
+	"internal/site/diskcache": {imports: []string{
+		"cache", "fabric/admin", "fabric/config", "fabric/host", "storage/disk",
+	}},
+	"internal/site/sitecache": {
+		imports: []string{"cache", "fabric/manifest", "storage"}, testImports: []string{"fabric/identity"},
+	},
 	"fabric/spokenode/internal/mirror":         {imports: []string{"cache/journal", "fabric", "storage/disk"}},
 	"internal/host/machine/internal/awskms":    {imports: []string{"storage", "storage/crypt"}},
 	"internal/host/objectstore/...":            {imports: []string{"storage", "internal/host/objectstore", "internal/base/textfile"}},
 	"internal/host/machine/internal/proxydial": {},
 	"internal/host/machine/internal/bootclock": {},
-	"internal/host/machine":                    {imports: []string{"internal/host/machine/internal/awskms", "internal/host/machine/internal/bootclock", "internal/host/objectstore/...", "internal/host/machine/internal/proxydial", "fabric", "fabric/config", "fabric/host", "protocols/fuse", "storage/..."}},
+	"internal/host/machine": {imports: []string{
+		"internal/host/machine/internal/awskms", "internal/host/machine/internal/bootclock", "internal/host/objectstore/...",
+		"internal/host/machine/internal/proxydial", "fabric", "fabric/config", "fabric/host", "protocols/fuse", "storage/...",
+	}},
 	"fabric/spokenode": {imports: []string{"cache/...", "fabric", "fabric/admin", "fabric/config", "fabric/host", "fabric/identity",
-		"fabric/namespace", "fabric/rights", "fabric/spoke", "fabric/system", "fabric/wire", "internal/access/accesslog", "internal/site/diskcache", "fabric/spokenode/internal/mirror", "internal/site/sitecache",
+		"fabric/namespace", "fabric/rights", "fabric/spoke", "fabric/system", "fabric/wire", "internal/access/accesslog",
+		"internal/site/diskcache", "fabric/spokenode/internal/mirror", "internal/site/sitecache",
 		"storage", "storage/chunk", "storage/disk"},
 		testImports: []string{"internal/host/machine"}},
-	"fabric/hubnode": {imports: []string{"cache", "fabric/...", "internal/access/accesslog", "internal/access/audit", "fabric/hubnode/internal/dirtotals", "internal/site/diskcache", "internal/access/login", "internal/access/password",
+	"fabric/hubnode": {imports: []string{"cache", "fabric/...", "internal/access/accesslog", "internal/access/audit",
+		"fabric/hubnode/internal/dirtotals", "internal/site/diskcache", "internal/access/login", "internal/access/password",
 		"storage", "storage/backup", "storage/chunk", "storage/crypt", "storage/disk", "storage/pack"},
 		testImports: []string{"internal/host/machine", "storage/folder"}},
 
@@ -111,22 +136,31 @@ var table = map[string]rule{
 	"internal/control/console":          {},
 	"internal/base/keylimit":            {},
 	"internal/access/audit":             {imports: []string{"fabric", "fabric/admin", "internal/base/keylimit", "storage/disk"}},
-	"internal/control/gateway":          {imports: []string{"fabric", "fabric/admin", "fabric/hubnode", "fabric/namespace", "fabric/system", "internal/access/audit", "internal/base/keylimit"}},
-	"fabric/api":                        {imports: []string{"fabric", "fabric/admin", "fabric/system", "prefetch"}},
+	"internal/control/gateway": {imports: []string{
+		"fabric", "fabric/admin", "fabric/hubnode", "fabric/namespace", "fabric/system", "internal/access/audit", "internal/base/keylimit",
+	}},
+	"fabric/api": {imports: []string{"fabric", "fabric/admin", "fabric/system", "prefetch"}},
 	"internal/control/rest": {imports: []string{"fabric", "fabric/admin", "fabric/api", "fabric/config", "fabric/hubnode", "fabric/system",
 		"internal/control/console", "internal/control/gateway", "internal/base/tlsfiles", "protocols/web/..."}},
-	"internal/control/ops": {imports: []string{"fabric", "fabric/admin", "fabric/api", "fabric/namespace", "fabric/system", "internal/access/audit",
+	"internal/control/ops": {imports: []string{"fabric", "fabric/admin",
+		"fabric/api", "fabric/namespace", "fabric/system", "internal/access/audit",
 		"internal/control/gateway", "internal/control/rest", "prefetch", "storage", "storage/backup"}},
 	"internal/control/ops/generate": {},
 
 	// Front ends
-	"protocols/nfs/...":                    {imports: []string{"fabric", "internal/access/squash", "protocols/internal/...", "protocols/nfs/..."}},
-	"protocols/fuse":                       {imports: []string{"fabric", "protocols/internal/...", "protocols/fuse/internal/..."}},
-	"protocols/fuse/internal/...":          {},
-	"protocols/s3/...":                     {imports: []string{"fabric", "protocols/internal/...", "protocols/s3/...", "internal/base/keylimit", "internal/base/tlsfiles"}},
-	"protocols/sftp":                       {imports: []string{"fabric", "protocols/internal/...", "internal/access/login"}},
-	"protocols/ftp":                        {imports: []string{"fabric", "protocols/internal/...", "internal/access/login"}},
-	"protocols/web/...":                    {imports: []string{"fabric", "protocols/internal/...", "protocols/web/...", "internal/access/login"}},
+	"protocols/nfs/...": {imports: []string{
+		"fabric", "internal/access/squash", "protocols/internal/...", "protocols/nfs/...",
+	}},
+	"protocols/fuse":              {imports: []string{"fabric", "protocols/internal/...", "protocols/fuse/internal/..."}},
+	"protocols/fuse/internal/...": {},
+	"protocols/s3/...": {imports: []string{
+		"fabric", "protocols/internal/...", "protocols/s3/...", "internal/base/keylimit", "internal/base/tlsfiles",
+	}},
+	"protocols/sftp": {imports: []string{"fabric", "protocols/internal/...", "internal/access/login"}},
+	"protocols/ftp":  {imports: []string{"fabric", "protocols/internal/...", "internal/access/login"}},
+	"protocols/web/...": {imports: []string{
+		"fabric", "protocols/internal/...", "protocols/web/...", "internal/access/login",
+	}},
 	"protocols/smb/...":                    {imports: []string{"fabric", "protocols/smb/...", "internal/access/login"}},
 	"internal/access/squash":               {imports: []string{"fabric"}},
 	"internal/access/login":                {imports: []string{"fabric", "internal/access/squash", "internal/base/keylimit"}},
@@ -147,30 +181,44 @@ var table = map[string]rule{
 	"internal/hints/planfs":   {imports: []string{"fabric", "internal/hints/plan"}},
 
 	// Benchmarks that ship in the binary
-	"internal/base/randperm":    {pure: true},
-	"internal/bench/nfsclient":  {},
-	"internal/bench/testbed":    {imports: []string{"fabric/admin", "fabric/system"}},
-	"internal/bench/demo":       {imports: []string{"fabric/admin", "internal/bench/nfsclient", "internal/bench/testbed", "protocols/fuse"}},
-	"internal/bench/trainbench": {imports: []string{"fabric/admin", "internal/bench/nfsclient", "internal/hints/plan", "internal/hints/planfs", "internal/base/randperm", "internal/bench/testbed"}},
+	"internal/base/randperm":   {pure: true},
+	"internal/bench/nfsclient": {},
+	"internal/bench/testbed":   {imports: []string{"fabric/admin", "fabric/system"}},
+	"internal/bench/demo": {imports: []string{
+		"fabric/admin", "internal/bench/nfsclient", "internal/bench/testbed", "protocols/fuse",
+	}},
+	"internal/bench/trainbench": {imports: []string{
+		"fabric/admin", "internal/bench/nfsclient", "internal/hints/plan", "internal/hints/planfs",
+		"internal/base/randperm", "internal/bench/testbed",
+	}},
 
 	// Parts of the command line
 	"cmd/spokefs/internal/completion": {},
 	"cmd/spokefs/internal/manpage":    {},
-	"cmd/spokefs/internal/doctor": {imports: []string{"fabric/admin", "fabric/config", "fabric/host", "fabric/hubnode", "fabric/identity", "internal/host/machine",
+	"cmd/spokefs/internal/doctor": {imports: []string{"fabric/admin", "fabric/config",
+		"fabric/host", "fabric/hubnode", "fabric/identity", "internal/host/machine",
 		"internal/host/mounts", "protocols/fuse", "storage", "storage/pack"}, testImports: []string{"storage/folder"}},
-	"cmd/spokefs/internal/support":  {imports: []string{"fabric/admin", "fabric/config", "fabric/host", "cmd/spokefs/internal/doctor", "internal/host/mounts", "internal/base/textfile"}},
+	"cmd/spokefs/internal/support": {imports: []string{
+		"fabric/admin", "fabric/config", "fabric/host", "cmd/spokefs/internal/doctor", "internal/host/mounts", "internal/base/textfile",
+	}},
 	"cmd/spokefs/internal/progress": {},
 	"internal/host/mounts":          {imports: []string{"fabric/config"}},
-	"internal/setup": {imports: []string{"fabric", "fabric/admin", "fabric/api", "fabric/config", "fabric/host", "fabric/hubnode", "fabric/identity", "fabric/spokenode",
+	"internal/setup": {imports: []string{"fabric", "fabric/admin", "fabric/api",
+		"fabric/config", "fabric/host", "fabric/hubnode", "fabric/identity", "fabric/spokenode",
 		"fabric/system", "fabric/wire", "storage", "storage/crypt", "storage/pack"}},
 	"cmd/spokefs/node/internal/reload": {imports: []string{"fabric/config"}},
 
 	// Kubernetes and Slurm
-	"protocols/csi/...":         {imports: []string{"fabric", "fabric/admin", "fabric/api", "fabric/config", "fabric/system", "prefetch", "internal/host/mounts", "protocols/csi/..."}},
+	"protocols/csi/...": {imports: []string{
+		"fabric", "fabric/admin", "fabric/api", "fabric/config", "fabric/system", "prefetch", "internal/host/mounts", "protocols/csi/...",
+	}},
 	"internal/host/mountkeeper": {},
-	"cmd/spokefs/internal/kube": {imports: []string{"fabric", "fabric/admin", "fabric/api", "fabric/config", "fabric/identity", "fabric/system", "internal/setup",
+	"cmd/spokefs/internal/kube": {imports: []string{"fabric", "fabric/admin",
+		"fabric/api", "fabric/config", "fabric/identity", "fabric/system", "internal/setup",
 		"internal/base/textfile"}},
-	"cmd/spokefs/internal/slurm": {imports: []string{"fabric", "fabric/admin", "fabric/config", "internal/host/mounts", "internal/hints/treewalk"}},
+	"cmd/spokefs/internal/slurm": {imports: []string{
+		"fabric", "fabric/admin", "fabric/config", "internal/host/mounts", "internal/hints/treewalk",
+	}},
 
 	// Commands and end-to-end tests
 	"cmd/spokefs/node": {imports: shipped},
@@ -179,18 +227,25 @@ var table = map[string]rule{
 }
 
 // hooks may be imported by any package that imports something of ours and is not a pure core.
-var hooks = []string{"internal/base/atomicfile", "internal/base/mountinfo", "internal/base/bufpool", "internal/traffic/observe", "internal/traffic/wanlimit"}
+var hooks = []string{"internal/base/atomicfile", "internal/base/mountinfo",
+	"internal/base/bufpool", "internal/traffic/observe", "internal/traffic/wanlimit"}
 
 // testOnly may be imported by any test, and by nothing else outside e2e.
-var testOnly = []string{"internal/base/golden", "fabric/fstest", "fabric/memfs", "storage/chunk", "fabric/hub/logtest", "storage/storagetest", "storage/mem", "storage/disk", "fabric/kv", "fabric/consensus/model", "e2e/..."}
+var testOnly = []string{
+	"internal/base/golden", "fabric/fstest", "fabric/memfs", "storage/chunk", "fabric/hub/logtest",
+	"storage/storagetest", "storage/mem", "storage/disk", "fabric/kv", "fabric/consensus/model", "e2e/...",
+}
 
 // importers says which packages may import a library; the key is a prefix of its import paths.
 var importers = map[string][]string{
-	"github.com/cockroachdb/pebble/v2/vfs":    {"storage/disk"},
-	"github.com/cockroachdb/pebble/v2":        {"fabric/state", "cache", "storage/disk"},
-	"github.com/hashicorp/memberlist":         {"internal/site/sitecache"},
-	"github.com/hashicorp/raft":               {"fabric/consensus"},
-	"github.com/aws/":                         {"storage/s3", "internal/setup", "internal/host/machine/internal/awskms", "protocols/s3/...", "internal/bench/trainbench", "internal/bench/demo", "e2e/..."},
+	"github.com/cockroachdb/pebble/v2/vfs": {"storage/disk"},
+	"github.com/cockroachdb/pebble/v2":     {"fabric/state", "cache", "storage/disk"},
+	"github.com/hashicorp/memberlist":      {"internal/site/sitecache"},
+	"github.com/hashicorp/raft":            {"fabric/consensus"},
+	"github.com/aws/": {
+		"storage/s3", "internal/setup", "internal/host/machine/internal/awskms",
+		"protocols/s3/...", "internal/bench/trainbench", "internal/bench/demo", "e2e/...",
+	},
 	"github.com/versity/":                     {"protocols/s3/..."},
 	"github.com/hanwen/go-fuse":               {"protocols/fuse", "e2e/..."},
 	"github.com/Azure/":                       {"internal/host/objectstore/azure", "e2e/..."},

@@ -20,25 +20,27 @@ const (
 // writes measures checkpoint-write, transfer-cpu and small-file-load, with a spoke beside the hub.
 func (b *bench) writes(ctx context.Context) error {
 	figures := []string{checkpointWrite, transferCPU, smallFileLoad}
-	return b.withTransfers(ctx, "Checkpoints: four writers with fsync, data in MinIO", figures, func(t *transfers, ctx context.Context) error {
-		spoke, err := t.spoke(ctx, nil)
-		if err != nil {
-			return err
-		}
-		return t.withJuiceFSOnMinIO(ctx, func(juice string) error {
-			if err := t.checkpoints(ctx, spoke, juice); err != nil {
+	return b.withTransfers(ctx, "Checkpoints: four writers with fsync, data in MinIO",
+		figures, func(t *transfers, ctx context.Context) error {
+			spoke, err := t.spoke(ctx, nil)
+			if err != nil {
 				return err
 			}
-			return errors.Join(t.smallFiles(ctx, spoke, juice), t.resident(spoke, "checkpoints and small files written"))
+			return t.withJuiceFSOnMinIO(ctx, func(juice string) error {
+				if err := t.checkpoints(ctx, spoke, juice); err != nil {
+					return err
+				}
+				return errors.Join(t.smallFiles(ctx, spoke, juice), t.resident(spoke, "checkpoints and small files written"))
+			})
 		})
-	})
 }
 
 // checkpoints saves checkpoints to each system in turn, and reads ours back at a cold spoke. juice is JuiceFS's mount,
 // or "".
 func (t *transfers) checkpoints(ctx context.Context, spoke *process, juice string) error {
 	local, writeBack := filepath.Join(t.dir, "local"), t.mount(spoke)+"-spoke"
-	if err := errors.Join(os.Mkdir(local, 0o755), spoke.admin.Mount(ctx, admin.Mount{Portal: writeBackPortal, Dir: writeBack})); err != nil {
+	if err := errors.Join(os.Mkdir(local, 0o755),
+		spoke.admin.Mount(ctx, admin.Mount{Portal: writeBackPortal, Dir: writeBack})); err != nil {
 		return err
 	}
 	const disk, juiceFS, ours, oursAtSpoke, cold = 0, 1, 2, 3, 4
@@ -81,7 +83,8 @@ func (t *transfers) checkpoints(ctx context.Context, spoke *process, juice strin
 	}
 	t.report.figure(figure{id: checkpointWrite, what: "a checkpoint of four writers with fsync", conditions: []condition{
 		versus("JuiceFS on the same MinIO", medians[ours].mb(), juiceRate, 1),
-		{what: "with durable=spoke, against the local disk", value: medians[oursAtSpoke].mb() / medians[disk].mb(), unit: "ratio", target: 0.7},
+		{what: "with durable=spoke, against the local disk",
+			value: medians[oursAtSpoke].mb() / medians[disk].mb(), unit: "ratio", target: 0.7},
 	}})
 	t.report.figure(figure{id: transferCPU, what: "CPU time of spoke and hub together", conditions: []condition{
 		{what: "written", value: medians[ours].cpu(), unit: "s/GB", target: 3, most: true},
@@ -112,7 +115,10 @@ func (t *transfers) smallFiles(ctx context.Context, spoke *process, juice string
 		err := errors.Join(t.copyTo(ctx, dir, files), spoke.settled(ctx))
 		return float64(len(files)) / time.Since(began).Seconds(), err
 	}
-	rates := &table{title: fmt.Sprintf("Loading %d small files until they are in MinIO, %d writers", len(files), writers), heads: []string{"what", "files/s"}}
+	rates := &table{
+		title: fmt.Sprintf("Loading %d small files until they are in MinIO, %d writers", len(files), writers),
+		heads: []string{"what", "files/s"},
+	}
 	t.report.tables = append(t.report.tables, rates)
 	ours, err := load(t.mount(spoke))
 	if err == nil {

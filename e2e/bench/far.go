@@ -25,7 +25,10 @@ func (b *bench) distant(ctx context.Context) error {
 	first := figure{id: firstCopy, what: "first copy over the WAN, FUSE, 16 readers in the order of the listing"}
 	edited := figure{id: editedCopy, what: "second, edited version over the WAN, as a tree of its own"}
 	latency := figure{id: coldFirstByte, what: "cold first byte at 40 ms RTT, one path component"}
-	epochs := figure{id: remoteSmallFiles, what: "the second epoch of warm-small-files with the hub 40 ms away", conditions: []condition{{what: "against a spoke beside the hub", unit: "ratio", target: 0.95}}}
+	epochs := figure{
+		id: remoteSmallFiles, what: "the second epoch of warm-small-files with the hub 40 ms away",
+		conditions: []condition{{what: "against a spoke beside the hub", unit: "ratio", target: 0.95}},
+	}
 	if b.unlinked != nil {
 		first.conditions = []condition{{what: "bytes against unique compressed chunks", unit: "ratio", target: 1.03, most: true}}
 		edited.conditions = []condition{{what: "bytes against new unique compressed chunks", unit: "ratio", target: 1.1, most: true}}
@@ -45,7 +48,8 @@ func (b *bench) distant(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	t := &table{title: fmt.Sprintf("Over a link of IP packets, %d Mbit/s (%d files, %.0f MB; congestion control %s)", b.cfg.Mbit, len(part), float64(bytesOf(part))/1e6, congestion()),
+	t := &table{title: fmt.Sprintf("Over a link of IP packets, %d Mbit/s (%d files, %.0f MB; congestion control %s)",
+		b.cfg.Mbit, len(part), float64(bytesOf(part))/1e6, congestion()),
 		heads: []string{"what", "seconds", "MB over the WAN", "bound, MB", "link busy", "packets dropped"}}
 	b.report.tables = append(b.report.tables, t)
 	var far *process
@@ -71,7 +75,10 @@ func (b *bench) distant(ctx context.Context) error {
 		}
 		t.add(fmt.Sprintf("first copy, %v RTT", rtt), c.cells(least)...)
 		first.conditions = append(first.conditions,
-			condition{what: fmt.Sprintf("bytes against unique compressed chunks, %v RTT", rtt), value: c.mb / (float64(least) / 1e6), unit: "ratio", target: 1.03, most: true},
+			condition{
+				what:  fmt.Sprintf("bytes against unique compressed chunks, %v RTT", rtt),
+				value: c.mb / (float64(least) / 1e6), unit: "ratio", target: 1.03, most: true,
+			},
 			condition{what: fmt.Sprintf("link busy, %v RTT", rtt), value: c.busy, unit: "busy", target: 0.95})
 	}
 	b.report.figure(first)
@@ -126,7 +133,8 @@ func (b *bench) farEpochs(ctx context.Context, far *process, epochs figure) erro
 	}
 	rate := median(rates[0][1:])
 	epochs.conditions[0].value = rate / median(rates[1][1:])
-	epochs.conditions = append(epochs.conditions, versus("JuiceFS as far away", rate, b.juice.far, 50), versus("rclone mount beside its store, as for warm-small-files", rate, b.rcloneFiles, 5))
+	epochs.conditions = append(epochs.conditions, versus("JuiceFS as far away", rate, b.juice.far, 50),
+		versus("rclone mount beside its store, as for warm-small-files", rate, b.rcloneFiles, 5))
 	b.report.figure(epochs)
 	return b.retire(near)
 }
@@ -140,7 +148,8 @@ type copied struct {
 }
 
 func (c copied) cells(least int64) []string {
-	return []string{number(c.seconds), number(c.mb), number(float64(least) / 1e6), fmt.Sprintf("%.0f %%", 100*c.busy), fmt.Sprint(c.dropped)}
+	return []string{number(c.seconds), number(c.mb), number(float64(least) / 1e6),
+		fmt.Sprintf("%.0f %%", 100*c.busy), fmt.Sprint(c.dropped)}
 }
 
 // busyPeriod is how often the log of a copy gives the share of the link that was busy.
@@ -199,7 +208,8 @@ func (b *bench) second(ctx context.Context, far *process, bound *bound, part []*
 		return err
 	}
 	t.add(fmt.Sprintf("second version, %v RTT", shortRTT), c.cells(least)...)
-	edited.conditions = []condition{{what: "bytes against new unique compressed chunks", value: c.mb / (float64(least) / 1e6), unit: "ratio", target: 1.1, most: true}}
+	edited.conditions = []condition{{what: "bytes against new unique compressed chunks",
+		value: c.mb / (float64(least) / 1e6), unit: "ratio", target: 1.1, most: true}}
 	b.report.figure(*edited)
 	return nil
 }

@@ -23,8 +23,8 @@ type juiceRates struct {
 // maxFarFiles bounds an epoch of JuiceFS over the link, where each file takes several round trips.
 const maxFarFiles = 200
 
-// juiceFS measures JuiceFS for warm-small-files, create-rate and remote-small-files, if it and Redis are on the PATH. Its caches are as it comes,
-// its objects in a local folder, and its metadata in one Redis that syncs each change.
+// juiceFS measures JuiceFS for warm-small-files, create-rate and remote-small-files, if it and Redis are on the PATH. Its
+// caches are as it comes, its objects in a local folder, and its metadata in one Redis that syncs each change.
 func (b *bench) juiceFS(ctx context.Context) (err error) {
 	if !b.cfg.Peers || !hasJuiceFS() || b.unlinked != nil {
 		return nil
@@ -38,7 +38,8 @@ func (b *bench) juiceFS(ctx context.Context) (err error) {
 	}
 	defer func() { err = errors.Join(err, redis.kill()) }()
 	url := "redis://" + addr + "/1"
-	format, err := b.start("juicefs-format", b.home, nil, "juicefs", "format", "--storage", "file", "--bucket", b.dir+"/juicefs/", "--trash-days", "0", url, portal)
+	format, err := b.start("juicefs-format", b.home, nil,
+		"juicefs", "format", "--storage", "file", "--bucket", b.dir+"/juicefs/", "--trash-days", "0", url, portal)
 	if err != nil {
 		return err
 	}
@@ -117,7 +118,8 @@ func (b *bench) formatJuiceFS(ctx context.Context, store *objectStore, dir strin
 		return nil, "", err
 	}
 	host, port, _ := net.SplitHostPort(addr)
-	redis, err = b.start("redis", nil, nil, "redis-server", "--bind", host, "--port", port, "--dir", dir, "--save", "", "--appendonly", "yes", "--appendfsync", "always")
+	redis, err = b.start("redis", nil, nil, "redis-server", "--bind", host, "--port", port,
+		"--dir", dir, "--save", "", "--appendonly", "yes", "--appendfsync", "always")
 	if err != nil {
 		return nil, "", err
 	}
@@ -143,6 +145,7 @@ func (t *transfers) withJuiceFSOnMinIO(ctx context.Context, measure func(dir str
 	}
 	dir := filepath.Join(t.dir, "juicefs-mnt")
 	err = t.withMount(ctx, "juicefs", dir, ".stats", func() error { return measure(dir) },
-		"juicefs", "mount", "--no-usage-report", "--no-bgjob", "--backup-meta", "0", "--cache-dir", filepath.Join(t.dir, "juicefs"), "redis://"+addr+"/1", dir)
+		"juicefs", "mount", "--no-usage-report", "--no-bgjob", "--backup-meta", "0",
+		"--cache-dir", filepath.Join(t.dir, "juicefs"), "redis://"+addr+"/1", dir)
 	return errors.Join(err, redis.kill())
 }

@@ -86,7 +86,8 @@ func (l *link) sample(mbit int64, period time.Duration) (stop func() []int) {
 			}
 			var now traffic
 			if now, err = l.carried(); err == nil {
-				shares, last = append(shares, int(100*8*float64(now.down-last.down)/(float64(mbit)*1e6*time.Since(since).Seconds()))), now
+				shares = append(shares, int(100*8*float64(now.down-last.down)/(float64(mbit)*1e6*time.Since(since).Seconds())))
+				last = now
 			}
 		}
 	}()

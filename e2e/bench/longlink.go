@@ -45,7 +45,8 @@ func (b *bench) longLink(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			stop, stopIdle := probeNames(filepath.Join(t.mount(n), probeDir)), probeNames(filepath.Join(t.mount(idle), probeDir))
+			stop := probeNames(filepath.Join(t.mount(n), probeDir))
+			stopIdle := probeNames(filepath.Join(t.mount(idle), probeDir))
 			m, err := t.meter(ctx, n, func() (pass, error) { return x.transfer(t.mount(n)) })
 			waits, probeErr := stop()
 			idleWaits, idleErr := stopIdle()
@@ -57,7 +58,10 @@ func (b *bench) longLink(ctx context.Context) error {
 			lookups.add(x.name+", at an idle spoke with a link of its own", spread(idleWaits)...)
 			fig.conditions = append(fig.conditions,
 				condition{what: "share of the link, " + x.name, value: m.mb() * 8e6 / longLinkBits, unit: "ratio", target: 0.9},
-				condition{what: "p99 of a lookup at the hub meanwhile", value: percentile(waits, 0.99), unit: "ms", target: float64(longRTT.Milliseconds() + 20), most: true})
+				condition{
+					what: "p99 of a lookup at the hub meanwhile", value: percentile(waits, 0.99),
+					unit: "ms", target: float64(longRTT.Milliseconds() + 20), most: true,
+				})
 		}
 		t.report.figure(fig)
 		return nil

@@ -30,7 +30,8 @@ func Main() int {
 	flag.BoolVar(&cfg.Peers, "peers", true, "compare with other servers where they are installed")
 	flag.BoolVar(&cfg.Keep, "keep", false, "keep the working directory")
 	page := flag.String("page", "", "Markdown `file` in which to replace the results between the bench markers")
-	steps := flag.String("steps", "", "comma-separated `steps` to run: in, juicefs, voters, near, far, write, tar, link, memory, creates, unpack, cost, train (default: all)")
+	steps := flag.String("steps", "", "comma-separated `steps` to run: "+
+		"in, juicefs, voters, near, far, write, tar, link, memory, creates, unpack, cost, train (default: all)")
 	flag.Parse()
 	if *steps != "" {
 		cfg.Steps = strings.Split(*steps, ",")

@@ -45,7 +45,9 @@ func (b *bench) memory(ctx context.Context) error {
 	if err := b.resident(n, fmt.Sprintf("%d open streams by FUSE, cold", openStreams)); err != nil {
 		return err
 	}
-	b.report.figure(figure{id: spokeMemory, what: fmt.Sprintf("a spoke's peak resident memory against its setting of %d MiB", spokeMiB), conditions: b.peaks})
+	b.report.figure(figure{
+		id: spokeMemory, what: fmt.Sprintf("a spoke's peak resident memory against its setting of %d MiB", spokeMiB), conditions: b.peaks,
+	})
 	return b.retire(n)
 }
 

@@ -33,7 +33,8 @@ func (b *bench) startMinIO(ctx context.Context, program, dir string) (*objectSto
 	s := &objectStore{MinIO: harness.MinIO{Endpoint: "http://" + addr, Access: peerCred, Secret: peerCred}}
 	s.hubBucket = fmt.Sprintf("kind = \"s3\"\nendpoint = %q\nbucket = \"packs\"\ncredentials = %q", s.Endpoint, secret)
 	env := []string{"MINIO_ROOT_USER=" + peerCred, "MINIO_ROOT_PASSWORD=" + peerCred, "MINIO_BROWSER=off", "MINIO_UPDATE=off"}
-	s.server, err = b.start("minio", nil, env, program, "server", "--quiet", "--address", addr, "--console-address", "127.0.0.1:0", filepath.Join(dir, "minio"))
+	s.server, err = b.start("minio", nil, env, program, "server", "--quiet", "--address", addr,
+		"--console-address", "127.0.0.1:0", filepath.Join(dir, "minio"))
 	if err != nil {
 		return nil, err
 	}

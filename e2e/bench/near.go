@@ -38,8 +38,10 @@ func (b *bench) nearby(ctx context.Context) error {
 		return err
 	}
 	w := &near{bench: b, n: n, local: mounted{b.local, 1 << 20, ""}, fuse: mounted{b.mount(n), 1 << 20, n.data},
-		s3:    newObject(b.home, n.endpoints["s3"], portal, b.key.Access, b.key.Secret),
-		reads: &table{title: "Reads at a spoke beside the hub, and of the local file system", heads: []string{"what", "local", "spokefs", "ratio"}}}
+		s3: newObject(b.home, n.endpoints["s3"], portal, b.key.Access, b.key.Secret),
+		reads: &table{
+			title: "Reads at a spoke beside the hub, and of the local file system", heads: []string{"what", "local", "spokefs", "ratio"},
+		}}
 	if err := w.readOnly(ctx); err != nil {
 		return err
 	}
@@ -186,7 +188,9 @@ func forget(m mounted, files []*file) error {
 const rounds = 3
 
 // compare reads files by the local file system and by a front end in turns.
-func (w *near) compare(ctx context.Context, r reader, files []*file, workers int, dropped bool, rate func(pass) float64) (local, ours float64, err error) {
+func (w *near) compare(
+	ctx context.Context, r reader, files []*file, workers int, dropped bool, rate func(pass) float64,
+) (local, ours float64, err error) {
 	var got [2][]float64
 	for round := range rounds {
 		for i, x := range []reader{w.local, r} {
@@ -266,7 +270,8 @@ func (w *near) quiet(ctx context.Context) error {
 		least = min(least, after-before)
 	}
 	w.report.figure(figure{id: cachedRead, what: "read, leased and cached", conditions: []condition{
-		{what: fmt.Sprintf("WAN bytes of hub calls and chunks, over %d reads by NFS", n), value: float64(least), unit: "bytes", target: 0, most: true},
+		{what: fmt.Sprintf("WAN bytes of hub calls and chunks, over %d reads by NFS", n),
+			value: float64(least), unit: "bytes", target: 0, most: true},
 		{what: "a lookup, a stat and a read of 128 KiB, below the front end", value: w.allocs, unit: "allocs", target: 0, most: true},
 	}})
 	return nil
@@ -319,7 +324,10 @@ func (w *near) epochs(ctx context.Context) error {
 		name      string
 		r         mounted
 		warm, hot float64 // targets
-	}{{"read-only portal with no-open", w.noOpen, 0.9, 0.9}, {"read-only portal", w.fixed, 0.9, 0.9}, {"read-write portal", w.fuse, 0.8, 0.4}} {
+	}{
+		{"read-only portal with no-open", w.noOpen, 0.9, 0.9},
+		{"read-only portal", w.fixed, 0.9, 0.9}, {"read-write portal", w.fuse, 0.8, 0.4},
+	} {
 		l, f, err := w.compare(ctx, x.r, small, eight, true, pass.rate)
 		if err != nil {
 			return err
@@ -328,12 +336,16 @@ func (w *near) epochs(ctx context.Context) error {
 			peers = []condition{versus("JuiceFS, "+x.name, f, w.juice.near, 3), versus("rclone mount, "+x.name, f, w.rcloneFiles, 6)}
 		}
 		w.row("FUSE, "+x.name+", small files, 8 readers, warm, pages dropped", l, f, "files/s")
-		warm.conditions = append(warm.conditions, condition{what: "against the local file system, " + x.name, value: f / l, unit: "ratio", target: x.warm})
+		warm.conditions = append(warm.conditions, condition{
+			what: "against the local file system, " + x.name, value: f / l, unit: "ratio", target: x.warm,
+		})
 		if l, f, err = w.compare(ctx, x.r, small, eight, false, pass.rate); err != nil {
 			return err
 		}
 		w.row("the same, hot", l, f, "files/s")
-		hot.conditions = append(hot.conditions, condition{what: "against the local file system, " + x.name, value: f / l, unit: "ratio", target: x.hot})
+		hot.conditions = append(hot.conditions, condition{
+			what: "against the local file system, " + x.name, value: f / l, unit: "ratio", target: x.hot,
+		})
 	}
 	warm.conditions = append(warm.conditions, peers...)
 	w.report.figure(warm)

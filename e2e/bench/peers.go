@@ -128,7 +128,8 @@ func (w *near) s3Peers(ctx context.Context) (out []s3Server, stop func(), err er
 		return nil, stop, err
 	}
 	env := []string{"MINIO_ROOT_USER=" + peerCred, "MINIO_ROOT_PASSWORD=" + peerCred, "MINIO_BROWSER=off", "MINIO_UPDATE=off"}
-	o, err := start("minio", "SPOKEFS_MINIO", 9000, env, "server", "--quiet", "--address", "ADDR", "--console-address", "127.0.0.1:0", filepath.Join(w.dir, "minio"))
+	o, err := start("minio", "SPOKEFS_MINIO", 9000, env,
+		"server", "--quiet", "--address", "ADDR", "--console-address", "127.0.0.1:0", filepath.Join(w.dir, "minio"))
 	if o != nil && err == nil {
 		err = w.fill(ctx, o)
 	}
@@ -204,15 +205,18 @@ func (w *near) nfsPeers(ctx context.Context) (out []nfsServer, stop func(), err 
 func (b *bench) ganesha(ctx context.Context, dir, access string) (*nfsServer, error) {
 	const port = 20491
 	conf := filepath.Join(b.dir, "ganesha.conf")
-	text := fmt.Sprintf(`NFS_CORE_PARAM { NFS_Port = %d; MNT_Port = %d; Protocols = 3; Enable_NLM = false; Enable_RQUOTA = false; Bind_addr = 127.0.0.1; }
+	text := fmt.Sprintf(
+		`NFS_CORE_PARAM { NFS_Port = %d; MNT_Port = %d; Protocols = 3; Enable_NLM = false; Enable_RQUOTA = false; Bind_addr = 127.0.0.1; }
 EXPORT { Export_Id = 1; Path = %s; Pseudo = /local; Protocols = 3; Access_Type = %s; Squash = None; SecType = sys; FSAL { Name = VFS; } }
 LOG { Default_Log_Level = WARN; }
 `, port, port+1, dir, access)
 	if err := os.WriteFile(conf, []byte(text), 0o600); err != nil {
 		return nil, err
 	}
-	script := `mount -t tmpfs t /run && mkdir -p /run/rpcbind /run/ganesha && { rpcbind -w -f & } && sleep 0.2 && exec ganesha.nfsd -F -f "$1" -L "$2" -p /run/ganesha/pid`
-	n, err := b.peer(ctx, "ganesha", nil, fmt.Sprintf("127.0.0.1:%d", port+1), "unshare", "-m", "sh", "-c", script, "sh", conf, filepath.Join(b.dir, "ganesha.txt"))
+	script := `mount -t tmpfs t /run && mkdir -p /run/rpcbind /run/ganesha && { rpcbind -w -f & } && sleep 0.2 &&
+		exec ganesha.nfsd -F -f "$1" -L "$2" -p /run/ganesha/pid`
+	n, err := b.peer(ctx, "ganesha", nil, fmt.Sprintf("127.0.0.1:%d", port+1),
+		"unshare", "-m", "sh", "-c", script, "sh", conf, filepath.Join(b.dir, "ganesha.txt"))
 	if err != nil {
 		return nil, err
 	}

@@ -16,7 +16,10 @@ func (w *near) pipelines(ctx context.Context) error {
 	}
 	defer closePeers()
 	servers := append([]nfsServer{{name: "spokefs", node: w.n, r: w.nfs}, {name: withSplice, node: w.splicing, r: w.spliceNFS}}, peers...)
-	t := &table{title: "NFS, one connection, 16 READs under way, hot", heads: []string{"server", "1 MiB, MB/s", "128 KiB, MB/s", "CPU s/GB", "small files/s, 16 connections"}}
+	t := &table{
+		title: "NFS, one connection, 16 READs under way, hot",
+		heads: []string{"server", "1 MiB, MB/s", "128 KiB, MB/s", "CPU s/GB", "small files/s, 16 connections"},
+	}
 	w.report.tables = append(w.report.tables, t)
 	rates := map[string]float64{}
 	shard := &w.data.shards[0]
@@ -47,7 +50,8 @@ func (w *near) pipelines(ctx context.Context) error {
 	}
 	f := figure{id: warmNFSRead, what: "warm NFS read over one connection, pipelined"}
 	for _, s := range servers {
-		t.add(s.name, number(rates[fmt.Sprint(s.name, 1<<20)]), number(rates[fmt.Sprint(s.name, 128<<10)]), number(s.cpu/s.gb), number(files[s.name]))
+		t.add(s.name, number(rates[fmt.Sprint(s.name, 1<<20)]),
+			number(rates[fmt.Sprint(s.name, 128<<10)]), number(s.cpu/s.gb), number(files[s.name]))
 	}
 	for _, p := range []struct {
 		name   string
@@ -55,7 +59,8 @@ func (w *near) pipelines(ctx context.Context) error {
 	}{{"nfs-ganesha", 1.25}, {"go-nfs", 3}} {
 		s := find(servers, p.name)
 		for i, size := range sizes {
-			c := condition{what: []string{"1 MiB", "128 KiB"}[i] + " against " + p.name, unit: "ratio", target: p.target, peer: true, absent: noPeer}
+			c := condition{what: []string{"1 MiB", "128 KiB"}[i] + " against " + p.name,
+				unit: "ratio", target: p.target, peer: true, absent: noPeer}
 			if s != nil {
 				c.absent, c.value = "", rates[fmt.Sprint("spokefs", size)]/rates[fmt.Sprint(p.name, size)]
 			}

@@ -66,7 +66,8 @@ func (w *near) rcloneReads(ctx context.Context, m mounted) error {
 		what    string
 	}{
 		{refs(w.data.shards)[:1], 1, pass.mb, &w.rcloneMB, "rclone mount, one shard, warm, pages dropped, MB/s"},
-		{w.data.quarter(), 8, pass.rate, &w.rcloneFiles, "rclone mount, a quarter of the small files, 8 readers, warm, pages dropped, files/s"},
+		{w.data.quarter(), 8, pass.rate, &w.rcloneFiles,
+			"rclone mount, a quarter of the small files, 8 readers, warm, pages dropped, files/s"},
 	} {
 		var err error
 		if *x.to, err = warmRate(ctx, m, x.files, x.workers, x.rate); err != nil {

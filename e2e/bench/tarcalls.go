@@ -43,7 +43,9 @@ func (b *bench) unpackTimes(ctx context.Context, files int) (ours, theirs float6
 	const name = portal + "-tar"
 	local := filepath.Join(b.dir, "unpacked")
 	err = errors.Join(os.Mkdir(local, 0o755), b.hub.admin.MakeDir(ctx, portal, "/unpacked"),
-		b.hub.admin.SetPortal(ctx, system.Portal{Name: name, Namespace: portal, Path: "/unpacked", NoRootSquash: true, DurableAtSpoke: true}))
+		b.hub.admin.SetPortal(ctx, system.Portal{
+			Name: name, Namespace: portal, Path: "/unpacked", NoRootSquash: true, DurableAtSpoke: true,
+		}))
 	if err != nil {
 		return 0, 0, err
 	}

@@ -47,8 +47,10 @@ func (b *bench) train(ctx context.Context) (err error) {
 		return err
 	}
 	t.table = &table{
-		title: fmt.Sprintf("Training: the reference job, %d files, link %s, data in MinIO, seed %d (* cut short)", w.Files, trainLink, t.job.Seed),
-		heads: []string{"storage, order, cache", "AU %, epoch 1", "AU %, epoch 2", "hit ratio, epoch 2", "WAN MB, epoch 1", "WAN MB, epoch 2"},
+		title: fmt.Sprintf("Training: the reference job, %d files, link %s, data in MinIO, seed %d (* cut short)",
+			w.Files, trainLink, t.job.Seed),
+		heads: []string{"storage, order, cache", "AU %, epoch 1", "AU %, epoch 2",
+			"hit ratio, epoch 2", "WAN MB, epoch 1", "WAN MB, epoch 2"},
 	}
 	b.report.tables = append(b.report.tables, t.table)
 	if err := t.set.WriteTo(ctx, t.work, nil); err != nil {

@@ -26,7 +26,9 @@ type relays struct {
 func newRelays() (*relays, error) {
 	shape, err := wire.ParseShape(trainLink)
 	var d net.Dialer
-	return &relays{dial: shape.Dialer(func(ctx context.Context, addr string) (net.Conn, error) { return d.DialContext(ctx, "tcp", addr) })}, err
+	return &relays{dial: shape.Dialer(func(ctx context.Context, addr string) (net.Conn, error) {
+		return d.DialContext(ctx, "tcp", addr)
+	})}, err
 }
 
 // to returns an address at which a server is reached over the link.
@@ -130,10 +132,12 @@ func (t *training) juiceMount(ctx context.Context) (err error) {
 		return t.withMount(ctx, site, dir, ".stats", func() error { return f(dir) },
 			"juicefs", "mount", "--no-usage-report", "--no-bgjob", "--backup-meta", "0", "--bucket", "http://"+objects+"/juicefs",
 			"--cache-dir", filepath.Join(t.work, site), "--cache-size", fmt.Sprint(trainbench.CacheSize(t.set, trainCache)>>20),
-			"--free-space-ratio", "0.01", "--attr-cache", "3600", "--entry-cache", "3600", "--dir-entry-cache", "3600", "--open-cache", "3600",
+			"--free-space-ratio", "0.01", "--attr-cache", "3600", "--entry-cache",
+			"3600", "--dir-entry-cache", "3600", "--open-cache", "3600",
 			"redis://"+meta+"/1", dir)
 	}
-	if err := mount("train-juicefs-near", addr, t.store.addr(), func(dir string) error { return t.set.WriteTo(ctx, dir, nil) }); err != nil {
+	if err := mount("train-juicefs-near", addr, t.store.addr(),
+		func(dir string) error { return t.set.WriteTo(ctx, dir, nil) }); err != nil {
 		return err
 	}
 	link, err := newRelays()

@@ -20,7 +20,9 @@ type transfers struct {
 }
 
 // withTransfers starts MinIO and a hub on it, and calls measure. Without MinIO it reports the figures as unmeasured.
-func (b *bench) withTransfers(ctx context.Context, title string, figures []string, measure func(*transfers, context.Context) error) (err error) {
+func (b *bench) withTransfers(
+	ctx context.Context, title string, figures []string, measure func(*transfers, context.Context) error,
+) (err error) {
 	minio := os.Getenv("SPOKEFS_MINIO")
 	if minio == "" {
 		for _, id := range figures {

@@ -50,7 +50,8 @@ func (b *bench) unpack(ctx context.Context) (err error) {
 		return err
 	}
 	fig := figure{id: remoteUnpack, what: fmt.Sprintf("%d small files made at %v RTT, against the same at %v", files, farRTT, nearRTT)}
-	t := &table{title: fmt.Sprintf("Unpacking %d small files", files), heads: []string{"what", "RTT", "seconds", "then until all is at the hub"}}
+	t := &table{title: fmt.Sprintf("Unpacking %d small files", files),
+		heads: []string{"what", "RTT", "seconds", "then until all is at the hub"}}
 	b.report.tables = append(b.report.tables, t)
 	for i, p := range []unpacker{
 		{"tar x, FUSE", 20, nil, u.mounted("tar xf tree.tar -C $0")},
@@ -100,7 +101,8 @@ func (u unpacking) prepare(ctx context.Context, files int) error {
 			return err
 		}
 	}
-	const pack = "tar cf tree.tar tree; cd tree; git init -q; git add .; git -c user.name=$0 -c user.email=$0 -c gc.auto=0 -c maintenance.auto=0 commit -qm $0; git repack -qad"
+	const pack = "tar cf tree.tar tree; cd tree; git init -q; git add .; " +
+		"git -c user.name=$0 -c user.email=$0 -c gc.auto=0 -c maintenance.auto=0 commit -qm $0; git repack -qad"
 	if err := u.sh(ctx, pack, "bench"); err != nil {
 		return err
 	}
@@ -110,7 +112,9 @@ func (u unpacking) prepare(ctx context.Context, files int) error {
 	if err := u.Hub.Mount(ctx, filepath.Join(u.Dir, "home-mnt")); err != nil {
 		return err
 	}
-	return u.Hub.Admin.SetPortal(ctx, system.Portal{Name: "durable", Namespace: portal, Path: "/", NoRootSquash: true, DurableAtSpoke: true})
+	return u.Hub.Admin.SetPortal(ctx, system.Portal{
+		Name: "durable", Namespace: portal, Path: "/", NoRootSquash: true, DurableAtSpoke: true,
+	})
 }
 
 // measure runs a program at a new spoke, waits until the hub has all, and compares that with the tree.

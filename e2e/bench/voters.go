@@ -52,11 +52,12 @@ func (b *bench) voters(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	b.report.figure(figure{id: createRate, what: "creates per second, one group, durable, three voters on this machine", conditions: []condition{
-		{what: fmt.Sprintf("over the wire, %d callers, a command each", makers), value: made, unit: "creates/s", target: 8000},
-		{what: "the same under W on the directories, an fsync each", value: synced, unit: "creates/s", target: 8000},
-		versus("JuiceFS through its mount, on one Redis that syncs each change", made, b.juice.creates, 2),
-	}})
+	b.report.figure(figure{id: createRate,
+		what: "creates per second, one group, durable, three voters on this machine", conditions: []condition{
+			{what: fmt.Sprintf("over the wire, %d callers, a command each", makers), value: made, unit: "creates/s", target: 8000},
+			{what: "the same under W on the directories, an fsync each", value: synced, unit: "creates/s", target: 8000},
+			versus("JuiceFS through its mount, on one Redis that syncs each change", made, b.juice.creates, 2),
+		}})
 	fs := p.As(fabric.Root())
 	writers := startFsyncs(ctx, fs)
 	defer writers.stop()
@@ -79,7 +80,8 @@ func (c *cluster) survivors(ctx context.Context, writers *fsyncs) error {
 	}
 	lost, err := writers.lost(ctx, p.As(fabric.Root()))
 	c.b.report.figure(figure{id: lostFsyncs, what: "acknowledged fsyncs lost", conditions: []condition{
-		{what: fmt.Sprintf("of %d during the leader kills, read at a new spoke", len(writers.acked)), value: float64(lost), unit: "files", most: true},
+		{what: fmt.Sprintf("of %d during the leader kills, read at a new spoke", len(writers.acked)),
+			value: float64(lost), unit: "files", most: true},
 	}})
 	return err
 }
@@ -123,7 +125,8 @@ func (c *cluster) open(ctx context.Context) (fabric.Portal, error) {
 		}
 	}
 	first := c.nodes[0].admin
-	if err := errors.Join(first.CreateNamespace(ctx, portal), first.SetPortal(ctx, system.Portal{Name: portal, Namespace: portal, Path: "/"})); err != nil {
+	if err := errors.Join(first.CreateNamespace(ctx, portal),
+		first.SetPortal(ctx, system.Portal{Name: portal, Namespace: portal, Path: "/"})); err != nil {
 		return nil, err
 	}
 	return c.join(ctx, "writer")
@@ -131,7 +134,8 @@ func (c *cluster) open(ctx context.Context) (fabric.Portal, error) {
 
 // join makes a new spoke the cluster's.
 func (c *cluster) join(ctx context.Context, name string) (fabric.Portal, error) {
-	token, err := c.nodes[0].admin.Token(ctx, admin.Join{Spoke: name, Grants: []system.Grant{{Namespace: portal}}, TTL: time.Minute, Uses: 1})
+	token, err := c.nodes[0].admin.Token(ctx,
+		admin.Join{Spoke: name, Grants: []system.Grant{{Namespace: portal}}, TTL: time.Minute, Uses: 1})
 	if err != nil {
 		return nil, err
 	}
@@ -211,11 +215,13 @@ func (c *cluster) failover(ctx context.Context, fs fabric.FS, writers *fsyncs) e
 	}
 	writers.stop()
 	slices.Sort(waits)
-	c.b.report.figure(figure{id: leaderFailover, what: "the hub's leader killed: the first operation after, a create", conditions: []condition{
-		{what: fmt.Sprintf("median of %d", failovers), value: waits[len(waits)/2], unit: "s", target: 3, most: true},
-		{what: "the longest", value: waits[len(waits)-1], unit: "s", target: 5, most: true},
-		{what: "operations that failed, including the concurrent fsync writers", value: float64(failed + writers.failed), unit: "errors", target: 0, most: true},
-	}})
+	c.b.report.figure(figure{id: leaderFailover,
+		what: "the hub's leader killed: the first operation after, a create", conditions: []condition{
+			{what: fmt.Sprintf("median of %d", failovers), value: waits[len(waits)/2], unit: "s", target: 3, most: true},
+			{what: "the longest", value: waits[len(waits)-1], unit: "s", target: 5, most: true},
+			{what: "operations that failed, including the concurrent fsync writers",
+				value: float64(failed + writers.failed), unit: "errors", target: 0, most: true},
+		}})
 	return nil
 }
 

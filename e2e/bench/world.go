@@ -25,8 +25,10 @@ type Config struct {
 	Spokes int           // cold ones whose first bytes are timed, at most 5
 	Keep   bool          // leave the folder
 	Log    io.Writer     // what is under way
-	Steps  []string      // of "in", "juicefs", "voters", "near", "far", "write", "tar", "link", "memory", "creates", "unpack", "cost", "train"; empty: all
-	Peers  bool          // compare with other servers where they are installed
+	// Steps are of "in", "juicefs", "voters", "near", "far", "write", "tar", "link", "memory", "creates", "unpack", "cost", "train".
+	// Empty means all.
+	Steps []string
+	Peers bool // compare with other servers where they are installed
 	// GoNFS is a program "gonfs ADDR DIR", a go-nfs server to compare with; empty: none.
 	GoNFS string
 }
@@ -69,7 +71,8 @@ func Run(ctx context.Context, cfg Config) (r *Report, err error) {
 	defer func() { err = errors.Join(err, b.close()) }()
 	b.data = newData(cfg.Scale, 1)
 	b.report.machine = machine(dir)
-	b.report.data = fmt.Sprintf("Data: %d files of %.1f MB in folders, %d shards of %.0f MiB; scale %s.", len(b.data.small), float64(bytesOf(refs(b.data.small)))/1e6,
+	b.report.data = fmt.Sprintf("Data: %d files of %.1f MB in folders, %d shards of %.0f MiB; scale %s.",
+		len(b.data.small), float64(bytesOf(refs(b.data.small)))/1e6,
 		len(b.data.shards), float64(b.data.shards[0].size)/(1<<20), number(cfg.Scale))
 	if len(cfg.Steps) == 0 || slices.ContainsFunc(cfg.Steps, func(s string) bool { return !slices.Contains(ownHub, s) }) {
 		if err := b.prepare(ctx); err != nil {
@@ -80,7 +83,8 @@ func Run(ctx context.Context, cfg Config) (r *Report, err error) {
 		name string
 		run  func(context.Context) error
 	}{
-		{"in", b.inProcess}, {"juicefs", b.juiceFS}, {"voters", b.voters}, {"near", b.nearby}, {"far", b.distant}, {"write", b.writes}, {"tar", b.tarCalls}, {"link", b.longLink},
+		{"in", b.inProcess}, {"juicefs", b.juiceFS}, {"voters", b.voters}, {"near", b.nearby},
+		{"far", b.distant}, {"write", b.writes}, {"tar", b.tarCalls}, {"link", b.longLink},
 		{"memory", b.memory}, {"creates", b.creates}, {"unpack", b.unpack}, {"cost", b.cost}, {"train", b.train},
 	} {
 		if len(cfg.Steps) > 0 && !slices.Contains(cfg.Steps, s.name) {
@@ -159,7 +163,8 @@ func (b *bench) startHub(ctx context.Context) error {
 		return err
 	}
 	t := &table{title: "Loading", heads: []string{"what", "seconds", "files/s", "MB/s"}}
-	t.add(fmt.Sprintf("FUSE at the hub, %d writers, until all is durable", writers), number(took), number(float64(len(all))/took), number(float64(bytesOf(all))/1e6/took))
+	t.add(fmt.Sprintf("FUSE at the hub, %d writers, until all is durable", writers),
+		number(took), number(float64(len(all))/took), number(float64(bytesOf(all))/1e6/took))
 	b.report.tables = append(b.report.tables, t)
 	return nil
 }
@@ -222,7 +227,9 @@ func (b *bench) spoke(ctx context.Context, at *site, settings ...string) (*proce
 	if err := join.cmd.Wait(); err != nil {
 		return nil, errors.Join(fmt.Errorf("join: %w", err), join.tail())
 	}
-	n, err := run(ctx, b.cfg.Binary, b.dir, name, at, fmt.Sprintf("[spoke]\ndata = %q\nmemory = \"%dMiB\"\n%s\n[spoke.nfs]\nlisten = \"127.0.0.1:0\"\n[spoke.s3]\nlisten = \"127.0.0.1:0\"\n", data, spokeMiB, strings.Join(settings, "\n")), "spoke", "run")
+	n, err := run(ctx, b.cfg.Binary, b.dir, name, at,
+		fmt.Sprintf("[spoke]\ndata = %q\nmemory = \"%dMiB\"\n%s\n[spoke.nfs]\nlisten = \"127.0.0.1:0\"\n"+
+			"[spoke.s3]\nlisten = \"127.0.0.1:0\"\n", data, spokeMiB, strings.Join(settings, "\n")), "spoke", "run")
 	if err != nil {
 		return nil, err
 	}

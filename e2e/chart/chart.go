@@ -150,7 +150,8 @@ func Fields(objects []Value) []string {
 	walk = func(path string, v Value) {
 		switch v.Raw.(type) {
 		case map[string]any:
-			free := slices.Contains(freeKeys, path[strings.LastIndexAny(path, " .")+1:]) || strings.HasSuffix(path, "Service .spec.selector")
+			free := slices.Contains(freeKeys, path[strings.LastIndexAny(path, " .")+1:]) ||
+				strings.HasSuffix(path, "Service .spec.selector")
 			for key, x := range v.Map() {
 				if free {
 					key = "*"

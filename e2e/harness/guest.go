@@ -43,7 +43,8 @@ func OpenGuest(t TB, options string, ports ...int) *Guest {
 	var script strings.Builder
 	script.WriteString("set -euo pipefail\n")
 	for i, port := range ports {
-		fmt.Fprintf(&script, "mkdir /tmp/m%d\nmount.nfs $SERVER:/main /tmp/m%d -o vers=3,proto=tcp,nolock,nosharecache,port=%d,mountport=%d,%s\n", i, i, port, port, options)
+		fmt.Fprintf(&script, "mkdir /tmp/m%d\nmount.nfs $SERVER:/main /tmp/m%d -o "+
+			"vers=3,proto=tcp,nolock,nosharecache,port=%d,mountport=%d,%s\n", i, i, port, port, options)
 	}
 	fmt.Fprintf(&script, "/host/program %s$SERVER:%d\n", guestArg, control)
 	for i := range ports {

@@ -122,7 +122,9 @@ func (k KernelNFS) Run(ctx context.Context, script string) (output string, err e
 			return "", err
 		}
 	}
-	return k.runOn(ctx, dir, link{command: []string{"ip", "netns", "exec", n.name}, tap: tapName, server: hostAddr, addr: guestAddr + "/30"}, script)
+	return k.runOn(ctx, dir, link{
+		command: []string{"ip", "netns", "exec", n.name}, tap: tapName, server: hostAddr, addr: guestAddr + "/30",
+	}, script)
 }
 
 // link is how a guest is connected.
@@ -163,7 +165,8 @@ func (k KernelNFS) runOn(ctx context.Context, dir string, l link, script string)
 		return string(out), fmt.Errorf("the guest did not finish: %w\n%s", errors.Join(err, ctx.Err()), tail(console, 3000))
 	case strings.TrimSpace(string(code)) != "0":
 		log, _ := os.ReadFile(filepath.Join(dir, "dmesg"))
-		return string(out), fmt.Errorf("the script ended with %s; the guest's kernel said:\n%s", strings.TrimSpace(string(code)), tail(string(log), 2000))
+		return string(out), fmt.Errorf("the script ended with %s; the guest's kernel said:\n%s",
+			strings.TrimSpace(string(code)), tail(string(log), 2000))
 	}
 	return string(out), nil
 }

@@ -59,7 +59,10 @@ func (m *Machine) Boot() error {
 	}
 	port := l.Addr().(*net.TCPAddr).Port
 	script := fmt.Sprintf("hostname machine%d\nbash <>/dev/tcp/$SERVER/%d >&0 2>&0\n", m.number, port)
-	wire := link{host: m.net.Switch, tap: m.tap(), options: fmt.Sprintf(",mac=02:00:00:00:01:%02x", m.number), server: m.net.Switch.Addr, addr: m.Addr + "/24"}
+	wire := link{
+		host: m.net.Switch, tap: m.tap(), options: fmt.Sprintf(",mac=02:00:00:00:01:%02x", m.number),
+		server: m.net.Switch.Addr, addr: m.Addr + "/24",
+	}
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() {

@@ -91,7 +91,8 @@ func (h *Host) isolate(etc map[string]string) error {
 		}
 		for name, text := range etc {
 			if err == nil {
-				err = errors.Join(os.WriteFile("/run/"+name, []byte(text), 0o644), unix.Mount("/run/"+name, "/etc/"+name, "", unix.MS_BIND, ""))
+				err = errors.Join(os.WriteFile("/run/"+name, []byte(text), 0o644),
+					unix.Mount("/run/"+name, "/etc/"+name, "", unix.MS_BIND, ""))
 			}
 		}
 		return err
@@ -140,7 +141,8 @@ func (n *Net) host() (*Host, error) {
 	}
 	n.hosts = append(n.hosts, h)
 	return h, errors.Join(
-		n.Switch.IP(fmt.Sprintf("link add port%d type veth peer name lan netns %d", i, h.thread), fmt.Sprintf("link set port%d master lan up", i)),
+		n.Switch.IP(fmt.Sprintf("link add port%d type veth peer name lan netns %d", i, h.thread),
+			fmt.Sprintf("link set port%d master lan up", i)),
 		h.IP("addr add "+h.Addr+"/24 dev lan", "link set lan up"))
 }
 

@@ -42,7 +42,8 @@ func build(tags string) (string, error) {
 		return "", err
 	}
 	defer unlock()
-	if out, err := exec.Command("go", "build", "-tags="+tags, "-ldflags=-w", "-o", shared, "github.com/spokefs/spokefs/cmd/spokefs").CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "build", "-tags="+tags, "-ldflags=-w", "-o", shared,
+		"github.com/spokefs/spokefs/cmd/spokefs").CombinedOutput(); err != nil {
 		return "", fmt.Errorf("go build: %w: %s", err, out)
 	}
 	// Another process copies it: a file that this one has open for writing could not be run while another test forks.

@@ -20,7 +20,9 @@ var sambaScript string
 func NeedSamba(t TB, more ...string) {
 	t.Helper()
 	Root(t)
-	args := []string{"-c", sambaScript, "samba.sh", "smbd:samba", "smbclient:smbclient", "/usr/lib*/*/samba/vfs/shadow_copy2.so:samba-vfs-modules"}
+	args := []string{
+		"-c", sambaScript, "samba.sh", "smbd:samba", "smbclient:smbclient", "/usr/lib*/*/samba/vfs/shadow_copy2.so:samba-vfs-modules",
+	}
 	if out, err := exec.Command("bash", append(args, more...)...).CombinedOutput(); err != nil {
 		Lacking(t, fmt.Errorf("installing Samba: %w: %s", err, out[max(0, len(out)-2000):]))
 	}

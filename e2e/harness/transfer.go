@@ -36,7 +36,8 @@ type TransferInfo struct {
 
 // OpenSSH signs in to an SFTP endpoint with a password.
 func OpenSSH(t TB, addr, user, password string) (*ssh.Client, error) {
-	c, err := ssh.Dial("tcp", addr, &ssh.ClientConfig{User: user, Auth: []ssh.AuthMethod{ssh.Password(password)}, HostKeyCallback: ssh.InsecureIgnoreHostKey()})
+	c, err := ssh.Dial("tcp", addr,
+		&ssh.ClientConfig{User: user, Auth: []ssh.AuthMethod{ssh.Password(password)}, HostKeyCallback: ssh.InsecureIgnoreHostKey()})
 	if err == nil {
 		t.Cleanup(func() { c.Close() })
 	}

@@ -116,7 +116,8 @@ func NewHub(t testing.TB) *Hub {
 	p := chunk.Default()
 	info := namespace.Info{ID: 1, Name: "main", History: 1, DigestKey: [32]byte{1}, HandleKey: [32]byte{2},
 		Chunking: namespace.Chunking{Algorithm: p.Algorithm, Min: p.Min, Mean: p.Mean, Max: p.Max}}
-	h.state.apply(0, namespace.AppendCommand(nil, &namespace.Command{Wall: 1, Ops: []namespace.Op{&namespace.Init{Info: info, Mode: 0o777}}}))
+	h.state.apply(0,
+		namespace.AppendCommand(nil, &namespace.Command{Wall: 1, Ops: []namespace.Op{&namespace.Init{Info: info, Mode: 0o777}}}))
 	hasher := chunk.New(info.DigestKey)
 	packs := pack.New(pack.Config{Namespace: "main", Incarnation: "t", Cache: 1}, pack.Deps{
 		Bucket: &h.Bucket, Index: hub.NewIndex(log, h.state, time.Now), Hasher: hasher, Wall: time.Now, Rand: rand.Reader})
@@ -203,7 +204,9 @@ func (gate) Content(context.Context, identity.Peer, string, namespace.Ticket) (s
 func (g gate) Site(context.Context, identity.Peer) ([]byte, error) { return nil, fabric.Unsupported }
 
 // Open implements wire.Deps.
-func (g gate) Open(ctx context.Context, p identity.Peer, _ fabric.Versions, _ string, old namespace.Ticket) (wire.Session, namespace.Ticket, namespace.Info, rights.Lease, error) {
+func (g gate) Open(
+	ctx context.Context, p identity.Peer, _ fabric.Versions, _ string, old namespace.Ticket,
+) (wire.Session, namespace.Ticket, namespace.Info, rights.Lease, error) {
 	s, t, info, lease, err := g.engine.Open(ctx, p.Spoke, false, old)
 	if err != nil {
 		return nil, t, info, lease, err

@@ -109,7 +109,9 @@ func (h farHub) StatFS(ctx context.Context, dir fabric.Ino) (u fabric.Usage, err
 }
 
 // List implements spoke.Hub.
-func (h farHub) List(ctx context.Context, dir fabric.Ino, from fabric.Pos, n int) (g []rights.Grant, page []namespace.Dirent, eof bool, err error) {
+func (h farHub) List(
+	ctx context.Context, dir fabric.Ino, from fabric.Pos, n int,
+) (g []rights.Grant, page []namespace.Dirent, eof bool, err error) {
 	err = h.l.trip(func() error { g, page, eof, err = h.Hub.List(ctx, dir, from, n); return err })
 	return g, page, eof, err
 }

@@ -242,7 +242,8 @@ func (s *Spoke) start() error {
 	s.Spoke, err = spoke.New(s.hub.ctx, s.cfg, spoke.Deps{
 		Connector: s.connector, Tickets: &s.tickets, Journal: s.journal,
 		OpenCache: func(hs *chunk.Hasher, blobs storage.Blobs) (*cache.Store, error) {
-			return cache.Open(cache.Config{Capacity: s.cacheBytes}, cache.Deps{Disk: sub("cache"), Blobs: blobs, Verify: hs.Verify, Slog: log})
+			return cache.Open(cache.Config{Capacity: s.cacheBytes},
+				cache.Deps{Disk: sub("cache"), Blobs: blobs, Verify: hs.Verify, Slog: log})
 		},
 		Boot: s.hub.boot, Wall: time.Now, Slog: log,
 	})

@@ -72,7 +72,8 @@ func (c *copies) download(client *s3.Client, dir string, prefixes []string) erro
 		if err := os.MkdirAll(filepath.Join(dir, prefix), 0o755); err != nil {
 			return errors.Join(err, g.Wait())
 		}
-		pages := s3.NewListObjectsV2Paginator(client, &s3.ListObjectsV2Input{Bucket: aws.String(sourceBucket), Prefix: aws.String(prefix + "/")})
+		pages := s3.NewListObjectsV2Paginator(client,
+			&s3.ListObjectsV2Input{Bucket: aws.String(sourceBucket), Prefix: aws.String(prefix + "/")})
 		for pages.HasMorePages() {
 			page, err := pages.NextPage(c.Context())
 			if err != nil {

@@ -50,7 +50,8 @@ func (s *story) putShards(first, end int) {
 	client := s.home.S3(s, s.store)
 	s.must(each(first, end, func(i int) error {
 		name, content := s.shard(i)
-		_, err := client.PutObject(s.Context(), &s3.PutObjectInput{Bucket: aws.String(sourceBucket), Key: &name, Body: bytes.NewReader(content)})
+		_, err := client.PutObject(s.Context(),
+			&s3.PutObjectInput{Bucket: aws.String(sourceBucket), Key: &name, Body: bytes.NewReader(content)})
 		return err
 	}))
 }

@@ -64,7 +64,8 @@ func (r Report) String() string {
 	b.WriteString("| run | data | steps | goodput | first batch | WAN | wall time | start-up |\n|---|---|---|---:|---:|---:|---:|---:|\n")
 	line := func(name, data string, x *Result) {
 		fmt.Fprintf(&b, "| %s | %s | %d to %d | %.1f %% | %.1f s | %.0f MiB | %.1f s | %.1f s |\n",
-			name, data, x.From, x.To, 100*x.Goodput(), x.FirstBatch.Seconds(), float64(x.WANBytes)/mib, x.Wall.Seconds(), x.StartUp.Seconds())
+			name, data, x.From, x.To, 100*x.Goodput(), x.FirstBatch.Seconds(),
+			float64(x.WANBytes)/mib, x.Wall.Seconds(), x.StartUp.Seconds())
 	}
 	for _, row := range r.Rows {
 		line(row.Name, "spokefs", row.Spokefs)

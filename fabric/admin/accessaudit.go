@@ -142,7 +142,8 @@ func (q *AccessQuery) readPrintedForms() error {
 // ParseAccessQuery is the inverse of AccessQuery.Values. It refuses a filter that it does not understand.
 func ParseAccessQuery(v url.Values) (q AccessQuery, err error) {
 	q = AccessQuery{
-		Namespace: v.Get("namespace"), Site: v.Get("site"), User: v.Get("user"), Protocol: v.Get("protocol"), Action: v.Get("action"), Path: v.Get("path"),
+		Namespace: v.Get("namespace"), Site: v.Get("site"), User: v.Get("user"),
+		Protocol: v.Get("protocol"), Action: v.Get("action"), Path: v.Get("path"),
 	}
 	parseTime := func(key string) (t time.Time) {
 		if text := v.Get(key); text != "" && t.UnmarshalText([]byte(text)) != nil {

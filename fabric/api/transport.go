@@ -47,7 +47,8 @@ func ParseURL(text string) (*url.URL, error) {
 	}
 	u, err := url.Parse(strings.TrimSuffix(full, Prefix))
 	if err != nil || u.Scheme != "https" || u.Hostname() == "" || u.User != nil || u.Path+u.RawQuery+u.Fragment != "" {
-		return nil, &fabric.Error{Op: "API address", Code: fabric.Invalid, Err: errors.New("want https://HOST:PORT, without a user or a path")}
+		return nil, &fabric.Error{Op: "API address", Code: fabric.Invalid,
+			Err: errors.New("want https://HOST:PORT, without a user or a path")}
 	}
 	if bare && u.Port() == "" {
 		u.Host = net.JoinHostPort(u.Hostname(), DefaultPort)
@@ -108,7 +109,8 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	for try := range t.nodes {
 		i := (first + try) % len(t.nodes)
 		var sent atomic.Bool
-		out := r.Clone(httptrace.WithClientTrace(r.Context(), &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { sent.Store(true) }}))
+		out := r.Clone(httptrace.WithClientTrace(r.Context(),
+			&httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { sent.Store(true) }}))
 		out.URL.Scheme, out.URL.Host, out.Host = "https", t.nodes[i].Host, ""
 		if t.token != "" {
 			out.Header.Set("Authorization", "Bearer "+t.token)

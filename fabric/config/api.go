@@ -30,7 +30,8 @@ func (c *API) validate() error {
 	if o := c.OIDC; o.Issuer+o.ClientID != "" {
 		errs = append(errs, require("hub.api.oidc.client_id", o.ClientID))
 		u, err := url.Parse(o.Issuer)
-		if err != nil || u.Host == "" || u.Scheme != "https" && !(u.Scheme == "http" && (u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback())) {
+		if err != nil || u.Host == "" ||
+			u.Scheme != "https" && !(u.Scheme == "http" && (u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback())) {
 			errs = append(errs, fmt.Errorf("hub.api.oidc.issuer must start with https://, got %q", o.Issuer))
 		}
 	}

@@ -80,7 +80,8 @@ func (c *Spoke) validate() error {
 		errs = append(errs, fmt.Errorf("spoke.prefetch_mode: %w", err))
 	}
 	for i, m := range c.FUSE {
-		errs = append(errs, require(fmt.Sprintf("spoke.fuse[%d].portal", i), m.Portal), require(fmt.Sprintf("spoke.fuse[%d].dir", i), m.Dir))
+		errs = append(errs, require(fmt.Sprintf("spoke.fuse[%d].portal", i), m.Portal),
+			require(fmt.Sprintf("spoke.fuse[%d].dir", i), m.Dir))
 		if c.Encrypt != nil && *c.Encrypt && m.Passthrough.Bytes > 0 {
 			errs = append(errs, fmt.Errorf("spoke.fuse[%d].passthrough keeps files in the clear, so spoke.encrypt excludes it", i))
 		}

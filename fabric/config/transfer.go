@@ -23,7 +23,8 @@ type SFTP struct {
 }
 
 func (c SFTP) validate() error {
-	return errors.Join(checkServer("spoke.sftp", c.Listen, c.MaxConnections, c.IdleTimeout), checkSecret("spoke.sftp.host_key_file", c.HostKeyFile))
+	return errors.Join(checkServer("spoke.sftp", c.Listen, c.MaxConnections, c.IdleTimeout),
+		checkSecret("spoke.sftp.host_key_file", c.HostKeyFile))
 }
 
 // FTP configures the FTP front end.
@@ -65,7 +66,9 @@ func (c FTP) Ports() (first, last int, err error) {
 
 func (c FTP) validate() error {
 	_, _, err := c.Ports()
-	errs := []error{err, checkServer("spoke.ftp", c.Listen, c.MaxConnections, c.IdleTimeout), checkKeyPair("spoke.ftp", c.CertFile, c.KeyFile)}
+	errs := []error{
+		err, checkServer("spoke.ftp", c.Listen, c.MaxConnections, c.IdleTimeout), checkKeyPair("spoke.ftp", c.CertFile, c.KeyFile),
+	}
 	if ip, _ := netip.ParseAddr(c.PublicAddress); c.PublicAddress != "" && (!ip.Is4() || ip.IsUnspecified()) {
 		errs = append(errs, fmt.Errorf("spoke.ftp.public_address must be an IPv4 address, got %q", c.PublicAddress))
 	}

@@ -100,7 +100,9 @@ type boundedTransport struct {
 }
 
 // AppendEntries implements raft.Transport.
-func (t boundedTransport) AppendEntries(id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+func (t boundedTransport) AppendEntries(
+	id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
+) error {
 	req.Entries = entriesWithin(req.Entries, t.limit)
 	return t.NetworkTransport.AppendEntries(id, to, req, resp)
 }

@@ -205,7 +205,8 @@ func (l *Log) start(store durable, snaps *snapshots, logger hclogger) error {
 	conf := raft.DefaultConfig()
 	conf.LocalID = raft.ServerID(l.cfg.Node)
 	conf.HeartbeatTimeout, conf.ElectionTimeout = l.cfg.Election, l.cfg.Election
-	conf.LeaderLeaseTimeout = l.cfg.Election            // a committed entry proves leadership, not this lease, so a busy leader need not step down early
+	// A committed entry proves leadership, not this lease, so a busy leader need not step down early.
+	conf.LeaderLeaseTimeout = l.cfg.Election
 	conf.BatchApplyCh, conf.MaxAppendEntries = true, 64 // raft reads that many before MaxMessage applies
 	conf.SnapshotThreshold, conf.TrailingLogs = l.cfg.SnapshotEvery, l.cfg.Trailing
 	conf.SnapshotInterval = 30 * time.Second
@@ -393,7 +394,8 @@ func settle(batch []*proposal, future raft.ApplyFuture) {
 	err := future.Error()
 	if err != nil {
 		code := fabric.Unknown
-		if errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrEnqueueTimeout) || errors.Is(err, raft.ErrLeadershipTransferInProgress) {
+		if errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrEnqueueTimeout) ||
+			errors.Is(err, raft.ErrLeadershipTransferInProgress) {
 			code = fabric.Unavailable
 		}
 		err = &fabric.Error{Op: "propose", Code: code, Err: err}

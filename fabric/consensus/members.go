@@ -47,7 +47,8 @@ func (l *Log) Removed(ctx context.Context) bool {
 		return false
 	}
 	return slices.ContainsFunc(l.servers(), func(s raft.Server) bool {
-		return string(s.ID) != l.cfg.Node && fabric.CodeOf(l.relay.call(ctx, string(s.Address), askMember, []byte(l.cfg.Node)).err) == fabric.NotExist
+		return string(s.ID) != l.cfg.Node &&
+			fabric.CodeOf(l.relay.call(ctx, string(s.Address), askMember, []byte(l.cfg.Node)).err) == fabric.NotExist
 	})
 }
 

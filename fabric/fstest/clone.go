@@ -9,7 +9,9 @@ import (
 // testCloneParts checks clones of ranges, including ranges of the target itself.
 func testCloneParts(e *env) {
 	text := func(c string) string { return strings.Repeat(c+"123456789abcde\n", 20_000) } // 320,000 bytes
-	a, b, small := e.file(owner, "a", text("a")), e.file(owner, "b", text("b")), e.file(owner, "small", "0123456789")
+	a := e.file(owner, "a", text("a"))
+	b := e.file(owner, "b", text("b"))
+	small := e.file(owner, "small", "0123456789")
 	hole := e.file(owner, "hole", "")
 	e.must(e.set(owner, hole, fabric.SetAttr{Set: fabric.SetSize, Size: 100_000}))
 	content := map[fabric.Ino]string{a: text("a"), b: text("b"), small: "0123456789", hole: strings.Repeat("\x00", 100_000)}

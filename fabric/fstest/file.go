@@ -33,7 +33,8 @@ func testReadWrite(e *env) {
 	}
 	r := e.open(f, fabric.OpenRead)
 	size := int64(len(content))
-	for _, c := range []struct{ off, n, want int64 }{{0, 1, 1}, {size - 3, 10, 3}, {size, 10, 0}, {size + 100, 10, 0}, {16380, 9, 9}, {0, 0, 0}} {
+	for _, c := range []struct{ off, n, want int64 }{{0, 1, 1}, {size - 3, 10, 3},
+		{size, 10, 0}, {size + 100, 10, 0}, {16380, 9, 9}, {0, 0, 0}} {
 		p := make([]byte, c.n)
 		n, err := r.ReadAt(e.ctx, p, c.off)
 		e.must(err)
@@ -160,7 +161,8 @@ func testOpenErrors(e *env) {
 		code fabric.Code
 	}{
 		{"a directory", root, e.dir, fabric.OpenRead, fabric.IsDir},
-		{"a symbolic link", root, e.makeIn(root, e.dir, "l", fabric.NodeSpec{Type: fabric.TypeSymlink, Target: "f"}), fabric.OpenRead, fabric.Invalid},
+		{"a symbolic link", root, e.makeIn(root, e.dir, "l", fabric.NodeSpec{Type: fabric.TypeSymlink, Target: "f"}),
+			fabric.OpenRead, fabric.Invalid},
 		{"a fifo", root, e.make(root, "fifo", fabric.TypeFifo, 0o666), fabric.OpenRead, fabric.Invalid},
 		{"what is not", root, 1 << 40, fabric.OpenRead, fabric.Stale},
 		{"read, not allowed", other, f, fabric.OpenRead, fabric.Denied},

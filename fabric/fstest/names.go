@@ -110,7 +110,11 @@ func testMake(e *env) {
 				e.Errorf("type %d: times or iver are missing: %+v", spec.Type, got)
 			}
 			want.Ino, want.Iver = a.Ino, got.Iver
-			want.Atime, want.Mtime, want.Ctime, want.Btime, want.Fresh = got.Atime, got.Mtime, got.Ctime, got.Btime, got.Fresh
+			want.Atime = got.Atime
+			want.Mtime = got.Mtime
+			want.Ctime = got.Ctime
+			want.Btime = got.Btime
+			want.Fresh = got.Fresh
 			same(e, "attributes", got, want)
 		}
 		same(e, "the new name", e.lookup(e.dir, name), a.Ino)
@@ -150,7 +154,8 @@ func testMakeErrors(e *env) {
 		{"no type", root, e.dir, "x", fabric.NodeSpec{}, fabric.Invalid},
 		{"a type that is none", root, e.dir, "x", fabric.NodeSpec{Type: 99}, fabric.Invalid},
 		{"a symbolic link to nothing", root, e.dir, "x", fabric.NodeSpec{Type: fabric.TypeSymlink}, fabric.Invalid},
-		{"a long target", root, e.dir, "x", fabric.NodeSpec{Type: fabric.TypeSymlink, Target: strings.Repeat("t", fabric.MaxTarget+1)}, fabric.NameTooLong},
+		{"a long target", root, e.dir,
+			"x", fabric.NodeSpec{Type: fabric.TypeSymlink, Target: strings.Repeat("t", fabric.MaxTarget+1)}, fabric.NameTooLong},
 		{"a directory without a name", root, e.dir, "", fabric.NodeSpec{Type: fabric.TypeDir}, fabric.Invalid},
 	} {
 		before := e.stat(c.dir)

@@ -138,7 +138,10 @@ func (p *pair) attr(got, want fabric.Attr) {
 		return
 	}
 	shape := func(a fabric.Attr) fabric.Attr {
-		return fabric.Attr{Type: a.Type, Mode: a.Mode, UID: a.UID, GID: a.GID, Nlink: a.Nlink, Rdev: a.Rdev, Size: a.Size, Atime: explicit(a.Atime), Mtime: explicit(a.Mtime)}
+		return fabric.Attr{
+			Type: a.Type, Mode: a.Mode, UID: a.UID, GID: a.GID, Nlink: a.Nlink, Rdev: a.Rdev,
+			Size: a.Size, Atime: explicit(a.Atime), Mtime: explicit(a.Mtime),
+		}
 	}
 	if shape(got) != shape(want) {
 		p.t.Errorf("inode %#x: attributes %+v, want %+v", got.Ino, shape(got), shape(want))
@@ -251,7 +254,8 @@ func (p *pair) setOne(who fabric.Cred, got, want fabric.FS) {
 	n := p.live()
 	some, few := p.rng.IntN(1<<8), p.rng.IntN(1<<8) // both have a bit: one in four
 	set := fabric.SetAttr{Set: fabric.SetBits(some&few) &^ (fabric.SetUID | fabric.SetGID),
-		Mode: uint16(p.rng.IntN(0o10000)) | 0o700, Size: p.size(), Atime: fabric.Time(p.rng.IntN(1 << 19)), Mtime: fabric.Time(p.rng.IntN(1 << 19))}
+		Mode: uint16(p.rng.IntN(0o10000)) | 0o700, Size: p.size(),
+		Atime: fabric.Time(p.rng.IntN(1 << 19)), Mtime: fabric.Time(p.rng.IntN(1 << 19))}
 	if set.Set&fabric.SetAtime != 0 {
 		set.Set &^= fabric.SetAtimeNow
 	}

@@ -50,7 +50,8 @@ func testExchange(e *env) {
 		return err
 	}
 	d := e.make(root, "d", fabric.TypeDir, 0o777)
-	f, g := e.file(root, "f", "f"), e.makeIn(root, d, "g", fabric.NodeSpec{Type: fabric.TypeDir, Mode: 0o755})
+	f := e.file(root, "f", "f")
+	g := e.makeIn(root, d, "g", fabric.NodeSpec{Type: fabric.TypeDir, Mode: 0o755})
 	in := e.makeIn(root, g, "in", fabric.NodeSpec{Type: fabric.TypeFile, Mode: 0o644})
 	fb, gb, db, eb := e.stat(f), e.stat(g), e.stat(d), e.stat(e.dir)
 	src, dst, err := e.as(root).Rename(e.ctx, e.dir, "f", d, "g", fabric.RenameExchange)

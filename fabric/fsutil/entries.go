@@ -13,7 +13,9 @@ const entryBatch, entryWorkers = 1024, 16
 
 // forEachEntry calls do for each entry of a directory, with its attributes, until a call fails. Calls for entries that
 // are independent may overlap with each other, but never with the rest.
-func forEachEntry(ctx context.Context, fs fabric.FS, dir fabric.Ino, independent func(fabric.Attr) bool, do func(fabric.Entry) error) error {
+func forEachEntry(
+	ctx context.Context, fs fabric.FS, dir fabric.Ino, independent func(fabric.Attr) bool, do func(fabric.Entry) error,
+) error {
 	var parallel, serial []fabric.Entry
 	flush := func() error {
 		err := inParallel(parallel, do)

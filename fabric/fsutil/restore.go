@@ -124,6 +124,8 @@ func copyAttrs(ctx context.Context, fs fabric.FS, was fabric.Attr, ino fabric.In
 	if _, err := fs.SetAttr(ctx, ino, fabric.SetAttr{Set: fabric.SetUID | fabric.SetGID, UID: was.UID, GID: was.GID}); err != nil {
 		return err
 	}
-	_, err = fs.SetAttr(ctx, ino, fabric.SetAttr{Set: fabric.SetMode | fabric.SetAtime | fabric.SetMtime, Mode: was.Mode, Atime: was.Atime, Mtime: was.Mtime})
+	_, err = fs.SetAttr(ctx, ino, fabric.SetAttr{
+		Set: fabric.SetMode | fabric.SetAtime | fabric.SetMtime, Mode: was.Mode, Atime: was.Atime, Mtime: was.Mtime,
+	})
 	return err
 }

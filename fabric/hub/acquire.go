@@ -80,7 +80,8 @@ func (s *Session) checkWants(wants []rights.Want) error {
 				return
 			}
 			// A type never changes. An inode that does not exist yet may exist soon, and GrantW checks it.
-			if a, ok := namespace.GetAttr(v, x.Ino); ok && a.Type != fabric.TypeFile && (a.Type != fabric.TypeDir || x.Right&rights.D == 0) {
+			if a, ok := namespace.GetAttr(v, x.Ino); ok && a.Type != fabric.TypeFile &&
+				(a.Type != fabric.TypeDir || x.Right&rights.D == 0) {
 				code = fabric.Invalid
 			}
 		}

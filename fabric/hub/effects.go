@@ -189,7 +189,8 @@ func (n *Namespace) logDrops(leaderCtx context.Context, drops []rights.DropWEffe
 	bySession := map[fabric.SessionID]*namespace.DropW{}
 	for _, d := range drops {
 		if d.Revoked {
-			n.deps.Slog.Warn("revoking write right: node cannot flush a file that others wait for", "session", sessionName(d.Session), "ino", d.Ino)
+			n.deps.Slog.Warn("revoking write right: node cannot flush a file that others wait for",
+				"session", sessionName(d.Session), "ino", d.Ino)
 			ops = append(ops, &namespace.Revoke{Session: d.Session, Inos: []fabric.Ino{d.Ino}})
 			continue
 		}

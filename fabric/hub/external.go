@@ -48,7 +48,9 @@ func (n *Namespace) fetchExternal(ctx context.Context, c storage.Class, refs []s
 
 // fetchExternalRange is FetchRange under an external root. It fails with ErrInvalid if the range has more than MaxBatch
 // blobs.
-func (n *Namespace) fetchExternalRange(ctx context.Context, c storage.Class, root storage.Ref, off, length int64) iter.Seq2[storage.Blob, error] {
+func (n *Namespace) fetchExternalRange(
+	ctx context.Context, c storage.Class, root storage.Ref, off, length int64,
+) iter.Seq2[storage.Blob, error] {
 	o, err := n.object(ctx, root)
 	if err != nil {
 		return failed(err)

@@ -111,12 +111,17 @@ func (n *Namespace) listSource(ctx context.Context, job *namespace.Import) (obje
 		case inside && key == "": // the marker of the prefix itself
 			continue
 		case !inside || o.Key <= after:
-			return nil, false, fmt.Errorf("bucket %s lists %q after %q: only buckets that list in byte order can be imported", job.Bucket, o.Key, after)
-		case len(key) > namespace.MaxSourceKey || o.Size < 0 || o.Size > fabric.MaxFileSize || o.ETag == "" && o.Size > 0 || len(o.ETag) > namespace.MaxETag:
-			return nil, false, fmt.Errorf("bucket %s lists %q with size %d and ETag %q, which no object can have", job.Bucket, o.Key, o.Size, o.ETag)
+			return nil, false, fmt.Errorf("bucket %s lists %q after %q: only buckets that list in byte order can be imported",
+				job.Bucket, o.Key, after)
+		case len(key) > namespace.MaxSourceKey || o.Size < 0 || o.Size > fabric.MaxFileSize ||
+			o.ETag == "" && o.Size > 0 || len(o.ETag) > namespace.MaxETag:
+			return nil, false, fmt.Errorf("bucket %s lists %q with size %d and ETag %q, which no object can have",
+				job.Bucket, o.Key, o.Size, o.ETag)
 		}
 		tree := manifest.External{Object: id.Object(key, o.ETag, o.Size), Size: o.Size}
-		objects = append(objects, namespace.ObjectChange{Key: key, ETag: o.ETag, Size: o.Size, Mtime: fabric.Time(o.Modified.UnixNano()), Root: tree.Root()})
+		objects = append(objects, namespace.ObjectChange{
+			Key: key, ETag: o.ETag, Size: o.Size, Mtime: fabric.Time(o.Modified.UnixNano()), Root: tree.Root(),
+		})
 		after = o.Key
 	}
 	return objects, more, nil

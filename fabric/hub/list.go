@@ -58,7 +58,9 @@ func (s *Session) List(ctx context.Context, dir fabric.Ino, from fabric.Pos, n i
 }
 
 // page reads entries from the committed state, and removes from granted the rights that must not be given.
-func (s *Session) page(ctx context.Context, dir fabric.Ino, from fabric.Pos, max int, granted map[fabric.Ino]rights.Grant) (page []namespace.Dirent, eof bool, err error) {
+func (s *Session) page(
+	ctx context.Context, dir fabric.Ino, from fabric.Pos, max int, granted map[fabric.Ino]rights.Grant,
+) (page []namespace.Dirent, eof bool, err error) {
 	behind := s.readCurrent(ctx, func(v kv.View) []fabric.Ino {
 		d, ok := namespace.GetAttr(v, dir)
 		switch {
@@ -87,7 +89,9 @@ func (s *Session) page(ctx context.Context, dir fabric.Ino, from fabric.Pos, max
 
 // acquirePage requests R on the entries that have not been requested yet. It waits for their writers until patience
 // ends, and leaves the rest without a right.
-func (s *Session) acquirePage(ctx, patience context.Context, page []namespace.Dirent, granted map[fabric.Ino]rights.Grant) (fabric.Ino, error) {
+func (s *Session) acquirePage(
+	ctx, patience context.Context, page []namespace.Dirent, granted map[fabric.Ino]rights.Grant,
+) (fabric.Ino, error) {
 	var wants []rights.Want
 	for _, e := range page {
 		if _, ok := granted[e.Inode.Ino]; !ok {
@@ -125,7 +129,9 @@ func (s *Session) acquirePage(ctx, patience context.Context, page []namespace.Di
 
 // uncovered returns the entries whose W the table may not have known, and reports whether the table was never asked
 // about some entry.
-func (s *Session) uncovered(page []namespace.Dirent, granted map[fabric.Ino]rights.Grant, settled fabric.Ino) (young []fabric.Ino, missing bool) {
+func (s *Session) uncovered(
+	page []namespace.Dirent, granted map[fabric.Ino]rights.Grant, settled fabric.Ino,
+) (young []fabric.Ino, missing bool) {
 	s.n.view(func(v kv.View) {
 		for _, e := range page {
 			if _, ok := granted[e.Inode.Ino]; !ok {

@@ -40,12 +40,16 @@ func (n *Namespace) leading(ctx context.Context) (fabric.Term, context.Context, 
 //
 // It returns Unavailable if this node does not lead or the other session outlasts ctx, and Denied if old is not this
 // node's.
-func (n *Namespace) Open(ctx context.Context, node string, readOnly bool, old namespace.Ticket) (*Session, namespace.Ticket, namespace.Info, rights.Lease, error) {
+func (n *Namespace) Open(
+	ctx context.Context, node string, readOnly bool, old namespace.Ticket,
+) (*Session, namespace.Ticket, namespace.Info, rights.Lease, error) {
 	return n.OpenSpeaking(ctx, node, fabric.Spoken().Max, readOnly, old)
 }
 
 // OpenSpeaking is Open for a node that runs another release. version is the highest cluster version that it supports.
-func (n *Namespace) OpenSpeaking(ctx context.Context, node string, version uint32, readOnly bool, old namespace.Ticket) (*Session, namespace.Ticket, namespace.Info, rights.Lease, error) {
+func (n *Namespace) OpenSpeaking(
+	ctx context.Context, node string, version uint32, readOnly bool, old namespace.Ticket,
+) (*Session, namespace.Ticket, namespace.Info, rights.Lease, error) {
 	fail := func(err error) (*Session, namespace.Ticket, namespace.Info, rights.Lease, error) {
 		return nil, namespace.Ticket{}, namespace.Info{}, rights.Lease{}, err
 	}
@@ -89,7 +93,9 @@ func (n *Namespace) OpenSpeaking(ctx context.Context, node string, version uint3
 // A ticket from an earlier epoch gets the session unchanged. Either the reply to an earlier call was lost, and nobody
 // has used the current epoch because a node saves its ticket first; or this call is late, and must not fence a process
 // that is serving under its lease.
-func (n *Namespace) reopen(leaderCtx context.Context, term fabric.Term, node string, version uint32, readOnly bool, old namespace.Ticket) (*Session, error) {
+func (n *Namespace) reopen(
+	leaderCtx context.Context, term fabric.Term, node string, version uint32, readOnly bool, old namespace.Ticket,
+) (*Session, error) {
 	n.mu.Lock()
 	was := n.sessions[old.Session]
 	n.mu.Unlock()
@@ -108,7 +114,8 @@ func (n *Namespace) reopen(leaderCtx context.Context, term fabric.Term, node str
 	}
 	n.keepLocks(was.id)
 	// This ignores the caller's ctx, because once proposed its outcome must be known.
-	res, err := n.propose(leaderCtx, &namespace.Reopen{ID: was.id, Epoch: was.epoch}, &namespace.Announce{Session: was.id, Version: version})
+	res, err := n.propose(leaderCtx, &namespace.Reopen{ID: was.id, Epoch: was.epoch},
+		&namespace.Announce{Session: was.id, Version: version})
 	if err != nil {
 		return nil, err
 	}
@@ -168,7 +175,9 @@ func (n *Namespace) expireOthers(ctx context.Context, node string) error {
 }
 
 // startSession logs a new session.
-func (n *Namespace) startSession(leaderCtx context.Context, term fabric.Term, node string, version uint32, readOnly bool) (*Session, namespace.Ticket, error) {
+func (n *Namespace) startSession(
+	leaderCtx context.Context, term fabric.Term, node string, version uint32, readOnly bool,
+) (*Session, namespace.Ticket, error) {
 	var t namespace.Ticket
 	if _, err := io.ReadFull(n.deps.Rand, t.Session[:]); err != nil {
 		return nil, t, &fabric.Error{Op: "open session", Code: fabric.Internal, Err: err}

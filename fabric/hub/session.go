@@ -38,7 +38,8 @@ type Session struct {
 
 // newSessionLocked returns the object for a session that is in the log.
 func (n *Namespace) newSessionLocked(s namespace.Session) *Session {
-	return &Session{n: n, lastRenewal: n.deps.Boot(), id: s.ID, epoch: s.Epoch, node: s.Node, readOnly: s.ReadOnly, secretHash: s.SecretHash,
+	return &Session{n: n, lastRenewal: n.deps.Boot(), id: s.ID, epoch: s.Epoch,
+		node: s.Node, readOnly: s.ReadOnly, secretHash: s.SecretHash,
 		term: n.term, calls: make(chan struct{}, n.cfg.MaxCalls), done: make(chan struct{}),
 		newMessages: make(chan struct{}, 1), slots: slots{running: map[uint16][]*slotCommand{}}}
 }

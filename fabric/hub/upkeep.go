@@ -28,7 +28,8 @@ func (n *Namespace) runUpkeep(ctx context.Context) {
 		if !leads {
 			continue
 		}
-		if err := errors.Join(n.expireHolds(ctx), n.applySchedule(ctx), n.sweepSnapshots(ctx), n.recountQuotas(ctx)); err != nil && ctx.Err() == nil {
+		if err := errors.Join(n.expireHolds(ctx), n.applySchedule(ctx),
+			n.sweepSnapshots(ctx), n.recountQuotas(ctx)); err != nil && ctx.Err() == nil {
 			n.deps.Slog.Warn("namespace maintenance failed; will retry", "err", err)
 		}
 	}

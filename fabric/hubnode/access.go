@@ -124,7 +124,8 @@ func withinTenants(v kv.View, recorded system.Command) (commands []system.Comman
 	if tenant := recorded.RemoveTenant; tenant != "" {
 		return removeAccounts(v, tenant), "tenant " + tenant
 	}
-	want, sets := cmp.Or(recorded.For, recorded.NamedTenant()), recorded.SetUser != nil || recorded.SetGroup != nil || recorded.SetKey != nil
+	want := cmp.Or(recorded.For, recorded.NamedTenant())
+	sets := recorded.SetUser != nil || recorded.SetGroup != nil || recorded.SetKey != nil
 	account, have := changedAccount(v, &recorded)
 	switch {
 	case recorded.SetKey != nil:
@@ -189,7 +190,10 @@ func fitToBackup(v kv.View, recorded system.Command) (c system.Command, name str
 		}
 		if u := recorded.SetUser; u != nil {
 			u.Roles = slices.DeleteFunc(u.Roles, missingRole)
-			u.Groups = slices.DeleteFunc(u.Groups, func(name string) bool { g, ok := system.GetGroup(v, name); return !ok || g.Tenant != tenant })
+			u.Groups = slices.DeleteFunc(u.Groups, func(name string) bool {
+				g, ok := system.GetGroup(v, name)
+				return !ok || g.Tenant != tenant
+			})
 		}
 		if g := recorded.SetGroup; g != nil {
 			g.Roles = slices.DeleteFunc(g.Roles, missingRole)

@@ -35,7 +35,8 @@ func hashAPIToken(text string) string {
 }
 
 func describeToken(t system.APIToken) admin.APIToken {
-	return admin.APIToken{User: t.User, Name: t.Name, Roles: t.Roles, Session: t.Session, Created: timeOf(t.Created), Expires: timeOf(t.Expires)}
+	return admin.APIToken{User: t.User, Name: t.Name, Roles: t.Roles,
+		Session: t.Session, Created: timeOf(t.Created), Expires: timeOf(t.Expires)}
 }
 
 // setAccount commits a change to users, groups or tokens, and records it for restores if it changes an existing one.
@@ -108,18 +109,22 @@ func (a Admin) Users(ctx context.Context) ([]admin.User, error) {
 	out := make([]admin.User, len(all))
 	for i, u := range all {
 		out[i] = admin.User{Name: u.Name, Roles: u.Roles, Groups: u.Groups, UID: u.UID, GIDs: u.GIDs, Disabled: u.Disabled,
-			Expires: timeOf(u.Expires), OIDC: u.OIDC, Portals: u.Portals, Tenant: u.Tenant, HasPassword: u.Password != "", HasSMBPassword: u.NTHash != ""}
+			Expires: timeOf(u.Expires), OIDC: u.OIDC, Portals: u.Portals, Tenant: u.Tenant,
+			HasPassword: u.Password != "", HasSMBPassword: u.NTHash != ""}
 	}
 	return out, err
 }
 
 // SetUser implements ops.Node.
 func (a Admin) SetUser(ctx context.Context, u admin.User) error {
-	record := system.User{Name: u.Name, Roles: u.Roles, Groups: u.Groups, UID: u.UID, GIDs: u.GIDs, Disabled: u.Disabled, OIDC: u.OIDC, Portals: u.Portals,
+	record := system.User{Name: u.Name, Roles: u.Roles, Groups: u.Groups, UID: u.UID,
+		GIDs: u.GIDs, Disabled: u.Disabled, OIDC: u.OIDC, Portals: u.Portals,
 		Tenant: cmp.Or(u.Tenant, admin.TenantOf(ctx))}
 	if !u.Expires.IsZero() {
 		if year := u.Expires.Year(); year < 2000 || year > 2200 {
-			return &fabric.Error{Op: "set user", Code: fabric.Invalid, Err: fmt.Errorf("the expiry must be in the years 2000 to 2200, got %d", year)}
+			return &fabric.Error{
+				Op: "set user", Code: fabric.Invalid, Err: fmt.Errorf("the expiry must be in the years 2000 to 2200, got %d", year),
+			}
 		}
 		record.Expires = fabric.Time(u.Expires.UnixNano())
 	}
@@ -205,7 +210,8 @@ func (a Admin) CreateAPIToken(ctx context.Context, r admin.TokenRequest) (admin.
 // issue gives a token its secret and its times, and stores it.
 func (h *Hub) issue(ctx context.Context, t system.APIToken, ttl time.Duration) (admin.APIToken, error) {
 	if ttl <= 0 || ttl > maxAPITokenTTL {
-		return admin.APIToken{}, &fabric.Error{Op: "create token", Code: fabric.Invalid, Err: fmt.Errorf("ttl must be positive and at most 366 days, got %v", ttl)}
+		return admin.APIToken{}, &fabric.Error{Op: "create token", Code: fabric.Invalid,
+			Err: fmt.Errorf("ttl must be positive and at most 366 days, got %v", ttl)}
 	}
 	secret := login.TokenPrefix + base64.RawURLEncoding.EncodeToString(h.deps.RandomBytes("API token", 32))
 	t.Hash, t.Created = hashAPIToken(secret), h.now()
@@ -297,7 +303,10 @@ func (h *Hub) ResolveOIDC(ctx context.Context, name string, claimed []string) (u
 		}
 	}
 	if !admitted {
-		err = &fabric.Error{Op: "sign in", Code: fabric.Denied, Err: fmt.Errorf("%.255q is disabled, or is neither a user nor in a group of this hub", name)}
+		err = &fabric.Error{
+			Op: "sign in", Code: fabric.Denied,
+			Err: fmt.Errorf("%.255q is disabled, or is neither a user nor in a group of this hub", name),
+		}
 	}
 	return user, groups, err
 }

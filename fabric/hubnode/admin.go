@@ -54,7 +54,9 @@ func (a Admin) CreateNamespaceWith(ctx context.Context, n admin.NewNamespace) er
 	}
 	record := system.Namespace{Info: namespace.Info{Name: n.Name}, Tenant: cmp.Or(n.Tenant, admin.TenantOf(ctx)), Bytes: n.Bytes}
 	if record.Tenant == "" && n.Bytes != 0 {
-		return &fabric.Error{Op: op, Code: fabric.Invalid, Err: errors.New("only a tenant's namespace is created with a quota; set the quota afterwards")}
+		return &fabric.Error{
+			Op: op, Code: fabric.Invalid, Err: errors.New("only a tenant's namespace is created with a quota; set the quota afterwards"),
+		}
 	}
 	if err := a.hub.createNamespace(ctx, record, chunking); err != nil {
 		return err
@@ -158,7 +160,10 @@ const maxSingleUseTTL = time.Hour
 // Token implements ops.Node.
 func (a Admin) Token(ctx context.Context, j admin.Join) (string, error) {
 	if j.Uses < 1 || j.TTL <= 0 || j.Uses == 1 && j.TTL > maxSingleUseTTL {
-		return "", &fabric.Error{Op: "token", Code: fabric.Invalid, Err: fmt.Errorf("uses and ttl must be positive, and ttl at most %v for a single use; got uses %d and ttl %v", maxSingleUseTTL, j.Uses, j.TTL)}
+		return "", &fabric.Error{
+			Op: "token", Code: fabric.Invalid, Err: fmt.Errorf("uses and ttl must be positive, and ttl at most %v for a single use; "+
+				"got uses %d and ttl %v", maxSingleUseTTL, j.Uses, j.TTL),
+		}
 	}
 	s, known, err := a.spokeNamed(ctx, j.Spoke)
 	if err == nil {
@@ -175,7 +180,9 @@ func (a Admin) Token(ctx context.Context, j admin.Join) (string, error) {
 		}
 		err = a.set(ctx, "set spoke", system.Command{SetSpoke: &system.Spoke{Name: j.Spoke, Grants: grants}, Was: &s})
 	case !known || s.Revoked:
-		err = &fabric.Error{Op: "token", Code: fabric.NotExist, Err: fmt.Errorf("spoke %s is new or revoked, so --namespace is required", j.Spoke)}
+		err = &fabric.Error{
+			Op: "token", Code: fabric.NotExist, Err: fmt.Errorf("spoke %s is new or revoked, so --namespace is required", j.Spoke),
+		}
 	}
 	if err != nil {
 		return "", err
@@ -229,7 +236,10 @@ func (a Admin) leadingNamespace(ctx context.Context, op, name string) (*served, 
 	if _, ours, _ := s.group.log.Leading(); ours {
 		return s, nil
 	}
-	return nil, &fabric.Error{Op: op, Code: fabric.Unavailable, Err: fmt.Errorf("not the leader of namespace %s; run this command on node %s", name, a.hub.nameOf(s.group.log.Leader().ID))}
+	return nil, &fabric.Error{
+		Op: op, Code: fabric.Unavailable,
+		Err: fmt.Errorf("not the leader of namespace %s; run this command on node %s", name, a.hub.nameOf(s.group.log.Leader().ID)),
+	}
 }
 
 // withOp adds the name of the operation or object to an error, and keeps its code.

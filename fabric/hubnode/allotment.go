@@ -56,7 +56,8 @@ func (h *Hub) unallotted(v kv.View, t system.Tenant, except string) int64 {
 
 func overLimit(op string, t system.Tenant, left int64) error {
 	return &fabric.Error{Op: op, Code: fabric.Quota, Err: fmt.Errorf(
-		"tenant %s is limited to %d bytes, of which its other namespaces leave %d; lower their quotas, and delete what exceeds them", t.Name, t.MaxBytes, left)}
+		"tenant %s is limited to %d bytes, of which its other namespaces leave %d; lower their quotas, and delete what exceeds them",
+		t.Name, t.MaxBytes, left)}
 }
 
 // firstAllotment checks the quota of a new namespace, or chooses one if the tenant's limit requires that: an equal part

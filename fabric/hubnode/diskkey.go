@@ -39,7 +39,9 @@ func (h *Hub) recordRevokedKeys(ctx context.Context, spoke string) error {
 	if h.clusterVersion() < fabric.VersionGovernance {
 		return nil
 	}
-	return h.recordAccessChange(ctx, system.Command{Wall: h.now(), Residency: &system.ResidencyChange{RevokeNode: &system.NodeName{Spoke: spoke}}})
+	return h.recordAccessChange(ctx, system.Command{
+		Wall: h.now(), Residency: &system.ResidencyChange{RevokeNode: &system.NodeName{Spoke: spoke}},
+	})
 }
 
 // SpokeNodes implements ops.Node.
@@ -47,7 +49,8 @@ func (a Admin) SpokeNodes(ctx context.Context) ([]admin.SpokeNode, error) {
 	all, err := list(ctx, a, "list spoke nodes", func(v kv.View) func(func(system.SpokeNode) bool) { return system.SpokeNodes(v) })
 	out := make([]admin.SpokeNode, len(all))
 	for i, n := range all {
-		out[i] = admin.SpokeNode{Spoke: n.Spoke, Node: n.Node, Encrypted: n.Encrypted, KeysIssued: n.Keys, LastKey: timeOf(n.LastKey), Revoked: timeOf(n.Revoked)}
+		out[i] = admin.SpokeNode{Spoke: n.Spoke, Node: n.Node, Encrypted: n.Encrypted,
+			KeysIssued: n.Keys, LastKey: timeOf(n.LastKey), Revoked: timeOf(n.Revoked)}
 	}
 	return out, err
 }
@@ -66,7 +69,10 @@ func (a Admin) RevokeNode(ctx context.Context, name string) error {
 		known = known || holds
 	}
 	if done(); !known && !slices.ContainsFunc(a.hub.SpokeLinks(), func(l Link) bool { return l.Name == name }) {
-		return &fabric.Error{Op: op, Code: fabric.NotExist, Err: errors.New("it is not connected, and the hub has no record of it; see 'spokefs spoke nodes'")}
+		return &fabric.Error{
+			Op: op, Code: fabric.NotExist,
+			Err: errors.New("it is not connected, and the hub has no record of it; see 'spokefs spoke nodes'"),
+		}
 	}
 	return a.changeResidency(ctx, op, system.ResidencyChange{RevokeNode: &node})
 }

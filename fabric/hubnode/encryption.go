@@ -63,9 +63,11 @@ func unlockBucket(ctx context.Context, c config.Encryption, stored storage.Bucke
 	case !wanted && len(keys) == 0:
 		return stored, nil
 	case !wanted:
-		return nil, fmt.Errorf("the bucket is encrypted: configure the master key %s in [hub.encryption]: %w", keys[0].Master, storage.ErrDenied)
+		return nil, fmt.Errorf("the bucket is encrypted: configure the master key %s in [hub.encryption]: %w",
+			keys[0].Master, storage.ErrDenied)
 	case len(keys) == 0:
-		return nil, fmt.Errorf("the bucket is not encrypted: remove [hub.encryption], or create a new hub on a new prefix: %w", storage.ErrInvalid)
+		return nil, fmt.Errorf("the bucket is not encrypted: remove [hub.encryption], or create a new hub on a new prefix: %w",
+			storage.ErrInvalid)
 	}
 	master, err := masterKeys(ctx, c, h)
 	if err != nil {
@@ -105,7 +107,9 @@ func (a Admin) Rotate(ctx context.Context, r admin.Rotation) error {
 	}
 	switch tenant := cmp.Or(r.Tenant, admin.TenantOf(ctx)); {
 	case r.Tenant != "" && (r.Namespace != "" || r.Rewrite):
-		return &fabric.Error{Op: "rotate", Code: fabric.Invalid, Err: errors.New("name either a tenant or a namespace; only a namespace can be rewritten")}
+		return &fabric.Error{
+			Op: "rotate", Code: fabric.Invalid, Err: errors.New("name either a tenant or a namespace; only a namespace can be rewritten"),
+		}
 	case tenant != "" && r.Namespace == "" && !r.Rewrite:
 		return a.hub.rotateTenant(ctx, b, tenant)
 	case r == admin.Rotation{}:

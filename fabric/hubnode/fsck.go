@@ -148,7 +148,8 @@ func checkStopped(ctx context.Context, cfg config.Hub, only string, on host.Host
 	if err != nil {
 		return nil, err
 	}
-	if list = slices.DeleteFunc(list, func(e disk.Info) bool { return only != "" && nameOfDir(e.Name) != only }); only != "" && len(list) == 0 {
+	if list = slices.DeleteFunc(list,
+		func(e disk.Info) bool { return only != "" && nameOfDir(e.Name) != only }); only != "" && len(list) == 0 {
 		return nil, &fabric.Error{Op: "namespace " + only, Code: fabric.NotExist}
 	}
 	for _, e := range list {
@@ -166,7 +167,9 @@ func nameOfDir(localName string) string {
 }
 
 // examineDir opens the state of a namespace without its log.
-func examineDir(ctx context.Context, all disk.Dir, name string, bucket storage.Bucket, on host.Host, note func(...maintenance.Finding)) error {
+func examineDir(
+	ctx context.Context, all disk.Dir, name string, bucket storage.Bucket, on host.Host, note func(...maintenance.Finding),
+) error {
 	dir, err := all.Dir(name)
 	if err != nil {
 		return err

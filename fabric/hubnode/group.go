@@ -50,7 +50,9 @@ type group struct {
 
 // openGroup opens a group's state and then its log, which brings the state up to date. first lists the group's initial
 // voters, and is empty if this node must wait to be added.
-func (h *Hub) openGroup(dir disk.Dir, name string, first []consensus.Voter, apply func(v kv.View, index uint64, cmd []byte) []byte) (*group, error) {
+func (h *Hub) openGroup(
+	dir disk.Dir, name string, first []consensus.Voter, apply func(v kv.View, index uint64, cmd []byte) []byte,
+) (*group, error) {
 	if h.deps.OpenGroup != nil {
 		log, replica, err := h.deps.OpenGroup(name)
 		if err != nil {

@@ -94,7 +94,10 @@ type Scratch interface {
 // Open opens a hub node's data directory and starts its groups. A hub of one node serves its namespaces on return. A
 // replicated hub serves them once Listen has been called and a majority of its nodes is up.
 func Open(ctx context.Context, cfg config.Hub, deps Deps) (*Hub, error) {
-	h := &Hub{cfg: cfg, deps: deps, slog: deps.Log, cacheStores: map[string]*cache.Store{}, served: map[string]*served{}, failed: make(chan error, 1)}
+	h := &Hub{
+		cfg: cfg, deps: deps, slog: deps.Log, cacheStores: map[string]*cache.Store{},
+		served: map[string]*served{}, failed: make(chan error, 1),
+	}
 	dir, err := deps.Claim(cfg.Data)
 	if err != nil {
 		return nil, fmt.Errorf("hub: %w", err)
@@ -291,7 +294,9 @@ func (h *Hub) Listen() (addr string, err error) {
 	if err != nil {
 		return "", errors.Join(err, l.Close())
 	}
-	s, err := wire.NewServer(wire.Config{Speaks: h.cfg.Versions(), Window: int32(h.cfg.Link.Window.Bytes), MaxPuts: h.cfg.Link.Uploads, Meter: h.deps.Meter}, tls, rpcHandler{h})
+	s, err := wire.NewServer(wire.Config{
+		Speaks: h.cfg.Versions(), Window: int32(h.cfg.Link.Window.Bytes), MaxPuts: h.cfg.Link.Uploads, Meter: h.deps.Meter,
+	}, tls, rpcHandler{h})
 	if err != nil {
 		return "", errors.Join(err, l.Close())
 	}

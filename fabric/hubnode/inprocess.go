@@ -148,7 +148,9 @@ func (j *resumingSession) Lookup(ctx context.Context, dir fabric.Ino, path []str
 }
 
 // List implements spoke.Hub.
-func (j *resumingSession) List(ctx context.Context, dir fabric.Ino, from fabric.Pos, n int) ([]rights.Grant, []namespace.Dirent, bool, error) {
+func (j *resumingSession) List(
+	ctx context.Context, dir fabric.Ino, from fabric.Pos, n int,
+) ([]rights.Grant, []namespace.Dirent, bool, error) {
 	type page struct {
 		pair[[]rights.Grant, []namespace.Dirent]
 		eof bool

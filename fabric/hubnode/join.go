@@ -86,7 +86,9 @@ func Join(ctx context.Context, cfg config.Hub, token string, h host.Host) error 
 		return err
 	}
 	defer remove()
-	member, err := json.Marshal(joinRequest{system.Member{ID: s.ID, Name: cfg.Name, Addr: addrs.spokes, Cluster: addrs.cluster, Speaks: cfg.Versions()}, probe})
+	member, err := json.Marshal(joinRequest{
+		system.Member{ID: s.ID, Name: cfg.Name, Addr: addrs.spokes, Cluster: addrs.cluster, Speaks: cfg.Versions()}, probe,
+	})
 	if err != nil {
 		return err
 	}
@@ -120,7 +122,8 @@ func (g rpcHandler) JoinHub(ctx context.Context, secretHash [32]byte, member []b
 		return nil, "", &fabric.Error{Op: "join hub", Code: fabric.Invalid, Err: err}
 	}
 	if g.h.peers == nil {
-		return nil, "", &fabric.Error{Op: "join hub", Code: fabric.Unsupported, Err: errors.New("hub.cluster is not set at the node that issued the token")}
+		return nil, "", &fabric.Error{Op: "join hub", Code: fabric.Unsupported,
+			Err: errors.New("hub.cluster is not set at the node that issued the token")}
 	}
 	if err := g.h.findProbe(ctx, m.Probe); err != nil {
 		return nil, "", err
@@ -130,7 +133,8 @@ func (g rpcHandler) JoinHub(ctx context.Context, secretHash [32]byte, member []b
 			return nil, "", err
 		}
 	}
-	if _, err := g.h.change(ctx, "join hub", system.Command{RedeemToken: &system.Redeem{Hash: secretHash, Spoke: system.HubRole}}); err != nil {
+	if _, err := g.h.change(ctx,
+		"join hub", system.Command{RedeemToken: &system.Redeem{Hash: secretHash, Spoke: system.HubRole}}); err != nil {
 		return nil, "", err
 	}
 	if _, err := g.h.change(ctx, "join hub", system.Command{SetMember: &m.Member}); err != nil {

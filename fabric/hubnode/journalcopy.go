@@ -101,7 +101,9 @@ func (g rpcHandler) mayStandIn(ctx context.Context, p identity.Peer, c wire.Jour
 
 // OpenStandIn implements wire.JournalCopies. The copy must still be current once the session is open, because only from
 // then on can its node not publish. If it is not, the session is left to expire.
-func (g rpcHandler) OpenStandIn(ctx context.Context, p identity.Peer, speaks fabric.Versions, c wire.JournalCopy) (s wire.Session, t namespace.Ticket, info namespace.Info, lease rights.Lease, err error) {
+func (g rpcHandler) OpenStandIn(
+	ctx context.Context, p identity.Peer, speaks fabric.Versions, c wire.JournalCopy,
+) (s wire.Session, t namespace.Ticket, info namespace.Info, lease rights.Lease, err error) {
 	if err = g.mayStandIn(ctx, p, c); err == nil {
 		lost := p
 		lost.Node = c.Node
@@ -113,6 +115,7 @@ func (g rpcHandler) OpenStandIn(ctx context.Context, p identity.Peer, speaks fab
 	if err != nil {
 		return nil, namespace.Ticket{}, namespace.Info{}, rights.Lease{}, err
 	}
-	g.h.slog.Info("a node stands in for a lost one, to publish its journal", "node", p.SessionName(), "lost", c.Node, "namespace", c.Namespace)
+	g.h.slog.Info("a node stands in for a lost one, to publish its journal",
+		"node", p.SessionName(), "lost", c.Node, "namespace", c.Namespace)
 	return s, t, info, lease, nil
 }

@@ -218,9 +218,13 @@ func (h *Hub) LinkTo(name string) (*Link, error) {
 		for _, l := range found {
 			names = append(names, l.Name)
 		}
-		return nil, &fabric.Error{Op: op, Code: fabric.Invalid, Err: fmt.Errorf("the spoke has several nodes; name one of %s", strings.Join(names, ", "))}
+		return nil, &fabric.Error{
+			Op: op, Code: fabric.Invalid, Err: fmt.Errorf("the spoke has several nodes; name one of %s", strings.Join(names, ", ")),
+		}
 	case h.admitted(spoke):
-		return nil, &fabric.Error{Op: op, Code: fabric.Unavailable, Err: fmt.Errorf("it is not connected to hub node %s, or runs an older release", h.cfg.Name)}
+		return nil, &fabric.Error{
+			Op: op, Code: fabric.Unavailable, Err: fmt.Errorf("it is not connected to hub node %s, or runs an older release", h.cfg.Name),
+		}
 	}
 	return nil, &fabric.Error{Op: op, Code: fabric.NotExist, Err: errors.New("no hub node or admitted spoke has that name")}
 }

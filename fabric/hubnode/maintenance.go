@@ -59,7 +59,9 @@ func (a Admin) Garbage(ctx context.Context, name string) (out admin.Garbage, err
 		return out, &fabric.Error{Op: "gc", Code: fabric.Unavailable, Err: err}
 	}
 	for fate, t := range r.Packs {
-		out.Kinds = append(out.Kinds, admin.GarbageKind{Kind: collect.Fate(fate).String(), Objects: t.Objects, Bytes: t.Bytes, Live: t.Live})
+		out.Kinds = append(out.Kinds, admin.GarbageKind{
+			Kind: collect.Fate(fate).String(), Objects: t.Objects, Bytes: t.Bytes, Live: t.Live,
+		})
 	}
 	out.Kinds = append(out.Kinds, admin.GarbageKind{Kind: "unknown", Objects: r.Unknown.Objects, Bytes: r.Unknown.Bytes})
 	out.Unknown, out.Missing, out.MissingPacks = r.Keys, r.Missing, r.MissingPacks

@@ -168,10 +168,14 @@ func (a Admin) HubToken(ctx context.Context, ttl time.Duration) (string, error) 
 		return "", err
 	}
 	if a.hub.peers == nil {
-		return "", &fabric.Error{Op: "hub token", Code: fabric.Unsupported, Err: errors.New("hub.cluster must be set at this node before others can join")}
+		return "", &fabric.Error{
+			Op: "hub token", Code: fabric.Unsupported, Err: errors.New("hub.cluster must be set at this node before others can join"),
+		}
 	}
 	if ttl <= 0 || ttl > maxSingleUseTTL {
-		return "", &fabric.Error{Op: "hub token", Code: fabric.Invalid, Err: fmt.Errorf("ttl must be positive and at most %v, got %v", maxSingleUseTTL, ttl)}
+		return "", &fabric.Error{
+			Op: "hub token", Code: fabric.Invalid, Err: fmt.Errorf("ttl must be positive and at most %v, got %v", maxSingleUseTTL, ttl),
+		}
 	}
 	return a.token(ctx, system.HubRole, ttl, 1)
 }

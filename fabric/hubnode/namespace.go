@@ -151,7 +151,8 @@ func (h *Hub) serve(ctx context.Context, n system.Namespace) error {
 	}
 	hasher := chunk.New(info.DigestKey)
 	s.packs = pack.New(pack.Config{
-		Namespace: packPrefix(info), Incarnation: hex.EncodeToString(h.deps.RandomBytes("incarnation", 8)), Writers: (h.cfg.Link.Uploads + 1) / 2,
+		Namespace: packPrefix(info), Incarnation: hex.EncodeToString(h.deps.RandomBytes("incarnation", 8)),
+		Writers: (h.cfg.Link.Uploads + 1) / 2,
 	}, pack.Deps{
 		Bucket: h.bucket, Index: hub.NewIndex(s.group.log.Anywhere(), s.group.state, h.deps.Now),
 		Hasher: hasher, Wall: h.deps.Now, Rand: h.deps.Rand("packs"), Cache: h.cacheOf(info.Name),

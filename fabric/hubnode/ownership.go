@@ -68,7 +68,8 @@ func (t *ownedBucket) superseded(ctx context.Context) (bool, error) {
 }
 
 func (t *ownedBucket) errSuperseded() error {
-	return fmt.Errorf("a restored hub has taken over the bucket; if that hub is gone for good and was never confirmed, delete the object %s: %w",
+	return fmt.Errorf("a restored hub has taken over the bucket; "+
+		"if that hub is gone for good and was never confirmed, delete the object %s: %w",
 		generationKey(t.generation+1), storage.ErrDenied)
 }
 

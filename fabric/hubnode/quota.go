@@ -23,7 +23,9 @@ func (a Admin) Quotas(ctx context.Context, ns string) ([]admin.Quota, error) {
 		if q.Gone {
 			continue
 		}
-		quota := admin.Quota{Namespace: ns, Path: q.Path, Bytes: q.Bytes, Inodes: q.Inodes, Used: q.Used, UsedInodes: q.UsedInodes, Counting: q.Counting}
+		quota := admin.Quota{
+			Namespace: ns, Path: q.Path, Bytes: q.Bytes, Inodes: q.Inodes, Used: q.Used, UsedInodes: q.UsedInodes, Counting: q.Counting,
+		}
 		if q.Tree == fabric.RootIno { // the root's quota also counts the trees that have their own
 			quota.Used, quota.UsedInodes = namespace.Used(v)
 		}

@@ -25,7 +25,8 @@ type countingBucket struct {
 // newCountingBucket returns b with its requests counted. meter may be nil.
 func newCountingBucket(b storage.Bucket, meter *observe.Meter, log *slog.Logger) *countingBucket {
 	c := &countingBucket{Bucket: b, slog: log}
-	for name, counter := range map[string]*requestCounter{"put": &c.puts, "get": &c.gets, "head": &c.heads, "delete": &c.deletes, "list": &c.lists} {
+	for name, counter := range map[string]*requestCounter{"put": &c.puts,
+		"get": &c.gets, "head": &c.heads, "delete": &c.deletes, "list": &c.lists} {
 		counter.op = meter.Op(observe.Bucket, name)
 	}
 	return c
@@ -58,7 +59,8 @@ func resultOf(ctx context.Context, key string, bytes int, err error) observe.Res
 
 // isBucketFault reports whether an error concerns the bucket, rather than the caller or a single object.
 func isBucketFault(ctx context.Context, err error) bool {
-	return ctx.Err() == nil && !errors.Is(err, storage.ErrNotExist) && !errors.Is(err, storage.ErrExist) && !errors.Is(err, storage.ErrCorrupt)
+	return ctx.Err() == nil && !errors.Is(err, storage.ErrNotExist) &&
+		!errors.Is(err, storage.ErrExist) && !errors.Is(err, storage.ErrCorrupt)
 }
 
 // record stores a request's outcome, and logs when failures begin and when they end.

@@ -191,7 +191,8 @@ func (g rpcHandler) Purges(ctx context.Context, p identity.Peer, r wire.PurgeReq
 			return nil, g.redirect(g.h.system, err)
 		}
 		if c.Report != nil && c.Report.Remains == (system.Remains{}) {
-			g.h.slog.Info("a node has confirmed a purge", "node", p.SessionName(), "namespace", c.Report.Namespace, "discarded_files", c.Report.Discarded)
+			g.h.slog.Info("a node has confirmed a purge", "node", p.SessionName(),
+				"namespace", c.Report.Namespace, "discarded_files", c.Report.Discarded)
 		}
 	}
 	if v, done, err = g.h.view(ctx); err != nil {
@@ -227,9 +228,14 @@ func purgeChanges(v kv.View, node system.NodeName, r wire.PurgeRequest) (changes
 			continue
 		}
 		said := r.Reports[i]
-		remains := system.Remains{Files: said.Files, Bytes: said.Bytes, Problem: strings.ToValidUTF8(said.Problem[:min(len(said.Problem), system.MaxPurgeProblem)], "")}
+		remains := system.Remains{
+			Files: said.Files, Bytes: said.Bytes,
+			Problem: strings.ToValidUTF8(said.Problem[:min(len(said.Problem), system.MaxPurgeProblem)], ""),
+		}
 		if confirms := remains == (system.Remains{}); remains != holder.Remains || confirms && holder.Purged == 0 {
-			changes = append(changes, system.ResidencyChange{Report: &system.PurgeReport{Place: at, Barred: said.Barred, Remains: remains, Discarded: said.Discarded}})
+			changes = append(changes,
+				system.ResidencyChange{Report: &system.PurgeReport{Place: at,
+					Barred: said.Barred, Remains: remains, Discarded: said.Discarded}})
 		}
 	}
 	return changes
@@ -244,7 +250,9 @@ func purgeOrders(v kv.View, node system.NodeName) (orders []wire.PurgeOrder) {
 			continue
 		}
 		holder, known := system.GetHolder(v, rule.ID, node)
-		o := wire.PurgeOrder{Namespace: rule.Namespace, Barred: p.Barred, Discard: p.Discard, Due: known && holder.Purged == 0 || !known && p.Incomplete}
+		o := wire.PurgeOrder{
+			Namespace: rule.Namespace, Barred: p.Barred, Discard: p.Discard, Due: known && holder.Purged == 0 || !known && p.Incomplete,
+		}
 		for portal := range system.Portals(v) {
 			if portal.Namespace == rule.Namespace && hasGrant(&s, rule.Namespace) {
 				o.Portals = append(o.Portals, portal.Name)
@@ -277,7 +285,8 @@ func fitResidency(v kv.View, recorded system.Command) (c system.Command, name st
 		_, fits = system.GetSpoke(v, r.SetLabels.Spoke)
 		name = "the labels of spoke " + r.SetLabels.Spoke
 	case r.SetRule != nil:
-		fits, name = exists(r.SetRule.Namespace, r.SetRule.ID), "the residency rule of "+r.SetRule.Namespace
+		fits = exists(r.SetRule.Namespace, r.SetRule.ID)
+		name = "the residency rule of " + r.SetRule.Namespace
 	case r.Hold != nil:
 		fits, name = exists(r.Hold.Namespace, r.Hold.ID), fmt.Sprintf("%s at %s", r.Hold.Namespace, r.Hold.NodeName)
 	case r.Report != nil:

@@ -67,7 +67,8 @@ func (a Admin) SetResidency(ctx context.Context, r admin.ResidencySetting) (e ad
 		e.Applied = !r.DryRun
 		return e, nil
 	}
-	return a.applyEffect(ctx, op, e, system.ResidencyChange{SetRule: &system.NamespaceRule{Namespace: r.Namespace, ID: n.Info.ID, Rule: r.Rule}})
+	return a.applyEffect(ctx, op, e,
+		system.ResidencyChange{SetRule: &system.NamespaceRule{Namespace: r.Namespace, ID: n.Info.ID, Rule: r.Rule}})
 }
 
 // SetLabels implements ops.Node.
@@ -86,7 +87,10 @@ func (a Admin) SetLabels(ctx context.Context, l admin.LabelSetting) (e admin.Res
 		addEffect(&e, v, &n, &s, r.Rule.Bars(s.Labels), r.Rule.Bars(l.Labels))
 	}
 	if done(); !exists {
-		return e, &fabric.Error{Op: fmt.Sprintf("spoke %.80q", l.Spoke), Code: fabric.NotExist, Err: errors.New("'spokefs spoke token' or 'spokefs spoke grant' creates it")}
+		return e, &fabric.Error{
+			Op: fmt.Sprintf("spoke %.80q", l.Spoke), Code: fabric.NotExist,
+			Err: errors.New("'spokefs spoke token' or 'spokefs spoke grant' creates it"),
+		}
 	}
 	if l.DryRun {
 		return e, nil
@@ -108,7 +112,9 @@ func addEffect(e *admin.ResidencyEffect, v kv.View, n *system.Namespace, s *syst
 }
 
 // applyEffect makes a change of labels or rules, after the nodes that it bars have had a chance to publish.
-func (a Admin) applyEffect(ctx context.Context, op string, e admin.ResidencyEffect, c system.ResidencyChange) (admin.ResidencyEffect, error) {
+func (a Admin) applyEffect(
+	ctx context.Context, op string, e admin.ResidencyEffect, c system.ResidencyChange,
+) (admin.ResidencyEffect, error) {
 	h := a.hub
 	if err := h.raiseVersion(ctx, fabric.VersionGovernance); err != nil {
 		return e, fmt.Errorf("%s: %w", op, err)
@@ -141,7 +147,8 @@ func (h *Hub) askToPublish(ctx context.Context, pairs []admin.NamespaceAtSpoke) 
 				if err := l.Client().PublishWrites(ctx, p.Namespace); err != nil {
 					mu.Lock()
 					defer mu.Unlock()
-					warnings = append(warnings, fmt.Sprintf("%s did not publish all its writes to %s in time: %.200s", l.Name, p.Namespace, err))
+					warnings = append(warnings,
+						fmt.Sprintf("%s did not publish all its writes to %s in time: %.200s", l.Name, p.Namespace, err))
 				}
 			})
 		}
@@ -155,7 +162,10 @@ func (h *Hub) askToPublish(ctx context.Context, pairs []admin.NamespaceAtSpoke) 
 func (a Admin) DiscardWrites(ctx context.Context, p admin.PurgeTarget) error {
 	const op = "discard unpublished writes"
 	if p.Node != "" {
-		return &fabric.Error{Op: op, Code: fabric.Invalid, Err: errors.New("name a spoke and not a node, because its other nodes may have copies of the journal")}
+		return &fabric.Error{
+			Op: op, Code: fabric.Invalid,
+			Err: errors.New("name a spoke and not a node, because its other nodes may have copies of the journal"),
+		}
 	}
 	at, err := a.place(ctx, op, p)
 	if err != nil {
@@ -186,7 +196,9 @@ func (a Admin) place(ctx context.Context, op string, p admin.PurgeTarget) (syste
 		return at, err
 	}
 	if placement, _ := system.GetPlacement(v, at.ID, p.Spoke); placement.Barred == 0 {
-		err = &fabric.Error{Op: op, Code: fabric.Precondition, Err: fmt.Errorf("no purge of namespace %s is due at spoke %.80q", p.Namespace, p.Spoke)}
+		err = &fabric.Error{
+			Op: op, Code: fabric.Precondition, Err: fmt.Errorf("no purge of namespace %s is due at spoke %.80q", p.Namespace, p.Spoke),
+		}
 	}
 	return at, err
 }
@@ -203,7 +215,8 @@ func (a Admin) Residency(ctx context.Context, ns string) (r admin.Residency, err
 		return r, err
 	}
 	rule, _ := system.GetRule(v, ns)
-	r = admin.Residency{Namespace: ns, Rule: rule.Rule, RuleSet: timeOf(rule.Since), RecordedSince: timeOf(system.RecordedSince(v)), Sites: []admin.ResidencySite{}}
+	r = admin.Residency{Namespace: ns, Rule: rule.Rule, RuleSet: timeOf(rule.Since),
+		RecordedSince: timeOf(system.RecordedSince(v)), Sites: []admin.ResidencySite{}}
 	for p := range system.Placements(v, id) {
 		r.Sites = append(r.Sites, describeSite(v, ns, rule.Rule, &p))
 	}
@@ -229,8 +242,10 @@ func describeSite(v kv.View, ns string, rule system.ResidencyRule, p *system.Pla
 	for h := range system.Holders(v, p.ID, p.Spoke) {
 		record, _ := system.GetSpokeNode(v, h.NodeName)
 		site.Nodes = append(site.Nodes, admin.ResidencyNode{
-			Node: h.Node, State: nodeState(&h, p.Barred != 0), First: timeOf(h.First), Purged: timeOf(h.Purged), WrittenOff: timeOf(h.WrittenOff),
-			Encrypted: record.Encrypted, UnpublishedFiles: h.Files, UnpublishedBytes: h.Bytes, DiscardedFiles: h.Discarded, Problem: h.Problem,
+			Node: h.Node, State: nodeState(&h, p.Barred != 0), First: timeOf(h.First),
+			Purged: timeOf(h.Purged), WrittenOff: timeOf(h.WrittenOff),
+			Encrypted: record.Encrypted, UnpublishedFiles: h.Files,
+			UnpublishedBytes: h.Bytes, DiscardedFiles: h.Discarded, Problem: h.Problem,
 		})
 		last = max(last, h.Purged)
 	}

@@ -98,7 +98,8 @@ func (h *Hub) checkRollback(ctx context.Context, s *served, p identity.Peer) err
 		return nil
 	}
 	h.slog.Error("the hub was rolled back: a spoke has seen changes that are lost; beginning a new history as after a restore; "+
-		"run 'spokefs fsck', then 'spokefs hub confirm'", "namespace", s.info.Name, "spoke", p.SessionName(), "seen", seen.Index, "index", now.Index)
+		"run 'spokefs fsck', then 'spokefs hub confirm'", "namespace", s.info.Name,
+		"spoke", p.SessionName(), "seen", seen.Index, "index", now.Index)
 	if err := s.engine.BeginHistory(ctx, randomID(h.deps.Host, "history")); err != nil {
 		return &fabric.Error{Op: "begin a new history", Code: fabric.Unavailable, Err: err}
 	}

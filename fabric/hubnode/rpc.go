@@ -111,7 +111,9 @@ func (g rpcHandler) redirect(led *group, err error) error {
 }
 
 // Open implements wire.Deps.
-func (g rpcHandler) Open(ctx context.Context, p identity.Peer, speaks fabric.Versions, ns string, old namespace.Ticket) (wire.Session, namespace.Ticket, namespace.Info, rights.Lease, error) {
+func (g rpcHandler) Open(
+	ctx context.Context, p identity.Peer, speaks fabric.Versions, ns string, old namespace.Ticket,
+) (wire.Session, namespace.Ticket, namespace.Info, rights.Lease, error) {
 	n, readOnly, err := g.authorize(ctx, p, ns)
 	if err == nil {
 		err = g.h.checkVersion(ctx, p.SessionName(), speaks)

@@ -26,7 +26,8 @@ func (g rpcHandler) CheckSignIn(ctx context.Context, p identity.Peer, request []
 	v, done := g.h.system.state.View()
 	s, ok := system.GetSpoke(v, p.Spoke)
 	if done(); !ok || s.Revoked || !system.GrantsSignIn(s.Usable()) {
-		return nil, &fabric.Error{Op: "spoke " + p.Spoke, Code: fabric.Denied, Err: errors.New("it has no grant for a protocol to which users sign in")}
+		return nil, &fabric.Error{Op: "spoke " + p.Spoke, Code: fabric.Denied,
+			Err: errors.New("it has no grant for a protocol to which users sign in")}
 	}
 	answer, err := login.EncodeAnswer(g.h.CheckFileUser(ctx, p.Spoke, r))
 	return answer, g.redirect(g.h.system, err)
@@ -43,7 +44,8 @@ func (h *Hub) CheckFileUser(ctx context.Context, spoke string, r login.Request) 
 			u, a, err = h.approvePassword(ctx, spoke, r)
 		}
 		if err == nil && u.UID == nil {
-			return &login.Refusal{Reason: fmt.Sprintf("user %s has no uid, and so no access to files; see 'spokefs user update --help'", a.User)}
+			return &login.Refusal{Reason: fmt.Sprintf("user %s has no uid, and so no access to files; see 'spokefs user update --help'",
+				a.User)}
 		}
 		return err
 	})
@@ -68,7 +70,8 @@ func (h *Hub) approveToken(ctx context.Context, spoke string, r login.Request) (
 	case !ok || !servesTenant(v, spoke, u.Tenant) || r.User != "" && r.User != t.User:
 		return u, a, &login.Refusal{Reason: "the token is unknown, expired or another user's, or its user is disabled"}
 	case len(t.Roles) > 0:
-		return u, a, &login.Refusal{Reason: fmt.Sprintf("token %s of %s is limited to roles, and so gives no access to files", t.Name, t.User)}
+		return u, a, &login.Refusal{Reason: fmt.Sprintf("token %s of %s is limited to roles, and so gives no access to files",
+			t.Name, t.User)}
 	}
 	return u, login.Approval{User: t.User, Credential: system.CredentialID(t.Hash), Expires: timeOf(t.Expires)}, nil
 }

@@ -32,7 +32,9 @@ func describeKeys(ctx context.Context, v kv.View, keys []crypt.Key) (out []admin
 	for _, k := range keys {
 		described := admin.DataKey{Scope: k.Scope, Version: k.Version, Master: k.Master, Tenant: tenants[k.Scope]}
 		if wrapper, ok := k.WrappedBy(keys); ok {
-			described.Master, described.Tenant, described.TenantKey = wrapper.Master, tenants[wrapper.Scope], wrapper.Version
+			described.Master = wrapper.Master
+			described.Tenant = tenants[wrapper.Scope]
+			described.TenantKey = wrapper.Version
 		}
 		if visible(ctx, described.Tenant) {
 			out = append(out, described)
@@ -68,7 +70,9 @@ func (h *Hub) mayRotate(ctx context.Context, scope string) error {
 	keys, err := crypt.Keys(ctx, h.stored)
 	for _, k := range keys {
 		if k.Scope == scope && k.Version >= maxTenantRotations {
-			return &fabric.Error{Op: "rotate", Code: fabric.NoSpace, Err: fmt.Errorf("a key of a tenant can have at most %d versions", maxTenantRotations)}
+			return &fabric.Error{
+				Op: "rotate", Code: fabric.NoSpace, Err: fmt.Errorf("a key of a tenant can have at most %d versions", maxTenantRotations),
+			}
 		}
 	}
 	return err

@@ -46,7 +46,8 @@ func (h *Hub) describeTenant(v kv.View, t system.Tenant) admin.Tenant {
 
 // SetTenant implements ops.Node.
 func (a Admin) SetTenant(ctx context.Context, t admin.Tenant) error {
-	record := system.Tenant{Name: t.Name, MaxBytes: t.MaxBytes, MaxNamespaces: t.MaxNamespaces, Weight: cmp.Or(t.Weight, system.DefaultWeight)}
+	record := system.Tenant{Name: t.Name, MaxBytes: t.MaxBytes,
+		MaxNamespaces: t.MaxNamespaces, Weight: cmp.Or(t.Weight, system.DefaultWeight)}
 	return a.set(ctx, "set tenant", system.Command{SetTenant: &record})
 }
 

@@ -41,7 +41,9 @@ func (h *Hub) raiseVersion(ctx context.Context, to uint32) error {
 	}
 	op := fmt.Sprint("raise the cluster version to ", to)
 	behind := func(node string, most uint32) error {
-		return &fabric.Error{Op: op, Code: fabric.Unsupported, Err: fmt.Errorf("%s supports cluster version %d at most: upgrade it", node, most)}
+		return &fabric.Error{
+			Op: op, Code: fabric.Unsupported, Err: fmt.Errorf("%s supports cluster version %d at most: upgrade it", node, most),
+		}
 	}
 	if most := h.cfg.Versions().Max; most < to { // a hub of one node has no members
 		return behind(h.cfg.Name, most)

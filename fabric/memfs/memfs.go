@@ -66,7 +66,8 @@ func New(mode uint16, wall func() time.Time) *Store {
 	if wall == nil {
 		wall = time.Now
 	}
-	s := &Store{wall: wall, nodes: map[fabric.Ino]*node{}, portals: map[string]*portal{}, next: fabric.RootIno, watchers: map[fabric.Watcher]fabric.Observer{},
+	s := &Store{wall: wall, nodes: map[fabric.Ino]*node{}, portals: map[string]*portal{},
+		next: fabric.RootIno, watchers: map[fabric.Watcher]fabric.Observer{},
 		unlocked: make(chan struct{})}
 	rand.Read(s.key[:])
 	root := s.newNode(fabric.TypeDir)

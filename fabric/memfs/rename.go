@@ -7,7 +7,9 @@ import (
 )
 
 // Rename implements fabric.FS.
-func (v *view) Rename(ctx context.Context, from fabric.Ino, old string, to fabric.Ino, name string, m fabric.RenameMode) (src, dst fabric.Change, err error) {
+func (v *view) Rename(
+	ctx context.Context, from fabric.Ino, old string, to fabric.Ino, name string, m fabric.RenameMode,
+) (src, dst fabric.Change, err error) {
 	src, dst, keys, err := v.rename(from, old, to, name, m)
 	if err == nil {
 		v.s.tell(ctx, v.who.From, keys...)
@@ -15,7 +17,9 @@ func (v *view) Rename(ctx context.Context, from fabric.Ino, old string, to fabri
 	return src, dst, err
 }
 
-func (v *view) rename(from fabric.Ino, old string, to fabric.Ino, name string, m fabric.RenameMode) (src, dst fabric.Change, keys []fabric.Key, err error) {
+func (v *view) rename(
+	from fabric.Ino, old string, to fabric.Ino, name string, m fabric.RenameMode,
+) (src, dst fabric.Change, keys []fabric.Key, err error) {
 	v.s.mu.Lock()
 	defer v.s.mu.Unlock()
 	a, src, err := v.edit(from)

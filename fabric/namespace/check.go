@@ -78,7 +78,8 @@ func (c *checker) dentries() {
 			c.suggest(Repair{Fix: FixDropEntry, Ino: dir, Name: name})
 			continue
 		}
-		ino, cookie := fabric.Ino(binary.BigEndian.Uint64(p)), fabric.Cookie(binary.BigEndian.Uint64(p[8:]))
+		ino := fabric.Ino(binary.BigEndian.Uint64(p))
+		cookie := fabric.Cookie(binary.BigEndian.Uint64(p[8:]))
 		if back, ok := c.v.Get(cookieKey(dir, cookie)); !ok || string(back) != name {
 			c.report(dir, "entry %q has cookie %d, which is %q", name, cookie, back)
 			c.suggest(Repair{Fix: FixNewCookie, Ino: dir, Name: name})
@@ -120,7 +121,8 @@ func (c *checker) named(dir *fabric.Attr, ino fabric.Ino) (wrong string) {
 func (c *checker) cookies() {
 	from := []byte{keyCookie}
 	for k, name := range c.v.Scan(from, after(from)) {
-		dir, cookie := fabric.Ino(binary.BigEndian.Uint64(k[1:])), fabric.Cookie(binary.BigEndian.Uint64(k[9:]))
+		dir := fabric.Ino(binary.BigEndian.Uint64(k[1:]))
+		cookie := fabric.Cookie(binary.BigEndian.Uint64(k[9:]))
 		if _, back, ok := GetDentry(c.v, dir, string(name)); !ok || back != cookie {
 			c.report(dir, "cookie %d is %q, whose entry says %d", cookie, name, back)
 			c.suggest(Repair{Fix: FixDropCookie, Ino: dir, Name: string(name), Value: uint64(cookie)})
@@ -267,7 +269,8 @@ func (c *checker) kept() {
 func (c *checker) quotas() {
 	promised := map[fabric.Ino]int64{}
 	for k, p := range c.v.Scan([]byte{keyReservedBytes}, []byte{keyReservedBytes + 1}) {
-		tree, credit := fabric.Ino(binary.BigEndian.Uint64(k[17:])), int64(binary.BigEndian.Uint64(p))
+		tree := fabric.Ino(binary.BigEndian.Uint64(k[17:]))
+		credit := int64(binary.BigEndian.Uint64(p))
 		promised[tree] += credit
 		if tree != fabric.RootIno && tree != 0 {
 			promised[fabric.RootIno] += credit

@@ -229,7 +229,10 @@ func (r *reader) opResult() (o OpResult) {
 	if has&hasNumber != 0 {
 		o.Number = r.uint()
 	}
-	o.Held, o.W, o.Raced, o.Again = has&hasHeld != 0, has&hasW != 0, has&hasRaced != 0, has&hasAgain != 0
+	o.Held = has&hasHeld != 0
+	o.W = has&hasW != 0
+	o.Raced = has&hasRaced != 0
+	o.Again = has&hasAgain != 0
 	return o
 }
 

@@ -124,7 +124,8 @@ func (w *writer) importRecord(i *Import) {
 }
 
 func (r *reader) importRecord() Import {
-	i := Import{ImportSpec: r.importSpec(), Stage: ImportStage(r.u8()), Step: r.uint(), After: r.str(), Paused: r.bool(), Error: r.str(), moved: r.bool()}
+	i := Import{ImportSpec: r.importSpec(), Stage: ImportStage(r.u8()), Step: r.uint(),
+		After: r.str(), Paused: r.bool(), Error: r.str(), moved: r.bool()}
 	for _, n := range i.counts() {
 		*n = r.int()
 	}
@@ -163,7 +164,8 @@ func (m *machine) advance(i *Import) {
 func (m *machine) startImport(o *StartImport) OpResult {
 	s := o.Spec
 	folder := func(p string) bool { return p == "" || strings.HasSuffix(p, "/") }
-	if s.Bucket == "" || max(len(s.Bucket), len(s.Prefix), len(s.Path)) > MaxSourceKey || !folder(s.Prefix) || !folder(s.Path) || !nameable(s.Path) {
+	if s.Bucket == "" || max(len(s.Bucket), len(s.Prefix), len(s.Path)) > MaxSourceKey ||
+		!folder(s.Prefix) || !folder(s.Path) || !nameable(s.Path) {
 		return OpResult{Code: fabric.Invalid}
 	}
 	i, known := GetImport(m.v, s.ID())

@@ -210,7 +210,10 @@ func (m *machine) importPage(o *ImportPage) OpResult {
 			p.job.skip(o.Changes[i].Key, whySkipped(code))
 		}
 	}
-	p.job.Listed, p.job.Bytes, p.job.After, p.job.Error = job.Listed+o.Listed, job.Bytes+o.Bytes, o.After, ""
+	p.job.Listed = job.Listed + o.Listed
+	p.job.Bytes = job.Bytes + o.Bytes
+	p.job.After = o.After
+	p.job.Error = ""
 	if o.Last {
 		if p.job.Stage, p.job.After = ImportDone, ""; job.Migrate {
 			p.job.Stage = ImportMigrating

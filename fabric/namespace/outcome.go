@@ -45,7 +45,8 @@ func NameOf(ns string, c *Command) fabric.OpID {
 // ParseOpID parses what NameOf returns. It returns Invalid if id is malformed.
 func ParseOpID(id fabric.OpID) (ns string, from Origin, err error) {
 	var session []byte
-	_, err = fmt.Sscanf(strings.ReplaceAll(string(id), ".", " "), "%s %x %d %d %d %s", &ns, &session, &from.Epoch, &from.Slot, &from.Seq, new(string))
+	_, err = fmt.Sscanf(strings.ReplaceAll(string(id), ".", " "), "%s %x %d %d %d %s",
+		&ns, &session, &from.Epoch, &from.Slot, &from.Seq, new(string))
 	if err != nil || len(session) != len(from.Session) || from.Seq == 0 {
 		return "", Origin{}, &fabric.Error{Op: "operation id", Code: fabric.Invalid, Err: err}
 	}

@@ -40,7 +40,8 @@ func (t *Table) assertCounts() {
 			inGroups += int(n)
 		}
 		if rights != s.rights || holders != inGroups {
-			invariant.Violated("session %x has %d rights and %d holders, but counts %d and %d", s.id[:6], rights, holders, s.rights, inGroups)
+			invariant.Violated("session %x has %d rights and %d holders, but counts %d and %d",
+				s.id[:6], rights, holders, s.rights, inGroups)
 		}
 	}
 	if granted != t.granted {

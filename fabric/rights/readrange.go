@@ -47,7 +47,9 @@ func (sp *readRange) search(ino fabric.Ino) (at int, ok bool) {
 	if sp == nil {
 		return 0, false
 	}
-	return slices.BinarySearchFunc(sp.members, uint16(ino-sp.first), func(m member, offset uint16) int { return cmp.Compare(m.offset, offset) })
+	return slices.BinarySearchFunc(sp.members, uint16(ino-sp.first), func(m member, offset uint16) int {
+		return cmp.Compare(m.offset, offset)
+	})
 }
 
 // rangeHolders returns the sessions that have R on an inode through a range.
@@ -118,7 +120,8 @@ func (t *Table) dropRange(sp *readRange) {
 	sp.s.rights--
 	sp.s.holdersIn[sp.first.Bucket()]--
 	t.granted -= len(sp.members)
-	if t.ranges[sp.first] = slices.DeleteFunc(t.ranges[sp.first], func(x *readRange) bool { return x == sp }); len(t.ranges[sp.first]) == 0 {
+	if t.ranges[sp.first] = slices.DeleteFunc(t.ranges[sp.first],
+		func(x *readRange) bool { return x == sp }); len(t.ranges[sp.first]) == 0 {
 		delete(t.ranges, sp.first)
 	}
 }

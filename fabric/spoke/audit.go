@@ -181,7 +181,9 @@ func (v auditedView) Replace(ctx context.Context, ino, dir fabric.Ino, name stri
 }
 
 // Rename implements fabric.FS.
-func (v auditedView) Rename(ctx context.Context, from fabric.Ino, old string, to fabric.Ino, name string, m fabric.RenameMode) (src, dst fabric.Change, err error) {
+func (v auditedView) Rename(
+	ctx context.Context, from fabric.Ino, old string, to fabric.Ino, name string, m fabric.RenameMode,
+) (src, dst fabric.Change, err error) {
 	src, dst, err = v.view.Rename(ctx, from, old, to, name, m)
 	a := fabric.Access{Action: fabric.ActionRename, Path: v.pathOf(from, old), To: v.pathOf(to, name)}
 	if v.record(a, err); m == fabric.RenameExchange {
@@ -192,7 +194,9 @@ func (v auditedView) Rename(ctx context.Context, from fabric.Ino, old string, to
 }
 
 // Remove implements fabric.FS.
-func (v auditedView) Remove(ctx context.Context, dir fabric.Ino, name string, k fabric.RemoveKind, cond fabric.Cond) (fabric.Change, error) {
+func (v auditedView) Remove(
+	ctx context.Context, dir fabric.Ino, name string, k fabric.RemoveKind, cond fabric.Cond,
+) (fabric.Change, error) {
 	c, err := v.view.Remove(ctx, dir, name, k, cond)
 	v.record(fabric.Access{Action: fabric.ActionDelete, Path: v.pathOf(dir, name)}, err)
 	return c, err

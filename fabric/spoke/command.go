@@ -69,7 +69,9 @@ func (s *Spoke) sendOps(ctx context.Context, ops ...namespace.Op) ([]namespace.O
 
 // submit sends ops as one command and retries until the outcome is known or the session ends. If ctx ends after the
 // command was handed over, pending is true, the command continues, and late receives its results.
-func (s *Spoke) submit(ctx context.Context, ops []namespace.Op, late func([]namespace.OpResult)) (res []namespace.OpResult, pending bool, err error) {
+func (s *Spoke) submit(
+	ctx context.Context, ops []namespace.Op, late func([]namespace.OpResult),
+) (res []namespace.OpResult, pending bool, err error) {
 	ss, err := s.session(ctx)
 	if err != nil {
 		return nil, false, err

@@ -64,7 +64,9 @@ func (s *Spoke) PrefetchTotal(ctx context.Context) prefetch.ModelReport {
 	s.counters.mu.Lock()
 	defer s.counters.mu.Unlock()
 	t := &s.counters.prefetched
-	t.Used, t.Late, t.Wasted = max(t.Used, r.Total.Used), max(t.Late, r.Total.Late), max(t.Wasted, r.Total.Wasted)
+	t.Used = max(t.Used, r.Total.Used)
+	t.Late = max(t.Late, r.Total.Late)
+	t.Wasted = max(t.Wasted, r.Total.Wasted)
 	return *t
 }
 

@@ -227,7 +227,8 @@ func (v *view) acquireDir(ctx context.Context, dir fabric.Ino, pages int) error 
 	s.noteUseLocked(dir, s.deps.Boot())
 	s.deferred.wake() // so that W is released when it is idle
 	if len(res) > 0 && res[0].Code == fabric.OK && s.exclusiveLocked(dir) {
-		d.nextCookie, d.nextCookieValid = max(d.nextCookie, res[0].Cookie), true // harmless if D was lost meanwhile: d is then no longer used
+		// This is harmless if D was lost meanwhile: d is then no longer used.
+		d.nextCookie, d.nextCookieValid = max(d.nextCookie, res[0].Cookie), true
 	}
 	return err
 }

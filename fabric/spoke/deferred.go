@@ -56,7 +56,8 @@ func (v *view) tryDeferLocked(ctx context.Context, op namespace.Op) (r namespace
 		b.expedite(b.tail)
 	}
 	err = s.awaitLocked(ctx, func() bool {
-		return b.err != nil || ss != s.sess || b.bytes < s.cfg.Backlog && (ss.inoRange.left > 0 || !ss.inoRange.wanted) && !credit.refilling()
+		return b.err != nil || ss != s.sess ||
+			b.bytes < s.cfg.Backlog && (ss.inoRange.left > 0 || !ss.inoRange.wanted) && !credit.refilling()
 	})
 	if err != nil {
 		return r, false, err
@@ -141,7 +142,8 @@ func (v *view) deferOpLocked(op namespace.Op) (r namespace.OpResult, ok bool) {
 	if credit != nil && credit.left <= 0 || !s.meta.sameQuotaTree(subjects) {
 		return r, false // only the hub knows whether the quota allows it
 	}
-	covered := v.durableAtSpoke() && s.roomForMarkerLocked() && !slices.ContainsFunc(subjects, func(ino fabric.Ino) bool { return !s.hasMarkerLocked(ino) })
+	covered := v.durableAtSpoke() && s.roomForMarkerLocked() &&
+		!slices.ContainsFunc(subjects, func(ino fabric.Ino) bool { return !s.hasMarkerLocked(ino) })
 	step := namespace.DeferredOp{Number: ss.inoRange.next, At: s.clock.next(), Op: op, Marked: covered}
 	if n := s.meta.inodes[step.Target()]; n != nil {
 		step.Base, step.Open = n.state.Iver, n.opens > 0
@@ -213,7 +215,10 @@ func (s *Spoke) inheritFromDirLocked(a *fabric.Attr, marked bool) {
 	}
 	if a.Type == fabric.TypeDir {
 		d := s.meta.ensureDir(a.Ino)
-		d.complete, d.nextCookieValid, d.startedEmpty, d.nextCookie = true, true, true, fabric.FirstCookie
+		d.complete = true
+		d.nextCookieValid = true
+		d.startedEmpty = true
+		d.nextCookie = fabric.FirstCookie
 	}
 }
 

@@ -103,7 +103,11 @@ func (f *file) rebase(state *namespace.Inode) {
 	if f.dirty || state.Iver < f.iver {
 		return
 	}
-	f.base, f.iver, f.size, f.mtime, f.localChanges = state.Content, state.Iver, state.Size, state.Mtime, 0
+	f.base = state.Content
+	f.iver = state.Iver
+	f.size = state.Size
+	f.mtime = state.Mtime
+	f.localChanges = 0
 }
 
 // overlayAttr applies the unpublished changes to a.

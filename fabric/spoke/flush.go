@@ -198,7 +198,9 @@ func (s *Spoke) flushVersion(ctx context.Context, f *file, store content.Putter,
 		}
 	}
 
-	res, err := s.uploadAndPublish(ctx, ss, &snap.version, &snap.op, store, func(a fabric.Attr) { s.finishPublish(f, &snap.op, a, snap.seq) })
+	res, err := s.uploadAndPublish(ctx, ss, &snap.version, &snap.op, store, func(a fabric.Attr) {
+		s.finishPublish(f, &snap.op, a, snap.seq)
+	})
 	s.journal.Trim()
 	if errors.Is(err, storage.ErrChanged) { // the imported object has changed, which counts as another writer
 		return s.handleRefusedPublish(f, fabric.Fenced)
@@ -222,7 +224,9 @@ const publishTries = 10
 // uploadAndPublish uploads a version and publishes it with op. Two files that get the same content at once share the
 // pin of its root, and the first publish ends that pin, so the second must upload again. If the hub accepts the
 // publish, taken is called before any further deferred op touches the file.
-func (s *Spoke) uploadAndPublish(ctx context.Context, ss *session, v *content.Version, op *namespace.Publish, store content.Putter, taken func(fabric.Attr)) (res namespace.OpResult, err error) {
+func (s *Spoke) uploadAndPublish(
+	ctx context.Context, ss *session, v *content.Version, op *namespace.Publish, store content.Putter, taken func(fabric.Attr),
+) (res namespace.OpResult, err error) {
 	for range publishTries {
 		if op.Content, err = s.upload(ctx, v, store); err != nil {
 			return res, &fabric.Error{Op: "flush", Ino: op.Ino, Code: storageCode(err), Err: err}

@@ -61,7 +61,8 @@ func (s *Spoke) publishedContents(ctx context.Context, files []fabric.Ino) ([]na
 		if n := s.meta.inodes[ino]; n != nil && n.stateValid && !n.state.Partial && s.meta.valid(ino, rights.R) {
 			contents[i] = n.state.Content
 		} else {
-			wants, positions = append(wants, rights.Want{Ino: ino, Right: rights.R}), append(positions, i)
+			wants = append(wants, rights.Want{Ino: ino, Right: rights.R})
+			positions = append(positions, i)
 		}
 	}
 	s.mu.Unlock()

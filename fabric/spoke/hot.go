@@ -67,7 +67,9 @@ func (s *Spoke) cachedPaths(inos []fabric.Ino, maxEntries int) []string {
 	const maxDepth = 256
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	chains, names, dirs := make([][]fabric.Ino, len(inos)), map[fabric.Ino]string{}, map[fabric.Ino]bool{}
+	chains := make([][]fabric.Ino, len(inos))
+	names := map[fabric.Ino]string{}
+	dirs := map[fabric.Ino]bool{}
 	for i, ino := range inos {
 		for ; ino != fabric.RootIno && ino != 0 && len(chains[i]) < maxDepth; ino = s.meta.parentOf(ino) {
 			chains[i], names[ino], dirs[s.meta.parentOf(ino)] = append(chains[i], ino), fmt.Sprintf("#%d", ino), true

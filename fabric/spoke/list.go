@@ -198,7 +198,8 @@ func (l *listing) fillAttrs(ctx context.Context, page []fabric.Entry) ([]fabric.
 		if page[i].Attr.Type != fabric.TypeNone {
 			continue
 		}
-		wants, where = append(wants, rights.Want{Ino: page[i].Attr.Ino, Right: rights.R}), append(where, i)
+		wants = append(wants, rights.Want{Ino: page[i].Attr.Ino, Right: rights.R})
+		where = append(where, i)
 		if len(wants) == batch {
 			if err := flush(); err != nil {
 				return nil, err

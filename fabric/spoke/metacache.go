@@ -210,7 +210,9 @@ func (m *metaCache) forgetShared(ss *session) {
 	clear(m.dirs)
 	for ino, n := range m.inodes {
 		right, _ := ss.rights.Right(ino)
-		n.stateValid, n.readableUntilAck, n.private = n.stateValid && right&rights.W != 0 && n.state.Type == fabric.TypeFile, false, false
+		n.stateValid = n.stateValid && right&rights.W != 0 && n.state.Type == fabric.TypeFile
+		n.readableUntilAck = false
+		n.private = false
 	}
 }
 

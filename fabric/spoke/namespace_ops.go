@@ -34,7 +34,9 @@ func (v *view) Replace(ctx context.Context, ino, dir fabric.Ino, name string, co
 }
 
 // Rename implements fabric.FS.
-func (v *view) Rename(ctx context.Context, from fabric.Ino, old string, to fabric.Ino, name string, m fabric.RenameMode) (src, dst fabric.Change, err error) {
+func (v *view) Rename(
+	ctx context.Context, from fabric.Ino, old string, to fabric.Ino, name string, m fabric.RenameMode,
+) (src, dst fabric.Change, err error) {
 	if err := v.checkWritable(from, to); err != nil {
 		return src, dst, err
 	}

@@ -28,7 +28,9 @@ func (s *Spoke) park(ctx context.Context, f *file) error {
 	if err != nil {
 		return err
 	}
-	res, err := s.runAtHub(ctx, &namespace.Make{Dir: dir, Name: name, Spec: fabric.NodeSpec{Type: fabric.TypeFile, Mode: 0o600}, Who: fabric.Root(), WantW: true}, 0)
+	res, err := s.runAtHub(ctx, &namespace.Make{
+		Dir: dir, Name: name, Spec: fabric.NodeSpec{Type: fabric.TypeFile, Mode: 0o600}, Who: fabric.Root(), WantW: true,
+	}, 0)
 	if err != nil {
 		return err
 	}
@@ -36,7 +38,8 @@ func (s *Spoke) park(ctx context.Context, f *file) error {
 	if err != nil {
 		return err
 	}
-	pub, err := s.sendOnPublishSlot(ss, res.Attr.Ino, &namespace.Publish{Ino: res.Attr.Ino, Base: res.Attr.Iver, Content: content, Mtime: f.mtime, DropW: true})
+	pub, err := s.sendOnPublishSlot(ss, res.Attr.Ino,
+		&namespace.Publish{Ino: res.Attr.Ino, Base: res.Attr.Iver, Content: content, Mtime: f.mtime, DropW: true})
 	if err == nil && pub.Code != fabric.OK {
 		err = pub.Code
 	}
@@ -65,7 +68,9 @@ func (s *Spoke) parkDir(ctx context.Context) (fabric.Ino, error) {
 	if err == nil {
 		return a.Ino, nil
 	}
-	res, err := s.runAtHub(ctx, &namespace.Make{Dir: fabric.RootIno, Name: namespace.ParkName, Spec: fabric.NodeSpec{Type: fabric.TypeDir, Mode: 0o700}, Who: fabric.Root()}, 0)
+	res, err := s.runAtHub(ctx, &namespace.Make{
+		Dir: fabric.RootIno, Name: namespace.ParkName, Spec: fabric.NodeSpec{Type: fabric.TypeDir, Mode: 0o700}, Who: fabric.Root(),
+	}, 0)
 	if errors.Is(err, fabric.Exist) {
 		a, err = s.strict().lookup(ctx, fabric.RootIno, namespace.ParkName, 0)
 		return a.Ino, err

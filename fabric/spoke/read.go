@@ -97,13 +97,17 @@ func (h *handle) readVersion(ctx context.Context, v *content.Version, p []byte, 
 	p = p[:min(int64(len(p)), v.Size-off)]
 	r := h.beginRead(v, off, int64(len(p)))
 	defer r.end()
-	return len(p), h.s.content.Read(ctx, v, p, off, storage.Demand, &content.Reader{Missed: r.missed, WholeSmallFiles: speculates(h.access.Mode), File: uint64(h.ino)})
+	return len(p), h.s.content.Read(ctx, v, p, off, storage.Demand,
+		&content.Reader{Missed: r.missed, WholeSmallFiles: speculates(h.access.Mode), File: uint64(h.ino)})
 }
 
 // beginRead describes a read to the prefetch engine, which learns of it when it misses or ends.
 func (h *handle) beginRead(v *content.Version, off, n int64) observedRead {
 	r := observedRead{s: h.s, access: h.access}
-	r.access.Op, r.access.Off, r.access.Len, r.access.Size = prefetch.Read, off, min(n, v.Base.Size-off), v.Base.Size
+	r.access.Op = prefetch.Read
+	r.access.Off = off
+	r.access.Len = min(n, v.Base.Size-off)
+	r.access.Size = v.Base.Size
 	return r
 }
 

@@ -146,7 +146,8 @@ func (s *Spoke) giveBack(ss *session, g rights.Give) {
 			ack.Kept = rights.R
 		}
 		s.mu.Lock()
-		if s.awaitLocked(ss.ctx, func() bool { return !s.clearMarkerLocked(ss, ino) }) != nil { // with a marker, the hub would hold the inode
+		// With a marker, the hub would hold the inode.
+		if s.awaitLocked(ss.ctx, func() bool { return !s.clearMarkerLocked(ss, ino) }) != nil {
 			s.mu.Unlock()
 			return
 		}

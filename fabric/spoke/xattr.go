@@ -100,7 +100,8 @@ func (v *view) SetXattr(ctx context.Context, ino fabric.Ino, name string, value 
 			return err
 		}
 	}
-	_, err := v.s.runAtHub(ctx, &namespace.SetXattr{Ino: ino, Name: strings.Clone(name), Value: slices.Clone(value), Mode: m, Who: v.who}, v.who.From)
+	_, err := v.s.runAtHub(ctx,
+		&namespace.SetXattr{Ino: ino, Name: strings.Clone(name), Value: slices.Clone(value), Mode: m, Who: v.who}, v.who.From)
 	if err == nil {
 		v.s.forgetXattrs(ino)
 	}

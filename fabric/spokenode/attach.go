@@ -175,14 +175,16 @@ func (h *furtherHub) refreshLoop(ctx context.Context) {
 // other admin calls.
 func (h *furtherHub) serveStatus(w http.ResponseWriter, r *http.Request) {
 	var namespace string
-	if r.Method == http.MethodPost && r.URL.Path == "/v1/publish" && json.NewDecoder(io.LimitReader(r.Body, 1<<10)).Decode(&namespace) == nil {
+	if r.Method == http.MethodPost && r.URL.Path == "/v1/publish" &&
+		json.NewDecoder(io.LimitReader(r.Body, 1<<10)).Decode(&namespace) == nil {
 		if err := h.PublishWrites(r.Context(), namespace); err != nil {
 			admin.SendError(w, err)
 		}
 		return
 	}
 	if r.Method != http.MethodGet || r.URL.Path != "/v1/status" {
-		admin.SendError(w, &fabric.Error{Op: "admin call", Code: fabric.Denied, Err: errors.New("this node takes commands only from its own hub")})
+		admin.SendError(w,
+			&fabric.Error{Op: "admin call", Code: fabric.Denied, Err: errors.New("this node takes commands only from its own hub")})
 		return
 	}
 	status := admin.Status{Role: "spoke", Time: h.deps.Now(), Link: h.Link()}
@@ -300,7 +302,10 @@ func (s *Node) DetachHub(ctx context.Context, r admin.Detach) error {
 	h.applyGrants(nil)
 	if err := h.publishAll(ctx); err != nil && !r.AcceptLoss {
 		h.resume()
-		return &fabric.Error{Op: "detach", Code: fabric.Precondition, Err: fmt.Errorf("%w; try again once the hub can be reached. --accept-loss would delete that data for good", err)}
+		return &fabric.Error{
+			Op: "detach", Code: fabric.Precondition,
+			Err: fmt.Errorf("%w; try again once the hub can be reached. --accept-loss would delete that data for good", err),
+		}
 	}
 	s.setHub(r.Name, nil)
 	h.Show(nil)

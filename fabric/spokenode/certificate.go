@@ -80,5 +80,6 @@ func (c *certificate) lockedOut() error {
 	if fabric.CodeOf(lastErr) != fabric.Denied || time.Now().Before(expires) {
 		return nil
 	}
-	return fmt.Errorf("%w; run 'spokefs spoke join' on this data directory with a new token: the node keeps its name and its journal", lastErr)
+	return fmt.Errorf("%w; run 'spokefs spoke join' on this data directory with a new token: the node keeps its name and its journal",
+		lastErr)
 }

@@ -37,7 +37,9 @@ func (r *Remote) Drain(ctx context.Context) (d admin.Drained, err error) {
 		select {
 		case <-time.After(100 * time.Millisecond):
 		case <-ctx.Done():
-			return d, &fabric.Error{Op: "drain", Code: fabric.Unavailable, Err: errors.New("the node still keeps another node's journal; see 'spokefs status'")}
+			return d, &fabric.Error{
+				Op: "drain", Code: fabric.Unavailable, Err: errors.New("the node still keeps another node's journal; see 'spokefs status'"),
+			}
 		}
 	}
 	return d, nil

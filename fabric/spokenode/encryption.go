@@ -122,10 +122,13 @@ func (r *Remote) awaitKey(ctx context.Context, request wire.DiskKeyRequest) (key
 		case err == nil:
 			return key, nil
 		case code == fabric.Denied:
-			return nil, fmt.Errorf("the hub refuses the key of this disk, so what it holds cannot be read. Keep the data directory, which may "+
-				"have unpublished writes, and check at the hub with 'spokefs spoke nodes' whether this node is revoked or only unknown: %w", err)
+			return nil, fmt.Errorf(
+				"the hub refuses the key of this disk, so what it holds cannot be read. "+
+					"Keep the data directory, which may have unpublished writes, "+
+					"and check at the hub with 'spokefs spoke nodes' whether this node is revoked or only unknown: %w", err)
 		case code == fabric.Unsupported:
-			return nil, fmt.Errorf("spoke.encrypt needs cluster version %d at the hub and all connected spokes: %w", fabric.VersionGovernance, err)
+			return nil, fmt.Errorf("spoke.encrypt needs cluster version %d at the hub and all connected spokes: %w",
+				fabric.VersionGovernance, err)
 		case code != fabric.Unavailable && code != fabric.Unknown && !timedOut:
 			return nil, err
 		}

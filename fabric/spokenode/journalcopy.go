@@ -64,7 +64,9 @@ func (r *Remote) newSender(name string, a *attached) (*mirror.Sender, error) {
 			return err
 		},
 		Record: func(ctx context.Context, serial uint64, keeper string) error {
-			return r.client.JournalCopy(ctx, wire.JournalCopy{Action: wire.CopyRecord, Node: r.nodeName(), Namespace: name, Serial: serial, Keeper: keeper})
+			return r.client.JournalCopy(ctx, wire.JournalCopy{
+				Action: wire.CopyRecord, Node: r.nodeName(), Namespace: name, Serial: serial, Keeper: keeper,
+			})
 		},
 	})
 }
@@ -115,7 +117,8 @@ func (r *Remote) startKeeper() error {
 
 // publishCopy replays the copy of a lost node's journal as that node would after a restart, and publishes all of it.
 func (r *Remote) publishCopy(ctx context.Context, source mirror.Source, dir disk.Dir) error {
-	named := wire.JournalCopy{Action: wire.CopyCheck, Node: source.Node, Namespace: source.Namespace, Serial: source.Serial, Keeper: r.nodeName()}
+	named := wire.JournalCopy{Action: wire.CopyCheck, Node: source.Node,
+		Namespace: source.Namespace, Serial: source.Serial, Keeper: r.nodeName()}
 	if err := r.client.JournalCopy(ctx, named); err != nil {
 		return err
 	}

@@ -118,7 +118,9 @@ func openClaimed(cfg config.Spoke, dir host.DataDir, connector func(namespace st
 	}
 	all, err := dir.Dir.Dir(namespacesDir)
 	if err == nil { // on a full disk, this makes room
-		s.cache, err = diskcache.OpenThrough(cfg.DiskCache(), all, deps.Host, func(dir disk.Dir) disk.Dir { return withKey(dir, deps.diskKey, true) })
+		s.cache, err = diskcache.OpenThrough(cfg.DiskCache(), all, deps.Host, func(dir disk.Dir) disk.Dir {
+			return withKey(dir, deps.diskKey, true)
+		})
 	}
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("spoke: %w", err), dir.Unlock())

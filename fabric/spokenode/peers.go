@@ -63,7 +63,8 @@ func peerAddress(cfg config.Peer, listening net.Addr, machine func() []netip.Add
 		all = v4
 	}
 	if len(all) != 1 {
-		return addr, fmt.Errorf("spoke.peer.listen = %q is a wildcard, and this machine has the addresses %v: set spoke.peer.advertise to the one that the other nodes dial", cfg.Listen, all)
+		return addr, fmt.Errorf("spoke.peer.listen = %q is a wildcard, and this machine has the addresses %v: "+
+			"set spoke.peer.advertise to the one that the other nodes dial", cfg.Listen, all)
 	}
 	return netip.AddrPortFrom(all[0], addr.Port()), nil
 }

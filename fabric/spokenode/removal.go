@@ -95,5 +95,8 @@ func (c *sameNamespace) Connect(ctx context.Context, old namespace.Ticket) (spok
 		return link, err
 	}
 	link.Hub.Close(ctx) // otherwise the session expires
-	return spoke.Link{}, &fabric.Error{Op: "namespace " + link.Info.Name, Code: fabric.Denied, Err: errors.New("it was replaced by another of that name; if this lasts, restart the node")}
+	return spoke.Link{}, &fabric.Error{
+		Op: "namespace " + link.Info.Name, Code: fabric.Denied,
+		Err: errors.New("it was replaced by another of that name; if this lasts, restart the node"),
+	}
 }

@@ -259,7 +259,9 @@ func (r *Remote) gone(site *system.Site) func(portal string) bool {
 			own, ok := strings.CutPrefix(portal, r.deps.hubName+"-")
 			return ok && !listed(site, own) && !listed(r.deps.within.Announced(), portal)
 		}
-		attached := slices.ContainsFunc(slices.Collect(maps.Keys(r.Spoke.hubs())), func(name string) bool { return strings.HasPrefix(portal, name+"-") })
+		attached := slices.ContainsFunc(slices.Collect(maps.Keys(r.Spoke.hubs())), func(name string) bool {
+			return strings.HasPrefix(portal, name+"-")
+		})
 		barred := slices.ContainsFunc(r.purgeOrders(), func(o wire.PurgeOrder) bool { return slices.Contains(o.Portals, portal) })
 		return barred || !attached && !listed(site, portal)
 	}
@@ -276,7 +278,8 @@ func (r *Remote) logPurge(report wire.PurgeReport) {
 	case report.Problem != "":
 		log.Error("a residency rule bars this spoke, but the purge has failed; will retry", "err", report.Problem)
 	case report.Files > 0:
-		log.Warn("a residency rule bars this spoke; all is purged but the journal, which has unpublished writes", "unpublished_files", report.Files)
+		log.Warn("a residency rule bars this spoke; all is purged but the journal, which has unpublished writes",
+			"unpublished_files", report.Files)
 	default:
 		log.Warn("a residency rule bars this spoke; the namespace is purged", "discarded_files", report.Discarded)
 	}
@@ -290,9 +293,11 @@ func (s *Node) purgeProblems() (problems []string) {
 		switch report := s.purges[o.Namespace]; {
 		case !o.Due || report.Barred != o.Barred:
 		case report.Problem != "":
-			problems = append(problems, fmt.Sprintf("cannot purge namespace %s, which a residency rule bars: %s", o.Namespace, report.Problem))
+			problems = append(problems,
+				fmt.Sprintf("cannot purge namespace %s, which a residency rule bars: %s", o.Namespace, report.Problem))
 		case report.Files > 0:
-			problems = append(problems, fmt.Sprintf("a residency rule bars namespace %s, and %d files have unpublished writes here: see 'spokefs residency show %[1]s' at the hub", o.Namespace, report.Files))
+			problems = append(problems, fmt.Sprintf("a residency rule bars namespace %s, and %d files have unpublished writes here: "+
+				"see 'spokefs residency show %[1]s' at the hub", o.Namespace, report.Files))
 		}
 	}
 	return problems

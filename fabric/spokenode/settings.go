@@ -10,7 +10,10 @@ import (
 // spokeConfig returns the settings of one namespace.
 func spokeConfig(cfg config.Spoke) spoke.Config {
 	inFlight := cfg.Link.InFlight.Bytes
-	c := spoke.Config{Inodes: int(cfg.Memory.Bytes / (4 << 10)), PrefetchMode: cfg.Mode(), ReadAhead: inFlight, Prefetch: inFlight, UploadWindow: inFlight}
+	c := spoke.Config{
+		Inodes: int(cfg.Memory.Bytes / (4 << 10)), PrefetchMode: cfg.Mode(),
+		ReadAhead: inFlight, Prefetch: inFlight, UploadWindow: inFlight,
+	}
 	if inFlight == 0 {
 		c.UploadWindow = min(cfg.Memory.Bytes/8, spoke.Config{}.WithDefaults().UploadWindow)
 		c.Prefetch = readAheadLimit(cfg.Memory.Bytes)

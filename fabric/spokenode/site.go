@@ -108,7 +108,8 @@ func (s *Node) Show(portals []system.Portal) {
 	keep := map[string]bool{}
 	for _, p := range portals {
 		if s.deps.within != nil {
-			if p.Name = s.deps.hubName + "-" + p.Name; len(p.Name) > system.MaxName || s.Site.SpokeOf(p.Name) != nil && !s.showsLocked(p.Name) {
+			if p.Name = s.deps.hubName + "-" + p.Name; len(p.Name) > system.MaxName ||
+				s.Site.SpokeOf(p.Name) != nil && !s.showsLocked(p.Name) {
 				continue
 			}
 		}

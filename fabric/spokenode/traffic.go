@@ -42,7 +42,10 @@ type measured struct {
 // credit only after it has made up for what prefetch fetched in vain. The other maxima hide that the counts are not
 // read at one instant.
 func advance(f admin.Flow, m measured) admin.Flow {
-	f.Logical, f.Pending, f.Socket, f.SavedByDeduplication = m.logical, m.pending, m.socket, m.deduplicated
+	f.Logical = m.logical
+	f.Pending = m.pending
+	f.Socket = m.socket
+	f.SavedByDeduplication = m.deduplicated
 	f.SavedByCompression = max(f.SavedByCompression, m.raw-m.stored+m.shrunk)
 	f.Metadata = max(f.Metadata, m.messages+m.shrunk-m.stored)
 	unexplained := m.logical - m.pending - m.deduplicated - m.raw
@@ -73,7 +76,10 @@ func (t *traffic) flows(node *Node, client *wire.Client) (down, up admin.Flow) {
 	in.raw, in.stored = w.RawIn+t.embeddedRawIn.Load(), w.StoredIn+t.embeddedStoredIn.Load()
 	in.messages, in.shrunk, in.socket = w.MessagesIn, w.ShrunkIn, w.Received
 	out.raw, out.stored = w.RawOut+t.embeddedOut.Load(), w.StoredOut+t.embeddedOut.Load()
-	out.messages, out.shrunk, out.socket, out.deduplicated = w.MessagesOut, w.ShrunkOut, w.Sent, w.NotSent
+	out.messages = w.MessagesOut
+	out.shrunk = w.ShrunkOut
+	out.socket = w.Sent
+	out.deduplicated = w.NotSent
 	t.down, t.up = advance(t.down, in), advance(t.up, out)
 	return t.down, t.up
 }

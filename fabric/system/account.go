@@ -168,7 +168,8 @@ func validAccountName(s string) bool {
 }
 
 func badAccountName(kind string) Result {
-	return fail(fabric.Invalid, "the name of a %s must be 1 to %d characters from a-z, 0-9 and _.@+-, and begin with a letter, a digit or _", kind, MaxName)
+	return fail(fabric.Invalid,
+		"the name of a %s must be 1 to %d characters from a-z, 0-9 and _.@+-, and begin with a letter, a digit or _", kind, MaxName)
 }
 
 // checkRoles checks the roles of somebody of a tenant, or of the hub itself if that is "".
@@ -199,7 +200,8 @@ func setUser(v kv.View, u *User) Result {
 		return badAccountName("user")
 	}
 	if len(u.Groups) > MaxBindings || len(u.GIDs) > MaxBindings || len(u.OIDC) > maxOIDCName {
-		return fail(fabric.TooBig, "a user can have at most %d groups and group IDs, and an OIDC name of %d bytes", MaxBindings, maxOIDCName)
+		return fail(fabric.TooBig, "a user can have at most %d groups and group IDs, and an OIDC name of %d bytes",
+			MaxBindings, maxOIDCName)
 	}
 	if r := firstFailure(admitRecord(v, kindUser, "user", *u, MaxTenantUsers), checkRoles(v, u.Tenant, u.Roles)); r.Code != fabric.OK {
 		return r

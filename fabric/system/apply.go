@@ -295,7 +295,8 @@ func redeem(v kv.View, r *Redeem, now fabric.Time) Result {
 // setMember adds a hub node, or updates its addresses and versions.
 func setMember(v kv.View, m *Member) Result {
 	if code := m.check(); code != fabric.OK {
-		return fail(code, "node %q: the name must be 3 to %d characters from a-z, 0-9 and -, and both addresses are required", m.Name, MaxName)
+		return fail(code, "node %q: the name must be 3 to %d characters from a-z, 0-9 and -, and both addresses are required",
+			m.Name, MaxName)
 	}
 	if old, ok := GetMember(v, m.ID); ok && old.Removed {
 		return fail(fabric.Denied, "node %s was removed; start it with an empty data directory to join again", old.Name)

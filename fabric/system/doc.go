@@ -1,6 +1,7 @@
 // Package system is the state machine of a hub's system group, which records its namespaces, portals, spokes, join
-// tokens, S3 keys, nodes, and the users, groups and tokens of the admin API. Like fabric/namespace it is pure: [Apply] takes a view of ordered keys and a committed
-// [Command], and returns the same [Result] on every replica. Random values and times come with the command.
+// tokens, S3 keys, nodes, and the users, groups and tokens of the admin API. Like fabric/namespace it is pure: [Apply]
+// takes a view of ordered keys and a committed [Command], and returns the same [Result] on every replica. Random values and
+// times come with the command.
 //
 // Administration is rare, so commands and records are versioned JSON objects (docs/formats/system.md). Unknown fields
 // are refused.

@@ -121,7 +121,8 @@ func (u *User) dropSSHKey(fingerprint string) {
 
 func addSSHKey(v kv.View, c *UserKey) Result {
 	k := c.Key
-	if !strings.HasPrefix(k.Fingerprint, "SHA256:") || len(k.Fingerprint) > MaxName || len(k.Type) > MaxName || len(k.Comment) > MaxSSHKeyComment {
+	if !strings.HasPrefix(k.Fingerprint, "SHA256:") || len(k.Fingerprint) > MaxName ||
+		len(k.Type) > MaxName || len(k.Comment) > MaxSSHKeyComment {
 		return fail(fabric.Invalid, "an SSH key needs a SHA-256 fingerprint, and a comment of at most %d bytes", MaxSSHKeyComment)
 	}
 	return changeUser(v, c.User, func(u *User) Result {

@@ -64,7 +64,8 @@ func removeNamespace(v kv.View, r *Removal) Result {
 		}
 	}
 	if len(portals) > 0 && !r.Force {
-		return fail(fabric.NotEmpty, "it is exported by %d portals (%.200s); remove them first, or force the removal", len(portals), strings.Join(portals, ", "))
+		return fail(fabric.NotEmpty, "it is exported by %d portals (%.200s); remove them first, or force the removal",
+			len(portals), strings.Join(portals, ", "))
 	}
 	reserveNames(v, TenantOf(v, r.Name), append(portals, r.Name)...)
 	for _, name := range portals {

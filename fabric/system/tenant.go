@@ -104,10 +104,12 @@ func (t *Tenant) fits(all []Namespace) Result {
 	left := t.MaxBytes
 	for i := 0; t.MaxBytes > 0 && i < len(all); i++ {
 		if all[i].Bytes == 0 {
-			return fail(fabric.Quota, "namespace %s needs a quota of bytes, because tenant %s is limited to %d", all[i].Info.Name, t.Name, t.MaxBytes)
+			return fail(fabric.Quota, "namespace %s needs a quota of bytes, because tenant %s is limited to %d",
+				all[i].Info.Name, t.Name, t.MaxBytes)
 		}
 		if left -= all[i].Bytes; left < 0 {
-			return fail(fabric.Quota, "the quotas of the namespaces of tenant %s would add up to more than its limit of %d bytes", t.Name, t.MaxBytes)
+			return fail(fabric.Quota, "the quotas of the namespaces of tenant %s would add up to more than its limit of %d bytes",
+				t.Name, t.MaxBytes)
 		}
 	}
 	return Result{}

@@ -31,14 +31,15 @@ func storeAccesses(server any, ctx context.Context, decode func(any) error, inte
 	if err := decode(&request); err != nil {
 		return nil, err
 	}
-	return intercept(ctx, &request, &grpc.UnaryServerInfo{Server: server, FullMethod: accessLogMethod}, func(ctx context.Context, _ any) (any, error) {
-		log, ok := server.(*Server).deps.(AccessLog)
-		if !ok {
-			return nil, fabric.Unsupported
-		}
-		ns, batch, _ := bytes.Cut(request.Value, []byte("\n"))
-		return &wrapperspb.BytesValue{}, log.StoreAccesses(ctx, callerOf(ctx).peer, string(ns), batch)
-	})
+	return intercept(ctx, &request, &grpc.UnaryServerInfo{Server: server, FullMethod: accessLogMethod},
+		func(ctx context.Context, _ any) (any, error) {
+			log, ok := server.(*Server).deps.(AccessLog)
+			if !ok {
+				return nil, fabric.Unsupported
+			}
+			ns, batch, _ := bytes.Cut(request.Value, []byte("\n"))
+			return &wrapperspb.BytesValue{}, log.StoreAccesses(ctx, callerOf(ctx).peer, string(ns), batch)
+		})
 }
 
 // StoreAccesses sends a batch of this node's access audit. Sending it again is harmless.

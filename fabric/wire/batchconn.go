@@ -40,7 +40,9 @@ func (b batchingTLS) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthIn
 	return b.secure(raw, b.TransportCredentials.ServerHandshake)
 }
 
-func (b batchingTLS) secure(raw net.Conn, handshake func(net.Conn) (net.Conn, credentials.AuthInfo, error)) (net.Conn, credentials.AuthInfo, error) {
+func (b batchingTLS) secure(
+	raw net.Conn, handshake func(net.Conn) (net.Conn, credentials.AuthInfo, error),
+) (net.Conn, credentials.AuthInfo, error) {
 	below := &recordConn{Conn: raw}
 	conn, info, err := handshake(below)
 	if err != nil {

@@ -17,34 +17,40 @@ import (
 // blob does.
 type blobs struct{ s *Conn }
 
+// frameStream is the reply to a request for chunks.
+type frameStream = grpc.ServerStreamingClient[pb.Frame]
+
 // opener opens or reopens the stream of a fetch.
-type opener func(ctx context.Context, chunks pb.ChunksClient, refs []storage.Ref, got map[storage.Ref]bool) (grpc.ServerStreamingClient[pb.Frame], error)
+type opener func(ctx context.Context, chunks pb.ChunksClient, refs []storage.Ref, got map[storage.Ref]bool) (frameStream, error)
 
 func (b blobs) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
 	if len(refs) > storage.MaxBatch || c >= storage.Classes {
 		return failedFetch(storage.ErrInvalid)
 	}
-	return b.fetch(ctx, c, refs, func(ctx context.Context, chunks pb.ChunksClient, refs []storage.Ref, got map[storage.Ref]bool) (grpc.ServerStreamingClient[pb.Frame], error) {
-		rest := refs
-		if len(got) > 0 {
-			rest = nil
-			for _, r := range refs {
-				if !got[r] {
-					rest = append(rest, r)
+	return b.fetch(ctx, c, refs,
+		func(ctx context.Context, chunks pb.ChunksClient, refs []storage.Ref, got map[storage.Ref]bool) (frameStream, error) {
+			rest := refs
+			if len(got) > 0 {
+				rest = nil
+				for _, r := range refs {
+					if !got[r] {
+						rest = append(rest, r)
+					}
 				}
 			}
-		}
-		return chunks.Fetch(ctx, &pb.FetchRequest{Class: uint32(c), Refs: putRefs(rest)}, grpc.CallContentSubtype(chunkCodec))
-	})
+			return chunks.Fetch(ctx, &pb.FetchRequest{Class: uint32(c), Refs: putRefs(rest)}, grpc.CallContentSubtype(chunkCodec))
+		})
 }
 
 func (b blobs) FetchRange(ctx context.Context, c storage.Class, root storage.Ref, off, n int64) iter.Seq2[storage.Blob, error] {
 	if c >= storage.Classes {
 		return failedFetch(storage.ErrInvalid)
 	}
-	return b.fetch(ctx, c, nil, func(ctx context.Context, chunks pb.ChunksClient, _ []storage.Ref, _ map[storage.Ref]bool) (grpc.ServerStreamingClient[pb.Frame], error) {
-		return chunks.FetchRange(ctx, &pb.FetchRangeRequest{Class: uint32(c), Root: root.Append(nil), Off: off, N: n}, grpc.CallContentSubtype(chunkCodec))
-	})
+	return b.fetch(ctx, c, nil,
+		func(ctx context.Context, chunks pb.ChunksClient, _ []storage.Ref, _ map[storage.Ref]bool) (frameStream, error) {
+			return chunks.FetchRange(ctx, &pb.FetchRangeRequest{Class: uint32(c), Root: root.Append(nil), Off: off, N: n},
+				grpc.CallContentSubtype(chunkCodec))
+		})
 }
 
 func failedFetch(err error) iter.Seq2[storage.Blob, error] {
@@ -99,7 +105,10 @@ func (b blobs) fetch(ctx context.Context, c storage.Class, refs []storage.Ref, o
 
 // readStream reads one stream until it ends or fails. stop means that the caller has stopped
 // iterating or already has its error.
-func (b blobs) readStream(ctx context.Context, at *leaderGuess, l *lane, open opener, refs []storage.Ref, got map[storage.Ref]bool, yield func(storage.Blob, error) bool) (err error, stop bool) {
+func (b blobs) readStream(
+	ctx context.Context, at *leaderGuess, l *lane, open opener, refs []storage.Ref, got map[storage.Ref]bool,
+	yield func(storage.Blob, error) bool,
+) (err error, stop bool) {
 	call, cancel := at.bind(b.s.with(ctx))
 	defer cancel()
 	if err := at.node.negotiate(call); err != nil {

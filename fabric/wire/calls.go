@@ -32,7 +32,10 @@ func (f fabricServer) Hello(_ context.Context, r *pb.HelloRequest) (*pb.HelloRep
 	ours, theirs := f.s.cfg.Speaks, getVersions(r)
 	v := min(theirs.Max, ours.Max)
 	if !ours.Has(v) || !theirs.Has(v) {
-		return nil, &fabric.Error{Op: "hello", Code: fabric.Unsupported, Err: fmt.Errorf("the node speaks %v and the hub %v: upgrade the older one", theirs, ours)}
+		return nil, &fabric.Error{
+			Op: "hello", Code: fabric.Unsupported,
+			Err: fmt.Errorf("the node speaks %v and the hub %v: upgrade the older one", theirs, ours),
+		}
 	}
 	return &pb.HelloReply{Version: v}, nil
 }
@@ -115,7 +118,8 @@ func (f fabricServer) Acquire(ctx context.Context, r *pb.AcquireRequest) (*pb.Ac
 			if size += len(p) + grantSize; size > maxPage && len(reply.Inodes) > 0 {
 				return reply, nil // the remaining grants stay recorded, and the caller asks again
 			}
-			reply.Grants, reply.Inodes = append(reply.Grants, putGrant(g[i])), append(reply.Inodes, p)
+			reply.Grants = append(reply.Grants, putGrant(g[i]))
+			reply.Inodes = append(reply.Inodes, p)
 		}
 		wants = wants[len(part):]
 	}

@@ -239,7 +239,9 @@ func (c *Client) Site(ctx context.Context) ([]byte, error) {
 }
 
 // Connect opens a session with a namespace; old is as in spoke.Connector.
-func (c *Client) Connect(ctx context.Context, ns string, old namespace.Ticket) (*Conn, namespace.Info, namespace.Ticket, rights.Lease, error) {
+func (c *Client) Connect(
+	ctx context.Context, ns string, old namespace.Ticket,
+) (*Conn, namespace.Info, namespace.Ticket, rights.Lease, error) {
 	fail := func(err error) (*Conn, namespace.Info, namespace.Ticket, rights.Lease, error) {
 		return nil, namespace.Info{}, namespace.Ticket{}, rights.Lease{}, err
 	}

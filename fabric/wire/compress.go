@@ -139,7 +139,9 @@ func shouldCompress(method string, m any) bool {
 }
 
 // compressRequest is a client's interceptor.
-func compressRequest(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, call grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+func compressRequest(
+	ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, call grpc.UnaryInvoker, opts ...grpc.CallOption,
+) error {
 	if shouldCompress(method, req) {
 		opts = append(opts, grpc.UseCompressor(compressor))
 	}

@@ -71,7 +71,10 @@ func putAck(a rights.Ack) *pb.Ack {
 }
 
 func getAck(a *pb.Ack) rights.Ack {
-	return rights.Ack{Ino: fabric.Ino(a.GetIno()), Seq: a.GetSeq(), Kept: getRight(a.GetKept()), Open: a.GetOpen(), Left: a.GetLeft(), Change: a.GetChange()}
+	return rights.Ack{
+		Ino: fabric.Ino(a.GetIno()), Seq: a.GetSeq(), Kept: getRight(a.GetKept()),
+		Open: a.GetOpen(), Left: a.GetLeft(), Change: a.GetChange(),
+	}
 }
 
 func putLease(l rights.Lease) *pb.Lease {
@@ -79,7 +82,8 @@ func putLease(l rights.Lease) *pb.Lease {
 }
 
 func getLease(l *pb.Lease) rights.Lease {
-	return rights.Lease{Epoch: l.GetEpoch(), Term: fabric.Term(l.GetTerm()), Length: time.Duration(l.GetLength()), Wall: fabric.Time(l.GetWall())}
+	return rights.Lease{Epoch: l.GetEpoch(), Term: fabric.Term(l.GetTerm()),
+		Length: time.Duration(l.GetLength()), Wall: fabric.Time(l.GetWall())}
 }
 
 func putIno(i fabric.Ino) uint64 { return uint64(i) }

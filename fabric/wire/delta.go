@@ -24,7 +24,8 @@ func getInvalidation(m *pb.Invalidation) *rights.Invalidation {
 }
 
 func putPush(p *rights.Push) *pb.Push {
-	m := &pb.Push{Ino: uint64(p.Ino), Change: p.Change, Term: uint64(p.Term), Dir: namespace.AppendInode(nil, &namespace.Inode{Attr: p.Dir})}
+	m := &pb.Push{Ino: uint64(p.Ino), Change: p.Change, Term: uint64(p.Term),
+		Dir: namespace.AppendInode(nil, &namespace.Inode{Attr: p.Dir})}
 	for _, e := range p.Entries {
 		m.Entries = append(m.Entries, &pb.Dentry{Name: []byte(e.Name), Ino: uint64(e.Ino), Cookie: uint64(e.Cookie)})
 	}
@@ -39,7 +40,9 @@ func getPush(m *pb.Push) rights.Message {
 	}
 	p := &rights.Push{Ino: fabric.Ino(m.GetIno()), Change: m.GetChange(), Term: fabric.Term(m.GetTerm()), Dir: dir.Attr}
 	for _, e := range m.GetEntries() {
-		p.Entries = append(p.Entries, rights.Dentry{Name: string(e.GetName()), Ino: fabric.Ino(e.GetIno()), Cookie: fabric.Cookie(e.GetCookie())})
+		p.Entries = append(p.Entries, rights.Dentry{
+			Name: string(e.GetName()), Ino: fabric.Ino(e.GetIno()), Cookie: fabric.Cookie(e.GetCookie()),
+		})
 	}
 	return p
 }

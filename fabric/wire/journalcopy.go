@@ -46,7 +46,9 @@ const (
 type JournalCopies interface {
 	JournalCopy(ctx context.Context, p identity.Peer, c JournalCopy) error
 	// OpenStandIn is Deps.Open for the keeper p of a copy, in the name of the copy's node. It fails as CopyCheck does.
-	OpenStandIn(ctx context.Context, p identity.Peer, speaks fabric.Versions, c JournalCopy) (Session, namespace.Ticket, namespace.Info, rights.Lease, error)
+	OpenStandIn(
+		ctx context.Context, p identity.Peer, speaks fabric.Versions, c JournalCopy,
+	) (Session, namespace.Ticket, namespace.Info, rights.Lease, error)
 }
 
 var journalsService = grpc.ServiceDesc{
@@ -59,13 +61,14 @@ var journalsService = grpc.ServiceDesc{
 			if err := decode(&request); err != nil {
 				return nil, err
 			}
-			return intercept(ctx, &request, &grpc.UnaryServerInfo{Server: server, FullMethod: journalCopyMethod}, func(ctx context.Context, _ any) (any, error) {
-				copies, c, err := server.(*Server).journalCopy(request.Value)
-				if err != nil {
-					return nil, err
-				}
-				return &wrapperspb.BytesValue{}, copies.JournalCopy(ctx, callerOf(ctx).peer, c)
-			})
+			return intercept(ctx, &request, &grpc.UnaryServerInfo{Server: server, FullMethod: journalCopyMethod},
+				func(ctx context.Context, _ any) (any, error) {
+					copies, c, err := server.(*Server).journalCopy(request.Value)
+					if err != nil {
+						return nil, err
+					}
+					return &wrapperspb.BytesValue{}, copies.JournalCopy(ctx, callerOf(ctx).peer, c)
+				})
 		},
 	}},
 }
@@ -93,7 +96,9 @@ func (s *Server) sessionOwner(ctx context.Context, p identity.Peer) (identity.Pe
 }
 
 // open is Deps.Open, or OpenStandIn if the call asks for that.
-func (s *Server) open(ctx context.Context, p identity.Peer, speaks fabric.Versions, ns string, old namespace.Ticket) (_ identity.Peer, session Session, t namespace.Ticket, info namespace.Info, lease rights.Lease, err error) {
+func (s *Server) open(
+	ctx context.Context, p identity.Peer, speaks fabric.Versions, ns string, old namespace.Ticket,
+) (_ identity.Peer, session Session, t namespace.Ticket, info namespace.Info, lease rights.Lease, err error) {
 	values := metadata.ValueFromIncomingContext(ctx, standInKey)
 	if len(values) == 0 {
 		session, t, info, lease, err = s.deps.Open(ctx, p, speaks, ns, old)
@@ -120,7 +125,8 @@ func (c *Client) JournalCopy(ctx context.Context, jc JournalCopy) error {
 // an older hub would take it for Connect.
 func (c *Client) StandIn(ctx context.Context, jc JournalCopy) (*Conn, namespace.Info, namespace.Ticket, rights.Lease, error) {
 	text, _ := json.Marshal(jc)
-	conn, info, t, lease, err := c.Connect(metadata.AppendToOutgoingContext(ctx, standInKey, string(text)), jc.Namespace, namespace.Ticket{})
+	conn, info, t, lease, err := c.Connect(metadata.AppendToOutgoingContext(ctx, standInKey, string(text)),
+		jc.Namespace, namespace.Ticket{})
 	if err == nil {
 		conn.standIn = string(text)
 	}

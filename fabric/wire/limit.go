@@ -65,7 +65,9 @@ func (c *Client) putGatesOf(namespace string) putGates {
 }
 
 // limitUnary is a client's interceptor.
-func (c *Client) limitUnary(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, call grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+func (c *Client) limitUnary(
+	ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, call grpc.UnaryInvoker, opts ...grpc.CallOption,
+) error {
 	if limiter := c.cfg.Limiter; limiter != nil {
 		if limiter.Divided() {
 			ctx = forTenant(ctx)
@@ -87,7 +89,9 @@ func (c *Client) limitUnary(ctx context.Context, method string, req, reply any, 
 }
 
 // limitStream is a client's interceptor.
-func (c *Client) limitStream(ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string, open grpc.Streamer, opts ...grpc.CallOption) (grpc.ClientStream, error) {
+func (c *Client) limitStream(
+	ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string, open grpc.Streamer, opts ...grpc.CallOption,
+) (grpc.ClientStream, error) {
 	stream, err := open(ctx, desc, cc, method, opts...)
 	if err != nil || c.cfg.Limiter == nil || !desc.ClientStreams {
 		return stream, err

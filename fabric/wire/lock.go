@@ -12,7 +12,8 @@ func putLock(l fabric.Lock) *pb.Lock {
 }
 
 func getLock(l *pb.Lock) fabric.Lock {
-	return fabric.Lock{Kind: getLockKind(l.GetKind()), Exclusive: l.GetExclusive(), Start: l.GetStart(), End: l.GetEnd(), Owner: l.GetOwner()}
+	return fabric.Lock{Kind: getLockKind(l.GetKind()), Exclusive: l.GetExclusive(),
+		Start: l.GetStart(), End: l.GetEnd(), Owner: l.GetOwner()}
 }
 
 // getLockKind maps a number that is out of range to an invalid kind, which fabric.Lock.Check refuses.

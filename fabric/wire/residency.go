@@ -81,7 +81,9 @@ var disksService = grpc.ServiceDesc{
 }
 
 // disksMethod serves a method whose request and reply are JSON.
-func disksMethod[Request, Reply any](name string, answer func(Disks, context.Context, identity.Peer, Request) (Reply, error)) grpc.MethodDesc {
+func disksMethod[Request, Reply any](
+	name string, answer func(Disks, context.Context, identity.Peer, Request) (Reply, error),
+) grpc.MethodDesc {
 	handle := func(server any, ctx context.Context, decode func(any) error, intercept grpc.UnaryServerInterceptor) (any, error) {
 		var text wrapperspb.BytesValue
 		if err := decode(&text); err != nil {

@@ -63,7 +63,9 @@ type Deps interface {
 	Site(ctx context.Context, p identity.Peer) ([]byte, error)
 	// Open starts a session of p with a namespace; old is as in spoke.Connector. It returns Unsupported if p does not
 	// support the cluster version.
-	Open(ctx context.Context, p identity.Peer, speaks fabric.Versions, ns string, old namespace.Ticket) (Session, namespace.Ticket, namespace.Info, rights.Lease, error)
+	Open(
+		ctx context.Context, p identity.Peer, speaks fabric.Versions, ns string, old namespace.Ticket,
+	) (Session, namespace.Ticket, namespace.Info, rights.Lease, error)
 	// Resume returns the session of a ticket. It returns Denied if the ticket is not p's or access was withdrawn, and
 	// Fenced if the session has ended. The server also calls it at each renewal, so withdrawn access ends then at the
 	// latest.

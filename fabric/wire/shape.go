@@ -38,7 +38,9 @@ func ParseShape(s string) (Shape, error) {
 			sh.RTT = d
 		}
 		if !ok {
-			return Shape{}, &fabric.Error{Op: "shape", Code: fabric.Invalid, Err: fmt.Errorf("invalid link shape %q: want a form such as 40ms,200mbit", s)}
+			return Shape{}, &fabric.Error{
+				Op: "shape", Code: fabric.Invalid, Err: fmt.Errorf("invalid link shape %q: want a form such as 40ms,200mbit", s),
+			}
 		}
 	}
 	return sh, nil

@@ -31,9 +31,10 @@ var usersService = grpc.ServiceDesc{
 			if err := decode(&request); err != nil {
 				return nil, err
 			}
-			return intercept(ctx, &request, &grpc.UnaryServerInfo{Server: server, FullMethod: signInMethod}, func(ctx context.Context, _ any) (any, error) {
-				return server.(*Server).checkSignIn(ctx, request.Value)
-			})
+			return intercept(ctx, &request, &grpc.UnaryServerInfo{Server: server, FullMethod: signInMethod},
+				func(ctx context.Context, _ any) (any, error) {
+					return server.(*Server).checkSignIn(ctx, request.Value)
+				})
 		},
 	}},
 }

@@ -79,7 +79,8 @@ func (r *Result) undo() {
 // checkNoConfig fails if the node has been set up before.
 func (l Layout) checkNoConfig() error {
 	if _, err := os.Lstat(l.Config); err == nil {
-		return fmt.Errorf("%s already exists and is never replaced: start its node with \"%s\", or choose another --config", l.Config, l.RunCommand())
+		return fmt.Errorf("%s already exists and is never replaced: start its node with \"%s\", or choose another --config",
+			l.Config, l.RunCommand())
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

@@ -240,7 +240,8 @@ func parseBucket(location, endpoint, region string) (config.Bucket, error) {
 		}
 		return config.Bucket{Kind: "folder", Path: path}, err
 	}
-	return config.Bucket{}, fmt.Errorf("--bucket must be %s, or the path of a directory, got %q; a server's URL goes in --endpoint", storage.LocationForms, location)
+	return config.Bucket{}, fmt.Errorf("--bucket must be %s, or the path of a directory, got %q; a server's URL goes in --endpoint",
+		storage.LocationForms, location)
 }
 
 // credentialsFromEnv returns the text of a credentials file, or "" if the environment has no credentials.

@@ -204,7 +204,9 @@ func (p *Provisioner) digest(request ...any) string {
 
 // ensureSecret replaces a Secret that needs renewal, or whose token the hub does not know. The old token stays valid
 // until it expires, because its users may take a while to see the new one.
-func (p *Provisioner) ensureSecret(ctx context.Context, name, request string, ttl time.Duration, known func(Secret) bool, create func() (Secret, error)) error {
+func (p *Provisioner) ensureSecret(
+	ctx context.Context, name, request string, ttl time.Duration, known func(Secret) bool, create func() (Secret, error),
+) error {
 	now := p.Now()
 	current := func(s Secret) bool { return !needsRenewal(s, request, ttl, now) && known(s) }
 	s, err := p.Store.Read(ctx, name)

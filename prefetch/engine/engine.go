@@ -99,7 +99,9 @@ type Engine struct {
 
 // Start loads what an earlier run learned and starts the engine.
 func Start(cfg Config, deps Deps) *Engine {
-	e := &Engine{deps: deps, wake: make(chan struct{}, 1), searching: make(chan struct{}, 1), saving: make(chan struct{}, 1), saved: deps.Now()}
+	e := &Engine{
+		deps: deps, wake: make(chan struct{}, 1), searching: make(chan struct{}, 1), saving: make(chan struct{}, 1), saved: deps.Now(),
+	}
 	e.ctx, e.cancel = context.WithCancel(context.Background())
 	e.planner = planner.New(cfg, effects{e})
 	e.accesses = make([]prefetch.Access, 0, 256)

@@ -293,7 +293,8 @@ func (s *sim) result(policy Policy) Result {
 	slices.Sort(s.waits)
 	hits, _ := slices.BinarySearch(s.waits, 1)
 	r.AU, r.P99 = float64(span+1)/float64(span+r.Stall+1), s.waits[len(s.waits)*99/100]
-	r.HitRatio, r.WarmHitRatio = float64(hits)/float64(len(s.waits)), float64(s.warm)/float64(s.warmReads)
+	r.HitRatio = float64(hits) / float64(len(s.waits))
+	r.WarmHitRatio = float64(s.warm) / float64(s.warmReads)
 	return r
 }
 

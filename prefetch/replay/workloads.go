@@ -18,7 +18,9 @@ const (
 
 // Workloads returns the names of the generated jobs that prefetch is meant to help.
 func Workloads() []string {
-	return []string{"npz3d", "tfrecord", "cosmo", "images", "imagestorch", "shards", "parquet", "safetensors", "ckpteval", "curriculum", "mixed"}
+	return []string{
+		"npz3d", "tfrecord", "cosmo", "images", "imagestorch", "shards", "parquet", "safetensors", "ckpteval", "curriculum", "mixed",
+	}
 }
 
 // GuardWorkloads returns the names of those in which there is nothing to predict.

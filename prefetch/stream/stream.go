@@ -50,7 +50,8 @@ func (m *Model) read(r reader, a *prefetch.Access) reader {
 	r.next, r.window = end, min(max(2*r.window, minWindow), m.maxWindow)
 	from, to := max(r.ahead, end), min(end+r.window, a.Size)
 	if to > from && to-from >= min(r.window/2, a.Size-from) { // few bids, and large ones
-		r.ahead, m.due = to, prefetch.Bid{Stream: a.Stream, Ino: a.Ino, Off: from, Len: to - from, Use: 1}
+		r.ahead = to
+		m.due = prefetch.Bid{Stream: a.Stream, Ino: a.Ino, Off: from, Len: to - from, Use: 1}
 	}
 	return r
 }

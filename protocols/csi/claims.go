@@ -65,7 +65,8 @@ func (c *claims) take(ctx context.Context, r claimRecord) error {
 	}
 	switch err := c.spoke.SetClaim(ctx, r.Claim); fabric.CodeOf(err) {
 	case fabric.Locked:
-		return status.Error(codes.FailedPrecondition, "the volume is ReadWriteOnce and in use on another node; use ReadWriteMany to share it")
+		return status.Error(codes.FailedPrecondition,
+			"the volume is ReadWriteOnce and in use on another node; use ReadWriteMany to share it")
 	case fabric.ReadOnly: // no node can write through that portal
 		return os.Remove(link)
 	default:

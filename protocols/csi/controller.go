@@ -59,7 +59,9 @@ func (c *controller) provisioner() (provisioner, error) {
 }
 
 // change runs work as the only operation on a volume or a snapshot.
-func change[T any](ctx context.Context, c *controller, name string, r proto.Message, work func(context.Context, provisioner) (T, error)) (none T, _ error) {
+func change[T any](
+	ctx context.Context, c *controller, name string, r proto.Message, work func(context.Context, provisioner) (T, error),
+) (none T, _ error) {
 	p, err := c.provisioner()
 	if err != nil {
 		return none, err
@@ -71,7 +73,9 @@ func noSuchVolume(id string) error {
 	return status.Errorf(codes.NotFound, "%.200q is not a volume that this driver has created", id)
 }
 
-func (c *controller) ControllerGetCapabilities(context.Context, *spec.ControllerGetCapabilitiesRequest) (*spec.ControllerGetCapabilitiesResponse, error) {
+func (c *controller) ControllerGetCapabilities(
+	context.Context, *spec.ControllerGetCapabilitiesRequest,
+) (*spec.ControllerGetCapabilitiesResponse, error) {
 	out := &spec.ControllerGetCapabilitiesResponse{}
 	for _, t := range []spec.ControllerServiceCapability_RPC_Type{
 		spec.ControllerServiceCapability_RPC_CREATE_DELETE_VOLUME, spec.ControllerServiceCapability_RPC_LIST_VOLUMES,
@@ -79,7 +83,8 @@ func (c *controller) ControllerGetCapabilities(context.Context, *spec.Controller
 		spec.ControllerServiceCapability_RPC_CLONE_VOLUME, spec.ControllerServiceCapability_RPC_EXPAND_VOLUME,
 	} {
 		rpc := &spec.ControllerServiceCapability_RPC{Type: t}
-		out.Capabilities = append(out.Capabilities, &spec.ControllerServiceCapability{Type: &spec.ControllerServiceCapability_Rpc{Rpc: rpc}})
+		out.Capabilities = append(out.Capabilities,
+			&spec.ControllerServiceCapability{Type: &spec.ControllerServiceCapability_Rpc{Rpc: rpc}})
 	}
 	return out, nil
 }
@@ -121,7 +126,9 @@ func (c *controller) DeleteVolume(ctx context.Context, r *spec.DeleteVolumeReque
 	})
 }
 
-func (c *controller) ControllerExpandVolume(ctx context.Context, r *spec.ControllerExpandVolumeRequest) (*spec.ControllerExpandVolumeResponse, error) {
+func (c *controller) ControllerExpandVolume(
+	ctx context.Context, r *spec.ControllerExpandVolumeRequest,
+) (*spec.ControllerExpandVolumeResponse, error) {
 	if err := required("volume_id", r.VolumeId); err != nil {
 		return nil, err
 	}
@@ -142,7 +149,9 @@ func (c *controller) ControllerExpandVolume(ctx context.Context, r *spec.Control
 	})
 }
 
-func (c *controller) ValidateVolumeCapabilities(ctx context.Context, r *spec.ValidateVolumeCapabilitiesRequest) (*spec.ValidateVolumeCapabilitiesResponse, error) {
+func (c *controller) ValidateVolumeCapabilities(
+	ctx context.Context, r *spec.ValidateVolumeCapabilitiesRequest,
+) (*spec.ValidateVolumeCapabilitiesResponse, error) {
 	if err := required("volume_id", r.VolumeId); err != nil {
 		return nil, err
 	}
@@ -187,7 +196,8 @@ func (c *controller) ListVolumes(ctx context.Context, r *spec.ListVolumesRequest
 }
 
 func (c *controller) CreateSnapshot(ctx context.Context, r *spec.CreateSnapshotRequest) (*spec.CreateSnapshotResponse, error) {
-	if err := cmp.Or(required("name", r.Name), required("source_volume_id", r.SourceVolumeId), choices{}.check("snapshot parameter", r.Parameters)); err != nil {
+	if err := cmp.Or(required("name", r.Name), required("source_volume_id", r.SourceVolumeId),
+		choices{}.check("snapshot parameter", r.Parameters)); err != nil {
 		return nil, err
 	}
 	v, ours := parseVolume(r.SourceVolumeId)

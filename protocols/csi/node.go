@@ -109,7 +109,8 @@ func ask[T any](ctx context.Context, n *node, m *mounts.Bind, kind string, calls
 	case a := <-answered:
 		return a.value, a.err
 	case <-ctx.Done():
-		return none, status.Errorf(codes.Unavailable, "the mount of portal %s does not answer: its spoke is stopped or cannot reach the hub", portalOf(m))
+		return none, status.Errorf(codes.Unavailable,
+			"the mount of portal %s does not answer: its spoke is stopped or cannot reach the hub", portalOf(m))
 	}
 }
 
@@ -173,7 +174,8 @@ func (n *node) awaitPublished(ctx context.Context, volumeID, dir string) error {
 		namespace = v.namespace
 	}
 	if err := n.spoke.PublishWrites(ctx, namespace); err != nil {
-		return status.Errorf(codes.Unavailable, "the spoke of this node may have writes to portal %s that are not at the hub yet: %v", portalOf(m), err)
+		return status.Errorf(codes.Unavailable, "the spoke of this node may have writes to portal %s that are not at the hub yet: %v",
+			portalOf(m), err)
 	}
 	return nil
 }

@@ -38,7 +38,9 @@ type operation struct {
 
 // runOnce runs work, or joins the operation that an equal request has started, and waits for it until ctx ends. A name
 // has one operation at a time.
-func runOnce[T any](ctx context.Context, o *operations, name string, request proto.Message, work func(context.Context) (T, error)) (none T, _ error) {
+func runOnce[T any](
+	ctx context.Context, o *operations, name string, request proto.Message, work func(context.Context) (T, error),
+) (none T, _ error) {
 	op, err := o.start(name, request, func(ctx context.Context) (any, error) { return work(ctx) })
 	if err != nil {
 		return none, err

@@ -126,7 +126,8 @@ func describeSnapshot(s admin.Snapshot) *spec.Snapshot {
 	if _, ours := parseSnapshot(id); !ours || !ofVolume {
 		return nil
 	}
-	return &spec.Snapshot{SnapshotId: id, SourceVolumeId: v.id(), CreationTime: timestamppb.New(time.Unix(0, int64(s.Taken))), ReadyToUse: true}
+	return &spec.Snapshot{SnapshotId: id, SourceVolumeId: v.id(),
+		CreationTime: timestamppb.New(time.Unix(0, int64(s.Taken))), ReadyToUse: true}
 }
 
 // deleteSnapshot also removes the directory that a deleted volume has left for its last snapshot. That comes first,
@@ -183,7 +184,8 @@ func (p provisioner) listSnapshots(ctx context.Context, id, sourceID string) (ou
 			return nil, err
 		}
 		for _, found := range all {
-			if s := describeSnapshot(found); s != nil && (id == "" || id == s.SnapshotId) && (sourceID == "" || sourceID == s.SourceVolumeId) {
+			if s := describeSnapshot(found); s != nil && (id == "" || id == s.SnapshotId) &&
+				(sourceID == "" || sourceID == s.SourceVolumeId) {
 				out = append(out, s)
 			}
 		}

@@ -80,7 +80,8 @@ func (n *node) mount(ctx context.Context, w wantedMount) (*mounts.Bind, *os.File
 	}
 	if m == nil || portalOf(m) != w.portal {
 		return nil, nil, status.Errorf(codes.FailedPrecondition,
-			"the spoke has mounted %s, but the driver does not see it: both need that directory with Bidirectional mount propagation", w.staging)
+			"the spoke has mounted %s, but the driver does not see it: "+
+				"both need that directory with Bidirectional mount propagation", w.staging)
 	}
 	if err := n.protect(ctx, m, w); err != nil {
 		return nil, nil, err
@@ -95,7 +96,8 @@ func (n *node) protect(ctx context.Context, m *mounts.Bind, w wantedMount) error
 	if !w.readOnly || isReadOnly(m) {
 		return nil
 	}
-	if _, err := ask(ctx, n, m, "remount", func() (bool, error) { return true, unix.Mount("", m.Dir, "", remountReadOnly, "") }); err != nil {
+	if _, err := ask(ctx, n, m,
+		"remount", func() (bool, error) { return true, unix.Mount("", m.Dir, "", remountReadOnly, "") }); err != nil {
 		return fmt.Errorf("make %s read-only: %w", m.Dir, err)
 	}
 	return nil
@@ -110,7 +112,8 @@ func (n *node) open(ctx context.Context, m *mounts.Bind, w wantedMount) (*os.Fil
 	case len(w.path) > 0 && errors.Is(err, fs.ErrNotExist):
 		return nil, status.Errorf(codes.NotFound, `volume attribute "path": portal %s has no directory %q`, w.portal, w.subdir())
 	case len(w.path) > 0 && (errors.Is(err, unix.ENOTDIR) || errors.Is(err, unix.ELOOP)):
-		return nil, invalid(`volume attribute "path": %q in portal %s is not a directory; symbolic links are not followed`, w.subdir(), w.portal)
+		return nil, invalid(`volume attribute "path": %q in portal %s is not a directory; symbolic links are not followed`,
+			w.subdir(), w.portal)
 	}
 	return nil, fmt.Errorf("open %s: %w", w.staging, err)
 }

@@ -81,7 +81,8 @@ func (p provisioner) ensureAdminPortal(ctx context.Context, namespace string) (s
 	case have == nil:
 		return want.Name, p.setPortal(ctx, want)
 	case have.Namespace != namespace || have.Path != "/" || have.ReadOnly:
-		return "", status.Errorf(codes.FailedPrecondition, "portal %s must export all of namespace %s for writing; remove it, and the driver creates it again", want.Name, namespace)
+		return "", status.Errorf(codes.FailedPrecondition,
+			"portal %s must export all of namespace %s for writing; remove it, and the driver creates it again", want.Name, namespace)
 	}
 	return want.Name, nil
 }
@@ -240,7 +241,8 @@ func (p provisioner) expandVolume(ctx context.Context, v volume, capacity int64,
 	case q.Bytes < capacity:
 		return capacity, p.hub.SetQuota(ctx, admin.Quota{Namespace: v.namespace, Path: v.dir(), Bytes: capacity, Inodes: q.Inodes})
 	case !satisfies(q.Bytes, accepted):
-		return 0, status.Errorf(codes.OutOfRange, "volume %s has %d bytes and cannot shrink to %d", v.id(), q.Bytes, accepted.GetLimitBytes())
+		return 0, status.Errorf(codes.OutOfRange, "volume %s has %d bytes and cannot shrink to %d",
+			v.id(), q.Bytes, accepted.GetLimitBytes())
 	}
 	return q.Bytes, nil
 }

@@ -25,7 +25,8 @@ func (f *files) reportUnseenOpens(ctx context.Context) {
 	for {
 		select {
 		case <-t.C:
-			fabric.RecordAccess(f.portal, fabric.Origin{Protocol: "fuse"}, fabric.ActionGap, "/", "a mount with no-open does not report reads")
+			fabric.RecordAccess(f.portal, fabric.Origin{Protocol: "fuse"},
+				fabric.ActionGap, "/", "a mount with no-open does not report reads")
 		case <-ctx.Done():
 			return
 		}

@@ -35,7 +35,9 @@ func (f *files) file(fh uint64) *openFile {
 }
 
 // openInode opens an inode with the flags of open(2) in addition to m, and fills the reply.
-func (f *files) openInode(ctx context.Context, fs fabric.FS, who *fuse.Caller, a *fabric.Attr, flags uint32, m fabric.OpenMode, out *fuse.OpenOut) error {
+func (f *files) openInode(
+	ctx context.Context, fs fabric.FS, who *fuse.Caller, a *fabric.Attr, flags uint32, m fabric.OpenMode, out *fuse.OpenOut,
+) error {
 	switch flags & syscall.O_ACCMODE {
 	case syscall.O_RDONLY:
 		m |= fabric.OpenRead

@@ -103,7 +103,8 @@ func (m *Mount) Kept() (k Kept, ok bool) {
 	f := m.files
 	root := f.portal.Handle(f.root)
 	k.Description, _ = json.Marshal(description{
-		Version: descriptionVersion, ID: m.kept.id, Dir: m.dir, Place: m.place, Portal: f.portal.Name(), Namespace: f.portal.ID(), Root: f.root,
+		Version: descriptionVersion, ID: m.kept.id, Dir: m.dir, Place: m.place,
+		Portal: f.portal.Name(), Namespace: f.portal.ID(), Root: f.root,
 		RootHandle: root[:], Init: firstRequest(m.server), Takeovers: m.kept.takeovers,
 	})
 	k.ID, k.Files = m.kept.id, []*os.File{m.kept.device, m.kept.table.File()}

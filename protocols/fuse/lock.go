@@ -15,7 +15,8 @@ func (f *files) locker() fabric.FS { return f.portal.As(fabric.Cred{From: f.from
 
 // lock converts the kernel's description of a lock.
 func (f *files) lock(in *fuse.LkIn) fabric.Lock {
-	l := fabric.Lock{Kind: fabric.LockPosix, Exclusive: in.Lk.Typ == syscall.F_WRLCK, Start: in.Lk.Start, End: in.Lk.End, Owner: in.Owner, PID: in.Lk.Pid}
+	l := fabric.Lock{Kind: fabric.LockPosix, Exclusive: in.Lk.Typ == syscall.F_WRLCK,
+		Start: in.Lk.Start, End: in.Lk.End, Owner: in.Owner, PID: in.Lk.Pid}
 	if in.LkFlags&fuse.FUSE_LK_FLOCK != 0 {
 		l.Kind = fabric.LockFlock
 	}

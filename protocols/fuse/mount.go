@@ -29,7 +29,8 @@ type Config struct {
 	// is not cached gets at most 128, since the window also sizes the read around a page fault.
 	ReadAheadKiB int
 	// Grace is how long a request that changes nothing goes on after its caller handled a signal; then it
-	// answers EINTR if the node's lease has lapsed. Waits for locks end at once. Default fabric.Stuck, which outlasts a change of the hub's leader.
+	// answers EINTR if the node's lease has lapsed. Waits for locks end at once. Default fabric.Stuck, which outlasts a
+	// change of the hub's leader.
 	Grace time.Duration
 	// Meter, if set, counts, times and traces requests.
 	Meter *observe.Meter

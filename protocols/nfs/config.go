@@ -83,7 +83,8 @@ type LockNode interface {
 }
 
 func (c Config) lockConfig(notify lockmgr.Notify) lockmgr.Config {
-	return lockmgr.Config{Node: c.LockNode, Notify: notify, Grace: c.LockGrace, Clients: c.LockClients, Holders: c.LockHolders, Waits: c.LockWaits}
+	return lockmgr.Config{Node: c.LockNode, Notify: notify, Grace: c.LockGrace,
+		Clients: c.LockClients, Holders: c.LockHolders, Waits: c.LockWaits}
 }
 
 // WithDefaults returns c with its zero fields filled.

@@ -178,7 +178,10 @@ func (s *Server) serve(ctx context.Context, nc net.Conn, from netip.Addr, answer
 	ctx, cancel := context.WithCancel(ctx)
 	stop := context.AfterFunc(ctx, func() { nc.Close() })
 	defer stop()
-	c := &conn{s: s, net: nc, socket: splice.Socket(nc), from: from, privileged: isPrivileged(nc.RemoteAddr()), answer: answer, ctx: ctx, writer: make(chan struct{}, 1)}
+	c := &conn{
+		s: s, net: nc, socket: splice.Socket(nc), from: from, privileged: isPrivileged(nc.RemoteAddr()),
+		answer: answer, ctx: ctx, writer: make(chan struct{}, 1),
+	}
 	slots := make(chan struct{}, s.cfg.Outstanding)
 	var done sync.WaitGroup
 	defer nc.Close()

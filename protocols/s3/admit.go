@@ -196,7 +196,9 @@ func admit(r *fasthttp.Request) error {
 	case hasUndecodedFraming(r):
 		return notImplemented("x-amz-content-sha256:" + string(r.Header.Peek("X-Amz-Content-Sha256")))
 	case oversized(r):
-		return s3err.APIError{Code: "MaxMessageLengthExceeded", Description: "Your request was too big.", HTTPStatusCode: http.StatusBadRequest}
+		return s3err.APIError{
+			Code: "MaxMessageLengthExceeded", Description: "Your request was too big.", HTTPStatusCode: http.StatusBadRequest,
+		}
 	}
 	return nil
 }

@@ -87,7 +87,9 @@ func (o *object) partsPage(marker, limit string) (*objectParts, error) {
 	if count == 0 {
 		return nil, nil
 	}
-	out := &objectParts{count, s3response.ObjectParts{PartNumberMarker: int(after), MaxParts: int(most), IsTruncated: after+most < uint64(count)}}
+	out := &objectParts{
+		count, s3response.ObjectParts{PartNumberMarker: int(after), MaxParts: int(most), IsTruncated: after+most < uint64(count)},
+	}
 	for n := after + 1; n <= min(after+most, uint64(count)); n++ {
 		_, size, _, _ := o.part(int32(n)) // n is in range
 		sum := o.content.ofPart(int32(n)).checksum()

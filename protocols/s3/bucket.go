@@ -100,7 +100,8 @@ func (s *store) CreateBucket(ctx context.Context, in *s3.CreateBucketInput, crea
 		return cmp.Or(failed(ctx, created), err)
 	}
 	// Creating a private bucket does not raise the cluster version, so that the hub can still be rolled back.
-	err = cmp.Or(v.storeSetting(ctx, settingOwnership, ownership), failed(ctx, v.asRoot().SetXattr(ctx, v.Root(), creatorXattr, creator, fabric.XattrAny)))
+	err = cmp.Or(v.storeSetting(ctx, settingOwnership, ownership),
+		failed(ctx, v.asRoot().SetXattr(ctx, v.Root(), creatorXattr, creator, fabric.XattrAny)))
 	if err == nil && acl != aclPrivate {
 		err = v.storeSetting(ctx, settingACL, acl)
 	}
@@ -239,7 +240,9 @@ func (s *store) DeleteBucketTagging(ctx context.Context, bucket string) error {
 }
 
 // atObject calls use with the inode and metadata of an object, again if the object is replaced meanwhile.
-func (s *store) atObject(ctx context.Context, bucket string, action policy.Action, key, version string, use func(*view, fabric.Ino, meta) error) error {
+func (s *store) atObject(
+	ctx context.Context, bucket string, action policy.Action, key, version string, use func(*view, fabric.Ino, meta) error,
+) error {
 	v, err := s.authorizeObject(ctx, bucket, action, key, version)
 	if err != nil {
 		return err

@@ -18,7 +18,9 @@ import (
 )
 
 // CompleteMultipartUpload implements backend.Backend. A repeated request is answered from the object.
-func (s *store) CompleteMultipartUpload(ctx context.Context, in *s3.CompleteMultipartUploadInput) (s3response.CompleteMultipartUploadResult, string, error) {
+func (s *store) CompleteMultipartUpload(
+	ctx context.Context, in *s3.CompleteMultipartUploadInput,
+) (s3response.CompleteMultipartUploadResult, string, error) {
 	var none s3response.CompleteMultipartUploadResult
 	v, err := s.authorize(ctx, str(in.Bucket), need{action: policy.PutObject, key: str(in.Key)})
 	if err != nil {

@@ -49,7 +49,8 @@ func (s *store) deleteMany(ctx context.Context, r resource) (any, error) {
 func (s *store) DeleteObjects(ctx context.Context, in *s3.DeleteObjectsInput) (out s3response.DeleteResult, err error) {
 	for _, o := range in.Delete.Objects {
 		_, err := s.DeleteObject(ctx, &s3.DeleteObjectInput{
-			Bucket: in.Bucket, Key: o.Key, VersionId: o.VersionId, IfMatch: o.ETag, IfMatchLastModifiedTime: o.LastModifiedTime, IfMatchSize: o.Size,
+			Bucket: in.Bucket, Key: o.Key, VersionId: o.VersionId, IfMatch: o.ETag,
+			IfMatchLastModifiedTime: o.LastModifiedTime, IfMatchSize: o.Size,
 		})
 		if err != nil {
 			out.Error = append(out.Error, s3err.ObjectDeleteError(o.Key, o.VersionId, err))

@@ -102,7 +102,8 @@ func (w *walker) dir(ctx context.Context, dir fabric.Ino, base string) error {
 	// Directories whose name is a prefix of where the walk starts, but whose keys come after it.
 	var waiting []fabric.Entry
 	for i := 1; i < len(from); i++ {
-		if name := from[:i]; from[i] < '/' && strings.HasPrefix(name, only) && (name != hidden || !isRoot(base)) && name != fabric.SnapshotDir {
+		if name := from[:i]; from[i] < '/' && strings.HasPrefix(name, only) &&
+			(name != hidden || !isRoot(base)) && name != fabric.SnapshotDir {
 			e, err := w.lookup(ctx, dir, name)
 			if err != nil {
 				return err
@@ -389,10 +390,12 @@ func (s *store) listed(ctx context.Context, bucket string, l listing) (a listAns
 
 // ListObjects implements backend.Backend.
 func (s *store) ListObjects(ctx context.Context, in *s3.ListObjectsInput) (s3response.ListObjectsResult, error) {
-	a, err := s.listed(ctx, str(in.Bucket), listing{str(in.Prefix), str(in.Delimiter), keyOfToken(str(in.Marker)), int(aws.ToInt32(in.MaxKeys))})
+	a, err := s.listed(ctx, str(in.Bucket),
+		listing{str(in.Prefix), str(in.Delimiter), keyOfToken(str(in.Marker)), int(aws.ToInt32(in.MaxKeys))})
 	encode := a.encoding.encodePtr
 	out := s3response.ListObjectsResult{
-		Name: in.Bucket, Prefix: encode(in.Prefix), Marker: encode(new(str(in.Marker))), MaxKeys: in.MaxKeys, Delimiter: encode(ptr(str(in.Delimiter))),
+		Name: in.Bucket, Prefix: encode(in.Prefix), Marker: encode(new(str(in.Marker))),
+		MaxKeys: in.MaxKeys, Delimiter: encode(ptr(str(in.Delimiter))),
 		EncodingType: types.EncodingType(a.encoding), Contents: a.contents, CommonPrefixes: a.commonPrefixes, IsTruncated: &a.more,
 	}
 	if a.more {
@@ -414,7 +417,8 @@ func (s *store) ListObjectsV2(ctx context.Context, in *s3.ListObjectsV2Input) (s
 	out := s3response.ListObjectsV2Result{
 		Name: in.Bucket, Prefix: encode(in.Prefix), StartAfter: encode(ptr(str(in.StartAfter))), ContinuationToken: in.ContinuationToken,
 		MaxKeys: in.MaxKeys, Delimiter: encode(ptr(str(in.Delimiter))), EncodingType: types.EncodingType(a.encoding),
-		Contents: a.contents, CommonPrefixes: a.commonPrefixes, IsTruncated: &a.more, KeyCount: new(int32(len(a.contents) + len(a.prefixes))),
+		Contents: a.contents, CommonPrefixes: a.commonPrefixes, IsTruncated: &a.more,
+		KeyCount: new(int32(len(a.contents) + len(a.prefixes))),
 	}
 	if a.more {
 		out.NextContinuationToken = new(tokenAfter(a.last))

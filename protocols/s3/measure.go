@@ -107,7 +107,9 @@ func measure(meter *observe.Meter, next fiber.Handler) fiber.Handler {
 		path := string(bytes.TrimPrefix(request.Path(), []byte("/")))
 		bucket, key, _ := strings.Cut(path, "/")
 		name := operationOf(&request.Request, bucket, key)
-		m := &measuredCall{ops[name].BeginAfter(string(request.Request.Header.Peek(observe.TraceParent))), observe.Result{Portal: bucket, Name: key}}
+		m := &measuredCall{
+			ops[name].BeginAfter(string(request.Request.Header.Peek(observe.TraceParent))), observe.Result{Portal: bucket, Name: key},
+		}
 		request.SetUserValue(measuredCallKey{}, m)
 		if m.call.Traced() {
 			request.SetUserValue(observe.SpanKey{}, m.call.Span())

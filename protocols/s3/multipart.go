@@ -118,7 +118,9 @@ func (v *view) upload(ctx context.Context, key, id string) (upload, error) {
 }
 
 // CreateMultipartUpload implements backend.Backend.
-func (s *store) CreateMultipartUpload(ctx context.Context, in s3response.CreateMultipartUploadInput) (s3response.InitiateMultipartUploadResult, error) {
+func (s *store) CreateMultipartUpload(
+	ctx context.Context, in s3response.CreateMultipartUploadInput,
+) (s3response.InitiateMultipartUploadResult, error) {
 	var out s3response.InitiateMultipartUploadResult
 	v, err := s.authorize(ctx, str(in.Bucket), need{action: policy.PutObject, key: str(in.Key)})
 	if err != nil {
@@ -137,7 +139,8 @@ func (s *store) CreateMultipartUpload(ctx context.Context, in s3response.CreateM
 	if err := v.mayCreate(ctx, p); err != nil {
 		return out, err
 	}
-	head := uploadHead{Key: str(in.Key), Owner: account(ctx).Access, UID: &v.who.UID, By: strings.ToLower(string(in.ChecksumAlgorithm)), Kind: in.ChecksumType}
+	head := uploadHead{Key: str(in.Key), Owner: account(ctx).Access, UID: &v.who.UID,
+		By: strings.ToLower(string(in.ChecksumAlgorithm)), Kind: in.ChecksumType}
 	head.Meta = meta{
 		Type: str(in.ContentType), Encoding: storedEncoding(in.ContentEncoding), Disposition: str(in.ContentDisposition),
 		Language: str(in.ContentLanguage), Cache: str(in.CacheControl), Expires: str(in.Expires),
@@ -212,7 +215,8 @@ func (v *view) storePart(ctx context.Context, u *upload, number int32, r io.Read
 	}
 	_, c, err = v.receive(ctx, file.Ino, r, want)
 	if err == nil && u.head.By != "" && c.By != u.head.By {
-		err = s3err.GetChecksumTypeMismatchErr(types.ChecksumAlgorithm(strings.ToUpper(u.head.By)), types.ChecksumAlgorithm(strings.ToUpper(c.By)))
+		err = s3err.GetChecksumTypeMismatchErr(types.ChecksumAlgorithm(strings.ToUpper(u.head.By)),
+			types.ChecksumAlgorithm(strings.ToUpper(c.By)))
 	}
 	if err == nil {
 		err = v.save(ctx, file.Ino, fabric.ContentXattr, c)
@@ -249,7 +253,8 @@ func (s *store) UploadPartCopy(ctx context.Context, in *s3.UploadPartCopyInput) 
 	if err != nil {
 		return out, err
 	}
-	a, c, err := v.asRoot().storePart(ctx, &u, aws.ToInt32(in.PartNumber), from.reader(ctx, off, size), sum{by: cmp.Or(u.head.By, "crc64nvme")})
+	a, c, err := v.asRoot().storePart(ctx, &u, aws.ToInt32(in.PartNumber),
+		from.reader(ctx, off, size), sum{by: cmp.Or(u.head.By, "crc64nvme")})
 	if err != nil {
 		return out, err
 	}
@@ -331,7 +336,9 @@ func (s *store) ListParts(ctx context.Context, in *s3.ListPartsInput) (s3respons
 		entry := s3response.Part{PartNumber: int(p.number), ETag: p.content.ETag, Size: p.attr.Size, LastModified: s3Time(p.attr.Mtime)}
 		if u.head.By != "" {
 			sum := p.content.checksum()
-			entry.ChecksumCRC32, entry.ChecksumCRC32C, entry.ChecksumCRC64NVME = sum.CRC32, sum.CRC32C, sum.CRC64NVME
+			entry.ChecksumCRC32 = sum.CRC32
+			entry.ChecksumCRC32C = sum.CRC32C
+			entry.ChecksumCRC64NVME = sum.CRC64NVME
 			entry.ChecksumSHA1, entry.ChecksumSHA256 = sum.SHA1, sum.SHA256
 		}
 		out.Parts = append(out.Parts, entry)
@@ -361,7 +368,8 @@ func (v *view) openUploads(ctx context.Context) (all []s3response.Upload, err er
 		}
 		all = append(all, s3response.Upload{
 			Key: head.Key, UploadID: e.Name, Initiated: s3Time(e.Attr.Btime), StorageClass: types.StorageClassStandard,
-			Owner: s3response.Owner{ID: head.Owner, DisplayName: head.Owner}, Initiator: s3response.Initiator{ID: head.Owner, DisplayName: head.Owner},
+			Owner:             s3response.Owner{ID: head.Owner, DisplayName: head.Owner},
+			Initiator:         s3response.Initiator{ID: head.Owner, DisplayName: head.Owner},
 			ChecksumAlgorithm: types.ChecksumAlgorithm(strings.ToUpper(head.By)), ChecksumType: head.Kind,
 		})
 	}

@@ -128,11 +128,13 @@ func (s *store) HeadObject(ctx context.Context, in *s3.HeadObjectInput) (*s3.Hea
 func (o *object) head(ctx context.Context, in *s3.HeadObjectInput) (_ *s3.HeadObjectOutput, err error) {
 	mtime := s3Time(o.attr.Mtime)
 	wanted := str(in.Range)
-	if have := str(header(ctx, "If-Range")); have != "" && have != o.content.ETag && have != o.content.versionTag && have != mtime.Format(http.TimeFormat) {
+	if have := str(header(ctx, "If-Range")); have != "" && have != o.content.ETag &&
+		have != o.content.versionTag && have != mtime.Format(http.TimeFormat) {
 		wanted = "" // the client has parts of another version, and gets all of this one
 	}
 	err = backend.EvaluatePreconditions(o.content.ETag, mtime, backend.PreConditions{
-		IfMatch: o.content.current(in.IfMatch), IfNoneMatch: in.IfNoneMatch, IfModSince: in.IfModifiedSince, IfUnmodeSince: in.IfUnmodifiedSince,
+		IfMatch: o.content.current(in.IfMatch), IfNoneMatch: in.IfNoneMatch,
+		IfModSince: in.IfModifiedSince, IfUnmodeSince: in.IfUnmodifiedSince,
 	})
 	if request, ok := ctx.(*fasthttp.RequestCtx); ok && hasCode(err, s3err.ErrNotModified) {
 		request.Response.Header.Set(fasthttp.HeaderETag, o.content.ETag)
@@ -170,10 +172,14 @@ func (o *object) head(ctx context.Context, in *s3.HeadObjectInput) (_ *s3.HeadOb
 	}
 	if in.ChecksumMode == types.ChecksumModeEnabled && (!partial || in.PartNumber != nil) {
 		sum := o.content.ofPart(aws.ToInt32(in.PartNumber)).checksum()
-		out.ChecksumCRC32, out.ChecksumCRC32C, out.ChecksumCRC64NVME = sum.CRC32, sum.CRC32C, sum.CRC64NVME
+		out.ChecksumCRC32 = sum.CRC32
+		out.ChecksumCRC32C = sum.CRC32C
+		out.ChecksumCRC64NVME = sum.CRC64NVME
 		out.ChecksumSHA1, out.ChecksumSHA256, out.ChecksumType = sum.SHA1, sum.SHA256, sum.Type
 		out.ChecksumSHA512, out.ChecksumMD5 = sum.SHA512, sum.MD5
-		out.ChecksumXXHASH64, out.ChecksumXXHASH3, out.ChecksumXXHASH128 = sum.XXHASH64, sum.XXHASH3, sum.XXHASH128
+		out.ChecksumXXHASH64 = sum.XXHASH64
+		out.ChecksumXXHASH3 = sum.XXHASH3
+		out.ChecksumXXHASH128 = sum.XXHASH128
 	}
 	return out, nil
 }

@@ -27,7 +27,8 @@ const maxClockSkew = 15 * time.Minute
 // signedParams are the query parameters that a version 2 signature covers. Those that came to S3 later are included
 // although clients do not sign them: otherwise adding one would turn a presigned URL into another operation.
 var signedParams = slices.Sorted(strings.FieldsSeq(bucketConfigs + bucketSettings + responseOverrides +
-	"location policyStatus uploads uploadId partNumber versions versionId delete restore select select-type retention legal-hold attributes"))
+	"location policyStatus uploads uploadId partNumber versions versionId " +
+	"delete restore select select-type retention legal-hold attributes"))
 
 // signatureV2 is the signature of a request, in its query or its Authorization header.
 type signatureV2 struct {
@@ -73,7 +74,8 @@ func (i *iam) checkV2(access, signature string, texts ...string) (auth.Account, 
 	if err == auth.ErrNoSuchUser {
 		return a, s3err.GetInvalidAccessKeyIdErr(access)
 	}
-	if err == nil && !slices.ContainsFunc(texts, func(text string) bool { return hmac.Equal([]byte(signV2(a.Secret, text)), []byte(signature)) }) {
+	if err == nil &&
+		!slices.ContainsFunc(texts, func(text string) bool { return hmac.Equal([]byte(signV2(a.Secret, text)), []byte(signature)) }) {
 		return auth.Account{}, s3err.GetSignatureDoesNotMatchErr(access, texts[0], signature, "", "", "")
 	}
 	return a, err
@@ -88,7 +90,9 @@ func (s signatureV2) verify(r *fasthttp.Request, accounts *iam, now time.Time) (
 	if err != nil {
 		return auth.Account{}, err
 	}
-	head := strings.Join([]string{string(r.Header.Method()), string(r.Header.Peek("Content-Md5")), string(r.Header.Peek("Content-Type")), date, ""}, "\n")
+	head := strings.Join([]string{
+		string(r.Header.Method()), string(r.Header.Peek("Content-Md5")), string(r.Header.Peek("Content-Type")), date, "",
+	}, "\n")
 	head += canonicalHeaders(&r.Header)
 	path, params := string(r.URI().PathOriginal()), canonicalParams(r.URI().QueryArgs())
 	texts := []string{head + path + params}

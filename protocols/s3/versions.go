@@ -168,7 +168,8 @@ func (h *histories) add(p page, id string, limit int) {
 			all = append(all, version{o, deletedVersion})
 		}
 		switch last := len(all) - 1; {
-		case last < 0 || all[last].id == deletedVersion || all[last].attr.Ino.Live() != o.attr.Ino.Live() || all[last].attr.Iver != o.attr.Iver:
+		case last < 0 || all[last].id == deletedVersion ||
+			all[last].attr.Ino.Live() != o.attr.Ino.Live() || all[last].attr.Iver != o.attr.Iver:
 			all = append(all, version{o, id})
 		case all[last].id != liveVersion:
 			all[last] = version{o, id}
@@ -229,7 +230,8 @@ func (v *view) versionPage(ctx context.Context, l listing, afterID string) (all 
 		}
 	}
 	_, past, _ := liveKey(l.after)
-	if rest, ok := strings.CutPrefix(l.after, l.prefix); ok && afterID != "" && len(snapshots) > 0 && !past && (l.delimiter == "" || !strings.Contains(rest, l.delimiter)) {
+	if rest, ok := strings.CutPrefix(l.after, l.prefix); ok && afterID != "" &&
+		len(snapshots) > 0 && !past && (l.delimiter == "" || !strings.Contains(rest, l.delimiter)) {
 		if all, _, err = v.versions(ctx, listing{prefix: l.after, max: 1}, snapshots); err != nil {
 			return nil, false, err
 		}

@@ -85,7 +85,9 @@ func (s *server) sshConfig(ctx context.Context, ciphers []string) *ssh.ServerCon
 			return permit(s.Logins.WithKey(c.User(), ssh.FingerprintSHA256(key)))
 		},
 		PasswordCallback: func(c ssh.ConnMetadata, password []byte) (*ssh.Permissions, error) {
-			return permit(s.Logins.WithSecret(ctx, "sftp", login.Request{User: c.User(), Secret: string(password), From: c.RemoteAddr().String()}))
+			return permit(s.Logins.WithSecret(ctx, "sftp", login.Request{
+				User: c.User(), Secret: string(password), From: c.RemoteAddr().String(),
+			}))
 		},
 	}
 	conf.AddHostKey(s.HostKey)
@@ -97,8 +99,10 @@ func (s *server) serveConn(conn *conns.Conn) {
 	greeted, ciphers := chooseCiphers(conn, time.Now().Add(conns.SignInTime))
 	client, channels, requests, err := ssh.NewServerConn(greeted, s.sshConfig(conn.Context(), ciphers))
 	if err != nil {
-		if refused, ok := errors.AsType[*ssh.ServerAuthError](err); ok && len(refused.Errors) > 1 { // the first is that of the method "none"
-			s.Log.Info("an SFTP client left without signing in", "from", conn.RemoteAddr().String(), "err", refused.Errors[len(refused.Errors)-1])
+		// The first error is that of the method "none".
+		if refused, ok := errors.AsType[*ssh.ServerAuthError](err); ok && len(refused.Errors) > 1 {
+			s.Log.Info("an SFTP client left without signing in",
+				"from", conn.RemoteAddr().String(), "err", refused.Errors[len(refused.Errors)-1])
 		}
 		return
 	}

@@ -57,7 +57,8 @@ func (s *session) checkHandle(kind byte, handle string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f, open := s.handles[handle]
-	if kind == packetRead && (f == nil || !f.flags.Read) || kind == packetWrite && (f == nil || !f.flags.Write) || kind == packetReaddir && (!open || f != nil) {
+	if kind == packetRead && (f == nil || !f.flags.Read) ||
+		kind == packetWrite && (f == nil || !f.flags.Write) || kind == packetReaddir && (!open || f != nil) {
 		return errBadHandle
 	}
 	return nil

@@ -21,7 +21,8 @@ type programs struct {
 	helpers          string // the directory of those that serve remote calls, or ""
 }
 
-var errNoSamba = errors.New("SMB needs Samba: install the packages samba and samba-vfs-modules on Debian or Ubuntu, or samba on RHEL, Fedora or SUSE")
+var errNoSamba = errors.New(
+	"SMB needs Samba: install the packages samba and samba-vfs-modules on Debian or Ubuntu, or samba on RHEL, Fedora or SUSE")
 
 // Available returns nil if this process can serve SMB, and otherwise the reason.
 func Available() error {

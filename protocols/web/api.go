@@ -87,26 +87,36 @@ func Operations() []Operation {
 		okOrCreated = []int{http.StatusOK, http.StatusCreated}
 	)
 	return []Operation{
-		{Method: "GET", Resource: "files", ID: "GetContent", Summary: "Read a file, or ranges of it. HEAD works too.", Out: content, handle: (*request).getFile,
+		{Method: "GET", Resource: "files", ID: "GetContent",
+			Summary: "Read a file, or ranges of it. HEAD works too.", Out: content, handle: (*request).getFile,
 			Status: []int{http.StatusOK, http.StatusPartialContent}, Parameters: []Parameter{
-				{"Range", "header", "string", "Such as `bytes=0-1023`."}, ifMatch, {"If-None-Match", "header", "string", "Answer 304 if the file has this ETag."}}},
-		{Method: "PUT", Resource: "files", ID: "PutContent", Summary: "Create or replace a file. It appears whole and durable, or not at all.", In: content, Out: entry,
+				{"Range", "header", "string", "Such as `bytes=0-1023`."}, ifMatch,
+				{"If-None-Match", "header", "string", "Answer 304 if the file has this ETag."}}},
+		{Method: "PUT", Resource: "files", ID: "PutContent",
+			Summary: "Create or replace a file. It appears whole and durable, or not at all.", In: content, Out: entry,
 			Status: okOrCreated, handle: (*request).put, Parameters: []Parameter{
 				parents, ifMatch, {"If-None-Match", "header", "string", "With `*`, fail with 412 if the file exists."}}},
-		{Method: "DELETE", Resource: "files", ID: "DeletePath", Summary: "Remove a file, a link or an empty directory.", Status: []int{http.StatusNoContent},
-			handle: (*request).delete, Parameters: []Parameter{{"recursive", "query", "boolean", "Remove a directory with everything in it."}, ifMatch}},
-		{Method: "GET", Resource: "stat", ID: "StatPath", Summary: "Describe a file or directory.", Out: entry, Status: []int{http.StatusOK}, handle: (*request).stat},
-		{Method: "GET", Resource: "list", ID: "ListDirectory", Summary: "List a directory by name. The empty path lists the portals.", Out: reflect.TypeFor[Listing](),
+		{Method: "DELETE", Resource: "files", ID: "DeletePath",
+			Summary: "Remove a file, a link or an empty directory.", Status: []int{http.StatusNoContent},
+			handle:     (*request).delete,
+			Parameters: []Parameter{{"recursive", "query", "boolean", "Remove a directory with everything in it."}, ifMatch}},
+		{Method: "GET", Resource: "stat", ID: "StatPath", Summary: "Describe a file or directory.",
+			Out: entry, Status: []int{http.StatusOK}, handle: (*request).stat},
+		{Method: "GET", Resource: "list", ID: "ListDirectory",
+			Summary: "List a directory by name. The empty path lists the portals.", Out: reflect.TypeFor[Listing](),
 			Status: []int{http.StatusOK}, handle: (*request).list, Parameters: []Parameter{
 				{"limit", "query", "integer", fmt.Sprintf("Entries per page, from 1 to %d. Default %d.", maxPage, defaultPage)},
 				{"after", "query", "string", "The value of `next` in the previous page."}}},
-		{Method: "GET", Resource: "versions", ID: "ListVersions", Summary: "List the versions of a file in the snapshots and now. It need not exist any more.",
-			Out: reflect.TypeFor[Versions](), Status: []int{http.StatusOK}, handle: (*request).versions},
+		{Method: "GET", Resource: "versions", ID: "ListVersions",
+			Summary: "List the versions of a file in the snapshots and now. It need not exist any more.",
+			Out:     reflect.TypeFor[Versions](), Status: []int{http.StatusOK}, handle: (*request).versions},
 		{Method: "POST", Resource: "mkdir", ID: "MakeDirectory", Summary: "Create a directory. With `parents`, it may exist.", Out: entry,
 			Status: []int{http.StatusCreated}, handle: (*request).mkdir, Parameters: []Parameter{parents}},
-		{Method: "POST", Resource: "move", ID: "MovePath", Summary: "Rename a file or directory within its portal.", In: destination, Out: entry,
+		{Method: "POST", Resource: "move", ID: "MovePath",
+			Summary: "Rename a file or directory within its portal.", In: destination, Out: entry,
 			Status: okOrCreated, handle: (*request).move},
-		{Method: "POST", Resource: "copy", ID: "CopyPath", Summary: "Copy a file or a tree within its portal, without moving its bytes.", In: destination, Out: entry,
+		{Method: "POST", Resource: "copy", ID: "CopyPath",
+			Summary: "Copy a file or a tree within its portal, without moving its bytes.", In: destination, Out: entry,
 			Status: okOrCreated, handle: (*request).copy},
 	}
 }
@@ -244,7 +254,9 @@ func (r *request) versions() error {
 	}
 	var answer Versions
 	for _, v := range all {
-		answer.Items = append(answer.Items, Version{entryOf(v.Info), (&url.URL{Path: apiPrefix + "/files" + v.Path}).EscapedPath(), v.Snapshots})
+		answer.Items = append(answer.Items, Version{
+			entryOf(v.Info), (&url.URL{Path: apiPrefix + "/files" + v.Path}).EscapedPath(), v.Snapshots,
+		})
 	}
 	sendJSON(r.w, http.StatusOK, answer)
 	return nil

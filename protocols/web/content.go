@@ -116,7 +116,8 @@ func (r *request) condition(now userfs.Info, err error) (fabric.Cond, error) {
 		return fabric.Cond{}, err
 	}
 	exists := err == nil
-	match, noneMatch := strings.Join(r.Header.Values("If-Match"), ","), strings.Join(r.Header.Values("If-None-Match"), ",")
+	match := strings.Join(r.Header.Values("If-Match"), ",")
+	noneMatch := strings.Join(r.Header.Values("If-None-Match"), ",")
 	since, badDate := http.ParseTime(r.Header.Get("If-Unmodified-Since"))
 	hasDate := badDate == nil && match == "" && exists
 	switch {

@@ -154,7 +154,8 @@ func (d davRequest) copyOrMove() error {
 	if err != nil {
 		return err
 	}
-	o, known := map[string]userfs.Overwrite{"": userfs.Anything, "T": userfs.Anything, "F": userfs.Nothing}[strings.ToUpper(d.Header.Get("Overwrite"))]
+	o, known := map[string]userfs.Overwrite{"": userfs.Anything, "T": userfs.Anything,
+		"F": userfs.Nothing}[strings.ToUpper(d.Header.Get("Overwrite"))]
 	depth, isCopy := strings.ToLower(cmp.Or(d.Header.Get("Depth"), "infinity")), d.Method == "COPY"
 	switch {
 	case !known:

@@ -134,7 +134,9 @@ type storedProperty struct {
 
 func encodeProperties(all map[xml.Name]webdav.Property) []byte {
 	stored := []storedProperty{}
-	for _, name := range slices.SortedFunc(maps.Keys(all), func(a, b xml.Name) int { return strings.Compare(a.Space+" "+a.Local, b.Space+" "+b.Local) }) {
+	for _, name := range slices.SortedFunc(maps.Keys(all), func(a, b xml.Name) int {
+		return strings.Compare(a.Space+" "+a.Local, b.Space+" "+b.Local)
+	}) {
 		stored = append(stored, storedProperty{name.Space, name.Local, all[name].Lang, string(all[name].InnerXML)})
 	}
 	value, _ := json.Marshal(storedProperties{1, stored}) // it has only strings
@@ -159,7 +161,8 @@ func decodeProperties(value []byte) map[xml.Name]webdav.Property {
 
 // isLive reports whether a property is one that the server computes.
 func isLive(name xml.Name) bool {
-	return name.Space == "DAV:" && (strings.HasPrefix(name.Local, "get") || slices.Contains([]string{"resourcetype", "displayname"}, name.Local))
+	return name.Space == "DAV:" &&
+		(strings.HasPrefix(name.Local, "get") || slices.Contains([]string{"resourcetype", "displayname"}, name.Local))
 }
 
 // isElement reports whether a name and its content make exactly one XML element.

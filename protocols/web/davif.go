@@ -43,9 +43,11 @@ func parseIf(header string) (lists []ifList, ok bool) {
 		case open && item == ")" && !not && len(list.conditions) > 0:
 			lists, list.conditions, open = append(lists, list), nil, false
 		case open && item[0] == '<':
-			list.conditions, not = append(list.conditions, ifCondition{not: not, token: item[1 : len(item)-1]}), false
+			list.conditions = append(list.conditions, ifCondition{not: not, token: item[1 : len(item)-1]})
+			not = false
 		case open && item[0] == '[':
-			list.conditions, not = append(list.conditions, ifCondition{not: not, etag: item[1 : len(item)-1]}), false
+			list.conditions = append(list.conditions, ifCondition{not: not, etag: item[1 : len(item)-1]})
+			not = false
 		case open && !not && strings.EqualFold(item, "not"):
 			not = true
 		default:

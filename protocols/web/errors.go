@@ -49,7 +49,9 @@ func sendError(w http.ResponseWriter, err error) int {
 	if f, ok := errors.AsType[failure](err); ok {
 		status = f.status
 	}
-	sendJSON(w, status, map[string]string{"code": strings.NewReplacer(" ", "_", "-", "_").Replace(code.String()), "message": userfs.Message(err)})
+	sendJSON(w, status, map[string]string{
+		"code": strings.NewReplacer(" ", "_", "-", "_").Replace(code.String()), "message": userfs.Message(err),
+	})
 	return status
 }
 

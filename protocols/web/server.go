@@ -54,7 +54,8 @@ type server struct {
 
 // Serve answers clients until ctx ends. Then it closes their connections and returns nil.
 func Serve(ctx context.Context, l net.Listener, cfg Config) error {
-	cfg.IdleTimeout, cfg.MaxUpload = cmp.Or(cfg.IdleTimeout, conns.DefaultIdle), cmp.Or(cfg.MaxUpload, defaultMaxUpload)
+	cfg.IdleTimeout = cmp.Or(cfg.IdleTimeout, conns.DefaultIdle)
+	cfg.MaxUpload = cmp.Or(cfg.MaxUpload, defaultMaxUpload)
 	var clients sync.WaitGroup
 	defer clients.Wait()
 	ctx, cancel := context.WithCancel(ctx)

@@ -74,5 +74,6 @@ func (m MasterKeys) Unwrap(_ context.Context, master string, wrapped []byte, lab
 		}
 		return key, nil
 	}
-	return nil, fmt.Errorf("the master key with fingerprint %s is needed, and not among the %d given: %w", master, len(keys), storage.ErrDenied)
+	return nil, fmt.Errorf("the master key with fingerprint %s is needed, and not among the %d given: %w",
+		master, len(keys), storage.ErrDenied)
 }

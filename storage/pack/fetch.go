@@ -110,7 +110,9 @@ func (s *Store) runs(c storage.Class, places []place) []run {
 		next.cached = s.deps.Cache != nil && s.deps.Cache.Has(p.cacheRef())
 		if n := len(out); n > 0 && s.mergeable(c, out[n-1], next) {
 			last := &out[n-1]
-			last.places, last.end, last.wanted = append(last.places, p), max(last.end, next.end), last.wanted+next.wanted
+			last.places = append(last.places, p)
+			last.end = max(last.end, next.end)
+			last.wanted = last.wanted + next.wanted
 		} else {
 			out = append(out, next)
 		}

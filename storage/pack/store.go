@@ -147,7 +147,8 @@ func New(cfg Config, deps Deps) *Store {
 	cfg = cfg.WithDefaults()
 	return &Store{
 		cfg: cfg, deps: deps,
-		queue: make(chan *batch, cfg.Writers+1), slots: make(chan struct{}, cfg.Writers+1), lone: make(chan struct{}, 1), ended: make(chan struct{}),
+		queue: make(chan *batch, cfg.Writers+1), slots: make(chan struct{}, cfg.Writers+1),
+		lone: make(chan struct{}, 1), ended: make(chan struct{}),
 		chunks: newSpans(int64(cfg.Cache), chunkAllowance), tails: newSpans(int64(cfg.Cache/4), tailAllowance),
 	}
 }

@@ -80,7 +80,8 @@ func parseCredentials(text string) (aws.Credentials, error) {
 		return aws.Credentials{}, errors.New("it has several profiles, and none is called default")
 	}
 	if c == nil || !c.HasKeys() {
-		return aws.Credentials{}, errors.New("want an access key and a secret: one per line, or as AWS_ACCESS_KEY_ID= and AWS_SECRET_ACCESS_KEY= lines")
+		return aws.Credentials{}, errors.New("want an access key and a secret: " +
+			"one per line, or as AWS_ACCESS_KEY_ID= and AWS_SECRET_ACCESS_KEY= lines")
 	}
 	return *c, nil
 }
@@ -150,6 +151,10 @@ func (s *sdkCredentials) forget() {
 type uncachedSigner struct{}
 
 // SignHTTP implements s3.HTTPSignerV4.
-func (uncachedSigner) SignHTTP(ctx context.Context, c aws.Credentials, r *http.Request, hash, service, region string, at time.Time, opts ...func(*v4.SignerOptions)) error {
-	return v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true }).SignHTTP(ctx, c, r, hash, service, region, at, opts...)
+func (uncachedSigner) SignHTTP(
+	ctx context.Context, c aws.Credentials, r *http.Request, hash, service, region string, at time.Time, opts ...func(*v4.SignerOptions),
+) error {
+	return v4.NewSigner(func(o *v4.SignerOptions) {
+		o.DisableURIPathEscaping = true
+	}).SignHTTP(ctx, c, r, hash, service, region, at, opts...)
 }

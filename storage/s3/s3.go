@@ -87,7 +87,8 @@ func New(ctx context.Context, cfg Config) (*Bucket, error) {
 		t.MaxIdleConnsPerHost, t.MaxConnsPerHost = 64, 128
 		t.ReadBufferSize, t.WriteBufferSize, t.DialContext = ioSize, ioSize, withLargeWrites(t.DialContext)
 	})
-	opts := []func(*config.LoadOptions) error{config.WithRegion(cfg.Region), config.WithDefaultRegion("us-east-1"), config.WithHTTPClient(web)}
+	opts := []func(*config.LoadOptions) error{config.WithRegion(cfg.Region),
+		config.WithDefaultRegion("us-east-1"), config.WithHTTPClient(web)}
 	if cfg.AccessKey != "" {
 		opts = append(opts, config.WithCredentialsProvider(credentials.NewStaticCredentialsProvider(cfg.AccessKey, cfg.Secret, "")))
 	}

@@ -60,7 +60,8 @@ func (s Source) Get(ctx context.Context, key, etag string, off int64, p []byte) 
 	failed := func(kind error) error { return fmt.Errorf("s3: get %s/%s: %w", s.b.cfg.Bucket, key, kind) }
 	span := fmt.Sprintf("%d-%d", off, off+int64(len(p))-1)
 	in := &s3.GetObjectInput{
-		Bucket: &s.b.cfg.Bucket, Key: &key, IfMatch: aws.String(`"` + etag + `"`), Range: aws.String("bytes=" + span), RequestPayer: s.payer(),
+		Bucket: &s.b.cfg.Bucket, Key: &key, IfMatch: aws.String(`"` + etag + `"`),
+		Range: aws.String("bytes=" + span), RequestPayer: s.payer(),
 	}
 	got, err := read(s.b, func(o ...option) (*s3.GetObjectOutput, error) { return s.b.client.GetObject(ctx, in, o...) })
 	var refusal *awshttp.ResponseError

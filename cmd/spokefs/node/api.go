@@ -31,7 +31,9 @@ func (p *Process) startAPI(cfg config.API) error {
 			Routes: ops.Routes(), Hub: p.hub, Gateway: p.gateway, Links: p.signInLinks, Log: p.log,
 		})
 		peers.HandleFunc(rest.JobsPath, server.ServeJobs)
-		p.frontEnds.addEndpoint(admin.Endpoint{Protocol: "api", Address: "https://" + p.hub.APIAddress(l.Addr().String()), Note: fingerprint})
+		p.frontEnds.addEndpoint(admin.Endpoint{
+			Protocol: "api", Address: "https://" + p.hub.APIAddress(l.Addr().String()), Note: fingerprint,
+		})
 		p.frontEnds.run("admin API", func(ctx context.Context) error {
 			defer l.Close()
 			select {

@@ -18,7 +18,8 @@ func (p *Process) CreateSignInLink(ctx context.Context, r admin.SignInLinkReques
 	endpoints := p.frontEnds.list()
 	i := slices.IndexFunc(endpoints, func(e admin.Endpoint) bool { return e.Protocol == "api" })
 	if i < 0 {
-		return admin.SignInLink{}, &fabric.Error{Op: op, Code: fabric.Unsupported, Err: errors.New("only a hub node with hub.api.listen serves the console")}
+		return admin.SignInLink{}, &fabric.Error{Op: op, Code: fabric.Unsupported,
+			Err: errors.New("only a hub node with hub.api.listen serves the console")}
 	}
 	if r.User != "" {
 		if err := p.hub.Sync(ctx); err != nil {

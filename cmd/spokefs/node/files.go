@@ -33,7 +33,9 @@ func (p *Process) Mount(ctx context.Context, m admin.Mount) error {
 	if err := ctx.Err(); err != nil { // nobody would know of the mount
 		return err
 	}
-	return p.frontEnds.mount(config.FUSEMount{Portal: m.Portal, Dir: m.Dir, NoOpen: m.NoOpen, Passthrough: config.Size{Bytes: m.Passthrough}})
+	return p.frontEnds.mount(config.FUSEMount{
+		Portal: m.Portal, Dir: m.Dir, NoOpen: m.NoOpen, Passthrough: config.Size{Bytes: m.Passthrough},
+	})
 }
 
 // Unmount implements ops.Node.
@@ -110,7 +112,9 @@ func (p *Process) SetAccess(ctx context.Context, to admin.Access) error {
 	}
 	fs, a, err := p.lookup(ctx, to.Portal, to.Path)
 	if err == nil {
-		_, err = fs.SetAttr(ctx, a.Ino, fabric.SetAttr{Set: fabric.SetMode | fabric.SetUID | fabric.SetGID, Mode: to.Mode, UID: to.UID, GID: to.GID})
+		_, err = fs.SetAttr(ctx, a.Ino, fabric.SetAttr{
+			Set: fabric.SetMode | fabric.SetUID | fabric.SetGID, Mode: to.Mode, UID: to.UID, GID: to.GID,
+		})
 	}
 	if err != nil {
 		return err

@@ -43,7 +43,9 @@ func (p *Process) AttachHub(ctx context.Context, r admin.Attach) (admin.Attached
 func (p *Process) DetachHub(ctx context.Context, r admin.Detach) error {
 	for _, e := range p.frontEnds.list() {
 		if portal, ok := strings.CutPrefix(e.Note, "portal "); ok && strings.HasPrefix(p.spoke.NamespaceOf(portal), r.Name+".") {
-			return &fabric.Error{Op: "detach", Code: fabric.Precondition, Err: fmt.Errorf("%s is mounted at %q; unmount it first", portal, e.Address)}
+			return &fabric.Error{
+				Op: "detach", Code: fabric.Precondition, Err: fmt.Errorf("%s is mounted at %q; unmount it first", portal, e.Address),
+			}
 		}
 	}
 	return p.spoke.DetachHub(ctx, r)
@@ -52,7 +54,8 @@ func (p *Process) DetachHub(ctx context.Context, r admin.Detach) error {
 // Drain implements ops.Node.
 func (p *Process) Drain(ctx context.Context) (admin.Drained, error) {
 	if p.remote == nil {
-		return admin.Drained{}, &fabric.Error{Op: "drain", Code: fabric.Unsupported, Err: errors.New("this is a hub node; name a spoke node with --node")}
+		return admin.Drained{}, &fabric.Error{Op: "drain", Code: fabric.Unsupported,
+			Err: errors.New("this is a hub node; name a spoke node with --node")}
 	}
 	all, err := p.remote.Drain(ctx)
 	for _, hub := range p.spoke.FurtherHubs() {

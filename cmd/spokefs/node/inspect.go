@@ -44,7 +44,8 @@ func (p *Process) Explain(ctx context.Context, portal, path string) (prefetch.Ex
 		return prefetch.Explanation{}, &fabric.Error{Op: fmt.Sprintf("%q", path), Code: fabric.CodeOf(err)}
 	}
 	if a.Type != fabric.TypeFile {
-		return prefetch.Explanation{}, &fabric.Error{Op: fmt.Sprintf("%q", path), Code: fabric.Invalid, Err: errors.New("not a regular file")}
+		return prefetch.Explanation{}, &fabric.Error{Op: fmt.Sprintf("%q", path),
+			Code: fabric.Invalid, Err: errors.New("not a regular file")}
 	}
 	return sp.Explain(ctx, a.Ino)
 }

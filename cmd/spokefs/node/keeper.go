@@ -114,7 +114,8 @@ func (k *keeper) endRetries() {
 
 // resume takes over one mount, or closes its files. After Unavailable it has done neither.
 func (f *frontEnds) resume(ctx context.Context, held mountkeeper.Mount) error {
-	m, start, err := fuse.Resume(ctx, fuse.Config{Meter: f.meter}, f.mountable, fuse.Kept{ID: held.Key, Description: held.Description, Files: held.Files}, f.log)
+	m, start, err := fuse.Resume(ctx, fuse.Config{Meter: f.meter}, f.mountable,
+		fuse.Kept{ID: held.Key, Description: held.Description, Files: held.Files}, f.log)
 	if fabric.CodeOf(err) == fabric.Unavailable {
 		return err
 	}

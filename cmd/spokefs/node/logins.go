@@ -31,7 +31,9 @@ func (h *loginHub) Users() map[string]*login.User {
 	byName := make(map[string]*login.User, len(site.Users))
 	add := func(tenant string, users []system.FileUser) {
 		for _, u := range users {
-			user := &login.User{Name: u.Name, UID: u.UID, GIDs: u.GIDs, Portals: u.Portals, Credentials: u.Credentials, NTHash: u.NTHash, Tenant: tenant}
+			user := &login.User{
+				Name: u.Name, UID: u.UID, GIDs: u.GIDs, Portals: u.Portals, Credentials: u.Credentials, NTHash: u.NTHash, Tenant: tenant,
+			}
 			if u.Expires != 0 {
 				user.Expires = time.Unix(0, int64(u.Expires))
 			}

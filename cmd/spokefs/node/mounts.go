@@ -21,10 +21,15 @@ func (f *frontEnds) mount(c config.FUSEMount) error {
 		return fmt.Errorf("portal %s: %w", portal, err)
 	}
 	if !p.Policy().Allows("fuse") {
-		return &fabric.Error{Op: "mount " + portal, Code: fabric.Denied, Err: fmt.Errorf("the portal allows only the protocols %v", p.Policy().Protocols)}
+		return &fabric.Error{
+			Op: "mount " + portal, Code: fabric.Denied, Err: fmt.Errorf("the portal allows only the protocols %v", p.Policy().Protocols),
+		}
 	}
 	if c.Passthrough.Bytes > 0 && f.copiesDir == "" {
-		return &fabric.Error{Op: "mount " + portal, Code: fabric.Invalid, Err: errors.New("passthrough keeps files in the clear, so spoke.encrypt excludes it")}
+		return &fabric.Error{
+			Op: "mount " + portal, Code: fabric.Invalid,
+			Err: errors.New("passthrough keeps files in the clear, so spoke.encrypt excludes it"),
+		}
 	}
 	if err := os.MkdirAll(dir, 0o755); err != nil && !errors.Is(err, os.ErrExist) {
 		f.log.Debug("mount point", "dir", dir, "err", err) // it may be a dead mount of an earlier process, which New clears

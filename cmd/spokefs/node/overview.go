@@ -24,7 +24,9 @@ const (
 // Fabric implements ops.Node. It needs no leader, since it is wanted most when there is none.
 func (p *Process) Fabric(ctx context.Context) (admin.Fabric, error) {
 	if p.hub == nil {
-		return admin.Fabric{}, &fabric.Error{Op: "fabric status", Code: fabric.Unsupported, Err: errors.New("only a hub node knows the other nodes")}
+		return admin.Fabric{}, &fabric.Error{
+			Op: "fabric status", Code: fabric.Unsupported, Err: errors.New("only a hub node knows the other nodes"),
+		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()

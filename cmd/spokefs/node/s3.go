@@ -21,7 +21,8 @@ type s3Keys struct{ node *spokenode.Node }
 // Key implements s3.Keys.
 func (s s3Keys) Key(access string) (s3.Key, bool) {
 	k, ok := s.node.Key(access)
-	out := s3.Key{Access: k.Access, Secret: k.Secret, UID: k.UID, GID: k.GID, Buckets: k.Buckets, ReadOnly: k.ReadOnly, Prefix: k.Prefix, Tenant: k.Tenant}
+	out := s3.Key{Access: k.Access, Secret: k.Secret, UID: k.UID, GID: k.GID,
+		Buckets: k.Buckets, ReadOnly: k.ReadOnly, Prefix: k.Prefix, Tenant: k.Tenant}
 	if k.Expires != 0 {
 		out.Expires = time.Unix(0, int64(k.Expires))
 	}
@@ -58,7 +59,8 @@ func (p *Process) startS3(spoke config.Spoke) error {
 	if err != nil {
 		return err
 	}
-	server, scheme := s3.Config{Listen: addr, Region: cfg.Region, Domain: cfg.Domain, Cluster: s3Cluster{p}, Meter: f.meter, Log: p.log}, "http://"
+	server := s3.Config{Listen: addr, Region: cfg.Region, Domain: cfg.Domain, Cluster: s3Cluster{p}, Meter: f.meter, Log: p.log}
+	scheme := "http://"
 	if cfg.UploadExpiry != nil {
 		server.UploadExpiry = cmp.Or(cfg.UploadExpiry.Duration, -1)
 	}

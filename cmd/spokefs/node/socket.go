@@ -28,7 +28,8 @@ type adminServer struct {
 func (p *Process) openAdmin(data string) error {
 	socket := filepath.Join(data, "admin.sock")
 	if len(socket) > maxSocketPath {
-		return fmt.Errorf("the path of the admin socket %s has %d bytes, and the limit is %d: choose a shorter data directory", socket, len(socket), maxSocketPath)
+		return fmt.Errorf("the path of the admin socket %s has %d bytes, and the limit is %d: choose a shorter data directory",
+			socket, len(socket), maxSocketPath)
 	}
 	if err := os.Remove(socket); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err

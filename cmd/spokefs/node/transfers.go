@@ -26,7 +26,10 @@ func (p *Process) startTransfers(cfg config.Spoke) error {
 	for _, front := range []struct {
 		table, listen string
 		start         func(config.Spoke, *login.Service) error
-	}{{"spoke.sftp", cfg.SFTP.Listen, p.startSFTP}, {"spoke.ftp", cfg.FTP.Listen, p.startFTP}, {"spoke.http", cfg.HTTP.Listen, p.startHTTP}} {
+	}{
+		{"spoke.sftp", cfg.SFTP.Listen, p.startSFTP}, {"spoke.ftp", cfg.FTP.Listen,
+			p.startFTP}, {"spoke.http", cfg.HTTP.Listen, p.startHTTP},
+	} {
 		if front.listen == "" {
 			continue
 		}
@@ -104,7 +107,8 @@ func (p *Process) startHTTP(spoke config.Spoke, logins *login.Service) (err erro
 // transferTLS serves the operator's certificate, or else the node's own. The note then tells where clients can get that.
 func (p *Process) transferTLS(spoke config.Spoke, certFile, keyFile string) (_ *tls.Config, note string, err error) {
 	if certFile == "" {
-		if certFile, keyFile, err = serverkeys.SelfSigned(p.spoke.Dir(), spoke.Data, spoke.FTP.Listen, spoke.HTTP.Listen, spoke.FTP.PublicAddress); err != nil {
+		if certFile, keyFile, err = serverkeys.SelfSigned(p.spoke.Dir(), spoke.Data,
+			spoke.FTP.Listen, spoke.HTTP.Listen, spoke.FTP.PublicAddress); err != nil {
 			return nil, "", err
 		}
 		note = "self-signed " + certFile

@@ -43,9 +43,10 @@ func (p *Process) startWarmer() {
 	})
 	p.spoke.OnPurge(p.purge)
 	if site != nil {
-		p.remote.Peers().Handle(sitecache.ServiceJobs, sitecache.Answer(func(_ context.Context, _ string, m warmup.Message) (warmup.Message, error) {
-			return p.warmer.Exchange(m), nil
-		}))
+		p.remote.Peers().Handle(sitecache.ServiceJobs,
+			sitecache.Answer(func(_ context.Context, _ string, m warmup.Message) (warmup.Message, error) {
+				return p.warmer.Exchange(m), nil
+			}))
 	}
 	p.frontEnds.run("warm-up", func(ctx context.Context) error {
 		<-ctx.Done()

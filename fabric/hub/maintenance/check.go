@@ -101,7 +101,8 @@ func (k *packCheck) mark(ctx context.Context) (found []Finding, err error) {
 	for _, number := range slices.Sorted(maps.Keys(k.uses)) {
 		lacking -= k.uses[number].Live
 		if p, ok := namespace.GetPack(k.v, number); !ok || p.State >= namespace.PackCondemned && k.uses[number].Live > 0 {
-			found = append(found, Finding{What: fmt.Sprintf("pack %d %s is in use, but condemned or unknown: see undelete-pack", number, p.Key)})
+			found = append(found,
+				Finding{What: fmt.Sprintf("pack %d %s is in use, but condemned or unknown: see undelete-pack", number, p.Key)})
 		}
 	}
 	if lacking > 0 {
@@ -112,7 +113,9 @@ func (k *packCheck) mark(ctx context.Context) (found []Finding, err error) {
 
 // compare returns what is wrong with each pack, or "".
 func (k *packCheck) compare(ctx context.Context, packs []namespace.Pack) ([]string, error) {
-	entries, errs, wrong := make([][]pack.Entry, len(packs)), make([]error, len(packs)), make([]string, len(packs))
+	entries := make([][]pack.Entry, len(packs))
+	errs := make([]error, len(packs))
+	wrong := make([]string, len(packs))
 	var wg sync.WaitGroup
 	for i, p := range packs {
 		if p.State >= namespace.PackWhole && p.State <= namespace.PackBad {

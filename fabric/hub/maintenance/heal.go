@@ -92,7 +92,8 @@ func (c *Collector) survey(ctx context.Context, bad []namespace.Pack) error {
 		return nil
 	}
 	h.files = slices.Sorted(maps.Values(namespace.Paths(v, inos)))
-	c.deps.Slog.Error("files need missing or damaged packs; asking spokes for the content. If they lack it, restore the objects from a version or copy of the bucket, or write the files again",
+	c.deps.Slog.Error("files need missing or damaged packs; asking spokes for the content. "+
+		"If they lack it, restore the objects from a version or copy of the bucket, or write the files again",
 		"packs", len(bad), "first", bad[0].Key, "files", h.files, "all", len(roots))
 	return c.descend(ctx, roots)
 }

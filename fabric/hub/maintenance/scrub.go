@@ -171,7 +171,9 @@ func (c *Collector) scrubPack(ctx context.Context, p namespace.Pack) (bad bool, 
 
 // verify reads one pack into object, returns its intact blobs, and logs its state as bad or else as ifGood. A worn pack
 // stays worn. An error says nothing about the pack.
-func (c *Collector) verify(ctx context.Context, p namespace.Pack, ifGood namespace.PackState, object []byte) (blobs []storage.Blob, bad bool, err error) {
+func (c *Collector) verify(
+	ctx context.Context, p namespace.Pack, ifGood namespace.PackState, object []byte,
+) (blobs []storage.Blob, bad bool, err error) {
 	for range 2 { // the damage may have happened in transit
 		if err = c.deps.Bucket.Get(ctx, p.Key, 0, object); err == nil {
 			blobs, err = c.intactBlobs(object)

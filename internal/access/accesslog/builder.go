@@ -66,7 +66,8 @@ func (b *builder) add(e *event) {
 	if b.entries > 0 && (len(b.lines) >= fullBatch || e.at.Sub(b.From).Abs() > maxSpan/2) {
 		b.close(e.at, false)
 	}
-	entry := admin.AccessEntry{Time: e.at.UTC(), Portal: e.Portal, Action: e.Action, Inode: uint64(e.Ino), Refused: e.Refused, Uncertain: e.Uncertain}
+	entry := admin.AccessEntry{Time: e.at.UTC(), Portal: e.Portal, Action: e.Action,
+		Inode: uint64(e.Ino), Refused: e.Refused, Uncertain: e.Uncertain}
 	if o := e.Origin; o != nil {
 		entry.Protocol, entry.User, entry.UID = o.Protocol, o.User, &o.UID
 		if o.Client.IsValid() {
@@ -88,7 +89,8 @@ func (b *builder) add(e *event) {
 }
 
 func (b *builder) isRepeat(e *event) bool {
-	changesName := e.Action == fabric.ActionCreate || e.Action == fabric.ActionDelete || e.Action == fabric.ActionRename || e.Action == fabric.ActionLink
+	changesName := e.Action == fabric.ActionCreate || e.Action == fabric.ActionDelete ||
+		e.Action == fabric.ActionRename || e.Action == fabric.ActionLink
 	if changesName && e.Refused == "" {
 		return false
 	}
@@ -149,7 +151,8 @@ func (b *builder) close(now time.Time, last bool) {
 		b.From, b.Until = now, now
 	}
 	if b.lost > 0 {
-		b.lines = appendLine(b.lines, &admin.AccessEntry{Time: b.lostSince.UTC(), Until: b.Until.UTC(), Action: fabric.ActionGap, Reason: b.lostReason, Lost: b.lost})
+		b.lines = appendLine(b.lines,
+			&admin.AccessEntry{Time: b.lostSince.UTC(), Until: b.Until.UTC(), Action: fabric.ActionGap, Reason: b.lostReason, Lost: b.lost})
 	}
 	if b.Last = last; b.emit(encodeBatch(b.header, b.lines), last) {
 		b.Seq, b.lost = b.Seq+1, 0

@@ -103,7 +103,9 @@ func beginReading(ctx context.Context, stores []*Store, q admin.AccessQuery, now
 		gaps = append(gaps, findGaps(r.objects[first:], horizon)...)
 		r.gaps = append(r.gaps, slices.DeleteFunc(gaps, func(e admin.AccessEntry) bool { return !r.matches(&e, s) })...)
 	}
-	r.objects = slices.DeleteFunc(r.objects, func(o object) bool { return o.Until.Before(q.Since) || !q.Until.IsZero() && !o.From.Before(q.Until) })
+	r.objects = slices.DeleteFunc(r.objects, func(o object) bool {
+		return o.Until.Before(q.Since) || !q.Until.IsZero() && !o.From.Before(q.Until)
+	})
 	slices.SortStableFunc(r.objects, func(a, b object) int { return a.From.Compare(b.From) })
 	return r, nil
 }
@@ -124,7 +126,10 @@ func (r *reading) list(ctx context.Context, s *Store) error {
 		case !r.Until.IsZero() && o.From.After(r.Until.Add(silence)):
 			return nil
 		case len(r.objects) == MaxBatches:
-			return &fabric.Error{Op: "access audit", Code: fabric.TooBig, Err: fmt.Errorf("the period has more than %d batches: ask for a shorter one, or for one site", MaxBatches)}
+			return &fabric.Error{
+				Op: "access audit", Code: fabric.TooBig,
+				Err: fmt.Errorf("the period has more than %d batches: ask for a shorter one, or for one site", MaxBatches),
+			}
 		default:
 			r.objects = append(r.objects, o)
 		}
@@ -197,7 +202,8 @@ func Export(ctx context.Context, stores []*Store, q admin.AccessQuery, now time.
 			return err
 		}
 		sortByTime(held)
-		for rest = rest[n:]; len(held) > 0 && (len(rest) == 0 || held[0].Time.Before(rest[0].From) || len(held) > maxHeld); held = held[1:] {
+		for rest = rest[n:]; len(held) > 0 &&
+			(len(rest) == 0 || held[0].Time.Before(rest[0].From) || len(held) > maxHeld); held = held[1:] {
 			if err := lines.Encode(&held[0]); err != nil {
 				return err
 			}

@@ -48,7 +48,9 @@ func openSpool(parent disk.Dir, limit int64) (*spool, error) {
 	files, err := s.dir.List()
 	for _, f := range files {
 		if n, bad := strconv.ParseUint(f.Name, 16, 64); bad == nil { // an unfinished file is replaced by the next one
-			s.queue, s.next, s.bytes = append(s.queue, spooled{name: f.Name, size: f.Size}), n+1, s.bytes+f.Size
+			s.queue = append(s.queue, spooled{name: f.Name, size: f.Size})
+			s.next = n + 1
+			s.bytes = s.bytes + f.Size
 		}
 	}
 	return s, err

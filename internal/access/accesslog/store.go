@@ -165,5 +165,6 @@ func (o *object) read(ctx context.Context, f *filter) (entries []admin.AccessEnt
 }
 
 func (o *object) gap(from, until time.Time, reason string) admin.AccessEntry {
-	return admin.AccessEntry{Time: from, Until: until, Namespace: o.store.Namespace, Site: o.site, Node: o.node, Action: fabric.ActionGap, Reason: reason}
+	return admin.AccessEntry{Time: from, Until: until, Namespace: o.store.Namespace,
+		Site: o.site, Node: o.node, Action: fabric.ActionGap, Reason: reason}
 }

@@ -160,7 +160,10 @@ func (l *Log) Summarize() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for class, n := range l.suppressed {
-		e := admin.AuditEntry{Action: "audit.summary", Outcome: admin.AuditRefused, Count: n, Error: fmt.Sprintf("%d more refusals were not recorded one by one", n)}
+		e := admin.AuditEntry{
+			Action: "audit.summary", Outcome: admin.AuditRefused, Count: n,
+			Error: fmt.Sprintf("%d more refusals were not recorded one by one", n),
+		}
 		if err := l.recordLocked(class, &e); err != nil {
 			return err
 		}

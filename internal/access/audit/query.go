@@ -17,7 +17,8 @@ const defaultLimit, maxLimit = 100, 1000
 // Query reads a page from the segments that this node has.
 func (l *Log) Query(q admin.AuditQuery) (page admin.AuditPage, err error) {
 	if q.Limit = cmp.Or(q.Limit, defaultLimit); q.Limit < 1 || q.Limit > maxLimit {
-		return page, &fabric.Error{Op: "audit", Code: fabric.Invalid, Err: fmt.Errorf("limit must be from 1 to %d, got %d", maxLimit, q.Limit)}
+		return page, &fabric.Error{Op: "audit", Code: fabric.Invalid,
+			Err: fmt.Errorf("limit must be from 1 to %d, got %d", maxLimit, q.Limit)}
 	}
 	dir, all, err := l.segments()
 	if err != nil {
@@ -49,7 +50,8 @@ func (l *Log) Query(q admin.AuditQuery) (page admin.AuditPage, err error) {
 }
 
 func matches(q *admin.AuditQuery, e *admin.AuditEntry) bool {
-	return (q.User == "" || e.User == q.User) && (q.Namespace == "" || e.Namespace == q.Namespace) && (q.Tenant == "" || e.Tenant == q.Tenant) &&
+	return (q.User == "" || e.User == q.User) && (q.Namespace == "" || e.Namespace == q.Namespace) &&
+		(q.Tenant == "" || e.Tenant == q.Tenant) &&
 		(!q.Refused || e.Outcome == admin.AuditRefused) && !e.Time.Before(q.Since) && (q.Before == "" || e.ID < q.Before)
 }
 

@@ -234,11 +234,13 @@ func (t *Table) print(cfg Config) error {
 	p("%s: %d files, %s, over a link of %s", t.Tree, t.Files, mb(t.Bytes), t.Wan)
 	p("%-10s %-5s %8s %12s %9s %10s %12s", "protocol", "cache", "files", "bytes", "seconds", "files/s", "over the WAN")
 	for _, x := range t.Passes {
-		p("%-10s %-5s %8d %12s %9.1f %10.0f %12s", x.Protocol, x.Cache, x.Files, mb(x.Bytes), x.Seconds, float64(x.Files)/x.Seconds, mb(x.Wan))
+		p("%-10s %-5s %8d %12s %9.1f %10.0f %12s",
+			x.Protocol, x.Cache, x.Files, mb(x.Bytes), x.Seconds, float64(x.Files)/x.Seconds, mb(x.Wan))
 	}
 	p("loaded at the hub in %.1f s; %d edits at both sides, seen by all", t.LoadSeconds, t.Edits)
 	p("asked for at the spoke %s; over the WAN %s down, %s up", mb(t.Asked), mb(t.Received), mb(t.Sent))
-	p("saved by the cache %s, by dedup and inline packing %s, by compression %s, never read %s", mb(t.Cached), mb(t.Dedup), mb(t.Compression), mb(t.Unread))
+	p("saved by the cache %s, by dedup and inline packing %s, by compression %s, never read %s",
+		mb(t.Cached), mb(t.Dedup), mb(t.Compression), mb(t.Unread))
 	p("every file's SHA-256 agreed, each way")
 	return nil
 }

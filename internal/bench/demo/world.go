@@ -49,7 +49,9 @@ func (w *world) start(ctx context.Context) (err error) {
 }
 
 // connect returns a client of a node for each protocol that this machine supports.
-func (w *world) connect(ctx context.Context, node *admin.Client, endpoint func(protocol string) string, mountName string) ([]client, error) {
+func (w *world) connect(
+	ctx context.Context, node *admin.Client, endpoint func(protocol string) string, mountName string,
+) ([]client, error) {
 	var clients []client
 	if err := fuse.Available(); err == nil {
 		dir := filepath.Join(w.dir, mountName)

@@ -121,7 +121,9 @@ func (c *Client) List(dir string) ([]Entry, error) {
 	}
 	out := make([]Entry, 0, len(all))
 	for _, e := range all {
-		out = append(out, Entry{Name: e.FileName, Dir: e.IsDir(), Size: e.Size(), Mode: e.Mode(), Time: e.ModTime(), Handle: string(e.Handle.FH)})
+		out = append(out, Entry{
+			Name: e.FileName, Dir: e.IsDir(), Size: e.Size(), Mode: e.Mode(), Time: e.ModTime(), Handle: string(e.Handle.FH),
+		})
 	}
 	return out, nil
 }

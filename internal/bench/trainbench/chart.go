@@ -71,7 +71,9 @@ func (r *Report) WriteSVG(out io.Writer) error {
 		text(margin, height-4, 11, faint, "", "* Measured over the first part of the epoch.")
 		height += 14
 	}
-	_, err := fmt.Fprintf(out, `<svg xmlns="http://www.w3.org/2000/svg" width="%[1]d" height="%[2]d" viewBox="0 0 %[1]d %[2]d" role="img" font-family="Helvetica, Arial, sans-serif">
+	_, err := fmt.Fprintf(out,
+		`<svg xmlns="http://www.w3.org/2000/svg" width="%[1]d" height="%[2]d" viewBox="0 0 %[1]d %[2]d" `+
+			`role="img" font-family="Helvetica, Arial, sans-serif">
 <title>%[3]s</title>
 <rect width="%[1]d" height="%[2]d" rx="8" fill="#ffffff"/>
 %[4]s</svg>

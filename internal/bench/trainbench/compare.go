@@ -176,7 +176,9 @@ func Load(ctx context.Context, hub *testbed.Hub, d *Dataset, progress io.Writer)
 }
 
 // RunOnSpoke runs a job or trace on a new spoke, with a cold cache, of a hub that holds d.
-func RunOnSpoke(ctx context.Context, runner Runner, d *Dataset, hub *testbed.Hub, cfg testbed.SpokeConfig, opt RunOptions) (row Row, err error) {
+func RunOnSpoke(
+	ctx context.Context, runner Runner, d *Dataset, hub *testbed.Hub, cfg testbed.SpokeConfig, opt RunOptions,
+) (row Row, err error) {
 	nodes, err := hub.StartSite(ctx, cfg)
 	defer func() {
 		for _, n := range nodes {

@@ -120,7 +120,8 @@ func (f *File) makeZip(size int64) error {
 	}
 	out := &zipFraming{}
 	w := zip.NewWriter(out)
-	member, err := w.CreateRaw(&zip.FileHeader{Name: name, CRC32: sum.Sum32(), CompressedSize64: uint64(size), UncompressedSize64: uint64(size)})
+	member, err := w.CreateRaw(&zip.FileHeader{Name: name, CRC32: sum.Sum32(),
+		CompressedSize64: uint64(size), UncompressedSize64: uint64(size)})
 	if err != nil {
 		return err
 	}

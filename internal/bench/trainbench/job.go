@@ -141,7 +141,8 @@ func (j Job) newEpochRun(d *Dataset, t Target, ranks [][]*File) *epochRun {
 	for rank, files := range ranks {
 		first := len(r.workers)
 		for range j.Workers {
-			r.workers = append(r.workers, &worker{target: t.ofRank(rank), slots: make(chan struct{}, prefetchFactor), ready: make(chan time.Time, prefetchFactor)})
+			r.workers = append(r.workers,
+				&worker{target: t.ofRank(rank), slots: make(chan struct{}, prefetchFactor), ready: make(chan time.Time, prefetchFactor)})
 		}
 		for step, b := range j.batches(files) {
 			w := r.workers[first+b.worker]

@@ -212,7 +212,9 @@ func (t *Trace) Run(ctx context.Context, d *Dataset, target Target, opt RunOptio
 	}
 	var span, stall, firstWait time.Duration
 	for _, j := range p.jobs {
-		span, stall, firstWait = span+max(0, j.last-j.first), stall+j.delay-j.firstDelay, firstWait+j.firstDelay
+		span = span + max(0, j.last-j.first)
+		stall = stall + j.delay - j.firstDelay
+		firstWait = firstWait + j.firstDelay
 	}
 	e.Steps, e.TotalSteps, e.Bytes = int(p.played.Load()), len(t.Reads), bytes.Load()
 	e.setTimes(span, stall, firstWait, time.Since(p.began))

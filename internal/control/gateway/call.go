@@ -91,7 +91,8 @@ func (g *Gateway) Require(caller Caller, action string, role system.Role, namesp
 		return nil
 	}
 	if caller.Tenant != "" && g.deps.Hub.NamespaceTenant(namespace) != caller.Tenant { // the caller may not know its name
-		return g.refuse(caller, admin.AuditEntry{Action: action}, forbidden("%s needs the role %s outside tenant %s", action, role, caller.Tenant))
+		return g.refuse(caller, admin.AuditEntry{Action: action},
+			forbidden("%s needs the role %s outside tenant %s", action, role, caller.Tenant))
 	}
 	return g.refuse(caller, admin.AuditEntry{Action: action, Namespace: namespace}, lacksRole(action, role, namespace))
 }

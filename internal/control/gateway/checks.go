@@ -68,7 +68,8 @@ var VisibleStatus = filter(func(c *call, s admin.Status) admin.Status {
 	findings := []admin.Finding{}
 	for _, f := range s.Findings {
 		if f.Namespace == "" { // it concerns the caller too, but its text may name other namespaces
-			f.Summary, f.Action = "the node has the problem "+f.Code, "Ask somebody with a role in the whole hub."
+			f.Summary = "the node has the problem " + f.Code
+			f.Action = "Ask somebody with a role in the whole hub."
 		}
 		if f.Namespace == "" || c.sees(f.Namespace) {
 			findings = append(findings, f)

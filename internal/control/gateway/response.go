@@ -116,7 +116,8 @@ func (t handlerTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 		t(w, r)
 	}()
 	status := <-w.status
-	return &http.Response{StatusCode: status, Status: http.StatusText(status), Header: http.Header{}, Body: body, ContentLength: -1, Request: r}, nil
+	return &http.Response{StatusCode: status, Status: http.StatusText(status),
+		Header: http.Header{}, Body: body, ContentLength: -1, Request: r}, nil
 }
 
 // pipedResponse is the http.ResponseWriter of a handlerTransport.

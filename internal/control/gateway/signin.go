@@ -117,7 +117,9 @@ func (g *Gateway) SignInWithPassword(ctx context.Context, from, user, password s
 }
 
 // SignInWithOIDC opens a session for the name and the groups that verify returns. verify returns Denied for a bad token.
-func (g *Gateway) SignInWithOIDC(ctx context.Context, from string, ttl time.Duration, verify func() (name string, groups []string, err error)) (admin.APIToken, error) {
+func (g *Gateway) SignInWithOIDC(
+	ctx context.Context, from string, ttl time.Duration, verify func() (name string, groups []string, err error),
+) (admin.APIToken, error) {
 	caller := Caller{From: from}
 	var groups []string
 	err := g.attempt(ctx, &g.perAddress, keylimit.Network(from), func() error {
@@ -132,7 +134,9 @@ func (g *Gateway) SignInWithOIDC(ctx context.Context, from string, ttl time.Dura
 
 // SignInWithLink opens a session for the user of a one-time link, which redeem uses up. A link without a user is for
 // admin.FirstAdmin.
-func (g *Gateway) SignInWithLink(ctx context.Context, from string, ttl time.Duration, redeem func() (user, tenant string, ok bool)) (admin.APIToken, error) {
+func (g *Gateway) SignInWithLink(
+	ctx context.Context, from string, ttl time.Duration, redeem func() (user, tenant string, ok bool),
+) (admin.APIToken, error) {
 	caller := Caller{From: from}
 	err := g.attempt(ctx, &g.perAddress, keylimit.Network(from), func() error {
 		if err := g.deps.Hub.Sync(ctx); err != nil { // first, so that a hub without a leader does not use up the link
@@ -143,7 +147,8 @@ func (g *Gateway) SignInWithLink(ctx context.Context, from string, ttl time.Dura
 			return unauthorized("the link was used before, has expired, or is for another hub node; 'spokefs console' prints a new one")
 		}
 		if caller.User = cmp.Or(user, admin.FirstAdmin); g.deps.Hub.UserTenant(caller.User) != tenant {
-			return unauthorized("the user " + caller.User + " belongs to another tenant than the link; make one with 'spokefs console --user NAME'")
+			return unauthorized("the user " + caller.User +
+				" belongs to another tenant than the link; make one with 'spokefs console --user NAME'")
 		}
 		if user != "" || g.deps.Hub.HasUser(admin.FirstAdmin) {
 			return nil
@@ -156,7 +161,9 @@ func (g *Gateway) SignInWithLink(ctx context.Context, from string, ttl time.Dura
 }
 
 // openSession audits a sign-in, and opens its session unless the proof of identity has failed.
-func (g *Gateway) openSession(ctx context.Context, caller Caller, method string, groups []string, ttl time.Duration, failed error) (t admin.APIToken, err error) {
+func (g *Gateway) openSession(
+	ctx context.Context, caller Caller, method string, groups []string, ttl time.Duration, failed error,
+) (t admin.APIToken, err error) {
 	e := admin.AuditEntry{Action: signInAction}
 	e.Details, _ = json.Marshal(map[string]string{"method": method})
 	if refusal, ok := errors.AsType[*Refusal](failed); ok {

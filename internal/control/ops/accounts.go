@@ -76,7 +76,9 @@ func accountOps() []Op {
 						if !r.HasBody() {
 							return none{}, rest.Invalid(`the body is required; {"password": ""} removes the password`)
 						}
-						return none{}, r.Node.SetPassword(r.Ctx, admin.PasswordChange{User: r.PathValue("user"), Password: p.Password, Current: p.Current})
+						return none{}, r.Node.SetPassword(r.Ctx, admin.PasswordChange{
+							User: r.PathValue("user"), Password: p.Password, Current: p.Current,
+						})
 					}),
 			},
 		},

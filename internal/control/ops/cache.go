@@ -53,7 +53,9 @@ func cacheOps() []Op {
 			REST: []rest.Route{
 				rest.Handle("POST /spokes/{spoke}/warm-jobs", "Warm(node SpokeNode, r WarmRequest) WarmJob",
 					"Start to fetch a subtree into the cache.",
-					func(r *request, w api.WarmRequest) (api.WarmJob, error) { return r.Node.Warm(r.Ctx, w) }).Answers(http.StatusAccepted).AtSpoke(),
+					func(r *request, w api.WarmRequest) (api.WarmJob, error) {
+						return r.Node.Warm(r.Ctx, w)
+					}).Answers(http.StatusAccepted).AtSpoke(),
 				rest.Handle("PUT /spokes/{spoke}/pins", "PutPin(node SpokeNode, s Subtree) WarmJob; portal=s.Portal path=s.Path",
 					"Pin a subtree, or refresh its pin.",
 					func(r *request, _ none) (api.WarmJob, error) {
@@ -86,7 +88,9 @@ func cacheOps() []Op {
 			REST: []rest.Route{
 				rest.Handle("POST /spokes/{spoke}/warm-jobs/{job}/resume", "ResumeWarm(node SpokeNode, job int) WarmJob",
 					"Run a warm-up again, fetching only what is missing.",
-					func(r *request, _ none) (api.WarmJob, error) { return withWarmJob(r, r.Node.ResumeWarm) }).Answers(http.StatusAccepted).AtSpoke(),
+					func(r *request, _ none) (api.WarmJob, error) {
+						return withWarmJob(r, r.Node.ResumeWarm)
+					}).Answers(http.StatusAccepted).AtSpoke(),
 			},
 		},
 		{
@@ -153,7 +157,8 @@ func cacheOps() []Op {
 				Parse: gateway.PortalParameter,
 			},
 			REST: []rest.Route{
-				rest.Handle("GET /spokes/{spoke}/explanation", "Explain(node SpokeNode, s Subtree) prefetch.Explanation; portal=s.Portal path=s.Path",
+				rest.Handle("GET /spokes/{spoke}/explanation",
+					"Explain(node SpokeNode, s Subtree) prefetch.Explanation; portal=s.Portal path=s.Path",
 					"Explain why a file is or is not in the cache.",
 					func(r *request, _ none) (prefetch.Explanation, error) {
 						return r.Node.Explain(r.Ctx, r.Param("portal"), r.Path())
@@ -172,7 +177,9 @@ func cacheOps() []Op {
 				rest.Handle("GET /spokes/{spoke}/trace", "Trace(node SpokeNode, portal string, d time.Duration, w io.Writer)",
 					"Record the reads of the portal's namespace, as CSV.",
 					trace).
-					With(portalParameter, rest.Parameter{Name: "for", Type: "string", Help: "How long, such as `30s`. Default: until the client disconnects."}).AtSpoke(),
+					With(portalParameter, rest.Parameter{
+						Name: "for", Type: "string", Help: "How long, such as `30s`. Default: until the client disconnects.",
+					}).AtSpoke(),
 			},
 		},
 		{

@@ -79,7 +79,9 @@ func credentialOps() []Op {
 				rest.Handle("DELETE /users/{user}/ssh-keys/{fingerprint}", "RemoveSSHKey(user, fingerprint string)",
 					"Remove an SSH key. Users may remove their own.",
 					func(r *request, _ none) (none, error) {
-						return none{}, r.Node.RemoveSSHKey(r.Ctx, admin.SSHKeyName{User: r.PathValue("user"), Fingerprint: r.PathValue("fingerprint")})
+						return none{}, r.Node.RemoveSSHKey(r.Ctx, admin.SSHKeyName{
+							User: r.PathValue("user"), Fingerprint: r.PathValue("fingerprint"),
+						})
 					}),
 			},
 		},
@@ -112,7 +114,9 @@ func credentialOps() []Op {
 				rest.Handle("POST /users/{user}/tokens", "CreateToken(user string, r TokenRequest) Token",
 					"Create an API token. Only this answer has its secret. Users may create their own.",
 					func(r *request, t api.TokenRequest) (api.Token, error) {
-						return r.Node.CreateAPIToken(r.Ctx, admin.TokenRequest{User: r.PathValue("user"), Name: t.Name, TTL: cmp.Or(t.TTL, defaultTokenTTL), Roles: t.Roles})
+						return r.Node.CreateAPIToken(r.Ctx, admin.TokenRequest{
+							User: r.PathValue("user"), Name: t.Name, TTL: cmp.Or(t.TTL, defaultTokenTTL), Roles: t.Roles,
+						})
 					}).Answers(http.StatusCreated),
 			},
 		},

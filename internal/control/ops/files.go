@@ -31,7 +31,9 @@ func fileOps() []Op {
 				rest.Handle("GET /portals/{portal}/entries", "Entries(portal, path string) []Entry",
 					"List a directory, by name.",
 					entries).
-					With(rest.LimitParameter, rest.AfterParameter, pathParameter, rest.Parameter{Name: "from", Type: "string", Help: "Leave out the names that sort before this one."}),
+					With(rest.LimitParameter, rest.AfterParameter, pathParameter, rest.Parameter{
+						Name: "from", Type: "string", Help: "Leave out the names that sort before this one.",
+					}),
 			},
 		},
 		{
@@ -124,7 +126,10 @@ var typeNames = map[fabric.Type]string{
 
 func describeEntry(f admin.File) api.Entry {
 	a := f.Attr
-	e := api.Entry{Name: f.Name, Type: typeNames[a.Type], Mode: fmt.Sprintf("%04o", a.Mode), Links: a.Nlink, UID: a.UID, GID: a.GID, Size: a.Size, Modified: timeOf(a.Mtime)}
+	e := api.Entry{
+		Name: f.Name, Type: typeNames[a.Type], Mode: fmt.Sprintf("%04o", a.Mode),
+		Links: a.Nlink, UID: a.UID, GID: a.GID, Size: a.Size, Modified: timeOf(a.Mtime),
+	}
 	if !utf8.ValidString(f.Name) {
 		e.RawName = []byte(f.Name)
 	}

@@ -198,7 +198,8 @@ func createBackup(r *request, _ none) (rest.Task, error) {
 
 func outcome(r *request, _ none) (api.Outcome, error) {
 	o, err := r.Node.Outcome(r.Ctx, fabric.OpID(r.PathValue("id")))
-	status := map[namespace.OpStatus]string{namespace.Forgotten: "forgotten", namespace.Never: "never", namespace.Pending: "pending"}[o.Fate]
+	status := map[namespace.OpStatus]string{namespace.Forgotten: "forgotten",
+		namespace.Never: "never", namespace.Pending: "pending"}[o.Fate]
 	return api.Outcome{Status: cmp.Or(status, "applied"), Codes: convert(o.Codes, api.CodeName)}, err
 }
 

@@ -59,9 +59,11 @@ func imports(r *request) ([]api.Import, error) {
 	all, err := r.Node.Imports(r.Ctx, r.Namespace())
 	return convert(all, func(i namespace.Import) api.Import {
 		return api.Import{
-			ID:            fmt.Sprintf("%016x", uint64(i.ID())),
-			ImportRequest: api.ImportRequest{Source: storage.SourceLocation(i.Bucket, i.Prefix).String(), Path: "/" + i.Path, UID: i.UID, GID: i.GID, Migrate: i.Migrate},
-			Stage:         i.Stage.String(), Active: i.Active(), Paused: i.Paused, Error: i.Error, Listed: i.Listed, Bytes: i.Bytes,
+			ID: fmt.Sprintf("%016x", uint64(i.ID())),
+			ImportRequest: api.ImportRequest{
+				Source: storage.SourceLocation(i.Bucket, i.Prefix).String(), Path: "/" + i.Path, UID: i.UID, GID: i.GID, Migrate: i.Migrate,
+			},
+			Stage: i.Stage.String(), Active: i.Active(), Paused: i.Paused, Error: i.Error, Listed: i.Listed, Bytes: i.Bytes,
 			Added: i.Added, Updated: i.Updated, Removed: i.Removed, Skipped: i.Skipped, Notes: i.Notes, Archived: i.Archived,
 			Migrated: i.Migrated, MigratedBytes: i.MigratedBytes, Unreadable: i.Unreadable,
 		}
@@ -94,7 +96,10 @@ func runImport(r *request, i api.ImportRequest, pause bool) (api.Import, error) 
 		}
 		return strings.TrimSuffix(p, "/") + "/"
 	}
-	spec := namespace.ImportSpec{Bucket: from.SourceName(), Prefix: asDirectory(from.Prefix), Path: asDirectory(path.Join("/", i.Path)[1:]), UID: i.UID, GID: i.GID, Migrate: i.Migrate}
+	spec := namespace.ImportSpec{
+		Bucket: from.SourceName(), Prefix: asDirectory(from.Prefix),
+		Path: asDirectory(path.Join("/", i.Path)[1:]), UID: i.UID, GID: i.GID, Migrate: i.Migrate,
+	}
 	if err := r.Node.Import(r.Ctx, admin.ImportRequest{Namespace: r.Namespace(), Spec: spec, Pause: pause}); err != nil {
 		return api.Import{}, err
 	}

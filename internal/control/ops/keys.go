@@ -82,7 +82,8 @@ func keys(r *request) ([]api.Key, error) {
 func keyID(k api.Key) string { return k.ID }
 
 func describeKey(k system.Key) api.Key {
-	out := api.Key{ID: k.Access, Secret: k.Secret, UID: &k.UID, GID: &k.GID, Buckets: k.Buckets, ReadOnly: k.ReadOnly, Prefix: k.Prefix, Tenant: k.Tenant}
+	out := api.Key{ID: k.Access, Secret: k.Secret, UID: &k.UID, GID: &k.GID,
+		Buckets: k.Buckets, ReadOnly: k.ReadOnly, Prefix: k.Prefix, Tenant: k.Tenant}
 	if k.Expires != 0 {
 		out.Expires = timeOf(k.Expires)
 	}

@@ -136,19 +136,20 @@ func check(r *request, c api.CheckRequest) (rest.Task, error) {
 			err = &fabric.Error{Op: fmt.Sprintf("namespace %.80q", c.Namespace), Code: fabric.NotExist}
 		}
 	}
-	return rest.Task{Kind: "check", Namespace: c.Namespace, Role: role, Run: func(ctx context.Context, report func(api.Progress)) (any, error) {
-		result := api.CheckResult{Problems: []admin.Problem{}}
-		for i, n := range all {
-			report(api.Progress{Stage: "checking " + n.Name, Done: int64(i), Total: int64(len(all)), Unit: "namespaces"})
-			found, err := r.Node.Fsck(ctx, admin.Fsck{Namespace: n.Name, Repair: c.Repair})
-			if err != nil {
-				return nil, err
+	return rest.Task{Kind: "check", Namespace: c.Namespace, Role: role,
+		Run: func(ctx context.Context, report func(api.Progress)) (any, error) {
+			result := api.CheckResult{Problems: []admin.Problem{}}
+			for i, n := range all {
+				report(api.Progress{Stage: "checking " + n.Name, Done: int64(i), Total: int64(len(all)), Unit: "namespaces"})
+				found, err := r.Node.Fsck(ctx, admin.Fsck{Namespace: n.Name, Repair: c.Repair})
+				if err != nil {
+					return nil, err
+				}
+				result.Problems = append(result.Problems, found...)
 			}
-			result.Problems = append(result.Problems, found...)
-		}
-		result.Clean = !slices.ContainsFunc(result.Problems, func(p admin.Problem) bool { return p.Repaired == "" })
-		return result, nil
-	}}, err
+			result.Clean = !slices.ContainsFunc(result.Problems, func(p admin.Problem) bool { return p.Repaired == "" })
+			return result, nil
+		}}, err
 }
 
 func collect(r *request, _ none) (rest.Task, error) {
@@ -166,14 +167,17 @@ func collect(r *request, _ none) (rest.Task, error) {
 func scrub(r *request, s api.ScrubRequest) (rest.Task, error) {
 	next := admin.ScrubStep{Namespace: r.Namespace(), OnlyBad: s.OnlyBad}
 	return rest.Task{Kind: "scrub", Namespace: next.Namespace, Run: func(ctx context.Context, report func(api.Progress)) (any, error) {
-		result, progress := api.ScrubResult{BadPacks: []string{}}, api.Progress{Stage: "verifying", Unit: "bytes"}
+		result := api.ScrubResult{BadPacks: []string{}}
+		progress := api.Progress{Stage: "verifying", Unit: "bytes"}
 		for more := true; more; {
 			report(progress)
 			v, err := r.Node.Verify(ctx, next)
 			if err = cmp.Or(err, ctx.Err()); err != nil {
 				return nil, err
 			}
-			result.BadPacks, next.After, more = append(result.BadPacks, v.Bad...), v.Last, v.Left > 0
+			result.BadPacks = append(result.BadPacks, v.Bad...)
+			next.After = v.Last
+			more = v.Left > 0
 			progress.Done, progress.Total = progress.Done+v.Read, progress.Done+v.Read+v.Left
 		}
 		progress.Stage = "repairing"

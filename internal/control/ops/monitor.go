@@ -79,7 +79,9 @@ func monitorOps() []Op {
 					"Read the audit log, newest entry first.",
 					readAudit).With(rest.LimitParameter, rest.AfterParameter,
 					rest.Parameter{Name: "user", Type: "string", Help: "Only this user's entries."},
-					rest.Parameter{Name: "namespace", Type: "string", Help: "Only this namespace's entries. An admin of one namespace must name it."},
+					rest.Parameter{
+						Name: "namespace", Type: "string", Help: "Only this namespace's entries. An admin of one namespace must name it.",
+					},
 					rest.Parameter{Name: "refused", Type: "boolean", Help: "Only refusals."},
 					rest.Parameter{Name: "since", Type: "string", Help: "Only entries from this time on, in RFC 3339."}),
 			},

@@ -48,9 +48,15 @@ func namespaceOps() []Op {
 				rest.Handle("PUT /namespaces/{namespace}", "PutNamespace(namespace string) Namespace",
 					"Create an empty namespace, unless it exists. No portal exports it yet.",
 					putNamespace).Creates().With(
-					rest.Parameter{Name: "chunk_size", Type: "integer", Help: "The mean size of its chunks in bytes: a power of two from 16384 to 1048576. Default 65536."},
+					rest.Parameter{
+						Name: "chunk_size", Type: "integer",
+						Help: "The mean size of its chunks in bytes: a power of two from 16384 to 1048576. Default 65536.",
+					},
 					rest.Parameter{Name: "tenant", Type: "string", Help: "The tenant that owns it. Default: the caller's."},
-					rest.Parameter{Name: "bytes", Type: "integer", Help: "The quota of a tenant's new namespace. Default: a part of the tenant's limit, if it has one."}),
+					rest.Parameter{
+						Name: "bytes", Type: "integer",
+						Help: "The quota of a tenant's new namespace. Default: a part of the tenant's limit, if it has one.",
+					}),
 			},
 		},
 		{
@@ -78,7 +84,9 @@ func namespaceOps() []Op {
 				rest.Job("DELETE /namespaces/{namespace}", "RemoveNamespace(namespace string, force, purge bool) Job",
 					"Remove a namespace. The job's result is a RemovedNamespace.",
 					removeNamespace).With(
-					rest.Parameter{Name: "force", Type: "boolean", Help: "Also remove its portals. Otherwise the answer is 409 while there are any."},
+					rest.Parameter{
+						Name: "force", Type: "boolean", Help: "Also remove its portals. Otherwise the answer is 409 while there are any.",
+					},
 					rest.Parameter{Name: "purge", Type: "boolean", Help: "Also delete its objects from the bucket."}),
 			},
 		},
@@ -154,7 +162,8 @@ func putNamespace(r *request, _ none) (api.Namespace, error) {
 	if err != nil {
 		return api.Namespace{}, rest.Invalid("the parameter bytes must be a number, got %.80q", r.Param("bytes"))
 	}
-	creating := r.Node.CreateNamespaceWith(r.Ctx, admin.NewNamespace{Name: r.Namespace(), ChunkSize: size, Tenant: r.Param("tenant"), Bytes: bytes})
+	creating := r.Node.CreateNamespaceWith(r.Ctx,
+		admin.NewNamespace{Name: r.Namespace(), ChunkSize: size, Tenant: r.Param("tenant"), Bytes: bytes})
 	if creating == nil {
 		r.Status = http.StatusCreated
 		renewRoles(r)
@@ -166,7 +175,8 @@ func putNamespace(r *request, _ none) (api.Namespace, error) {
 		return api.Namespace{}, creating // it is another tenant's
 	}
 	if err == nil && size != 0 && n.ChunkSize != size {
-		err = &fabric.Error{Op: "create namespace " + n.Name, Code: fabric.Exist, Err: fmt.Errorf("it exists with a chunk size of %d", n.ChunkSize)}
+		err = &fabric.Error{Op: "create namespace " + n.Name, Code: fabric.Exist,
+			Err: fmt.Errorf("it exists with a chunk size of %d", n.ChunkSize)}
 	}
 	return n, err
 }
@@ -186,12 +196,16 @@ func removeNamespace(r *request, _ none) (rest.Task, error) {
 	}
 	all, err := portals(r)
 	if i := slices.IndexFunc(all, func(p api.Portal) bool { return p.Namespace == removal.Name }); i >= 0 && !removal.Force {
-		err = &fabric.Error{Op: "remove namespace " + removal.Name, Code: fabric.NotEmpty, Err: fmt.Errorf("portal %s exports it; remove its portals first, or set force", all[i].Name)}
+		err = &fabric.Error{
+			Op: "remove namespace " + removal.Name, Code: fabric.NotEmpty,
+			Err: fmt.Errorf("portal %s exports it; remove its portals first, or set force", all[i].Name),
+		}
 	}
-	return rest.Task{Kind: "remove-namespace", Namespace: removal.Name, HubWide: true, Run: func(ctx context.Context, report func(api.Progress)) (any, error) {
-		report(rest.Step("removing", 0, 1))
-		return r.Node.RemoveNamespace(context.WithoutCancel(ctx), removal) // it cannot be stopped halfway
-	}}, err
+	return rest.Task{Kind: "remove-namespace", Namespace: removal.Name, HubWide: true,
+		Run: func(ctx context.Context, report func(api.Progress)) (any, error) {
+			report(rest.Step("removing", 0, 1))
+			return r.Node.RemoveNamespace(context.WithoutCancel(ctx), removal) // it cannot be stopped halfway
+		}}, err
 }
 
 func putQuota(r *request, l api.QuotaLimits) (api.Quota, error) {

@@ -72,8 +72,10 @@ func portals(r *request) ([]api.Portal, error) {
 		}
 		return api.Portal{
 			Name: p.Name, Namespace: p.Namespace, Path: p.Path, ReadOnly: p.ReadOnly, Protocols: p.Protocols, Clients: p.Clients,
-			NoRootSquash: p.NoRootSquash, PrivilegedPorts: p.PrivilegedPorts, SquashUID: p.SquashUID, SquashGID: p.SquashGID, Durable: durable,
-			HoldMax: p.HoldMax, StaleOK: p.StaleOK, FailAfter: p.FailAfter, SyncOnClose: p.SyncOnClose, OrphanHold: p.OrphanHold, Prefetch: p.Prefetch, Audit: p.Audit,
+			NoRootSquash: p.NoRootSquash, PrivilegedPorts: p.PrivilegedPorts,
+			SquashUID: p.SquashUID, SquashGID: p.SquashGID, Durable: durable,
+			HoldMax: p.HoldMax, StaleOK: p.StaleOK, FailAfter: p.FailAfter, SyncOnClose: p.SyncOnClose,
+			OrphanHold: p.OrphanHold, Prefetch: p.Prefetch, Audit: p.Audit,
 		}
 	}), err
 }
@@ -92,9 +94,12 @@ func putPortal(r *request, p api.Portal) (api.Portal, error) {
 	}
 	return rest.Upsert(r, "portal", portals, portalName, func() error {
 		return r.Node.SetPortal(r.Ctx, system.Portal{
-			Name: p.Name, Namespace: p.Namespace, Path: path.Join("/", p.Path), ReadOnly: p.ReadOnly, Protocols: p.Protocols, Clients: p.Clients,
-			NoRootSquash: p.NoRootSquash, PrivilegedPorts: p.PrivilegedPorts, SquashUID: p.SquashUID, SquashGID: p.SquashGID, DurableAtSpoke: p.Durable == "spoke",
-			HoldMax: p.HoldMax, StaleOK: p.StaleOK, FailAfter: p.FailAfter, SyncOnClose: p.SyncOnClose, OrphanHold: p.OrphanHold, Prefetch: p.Prefetch, Audit: p.Audit,
+			Name: p.Name, Namespace: p.Namespace, Path: path.Join("/", p.Path),
+			ReadOnly: p.ReadOnly, Protocols: p.Protocols, Clients: p.Clients,
+			NoRootSquash: p.NoRootSquash, PrivilegedPorts: p.PrivilegedPorts,
+			SquashUID: p.SquashUID, SquashGID: p.SquashGID, DurableAtSpoke: p.Durable == "spoke",
+			HoldMax: p.HoldMax, StaleOK: p.StaleOK, FailAfter: p.FailAfter, SyncOnClose: p.SyncOnClose,
+			OrphanHold: p.OrphanHold, Prefetch: p.Prefetch, Audit: p.Audit,
 		})
 	})
 }

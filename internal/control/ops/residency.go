@@ -35,7 +35,8 @@ func residencyOps() []Op {
 				Parse: gateway.InNamespace(func(r *admin.ResidencySetting) string { return r.Namespace }),
 			},
 			REST: []rest.Route{
-				rest.Handle("PUT /namespaces/{namespace}/residency", "PutResidency(namespace string, rule ResidencyRule, dryRun bool) ResidencyEffect",
+				rest.Handle("PUT /namespaces/{namespace}/residency",
+					"PutResidency(namespace string, rule ResidencyRule, dryRun bool) ResidencyEffect",
 					"Set the residency rule. Spokes that it bars lose their sessions and purge their caches.",
 					func(r *request, rule api.ResidencyRule) (api.ResidencyEffect, error) {
 						if rule.IsZero() { // an empty body must not lift a rule
@@ -44,7 +45,9 @@ func residencyOps() []Op {
 							}
 							return api.ResidencyEffect{}, rest.Invalid("a rule needs allow, deny or hub_only; use DELETE to remove it")
 						}
-						return r.Node.SetResidency(r.Ctx, admin.ResidencySetting{Namespace: r.Namespace(), Rule: rule, DryRun: r.Flag("dry_run")})
+						return r.Node.SetResidency(r.Ctx, admin.ResidencySetting{
+							Namespace: r.Namespace(), Rule: rule, DryRun: r.Flag("dry_run"),
+						})
 					}).With(dryRunParameter),
 				rest.Handle("DELETE /namespaces/{namespace}/residency", "RemoveResidency(namespace string)",
 					"Remove the residency rule. The records stay.",
@@ -95,7 +98,9 @@ func residencyOps() []Op {
 				rest.Handle("PUT /spokes/{spoke}/labels", "PutLabels(spoke string, l Labels, dryRun bool) ResidencyEffect",
 					"Replace the spoke's labels.",
 					func(r *request, l api.Labels) (api.ResidencyEffect, error) {
-						return r.Node.SetLabels(r.Ctx, admin.LabelSetting{Spoke: r.PathValue("spoke"), Labels: l, DryRun: r.Flag("dry_run")})
+						return r.Node.SetLabels(r.Ctx, admin.LabelSetting{
+							Spoke: r.PathValue("spoke"), Labels: l, DryRun: r.Flag("dry_run"),
+						})
 					}).With(dryRunParameter),
 			},
 		},

@@ -47,7 +47,8 @@ func snapshotOps() []Op {
 				Parse: gateway.InNamespace(func(s *admin.Snapshot) string { return s.Namespace }),
 			},
 			REST: []rest.Route{
-				rest.Handle("PUT /namespaces/{namespace}/snapshots/{snapshot}", "PutSnapshot(namespace, snapshot string, r SnapshotRequest) Snapshot",
+				rest.Handle("PUT /namespaces/{namespace}/snapshots/{snapshot}",
+					"PutSnapshot(namespace, snapshot string, r SnapshotRequest) Snapshot",
 					"Take a snapshot, unless one of that name and path exists.",
 					putSnapshot).Creates(),
 			},
@@ -146,7 +147,8 @@ func snapshotName(s api.Snapshot) string { return s.Name }
 
 func putSnapshot(r *request, want api.SnapshotRequest) (api.Snapshot, error) {
 	dir := path.Join("/", want.Path)
-	taking := r.Node.TakeSnapshot(r.Ctx, admin.Snapshot{Namespace: r.Namespace(), Name: r.PathValue("snapshot"), Path: dir, Crash: want.Crash})
+	taking := r.Node.TakeSnapshot(r.Ctx,
+		admin.Snapshot{Namespace: r.Namespace(), Name: r.PathValue("snapshot"), Path: dir, Crash: want.Crash})
 	if taking == nil {
 		r.Status = http.StatusCreated
 	} else if !errors.Is(taking, fabric.Exist) {

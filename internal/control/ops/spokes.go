@@ -49,7 +49,9 @@ func spokeOps() []Op {
 				rest.Handle("DELETE /spokes/{spoke}/grants/{namespace}", "RemoveGrant(spoke, namespace string)",
 					"Withdraw the spoke's access to a namespace.",
 					func(r *request, _ none) (none, error) {
-						return none{}, r.Node.SetGrant(r.Ctx, admin.Grant{Spoke: r.PathValue("spoke"), Grant: system.Grant{Namespace: r.Namespace()}, Withdraw: true})
+						return none{}, r.Node.SetGrant(r.Ctx, admin.Grant{
+							Spoke: r.PathValue("spoke"), Grant: system.Grant{Namespace: r.Namespace()}, Withdraw: true,
+						})
 					}),
 			},
 		},
@@ -67,7 +69,10 @@ func spokeOps() []Op {
 				rest.Handle("POST /spokes/{spoke}/join-tokens", "CreateJoinToken(spoke string, r JoinRequest) JoinToken",
 					"Create a token with which nodes join the spoke.",
 					func(r *request, j api.JoinRequest) (t api.JoinToken, err error) {
-						t.Token, err = r.Node.Token(r.Ctx, admin.Join{Spoke: r.PathValue("spoke"), Grants: convert(j.Grants, grantRecord), TTL: cmp.Or(j.TTL, time.Hour), Uses: cmp.Or(j.Uses, 1)})
+						t.Token, err = r.Node.Token(r.Ctx, admin.Join{
+							Spoke: r.PathValue("spoke"), Grants: convert(j.Grants, grantRecord),
+							TTL: cmp.Or(j.TTL, time.Hour), Uses: cmp.Or(j.Uses, 1),
+						})
 						return t, err
 					}).Answers(http.StatusCreated),
 			},
@@ -119,7 +124,10 @@ func spokes(r *request) ([]api.Spoke, error) {
 		nodes[l.Spoke] = append(nodes[l.Spoke], strings.TrimPrefix(l.Name, l.Spoke+"/"))
 	}
 	return convert(all, func(s system.Spoke) api.Spoke {
-		out := api.Spoke{Name: s.Name, Revoked: s.Revoked, Grants: convert(s.Grants, describeGrant), Nodes: append([]string{}, nodes[s.Name]...), Labels: s.Labels}
+		out := api.Spoke{
+			Name: s.Name, Revoked: s.Revoked, Grants: convert(s.Grants, describeGrant),
+			Nodes: append([]string{}, nodes[s.Name]...), Labels: s.Labels,
+		}
 		for _, g := range s.Grants {
 			if g.Barred {
 				out.Barred = append(out.Barred, g.Namespace)
@@ -133,7 +141,10 @@ func spokeName(s api.Spoke) string { return s.Name }
 
 func describeGrant(g system.Grant) api.Grant {
 	ids := func(r namespace.IDRange) api.IDRange { return api.IDRange(r) }
-	return api.Grant{Namespace: g.Namespace, ReadOnly: g.ReadOnly, UIDs: convert(g.UIDs, ids), GIDs: convert(g.GIDs, ids), Bytes: g.Bytes, Protocols: g.Protocols}
+	return api.Grant{
+		Namespace: g.Namespace, ReadOnly: g.ReadOnly, UIDs: convert(g.UIDs, ids),
+		GIDs: convert(g.GIDs, ids), Bytes: g.Bytes, Protocols: g.Protocols,
+	}
 }
 
 func grantRecord(g api.Grant) system.Grant {

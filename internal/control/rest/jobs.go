@@ -90,7 +90,8 @@ func (js *jobs) start(j *jobRecord, t Task) (api.Job, error) {
 		}
 	}
 	if running >= maxRunning || own >= maxRunningPerUser || js.ctx.Err() != nil {
-		return api.Job{}, &fabric.Error{Op: "start a job", Code: fabric.Unavailable, Err: errors.New("too many are running, or the node is stopping")}
+		return api.Job{}, &fabric.Error{Op: "start a job", Code: fabric.Unavailable,
+			Err: errors.New("too many are running, or the node is stopping")}
 	}
 	if len(js.all)-running >= maxFinished {
 		i := slices.IndexFunc(js.all, func(old *jobRecord) bool { return old.Job.State != api.JobRunning })
@@ -200,7 +201,8 @@ func Job[In any](pattern, client, summary string, prepare func(*Request, In) (Ta
 
 func startJob(r *Request, prepare func() (Task, error)) (started api.Job, err error) {
 	s, key := r.server, r.Header.Get("Idempotency-Key")
-	sum := sha256.Sum256(fmt.Appendf(nil, "%q", []string{r.Caller.User, cmp.Or(key, rand.Text()), r.Method, r.URL.String(), string(r.body)}))
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q",
+		[]string{r.Caller.User, cmp.Or(key, rand.Text()), r.Method, r.URL.String(), string(r.body)}))
 	id := hex.EncodeToString(sum[:12])
 	if key != "" { // before prepare, which would miss the namespace that the first request has removed
 		if found, _ := s.jobs.everywhere(r.Ctx, id, false); len(found) > 0 && r.sees(found[0]) {
@@ -212,7 +214,8 @@ func startJob(r *Request, prepare func() (Task, error)) (started api.Job, err er
 		return started, err
 	}
 	j := &jobRecord{
-		Job:   api.Job{ID: id, Kind: t.Kind, Namespace: t.Namespace, Node: s.hub.Name(), User: r.Caller.User, State: api.JobRunning, Started: time.Now().UTC()},
+		Job: api.Job{ID: id, Kind: t.Kind, Namespace: t.Namespace, Node: s.hub.Name(),
+			User: r.Caller.User, State: api.JobRunning, Started: time.Now().UTC()},
 		Needs: system.RoleBinding{Role: cmp.Or(t.Role, r.route.Rule.Role), Namespace: t.Namespace},
 	}
 	if j.Tenant = s.hub.NamespaceTenant(t.Namespace); t.HubWide {

@@ -111,7 +111,9 @@ func Upsert[T any](r *Request, name string, all func(*Request) ([]T, error), key
 }
 
 // RemoveExisting removes an item with a route that also succeeds if there is None, and returns NotExist in that case.
-func RemoveExisting[T any](r *Request, name string, all func(*Request) ([]T, error), key func(T) string, remove func(context.Context, string) error) (None, error) {
+func RemoveExisting[T any](
+	r *Request, name string, all func(*Request) ([]T, error), key func(T) string, remove func(context.Context, string) error,
+) (None, error) {
 	_, missing := Find(r, name, all, key)
 	return None{}, cmp.Or(remove(r.Ctx, r.PathValue(name)), missing)
 }

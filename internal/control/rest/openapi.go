@@ -36,15 +36,22 @@ func OpenAPI(routes []Route) []byte {
 		s.of(reflect.TypeOf(result))
 	}
 	text, err := json.MarshalIndent(object{
-		"openapi":  "3.0.3",
-		"info":     object{"title": "spokefs admin API", "version": "1", "description": "Durations are nanoseconds, in fields that end in _ns. Sizes are bytes. Spokes serve the operations with the tag files."},
+		"openapi": "3.0.3",
+		"info": object{
+			"title": "spokefs admin API", "version": "1", "description": "Durations are nanoseconds, in fields that end in _ns. " +
+				"Sizes are bytes. Spokes serve the operations with the tag files.",
+		},
 		"servers":  []object{{"url": api.Prefix}},
 		"security": []object{{"token": []string{}}},
 		"paths":    paths,
 		"components": object{
-			"schemas":         s.byName,
-			"securitySchemes": object{"token": object{"type": "http", "scheme": "bearer"}, "password": object{"type": "http", "scheme": "basic"}},
-			"responses":       object{"Error": object{"description": "The request failed.", "content": s.content(reflect.TypeFor[api.Error]())}},
+			"schemas": s.byName,
+			"securitySchemes": object{
+				"token": object{"type": "http", "scheme": "bearer"}, "password": object{"type": "http", "scheme": "basic"},
+			},
+			"responses": object{"Error": object{
+				"description": "The request failed.", "content": s.content(reflect.TypeFor[api.Error]()),
+			}},
 		},
 	}, "", " ")
 	if err != nil {
@@ -95,7 +102,9 @@ func (s schemas) operation(r Route) object {
 		parameters = append(parameters, object{"name": m[1], "in": "path", "required": true, "schema": object{"type": "string"}})
 	}
 	for _, p := range r.Parameters {
-		parameters = append(parameters, object{"name": p.Name, "in": "query", "required": p.Required, "description": p.Help, "schema": object{"type": p.Type}})
+		parameters = append(parameters, object{
+			"name": p.Name, "in": "query", "required": p.Required, "description": p.Help, "schema": object{"type": p.Type},
+		})
 	}
 	if r.Out == reflect.TypeFor[api.Job]() && r.Tag() != "jobs" {
 		parameters = append(parameters, object{"name": "Idempotency-Key", "in": "header", "schema": object{"type": "string"},
@@ -109,7 +118,10 @@ func (s schemas) operation(r Route) object {
 		}
 		responses[fmt.Sprint(status)] = response
 	}
-	op := object{"operationId": r.ID, "summary": r.Summary, "description": "Needs " + r.Needs() + ".", "tags": []string{r.Tag()}, "parameters": parameters, "responses": responses}
+	op := object{
+		"operationId": r.ID, "summary": r.Summary, "description": "Needs " + r.Needs() + ".",
+		"tags": []string{r.Tag()}, "parameters": parameters, "responses": responses,
+	}
 	if r.In != noneType {
 		op["requestBody"] = object{"content": s.content(r.In)}
 	}
@@ -168,7 +180,8 @@ func (s schemas) of(t reflect.Type) object {
 var schemaNames = map[string]string{
 	"admin.NamespaceInfo": "Namespace", "admin.Namespace": "NamespaceStatus", "admin.Member": "HubNode", "admin.APIToken": "Token",
 	"admin.UserGroup": "Group", "admin.Group": "RaftGroup",
-	"web.Entry": "FileEntry", "web.Listing": "FileListing", "web.Version": "FileVersion", "web.Versions": "FileVersions", "web.Destination": "FileDestination",
+	"web.Entry": "FileEntry", "web.Listing": "FileListing", "web.Version": "FileVersion",
+	"web.Versions": "FileVersions", "web.Destination": "FileDestination",
 }
 
 func (s schemas) structure(t reflect.Type) object {

@@ -34,7 +34,9 @@ func (s schemas) filesOperation(op web.Operation) object {
 	parameters := []object{{"name": "path", "in": "path", "required": true, "schema": object{"type": "string"},
 		"description": "PORTAL/dir/name. Its slashes may be percent-encoded."}}
 	for _, p := range op.Parameters {
-		parameters = append(parameters, object{"name": p.Name, "in": p.In, "required": false, "description": p.Help, "schema": object{"type": p.Type}})
+		parameters = append(parameters, object{
+			"name": p.Name, "in": p.In, "required": false, "description": p.Help, "schema": object{"type": p.Type},
+		})
 	}
 	responses := object{"default": object{"$ref": "#/components/responses/Error"}}
 	for _, status := range op.Status {

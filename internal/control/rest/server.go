@@ -104,7 +104,8 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	fallback.ServeHTTP(verdict, r)
 	if allow := verdict.Header().Get("Allow"); allow != "" {
 		h.Set("Allow", allow)
-		sendJSON(w, http.StatusMethodNotAllowed, api.Error{Code: api.CodeName(fabric.Unsupported), Message: "this resource allows only " + allow})
+		sendJSON(w, http.StatusMethodNotAllowed,
+			api.Error{Code: api.CodeName(fabric.Unsupported), Message: "this resource allows only " + allow})
 		return
 	}
 	sendError(w, &fabric.Error{Op: "resource", Code: fabric.NotExist, Err: errors.New("see " + api.Prefix + "/openapi.json")})
@@ -165,7 +166,8 @@ func statusOf(code fabric.Code) int {
 		return http.StatusForbidden
 	case fabric.NotExist:
 		return http.StatusNotFound
-	case fabric.Exist, fabric.NotEmpty, fabric.Precondition, fabric.Stale, fabric.Locked, fabric.Held, fabric.Unsupported, fabric.TooManyLinks:
+	case fabric.Exist, fabric.NotEmpty, fabric.Precondition, fabric.Stale,
+		fabric.Locked, fabric.Held, fabric.Unsupported, fabric.TooManyLinks:
 		return http.StatusConflict
 	case fabric.TooBig:
 		return http.StatusRequestEntityTooLarge

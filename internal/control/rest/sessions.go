@@ -32,7 +32,8 @@ func sessionRoutes() []Route {
 				return None{}, r.Node.RemoveAPIToken(r.Ctx, admin.TokenName{User: r.Caller.User, Name: r.Caller.Token})
 			}),
 		Handle("POST /browser-sessions", "BrowserSignIn(with BrowserCredentials) BrowserSession",
-			"Sign in a browser with a password or a one-time link. Later requests need the cookie that this sets, and `csrf_token` in the header `"+api.CSRFHeader+"`.",
+			"Sign in a browser with a password or a one-time link. "+
+				"Later requests need the cookie that this sets, and `csrf_token` in the header `"+api.CSRFHeader+"`.",
 			browserSignIn).public().Answers(http.StatusCreated),
 	}
 }

@@ -71,7 +71,8 @@ func (d *Document) Resolve(ctx context.Context, fs fabric.FS) ([]File, Result, e
 		return nil, Result{}, err
 	}
 	if len(out.files) == 0 {
-		return nil, Result{}, invalid("none of its %d files can be read below %q; the first is %s", out.result.Skipped, d.Root, out.result.Examples[0])
+		return nil, Result{}, invalid("none of its %d files can be read below %q; the first is %s",
+			out.result.Skipped, d.Root, out.result.Examples[0])
 	}
 	return out.files, out.result, nil
 }

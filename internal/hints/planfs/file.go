@@ -89,5 +89,6 @@ func (d *draft) attr(ino fabric.Ino) fabric.Attr {
 }
 
 func newAttr(ino fabric.Ino, t fabric.Type, mode uint16, changed fabric.Time) fabric.Attr {
-	return fabric.Attr{Ino: ino, Type: t, Mode: mode, Nlink: 1, Atime: changed, Mtime: changed, Ctime: changed, Btime: changed, Iver: uint64(changed)}
+	return fabric.Attr{Ino: ino, Type: t, Mode: mode, Nlink: 1, Atime: changed,
+		Mtime: changed, Ctime: changed, Btime: changed, Iver: uint64(changed)}
 }

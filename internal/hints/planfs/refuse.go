@@ -30,7 +30,9 @@ func (v *view) Replace(ctx context.Context, ino, dir fabric.Ino, name string, co
 }
 
 // Rename reports CrossDevice, on which mv falls back to copying.
-func (v *view) Rename(ctx context.Context, from fabric.Ino, old string, to fabric.Ino, name string, m fabric.RenameMode) (src, dst fabric.Change, err error) {
+func (v *view) Rename(
+	ctx context.Context, from fabric.Ino, old string, to fabric.Ino, name string, m fabric.RenameMode,
+) (src, dst fabric.Change, err error) {
 	if isVirtual(from) || isVirtual(to) {
 		return src, dst, fabric.CrossDevice
 	}

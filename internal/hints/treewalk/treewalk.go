@@ -138,7 +138,9 @@ func (w *walk) add(ctx context.Context, d directory, e fabric.Entry) error {
 	if isDir {
 		w.next = append(w.next, directory{path.Join(d.path, e.Name), e.Attr.Ino})
 	} else {
-		w.files = append(w.files, File{Dir: d.path, Name: e.Name, Ino: e.Attr.Ino, Parent: d.ino, Size: e.Attr.Size, Used: e.Attr.Used, Readable: readable})
+		w.files = append(w.files, File{
+			Dir: d.path, Name: e.Name, Ino: e.Attr.Ino, Parent: d.ino, Size: e.Attr.Size, Used: e.Attr.Used, Readable: readable,
+		})
 	}
 	return nil
 }

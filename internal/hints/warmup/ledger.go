@@ -40,7 +40,8 @@ func reservable(c Cache) int64 { return guaranteed(c) / 100 * reservablePercent 
 
 func doesNotFit(need, available int64, c Cache) error {
 	mib := func(n int64) float64 { return float64(n) / (1 << 20) }
-	return fmt.Errorf("%w: it needs %.1f MiB, but only %.1f MiB are available (pins and running warm-ups may take %d %% of the cache of %.1f MiB)",
+	return fmt.Errorf(
+		"%w: it needs %.1f MiB, but only %.1f MiB are available (pins and running warm-ups may take %d %% of the cache of %.1f MiB)",
 		fabric.NoSpace, mib(need), mib(max(0, available)), reservablePercent, mib(guaranteed(c)))
 }
 

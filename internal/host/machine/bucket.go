@@ -23,9 +23,12 @@ func openBucket(ctx context.Context, c config.Bucket) (storage.Bucket, error) {
 		}
 		return folder.New(dir)
 	case "gcs":
-		return objectstore.NewBucket(gcs.New(gcs.Config{Bucket: c.Bucket, Endpoint: c.Endpoint, CredentialsFile: c.Credentials}), c.Prefix), nil
+		return objectstore.NewBucket(gcs.New(gcs.Config{Bucket: c.Bucket, Endpoint: c.Endpoint, CredentialsFile: c.Credentials}),
+			c.Prefix), nil
 	case "azure":
-		return objectstore.NewBucket(azure.New(azure.Config{Container: c.Bucket, Endpoint: c.Endpoint, CredentialsFile: c.Credentials}), c.Prefix), nil
+		return objectstore.NewBucket(azure.New(azure.Config{
+			Container: c.Bucket, Endpoint: c.Endpoint, CredentialsFile: c.Credentials,
+		}), c.Prefix), nil
 	}
 	return s3.New(ctx, s3.Config{Endpoint: c.Endpoint, Bucket: c.Bucket, Prefix: c.Prefix, Region: c.Region,
 		CredentialsFile: c.Credentials, SSE: c.SSE, SSEKey: c.SSEKey})
@@ -36,9 +39,13 @@ func openSource(ctx context.Context, c config.Source) (storage.Source, error) {
 	l := storage.SourceLocation(c.Bucket, "")
 	switch l.Kind {
 	case "gcs":
-		return objectstore.NewSource(gcs.New(gcs.Config{Bucket: l.Bucket, Endpoint: c.Endpoint, CredentialsFile: c.Credentials, Anonymous: c.Anonymous})), nil
+		return objectstore.NewSource(gcs.New(gcs.Config{
+			Bucket: l.Bucket, Endpoint: c.Endpoint, CredentialsFile: c.Credentials, Anonymous: c.Anonymous,
+		})), nil
 	case "azure":
-		return objectstore.NewSource(azure.New(azure.Config{Container: l.Bucket, Endpoint: c.Endpoint, CredentialsFile: c.Credentials, Anonymous: c.Anonymous})), nil
+		return objectstore.NewSource(azure.New(azure.Config{
+			Container: l.Bucket, Endpoint: c.Endpoint, CredentialsFile: c.Credentials, Anonymous: c.Anonymous,
+		})), nil
 	}
 	b, err := s3.New(ctx, s3.Config{
 		Bucket: l.Bucket, Endpoint: c.Endpoint, Region: c.Region,

@@ -22,7 +22,8 @@ var (
 // checkClock refuses a wall clock that cannot be right.
 func checkClock(now time.Time) error {
 	if now.Before(clockFrom) || now.After(clockTo) {
-		return fmt.Errorf("the machine's clock says %s: set it correctly, because file times and certificates depend on it", now.UTC().Format(time.RFC3339))
+		return fmt.Errorf("the machine's clock says %s: set it correctly, because file times and certificates depend on it",
+			now.UTC().Format(time.RFC3339))
 	}
 	return nil
 }

@@ -37,7 +37,8 @@ func Connect(socket string, log *slog.Logger) (*Client, []Mount, error) {
 	if err != nil && !errors.Is(err, errNoKeeper) {
 		return nil, nil, fmt.Errorf("mount keeper at %s: %w", socket, err)
 	}
-	c := &Client{socket: socket, log: log, conn: conn, mounts: map[string]Mount{}, granted: make(chan struct{}), closed: make(chan struct{})}
+	c := &Client{socket: socket, log: log, conn: conn, mounts: map[string]Mount{},
+		granted: make(chan struct{}), closed: make(chan struct{})}
 	return c, held, nil
 }
 

@@ -111,7 +111,8 @@ func (v *view) addSpoke(a *Answer) {
 			node.Lease = n.State
 		}
 		if n.Spoke != nil {
-			node.RoundTrip, node.Lag = max(node.RoundTrip, n.Spoke.RoundTrip), max(node.Lag, n.Spoke.Lag)
+			node.RoundTrip = max(node.RoundTrip, n.Spoke.RoundTrip)
+			node.Lag = max(node.Lag, n.Spoke.Lag)
 		}
 	}
 	if s.Link != nil {
@@ -119,14 +120,16 @@ func (v *view) addSpoke(a *Answer) {
 		node.Download, node.Upload = &s.Link.Down, &s.Link.Up
 	}
 	found := Check(&s)
-	v.out.Spokes, v.out.Findings = append(v.out.Spokes, node), append(v.out.Findings, found[:min(len(found), maxSpokeFindings)]...)
+	v.out.Spokes = append(v.out.Spokes, node)
+	v.out.Findings = append(v.out.Findings, found[:min(len(found), maxSpokeFindings)]...)
 }
 
 // addSilentNodes adds the nodes of a spoke that have a session but could not be asked, or else the spoke itself if it
 // has no node at all.
 func (v *view) addSilentNodes(spoke string, sessions []string) {
 	for _, name := range sessions {
-		if strings.HasPrefix(name, spoke+"/") && !slices.ContainsFunc(v.out.Spokes, func(n admin.FabricNode) bool { return n.Name == name }) {
+		if strings.HasPrefix(name, spoke+"/") &&
+			!slices.ContainsFunc(v.out.Spokes, func(n admin.FabricNode) bool { return n.Name == name }) {
 			v.out.Spokes = append(v.out.Spokes, admin.FabricNode{Name: name, State: admin.MemberUnknown,
 				Error: "it has a session but takes no admin calls: it is starting, has just stopped, or runs an older release"})
 		}

@@ -71,7 +71,8 @@ var (
 // Kinds lists every kind of finding.
 var Kinds = []Kind{
 	nodeUnreachable, hubNodeDown, noLeader, hubUnreachable, leaseLapsed, portalsStale, unsyncedData, journalFull, filesHeld, bucketFailing,
-	dataLost, restoreUnconfirmed, backupOld, renewalFailing, authorityExpiring, cacheDiskFailed, smbIncomplete, prefetchStopped, readsStopped,
+	dataLost, restoreUnconfirmed, backupOld, renewalFailing, authorityExpiring,
+	cacheDiskFailed, smbIncomplete, prefetchStopped, readsStopped,
 	locksStalled, journalOrphaned, copyMissing, attachedHubUnreachable, reloadFailed, hubOfTwo,
 }
 
@@ -183,7 +184,8 @@ func (f *findings) checkSpoke(s *admin.Status) {
 		if l.ReadsStopped {
 			f.add(readsStopped, "", "the daily egress budget is used up: reads of data that is not cached fail")
 		} else if l.PrefetchStopped {
-			f.add(prefetchStopped, "", "%.0f%% of the daily egress budget is used: prefetch has stopped", 100*float64(l.EgressToday)/float64(l.EgressLimit))
+			f.add(prefetchStopped, "", "%.0f%% of the daily egress budget is used: prefetch has stopped",
+				100*float64(l.EgressToday)/float64(l.EgressLimit))
 		}
 	}
 	for _, hub := range s.Hubs {
@@ -192,7 +194,8 @@ func (f *findings) checkSpoke(s *admin.Status) {
 		}
 	}
 	for _, j := range OrphanedJournals(s) {
-		f.add(journalOrphaned, j.Namespace, "node %s is silent, and the copy of its journal for %s waits to be published", j.Node, j.Namespace)
+		f.add(journalOrphaned, j.Namespace, "node %s is silent, and the copy of its journal for %s waits to be published",
+			j.Node, j.Namespace)
 	}
 	if s.RefreshError != "" {
 		f.add(portalsStale, "", "cannot update namespaces, portals and keys: %s", s.RefreshError)
@@ -233,16 +236,19 @@ func (f *findings) checkNamespace(n *admin.Namespace) {
 		f.add(copyMissing, n.Name, "the journal of %s has no second copy, so fsync waits for the hub", n.Name)
 	}
 	if n.Hub != nil && n.Hub.StalledLocks > 0 {
-		f.add(locksStalled, n.Name, "locks in %s are waited for while %s is silent (%d waits)", n.Name, n.Hub.SilentNode, n.Hub.StalledLocks)
+		f.add(locksStalled, n.Name, "locks in %s are waited for while %s is silent (%d waits)",
+			n.Name, n.Hub.SilentNode, n.Hub.StalledLocks)
 	}
 	if lapsed(n) {
-		f.add(leaseLapsed, n.Name, "the lease on %s lapsed %v ago: clients wait, fail or read stale data, as each portal says", n.Name, n.Lapsed.Round(time.Second))
+		f.add(leaseLapsed, n.Name, "the lease on %s lapsed %v ago: clients wait, fail or read stale data, as each portal says",
+			n.Name, n.Lapsed.Round(time.Second))
 	}
 	if n.Spoke != nil && n.Spoke.Lag > maxLag {
 		f.add(unsyncedData, n.Name, "changes to %s from %v ago have not reached the hub", n.Name, n.Spoke.Lag.Round(time.Second))
 	}
 	if n.Hub != nil && n.Hub.HeldFiles > 0 {
-		f.add(filesHeld, n.Name, "files of %s are held for a spoke that is away, and no other site can use them (%d in all)", n.Name, n.Hub.HeldFiles)
+		f.add(filesHeld, n.Name, "files of %s are held for a spoke that is away, and no other site can use them (%d in all)",
+			n.Name, n.Hub.HeldFiles)
 	}
 	if n.Lost > 0 {
 		f.add(dataLost, n.Name, "%d blobs of %s are missing from the bucket", n.Lost, n.Name)

@@ -30,7 +30,8 @@ var nodeMetrics = section{"Node", "Every node has these, and the standard `go_*`
 		})},
 	{"smb_problems", gauge, "", "How many problems keep Samba from serving all users and portals.",
 		ofNode(func(s *Snapshot) float64 { return float64(len(s.SMBProblems)) })},
-	{"certificate_expiry_timestamp_seconds", gauge, "certificate", "When a spoke's certificate (spoke) or a hub's certificate authority (authority) expires.",
+	{"certificate_expiry_timestamp_seconds", gauge,
+		"certificate", "When a spoke's certificate (spoke) or a hub's certificate authority (authority) expires.",
 		func(s *Snapshot, out samples) {
 			which := "authority"
 			if s.Link != nil {
@@ -52,15 +53,19 @@ var nodeMetrics = section{"Node", "Every node has these, and the standard `go_*`
 		}},
 }}
 
-var requestMetrics = section{"Clients' requests", "Reads that the kernel answers from its page cache never reach the node, and are not counted.", []metric{
-	{"requests_total", counter, "protocol operation", "Requests answered.", calls(frontEnds)},
-	{"request_errors_total", counter, "protocol operation outcome", "Requests that were refused, such as a lookup of a missing name, or that failed through no fault of the client.", callErrors(frontEnds)},
-	{"request_duration_seconds", histogram, "protocol operation", "Time to answer a request. For S3 it includes the transfer of the body.", latencies(frontEnds)},
-	{"request_bytes_total", counter, "protocol operation", "File content read or written.", callBytes(frontEnds)},
-}}
+var requestMetrics = section{"Clients' requests",
+	"Reads that the kernel answers from its page cache never reach the node, and are not counted.", []metric{
+		{"requests_total", counter, "protocol operation", "Requests answered.", calls(frontEnds)},
+		{"request_errors_total", counter, "protocol operation outcome", "Requests that were refused, " +
+			"such as a lookup of a missing name, or that failed through no fault of the client.", callErrors(frontEnds)},
+		{"request_duration_seconds", histogram,
+			"protocol operation", "Time to answer a request. For S3 it includes the transfer of the body.", latencies(frontEnds)},
+		{"request_bytes_total", counter, "protocol operation", "File content read or written.", callBytes(frontEnds)},
+	}}
 
 var cacheMetrics = section{"Cache and prefetch", "", []metric{
-	{"cache_reads_total", counter, "namespace result", "Reads of chunks that were cached (hit), had to be fetched (miss), or were already on their way (late).",
+	{"cache_reads_total", counter,
+		"namespace result", "Reads of chunks that were cached (hit), had to be fetched (miss), or were already on their way (late).",
 		eachSpokeNamespace(func(n *admin.Namespace, out samples) {
 			out.add(float64(n.Spoke.Hits), n.Name, "hit")
 			out.add(float64(n.Spoke.Misses), n.Name, "miss")
@@ -69,7 +74,8 @@ var cacheMetrics = section{"Cache and prefetch", "", []metric{
 	{"cache_bytes", gauge, "cache", "Disk space that a cache uses.", perCache(func(c *admin.Cache) int64 { return c.Bytes })},
 	{"cache_limit_bytes", gauge, "cache", "Disk space that a cache may use.", perCache(func(c *admin.Cache) int64 { return c.Limit })},
 	{"cache_evictions_total", counter, "cache", "Blobs evicted.", perCache(func(c *admin.Cache) int64 { return c.Evictions })},
-	{"cache_corrupt_total", counter, "cache", "Damaged blobs that were dropped and fetched again.", perCache(func(c *admin.Cache) int64 { return c.Corrupt })},
+	{"cache_corrupt_total", counter, "cache", "Damaged blobs that were dropped and fetched again.",
+		perCache(func(c *admin.Cache) int64 { return c.Corrupt })},
 	{"site_cache_nodes", gauge, "state", "Live nodes that share the site's cache, this one included: used, or avoided after a failure.",
 		func(s *Snapshot, out samples) {
 			if c := s.SiteCache; c != nil {
@@ -91,7 +97,8 @@ var cacheMetrics = section{"Cache and prefetch", "", []metric{
 			}
 			return failed
 		})},
-	{"prefetch_bytes_total", counter, "namespace result", "Prefetched bytes that were read (used), asked for before they had arrived (late), or given up unread (wasted).",
+	{"prefetch_bytes_total", counter, "namespace result",
+		"Prefetched bytes that were read (used), asked for before they had arrived (late), or given up unread (wasted).",
 		eachSpokeNamespace(func(n *admin.Namespace, out samples) {
 			out.add(float64(n.Spoke.PrefetchUsed), n.Name, "used")
 			out.add(float64(n.Spoke.PrefetchLate), n.Name, "late")
@@ -136,58 +143,84 @@ var leaseMetrics = section{"Leases and write-back", "A hub node has these for th
 		perSpokeNamespace(func(n *admin.Namespace) float64 { return float64(n.Parked) })},
 }}
 
-var wanMetrics = section{"WAN", "Spokes only. [Monitoring](../operate/monitoring.md#where-the-wan-bytes-go) shows how these add up.", []metric{
-	{"wan_connected", gauge, "", "1 if the hub answers.", ofLink(func(l *admin.Link) float64 { return bit(l.Error == "") })},
-	{"wan_socket_bytes_total", counter, "direction", "Bytes on the sockets to the hub, with TLS.", perFlow(func(f *admin.Flow) float64 { return float64(f.Socket) })},
-	{"wan_logical_bytes_total", counter, "direction", "Bytes that clients read (down) and wrote (up).", perFlow(func(f *admin.Flow) float64 { return float64(f.Logical) })},
-	{"wan_saved_bytes_total", counter, "direction by", "Bytes kept off the link by cache, deduplication and compression.",
-		eachFlow(func(f *admin.Flow, direction string, out samples) {
-			out.add(float64(f.SavedByCache), direction, "cache")
-			out.add(float64(f.SavedByDeduplication), direction, "deduplication")
-			out.add(float64(f.SavedByCompression), direction, "compression")
-		})},
-	{"wan_metadata_bytes_total", counter, "direction", "Bytes of messages other than file content, before compression.", perFlow(func(f *admin.Flow) float64 { return float64(f.Metadata) })},
-	{"wan_surplus_bytes", gauge, "direction", "Content transferred beyond what clients asked for, such as prefetched data that is still unread.", perFlow(func(f *admin.Flow) float64 { return float64(f.Surplus) })},
-	{"wan_pending_bytes", gauge, "direction", "Written bytes that are not yet published. Always 0 downwards.", perFlow(func(f *admin.Flow) float64 { return float64(f.Pending) })},
-	{"wan_rate_limit_bytes_per_second", gauge, "direction", "The configured rate, or 0 for none.", perFlow(func(f *admin.Flow) float64 { return float64(f.Rate) })},
-	{"wan_throttled_seconds_total", counter, "direction", "Time that transfers waited for the rate limit.", perFlow(func(f *admin.Flow) float64 { return f.Throttled.Seconds() })},
-	{"wan_egress_today_bytes", gauge, "", "Bytes received from the hub since 00:00 UTC, over restarts.", ofLink(func(l *admin.Link) float64 { return float64(l.EgressToday) })},
-	{"wan_egress_limit_bytes", gauge, "", "The daily egress budget, or 0 for none.", ofLink(func(l *admin.Link) float64 { return float64(l.EgressLimit) })},
-	{"wan_egress_stopped", gauge, "traffic", "1 if the budget has stopped prefetch, or reads.",
-		func(s *Snapshot, out samples) {
-			if s.Link != nil {
-				out.add(bit(s.Link.PrefetchStopped), "prefetch")
-				out.add(bit(s.Link.ReadsStopped), "reads")
-			}
-		}},
-}}
+var wanMetrics = section{"WAN",
+	"Spokes only. [Monitoring](../operate/monitoring.md#where-the-wan-bytes-go) shows how these add up.", []metric{
+		{"wan_connected", gauge, "", "1 if the hub answers.", ofLink(func(l *admin.Link) float64 { return bit(l.Error == "") })},
+		{"wan_socket_bytes_total", counter, "direction", "Bytes on the sockets to the hub, with TLS.",
+			perFlow(func(f *admin.Flow) float64 { return float64(f.Socket) })},
+		{"wan_logical_bytes_total", counter, "direction", "Bytes that clients read (down) and wrote (up).",
+			perFlow(func(f *admin.Flow) float64 { return float64(f.Logical) })},
+		{"wan_saved_bytes_total", counter, "direction by", "Bytes kept off the link by cache, deduplication and compression.",
+			eachFlow(func(f *admin.Flow, direction string, out samples) {
+				out.add(float64(f.SavedByCache), direction, "cache")
+				out.add(float64(f.SavedByDeduplication), direction, "deduplication")
+				out.add(float64(f.SavedByCompression), direction, "compression")
+			})},
+		{"wan_metadata_bytes_total", counter, "direction", "Bytes of messages other than file content, before compression.",
+			perFlow(func(f *admin.Flow) float64 { return float64(f.Metadata) })},
+		{"wan_surplus_bytes", gauge, "direction", "Content transferred beyond what clients asked for, " +
+			"such as prefetched data that is still unread.", perFlow(func(f *admin.Flow) float64 { return float64(f.Surplus) })},
+		{"wan_pending_bytes", gauge, "direction", "Written bytes that are not yet published. Always 0 downwards.",
+			perFlow(func(f *admin.Flow) float64 { return float64(f.Pending) })},
+		{"wan_rate_limit_bytes_per_second", gauge, "direction", "The configured rate, or 0 for none.",
+			perFlow(func(f *admin.Flow) float64 { return float64(f.Rate) })},
+		{"wan_throttled_seconds_total", counter, "direction", "Time that transfers waited for the rate limit.",
+			perFlow(func(f *admin.Flow) float64 { return f.Throttled.Seconds() })},
+		{"wan_egress_today_bytes", gauge, "", "Bytes received from the hub since 00:00 UTC, over restarts.",
+			ofLink(func(l *admin.Link) float64 { return float64(l.EgressToday) })},
+		{"wan_egress_limit_bytes", gauge, "", "The daily egress budget, or 0 for none.",
+			ofLink(func(l *admin.Link) float64 { return float64(l.EgressLimit) })},
+		{"wan_egress_stopped", gauge, "traffic", "1 if the budget has stopped prefetch, or reads.",
+			func(s *Snapshot, out samples) {
+				if s.Link != nil {
+					out.add(bit(s.Link.PrefetchStopped), "prefetch")
+					out.add(bit(s.Link.ReadsStopped), "reads")
+				}
+			}},
+	}}
 
 var hubMetrics = section{"Hub", "Sessions, commands, recalls and scrubbing are counted at the node that leads the namespace.", []metric{
 	{"hub_calls_total", counter, "method", "Calls of spokes answered over the network.", calls(observe.Hub)},
 	{"hub_call_errors_total", counter, "method outcome", "Calls that were refused or redirected, or that failed.", callErrors(observe.Hub)},
-	{"hub_call_duration_seconds", histogram, "method", "Time to answer a call. Events, Pipeline and Await last as long as the spoke wants.", latencies(observe.Hub)},
-	{"hub_sessions", gauge, "namespace", "Open sessions.", perHubNamespace(func(n *admin.Namespace) float64 { return float64(len(n.Sessions)) })},
-	{"hub_sessions_expired_total", counter, "namespace", "Sessions ended because their lease was not renewed.", perHubNamespace(func(n *admin.Namespace) float64 { return float64(n.Hub.Expired) })},
-	{"hub_commands_total", counter, "namespace", "Changes committed for spokes.", perHubNamespace(func(n *admin.Namespace) float64 { return float64(n.Hub.Commands) })},
-	{"hub_recalls_total", counter, "namespace", "Recalls sent.", perHubNamespace(func(n *admin.Namespace) float64 { return float64(n.Hub.Recalls) })},
-	{"hub_recalls_pending", gauge, "namespace", "Recalls not yet answered.", perHubNamespace(func(n *admin.Namespace) float64 { return float64(n.Hub.RecallsPending) })},
+	{"hub_call_duration_seconds", histogram,
+		"method", "Time to answer a call. Events, Pipeline and Await last as long as the spoke wants.", latencies(observe.Hub)},
+	{"hub_sessions", gauge, "namespace", "Open sessions.",
+		perHubNamespace(func(n *admin.Namespace) float64 { return float64(len(n.Sessions)) })},
+	{"hub_sessions_expired_total", counter, "namespace", "Sessions ended because their lease was not renewed.",
+		perHubNamespace(func(n *admin.Namespace) float64 { return float64(n.Hub.Expired) })},
+	{"hub_commands_total", counter, "namespace", "Changes committed for spokes.",
+		perHubNamespace(func(n *admin.Namespace) float64 { return float64(n.Hub.Commands) })},
+	{"hub_recalls_total", counter,
+		"namespace", "Recalls sent.", perHubNamespace(func(n *admin.Namespace) float64 { return float64(n.Hub.Recalls) })},
+	{"hub_recalls_pending", gauge, "namespace", "Recalls not yet answered.",
+		perHubNamespace(func(n *admin.Namespace) float64 { return float64(n.Hub.RecallsPending) })},
 	{"hub_locks_stalled", gauge, "namespace", "Waits for locks whose node has missed a renewal of its lease.",
 		perHubNamespace(func(n *admin.Namespace) float64 { return float64(n.Hub.StalledLocks) })},
-	{"held_files", gauge, "namespace", "Files that no site can use, because a spoke that is away has changes to them.", perHubNamespace(func(n *admin.Namespace) float64 { return float64(n.Hub.HeldFiles) })},
-	{"namespace_bytes", gauge, "namespace", "Size of the namespace's files.", perHubNamespace(func(n *admin.Namespace) float64 { return float64(n.Usage.Bytes - n.Usage.FreeBytes) })},
-	{"namespace_inodes", gauge, "namespace", "Number of its files and directories.", perHubNamespace(func(n *admin.Namespace) float64 { return float64(n.Usage.Inodes - n.Usage.FreeInodes) })},
-	{"restore_unconfirmed", gauge, "namespace", "1 after a restore or rollback, until it is confirmed.", perHubNamespace(func(n *admin.Namespace) float64 { return bit(n.Unconfirmed) })},
-	{"scrub_bytes_total", counter, "namespace", "Bytes of packs verified.", perHubNamespace(func(n *admin.Namespace) float64 { return float64(n.Scrubbed) })},
-	{"scrub_bad_packs_total", counter, "namespace", "Packs found missing or damaged.", perHubNamespace(func(n *admin.Namespace) float64 { return float64(n.BadPacks) })},
-	{"lost_blobs", gauge, "namespace", "Blobs that files need and the bucket has lost.", perHubNamespace(func(n *admin.Namespace) float64 { return float64(n.Lost) })},
+	{"held_files", gauge, "namespace", "Files that no site can use, because a spoke that is away has changes to them.",
+		perHubNamespace(func(n *admin.Namespace) float64 { return float64(n.Hub.HeldFiles) })},
+	{"namespace_bytes", gauge, "namespace", "Size of the namespace's files.",
+		perHubNamespace(func(n *admin.Namespace) float64 { return float64(n.Usage.Bytes - n.Usage.FreeBytes) })},
+	{"namespace_inodes", gauge, "namespace", "Number of its files and directories.",
+		perHubNamespace(func(n *admin.Namespace) float64 { return float64(n.Usage.Inodes - n.Usage.FreeInodes) })},
+	{"restore_unconfirmed", gauge, "namespace", "1 after a restore or rollback, until it is confirmed.",
+		perHubNamespace(func(n *admin.Namespace) float64 { return bit(n.Unconfirmed) })},
+	{"scrub_bytes_total", counter, "namespace", "Bytes of packs verified.",
+		perHubNamespace(func(n *admin.Namespace) float64 { return float64(n.Scrubbed) })},
+	{"scrub_bad_packs_total", counter, "namespace", "Packs found missing or damaged.",
+		perHubNamespace(func(n *admin.Namespace) float64 { return float64(n.BadPacks) })},
+	{"lost_blobs", gauge, "namespace", "Blobs that files need and the bucket has lost.",
+		perHubNamespace(func(n *admin.Namespace) float64 { return float64(n.Lost) })},
 }}
 
 var raftMetrics = section{"Raft", "Each hub node reports its own view.", []metric{
-	{"raft_has_leader", gauge, "group", "1 if the group has a leader.", perGroup(func(g *admin.Group) float64 { return bit(g.Leader != "") })},
+	{"raft_has_leader", gauge, "group", "1 if the group has a leader.",
+		perGroup(func(g *admin.Group) float64 { return bit(g.Leader != "") })},
 	{"raft_is_leader", gauge, "group", "1 if this node leads it.", perGroup(func(g *admin.Group) float64 { return bit(g.Leading) })},
-	{"raft_term", gauge, "group", "The term, which rises with each election.", perGroup(func(g *admin.Group) float64 { return float64(g.Term) })},
+	{"raft_term", gauge, "group", "The term, which rises with each election.",
+		perGroup(func(g *admin.Group) float64 { return float64(g.Term) })},
 	{"raft_voters", gauge, "group", "Nodes that vote.", perGroup(func(g *admin.Group) float64 { return float64(g.Voters) })},
-	{"raft_applied_index", gauge, "group", "The last log entry that this node has applied.", perGroup(func(g *admin.Group) float64 { return float64(g.Applied) })},
+	{"raft_applied_index", gauge, "group", "The last log entry that this node has applied.",
+		perGroup(func(g *admin.Group) float64 { return float64(g.Applied) })},
 	{"hub_nodes", gauge, "", "Nodes of the hub.", ofHub(func(s *Snapshot) float64 { return float64(max(len(s.Members), 1)) })},
 	{"hub_member_up", gauge, "member", "0 if this node has not reached that hub node for 5 seconds.",
 		func(s *Snapshot, out samples) {
@@ -199,17 +232,21 @@ var raftMetrics = section{"Raft", "Each hub node reports its own view.", []metri
 
 var bucketMetrics = section{"Bucket and backups", "Hub nodes only. Retries inside the S3 client count as one request.", []metric{
 	{"bucket_requests_total", counter, "operation", "Requests to the bucket.", calls(observe.Bucket)},
-	{"bucket_request_errors_total", counter, "operation outcome", "Requests that were refused, such as for a missing object, or that failed.", callErrors(observe.Bucket)},
+	{"bucket_request_errors_total", counter,
+		"operation outcome", "Requests that were refused, such as for a missing object, or that failed.", callErrors(observe.Bucket)},
 	{"bucket_request_duration_seconds", histogram, "operation", "Duration of a request.", latencies(observe.Bucket)},
 	{"bucket_bytes_total", counter, "operation", "Bytes put and got.", callBytes(observe.Bucket)},
-	{"bucket_failing", gauge, "", "1 if the last PUT or the last GET failed.", ofHub(func(s *Snapshot) float64 { return bit(s.Bucket.Fault != "") })},
-	{"backup_age_seconds", gauge, "", "Age of the last metadata backup. Only the node that leads the system group has it, from a minute after its start.",
+	{"bucket_failing", gauge, "", "1 if the last PUT or the last GET failed.",
+		ofHub(func(s *Snapshot) float64 { return bit(s.Bucket.Fault != "") })},
+	{"backup_age_seconds", gauge,
+		"", "Age of the last metadata backup. Only the node that leads the system group has it, from a minute after its start.",
 		func(s *Snapshot, out samples) {
 			if health.LeadsHub(&s.Status) && !s.Backup.Last.IsZero() {
 				out.add(max(0, s.Time.Sub(s.Backup.Last).Seconds()))
 			}
 		}},
-	{"backup_interval_seconds", gauge, "", "The configured time between backups.", ofHub(func(s *Snapshot) float64 { return s.Backup.Every.Seconds() })},
+	{"backup_interval_seconds", gauge, "", "The configured time between backups.",
+		ofHub(func(s *Snapshot) float64 { return s.Backup.Every.Seconds() })},
 	{"backup_failing", gauge, "", "1 if this node leads the system group and its last backup failed.",
 		ofHub(func(s *Snapshot) float64 { return bit(health.LeadsHub(&s.Status) && s.Backup.Error != "") })},
 }}

@@ -55,7 +55,8 @@ func OpenThrough(s config.Cache, home disk.Dir, h host.Host, view func(disk.Dir)
 		}
 	}
 	var err error
-	if c.Pool, err = cache.OpenPool(cache.Config{Capacity: s.Size.Bytes, MinFree: s.MinFree.Bytes, Splice: s.Splice}, disks, log); err != nil {
+	if c.Pool, err = cache.OpenPool(cache.Config{Capacity: s.Size.Bytes, MinFree: s.MinFree.Bytes, Splice: s.Splice},
+		disks, log); err != nil {
 		return nil, errors.Join(err, c.unlock())
 	}
 	if limit := c.Stats().Limit; limit < s.Size.Bytes {
@@ -156,5 +157,6 @@ func (c *Cache) Status() (admin.Cache, []admin.CacheDisk) {
 			disks[len(disks)-1].Error = d.Err.Error()
 		}
 	}
-	return admin.Cache{Bytes: st.Bytes, Limit: st.Limit, Hits: st.Hits, Misses: st.Misses, Corrupt: st.Corrupt, Evictions: st.Evicted}, disks
+	return admin.Cache{Bytes: st.Bytes, Limit: st.Limit, Hits: st.Hits,
+		Misses: st.Misses, Corrupt: st.Corrupt, Evictions: st.Evicted}, disks
 }

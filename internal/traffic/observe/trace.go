@@ -138,7 +138,8 @@ func startStep(ctx context.Context, name string, kind trace.SpanKind) (context.C
 	if parent == nil {
 		return ctx, Step{}
 	}
-	_, span := parent.TracerProvider().Tracer(Scope).Start(trace.ContextWithSpan(context.Background(), parent), name, trace.WithSpanKind(kind))
+	_, span := parent.TracerProvider().Tracer(Scope).Start(trace.ContextWithSpan(context.Background(), parent),
+		name, trace.WithSpanKind(kind))
 	return withSpan(ctx, span), Step{span}
 }
 

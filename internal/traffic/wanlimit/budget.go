@@ -16,7 +16,8 @@ const PrefetchShare = 0.8
 var (
 	// ErrPrefetchStopped refuses a prefetch. It counts as unavailable, so a reader who waited for that prefetch fetches
 	// the data itself.
-	ErrPrefetchStopped = fmt.Errorf("prefetch has used its share of spoke.limits.daily_egress, and resumes at 00:00 UTC: %w", storage.ErrUnavailable)
+	ErrPrefetchStopped = fmt.Errorf("prefetch has used its share of spoke.limits.daily_egress, and resumes at 00:00 UTC: %w",
+		storage.ErrUnavailable)
 	// ErrBudgetSpent refuses a read.
 	ErrBudgetSpent = fmt.Errorf("spoke.limits.daily_egress is used up until 00:00 UTC: %w", fabric.Quota)
 )

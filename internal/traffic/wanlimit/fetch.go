@@ -30,7 +30,9 @@ func (l *Limiter) Fetch(ctx context.Context, from storage.Blobs, class storage.C
 			var received int64
 			piece, bytes := firstPiece(wanted, size)
 			if rest = wanted[len(piece):]; len(piece) > 0 {
-				more = l.transfer(ctx, class, bytes, counting(&received, yield), func() iter.Seq2[storage.Blob, error] { return from.Fetch(unwatched, class, piece) })
+				more = l.transfer(ctx, class, bytes, counting(&received, yield), func() iter.Seq2[storage.Blob, error] {
+					return from.Fetch(unwatched, class, piece)
+				})
 			}
 			l.down.settle(turn, received)
 		}
@@ -38,7 +40,9 @@ func (l *Limiter) Fetch(ctx context.Context, from storage.Blobs, class storage.C
 }
 
 // FetchRange is from.FetchRange within the limits. Ranges are small, and are not split.
-func (l *Limiter) FetchRange(ctx context.Context, from storage.Blobs, class storage.Class, root storage.Ref, off, n int64) iter.Seq2[storage.Blob, error] {
+func (l *Limiter) FetchRange(
+	ctx context.Context, from storage.Blobs, class storage.Class, root storage.Ref, off, n int64,
+) iter.Seq2[storage.Blob, error] {
 	return func(yield func(storage.Blob, error) bool) {
 		if l.down.rate.Load() > 0 {
 			turn, wanted, err := l.awaitTurn(ctx, class, n, storage.QueueWatcherOf(ctx), []storage.Ref{root})
@@ -77,7 +81,9 @@ func (l *Limiter) pieceSize(ctx context.Context, class storage.Class) int64 {
 
 // awaitTurn waits for the link and reserves bytes of it. It returns those of refs that are still wanted: meanwhile a
 // reader may have taken some over from a prefetch.
-func (l *Limiter) awaitTurn(ctx context.Context, class storage.Class, reserve int64, watcher storage.QueueWatcher, refs []storage.Ref) (*ticket, []storage.Ref, error) {
+func (l *Limiter) awaitTurn(
+	ctx context.Context, class storage.Class, reserve int64, watcher storage.QueueWatcher, refs []storage.Ref,
+) (*ticket, []storage.Ref, error) {
 	prio := background
 	if class == storage.Demand {
 		prio = demand
@@ -107,7 +113,10 @@ func firstPiece(refs []storage.Ref, size int64) (piece []storage.Ref, bytes int6
 }
 
 // transfer runs one fetch if the budget allows it, and reports whether the caller wants another.
-func (l *Limiter) transfer(ctx context.Context, class storage.Class, bytes int64, yield func(storage.Blob, error) bool, fetch func() iter.Seq2[storage.Blob, error]) bool {
+func (l *Limiter) transfer(
+	ctx context.Context, class storage.Class, bytes int64, yield func(storage.Blob, error) bool,
+	fetch func() iter.Seq2[storage.Blob, error],
+) bool {
 	if err := l.budget.reserve(ctx, class, bytes); err != nil {
 		yield(storage.Blob{}, err)
 		return false

@@ -102,7 +102,9 @@ func (a *Account) Fade() {
 func (a *Account) Report() (all []prefetch.ModelReport) {
 	for m, n := range a.models {
 		if n.fetched > 0 {
-			all = append(all, prefetch.ModelReport{Name: Model(m).String(), Fetched: n.fetched, Used: n.used, Late: n.late, Wasted: n.wasted})
+			all = append(all, prefetch.ModelReport{
+				Name: Model(m).String(), Fetched: n.fetched, Used: n.used, Late: n.late, Wasted: n.wasted,
+			})
 		}
 	}
 	return all

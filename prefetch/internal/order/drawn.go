@@ -108,7 +108,8 @@ func (d *Drawn) AddWorkers(indexes [][]int32, visits []Visit, batch int) bool {
 				continue
 			}
 			number := randperm.PairDistance / size // of the batch, which the workers take in turn
-			files, at := workers[number%len(workers)], number/len(workers)*size+randperm.PairDistance%size
+			files := workers[number%len(workers)]
+			at := number/len(workers)*size + randperm.PairDistance%size
 			if at >= len(files) {
 				continue
 			}

@@ -27,7 +27,8 @@ func (l *epochLog) end(totals prefetch.EpochReport) {
 
 func (l *epochLog) current(totals prefetch.EpochReport) prefetch.EpochReport {
 	return prefetch.EpochReport{
-		Number: totals.Number, Opens: totals.Opens - l.start.Opens, Read: totals.Read - l.start.Read, Waited: totals.Waited - l.start.Waited,
+		Number: totals.Number, Opens: totals.Opens - l.start.Opens,
+		Read: totals.Read - l.start.Read, Waited: totals.Waited - l.start.Waited,
 		Hits: max(0, totals.Hits-l.start.Hits), // a file of the epoch before may have missed since
 	}
 }

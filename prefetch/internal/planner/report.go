@@ -91,7 +91,8 @@ func (p *Planner) Explain(ino fabric.Ino) (job int, reasons []string) {
 	say := func(format string, args ...any) { reasons = append(reasons, fmt.Sprintf(format, args...)) }
 	if i := slices.IndexFunc(p.sets, func(s *dataSet) bool { return s.hasRecordsOf(ino) }); i >= 0 {
 		s := p.sets[i]
-		say("It has %d records of job %d (%s), which are fetched and kept one by one.", len(s.records.inFile[ino].entries), s.id, s.pattern())
+		say("It has %d records of job %d (%s), which are fetched and kept one by one.",
+			len(s.records.inFile[ino].entries), s.id, s.pattern())
 		return s.id, reasons
 	}
 	s, n := p.find(ino)

@@ -236,7 +236,8 @@ func (p *Planner) makeRoom(c candidate, n int64) bool {
 		if s.heldBytes+n <= s.share && p.takeFromOthers(s) || p.evict(s, beyond) {
 			continue
 		}
-		if !c.displaces || !p.takeFromOthers(s) && !slices.ContainsFunc(p.sets, func(o *dataSet) bool { return o != s && p.evict(o, p.soon(o)) }) {
+		if !c.displaces ||
+			!p.takeFromOthers(s) && !slices.ContainsFunc(p.sets, func(o *dataSet) bool { return o != s && p.evict(o, p.soon(o)) }) {
 			return false
 		}
 	}

@@ -278,7 +278,10 @@ func (p *Planner) learnRecords(s *dataSet) {
 		}
 	}
 	set.sortRecords()
-	set.records.learned, set.orders.indexes, set.mode, set.pace = true, [][]int32{index}, s.mode, s.pace
+	set.records.learned = true
+	set.orders.indexes = [][]int32{index}
+	set.mode = s.mode
+	set.pace = s.pace
 	set.account.Read(set.bytes)
 	set.addCounters(s)
 	set.byEpoch.end(set.counters())

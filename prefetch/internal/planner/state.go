@@ -106,7 +106,8 @@ func (p *Planner) Restore(st State) {
 	}
 	var reads []history.Entry
 	for r, le := st.Reads, binary.LittleEndian; len(r) >= readLen; r = r[readLen:] {
-		if e := (history.Entry{Ino: fabric.Ino(le.Uint64(r)), Off: int64(le.Uint64(r[8:])), Size: int64(le.Uint64(r[16:])), Group: r[24]}); e.Ino != 0 && e.Off >= 0 && e.Off < e.Size && e.Size <= fabric.MaxFileSize {
+		if e := (history.Entry{Ino: fabric.Ino(le.Uint64(r)), Off: int64(le.Uint64(r[8:])), Size: int64(le.Uint64(r[16:])),
+			Group: r[24]}); e.Ino != 0 && e.Off >= 0 && e.Off < e.Size && e.Size <= fabric.MaxFileSize {
 			reads = append(reads, e)
 		}
 	}

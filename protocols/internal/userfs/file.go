@@ -37,7 +37,9 @@ type File struct {
 // Open opens a file with the flags of package os, other than O_APPEND. mode is that of a new file.
 func (f FS) Open(ctx context.Context, name string, flag int, mode uint16) (_ *File, err error) {
 	defer f.measure("open", name)(&err)
-	how := map[int]fabric.OpenMode{os.O_RDONLY: fabric.OpenRead, os.O_WRONLY: fabric.OpenWrite, os.O_RDWR: fabric.OpenRead | fabric.OpenWrite}[flag&3]
+	how := map[int]fabric.OpenMode{
+		os.O_RDONLY: fabric.OpenRead, os.O_WRONLY: fabric.OpenWrite, os.O_RDWR: fabric.OpenRead | fabric.OpenWrite,
+	}[flag&3]
 	p, created, err := f.findOrCreate(ctx, name, flag, mode)
 	if err != nil {
 		return nil, err
@@ -90,7 +92,8 @@ func (f FS) open(ctx context.Context, p *place, how fabric.OpenMode) (*File, err
 	if err != nil {
 		return nil, err
 	}
-	return &File{ctx: ctx, tree: f.Tree, portal: p.portal.Name(), name: p.name(), fs: p.fs, file: file, writes: how&fabric.OpenWrite != 0}, nil
+	return &File{ctx: ctx, tree: f.Tree, portal: p.portal.Name(), name: p.name(),
+		fs: p.fs, file: file, writes: how&fabric.OpenWrite != 0}, nil
 }
 
 func checkRegular(a *fabric.Attr) error {

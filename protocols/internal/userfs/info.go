@@ -26,7 +26,8 @@ var fileTypes = [...]fs.FileMode{
 // Mode implements fs.FileInfo.
 func (i Info) Mode() fs.FileMode {
 	mode := fileTypes[i.Attr.Type] | fs.FileMode(i.Attr.Mode&fabric.ModePerm)
-	for bit, flag := range map[uint16]fs.FileMode{fabric.ModeSetuid: fs.ModeSetuid, fabric.ModeSetgid: fs.ModeSetgid, fabric.ModeSticky: fs.ModeSticky} {
+	for bit, flag := range map[uint16]fs.FileMode{fabric.ModeSetuid: fs.ModeSetuid,
+		fabric.ModeSetgid: fs.ModeSetgid, fabric.ModeSticky: fs.ModeSticky} {
 		if i.Attr.Mode&bit != 0 {
 			mode |= flag
 		}

@@ -206,7 +206,10 @@ func (w *walker) step(ctx context.Context, follow bool) error {
 		if isReserved(w.fs, at.Ino, w.rest[0]) {
 			return errReserved
 		}
-		w.names, w.passed, w.rest, at = append(w.names, w.rest[0]), append(w.passed, a), w.rest[1:], a
+		w.names = append(w.names, w.rest[0])
+		w.passed = append(w.passed, a)
+		w.rest = w.rest[1:]
+		at = a
 		if a.Type == fabric.TypeSymlink && (follow || len(w.rest) > 0) {
 			return w.followLink(ctx, a.Ino)
 		}

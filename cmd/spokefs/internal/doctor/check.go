@@ -97,8 +97,10 @@ func checkClock(m Machine) []Finding {
 func checkKernel(m Machine) []Finding {
 	r := report{check: "kernel"}
 	var major, minor int
-	if _, err := fmt.Sscanf(m.Kernel, "%d.%d", &major, &minor); err == nil && slices.Compare([]int{major, minor}, []int{minKernelMajor, minKernelMinor}) < 0 {
-		r.add(Warning, "upgrade the kernel", "Linux %s is older than %d.%d, the oldest supported version", m.Kernel, minKernelMajor, minKernelMinor)
+	if _, err := fmt.Sscanf(m.Kernel, "%d.%d",
+		&major, &minor); err == nil && slices.Compare([]int{major, minor}, []int{minKernelMajor, minKernelMinor}) < 0 {
+		r.add(Warning, "upgrade the kernel", "Linux %s is older than %d.%d, the oldest supported version",
+			m.Kernel, minKernelMajor, minKernelMinor)
 	}
 	if m.Swap {
 		r.add(Warning, "use encrypted swap, or turn it off with 'swapoff -a'", "swap is on, so keys in memory may be written to disk")
@@ -135,8 +137,10 @@ func checkSocketBuffers(m Machine) []Finding {
 		largest int64
 	}{{"tcp_rmem", m.TCPReceive}, {"tcp_wmem", m.TCPSend}} {
 		if b.largest < wantTCPBuffer {
-			r.add(Warning, fmt.Sprintf("run 'sysctl -w net.ipv4.%s=\"4096 131072 %d\"', and keep it in /etc/sysctl.d", b.name, 2*wantTCPBuffer),
-				"net.ipv4.%s allows %s, so one connection carries at most %d Mbit/s at a round trip of 100 ms", b.name, size(b.largest), b.largest*8*10/1e6)
+			r.add(Warning,
+				fmt.Sprintf("run 'sysctl -w net.ipv4.%s=\"4096 131072 %d\"', and keep it in /etc/sysctl.d", b.name, 2*wantTCPBuffer),
+				"net.ipv4.%s allows %s, so one connection carries at most %d Mbit/s at a round trip of 100 ms",
+				b.name, size(b.largest), b.largest*8*10/1e6)
 		}
 	}
 	return r.orOK("TCP buffers may grow to %s", size(min(m.TCPReceive, m.TCPSend)))
@@ -149,7 +153,9 @@ func checkReadAhead(m Machine) []Finding {
 	}
 	for _, mount := range m.NFSMounts {
 		if mount.ReadAheadKiB < wantReadAheadKiB {
-			r.add(Warning, fmt.Sprintf("after each mount, run 'echo %d > /sys/class/bdi/%s/read_ahead_kb', or set it in [nfsrahead] of /etc/nfs.conf", 4*wantReadAheadKiB, mount.Device),
+			r.add(Warning,
+				fmt.Sprintf("after each mount, run 'echo %d > /sys/class/bdi/%s/read_ahead_kb', "+
+					"or set it in [nfsrahead] of /etc/nfs.conf", 4*wantReadAheadKiB, mount.Device),
 				"%s reads only %d KiB ahead, which slows sequential reads", mount.Dir, mount.ReadAheadKiB)
 		}
 	}
@@ -179,7 +185,8 @@ func checkPorts(n Node) []Finding {
 		case n.Running:
 			r.add(Warning, "restart the node if the address was changed", "%s: the running node does not answer: %s", p.Key, p.Error)
 		default:
-			r.add(Error, "stop the program that 'ss -ltnp' shows there, or choose an address of this machine; ports below 1024 need root", "%s: %s", p.Key, p.Error)
+			r.add(Error, "stop the program that 'ss -ltnp' shows there, or choose an address of this machine; "+
+				"ports below 1024 need root", "%s: %s", p.Key, p.Error)
 		}
 	}
 	switch {
@@ -213,10 +220,12 @@ func checkDisks(n Node) (all []Finding) {
 		if d.Free < minFree {
 			r.add(Error, "free some space, or move it to a larger disk", "%s has only %s free", where, size(d.Free))
 		} else if d.Wanted > 0 && d.Free < wanted[d.Device] {
-			r.add(Warning, "lower cache or journal, or add a disk with cache_dirs", "%s has %s free, but the settings allow %s more", where, size(d.Free), size(wanted[d.Device]))
+			r.add(Warning, "lower cache or journal, or add a disk with cache_dirs", "%s has %s free, but the settings allow %s more",
+				where, size(d.Free), size(wanted[d.Device]))
 		}
 		if d.Fsync > slowFsync {
-			r.add(Warning, "move it to an SSD that is not busy", "%s takes %v for an fsync, and every durable change waits for one", where, d.Fsync.Round(time.Millisecond))
+			r.add(Warning, "move it to an SSD that is not busy", "%s takes %v for an fsync, and every durable change waits for one",
+				where, d.Fsync.Round(time.Millisecond))
 		}
 		all = append(all, r.orOK("%s has %s free", where, size(d.Free))...)
 	}
@@ -227,10 +236,12 @@ func checkHubLink(n Node, now time.Time) []Finding {
 	r := report{check: "hub"}
 	switch {
 	case n.JoinError != "":
-		r.add(Error, "run 'spokefs spoke join TOKEN --data DIR' with the directory of spoke.data", "the node has no certificate: %s", n.JoinError)
+		r.add(Error, "run 'spokefs spoke join TOKEN --data DIR' with the directory of spoke.data",
+			"the node has no certificate: %s", n.JoinError)
 		return r.findings
 	case now.Before(n.CertFrom):
-		r.add(Error, fixClock+", here and at the hub", "this clock is at least %v behind the hub's, so the node's certificate is not valid yet", n.CertFrom.Sub(now).Round(time.Second))
+		r.add(Error, fixClock+", here and at the hub", "this clock is at least %v behind the hub's, "+
+			"so the node's certificate is not valid yet", n.CertFrom.Sub(now).Round(time.Second))
 	case now.After(n.CertUntil):
 		r.add(Warning, "check the clock, and start the node, which renews it; after hub.absence (30 days) it must join again",
 			"the node's certificate expired at %s", n.CertUntil.UTC().Format(time.RFC3339))
@@ -241,7 +252,8 @@ func checkHubLink(n Node, now time.Time) []Finding {
 	}
 	for _, p := range n.Hubs {
 		if p.Error != "" {
-			r.add(level, "check that the hub node runs, and that firewalls allow TCP to it", "cannot reach the hub node at %s: %s", p.Address, p.Error)
+			r.add(level, "check that the hub node runs, and that firewalls allow TCP to it", "cannot reach the hub node at %s: %s",
+				p.Address, p.Error)
 		}
 	}
 	return r.orOK("joined, and every known hub node accepts connections")
@@ -255,13 +267,15 @@ func checkBucket(b Bucket) []Finding {
 		if b.ClockSkew.Abs() > skewError {
 			level = Error
 		}
-		r.add(level, fixClock+", here and at the store", "this clock and the object store's differ by %v", b.ClockSkew.Abs().Round(time.Second))
+		r.add(level, fixClock+", here and at the store", "this clock and the object store's differ by %v",
+			b.ClockSkew.Abs().Round(time.Second))
 	}
 	if b.PlainHTTP {
 		r.add(Warning, "use an https:// endpoint", "requests cross the network without TLS")
 	}
 	if b.Error != "" {
-		r.add(Error, "check [hub.bucket]; the credentials must allow reading, writing, deleting and listing objects", "%s failed: %s", b.Failed, b.Error)
+		r.add(Error, "check [hub.bucket]; the credentials must allow reading, writing, deleting and listing objects", "%s failed: %s",
+			b.Failed, b.Error)
 		return r.findings
 	}
 	if b.Overwrites && !b.AllowOverwrites {
@@ -277,12 +291,14 @@ func checkBucket(b Bucket) []Finding {
 		r.add(Warning, "check the bucket's retention settings", "a deleted object could still be read, so garbage may never be freed")
 	}
 	if b.Latency > slowBucket {
-		r.add(Warning, "run the hub in the bucket's region", "a GET takes %v, and every cold read waits for one", b.Latency.Round(time.Millisecond))
+		r.add(Warning, "run the hub in the bucket's region", "a GET takes %v, and every cold read waits for one",
+			b.Latency.Round(time.Millisecond))
 	}
 	switch {
 	case b.Owner == b.Cluster:
 	case b.Cluster == "":
-		r.add(Warning, "start this node with --join, run 'spokefs hub restore', or choose another prefix", "the bucket belongs to a hub, but this node's data directory is new")
+		r.add(Warning, "start this node with --join, run 'spokefs hub restore', or choose another prefix",
+			"the bucket belongs to a hub, but this node's data directory is new")
 	default:
 		r.add(Error, "set [hub.bucket] to the bucket and prefix that this hub has used", "the bucket does not belong to this hub")
 	}

@@ -24,12 +24,16 @@ type Job struct {
 
 // JobFromEnv reads the variables that slurmd sets.
 func JobFromEnv(getenv func(string) string) (Job, error) {
-	j := Job{Node: getenv("SLURMD_NODENAME"), User: getenv("SLURM_JOB_USER"), WorkDir: getenv("SLURM_JOB_WORK_DIR"), Comment: getenv("SLURM_JOB_COMMENT")}
+	j := Job{Node: getenv("SLURMD_NODENAME"), User: getenv("SLURM_JOB_USER"),
+		WorkDir: getenv("SLURM_JOB_WORK_DIR"), Comment: getenv("SLURM_JOB_COMMENT")}
 	for _, v := range []struct {
 		name     string
 		to       *uint32
 		optional bool
-	}{{"SLURM_JOB_ID", &j.ID, false}, {"SLURM_JOB_UID", &j.UID, false}, {"SLURM_JOB_GID", &j.GID, false}, {"SLURM_JOB_RESTART_COUNT", &j.Restarts, true}} {
+	}{
+		{"SLURM_JOB_ID", &j.ID, false}, {"SLURM_JOB_UID", &j.UID, false},
+		{"SLURM_JOB_GID", &j.GID, false}, {"SLURM_JOB_RESTART_COUNT", &j.Restarts, true},
+	} {
 		text := getenv(v.name)
 		n, err := strconv.ParseUint(text, 10, 32)
 		if err != nil && (text != "" || !v.optional) {
@@ -38,7 +42,8 @@ func JobFromEnv(getenv func(string) string) (Job, error) {
 		*v.to = uint32(n)
 	}
 	if j.Node == "" || strings.Contains(j.Node, "/") {
-		return j, fmt.Errorf("SLURMD_NODENAME must name a node, got %q; use this command in Prolog and Epilog, not at the controller", j.Node)
+		return j, fmt.Errorf("SLURMD_NODENAME must name a node, got %q; use this command in Prolog and Epilog, not at the controller",
+			j.Node)
 	}
 	return j, nil
 }

@@ -70,14 +70,16 @@ func usage(before, after *counts) (lines []string) {
 	}
 	const jitter = time.Second // Started is computed from two readings of the clock
 	if after.Started.Sub(before.Started) > jitter || after.Hits < before.Hits || after.Misses < before.Misses {
-		lines, before = append(lines, "the spoke has restarted, and the figures begin there"), &counts{}
+		lines = append(lines, "the spoke has restarted, and the figures begin there")
+		before = &counts{}
 	}
 	ratio := "no reads reached the cache"
 	if hits, misses := after.Hits-before.Hits, after.Misses-before.Misses; hits+misses > 0 {
 		ratio = fmt.Sprintf("hit ratio %.3f", float64(hits)/float64(hits+misses))
 	}
 	return append(lines,
-		fmt.Sprintf("read %s, %s, waited %v for the hub", mebibytes(after.Read-before.Read), ratio, (after.Waited-before.Waited).Round(time.Millisecond)),
+		fmt.Sprintf("read %s, %s, waited %v for the hub",
+			mebibytes(after.Read-before.Read), ratio, (after.Waited-before.Waited).Round(time.Millisecond)),
 		"these figures include other jobs that ran on this node at the same time")
 }
 

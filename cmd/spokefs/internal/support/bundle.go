@@ -86,7 +86,8 @@ func Write(ctx context.Context, w io.Writer, o Options, h host.Host) (names []st
 		c.add(fmt.Sprintf("logs/%d-%s", i+1, filepath.Base(file)), text, err)
 	}
 	for _, unit := range o.Units {
-		out, err := exec.CommandContext(ctx, "journalctl", "--no-pager", "--output=short-iso-precise", "--lines", fmt.Sprint(journalLines), "--unit", unit).Output()
+		out, err := exec.CommandContext(ctx, "journalctl", "--no-pager", "--output=short-iso-precise",
+			"--lines", fmt.Sprint(journalLines), "--unit", unit).Output()
 		c.add("logs/"+unit, tail(string(out)), err)
 	}
 	if c.failures.Len() > 0 {
@@ -104,7 +105,8 @@ func (c *collector) archive(w io.Writer, now time.Time) (names []string, err err
 	files := tar.NewWriter(zipped)
 	for _, e := range c.entries {
 		name, text := c.redactor.Redact(e.name), c.redactor.Redact(e.text)
-		if err := files.WriteHeader(&tar.Header{Name: "spokefs-support/" + name, Mode: 0o600, Size: int64(len(text)), ModTime: now}); err != nil {
+		if err := files.WriteHeader(&tar.Header{Name: "spokefs-support/" + name,
+			Mode: 0o600, Size: int64(len(text)), ModTime: now}); err != nil {
 			return nil, err
 		}
 		if _, err := io.WriteString(files, text); err != nil {
@@ -116,7 +118,9 @@ func (c *collector) archive(w io.Writer, now time.Time) (names []string, err err
 }
 
 func (c *collector) addMachine() {
-	for _, file := range []string{"/etc/os-release", "/proc/version", "/proc/meminfo", "/proc/loadavg", "/proc/diskstats", "/proc/net/snmp"} {
+	for _, file := range []string{
+		"/etc/os-release", "/proc/version", "/proc/meminfo", "/proc/loadavg", "/proc/diskstats", "/proc/net/snmp",
+	} {
 		content, err := os.ReadFile(file)
 		c.add("machine/"+filepath.Base(file), string(content), err)
 	}

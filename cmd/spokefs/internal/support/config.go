@@ -18,7 +18,10 @@ import (
 
 // plainKeys are the keys of type string, other than paths and addresses, whose values are no secret. The value of any
 // other is removed, so that a key that is added later is safe by default.
-var plainKeys = []string{"name", "domain", "kind", "bucket", "prefix", "region", "sse", "hub", "wan", "prefetch_mode", "buckets_in", "portal", "level", "name_claim", "groups_claim", "scopes"}
+var plainKeys = []string{
+	"name", "domain", "kind", "bucket", "prefix", "region", "sse", "hub", "wan",
+	"prefetch_mode", "buckets_in", "portal", "level", "name_claim", "groups_claim", "scopes",
+}
 
 // describeConfig returns the settings of a config file without its comments and secrets, and teaches r the secrets that
 // the file names. The file need not be valid.

@@ -113,7 +113,8 @@ func (s *Source) Fetch(ctx context.Context, urgent bool, ranges []engine.Range) 
 				res.Setup = s.now().Sub(began)
 			}
 		}
-		if continues := i > 0 && ranges[i-1].Ino == ranges[i].Ino && ranges[i-1].Off+ranges[i-1].Len == ranges[i].Off; !continues && !before.IsZero() {
+		if continues := i > 0 && ranges[i-1].Ino == ranges[i].Ino &&
+			ranges[i-1].Off+ranges[i-1].Len == ranges[i].Off; !continues && !before.IsZero() {
 			shared = append(shared, before)
 		}
 		if root := part.Content.Root; !root.IsZero() {

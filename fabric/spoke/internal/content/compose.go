@@ -17,7 +17,9 @@ type Composer struct {
 
 // Compose returns an empty Composer that stores new blobs with put. It must be closed.
 func (s *Store) Compose(ctx context.Context, put Putter) *Composer {
-	return &Composer{chunker{s: s, ctx: ctx, v: &Version{}, src: s.source(ctx), out: s.newSender(ctx, put, nil)}, manifest.NewBuilder(s.hasher)}
+	return &Composer{
+		chunker{s: s, ctx: ctx, v: &Version{}, src: s.source(ctx), out: s.newSender(ctx, put, nil)}, manifest.NewBuilder(s.hasher),
+	}
 }
 
 // Add appends n bytes at off of a file's content. Inline bytes become a chunk.

@@ -11,7 +11,9 @@ import (
 
 // Refs appends to dst the chunks that hold n bytes at off of published content. It fetches the manifest nodes
 // that it lacks at the given priority. Inline content and holes have no chunks.
-func (s *Store) Refs(ctx context.Context, class storage.Class, c *namespace.Content, off, n int64, dst []storage.Ref) ([]storage.Ref, error) {
+func (s *Store) Refs(
+	ctx context.Context, class storage.Class, c *namespace.Content, off, n int64, dst []storage.Ref,
+) ([]storage.Ref, error) {
 	if err := s.FetchManifests(ctx, class, []Range{{c, off, n}}); err != nil {
 		return dst, err
 	}

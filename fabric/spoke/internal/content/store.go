@@ -35,7 +35,9 @@ type Store struct {
 
 // New returns a Store.
 func New(cfg Config, h *chunk.Hasher, c *cache.Store, j *journal.Journal) *Store {
-	return &Store{cfg: cfg, hasher: h, cache: c, journal: j, nodes: nodeCache{limit: cfg.Nodes}, sealers: make(chan struct{}, runtime.GOMAXPROCS(0))}
+	return &Store{
+		cfg: cfg, hasher: h, cache: c, journal: j, nodes: nodeCache{limit: cfg.Nodes}, sealers: make(chan struct{}, runtime.GOMAXPROCS(0)),
+	}
 }
 
 // Version is the content of a file at one moment: the published base under the writes made since.

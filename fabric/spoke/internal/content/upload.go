@@ -22,7 +22,8 @@ func (s *Store) Upload(ctx context.Context, v *Version, store Putter) (namespace
 		c := namespace.Content{Size: v.Size, Used: v.Size, Inline: make([]byte, v.Size)}
 		return c, s.Read(ctx, v, c.Inline, 0, storage.Upload, nil)
 	}
-	c, err := s.chunks(ctx, v, store, v.Whole || v.Base.Inline != nil || v.Base.Root.External()) // nothing of it is in chunks, or none of them may be there
+	// The whole file is cut if nothing of it is in chunks, or none of them may be there.
+	c, err := s.chunks(ctx, v, store, v.Whole || v.Base.Inline != nil || v.Base.Root.External())
 	if errors.Is(err, storage.ErrInvalid) && !v.Base.Root.IsZero() {
 		// The base was replaced by another site long ago, and is collected: nothing may lean on it.
 		c, err = s.chunks(ctx, v, store, true)

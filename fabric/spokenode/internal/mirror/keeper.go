@@ -183,7 +183,8 @@ func (k *Keeper) resolve(source Source) {
 			}
 			if fabric.CodeOf(err) != fabric.Locked && err.Error() != logged {
 				logged = err.Error()
-				k.deps.Log.Warn("cannot settle the copy of another node's journal; will retry", "node", source.Node, "namespace", source.Namespace, "err", err)
+				k.deps.Log.Warn("cannot settle the copy of another node's journal; will retry",
+					"node", source.Node, "namespace", source.Namespace, "err", err)
 			}
 			select {
 			case <-time.After(askEvery):

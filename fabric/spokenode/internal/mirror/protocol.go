@@ -61,7 +61,8 @@ func (s *stream) payload() []byte { return s.buf[headLen:] }
 // send writes a frame whose data is in payload already.
 func (s *stream) send(frame byte, p journal.Piece) error {
 	be := binary.BigEndian
-	be.AppendUint32(be.AppendUint64(be.AppendUint64(be.AppendUint64(append(s.buf[:0], frame), p.First), p.Segment), uint64(p.Off)), uint32(len(p.Data)))
+	be.AppendUint32(be.AppendUint64(be.AppendUint64(be.AppendUint64(append(s.buf[:0], frame), p.First), p.Segment), uint64(p.Off)),
+		uint32(len(p.Data)))
 	s.SetWriteDeadline(time.Now().Add(silence))
 	_, err := s.Write(s.buf[:headLen+len(p.Data)])
 	return err

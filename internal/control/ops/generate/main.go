@@ -39,7 +39,8 @@ func generate(root string) (map[string][]byte, error) {
 		"fabric/api/client_gen.go":         restClient(t.routes),
 		"internal/control/ops/node_gen.go": nodeInterface(t.operations),
 	} {
-		header := "// Code generated from internal/control/ops by 'make generate'. DO NOT EDIT.\n\npackage " + filepath.Base(filepath.Dir(name))
+		header := "// Code generated from internal/control/ops by 'make generate'. DO NOT EDIT.\n\npackage " +
+			filepath.Base(filepath.Dir(name))
 		source, err := format.Source([]byte(header + "\n\n" + importsOf(body) + body))
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)

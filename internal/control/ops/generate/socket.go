@@ -79,7 +79,8 @@ func (op operation) handler() string {
 		const format = "post(mux, %q, func(ctx context.Context, %s) (any, error) {\nreturn %sn.%s(ctx%s)\n})"
 		return fmt.Sprintf(format, op.route, arg, noResult, op.name, passed)
 	}
-	head, noValue := fmt.Sprintf("answer(mux, %q, func(r *http.Request) (any, error) {\n", op.route), "nil, "
+	head := fmt.Sprintf("answer(mux, %q, func(r *http.Request) (any, error) {\n", op.route)
+	noValue := "nil, "
 	args, parser := []string{"r.Context()"}, ""
 	for _, p := range op.params {
 		arg := fmt.Sprintf("r.URL.Query().Get(%q)", p.name)

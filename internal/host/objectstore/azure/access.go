@@ -39,7 +39,8 @@ func findAccess(cfg Config) (a access, err error) {
 			return a, fmt.Errorf("%s: want a connection string, an account key or a SAS token", cfg.CredentialsFile)
 		}
 	default:
-		a = parseAccess(cmp.Or(os.Getenv("AZURE_STORAGE_CONNECTION_STRING"), os.Getenv("AZURE_STORAGE_KEY"), os.Getenv("AZURE_STORAGE_SAS_TOKEN")))
+		a = parseAccess(cmp.Or(os.Getenv("AZURE_STORAGE_CONNECTION_STRING"),
+			os.Getenv("AZURE_STORAGE_KEY"), os.Getenv("AZURE_STORAGE_SAS_TOKEN")))
 	}
 	a.endpoint = cmp.Or(cfg.Endpoint, a.endpoint)
 	if a.account = cmp.Or(a.account, accountOf(a.endpoint), os.Getenv("AZURE_STORAGE_ACCOUNT")); a.account == "" {

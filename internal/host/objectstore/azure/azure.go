@@ -102,7 +102,8 @@ func (c *Client) Create(ctx context.Context, key string, body []byte) error {
 	sum := md5.Sum(body)
 	_, err = sdk.NewBlockBlobClient(key).Upload(ctx, streaming.NopCloser(bytes.NewReader(body)), &blockblob.UploadOptions{
 		TransactionalValidation: blob.TransferValidationTypeMD5(sum[:]),
-		AccessConditions:        &blob.AccessConditions{ModifiedAccessConditions: &blob.ModifiedAccessConditions{IfNoneMatch: new(azcore.ETagAny)}},
+		AccessConditions: &blob.AccessConditions{ModifiedAccessConditions: &blob.ModifiedAccessConditions{IfNoneMatch: new(
+			azcore.ETagAny)}},
 	})
 	return refusal(err)
 }
@@ -115,13 +116,15 @@ func (c *Client) Read(ctx context.Context, key, version string, off, n int64) (o
 	}
 	options := &blob.DownloadStreamOptions{Range: blob.HTTPRange{Offset: off, Count: n}}
 	if version != "" {
-		options.AccessConditions = &blob.AccessConditions{ModifiedAccessConditions: &blob.ModifiedAccessConditions{IfMatch: new(azcore.ETag(`"` + version + `"`))}}
+		options.AccessConditions = &blob.AccessConditions{ModifiedAccessConditions: &blob.ModifiedAccessConditions{IfMatch: new(
+			azcore.ETag(`"` + version + `"`))}}
 	}
 	got, err := sdk.NewBlobClient(key).DownloadStream(ctx, options)
 	if err != nil {
 		return objectstore.Part{}, refusal(err)
 	}
-	return objectstore.Part{Body: got.Body, ContentRange: value(got.ContentRange), Length: value(got.ContentLength), Version: unquoted(got.ETag)}, nil
+	return objectstore.Part{Body: got.Body, ContentRange: value(got.ContentRange),
+		Length: value(got.ContentLength), Version: unquoted(got.ETag)}, nil
 }
 
 // Size implements objectstore.Client.

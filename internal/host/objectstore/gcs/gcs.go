@@ -179,7 +179,8 @@ func (c *Client) Read(ctx context.Context, key, version string, off, n int64) (o
 		return objectstore.Part{}, err
 	}
 	h := answer.Header
-	return objectstore.Part{Body: answer.Body, ContentRange: h.Get("Content-Range"), Length: answer.ContentLength, Version: h.Get("X-Goog-Generation")}, nil
+	return objectstore.Part{Body: answer.Body, ContentRange: h.Get("Content-Range"),
+		Length: answer.ContentLength, Version: h.Get("X-Goog-Generation")}, nil
 }
 
 // Size implements objectstore.Client.

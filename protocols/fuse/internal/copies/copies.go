@@ -117,7 +117,10 @@ func (s *Set) Use(node uint64, v Version) (*Copy, error) {
 		}
 		s.next++
 		pages := (v.Size + page - 1) / page
-		c = &Copy{set: s, node: node, path: filepath.Join(s.dir, strconv.FormatUint(s.next, 10)), version: v, filled: make([]uint64, (pages+63)/64), missing: pages}
+		c = &Copy{
+			set: s, node: node, path: filepath.Join(s.dir, strconv.FormatUint(s.next, 10)),
+			version: v, filled: make([]uint64, (pages+63)/64), missing: pages,
+		}
 		s.byNode[node], s.bytes, flags = c, s.bytes+v.Size, flags|os.O_CREATE|os.O_EXCL
 	}
 	if c.file == nil {

@@ -70,7 +70,8 @@ func Load(file *os.File) (*Table, []*Entry, error) {
 	var entries []*Entry
 	for le := binary.LittleEndian; len(p) >= slotSize; p, t.slots = p[slotSize:], t.slots+1 {
 		if handle := le.Uint64(p); handle != 0 {
-			entries = append(entries, &Entry{handle, le.Uint64(p[8:]), le.Uint32(p[16:]), le.Uint32(p[20:]), Flags(le.Uint32(p[24:])), t.slots})
+			entries = append(entries,
+				&Entry{handle, le.Uint64(p[8:]), le.Uint32(p[16:]), le.Uint32(p[20:]), Flags(le.Uint32(p[24:])), t.slots})
 		} else {
 			t.free = append(t.free, t.slots)
 		}

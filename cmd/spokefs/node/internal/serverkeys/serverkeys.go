@@ -114,7 +114,8 @@ func newCertificate(hosts []string) (cert, key []byte, err error) {
 		switch ip := net.ParseIP(host); {
 		case ip != nil && !ip.IsUnspecified() && !slices.ContainsFunc(template.IPAddresses, ip.Equal):
 			template.IPAddresses = append(template.IPAddresses, ip)
-		case ip == nil && host != "" && !slices.Contains(template.DNSNames, host) && !strings.ContainsFunc(host, func(r rune) bool { return r > unicode.MaxASCII }):
+		case ip == nil && host != "" && !slices.Contains(template.DNSNames, host) &&
+			!strings.ContainsFunc(host, func(r rune) bool { return r > unicode.MaxASCII }):
 			template.DNSNames = append(template.DNSNames, host)
 		}
 	}
@@ -126,5 +127,7 @@ func newCertificate(hosts []string) (cert, key []byte, err error) {
 		return nil, nil, err
 	}
 	key, err = x509.MarshalPKCS8PrivateKey(private)
-	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}), err
+	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert}), pem.EncodeToMemory(&pem.Block{
+		Type: "PRIVATE KEY", Bytes: key,
+	}), err
 }

@@ -67,7 +67,8 @@ func contextOf(label string) map[string]string { return map[string]string{"spoke
 func (k *KMS) Wrap(ctx context.Context, key []byte, label string) (master string, wrapped []byte, err error) {
 	ctx, cancel := context.WithTimeout(ctx, callTime)
 	defer cancel()
-	out, err := k.client.Encrypt(ctx, &kms.EncryptInput{KeyId: &k.keys[0], Plaintext: key, EncryptionContext: contextOf(label)}, inRegionOf(k.keys[0]))
+	out, err := k.client.Encrypt(ctx,
+		&kms.EncryptInput{KeyId: &k.keys[0], Plaintext: key, EncryptionContext: contextOf(label)}, inRegionOf(k.keys[0]))
 	if err != nil {
 		return "", nil, classify(k.keys[0], err)
 	}
@@ -79,7 +80,8 @@ func (k *KMS) Wrap(ctx context.Context, key []byte, label string) (master string
 func (k *KMS) Unwrap(ctx context.Context, master string, wrapped []byte, label string) ([]byte, error) {
 	if !strings.HasPrefix(master, prefix) {
 		if k.older == nil {
-			return nil, fmt.Errorf("master key %s is not in KMS: keep key_file or key_env until 'spokefs hub rotate --master' has run: %w", master, storage.ErrDenied)
+			return nil, fmt.Errorf("master key %s is not in KMS: "+
+				"keep key_file or key_env until 'spokefs hub rotate --master' has run: %w", master, storage.ErrDenied)
 		}
 		return k.older.Unwrap(ctx, master, wrapped, label)
 	}
@@ -87,7 +89,8 @@ func (k *KMS) Unwrap(ctx context.Context, master string, wrapped []byte, label s
 	defer cancel()
 	var errs []error
 	for _, key := range k.keys {
-		out, err := k.client.Decrypt(ctx, &kms.DecryptInput{KeyId: &key, CiphertextBlob: wrapped, EncryptionContext: contextOf(label)}, inRegionOf(key))
+		out, err := k.client.Decrypt(ctx,
+			&kms.DecryptInput{KeyId: &key, CiphertextBlob: wrapped, EncryptionContext: contextOf(label)}, inRegionOf(key))
 		if err == nil {
 			return out.Plaintext, nil
 		}
@@ -103,7 +106,8 @@ func classify(key string, err error) error {
 		switch refusal.ErrorCode() {
 		case "InvalidCiphertextException":
 			kind = storage.ErrCorrupt
-		case "ThrottlingException", "LimitExceededException", "KMSInternalException", "DependencyTimeoutException", "KeyUnavailableException":
+		case "ThrottlingException", "LimitExceededException", "KMSInternalException",
+			"DependencyTimeoutException", "KeyUnavailableException":
 		default:
 			if refusal.ErrorFault() != smithy.FaultServer {
 				kind = storage.ErrDenied

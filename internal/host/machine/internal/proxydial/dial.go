@@ -81,7 +81,8 @@ func tunnel(ctx context.Context, proxy *url.URL, addr string, direct Dialer) (ne
 
 // connect asks for a tunnel. The hub says nothing before our first message, so no byte may follow the reply.
 func connect(c net.Conn, addr string, user *url.Userinfo) error {
-	request := &http.Request{Method: http.MethodConnect, URL: &url.URL{Opaque: addr}, Host: addr, Header: http.Header{"User-Agent": {"spokefs"}}}
+	request := &http.Request{Method: http.MethodConnect, URL: &url.URL{Opaque: addr},
+		Host: addr, Header: http.Header{"User-Agent": {"spokefs"}}}
 	if user != nil {
 		password, _ := user.Password()
 		request.Header.Set("Proxy-Authorization", "Basic "+base64.StdEncoding.EncodeToString([]byte(user.Username()+":"+password)))
