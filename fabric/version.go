@@ -12,13 +12,14 @@ const (
 	VersionAccounts      = 5 // the hub has users, groups and API tokens, and can remove namespaces
 	VersionProtocols     = 6 // users sign in to SMB, SFTP, FTP and HTTP, and S3 keys have scopes
 	VersionGovernance    = 7 // tenants, residency rules, access audits and encrypted spokes
+	VersionTeams         = 8 // portals have a umask, users can be read-only, and S3 keys have names and owners
 )
 
 // Versions is the range of cluster versions from Min to Max.
 type Versions struct{ Min, Max uint32 }
 
 // Spoken returns the cluster versions that this program supports: its own and all released ones.
-func Spoken() Versions { return Versions{VersionBase, VersionGovernance} }
+func Spoken() Versions { return Versions{VersionBase, VersionTeams} }
 
 // Has reports whether version is among them.
 func (v Versions) Has(version uint32) bool { return v.Min <= version && version <= v.Max }
