@@ -10,6 +10,8 @@ type Cred struct {
 	UID    uint32
 	GID    uint32
 	Groups []uint32 // supplementary, at most MaxGroups; not changed after use
+	// ReadOnly makes the FS refuse the caller's changes, as on a read-only portal.
+	ReadOnly bool
 	// From is the caller's own observer, which is not told of this call's changes.
 	From Watcher
 	// Op is the front end's key for a request that may be retransmitted, or zero.

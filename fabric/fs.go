@@ -58,6 +58,21 @@ type Policy struct {
 	Tenant string
 	// Audit records who opens, changes, deletes or is refused which path. A change of it also applies to Portals in use.
 	Audit bool
+	// Umask, if set, replaces that of the clients. The FS applies it with NewMode.
+	Umask *uint16
+}
+
+// NewMode returns the mode of a new file or directory, given the one that its creator asks for. A client has usually
+// taken away the write permission of the group and of others. So under a Umask, whoever may read gets that back if the
+// owner has it, before the Umask is applied. A file that is private or read-only stays so.
+func (p Policy) NewMode(asked uint16) uint16 {
+	if p.Umask == nil {
+		return asked
+	}
+	if asked&0o200 != 0 {
+		asked |= asked & 0o044 >> 1
+	}
+	return asked &^ *p.Umask
 }
 
 // Protocols returns the names of the protocols that can serve a portal. "http" is the files API and WebDAV.

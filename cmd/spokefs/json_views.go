@@ -66,7 +66,7 @@ func portalJSON(p system.Portal) object {
 		"clients": orEmpty(p.Clients), "no_root_squash": p.NoRootSquash, "privileged_ports": p.PrivilegedPorts,
 		"squash_uid": p.SquashUID, "squash_gid": p.SquashGID,
 		"durable": durable, "hold_max_ns": p.HoldMax, "stale_ok_ns": p.StaleOK, "fail_after_ns": p.FailAfter,
-		"sync_on_close": p.SyncOnClose, "orphan_hold_ns": p.OrphanHold, "prefetch": p.Prefetch, "audit": p.Audit,
+		"sync_on_close": p.SyncOnClose, "orphan_hold_ns": p.OrphanHold, "prefetch": p.Prefetch, "audit": p.Audit, "umask": p.Umask,
 	}
 }
 

@@ -6,9 +6,13 @@ import (
 	"crypto/rand"
 	"encoding/base64"
 	"encoding/hex"
+	"errors"
 	"fmt"
+	"reflect"
 	"strings"
 	"time"
+
+	"github.com/alecthomas/kong"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/system"
@@ -25,6 +29,8 @@ const maxKeyTTL = 100 * 365 * 24 * time.Hour
 type keyCreate struct {
 	target
 	output
+	Name    string   `help:"What the key is for, such as laptop."`
+	Owner   string   `placeholder:"USER" help:"Give the key this user's IDs, groups and limits, in place of --uid and --gid. It works only while the user is active."`
 	UID     uint32   `help:"POSIX user ID for requests signed with this key." default:"65534"`
 	GID     uint32   `help:"POSIX group ID for requests signed with this key." default:"65534"`
 	Buckets []string `help:"Portals that the key may use. Default: all."`
@@ -36,8 +42,12 @@ type keyCreate struct {
 }
 
 // Run implements the command.
-func (c *keyCreate) Run(ctx context.Context) (err error) {
+func (c *keyCreate) Run(ctx context.Context, line *kong.Context) (err error) {
+	if c.Owner != "" && (isGiven(line, reflect.ValueOf(&c.UID).Elem()) || isGiven(line, reflect.ValueOf(&c.GID).Elem())) {
+		return errors.New("a key with an --owner has that user's IDs: leave out --uid and --gid")
+	}
 	k := newKey()
+	k.Name, k.Owner = strings.TrimSpace(c.Name), c.Owner
 	if k.Tenant, err = c.tenant(); err != nil {
 		return err
 	}
@@ -79,7 +89,10 @@ func keyExpiry(k system.Key) time.Time {
 
 func keyJSON(k system.Key) object {
 	out := object{"access_key_id": k.Access, "uid": k.UID, "gid": k.GID, "buckets": orEmpty(k.Buckets),
-		"read_only": k.ReadOnly, "prefix": k.Prefix, "expires": nil}
+		"read_only": k.ReadOnly, "prefix": k.Prefix, "expires": nil, "name": k.Name, "owner": k.Owner}
+	if k.Owner != "" {
+		out["uid"], out["gid"] = nil, nil
+	}
 	if k.Expires != 0 {
 		out["expires"] = keyExpiry(k)
 	}
@@ -100,21 +113,29 @@ func (c *keyList) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	return c.show(each(ks, keyJSON), func() { table(keyRows(ks)) })
+}
+
+func keyRows(ks []system.Key) [][]string {
 	rows := [][]string{{"KEY", "UID", "GID", "BUCKETS", "ACCESS", "PREFIX", "EXPIRES"}}
 	for _, k := range ks {
-		buckets := "all"
-		if len(k.Buckets) > 0 {
-			buckets = strings.Join(k.Buckets, ",")
+		uid, gid := fmt.Sprint(k.UID), fmt.Sprint(k.GID)
+		if k.Owner != "" {
+			uid, gid = "-", "-"
 		}
-		access := "read-write"
-		if k.ReadOnly {
-			access = "read-only"
-		}
-		rows = append(rows, []string{
-			k.Access, fmt.Sprint(k.UID), fmt.Sprint(k.GID), buckets, access, cmp.Or(k.Prefix, "-"), localTime(keyExpiry(k)),
-		})
+		buckets := cmp.Or(strings.Join(k.Buckets, ","), "all")
+		rows = append(rows, []string{k.Access, uid, gid, buckets, accessText(k.ReadOnly), cmp.Or(k.Prefix, "-"), localTime(keyExpiry(k))})
 	}
-	return c.show(each(ks, keyJSON), func() { table(withTenants(rows, ks, func(k system.Key) string { return k.Tenant })) })
+	rows = withTenants(rows, ks, func(k system.Key) string { return k.Tenant })
+	rows = withColumn(rows, "OWNER", ks, func(k system.Key) string { return k.Owner })
+	return withColumn(rows, "NAME", ks, func(k system.Key) string { return k.Name })
+}
+
+func accessText(readOnly bool) string {
+	if readOnly {
+		return "read-only"
+	}
+	return "read-write"
 }
 
 type keyRemove struct {

@@ -117,6 +117,9 @@ func (c *portalList) Run(ctx context.Context) error {
 		if p.Audit {
 			mode += ",audit"
 		}
+		if p.Umask != "" {
+			mode += ",umask=" + p.Umask
+		}
 		if p.PrivilegedPorts {
 			mode += ",privileged-ports"
 		}

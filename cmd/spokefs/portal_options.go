@@ -33,6 +33,7 @@ type portalOptions struct {
 
 	Prefetch string `placeholder:"MODE" help:"How much spokes fetch ahead: off, frugal, balanced or eager. Default: each spoke's prefetch_mode."`
 	Audit    bool   `help:"Record who opens, changes, deletes or is refused which path, at every site. 'spokefs accesses' shows it."`
+	Umask    string `placeholder:"OCTAL" help:"Replace the clients' umask for what they create, in every protocol. With 002 or 007, a file's group can edit it. Default: each client's own, or 022."`
 }
 
 // apply sets the options of a portal: all of them, or with a command line only those that it has.

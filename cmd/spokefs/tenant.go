@@ -35,10 +35,15 @@ func (o tenantOption) tenant() (string, error) {
 
 // withTenants adds a column with the tenant of each item to a table, unless none has a tenant.
 func withTenants[T any](rows [][]string, items []T, tenant func(T) string) [][]string {
-	if slices.ContainsFunc(items, func(item T) bool { return tenant(item) != "" }) {
-		rows[0] = append(rows[0], "TENANT")
+	return withColumn(rows, "TENANT", items, tenant)
+}
+
+// withColumn adds a column to the table of items, unless it would be empty.
+func withColumn[T any](rows [][]string, title string, items []T, cell func(T) string) [][]string {
+	if slices.ContainsFunc(items, func(item T) bool { return cell(item) != "" }) {
+		rows[0] = append(rows[0], title)
 		for i, item := range items {
-			rows[i+1] = append(rows[i+1], cmp.Or(tenant(item), "-"))
+			rows[i+1] = append(rows[i+1], cmp.Or(cell(item), "-"))
 		}
 	}
 	return rows

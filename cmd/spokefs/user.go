@@ -24,7 +24,8 @@ type userCmd struct {
 	SSHKey      userSSHKeyCmd   `cmd:"" name:"ssh-key" help:"Manage the keys with which a user signs in to SFTP."`
 	SMBPassword userSMBPassword `cmd:"" name:"smb-password" help:"Generate a user's password for SMB."`
 	List        userList        `cmd:"" help:"List the users."`
-	Remove      userRemove      `cmd:"" help:"Remove a user and the user's tokens."`
+	Show        userShow        `cmd:"" help:"Show all that a user can reach, and with which credentials."`
+	Remove      userRemove      `cmd:"" help:"Remove a user, with the user's tokens and S3 keys."`
 }
 
 // parseRoles accepts ROLE and ROLE:NAMESPACE. An empty item gives no role, so that --role "" clears a list.
@@ -56,9 +57,10 @@ type userFlags struct {
 	UID      *uint32        `name:"uid" placeholder:"ID" help:"The user's POSIX user ID. Without one the user cannot use SMB, SFTP, FTP or HTTP."`
 	GIDs     *[]uint32      `name:"gids" placeholder:"ID,..." help:"The user's POSIX group IDs, the primary one first."`
 	Portals  *[]string      `placeholder:"PORTAL,..." help:"Limit the user's access to files to these portals. Default: all."`
+	ReadOnly *bool          `negatable:"read-write" help:"Refuse the user's changes to files over SMB, SFTP, FTP and HTTP, and with the user's S3 keys."`
 	OIDC     *string        `name:"oidc" placeholder:"NAME" help:"The name under which the identity provider knows the user, usually an e-mail address."`
 	TTL      *time.Duration `placeholder:"DURATION" help:"Disable the user after this long, such as 90d; 0s for never."`
-	Disabled *bool          `negatable:"enabled" help:"Refuse the user's password and tokens."`
+	Disabled *bool          `negatable:"enabled" help:"Refuse the user's password, tokens and keys."`
 }
 
 func (f *userFlags) apply(u *admin.User) (err error) {
@@ -79,6 +81,7 @@ func (f *userFlags) apply(u *admin.User) (err error) {
 	u.UID = cmp.Or(f.UID, u.UID)
 	u.GIDs = *cmp.Or(f.GIDs, &u.GIDs)
 	u.OIDC = *cmp.Or(f.OIDC, &u.OIDC)
+	u.ReadOnly = *cmp.Or(f.ReadOnly, &u.ReadOnly)
 	u.Disabled = *cmp.Or(f.Disabled, &u.Disabled)
 	return err
 }
@@ -216,27 +219,35 @@ func (c *userList) Run(ctx context.Context) error {
 	}
 	rows := [][]string{{"USER", "ROLES", "GROUPS", "UID", "GIDS", "PASSWORD", "OIDC", "PORTALS", "STATE"}}
 	for _, u := range all {
-		uid, hasPassword, state := "-", "no", "active"
+		uid, hasPassword := "-", "no"
 		if u.UID != nil {
 			uid = fmt.Sprint(*u.UID)
 		}
 		if u.HasPassword {
 			hasPassword = "yes"
 		}
-		switch {
-		case u.Disabled:
-			state = "disabled"
-		case u.Expires.After(time.Now()):
-			state = "active until " + localTime(u.Expires)
-		case !u.Expires.IsZero():
-			state = "expired"
-		}
 		gids := strings.Join(each(u.GIDs, func(id uint32) string { return fmt.Sprint(id) }), ",")
 		rows = append(rows, []string{u.Name, rolesText(u.Roles), cmp.Or(strings.Join(u.Groups, ","), "-"),
 			uid, cmp.Or(gids, "-"), hasPassword, cmp.Or(u.OIDC, "-"),
-			cmp.Or(strings.Join(u.Portals, ","), "all"), state})
+			cmp.Or(strings.Join(u.Portals, ","), "all"), userState(u)})
 	}
 	return c.show(all, func() { table(withTenants(rows, all, func(u admin.User) string { return u.Tenant })) })
+}
+
+func userState(u admin.User) string {
+	state := "active"
+	switch {
+	case u.Disabled:
+		return "disabled"
+	case u.Expires.After(time.Now()):
+		state = "active until " + localTime(u.Expires)
+	case !u.Expires.IsZero():
+		return "expired"
+	}
+	if u.ReadOnly {
+		state += ", read-only"
+	}
+	return state
 }
 
 type userRemove struct {

@@ -154,7 +154,8 @@ var table = map[string]rule{
 	"protocols/fuse":              {imports: []string{"fabric", "protocols/internal/...", "protocols/fuse/internal/..."}},
 	"protocols/fuse/internal/...": {},
 	"protocols/s3/...": {imports: []string{
-		"fabric", "protocols/internal/...", "protocols/s3/...", "internal/base/keylimit", "internal/base/tlsfiles",
+		"fabric", "protocols/internal/...", "protocols/s3/...", "internal/access/squash",
+		"internal/base/keylimit", "internal/base/tlsfiles",
 	}},
 	"protocols/sftp": {imports: []string{"fabric", "protocols/internal/...", "internal/access/login"}},
 	"protocols/ftp":  {imports: []string{"fabric", "protocols/internal/...", "internal/access/login"}},

@@ -93,6 +93,14 @@ func TestSignInLinks(t *testing.T) {
 		t.Error("got a link for a user who does not exist")
 	}
 
+	f.addUser(t, admin.User{Name: "leaver"})
+	link, err = f.Hub.Admin.CreateSignInLink(t.Context(), admin.SignInLinkRequest{User: "leaver"})
+	must(t, err)
+	must(t, f.Hub.Admin.RemoveUser(t.Context(), "leaver"))
+	f.addUser(t, admin.User{Name: "leaver", Roles: system.Roles{{Role: system.Admin}}})
+	_, code, _ = strings.Cut(link.URL, "link=")
+	expect(401, `POST /api/v1/browser-sessions {"link":"`+code+`"}`)
+
 	must(t, f.Hub.Admin.SetTenant(t.Context(), admin.Tenant{Name: "acme"}))
 	f.addUser(t, admin.User{Name: "tess", Tenant: "acme", Roles: system.Roles{{Role: system.Admin}}})
 	token, err := f.Hub.Admin.CreateAPIToken(t.Context(), admin.TokenRequest{User: "tess", Name: "test", TTL: time.Hour})

@@ -34,7 +34,7 @@ func allBut(protocols ...string) func(hold) bool {
 }
 
 var (
-	signedIn  = through("smb", "sftp", "ftp", "http")
+	asTheUser = through("s3", "smb", "sftp", "ftp", "http")
 	atTheSite = allBut("admin")
 )
 
@@ -55,15 +55,23 @@ var withdrawals = []withdrawal{
 	{name: "portal closed to NFS", ends: through("nfs"), apply: func(g *guest) error {
 		return g.setPortals(func(p *system.Portal) { p.Protocols = []string{"s3"} })
 	}},
-	{name: "user removed", ends: through("smb", "sftp", "ftp", "http", "admin"), apply: func(g *guest) error {
+	{name: "user removed", ends: through("s3", "smb", "sftp", "ftp", "http", "admin"), apply: func(g *guest) error {
 		return g.hub.RemoveUser(g.ctx, g.name)
 	}},
-	{name: "user in other groups", ends: signedIn, apply: func(g *guest) error {
+	{name: "user in other groups", ends: asTheUser, apply: func(g *guest) error {
 		g.user.GIDs = []uint32{gid + 1}
 		return g.hub.SetUser(g.ctx, g.user)
 	}},
-	{name: "user limited to another portal", ends: signedIn, apply: func(g *guest) error {
+	{name: "user limited to another portal", ends: asTheUser, apply: func(g *guest) error {
 		g.user.Portals = []string{"frozen"}
+		return g.hub.SetUser(g.ctx, g.user)
+	}},
+	{name: "user made read-only", ends: func(h hold) bool { return h.writes && asTheUser(h) }, apply: func(g *guest) error {
+		g.user.ReadOnly = true
+		return g.hub.SetUser(g.ctx, g.user)
+	}},
+	{name: "user disabled", ends: through("s3", "smb", "sftp", "ftp", "http", "admin"), apply: func(g *guest) error {
+		g.user.Disabled = true
 		return g.hub.SetUser(g.ctx, g.user)
 	}},
 	{name: "token removed", ends: through("sftp", "ftp", "http", "admin"), apply: func(g *guest) error {

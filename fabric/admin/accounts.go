@@ -15,8 +15,9 @@ type User struct {
 	GIDs     []uint32     `json:"gids,omitempty"` // the primary group first
 	Disabled bool         `json:"disabled,omitempty"`
 	Expires  time.Time    `json:"expires,omitzero"`
-	OIDC     string       `json:"oidc,omitempty"`    // the name under which the identity provider knows the user
-	Portals  []string     `json:"portals,omitempty"` // the only ones in which the user may use files; empty means all
+	OIDC     string       `json:"oidc,omitempty"`      // the name under which the identity provider knows the user
+	Portals  []string     `json:"portals,omitempty"`   // the only ones in which the user may use files; empty means all
+	ReadOnly bool         `json:"read_only,omitempty"` // the user cannot change files over SMB, SFTP, FTP, HTTP or S3
 	// Tenant confines the user: a role without a namespace is one in the whole tenant. It cannot be changed.
 	Tenant string `json:"tenant,omitempty"`
 

@@ -62,6 +62,7 @@ type Portal struct {
 	OrphanHold      time.Duration  `json:"orphan_hold_ns,omitempty"`
 	Prefetch        string         `json:"prefetch,omitempty"` // off, frugal, balanced or eager
 	Audit           bool           `json:"audit,omitempty"`    // record who uses which path
+	Umask           string         `json:"umask,omitempty"`    // in octal, such as "002"; default: each client's own
 }
 
 // Entry is a file or directory, or one version of it.
@@ -145,6 +146,9 @@ type Key struct {
 	Expires  time.Time `json:"expires,omitzero"` // default: never
 
 	Tenant string `json:"tenant,omitempty"` // whose portals it reaches; default: the caller's
+
+	Name  string `json:"name,omitempty"`  // says what it is for
+	Owner string `json:"owner,omitempty"` // the user whose IDs, groups and limits it has, in place of uid and gid
 }
 
 // Snapshot is a snapshot of a namespace, or of one directory.

@@ -213,6 +213,9 @@ func fitToBackup(v kv.View, recorded system.Command) (c system.Command, name str
 		if k.Secret = old.Secret; !ok {
 			return c, ""
 		}
+		if owner, ok := system.GetUser(v, k.Owner); k.Owner != "" && (!ok || owner.Tenant != k.Tenant) {
+			recorded = system.Command{RemoveKey: k.Access}
+		}
 		return recorded, "S3 key " + k.Access
 	}
 	c.RemovePortal = recorded.RemovePortal

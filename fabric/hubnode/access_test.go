@@ -52,6 +52,34 @@ func TestRestoreKeepsNarrowedAccess(t *testing.T) {
 	}
 }
 
+func TestRestoreGivesNoKeyBackWhoseOwnerHasLostIt(t *testing.T) {
+	t.Parallel()
+	n, ctx := startSingle(t), t.Context()
+	addUser := func(name string) { must(t, n.SetUser(ctx, admin.User{Name: name, UID: new(uint32(1000))})) }
+	setKey := func(access, owner string) {
+		must(t, n.SetKey(ctx, system.Key{Access: access, Secret: "a long secret", Owner: owner}))
+	}
+	addUser("leaves")
+	addUser("stays")
+	setKey("REMOVED", "leaves")
+	setKey("MOVED", "stays")
+	setKey("KEPT", "stays")
+	name, err := n.Backup(ctx)
+	must(t, err)
+
+	must(t, n.RemoveUser(ctx, "leaves"))
+	addUser("later")
+	setKey("MOVED", "later")
+	n.stop()
+	must(t, os.RemoveAll(n.cfg.Hub.Data))
+	_, err = Restore(ctx, *n.cfg.Hub, name, thisMachine)
+	must(t, err)
+	n.start(t)
+	if keys, err := n.Keys(ctx); err != nil || len(keys) != 1 || keys[0].Access != "KEPT" {
+		t.Errorf("keys: %+v, %v", keys, err)
+	}
+}
+
 func TestAccessChangeGolden(t *testing.T) {
 	golden, err := os.ReadFile("testdata/access-v1.golden")
 	must(t, err)

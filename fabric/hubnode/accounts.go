@@ -109,7 +109,7 @@ func (a Admin) Users(ctx context.Context) ([]admin.User, error) {
 	out := make([]admin.User, len(all))
 	for i, u := range all {
 		out[i] = admin.User{Name: u.Name, Roles: u.Roles, Groups: u.Groups, UID: u.UID, GIDs: u.GIDs, Disabled: u.Disabled,
-			Expires: timeOf(u.Expires), OIDC: u.OIDC, Portals: u.Portals, Tenant: u.Tenant,
+			Expires: timeOf(u.Expires), OIDC: u.OIDC, Portals: u.Portals, ReadOnly: u.ReadOnly, Tenant: u.Tenant,
 			HasPassword: u.Password != "", HasSMBPassword: u.NTHash != ""}
 	}
 	return out, err
@@ -118,7 +118,7 @@ func (a Admin) Users(ctx context.Context) ([]admin.User, error) {
 // SetUser implements ops.Node.
 func (a Admin) SetUser(ctx context.Context, u admin.User) error {
 	record := system.User{Name: u.Name, Roles: u.Roles, Groups: u.Groups, UID: u.UID,
-		GIDs: u.GIDs, Disabled: u.Disabled, OIDC: u.OIDC, Portals: u.Portals,
+		GIDs: u.GIDs, Disabled: u.Disabled, OIDC: u.OIDC, Portals: u.Portals, ReadOnly: u.ReadOnly,
 		Tenant: cmp.Or(u.Tenant, admin.TenantOf(ctx))}
 	if !u.Expires.IsZero() {
 		if year := u.Expires.Year(); year < 2000 || year > 2200 {
@@ -281,6 +281,19 @@ func (h *Hub) HasUser(name string) bool {
 func (h *Hub) OpenSession(ctx context.Context, user string, oidcGroups []string, ttl time.Duration) (admin.APIToken, error) {
 	name := "session-" + hex.EncodeToString(h.deps.RandomBytes("session name", 4))
 	return h.issue(ctx, system.APIToken{User: user, Name: name, Groups: oidcGroups, Session: true}, ttl)
+}
+
+// RecordLink stores a session that stands for a sign-in link, and returns its name. Nobody gets its secret. Like any
+// session, it ends with its user or a change of the password.
+func (h *Hub) RecordLink(ctx context.Context, user string, ttl time.Duration) (string, error) {
+	name := "link-" + hex.EncodeToString(h.deps.RandomBytes("link name", 8))
+	_, err := h.issue(ctx, system.APIToken{User: user, Name: name, Session: true}, ttl)
+	return name, err
+}
+
+// UseLink removes the session that RecordLink has stored. It returns NotExist if that has ended.
+func (h *Hub) UseLink(ctx context.Context, user, name string) error {
+	return Admin{hub: h}.RemoveAPIToken(ctx, admin.TokenName{User: user, Name: name})
 }
 
 // ResolveOIDC returns the user name of somebody whom the identity provider knows by that name, and those of the claimed

@@ -179,7 +179,7 @@ func (h *Hub) Site(ctx context.Context) (system.Site, error) {
 	}
 	site.AddTenants(v, h.now())
 	// The hub's own keys work without a namespace too, to list no buckets.
-	site.Keys = slices.DeleteFunc(slices.Collect(system.Keys(v)), func(k system.Key) bool { return k.Tenant != "" })
+	site.Keys = slices.DeleteFunc(system.ServedKeys(v, h.now()), func(k system.Key) bool { return k.Tenant != "" })
 	site.NarrowedKeys = nil
 	siteNamespaces(v, &site)
 	return site, nil

@@ -26,6 +26,11 @@ func (a Admin) SetKey(ctx context.Context, k system.Key) error {
 		return err
 	}
 	k.Tenant = cmp.Or(k.Tenant, admin.TenantOf(ctx))
+	if k.Owner != "" {
+		if k.Tenant, err = a.tenantOfOwnedKey(ctx, op, &k); err != nil {
+			return err
+		}
+	}
 	for _, bucket := range k.Buckets { // a tenant's admin must not learn whose the other buckets are
 		name := a.hub.PortalNamespace(bucket)
 		if owner := a.hub.NamespaceTenant(name); name != "" && owner != k.Tenant && admin.TenantOf(ctx) == "" {
@@ -45,6 +50,22 @@ func (a Admin) SetKey(ctx context.Context, k system.Key) error {
 		}
 	}
 	return a.set(ctx, op, system.Command{SetKey: &k})
+}
+
+// tenantOfOwnedKey returns the key's tenant, which is its owner's by default. It refuses an owner who cannot use files.
+func (a Admin) tenantOfOwnedKey(ctx context.Context, op string, k *system.Key) (string, error) {
+	users, err := a.Users(ctx)
+	i := slices.IndexFunc(users, func(u admin.User) bool { return u.Name == k.Owner })
+	switch {
+	case err != nil:
+		return "", err
+	case i < 0:
+		return "", &fabric.Error{Op: op, Code: fabric.NotExist, Err: fmt.Errorf("user %.80q does not exist", k.Owner)}
+	case users[i].UID == nil:
+		return "", &fabric.Error{Op: op, Code: fabric.Invalid,
+			Err: fmt.Errorf("user %s has no uid, and so no access to files; see 'spokefs user update --help'", k.Owner)}
+	}
+	return cmp.Or(k.Tenant, users[i].Tenant), nil
 }
 
 // RemoveKey implements ops.Node.

@@ -72,6 +72,9 @@ func told(dir fabric.Ino, name string, inos ...fabric.Ino) []fabric.Key {
 
 // Make implements fabric.FS.
 func (v *view) Make(ctx context.Context, dir fabric.Ino, name string, spec fabric.NodeSpec) (fabric.Attr, fabric.Change, error) {
+	if spec.Type != fabric.TypeSymlink {
+		spec.Mode = v.p.policy.NewMode(spec.Mode)
+	}
 	a, ch, err := v.make(dir, name, spec)
 	if err == nil {
 		v.s.tell(ctx, v.who.From, told(dir, name, a.Ino)...)

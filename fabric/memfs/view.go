@@ -141,15 +141,15 @@ func (v *view) Access(ctx context.Context, ino fabric.Ino, want fabric.Perm) (fa
 		return 0, err
 	}
 	got := v.who.May(&a, want)
-	if v.p.policy.ReadOnly {
+	if v.who.ReadOnly || v.p.policy.ReadOnly {
 		got &^= fabric.PermWrite
 	}
 	return got, nil
 }
 
-// writes refuses a change on a read-only portal.
+// writes refuses a change by a read-only caller or on a read-only portal.
 func (v *view) writes() error {
-	if v.p.policy.ReadOnly {
+	if v.who.ReadOnly || v.p.policy.ReadOnly {
 		return fabric.ReadOnly
 	}
 	return nil

@@ -16,7 +16,7 @@ import (
 )
 
 // localToCaller lists the fields of fabric.Cred that do not leave the caller's node.
-var localToCaller = []string{"From", "Commit", "FailAfter", "Origin", "Permit"}
+var localToCaller = []string{"From", "Commit", "FailAfter", "Origin", "Permit", "ReadOnly"}
 
 // setAll sets every encoded field below v to a value that no other field has.
 func setAll(v reflect.Value, n *uint64) {

@@ -30,6 +30,9 @@ func (v *view) Make(ctx context.Context, dir fabric.Ino, name string, spec fabri
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
 	spec.Target = strings.Clone(spec.Target)
+	if spec.Type != fabric.TypeSymlink {
+		spec.Mode = v.p.current().NewMode(spec.Mode)
+	}
 	op := &namespace.Make{Dir: dir, Name: strings.Clone(name), Spec: spec, Who: v.who, WantW: spec.Type == fabric.TypeFile}
 	if spec.Type == fabric.TypeFile {
 		op.Content.Inline = []byte{}

@@ -52,12 +52,12 @@ func (v *view) Access(ctx context.Context, ino fabric.Ino, want fabric.Perm) (fa
 	return got, nil
 }
 
-// checkWritable refuses a change on a read-only portal, in a snapshot, or beyond the access grant.
+// checkWritable refuses a change by a read-only caller, on a read-only portal, in a snapshot, or beyond the access grant.
 func (v *view) checkWritable(inos ...fabric.Ino) error {
 	if err := v.checkPermitted(); err != nil {
 		return err
 	}
-	if v.p.policy.ReadOnly || v.p.current().ReadOnly {
+	if v.who.ReadOnly || v.p.policy.ReadOnly || v.p.current().ReadOnly {
 		return fabric.ReadOnly
 	}
 	for _, ino := range inos {

@@ -36,9 +36,10 @@ type User struct {
 	// Password is a salted hash, or empty. Only SetPassword changes it.
 	Password string `json:",omitempty"`
 
-	Portals []string `json:",omitempty"` // the only ones in which the user may use files; empty means all
-	SSHKeys []SSHKey `json:",omitempty"` // only AddSSHKey and RemoveSSHKey change them
-	NTHash  string   `json:",omitempty"` // of the SMB password; only SetSMBPassword changes it
+	Portals  []string `json:",omitempty"` // the only ones in which the user may use files; empty means all
+	ReadOnly bool     `json:",omitempty"` // the user cannot change files
+	SSHKeys  []SSHKey `json:",omitempty"` // only AddSSHKey and RemoveSSHKey change them
+	NTHash   string   `json:",omitempty"` // of the SMB password; only SetSMBPassword changes it
 
 	// Tenant confines the user: a role without a namespace is one in the whole tenant.
 	Tenant string `json:",omitempty"`
@@ -234,7 +235,13 @@ func setUser(v kv.View, u *User) Result {
 	return Result{}
 }
 
+// removeUser also removes the keys and tokens, which would otherwise work for a later user of that name.
 func removeUser(v kv.View, name string) Result {
+	for _, k := range slices.Collect(Keys(v)) {
+		if k.Owner == name {
+			remove(v, kindKey, k.Access)
+		}
+	}
 	removeAPITokens(v, func(t *APIToken) bool { return t.User == name })
 	return remove(v, kindUser, name)
 }

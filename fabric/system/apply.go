@@ -238,6 +238,9 @@ func setPortal(v kv.View, p *Portal) Result {
 	if !slices.Contains([]string{"", "off", "frugal", "balanced", "eager"}, p.Prefetch) {
 		return fail(fabric.Invalid, "portal %q: invalid prefetch mode %q: want off, frugal, balanced or eager", p.Name, p.Prefetch)
 	}
+	if p.Umask != "" && p.umask() == nil {
+		return fail(fabric.Invalid, "portal %q: the umask must be an octal number from 000 to 077, such as 002, got %.20q", p.Name, p.Umask)
+	}
 	if _, ok := GetNamespace(v, p.Namespace); !ok {
 		return fail(fabric.NotExist, "namespace %q does not exist", p.Namespace)
 	}

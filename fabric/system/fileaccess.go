@@ -32,11 +32,12 @@ type UserKey struct {
 
 // FileUser is what spokes know about a user who may use files.
 type FileUser struct {
-	Name    string      `json:"name"`
-	UID     uint32      `json:"uid"`
-	GIDs    []uint32    `json:"gids,omitempty"`
-	Portals []string    `json:"portals,omitempty"`
-	Expires fabric.Time `json:"expires,omitempty"`
+	Name     string      `json:"name"`
+	UID      uint32      `json:"uid"`
+	GIDs     []uint32    `json:"gids,omitempty"`
+	Portals  []string    `json:"portals,omitempty"`
+	ReadOnly bool        `json:"read_only,omitempty"`
+	Expires  fabric.Time `json:"expires,omitempty"`
 	// Credentials has the fingerprints of the SSH keys, and the CredentialID of the password and of each usable token.
 	Credentials []string `json:"credentials,omitempty"`
 	NTHash      string   `json:"nt_hash,omitempty"`
@@ -61,7 +62,7 @@ func fileUsers(v kv.View, grants map[string][]Grant, now fabric.Time) map[string
 		if u.UID == nil || !u.Active(now) || !GrantsSignIn(grants[u.Tenant]) {
 			continue
 		}
-		f := FileUser{Name: u.Name, UID: *u.UID, GIDs: u.GIDs, Portals: u.Portals, Expires: u.Expires}
+		f := FileUser{Name: u.Name, UID: *u.UID, GIDs: u.GIDs, Portals: u.Portals, ReadOnly: u.ReadOnly, Expires: u.Expires}
 		for _, k := range u.SSHKeys {
 			f.Credentials = append(f.Credentials, k.Fingerprint)
 		}

@@ -2,6 +2,7 @@ package system
 
 import (
 	"iter"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -23,6 +24,57 @@ type Key struct {
 	Expires  fabric.Time `json:",omitempty"` // 0: never
 
 	Tenant string `json:",omitempty"` // it reaches only the portals of this tenant, or only those without one
+
+	Name   string   `json:",omitempty"` // says what it is for
+	Owner  string   `json:",omitempty"` // the user whose identity and limits it has, in place of UID, GID and Groups
+	Groups []uint32 `json:",omitempty"` // supplementary
+}
+
+// MaxKeyName is the length of a key's name, in bytes.
+const MaxKeyName = 128
+
+// nobody is the user and the group of a key that has no identity of its own.
+const nobody = 65534
+
+// ServedKeys lists the keys as spokes get them. One with an owner has that user's identity and limits, and is left out
+// while the user may not use files.
+func ServedKeys(v kv.View, now fabric.Time) (served []Key) {
+	for k := range Keys(v) {
+		ok := true
+		if k.Owner != "" {
+			owner, _ := GetUser(v, k.Owner)
+			k, ok = k.ownedBy(&owner, now)
+		}
+		if ok {
+			served = append(served, k)
+		}
+	}
+	return served
+}
+
+// ownedBy returns the key within what its owner may do. ok is false if that is nothing.
+func (k Key) ownedBy(u *User, now fabric.Time) (_ Key, ok bool) {
+	if u.UID == nil || !u.Active(now) || u.Tenant != k.Tenant {
+		return Key{}, false
+	}
+	k.UID = *u.UID
+	if len(u.GIDs) > 0 {
+		k.GID = u.GIDs[0]
+		k.Groups = u.GIDs[1:min(len(u.GIDs), 1+fabric.MaxGroups)]
+	}
+	k.ReadOnly = k.ReadOnly || u.ReadOnly
+	if u.Expires != 0 && (k.Expires == 0 || u.Expires < k.Expires) {
+		k.Expires = u.Expires
+	}
+	switch {
+	case len(u.Portals) == 0:
+	case len(k.Buckets) == 0:
+		k.Buckets = u.Portals
+	default:
+		k.Buckets = slices.DeleteFunc(k.Buckets, func(bucket string) bool { return !slices.Contains(u.Portals, bucket) })
+		return k, len(k.Buckets) > 0 // an empty list would mean all
+	}
+	return k, true
 }
 
 // maxKeyPrefix is the length of the longest object key, in bytes.
@@ -51,9 +103,13 @@ func KeyPrefix(dir string) string {
 	return dir + "/"
 }
 
+func isPrintable(s string) bool {
+	return utf8.ValidString(s) && !strings.ContainsFunc(s, unicode.IsControl)
+}
+
 func validKeyPrefix(prefix string) bool {
 	dir, ok := strings.CutSuffix(prefix, "/")
-	if !ok || len(prefix) > maxKeyPrefix || !utf8.ValidString(dir) || strings.ContainsFunc(dir, unicode.IsControl) {
+	if !ok || len(prefix) > maxKeyPrefix || !isPrintable(dir) {
 		return false
 	}
 	for name := range strings.SplitSeq(dir, "/") {
@@ -73,6 +129,16 @@ func setKey(v kv.View, k *Key) Result {
 	}
 	if k.Expires < 0 {
 		return fail(fabric.Invalid, "a key cannot expire before 1970")
+	}
+	if len(k.Name) > MaxKeyName || !isPrintable(k.Name) || len(k.Groups) > fabric.MaxGroups {
+		return fail(fabric.Invalid, "a key can have %d groups, and a name of %d bytes without control characters",
+			fabric.MaxGroups, MaxKeyName)
+	}
+	if k.Owner != "" {
+		if u, ok := GetUser(v, k.Owner); !ok || u.Tenant != k.Tenant {
+			return fail(fabric.NotExist, "user %.80q does not exist%s", k.Owner, inTenant(k.Tenant))
+		}
+		k.UID, k.GID, k.Groups = nobody, nobody, nil
 	}
 	if r := admitRecord(v, kindKey, "key", *k, MaxTenantKeys); r.Code != fabric.OK {
 		return r

@@ -19,6 +19,9 @@ func Level(v kv.View) uint32 {
 
 // Needs returns the cluster version that c requires. Below it, some node would refuse a command that the others apply.
 func (c Command) Needs() uint32 {
+	if c.concernsTeams() {
+		return fabric.VersionTeams
+	}
 	if c.concernsTenants() || c.NamedTenant() != "" {
 		return fabric.VersionGovernance
 	}
@@ -46,6 +49,14 @@ func (c Command) Needs() uint32 {
 		return fabric.VersionLimits
 	}
 	return fabric.VersionBase
+}
+
+// concernsTeams reports whether a command has a field that versions before fabric.VersionTeams do not know.
+func (c *Command) concernsTeams() bool {
+	if k := c.SetKey; k != nil {
+		return k.Name != "" || k.Owner != "" || len(k.Groups) > 0
+	}
+	return c.SetPortal != nil && c.SetPortal.Umask != "" || c.SetUser != nil && c.SetUser.ReadOnly
 }
 
 // hasLaterProtocol reports whether a list has a protocol that versions before VersionProtocols refuse.

@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"path"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -31,6 +32,8 @@ type Portal struct {
 	FailAfter      time.Duration `json:",omitempty"`
 	Prefetch       string        `json:",omitempty"`
 	Audit          bool          `json:",omitempty"`
+	// Umask is in octal, such as "002". Empty leaves it to the clients.
+	Umask string `json:",omitempty"`
 }
 
 // check validates p by itself.
@@ -53,12 +56,21 @@ func checkProtocols(all []string) fabric.Code {
 	return fabric.OK
 }
 
+// umask returns nil unless the portal has a valid umask, which takes nothing from a file's owner.
+func (p *Portal) umask() *uint16 {
+	mask, err := strconv.ParseUint(p.Umask, 8, 16)
+	if err != nil || len(p.Umask) > 4 || mask > 0o077 {
+		return nil
+	}
+	return new(uint16(mask))
+}
+
 // Policy returns the portal's policy in the form that front ends use.
 func (p *Portal) Policy() fabric.Policy {
 	return fabric.Policy{
 		ReadOnly: p.ReadOnly, Protocols: p.Protocols, Clients: p.Clients,
 		NoRootSquash: p.NoRootSquash, PrivilegedPorts: p.PrivilegedPorts, SquashUID: p.SquashUID, SquashGID: p.SquashGID,
 		DurableAtSpoke: p.DurableAtSpoke, HoldMax: p.HoldMax, StaleOK: p.StaleOK, FailAfter: p.FailAfter,
-		SyncOnClose: p.SyncOnClose, OrphanHold: p.OrphanHold, Prefetch: p.Prefetch, Audit: p.Audit,
+		SyncOnClose: p.SyncOnClose, OrphanHold: p.OrphanHold, Prefetch: p.Prefetch, Audit: p.Audit, Umask: p.umask(),
 	}
 }

@@ -42,7 +42,7 @@ func (s *Site) AddTenants(v kv.View, now fabric.Time) {
 		grants[tenant] = append(grants[tenant], g)
 	}
 	keys := map[string][]Key{}
-	for k := range Keys(v) {
+	for _, k := range ServedKeys(v, now) {
 		if slices.ContainsFunc(grants[k.Tenant], func(g Grant) bool { return g.Shows("s3") }) {
 			keys[k.Tenant] = append(keys[k.Tenant], k)
 		}

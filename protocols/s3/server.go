@@ -25,6 +25,7 @@ import (
 	"github.com/versity/versitygw/s3err"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/access/squash"
 	"github.com/spokefs/spokefs/internal/traffic/observe"
 )
 
@@ -41,6 +42,9 @@ type Key struct {
 	Expires  time.Time // zero: never
 
 	Tenant string // it reaches only the portals that have this fabric.Policy.Tenant
+
+	Groups []uint32 // supplementary
+	Owner  string   // the user whose key it is, if any; a portal squashes such a key as it does the user
 }
 
 // Keys looks up access keys; it is asked on every request and answers from memory.
@@ -353,6 +357,10 @@ func (s *store) open(ctx context.Context, bucket string) (*view, error) {
 	}
 	markStale(ctx, p)
 	who := cred(ctx)
+	who.Groups = key.Groups
+	if key.Owner != "" {
+		who = squash.Apply(who, new(p.Policy()))
+	}
 	who.FailAfter = fabric.Stuck // a client that hangs up is not noticed, so its request would keep its slot
 	who.Permit = s.permit(key, bucket)
 	if p.Policy().Audit {

@@ -35,7 +35,7 @@ func (s *store) permit(key Key, bucket string) func(*fabric.Policy) bool {
 
 // covers reports whether a key may do in a bucket what an earlier version of it could.
 func (k *Key) covers(old *Key) bool {
-	return k.Secret == old.Secret && k.UID == old.UID && k.GID == old.GID &&
+	return k.Secret == old.Secret && k.UID == old.UID && k.GID == old.GID && slices.Equal(k.Groups, old.Groups) &&
 		(!k.ReadOnly || old.ReadOnly) && (k.Prefix == "" || k.Prefix == old.Prefix)
 }
 

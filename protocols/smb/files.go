@@ -115,11 +115,20 @@ func sambaConfig(cfg Config, programs programs, p plan, generation int) string {
 	}
 	for _, s := range p.shares {
 		say("\n[%s]\npath = %s\nread only = %t", s.name, mountDir(s.mount), s.readOnly)
-		b.WriteString("valid users = S-1-0-0") // nobody, since an empty list would admit everybody
-		for _, gid := range s.tickets {
-			fmt.Fprintf(&b, " S-1-22-2-%d", gid) // Samba's ID of a Unix group
+		say("valid users = S-1-0-0%s", groupList(s.tickets)) // the first is nobody, since an empty list would admit everybody
+		if len(s.readers) > 0 {
+			say("read list =%s", groupList(s.readers))
 		}
-		say("\npreexec = %s\npreexec close = yes", markCommand(generation, s.mount))
+		say("preexec = %s\npreexec close = yes", markCommand(generation, s.mount))
+	}
+	return b.String()
+}
+
+// groupList returns Samba's IDs of Unix groups, each after a space.
+func groupList(gids []uint32) string {
+	var b strings.Builder
+	for _, gid := range gids {
+		fmt.Fprintf(&b, " S-1-22-2-%d", gid)
 	}
 	return b.String()
 }

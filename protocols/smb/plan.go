@@ -19,10 +19,11 @@ type plan struct {
 
 // account is a user as Samba knows it.
 type account struct {
-	name   string
-	uid    uint32
-	gids   []uint32 // the primary group first
-	ntHash string
+	name     string
+	uid      uint32
+	gids     []uint32 // the primary group first
+	ntHash   string
+	readOnly bool
 }
 
 // share is a mounted portal.
@@ -32,6 +33,7 @@ type share struct {
 	readOnly bool
 	uids     []uint32 // of those who may connect
 	tickets  []uint32 // of the same users
+	readers  []uint32 // the tickets of those who are read-only
 }
 
 // Samba's files have no way to quote text, so only names without special characters get into them. The hub accepts no
@@ -73,7 +75,7 @@ func makePlan(users map[string]*login.User, mounts []*mount) (p plan) {
 			byUID[u.UID], served = u, append(served, u)
 		}
 		who := u.Cred(unsquashed)
-		p.accounts = append(p.accounts, account{u.Name, who.UID, append([]uint32{who.GID}, who.Groups...), u.NTHash})
+		p.accounts = append(p.accounts, account{u.Name, who.UID, append([]uint32{who.GID}, who.Groups...), u.NTHash, u.ReadOnly})
 	}
 	for _, m := range mounts {
 		s := share{name: m.portal.Name(), mount: m.number, readOnly: m.portal.Policy().ReadOnly}
@@ -110,8 +112,8 @@ func userProblem(u, twin *login.User) string {
 		return fmt.Sprintf("the groups from %d to %d are reserved", firstTicket, lastTicket)
 	case u.UID > maxUID:
 		return fmt.Sprintf("Samba needs a uid of at most %d", maxUID)
-	case twin != nil && !(u.Tenant == twin.Tenant && slices.Equal(u.GIDs, twin.GIDs) && slices.Equal(u.Portals, twin.Portals)):
-		return fmt.Sprintf("%q has the same uid with other groups or portals, and Samba cannot tell them apart", twin.Name)
+	case twin != nil && !u.SameRights(twin):
+		return fmt.Sprintf("%q has the same uid with other groups, portals or rights, and Samba cannot tell them apart", twin.Name)
 	}
 	return ""
 }

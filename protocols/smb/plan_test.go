@@ -37,7 +37,7 @@ func TestWhoGetsWhichShare(t *testing.T) {
 		login.User{Name: "forger", UID: 8, GIDs: []uint32{100, firstTicket}, NTHash: someHash},
 		login.User{Name: "no-password", UID: 9},
 	)
-	if got, want := fmt.Sprint(p.shares), "[{data 1 false [7] []}]"; got != want {
+	if got, want := fmt.Sprint(p.shares), "[{data 1 false [7] [] []}]"; got != want {
 		t.Errorf("shares %s, want %s", got, want)
 	}
 	if len(p.accounts) != 2 || len(p.problems) != 4 {

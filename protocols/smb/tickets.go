@@ -43,7 +43,9 @@ func (t *tickets) issue(p *plan) {
 	}
 	lacksTicket := func(uid uint32) bool { return t.byUID[uid].gid == 0 }
 	p.accounts = slices.DeleteFunc(p.accounts, func(a account) bool { return lacksTicket(a.uid) })
+	readOnly := map[uint32]bool{}
 	for i, a := range p.accounts {
+		readOnly[a.uid] = a.readOnly
 		p.accounts[i].gids = append(slices.Clip(a.gids), t.byUID[a.uid].gid)
 	}
 	for i := range p.shares {
@@ -51,6 +53,9 @@ func (t *tickets) issue(p *plan) {
 		s.uids = slices.DeleteFunc(s.uids, lacksTicket)
 		for _, uid := range s.uids {
 			s.tickets = append(s.tickets, t.byUID[uid].gid)
+			if readOnly[uid] {
+				s.readers = append(s.readers, t.byUID[uid].gid)
+			}
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,14 +22,18 @@ func (p *Process) CreateSignInLink(ctx context.Context, r admin.SignInLinkReques
 		return admin.SignInLink{}, &fabric.Error{Op: op, Code: fabric.Unsupported,
 			Err: errors.New("only a hub node with hub.api.listen serves the console")}
 	}
-	if r.User != "" {
-		if err := p.hub.Sync(ctx); err != nil {
+	if err := p.hub.Sync(ctx); err != nil {
+		return admin.SignInLink{}, err
+	}
+	holder := console.Holder{User: r.User, Tenant: p.hub.UserTenant(r.User)}
+	if user := cmp.Or(r.User, admin.FirstAdmin); p.hub.HasUser(user) {
+		var err error
+		if holder.Token, err = p.hub.RecordLink(ctx, user, console.LinkLifetime); err != nil {
 			return admin.SignInLink{}, err
 		}
-		if !p.hub.HasUser(r.User) {
-			return admin.SignInLink{}, &fabric.Error{Op: op, Code: fabric.NotExist, Err: fmt.Errorf("user %.80q does not exist", r.User)}
-		}
+	} else if r.User != "" {
+		return admin.SignInLink{}, &fabric.Error{Op: op, Code: fabric.NotExist, Err: fmt.Errorf("user %.80q does not exist", r.User)}
 	}
-	code, expires := p.signInLinks.Issue(console.Holder{User: r.User, Tenant: p.hub.UserTenant(r.User)}, time.Now())
+	code, expires := p.signInLinks.Issue(holder, time.Now())
 	return admin.SignInLink{URL: console.URL(endpoints[i].Address, code), Expires: expires.UTC()}, nil
 }

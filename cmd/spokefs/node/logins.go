@@ -32,7 +32,8 @@ func (h *loginHub) Users() map[string]*login.User {
 	add := func(tenant string, users []system.FileUser) {
 		for _, u := range users {
 			user := &login.User{
-				Name: u.Name, UID: u.UID, GIDs: u.GIDs, Portals: u.Portals, Credentials: u.Credentials, NTHash: u.NTHash, Tenant: tenant,
+				Name: u.Name, UID: u.UID, GIDs: u.GIDs, Portals: u.Portals, ReadOnly: u.ReadOnly,
+				Credentials: u.Credentials, NTHash: u.NTHash, Tenant: tenant,
 			}
 			if u.Expires != 0 {
 				user.Expires = time.Unix(0, int64(u.Expires))

@@ -116,7 +116,7 @@ func (s *Service) session(a Approval) *Session {
 	own := *u
 	own.signedIn = func() bool {
 		now := s.approved(a)
-		return now != nil && now.sameRights(u)
+		return now != nil && now.SameRights(u)
 	}
 	return &Session{&own}
 }

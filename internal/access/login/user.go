@@ -20,6 +20,8 @@ type User struct {
 	GIDs    []uint32  // the primary group first
 	Portals []string  // the only ones that the user sees; empty means all
 	Expires time.Time // zero: never
+	// ReadOnly users cannot change files.
+	ReadOnly bool
 	// Credentials has the fingerprints of the user's SSH keys, and the IDs of the password and the API tokens.
 	Credentials []string
 	// NTHash is the hash of the user's SMB password in upper-case hexadecimal, or empty.
@@ -57,12 +59,15 @@ func (u *User) Cred(p fabric.Policy) fabric.Cred {
 		c.GID = u.GIDs[0]
 		c.Groups = u.GIDs[1:min(len(u.GIDs), 1+fabric.MaxGroups)]
 	}
-	return squash.Apply(c, &p)
+	c = squash.Apply(c, &p)
+	c.ReadOnly = u.ReadOnly
+	return c
 }
 
-// sameRights reports whether two versions of a user may do the same.
-func (u *User) sameRights(v *User) bool {
-	return u.Tenant == v.Tenant && u.UID == v.UID && slices.Equal(u.GIDs, v.GIDs) && slices.Equal(u.Portals, v.Portals)
+// SameRights reports whether two versions of a user may do the same.
+func (u *User) SameRights(v *User) bool {
+	return u.Tenant == v.Tenant && u.UID == v.UID && u.ReadOnly == v.ReadOnly &&
+		slices.Equal(u.GIDs, v.GIDs) && slices.Equal(u.Portals, v.Portals)
 }
 
 func expired(at, now time.Time) bool { return !at.IsZero() && !now.Before(at) }

@@ -21,7 +21,11 @@ type Links struct {
 }
 
 // Holder is who a link signs in. It has the tenant, because a user's name can pass to another tenant while a link is unused.
-type Holder struct{ User, Tenant string }
+type Holder struct {
+	User, Tenant string
+	// Token names the token that stands for the link at the hub. It is empty if the user does not exist yet.
+	Token string
+}
 
 type link struct {
 	hash    [sha256.Size]byte // of the code
@@ -36,7 +40,7 @@ func (l *Links) Issue(holder Holder, now time.Time) (code string, expires time.T
 	l.all = slices.DeleteFunc(l.all, func(old link) bool { return !now.Before(old.expires) })
 	var own []int
 	for i, other := range l.all {
-		if other.holder == holder {
+		if other.holder.User == holder.User && other.holder.Tenant == holder.Tenant {
 			own = append(own, i)
 		}
 	}

@@ -135,14 +135,14 @@ func (g *Gateway) SignInWithOIDC(
 // SignInWithLink opens a session for the user of a one-time link, which redeem uses up. A link without a user is for
 // admin.FirstAdmin.
 func (g *Gateway) SignInWithLink(
-	ctx context.Context, from string, ttl time.Duration, redeem func() (user, tenant string, ok bool),
+	ctx context.Context, from string, ttl time.Duration, redeem func() (user, tenant, token string, ok bool),
 ) (admin.APIToken, error) {
 	caller := Caller{From: from}
 	err := g.attempt(ctx, &g.perAddress, keylimit.Network(from), func() error {
 		if err := g.deps.Hub.Sync(ctx); err != nil { // first, so that a hub without a leader does not use up the link
 			return err
 		}
-		user, tenant, ok := redeem()
+		user, tenant, token, ok := redeem()
 		if !ok {
 			return unauthorized("the link was used before, has expired, or is for another hub node; 'spokefs console' prints a new one")
 		}
@@ -150,7 +150,14 @@ func (g *Gateway) SignInWithLink(
 			return unauthorized("the user " + caller.User +
 				" belongs to another tenant than the link; make one with 'spokefs console --user NAME'")
 		}
-		if user != "" || g.deps.Hub.HasUser(admin.FirstAdmin) {
+		if token != "" {
+			err := g.deps.Hub.UseLink(ctx, caller.User, token)
+			if errors.Is(err, fabric.NotExist) {
+				return unauthorized("the link has ended with its user, its token or a change of the password")
+			}
+			return err
+		}
+		if g.deps.Hub.HasUser(admin.FirstAdmin) {
 			return nil
 		}
 		// The first user raises the cluster version, so it is created only when somebody wants it.

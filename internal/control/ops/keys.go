@@ -83,7 +83,10 @@ func keyID(k api.Key) string { return k.ID }
 
 func describeKey(k system.Key) api.Key {
 	out := api.Key{ID: k.Access, Secret: k.Secret, UID: &k.UID, GID: &k.GID,
-		Buckets: k.Buckets, ReadOnly: k.ReadOnly, Prefix: k.Prefix, Tenant: k.Tenant}
+		Buckets: k.Buckets, ReadOnly: k.ReadOnly, Prefix: k.Prefix, Tenant: k.Tenant, Name: k.Name, Owner: k.Owner}
+	if k.Owner != "" {
+		out.UID, out.GID = nil, nil
+	}
 	if k.Expires != 0 {
 		out.Expires = timeOf(k.Expires)
 	}
@@ -92,9 +95,13 @@ func describeKey(k system.Key) api.Key {
 
 // setKey stores a key, and returns it as it was stored.
 func setKey(r *request, k api.Key) (api.Key, error) {
+	if k.Owner != "" && (k.UID != nil || k.GID != nil) {
+		return api.Key{}, rest.Invalid("a key with an owner has that user's IDs: leave out uid and gid")
+	}
 	record := system.Key{
 		Access: k.ID, Secret: k.Secret, UID: *cmp.Or(k.UID, new(nobody)), GID: *cmp.Or(k.GID, new(nobody)), Buckets: k.Buckets,
 		ReadOnly: k.ReadOnly, Prefix: system.KeyPrefix(k.Prefix), Tenant: cmp.Or(k.Tenant, r.Caller.Tenant),
+		Name: k.Name, Owner: k.Owner,
 	}
 	if !k.Expires.IsZero() {
 		if record.Expires = fabric.Time(k.Expires.UnixNano()); record.Expires <= 0 || !timeOf(record.Expires).Equal(k.Expires) {

@@ -73,9 +73,9 @@ func browserSignIn(r *Request, c api.BrowserCredentials) (session api.BrowserSes
 	case c.Link == "" && c.User != "":
 		token, err = s.gateway.SignInWithPassword(r.Ctx, r.RemoteAddr, c.User, c.Password, lifetime)
 	case c.Link != "" && c.User+c.Password == "":
-		token, err = s.gateway.SignInWithLink(r.Ctx, r.RemoteAddr, lifetime, func() (user, tenant string, ok bool) {
+		token, err = s.gateway.SignInWithLink(r.Ctx, r.RemoteAddr, lifetime, func() (user, tenant, token string, ok bool) {
 			holder, ok := s.links.Redeem(c.Link, time.Now())
-			return holder.User, holder.Tenant, ok
+			return holder.User, holder.Tenant, holder.Token, ok
 		})
 	default:
 		err = Invalid("give either user and password, or link")

@@ -78,7 +78,7 @@ func (f FS) CheckWritable(ctx context.Context, name string) error {
 }
 
 func (p *place) checkWritable(ctx context.Context, ino fabric.Ino) error {
-	if p.portal.Policy().ReadOnly || ino.Snapshot() != 0 {
+	if p.who.ReadOnly || p.portal.Policy().ReadOnly || ino.Snapshot() != 0 {
 		return fabric.ReadOnly
 	}
 	may, err := p.fs.Access(ctx, ino, fabric.PermWrite)

@@ -28,7 +28,7 @@ var messages = map[fabric.Code]string{
 	fabric.NotEmpty:     "the directory is not empty",
 	fabric.Denied:       "permission denied",
 	fabric.NotOwner:     "only the owner may do this",
-	fabric.ReadOnly:     "the portal or snapshot is read-only",
+	fabric.ReadOnly:     "the portal, the snapshot or the user is read-only",
 	fabric.Invalid:      "invalid argument",
 	fabric.Loop:         "too many levels of symbolic links",
 	fabric.Precondition: "the precondition does not hold",

@@ -405,6 +405,8 @@ export interface Key {
   prefix?: string;
   expires?: string;
   tenant?: string;
+  name?: string;
+  owner?: string;
 }
 
 export interface LabelValues {
@@ -528,6 +530,7 @@ export interface Portal {
   orphan_hold_ns?: number;
   prefetch?: string;
   audit?: boolean;
+  umask?: string;
 }
 
 export interface PrefetchEpochReport {
@@ -917,6 +920,7 @@ export interface User {
   expires?: string;
   oidc?: string;
   portals?: string[];
+  read_only?: boolean;
   tenant?: string;
   has_password?: boolean;
   has_smb_password?: boolean;
