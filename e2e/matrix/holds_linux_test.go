@@ -281,7 +281,10 @@ func downloading(t *testing.T, body io.ReadCloser) func() error {
 	}
 }
 
-// uploading lets send begin with half of a small file, and returns a function that supplies the rest.
+// uploadSize is so large that half of it starts a request: the S3 server first reads 8 KiB of a body.
+const uploadSize = 32 << 10
+
+// uploading lets send begin with half of a file, and returns a function that supplies the rest.
 func uploading(t *testing.T, g *guest, send func(body io.Reader) error) func() error {
 	body, source := io.Pipe()
 	result := make(chan error, 1)
@@ -290,10 +293,10 @@ func uploading(t *testing.T, g *guest, send func(body io.Reader) error) func() e
 		body.Close()
 	}()
 	context.AfterFunc(g.ctx, func() { source.CloseWithError(g.ctx.Err()) })
-	_, err := source.Write(make([]byte, smallSize/2))
+	_, err := source.Write(make([]byte, uploadSize/2))
 	must(t, err)
 	return func() error {
-		source.Write(make([]byte, smallSize/2)) // send reports a failure
+		source.Write(make([]byte, uploadSize/2)) // send reports a failure
 		source.Close()
 		select {
 		case err := <-result:
@@ -343,7 +346,7 @@ func (g *guest) sender(t *testing.T, locate locator, method, file string) func(i
 			r.Header.Set("Authorization", "Bearer "+token)
 		}
 		if body != nil {
-			r.ContentLength = smallSize
+			r.ContentLength = uploadSize
 		}
 		answer, err := client.HTTP.Do(r)
 		if err != nil {
