@@ -70,7 +70,7 @@ func (c *upCmd) Run(ctx context.Context) error {
 		}
 		return serve(ctx, config.Config{Hub: hc.WithDefaults()}, "", log, func(hub *node.Process) error {
 			if err := prepare(ctx, hub, c.spokeData()); err != nil {
-				return err
+				return unlessStopped(ctx, err)
 			}
 			return c.spoke(ctx, hub, log)
 		})
@@ -78,6 +78,14 @@ func (c *upCmd) Run(ctx context.Context) error {
 	err := run(cmp.Or(c.API, upAPI))
 	if failed, ok := errors.AsType[*net.OpError](err); ok && c.API == "" && failed.Op == "listen" && fmt.Sprint(failed.Addr) == upAPI {
 		return run("127.0.0.1:0")
+	}
+	return err
+}
+
+// unlessStopped returns the error of a step of the start. A stop that was asked for is no failure.
+func unlessStopped(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return nil
 	}
 	return err
 }
@@ -120,17 +128,17 @@ func prepare(ctx context.Context, hub *node.Process, spokeData string) error {
 func (c *upCmd) spoke(ctx context.Context, hub *node.Process, log *slog.Logger) error {
 	key, err := c.key(ctx, hub)
 	if err != nil {
-		return err
+		return unlessStopped(ctx, err)
 	}
 	sc := &config.Spoke{Data: c.spokeData(), Wan: c.Wan, NFS: config.NFS{Listen: c.NFS}, S3: config.S3{Listen: c.S3}}
 	noSMB := c.addProtocols(sc)
 	user, err := c.user(ctx, hub, sc)
 	if err != nil {
-		return err
+		return unlessStopped(ctx, err)
 	}
 	status, err := hub.Status(ctx)
 	if err != nil {
-		return err
+		return unlessStopped(ctx, err)
 	}
 	for _, e := range status.Endpoints {
 		if e.Protocol == "hub" { // it may differ from the address at which the spoke joined
@@ -148,7 +156,7 @@ func (c *upCmd) spoke(ctx context.Context, hub *node.Process, log *slog.Logger) 
 	return serve(ctx, config.Config{Spoke: sc.WithDefaults()}, "", log, func(p *node.Process) error {
 		s, err := p.Status(ctx)
 		if err != nil {
-			return err
+			return unlessStopped(ctx, err)
 		}
 		up := object{"ready": true, "data": c.Data, "endpoints": s.Endpoints, "access_key_id": key.Access, "secret_access_key": key.Secret}
 		if user.password != "" {
@@ -157,7 +165,7 @@ func (c *upCmd) spoke(ctx context.Context, hub *node.Process, log *slog.Logger) 
 		var link admin.SignInLink
 		if c.API != "off" {
 			if link, err = hub.CreateSignInLink(ctx, admin.SignInLinkRequest{}); err != nil {
-				return err
+				return unlessStopped(ctx, err)
 			}
 			up["console"] = link.URL
 		}
