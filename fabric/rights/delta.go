@@ -32,12 +32,18 @@ func (h *holder) takesDelta(m Intent) bool {
 // tells kernels to forget the inode's name.
 func (t *Table) invalidate(now fabric.Instant, c *change, intents []Intent, out []Effect) []Effect {
 	for at, m := range intents {
-		for _, h := range c.inodes[at].holders {
+		for _, h := range c.inodes[at].holders.all {
 			if h.s == c.s || !h.takesDelta(m) {
 				continue
 			}
 			v := &invalidation{h: h, names: m.Names, sent: now}
 			c.invalidations, t.unanswered = append(c.invalidations, v), append(t.unanswered, v)
+			if c.byHolder == nil {
+				c.byHolder = map[*holder]*invalidation{}
+			}
+			if c.byHolder[h] == nil {
+				c.byHolder[h] = v
+			}
 			out = append(out, InvalidateEffect{h.s.id, Invalidation{Ino: m.Ino, Names: m.Names, Change: c.id, Seq: h.seq, Term: t.term}})
 		}
 	}
@@ -46,10 +52,8 @@ func (t *Table) invalidate(now fabric.Instant, c *change, intents []Intent, out 
 
 // sentTo returns the invalidation that was sent to h in place of a recall, or nil.
 func (c *change) sentTo(h *holder) *invalidation {
-	for _, v := range c.invalidations {
-		if v.h == h && h.right&W == 0 {
-			return v
-		}
+	if v := c.byHolder[h]; v != nil && h.right&W == 0 {
+		return v
 	}
 	return nil
 }

@@ -54,7 +54,7 @@ func (t *Table) changing(now fabric.Instant, e Changing, out []Effect) []Effect 
 		t.splitOthers(i, s)
 		t.assumeOldHolders(i)
 		n := len(out)
-		for _, h := range i.holders {
+		for _, h := range i.holders.all {
 			if h.s != s && h.right != 0 && !h.takesDelta(m) {
 				out = t.recall(now, h, Take, out)
 			}
@@ -89,21 +89,24 @@ func (t *Table) proceed(now fabric.Instant, c *change, out []Effect) []Effect {
 		c.proceeded = true
 		return append(out, Proceed{ID: c.id, Code: fabric.Fenced})
 	}
+	if c.blocker != nil && c.waitsFor(c.blocker) {
+		return out
+	}
 	var waits *inode
 	for _, i := range c.inodes {
-		for _, h := range i.holders {
-			if v := c.sentTo(h); v != nil {
-				if !v.acked && h.right != 0 {
-					waits = i
-				}
+		for _, h := range i.holders.all {
+			if !c.waitsFor(h) {
 				continue
 			}
-			if h.s != c.s && h.right != 0 {
-				// Recall again, because a holder that answered a shared recall of W still has R.
-				out = t.recall(now, h, Take, out)
-				if waits == nil {
-					waits = i
-				}
+			c.blocker = h // the last to be asked is likely the last to answer
+			if c.sentTo(h) != nil {
+				waits = i
+				continue
+			}
+			// Recall again, because a holder that answered a shared recall of W still has R.
+			out = t.recall(now, h, Take, out)
+			if waits == nil {
+				waits = i
 			}
 		}
 	}
@@ -112,6 +115,12 @@ func (t *Table) proceed(now fabric.Instant, c *change, out []Effect) []Effect {
 	}
 	c.proceeded = true
 	return append(out, Proceed{ID: c.id})
+}
+
+// waitsFor reports whether c may not proceed before h has answered.
+func (c *change) waitsFor(h *holder) bool {
+	v := c.sentTo(h)
+	return h.s != c.s && h.right != 0 && (v == nil || !v.acked)
 }
 
 func (t *Table) endChange(now fabric.Instant, id uint64, out []Effect) []Effect {
@@ -158,14 +167,13 @@ func (t *Table) tryGrant(now fabric.Instant, w *want, blocked bool, out []Effect
 	if t.sessions[s.id] != s || s.expiring {
 		return true, append(out, GrantEffect{ID: w.id, Session: s.id, Grant: Grant{Ino: i.ino}, Code: fabric.Fenced})
 	}
-	var writer, own *holder
-	for _, h := range i.holders {
-		if h.s == s {
-			own = h
-		} else if h.right&W != 0 {
+	var writer *holder
+	for _, h := range i.mayConflict(R) {
+		if h.s != s && h.right&W != 0 {
 			writer = h
 		}
 	}
+	own := i.holders.of(s)
 	if s.replaying && w.want.Right&W != 0 && own != nil && own.right&W != 0 && !own.dropping {
 		return true, t.answer(w, w.want.Right, out) // a restarted node reclaims its own W
 	}
@@ -215,6 +223,14 @@ func (t *Table) tryGrant(now fabric.Instant, w *want, blocked bool, out []Effect
 	return true, t.answer(w, right, out)
 }
 
+// mayConflict returns the holders whose rights may conflict with right. For R and D there are none without a writer.
+func (i *inode) mayConflict(right Right) []*holder {
+	if right&W == 0 && i.writers == 0 {
+		return nil
+	}
+	return i.holders.all
+}
+
 // recallConflicting recalls other nodes' rights that conflict with w, and reports whether there were none.
 func (t *Table) recallConflicting(now fabric.Instant, w *want, out []Effect) (bool, []Effect) {
 	kind := Shared
@@ -222,7 +238,7 @@ func (t *Table) recallConflicting(now fabric.Instant, w *want, out []Effect) (bo
 		kind = Take
 	}
 	ok := true
-	for _, h := range w.i.holders {
+	for _, h := range w.i.mayConflict(w.want.Right) {
 		if h.s == w.s || h.right == 0 || kind == Shared && h.right&W == 0 {
 			continue
 		}

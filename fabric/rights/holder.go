@@ -1,10 +1,6 @@
 package rights
 
-import (
-	"slices"
-
-	"github.com/spokefs/spokefs/fabric"
-)
+import "github.com/spokefs/spokefs/fabric"
 
 // This file handles the return of rights, and keeps the lists of holders.
 
@@ -205,20 +201,16 @@ func (t *Table) inode(ino fabric.Ino) *inode {
 // find returns the holder of s on an inode, or nil. It splits it out of a read range if necessary.
 func (t *Table) find(ino fabric.Ino, s *session) *holder {
 	if i := t.inodes[ino]; i != nil {
-		for _, h := range i.holders {
-			if h.s == s {
-				return h
-			}
+		if h := i.holders.of(s); h != nil {
+			return h
 		}
 	}
 	return t.split(ino, s)
 }
 
 func (t *Table) holder(i *inode, s *session) *holder {
-	for _, h := range i.holders {
-		if h.s == s {
-			return h
-		}
+	if h := i.holders.of(s); h != nil {
+		return h
 	}
 	if h := t.split(i.ino, s); h != nil {
 		return h
@@ -228,7 +220,7 @@ func (t *Table) holder(i *inode, s *session) *holder {
 
 func (t *Table) newHolder(i *inode, s *session) *holder {
 	h := &holder{s: s, i: i}
-	i.holders = append(i.holders, h)
+	i.holders.add(h)
 	s.holdersIn[i.ino.Bucket()]++
 	t.link(h)
 	return h
@@ -243,6 +235,17 @@ func (t *Table) setRight(h *holder, r Right) {
 	case h.right != 0 && r == 0:
 		h.s.rights--
 		t.granted--
+	}
+	switch {
+	case h.right&W == 0 && r&W != 0:
+		h.i.writers++
+	case h.right&W != 0 && r&W == 0:
+		h.i.writers--
+	}
+	if r != 0 {
+		for _, c := range h.i.changes {
+			c.blocker = nil // h may need another recall
+		}
 	}
 	h.right = r
 	h.publishing = h.publishing && r&W != 0
@@ -278,14 +281,14 @@ func (t *Table) dropHolderIfEmpty(h *holder) {
 	if h.right != 0 || h.open || h.recalled || h.dropping || h.logging > 0 {
 		return
 	}
-	h.i.holders = slices.DeleteFunc(h.i.holders, func(x *holder) bool { return x == h })
+	h.i.holders.remove(h.s)
 	h.s.holdersIn[h.i.ino.Bucket()]--
 	t.unlink(h)
 }
 
 // dropIfEmpty forgets i if nothing refers to it.
 func (t *Table) dropIfEmpty(i *inode) {
-	if len(i.holders) == 0 && len(i.changes) == 0 && len(i.queue) == 0 && !i.stalled && !i.hot &&
+	if len(i.holders.all) == 0 && len(i.changes) == 0 && len(i.queue) == 0 && !i.stalled && !i.hot &&
 		t.inodes[i.ino] == i {
 		delete(t.inodes, i.ino)
 	}

@@ -4,7 +4,7 @@ import "github.com/spokefs/spokefs/internal/base/invariant"
 
 // assertNoConflict checks, before a grant, that no other session holds a right that conflicts with it.
 func (t *Table) assertNoConflict(i *inode, s *session, right Right) {
-	for _, h := range i.holders {
+	for _, h := range i.mayConflict(right) {
 		if h.s != s && h.right != 0 && (h.right|right)&W != 0 {
 			invariant.Violated("granting rights %03b on inode %#x while another session holds %03b", right, uint64(i.ino), h.right)
 		}
@@ -44,7 +44,23 @@ func (t *Table) assertCounts() {
 				s.id[:6], rights, holders, s.rights, inGroups)
 		}
 	}
+	for _, i := range t.inodes { // order does not matter: no effect
+		i.assertWriters()
+	}
 	if granted != t.granted {
 		invariant.Violated("the table has %d rights, but counts %d", granted, t.granted)
+	}
+}
+
+// assertWriters recounts the holders of W. With too low a count, readers would get rights beside a writer.
+func (i *inode) assertWriters() {
+	var writers int32
+	for _, h := range i.holders.all {
+		if h.right&W != 0 {
+			writers++
+		}
+	}
+	if writers != i.writers {
+		invariant.Violated("inode %#x has %d writers, but counts %d", uint64(i.ino), writers, i.writers)
 	}
 }

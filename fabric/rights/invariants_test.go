@@ -18,6 +18,7 @@ func TestAssertionsCatchABrokenTable(t *testing.T) {
 		"W beside R":          {0, R, func(t *Table) { t.assertNoConflict(t.inode(7), t.sessions[b], W) }},
 		"W beside a range":    {1, R, func(t *Table) { t.assertNoConflict(t.inode(7), t.sessions[b], W) }},
 		"R beside W":          {0, W, func(t *Table) { t.assertNoConflict(t.inode(7), t.sessions[b], R) }},
+		"an uncounted writer": {0, W, func(t *Table) { t.inode(7).writers--; t.assertCounts() }},
 		"an uncounted holder": {0, R, func(t *Table) { t.sessions[a].holdersIn[fabric.Ino(7).Bucket()]--; t.assertCounts() }},
 	} {
 		t.Run(name, func(t *testing.T) {

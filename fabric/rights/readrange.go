@@ -34,12 +34,8 @@ func (t *Table) firstOf(ino fabric.Ino) fabric.Ino { return ino >> t.cfg.SpanBit
 
 // rangeOf returns the range of s around an inode, or nil.
 func (t *Table) rangeOf(ino fabric.Ino, s *session) *readRange {
-	for _, sp := range t.ranges[t.firstOf(ino)] {
-		if sp.s == s {
-			return sp
-		}
-	}
-	return nil
+	ranges := t.ranges[t.firstOf(ino)]
+	return ranges.of(s)
 }
 
 // search returns the position that an inode has, or would have, among the members. sp may be nil.
@@ -54,7 +50,7 @@ func (sp *readRange) search(ino fabric.Ino) (at int, ok bool) {
 
 // rangeHolders returns the sessions that have R on an inode through a range.
 func (t *Table) rangeHolders(ino fabric.Ino) (all []*session) {
-	for _, sp := range t.ranges[t.firstOf(ino)] {
+	for _, sp := range t.ranges[t.firstOf(ino)].all {
 		if _, ok := sp.search(ino); ok {
 			all = append(all, sp.s)
 		}
@@ -76,7 +72,9 @@ func (t *Table) coalesce(i *inode, s *session) {
 	if sp == nil {
 		sp = &readRange{s: s, first: t.firstOf(i.ino)}
 		sp.place = s.ranges.PushBack(sp)
-		t.ranges[sp.first] = append(t.ranges[sp.first], sp)
+		ranges := t.ranges[sp.first]
+		ranges.add(sp)
+		t.ranges[sp.first] = ranges
 		s.rights++
 		s.holdersIn[sp.first.Bucket()]++
 	}
@@ -120,8 +118,10 @@ func (t *Table) dropRange(sp *readRange) {
 	sp.s.rights--
 	sp.s.holdersIn[sp.first.Bucket()]--
 	t.granted -= len(sp.members)
-	if t.ranges[sp.first] = slices.DeleteFunc(t.ranges[sp.first],
-		func(x *readRange) bool { return x == sp }); len(t.ranges[sp.first]) == 0 {
+	ranges := t.ranges[sp.first]
+	ranges.remove(sp.s)
+	t.ranges[sp.first] = ranges
+	if len(ranges.all) == 0 {
 		delete(t.ranges, sp.first)
 	}
 }

@@ -18,7 +18,7 @@ type Config struct {
 	// no new ones are granted meanwhile. Default 2^20.
 	MaxRights int
 	// Once a session has SpanFrom rights, its new R rights are kept in ranges of 2^SpanBits inodes, at most 2^10.
-	// Defaults 65,536 and 8, for which a full range takes 2 KiB.
+	// Defaults 1,024 and 8, for which a full range takes 2 KiB.
 	SpanFrom, SpanBits int
 	// EvictPerTick limits how many holders, and how many range members, are recalled from a full session per tick, so
 	// as not to flood its node. Default 64.
@@ -50,7 +50,7 @@ func (c Config) WithDefaults() Config {
 	}
 	dur(&c.Lease, DefaultLease)
 	set(&c.MaxRights, 1<<20)
-	set(&c.SpanFrom, 64<<10)
+	set(&c.SpanFrom, 1<<10)
 	set(&c.SpanBits, 8)
 	c.SpanBits = min(c.SpanBits, maxRangeBits)
 	set(&c.EvictPerTick, 64)
@@ -73,7 +73,7 @@ type Table struct {
 	order       []*session // sorted by ID, so that effects are deterministic
 	unconfirmed int        // sessions that have not confirmed this term and may have older rights
 	inodes      map[fabric.Ino]*inode
-	ranges      map[fabric.Ino][]*readRange // by their first inode
+	ranges      map[fabric.Ino]roster[*readRange] // by their first inode
 	wants       map[uint64]*want
 	changes     map[uint64]*change
 	recalls     []*holder // with an outstanding recall, oldest first; pruned at each tick
@@ -144,10 +144,11 @@ type holder struct {
 
 type inode struct {
 	ino     fabric.Ino
-	holders []*holder // by arrival
+	holders roster[*holder]
 	changes []*change // in progress; while there are any, nothing is granted
 	queue   []*want   // first come, first served
 	stalled bool      // in Table.stalled
+	writers int32     // holders with W, so that a grant of R or D need not look at the others
 
 	recalls       int // on a directory, since window began
 	window        fabric.Instant
@@ -176,7 +177,12 @@ type change struct {
 	proceeded bool
 	notified  bool
 
+	// blocker is the holder that it waited for last. Until that one answers or a holder gains a right, the other holders'
+	// answers need no scan.
+	blocker *holder
+
 	invalidations []*invalidation
+	byHolder      map[*holder]*invalidation // the first of each
 }
 
 // NewTable returns a table that is not leading yet.
@@ -189,7 +195,7 @@ func NewTable(cfg Config) *Table {
 func (t *Table) reset() {
 	*t = Table{cfg: t.cfg, term: t.term,
 		sessions: map[fabric.SessionID]*session{}, inodes: map[fabric.Ino]*inode{},
-		wants: map[uint64]*want{}, changes: map[uint64]*change{}, ranges: map[fabric.Ino][]*readRange{}}
+		wants: map[uint64]*want{}, changes: map[uint64]*change{}, ranges: map[fabric.Ino]roster[*readRange]{}}
 }
 
 // Step handles an event and appends its effects to out, in the order in which they must be carried out.
@@ -415,7 +421,7 @@ func (t *Table) Holders(ino fabric.Ino) []fabric.SessionID {
 	if i == nil {
 		return out
 	}
-	for _, h := range i.holders {
+	for _, h := range i.holders.all {
 		if h.right != 0 || h.open {
 			out = append(out, h.s.id)
 		}
@@ -425,15 +431,12 @@ func (t *Table) Holders(ino fabric.Ino) []fabric.SessionID {
 
 // Has returns a session's rights on ino.
 func (t *Table) Has(id fabric.SessionID, ino fabric.Ino) Right {
-	if _, ok := t.rangeOf(ino, t.sessions[id]).search(ino); ok {
+	s := t.sessions[id]
+	if _, ok := t.rangeOf(ino, s).search(ino); ok {
 		return R
 	}
-	i := t.inodes[ino]
-	if i == nil {
-		return 0
-	}
-	for _, h := range i.holders {
-		if h.s.id == id {
+	if i := t.inodes[ino]; i != nil {
+		if h := i.holders.of(s); h != nil {
 			return h.right
 		}
 	}
