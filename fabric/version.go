@@ -13,6 +13,7 @@ const (
 	VersionProtocols     = 6 // users sign in to SMB, SFTP, FTP and HTTP, and S3 keys have scopes
 	VersionGovernance    = 7 // tenants, residency rules, access audits and encrypted spokes
 	VersionTeams         = 8 // portals have a umask, users can be read-only, and S3 keys have names and owners
+	VersionUploadQueue   = 8 // uploads wait their turn for a hub node's memory, and go to all hub nodes
 )
 
 // Versions is the range of cluster versions from Min to Max.

@@ -282,6 +282,10 @@ type HubLink struct {
 	// Uploads is how many uploads of up to 16MiB one spoke node may have in progress per namespace, up to 1024. Half as
 	// many packs are written to the bucket at once. Default 16.
 	Uploads int `toml:"uploads"`
+	// UploadMemory limits the uploads that this node holds in memory for all spokes together; at least 64MiB. Further
+	// ones wait at their spokes. Each 128MiB of it lets a namespace write a pack at once, if that is more than `uploads` does.
+	// Default 1GiB, or 32MiB for each of `uploads` if that is more.
+	UploadMemory Size `toml:"upload_memory"`
 }
 
 // FUSEMount is one portal mounted on this machine.

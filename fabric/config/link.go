@@ -19,7 +19,11 @@ func (c SpokeLink) validate() error {
 }
 
 func (c HubLink) validate() error {
-	return errors.Join(checkWindow("hub.link.window", c.Window), checkCount("hub.link.uploads", c.Uploads, 1024))
+	return errors.Join(
+		checkWindow("hub.link.window", c.Window),
+		checkCount("hub.link.uploads", c.Uploads, 1024),
+		atLeast("hub.link.upload_memory", c.UploadMemory, 64<<20),
+	)
 }
 
 func checkWindow(key string, s Size) error {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/rights"
 )
 
 // uploads detects when the bucket accepts no uploads. No node can flush then, so recalls of W get more time.
@@ -46,3 +47,6 @@ func (u *uploads) stalled(now fabric.Instant) bool {
 	defer u.mu.Unlock()
 	return u.since != 0 && now >= u.since.Add(stallAfter)
 }
+
+// UploadsWait records that a hub node keeps this session's uploads waiting, so that its recalls of W get more time.
+func (s *Session) UploadsWait() { s.n.step(rights.UploadsWaited{Session: s.id, Epoch: s.epoch}) }

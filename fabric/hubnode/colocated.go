@@ -35,7 +35,7 @@ func newColocated(h *Hub) *colocated {
 	return &colocated{h: h, node: system.HomeSpoke + "/" + h.cfg.Name, signIns: login.NewLimits()}
 }
 
-// setMembers updates the addresses of the hub's nodes, and renews the spoke's certificate when it is due.
+// setMembers updates the addresses of the hub's nodes and the cluster version, and renews the spoke's certificate when it is due.
 func (o *colocated) setMembers(all []system.Member) {
 	var hubs []string
 	for _, m := range all {
@@ -56,6 +56,9 @@ func (o *colocated) setMembers(all []system.Member) {
 		return
 	}
 	o.hubs = hubs
+	v, done := o.h.system.state.View()
+	defer done()
+	o.client.SetClusterVersion(system.Level(v))
 }
 
 // certify signs a certificate for the spoke if it has none, or if half of its life has passed.

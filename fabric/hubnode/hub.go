@@ -296,6 +296,7 @@ func (h *Hub) Listen() (addr string, err error) {
 	}
 	s, err := wire.NewServer(wire.Config{
 		Speaks: h.cfg.Versions(), Window: int32(h.cfg.Link.Window.Bytes), MaxPuts: h.cfg.Link.Uploads, Meter: h.deps.Meter,
+		UploadMemory: h.cfg.Link.UploadMemory.Bytes,
 	}, tls, rpcHandler{h})
 	if err != nil {
 		return "", errors.Join(err, l.Close())

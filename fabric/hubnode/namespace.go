@@ -13,6 +13,7 @@ import (
 	"sync"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/fsutil"
 	"github.com/spokefs/spokefs/fabric/hub"
 	"github.com/spokefs/spokefs/fabric/hub/maintenance"
@@ -152,7 +153,7 @@ func (h *Hub) serve(ctx context.Context, n system.Namespace) error {
 	hasher := chunk.New(info.DigestKey)
 	s.packs = pack.New(pack.Config{
 		Namespace: packPrefix(info), Incarnation: hex.EncodeToString(h.deps.RandomBytes("incarnation", 8)),
-		Writers: (h.cfg.Link.Uploads + 1) / 2,
+		Writers: packWriters(h.cfg.Link),
 	}, pack.Deps{
 		Bucket: h.bucket, Index: hub.NewIndex(s.group.log.Anywhere(), s.group.state, h.deps.Now),
 		Hasher: hasher, Wall: h.deps.Now, Rand: h.deps.Rand("packs"), Cache: h.cacheOf(info.Name),
@@ -181,6 +182,12 @@ func (h *Hub) serve(ctx context.Context, n system.Namespace) error {
 	defer h.mu.Unlock()
 	h.served[info.Name] = s
 	return nil
+}
+
+// packWriters returns how many packs a namespace writes at once.
+func packWriters(link config.HubLink) int {
+	writers := pack.Config{Writers: (link.Uploads + 1) / 2}.WithDefaults().Writers
+	return max(writers, int(link.UploadMemory.Bytes/(128<<20)))
 }
 
 // initRoot creates the namespace's root directory. It is idempotent.

@@ -47,7 +47,7 @@ func (t *Table) checkRecalls(now fabric.Instant, stalled bool, out []Effect) []E
 		if !h.recalled || h.dropping {
 			continue
 		}
-		if d := &h.flush; stalled {
+		if d := &h.flush; stalled || h.right&W != 0 && now < h.s.excusedUntil {
 			d.due, d.last = d.due.Add(passed), d.last.Add(passed)
 		}
 		if !h.overdue {

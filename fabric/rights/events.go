@@ -87,6 +87,12 @@ type (
 	// Ticked reports that time has passed. Send it a few times a second. Stalled means that the hub or its bucket
 	// accepts no uploads, so recalls of W cannot be answered.
 	Ticked struct{ Stalled bool }
+	// UploadsWaited reports that the hub keeps a session's uploads waiting. For the next half lease, which outlasts the
+	// time to the next renewal, that session's recalls of W are treated as if Stalled.
+	UploadsWaited struct {
+		Session fabric.SessionID
+		Epoch   uint64
+	}
 )
 
 // Events about rights.
@@ -166,28 +172,29 @@ type (
 	Failed struct{ ID uint64 }
 )
 
-func (Led) event()         {}
-func (Deposed) event()     {}
-func (Opened) event()      {}
-func (Renewed) event()     {}
-func (Expired) event()     {}
-func (Reopened) event()    {}
-func (Retired) event()     {}
-func (Reconnected) event() {}
-func (Ticked) event()      {}
-func (Wanted) event()      {}
-func (Withdrawn) event()   {}
-func (Interested) event()  {}
-func (Forgotten) event()   {}
-func (Logged) event()      {}
-func (Undone) event()      {}
-func (Created) event()     {}
-func (Dropped) event()     {}
-func (Acked) event()       {}
-func (Released) event()    {}
-func (Changing) event()    {}
-func (Applied) event()     {}
-func (Failed) event()      {}
+func (Led) event()           {}
+func (Deposed) event()       {}
+func (Opened) event()        {}
+func (Renewed) event()       {}
+func (Expired) event()       {}
+func (Reopened) event()      {}
+func (Retired) event()       {}
+func (Reconnected) event()   {}
+func (Ticked) event()        {}
+func (UploadsWaited) event() {}
+func (Wanted) event()        {}
+func (Withdrawn) event()     {}
+func (Interested) event()    {}
+func (Forgotten) event()     {}
+func (Logged) event()        {}
+func (Undone) event()        {}
+func (Created) event()       {}
+func (Dropped) event()       {}
+func (Acked) event()         {}
+func (Released) event()      {}
+func (Changing) event()      {}
+func (Applied) event()       {}
+func (Failed) event()        {}
 
 // Effect is something that the hub's leader must do.
 type Effect interface{ effect() }

@@ -99,6 +99,8 @@ type session struct {
 	awaited     bool // it had an outstanding recall at this tick
 	overdue     int  // recalls not answered in time; while there are any, renewals are refused
 	rights      int  // inodes with rights, plus ranges
+	// excusedUntil is until when its flushes need not make progress, because the hub keeps its uploads waiting.
+	excusedUntil fabric.Instant
 	// interest mirrors the log. holdersIn counts the session's holders and ranges per inode group. droppingInterest, if
 	// not nil, holds the groups that the log was asked to drop at interestChecked.
 	interest         groupSet
@@ -221,6 +223,10 @@ func (t *Table) Step(now fabric.Instant, e Event, out []Effect) []Effect {
 		return t.reconnected(e, out)
 	case Ticked:
 		return t.tick(now, e.Stalled, out)
+	case UploadsWaited:
+		if s := t.session(e.Session, e.Epoch); s != nil {
+			s.excusedUntil = now.Add(t.cfg.Lease / 2)
+		}
 	case Wanted:
 		return t.wanted(now, e, out)
 	case Withdrawn:

@@ -233,6 +233,7 @@ func (r *Remote) refresh(ctx context.Context) error {
 		return err
 	}
 	r.clusterVersion.Store(doc.Level)
+	r.client.SetClusterVersion(doc.Level)
 	r.shareLink(&doc)
 	var ruleErr error // it must not keep the node from serving the other namespaces
 	err = r.announceAfter(ctx, &doc, r.askSite, func() error {

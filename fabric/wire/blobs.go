@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"time"
 
 	"google.golang.org/grpc"
 
@@ -170,11 +171,7 @@ func (b blobs) Put(ctx context.Context, c storage.Class, list []storage.Blob) er
 	if len(list) == 0 {
 		return ctx.Err()
 	}
-	size := 0
-	for i := range list {
-		size += len(list[i].Data)
-	}
-	large := c == storage.Upload && size > smallPut
+	large := c == storage.Upload && storedSize(list) > smallPut
 	var err error
 	var leave func()
 	sent := func() {}
@@ -195,11 +192,22 @@ func (b blobs) Put(ctx context.Context, c storage.Class, list []storage.Blob) er
 		if err == nil {
 			return nil
 		}
+		if wasBusy(err) && b.s.c.queuesUploads() && tries <= b.s.c.cfg.Retries {
+			at.node.crowding.note(time.Now())
+			continue
+		}
 		again, err := b.shouldRetry(ctx, at, l, tries, err)
 		if !again {
 			return err
 		}
 	}
+}
+
+func storedSize(list []storage.Blob) (bytes int) {
+	for i := range list {
+		bytes += len(list[i].Data)
+	}
+	return bytes
 }
 
 // put makes one attempt. It calls sent when only the reply is still to come.
@@ -209,9 +217,13 @@ func (b blobs) put(ctx context.Context, at *leaderGuess, l *lane, c storage.Clas
 	if err := at.node.negotiate(call); err != nil {
 		return err
 	}
+	call, asks := b.s.c.announcePut(call, at.node, storedSize(list))
 	stream, err := l.chunks.Put(call, grpc.CallContentSubtype(chunkCodec))
 	if err != nil {
 		return err
+	}
+	if asks {
+		b.s.awaitTurn(at.node, stream)
 	}
 	n := &b.s.c.count
 	for i := range list {

@@ -87,6 +87,9 @@ func (f fabricServer) Resume(context.Context, *pb.ResumeRequest) (*pb.Empty, err
 }
 
 func (f fabricServer) Renew(ctx context.Context, r *pb.RenewRequest) (*pb.Lease, error) {
+	if hasKey(ctx, uploadsWaitKey) {
+		uploadsWait(callerOf(ctx).session)
+	}
 	// The session itself limits the number of open files.
 	l, err := callerOf(ctx).session.Renew(ctx, fabric.Term(r.Dropped), each(r.Open, getIno))
 	if err != nil {

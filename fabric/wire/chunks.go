@@ -77,14 +77,11 @@ func send(stream grpc.ServerStreamingServer[pb.Frame], out *sendOrder, c storage
 // manifest nodes.
 func (c chunksServer) Put(stream pb.Chunks_PutServer) error {
 	ctx := stream.Context()
-	who := callerOf(ctx)
-	select {
-	case who.puts <- struct{}{}:
-		defer func() { <-who.puts }()
-	case <-ctx.Done():
-		return ctx.Err()
+	admission, err := c.s.admitPut(stream)
+	if err != nil {
+		return err
 	}
-	blobs := who.blobs
+	defer admission.end()
 	var class storage.Class
 	var part []storage.Blob
 	var held []*inPutFrame // of part
@@ -93,7 +90,7 @@ func (c chunksServer) Put(stream pb.Chunks_PutServer) error {
 		if len(part) == 0 {
 			return nil
 		}
-		err := blobs.Put(ctx, class, part)
+		err := store(ctx, class, part)
 		if err == nil { // otherwise the store may still be reading them
 			for _, f := range held {
 				f.free()
@@ -118,8 +115,11 @@ func (c chunksServer) Put(stream pb.Chunks_PutServer) error {
 			want = int(f.count)
 		}
 		b, err := getBlob(&f.Frame)
-		if total++; err != nil || total > storage.MaxBatch {
+		if total++; err != nil || total > min(want, storage.MaxBatch) {
 			return storage.ErrInvalid
+		}
+		if err := admission.receive(len(b.Data), want-total); err != nil {
+			return err
 		}
 		part, held = append(part, b), append(held, f)
 		if size += len(b.Data); size >= c.s.cfg.MaxBatch {
@@ -135,6 +135,18 @@ func (c chunksServer) Put(stream pb.Chunks_PutServer) error {
 		return err
 	}
 	return stream.SendAndClose(&pb.Empty{})
+}
+
+// store stores a batch once the caller's session has few enough others in progress.
+func store(ctx context.Context, class storage.Class, batch []storage.Blob) error {
+	who := callerOf(ctx)
+	select {
+	case who.puts <- struct{}{}:
+		defer func() { <-who.puts }()
+		return who.blobs.Put(ctx, class, batch)
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 func (c chunksServer) Missing(ctx context.Context, r *pb.MissingRequest) (*pb.MissingReply, error) {

@@ -40,6 +40,7 @@ type Client struct {
 	uploads uploadGate
 
 	positions positions
+	version   atomic.Uint32 // the cluster version, or 0 if it is not known
 
 	mu    sync.Mutex // guards the fields below
 	nodes []*hubNode // at least one

@@ -5,6 +5,7 @@ import (
 	"iter"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
@@ -26,6 +27,8 @@ type Conn struct {
 	ticket  string
 	ns      string
 	standIn string // see standInKey
+
+	waits putWaits
 
 	applying atomic.Int32 // calls of Apply in progress
 	mu       sync.Mutex   // guards pipe
@@ -60,7 +63,8 @@ func tooLong(err error) bool {
 
 // Renew implements spoke.Hub.
 func (s *Conn) Renew(ctx context.Context, dropped fabric.Term, open []fabric.Ino) (rights.Lease, error) {
-	r, err := s.control.Renew(s.with(ctx), &pb.RenewRequest{Dropped: uint64(dropped), Open: each(open, putIno)})
+	call := s.waits.report(s.with(ctx), time.Now())
+	r, err := s.control.Renew(call, &pb.RenewRequest{Dropped: uint64(dropped), Open: each(open, putIno)})
 	if err != nil {
 		return rights.Lease{}, fromStatus(ctx, "renew", err)
 	}

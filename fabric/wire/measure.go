@@ -68,13 +68,13 @@ type traced struct {
 
 func (t traced) Context() context.Context { return t.ctx }
 
-// outcomeOf classifies the status of a call. A caller that has gone, or is sent to the leader, is no failure.
+// outcomeOf classifies the status of a call. A caller that has gone, is sent to the leader or must wait its turn is no failure.
 func outcomeOf(ctx context.Context, err error) observe.Outcome {
 	if err == nil {
 		return observe.OK
 	}
 	p := problemOf(err)
-	if p == nil || p.Hub != "" || ctx.Err() != nil {
+	if p == nil || p.Hub != "" || wasBusy(err) || ctx.Err() != nil {
 		return observe.Refused
 	}
 	if p.Storage != 0 {

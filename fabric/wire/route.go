@@ -33,6 +33,8 @@ type hubNode struct {
 	ours    fabric.Versions
 	greeted atomic.Bool // it supports our version
 
+	crowding crowding
+
 	mu     sync.Mutex // guards the fields below
 	lanes  []*lane    // the usual ones, and then those that the link has called for
 	closed bool

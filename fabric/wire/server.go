@@ -84,6 +84,7 @@ type Server struct {
 	mu    sync.Mutex // guards known
 	known map[sessionKey]*cachedSession
 
+	uploads       uploadMemory
 	introductions introductions
 }
 
@@ -109,6 +110,7 @@ type cachedSession struct {
 func NewServer(cfg Config, tlsConfig *tls.Config, deps Deps) (*Server, error) {
 	cfg = cfg.WithDefaults()
 	s := &Server{cfg: cfg, deps: deps, now: tlsConfig.Time, known: map[sessionKey]*cachedSession{}}
+	s.uploads = newUploadMemory(cfg.UploadMemory)
 	if s.now == nil {
 		s.now = time.Now
 	}
@@ -385,7 +387,7 @@ func (s *Server) forget(key sessionKey) {
 
 // forgetIfEnded drops a session from the cache after an error that shows that it or its term has ended.
 func (s *Server) forgetIfEnded(ctx context.Context, err error) {
-	if err == nil {
+	if err == nil || isBusy(err) {
 		return
 	}
 	c := callerOf(ctx)

@@ -68,6 +68,8 @@ func toStatus(err error, blobs bool) error {
 	grpcCode := codes.Unknown
 	if p.Code == uint32(fabric.Denied) {
 		grpcCode = codes.PermissionDenied
+	} else if isBusy(err) {
+		grpcCode = codes.ResourceExhausted
 	}
 	s, detailErr := status.New(grpcCode, fmt.Sprintf("%q", text)).WithDetails(p)
 	if detailErr != nil { // our own message does not encode, which is a bug

@@ -1,0 +1,134 @@
+package wire
+
+import (
+	"context"
+	"strconv"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+
+	"github.com/spokefs/spokefs/storage"
+)
+
+// This file admits a Put to the server's memory. gRPC buffers a whole window of any stream that is not being read, so a
+// Put that is already sending cannot be kept waiting. It is refused instead, and the node then asks before it sends. See
+// "Memory for uploads" in docs/protocols/wire.md.
+
+// Keys of metadata, from cluster version 8 on.
+const (
+	putSizeKey     = "spokefs-put-size"     // of a Put: the bytes of its blobs
+	putAsksKey     = "spokefs-put-asks"     // of a Put that sends nothing before the reply's headers
+	putCrowdedKey  = "spokefs-put-crowded"  // of those headers, if the next Put should ask too
+	uploadsWaitKey = "spokefs-uploads-wait" // of a Renew, if the node's uploads wait for a hub node
+)
+
+// uploadMemory is a server's budgets. Small Puts have their own, because somebody usually waits for them.
+type uploadMemory struct{ small, large *uploadBudget }
+
+func newUploadMemory(bytes int64) uploadMemory {
+	return uploadMemory{small: newUploadBudget(bytes / 8), large: newUploadBudget(bytes - bytes/8)}
+}
+
+func (m uploadMemory) budgetFor(size int64) *uploadBudget {
+	if size <= smallPut {
+		return m.small
+	}
+	return m.large
+}
+
+// putAdmission keeps the memory of one Put reserved.
+type putAdmission struct {
+	s        *Server
+	who      caller
+	memory   *reservation // nil until the size is known or guessed
+	reserved int64
+	received int64
+}
+
+// leastGuess is the least size that is assumed for each blob of a Put that does not state its size.
+const leastGuess = 16 << 10
+
+// admitPut reserves the memory of a Put that states its size, and waits for it if the Put asks first.
+func (s *Server) admitPut(stream grpc.ServerStream) (*putAdmission, error) {
+	ctx := stream.Context()
+	a := &putAdmission{s: s, who: callerOf(ctx)}
+	stated := metadata.ValueFromIncomingContext(ctx, putSizeKey)
+	if len(stated) == 0 {
+		return a, nil
+	}
+	size, err := strconv.ParseInt(stated[0], 10, 64)
+	if err != nil || size < 0 {
+		return nil, storage.ErrInvalid
+	}
+	if !hasKey(ctx, putAsksKey) {
+		return a, a.reserve(size)
+	}
+	var crowded bool
+	a.reserved = a.mostHeld(size)
+	if a.memory, crowded, err = s.uploads.budgetFor(size).await(ctx, a.site(), a.who.key, a.reserved); err != nil {
+		return nil, err
+	}
+	headers := metadata.MD{}
+	if crowded {
+		headers.Set(putCrowdedKey, "1")
+	}
+	if err = s.guard(a.who); err == nil { // it may have waited for long
+		err = stream.SendHeader(headers)
+	}
+	if err != nil {
+		a.end()
+	}
+	return a, err
+}
+
+func hasKey(ctx context.Context, key string) bool {
+	return len(metadata.ValueFromIncomingContext(ctx, key)) > 0
+}
+
+func (a *putAdmission) site() uploadSite { return uploadSite{a.who.peer.Spoke, a.who.ns} }
+
+// mostHeld returns how much of a Put can be in memory at once: a batch that is being stored, and gRPC's window.
+func (a *putAdmission) mostHeld(size int64) int64 {
+	return min(size, int64(a.s.cfg.MaxBatch)+int64(a.s.cfg.Window))
+}
+
+// reserve sets the Put's memory to what size bytes need, or returns errBusy.
+func (a *putAdmission) reserve(size int64) (err error) {
+	a.reserved = a.mostHeld(size)
+	if a.memory != nil && (size <= smallPut || a.memory.budget == a.s.uploads.large) {
+		err = a.memory.resize(a.reserved)
+	} else {
+		a.end() // it was taken for a small one
+		a.memory, err = a.s.uploads.budgetFor(size).take(a.site(), a.who.key, a.reserved)
+	}
+	if err != nil {
+		uploadsWait(a.who.session) // a node below version 8 cannot say so itself
+	}
+	return err
+}
+
+// receive accounts for a blob that has arrived, after which left more are to come.
+func (a *putAdmission) receive(size, left int) error {
+	a.received += int64(size)
+	switch {
+	case a.memory == nil:
+		return a.reserve(a.received + int64(left)*int64(max(size, leastGuess)))
+	case left == 0 || a.mostHeld(a.received) > a.reserved:
+		return a.reserve(a.received)
+	}
+	return nil
+}
+
+func (a *putAdmission) end() {
+	if a.memory != nil {
+		a.memory.release()
+	}
+}
+
+// uploadsWait tells a session that the hub keeps its uploads waiting, so that the time does not count against its
+// recalls. At a node that does not lead, session is nil.
+func uploadsWait(session Session) {
+	if s, ok := session.(interface{ UploadsWait() }); ok {
+		s.UploadsWait()
+	}
+}
