@@ -79,14 +79,18 @@ func (b blobs) fetch(ctx context.Context, c storage.Class, refs []storage.Ref, o
 			}
 		}
 		got := map[storage.Ref]bool{} // refs only, bounded by the size of one request
-		for tries := 0; ; {
+		for tries, spread := 0, true; ; spread = false {
 			before := len(got)
-			at := b.s.c.leaderOf(b.s.ns)
+			at := b.s.contentNode(spread)
 			l, release := b.s.c.takeLane(at.node, isBulk(c, refs))
 			err, stop := b.readStream(ctx, at, l, open, refs, got, yield)
 			release()
 			if stop || err == nil {
 				return
+			}
+			if at.follows {
+				followerFailed(ctx, at, err)
+				continue
 			}
 			if len(got) > before {
 				tries = 0
@@ -107,11 +111,12 @@ func (b blobs) fetch(ctx context.Context, c storage.Class, refs []storage.Ref, o
 // readStream reads one stream until it ends or fails. stop means that the caller has stopped
 // iterating or already has its error.
 func (b blobs) readStream(
-	ctx context.Context, at *leaderGuess, l *lane, open opener, refs []storage.Ref, got map[storage.Ref]bool,
+	ctx context.Context, at *destination, l *lane, open opener, refs []storage.Ref, got map[storage.Ref]bool,
 	yield func(storage.Blob, error) bool,
 ) (err error, stop bool) {
 	call, cancel := at.bind(b.s.with(ctx))
 	defer cancel()
+	defer at.watch()()
 	if err := at.node.negotiate(call); err != nil {
 		return err, false
 	}
@@ -138,6 +143,9 @@ func (b blobs) readStream(
 		if got[blob.Ref] {
 			continue // already yielded before the stream broke
 		}
+		if f.Error != 0 && at.follows {
+			return errAskLeader, false
+		}
 		got[blob.Ref] = true
 		if f.Error != 0 {
 			blob, err = storage.Blob{Ref: blob.Ref}, storageError(f.Error)
@@ -155,7 +163,7 @@ func (b blobs) readStream(
 
 // shouldRetry decides whether a failed transfer should be retried, at the same node or the new leader, and waits until
 // it can be. Otherwise it returns the error for the caller.
-func (b blobs) shouldRetry(ctx context.Context, at *leaderGuess, l *lane, tries int, err error) (bool, error) {
+func (b blobs) shouldRetry(ctx context.Context, at *destination, l *lane, tries int, err error) (bool, error) {
 	moved := ctx.Err() == nil && b.s.c.redirect(b.s.ns, at, err)
 	err, broken := fromBlobs(ctx, err)
 	if tries > b.s.c.cfg.Retries || !moved && !broken {
@@ -184,8 +192,10 @@ func (b blobs) Put(ctx context.Context, c storage.Class, list []storage.Blob) er
 		return err
 	}
 	defer leave()
+	// The leader must hear of any wait at another node, and it alone knows which lost blobs it has asked for.
+	spread := b.s.c.queuesUploads() && c != storage.Scrub
 	for tries := 1; ; tries++ {
-		at := b.s.c.leaderOf(b.s.ns)
+		at := b.s.contentNode(spread)
 		l, release := b.s.c.takeLane(at.node, large)
 		err := b.put(ctx, at, l, c, list, func() { release(); sent() })
 		release()
@@ -194,6 +204,11 @@ func (b blobs) Put(ctx context.Context, c storage.Class, list []storage.Blob) er
 		}
 		if wasBusy(err) && b.s.c.queuesUploads() && tries <= b.s.c.cfg.Retries {
 			at.node.crowding.note(time.Now())
+			continue
+		}
+		if at.follows {
+			followerFailed(ctx, at, err)
+			spread, tries = false, 0
 			continue
 		}
 		again, err := b.shouldRetry(ctx, at, l, tries, err)
@@ -211,9 +226,10 @@ func storedSize(list []storage.Blob) (bytes int) {
 }
 
 // put makes one attempt. It calls sent when only the reply is still to come.
-func (b blobs) put(ctx context.Context, at *leaderGuess, l *lane, c storage.Class, list []storage.Blob, sent func()) error {
+func (b blobs) put(ctx context.Context, at *destination, l *lane, c storage.Class, list []storage.Blob, sent func()) error {
 	call, cancel := at.bind(b.s.with(ctx))
 	defer cancel()
+	defer at.watch()()
 	if err := at.node.negotiate(call); err != nil {
 		return err
 	}
@@ -239,6 +255,9 @@ func (b blobs) put(ctx context.Context, at *leaderGuess, l *lane, c storage.Clas
 		n.storedOut.Add(int64(len(list[i].Data)))
 	}
 	sent()
+	if at.follows {
+		defer b.s.waits.begin(time.Now())()
+	}
 	_, err = stream.CloseAndRecv()
 	return err
 }

@@ -44,7 +44,7 @@ type Client struct {
 
 	mu    sync.Mutex // guards the fields below
 	nodes []*hubNode // at least one
-	spots map[string]*leaderGuess
+	spots map[string]*destination
 }
 
 // counters is what a client counts.
@@ -85,7 +85,7 @@ func (c *Client) Stats() Stats {
 // Dial returns a client of the hub whose nodes are at addrs (host:port). It discovers other hub nodes when they lead,
 // and connects on first use. tlsConfig comes from identity.ClientTLS.
 func Dial(cfg Config, tlsConfig *tls.Config, addrs ...string) (*Client, error) {
-	c := &Client{cfg: cfg.WithDefaults(), tls: tlsConfig, gates: newClassLimiter(cfg.MaxContentConns), spots: map[string]*leaderGuess{}}
+	c := &Client{cfg: cfg.WithDefaults(), tls: tlsConfig, gates: newClassLimiter(cfg.MaxContentConns), spots: map[string]*destination{}}
 	c.uploads.conns = func() int {
 		up, _ := c.linkConns()
 		return up

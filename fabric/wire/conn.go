@@ -24,6 +24,7 @@ type Conn struct {
 	c       *Client
 	control pb.FabricClient // Renew, Events, Ack
 	fabric  pb.FabricClient // the other calls
+	id      fabric.SessionID
 	ticket  string
 	ns      string
 	standIn string // see standInKey
@@ -36,7 +37,7 @@ type Conn struct {
 }
 
 func (c *Client) conn(ns string, t namespace.Ticket) *Conn {
-	return &Conn{c: c, ns: ns, ticket: string(namespace.AppendTicket(nil, &t)),
+	return &Conn{c: c, id: t.Session, ns: ns, ticket: string(namespace.AppendTicket(nil, &t)),
 		control: pb.NewFabricClient(route{c, ns, control}), fabric: c.service(ns)}
 }
 

@@ -72,6 +72,7 @@ func (s *Conn) OpenLanes() {
 	for _, l := range s.c.lanesOf(s.c.leaderOf(s.ns).node, s.c.cfg.ContentConns) {
 		l.conn.Connect()
 	}
+	s.contentNode(true)
 }
 
 // smallFetch is the size up to which a fetch does not queue behind bulk transfers, in bytes. It is usually one of

@@ -34,6 +34,7 @@ type hubNode struct {
 	greeted atomic.Bool // it supports our version
 
 	crowding crowding
+	follower follower
 
 	mu     sync.Mutex // guards the fields below
 	lanes  []*lane    // the usual ones, and then those that the link has called for
@@ -63,16 +64,24 @@ func (n *hubNode) negotiate(ctx context.Context) error {
 	return nil
 }
 
-// leaderGuess is the hub node that we believe leads a namespace. When that turns out to be wrong it is cancelled, which
-// ends the calls that are waiting there, possibly for a frozen or partitioned node.
-type leaderGuess struct {
-	node *hubNode
-	ctx  context.Context
-	end  context.CancelFunc
+// destination is the hub node that we believe leads a namespace, or one that we believe can serve its content. When that
+// turns out to be wrong it is cancelled, which ends the calls that are waiting there, possibly for a frozen or
+// partitioned node.
+type destination struct {
+	node    *hubNode
+	ctx     context.Context
+	end     context.CancelFunc
+	follows bool // it was chosen for content, and is not taken for the leader
 }
 
-// bind makes a call end when the guess is cancelled.
-func (s *leaderGuess) bind(ctx context.Context) (context.Context, context.CancelFunc) {
+func newDestination(n *hubNode) *destination {
+	d := &destination{node: n}
+	d.ctx, d.end = context.WithCancel(context.Background())
+	return d
+}
+
+// bind makes a call end when the destination is cancelled.
+func (s *destination) bind(ctx context.Context) (context.Context, context.CancelFunc) {
 	call, cancel := context.WithCancel(ctx)
 	stop := context.AfterFunc(s.ctx, cancel)
 	return call, func() {
@@ -82,7 +91,7 @@ func (s *leaderGuess) bind(ctx context.Context) (context.Context, context.Cancel
 }
 
 // leaderOf returns the presumed leader of a namespace. The empty name is for calls that any node can answer.
-func (c *Client) leaderOf(ns string) *leaderGuess {
+func (c *Client) leaderOf(ns string) *destination {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if s := c.spots[ns]; s != nil {
@@ -92,18 +101,17 @@ func (c *Client) leaderOf(ns string) *leaderGuess {
 }
 
 // setLeaderLocked records the new leader of a namespace.
-func (c *Client) setLeaderLocked(ns string, n *hubNode) *leaderGuess {
+func (c *Client) setLeaderLocked(ns string, n *hubNode) *destination {
 	if old := c.spots[ns]; old != nil {
 		old.end()
 	}
-	s := &leaderGuess{node: n}
-	s.ctx, s.end = context.WithCancel(context.Background())
+	s := newDestination(n)
 	c.spots[ns] = s
 	return s
 }
 
 // redirect updates the presumed leader after a failed call, and reports whether to retry at once.
-func (c *Client) redirect(ns string, at *leaderGuess, err error) bool {
+func (c *Client) redirect(ns string, at *destination, err error) bool {
 	p := problemOf(err)
 	c.mu.Lock()
 	defer c.mu.Unlock()

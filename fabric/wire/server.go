@@ -81,8 +81,11 @@ type Server struct {
 	grpc *grpc.Server
 	now  func() time.Time // the clock by which certificates expire
 
-	mu    sync.Mutex // guards known
+	mu    sync.Mutex // guards known and followed
 	known map[sessionKey]*cachedSession
+	// followed has the sessions that this node serves content to without leading. Each call is authorized again, and only
+	// the limits on its transfers come from here.
+	followed map[sessionKey]*cachedSession
 
 	uploads       uploadMemory
 	introductions introductions
@@ -110,6 +113,7 @@ type cachedSession struct {
 func NewServer(cfg Config, tlsConfig *tls.Config, deps Deps) (*Server, error) {
 	cfg = cfg.WithDefaults()
 	s := &Server{cfg: cfg, deps: deps, now: tlsConfig.Time, known: map[sessionKey]*cachedSession{}}
+	s.followed = map[sessionKey]*cachedSession{}
 	s.uploads = newUploadMemory(cfg.UploadMemory)
 	if s.now == nil {
 		s.now = time.Now
@@ -328,6 +332,13 @@ func (s *Server) replica(ctx context.Context, p identity.Peer, why error) (*cach
 		return nil, err
 	}
 	k := s.newCachedSession(p, ns, t, nil)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if earlier := s.followed[k.key]; earlier != nil {
+		k.puts, k.out = earlier.puts, earlier.out
+	} else {
+		s.cacheLocked(s.followed, &cachedSession{key: k.key, puts: k.puts, out: k.out})
+	}
 	k.blobs = b
 	return k, nil
 }
@@ -366,17 +377,22 @@ func (s *Server) newCachedSession(p identity.Peer, ns string, t namespace.Ticket
 		session: session, puts: make(chan struct{}, s.cfg.MaxPuts), out: newSendOrder()}
 }
 
-// remember caches a session, and evicts an arbitrary one if the cache is full.
+// remember caches a session of which this node is the leader.
 func (s *Server) remember(k *cachedSession) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.known[k.key] == nil && len(s.known) >= s.cfg.MaxSessions {
-		for other := range s.known { // any one
-			delete(s.known, other)
+	s.cacheLocked(s.known, k)
+}
+
+// cacheLocked adds a session to a cache, and evicts an arbitrary one if that is full.
+func (s *Server) cacheLocked(cache map[sessionKey]*cachedSession, k *cachedSession) {
+	if cache[k.key] == nil && len(cache) >= s.cfg.MaxSessions {
+		for other := range cache { // any one
+			delete(cache, other)
 			break
 		}
 	}
-	s.known[k.key] = k
+	cache[k.key] = k
 }
 
 func (s *Server) forget(key sessionKey) {
