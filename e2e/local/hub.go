@@ -96,6 +96,7 @@ type Hub struct {
 	Wire   wire.Config // of both ends of the links that Shaped makes from now on
 
 	t      testing.TB
+	log    *model.Log
 	engine *hub.Namespace
 	state  *state
 	ca     *identity.CA
@@ -113,6 +114,7 @@ func NewHub(t testing.TB) *Hub {
 	ctx, stop := context.WithCancel(context.Background())
 	h.ctx = ctx
 	log := model.New(model.Config{}, h.state.apply)
+	h.log = log
 	p := chunk.Default()
 	info := namespace.Info{ID: 1, Name: "main", History: 1, DigestKey: [32]byte{1}, HandleKey: [32]byte{2},
 		Chunking: namespace.Chunking{Algorithm: p.Algorithm, Min: p.Min, Mean: p.Mean, Max: p.Max}}

@@ -33,6 +33,7 @@ var sims = map[string]struct{ pkg, test, seeds string }{
 	"nodes":     {"e2e/sim", "^TestSim$", "1000"},
 	"copy":      {"fabric/spokenode/internal/mirror", "^TestSimCopy$", "1000"},
 	"locks":     {"fabric/spoke", "^TestALockProtectsWhatWasWrittenUnderIt$", ""},
+	"recheck":   {"fabric/spoke", "^TestChangesUnderANewLeaderAreSeen$", ""},
 	"fronts":    {"e2e/cluster", "^TestFrontEndsAreLinearizable$", "10"},
 }
 

@@ -16,6 +16,7 @@ import (
 type directory struct {
 	entries         map[string]entry
 	complete        bool   // names that are not in entries do not exist
+	invalidated     bool   // another node has announced a change of it
 	ownChanges      uint64 // counts this node's changes, when sent and when answered
 	lastOwnChange   uint64 // metaCache.replies at the last of them
 	lastUsed        uint64
@@ -126,6 +127,7 @@ func (m *metaCache) ensureDir(ino fabric.Ino) *directory {
 	if d == nil {
 		// One of our own changes that was answered before D arrived may be newer than the state that came with D.
 		d = &directory{entries: map[string]entry{}, lastOwnChange: m.replies, minIver: m.sess.ivers.newest(ino)}
+		d.invalidated = m.sess.rights.Suspended(ino)
 		m.dirs[ino] = d
 	}
 	m.tick++

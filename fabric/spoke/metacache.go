@@ -18,6 +18,8 @@ type metaCache struct {
 	sess   *session // whose rights cover the cache; the same as Spoke.sess
 	inodes map[fabric.Ino]*inode
 	dirs   map[fabric.Ino]*directory
+	// unchecked has the directories of earlier terms that are still to be checked.
+	unchecked map[fabric.Ino]uncheckedDir
 
 	tick      uint64 // counts uses, to order eviction
 	uncounted int    // entries added since trimEntries last counted them
@@ -36,6 +38,7 @@ type inode struct {
 	ino          fabric.Ino
 	stateValid   bool            // state is covered by R or W
 	state        namespace.Inode // as the hub has it; if Partial, content or xattrs are missing
+	unchecked    bool            // state was valid when a term ended, and is still to be checked
 	opens        int             // open files here
 	orphanPinned bool            // unlinked; the hub keeps it alive for this session
 	tmpfile      bool            // created without a name and not yet linked by Replace
@@ -218,6 +221,7 @@ func (m *metaCache) forgetShared(ss *session) {
 
 // forgetAll drops all cached names and attributes.
 func (m *metaCache) forgetAll() {
+	m.forgetUnchecked()
 	clear(m.dirs)
 	for _, n := range m.inodes {
 		n.stateValid, n.readableUntilAck, n.private = false, false, false

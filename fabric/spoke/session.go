@@ -187,7 +187,8 @@ func (s *Spoke) stepLocked(ss *session, e rights.CacheEvent) []rights.CacheEffec
 	for _, f := range out {
 		switch f := f.(type) {
 		case rights.NewTerm:
-			s.deps.Slog.Info("hub leader changed; dropping cached metadata", "term", f.Term)
+			s.deps.Slog.Info("hub leader changed; checking cached metadata", "term", f.Term)
+			s.meta.setAside(ss, &s.inflight)
 			s.meta.forgetShared(ss)
 			s.broadcastLocked()
 			s.workers.Go(func() {
@@ -197,8 +198,12 @@ func (s *Spoke) stepLocked(ss *session, e rights.CacheEvent) []rights.CacheEffec
 				ss.clearedTerm = max(ss.clearedTerm, f.Term)
 				s.mu.Unlock()
 				s.renew(ss) // other nodes wait for it; if it fails, the next renewal confirms the term
+				s.recheck(ss, f.Term)
 			})
 		case rights.Suspend:
+			if d := s.meta.dirs[f.Invalidation.Ino]; d != nil {
+				d.invalidated = true
+			}
 			s.handleInvalidationLocked(ss, f.Invalidation)
 		case rights.Resume:
 			s.meta.applyPush(ss, &f.Push)
