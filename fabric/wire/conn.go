@@ -5,6 +5,7 @@ import (
 	"iter"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
@@ -23,9 +24,12 @@ type Conn struct {
 	c       *Client
 	control pb.FabricClient // Renew, Events, Ack
 	fabric  pb.FabricClient // the other calls
+	id      fabric.SessionID
 	ticket  string
 	ns      string
 	standIn string // see standInKey
+
+	waits putWaits
 
 	applying atomic.Int32 // calls of Apply in progress
 	mu       sync.Mutex   // guards pipe
@@ -33,7 +37,7 @@ type Conn struct {
 }
 
 func (c *Client) conn(ns string, t namespace.Ticket) *Conn {
-	return &Conn{c: c, ns: ns, ticket: string(namespace.AppendTicket(nil, &t)),
+	return &Conn{c: c, id: t.Session, ns: ns, ticket: string(namespace.AppendTicket(nil, &t)),
 		control: pb.NewFabricClient(route{c, ns, control}), fabric: c.service(ns)}
 }
 
@@ -60,7 +64,8 @@ func tooLong(err error) bool {
 
 // Renew implements spoke.Hub.
 func (s *Conn) Renew(ctx context.Context, dropped fabric.Term, open []fabric.Ino) (rights.Lease, error) {
-	r, err := s.control.Renew(s.with(ctx), &pb.RenewRequest{Dropped: uint64(dropped), Open: each(open, putIno)})
+	call := s.waits.report(s.with(ctx), time.Now())
+	r, err := s.control.Renew(call, &pb.RenewRequest{Dropped: uint64(dropped), Open: each(open, putIno)})
 	if err != nil {
 		return rights.Lease{}, fromStatus(ctx, "renew", err)
 	}
