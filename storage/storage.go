@@ -63,8 +63,9 @@ type Form uint8
 
 // The forms.
 const (
-	Raw  Form = 1
-	Zstd Form = 2 // one zstd frame
+	Raw    Form = 1
+	Zstd   Form = 2 // one zstd frame
+	Planes Form = 3 // the bytes of numbers, set apart and entropy-coded; needs cluster version 8
 )
 
 // Kind distinguishes chunks from manifest nodes. Their digests use different keys, so their Refs never collide. The

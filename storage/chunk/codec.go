@@ -2,6 +2,8 @@ package chunk
 
 import (
 	"runtime"
+	"slices"
+	"sync"
 
 	"github.com/klauspost/compress/zstd"
 
@@ -26,39 +28,77 @@ func (c Config) WithDefaults() Config {
 // Codec compresses and decompresses. Safe for concurrent use.
 type Codec struct {
 	enc *zstd.Encoder
-	dec *zstd.Decoder
+	// entropy also codes the blocks in which it finds no repeats. Few nodes need it, so it is made on first use.
+	entropy func() *zstd.Encoder
+	dec     *zstd.Decoder
 }
 
 // NewCodec returns a codec. It has no goroutines and needs no closing.
 func NewCodec(cfg Config) *Codec {
 	cfg = cfg.WithDefaults()
-	// The digest is the checksum. A single segment states its length and needs no window.
-	enc, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderCRC(false),
-		zstd.WithEncoderConcurrency(cfg.Workers), zstd.WithSingleSegment(true), zstd.WithWindowSize(storage.MaxRaw))
-	if err != nil { // only invalid options fail
-		panic(err)
-	}
 	dec, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(cfg.Workers),
 		zstd.WithDecoderMaxMemory(storage.MaxRaw), zstd.WithDecoderMaxWindow(storage.MaxRaw),
 		zstd.WithDecodeAllCapLimit(true))
 	if err != nil {
 		panic(err)
 	}
+	entropy := sync.OnceValue(func() *zstd.Encoder { return newEncoder(cfg.Workers, true) })
+	return &Codec{enc: newEncoder(cfg.Workers, false), entropy: entropy, dec: dec}
+}
+
+func newEncoder(workers int, entropy bool) *zstd.Encoder {
+	// The digest is the checksum. A single segment states its length and needs no window.
+	enc, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderCRC(false),
+		zstd.WithEncoderConcurrency(workers), zstd.WithSingleSegment(true), zstd.WithWindowSize(storage.MaxRaw),
+		zstd.WithAllLitEntropyCompression(entropy))
+	if err != nil { // only invalid options fail
+		panic(err)
+	}
 	enc.EncodeAll([]byte{0}, nil) // creates its workers now, and not in the first caller's synctest bubble
-	return &Codec{enc: enc, dec: dec}
+	return enc
 }
 
 // Compress appends raw to dst as a zstd frame, or returns raw itself where that saves less than
 // 3 %. dst may be nil; a capacity of len(raw) + len(raw)/64 + 64 avoids allocations.
 func (c *Codec) Compress(dst, raw []byte) ([]byte, storage.Form) {
+	return compressWith(c.enc, dst, raw)
+}
+
+func compressWith(enc *zstd.Encoder, dst, raw []byte) ([]byte, storage.Form) {
 	if len(raw) < smallest {
 		return raw, storage.Raw
 	}
-	out := c.enc.EncodeAll(raw, dst)
+	out := enc.EncodeAll(raw, dst)
 	if worth(len(out)-len(dst), len(raw)) {
 		return out, storage.Zstd
 	}
 	return raw, storage.Raw
+}
+
+// compressDense is Compress for an empty dst. It also shrinks bytes without repeats, in a form up to newest.
+func (c *Codec) compressDense(dst, raw []byte, newest storage.Form) ([]byte, storage.Form) {
+	if len(raw) < sampleLen {
+		return compressWith(c.entropy(), dst, raw)
+	}
+	e := estimateOf(raw)
+	if newest < storage.Planes || !e.favoursPlanes() {
+		if e.whole > maxEstimate {
+			return c.Compress(dst, raw)
+		}
+		return compressWith(c.entropy(), dst, raw)
+	}
+	// Only zstd sees repeats, such as rows of zeros. It is quick where there are none.
+	out, form := c.Compress(dst, raw)
+	if float64(len(out)) <= e.planes*float64(len(raw)) {
+		return out, form
+	}
+	if form == storage.Zstd {
+		dst = out[len(out):]
+	}
+	if planes := appendPlanes(dst, raw, e.layout); len(planes) < len(out) && worth(len(planes), len(raw)) {
+		return planes, storage.Planes
+	}
+	return out, form
 }
 
 // smallest is the length below which no frame is worth its header.
@@ -96,6 +136,15 @@ func (c *Codec) Decompress(b storage.Blob, dst []byte) ([]byte, error) {
 		}
 		if len(raw) != n {
 			return nil, corrupt(b.Ref, "decodes to %d bytes", len(raw))
+		}
+		return raw, nil
+	case storage.Planes:
+		if len(b.Data) >= n {
+			return nil, corrupt(b.Ref, "is longer compressed: %d bytes", len(b.Data))
+		}
+		raw := slices.Grow(dst[:0], n)[:n]
+		if err := decodePlanes(raw, b.Data); err != nil {
+			return nil, corrupt(b.Ref, "does not decode: %v", err)
 		}
 		return raw, nil
 	default:

@@ -13,6 +13,7 @@
 //
 // # Compression
 //
-// A blob is stored as one zstd frame if that saves 3 % or more, and raw otherwise. [Hasher.Verify] accepts exactly what
-// docs/formats/chunk.md allows, and checks the length in the Ref before it decodes anything.
+// A blob is stored as one zstd frame if that saves 3 % or more, and raw otherwise. [Hasher.SealDense] also entropy-codes
+// chunks without repeats, and sets the bytes of numbers apart. [Hasher.Verify] accepts exactly what docs/formats/chunk.md
+// allows, and checks the length in the Ref before it decodes anything.
 package chunk

@@ -77,11 +77,23 @@ func sum(pool *sync.Pool, p []byte) storage.Ref {
 // Seal makes a blob of 1 to storage.MaxRaw raw bytes. Its Data is either raw itself or appended to dst, which may be
 // nil, so both must outlive the blob.
 func (h *Hasher) Seal(k storage.Kind, raw, dst []byte) storage.Blob {
+	mustFit(raw)
+	data, form := h.codec.Compress(dst, raw)
+	return storage.Blob{Ref: h.Ref(k, raw), Kind: k, Form: form, Data: data}
+}
+
+// SealDense is Seal for a chunk, but spends CPU time on bytes without repeats, such as a model's weights. It uses no form
+// beyond newest, which is storage.Zstd or later. The blob's Data is raw itself, in scratch's memory, or in new memory.
+func (h *Hasher) SealDense(raw, scratch []byte, newest storage.Form) storage.Blob {
+	mustFit(raw)
+	data, form := h.codec.compressDense(scratch[:0], raw, newest)
+	return storage.Blob{Ref: h.Chunk(raw), Kind: storage.Chunk, Form: form, Data: data}
+}
+
+func mustFit(raw []byte) {
 	if len(raw) == 0 || len(raw) > storage.MaxRaw {
 		panic(fmt.Sprintf("chunk: a blob of %d bytes", len(raw)))
 	}
-	data, form := h.codec.Compress(dst, raw)
-	return storage.Blob{Ref: h.Ref(k, raw), Kind: k, Form: form, Data: data}
 }
 
 // Verify returns the raw bytes of b if they match its Ref, and otherwise ErrCorrupt. They are b.Data itself if b is
