@@ -13,6 +13,7 @@ const (
 	VersionProtocols     = 6 // users sign in to SMB, SFTP, FTP and HTTP, and S3 keys have scopes
 	VersionGovernance    = 7 // tenants, residency rules, access audits and encrypted spokes
 	VersionTeams         = 8 // portals have a umask, users can be read-only, and S3 keys have names and owners
+	VersionPlanes        = 8 // chunks may have the form storage.Planes
 )
 
 // Versions is the range of cluster versions from Min to Max.

@@ -94,6 +94,8 @@ type Hub struct {
 	Source mem.Source // is every bucket that is imported from
 	Bucket Bucket
 	Wire   wire.Config // of both ends of the links that Shaped makes from now on
+	// Version is the cluster version that spokes are told. It is the latest unless a test changes it.
+	Version atomic.Uint32
 
 	t      testing.TB
 	engine *hub.Namespace
@@ -112,6 +114,7 @@ func NewHub(t testing.TB) *Hub {
 	h := &Hub{t: t, state: &state{}, started: time.Now()}
 	ctx, stop := context.WithCancel(context.Background())
 	h.ctx = ctx
+	h.Version.Store(fabric.Spoken().Max)
 	log := model.New(model.Config{}, h.state.apply)
 	p := chunk.Default()
 	info := namespace.Info{ID: 1, Name: "main", History: 1, DigestKey: [32]byte{1}, HandleKey: [32]byte{2},
@@ -120,7 +123,8 @@ func NewHub(t testing.TB) *Hub {
 		namespace.AppendCommand(nil, &namespace.Command{Wall: 1, Ops: []namespace.Op{&namespace.Init{Info: info, Mode: 0o777}}}))
 	hasher := chunk.New(info.DigestKey)
 	packs := pack.New(pack.Config{Namespace: "main", Incarnation: "t", Cache: 1}, pack.Deps{
-		Bucket: &h.Bucket, Index: hub.NewIndex(log, h.state, time.Now), Hasher: hasher, Wall: time.Now, Rand: rand.Reader})
+		Bucket: &h.Bucket, Index: hub.NewIndex(log, h.state, time.Now), Hasher: hasher, Wall: time.Now, Rand: rand.Reader,
+		NewestForm: func() storage.Form { return storage.Planes }})
 	h.engine = hub.New(hub.Config{}, hub.Deps{Log: log, State: h.state, Packs: packs, Rand: rand.Reader,
 		Source: func(string) (storage.Source, error) { return &h.Source, nil }, Hasher: hasher,
 		Boot: h.boot, Wall: time.Now, Slog: slog.New(slog.DiscardHandler)})

@@ -140,7 +140,7 @@ func (b blobs) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) i
 	if len(refs) > storage.MaxBatch {
 		return failed(storage.ErrInvalid)
 	}
-	return b.recovering(ctx, b.n.fetch(ctx, c, refs))
+	return b.n.inFormsFor(b.id, b.recovering(ctx, b.n.fetch(ctx, c, refs)))
 }
 
 func (b blobs) FetchRange(ctx context.Context, c storage.Class, root storage.Ref, off, n int64) iter.Seq2[storage.Blob, error] {
@@ -150,7 +150,7 @@ func (b blobs) FetchRange(ctx context.Context, c storage.Class, root storage.Ref
 	if root.External() {
 		return b.n.fetchExternalRange(ctx, c, root, off, n)
 	}
-	return b.recovering(ctx, b.n.deps.Packs.FetchRange(ctx, c, root, off, n))
+	return b.n.inFormsFor(b.id, b.recovering(ctx, b.n.deps.Packs.FetchRange(ctx, c, root, off, n)))
 }
 
 func (b blobs) Put(ctx context.Context, c storage.Class, list []storage.Blob) error {

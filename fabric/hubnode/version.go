@@ -10,6 +10,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/storage"
 )
 
 // versionOf returns the highest cluster version that a session's node supports.
@@ -20,6 +21,14 @@ func (h *Hub) clusterVersion() uint32 {
 	v, done := h.system.state.View()
 	defer done()
 	return system.Level(v)
+}
+
+// newestForm returns the newest form of a blob that the cluster version allows.
+func (h *Hub) newestForm() storage.Form {
+	if h.clusterVersion() < fabric.VersionPlanes {
+		return storage.Zstd
+	}
+	return storage.Planes
 }
 
 // checkVersion returns Unsupported if a node does not support the cluster version, and Unavailable if this node cannot

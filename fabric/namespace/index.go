@@ -57,7 +57,7 @@ func decodeStored(key, p []byte) (s stored) {
 	if s.kind == storage.Node {
 		s.sum = r.uint()
 	}
-	if r.bad || len(r.p) != 0 || s.kind != storage.Chunk && s.kind != storage.Node || s.form != storage.Raw && s.form != storage.Zstd {
+	if r.bad || len(r.p) != 0 || s.kind != storage.Chunk && s.kind != storage.Node || s.form < storage.Raw || s.form > storage.Planes {
 		damaged(key)
 	}
 	return s

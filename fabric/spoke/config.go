@@ -136,6 +136,8 @@ type Deps struct {
 	PrefetchState engine.Store
 	// MayPrefetch, if set, returns an error while nothing may be fetched before a client asks for it.
 	MayPrefetch func() error
+	// ClusterVersion, if set, returns the cluster version as the hub last announced it.
+	ClusterVersion func() uint32
 	// Audit, if set, takes the accesses through portals with Policy.Audit. It must not wait.
 	Audit func(fabric.Access)
 	// Mirror, if not nil, keeps a copy of the journal at another node.

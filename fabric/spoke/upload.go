@@ -23,6 +23,30 @@ func (s *Spoke) upload(ctx context.Context, v *content.Version, put content.Putt
 	return c, err
 }
 
+// uplink is the part of a session's Blobs that it has if it crosses a network.
+type uplink interface {
+	// LinkIsLimit reports whether the link, rather than this node, has recently held up uploads.
+	LinkIsLimit() bool
+}
+
+// uplink returns the link of the current session, or nil.
+func (s *Spoke) uplink() uplink {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	link, _ := s.sess.link.Blobs.(uplink)
+	return link
+}
+
+// denseForm implements content.Config.DenseForm.
+func (s *Spoke) denseForm() (newest storage.Form, worthIt bool) {
+	newest = storage.Zstd
+	if s.deps.ClusterVersion != nil && s.deps.ClusterVersion() >= fabric.VersionPlanes {
+		newest = storage.Planes
+	}
+	link := s.uplink()
+	return newest, link != nil && link.LinkIsLimit()
+}
+
 // putNow is the Putter for a file that somebody waits for.
 func (s *Spoke) putNow(ctx context.Context, blobs []storage.Blob, about content.About) error {
 	if about.New && about.Bytes <= maxUnasked && time.Duration(s.counters.roundTrip.Load()) >= farHub {

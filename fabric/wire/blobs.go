@@ -170,16 +170,12 @@ func (b blobs) Put(ctx context.Context, c storage.Class, list []storage.Blob) er
 	if len(list) == 0 {
 		return ctx.Err()
 	}
-	size := 0
-	for i := range list {
-		size += len(list[i].Data)
-	}
-	large := c == storage.Upload && size > smallPut
+	large := c == storage.Upload && storedSize(list) > smallPut
 	var err error
 	var leave func()
 	sent := func() {}
 	if gates := b.s.c.putGatesOf(b.s.ns); large {
-		sent, leave, err = gates.large.enter(ctx)
+		sent, leave, err = gates.large.enter(ctx, storedSize(list))
 	} else {
 		leave, err = gates.small.enter(ctx, c)
 	}
@@ -200,6 +196,13 @@ func (b blobs) Put(ctx context.Context, c storage.Class, list []storage.Blob) er
 			return err
 		}
 	}
+}
+
+func storedSize(list []storage.Blob) (bytes int) {
+	for i := range list {
+		bytes += len(list[i].Data)
+	}
+	return bytes
 }
 
 // put makes one attempt. It calls sent when only the reply is still to come.

@@ -54,7 +54,7 @@ func TestUploadGate(t *testing.T) {
 				ctx = second
 			}
 			go func() {
-				if sent, leave, err := g.enter(ctx); err == nil {
+				if sent, leave, err := g.enter(ctx, 16<<20); err == nil {
 					turns <- turn{n, sent, leave}
 				}
 			}()

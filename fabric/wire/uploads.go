@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"time"
 )
 
 // uploadGate admits large Puts. As many send at once as the link needs connections, so that on a slow link each one
@@ -16,6 +17,9 @@ type uploadGate struct {
 	sending, pending int
 	round            int           // of the last Put that was admitted
 	waiting          []*waitingPut // by round
+	use              uplinkUse
+	updated          time.Time
+	crowded          bool // since then a Put has waited for a connection, and not for the hub
 }
 
 type waitingPut struct {
@@ -42,12 +46,17 @@ func (g *uploadGate) enqueueLocked(p *waitingPut) {
 // smallPut is the size up to which a Put does not wait for large ones, in bytes. Somebody usually waits for it.
 const smallPut = 1 << 20
 
-// enter waits for a turn. sent must be called when the last byte has been sent and leave when the Put has ended; leave
-// implies sent.
-func (g *uploadGate) enter(ctx context.Context) (sent, leave func(), err error) {
+// enter waits for a turn to send size bytes. sent must be called when the last byte has been sent and leave when the Put
+// has ended; leave implies sent.
+func (g *uploadGate) enter(ctx context.Context, size int) (sent, leave func(), err error) {
 	p := &waitingPut{upload: ctx.Done(), turn: make(chan struct{})}
 	g.update(func() { g.enqueueLocked(p) })
-	sent = sync.OnceFunc(func() { g.update(func() { g.sending-- }) })
+	sent = sync.OnceFunc(func() {
+		g.update(func() {
+			g.sending--
+			g.use.count(size)
+		})
+	})
 	leave = func() {
 		sent()
 		g.update(func() { g.pending-- })
@@ -72,10 +81,16 @@ func (g *uploadGate) update(change func()) {
 	conns := g.conns()
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	now := time.Now()
+	g.use.elapse(now.Sub(g.updated), g.sending > 0, g.crowded)
 	change()
-	for len(g.waiting) > 0 && g.sending < conns && g.pending < 2*conns+2 {
+	for len(g.waiting) > 0 && g.sending < conns && g.pending < placesFor(conns) {
 		close(g.waiting[0].turn)
 		g.round = g.waiting[0].round
 		g.waiting, g.sending, g.pending = g.waiting[1:], g.sending+1, g.pending+1
 	}
+	g.updated, g.crowded = now, len(g.waiting) > 0 && g.pending < placesFor(conns)
 }
+
+// placesFor returns how many Puts may be sent or wait for the hub, given the connections.
+func placesFor(conns int) int { return 2*conns + 2 }

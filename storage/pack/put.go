@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -39,6 +40,10 @@ func (s *Store) PutFor(ctx context.Context, _ storage.Class, owner Owner, blobs 
 	}
 	if len(blobs) > storage.MaxBatch {
 		return fmt.Errorf("%d blobs: %w", len(blobs), storage.ErrInvalid)
+	}
+	blobs, err := s.inKnownForms(blobs)
+	if err != nil {
+		return err
 	}
 	entries, err := s.check(ctx, owner, blobs)
 	if err != nil {
@@ -83,6 +88,27 @@ func (s *Store) PutFor(ctx context.Context, _ storage.Class, owner Owner, blobs 
 		}
 	}
 	return s.wait(ctx, mine, blobs)
+}
+
+// inKnownForms returns the blobs in forms that all readers know. An uploader may be ahead of this node, or may not have
+// heard yet that a restore has lowered the cluster version.
+func (s *Store) inKnownForms(blobs []storage.Blob) ([]storage.Blob, error) {
+	isPlanes := func(b storage.Blob) bool { return b.Form == storage.Planes }
+	if !slices.ContainsFunc(blobs, isPlanes) || s.deps.NewestForm != nil && s.deps.NewestForm() >= storage.Planes {
+		return blobs, nil
+	}
+	blobs = slices.Clone(blobs)
+	for i, b := range blobs {
+		if !isPlanes(b) {
+			continue
+		}
+		raw, err := s.deps.Hasher.Verify(b, nil)
+		if err != nil {
+			return nil, fmt.Errorf("%v: %w", err, storage.ErrInvalid)
+		}
+		blobs[i] = s.deps.Hasher.Seal(b.Kind, raw, nil)
+	}
+	return blobs, nil
 }
 
 // fillsPack reports whether the blobs fit into one pack and take at least three quarters of it.

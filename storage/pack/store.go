@@ -107,6 +107,8 @@ type Deps struct {
 	Wall   func() time.Time // for keys only
 	Rand   io.Reader        // for keys only
 	Cache  BlobCache        // optional
+	// NewestForm returns the newest form that all readers of the packs know. If it is nil, that is storage.Zstd.
+	NewestForm func() storage.Form
 }
 
 // BlobCache keeps blobs on the hub node's own disk, so that the bucket is asked for them only once. It

@@ -41,11 +41,15 @@ func (s *Store) seal(b *block) {
 	defer buffers.Put(scratch)
 	b.blobs = make([]storage.Blob, len(b.chunks))
 	rawBytes := 0
+	newest, dense := s.cfg.DenseForm()
 	for i, raw := range b.chunks {
+		switch {
 		// A sample cannot see repeats of random bytes, so it is trusted only after a chunk that did not compress.
-		if i > 0 && b.blobs[i-1].Form == storage.Raw && chunk.LooksRandom(raw) {
+		case i > 0 && b.blobs[i-1].Form == storage.Raw && chunk.LooksRandom(raw):
 			b.blobs[i] = storage.Blob{Ref: s.hasher.Chunk(raw), Kind: storage.Chunk, Form: storage.Raw, Data: raw}
-		} else {
+		case dense:
+			b.blobs[i] = s.hasher.SealDense(raw, *scratch, newest)
+		default:
 			b.blobs[i] = s.hasher.Seal(storage.Chunk, raw, (*scratch)[:0])
 		}
 		if b.blobs[i].Form == storage.Raw {

@@ -10,6 +10,7 @@ import (
 	"github.com/spokefs/spokefs/cache"
 	"github.com/spokefs/spokefs/cache/journal"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
 )
 
@@ -19,6 +20,8 @@ type Config struct {
 	UploadBatch  int   // stored bytes that are chunked before they are uploaded
 	UploadWindow int64 // stored bytes in flight from which on each file waits for its own batches
 	Nodes        int   // bytes of decoded manifest nodes kept in memory
+	// DenseForm returns the newest form that the hub takes, and reports whether fewer bytes are worth CPU time now.
+	DenseForm func() (newest storage.Form, worthIt bool)
 }
 
 // Store gives access to the content of one namespace. Calls may overlap.
