@@ -8,6 +8,7 @@ import (
 
 	"github.com/spokefs/spokefs/internal/base/bufpool"
 	"github.com/spokefs/spokefs/internal/traffic/observe"
+	"github.com/spokefs/spokefs/internal/traffic/wanlimit"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -86,11 +87,27 @@ func (s *Store) countMiss(own bool) {
 }
 
 // fetch sends a request and ends all its flights.
+//
+// The hub does not verify a chunk that is read for the first time, so one that does not match is asked for again. The hub
+// then finds the damage and repairs it. If the second request reaches another hub node, that may take it for a first read
+// too, so the last one has the class that the hub always verifies.
 func (s *Store) fetch(req *request) {
-	refs := req.Dequeued()
-	if len(refs) == 0 {
-		return
+	refs, ctx := req.Dequeued(), storage.WithQueueWatcher(req.ctx, req)
+	failure := errFetchEnded
+	for _, class := range [...]storage.Class{req.class, req.class, storage.Scrub} {
+		if len(refs) > 0 {
+			refs, failure = s.fetchOnce(ctx, req, class, refs)
+			ctx = wanlimit.Essential(req.ctx) // the budget has allowed these blobs already
+		}
 	}
+	s.fail(req, failure)
+}
+
+// fetchOnce lands what a source sends. It returns the blobs from the hub that did not match, and the error for all flights
+// that are left.
+func (s *Store) fetchOnce(
+	ctx context.Context, req *request, class storage.Class, refs []storage.Ref,
+) (mismatched []storage.Ref, failure error) {
 	open := make(map[storage.Ref]*flight, len(req.flights))
 	for _, f := range req.flights {
 		open[f.ref] = f
@@ -99,24 +116,29 @@ func (s *Store) fetch(req *request) {
 	if req.peer != nil {
 		source = req.peer.Fetch
 	}
-	failure := errFetchEnded
-	for b, err := range source(storage.WithQueueWatcher(req.ctx, req), req.class, refs) {
-		if f := open[b.Ref]; f != nil {
-			delete(open, b.Ref)
-			s.land(req, f, b, err)
-		} else if err != nil {
-			failure = err
-			break
+	failure = errFetchEnded
+	for b, err := range source(ctx, class, refs) {
+		f := open[b.Ref]
+		if f == nil && err != nil {
+			return nil, err
+		} else if f == nil {
+			continue
+		}
+		delete(open, b.Ref)
+		if mismatch := s.land(req, f, b, err); mismatch != nil {
+			mismatched, failure = append(mismatched, b.Ref), mismatch
 		}
 	}
-	s.fail(req, failure)
+	return mismatched, failure
 }
 
-// land verifies and stores a fetched blob and hands it to those who wait.
-func (s *Store) land(req *request, f *flight, b storage.Blob, err error) {
+// land verifies and stores a fetched blob and hands it to those who wait. If the hub has sent other bytes, it leaves the
+// flight open and returns the error.
+func (s *Store) land(req *request, f *flight, b storage.Blob, err error) (mismatch error) {
 	var raw []byte
 	var buf *[]byte
 	defer func() { fetchedBuffers.Put(buf) }()
+	arrived := err == nil
 	switch {
 	case err != nil:
 	case b.Form == storage.Raw:
@@ -125,11 +147,14 @@ func (s *Store) land(req *request, f *flight, b storage.Blob, err error) {
 		buf = fetchedBuffers.Get(int(min(f.ref.Len, storage.MaxRaw)))
 		raw, err = s.deps.Verify(b, (*buf)[:0])
 	}
-	if err == nil {
+	switch {
+	case err == nil:
 		s.putFetched(b, raw, req.class, req.peer != nil)
-	} else if req.peer != nil {
+	case req.peer != nil:
 		s.refusePeerBlob(req, f, err)
-		return
+		return nil
+	case arrived:
+		return err
 	}
 	s.pool.mu.Lock()
 	defer s.pool.mu.Unlock()
@@ -143,7 +168,7 @@ func (s *Store) land(req *request, f *flight, b storage.Blob, err error) {
 		s.pool.mu.Lock()
 	}
 	if f.req != req && (f.req == nil || err != nil) {
-		return
+		return nil
 	}
 	if f.late != nil && req.peer == nil && err == nil {
 		f.late.Avoid(ErrSlowPeer)
@@ -152,6 +177,7 @@ func (s *Store) land(req *request, f *flight, b storage.Blob, err error) {
 		f.buf, buf = buf, nil
 	}
 	s.finishLocked(f, raw, err)
+	return nil
 }
 
 // fail ends the flights that a request is still responsible for. Those of a peer go to another source.
@@ -296,7 +322,7 @@ func (s *Store) fetchRange(req *request, off, n int64) {
 	}
 	if top.Data == nil {
 		s.fail(req, failure)
-		return
+	} else if mismatch := s.land(req, root, top, nil); mismatch != nil {
+		s.fail(req, mismatch)
 	}
-	s.land(req, root, top, nil)
 }

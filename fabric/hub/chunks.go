@@ -140,7 +140,7 @@ func (b blobs) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) i
 	if len(refs) > storage.MaxBatch {
 		return failed(storage.ErrInvalid)
 	}
-	return b.n.inFormsFor(b.id, b.recovering(ctx, b.n.fetch(ctx, c, refs)))
+	return b.n.inFormsFor(b.id, b.recovering(ctx, b.n.fetch(b.n.readingFor(ctx, b.id), c, refs)))
 }
 
 func (b blobs) FetchRange(ctx context.Context, c storage.Class, root storage.Ref, off, n int64) iter.Seq2[storage.Blob, error] {

@@ -1,12 +1,14 @@
 package hub
 
 import (
+	"context"
 	"iter"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/pack"
 )
 
 // versionOf returns the highest cluster version that a session's node supports, or 0 if that is not known.
@@ -16,6 +18,15 @@ func (n *Namespace) versionOf(id fabric.SessionID) (version uint32) {
 		version = s.Version
 	})
 	return version
+}
+
+// readingFor returns the context of a session's Fetch. Every node verifies what it gets, but an older one would fail
+// its client's read instead of asking again, and so the hub would not learn of the damage.
+func (n *Namespace) readingFor(ctx context.Context, id fabric.SessionID) context.Context {
+	if n.versionOf(id) < fabric.VersionRefetch {
+		return ctx
+	}
+	return pack.ReaderVerifies(ctx)
 }
 
 // inFormsFor returns the fetched blobs in forms that a session's node knows. Packs have later forms only after the

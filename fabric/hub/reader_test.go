@@ -2,6 +2,7 @@ package hub_test
 
 import (
 	"bytes"
+	"errors"
 	"testing"
 
 	"github.com/spokefs/spokefs/e2e/local"
@@ -58,4 +59,29 @@ func TestOlderNodesNeverGetPlanes(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestTheHubVerifiesForNodesThatDoNotAskAgain(t *testing.T) {
+	for _, version := range []uint32{fabric.VersionRefetch - 1, fabric.VersionRefetch} {
+		run(t, model.Config{}, func(w *world) {
+			s, _, _, _, err := w.hub.OpenSpeaking(w.ctx, "reader", version, false, namespace.Ticket{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			blob := w.hasher.Seal(storage.Chunk, []byte("a chunk"), nil)
+			if err := s.Blobs().Put(w.ctx, storage.Upload, []storage.Blob{blob}); err != nil {
+				t.Fatal(err)
+			}
+			for o := range w.bucket.List(w.ctx, "", "") {
+				if err := errors.Join(w.bucket.Delete(w.ctx, o.Key), w.bucket.Put(w.ctx, o.Key, make([]byte, o.Size))); err != nil {
+					t.Fatal(err)
+				}
+			}
+			_, first := fetch(w.ctx, s.Blobs(), blob.Ref)
+			_, second := fetch(w.ctx, s.Blobs(), blob.Ref)
+			if errors.Is(first, storage.ErrCorrupt) != (version < fabric.VersionRefetch) || !errors.Is(second, storage.ErrCorrupt) {
+				t.Errorf("version %d: first %v, then %v", version, first, second)
+			}
+		})
+	}
 }

@@ -59,8 +59,26 @@ func runOf(p place) run {
 	return run{places: []place{p}, off: int64(p.Off), end: int64(p.Off) + int64(p.Len), wanted: int64(p.Len)}
 }
 
+type readerVerifiesKey struct{}
+
+// ReaderVerifies returns a context for a Fetch whose reader verifies what it gets, and asks again for what does not match.
+// The Store then verifies a chunk only from its second read on, or in the class Scrub.
+func ReaderVerifies(ctx context.Context) context.Context {
+	return context.WithValue(ctx, readerVerifiesKey{}, true)
+}
+
+// reader describes who fetches.
+type reader struct {
+	class    storage.Class
+	verifies bool // see ReaderVerifies
+}
+
 // Fetch implements storage.Blobs.
 func (s *Store) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
+	return s.fetch(ctx, reader{c, ctx.Value(readerVerifiesKey{}) != nil}, refs)
+}
+
+func (s *Store) fetch(ctx context.Context, who reader, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
 	return func(yield func(storage.Blob, error) bool) {
 		if err := ctx.Err(); err != nil {
 			yield(storage.Blob{}, err)
@@ -95,7 +113,7 @@ func (s *Store) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) 
 				return
 			}
 		}
-		s.get(ctx, c, s.runs(c, places), yield)
+		s.get(ctx, who, s.runs(who.class, places), yield)
 	}
 }
 
@@ -145,9 +163,9 @@ type result struct {
 }
 
 // get reads runs, a few at a time, and yields their blobs.
-func (s *Store) get(ctx context.Context, c storage.Class, runs []run, yield func(storage.Blob, error) bool) {
+func (s *Store) get(ctx context.Context, who reader, runs []run, yield func(storage.Blob, error) bool) {
 	if len(runs) == 1 {
-		s.deliver(ctx, c, s.read(ctx, c, runs[0]), yield)
+		s.deliver(ctx, who, s.read(ctx, who.class, runs[0]), yield)
 		return
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -159,7 +177,7 @@ func (s *Store) get(ctx context.Context, c storage.Class, runs []run, yield func
 	for range min(s.cfg.Readers, len(runs)) {
 		wg.Go(func() {
 			for i := next.Add(1) - 1; int(i) < len(runs); i = next.Add(1) - 1 {
-				r := s.read(ctx, c, runs[i])
+				r := s.read(ctx, who.class, runs[i])
 				select {
 				case results <- r:
 				case <-ctx.Done():
@@ -172,7 +190,7 @@ func (s *Store) get(ctx context.Context, c storage.Class, runs []run, yield func
 	for range runs {
 		select {
 		case r := <-results:
-			if !s.deliver(ctx, c, r, yield) {
+			if !s.deliver(ctx, who, r, yield) {
 				return
 			}
 		case <-ctx.Done():
@@ -183,7 +201,7 @@ func (s *Store) get(ctx context.Context, c storage.Class, runs []run, yield func
 }
 
 // deliver yields the blobs of a run and reports whether the caller wants more.
-func (s *Store) deliver(ctx context.Context, c storage.Class, r result, yield func(storage.Blob, error) bool) bool {
+func (s *Store) deliver(ctx context.Context, who reader, r result, yield func(storage.Blob, error) bool) bool {
 	defer buffers.Put(r.buf)
 	defer s.release(r.span)
 	if r.err != nil && ctx.Err() != nil {
@@ -191,12 +209,12 @@ func (s *Store) deliver(ctx context.Context, c storage.Class, r result, yield fu
 		return false
 	}
 	for _, p := range r.run.places {
-		b, err := s.unpack(p, r)
+		verify, keep := s.treatment(who, p, r)
+		b, err := s.unpack(p, r, verify)
 		if errors.Is(err, storage.ErrCorrupt) && !errors.Is(err, errGone) {
-			b, err = s.unpack(p, s.reread(ctx, p))
+			b, err = s.unpack(p, s.reread(ctx, p), true)
 		}
-		// Maintenance reads every blob once, so caching them would only displace what clients read.
-		if err == nil && !r.verified && s.deps.Cache != nil && c != storage.Scrub {
+		if err == nil && keep && s.deps.Cache != nil {
 			s.deps.Cache.Add(p.cacheRef(), p.Kind, b.Data)
 		}
 		if !yield(b, err) {
@@ -206,13 +224,26 @@ func (s *Store) deliver(ctx context.Context, c storage.Class, r result, yield fu
 	return true
 }
 
-// unpack returns one blob of a run, verified.
-func (s *Store) unpack(p place, r result) (storage.Blob, error) {
+// treatment records the read of a blob, and decides whether to verify and to cache it. Only verified blobs are cached.
+func (s *Store) treatment(who reader, p place, r result) (verify, keep bool) {
+	switch {
+	case r.verified || r.err != nil:
+		return false, false
+	case who.class == storage.Scrub: // maintenance reads every blob once, which must not displace what clients read
+		return true, false
+	case p.Kind == storage.Node || s.misses.note(p.Location):
+		return true, true
+	}
+	return !who.verifies, false
+}
+
+// unpack returns one blob of a run.
+func (s *Store) unpack(p place, r result, verify bool) (storage.Blob, error) {
 	if r.err != nil {
 		return storage.Blob{Ref: p.ref}, r.err
 	}
 	b := storage.Blob{Ref: p.ref, Kind: p.Kind, Form: p.Form, Data: r.data[int64(p.Off)-r.run.off:][:p.Len:p.Len]}
-	if !r.verified {
+	if verify {
 		var scratch []byte
 		if b.Form != storage.Raw {
 			buf := buffers.Get(min(int(p.ref.Len), storage.MaxRaw))
@@ -285,7 +316,7 @@ func (f *ranger) fetch(refs []storage.Ref) bool {
 		}
 	}
 	for part := range slices.Chunk(want, storage.MaxBatch) {
-		for b, err := range f.s.Fetch(f.ctx, f.class, part) {
+		for b, err := range f.s.fetch(f.ctx, reader{class: f.class}, part) {
 			if err == nil {
 				err = f.keep(b)
 			}
@@ -320,7 +351,7 @@ func (f *ranger) chunks(extents []manifest.Extent) {
 		}
 	}
 	for part := range slices.Chunk(refs, storage.MaxBatch) {
-		for b, err := range f.s.Fetch(f.ctx, f.class, part) {
+		for b, err := range f.s.fetch(f.ctx, reader{class: f.class}, part) {
 			if !f.yield(b, err) || err != nil && b.Ref.IsZero() {
 				return
 			}

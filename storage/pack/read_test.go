@@ -150,22 +150,24 @@ func (c *mapCache) Add(ref storage.Ref, _ storage.Kind, data []byte) {
 	c.blobs.Store(ref, slices.Clone(data))
 }
 
-func TestCachedBlobsCostNoGet(t *testing.T) {
+func TestBlobsAreCachedOnTheSecondMiss(t *testing.T) {
 	s, b, _ := start(t, Config{Cache: 1}, testHasher)
-	blobs := []storage.Blob{noise(1, 5000), testHasher.Seal(storage.Chunk, make([]byte, 50_000), nil)}
+	blobs := []storage.Blob{noise(1, missSpan), testHasher.Seal(storage.Chunk, make([]byte, 50_000), nil)}
 	if err := s.Put(t.Context(), storage.Upload, blobs); err != nil {
 		t.Fatal(err)
 	}
 	cache := &mapCache{}
-	deps := s.deps
-	deps.Cache = cache
+	s.deps.Cache = cache
 	for _, step := range []struct {
 		class     storage.Class
 		forgetful bool
 		gets      int
-	}{{storage.Scrub, false, 1}, {storage.Demand, false, 1}, {storage.Demand, false, 0}, {storage.Demand, true, 2}} {
+	}{
+		{storage.Scrub, false, 1}, {storage.Scrub, false, 1}, {storage.Demand, false, 1}, {storage.Demand, false, 1},
+		{storage.Demand, false, 0}, {storage.Demand, true, 2},
+	} {
 		b.gets, cache.forgetful = 0, step.forgetful
-		fetchAll(t, New(s.cfg, deps), step.class, []storage.Ref{blobs[0].Ref, blobs[1].Ref})
+		fetchAll(t, s, step.class, []storage.Ref{blobs[0].Ref, blobs[1].Ref})
 		if b.gets != step.gets {
 			t.Errorf("%+v: %d GETs", step, b.gets)
 		}

@@ -111,7 +111,7 @@ type Deps struct {
 	NewestForm func() storage.Form
 }
 
-// BlobCache keeps blobs on the hub node's own disk, so that the bucket is asked for them only once. It
+// BlobCache keeps blobs on the hub node's own disk, so that the bucket is asked for them at most twice. It
 // must return exactly the bytes that it was given, or nothing. *cache.Store implements it.
 type BlobCache interface {
 	Has(ref storage.Ref) bool
@@ -139,7 +139,8 @@ type Store struct {
 	tails   spans      // the nodes at the ends of packs
 	streams streams
 
-	nodes nodes
+	nodes  nodes
+	misses misses
 }
 
 var _ storage.Blobs = (*Store)(nil)
