@@ -106,6 +106,9 @@ type slots struct{ demand, ahead chan struct{} }
 
 func newSlots(n int) slots { return slots{make(chan struct{}, n), make(chan struct{}, n)} }
 
+// maxPeerRequests is the most slots for requests to peers, each of which takes a connection.
+const maxPeerRequests = 64
+
 // slotsFor keeps requests to peers apart from those to the hub, which the peers' own requests may be waiting for.
 func (s *Store) slotsFor(req *request) chan struct{} {
 	all := s.hubSlots

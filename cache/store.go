@@ -23,7 +23,7 @@ type Config struct {
 	// of Capacity, between 1 and 64 MiB, and up to 256 MiB for caches above 256 GiB.
 	Segment int64
 	// Flights bounds a store's concurrent fetches for waiting readers, and separately its other
-	// fetches. Default 64.
+	// fetches. Default 256; to peers at most 64.
 	Flights int
 	// WarmQueue bounds the blobs waiting to be warmed; more are not taken. Default 16384.
 	WarmQueue int
@@ -48,7 +48,7 @@ func (c Config) WithDefaults() Config {
 		c.Segment = max(min(64<<20, c.Capacity/16), 1<<20, min(c.Capacity/4096, maxSegment))
 	}
 	if c.Flights == 0 {
-		c.Flights = 64
+		c.Flights = 256
 	}
 	if c.WarmQueue == 0 {
 		c.WarmQueue = 16384
@@ -154,7 +154,7 @@ func newStore(p *Pool, sp *space, deps Deps) *Store {
 		cfg: cfg, deps: deps, pool: p, space: sp, blobs: deps.Blobs, flights: map[storage.Ref]*flight{},
 		warm:      make(chan warming, cfg.WarmQueue),
 		hubSlots:  newSlots(cfg.Flights),
-		peerSlots: newSlots(cfg.Flights),
+		peerSlots: newSlots(min(cfg.Flights, maxPeerRequests)),
 	}
 	if deps.CountShared {
 		s.sharing = &sharing{}

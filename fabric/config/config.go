@@ -270,8 +270,8 @@ type SpokeLink struct {
 	// MaxConnections is the most that are opened when the measured rate and delay call for them, up to 256. Default 64.
 	MaxConnections int `toml:"max_connections"`
 	// InFlight limits the bytes that one namespace has on their way, for uploads and for read-ahead each; at least
-	// 16MiB. Uploads are held in memory. Default for uploads: 256MiB, and at most an eighth of `spoke.memory`. For
-	// read-ahead: 1GiB, or a quarter of `spoke.memory` if that is less, but at least 256MiB.
+	// 16MiB. Uploads are held in memory. Below the limit both follow the link. Default for uploads: an eighth of
+	// `spoke.memory` or else of the machine's, up to 2GiB. For read-ahead: a quarter of that memory, from 256MiB to 1GiB.
 	InFlight Size `toml:"in_flight"`
 }
 

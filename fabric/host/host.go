@@ -49,6 +49,9 @@ type Host struct {
 	// Addrs returns the machine's addresses that other machines could dial.
 	Addrs func() []netip.Addr
 
+	// Memory is how many bytes the process may use, or 0 if that is not known.
+	Memory int64
+
 	// Exit ends the process after a failure that it must not survive, such as a failed fsync.
 	Exit func()
 	Log  *slog.Logger

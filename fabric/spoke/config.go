@@ -33,7 +33,7 @@ type Config struct {
 	// Default 15.5 MiB.
 	UploadBatch int
 	// UploadWindow limits the compressed bytes that are uploaded or wait for the link, beside one batch per file. Default
-	// 256 MiB.
+	// 1 GiB; above 256 MiB the window in use follows the link.
 	UploadWindow int64
 	// Bundle is how many compressed bytes background flushes of several files upload together. Default 15.5 MiB, which
 	// with header and index is just below the hub's pack size.
@@ -94,7 +94,7 @@ func (c Config) WithDefaults() Config {
 	set(&c.Backlog, 1<<20)
 	set(&c.InodeCredit, 1024)
 	c.Idle, c.Shared = cmp.Or(c.Idle, 5*time.Second), cmp.Or(c.Shared, time.Minute)
-	c.UploadWindow = cmp.Or(c.UploadWindow, 256<<20)
+	c.UploadWindow = cmp.Or(c.UploadWindow, 1<<30)
 	if c.Quiet == 0 {
 		c.Quiet = 500 * time.Millisecond
 	}

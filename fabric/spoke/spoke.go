@@ -119,7 +119,7 @@ func New(ctx context.Context, cfg Config, deps Deps) (*Spoke, error) {
 		return nil, err
 	}
 	s.content = content.New(content.Config{
-		Chunking: chunk.Params(s.info.Chunking), UploadBatch: s.cfg.UploadBatch, UploadWindow: s.cfg.UploadWindow, Nodes: s.cfg.Nodes,
+		Chunking: chunk.Params(s.info.Chunking), UploadBatch: s.cfg.UploadBatch, UploadWindow: s.uploadWindow, Nodes: s.cfg.Nodes,
 		DenseForm: s.denseForm,
 	}, s.hasher, s.cache, s.journal)
 	s.flusher.batcher = content.NewBatcher(s.ctx, content.BatchConfig{Bytes: s.cfg.Bundle, Batches: s.cfg.Bundles, Quiet: s.cfg.Quiet,

@@ -27,6 +27,8 @@ func (s *Spoke) upload(ctx context.Context, v *content.Version, put content.Putt
 type uplink interface {
 	// LinkIsLimit reports whether the link, rather than this node, has recently held up uploads.
 	LinkIsLimit() bool
+	// UploadWindow returns how many bytes, in Puts of the given size, keep the link busy.
+	UploadWindow(batch int) int64
 }
 
 // uplink returns the link of the current session, or nil.
@@ -45,6 +47,18 @@ func (s *Spoke) denseForm() (newest storage.Form, worthIt bool) {
 	}
 	link := s.uplink()
 	return newest, link != nil && link.LinkIsLimit()
+}
+
+// leastUploadWindow is what may be in flight before the link has been measured, in bytes.
+const leastUploadWindow = 256 << 20
+
+// uploadWindow implements content.Config.UploadWindow.
+func (s *Spoke) uploadWindow() int64 {
+	window := int64(leastUploadWindow)
+	if link := s.uplink(); link != nil {
+		window = max(window, link.UploadWindow(s.cfg.UploadBatch))
+	}
+	return min(window, s.cfg.UploadWindow)
 }
 
 // putNow is the Putter for a file that somebody waits for.

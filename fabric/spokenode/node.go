@@ -185,7 +185,7 @@ func (s *Node) attach(ctx context.Context, name string, generation uint64) error
 	}
 	history, _ := strconv.ParseUint(string(seen), 16, 64) // none at the first start
 	a := &attached{dir: dir, generation: generation}
-	conf, journalConf := spokeConfig(s.cfg), s.journalConfig()
+	conf, journalConf := spokeConfig(s.cfg, s.deps.Memory), s.journalConfig()
 	if s.deps.Tune != nil {
 		s.deps.Tune(&conf, &journalConf)
 	}

@@ -1,28 +1,34 @@
 package spokenode
 
 import (
+	"cmp"
+
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/host"
 	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/fabric/wire"
 )
 
-// spokeConfig returns the settings of one namespace.
-func spokeConfig(cfg config.Spoke) spoke.Config {
+// spokeConfig returns the settings of one namespace, on a machine with so many bytes of memory or 0.
+func spokeConfig(cfg config.Spoke, machine int64) spoke.Config {
 	inFlight := cfg.Link.InFlight.Bytes
 	c := spoke.Config{
 		Inodes: int(cfg.Memory.Bytes / (4 << 10)), PrefetchMode: cfg.Mode(),
 		ReadAhead: inFlight, Prefetch: inFlight, UploadWindow: inFlight,
 	}
 	if inFlight == 0 {
-		c.UploadWindow = min(cfg.Memory.Bytes/8, spoke.Config{}.WithDefaults().UploadWindow)
-		c.Prefetch = readAheadLimit(cfg.Memory.Bytes)
+		memory := cmp.Or(cfg.Memory.Bytes, machine)
+		c.UploadWindow = min(memory/8, maxUploadWindow)
+		c.Prefetch = readAheadLimit(memory)
 		c.ReadAhead = c.Prefetch
 	}
 	return c
 }
 
-// readAheadLimit returns the default limit on the bytes being fetched ahead, given the memory setting or 0. Below it
+// maxUploadWindow is what the default number of connections can use, in bytes.
+const maxUploadWindow = 2 << 30
+
+// readAheadLimit returns the default limit on the bytes being fetched ahead, given the node's memory or 0. Below it
 // they follow the link. They go to the cache's disk, but wait in memory while that falls behind.
 func readAheadLimit(memory int64) int64 {
 	const least, most = 256 << 20, 1 << 30

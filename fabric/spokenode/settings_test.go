@@ -12,8 +12,21 @@ func TestReadAheadFollowsMemoryUnlessItIsSet(t *testing.T) {
 	} {
 		var cfg config.Spoke
 		cfg.Memory.Bytes, cfg.Link.InFlight.Bytes = c.memory, c.inFlight
-		if got := spokeConfig(cfg); got.ReadAhead != c.want || got.Prefetch != c.want {
+		if got := spokeConfig(cfg, 0); got.ReadAhead != c.want || got.Prefetch != c.want {
 			t.Errorf("%+v: read-ahead %d, prefetch %d", c, got.ReadAhead, got.Prefetch)
+		}
+	}
+}
+
+func TestUploadsFollowMemoryUnlessTheyAreLimited(t *testing.T) {
+	for _, c := range []struct{ machine, memory, inFlight, want int64 }{
+		{0, 0, 0, 1 << 30}, {1 << 30, 0, 0, 128 << 20}, {1 << 40, 0, 0, 2 << 30}, {1 << 40, 4 << 30, 0, 512 << 20},
+		{1 << 40, 0, 16 << 20, 16 << 20}, {1 << 30, 0, 4 << 30, 4 << 30},
+	} {
+		var cfg config.Spoke
+		cfg.Memory.Bytes, cfg.Link.InFlight.Bytes = c.memory, c.inFlight
+		if got := spokeConfig(cfg, c.machine).WithDefaults().UploadWindow; got != c.want {
+			t.Errorf("%+v: %d", c, got)
 		}
 	}
 }

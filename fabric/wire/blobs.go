@@ -81,7 +81,7 @@ func (b blobs) fetch(ctx context.Context, c storage.Class, refs []storage.Ref, o
 		for tries := 0; ; {
 			before := len(got)
 			at := b.s.c.leaderOf(b.s.ns)
-			l, release := b.s.c.takeLane(at.node, isBulk(c, refs))
+			l, release := b.s.c.takeLane(at.node, bulkOfFetch(c, refs))
 			err, stop := b.readStream(ctx, at, l, open, refs, got, yield)
 			release()
 			if stop || err == nil {
@@ -185,7 +185,7 @@ func (b blobs) Put(ctx context.Context, c storage.Class, list []storage.Blob) er
 	defer leave()
 	for tries := 1; ; tries++ {
 		at := b.s.c.leaderOf(b.s.ns)
-		l, release := b.s.c.takeLane(at.node, large)
+		l, release := b.s.c.takeLane(at.node, bulkOfPut(c, list))
 		err := b.put(ctx, at, l, c, list, func() { release(); sent() })
 		release()
 		if err == nil {

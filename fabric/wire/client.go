@@ -85,10 +85,7 @@ func (c *Client) Stats() Stats {
 // and connects on first use. tlsConfig comes from identity.ClientTLS.
 func Dial(cfg Config, tlsConfig *tls.Config, addrs ...string) (*Client, error) {
 	c := &Client{cfg: cfg.WithDefaults(), tls: tlsConfig, gates: newClassLimiter(cfg.MaxContentConns), spots: map[string]*leaderGuess{}}
-	c.uploads.conns = func() int {
-		up, _ := c.linkConns()
-		return up
-	}
+	c.uploads.conns = c.uploadConns
 	if err := c.SetHubs(addrs); err != nil {
 		c.Close()
 		return nil, err
@@ -276,7 +273,12 @@ func (c *Client) Resume(ctx context.Context, ns string, t namespace.Ticket) (*Co
 
 // ready waits up to Config.Patience for a connection to come back.
 func (c *Client) ready(ctx context.Context, cc *grpc.ClientConn) bool {
-	ctx, cancel := context.WithTimeout(ctx, c.cfg.Patience)
+	return awaitReady(ctx, cc, c.cfg.Patience)
+}
+
+// awaitReady connects, and reports whether that has succeeded in time.
+func awaitReady(ctx context.Context, cc *grpc.ClientConn, limit time.Duration) bool {
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	for {
 		state := cc.GetState()

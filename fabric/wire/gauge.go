@@ -30,9 +30,19 @@ func (g *linkGauge) estimate(now time.Time, sent, received int64) (rtt time.Dura
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	rtt = time.Duration(-g.rtt.value)
-	period := max(2*rtt, 200*time.Millisecond) // a shorter one would measure bursts into the sockets' buffers
+	period := ratePeriod(rtt)
 	return rtt, g.up.rate(now, sent, period), g.down.rate(now, received, period)
 }
+
+// uploadsSpeedUp reports whether the rate of uploads has risen so recently that the link may have more room.
+func (g *linkGauge) uploadsSpeedUp(now time.Time) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return now.Sub(g.up.rose) < 2*ratePeriod(time.Duration(-g.rtt.value))
+}
+
+// ratePeriod returns the time over which a rate is measured. A shorter one would measure bursts into the sockets' buffers.
+func ratePeriod(rtt time.Duration) time.Duration { return max(2*rtt, 200*time.Millisecond) }
 
 // extreme is the largest recent value.
 type extreme struct {
@@ -56,11 +66,16 @@ type rateMeter struct {
 	peak  extreme
 	bytes int64
 	at    time.Time
+	rose  time.Time // when the peak last grew by a quarter
 }
 
 func (m *rateMeter) rate(now time.Time, bytes int64, period time.Duration) float64 {
 	if elapsed := now.Sub(m.at); elapsed >= period {
-		m.peak.note(now, float64(bytes-m.bytes)/elapsed.Seconds(), rateMemory)
+		rate := float64(bytes-m.bytes) / elapsed.Seconds()
+		if rate > 1.25*m.peak.value {
+			m.rose = now
+		}
+		m.peak.note(now, rate, rateMemory)
 		m.bytes, m.at = bytes, now
 	}
 	return m.peak.value
@@ -76,14 +91,35 @@ func connsFor(rate float64, rtt time.Duration, window int32, most int) int {
 	return int(min(need+1, float64(most)))
 }
 
-// linkConns returns how many connections the link needs now, for uploads and for fetches.
-func (c *Client) linkConns() (up, down int) {
-	rtt, upRate, downRate := c.gauge.estimate(time.Now(), c.count.sent.Load(), c.count.received.Load())
-	most := max(c.cfg.MaxContentConns-1, 1) // the first is kept for demand reads
-	// Read-ahead limits its own bytes in flight, and cannot grow while it waits for connections. So once one is not
-	// enough, they are opened for four times the rate.
-	if oneConn := float64(c.cfg.SocketWindow) / rtt.Seconds(); downRate > oneConn {
-		downRate += downRate - oneConn
+// lanesFor is connsFor with room for the next step of growth. A connection takes round trips to open, so once one is
+// nearly full, they are opened for four times the rate.
+func lanesFor(rate float64, rtt time.Duration, window int32, most int) int {
+	if oneConn := float64(window) / rtt.Seconds(); rate > 0.75*oneConn {
+		rate *= 2
 	}
-	return connsFor(upRate, rtt, c.cfg.SocketWindow, most), connsFor(downRate, rtt, c.cfg.SocketWindow, most)
+	return connsFor(rate, rtt, window, most)
+}
+
+// link returns the link's round-trip time and its recent peak rates in bytes per second.
+func (c *Client) link() (rtt time.Duration, up, down float64) {
+	return c.gauge.estimate(time.Now(), c.count.sent.Load(), c.count.received.Load())
+}
+
+// mostBulkConns leaves the first connection for demand reads.
+func (c *Client) mostBulkConns() int { return max(c.cfg.MaxContentConns-1, 1) }
+
+// uploadConns returns how many connections should carry large Puts now.
+func (c *Client) uploadConns() int {
+	rtt, up, _ := c.link()
+	if c.gauge.uploadsSpeedUp(time.Now()) {
+		return lanesFor(up, rtt, c.cfg.SocketWindow, c.mostBulkConns())
+	}
+	return connsFor(up, rtt, c.cfg.SocketWindow, c.mostBulkConns())
+}
+
+// linkConns returns how many connections should be open now, for uploads and for fetches.
+func (c *Client) linkConns() (up, down int) {
+	rtt, upRate, downRate := c.link()
+	window, most := c.cfg.SocketWindow, c.mostBulkConns()
+	return lanesFor(upRate, rtt, window, most), lanesFor(downRate, rtt, window, most)
 }

@@ -1,6 +1,9 @@
 package wire
 
 import (
+	"cmp"
+	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,7 +20,7 @@ type lane struct {
 	conn   *grpc.ClientConn
 	chunks pb.ChunksClient
 	busy   atomic.Int64 // transfers in progress
-	bulk   atomic.Int64 // those of them that are prefetches or large uploads
+	bulk   atomic.Int64 // bytes of those that are prefetches or large uploads
 }
 
 func newLane(cc *grpc.ClientConn) *lane { return &lane{conn: cc, chunks: pb.NewChunksClient(cc)} }
@@ -40,30 +43,70 @@ func (c *Client) lanesOf(n *hubNode, want int) []*lane {
 	return n.lanes[:min(want, len(n.lanes))]
 }
 
-// takeLane picks the least busy lane of a hub node for a transfer, which must release it. Bytes in a connection's
-// buffers cannot be overtaken, so bulk transfers stay off the first lane, and the others stay off lanes with bulk.
-func (c *Client) takeLane(n *hubNode, bulk bool) (l *lane, release func()) {
+// takeLane picks the least busy lane of a hub node for a transfer, which must release it. bulk is the size of a bulk
+// transfer, and 0 for any other. Bytes in a connection's buffers cannot be overtaken, so bulk transfers stay off the first
+// lane, and the others stay off lanes with bulk.
+func (c *Client) takeLane(n *hubNode, bulk int64) (l *lane, release func()) {
 	up, down := c.linkConns()
 	lanes := c.lanesOf(n, min(max(c.cfg.ContentConns, 1+max(up, down)), c.cfg.MaxContentConns))
-	usual := c.cfg.ContentConns
-	if bulk && len(lanes) > 1 {
-		lanes, usual = lanes[1:], usual-1
-	}
-	l = lanes[0]
-	for i, other := range lanes {
-		if i >= usual && other.conn.GetState() != connectivity.Ready {
-			other.conn.Connect() // a transfer should not wait for the handshakes
-		} else if other.busy.Load() < l.busy.Load() && (bulk || other.bulk.Load() == 0) {
-			l = other
+	var open, opening []*lane
+	for i, l := range lanes {
+		switch {
+		case i < c.cfg.ContentConns || l.conn.GetState() == connectivity.Ready:
+			open = append(open, l)
+		case l.conn.GetState() != connectivity.TransientFailure:
+			l.conn.Connect()
+			opening = append(opening, l)
 		}
 	}
-	count := func(change int64) {
-		if l.busy.Add(change); bulk {
-			l.bulk.Add(change)
+	if bulk == 0 {
+		return leastBusy(open).take(0)
+	}
+	if len(open) > 1 {
+		open = open[1:]
+	}
+	// A transfer stays on its lane, so a few round trips of handshakes can be quicker than a queue of windows.
+	if len(opening) > 0 {
+		if l := leastLoaded(opening); l.bulk.Load()+handshakeTrips*int64(c.cfg.SocketWindow) < leastLoaded(open).bulk.Load() {
+			l, release := l.take(bulk)
+			if rtt, _, _ := c.link(); awaitReady(context.Background(), l.conn, 3*handshakeTrips*rtt) {
+				return l, release
+			}
+			release()
 		}
 	}
-	count(1)
-	return l, sync.OnceFunc(func() { count(-1) })
+	return leastLoaded(open).take(bulk)
+}
+
+// handshakeTrips is how many round trips TCP and TLS take to open a connection.
+const handshakeTrips = 2
+
+// leastBusy returns the lane with the fewest transfers, among the first and those without bulk.
+func leastBusy(lanes []*lane) *lane {
+	best := lanes[0]
+	for _, l := range lanes {
+		if l.busy.Load() < best.busy.Load() && l.bulk.Load() == 0 {
+			best = l
+		}
+	}
+	return best
+}
+
+// leastLoaded returns the lane with the fewest bytes of bulk, and among those with the fewest transfers.
+func leastLoaded(lanes []*lane) *lane {
+	return slices.MinFunc(lanes, func(a, b *lane) int {
+		return cmp.Or(cmp.Compare(a.bulk.Load(), b.bulk.Load()), cmp.Compare(a.busy.Load(), b.busy.Load()))
+	})
+}
+
+// take counts a transfer until it is released.
+func (l *lane) take(bulk int64) (_ *lane, release func()) {
+	l.busy.Add(1)
+	l.bulk.Add(bulk)
+	return l, sync.OnceFunc(func() {
+		l.busy.Add(-1)
+		l.bulk.Add(-bulk)
+	})
 }
 
 // OpenLanes begins to connect the usual connections for content, so that the first transfers need not wait for their
@@ -78,9 +121,24 @@ func (s *Conn) OpenLanes() {
 // manifests, for which the next bulk transfer waits.
 const smallFetch = 64 << 10
 
-// isBulk reports whether a fetch is a large one that no reader waits for. A fetch of a range has no refs.
-func isBulk(c storage.Class, refs []storage.Ref) bool {
-	return isAhead(c) && (len(refs) == 0 || rawSize(refs) > smallFetch)
+// bulkOfFetch returns the size of a large fetch that no reader waits for, and 0 for any other. A fetch of a range has no refs.
+func bulkOfFetch(c storage.Class, refs []storage.Ref) int64 {
+	switch size := rawSize(refs); {
+	case !isAhead(c):
+	case len(refs) == 0:
+		return smallFetch
+	case size > smallFetch:
+		return size
+	}
+	return 0
+}
+
+// bulkOfPut returns the size of a large upload, and 0 for any other Put.
+func bulkOfPut(c storage.Class, list []storage.Blob) int64 {
+	if size := storedSize(list); c == storage.Upload && size > smallPut {
+		return int64(size)
+	}
+	return 0
 }
 
 func isAhead(c storage.Class) bool { return c == storage.ReadAhead || c == storage.Prefetch }

@@ -141,11 +141,11 @@ func TestTransfersShareOut(t *testing.T) {
 func TestDemandNeverSharesAConnectionWithBulk(t *testing.T) {
 	c, n := &Client{cfg: Config{}.WithDefaults()}, &hubNode{lanes: []*lane{{}, {}, {}}}
 	for range 100 {
-		if l, _ := c.takeLane(n, false); l.bulk.Load() > 0 {
+		if l, _ := c.takeLane(n, 0); l.bulk.Load() > 0 {
 			t.Fatal("a demand read got a connection that carries a bulk transfer")
 		}
 		for range 2 {
-			if l, _ := c.takeLane(n, true); l == n.lanes[0] {
+			if l, _ := c.takeLane(n, smallPut); l == n.lanes[0] {
 				t.Fatal("a bulk transfer got the connection that is kept for demand reads")
 			}
 		}
@@ -154,6 +154,7 @@ func TestDemandNeverSharesAConnectionWithBulk(t *testing.T) {
 
 func TestOnlyLargeFetchesAheadAreBulk(t *testing.T) {
 	small, large := []storage.Ref{{Len: smallFetch}}, []storage.Ref{{Len: smallFetch}, {Len: 1}}
+	isBulk := func(c storage.Class, refs []storage.Ref) bool { return bulkOfFetch(c, refs) > 0 }
 	if isBulk(storage.ReadAhead, small) || isBulk(storage.Demand, large) || !isBulk(storage.ReadAhead, large) || !isBulk(storage.Prefetch, nil) {
 		t.Error("want only large fetches and ranges of read-ahead and prefetch to be bulk")
 	}

@@ -46,3 +46,10 @@ func (b blobs) LinkIsLimit() bool {
 	defer g.mu.Unlock()
 	return g.use.isLimit()
 }
+
+// UploadWindow returns how many bytes an uploader should have on their way, in Puts of the given size: those that may be
+// sent or wait for the hub, and those for which it asks meanwhile whether the hub lacks them.
+func (b blobs) UploadWindow(batch int) int64 {
+	rtt, up, _ := b.s.c.link()
+	return int64(placesFor(b.s.c.uploadConns()))*int64(batch) + int64(2*up*rtt.Seconds())
+}

@@ -19,7 +19,8 @@ type uploadGate struct {
 	waiting          []*waitingPut // by round
 	use              uplinkUse
 	updated          time.Time
-	crowded          bool // since then a Put has waited for a connection, and not for the hub
+	recheck          *time.Timer // runs while crowded, because the link's measured rate may call for more connections
+	crowded          bool        // since then a Put has waited for a connection, and not for the hub
 }
 
 type waitingPut struct {
@@ -90,7 +91,18 @@ func (g *uploadGate) update(change func()) {
 		g.waiting, g.sending, g.pending = g.waiting[1:], g.sending+1, g.pending+1
 	}
 	g.updated, g.crowded = now, len(g.waiting) > 0 && g.pending < placesFor(conns)
+	switch {
+	case !g.crowded && g.recheck != nil:
+		g.recheck.Stop()
+	case g.crowded && g.recheck != nil:
+		g.recheck.Reset(recheckEvery)
+	case g.crowded:
+		g.recheck = time.AfterFunc(recheckEvery, func() { g.update(func() {}) })
+	}
 }
+
+// recheckEvery is a fraction of the shortest period over which a rate is measured.
+const recheckEvery = 50 * time.Millisecond
 
 // placesFor returns how many Puts may be sent or wait for the hub, given the connections.
 func placesFor(conns int) int { return 2*conns + 2 }

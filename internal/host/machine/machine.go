@@ -37,9 +37,9 @@ func Host(log *slog.Logger) host.Host {
 		OpenBucket: openBucket, OpenSource: openSource, OpenKMS: openKMS,
 		Listen: func(addr string) (net.Listener, error) { return net.Listen("tcp", addr) },
 		Dial:   dial, DialOut: proxydial.New(httpproxy.FromEnvironment(), dial),
-		Addrs: machineAddrs,
-		Exit:  func() { os.Exit(1) },
-		Log:   log,
+		Addrs: machineAddrs, Memory: memory(),
+		Exit: func() { os.Exit(1) },
+		Log:  log,
 	}
 }
 

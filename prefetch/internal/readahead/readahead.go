@@ -27,6 +27,8 @@ type stream struct {
 	ahead       int64 // predicted up to here
 	reads       int
 	began, last fabric.Instant
+	recent      int64 // bytes read after since, which moves along
+	since       fabric.Instant
 }
 
 // Table holds the streams. The zero value is empty.
@@ -55,7 +57,7 @@ func (t *Table) Observe(r Read, latency time.Duration, limit int64) Prediction {
 	s := t.find(r)
 	end := r.Off + r.Len
 	s.start, s.next, s.last = min(s.start, r.Off), max(s.next, end), r.At
-	s.run += r.Len
+	s.run, s.recent = s.run+r.Len, s.recent+r.Len
 	s.reads++
 	// A reader that skips more than a quarter of what it passes is striding, not streaming.
 	dense := s.run*4 >= (s.next-s.start)*3
@@ -82,8 +84,28 @@ func (s *stream) window(latency time.Duration) int64 {
 	if s.start == 0 || s.run >= 2*firstWindow {
 		grown = max(4*s.run, firstWindow)
 	}
-	pace := float64(s.run) / (s.last.Sub(s.began) + latency).Seconds()
-	return min(grown, max(minWindow, int64(8*pace*latency.Seconds())))
+	return min(grown, max(minWindow, int64(8*s.pace(latency)*latency.Seconds())))
+}
+
+const (
+	// paceMemory is over how many latencies the recent pace is measured.
+	paceMemory = 4
+	// longRun is the length of a stream from which on its recent pace counts. Before, it is mostly that of a first burst.
+	longRun = 64 << 20
+)
+
+// pace returns the reader's speed in bytes per second. The average lags behind a reader that speeds up as its window grows.
+func (s *stream) pace(latency time.Duration) float64 {
+	elapsed := s.last.Sub(s.since)
+	if elapsed > paceMemory*latency {
+		elapsed, s.recent = elapsed/2, s.recent/2
+		s.since = s.last.Add(-elapsed)
+	}
+	average := float64(s.run) / (s.last.Sub(s.began) + latency).Seconds()
+	if s.run < longRun {
+		return average
+	}
+	return max(average, float64(s.recent)/(elapsed+latency).Seconds())
 }
 
 // find returns the stream that a read continues, or else starts one in place of the least recently used.
@@ -108,7 +130,7 @@ func (t *Table) find(r Read) *stream {
 	}
 	if best == nil {
 		best = oldest
-		*best = stream{ino: r.Ino, start: r.Off, began: r.At}
+		*best = stream{ino: r.Ino, start: r.Off, began: r.At, since: r.At}
 	}
 	return best
 }

@@ -34,3 +34,24 @@ func TestStridesPredictNothing(t *testing.T) {
 		}
 	}
 }
+
+func TestTheWindowFollowsAReaderThatSpeedsUp(t *testing.T) {
+	const latency, read = 100 * time.Millisecond, 1 << 20
+	var table Table
+	var lead int64
+	r := Read{Ino: 9, Len: read, Size: 1 << 40}
+	for _, phase := range []struct {
+		reads int
+		pause time.Duration
+	}{{100, 100 * time.Millisecond}, {1000, time.Millisecond}} {
+		for range phase.reads {
+			r.At, r.Off = r.At.Add(phase.pause), r.Off+read
+			if p := table.Observe(r, latency, 1<<30); p.To > p.From {
+				lead = p.To - r.Off
+			}
+		}
+	}
+	if perLatency := int64(100 * read); lead < 4*perLatency {
+		t.Errorf("the window is %d MiB", lead>>20)
+	}
+}

@@ -30,15 +30,19 @@ type Metadata interface {
 // holdScore is the eviction score of held chunks.
 const holdScore = 2
 
-// manifestLead is how far beyond a read-ahead a manifest is fetched at most, which takes about 200 kB. Later
-// read-aheads then need one round trip instead of two.
-const manifestLead = 256 << 20
+// manifestLead returns how far beyond a read-ahead of n ranges like last the manifest is fetched, so that later read-aheads
+// need one round trip instead of two. That takes about 200 kB per 256 MiB. A read-ahead is at most an eighth of the link's
+// window, and a manifest node and its children take several windows to arrive.
+func manifestLead(last content.Range, n int) int64 {
+	const least, most = 256 << 20, 4 << 30
+	return min(64*(last.Off+last.Len), max(least, 64*int64(n)*last.Len), most)
+}
 
 // A connection holds 4 MiB unless the kernel is tuned. The engine has about eight fetches under way, and a client runs
-// 64 requests of read-ahead at once.
+// 256 requests of read-ahead at once.
 const (
 	requestBytes = 2 << 20
-	maxRequests  = 8 // per fetch
+	maxRequests  = 32 // per fetch
 )
 
 // Source implements engine.Source.
@@ -92,7 +96,7 @@ func (s *Source) Fetch(ctx context.Context, urgent bool, ranges []engine.Range) 
 		return engine.Result{}, err
 	}
 	if last := parts[len(parts)-1]; urgent && last.Off+last.Len < last.Content.Size && !last.Content.Root.IsZero() {
-		last.Off, last.Len = last.Off+last.Len, min(64*(last.Off+last.Len), manifestLead)
+		last.Off, last.Len = last.Off+last.Len, manifestLead(last, len(parts))
 		s.content.WarmManifest(class, last)
 	}
 	res := engine.Result{Bytes: make([]int64, len(ranges))}

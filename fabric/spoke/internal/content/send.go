@@ -83,7 +83,7 @@ func (u *sender) launch() error {
 			u.fail(err)
 		}
 	})
-	return u.reap(func() bool { return u.s.uploading.Load() >= u.s.cfg.UploadWindow })
+	return u.reap(func() bool { return u.s.uploading.Load() >= u.s.cfg.UploadWindow() })
 }
 
 // reap forgets the oldest batches that are stored, and waits for more as long as mustWait says.

@@ -16,10 +16,11 @@ import (
 
 // Config holds a Store's parameters.
 type Config struct {
-	Chunking     chunk.Params
-	UploadBatch  int   // stored bytes that are chunked before they are uploaded
-	UploadWindow int64 // stored bytes in flight from which on each file waits for its own batches
-	Nodes        int   // bytes of decoded manifest nodes kept in memory
+	Chunking    chunk.Params
+	UploadBatch int // stored bytes that are chunked before they are uploaded
+	Nodes       int // bytes of decoded manifest nodes kept in memory
+	// UploadWindow returns the stored bytes in flight from which on each file waits for its own batches.
+	UploadWindow func() int64
 	// DenseForm returns the newest form that the hub takes, and reports whether fewer bytes are worth CPU time now.
 	DenseForm func() (newest storage.Form, worthIt bool)
 }

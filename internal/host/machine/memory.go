@@ -1,0 +1,40 @@
+package machine
+
+import (
+	"io/fs"
+	"os"
+	"path"
+	"strconv"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// memory returns the bytes of memory that this process may use, or 0 if that is not known.
+func memory() int64 {
+	var info unix.Sysinfo_t
+	if unix.Sysinfo(&info) != nil {
+		return 0
+	}
+	return withinCgroup(os.DirFS("/"), int64(info.Totalram)*int64(info.Unit))
+}
+
+// withinCgroup lowers bytes to the limits of this process's control group and of those above it.
+func withinCgroup(root fs.FS, bytes int64) int64 {
+	limits := []string{"sys/fs/cgroup/memory/memory.limit_in_bytes"} // a container's, with cgroup version 1
+	groups, _ := fs.ReadFile(root, "proc/self/cgroup")
+	for line := range strings.Lines(string(groups)) {
+		group, ok := strings.CutPrefix(strings.TrimSpace(line), "0::")
+		for ; ok; group = path.Dir(group) {
+			limits = append(limits, path.Join("sys/fs/cgroup", group, "memory.max"))
+			ok = group != path.Dir(group)
+		}
+	}
+	for _, name := range limits {
+		text, _ := fs.ReadFile(root, name)
+		if limit, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64); err == nil && limit > 0 {
+			bytes = min(bytes, limit)
+		}
+	}
+	return bytes
+}
