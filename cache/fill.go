@@ -31,6 +31,7 @@ type flight struct {
 	score    uint32
 	released bool
 	direct   bool // it must come from the hub
+	spare    bool // only FillSpare wants it
 	failures int  // of peers
 	late     Peer // the peer that a reader has stopped waiting for
 }
@@ -149,7 +150,9 @@ func (s *Store) land(req *request, f *flight, b storage.Blob, err error) (mismat
 	}
 	switch {
 	case err == nil:
-		s.putFetched(b, raw, req.class, req.peer != nil)
+		if !s.putIfSpare(f, b.Kind, raw) {
+			s.putFetched(b, raw, req.class, req.peer != nil)
+		}
 	case req.peer != nil:
 		s.refusePeerBlob(req, f, err)
 		return nil

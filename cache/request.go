@@ -47,6 +47,7 @@ type batch struct {
 	class    storage.Class
 	direct   bool // ask the hub, whoever owns the blobs
 	from     Peer // if not nil, ask it likewise
+	spare    bool // see FillSpare
 	requests []*request
 	size     int // flights in requests
 
@@ -62,11 +63,11 @@ func (s *Store) claimLocked(b *batch, ref storage.Ref, run Run, force bool) (f *
 	}
 	f = s.flights[ref]
 	if created = f == nil; created {
-		f = &flight{ref: ref, run: run, done: make(chan struct{})}
+		f = &flight{ref: ref, run: run, spare: true, done: make(chan struct{})}
 		s.flights[ref] = f
 	}
 	// A flight that another node waits for must not wait for a node itself: the two may disagree about the owner.
-	f.direct = f.direct || b.direct
+	f.direct, f.spare = f.direct || b.direct, f.spare && b.spare
 	overtakes := !created && b.class == storage.Demand && f.req.class != storage.Demand && !f.req.sent
 	if created || overtakes || f.direct && f.req.peer != nil {
 		s.assignLocked(b, f)

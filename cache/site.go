@@ -79,11 +79,13 @@ func (s *Store) refusePeerBlob(req *request, f *flight, err error) {
 	f.direct = true // the hub has the blob, or the real reason why not
 }
 
-// rerouteLocked gives the flights that a peer has not delivered to their next source.
+// rerouteLocked gives the flights that a peer has not delivered to their next source. Spare ones are not worth that.
 func (s *Store) rerouteLocked(req *request) {
 	b := batch{class: req.class}
 	for _, f := range req.flights {
-		if f.req == req {
+		if f.req == req && f.spare {
+			s.finishLocked(f, nil, errFetchEnded)
+		} else if f.req == req {
 			f.failures++
 			f.direct = f.direct || f.failures >= maxPeerFailures
 			s.assignLocked(&b, f)

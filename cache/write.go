@@ -72,10 +72,13 @@ func (p *Pool) noteWrite(err error) error {
 	return err
 }
 
+// roomFor returns the most that a record of n bytes adds: it may straddle a block, and the table may grow by one.
+func roomFor(n int64) int64 { return roundUp(n) + 2*diskBlock }
+
 // reserve makes room for a record of n bytes and assigns its place. It returns no reservation and no
 // error if the blob is already cached.
 func (p *Pool) reserve(sp *space, key uint64, n int64) (r reservation, err error) {
-	need := roundUp(n) + 2*diskBlock // the record may straddle a block, and the table may grow by one
+	need := roomFor(n)
 	for compacted := false; ; compacted = true {
 		var c cleanup
 		var wasteful *segment

@@ -15,6 +15,7 @@ const (
 	VersionTeams         = 8 // portals have a umask, users can be read-only, and S3 keys have names and owners
 	VersionPlanes        = 8 // chunks may have the form storage.Planes
 	VersionRefetch       = 8 // nodes that support it fetch a chunk again if it does not match its digest
+	VersionOffers        = 8 // nodes offer what they write to their site's cache
 )
 
 // Versions is the range of cluster versions from Min to Max.

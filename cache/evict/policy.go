@@ -183,9 +183,27 @@ const (
 	maxSweep = 4096
 )
 
+func (p *Policy) unprotected() int64 { return p.queued[Probation] + p.queued[Ahead] + p.queued[Main] }
+
+func (p *Policy) probationIsOverShare() bool {
+	probation, total := p.queued[Probation], p.unprotected()
+	return probation > total/probationShare && probation+p.queued[Ahead] > total/newShare
+}
+
+// HasSpare reports whether the next victim is released, or on probation without having been read, as a written blob is.
+func (p *Policy) HasSpare(t Table) bool {
+	if p.queued[Released] > 0 {
+		return true
+	}
+	if !p.probationIsOverShare() {
+		return false
+	}
+	id, ok := t.Oldest(Probation)
+	return ok && t.Blob(id).State&seen == 0
+}
+
 func (p *Policy) unprotectedVictim(t Table, capacity int64) (ID, bool) {
-	probation, ahead, main := p.queued[Probation], p.queued[Ahead], p.queued[Main]
-	total := probation + ahead + main
+	ahead, total := p.queued[Ahead], p.unprotected()
 	if ahead > 0 {
 		if id, ok := t.Oldest(Ahead); ok && t.Age(id)/staleTurnovers > capacity {
 			return id, true
@@ -194,7 +212,7 @@ func (p *Policy) unprotectedVictim(t Table, capacity int64) (ID, bool) {
 	switch {
 	case total == 0:
 		return 0, false
-	case probation > total/probationShare && probation+ahead > total/newShare:
+	case p.probationIsOverShare():
 		id, ok := t.Oldest(Probation)
 		if ok && t.Blob(id).State&seen != 0 {
 			p.ghosts.add(t.Blob(id).Key, p.count)

@@ -31,6 +31,8 @@ type Place struct {
 	segment uint64
 	off     int64
 	size    int32 // of the whole record
+
+	overflows bool // it does not count against the quota
 }
 
 // Config configures a Journal. WithDefaults fills zero fields.
@@ -39,6 +41,9 @@ type Config struct {
 	Quota int64
 	// Shared, if not nil, also bounds them together with those of other journals.
 	Shared *Limit
+	// KeepFree, if positive, lets AppendOrOverflow exceed both limits while the disk has more than so many bytes free, and
+	// more than a tenth of its size.
+	KeepFree int64
 	// Segment is the size at which a file is full. Default 64 MiB.
 	Segment int64
 	// Fatal, if not nil, is called when an fsync has failed, to end the process. It must not call the journal.
@@ -77,6 +82,9 @@ type segment struct {
 	live   int64 // bytes of records not done
 	synced int64 // size at the last fsync
 	padded int64 // the file may have zeros from size up to here
+
+	changes, durable uint64 // counts the changes of the file; that count at the last fsync
+	named            bool   // the directory has been synced since the file was created
 }
 
 // Journal is the journal of one namespace at one node. It is safe for concurrent use.
@@ -90,9 +98,14 @@ type Journal struct {
 	durable uint64        // appended, as of the last fsync; syncMu guards it
 	trimMu  sync.Mutex    // one Trim removes a segment at a time; taken before mu
 
+	room diskRoom
+
 	mu         sync.Mutex // guards what follows; held across the write of one record, which keeps them in order
 	segments   []*segment
+	rolling    bool      // a writer is syncing the last segment, which is full
+	rolled     sync.Cond // signals the end of that
 	live       int64
+	overflow   int64 // the part of live that does not count against the quota
 	seq        uint64
 	marked     uint64         // the seq of the last synced record
 	appended   uint64         // counts all records except synced ones; those of earlier runs count as one
@@ -107,22 +120,29 @@ func segmentName(n uint64) string { return fmt.Sprintf("%016x%s", n, suffix) }
 // belongs to another owner, Open returns ErrForeign and leaves it unchanged.
 func Open(cfg Config, dir disk.Dir, owner string) (*Journal, error) {
 	j := &Journal{cfg: cfg.WithDefaults(), dir: dir, appended: 1, grown: make(chan struct{}, 1)}
+	j.rolled.L = &j.mu
 	if err := j.own(owner); err != nil {
 		return nil, fmt.Errorf("journal: %w", err)
 	}
 	if err := j.load(); err != nil {
 		return nil, fmt.Errorf("journal: %w", err)
 	}
-	j.share = cfg.Shared.join(j.live)
+	j.recountOverflow()
+	j.share = cfg.Shared.join(j.live - j.overflow)
 	return j, nil
 }
 
 // Append writes a record and returns its Place and Seq. For a Write or a Step, data has r.Len bytes.
 // If it returns ErrFull, nothing has changed. It does not allocate.
 func (j *Journal) Append(r Record, data []byte) (Place, uint64, error) {
+	return j.append(r, data, false)
+}
+
+func (j *Journal) append(r Record, data []byte, mayOverflow bool) (Place, uint64, error) {
 	sum := crc32.Checksum(data, castagnoli)
 	j.mu.Lock()
-	p, seq, err := j.appendLocked(r, data, sum)
+	j.prepareRollLocked(int64(headLen + len(data)))
+	p, seq, err := j.appendLocked(r, data, sum, mayOverflow)
 	var f disk.File
 	if end := p.off + int64(p.size); p.off/writeBehind != end/writeBehind {
 		f = j.segments[len(j.segments)-1].file
@@ -139,7 +159,7 @@ func (j *Journal) Append(r Record, data []byte) (Place, uint64, error) {
 }
 
 // writeBehind is after how many bytes the disk is told to start writing. It then works while more is appended, and the
-// fsync of a full segment, which stops all writers, has little left to do.
+// fsync of a full segment, which stops large writes, has little left to do.
 const writeBehind = 4 << 20
 
 // isMeta reports whether a record only describes other records. Such a record has no Seq of its own and
@@ -147,15 +167,17 @@ const writeBehind = 4 << 20
 func isMeta(r *Record) bool { return r.Type == Published || r.Type == Promised || r.Type == synced }
 
 // appendLocked implements Append. sum is the checksum of data.
-func (j *Journal) appendLocked(r Record, data []byte, sum uint32) (Place, uint64, error) {
+func (j *Journal) appendLocked(r Record, data []byte, sum uint32, mayOverflow bool) (Place, uint64, error) {
 	n := int64(headLen + len(data))
 	if j.failed != nil {
 		return Place{}, 0, j.failed
 	}
-	if !isMeta(&r) && (j.live+n > j.cfg.Quota || !j.share.take(n)) {
-		return Place{}, 0, ErrFull
-	}
+	overflows := false
 	if !isMeta(&r) {
+		var ok bool
+		if overflows, ok = j.chargeLocked(n, mayOverflow); !ok {
+			return Place{}, 0, ErrFull
+		}
 		r.Seq = j.seq + 1
 	}
 	encodeHead(j.small[:headLen], &r, sum)
@@ -175,12 +197,12 @@ func (j *Journal) appendLocked(r Record, data []byte, sum uint32) (Place, uint64
 	}
 	if err != nil {
 		if !isMeta(&r) {
-			j.share.give(n)
+			j.refundLocked(n, overflows)
 		}
 		return Place{}, 0, err
 	}
 	j.seq = max(j.seq, r.Seq)
-	p := Place{s.number, s.size, int32(n)}
+	p := Place{s.number, s.size, int32(n), overflows}
 	s.size += n
 	if r.Type != synced {
 		j.appended++
@@ -195,6 +217,7 @@ func (j *Journal) appendLocked(r Record, data []byte, sum uint32) (Place, uint64
 // writeLocked appends the head in j.small and data to a segment. If the disk is full, it leaves the segment
 // unchanged and returns ErrFull.
 func (j *Journal) writeLocked(s *segment, data []byte) error {
+	s.changes++
 	first := j.small[:headLen]
 	if len(data) <= len(j.small)-headLen {
 		first, data = append(first, data...), nil
@@ -217,48 +240,6 @@ func (j *Journal) writeLocked(s *segment, data []byte) error {
 	}
 	j.failed = fmt.Errorf("journal: %w", err)
 	return j.failed
-}
-
-// segmentForLocked returns the segment to which n bytes should be appended. An encrypted one is not continued
-// after a restart or a failed write, because that would need a copy of it.
-func (j *Journal) segmentForLocked(n int64) (*segment, error) {
-	if len(j.segments) > 0 {
-		if s := j.segments[len(j.segments)-1]; s.size == 0 || s.size+n <= j.cfg.Segment && !disk.WouldRewrite(s.file, s.size) {
-			return s, nil
-		}
-	}
-	return j.rollLocked()
-}
-
-// rollLocked starts a new segment.
-func (j *Journal) rollLocked() (*segment, error) {
-	number := uint64(1)
-	if len(j.segments) > 0 {
-		last := j.segments[len(j.segments)-1]
-		if err := last.unpad(); err != nil {
-			j.failed = fmt.Errorf("journal: %w", err)
-			return nil, j.failed
-		}
-		if err := last.file.Sync(); err != nil { // so that Sync needs to sync only the newest segment
-			j.fsyncFailedLocked(err)
-			return nil, j.failed
-		}
-		number = last.number + 1
-	}
-	f, err := j.dir.Open(segmentName(number), disk.CreateNew)
-	if errors.Is(err, disk.ErrNoSpace) {
-		return nil, fmt.Errorf("%w: %w", ErrFull, err)
-	}
-	if err == nil {
-		err = j.dir.Sync()
-	}
-	if err != nil {
-		j.failed = fmt.Errorf("journal: %w", err)
-		return nil, j.failed
-	}
-	s := &segment{number: number, file: f}
-	j.segments = append(j.segments, s)
-	return s, nil
 }
 
 // ReadAt reads a record's data from offset off. It returns ErrDone if the record has been removed.
@@ -310,7 +291,7 @@ func (j *Journal) Release(p Place) {
 	}
 	j.segments[i].live -= int64(p.size)
 	j.live -= int64(p.size)
-	j.share.give(int64(p.size))
+	j.refundLocked(int64(p.size), p.overflows)
 }
 
 // Trim removes the oldest segments while all their records are done.
@@ -374,30 +355,24 @@ func (j *Journal) Sync() error {
 	j.syncMu.Lock()
 	defer j.syncMu.Unlock()
 	j.mu.Lock()
+	defer j.mu.Unlock()
 	err, seq, appended := j.failed, j.seq, j.appended
 	if err != nil || len(j.segments) == 0 || want <= j.durable {
-		j.mu.Unlock()
 		return err
 	}
-	last := j.segments[len(j.segments)-1]
+	last := j.lastLocked()
 	j.padLocked(last)
-	f := last.file
-	j.mu.Unlock()
-	err = f.Sync()
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	if err != nil && !errors.Is(err, fs.ErrClosed) {
-		j.fsyncFailedLocked(err)
+	if err = j.syncSegmentLocked(last); err != nil && !errors.Is(err, fs.ErrClosed) {
 		return j.failed
 	}
-	if err != nil && f == j.segments[len(j.segments)-1].file { // else it was synced, done and removed meanwhile
+	if err != nil && last == j.lastLocked() { // else it was synced, done and removed meanwhile
 		return fmt.Errorf("journal: fsync: %w", err)
 	}
 	j.durable = appended
 	if seq > j.marked {
 		// This record lets recovery tell damage from a torn tail. It becomes durable with the next fsync or
 		// kernel writeback, and is skipped if the disk is full.
-		if _, _, err := j.appendLocked(Record{Type: synced, Seq: seq}, nil, 0); err == nil {
+		if _, _, err := j.appendLocked(Record{Type: synced, Seq: seq}, nil, 0, false); err == nil {
 			j.marked = seq
 		}
 	}

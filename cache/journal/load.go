@@ -85,7 +85,7 @@ func (j *Journal) load() error {
 		if err != nil {
 			return err
 		}
-		j.segments = append(j.segments, &segment{number: n, file: f})
+		j.segments = append(j.segments, &segment{number: n, file: f, changes: 1}) // its writer may not have synced it
 	}
 	slices.SortFunc(j.segments, func(a, b *segment) int { return int(int64(a.number) - int64(b.number)) })
 	for i, s := range j.segments {
@@ -124,7 +124,7 @@ func (j *Journal) read(s *segment, last bool) error {
 			s.size += n
 			continue
 		}
-		j.old = append(j.old, found{rec, Place{s.number, s.size, int32(n)}})
+		j.old = append(j.old, found{rec, Place{s.number, s.size, int32(n), false}})
 		s.size += n
 		s.live += n
 		j.live += n

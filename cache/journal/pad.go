@@ -21,6 +21,7 @@ func (j *Journal) padLocked(s *segment) {
 	if j.smallSyncs < padAfter || s.padded > s.size || !s.canOverwrite() {
 		return
 	}
+	s.changes++
 	const piece = int64(len(zeros))
 	for s.padded = s.size; s.padded < min(s.size+padding, j.cfg.Segment); {
 		at := s.padded
@@ -40,6 +41,6 @@ func (s *segment) unpad() error {
 	if s.padded <= s.size {
 		return nil
 	}
-	s.padded = 0
+	s.padded, s.changes = 0, s.changes+1
 	return s.file.Truncate(s.size)
 }

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spokefs/spokefs/cache/journal"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/consensus/model"
 	"github.com/spokefs/spokefs/fabric/hub"
@@ -91,9 +92,10 @@ func (b *Bucket) Get(ctx context.Context, key string, off int64, p []byte) error
 
 // Hub is a hub with one namespace. It ends with the test, after the spokes, and is then checked.
 type Hub struct {
-	Source mem.Source // is every bucket that is imported from
-	Bucket Bucket
-	Wire   wire.Config // of both ends of the links that Shaped makes from now on
+	Source  mem.Source // is every bucket that is imported from
+	Bucket  Bucket
+	Wire    wire.Config    // of both ends of the links that Shaped makes from now on
+	Journal journal.Config // of the spokes that start from now on
 	// Version is the cluster version that spokes are told. It is the latest unless a test changes it.
 	Version atomic.Uint32
 

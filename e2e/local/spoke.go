@@ -235,7 +235,7 @@ func (s *Spoke) start() error {
 		return d
 	}
 	var err error
-	if s.journal, err = journal.Open(journal.Config{}, sub("journal"), "main"); err != nil {
+	if s.journal, err = journal.Open(s.hub.Journal, sub("journal"), "main"); err != nil {
 		return err
 	}
 	log := slog.New(slog.DiscardHandler)

@@ -201,7 +201,7 @@ type Spoke struct {
 	// excludes `encrypt`. Default false.
 	Splice bool `toml:"splice"`
 	// Journal limits the writes that have not reached the hub, for all namespaces together; at least 16MiB.
-	// Default 4GiB.
+	// Default 4GiB, which writes with `durable=spoke` may exceed while the disk has room, unless `copy_journal` is set.
 	Journal Size `toml:"journal"`
 	// Encrypt encrypts the cache and the journal with a key that the hub hands out at each start. Changing it keeps
 	// unpublished writes and empties the cache. Not in a hub's file. Default: the disk stays as it is, at first in the clear.

@@ -15,12 +15,15 @@ import (
 // WithDefaults fills c's zero fields and returns it.
 func (c *Spoke) WithDefaults() *Spoke {
 	c.Cache = cmp.Or(c.Cache, Size{defaultCache})
-	c.Journal = cmp.Or(c.Journal, Size{4 << 30})
 	c.Prefetch = cmp.Or(c.Prefetch, new(true))
 	c.S3.Region = cmp.Or(c.S3.Region, "us-east-1")
 	c.Wan = strings.ReplaceAll(normalize(c.Wan), " ", "")
 	return c
 }
+
+// JournalQuota returns `journal` in bytes, or its default. WithDefaults leaves that key unset, because only the default may be
+// exceeded.
+func (c *Spoke) JournalQuota() int64 { return cmp.Or(c.Journal.Bytes, 4<<30) }
 
 // Versions returns the cluster versions that the node supports.
 func (c *Spoke) Versions() fabric.Versions { return cmp.Or(c.Speaks, fabric.Spoken()) }

@@ -138,6 +138,8 @@ type Deps struct {
 	MayPrefetch func() error
 	// ClusterVersion, if set, returns the cluster version as the hub last announced it.
 	ClusterVersion func() uint32
+	// Offer, if set, takes the runs of blobs that this node has written and cached, for the site's cache. It must not wait.
+	Offer func(runs [][]storage.Ref)
 	// Audit, if set, takes the accesses through portals with Policy.Audit. It must not wait.
 	Audit func(fabric.Access)
 	// Mirror, if not nil, keeps a copy of the journal at another node.

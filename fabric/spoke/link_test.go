@@ -75,6 +75,7 @@ func TestSlopeOfLinks(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				h, shape := local.NewHub(t), local.ParseShape(t, link)
 				h.Bucket.Latency, h.Wire.Window = 50*time.Millisecond, 4<<20
+				h.Wire.MaxPuts = 64 // with its usual window, a hub receives whole batches while they wait for their turn
 				holds := int64(float64(shape.BitsPerSecond) / 8 * shape.RTT.Seconds())
 				for _, write := range []bool{true, false} {
 					transferFile(t, h, spoke.Config{ReadAhead: 1 << 30, Prefetch: 1 << 30}, link, max(24*holds>>20, 512)<<20, write)

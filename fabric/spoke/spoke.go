@@ -120,7 +120,7 @@ func New(ctx context.Context, cfg Config, deps Deps) (*Spoke, error) {
 	}
 	s.content = content.New(content.Config{
 		Chunking: chunk.Params(s.info.Chunking), UploadBatch: s.cfg.UploadBatch, UploadWindow: s.uploadWindow, Nodes: s.cfg.Nodes,
-		DenseForm: s.denseForm,
+		DenseForm: s.denseForm, Offer: deps.Offer,
 	}, s.hasher, s.cache, s.journal)
 	s.flusher.batcher = content.NewBatcher(s.ctx, content.BatchConfig{Bytes: s.cfg.Bundle, Batches: s.cfg.Bundles, Quiet: s.cfg.Quiet,
 		Busy: func() bool { return len(s.flusher.chunking) > 0 }, Store: s.putBlobs, Go: s.workers.Go})

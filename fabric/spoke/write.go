@@ -213,7 +213,11 @@ func (s *Spoke) journalWrite(n *inode, f *file, c *contentChange) (off int64, ch
 	}
 	r.Ino, r.Base, r.At = n.ino, base, max(s.now(), was.Ctime+1)
 	r.LockedIn = lockedIn
-	place, seq, err := s.journal.Append(r, c.data)
+	appendRecord := s.journal.Append
+	if c.through != nil && c.through.v.durableAtSpoke() { // its writer need never wait for the link
+		appendRecord = s.journal.AppendOrOverflow
+	}
+	place, seq, err := appendRecord(r, c.data)
 	if err != nil {
 		return 0, ch, false, err
 	}

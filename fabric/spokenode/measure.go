@@ -10,7 +10,7 @@ import (
 
 // Measure adds the counts of each namespace to a status that Describe has filled.
 func (s *Node) Measure(ctx context.Context, status *admin.Status) {
-	status.JournalLimit = s.journalConfig().Quota
+	status.JournalLimit = s.journalCapacity()
 	spokes := s.Namespaces()
 	for i := range status.Namespaces {
 		n := &status.Namespaces[i]
@@ -42,4 +42,16 @@ func (r *Remote) Link() *admin.Link {
 	l.Down.Rate, l.Down.Throttled = limits.Download, limits.DownloadWaited
 	l.Up.Rate, l.Up.Throttled = limits.Upload, limits.UploadWaited
 	return l
+}
+
+// journalCapacity returns the unpublished bytes at which writers would wait now.
+func (s *Node) journalCapacity() int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	bytes, room := s.journalConfig().Quota, int64(0)
+	for _, a := range s.spokes {
+		overflow, left := a.journal.Overflow()
+		bytes, room = bytes+overflow, max(room, left)
+	}
+	return bytes + room
 }

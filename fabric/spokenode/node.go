@@ -125,7 +125,7 @@ func openClaimed(cfg config.Spoke, dir host.DataDir, connector func(namespace st
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("spoke: %w", err), dir.Unlock())
 	}
-	s.journalLimit, s.Site = journal.NewLimit(journal.Config{Quota: cfg.Journal.Bytes}.WithDefaults().Quota), spoke.NewSite()
+	s.journalLimit, s.Site = journal.NewLimit(cfg.JournalQuota()), spoke.NewSite()
 	return s, nil
 }
 
@@ -208,6 +208,7 @@ func (s *Node) attach(ctx context.Context, name string, generation uint64) error
 		Connector: connector, Tickets: tickets{dir, s.dir.LockID}, Journal: a.journal, Mirror: copies, History: history,
 		PrefetchState: prefetchState{dir}, MayPrefetch: s.deps.mayPrefetch, Audit: a.accesses.Record,
 		ClusterVersion: func() uint32 { return s.Announced().Level },
+		Offer:          func(runs [][]storage.Ref) { s.offer(connector.id.Load(), runs) },
 		OpenCache: func(h *chunk.Hasher, blobs storage.Blobs) (*cache.Store, error) {
 			deps := cache.Deps{Blobs: blobs, Verify: h.Verify, Slog: s.slog, CountShared: s.deps.CountShared}
 			if s.peers != nil {
@@ -232,7 +233,7 @@ func (s *Node) attach(ctx context.Context, name string, generation uint64) error
 
 // journalConfig configures the journal of one namespace.
 func (s *Node) journalConfig() journal.Config {
-	c := journal.Config{Quota: s.cfg.Journal.Bytes, Shared: s.journalLimit, Fatal: s.fatal}.WithDefaults()
+	c := journal.Config{Quota: s.cfg.JournalQuota(), Shared: s.journalLimit, KeepFree: keepFreeOf(s.cfg), Fatal: s.fatal}.WithDefaults()
 	// A journal's newest segment stays on disk after its records are published, so segments must be
 	// small compared with the limit.
 	c.Segment = min(c.Segment, max(c.Quota/16, 4<<20))

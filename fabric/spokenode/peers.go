@@ -11,10 +11,12 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/cache"
+	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/internal/site/sitecache"
+	"github.com/spokefs/spokefs/storage"
 )
 
 // This file makes a node part of its site's shared cache.
@@ -79,6 +81,13 @@ func (s *Node) grantedCache(id uint64) *cache.Store {
 		}
 	}
 	return nil
+}
+
+// offer lets the site's cache have what this node has written to a namespace.
+func (s *Node) offer(namespace uint64, runs [][]storage.Ref) {
+	if s.peers != nil && s.Announced().Level >= fabric.VersionOffers {
+		s.peers.Offer(namespace, runs)
+	}
 }
 
 // meetPeers joins the site once the hub has been reached, so that the first reads are shared too. It then keeps in touch.

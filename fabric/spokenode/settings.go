@@ -38,6 +38,18 @@ func readAheadLimit(memory int64) int64 {
 	return min(max(memory/4, least), most)
 }
 
+// keepFreeOf returns journal.Config.KeepFree. A limit that the operator has set is never exceeded, and neither is the one by
+// which another node sizes its copy.
+func keepFreeOf(cfg config.Spoke) int64 {
+	switch {
+	case cfg.Journal.Bytes != 0 || cfg.Peer.CopyJournal:
+		return 0
+	case len(cfg.CacheDirs) > 0:
+		return cfg.JournalQuota()
+	}
+	return cfg.JournalQuota() + cfg.Cache.Bytes/3 // with less, the cache would evict
+}
+
 // wireConfig returns the settings of the connections to the hub.
 func wireConfig(cfg config.Spoke, dial host.Dialer) wire.Config {
 	link := cfg.Link

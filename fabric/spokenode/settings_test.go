@@ -30,3 +30,20 @@ func TestUploadsFollowMemoryUnlessTheyAreLimited(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyTheDefaultJournalOverflows(t *testing.T) {
+	for text, want := range map[string]int64{
+		"cache = \"3GiB\"":      5 << 30,
+		"cache_dirs = [\"/c\"]": 4 << 30,
+		"journal = \"4GiB\"":    0,
+		"[spoke.peer]\nlisten = \"127.0.0.1:1\"\ncopy_journal = true": 0,
+	} {
+		cfg, err := config.Parse("test", []byte("[spoke]\ndata = \"/d\"\n"+text))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := (&Node{cfg: *cfg.Spoke}).journalConfig(); got.KeepFree != want || got.Quota != 4<<30 {
+			t.Errorf("%s: %+v", text, got)
+		}
+	}
+}

@@ -21,13 +21,8 @@ import (
 // A cache does not know the run of a chunk; only the manifest does, which another node may have. So a draining node asks
 // all nodes for its runs, and has the next owner of each fetch it.
 
-const (
-	takeBytes = 16 << 20 // of one request to take blobs
-	takers    = 4        // such requests at once
-	takeTime  = time.Minute
-	// listTime is how long a node may search its cache for the next run.
-	listTime = 5 * time.Minute
-)
+// listTime is how long a node may search its cache for the next run.
+const listTime = 5 * time.Minute
 
 // blobList is blobs of a namespace, with the refs encoded one after another. In a list of runs, an empty one is the end.
 type blobList struct {
@@ -122,63 +117,6 @@ func (s *Site) askRuns(ctx context.Context, node string, namespace uint64, f fun
 	return fmt.Errorf("node %s: %w", node, err)
 }
 
-// take fetches blobs from a draining node, and returns the bytes that were not here yet.
-func (s *Site) take(ctx context.Context, from string, l blobList) (int64, error) {
-	refs, err := l.refs()
-	p, store := s.peer(from), s.deps.Store(l.Namespace)
-	switch {
-	case err != nil:
-		return 0, err
-	case p == nil || store == nil:
-		return 0, errors.New("it does not know this node or the namespace yet")
-	}
-	return store.FillFrom(ctx, namespacePeer{p, l.Namespace}, refs)
-}
-
-// handover collects a draining node's blobs by their next owner.
-type handover struct {
-	site      *Site
-	ctx       context.Context
-	namespace uint64
-	store     *cache.Store
-	waiting   map[string]*parcel
-	sending   *errgroup.Group
-	moved     *atomic.Int64
-}
-
-type parcel struct {
-	refs  []storage.Ref
-	bytes int
-}
-
-func (h *handover) add(run []storage.Ref) {
-	next := h.site.placed(cache.RunOf(run[0]), h.site.cfg.Name)
-	if h.waiting[next] == nil {
-		h.waiting[next] = &parcel{}
-	}
-	p := h.waiting[next]
-	for _, r := range run {
-		if h.store.Has(r) {
-			p.refs, p.bytes = append(p.refs, r), p.bytes+int(r.Len)
-		}
-	}
-	if p.bytes >= takeBytes || len(p.refs) >= maxRefs {
-		h.send(next)
-	}
-}
-
-func (h *handover) send(to string) {
-	request := listOf(h.namespace, h.waiting[to].refs)
-	delete(h.waiting, to)
-	h.sending.Go(func() error {
-		ctx, cancel := context.WithTimeout(h.ctx, takeTime)
-		defer cancel()
-		n, err := Call[int64](ctx, h.site, to, serviceTake, request)
-		h.moved.Add(n)
-		return err
-	})
-}
-
 // ErrLastNode means that no other node has a share of the site's cache.
 var ErrLastNode = errors.New("no other node of the site holds a share of the cache")
 
@@ -208,19 +146,24 @@ func (s *Site) Drain(ctx context.Context, namespaces []uint64) (moved int64, err
 func (s *Site) handOver(ctx context.Context, namespace uint64, store *cache.Store, moved *atomic.Int64) error {
 	sending, sendCtx := errgroup.WithContext(ctx)
 	sending.SetLimit(takers)
-	h := &handover{s, sendCtx, namespace, store, map[string]*parcel{}, sending, moved}
+	out := newParcels(store, func(to string, refs []storage.Ref) {
+		sending.Go(func() error {
+			n, err := s.askToTake(sendCtx, to, serviceTake, listOf(namespace, refs))
+			moved.Add(n)
+			return err
+		})
+	})
+	add := func(run []storage.Ref) { out.add(s.placed(cache.RunOf(run[0]), s.cfg.Name), run) }
 	for run := range s.knownRuns(sendCtx, store, s.cfg.Name) {
-		h.add(run)
+		add(run)
 	}
 	var listErr error
 	for _, p := range *s.peers.Load() {
 		if listErr == nil {
-			listErr = s.askRuns(sendCtx, p.name, namespace, h.add)
+			listErr = s.askRuns(sendCtx, p.name, namespace, add)
 		}
 	}
-	for to := range h.waiting {
-		h.send(to)
-	}
+	out.flush()
 	if err := sending.Wait(); err != nil {
 		return err
 	}

@@ -22,6 +22,7 @@ const (
 	ServiceJobs    Service = 'w' // exchanges the site's warm-ups and pins
 	serviceRuns    Service = 'r' // lists the runs that the caller owns
 	serviceTake    Service = 't' // fetches blobs from the caller
+	serviceOffer   Service = 'o' // does so if there is room to spare
 )
 
 // maxMessage limits a request or an answer of Call, in bytes.

@@ -22,6 +22,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/spokefs/spokefs/cache"
+	"github.com/spokefs/spokefs/storage"
 )
 
 // Config describes this node.
@@ -56,6 +57,7 @@ type Site struct {
 	streams chan net.Conn
 
 	handlers sync.Map // Service to Handler
+	offers   offers
 
 	mu      sync.Mutex              // serializes changes of peers, and guards changed
 	changed chan struct{}           // see View
@@ -70,11 +72,13 @@ func newSite(cfg Config, deps Deps) *Site {
 	s := &Site{
 		cfg: cfg, deps: deps,
 		packets: make(chan *memberlist.Packet, 256), streams: make(chan net.Conn), changed: make(chan struct{}),
+		offers: offers{added: make(chan struct{}, 1), runs: map[uint64][][]storage.Ref{}},
 	}
 	s.peers.Store(new([]*peer))
 	s.self.Store(new(shareOf(cfg.Name, cfg.Share)))
 	s.Handle(serviceRuns, s.serveRuns)
-	s.Handle(serviceTake, Answer(s.take))
+	s.Handle(serviceTake, Answer(s.taker((*cache.Store).FillFrom)))
+	s.Handle(serviceOffer, Answer(s.taker((*cache.Store).FillSpare)))
 	return s
 }
 
@@ -89,6 +93,7 @@ func Start(cfg Config, deps Deps) (*Site, error) {
 		return nil, fmt.Errorf("site cache: %w", err)
 	}
 	s.done.Go(s.accept)
+	s.done.Go(s.sendOffers)
 	s.done.Go(func() { s.conns.expire(s.ctx) })
 	return s, nil
 }

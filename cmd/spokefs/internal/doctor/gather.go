@@ -102,7 +102,7 @@ func gatherNode(ctx context.Context, file string, h host.Host) Node {
 		}
 	}
 	if spoke := cfg.Spoke; spoke != nil {
-		n.Disks = append(n.Disks, gatherDisks("spoke", spoke.Data, spoke.Journal.Bytes, spoke.DiskCache())...)
+		n.Disks = append(n.Disks, gatherDisks("spoke", spoke.Data, spoke.JournalQuota(), spoke.DiskCache())...)
 		if !n.IsHub {
 			n.gatherHubLink(ctx, *spoke, h)
 		}

@@ -23,6 +23,8 @@ type Config struct {
 	UploadWindow func() int64
 	// DenseForm returns the newest form that the hub takes, and reports whether fewer bytes are worth CPU time now.
 	DenseForm func() (newest storage.Form, worthIt bool)
+	// Offer, if set, takes the runs of blobs that have been written and cached. It must not wait.
+	Offer func(runs [][]storage.Ref)
 }
 
 // Store gives access to the content of one namespace. Calls may overlap.

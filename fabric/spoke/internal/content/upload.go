@@ -35,6 +35,7 @@ func (s *Store) Upload(ctx context.Context, v *Version, store Putter) (namespace
 func (s *Store) chunks(ctx context.Context, v *Version, store Putter, all bool) (namespace.Content, error) {
 	c := chunker{s: s, ctx: ctx, v: v, src: s.source(ctx), all: all, out: s.newSender(ctx, store, v.Sent)}
 	defer c.out.close()
+	c.site = s.newOfferer()
 	base := v.Base
 	if all {
 		base = namespace.Content{}
@@ -53,6 +54,7 @@ func (s *Store) chunks(ctx context.Context, v *Version, store Putter, all bool) 
 		}
 		s.cache.Add(n.Ref, storage.Node, raw)
 	}
+	c.site.finish(tree.Nodes)
 	if err := c.out.finish(tree.Nodes); err != nil {
 		return namespace.Content{}, err
 	}
@@ -67,6 +69,7 @@ type chunker struct {
 	src     manifest.Source
 	all     bool // nothing of the base can stay
 	out     *sender
+	site    *offerer
 	sealing []*block // oldest first
 	extents []manifest.Extent
 }
@@ -260,6 +263,7 @@ func (c *chunker) collect(keep int) error {
 		for _, blob := range b.blobs {
 			c.extents = append(c.extents, manifest.Extent{Off: off, Len: int64(blob.Ref.Len), Ref: blob.Ref})
 			off += int64(blob.Ref.Len)
+			c.site.add(blob.Ref)
 			if err := c.out.add(blob); err != nil {
 				return err
 			}

@@ -1,0 +1,78 @@
+package journal
+
+import "sync/atomic"
+
+// A record that overflows does not count against the quota, so a checkpoint of any size leaves room for other writers.
+
+// measureEvery is after how many bytes the disk's free space is measured again.
+const measureEvery = 16 << 20
+
+// diskRoom is the free space that records may overflow into.
+type diskRoom struct {
+	bytes    atomic.Int64 // as last measured
+	validFor atomic.Int64 // bytes until the next measurement
+}
+
+// AppendOrOverflow is Append for a record that may exceed the quota while the disk has room. See Config.KeepFree.
+func (j *Journal) AppendOrOverflow(r Record, data []byte) (Place, uint64, error) {
+	if j.cfg.KeepFree > 0 && j.room.validFor.Add(-int64(headLen+len(data))) < 0 {
+		j.room.validFor.Store(measureEvery)
+		j.room.bytes.Store(j.measureRoom())
+	}
+	return j.append(r, data, j.room.bytes.Load() > 0)
+}
+
+func (j *Journal) measureRoom() int64 {
+	total, free, err := j.dir.Usage()
+	if err != nil {
+		return 0
+	}
+	return max(free-max(j.cfg.KeepFree, total/10), 0)
+}
+
+// overflowFrom is the size from which on records overflow if they may.
+func (j *Journal) overflowFrom() int64 { return j.cfg.Quota / 8 }
+
+// chargeLocked counts n bytes against the quota or as overflow, and reports whether either had room.
+func (j *Journal) chargeLocked(n int64, mayOverflow bool) (overflows, ok bool) {
+	early := mayOverflow && j.live >= j.overflowFrom()
+	if !early && j.live-j.overflow+n <= j.cfg.Quota && j.share.take(n) {
+		return false, true
+	}
+	if mayOverflow {
+		j.overflow += n
+	}
+	return mayOverflow, mayOverflow
+}
+
+// refundLocked undoes chargeLocked.
+func (j *Journal) refundLocked(n int64, overflows bool) {
+	if overflows {
+		j.overflow -= n
+	} else {
+		j.share.give(n)
+	}
+}
+
+// recountOverflow is for the records of earlier runs, which do not say whether they have overflowed. If they exceed the
+// quota, they would otherwise stop all writers until the hub has them.
+func (j *Journal) recountOverflow() {
+	if j.cfg.KeepFree <= 0 || j.live <= j.cfg.Quota {
+		return
+	}
+	for i := len(j.old) - 1; i >= 0 && j.live-j.overflow > j.overflowFrom(); i-- {
+		j.old[i].place.overflows = true
+		j.overflow += int64(j.old[i].place.size)
+	}
+}
+
+// Overflow returns the bytes of Live that do not count against the quota. While there are any, room is how many more the
+// disk would take.
+func (j *Journal) Overflow() (bytes, room int64) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if j.overflow == 0 {
+		return 0, 0
+	}
+	return j.overflow, j.room.bytes.Load()
+}

@@ -1,0 +1,126 @@
+package journal
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"github.com/spokefs/spokefs/storage/disk"
+)
+
+// Only the last segment may have a torn tail, so a segment must be durable before the next one is created. The writer that
+// finds it full syncs it without the lock. Meanwhile other large records wait, but reads and small records go on.
+
+const (
+	// maxOvershoot is by how many bytes small records may lengthen a full segment while it is being synced.
+	maxOvershoot = 1 << 20
+	// maxRollSyncs is how often that sync is repeated for them. The last few are synced under the lock.
+	maxRollSyncs = 3
+)
+
+func (j *Journal) lastLocked() *segment {
+	if len(j.segments) == 0 {
+		return nil
+	}
+	return j.segments[len(j.segments)-1]
+}
+
+// takes reports whether n more bytes leave a segment within limit. An encrypted one is not continued after a restart or a
+// failed write, because that would need a copy of it.
+func (s *segment) takes(n, limit int64) bool {
+	return s.size == 0 || s.size+n <= limit && !disk.WouldRewrite(s.file, s.size)
+}
+
+// prepareRollLocked makes sure that appending n bytes will not sync a whole segment. It may release the lock.
+func (j *Journal) prepareRollLocked(n int64) {
+	for j.rolling && (n > int64(len(j.small)) || !j.lastLocked().takes(n, j.cfg.Segment+maxOvershoot)) {
+		j.rolled.Wait()
+	}
+	s := j.lastLocked()
+	if j.rolling || s == nil || s.takes(n, j.cfg.Segment) {
+		return
+	}
+	j.rolling = true
+	for i := 0; i < maxRollSyncs && j.failed == nil && s == j.lastLocked() && j.unpadLocked(s) == nil && !s.isDurable(); i++ {
+		j.mu.Unlock()
+		j.syncMu.Lock()
+		j.mu.Lock()
+		j.syncSegmentLocked(s)
+		j.syncMu.Unlock()
+	}
+	j.rolling = false
+	j.rolled.Broadcast()
+}
+
+func (s *segment) isDurable() bool { return s.named && s.durable == s.changes }
+
+// syncSegmentLocked makes a segment and its name durable, and releases the lock meanwhile. The caller holds syncMu, because
+// the kernel reports a failure to only one of two concurrent fsyncs. It returns fs.ErrClosed if the segment was closed.
+func (j *Journal) syncSegmentLocked(s *segment) error {
+	changes, named := s.changes, s.named
+	j.mu.Unlock()
+	err := j.syncFile(s.file, named)
+	j.mu.Lock()
+	switch {
+	case err == nil:
+		s.durable, s.named = changes, true
+	case !errors.Is(err, fs.ErrClosed):
+		j.fsyncFailedLocked(err)
+	}
+	return err
+}
+
+func (j *Journal) syncFile(f disk.File, named bool) error {
+	if err := f.Sync(); err != nil || named {
+		return err
+	}
+	return j.dir.Sync()
+}
+
+func (j *Journal) unpadLocked(s *segment) error {
+	if err := s.unpad(); err != nil {
+		j.failed = fmt.Errorf("journal: %w", err)
+	}
+	return j.failed
+}
+
+// segmentForLocked returns the segment to which n bytes should be appended.
+func (j *Journal) segmentForLocked(n int64) (*segment, error) {
+	limit := j.cfg.Segment
+	if j.rolling {
+		limit += maxOvershoot
+	}
+	if s := j.lastLocked(); s != nil && s.takes(n, limit) {
+		return s, nil
+	}
+	return j.rollLocked()
+}
+
+// rollLocked starts a new segment. Its name becomes durable with its first sync.
+func (j *Journal) rollLocked() (*segment, error) {
+	number := uint64(1)
+	if last := j.lastLocked(); last != nil {
+		if err := j.unpadLocked(last); err != nil {
+			return nil, err
+		}
+		if !last.isDurable() {
+			if err := j.syncFile(last.file, last.named); err != nil {
+				j.fsyncFailedLocked(err)
+				return nil, j.failed
+			}
+			last.durable, last.named = last.changes, true
+		}
+		number = last.number + 1
+	}
+	f, err := j.dir.Open(segmentName(number), disk.CreateNew)
+	if errors.Is(err, disk.ErrNoSpace) {
+		return nil, fmt.Errorf("%w: %w", ErrFull, err)
+	}
+	if err != nil {
+		j.failed = fmt.Errorf("journal: %w", err)
+		return nil, j.failed
+	}
+	s := &segment{number: number, file: f}
+	j.segments = append(j.segments, s)
+	return s, nil
+}

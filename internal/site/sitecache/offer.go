@@ -1,0 +1,105 @@
+package sitecache
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/spokefs/spokefs/cache"
+	"github.com/spokefs/spokefs/storage"
+)
+
+// A node offers what it writes to the owners, so that other nodes can read it without the hub. That only saves traffic, so
+// writers never wait for it, and an offer that fails is not repeated.
+
+const (
+	// maxOffered is how many blobs may wait to be offered. Further ones are dropped.
+	maxOffered = 1 << 20
+	// offerLinger is how long offers are collected, so that small files share a request.
+	offerLinger = 50 * time.Millisecond
+)
+
+// offers is the runs that wait to be offered.
+type offers struct {
+	added chan struct{} // capacity 1
+
+	mu    sync.Mutex                 // guards the rest
+	runs  map[uint64][][]storage.Ref // by namespace
+	blobs int
+}
+
+// Offer asks the owners of some runs to fetch them from this node's cache, if they have room to spare. Each run begins with
+// the blob that names it. Offer does not wait.
+func (s *Site) Offer(namespace uint64, runs [][]storage.Ref) {
+	o := &s.offers
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for _, run := range runs {
+		if o.blobs+len(run) <= maxOffered {
+			o.runs[namespace], o.blobs = append(o.runs[namespace], run), o.blobs+len(run)
+		}
+	}
+	select {
+	case o.added <- struct{}{}:
+	default:
+	}
+}
+
+func (o *offers) takeAll() map[uint64][][]storage.Ref {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	runs := o.runs
+	o.runs, o.blobs = map[uint64][][]storage.Ref{}, 0
+	return runs
+}
+
+// sendOffers runs until the site is closed.
+func (s *Site) sendOffers() {
+	for {
+		select {
+		case <-s.offers.added:
+		case <-s.ctx.Done():
+			return
+		}
+		select {
+		case <-time.After(offerLinger):
+		case <-s.ctx.Done():
+			return
+		}
+		for namespace, runs := range s.offers.takeAll() {
+			if store := s.deps.Store(namespace); store != nil {
+				s.offerRuns(namespace, store, runs)
+			}
+		}
+	}
+}
+
+func (s *Site) offerRuns(namespace uint64, store *cache.Store, runs [][]storage.Ref) {
+	var sending errgroup.Group
+	var failed sync.Map // by node
+	sending.SetLimit(takers)
+	out := newParcels(store, func(to string, refs []storage.Ref) {
+		sending.Go(func() error {
+			if _, before := failed.Load(to); before { // a frozen node must not hold up the others again
+				return nil
+			}
+			_, err := s.askToTake(s.ctx, to, serviceOffer, listOf(namespace, refs))
+			if err != nil {
+				failed.Store(to, nil)
+			}
+			return err
+		})
+	})
+	for _, run := range runs {
+		if owner := s.owner(cache.RunOf(run[0])); owner != nil {
+			out.add(owner.name, run)
+		}
+	}
+	out.flush()
+	if err := sending.Wait(); err != nil && !errors.Is(err, context.Canceled) {
+		s.deps.Log.Debug("a node of the site has not taken what was written here", "err", err)
+	}
+}
