@@ -29,9 +29,12 @@ func (c Config) WithDefaults() Config {
 type Codec struct {
 	enc *zstd.Encoder
 	// entropy also codes the blocks in which it finds no repeats. Few nodes need it, so it is made on first use.
-	entropy func() *zstd.Encoder
+	entropy *lazyEncoder
 	dec     *zstd.Decoder
 }
+
+// lazyEncoder is behind a pointer so that a Codec stays comparable.
+type lazyEncoder struct{ get func() *zstd.Encoder }
 
 // NewCodec returns a codec. It has no goroutines and needs no closing.
 func NewCodec(cfg Config) *Codec {
@@ -43,7 +46,7 @@ func NewCodec(cfg Config) *Codec {
 		panic(err)
 	}
 	entropy := sync.OnceValue(func() *zstd.Encoder { return newEncoder(cfg.Workers, true) })
-	return &Codec{enc: newEncoder(cfg.Workers, false), entropy: entropy, dec: dec}
+	return &Codec{enc: newEncoder(cfg.Workers, false), entropy: &lazyEncoder{entropy}, dec: dec}
 }
 
 func newEncoder(workers int, entropy bool) *zstd.Encoder {
@@ -78,14 +81,14 @@ func compressWith(enc *zstd.Encoder, dst, raw []byte) ([]byte, storage.Form) {
 // compressDense is Compress for an empty dst. It also shrinks bytes without repeats, in a form up to newest.
 func (c *Codec) compressDense(dst, raw []byte, newest storage.Form) ([]byte, storage.Form) {
 	if len(raw) < sampleLen {
-		return compressWith(c.entropy(), dst, raw)
+		return compressWith(c.entropy.get(), dst, raw)
 	}
 	e := estimateOf(raw)
 	if newest < storage.Planes || !e.favoursPlanes() {
 		if e.whole > maxEstimate {
 			return c.Compress(dst, raw)
 		}
-		return compressWith(c.entropy(), dst, raw)
+		return compressWith(c.entropy.get(), dst, raw)
 	}
 	// Only zstd sees repeats, such as rows of zeros. It is quick where there are none.
 	out, form := c.Compress(dst, raw)
