@@ -47,6 +47,7 @@ type batch struct {
 	class    storage.Class
 	direct   bool // ask the hub, whoever owns the blobs
 	from     Peer // if not nil, ask it likewise
+	spare    bool // see FillSpare
 	requests []*request
 	size     int // flights in requests
 
@@ -62,11 +63,11 @@ func (s *Store) claimLocked(b *batch, ref storage.Ref, run Run, force bool) (f *
 	}
 	f = s.flights[ref]
 	if created = f == nil; created {
-		f = &flight{ref: ref, run: run, done: make(chan struct{})}
+		f = &flight{ref: ref, run: run, spare: true, done: make(chan struct{})}
 		s.flights[ref] = f
 	}
 	// A flight that another node waits for must not wait for a node itself: the two may disagree about the owner.
-	f.direct = f.direct || b.direct
+	f.direct, f.spare = f.direct || b.direct, f.spare && b.spare
 	overtakes := !created && b.class == storage.Demand && f.req.class != storage.Demand && !f.req.sent
 	if created || overtakes || f.direct && f.req.peer != nil {
 		s.assignLocked(b, f)
@@ -105,6 +106,9 @@ func (s *Store) flushLocked(cause context.Context, b *batch, min int) {
 type slots struct{ demand, ahead chan struct{} }
 
 func newSlots(n int) slots { return slots{make(chan struct{}, n), make(chan struct{}, n)} }
+
+// maxPeerRequests is the most slots for requests to peers, each of which takes a connection.
+const maxPeerRequests = 64
 
 // slotsFor keeps requests to peers apart from those to the hub, which the peers' own requests may be waiting for.
 func (s *Store) slotsFor(req *request) chan struct{} {

@@ -14,6 +14,9 @@ const (
 	VersionGovernance    = 7 // tenants, residency rules, access audits and encrypted spokes
 	VersionTeams         = 8 // portals have a umask, users can be read-only, and S3 keys have names and owners
 	VersionUploadQueue   = 8 // uploads wait their turn for a hub node's memory, and go to all hub nodes
+	VersionPlanes        = 8 // chunks may have the form storage.Planes
+	VersionRefetch       = 8 // nodes that support it fetch a chunk again if it does not match its digest
+	VersionOffers        = 8 // nodes offer what they write to their site's cache
 )
 
 // Versions is the range of cluster versions from Min to Max.

@@ -201,7 +201,7 @@ type Spoke struct {
 	// excludes `encrypt`. Default false.
 	Splice bool `toml:"splice"`
 	// Journal limits the writes that have not reached the hub, for all namespaces together; at least 16MiB.
-	// Default 4GiB.
+	// Default 4GiB, which writes with `durable=spoke` may exceed while the disk has room, unless `copy_journal` is set.
 	Journal Size `toml:"journal"`
 	// Encrypt encrypts the cache and the journal with a key that the hub hands out at each start. Changing it keeps
 	// unpublished writes and empties the cache. Not in a hub's file. Default: the disk stays as it is, at first in the clear.
@@ -270,8 +270,8 @@ type SpokeLink struct {
 	// MaxConnections is the most that are opened when the measured rate and delay call for them, up to 256. Default 64.
 	MaxConnections int `toml:"max_connections"`
 	// InFlight limits the bytes that one namespace has on their way, for uploads and for read-ahead each; at least
-	// 16MiB. Uploads are held in memory. Default for uploads: 256MiB, and at most an eighth of `spoke.memory`. For
-	// read-ahead: 1GiB, or a quarter of `spoke.memory` if that is less, but at least 256MiB.
+	// 16MiB. Uploads are held in memory. Below the limit both follow the link. Default for uploads: an eighth of
+	// `spoke.memory` or else of the machine's, up to 2GiB. For read-ahead: a quarter of that memory, from 256MiB to 1GiB.
 	InFlight Size `toml:"in_flight"`
 }
 

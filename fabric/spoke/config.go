@@ -33,7 +33,7 @@ type Config struct {
 	// Default 15.5 MiB.
 	UploadBatch int
 	// UploadWindow limits the compressed bytes that are uploaded or wait for the link, beside one batch per file. Default
-	// 256 MiB.
+	// 1 GiB; above 256 MiB the window in use follows the link.
 	UploadWindow int64
 	// Bundle is how many compressed bytes background flushes of several files upload together. Default 15.5 MiB, which
 	// with header and index is just below the hub's pack size.
@@ -94,7 +94,7 @@ func (c Config) WithDefaults() Config {
 	set(&c.Backlog, 1<<20)
 	set(&c.InodeCredit, 1024)
 	c.Idle, c.Shared = cmp.Or(c.Idle, 5*time.Second), cmp.Or(c.Shared, time.Minute)
-	c.UploadWindow = cmp.Or(c.UploadWindow, 256<<20)
+	c.UploadWindow = cmp.Or(c.UploadWindow, 1<<30)
 	if c.Quiet == 0 {
 		c.Quiet = 500 * time.Millisecond
 	}
@@ -136,6 +136,10 @@ type Deps struct {
 	PrefetchState engine.Store
 	// MayPrefetch, if set, returns an error while nothing may be fetched before a client asks for it.
 	MayPrefetch func() error
+	// ClusterVersion, if set, returns the cluster version as the hub last announced it.
+	ClusterVersion func() uint32
+	// Offer, if set, takes the runs of blobs that this node has written and cached, for the site's cache. It must not wait.
+	Offer func(runs [][]storage.Ref)
 	// Audit, if set, takes the accesses through portals with Policy.Audit. It must not wait.
 	Audit func(fabric.Access)
 	// Mirror, if not nil, keeps a copy of the journal at another node.

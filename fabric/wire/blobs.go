@@ -82,7 +82,7 @@ func (b blobs) fetch(ctx context.Context, c storage.Class, refs []storage.Ref, o
 		for tries, spread := 0, true; ; spread = false {
 			before := len(got)
 			at := b.s.contentNode(spread)
-			l, release := b.s.c.takeLane(at.node, isBulk(c, refs))
+			l, release := b.s.c.takeLane(at.node, bulkOfFetch(c, refs))
 			err, stop := b.readStream(ctx, at, l, open, refs, got, yield)
 			release()
 			if stop || err == nil {
@@ -184,7 +184,7 @@ func (b blobs) Put(ctx context.Context, c storage.Class, list []storage.Blob) er
 	var leave func()
 	sent := func() {}
 	if gates := b.s.c.putGatesOf(b.s.ns); large {
-		sent, leave, err = gates.large.enter(ctx)
+		sent, leave, err = gates.large.enter(ctx, storedSize(list))
 	} else {
 		leave, err = gates.small.enter(ctx, c)
 	}
@@ -196,7 +196,7 @@ func (b blobs) Put(ctx context.Context, c storage.Class, list []storage.Blob) er
 	spread := b.s.c.queuesUploads() && c != storage.Scrub
 	for tries := 1; ; tries++ {
 		at := b.s.contentNode(spread)
-		l, release := b.s.c.takeLane(at.node, large)
+		l, release := b.s.c.takeLane(at.node, bulkOfPut(c, list))
 		err := b.put(ctx, at, l, c, list, func() { release(); sent() })
 		release()
 		if err == nil {

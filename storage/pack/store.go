@@ -107,9 +107,11 @@ type Deps struct {
 	Wall   func() time.Time // for keys only
 	Rand   io.Reader        // for keys only
 	Cache  BlobCache        // optional
+	// NewestForm returns the newest form that all readers of the packs know. If it is nil, that is storage.Zstd.
+	NewestForm func() storage.Form
 }
 
-// BlobCache keeps blobs on the hub node's own disk, so that the bucket is asked for them only once. It
+// BlobCache keeps blobs on the hub node's own disk, so that the bucket is asked for them at most twice. It
 // must return exactly the bytes that it was given, or nothing. *cache.Store implements it.
 type BlobCache interface {
 	Has(ref storage.Ref) bool
@@ -137,7 +139,8 @@ type Store struct {
 	tails   spans      // the nodes at the ends of packs
 	streams streams
 
-	nodes nodes
+	nodes  nodes
+	misses misses
 }
 
 var _ storage.Blobs = (*Store)(nil)

@@ -10,15 +10,21 @@ import (
 	"github.com/spokefs/spokefs/cache"
 	"github.com/spokefs/spokefs/cache/journal"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
 )
 
 // Config holds a Store's parameters.
 type Config struct {
-	Chunking     chunk.Params
-	UploadBatch  int   // stored bytes that are chunked before they are uploaded
-	UploadWindow int64 // stored bytes in flight from which on each file waits for its own batches
-	Nodes        int   // bytes of decoded manifest nodes kept in memory
+	Chunking    chunk.Params
+	UploadBatch int // stored bytes that are chunked before they are uploaded
+	Nodes       int // bytes of decoded manifest nodes kept in memory
+	// UploadWindow returns the stored bytes in flight from which on each file waits for its own batches.
+	UploadWindow func() int64
+	// DenseForm returns the newest form that the hub takes, and reports whether fewer bytes are worth CPU time now.
+	DenseForm func() (newest storage.Form, worthIt bool)
+	// Offer, if set, takes the runs of blobs that have been written and cached. It must not wait.
+	Offer func(runs [][]storage.Ref)
 }
 
 // Store gives access to the content of one namespace. Calls may overlap.

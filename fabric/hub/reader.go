@@ -1,0 +1,51 @@
+package hub
+
+import (
+	"context"
+	"iter"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/kv"
+	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/pack"
+)
+
+// versionOf returns the highest cluster version that a session's node supports, or 0 if that is not known.
+func (n *Namespace) versionOf(id fabric.SessionID) (version uint32) {
+	n.view(func(v kv.View) {
+		s, _ := namespace.GetSession(v, id)
+		version = s.Version
+	})
+	return version
+}
+
+// readingFor returns the context of a session's Fetch. Every node verifies what it gets, but an older one would fail
+// its client's read instead of asking again, and so the hub would not learn of the damage.
+func (n *Namespace) readingFor(ctx context.Context, id fabric.SessionID) context.Context {
+	if n.versionOf(id) < fabric.VersionRefetch {
+		return ctx
+	}
+	return pack.ReaderVerifies(ctx)
+}
+
+// inFormsFor returns the fetched blobs in forms that a session's node knows. Packs have later forms only after the
+// cluster version was raised, but an older node may have opened its session at that very moment.
+func (n *Namespace) inFormsFor(id fabric.SessionID, fetch iter.Seq2[storage.Blob, error]) iter.Seq2[storage.Blob, error] {
+	if n.versionOf(id) >= fabric.VersionPlanes {
+		return fetch
+	}
+	return func(yield func(storage.Blob, error) bool) {
+		for b, err := range fetch {
+			if err == nil && b.Form == storage.Planes {
+				var raw []byte
+				if raw, err = n.deps.Hasher.Verify(b, nil); err == nil {
+					b = n.deps.Hasher.Seal(b.Kind, raw, nil)
+				}
+			}
+			if !yield(b, err) {
+				return
+			}
+		}
+	}
+}
