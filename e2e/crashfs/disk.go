@@ -38,6 +38,8 @@ type Disk struct {
 type inode struct {
 	number uint64
 	mode   uint32
+	// linked counts the hard links ever made. With too low a link count, the kernel takes a file for removed.
+	linked uint32
 
 	size, syncedSize int64
 	// blocks are as read now; synced has those that differ on the disk, nil for a hole. Neither is written in place.

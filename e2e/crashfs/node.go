@@ -24,7 +24,7 @@ func (n *node) lock() (unlock func()) {
 }
 
 func (n *inode) attr() fuse.Attr {
-	return fuse.Attr{Ino: n.number, Mode: n.mode, Size: uint64(n.size), Nlink: 1}
+	return fuse.Attr{Ino: n.number, Mode: n.mode, Size: uint64(n.size), Nlink: 1 + n.linked}
 }
 
 func (n *node) show(ctx context.Context, child *inode, out *fuse.EntryOut) *fs.Inode {
@@ -71,6 +71,7 @@ func (n *node) Create(
 func (n *node) Link(ctx context.Context, target fs.InodeEmbedder, name string, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
 	defer n.lock()()
 	n.change()[name] = target.(*node).inode
+	target.(*node).linked++
 	return n.show(ctx, target.(*node).inode, out), 0
 }
 
