@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -57,10 +58,14 @@ func (v *view) owns(ctx context.Context, h *uploadHead) bool {
 	return v.who.UID == 0 || h.Owner == account(ctx).Access || h.UID != nil && *h.UID == v.who.UID
 }
 
+// errHiddenTaken is for a name that somebody has created through a portal that shows the bucket's directory below its root.
+var errHiddenTaken = s3err.APIError{Code: "InvalidBucketState", HTTPStatusCode: http.StatusConflict,
+	Description: "The bucket's directory has an entry " + hidden + " that spokefs did not create. Rename it to allow multipart uploads."}
+
 // uploads returns the directory of open uploads, and creates it if needed. It belongs to root.
 func (v *view) uploads(ctx context.Context) (fabric.Ino, error) {
 	root := v.asRoot()
-	dir := v.Root()
+	dir, foreign := v.Root(), false
 	for _, name := range []string{hidden, "uploads"} {
 		a, err := root.Lookup(ctx, dir, name)
 		if errors.Is(err, fabric.NotExist) {
@@ -69,10 +74,16 @@ func (v *view) uploads(ctx context.Context) (fabric.Ino, error) {
 				a, err = root.Lookup(ctx, dir, name)
 			}
 		}
-		if err != nil {
+		switch {
+		case foreign && errors.Is(err, fabric.Denied), err == nil && a.Type != fabric.TypeDir:
+			return 0, errHiddenTaken
+		case err != nil:
 			return 0, failed(ctx, err)
 		}
-		dir = a.Ino
+		dir, foreign = a.Ino, a.UID != 0
+	}
+	if foreign {
+		return 0, errHiddenTaken
 	}
 	return dir, nil
 }
