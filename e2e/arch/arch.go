@@ -30,6 +30,7 @@ var table = map[string]rule{
 	"storage":                  {},
 	"storage/disk":             {},
 	"internal/base/bufpool":    {},
+	"internal/base/caller":     {},
 	"internal/base/invariant":  {pure: true},
 	"internal/base/atomicfile": {},
 	"internal/base/golden":     {},

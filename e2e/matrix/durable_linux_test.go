@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"os/exec"
@@ -102,6 +103,31 @@ func TestLastStepsWaitForClosedFiles(t *testing.T) {
 		if left := unpublished(t, n); left > 0 {
 			t.Errorf("after %s, %d changes are only at the spoke", step, left)
 		}
+	}
+}
+
+func TestUmountWaitsAfterThePortalIsRemoved(t *testing.T) {
+	harness.Root(t)
+	w, ctx := harness.Open(t, harness.Spec{}), t.Context()
+	must(t, w.Hub.Admin.SetPortal(ctx, system.Portal{Name: "project", Namespace: "main", Path: "/"}))
+	n, err := w.Join(ctx, "east", harness.Spec{Wan: "20ms,8mbit"})
+	must(t, err)
+	dir := filepath.Join(w.Dir, "mount")
+	must(t, n.Admin.Mount(ctx, admin.Mount{Portal: "project", Dir: dir}))
+	t.Cleanup(func() { syscall.Unmount(dir, syscall.MNT_FORCE|syscall.MNT_DETACH) })
+	must(t, os.WriteFile(filepath.Join(dir, "file"), random(4<<20), 0o644))
+	must(t, w.Hub.Admin.RemovePortal(ctx, "project"))
+	harness.Eventually(t, "the mount refuses", func() error {
+		if _, err := os.ReadDir(dir); !errors.Is(err, syscall.EACCES) {
+			return fmt.Errorf("listing: %v", err)
+		}
+		return nil
+	})
+	if out, err := w.Spokefs("umount", dir); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	if left := unpublished(t, n); left > 0 {
+		t.Errorf("%d changes are only at the spoke", left)
 	}
 }
 

@@ -117,6 +117,9 @@ func (s *Spoke) publishClone(ctx context.Context, op *namespace.Clone, v *view) 
 // tryClone sends the clone. ok is false if the target was written again. Writers of the target are blocked until the
 // outcome is known, even if the caller gives up, because they would build on content that is being replaced.
 func (s *Spoke) tryClone(ctx context.Context, n *inode, f *file, op *namespace.Clone, v *view) (ch fabric.Change, ok bool, err error) {
+	if err := s.checkNotLostHolder(ctx); err != nil {
+		return ch, false, err
+	}
 	if err := f.flush.Acquire(ctx); err != nil {
 		return ch, false, err
 	}

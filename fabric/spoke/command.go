@@ -73,6 +73,9 @@ func (s *Spoke) submit(
 	ctx context.Context, ops []namespace.Op, late func([]namespace.OpResult),
 ) (res []namespace.OpResult, pending bool, err error) {
 	ss, err := s.session(ctx)
+	if err == nil {
+		err = s.checkNotLostHolder(ctx)
+	}
 	if err != nil {
 		return nil, false, err
 	}

@@ -19,7 +19,7 @@ import (
 
 // Make implements fabric.FS.
 func (v *view) Make(ctx context.Context, dir fabric.Ino, name string, spec fabric.NodeSpec) (fabric.Attr, fabric.Change, error) {
-	if err := v.checkWritable(dir); err != nil {
+	if err := cmp.Or(v.checkWritable(dir), v.checkNewName(dir, name)); err != nil {
 		return fabric.Attr{}, fabric.Change{}, err
 	}
 	if name != "" || spec.Type != fabric.TypeFile {

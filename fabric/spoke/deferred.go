@@ -66,6 +66,9 @@ func (v *view) tryDeferLocked(ctx context.Context, op namespace.Op) (r namespace
 	if b.err != nil || s.sess.inoRange.left == 0 || !s.deferrableLocked(op) || s.inflight.conflictsWith(op) {
 		return r, false, nil
 	}
+	if err := s.checkNotLostHolder(ctx); err != nil {
+		return r, false, err
+	}
 	r, ok = v.deferOpLocked(op)
 	return r, ok, nil
 }

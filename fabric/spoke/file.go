@@ -25,6 +25,7 @@ type file struct {
 	writing  latch        // held while a record is appended to the journal
 	uploaded atomic.Int64 // bytes that the flush in progress has uploaded
 	waiters  atomic.Int32 // callers waiting for the flush in progress
+	parking  bool         // its content is being parked or may be, and writers wait; Spoke.mu guards it
 
 	mu           sync.Mutex // guards the fields below; never held across I/O
 	base         namespace.Content

@@ -32,7 +32,7 @@ func (h *handle) ReclaimLock(ctx context.Context, l fabric.Lock) error {
 			return nil, fabric.Fenced
 		}
 		if o.Has(l) { // through another of the owner's files
-			return h.v.recordLock(o, h.ino, l, h), nil
+			return h.v.recordLock(o, h.ino, l, h, 0), nil
 		}
 		res, err := s.sendOps(s.ctx, &namespace.Lock{Ino: h.ino, Lock: l})
 		if err != nil {
@@ -45,7 +45,7 @@ func (h *handle) ReclaimLock(ctx context.Context, l fabric.Lock) error {
 			s.sendOps(s.ctx, &namespace.Unlock{Ino: h.ino, Lock: l}) // it fails only if the session ends, and the lock with it
 			return nil, fabric.Fenced
 		}
-		return h.v.recordLock(o, h.ino, l, h), nil
+		return h.v.recordLock(o, h.ino, l, h, 0), nil
 	})
 }
 

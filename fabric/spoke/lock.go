@@ -9,6 +9,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/locktable"
+	"github.com/spokefs/spokefs/internal/base/caller"
 )
 
 // TryLock implements fabric.FS.
@@ -17,6 +18,7 @@ func (v *view) TryLock(ctx context.Context, ino fabric.Ino, l fabric.Lock) error
 		return err
 	}
 	through, _ := l.File.(*handle)
+	group := caller.Group(ctx)
 	return v.runLockOp(ctx, ino, l, func(t *locktable.Table, o *locktable.Owner, l fabric.Lock) (undo []namespace.Op, err error) {
 		if err := v.s.parkLostWrites(t); err != nil {
 			return nil, err
@@ -33,7 +35,8 @@ func (v *view) TryLock(ctx context.Context, ino fabric.Ino, l fabric.Lock) error
 		if err != nil {
 			return nil, err
 		}
-		return v.recordLock(o, ino, l, through), nil
+		v.s.lostHolders.Forget(ino, l)
+		return v.recordLock(o, ino, l, through, group), nil
 	})
 }
 
@@ -45,16 +48,17 @@ func (v *view) checkLockable(reader bool) error {
 	return v.checkWritable()
 }
 
-// recordLock enters a granted lock into the table, and returns the ops that undo it. through may be nil.
-func (v *view) recordLock(o *locktable.Owner, ino fabric.Ino, l fabric.Lock, through *handle) (undo []namespace.Op) {
-	var fileLost, writers *atomic.Bool
+// recordLock enters a granted lock into the table, and returns the ops that undo it. through may be nil, and group 0.
+func (v *view) recordLock(o *locktable.Owner, ino fabric.Ino, l fabric.Lock, through *handle, group uint32) (undo []namespace.Op) {
+	var fileLost *atomic.Bool
+	var holder locktable.Holder
 	if through != nil {
 		fileLost = &through.lockLost
-		writers = through.v.writerFence()
+		holder = locktable.Holder{Writers: through.v.writerFence(), Closed: &through.closed, Group: group}
 	}
 	undo = o.Took(ino, l, fileLost)
 	if l.Exclusive && ino != v.p.root { // a lock on the root is a claim on the portal, which lasts as long as its mount
-		o.Guard(v.s.deps.Boot(), writers)
+		o.Guard(v.s.deps.Boot(), holder)
 	}
 	return undo
 }
@@ -114,6 +118,7 @@ func (v *view) awaitLock(ctx context.Context, ino fabric.Ino, t *locktable.Table
 // Unlock implements fabric.FS. It first publishes what was written under the lock. Every close calls it, so it is free
 // for an owner without locks.
 func (v *view) Unlock(ctx context.Context, ino fabric.Ino, l fabric.Lock) error {
+	defer v.s.lostHolders.Forget(ino, l) // the session may be lost while this waits
 	t := v.s.lockTable()
 	inherited := l.Kind == fabric.LockNFS && t.Inherited() // only the hub knows who has such locks
 	if !inherited && t.Idle(locktable.Key{Ino: ino, Kind: l.Kind, Owner: l.Owner}) {
@@ -288,6 +293,7 @@ func (s *Spoke) loseLocks() {
 	s.mu.Lock()
 	t := s.locks
 	s.locks = locktable.New()
+	s.lostHolders.Add(t) // under s.mu, so that an Unlock finds either the old table or the lost holder
 	s.mu.Unlock()
 	exclusive := t.Lose()
 	s.mu.Lock()

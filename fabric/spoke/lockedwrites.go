@@ -1,6 +1,7 @@
 package spoke
 
 import (
+	"context"
 	"encoding/binary"
 	"maps"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/locktable"
+	"github.com/spokefs/spokefs/internal/base/caller"
 )
 
 // A node cannot tell which files a lock stands for. So every change that it makes while it holds an exclusive lock counts
@@ -183,4 +185,13 @@ func (v *view) writerFence() *atomic.Bool {
 		s.writerFences[who] = fence
 	}
 	return fence
+}
+
+// checkNotLostHolder refuses a change by a program that has lost an exclusive lock and not yet let go of it, because the
+// change could undo what the next holder has done. Call it after any wait for a new session.
+func (s *Spoke) checkNotLostHolder(ctx context.Context) error {
+	if s.lostHolders.Any() && s.lostHolders.Has(caller.Group(ctx)) {
+		return fabric.Fenced
+	}
+	return nil
 }

@@ -2,6 +2,7 @@ package spoke_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"testing"
 	"testing/synctest"
@@ -11,13 +12,15 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke"
+	"github.com/spokefs/spokefs/internal/base/caller"
 )
 
 // lockSites is twoSites with spokes that publish nothing unless they must.
 func lockSites(t *testing.T, policy fabric.Policy, test func(h *local.Hub, a, b *farSite)) {
 	synctest.Test(t, func(t *testing.T) {
 		h := local.NewHub(t)
-		a, b := &farSite{t: t, policy: policy, who: fabric.Cred{Commit: fabric.CommitSync}}, &farSite{t: t}
+		a := &farSite{t: t, policy: policy, who: fabric.Cred{Commit: fabric.CommitSync}}
+		b := &farSite{t: t}
 		a.Spoke, a.Link = h.Far("a", spoke.Config{Linger: time.Hour, Idle: time.Hour}, rtt)
 		b.Spoke, b.Link = h.Far("b", spoke.Config{}, rtt)
 		test(h, a, b)
@@ -143,6 +146,70 @@ func TestALockProtectsWhatWasWrittenUnderIt(t *testing.T) {
 					})
 				}
 			}
+		}
+	}
+}
+
+// The calls of a program that has lost its lock fail, whether they were waiting or come later, until it lets go of the lock.
+func TestALostHolderChangesNothing(t *testing.T) {
+	changes := map[string]func(ctx context.Context, fs fabric.FS, d, f fabric.Ino) error{
+		"truncate": func(ctx context.Context, fs fabric.FS, _, f fabric.Ino) error {
+			_, err := fs.SetAttr(ctx, f, fabric.SetAttr{Set: fabric.SetSize})
+			return err
+		},
+		"write": func(ctx context.Context, fs fabric.FS, _, f fabric.Ino) error {
+			file, err := fs.Open(ctx, f, fabric.OpenWrite)
+			if err == nil {
+				_, _, err = file.WriteAt(ctx, []byte("x"), 0)
+			}
+			return err
+		},
+		"clone": func(ctx context.Context, fs fabric.FS, _, f fabric.Ino) error {
+			_, err := fs.Clone(ctx, f, []fabric.Part{{Ino: f, Len: 1}})
+			return err
+		},
+		"rename": func(ctx context.Context, fs fabric.FS, d, _ fabric.Ino) error {
+			_, _, err := fs.Rename(ctx, d, "g", d, "f", 0)
+			return err
+		},
+		"remove": func(ctx context.Context, fs fabric.FS, d, _ fabric.Ino) error {
+			_, err := fs.Remove(ctx, d, "f", 0, fabric.Cond{})
+			return err
+		},
+	}
+	letsGo := map[string]func(a *farSite, ino fabric.Ino, l fabric.Lock){
+		"unlocks":     func(a *farSite, ino fabric.Ino, l fabric.Lock) { a.must(a.fs().Unlock(a.t.Context(), ino, l)) },
+		"closes":      func(a *farSite, _ fabric.Ino, l fabric.Lock) { a.must(l.File.Close(a.t.Context())) },
+		"locks again": func(a *farSite, ino fabric.Ino, l fabric.Lock) { a.must(a.fs().TryLock(a.t.Context(), ino, l)) },
+	}
+	for what, change := range changes {
+		for how, letGo := range letsGo {
+			t.Run(what+"/"+how, func(t *testing.T) {
+				lockSites(t, fabric.Policy{}, func(_ *local.Hub, a, b *farSite) {
+					a.furnishForLocks()
+					d, f, ino := a.ino("d"), a.ino("d/f"), a.ino("lock")
+					holder := context.WithValue(a.t.Context(), caller.GroupKey{}, uint32(7))
+					l := fabric.Lock{Kind: fabric.LockFlock, Exclusive: true, End: fabric.LockEnd, Owner: 1, File: a.open("lock")}
+					a.must(a.fs().Lock(holder, ino, l))
+					a.Sever()
+					_, next := b.lock("lock", fabric.LockFlock)
+					b.sync(b.add("d/f", "+"))
+					b.must(b.fs().Unlock(a.t.Context(), ino, next))
+					waiting := make(chan error, 1)
+					go func() { waiting <- change(holder, a.fs(), d, f) }()
+					returns["healed"](a)
+					a.add("d/h", "of another program") // the site can defer ops in d again
+					a.add("d/i", "")
+					for _, err := range []error{<-waiting, change(holder, a.fs(), d, f)} {
+						if !errors.Is(err, fabric.Fenced) {
+							t.Errorf("the holder gets %v", err)
+						}
+					}
+					b.sees("d", "{f:old+ g: h:of another program i:}")
+					letGo(a, ino, l)
+					a.must(change(holder, a.fs(), d, f))
+				})
+			})
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package spoke
 
 import (
+	"cmp"
 	"context"
 	"strings"
 
@@ -10,7 +11,7 @@ import (
 
 // Link implements fabric.FS.
 func (v *view) Link(ctx context.Context, ino, dir fabric.Ino, name string) (fabric.Attr, fabric.Change, error) {
-	if err := v.checkWritable(ino, dir); err != nil {
+	if err := cmp.Or(v.checkWritable(ino, dir), v.checkNewName(dir, name)); err != nil {
 		return fabric.Attr{}, fabric.Change{}, err
 	}
 	ctx, cancel := v.withFailAfter(ctx)
@@ -21,7 +22,7 @@ func (v *view) Link(ctx context.Context, ino, dir fabric.Ino, name string) (fabr
 
 // Replace implements fabric.FS.
 func (v *view) Replace(ctx context.Context, ino, dir fabric.Ino, name string, cond fabric.Cond) (fabric.Attr, fabric.Change, error) {
-	if err := v.checkWritable(ino, dir); err != nil {
+	if err := cmp.Or(v.checkWritable(ino, dir), v.checkNewName(dir, name)); err != nil {
 		return fabric.Attr{}, fabric.Change{}, err
 	}
 	ctx, cancel := v.withFailAfter(ctx)
@@ -37,7 +38,11 @@ func (v *view) Replace(ctx context.Context, ino, dir fabric.Ino, name string, co
 func (v *view) Rename(
 	ctx context.Context, from fabric.Ino, old string, to fabric.Ino, name string, m fabric.RenameMode,
 ) (src, dst fabric.Change, err error) {
-	if err := v.checkWritable(from, to); err != nil {
+	err = cmp.Or(v.checkWritable(from, to), v.checkNewName(to, name))
+	if err == nil && m == fabric.RenameExchange {
+		err = v.checkNewName(from, old)
+	}
+	if err != nil {
 		return src, dst, err
 	}
 	ctx, cancel := v.withFailAfter(ctx)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
@@ -12,11 +13,15 @@ import (
 )
 
 // park saves a file's dirty content under a new name in the park directory, because another node has changed the file,
-// and then drops the dirty state. See "Parking" in docs/internals/coherence.md.
+// and then drops the dirty state. Writers wait meanwhile, or their changes would be dropped without being saved. The
+// caller must not hold f.writing. See "Parking" in docs/internals/coherence.md.
 func (s *Spoke) park(ctx context.Context, f *file) error {
+	s.setParking(f, true)
+	defer s.setParking(f, false)
+	f.waitForWrites()
 	v := f.snapshot()
 	name := fmt.Sprintf("%x-%x-%d", uint64(f.ino), f.iver, s.deps.Wall().UnixNano())
-	dir, err := s.parkDir(ctx)
+	dir, dirName, err := s.parkDir(ctx)
 	if err != nil {
 		return err
 	}
@@ -59,23 +64,51 @@ func (s *Spoke) park(ctx context.Context, f *file) error {
 	s.stepLocked(ss, rights.Answered{Ack: rights.Ack{Ino: res.Attr.Ino, Seq: seq}})
 	s.mu.Unlock()
 	f.discard()
-	s.deps.Slog.Warn("parked unflushed data of a file that another site changed", "ino", f.ino, "as", namespace.ParkName+"/"+name)
+	s.deps.Slog.Warn("parked unflushed data of a file that another site changed, or whose lock was lost",
+		"ino", f.ino, "as", dirName+"/"+name)
 	return nil
 }
 
-func (s *Spoke) parkDir(ctx context.Context) (fabric.Ino, error) {
-	a, err := s.strict().lookup(ctx, fabric.RootIno, namespace.ParkName, 0)
-	if err == nil {
-		return a.Ino, nil
+func (s *Spoke) setParking(f *file, parking bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	f.parking = parking
+	s.broadcastLocked()
+}
+
+// parkDir finds or creates the park directory. Like namespace.ParkDir, it passes over names that are not directories.
+func (s *Spoke) parkDir(ctx context.Context) (_ fabric.Ino, name string, _ error) {
+	name = namespace.ParkName
+	for i := 1; ; i++ {
+		a, err := s.ensureInRoot(ctx, name)
+		if err != nil || a.Type == fabric.TypeDir {
+			return a.Ino, name, err
+		}
+		name = fmt.Sprint(namespace.ParkName, i)
+	}
+}
+
+// ensureInRoot returns what has a name in the namespace's root, and makes it root's own directory if there is nothing.
+func (s *Spoke) ensureInRoot(ctx context.Context, name string) (fabric.Attr, error) {
+	if a, err := s.strict().lookup(ctx, fabric.RootIno, name, 0); err == nil {
+		return a, nil
 	}
 	res, err := s.runAtHub(ctx, &namespace.Make{
-		Dir: fabric.RootIno, Name: namespace.ParkName, Spec: fabric.NodeSpec{Type: fabric.TypeDir, Mode: 0o700}, Who: fabric.Root(),
+		Dir: fabric.RootIno, Name: name, Spec: fabric.NodeSpec{Type: fabric.TypeDir, Mode: 0o700}, Who: fabric.Root(),
 	}, 0)
 	if errors.Is(err, fabric.Exist) {
-		a, err = s.strict().lookup(ctx, fabric.RootIno, namespace.ParkName, 0)
-		return a.Ino, err
+		return s.strict().lookup(ctx, fabric.RootIno, name, 0)
 	}
-	return res.Attr.Ino, err
+	return res.Attr, err
+}
+
+// checkNewName keeps users from taking the name of a park directory, in which they could delete what is parked for others.
+func (v *view) checkNewName(dir fabric.Ino, name string) error {
+	number, ok := strings.CutPrefix(name, namespace.ParkName)
+	if ok && dir == fabric.RootIno && v.who.UID != 0 && strings.Trim(number, "0123456789") == "" {
+		return fabric.Denied
+	}
+	return nil
 }
 
 // parkEvenWithoutBase is park for a file whose base content may be lost.

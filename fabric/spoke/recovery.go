@@ -285,8 +285,9 @@ func (s *Spoke) reacquireWrite(ctx context.Context, f *file) {
 	_, err := s.strict().acquire(ctx, rights.Want{Ino: f.ino, Right: rights.W, Wait: true})
 	f.flush.Lock()
 	defer f.flush.Unlock()
-	f.writing.Lock()
-	defer f.writing.Unlock()
+	s.setParking(f, true)
+	defer s.setParking(f, false)
+	f.waitForWrites()
 	if f.clean() {
 		return
 	}

@@ -160,7 +160,7 @@ func (s *Spoke) journalTimes(n *inode, f *file, set fabric.SetAttr) (ch fabric.C
 	f.writing.Lock()
 	defer f.writing.Unlock()
 	s.mu.Lock()
-	ok = n.file == f && n.stateValid && s.meta.valid(n.ino, rights.W) && !f.clean()
+	ok = n.file == f && n.stateValid && s.meta.valid(n.ino, rights.W) && !f.parking && !f.clean()
 	was, base := n.state.Attr, n.state.Iver
 	f.overlayAttr(&was)
 	s.mu.Unlock()

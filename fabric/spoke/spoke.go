@@ -53,8 +53,9 @@ type Spoke struct {
 	changed chan struct{} // closed by broadcastLocked; nil while nobody waits
 
 	sess          *session
-	staleSessions int              // lost sessions from which observers may still cache something
-	locks         *locktable.Table // of the session
+	staleSessions int                   // lost sessions from which observers may still cache something
+	locks         *locktable.Table      // of the session
+	lostHolders   locktable.LostHolders // has its own mutex
 	writerFences  map[writer]*atomic.Bool
 	clock         hubClock
 	meta          metaCache

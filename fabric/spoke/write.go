@@ -116,6 +116,9 @@ func (s *Spoke) write(ctx context.Context, ino fabric.Ino, c contentChange) (off
 			}
 			continue
 		}
+		if err := s.checkNotLostHolder(ctx); err != nil { // checked after W, which may already be the next session's
+			return 0, ch, err
+		}
 		reserved, err := s.reserveQuota(ctx, n, f, &c)
 		if err != nil {
 			return 0, ch, &fabric.Error{Op: "write", Ino: ino, Code: fabric.CodeOf(err), Err: err}
@@ -132,7 +135,7 @@ func (s *Spoke) write(ctx context.Context, ino fabric.Ino, c contentChange) (off
 		}
 		s.refundQuota(f, reserved)
 		switch {
-		case err == nil: // W was recalled in between
+		case err == nil: // W was recalled in between, or the file is being parked
 		case errors.Is(err, journal.ErrFull):
 			if err := s.awaitJournalSpace(ctx, &wait, err); err != nil {
 				return 0, ch, err
@@ -143,7 +146,7 @@ func (s *Spoke) write(ctx context.Context, ino fabric.Ino, c contentChange) (off
 	}
 }
 
-// writableFile returns the inode and its write state if the node holds W and W is not being recalled, else nils.
+// writableFile returns the inode and its write state if the node holds W and may use it now, else nils.
 func (s *Spoke) writableFile(ino fabric.Ino) (*inode, *file) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -154,17 +157,24 @@ func (s *Spoke) writableFile(ino fabric.Ino) (*inode, *file) {
 	if n.file == nil {
 		s.newFileLocked(n)
 	}
+	if n.file.parking {
+		return nil, nil
+	}
 	s.meta.touch(n)
 	return n, n.file
 }
 
-// requestWrite asks the hub for W or, if the inode is being recalled, waits for the end of the recall. Either way the
+// requestWrite asks the hub for W or, if the inode is being recalled or parked, waits for the end of that. Either way the
 // caller must check again.
 func (s *Spoke) requestWrite(ctx context.Context, ino fabric.Ino) error {
+	settled := func() bool {
+		n := s.meta.inodes[ino]
+		return !s.sess.rights.Recalled(ino) && (n == nil || n.file == nil || !n.file.parking)
+	}
 	s.mu.Lock()
-	if s.sess.rights.Recalled(ino) {
+	if !settled() {
 		defer s.mu.Unlock()
-		return s.awaitLocked(ctx, func() bool { return !s.sess.rights.Recalled(ino) })
+		return s.awaitLocked(ctx, settled)
 	}
 	s.mu.Unlock()
 	st, err := s.acquireWrite(ctx, ino)
@@ -192,7 +202,7 @@ func (s *Spoke) journalWrite(n *inode, f *file, c *contentChange) (off int64, ch
 	f.writing.Lock()
 	defer f.writing.Unlock()
 	s.mu.Lock()
-	ok = s.meta.valid(n.ino, rights.W) && n.file == f && n.stateValid
+	ok = s.meta.valid(n.ino, rights.W) && n.file == f && n.stateValid && !f.parking
 	was, base := n.state.Attr, n.state.Iver
 	lockedIn := s.lockTagLocked()
 	f.overlayAttr(&was) // under s.mu, because a finishing publish changes both

@@ -13,7 +13,7 @@ import (
 
 // Xattr implements fabric.FS.
 func (v *view) Xattr(ctx context.Context, ino fabric.Ino, name string, p []byte) (int, error) {
-	if err := v.checkPermitted(); err != nil {
+	if err := v.checkPermitted(); err != nil && name != fabric.PublishedXattr { // what was written before still goes to the hub
 		return 0, err
 	}
 	if name == fabric.StaleXattr {

@@ -124,3 +124,12 @@ func threadIsDying(thread uint32) (dying, known bool) {
 	s := statusOfThread(thread)
 	return s.dying(), len(s) > 0
 }
+
+// groupOf returns a thread's process group, or 0 if this process cannot see it.
+func groupOf(thread uint32) uint32 {
+	group, err := syscall.Getpgid(int(thread))
+	if thread == 0 || err != nil {
+		return 0
+	}
+	return uint32(group)
+}

@@ -37,12 +37,23 @@ func (f *files) lockStatus(err error) fuse.Status {
 	return f.status(err)
 }
 
+// setLockStatus is lockStatus for taking a lock. On a portal that has become read-only, readers get their shared locks as
+// they do on a read-only mount: without binding other sites.
+func (f *files) setLockStatus(in *fuse.LkIn, err error) fuse.Status {
+	if in.Lk.Typ == syscall.F_RDLCK && fabric.CodeOf(err) == fabric.ReadOnly {
+		return fuse.OK
+	}
+	return f.lockStatus(err)
+}
+
 // GetLk implements fuse.RawFileSystem.
 func (f *files) GetLk(cancel <-chan struct{}, in *fuse.LkIn, out *fuse.LkOut) fuse.Status {
 	ctx := f.begin(cancel, in.Pid)
 	defer ctx.end()
 	l, free, err := f.locker().TestLock(ctx, f.ino(in.NodeId), f.lock(in))
-	if err != nil {
+	if fabric.CodeOf(err) == fabric.ReadOnly { // see setLockStatus
+		free = true
+	} else if err != nil {
 		return f.lockStatus(err)
 	}
 	out.Lk = fuse.FileLock{Typ: syscall.F_UNLCK}
@@ -70,7 +81,7 @@ func (f *files) SetLk(cancel <-chan struct{}, in *fuse.LkIn) fuse.Status {
 	if fabric.CodeOf(err) == fabric.Locked && f.awaitReleases(ctx, closed) {
 		err = f.locker().TryLock(ctx, f.ino(in.NodeId), f.lock(in))
 	}
-	return f.lockStatus(f.recordLock(in, f.lock(in), err))
+	return f.setLockStatus(in, f.recordLock(in, f.lock(in), err))
 }
 
 // SetLkw implements fuse.RawFileSystem: it waits until the kernel interrupts it.
@@ -79,13 +90,13 @@ func (f *files) SetLkw(cancel <-chan struct{}, in *fuse.LkIn) fuse.Status {
 		return f.SetLk(cancel, in)
 	}
 	f.noteLock(in)
-	ctx := &request{interrupt: cancel} // no grace: a signal is how this wait is meant to be ended
+	ctx := &request{interrupt: cancel, thread: in.Pid} // no grace: a signal is how this wait is meant to be ended
 	if f.handover != nil {
 		ctx.abandoned = f.handover.draining
 	}
 	defer ctx.end()
 	l := f.lock(in)
-	return f.lockStatus(f.recordLock(in, l, f.locker().Lock(ctx, f.ino(in.NodeId), l)))
+	return f.setLockStatus(in, f.recordLock(in, l, f.locker().Lock(ctx, f.ino(in.NodeId), l)))
 }
 
 // unlock frees all of an owner's locks of one kind on a file.

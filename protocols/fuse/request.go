@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/spokefs/spokefs/internal/base/caller"
 	"github.com/spokefs/spokefs/internal/traffic/observe"
 )
 
@@ -102,6 +103,9 @@ func (*request) Deadline() (time.Time, bool) { return time.Time{}, false }
 
 // Value implements context.Context.
 func (r *request) Value(key any) any {
+	if key == (caller.GroupKey{}) {
+		return groupOf(r.thread)
+	}
 	if r.files == nil || r.files.spans == nil || key != (observe.SpanKey{}) {
 		return nil
 	}

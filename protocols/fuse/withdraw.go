@@ -36,8 +36,9 @@ func (m *Mount) Refuses() bool { return m.files.refuses() }
 func (f *files) refuses() bool { return !f.portal.Policy().Allows("fuse") }
 
 // closedRoot describes the root of a mount that refuses, so that programs can still tell that it is a mount point.
+// It is readable, or the kernel would not pass on a user's question for fabric.PublishedXattr.
 func (f *files) closedRoot() fuse.Attr {
-	return fuse.Attr{Ino: uint64(f.root), Mode: syscall.S_IFDIR, Nlink: 2}
+	return fuse.Attr{Ino: uint64(f.root), Mode: syscall.S_IFDIR | 0o444, Nlink: 2}
 }
 
 // gonePortal stands in for the portal of a kept mount that a new process does not have. It keeps the mount's

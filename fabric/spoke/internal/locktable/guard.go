@@ -9,19 +9,25 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 )
 
-// guard describes an owner whose exclusive locks protect writes.
-type guard struct {
-	since   fabric.Instant
-	writers *atomic.Bool
+// Holder describes the program that has taken a lock through an open file. It is zero for other locks.
+type Holder struct {
+	Writers *atomic.Bool // Lose sets it
+	Closed  *atomic.Bool // says whether that file has been closed
+	Group   uint32       // the process group, or 0 if it is not known
 }
 
-// Guard records that the exclusive lock which the owner has just taken protects writes. If writers is not nil, Lose sets
-// it while the owner has such a lock.
-func (o *Owner) Guard(now fabric.Instant, writers *atomic.Bool) {
+// guard describes an owner whose exclusive locks protect writes.
+type guard struct {
+	Holder
+	since fabric.Instant
+}
+
+// Guard records that the exclusive lock which the owner has just taken protects writes.
+func (o *Owner) Guard(now fabric.Instant, h Holder) {
 	o.t.mu.Lock()
 	defer o.t.mu.Unlock()
 	if !o.guards {
-		o.guard = &guard{now, writers}
+		o.guard = &guard{h, now}
 		o.setLocked(o.granted)
 	}
 }

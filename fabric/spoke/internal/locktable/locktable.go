@@ -192,7 +192,7 @@ func (o *Owner) setLocked(granted namespace.Locks) {
 		clear(o.files)
 		o.guard = nil
 	}
-	guards := o.guard != nil && o.exclusive()
+	guards := o.guard != nil && anyExclusive(o.granted)
 	switch {
 	case guards && !o.guards:
 		o.t.guarding.Add(1)
@@ -202,8 +202,8 @@ func (o *Owner) setLocked(granted namespace.Locks) {
 	o.guards = guards
 }
 
-func (o *Owner) exclusive() bool {
-	return slices.ContainsFunc(o.granted, func(h namespace.GrantedLock) bool { return h.Exclusive })
+func anyExclusive(locks namespace.Locks) bool {
+	return slices.ContainsFunc(locks, func(h namespace.GrantedLock) bool { return h.Exclusive })
 }
 
 // Restore resets the owner's locks after the ops from Took were applied.
@@ -359,10 +359,10 @@ func (t *Table) Lose() (exclusive []fabric.Ino) {
 		for lost := range o.files {
 			lost.Store(true)
 		}
-		if o.guards && o.guard.writers != nil {
-			o.guard.writers.Store(true)
+		if o.guards && o.guard.Writers != nil {
+			o.guard.Writers.Store(true)
 		}
-		if o.exclusive() {
+		if anyExclusive(o.granted) {
 			exclusive = append(exclusive, o.key.Ino)
 		}
 	}
