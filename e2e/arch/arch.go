@@ -90,7 +90,7 @@ var table = map[string]rule{
 	}},
 	"fabric/spoke": {imports: []string{
 		"fabric", "fabric/spoke/internal/...", "fabric/namespace", "fabric/rights", "fabric/manifest", "cache",
-		"cache/journal", "prefetch", "prefetch/engine", "storage", "storage/chunk", "internal/base/invariant",
+		"cache/journal", "prefetch", "prefetch/engine", "storage", "storage/chunk", "internal/base/invariant", "internal/base/caller",
 	}},
 	"fabric/spoke/internal/...": {imports: []string{
 		"fabric", "fabric/spoke/internal/content", "fabric/namespace", "fabric/manifest",
@@ -152,7 +152,9 @@ var table = map[string]rule{
 	"protocols/nfs/...": {imports: []string{
 		"fabric", "internal/access/squash", "protocols/internal/...", "protocols/nfs/...",
 	}},
-	"protocols/fuse":              {imports: []string{"fabric", "protocols/internal/...", "protocols/fuse/internal/..."}},
+	"protocols/fuse": {imports: []string{
+		"fabric", "protocols/internal/...", "protocols/fuse/internal/...", "internal/base/caller",
+	}},
 	"protocols/fuse/internal/...": {},
 	"protocols/s3/...": {imports: []string{
 		"fabric", "protocols/internal/...", "protocols/s3/...", "internal/access/squash",
@@ -163,7 +165,9 @@ var table = map[string]rule{
 	"protocols/web/...": {imports: []string{
 		"fabric", "protocols/internal/...", "protocols/web/...", "internal/access/login",
 	}},
-	"protocols/smb/...":                    {imports: []string{"fabric", "protocols/smb/...", "internal/access/login"}},
+	"protocols/smb/...": {imports: []string{
+		"fabric", "internal/base/caller", "protocols/smb/...", "internal/access/login",
+	}},
 	"internal/access/squash":               {imports: []string{"fabric"}},
 	"internal/access/login":                {imports: []string{"fabric", "internal/access/squash", "internal/base/keylimit"}},
 	"cmd/spokefs/node/internal/serverkeys": {imports: []string{"storage/disk"}},

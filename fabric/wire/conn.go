@@ -29,7 +29,7 @@ type Conn struct {
 	ns      string
 	standIn string // see standInKey
 
-	waits putWaits
+	waits *putWaits
 
 	applying atomic.Int32 // calls of Apply in progress
 	mu       sync.Mutex   // guards pipe
@@ -37,7 +37,7 @@ type Conn struct {
 }
 
 func (c *Client) conn(ns string, t namespace.Ticket) *Conn {
-	return &Conn{c: c, id: t.Session, ns: ns, ticket: string(namespace.AppendTicket(nil, &t)),
+	return &Conn{c: c, id: t.Session, ns: ns, waits: &putWaits{}, ticket: string(namespace.AppendTicket(nil, &t)),
 		control: pb.NewFabricClient(route{c, ns, control}), fabric: c.service(ns)}
 }
 
