@@ -49,6 +49,8 @@ type yard struct {
 	log     slog.Handler
 	// meanwhile, if not nil, is called at each of the collector's steps.
 	meanwhile func()
+	// answer, if not nil, is called when nodes are asked for lost blobs.
+	answer func()
 }
 
 func (y *yard) apply(ops ...namespace.Op) namespace.Result {
@@ -289,7 +291,9 @@ func (w *writer) step() {
 	}
 	all := w.y.files()
 	if len(all) < 3 {
-		w.do(&namespace.Make{Dir: fabric.RootIno, Name: fmt.Sprint("f", w.y.rng.IntN(8)), Spec: fabric.NodeSpec{Type: fabric.TypeFile, Mode: 0o666}})
+		w.do(&namespace.Make{
+			Dir: fabric.RootIno, Name: fmt.Sprint("f", w.y.rng.IntN(8)), Spec: fabric.NodeSpec{Type: fabric.TypeFile, Mode: 0o666},
+		})
 		return
 	}
 	f := all[w.y.rng.IntN(len(all))]
@@ -445,12 +449,18 @@ func (s *scratch) lose(n int) {
 }
 
 // collector starts a collector, as a new process does.
+func (y *yard) ask(context.Context, []storage.Ref) {
+	if y.asked++; y.answer != nil {
+		y.answer()
+	}
+}
+
 func (y *yard) collector() *maintenance.Collector {
 	y.marks.lose(0)
 	now := func() fabric.Instant { return fabric.Instant(y.clock) }
 	return maintenance.New(maintenance.Config{Batch: 1 + y.rng.IntN(5), Orphan: time.Hour, DrainAfter: 1, DrainLeast: 1}, maintenance.Deps{
 		Log: y, State: y, Packs: y, Bucket: deletes{&y.bucket, y}, Hasher: y.hasher, Marks: &y.marks,
-		Renewed: func() fabric.Instant { return now() + 1 }, Boot: now, Recover: func(context.Context, []storage.Ref) { y.asked++ },
+		Renewed: func() fabric.Instant { return now() + 1 }, Boot: now, Recover: y.ask,
 		Wall: func() time.Time { return time.Unix(0, int64(y.clock)) }, Slog: slog.New(y.log),
 	})
 }
@@ -603,7 +613,8 @@ func TestResumedCollectionSparesWhatCameBack(t *testing.T) {
 		}
 		spared = spared || len(slices.Collect(namespace.Doomed(&y.kv))) > 0
 		y.meanwhile = func() { // compaction would hide it at the end
-			if garbage := slices.Collect(namespace.Doomed(&y.kv)); len(garbage) > 0 && namespace.GetCollection(&y.kv).Stage == namespace.Sweeping {
+			if garbage := slices.Collect(namespace.Doomed(&y.kv)); len(garbage) > 0 &&
+				namespace.GetCollection(&y.kv).Stage == namespace.Sweeping {
 				t.Fatalf("after a crash at step %d, the live nodes %x are garbage", steps, garbage)
 			}
 		}
@@ -667,15 +678,7 @@ func TestScrubFindsAndHeals(t *testing.T) {
 	for i, name := range []string{"a", "b", "c"} {
 		y.publish(name, byte(i))
 	}
-	size, _ := y.bucket.Size(t.Context(), "pack2")
-	object := make([]byte, size)
-	if err := y.bucket.Get(t.Context(), "pack2", 0, object); err != nil {
-		t.Fatal(err)
-	}
-	object[20] ^= 1
-	y.hurt = true
-	_ = y.bucket.Delete(t.Context(), "pack2")
-	_ = y.bucket.Put(t.Context(), "pack2", object)
+	size := y.damage("pack2")
 	for range 31 {
 		if err := c.Scrub(t.Context()); err != nil {
 			t.Fatal(err)
@@ -702,6 +705,41 @@ func TestScrubFindsAndHeals(t *testing.T) {
 	}
 	if left, err := c.Heal(t.Context()); err != nil || left.Blobs != 0 {
 		t.Errorf("left %+v: %v", left, err)
+	}
+	y.hurt = false
+	y.check()
+}
+
+// damage changes a byte in a pack's first chunk, and returns the pack's size.
+func (y *yard) damage(key string) int64 {
+	ctx := y.t.Context()
+	size, _ := y.bucket.Size(ctx, key)
+	object := make([]byte, size)
+	if err := y.bucket.Get(ctx, key, 0, object); err != nil {
+		y.t.Fatal(err)
+	}
+	object[20] ^= 1
+	y.hurt = true
+	_ = y.bucket.Delete(ctx, key)
+	_ = y.bucket.Put(ctx, key, object)
+	return size
+}
+
+func TestHealingADamagedPackReadsNoOtherFile(t *testing.T) {
+	y, c := newYard(t, 1, slog.DiscardHandler)
+	for i := range 20 {
+		y.publish(fmt.Sprint(i), byte(i))
+	}
+	y.damage("pack2")
+	if v, err := c.Verify(t.Context(), 0, false); err != nil || len(v.Bad) != 1 {
+		t.Fatalf("%+v: %v", v, err)
+	}
+	y.fetched = 0
+	y.answer = func() {
+		y.put(fabric.SessionID{}, []storage.Blob{y.hasher.Seal(storage.Chunk, bytes.Repeat([]byte{1}, 20), nil)})
+	}
+	if left, err := c.Heal(t.Context()); err != nil || left.Blobs != 0 || y.fetched != 2 {
+		t.Errorf("left %+v after reading %d blobs, of which the pack has 2: %v", left, y.fetched, err)
 	}
 	y.hurt = false
 	y.check()

@@ -20,7 +20,8 @@ import (
 // Together with the packs, that is enough to rebuild the hub.
 type backupScheduler struct {
 	hub    *Hub
-	mu     sync.Mutex // one backup at a time
+	mu     sync.Mutex   // one backup at a time
+	saver  backup.Saver // guarded by mu
 	record backupRecord
 }
 
@@ -123,12 +124,17 @@ func (s *backupScheduler) save(ctx context.Context) (name string, err error) {
 		from = append(from, backup.Source{Path: audit.DirName, Dir: dir}) // its files only grow, so any prefix is valid
 	}
 	// The system group goes first, so that every namespace it lists has a state in the backup.
+	databases := map[string]any{}
 	checkpoint := func(g *group, at string) error {
+		database, as := g.database(), path.Join(at, "state", "live")
 		if err := g.state.Checkpoint(checkpointName); err != nil {
 			return err
 		}
+		if database == g.database() { // else a snapshot from another node has replaced it meanwhile
+			databases[as] = database
+		}
 		dir, err := subdir(h.dir, path.Join(at, "state", checkpointName))
-		from = append(from, backup.Source{Path: path.Join(at, "state", "live"), Dir: dir})
+		from = append(from, backup.Source{Path: as, Dir: dir})
 		return err
 	}
 	if err := h.system.sync(ctx); err != nil { // another node may lead it, and be ahead
@@ -155,7 +161,7 @@ func (s *backupScheduler) save(ctx context.Context) (name string, err error) {
 		}
 		defer n.group.state.Forget(checkpointName)
 	}
-	name, err = backup.Save(ctx, h.bucket, id, began, from)
+	name, err = s.saver.Save(ctx, h.bucket, id, began, from, databases)
 	if err != nil {
 		return "", err
 	}

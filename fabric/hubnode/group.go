@@ -48,6 +48,14 @@ type group struct {
 	state State
 }
 
+// database identifies the database in which the group's state is stored now, or returns nil.
+func (g *group) database() any {
+	if stored, ok := g.state.(interface{ Database() any }); ok {
+		return stored.Database()
+	}
+	return nil
+}
+
 // openGroup opens a group's state and then its log, which brings the state up to date. first lists the group's initial
 // voters, and is empty if this node must wait to be added.
 func (h *Hub) openGroup(

@@ -2,6 +2,8 @@ package namespace
 
 import (
 	"encoding/binary"
+	"maps"
+	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/kv"
@@ -35,8 +37,15 @@ type Drained struct {
 	Root storage.Ref
 }
 
-// Drainable lists up to limit files that have at least least bytes of inline data and have not changed since a time,
-// ordered by directory and name. If there is any such file it reads all entries of the namespace. It skips damaged
+// A file does not name its directory, so ordering files by directory means reading entries. Drainable reads at most
+// minEntries and entriesPerFile for each file.
+const (
+	minEntries     = 1 << 16
+	entriesPerFile = 16
+)
+
+// Drainable lists up to limit files that have at least least bytes of inline data and have not changed since a time. They
+// are ordered by directory and name as far as that is cheap, and the rest in the order of their creation. It skips damaged
 // records.
 func Drainable(v kv.View, least int, before fabric.Time, limit int) (inos []fabric.Ino) {
 	due := map[fabric.Ino]bool{}
@@ -51,8 +60,9 @@ func Drainable(v kv.View, least int, before fabric.Time, limit int) (inos []fabr
 			due[a.Ino] = true
 		}
 	}
+	entries := minEntries + entriesPerFile*len(due)
 	for _, p := range v.Scan([]byte{keyDentry}, []byte{keyDentry + 1}) {
-		if len(due) == 0 {
+		if entries--; len(due) == 0 || entries < 0 {
 			break
 		}
 		if len(p) != 16 {
@@ -63,7 +73,7 @@ func Drainable(v kv.View, least int, before fabric.Time, limit int) (inos []fabr
 			inos = append(inos, ino)
 		}
 	}
-	return inos
+	return append(inos, slices.Sorted(maps.Keys(due))...)
 }
 
 // drain replaces the inline data of files with a root that has the same bytes, without changing versions or times. It

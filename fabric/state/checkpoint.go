@@ -88,6 +88,18 @@ func (m *Machine) Checkpoint(name string) error {
 	return m.dir.Sync()
 }
 
+// Database returns a comparable value that identifies the database in use. It changes with Restore.
+func (m *Machine) Database() any {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return database{m, m.store.generation}
+}
+
+type database struct {
+	machine    *Machine
+	generation int
+}
+
 // Checkpoints lists the existing checkpoints.
 func (m *Machine) Checkpoints() ([]string, error) {
 	all, err := m.dir.List()

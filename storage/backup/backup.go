@@ -10,7 +10,6 @@ package backup
 import (
 	"bytes"
 	"context"
-	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -50,117 +49,6 @@ type File struct {
 	Size int64  `json:"size"`
 	Sum  string `json:"sum"` // SHA-256, hexadecimal
 	Key  string `json:"key"`
-}
-
-// Source is a directory whose plain files are saved, under a path. Files do not change meanwhile.
-type Source struct {
-	Path string
-	Dir  disk.Dir
-}
-
-// Save uploads the files that the last backup lacks and then the manifest, and returns the backup's name.
-func Save(ctx context.Context, b storage.Bucket, cluster string, now time.Time, from []Source) (string, error) {
-	known, err := reusable(ctx, b)
-	if err != nil {
-		return "", err
-	}
-	var id [8]byte
-	rand.Read(id[:])
-	name := now.UTC().Format(timeFormat) + "-" + hex.EncodeToString(id[:])
-	m := Manifest{Version: version, Cluster: cluster, Taken: now.UTC()}
-	for _, s := range from {
-		list, err := s.Dir.List()
-		if err != nil {
-			return "", fmt.Errorf("backup: %s: %w", s.Path, err)
-		}
-		for _, e := range list {
-			if !e.Plain {
-				continue
-			}
-			f := File{Path: s.Path + "/" + e.Name, Key: fmt.Sprintf("%s%s/%d", files, name, len(m.Files))}
-			if err := save(ctx, b, s.Dir, e.Name, &f, known); err != nil {
-				return "", fmt.Errorf("backup: %s: %w", f.Path, err)
-			}
-			m.Files = append(m.Files, f)
-		}
-	}
-	p, err := json.Marshal(m)
-	if err == nil {
-		err = b.Put(ctx, manifests+name, p)
-	}
-	if err != nil {
-		return "", fmt.Errorf("backup: manifest: %w", err)
-	}
-	return name, nil
-}
-
-// reusable returns, by checksum, the last backup's files that are still in the bucket. A backup with lost objects or a
-// damaged manifest must not spoil later ones.
-func reusable(ctx context.Context, b storage.Bucket) (map[string]File, error) {
-	known := map[string]File{}
-	names, err := List(ctx, b)
-	if err != nil || len(names) == 0 {
-		return known, err
-	}
-	last, err := Read(ctx, b, names[len(names)-1])
-	if errors.Is(err, storage.ErrCorrupt) {
-		return known, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	byKey := map[string]File{}
-	for _, f := range last.Files {
-		byKey[f.Key] = f
-	}
-	for o, err := range b.List(ctx, files, "") {
-		if err != nil {
-			return nil, fmt.Errorf("backup: list: %w", err)
-		}
-		if f, ok := byKey[o.Key]; ok && o.Size >= f.Size {
-			known[f.Sum] = f
-		}
-	}
-	return known, nil
-}
-
-// save uploads one file, unless its content is in the bucket.
-func save(ctx context.Context, b storage.Bucket, dir disk.Dir, name string, f *File, known map[string]File) error {
-	p, err := read(dir, name)
-	if err != nil {
-		return err
-	}
-	sum := sha256.Sum256(p)
-	f.Size, f.Sum = int64(len(p)), hex.EncodeToString(sum[:])
-	if old, ok := known[f.Sum]; ok {
-		f.Key = old.Key
-		return nil
-	}
-	known[f.Sum] = *f
-	if len(p) == 0 {
-		return nil // some stores have no empty objects
-	}
-	return b.Put(ctx, f.Key, p)
-}
-
-func read(dir disk.Dir, name string) ([]byte, error) {
-	f, err := dir.Open(name, disk.ReadOnly)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	size, err := f.Size()
-	if err != nil {
-		return nil, err
-	}
-	if size > maxFile {
-		return nil, fmt.Errorf("%d bytes: %w", size, storage.ErrInvalid)
-	}
-	p := make([]byte, size)
-	if size > 0 {
-		_, err = f.ReadAt(p, 0)
-	}
-	return p, err
 }
 
 // List returns the names of all backups, oldest first.
@@ -205,14 +93,37 @@ func Read(ctx context.Context, b storage.Bucket, name string) (m Manifest, err e
 
 // Restore durably writes the verified files of a backup below dir. An existing file with other content is an error.
 func Restore(ctx context.Context, b storage.Bucket, m Manifest, dir disk.Dir) error {
-	for _, f := range m.Files {
-		if err := restore(ctx, b, f, dir); err != nil {
+	parents := make([]disk.Dir, len(m.Files))
+	for i, f := range m.Files {
+		var err error
+		if parents[i], err = makeParents(dir, f.Path); err != nil {
 			return fmt.Errorf("backup: restore %s: %w", f.Path, err)
 		}
 	}
-	return nil
+	work := newTransfers(ctx)
+	for i, f := range m.Files {
+		work.start(f.Size, func(ctx context.Context) error {
+			if err := restore(ctx, b, f, parents[i]); err != nil {
+				return fmt.Errorf("backup: restore %s: %w", f.Path, err)
+			}
+			return nil
+		})
+	}
+	return work.wait()
 }
 
+// makeParents creates the directories of a path below dir, and returns the last.
+func makeParents(dir disk.Dir, path string) (_ disk.Dir, err error) {
+	names := strings.Split(path, "/")
+	for _, name := range names[:len(names)-1] { // a Dir refuses ".." and the like
+		if dir, err = dir.Dir(name); err != nil {
+			return nil, err
+		}
+	}
+	return dir, nil
+}
+
+// restore writes a file into its own directory.
 func restore(ctx context.Context, b storage.Bucket, f File, dir disk.Dir) error {
 	if f.Size < 0 || f.Size > maxFile {
 		return storage.ErrCorrupt
@@ -226,14 +137,7 @@ func restore(ctx context.Context, b storage.Bucket, f File, dir disk.Dir) error 
 	if sum := sha256.Sum256(p); hex.EncodeToString(sum[:]) != f.Sum {
 		return storage.ErrCorrupt
 	}
-	names := strings.Split(f.Path, "/")
-	for _, name := range names[:len(names)-1] { // a Dir refuses ".." and the like
-		var err error
-		if dir, err = dir.Dir(name); err != nil {
-			return err
-		}
-	}
-	out, err := dir.Open(names[len(names)-1], disk.CreateNew)
+	out, err := dir.Open(f.Path[strings.LastIndex(f.Path, "/")+1:], disk.CreateNew)
 	if err != nil {
 		return err
 	}

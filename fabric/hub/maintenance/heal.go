@@ -13,6 +13,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/manifest"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/pack"
 )
 
 // healState is what the collector remembers about bad packs, so that it reads the index once when a pack goes bad
@@ -49,7 +50,10 @@ func (c *Collector) Heal(ctx context.Context) (Damage, error) {
 		*h = healState{}
 	case gen != h.gen || !slices.Equal(numbers(bad), h.packs) || len(h.wanted) == 0 && len(h.seen) == c.cfg.MaxListed:
 		*h = healState{packs: numbers(bad), gen: gen, unread: map[storage.Ref]bool{}, seen: map[storage.Ref]bool{}}
-		err = c.survey(ctx, bad)
+		var healed bool
+		if healed, err = c.healByOwnIndex(ctx, bad); err == nil && !healed {
+			err = c.survey(ctx, bad)
+		}
 	}
 	if err == nil {
 		err = c.askSpokes(ctx)
@@ -60,6 +64,46 @@ func (c *Collector) Heal(ctx context.Context) (Damage, error) {
 	}
 	c.scrub.lost.Store(int64(len(h.wanted)))
 	return Damage{len(h.wanted), h.files}, nil
+}
+
+// fewPacks is up to how many bad packs are healed by their own indexes. Beyond that, a survey is the smaller part of the work.
+const fewPacks = 256
+
+// healByOwnIndex heals packs whose index is intact, and reports whether all their blobs are now in other packs. It reads
+// nothing else of the namespace, and so copies garbage too.
+func (c *Collector) healByOwnIndex(ctx context.Context, bad []namespace.Pack) (healed bool, err error) {
+	if len(bad) > fewPacks {
+		return false, nil
+	}
+	var all []storage.Ref
+	for _, p := range bad {
+		entries, err := pack.ReadIndex(ctx, c.deps.Bucket, p.Key, p.Size)
+		if err != nil {
+			return false, unlessDamaged(err)
+		}
+		for _, e := range entries {
+			all = append(all, e.Ref)
+		}
+	}
+	if all = group.Unhealed(c.deps.State, all); len(all) == 0 {
+		return true, nil
+	}
+	err = c.copyReadable(ctx, all)
+	if errors.Is(err, storage.ErrInvalid) { // a manifest node is garbage, and its children are gone
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	left := group.Unhealed(c.deps.State, all)
+	if len(left) > 0 && len(left) <= c.cfg.Batch {
+		c.deps.Recover(ctx, left)
+		left = group.Unhealed(c.deps.State, left)
+	}
+	if len(left) == 0 {
+		c.deps.Slog.Info("pack repair complete: all referenced blobs recovered", "blobs", len(all))
+	}
+	return len(left) == 0, ctx.Err()
 }
 
 // survey finds the files that need bad packs, and their blobs in those packs.
