@@ -155,9 +155,10 @@ func TestTheHubCacheSurvivesARestart(t *testing.T) {
 	}{{64 << 20, true}, {64 << 20, false}, {0, true}} {
 		cfg.Cache.Bytes = step.size
 		o = operate(t, cfg)
-		fs := o.cold()
 		before := o.hub.Requests().Gets
-		has(t, fs, "f", content)
+		for range 2 { // the second read fills the cache
+			has(t, o.cold(), "f", content)
+		}
 		gets := o.hub.Requests().Gets - before
 		o.stop()
 		if step.fromBucket != (gets > 0) || (cacheOnDisk(cfg.Data) > 0) != (step.size > 0) {
