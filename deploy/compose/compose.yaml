@@ -1,4 +1,4 @@
-# A hub on MinIO, two spokes and monitoring, for a trial on one machine. See docs/operate/install.md.
+# A hub on an S3 store, two spokes and monitoring, for a trial on one machine. See docs/operate/install.md.
 name: spokefs
 
 x-spokefs: &spokefs
@@ -17,16 +17,16 @@ x-spoke: &spoke
   stop_grace_period: 90s
 
 services:
-  minio:
-    image: ${MINIO_IMAGE:-minio/minio}
-    entrypoint: [sh, -c, mkdir -p /data/packs && exec minio server /data]
+  store:
+    image: ${STORE_IMAGE:-versity/versitygw:v1.8.0}
+    entrypoint: [sh, -c, "mkdir -p /data/packs && exec versitygw --quiet --port :9000 posix /data"]
     environment:
-      MINIO_ROOT_USER: spokefs
-      MINIO_ROOT_PASSWORD: ${BUCKET_PASSWORD:?set it to a password of at least 8 characters}
-    volumes: [minio:/data]
+      ROOT_ACCESS_KEY_ID: spokefs
+      ROOT_SECRET_ACCESS_KEY: ${BUCKET_PASSWORD:?set it to a password of at least 8 characters}
+    volumes: [store:/data]
     restart: unless-stopped
 
-  # It exits and is started again until MinIO answers.
+  # It exits and is started again until the store answers.
   hub:
     <<: *spokefs
     command: [hub, run, /etc/spokefs/hub.toml, --provision, /etc/spokefs/provision.toml]
@@ -39,7 +39,7 @@ services:
       - tokens:/run/spokefs
       - ./hub.toml:/etc/spokefs/hub.toml:ro
       - ./provision.toml:/etc/spokefs/provision.toml:ro
-    depends_on: [minio]
+    depends_on: [store]
     restart: unless-stopped
     stop_grace_period: 90s
 
@@ -92,7 +92,7 @@ services:
     restart: unless-stopped
 
 volumes:
-  minio:
+  store:
   hub:
   tokens:
   east:

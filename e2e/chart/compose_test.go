@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -33,7 +34,8 @@ func TestComposeFile(t *testing.T) {
 		for _, volume := range service.Get("volumes").Strings() {
 			source, _, _ := strings.Cut(volume, ":")
 			_, declared := file.Get("volumes").Map()[source]
-			if _, err := os.Stat(filepath.Join(composeDir, source)); strings.HasPrefix(source, ".") && err != nil || !strings.HasPrefix(source, ".") && !declared {
+			if _, err := os.Stat(filepath.Join(composeDir, source)); strings.HasPrefix(source, ".") && err != nil ||
+				!strings.HasPrefix(source, ".") && !declared {
 				t.Errorf("%s mounts %s, which does not exist", name, source)
 			}
 		}
@@ -59,7 +61,6 @@ type composition struct {
 	dir       string
 	services  map[string]Value
 	addresses map[string]string // by SERVICE:PORT
-	minio     *harness.MinIO
 }
 
 func (c *composition) address(servicePort string) string {
@@ -76,7 +77,7 @@ var quotedAddress = regexp.MustCompile(`"[a-z]*:\d+"`)
 // command returns the command of a service, or another one in its container.
 func (c *composition) command(name string, args ...string) *exec.Cmd {
 	service := c.services[name]
-	paths := []string{"http://minio:9000", c.minio.Endpoint}
+	paths := []string{"http://store:9000", "http://" + c.address("store:9000"), "--port :9000", "--port " + c.address("store:9000")}
 	files := map[string]string{}
 	for _, volume := range service.Get("volumes").Strings() {
 		parts := strings.Split(volume, ":")
@@ -99,14 +100,17 @@ func (c *composition) command(name string, args ...string) *exec.Cmd {
 	binary, err := harness.Binary()
 	must(c.t, err)
 	cmd := exec.CommandContext(c.t.Context(), binary)
+	if entry := service.Get("entrypoint").Strings(); len(entry) > 0 {
+		cmd, args = exec.CommandContext(c.t.Context(), entry[0]), entry[1:]
+	}
 	for _, arg := range args {
 		cmd.Args = append(cmd.Args, translate(arg))
 	}
-	cmd.Env = []string{"AWS_EC2_METADATA_DISABLED=true", "HOME=" + c.dir}
-	credentials := map[string]string{"AWS_ACCESS_KEY_ID": c.minio.Access, "AWS_SECRET_ACCESS_KEY": c.minio.Secret}
+	path := filepath.Dir(os.Getenv("SPOKEFS_VERSITYGW")) + ":" + os.Getenv("PATH")
+	cmd.Env = []string{"AWS_EC2_METADATA_DISABLED=true", "HOME=" + c.dir, "PATH=" + path}
 	for key, value := range service.Get("environment").Map() {
-		if credentials[key] != "" {
-			value = Value{credentials[key]}
+		if strings.HasPrefix(value.String(), "${BUCKET_PASSWORD") {
+			value = Value{"a password"}
 		}
 		cmd.Env = append(cmd.Env, key+"="+translate(value.String()))
 	}
@@ -135,10 +139,21 @@ func (c *composition) start(name string) <-chan struct{} {
 }
 
 func TestComposeServicesAsProcesses(t *testing.T) {
+	if os.Getenv("SPOKEFS_VERSITYGW") == "" {
+		harness.Lacking(t, errors.New("SPOKEFS_VERSITYGW does not name versitygw; e2e/tools.sh builds it"))
+	}
 	dir, err := os.MkdirTemp("", "compose") // short, for the admin sockets
 	must(t, err)
 	t.Cleanup(func() { os.RemoveAll(dir) })
-	c := &composition{t, dir, readYAML(t, "compose.yaml").Get("services").Map(), map[string]string{}, harness.OpenMinIO(t)}
+	c := &composition{t, dir, readYAML(t, "compose.yaml").Get("services").Map(), map[string]string{}}
+	c.start("store")
+	harness.Eventually(t, "the store listens", func() error {
+		conn, err := net.Dial("tcp", c.address("store:9000"))
+		if err == nil {
+			conn.Close()
+		}
+		return err
+	})
 	joins := map[string]<-chan struct{}{"east": c.start("join-east"), "west": c.start("join-west")} // before there is a token
 	c.start("hub")
 	for spoke, joined := range joins {
@@ -152,7 +167,8 @@ func TestComposeServicesAsProcesses(t *testing.T) {
 		})
 		c.start(spoke)
 	}
-	for _, target := range readYAML(t, "prometheus.yml").Get("scrape_configs").List()[0].Get("static_configs").List()[0].Get("targets").Strings() {
+	for _, target := range readYAML(t, "prometheus.yml").Get("scrape_configs").List()[0].Get("static_configs").List()[0].Get(
+		"targets").Strings() {
 		harness.Eventually(t, target+" is ready", func() error {
 			resp, err := http.Get("http://" + c.address(target) + "/readyz")
 			if err == nil && resp.Body.Close() == nil && resp.StatusCode != http.StatusOK {
@@ -167,7 +183,8 @@ func TestComposeServicesAsProcesses(t *testing.T) {
 	key := regexp.MustCompile(`=(\S+)\n.*=(\S+)`).FindStringSubmatch(string(out))
 	client := func(spoke string) *s3.Client { return harness.S3("http://"+c.address(spoke+":9000"), key[1], key[2]) }
 	harness.Eventually(t, "east accepts the new key", func() error {
-		_, err := client("east").PutObject(t.Context(), &s3.PutObjectInput{Bucket: new("main"), Key: new("note"), Body: strings.NewReader("hello")})
+		_, err := client("east").PutObject(t.Context(),
+			&s3.PutObjectInput{Bucket: new("main"), Key: new("note"), Body: strings.NewReader("hello")})
 		return err
 	})
 	var object *s3.GetObjectOutput
