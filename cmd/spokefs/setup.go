@@ -277,6 +277,7 @@ func (c *spokeJoin) Run(ctx context.Context) error {
 		}
 	}
 	o := setup.SpokeOptions{Layout: c.layout(setup.Spoke), Mounts: c.Mount, NFS: c.NFS, S3: c.S3, Cache: c.Cache, Encrypt: c.Encrypt}
+	o.Service = !c.Foreground && o.HasService()
 	r, err := setup.JoinSpoke(ctx, o, c.Token, node.Host(c.logger()))
 	if err != nil {
 		return err

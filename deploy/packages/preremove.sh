@@ -5,6 +5,7 @@ case $1 in
 remove | 0) # dpkg and rpm say it differently
 	if [ -d /run/systemd/system ]; then
 		systemctl disable --now spokefs-spoke.service spokefs-hub.service || true
+		systemctl stop spokefs-keeper.service || true
 	fi
 	;;
 esac

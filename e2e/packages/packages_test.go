@@ -39,7 +39,8 @@ func TestDist(t *testing.T) {
 	t.Parallel()
 	dist := t.TempDir()
 	run(t, repo, []string{"VERSION=v1.2.3"}, "deploy/packages/dist.sh", dist, runtime.GOARCH)
-	if sums := run(t, dist, nil, "sha256sum", "--check", "SHA256SUMS"); !regexp.MustCompile(`(?m)^spokefs-1.2.3-1.\w+.rpm: OK$`).MatchString(sums) {
+	if sums := run(t, dist, nil,
+		"sha256sum", "--check", "SHA256SUMS"); !regexp.MustCompile(`(?m)^spokefs-1.2.3-1.\w+.rpm: OK$`).MatchString(sums) {
 		t.Errorf("no .rpm among\n%s", sums)
 	}
 
@@ -73,10 +74,11 @@ func TestDist(t *testing.T) {
 }
 
 // Each of these settings makes systemd give a service its own mount namespace, or hides /dev/fuse from it.
-var hidesMounts = regexp.MustCompile(`(?m)^(Private\w+|Protect\w+|\w+Paths|TemporaryFileSystem|Mount\w+|Root\w+|ProcSubset|DynamicUser|LogNamespace|\w+Credential\w*)=`)
+var hidesMounts = regexp.MustCompile(
+	`(?m)^(Private\w+|Protect\w+|\w+Paths|TemporaryFileSystem|Mount\w+|Root\w+|ProcSubset|DynamicUser|LogNamespace|\w+Credential\w*)=`)
 
 func TestTheSpokesUnitKeepsItsMountsVisible(t *testing.T) {
-	for unit, hides := range map[string]bool{"spokefs-spoke.service": false, "spokefs-hub.service": true} {
+	for unit, hides := range map[string]bool{"spokefs-spoke.service": false, "spokefs-keeper.service": false, "spokefs-hub.service": true} {
 		text, err := os.ReadFile(filepath.Join(repo, "deploy/packages", unit))
 		if found := hidesMounts.FindAll(text, -1); err != nil || (len(found) > 0) != hides {
 			t.Errorf("%s has %q, %v", unit, found, err)

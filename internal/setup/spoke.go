@@ -27,7 +27,12 @@ type SpokeOptions struct {
 	NFS, S3 string
 	Cache   config.Size
 	Encrypt bool
+	// Service means that systemd will run the node, and a mount keeper beside it.
+	Service bool
 }
+
+// keeperSocket is where the keeper's unit listens.
+const keeperSocket = "/run/spokefs/keeper.sock"
 
 // JoinSpoke prepares a spoke node, and joins it to the hub that issued the token. A data directory that has already
 // joined that spoke does not use the token again, so a set-up that failed after the join can be repeated with it.
@@ -78,8 +83,12 @@ func (o SpokeOptions) text(mounts []config.FUSEMount) string {
 	if o.Cache.Bytes > 0 {
 		cache = o.Cache.String()
 	}
+	keeper := ""
+	if o.Service {
+		keeper = keeperSocket
+	}
 	d := newDocument("spoke join")
-	d.table("[spoke]", "data", o.Data, "cache", cache)
+	d.table("[spoke]", "data", o.Data, "cache", cache, "mount_keeper", keeper)
 	if o.Encrypt {
 		d.WriteString("encrypt = true\n")
 	}

@@ -38,6 +38,7 @@ type frontEnds struct {
 
 	mu        sync.Mutex // guards the fields below
 	mounts    []*fuse.Mount
+	handOver  bool             // close leaves the mounts to the keeper
 	endpoints []admin.Endpoint // other than mounts
 }
 
@@ -113,15 +114,26 @@ func (f *frontEnds) run(name string, serve func(ctx context.Context) error) {
 	})
 }
 
-// close stops the front ends. Mounts go first, so that the kernel can write back its dirty pages.
-func (f *frontEnds) close(ctx context.Context) error {
+// leaveToKeeper decides whether close hands the mounts over, and reports whether there are any that it will.
+func (f *frontEnds) leaveToKeeper(ctx context.Context) bool {
 	f.keeper.endRetries()
 	handOver := f.keeper.leave(ctx)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.handOver = handOver
+	return handOver && slices.ContainsFunc(f.mounts, func(m *fuse.Mount) bool {
+		_, kept := m.Kept()
+		return kept
+	})
+}
+
+// close stops the front ends, after leaveToKeeper. Mounts go first, so that the kernel can write back its dirty pages.
+func (f *frontEnds) close(ctx context.Context) error {
 	f.mu.Lock()
 	var errs []error
 	var handing sync.WaitGroup
 	for _, m := range slices.Backward(f.mounts) {
-		if _, kept := m.Kept(); kept && handOver {
+		if _, kept := m.Kept(); kept && f.handOver {
 			handing.Go(func() { m.HandOver(ctx) })
 			continue
 		}

@@ -262,6 +262,11 @@ func (p *Process) Close(ctx context.Context) error {
 		p.admin.stop()
 	}
 	if p.frontEnds != nil {
+		brief, cancel := context.WithTimeout(ctx, stopPatience)
+		defer cancel()
+		if p.frontEnds.leaveToKeeper(brief) { // the mounts wait for a successor
+			ctx = brief
+		}
 		errs = append(errs, p.frontEnds.close(ctx))
 	}
 	defer p.keeper.close()

@@ -12,10 +12,9 @@ const (
 	leastProgress = 256 << 10
 )
 
-// stopContext returns the context of Close, which ends once publishing makes no progress. A spoke with a keeper expects a
-// successor, for which its mounts wait, so it takes no longer than stopPatience.
+// stopContext returns the context of Close, which ends once publishing makes no progress.
 func (p *Process) stopContext(ctx context.Context) (context.Context, context.CancelFunc) {
-	if p.remote == nil || p.keeper != nil {
+	if p.remote == nil {
 		return context.WithTimeout(ctx, stopPatience)
 	}
 	hubs := append(p.spoke.FurtherHubs(), p.remote)

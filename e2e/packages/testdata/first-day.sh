@@ -11,7 +11,7 @@ dpkg --install --no-triggers /tmp/spokefs.deb
 [ "$(spokefs --version)" = "spokefs v1.2.3" ]
 ls /usr/share/man/man1/spokefs-hub-init.1.gz /usr/share/bash-completion/completions/spokefs /usr/share/doc/spokefs/docs/getting-started.md
 [ -x /usr/share/spokefs/slurm/spokefs-prolog ]
-problems=$(systemd-analyze verify --man=no /usr/lib/systemd/system/spokefs-{hub,spoke}.service 2>&1)
+problems=$(systemd-analyze verify --man=no /usr/lib/systemd/system/spokefs-{hub,spoke,keeper}.service 2>&1)
 fails grep spokefs <<<"$problems"
 
 umask 077
@@ -25,6 +25,12 @@ setpriv --reuid 1000 --regid 1000 --clear-groups dd if=/usr/bin/dpkg of=/mnt/mai
 spokefs cat main:/file | cmp - /usr/bin/dpkg
 spokefs config check
 systemctl reload spokefs-hub spokefs-spoke
+
+# A file stays open while the spoke restarts.
+exec 3</mnt/main/file
+systemctl restart spokefs-spoke 3<&-
+cmp - /usr/bin/dpkg <&3
+exec 3<&-
 
 # An entry of a private fstab, mounted by mount(8) through the helper.
 mkdir "/mnt/from fstab"
