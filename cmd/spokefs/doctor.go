@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/spokefs/spokefs/cmd/spokefs/internal/doctor"
@@ -120,6 +121,7 @@ func (c *configCheck) Run() error {
 type supportCmd struct {
 	configFiles
 	output
+	Data   string   `type:"path" default:"${data}" help:"The data directory of 'spokefs up'. Its nodes are included if no config file is named."`
 	Log    []string `sep:"none" placeholder:"FILE" help:"Also include the end of this log file. May be repeated. The journal of the systemd services is always included."`
 	Output string   `short:"o" type:"path" placeholder:"FILE" help:"Where to write the bundle; it must not exist. Default: spokefs-support-TIME.tar.gz."`
 }
@@ -137,6 +139,9 @@ func (c *supportCmd) Run(ctx context.Context) error {
 		c.Output = "spokefs-support-" + time.Now().UTC().Format("20060102T150405Z") + ".tar.gz"
 	}
 	o := support.Options{Version: version(), Configs: c.files(), Logs: c.Log}
+	if _, err := os.Stat(socketOf(filepath.Join(c.Data, "hub"))); err == nil && len(c.Files) == 0 {
+		o.Up = c.Data
+	}
 	for _, role := range []setup.Role{setup.Hub, setup.Spoke} {
 		if setup.DefaultLayout(role).HasService() {
 			o.Units = append(o.Units, role.Unit())

@@ -32,8 +32,9 @@ func TestOperatingFromALaptop(t *testing.T) {
 	var urls []string
 	for i := 1; i <= 3; i++ {
 		urls = append(urls, sh.addr())
-		sh.write(fmt.Sprint(i, ".toml"), "[hub]\nname = 'hub-%d'\ndata = '~/hub-%[1]d'\nlisten = %q\ncluster = %q\nbucket.path = '~/bucket'\n"+
-			"[hub.api]\nlisten = %q\noidc = {issuer = %q, client_id = 'spokefs'}\n", i, sh.addr(), sh.addr(), urls[i-1], provider.URL)
+		sh.write(fmt.Sprint(i, ".toml"),
+			"[hub]\nname = 'hub-%d'\ndata = '~/hub-%[1]d'\nlisten = %q\ncluster = %q\nbucket.path = '~/bucket'\n"+
+				"[hub.api]\nlisten = %q\noidc = {issuer = %q, client_id = 'spokefs'}\n", i, sh.addr(), sh.addr(), urls[i-1], provider.URL)
 	}
 	first := sh.start("hub 1.toml")
 	fingerprint := regexp.MustCompile(`sha256:\w+`).FindString(first.await("ready\n"))
@@ -69,6 +70,7 @@ func TestOperatingFromALaptop(t *testing.T) {
 	for i := 1; i <= 3; i++ {
 		sh.run(fmt.Sprintf("snapshot create data local-%d --socket hub-%[1]d", i))
 	}
+	laptop.fails("pin data:/", "at which site? Pass --node with a spoke (west)")
 	laptop.prints("pin data:/ --node west", "1 files (5 B) are cached and pinned")
 	expect(sh, "", "warm list --socket spoke", true, "pin")
 	expect(laptop, "", "cat data:/a --node west", true, "hello")

@@ -81,11 +81,10 @@ func (c *namespaceList) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	addUsage(ctx, c.node(), &s)
 	rows := [][]string{{"NAMESPACE", "ID", "BYTES", "FILES"}}
 	for _, n := range s.Namespaces {
-		rows = append(rows, []string{
-			n.Name, fmt.Sprintf("%#x", n.ID), size(n.Usage.Bytes - n.Usage.FreeBytes), fmt.Sprint(n.Usage.Inodes - n.Usage.FreeInodes),
-		})
+		rows = append(rows, append([]string{n.Name, fmt.Sprintf("%#x", n.ID)}, usageCells(n.Usage)...))
 	}
 	tenants, list := namespaceTenants(ctx, c.node(), &s), each(s.Namespaces, namespaceJSON)
 	for i, n := range s.Namespaces {

@@ -49,6 +49,7 @@ func (c *statusCmd) gather(ctx context.Context) (s fullStatus, err error) {
 	if s.Status, err = c.spokeNode().Status(ctx); err != nil {
 		return s, err
 	}
+	addUsage(ctx, c.spokeNode(), &s.Status)
 	hub := s.Status
 	if s.Link != nil { // 'spokefs up' runs a hub beside the spoke
 		if hub, err = c.node().Status(ctx); err != nil {
@@ -193,10 +194,8 @@ func printNamespaces(all []admin.Namespace) {
 		case n.Voters > 1:
 			state = strings.TrimSpace("led by " + n.Leader + " " + state)
 		}
-		rows = append(rows, []string{
-			n.Name, state, fmt.Sprint(len(n.Sessions)), fmt.Sprintf("%d (%s)", n.Dirty, size(n.Bytes)), fmt.Sprint(n.Parked),
-			size(n.Usage.Bytes - n.Usage.FreeBytes), fmt.Sprint(n.Usage.Inodes - n.Usage.FreeInodes),
-		})
+		row := []string{n.Name, state, fmt.Sprint(len(n.Sessions)), fmt.Sprintf("%d (%s)", n.Dirty, size(n.Bytes)), fmt.Sprint(n.Parked)}
+		rows = append(rows, append(row, usageCells(n.Usage)...))
 	}
 	table(rows)
 	for _, n := range all {

@@ -78,6 +78,12 @@ func TestUp(t *testing.T) {
 		}
 		sh.prints("status", nfs)
 		sh.prints("spoke list", "up-spoke")
+		if first {
+			sh.prints("support-bundle --json -o bundle.tgz", "up-hub/portals.json")
+			if _, row, _ := strings.Cut(sh.run("status"), "FILES\n"); !regexp.MustCompile(`^main .* [45]\n`).MatchString(row) {
+				t.Errorf("the spoke's status does not count the files:\n%s", row)
+			}
+		}
 		must(t, up.stop(syscall.SIGINT))
 		if left, err := os.ReadDir(mount); err != nil || len(left) > 0 {
 			t.Errorf("still mounted: %v, %v", left, err)

@@ -58,9 +58,30 @@ func physicalPath(name string) string {
 	return name
 }
 
+// checkSiteIsNamed keeps somebody who is logged in to a hub with spokes from filling the hub's own cache by mistake.
+func (a subtreeArg) checkSiteIsNamed(ctx context.Context) error {
+	if hub, _ := a.remote(); hub == nil || a.Node != "" {
+		return nil
+	}
+	spokes, _ := a.node().Spokes(ctx) // the command itself reports a hub that cannot be reached
+	var names []string
+	for _, s := range spokes {
+		if !s.Revoked {
+			names = append(names, s.Name)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return fmt.Errorf("at which site? Pass --node with a spoke (%s), or with a hub node for the hub's own cache", strings.Join(names, ", "))
+}
+
 // start starts a job and, unless detach is set, follows it to its end.
 func (a subtreeArg) start(ctx context.Context, r admin.WarmRequest, detach bool) (err error) {
 	if r.Subtree, err = a.subtree(ctx); err != nil {
+		return err
+	}
+	if err := a.checkSiteIsNamed(ctx); err != nil {
 		return err
 	}
 	job, err := a.spokeNode().Warm(ctx, r)

@@ -486,6 +486,11 @@ func (c *Client) Drain(ctx context.Context) (Drained, error) {
 	return call[Drained](ctx, c, "POST /v1/drain", nil, struct{}{})
 }
 
+// Usage asks the node's hub how much a namespace holds.
+func (c *Client) Usage(ctx context.Context, namespace string) (fabric.Usage, error) {
+	return call[fabric.Usage](ctx, c, "GET /v1/usage", url.Values{"namespace": {namespace}}, nil)
+}
+
 // PublishWrites returns when the hub has the node's writes to a namespace, or with "" to all.
 func (c *Client) PublishWrites(ctx context.Context, namespace string) error {
 	return c.do(ctx, "POST /v1/publish", nil, namespace, nil)

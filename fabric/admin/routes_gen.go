@@ -683,6 +683,13 @@ func addRoutes(mux *http.ServeMux, node Node) {
 		})
 	}
 	if n, ok := implementer[interface {
+		Usage(ctx context.Context, namespace string) (fabric.Usage, error)
+	}](node); ok {
+		answer(mux, "GET /v1/usage", func(r *http.Request) (any, error) {
+			return n.Usage(r.Context(), r.URL.Query().Get("namespace"))
+		})
+	}
+	if n, ok := implementer[interface {
 		PublishWrites(ctx context.Context, namespace string) error
 	}](node); ok {
 		post(mux, "POST /v1/publish", func(ctx context.Context, arg string) (any, error) {

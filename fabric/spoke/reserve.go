@@ -15,8 +15,17 @@ func (v *view) StatFSAt(ctx context.Context, ino fabric.Ino) (fabric.Usage, erro
 	}
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
-	return callHub(ctx, v.s.strict(), func(ctx context.Context, ss *session) (fabric.Usage, error) {
-		return ss.link.Hub.StatFS(ctx, ino.Live())
+	return v.s.usageAt(ctx, ino.Live())
+}
+
+// Usage asks the hub how much the namespace holds.
+func (s *Spoke) Usage(ctx context.Context) (fabric.Usage, error) {
+	return s.usageAt(ctx, fabric.RootIno)
+}
+
+func (s *Spoke) usageAt(ctx context.Context, dir fabric.Ino) (fabric.Usage, error) {
+	return callHub(ctx, s.strict(), func(ctx context.Context, ss *session) (fabric.Usage, error) {
+		return ss.link.Hub.StatFS(ctx, dir)
 	})
 }
 

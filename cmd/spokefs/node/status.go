@@ -2,9 +2,11 @@ package node
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"time"
 
+	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/hubnode"
 	"github.com/spokefs/spokefs/internal/monitor/health"
@@ -23,6 +25,15 @@ func (p *Process) briefStatus(ctx context.Context) admin.Status {
 
 func (p *Process) snapshot(ctx context.Context) *metrics.Snapshot {
 	return &metrics.Snapshot{Status: p.briefStatus(ctx), Ops: p.monitor.meter.Counts()}
+}
+
+// Usage implements ops.Node.
+func (p *Process) Usage(ctx context.Context, namespace string) (fabric.Usage, error) {
+	sp := p.spoke.Namespaces()[namespace]
+	if sp == nil {
+		return fabric.Usage{}, fmt.Errorf("namespace %q: %w", namespace, fabric.NotExist)
+	}
+	return sp.Usage(ctx)
 }
 
 // prefetchTimeout bounds how long a status waits for the figures of busy prefetch engines.

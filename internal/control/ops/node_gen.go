@@ -215,6 +215,8 @@ type Node interface {
 	Revoke(ctx context.Context, spoke string) error
 	// Drain prepares a spoke node's removal.
 	Drain(ctx context.Context) (admin.Drained, error)
+	// Usage asks the node's hub how much a namespace holds.
+	Usage(ctx context.Context, namespace string) (fabric.Usage, error)
 	// PublishWrites returns when the hub has the node's writes to a namespace, or with "" to all.
 	PublishWrites(ctx context.Context, namespace string) error
 	// Tenants lists the tenants. A tenant's user sees only that tenant.

@@ -106,6 +106,15 @@ func spokeOps() []Op {
 			},
 		},
 		{
+			Call: "Usage(namespace string) fabric.Usage",
+			Doc:  "asks the node's hub how much a namespace holds.",
+			Rule: gateway.Rule{
+				Route: "GET /v1/usage", Action: "namespace.usage",
+				Role: viewer, PerNamespace: true, At: gateway.AnyNode,
+				Parse: gateway.NamespaceParameter,
+			},
+		},
+		{
 			Call: "PublishWrites(namespace string)",
 			Doc:  `returns when the hub has the node's writes to a namespace, or with "" to all.`,
 			Rule: gateway.Rule{

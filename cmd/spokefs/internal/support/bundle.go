@@ -40,6 +40,7 @@ const (
 type Options struct {
 	Version string
 	Configs []string // the nodes' config files
+	Up      string   // the data directory of 'spokefs up', whose nodes have no config files
 	Logs    []string // log files
 	Units   []string // systemd units, whose journal is included
 }
@@ -79,6 +80,11 @@ func Write(ctx context.Context, w io.Writer, o Options, h host.Host) (names []st
 	c.addMachine()
 	for i, file := range o.Configs {
 		c.addNode(ctx, fmt.Sprintf("node-%d/", i+1), file)
+	}
+	for _, role := range []string{"hub", "spoke"} {
+		if data := filepath.Join(o.Up, role); o.Up != "" {
+			c.askNode(ctx, "up-"+role+"/", data, role == "hub")
+		}
 	}
 	c.addJSON("doctor.json", doctor.Check(doctor.Gather(ctx, o.Configs, h)), nil)
 	for i, file := range o.Logs {
@@ -135,10 +141,14 @@ func (c *collector) addNode(ctx context.Context, dir, file string) {
 	text, err := describeConfig(file, os.Getenv, &c.redactor)
 	c.add(dir+"config.toml", "# "+file+"\n"+text, err)
 	cfg, _ := config.Load(file) // the doctor reports the error; an invalid file may still name the data directory
-	if cfg.Hub == nil && cfg.Spoke == nil {
-		return
+	if cfg.Hub != nil || cfg.Spoke != nil {
+		c.askNode(ctx, dir, cfg.DataDir(), cfg.Hub != nil)
 	}
-	socket := filepath.Join(cfg.DataDir(), "admin.sock")
+}
+
+// askNode adds what the running node with a data directory says about itself.
+func (c *collector) askNode(ctx context.Context, dir, data string, isHub bool) {
+	socket := filepath.Join(data, "admin.sock")
 	node := admin.Dial(socket)
 	ask := func(name string, question func(context.Context) (any, error)) {
 		ctx, cancel := context.WithTimeout(ctx, askTimeout)
@@ -154,7 +164,7 @@ func (c *collector) addNode(ctx context.Context, dir, file string) {
 	ask("jobs.json", func(ctx context.Context) (any, error) { return node.Jobs(ctx) })
 	ask("warm.json", func(ctx context.Context) (any, error) { return node.WarmJobs(ctx) })
 	ask("goroutines.txt", func(ctx context.Context) (any, error) { return goroutines(ctx, socket) })
-	if cfg.Hub != nil {
+	if isHub {
 		ask("nodes.json", func(ctx context.Context) (any, error) { return node.Members(ctx) })
 		ask("portals.json", func(ctx context.Context) (any, error) { return node.Portals(ctx) })
 		ask("spokes.json", func(ctx context.Context) (any, error) { return node.Spokes(ctx) })
