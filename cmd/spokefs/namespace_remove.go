@@ -14,7 +14,7 @@ type namespaceRemove struct {
 	output
 	Name  string `arg:"" help:"The namespace."`
 	Force bool   `help:"Also remove the portals that export it. Without this flag, the command refuses while there are any."`
-	Purge bool   `help:"Also delete its objects from the bucket. No backup can bring it back then."`
+	Purge bool   `help:"Also delete its objects from the bucket, and have every spoke confirm that it has deleted its copies. No backup can bring it back then."`
 }
 
 // Help is shown by --help.
@@ -41,5 +41,8 @@ func (c *namespaceRemove) Run(ctx context.Context) error {
 	}
 	return c.show(r, func() {
 		printf("removed namespace %s; its %d objects (%s) under %s %s the bucket\n", c.Name, r.Objects, size(r.Bytes), r.Prefix, fate)
+		if r.Purging > 0 {
+			printf("%d spokes are deleting their copies; 'spokefs residency show %s' says which have confirmed\n", r.Purging, c.Name)
+		}
 	})
 }

@@ -41,6 +41,8 @@ type RemovedNamespace struct {
 	Purged  bool   `json:"purged"` // false: the objects stay in the bucket
 	Objects int    `json:"objects"`
 	Bytes   int64  `json:"bytes"`
+	// Purging is how many spokes are to confirm that they have deleted it too. Residency shows which have.
+	Purging int `json:"purging,omitempty"`
 }
 
 type namespaceCreator interface {

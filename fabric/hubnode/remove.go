@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"golang.org/x/sync/errgroup"
 
@@ -45,6 +46,12 @@ func (a Admin) RemoveNamespace(ctx context.Context, r admin.NamespaceRemoval) (o
 	if err != nil {
 		return out, err
 	}
+	barred := false
+	if r.Purge {
+		if barred, err = a.barAllSpokes(ctx, op, r); err != nil {
+			return out, err
+		}
+	}
 	c := system.Command{RemoveNamespace: &system.Removal{Name: r.Name, ID: n.Info.ID, Force: r.Force}}
 	if _, err := h.change(ctx, op, c); err != nil {
 		return out, err
@@ -54,6 +61,9 @@ func (a Admin) RemoveNamespace(ctx context.Context, r admin.NamespaceRemoval) (o
 	err = cmp.Or(h.serveAll(ctx), h.refresh(ctx))
 	if err == nil && r.Purge { // a restore must not bring back a namespace whose content is gone
 		err = h.recordAccessChange(ctx, c)
+	}
+	if err == nil && barred {
+		out.Purging, err = a.discardEverywhere(ctx, op, &n)
 	}
 	if err == nil {
 		err = h.sweep(ctx, &out)
@@ -118,6 +128,7 @@ func (h *Hub) dropRemoved() error {
 	entries, err := all.List()
 	for _, e := range entries {
 		if system.WasRemoved(v, e.Name) {
+			h.purgeCacheLocked(e.Name)
 			errs = append(errs, all.RemoveAll(e.Name))
 		}
 	}
@@ -125,6 +136,18 @@ func (h *Hub) dropRemoved() error {
 		h.removalsSeen.Store(count)
 	}
 	return err
+}
+
+// purgeCacheLocked deletes what this node has cached of a removed namespace, unless a new one already uses that name. The
+// caller holds h.opening.
+func (h *Hub) purgeCacheLocked(localName string) {
+	name, _, _ := strings.Cut(localName, ".")
+	if h.cache == nil || h.cacheStores[name] != nil {
+		return
+	}
+	if err := h.cache.Purge(name); err != nil {
+		h.slog.Error("cannot delete the cache of a removed namespace", "namespace", name, "err", err)
+	}
 }
 
 // stopServingLocked ends a namespace's sessions and closes its group. The caller holds h.opening.

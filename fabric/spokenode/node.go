@@ -172,7 +172,7 @@ func (s *Node) attach(ctx context.Context, name string, generation uint64) error
 	if err != nil {
 		return err
 	}
-	if err := enterGeneration(dir, generation); err != nil {
+	if err := s.enterGeneration(name, dir, generation); err != nil {
 		return err
 	}
 	journalDir, err := dir.Dir("journal")

@@ -55,11 +55,14 @@ func (s *Node) detach(name string, a *attached) error {
 	}
 	s.slog.Warn("the namespace was removed at the hub", "namespace", name, "unpublished_files", a.spoke.Status().Dirty)
 	a.spoke.Abandon()
-	return errors.Join(a.closeJournal(context.Background()), forget(a.dir))
+	return errors.Join(a.closeJournal(context.Background()), s.forget(name, a.dir))
 }
 
-// forget deletes what a node has stored about a namespace, except for cached chunks, which are evicted in time.
-func forget(dir disk.Dir) error {
+// forget deletes what a node has stored about a namespace.
+func (s *Node) forget(name string, dir disk.Dir) error {
+	if err := s.purgeCache(name); err != nil { // a broken cache disk must not keep a later namespace from being served
+		s.slog.Error("cannot delete the cache of a removed namespace", "namespace", name, "err", err)
+	}
 	errs := []error{dir.RemoveAll("journal"), dir.RemoveAll(accesslog.SpoolDir)}
 	for _, file := range []string{"ticket", "history", "prefetch"} {
 		errs = append(errs, disk.WriteFile(dir, file, nil))
@@ -68,14 +71,14 @@ func forget(dir disk.Dir) error {
 }
 
 // enterGeneration empties a namespace's directory if it belongs to an earlier namespace of the same name.
-func enterGeneration(dir disk.Dir, generation uint64) error {
+func (s *Node) enterGeneration(name string, dir disk.Dir, generation uint64) error {
 	p, err := disk.ReadFile(dir, "generation")
 	stored, _ := strconv.ParseUint(string(p), 10, 64) // there is no file for generation 0
 	if err != nil || stored == generation {
 		return err
 	}
 	if stored < generation {
-		if err := forget(dir); err != nil {
+		if err := s.forget(name, dir); err != nil {
 			return err
 		}
 	}

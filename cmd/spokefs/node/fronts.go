@@ -95,7 +95,10 @@ func (p *Process) startFrontEnds(ctx context.Context, cfg config.Spoke) error {
 			p.log.Warn("not mounting a portal that a residency rule bars", "portal", m.Portal, "dir", m.Dir)
 			continue
 		}
-		if err := f.mount(m); err != nil {
+		err := f.mount(m)
+		if errors.Is(err, fabric.NotExist) && p.spoke.HasErased() { // the node must run to confirm its purge
+			p.log.Warn("not mounting a portal that does not exist; its namespace may have been purged", "portal", m.Portal, "dir", m.Dir)
+		} else if err != nil {
 			return err
 		}
 	}
