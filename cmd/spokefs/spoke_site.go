@@ -2,6 +2,8 @@ package main
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"strings"
 
 	"github.com/spokefs/spokefs/fabric/admin"
@@ -57,6 +59,7 @@ func (c *spokeDetach) Run(ctx context.Context) error {
 type spokeDrain struct {
 	target
 	output
+	Check bool `help:"Change nothing, and fail if switching the node off now could lose data."`
 }
 
 // Help is shown by --help.
@@ -67,6 +70,9 @@ of other nodes' journals move away. It goes on serving its clients, and takes a 
 
 // Run implements the command.
 func (c *spokeDrain) Run(ctx context.Context) error {
+	if c.Check {
+		return c.check(ctx)
+	}
 	bar := startBar("draining")
 	d, err := c.spokeNode().Drain(ctx)
 	if bar.Stop(); err != nil {
@@ -75,4 +81,41 @@ func (c *spokeDrain) Run(ctx context.Context) error {
 	return c.show(d, func() {
 		printf("handed over %s and published %d files; the node can be stopped\n", size(d.Bytes), d.Files)
 	})
+}
+
+func (c *spokeDrain) check(ctx context.Context) error {
+	s, err := c.spokeNode().Status(ctx)
+	if err != nil {
+		return err
+	}
+	if s.Link == nil {
+		return errors.New("this is a hub node: name a spoke's node with --node or --socket")
+	}
+	risks := onlyAtNode(&s)
+	err = c.show(object{"node": s.Node, "machine": s.Machine, "safe": len(risks) == 0, "risks": orEmpty(risks)}, func() {
+		if len(risks) == 0 {
+			printf("%s on %s has nothing that the hub lacks, and can be switched off\n", s.Node, s.Machine)
+		}
+	})
+	if len(risks) > 0 {
+		return fmt.Errorf("%s on %s has %s; 'spokefs spoke drain' waits for that", s.Node, s.Machine, strings.Join(risks, ", and "))
+	}
+	return err
+}
+
+// onlyAtNode describes what a spoke node has and the hub does not.
+func onlyAtNode(s *admin.Status) (risks []string) {
+	for _, n := range s.Namespaces {
+		if changes := n.Dirty + n.Steps; changes > 0 {
+			risks = append(risks, fmt.Sprintf("%d unpublished changes (%s) in %s", changes, size(n.Bytes), n.Name))
+		}
+	}
+	if s.SiteCache != nil {
+		for _, j := range s.SiteCache.Journals {
+			if j.Orphaned {
+				risks = append(risks, fmt.Sprintf("what may be the only copy of %s's journal of %s", j.Node, j.Namespace))
+			}
+		}
+	}
+	return risks
 }

@@ -208,14 +208,14 @@ func printNamespaces(all []admin.Namespace) {
 
 func printFabric(f *admin.Fabric, now time.Time) {
 	printLine()
-	rows := [][]string{{"HUB NODE", "STATE", "VERSION", "UPTIME", "LEADS"}}
+	rows := [][]string{{"HUB NODE", "STATE", "VERSION", "UPTIME", "LEADS", "MACHINE"}}
 	for _, n := range f.Hubs {
 		rows = append(rows, nodeRow(n, strings.Join(n.Leads, ",")))
 	}
 	table(rows)
 	if len(f.Spokes) > 0 {
 		printLine()
-		rows = [][]string{{"SPOKE NODE", "STATE", "VERSION", "UPTIME", "LEASE", "ROUND TRIP", "LAG", "UNSYNCED", "EGRESS TODAY"}}
+		rows = [][]string{{"SPOKE NODE", "STATE", "VERSION", "UPTIME", "LEASE", "ROUND TRIP", "LAG", "UNSYNCED", "EGRESS TODAY", "MACHINE"}}
 		for _, n := range f.Spokes {
 			rows = append(rows, nodeRow(n, n.Lease, n.RoundTrip.Round(100*time.Microsecond).String(), n.Lag.Round(time.Second).String(),
 				size(n.Unsynced), egress(n.EgressToday, n.EgressLimit)))
@@ -238,6 +238,7 @@ func printFabric(f *admin.Fabric, now time.Time) {
 // nodeRow returns a node's row of a table, with dashes in place of the figures if it did not answer.
 func nodeRow(n admin.FabricNode, figures ...string) []string {
 	cells := append([]string{n.Version, n.Up.Round(time.Second).String()}, figures...)
+	cells = append(cells, n.Machine)
 	for i := range cells {
 		if n.Error != "" || cells[i] == "" {
 			cells[i] = "-"

@@ -100,6 +100,10 @@ func TestLastStepsWaitForClosedFiles(t *testing.T) {
 		if out, err := w.Spokefs(step...); err != nil {
 			t.Fatalf("%s: %v\n%s", step, err, out)
 		}
+		machine, _ := os.Hostname()
+		if out, err := w.Spokefs("spoke", "drain", "--check", "--socket", n.Socket()); err != nil || !bytes.Contains(out, []byte(machine)) {
+			t.Errorf("after %s: %v\n%s", step, err, out)
+		}
 		if left := unpublished(t, n); left > 0 {
 			t.Errorf("after %s, %d changes are only at the spoke", step, left)
 		}

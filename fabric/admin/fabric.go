@@ -20,6 +20,7 @@ type FabricNode struct {
 	Name    string        `json:"name"`  // a hub node, SPOKE/NODE, or a spoke that has no node connected
 	State   string        `json:"state"` // one of the states of a Member
 	Error   string        `json:"error,omitempty"`
+	Machine string        `json:"machine,omitempty"` // its host name, as the node says
 	Version string        `json:"version,omitempty"`
 	Up      time.Duration `json:"up_ns,omitempty"`
 	Leads   []string      `json:"leads,omitempty"` // hub: Raft groups

@@ -13,7 +13,8 @@ import (
 // Status is the observed state of one node, as `spokefs status` shows it.
 type Status struct {
 	Node       string        `json:"node"`
-	Role       string        `json:"role"` // "hub", "spoke" or "hub+spoke"
+	Machine    string        `json:"machine,omitempty"` // its host name
+	Role       string        `json:"role"`              // "hub", "spoke" or "hub+spoke"
 	Version    string        `json:"version"`
 	PID        int           `json:"pid"`
 	Up         time.Duration `json:"up_ns"`

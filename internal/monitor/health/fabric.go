@@ -18,6 +18,9 @@ type Answer struct {
 // maxSpokeFindings bounds the findings that one spoke node can add.
 const maxSpokeFindings = 20
 
+// maxMachine is the length of the longest host name.
+const maxMachine = 253
+
 // Combine makes one view of a fabric. The first of hubs is the node that asked, and must have a status. admitted names
 // the spokes that may connect.
 func Combine(hubs, spokes []Answer, admitted []string) admin.Fabric {
@@ -60,6 +63,7 @@ func (v *view) addHub(a *Answer, members []admin.Member) {
 		return
 	}
 	s, bucket := &a.Status, &v.out.Bucket
+	node.Machine = s.Machine
 	if node.Version, node.Up = s.Version, s.Up; node.State != admin.MemberJoining {
 		node.State = admin.MemberUp // it has answered, perhaps before the next probe
 	}
@@ -104,6 +108,7 @@ func (v *view) addSpoke(a *Answer) {
 	s := a.Status
 	s.Node, s.Members, s.Groups, s.Bucket, s.Namespaces = a.Name, nil, nil, admin.Requests{}, slices.Clone(s.Namespaces)
 	node := admin.FabricNode{Name: a.Name, State: admin.MemberUp, Version: s.Version, Up: s.Up}
+	node.Machine = strings.ToValidUTF8(s.Machine[:min(len(s.Machine), maxMachine)], "")
 	for i := range s.Namespaces {
 		n := &s.Namespaces[i]
 		n.Hub, n.Lost, n.Unconfirmed = nil, 0, false

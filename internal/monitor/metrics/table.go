@@ -15,6 +15,8 @@ var table = []section{nodeMetrics, requestMetrics, cacheMetrics, leaseMetrics, w
 var nodeMetrics = section{"Node", "Every node has these, and the standard `go_*` and `process_*` metrics.", []metric{
 	{"node_info", gauge, "node role version", "Always 1. The labels describe the node.",
 		func(s *Snapshot, out samples) { out.add(1, s.Node, s.Role, s.Version) }},
+	{"machine_info", gauge, "machine", "Always 1. The label is the host name of the node's machine.",
+		func(s *Snapshot, out samples) { out.add(1, s.Machine) }},
 	{ready, gauge, "", "1 if /readyz answers 200.",
 		ofNode(func(s *Snapshot) float64 { return bit(health.NotReady(&s.Status) == "") })},
 	{"portals_stale", gauge, "", "1 if the node reaches the hub but cannot apply its namespaces, portals and keys.",

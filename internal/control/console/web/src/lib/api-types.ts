@@ -206,6 +206,7 @@ export interface FabricNode {
   name: string;
   state: string;
   error?: string;
+  machine?: string;
   version?: string;
   up_ns?: number;
   leads?: string[];
@@ -813,6 +814,7 @@ export interface SpokeNode {
 
 export interface Status {
   node: string;
+  machine?: string;
   role: string;
   version: string;
   pid: number;

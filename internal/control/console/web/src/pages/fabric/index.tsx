@@ -108,6 +108,7 @@ function Nodes({ fabric, rates }: View) {
     <Card title="Nodes">
       <Table rows={rows} rowKey={(r) => r.role + r.node.name} columns={[
         { title: "Node", cell: (r) => <Name>{r.node.name}</Name> },
+        { title: "Machine", cell: (r) => <Name>{r.node.machine}</Name> },
         { title: "Role", cell: (r) => r.role },
         { title: "State", cell: (r) => state(r.node) },
         { title: "Round trip", kind: "number", cell: (r) => optional(r.node.round_trip_ns || undefined, duration) },
