@@ -100,6 +100,10 @@ func (s *Session) attempt(ctx context.Context, c *namespace.Command) ([]rights.G
 	if err != nil {
 		return nil, namespace.Result{}, false, err
 	}
+	var applied func(*namespace.Result)
+	if n.deps.Applying != nil {
+		n.view(func(v kv.View) { applied = n.deps.Applying(v, c) })
+	}
 	// This ignores the caller's ctx, because the intents must stay until the outcome is known.
 	res, err := group.Commit(leaderCtx, n.deps.Log, c)
 	if err == nil {
@@ -122,6 +126,9 @@ func (s *Session) attempt(ctx context.Context, c *namespace.Command) ([]rights.G
 	n.sendPushes()
 	s.updateLockQueues(c.Ops, res.Ops)
 	n.retireQuotaHolders(c.Ops, res.Ops)
+	if applied != nil {
+		applied(&res)
+	}
 	if n.deps.Applied != nil {
 		n.deps.Applied(c, &res)
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/storage"
@@ -116,6 +117,9 @@ type Deps struct {
 	Hasher *chunk.Hasher
 	// Applied, if set, is called with each command of a session once it has been applied, and before it is answered.
 	Applied func(*namespace.Command, *namespace.Result)
+	// Applying, if set, is called with each command of a session and the state before it, when no other session can change
+	// the names that it touches. Unless it returns nil, its result is called like Applied.
+	Applying func(kv.View, *namespace.Command) func(*namespace.Result)
 
 	State State
 	Packs Packs

@@ -161,7 +161,8 @@ func (h *Hub) serve(ctx context.Context, n system.Namespace) error {
 	s.engine = hub.New(hub.Config{Rights: rights.Config{Lease: h.cfg.Lease.Duration}}, hub.Deps{
 		Log: s.group.log, Anywhere: s.group.log.Anywhere(), State: s.group.state, Packs: packStore{s.packs},
 		Source: h.source, Hasher: hasher, Applied: func(c *namespace.Command, r *namespace.Result) { h.recordSettings(info, c, r) },
-		Boot: h.deps.Boot, Wall: h.deps.Wall, Rand: h.deps.Rand("sessions"), Slog: h.slog.With("namespace", info.Name),
+		Applying: func(v kv.View, c *namespace.Command) func(*namespace.Result) { return h.watchLostNames(info, v, c) },
+		Boot:     h.deps.Boot, Wall: h.deps.Wall, Rand: h.deps.Rand("sessions"), Slog: h.slog.With("namespace", info.Name),
 	})
 	s.ctx, s.stop = context.WithCancelCause(h.ctx)
 	if err := h.startCollector(s, dir); err != nil {

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/host"
 	"github.com/spokefs/spokefs/fabric/namespace"
@@ -26,6 +28,10 @@ const (
 	objectACLXattr = settingXattrs + "acl"
 
 	settingChangeVersion = 1
+	// closeTreeVersion is that of a record with CloseTree. Other records stay readable by earlier releases.
+	closeTreeVersion = 2
+	// recordWorkers is how many records of one command are written at once.
+	recordWorkers = 64
 	// recordTime is how long a client waits for the record of its change.
 	recordTime = 30 * time.Second
 )
@@ -38,7 +44,9 @@ type settingChange struct {
 	Ino       fabric.Ino  `json:"inode,string"`
 	Name      string      `json:"name"`
 	Value     []byte      `json:"value,omitempty"` // none if the attribute is removed
-	Checksum  uint32      `json:"crc32,omitempty"`
+	// CloseTree replaces Name and Value: all objects and buckets at and below the inode become private.
+	CloseTree bool   `json:"close_tree,omitempty"`
+	Checksum  uint32 `json:"crc32,omitempty"`
 }
 
 // checksum covers the record without its checksum.
@@ -50,6 +58,9 @@ func (c settingChange) checksum() uint32 {
 
 func (c settingChange) encode() []byte {
 	c.Version = settingChangeVersion
+	if c.CloseTree {
+		c.Version = closeTreeVersion
+	}
 	c.Checksum = c.checksum()
 	text, _ := json.Marshal(c)
 	return text
@@ -73,17 +84,34 @@ func settingChangeOf(op namespace.Op, result *namespace.OpResult) (c settingChan
 
 // recordSettings writes a command's changes of settings to the bucket.
 func (h *Hub) recordSettings(info namespace.Info, command *namespace.Command, result *namespace.Result) {
+	var changes []settingChange
 	for i, op := range command.Ops[:min(len(command.Ops), len(result.Ops))] {
-		c, ok := settingChangeOf(op, &result.Ops[i])
-		if !ok {
+		if c, ok := settingChangeOf(op, &result.Ops[i]); ok {
+			changes = append(changes, c)
+		}
+	}
+	h.recordSettingChanges(info, command.Wall, changes)
+}
+
+// recordSettingChanges writes the changes of one command. They have the same time, so only the last change of each
+// attribute is kept.
+func (h *Hub) recordSettingChanges(info namespace.Info, at fabric.Time, changes []settingChange) {
+	if len(changes) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(h.ctx, recordTime)
+	defer cancel()
+	var writers errgroup.Group
+	writers.SetLimit(recordWorkers)
+	for i, c := range changes {
+		if slices.ContainsFunc(changes[i+1:], func(later settingChange) bool { return later.Ino == c.Ino && later.Name == c.Name }) {
 			continue
 		}
-		c.At, c.Namespace = command.Wall, info.ID
-		ctx, cancel := context.WithTimeout(h.ctx, recordTime)
-		err := notRecorded(backup.RecordSettingChange(ctx, h.bucket, h.deps.Now(), c.encode()))
-		if cancel(); err != nil {
-			h.slog.Error("cannot record a change of an S3 policy or ACL", "namespace", info.Name, "attribute", c.Name, "err", err)
-		}
+		c.At, c.Namespace = at, info.ID
+		writers.Go(func() error { return backup.RecordSettingChange(ctx, h.bucket, h.deps.Now(), c.encode()) })
+	}
+	if err := notRecorded(writers.Wait()); err != nil {
+		h.slog.Error("cannot record a change of an S3 policy or ACL", "namespace", info.Name, "err", err)
 	}
 }
 
@@ -92,7 +120,7 @@ func settingChangesSince(ctx context.Context, b storage.Bucket, since time.Time)
 	err = backup.SettingChangesSince(ctx, b, since, func(p []byte) error {
 		var c settingChange
 		switch err := json.Unmarshal(p, &c); {
-		case err == nil && c.Version != settingChangeVersion:
+		case err == nil && c.Version != settingChangeVersion && c.Version != closeTreeVersion:
 			return fmt.Errorf("this release cannot read a change of a setting of version %d: %w", c.Version, fabric.Unsupported)
 		case err != nil || c.Checksum != c.checksum():
 			return storage.ErrCorrupt
@@ -112,12 +140,25 @@ func (c settingChange) op() namespace.Op {
 	return &namespace.SetXattr{Ino: c.Ino, Name: c.Name, Value: c.Value}
 }
 
+// settingsOf returns the changes of single attributes that the restored state of the namespace with that ID needs.
+func (a accessChanges) settingsOf(m *state.Machine, id uint64) (all []settingChange) {
+	v, done := m.View()
+	defer done()
+	for _, c := range a.settings {
+		switch {
+		case c.Namespace != id:
+		case c.CloseTree:
+			all = append(all, changesToClose(v, c.Ino)...)
+		default:
+			all = append(all, c)
+		}
+	}
+	return all
+}
+
 // replaySettings applies the changes of settings to the restored state of the namespace with that ID.
 func (a accessChanges) replaySettings(m *state.Machine, id uint64, h host.Host) error {
-	for _, c := range a.settings {
-		if c.Namespace != id {
-			continue
-		}
+	for _, c := range a.settingsOf(m, id) {
 		log := h.Log.With("attribute", c.Name, "inode", c.Ino)
 		switch code, err := c.replay(m, h); {
 		case err != nil:
