@@ -24,6 +24,7 @@ func TestShares(t *testing.T) {
 		{"tenants stay apart", (*site).tenantsStayApart},
 		{"the state directory is reserved", (*site).stateDirectory},
 		{"deletes do not pass links", (*site).deletesAndLinks},
+		{"nothing changes through a link", (*site).throughLinks},
 		{"rclone copies files", (*site).rclone},
 		{"a change of options disturbs nobody", (*site).changeOfOptions},
 	} {
@@ -144,20 +145,64 @@ func (s *site) deletesAndLinks() {
 	}
 }
 
+func (s *site) throughLinks() {
+	s.mkdir("set", "set/empty", "run", "closed", "closed/inner", "source", "source/input")
+	for name, text := range map[string]string{
+		"set/shard": "precious", "beside": "outer", "run/log": "log", "closed/inner/file": "secret", "source/input/shard": "other",
+	} {
+		s.write(name, text, 0o777)
+	}
+	must(s.t, os.Chmod(filepath.Join(s.fuse, "closed"), 0o700))
+	for link, target := range map[string]string{
+		"run/input": "../set", "set/up": "../beside", "set/back": "../run/", "run/inner": "../closed/inner",
+	} {
+		must(s.t, os.Symlink(target, filepath.Join(s.fuse, link)))
+	}
+	s.expect(s.run("ls run/input/*"), "shard", "empty")
+	s.expect(s.run("get run/input/up -"), "outer")
+	s.expect(s.run("get run/input/back/input/shard -"), "precious")
+	s.expect(s.run("scopy run/input/shard run/copied; get run/copied -"), "precious")
+	s.await(s.alice, "main", "get run/inner/file -", "NT_STATUS_ACCESS_DENIED")
+
+	local := filepath.Join(s.fuse, "source/input/shard")
+	for _, command := range []string{
+		"put " + local + " run/input/shard", "put " + local + " run/input/new", "put " + local + " run/input/up", "del run/input/shard",
+		"mkdir run/input/new", "rmdir run/input/empty", "rename run/input/shard run/taken", "rename run/log run/input/log",
+	} {
+		out, _ := s.alice.Run(s.t.Context(), "main", command) // smbclient's exit status misses some failures
+		if !strings.Contains(out, "NT_STATUS_ACCESS_DENIED") && !strings.Contains(out, "NT_STATUS_MEDIA_WRITE_PROTECTED") {
+			s.t.Errorf("%s: %s", command, out)
+		}
+	}
+	if out, err := s.tryRclone("sync", filepath.Join(s.fuse, "source"), "lab:main/run"); err == nil {
+		s.t.Errorf("rclone sync writes through a link: %s", out)
+	}
+	if entries, err := os.ReadDir(filepath.Join(s.fuse, "set")); err != nil || len(entries) != 4 {
+		s.t.Errorf("the target has %v: %v", entries, err)
+	}
+	s.expect(s.run("get set/shard -; get beside -"), "precious", "outer")
+	s.run("put " + local + " set/shard")
+	s.expect(s.run("get run/input/shard -"), "other")
+}
+
 func (s *site) runRclone(args ...string) {
 	s.t.Helper()
-	rclone := func(args ...string) string {
-		out, err := s.output(func(ctx context.Context) *exec.Cmd { return exec.CommandContext(ctx, "rclone", args...) })
-		if err != nil {
-			s.t.Fatalf("rclone %v: %v: %s", args, err, out)
-		}
-		return out
+	if out, err := s.tryRclone(args...); err != nil {
+		s.t.Fatalf("rclone %v: %v: %s", args, err, out)
+	}
+}
+
+func (s *site) tryRclone(args ...string) (string, error) {
+	rclone := func(args ...string) (string, error) {
+		return s.output(func(ctx context.Context) *exec.Cmd { return exec.CommandContext(ctx, "rclone", args...) })
 	}
 	conf := filepath.Join(s.t.TempDir(), "rclone.conf")
 	host, port, _ := strings.Cut(s.alice.Addr, ":")
-	secret := rclone("--config", os.DevNull, "obscure", s.alice.Password)
-	must(s.t, os.WriteFile(conf, fmt.Appendf(nil, "[lab]\ntype = smb\nhost = %s\nport = %s\nuser = alice\npass = %s", host, port, secret), 0o600))
-	rclone(append([]string{"--config", conf, "--retries", "1", "--low-level-retries", "1"}, args...)...)
+	secret, err := rclone("--config", os.DevNull, "obscure", s.alice.Password)
+	must(s.t, err)
+	must(s.t, os.WriteFile(conf,
+		fmt.Appendf(nil, "[lab]\ntype = smb\nhost = %s\nport = %s\nuser = alice\npass = %s", host, port, secret), 0o600))
+	return rclone(append([]string{"--config", conf, "--retries", "1", "--low-level-retries", "1"}, args...)...)
 }
 
 func (s *site) rclone() {

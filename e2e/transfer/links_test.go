@@ -2,6 +2,7 @@ package transfer
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -25,6 +26,7 @@ func TestAChangeTouchesOnlyWhatItNames(t *testing.T) {
 		"dav delete":  func(s shell, run string) { webAs(t, w.west, "alice").expect(204, "DELETE /dav/"+run) },
 		"rest delete": func(s shell, run string) { webAs(t, w.west, "alice").expect(204, "DELETE files/"+run+"?recursive") },
 	}
+	changes["ftp rmd"] = func(s shell, run string) { s.lftp("quote RMD /" + run + "/input") } // as newer rclones remove it
 	for _, kind := range []string{"ftp", "webdav"} {
 		changes["rclone sync "+kind] = func(s shell, run string) { s.rclone(kind)("sync", "local", "fabric:"+run) }
 		changes["rclone purge "+kind] = func(s shell, run string) { s.rclone(kind)("purge", "fabric:"+run) }
@@ -53,8 +55,62 @@ func TestAChangeTouchesOnlyWhatItNames(t *testing.T) {
 			}
 		})
 	}
+	t.Run("nothing changes through a link", func(t *testing.T) { testThroughLink(t, w, alice) })
 	t.Run("a refused change removes nothing", func(t *testing.T) { testRefusedChange(t, w, alice) })
 	t.Run("ftp wildcards", func(t *testing.T) { testWildcards(t, w, alice) })
+}
+
+// testThroughLink names paths below a link to a directory, over the protocols that cannot show links.
+func testThroughLink(t *testing.T, w *world, alice *sftp.Client) {
+	const set, run = "main/through/set", "main/through/run"
+	s, u, all := w.at(t, w.west), webAs(t, w.west, "alice"), clients(t, w.west, "alice")
+	must(t, alice.MkdirAll(set+"/empty"))
+	must(t, alice.MkdirAll(run))
+	must(t, all["sftp"].Put(set+"/shard", []byte("data")))
+	must(t, all["sftp"].Put(run+"/log", []byte("log")))
+	must(t, alice.Symlink("../set", run+"/input"))
+	s.write("local/input/shard", []byte("something else"))
+	s.write("local/log", []byte("log"))
+	describe := func() (state string) {
+		for walk := alice.Walk(set); walk.Step(); {
+			must(t, walk.Err())
+			state += fmt.Sprintln(walk.Path(), walk.Stat().Mode(), walk.Stat().Size(), walk.Stat().ModTime())
+		}
+		return state
+	}
+	before := describe()
+	refused := func(what, out string, err error) {
+		t.Helper()
+		// the second is rclone's
+		if err == nil || !regexp.MustCompile("passes a symbolic link|is a file not a directory").MatchString(out) {
+			t.Errorf("%s: %v\n%s", what, err, out)
+		}
+	}
+	for _, command := range []string{
+		"mirror -R --delete local /" + run, "put local/log -o input/new", "rm input/shard", "rmdir input/empty", "mkdir input/new",
+		"mv input/shard taken", "mv log input/shard", "chmod 700 input", "chmod 600 input/shard",
+	} {
+		out, err := s.tryLFTP("cd /" + run + "; " + command)
+		refused("lftp "+command, out, err)
+	}
+	for _, kind := range []string{"ftp", "webdav"} {
+		s.rclone(kind) // writes the config file
+		out, err := s.try("", "rclone", s.rcloneOptions("--low-level-retries=1", "sync", "local", "fabric:"+run)...)
+		refused("rclone sync over "+kind, out, err)
+		contains(t, s.rclone(kind)("cat", "fabric:"+run+"/input/shard"), "data")
+	}
+	u.expect(403, "DELETE /dav/"+run+"/input/shard")
+	u.expect(403, "MKCOL /dav/"+run+"/input/new")
+	u.expect(403, "MOVE /dav/"+run+"/input/shard", "Destination", "/dav/"+run+"/taken")
+	u.expect(403, "COPY /dav/"+run+"/log", "Destination", "/dav/"+run+"/input/shard")
+	u.expect(201, "COPY /dav/"+run+"/input/shard", "Destination", "/dav/"+run+"/copied")
+	if after := describe(); after != before {
+		t.Errorf("the target has changed from\n%sto\n%s", before, after)
+	}
+	for _, kind := range []string{"sftp", "rest"} { // these show links
+		must(t, all[kind].Put(run+"/input/"+kind, []byte("new")))
+		s.hasRemote(set+"/"+kind, []byte("new"))
+	}
 }
 
 func testRefusedChange(t *testing.T, w *world, alice *sftp.Client) {
@@ -101,6 +157,14 @@ func testWildcards(t *testing.T, w *world, alice *sftp.Client) {
 // lftp runs commands over FTP, and returns their output.
 func (s shell) lftp(commands string) string {
 	s.t.Helper()
+	out, err := s.tryLFTP(commands)
+	if err != nil {
+		s.t.Fatalf("lftp %s: %v\n%s", commands, err, out)
+	}
+	return out
+}
+
+func (s shell) tryLFTP(commands string) (string, error) {
 	const script = `set cmd:fail-exit yes; set net:max-retries 1; set ftp:ssl-force yes; set ssl:ca-file %s; open -u "alice,%s" ftp://%s; %s`
-	return s.run("lftp", "--norc", "-c", fmt.Sprintf(script, s.certificate(), password, s.node.Endpoint("ftp"), commands))
+	return s.try("", "lftp", "--norc", "-c", fmt.Sprintf(script, s.certificate(), password, s.node.Endpoint("ftp"), commands))
 }

@@ -55,7 +55,8 @@ func testSFTP(s shell) {
 		-rmdir private
 		-get missing
 		-mkdir /portal`)
-	contains(s.t, out, "3145729 Feb  3  2001 big", "-rw-r-----", "-rw-------", "1001     100", oddName, "Capacity", "not found", "Permission denied")
+	contains(s.t, out, "3145729 Feb  3  2001 big", "-rw-r-----", "-rw-------", "1001     100", oddName,
+		"Capacity", "not found", "Permission denied")
 	s.hasLocal("resumed", big)
 	s.hasLocal("linked", big)
 	s.hasRemote("main/sftp/continued", big)
@@ -122,7 +123,9 @@ func testLFTP(s shell) {
 }
 
 func testCurl(s shell) {
-	content, ftp, api := random(700_000), "ftp://"+s.node.Endpoint("ftp")+"/main/curl/", s.node.Endpoint("http")+"/api/v1/"
+	content := random(700_000)
+	ftp := "ftp://" + s.node.Endpoint("ftp") + "/main/curl/"
+	api := s.node.Endpoint("http") + "/api/v1/"
 	s.write("whole", content)
 	s.write("half", content[:300_000])
 	base := []string{"-q", "-sS", "--fail-with-body", "--cacert", s.certificate(), "-u", "alice:" + password}
@@ -141,7 +144,8 @@ func testCurl(s shell) {
 
 	token := s.w.spokefs(s.t, "token", "create", "curl", "--user", "alice")
 	token = regexp.MustCompile(`spokefs-api-\S+`).FindString(token)
-	contains(s.t, curl("-H", "Authorization: Bearer "+token, "-T", "whole", api+"files/main/curl/a/b?parents=true"), `"size":700000`, `"uid":1001`)
+	contains(s.t, curl("-H", "Authorization: Bearer "+token, "-T", "whole", api+"files/main/curl/a/b?parents=true"),
+		`"size":700000`, `"uid":1001`)
 	curl("-d", `{"to": "main/curl/copy"}`, api+"copy/main/curl/a/b")
 	curl("-C", "-", "-o", "half", api+"files/main/curl/copy")
 	s.hasLocal("half", content)
@@ -160,8 +164,12 @@ func (s shell) rclone(kind string) func(args ...string) string {
 	}[kind]))
 	return func(args ...string) string {
 		s.t.Helper()
-		return s.run("rclone", append([]string{"--config=rclone.conf", "--retries=1", "--ca-cert", s.certificate()}, args...)...)
+		return s.run("rclone", s.rcloneOptions(args...)...)
 	}
+}
+
+func (s shell) rcloneOptions(args ...string) []string {
+	return append([]string{"--config=rclone.conf", "--retries=1", "--ca-cert", s.certificate()}, args...)
 }
 
 // rcloneTest syncs a tree to a directory and back, with several connections.
@@ -198,7 +206,8 @@ func testLitmus(s shell) {
 		"locks":    {"of 34 tests run: 33 passed", "lock_shared........... FAIL"},
 		"http":     {"of 3 tests run: 3 passed"},
 	} {
-		out, _ := s.try("", "usr/libexec/litmus/"+suite, "--htdocs", s.root+"/usr/share/litmus/htdocs", s.node.Endpoint("http")+"/dav/main/", "alice", password)
+		out, _ := s.try("", "usr/libexec/litmus/"+suite, "--htdocs", s.root+"/usr/share/litmus/htdocs",
+			s.node.Endpoint("http")+"/dav/main/", "alice", password)
 		contains(s.t, out, want...)
 	}
 }

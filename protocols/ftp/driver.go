@@ -1,7 +1,9 @@
 package ftp
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"os"
 	"time"
 
@@ -70,9 +72,18 @@ func (d *driver) Remove(name string) error {
 	return reply(d.fs.Remove(d.ctx, name, fabric.RemoveFile, fabric.Cond{}))
 }
 
-// RemoveDir implements ftpserver.ClientDriverExtensionRemoveDir.
+// RemoveDir implements ftpserver.ClientDriverExtensionRemoveDir. It also removes a link to a directory, which a client
+// that asks about the name takes for a directory.
 func (d *driver) RemoveDir(name string) error {
-	return reply(d.fs.Remove(d.ctx, name, fabric.RemoveDir, fabric.Cond{}))
+	err := d.fs.Remove(d.ctx, name, fabric.RemoveDir, fabric.Cond{})
+	if !errors.Is(err, fabric.NotDir) {
+		return reply(err)
+	}
+	target, statErr := d.fs.Stat(d.ctx, name)
+	if statErr != nil || !target.IsDir() {
+		return reply(cmp.Or(statErr, err))
+	}
+	return d.Remove(name)
 }
 
 // RemoveAll implements afero.Fs.

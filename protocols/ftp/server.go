@@ -187,7 +187,8 @@ func (s *server) AuthUser(cc ftpserver.ClientContext, user, password string) (ft
 		stop()
 		c.Close()
 	})
-	return &driver{ctx: ctx, conn: c, command: cc.GetLastCommand, fs: s.tree.As(session.User).From(c.RemoteAddr().String())}, nil
+	fs := s.tree.As(session.User).From(c.RemoteAddr().String()).HidingLinks()
+	return &driver{ctx: ctx, conn: c, command: cc.GetLastCommand, fs: fs}, nil
 }
 
 // WrapPassiveListener implements ftpserver.MainDriverExtensionPassiveWrapper.

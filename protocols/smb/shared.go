@@ -27,7 +27,7 @@ func (p *sharedPortal) As(who fabric.Cred) fabric.FS {
 		who.Origin = &fabric.Origin{Protocol: "smb", UID: who.Origin.UID}
 	}
 	who.Permit = allowsSMB
-	return &sharedFS{versionedFS{p.Portal.As(who), p.versions}, p}
+	return linkedFS{&sharedFS{versionedFS{p.Portal.As(who), p.versions}, p}}
 }
 
 // sharedFS reserves fabric.HiddenDir, and keeps links to directories out of listings.

@@ -137,6 +137,7 @@ func (s *server) serve(w http.ResponseWriter, r *http.Request) error {
 		return req.serveAPI(apiPath)
 	}
 	req.path = davPath
+	req.fs = req.fs.HidingLinks()
 	return req.serveDAV()
 }
 

@@ -43,7 +43,7 @@ func (f FS) MkdirAll(ctx context.Context, name string) (Info, error) {
 // SetAttr changes the attributes of what a path leads to.
 func (f FS) SetAttr(ctx context.Context, name string, set fabric.SetAttr) (err error) {
 	defer f.measure("setattr", name)(&err)
-	p, err := f.findInPortal(ctx, name)
+	p, err := f.findToChange(ctx, name)
 	if err == nil {
 		_, err = p.fs.SetAttr(ctx, p.attr.Ino, set)
 	}
@@ -53,24 +53,28 @@ func (f FS) SetAttr(ctx context.Context, name string, set fabric.SetAttr) (err e
 // SetXattr sets an extended attribute.
 func (f FS) SetXattr(ctx context.Context, name, attr string, value []byte) (err error) {
 	defer f.measure("setattr", name)(&err)
-	p, err := f.findInPortal(ctx, name)
+	p, err := f.findToChange(ctx, name)
 	if err != nil {
 		return err
 	}
 	return p.fs.SetXattr(ctx, p.attr.Ino, attr, value, fabric.XattrAny)
 }
 
-func (f FS) findInPortal(ctx context.Context, name string) (place, error) {
+// findToChange is find for something whose attributes are to be changed.
+func (f FS) findToChange(ctx context.Context, name string) (place, error) {
 	p, err := f.find(ctx, name, true)
 	if err == nil && p.fs == nil {
 		err = errTopLevel
 	}
-	return p, err
+	return p, cmp.Or(err, f.checkDirect(&p))
 }
 
 // CheckWritable returns nil if the user may write to what a path leads to, or create it if it is missing.
 func (f FS) CheckWritable(ctx context.Context, name string) error {
-	p, err := f.entry(ctx, name, true)
+	p, err := f.entry(ctx, name, false)
+	if err == nil && p.attr.Type == fabric.TypeSymlink { // an upload replaces the link, so it may be locked
+		p, err = f.resolveInPortal(ctx, name, true)
+	}
 	if err != nil {
 		return err
 	}
@@ -88,10 +92,14 @@ func (p *place) checkWritable(ctx context.Context, ino fabric.Ino) error {
 	return err
 }
 
-// pair resolves the source and the destination of an operation within one portal.
-func (f FS) pair(ctx context.Context, from, to string, follow bool) (src, dst place, err error) {
-	if src, err = f.entry(ctx, from, follow); err == nil && !src.exists() {
+// pair resolves the source and the destination of an operation within one portal. With copies, the source is only read, and
+// may be a link to what is meant.
+func (f FS) pair(ctx context.Context, from, to string, copies bool) (src, dst place, err error) {
+	if src, err = f.resolveInPortal(ctx, from, copies); err == nil && !src.exists() {
 		err = fabric.NotExist
+	}
+	if err == nil && !copies {
+		err = f.checkDirect(&src)
 	}
 	if err == nil {
 		dst, err = f.entry(ctx, to, false)

@@ -69,7 +69,9 @@ func (f FS) OpenVersion(ctx context.Context, name string) (_ *File, err error) {
 
 func (f FS) findOrCreate(ctx context.Context, name string, flag int, mode uint16) (p place, created bool, err error) {
 	if flag&os.O_CREATE == 0 {
-		p, err = f.find(ctx, name, true)
+		if p, err = f.find(ctx, name, true); err == nil && flag&(os.O_WRONLY|os.O_RDWR) != 0 {
+			err = f.checkDirect(&p)
+		}
 		return p, false, err
 	}
 	exclusive := flag&os.O_EXCL != 0
@@ -78,8 +80,7 @@ func (f FS) findOrCreate(ctx context.Context, name string, flag int, mode uint16
 	}
 	p.attr, _, err = p.fs.Make(ctx, p.dir, p.name(), fabric.NodeSpec{Type: fabric.TypeFile, Mode: mode})
 	if errors.Is(err, fabric.Exist) && !exclusive { // somebody else was faster
-		p, err = f.find(ctx, name, true)
-		return p, false, err
+		return f.findOrCreate(ctx, name, flag&^os.O_CREATE, mode)
 	}
 	return p, true, err
 }

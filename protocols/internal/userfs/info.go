@@ -98,7 +98,7 @@ type Version struct {
 // Versions lists what the snapshots and the live tree have at a path, oldest first. The file need not exist any more.
 func (f FS) Versions(ctx context.Context, name string) (all []Version, err error) {
 	defer f.measure("list", name)(&err)
-	p, err := f.entry(ctx, name, true)
+	p, err := f.resolveInPortal(ctx, name, true)
 	if IsMissing(err) && p.fs != nil { // a directory on the way is gone too
 		p.names, err = fsutil.Split(name)[1:], nil
 	}

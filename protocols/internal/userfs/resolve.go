@@ -38,6 +38,7 @@ var (
 	errLeavesPortal = refusal(fabric.Denied, "a symbolic link leads out of the portal")
 	errReserved     = refusal(fabric.Denied, "the name "+fabric.HiddenDir+" is reserved")
 	errTopLevel     = refusal(fabric.Denied, "the top directory has only portals, which cannot be changed here")
+	errThroughLink  = refusal(fabric.Denied, "the path passes a symbolic link; to change its target, use the target's own path")
 	errTwoPortals   = refusal(fabric.CrossDevice, "the paths are in different portals")
 )
 
@@ -63,6 +64,8 @@ type FS struct {
 	*Tree
 	user   *login.User
 	client netip.Addr
+	// hidesLinks is set if the client cannot tell a link from its target.
+	hidesLinks bool
 }
 
 // As returns a user's view.
@@ -75,6 +78,21 @@ func (f FS) From(address string) FS {
 	return f
 }
 
+// HidingLinks returns the view of a protocol that cannot show links. It reads through them, but changes nothing through
+// one: a client that deletes or synchronizes a tree would otherwise reach outside it.
+func (f FS) HidingLinks() FS {
+	f.hidesLinks = true
+	return f
+}
+
+// checkDirect refuses a change to a place that a hidden link has led to.
+func (f FS) checkDirect(p *place) error {
+	if f.hidesLinks && p.links > 0 {
+		return errThroughLink
+	}
+	return nil
+}
+
 // place is where a path leads.
 type place struct {
 	fs     fabric.FS // nil for the top directory
@@ -83,6 +101,7 @@ type place struct {
 	names  []string    // from the portal's root, without links
 	dir    fabric.Ino  // that has the last name; 0 for a portal's root
 	attr   fabric.Attr // of TypeNone if the last name does not exist
+	links  int         // how many the path has passed
 }
 
 func (p *place) name() string { return p.names[len(p.names)-1] }
@@ -163,6 +182,15 @@ func (f FS) find(ctx context.Context, path string, follow bool) (place, error) {
 
 // entry is resolve for a name that is to be created, changed or removed.
 func (f FS) entry(ctx context.Context, path string, follow bool) (place, error) {
+	p, err := f.resolveInPortal(ctx, path, follow)
+	if err == nil {
+		err = f.checkDirect(&p)
+	}
+	return p, err
+}
+
+// resolveInPortal is resolve for a name below a portal's root.
+func (f FS) resolveInPortal(ctx context.Context, path string, follow bool) (place, error) {
 	p, err := f.resolve(ctx, path, follow)
 	if len(fsutil.Split(path)) <= 1 && (err == nil || errors.Is(err, fabric.NotExist)) || err == nil && p.dir == 0 {
 		return p, errTopLevel
@@ -175,7 +203,6 @@ type walker struct {
 	place
 	passed []fabric.Attr // the root, and one for each of names
 	rest   []string
-	links  int
 }
 
 // step takes at least one name from w.rest.
