@@ -134,22 +134,27 @@ func TestAnOutageLooksLikeOne(t *testing.T) {
 		_, err := c.Get("file")
 		return err
 	}
-	nfs, nfsErr := nfsclient.DialAs(n.Endpoint("nfs"), "/eu-main", uid, gid)
-	if nfsErr == nil {
-		nfs.Close()
-	}
+	mounted := make(chan error, 1)
+	go func() {
+		nfs, err := nfsclient.DialAs(n.Endpoint("nfs"), "/eu-main", uid, gid)
+		if err == nil {
+			nfs.Close()
+		}
+		mounted <- err
+	}()
+	ftp := func() client { return inPortal{harness.DialFTP(t, n.Endpoint("ftp"), user, password), "eu-main"} }
 	s3 := s3Client{harness.S3(n.Endpoint("s3"), f.key.Access, f.key.Secret), ctx, new("eu-main")}
 	for protocol, c := range map[string]struct {
 		err  error
 		says string
 	}{
-		"NFS":       {nfsErr, "SERVERFAULT|10006"},
-		"S3":        {get(s3), "503"},
-		"SFTP":      {get(inPortal{harness.DialSFTP(t, n.Endpoint("sftp"), user, password), "eu-main"}), "try again"},
-		"FTP":       {get(inPortal{harness.DialFTP(t, n.Endpoint("ftp"), user, password), "eu-main"}), "try again"},
-		"files API": {get(inPortal{harness.DialHTTP(t, n.Endpoint("http"), user, password), "eu-main"}), "503"},
-		"WebDAV":    {get(inPortal{harness.DialDAV(t, n.Endpoint("http"), user, password), "eu-main"}), "503"},
-		"admin":     {n.Admin.Read(ctx, "eu-main", "/file", io.Discard), "unavailable"},
+		"S3":         {get(s3), "503"},
+		"SFTP":       {get(inPortal{harness.DialSFTP(t, n.Endpoint("sftp"), user, password), "eu-main"}), "try again"},
+		"FTP":        {get(ftp()), "^421 .*try again"},
+		"FTP upload": {ftp().Put("new", nil), "^421 .*try again"},
+		"files API":  {get(inPortal{harness.DialHTTP(t, n.Endpoint("http"), user, password), "eu-main"}), "503"},
+		"WebDAV":     {get(inPortal{harness.DialDAV(t, n.Endpoint("http"), user, password), "eu-main"}), "503"},
+		"admin":      {n.Admin.Read(ctx, "eu-main", "/file", io.Discard), "unavailable"},
 	} {
 		if c.err == nil || !regexp.MustCompile(c.says).MatchString(c.err.Error()) {
 			t.Errorf("%s: %v, want %s", protocol, c.err, c.says)
@@ -160,6 +165,9 @@ func TestAnOutageLooksLikeOne(t *testing.T) {
 	must(t, eu.Hub.Start(ctx))
 	if err := cat.Wait(); err != nil || read.String() != "content" {
 		t.Errorf("FUSE: %q, %v", read.String(), err)
+	}
+	if err := <-mounted; err != nil {
+		t.Errorf("NFS: %v", err)
 	}
 }
 

@@ -22,7 +22,7 @@ func (d *driver) Stat(name string) (os.FileInfo, error) {
 	if d.isPattern(name, err) {
 		info, err = d.fs.Stat(d.ctx, path.Dir(name))
 	}
-	return plain(info), reply(err)
+	return plain(info), d.reply(err)
 }
 
 // isPattern reports whether the path of a listing ends in wildcards. A file that has that very name comes first.
@@ -44,7 +44,7 @@ func (d *driver) ReadDir(name string) (all []os.FileInfo, err error) {
 			all = append(all, plain(e))
 		}
 	}
-	return all, reply(err)
+	return all, d.reply(err)
 }
 
 // listMatches returns the entries that match the last element of a path, or NotExist.

@@ -6,10 +6,12 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	ftpserver "github.com/fclairamb/ftpserverlib"
@@ -54,7 +56,21 @@ type client struct {
 	*conns.Conn
 	signInTimer  *time.Timer
 	signedIn     bool
-	transferring sync.Mutex // held while a file is open
+	transferring sync.Mutex               // held while a file is open
+	secured      atomic.Pointer[tls.Conn] // known from the command USER on
+}
+
+// lastReplyTime bounds the wait for a client that does not read its replies.
+const lastReplyTime = 5 * time.Second
+
+// closeForOutage answers the current command with 421 and closes the connection. The library has only permanent codes for
+// a driver's errors, which clients do not retry and often report as a missing file.
+func (c *client) closeForOutage(message string) {
+	if secured := c.secured.Load(); secured != nil {
+		secured.SetWriteDeadline(time.Now().Add(lastReplyTime))
+		fmt.Fprintf(secured, "%d %s\r\n", ftpserver.StatusServiceNotAvailable, message) // the connection ends either way
+	}
+	c.Close()
 }
 
 // Read implements net.Conn.
@@ -160,6 +176,13 @@ func (s *server) countSignedIn(c *client, n int) {
 	}
 }
 
+// VerifyConnection implements ftpserver.MainDriverExtensionTLSVerifier, the only way to get at the encrypted connection.
+// It signs nobody in.
+func (s *server) VerifyConnection(cc ftpserver.ClientContext, _ string, secured *tls.Conn) (ftpserver.ClientDriver, error) {
+	cc.Extra().(*client).secured.Store(secured)
+	return nil, nil
+}
+
 // AuthUser implements ftpserver.MainDriver. After an error, the library closes the connection.
 func (s *server) AuthUser(cc ftpserver.ClientContext, user, password string) (ftpserver.ClientDriver, error) {
 	c := cc.Extra().(*client)
@@ -176,7 +199,9 @@ func (s *server) AuthUser(cc ftpserver.ClientContext, user, password string) (ft
 	case errors.Is(err, fabric.Denied):
 		return nil, errors.New("wrong user name or password, or the user has no access to files")
 	case err != nil:
-		return nil, errors.New("the hub cannot be reached to check the password; try again")
+		err = errors.New("the hub cannot be reached to check the password; try again")
+		c.closeForOutage(err.Error())
+		return nil, err
 	}
 	c.signInTimer.Stop()
 	c.signedIn = true

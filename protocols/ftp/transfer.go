@@ -48,7 +48,7 @@ func (d *driver) GetHandle(name string, flags int, offset int64) (_ ftpserver.Fi
 		t.file, err = d.openForUpload(name, offset, t.truncate)
 	}
 	if err != nil {
-		return nil, reply(err)
+		return nil, d.reply(err)
 	}
 	info, err := t.file.Stat()
 	if err == nil && (offset < 0 || offset > info.Size()) {
@@ -57,7 +57,7 @@ func (d *driver) GetHandle(name string, flags int, offset int64) (_ ftpserver.Fi
 	switch {
 	case err != nil:
 		t.file.Abandon()
-		return nil, reply(err)
+		return nil, d.reply(err)
 	case flags == os.O_RDONLY:
 		t.in = bufio.NewReaderSize(io.NewSectionReader(t.file, offset, info.Size()-offset), userfs.BufferSize)
 	case flags&os.O_APPEND != 0:
@@ -88,7 +88,7 @@ func (d *driver) openForUpload(name string, offset int64, replaces bool) (*userf
 // Seek implements io.Seeker. The library only repeats the offset of GetHandle.
 func (t *transfer) Seek(offset int64, whence int) (int64, error) {
 	if offset != t.offset || whence != io.SeekStart {
-		return 0, reply(fabric.Unsupported)
+		return 0, t.d.reply(fabric.Unsupported)
 	}
 	return offset, nil
 }
@@ -100,7 +100,7 @@ func (t *transfer) Read(p []byte) (int, error) {
 	if err == io.EOF {
 		return n, err
 	}
-	return n, reply(err)
+	return n, t.d.reply(err)
 }
 
 // Write implements io.Writer. The library also calls it for an empty file.
@@ -108,12 +108,12 @@ func (t *transfer) Write(p []byte) (int, error) {
 	defer t.d.conn.Hold()()
 	if t.truncate {
 		if err := t.file.SetAttr(fabric.SetAttr{Set: fabric.SetSize}); err != nil {
-			return 0, reply(err)
+			return 0, t.d.reply(err)
 		}
 		t.truncate = false
 	}
 	n, err := t.out.Write(p)
-	return n, reply(err)
+	return n, t.d.reply(err)
 }
 
 // TransferError implements ftpserver.FileTransferError.
@@ -127,7 +127,7 @@ func (t *transfer) Close() (err error) {
 		err = t.out.Flush()
 	}
 	if t.cut || err != nil {
-		return reply(cmp.Or(err, t.file.Abandon()))
+		return t.d.reply(cmp.Or(err, t.file.Abandon()))
 	}
-	return reply(t.file.Close())
+	return t.d.reply(t.file.Close())
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/buildbarn/go-xdr/pkg/protocols/nfsv3"
 
@@ -14,6 +15,12 @@ import (
 
 // maxPath is the longest path MNT takes, bytes (MNTPATHLEN).
 const maxPath = 1024
+
+const (
+	// mountWait is how long MNT waits for a hub. It exceeds the timeouts of clients.
+	mountWait = 2 * time.Minute
+	mountPoll = 250 * time.Millisecond
+)
 
 // mounts remembers who mounted what, for DUMP. It is advisory, since clients need not say that they unmount.
 type mounts struct {
@@ -118,7 +125,7 @@ func (s *Server) export(ctx context.Context, r *request, dir string) (h fabric.H
 		}
 		steps = []string{all[0].Name()}
 	}
-	p, err := s.portals.Portal(steps[0])
+	p, err := s.awaitPortal(ctx, steps[0])
 	if err != nil {
 		return h, err
 	}
@@ -140,6 +147,24 @@ func (s *Server) export(ctx context.Context, r *request, dir string) (h fabric.H
 		ino = last.Ino
 	}
 	return p.Handle(ino), nil
+}
+
+// awaitPortal returns a portal, and waits if its hub is away. MOUNT has no temporary error: clients give up after any
+// error, but try again after a timeout.
+func (s *Server) awaitPortal(ctx context.Context, name string) (fabric.Portal, error) {
+	ctx, cancel := context.WithTimeout(ctx, mountWait)
+	defer cancel()
+	for {
+		p, err := s.portals.Portal(name)
+		if fabric.CodeOf(err) != fabric.Unavailable {
+			return p, err
+		}
+		select {
+		case <-time.After(mountPoll):
+		case <-ctx.Done():
+			return nil, err
+		}
+	}
 }
 
 // exported returns the portals that can be mounted now.

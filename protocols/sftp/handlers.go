@@ -1,6 +1,7 @@
 package sftp
 
 import (
+	"fmt"
 	"io"
 	"iter"
 	"os"
@@ -168,9 +169,9 @@ func (s *session) StatVFS(r *sftp.Request) (*sftp.StatVFS, error) {
 func (s *session) Filelist(r *sftp.Request) (sftp.ListerAt, error) {
 	switch {
 	case r.Method == "Stat" && s.file != nil:
-		return described(s.file.Stat())
+		return s.described(s.file.Stat())
 	case r.Method == "Stat":
-		return described(s.fs.Stat(s.ctx, r.Filepath))
+		return s.described(s.fs.Stat(s.ctx, r.Filepath))
 	}
 	if err := s.checkRoom(); err != nil {
 		return nil, err
@@ -186,7 +187,7 @@ func (s *session) Filelist(r *sftp.Request) (sftp.ListerAt, error) {
 
 // Lstat implements sftp.LstatFileLister.
 func (s *session) Lstat(r *sftp.Request) (sftp.ListerAt, error) {
-	return described(s.fs.Lstat(s.ctx, r.Filepath))
+	return s.described(s.fs.Lstat(s.ctx, r.Filepath))
 }
 
 // Readlink implements sftp.ReadlinkFileLister.
@@ -198,7 +199,13 @@ func (s *session) Readlink(path string) (string, error) {
 // info adds the owner to a description, and is also the listing of itself that package sftp wants for a Stat.
 type info struct{ userfs.Info }
 
-func described(i userfs.Info, err error) (sftp.ListerAt, error) { return info{i}, status(err) }
+// described answers a stat. OpenSSH reports any failure of one as "not found", so an outage is also explained on stderr.
+func (s *session) described(i userfs.Info, err error) (sftp.ListerAt, error) {
+	if code := fabric.CodeOf(err); code == fabric.Unavailable || code == fabric.Held {
+		s.explained.Do(func() { fmt.Fprintf(s.stderr, "spokefs: %s\n", userfs.Message(err)) })
+	}
+	return info{i}, status(err)
+}
 
 // Uid implements sftp.FileInfoUidGid.
 func (i info) Uid() uint32 { return i.Attr.UID }

@@ -29,6 +29,9 @@ type session struct {
 	ctx  context.Context
 	conn *conns.Conn
 	fs   userfs.FS
+	// stderr reaches the user's terminal. explained ensures that it gets one line per session.
+	stderr    io.Writer
+	explained sync.Once
 
 	// These belong to the request that runs alone.
 	file    *file  // whose handle it names, or nil
@@ -42,7 +45,7 @@ type session struct {
 
 // serveSFTP returns nil when the client has ended the session.
 func serveSFTP(ctx context.Context, channel ssh.Channel, conn *conns.Conn, fs userfs.FS) error {
-	s := &session{ctx: ctx, conn: conn, fs: fs, handles: map[string]*file{}}
+	s := &session{ctx: ctx, conn: conn, fs: fs, stderr: channel.Stderr(), handles: map[string]*file{}}
 	server := sftp.NewRequestServer(newStream(channel, s), sftp.Handlers{FileGet: s, FilePut: s, FileCmd: s, FileList: s},
 		sftp.WithRSAllocator(), sftp.WithRSMaxTxPacket(maxData))
 	if err := server.Serve(); !errors.Is(err, io.EOF) {
