@@ -150,7 +150,8 @@ func (s *site) throughLinks() {
 	for name, text := range map[string]string{
 		"set/shard": "precious", "beside": "outer", "run/log": "log", "closed/inner/file": "secret", "source/input/shard": "other",
 	} {
-		s.write(name, text, 0o777)
+		s.write(name, text, 0o666)
+		must(s.t, os.Chmod(filepath.Join(s.fuse, name), 0o666)) // despite the umask, so that only the link can refuse
 	}
 	must(s.t, os.Chmod(filepath.Join(s.fuse, "closed"), 0o700))
 	for link, target := range map[string]string{
