@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strconv"
 	"sync"
 	"time"
 
@@ -154,6 +155,16 @@ func knowsSite(ctx context.Context, v kv.View, q admin.AccessQuery) bool {
 	return known && (granted || admin.TenantOf(ctx) == "")
 }
 
+// knowsUser reports whether a query's user, if any, is an ID, or a user or S3 key that the caller may know.
+func knowsUser(ctx context.Context, v kv.View, name string) bool {
+	if _, err := strconv.ParseUint(name, 10, 32); err == nil || name == "" {
+		return true
+	}
+	user, isUser := system.GetUser(v, name)
+	key, isKey := system.GetKey(v, name)
+	return isUser && visible(ctx, user.Tenant) || isKey && visible(ctx, key.Tenant)
+}
+
 // accessStores returns the stores that a query reads.
 func (a Admin) accessStores(ctx context.Context, q admin.AccessQuery) (stores []*accesslog.Store, err error) {
 	const op = "read the access audit"
@@ -189,6 +200,7 @@ func (a Admin) accessStores(ctx context.Context, q admin.AccessQuery) (stores []
 	for _, s := range all {
 		store := a.hub.accessStore(s)
 		store.Unaudited = unaudited[s.info.Name]
+		store.UserUnknown = !knowsUser(ctx, v, q.User)
 		if user.UID != nil && user.Tenant == system.TenantOf(v, s.info.Name) {
 			store.UIDs = map[string]uint32{user.Name: *user.UID}
 		}

@@ -29,7 +29,11 @@ const (
 )
 
 // filter selects entries.
-type filter admin.AccessQuery
+type filter struct {
+	admin.AccessQuery
+	trails       map[string]*trail // by namespace; nil if every path matches
+	onlyNewNames bool              // only renames and links
+}
 
 // matches reports whether an entry of a store is selected.
 func (f *filter) matches(e *admin.AccessEntry, s *Store) bool {
@@ -39,10 +43,9 @@ func (f *filter) matches(e *admin.AccessEntry, s *Store) bool {
 	if e.Action == fabric.ActionGap {
 		return !e.Until.Before(f.Since)
 	}
-	from, to := pathsOf(e)
 	return !e.Time.Before(f.Since) && (!f.Refused || e.Refused != "") &&
 		(f.Protocol == "" || f.Protocol == e.Protocol) && (f.Action == "" || f.Action == e.Action) &&
-		f.matchesUser(e, s) && (f.Path == "/" || f.matchesPath(from) || f.matchesPath(to))
+		f.matchesUser(e, s) && (!f.onlyNewNames || e.To != "") && (f.trails == nil || f.trails[s.Namespace].matches(e))
 }
 
 // matchesUser finds a user by ID in the entries of protocols that have no names.
@@ -55,16 +58,6 @@ func (f *filter) matchesUser(e *admin.AccessEntry, s *Store) bool {
 	}
 	uid, known := s.UIDs[f.User]
 	return f.User == strconv.FormatUint(uint64(*e.UID), 10) || known && e.User == "" && uid == *e.UID
-}
-
-// matchesPath also selects a path whose beginning is unknown, because it may be the one.
-func (f *filter) matchesPath(p string) bool {
-	return within(p, f.Path) || within(livePath(p), f.Path) || strings.HasPrefix(p, "#")
-}
-
-func within(p, dir string) bool {
-	rest, ok := strings.CutPrefix(p, dir)
-	return ok && (rest == "" || rest[0] == '/')
 }
 
 // livePath takes ".snapshot/NAME" out of a path.
@@ -82,11 +75,45 @@ type reading struct {
 	filter
 	objects []object            // sorted by their beginning
 	gaps    []admin.AccessEntry // between the batches
+	// misspelling is the query's error, unless an entry shows that its filters mean something.
+	misspelling error
+}
+
+// wildcards are valid in names, but more often a mistake in a query.
+const wildcards = "*?["
+
+// findMisspelling returns an error for a filter that is unlikely to match anything, so that an empty result does not pass
+// for "nobody did".
+func findMisspelling(stores []*Store, q admin.AccessQuery) error {
+	refuse := func(format, filter string) error {
+		return &fabric.Error{Op: "access audit", Code: fabric.Invalid, Err: fmt.Errorf(format, filter)}
+	}
+	switch {
+	case strings.ContainsAny(q.Path, wildcards):
+		return refuse("no entry matches the path %.200q, in which wildcards have no meaning; a directory selects all below it", q.Path)
+	case slices.ContainsFunc(stores, func(s *Store) bool { return s.UserUnknown }):
+		return refuse("no user or S3 key is known as %.80q, and no entry matches that name", q.User)
+	}
+	return nil
+}
+
+// confirmFilters drops the misspelling if an entry was selected for what the query says.
+func (r *reading) confirmFilters(e *admin.AccessEntry) {
+	from, to := pathsOf(e)
+	if e.Action != fabric.ActionGap && (!strings.ContainsAny(r.Path, wildcards) || strings.ContainsAny(from+to, wildcards)) {
+		r.misspelling = nil
+	}
 }
 
 func beginReading(ctx context.Context, stores []*Store, q admin.AccessQuery, now time.Time) (*reading, error) {
-	r := &reading{filter: filter(q)}
-	r.Path = path.Join("/", r.Path)
+	q.Path = path.Join("/", q.Path)
+	r := &reading{filter: filter{AccessQuery: q}, misspelling: findMisspelling(stores, q)}
+	if q.Path != "/" {
+		var err error
+		if r.trails, err = findTrails(ctx, stores, q, now); err != nil {
+			return nil, err
+		}
+	}
 	horizon := now
 	if !q.Until.IsZero() && q.Until.Add(silence).Before(now) {
 		horizon = q.Until.Add(silence)
@@ -148,7 +175,11 @@ func (r *reading) read(ctx context.Context, objects []object, entries []admin.Ac
 		})
 	}
 	err := g.Wait()
-	return append(entries, slices.Concat(parts...)...), err
+	found := slices.Concat(parts...)
+	for i := 0; i < len(found) && r.misspelling != nil; i++ {
+		r.confirmFilters(&found[i])
+	}
+	return append(entries, found...), err
 }
 
 func sortByTime(entries []admin.AccessEntry) {
@@ -177,6 +208,9 @@ func Search(ctx context.Context, stores []*Store, q admin.AccessQuery, now time.
 			break
 		}
 	}
+	if r.misspelling != nil {
+		return page, r.misspelling
+	}
 	sortByTime(found)
 	slices.Reverse(found)
 	if page.More = len(found) > limit; page.More {
@@ -196,6 +230,17 @@ func Export(ctx context.Context, stores []*Store, q admin.AccessQuery, now time.
 	}
 	out := bufio.NewWriterSize(w, 64<<10)
 	lines := json.NewEncoder(out)
+	if err := r.forEach(ctx, func(e *admin.AccessEntry) error { return lines.Encode(e) }); err != nil {
+		return err
+	}
+	if r.misspelling != nil {
+		return r.misspelling
+	}
+	return out.Flush()
+}
+
+// forEach calls use with the entries that match, oldest first.
+func (r *reading) forEach(ctx context.Context, use func(*admin.AccessEntry) error) (err error) {
 	for held, rest := r.gaps, r.objects; len(held)+len(rest) > 0; {
 		n := min(len(rest), readAtOnce)
 		if held, err = r.read(ctx, rest[:n], held); err != nil {
@@ -204,10 +249,10 @@ func Export(ctx context.Context, stores []*Store, q admin.AccessQuery, now time.
 		sortByTime(held)
 		for rest = rest[n:]; len(held) > 0 &&
 			(len(rest) == 0 || held[0].Time.Before(rest[0].From) || len(held) > maxHeld); held = held[1:] {
-			if err := lines.Encode(&held[0]); err != nil {
+			if err := use(&held[0]); err != nil {
 				return err
 			}
 		}
 	}
-	return out.Flush()
+	return nil
 }

@@ -23,8 +23,9 @@ type Store struct {
 	Namespace string
 
 	// Queries also need these:
-	Unaudited map[string]bool   // the namespace's portals that have no audit now
-	UIDs      map[string]uint32 // by name; at least of the user who is asked for
+	Unaudited   map[string]bool   // the namespace's portals that have no audit now
+	UIDs        map[string]uint32 // by name; at least of the user who is asked for
+	UserUnknown bool              // the hub has nobody of the name that is asked for
 }
 
 // object describes a stored batch. All of it is in the key, so that gaps can be found without reading.
