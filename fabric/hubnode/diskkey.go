@@ -10,6 +10,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/kv"
+	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/fabric/wire"
 )
@@ -68,11 +69,29 @@ func (a Admin) RevokeNode(ctx context.Context, name string) error {
 		_, holds := system.GetHolder(v, n.Info.ID, node)
 		known = known || holds
 	}
-	if done(); !known && !slices.ContainsFunc(a.hub.SpokeLinks(), func(l Link) bool { return l.Name == name }) {
+	if done(); !known && !a.hub.hasSeenNode(name) {
 		return &fabric.Error{
 			Op: op, Code: fabric.NotExist,
-			Err: errors.New("it is not connected, and the hub has no record of it; see 'spokefs spoke nodes'"),
+			Err: errors.New("the hub has no record of it; see 'spokefs spoke nodes', or revoke the whole spoke"),
 		}
 	}
 	return a.changeResidency(ctx, op, system.ResidencyChange{RevokeNode: &node})
+}
+
+// hasSeenNode reports whether a spoke node has connected to this hub node, or has a session or held files. Below
+// fabric.VersionGovernance, these are the only records of a node.
+func (h *Hub) hasSeenNode(name string) bool {
+	return h.tunnels.hasSeen(name) || slices.ContainsFunc(h.allServed(), func(n *served) bool {
+		if slices.ContainsFunc(h.remoteSessions(n), func(s namespace.Session) bool { return s.Node == name }) {
+			return true
+		}
+		v, done := n.group.state.View()
+		defer done()
+		for mark := range namespace.DirtyMarks(v) {
+			if mark.Node == name && namespace.SpokeOf(name) != system.HomeSpoke {
+				return true
+			}
+		}
+		return false
+	})
 }

@@ -27,6 +27,8 @@ const (
 	adminLayer = "admin"
 	// linkDialTimeout bounds the connection to another hub node, including its greeting.
 	linkDialTimeout = 5 * time.Second
+	// maxSeenNodes bounds the names of spoke nodes that are remembered after they have gone.
+	maxSeenNodes = 1 << 16
 )
 
 // Link reaches the admin API of another node of the fabric. Calls over it are not authorized, audited or forwarded.
@@ -121,8 +123,9 @@ func (h *Hub) Leader(ctx context.Context, ns string) (*Link, error) {
 
 // tunnels holds the connections that spoke nodes have opened for the hub's calls.
 type tunnels struct {
-	mu     sync.Mutex // guards byName
+	mu     sync.Mutex // guards the fields below
 	byName map[string]*tunnel
+	seen   map[string]bool // the nodes that have had one, up to maxSeenNodes
 }
 
 type tunnel struct {
@@ -161,8 +164,18 @@ func (ts *tunnels) add(t *tunnel) {
 	}
 	if ts.byName == nil {
 		ts.byName = map[string]*tunnel{}
+		ts.seen = map[string]bool{}
 	}
 	ts.byName[t.link.Name] = t
+	if len(ts.seen) < maxSeenNodes {
+		ts.seen[t.link.Name] = true
+	}
+}
+
+func (ts *tunnels) hasSeen(name string) bool {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	return ts.seen[name] || ts.byName[name] != nil
 }
 
 func (ts *tunnels) remove(t *tunnel) {

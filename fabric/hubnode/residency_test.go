@@ -31,7 +31,9 @@ func (n *testNode) label(t *testing.T, country string) {
 
 func (n *testNode) allowOnly(t *testing.T, countries ...string) {
 	t.Helper()
-	_, err := n.SetResidency(t.Context(), admin.ResidencySetting{Namespace: "main", Rule: system.ResidencyRule{Allow: system.LabelValues{Country: countries}}})
+	_, err := n.SetResidency(t.Context(), admin.ResidencySetting{
+		Namespace: "main", Rule: system.ResidencyRule{Allow: system.LabelValues{Country: countries}},
+	})
 	must(t, err)
 }
 
@@ -207,7 +209,8 @@ func TestRuleOutlivesGrantsTokensAndRestores(t *testing.T) {
 	has(t, west.root(t), "file", noise(1, 100_000))
 	h.label(t, "us")
 	before := h.awaitWest(t, admin.ResidencyPurged)
-	if left, err := os.ReadDir(filepath.Join(west.cfg.Spoke.Data, "namespaces")); len(left) > 0 || err != nil || west.status().Cache.Bytes > 0 {
+	if left, err := os.ReadDir(filepath.Join(west.cfg.Spoke.Data, "namespaces")); len(left) > 0 ||
+		err != nil || west.status().Cache.Bytes > 0 {
 		t.Errorf("after the purge the node has %v, %v", left, err)
 	}
 	west.stop()
@@ -239,7 +242,8 @@ func TestUnpublishedWritesWaitForADecision(t *testing.T) {
 		must(t, err)
 		synced(t, portal.As(fabric.Cred{Commit: fabric.CommitSync}), name, noise(uint64(name[0]), 8<<20)) // a minute of the link
 		h.allowOnly(t, "de")
-		if n := h.awaitWest(t, admin.ResidencyUnpublished).Nodes[0]; n.UnpublishedFiles != 1 || n.UnpublishedBytes < 8<<20 || !n.Purged.IsZero() {
+		if n := h.awaitWest(t, admin.ResidencyUnpublished).Nodes[0]; n.UnpublishedFiles != 1 ||
+			n.UnpublishedBytes < 8<<20 || !n.Purged.IsZero() {
 			t.Fatalf("%+v", n)
 		}
 		west.remote.SetLimits(config.Limits{})
@@ -283,6 +287,22 @@ func TestPurgeOfWhatTheHubHasNoRecordOf(t *testing.T) {
 	west.startPurging(t)
 	if site := h.awaitWest(t, admin.ResidencyPurged); !site.BeforeRecords || site.Granted || west.status().Cache.Bytes > 0 {
 		t.Errorf("%+v", site)
+	}
+}
+
+// Below the version that records nodes, a node that is gone is known by its session.
+func TestANodeThatHasDiedCanBeRevoked(t *testing.T) {
+	t.Parallel()
+	h, ctx := hubWithMain(t, t.TempDir()), t.Context()
+	dead := h.west(t)
+	must(t, connectError(ctx, dialAs(t, dead, h), namespace.Ticket{}))
+	if version := h.hub.clusterVersion(); version >= fabric.VersionGovernance {
+		t.Fatalf("the hub is at version %d, which has records of nodes", version)
+	}
+	id, _ := dead.stored(t)
+	must(t, h.RevokeNode(ctx, id.Peer().SessionName()))
+	if err := connectError(ctx, dialAs(t, dead, h), namespace.Ticket{}); fabric.CodeOf(err) != fabric.Denied {
+		t.Errorf("a session after the revocation: %v", err)
 	}
 }
 
@@ -352,7 +372,8 @@ func TestEncryptedNodeStartsOnlyWithItsHub(t *testing.T) {
 	h.stop()
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
-	if _, err := spokenode.OpenRemoteContext(ctx, *west.cfg.Spoke, spokenode.Deps{Host: thisMachine}); err == nil || !strings.Contains(err.Error(), "wait for the key") {
+	if _, err := spokenode.OpenRemoteContext(ctx, *west.cfg.Spoke,
+		spokenode.Deps{Host: thisMachine}); err == nil || !strings.Contains(err.Error(), "wait for the key") {
 		t.Errorf("without the hub: %v", err)
 	}
 	started := make(chan error, 1)
