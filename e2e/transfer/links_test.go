@@ -57,6 +57,7 @@ func TestAChangeTouchesOnlyWhatItNames(t *testing.T) {
 	}
 	t.Run("nothing changes through a link", func(t *testing.T) { testThroughLink(t, w, alice) })
 	t.Run("a refused change removes nothing", func(t *testing.T) { testRefusedChange(t, w, alice) })
+	t.Run("a copy keeps a file private", func(t *testing.T) { testCopyKeepsMode(t, w, alice) })
 	t.Run("ftp wildcards", func(t *testing.T) { testWildcards(t, w, alice) })
 }
 
@@ -128,6 +129,20 @@ func testRefusedChange(t *testing.T, w *world, alice *sftp.Client) {
 	}
 	if entries, err := alice.ReadDir("main/refused"); err != nil || len(entries) != 2 {
 		t.Errorf("%d entries are left: %v", len(entries), err)
+	}
+}
+
+func testCopyKeepsMode(t *testing.T, w *world, alice *sftp.Client) {
+	u := webAs(t, w.west, "alice")
+	u.expect(201, "PUT files/main/modes/public?parents new")
+	u.expect(201, "PUT files/main/modes/private old")
+	must(t, alice.Chmod("main/modes/private", 0o600))
+	u.expect(204, "COPY /dav/main/modes/public", "Destination", "/dav/main/modes/private")
+	u.reads("files/main/modes/private", "new")
+	info, err := alice.Stat("main/modes/private")
+	must(t, err)
+	if info.Mode() != 0o600 {
+		t.Errorf("the copy has left the mode %v", info.Mode())
 	}
 }
 

@@ -3,6 +3,7 @@ package fsutil
 import (
 	"context"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 
@@ -11,6 +12,7 @@ import (
 
 // Restore copies a file or tree from a snapshot to a path, sharing its content. Files at the destination are
 // replaced one by one, each atomically; files that the snapshot lacks stay. Hard links within the tree are kept.
+// It changes nothing if a name has a file of a type that it cannot replace.
 func Restore(ctx context.Context, fs fabric.FS, snapshot, from, to string) error {
 	all, err := snapshotsAlong(ctx, fs, Split(from))
 	if err != nil {
@@ -26,13 +28,48 @@ func Restore(ctx context.Context, fs fabric.FS, snapshot, from, to string) error
 	}
 	r := restorer{fs: fs, linked: map[fabric.Ino]fabric.Ino{}}
 	if len(Split(to)) == 0 {
-		return r.restoreAll(ctx, was.Ino, fs.Root())
+		if err := r.checkAll(ctx, was.Ino, fs.Root(), "/"); err != nil {
+			return err
+		}
+		return incomplete(r.restoreAll(ctx, was.Ino, fs.Root()))
 	}
 	dir, name, err := lookupParent(ctx, fs, to)
 	if err != nil {
 		return err
 	}
-	return r.restore(ctx, was, dir.Ino, name)
+	if err := r.check(ctx, was, dir.Ino, path.Join("/", to)); err != nil {
+		return err
+	}
+	if err = r.restore(ctx, was, dir.Ino, name); was.Type == fabric.TypeDir {
+		return incomplete(err)
+	}
+	return err
+}
+
+// incomplete marks an error that has stopped the restore of a tree.
+func incomplete(err error) error {
+	return withOp("the restore is incomplete, and may have replaced some files", err)
+}
+
+// check returns an error if something at or below the path to, which is in dir, is in the way of a snapshot's file or tree.
+func (r restorer) check(ctx context.Context, was fabric.Attr, dir fabric.Ino, to string) error {
+	now, err := r.fs.Lookup(ctx, dir, path.Base(to))
+	switch {
+	case isMissing(err):
+		return nil
+	case err != nil:
+		return withOp("restore "+to, err)
+	case now.Type != was.Type && (was.Type != fabric.TypeFile || now.Type == fabric.TypeDir):
+		return withOp("restore "+to, fmt.Errorf("a file of another type has that name, so nothing was restored: %w", fabric.Exist))
+	case was.Type == fabric.TypeDir:
+		return r.checkAll(ctx, was.Ino, now.Ino, to)
+	}
+	return nil
+}
+
+func (r restorer) checkAll(ctx context.Context, was, dir fabric.Ino, to string) error {
+	return forEachEntry(ctx, r.fs, was, func(a fabric.Attr) bool { return a.Type != fabric.TypeDir },
+		func(e fabric.Entry) error { return r.check(ctx, e.Attr, dir, path.Join(to, e.Name)) })
 }
 
 // maxLinked bounds the files with several names that a restore remembers. Beyond that, each name gets its own file.

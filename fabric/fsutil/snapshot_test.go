@@ -23,6 +23,7 @@ func TestASnapshotOfADirectoryIsFoundFromAbove(t *testing.T) {
 	}
 	must(fsutil.MkdirAll(ctx, fs, "/models/small"))
 	must(fsutil.ReplaceFile(ctx, fs, "/models/small/weights", strings.NewReader("old")))
+	must(fsutil.ReplaceFile(ctx, fs, "/models/notes", strings.NewReader("old")))
 	models, err := fsutil.Lookup(ctx, fs, "/models")
 	must(err)
 	must(fs.SetXattr(ctx, models.Ino, "trusted.spokefs.s3.acl", []byte("public-read"), fabric.XattrAny))
@@ -47,6 +48,14 @@ func TestASnapshotOfADirectoryIsFoundFromAbove(t *testing.T) {
 		if err := fsutil.ReadFile(ctx, fs, path, &got); err != nil || got.String() != "old" {
 			t.Errorf("%s has %q: %v", path, &got, err)
 		}
+	}
+	must(fsutil.MkdirAll(ctx, fs, "/conflict/small/weights"))
+	must(fsutil.ReplaceFile(ctx, fs, "/conflict/notes", strings.NewReader("new")))
+	err = fsutil.Restore(ctx, fs, "r3", "/models", "/conflict")
+	var notes strings.Builder
+	must(fsutil.ReadFile(ctx, fs, "/conflict/notes", &notes))
+	if !errors.Is(err, fabric.Exist) || !strings.Contains(err.Error(), "/conflict/small/weights") || notes.String() != "new" {
+		t.Errorf("a restore over a directory leaves %q: %v", &notes, err)
 	}
 	for _, missing := range [][2]string{{"r4", "/models"}, {"r3", "/models/typo"}, {"r3", "/"}} {
 		if err := fsutil.Restore(ctx, fs, missing[0], missing[1], "/x"); !errors.Is(err, fabric.NotExist) {

@@ -113,6 +113,7 @@ func copyProperties(ctx context.Context, fs fabric.FS, from, to fabric.Ino) erro
 
 // Copy copies a file or, with deep, a tree within a portal, and reports whether the destination existed. The copy shares
 // the source's content, belongs to the user, and gets its name once it is complete. Special files in a tree are left out.
+// A file that replaces another keeps that one's permissions, as with Put.
 func (f FS) Copy(ctx context.Context, from, to string, o Overwrite, deep bool) (replaced bool, err error) {
 	defer f.measure("copy", from)(&err)
 	src, dst, err := f.pair(ctx, from, to, true)
@@ -166,7 +167,10 @@ func copyFile(ctx context.Context, src fabric.Attr, dst *place, cond fabric.Cond
 		if _, err := dst.fs.Clone(ctx, made.Ino, []fabric.Part{{Ino: src.Ino, Len: -1}}); err != nil {
 			return err
 		}
-		return copyProperties(ctx, dst.fs, src.Ino, made.Ino)
+		if err := copyProperties(ctx, dst.fs, src.Ino, made.Ino); err != nil || dst.attr.Type != fabric.TypeFile {
+			return err
+		}
+		return dst.keepAccess(ctx, made)
 	})
 	return err
 }
