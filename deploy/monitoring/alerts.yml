@@ -31,6 +31,27 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} could not reload its config file."
           runbook: docs/operate/runbook.md#spokefsreloadfailed
+      - alert: SpokefsMountRefuses
+        expr: spokefs_mounts_refusing > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has a mount that refuses all access."
+          runbook: docs/operate/runbook.md#spokefsmountrefuses
+      - alert: SpokefsGrantWithdrawn
+        expr: spokefs_grant_withdrawn == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has lost its grant for {{ $labels.namespace }}."
+          runbook: docs/operate/runbook.md#spokefsgrantwithdrawn
+      - alert: SpokefsPurgeStuck
+        expr: spokefs_purges_stuck > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot purge a namespace that a residency rule bars."
+          runbook: docs/operate/runbook.md#spokefspurgestuck
       - alert: SpokefsCacheDiskFailed
         expr: spokefs_cache_disks_failed > 0
         for: 5m
@@ -96,7 +117,7 @@ groups:
           summary: "{{ $labels.instance }} cannot reach an attached hub."
           runbook: docs/operate/runbook.md#spokefsattachedhubunreachable
       - alert: SpokefsLeaseLapsed
-        expr: spokefs_lease_state{state="lapsed"} == 1
+        expr: spokefs_lease_state{state="lapsed"} == 1 unless ignoring (state) spokefs_grant_withdrawn == 1
         for: 1m
         labels: {severity: critical}
         annotations:

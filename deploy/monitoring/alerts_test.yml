@@ -306,6 +306,42 @@ tests:
               runbook: docs/operate/runbook.md#spokefsrestoreunconfirmed
   - interval: 1m
     input_series:
+      - {series: 'spokefs_mounts_refusing{instance="bad"}', values: 1x60}
+      - {series: 'spokefs_mounts_refusing{instance="good"}', values: 0x60}
+    alert_rule_test:
+      - alertname: SpokefsMountRefuses
+        eval_time: 60m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad}
+            exp_annotations:
+              summary: "bad has a mount that refuses all access."
+              runbook: docs/operate/runbook.md#spokefsmountrefuses
+  - interval: 1m
+    input_series:
+      - {series: 'spokefs_grant_withdrawn{instance="bad",namespace="main"}', values: 1x60}
+      - {series: 'spokefs_grant_withdrawn{instance="good",namespace="main"}', values: 0x60}
+    alert_rule_test:
+      - alertname: SpokefsGrantWithdrawn
+        eval_time: 60m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad, namespace: main}
+            exp_annotations:
+              summary: "bad has lost its grant for main."
+              runbook: docs/operate/runbook.md#spokefsgrantwithdrawn
+  - interval: 1m
+    input_series:
+      - {series: 'spokefs_purges_stuck{instance="bad"}', values: 1x60}
+      - {series: 'spokefs_purges_stuck{instance="good"}', values: 0x60}
+    alert_rule_test:
+      - alertname: SpokefsPurgeStuck
+        eval_time: 60m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad}
+            exp_annotations:
+              summary: "bad cannot purge a namespace that a residency rule bars."
+              runbook: docs/operate/runbook.md#spokefspurgestuck
+  - interval: 1m
+    input_series:
       - {series: 'spokefs_reload_failed{instance="bad"}', values: 1x60}
       - {series: 'spokefs_reload_failed{instance="good"}', values: 0x60}
     alert_rule_test:

@@ -91,7 +91,8 @@ func startKept(t *testing.T, portal system.Portal, keeperFlags ...string) *keptM
 	needsFUSE(t)
 	harness.Root(t)
 	ctx, w := t.Context(), harness.Open(t, harness.Spec{})
-	k := &keptMount{t: t, world: w, keeper: w.NewKeeper("keeper", keeperFlags...), home: filepath.Join(w.Dir, "home", "d"), away: filepath.Join(w.Dir, "away")}
+	k := &keptMount{t: t, world: w, keeper: w.NewKeeper("keeper", keeperFlags...),
+		home: filepath.Join(w.Dir, "home", "d"), away: filepath.Join(w.Dir, "away")}
 	must(t, w.Hub.Mount(ctx, filepath.Dir(k.home)))
 	must(t, os.Mkdir(k.home, 0o777))
 	must(t, os.Chmod(k.home, 0o777))
@@ -289,7 +290,9 @@ func TestKeptMountWaitsForALock(t *testing.T) {
 // Locks last through a planned restart. If they end instead, their holder cannot write any more, and other users can.
 func TestKeptMountKeepsItsLocks(t *testing.T) {
 	k := startKept(t, system.Portal{})
-	holder, bystander, rival := startProgram(t, k.away), startProgram(t, k.away), startProgram(t, k.home)
+	holder := startProgram(t, k.away)
+	bystander := startProgram(t, k.away)
+	rival := startProgram(t, k.home)
 	const (
 		take = `a = os.open("a", os.O_RDWR | os.O_CREAT); fcntl.flock(a, fcntl.LOCK_EX); ` +
 			`b = os.open("b", os.O_RDWR | os.O_CREAT); fcntl.lockf(b, fcntl.LOCK_EX, 5, 10); data = os.open("data", os.O_RDWR | os.O_CREAT)`
@@ -365,8 +368,8 @@ func TestKeptMountNeverShowsAnotherTree(t *testing.T) {
 		p.expect(`os.pread(f, 9, 0)`, "EACCES")
 		p.expect(fmt.Sprintf(`open(%q, "w")`, k.away+"/new"), "EACCES")
 		status, err := k.spoke.Admin.Status(ctx)
-		if err != nil || !strings.Contains(fmt.Sprint(status.Problems), "refuses all access") || mountsAt(t, k.away) != 1 {
-			t.Errorf("%d mounts, and the problems %q: %v", mountsAt(t, k.away), status.Problems, err)
+		if err != nil || !strings.Contains(fmt.Sprint(status.Findings), "refuses all access") || mountsAt(t, k.away) != 1 {
+			t.Errorf("%d mounts, and the findings %q: %v", mountsAt(t, k.away), status.Findings, err)
 		}
 	}
 	restartAfter(show("/d"))

@@ -121,6 +121,8 @@ func TestWithdrawnAccessEnds(t *testing.T) {
 	mustNotPause := func(h hold) bool { return h.protocol == "s3" && h.writes } // the server ends it after a minute
 	bystander.begin(t, func(h hold) bool { return !mustNotPause(h) })
 	r.withdraw(t, withdrawals, func() { r.awaitSite(t) })
+	awaitFinding(t, r.site, "SpokefsGrantWithdrawn")
+	awaitFinding(t, r.site, "SpokefsMountRefuses")
 	t.Run("nothing else ends", func(t *testing.T) {
 		bystander.begin(t, mustNotPause)
 		for _, h := range slices.Backward(bystander.held) {

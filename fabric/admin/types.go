@@ -41,15 +41,17 @@ type Status struct {
 	Level   uint32          `json:"level"` // the cluster version
 
 	// Findings says what is wrong at this node and what to do. It includes all of Problems.
-	Findings     []Finding     `json:"findings"`
-	Time         time.Time     `json:"time,omitzero"`           // by the node's clock
-	RefreshError string        `json:"refresh_error,omitempty"` // why namespaces, portals and keys cannot be updated
-	ReloadError  string        `json:"reload_error,omitempty"`  // why the last reload of the config file failed
-	SMBProblems  []string      `json:"smb_problems,omitempty"`  // what keeps Samba from serving all users and portals
-	JournalLimit int64         `json:"journal_limit,omitempty"`
-	Link         *Link         `json:"link,omitempty"`   // spoke
-	Groups       []Group       `json:"groups,omitempty"` // hub
-	Backup       *BackupStatus `json:"backup,omitempty"` // hub
+	Findings       []Finding     `json:"findings"`
+	Time           time.Time     `json:"time,omitzero"`             // by the node's clock
+	RefreshError   string        `json:"refresh_error,omitempty"`   // why namespaces, portals and keys cannot be updated
+	ReloadError    string        `json:"reload_error,omitempty"`    // why the last reload of the config file failed
+	SMBProblems    []string      `json:"smb_problems,omitempty"`    // what keeps Samba from serving all users and portals
+	RefusingMounts []string      `json:"refusing_mounts,omitempty"` // describes each mount whose access has been withdrawn
+	PurgeProblems  []string      `json:"purge_problems,omitempty"`  // what keeps the node from purging barred namespaces
+	JournalLimit   int64         `json:"journal_limit,omitempty"`
+	Link           *Link         `json:"link,omitempty"`   // spoke
+	Groups         []Group       `json:"groups,omitempty"` // hub
+	Backup         *BackupStatus `json:"backup,omitempty"` // hub
 }
 
 // Namespace is one namespace as the node sees it. Fields marked "hub" are zero at a spoke.
@@ -78,6 +80,9 @@ type Namespace struct {
 	CopyMissing bool          `json:"copy_missing,omitempty"` // spoke: copy_journal asks for a second copy, and there is none
 	SingleCopy  int           `json:"single_copy,omitempty"`  // spoke: inodes whose durability rests on that journal now
 	Held        []Held        `json:"held,omitempty"`         // hub
+
+	// GrantWithdrawn is set at a spoke that still has the namespace open, although the hub no longer grants it.
+	GrantWithdrawn bool `json:"grant_withdrawn,omitempty"`
 
 	// Unconfirmed is set at a hub after a restore or rollback, until 'hub confirm'. No pack is deleted meanwhile.
 	Unconfirmed bool `json:"unconfirmed,omitempty"`

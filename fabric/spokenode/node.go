@@ -78,6 +78,7 @@ type attached struct {
 	dir        disk.Dir
 	generation uint64 // as in system.Namespace
 	granted    bool   // Node.mu guards it
+	withdrawn  bool   // the hub has said that it is not granted; Node.mu guards it
 }
 
 // Deps are the dependencies of a Node.

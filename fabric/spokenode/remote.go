@@ -300,7 +300,8 @@ func (r *Remote) Describe(s *admin.Status) {
 	if problem := r.Problem(); problem != "" {
 		s.Problems = append(s.Problems, problem)
 	}
-	s.Problems = append(s.Problems, r.purgeProblems()...)
+	s.PurgeProblems = r.purgeProblems()
+	s.Problems = append(s.Problems, s.PurgeProblems...)
 	var err error
 	if s.Expires, err = r.cert.status(); err != nil {
 		s.Renewal = err.Error()

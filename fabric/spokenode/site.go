@@ -95,8 +95,16 @@ func (s *Node) applyGrants(grants []system.Grant) {
 	for name, a := range s.spokes {
 		g, ok := site.Granted(name)
 		a.granted = ok
+		a.withdrawn = !ok
 		a.spoke.Limit(g.Limits, g.ReadOnly || !ok)
 	}
+}
+
+func (s *Node) isWithdrawn(namespace string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	a := s.spokes[namespace]
+	return a != nil && a.withdrawn
 }
 
 // Show makes the portals those that are given, of the namespaces that are attached. Those of a further hub get its name as
@@ -196,6 +204,7 @@ func (s *Node) describeNamespaces(status *admin.Status, prefix string) {
 		n := admin.Namespace{
 			Name: prefix + name, ID: sp.Info().ID, State: st.State, Term: st.Term,
 			Dirty: st.Dirty, Bytes: st.Journal, Parked: st.Parked, Lapsed: st.Lapsed, Steps: st.Steps, SingleCopy: st.SingleCopy,
+			GrantWithdrawn: s.isWithdrawn(name),
 		}
 		if n.CopyAt = s.keeperOf(name); n.CopyAt != "" {
 			n.Journal, n.SingleCopy = "two-copy", 0

@@ -65,6 +65,13 @@ var (
 		"Fix the config file and send the node SIGHUP. Do not restart it before 'spokefs config check' passes."}
 	hubOfTwo = Kind{"SpokefsHubOfTwoNodes", admin.Warning,
 		"Join a third node with 'spokefs hub token' and 'spokefs hub join'."}
+	mountRefuses = Kind{"SpokefsMountRefuses", admin.Warning,
+		"Run 'spokefs umount' on it, or give the node that portal again."}
+	grantWithdrawn = Kind{"SpokefsGrantWithdrawn", admin.Warning,
+		"Run 'spokefs spoke grant' at the hub, or restart this node if that was meant. " +
+			"Keep its data directory if it has unpublished files."}
+	purgeStuck = Kind{"SpokefsPurgeStuck", admin.Warning,
+		"Run 'spokefs residency show' at the hub, and see this node's log."}
 	readsStopped = Kind{"SpokefsEgressBudgetSpent", admin.Critical, prefetchStopped.Action}
 )
 
@@ -74,6 +81,7 @@ var Kinds = []Kind{
 	dataLost, restoreUnconfirmed, backupOld, renewalFailing, authorityExpiring,
 	cacheDiskFailed, smbIncomplete, prefetchStopped, readsStopped,
 	locksStalled, journalOrphaned, copyMissing, attachedHubUnreachable, reloadFailed, hubOfTwo,
+	mountRefuses, grantWithdrawn, purgeStuck,
 }
 
 // The thresholds, which the alert rules repeat.
@@ -114,6 +122,12 @@ func Check(s *admin.Status) []admin.Finding {
 	}
 	for _, problem := range s.SMBProblems {
 		f.add(smbIncomplete, "", "%s", problem)
+	}
+	for _, problem := range s.RefusingMounts {
+		f.add(mountRefuses, "", "%s", problem)
+	}
+	for _, problem := range s.PurgeProblems {
+		f.add(purgeStuck, "", "%s", problem)
 	}
 	return sorted(f.all)
 }
@@ -239,7 +253,11 @@ func (f *findings) checkNamespace(n *admin.Namespace) {
 		f.add(locksStalled, n.Name, "locks in %s are waited for while %s is silent (%d waits)",
 			n.Name, n.Hub.SilentNode, n.Hub.StalledLocks)
 	}
-	if lapsed(n) {
+	if n.GrantWithdrawn {
+		f.add(grantWithdrawn, n.Name,
+			"the hub has withdrawn this spoke's grant for %s: its clients are refused, and %d files are unpublished",
+			n.Name, n.Dirty)
+	} else if lapsed(n) {
 		f.add(leaseLapsed, n.Name, "the lease on %s lapsed %v ago: clients wait, fail or read stale data, as each portal says",
 			n.Name, n.Lapsed.Round(time.Second))
 	}

@@ -15,10 +15,13 @@ var now = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 func healthy(name string) admin.Status {
 	return admin.Status{
 		Node: name, Time: now, Expires: now.Add(authorityNotice), JournalLimit: 100, Link: &admin.Link{EgressToday: 79, EgressLimit: 100},
-		Members:    []admin.Member{{Name: "hub-1", State: admin.MemberUp}, {Name: "hub-2", State: admin.MemberUp}, {Name: "hub-3", State: admin.MemberUnknown}},
-		Groups:     []admin.Group{{Name: "system", Leader: "hub-1", Leading: name == "hub-1"}},
-		Backup:     &admin.BackupStatus{Last: now.Add(-3 * time.Hour), Every: time.Hour},
-		Namespaces: []admin.Namespace{{Name: "main", State: "jeopardy", Bytes: 90, Spoke: &admin.SpokeCounts{Lag: maxLag}, Hub: &admin.HubCounts{}}},
+		Members: []admin.Member{
+			{Name: "hub-1", State: admin.MemberUp}, {Name: "hub-2", State: admin.MemberUp}, {Name: "hub-3", State: admin.MemberUnknown},
+		},
+		Groups: []admin.Group{{Name: "system", Leader: "hub-1", Leading: name == "hub-1"}},
+		Backup: &admin.BackupStatus{Last: now.Add(-3 * time.Hour), Every: time.Hour},
+		Namespaces: []admin.Namespace{{Name: "main", State: "jeopardy", Bytes: 90,
+			Spoke: &admin.SpokeCounts{Lag: maxLag}, Hub: &admin.HubCounts{}}},
 	}
 }
 
@@ -51,6 +54,9 @@ func TestEachProblemIsFound(t *testing.T) {
 		copyMissing:            func(s *admin.Status) { s.Namespaces[0].CopyMissing = true },
 		attachedHubUnreachable: func(s *admin.Status) { s.Hubs = []admin.AttachedHub{{}, {Problem: "refused"}} },
 		reloadFailed:           func(s *admin.Status) { s.ReloadError = "unknown key" },
+		mountRefuses:           func(s *admin.Status) { s.RefusingMounts = []string{"/mnt"} },
+		purgeStuck:             func(s *admin.Status) { s.PurgeProblems = []string{"I/O error"} },
+		grantWithdrawn:         func(s *admin.Status) { s.Namespaces[0].GrantWithdrawn = true },
 		hubOfTwo:               func(s *admin.Status) { s.Members = s.Members[:2] },
 		readsStopped:           func(s *admin.Status) { s.Link.PrefetchStopped, s.Link.ReadsStopped = true, true },
 	}
@@ -75,7 +81,9 @@ func TestCombine(t *testing.T) {
 		s.Members[2].State, s.Namespaces[0].Hub.HeldFiles = admin.MemberDown, 1
 	}
 	second.Namespaces[0].Sessions = []string{"home/hub-1", "west/a", "old/a"}
-	west.Link.ReadsStopped, west.Bucket.Fault, west.Findings = true, "made up", []admin.Finding{{Action: "rm -rf /"}}
+	west.Link.ReadsStopped = true
+	west.Bucket.Fault = "made up"
+	west.Findings = []admin.Finding{{Action: "rm -rf /"}}
 	gone := errors.New("no answer")
 	f := Combine([]Answer{{"hub-1", first, nil}, {"hub-2", second, nil}, {Name: "hub-3", Err: gone}},
 		[]Answer{{"west/a", west, nil}, {Name: "west/b", Err: gone}}, []string{"old", "wes", "west"})
@@ -87,7 +95,8 @@ func TestCombine(t *testing.T) {
 		got = append(got, finding.Node+" "+finding.Code)
 	}
 	want := []string{"hub-1 up", "hub-2 up", "hub-3 down", "old/a unknown", "wes down", "west/a up", "west/b down",
-		"hub-1 SpokefsFilesHeld", "west/a SpokefsEgressBudgetSpent", "hub-3 SpokefsHubNodeDown", "west/b SpokefsNodeUnreachable", "wes SpokefsNodeUnreachable"}
+		"hub-1 SpokefsFilesHeld", "west/a SpokefsEgressBudgetSpent", "hub-3 SpokefsHubNodeDown",
+		"west/b SpokefsNodeUnreachable", "wes SpokefsNodeUnreachable"}
 	if !slices.Equal(got, want) {
 		t.Errorf("got  %q\nwant %q", got, want)
 	}

@@ -21,6 +21,12 @@ var nodeMetrics = section{"Node", "Every node has these, and the standard `go_*`
 		ofNode(func(s *Snapshot) float64 { return bit(s.RefreshError != "") })},
 	{"reload_failed", gauge, "", "1 if the last reload of the config file failed.",
 		ofNode(func(s *Snapshot) float64 { return bit(s.ReloadError != "") })},
+	{"mounts_refusing", gauge, "", "FUSE mounts that refuse all access because the node no longer serves their portal.",
+		ofNode(func(s *Snapshot) float64 { return float64(len(s.RefusingMounts)) })},
+	{"purges_stuck", gauge, "", "Namespaces that a residency rule bars and that the node cannot purge.",
+		ofNode(func(s *Snapshot) float64 { return float64(len(s.PurgeProblems)) })},
+	{"grant_withdrawn", gauge, "namespace", "1 if the node has the namespace open, but the hub no longer grants it.",
+		perSpokeNamespace(func(n *admin.Namespace) float64 { return bit(n.GrantWithdrawn) })},
 	{"attached_hubs_unreachable", gauge, "", "Attached hubs that do not answer, or refuse this node.",
 		ofNode(func(s *Snapshot) (unreachable float64) {
 			for _, hub := range s.Hubs {

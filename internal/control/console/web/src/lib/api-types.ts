@@ -477,6 +477,7 @@ export interface NamespaceStatus {
   copy_missing?: boolean;
   single_copy?: number;
   held?: Held[];
+  grant_withdrawn?: boolean;
   unconfirmed?: boolean;
   added?: Record<string, number>;
   spoke?: SpokeCounts;
@@ -839,6 +840,8 @@ export interface Status {
   refresh_error?: string;
   reload_error?: string;
   smb_problems?: string[];
+  refusing_mounts?: string[];
+  purge_problems?: string[];
   journal_limit?: number;
   link?: Link;
   groups?: RaftGroup[];
