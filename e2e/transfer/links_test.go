@@ -46,6 +46,7 @@ func TestAChangeTouchesOnlyWhatItNames(t *testing.T) {
 			must(t, all["sftp"].Put(dir+"/set/shard", []byte("data")))
 			must(t, alice.Symlink("../set", dir+"/run/input"))
 			must(t, alice.Symlink("../set/shard", dir+"/run/latest"))
+			must(t, alice.Symlink("/usr/bin/python3", dir+"/run/python")) // which no listing shows
 			s.write("local/latest", []byte("something else"))
 
 			change(s, dir+"/run")

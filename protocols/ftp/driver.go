@@ -78,6 +78,11 @@ func (d *driver) Remove(name string) error {
 // that asks about the name takes for a directory.
 func (d *driver) RemoveDir(name string) error {
 	err := d.fs.Remove(d.ctx, name, fabric.RemoveDir, fabric.Cond{})
+	if errors.Is(err, fabric.NotEmpty) {
+		if err = d.fs.RemoveHiddenLinks(d.ctx, name); err == nil {
+			err = d.fs.Remove(d.ctx, name, fabric.RemoveDir, fabric.Cond{})
+		}
+	}
 	if !errors.Is(err, fabric.NotDir) {
 		return d.reply(err)
 	}

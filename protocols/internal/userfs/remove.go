@@ -20,6 +20,35 @@ func (f FS) Remove(ctx context.Context, name string, kind fabric.RemoveKind, con
 	return err
 }
 
+// RemoveHiddenLinks empties a directory that has nothing but links that ListFollowing leaves out, and which a client
+// therefore cannot remove. Otherwise it returns NotEmpty.
+func (f FS) RemoveHiddenLinks(ctx context.Context, dir string) error {
+	entries, err := f.List(ctx, dir, "")
+	if err != nil {
+		return err
+	}
+	var links []Info
+	for e, err := range entries {
+		if err != nil {
+			return err
+		}
+		target, err := f.Stat(ctx, path.Join(dir, e.Base))
+		if isOutage(err) {
+			return err
+		}
+		if e.Attr.Type != fabric.TypeSymlink || err == nil && (target.IsDir() || target.Attr.Type == fabric.TypeFile) {
+			return fabric.NotEmpty
+		}
+		links = append(links, e)
+	}
+	for _, e := range links {
+		if err := f.Remove(ctx, path.Join(dir, e.Base), fabric.RemoveFile, fabric.Cond{Ino: e.Attr.Ino}); err != nil && !IsMissing(err) {
+			return err
+		}
+	}
+	return nil
+}
+
 // RemoveAll removes a name and everything below it, or nothing if the user may not remove all. It follows no link there.
 func (f FS) RemoveAll(ctx context.Context, name string) (err error) {
 	defer f.measure("remove", name)(&err)
