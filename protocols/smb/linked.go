@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/fabric/fsutil"
 )
 
 // A client cannot see that a directory is a link, so it must not change anything through one. Samba follows links by
@@ -69,7 +68,7 @@ func (l linkedFS) ReadLink(ctx context.Context, ino fabric.Ino) (string, error) 
 	if err != nil || !isTwin(ino) {
 		return target, err
 	}
-	names := slices.DeleteFunc(fsutil.Split(target), func(name string) bool { return name == "." })
+	names := slices.DeleteFunc(strings.Split(target, "/"), func(name string) bool { return name == "" || name == "." })
 	if len(names) == 0 {
 		names = []string{"."}
 	}
