@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -137,6 +138,9 @@ func TestAnOutageLooksLikeOne(t *testing.T) {
 	mounted := make(chan error, 1)
 	go func() {
 		nfs, err := nfsclient.DialAs(n.Endpoint("nfs"), "/eu-main", uid, gid)
+		for err != nil && !strings.Contains(err.Error(), "mount stat") && reading.Err() == nil { // as mount.nfs does after a timeout
+			nfs, err = nfsclient.DialAs(n.Endpoint("nfs"), "/eu-main", uid, gid)
+		}
 		if err == nil {
 			nfs.Close()
 		}

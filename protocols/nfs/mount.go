@@ -17,7 +17,8 @@ import (
 const maxPath = 1024
 
 const (
-	// mountWait is how long MNT waits for a hub. It exceeds the timeouts of clients.
+	// mountWait is how long MNT waits for a hub. MOUNT has no temporary error: clients give up after any error, but try
+	// again after their own timeout, which is shorter.
 	mountWait = 2 * time.Minute
 	mountPoll = 250 * time.Millisecond
 )
@@ -117,6 +118,8 @@ func mountStatus(err error) nfsv3.Nfsstat3 {
 // exactly one export. As with other servers the path is looked up as root; permissions apply
 // to the calls that follow.
 func (s *Server) export(ctx context.Context, r *request, dir string) (h fabric.Handle, err error) {
+	ctx, cancel := context.WithTimeout(r.withoutDeadline(ctx), mountWait)
+	defer cancel()
 	steps := strings.FieldsFunc(cleanPath(dir), func(c rune) bool { return c == '/' })
 	if len(steps) == 0 {
 		all := s.exported()
@@ -149,11 +152,8 @@ func (s *Server) export(ctx context.Context, r *request, dir string) (h fabric.H
 	return p.Handle(ino), nil
 }
 
-// awaitPortal returns a portal, and waits if its hub is away. MOUNT has no temporary error: clients give up after any
-// error, but try again after a timeout.
+// awaitPortal returns a portal, and waits if its hub is away.
 func (s *Server) awaitPortal(ctx context.Context, name string) (fabric.Portal, error) {
-	ctx, cancel := context.WithTimeout(ctx, mountWait)
-	defer cancel()
 	for {
 		p, err := s.portals.Portal(name)
 		if fabric.CodeOf(err) != fabric.Unavailable {
