@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/buildbarn/go-xdr/pkg/protocols/nfsv3"
 
@@ -14,6 +15,13 @@ import (
 
 // maxPath is the longest path MNT takes, bytes (MNTPATHLEN).
 const maxPath = 1024
+
+const (
+	// mountWait is how long MNT waits for a hub. MOUNT has no temporary error: clients give up after any error, but try
+	// again after their own timeout, which is shorter.
+	mountWait = 2 * time.Minute
+	mountPoll = 250 * time.Millisecond
+)
 
 // mounts remembers who mounted what, for DUMP. It is advisory, since clients need not say that they unmount.
 type mounts struct {
@@ -110,6 +118,8 @@ func mountStatus(err error) nfsv3.Nfsstat3 {
 // exactly one export. As with other servers the path is looked up as root; permissions apply
 // to the calls that follow.
 func (s *Server) export(ctx context.Context, r *request, dir string) (h fabric.Handle, err error) {
+	ctx, cancel := context.WithTimeout(r.withoutDeadline(ctx), mountWait)
+	defer cancel()
 	steps := strings.FieldsFunc(cleanPath(dir), func(c rune) bool { return c == '/' })
 	if len(steps) == 0 {
 		all := s.exported()
@@ -118,7 +128,7 @@ func (s *Server) export(ctx context.Context, r *request, dir string) (h fabric.H
 		}
 		steps = []string{all[0].Name()}
 	}
-	p, err := s.portals.Portal(steps[0])
+	p, err := s.awaitPortal(ctx, steps[0])
 	if err != nil {
 		return h, err
 	}
@@ -140,6 +150,21 @@ func (s *Server) export(ctx context.Context, r *request, dir string) (h fabric.H
 		ino = last.Ino
 	}
 	return p.Handle(ino), nil
+}
+
+// awaitPortal returns a portal, and waits if its hub is away.
+func (s *Server) awaitPortal(ctx context.Context, name string) (fabric.Portal, error) {
+	for {
+		p, err := s.portals.Portal(name)
+		if fabric.CodeOf(err) != fabric.Unavailable {
+			return p, err
+		}
+		select {
+		case <-time.After(mountPoll):
+		case <-ctx.Done():
+			return nil, err
+		}
+	}
 }
 
 // exported returns the portals that can be mounted now.

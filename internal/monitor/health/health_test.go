@@ -55,6 +55,9 @@ func TestEachProblemIsFound(t *testing.T) {
 		copyMissing:            func(s *admin.Status) { s.Namespaces[0].CopyMissing = true },
 		attachedHubUnreachable: func(s *admin.Status) { s.Hubs = []admin.AttachedHub{{}, {Problem: "refused"}} },
 		reloadFailed:           func(s *admin.Status) { s.ReloadError = "unknown key" },
+		mountRefuses:           func(s *admin.Status) { s.RefusingMounts = []string{"/mnt"} },
+		purgeStuck:             func(s *admin.Status) { s.PurgeProblems = []string{"I/O error"} },
+		grantWithdrawn:         func(s *admin.Status) { s.Namespaces[0].GrantWithdrawn = true },
 		hubOfTwo:               func(s *admin.Status) { s.Members = s.Members[:2] },
 		readsStopped:           func(s *admin.Status) { s.Link.PrefetchStopped, s.Link.ReadsStopped = true, true },
 	}
