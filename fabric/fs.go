@@ -60,6 +60,10 @@ type Policy struct {
 	Audit bool
 	// Umask, if set, replaces that of the clients. The FS applies it with NewMode.
 	Umask *uint16
+	// SnapshotRoot, if not 0, is the directory in a snapshot that the portal shows in place of the live tree. SnapshotTaken
+	// tells that snapshot from a later one with the same number. Once it is removed, calls return Stale.
+	SnapshotRoot  Ino
+	SnapshotTaken Time
 }
 
 // NewMode returns the mode of a new file or directory, given the one that its creator asks for. A client has usually

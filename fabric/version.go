@@ -17,6 +17,7 @@ const (
 	VersionPlanes        = 8 // chunks may have the form storage.Planes
 	VersionRefetch       = 8 // nodes that support it fetch a chunk again if it does not match its digest
 	VersionOffers        = 8 // nodes offer what they write to their site's cache
+	VersionSnapshots     = 8 // portals can show a snapshot, and snapshots have catalogues
 )
 
 // Versions is the range of cluster versions from Min to Max.

@@ -99,6 +99,9 @@ func (c *portalList) Run(ctx context.Context) error {
 		if p.ReadOnly {
 			mode = "ro"
 		}
+		if p.Snapshot != "" {
+			mode += ",snapshot=" + p.Snapshot
+		}
 		if p.DurableAtSpoke {
 			mode += ",durable=spoke"
 		}

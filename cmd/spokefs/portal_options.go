@@ -15,6 +15,7 @@ import (
 // portalOptions are the flags of a portal. Each has the name of its field in system.Portal, except Durable.
 type portalOptions struct {
 	Path            string   `help:"The subtree to export." default:"/"`
+	Snapshot        string   `placeholder:"NAME" help:"Show the subtree as it is in this snapshot, read-only. Best for a data set that many nodes read. Default: the live tree."`
 	ReadOnly        bool     `help:"Allow no changes."`
 	Protocols       []string `help:"Protocols that may serve it: nfs, fuse, s3, smb, sftp, ftp, http. Default: all."`
 	Clients         []string `help:"Addresses or networks that may mount it over NFS, such as 10.0.0.5 or 10.0.0.0/8. Default: loopback only."`
@@ -59,6 +60,9 @@ func (o *portalOptions) apply(p *system.Portal, line *kong.Context) error {
 			value = reflect.ValueOf(v)
 		}
 		reflect.ValueOf(p).Elem().FieldByName(name).Set(value)
+		if name == "Snapshot" { // the hub looks the name up again
+			p.SnapshotRoot, p.SnapshotTaken = 0, 0
+		}
 	}
 	return nil
 }

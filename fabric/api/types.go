@@ -63,6 +63,7 @@ type Portal struct {
 	Prefetch        string         `json:"prefetch,omitempty"` // off, frugal, balanced or eager
 	Audit           bool           `json:"audit,omitempty"`    // record who uses which path
 	Umask           string         `json:"umask,omitempty"`    // in octal, such as "002"; default: each client's own
+	Snapshot        string         `json:"snapshot,omitempty"` // shown read-only in place of the live tree
 }
 
 // Entry is a file or directory, or one version of it.

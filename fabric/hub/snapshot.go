@@ -104,10 +104,19 @@ func (n *Namespace) sweepSnapshots(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// DropSnapshot removes a snapshot. Its open files stay readable until their content is collected.
+// DropSnapshot removes a snapshot, which ends the use of the portals that show it. Files that were opened through a
+// SnapshotDir stay readable until their content is collected.
 func (n *Namespace) DropSnapshot(ctx context.Context, name string) error {
 	return n.withOwnSession(ctx, func(ctx context.Context, s *Session) error {
-		return s.changeSnapshots(ctx, &namespace.DropSnapshot{Name: name})
+		var headers []rights.Intent
+		n.view(func(v kv.View) {
+			for x := range namespace.Snapshots(v) {
+				if x.Name == name {
+					headers = append(headers, rights.Intent{Ino: namespace.SnapshotHeader(x.Number)})
+				}
+			}
+		})
+		return s.changeSnapshots(ctx, &namespace.DropSnapshot{Name: name}, headers...)
 	})
 }
 
@@ -142,12 +151,12 @@ func (s *Session) awaitPublished(ctx context.Context) error {
 	return nil
 }
 
-// changeSnapshots commits a change to the list of snapshots while no node has a SnapshotDir cached.
-func (s *Session) changeSnapshots(ctx context.Context, op namespace.Op) error {
+// changeSnapshots commits a change to the list of snapshots while no node has a SnapshotDir, or the inodes of
+// intents, cached.
+func (s *Session) changeSnapshots(ctx context.Context, op namespace.Op, intents ...rights.Intent) error {
 	n := s.n
 	n.mu.Lock()
 	n.snapshotDirs.changing++
-	intents := make([]rights.Intent, 0, len(n.snapshotDirs.known))
 	for ino := range n.snapshotDirs.known {
 		intents = append(intents, rights.Intent{Ino: ino, Dir: true})
 	}

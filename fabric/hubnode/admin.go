@@ -116,6 +116,9 @@ func (a Admin) Portals(ctx context.Context) ([]system.Portal, error) {
 
 // SetPortal implements ops.Node.
 func (a Admin) SetPortal(ctx context.Context, x system.Portal) error {
+	if err := a.bindSnapshot(ctx, &x); err != nil {
+		return err
+	}
 	return a.set(ctx, "set portal", system.Command{SetPortal: &x})
 }
 

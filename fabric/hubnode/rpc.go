@@ -49,7 +49,11 @@ func (g rpcHandler) Site(ctx context.Context, p identity.Peer) ([]byte, error) {
 	doc := system.Site{Version: 1, Level: system.Level(v), Grants: s.Usable(), Residency: barredAnywhere(v, &s)}
 	for portal := range system.Portals(v) {
 		if grant, ok := s.Granted(portal.Namespace); ok {
-			if portal, ok := grant.Narrow(portal); ok {
+			switch portal, ok := grant.Narrow(portal); {
+			case !ok:
+			case portal.Snapshot != "":
+				doc.SnapshotPortals = append(doc.SnapshotPortals, portal)
+			default:
 				doc.Portals = append(doc.Portals, portal)
 			}
 		}

@@ -14,6 +14,9 @@ func GetInfo(v kv.View) (Info, bool) { return load(v, []byte{keyInfo}, (*reader)
 
 // GetInode reads a complete inode.
 func GetInode(v kv.View, ino fabric.Ino) (Inode, bool) {
+	if ino != 0 && ino.Live() == 0 {
+		return snapshotHeader(v, ino.Snapshot())
+	}
 	n, ok := getNode(v, ino)
 	if !ok {
 		return Inode{}, false

@@ -4,6 +4,7 @@ import (
 	"context"
 	"iter"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -61,6 +62,9 @@ func (v auditedView) pathOf(ino fabric.Ino, name string) string {
 	v.s.mu.Lock()
 	defer v.s.mu.Unlock()
 	for ino != fabric.RootIno {
+		if t := v.p.snapshot; t != nil && ino == t.root {
+			return path.Join("/", path.Join(v.p.path...), reversedPath(names))
+		}
 		n := v.s.meta.inodes[ino]
 		if n != nil && n.tmpfile {
 			return ""
@@ -83,6 +87,12 @@ func (v auditedView) pathOf(ino fabric.Ino, name string) string {
 		b.WriteString(names[len(names)-1-i])
 	}
 	return b.String()
+}
+
+// reversedPath joins names from the last to the first.
+func reversedPath(names []string) string {
+	slices.Reverse(names)
+	return path.Join(names...)
 }
 
 // nameHoldsLocked reports whether an inode still has the name by which it was found: it has not changed since, as a

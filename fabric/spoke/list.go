@@ -73,6 +73,9 @@ type partialListing struct {
 
 // eachEntry calls yield for the entries of a directory from a position on, until yield returns false.
 func (r resolver) eachEntry(ctx context.Context, dir fabric.Ino, from fabric.Pos, yield func(*fabric.Entry) bool) error {
+	if r.snapshot != nil {
+		return r.snapshot.eachEntry(ctx, r, dir, from, yield)
+	}
 	l, err := r.list(ctx, dir, from)
 	for err == nil {
 		var page []fabric.Entry

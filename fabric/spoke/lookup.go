@@ -16,7 +16,7 @@ func (v *view) Lookup(ctx context.Context, dir fabric.Ino, name string) (fabric.
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
 	r := v.resolver()
-	if !v.s.nameCached(dir, "") && fabric.CheckName(name) == fabric.OK {
+	if r.snapshot == nil && !v.s.nameCached(dir, "") && fabric.CheckName(name) == fabric.OK {
 		// The directory is not cached either, so fetch it and the name in one call.
 		if _, err := r.lookupAtHub(ctx, dir, []string{name}, firstBytes(v.p.mode)); err != nil {
 			return fabric.Attr{}, err
@@ -52,7 +52,7 @@ func (v *view) Walk(ctx context.Context, dir fabric.Ino, path []string) ([]fabri
 		}
 	}
 	out := make([]fabric.Attr, 0, len(path))
-	asked := false
+	asked := r.snapshot != nil
 	for i, name := range path {
 		if _, err := v.searchDir(ctx, r, dir); err != nil {
 			return out, err
@@ -111,6 +111,9 @@ func (s *Spoke) nameChangingLocked(dir fabric.Ino, name string) bool {
 // lookup resolves a name from the cache or at the hub. The hub's reply includes the content of a file of up to want
 // bytes.
 func (r resolver) lookup(ctx context.Context, dir fabric.Ino, name string, want int) (fabric.Attr, error) {
+	if r.snapshot != nil {
+		return r.snapshot.lookup(ctx, r, dir, name, want)
+	}
 	s := r.s
 	if name == fabric.SnapshotDir {
 		return r.snapshotDir(ctx, dir)
@@ -223,7 +226,7 @@ func (r resolver) snapshotDir(ctx context.Context, dir fabric.Ino) (fabric.Attr,
 // parent returns the parent of a directory other than the portal's root. In a snapshot the directory may have been
 // outside the portal, and then it is its own parent.
 func (v *view) parent(ctx context.Context, r resolver, a *fabric.Attr) (fabric.Attr, error) {
-	if s := a.Ino.Snapshot(); s == 0 || s == fabric.SnapshotNames {
+	if s := a.Ino.Snapshot(); s == 0 || s == fabric.SnapshotNames || r.snapshot != nil {
 		return r.stat(ctx, a.Parent)
 	}
 	if a.Ino.Live() == v.p.root {

@@ -12,16 +12,18 @@ import (
 
 // handle implements fabric.File.
 type handle struct {
-	history  uint64 // the namespace's history when the file was opened
-	v        *view
-	s        *Spoke
-	ino      fabric.Ino
-	mode     fabric.OpenMode
-	fixed    *content.Version // the version that OpenFixed reads
-	lockLost atomic.Bool      // a lock taken through it was lost, so its reads and syncs fail
-	fence    *atomic.Bool     // see writerFence; nil unless it is a mount's and open for writing
-	attr     fabric.Attr      // of fixed
-	parks    uint64           // inode.parks as last reported through this handle; Spoke.mu guards it
+	history uint64 // the namespace's history when the file was opened
+	v       *view
+	s       *Spoke
+	ino     fabric.Ino
+	mode    fabric.OpenMode
+	fixed   *content.Version // the version that OpenFixed reads
+	// inSnapshot is the content of a file of a snapshot's portal, once it is known.
+	inSnapshot atomic.Pointer[content.Version]
+	lockLost   atomic.Bool  // a lock taken through it was lost, so its reads and syncs fail
+	fence      *atomic.Bool // see writerFence; nil unless it is a mount's and open for writing
+	attr       fabric.Attr  // of fixed
+	parks      uint64       // inode.parks as last reported through this handle; Spoke.mu guards it
 
 	access prefetch.Access // describes the file to the prefetch cache
 	closed atomic.Bool
@@ -62,6 +64,9 @@ func (v *view) Open(ctx context.Context, ino fabric.Ino, m fabric.OpenMode) (fab
 		h.fence = v.writerFence()
 	}
 	h.access = prefetch.Access{Op: prefetch.Open, Stream: s.streams.Add(1), Process: thread, Ino: ino, Size: st.Size, Mode: v.p.mode}
+	if v.p.snapshot != nil && st.Ino != 0 {
+		h.inSnapshot.Store(&content.Version{Base: st.Content, Size: st.Size})
+	}
 	if m&fabric.OpenFixed != 0 {
 		h.fixed, h.attr = s.versionWithAttr(ino, &st)
 	}

@@ -33,7 +33,10 @@ func NewSite() *Site { return &Site{portals: map[string]*portal{}, slots: map[st
 // Set adds or replaces a portal. dir is the absolute path of its root in the namespace, which need not exist yet.
 func (t *Site) Set(name string, s *Spoke, dir string, policy fabric.Policy) {
 	p := &portal{name: name, s: s, policy: policy, mode: s.prefetchMode(&policy), id: xxh3.HashString(name)}
-	if s.access.Load().readOnly {
+	if policy.SnapshotRoot != 0 {
+		p.snapshot = &snapshotTree{root: policy.SnapshotRoot, taken: policy.SnapshotTaken}
+	}
+	if s.access.Load().readOnly || p.snapshot != nil {
 		p.policy.ReadOnly = true
 	}
 	for _, seg := range strings.Split(path.Clean(dir), "/") {
@@ -43,7 +46,7 @@ func (t *Site) Set(name string, s *Spoke, dir string, policy fabric.Policy) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if old := t.portals[name]; old != nil && old.s == s && slices.Equal(old.path, p.path) {
+	if old := t.portals[name]; p.sameTree(old) {
 		p.lastRoot = cmp.Or(old.foundRoot(), old.lastRoot)
 	}
 	if t.slots[name] == nil {
@@ -160,6 +163,8 @@ type portal struct {
 	policy fabric.Policy // as it was set; see current
 	mode   prefetch.Mode
 	slot   *portalSlot
+	// snapshot is nil if the portal shows the live tree.
+	snapshot *snapshotTree
 	// lastRoot is the root that was found before the portal was last set, or 0.
 	lastRoot fabric.Ino
 	macs     sync.Pool // of keyed hash.Hash; setting the key costs more than a handle
@@ -209,6 +214,9 @@ func (p *portal) lookupRoot(ctx context.Context) (fabric.Ino, error) {
 	v := &view{p: p, s: p.s, who: fabric.Cred{FailAfter: fabric.Stuck}}
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
+	if p.snapshot != nil {
+		return p.snapshot.findRoot(ctx, v.resolver())
+	}
 	dir := fabric.RootIno
 	for _, name := range p.path {
 		a, err := v.resolver().lookup(ctx, dir, name, 0)

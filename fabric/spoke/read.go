@@ -57,6 +57,10 @@ func (h *handle) ReadAt(ctx context.Context, p []byte, off int64) (int, error) {
 // under the right: a recall repeats its invalidation for each new read, and retries must not count as new.
 func (h *handle) tryRead(ctx context.Context, p []byte, off int64, begun *bool) (n int, ok bool, err error) {
 	s := h.s
+	if h.v.p.snapshot != nil {
+		n, err := h.readSnapshot(ctx, p, off)
+		return n, true, err
+	}
 	if h.fixed != nil {
 		n, err := h.readFixed(ctx, p, off)
 		return n, true, err

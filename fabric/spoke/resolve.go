@@ -17,13 +17,15 @@ type resolver struct {
 	stale *portal
 	// forRead is set for a read of content, which must not wait for observers because the kernel waits for it.
 	forRead bool
+	// snapshot, if not nil, is the only tree that the request may see.
+	snapshot *snapshotTree
 }
 
 // strict returns a resolver that never gives stale answers.
 func (s *Spoke) strict() resolver { return resolver{s: s} }
 
 // resolver returns the resolver for a call that changes nothing.
-func (v *view) resolver() resolver { return resolver{s: v.s, stale: v.p} }
+func (v *view) resolver() resolver { return resolver{s: v.s, stale: v.p, snapshot: v.p.snapshot} }
 
 // strict returns r without permission to give stale answers.
 func (r resolver) strict() resolver {
@@ -39,6 +41,9 @@ func (r resolver) stat(ctx context.Context, ino fabric.Ino) (fabric.Attr, error)
 // attributes is stat. If exact is false, a directory's times, link count and size may predate a change of its names
 // that is in flight.
 func (r resolver) attributes(ctx context.Context, ino fabric.Ino, exact bool) (fabric.Attr, error) {
+	if r.snapshot != nil {
+		return r.snapshot.stat(ctx, r, ino)
+	}
 	s := r.s
 	s.mu.Lock()
 	if n := s.meta.inodes[ino]; n != nil && n.servable() && s.inflight.attrs[ino] == 0 && s.meta.searchable(ino) && s.staleSessions == 0 &&
@@ -55,6 +60,9 @@ func (r resolver) attributes(ctx context.Context, ino fabric.Ino, exact bool) (f
 
 // loadInode returns the complete inode, including its content root or inline data and its xattrs.
 func (r resolver) loadInode(ctx context.Context, ino fabric.Ino, wait bool) (namespace.Inode, error) {
+	if r.snapshot != nil {
+		return r.snapshot.loadInode(ctx, r, ino)
+	}
 	s := r.s
 	s.mu.Lock()
 	if n := s.meta.inodes[ino]; n != nil && n.servable() && !n.state.Partial && s.inflight.attrs[ino] == 0 && s.meta.valid(ino, rights.R) {

@@ -29,7 +29,8 @@ func (slot *portalSlot) set(p *portal) {
 
 // sameTree reports whether q, which may be nil, shows what p does.
 func (p *portal) sameTree(q *portal) bool {
-	return p == q || q != nil && p.s == q.s && slices.Equal(p.path, q.path)
+	return p == q || q != nil && p.s == q.s && slices.Equal(p.path, q.path) &&
+		p.policy.SnapshotRoot == q.policy.SnapshotRoot && p.policy.SnapshotTaken == q.policy.SnapshotTaken
 }
 
 // withdrawn is the policy of a portal whose name shows no tree, or another one.
@@ -52,6 +53,8 @@ func (p *portal) Policy() fabric.Policy {
 	policy.SyncOnClose = p.policy.SyncOnClose
 	policy.FailAfter = p.policy.FailAfter
 	policy.Prefetch = p.policy.Prefetch
+	policy.SnapshotRoot = p.policy.SnapshotRoot
+	policy.SnapshotTaken = p.policy.SnapshotTaken
 	return policy
 }
 

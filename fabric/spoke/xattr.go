@@ -30,7 +30,7 @@ func (v *view) Xattr(ctx context.Context, ino fabric.Ino, name string, p []byte)
 		}
 		return copyValue(p, []byte("1"))
 	}
-	x, err := v.loadXattrs(ctx, ino)
+	x, err := v.loadXattrsFor(ctx, ino, name)
 	if err != nil {
 		return 0, err
 	}

@@ -262,6 +262,7 @@ func (r *Remote) askSite(ctx context.Context) (system.Site, error) {
 	if err := json.Unmarshal(p, &doc); err != nil || doc.Version != 1 {
 		return system.Site{}, fmt.Errorf("malformed or unsupported portal list from the hub: %w", errors.Join(err, fabric.Unsupported))
 	}
+	doc.Portals = append(doc.Portals, doc.SnapshotPortals...)
 	return doc, nil
 }
 

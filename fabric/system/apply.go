@@ -241,6 +241,9 @@ func setPortal(v kv.View, p *Portal) Result {
 	if p.Umask != "" && p.umask() == nil {
 		return fail(fabric.Invalid, "portal %q: the umask must be an octal number from 000 to 077, such as 002, got %.20q", p.Name, p.Umask)
 	}
+	if r := p.checkSnapshot(); r.Code != fabric.OK {
+		return r
+	}
 	if _, ok := GetNamespace(v, p.Namespace); !ok {
 		return fail(fabric.NotExist, "namespace %q does not exist", p.Namespace)
 	}

@@ -34,6 +34,11 @@ type Portal struct {
 	Audit          bool          `json:",omitempty"`
 	// Umask is in octal, such as "002". Empty leaves it to the clients.
 	Umask string `json:",omitempty"`
+	// Snapshot names the snapshot that is shown in place of the live tree. The hub sets SnapshotRoot, which is Path in that
+	// snapshot, and SnapshotTaken, so that the portal never shows a later snapshot of the same name.
+	Snapshot      string      `json:",omitempty"`
+	SnapshotRoot  fabric.Ino  `json:",omitempty"`
+	SnapshotTaken fabric.Time `json:",omitempty"`
 }
 
 // check validates p by itself.
@@ -65,6 +70,21 @@ func (p *Portal) umask() *uint16 {
 	return new(uint16(mask))
 }
 
+// checkSnapshot refuses a portal whose snapshot is incompletely described, or that could be taken for a writable one.
+func (p *Portal) checkSnapshot() Result {
+	if p.Snapshot == "" && p.SnapshotRoot == 0 && p.SnapshotTaken == 0 {
+		return Result{}
+	}
+	number := p.SnapshotRoot.Snapshot()
+	if fabric.CheckName(p.Snapshot) != fabric.OK || number == 0 || number == fabric.SnapshotNames || p.SnapshotRoot.Live() == 0 {
+		return fail(fabric.Invalid, "portal %q: a snapshot needs a valid name and a directory in it", p.Name)
+	}
+	if !p.ReadOnly || p.DurableAtSpoke {
+		return fail(fabric.Invalid, "portal %q: a snapshot is read-only, so it cannot have durable=spoke or be written", p.Name)
+	}
+	return Result{}
+}
+
 // Policy returns the portal's policy in the form that front ends use.
 func (p *Portal) Policy() fabric.Policy {
 	return fabric.Policy{
@@ -72,5 +92,6 @@ func (p *Portal) Policy() fabric.Policy {
 		NoRootSquash: p.NoRootSquash, PrivilegedPorts: p.PrivilegedPorts, SquashUID: p.SquashUID, SquashGID: p.SquashGID,
 		DurableAtSpoke: p.DurableAtSpoke, HoldMax: p.HoldMax, StaleOK: p.StaleOK, FailAfter: p.FailAfter,
 		SyncOnClose: p.SyncOnClose, OrphanHold: p.OrphanHold, Prefetch: p.Prefetch, Audit: p.Audit, Umask: p.umask(),
+		SnapshotRoot: p.SnapshotRoot, SnapshotTaken: p.SnapshotTaken,
 	}
 }

@@ -7,6 +7,9 @@ type Site struct {
 	Grants  []Grant  `json:"grants"`
 	Portals []Portal `json:"portals"`
 	Keys    []Key    `json:"keys"`
+	// SnapshotPortals travel apart from Portals, where an older spoke would serve the live tree in their place. A spoke
+	// adds them to Portals.
+	SnapshotPortals []Portal `json:"snapshot_portals,omitempty"`
 	// NarrowedKeys are apart from Keys, where an older spoke would serve them with full rights.
 	NarrowedKeys []Key `json:"narrowed_keys,omitempty"`
 	// Users may sign in to SMB, SFTP, FTP and HTTP.

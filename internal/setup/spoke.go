@@ -123,7 +123,7 @@ func askPortals(ctx context.Context, data string, t identity.Token, h host.Host)
 	if err := json.Unmarshal(answer, &site); err != nil {
 		return nil, err
 	}
-	for _, p := range site.Portals {
+	for _, p := range slices.Concat(site.Portals, site.SnapshotPortals) {
 		if len(p.Protocols) == 0 || slices.Contains(p.Protocols, "fuse") {
 			names = append(names, p.Name)
 		}

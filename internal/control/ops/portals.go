@@ -75,7 +75,7 @@ func portals(r *request) ([]api.Portal, error) {
 			NoRootSquash: p.NoRootSquash, PrivilegedPorts: p.PrivilegedPorts,
 			SquashUID: p.SquashUID, SquashGID: p.SquashGID, Durable: durable,
 			HoldMax: p.HoldMax, StaleOK: p.StaleOK, FailAfter: p.FailAfter, SyncOnClose: p.SyncOnClose,
-			OrphanHold: p.OrphanHold, Prefetch: p.Prefetch, Audit: p.Audit, Umask: p.Umask,
+			OrphanHold: p.OrphanHold, Prefetch: p.Prefetch, Audit: p.Audit, Umask: p.Umask, Snapshot: p.Snapshot,
 		}
 	}), err
 }
@@ -99,7 +99,7 @@ func putPortal(r *request, p api.Portal) (api.Portal, error) {
 			NoRootSquash: p.NoRootSquash, PrivilegedPorts: p.PrivilegedPorts,
 			SquashUID: p.SquashUID, SquashGID: p.SquashGID, DurableAtSpoke: p.Durable == "spoke",
 			HoldMax: p.HoldMax, StaleOK: p.StaleOK, FailAfter: p.FailAfter, SyncOnClose: p.SyncOnClose,
-			OrphanHold: p.OrphanHold, Prefetch: p.Prefetch, Audit: p.Audit, Umask: p.Umask,
+			OrphanHold: p.OrphanHold, Prefetch: p.Prefetch, Audit: p.Audit, Umask: p.Umask, Snapshot: p.Snapshot,
 		})
 	})
 }

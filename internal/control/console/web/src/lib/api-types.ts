@@ -531,6 +531,7 @@ export interface Portal {
   prefetch?: string;
   audit?: boolean;
   umask?: string;
+  snapshot?: string;
 }
 
 export interface PrefetchEpochReport {

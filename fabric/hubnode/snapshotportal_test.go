@@ -1,0 +1,116 @@
+package hubnode
+
+import (
+	"encoding/json"
+	"errors"
+	"slices"
+	"testing"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/identity"
+	"github.com/spokefs/spokefs/fabric/system"
+)
+
+func (n *testNode) portalRecord(t *testing.T, name string) system.Portal {
+	t.Helper()
+	all, err := n.Portals(t.Context())
+	must(t, err)
+	return all[slices.IndexFunc(all, func(p system.Portal) bool { return p.Name == name })]
+}
+
+// through returns root's view of a portal, as the hub has it now.
+func (n *testNode) through(t *testing.T, portal string) fabric.FS {
+	t.Helper()
+	must(t, n.refresh(t.Context()))
+	p, err := n.spoke.Site.Portal(portal)
+	must(t, err)
+	return p.As(fabric.Root())
+}
+
+func TestAPortalStaysWithItsSnapshot(t *testing.T) {
+	t.Parallel()
+	h, ctx := hubWithMain(t, t.TempDir()), t.Context()
+	live := h.root(t)
+	mkdir := func(dir fabric.Ino, name string) fabric.Attr {
+		a, _, err := live.Make(ctx, dir, name, fabric.NodeSpec{Type: fabric.TypeDir, Mode: 0o755})
+		must(t, err)
+		must(t, live.Sync(ctx, dir))
+		return a
+	}
+	mkdir(live.Root(), "other")
+	set := mkdir(live.Root(), "set")
+	write(t, live, set.Ino, "first", []byte("1"))
+	v1 := admin.Snapshot{Namespace: "main", Name: "v1", Path: "/set"}
+	must(t, h.TakeSnapshot(ctx, v1))
+	mkdir(set.Ino, "later")
+
+	portal := func(snapshot, path string) system.Portal {
+		return system.Portal{Name: "set", Namespace: "main", Path: path, Snapshot: snapshot}
+	}
+	for _, p := range []system.Portal{
+		portal("v2", "/set"), portal("v1", "/"), portal("v1", "/other"), portal("v1", "/set/later"),
+		portal("v1", "/set/first"), portal("v1", "/set/.snapshot"),
+	} {
+		if err := h.SetPortal(ctx, p); !errors.Is(err, fabric.NotExist) {
+			t.Errorf("%s in %s: %v", p.Path, p.Snapshot, err)
+		}
+	}
+	must(t, h.SetPortal(ctx, portal("v1", "/set")))
+	shown := h.through(t, "set")
+	if got := read(t, shown, shown.Root(), "first"); string(got) != "1" {
+		t.Errorf("read %q", got)
+	}
+
+	must(t, h.DropSnapshot(ctx, v1))
+	write(t, live, set.Ino, "second", []byte("2"))
+	must(t, h.TakeSnapshot(ctx, v1))
+	updated := h.portalRecord(t, "set")
+	updated.Audit = true
+	must(t, h.SetPortal(ctx, updated))
+	if _, err := h.spoke.Site.Portal("set"); !errors.Is(err, fabric.NotExist) {
+		t.Errorf("after an update of another option: %v", err)
+	}
+	updated.Path = "/set/later"
+	if err := h.SetPortal(ctx, updated); !errors.Is(err, fabric.Precondition) {
+		t.Errorf("an update of the path: %v", err)
+	}
+	must(t, h.SetPortal(ctx, portal("v1", "/set")))
+	shown = h.through(t, "set")
+	if got := read(t, shown, shown.Root(), "second"); string(got) != "2" {
+		t.Errorf("read %q from the new snapshot", got)
+	}
+}
+
+func TestAnOlderSpokeNeverGetsASnapshotsPortal(t *testing.T) {
+	t.Parallel()
+	h, ctx := hubWithMain(t, t.TempDir()), t.Context()
+	s := h.west(t)
+	synced(t, h.root(t), "file", []byte("x"))
+	must(t, h.TakeSnapshot(ctx, admin.Snapshot{Namespace: "main", Name: "v1", Path: "/"}))
+	restartAt := func(most uint32) {
+		s.stop()
+		s.cfg.Spoke.Speaks = fabric.Versions{Min: fabric.VersionBase, Max: most}
+		s.start(t)
+	}
+	p := system.Portal{Name: "set", Namespace: "main", Path: "/", Snapshot: "v1"}
+	restartAt(fabric.VersionSnapshots - 1)
+	if err := h.SetPortal(ctx, p); !errors.Is(err, fabric.Unsupported) {
+		t.Fatalf("while an older spoke is connected: %v", err)
+	}
+	restartAt(fabric.VersionSnapshots)
+	must(t, h.SetPortal(ctx, p))
+	shown := s.through(t, "set")
+	if got := read(t, shown, shown.Root(), "file"); string(got) != "x" {
+		t.Errorf("read %q", got)
+	}
+
+	// An older spoke that was away may still get the list, and ignores the fields that it does not know.
+	answer, err := rpcHandler{h.hub}.Site(ctx, identity.Peer{Spoke: "west"})
+	must(t, err)
+	var older struct{ Portals []struct{ Name string } }
+	must(t, json.Unmarshal(answer, &older))
+	if len(older.Portals) != 1 || older.Portals[0].Name != "main" {
+		t.Errorf("an older spoke would serve %v", older.Portals)
+	}
+}
