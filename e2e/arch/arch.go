@@ -38,18 +38,19 @@ var table = map[string]rule{
 	"prefetch":                 {imports: []string{"fabric"}},
 
 	// Cores
-	"storage/chunk":            {imports: []string{"storage"}},
-	"cache/evict":              {imports: []string{"storage"}, pure: true},
-	"fabric/manifest":          {imports: []string{"storage", "storage/chunk"}},
-	"fabric/rights":            {imports: []string{"fabric", "internal/base/invariant"}, pure: true},
-	"fabric/namespace":         {imports: []string{"fabric", "fabric/kv", "storage", "internal/base/invariant"}, pure: true},
-	"fabric/collect":           {imports: []string{"fabric", "fabric/kv", "fabric/namespace", "storage"}, pure: true},
-	"fabric/system":            {imports: []string{"fabric", "fabric/kv", "fabric/namespace", "storage"}, pure: true},
-	"prefetch/internal/format": {imports: []string{"prefetch"}},
-	"prefetch/internal/...":    {imports: []string{"fabric", "prefetch", "prefetch/internal/...", "internal/base/randperm"}, pure: true},
-	"prefetch/stream":          {imports: []string{"fabric", "prefetch"}, pure: true},
-	"prefetch/listing":         {imports: []string{"fabric", "prefetch"}, pure: true},
-	"prefetch/gate":            {imports: []string{"fabric", "prefetch"}, pure: true},
+	"storage/chunk":             {imports: []string{"storage"}},
+	"cache/evict":               {imports: []string{"storage"}, pure: true},
+	"fabric/manifest":           {imports: []string{"storage", "storage/chunk"}},
+	"fabric/rights":             {imports: []string{"fabric", "internal/base/invariant"}, pure: true},
+	"fabric/namespace":          {imports: []string{"fabric", "fabric/kv", "storage", "internal/base/invariant"}, pure: true},
+	"fabric/collect":            {imports: []string{"fabric", "fabric/kv", "fabric/namespace", "storage"}, pure: true},
+	"fabric/system":             {imports: []string{"fabric", "fabric/kv", "fabric/namespace", "storage"}, pure: true},
+	"fabric/internal/catalogue": {imports: []string{"fabric", "fabric/namespace", "storage"}},
+	"prefetch/internal/format":  {imports: []string{"prefetch"}},
+	"prefetch/internal/...":     {imports: []string{"fabric", "prefetch", "prefetch/internal/...", "internal/base/randperm"}, pure: true},
+	"prefetch/stream":           {imports: []string{"fabric", "prefetch"}, pure: true},
+	"prefetch/listing":          {imports: []string{"fabric", "prefetch"}, pure: true},
+	"prefetch/gate":             {imports: []string{"fabric", "prefetch"}, pure: true},
 
 	// Engines
 	"storage/mem":              {imports: []string{"storage", "storage/chunk", "fabric/manifest"}},
@@ -85,10 +86,10 @@ var table = map[string]rule{
 	}},
 	"fabric/hub": {imports: []string{
 		"fabric", "fabric/collect", "fabric/hub/internal/group", "fabric/hub/maintenance", "fabric/kv", "fabric/namespace",
-		"fabric/system", "fabric/rights", "fabric/manifest", "storage", "storage/chunk", "storage/pack",
+		"fabric/system", "fabric/rights", "fabric/manifest", "fabric/internal/catalogue", "storage", "storage/chunk", "storage/pack",
 	}},
 	"fabric/spoke": {imports: []string{
-		"fabric", "fabric/spoke/internal/...", "fabric/namespace", "fabric/rights", "fabric/manifest", "cache",
+		"fabric", "fabric/spoke/internal/...", "fabric/namespace", "fabric/rights", "fabric/manifest", "fabric/internal/catalogue", "cache",
 		"cache/journal", "prefetch", "prefetch/engine", "storage", "storage/chunk", "internal/base/invariant",
 	}},
 	"fabric/spoke/internal/...": {imports: []string{

@@ -144,6 +144,7 @@ func (h *Hub) open(ctx context.Context) error {
 	if h.system, err = h.openGroup(dir, "system", h.initialVoters(nil), system.Apply); err != nil {
 		return err
 	}
+	h.run("write catalogues", (&cataloguer{h: h}).run)
 	if h.peers != nil {
 		return nil // reconcileLoop does the rest
 	}

@@ -4,12 +4,18 @@ import (
 	"encoding/json"
 	"errors"
 	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/fabric/hub"
 	"github.com/spokefs/spokefs/fabric/identity"
+	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/storage"
 )
 
 func (n *testNode) portalRecord(t *testing.T, name string) system.Portal {
@@ -112,5 +118,104 @@ func TestAnOlderSpokeNeverGetsASnapshotsPortal(t *testing.T) {
 	must(t, json.Unmarshal(answer, &older))
 	if len(older.Portals) != 1 || older.Portals[0].Name != "main" {
 		t.Errorf("an older spoke would serve %v", older.Portals)
+	}
+}
+
+// awaitCatalogue returns the root of a portal's catalogue, once the hub has written it by itself.
+func awaitCatalogue(t *testing.T, h *Hub, p system.Portal) (root storage.Ref) {
+	t.Helper()
+	eventually(t, "the hub writes the catalogue", func() bool {
+		v, done := h.served["main"].group.state.View()
+		defer done()
+		header, _ := namespace.GetInode(v, namespace.SnapshotHeader(p.SnapshotRoot.Snapshot()))
+		c, ok := namespace.CatalogueIn(&header, p.SnapshotRoot)
+		root = c.Root
+		return ok
+	})
+	return root
+}
+
+// The catalogue is in an encrypted bucket, and has inline content that then moves into a pack.
+func TestACatalogueLastsAsLongAsItsSnapshot(t *testing.T) {
+	t.Setenv("MASTER", strings.Repeat("1", 64))
+	bucket, ctx := t.TempDir(), t.Context()
+	configure := func() config.Hub {
+		cfg := hubOn(t, "path = %q\n[hub.encryption]\nkey_env = \"MASTER\"", bucket)
+		cfg.Drain.Duration, cfg.Orphan.Duration = time.Nanosecond, time.Nanosecond
+		return cfg
+	}
+	o := operate(t, configure())
+	files := map[string][]byte{"large": noise(1, 200_000), "inline": noise(2, 10_000)}
+	live := o.cold()
+	for name, content := range files {
+		synced(t, live, name, content)
+	}
+	v1 := admin.Snapshot{Namespace: "main", Name: "v1", Path: "/"}
+	must(t, o.admin.TakeSnapshot(ctx, v1))
+	p := system.Portal{Name: "set", Namespace: "main", Path: "/", Snapshot: "v1"}
+	must(t, o.admin.bindSnapshot(ctx, &p))
+	_, err := o.hub.change(ctx, "portal", system.Command{SetPortal: &p})
+	must(t, err)
+	root := awaitCatalogue(t, o.hub, p)
+
+	// collect returns whether the catalogue is still stored, after a collection and a check.
+	collect := func() bool {
+		t.Helper()
+		s := o.hub.served["main"]
+		must(t, s.collector.Collect(ctx))
+		v, done := s.group.state.View()
+		defer done()
+		if problems := namespace.Check(v); len(problems) > 0 {
+			t.Errorf("fsck: %v", problems)
+		}
+		at, ok := namespace.Locate(v, root)
+		return ok && !at.Gone
+	}
+	readCold := func() {
+		t.Helper()
+		o.cold()
+		node := o.spokes[len(o.spokes)-1]
+		node.Show([]system.Portal{p})
+		shown, err := node.Site.Portal("set")
+		must(t, err)
+		engine := o.hub.served["main"].engine
+		before := engine.Status().Counts.Granted
+		for name, content := range files {
+			has(t, shown.As(fabric.Root()), name, content)
+		}
+		if n := engine.Status().Counts.Granted - before; n != 0 {
+			t.Errorf("the spoke took %d rights instead of reading the catalogue", n)
+		}
+	}
+	packs := len(o.objects("main-"))
+	_, err = o.hub.served["main"].collector.Drain(ctx)
+	if must(t, err); len(o.objects("main-")) == packs {
+		t.Fatal("the inline content has not moved")
+	}
+	for name := range files {
+		_, err := live.Remove(ctx, live.Root(), name, fabric.RemoveFile, fabric.Cond{})
+		must(t, err)
+	}
+	eventually(t, "the session that wrote the catalogue ends, and its pins with it", func() bool {
+		return !slices.ContainsFunc(o.hub.served["main"].engine.Status().Sessions, func(s hub.SessionStatus) bool { return s.Node == "(catalogue)" })
+	})
+	if !collect() || !collect() {
+		t.Fatal("the catalogue was collected")
+	}
+	readCold()
+
+	_, err = o.admin.Backup(ctx)
+	must(t, err)
+	o.stop()
+	cfg := configure()
+	_, err = Restore(ctx, cfg, "", thisMachine)
+	must(t, err)
+	o = operate(t, cfg)
+	readCold()
+
+	must(t, o.admin.Confirm(ctx))
+	must(t, o.admin.DropSnapshot(ctx, v1))
+	if collect() {
+		t.Error("the catalogue has outlived its snapshot")
 	}
 }

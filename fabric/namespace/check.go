@@ -30,6 +30,7 @@ type checker struct {
 //   - Every directory has one parent and reaches the root.
 //   - Inodes without a name are pinned by a session.
 //   - Content roots are stored and as long as their files, also in snapshots.
+//   - Catalogues are stored, and belong to a snapshot.
 //   - The counters and quotas are correct.
 func Check(v kv.View) []Problem {
 	c := &checker{v: v, names: map[fabric.Ino]uint32{}, subs: map[fabric.Ino]uint32{}, up: map[fabric.Ino]fabric.Ino{},
@@ -39,6 +40,7 @@ func Check(v kv.View) []Problem {
 	c.inodes()
 	c.holds()
 	c.kept()
+	c.catalogues()
 	c.quotas()
 	c.locks()
 	c.dirtyMarks()

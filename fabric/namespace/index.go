@@ -130,11 +130,11 @@ func Index(v kv.View) iter.Seq[Indexed] {
 type Root struct {
 	Ref  storage.Ref
 	Kind storage.Kind
-	Ino  uint64 // the file that has it, or 0 for a pin
+	Ino  uint64 // the file that has it, or 0 for a pin or a catalogue
 }
 
-// Roots lists all content that must be kept: that of inodes with or without a name, of snapshots, and of pins. Any new
-// kind of reference must be added here, because the collector has no other source.
+// Roots lists all content that must be kept: that of inodes with or without a name, of snapshots, catalogues and pins.
+// Any new kind of reference must be added here, because the collector has no other source.
 func Roots(v kv.View) iter.Seq[Root] {
 	return func(yield func(Root) bool) {
 		from := []byte{keyInode}
@@ -145,6 +145,11 @@ func Roots(v kv.View) iter.Seq[Root] {
 		}
 		for ino, root := range KeptRoots(v) {
 			if !yield(Root{root, storage.Node, uint64(ino)}) {
+				return
+			}
+		}
+		for c := range catalogues(v, []byte{keyCatalogue}) {
+			if !yield(Root{Ref: c.content.Root, Kind: storage.Node}) {
 				return
 			}
 		}

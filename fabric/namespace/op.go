@@ -101,6 +101,7 @@ const (
 	opConfirm        Opcode = 74
 	opSaved          Opcode = 75
 	opRepair         Opcode = 76
+	opAddCatalogue   Opcode = 77
 	opStartImport    Opcode = 84
 	opHaltImport     Opcode = 85
 	opImportPage     Opcode = 86

@@ -89,6 +89,7 @@ func init() {
 	register("takesnapshot", byHub, (*machine).takeSnapshot)
 	register("dropsnapshot", byHub, (*machine).dropSnapshot)
 	register("sweepsnapshot", byHub, (*machine).sweepSnapshot)
+	register("addcatalogue", byHub, (*machine).addCatalogue)
 	register("setschedule", byHub, (*machine).setSchedule)
 
 	// Quotas

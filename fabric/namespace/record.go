@@ -48,6 +48,7 @@ const (
 	keyReservedBytes byte = 'B' // session, tree -> bytes
 	keyQuota         byte = 'Q' // tree -> quota
 	keySnapshot      byte = 'S' // -> snapshot index; number -> snapshot
+	keyCatalogue     byte = 'T' // directory in a snapshot -> root and size of its catalogue
 	keyKept          byte = 'U' // record's key, snapshot -> its value then
 	keyKeptBy        byte = 'V' // snapshot, record's key
 	keyEnded         byte = 'X' // -> first and next number; number -> when which epoch ended

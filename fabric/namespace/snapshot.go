@@ -264,6 +264,7 @@ func (m *machine) dropSnapshot(o *DropSnapshot) OpResult {
 		return OpResult{Code: fabric.NotExist}
 	}
 	it.gone = true
+	m.dropCatalogues(it.Number)
 	save(m.v, snapshotKey(it.Number), func(w *writer) { w.snapshot(&it) })
 	if !others {
 		m.v.DeleteRange([]byte{keyKept}, []byte{keyKept + 1})

@@ -31,7 +31,7 @@ func (h *handle) ReadExtents(off, n int64, use func(fd uintptr, off, n int64) bo
 // settledVersion returns the version to read, if the node has the right to it and no recall is under way.
 func (h *handle) settledVersion() (v content.Version, ok bool) {
 	if t := h.v.p.snapshot; t != nil {
-		if known := h.inSnapshot.Load(); known != nil && t.held(h.s) {
+		if known := h.inSnapshot.Load(); known != nil && t.held() {
 			return *known, true
 		}
 		return v, false

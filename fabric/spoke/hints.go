@@ -51,14 +51,17 @@ func (s *Spoke) FileRuns(ctx context.Context, files []fabric.Ino) ([][]storage.R
 	return blobs, runs, nil
 }
 
-// publishedContents asks the hub only for the inodes that are not cached under a valid read right.
+// publishedContents asks the hub only for the inodes that are neither in a catalogue nor cached under a valid read right.
 func (s *Spoke) publishedContents(ctx context.Context, files []fabric.Ino) ([]namespace.Content, error) {
 	contents := make([]namespace.Content, len(files))
 	var wants []rights.Want
 	var positions []int
+	catalogued := s.cataloguedContents(ctx, files)
 	s.mu.Lock()
 	for i, ino := range files {
-		if n := s.meta.inodes[ino]; n != nil && n.stateValid && !n.state.Partial && s.meta.valid(ino, rights.R) {
+		if c, ok := catalogued[i]; ok {
+			contents[i] = c
+		} else if n := s.meta.inodes[ino]; n != nil && n.stateValid && !n.state.Partial && s.meta.valid(ino, rights.R) {
 			contents[i] = n.state.Content
 		} else {
 			wants = append(wants, rights.Want{Ino: ino, Right: rights.R})

@@ -73,6 +73,9 @@ func (s *Spoke) cachedPaths(inos []fabric.Ino, maxEntries int) []string {
 	for i, ino := range inos {
 		for ; ino != fabric.RootIno && ino != 0 && len(chains[i]) < maxDepth; ino = s.meta.parentOf(ino) {
 			chains[i], names[ino], dirs[s.meta.parentOf(ino)] = append(chains[i], ino), fmt.Sprintf("#%d", ino), true
+			if n := s.meta.inodes[ino]; n != nil && n.name != "" && ino.Snapshot() != 0 { // a catalogue's entries are not cached
+				names[ino] = n.name
+			}
 		}
 	}
 	for dir := range dirs {
@@ -99,7 +102,7 @@ func (m *metaCache) parentOf(ino fabric.Ino) fabric.Ino {
 	switch n := m.inodes[ino]; {
 	case n == nil:
 		return 0
-	case n.state.Type == fabric.TypeDir:
+	case n.state.Type == fabric.TypeDir && ino.Snapshot() == 0:
 		return n.state.Parent
 	default:
 		return n.parent

@@ -28,7 +28,7 @@ func (s *Spoke) Explain(ctx context.Context, ino fabric.Ino) (prefetch.Explanati
 	s.mu.Lock()
 	known := s.meta.readable(s.meta.inodes[ino])
 	s.mu.Unlock()
-	st, err := s.strict().loadInode(ctx, ino, true)
+	st, err := s.resolverAt(ctx, ino).loadInode(ctx, ino, true)
 	if err != nil {
 		return prefetch.Explanation{}, err
 	}
@@ -107,12 +107,13 @@ func (f *pathFinder) find(ino fabric.Ino) string {
 
 // WalkQuietly follows a path without fetching any content, and without checking permissions.
 func (s *Spoke) WalkQuietly(ctx context.Context, dir fabric.Ino, names []string) (fabric.Attr, error) {
-	a, err := s.strict().stat(ctx, dir)
+	r := s.resolverAt(ctx, dir)
+	a, err := r.stat(ctx, dir)
 	for ; err == nil && len(names) > 0; names = names[1:] {
 		if code := fabric.CheckName(names[0]); code != fabric.OK {
 			return a, code
 		}
-		a, err = s.strict().lookup(ctx, a.Ino, names[0], 0)
+		a, err = r.lookup(ctx, a.Ino, names[0], 0)
 	}
 	return a, err
 }

@@ -37,7 +37,9 @@ func (v *view) ReadDir(ctx context.Context, dir fabric.Ino, from fabric.Pos) ite
 					more = false
 					return false
 				}
-				v.s.observeEntry(dir, e, v.p.mode)
+				if !v.p.snapshot.catalogued() {
+					v.s.observeEntry(dir, e, v.p.mode)
+				}
 				more = yield(*e, nil)
 				return more
 			})

@@ -53,7 +53,7 @@ func (v *view) Open(ctx context.Context, ino fabric.Ino, m fabric.OpenMode) (fab
 	began := s.deps.Boot()
 	cached := s.countOpen(ino, 1) // before requesting the right, because an unlink elsewhere asks who has the file open
 	var st namespace.Inode
-	if m == fabric.OpenRead|fabric.OpenLazy && v.who.UID == 0 {
+	if m == fabric.OpenRead|fabric.OpenLazy && v.who.UID == 0 && !v.p.snapshot.catalogued() {
 		st.Size, cached = s.lastKnownSize(ino), true
 	} else if err := v.loadForOpen(ctx, r, ino, m, &st); err != nil {
 		s.countOpen(ino, -1)
@@ -78,7 +78,7 @@ func (v *view) Open(ctx context.Context, ino fabric.Ino, m fabric.OpenMode) (fab
 	s.describeLocked(n, &h.access)
 	s.mu.Unlock()
 	if m&fabric.OpenWrite == 0 {
-		s.observeOpen(h.access, cached, began)
+		s.observeOpen(h.access, cached || v.p.snapshot.catalogued(), began)
 	}
 	return h, nil
 }

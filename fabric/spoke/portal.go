@@ -34,7 +34,7 @@ func NewSite() *Site { return &Site{portals: map[string]*portal{}, slots: map[st
 func (t *Site) Set(name string, s *Spoke, dir string, policy fabric.Policy) {
 	p := &portal{name: name, s: s, policy: policy, mode: s.prefetchMode(&policy), id: xxh3.HashString(name)}
 	if policy.SnapshotRoot != 0 {
-		p.snapshot = &snapshotTree{root: policy.SnapshotRoot, taken: policy.SnapshotTaken}
+		p.snapshot = s.snapshots.get(s, &policy, path.Join(".", dir))
 	}
 	if s.access.Load().readOnly || p.snapshot != nil {
 		p.policy.ReadOnly = true

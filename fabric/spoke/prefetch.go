@@ -185,8 +185,13 @@ func (m metadata) Acquire(ctx context.Context, inos []fabric.Ino) ([]namespace.C
 	contents, asked := make([]namespace.Content, len(inos)), make([]bool, len(inos))
 	var wants []rights.Want
 	place := map[fabric.Ino]int{}
+	catalogued := s.cataloguedContents(ctx, inos)
 	s.mu.Lock()
 	for i, ino := range inos {
+		if c, ok := catalogued[i]; ok {
+			contents[i] = c
+			continue
+		}
 		if n := s.meta.inodes[ino]; s.meta.readable(n) {
 			contents[i] = n.state.Content
 			continue
@@ -213,7 +218,7 @@ func (m metadata) List(ctx context.Context, dir fabric.Ino, yield func(engine.En
 	if err := m.s.mayPrefetch(); err != nil {
 		return err
 	}
-	return m.s.strict().eachEntry(ctx, dir, fabric.Pos{}, func(e *fabric.Entry) bool {
+	return m.s.resolverAt(ctx, dir).eachEntry(ctx, dir, fabric.Pos{}, func(e *fabric.Entry) bool {
 		if e.Attr.Type != fabric.TypeFile && e.Attr.Type != fabric.TypeDir {
 			return true
 		}

@@ -4,17 +4,27 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"sync/atomic"
+	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/internal/catalogue"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
 )
 
 // snapshotTree is the directory in a snapshot that a portal shows. Nothing in it changes, so each call only checks that
-// the snapshot still exists, by R on its header. See "Snapshot portals" in docs/internals/coherence.md.
+// the snapshot still exists, by R on its header, and then reads the catalogue. Whenever there is none or it cannot be
+// read, the call goes the ordinary way. See "Snapshot portals" in docs/internals/coherence.md.
 type snapshotTree struct {
+	s     *Spoke
 	root  fabric.Ino
 	taken fabric.Time
+	path  string // of root, for display
+
+	catalogue atomic.Pointer[openCatalogue] // nil until a call has used it
+	// damagedUntil keeps calls from a catalogue that was found damaged, since each attempt would wait for a repair.
+	damagedUntil atomic.Int64
 }
 
 // unconfined returns r without its restriction to a snapshot.
@@ -23,61 +33,146 @@ func (r resolver) unconfined() resolver {
 	return r
 }
 
-func (t *snapshotTree) header() fabric.Ino { return namespace.SnapshotHeader(t.root.Snapshot()) }
+func (t *snapshotTree) headerIno() fabric.Ino { return namespace.SnapshotHeader(t.root.Snapshot()) }
 
-// check returns Stale if the snapshot is gone, or if ino is not in it. An NFS client may have such a handle from when the
-// portal showed another tree.
-func (t *snapshotTree) check(ctx context.Context, r resolver, ino fabric.Ino) error {
+// header returns the snapshot's header. It fails with Stale if the snapshot is gone, or if ino is not in it. An NFS client
+// may have such a handle from when the portal showed another tree.
+func (t *snapshotTree) header(ctx context.Context, r resolver, ino fabric.Ino) (namespace.Inode, error) {
 	if ino.Snapshot() != t.root.Snapshot() {
-		return fabric.Stale
+		return namespace.Inode{}, fabric.Stale
 	}
-	header, err := r.unconfined().loadInode(ctx, t.header(), false)
+	header, err := r.unconfined().loadInode(ctx, t.headerIno(), false)
 	if err == nil && header.Btime != t.taken {
-		return fabric.Stale
+		err = fabric.Stale
 	}
-	return err
+	return header, err
 }
 
 // held reports whether the snapshot may be used without asking the hub.
-func (t *snapshotTree) held(s *Spoke) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	n := s.meta.inodes[t.header()]
-	return s.meta.readable(n) && n.state.Btime == t.taken
+func (t *snapshotTree) held() bool {
+	t.s.mu.Lock()
+	defer t.s.mu.Unlock()
+	n := t.s.meta.inodes[t.headerIno()]
+	return t.s.meta.readable(n) && n.state.Btime == t.taken
 }
 
+// catalogued reports whether t, which may be nil, is read from its catalogue.
+func (t *snapshotTree) catalogued() bool { return t != nil && t.catalogue.Load() != nil }
+
 func (t *snapshotTree) findRoot(ctx context.Context, r resolver) (fabric.Ino, error) {
-	err := t.check(ctx, r, t.root)
+	_, err := t.header(ctx, r, t.root)
 	if fabric.CodeOf(err) == fabric.Stale {
 		return 0, &fabric.Error{Op: "open portal", Code: fabric.NotExist, Err: errors.New("its snapshot has been removed")}
 	}
 	return t.root, err
 }
 
+// cataloguedInode is an inode as a catalogue has it. Entry is nil if the catalogue is not available.
+type cataloguedInode struct {
+	*catalogue.Entry
+	in    *openCatalogue
+	fresh time.Duration
+}
+
+// find checks that the snapshot may be used, and looks an inode up in the catalogue.
+func (t *snapshotTree) find(ctx context.Context, r resolver, ino fabric.Ino) (found cataloguedInode, err error) {
+	header, err := t.header(ctx, r, ino)
+	if err != nil {
+		return found, err
+	}
+	c := t.open(ctx, &header)
+	if c == nil {
+		return found, nil
+	}
+	e, err := c.Inode(ctx, ino)
+	switch {
+	case t.failed(err):
+		return found, nil
+	case e == nil:
+		return found, fabric.Stale
+	}
+	t.remember(ctx, c, e, false)
+	return cataloguedInode{e, c, header.Fresh}, nil
+}
+
+func (n cataloguedInode) attrOf(e *catalogue.Entry) fabric.Attr {
+	a := e.Inode.Attr
+	a.Fresh = n.fresh
+	return a
+}
+
 func (t *snapshotTree) stat(ctx context.Context, r resolver, ino fabric.Ino) (fabric.Attr, error) {
-	if err := t.check(ctx, r, ino); err != nil {
+	n, err := t.find(ctx, r, ino)
+	if err != nil {
 		return fabric.Attr{}, err
+	}
+	if n.Entry != nil {
+		return n.attrOf(n.Entry), nil
 	}
 	return r.unconfined().stat(ctx, ino)
 }
 
 func (t *snapshotTree) loadInode(ctx context.Context, r resolver, ino fabric.Ino) (namespace.Inode, error) {
-	if err := t.check(ctx, r, ino); err != nil {
+	n, err := t.find(ctx, r, ino)
+	if err != nil {
 		return namespace.Inode{}, err
+	}
+	if n.Entry != nil {
+		if st, err := n.in.Load(ctx, n.Entry); !t.failed(err) {
+			st.Fresh = n.fresh
+			return st, nil
+		}
 	}
 	return r.unconfined().loadInode(ctx, ino, false)
 }
 
 func (t *snapshotTree) lookup(ctx context.Context, r resolver, dir fabric.Ino, name string, want int) (fabric.Attr, error) {
-	if err := t.check(ctx, r, dir); err != nil {
+	n, err := t.find(ctx, r, dir)
+	if err != nil {
 		return fabric.Attr{}, err
+	}
+	if n.Entry != nil {
+		switch e, err := n.in.Lookup(ctx, n.Entry, name); {
+		case t.failed(err):
+		case n.Inode.Type != fabric.TypeDir:
+			return fabric.Attr{}, fabric.NotDir
+		case e == nil:
+			return fabric.Attr{}, fabric.NotExist
+		default:
+			t.remember(ctx, n.in, e, true)
+			return n.attrOf(e), nil
+		}
 	}
 	return r.unconfined().lookup(ctx, dir, name, want)
 }
 
+// eachEntry lists a directory. Like a listing from the hub, it checks its right again after each Config.Page entries.
 func (t *snapshotTree) eachEntry(ctx context.Context, r resolver, dir fabric.Ino, from fabric.Pos, yield func(*fabric.Entry) bool) error {
-	if err := t.check(ctx, r, dir); err != nil {
-		return err
+	var entry fabric.Entry
+	for {
+		n, err := t.find(ctx, r, dir)
+		if err != nil {
+			return err
+		}
+		if n.Entry == nil {
+			break
+		}
+		count, wanted := 0, true
+		err = n.in.List(ctx, n.Entry, from, func(e *catalogue.Entry) bool {
+			entry = fabric.Entry{Name: e.Name, Cookie: e.Cookie, Attr: n.attrOf(e)}
+			count++
+			wanted = yield(&entry)
+			return wanted && count < t.s.cfg.Page
+		})
+		if count > 0 {
+			from.After, from.At = entry.Cookie, entry.Name+"\x00"
+		}
+		if t.failed(err) {
+			break
+		}
+		if !wanted || count < t.s.cfg.Page {
+			return nil
+		}
 	}
 	return r.unconfined().eachEntry(ctx, dir, from, yield)
 }
@@ -94,7 +189,7 @@ func (h *handle) readSnapshot(ctx context.Context, p []byte, off int64) (int, er
 		}
 		v = &content.Version{Base: st.Content, Size: st.Size}
 		h.inSnapshot.Store(v)
-	} else if err := r.snapshot.check(ctx, r, h.ino); err != nil {
+	} else if _, err := r.snapshot.header(ctx, r, h.ino); err != nil {
 		return 0, err
 	}
 	return h.readVersion(ctx, v, p, off)

@@ -10,6 +10,7 @@ import (
 	"github.com/spokefs/spokefs/cache"
 	"github.com/spokefs/spokefs/cache/journal"
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/internal/catalogue"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/locktable"
@@ -35,6 +36,7 @@ type Spoke struct {
 
 	// These are safe for concurrent use.
 	observers observers
+	snapshots snapshotTrees
 	quota     byteQuotas
 	flusher   flusher
 	history   atomic.Uint64 // of the namespace; it changes when the hub is restored
@@ -76,6 +78,7 @@ func newSpoke(cfg Config, deps Deps) *Spoke {
 	s := &Spoke{
 		cfg: cfg, deps: deps, journal: deps.Journal,
 		observers: observers{log: deps.Slog},
+		snapshots: snapshotTrees{pages: catalogue.NewCache(cataloguePages)},
 		flusher: flusher{
 			kick:     make(chan struct{}, 1),
 			chunking: make(chan struct{}, cfg.Flushes),

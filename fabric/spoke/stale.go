@@ -41,6 +41,7 @@ func (m *metaCache) stateAtLapse(ino fabric.Ino) (state namespace.Inode, ok bool
 	if n == nil || !n.servable() || !m.validAtLapse(ino, rights.R) {
 		return state, false
 	}
+	m.touch(n) // a catalogue goes on adding inodes, which must not evict its snapshot's header
 	state = n.state
 	state.Attr = m.attrOf(n)
 	return state, true
