@@ -5,7 +5,6 @@ import (
 	"errors"
 	"strings"
 	"sync/atomic"
-	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/internal/catalogue"
@@ -25,6 +24,7 @@ type snapshotTree struct {
 	catalogue atomic.Pointer[openCatalogue] // nil until a call has used it
 	// damagedUntil keeps calls from a catalogue that was found damaged, since each attempt would wait for a repair.
 	damagedUntil atomic.Int64
+	removed      atomic.Bool // what the hub last said of the snapshot; a restore may bring it back
 }
 
 // unconfined returns r without its restriction to a snapshot.
@@ -44,6 +44,9 @@ func (t *snapshotTree) header(ctx context.Context, r resolver, ino fabric.Ino) (
 	header, err := r.unconfined().loadInode(ctx, t.headerIno(), false)
 	if err == nil && header.Btime != t.taken {
 		err = fabric.Stale
+	}
+	if gone := fabric.CodeOf(err) == fabric.Stale; (gone || err == nil) && t.removed.Load() != gone {
+		t.removed.Store(gone)
 	}
 	return header, err
 }
@@ -70,8 +73,7 @@ func (t *snapshotTree) findRoot(ctx context.Context, r resolver) (fabric.Ino, er
 // cataloguedInode is an inode as a catalogue has it. Entry is nil if the catalogue is not available.
 type cataloguedInode struct {
 	*catalogue.Entry
-	in    *openCatalogue
-	fresh time.Duration
+	in *openCatalogue
 }
 
 // find checks that the snapshot may be used, and looks an inode up in the catalogue.
@@ -92,12 +94,12 @@ func (t *snapshotTree) find(ctx context.Context, r resolver, ino fabric.Ino) (fo
 		return found, fabric.Stale
 	}
 	t.remember(ctx, c, e, false)
-	return cataloguedInode{e, c, header.Fresh}, nil
+	return cataloguedInode{e, c}, nil
 }
 
-func (n cataloguedInode) attrOf(e *catalogue.Entry) fabric.Attr {
+func cataloguedAttr(e *catalogue.Entry) fabric.Attr {
 	a := e.Inode.Attr
-	a.Fresh = n.fresh
+	a.Fresh = snapshotFresh
 	return a
 }
 
@@ -107,7 +109,7 @@ func (t *snapshotTree) stat(ctx context.Context, r resolver, ino fabric.Ino) (fa
 		return fabric.Attr{}, err
 	}
 	if n.Entry != nil {
-		return n.attrOf(n.Entry), nil
+		return cataloguedAttr(n.Entry), nil
 	}
 	return r.unconfined().stat(ctx, ino)
 }
@@ -119,7 +121,7 @@ func (t *snapshotTree) loadInode(ctx context.Context, r resolver, ino fabric.Ino
 	}
 	if n.Entry != nil {
 		if st, err := n.in.Load(ctx, n.Entry); !t.failed(err) {
-			st.Fresh = n.fresh
+			st.Fresh = snapshotFresh
 			return st, nil
 		}
 	}
@@ -140,7 +142,7 @@ func (t *snapshotTree) lookup(ctx context.Context, r resolver, dir fabric.Ino, n
 			return fabric.Attr{}, fabric.NotExist
 		default:
 			t.remember(ctx, n.in, e, true)
-			return n.attrOf(e), nil
+			return cataloguedAttr(e), nil
 		}
 	}
 	return r.unconfined().lookup(ctx, dir, name, want)
@@ -159,7 +161,7 @@ func (t *snapshotTree) eachEntry(ctx context.Context, r resolver, dir fabric.Ino
 		}
 		count, wanted := 0, true
 		err = n.in.List(ctx, n.Entry, from, func(e *catalogue.Entry) bool {
-			entry = fabric.Entry{Name: e.Name, Cookie: e.Cookie, Attr: n.attrOf(e)}
+			entry = fabric.Entry{Name: e.Name, Cookie: e.Cookie, Attr: cataloguedAttr(e)}
 			count++
 			wanted = yield(&entry)
 			return wanted && count < t.s.cfg.Page

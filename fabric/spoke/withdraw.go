@@ -55,11 +55,17 @@ func (p *portal) Policy() fabric.Policy {
 	policy.Prefetch = p.policy.Prefetch
 	policy.SnapshotRoot = p.policy.SnapshotRoot
 	policy.SnapshotTaken = p.policy.SnapshotTaken
+	if p.snapshot != nil && p.snapshot.removed.Load() {
+		policy.Protocols = withdrawn.Protocols
+	}
 	return policy
 }
 
 // Watch implements fabric.Portal.
 func (p *portal) Watch(o fabric.Observer) (fabric.Watcher, func()) {
+	if p.snapshot != nil {
+		return p.watchSnapshot(o)
+	}
 	from, leaveNamespace := p.s.observers.add(o)
 	_, leaveSlot := p.slot.observers.add(o)
 	return from, func() {

@@ -33,6 +33,7 @@ func (f *files) OpenDir(cancel <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenO
 	if err != nil {
 		return f.status(err)
 	}
+	out.OpenFlags = f.dirFlags(f.ino(in.NodeId))
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.next++

@@ -40,6 +40,10 @@ func (f *files) found(parent uint64, name string, a fabric.Attr, asked uint64, o
 		out.SetAttrTimeout(0)
 		return
 	}
+	if f.frozen(a.Ino) {
+		out.SetEntryTimeout(frozenNameTime)
+		return
+	}
 	if old, ok := f.names[out.NodeId]; !f.readOnly || a.Fresh <= 0 || ok && (old.parent != parent || old.name != name) {
 		return
 	}

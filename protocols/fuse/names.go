@@ -21,6 +21,11 @@ func (f *files) Lookup(cancel <-chan struct{}, h *fuse.InHeader, name string, ou
 	for range maxRaces {
 		asked := f.drops.Load()
 		a, err := fs.Lookup(ctx, f.ino(h.NodeId), name)
+		if fabric.CodeOf(err) == fabric.NotExist && f.frozen(f.ino(h.NodeId)) {
+			*out = fuse.EntryOut{} // node 0 is an absence that the kernel may cache
+			out.SetEntryTimeout(frozenNameTime)
+			return fuse.OK
+		}
 		if err != nil {
 			return f.status(err)
 		}

@@ -1,0 +1,102 @@
+package spoke
+
+import (
+	"context"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+)
+
+// What a kernel has cached of a snapshot never becomes wrong. So it may keep that through recalls, evictions and changes of
+// leader, and must drop it only when access ends.
+
+const (
+	// snapshotFresh is Attr.Fresh of what comes from a catalogue.
+	snapshotFresh = 24 * time.Hour
+	// accessCheckEvery is the time between checks that a watched snapshot may still be used, and accessCheckTime bounds one.
+	accessCheckEvery = time.Second
+	accessCheckTime  = 5 * time.Second
+)
+
+// snapshotAccess is whether a snapshot's portal may be used, or why not.
+type snapshotAccess int
+
+const (
+	accessAllowed snapshotAccess = iota
+	accessLapsed
+	accessRemoved
+)
+
+// snapshotWatch tells an observer of a snapshot's portal when access ends.
+type snapshotWatch struct {
+	p         *portal
+	o         fabric.Observer
+	withdrawn chan struct{} // capacity 1
+}
+
+// watchSnapshot is Watch for the portal of a snapshot.
+func (p *portal) watchSnapshot(o fabric.Observer) (fabric.Watcher, func()) {
+	w := &snapshotWatch{p: p, o: o, withdrawn: make(chan struct{}, 1)}
+	from, leave := p.slot.observers.add(w)
+	ctx, cancel := context.WithCancel(context.Background())
+	go w.run(ctx)
+	return from, func() {
+		leave()
+		cancel()
+	}
+}
+
+// Invalidate implements fabric.Observer. A portal's slot never calls it.
+func (w *snapshotWatch) Invalidate(ctx context.Context, _ []fabric.Key) error {
+	return w.InvalidateAll(ctx)
+}
+
+// InvalidateAll implements fabric.Observer. It leaves the work to run, which has no deadline: a kernel may have millions
+// of inodes, and would keep those that it was not told of.
+func (w *snapshotWatch) InvalidateAll(context.Context) error {
+	select {
+	case w.withdrawn <- struct{}{}:
+	default:
+	}
+	return nil
+}
+
+func (w *snapshotWatch) run(ctx context.Context) {
+	tick := time.NewTicker(accessCheckEvery)
+	defer tick.Stop()
+	for was := accessAllowed; ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-w.withdrawn:
+		case <-tick.C:
+			before := was
+			if was = w.check(ctx, was); was == before || was == accessAllowed {
+				continue
+			}
+		}
+		if err := w.o.InvalidateAll(ctx); err != nil && ctx.Err() == nil {
+			w.p.s.deps.Slog.Warn("full kernel cache invalidation failed", "portal", w.p.name, "err", err)
+		}
+	}
+}
+
+// check returns the present access. It also takes the right on the header again if that was lost, since the kernel may
+// make no call that would.
+func (w *snapshotWatch) check(ctx context.Context, was snapshotAccess) snapshotAccess {
+	p := w.p
+	if _, lapsed := p.Lapsed(); lapsed {
+		if _, stale := p.Stale(); !stale {
+			return accessLapsed
+		}
+	}
+	if was == accessRemoved && p.snapshot.removed.Load() || p.current() == &withdrawn {
+		return was
+	}
+	ctx, cancel := context.WithTimeout(ctx, accessCheckTime)
+	defer cancel()
+	if _, err := p.snapshot.header(ctx, resolver{s: p.s, stale: p}, p.snapshot.root); fabric.CodeOf(err) == fabric.Stale {
+		return accessRemoved
+	}
+	return accessAllowed
+}
