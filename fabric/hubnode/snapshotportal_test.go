@@ -68,6 +68,16 @@ func TestAPortalStaysWithItsSnapshot(t *testing.T) {
 		t.Errorf("read %q", got)
 	}
 
+	total := func(portal string) admin.Total {
+		totals, err := h.Totals(ctx, admin.TotalsRequest{Subtree: admin.Subtree{Portal: portal, Path: "/"}})
+		must(t, err)
+		return totals[0]
+	}
+	eventually(t, "the live tree is counted", func() bool { return total("main").Files > 0 })
+	if got := total("set"); got != (admin.Total{}) {
+		t.Errorf("the portal has the totals of the live tree: %+v", got)
+	}
+
 	must(t, h.DropSnapshot(ctx, v1))
 	write(t, live, set.Ino, "second", []byte("2"))
 	must(t, h.TakeSnapshot(ctx, v1))

@@ -35,6 +35,9 @@ func (a Admin) counted(ctx context.Context, op string, tree admin.Subtree) (c co
 	if c.served, err = a.syncedNamespace(ctx, op, portal.Namespace); err != nil {
 		return c, err
 	}
+	if portal.Snapshot != "" { // only the live tree is counted
+		return c, nil
+	}
 	if c.dir, err = c.directory(path.Join(portal.Path, path.Join("/", tree.Path))); err != nil {
 		return c, err
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -213,6 +214,36 @@ func TestTheHubAnswersWhileACatalogueCannotBeRead(t *testing.T) {
 		time.Sleep(time.Minute)
 		if n := asked(h, func() { set.epoch(10) }); n != 0 {
 			t.Errorf("with the bucket back, asked for %d inodes", n)
+		}
+	})
+}
+
+func TestALostCatalogueLosesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := local.NewHub(t)
+		policy := dataSet(t, h, 20)
+		keys := func() (all []string) {
+			for object, err := range h.Bucket.List(t.Context(), "", "") {
+				if err != nil {
+					t.Fatal(err)
+				}
+				all = append(all, object.Key)
+			}
+			return all
+		}
+		before := keys()
+		writeCatalogue(t, h, policy)
+		for _, key := range keys() {
+			if slices.Contains(before, key) {
+				continue
+			}
+			if err := h.Bucket.Delete(t.Context(), key); err != nil {
+				t.Fatal(err)
+			}
+		}
+		node, _ := h.Far("node", spoke.Config{}, rtt)
+		if n := asked(h, func() { showSet(t, node, policy).epoch(20) }); n < 20 {
+			t.Errorf("asked for only %d inodes, so the catalogue was not lost", n)
 		}
 	})
 }
