@@ -22,11 +22,11 @@ func TestEveryViewOfAPortalHasEveryOption(t *testing.T) {
 		}
 		return slices.Sorted(slices.Values(more))
 	}
-	want := fields(system.Portal{})
+	want, policy := fields(system.Portal{}), fields(fabric.Policy{}, "Name", "Namespace", "Path", "Snapshot")
 	for view, got := range map[string][]string{
-		"the flags":  fields(portalOptions{}, "Name", "Namespace"),
-		"REST":       fields(api.Portal{}),
-		"the policy": slices.DeleteFunc(fields(fabric.Policy{}, "Name", "Namespace", "Path"), func(f string) bool { return f == "Tenant" }),
+		"the flags":  fields(portalOptions{}, "Name", "Namespace", "SnapshotRoot", "SnapshotTaken"), // the hub sets the last two
+		"REST":       fields(api.Portal{}, "SnapshotRoot", "SnapshotTaken"),
+		"the policy": slices.DeleteFunc(policy, func(f string) bool { return f == "Tenant" }),
 	} {
 		if !slices.Equal(got, want) {
 			t.Errorf("%s: got %v, want %v", view, got, want)

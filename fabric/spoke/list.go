@@ -37,7 +37,9 @@ func (v *view) ReadDir(ctx context.Context, dir fabric.Ino, from fabric.Pos) ite
 					more = false
 					return false
 				}
-				v.s.observeEntry(dir, e, v.p.mode)
+				if !v.p.snapshot.catalogued() {
+					v.s.observeEntry(dir, e, v.p.mode)
+				}
 				more = yield(*e, nil)
 				return more
 			})
@@ -73,6 +75,9 @@ type partialListing struct {
 
 // eachEntry calls yield for the entries of a directory from a position on, until yield returns false.
 func (r resolver) eachEntry(ctx context.Context, dir fabric.Ino, from fabric.Pos, yield func(*fabric.Entry) bool) error {
+	if r.snapshot != nil {
+		return r.snapshot.eachEntry(ctx, r, dir, from, yield)
+	}
 	l, err := r.list(ctx, dir, from)
 	for err == nil {
 		var page []fabric.Entry

@@ -533,6 +533,7 @@ export interface Portal {
   prefetch?: string;
   audit?: boolean;
   umask?: string;
+  snapshot?: string;
 }
 
 export interface PrefetchEpochReport {
