@@ -26,7 +26,7 @@ import (
 const (
 	smallSize = 100
 	shardSize = 8 << 20  // enough for passthrough
-	largeSize = 24 << 20 // more than the buffers of a connection take
+	largeSize = 40 << 20 // more than the buffers of a connection take, which Linux lets grow to 32 and 4 MiB
 	// patience is when a client takes a wait for a hang.
 	patience = 5 * time.Minute
 )

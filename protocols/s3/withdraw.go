@@ -40,19 +40,19 @@ func (k *Key) covers(old *Key) bool {
 }
 
 // reauthorize returns errDenied if the view's request would be refused now. object is the one that it reads, or nil.
-// Other errors are left to the request's own calls.
-func (v *view) reauthorize(ctx context.Context, object *fabric.Attr) error {
+// Other errors are left to the request's own calls, and decided is false then.
+func (v *view) reauthorize(ctx context.Context, object *fabric.Attr) (decided bool, _ error) {
 	if _, lapsed := v.portal.Lapsed(); lapsed { // it would wait for the hub
-		return nil
+		return false, nil
 	}
 	now, err := v.store.authorize(ctx, v.bucket, v.need)
 	if err == nil && object != nil {
 		err = now.checkACL(ctx, object, nil)
 	}
 	if err == error(errDenied) || err == nil && now.who.UID != v.who.UID {
-		return errDenied
+		return true, errDenied
 	}
-	return nil
+	return err == nil, nil
 }
 
 // keptRequest is a context with what policies can ask about a request whose handler has returned.
@@ -76,8 +76,8 @@ func (b *body) recheckedDuring(request context.Context, v *view, object fabric.A
 		if time.Since(checked) < recheckEvery {
 			return nil
 		}
-		err := v.reauthorize(kept, &object)
-		if err == nil {
+		decided, err := v.reauthorize(kept, &object)
+		if decided && err == nil {
 			checked = time.Now()
 		}
 		return err

@@ -47,7 +47,7 @@ func (v *view) write(ctx context.Context, to *target, m meta, fill func(fabric.I
 	ino := a.Ino
 	c, err := fill(ino)
 	if err == nil {
-		err = v.reauthorize(ctx, nil)
+		_, err = v.reauthorize(ctx, nil)
 	}
 	if err == nil {
 		err = v.save(ctx, ino, fabric.ContentXattr, c)
