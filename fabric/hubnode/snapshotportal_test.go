@@ -209,8 +209,10 @@ func TestACatalogueLastsAsLongAsItsSnapshot(t *testing.T) {
 	eventually(t, "the session that wrote the catalogue ends, and its pins with it", func() bool {
 		return !slices.ContainsFunc(o.hub.served["main"].engine.Status().Sessions, func(s hub.SessionStatus) bool { return s.Node == "(catalogue)" })
 	})
-	if !collect() || !collect() {
-		t.Fatal("the catalogue was collected")
+	for range 2 {
+		if !collect() {
+			t.Fatal("the catalogue was collected")
+		}
 	}
 	readCold()
 
