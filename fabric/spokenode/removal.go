@@ -60,12 +60,13 @@ func (s *Node) detach(name string, a *attached) error {
 
 // forget deletes what a node has stored about a namespace.
 func (s *Node) forget(name string, dir disk.Dir) error {
-	if err := s.purgeCache(name); err != nil { // a broken cache disk must not keep a later namespace from being served
-		s.slog.Error("cannot delete the cache of a removed namespace", "namespace", name, "err", err)
-	}
 	errs := []error{dir.RemoveAll("journal"), dir.RemoveAll(accesslog.SpoolDir)}
 	for _, file := range []string{"ticket", "history", "prefetch"} {
 		errs = append(errs, disk.WriteFile(dir, file, nil))
+	}
+	// The cache goes last, because it takes dir with it if that has nothing else.
+	if err := s.purgeCache(name); err != nil { // a broken cache disk must not keep a later namespace from being served
+		s.slog.Error("cannot delete the cache of a removed namespace", "namespace", name, "err", err)
 	}
 	return errors.Join(errs...)
 }

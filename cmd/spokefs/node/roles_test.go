@@ -140,6 +140,7 @@ var permissions = [][2]string{
 	{"admin", `POST /v1/encryption/rotate {"namespace":"aaa"}`},
 	{"admin", `POST /v1/encryption/rewrap {}`},
 	{"viewer:aaa", `GET /v1/quotas?namespace=aaa&namespace=bbb`},
+	{"viewer:aaa", `GET /v1/usage?namespace=aaa&namespace=bbb`},
 	{"operator:aaa", `POST /v1/quotas {"namespace":"aaa","path":"/none"}`},
 	{"operator:aaa", `POST /v1/quotas/remove {"namespace":"aaa","path":"/none"}`},
 	{"viewer:aaa", `GET /v1/snapshots?namespace=aaa`},
