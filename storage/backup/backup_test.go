@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -18,11 +19,11 @@ import (
 // counted counts the bytes that are put.
 type counted struct {
 	*mem.Bucket
-	put int
+	put atomic.Int64
 }
 
 func (c *counted) Put(ctx context.Context, key string, body []byte) error {
-	c.put += len(body)
+	c.put.Add(int64(len(body)))
 	return c.Bucket.Put(ctx, key, body)
 }
 
@@ -86,13 +87,13 @@ func TestBackups(t *testing.T) {
 	want := map[string]map[string]string{}
 	for i := range 4 {
 		write(t, src, fmt.Sprint("small", i), fmt.Sprint(i))
-		before := b.put
+		before := b.put.Load()
 		name, err := Save(ctx, b, "cluster", now.Add(time.Duration(i)*time.Hour), []Source{{Path: "a/b", Dir: src}})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if i > 0 && b.put-before > 10_000 {
-			t.Errorf("backup %d put %d bytes", i, b.put-before)
+		if i > 0 && b.put.Load()-before > 10_000 {
+			t.Errorf("backup %d put %d bytes", i, b.put.Load()-before)
 		}
 		names, want[name] = append(names, name), contents(t, src)
 	}
