@@ -31,29 +31,36 @@ const (
 
 var _ wire.AccessLog = rpcHandler{}
 
-func (h *Hub) accessStore(s *served) *accesslog.Store {
-	return &accesslog.Store{Bucket: h.bucket, Prefix: packPrefix(s.info) + maintenance.AccessAuditDir, Namespace: s.info.Name}
+// accessAudit keeps the access audit of each namespace in the bucket, below the namespace's prefix.
+type accessAudit struct {
+	*env
+	bucket     *hubBucket
+	namespaces *servedSet
+}
+
+func (au *accessAudit) storeOf(s *served) *accesslog.Store {
+	return &accesslog.Store{Bucket: au.bucket.plain, Prefix: packPrefix(s.info) + maintenance.AccessAuditDir, Namespace: s.info.Name}
 }
 
 // StoreAccesses implements wire.AccessLog.
 func (g rpcHandler) StoreAccesses(ctx context.Context, p identity.Peer, ns string, batch []byte) error {
 	s, _, err := g.authorize(ctx, p, ns)
-	if err != nil && g.h.purging(nodeName(p), ns) { // its last accesses matter most, and it learns nothing by sending them
-		s, err = g.h.namespace(ns)
+	if err != nil && g.h.residency.purging(nodeName(p), ns) { // its last accesses matter most, and it learns nothing by sending them
+		s, err = g.h.namespaces.get(ns)
 	}
 	if err != nil {
 		return err
 	}
-	return g.h.accessStore(s).Put(ctx, p.Spoke, p.Node, batch, s.findPaths)
+	return g.h.audit.storeOf(s).Put(ctx, p.Spoke, p.Node, batch, s.findPaths)
 }
 
 // StoreAccesses stores a batch of the colocated spoke's access audit.
 func (w *colocatedConnector) StoreAccesses(ctx context.Context, batch []byte) error {
-	s, err := w.h.namespace(w.namespace)
+	s, err := w.namespaces.get(w.namespace)
 	if err != nil {
 		return err
 	}
-	return w.h.accessStore(s).Put(ctx, system.HomeSpoke, w.h.cfg.Name, batch, s.findPaths)
+	return w.audit.storeOf(s).Put(ctx, system.HomeSpoke, w.cfg.Name, batch, s.findPaths)
 }
 
 // pathSearches paces the searches for the paths of inodes.
@@ -79,8 +86,8 @@ func (s *served) findPaths(inodes map[fabric.Ino]bool) map[fabric.Ino]string {
 	return paths
 }
 
-// expireAccesses deletes old batches while this node leads the namespace.
-func (h *Hub) expireAccesses(s *served) {
+// expire deletes old batches while this node leads the namespace.
+func (au *accessAudit) expire(s *served) {
 	for {
 		select {
 		case <-time.After(expireAccessEvery):
@@ -90,43 +97,43 @@ func (h *Hub) expireAccesses(s *served) {
 		if !s.engine.Leads() {
 			continue
 		}
-		before := h.deps.Wall().Add(-cmp.Or(h.cfg.AccessAudit.Duration, defaultAccessAudit))
-		if err := h.accessStore(s).Expire(s.ctx, before); err != nil && s.ctx.Err() == nil {
-			h.slog.Warn("cannot delete old entries of the access audit", "namespace", s.info.Name, "err", err)
+		before := au.deps.Wall().Add(-cmp.Or(au.cfg.AccessAudit.Duration, defaultAccessAudit))
+		if err := au.storeOf(s).Expire(s.ctx, before); err != nil && s.ctx.Err() == nil {
+			au.slog.Warn("cannot delete old entries of the access audit", "namespace", s.info.Name, "err", err)
 		}
 	}
 }
 
-// markAudit marks in the access audit a change of a portal that begins or ends a period without one. old is the portal
+// mark marks in the access audit a change of a portal that begins or ends a period without one. old is the portal
 // before the change, and now is nil if it is removed.
-func (h *Hub) markAudit(ctx context.Context, old system.Portal, now *system.Portal) error {
+func (au *accessAudit) mark(ctx context.Context, old system.Portal, now *system.Portal) error {
 	if now != nil && now.Namespace == old.Namespace && now.Audit == old.Audit {
 		return nil
 	}
-	s, err := h.namespace(old.Namespace)
+	s, err := au.namespaces.get(old.Namespace)
 	if err != nil {
 		return err
 	}
 	if old.Audit {
-		return h.accessStore(s).MarkOff(ctx, old.Name, h.deps.Wall())
+		return au.storeOf(s).MarkOff(ctx, old.Name, au.deps.Wall())
 	}
-	return h.accessStore(s).MarkOn(ctx, old.Name, h.deps.Wall())
+	return au.storeOf(s).MarkOn(ctx, old.Name, au.deps.Wall())
 }
 
 // markTime bounds the wait for the bucket in markAuditChange.
 const markTime = 10 * time.Second
 
-// markAuditChange is markAudit for a command that is about to be made. old is the portal that it changes, if any. An
+// markChange is markAudit for a command that is about to be made. old is the portal that it changes, if any. An
 // audit cannot be turned off without a mark, but nothing else fails for want of one.
-func (h *Hub) markAuditChange(ctx context.Context, old system.Portal, c *system.Command) error {
+func (au *accessAudit) markChange(ctx context.Context, old system.Portal, c *system.Command) error {
 	if old.Name == "" {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, markTime)
 	defer cancel()
-	err := h.markAudit(ctx, old, c.SetPortal)
+	err := au.mark(ctx, old, c.SetPortal)
 	if err != nil && !(old.Audit && c.SetPortal != nil && !c.SetPortal.Audit) {
-		h.slog.Warn("the access audit may not show when a portal was without one", "portal", old.Name, "err", err)
+		au.slog.Warn("the access audit may not show when a portal was without one", "portal", old.Name, "err", err)
 		return nil
 	}
 	return err
@@ -165,21 +172,29 @@ func knowsUser(ctx context.Context, v kv.View, name string) bool {
 	return isUser && visible(ctx, user.Tenant) || isKey && visible(ctx, key.Tenant)
 }
 
+// auditAdmin reads the access audit.
+type auditAdmin struct {
+	adminBase
+	find       namespaceFinder
+	audit      *accessAudit
+	namespaces *servedSet
+}
+
 // accessStores returns the stores that a query reads.
-func (a Admin) accessStores(ctx context.Context, q admin.AccessQuery) (stores []*accesslog.Store, err error) {
+func (a auditAdmin) accessStores(ctx context.Context, q admin.AccessQuery) (stores []*accesslog.Store, err error) {
 	const op = "read the access audit"
 	if err := a.onlyHub(op); err != nil {
 		return nil, err
 	}
-	all := a.hub.allServed()
+	all := a.namespaces.all()
 	if q.Namespace != "" {
-		s, err := a.syncedNamespace(ctx, op, q.Namespace)
+		s, err := a.find.synced(ctx, op, q.Namespace)
 		if err != nil {
 			return nil, err
 		}
 		all = []*served{s}
 	}
-	v, done, err := a.hub.view(ctx)
+	v, done, err := a.system.view(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -198,7 +213,7 @@ func (a Admin) accessStores(ctx context.Context, q admin.AccessQuery) (stores []
 	}
 	user, _ := system.GetUser(v, q.User)
 	for _, s := range all {
-		store := a.hub.accessStore(s)
+		store := a.audit.storeOf(s)
 		store.Unaudited = unaudited[s.info.Name]
 		store.UserUnknown = !knowsUser(ctx, v, q.User)
 		if user.UID != nil && user.Tenant == system.TenantOf(v, s.info.Name) {
@@ -210,19 +225,19 @@ func (a Admin) accessStores(ctx context.Context, q admin.AccessQuery) (stores []
 }
 
 // SearchAccesses implements ops.Node.
-func (a Admin) SearchAccesses(ctx context.Context, q admin.AccessQuery) (admin.AccessPage, error) {
+func (a auditAdmin) SearchAccesses(ctx context.Context, q admin.AccessQuery) (admin.AccessPage, error) {
 	stores, err := a.accessStores(ctx, q)
 	if err != nil {
 		return admin.AccessPage{}, err
 	}
-	return accesslog.Search(ctx, stores, q, a.hub.deps.Wall())
+	return accesslog.Search(ctx, stores, q, a.deps.Wall())
 }
 
 // ExportAccesses implements ops.Node.
-func (a Admin) ExportAccesses(ctx context.Context, q admin.AccessQuery, w io.Writer) error {
+func (a auditAdmin) ExportAccesses(ctx context.Context, q admin.AccessQuery, w io.Writer) error {
 	stores, err := a.accessStores(ctx, q)
 	if err != nil {
 		return err
 	}
-	return accesslog.Export(ctx, stores, q, a.hub.deps.Wall(), w)
+	return accesslog.Export(ctx, stores, q, a.deps.Wall(), w)
 }

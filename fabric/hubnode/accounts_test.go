@@ -62,9 +62,9 @@ func TestAccountsSurviveARestore(t *testing.T) {
 		}
 	}
 	must(t, h.hub.CheckPassword(ctx, "leaked", "the new password"))
-	must(t, h.hub.serveAll(ctx)) // a hub that may have several nodes does this in the background
-	if dirs, _ := os.ReadDir(h.cfg.Hub.Data + "/namespaces"); fmt.Sprint(dirs) != "[d main/ d removed.1/]" || len(h.hub.allServed()) != 2 {
-		t.Errorf("%d namespaces are served from %v", len(h.hub.allServed()), dirs)
+	must(t, h.hub.opener.serveAll(ctx)) // a hub that may have several nodes does this in the background
+	if dirs, _ := os.ReadDir(h.cfg.Hub.Data + "/namespaces"); fmt.Sprint(dirs) != "[d main/ d removed.1/]" || len(h.hub.namespaces.all()) != 2 {
+		t.Errorf("%d namespaces are served from %v", len(h.hub.namespaces.all()), dirs)
 	}
 	if page, err := audit.New(h.hub.Dir(), "hub-1", time.Now).Query(admin.AuditQuery{}); len(page.Items) != 1 {
 		t.Errorf("audit log: %+v, %v", page, err)
@@ -80,7 +80,7 @@ func TestAccountsAndRemovalWaitForTheUpgrade(t *testing.T) {
 	s.start(t)
 	_, removal := h.RemoveNamespace(ctx, admin.NamespaceRemoval{Name: "main", Force: true})
 	for _, err := range []error{removal, h.SetUser(ctx, admin.User{Name: "alice"})} {
-		if !errors.Is(err, fabric.Unsupported) || !strings.Contains(err.Error(), "west/") || h.hub.clusterVersion() != fabric.VersionBase {
+		if !errors.Is(err, fabric.Unsupported) || !strings.Contains(err.Error(), "west/") || h.hub.system.clusterVersion() != fabric.VersionBase {
 			t.Errorf("with an old spoke: %v", err)
 		}
 	}

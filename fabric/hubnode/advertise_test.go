@@ -37,7 +37,7 @@ func TestTokensCarryNoWildcard(t *testing.T) {
 	t.Parallel()
 	cfg := hubOn(t, "")
 	cfg.Listen = "0.0.0.0:7070" // the hub does not listen in this test
-	token, err := operate(t, cfg).hub.newToken("west")
+	token, err := operate(t, cfg).hub.admin().newToken("west")
 	if err != nil && !strings.Contains(err.Error(), "hub.advertise") || err == nil && (isWildcard(token.Hub) || !strings.HasSuffix(token.Hub, ":7070")) {
 		t.Errorf("the token is for %q: %v", token.Hub, err)
 	}

@@ -38,15 +38,23 @@ func (s *served) rootQuota() namespace.Quota {
 	return namespace.Quota{}
 }
 
+// allotter changes a namespace's allotment and its root's quota together, under served.allotting. It raises the allotment
+// first and lowers the quota first, so a crash in between leaves the tenant within its limit.
+type allotter struct {
+	*env
+	system     *systemGroup
+	namespaces *servedSet
+}
+
 // unallotted returns what the tenant's other namespaces leave of its limit. One whose quota was lowered below its usage
 // counts with that usage.
-func (h *Hub) unallotted(v kv.View, t system.Tenant, except string) int64 {
+func (al *allotter) unallotted(v kv.View, t system.Tenant, except string) int64 {
 	var taken int64
 	for _, n := range system.TenantNamespaces(v, t.Name) {
 		if n.Info.Name == except {
 			continue
 		}
-		if s, err := h.namespace(n.Info.Name); err == nil {
+		if s, err := al.namespaces.get(n.Info.Name); err == nil {
 			n.Bytes = max(n.Bytes, s.usedBytes())
 		}
 		taken = addBytes(taken, n.Bytes)
@@ -62,12 +70,12 @@ func overLimit(op string, t system.Tenant, left int64) error {
 
 // firstAllotment checks the quota of a new namespace, or chooses one if the tenant's limit requires that: an equal part
 // for each namespace that the tenant may have, and at most what is left.
-func (h *Hub) firstAllotment(v kv.View, op string, n *system.Namespace) error {
+func (al *allotter) firstAllotment(v kv.View, op string, n *system.Namespace) error {
 	t, _ := system.GetTenant(v, n.Tenant)
 	if _, exists := system.GetNamespace(v, n.Info.Name); exists || t.MaxBytes == 0 {
 		return nil
 	}
-	left := h.unallotted(v, t, "")
+	left := al.unallotted(v, t, "")
 	if n.Bytes = cmp.Or(n.Bytes, min(left, max(t.MaxBytes/int64(max(t.MaxNamespaces, 1)), 1))); n.Bytes == 0 || n.Bytes > left {
 		return overLimit(op, t, left)
 	}
@@ -75,20 +83,20 @@ func (h *Hub) firstAllotment(v kv.View, op string, n *system.Namespace) error {
 }
 
 // allot calls setQuota, which gives the root of a tenant's namespace a quota of bytes, if the tenant's limit allows that.
-func (h *Hub) allot(ctx context.Context, s *served, bytes int64, setQuota func() error) error {
+func (al *allotter) allot(ctx context.Context, s *served, bytes int64, setQuota func() error) error {
 	op := "quota of namespace " + s.info.Name
 	s.allotting.Lock()
 	defer s.allotting.Unlock()
-	v, done, err := h.view(ctx)
+	v, done, err := al.system.view(ctx)
 	if err != nil {
 		return err
 	}
 	n, _ := system.GetNamespace(v, s.info.Name)
 	t, _ := system.GetTenant(v, n.Tenant)
-	left := h.unallotted(v, t, s.info.Name)
+	left := al.unallotted(v, t, s.info.Name)
 	done()
 	record := func() error {
-		_, err := h.change(ctx, op, system.Command{SetAllotment: &system.Allotment{Namespace: s.info.Name, Bytes: bytes}})
+		_, err := al.system.change(ctx, op, system.Command{SetAllotment: &system.Allotment{Namespace: s.info.Name, Bytes: bytes}})
 		return err
 	}
 	first, second := record, setQuota
@@ -104,52 +112,52 @@ func (h *Hub) allot(ctx context.Context, s *served, bytes int64, setQuota func()
 }
 
 // allotment returns a namespace's allotment according to this node's replica, and whether its quota exceeds that.
-func (h *Hub) allotment(s *served) (bytes int64, exceeded bool) {
-	v, done := h.system.state.View()
+func (al *allotter) allotment(s *served) (bytes int64, exceeded bool) {
+	v, done := al.system.state.View()
 	n, _ := system.GetNamespace(v, s.info.Name)
 	done()
 	quota := s.rootQuota().Bytes
 	return n.Bytes, n.Bytes > 0 && (quota == 0 || quota > n.Bytes)
 }
 
-// enforceAllotment lowers a namespace's quota to its allotment, if this node leads it.
-func (h *Hub) enforceAllotment(ctx context.Context, s *served) error {
+// enforce lowers a namespace's quota to its allotment, if this node leads it.
+func (al *allotter) enforce(ctx context.Context, s *served) error {
 	s.allotting.Lock()
 	defer s.allotting.Unlock()
-	if _, exceeded := h.allotment(s); !exceeded || !s.engine.Leads() {
+	if _, exceeded := al.allotment(s); !exceeded || !s.engine.Leads() {
 		return nil
 	}
-	if err := h.system.sync(ctx); err != nil { // an earlier leader may have raised it
+	if err := al.system.sync(ctx); err != nil { // an earlier leader may have raised it
 		return err
 	}
-	bytes, exceeded := h.allotment(s)
+	bytes, exceeded := al.allotment(s)
 	if !exceeded {
 		return nil
 	}
 	return s.engine.SetQuota(ctx, &namespace.SetQuota{Dir: fabric.RootIno, Path: "/", Bytes: bytes, Inodes: s.rootQuota().Inodes})
 }
 
-// keepAllotment enforces the allotment until ctx ends. Its creator may not lead a new namespace, or may have crashed.
-func (h *Hub) keepAllotment(ctx context.Context, s *served) {
+// keep enforces the allotment until ctx ends. Its creator may not lead a new namespace, or may have crashed.
+func (al *allotter) keep(ctx context.Context, s *served) {
 	t := time.NewTicker(reconcileEvery)
 	defer t.Stop()
 	for {
 		select {
 		case <-t.C:
-			h.attempt(ctx, "set the quota of a tenant's namespace", func(ctx context.Context) error { return h.enforceAllotment(ctx, s) })
+			al.attempt(ctx, "set the quota of a tenant's namespace", func(ctx context.Context) error { return al.enforce(ctx, s) })
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// awaitAllotment returns once a new namespace has its quota.
-func (h *Hub) awaitAllotment(ctx context.Context, s *served) error {
+// await returns once a new namespace has its quota.
+func (al *allotter) await(ctx context.Context, s *served) error {
 	return await(ctx, func(ctx context.Context) error {
-		if err := h.enforceAllotment(ctx, s); err != nil {
+		if err := al.enforce(ctx, s); err != nil {
 			return err
 		}
-		if _, exceeded := h.allotment(s); exceeded {
+		if _, exceeded := al.allotment(s); exceeded {
 			return fabric.Unavailable
 		}
 		return nil

@@ -19,7 +19,13 @@ import (
 // backupScheduler saves a hub's metadata to its bucket: the state of every group, and the certificate authority.
 // Together with the packs, that is enough to rebuild the hub.
 type backupScheduler struct {
-	hub    *Hub
+	*env
+	life       *lifetime
+	bucket     *hubBucket
+	system     *systemGroup
+	namespaces *servedSet
+	opener     *namespaceOpener
+
 	mu     sync.Mutex   // one backup at a time
 	saver  backup.Saver // guarded by mu
 	record backupRecord
@@ -43,54 +49,53 @@ func untilBackup(names []string, every time.Duration, now time.Time) time.Durati
 }
 
 // ScheduleBackups makes periodic backups until Close.
-func (h *Hub) ScheduleBackups() { h.done.Go(h.backups.run) }
+func (h *Hub) ScheduleBackups() { h.life.done.Go(h.backups.run) }
 
 // run saves whenever a backup is due and this node leads, until the hub closes. The schedule follows from the
 // backups in the bucket, so restarts and changes of leader do not delay it.
 func (s *backupScheduler) run() {
-	h := s.hub
 	for wait := firstBackup; ; {
 		select {
 		case <-time.After(wait):
-		case <-h.ctx.Done():
+		case <-s.life.ctx.Done():
 			return
 		}
 		wait = firstBackup
-		if _, ours, _ := h.system.log.Leading(); !ours {
+		if _, ours, _ := s.system.log.Leading(); !ours {
 			continue
 		}
-		names, err := backup.List(h.ctx, h.bucket)
+		names, err := backup.List(s.life.ctx, s.bucket.plain)
 		s.record.saw(names...)
-		if left := untilBackup(names, h.cfg.Backup.Every.Duration, h.deps.Now()); err == nil && left > 0 {
+		if left := untilBackup(names, s.cfg.Backup.Every.Duration, s.deps.Now()); err == nil && left > 0 {
 			wait = left
 		} else {
-			s.saveAndLog(h.ctx)
+			s.saveAndLog(s.life.ctx)
 		}
 	}
 }
 
 func (s *backupScheduler) saveAndLog(ctx context.Context) {
 	if name, err := s.save(ctx); err == nil {
-		s.hub.slog.Info("metadata saved", "backup", name)
-	} else if s.hub.ctx.Err() == nil {
-		s.hub.slog.Error("metadata backup failed", "err", err)
+		s.slog.Info("metadata saved", "backup", name)
+	} else if s.life.ctx.Err() == nil {
+		s.slog.Error("metadata backup failed", "err", err)
 	}
 }
 
 // BackupAtStop makes a last backup of a hub with one node. In a larger hub the remaining nodes keep making backups. An
 // unconfirmed restore is not saved, because it may have used the wrong backup.
 func (h *Hub) BackupAtStop(ctx context.Context) {
-	if len(h.knownNodes()) > 1 || h.ctx.Err() != nil {
+	if len(h.cluster.knownNodes()) > 1 || h.life.ctx.Err() != nil {
 		return
 	}
-	for _, n := range h.allServed() {
+	for _, n := range h.namespaces.all() {
 		v, done := n.group.state.View()
 		unconfirmed := namespace.Restored(v) != 0
 		if done(); unconfirmed {
 			return
 		}
 	}
-	if fault := h.stored.fault(); fault != "" {
+	if fault := h.bucket.stored.fault(); fault != "" {
 		h.slog.Warn("no metadata backup at shutdown: the bucket is failing", "err", fault)
 		return
 	}
@@ -106,18 +111,17 @@ func (s *backupScheduler) save(ctx context.Context) (name string, err error) {
 			s.record.attempted(name, err)
 		}
 	}()
-	h := s.hub
-	id, err := h.clusterID()
+	id, err := s.clusterID()
 	if err != nil {
 		return "", err
 	}
-	ca, err := h.dir.Dir("ca")
+	ca, err := s.dir.Dir("ca")
 	if err != nil {
 		return "", err
 	}
-	from, began := []backup.Source{{Path: "ca", Dir: ca}}, h.deps.Now()
-	if _, err := h.dir.Stat(audit.DirName); err == nil {
-		dir, err := h.dir.Dir(audit.DirName)
+	from, began := []backup.Source{{Path: "ca", Dir: ca}}, s.deps.Now()
+	if _, err := s.dir.Stat(audit.DirName); err == nil {
+		dir, err := s.dir.Dir(audit.DirName)
 		if err != nil {
 			return "", err
 		}
@@ -133,21 +137,21 @@ func (s *backupScheduler) save(ctx context.Context) (name string, err error) {
 		if database == g.database() { // else a snapshot from another node has replaced it meanwhile
 			databases[as] = database
 		}
-		dir, err := subdir(h.dir, path.Join(at, "state", checkpointName))
+		dir, err := subdir(s.dir, path.Join(at, "state", checkpointName))
 		from = append(from, backup.Source{Path: as, Dir: dir})
 		return err
 	}
-	if err := h.system.sync(ctx); err != nil { // another node may lead it, and be ahead
+	if err := s.system.sync(ctx); err != nil { // another node may lead it, and be ahead
 		return "", err
 	}
-	if err := checkpoint(h.system, "system"); err != nil {
+	if err := checkpoint(s.system.group, "system"); err != nil {
 		return "", err
 	}
-	defer h.system.state.Forget(checkpointName)
-	if err := h.serveAll(ctx); err != nil {
+	defer s.system.state.Forget(checkpointName)
+	if err := s.opener.serveAll(ctx); err != nil {
 		return "", err
 	}
-	for _, n := range h.allServed() {
+	for _, n := range s.namespaces.all() {
 		if err := n.whileServed(ctx, n.group.sync); err != nil {
 			return "", err
 		}
@@ -161,15 +165,15 @@ func (s *backupScheduler) save(ctx context.Context) (name string, err error) {
 		}
 		defer n.group.state.Forget(checkpointName)
 	}
-	name, err = s.saver.Save(ctx, h.bucket, id, began, from, databases)
+	name, err = s.saver.Save(ctx, s.bucket.plain, id, began, from, databases)
 	if err != nil {
 		return "", err
 	}
-	oldest, err := backup.Prune(ctx, h.bucket, h.cfg.Backup.Keep)
+	oldest, err := backup.Prune(ctx, s.bucket.plain, s.cfg.Backup.Keep)
 	if err != nil {
 		return "", err
 	}
-	return name, h.proposeToAll(ctx, &namespace.Saved{Oldest: fabric.Time(oldest.UnixNano())})
+	return name, s.namespaces.proposeToAll(ctx, s.now(), &namespace.Saved{Oldest: fabric.Time(oldest.UnixNano())})
 }
 
 func subdir(dir disk.Dir, at string) (disk.Dir, error) {
@@ -191,28 +195,36 @@ func Backups(ctx context.Context, cfg config.Hub, h host.Host) ([]string, error)
 	return backup.List(ctx, b)
 }
 
+// backupAdmin makes and lists backups of the metadata, and confirms restores.
+type backupAdmin struct {
+	adminBase
+	backups    *backupScheduler
+	bucket     *hubBucket
+	namespaces *servedSet
+}
+
 // Backup implements ops.Node.
-func (a Admin) Backup(ctx context.Context) (string, error) {
+func (a backupAdmin) Backup(ctx context.Context) (string, error) {
 	if err := a.onlyHub("backup"); err != nil {
 		return "", err
 	}
-	return a.hub.backups.save(ctx)
+	return a.backups.save(ctx)
 }
 
 // ListBackups implements ops.Node.
-func (a Admin) ListBackups(ctx context.Context) ([]string, error) {
+func (a backupAdmin) ListBackups(ctx context.Context) ([]string, error) {
 	if err := a.onlyHub("list backups"); err != nil {
 		return nil, err
 	}
-	return backup.List(ctx, a.hub.bucket)
+	return backup.List(ctx, a.bucket.plain)
 }
 
 // Confirm implements ops.Node.
-func (a Admin) Confirm(ctx context.Context) error {
+func (a backupAdmin) Confirm(ctx context.Context) error {
 	if err := a.onlyHub("confirm"); err != nil {
 		return err
 	}
-	for _, s := range a.hub.allServed() {
+	for _, s := range a.namespaces.all() {
 		if err := s.group.sync(ctx); err != nil {
 			return err
 		}

@@ -24,7 +24,7 @@ func TestANodeJoinsARestoredHub(t *testing.T) {
 	must(t, first.SetPortal(t.Context(), system.Portal{Name: "main", Namespace: "main", Path: "/"}))
 	synced(t, first.root(t), "saved", noise(1, 100_000))
 	other := &system.Member{ID: "lost", Name: "hub-2", Addr: freePort(t), Cluster: freePort(t)}
-	_, err := first.hub.change(t.Context(), "join", system.Command{SetMember: other})
+	_, err := first.hub.system.change(t.Context(), "join", system.Command{SetMember: other})
 	must(t, err)
 	_, err = first.Backup(t.Context())
 	must(t, err)
@@ -39,8 +39,8 @@ func TestANodeJoinsARestoredHub(t *testing.T) {
 	must(t, err)
 	second := startNode(t, dir, 2, token)
 	eventually(t, "the new node votes, and has the same state", func() bool {
-		theirs := second.hub.groups()
-		for name, g := range first.hub.groups() {
+		theirs := second.hub.cluster.groups()
+		for name, g := range first.hub.cluster.groups() {
 			if voters, _ := g.log.Voters(); len(voters) != 2 || theirs[name] == nil || theirs[name].state.(*state.Machine).Hash() != g.state.(*state.Machine).Hash() {
 				return false
 			}
@@ -59,14 +59,14 @@ func TestConfirmRegistersLaterPacks(t *testing.T) {
 	must(t, err)
 	synced(t, o.cold(), "later", noise(1, 100_000))
 	packs := len(o.objects("main-"))
-	o.overwrite(packPrefix(o.hub.served["main"].info)+"/README", []byte("somebody's"))
+	o.overwrite(packPrefix(o.hub.namespaces.byName["main"].info)+"/README", []byte("somebody's"))
 	o.stop()
 	cfg := hubOn(t, "path = %q", bucket)
 	_, err = Restore(t.Context(), cfg, "", thisMachine)
 	must(t, err)
 	o = operate(t, cfg)
 	for _, registered := range []int{0, packs} {
-		r, err := o.hub.served["main"].collector.Report(t.Context())
+		r, err := o.hub.namespaces.byName["main"].collector.Report(t.Context())
 		if err != nil || r.Packs[collect.Upload].Objects != registered || r.Unknown.Objects != 1+packs-registered {
 			t.Errorf("want %d packs registered: %+v, %v", registered, r, err)
 		}
@@ -81,14 +81,14 @@ func TestASpokeThatWasDownParksAfterARestore(t *testing.T) {
 	o := operate(t, hubOn(t, "path = %q", bucket))
 	_, err := o.admin.Backup(t.Context())
 	must(t, err)
-	obstacle := packPrefix(o.hub.served["main"].info) // a file where the folder of packs would be
+	obstacle := packPrefix(o.hub.namespaces.byName["main"].info) // a file where the folder of packs would be
 	o.overwrite(obstacle, []byte("x"))
 	fs := o.cold()
 	write(t, fs, fs.Root(), "later", noise(1, 100_000))
 	if err := o.spokes[0].Close(t.Context()); err == nil {
 		t.Fatal("the file was published")
 	}
-	must(t, o.hub.stored.Delete(t.Context(), obstacle))
+	must(t, o.hub.bucket.stored.Delete(t.Context(), obstacle))
 	o.spokes = nil
 	o.stop()
 

@@ -1,6 +1,8 @@
 package hubnode
 
 import (
+	"sync"
+
 	"github.com/spokefs/spokefs/cache"
 	"github.com/spokefs/spokefs/internal/site/diskcache"
 	"github.com/spokefs/spokefs/storage/pack"
@@ -9,32 +11,57 @@ import (
 // hubCacheDir is where in its data directory a hub node caches blobs from the bucket.
 const hubCacheDir = "bucket-cache"
 
-// openCache opens the hub node's cache of the bucket. If that is switched off, it deletes what an
+// bucketCache caches blobs of the bucket on this node's disks. A namespace has at most one open store, and is never purged
+// while it has one.
+type bucketCache struct {
+	*env
+
+	disks *diskcache.Cache // nil if switched off
+
+	mu     sync.Mutex              // guards stores
+	stores map[string]*cache.Store // by namespace
+}
+
+// open opens the hub node's cache of the bucket. If that is switched off, it deletes what an
 // earlier process cached in the data directory.
-func (h *Hub) openCache() error {
-	s := h.cfg.DiskCache()
+func (c *bucketCache) open() error {
+	s := c.cfg.DiskCache()
 	if s.Size.Bytes == 0 {
-		return h.dir.RemoveAll(hubCacheDir)
+		return c.dir.RemoveAll(hubCacheDir)
 	}
-	home, err := h.dir.Dir(hubCacheDir)
+	home, err := c.dir.Dir(hubCacheDir)
 	if err == nil {
-		h.cache, err = diskcache.Open(s, home, h.deps.Host)
+		c.disks, err = diskcache.Open(s, home, c.deps.Host)
 	}
 	return err
 }
 
-// cacheOf returns the hub node's cache for a namespace, or nil if it has none.
-func (h *Hub) cacheOf(namespace string) pack.BlobCache {
-	if h.cache == nil {
+// storeOf returns the hub node's cache for a namespace, or nil if it has none.
+func (c *bucketCache) storeOf(namespace string) pack.BlobCache {
+	if c.disks == nil {
 		return nil
 	}
-	if store := h.cacheStores[namespace]; store != nil {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if store := c.stores[namespace]; store != nil {
 		return store // an earlier attempt to serve the namespace failed
 	}
-	store, err := h.cache.Open(namespace, cache.Deps{Slog: h.slog})
+	store, err := c.disks.Open(namespace, cache.Deps{Slog: c.slog})
 	if err != nil {
 		return nil // the hub is closing
 	}
-	h.cacheStores[namespace] = store
+	c.stores[namespace] = store
 	return store
+}
+
+// closeStore closes a namespace's store, if it has one.
+func (c *bucketCache) closeStore(namespace string) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	store := c.stores[namespace]
+	if store == nil {
+		return nil
+	}
+	delete(c.stores, namespace)
+	return store.Close()
 }

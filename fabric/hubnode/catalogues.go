@@ -18,7 +18,10 @@ const (
 // cataloguer writes the catalogues of the portals that show a snapshot, in the namespaces that this node leads. It
 // writes one at a time, which bounds its memory. A portal works without its catalogue, only at a higher cost.
 type cataloguer struct {
-	h      *Hub
+	*env
+	system     *systemGroup
+	namespaces *servedSet
+
 	failed map[catalogueID]catalogueFailure
 }
 
@@ -45,11 +48,11 @@ func (c *cataloguer) run(ctx context.Context) error {
 		failed := map[catalogueID]catalogueFailure{} // without those whose portals are gone
 		for _, p := range c.snapshotPortals() {
 			id := catalogueID{p.Namespace, p.SnapshotRoot, p.SnapshotTaken}
-			if f, ok := c.failed[id]; ok && (f.final || c.h.deps.Boot().Sub(f.at) < catalogueRetry) {
+			if f, ok := c.failed[id]; ok && (f.final || c.deps.Boot().Sub(f.at) < catalogueRetry) {
 				failed[id] = f
 			} else if err := c.write(ctx, &p); err != nil && ctx.Err() == nil {
-				c.h.slog.Warn("cannot write a portal's catalogue; nodes ask the hub for each file instead", "portal", p.Name, "err", err)
-				failed[id] = catalogueFailure{c.h.deps.Boot(), fabric.CodeOf(err) == fabric.TooBig}
+				c.slog.Warn("cannot write a portal's catalogue; nodes ask the hub for each file instead", "portal", p.Name, "err", err)
+				failed[id] = catalogueFailure{c.deps.Boot(), fabric.CodeOf(err) == fabric.TooBig}
 			}
 		}
 		c.failed = failed
@@ -57,7 +60,7 @@ func (c *cataloguer) run(ctx context.Context) error {
 }
 
 func (c *cataloguer) snapshotPortals() (all []system.Portal) {
-	v, done := c.h.system.state.View()
+	v, done := c.system.state.View()
 	defer done()
 	if system.Level(v) < fabric.VersionSnapshots {
 		return nil
@@ -72,15 +75,15 @@ func (c *cataloguer) snapshotPortals() (all []system.Portal) {
 
 // write writes a portal's catalogue, unless there is nothing for this node to do.
 func (c *cataloguer) write(ctx context.Context, p *system.Portal) error {
-	s, err := c.h.namespace(p.Namespace)
+	s, err := c.namespaces.get(p.Namespace)
 	if err != nil || !s.engine.Leads() {
 		return nil
 	}
-	began := c.h.deps.Boot()
+	began := c.deps.Boot()
 	err = s.whileServed(ctx, func(ctx context.Context) error { return s.engine.WriteCatalogue(ctx, p.SnapshotRoot, p.SnapshotTaken) })
 	switch fabric.CodeOf(err) {
 	case fabric.OK:
-		c.h.slog.Info("catalogue written", "portal", p.Name, "snapshot", p.Snapshot, "took", c.h.deps.Boot().Sub(began))
+		c.slog.Info("catalogue written", "portal", p.Name, "snapshot", p.Snapshot, "took", c.deps.Boot().Sub(began))
 	case fabric.Exist, fabric.NotExist:
 	default:
 		return err

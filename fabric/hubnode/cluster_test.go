@@ -133,7 +133,7 @@ func voteThree(t *testing.T, nodes []*testNode) {
 	t.Helper()
 	eventually(t, "three nodes vote in each group", func() bool {
 		for _, n := range nodes {
-			groups := n.hub.groups()
+			groups := n.hub.cluster.groups()
 			if len(groups) != 2 {
 				return false
 			}

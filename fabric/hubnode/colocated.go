@@ -14,25 +14,26 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/fabric/wire"
-	"github.com/spokefs/spokefs/internal/access/login"
 )
 
 // colocated connects the spoke in a hub's process to the namespaces: directly to those that this node leads, and over
 // the network to the others.
 type colocated struct {
-	h    *Hub
+	*env
+	ca         *identity.CA
+	system     *systemGroup
+	cluster    *membership
+	namespaces *servedSet
+	audit      *accessAudit
+
 	node string // the spoke's node name in sessions and certificates
 	id   atomic.Pointer[identity.Identity]
 
-	signIns *login.Limits // of the clients of all spokes, including this one
+	refresh func(context.Context) error // makes the spoke serve the present site; set by Hub.Admin
 
 	mu     sync.Mutex   // guards the fields below
 	client *wire.Client // nil while the hub has one node
 	hubs   []string
-}
-
-func newColocated(h *Hub) *colocated {
-	return &colocated{h: h, node: system.HomeSpoke + "/" + h.cfg.Name, signIns: login.NewLimits()}
 }
 
 // setMembers updates the addresses of the hub's nodes and the cluster version, and renews the spoke's certificate when it is due.
@@ -47,16 +48,16 @@ func (o *colocated) setMembers(all []system.Member) {
 	switch {
 	case err != nil:
 	case o.client == nil:
-		o.client, err = wire.Dial(wire.Config{Speaks: o.h.cfg.Versions(), Dialer: o.h.deps.Dial}, identity.RenewingTLS(o.id.Load), hubs...)
+		o.client, err = wire.Dial(wire.Config{Speaks: o.cfg.Versions(), Dialer: o.deps.Dial}, identity.RenewingTLS(o.id.Load), hubs...)
 	case !slices.Equal(hubs, o.hubs):
 		err = o.client.SetHubs(hubs)
 	}
 	if err != nil {
-		o.h.slog.Error("colocated spoke cannot connect to the other hub nodes", "err", err)
+		o.slog.Error("colocated spoke cannot connect to the other hub nodes", "err", err)
 		return
 	}
 	o.hubs = hubs
-	v, done := o.h.system.state.View()
+	v, done := o.system.state.View()
 	defer done()
 	o.client.SetClusterVersion(system.Level(v))
 }
@@ -70,11 +71,11 @@ func (o *colocated) certify(now time.Time) error {
 	if err != nil {
 		return err
 	}
-	cert, err := o.h.ca.Sign(csr, system.HomeSpoke, o.h.cfg.Name)
+	cert, err := o.ca.Sign(csr, system.HomeSpoke, o.cfg.Name)
 	if err != nil {
 		return err
 	}
-	id, err := identity.New(key, cert, o.h.ca.Cert())
+	id, err := identity.New(key, cert, o.ca.Cert())
 	if err == nil {
 		o.id.Store(id)
 	}
@@ -109,11 +110,11 @@ type colocatedConnector struct {
 
 // local returns a direct connector, and reports whether this node leads the namespace.
 func (w *colocatedConnector) local() (*inProcessConnector, bool) {
-	s, err := w.h.namespace(w.namespace)
+	s, err := w.namespaces.get(w.namespace)
 	if err != nil {
 		return nil, false
 	}
-	return &inProcessConnector{engine: s.engine, node: w.node}, w.h.peers == nil || s.engine.Leads()
+	return &inProcessConnector{engine: s.engine, node: w.node}, w.cluster.peers == nil || s.engine.Leads()
 }
 
 // Connect implements spoke.Connector.
@@ -171,7 +172,7 @@ func (h *Hub) Connector(ns string) spoke.Connector { return &colocatedConnector{
 
 // Site returns what the colocated spoke serves: all namespaces, portals, keys and users.
 func (h *Hub) Site(ctx context.Context) (system.Site, error) {
-	v, done, err := h.view(ctx)
+	v, done, err := h.system.view(ctx)
 	if err != nil {
 		return system.Site{}, err
 	}

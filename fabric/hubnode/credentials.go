@@ -50,12 +50,9 @@ func parseSSHKey(text string) (system.SSHKey, error) {
 }
 
 // SSHKeys implements ops.Node.
-func (a Admin) SSHKeys(ctx context.Context, user string) ([]system.SSHKey, error) {
+func (a accountAdmin) SSHKeys(ctx context.Context, user string) ([]system.SSHKey, error) {
 	op := "list the SSH keys of user " + user
-	if err := a.onlyHub(op); err != nil {
-		return nil, err
-	}
-	v, done, err := a.hub.view(ctx)
+	v, done, err := a.view(ctx, op)
 	if err != nil {
 		return nil, err
 	}
@@ -68,17 +65,17 @@ func (a Admin) SSHKeys(ctx context.Context, user string) ([]system.SSHKey, error
 }
 
 // AddSSHKey implements ops.Node.
-func (a Admin) AddSSHKey(ctx context.Context, r admin.SSHKeyRequest) (system.SSHKey, error) {
+func (a accountAdmin) AddSSHKey(ctx context.Context, r admin.SSHKeyRequest) (system.SSHKey, error) {
 	op := "add an SSH key of user " + r.User
 	key, err := parseSSHKey(r.Key)
 	if err != nil {
 		return key, &fabric.Error{Op: op, Code: fabric.Invalid, Err: err}
 	}
-	return key, a.setAccount(ctx, op, system.Command{AddSSHKey: &system.UserKey{User: r.User, Key: key}}, true)
+	return key, a.commit.setAccount(ctx, op, system.Command{AddSSHKey: &system.UserKey{User: r.User, Key: key}}, true)
 }
 
 // RemoveSSHKey implements ops.Node.
-func (a Admin) RemoveSSHKey(ctx context.Context, name admin.SSHKeyName) error {
+func (a accountAdmin) RemoveSSHKey(ctx context.Context, name admin.SSHKeyName) error {
 	op := fmt.Sprintf("remove SSH key %s of user %s", name.Fingerprint, name.User)
 	all, err := a.SSHKeys(ctx, name.User)
 	if err != nil {
@@ -88,18 +85,18 @@ func (a Admin) RemoveSSHKey(ctx context.Context, name admin.SSHKeyName) error {
 	if i < 0 {
 		return &fabric.Error{Op: op, Code: fabric.NotExist}
 	}
-	return a.setAccount(ctx, op, system.Command{RemoveSSHKey: &system.UserKey{User: name.User, Key: all[i]}}, true)
+	return a.commit.setAccount(ctx, op, system.Command{RemoveSSHKey: &system.UserKey{User: name.User, Key: all[i]}}, true)
 }
 
 // SetSMBPassword implements ops.Node.
-func (a Admin) SetSMBPassword(ctx context.Context, r admin.SMBPasswordRequest) (p admin.SMBPassword, err error) {
+func (a accountAdmin) SetSMBPassword(ctx context.Context, r admin.SMBPasswordRequest) (p admin.SMBPassword, err error) {
 	op, change := "set the SMB password of user "+r.User, system.Password{User: r.User}
 	if err := a.onlyHub(op); err != nil {
 		return p, err
 	}
 	if !r.Remove {
-		p.Password = strings.ToLower(base32.StdEncoding.EncodeToString(a.hub.deps.RandomBytes("SMB password", 15)))
+		p.Password = strings.ToLower(base32.StdEncoding.EncodeToString(a.deps.RandomBytes("SMB password", 15)))
 		change.Hash = password.NTHash(p.Password)
 	}
-	return p, a.setAccount(ctx, op, system.Command{SetSMBPassword: &change}, true)
+	return p, a.commit.setAccount(ctx, op, system.Command{SetSMBPassword: &change}, true)
 }

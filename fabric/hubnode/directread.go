@@ -27,24 +27,35 @@ const concurrentSigners = 16
 // Locate answers a node that wants to read blobs from the bucket. It checks the grant again afterwards, because reading
 // headers may take long.
 func (g rpcHandler) Locate(ctx context.Context, p identity.Peer, ns string, refs []storage.Ref) ([]directread.Range, error) {
-	if err := g.h.mayReadDirectly(p.Spoke, ns); err != nil {
+	if err := g.h.system.mayReadDirectly(p.Spoke, ns); err != nil {
 		return nil, err
 	}
-	n, err := g.h.namespace(ns)
+	n, err := g.h.namespaces.get(ns)
 	if err != nil {
 		return nil, err
 	}
 	v, done := n.group.state.View()
 	ranges := directread.Group(placesOf(v, refs))
 	done()
-	if err := g.h.signAll(ctx, ranges); err != nil {
+	if err := g.h.bucket.signAll(ctx, ranges); err != nil {
 		return nil, &fabric.Error{Op: "sign URLs", Code: fabric.Unsupported, Err: err}
 	}
-	return slices.DeleteFunc(ranges, func(r directread.Range) bool { return r.URL == "" }), g.h.mayReadDirectly(p.Spoke, ns)
+	return slices.DeleteFunc(ranges, func(r directread.Range) bool { return r.URL == "" }), g.h.system.mayReadDirectly(p.Spoke, ns)
 }
 
-func (h *Hub) mayReadDirectly(spoke, ns string) error {
-	if grant, _, ok := h.grantOf(spoke, ns); !ok || !grant.DirectReads {
+// systemGroup is the Raft group that stores the hub's nodes, spokes, portals and accounts. Every command goes through
+// change, so none is committed below the cluster version that it needs. Methods without a context read this node's replica,
+// which may lag.
+type systemGroup struct {
+	*env
+
+	*group // nil until the node has opened it
+	// sessionsSupport returns an error unless all live sessions support a cluster version.
+	sessionsSupport func(ctx context.Context, version uint32) error
+}
+
+func (sg *systemGroup) mayReadDirectly(spoke, ns string) error {
+	if grant, _, ok := sg.grantOf(spoke, ns); !ok || !grant.DirectReads {
 		return &fabric.Error{Op: fmt.Sprintf("direct reads of %s for %s", ns, spoke), Code: fabric.Denied}
 	}
 	return nil
@@ -61,8 +72,18 @@ func placesOf(v kv.View, refs []storage.Ref) (places []directread.Place) {
 	return places
 }
 
+// hubBucket is the hub's bucket in three layers, each on top of the one before. They do not change once open has proved that
+// the bucket is this hub's. Content and metadata are written only through plain.
+type hubBucket struct {
+	*env
+
+	owned  *ownedBucket
+	stored *countingBucket // as stored, possibly encrypted
+	plain  storage.Bucket  // decrypted
+}
+
 // signAll signs ranges. It leaves out those of a pack whose header is missing or damaged.
-func (h *Hub) signAll(ctx context.Context, ranges []directread.Range) error {
+func (b *hubBucket) signAll(ctx context.Context, ranges []directread.Range) error {
 	byPack := map[string][]*directread.Range{}
 	for i := range ranges {
 		byPack[ranges[i].Pack] = append(byPack[ranges[i].Pack], &ranges[i])
@@ -72,7 +93,7 @@ func (h *Hub) signAll(ctx context.Context, ranges []directread.Range) error {
 	for _, ofPack := range byPack {
 		signers.Go(func() error {
 			for _, r := range ofPack {
-				if err := h.sign(ctx, r); errors.Is(err, storage.ErrNotExist) || errors.Is(err, storage.ErrCorrupt) {
+				if err := b.sign(ctx, r); errors.Is(err, storage.ErrNotExist) || errors.Is(err, storage.ErrCorrupt) {
 					return nil
 				} else if err != nil {
 					return err
@@ -84,19 +105,19 @@ func (h *Hub) signAll(ctx context.Context, ranges []directread.Range) error {
 	return signers.Wait()
 }
 
-func (h *Hub) sign(ctx context.Context, r *directread.Range) (err error) {
+func (b *hubBucket) sign(ctx context.Context, r *directread.Range) (err error) {
 	r.GetOff, r.GetLen = r.Off, r.Len()
-	if encrypted, ok := h.bucket.(*crypt.Bucket); ok {
+	if encrypted, ok := b.plain.(*crypt.Bucket); ok {
 		if r.Key, r.GetOff, r.GetLen, err = encrypted.Share(ctx, r.Pack, r.Off, r.Len()); err != nil {
 			return err
 		}
 	}
-	r.URL, err = h.signGet(ctx, r.Pack, r.GetOff, r.GetLen)
+	r.URL, err = b.signGet(ctx, r.Pack, r.GetOff, r.GetLen)
 	return err
 }
 
-func (h *Hub) signGet(ctx context.Context, key string, off, n int64) (directread.URL, error) {
-	signer, ok := h.ownedBucket.Bucket.(directread.Signer)
+func (b *hubBucket) signGet(ctx context.Context, key string, off, n int64) (directread.URL, error) {
+	signer, ok := b.owned.Bucket.(directread.Signer)
 	if !ok {
 		return "", fmt.Errorf("%w: the hub's bucket is a directory", directread.ErrCannotSign)
 	}
@@ -105,7 +126,7 @@ func (h *Hub) signGet(ctx context.Context, key string, off, n int64) (directread
 }
 
 // checkDirectReads refuses a command that gives a spoke direct reads which this node could not sign.
-func (h *Hub) checkDirectReads(ctx context.Context, op string, c *system.Command) error {
+func (b *hubBucket) checkDirectReads(ctx context.Context, op string, c *system.Command) error {
 	isNew := func(g system.Grant) bool {
 		had := func(old system.Grant) bool { return old.Namespace == g.Namespace && old.DirectReads }
 		return g.DirectReads && (c.Was == nil || !slices.ContainsFunc(c.Was.Grants, had))
@@ -113,7 +134,7 @@ func (h *Hub) checkDirectReads(ctx context.Context, op string, c *system.Command
 	if c.SetSpoke == nil || !slices.ContainsFunc(c.SetSpoke.Grants, isNew) {
 		return nil
 	}
-	if _, err := h.signGet(ctx, pack.OwnerKey, 0, 1); err != nil {
+	if _, err := b.signGet(ctx, pack.OwnerKey, 0, 1); err != nil {
 		return &fabric.Error{Op: op, Code: fabric.Precondition, Err: fmt.Errorf("direct reads are not possible: %w", err)}
 	}
 	return nil

@@ -99,7 +99,7 @@ func (h *directHub) fallsBack(t *testing.T, words string) {
 func (h *directHub) onSigned(f http.HandlerFunc) { h.signed.Store(&f) }
 
 func (h *directHub) packs(t *testing.T) (objects []storage.Object) {
-	for o, err := range h.hub.stored.List(t.Context(), "main-", "") {
+	for o, err := range h.hub.bucket.stored.List(t.Context(), "main-", "") {
 		must(t, err)
 		objects = append(objects, o)
 	}
@@ -110,10 +110,10 @@ func (h *directHub) packs(t *testing.T) (objects []storage.Object) {
 func (h *directHub) flipABit(t *testing.T) {
 	for _, o := range h.packs(t) {
 		if p := make([]byte, o.Size); o.Size > 1<<20 {
-			must(t, h.hub.stored.Get(t.Context(), o.Key, 0, p))
+			must(t, h.hub.bucket.stored.Get(t.Context(), o.Key, 0, p))
 			p[len(p)/2] ^= 1
-			must(t, h.hub.stored.Delete(t.Context(), o.Key))
-			must(t, h.hub.stored.Put(t.Context(), o.Key, p))
+			must(t, h.hub.bucket.stored.Delete(t.Context(), o.Key))
+			must(t, h.hub.bucket.stored.Put(t.Context(), o.Key, p))
 		}
 	}
 }
@@ -166,7 +166,7 @@ func TestDirectReads(t *testing.T) {
 				eventually(t, "the old packs are condemned", func() bool { return collector.Collect(ctx) == nil })
 				for _, o := range old {
 					eventually(t, "the old pack is deleted", func() bool {
-						found, err := exists(ctx, h.hub.stored, o.Key)
+						found, err := exists(ctx, h.hub.bucket.stored, o.Key)
 						return collector.Reap(ctx) == nil && err == nil && !found
 					})
 				}

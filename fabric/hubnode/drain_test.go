@@ -16,7 +16,7 @@ func TestDrain(t *testing.T) {
 	cfg := hubOn(t, "")
 	cfg.Drain.Duration = 1
 	o := operate(t, cfg)
-	fs, s := o.cold(), o.hub.served["main"]
+	fs, s := o.cold(), o.hub.namespaces.byName["main"]
 	const files = 20
 	var dirs [2]fabric.Ino
 	for i := range dirs {

@@ -77,11 +77,18 @@ func unlockBucket(ctx context.Context, c config.Encryption, stored storage.Bucke
 	return b, b.Unlock(ctx)
 }
 
-func (a Admin) encrypted(op string) (*crypt.Bucket, error) {
+// encryptionAdmin administers the bucket's keys. Its operations return Precondition if the bucket is not encrypted.
+type encryptionAdmin struct {
+	adminBase
+	find   namespaceFinder
+	bucket *hubBucket
+}
+
+func (a encryptionAdmin) encrypted(op string) (*crypt.Bucket, error) {
 	if err := a.onlyHub(op); err != nil {
 		return nil, err
 	}
-	b, ok := a.hub.bucket.(*crypt.Bucket)
+	b, ok := a.bucket.plain.(*crypt.Bucket)
 	if !ok {
 		return nil, &fabric.Error{Op: op, Code: fabric.Precondition, Err: errors.New("the bucket is not encrypted")}
 	}
@@ -89,18 +96,18 @@ func (a Admin) encrypted(op string) (*crypt.Bucket, error) {
 }
 
 // DataKeys implements ops.Node.
-func (a Admin) DataKeys(ctx context.Context) (out []admin.DataKey, err error) {
+func (a encryptionAdmin) DataKeys(ctx context.Context) (out []admin.DataKey, err error) {
 	if _, err := a.encrypted("list data keys"); err != nil {
 		return nil, err
 	}
-	keys, err := crypt.Keys(ctx, a.hub.stored)
-	v, done := a.hub.system.state.View()
+	keys, err := crypt.Keys(ctx, a.bucket.stored)
+	v, done := a.system.state.View()
 	defer done()
 	return describeKeys(ctx, v, keys), err
 }
 
 // Rotate implements ops.Node.
-func (a Admin) Rotate(ctx context.Context, r admin.Rotation) error {
+func (a encryptionAdmin) Rotate(ctx context.Context, r admin.Rotation) error {
 	b, err := a.encrypted("rotate")
 	if err != nil {
 		return err
@@ -111,13 +118,13 @@ func (a Admin) Rotate(ctx context.Context, r admin.Rotation) error {
 			Op: "rotate", Code: fabric.Invalid, Err: errors.New("name either a tenant or a namespace; only a namespace can be rewritten"),
 		}
 	case tenant != "" && r.Namespace == "" && !r.Rewrite:
-		return a.hub.rotateTenant(ctx, b, tenant)
+		return a.rotateTenant(ctx, b, tenant)
 	case r == admin.Rotation{}:
 		return b.Rotate(ctx, backupScope)
 	}
-	s, err := a.leadingNamespace(ctx, "rotate", r.Namespace)
+	s, err := a.find.leading(ctx, "rotate", r.Namespace)
 	if err == nil && s.tenant != "" {
-		err = a.hub.mayRotate(ctx, packPrefix(s.info))
+		err = a.bucket.mayRotate(ctx, packPrefix(s.info))
 	}
 	if err != nil {
 		return err
@@ -129,7 +136,7 @@ func (a Admin) Rotate(ctx context.Context, r admin.Rotation) error {
 }
 
 // Rewrap implements ops.Node.
-func (a Admin) Rewrap(ctx context.Context) error {
+func (a encryptionAdmin) Rewrap(ctx context.Context) error {
 	b, err := a.encrypted("rewrap")
 	if err != nil {
 		return err

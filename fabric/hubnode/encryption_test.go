@@ -37,7 +37,7 @@ func operate(t *testing.T, cfg config.Hub) *operated {
 	dir := t.TempDir()
 	h, err := Open(t.Context(), cfg, Deps{Host: thisMachine})
 	must(t, err)
-	o := &operated{site: &site{t: t, dir: dir, hub: h}, admin: Admin{hub: h}}
+	o := &operated{site: &site{t: t, dir: dir, hub: h}, admin: h.admin()}
 	t.Cleanup(func() {
 		if o.hub != nil {
 			must(t, h.Close())
@@ -68,10 +68,10 @@ func (o *operated) stop() {
 // objects reads what the store has under a prefix.
 func (o *operated) objects(prefix string) map[string][]byte {
 	all := map[string][]byte{}
-	for x, err := range o.hub.stored.List(o.t.Context(), prefix, "") {
+	for x, err := range o.hub.bucket.stored.List(o.t.Context(), prefix, "") {
 		must(o.t, err)
 		all[x.Key] = make([]byte, x.Size)
-		must(o.t, o.hub.stored.Get(o.t.Context(), x.Key, 0, all[x.Key]))
+		must(o.t, o.hub.bucket.stored.Get(o.t.Context(), x.Key, 0, all[x.Key]))
 	}
 	return all
 }
@@ -98,7 +98,7 @@ func TestAnEncryptedBucketShowsNothing(t *testing.T) {
 		fs := o.cold()
 		synced(t, fs, "large", large)
 		synced(t, fs, "small", small)
-		_, err := o.hub.change(t.Context(), "key", system.Command{SetKey: &system.Key{Access: "someone", Secret: secret}})
+		_, err := o.hub.system.change(t.Context(), "key", system.Command{SetKey: &system.Key{Access: "someone", Secret: secret}})
 		must(t, err)
 		_, err = o.admin.Backup(t.Context())
 		must(t, err)

@@ -15,7 +15,7 @@ import (
 
 // barAllSpokes sets that rule before a removal, and reports whether it did. It leaves out a namespace whose removal will
 // be refused, and a hub that has no spokes or cannot have rules yet.
-func (a Admin) barAllSpokes(ctx context.Context, op string, r admin.NamespaceRemoval) (barred bool, err error) {
+func (a namespaceAdmin) barAllSpokes(ctx context.Context, op string, r admin.NamespaceRemoval) (barred bool, err error) {
 	v, done, err := a.view(ctx, op)
 	if err != nil {
 		return false, err
@@ -25,7 +25,7 @@ func (a Admin) barAllSpokes(ctx context.Context, op string, r admin.NamespaceRem
 	if done(); exported && !r.Force || len(spokes) == 0 {
 		return false, nil
 	}
-	_, err = a.SetResidency(ctx, admin.ResidencySetting{Namespace: r.Name, Rule: system.ResidencyRule{HubOnly: true}})
+	_, err = a.rules.SetResidency(ctx, admin.ResidencySetting{Namespace: r.Name, Rule: system.ResidencyRule{HubOnly: true}})
 	if errors.Is(err, fabric.Unsupported) {
 		return false, nil
 	}
@@ -33,7 +33,7 @@ func (a Admin) barAllSpokes(ctx context.Context, op string, r admin.NamespaceRem
 }
 
 // discardEverywhere has the barred spokes delete their unpublished writes to a removed namespace too, and returns their number.
-func (a Admin) discardEverywhere(ctx context.Context, op string, n *system.Namespace) (spokes int, err error) {
+func (a namespaceAdmin) discardEverywhere(ctx context.Context, op string, n *system.Namespace) (spokes int, err error) {
 	v, done, err := a.view(ctx, op)
 	if err != nil {
 		return 0, err
@@ -45,7 +45,7 @@ func (a Admin) discardEverywhere(ctx context.Context, op string, n *system.Names
 			continue
 		}
 		at := system.Place{Namespace: n.Info.Name, ID: n.Info.ID, NodeName: system.NodeName{Spoke: p.Spoke}}
-		if err := a.changeResidency(ctx, op, system.ResidencyChange{Discard: &at}); err != nil {
+		if err := a.commit.changeResidency(ctx, op, system.ResidencyChange{Discard: &at}); err != nil {
 			return 0, err
 		}
 		spokes++

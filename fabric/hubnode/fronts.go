@@ -17,9 +17,9 @@ var _ wire.FrontEndHelper = rpcHandler{}
 // RaiseVersion implements wire.FrontEndHelper. Only a spoke that could take an NFS lock, or store the setting of an S3
 // bucket, has a reason to ask.
 func (g rpcHandler) RaiseVersion(ctx context.Context, p identity.Peer, to uint32) error {
-	v, done, err := g.h.view(ctx)
+	v, done, err := g.h.system.view(ctx)
 	if err != nil {
-		return g.redirect(g.h.system, err)
+		return g.redirect(g.h.system.group, err)
 	}
 	s, ok := system.GetSpoke(v, p.Spoke)
 	done()
@@ -27,11 +27,13 @@ func (g rpcHandler) RaiseVersion(ctx context.Context, p identity.Peer, to uint32
 	if !ok || s.Revoked || to > fabric.VersionProtocols || !slices.ContainsFunc(s.Grants, mayAsk) {
 		return fabric.Denied
 	}
-	return g.redirect(g.h.system, g.h.RaiseVersion(ctx, to))
+	return g.redirect(g.h.system.group, g.h.RaiseVersion(ctx, to))
 }
 
 // RaiseVersion raises the cluster version to at least the given one, if all nodes support it.
-func (h *Hub) RaiseVersion(ctx context.Context, to uint32) error { return h.raiseVersion(ctx, to) }
+func (h *Hub) RaiseVersion(ctx context.Context, to uint32) error {
+	return h.system.raiseVersion(ctx, to)
+}
 
 // SnapshotTimes implements wire.FrontEndHelper.
 func (g rpcHandler) SnapshotTimes(ctx context.Context, p identity.Peer, ns string) ([]byte, error) {
@@ -47,7 +49,7 @@ func (g rpcHandler) SnapshotTimes(ctx context.Context, p identity.Peer, ns strin
 
 // SnapshotTimes returns when the snapshots of a namespace were taken, by name.
 func (h *Hub) SnapshotTimes(ctx context.Context, ns string) (map[string]fabric.Time, error) {
-	n, err := h.namespace(ns)
+	n, err := h.namespaces.get(ns)
 	if err == nil {
 		err = n.group.sync(ctx)
 	}

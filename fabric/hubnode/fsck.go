@@ -24,14 +24,14 @@ import (
 )
 
 // Fsck implements ops.Node.
-func (a Admin) Fsck(ctx context.Context, f admin.Fsck) (out []admin.Problem, err error) {
+func (a maintenanceAdmin) Fsck(ctx context.Context, f admin.Fsck) (out []admin.Problem, err error) {
 	if err := a.onlyHub("fsck"); err != nil {
 		return nil, err
 	}
-	if _, err := a.hub.namespace(f.Namespace); err != nil && f.Namespace != "" {
+	if _, err := a.namespaces.get(f.Namespace); err != nil && f.Namespace != "" {
 		return nil, err
 	}
-	for _, s := range a.hub.allServed() {
+	for _, s := range a.namespaces.all() {
 		if name := s.info.Name; f.Namespace == "" || f.Namespace == name {
 			if found, ok := a.repairAtLeader(ctx, name, f); ok {
 				out = append(out, found...)
@@ -54,11 +54,11 @@ func (a Admin) Fsck(ctx context.Context, f admin.Fsck) (out []admin.Problem, err
 }
 
 // repairAtLeader has another node repair a namespace. ok is false if no repair is wanted, or no other node did it.
-func (a Admin) repairAtLeader(ctx context.Context, name string, f admin.Fsck) (found []admin.Problem, ok bool) {
+func (a maintenanceAdmin) repairAtLeader(ctx context.Context, name string, f admin.Fsck) (found []admin.Problem, ok bool) {
 	if !f.Repair {
 		return nil, false
 	}
-	link, _ := a.hub.Leader(ctx, name) // without a leader, the attempt at this node reports that
+	link, _ := a.nodeLinks.Leader(ctx, name) // without a leader, the attempt at this node reports that
 	if link == nil {
 		return nil, false
 	}
@@ -94,8 +94,8 @@ func examine(ctx context.Context, s hub.State, c *maintenance.Collector, note fu
 }
 
 // repair reports and logs each repair. Packs come first, because file sizes are checked against their index.
-func (a Admin) repair(ctx context.Context, name string, note func(...maintenance.Finding)) error {
-	s, err := a.leadingNamespace(ctx, "repair", name)
+func (a maintenanceAdmin) repair(ctx context.Context, name string, note func(...maintenance.Finding)) error {
+	s, err := a.find.leading(ctx, "repair", name)
 	if err != nil {
 		return err
 	}
@@ -103,7 +103,7 @@ func (a Admin) repair(ctx context.Context, name string, note func(...maintenance
 	ofTree, treeErr := s.engine.RepairTree(ctx)
 	for _, f := range append(ofPacks, ofTree...) {
 		if f.Repaired != "" {
-			a.hub.slog.Warn("fsck made a repair", "namespace", name, "ino", f.Ino, "problem", f.What, "repair", f.Repaired)
+			a.slog.Warn("fsck made a repair", "namespace", name, "ino", f.Ino, "problem", f.What, "repair", f.Repaired)
 			note(f)
 		}
 	}
@@ -126,7 +126,7 @@ func FsckOffline(ctx context.Context, cfg config.Hub, f admin.Fsck, on host.Host
 	if err != nil {
 		return nil, err
 	}
-	out, err := Admin{hub: h}.Fsck(ctx, f)
+	out, err := h.admin().Fsck(ctx, f)
 	return out, errors.Join(err, h.Close())
 }
 

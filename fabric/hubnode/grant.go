@@ -16,7 +16,7 @@ import (
 )
 
 // SetGrant implements ops.Node.
-func (a Admin) SetGrant(ctx context.Context, g admin.Grant) error {
+func (a admissionAdmin) SetGrant(ctx context.Context, g admin.Grant) error {
 	s, _, err := a.spokeNamed(ctx, g.Spoke)
 	if err != nil {
 		return err
@@ -28,7 +28,7 @@ func (a Admin) SetGrant(ctx context.Context, g admin.Grant) error {
 	} else if len(s.Grants) == len(was.Grants) {
 		return &fabric.Error{Op: fmt.Sprintf("grant of %s for %s", g.Grant.Namespace, g.Spoke), Code: fabric.NotExist}
 	}
-	return a.set(ctx, "set grant", system.Command{SetSpoke: &s, Was: &was})
+	return a.commit.set(ctx, "set grant", system.Command{SetSpoke: &s, Was: &was})
 }
 
 // keepLimits returns a token's grants with the limits of the existing ones, because adding a node must not lift them.
@@ -43,9 +43,9 @@ func keepLimits(grants, old []system.Grant) (out []system.Grant) {
 }
 
 // grantOf reads a grant from this node's replica, which reflects at least that index of the system group.
-func (h *Hub) grantOf(spoke, ns string) (g system.Grant, index uint64, ok bool) {
-	index = h.system.state.Applied()
-	v, done := h.system.state.View()
+func (sg *systemGroup) grantOf(spoke, ns string) (g system.Grant, index uint64, ok bool) {
+	index = sg.state.Applied()
+	v, done := sg.state.View()
 	defer done()
 	s, _ := system.GetSpoke(v, spoke)
 	g, ok = s.Granted(ns)
@@ -53,8 +53,8 @@ func (h *Hub) grantOf(spoke, ns string) (g system.Grant, index uint64, ok bool) 
 }
 
 // copyLimits copies a spoke's limits into a namespace that this node leads, whose state machine enforces them.
-func (h *Hub) copyLimits(ctx context.Context, n *served, spoke string) error {
-	g, index, ok := h.grantOf(spoke, n.info.Name)
+func (sg *systemGroup) copyLimits(ctx context.Context, n *served, spoke string) error {
+	g, index, ok := sg.grantOf(spoke, n.info.Name)
 	if !ok {
 		return nil
 	}
@@ -62,8 +62,8 @@ func (h *Hub) copyLimits(ctx context.Context, n *served, spoke string) error {
 }
 
 // bytesAdded returns the usage of each spoke that has a byte limit in a namespace.
-func (h *Hub) bytesAdded(ns kv.View) map[string]int64 {
-	v, done := h.system.state.View()
+func (sg *systemGroup) bytesAdded(ns kv.View) map[string]int64 {
+	v, done := sg.state.View()
 	defer done()
 	all := map[string]int64{}
 	for s := range system.Spokes(v) {
@@ -75,10 +75,10 @@ func (h *Hub) bytesAdded(ns kv.View) map[string]int64 {
 }
 
 // remoteSessions lists the sessions of spokes that joined with a token, without the hub's own and the colocated ones.
-func (h *Hub) remoteSessions(n *served) []namespace.Session {
+func (sg *systemGroup) remoteSessions(n *served) []namespace.Session {
 	v, done := n.group.state.View()
 	defer done()
-	sys, doneSys := h.system.state.View()
+	sys, doneSys := sg.state.View()
 	defer doneSys()
 	return slices.DeleteFunc(slices.Collect(namespace.Sessions(v)), func(s namespace.Session) bool {
 		_, joined := system.GetSpoke(sys, namespace.SpokeOf(s.Node))
@@ -89,7 +89,10 @@ func (h *Hub) remoteSessions(n *served) []namespace.Session {
 // grantEnforcer ends the sessions of a namespace that no longer match their grants. Checking at each renewal is not
 // enough, because a malicious node need not renew.
 type grantEnforcer struct {
-	h *Hub
+	*env
+	system    *systemGroup
+	residency *residencyGuard
+
 	n *served
 	// writers records since when each read-write session has had a read-only grant.
 	writers map[fabric.SessionID]time.Time
@@ -103,7 +106,7 @@ func (w *grantEnforcer) run(ctx context.Context) {
 		select {
 		case now := <-t.C:
 			if w.n.engine.Leads() {
-				w.h.attempt(ctx, "enforce grants", func(ctx context.Context) error { return w.round(ctx, now) })
+				w.attempt(ctx, "enforce grants", func(ctx context.Context) error { return w.round(ctx, now) })
 			}
 		case <-ctx.Done():
 			return
@@ -113,13 +116,13 @@ func (w *grantEnforcer) run(ctx context.Context) {
 
 func (w *grantEnforcer) round(ctx context.Context, now time.Time) error {
 	var errs []error
-	for _, s := range w.h.remoteSessions(w.n) {
-		errs = append(errs, w.h.copyLimits(ctx, w.n, namespace.SpokeOf(s.Node)))
+	for _, s := range w.system.remoteSessions(w.n) {
+		errs = append(errs, w.system.copyLimits(ctx, w.n, namespace.SpokeOf(s.Node)))
 	}
-	errs = append(errs, w.h.recordSessions(ctx, w.n), w.h.releasePurged(ctx, w.n))
+	errs = append(errs, w.residency.recordSessions(ctx, w.n), w.residency.releasePurged(ctx, w.n))
 	if len(w.sessionsToEnd(now)) > 0 {
 		// This replica of the system group may lag behind the one that admitted them.
-		if err := w.h.system.sync(ctx); err != nil {
+		if err := w.system.sync(ctx); err != nil {
 			return err
 		}
 		for _, s := range w.sessionsToEnd(now) {
@@ -132,15 +135,15 @@ func (w *grantEnforcer) round(ctx context.Context, now time.Time) error {
 // sessionsToEnd lists the sessions that must end. One that has lost write access gets one lease to publish the writes
 // that it has acknowledged.
 func (w *grantEnforcer) sessionsToEnd(now time.Time) (all []namespace.Session) {
-	level := w.h.clusterVersion() // a session may have opened while the version was being raised
+	level := w.system.clusterVersion() // a session may have opened while the version was being raised
 	writers := map[fabric.SessionID]time.Time{}
-	for _, s := range w.h.remoteSessions(w.n) {
-		g, _, ok := w.h.grantOf(namespace.SpokeOf(s.Node), w.n.info.Name)
+	for _, s := range w.system.remoteSessions(w.n) {
+		g, _, ok := w.system.grantOf(namespace.SpokeOf(s.Node), w.n.info.Name)
 		switch {
 		case !ok, s.ReadOnly && !g.ReadOnly, versionOf(&s) < level:
 			all = append(all, s)
 		case g.ReadOnly && !s.ReadOnly:
-			if writers[s.ID] = cmp.Or(w.writers[s.ID], now); now.Sub(writers[s.ID]) >= w.h.cfg.Lease.Duration {
+			if writers[s.ID] = cmp.Or(w.writers[s.ID], now); now.Sub(writers[s.ID]) >= w.cfg.Lease.Duration {
 				all = append(all, s)
 			}
 		}

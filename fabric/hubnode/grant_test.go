@@ -20,7 +20,7 @@ func (n *testNode) grant(t *testing.T, g system.Grant) {
 
 func (n *testNode) main(t *testing.T) *served {
 	t.Helper()
-	s, err := n.hub.namespace("main")
+	s, err := n.hub.namespaces.get("main")
 	must(t, err)
 	return s
 }
@@ -56,7 +56,7 @@ func TestGrantChangesUnderARunningSpoke(t *testing.T) {
 	}
 
 	must(t, h.SetGrant(t.Context(), admin.Grant{Spoke: "west", Grant: system.Grant{Namespace: "main"}, Withdraw: true}))
-	eventually(t, "session and portal end", func() bool { return len(h.hub.remoteSessions(h.main(t)))+len(s.spoke.Site.Names()) == 0 })
+	eventually(t, "session and portal end", func() bool { return len(h.hub.system.remoteSessions(h.main(t)))+len(s.spoke.Site.Names()) == 0 })
 	h.grant(t, system.Grant{})
 	mkdir(fabric.OK)
 }
@@ -68,7 +68,8 @@ func TestWriterHasALeaseToPublish(t *testing.T) {
 	h.start(t)
 	h.west(t).start(t)
 	h.grant(t, system.Grant{ReadOnly: true})
-	w, now := grantEnforcer{h: h.hub, n: h.main(t)}, time.Now()
+	w := grantEnforcer{env: h.hub.env, system: h.hub.system, residency: h.hub.residency, n: h.main(t)}
+	now := time.Now()
 	for i, after := range []time.Duration{0, time.Hour - 1, time.Hour} {
 		if n := len(w.sessionsToEnd(now.Add(after))); n != i/2 {
 			t.Errorf("after %v, %d sessions end", after, n)

@@ -58,11 +58,11 @@ func (g *group) database() any {
 
 // openGroup opens a group's state and then its log, which brings the state up to date. first lists the group's initial
 // voters, and is empty if this node must wait to be added.
-func (h *Hub) openGroup(
+func (ms *membership) openGroup(
 	dir disk.Dir, name string, first []consensus.Voter, apply func(v kv.View, index uint64, cmd []byte) []byte,
 ) (*group, error) {
-	if h.deps.OpenGroup != nil {
-		log, replica, err := h.deps.OpenGroup(name)
+	if ms.deps.OpenGroup != nil {
+		log, replica, err := ms.deps.OpenGroup(name)
 		if err != nil {
 			return nil, err
 		}
@@ -76,15 +76,15 @@ func (h *Hub) openGroup(
 	if err != nil {
 		return nil, err
 	}
-	replica, err := state.Open(state.Config{Apply: apply, Cache: h.cfg.StateCache.Bytes}, stateDir)
+	replica, err := state.Open(state.Config{Apply: apply, Cache: ms.cfg.StateCache.Bytes}, stateDir)
 	if err != nil {
 		return nil, err
 	}
-	deps := consensus.Deps{Disk: logDir, Stream: consensus.Alone(), Fatal: h.fatal, Slog: h.slog}
-	if h.peers != nil {
-		deps.Stream, deps.Relay = h.peers.mux.Layer(name), h.peers.mux.Layer(name+"/relay")
+	deps := consensus.Deps{Disk: logDir, Stream: consensus.Alone(), Fatal: ms.fatal, Slog: ms.slog}
+	if ms.peers != nil {
+		deps.Stream, deps.Relay = ms.peers.mux.Layer(name), ms.peers.mux.Layer(name+"/relay")
 	}
-	log, err := consensus.New(consensus.Config{Group: name, Node: h.self.ID, Voters: first}, replica, deps)
+	log, err := consensus.New(consensus.Config{Group: name, Node: ms.self.ID, Voters: first}, replica, deps)
 	if err != nil {
 		replica.Close()
 		return nil, err

@@ -64,25 +64,25 @@ func (c *contacts) record(addr string, err error) (before, now contact) {
 
 // watchPeers probes the other nodes until ctx ends. It logs when one goes down or comes back, and when the hub
 // loses or regains its leader.
-func (h *Hub) watchPeers(ctx context.Context) error {
+func (ms *membership) watchPeers(ctx context.Context) error {
 	var leader contact
 	for {
 		var probes sync.WaitGroup
-		for _, m := range h.knownNodes() {
-			if m.ID != h.self.ID {
-				probes.Go(func() { h.probe(ctx, m) })
+		for _, m := range ms.knownNodes() {
+			if m.ID != ms.self.ID {
+				probes.Go(func() { ms.probe(ctx, m) })
 			}
 		}
 		probes.Wait()
 		var err error
-		if h.system.log.Leader().ID == "" {
+		if ms.system.log.Leader().ID == "" {
 			err = fabric.Unavailable
 		}
 		was := leader.down
 		if leader = leader.after(time.Now(), err); leader.down && !was {
-			h.slog.Error("the hub has no leader; waiting for a majority of its nodes")
+			ms.slog.Error("the hub has no leader; waiting for a majority of its nodes")
 		} else if was && !leader.down {
-			h.slog.Info("the hub has a leader again")
+			ms.slog.Info("the hub has a leader again")
 		}
 		select {
 		case <-time.After(probeEvery):
@@ -93,20 +93,20 @@ func (h *Hub) watchPeers(ctx context.Context) error {
 }
 
 // probe makes a TLS handshake, which a frozen process fails although its kernel accepts the connection.
-func (h *Hub) probe(ctx context.Context, m system.Member) {
+func (ms *membership) probe(ctx context.Context, m system.Member) {
 	bounded, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	conn, err := h.peers.dial(bounded, m.Cluster)
+	conn, err := ms.peers.dial(bounded, m.Cluster)
 	if err == nil {
 		conn.Close()
 	}
 	if ctx.Err() != nil {
 		return
 	}
-	if before, now := h.peers.contacts.record(m.Cluster, err); now.down && !before.down {
-		h.slog.Error("hub node is down", "node", m.Name, "addr", m.Cluster, "err", err)
+	if before, now := ms.peers.contacts.record(m.Cluster, err); now.down && !before.down {
+		ms.slog.Error("hub node is down", "node", m.Name, "addr", m.Cluster, "err", err)
 	} else if before.down && !now.down {
-		h.slog.Info("hub node is back", "node", m.Name)
+		ms.slog.Info("hub node is back", "node", m.Name)
 	}
 }
 
@@ -115,12 +115,12 @@ var idSuffix = regexp.MustCompile(`-[0-9a-f]{12}$`)
 
 // knownNodes lists the hub's nodes without asking any other node. After a crash the state may lack members until
 // there is a leader again, so the voters in the Raft log are added.
-func (h *Hub) knownNodes() []system.Member {
-	all, _, _ := h.members()
-	if h.peers == nil || h.system.log.Leader().ID != "" {
+func (ms *membership) knownNodes() []system.Member {
+	all, _, _ := ms.members()
+	if ms.peers == nil || ms.system.log.Leader().ID != "" {
 		return all
 	}
-	voters, _ := h.system.log.Voters()
+	voters, _ := ms.system.log.Voters()
 	for _, v := range voters {
 		if !slices.ContainsFunc(all, func(m system.Member) bool { return m.ID == v.ID }) {
 			all = append(all, system.Member{ID: v.ID, Name: idSuffix.ReplaceAllString(v.ID, ""), Cluster: v.Addr})
@@ -130,9 +130,9 @@ func (h *Hub) knownNodes() []system.Member {
 }
 
 // describeMembers returns the hub's nodes as this one sees them.
-func (h *Hub) describeMembers() []admin.Member {
-	groups, out := h.groups(), []admin.Member{}
-	for _, m := range h.knownNodes() {
+func (ms *membership) describeMembers() []admin.Member {
+	groups, out := ms.groups(), []admin.Member{}
+	for _, m := range ms.knownNodes() {
 		d := admin.Member{Name: m.Name, Addr: m.Addr, Cluster: m.Cluster, State: admin.MemberUp}
 		for _, name := range slices.Sorted(maps.Keys(groups)) {
 			if groups[name].log.Leader().ID == m.ID {
@@ -142,10 +142,10 @@ func (h *Hub) describeMembers() []admin.Member {
 				d.State = admin.MemberJoining
 			}
 		}
-		if m.ID != h.self.ID {
+		if m.ID != ms.self.ID {
 			var c contact
-			if h.peers != nil {
-				c = h.peers.contacts.get(m.Cluster)
+			if ms.peers != nil {
+				c = ms.peers.contacts.get(m.Cluster)
 			}
 			if d.LastSeen = c.lastSeen; c.down {
 				d.State, d.Error = admin.MemberDown, c.err.Error()
@@ -159,7 +159,7 @@ func (h *Hub) describeMembers() []admin.Member {
 }
 
 // problems describes what keeps the hub from working, or from surviving another failure.
-func (h *Hub) problems(members []admin.Member) (all []string) {
+func (ms *membership) problems(members []admin.Member) (all []string) {
 	reachable := 0
 	for _, m := range members {
 		switch m.State {
@@ -174,7 +174,7 @@ func (h *Hub) problems(members []admin.Member) (all []string) {
 		}
 	}
 	var leaderless []string
-	for name, g := range h.groups() {
+	for name, g := range ms.groups() {
 		if g.log.Leader().ID == "" {
 			leaderless = append(leaderless, name)
 		}

@@ -38,9 +38,18 @@ func heldIn(v kv.View) (all []admin.Held) {
 	return all
 }
 
+// treeAdmin administers what a namespace's own group stores: snapshots, quotas, imports and held files. Any node answers
+// questions, but a change returns Unavailable unless this node leads the namespace.
+type treeAdmin struct {
+	adminBase
+	find     namespaceFinder
+	allotter *allotter
+	sources  *importSources
+}
+
 // AcceptLoss implements ops.Node.
-func (a Admin) AcceptLoss(ctx context.Context, l admin.Loss) (released []admin.Held, err error) {
-	s, err := a.leadingNamespace(ctx, "revoke", l.Namespace)
+func (a treeAdmin) AcceptLoss(ctx context.Context, l admin.Loss) (released []admin.Held, err error) {
+	s, err := a.find.leading(ctx, "revoke", l.Namespace)
 	if err != nil {
 		return nil, err
 	}

@@ -23,22 +23,37 @@ func overlaps(c *config.Hub, s *namespace.ImportSpec) bool {
 		(strings.HasPrefix(own, s.Prefix) || strings.HasPrefix(s.Prefix, own))
 }
 
-// source returns the client of an imported bucket, creating it on first use.
-func (h *Hub) source(bucket string) (storage.Source, error) {
-	if src, ok := h.sources.Load(bucket); ok {
+// importSources holds one client for each imported bucket, which all namespaces share until the node closes.
+type importSources struct {
+	*env
+	life *lifetime
+
+	byBucket sync.Map // bucket name -> storage.Source
+}
+
+// get returns the client of an imported bucket, creating it on first use.
+func (is *importSources) get(bucket string) (storage.Source, error) {
+	if src, ok := is.byBucket.Load(bucket); ok {
 		return src.(storage.Source), nil
 	}
-	opened, err := h.deps.OpenSource(h.ctx, h.cfg.Source(bucket))
+	opened, err := is.deps.OpenSource(is.life.ctx, is.cfg.Source(bucket))
 	if err != nil {
 		return nil, err
 	}
-	src, _ := h.sources.LoadOrStore(bucket, &countingSource{Source: opened, listings: map[string]listing{}})
+	src, _ := is.byBucket.LoadOrStore(bucket, &countingSource{Source: opened, listings: map[string]listing{}})
 	return src.(storage.Source), nil
 }
 
+// opened returns the client of an imported bucket, if this node has used it.
+func (is *importSources) opened(bucket string) (*countingSource, bool) {
+	src, _ := is.byBucket.Load(bucket)
+	counting, ok := src.(*countingSource)
+	return counting, ok
+}
+
 // Import implements ops.Node.
-func (a Admin) Import(ctx context.Context, r admin.ImportRequest) error {
-	s, err := a.leadingNamespace(ctx, "import", r.Namespace)
+func (a treeAdmin) Import(ctx context.Context, r admin.ImportRequest) error {
+	s, err := a.find.leading(ctx, "import", r.Namespace)
 	if err != nil {
 		return err
 	}
@@ -46,22 +61,21 @@ func (a Admin) Import(ctx context.Context, r admin.ImportRequest) error {
 	switch {
 	case r.Pause:
 		return withOp(what, s.engine.PauseImport(ctx, r.Spec.ID()))
-	case overlaps(&a.hub.cfg, &r.Spec):
+	case overlaps(&a.cfg, &r.Spec):
 		return &fabric.Error{Op: what, Code: fabric.Invalid, Err: errors.New("the prefix contains the hub's own objects")}
 	}
 	return withOp(what, s.engine.StartImport(ctx, r.Spec))
 }
 
 // Imports implements ops.Node.
-func (a Admin) Imports(ctx context.Context, ns string) ([]namespace.Import, error) {
-	s, err := a.syncedNamespace(ctx, "list imports", ns)
+func (a treeAdmin) Imports(ctx context.Context, ns string) ([]namespace.Import, error) {
+	s, err := a.find.synced(ctx, "list imports", ns)
 	if err != nil {
 		return nil, err
 	}
 	all := s.engine.Imports()
 	for i := range all {
-		src, _ := a.hub.sources.Load(all[i].Bucket)
-		if src, ok := src.(*countingSource); ok {
+		if src, ok := a.sources.opened(all[i].Bucket); ok {
 			all[i].Archived = src.archived(all[i].Prefix)
 		}
 	}

@@ -29,7 +29,7 @@ import (
 // awaitImport waits until the one import of "main" is done or has failed.
 func (s *site) awaitImport() namespace.Import {
 	for ; ; time.Sleep(10 * time.Millisecond) {
-		if job := s.hub.served["main"].engine.Imports()[0]; !job.Active() || job.Error != "" {
+		if job := s.hub.namespaces.byName["main"].engine.Imports()[0]; !job.Active() || job.Error != "" {
 			return job
 		}
 	}
@@ -37,7 +37,7 @@ func (s *site) awaitImport() namespace.Import {
 
 func (s *site) runImport(spec namespace.ImportSpec) namespace.Import {
 	s.t.Helper()
-	if err := s.hub.served["main"].engine.StartImport(s.t.Context(), spec); err != nil {
+	if err := s.hub.namespaces.byName["main"].engine.StartImport(s.t.Context(), spec); err != nil {
 		s.t.Fatal(err)
 	}
 	return s.awaitImport()
@@ -46,7 +46,7 @@ func (s *site) runImport(spec namespace.ImportSpec) namespace.Import {
 // checkedBlobs runs fsck, and gives the number of blobs in packs.
 func (s *site) checkedBlobs() (n int) {
 	s.t.Helper()
-	v, done := s.hub.served["main"].group.state.View()
+	v, done := s.hub.namespaces.byName["main"].group.state.View()
 	defer done()
 	for _, p := range namespace.Check(v) {
 		s.t.Errorf("fsck: %+v", p)
@@ -62,7 +62,7 @@ func (s *site) checkedBlobs() (n int) {
 func TestMigratedContentIsLikeAnyOther(t *testing.T) {
 	t.Parallel()
 	s, src := newSite(t), &mem.Source{}
-	s.hub.sources.Store("b", src)
+	s.hub.sources.byBucket.Store("b", src)
 	portal, _ := s.join("here")
 	fs, body := portal.As(fabric.Root()), noise(1, 9<<20) // more than one GET
 	if err := fs.Sync(t.Context(), write(t, fs, fs.Root(), "written", body)); err != nil {
@@ -71,7 +71,7 @@ func TestMigratedContentIsLikeAnyOther(t *testing.T) {
 	src.Put("copy", string(body), time.Now())
 	src.Put("twin1", "new", time.Now())
 	src.Put("twin2", "new", time.Now())
-	before, garbage := s.checkedBlobs(), s.hub.served["main"].collector
+	before, garbage := s.checkedBlobs(), s.hub.namespaces.byName["main"].collector
 	alive := func() (bytes int64) {
 		r, err := garbage.Report(t.Context())
 		if err != nil {
@@ -156,7 +156,7 @@ func TestImportGoesOnAfterARestart(t *testing.T) {
 	must(s.hub.CreateNamespace(t.Context(), "main"))
 
 	spec, began := namespace.ImportSpec{Bucket: "data"}, cpuTime()
-	must(s.hub.served["main"].engine.StartImport(t.Context(), spec))
+	must(s.hub.namespaces.byName["main"].engine.StartImport(t.Context(), spec))
 	<-g.stalled
 	must(s.hub.Close())
 	g.stall.Store(false)

@@ -24,7 +24,7 @@ type inProcessConnector struct {
 
 // DirectConnector connects a spoke in this process to a namespace of a hub with one node, without a grant.
 func (h *Hub) DirectConnector(ns, node string) (spoke.Connector, error) {
-	s, err := h.namespace(ns)
+	s, err := h.namespaces.get(ns)
 	if err != nil {
 		return nil, err
 	}

@@ -121,23 +121,23 @@ func (g rpcHandler) JoinHub(ctx context.Context, secretHash [32]byte, member []b
 	if err := json.Unmarshal(member, &m); err != nil {
 		return nil, "", &fabric.Error{Op: "join hub", Code: fabric.Invalid, Err: err}
 	}
-	if g.h.peers == nil {
+	if g.h.cluster.peers == nil {
 		return nil, "", &fabric.Error{Op: "join hub", Code: fabric.Unsupported,
 			Err: errors.New("hub.cluster is not set at the node that issued the token")}
 	}
-	if err := g.h.findProbe(ctx, m.Probe); err != nil {
+	if err := g.h.bucket.findProbe(ctx, m.Probe); err != nil {
 		return nil, "", err
 	}
 	if m.Probe != "" { // whoever can write to the bucket may learn the nodes' names
-		if err := g.h.checkNameIsFree(ctx, m.Name); err != nil {
+		if err := g.h.system.checkNameIsFree(ctx, m.Name); err != nil {
 			return nil, "", err
 		}
 	}
-	if _, err := g.h.change(ctx,
+	if _, err := g.h.system.change(ctx,
 		"join hub", system.Command{RedeemToken: &system.Redeem{Hash: secretHash, Spoke: system.HubRole}}); err != nil {
 		return nil, "", err
 	}
-	if _, err := g.h.change(ctx, "join hub", system.Command{SetMember: &m.Member}); err != nil {
+	if _, err := g.h.system.change(ctx, "join hub", system.Command{SetMember: &m.Member}); err != nil {
 		return nil, "", err
 	}
 	id, err := g.h.clusterID()
@@ -150,8 +150,8 @@ func (g rpcHandler) JoinHub(ctx context.Context, secretHash [32]byte, member []b
 
 // checkNameIsFree returns Exist if the hub has a node of that name. It comes before the token is used up, so that the join
 // can be repeated with another name.
-func (h *Hub) checkNameIsFree(ctx context.Context, name string) error {
-	v, done, err := h.view(ctx)
+func (sg *systemGroup) checkNameIsFree(ctx context.Context, name string) error {
+	v, done, err := sg.view(ctx)
 	if err != nil {
 		return err
 	}

@@ -34,7 +34,7 @@ func (g rpcHandler) JournalCopy(ctx context.Context, p identity.Peer, c wire.Jou
 		record.Serial, record.Keeper = c.Serial+1, "" // as its node would withdraw it
 	case c.Action != wire.CopyRecord || c.Node != p.Node:
 		return fabric.Invalid
-	case c.Keeper == "" && g.h.barred(p.Spoke, c.Namespace): // so that the keeper can delete the copy
+	case c.Keeper == "" && g.h.residency.barred(p.Spoke, c.Namespace): // so that the keeper can delete the copy
 	default:
 		if _, readOnly, err := g.authorize(ctx, p, c.Namespace); err != nil {
 			return err
@@ -42,8 +42,8 @@ func (g rpcHandler) JournalCopy(ctx context.Context, p identity.Peer, c wire.Jou
 			return fabric.ReadOnly
 		}
 	}
-	_, err := g.h.change(ctx, "record the copy of a journal", system.Command{SetJournalCopy: record})
-	return g.redirect(g.h.system, err)
+	_, err := g.h.system.change(ctx, "record the copy of a journal", system.Command{SetJournalCopy: record})
+	return g.redirect(g.h.system.group, err)
 }
 
 // mayKeep answers CopyPermit.
@@ -61,14 +61,14 @@ func (g rpcHandler) mayKeep(ctx context.Context, p identity.Peer, c wire.Journal
 	if node.Revoked != 0 {
 		return &fabric.Error{Op: "journal copy", Code: fabric.Precondition, Err: errors.New("that node is revoked")}
 	}
-	return g.redirect(g.h.system, g.h.raiseVersion(ctx, fabric.VersionProtocols))
+	return g.redirect(g.h.system.group, g.h.system.raiseVersion(ctx, fabric.VersionProtocols))
 }
 
 // checkCurrent returns NotExist unless p keeps the current copy.
 func (g rpcHandler) checkCurrent(ctx context.Context, p identity.Peer, c wire.JournalCopy) error {
-	v, done, err := g.h.view(ctx)
+	v, done, err := g.h.system.view(ctx)
 	if err != nil {
-		return g.redirect(g.h.system, err)
+		return g.redirect(g.h.system.group, err)
 	}
 	defer done()
 	if c.Keeper != p.Node || !copyRecord(p, c).Current(v) {

@@ -10,7 +10,6 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
-	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/storage/backup"
 )
@@ -19,7 +18,7 @@ import (
 const expiredPerNewKey = 4
 
 // SetKey implements ops.Node.
-func (a Admin) SetKey(ctx context.Context, k system.Key) error {
+func (a accountAdmin) SetKey(ctx context.Context, k system.Key) error {
 	const op = "set key"
 	all, err := a.Keys(ctx)
 	if err != nil {
@@ -33,28 +32,28 @@ func (a Admin) SetKey(ctx context.Context, k system.Key) error {
 		}
 	}
 	for _, bucket := range k.Buckets { // a tenant's admin must not learn whose the other buckets are
-		name := a.hub.PortalNamespace(bucket)
-		if owner := a.hub.NamespaceTenant(name); name != "" && owner != k.Tenant && admin.TenantOf(ctx) == "" {
+		name := a.directory.PortalNamespace(bucket)
+		if owner := a.directory.NamespaceTenant(name); name != "" && owner != k.Tenant && admin.TenantOf(ctx) == "" {
 			return &fabric.Error{Op: op, Code: fabric.Invalid,
 				Err: fmt.Errorf("bucket %s has the tenant %q and the key %q, so the key could not open it", bucket, owner, k.Tenant)}
 		}
 	}
-	now := fabric.Time(a.hub.deps.Now().UnixNano())
+	now := fabric.Time(a.deps.Now().UnixNano())
 	if k.Expires != 0 && k.Expires <= now {
 		return &fabric.Error{Op: op, Code: fabric.Invalid,
 			Err: fmt.Errorf("its expiry, %s, has passed", time.Unix(0, int64(k.Expires)).UTC().Format(time.RFC3339))}
 	}
 	expired := slices.DeleteFunc(all, func(old system.Key) bool { return old.Expires == 0 || old.Expires > now || old.Access == k.Access })
 	for _, old := range expired[:min(len(expired), expiredPerNewKey)] {
-		if err := a.set(ctx, op, system.Command{RemoveKey: old.Access}); err != nil && !errors.Is(err, fabric.NotExist) {
+		if err := a.commit.set(ctx, op, system.Command{RemoveKey: old.Access}); err != nil && !errors.Is(err, fabric.NotExist) {
 			return err
 		}
 	}
-	return a.set(ctx, op, system.Command{SetKey: &k})
+	return a.commit.set(ctx, op, system.Command{SetKey: &k})
 }
 
 // tenantOfOwnedKey returns the key's tenant, which is its owner's by default. It refuses an owner who cannot use files.
-func (a Admin) tenantOfOwnedKey(ctx context.Context, op string, k *system.Key) (string, error) {
+func (a accountAdmin) tenantOfOwnedKey(ctx context.Context, op string, k *system.Key) (string, error) {
 	users, err := a.Users(ctx)
 	i := slices.IndexFunc(users, func(u admin.User) bool { return u.Name == k.Owner })
 	switch {
@@ -70,21 +69,21 @@ func (a Admin) tenantOfOwnedKey(ctx context.Context, op string, k *system.Key) (
 }
 
 // RemoveKey implements ops.Node.
-func (a Admin) RemoveKey(ctx context.Context, access string) error {
+func (a accountAdmin) RemoveKey(ctx context.Context, access string) error {
 	if admin.TenantOf(ctx) != "" { // another tenant's key must look like one that does not exist
 		if own, err := a.Keys(ctx); !slices.ContainsFunc(own, func(k system.Key) bool { return k.Access == access }) {
 			return cmp.Or(err, error(&fabric.Error{Op: fmt.Sprintf("remove key %.80q", access), Code: fabric.NotExist}))
 		}
 	}
-	if err := a.set(ctx, "remove key", system.Command{RemoveKey: access}); err != nil {
+	if err := a.commit.set(ctx, "remove key", system.Command{RemoveKey: access}); err != nil {
 		return err
 	}
-	return a.hub.recordRevocation(ctx, backup.Revocation{Key: access})
+	return a.restores.recordRevocation(ctx, backup.Revocation{Key: access})
 }
 
 // Keys implements ops.Node.
-func (a Admin) Keys(ctx context.Context) ([]system.Key, error) {
-	keys, err := list(ctx, a, "list keys", func(v kv.View) func(func(system.Key) bool) { return system.Keys(v) })
+func (a accountAdmin) Keys(ctx context.Context) ([]system.Key, error) {
+	keys, err := list(ctx, a.adminBase, "list keys", system.Keys)
 	keys = slices.DeleteFunc(keys, func(k system.Key) bool { return !visible(ctx, k.Tenant) })
 	for i := range keys {
 		keys[i].Secret = ""

@@ -17,7 +17,7 @@ var _ wire.KeyUseRecorder = rpcHandler{}
 
 // RecordKeyUses implements wire.KeyUseRecorder.
 func (g rpcHandler) RecordKeyUses(ctx context.Context, p identity.Peer, report []byte) error {
-	return g.redirect(g.h.system, g.h.recordKeyUses(ctx, p.Spoke, report))
+	return g.redirect(g.h.system.group, g.h.recordKeyUses(ctx, p.Spoke, report))
 }
 
 // RecordKeyUses stores when the colocated spoke's clients last used S3 keys. The report is JSON (docs/protocols/wire.md).
@@ -32,7 +32,7 @@ func (h *Hub) recordKeyUses(ctx context.Context, spoke string, message []byte) e
 	if err := json.Unmarshal(message, &report); err != nil || len(report) > keyuse.MaxReport {
 		return &fabric.Error{Op: op, Code: fabric.Invalid, Err: err}
 	}
-	v, done, err := h.view(ctx)
+	v, done, err := h.system.view(ctx)
 	if err != nil {
 		return err
 	}
@@ -43,7 +43,7 @@ func (h *Hub) recordKeyUses(ctx context.Context, spoke string, message []byte) e
 	case level < fabric.VersionHomes:
 		return &fabric.Error{Op: op, Code: fabric.Unsupported}
 	case len(uses) > 0:
-		_, err = h.change(ctx, op, system.Command{UseKeys: &uses})
+		_, err = h.system.change(ctx, op, system.Command{UseKeys: &uses})
 	}
 	return err
 }

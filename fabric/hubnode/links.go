@@ -45,19 +45,31 @@ type Link struct {
 // Client returns a client of the node.
 func (l Link) Client() *admin.Client { return admin.NewClient(l.Transport) }
 
+// nodeLinks finds the Link to another node. It has at most one tunnel for each spoke node, and hands out none of a node that
+// this replica knows to be revoked.
+type nodeLinks struct {
+	*env
+	system    *systemGroup
+	cluster   *membership
+	residency *residencyGuard
+	find      namespaceFinder
+
+	tunnels tunnels
+}
+
 // PeerLinks returns links to the hub's other nodes, whether or not they are up.
-func (h *Hub) PeerLinks() (all []Link) {
-	for _, m := range h.knownNodes() {
-		if m.ID != h.self.ID && h.peers != nil {
-			all = append(all, h.peerLink(m))
+func (nl *nodeLinks) PeerLinks() (all []Link) {
+	for _, m := range nl.cluster.knownNodes() {
+		if m.ID != nl.cluster.self.ID && nl.cluster.peers != nil {
+			all = append(all, nl.peerLink(m))
 		}
 	}
 	return all
 }
 
-func (h *Hub) peerLink(m system.Member) Link {
+func (nl *nodeLinks) peerLink(m system.Member) Link {
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
-		conn, err := h.peers.dialAdmin(ctx, m.Cluster)
+		conn, err := nl.cluster.peers.dialAdmin(ctx, m.Cluster)
 		if err != nil {
 			return nil, &fabric.Error{Op: "reach hub node " + m.Name, Code: fabric.Unavailable, Err: err}
 		}
@@ -95,26 +107,26 @@ func (g greeter) Accept() (net.Conn, error) {
 }
 
 // ServePeers answers the admin calls of the hub's other nodes until ctx ends.
-func (h *Hub) ServePeers(ctx context.Context, handler http.Handler) error {
-	if h.peers == nil {
+func (nl *nodeLinks) ServePeers(ctx context.Context, handler http.Handler) error {
+	if nl.cluster.peers == nil {
 		return nil
 	}
-	return admin.ServeHandler(ctx, greeter{h.peers.mux.Layer(adminLayer)}, handler)
+	return admin.ServeHandler(ctx, greeter{nl.cluster.peers.mux.Layer(adminLayer)}, handler)
 }
 
 // Leader returns a link to the node that leads a namespace, or nil if that is this node. It waits for an election.
-func (h *Hub) Leader(ctx context.Context, ns string) (*Link, error) {
-	if h.peers == nil {
+func (nl *nodeLinks) Leader(ctx context.Context, ns string) (*Link, error) {
+	if nl.cluster.peers == nil {
 		return nil, nil
 	}
-	s, err := Admin{h}.syncedNamespace(ctx, "find the leader", ns)
+	s, err := nl.find.synced(ctx, "find the leader", ns)
 	if err != nil {
 		return nil, err
 	}
 	id := s.group.log.Leader().ID
-	for _, m := range h.knownNodes() {
-		if m.ID == id && id != h.self.ID {
-			link := h.peerLink(m)
+	for _, m := range nl.cluster.knownNodes() {
+		if m.ID == id && id != nl.cluster.self.ID {
+			link := nl.peerLink(m)
 			return &link, nil
 		}
 	}
@@ -135,7 +147,7 @@ type tunnel struct {
 
 // AcceptTunnel implements wire.TunnelAcceptor.
 func (g rpcHandler) AcceptTunnel(ctx context.Context, p identity.Peer, conn net.Conn) error {
-	if !g.h.admitted(p.Spoke) && (g.h.system.sync(ctx) != nil || !g.h.admitted(p.Spoke)) {
+	if !g.h.system.admitted(p.Spoke) && (g.h.system.sync(ctx) != nil || !g.h.system.admitted(p.Spoke)) {
 		return &fabric.Error{Op: "spoke " + p.Spoke, Code: fabric.Denied, Err: errors.New("it is revoked or unknown")}
 	}
 	transport := &http.Transport{Protocols: new(http.Protocols), MaxResponseHeaderBytes: 64 << 10, DisableCompression: true}
@@ -149,8 +161,8 @@ func (g rpcHandler) AcceptTunnel(ctx context.Context, p identity.Peer, conn net.
 	ctx, end := context.WithCancel(ctx)
 	defer end()
 	t := &tunnel{Link{Name: p.SessionName(), Spoke: p.Spoke, Transport: calls}, end}
-	g.h.tunnels.add(t)
-	defer g.h.tunnels.remove(t)
+	g.h.nodeLinks.tunnels.add(t)
+	defer g.h.nodeLinks.tunnels.remove(t)
 	<-ctx.Done()
 	return nil
 }
@@ -187,8 +199,8 @@ func (ts *tunnels) remove(t *tunnel) {
 }
 
 // admitted reports whether this node's replica has a spoke that is not revoked.
-func (h *Hub) admitted(spoke string) bool {
-	v, done := h.system.state.View()
+func (sg *systemGroup) admitted(spoke string) bool {
+	v, done := sg.state.View()
 	defer done()
 	s, ok := system.GetSpoke(v, spoke)
 	return ok && !s.Revoked
@@ -196,12 +208,12 @@ func (h *Hub) admitted(spoke string) bool {
 
 // SpokeLinks returns links to the spoke nodes that are connected to this hub node, sorted by name. A spoke's answers
 // are not to be trusted: bound their time and size.
-func (h *Hub) SpokeLinks() (all []Link) {
-	h.tunnels.mu.Lock()
-	open := slices.Collect(maps.Values(h.tunnels.byName))
-	h.tunnels.mu.Unlock()
+func (nl *nodeLinks) SpokeLinks() (all []Link) {
+	nl.tunnels.mu.Lock()
+	open := slices.Collect(maps.Values(nl.tunnels.byName))
+	nl.tunnels.mu.Unlock()
 	for _, t := range open {
-		if h.admitted(t.link.Spoke) && h.verdict(parseNodeName(t.link.Name), "") == nil {
+		if nl.system.admitted(t.link.Spoke) && nl.residency.verdict(parseNodeName(t.link.Name), "") == nil {
 			all = append(all, t.link)
 		}
 	}
@@ -211,17 +223,17 @@ func (h *Hub) SpokeLinks() (all []Link) {
 
 // LinkTo returns a link to a node, or nil if name is this node. name is a hub node, SPOKE/NODE, or a spoke with one
 // connected node. A trailing slash marks a spoke that has the same name as a hub node.
-func (h *Hub) LinkTo(name string) (*Link, error) {
-	if name == h.cfg.Name {
+func (nl *nodeLinks) LinkTo(name string) (*Link, error) {
+	if name == nl.cfg.Name {
 		return nil, nil
 	}
-	for _, l := range h.PeerLinks() {
+	for _, l := range nl.PeerLinks() {
 		if l.Name == name {
 			return &l, nil
 		}
 	}
 	spoke, node, _ := strings.Cut(name, "/")
-	found := slices.DeleteFunc(h.SpokeLinks(), func(l Link) bool { return l.Spoke != spoke || node != "" && l.Name != name })
+	found := slices.DeleteFunc(nl.SpokeLinks(), func(l Link) bool { return l.Spoke != spoke || node != "" && l.Name != name })
 	op := fmt.Sprintf("node %.140q", name)
 	switch {
 	case len(found) == 1:
@@ -234,9 +246,9 @@ func (h *Hub) LinkTo(name string) (*Link, error) {
 		return nil, &fabric.Error{
 			Op: op, Code: fabric.Invalid, Err: fmt.Errorf("the spoke has several nodes; name one of %s", strings.Join(names, ", ")),
 		}
-	case h.admitted(spoke):
+	case nl.system.admitted(spoke):
 		return nil, &fabric.Error{
-			Op: op, Code: fabric.Unavailable, Err: fmt.Errorf("it is not connected to hub node %s, or runs an older release", h.cfg.Name),
+			Op: op, Code: fabric.Unavailable, Err: fmt.Errorf("it is not connected to hub node %s, or runs an older release", nl.cfg.Name),
 		}
 	}
 	return nil, &fabric.Error{Op: op, Code: fabric.NotExist, Err: errors.New("no hub node or admitted spoke has that name")}

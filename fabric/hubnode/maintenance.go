@@ -19,38 +19,46 @@ import (
 func packPrefix(info namespace.Info) string { return fmt.Sprintf("%s-%016x", info.Name, info.ID) }
 
 // startCollector starts a namespace's garbage collector, with its scratch space in dir.
-func (h *Hub) startCollector(s *served, dir disk.Dir) error {
-	marks, err := h.openScratch(dir)
+func (o *namespaceOpener) startCollector(s *served, dir disk.Dir) error {
+	marks, err := o.openScratch(dir)
 	if err != nil {
 		return err
 	}
-	cfg := maintenance.Config{Every: h.cfg.Collect.Duration, Orphan: h.cfg.Orphan.Duration, DrainAfter: h.cfg.Drain.Duration,
-		ScrubEvery: h.cfg.Scrub.Duration, ScrubBytes: h.cfg.ScrubBudget.Bytes}
+	cfg := maintenance.Config{Every: o.cfg.Collect.Duration, Orphan: o.cfg.Orphan.Duration, DrainAfter: o.cfg.Drain.Duration,
+		ScrubEvery: o.cfg.Scrub.Duration, ScrubBytes: o.cfg.ScrubBudget.Bytes}
 	s.collector = maintenance.New(cfg, maintenance.Deps{
-		Log: s.group.log, State: s.group.state, Packs: packStore{s.packs}, Bucket: h.bucket, Prefix: packPrefix(s.info),
-		Hasher: chunk.New(s.info.DigestKey), Marks: marks, Renewed: s.engine.Heard, Boot: h.deps.Boot, Wall: h.deps.Now,
-		Recover: s.engine.Recover, Slog: h.slog.With("namespace", s.info.Name),
+		Log: s.group.log, State: s.group.state, Packs: packStore{s.packs}, Bucket: o.bucket.plain, Prefix: packPrefix(s.info),
+		Hasher: chunk.New(s.info.DigestKey), Marks: marks, Renewed: s.engine.Heard, Boot: o.deps.Boot, Wall: o.deps.Now,
+		Recover: s.engine.Recover, Slog: o.slog.With("namespace", s.info.Name),
 	})
 	s.done.Go(func() {
 		s.collector.Run(s.ctx)
 		s.collector.Close()
 		if err := marks.Close(); err != nil {
-			h.slog.Warn("cannot close the garbage collector's scratch space", "err", err)
+			o.slog.Warn("cannot close the garbage collector's scratch space", "err", err)
 		}
 	})
 	return nil
 }
 
-func (h *Hub) openScratch(dir disk.Dir) (Scratch, error) {
-	if h.deps.OpenScratch != nil {
-		return h.deps.OpenScratch(), nil
+func (o *namespaceOpener) openScratch(dir disk.Dir) (Scratch, error) {
+	if o.deps.OpenScratch != nil {
+		return o.deps.OpenScratch(), nil
 	}
 	return state.ReopenScratch(dir, "marks")
 }
 
+// maintenanceAdmin collects garbage, scrubs and repairs on demand.
+type maintenanceAdmin struct {
+	adminBase
+	find       namespaceFinder
+	namespaces *servedSet
+	nodeLinks  *nodeLinks
+}
+
 // Garbage implements ops.Node.
-func (a Admin) Garbage(ctx context.Context, name string) (out admin.Garbage, err error) {
-	s, err := a.syncedNamespace(ctx, "gc", name)
+func (a maintenanceAdmin) Garbage(ctx context.Context, name string) (out admin.Garbage, err error) {
+	s, err := a.find.synced(ctx, "gc", name)
 	if err != nil {
 		return out, err
 	}
@@ -69,8 +77,8 @@ func (a Admin) Garbage(ctx context.Context, name string) (out admin.Garbage, err
 }
 
 // Collect implements ops.Node. That the last collection still waits is no error.
-func (a Admin) Collect(ctx context.Context, name string) error {
-	s, err := a.leadingNamespace(ctx, "gc", name)
+func (a maintenanceAdmin) Collect(ctx context.Context, name string) error {
+	s, err := a.find.leading(ctx, "gc", name)
 	if err != nil {
 		return err
 	}
@@ -87,8 +95,8 @@ func (a Admin) Collect(ctx context.Context, name string) error {
 }
 
 // Undelete implements ops.Node.
-func (a Admin) Undelete(ctx context.Context, u admin.Undelete) (int, error) {
-	s, err := a.leadingNamespace(ctx, "undelete", u.Namespace)
+func (a maintenanceAdmin) Undelete(ctx context.Context, u admin.Undelete) (int, error) {
+	s, err := a.find.leading(ctx, "undelete", u.Namespace)
 	if err != nil {
 		return 0, err
 	}
@@ -96,8 +104,8 @@ func (a Admin) Undelete(ctx context.Context, u admin.Undelete) (int, error) {
 }
 
 // Verify implements ops.Node.
-func (a Admin) Verify(ctx context.Context, step admin.ScrubStep) (admin.Verified, error) {
-	s, err := a.leadingNamespace(ctx, "scrub", step.Namespace)
+func (a maintenanceAdmin) Verify(ctx context.Context, step admin.ScrubStep) (admin.Verified, error) {
+	s, err := a.find.leading(ctx, "scrub", step.Namespace)
 	if err != nil {
 		return admin.Verified{}, err
 	}
@@ -106,8 +114,8 @@ func (a Admin) Verify(ctx context.Context, step admin.ScrubStep) (admin.Verified
 }
 
 // Heal implements ops.Node.
-func (a Admin) Heal(ctx context.Context, name string) (admin.Damage, error) {
-	s, err := a.leadingNamespace(ctx, "scrub", name)
+func (a maintenanceAdmin) Heal(ctx context.Context, name string) (admin.Damage, error) {
+	s, err := a.find.leading(ctx, "scrub", name)
 	if err != nil {
 		return admin.Damage{}, err
 	}

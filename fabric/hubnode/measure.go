@@ -15,13 +15,13 @@ import (
 )
 
 // describeGroups returns the Raft groups as this node sees them.
-func (h *Hub) describeGroups() (all []admin.Group) {
-	groups := h.groups()
+func (ms *membership) describeGroups() (all []admin.Group) {
+	groups := ms.groups()
 	for _, name := range slices.Sorted(maps.Keys(groups)) {
 		g, d := groups[name], admin.Group{Name: name}
 		d.Term, d.Leading, _ = g.log.Leading()
 		if id := g.log.Leader().ID; id != "" {
-			d.Leader = cmp.Or(h.nameOf(id), id)
+			d.Leader = cmp.Or(ms.nameOf(id), id)
 		}
 		voters, _ := g.log.Voters()
 		d.Voters, d.Applied = len(voters), g.state.Applied()
@@ -40,8 +40,8 @@ func countHeld(v kv.View) (n int) {
 }
 
 // AdmittedSpokes returns the spokes that are not revoked, according to this node's replica.
-func (h *Hub) AdmittedSpokes() (names []string) {
-	v, done := h.system.state.View()
+func (d *directory) AdmittedSpokes() (names []string) {
+	v, done := d.system.state.View()
 	defer done()
 	for s := range system.Spokes(v) {
 		if !s.Revoked {

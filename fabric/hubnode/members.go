@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/zeebo/xxh3"
@@ -26,21 +24,32 @@ const reconcileEvery = 500 * time.Millisecond
 // rebalanceEvery is how often a leader tries to transfer a group to its preferred node.
 const rebalanceEvery = 10 * time.Second
 
+// membership is this node's place among the hub's nodes: its identity, its connections to the others, and the voters of its
+// groups. self and peers are set before the first group opens, and never change.
+type membership struct {
+	*env
+	system     *systemGroup
+	namespaces *servedSet
+
+	self  nodeIdentity
+	peers *peers // nil: the hub has one node
+}
+
 // asMember returns this node's record for the system group.
-func (h *Hub) asMember() system.Member {
-	return system.Member{ID: h.self.ID, Name: h.cfg.Name, Addr: h.peers.spokeAddr, Cluster: h.peers.addr, Speaks: h.cfg.Versions()}
+func (ms *membership) asMember() system.Member {
+	return system.Member{ID: ms.self.ID, Name: ms.cfg.Name, Addr: ms.peers.spokeAddr, Cluster: ms.peers.addr, Speaks: ms.cfg.Versions()}
 }
 
 func voter(m system.Member) consensus.Voter { return consensus.Voter{ID: m.ID, Addr: m.Cluster} }
 
 // members reads the hub's nodes from this node's replica.
-func (h *Hub) members() (all []system.Member, self system.Member, known bool) {
-	v, done := h.system.state.View()
+func (ms *membership) members() (all []system.Member, self system.Member, known bool) {
+	v, done := ms.system.state.View()
 	defer done()
 	for m := range system.Members(v) {
 		all = append(all, m)
 	}
-	self, known = system.GetMember(v, h.self.ID)
+	self, known = system.GetMember(v, ms.self.ID)
 	return all, self, known
 }
 
@@ -50,28 +59,28 @@ func (h *Hub) reconcileLoop(ctx context.Context) error {
 	defer t.Stop()
 	rebalance := time.Now()
 	for {
-		all, self, known := h.members()
-		if err := h.checkVersion(ctx, h.cfg.Name, h.cfg.Versions()); errors.Is(err, fabric.Unsupported) {
+		all, self, known := h.cluster.members()
+		if err := h.system.checkVersion(ctx, h.cfg.Name, h.cfg.Versions()); errors.Is(err, fabric.Unsupported) {
 			return err
 		}
 		switch {
 		case self.Removed || known && h.system.log.Removed(ctx):
 			return fmt.Errorf("node %s was removed from the hub; to join again, use an empty data directory", h.cfg.Name)
-		case !known && !h.self.Joined || known && self != h.asMember():
+		case !known && !h.cluster.self.Joined || known && self != h.cluster.asMember():
 			h.attempt(ctx, "register this node", func(ctx context.Context) error {
-				me := h.asMember()
-				_, err := h.change(ctx, "set member", system.Command{SetMember: &me})
+				me := h.cluster.asMember()
+				_, err := h.system.change(ctx, "set member", system.Command{SetMember: &me})
 				return err
 			})
 		case known:
-			h.attempt(ctx, "open namespaces", h.serveAll)
-			h.attempt(ctx, "create a namespace's root", h.initRoots)
+			h.attempt(ctx, "open namespaces", h.opener.serveAll)
+			h.attempt(ctx, "create a namespace's root", func(ctx context.Context) error { return h.namespaces.initRoots(ctx, h.now()) })
 			now := time.Now()
 			due := now.Sub(rebalance) >= rebalanceEvery
 			if due {
 				rebalance = now
 			}
-			h.reconcileMembers(ctx, all, due)
+			h.cluster.reconcileMembers(ctx, all, due)
 			h.colocated.setMembers(all)
 		}
 		select {
@@ -83,46 +92,43 @@ func (h *Hub) reconcileLoop(ctx context.Context) error {
 }
 
 // initRoots creates the root directory of each namespace whose creator died before doing so.
-func (h *Hub) initRoots(ctx context.Context) error {
-	h.mu.Lock()
-	all := slices.Collect(maps.Values(h.served))
-	h.mu.Unlock()
+func (set *servedSet) initRoots(ctx context.Context, now fabric.Time) error {
 	var errs []error
-	for _, s := range all {
+	for _, s := range set.all() {
 		if _, ours, _ := s.group.log.Leading(); ours && !s.hasRoot() {
-			errs = append(errs, s.initRoot(ctx, h.now()))
+			errs = append(errs, s.initRoot(ctx, now))
 		}
 	}
 	return errors.Join(errs...)
 }
 
 // attempt runs one try of a periodic task, and logs a failure.
-func (h *Hub) attempt(ctx context.Context, what string, do func(ctx context.Context) error) {
+func (e *env) attempt(ctx context.Context, what string, do func(ctx context.Context) error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	if err := do(ctx); err != nil && ctx.Err() == nil {
-		h.slog.Warn("cannot "+what+"; will retry", "err", err)
+		e.slog.Warn("cannot "+what+"; will retry", "err", err)
 	}
 }
 
 // reconcileMembers makes at most one membership change in each group that this node leads.
-func (h *Hub) reconcileMembers(ctx context.Context, all []system.Member, rebalance bool) {
+func (ms *membership) reconcileMembers(ctx context.Context, all []system.Member, rebalance bool) {
 	want := make([]consensus.Voter, len(all))
 	for i, m := range all {
 		want[i] = voter(m)
 	}
-	for name, g := range h.groups() {
+	for name, g := range ms.groups() {
 		if _, ours, _ := g.log.Leading(); !ours {
 			continue
 		}
 		done, err := g.log.Settle(ctx, want)
 		if err != nil {
-			h.slog.Debug("membership change failed", "group", name, "err", err)
+			ms.slog.Debug("membership change failed", "group", name, "err", err)
 			continue
 		}
-		if best := preferred(name, all); done && rebalance && best.ID != h.self.ID {
+		if best := preferred(name, all); done && rebalance && best.ID != ms.self.ID {
 			if err := g.log.Hand(ctx, voter(best)); err != nil {
-				h.slog.Debug("leadership transfer failed", "group", name, "err", err)
+				ms.slog.Debug("leadership transfer failed", "group", name, "err", err)
 			}
 		}
 	}
@@ -141,33 +147,40 @@ func preferred(group string, all []system.Member) (best system.Member) {
 }
 
 // nameOf returns the name of the hub node with that ID.
-func (h *Hub) nameOf(id string) string {
-	if id == h.self.ID {
-		return h.cfg.Name
+func (ms *membership) nameOf(id string) string {
+	if id == ms.self.ID {
+		return ms.cfg.Name
 	}
-	v, done := h.system.state.View()
+	v, done := ms.system.state.View()
 	defer done()
 	m, _ := system.GetMember(v, id)
 	return m.Name
 }
 
+// clusterAdmin administers the hub's nodes, and the settings of the hub as a whole.
+type clusterAdmin struct {
+	adminBase
+	commit  committer
+	cluster *membership
+}
+
 // Members implements ops.Node. Without a leader it answers from what this node knows.
-func (a Admin) Members(ctx context.Context) ([]admin.Member, error) {
+func (a clusterAdmin) Members(ctx context.Context) ([]admin.Member, error) {
 	if err := a.onlyHub("list the hub's nodes"); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	_ = a.hub.system.sync(ctx)
-	return a.hub.describeMembers(), nil
+	_ = a.system.sync(ctx)
+	return a.cluster.describeMembers(), nil
 }
 
 // HubToken implements ops.Node.
-func (a Admin) HubToken(ctx context.Context, ttl time.Duration) (string, error) {
+func (a admissionAdmin) HubToken(ctx context.Context, ttl time.Duration) (string, error) {
 	if err := a.onlyHub("hub token"); err != nil {
 		return "", err
 	}
-	if a.hub.peers == nil {
+	if a.cluster.peers == nil {
 		return "", &fabric.Error{
 			Op: "hub token", Code: fabric.Unsupported, Err: errors.New("hub.cluster must be set at this node before others can join"),
 		}
@@ -181,21 +194,21 @@ func (a Admin) HubToken(ctx context.Context, ttl time.Duration) (string, error) 
 }
 
 // RemoveMember implements ops.Node.
-func (a Admin) RemoveMember(ctx context.Context, name string) error {
-	return a.set(ctx, "remove node "+name, system.Command{RemoveMember: name})
+func (a clusterAdmin) RemoveMember(ctx context.Context, name string) error {
+	return a.commit.set(ctx, "remove node "+name, system.Command{RemoveMember: name})
 }
 
 // leaderAddr returns the address at which spokes reach a group's leader, or "" if this node leads. A node that knows no
 // leader may be partitioned from it, so it picks a node at random.
-func (h *Hub) leaderAddr(g *group) string {
+func (ms *membership) leaderAddr(g *group) string {
 	id := g.log.Leader().ID
-	if all, _, _ := h.members(); id == "" && len(all) > 0 {
-		id = all[int(h.deps.RandomBytes("redirect", 1)[0])%len(all)].ID
+	if all, _, _ := ms.members(); id == "" && len(all) > 0 {
+		id = all[int(ms.deps.RandomBytes("redirect", 1)[0])%len(all)].ID
 	}
-	if id == "" || id == h.self.ID {
+	if id == "" || id == ms.self.ID {
 		return ""
 	}
-	v, done := h.system.state.View()
+	v, done := ms.system.state.View()
 	defer done()
 	m, _ := system.GetMember(v, id)
 	return m.Addr

@@ -11,6 +11,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/config"
@@ -53,60 +54,80 @@ type served struct {
 
 // CreateNamespace creates an empty namespace and serves it.
 func (h *Hub) CreateNamespace(ctx context.Context, name string) error {
-	return h.createNamespace(ctx, system.Namespace{Info: namespace.Info{Name: name}}, chunk.Default())
+	return h.opener.create(ctx, system.Namespace{Info: namespace.Info{Name: name}}, chunk.Default())
 }
 
-// createNamespace creates a namespace of which n has the name, the tenant and the allotment.
-func (h *Hub) createNamespace(ctx context.Context, n system.Namespace, p chunk.Params) error {
+// namespaceOpener starts and stops namespaces, so that the servedSet follows the system group. At most one namespace of a
+// name runs at a time, and a removed one is never started again.
+type namespaceOpener struct {
+	*env
+	life       *lifetime
+	bucket     *hubBucket
+	cache      *bucketCache
+	sources    *importSources
+	system     *systemGroup
+	cluster    *membership
+	namespaces *servedSet
+	restores   *restoreLog
+	residency  *residencyGuard
+	audit      *accessAudit
+	allotter   *allotter
+
+	mu           sync.Mutex    // held while a namespace starts or stops
+	removalsSeen atomic.Uint64 // the number of removed namespaces that dropRemoved has dealt with
+}
+
+// create creates a namespace of which n has the name, the tenant and the allotment.
+func (o *namespaceOpener) create(ctx context.Context, n system.Namespace, p chunk.Params) error {
 	const op = "create namespace"
-	name, seed := n.Info.Name, h.deps.RandomBytes("namespace", 80)
+	name, seed := n.Info.Name, o.deps.RandomBytes("namespace", 80)
 	n.Info = namespace.Info{
 		ID: binary.BigEndian.Uint64(seed[64:]) | 1, Name: name, History: binary.BigEndian.Uint64(seed[72:]) | 1,
 		DigestKey: [32]byte(seed[:32]), HandleKey: [32]byte(seed[32:64]),
 		Chunking: namespace.Chunking{Algorithm: p.Algorithm, Min: p.Min, Mean: p.Mean, Max: p.Max},
 	}
-	if h.peers != nil {
-		n.First, _, _ = h.members()
+	if o.cluster.peers != nil {
+		n.First, _, _ = o.cluster.members()
 	}
 	c := system.Command{CreateNamespace: &n}
 	if n.Tenant != "" {
-		v, done, err := h.view(ctx)
+		v, done, err := o.system.view(ctx)
 		if err != nil {
 			return err
 		}
 		if c, err = confined(ctx, v, op, c); err == nil {
-			err = h.firstAllotment(v, op, &n)
+			err = o.allotter.firstAllotment(v, op, &n)
 		}
 		if done(); err != nil {
 			return err
 		}
 	}
-	if _, err := h.change(ctx, op, c); err != nil {
+	if _, err := o.system.change(ctx, op, c); err != nil {
 		return err
 	}
-	if err := h.serveAll(ctx); err != nil {
+	if err := o.serveAll(ctx); err != nil {
 		return err
 	}
-	s, err := h.namespace(name)
+	s, err := o.namespaces.get(name)
 	if err != nil {
 		return err
 	}
-	if err := s.initRoot(ctx, h.now()); err != nil || n.Bytes == 0 {
+	if err := s.initRoot(ctx, o.now()); err != nil || n.Bytes == 0 {
 		return err
 	}
-	return h.awaitAllotment(ctx, s)
+	return o.allotter.await(ctx, s)
 }
 
 // serveAll serves every namespace that the system group lists, and no other.
-func (h *Hub) serveAll(ctx context.Context) error {
-	if err := h.dropRemoved(); err != nil {
+func (o *namespaceOpener) serveAll(ctx context.Context) error {
+	if err := o.dropRemoved(); err != nil {
 		return fmt.Errorf("stop a removed namespace: %w", err)
 	}
-	v, done := h.system.state.View()
+	v, done := o.system.state.View()
 	all := slices.Collect(system.Namespaces(v))
 	done()
 	for _, n := range all {
-		if err := h.serve(ctx, n); err != nil {
+		if err := o.serve(ctx, n); err != nil {
 			return fmt.Errorf("namespace %s: %w", n.Info.Name, err)
 		}
 	}
@@ -114,23 +135,23 @@ func (h *Hub) serveAll(ctx context.Context) error {
 }
 
 // serve starts a namespace's group, pack store, engine and collector, unless they already run.
-func (h *Hub) serve(ctx context.Context, n system.Namespace) error {
-	h.opening.Lock()
-	defer h.opening.Unlock()
+func (o *namespaceOpener) serve(ctx context.Context, n system.Namespace) error {
+	o.mu.Lock()
+	defer o.mu.Unlock()
 	info := n.Info
-	if old, err := h.namespace(info.Name); err == nil {
+	if old, err := o.namespaces.get(info.Name); err == nil {
 		if old.localName == n.LocalName() {
 			return nil
 		}
 		return &fabric.Error{Op: "serve", Code: fabric.Unavailable, Err: errors.New("an earlier namespace of that name is being removed")}
 	}
-	v, done := h.system.state.View()
+	v, done := o.system.state.View()
 	removed := system.WasRemoved(v, n.LocalName()) // since the caller read n
-	h.useTenantKey(v, &n)
+	o.bucket.useTenantKey(v, &n)
 	if done(); removed {
 		return nil
 	}
-	all, err := h.dir.Dir("namespaces")
+	all, err := o.dir.Dir("namespaces")
 	if err != nil {
 		return err
 	}
@@ -139,49 +160,51 @@ func (h *Hub) serve(ctx context.Context, n system.Namespace) error {
 		return err
 	}
 	s := &served{info: info, localName: n.LocalName(), tenant: n.Tenant, totals: dirtotals.NewCounter()}
-	if s.group, err = h.openGroup(dir, "ns-"+s.localName, h.initialVoters(n.First), applyNamespace); err != nil {
+	if s.group, err = o.cluster.openGroup(dir, "ns-"+s.localName, o.cluster.initialVoters(n.First), applyNamespace); err != nil {
 		return err
 	}
-	if h.peers == nil {
-		if err := s.initRoot(ctx, h.now()); err != nil {
+	if o.cluster.peers == nil {
+		if err := s.initRoot(ctx, o.now()); err != nil {
 			return errors.Join(err, s.group.close())
 		}
-		if s.runs, err = beginRun(dir, run{randomID(h.deps.Host, "run"), s.group.state.Applied()}); err != nil {
+		if s.runs, err = beginRun(dir, run{randomID(o.deps.Host, "run"), s.group.state.Applied()}); err != nil {
 			return errors.Join(err, s.group.close())
 		}
 	}
 	hasher := chunk.New(info.DigestKey)
 	s.packs = pack.New(pack.Config{
-		Namespace: packPrefix(info), Incarnation: hex.EncodeToString(h.deps.RandomBytes("incarnation", 8)),
-		Writers: packWriters(h.cfg.Link),
+		Namespace: packPrefix(info), Incarnation: hex.EncodeToString(o.deps.RandomBytes("incarnation", 8)),
+		Writers: packWriters(o.cfg.Link),
 	}, pack.Deps{
-		Bucket: h.bucket, Index: hub.NewIndex(s.group.log.Anywhere(), s.group.state, h.deps.Now),
-		Hasher: hasher, Wall: h.deps.Now, Rand: h.deps.Rand("packs"), Cache: h.cacheOf(info.Name), NewestForm: h.newestForm,
+		Bucket: o.bucket.plain, Index: hub.NewIndex(s.group.log.Anywhere(), s.group.state, o.deps.Now),
+		Hasher: hasher, Wall: o.deps.Now, Rand: o.deps.Rand("packs"), Cache: o.cache.storeOf(info.Name), NewestForm: o.system.newestForm,
 	})
-	s.engine = hub.New(hub.Config{Rights: rights.Config{Lease: h.cfg.Lease.Duration}}, hub.Deps{
+	s.engine = hub.New(hub.Config{Rights: rights.Config{Lease: o.cfg.Lease.Duration}}, hub.Deps{
 		Log: s.group.log, Anywhere: s.group.log.Anywhere(), State: s.group.state, Packs: packStore{s.packs},
-		Source: h.source, Hasher: hasher, Applied: func(c *namespace.Command, r *namespace.Result) { h.recordSettings(info, c, r) },
-		Applying: func(v kv.View, c *namespace.Command) func(*namespace.Result) { return h.watchLostNames(info, v, c) },
-		Boot:     h.deps.Boot, Wall: h.deps.Wall, Rand: h.deps.Rand("sessions"), Slog: h.slog.With("namespace", info.Name),
+		Source: o.sources.get, Hasher: hasher,
+		Applied: func(c *namespace.Command, r *namespace.Result) { o.restores.recordSettings(info, c, r) },
+		Applying: func(v kv.View, c *namespace.Command) func(*namespace.Result) {
+			return o.restores.watchLostNames(info, v, c)
+		},
+		Boot: o.deps.Boot, Wall: o.deps.Wall, Rand: o.deps.Rand("sessions"), Slog: o.slog.With("namespace", info.Name),
 	})
-	s.ctx, s.stop = context.WithCancelCause(h.ctx)
-	if err := h.startCollector(s, dir); err != nil {
+	s.ctx, s.stop = context.WithCancelCause(o.life.ctx)
+	if err := o.startCollector(s, dir); err != nil {
 		s.stop(err)
 		s.group.close()
 		return err
 	}
 	s.done.Go(func() { s.packs.Run(s.ctx) })
 	s.done.Go(func() { s.engine.Run(s.ctx) })
-	s.done.Go(func() { (&grantEnforcer{h: h, n: s}).run(s.ctx) })
+	enforcer := &grantEnforcer{env: o.env, system: o.system, residency: o.residency, n: s}
+	s.done.Go(func() { enforcer.run(s.ctx) })
 	if s.tenant != "" {
-		s.done.Go(func() { h.keepAllotment(s.ctx, s) })
+		s.done.Go(func() { o.allotter.keep(s.ctx, s) })
 	}
-	s.done.Go(func() { h.expireAccesses(s) })
+	s.done.Go(func() { o.audit.expire(s) })
 	s.done.Go(func() { s.totals.Run(s.ctx, s.group.state) })
-	h.done.Go(s.done.Wait)
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.served[info.Name] = s
+	o.life.done.Go(s.done.Wait)
+	o.namespaces.add(s)
 	return nil
 }
 
@@ -206,27 +229,46 @@ func (s *served) hasRoot() bool {
 	return ok
 }
 
-// namespace returns a served namespace, or NotExist.
-func (h *Hub) namespace(name string) (*served, error) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if s := h.served[name]; s != nil {
+// servedSet holds the namespaces that this node serves. Only the namespaceOpener changes it: a namespace is added once it
+// runs, and removed before it is stopped.
+type servedSet struct {
+	mu     sync.Mutex // guards byName; never held during I/O
+	byName map[string]*served
+}
+
+func (set *servedSet) add(s *served) {
+	set.mu.Lock()
+	defer set.mu.Unlock()
+	set.byName[s.info.Name] = s
+}
+
+func (set *servedSet) remove(name string) {
+	set.mu.Lock()
+	defer set.mu.Unlock()
+	delete(set.byName, name)
+}
+
+// get returns a served namespace, or NotExist.
+func (set *servedSet) get(name string) (*served, error) {
+	set.mu.Lock()
+	defer set.mu.Unlock()
+	if s := set.byName[name]; s != nil {
 		return s, nil
 	}
 	return nil, &fabric.Error{Op: "namespace " + name, Code: fabric.NotExist}
 }
 
-// allServed returns the served namespaces, sorted by name.
-func (h *Hub) allServed() []*served {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return slices.SortedFunc(maps.Values(h.served), func(a, b *served) int { return cmp.Compare(a.info.Name, b.info.Name) })
+// all returns the served namespaces, sorted by name.
+func (set *servedSet) all() []*served {
+	set.mu.Lock()
+	defer set.mu.Unlock()
+	return slices.SortedFunc(maps.Values(set.byName), func(a, b *served) int { return cmp.Compare(a.info.Name, b.info.Name) })
 }
 
 // proposeToAll commits an op in each namespace.
-func (h *Hub) proposeToAll(ctx context.Context, op namespace.Op) error {
-	c := namespace.Command{Wall: h.now(), Ops: []namespace.Op{op}}
-	for _, s := range h.allServed() {
+func (set *servedSet) proposeToAll(ctx context.Context, now fabric.Time, op namespace.Op) error {
+	c := namespace.Command{Wall: now, Ops: []namespace.Op{op}}
+	for _, s := range set.all() {
 		if err := s.whileServed(ctx, func(ctx context.Context) error {
 			_, err := s.group.propose(ctx, namespace.AppendCommand(nil, &c))
 			return err
@@ -280,7 +322,7 @@ func (p packStore) Fetch(ctx context.Context, c storage.Class, refs []storage.Re
 
 // Engine returns the engine of a namespace that this node serves.
 func (h *Hub) Engine(name string) (*hub.Namespace, error) {
-	s, err := h.namespace(name)
+	s, err := h.namespaces.get(name)
 	if err != nil {
 		return nil, err
 	}

@@ -22,6 +22,7 @@ var thisMachine = machine.Host(slog.New(slog.DiscardHandler))
 // testNode is a hub node with its colocated spoke, or a spoke node, as a process runs them, without front ends.
 type testNode struct {
 	Admin
+	hub    *Hub // nil at a spoke
 	cfg    config.Config
 	spoke  *spokenode.Node
 	remote *spokenode.Remote // nil at a hub
@@ -94,6 +95,7 @@ func (n *testNode) openHub(ctx context.Context) error {
 		}
 		return n.spoke.Serve(ctx, site)
 	}
+	n.hub = h
 	if n.Admin = h.Admin(n.refresh); h.Replicated() {
 		return nil
 	}

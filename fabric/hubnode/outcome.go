@@ -8,12 +8,12 @@ import (
 )
 
 // Outcome implements ops.Node.
-func (a Admin) Outcome(ctx context.Context, id fabric.OpID) (namespace.Outcome, error) {
+func (a treeAdmin) Outcome(ctx context.Context, id fabric.OpID) (namespace.Outcome, error) {
 	name, from, err := namespace.ParseOpID(id)
 	if err != nil {
 		return namespace.Outcome{}, err
 	}
-	s, err := a.syncedNamespace(ctx, "outcome", name)
+	s, err := a.find.synced(ctx, "outcome", name)
 	if err != nil {
 		return namespace.Outcome{}, err
 	}

@@ -105,22 +105,22 @@ func exists(ctx context.Context, b storage.Bucket, key string) (bool, error) {
 	return err == nil, err
 }
 
-// ownBucket opens the bucket and verifies that it is this hub's and can be decrypted. Only a new hub claims a bucket.
-func (h *Hub) ownBucket(ctx context.Context) error {
-	raw, err := h.deps.OpenBucket(ctx, h.cfg.Bucket)
+// open opens the bucket and verifies that it is this hub's and can be decrypted. Only a new hub claims a bucket.
+func (b *hubBucket) open(ctx context.Context, joined bool) error {
+	raw, err := b.deps.OpenBucket(ctx, b.cfg.Bucket)
 	if err != nil {
 		return err
 	}
 	t := &ownedBucket{Bucket: raw}
-	if t.cluster, err = h.clusterID(); err != nil {
+	if t.cluster, err = b.clusterID(); err != nil {
 		return err
 	}
-	if t.generation, err = readGeneration(h.dir); err != nil {
+	if t.generation, err = readGeneration(b.dir); err != nil {
 		return err
 	}
-	h.ownedBucket, h.stored = t, newCountingBucket(t, h.deps.Meter, h.slog)
-	_, err = h.dir.Stat("system")
-	isNew := err != nil && !h.self.Joined
+	b.owned, b.stored = t, newCountingBucket(t, b.deps.Meter, b.slog)
+	_, err = b.dir.Stat("system")
+	isNew := err != nil && !joined
 	claimed, err := exists(ctx, raw, pack.OwnerKey)
 	if err != nil {
 		return err
@@ -130,22 +130,22 @@ func (h *Hub) ownBucket(ctx context.Context) error {
 			return err
 		}
 	}
-	if !h.cfg.Bucket.AllowOverwrites {
+	if !b.cfg.Bucket.AllowOverwrites {
 		if err := checkConditionalWrites(ctx, raw); errors.Is(err, errOverwrites) || err != nil && !claimed {
 			return err
 		} else if err != nil { // a full bucket can still be read
-			h.slog.Warn("cannot test the bucket's conditional writes", "err", err)
+			b.slog.Warn("cannot test the bucket's conditional writes", "err", err)
 		}
 	}
 	if !claimed {
-		if err := initEncryption(ctx, h.cfg.Encryption, h.stored, h.deps.Host); err != nil {
+		if err := initEncryption(ctx, b.cfg.Encryption, b.stored, b.deps.Host); err != nil {
 			return err
 		}
-		if err := pack.Own(ctx, h.stored, "", t.cluster); err != nil {
+		if err := pack.Own(ctx, b.stored, "", t.cluster); err != nil {
 			return err
 		}
 	}
-	h.bucket, err = unlockBucket(ctx, h.cfg.Encryption, h.stored, h.deps.Host)
+	b.plain, err = unlockBucket(ctx, b.cfg.Encryption, b.stored, b.deps.Host)
 	return err
 }
 
@@ -169,10 +169,10 @@ func checkConditionalWrites(ctx context.Context, b storage.Bucket) error {
 	}
 }
 
-// watchBucket answers restores that ask whether a hub is running. It returns an error if a restore has taken over
+// watch answers restores that ask whether a hub is running. It returns an error if a restore has taken over
 // anyway, which can happen while this node cannot reach the bucket. A failed request is retried in the next round.
-func (h *Hub) watchBucket(ctx context.Context) error {
-	t := h.ownedBucket
+func (b *hubBucket) watch(ctx context.Context) error {
+	t := b.owned
 	for {
 		if superseded, _ := t.superseded(ctx); superseded {
 			return t.errSuperseded()
@@ -268,14 +268,14 @@ func offerProbe(ctx context.Context, cfg config.Bucket, dir disk.Dir, h host.Hos
 }
 
 // findProbe checks the object of a node that wants to join. Nodes of older releases offer none.
-func (h *Hub) findProbe(ctx context.Context, key string) error {
+func (b *hubBucket) findProbe(ctx context.Context, key string) error {
 	if key == "" {
 		return nil
 	}
 	if !strings.HasPrefix(key, probePrefix) || strings.Count(key, "/") != 1 {
 		return &fabric.Error{Op: "join hub", Code: fabric.Invalid}
 	}
-	found, err := exists(ctx, h.stored, key)
+	found, err := exists(ctx, b.stored, key)
 	switch {
 	case err != nil:
 		return &fabric.Error{Op: "join hub", Code: fabric.Unavailable, Err: err}

@@ -47,7 +47,7 @@ func TestAHubRefusesABucketThatItHasNotUsed(t *testing.T) {
 	cfg := hubOn(t, "path = %q", t.TempDir())
 	o := operate(t, cfg)
 	must(t, os.Remove(filepath.Join(cfg.Bucket.Path, "OWNER")))
-	if err := o.hub.stored.Delete(t.Context(), "any"); !errors.Is(err, storage.ErrDenied) {
+	if err := o.hub.bucket.stored.Delete(t.Context(), "any"); !errors.Is(err, storage.ErrDenied) {
 		t.Errorf("a delete without ownership: %v", err)
 	}
 	o.stop()
@@ -105,7 +105,7 @@ func TestRestoreBesideALiveHub(t *testing.T) {
 		t.Fatalf("restore beside a live hub: %v", err)
 	}
 	for key := range o.objects("main-") {
-		must(t, o.hub.stored.Delete(t.Context(), key))
+		must(t, o.hub.bucket.stored.Delete(t.Context(), key))
 	}
 	if _, found, err := VerifyBackup(t.Context(), drill, "", thisMachine); err != nil || len(found) == 0 {
 		t.Errorf("missing packs were not found: %v", err)

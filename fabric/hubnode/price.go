@@ -8,11 +8,8 @@ import (
 )
 
 // EgressPrice implements ops.Node.
-func (a Admin) EgressPrice(ctx context.Context) (admin.EgressPrice, error) {
-	if err := a.onlyHub("get the egress price"); err != nil {
-		return admin.EgressPrice{}, err
-	}
-	v, done, err := a.hub.view(ctx)
+func (a clusterAdmin) EgressPrice(ctx context.Context) (admin.EgressPrice, error) {
+	v, done, err := a.view(ctx, "get the egress price")
 	if err != nil {
 		return admin.EgressPrice{}, err
 	}
@@ -21,11 +18,11 @@ func (a Admin) EgressPrice(ctx context.Context) (admin.EgressPrice, error) {
 }
 
 // SetEgressPrice implements ops.Node.
-func (a Admin) SetEgressPrice(ctx context.Context, p admin.EgressPrice) error {
+func (a clusterAdmin) SetEgressPrice(ctx context.Context, p admin.EgressPrice) error {
 	const op = "set the egress price"
 	if err := a.onlyHub(op); err != nil {
 		return err
 	}
-	_, err := a.hub.change(ctx, op, system.Command{SetEgressPrice: new(system.EgressPrice(p))})
+	_, err := a.system.change(ctx, op, system.Command{SetEgressPrice: new(system.EgressPrice(p))})
 	return err
 }

@@ -11,8 +11,8 @@ import (
 )
 
 // Quotas implements ops.Node.
-func (a Admin) Quotas(ctx context.Context, ns string) ([]admin.Quota, error) {
-	s, err := a.syncedNamespace(ctx, "list quotas", ns)
+func (a treeAdmin) Quotas(ctx context.Context, ns string) ([]admin.Quota, error) {
+	s, err := a.find.synced(ctx, "list quotas", ns)
 	if err != nil {
 		return nil, err
 	}
@@ -35,8 +35,8 @@ func (a Admin) Quotas(ctx context.Context, ns string) ([]admin.Quota, error) {
 }
 
 // SetQuota implements ops.Node.
-func (a Admin) SetQuota(ctx context.Context, q admin.Quota) error {
-	s, err := a.leadingNamespace(ctx, "set quota", q.Namespace)
+func (a treeAdmin) SetQuota(ctx context.Context, q admin.Quota) error {
+	s, err := a.find.leading(ctx, "set quota", q.Namespace)
 	if err != nil {
 		return err
 	}
@@ -45,14 +45,14 @@ func (a Admin) SetQuota(ctx context.Context, q admin.Quota) error {
 		return err
 	}
 	path := cleanPath(q.Path)
-	return a.hub.changeQuota(ctx, s, dir, q.Bytes, func() error {
+	return a.allotter.changeQuota(ctx, s, dir, q.Bytes, func() error {
 		return withOp("quota of "+path, s.engine.SetQuota(ctx, &namespace.SetQuota{Dir: dir, Path: path, Bytes: q.Bytes, Inodes: q.Inodes}))
 	})
 }
 
 // RemoveQuota implements ops.Node.
-func (a Admin) RemoveQuota(ctx context.Context, q admin.Quota) error {
-	s, err := a.leadingNamespace(ctx, "remove quota", q.Namespace)
+func (a treeAdmin) RemoveQuota(ctx context.Context, q admin.Quota) error {
+	s, err := a.find.leading(ctx, "remove quota", q.Namespace)
 	if err != nil {
 		return err
 	}
@@ -62,15 +62,15 @@ func (a Admin) RemoveQuota(ctx context.Context, q admin.Quota) error {
 	} else if err != nil {
 		return err
 	}
-	return a.hub.changeQuota(ctx, s, dir, 0, func() error { return withOp("quota of "+q.Path, s.engine.DropQuota(ctx, dir)) })
+	return a.allotter.changeQuota(ctx, s, dir, 0, func() error { return withOp("quota of "+q.Path, s.engine.DropQuota(ctx, dir)) })
 }
 
 // changeQuota makes a change that limits a directory to bytes, within the limit of the namespace's tenant.
-func (h *Hub) changeQuota(ctx context.Context, s *served, dir fabric.Ino, bytes int64, change func() error) error {
+func (al *allotter) changeQuota(ctx context.Context, s *served, dir fabric.Ino, bytes int64, change func() error) error {
 	if s.tenant == "" || dir != fabric.RootIno {
 		return change()
 	}
-	return h.allot(ctx, s, bytes, change)
+	return al.allot(ctx, s, bytes, change)
 }
 
 func cleanPath(path string) string { return "/" + strings.Join(fsutil.Split(path), "/") }

@@ -27,7 +27,7 @@ func TestAQuotaOutlivesItsPath(t *testing.T) {
 	must(t, err)
 	must(t, fs.Sync(ctx, fs.Root()))
 	must(t, h.RemoveQuota(ctx, admin.Quota{Namespace: "main", Path: "renamed"}))
-	s, err := h.hub.namespace("main")
+	s, err := h.hub.namespaces.get("main")
 	must(t, err)
 	v, done := s.group.state.View()
 	defer done()

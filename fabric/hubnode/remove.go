@@ -20,29 +20,29 @@ import (
 const purgeWorkers = 16
 
 // Namespaces implements ops.Node.
-func (a Admin) Namespaces(ctx context.Context) ([]admin.NamespaceInfo, error) {
-	all, err := list(ctx, a, "list namespaces", func(v kv.View) func(func(system.Namespace) bool) { return system.Namespaces(v) })
+func (a namespaceAdmin) Namespaces(ctx context.Context) ([]admin.NamespaceInfo, error) {
+	all, err := list(ctx, a.adminBase, "list namespaces", system.Namespaces)
 	out := make([]admin.NamespaceInfo, len(all))
 	for i, n := range all {
 		out[i] = admin.NamespaceInfo{Name: n.Info.Name, ID: fmt.Sprintf("%016x", n.Info.ID), Prefix: packPrefix(n.Info) + "/"}
 		out[i].ChunkSize, out[i].Tenant = int64(n.Info.Chunking.Mean), n.Tenant
-		if s, err := a.hub.namespace(n.Info.Name); err == nil && s.info.ID == n.Info.ID {
+		if s, err := a.namespaces.get(n.Info.Name); err == nil && s.info.ID == n.Info.ID {
 			v, done := s.group.state.View()
 			out[i].Bytes, out[i].Files = namespace.Used(v)
 			done()
-			out[i].Leader = a.hub.nameOf(s.group.log.Leader().ID)
+			out[i].Leader = a.cluster.nameOf(s.group.log.Leader().ID)
 		}
 	}
 	return out, err
 }
 
 // RemoveNamespace implements ops.Node. The other hub nodes stop the namespace when they see the change.
-func (a Admin) RemoveNamespace(ctx context.Context, r admin.NamespaceRemoval) (out admin.RemovedNamespace, err error) {
-	op, h := "remove namespace "+r.Name, a.hub
+func (a namespaceAdmin) RemoveNamespace(ctx context.Context, r admin.NamespaceRemoval) (out admin.RemovedNamespace, err error) {
+	op := "remove namespace " + r.Name
 	if err := a.onlyHub(op); err != nil {
 		return out, err
 	}
-	n, err := h.namespaceRecord(ctx, r.Name)
+	n, err := a.system.namespaceRecord(ctx, r.Name)
 	if err != nil {
 		return out, err
 	}
@@ -53,20 +53,20 @@ func (a Admin) RemoveNamespace(ctx context.Context, r admin.NamespaceRemoval) (o
 		}
 	}
 	c := system.Command{RemoveNamespace: &system.Removal{Name: r.Name, ID: n.Info.ID, Force: r.Force}}
-	if _, err := h.change(ctx, op, c); err != nil {
+	if _, err := a.system.change(ctx, op, c); err != nil {
 		return out, err
 	}
-	ctx = h.ctx // the removal has taken effect, so finish it even if the caller has gone
+	ctx = a.life.ctx // the removal has taken effect, so finish it even if the caller has gone
 	out = admin.RemovedNamespace{Prefix: packPrefix(n.Info) + "/", Purged: r.Purge}
-	err = cmp.Or(h.serveAll(ctx), h.refresh(ctx))
+	err = cmp.Or(a.opener.serveAll(ctx), a.colocated.refresh(ctx))
 	if err == nil && r.Purge { // a restore must not bring back a namespace whose content is gone
-		err = h.recordAccessChange(ctx, c)
+		err = a.restores.recordAccessChange(ctx, c)
 	}
 	if err == nil && barred {
 		out.Purging, err = a.discardEverywhere(ctx, op, &n)
 	}
 	if err == nil {
-		err = h.sweep(ctx, &out)
+		err = a.bucket.sweep(ctx, &out)
 	}
 	if err != nil {
 		return out, fmt.Errorf("namespace %s was removed, but objects may remain under %s in the bucket: %w", r.Name, out.Prefix, err)
@@ -75,8 +75,8 @@ func (a Admin) RemoveNamespace(ctx context.Context, r admin.NamespaceRemoval) (o
 }
 
 // namespaceRecord reads a namespace from the system group.
-func (h *Hub) namespaceRecord(ctx context.Context, name string) (system.Namespace, error) {
-	v, done, err := h.view(ctx)
+func (sg *systemGroup) namespaceRecord(ctx context.Context, name string) (system.Namespace, error) {
+	v, done, err := sg.view(ctx)
 	if err != nil {
 		return system.Namespace{}, err
 	}
@@ -89,16 +89,16 @@ func (h *Hub) namespaceRecord(ctx context.Context, name string) (system.Namespac
 }
 
 // sweep counts the objects of a removed namespace, and deletes them if it is to be purged.
-func (h *Hub) sweep(ctx context.Context, r *admin.RemovedNamespace) error {
+func (b *hubBucket) sweep(ctx context.Context, r *admin.RemovedNamespace) error {
 	deletes, ctx := errgroup.WithContext(ctx)
 	deletes.SetLimit(purgeWorkers)
-	for o, err := range h.stored.List(ctx, r.Prefix, "") {
+	for o, err := range b.stored.List(ctx, r.Prefix, "") {
 		if err != nil {
 			return cmp.Or(deletes.Wait(), err)
 		}
 		r.Objects, r.Bytes = r.Objects+1, r.Bytes+o.Size
 		if r.Purged {
-			deletes.Go(func() error { return h.stored.Delete(ctx, o.Key) })
+			deletes.Go(func() error { return b.stored.Delete(ctx, o.Key) })
 		}
 	}
 	return deletes.Wait()
@@ -106,56 +106,55 @@ func (h *Hub) sweep(ctx context.Context, r *admin.RemovedNamespace) error {
 
 // dropRemoved stops the namespaces that were removed and deletes their directories, including those left from before
 // this node started.
-func (h *Hub) dropRemoved() error {
-	v, done := h.system.state.View()
+func (o *namespaceOpener) dropRemoved() error {
+	v, done := o.system.state.View()
 	defer done()
 	count := system.GetRemovals(v).Count
-	if count == h.removalsSeen.Load() {
+	if count == o.removalsSeen.Load() {
 		return nil
 	}
-	h.opening.Lock()
-	defer h.opening.Unlock()
+	o.mu.Lock()
+	defer o.mu.Unlock()
 	var errs []error
-	for _, s := range h.allServed() {
+	for _, s := range o.namespaces.all() {
 		if system.WasRemoved(v, s.localName) {
-			errs = append(errs, h.stopServingLocked(s))
+			errs = append(errs, o.stopServingLocked(s))
 		}
 	}
-	all, err := h.dir.Dir("namespaces")
+	all, err := o.dir.Dir("namespaces")
 	if err != nil {
 		return err
 	}
 	entries, err := all.List()
 	for _, e := range entries {
 		if system.WasRemoved(v, e.Name) {
-			h.purgeCacheLocked(e.Name)
+			o.cache.purge(e.Name)
 			errs = append(errs, all.RemoveAll(e.Name))
 		}
 	}
 	if err = errors.Join(append(errs, err)...); err == nil {
-		h.removalsSeen.Store(count)
+		o.removalsSeen.Store(count)
 	}
 	return err
 }
 
-// purgeCacheLocked deletes what this node has cached of a removed namespace, unless a new one already uses that name. The
-// caller holds h.opening.
-func (h *Hub) purgeCacheLocked(localName string) {
+// purge deletes what this node has cached of a removed namespace, unless a new one already uses that name.
+func (c *bucketCache) purge(localName string) {
 	name, _, _ := strings.Cut(localName, ".")
-	if h.cache == nil || h.cacheStores[name] != nil {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.disks == nil || c.stores[name] != nil {
 		return
 	}
-	if err := h.cache.Purge(name); err != nil {
-		h.slog.Error("cannot delete the cache of a removed namespace", "namespace", name, "err", err)
+	if err := c.disks.Purge(name); err != nil {
+		c.slog.Error("cannot delete the cache of a removed namespace", "namespace", name, "err", err)
 	}
 }
 
-// stopServingLocked ends a namespace's sessions and closes its group. The caller holds h.opening.
-func (h *Hub) stopServingLocked(s *served) error {
+// stopServingLocked ends a namespace's sessions and closes its group. The caller holds o.mu.
+func (o *namespaceOpener) stopServingLocked(s *served) error {
 	name := s.info.Name
-	h.mu.Lock()
-	delete(h.served, name)
-	h.mu.Unlock()
+	o.namespaces.remove(name)
 	s.stop(errRemoved)
 	s.done.Wait()
 	err := s.group.log.Close()
@@ -165,12 +164,8 @@ func (h *Hub) stopServingLocked(s *served) error {
 	if replica, ok := s.group.state.(interface{ Retire() }); ok {
 		replica.Retire() // calls of its sessions may still be in flight
 	}
-	err = errors.Join(err, s.group.state.Close())
-	if store := h.cacheStores[name]; store != nil {
-		delete(h.cacheStores, name)
-		err = errors.Join(err, store.Close())
-	}
-	h.slog.Info("namespace removed", "namespace", name, "objects", packPrefix(s.info)+"/")
+	err = errors.Join(err, s.group.state.Close(), o.cache.closeStore(name))
+	o.slog.Info("namespace removed", "namespace", name, "objects", packPrefix(s.info)+"/")
 	return err
 }
 

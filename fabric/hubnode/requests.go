@@ -146,7 +146,7 @@ func (c *countingBucket) List(ctx context.Context, prefix, after string) iter.Se
 
 // Requests returns the number of requests that the hub has made to its bucket since it started.
 func (h *Hub) Requests() admin.Requests {
-	c := h.stored
+	c := h.bucket.stored
 	return admin.Requests{Puts: c.puts.Load(), Gets: c.gets.Load(), Heads: c.heads.Load(), Deletes: c.deletes.Load(), Lists: c.lists.Load(),
 		Fault: c.fault()}
 }

@@ -46,19 +46,31 @@ type verdicts struct {
 }
 
 // Refuses implements wire.Guard.
-func (g rpcHandler) Refuses(p identity.Peer, ns string) error { return g.h.verdict(nodeName(p), ns) }
+func (g rpcHandler) Refuses(p identity.Peer, ns string) error {
+	return g.h.residency.verdict(nodeName(p), ns)
+}
+
+// residencyGuard decides which spoke nodes may have a namespace. From fabric.VersionGovernance on, it records a node as a
+// holder before the node gets a session.
+type residencyGuard struct {
+	*env
+	system   *systemGroup
+	restores *restoreLog
+
+	verdicts verdicts
+}
 
 // verdict returns Denied if this node's replica says that a node is revoked, or barred from a namespace.
-func (h *Hub) verdict(n system.NodeName, ns string) error {
-	c, at := &h.verdicts, system.Place{Namespace: ns, NodeName: n}
+func (rg *residencyGuard) verdict(n system.NodeName, ns string) error {
+	c, at := &rg.verdicts, system.Place{Namespace: ns, NodeName: n}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if index := h.system.state.Applied(); c.known == nil || index != c.index || len(c.known) >= maxVerdicts {
+	if index := rg.system.state.Applied(); c.known == nil || index != c.index || len(c.known) >= maxVerdicts {
 		c.index, c.known = index, map[system.Place]error{}
 	}
 	err, ok := c.known[at]
 	if !ok {
-		v, done := h.system.state.View()
+		v, done := rg.system.state.View()
 		defer done()
 		err = refuseRevoked(v, n)
 		if s, joined := system.GetSpoke(v, n.Spoke); err == nil && joined && system.Barred(v, ns, &s) {
@@ -77,8 +89,8 @@ func refuseRevoked(v kv.View, name system.NodeName) error {
 }
 
 // barred reports whether a spoke has had a namespace that it is now barred from.
-func (h *Hub) barred(spoke, ns string) bool {
-	v, done := h.system.state.View()
+func (rg *residencyGuard) barred(spoke, ns string) bool {
+	v, done := rg.system.state.View()
 	defer done()
 	r, _ := system.GetRule(v, ns)
 	p, _ := system.GetPlacement(v, r.ID, spoke)
@@ -86,8 +98,8 @@ func (h *Hub) barred(spoke, ns string) bool {
 }
 
 // purging reports whether the hub waits for a node to confirm the purge of a namespace that it has had.
-func (h *Hub) purging(node system.NodeName, ns string) bool {
-	v, done := h.system.state.View()
+func (rg *residencyGuard) purging(node system.NodeName, ns string) bool {
+	v, done := rg.system.state.View()
 	defer done()
 	r, _ := system.GetRule(v, ns)
 	s, _ := system.GetSpoke(v, node.Spoke)
@@ -105,24 +117,24 @@ func barredAnywhere(v kv.View, s *system.Spoke) bool {
 	return false
 }
 
-// note commits a record that a spoke's call has caused. It also copies it to the bucket for restores, but the spoke does
+// record commits a record that a spoke's call has caused. It also copies it to the bucket for restores, but the spoke does
 // not depend on that.
-func (h *Hub) note(ctx context.Context, op string, change system.ResidencyChange) error {
-	c := system.Command{Wall: h.now(), Residency: &change}
-	if _, err := h.change(ctx, op, c); err != nil {
+func (rg *residencyGuard) record(ctx context.Context, op string, change system.ResidencyChange) error {
+	c := system.Command{Wall: rg.now(), Residency: &change}
+	if _, err := rg.system.change(ctx, op, c); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, historyTime)
 	defer cancel()
-	if err := h.recordAccessChange(ctx, c); err != nil {
-		h.slog.Warn("cannot copy a record to the bucket", "of", op, "err", err)
+	if err := rg.restores.recordAccessChange(ctx, c); err != nil {
+		rg.slog.Warn("cannot copy a record to the bucket", "of", op, "err", err)
 	}
 	return nil
 }
 
 // recordHolder records that a node gets a namespace, unless that is known or the cluster version is too old for it.
-func (h *Hub) recordHolder(ctx context.Context, n *served, node system.NodeName) error {
-	v, done := h.system.state.View()
+func (rg *residencyGuard) recordHolder(ctx context.Context, n *served, node system.NodeName) error {
+	v, done := rg.system.state.View()
 	holder, known := system.GetHolder(v, n.info.ID, node)
 	needed := system.Level(v) >= fabric.VersionGovernance && node.Spoke != system.HomeSpoke &&
 		(!known || holder.Settled() || holder.Remains != system.Remains{})
@@ -130,24 +142,24 @@ func (h *Hub) recordHolder(ctx context.Context, n *served, node system.NodeName)
 		return nil
 	}
 	at := system.Place{Namespace: n.info.Name, ID: n.info.ID, NodeName: node}
-	if err := h.note(ctx, "record where a namespace goes", system.ResidencyChange{Hold: &at}); err != nil {
+	if err := rg.record(ctx, "record where a namespace goes", system.ResidencyChange{Hold: &at}); err != nil {
 		return err
 	}
-	return h.verdict(node, n.info.Name) // the rule may have come first
+	return rg.verdict(node, n.info.Name) // the rule may have come first
 }
 
 // recordSessions records the nodes whose sessions are older than the records.
-func (h *Hub) recordSessions(ctx context.Context, n *served) error {
-	if h.clusterVersion() < fabric.VersionGovernance {
+func (rg *residencyGuard) recordSessions(ctx context.Context, n *served) error {
+	if rg.system.clusterVersion() < fabric.VersionGovernance {
 		return nil
 	}
-	for _, s := range h.remoteSessions(n) {
-		v, done := h.system.state.View()
+	for _, s := range rg.system.remoteSessions(n) {
+		v, done := rg.system.state.View()
 		_, known := system.GetHolder(v, n.info.ID, parseNodeName(s.Node))
 		if done(); known {
 			continue
 		}
-		if err := h.recordHolder(ctx, n, parseNodeName(s.Node)); err != nil && fabric.CodeOf(err) != fabric.Denied {
+		if err := rg.recordHolder(ctx, n, parseNodeName(s.Node)); err != nil && fabric.CodeOf(err) != fabric.Denied {
 			return err
 		}
 	}
@@ -155,8 +167,8 @@ func (h *Hub) recordSessions(ctx context.Context, n *served) error {
 }
 
 // releasePurged releases the files that are held for a barred node which has no journal any more, or was written off.
-func (h *Hub) releasePurged(ctx context.Context, n *served) error {
-	sys, doneSys := h.system.state.View()
+func (rg *residencyGuard) releasePurged(ctx context.Context, n *served) error {
+	sys, doneSys := rg.system.state.View()
 	if _, ok := system.GetRule(sys, n.info.Name); !ok {
 		doneSys()
 		return nil
@@ -180,23 +192,23 @@ func (h *Hub) releasePurged(ctx context.Context, n *served) error {
 
 // Purges implements wire.Disks. It answers revoked spokes too, and names only namespaces that the spoke knows of.
 func (g rpcHandler) Purges(ctx context.Context, p identity.Peer, r wire.PurgeRequest) ([]wire.PurgeOrder, error) {
-	v, done, err := g.h.view(ctx)
+	v, done, err := g.h.system.view(ctx)
 	if err != nil {
-		return nil, g.redirect(g.h.system, err)
+		return nil, g.redirect(g.h.system.group, err)
 	}
 	changes := purgeChanges(v, nodeName(p), r)
 	done()
 	for _, c := range changes {
-		if err := g.h.note(ctx, "record a purge", c); err != nil {
-			return nil, g.redirect(g.h.system, err)
+		if err := g.h.residency.record(ctx, "record a purge", c); err != nil {
+			return nil, g.redirect(g.h.system.group, err)
 		}
 		if c.Report != nil && c.Report.Remains == (system.Remains{}) {
 			g.h.slog.Info("a node has confirmed a purge", "node", p.SessionName(),
 				"namespace", c.Report.Namespace, "discarded_files", c.Report.Discarded)
 		}
 	}
-	if v, done, err = g.h.view(ctx); err != nil {
-		return nil, g.redirect(g.h.system, err)
+	if v, done, err = g.h.system.view(ctx); err != nil {
+		return nil, g.redirect(g.h.system.group, err)
 	}
 	defer done()
 	return purgeOrders(v, nodeName(p)), nil

@@ -18,21 +18,21 @@ import (
 // publishTime is how long nodes that are about to be barred may take to publish their writes.
 const publishTime = 10 * time.Second
 
-// view is Hub.view for an operation that a spoke refuses.
-func (a Admin) view(ctx context.Context, op string) (kv.View, func(), error) {
+// view is systemGroup.view for an operation that a spoke refuses.
+func (a adminBase) view(ctx context.Context, op string) (kv.View, func(), error) {
 	if err := a.onlyHub(op); err != nil {
 		return nil, nil, err
 	}
-	return a.hub.view(ctx)
+	return a.system.view(ctx)
 }
 
 // changeResidency commits an operator's change, and records it for restores.
-func (a Admin) changeResidency(ctx context.Context, op string, change system.ResidencyChange) error {
-	c := system.Command{Wall: a.hub.now(), Residency: &change}
-	if _, err := a.hub.change(ctx, op, c); err != nil {
+func (a committer) changeResidency(ctx context.Context, op string, change system.ResidencyChange) error {
+	c := system.Command{Wall: a.now(), Residency: &change}
+	if _, err := a.system.change(ctx, op, c); err != nil {
 		return err
 	}
-	return a.hub.recordAccessChange(a.hub.ctx, c) // it has taken effect, even if the caller has gone
+	return a.restores.recordAccessChange(a.life.ctx, c) // it has taken effect, even if the caller has gone
 }
 
 // namespaceID returns the ID of a namespace, or of a removed one that had a rule.
@@ -45,8 +45,17 @@ func namespaceID(v kv.View, name string) (uint64, error) {
 	return 0, &fabric.Error{Op: fmt.Sprintf("namespace %.80q", name), Code: fabric.NotExist}
 }
 
+// residencyAdmin administers residency rules, purges and the revocation of single nodes.
+type residencyAdmin struct {
+	adminBase
+	commit     committer
+	residency  *residencyGuard
+	namespaces *servedSet
+	nodeLinks  *nodeLinks
+}
+
 // SetResidency implements ops.Node.
-func (a Admin) SetResidency(ctx context.Context, r admin.ResidencySetting) (e admin.ResidencyEffect, err error) {
+func (a residencyAdmin) SetResidency(ctx context.Context, r admin.ResidencySetting) (e admin.ResidencyEffect, err error) {
 	const op = "set the residency rule"
 	if err := r.Rule.Check(); err != nil {
 		return e, &fabric.Error{Op: op, Code: fabric.Invalid, Err: err}
@@ -72,7 +81,7 @@ func (a Admin) SetResidency(ctx context.Context, r admin.ResidencySetting) (e ad
 }
 
 // SetLabels implements ops.Node.
-func (a Admin) SetLabels(ctx context.Context, l admin.LabelSetting) (e admin.ResidencyEffect, err error) {
+func (a residencyAdmin) SetLabels(ctx context.Context, l admin.LabelSetting) (e admin.ResidencyEffect, err error) {
 	const op = "set labels"
 	if err := l.Labels.Check(); err != nil {
 		return e, &fabric.Error{Op: op, Code: fabric.Invalid, Err: err}
@@ -112,33 +121,32 @@ func addEffect(e *admin.ResidencyEffect, v kv.View, n *system.Namespace, s *syst
 }
 
 // applyEffect makes a change of labels or rules, after the nodes that it bars have had a chance to publish.
-func (a Admin) applyEffect(
+func (a residencyAdmin) applyEffect(
 	ctx context.Context, op string, e admin.ResidencyEffect, c system.ResidencyChange,
 ) (admin.ResidencyEffect, error) {
-	h := a.hub
-	if err := h.raiseVersion(ctx, fabric.VersionGovernance); err != nil {
+	if err := a.system.raiseVersion(ctx, fabric.VersionGovernance); err != nil {
 		return e, fmt.Errorf("%s: %w", op, err)
 	}
 	for _, b := range e.Barred {
-		if n, err := h.namespace(b.Namespace); err == nil {
-			if err := h.recordSessions(ctx, n); err != nil {
+		if n, err := a.namespaces.get(b.Namespace); err == nil {
+			if err := a.residency.recordSessions(ctx, n); err != nil {
 				return e, err
 			}
 		}
 	}
-	e.Warnings = h.askToPublish(ctx, e.Barred)
-	err := a.changeResidency(ctx, op, c)
+	e.Warnings = a.nodeLinks.askToPublish(ctx, e.Barred)
+	err := a.commit.changeResidency(ctx, op, c)
 	e.Applied = err == nil
 	return e, err
 }
 
 // askToPublish has the connected nodes of some spokes publish their writes, and returns a warning for each that did not.
-func (h *Hub) askToPublish(ctx context.Context, pairs []admin.NamespaceAtSpoke) (warnings []string) {
+func (nl *nodeLinks) askToPublish(ctx context.Context, pairs []admin.NamespaceAtSpoke) (warnings []string) {
 	ctx, cancel := context.WithTimeout(ctx, publishTime)
 	defer cancel()
 	var mu sync.Mutex // guards warnings
 	var asking sync.WaitGroup
-	for _, l := range h.SpokeLinks() {
+	for _, l := range nl.SpokeLinks() {
 		for _, p := range pairs {
 			if p.Spoke != l.Spoke {
 				continue
@@ -159,7 +167,7 @@ func (h *Hub) askToPublish(ctx context.Context, pairs []admin.NamespaceAtSpoke) 
 }
 
 // DiscardWrites implements ops.Node.
-func (a Admin) DiscardWrites(ctx context.Context, p admin.PurgeTarget) error {
+func (a residencyAdmin) DiscardWrites(ctx context.Context, p admin.PurgeTarget) error {
 	const op = "discard unpublished writes"
 	if p.Node != "" {
 		return &fabric.Error{
@@ -171,21 +179,21 @@ func (a Admin) DiscardWrites(ctx context.Context, p admin.PurgeTarget) error {
 	if err != nil {
 		return err
 	}
-	return a.changeResidency(ctx, op, system.ResidencyChange{Discard: &at})
+	return a.commit.changeResidency(ctx, op, system.ResidencyChange{Discard: &at})
 }
 
 // WriteOff implements ops.Node.
-func (a Admin) WriteOff(ctx context.Context, p admin.PurgeTarget) error {
+func (a residencyAdmin) WriteOff(ctx context.Context, p admin.PurgeTarget) error {
 	const op = "write off"
 	at, err := a.place(ctx, op, p)
 	if err != nil {
 		return err
 	}
-	return a.changeResidency(ctx, op, system.ResidencyChange{WriteOff: &at})
+	return a.commit.changeResidency(ctx, op, system.ResidencyChange{WriteOff: &at})
 }
 
 // place finds the purge that a request names.
-func (a Admin) place(ctx context.Context, op string, p admin.PurgeTarget) (system.Place, error) {
+func (a residencyAdmin) place(ctx context.Context, op string, p admin.PurgeTarget) (system.Place, error) {
 	at := system.Place{Namespace: p.Namespace, NodeName: system.NodeName{Spoke: p.Spoke, Node: p.Node}}
 	v, done, err := a.view(ctx, op)
 	if err != nil {
@@ -204,7 +212,7 @@ func (a Admin) place(ctx context.Context, op string, p admin.PurgeTarget) (syste
 }
 
 // Residency implements ops.Node.
-func (a Admin) Residency(ctx context.Context, ns string) (r admin.Residency, err error) {
+func (a residencyAdmin) Residency(ctx context.Context, ns string) (r admin.Residency, err error) {
 	v, done, err := a.view(ctx, "show residency")
 	if err != nil {
 		return r, err

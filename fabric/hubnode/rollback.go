@@ -75,7 +75,7 @@ func (s *served) position() wire.Position {
 
 // Position implements wire.Positioner.
 func (g rpcHandler) Position(ns string) (wire.Position, bool) {
-	s, err := g.h.namespace(ns)
+	s, err := g.h.namespaces.get(ns)
 	if err != nil {
 		return wire.Position{}, false
 	}
@@ -83,7 +83,7 @@ func (g rpcHandler) Position(ns string) (wire.Position, bool) {
 }
 
 // checkRollback begins a new history of a namespace if the calling spoke has seen more of it than this hub has.
-func (h *Hub) checkRollback(ctx context.Context, s *served, p identity.Peer) error {
+func (g rpcHandler) checkRollback(ctx context.Context, s *served, p identity.Peer) error {
 	seen, ok := wire.SeenBy(ctx)
 	if !ok || !isBehind(s.position(), seen, s.runs) {
 		return nil
@@ -97,10 +97,10 @@ func (h *Hub) checkRollback(ctx context.Context, s *served, p identity.Peer) err
 	if !isBehind(now, seen, s.runs) {
 		return nil
 	}
-	h.slog.Error("the hub was rolled back: a spoke has seen changes that are lost; beginning a new history as after a restore; "+
+	g.h.slog.Error("the hub was rolled back: a spoke has seen changes that are lost; beginning a new history as after a restore; "+
 		"run 'spokefs fsck', then 'spokefs hub confirm'", "namespace", s.info.Name,
 		"spoke", p.SessionName(), "seen", seen.Index, "index", now.Index)
-	if err := s.engine.BeginHistory(ctx, randomID(h.deps.Host, "history")); err != nil {
+	if err := s.engine.BeginHistory(ctx, randomID(g.h.deps.Host, "history")); err != nil {
 		return &fabric.Error{Op: "begin a new history", Code: fabric.Unavailable, Err: err}
 	}
 	return nil

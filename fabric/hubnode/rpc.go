@@ -28,7 +28,7 @@ type rpcHandler struct{ h *Hub }
 // Join implements wire.Deps.
 func (g rpcHandler) Join(ctx context.Context, secretHash [32]byte, spokeName, node string, csr []byte) (cert, ca []byte, err error) {
 	c := system.Command{RedeemToken: &system.Redeem{Hash: secretHash, Spoke: spokeName}}
-	if _, err := g.h.change(ctx, "join", c); err != nil {
+	if _, err := g.h.system.change(ctx, "join", c); err != nil {
 		return nil, nil, err
 	}
 	cert, err = g.h.ca.Sign(csr, spokeName, node)
@@ -37,9 +37,9 @@ func (g rpcHandler) Join(ctx context.Context, secretHash [32]byte, spokeName, no
 
 // Site implements wire.Deps.
 func (g rpcHandler) Site(ctx context.Context, p identity.Peer) ([]byte, error) {
-	v, done, err := g.h.view(ctx)
+	v, done, err := g.h.system.view(ctx)
 	if err != nil {
-		return nil, g.redirect(g.h.system, err)
+		return nil, g.redirect(g.h.system.group, err)
 	}
 	defer done()
 	s, ok := system.GetSpoke(v, p.Spoke)
@@ -58,7 +58,7 @@ func (g rpcHandler) Site(ctx context.Context, p identity.Peer) ([]byte, error) {
 			}
 		}
 	}
-	g.h.siteCredentials(v, &doc)
+	doc.AddTenants(v, g.h.now())
 	for m := range system.Members(v) {
 		doc.Hubs = append(doc.Hubs, m.Addr)
 	}
@@ -74,20 +74,20 @@ func (g rpcHandler) authorize(ctx context.Context, p identity.Peer, ns string) (
 	}
 	ctx, cancel := context.WithTimeout(ctx, reconcileEvery)
 	defer cancel()
-	if v, done, err := g.h.view(ctx); err == nil {
+	if v, done, err := g.h.system.view(ctx); err == nil {
 		defer done()
 		_, exists := system.GetNamespace(v, ns)
 		if n, readOnly, err := g.authorizeLocally(p, ns); !exists || fabric.CodeOf(err) != fabric.NotExist {
 			return n, readOnly, err
 		}
 	}
-	return nil, false, g.redirect(g.h.system, fabric.Unavailable)
+	return nil, false, g.redirect(g.h.system.group, fabric.Unavailable)
 }
 
 // authorizeLocally is authorize without catching up.
 func (g rpcHandler) authorizeLocally(p identity.Peer, ns string) (*served, bool, error) {
 	if p.Spoke == system.HomeSpoke { // the colocated spoke of another hub node, which signed its certificate
-		n, err := g.h.namespace(ns)
+		n, err := g.h.namespaces.get(ns)
 		return n, false, err
 	}
 	v, done := g.h.system.state.View()
@@ -100,14 +100,14 @@ func (g rpcHandler) authorizeLocally(p identity.Peer, ns string) (*served, bool,
 	if !ok || !may {
 		return nil, false, &fabric.Error{Op: fmt.Sprintf("namespace %s for %s", ns, p.Spoke), Code: fabric.Denied}
 	}
-	n, err := g.h.namespace(ns)
+	n, err := g.h.namespaces.get(ns)
 	return n, grant.ReadOnly, err
 }
 
 // redirect turns an Unavailable error into a redirect to the group's leader.
 func (g rpcHandler) redirect(led *group, err error) error {
 	if fabric.CodeOf(err) == fabric.Unavailable {
-		if addr := g.h.leaderAddr(led); addr != "" {
+		if addr := g.h.cluster.leaderAddr(led); addr != "" {
 			return &wire.Elsewhere{Hub: addr}
 		}
 	}
@@ -120,16 +120,16 @@ func (g rpcHandler) Open(
 ) (wire.Session, namespace.Ticket, namespace.Info, rights.Lease, error) {
 	n, readOnly, err := g.authorize(ctx, p, ns)
 	if err == nil {
-		err = g.h.checkVersion(ctx, p.SessionName(), speaks)
+		err = g.h.system.checkVersion(ctx, p.SessionName(), speaks)
 	}
 	if err == nil {
-		err = g.redirect(g.h.system, g.h.recordHolder(ctx, n, nodeName(p)))
+		err = g.redirect(g.h.system.group, g.h.residency.recordHolder(ctx, n, nodeName(p)))
 	}
 	if err == nil {
-		err = g.redirect(n.group, g.h.checkRollback(ctx, n, p))
+		err = g.redirect(n.group, g.checkRollback(ctx, n, p))
 	}
 	if err == nil {
-		err = g.redirect(n.group, g.h.copyLimits(ctx, n, p.Spoke))
+		err = g.redirect(n.group, g.h.system.copyLimits(ctx, n, p.Spoke))
 	}
 	if err != nil {
 		return nil, namespace.Ticket{}, namespace.Info{}, rights.Lease{}, err
@@ -147,7 +147,7 @@ func (g rpcHandler) Resume(ctx context.Context, p identity.Peer, ns string, t na
 	if err != nil {
 		return nil, err
 	}
-	if err := g.h.checkRollback(ctx, n, p); err != nil {
+	if err := g.checkRollback(ctx, n, p); err != nil {
 		return nil, g.redirect(n.group, err)
 	}
 	s, err := n.engine.Resume(ctx, p.SessionName(), t)
@@ -172,9 +172,9 @@ func (g rpcHandler) Certify(ctx context.Context, r identity.Renewal) ([]byte, er
 	if err != nil {
 		return nil, err
 	}
-	v, done, err := g.h.view(ctx)
+	v, done, err := g.h.system.view(ctx)
 	if err != nil {
-		return nil, g.redirect(g.h.system, err)
+		return nil, g.redirect(g.h.system.group, err)
 	}
 	defer done()
 	if s, ok := system.GetSpoke(v, p.Spoke); !ok || s.Revoked {

@@ -18,7 +18,7 @@ func (o *operated) restart() *operated {
 }
 
 func (o *operated) overwrite(key string, body []byte) {
-	must(o.t, errors.Join(o.hub.stored.Delete(o.t.Context(), key), o.hub.stored.Put(o.t.Context(), key, body)))
+	must(o.t, errors.Join(o.hub.bucket.stored.Delete(o.t.Context(), key), o.hub.bucket.stored.Put(o.t.Context(), key, body)))
 }
 
 // One encrypted pack is gone and one is damaged. They are reported with their files, and healed once the
@@ -29,7 +29,7 @@ func TestScrubHealsFromASpoke(t *testing.T) {
 	fs := o.cold()
 	synced(t, fs, "gone", noise(1, 600_000))
 	for key := range o.objects("main-") {
-		must(t, o.hub.stored.Delete(t.Context(), key))
+		must(t, o.hub.bucket.stored.Delete(t.Context(), key))
 	}
 	synced(t, fs, "damaged", noise(2, 600_000))
 	for key, p := range o.objects("main-") {

@@ -83,23 +83,23 @@ func settingChangeOf(op namespace.Op, result *namespace.OpResult) (c settingChan
 }
 
 // recordSettings writes a command's changes of settings to the bucket.
-func (h *Hub) recordSettings(info namespace.Info, command *namespace.Command, result *namespace.Result) {
+func (rl *restoreLog) recordSettings(info namespace.Info, command *namespace.Command, result *namespace.Result) {
 	var changes []settingChange
 	for i, op := range command.Ops[:min(len(command.Ops), len(result.Ops))] {
 		if c, ok := settingChangeOf(op, &result.Ops[i]); ok {
 			changes = append(changes, c)
 		}
 	}
-	h.recordSettingChanges(info, command.Wall, changes)
+	rl.recordSettingChanges(info, command.Wall, changes)
 }
 
 // recordSettingChanges writes the changes of one command. They have the same time, so only the last change of each
 // attribute is kept.
-func (h *Hub) recordSettingChanges(info namespace.Info, at fabric.Time, changes []settingChange) {
+func (rl *restoreLog) recordSettingChanges(info namespace.Info, at fabric.Time, changes []settingChange) {
 	if len(changes) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(h.ctx, recordTime)
+	ctx, cancel := context.WithTimeout(rl.life.ctx, recordTime)
 	defer cancel()
 	var writers errgroup.Group
 	writers.SetLimit(recordWorkers)
@@ -108,10 +108,10 @@ func (h *Hub) recordSettingChanges(info namespace.Info, at fabric.Time, changes 
 			continue
 		}
 		c.At, c.Namespace = at, info.ID
-		writers.Go(func() error { return backup.RecordSettingChange(ctx, h.bucket, h.deps.Now(), c.encode()) })
+		writers.Go(func() error { return backup.RecordSettingChange(ctx, rl.bucket.plain, rl.deps.Now(), c.encode()) })
 	}
 	if err := notRecorded(writers.Wait()); err != nil {
-		h.slog.Error("cannot record a change of an S3 policy or ACL", "namespace", info.Name, "err", err)
+		rl.slog.Error("cannot record a change of an S3 policy or ACL", "namespace", info.Name, "err", err)
 	}
 }
 

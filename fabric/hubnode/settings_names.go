@@ -46,12 +46,12 @@ func namesLostBy(op namespace.Op) (all []lostName) {
 
 // watchLostNames finds what a command is about to close, while v still has it. It returns the function that records
 // this after the command, or nil.
-func (h *Hub) watchLostNames(info namespace.Info, v kv.View, command *namespace.Command) func(*namespace.Result) {
+func (rl *restoreLog) watchLostNames(info namespace.Info, v kv.View, command *namespace.Command) func(*namespace.Result) {
 	var byOp map[int][]settingChange
 	for i, op := range command.Ops {
 		_, isRename := op.(*namespace.Rename)
 		for _, lost := range namesLostBy(op) {
-			if c, ok := h.changeForLostName(info, v, lost, isRename); ok {
+			if c, ok := rl.changeForLostName(info, v, lost, isRename); ok {
 				if byOp == nil {
 					byOp = map[int][]settingChange{}
 				}
@@ -69,13 +69,13 @@ func (h *Hub) watchLostNames(info namespace.Info, v kv.View, command *namespace.
 				changes = append(changes, byOp[i]...)
 			}
 		}
-		h.recordSettingChanges(info, command.Wall, changes)
+		rl.recordSettingChanges(info, command.Wall, changes)
 	}
 }
 
 // changeForLostName returns the change that keeps an inode closed. ok is false if nothing public depends on its name, so
 // that ordinary deletes and renames write nothing to the bucket.
-func (h *Hub) changeForLostName(info namespace.Info, v kv.View, lost lostName, isRename bool) (c settingChange, ok bool) {
+func (rl *restoreLog) changeForLostName(info namespace.Info, v kv.View, lost lostName, isRename bool) (c settingChange, ok bool) {
 	if lost.ino == 0 {
 		return c, false
 	}
@@ -85,7 +85,7 @@ func (h *Hub) changeForLostName(info namespace.Info, v kv.View, lost lostName, i
 	}
 	ok = hasObjectACL(&inode) || len(bucketsToClose(&inode)) > 0
 	if !ok && isRename { // otherwise the directory is empty
-		ok = isBelowACLs(v, inode.Parent) || h.leadsToBucket(info, v, lost)
+		ok = isBelowACLs(v, inode.Parent) || rl.leadsToBucket(info, v, lost)
 	}
 	return settingChange{Ino: lost.ino, CloseTree: true}, ok
 }
@@ -138,8 +138,8 @@ func isBelowACLs(v kv.View, dir fabric.Ino) bool {
 }
 
 // leadsToBucket reports whether a directory is on the path of a bucket that may be public.
-func (h *Hub) leadsToBucket(info namespace.Info, v kv.View, dir lostName) bool {
-	portals, done := h.system.state.View()
+func (rl *restoreLog) leadsToBucket(info namespace.Info, v kv.View, dir lostName) bool {
+	portals, done := rl.system.state.View()
 	defer done()
 	for p := range system.Portals(portals) {
 		names := fsutil.Split(p.Path)

@@ -30,18 +30,18 @@ func (g rpcHandler) CheckSignIn(ctx context.Context, p identity.Peer, request []
 			Err: errors.New("it has no grant for a protocol to which users sign in")}
 	}
 	answer, err := login.EncodeAnswer(g.h.CheckFileUser(ctx, p.Spoke, r))
-	return answer, g.redirect(g.h.system, err)
+	return answer, g.redirect(g.h.system.group, err)
 }
 
 // CheckFileUser checks the password or token that a client has given to a spoke. It returns a *login.Refusal unless the
 // client may use files.
-func (h *Hub) CheckFileUser(ctx context.Context, spoke string, r login.Request) (a login.Approval, err error) {
-	err = h.colocated.signIns.Attempt(ctx, spoke, r, h.deps.Now(), func() error {
+func (au *authenticator) CheckFileUser(ctx context.Context, spoke string, r login.Request) (a login.Approval, err error) {
+	err = au.signIns.Attempt(ctx, spoke, r, au.deps.Now(), func() error {
 		var u system.User
 		if r.IsToken() {
-			u, a, err = h.approveToken(ctx, spoke, r)
+			u, a, err = au.approveToken(ctx, spoke, r)
 		} else {
-			u, a, err = h.approvePassword(ctx, spoke, r)
+			u, a, err = au.approvePassword(ctx, spoke, r)
 		}
 		if err == nil && u.UID == nil {
 			return &login.Refusal{Reason: fmt.Sprintf("user %s has no uid, and so no access to files; see 'spokefs user update --help'",
@@ -58,13 +58,13 @@ func servesTenant(v kv.View, spoke, tenant string) bool {
 	return !known || system.SignsIn(v, s.Usable(), tenant)
 }
 
-func (h *Hub) approveToken(ctx context.Context, spoke string, r login.Request) (u system.User, a login.Approval, err error) {
-	v, done, err := h.view(ctx)
+func (au *authenticator) approveToken(ctx context.Context, spoke string, r login.Request) (u system.User, a login.Approval, err error) {
+	v, done, err := au.system.view(ctx)
 	if err != nil {
 		return u, a, err
 	}
 	defer done()
-	t, _, ok := system.Authenticate(v, hashAPIToken(r.Secret), h.now())
+	t, _, ok := system.Authenticate(v, hashAPIToken(r.Secret), au.now())
 	u, _ = system.GetUser(v, t.User)
 	switch {
 	case !ok || !servesTenant(v, spoke, u.Tenant) || r.User != "" && r.User != t.User:
@@ -77,8 +77,8 @@ func (h *Hub) approveToken(ctx context.Context, spoke string, r login.Request) (
 }
 
 // approvePassword takes as long for an unknown user as for a wrong password.
-func (h *Hub) approvePassword(ctx context.Context, spoke string, r login.Request) (u system.User, a login.Approval, err error) {
-	v, done, err := h.view(ctx)
+func (au *authenticator) approvePassword(ctx context.Context, spoke string, r login.Request) (u system.User, a login.Approval, err error) {
+	v, done, err := au.system.view(ctx)
 	if err != nil {
 		return u, a, err
 	}
@@ -87,7 +87,7 @@ func (h *Hub) approvePassword(ctx context.Context, spoke string, r login.Request
 	}
 	done()
 	ok, err := password.Matches(ctx, u.Password, r.Secret)
-	if err == nil && !(ok && u.Active(h.now())) {
+	if err == nil && !(ok && u.Active(au.now())) {
 		err = &login.Refusal{Reason: "wrong user name or password, or the user is disabled"}
 	}
 	return u, login.Approval{User: u.Name, Credential: system.CredentialID(u.Password)}, err

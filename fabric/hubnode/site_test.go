@@ -55,7 +55,7 @@ func (s *site) join(name string) (fabric.Portal, *spokenode.Node) {
 		s.t.Fatal(err)
 	}
 	sp, err := spokenode.Open(*c.Spoke, func(ns string) spoke.Connector {
-		served, err := s.hub.namespace(ns)
+		served, err := s.hub.namespaces.get(ns)
 		if err != nil {
 			s.t.Fatal(err)
 		}

@@ -12,8 +12,8 @@ import (
 )
 
 // Snapshots implements ops.Node.
-func (a Admin) Snapshots(ctx context.Context, ns string) ([]admin.Snapshot, error) {
-	s, err := a.syncedNamespace(ctx, "list snapshots", ns)
+func (a treeAdmin) Snapshots(ctx context.Context, ns string) ([]admin.Snapshot, error) {
+	s, err := a.find.synced(ctx, "list snapshots", ns)
 	if err != nil {
 		return nil, err
 	}
@@ -28,8 +28,8 @@ func (a Admin) Snapshots(ctx context.Context, ns string) ([]admin.Snapshot, erro
 }
 
 // TakeSnapshot implements ops.Node.
-func (a Admin) TakeSnapshot(ctx context.Context, x admin.Snapshot) error {
-	s, err := a.leadingNamespace(ctx, "take snapshot", x.Namespace)
+func (a treeAdmin) TakeSnapshot(ctx context.Context, x admin.Snapshot) error {
+	s, err := a.find.leading(ctx, "take snapshot", x.Namespace)
 	if err != nil {
 		return err
 	}
@@ -43,8 +43,8 @@ func (a Admin) TakeSnapshot(ctx context.Context, x admin.Snapshot) error {
 }
 
 // DropSnapshot implements ops.Node.
-func (a Admin) DropSnapshot(ctx context.Context, x admin.Snapshot) error {
-	s, err := a.leadingNamespace(ctx, "remove snapshot", x.Namespace)
+func (a treeAdmin) DropSnapshot(ctx context.Context, x admin.Snapshot) error {
+	s, err := a.find.leading(ctx, "remove snapshot", x.Namespace)
 	if err != nil {
 		return err
 	}
@@ -52,8 +52,8 @@ func (a Admin) DropSnapshot(ctx context.Context, x admin.Snapshot) error {
 }
 
 // Schedule implements ops.Node.
-func (a Admin) Schedule(ctx context.Context, ns string) (admin.Schedule, error) {
-	s, err := a.syncedNamespace(ctx, "schedule", ns)
+func (a treeAdmin) Schedule(ctx context.Context, ns string) (admin.Schedule, error) {
+	s, err := a.find.synced(ctx, "schedule", ns)
 	if err != nil {
 		return admin.Schedule{}, err
 	}
@@ -63,8 +63,8 @@ func (a Admin) Schedule(ctx context.Context, ns string) (admin.Schedule, error) 
 }
 
 // SetSchedule implements ops.Node.
-func (a Admin) SetSchedule(ctx context.Context, x admin.Schedule) error {
-	s, err := a.leadingNamespace(ctx, "schedule", x.Namespace)
+func (a treeAdmin) SetSchedule(ctx context.Context, x admin.Schedule) error {
+	s, err := a.find.leading(ctx, "schedule", x.Namespace)
 	if err != nil {
 		return err
 	}

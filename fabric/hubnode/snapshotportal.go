@@ -13,7 +13,7 @@ import (
 
 // bindSnapshot ties a portal to the snapshot that it names. A portal that comes with SnapshotTaken has been read back
 // for a change of other options, and stays with the snapshot that it had.
-func (a Admin) bindSnapshot(ctx context.Context, p *system.Portal) error {
+func (a portalAdmin) bindSnapshot(ctx context.Context, p *system.Portal) error {
 	if p.Snapshot == "" {
 		p.SnapshotRoot, p.SnapshotTaken = 0, 0
 		return nil
@@ -30,7 +30,7 @@ func (a Admin) bindSnapshot(ctx context.Context, p *system.Portal) error {
 			return nil
 		}
 	}
-	s, err := a.syncedNamespace(ctx, "set portal", p.Namespace)
+	s, err := a.find.synced(ctx, "set portal", p.Namespace)
 	if err != nil {
 		return err
 	}

@@ -135,7 +135,7 @@ func TestAnOlderSpokeNeverGetsASnapshotsPortal(t *testing.T) {
 func awaitCatalogue(t *testing.T, h *Hub, p system.Portal) (root storage.Ref) {
 	t.Helper()
 	eventually(t, "the hub writes the catalogue", func() bool {
-		v, done := h.served["main"].group.state.View()
+		v, done := h.namespaces.byName["main"].group.state.View()
 		defer done()
 		header, _ := namespace.GetInode(v, namespace.SnapshotHeader(p.SnapshotRoot.Snapshot()))
 		c, ok := namespace.CatalogueIn(&header, p.SnapshotRoot)
@@ -164,14 +164,14 @@ func TestACatalogueLastsAsLongAsItsSnapshot(t *testing.T) {
 	must(t, o.admin.TakeSnapshot(ctx, v1))
 	p := system.Portal{Name: "set", Namespace: "main", Path: "/", Snapshot: "v1"}
 	must(t, o.admin.bindSnapshot(ctx, &p))
-	_, err := o.hub.change(ctx, "portal", system.Command{SetPortal: &p})
+	_, err := o.hub.system.change(ctx, "portal", system.Command{SetPortal: &p})
 	must(t, err)
 	root := awaitCatalogue(t, o.hub, p)
 
 	// collect returns whether the catalogue is still stored, after a collection and a check.
 	collect := func() bool {
 		t.Helper()
-		s := o.hub.served["main"]
+		s := o.hub.namespaces.byName["main"]
 		must(t, s.collector.Collect(ctx))
 		v, done := s.group.state.View()
 		defer done()
@@ -188,7 +188,7 @@ func TestACatalogueLastsAsLongAsItsSnapshot(t *testing.T) {
 		node.Show([]system.Portal{p})
 		shown, err := node.Site.Portal("set")
 		must(t, err)
-		engine := o.hub.served["main"].engine
+		engine := o.hub.namespaces.byName["main"].engine
 		before := engine.Status().Counts.Granted
 		for name, content := range files {
 			has(t, shown.As(fabric.Root()), name, content)
@@ -198,7 +198,7 @@ func TestACatalogueLastsAsLongAsItsSnapshot(t *testing.T) {
 		}
 	}
 	packs := len(o.objects("main-"))
-	_, err = o.hub.served["main"].collector.Drain(ctx)
+	_, err = o.hub.namespaces.byName["main"].collector.Drain(ctx)
 	if must(t, err); len(o.objects("main-")) == packs {
 		t.Fatal("the inline content has not moved")
 	}
@@ -207,7 +207,7 @@ func TestACatalogueLastsAsLongAsItsSnapshot(t *testing.T) {
 		must(t, err)
 	}
 	eventually(t, "the session that wrote the catalogue ends, and its pins with it", func() bool {
-		return !slices.ContainsFunc(o.hub.served["main"].engine.Status().Sessions, func(s hub.SessionStatus) bool { return s.Node == "(catalogue)" })
+		return !slices.ContainsFunc(o.hub.namespaces.byName["main"].engine.Status().Sessions, func(s hub.SessionStatus) bool { return s.Node == "(catalogue)" })
 	})
 	for range 2 {
 		if !collect() {

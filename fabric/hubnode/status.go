@@ -13,13 +13,13 @@ func (h *Hub) Describe(s *admin.Status) { h.describeNode(s, true) }
 func (h *Hub) DescribeBriefly(s *admin.Status) { h.describeNode(s, false) }
 
 func (h *Hub) describeNode(s *admin.Status, listHeld bool) {
-	s.Groups, s.Backup = h.describeGroups(), h.backups.record.status(h.cfg.Backup.Every.Duration)
-	s.Node, s.Speaks, s.Level = h.cfg.Name, h.cfg.Versions(), h.clusterVersion()
+	s.Groups, s.Backup = h.cluster.describeGroups(), h.backups.record.status(h.cfg.Backup.Every.Duration)
+	s.Node, s.Speaks, s.Level = h.cfg.Name, h.cfg.Versions(), h.system.clusterVersion()
 	s.Bucket, s.Expires = h.Requests(), h.ca.Expires()
-	s.Members = h.describeMembers()
-	s.Problems = append(s.Problems, h.problems(s.Members)...)
-	if h.cache != nil {
-		c, disks := h.cache.Status()
+	s.Members = h.cluster.describeMembers()
+	s.Problems = append(s.Problems, h.cluster.problems(s.Members)...)
+	if h.cache.disks != nil {
+		c, disks := h.cache.disks.Status()
 		s.HubCache, s.CacheDisks = &c, append(s.CacheDisks, disks...)
 	}
 	for i := range s.Namespaces {
@@ -28,16 +28,16 @@ func (h *Hub) describeNode(s *admin.Status, listHeld bool) {
 }
 
 // Problems describes the hub nodes that are down and the groups that have no leader.
-func (h *Hub) Problems() []string { return h.problems(h.describeMembers()) }
+func (h *Hub) Problems() []string { return h.cluster.problems(h.cluster.describeMembers()) }
 
 // describe adds what the hub knows of a namespace.
 func (h *Hub) describe(n *admin.Namespace, listHeld bool) {
-	served, err := h.namespace(n.Name)
+	served, err := h.namespaces.get(n.Name)
 	if err != nil {
 		return
 	}
 	n.Term, n.Leading, _ = served.group.log.Leading()
-	n.Leader = h.nameOf(served.group.log.Leader().ID)
+	n.Leader = h.cluster.nameOf(served.group.log.Leader().ID)
 	voters, _ := served.group.log.Voters()
 	n.Voters = len(voters)
 	n.Applied = served.group.state.Applied()
@@ -51,7 +51,7 @@ func (h *Hub) describe(n *admin.Namespace, listHeld bool) {
 	defer done()
 	n.Usage = namespace.Usage(v, fabric.RootIno)
 	n.Unconfirmed = namespace.Restored(v) != 0
-	n.Added = h.bytesAdded(v)
+	n.Added = h.system.bytesAdded(v)
 	n.Hub = &admin.HubCounts{
 		Commands: engine.Counts.Applied, Recalls: engine.Counts.Recalls, RecallsPending: engine.Rights.Recalls,
 		Expired: engine.Counts.Expired, HeldFiles: countHeld(v),

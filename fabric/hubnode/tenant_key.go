@@ -16,10 +16,10 @@ import (
 const maxTenantRotations = 256
 
 // useTenantKey makes the key of a namespace's tenant wrap its data keys, if the bucket is encrypted.
-func (h *Hub) useTenantKey(v kv.View, n *system.Namespace) {
-	if b, ok := h.bucket.(*crypt.Bucket); ok && n.Tenant != "" {
+func (b *hubBucket) useTenantKey(v kv.View, n *system.Namespace) {
+	if encrypted, ok := b.plain.(*crypt.Bucket); ok && n.Tenant != "" {
 		t, _ := system.GetTenant(v, n.Tenant)
-		b.SetTenant(packPrefix(n.Info), t.ID())
+		encrypted.SetTenant(packPrefix(n.Info), t.ID())
 	}
 }
 
@@ -44,8 +44,8 @@ func describeKeys(ctx context.Context, v kv.View, keys []crypt.Key) (out []admin
 }
 
 // rotateTenant gives a tenant a new key, and each of its namespaces a new data key that the old one has never wrapped.
-func (h *Hub) rotateTenant(ctx context.Context, b *crypt.Bucket, name string) error {
-	v, done, err := h.view(ctx)
+func (a encryptionAdmin) rotateTenant(ctx context.Context, b *crypt.Bucket, name string) error {
+	v, done, err := a.system.view(ctx)
 	if err != nil {
 		return err
 	}
@@ -54,7 +54,7 @@ func (h *Hub) rotateTenant(ctx context.Context, b *crypt.Bucket, name string) er
 	if done(); !ok || !visible(ctx, name) {
 		return &fabric.Error{Op: fmt.Sprintf("rotate the key of tenant %.80q", name), Code: fabric.NotExist}
 	}
-	if err := h.mayRotate(ctx, crypt.TenantScope(t.ID())); err != nil {
+	if err := a.bucket.mayRotate(ctx, crypt.TenantScope(t.ID())); err != nil {
 		return err
 	}
 	err = b.RotateTenant(ctx, t.ID())
@@ -66,8 +66,8 @@ func (h *Hub) rotateTenant(ctx context.Context, b *crypt.Bucket, name string) er
 }
 
 // mayRotate refuses another version of the key of a tenant's scope once it has too many.
-func (h *Hub) mayRotate(ctx context.Context, scope string) error {
-	keys, err := crypt.Keys(ctx, h.stored)
+func (b *hubBucket) mayRotate(ctx context.Context, scope string) error {
+	keys, err := crypt.Keys(ctx, b.stored)
 	for _, k := range keys {
 		if k.Scope == scope && k.Version >= maxTenantRotations {
 			return &fabric.Error{

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
 	"time"
 
@@ -20,12 +21,21 @@ func visible(ctx context.Context, tenant string) bool {
 	return caller == "" || caller == tenant
 }
 
+// tenantAdmin administers tenants.
+type tenantAdmin struct {
+	adminBase
+	commit     committer
+	namespaces *servedSet
+	restores   *restoreLog
+	colocated  *colocated
+}
+
 // Tenants implements ops.Node.
-func (a Admin) Tenants(ctx context.Context) ([]admin.Tenant, error) {
-	return list(ctx, a, "list tenants", func(v kv.View) func(func(admin.Tenant) bool) {
+func (a tenantAdmin) Tenants(ctx context.Context) ([]admin.Tenant, error) {
+	return list(ctx, a.adminBase, "list tenants", func(v kv.View) iter.Seq[admin.Tenant] {
 		return func(yield func(admin.Tenant) bool) {
 			for t := range system.Tenants(v) {
-				if visible(ctx, t.Name) && !yield(a.hub.describeTenant(v, t)) {
+				if visible(ctx, t.Name) && !yield(a.describeTenant(v, t)) {
 					return
 				}
 			}
@@ -33,11 +43,11 @@ func (a Admin) Tenants(ctx context.Context) ([]admin.Tenant, error) {
 	})
 }
 
-func (h *Hub) describeTenant(v kv.View, t system.Tenant) admin.Tenant {
+func (a tenantAdmin) describeTenant(v kv.View, t system.Tenant) admin.Tenant {
 	out := admin.Tenant{Name: t.Name, MaxBytes: t.MaxBytes, MaxNamespaces: t.MaxNamespaces, Weight: t.Weight, Created: timeOf(t.Created)}
 	for _, n := range system.TenantNamespaces(v, t.Name) {
 		out.Namespaces, out.Allotted = append(out.Namespaces, n.Info.Name), addBytes(out.Allotted, n.Bytes)
-		if s, err := h.namespace(n.Info.Name); err == nil {
+		if s, err := a.namespaces.get(n.Info.Name); err == nil {
 			out.Bytes += s.usedBytes()
 		}
 	}
@@ -45,14 +55,14 @@ func (h *Hub) describeTenant(v kv.View, t system.Tenant) admin.Tenant {
 }
 
 // SetTenant implements ops.Node.
-func (a Admin) SetTenant(ctx context.Context, t admin.Tenant) error {
+func (a tenantAdmin) SetTenant(ctx context.Context, t admin.Tenant) error {
 	record := system.Tenant{Name: t.Name, MaxBytes: t.MaxBytes,
 		MaxNamespaces: t.MaxNamespaces, Weight: cmp.Or(t.Weight, system.DefaultWeight)}
-	return a.set(ctx, "set tenant", system.Command{SetTenant: &record})
+	return a.commit.set(ctx, "set tenant", system.Command{SetTenant: &record})
 }
 
 // RemoveTenant implements ops.Node.
-func (a Admin) RemoveTenant(ctx context.Context, name string) error {
+func (a tenantAdmin) RemoveTenant(ctx context.Context, name string) error {
 	op := fmt.Sprintf("remove tenant %.80q", name)
 	all, err := a.Tenants(ctx)
 	if err != nil {
@@ -62,10 +72,10 @@ func (a Admin) RemoveTenant(ctx context.Context, name string) error {
 		return &fabric.Error{Op: op, Code: fabric.NotExist}
 	}
 	c := system.Command{RemoveTenant: name}
-	if _, err := a.hub.change(ctx, op, c); err != nil {
+	if _, err := a.system.change(ctx, op, c); err != nil {
 		return err
 	}
-	return errors.Join(a.hub.recordAccessChange(ctx, c), a.hub.refresh(ctx))
+	return errors.Join(a.restores.recordAccessChange(ctx, c), a.colocated.refresh(ctx))
 }
 
 // confined limits a command to the caller's tenant, and checks that the tenant that it names exists. That keeps a
@@ -81,23 +91,23 @@ func confined(ctx context.Context, v kv.View, op string, c system.Command) (syst
 }
 
 // NamespaceTenant returns the tenant of a namespace according to this node's replica, or "".
-func (h *Hub) NamespaceTenant(namespace string) string {
-	v, done := h.system.state.View()
+func (d *directory) NamespaceTenant(namespace string) string {
+	v, done := d.system.state.View()
 	defer done()
 	return system.TenantOf(v, namespace)
 }
 
 // UserTenant returns the tenant of a user according to this node's replica, or "".
-func (h *Hub) UserTenant(user string) string {
-	v, done := h.system.state.View()
+func (d *directory) UserTenant(user string) string {
+	v, done := d.system.state.View()
 	defer done()
 	u, _ := system.GetUser(v, user)
 	return u.Tenant
 }
 
 // TenantCreated returns when a tenant was created according to this node's replica.
-func (h *Hub) TenantCreated(tenant string) (created time.Time, ok bool) {
-	v, done := h.system.state.View()
+func (d *directory) TenantCreated(tenant string) (created time.Time, ok bool) {
+	v, done := d.system.state.View()
 	defer done()
 	t, ok := system.GetTenant(v, tenant)
 	return timeOf(t.Created), ok

@@ -20,11 +20,8 @@ type counted struct {
 	at    time.Time
 }
 
-func (a Admin) counted(ctx context.Context, op string, tree admin.Subtree) (c counted, err error) {
-	if err := a.onlyHub(op); err != nil {
-		return c, err
-	}
-	v, done, err := a.hub.view(ctx)
+func (a treeAdmin) counted(ctx context.Context, op string, tree admin.Subtree) (c counted, err error) {
+	v, done, err := a.view(ctx, op)
 	if err != nil {
 		return c, err
 	}
@@ -32,7 +29,7 @@ func (a Admin) counted(ctx context.Context, op string, tree admin.Subtree) (c co
 	if done(); !ok {
 		return c, &fabric.Error{Op: "portal " + tree.Portal, Code: fabric.NotExist}
 	}
-	if c.served, err = a.syncedNamespace(ctx, op, portal.Namespace); err != nil {
+	if c.served, err = a.find.synced(ctx, op, portal.Namespace); err != nil {
 		return c, err
 	}
 	if portal.Snapshot != "" { // only the live tree is counted
@@ -55,7 +52,7 @@ func (c *counted) total(dir fabric.Ino) admin.Total {
 }
 
 // Totals implements ops.Node.
-func (a Admin) Totals(ctx context.Context, r admin.TotalsRequest) ([]admin.Total, error) {
+func (a treeAdmin) Totals(ctx context.Context, r admin.TotalsRequest) ([]admin.Total, error) {
 	c, err := a.counted(ctx, "total", r.Subtree)
 	if err != nil {
 		return nil, err
@@ -71,7 +68,7 @@ func (a Admin) Totals(ctx context.Context, r admin.TotalsRequest) ([]admin.Total
 }
 
 // Sample implements ops.Node.
-func (a Admin) Sample(ctx context.Context, tree admin.Subtree) (admin.Sample, error) {
+func (a treeAdmin) Sample(ctx context.Context, tree admin.Subtree) (admin.Sample, error) {
 	c, err := a.counted(ctx, "sample", tree)
 	if err != nil {
 		return admin.Sample{}, err

@@ -29,7 +29,7 @@ func TestRollingUpgrade(t *testing.T) {
 		last.stop()
 		last.cfg.Hub.Speaks = v
 		last.start(t)
-		eventually(t, "the node announces itself", func() bool { _, self, _ := last.hub.members(); return self.Speaks == v })
+		eventually(t, "the node announces itself", func() bool { _, self, _ := last.hub.cluster.members(); return self.Speaks == v })
 	}
 	spokeAt := func(v fabric.Versions) {
 		s.stop()
@@ -44,8 +44,8 @@ func TestRollingUpgrade(t *testing.T) {
 		if !errors.Is(err, fabric.Unsupported) || !strings.Contains(err.Error(), node) {
 			t.Fatalf("while %s is old: %v", node, err)
 		}
-		if g, _, _ := h.hub.grantOf("west", "main"); g.Protocols != nil || h.hub.clusterVersion() != 2 {
-			t.Fatalf("level %d, %+v", h.hub.clusterVersion(), g)
+		if g, _, _ := h.hub.system.grantOf("west", "main"); g.Protocols != nil || h.hub.system.clusterVersion() != 2 {
+			t.Fatalf("level %d, %+v", h.hub.system.clusterVersion(), g)
 		}
 	}
 	hubAt(old)

@@ -19,7 +19,7 @@ func TestPlanesAreStoredOnlyOnceTheVersionIsRaised(t *testing.T) {
 	files := map[string][]byte{}
 	// storedForms returns the forms of two new chunks: one that the spoke has written, and one that was sent as planes.
 	storedForms := func(name string) (written, sent storage.Form) {
-		n, err := h.hub.namespace("main")
+		n, err := h.hub.namespaces.get("main")
 		must(t, err)
 		hasher, seed := chunk.New(n.info.DigestKey), uint64(2*len(files))
 		files[name] = local.Weights(seed, fabric.MaxInline+1, 2)
