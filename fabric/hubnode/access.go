@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/state"
 	"github.com/spokefs/spokefs/fabric/system"
@@ -249,4 +250,14 @@ func fitToBackup(v kv.View, recorded system.Command) (c system.Command, name str
 func applyOffline(m *state.Machine, c system.Command) error {
 	r, err := system.DecodeResult(m.Apply([]uint64{m.Applied() + 1}, [][]byte{c.Encode()})[0])
 	return cmp.Or(err, r.Err("restore"))
+}
+
+// recordRevokedKeys tells restores which nodes a spoke's revocation has hit: not those that join after its readmission.
+func (rl *restoreLog) recordRevokedKeys(ctx context.Context, spoke string) error {
+	if rl.system.clusterVersion() < fabric.VersionGovernance {
+		return nil
+	}
+	return rl.recordAccessChange(ctx, system.Command{
+		Wall: rl.now(), Residency: &system.ResidencyChange{RevokeNode: &system.NodeName{Spoke: spoke}},
+	})
 }

@@ -6,17 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"slices"
-	"time"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/fabric/admin"
-	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/kv"
-	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/system"
-	"github.com/spokefs/spokefs/storage/backup"
-	"github.com/spokefs/spokefs/storage/chunk"
 )
 
 // Admin implements the operations of admin.Node that only a hub has. The zero Admin stands for a spoke, and fails
@@ -99,47 +92,6 @@ func (a adminBase) onlyHub(op string) error {
 	return nil
 }
 
-// namespaceAdmin creates, lists and removes namespaces.
-type namespaceAdmin struct {
-	adminBase
-	commit     committer
-	rules      residencyAdmin
-	life       *lifetime
-	bucket     *hubBucket
-	cluster    *membership
-	namespaces *servedSet
-	opener     *namespaceOpener
-	restores   *restoreLog
-	colocated  *colocated
-}
-
-// CreateNamespace implements ops.Node.
-func (a namespaceAdmin) CreateNamespace(ctx context.Context, name string) error {
-	return a.CreateNamespaceWith(ctx, admin.NewNamespace{Name: name})
-}
-
-// CreateNamespaceWith implements ops.Node.
-func (a namespaceAdmin) CreateNamespaceWith(ctx context.Context, n admin.NewNamespace) error {
-	const op = "create namespace"
-	if err := a.onlyHub(op); err != nil {
-		return err
-	}
-	chunking, err := chunk.OfMean(n.ChunkSize)
-	if err != nil {
-		return &fabric.Error{Op: op, Code: fabric.Invalid, Err: err}
-	}
-	record := system.Namespace{Info: namespace.Info{Name: n.Name}, Tenant: cmp.Or(n.Tenant, admin.TenantOf(ctx)), Bytes: n.Bytes}
-	if record.Tenant == "" && n.Bytes != 0 {
-		return &fabric.Error{
-			Op: op, Code: fabric.Invalid, Err: errors.New("only a tenant's namespace is created with a quota; set the quota afterwards"),
-		}
-	}
-	if err := a.opener.create(ctx, record, chunking); err != nil {
-		return err
-	}
-	return a.colocated.refresh(ctx)
-}
-
 // set commits a change to the system group, refreshes the colocated spoke, and records the change for restores if it
 // affects access.
 func (a committer) set(ctx context.Context, op string, c system.Command) error {
@@ -180,126 +132,6 @@ func list[T any](ctx context.Context, a adminBase, op string, all func(v kv.View
 		out = append(out, x)
 	}
 	return out, nil
-}
-
-// portalAdmin administers portals.
-type portalAdmin struct {
-	adminBase
-	commit committer
-	find   namespaceFinder
-}
-
-// Portals implements ops.Node.
-func (a portalAdmin) Portals(ctx context.Context) ([]system.Portal, error) {
-	return list(ctx, a.adminBase, "list portals", system.Portals)
-}
-
-// SetPortal implements ops.Node.
-func (a portalAdmin) SetPortal(ctx context.Context, x system.Portal) error {
-	if err := a.bindSnapshot(ctx, &x); err != nil {
-		return err
-	}
-	return a.commit.set(ctx, "set portal", system.Command{SetPortal: &x})
-}
-
-// RemovePortal implements ops.Node.
-func (a portalAdmin) RemovePortal(ctx context.Context, name string) error {
-	return a.commit.set(ctx, "remove portal", system.Command{RemovePortal: name})
-}
-
-// admissionAdmin decides who may join the fabric, and which namespaces a spoke is granted.
-type admissionAdmin struct {
-	adminBase
-	commit   committer
-	ca       *identity.CA
-	cluster  *membership
-	restores *restoreLog
-}
-
-// Spokes implements ops.Node.
-func (a admissionAdmin) Spokes(ctx context.Context) ([]system.Spoke, error) {
-	return list(ctx, a.adminBase, "list spokes", system.Spokes)
-}
-
-// spokeNamed reads a spoke's record. For an unknown spoke it returns a record with only the name.
-func (a admissionAdmin) spokeNamed(ctx context.Context, name string) (s system.Spoke, known bool, err error) {
-	all, err := a.Spokes(ctx)
-	if i := slices.IndexFunc(all, func(s system.Spoke) bool { return s.Name == name }); i >= 0 {
-		return all[i], true, nil
-	}
-	return system.Spoke{Name: name}, false, err
-}
-
-// Revoke implements ops.Node.
-func (a admissionAdmin) Revoke(ctx context.Context, name string) error {
-	s, known, err := a.spokeNamed(ctx, name)
-	if err != nil {
-		return err
-	}
-	if !known {
-		return &fabric.Error{Op: "revoke spoke " + name, Code: fabric.NotExist}
-	}
-	s.Revoked = true
-	if err := a.commit.set(ctx, "revoke spoke", system.Command{SetSpoke: &s}); err != nil {
-		return err
-	}
-	return cmp.Or(a.restores.recordRevocation(ctx, backup.Revocation{Spoke: name}), a.restores.recordRevokedKeys(ctx, name))
-}
-
-// maxSingleUseTTL bounds the life of a single-use token, so that a leaked one is soon worthless.
-const maxSingleUseTTL = time.Hour
-
-// Token implements ops.Node.
-func (a admissionAdmin) Token(ctx context.Context, j admin.Join) (string, error) {
-	if j.Uses < 1 || j.TTL <= 0 || j.Uses == 1 && j.TTL > maxSingleUseTTL {
-		return "", &fabric.Error{
-			Op: "token", Code: fabric.Invalid, Err: fmt.Errorf("uses and ttl must be positive, and ttl at most %v for a single use; "+
-				"got uses %d and ttl %v", maxSingleUseTTL, j.Uses, j.TTL),
-		}
-	}
-	s, known, err := a.spokeNamed(ctx, j.Spoke)
-	if err == nil {
-		_, err = advertise(&a.cfg, a.deps.Addrs()) // before any grant changes
-	}
-	switch {
-	case err != nil:
-	case len(j.Grants) > 0:
-		grants := keepLimits(j.Grants, s.Grants)
-		for _, old := range s.Grants { // a token withdraws nothing, but a revoked spoke gets only the named grants
-			if !s.Revoked && !slices.ContainsFunc(grants, func(g system.Grant) bool { return g.Namespace == old.Namespace }) {
-				grants = append(grants, old)
-			}
-		}
-		err = a.commit.set(ctx, "set spoke", system.Command{SetSpoke: &system.Spoke{Name: j.Spoke, Grants: grants}, Was: &s})
-	case !known || s.Revoked:
-		err = &fabric.Error{
-			Op: "token", Code: fabric.NotExist, Err: fmt.Errorf("spoke %s is new or revoked, so --namespace is required", j.Spoke),
-		}
-	}
-	if err != nil {
-		return "", err
-	}
-	return a.token(ctx, j.Spoke, j.TTL, j.Uses)
-}
-
-// token creates a join token for a spoke, or for system.HubRole.
-func (a admissionAdmin) token(ctx context.Context, role string, ttl time.Duration, uses int) (string, error) {
-	t, err := a.newToken(role)
-	if err != nil {
-		return "", err
-	}
-	c := system.Command{CreateToken: &system.Token{
-		Hash: identity.HashSecret(t.Secret), Spoke: role, Uses: uses, Expires: a.now() + fabric.Time(ttl),
-	}}
-	return t.Text(), a.commit.set(ctx, "create token", c)
-}
-
-func (a admissionAdmin) newToken(role string) (identity.Token, error) {
-	addrs, err := advertise(&a.cfg, a.deps.Addrs())
-	if err != nil {
-		return identity.Token{}, err
-	}
-	return identity.NewToken(addrs.spokes, role, a.ca.Pin())
 }
 
 // namespaceFinder finds the namespace that an admin operation names, with all changes that were committed before the call.
@@ -348,4 +180,51 @@ func withOp(what string, err error) error {
 		return nil
 	}
 	return &fabric.Error{Op: what, Code: fabric.CodeOf(err), Err: err}
+}
+
+// setAccount commits a change to users, groups or tokens, and records it for restores if it changes an existing one.
+// With mustExist it returns NotExist otherwise.
+func (a committer) setAccount(ctx context.Context, op string, c system.Command, mustExist bool) error {
+	v, done, err := a.view(ctx, op)
+	if err != nil {
+		return err
+	}
+	name, tenant := changedAccount(v, &c)
+	exists := name != "" && (visible(ctx, tenant) || c.RemoveAPIToken != "")
+	c, err = confined(ctx, v, op, c)
+	if done(); mustExist && !exists {
+		return &fabric.Error{Op: op, Code: fabric.NotExist}
+	} else if err != nil {
+		return err
+	}
+	if _, err := a.system.change(ctx, op, c); err != nil {
+		return err
+	}
+	if p := c.SetSMBPassword; p != nil { // an NT hash is a secret, so a restore removes the password instead
+		c.SetSMBPassword = &system.Password{User: p.User}
+	}
+	if exists {
+		err = a.restores.recordAccessChange(ctx, c)
+	}
+	if a.cluster.peers == nil { // otherwise the spoke polls, and a namespace without a leader must not delay this call
+		err = errors.Join(err, a.colocated.refresh(ctx))
+	}
+	return err
+}
+
+// changeResidency commits an operator's change, and records it for restores.
+func (a committer) changeResidency(ctx context.Context, op string, change system.ResidencyChange) error {
+	c := system.Command{Wall: a.now(), Residency: &change}
+	if _, err := a.system.change(ctx, op, c); err != nil {
+		return err
+	}
+	return a.restores.recordAccessChange(a.life.ctx, c) // it has taken effect, even if the caller has gone
+}
+
+// view is systemGroup.view for an operation that a spoke refuses.
+func (a adminBase) view(ctx context.Context, op string) (kv.View, func(), error) {
+	if err := a.onlyHub(op); err != nil {
+		return nil, nil, err
+	}
+	return a.system.view(ctx)
 }

@@ -163,3 +163,11 @@ func (al *allotter) await(ctx context.Context, s *served) error {
 		return nil
 	})
 }
+
+// changeQuota makes a change that limits a directory to bytes, within the limit of the namespace's tenant.
+func (al *allotter) changeQuota(ctx context.Context, s *served, dir fabric.Ino, bytes int64, change func() error) error {
+	if s.tenant == "" || dir != fabric.RootIno {
+		return change()
+	}
+	return al.allot(ctx, s, bytes, change)
+}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/fsutil"
 	"github.com/spokefs/spokefs/fabric/host"
@@ -195,42 +196,36 @@ func Backups(ctx context.Context, cfg config.Hub, h host.Host) ([]string, error)
 	return backup.List(ctx, b)
 }
 
-// backupAdmin makes and lists backups of the metadata, and confirms restores.
-type backupAdmin struct {
-	adminBase
-	backups    *backupScheduler
-	bucket     *hubBucket
-	namespaces *servedSet
+// backupRecord is what this node has learned about backups. It spares the status a request to the bucket.
+type backupRecord struct {
+	mu      sync.Mutex // guards the fields below
+	last    time.Time
+	failure string
 }
 
-// Backup implements ops.Node.
-func (a backupAdmin) Backup(ctx context.Context) (string, error) {
-	if err := a.onlyHub("backup"); err != nil {
-		return "", err
-	}
-	return a.backups.save(ctx)
-}
-
-// ListBackups implements ops.Node.
-func (a backupAdmin) ListBackups(ctx context.Context) ([]string, error) {
-	if err := a.onlyHub("list backups"); err != nil {
-		return nil, err
-	}
-	return backup.List(ctx, a.bucket.plain)
-}
-
-// Confirm implements ops.Node.
-func (a backupAdmin) Confirm(ctx context.Context) error {
-	if err := a.onlyHub("confirm"); err != nil {
-		return err
-	}
-	for _, s := range a.namespaces.all() {
-		if err := s.group.sync(ctx); err != nil {
-			return err
-		}
-		if err := s.collector.Confirm(ctx, s.group.log.Anywhere()); err != nil {
-			return withOp(s.info.Name, err)
+// saw records that backups exist. A newer one than was known ends a failure: another node may have made it.
+func (r *backupRecord) saw(names ...string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, name := range names {
+		if at, _ := backup.TimeOf(name); at.After(r.last) {
+			r.last, r.failure = at, ""
 		}
 	}
-	return nil
+}
+
+// attempted records the outcome of a backup.
+func (r *backupRecord) attempted(name string, err error) {
+	r.saw(name)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.failure = ""; err != nil {
+		r.failure = err.Error()
+	}
+}
+
+func (r *backupRecord) status(every time.Duration) *admin.BackupStatus {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return &admin.BackupStatus{Last: r.last, Every: every, Error: r.failure}
 }

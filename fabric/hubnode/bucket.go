@@ -1,12 +1,91 @@
 package hubnode
 
 import (
+	"cmp"
 	"context"
+	"errors"
 
+	"golang.org/x/sync/errgroup"
+
+	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/host"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/pack"
 )
+
+// hubBucket is the hub's bucket in three layers, each on top of the one before. They do not change once open has proved that
+// the bucket is this hub's. Content and metadata are written only through plain.
+type hubBucket struct {
+	*env
+
+	owned  *ownedBucket
+	stored *countingBucket // as stored, possibly encrypted
+	plain  storage.Bucket  // decrypted
+}
+
+// open opens the bucket and verifies that it is this hub's and can be decrypted. Only a new hub claims a bucket.
+func (b *hubBucket) open(ctx context.Context, joined bool) error {
+	raw, err := b.deps.OpenBucket(ctx, b.cfg.Bucket)
+	if err != nil {
+		return err
+	}
+	t := &ownedBucket{Bucket: raw}
+	if t.cluster, err = b.clusterID(); err != nil {
+		return err
+	}
+	if t.generation, err = readGeneration(b.dir); err != nil {
+		return err
+	}
+	b.owned, b.stored = t, newCountingBucket(t, b.deps.Meter, b.slog)
+	_, err = b.dir.Stat("system")
+	isNew := err != nil && !joined
+	claimed, err := exists(ctx, raw, pack.OwnerKey)
+	if err != nil {
+		return err
+	}
+	if claimed || !isNew {
+		if err := t.verifyOwner(ctx); err != nil {
+			return err
+		}
+	}
+	if !b.cfg.Bucket.AllowOverwrites {
+		if err := checkConditionalWrites(ctx, raw); errors.Is(err, errOverwrites) || err != nil && !claimed {
+			return err
+		} else if err != nil { // a full bucket can still be read
+			b.slog.Warn("cannot test the bucket's conditional writes", "err", err)
+		}
+	}
+	if !claimed {
+		if err := initEncryption(ctx, b.cfg.Encryption, b.stored, b.deps.Host); err != nil {
+			return err
+		}
+		if err := pack.Own(ctx, b.stored, "", t.cluster); err != nil {
+			return err
+		}
+	}
+	b.plain, err = unlockBucket(ctx, b.cfg.Encryption, b.stored, b.deps.Host)
+	return err
+}
+
+// purgeWorkers is how many objects of a removed namespace are deleted at once.
+const purgeWorkers = 16
+
+// sweep counts the objects of a removed namespace, and deletes them if it is to be purged.
+func (b *hubBucket) sweep(ctx context.Context, r *admin.RemovedNamespace) error {
+	deletes, ctx := errgroup.WithContext(ctx)
+	deletes.SetLimit(purgeWorkers)
+	for o, err := range b.stored.List(ctx, r.Prefix, "") {
+		if err != nil {
+			return cmp.Or(deletes.Wait(), err)
+		}
+		r.Objects, r.Bytes = r.Objects+1, r.Bytes+o.Size
+		if r.Purged {
+			deletes.Go(func() error { return b.stored.Delete(ctx, o.Key) })
+		}
+	}
+	return deletes.Wait()
+}
 
 // openDecrypted opens the bucket of a stopped hub, decrypting it if necessary. It writes nothing.
 func openDecrypted(ctx context.Context, c config.Hub, host host.Host) (storage.Bucket, error) {

@@ -1,6 +1,7 @@
 package hubnode
 
 import (
+	"strings"
 	"sync"
 
 	"github.com/spokefs/spokefs/cache"
@@ -64,4 +65,17 @@ func (c *bucketCache) closeStore(namespace string) error {
 	}
 	delete(c.stores, namespace)
 	return store.Close()
+}
+
+// purge deletes what this node has cached of a removed namespace, unless a new one already uses that name.
+func (c *bucketCache) purge(localName string) {
+	name, _, _ := strings.Cut(localName, ".")
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.disks == nil || c.stores[name] != nil {
+		return
+	}
+	if err := c.disks.Purge(name); err != nil {
+		c.slog.Error("cannot delete the cache of a removed namespace", "namespace", name, "err", err)
+	}
 }

@@ -43,17 +43,6 @@ func (g rpcHandler) Locate(ctx context.Context, p identity.Peer, ns string, refs
 	return slices.DeleteFunc(ranges, func(r directread.Range) bool { return r.URL == "" }), g.h.system.mayReadDirectly(p.Spoke, ns)
 }
 
-// systemGroup is the Raft group that stores the hub's nodes, spokes, portals and accounts. Every command goes through
-// change, so none is committed below the cluster version that it needs. Methods without a context read this node's replica,
-// which may lag.
-type systemGroup struct {
-	*env
-
-	*group // nil until the node has opened it
-	// sessionsSupport returns an error unless all live sessions support a cluster version.
-	sessionsSupport func(ctx context.Context, version uint32) error
-}
-
 func (sg *systemGroup) mayReadDirectly(spoke, ns string) error {
 	if grant, _, ok := sg.grantOf(spoke, ns); !ok || !grant.DirectReads {
 		return &fabric.Error{Op: fmt.Sprintf("direct reads of %s for %s", ns, spoke), Code: fabric.Denied}
@@ -70,16 +59,6 @@ func placesOf(v kv.View, refs []storage.Ref) (places []directread.Place) {
 		}
 	}
 	return places
-}
-
-// hubBucket is the hub's bucket in three layers, each on top of the one before. They do not change once open has proved that
-// the bucket is this hub's. Content and metadata are written only through plain.
-type hubBucket struct {
-	*env
-
-	owned  *ownedBucket
-	stored *countingBucket // as stored, possibly encrypted
-	plain  storage.Bucket  // decrypted
 }
 
 // signAll signs ranges. It leaves out those of a pack whose header is missing or damaged.

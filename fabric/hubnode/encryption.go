@@ -1,16 +1,16 @@
 package hubnode
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"path"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/host"
+	"github.com/spokefs/spokefs/fabric/kv"
+	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/backup"
 	"github.com/spokefs/spokefs/storage/crypt"
@@ -77,69 +77,27 @@ func unlockBucket(ctx context.Context, c config.Encryption, stored storage.Bucke
 	return b, b.Unlock(ctx)
 }
 
-// encryptionAdmin administers the bucket's keys. Its operations return Precondition if the bucket is not encrypted.
-type encryptionAdmin struct {
-	adminBase
-	find   namespaceFinder
-	bucket *hubBucket
+// maxTenantRotations bounds the versions of a tenant's key and of each of its data keys, all of which a node unwraps
+// when it starts.
+const maxTenantRotations = 256
+
+// useTenantKey makes the key of a namespace's tenant wrap its data keys, if the bucket is encrypted.
+func (b *hubBucket) useTenantKey(v kv.View, n *system.Namespace) {
+	if encrypted, ok := b.plain.(*crypt.Bucket); ok && n.Tenant != "" {
+		t, _ := system.GetTenant(v, n.Tenant)
+		encrypted.SetTenant(packPrefix(n.Info), t.ID())
+	}
 }
 
-func (a encryptionAdmin) encrypted(op string) (*crypt.Bucket, error) {
-	if err := a.onlyHub(op); err != nil {
-		return nil, err
-	}
-	b, ok := a.bucket.plain.(*crypt.Bucket)
-	if !ok {
-		return nil, &fabric.Error{Op: op, Code: fabric.Precondition, Err: errors.New("the bucket is not encrypted")}
-	}
-	return b, nil
-}
-
-// DataKeys implements ops.Node.
-func (a encryptionAdmin) DataKeys(ctx context.Context) (out []admin.DataKey, err error) {
-	if _, err := a.encrypted("list data keys"); err != nil {
-		return nil, err
-	}
-	keys, err := crypt.Keys(ctx, a.bucket.stored)
-	v, done := a.system.state.View()
-	defer done()
-	return describeKeys(ctx, v, keys), err
-}
-
-// Rotate implements ops.Node.
-func (a encryptionAdmin) Rotate(ctx context.Context, r admin.Rotation) error {
-	b, err := a.encrypted("rotate")
-	if err != nil {
-		return err
-	}
-	switch tenant := cmp.Or(r.Tenant, admin.TenantOf(ctx)); {
-	case r.Tenant != "" && (r.Namespace != "" || r.Rewrite):
-		return &fabric.Error{
-			Op: "rotate", Code: fabric.Invalid, Err: errors.New("name either a tenant or a namespace; only a namespace can be rewritten"),
+// mayRotate refuses another version of the key of a tenant's scope once it has too many.
+func (b *hubBucket) mayRotate(ctx context.Context, scope string) error {
+	keys, err := crypt.Keys(ctx, b.stored)
+	for _, k := range keys {
+		if k.Scope == scope && k.Version >= maxTenantRotations {
+			return &fabric.Error{
+				Op: "rotate", Code: fabric.NoSpace, Err: fmt.Errorf("a key of a tenant can have at most %d versions", maxTenantRotations),
+			}
 		}
-	case tenant != "" && r.Namespace == "" && !r.Rewrite:
-		return a.rotateTenant(ctx, b, tenant)
-	case r == admin.Rotation{}:
-		return b.Rotate(ctx, backupScope)
 	}
-	s, err := a.find.leading(ctx, "rotate", r.Namespace)
-	if err == nil && s.tenant != "" {
-		err = a.bucket.mayRotate(ctx, packPrefix(s.info))
-	}
-	if err != nil {
-		return err
-	}
-	if err := b.Rotate(ctx, packPrefix(s.info)); err != nil || !r.Rewrite {
-		return err
-	}
-	return s.collector.Rewrite(ctx)
-}
-
-// Rewrap implements ops.Node.
-func (a encryptionAdmin) Rewrap(ctx context.Context) error {
-	b, err := a.encrypted("rewrap")
-	if err != nil {
-		return err
-	}
-	return b.Rewrap(ctx)
+	return err
 }

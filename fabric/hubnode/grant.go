@@ -4,43 +4,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/system"
 )
-
-// SetGrant implements ops.Node.
-func (a admissionAdmin) SetGrant(ctx context.Context, g admin.Grant) error {
-	s, _, err := a.spokeNamed(ctx, g.Spoke)
-	if err != nil {
-		return err
-	}
-	was := s
-	s.Grants = slices.DeleteFunc(slices.Clone(s.Grants), func(old system.Grant) bool { return old.Namespace == g.Grant.Namespace })
-	if !g.Withdraw {
-		s.Grants = append(s.Grants, g.Grant)
-	} else if len(s.Grants) == len(was.Grants) {
-		return &fabric.Error{Op: fmt.Sprintf("grant of %s for %s", g.Grant.Namespace, g.Spoke), Code: fabric.NotExist}
-	}
-	return a.commit.set(ctx, "set grant", system.Command{SetSpoke: &s, Was: &was})
-}
-
-// keepLimits returns a token's grants with the limits of the existing ones, because adding a node must not lift them.
-func keepLimits(grants, old []system.Grant) (out []system.Grant) {
-	for _, g := range grants {
-		if i := slices.IndexFunc(old, func(o system.Grant) bool { return o.Namespace == g.Namespace }); i >= 0 {
-			g.Limits, g.Protocols, g.DirectReads = old[i].Limits, old[i].Protocols, old[i].DirectReads
-		}
-		out = append(out, g)
-	}
-	return out
-}
 
 // grantOf reads a grant from this node's replica, which reflects at least that index of the system group.
 func (sg *systemGroup) grantOf(spoke, ns string) (g system.Grant, index uint64, ok bool) {

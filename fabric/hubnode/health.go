@@ -185,3 +185,19 @@ func (ms *membership) problems(members []admin.Member) (all []string) {
 	}
 	return all
 }
+
+// describeGroups returns the Raft groups as this node sees them.
+func (ms *membership) describeGroups() (all []admin.Group) {
+	groups := ms.groups()
+	for _, name := range slices.Sorted(maps.Keys(groups)) {
+		g, d := groups[name], admin.Group{Name: name}
+		d.Term, d.Leading, _ = g.log.Leading()
+		if id := g.log.Leader().ID; id != "" {
+			d.Leader = cmp.Or(ms.nameOf(id), id)
+		}
+		voters, _ := g.log.Voters()
+		d.Voters, d.Applied = len(voters), g.state.Applied()
+		all = append(all, d)
+	}
+	return all
+}

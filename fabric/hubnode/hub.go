@@ -1,12 +1,12 @@
 // Package hubnode runs one node of a hub: the system Raft group, a group and a hub.Namespace for each namespace, and
 // everything around them.
 //
-//   - hub.go and namespace.go open and close the node and its namespaces.
+//   - hub.go connects, opens and closes the parts that [Hub] lists; namespace.go starts and stops namespaces.
 //   - rpc.go answers spokes; grant.go and version.go decide which of them may have sessions.
-//   - residency*.go keep namespaces from barred spokes and record where they went; diskkey.go hands out disk keys.
+//   - residency.go keeps namespaces from barred spokes and records where they went; diskkey.go hands out disk keys.
 //   - members.go and health.go keep the hub's nodes together.
 //   - ownership.go, backup.go, restore.go and rollback.go guard the bucket and recover from it.
-//   - [Admin] has the operator's commands.
+//   - admin*.go have the operator's commands, in the groups that [Admin] embeds.
 //   - colocated.go connects the spoke that runs in the hub's own process.
 //
 // Clocks, disks, buckets and the network are passed in through [Deps].
@@ -15,17 +15,13 @@ package hubnode
 import (
 	"cmp"
 	"context"
-	"encoding/hex"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net"
 	"sync"
 
 	"github.com/spokefs/spokefs/cache"
-	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/config"
-	"github.com/spokefs/spokefs/fabric/consensus"
 	"github.com/spokefs/spokefs/fabric/host"
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/kv"
@@ -175,62 +171,6 @@ func (h *Hub) open(ctx context.Context) error {
 	return h.opener.serveAll(ctx)
 }
 
-// initialVoters returns the voters with which this node may bootstrap a group: the agreed ones if it is among them, or
-// itself if it founded the hub. Otherwise it returns none.
-func (ms *membership) initialVoters(agreed []system.Member) (first []consensus.Voter) {
-	if len(agreed) == 0 && !ms.self.Joined {
-		addr := consensus.Alone().Addr().String()
-		if ms.peers != nil {
-			addr = ms.peers.addr
-		}
-		return []consensus.Voter{{ID: ms.self.ID, Addr: addr}}
-	}
-	mine := false
-	for _, m := range agreed {
-		mine = mine || m.ID == ms.self.ID
-		first = append(first, voter(m))
-	}
-	if !mine {
-		return nil
-	}
-	return first
-}
-
-// env is the configuration and the machine that the parts of a hub node share. Only cfg.Listen changes, once, in Listen.
-type env struct {
-	cfg  config.Hub
-	deps Deps
-	dir  disk.Dir // the data directory
-	slog *slog.Logger
-}
-
-// clusterID returns the ID under which this hub owns its bucket. The ID is created at the first start.
-func (e *env) clusterID() (string, error) {
-	p, err := disk.ReadFile(e.dir, "cluster")
-	if err != nil || len(p) > 0 {
-		return string(p), err
-	}
-	p = []byte(hex.EncodeToString(e.deps.RandomBytes("cluster", 16)))
-	return string(p), disk.WriteFile(e.dir, "cluster", p)
-}
-
-// fatal ends the process after a failed write of the log or the state. Carrying on could lose committed changes.
-func (e *env) fatal(err error) {
-	e.slog.Error("fatal storage error; stopping the hub node", "err", err)
-	panic(err)
-}
-
-// groups returns this node's groups by name.
-func (ms *membership) groups() map[string]*group {
-	all := map[string]*group{"system": ms.system.group}
-	for _, s := range ms.namespaces.all() {
-		all["ns-"+s.info.Name] = s.group
-	}
-	return all
-}
-
-func (e *env) now() fabric.Time { return fabric.Time(e.deps.Now().UnixNano()) }
-
 // Dir returns the node's data directory.
 func (h *Hub) Dir() disk.Dir { return h.dir }
 
@@ -239,41 +179,6 @@ func (h *Hub) Name() string { return h.cfg.Name }
 
 // Replicated reports whether the hub may have other nodes.
 func (h *Hub) Replicated() bool { return h.cluster.peers != nil }
-
-// change commits a command in the system group, first raising the cluster version if the command needs that. A command
-// with an unknown outcome is retried, unless it redeems a token: all others are idempotent.
-func (sg *systemGroup) change(ctx context.Context, op string, c system.Command) (system.Result, error) {
-	if err := sg.raiseVersion(ctx, c.Needs()); err != nil {
-		return system.Result{}, fmt.Errorf("%s: %w", op, err)
-	}
-	if c.Wall == 0 {
-		c.Wall = sg.now()
-	}
-	if c.SetSpoke != nil {
-		c.SetSpoke = c.SetSpoke.Plain()
-	}
-	p, err := sg.propose(ctx, c.Encode())
-	for fabric.CodeOf(err) == fabric.Unknown && c.RedeemToken == nil && ctx.Err() == nil {
-		p, err = sg.propose(ctx, c.Encode())
-	}
-	if err != nil {
-		return system.Result{}, err
-	}
-	r, err := system.DecodeResult(p)
-	if err == nil {
-		err = r.Err(op)
-	}
-	return r, err
-}
-
-// view returns the system group's state, including everything committed before the call.
-func (sg *systemGroup) view(ctx context.Context) (kv.View, func(), error) {
-	if err := sg.sync(ctx); err != nil {
-		return nil, nil, err
-	}
-	v, done := sg.state.View()
-	return v, done, nil
-}
 
 // Pin identifies the hub in its join tokens.
 func (h *Hub) Pin() [32]byte { return h.ca.Pin() }
@@ -341,25 +246,8 @@ func (h *Hub) Handler() wire.Deps { return rpcHandler{h} }
 // Reconcile starts the loop that keeps a node of a replicated hub in line with the system group.
 func (h *Hub) Reconcile() { h.life.run("remain a member of the hub", h.reconcileLoop) }
 
-// lifetime owns the node's background goroutines. All have ended before Close closes anything that they use.
-type lifetime struct {
-	ctx    context.Context // ends with Close
-	cancel context.CancelFunc
-	done   sync.WaitGroup
-	failed chan error // why the node must stop; has room for one
-}
-
-// run runs a part of the node in the background until Close, and reports its error through Failed.
-func (l *lifetime) run(what string, part func(ctx context.Context) error) {
-	l.done.Go(func() {
-		if err := part(l.ctx); err != nil && l.ctx.Err() == nil {
-			select {
-			case l.failed <- fmt.Errorf("cannot %s: %w", what, err):
-			default:
-			}
-		}
-	})
-}
-
 // Failed delivers the error that forces the node to stop.
 func (h *Hub) Failed() <-chan error { return h.life.failed }
+
+// Sync returns once this node has every administrative change that was committed before the call.
+func (h *Hub) Sync(ctx context.Context) error { return h.system.sync(ctx) }

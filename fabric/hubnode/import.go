@@ -2,13 +2,9 @@ package hubnode
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"strings"
 	"sync"
 
-	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/storage"
@@ -49,37 +45,6 @@ func (is *importSources) opened(bucket string) (*countingSource, bool) {
 	src, _ := is.byBucket.Load(bucket)
 	counting, ok := src.(*countingSource)
 	return counting, ok
-}
-
-// Import implements ops.Node.
-func (a treeAdmin) Import(ctx context.Context, r admin.ImportRequest) error {
-	s, err := a.find.leading(ctx, "import", r.Namespace)
-	if err != nil {
-		return err
-	}
-	what := fmt.Sprintf("import of %s to /%s", storage.SourceLocation(r.Spec.Bucket, r.Spec.Prefix), r.Spec.Path)
-	switch {
-	case r.Pause:
-		return withOp(what, s.engine.PauseImport(ctx, r.Spec.ID()))
-	case overlaps(&a.cfg, &r.Spec):
-		return &fabric.Error{Op: what, Code: fabric.Invalid, Err: errors.New("the prefix contains the hub's own objects")}
-	}
-	return withOp(what, s.engine.StartImport(ctx, r.Spec))
-}
-
-// Imports implements ops.Node.
-func (a treeAdmin) Imports(ctx context.Context, ns string) ([]namespace.Import, error) {
-	s, err := a.find.synced(ctx, "list imports", ns)
-	if err != nil {
-		return nil, err
-	}
-	all := s.engine.Imports()
-	for i := range all {
-		if src, ok := a.sources.opened(all[i].Bucket); ok {
-			all[i].Archived = src.archived(all[i].Prefix)
-		}
-	}
-	return all, nil
 }
 
 // countingSource counts the archived objects in the latest listing of each prefix.

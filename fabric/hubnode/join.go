@@ -147,19 +147,3 @@ func (g rpcHandler) JoinHub(ctx context.Context, secretHash [32]byte, member []b
 	authority, err := g.h.ca.Export()
 	return authority, id, err
 }
-
-// checkNameIsFree returns Exist if the hub has a node of that name. It comes before the token is used up, so that the join
-// can be repeated with another name.
-func (sg *systemGroup) checkNameIsFree(ctx context.Context, name string) error {
-	v, done, err := sg.view(ctx)
-	if err != nil {
-		return err
-	}
-	defer done()
-	for other := range system.Members(v) {
-		if other.Name == name {
-			return &fabric.Error{Op: "join hub", Code: fabric.Exist, Err: fmt.Errorf("another node is called %s", name)}
-		}
-	}
-	return nil
-}

@@ -198,14 +198,6 @@ func (ts *tunnels) remove(t *tunnel) {
 	}
 }
 
-// admitted reports whether this node's replica has a spoke that is not revoked.
-func (sg *systemGroup) admitted(spoke string) bool {
-	v, done := sg.state.View()
-	defer done()
-	s, ok := system.GetSpoke(v, spoke)
-	return ok && !s.Revoked
-}
-
 // SpokeLinks returns links to the spoke nodes that are connected to this hub node, sorted by name. A spoke's answers
 // are not to be trusted: bound their time and size.
 func (nl *nodeLinks) SpokeLinks() (all []Link) {

@@ -9,7 +9,6 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/consensus"
 	"github.com/spokefs/spokefs/fabric/system"
 )
@@ -91,26 +90,6 @@ func (h *Hub) reconcileLoop(ctx context.Context) error {
 	}
 }
 
-// initRoots creates the root directory of each namespace whose creator died before doing so.
-func (set *servedSet) initRoots(ctx context.Context, now fabric.Time) error {
-	var errs []error
-	for _, s := range set.all() {
-		if _, ours, _ := s.group.log.Leading(); ours && !s.hasRoot() {
-			errs = append(errs, s.initRoot(ctx, now))
-		}
-	}
-	return errors.Join(errs...)
-}
-
-// attempt runs one try of a periodic task, and logs a failure.
-func (e *env) attempt(ctx context.Context, what string, do func(ctx context.Context) error) {
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-	defer cancel()
-	if err := do(ctx); err != nil && ctx.Err() == nil {
-		e.slog.Warn("cannot "+what+"; will retry", "err", err)
-	}
-}
-
 // reconcileMembers makes at most one membership change in each group that this node leads.
 func (ms *membership) reconcileMembers(ctx context.Context, all []system.Member, rebalance bool) {
 	want := make([]consensus.Voter, len(all))
@@ -157,47 +136,6 @@ func (ms *membership) nameOf(id string) string {
 	return m.Name
 }
 
-// clusterAdmin administers the hub's nodes, and the settings of the hub as a whole.
-type clusterAdmin struct {
-	adminBase
-	commit  committer
-	cluster *membership
-}
-
-// Members implements ops.Node. Without a leader it answers from what this node knows.
-func (a clusterAdmin) Members(ctx context.Context) ([]admin.Member, error) {
-	if err := a.onlyHub("list the hub's nodes"); err != nil {
-		return nil, err
-	}
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
-	defer cancel()
-	_ = a.system.sync(ctx)
-	return a.cluster.describeMembers(), nil
-}
-
-// HubToken implements ops.Node.
-func (a admissionAdmin) HubToken(ctx context.Context, ttl time.Duration) (string, error) {
-	if err := a.onlyHub("hub token"); err != nil {
-		return "", err
-	}
-	if a.cluster.peers == nil {
-		return "", &fabric.Error{
-			Op: "hub token", Code: fabric.Unsupported, Err: errors.New("hub.cluster must be set at this node before others can join"),
-		}
-	}
-	if ttl <= 0 || ttl > maxSingleUseTTL {
-		return "", &fabric.Error{
-			Op: "hub token", Code: fabric.Invalid, Err: fmt.Errorf("ttl must be positive and at most %v, got %v", maxSingleUseTTL, ttl),
-		}
-	}
-	return a.token(ctx, system.HubRole, ttl, 1)
-}
-
-// RemoveMember implements ops.Node.
-func (a clusterAdmin) RemoveMember(ctx context.Context, name string) error {
-	return a.commit.set(ctx, "remove node "+name, system.Command{RemoveMember: name})
-}
-
 // leaderAddr returns the address at which spokes reach a group's leader, or "" if this node leads. A node that knows no
 // leader may be partitioned from it, so it picks a node at random.
 func (ms *membership) leaderAddr(g *group) string {
@@ -212,4 +150,34 @@ func (ms *membership) leaderAddr(g *group) string {
 	defer done()
 	m, _ := system.GetMember(v, id)
 	return m.Addr
+}
+
+// initialVoters returns the voters with which this node may bootstrap a group: the agreed ones if it is among them, or
+// itself if it founded the hub. Otherwise it returns none.
+func (ms *membership) initialVoters(agreed []system.Member) (first []consensus.Voter) {
+	if len(agreed) == 0 && !ms.self.Joined {
+		addr := consensus.Alone().Addr().String()
+		if ms.peers != nil {
+			addr = ms.peers.addr
+		}
+		return []consensus.Voter{{ID: ms.self.ID, Addr: addr}}
+	}
+	mine := false
+	for _, m := range agreed {
+		mine = mine || m.ID == ms.self.ID
+		first = append(first, voter(m))
+	}
+	if !mine {
+		return nil
+	}
+	return first
+}
+
+// groups returns this node's groups by name.
+func (ms *membership) groups() map[string]*group {
+	all := map[string]*group{"system": ms.system.group}
+	for _, s := range ms.namespaces.all() {
+		all["ns-"+s.info.Name] = s.group
+	}
+	return all
 }

@@ -1,56 +1,31 @@
 package hubnode
 
 import (
-	"cmp"
 	"context"
 	"encoding/binary"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"iter"
-	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/config"
-	"github.com/spokefs/spokefs/fabric/fsutil"
 	"github.com/spokefs/spokefs/fabric/hub"
 	"github.com/spokefs/spokefs/fabric/hub/maintenance"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/dirtotals"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/fabric/state"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
+	"github.com/spokefs/spokefs/storage/disk"
 	"github.com/spokefs/spokefs/storage/pack"
 )
-
-// served is a namespace that this node serves.
-type served struct {
-	info       namespace.Info
-	group      *group
-	packs      *pack.Store
-	engine     *hub.Namespace
-	collector  *maintenance.Collector
-	totals     *dirtotals.Counter
-	runs       []run      // only in a hub of one node
-	newHistory sync.Mutex // serializes the responses to a rollback
-	localName  string     // of its directory and group
-	tenant     string
-	allotting  sync.Mutex // serializes changes of the root's quota, if there is a tenant
-
-	ctx  context.Context // ends when the namespace is removed or the hub closes
-	stop context.CancelCauseFunc
-	done sync.WaitGroup // of its goroutines
-
-	pathSearches pathSearches
-
-	checkpointing sync.Mutex // held while a backup uses the state's files; guards removed
-	removed       bool
-}
 
 // CreateNamespace creates an empty namespace and serves it.
 func (h *Hub) CreateNamespace(ctx context.Context, name string) error {
@@ -214,89 +189,6 @@ func packWriters(link config.HubLink) int {
 	return max(writers, int(link.UploadMemory.Bytes/(128<<20)))
 }
 
-// initRoot creates the namespace's root directory. It is idempotent.
-func (s *served) initRoot(ctx context.Context, now fabric.Time) error {
-	init := namespace.Command{Wall: now, Ops: []namespace.Op{&namespace.Init{Info: s.info, Mode: 0o755}}}
-	_, err := s.group.propose(ctx, namespace.AppendCommand(nil, &init)) // its result is Exist from the second time on
-	return err
-}
-
-// hasRoot reports whether this node's replica has the root directory.
-func (s *served) hasRoot() bool {
-	v, done := s.group.state.View()
-	defer done()
-	_, ok := namespace.GetInfo(v)
-	return ok
-}
-
-// servedSet holds the namespaces that this node serves. Only the namespaceOpener changes it: a namespace is added once it
-// runs, and removed before it is stopped.
-type servedSet struct {
-	mu     sync.Mutex // guards byName; never held during I/O
-	byName map[string]*served
-}
-
-func (set *servedSet) add(s *served) {
-	set.mu.Lock()
-	defer set.mu.Unlock()
-	set.byName[s.info.Name] = s
-}
-
-func (set *servedSet) remove(name string) {
-	set.mu.Lock()
-	defer set.mu.Unlock()
-	delete(set.byName, name)
-}
-
-// get returns a served namespace, or NotExist.
-func (set *servedSet) get(name string) (*served, error) {
-	set.mu.Lock()
-	defer set.mu.Unlock()
-	if s := set.byName[name]; s != nil {
-		return s, nil
-	}
-	return nil, &fabric.Error{Op: "namespace " + name, Code: fabric.NotExist}
-}
-
-// all returns the served namespaces, sorted by name.
-func (set *servedSet) all() []*served {
-	set.mu.Lock()
-	defer set.mu.Unlock()
-	return slices.SortedFunc(maps.Values(set.byName), func(a, b *served) int { return cmp.Compare(a.info.Name, b.info.Name) })
-}
-
-// proposeToAll commits an op in each namespace.
-func (set *servedSet) proposeToAll(ctx context.Context, now fabric.Time, op namespace.Op) error {
-	c := namespace.Command{Wall: now, Ops: []namespace.Op{op}}
-	for _, s := range set.all() {
-		if err := s.whileServed(ctx, func(ctx context.Context) error {
-			_, err := s.group.propose(ctx, namespace.AppendCommand(nil, &c))
-			return err
-		}); err != nil && !errors.Is(err, errRemoved) {
-			return err
-		}
-	}
-	return nil
-}
-
-// directory resolves the path of a directory.
-func (s *served) directory(path string) (fabric.Ino, error) {
-	v, done := s.group.state.View()
-	defer done()
-	dir := fabric.RootIno
-	for _, name := range fsutil.Split(path) {
-		ino, _, ok := namespace.GetDentry(v, dir, name)
-		if !ok {
-			return 0, &fabric.Error{Op: path, Code: fabric.NotExist}
-		}
-		dir = ino
-	}
-	if a, ok := namespace.GetAttr(v, dir); !ok || a.Type != fabric.TypeDir {
-		return 0, &fabric.Error{Op: path, Code: fabric.NotDir}
-	}
-	return dir, nil
-}
-
 // applyNamespace applies one command of a namespace's log.
 func applyNamespace(v kv.View, index uint64, cmd []byte) []byte {
 	c, err := namespace.DecodeCommand(cmd)
@@ -320,11 +212,87 @@ func (p packStore) Fetch(ctx context.Context, c storage.Class, refs []storage.Re
 	return p.Store.Fetch(ctx, c, refs)
 }
 
-// Engine returns the engine of a namespace that this node serves.
-func (h *Hub) Engine(name string) (*hub.Namespace, error) {
-	s, err := h.namespaces.get(name)
+// startCollector starts a namespace's garbage collector, with its scratch space in dir.
+func (o *namespaceOpener) startCollector(s *served, dir disk.Dir) error {
+	marks, err := o.openScratch(dir)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	return s.engine, nil
+	cfg := maintenance.Config{Every: o.cfg.Collect.Duration, Orphan: o.cfg.Orphan.Duration, DrainAfter: o.cfg.Drain.Duration,
+		ScrubEvery: o.cfg.Scrub.Duration, ScrubBytes: o.cfg.ScrubBudget.Bytes}
+	s.collector = maintenance.New(cfg, maintenance.Deps{
+		Log: s.group.log, State: s.group.state, Packs: packStore{s.packs}, Bucket: o.bucket.plain, Prefix: packPrefix(s.info),
+		Hasher: chunk.New(s.info.DigestKey), Marks: marks, Renewed: s.engine.Heard, Boot: o.deps.Boot, Wall: o.deps.Now,
+		Recover: s.engine.Recover, Slog: o.slog.With("namespace", s.info.Name),
+	})
+	s.done.Go(func() {
+		s.collector.Run(s.ctx)
+		s.collector.Close()
+		if err := marks.Close(); err != nil {
+			o.slog.Warn("cannot close the garbage collector's scratch space", "err", err)
+		}
+	})
+	return nil
 }
+
+func (o *namespaceOpener) openScratch(dir disk.Dir) (Scratch, error) {
+	if o.deps.OpenScratch != nil {
+		return o.deps.OpenScratch(), nil
+	}
+	return state.ReopenScratch(dir, "marks")
+}
+
+// dropRemoved stops the namespaces that were removed and deletes their directories, including those left from before
+// this node started.
+func (o *namespaceOpener) dropRemoved() error {
+	v, done := o.system.state.View()
+	defer done()
+	count := system.GetRemovals(v).Count
+	if count == o.removalsSeen.Load() {
+		return nil
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	var errs []error
+	for _, s := range o.namespaces.all() {
+		if system.WasRemoved(v, s.localName) {
+			errs = append(errs, o.stopServingLocked(s))
+		}
+	}
+	all, err := o.dir.Dir("namespaces")
+	if err != nil {
+		return err
+	}
+	entries, err := all.List()
+	for _, e := range entries {
+		if system.WasRemoved(v, e.Name) {
+			o.cache.purge(e.Name)
+			errs = append(errs, all.RemoveAll(e.Name))
+		}
+	}
+	if err = errors.Join(append(errs, err)...); err == nil {
+		o.removalsSeen.Store(count)
+	}
+	return err
+}
+
+// stopServingLocked ends a namespace's sessions and closes its group. The caller holds o.mu.
+func (o *namespaceOpener) stopServingLocked(s *served) error {
+	name := s.info.Name
+	o.namespaces.remove(name)
+	s.stop(errRemoved)
+	s.done.Wait()
+	err := s.group.log.Close()
+	s.checkpointing.Lock() // a backup may be reading the state's files
+	defer s.checkpointing.Unlock()
+	s.removed = true
+	if replica, ok := s.group.state.(interface{ Retire() }); ok {
+		replica.Retire() // calls of its sessions may still be in flight
+	}
+	err = errors.Join(err, s.group.state.Close(), o.cache.closeStore(name))
+	o.slog.Info("namespace removed", "namespace", name, "objects", packPrefix(s.info)+"/")
+	return err
+}
+
+// packPrefix returns the key prefix of a namespace's packs.
+func packPrefix(info namespace.Info) string { return fmt.Sprintf("%s-%016x", info.Name, info.ID) }

@@ -105,50 +105,6 @@ func exists(ctx context.Context, b storage.Bucket, key string) (bool, error) {
 	return err == nil, err
 }
 
-// open opens the bucket and verifies that it is this hub's and can be decrypted. Only a new hub claims a bucket.
-func (b *hubBucket) open(ctx context.Context, joined bool) error {
-	raw, err := b.deps.OpenBucket(ctx, b.cfg.Bucket)
-	if err != nil {
-		return err
-	}
-	t := &ownedBucket{Bucket: raw}
-	if t.cluster, err = b.clusterID(); err != nil {
-		return err
-	}
-	if t.generation, err = readGeneration(b.dir); err != nil {
-		return err
-	}
-	b.owned, b.stored = t, newCountingBucket(t, b.deps.Meter, b.slog)
-	_, err = b.dir.Stat("system")
-	isNew := err != nil && !joined
-	claimed, err := exists(ctx, raw, pack.OwnerKey)
-	if err != nil {
-		return err
-	}
-	if claimed || !isNew {
-		if err := t.verifyOwner(ctx); err != nil {
-			return err
-		}
-	}
-	if !b.cfg.Bucket.AllowOverwrites {
-		if err := checkConditionalWrites(ctx, raw); errors.Is(err, errOverwrites) || err != nil && !claimed {
-			return err
-		} else if err != nil { // a full bucket can still be read
-			b.slog.Warn("cannot test the bucket's conditional writes", "err", err)
-		}
-	}
-	if !claimed {
-		if err := initEncryption(ctx, b.cfg.Encryption, b.stored, b.deps.Host); err != nil {
-			return err
-		}
-		if err := pack.Own(ctx, b.stored, "", t.cluster); err != nil {
-			return err
-		}
-	}
-	b.plain, err = unlockBucket(ctx, b.cfg.Encryption, b.stored, b.deps.Host)
-	return err
-}
-
 var errOverwrites = errors.New("the object store ignores If-None-Match on PUT, which keeps two hubs from claiming one bucket: " +
 	"use another store, or set hub.bucket.allow_overwrites = true")
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/identity"
+	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/system"
@@ -185,4 +186,17 @@ func (g rpcHandler) Certify(ctx context.Context, r identity.Renewal) ([]byte, er
 	}
 	g.h.slog.Info("renewing a certificate", "node", p.SessionName())
 	return g.h.ca.Sign(r.CSR, p.Spoke, p.Node)
+}
+
+// siteNamespaces adds to a site which namespaces its grants refer to, and which were removed.
+func siteNamespaces(v kv.View, site *system.Site) {
+	site.Removed = system.GetRemovals(v).Recent
+	for _, g := range site.Grants {
+		if n, _ := system.GetNamespace(v, g.Namespace); n.Generation > 0 {
+			if site.Generations == nil {
+				site.Generations = map[string]uint64{}
+			}
+			site.Generations[g.Namespace] = n.Generation
+		}
+	}
 }

@@ -82,11 +82,3 @@ func (h *Hub) sessionsSupport(ctx context.Context, to uint32) error {
 	}
 	return nil
 }
-
-// Raise implements ops.Node.
-func (a clusterAdmin) Raise(ctx context.Context) error {
-	if err := a.onlyHub("raise"); err != nil {
-		return err
-	}
-	return a.system.raiseVersion(ctx, a.cfg.Versions().Max)
-}

@@ -3,50 +3,11 @@ package hubnode
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/collect"
-	"github.com/spokefs/spokefs/fabric/hub/maintenance"
-	"github.com/spokefs/spokefs/fabric/namespace"
-	"github.com/spokefs/spokefs/fabric/state"
-	"github.com/spokefs/spokefs/storage/chunk"
-	"github.com/spokefs/spokefs/storage/disk"
 )
-
-// packPrefix returns the key prefix of a namespace's packs.
-func packPrefix(info namespace.Info) string { return fmt.Sprintf("%s-%016x", info.Name, info.ID) }
-
-// startCollector starts a namespace's garbage collector, with its scratch space in dir.
-func (o *namespaceOpener) startCollector(s *served, dir disk.Dir) error {
-	marks, err := o.openScratch(dir)
-	if err != nil {
-		return err
-	}
-	cfg := maintenance.Config{Every: o.cfg.Collect.Duration, Orphan: o.cfg.Orphan.Duration, DrainAfter: o.cfg.Drain.Duration,
-		ScrubEvery: o.cfg.Scrub.Duration, ScrubBytes: o.cfg.ScrubBudget.Bytes}
-	s.collector = maintenance.New(cfg, maintenance.Deps{
-		Log: s.group.log, State: s.group.state, Packs: packStore{s.packs}, Bucket: o.bucket.plain, Prefix: packPrefix(s.info),
-		Hasher: chunk.New(s.info.DigestKey), Marks: marks, Renewed: s.engine.Heard, Boot: o.deps.Boot, Wall: o.deps.Now,
-		Recover: s.engine.Recover, Slog: o.slog.With("namespace", s.info.Name),
-	})
-	s.done.Go(func() {
-		s.collector.Run(s.ctx)
-		s.collector.Close()
-		if err := marks.Close(); err != nil {
-			o.slog.Warn("cannot close the garbage collector's scratch space", "err", err)
-		}
-	})
-	return nil
-}
-
-func (o *namespaceOpener) openScratch(dir disk.Dir) (Scratch, error) {
-	if o.deps.OpenScratch != nil {
-		return o.deps.OpenScratch(), nil
-	}
-	return state.ReopenScratch(dir, "marks")
-}
 
 // maintenanceAdmin collects garbage, scrubs and repairs on demand.
 type maintenanceAdmin struct {

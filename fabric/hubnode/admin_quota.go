@@ -65,14 +65,6 @@ func (a treeAdmin) RemoveQuota(ctx context.Context, q admin.Quota) error {
 	return a.allotter.changeQuota(ctx, s, dir, 0, func() error { return withOp("quota of "+q.Path, s.engine.DropQuota(ctx, dir)) })
 }
 
-// changeQuota makes a change that limits a directory to bytes, within the limit of the namespace's tenant.
-func (al *allotter) changeQuota(ctx context.Context, s *served, dir fabric.Ino, bytes int64, change func() error) error {
-	if s.tenant == "" || dir != fabric.RootIno {
-		return change()
-	}
-	return al.allot(ctx, s, bytes, change)
-}
-
 func cleanPath(path string) string { return "/" + strings.Join(fsutil.Split(path), "/") }
 
 // quotaTree finds the quota of a directory, or else the one that is listed under its path. That one's directory has been

@@ -12,28 +12,12 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/kv"
+	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/system"
 )
 
 // publishTime is how long nodes that are about to be barred may take to publish their writes.
 const publishTime = 10 * time.Second
-
-// view is systemGroup.view for an operation that a spoke refuses.
-func (a adminBase) view(ctx context.Context, op string) (kv.View, func(), error) {
-	if err := a.onlyHub(op); err != nil {
-		return nil, nil, err
-	}
-	return a.system.view(ctx)
-}
-
-// changeResidency commits an operator's change, and records it for restores.
-func (a committer) changeResidency(ctx context.Context, op string, change system.ResidencyChange) error {
-	c := system.Command{Wall: a.now(), Residency: &change}
-	if _, err := a.system.change(ctx, op, c); err != nil {
-		return err
-	}
-	return a.restores.recordAccessChange(a.life.ctx, c) // it has taken effect, even if the caller has gone
-}
 
 // namespaceID returns the ID of a namespace, or of a removed one that had a rule.
 func namespaceID(v kv.View, name string) (uint64, error) {
@@ -295,4 +279,55 @@ func siteState(site *admin.ResidencySite, p *system.Placement) string {
 		}
 	}
 	return admin.ResidencyPurged
+}
+
+// SpokeNodes implements ops.Node.
+func (a residencyAdmin) SpokeNodes(ctx context.Context) ([]admin.SpokeNode, error) {
+	all, err := list(ctx, a.adminBase, "list spoke nodes", system.SpokeNodes)
+	out := make([]admin.SpokeNode, len(all))
+	for i, n := range all {
+		out[i] = admin.SpokeNode{Spoke: n.Spoke, Node: n.Node, Encrypted: n.Encrypted,
+			KeysIssued: n.Keys, LastKey: timeOf(n.LastKey), Revoked: timeOf(n.Revoked)}
+	}
+	return out, err
+}
+
+// RevokeNode implements ops.Node. It refuses an unknown name, because a typing error must not look like
+// a revocation.
+func (a residencyAdmin) RevokeNode(ctx context.Context, name string) error {
+	op, node := fmt.Sprintf("revoke node %.140q", name), parseNodeName(name)
+	v, done, err := a.view(ctx, op)
+	if err != nil {
+		return err
+	}
+	_, known := system.GetSpokeNode(v, node)
+	for n := range system.Namespaces(v) {
+		_, holds := system.GetHolder(v, n.Info.ID, node)
+		known = known || holds
+	}
+	if done(); !known && !a.hasSeenNode(name) {
+		return &fabric.Error{
+			Op: op, Code: fabric.NotExist,
+			Err: errors.New("the hub has no record of it; see 'spokefs spoke nodes', or revoke the whole spoke"),
+		}
+	}
+	return a.commit.changeResidency(ctx, op, system.ResidencyChange{RevokeNode: &node})
+}
+
+// hasSeenNode reports whether a spoke node has connected to this hub node, or has a session or held files. Below
+// fabric.VersionGovernance, these are the only records of a node.
+func (a residencyAdmin) hasSeenNode(name string) bool {
+	return a.nodeLinks.tunnels.hasSeen(name) || slices.ContainsFunc(a.namespaces.all(), func(n *served) bool {
+		if slices.ContainsFunc(a.system.remoteSessions(n), func(s namespace.Session) bool { return s.Node == name }) {
+			return true
+		}
+		v, done := n.group.state.View()
+		defer done()
+		for mark := range namespace.DirtyMarks(v) {
+			if mark.Node == name && namespace.SpokeOf(name) != system.HomeSpoke {
+				return true
+			}
+		}
+		return false
+	})
 }

@@ -11,6 +11,31 @@ import (
 	"github.com/spokefs/spokefs/fabric/system"
 )
 
+// portalAdmin administers portals.
+type portalAdmin struct {
+	adminBase
+	commit committer
+	find   namespaceFinder
+}
+
+// Portals implements ops.Node.
+func (a portalAdmin) Portals(ctx context.Context) ([]system.Portal, error) {
+	return list(ctx, a.adminBase, "list portals", system.Portals)
+}
+
+// SetPortal implements ops.Node.
+func (a portalAdmin) SetPortal(ctx context.Context, x system.Portal) error {
+	if err := a.bindSnapshot(ctx, &x); err != nil {
+		return err
+	}
+	return a.commit.set(ctx, "set portal", system.Command{SetPortal: &x})
+}
+
+// RemovePortal implements ops.Node.
+func (a portalAdmin) RemovePortal(ctx context.Context, name string) error {
+	return a.commit.set(ctx, "remove portal", system.Command{RemovePortal: name})
+}
+
 // bindSnapshot ties a portal to the snapshot that it names. A portal that comes with SnapshotTaken has been read back
 // for a change of other options, and stays with the snapshot that it had.
 func (a portalAdmin) bindSnapshot(ctx context.Context, p *system.Portal) error {

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"iter"
 	"slices"
-	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
@@ -88,27 +87,4 @@ func confined(ctx context.Context, v kv.View, op string, c system.Command) (syst
 		}
 	}
 	return c, nil
-}
-
-// NamespaceTenant returns the tenant of a namespace according to this node's replica, or "".
-func (d *directory) NamespaceTenant(namespace string) string {
-	v, done := d.system.state.View()
-	defer done()
-	return system.TenantOf(v, namespace)
-}
-
-// UserTenant returns the tenant of a user according to this node's replica, or "".
-func (d *directory) UserTenant(user string) string {
-	v, done := d.system.state.View()
-	defer done()
-	u, _ := system.GetUser(v, user)
-	return u.Tenant
-}
-
-// TenantCreated returns when a tenant was created according to this node's replica.
-func (d *directory) TenantCreated(tenant string) (created time.Time, ok bool) {
-	v, done := d.system.state.View()
-	defer done()
-	t, ok := system.GetTenant(v, tenant)
-	return timeOf(t.Created), ok
 }

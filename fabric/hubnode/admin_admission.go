@@ -1,0 +1,156 @@
+package hubnode
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/identity"
+	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/storage/backup"
+)
+
+// admissionAdmin decides who may join the fabric, and which namespaces a spoke is granted.
+type admissionAdmin struct {
+	adminBase
+	commit   committer
+	ca       *identity.CA
+	cluster  *membership
+	restores *restoreLog
+}
+
+// maxSingleUseTTL bounds the life of a single-use token, so that a leaked one is soon worthless.
+const maxSingleUseTTL = time.Hour
+
+// Spokes implements ops.Node.
+func (a admissionAdmin) Spokes(ctx context.Context) ([]system.Spoke, error) {
+	return list(ctx, a.adminBase, "list spokes", system.Spokes)
+}
+
+// spokeNamed reads a spoke's record. For an unknown spoke it returns a record with only the name.
+func (a admissionAdmin) spokeNamed(ctx context.Context, name string) (s system.Spoke, known bool, err error) {
+	all, err := a.Spokes(ctx)
+	if i := slices.IndexFunc(all, func(s system.Spoke) bool { return s.Name == name }); i >= 0 {
+		return all[i], true, nil
+	}
+	return system.Spoke{Name: name}, false, err
+}
+
+// Revoke implements ops.Node.
+func (a admissionAdmin) Revoke(ctx context.Context, name string) error {
+	s, known, err := a.spokeNamed(ctx, name)
+	if err != nil {
+		return err
+	}
+	if !known {
+		return &fabric.Error{Op: "revoke spoke " + name, Code: fabric.NotExist}
+	}
+	s.Revoked = true
+	if err := a.commit.set(ctx, "revoke spoke", system.Command{SetSpoke: &s}); err != nil {
+		return err
+	}
+	return cmp.Or(a.restores.recordRevocation(ctx, backup.Revocation{Spoke: name}), a.restores.recordRevokedKeys(ctx, name))
+}
+
+// Token implements ops.Node.
+func (a admissionAdmin) Token(ctx context.Context, j admin.Join) (string, error) {
+	if j.Uses < 1 || j.TTL <= 0 || j.Uses == 1 && j.TTL > maxSingleUseTTL {
+		return "", &fabric.Error{
+			Op: "token", Code: fabric.Invalid, Err: fmt.Errorf("uses and ttl must be positive, and ttl at most %v for a single use; "+
+				"got uses %d and ttl %v", maxSingleUseTTL, j.Uses, j.TTL),
+		}
+	}
+	s, known, err := a.spokeNamed(ctx, j.Spoke)
+	if err == nil {
+		_, err = advertise(&a.cfg, a.deps.Addrs()) // before any grant changes
+	}
+	switch {
+	case err != nil:
+	case len(j.Grants) > 0:
+		grants := keepLimits(j.Grants, s.Grants)
+		for _, old := range s.Grants { // a token withdraws nothing, but a revoked spoke gets only the named grants
+			if !s.Revoked && !slices.ContainsFunc(grants, func(g system.Grant) bool { return g.Namespace == old.Namespace }) {
+				grants = append(grants, old)
+			}
+		}
+		err = a.commit.set(ctx, "set spoke", system.Command{SetSpoke: &system.Spoke{Name: j.Spoke, Grants: grants}, Was: &s})
+	case !known || s.Revoked:
+		err = &fabric.Error{
+			Op: "token", Code: fabric.NotExist, Err: fmt.Errorf("spoke %s is new or revoked, so --namespace is required", j.Spoke),
+		}
+	}
+	if err != nil {
+		return "", err
+	}
+	return a.token(ctx, j.Spoke, j.TTL, j.Uses)
+}
+
+// token creates a join token for a spoke, or for system.HubRole.
+func (a admissionAdmin) token(ctx context.Context, role string, ttl time.Duration, uses int) (string, error) {
+	t, err := a.newToken(role)
+	if err != nil {
+		return "", err
+	}
+	c := system.Command{CreateToken: &system.Token{
+		Hash: identity.HashSecret(t.Secret), Spoke: role, Uses: uses, Expires: a.now() + fabric.Time(ttl),
+	}}
+	return t.Text(), a.commit.set(ctx, "create token", c)
+}
+
+func (a admissionAdmin) newToken(role string) (identity.Token, error) {
+	addrs, err := advertise(&a.cfg, a.deps.Addrs())
+	if err != nil {
+		return identity.Token{}, err
+	}
+	return identity.NewToken(addrs.spokes, role, a.ca.Pin())
+}
+
+// SetGrant implements ops.Node.
+func (a admissionAdmin) SetGrant(ctx context.Context, g admin.Grant) error {
+	s, _, err := a.spokeNamed(ctx, g.Spoke)
+	if err != nil {
+		return err
+	}
+	was := s
+	s.Grants = slices.DeleteFunc(slices.Clone(s.Grants), func(old system.Grant) bool { return old.Namespace == g.Grant.Namespace })
+	if !g.Withdraw {
+		s.Grants = append(s.Grants, g.Grant)
+	} else if len(s.Grants) == len(was.Grants) {
+		return &fabric.Error{Op: fmt.Sprintf("grant of %s for %s", g.Grant.Namespace, g.Spoke), Code: fabric.NotExist}
+	}
+	return a.commit.set(ctx, "set grant", system.Command{SetSpoke: &s, Was: &was})
+}
+
+// HubToken implements ops.Node.
+func (a admissionAdmin) HubToken(ctx context.Context, ttl time.Duration) (string, error) {
+	if err := a.onlyHub("hub token"); err != nil {
+		return "", err
+	}
+	if a.cluster.peers == nil {
+		return "", &fabric.Error{
+			Op: "hub token", Code: fabric.Unsupported, Err: errors.New("hub.cluster must be set at this node before others can join"),
+		}
+	}
+	if ttl <= 0 || ttl > maxSingleUseTTL {
+		return "", &fabric.Error{
+			Op: "hub token", Code: fabric.Invalid, Err: fmt.Errorf("ttl must be positive and at most %v, got %v", maxSingleUseTTL, ttl),
+		}
+	}
+	return a.token(ctx, system.HubRole, ttl, 1)
+}
+
+// keepLimits returns a token's grants with the limits of the existing ones, because adding a node must not lift them.
+func keepLimits(grants, old []system.Grant) (out []system.Grant) {
+	for _, g := range grants {
+		if i := slices.IndexFunc(old, func(o system.Grant) bool { return o.Namespace == g.Namespace }); i >= 0 {
+			g.Limits, g.Protocols, g.DirectReads = old[i].Limits, old[i].Protocols, old[i].DirectReads
+		}
+		out = append(out, g)
+	}
+	return out
+}

@@ -1,0 +1,104 @@
+package hubnode
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strconv"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/kv"
+	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/internal/access/accesslog"
+)
+
+// auditAdmin reads the access audit.
+type auditAdmin struct {
+	adminBase
+	find       namespaceFinder
+	audit      *accessAudit
+	namespaces *servedSet
+}
+
+// accessStores returns the stores that a query reads.
+func (a auditAdmin) accessStores(ctx context.Context, q admin.AccessQuery) (stores []*accesslog.Store, err error) {
+	const op = "read the access audit"
+	if err := a.onlyHub(op); err != nil {
+		return nil, err
+	}
+	all := a.namespaces.all()
+	if q.Namespace != "" {
+		s, err := a.find.synced(ctx, op, q.Namespace)
+		if err != nil {
+			return nil, err
+		}
+		all = []*served{s}
+	}
+	v, done, err := a.system.view(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	if !knowsSite(ctx, v, q) {
+		return nil, &fabric.Error{Op: op, Code: fabric.Invalid, Err: fmt.Errorf("no spoke is known as %.80q; ask without a site", q.Site)}
+	}
+	unaudited := map[string]map[string]bool{}
+	for _, s := range all {
+		unaudited[s.info.Name] = map[string]bool{}
+	}
+	for p := range system.Portals(v) {
+		if portals := unaudited[p.Namespace]; portals != nil {
+			portals[p.Name] = !p.Audit
+		}
+	}
+	user, _ := system.GetUser(v, q.User)
+	for _, s := range all {
+		store := a.audit.storeOf(s)
+		store.Unaudited = unaudited[s.info.Name]
+		store.UserUnknown = !knowsUser(ctx, v, q.User)
+		if user.UID != nil && user.Tenant == system.TenantOf(v, s.info.Name) {
+			store.UIDs = map[string]uint32{user.Name: *user.UID}
+		}
+		stores = append(stores, store)
+	}
+	return stores, nil
+}
+
+// SearchAccesses implements ops.Node.
+func (a auditAdmin) SearchAccesses(ctx context.Context, q admin.AccessQuery) (admin.AccessPage, error) {
+	stores, err := a.accessStores(ctx, q)
+	if err != nil {
+		return admin.AccessPage{}, err
+	}
+	return accesslog.Search(ctx, stores, q, a.deps.Wall())
+}
+
+// ExportAccesses implements ops.Node.
+func (a auditAdmin) ExportAccesses(ctx context.Context, q admin.AccessQuery, w io.Writer) error {
+	stores, err := a.accessStores(ctx, q)
+	if err != nil {
+		return err
+	}
+	return accesslog.Export(ctx, stores, q, a.deps.Wall(), w)
+}
+
+// knowsSite reports whether a query's site, if any, is one that the caller may know. A tenant knows only its own.
+func knowsSite(ctx context.Context, v kv.View, q admin.AccessQuery) bool {
+	if q.Site == "" || q.Site == system.HomeSpoke {
+		return true
+	}
+	spoke, known := system.GetSpoke(v, q.Site)
+	_, granted := spoke.Granted(q.Namespace)
+	return known && (granted || admin.TenantOf(ctx) == "")
+}
+
+// knowsUser reports whether a query's user, if any, is an ID, or a user or S3 key that the caller may know.
+func knowsUser(ctx context.Context, v kv.View, name string) bool {
+	if _, err := strconv.ParseUint(name, 10, 32); err == nil || name == "" {
+		return true
+	}
+	user, isUser := system.GetUser(v, name)
+	key, isKey := system.GetKey(v, name)
+	return isUser && visible(ctx, user.Tenant) || isKey && visible(ctx, key.Tenant)
+}

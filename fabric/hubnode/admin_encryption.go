@@ -1,0 +1,123 @@
+package hubnode
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/kv"
+	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/storage/crypt"
+)
+
+// encryptionAdmin administers the bucket's keys. Its operations return Precondition if the bucket is not encrypted.
+type encryptionAdmin struct {
+	adminBase
+	find   namespaceFinder
+	bucket *hubBucket
+}
+
+func (a encryptionAdmin) encrypted(op string) (*crypt.Bucket, error) {
+	if err := a.onlyHub(op); err != nil {
+		return nil, err
+	}
+	b, ok := a.bucket.plain.(*crypt.Bucket)
+	if !ok {
+		return nil, &fabric.Error{Op: op, Code: fabric.Precondition, Err: errors.New("the bucket is not encrypted")}
+	}
+	return b, nil
+}
+
+// DataKeys implements ops.Node.
+func (a encryptionAdmin) DataKeys(ctx context.Context) (out []admin.DataKey, err error) {
+	if _, err := a.encrypted("list data keys"); err != nil {
+		return nil, err
+	}
+	keys, err := crypt.Keys(ctx, a.bucket.stored)
+	v, done := a.system.state.View()
+	defer done()
+	return describeKeys(ctx, v, keys), err
+}
+
+// Rotate implements ops.Node.
+func (a encryptionAdmin) Rotate(ctx context.Context, r admin.Rotation) error {
+	b, err := a.encrypted("rotate")
+	if err != nil {
+		return err
+	}
+	switch tenant := cmp.Or(r.Tenant, admin.TenantOf(ctx)); {
+	case r.Tenant != "" && (r.Namespace != "" || r.Rewrite):
+		return &fabric.Error{
+			Op: "rotate", Code: fabric.Invalid, Err: errors.New("name either a tenant or a namespace; only a namespace can be rewritten"),
+		}
+	case tenant != "" && r.Namespace == "" && !r.Rewrite:
+		return a.rotateTenant(ctx, b, tenant)
+	case r == admin.Rotation{}:
+		return b.Rotate(ctx, backupScope)
+	}
+	s, err := a.find.leading(ctx, "rotate", r.Namespace)
+	if err == nil && s.tenant != "" {
+		err = a.bucket.mayRotate(ctx, packPrefix(s.info))
+	}
+	if err != nil {
+		return err
+	}
+	if err := b.Rotate(ctx, packPrefix(s.info)); err != nil || !r.Rewrite {
+		return err
+	}
+	return s.collector.Rewrite(ctx)
+}
+
+// Rewrap implements ops.Node.
+func (a encryptionAdmin) Rewrap(ctx context.Context) error {
+	b, err := a.encrypted("rewrap")
+	if err != nil {
+		return err
+	}
+	return b.Rewrap(ctx)
+}
+
+// rotateTenant gives a tenant a new key, and each of its namespaces a new data key that the old one has never wrapped.
+func (a encryptionAdmin) rotateTenant(ctx context.Context, b *crypt.Bucket, name string) error {
+	v, done, err := a.system.view(ctx)
+	if err != nil {
+		return err
+	}
+	t, ok := system.GetTenant(v, name)
+	namespaces := system.TenantNamespaces(v, name)
+	if done(); !ok || !visible(ctx, name) {
+		return &fabric.Error{Op: fmt.Sprintf("rotate the key of tenant %.80q", name), Code: fabric.NotExist}
+	}
+	if err := a.bucket.mayRotate(ctx, crypt.TenantScope(t.ID())); err != nil {
+		return err
+	}
+	err = b.RotateTenant(ctx, t.ID())
+	for i := 0; err == nil && i < len(namespaces); i++ {
+		b.SetTenant(packPrefix(namespaces[i].Info), t.ID()) // this node may not serve it yet
+		err = b.Rotate(ctx, packPrefix(namespaces[i].Info))
+	}
+	return err
+}
+
+// describeKeys describes the keys that the caller may see.
+func describeKeys(ctx context.Context, v kv.View, keys []crypt.Key) (out []admin.DataKey) {
+	tenants := map[string]string{} // by the scope of their keys
+	for t := range system.Tenants(v) {
+		tenants[crypt.TenantScope(t.ID())] = t.Name
+	}
+	for _, k := range keys {
+		described := admin.DataKey{Scope: k.Scope, Version: k.Version, Master: k.Master, Tenant: tenants[k.Scope]}
+		if wrapper, ok := k.WrappedBy(keys); ok {
+			described.Master = wrapper.Master
+			described.Tenant = tenants[wrapper.Scope]
+			described.TenantKey = wrapper.Version
+		}
+		if visible(ctx, described.Tenant) {
+			out = append(out, described)
+		}
+	}
+	return out
+}

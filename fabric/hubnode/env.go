@@ -1,0 +1,69 @@
+package hubnode
+
+import (
+	"context"
+	"encoding/hex"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/storage/disk"
+)
+
+// env is the configuration and the machine that the parts of a hub node share. Only cfg.Listen changes, once, in Listen.
+type env struct {
+	cfg  config.Hub
+	deps Deps
+	dir  disk.Dir // the data directory
+	slog *slog.Logger
+}
+
+// clusterID returns the ID under which this hub owns its bucket. The ID is created at the first start.
+func (e *env) clusterID() (string, error) {
+	p, err := disk.ReadFile(e.dir, "cluster")
+	if err != nil || len(p) > 0 {
+		return string(p), err
+	}
+	p = []byte(hex.EncodeToString(e.deps.RandomBytes("cluster", 16)))
+	return string(p), disk.WriteFile(e.dir, "cluster", p)
+}
+
+// fatal ends the process after a failed write of the log or the state. Carrying on could lose committed changes.
+func (e *env) fatal(err error) {
+	e.slog.Error("fatal storage error; stopping the hub node", "err", err)
+	panic(err)
+}
+
+func (e *env) now() fabric.Time { return fabric.Time(e.deps.Now().UnixNano()) }
+
+// attempt runs one try of a periodic task, and logs a failure.
+func (e *env) attempt(ctx context.Context, what string, do func(ctx context.Context) error) {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	if err := do(ctx); err != nil && ctx.Err() == nil {
+		e.slog.Warn("cannot "+what+"; will retry", "err", err)
+	}
+}
+
+// lifetime owns the node's background goroutines. All have ended before Close closes anything that they use.
+type lifetime struct {
+	ctx    context.Context // ends with Close
+	cancel context.CancelFunc
+	done   sync.WaitGroup
+	failed chan error // why the node must stop; has room for one
+}
+
+// run runs a part of the node in the background until Close, and reports its error through Failed.
+func (l *lifetime) run(what string, part func(ctx context.Context) error) {
+	l.done.Go(func() {
+		if err := part(l.ctx); err != nil && l.ctx.Err() == nil {
+			select {
+			case l.failed <- fmt.Errorf("cannot %s: %w", what, err):
+			default:
+			}
+		}
+	})
+}

@@ -1,0 +1,160 @@
+package hubnode
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/fsutil"
+	"github.com/spokefs/spokefs/fabric/hub"
+	"github.com/spokefs/spokefs/fabric/hub/maintenance"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/dirtotals"
+	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/storage/pack"
+)
+
+// served is a namespace that this node serves.
+type served struct {
+	info       namespace.Info
+	group      *group
+	packs      *pack.Store
+	engine     *hub.Namespace
+	collector  *maintenance.Collector
+	totals     *dirtotals.Counter
+	runs       []run      // only in a hub of one node
+	newHistory sync.Mutex // serializes the responses to a rollback
+	localName  string     // of its directory and group
+	tenant     string
+	allotting  sync.Mutex // serializes changes of the root's quota, if there is a tenant
+
+	ctx  context.Context // ends when the namespace is removed or the hub closes
+	stop context.CancelCauseFunc
+	done sync.WaitGroup // of its goroutines
+
+	pathSearches pathSearches
+
+	checkpointing sync.Mutex // held while a backup uses the state's files; guards removed
+	removed       bool
+}
+
+// initRoot creates the namespace's root directory. It is idempotent.
+func (s *served) initRoot(ctx context.Context, now fabric.Time) error {
+	init := namespace.Command{Wall: now, Ops: []namespace.Op{&namespace.Init{Info: s.info, Mode: 0o755}}}
+	_, err := s.group.propose(ctx, namespace.AppendCommand(nil, &init)) // its result is Exist from the second time on
+	return err
+}
+
+// hasRoot reports whether this node's replica has the root directory.
+func (s *served) hasRoot() bool {
+	v, done := s.group.state.View()
+	defer done()
+	_, ok := namespace.GetInfo(v)
+	return ok
+}
+
+// directory resolves the path of a directory.
+func (s *served) directory(path string) (fabric.Ino, error) {
+	v, done := s.group.state.View()
+	defer done()
+	dir := fabric.RootIno
+	for _, name := range fsutil.Split(path) {
+		ino, _, ok := namespace.GetDentry(v, dir, name)
+		if !ok {
+			return 0, &fabric.Error{Op: path, Code: fabric.NotExist}
+		}
+		dir = ino
+	}
+	if a, ok := namespace.GetAttr(v, dir); !ok || a.Type != fabric.TypeDir {
+		return 0, &fabric.Error{Op: path, Code: fabric.NotDir}
+	}
+	return dir, nil
+}
+
+var errRemoved = &fabric.Error{Op: "namespace", Code: fabric.NotExist, Err: errors.New("it was removed")}
+
+// whileServed makes a call that ends with errRemoved if the namespace is removed, instead of waiting for a leader that
+// will never come.
+func (s *served) whileServed(ctx context.Context, call func(context.Context) error) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(s.ctx, cancel)()
+	err := call(ctx)
+	if err != nil && errors.Is(context.Cause(s.ctx), errRemoved) {
+		return errRemoved
+	}
+	return err
+}
+
+// servedSet holds the namespaces that this node serves. Only the namespaceOpener changes it: a namespace is added once it
+// runs, and removed before it is stopped.
+type servedSet struct {
+	mu     sync.Mutex // guards byName; never held during I/O
+	byName map[string]*served
+}
+
+// initRoots creates the root directory of each namespace whose creator died before doing so.
+func (set *servedSet) initRoots(ctx context.Context, now fabric.Time) error {
+	var errs []error
+	for _, s := range set.all() {
+		if _, ours, _ := s.group.log.Leading(); ours && !s.hasRoot() {
+			errs = append(errs, s.initRoot(ctx, now))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func (set *servedSet) add(s *served) {
+	set.mu.Lock()
+	defer set.mu.Unlock()
+	set.byName[s.info.Name] = s
+}
+
+func (set *servedSet) remove(name string) {
+	set.mu.Lock()
+	defer set.mu.Unlock()
+	delete(set.byName, name)
+}
+
+// get returns a served namespace, or NotExist.
+func (set *servedSet) get(name string) (*served, error) {
+	set.mu.Lock()
+	defer set.mu.Unlock()
+	if s := set.byName[name]; s != nil {
+		return s, nil
+	}
+	return nil, &fabric.Error{Op: "namespace " + name, Code: fabric.NotExist}
+}
+
+// all returns the served namespaces, sorted by name.
+func (set *servedSet) all() []*served {
+	set.mu.Lock()
+	defer set.mu.Unlock()
+	return slices.SortedFunc(maps.Values(set.byName), func(a, b *served) int { return cmp.Compare(a.info.Name, b.info.Name) })
+}
+
+// proposeToAll commits an op in each namespace.
+func (set *servedSet) proposeToAll(ctx context.Context, now fabric.Time, op namespace.Op) error {
+	c := namespace.Command{Wall: now, Ops: []namespace.Op{op}}
+	for _, s := range set.all() {
+		if err := s.whileServed(ctx, func(ctx context.Context) error {
+			_, err := s.group.propose(ctx, namespace.AppendCommand(nil, &c))
+			return err
+		}); err != nil && !errors.Is(err, errRemoved) {
+			return err
+		}
+	}
+	return nil
+}
+
+// Engine returns the engine of a namespace that this node serves.
+func (h *Hub) Engine(name string) (*hub.Namespace, error) {
+	s, err := h.namespaces.get(name)
+	if err != nil {
+		return nil, err
+	}
+	return s.engine, nil
+}

@@ -1,0 +1,94 @@
+package hubnode
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/kv"
+	"github.com/spokefs/spokefs/fabric/system"
+)
+
+// systemGroup is the Raft group that stores the hub's nodes, spokes, portals and accounts. Every command goes through
+// change, so none is committed below the cluster version that it needs. Methods without a context read this node's replica,
+// which may lag.
+type systemGroup struct {
+	*env
+
+	*group // nil until the node has opened it
+	// sessionsSupport returns an error unless all live sessions support a cluster version.
+	sessionsSupport func(ctx context.Context, version uint32) error
+}
+
+// change commits a command in the system group, first raising the cluster version if the command needs that. A command
+// with an unknown outcome is retried, unless it redeems a token: all others are idempotent.
+func (sg *systemGroup) change(ctx context.Context, op string, c system.Command) (system.Result, error) {
+	if err := sg.raiseVersion(ctx, c.Needs()); err != nil {
+		return system.Result{}, fmt.Errorf("%s: %w", op, err)
+	}
+	if c.Wall == 0 {
+		c.Wall = sg.now()
+	}
+	if c.SetSpoke != nil {
+		c.SetSpoke = c.SetSpoke.Plain()
+	}
+	p, err := sg.propose(ctx, c.Encode())
+	for fabric.CodeOf(err) == fabric.Unknown && c.RedeemToken == nil && ctx.Err() == nil {
+		p, err = sg.propose(ctx, c.Encode())
+	}
+	if err != nil {
+		return system.Result{}, err
+	}
+	r, err := system.DecodeResult(p)
+	if err == nil {
+		err = r.Err(op)
+	}
+	return r, err
+}
+
+// view returns the system group's state, including everything committed before the call.
+func (sg *systemGroup) view(ctx context.Context) (kv.View, func(), error) {
+	if err := sg.sync(ctx); err != nil {
+		return nil, nil, err
+	}
+	v, done := sg.state.View()
+	return v, done, nil
+}
+
+// admitted reports whether this node's replica has a spoke that is not revoked.
+func (sg *systemGroup) admitted(spoke string) bool {
+	v, done := sg.state.View()
+	defer done()
+	s, ok := system.GetSpoke(v, spoke)
+	return ok && !s.Revoked
+}
+
+// namespaceRecord reads a namespace from the system group.
+func (sg *systemGroup) namespaceRecord(ctx context.Context, name string) (system.Namespace, error) {
+	v, done, err := sg.view(ctx)
+	if err != nil {
+		return system.Namespace{}, err
+	}
+	defer done()
+	n, ok := system.GetNamespace(v, name)
+	if !ok {
+		return n, &fabric.Error{Op: "namespace " + name, Code: fabric.NotExist}
+	}
+	return n, nil
+}
+
+// checkNameIsFree returns Exist if the hub has a node of that name. It comes before the token is used up, so that the join
+// can be repeated with another name.
+func (sg *systemGroup) checkNameIsFree(ctx context.Context, name string) error {
+	v, done, err := sg.view(ctx)
+	if err != nil {
+		return err
+	}
+	defer done()
+	for other := range system.Members(v) {
+		if other.Name == name {
+			return &fabric.Error{Op: "join hub", Code: fabric.Exist, Err: fmt.Errorf("another node is called %s", name)}
+		}
+	}
+	return nil
+}
