@@ -119,7 +119,8 @@ func (a accessChanges) replay(m *state.Machine, log *slog.Logger) error {
 			if done(); !known {
 				continue
 			}
-			s.Revoked, c.SetSpoke = true, &s
+			s.Revoked = true
+			c.SetSpoke = &s
 		}
 		if err := applyOffline(m, c); err != nil {
 			return fmt.Errorf("repeat a revocation: %w", err)

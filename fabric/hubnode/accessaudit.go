@@ -22,7 +22,8 @@ const (
 	expireAccessEvery  = 6 * time.Hour
 	// Finding paths reads all names of a namespace. If that takes longer than quickSearch, the next search waits
 	// searchRest times as long, and paths keep their inode numbers meanwhile.
-	quickSearch, searchRest = time.Second, 10
+	quickSearch = time.Second
+	searchRest  = 10
 )
 
 var _ wire.AccessLog = rpcHandler{}

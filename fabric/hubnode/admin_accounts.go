@@ -114,7 +114,8 @@ func (a accountAdmin) RemoveUser(ctx context.Context, name string) error {
 
 // SetPassword implements ops.Node. It does not check p.Current.
 func (a accountAdmin) SetPassword(ctx context.Context, p admin.PasswordChange) (err error) {
-	op, change := "set the password of user "+p.User, system.Password{User: p.User}
+	op := "set the password of user " + p.User
+	change := system.Password{User: p.User}
 	if p.Password != "" {
 		if change.Hash, err = password.Hash(ctx, p.Password); err != nil {
 			return &fabric.Error{Op: op, Code: fabric.Invalid, Err: err}
@@ -175,7 +176,7 @@ func (a accountAdmin) APITokens(ctx context.Context, user string) ([]admin.APITo
 	return out, err
 }
 
-// CreateAPIToken implements ops.Node.
+// CreateAPIToken returns a new token with its secret, which cannot be read again.
 func (a accountAdmin) CreateAPIToken(ctx context.Context, r admin.TokenRequest) (admin.APIToken, error) {
 	if err := a.onlyHub("create token"); err != nil {
 		return admin.APIToken{}, err

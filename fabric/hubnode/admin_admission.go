@@ -41,7 +41,7 @@ func (a admissionAdmin) spokeNamed(ctx context.Context, name string) (s system.S
 	return system.Spoke{Name: name}, false, err
 }
 
-// Revoke implements ops.Node.
+// Revoke ends a spoke's access, and records that for restores. Its sessions end when their leaders next check the grants.
 func (a admissionAdmin) Revoke(ctx context.Context, name string) error {
 	s, known, err := a.spokeNamed(ctx, name)
 	if err != nil {
@@ -57,7 +57,7 @@ func (a admissionAdmin) Revoke(ctx context.Context, name string) error {
 	return cmp.Or(a.restores.recordRevocation(ctx, backup.Revocation{Spoke: name}), a.restores.recordRevokedKeys(ctx, name))
 }
 
-// Token implements ops.Node.
+// Token returns a join token, after adding j.Grants to the spoke's. A new or revoked spoke must be given a grant.
 func (a admissionAdmin) Token(ctx context.Context, j admin.Join) (string, error) {
 	if j.Uses < 1 || j.TTL <= 0 || j.Uses == 1 && j.TTL > maxSingleUseTTL {
 		return "", &fabric.Error{
@@ -110,7 +110,7 @@ func (a admissionAdmin) newToken(role string) (identity.Token, error) {
 	return identity.NewToken(addrs.spokes, role, a.ca.Pin())
 }
 
-// SetGrant implements ops.Node.
+// SetGrant replaces or withdraws a spoke's access grant for one namespace, and leaves its other grants alone.
 func (a admissionAdmin) SetGrant(ctx context.Context, g admin.Grant) error {
 	s, _, err := a.spokeNamed(ctx, g.Spoke)
 	if err != nil {
@@ -126,7 +126,7 @@ func (a admissionAdmin) SetGrant(ctx context.Context, g admin.Grant) error {
 	return a.commit.set(ctx, "set grant", system.Command{SetSpoke: &s, Was: &was})
 }
 
-// HubToken implements ops.Node.
+// HubToken returns a token with which one node can join the hub. It returns Unsupported unless hub.cluster is set.
 func (a admissionAdmin) HubToken(ctx context.Context, ttl time.Duration) (string, error) {
 	if err := a.onlyHub("hub token"); err != nil {
 		return "", err
@@ -148,7 +148,9 @@ func (a admissionAdmin) HubToken(ctx context.Context, ttl time.Duration) (string
 func keepLimits(grants, old []system.Grant) (out []system.Grant) {
 	for _, g := range grants {
 		if i := slices.IndexFunc(old, func(o system.Grant) bool { return o.Namespace == g.Namespace }); i >= 0 {
-			g.Limits, g.Protocols, g.DirectReads = old[i].Limits, old[i].Protocols, old[i].DirectReads
+			g.Limits = old[i].Limits
+			g.Protocols = old[i].Protocols
+			g.DirectReads = old[i].DirectReads
 		}
 		out = append(out, g)
 	}

@@ -14,7 +14,7 @@ type backupAdmin struct {
 	namespaces *servedSet
 }
 
-// Backup implements ops.Node.
+// Backup saves the metadata now, after any backup that is running, and returns the backup's name.
 func (a backupAdmin) Backup(ctx context.Context) (string, error) {
 	if err := a.onlyHub("backup"); err != nil {
 		return "", err
@@ -30,7 +30,7 @@ func (a backupAdmin) ListBackups(ctx context.Context) ([]string, error) {
 	return backup.List(ctx, a.bucket.plain)
 }
 
-// Confirm implements ops.Node.
+// Confirm accepts a restore in all namespaces, so that garbage collection may delete again.
 func (a backupAdmin) Confirm(ctx context.Context) error {
 	if err := a.onlyHub("confirm"); err != nil {
 		return err

@@ -50,7 +50,7 @@ func (a clusterAdmin) SetEgressPrice(ctx context.Context, p admin.EgressPrice) e
 	return err
 }
 
-// Raise implements ops.Node.
+// Raise raises the cluster version to the highest that this node supports. That cannot be undone.
 func (a clusterAdmin) Raise(ctx context.Context) error {
 	if err := a.onlyHub("raise"); err != nil {
 		return err

@@ -88,9 +88,10 @@ func (a accountAdmin) RemoveSSHKey(ctx context.Context, name admin.SSHKeyName) e
 	return a.commit.setAccount(ctx, op, system.Command{RemoveSSHKey: &system.UserKey{User: name.User, Key: all[i]}}, true)
 }
 
-// SetSMBPassword implements ops.Node.
+// SetSMBPassword generates a password and returns it, or removes the user's. Only its NT hash is stored.
 func (a accountAdmin) SetSMBPassword(ctx context.Context, r admin.SMBPasswordRequest) (p admin.SMBPassword, err error) {
-	op, change := "set the SMB password of user "+r.User, system.Password{User: r.User}
+	op := "set the SMB password of user " + r.User
+	change := system.Password{User: r.User}
 	if err := a.onlyHub(op); err != nil {
 		return p, err
 	}

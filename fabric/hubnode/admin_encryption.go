@@ -42,7 +42,8 @@ func (a encryptionAdmin) DataKeys(ctx context.Context) (out []admin.DataKey, err
 	return describeKeys(ctx, v, keys), err
 }
 
-// Rotate implements ops.Node.
+// Rotate makes a new key for a namespace, a tenant, or the backups if r names neither. Only with r.Rewrite are existing
+// packs encrypted again.
 func (a encryptionAdmin) Rotate(ctx context.Context, r admin.Rotation) error {
 	b, err := a.encrypted("rotate")
 	if err != nil {

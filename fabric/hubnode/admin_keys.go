@@ -17,7 +17,7 @@ import (
 // expiredPerNewKey is how many expired keys are removed when a key is set, so that they never fill the table.
 const expiredPerNewKey = 4
 
-// SetKey implements ops.Node.
+// SetKey creates or replaces an S3 key, and removes a few expired ones.
 func (a accountAdmin) SetKey(ctx context.Context, k system.Key) error {
 	const op = "set key"
 	all, err := a.Keys(ctx)
@@ -81,7 +81,7 @@ func (a accountAdmin) RemoveKey(ctx context.Context, access string) error {
 	return a.restores.recordRevocation(ctx, backup.Revocation{Key: access})
 }
 
-// Keys implements ops.Node.
+// Keys lists the S3 keys that the caller may see, without their secrets.
 func (a accountAdmin) Keys(ctx context.Context) ([]system.Key, error) {
 	keys, err := list(ctx, a.adminBase, "list keys", system.Keys)
 	keys = slices.DeleteFunc(keys, func(k system.Key) bool { return !visible(ctx, k.Tenant) })

@@ -33,7 +33,9 @@ func (a maintenanceAdmin) Garbage(ctx context.Context, name string) (out admin.G
 		})
 	}
 	out.Kinds = append(out.Kinds, admin.GarbageKind{Kind: "unknown", Objects: r.Unknown.Objects, Bytes: r.Unknown.Bytes})
-	out.Unknown, out.Missing, out.MissingPacks = r.Keys, r.Missing, r.MissingPacks
+	out.Unknown = r.Keys
+	out.Missing = r.Missing
+	out.MissingPacks = r.MissingPacks
 	return out, nil
 }
 

@@ -27,12 +27,12 @@ type namespaceAdmin struct {
 	colocated  *colocated
 }
 
-// CreateNamespace implements ops.Node.
+// CreateNamespace is CreateNamespaceWith with the defaults.
 func (a namespaceAdmin) CreateNamespace(ctx context.Context, name string) error {
 	return a.CreateNamespaceWith(ctx, admin.NewNamespace{Name: name})
 }
 
-// CreateNamespaceWith implements ops.Node.
+// CreateNamespaceWith returns once the new namespace has its root and its quota, and the colocated spoke serves it.
 func (a namespaceAdmin) CreateNamespaceWith(ctx context.Context, n admin.NewNamespace) error {
 	const op = "create namespace"
 	if err := a.onlyHub(op); err != nil {
@@ -54,13 +54,14 @@ func (a namespaceAdmin) CreateNamespaceWith(ctx context.Context, n admin.NewName
 	return a.colocated.refresh(ctx)
 }
 
-// Namespaces implements ops.Node.
+// Namespaces lists all namespaces. Their usage and leaders are as this node's replicas have them.
 func (a namespaceAdmin) Namespaces(ctx context.Context) ([]admin.NamespaceInfo, error) {
 	all, err := list(ctx, a.adminBase, "list namespaces", system.Namespaces)
 	out := make([]admin.NamespaceInfo, len(all))
 	for i, n := range all {
 		out[i] = admin.NamespaceInfo{Name: n.Info.Name, ID: fmt.Sprintf("%016x", n.Info.ID), Prefix: packPrefix(n.Info) + "/"}
-		out[i].ChunkSize, out[i].Tenant = int64(n.Info.Chunking.Mean), n.Tenant
+		out[i].ChunkSize = int64(n.Info.Chunking.Mean)
+		out[i].Tenant = n.Tenant
 		if s, err := a.namespaces.get(n.Info.Name); err == nil && s.info.ID == n.Info.ID {
 			v, done := s.group.state.View()
 			out[i].Bytes, out[i].Files = namespace.Used(v)
@@ -71,7 +72,8 @@ func (a namespaceAdmin) Namespaces(ctx context.Context) ([]admin.NamespaceInfo, 
 	return out, err
 }
 
-// RemoveNamespace implements ops.Node. The other hub nodes stop the namespace when they see the change.
+// RemoveNamespace removes a namespace and, with r.Purge, its objects and the spokes' copies. Once the removal is committed,
+// the rest continues even if ctx ends. The other hub nodes stop the namespace when they see the change.
 func (a namespaceAdmin) RemoveNamespace(ctx context.Context, r admin.NamespaceRemoval) (out admin.RemovedNamespace, err error) {
 	op := "remove namespace " + r.Name
 	if err := a.onlyHub(op); err != nil {

@@ -23,7 +23,7 @@ func (a portalAdmin) Portals(ctx context.Context) ([]system.Portal, error) {
 	return list(ctx, a.adminBase, "list portals", system.Portals)
 }
 
-// SetPortal implements ops.Node.
+// SetPortal creates or replaces a portal. A portal of a snapshot becomes read-only.
 func (a portalAdmin) SetPortal(ctx context.Context, x system.Portal) error {
 	if err := a.bindSnapshot(ctx, &x); err != nil {
 		return err
@@ -88,6 +88,7 @@ func findSnapshotRoot(v kv.View, p *system.Portal) error {
 	if !found {
 		return fmt.Errorf("snapshot %q of %s has no directory %s: %w", p.Snapshot, snapshot.Path, p.Path, fabric.NotExist)
 	}
-	p.SnapshotRoot, p.SnapshotTaken = dir, snapshot.Taken
+	p.SnapshotRoot = dir
+	p.SnapshotTaken = snapshot.Taken
 	return nil
 }

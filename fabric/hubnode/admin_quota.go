@@ -34,7 +34,7 @@ func (a treeAdmin) Quotas(ctx context.Context, ns string) ([]admin.Quota, error)
 	return out, nil
 }
 
-// SetQuota implements ops.Node.
+// SetQuota limits a directory's tree. At the root of a tenant's namespace, it returns Quota beyond the tenant's limit.
 func (a treeAdmin) SetQuota(ctx context.Context, q admin.Quota) error {
 	s, err := a.find.leading(ctx, "set quota", q.Namespace)
 	if err != nil {

@@ -38,7 +38,8 @@ type residencyAdmin struct {
 	nodeLinks  *nodeLinks
 }
 
-// SetResidency implements ops.Node.
+// SetResidency replaces a namespace's rule, and returns the spokes that this bars or admits. The barred ones get publishTime
+// to publish their writes first.
 func (a residencyAdmin) SetResidency(ctx context.Context, r admin.ResidencySetting) (e admin.ResidencyEffect, err error) {
 	const op = "set the residency rule"
 	if err := r.Rule.Check(); err != nil {
@@ -64,7 +65,7 @@ func (a residencyAdmin) SetResidency(ctx context.Context, r admin.ResidencySetti
 		system.ResidencyChange{SetRule: &system.NamespaceRule{Namespace: r.Namespace, ID: n.Info.ID, Rule: r.Rule}})
 }
 
-// SetLabels implements ops.Node.
+// SetLabels replaces a spoke's labels. Its effect on the spoke is as in SetResidency.
 func (a residencyAdmin) SetLabels(ctx context.Context, l admin.LabelSetting) (e admin.ResidencyEffect, err error) {
 	const op = "set labels"
 	if err := l.Labels.Check(); err != nil {
@@ -295,7 +296,8 @@ func (a residencyAdmin) SpokeNodes(ctx context.Context) ([]admin.SpokeNode, erro
 // RevokeNode implements ops.Node. It refuses an unknown name, because a typing error must not look like
 // a revocation.
 func (a residencyAdmin) RevokeNode(ctx context.Context, name string) error {
-	op, node := fmt.Sprintf("revoke node %.140q", name), parseNodeName(name)
+	op := fmt.Sprintf("revoke node %.140q", name)
+	node := parseNodeName(name)
 	v, done, err := a.view(ctx, op)
 	if err != nil {
 		return err

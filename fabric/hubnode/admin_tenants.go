@@ -45,7 +45,8 @@ func (a tenantAdmin) Tenants(ctx context.Context) ([]admin.Tenant, error) {
 func (a tenantAdmin) describeTenant(v kv.View, t system.Tenant) admin.Tenant {
 	out := admin.Tenant{Name: t.Name, MaxBytes: t.MaxBytes, MaxNamespaces: t.MaxNamespaces, Weight: t.Weight, Created: timeOf(t.Created)}
 	for _, n := range system.TenantNamespaces(v, t.Name) {
-		out.Namespaces, out.Allotted = append(out.Namespaces, n.Info.Name), addBytes(out.Allotted, n.Bytes)
+		out.Namespaces = append(out.Namespaces, n.Info.Name)
+		out.Allotted = addBytes(out.Allotted, n.Bytes)
 		if s, err := a.namespaces.get(n.Info.Name); err == nil {
 			out.Bytes += s.usedBytes()
 		}

@@ -51,7 +51,7 @@ func (c *counted) total(dir fabric.Ino) admin.Total {
 	return admin.Total{}
 }
 
-// Totals implements ops.Node.
+// Totals answers from the latest count of the namespace. A total is zero until a count has included its directory.
 func (a treeAdmin) Totals(ctx context.Context, r admin.TotalsRequest) ([]admin.Total, error) {
 	c, err := a.counted(ctx, "total", r.Subtree)
 	if err != nil {

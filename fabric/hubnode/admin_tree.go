@@ -84,7 +84,7 @@ func (a treeAdmin) SetSchedule(ctx context.Context, x admin.Schedule) error {
 	return withOp("schedule", s.engine.SetSchedule(ctx, x.Tiers))
 }
 
-// Import implements ops.Node.
+// Import starts or pauses an import. It refuses a prefix that overlaps the hub's own objects.
 func (a treeAdmin) Import(ctx context.Context, r admin.ImportRequest) error {
 	s, err := a.find.leading(ctx, "import", r.Namespace)
 	if err != nil {
@@ -115,7 +115,7 @@ func (a treeAdmin) Imports(ctx context.Context, ns string) ([]namespace.Import, 
 	return all, nil
 }
 
-// AcceptLoss implements ops.Node.
+// AcceptLoss releases the held files at and below a path, and returns them. It returns NotExist if there is none.
 func (a treeAdmin) AcceptLoss(ctx context.Context, l admin.Loss) (released []admin.Held, err error) {
 	s, err := a.find.leading(ctx, "revoke", l.Namespace)
 	if err != nil {
@@ -128,7 +128,8 @@ func (a treeAdmin) AcceptLoss(ctx context.Context, l admin.Loss) (released []adm
 	top := fsutil.Split(l.Path)
 	for _, h := range all {
 		if path := fsutil.Split(h.Path); len(path) >= len(top) && slices.Equal(path[:len(top)], top) {
-			released, inos = append(released, h), append(inos, h.Ino)
+			released = append(released, h)
+			inos = append(inos, h.Ino)
 		}
 	}
 	if len(inos) == 0 {

@@ -39,7 +39,8 @@ func (au *authenticator) issue(ctx context.Context, t system.APIToken, ttl time.
 			Err: fmt.Errorf("ttl must be positive and at most 366 days, got %v", ttl)}
 	}
 	secret := login.TokenPrefix + base64.RawURLEncoding.EncodeToString(au.deps.RandomBytes("API token", 32))
-	t.Hash, t.Created = hashAPIToken(secret), au.now()
+	t.Hash = hashAPIToken(secret)
+	t.Created = au.now()
 	t.Expires = t.Created + fabric.Time(ttl)
 	if _, err := au.system.change(ctx, "create token", system.Command{CreateAPIToken: &t, For: admin.TenantOf(ctx)}); err != nil {
 		return admin.APIToken{}, err
@@ -108,10 +109,12 @@ func (au *authenticator) ResolveOIDC(ctx context.Context, name string, claimed [
 			groups = append(groups, g.OIDC)
 		}
 	}
-	user, admitted := system.ExternalPrefix+name, len(groups) > 0
+	user = system.ExternalPrefix + name
+	admitted := len(groups) > 0
 	for u := range system.Users(v) {
 		if u.OIDC != "" && u.OIDC == name {
-			user, admitted = u.Name, u.Active(au.now())
+			user = u.Name
+			admitted = u.Active(au.now())
 		}
 	}
 	if !admitted {

@@ -120,7 +120,8 @@ func (s *backupScheduler) save(ctx context.Context) (name string, err error) {
 	if err != nil {
 		return "", err
 	}
-	from, began := []backup.Source{{Path: "ca", Dir: ca}}, s.deps.Now()
+	from := []backup.Source{{Path: "ca", Dir: ca}}
+	began := s.deps.Now()
 	if _, err := s.dir.Stat(audit.DirName); err == nil {
 		dir, err := s.dir.Dir(audit.DirName)
 		if err != nil {
@@ -131,7 +132,8 @@ func (s *backupScheduler) save(ctx context.Context) (name string, err error) {
 	// The system group goes first, so that every namespace it lists has a state in the backup.
 	databases := map[string]any{}
 	checkpoint := func(g *group, at string) error {
-		database, as := g.database(), path.Join(at, "state", "live")
+		database := g.database()
+		as := path.Join(at, "state", "live")
 		if err := g.state.Checkpoint(checkpointName); err != nil {
 			return err
 		}
@@ -209,7 +211,8 @@ func (r *backupRecord) saw(names ...string) {
 	defer r.mu.Unlock()
 	for _, name := range names {
 		if at, _ := backup.TimeOf(name); at.After(r.last) {
-			r.last, r.failure = at, ""
+			r.last = at
+			r.failure = ""
 		}
 	}
 }

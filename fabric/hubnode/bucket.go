@@ -37,7 +37,8 @@ func (b *hubBucket) open(ctx context.Context, joined bool) error {
 	if t.generation, err = readGeneration(b.dir); err != nil {
 		return err
 	}
-	b.owned, b.stored = t, newCountingBucket(t, b.deps.Meter, b.slog)
+	b.owned = t
+	b.stored = newCountingBucket(t, b.deps.Meter, b.slog)
 	_, err = b.dir.Stat("system")
 	isNew := err != nil && !joined
 	claimed, err := exists(ctx, raw, pack.OwnerKey)
@@ -79,7 +80,8 @@ func (b *hubBucket) sweep(ctx context.Context, r *admin.RemovedNamespace) error 
 		if err != nil {
 			return cmp.Or(deletes.Wait(), err)
 		}
-		r.Objects, r.Bytes = r.Objects+1, r.Bytes+o.Size
+		r.Objects = r.Objects + 1
+		r.Bytes = r.Bytes + o.Size
 		if r.Purged {
 			deletes.Go(func() error { return b.stored.Delete(ctx, o.Key) })
 		}

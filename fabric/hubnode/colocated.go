@@ -142,7 +142,7 @@ func (w *colocatedConnector) connect(ctx context.Context, old namespace.Ticket) 
 	return link(w, conn, info, ticket, lease), nil
 }
 
-// resume implements source.
+// resume implements sessionSource.
 func (w *colocatedConnector) resume(ctx context.Context, t namespace.Ticket) (wire.Session, error) {
 	if b, ok := w.local(); ok {
 		return b.resume(ctx, t)

@@ -23,7 +23,8 @@ import (
 	"github.com/spokefs/spokefs/storage/pack"
 )
 
-// Fsck implements ops.Node.
+// Fsck checks one namespace or all. A repair runs at each namespace's leader. A check that cannot finish is reported as a
+// problem, not as an error.
 func (a maintenanceAdmin) Fsck(ctx context.Context, f admin.Fsck) (out []admin.Problem, err error) {
 	if err := a.onlyHub("fsck"); err != nil {
 		return nil, err

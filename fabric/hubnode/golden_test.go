@@ -18,8 +18,8 @@ func TestPositionFilesGolden(t *testing.T) {
 		must(t, err)
 		must(t, disk.WriteFile(dir, name, p))
 	}
-	if runs, err := beginRun(dir, run{11, 60}); err != nil || len(runs) != 3 || !slices.Equal(runs[:2], []run{{7, 1}, {9, 40}}) {
-		t.Errorf("runs: %v, %v", runs, err)
+	if starts, err := recordStart(dir, start{11, 60}); err != nil || len(starts) != 3 || !slices.Equal(starts[:2], []start{{7, 1}, {9, 40}}) {
+		t.Errorf("starts: %v, %v", starts, err)
 	}
 	if n, err := readGeneration(dir); err != nil || n != 2 {
 		t.Errorf("generation: %v, %v", n, err)

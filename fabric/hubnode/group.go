@@ -82,7 +82,8 @@ func (ms *membership) openGroup(
 	}
 	deps := consensus.Deps{Disk: logDir, Stream: consensus.Alone(), Fatal: ms.fatal, Slog: ms.slog}
 	if ms.peers != nil {
-		deps.Stream, deps.Relay = ms.peers.mux.Layer(name), ms.peers.mux.Layer(name+"/relay")
+		deps.Stream = ms.peers.mux.Layer(name)
+		deps.Relay = ms.peers.mux.Layer(name + "/relay")
 	}
 	log, err := consensus.New(consensus.Config{Group: name, Node: ms.self.ID, Voters: first}, replica, deps)
 	if err != nil {

@@ -19,7 +19,8 @@ import (
 
 const (
 	// probeEvery is how often a hub node tests its connection to each other node, and probeTimeout bounds a test.
-	probeEvery, probeTimeout = 2 * time.Second, 3 * time.Second
+	probeEvery   = 2 * time.Second
+	probeTimeout = 3 * time.Second
 	// downAfter is how long a node, or a group's leader, must be missing before that is reported.
 	downAfter = 5 * time.Second
 )
@@ -37,7 +38,8 @@ func (c contact) after(now time.Time, err error) contact {
 	if err == nil {
 		return contact{lastSeen: now}
 	}
-	c.err, c.failing = err, cmp.Or(c.failing, now)
+	c.err = err
+	c.failing = cmp.Or(c.failing, now)
 	c.down = now.Sub(c.failing) >= downAfter
 	return c
 }
@@ -131,7 +133,8 @@ func (ms *membership) knownNodes() []system.Member {
 
 // describeMembers returns the hub's nodes as this one sees them.
 func (ms *membership) describeMembers() []admin.Member {
-	groups, out := ms.groups(), []admin.Member{}
+	groups := ms.groups()
+	out := []admin.Member{}
 	for _, m := range ms.knownNodes() {
 		d := admin.Member{Name: m.Name, Addr: m.Addr, Cluster: m.Cluster, State: admin.MemberUp}
 		for _, name := range slices.Sorted(maps.Keys(groups)) {
@@ -148,7 +151,8 @@ func (ms *membership) describeMembers() []admin.Member {
 				c = ms.peers.contacts.get(m.Cluster)
 			}
 			if d.LastSeen = c.lastSeen; c.down {
-				d.State, d.Error = admin.MemberDown, c.err.Error()
+				d.State = admin.MemberDown
+				d.Error = c.err.Error()
 			} else if c.lastSeen.IsZero() || c.err != nil {
 				d.State = admin.MemberUnknown
 			}
@@ -190,13 +194,15 @@ func (ms *membership) problems(members []admin.Member) (all []string) {
 func (ms *membership) describeGroups() (all []admin.Group) {
 	groups := ms.groups()
 	for _, name := range slices.Sorted(maps.Keys(groups)) {
-		g, d := groups[name], admin.Group{Name: name}
+		g := groups[name]
+		d := admin.Group{Name: name}
 		d.Term, d.Leading, _ = g.log.Leading()
 		if id := g.log.Leader().ID; id != "" {
 			d.Leader = cmp.Or(ms.nameOf(id), id)
 		}
 		voters, _ := g.log.Voters()
-		d.Voters, d.Applied = len(voters), g.state.Applied()
+		d.Voters = len(voters)
+		d.Applied = g.state.Applied()
 		all = append(all, d)
 	}
 	return all

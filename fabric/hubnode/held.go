@@ -23,7 +23,8 @@ func heldIn(v kv.View) (all []admin.Held) {
 		if d.Hold > 0 {
 			h.Until = h.Since.Add(d.Hold)
 		}
-		all, inos[d.Ino] = append(all, h), true
+		all = append(all, h)
+		inos[d.Ino] = true
 	}
 	if len(all) == 0 {
 		return nil

@@ -45,7 +45,7 @@ func (b *inProcessConnector) open(ctx context.Context, old namespace.Ticket, fro
 	return link(from, s, info, t, lease), nil
 }
 
-// resume implements source.
+// resume implements sessionSource.
 func (b *inProcessConnector) resume(ctx context.Context, t namespace.Ticket) (wire.Session, error) {
 	s, err := b.engine.Resume(ctx, b.node, t)
 	if err != nil {
@@ -54,7 +54,7 @@ func (b *inProcessConnector) resume(ctx context.Context, t namespace.Ticket) (wi
 	return s, nil
 }
 
-// hasBetter implements source.
+// hasBetter implements sessionSource.
 func (b *inProcessConnector) hasBetter(wire.Session) bool { return false }
 
 // sessionSource resumes a session after a change of leader.

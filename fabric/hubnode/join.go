@@ -115,7 +115,8 @@ type joinRequest struct {
 	Probe string `json:",omitempty"` // the key of an object that it has written to its bucket
 }
 
-// JoinHub implements wire.Deps.
+// JoinHub adds a node to the hub, and returns the certificate authority and the cluster ID. The node's bucket and name are
+// checked before the token is used up.
 func (g rpcHandler) JoinHub(ctx context.Context, secretHash [32]byte, member []byte) ([]byte, string, error) {
 	var m joinRequest
 	if err := json.Unmarshal(member, &m); err != nil {

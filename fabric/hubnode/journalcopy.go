@@ -19,7 +19,8 @@ func copyRecord(p identity.Peer, c wire.JournalCopy) *system.JournalCopy {
 	return &system.JournalCopy{Node: p.SessionName(), Namespace: c.Namespace, Serial: c.Serial, Keeper: c.Keeper}
 }
 
-// JournalCopy implements wire.JournalCopies.
+// JournalCopy checks or records which node has the copy of a journal. Only the journal's own node can name that node, and
+// only the named node can report the copy as published.
 func (g rpcHandler) JournalCopy(ctx context.Context, p identity.Peer, c wire.JournalCopy) error {
 	record := copyRecord(p, c)
 	switch {

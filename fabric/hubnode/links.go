@@ -145,7 +145,7 @@ type tunnel struct {
 	end  context.CancelFunc
 }
 
-// AcceptTunnel implements wire.TunnelAcceptor.
+// AcceptTunnel makes conn the way to a spoke node's admin API. It returns when ctx ends or the node opens another.
 func (g rpcHandler) AcceptTunnel(ctx context.Context, p identity.Peer, conn net.Conn) error {
 	if !g.h.system.admitted(p.Spoke) && (g.h.system.sync(ctx) != nil || !g.h.system.admitted(p.Spoke)) {
 		return &fabric.Error{Op: "spoke " + p.Spoke, Code: fabric.Denied, Err: errors.New("it is revoked or unknown")}

@@ -55,7 +55,8 @@ type namespaceOpener struct {
 // create creates a namespace of which n has the name, the tenant and the allotment.
 func (o *namespaceOpener) create(ctx context.Context, n system.Namespace, p chunk.Params) error {
 	const op = "create namespace"
-	name, seed := n.Info.Name, o.deps.RandomBytes("namespace", 80)
+	name := n.Info.Name
+	seed := o.deps.RandomBytes("namespace", 80)
 	n.Info = namespace.Info{
 		ID: binary.BigEndian.Uint64(seed[64:]) | 1, Name: name, History: binary.BigEndian.Uint64(seed[72:]) | 1,
 		DigestKey: [32]byte(seed[:32]), HandleKey: [32]byte(seed[32:64]),
@@ -142,7 +143,7 @@ func (o *namespaceOpener) serve(ctx context.Context, n system.Namespace) error {
 		if err := s.initRoot(ctx, o.now()); err != nil {
 			return errors.Join(err, s.group.close())
 		}
-		if s.runs, err = beginRun(dir, run{randomID(o.deps.Host, "run"), s.group.state.Applied()}); err != nil {
+		if s.starts, err = recordStart(dir, start{randomID(o.deps.Host, "run"), s.group.state.Applied()}); err != nil {
 			return errors.Join(err, s.group.close())
 		}
 	}

@@ -40,7 +40,7 @@ type ownedBucket struct {
 	cluster    string
 	generation uint64
 
-	mu       sync.Mutex // guards proved
+	mu       sync.Mutex // guards verified
 	verified time.Time
 }
 

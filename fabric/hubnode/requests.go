@@ -122,7 +122,8 @@ func (c *countingBucket) Delete(ctx context.Context, key string) error {
 // List implements storage.Bucket. A page's request lasts until its first object, because the rest is the caller's time.
 func (c *countingBucket) List(ctx context.Context, prefix, after string) iter.Seq2[storage.Object, error] {
 	return func(yield func(storage.Object, error) bool) {
-		n, call := 0, c.lists.op.BeginIn(ctx)
+		n := 0
+		call := c.lists.op.BeginIn(ctx)
 		endPage := func(err error) {
 			c.lists.Add(1)
 			call.End(resultOf(ctx, prefix, 0, err))

@@ -62,11 +62,13 @@ type residencyGuard struct {
 
 // verdict returns Denied if this node's replica says that a node is revoked, or barred from a namespace.
 func (rg *residencyGuard) verdict(n system.NodeName, ns string) error {
-	c, at := &rg.verdicts, system.Place{Namespace: ns, NodeName: n}
+	c := &rg.verdicts
+	at := system.Place{Namespace: ns, NodeName: n}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if index := rg.system.state.Applied(); c.known == nil || index != c.index || len(c.known) >= maxVerdicts {
-		c.index, c.known = index, map[system.Place]error{}
+		c.index = index
+		c.known = map[system.Place]error{}
 	}
 	err, ok := c.known[at]
 	if !ok {
@@ -300,18 +302,24 @@ func fitResidency(v kv.View, recorded system.Command) (c system.Command, name st
 		fits = exists(r.SetRule.Namespace, r.SetRule.ID)
 		name = "the residency rule of " + r.SetRule.Namespace
 	case r.Hold != nil:
-		fits, name = exists(r.Hold.Namespace, r.Hold.ID), fmt.Sprintf("%s at %s", r.Hold.Namespace, r.Hold.NodeName)
+		fits = exists(r.Hold.Namespace, r.Hold.ID)
+		name = fmt.Sprintf("%s at %s", r.Hold.Namespace, r.Hold.NodeName)
 	case r.Report != nil:
-		fits, name = true, fmt.Sprintf("%s at %s", r.Report.Namespace, r.Report.NodeName)
+		fits = true
+		name = fmt.Sprintf("%s at %s", r.Report.Namespace, r.Report.NodeName)
 	case r.Discard != nil:
-		fits, name = due(r.Discard), "a purge at "+r.Discard.Spoke
+		fits = due(r.Discard)
+		name = "a purge at " + r.Discard.Spoke
 	case r.WriteOff != nil:
-		fits, name = due(r.WriteOff), "a purge at "+r.WriteOff.Spoke
+		fits = due(r.WriteOff)
+		name = "a purge at " + r.WriteOff.Spoke
 	case r.IssueKey != nil:
 		s, ok := system.GetSpoke(v, r.IssueKey.Spoke)
-		fits, name = ok && !s.Revoked && refuseRevoked(v, r.IssueKey.NodeName) == nil, "the key of "+r.IssueKey.String()
+		fits = ok && !s.Revoked && refuseRevoked(v, r.IssueKey.NodeName) == nil
+		name = "the key of " + r.IssueKey.String()
 	case r.RevokeNode != nil:
-		fits, name = true, "node "+r.RevokeNode.String()
+		fits = true
+		name = "node " + r.RevokeNode.String()
 	}
 	if !fits {
 		return c, ""

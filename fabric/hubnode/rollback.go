@@ -18,8 +18,8 @@ import (
 // This file detects that a hub's data directory was replaced by an older copy. The log then grows again with different
 // entries under the same indexes and terms, so a hub of one node also gives each of its starts an ID.
 
-// run is one start of a namespace at a hub with one node.
-type run struct {
+// start is one start of a namespace at a hub with one node. The wire and the data directory call it a run.
+type start struct {
 	ID    uint64 `json:"id"`
 	First uint64 `json:"first"` // index of its first command
 }
@@ -29,37 +29,37 @@ func randomID(h host.Host, purpose string) uint64 {
 	return binary.BigEndian.Uint64(h.RandomBytes(purpose, 8)) | 1
 }
 
-// maxRuns is how many starts are remembered.
-const maxRuns = 512
+// maxStarts is how many starts are remembered.
+const maxStarts = 512
 
-// beginRun records a start in a namespace's directory and returns all that are remembered, oldest first.
-func beginRun(dir disk.Dir, this run) (runs []run, err error) {
+// recordStart records a start in a namespace's directory and returns all that are remembered, oldest first.
+func recordStart(dir disk.Dir, this start) (starts []start, err error) {
 	p, err := disk.ReadFile(dir, "runs")
 	if err == nil && len(p) > 0 {
-		err = json.Unmarshal(p, &runs)
+		err = json.Unmarshal(p, &starts)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read runs: %w", err)
 	}
-	runs = append(runs[max(len(runs)+1-maxRuns, 0):], this)
-	if p, err = json.Marshal(runs); err != nil {
+	starts = append(starts[max(len(starts)+1-maxStarts, 0):], this)
+	if p, err = json.Marshal(starts); err != nil {
 		return nil, err
 	}
-	return runs, disk.WriteFile(dir, "runs", p)
+	return starts, disk.WriteFile(dir, "runs", p)
 }
 
-// isBehind reports whether a log that is at now, after those runs, lacks something that a spoke has seen.
-func isBehind(now, seen wire.Position, runs []run) bool {
+// isBehind reports whether a log that is at now, after those starts, lacks something that a spoke has seen.
+func isBehind(now, seen wire.Position, starts []start) bool {
 	switch {
 	case seen.History != now.History: // the spoke learns of the new history by itself
 		return false
 	case seen.Index > now.Index:
 		return true
-	case seen.Run == 0 || len(runs) == 0 || seen.Index < runs[0].First:
+	case seen.Run == 0 || len(starts) == 0 || seen.Index < starts[0].First:
 		return false
 	}
-	i := slices.IndexFunc(runs, func(r run) bool { return r.ID == seen.Run })
-	return i < 0 || i+1 < len(runs) && seen.Index >= runs[i+1].First
+	i := slices.IndexFunc(starts, func(r start) bool { return r.ID == seen.Run })
+	return i < 0 || i+1 < len(starts) && seen.Index >= starts[i+1].First
 }
 
 func (s *served) position() wire.Position {
@@ -67,8 +67,8 @@ func (s *served) position() wire.Position {
 	info, _ := namespace.GetInfo(v)
 	done()
 	p := wire.Position{History: info.History, Index: s.group.state.Applied()}
-	if len(s.runs) > 0 {
-		p.Run = s.runs[len(s.runs)-1].ID
+	if len(s.starts) > 0 {
+		p.Run = s.starts[len(s.starts)-1].ID
 	}
 	return p
 }
@@ -85,7 +85,7 @@ func (g rpcHandler) Position(ns string) (wire.Position, bool) {
 // checkRollback begins a new history of a namespace if the calling spoke has seen more of it than this hub has.
 func (g rpcHandler) checkRollback(ctx context.Context, s *served, p identity.Peer) error {
 	seen, ok := wire.SeenBy(ctx)
-	if !ok || !isBehind(s.position(), seen, s.runs) {
+	if !ok || !isBehind(s.position(), seen, s.starts) {
 		return nil
 	}
 	if s.group.log.Barrier(ctx) != nil { // a node that does not lead may just lag
@@ -94,7 +94,7 @@ func (g rpcHandler) checkRollback(ctx context.Context, s *served, p identity.Pee
 	s.newHistory.Lock()
 	defer s.newHistory.Unlock()
 	now := s.position()
-	if !isBehind(now, seen, s.runs) {
+	if !isBehind(now, seen, s.starts) {
 		return nil
 	}
 	g.h.slog.Error("the hub was rolled back: a spoke has seen changes that are lost; beginning a new history as after a restore; "+

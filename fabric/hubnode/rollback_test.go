@@ -12,14 +12,14 @@ import (
 )
 
 func TestIsBehind(t *testing.T) {
-	runs, now := []run{{1, 10}, {3, 20}}, wire.Position{History: 7, Run: 3, Index: 30}
+	starts, now := []start{{1, 10}, {3, 20}}, wire.Position{History: 7, Run: 3, Index: 30}
 	for seen, want := range map[[3]uint64]bool{
 		{7, 3, 30}: false, {7, 1, 19}: false, {7, 9, 5}: false, {8, 9, 99}: false, {7, 0, 25}: false,
 		{7, 1, 20}: true, // the copy was taken during that run
 		{7, 5, 25}: true, // the run came after the copy
 		{7, 0, 31}: true,
 	} {
-		if got := isBehind(now, wire.Position{History: seen[0], Run: seen[1], Index: seen[2]}, runs); got != want {
+		if got := isBehind(now, wire.Position{History: seen[0], Run: seen[1], Index: seen[2]}, starts); got != want {
 			t.Errorf("seen %v: behind is %v", seen, got)
 		}
 	}

@@ -26,7 +26,7 @@ const defaultAbsence = 30 * 24 * time.Hour
 // engines. It implements wire.Deps.
 type rpcHandler struct{ h *Hub }
 
-// Join implements wire.Deps.
+// Join uses up one use of a join token, and signs the new node's certificate.
 func (g rpcHandler) Join(ctx context.Context, secretHash [32]byte, spokeName, node string, csr []byte) (cert, ca []byte, err error) {
 	c := system.Command{RedeemToken: &system.Redeem{Hash: secretHash, Spoke: spokeName}}
 	if _, err := g.h.system.change(ctx, "join", c); err != nil {
@@ -36,7 +36,8 @@ func (g rpcHandler) Join(ctx context.Context, secretHash [32]byte, spokeName, no
 	return cert, g.h.ca.Cert(), err
 }
 
-// Site implements wire.Deps.
+// Site returns, as JSON, what a spoke may serve: its usable grants, and the portals and credentials that go with them. It
+// includes every change that was committed before the call.
 func (g rpcHandler) Site(ctx context.Context, p identity.Peer) ([]byte, error) {
 	v, done, err := g.h.system.view(ctx)
 	if err != nil {
@@ -115,7 +116,8 @@ func (g rpcHandler) redirect(led *group, err error) error {
 	return err
 }
 
-// Open implements wire.Deps.
+// Open opens a session. Before that it checks the node's grant and version, records it as a holder of the namespace, looks
+// for a rollback, and puts its limits in force. A hub node that does not lead answers with a redirect.
 func (g rpcHandler) Open(
 	ctx context.Context, p identity.Peer, speaks fabric.Versions, ns string, old namespace.Ticket,
 ) (wire.Session, namespace.Ticket, namespace.Info, rights.Lease, error) {
@@ -142,7 +144,7 @@ func (g rpcHandler) Open(
 	return s, t, info, lease, nil
 }
 
-// Resume implements wire.Deps.
+// Resume continues a session at the namespace's present leader, if the spoke still has its grant.
 func (g rpcHandler) Resume(ctx context.Context, p identity.Peer, ns string, t namespace.Ticket) (wire.Session, error) {
 	n, _, err := g.authorize(ctx, p, ns)
 	if err != nil {
@@ -158,7 +160,7 @@ func (g rpcHandler) Resume(ctx context.Context, p identity.Peer, ns string, t na
 	return s, nil
 }
 
-// Content implements wire.Deps.
+// Content returns a session's access to blobs at this node, which need not lead the namespace.
 func (g rpcHandler) Content(ctx context.Context, p identity.Peer, ns string, t namespace.Ticket) (storage.Blobs, error) {
 	n, _, err := g.authorize(ctx, p, ns)
 	if err != nil {

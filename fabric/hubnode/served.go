@@ -25,7 +25,7 @@ type served struct {
 	engine     *hub.Namespace
 	collector  *maintenance.Collector
 	totals     *dirtotals.Counter
-	runs       []run      // only in a hub of one node
+	starts     []start    // only in a hub of one node
 	newHistory sync.Mutex // serializes the responses to a rollback
 	localName  string     // of its directory and group
 	tenant     string

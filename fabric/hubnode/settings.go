@@ -107,7 +107,8 @@ func (rl *restoreLog) recordSettingChanges(info namespace.Info, at fabric.Time, 
 		if slices.ContainsFunc(changes[i+1:], func(later settingChange) bool { return later.Ino == c.Ino && later.Name == c.Name }) {
 			continue
 		}
-		c.At, c.Namespace = at, info.ID
+		c.At = at
+		c.Namespace = info.ID
 		writers.Go(func() error { return backup.RecordSettingChange(ctx, rl.bucket.plain, rl.deps.Now(), c.encode()) })
 	}
 	if err := notRecorded(writers.Wait()); err != nil {

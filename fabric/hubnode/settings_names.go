@@ -146,7 +146,8 @@ func (rl *restoreLog) leadsToBucket(info namespace.Info, v kv.View, dir lostName
 		if p.Namespace != info.Name || !slices.Contains(names, dir.name) {
 			continue
 		}
-		at, passed := fabric.RootIno, false
+		at := fabric.RootIno
+		passed := false
 		for _, name := range names {
 			at, _, _ = namespace.GetDentry(v, at, name)
 			passed = passed || at == dir.ino

@@ -13,14 +13,19 @@ func (h *Hub) Describe(s *admin.Status) { h.describeNode(s, true) }
 func (h *Hub) DescribeBriefly(s *admin.Status) { h.describeNode(s, false) }
 
 func (h *Hub) describeNode(s *admin.Status, listHeld bool) {
-	s.Groups, s.Backup = h.cluster.describeGroups(), h.backups.record.status(h.cfg.Backup.Every.Duration)
-	s.Node, s.Speaks, s.Level = h.cfg.Name, h.cfg.Versions(), h.system.clusterVersion()
-	s.Bucket, s.Expires = h.Requests(), h.ca.Expires()
+	s.Groups = h.cluster.describeGroups()
+	s.Backup = h.backups.record.status(h.cfg.Backup.Every.Duration)
+	s.Node = h.cfg.Name
+	s.Speaks = h.cfg.Versions()
+	s.Level = h.system.clusterVersion()
+	s.Bucket = h.Requests()
+	s.Expires = h.ca.Expires()
 	s.Members = h.cluster.describeMembers()
 	s.Problems = append(s.Problems, h.cluster.problems(s.Members)...)
 	if h.cache.disks != nil {
 		c, disks := h.cache.disks.Status()
-		s.HubCache, s.CacheDisks = &c, append(s.CacheDisks, disks...)
+		s.HubCache = &c
+		s.CacheDisks = append(s.CacheDisks, disks...)
 	}
 	for i := range s.Namespaces {
 		h.describe(&s.Namespaces[i], listHeld)
@@ -46,7 +51,9 @@ func (h *Hub) describe(n *admin.Namespace, listHeld bool) {
 		n.Sessions = append(n.Sessions, s.Node)
 	}
 	scrubbed := served.collector.Scrubbed()
-	n.Scrubbed, n.BadPacks, n.Lost = scrubbed.Bytes, scrubbed.Bad, scrubbed.Lost
+	n.Scrubbed = scrubbed.Bytes
+	n.BadPacks = scrubbed.Bad
+	n.Lost = scrubbed.Lost
 	v, done := served.group.state.View()
 	defer done()
 	n.Usage = namespace.Usage(v, fabric.RootIno)
