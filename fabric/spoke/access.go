@@ -19,8 +19,8 @@ func (s *Spoke) Limit(l namespace.Limits, readOnly bool) { s.access.Store(&acces
 
 // restrictGroups removes the supplementary groups that the access grant does not cover. Most users have some groups
 // that mean nothing outside their machine.
-func (s *Spoke) restrictGroups(who fabric.Cred) fabric.Cred {
-	if gids := s.access.Load().GIDs; len(gids) > 0 {
+func (e *env) restrictGroups(who fabric.Cred) fabric.Cred {
+	if gids := e.access.Load().GIDs; len(gids) > 0 {
 		who.Groups = slices.DeleteFunc(slices.Clone(who.Groups), func(g uint32) bool { return !gids.Has(g) })
 	}
 	return who

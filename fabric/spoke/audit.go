@@ -97,7 +97,7 @@ func reversedPath(names []string) string {
 
 // nameHoldsLocked reports whether an inode still has the name by which it was found: it has not changed since, as a
 // rename would make it, or its directory says so. An unlinked file keeps its last name.
-func (s *Spoke) nameHoldsLocked(n *inode) bool {
+func (s *coherentState) nameHoldsLocked(n *inode) bool {
 	if n.name == "" || n.ino.Snapshot() != 0 || n.stateValid && (n.state.Iver == n.namedAt || n.state.Nlink == 0) {
 		return n.name != ""
 	}

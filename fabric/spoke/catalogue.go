@@ -82,7 +82,7 @@ func (set *snapshotTrees) of(ino fabric.Ino) []*snapshotTree {
 
 // resolverAt is Spoke.strict for work on an inode that comes without a portal, such as prefetching.
 func (s *Spoke) resolverAt(ctx context.Context, ino fabric.Ino) resolver {
-	return resolver{s: s, snapshot: s.snapshots.containing(ctx, ino)}
+	return resolver{s: &s.coherentState, snapshot: s.snapshots.containing(ctx, ino)}
 }
 
 // cataloguedContents returns the contents of those files that a catalogue has, by their position in inos.

@@ -20,7 +20,7 @@ func (c *hubClock) next() fabric.Time {
 }
 
 // now returns a time stamp for a local change.
-func (s *Spoke) now() fabric.Time {
+func (s *coherentState) now() fabric.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.clock.next()

@@ -101,7 +101,7 @@ func (s *Spoke) publishClone(ctx context.Context, op *namespace.Clone, v *view) 
 		}
 		if v.dropsPrivileges(&attr) { // before the new content can be executed
 			op := &namespace.SetAttr{Ino: op.Dst, Set: fabric.SetAttr{Set: fabric.SetKillPriv}, Who: v.who}
-			if _, err := s.runAtHub(ctx, op, v.who.From); err != nil {
+			if _, err := s.commands.runAtHub(ctx, op, v.who.From); err != nil {
 				return ch, err
 			}
 		}
@@ -117,7 +117,7 @@ func (s *Spoke) publishClone(ctx context.Context, op *namespace.Clone, v *view) 
 // tryClone sends the clone. ok is false if the target was written again. Writers of the target are blocked until the
 // outcome is known, even if the caller gives up, because they would build on content that is being replaced.
 func (s *Spoke) tryClone(ctx context.Context, n *inode, f *file, op *namespace.Clone, v *view) (ch fabric.Change, ok bool, err error) {
-	if err := s.checkNotLostHolder(ctx); err != nil {
+	if err := s.commands.checkNotLostHolder(ctx); err != nil {
 		return ch, false, err
 	}
 	if err := f.flush.Acquire(ctx); err != nil {
@@ -144,8 +144,8 @@ func (s *Spoke) tryClone(ctx context.Context, n *inode, f *file, op *namespace.C
 	s.workers.Go(func() {
 		var o outcome
 		var res []namespace.OpResult
-		if res, o.err = s.sendOps(s.ctx, op); o.err == nil {
-			o.r, o.err = res[0], s.finishOp(s.ctx, op, &res[0], v.who.From)
+		if res, o.err = s.commands.sendOps(s.ctx, op); o.err == nil {
+			o.r, o.err = res[0], s.commands.finishOp(s.ctx, op, &res[0], v.who.From)
 		}
 		if o.err == nil {
 			s.mu.Lock()

@@ -6,19 +6,29 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/locktable"
 )
 
 // This file sends ops to the hub as commands, each of which takes effect exactly once. See "Exactly-once commands" in
 // docs/internals/coherence.md.
 
+// commandSender sends commands on the session's slots, and applies their results to the cache. A command keeps its slot and
+// sequence number through all retries, and a namespace change never overtakes a deferred op.
+type commandSender struct {
+	*coherentState
+	markers *dirtyMarkers
+
+	lostHolders locktable.LostHolders // programs whose changes are refused; has its own mutex
+}
+
 // runAtHub sends one op and returns its result, with the result's code as the error. When it returns, the node's other
 // observers have dropped what the op changed. Unknown means that the op may still take effect.
-func (s *Spoke) runAtHub(ctx context.Context, op namespace.Op, skip fabric.Watcher) (namespace.OpResult, error) {
-	if err := s.awaitLease(ctx); err != nil {
+func (cs *commandSender) runAtHub(ctx context.Context, op namespace.Op, skip fabric.Watcher) (namespace.OpResult, error) {
+	if err := cs.awaitLease(ctx); err != nil {
 		return namespace.OpResult{}, err
 	}
-	res, pending, err := s.submit(ctx, []namespace.Op{op}, func(res []namespace.OpResult) {
-		s.finishOp(s.ctx, op, &res[0], 0) // the caller's own front end has not seen the result either
+	res, pending, err := cs.submit(ctx, []namespace.Op{op}, func(res []namespace.OpResult) {
+		cs.finishOp(cs.ctx, op, &res[0], 0) // the caller's own front end has not seen the result either
 	})
 	if pending {
 		err = inDoubt(err)
@@ -26,15 +36,15 @@ func (s *Spoke) runAtHub(ctx context.Context, op namespace.Op, skip fabric.Watch
 	if err != nil {
 		return namespace.OpResult{}, err
 	}
-	return res[0], s.finishOp(ctx, op, &res[0], skip)
+	return res[0], cs.finishOp(ctx, op, &res[0], skip)
 }
 
 // awaitLease waits while the lease has lapsed. A change that is held back here has not been sent, so its caller can
 // still be told that nothing happened.
-func (s *Spoke) awaitLease(ctx context.Context) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.awaitLocked(ctx, func() bool { return s.deps.Boot() < s.sess.rights.Until() })
+func (cs *commandSender) awaitLease(ctx context.Context) error {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	return cs.awaitLocked(ctx, func() bool { return cs.deps.Boot() < cs.sess.rights.Until() })
 }
 
 // A session's slots are divided between namespace changes, deferred ops and publishes, so that a publish never waits
@@ -62,19 +72,19 @@ func newSlots() *slots {
 
 // sendOps sends ops as one command and returns their results. Use it only for commands that are harmless if they take
 // effect after the caller has given up, because it reports that as an ordinary cancellation.
-func (s *Spoke) sendOps(ctx context.Context, ops ...namespace.Op) ([]namespace.OpResult, error) {
-	res, _, err := s.submit(ctx, ops, func([]namespace.OpResult) {})
+func (cs *commandSender) sendOps(ctx context.Context, ops ...namespace.Op) ([]namespace.OpResult, error) {
+	res, _, err := cs.submit(ctx, ops, func([]namespace.OpResult) {})
 	return res, err
 }
 
 // submit sends ops as one command and retries until the outcome is known or the session ends. If ctx ends after the
 // command was handed over, pending is true, the command continues, and late receives its results.
-func (s *Spoke) submit(
+func (cs *commandSender) submit(
 	ctx context.Context, ops []namespace.Op, late func([]namespace.OpResult),
 ) (res []namespace.OpResult, pending bool, err error) {
-	ss, err := s.session(ctx)
+	ss, err := cs.session(ctx)
 	if err == nil {
-		err = s.checkNotLostHolder(ctx)
+		err = cs.checkNotLostHolder(ctx)
 	}
 	if err != nil {
 		return nil, false, err
@@ -90,8 +100,8 @@ func (s *Spoke) submit(
 		err error
 	}
 	done, abandoned := make(chan outcome), make(chan struct{})
-	s.workers.Go(func() {
-		res, err := s.send(ss, slot, ops)
+	cs.workers.Go(func() {
+		res, err := cs.send(ss, slot, ops)
 		ss.slots.free <- slot
 		select {
 		case done <- outcome{res, err}:
@@ -111,11 +121,11 @@ func (s *Spoke) submit(
 }
 
 // sendOnPublishSlot sends op on the publish slot of ino, which keeps the publishes of one file in order.
-func (s *Spoke) sendOnPublishSlot(ss *session, ino fabric.Ino, op namespace.Op) (namespace.OpResult, error) {
+func (cs *commandSender) sendOnPublishSlot(ss *session, ino fabric.Ino, op namespace.Op) (namespace.OpResult, error) {
 	i := uint64(ino) * 0x9e3779b97f4a7c15 >> 32 % publishSlots // hashed, because inode numbers may have any stride
 	ss.slots.publish[i].Lock()
 	defer ss.slots.publish[i].Unlock()
-	res, err := s.send(ss, uint16(changeSlots+i), []namespace.Op{op})
+	res, err := cs.send(ss, uint16(changeSlots+i), []namespace.Op{op})
 	if err != nil {
 		return namespace.OpResult{}, err
 	}
@@ -133,42 +143,42 @@ func (ss *session) command(slot uint16, ops []namespace.Op) namespace.Command {
 
 // send sends a command and applies its result to the cache. On a change slot it first waits for all earlier deferred
 // ops.
-func (s *Spoke) send(ss *session, slot uint16, ops []namespace.Op) ([]namespace.OpResult, error) {
-	err := s.syncJournalBefore(ops)
+func (cs *commandSender) send(ss *session, slot uint16, ops []namespace.Op) ([]namespace.OpResult, error) {
+	err := cs.markers.syncJournalBefore(ops)
 	if err != nil {
 		return nil, err
 	}
-	s.mu.Lock()
-	t := s.inflight.begin(ops, s.meta.dirs)
+	cs.mu.Lock()
+	t := cs.inflight.begin(ops, cs.meta.dirs)
 	if slot < changeSlots {
-		err = s.drainToLocked(ss.ctx, s.deferred.tail)
+		err = cs.awaitDeferredLocked(ss.ctx, cs.deferred.tail)
 	}
-	s.mu.Unlock()
+	cs.mu.Unlock()
 	var res namespace.Result
 	if err == nil {
-		res, err = s.apply(ss, ss.command(slot, ops))
+		res, err = cs.apply(ss, ss.command(slot, ops))
 	} else if ss.ctx.Err() != nil {
 		err = fabric.Fenced
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.inflight.finish(t)
-	s.broadcastLocked()
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	cs.inflight.finish(t)
+	cs.broadcastLocked()
 	if err != nil {
-		s.meta.forgetTouched(ops)
+		cs.meta.forgetTouched(ops)
 		return nil, err
 	}
-	s.applyResultLocked(ss, t.before, ops, res)
+	cs.applyResultLocked(ss, t.before, ops, res)
 	return res.Ops, nil
 }
 
 // apply is applyWithRetry, and adds the command's ID to errors that leave its outcome open. Fenced is such an error,
 // because it may be the reply to a retry.
-func (s *Spoke) apply(ss *session, c namespace.Command) (namespace.Result, error) {
-	res, err := s.applyWithRetry(ss, c)
+func (cs *commandSender) apply(ss *session, c namespace.Command) (namespace.Result, error) {
+	res, err := cs.applyWithRetry(ss, c)
 	if code := fabric.CodeOf(err); code == fabric.Unknown || code == fabric.Fenced {
-		id := namespace.NameOf(s.info.Name, &c)
-		s.deps.Slog.Warn("outcome of a change is unknown; look it up with 'spokefs outcome' at the hub",
+		id := namespace.NameOf(cs.info.Name, &c)
+		cs.deps.Slog.Warn("outcome of a change is unknown; look it up with 'spokefs outcome' at the hub",
 			"op", string(id), "inodes", namespace.Subjects(c.Ops[0]), "names", fmt.Sprint(entryNames(c.Ops[0])), "err", err)
 		err = &fabric.Error{Op: "change", Code: code, Err: id}
 	}
@@ -177,7 +187,7 @@ func (s *Spoke) apply(ss *session, c namespace.Command) (namespace.Result, error
 
 // applyWithRetry sends a command until its verdict is known. Denied is not a verdict: the access grant may have been
 // withdrawn between two attempts.
-func (s *Spoke) applyWithRetry(ss *session, c namespace.Command) (namespace.Result, error) {
+func (cs *commandSender) applyWithRetry(ss *session, c namespace.Command) (namespace.Result, error) {
 	pause := retryPause
 	for {
 		grants, res, err := ss.link.Hub.Apply(ss.ctx, c)
@@ -197,11 +207,11 @@ func (s *Spoke) applyWithRetry(ss *session, c namespace.Command) (namespace.Resu
 		}
 		switch res.Verdict {
 		case namespace.Applied:
-			s.mu.Lock()
+			cs.mu.Lock()
 			for _, g := range grants {
-				s.acceptGrantLocked(ss, g)
+				cs.acceptGrantLocked(ss, g)
 			}
-			s.mu.Unlock()
+			cs.mu.Unlock()
 			return res, nil
 		case namespace.NotYet:
 			if !backoff(ss.ctx, &pause) {

@@ -45,7 +45,7 @@ func (v *view) ContentID(ctx context.Context, ino fabric.Ino, wait time.Duration
 }
 
 // dirtyFile returns the file of an inode that has unpublished writes, or nil.
-func (s *Spoke) dirtyFile(ino fabric.Ino) *file {
+func (s *coherentState) dirtyFile(ino fabric.Ino) *file {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if n := s.meta.inodes[ino]; n != nil && n.file != nil && !n.file.clean() {

@@ -2,7 +2,6 @@ package spoke
 
 import (
 	"context"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -13,9 +12,6 @@ import (
 // counters holds what only monitoring reads.
 type counters struct {
 	written, waits, waited, recalls, sessionsLost, roundTrip atomic.Int64
-
-	mu         sync.Mutex // guards prefetched
-	prefetched prefetch.ModelReport
 }
 
 func (c *counters) waitedFor(d time.Duration) {
@@ -59,11 +55,11 @@ func (s *Spoke) Counts() Counts {
 
 // PrefetchTotal returns the prefetched bytes that were used, late and wasted. The figures never decrease, although the
 // planner corrects its own. If the planner does not answer before ctx ends, they are those of the last call.
-func (s *Spoke) PrefetchTotal(ctx context.Context) prefetch.ModelReport {
-	r, _ := s.prefetch.Report(ctx)
-	s.counters.mu.Lock()
-	defer s.counters.mu.Unlock()
-	t := &s.counters.prefetched
+func (pf *prefetcher) PrefetchTotal(ctx context.Context) prefetch.ModelReport {
+	r, _ := pf.prefetch.Report(ctx)
+	pf.totalMu.Lock()
+	defer pf.totalMu.Unlock()
+	t := &pf.total
 	t.Used = max(t.Used, r.Total.Used)
 	t.Late = max(t.Late, r.Total.Late)
 	t.Wasted = max(t.Wasted, r.Total.Wasted)

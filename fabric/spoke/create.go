@@ -42,30 +42,30 @@ func (v *view) Make(ctx context.Context, dir fabric.Ino, name string, spec fabri
 		return fabric.Attr{}, r.Dir, err
 	}
 	if v.who.Commit == fabric.CommitReply && !v.mayDefer() && name != "" {
-		v.s.listForCreates(dir)
+		v.s.deferrer.listForCreates(dir)
 	}
 	return v.s.resultAttr(&r), r.Dir, nil
 }
 
 // listForCreates lists a small directory in the background while an NFS client fills it. The client looks each name up
 // before it creates it, which takes a round trip unless all entries are cached.
-func (s *Spoke) listForCreates(dir fabric.Ino) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	run, now := &s.meta.inode(dir).creates, s.deps.Boot()
-	if d := s.meta.dir(dir); d == nil || d.complete {
+func (df *deferrer) listForCreates(dir fabric.Ino) {
+	df.mu.Lock()
+	defer df.mu.Unlock()
+	run, now := &df.meta.inode(dir).creates, df.deps.Boot()
+	if d := df.meta.dir(dir); d == nil || d.complete {
 		return
 	}
-	if now >= run.lastAtHub.Add(s.cfg.Idle) {
+	if now >= run.lastAtHub.Add(df.cfg.Idle) {
 		run.atHub = 0
 	}
 	run.atHub, run.lastAtHub = run.atHub+1, now
 	// A listing fails if the next create overtakes it, so it is tried again, ever more rarely.
 	if run.atHub >= 2 && run.atHub&(run.atHub-1) == 0 && !run.tooLarge {
-		s.workers.Go(func() {
-			_, err := s.listAll(s.ctx, dir, 1)
-			s.mu.Lock()
-			defer s.mu.Unlock()
+		df.workers.Go(func() {
+			_, err := df.listAll(df.ctx, dir, 1)
+			df.mu.Lock()
+			defer df.mu.Unlock()
 			run.tooLarge = fabric.CodeOf(err) == fabric.TooBig
 		})
 	}
@@ -75,7 +75,7 @@ func (s *Spoke) listForCreates(dir fabric.Ino) {
 func (v *view) run(ctx context.Context, op namespace.Op) (namespace.OpResult, error) {
 	s := v.s
 	if !v.mayDefer() {
-		return s.runAtHub(ctx, op, v.who.From)
+		return s.commands.runAtHub(ctx, op, v.who.From)
 	}
 	s.mu.Lock()
 	r, ok, err := v.tryDeferLocked(ctx, op)
@@ -85,9 +85,9 @@ func (v *view) run(ctx context.Context, op namespace.Op) (namespace.OpResult, er
 	case err != nil:
 		return r, err
 	case !ok:
-		return s.runAtHub(ctx, op, v.who.From)
+		return s.commands.runAtHub(ctx, op, v.who.From)
 	}
-	if err = s.finishOp(ctx, op, &r, v.who.From); err != nil || v.who.Commit != fabric.CommitReply {
+	if err = s.commands.finishOp(ctx, op, &r, v.who.From); err != nil || v.who.Commit != fabric.CommitReply {
 		return r, err
 	}
 	err = inDoubt(v.commit(ctx, 0))
@@ -100,7 +100,7 @@ func (v *view) run(ctx context.Context, op namespace.Op) (namespace.OpResult, er
 }
 
 // cacheCreatedLocked caches an inode that was just created, if W came with it.
-func (s *Spoke) cacheCreatedLocked(ss *session, m *namespace.Make, r *namespace.OpResult) {
+func (s *coherentState) cacheCreatedLocked(ss *session, m *namespace.Make, r *namespace.OpResult) {
 	st := namespace.Inode{Attr: r.Attr, Target: m.Spec.Target, Verifier: m.Spec.Verifier, Content: m.Content, Xattrs: m.Xattrs}
 	s.meta.store(ss, &st)
 	if st.Type == fabric.TypeDir { // a new directory is usually filled next
@@ -146,13 +146,13 @@ func (d *createRun) pageBudget() int {
 // ctx; the Make meets all others at the hub. It releases s.mu while it waits.
 func (v *view) prepareDirLocked(ctx context.Context, op *namespace.Make) error {
 	s := v.s
-	if !s.ownsLocked(op.Dir) {
+	if !s.deferrer.ownsLocked(op.Dir) {
 		if err := v.noteCreateLocked(ctx, op); err != nil {
 			return err
 		}
 	}
-	if d := s.meta.dirs[op.Dir]; v.durableAtSpoke() && d != nil && d.startedEmpty && s.ownsLocked(op.Dir) {
-		return s.setMarkerLocked(ctx, op.Dir, v.p.policy.HoldMax)
+	if d := s.meta.dirs[op.Dir]; v.durableAtSpoke() && d != nil && d.startedEmpty && s.deferrer.ownsLocked(op.Dir) {
+		return s.markers.setLocked(ctx, op.Dir, v.p.policy.HoldMax)
 	}
 	return nil
 }
@@ -172,7 +172,7 @@ func (v *view) noteCreateLocked(ctx context.Context, op *namespace.Make) error {
 	if known := s.meta.dirs[op.Dir]; pages == 0 && (known == nil || !known.complete) {
 		return nil
 	}
-	s.awaitInflightLocked(ctx, op) // a command that finishes during the listing would invalidate it
+	s.deferrer.awaitInflightLocked(ctx, op) // a command that finishes during the listing would invalidate it
 	if d.acquiring {
 		return s.awaitLocked(ctx, func() bool { return !d.acquiring })
 	}
@@ -204,12 +204,12 @@ func (v *view) acquireDir(ctx context.Context, dir fabric.Ino, pages int) error 
 	case v.who.May(&a, fabric.PermWrite) == 0:
 		return nil
 	}
-	d, err := s.listAll(ctx, dir, pages)
+	d, err := s.deferrer.listAll(ctx, dir, pages)
 	if err != nil {
 		return err
 	}
 	s.mu.Lock()
-	s.refillInoRangeLocked()
+	s.deferrer.refillInoRangeLocked()
 	d.startedEmpty = d.startedEmpty || dir != fabric.RootIno && d.count() <= 1 && a.Nlink == 2
 	has := s.exclusiveLocked(dir)
 	s.mu.Unlock()
@@ -223,11 +223,11 @@ func (v *view) acquireDir(ctx context.Context, dir fabric.Ino, pages int) error 
 	s.mu.Unlock()
 	var res []namespace.OpResult
 	if !numbered {
-		res, err = s.sendOps(ctx, &namespace.NextCookie{Dir: dir})
+		res, err = s.commands.sendOps(ctx, &namespace.NextCookie{Dir: dir})
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.noteUseLocked(dir, s.deps.Boot())
+	s.deferrer.noteUseLocked(dir, s.deps.Boot())
 	s.deferred.wake() // so that W is released when it is idle
 	if len(res) > 0 && res[0].Code == fabric.OK && s.exclusiveLocked(dir) {
 		// This is harmless if D was lost meanwhile: d is then no longer used.
@@ -238,8 +238,8 @@ func (v *view) acquireDir(ctx context.Context, dir fabric.Ino, pages int) error 
 
 // listAll caches all entries of a directory. It returns TooBig if that takes more than the given number of pages, and
 // Unavailable if the entries are changing or cannot be cached.
-func (s *Spoke) listAll(ctx context.Context, dir fabric.Ino, pages int) (*directory, error) {
-	l, err := s.strict().list(ctx, dir, fabric.Pos{})
+func (df *deferrer) listAll(ctx context.Context, dir fabric.Ino, pages int) (*directory, error) {
+	l, err := df.strict().list(ctx, dir, fabric.Pos{})
 	for ; err == nil && !l.eof && l.cachedDir != nil; pages-- {
 		if pages == 0 {
 			return nil, fabric.TooBig
@@ -249,20 +249,20 @@ func (s *Spoke) listAll(ctx context.Context, dir fabric.Ino, pages int) (*direct
 	if err != nil {
 		return nil, err
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if d := s.meta.dir(dir); d != nil && d.complete {
+	df.mu.Lock()
+	defer df.mu.Unlock()
+	if d := df.meta.dir(dir); d != nil && d.complete {
 		return d, nil
 	}
 	return nil, fabric.Unavailable
 }
 
 // noteUseLocked restarts the idle time of W on a directory, and of any inode's dirty marker.
-func (s *Spoke) noteUseLocked(ino fabric.Ino, now fabric.Instant) {
-	if n := s.meta.inodes[ino]; n != nil && n.state.Type == fabric.TypeDir {
-		s.delegated[ino] = now
+func (df *deferrer) noteUseLocked(ino fabric.Ino, now fabric.Instant) {
+	if n := df.meta.inodes[ino]; n != nil && n.state.Type == fabric.TypeDir {
+		df.delegated[ino] = now
 	}
-	if m := s.markers[ino]; m != nil {
+	if m := df.markers.byIno[ino]; m != nil {
 		m.lastUsed = now
 	}
 }
@@ -272,31 +272,31 @@ const idleCheckEvery = 250 * time.Millisecond
 
 // releaseIdleLocked clears dirty markers and releases W on directories where everything is published and nothing has
 // happened for Config.Idle. The entries stay cached under D.
-func (s *Spoke) releaseIdleLocked(ss *session) {
-	now := s.deps.Boot()
+func (df *deferrer) releaseIdleLocked(ss *session) {
+	now := df.deps.Boot()
 	if now.Sub(ss.lastIdleCheck) < idleCheckEvery/2 {
 		return
 	}
 	ss.lastIdleCheck = now
-	s.clearIdleMarkersLocked(ss, s.cfg.Idle)
+	df.markers.clearIdleLocked(ss, df.cfg.Idle)
 	var back []rights.Grant
-	for ino, used := range s.delegated {
-		if now.Sub(used) < s.cfg.Idle || s.hasPendingLocked(ino) {
+	for ino, used := range df.delegated {
+		if now.Sub(used) < df.cfg.Idle || df.markers.hasPendingLocked(ino) {
 			continue
 		}
-		delete(s.delegated, ino)
+		delete(df.delegated, ino)
 		if right, seq := ss.rights.Right(ino); right&rights.W != 0 && !ss.rights.Recalled(ino) {
-			s.stepLocked(ss, rights.Downgraded{Ino: ino})
+			df.stepLocked(ss, rights.Downgraded{Ino: ino})
 			back = append(back, rights.Grant{Ino: ino, Right: rights.W, Seq: seq, Epoch: ss.rights.Epoch(), Term: ss.rights.Term()})
 		}
 	}
 	if len(back) > 0 {
 		slices.SortFunc(back, func(a, b rights.Grant) int { return cmp.Compare(a.Ino, b.Ino) })
-		s.workers.Go(func() { ss.link.Hub.Release(ss.ctx, back) }) // if this is lost, the hub recalls W when it needs it
+		df.workers.Go(func() { ss.link.Hub.Release(ss.ctx, back) }) // if this is lost, the hub recalls W when it needs it
 	}
 }
 
 // hasPendingLocked reports whether an inode has deferred ops or a dirty marker, in which case the node must keep W.
-func (s *Spoke) hasPendingLocked(ino fabric.Ino) bool {
-	return s.deferred.lastOf[ino] != 0 || s.markers[ino] != nil
+func (dm *dirtyMarkers) hasPendingLocked(ino fabric.Ino) bool {
+	return dm.deferred.lastOf[ino] != 0 || dm.byIno[ino] != nil
 }

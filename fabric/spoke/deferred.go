@@ -15,6 +15,21 @@ import (
 // itself, and sends to the hub later. Deferring is only an optimization: in any doubt the op goes to the hub. See
 // "Deferred operations" in docs/internals/coherence.md.
 
+// deferrer decides which ops may be deferred, gets the rights and reservations that they need, and sends the opQueue to the
+// hub. An op leaves the queue and the journal only once the hub has it.
+type deferrer struct {
+	*coherentState
+	flusher  *flusher
+	markers  *dirtyMarkers
+	commands *commandSender
+
+	// Spoke.mu guards these, because an op is checked, journaled and applied in one critical section.
+	delegated  map[fabric.Ino]fabric.Instant // directories under W, and when W was last needed
+	inodeQuota inodeQuotas
+	requests   recent[requestKey, bool] // NFS requests seen recently
+	began      fabric.Instant           // when serving began; the hub had all ops of earlier processes by then
+}
+
 // inoRange is what is left of the numbers that the hub has reserved for the session's deferred ops and their new
 // inodes.
 type inoRange struct {
@@ -23,10 +38,10 @@ type inoRange struct {
 }
 
 // refillInoRangeLocked requests a new range before the current one runs out.
-func (s *Spoke) refillInoRangeLocked() {
-	if n := &s.sess.inoRange; n.left < namespace.Allotment/4 && !n.wanted {
+func (df *deferrer) refillInoRangeLocked() {
+	if n := &df.sess.inoRange; n.left < namespace.Allotment/4 && !n.wanted {
 		n.wanted = true
-		s.deferred.wake()
+		df.deferred.wake()
 	}
 }
 
@@ -39,7 +54,7 @@ func (v *view) mayDefer() bool {
 // s.mu while it waits.
 func (v *view) tryDeferLocked(ctx context.Context, op namespace.Op) (r namespace.OpResult, ok bool, err error) {
 	s, b := v.s, &v.s.deferred
-	if s.mayBeRetransmissionLocked(op) {
+	if s.deferrer.mayBeRetransmissionLocked(op) {
 		return r, false, nil
 	}
 	if m, ok := op.(*namespace.Make); ok && m.Name != "" {
@@ -47,11 +62,11 @@ func (v *view) tryDeferLocked(ctx context.Context, op namespace.Op) (r namespace
 			return r, false, err
 		}
 	}
-	if !s.deferrableLocked(op) {
+	if !s.deferrer.deferrableLocked(op) {
 		return r, false, nil
 	}
-	ss, credit := s.sess, s.inodeQuotaForLocked(op)
-	s.refillInoRangeLocked()
+	ss, credit := s.sess, s.deferrer.inodeQuotaForLocked(op)
+	s.deferrer.refillInoRangeLocked()
 	if b.bytes >= s.cfg.Backlog {
 		b.expedite(b.tail)
 	}
@@ -62,11 +77,11 @@ func (v *view) tryDeferLocked(ctx context.Context, op namespace.Op) (r namespace
 	if err != nil {
 		return r, false, err
 	}
-	s.awaitInflightLocked(ctx, op)
-	if b.err != nil || s.sess.inoRange.left == 0 || !s.deferrableLocked(op) || s.inflight.conflictsWith(op) {
+	s.deferrer.awaitInflightLocked(ctx, op)
+	if b.err != nil || s.sess.inoRange.left == 0 || !s.deferrer.deferrableLocked(op) || s.inflight.conflictsWith(op) {
 		return r, false, nil
 	}
-	if err := s.checkNotLostHolder(ctx); err != nil {
+	if err := s.commands.checkNotLostHolder(ctx); err != nil {
 		return r, false, err
 	}
 	r, ok = v.deferOpLocked(op)
@@ -77,63 +92,63 @@ func (v *view) tryDeferLocked(ctx context.Context, op namespace.Op) (r namespace
 const inflightWait = time.Second
 
 // awaitInflightLocked waits for the commands in flight that conflict with op, which usually takes a round trip. Without
-// this, concurrent callers in one directory would keep forcing each other to the hub. It releases s.mu while it waits.
-func (s *Spoke) awaitInflightLocked(ctx context.Context, op namespace.Op) {
-	if !s.inflight.conflictsWith(op) {
+// this, concurrent callers in one directory would keep forcing each other to the hub. It releases Spoke.mu while it waits.
+func (df *deferrer) awaitInflightLocked(ctx context.Context, op namespace.Op) {
+	if !df.inflight.conflictsWith(op) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, inflightWait)
 	defer cancel()
-	begun := s.inflight.begun
-	_ = s.awaitLocked(ctx, func() bool { return !s.inflight.conflictsWith(op) || s.inflight.ended >= begun }) // the caller checks again
+	begun := df.inflight.begun
+	_ = df.awaitLocked(ctx, func() bool { return !df.inflight.conflictsWith(op) || df.inflight.ended >= begun }) // the caller checks again
 }
 
 // deferrableLocked reports whether everything that op depends on is cached and under W. It fills in the op's Expect
 // fields.
-func (s *Spoke) deferrableLocked(op namespace.Op) bool {
+func (df *deferrer) deferrableLocked(op namespace.Op) bool {
 	var found [2]namespace.Expect
 	for i, t := range entryNames(op) {
-		if !s.ownsLocked(t.dir) || s.meta.dirs[t.dir] == nil || fabric.CheckName(t.name) != fabric.OK {
+		if !df.ownsLocked(t.dir) || df.meta.dirs[t.dir] == nil || fabric.CheckName(t.name) != fabric.OK {
 			return false
 		}
-		found[i].Ino = s.meta.dirs[t.dir].entries[t.name].ino
+		found[i].Ino = df.meta.dirs[t.dir].entries[t.name].ino
 	}
 	switch o := op.(type) {
 	case *namespace.Make:
 		return o.Name != "" && found[0].Ino == 0
 	case *namespace.Link:
-		return found[0].Ino == 0 && s.ownsLocked(o.Ino)
+		return found[0].Ino == 0 && df.ownsLocked(o.Ino)
 	case *namespace.SetAttr:
-		return s.ownsLocked(o.Ino)
+		return df.ownsLocked(o.Ino)
 	case *namespace.Remove:
 		o.Expect = found[0]
-		d := s.meta.dirs[o.Expect.Ino]
-		return s.ownsLocked(o.Expect.Ino) && (d == nil || d.count() == 0)
+		d := df.meta.dirs[o.Expect.Ino]
+		return df.ownsLocked(o.Expect.Ino) && (d == nil || d.count() == 0)
 	case *namespace.Rename:
 		o.Src, o.Dst = found[0], found[1]
-		return o.Mode != fabric.RenameExchange && o.Src != o.Dst && (o.Dst.Ino == 0 || s.ownsLocked(o.Dst.Ino)) &&
-			s.ownsLocked(o.Src.Ino) && s.meta.inodes[o.Src.Ino].state.Type != fabric.TypeDir
+		return o.Mode != fabric.RenameExchange && o.Src != o.Dst && (o.Dst.Ino == 0 || df.ownsLocked(o.Dst.Ino)) &&
+			df.ownsLocked(o.Src.Ino) && df.meta.inodes[o.Src.Ino].state.Type != fabric.TypeDir
 	}
 	return false
 }
 
 // ownsLocked reports whether deferred ops may touch an inode. A directory must be under W and completely cached. Any
 // other inode must have been created by a deferred op and been under W ever since, so that no other node has it open.
-func (s *Spoke) ownsLocked(ino fabric.Ino) bool {
-	n := s.meta.inodes[ino]
-	if n == nil || !n.stateValid || n.state.Nlink == 0 || !s.exclusiveLocked(ino) {
+func (df *deferrer) ownsLocked(ino fabric.Ino) bool {
+	n := df.meta.inodes[ino]
+	if n == nil || !n.stateValid || n.state.Nlink == 0 || !df.exclusiveLocked(ino) {
 		return false
 	}
 	if n.state.Type != fabric.TypeDir {
 		return n.private
 	}
-	d := s.meta.dirs[ino]
+	d := df.meta.dirs[ino]
 	return d != nil && d.complete && d.nextCookieValid
 }
 
 // exclusiveLocked reports whether W is usable and not being recalled. It also checks R, which is invalid while the Push
 // for another node's last change is missing.
-func (s *Spoke) exclusiveLocked(ino fabric.Ino) bool {
+func (s *coherentState) exclusiveLocked(ino fabric.Ino) bool {
 	return s.sess.ctx.Err() == nil && s.meta.valid(ino, rights.R|rights.W) && !s.sess.rights.Recalled(ino)
 }
 
@@ -141,12 +156,12 @@ func (s *Spoke) exclusiveLocked(ino fabric.Ino) bool {
 func (v *view) deferOpLocked(op namespace.Op) (r namespace.OpResult, ok bool) {
 	s, ss, now := v.s, v.s.sess, v.s.deps.Boot()
 	subjects := namespace.Subjects(op)
-	credit := s.inodeQuotaForLocked(op)
+	credit := s.deferrer.inodeQuotaForLocked(op)
 	if credit != nil && credit.left <= 0 || !s.meta.sameQuotaTree(subjects) {
 		return r, false // only the hub knows whether the quota allows it
 	}
-	covered := v.durableAtSpoke() && s.roomForMarkerLocked() &&
-		!slices.ContainsFunc(subjects, func(ino fabric.Ino) bool { return !s.hasMarkerLocked(ino) })
+	covered := v.durableAtSpoke() && s.markers.hasRoomLocked() &&
+		!slices.ContainsFunc(subjects, func(ino fabric.Ino) bool { return !s.markers.hasLocked(ino) })
 	step := namespace.DeferredOp{Number: ss.inoRange.next, At: s.clock.next(), Op: op, Marked: covered}
 	if n := s.meta.inodes[step.Target()]; n != nil {
 		step.Base, step.Open = n.state.Iver, n.opens > 0
@@ -156,7 +171,7 @@ func (v *view) deferOpLocked(op namespace.Op) (r namespace.OpResult, ok bool) {
 		return r, v.who.Op == [16]byte{} // a retransmission may have succeeded before, which only the hub knows
 	}
 	data := namespace.AppendStep(nil, &step)
-	lockedIn := s.lockTagLocked()
+	lockedIn := s.locks.tagLocked()
 	place, seq, err := s.journal.Append(journal.Record{Type: journal.Step, Len: int64(len(data)), LockedIn: lockedIn}, data)
 	if err != nil {
 		return r, false // sending it to the hub needs no journal space
@@ -173,14 +188,14 @@ func (v *view) deferOpLocked(op namespace.Op) (r namespace.OpResult, ok bool) {
 		s.deferred.unprotected = seq
 	}
 	if step.Made() != 0 {
-		s.inheritFromDirLocked(&r.Attr, covered)
+		s.deferrer.inheritFromDirLocked(&r.Attr, covered)
 	}
 	s.applyResultLocked(ss, dirs, []namespace.Op{op}, namespace.Result{Ops: []namespace.OpResult{r}})
 	for _, ino := range p.inodes() {
-		s.noteUseLocked(ino, now)
+		s.deferrer.noteUseLocked(ino, now)
 	}
 	if r.Lost.Ino != 0 && r.Lost.Nlink == 0 && !r.Held {
-		s.forgetRemovedLocked(s.meta.inodes[r.Lost.Ino])
+		s.deferrer.forgetRemovedLocked(s.meta.inodes[r.Lost.Ino])
 	}
 	return r, true
 }
@@ -210,14 +225,14 @@ func (m *metaCache) localView(op namespace.Op) (*namespace.LocalView, map[fabric
 }
 
 // inheritFromDirLocked returns an inode that a deferred op created the W and the dirty marker of its directory.
-func (s *Spoke) inheritFromDirLocked(a *fabric.Attr, marked bool) {
-	s.stepLocked(s.sess, rights.Made{Ino: a.Ino})
-	s.meta.inode(a.Ino).private = true
+func (df *deferrer) inheritFromDirLocked(a *fabric.Attr, marked bool) {
+	df.stepLocked(df.sess, rights.Made{Ino: a.Ino})
+	df.meta.inode(a.Ino).private = true
 	if marked {
-		s.markers[a.Ino] = &dirtyMarker{session: s.sess, state: markerLogged}
+		df.markers.byIno[a.Ino] = &dirtyMarker{session: df.sess, state: markerLogged}
 	}
 	if a.Type == fabric.TypeDir {
-		d := s.meta.ensureDir(a.Ino)
+		d := df.meta.ensureDir(a.Ino)
 		d.complete = true
 		d.nextCookieValid = true
 		d.startedEmpty = true
@@ -226,10 +241,10 @@ func (s *Spoke) inheritFromDirLocked(a *fabric.Attr, marked bool) {
 }
 
 // forgetRemovedLocked forgets an inode that is not open and has lost its last name to a deferred op.
-func (s *Spoke) forgetRemovedLocked(n *inode) {
+func (df *deferrer) forgetRemovedLocked(n *inode) {
 	n.stateValid = false
-	delete(s.meta.dirs, n.ino)
-	delete(s.dirty, n.ino)
+	delete(df.meta.dirs, n.ino)
+	delete(df.dirty, n.ino)
 	if n.file != nil {
 		n.file.discard()
 	}

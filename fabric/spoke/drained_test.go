@@ -10,7 +10,7 @@ import (
 
 // Else what is written over a file that the hub drains meanwhile would be parked.
 func TestDrainedContentIsTheSame(t *testing.T) {
-	s := &Spoke{hasher: chunk.New([32]byte{1})}
+	s := &env{hasher: chunk.New([32]byte{1})}
 	_, root := manifest.Single(s.hasher, []byte("same"))
 	drained := &namespace.Content{Size: 4, Root: root.Ref}
 	for text, want := range map[string]bool{"same": true, "sane": false} {

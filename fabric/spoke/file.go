@@ -245,7 +245,7 @@ func (f *file) inline() bool {
 
 // discard drops the file's unpublished changes, because nobody can read them any more or they are stored elsewhere.
 func (f *file) discard() {
-	f.s.settleQuota(f, 0, 0)
+	f.s.quota.settle(f, 0, 0)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if len(f.records) > 0 { // otherwise a replay would find them while their segment exists
@@ -273,7 +273,7 @@ func (f *file) endReplay() {
 
 // baseChangedLocked reports whether another node has changed the content under a file's unpublished writes, which can
 // happen after a lost session.
-func (s *Spoke) baseChangedLocked(f *file) bool {
+func (s *coherentState) baseChangedLocked(f *file) bool {
 	n := s.meta.inodes[f.ino]
 	if n == nil || n.file != f || !n.stateValid || n.state.Partial {
 		return false
@@ -284,12 +284,12 @@ func (s *Spoke) baseChangedLocked(f *file) bool {
 }
 
 // sameContent compares two contents. It recognizes inline data that the hub has since moved into a pack.
-func (s *Spoke) sameContent(a, b *namespace.Content) bool {
+func (e *env) sameContent(a, b *namespace.Content) bool {
 	if len(b.Inline) > 0 {
 		a, b = b, a
 	}
 	if len(a.Inline) > 0 && a.Size == b.Size && !b.Root.IsZero() {
-		_, root := manifest.Single(s.hasher, a.Inline)
+		_, root := manifest.Single(e.hasher, a.Inline)
 		return root.Ref == b.Root
 	}
 	return a.Size == b.Size && a.Root == b.Root && (a.Inline == nil) == (b.Inline == nil) && bytes.Equal(a.Inline, b.Inline)

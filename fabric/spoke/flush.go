@@ -56,7 +56,7 @@ func (s *Spoke) runFlusher() {
 		case <-s.ctx.Done():
 			return
 		}
-		s.releaseIdleQuota()
+		s.quota.releaseIdle()
 		now := s.deps.Boot()
 		s.mu.Lock()
 		var due []*file
@@ -133,7 +133,7 @@ func (s *Spoke) FlushAll(ctx context.Context) error {
 		all = append(all, n.file)
 	}
 	s.mu.Unlock()
-	errs := []error{s.drain(ctx)}
+	errs := []error{s.awaitDeferred(ctx)}
 	for _, f := range all {
 		errs = append(errs, s.flushFile(ctx, f))
 	}
@@ -189,7 +189,7 @@ func (s *Spoke) flushVersion(ctx context.Context, f *file, store content.Putter,
 		snap.follow(ss)
 	}
 	if doubtful {
-		ours, err := s.hubHasMarker(ctx, f.ino)
+		ours, err := s.commands.hubHasMarker(ctx, f.ino)
 		if err != nil {
 			return err
 		}
@@ -214,7 +214,7 @@ func (s *Spoke) flushVersion(ctx context.Context, f *file, store content.Putter,
 	f.mu.Lock()
 	left := f.written()
 	f.mu.Unlock()
-	s.settleQuota(f, left, res.Attr.Used-snap.version.Base.Used)
+	s.quota.settle(f, left, res.Attr.Used-snap.version.Base.Used)
 	return nil
 }
 
@@ -233,7 +233,7 @@ func (s *Spoke) uploadAndPublish(
 		}
 		var done func()
 		if done, err = s.beginPublish(ctx, op.Ino); err == nil {
-			res, err = s.sendOnPublishSlot(ss, op.Ino, op)
+			res, err = s.commands.sendOnPublishSlot(ss, op.Ino, op)
 		}
 		if err == nil && res.Code == fabric.OK {
 			taken(res.Attr)
@@ -310,7 +310,7 @@ func (s *Spoke) handleRefusedPublish(f *file, code fabric.Code) error {
 		return nil
 	}
 	if code == fabric.Fenced || code == fabric.Stale {
-		if err := s.parkEvenWithoutBase(s.ctx, f); err != nil {
+		if err := s.parker.parkEvenWithoutBase(s.ctx, f); err != nil {
 			return err
 		}
 		return fabric.Fenced

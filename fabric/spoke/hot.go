@@ -25,9 +25,9 @@ type HotFile struct {
 const maxHotFiles = 1 << 16
 
 // HotFiles watches reads until ctx ends, and returns the n files of which most was read.
-func (s *Spoke) HotFiles(ctx context.Context, n int) ([]HotFile, error) {
+func (pf *prefetcher) HotFiles(ctx context.Context, n int) ([]HotFile, error) {
 	seen := map[fabric.Ino]HotFile{}
-	_, err := s.prefetch.Trace(ctx, func() {}, func(a *prefetch.Access) bool {
+	_, err := pf.prefetch.Trace(ctx, func() {}, func(a *prefetch.Access) bool {
 		f, known := seen[a.Ino]
 		switch {
 		case !known && len(seen) == maxHotFiles:
@@ -44,7 +44,7 @@ func (s *Spoke) HotFiles(ctx context.Context, n int) ([]HotFile, error) {
 		return cmp.Or(cmp.Compare(seen[b].Bytes, seen[a].Bytes), cmp.Compare(a, b))
 	})
 	var hot []HotFile
-	for i, p := range s.cachedPaths(inos[:min(n, len(inos))], math.MaxInt) {
+	for i, p := range pf.cachedPaths(inos[:min(n, len(inos))], math.MaxInt) {
 		f := seen[inos[i]]
 		f.Path = p
 		hot = append(hot, f)
@@ -63,7 +63,7 @@ func (s *Spoke) PathOf(ino fabric.Ino) string {
 
 // cachedPaths returns the paths of a few inodes. Unlike pathFinder, it keeps no names but theirs. It reads each
 // directory once, unless that has more than maxEntries.
-func (s *Spoke) cachedPaths(inos []fabric.Ino, maxEntries int) []string {
+func (s *coherentState) cachedPaths(inos []fabric.Ino, maxEntries int) []string {
 	const maxDepth = 256
 	s.mu.Lock()
 	defer s.mu.Unlock()

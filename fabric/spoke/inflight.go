@@ -105,7 +105,7 @@ func (f *inflight) conflictsWith(op namespace.Op) bool {
 }
 
 // beginPublish waits for a file's deferred ops, and prevents new ones until done is called.
-func (s *Spoke) beginPublish(ctx context.Context, ino fabric.Ino) (done func(), err error) {
+func (s *coherentState) beginPublish(ctx context.Context, ino fabric.Ino) (done func(), err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	addCount(s.inflight.publishes, ino, 1)
@@ -116,5 +116,5 @@ func (s *Spoke) beginPublish(ctx context.Context, ino fabric.Ino) (done func(), 
 		addCount(s.inflight.publishes, ino, -1)
 		s.inflight.ended++
 		s.broadcastLocked()
-	}, s.drainToLocked(ctx, s.deferred.lastOf[ino])
+	}, s.awaitDeferredLocked(ctx, s.deferred.lastOf[ino])
 }

@@ -28,27 +28,27 @@ const treesPerBatch = 16
 
 // inodeQuotaForLocked returns the reservation that a deferrable op draws on, or nil if it needs none. It requests more
 // when half is used.
-func (s *Spoke) inodeQuotaForLocked(op namespace.Op) *inodeReservation {
+func (df *deferrer) inodeQuotaForLocked(op namespace.Op) *inodeReservation {
 	m, ok := op.(*namespace.Make)
-	if !ok || s.meta.inodes[m.Dir].state.Tree == 0 {
+	if !ok || df.meta.inodes[m.Dir].state.Tree == 0 {
 		return nil
 	}
-	tree := s.meta.inodes[m.Dir].state.Tree
-	a := s.inodeQuota[tree]
+	tree := df.meta.inodes[m.Dir].state.Tree
+	a := df.inodeQuota[tree]
 	if a == nil {
 		a = &inodeReservation{}
-		s.inodeQuota[tree] = a
+		df.inodeQuota[tree] = a
 	}
-	if a.session != s.sess {
+	if a.session != df.sess {
 		a.left = 0
 	} else if a.granted == 0 {
 		return a // the tree is nearly full; ask again once this reservation has been idle
 	}
-	a.lastUsed = s.deps.Boot()
+	a.lastUsed = df.deps.Boot()
 	if a.left <= a.granted/2 && !a.wanted {
 		a.wanted = true
-		s.deferred.expedite(s.deferred.tail)
-		s.deferred.wake()
+		df.deferred.expedite(df.deferred.tail)
+		df.deferred.wake()
 	}
 	return a
 }
@@ -83,9 +83,9 @@ func (q inodeQuotas) applyReply(ss *session, op *namespace.ReserveInodes, credit
 }
 
 // releaseOldInodeQuota releases the reservations of earlier processes. Call it once the hub has their deferred ops.
-func (s *Spoke) releaseOldInodeQuota(ctx context.Context) error {
-	_, err := callHub(ctx, s.strict(), func(_ context.Context, ss *session) (namespace.OpResult, error) {
-		return s.sendOnPublishSlot(ss, 0, &namespace.ReserveInodes{})
+func (df *deferrer) releaseOldInodeQuota(ctx context.Context) error {
+	_, err := callHub(ctx, df.strict(), func(_ context.Context, ss *session) (namespace.OpResult, error) {
+		return df.commands.sendOnPublishSlot(ss, 0, &namespace.ReserveInodes{})
 	})
 	return err
 }

@@ -12,9 +12,9 @@ import (
 )
 
 // PrefetchReport returns what the prefetch cache has done for each job.
-func (s *Spoke) PrefetchReport(ctx context.Context) (prefetch.Report, error) {
-	r, err := s.prefetch.Report(ctx)
-	paths := pathFinder{s: s}
+func (pf *prefetcher) PrefetchReport(ctx context.Context) (prefetch.Report, error) {
+	r, err := pf.prefetch.Report(ctx)
+	paths := pathFinder{s: pf.coherentState}
 	for i := range r.Jobs {
 		if j := &r.Jobs[i]; j.Root != 0 {
 			j.Path = paths.find(j.Root)
@@ -62,9 +62,9 @@ func (s *Spoke) Explain(ctx context.Context, ino fabric.Ino) (prefetch.Explanati
 
 // Trace calls begin once it is recording, and then yield for each access with the path of its file, until ctx ends
 // or yield returns false. It returns the number of accesses that were left out because yield was too slow.
-func (s *Spoke) Trace(ctx context.Context, begin func(), yield func(a *prefetch.Access, path string) bool) (lost int64, err error) {
-	paths := pathFinder{s: s}
-	return s.prefetch.Trace(ctx, begin, func(a *prefetch.Access) bool {
+func (pf *prefetcher) Trace(ctx context.Context, begin func(), yield func(a *prefetch.Access, path string) bool) (lost int64, err error) {
+	paths := pathFinder{s: pf.coherentState}
+	return pf.prefetch.Trace(ctx, begin, func(a *prefetch.Access) bool {
 		if a.Op != prefetch.Read {
 			return yield(a, "")
 		}
@@ -74,7 +74,7 @@ func (s *Spoke) Trace(ctx context.Context, begin func(), yield func(a *prefetch.
 
 // pathFinder finds paths in the namespace from the directory entries that the node has cached. It never asks the hub.
 type pathFinder struct {
-	s     *Spoke
+	s     *coherentState
 	names map[fabric.Ino]string
 }
 

@@ -16,12 +16,12 @@ import (
 // Locks returns the locks of the owners that have locked through this file. fenced means that the file has lost a lock, or
 // takes no more writes because its user has.
 func (h *handle) Locks() (locks []fabric.Lock, fenced bool) {
-	locks = h.s.lockTable().Through(&h.lockLost)
+	locks = h.s.locks.table().Through(&h.lockLost)
 	return locks, h.writesFenced()
 }
 
 // KeepLocks makes Spoke.Close leave those locks to the next process.
-func (h *handle) KeepLocks() { h.s.lockTable().Keep(&h.lockLost) }
+func (h *handle) KeepLocks() { h.s.locks.table().Keep(&h.lockLost) }
 
 // ReclaimLock takes over a lock that the previous process has kept. It fails if anybody else can have had the
 // lock in between.
@@ -34,7 +34,7 @@ func (h *handle) ReclaimLock(ctx context.Context, l fabric.Lock) error {
 		if o.Has(l) { // through another of the owner's files
 			return h.v.recordLock(o, h.ino, l, h, 0), nil
 		}
-		res, err := s.sendOps(s.ctx, &namespace.Lock{Ino: h.ino, Lock: l})
+		res, err := s.commands.sendOps(s.ctx, &namespace.Lock{Ino: h.ino, Lock: l})
 		if err != nil {
 			return nil, err
 		}
@@ -42,21 +42,21 @@ func (h *handle) ReclaimLock(ctx context.Context, l fabric.Lock) error {
 			return nil, res[0].Code
 		}
 		if res[0].Number == 0 {
-			s.sendOps(s.ctx, &namespace.Unlock{Ino: h.ino, Lock: l}) // it fails only if the session ends, and the lock with it
+			s.commands.sendOps(s.ctx, &namespace.Unlock{Ino: h.ino, Lock: l}) // it fails only if the session ends, and the lock with it
 			return nil, fabric.Fenced
 		}
 		return h.v.recordLock(o, h.ino, l, h, 0), nil
 	})
 }
 
-// keptReports is how many inodes' locks reportKeptLocks reports at once.
+// keptReports is how many inodes' locks reportKept reports at once.
 const keptReports = 64
 
-// reportKeptLocks asks the hub to reserve the kept locks for the next process, by waiting for locks that the session has.
-func (s *Spoke) reportKeptLocks(ctx context.Context) {
-	s.mu.Lock()
-	ss, kept := s.sess, s.locks.Kept()
-	s.mu.Unlock()
+// reportKept asks the hub to reserve the kept locks for the next process, by waiting for locks that the session has.
+func (lm *lockManager) reportKept(ctx context.Context) {
+	lm.mu.Lock()
+	ss, kept := lm.sess, lm.current.Kept()
+	lm.mu.Unlock()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fabric.Stuck) // also if publishing has used up ctx
 	defer cancel()
 	var all errgroup.Group
@@ -65,6 +65,6 @@ func (s *Spoke) reportKeptLocks(ctx context.Context) {
 		all.Go(func() error { return ss.link.Hub.Await(ctx, ino, locks) })
 	}
 	if err := all.Wait(); err != nil {
-		s.deps.Slog.Warn("cannot pass locks on to the next process; their files will fail", "err", err)
+		lm.deps.Slog.Warn("cannot pass locks on to the next process; their files will fail", "err", err)
 	}
 }

@@ -138,7 +138,7 @@ func (l *listing) useCachedLocked() bool {
 }
 
 // visibleEntries converts cached names to entries, with attributes where R is valid.
-func (s *Spoke) visibleEntries(dir fabric.Ino, names []namedEntry) []fabric.Entry {
+func (s *coherentState) visibleEntries(dir fabric.Ino, names []namedEntry) []fabric.Entry {
 	out := make([]fabric.Entry, 0, len(names))
 	s.mu.Lock()
 	defer s.mu.Unlock()

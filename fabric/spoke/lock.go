@@ -12,6 +12,19 @@ import (
 	"github.com/spokefs/spokefs/internal/base/caller"
 )
 
+// lockManager ties file locks to the session. Each session has one table, and its locks end with it. What was written under
+// a lock is published before the unlock, or parked if the lock was lost; lockedwrites.go has the exceptions.
+type lockManager struct {
+	*coherentState
+	flusher     *flusher
+	flushFile   func(context.Context, *file) error
+	lostHolders *locktable.LostHolders // the commandSender's
+
+	current *locktable.Table                // Spoke.mu guards it, so that a write's tag and its right are of one session
+	checked atomic.Pointer[locktable.Table] // the last one for which parkLostWrites has succeeded
+	fences  writerFences
+}
+
 // TryLock implements fabric.FS.
 func (v *view) TryLock(ctx context.Context, ino fabric.Ino, l fabric.Lock) error {
 	if err := v.checkLockable(l.Kind == fabric.LockNFS && !l.Exclusive); err != nil {
@@ -20,22 +33,22 @@ func (v *view) TryLock(ctx context.Context, ino fabric.Ino, l fabric.Lock) error
 	through, _ := l.File.(*handle)
 	group := caller.Group(ctx)
 	return v.runLockOp(ctx, ino, l, func(t *locktable.Table, o *locktable.Owner, l fabric.Lock) (undo []namespace.Op, err error) {
-		if err := v.s.parkLostWrites(t); err != nil {
+		if err := v.s.locks.parkLostWrites(t); err != nil {
 			return nil, err
 		}
 		if !l.Exclusive { // it may replace an exclusive lock
-			if err := v.s.publishLockedWrites(t, o, ino, l); err != nil {
+			if err := v.s.locks.publishLockedWrites(t, o, ino, l); err != nil {
 				return nil, err
 			}
 		}
-		res, err := v.s.sendOps(v.s.ctx, &namespace.Lock{Ino: ino, Lock: l})
+		res, err := v.s.commands.sendOps(v.s.ctx, &namespace.Lock{Ino: ino, Lock: l})
 		if err == nil && res[0].Code != fabric.OK {
 			err = res[0].Code
 		}
 		if err != nil {
 			return nil, err
 		}
-		v.s.lostHolders.Forget(ino, l)
+		v.s.locks.lostHolders.Forget(ino, l)
 		return v.recordLock(o, ino, l, through, group), nil
 	})
 }
@@ -72,15 +85,15 @@ func (v *view) Lock(ctx context.Context, ino fabric.Ino, l fabric.Lock) error {
 		if err := v.TryLock(ctx, ino, l); fabric.CodeOf(err) != fabric.Locked {
 			return err
 		}
-		t := v.s.lockTable()
+		t := v.s.locks.table()
 		w, err := t.AddWaiter(ino, l)
 		if err != nil {
 			return err
 		}
-		v.s.reportWaiters(t, ino)
+		v.s.locks.reportWaiters(t, ino)
 		err = v.awaitLock(ctx, ino, t, w, l)
 		t.RemoveWaiter(w)
-		v.s.reportWaiters(t, ino)
+		v.s.locks.reportWaiters(t, ino)
 		if fabric.CodeOf(err) != fabric.Locked {
 			return err
 		}
@@ -98,7 +111,7 @@ func (v *view) awaitLock(ctx context.Context, ino fabric.Ino, t *locktable.Table
 	for {
 		select {
 		case <-again.C:
-			v.s.reportWaiters(t, ino)
+			v.s.locks.reportWaiters(t, ino)
 			continue
 		case <-w.Available():
 		case <-t.Lost():
@@ -118,8 +131,8 @@ func (v *view) awaitLock(ctx context.Context, ino fabric.Ino, t *locktable.Table
 // Unlock implements fabric.FS. It first publishes what was written under the lock. Every close calls it, so it is free
 // for an owner without locks.
 func (v *view) Unlock(ctx context.Context, ino fabric.Ino, l fabric.Lock) error {
-	defer v.s.lostHolders.Forget(ino, l) // the session may be lost while this waits
-	t := v.s.lockTable()
+	defer v.s.locks.lostHolders.Forget(ino, l) // the session may be lost while this waits
+	t := v.s.locks.table()
 	inherited := l.Kind == fabric.LockNFS && t.Inherited() // only the hub knows who has such locks
 	if !inherited && t.Idle(locktable.Key{Ino: ino, Kind: l.Kind, Owner: l.Owner}) {
 		return nil
@@ -128,10 +141,10 @@ func (v *view) Unlock(ctx context.Context, ino fabric.Ino, l fabric.Lock) error 
 		if !inherited && len(o.Granted()) == 0 {
 			return nil, nil
 		}
-		if err := v.s.publishLockedWrites(t, o, ino, l); err != nil {
+		if err := v.s.locks.publishLockedWrites(t, o, ino, l); err != nil {
 			return nil, err
 		}
-		res, err := v.s.sendOps(v.s.ctx, &namespace.Unlock{Ino: ino, Lock: l})
+		res, err := v.s.commands.sendOps(v.s.ctx, &namespace.Unlock{Ino: ino, Lock: l})
 		if err == nil && res[0].Code != fabric.OK {
 			err = res[0].Code
 		}
@@ -146,7 +159,7 @@ func (v *view) Unlock(ctx context.Context, ino fabric.Ino, l fabric.Lock) error 
 // Close then leaves the session open, until ReleaseInheritedLocks has succeeded. It returns false if that
 // process's session has ended, and its locks with it.
 func (s *Spoke) KeepInheritedLocks() (kept bool) {
-	t := s.lockTable()
+	t := s.locks.table()
 	t.SetInherited(t.Continued())
 	return t.Continued()
 }
@@ -155,14 +168,14 @@ func (s *Spoke) KeepInheritedLocks() (kept bool) {
 // It needs fabric.VersionProtocols.
 func (s *Spoke) ReleaseInheritedLocks(ctx context.Context) error {
 	if s.access.Load().readOnly { // the hub would refuse; such a session cannot have taken any
-		s.lockTable().SetInherited(false)
+		s.locks.table().SetInherited(false)
 		return nil
 	}
-	res, err := s.sendOps(ctx, &namespace.Unlock{Lock: fabric.Lock{Kind: fabric.LockNFS}})
+	res, err := s.commands.sendOps(ctx, &namespace.Unlock{Lock: fabric.Lock{Kind: fabric.LockNFS}})
 	if err != nil {
 		return err
 	}
-	s.lockTable().SetInherited(false)
+	s.locks.table().SetInherited(false)
 	return codeError(res[0].Code)
 }
 
@@ -174,7 +187,7 @@ func (v *view) TestLock(ctx context.Context, ino fabric.Ino, l fabric.Lock) (fab
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
 	l.File = nil
-	res, err := v.s.sendOps(ctx, &namespace.TestLock{Ino: ino, Lock: l})
+	res, err := v.s.commands.sendOps(ctx, &namespace.TestLock{Ino: ino, Lock: l})
 	if err != nil {
 		return fabric.Lock{}, false, err
 	}
@@ -182,7 +195,7 @@ func (v *view) TestLock(ctx context.Context, ino fabric.Ino, l fabric.Lock) (fab
 	if r.Code != fabric.Locked {
 		return fabric.Lock{}, r.Code == fabric.OK, codeError(r.Code)
 	}
-	if !v.s.ownsLock(&r.Lock) {
+	if !v.s.locks.owns(&r.Lock) {
 		r.Lock.PID = 0
 	}
 	return r.Lock.Lock, false, nil
@@ -195,11 +208,11 @@ func codeError(c fabric.Code) error {
 	return c
 }
 
-// ownsLock reports whether a lock belongs to this node.
-func (s *Spoke) ownsLock(h *namespace.GrantedLock) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return h.Session == s.sess.link.Ticket.Session
+// owns reports whether a lock belongs to this node.
+func (lm *lockManager) owns(h *namespace.GrantedLock) bool {
+	lm.mu.Lock()
+	defer lm.mu.Unlock()
+	return h.Session == lm.sess.link.Ticket.Session
 }
 
 // lockOp changes an owner's locks, and returns the ops that undo that.
@@ -213,7 +226,7 @@ func (v *view) runLockOp(ctx context.Context, ino fabric.Ino, l fabric.Lock, do 
 	}
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
-	t := v.s.lockTable()
+	t := v.s.locks.table()
 	o, err := t.Enter(ctx, locktable.Key{Ino: ino, Kind: l.Kind, Owner: l.Owner})
 	if err != nil {
 		return contextError(ctx)
@@ -226,14 +239,14 @@ func (v *view) runLockOp(ctx context.Context, ino fabric.Ino, l fabric.Lock, do 
 		before := o.Granted()
 		undo, err := do(t, o, l)
 		if err == nil && t.IsLost() { // the lock was lost with the session, or belongs to the next one
-			v.s.sendOps(v.s.ctx, &namespace.Unlock{Ino: ino, Lock: l})
+			v.s.commands.sendOps(v.s.ctx, &namespace.Unlock{Ino: ino, Lock: l})
 			err = fabric.Fenced
 		}
 		select {
 		case done <- err:
 		case <-ctx.Done():
 			if err == nil && len(undo) > 0 {
-				if _, err := v.s.sendOps(v.s.ctx, undo...); err == nil {
+				if _, err := v.s.commands.sendOps(v.s.ctx, undo...); err == nil {
 					o.Restore(before)
 				}
 			}
@@ -249,12 +262,12 @@ func (v *view) runLockOp(ctx context.Context, ino fabric.Ino, l fabric.Lock, do 
 
 // reportWaiters tells the hub which locks this node waits for on an inode, and retries until that succeeds. There is
 // one call per inode at a time, so the newest list arrives last.
-func (s *Spoke) reportWaiters(t *locktable.Table, ino fabric.Ino) {
+func (lm *lockManager) reportWaiters(t *locktable.Table, ino fabric.Ino) {
 	if !t.NeedReport(ino) {
 		return
 	}
-	s.workers.Go(func() {
-		ss, err := s.session(s.ctx)
+	lm.workers.Go(func() {
+		ss, err := lm.session(lm.ctx)
 		for pause := retryPause; err == nil && !t.IsLost(); { // once t is lost, ss belongs to the next table
 			list, more := t.NextReport(ino)
 			if !more {
@@ -271,35 +284,35 @@ func (s *Spoke) reportWaiters(t *locktable.Table, ino fabric.Ino) {
 }
 
 // reportAllWaiters repeats all reports, for a hub that may have a new leader.
-func (s *Spoke) reportAllWaiters() {
-	t := s.lockTable()
+func (lm *lockManager) reportAllWaiters() {
+	t := lm.table()
 	for _, ino := range t.WaitedFor() {
-		s.reportWaiters(t, ino)
+		lm.reportWaiters(t, ino)
 	}
 }
 
-// handleLockAvailable wakes an owner's waiters. If there are none, it corrects the hub's list.
-func (s *Spoke) handleLockAvailable(ino fabric.Ino, kind fabric.LockKind, number uint64) {
-	t := s.lockTable()
+// handleAvailable wakes an owner's waiters. If there are none, it corrects the hub's list.
+func (lm *lockManager) handleAvailable(ino fabric.Ino, kind fabric.LockKind, number uint64) {
+	t := lm.table()
 	if !t.Wake(locktable.Key{Ino: ino, Kind: kind, Owner: number}) {
-		s.reportWaiters(t, ino)
+		lm.reportWaiters(t, ino)
 	}
 }
 
-// loseLocks ends the locks of a lost session. Open files through which locks were taken fail from now on, and so do the
+// lose ends the locks of a lost session. Open files through which locks were taken fail from now on, and so do the
 // writes behind the holders' fences. Unpublished data of exclusively locked files will be parked, even if it is older
 // than the lock.
-func (s *Spoke) loseLocks() {
-	s.mu.Lock()
-	t := s.locks
-	s.locks = locktable.New()
-	s.lostHolders.Add(t) // under s.mu, so that an Unlock finds either the old table or the lost holder
-	s.mu.Unlock()
+func (lm *lockManager) lose() {
+	lm.mu.Lock()
+	t := lm.current
+	lm.current = locktable.New()
+	lm.lostHolders.Add(t) // under lm.mu, so that an Unlock finds either the old table or the lost holder
+	lm.mu.Unlock()
 	exclusive := t.Lose()
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	lm.mu.Lock()
+	defer lm.mu.Unlock()
 	for _, ino := range exclusive {
-		if n := s.meta.inodes[ino]; n != nil && n.file != nil {
+		if n := lm.meta.inodes[ino]; n != nil && n.file != nil {
 			n.file.mu.Lock()
 			n.file.lockLost = n.file.dirty
 			n.file.mu.Unlock()
@@ -307,8 +320,8 @@ func (s *Spoke) loseLocks() {
 	}
 }
 
-func (s *Spoke) lockTable() *locktable.Table {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.locks
+func (lm *lockManager) table() *locktable.Table {
+	lm.mu.Lock()
+	defer lm.mu.Unlock()
+	return lm.current
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"maps"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -22,10 +23,10 @@ import (
 // tag identifies the session in the journal. It is never 0, and stays the same when the session is reopened.
 func (ss *session) tag() uint32 { return binary.LittleEndian.Uint32(ss.link.Ticket.Session[:]) | 1 }
 
-// lockTagLocked returns the journal.Record.LockedIn of a change that is made now.
-func (s *Spoke) lockTagLocked() uint32 {
-	if s.locks.Guarding() {
-		return s.sess.tag()
+// tagLocked returns the journal.Record.LockedIn of a change that is made now.
+func (lm *lockManager) tagLocked() uint32 {
+	if lm.current.Guarding() {
+		return lm.sess.tag()
 	}
 	return 0
 }
@@ -94,39 +95,39 @@ func (p *queuedOp) inSession(ss *session) namespace.DeferredOp {
 //
 // It passes over a large upload that was under way before the lock, which is most likely another program's. That stays
 // under W, and is parked if the session is lost.
-func (s *Spoke) publishLockedWrites(t *locktable.Table, o *locktable.Owner, ino fabric.Ino, l fabric.Lock) error {
+func (lm *lockManager) publishLockedWrites(t *locktable.Table, o *locktable.Owner, ino fabric.Ino, l fabric.Lock) error {
 	since, ok := o.Guards(l)
 	if !ok {
 		return nil
 	}
-	return s.flushForLock(t, func(f *file) bool {
-		earlier := f.dirtySince < since && f.written() > int64(s.cfg.UploadBatch)
+	return lm.flushForLock(t, func(f *file) bool {
+		earlier := f.dirtySince < since && f.written() > int64(lm.cfg.UploadBatch)
 		return f.ino == ino || f.underLockLocked() && !earlier
 	})
 }
 
 // parkLostWrites returns once no unpublished change has outlived its lock, so that a new holder at this node does not
 // read what is about to be parked. Only a session's first lock has to look.
-func (s *Spoke) parkLostWrites(t *locktable.Table) error {
-	if s.checkedLocks.Load() == t {
+func (lm *lockManager) parkLostWrites(t *locktable.Table) error {
+	if lm.checked.Load() == t {
 		return nil
 	}
-	ss, err := s.strict().readySession(s.ctx)
+	ss, err := lm.strict().readySession(lm.ctx)
 	if err == nil {
-		err = s.flushForLock(t, func(f *file) bool { return f.outlivedLockLocked(ss) })
+		err = lm.flushForLock(t, func(f *file) bool { return f.outlivedLockLocked(ss) })
 	}
 	if err == nil {
-		s.checkedLocks.Store(t)
+		lm.checked.Store(t)
 	}
 	return err
 }
 
 // flushForLock publishes or parks the dirty files that wanted selects, which is called under file.mu. It returns Fenced
 // if the session of t is lost.
-func (s *Spoke) flushForLock(t *locktable.Table, wanted func(*file) bool) error {
+func (lm *lockManager) flushForLock(t *locktable.Table, wanted func(*file) bool) error {
 	files := map[fabric.Ino]*file{}
-	s.mu.Lock()
-	for ino, n := range s.dirty {
+	lm.mu.Lock()
+	for ino, n := range lm.dirty {
 		n.file.mu.Lock()
 		if wanted(n.file) {
 			n.file.urgent = true
@@ -134,14 +135,14 @@ func (s *Spoke) flushForLock(t *locktable.Table, wanted func(*file) bool) error 
 		}
 		n.file.mu.Unlock()
 	}
-	s.mu.Unlock()
+	lm.mu.Unlock()
 	if len(files) > 1 {
-		s.flusher.wake() // it works on several at once
+		lm.flusher.wake() // it works on several at once
 	}
 	for _, ino := range slices.Sorted(maps.Keys(files)) {
 		var pause time.Duration
-		for !t.IsLost() && !s.settleForLock(files[ino]) {
-			if !backoff(s.ctx, &pause) {
+		for !t.IsLost() && !lm.settleForLock(files[ino]) {
+			if !backoff(lm.ctx, &pause) {
 				return fabric.Unavailable
 			}
 		}
@@ -154,8 +155,8 @@ func (s *Spoke) flushForLock(t *locktable.Table, wanted func(*file) bool) error 
 
 // settleForLock flushes a file, and reports false if that is worth another try. Data that the hub refuses is left to be
 // parked, or its lock could never be freed.
-func (s *Spoke) settleForLock(f *file) bool {
-	switch fabric.CodeOf(s.flushFile(s.ctx, f)) {
+func (lm *lockManager) settleForLock(f *file) bool {
+	switch fabric.CodeOf(lm.flushFile(lm.ctx, f)) {
 	case fabric.OK, fabric.Fenced:
 	case fabric.Unavailable, fabric.Unknown, fabric.Canceled:
 		return false
@@ -173,24 +174,34 @@ type writer struct {
 	uid    uint32
 }
 
-// writerFence returns the flag that is set when the caller loses an exclusive lock. The files that it then has open take no
-// more writes, since any of them may be what the lock stood for.
-func (v *view) writerFence() *atomic.Bool {
-	s, who := v.s, writer{v.p.name, v.who.UID}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	fence := s.writerFences[who]
+// writerFences holds the present fence of each writer. A fence that was set is replaced, and never cleared.
+type writerFences struct {
+	mu       sync.Mutex // guards byWriter; nothing is called under it
+	byWriter map[writer]*atomic.Bool
+}
+
+func (w *writerFences) of(who writer) *atomic.Bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.byWriter == nil {
+		w.byWriter = map[writer]*atomic.Bool{}
+	}
+	fence := w.byWriter[who]
 	if fence == nil || fence.Load() {
 		fence = new(atomic.Bool)
-		s.writerFences[who] = fence
+		w.byWriter[who] = fence
 	}
 	return fence
 }
 
+// writerFence returns the flag that is set when the caller loses an exclusive lock. The files that it then has open take no
+// more writes, since any of them may be what the lock stood for.
+func (v *view) writerFence() *atomic.Bool { return v.s.locks.fences.of(writer{v.p.name, v.who.UID}) }
+
 // checkNotLostHolder refuses a change by a program that has lost an exclusive lock and not yet let go of it, because the
 // change could undo what the next holder has done. Call it after any wait for a new session.
-func (s *Spoke) checkNotLostHolder(ctx context.Context) error {
-	if s.lostHolders.Any() && s.lostHolders.Has(caller.Group(ctx)) {
+func (cs *commandSender) checkNotLostHolder(ctx context.Context) error {
+	if cs.lostHolders.Any() && cs.lostHolders.Has(caller.Group(ctx)) {
 		return fabric.Fenced
 	}
 	return nil

@@ -89,7 +89,7 @@ func (v *view) searchDir(ctx context.Context, r resolver, dir fabric.Ino) (fabri
 }
 
 // nameCached reports whether a name can be resolved without the hub. An empty name asks about the directory itself.
-func (s *Spoke) nameCached(dir fabric.Ino, name string) bool {
+func (s *coherentState) nameCached(dir fabric.Ino, name string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if name == "" {
@@ -104,7 +104,7 @@ func (s *Spoke) nameCached(dir fabric.Ino, name string) bool {
 }
 
 // nameChangingLocked reports whether a cached name may be out of date, because this node or another is changing it.
-func (s *Spoke) nameChangingLocked(dir fabric.Ino, name string) bool {
+func (s *coherentState) nameChangingLocked(dir fabric.Ino, name string) bool {
 	return s.inflight.names[entryName{dir, name}] > 0 || s.sess.rights.NameSuspended(dir, name)
 }
 
@@ -153,7 +153,7 @@ func (r resolver) lookup(ctx context.Context, dir fabric.Ino, name string, want 
 
 // stillNamed reports whether a name still refers to the same entry. If not, attributes fetched in the meantime may be
 // from after the name was removed.
-func (s *Spoke) stillNamed(dir fabric.Ino, name string, e entry) bool {
+func (s *coherentState) stillNamed(dir fabric.Ino, name string, e entry) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.meta.noteName(e.ino, dir, name)

@@ -38,7 +38,7 @@ func (s *Spoke) acquireWrite(ctx context.Context, ino fabric.Ino) (namespace.Ino
 }
 
 // beginMinHoldLocked starts the hold if a grant brings W to waiting writers.
-func (s *Spoke) beginMinHoldLocked(g rights.Grant) {
+func (s *coherentState) beginMinHoldLocked(g rights.Grant) {
 	n := s.meta.inodes[g.Ino]
 	if n == nil || n.minHold.waiting == 0 {
 		return
@@ -52,43 +52,43 @@ func (s *Spoke) beginMinHoldLocked(g rights.Grant) {
 }
 
 // handleRecall starts a recall, at once or at the end of the minimum hold time.
-func (s *Spoke) handleRecall(ss *session, r rights.Recall) {
-	s.mu.Lock()
-	n := s.meta.inodes[r.Ino]
+func (rc *recaller) handleRecall(ss *session, r rights.Recall) {
+	rc.mu.Lock()
+	n := rc.meta.inodes[r.Ino]
 	overtook := n != nil && recallOvertookGrant(ss, n, r)
-	s.mu.Unlock()
-	if n == nil || s.cfg.Quantum < 0 {
-		s.startRecall(ss, r)
+	rc.mu.Unlock()
+	if n == nil || rc.cfg.Quantum < 0 {
+		rc.startRecall(ss, r)
 		return
 	}
 	if !overtook {
-		if _, ok := s.inMinHold(ss, n); !ok || r.Kind == rights.RecallPublish {
-			s.startRecall(ss, r)
+		if _, ok := rc.inMinHold(ss, n); !ok || r.Kind == rights.RecallPublish {
+			rc.startRecall(ss, r)
 			return
 		}
 	}
-	s.workers.Go(func() {
-		ctx, cancel := context.WithTimeout(ss.ctx, s.cfg.Quantum)
+	rc.workers.Go(func() {
+		ctx, cancel := context.WithTimeout(ss.ctx, rc.cfg.Quantum)
 		defer cancel()
-		if s.awaitMinHold(ctx, ss, n, r); ss.ctx.Err() == nil {
-			s.startRecall(ss, r)
+		if rc.awaitMinHold(ctx, ss, n, r); ss.ctx.Err() == nil {
+			rc.startRecall(ss, r)
 		}
 	})
 }
 
 // awaitMinHold waits until the hold or ctx ends. A publish recall leaves W in place, so it waits only for the first
 // write.
-func (s *Spoke) awaitMinHold(ctx context.Context, ss *session, n *inode, r rights.Recall) {
-	s.mu.Lock()
-	err := s.awaitLocked(ctx, func() bool { return !recallOvertookGrant(ss, n, r) })
-	s.mu.Unlock()
+func (rc *recaller) awaitMinHold(ctx context.Context, ss *session, n *inode, r rights.Recall) {
+	rc.mu.Lock()
+	err := rc.awaitLocked(ctx, func() bool { return !recallOvertookGrant(ss, n, r) })
+	rc.mu.Unlock()
 	if err != nil {
 		return
 	}
-	now, ok := s.inMinHold(ss, n)
+	now, ok := rc.inMinHold(ss, n)
 	for ok && sleep(ctx, now.idle) == nil && r.Kind != rights.RecallPublish {
 		before := now
-		if now, ok = s.inMinHold(ss, n); now == before && !now.flushing {
+		if now, ok = rc.inMinHold(ss, n); now == before && !now.flushing {
 			return
 		}
 	}
@@ -109,10 +109,10 @@ type writeActivity struct {
 
 // inMinHold reports whether the hold still lasts. A lot of dirty data ends it early, because the next writer must wait
 // for the flush.
-func (s *Spoke) inMinHold(ss *session, n *inode) (a writeActivity, ok bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	now := s.deps.Boot()
+func (rc *recaller) inMinHold(ss *session, n *inode) (a writeActivity, ok bool) {
+	rc.mu.Lock()
+	defer rc.mu.Unlock()
+	now := rc.deps.Boot()
 	if now >= n.minHold.until || !ss.rights.Valid(now, n.ino, rights.W) || ss.rights.Recalled(n.ino) {
 		return a, false
 	}
@@ -122,5 +122,5 @@ func (s *Spoke) inMinHold(ss *session, n *inode) (a writeActivity, ok bool) {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return writeActivity{f.seq, f.iver, f.publishing != nil, n.minHold.idle}, f.written() < int64(s.cfg.UploadBatch)
+	return writeActivity{f.seq, f.iver, f.publishing != nil, n.minHold.idle}, f.written() < int64(rc.cfg.UploadBatch)
 }

@@ -30,7 +30,8 @@ func (v *view) Replace(ctx context.Context, ino, dir fabric.Ino, name string, co
 	if err := v.s.syncFile(ctx, ino); err != nil {
 		return fabric.Attr{}, fabric.Change{}, err
 	}
-	r, err := v.s.runAtHub(ctx, &namespace.Replace{Ino: ino, Dir: dir, Name: strings.Clone(name), Cond: cond, Who: v.who}, v.who.From)
+	op := &namespace.Replace{Ino: ino, Dir: dir, Name: strings.Clone(name), Cond: cond, Who: v.who}
+	r, err := v.s.commands.runAtHub(ctx, op, v.who.From)
 	return v.s.resultAttr(&r), r.Dir, err
 }
 
@@ -72,10 +73,10 @@ func (v *view) Discard(ctx context.Context, ino fabric.Ino) error {
 	}
 	n.tmpfile = false
 	v.s.mu.Unlock()
-	if !v.s.forgetOrphan(ino) {
+	if !v.s.commands.forgetOrphan(ino) {
 		return nil // the last Close unpins it
 	}
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
-	return v.s.unpinOrphan(ctx, ino)
+	return v.s.commands.unpinOrphan(ctx, ino)
 }

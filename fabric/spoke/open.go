@@ -101,7 +101,7 @@ func (v *view) loadForOpen(ctx context.Context, r resolver, ino fabric.Ino, m fa
 }
 
 // lastKnownSize returns a file's size as a hint for the prefetch cache.
-func (s *Spoke) lastKnownSize(ino fabric.Ino) int64 {
+func (s *coherentState) lastKnownSize(ino fabric.Ino) int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.meta.inode(ino).state.Size
@@ -134,7 +134,7 @@ func (v *view) mayOpen(a *fabric.Attr, m fabric.OpenMode) error {
 
 // noteOpened records a successful open. It reports false for an unlinked file that only other nodes have pinned, since
 // that may vanish with their last close.
-func (s *Spoke) noteOpened(a *fabric.Attr) bool {
+func (s *coherentState) noteOpened(a *fabric.Attr) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	n := s.meta.inode(a.Ino)
@@ -143,7 +143,7 @@ func (s *Spoke) noteOpened(a *fabric.Attr) bool {
 }
 
 // countOpen adds d to an inode's open count, and reports whether it can be read without the hub.
-func (s *Spoke) countOpen(ino fabric.Ino, d int) (cached bool) {
+func (s *coherentState) countOpen(ino fabric.Ino, d int) (cached bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	n := s.meta.inode(ino)
@@ -192,7 +192,7 @@ func (h *handle) Close(context.Context) error {
 	}
 	ss := s.sess
 	if told {
-		s.reportClosedLocked(ss, h.ino)
+		s.commands.reportClosedLocked(ss, h.ino)
 	}
 	f, named := n.file, s.deferred.lastOf[h.ino] == 0
 	s.mu.Unlock()
@@ -206,7 +206,7 @@ func (h *handle) Close(context.Context) error {
 		}
 	}
 	if last {
-		s.releaseOrphan(h.ino)
+		s.commands.releaseOrphan(h.ino)
 	}
 	return nil
 }

@@ -78,8 +78,8 @@ func (b *opQueue) expedite(seq uint64) {
 	}
 }
 
-// drainToLocked waits until the hub has the deferred ops up to seq. It releases s.mu while it waits.
-func (s *Spoke) drainToLocked(ctx context.Context, seq uint64) error {
+// awaitDeferredLocked waits until the hub has the deferred ops up to seq. It releases s.mu while it waits.
+func (s *coherentState) awaitDeferredLocked(ctx context.Context, seq uint64) error {
 	b := &s.deferred
 	b.expedite(seq)
 	if err := s.awaitLocked(ctx, func() bool { return b.done >= seq || b.err != nil }); err != nil || b.done >= seq {
@@ -88,47 +88,47 @@ func (s *Spoke) drainToLocked(ctx context.Context, seq uint64) error {
 	return b.err
 }
 
-// drain waits until the hub has all ops that were deferred before the call.
-func (s *Spoke) drain(ctx context.Context) error {
+// awaitDeferred waits until the hub has all ops that were deferred before the call.
+func (s *coherentState) awaitDeferred(ctx context.Context) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.drainToLocked(ctx, s.deferred.tail)
+	return s.awaitDeferredLocked(ctx, s.deferred.tail)
 }
 
 // runReintegration sends deferred ops and marker changes to the hub, one command at a time to keep them in order. The
 // next session sends whatever a lost one has left.
-func (s *Spoke) runReintegration() {
+func (df *deferrer) runReintegration() {
 	var pause time.Duration
-	for s.ctx.Err() == nil {
-		ss, err := s.session(s.ctx)
+	for df.ctx.Err() == nil {
+		ss, err := df.session(df.ctx)
 		if err != nil {
 			return
 		}
-		s.mu.Lock()
-		s.releaseIdleLocked(ss)
-		ops, rest := s.nextBatchLocked(ss)
-		s.mu.Unlock()
+		df.mu.Lock()
+		df.releaseIdleLocked(ss)
+		ops, rest := df.nextBatchLocked(ss)
+		df.mu.Unlock()
 		if len(ops) == 0 {
-			s.waitForWork(ss, rest)
+			df.waitForWork(ss, rest)
 			continue
 		}
-		if err := s.sendBatch(ss, ops); err == nil {
+		if err := df.sendBatch(ss, ops); err == nil {
 			pause = 0
 		} else if backoff(ss.ctx, &pause) {
-			s.deps.Slog.Warn("sending deferred operations failed; will retry", "err", err)
+			df.deps.Slog.Warn("sending deferred operations failed; will retry", "err", err)
 		}
 	}
 }
 
 // waitForWork waits for a wake-up, or for d unless d is 0.
-func (s *Spoke) waitForWork(ss *session, d time.Duration) {
+func (df *deferrer) waitForWork(ss *session, d time.Duration) {
 	var due <-chan time.Time
 	if d > 0 {
 		due = time.After(d)
 	}
 	select {
 	case <-due:
-	case <-s.deferred.kick:
+	case <-df.deferred.kick:
 	case <-ss.ctx.Done():
 	}
 }
@@ -139,13 +139,13 @@ const batchBytes = 256 << 10
 
 // nextBatchLocked returns the ops of the next command. If there are none, rest is the time after which to look again,
 // or 0 to wait for a wake-up.
-func (s *Spoke) nextBatchLocked(ss *session) (ops []namespace.Op, rest time.Duration) {
-	b := &s.deferred
-	if len(b.ops)+len(s.markers)+len(s.delegated)+len(s.inodeQuota) > 0 {
+func (df *deferrer) nextBatchLocked(ss *session) (ops []namespace.Op, rest time.Duration) {
+	b := &df.deferred
+	if len(b.ops)+len(df.markers.byIno)+len(df.delegated)+len(df.inodeQuota) > 0 {
 		rest = idleCheckEvery
 	}
 	if len(b.ops) > 0 {
-		left := s.cfg.Linger/20 - s.deps.Boot().Sub(b.ops[0].since)
+		left := df.cfg.Linger/20 - df.deps.Boot().Sub(b.ops[0].since)
 		if rest = min(rest, left); left <= 0 || b.awaited > b.done {
 			op := &namespace.Reintegrate{}
 			for i, bytes := 0, 0; i < min(len(b.ops), namespace.MaxSteps) && bytes < batchBytes; i++ {
@@ -154,43 +154,43 @@ func (s *Spoke) nextBatchLocked(ss *session) (ops []namespace.Op, rest time.Dura
 			ops = append(ops, op)
 		}
 	}
-	ops = append(ops, s.markers.requests(ss)...)
-	ops = append(ops, s.inodeQuota.requests(&s.cfg, s.deps.Boot())...)
+	ops = append(ops, df.markers.requestsLocked(ss)...)
+	ops = append(ops, df.inodeQuota.requests(&df.cfg, df.deps.Boot())...)
 	if ss.inoRange.wanted {
 		ops = append(ops, &namespace.Allot{})
 	}
 	return ops, rest
 }
 
-func (s *Spoke) sendBatch(ss *session, ops []namespace.Op) error {
+func (df *deferrer) sendBatch(ss *session, ops []namespace.Op) error {
 	var res namespace.Result
-	err := s.syncJournalBefore(ops)
+	err := df.markers.syncJournalBefore(ops)
 	if err == nil {
-		res, err = s.apply(ss, ss.command(deferredSlot, ops))
+		res, err = df.commands.apply(ss, ss.command(deferredSlot, ops))
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	defer s.broadcastLocked()
+	df.mu.Lock()
+	defer df.mu.Unlock()
+	defer df.broadcastLocked()
 	if err != nil {
 		if ss.ctx.Err() == nil && !sessionLost(err) {
-			s.deferred.err = fmt.Errorf("spoke: reintegrate: %w", err)
+			df.deferred.err = fmt.Errorf("spoke: reintegrate: %w", err)
 		}
 		return err
 	}
-	s.deferred.err = nil
+	df.deferred.err = nil
 	for i, op := range ops {
 		switch r := &res.Ops[i]; op := op.(type) {
 		case *namespace.Reintegrate:
 			if r.Number > 0 {
-				s.handleConflictsLocked(ss, int(r.Number))
+				df.handleConflictsLocked(ss, int(r.Number))
 			}
-			s.dequeueLocked(len(op.Steps))
+			df.dequeueLocked(len(op.Steps))
 		case *namespace.MarkDirty:
-			s.markers.applySet(ss, op.Inos, r.Code == fabric.OK)
+			df.markers.applySetLocked(ss, op.Inos, r.Code == fabric.OK)
 		case *namespace.MarkClean:
-			s.markers.applyCleared(ss, op.Inos)
+			df.markers.applyClearedLocked(ss, op.Inos)
 		case *namespace.ReserveInodes:
-			s.inodeQuota.applyReply(ss, op, r.Credit)
+			df.inodeQuota.applyReply(ss, op, r.Credit)
 		case *namespace.Allot:
 			ss.inoRange.wanted = false
 			if r.Code == fabric.OK {
@@ -202,14 +202,14 @@ func (s *Spoke) sendBatch(ss *session, ops []namespace.Op) error {
 }
 
 // dequeueLocked removes the oldest n ops from the queue and the journal.
-func (s *Spoke) dequeueLocked(n int) {
-	b := &s.deferred
+func (df *deferrer) dequeueLocked(n int) {
+	b := &df.deferred
 	b.done = b.ops[n-1].seq
 	// If this record is lost, a replay sends the ops again and the hub recognizes them.
-	s.journal.Append(journal.Record{Type: journal.Published, Seq: b.done}, nil)
+	df.journal.Append(journal.Record{Type: journal.Published, Seq: b.done}, nil)
 	for i := range n {
 		p := &b.ops[i]
-		s.journal.Done(p.place)
+		df.journal.Done(p.place)
 		b.bytes -= p.bytes
 		if p.quota != nil {
 			p.quota.unsent--
@@ -221,30 +221,30 @@ func (s *Spoke) dequeueLocked(n int) {
 		}
 	}
 	b.ops = slices.Delete(b.ops, 0, n)
-	s.flusher.wake() // files may have been waiting for their names to reach the hub
+	df.flusher.wake() // files may have been waiting for their names to reach the hub
 }
 
 // handleConflictsLocked records that the hub parked or skipped deferred ops of a lost session. The hub does not say
 // which, and later ops may depend on them, so the next Sync of anything that the queue touches fails.
-func (s *Spoke) handleConflictsLocked(ss *session, count int) {
-	s.deps.Slog.Warn("deferred operations conflict with another site's changes; parked new names and skipped the rest",
+func (df *deferrer) handleConflictsLocked(ss *session, count int) {
+	df.deps.Slog.Warn("deferred operations conflict with another site's changes; parked new names and skipped the rest",
 		"changes", count, "in", namespace.ParkName)
-	s.deferred.conflicts += count
-	s.verifier++
-	for ino := range s.deferred.lastOf {
-		if n := s.meta.inodes[ino]; n != nil {
+	df.deferred.conflicts += count
+	df.verifier++
+	for ino := range df.deferred.lastOf {
+		if n := df.meta.inodes[ino]; n != nil {
 			n.parks++
 			n.conflict = n.state.Type == fabric.TypeDir
 		}
 	}
-	s.meta.forgetAll()
-	s.workers.Go(func() { s.observers.invalidateAll(ss.ctx) })
+	df.meta.forgetAll()
+	df.workers.Go(func() { df.observers.invalidateAll(ss.ctx) })
 }
 
 // replayDeferredOp queues a deferred op from the journal of an earlier process.
-func (s *Spoke) replayDeferredOp(r journal.Record, place journal.Place) error {
+func (df *deferrer) replayDeferredOp(r journal.Record, place journal.Place) error {
 	data := make([]byte, r.Len)
-	if err := s.journal.ReadAt(place, data, 0); err != nil {
+	if err := df.journal.ReadAt(place, data, 0); err != nil {
 		return err
 	}
 	step, err := namespace.DecodeStep(data)
@@ -252,8 +252,8 @@ func (s *Spoke) replayDeferredOp(r journal.Record, place journal.Place) error {
 		return fmt.Errorf("record %d: %w", r.Seq, err)
 	}
 	step.Open = false // a dead process has no open files
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.deferred.push(queuedOp{DeferredOp: step, record: record{r.Seq, place}, bytes: len(data), lockedIn: r.LockedIn})
+	df.mu.Lock()
+	defer df.mu.Unlock()
+	df.deferred.push(queuedOp{DeferredOp: step, record: record{r.Seq, place}, bytes: len(data), lockedIn: r.LockedIn})
 	return nil
 }

@@ -12,39 +12,39 @@ import (
 // needs one. See "Unlinked open files" in docs/internals/coherence.md.
 
 // releaseOrphan unpins an unlinked inode in the background if nobody here has it open.
-func (s *Spoke) releaseOrphan(ino fabric.Ino) {
-	if s.forgetOrphan(ino) {
-		s.workers.Go(func() { s.unpinOrphan(s.ctx, ino) }) // if this fails, the end of the session frees it
+func (cs *commandSender) releaseOrphan(ino fabric.Ino) {
+	if cs.forgetOrphan(ino) {
+		cs.workers.Go(func() { cs.unpinOrphan(cs.ctx, ino) }) // if this fails, the end of the session frees it
 	}
 }
 
 // forgetOrphan drops the state of a pinned orphan, unless it is open or waits for Replace. If it returns true, the
 // caller must call unpinOrphan.
-func (s *Spoke) forgetOrphan(ino fabric.Ino) bool {
-	s.mu.Lock()
-	n := s.meta.inodes[ino]
+func (cs *commandSender) forgetOrphan(ino fabric.Ino) bool {
+	cs.mu.Lock()
+	n := cs.meta.inodes[ino]
 	var f *file
 	free := ino != 0 && n != nil && n.orphanPinned && n.opens == 0 && !n.tmpfile
 	if free {
 		n.orphanPinned, n.stateValid = false, false // later requests must ask the hub
-		delete(s.dirty, ino)
-		addCount(s.inflight.closes, ino, 1)
+		delete(cs.dirty, ino)
+		addCount(cs.inflight.closes, ino, 1)
 		f = n.file
 	}
-	s.mu.Unlock()
+	cs.mu.Unlock()
 	if f != nil {
 		f.discard()
 	}
 	return free
 }
 
-func (s *Spoke) unpinOrphan(ctx context.Context, ino fabric.Ino) error {
-	_, err := s.sendOps(ctx, &namespace.DropHold{Inos: []fabric.Ino{ino}})
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	addCount(s.inflight.closes, ino, -1)
-	s.broadcastLocked()
-	if n := s.meta.inodes[ino]; n != nil {
+func (cs *commandSender) unpinOrphan(ctx context.Context, ino fabric.Ino) error {
+	_, err := cs.sendOps(ctx, &namespace.DropHold{Inos: []fabric.Ino{ino}})
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	addCount(cs.inflight.closes, ino, -1)
+	cs.broadcastLocked()
+	if n := cs.meta.inodes[ino]; n != nil {
 		n.stateValid = false // it may have been cached again while the command was in flight
 	}
 	return err
@@ -52,31 +52,31 @@ func (s *Spoke) unpinOrphan(ctx context.Context, ino fabric.Ino) error {
 
 // reportClosedLocked tells the hub that a file is closed after an ack reported it open. If another node has unlinked it
 // since, the hub has pinned it for us and we unpin it. If the call is lost, the pin lasts until the session ends.
-func (s *Spoke) reportClosedLocked(ss *session, ino fabric.Ino) {
-	n := s.meta.inodes[ino]
+func (cs *commandSender) reportClosedLocked(ss *session, ino fabric.Ino) {
+	n := cs.meta.inodes[ino]
 	if right, _ := ss.rights.Right(ino); right != 0 && n.stateValid { // the next ack will report it
 		n.orphanPinned = n.orphanPinned || n.state.Nlink == 0
 		return
 	}
-	unblock := s.blockOpensLocked(ino)
-	s.workers.Go(func() {
+	unblock := cs.blockOpensLocked(ino)
+	cs.workers.Go(func() {
 		ss.link.Hub.Release(ss.ctx, []rights.Grant{{Ino: ino, Epoch: ss.link.Ticket.Epoch}})
 		unblock()
 		now, _ := ss.link.Hub.Peek(ss.ctx, []fabric.Ino{ino})
 		if len(now) == 0 || now[0].Ino == 0 || now[0].Nlink > 0 {
 			return
 		}
-		s.mu.Lock()
-		if n := s.meta.inode(ino); n.opens == 0 {
+		cs.mu.Lock()
+		if n := cs.meta.inode(ino); n.opens == 0 {
 			n.orphanPinned = true
 		}
-		s.mu.Unlock()
-		s.releaseOrphan(ino)
+		cs.mu.Unlock()
+		cs.releaseOrphan(ino)
 	})
 }
 
 // blockOpensLocked makes opens of an inode wait until unblock is called. Call unblock without s.mu.
-func (s *Spoke) blockOpensLocked(ino fabric.Ino) (unblock func()) {
+func (s *coherentState) blockOpensLocked(ino fabric.Ino) (unblock func()) {
 	addCount(s.inflight.closes, ino, 1)
 	return func() {
 		s.mu.Lock()
@@ -88,7 +88,7 @@ func (s *Spoke) blockOpensLocked(ino fabric.Ino) (unblock func()) {
 
 // awaitOpensAllowed waits while a report that the inode is closed is in flight. Otherwise the hub could grant a new
 // open and then process the older report.
-func (s *Spoke) awaitOpensAllowed(ctx context.Context, ino fabric.Ino) error {
+func (s *coherentState) awaitOpensAllowed(ctx context.Context, ino fabric.Ino) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.awaitLocked(ctx, func() bool { return s.inflight.closes[ino] == 0 })

@@ -9,41 +9,53 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
 	"github.com/spokefs/spokefs/storage"
 )
+
+// parker saves dirty data that can no longer be published to its file. The data leaves the journal only once the hub has the
+// copy.
+type parker struct {
+	*coherentState
+	commands *commandSender
+	upload   func(context.Context, *content.Version, content.Putter) (namespace.Content, error)
+	putNow   content.Putter
+
+	parked int // files so far; Spoke.mu guards it
+}
 
 // park saves a file's dirty content under a new name in the park directory, because another node has changed the file,
 // and then drops the dirty state. Writers wait meanwhile, or their changes would be dropped without being saved. The
 // caller must not hold f.writing. See "Parking" in docs/internals/coherence.md.
-func (s *Spoke) park(ctx context.Context, f *file) error {
-	s.setParking(f, true)
-	defer s.setParking(f, false)
+func (pk *parker) park(ctx context.Context, f *file) error {
+	pk.setParking(f, true)
+	defer pk.setParking(f, false)
 	f.waitForWrites()
 	v := f.snapshot()
-	name := fmt.Sprintf("%x-%x-%d", uint64(f.ino), f.iver, s.deps.Wall().UnixNano())
-	dir, dirName, err := s.parkDir(ctx)
+	name := fmt.Sprintf("%x-%x-%d", uint64(f.ino), f.iver, pk.deps.Wall().UnixNano())
+	dir, dirName, err := pk.parkDir(ctx)
 	if err != nil {
 		return err
 	}
-	content, err := s.upload(ctx, &v, s.putNow)
+	content, err := pk.upload(ctx, &v, pk.putNow)
 	if errors.Is(err, storage.ErrChanged) { // the imported object under the writes is gone; leave holes instead
 		v.Base = namespace.Content{}
-		content, err = s.upload(ctx, &v, s.putNow)
+		content, err = pk.upload(ctx, &v, pk.putNow)
 	}
 	if err != nil {
 		return err
 	}
-	res, err := s.runAtHub(ctx, &namespace.Make{
+	res, err := pk.commands.runAtHub(ctx, &namespace.Make{
 		Dir: dir, Name: name, Spec: fabric.NodeSpec{Type: fabric.TypeFile, Mode: 0o600}, Who: fabric.Root(), WantW: true,
 	}, 0)
 	if err != nil {
 		return err
 	}
-	ss, err := s.session(ctx)
+	ss, err := pk.session(ctx)
 	if err != nil {
 		return err
 	}
-	pub, err := s.sendOnPublishSlot(ss, res.Attr.Ino,
+	pub, err := pk.commands.sendOnPublishSlot(ss, res.Attr.Ino,
 		&namespace.Publish{Ino: res.Attr.Ino, Base: res.Attr.Iver, Content: content, Mtime: f.mtime, DropW: true})
 	if err == nil && pub.Code != fabric.OK {
 		err = pub.Code
@@ -51,36 +63,36 @@ func (s *Spoke) park(ctx context.Context, f *file) error {
 	if err != nil {
 		return fmt.Errorf("spoke: park %#x: %w", uint64(f.ino), err)
 	}
-	s.mu.Lock()
-	s.parked++
-	s.verifier++
-	delete(s.dirty, f.ino)
-	if n := s.meta.inodes[f.ino]; n != nil {
+	pk.mu.Lock()
+	pk.parked++
+	pk.verifier++
+	delete(pk.dirty, f.ino)
+	if n := pk.meta.inodes[f.ino]; n != nil {
 		n.stateValid, n.file = false, nil
 		n.parks++
 	}
 	_, seq := ss.rights.Right(res.Attr.Ino)
-	s.stepLocked(ss, rights.Given{Ino: res.Attr.Ino})
-	s.stepLocked(ss, rights.Answered{Ack: rights.Ack{Ino: res.Attr.Ino, Seq: seq}})
-	s.mu.Unlock()
+	pk.stepLocked(ss, rights.Given{Ino: res.Attr.Ino})
+	pk.stepLocked(ss, rights.Answered{Ack: rights.Ack{Ino: res.Attr.Ino, Seq: seq}})
+	pk.mu.Unlock()
 	f.discard()
-	s.deps.Slog.Warn("parked unflushed data of a file that another site changed, or whose lock was lost",
+	pk.deps.Slog.Warn("parked unflushed data of a file that another site changed, or whose lock was lost",
 		"ino", f.ino, "as", dirName+"/"+name)
 	return nil
 }
 
-func (s *Spoke) setParking(f *file, parking bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (pk *parker) setParking(f *file, parking bool) {
+	pk.mu.Lock()
+	defer pk.mu.Unlock()
 	f.parking = parking
-	s.broadcastLocked()
+	pk.broadcastLocked()
 }
 
 // parkDir finds or creates the park directory. Like namespace.ParkDir, it passes over names that are not directories.
-func (s *Spoke) parkDir(ctx context.Context) (_ fabric.Ino, name string, _ error) {
+func (pk *parker) parkDir(ctx context.Context) (_ fabric.Ino, name string, _ error) {
 	name = namespace.ParkName
 	for i := 1; ; i++ {
-		a, err := s.ensureInRoot(ctx, name)
+		a, err := pk.ensureInRoot(ctx, name)
 		if err != nil || a.Type == fabric.TypeDir {
 			return a.Ino, name, err
 		}
@@ -89,15 +101,15 @@ func (s *Spoke) parkDir(ctx context.Context) (_ fabric.Ino, name string, _ error
 }
 
 // ensureInRoot returns what has a name in the namespace's root, and makes it root's own directory if there is nothing.
-func (s *Spoke) ensureInRoot(ctx context.Context, name string) (fabric.Attr, error) {
-	if a, err := s.strict().lookup(ctx, fabric.RootIno, name, 0); err == nil {
+func (pk *parker) ensureInRoot(ctx context.Context, name string) (fabric.Attr, error) {
+	if a, err := pk.strict().lookup(ctx, fabric.RootIno, name, 0); err == nil {
 		return a, nil
 	}
-	res, err := s.runAtHub(ctx, &namespace.Make{
+	res, err := pk.commands.runAtHub(ctx, &namespace.Make{
 		Dir: fabric.RootIno, Name: name, Spec: fabric.NodeSpec{Type: fabric.TypeDir, Mode: 0o700}, Who: fabric.Root(),
 	}, 0)
 	if errors.Is(err, fabric.Exist) {
-		return s.strict().lookup(ctx, fabric.RootIno, name, 0)
+		return pk.strict().lookup(ctx, fabric.RootIno, name, 0)
 	}
 	return res.Attr, err
 }
@@ -112,15 +124,15 @@ func (v *view) checkNewName(dir fabric.Ino, name string) error {
 }
 
 // parkEvenWithoutBase is park for a file whose base content may be lost.
-func (s *Spoke) parkEvenWithoutBase(ctx context.Context, f *file) error {
-	err := s.park(ctx, f)
+func (pk *parker) parkEvenWithoutBase(ctx context.Context, f *file) error {
+	err := pk.park(ctx, f)
 	if errors.Is(err, storage.ErrNotExist) {
 		// Neither the hub nor our cache has all of the base, so keep only the writes.
-		s.deps.Slog.Error("file content is lost; parking only its unflushed writes", "ino", f.ino)
+		pk.deps.Slog.Error("file content is lost; parking only its unflushed writes", "ino", f.ino)
 		f.mu.Lock()
 		f.base = namespace.Content{}
 		f.mu.Unlock()
-		err = s.park(ctx, f)
+		err = pk.park(ctx, f)
 	}
 	return err
 }

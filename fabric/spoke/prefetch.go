@@ -3,6 +3,8 @@ package spoke
 import (
 	"context"
 	"strings"
+	"sync"
+	"sync/atomic"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
@@ -13,6 +15,18 @@ import (
 	"github.com/spokefs/spokefs/prefetch/engine"
 	"github.com/spokefs/spokefs/storage"
 )
+
+// prefetcher tells the prefetch engine what clients do, and reports what the engine has done. It only reads the metadata
+// cache, and never asks the hub.
+type prefetcher struct {
+	*coherentState
+
+	prefetch *engine.Engine
+	streams  atomic.Uint32 // the last number given to an open file
+
+	totalMu sync.Mutex // guards total
+	total   prefetch.ModelReport
+}
 
 func (s *Spoke) startPrefetch() {
 	s.prefetch = engine.Start(
@@ -25,25 +39,25 @@ func (s *Spoke) startPrefetch() {
 
 // SubmitPlan tells the prefetch cache in which order a job will read files. The caller has checked that the job
 // may read them.
-func (s *Spoke) SubmitPlan(plan prefetch.Plan) error {
-	if s.cfg.PrefetchMode == prefetch.Off {
+func (pf *prefetcher) SubmitPlan(plan prefetch.Plan) error {
+	if pf.cfg.PrefetchMode == prefetch.Off {
 		return nil
 	}
-	return s.prefetch.Submit(s.ctx, plan)
+	return pf.prefetch.Submit(pf.ctx, plan)
 }
 
-func (s *Spoke) mayPrefetch() error {
-	if s.deps.MayPrefetch == nil {
+func (e *env) mayPrefetch() error {
+	if e.deps.MayPrefetch == nil {
 		return nil
 	}
-	return s.deps.MayPrefetch()
+	return e.deps.MayPrefetch()
 }
 
 // prefetchMode returns the mode of a portal at this node. A node that has prefetch off overrides the portal.
-func (s *Spoke) prefetchMode(policy *fabric.Policy) prefetch.Mode {
+func (pf *prefetcher) prefetchMode(policy *fabric.Policy) prefetch.Mode {
 	mode, err := prefetch.ParseMode(policy.Prefetch)
-	if policy.Prefetch == "" || err != nil || s.cfg.PrefetchMode == prefetch.Off {
-		return s.cfg.PrefetchMode
+	if policy.Prefetch == "" || err != nil || pf.cfg.PrefetchMode == prefetch.Off {
+		return pf.cfg.PrefetchMode
 	}
 	return mode
 }
@@ -73,10 +87,10 @@ func (m *metaCache) noteName(ino, dir fabric.Ino, name string) {
 }
 
 // describeLocked fills in the place of an access's file.
-func (s *Spoke) describeLocked(n *inode, a *prefetch.Access) {
+func (pf *prefetcher) describeLocked(n *inode, a *prefetch.Access) {
 	a.Parent, a.Kind = n.parent, n.kind
 	for i, dir := 0, n.parent; i < len(a.Above) && dir != fabric.RootIno; i++ {
-		d := s.meta.inodes[dir]
+		d := pf.meta.inodes[dir]
 		if d == nil {
 			return
 		}
@@ -142,26 +156,26 @@ func (r *observedRead) end() {
 }
 
 // observeOpen reports an open. Unless the inode was cached, the open has waited for the hub since began.
-func (s *Spoke) observeOpen(a prefetch.Access, cached bool, began fabric.Instant) {
-	s.prefetch.Observe(&a)
+func (pf *prefetcher) observeOpen(a prefetch.Access, cached bool, began fabric.Instant) {
+	pf.prefetch.Observe(&a)
 	if !cached {
-		a.Op, a.Hit, a.Waited = prefetch.Wait, prefetch.Miss, s.deps.Boot().Sub(began)
-		s.counters.waitedFor(a.Waited)
-		s.prefetch.Observe(&a)
+		a.Op, a.Hit, a.Waited = prefetch.Wait, prefetch.Miss, pf.deps.Boot().Sub(began)
+		pf.counters.waitedFor(a.Waited)
+		pf.prefetch.Observe(&a)
 	}
 }
 
 // observeEntry reports a subdirectory in a client's listing, unless it can be listed without the hub.
-func (s *Spoke) observeEntry(dir fabric.Ino, e *fabric.Entry, mode prefetch.Mode) {
+func (pf *prefetcher) observeEntry(dir fabric.Ino, e *fabric.Entry, mode prefetch.Mode) {
 	if e.Attr.Type != fabric.TypeDir {
 		return
 	}
-	s.mu.Lock()
-	d := s.meta.dir(e.Attr.Ino)
+	pf.mu.Lock()
+	d := pf.meta.dir(e.Attr.Ino)
 	known := d != nil && d.complete
-	s.mu.Unlock()
+	pf.mu.Unlock()
 	if !known {
-		s.prefetch.Observe(&prefetch.Access{Op: prefetch.List, Ino: e.Attr.Ino, Parent: dir, Mode: mode})
+		pf.prefetch.Observe(&prefetch.Access{Op: prefetch.List, Ino: e.Attr.Ino, Parent: dir, Mode: mode})
 	}
 }
 

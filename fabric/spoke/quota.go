@@ -21,6 +21,9 @@ const quotaIdle = 10 * time.Second
 // full tree fails the write and not a later fsync. If the access grant limits bytes, tree 0 stands for everything
 // outside quota trees.
 type byteQuotas struct {
+	*env
+	commands *commandSender
+
 	mu    sync.Mutex // guards trees; nothing is called under it
 	trees map[fabric.Ino]*byteReservation
 }
@@ -88,16 +91,16 @@ func (s *Spoke) reserveQuota(ctx context.Context, n *inode, f *file, c *contentC
 	if c.through != nil {
 		c.through.prealloc.release(adds)
 	}
-	if err := s.takeQuota(ctx, s.quota.forTree(tree), tree, adds); err != nil {
+	if err := s.quota.take(ctx, s.quota.forTree(tree), tree, adds); err != nil {
 		return 0, err
 	}
 	f.chargeQuota(tree, adds)
 	return adds, nil
 }
 
-// requestQuota sends op and records the new reservation. The caller holds a.request.
-func (s *Spoke) requestQuota(ctx context.Context, a *byteReservation, op *namespace.Reserve) error {
-	res, err := s.sendOps(ctx, op)
+// request sends op and records the new reservation. The caller holds a.request.
+func (q *byteQuotas) request(ctx context.Context, a *byteReservation, op *namespace.Reserve) error {
+	res, err := q.commands.sendOps(ctx, op)
 	if err != nil {
 		return err
 	}
@@ -110,9 +113,9 @@ func (s *Spoke) requestQuota(ctx context.Context, a *byteReservation, op *namesp
 	return nil
 }
 
-// settleQuota reduces a file's pending bytes to left, after the rest was published or discarded. grown is what the hub
+// settle reduces a file's pending bytes to left, after the rest was published or discarded. grown is what the hub
 // deducted from the reservation for them.
-func (s *Spoke) settleQuota(f *file, left, grown int64) {
+func (q *byteQuotas) settle(f *file, left, grown int64) {
 	f.mu.Lock()
 	tree, gone := f.tree, f.quotaPending-min(f.quotaPending, left)
 	f.quotaPending -= gone
@@ -120,27 +123,27 @@ func (s *Spoke) settleQuota(f *file, left, grown int64) {
 	if gone == 0 && (tree == 0 || grown == 0) {
 		return
 	}
-	a := s.quota.forTree(tree)
+	a := q.forTree(tree)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.pending -= gone
 	a.reserved = max(a.reserved-max(grown, 0), 0)
 }
 
-// refundQuota undoes reserveQuota for a write that was not made.
-func (s *Spoke) refundQuota(f *file, paid int64) {
+// refund undoes reserveQuota for a write that was not made.
+func (q *byteQuotas) refund(f *file, paid int64) {
 	f.mu.Lock()
 	left := f.quotaPending - paid
 	f.mu.Unlock()
-	s.settleQuota(f, left, 0)
+	q.settle(f, left, 0)
 }
 
-// releaseIdleQuota gives back the reservations that have been unused for quotaIdle.
-func (s *Spoke) releaseIdleQuota() {
-	now := s.deps.Boot()
-	s.quota.mu.Lock()
-	defer s.quota.mu.Unlock()
-	for tree, a := range s.quota.trees {
+// releaseIdle gives back the reservations that have been unused for quotaIdle.
+func (q *byteQuotas) releaseIdle() {
+	now := q.deps.Boot()
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for tree, a := range q.trees {
 		if !a.request.TryLock() {
 			continue
 		}
@@ -154,10 +157,10 @@ func (s *Spoke) releaseIdleQuota() {
 			a.request.Unlock()
 			continue
 		}
-		s.workers.Go(func() {
+		q.workers.Go(func() {
 			defer a.request.Unlock()
-			if err := s.requestQuota(s.ctx, a, &namespace.Reserve{Tree: tree}); err != nil && s.ctx.Err() == nil {
-				s.deps.Slog.Warn("cannot release quota reservation", "tree", tree, "err", err)
+			if err := q.request(q.ctx, a, &namespace.Reserve{Tree: tree}); err != nil && q.ctx.Err() == nil {
+				q.deps.Slog.Warn("cannot release quota reservation", "tree", tree, "err", err)
 			}
 		})
 	}

@@ -9,13 +9,22 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 )
 
+// recaller receives the hub's messages and gives rights back. It acknowledges a recall only after kernels have dropped what
+// the right covered and, for W, after the hub has the changes made under it.
+type recaller struct {
+	*coherentState
+	markers   *dirtyMarkers
+	locks     *lockManager
+	flushFile func(context.Context, *file) error
+}
+
 // runEvents handles the hub's messages for a session. It reopens the stream when it breaks, and the hub then repeats
 // the unanswered recalls.
-func (s *Spoke) runEvents(ss *session) {
+func (rc *recaller) runEvents(ss *session) {
 	var pause time.Duration
-	blobUploads := make(chan struct{}, maxBlobUploads)
+	lostBlobs := &blobUploader{env: &rc.env, sem: make(chan struct{}, maxBlobUploads)}
 	for ss.ctx.Err() == nil {
-		s.reportAllWaiters() // the hub may have a new leader
+		rc.locks.reportAllWaiters() // the hub may have a new leader
 		for m, err := range ss.link.Hub.Events(ss.ctx) {
 			if err != nil {
 				break
@@ -23,16 +32,16 @@ func (s *Spoke) runEvents(ss *session) {
 			pause = 0
 			switch m := m.(type) {
 			case *rights.Recall:
-				s.counters.recalls.Add(1)
-				s.handleRecall(ss, *m)
+				rc.counters.recalls.Add(1)
+				rc.handleRecall(ss, *m)
 			case *rights.Invalidation:
-				s.step(ss, rights.Invalidated{Invalidation: *m})
+				rc.step(ss, rights.Invalidated{Invalidation: *m})
 			case *rights.Push:
-				s.step(ss, rights.Pushed{Push: *m})
+				rc.step(ss, rights.Pushed{Push: *m})
 			case *rights.BlobRequest:
-				s.handleBlobRequest(ss, m, blobUploads)
+				lostBlobs.handle(ss, m)
 			case *rights.LockAvailable:
-				s.handleLockAvailable(m.Ino, m.Kind, m.Owner)
+				rc.locks.handleAvailable(m.Ino, m.Kind, m.Owner)
 			}
 		}
 		if !backoff(ss.ctx, &pause) {
@@ -43,17 +52,17 @@ func (s *Spoke) runEvents(ss *session) {
 
 // startRecall starts to give a right back and never blocks. The slow part runs in one goroutine per recall, and the hub
 // limits the number of recalls.
-func (s *Spoke) startRecall(ss *session, r rights.Recall) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if n := s.meta.inodes[r.Ino]; r.Kind == rights.RecallPublish && (n == nil || n.file == nil || n.opens == 0 && n.file.clean()) {
+func (rc *recaller) startRecall(ss *session, r rights.Recall) {
+	rc.mu.Lock()
+	defer rc.mu.Unlock()
+	if n := rc.meta.inodes[r.Ino]; r.Kind == rights.RecallPublish && (n == nil || n.file == nil || n.opens == 0 && n.file.clean()) {
 		r.Kind = rights.Shared // nobody is writing here, so the requester may as well cache the attributes
 	}
-	s.startGivesLocked(ss, s.stepLocked(ss, rights.Recalled{Recall: r}))
+	rc.startGivesLocked(ss, rc.stepLocked(ss, rights.Recalled{Recall: r}))
 }
 
 // startGivesLocked starts a goroutine for each Give among the effects. State under R and D stops being used at once.
-func (s *Spoke) startGivesLocked(ss *session, out []rights.CacheEffect) {
+func (rc *recaller) startGivesLocked(ss *session, out []rights.CacheEffect) {
 	for _, e := range out {
 		give, ok := e.(rights.Give)
 		if !ok {
@@ -61,26 +70,26 @@ func (s *Spoke) startGivesLocked(ss *session, out []rights.CacheEffect) {
 		}
 		r := give.Recall
 		if r.Kind == rights.RecallPublish && give.Had&rights.W != 0 {
-			f := s.meta.inodes[r.Ino].file
-			s.workers.Go(func() { s.publishForStat(ss, r, f) })
+			f := rc.meta.inodes[r.Ino].file
+			rc.workers.Go(func() { rc.publishForStat(ss, r, f) })
 			continue
 		}
-		if n := s.meta.inodes[r.Ino]; n != nil {
+		if n := rc.meta.inodes[r.Ino]; n != nil {
 			n.private, n.creates.activeUntil = false, 0
 			if give.Had&rights.W != 0 {
-				n.creates.contendedUntil = s.deps.Boot().Add(s.cfg.Shared)
+				n.creates.contendedUntil = rc.deps.Boot().Add(rc.cfg.Shared)
 			}
 		}
 		if give.Had&rights.W == 0 && !ss.grantedWriteSinceLocked(r) {
-			if n := s.meta.inodes[r.Ino]; n != nil {
+			if n := rc.meta.inodes[r.Ino]; n != nil {
 				n.readableUntilAck = n.stateValid && give.Had&rights.R != 0 || n.readableUntilAck // two recalls may overlap
 				n.stateValid = false
 			}
 			if r.Kind == rights.Take || give.Had&rights.D == 0 {
-				delete(s.meta.dirs, r.Ino)
+				delete(rc.meta.dirs, r.Ino)
 			}
 		}
-		s.workers.Go(func() { s.giveBack(ss, give) })
+		rc.workers.Go(func() { rc.giveBack(ss, give) })
 	}
 }
 
@@ -92,13 +101,13 @@ func (ss *session) grantedWriteSinceLocked(r rights.Recall) bool {
 }
 
 // publishForStat publishes a file for another node that wants its attributes, and keeps W.
-func (s *Spoke) publishForStat(ss *session, r rights.Recall, f *file) {
-	if s.drain(ss.ctx) != nil {
+func (rc *recaller) publishForStat(ss *session, r rights.Recall, f *file) {
+	if rc.awaitDeferred(ss.ctx) != nil {
 		return
 	}
 	var pause time.Duration
 	for {
-		err := s.flushFile(ss.ctx, f)
+		err := rc.flushFile(ss.ctx, f)
 		if err == nil {
 			break
 		}
@@ -106,11 +115,11 @@ func (s *Spoke) publishForStat(ss *session, r rights.Recall, f *file) {
 			return // W or the session is lost
 		}
 	}
-	s.acknowledge(ss, rights.Ack{Ino: r.Ino, Seq: r.Seq, Kept: rights.W | rights.R})
+	rc.acknowledge(ss, rights.Ack{Ino: r.Ino, Seq: r.Seq, Kept: rights.W | rights.R})
 }
 
 // acknowledge sends an ack until the hub accepts it. It reports false if the session ends first.
-func (s *Spoke) acknowledge(ss *session, a rights.Ack) bool {
+func (s *coherentState) acknowledge(ss *session, a rights.Ack) bool {
 	var pause time.Duration
 	for ss.link.Hub.Ack(ss.ctx, []rights.Ack{a}) != nil {
 		if !backoff(ss.ctx, &pause) {
@@ -122,10 +131,10 @@ func (s *Spoke) acknowledge(ss *session, a rights.Ack) bool {
 
 // giveBack carries out a recall. It invalidates observers while W is still usable, so that kernels can write back. Then
 // it stops writes, flushes and acknowledges. See "Recalls" in docs/internals/coherence.md.
-func (s *Spoke) giveBack(ss *session, g rights.Give) {
+func (rc *recaller) giveBack(ss *session, g rights.Give) {
 	ino := g.Recall.Ino
 	ack := rights.Ack{Ino: ino, Seq: g.Recall.Seq}
-	s.mu.Lock()
+	rc.mu.Lock()
 	if g.Had != 0 || g.Old {
 		keys := []fabric.Key{{Kind: fabric.KeyPages, Ino: ino}}
 		if g.Had&rights.D != 0 {
@@ -134,28 +143,28 @@ func (s *Spoke) giveBack(ss *session, g rights.Give) {
 				keys = append(keys, fabric.Key{Kind: fabric.KeyEntry, Ino: ino, Name: g.Recall.Name})
 			}
 		}
-		s.invalidateForRecallLocked(ss, ino, keys)
+		rc.invalidateForRecallLocked(ss, ino, keys)
 	}
 	if g.Had&rights.W != 0 {
-		s.stepLocked(ss, rights.Stopped{Ino: ino})
-		s.mu.Unlock()
-		if s.drain(ss.ctx) != nil || !s.flushForRecall(ss, g.Recall) {
+		rc.stepLocked(ss, rights.Stopped{Ino: ino})
+		rc.mu.Unlock()
+		if rc.awaitDeferred(ss.ctx) != nil || !rc.flushForRecall(ss, g.Recall) {
 			return
 		}
 		if g.Recall.Kind == rights.Shared {
 			ack.Kept = rights.R
 		}
-		s.mu.Lock()
+		rc.mu.Lock()
 		// With a marker, the hub would hold the inode.
-		if s.awaitLocked(ss.ctx, func() bool { return !s.clearMarkerLocked(ss, ino) }) != nil {
-			s.mu.Unlock()
+		if rc.awaitLocked(ss.ctx, func() bool { return !rc.markers.clearLocked(ss, ino) }) != nil {
+			rc.mu.Unlock()
 			return
 		}
-		delete(s.meta.dirs, ino)
+		delete(rc.meta.dirs, ino)
 	} else if g.Recall.Kind == rights.Shared {
 		ack.Kept = g.Had
 	}
-	n := s.meta.inodes[ino]
+	n := rc.meta.inodes[ino]
 	if ack.Open = n != nil && n.opens > 0; ack.Open {
 		n.openReported = true
 	}
@@ -165,35 +174,35 @@ func (s *Spoke) giveBack(ss *session, g rights.Give) {
 	if n != nil {
 		n.readableUntilAck = false
 	}
-	next := s.stepLocked(ss, rights.Answered{Ack: ack})
+	next := rc.stepLocked(ss, rights.Answered{Ack: ack})
 	if !ack.Open && ack.Kept == 0 {
-		defer s.blockOpensLocked(ino)()
+		defer rc.blockOpensLocked(ino)()
 	}
-	s.mu.Unlock()
-	if !s.acknowledge(ss, ack) {
+	rc.mu.Unlock()
+	if !rc.acknowledge(ss, ack) {
 		return
 	}
-	s.mu.Lock() // start a recall that arrived meanwhile and waited for this ack
-	defer s.mu.Unlock()
-	s.startGivesLocked(ss, next)
+	rc.mu.Lock() // start a recall that arrived meanwhile and waited for this ack
+	defer rc.mu.Unlock()
+	rc.startGivesLocked(ss, next)
 }
 
 // invalidateRounds bounds how often an invalidation is repeated for a file that is read without pause.
 const invalidateRounds = 64
 
 // invalidateForRecallLocked makes observers drop the recalled keys. A kernel makes an invalidation wait for the pages
-// that it is reading and then keeps them, so we repeat it if a read began meanwhile. It releases s.mu only during the
+// that it is reading and then keeps them, so we repeat it if a read began meanwhile. It releases Spoke.mu only during the
 // invalidations, so no read can begin between the last check and its return.
-func (s *Spoke) invalidateForRecallLocked(ss *session, ino fabric.Ino, keys []fabric.Key) {
-	n := s.meta.inode(ino)
-	addCount(s.inflight.invalidations, ino, 1)
-	defer addCount(s.inflight.invalidations, ino, -1)
-	s.broadcastLocked() // wakes reads that are waiting for the hub
+func (rc *recaller) invalidateForRecallLocked(ss *session, ino fabric.Ino, keys []fabric.Key) {
+	n := rc.meta.inode(ino)
+	addCount(rc.inflight.invalidations, ino, 1)
+	defer addCount(rc.inflight.invalidations, ino, -1)
+	rc.broadcastLocked() // wakes reads that are waiting for the hub
 	for range invalidateRounds {
 		before := n.readsDuringRecall
-		s.mu.Unlock()
-		s.observers.invalidate(ss.ctx, keys, 0)
-		s.mu.Lock()
+		rc.mu.Unlock()
+		rc.observers.invalidate(ss.ctx, keys, 0)
+		rc.mu.Lock()
 		if n.readsDuringRecall == before {
 			return
 		}
@@ -201,35 +210,35 @@ func (s *Spoke) invalidateForRecallLocked(ss *session, ino fabric.Ino, keys []fa
 }
 
 // flushForRecall flushes a file whose W accepts no more writes. It reports false if the session ends first.
-func (s *Spoke) flushForRecall(ss *session, r rights.Recall) bool {
-	s.mu.Lock()
+func (rc *recaller) flushForRecall(ss *session, r rights.Recall) bool {
+	rc.mu.Lock()
 	var f *file // read once, because parking replaces n.file
-	if n := s.meta.inodes[r.Ino]; n != nil {
+	if n := rc.meta.inodes[r.Ino]; n != nil {
 		f = n.file
 	}
-	s.mu.Unlock()
+	rc.mu.Unlock()
 	if f != nil {
 		f.waitForWrites()
 	}
 	if r.Kind == rights.Take { // kernels may have fetched attributes while W was still usable
-		s.observers.invalidate(ss.ctx, []fabric.Key{{Kind: fabric.KeyAttr, Ino: r.Ino}}, 0)
+		rc.observers.invalidate(ss.ctx, []fabric.Key{{Kind: fabric.KeyAttr, Ino: r.Ino}}, 0)
 	}
 	if f == nil {
 		return true
 	}
 	done, stop := context.WithCancel(ss.ctx)
 	defer stop()
-	s.workers.Go(func() { s.reportProgress(done, ss, r, f) })
+	rc.workers.Go(func() { rc.reportProgress(done, ss, r, f) })
 	var pause time.Duration
 	for {
-		err := s.flushFile(ss.ctx, f)
+		err := rc.flushFile(ss.ctx, f)
 		if err == nil {
 			return true
 		}
 		if fabric.CodeOf(err) == fabric.Fenced {
 			return true // parked
 		}
-		s.deps.Slog.Warn("flush for a recall failed; will retry", "ino", r.Ino, "err", err)
+		rc.deps.Slog.Warn("flush for a recall failed; will retry", "ino", r.Ino, "err", err)
 		if !backoff(ss.ctx, &pause) {
 			return false
 		}
@@ -238,7 +247,7 @@ func (s *Spoke) flushForRecall(ss *session, r rights.Recall) bool {
 
 // reportProgress tells the hub how much of a recalled file is left to flush, until ctx ends. A silent holder would lose
 // its session. Kept tells the hub whether the file is still being read here.
-func (s *Spoke) reportProgress(ctx context.Context, ss *session, r rights.Recall, f *file) {
+func (rc *recaller) reportProgress(ctx context.Context, ss *session, r rights.Recall, f *file) {
 	t := time.NewTicker(rights.ReportEvery(ss.link.Lease.Length))
 	defer t.Stop()
 	shared := r.Kind == rights.Shared
@@ -248,11 +257,11 @@ func (s *Spoke) reportProgress(ctx context.Context, ss *session, r rights.Recall
 			return
 		case <-t.C:
 		}
-		s.mu.Lock()
+		rc.mu.Lock()
 		taken := ss.rights.Taken(r.Ino)
-		s.mu.Unlock()
+		rc.mu.Unlock()
 		if shared && taken { // the hub has escalated the recall, so reads must stop too
-			s.observers.invalidate(ctx, []fabric.Key{{Kind: fabric.KeyPages, Ino: r.Ino}}, 0)
+			rc.observers.invalidate(ctx, []fabric.Key{{Kind: fabric.KeyPages, Ino: r.Ino}}, 0)
 			shared = false
 		}
 		ack := rights.Ack{Ino: r.Ino, Seq: r.Seq, Left: f.bytesLeft()}
@@ -267,7 +276,7 @@ func (s *Spoke) reportProgress(ctx context.Context, ss *session, r rights.Recall
 
 // handleInvalidationLocked acknowledges an Invalidation once observers have dropped its names. Each invalidation makes
 // a writer wait for this node, so we keep D only while the directory is in use, and longer if it is expensive to list.
-func (s *Spoke) handleInvalidationLocked(ss *session, v rights.Invalidation) {
+func (s *coherentState) handleInvalidationLocked(ss *session, v rights.Invalidation) {
 	ack := rights.Ack{Ino: v.Ino, Seq: v.Seq, Change: v.Change}
 	if d := s.meta.dirs[v.Ino]; d != nil {
 		d.nextCookieValid, d.startedEmpty = false, false // the other node may use cookies that no Push shows
@@ -287,47 +296,47 @@ func (s *Spoke) handleInvalidationLocked(ss *session, v rights.Invalidation) {
 
 // evictInodesLocked drops the least recently used quarter of the inodes that nothing depends on, and releases their
 // rights.
-func (s *Spoke) evictInodesLocked() {
+func (rc *recaller) evictInodesLocked() {
 	type use struct {
 		ino  fabric.Ino
 		used uint64
 	}
 	var idle []use
-	for ino, n := range s.meta.inodes {
-		if n.opens == 0 && !n.orphanPinned && (n.file == nil || n.file.clean()) && !s.hasPendingLocked(ino) {
+	for ino, n := range rc.meta.inodes {
+		if n.opens == 0 && !n.orphanPinned && (n.file == nil || n.file.clean()) && !rc.markers.hasPendingLocked(ino) {
 			idle = append(idle, use{ino, n.lastUsed})
 		}
 	}
 	sort.Slice(idle, func(i, j int) bool { return idle[i].used < idle[j].used })
-	ss := s.sess
+	ss := rc.sess
 	var back []rights.Grant
 	for _, u := range idle[:len(idle)/4] {
 		right, seq := ss.rights.Right(u.ino)
-		delete(s.meta.inodes, u.ino)
-		delete(s.meta.dirs, u.ino)
+		delete(rc.meta.inodes, u.ino)
+		delete(rc.meta.dirs, u.ino)
 		if right != 0 {
-			s.stepLocked(ss, rights.Given{Ino: u.ino})
+			rc.stepLocked(ss, rights.Given{Ino: u.ino})
 			back = append(back, rights.Grant{Ino: u.ino, Right: right, Seq: seq, Epoch: ss.rights.Epoch(), Term: ss.rights.Term()})
 		}
 	}
 	if len(back) > 0 {
-		s.workers.Go(func() { s.releaseRights(ss, back) })
+		rc.workers.Go(func() { rc.releaseRights(ss, back) })
 	}
 }
 
 // releaseRights invalidates observers and then gives rights back without a recall.
-func (s *Spoke) releaseRights(ss *session, back []rights.Grant) {
-	if len(s.observers.except(0)) > 0 {
+func (rc *recaller) releaseRights(ss *session, back []rights.Grant) {
+	if len(rc.observers.except(0)) > 0 {
 		keys := make([]fabric.Key, len(back))
 		for i, g := range back {
 			keys[i] = fabric.Key{Kind: fabric.KeyPages, Ino: g.Ino}
 		}
-		s.observers.invalidate(ss.ctx, keys, 0)
+		rc.observers.invalidate(ss.ctx, keys, 0)
 	}
-	s.mu.Lock()
+	rc.mu.Lock()
 	for _, g := range back {
-		s.stepLocked(ss, rights.Answered{Ack: rights.Ack{Ino: g.Ino, Seq: g.Seq}})
+		rc.stepLocked(ss, rights.Answered{Ack: rights.Ack{Ino: g.Ino, Seq: g.Seq}})
 	}
-	s.mu.Unlock()
+	rc.mu.Unlock()
 	ss.link.Hub.Release(ss.ctx, back) // if this is lost, the hub recalls the rights when it needs them
 }

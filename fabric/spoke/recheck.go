@@ -116,51 +116,51 @@ func (m *metaCache) finishRecheck(ino fabric.Ino, reported uint64, flying *infli
 
 // recheck asks for the rights that were held before a term, until that term ends. It pauses while the cache is not being
 // used, so that idle nodes cost a new leader nothing.
-func (s *Spoke) recheck(ss *session, term fabric.Term) {
-	s.mu.Lock()
-	order, tick := s.meta.recheckOrder(), s.meta.tick
-	s.mu.Unlock()
+func (sm *sessionManager) recheck(ss *session, term fabric.Term) {
+	sm.mu.Lock()
+	order, tick := sm.meta.recheckOrder(), sm.meta.tick
+	sm.mu.Unlock()
 	for batch := range slices.Chunk(order, recheckBatch) {
-		if !s.awaitCacheUse(ss, tick) {
+		if !sm.awaitCacheUse(ss, tick) {
 			break
 		}
-		s.mu.Lock()
-		wants, current := s.meta.recheckWants(batch), s.inTermLocked(ss, term)
-		s.mu.Unlock()
+		sm.mu.Lock()
+		wants, current := sm.meta.recheckWants(batch), sm.inTermLocked(ss, term)
+		sm.mu.Unlock()
 		if !current {
 			return
 		}
-		states, err := s.strict().acquireAll(ss.ctx, wants)
+		states, err := sm.strict().acquireAll(ss.ctx, wants)
 		if err != nil { // for example, another node holds one of them; clients ask for what they need
 			continue
 		}
-		s.mu.Lock()
-		for i := 0; i < len(wants) && s.inTermLocked(ss, term); i++ {
-			s.meta.finishRecheck(wants[i].Ino, states[i].Iver, &s.inflight)
+		sm.mu.Lock()
+		for i := 0; i < len(wants) && sm.inTermLocked(ss, term); i++ {
+			sm.meta.finishRecheck(wants[i].Ino, states[i].Iver, &sm.inflight)
 		}
 		if len(wants) > 0 {
-			tick = s.meta.tick
+			tick = sm.meta.tick
 		}
-		s.mu.Unlock()
+		sm.mu.Unlock()
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.inTermLocked(ss, term) {
-		s.meta.forgetUnchecked()
+	sm.mu.Lock()
+	defer sm.mu.Unlock()
+	if sm.inTermLocked(ss, term) {
+		sm.meta.forgetUnchecked()
 	}
 }
 
-func (s *Spoke) inTermLocked(ss *session, term fabric.Term) bool {
-	return ss == s.sess && !ss.lost && ss.rights.Term() == term
+func (sm *sessionManager) inTermLocked(ss *session, term fabric.Term) bool {
+	return ss == sm.sess && !ss.lost && ss.rights.Term() == term
 }
 
 // awaitCacheUse reports whether the cache was used after tick, within recheckIdle.
-func (s *Spoke) awaitCacheUse(ss *session, tick uint64) bool {
+func (sm *sessionManager) awaitCacheUse(ss *session, tick uint64) bool {
 	var pause time.Duration
-	for until := s.deps.Boot().Add(recheckIdle); s.deps.Boot() < until; {
-		s.mu.Lock()
-		used := s.meta.tick != tick
-		s.mu.Unlock()
+	for until := sm.deps.Boot().Add(recheckIdle); sm.deps.Boot() < until; {
+		sm.mu.Lock()
+		used := sm.meta.tick != tick
+		sm.mu.Unlock()
 		if used {
 			return true
 		}

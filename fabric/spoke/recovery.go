@@ -16,6 +16,26 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
+// recoverer decides what becomes of unpublished writes after a restart, a lost session or a restore of the hub. They are
+// published only if no other site has changed the file, and never merged with such a change.
+type recoverer struct {
+	*coherentState
+	flusher  *flusher
+	markers  *dirtyMarkers
+	commands *commandSender
+	deferrer *deferrer
+	parker   *parker
+	recalls  *recaller
+	writes   writePath
+}
+
+// writePath is what the recoverer needs of write.go and flush.go.
+type writePath interface {
+	newFileLocked(n *inode) *file
+	openForWrite(ctx context.Context, ino fabric.Ino) (*inode, *file, error)
+	handleRefusedPublish(f *file, code fabric.Code) error
+}
+
 // recoveredFile holds the writes to one file that an earlier process did not publish.
 type recoveredFile struct {
 	ino       fabric.Ino
@@ -36,30 +56,30 @@ func (u *recoveredFile) lastWritten() (at fabric.Time) {
 // replay recovers what an earlier process wrote and did not publish, before anything is served. If the session is the
 // same, it still has its W rights. We reclaim them before we listen for recalls, so other nodes get them only after the
 // publish. See "Restarts" in docs/internals/coherence.md.
-func (s *Spoke) replay(ctx context.Context, ss *session, same bool) error {
-	todo, err := s.readJournal()
+func (rv *recoverer) replay(ctx context.Context, ss *session, same bool) error {
+	todo, err := rv.readJournal()
 	if err == nil {
-		err = s.drain(ctx)
+		err = rv.awaitDeferred(ctx)
 	}
 	if err == nil {
-		err = s.replayMarkers(ctx, todo)
+		err = rv.replayMarkers(ctx, todo)
 	}
-	if err == nil && !s.info.ReadOnly {
-		err = s.releaseOldInodeQuota(ctx)
+	if err == nil && !rv.info.ReadOnly {
+		err = rv.deferrer.releaseOldInodeQuota(ctx)
 	}
 	if err != nil {
 		return fmt.Errorf("spoke: replay: %w", err)
 	}
 	if len(todo) > 0 {
-		s.deps.Slog.Info("recovering unpublished writes from the journal", "files", len(todo), "session", same)
+		rv.deps.Slog.Info("recovering unpublished writes from the journal", "files", len(todo), "session", same)
 	}
 	if same {
-		s.reclaimWriteRights(ctx, todo)
+		rv.reclaimWriteRights(ctx, todo)
 	}
-	s.listen(ss)
+	rv.recalls.listen(ss)
 	var errs []error
 	for _, u := range todo { // continue after an error, because loaded files must be unlocked
-		errs = append(errs, s.resolveRecovered(ctx, u))
+		errs = append(errs, rv.resolveRecovered(ctx, u))
 	}
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("spoke: replay: %w", err)
@@ -68,11 +88,11 @@ func (s *Spoke) replay(ctx context.Context, ss *session, same bool) error {
 }
 
 // readJournal queues the journal's deferred ops and returns its unpublished writes by file.
-func (s *Spoke) readJournal() (todo []*recoveredFile, err error) {
+func (rv *recoverer) readJournal() (todo []*recoveredFile, err error) {
 	files := map[fabric.Ino]*recoveredFile{}
-	err = s.journal.Replay(func(r journal.Record, p journal.Place) error {
+	err = rv.journal.Replay(func(r journal.Record, p journal.Place) error {
 		if r.Type == journal.Step {
-			return s.replayDeferredOp(r, p)
+			return rv.deferrer.replayDeferredOp(r, p)
 		}
 		u := files[r.Ino]
 		if r.Type == journal.Promised {
@@ -99,43 +119,43 @@ const reclaimTimeout = 5 * time.Second
 
 // reclaimWriteRights requests W on the recovered files. Those that it does not get are requested again later, behind
 // other nodes.
-func (s *Spoke) reclaimWriteRights(ctx context.Context, todo []*recoveredFile) {
+func (rv *recoverer) reclaimWriteRights(ctx context.Context, todo []*recoveredFile) {
 	ctx, cancel := context.WithTimeout(ctx, reclaimTimeout)
 	defer cancel()
-	batch := min(1024, max(1, s.cfg.Inodes/2)) // inodes that are not dirty yet could be evicted
+	batch := min(1024, max(1, rv.cfg.Inodes/2)) // inodes that are not dirty yet could be evicted
 	for part := range slices.Chunk(todo, batch) {
 		wants := make([]rights.Want, len(part))
 		for i, u := range part {
 			wants[i] = rights.Want{Ino: u.ino, Right: rights.W}
 		}
-		if _, err := s.strict().acquireAll(ctx, wants); err != nil {
-			s.deps.Slog.Warn("cannot reclaim write rights for recovered files; will retry", "files", len(part), "err", err)
+		if _, err := rv.strict().acquireAll(ctx, wants); err != nil {
+			rv.deps.Slog.Warn("cannot reclaim write rights for recovered files; will retry", "files", len(part), "err", err)
 			continue
 		}
 		for _, u := range part {
-			s.mu.Lock()
-			n := s.meta.inodes[u.ino]
-			ours := n != nil && n.stateValid && s.meta.valid(u.ino, rights.W)
-			s.mu.Unlock()
+			rv.mu.Lock()
+			n := rv.meta.inodes[u.ino]
+			ours := n != nil && n.stateValid && rv.meta.valid(u.ino, rights.W)
+			rv.mu.Unlock()
 			if ours {
-				s.loadRecovered(u, s.fileOf(n))
+				rv.loadRecovered(u, rv.fileOf(n))
 			}
 		}
 	}
 }
 
 // fileOf returns the write state of an inode under W.
-func (s *Spoke) fileOf(n *inode) *file {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (rv *recoverer) fileOf(n *inode) *file {
+	rv.mu.Lock()
+	defer rv.mu.Unlock()
 	if n.file == nil {
-		s.newFileLocked(n)
+		rv.writes.newFileLocked(n)
 	}
 	return n.file
 }
 
 // loadRecovered applies recovered writes to a file, and locks its flush until resolveRecovered has decided.
-func (s *Spoke) loadRecovered(u *recoveredFile, f *file) {
+func (rv *recoverer) loadRecovered(u *recoveredFile, f *file) {
 	f.flush.Lock()
 	u.file = f
 	f.mu.Lock()
@@ -144,66 +164,66 @@ func (s *Spoke) loadRecovered(u *recoveredFile, f *file) {
 	}
 	f.urgent, f.replaying, f.syncedSeq = true, true, u.syncedSeq
 	f.mu.Unlock()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.dirty[u.ino] = s.meta.inodes[u.ino]
-	s.endMarkerReplayLocked(u.ino)
+	rv.mu.Lock()
+	defer rv.mu.Unlock()
+	rv.dirty[u.ino] = rv.meta.inodes[u.ino]
+	rv.markers.endReplayLocked(u.ino)
 }
 
 // resolveRecovered decides what becomes of one file's recovered writes. They are flushed as usual if the base is
 // unchanged and they have not outlived a lock. They are dropped if the hub already has them, which means that the last
 // process died right after publishing. Otherwise they are parked.
-func (s *Spoke) resolveRecovered(ctx context.Context, u *recoveredFile) error {
+func (rv *recoverer) resolveRecovered(ctx context.Context, u *recoveredFile) error {
 	if u.file == nil {
-		_, f, err := s.openForWrite(ctx, u.ino)
-		restored := s.deps.History != 0 && s.deps.History != s.history.Load()    // the restored hub may have lost the file
+		_, f, err := rv.writes.openForWrite(ctx, u.ino)
+		restored := rv.deps.History != 0 && rv.deps.History != rv.history.Load() // the restored hub may have lost the file
 		if fabric.CodeOf(err) == fabric.Stale && u.syncedSeq == 0 && !restored { // removed meanwhile, and nobody had it open
 			for _, p := range u.places {
-				s.journal.Done(p)
+				rv.journal.Done(p)
 			}
-			s.mu.Lock()
-			defer s.mu.Unlock()
-			s.endMarkerReplayLocked(u.ino)
+			rv.mu.Lock()
+			defer rv.mu.Unlock()
+			rv.markers.endReplayLocked(u.ino)
 			return nil
 		}
 		if code := fabric.CodeOf(err); code == fabric.Held || code == fabric.Stale || code == fabric.Denied {
-			return s.parkRecovered(ctx, u)
+			return rv.parkRecovered(ctx, u)
 		}
 		if err != nil {
 			return err
 		}
-		s.loadRecovered(u, f)
+		rv.loadRecovered(u, f)
 	}
 	defer u.file.flush.Unlock()
-	s.mu.Lock()
-	state := s.dirty[u.ino].state
-	outlived := u.file.outlivedLock(s.sess)
-	s.mu.Unlock()
-	if s.deps.History != 0 && s.deps.History != s.history.Load() && createdAfter(&state.Attr, u.lastWritten()) {
-		return s.park(ctx, u.file)
+	rv.mu.Lock()
+	state := rv.dirty[u.ino].state
+	outlived := u.file.outlivedLock(rv.sess)
+	rv.mu.Unlock()
+	if rv.deps.History != 0 && rv.deps.History != rv.history.Load() && createdAfter(&state.Attr, u.lastWritten()) {
+		return rv.parker.park(ctx, u.file)
 	}
 	ours := state.Iver == u.base && !outlived
 	if !ours {
 		var err error
-		if ours, err = s.hubHasMarker(ctx, u.ino); err != nil {
+		if ours, err = rv.commands.hubHasMarker(ctx, u.ino); err != nil {
 			return err
 		}
 	}
 	if ours {
 		u.file.endReplay()
-		s.flusher.wake()
+		rv.flusher.wake()
 		return nil
 	}
-	same, err := s.alreadyPublished(ctx, u.file, &state)
+	same, err := rv.alreadyPublished(ctx, u.file, &state)
 	if err != nil && !errors.Is(err, storage.ErrChanged) {
 		return err
 	}
 	if !same {
-		return s.park(ctx, u.file)
+		return rv.parker.park(ctx, u.file)
 	}
-	s.mu.Lock()
-	delete(s.dirty, u.ino)
-	s.mu.Unlock()
+	rv.mu.Lock()
+	delete(rv.dirty, u.ino)
+	rv.mu.Unlock()
 	u.file.discard()
 	u.file.endReplay()
 	return nil
@@ -211,23 +231,23 @@ func (s *Spoke) resolveRecovered(ctx context.Context, u *recoveredFile) error {
 
 // parkRecovered parks the recovered writes to a file that is held for another site, was removed, or is no longer
 // covered by the access grant.
-func (s *Spoke) parkRecovered(ctx context.Context, u *recoveredFile) error {
-	state, err := s.strict().loadInode(ctx, u.ino, false)
+func (rv *recoverer) parkRecovered(ctx context.Context, u *recoveredFile) error {
+	state, err := rv.strict().loadInode(ctx, u.ino, false)
 	if err != nil && fabric.CodeOf(err) != fabric.Stale {
 		return err
 	}
-	s.mu.Lock()
-	n := s.meta.inode(u.ino)
+	rv.mu.Lock()
+	n := rv.meta.inode(u.ino)
 	n.state = state
-	f := s.newFileLocked(n)
-	s.mu.Unlock()
-	s.loadRecovered(u, f)
+	f := rv.writes.newFileLocked(n)
+	rv.mu.Unlock()
+	rv.loadRecovered(u, f)
 	defer f.flush.Unlock()
-	return s.park(ctx, f)
+	return rv.parker.park(ctx, f)
 }
 
 // alreadyPublished reports whether the hub's content already contains the dirty writes.
-func (s *Spoke) alreadyPublished(ctx context.Context, f *file, state *namespace.Inode) (bool, error) {
+func (rv *recoverer) alreadyPublished(ctx context.Context, f *file, state *namespace.Inode) (bool, error) {
 	v := f.snapshot()
 	if v.Size != state.Size {
 		return false, nil
@@ -237,10 +257,10 @@ func (s *Spoke) alreadyPublished(ctx context.Context, f *file, state *namespace.
 		p := v.Over[i].Cut(v.Over[i].Off, v.Size)
 		for off := p.Off; off < p.End(); {
 			n := min(int64(len(mine)), p.End()-off)
-			if err := s.content.Read(ctx, &v, mine[:n], off, storage.Demand, nil); err != nil {
+			if err := rv.content.Read(ctx, &v, mine[:n], off, storage.Demand, nil); err != nil {
 				return false, err
 			}
-			if err := s.content.Read(ctx, &content.Version{Base: state.Content}, theirs[:n], off, storage.Demand, nil); err != nil {
+			if err := rv.content.Read(ctx, &content.Version{Base: state.Content}, theirs[:n], off, storage.Demand, nil); err != nil {
 				return false, err
 			}
 			if !bytes.Equal(mine[:n], theirs[:n]) {
@@ -253,15 +273,15 @@ func (s *Spoke) alreadyPublished(ctx context.Context, f *file, state *namespace.
 }
 
 // recoverDirtyFiles resumes the files that were dirty when a session was lost.
-func (s *Spoke) recoverDirtyFiles(ctx context.Context) {
-	s.mu.Lock()
+func (rv *recoverer) recoverDirtyFiles(ctx context.Context) {
+	rv.mu.Lock()
 	var files []*file
-	for _, n := range s.dirty {
+	for _, n := range rv.dirty {
 		files = append(files, n.file)
 	}
-	s.mu.Unlock()
+	rv.mu.Unlock()
 	for _, f := range files {
-		s.reacquireWrite(ctx, f)
+		rv.reacquireWrite(ctx, f)
 	}
 }
 
@@ -271,7 +291,7 @@ func (s *Spoke) recoverDirtyFiles(ctx context.Context) {
 // Once we hold W, writes and flushes are blocked until that check is done. Otherwise the hub would accept a publish
 // without comparing base versions, and a new write could be parked with the old data. They must not be blocked any
 // earlier: a writer may already hold W, and a recall of it waits for that writer and its flush.
-func (s *Spoke) reacquireWrite(ctx context.Context, f *file) {
+func (rv *recoverer) reacquireWrite(ctx context.Context, f *file) {
 	f.mu.Lock()
 	adrift, unsettled := f.needsReconcile, f.replaying
 	f.mu.Unlock()
@@ -279,35 +299,35 @@ func (s *Spoke) reacquireWrite(ctx context.Context, f *file) {
 		return // replay decides
 	}
 	if adrift {
-		s.reconcileAfterRestore(ctx, f)
+		rv.reconcileAfterRestore(ctx, f)
 		return
 	}
-	_, err := s.strict().acquire(ctx, rights.Want{Ino: f.ino, Right: rights.W, Wait: true})
+	_, err := rv.strict().acquire(ctx, rights.Want{Ino: f.ino, Right: rights.W, Wait: true})
 	f.flush.Lock()
 	defer f.flush.Unlock()
-	s.setParking(f, true)
-	defer s.setParking(f, false)
+	rv.parker.setParking(f, true)
+	defer rv.parker.setParking(f, false)
 	f.waitForWrites()
 	if f.clean() {
 		return
 	}
-	s.mu.Lock()
-	moved := s.baseChangedLocked(f) || f.outlivedLock(s.sess)
-	moved = moved && s.markers[f.ino] == nil // with a marker, the flush asks the hub whether others could use the file
-	s.mu.Unlock()
+	rv.mu.Lock()
+	moved := rv.baseChangedLocked(f) || f.outlivedLock(rv.sess)
+	moved = moved && rv.markers.byIno[f.ino] == nil // with a marker, the flush asks the hub whether others could use the file
+	rv.mu.Unlock()
 	switch {
 	case fabric.CodeOf(err) == fabric.Stale:
-		s.handleRefusedPublish(f, fabric.Stale)
+		rv.writes.handleRefusedPublish(f, fabric.Stale)
 	case err != nil && fabric.CodeOf(err) != fabric.Held: // after Held, the publish is refused and parks the data
-		s.deps.Slog.Error("cannot publish dirty data of a lost session yet", "ino", f.ino, "err", err)
+		rv.deps.Slog.Error("cannot publish dirty data of a lost session yet", "ino", f.ino, "err", err)
 	case moved:
-		if err := s.park(ctx, f); err != nil {
-			s.deps.Slog.Error("cannot park dirty data of a lost session", "ino", f.ino, "err", err)
+		if err := rv.parker.park(ctx, f); err != nil {
+			rv.deps.Slog.Error("cannot park dirty data of a lost session", "ino", f.ino, "err", err)
 		}
 	default:
 		f.mu.Lock()
 		f.urgent = true
 		f.mu.Unlock()
-		s.flusher.wake()
+		rv.flusher.wake()
 	}
 }

@@ -80,7 +80,7 @@ func (h *handle) Reserve(ctx context.Context, off, n int64) error {
 	if need <= 0 {
 		return nil
 	}
-	if err := h.s.takeQuota(ctx, a, attr.Tree, need); err != nil {
+	if err := h.s.quota.take(ctx, a, attr.Tree, need); err != nil {
 		return err
 	}
 	p.mu.Lock()
@@ -89,25 +89,25 @@ func (h *handle) Reserve(ctx context.Context, off, n int64) error {
 	return nil
 }
 
-// takeQuota counts n bytes against a tree's reservation, and asks the hub for more if it is too small.
-func (s *Spoke) takeQuota(ctx context.Context, a *byteReservation, tree fabric.Ino, n int64) error {
-	if n == 0 || a.take(n, s.deps.Boot()) {
+// take counts n bytes against a tree's reservation, and asks the hub for more if it is too small.
+func (q *byteQuotas) take(ctx context.Context, a *byteReservation, tree fabric.Ino, n int64) error {
+	if n == 0 || a.take(n, q.deps.Boot()) {
 		return nil
 	}
 	if err := a.request.Acquire(ctx); err != nil {
 		return err
 	}
 	defer a.request.Unlock()
-	if a.take(n, s.deps.Boot()) { // another caller has asked meanwhile
+	if a.take(n, q.deps.Boot()) { // another caller has asked meanwhile
 		return nil
 	}
 	a.mu.Lock()
 	least := a.pending + n
 	a.mu.Unlock()
-	if err := s.requestQuota(ctx, a, &namespace.Reserve{Tree: tree, Bytes: least + quotaStep, Least: least}); err != nil {
+	if err := q.request(ctx, a, &namespace.Reserve{Tree: tree, Bytes: least + quotaStep, Least: least}); err != nil {
 		return err
 	}
-	if !a.take(n, s.deps.Boot()) {
+	if !a.take(n, q.deps.Boot()) {
 		return fabric.Quota
 	}
 	return nil

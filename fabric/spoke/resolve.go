@@ -12,7 +12,7 @@ import (
 // resolver answers questions about names and attributes, from the cache where rights allow it and from the hub
 // otherwise. Its fields are the policy of one request.
 type resolver struct {
-	s *Spoke
+	s *coherentState
 	// stale, if not nil, is the portal whose stale-ok option allows cached answers after the lease has lapsed.
 	stale *portal
 	// forRead is set for a read of content, which must not wait for observers because the kernel waits for it.
@@ -22,10 +22,12 @@ type resolver struct {
 }
 
 // strict returns a resolver that never gives stale answers.
-func (s *Spoke) strict() resolver { return resolver{s: s} }
+func (s *coherentState) strict() resolver { return resolver{s: s} }
 
 // resolver returns the resolver for a call that changes nothing.
-func (v *view) resolver() resolver { return resolver{s: v.s, stale: v.p, snapshot: v.p.snapshot} }
+func (v *view) resolver() resolver {
+	return resolver{s: &v.s.coherentState, stale: v.p, snapshot: v.p.snapshot}
+}
 
 // strict returns r without permission to give stale answers.
 func (r resolver) strict() resolver {
@@ -142,7 +144,7 @@ func (r resolver) acquireSome(ctx context.Context, wants []rights.Want) ([]names
 }
 
 // acceptGrantLocked records a grant, and reports whether the state that came with it may be cached.
-func (s *Spoke) acceptGrantLocked(ss *session, g rights.Grant) bool {
+func (s *coherentState) acceptGrantLocked(ss *session, g rights.Grant) bool {
 	if g.Right == 0 || ss != s.sess {
 		return false
 	}

@@ -11,10 +11,10 @@ import (
 
 // suspendFlushesAfterRestore stops dirty files from being flushed after the hub was restored. The files may be gone
 // there, and their versions may stand for other content.
-func (s *Spoke) suspendFlushesAfterRestore() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, n := range s.dirty {
+func (rv *recoverer) suspendFlushesAfterRestore() {
+	rv.mu.Lock()
+	defer rv.mu.Unlock()
+	for _, n := range rv.dirty {
 		n.file.mu.Lock()
 		n.file.needsReconcile, n.file.uploadAll = true, true
 		n.file.mu.Unlock()
@@ -23,39 +23,39 @@ func (s *Spoke) suspendFlushesAfterRestore() {
 
 // reconcileAfterRestore publishes a dirty file if the hub still has the content that it was written over, and parks it
 // otherwise. It retries until ctx ends, because nobody else has this data.
-func (s *Spoke) reconcileAfterRestore(ctx context.Context, f *file) {
+func (rv *recoverer) reconcileAfterRestore(ctx context.Context, f *file) {
 	var pause time.Duration
 	for {
-		err := s.reconcileFile(ctx, f)
+		err := rv.reconcileFile(ctx, f)
 		if err == nil || !backoff(ctx, &pause) {
 			return
 		}
-		s.deps.Slog.Error("cannot save dirty data from before the hub restore; will retry", "ino", f.ino, "err", err)
+		rv.deps.Slog.Error("cannot save dirty data from before the hub restore; will retry", "ino", f.ino, "err", err)
 	}
 }
 
-func (s *Spoke) reconcileFile(ctx context.Context, f *file) error {
-	_, err := s.strict().acquire(ctx, rights.Want{Ino: f.ino, Right: rights.W, Wait: true})
+func (rv *recoverer) reconcileFile(ctx context.Context, f *file) error {
+	_, err := rv.strict().acquire(ctx, rights.Want{Ino: f.ino, Right: rights.W, Wait: true})
 	if err != nil && fabric.CodeOf(err) != fabric.Stale {
 		return err
 	}
 	var there namespace.Inode // as the hub has it
-	s.mu.Lock()
-	if n := s.meta.inodes[f.ino]; n != nil && n.stateValid && err == nil {
+	rv.mu.Lock()
+	if n := rv.meta.inodes[f.ino]; n != nil && n.stateValid && err == nil {
 		there = n.state
 	}
-	s.mu.Unlock()
+	rv.mu.Unlock()
 	f.mu.Lock()
-	same := there.Ino != 0 && !createdAfter(&there.Attr, f.ctime) && there.Iver == f.iver && s.sameContent(&there.Content, &f.base)
+	same := there.Ino != 0 && !createdAfter(&there.Attr, f.ctime) && there.Iver == f.iver && rv.sameContent(&there.Content, &f.base)
 	if same {
 		f.needsReconcile, f.urgent = false, true
 	}
 	f.mu.Unlock()
 	if same {
-		s.flusher.wake()
+		rv.flusher.wake()
 		return nil
 	}
-	return s.parkEvenWithoutBase(ctx, f)
+	return rv.parker.parkEvenWithoutBase(ctx, f)
 }
 
 // createdAfter reports whether an inode was created after the last write to its number. It is then another file: a

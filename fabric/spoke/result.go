@@ -27,7 +27,7 @@ func entryNames(o namespace.Op) (names []entryName) {
 
 // applyResultLocked applies the results of a command to the cache. before holds the directories that were cached when
 // it was sent.
-func (s *Spoke) applyResultLocked(ss *session, before map[fabric.Ino]*directory, ops []namespace.Op, res namespace.Result) {
+func (s *coherentState) applyResultLocked(ss *session, before map[fabric.Ino]*directory, ops []namespace.Op, res namespace.Result) {
 	if ss != s.sess {
 		return
 	}
@@ -95,13 +95,13 @@ func (s *Spoke) applyResultLocked(ss *session, before map[fabric.Ino]*directory,
 
 // finishOp updates the journal and the observers once an op's result is in the cache. It returns the result's code as
 // the error.
-func (s *Spoke) finishOp(ctx context.Context, op namespace.Op, r *namespace.OpResult, skip fabric.Watcher) error {
-	s.journalVersion(&r.Attr)
-	s.journalVersion(&r.Lost)
+func (cs *commandSender) finishOp(ctx context.Context, op namespace.Op, r *namespace.OpResult, skip fabric.Watcher) error {
+	cs.journalVersion(&r.Attr)
+	cs.journalVersion(&r.Lost)
 	if r.Code == fabric.OK {
-		s.observers.invalidateOp(ctx, op, r, skip)
+		cs.observers.invalidateOp(ctx, op, r, skip)
 	}
-	s.releaseOrphan(r.Lost.Ino)
+	cs.releaseOrphan(r.Lost.Ino)
 	if r.Code != fabric.OK {
 		return r.Code
 	}
@@ -110,20 +110,20 @@ func (s *Spoke) finishOp(ctx context.Context, op namespace.Op, r *namespace.OpRe
 
 // journalVersion records that one of our own changes gave a dirty file a new version, so that a replay does not take it
 // for another site's change.
-func (s *Spoke) journalVersion(a *fabric.Attr) {
+func (cs *commandSender) journalVersion(a *fabric.Attr) {
 	if a.Ino == 0 {
 		return
 	}
-	s.mu.Lock()
-	_, dirty := s.dirty[a.Ino]
-	s.mu.Unlock()
+	cs.mu.Lock()
+	_, dirty := cs.dirty[a.Ino]
+	cs.mu.Unlock()
 	if dirty { // if this record is lost, a replay compares the content or parks it
-		s.journal.Append(journal.Record{Type: journal.Published, Ino: a.Ino, Base: a.Iver}, nil)
+		cs.journal.Append(journal.Record{Type: journal.Published, Ino: a.Ino, Base: a.Iver}, nil)
 	}
 }
 
 // resultAttr returns the attributes to reply with: the current ones, or the original ones for a retransmission.
-func (s *Spoke) resultAttr(r *namespace.OpResult) fabric.Attr {
+func (s *coherentState) resultAttr(r *namespace.OpResult) fabric.Attr {
 	if r.Again {
 		return r.Attr
 	}
@@ -131,7 +131,7 @@ func (s *Spoke) resultAttr(r *namespace.OpResult) fabric.Attr {
 }
 
 // visibleAttr returns a with unpublished changes and freshness, if the inode is cached.
-func (s *Spoke) visibleAttr(a *fabric.Attr) fabric.Attr {
+func (s *coherentState) visibleAttr(a *fabric.Attr) fabric.Attr {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if n := s.meta.inodes[a.Ino]; n != nil && n.stateValid && s.meta.valid(a.Ino, rights.R) {

@@ -16,20 +16,20 @@ type requestKey struct {
 
 // mayBeRetransmissionLocked records an op and reports whether its request may have been seen before. Such an op must
 // not be deferred, because only the hub has the first reply.
-func (s *Spoke) mayBeRetransmissionLocked(op namespace.Op) bool {
+func (df *deferrer) mayBeRetransmissionLocked(op namespace.Op) bool {
 	key, marked := namespace.RequestOf(op)
 	if !marked {
 		return false
 	}
 	_, setAttr := op.(*namespace.SetAttr)
 	r := requestKey{key, setAttr}
-	if s.requests.get(r) {
+	if df.requests.get(r) {
 		return true
 	}
-	s.requests.put(r, true)
+	df.requests.put(r, true)
 	// We do not know the requests of an earlier process, but none of them can name an inode that this one created.
-	return s.deps.Boot().Sub(s.began) < namespace.RequestLife && !slices.ContainsFunc(namespace.Subjects(op), func(ino fabric.Ino) bool {
-		n := s.meta.inodes[ino]
+	return df.deps.Boot().Sub(df.began) < namespace.RequestLife && !slices.ContainsFunc(namespace.Subjects(op), func(ino fabric.Ino) bool {
+		n := df.meta.inodes[ino]
 		return n != nil && (n.createdHere || n.private)
 	})
 }
@@ -38,6 +38,6 @@ func (s *Spoke) mayBeRetransmissionLocked(op namespace.Op) bool {
 // only the hub knows whether there was one.
 func (v *view) setAttrRetransmitted(ctx context.Context, ino fabric.Ino, set fabric.SetAttr) (ch fabric.Change, err error) {
 	set.Set &^= fabric.SetSize // the hub never sets a size
-	r, err := v.s.runAtHub(ctx, &namespace.SetAttr{Ino: ino, Set: set, Who: v.who}, v.who.From)
+	r, err := v.s.commands.runAtHub(ctx, &namespace.SetAttr{Ino: ino, Set: set, Who: v.who}, v.who.From)
 	return fabric.Change{Before: r.Before, After: r.Attr}, err
 }

@@ -34,19 +34,29 @@ type session struct {
 
 func (ss *session) end() { ss.cancel() }
 
+// sessionManager opens sessions and renews their leases. Only it replaces the current session, and it ends the old one's
+// locks and forgets its metadata first.
+type sessionManager struct {
+	*coherentState
+	quota    *byteQuotas
+	locks    *lockManager
+	recalls  *recaller
+	recovery *recoverer
+}
+
 // connect opens a session, or reopens that of an old ticket. sent is the time of the successful request.
-func (s *Spoke) connect(ctx context.Context, old namespace.Ticket) (link Link, sent fabric.Instant, err error) {
+func (sm *sessionManager) connect(ctx context.Context, old namespace.Ticket) (link Link, sent fabric.Instant, err error) {
 	var pause time.Duration
 	for {
-		sent = s.deps.Boot()
-		link, err := s.deps.Connector.Connect(ctx, old)
+		sent = sm.deps.Boot()
+		link, err := sm.deps.Connector.Connect(ctx, old)
 		if err == nil {
-			return link, sent, s.deps.Tickets.Save(link.Ticket)
+			return link, sent, sm.deps.Tickets.Save(link.Ticket)
 		}
 		if fabric.CodeOf(err) != fabric.Unavailable {
 			return Link{}, 0, fmt.Errorf("spoke: connect: %w", err)
 		}
-		s.deps.Slog.Debug("hub unreachable; will retry", "err", err)
+		sm.deps.Slog.Debug("hub unreachable; will retry", "err", err)
 		if !backoff(ctx, &pause) {
 			return Link{}, 0, fmt.Errorf("spoke: connect: %w", err)
 		}
@@ -54,22 +64,22 @@ func (s *Spoke) connect(ctx context.Context, old namespace.Ticket) (link Link, s
 }
 
 // startSession makes link the current session, with a lease that counts from sent. It does not listen for recalls yet.
-func (s *Spoke) startSession(link Link, sent fabric.Instant) *session {
+func (sm *sessionManager) startSession(link Link, sent fabric.Instant) *session {
 	ss := &session{
 		link: link, rights: rights.NewCache(link.Lease.Epoch, rights.CacheConfig{}),
 		ivers: newRecentIvers(), slots: newSlots(), leaseChanged: make(chan struct{}),
 	}
-	ss.ctx, ss.cancel = context.WithCancel(s.ctx)
-	s.cache.SetBlobs(link.Blobs)
-	s.quota.reset()
-	s.mu.Lock()
-	s.sess, s.meta.sess = ss, ss
-	s.deferred.unprotected = s.deferred.tail
-	s.broadcastLocked()
-	s.stepLocked(ss, rights.Leased{Sent: sent, Lease: link.Lease})
-	s.mu.Unlock()
-	s.workers.Go(func() { s.runRenewals(ss) })
-	s.workers.Go(func() { s.runLeaseClock(ss) })
+	ss.ctx, ss.cancel = context.WithCancel(sm.ctx)
+	sm.cache.SetBlobs(link.Blobs)
+	sm.quota.reset()
+	sm.mu.Lock()
+	sm.sess, sm.meta.sess = ss, ss
+	sm.deferred.unprotected = sm.deferred.tail
+	sm.broadcastLocked()
+	sm.stepLocked(ss, rights.Leased{Sent: sent, Lease: link.Lease})
+	sm.mu.Unlock()
+	sm.workers.Go(func() { sm.runRenewals(ss) })
+	sm.workers.Go(func() { sm.runLeaseClock(ss) })
 	return ss
 }
 
@@ -78,15 +88,15 @@ func (s *Spoke) startSession(link Link, sent fabric.Instant) *session {
 const leaseCheckEvery = 250 * time.Millisecond
 
 // runLeaseClock tells the rights cache that time passes, even while a renewal is blocked.
-func (s *Spoke) runLeaseClock(ss *session) {
+func (sm *sessionManager) runLeaseClock(ss *session) {
 	t := time.NewTicker(leaseCheckEvery)
 	defer t.Stop()
 	for {
 		select {
 		case <-t.C:
-			s.mu.Lock()
-			s.startGivesLocked(ss, s.stepLocked(ss, rights.Passed{}))
-			s.mu.Unlock()
+			sm.mu.Lock()
+			sm.recalls.startGivesLocked(ss, sm.stepLocked(ss, rights.Passed{}))
+			sm.mu.Unlock()
 		case <-ss.ctx.Done():
 			return
 		}
@@ -94,22 +104,22 @@ func (s *Spoke) runLeaseClock(ss *session) {
 }
 
 // listen begins to answer recalls.
-func (s *Spoke) listen(ss *session) { s.workers.Go(func() { s.runEvents(ss) }) }
+func (rc *recaller) listen(ss *session) { rc.workers.Go(func() { rc.runEvents(ss) }) }
 
 // runRenewals renews the lease, and starts a new session when this one is lost.
-func (s *Spoke) runRenewals(ss *session) {
+func (sm *sessionManager) runRenewals(ss *session) {
 	pause := time.Duration(0)
 	for ss.ctx.Err() == nil {
-		err := s.renew(ss)
+		err := sm.renew(ss)
 		switch {
 		case sessionLost(err):
-			s.deps.Slog.Warn("session lost", "epoch", ss.link.Ticket.Epoch)
-			s.counters.sessionsLost.Add(1)
-			s.mu.Lock()
+			sm.deps.Slog.Warn("session lost", "epoch", ss.link.Ticket.Epoch)
+			sm.counters.sessionsLost.Add(1)
+			sm.mu.Lock()
 			ss.lost = true
-			s.mu.Unlock()
+			sm.mu.Unlock()
 			ss.end()
-			s.workers.Go(s.reestablishSession)
+			sm.workers.Go(sm.reestablishSession)
 			return
 		case err != nil:
 			if !backoff(ss.ctx, &pause) {
@@ -118,13 +128,13 @@ func (s *Spoke) runRenewals(ss *session) {
 			continue
 		}
 		pause = 0
-		s.mu.Lock()
-		wait := ss.rights.NextRenewal().Sub(s.deps.Boot())
+		sm.mu.Lock()
+		wait := ss.rights.NextRenewal().Sub(sm.deps.Boot())
 		if ss.confirmedTerm != ss.clearedTerm {
 			wait = 0 // confirm the new term at once, because other nodes wait for it
 		}
 		change := ss.leaseChanged
-		s.mu.Unlock()
+		sm.mu.Unlock()
 		t := time.NewTimer(max(wait, 0))
 		select {
 		case <-change: // timers stop while the machine is suspended, but the lease does not
@@ -136,49 +146,55 @@ func (s *Spoke) runRenewals(ss *session) {
 }
 
 // renew sends one renewal, which also confirms clearedTerm.
-func (s *Spoke) renew(ss *session) error {
-	s.mu.Lock()
+func (sm *sessionManager) renew(ss *session) error {
+	sm.mu.Lock()
 	if ss.clearedTerm == 0 {
 		ss.clearedTerm = ss.rights.Term() // the first term of a session has no predecessors
 	}
 	term := ss.clearedTerm
 	var open []fabric.Ino
 	if ss.confirmedTerm != term {
-		for ino, n := range s.meta.inodes {
+		for ino, n := range sm.meta.inodes {
 			if n.opens > 0 {
 				open = append(open, ino)
 			}
 		}
 	}
-	s.mu.Unlock()
+	sm.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ss.ctx, 5*time.Second)
 	defer cancel()
-	sent := s.deps.Boot()
+	sent := sm.deps.Boot()
 	lease, err := ss.link.Hub.Renew(ctx, term, open)
 	if err != nil {
 		return err
 	}
-	answered := s.deps.Boot()
-	s.counters.roundTrip.Store(int64(answered.Sub(sent)))
-	s.mu.Lock()
-	s.clock.skew = rights.HubTime(lease, sent, answered, answered) - fabric.Time(s.deps.Wall().UnixNano())
-	s.mu.Unlock()
-	s.step(ss, rights.Leased{Sent: sent, Lease: lease})
-	s.mu.Lock()
+	answered := sm.deps.Boot()
+	sm.counters.roundTrip.Store(int64(answered.Sub(sent)))
+	sm.mu.Lock()
+	sm.clock.skew = rights.HubTime(lease, sent, answered, answered) - fabric.Time(sm.deps.Wall().UnixNano())
+	sm.mu.Unlock()
+	sm.step(ss, rights.Leased{Sent: sent, Lease: lease})
+	sm.mu.Lock()
 	ss.confirmedTerm = term
-	s.mu.Unlock()
+	sm.mu.Unlock()
 	return nil
 }
 
+// confirmTerm tells the hub that nothing of earlier terms is in use, and then asks for the old rights again.
+func (sm *sessionManager) confirmTerm(ss *session, term fabric.Term) {
+	sm.renew(ss) // other nodes wait for it; if it fails, the next renewal confirms the term
+	sm.recheck(ss, term)
+}
+
 // step passes an event to the session's rights cache and carries out the effects, except for Give.
-func (s *Spoke) step(ss *session, e rights.CacheEvent) []rights.CacheEffect {
+func (s *coherentState) step(ss *session, e rights.CacheEvent) []rights.CacheEffect {
 	s.mu.Lock()
 	out := s.stepLocked(ss, e)
 	s.mu.Unlock()
 	return out
 }
 
-func (s *Spoke) stepLocked(ss *session, e rights.CacheEvent) []rights.CacheEffect {
+func (s *coherentState) stepLocked(ss *session, e rights.CacheEvent) []rights.CacheEffect {
 	out := ss.rights.Step(s.deps.Boot(), e, nil)
 	switch e.(type) {
 	case rights.Leased, rights.Recalled, rights.Answered:
@@ -197,8 +213,7 @@ func (s *Spoke) stepLocked(ss *session, e rights.CacheEvent) []rights.CacheEffec
 				s.stepLocked(ss, rights.Cleared(f))
 				ss.clearedTerm = max(ss.clearedTerm, f.Term)
 				s.mu.Unlock()
-				s.renew(ss) // other nodes wait for it; if it fails, the next renewal confirms the term
-				s.recheck(ss, f.Term)
+				s.afterNewTerm(ss, f.Term)
 			})
 		case rights.Suspend:
 			if d := s.meta.dirs[f.Invalidation.Ino]; d != nil {
@@ -229,40 +244,40 @@ const refusedPause = 5 * time.Second
 
 // reestablishSession opens a new session after the old one was lost. Chunks stay cached and metadata is dropped. Dirty
 // data is published if nobody has changed the file, and parked otherwise.
-func (s *Spoke) reestablishSession() {
-	s.loseLocks()
-	s.mu.Lock()
-	s.meta.forgetAll()
-	s.verifier++
-	s.staleSessions++
-	s.mu.Unlock()
-	s.workers.Go(func() {
-		s.observers.invalidateAll(s.ctx)
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.staleSessions--
-		s.broadcastLocked()
+func (sm *sessionManager) reestablishSession() {
+	sm.locks.lose()
+	sm.mu.Lock()
+	sm.meta.forgetAll()
+	sm.verifier++
+	sm.staleSessions++
+	sm.mu.Unlock()
+	sm.workers.Go(func() {
+		sm.observers.invalidateAll(sm.ctx)
+		sm.mu.Lock()
+		defer sm.mu.Unlock()
+		sm.staleSessions--
+		sm.broadcastLocked()
 	})
-	link, sent, err := s.connect(s.ctx, namespace.Ticket{}) // the old ticket is fenced
+	link, sent, err := sm.connect(sm.ctx, namespace.Ticket{}) // the old ticket is fenced
 	for err != nil {
-		if s.ctx.Err() == nil {
-			s.deps.Slog.Error("cannot open a session; trying again", "err", err)
+		if sm.ctx.Err() == nil {
+			sm.deps.Slog.Error("cannot open a session; trying again", "err", err)
 		}
-		if sleep(s.ctx, refusedPause) != nil {
+		if sleep(sm.ctx, refusedPause) != nil {
 			return
 		}
-		link, sent, err = s.connect(s.ctx, link.Ticket) // reopens a session that was opened but never used, if any
+		link, sent, err = sm.connect(sm.ctx, link.Ticket) // reopens a session that was opened but never used, if any
 	}
-	if was := s.history.Swap(link.Info.History); was != link.Info.History {
-		s.deps.Slog.Warn("hub was restored; parking writes to content that it no longer has", "was", was, "is", link.Info.History)
-		s.suspendFlushesAfterRestore()
+	if was := sm.history.Swap(link.Info.History); was != link.Info.History {
+		sm.deps.Slog.Warn("hub was restored; parking writes to content that it no longer has", "was", was, "is", link.Info.History)
+		sm.recovery.suspendFlushesAfterRestore()
 	}
-	s.listen(s.startSession(link, sent))
-	s.recoverDirtyFiles(s.ctx)
+	sm.recalls.listen(sm.startSession(link, sent))
+	sm.recovery.recoverDirtyFiles(sm.ctx)
 }
 
 // session returns the current session. If that is lost, it waits for the next one.
-func (s *Spoke) session(ctx context.Context) (*session, error) {
+func (s *coherentState) session(ctx context.Context) (*session, error) {
 	if s.abandoned.Load() {
 		return nil, fabric.Stale
 	}
@@ -288,5 +303,5 @@ func (r resolver) readySession(ctx context.Context) (*session, error) {
 	if err := s.awaitLocked(ctx, func() bool { return s.staleSessions == 0 || r.forRead }); err != nil {
 		return nil, err
 	}
-	return ss, s.drainToLocked(ctx, s.deferred.tail)
+	return ss, s.awaitDeferredLocked(ctx, s.deferred.tail)
 }

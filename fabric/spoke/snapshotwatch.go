@@ -95,7 +95,7 @@ func (w *snapshotWatch) check(ctx context.Context, was snapshotAccess) snapshotA
 	}
 	ctx, cancel := context.WithTimeout(ctx, accessCheckTime)
 	defer cancel()
-	if _, err := p.snapshot.header(ctx, resolver{s: p.s, stale: p}, p.snapshot.root); fabric.CodeOf(err) == fabric.Stale {
+	if _, err := p.snapshot.header(ctx, resolver{s: &p.s.coherentState, stale: p}, p.snapshot.root); fabric.CodeOf(err) == fabric.Stale {
 		return accessRemoved
 	}
 	return accessAllowed

@@ -4,101 +4,81 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"sync/atomic"
 
 	"github.com/spokefs/spokefs/cache"
-	"github.com/spokefs/spokefs/cache/journal"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/internal/catalogue"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/locktable"
-	"github.com/spokefs/spokefs/prefetch/engine"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
 )
 
-// Spoke serves one namespace at one node, from New until Close.
+// Spoke serves one namespace at one node, from New until Close. Its own methods move content: they read, write, clone and
+// flush. The parts below do the rest. Each refers only to earlier ones, and to the functions that newSpoke gives it.
 type Spoke struct {
-	cfg      Config
-	deps     Deps
-	info     namespace.Info
-	hasher   *chunk.Hasher
-	cache    *cache.Store
-	journal  *journal.Journal
-	content  *content.Store
-	prefetch *engine.Engine
+	coherentState
+	prefetcher
 
-	ctx     context.Context // ends with Close
-	cancel  context.CancelFunc
-	workers sync.WaitGroup
-
-	// These are safe for concurrent use.
-	observers observers
 	snapshots snapshotTrees
-	quota     byteQuotas
 	flusher   flusher
-	history   atomic.Uint64 // of the namespace; it changes when the hub is restored
-	access    atomic.Pointer[accessGrant]
-	streams   atomic.Uint32 // the last number given to an open file
 	bytesRead atomic.Int64
-	abandoned atomic.Bool // see Abandon
-	counters  counters
 
-	checkedLocks atomic.Pointer[locktable.Table] // the last one for which parkLostWrites has succeeded
-
-	// mu guards the fields below. One mutex covers them all because checking a right and using the cached value must
-	// be one critical section. It is never held across I/O, except for short journal records. The lock order is
-	// described at file.
-	mu      sync.Mutex
-	changed chan struct{} // closed by broadcastLocked; nil while nobody waits
-
-	sess          *session
-	staleSessions int                   // lost sessions from which observers may still cache something
-	locks         *locktable.Table      // of the session
-	lostHolders   locktable.LostHolders // has its own mutex
-	writerFences  map[writer]*atomic.Bool
-	clock         hubClock
-	meta          metaCache
-	inflight      inflight
-
-	dirty    map[fabric.Ino]*inode // files with unpublished writes
-	markers  dirtyMarkers
-	parked   int
-	verifier uint64 // changes whenever unsynced writes may have been lost
-
-	deferred   opQueue
-	delegated  map[fabric.Ino]fabric.Instant // directories under W, and when W was last needed
-	inodeQuota inodeQuotas
-	requests   recent[requestKey, bool] // NFS requests seen recently
-	began      fabric.Instant           // when serving began; the hub had all ops of earlier processes by then
+	markers  *dirtyMarkers
+	commands *commandSender
+	quota    *byteQuotas
+	deferrer *deferrer
+	parker   *parker
+	locks    *lockManager
+	recalls  *recaller
+	recovery *recoverer
+	sessions *sessionManager
 }
 
+// newSpoke connects the parts of a spoke, without any I/O.
 func newSpoke(cfg Config, deps Deps) *Spoke {
 	s := &Spoke{
-		cfg: cfg, deps: deps, journal: deps.Journal,
-		observers: observers{log: deps.Slog},
+		coherentState: coherentState{
+			env:       env{cfg: cfg, deps: deps, journal: deps.Journal},
+			observers: observers{log: deps.Slog},
+			clock:     hubClock{wall: deps.Wall},
+			inflight:  newInflight(),
+			dirty:     map[fabric.Ino]*inode{},
+			deferred:  opQueue{lastOf: map[fabric.Ino]uint64{}, kick: make(chan struct{}, 1)},
+			verifier:  uint64(deps.Wall().UnixNano()),
+		},
 		snapshots: snapshotTrees{pages: catalogue.NewCache(cataloguePages)},
 		flusher: flusher{
 			kick:     make(chan struct{}, 1),
 			chunking: make(chan struct{}, cfg.Flushes),
 			inlining: make(chan struct{}, 4*publishSlots),
 		},
-		locks:      locktable.New(),
-		clock:      hubClock{wall: deps.Wall},
-		inflight:   newInflight(),
-		dirty:      map[fabric.Ino]*inode{},
-		markers:    dirtyMarkers{},
-		verifier:   uint64(deps.Wall().UnixNano()),
-		deferred:   opQueue{lastOf: map[fabric.Ino]uint64{}, kick: make(chan struct{}, 1)},
-		delegated:  map[fabric.Ino]fabric.Instant{},
-		inodeQuota: inodeQuotas{},
-		requests:   recent[requestKey, bool]{limit: 64 << 10},
 	}
-	s.writerFences = map[writer]*atomic.Bool{}
-	s.meta = newMetaCache(&cfg, deps.Boot, s.evictInodesLocked)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
+
+	state := &s.coherentState
+	s.prefetcher.coherentState = state
+	s.markers = &dirtyMarkers{coherentState: state, byIno: map[fabric.Ino]*dirtyMarker{}}
+	s.commands = &commandSender{coherentState: state, markers: s.markers}
+	s.quota = &byteQuotas{env: &s.env, commands: s.commands}
+	s.deferrer = &deferrer{
+		coherentState: state, flusher: &s.flusher, markers: s.markers, commands: s.commands,
+		delegated: map[fabric.Ino]fabric.Instant{}, inodeQuota: inodeQuotas{}, requests: recent[requestKey, bool]{limit: 64 << 10},
+	}
+	s.parker = &parker{coherentState: state, commands: s.commands, upload: s.upload, putNow: s.putNow}
+	s.locks = &lockManager{coherentState: state, flusher: &s.flusher, flushFile: s.flushFile, current: locktable.New()}
+	s.locks.lostHolders = &s.commands.lostHolders
+	s.recalls = &recaller{coherentState: state, markers: s.markers, locks: s.locks, flushFile: s.flushFile}
+	s.recovery = &recoverer{
+		coherentState: state, flusher: &s.flusher, markers: s.markers, commands: s.commands,
+		deferrer: s.deferrer, parker: s.parker, recalls: s.recalls, writes: s,
+	}
+	s.sessions = &sessionManager{coherentState: state, quota: s.quota, locks: s.locks, recalls: s.recalls, recovery: s.recovery}
+
+	s.meta = newMetaCache(&cfg, deps.Boot, s.recalls.evictInodesLocked)
+	s.afterNewTerm = s.sessions.confirmTerm
 	return s
 }
 
@@ -111,7 +91,7 @@ func New(ctx context.Context, cfg Config, deps Deps) (*Spoke, error) {
 	if err != nil {
 		return nil, fmt.Errorf("spoke: load session ticket: %w", err)
 	}
-	link, sent, err := s.connect(ctx, old)
+	link, sent, err := s.sessions.connect(ctx, old)
 	if err != nil {
 		return nil, err
 	}
@@ -129,18 +109,18 @@ func New(ctx context.Context, cfg Config, deps Deps) (*Spoke, error) {
 	s.flusher.batcher = content.NewBatcher(s.ctx, content.BatchConfig{Bytes: s.cfg.Bundle, Batches: s.cfg.Bundles, Quiet: s.cfg.Quiet,
 		Busy: func() bool { return len(s.flusher.chunking) > 0 }, Store: s.putBlobs, Go: s.workers.Go})
 	s.startPrefetch()
-	ss := s.startSession(link, sent)
-	s.lockTable().SetContinued(old.Epoch != 0 && link.Ticket.Session == old.Session)
+	ss := s.sessions.startSession(link, sent)
+	s.locks.table().SetContinued(old.Epoch != 0 && link.Ticket.Session == old.Session)
 	s.workers.Go(s.runFlusher)
-	s.workers.Go(s.runReintegration)
-	if err := s.replay(ctx, ss, old.Epoch != 0 && link.Ticket.Session == old.Session); err != nil {
+	s.workers.Go(s.deferrer.runReintegration)
+	if err := s.recovery.replay(ctx, ss, old.Epoch != 0 && link.Ticket.Session == old.Session); err != nil {
 		s.Close(ctx)
 		if code := fabric.CodeOf(err); code == fabric.Unknown || code == fabric.Fenced || errors.Is(err, storage.ErrUnavailable) {
 			err = &fabric.Error{Op: "start", Code: fabric.Unavailable, Err: err}
 		}
 		return nil, err
 	}
-	s.began = deps.Boot()
+	s.deferrer.began = deps.Boot()
 	return s, nil
 }
 
@@ -150,14 +130,14 @@ func (s *Spoke) Close(ctx context.Context) error {
 	defer stop()
 	err := s.FlushAll(ctx)
 	if err == nil {
-		err = s.clearAllMarkers(ctx)
+		err = s.markers.clearAll(ctx)
 	}
-	s.reportKeptLocks(ctx)
+	s.locks.reportKept(ctx)
 	s.cancel()
 	s.mu.Lock()
 	sess := s.sess
 	s.mu.Unlock()
-	if sess != nil && err == nil && !s.lockTable().OutlivesProcess() {
+	if sess != nil && err == nil && !s.locks.table().OutlivesProcess() {
 		ctx, cancel := context.WithTimeout(ctx, sess.link.Lease.Length) // by then the session expires anyway
 		defer cancel()
 		if e := sess.link.Hub.Close(ctx); e == nil {

@@ -25,13 +25,14 @@ func (s *Spoke) Status() Status {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	live, _ := s.journal.Live()
-	st := Status{State: "lapsed", Dirty: len(s.dirty), Journal: live, Parked: s.parked + s.deferred.conflicts, Steps: len(s.deferred.ops)}
+	st := Status{State: "lapsed", Dirty: len(s.dirty), Journal: live, Steps: len(s.deferred.ops)}
+	st.Parked = s.parker.parked + s.deferred.conflicts
 	for ino := range s.deferred.lastOf {
 		if s.dirty[ino] == nil {
 			st.Dirty++
 		}
 	}
-	for ino := range s.markers {
+	for ino := range s.markers.byIno {
 		if s.dirty[ino] != nil || s.deferred.lastOf[ino] != 0 {
 			st.SingleCopy++
 		}

@@ -60,7 +60,7 @@ func (v *view) commit(ctx context.Context, ino fabric.Ino) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.drainToLocked(ctx, tail)
+	return s.awaitDeferredLocked(ctx, tail)
 }
 
 // durableAtSpoke reports whether the journal is durable enough for the caller.
@@ -120,14 +120,14 @@ func (s *Spoke) commitToJournal(ctx context.Context, ino fabric.Ino, hold time.D
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	ss := s.sess
-	if err := s.drainToLocked(ctx, s.deferred.unprotected); err != nil {
+	if err := s.awaitDeferredLocked(ctx, s.deferred.unprotected); err != nil {
 		return false, err
 	}
 	if s.dirty[ino] != nil {
-		if err := s.setMarkerLocked(ctx, ino, hold); err != nil || !s.hasMarkerLocked(ino) || !s.markableLocked(ino) {
+		if err := s.markers.setLocked(ctx, ino, hold); err != nil || !s.markers.hasLocked(ino) || !s.markers.markableLocked(ino) {
 			return false, err
 		}
-		s.noteUseLocked(ino, s.deps.Boot())
+		s.deferrer.noteUseLocked(ino, s.deps.Boot())
 	}
 	return ss.ctx.Err() == nil && s.deps.Boot() < ss.rights.Until(), nil // without a lease the markers may be gone
 }
@@ -140,13 +140,13 @@ type Mirror interface {
 }
 
 // syncJournal syncs the journal, and its copy meanwhile. enough is as in Mirror.
-func (s *Spoke) syncJournal(ctx context.Context) (enough bool, err error) {
-	if s.deps.Mirror == nil {
-		return true, s.journal.Sync()
+func (e *env) syncJournal(ctx context.Context) (enough bool, err error) {
+	if e.deps.Mirror == nil {
+		return true, e.journal.Sync()
 	}
 	local := make(chan error, 1)
-	go func() { local <- s.journal.Sync() }()
-	enough, err = s.deps.Mirror.Sync(ctx)
+	go func() { local <- e.journal.Sync() }()
+	enough, err = e.deps.Mirror.Sync(ctx)
 	return enough, cmp.Or(<-local, err)
 }
 

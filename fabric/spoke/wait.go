@@ -13,7 +13,7 @@ import (
 )
 
 // awaitLocked waits until done reports true, and checks it after each broadcastLocked. It releases s.mu while it waits.
-func (s *Spoke) awaitLocked(ctx context.Context, done func() bool) error {
+func (s *coherentState) awaitLocked(ctx context.Context, done func() bool) error {
 	for !done() {
 		if ctx.Err() != nil {
 			return contextError(ctx)
@@ -40,7 +40,7 @@ func (s *Spoke) awaitLocked(ctx context.Context, done func() bool) error {
 }
 
 // broadcastLocked wakes all callers of awaitLocked. Call it after changing anything that they may wait for.
-func (s *Spoke) broadcastLocked() {
+func (s *coherentState) broadcastLocked() {
 	if s.changed != nil {
 		close(s.changed)
 		s.changed = nil

@@ -107,7 +107,7 @@ func (s *Spoke) write(ctx context.Context, ino fabric.Ino, c contentChange) (off
 	for {
 		n, f := s.writableFile(ino)
 		if f == nil {
-			locks := s.lockTable()
+			locks := s.locks.table()
 			if err := s.requestWrite(ctx, ino); err != nil {
 				return 0, ch, err
 			}
@@ -116,7 +116,7 @@ func (s *Spoke) write(ctx context.Context, ino fabric.Ino, c contentChange) (off
 			}
 			continue
 		}
-		if err := s.checkNotLostHolder(ctx); err != nil { // checked after W, which may already be the next session's
+		if err := s.commands.checkNotLostHolder(ctx); err != nil { // checked after W, which may already be the next session's
 			return 0, ch, err
 		}
 		reserved, err := s.reserveQuota(ctx, n, f, &c)
@@ -133,7 +133,7 @@ func (s *Spoke) write(ctx context.Context, ino fabric.Ino, c contentChange) (off
 			}
 			return off, ch, nil
 		}
-		s.refundQuota(f, reserved)
+		s.quota.refund(f, reserved)
 		switch {
 		case err == nil: // W was recalled in between, or the file is being parked
 		case errors.Is(err, journal.ErrFull):
@@ -204,7 +204,7 @@ func (s *Spoke) journalWrite(n *inode, f *file, c *contentChange) (off int64, ch
 	s.mu.Lock()
 	ok = s.meta.valid(n.ino, rights.W) && n.file == f && n.stateValid && !f.parking
 	was, base := n.state.Attr, n.state.Iver
-	lockedIn := s.lockTagLocked()
+	lockedIn := s.locks.tagLocked()
 	f.overlayAttr(&was) // under s.mu, because a finishing publish changes both
 	s.mu.Unlock()
 	if !ok {

@@ -52,22 +52,15 @@ func copyValue(p, value []byte) (int, error) {
 // loadXattrs returns an inode's xattrs, without the one that describes the content if there are unpublished writes.
 func (v *view) loadXattrs(ctx context.Context, ino fabric.Ino) ([]namespace.Xattr, error) {
 	// Checked first too, because a publish may end right after the old xattrs have been loaded.
-	wasDirty := v.s.hasUnpublishedWrites(ino)
+	wasDirty := v.s.dirtyFile(ino) != nil
 	st, err := v.resolver().loadInode(ctx, ino, false)
 	if err != nil {
 		return nil, err
 	}
-	if wasDirty || v.s.hasUnpublishedWrites(ino) {
+	if wasDirty || v.s.dirtyFile(ino) != nil {
 		return withoutContentXattr(st.Xattrs), nil
 	}
 	return st.Xattrs, nil
-}
-
-func (s *Spoke) hasUnpublishedWrites(ino fabric.Ino) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	n := s.meta.inodes[ino]
-	return n != nil && n.file != nil && !n.file.clean()
 }
 
 // ListXattr implements fabric.FS.
@@ -100,7 +93,7 @@ func (v *view) SetXattr(ctx context.Context, ino fabric.Ino, name string, value 
 			return err
 		}
 	}
-	_, err := v.s.runAtHub(ctx,
+	_, err := v.s.commands.runAtHub(ctx,
 		&namespace.SetXattr{Ino: ino, Name: strings.Clone(name), Value: slices.Clone(value), Mode: m, Who: v.who}, v.who.From)
 	if err == nil {
 		v.s.forgetXattrs(ino)
@@ -115,7 +108,7 @@ func (v *view) RemoveXattr(ctx context.Context, ino fabric.Ino, name string) err
 	}
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
-	_, err := v.s.runAtHub(ctx, &namespace.RemoveXattr{Ino: ino, Name: strings.Clone(name), Who: v.who}, v.who.From)
+	_, err := v.s.commands.runAtHub(ctx, &namespace.RemoveXattr{Ino: ino, Name: strings.Clone(name), Who: v.who}, v.who.From)
 	if err == nil {
 		v.s.forgetXattrs(ino)
 	}
@@ -124,7 +117,7 @@ func (v *view) RemoveXattr(ctx context.Context, ino fabric.Ino, name string) err
 
 // forgetXattrs makes the next read of an inode's xattrs ask the hub. The replies to two concurrent changes may arrive
 // in either order, so we cannot apply them to the cache.
-func (s *Spoke) forgetXattrs(ino fabric.Ino) {
+func (s *coherentState) forgetXattrs(ino fabric.Ino) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if n := s.meta.inodes[ino]; n != nil && n.stateValid {
