@@ -44,16 +44,6 @@ func (v *view) ContentID(ctx context.Context, ino fabric.Ino, wait time.Duration
 	return fabric.ContentID{Sum: [16]byte(sum[:]), Iver: attr.Iver}, true, nil
 }
 
-// dirtyFile returns the file of an inode that has unpublished writes, or nil.
-func (s *coherentState) dirtyFile(ino fabric.Ino) *file {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if n := s.meta.inodes[ino]; n != nil && n.file != nil && !n.file.clean() {
-		return n.file
-	}
-	return nil
-}
-
 // readFixed reads the version that a file had when it was opened. If its writes have left the journal since, the
 // published content stands in, provided that it is still the same version.
 func (h *handle) readFixed(ctx context.Context, p []byte, off int64) (int, error) {

@@ -99,20 +99,6 @@ func (v *view) run(ctx context.Context, op namespace.Op) (namespace.OpResult, er
 	return r, err
 }
 
-// cacheCreatedLocked caches an inode that was just created, if W came with it.
-func (s *coherentState) cacheCreatedLocked(ss *session, m *namespace.Make, r *namespace.OpResult) {
-	st := namespace.Inode{Attr: r.Attr, Target: m.Spec.Target, Verifier: m.Spec.Verifier, Content: m.Content, Xattrs: m.Xattrs}
-	s.meta.store(ss, &st)
-	if st.Type == fabric.TypeDir { // a new directory is usually filled next
-		n := s.meta.inode(st.Ino)
-		n.createdHere, n.creates.activeUntil = true, s.deps.Boot().Add(s.cfg.Idle)
-	}
-	if m.Name == "" {
-		n := s.meta.inode(r.Attr.Ino)
-		n.orphanPinned, n.tmpfile = true, true
-	}
-}
-
 // createRun tracks the creates in a directory, to decide whether taking W on it is worthwhile.
 type createRun struct {
 	activeUntil    fabric.Instant // a create before this time continues the run
@@ -294,9 +280,4 @@ func (df *deferrer) releaseIdleLocked(ss *session) {
 		slices.SortFunc(back, func(a, b rights.Grant) int { return cmp.Compare(a.Ino, b.Ino) })
 		df.workers.Go(func() { ss.link.Hub.Release(ss.ctx, back) }) // if this is lost, the hub recalls W when it needs it
 	}
-}
-
-// hasPendingLocked reports whether an inode has deferred ops or a dirty marker, in which case the node must keep W.
-func (dm *dirtyMarkers) hasPendingLocked(ino fabric.Ino) bool {
-	return dm.deferred.lastOf[ino] != 0 || dm.byIno[ino] != nil
 }

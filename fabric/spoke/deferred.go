@@ -146,12 +146,6 @@ func (df *deferrer) ownsLocked(ino fabric.Ino) bool {
 	return d != nil && d.complete && d.nextCookieValid
 }
 
-// exclusiveLocked reports whether W is usable and not being recalled. It also checks R, which is invalid while the Push
-// for another node's last change is missing.
-func (s *coherentState) exclusiveLocked(ino fabric.Ino) bool {
-	return s.sess.ctx.Err() == nil && s.meta.valid(ino, rights.R|rights.W) && !s.sess.rights.Recalled(ino)
-}
-
 // deferOpLocked journals a deferrable op, applies it to the cache and queues it, all in one critical section.
 func (v *view) deferOpLocked(op namespace.Op) (r namespace.OpResult, ok bool) {
 	s, ss, now := v.s, v.s.sess, v.s.deps.Boot()

@@ -217,38 +217,15 @@ func (cs *commandSender) keepMarkers(ctx context.Context, op *namespace.KeepMark
 	})
 }
 
-// replayMarkers clears the markers of earlier processes, except for files that have writes in the journal.
-func (rv *recoverer) replayMarkers(ctx context.Context, todo []*recoveredFile) error {
-	var dirty []fabric.Ino
-	for _, u := range todo {
-		dirty = append(dirty, u.ino)
-	}
-	slices.Sort(dirty)
-	for first, more := fabric.Ino(0), !rv.info.ReadOnly; more; {
-		op := &namespace.KeepMarks{First: first, Last: ^fabric.Ino(0), Keep: dirty}
-		if more = len(dirty) > markersPerOp; more {
-			op.Keep, dirty = dirty[:markersPerOp], dirty[markersPerOp:]
-			first, op.Last = dirty[0], dirty[0]-1
-		}
-		some, err := rv.commands.keepMarkers(ctx, op)
-		if err != nil {
-			return err
-		}
-		if some {
-			rv.mu.Lock()
-			for _, ino := range op.Keep {
-				rv.markers.byIno[ino] = &dirtyMarker{replaying: true}
-			}
-			rv.mu.Unlock()
-		}
-	}
-	return nil
-}
-
 // endReplayLocked allows a marker of an earlier process to be cleared once its file is clean.
 func (dm *dirtyMarkers) endReplayLocked(ino fabric.Ino) {
 	if m := dm.byIno[ino]; m != nil {
 		m.replaying = false
 		dm.deferred.wake()
 	}
+}
+
+// hasPendingLocked reports whether an inode has deferred ops or a dirty marker, in which case the node must keep W.
+func (dm *dirtyMarkers) hasPendingLocked(ino fabric.Ino) bool {
+	return dm.deferred.lastOf[ino] != 0 || dm.byIno[ino] != nil
 }

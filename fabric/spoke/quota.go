@@ -192,3 +192,27 @@ func (f *file) chargeQuota(tree fabric.Ino, n int64) {
 	f.tree = tree
 	f.quotaPending += n
 }
+
+// take counts n bytes against a tree's reservation, and asks the hub for more if it is too small.
+func (q *byteQuotas) take(ctx context.Context, a *byteReservation, tree fabric.Ino, n int64) error {
+	if n == 0 || a.take(n, q.deps.Boot()) {
+		return nil
+	}
+	if err := a.request.Acquire(ctx); err != nil {
+		return err
+	}
+	defer a.request.Unlock()
+	if a.take(n, q.deps.Boot()) { // another caller has asked meanwhile
+		return nil
+	}
+	a.mu.Lock()
+	least := a.pending + n
+	a.mu.Unlock()
+	if err := q.request(ctx, a, &namespace.Reserve{Tree: tree, Bytes: least + quotaStep, Least: least}); err != nil {
+		return err
+	}
+	if !a.take(n, q.deps.Boot()) {
+		return fabric.Quota
+	}
+	return nil
+}

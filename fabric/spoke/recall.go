@@ -18,6 +18,9 @@ type recaller struct {
 	flushFile func(context.Context, *file) error
 }
 
+// listen begins to answer recalls.
+func (rc *recaller) listen(ss *session) { rc.workers.Go(func() { rc.runEvents(ss) }) }
+
 // runEvents handles the hub's messages for a session. It reopens the stream when it breaks, and the hub then repeats
 // the unanswered recalls.
 func (rc *recaller) runEvents(ss *session) {

@@ -143,20 +143,6 @@ func (r resolver) acquireSome(ctx context.Context, wants []rights.Want) ([]names
 	})
 }
 
-// acceptGrantLocked records a grant, and reports whether the state that came with it may be cached.
-func (s *coherentState) acceptGrantLocked(ss *session, g rights.Grant) bool {
-	if g.Right == 0 || ss != s.sess {
-		return false
-	}
-	for _, e := range s.stepLocked(ss, rights.Granted{Grant: g}) {
-		if _, ok := e.(rights.Accepted); ok {
-			s.beginMinHoldLocked(g)
-			return true
-		}
-	}
-	return false
-}
-
 // callHub makes a hub call that changes nothing, and retries while the hub is unavailable.
 func callHub[T any](ctx context.Context, r resolver, f func(ctx context.Context, ss *session) (T, error)) (T, error) {
 	var zero T

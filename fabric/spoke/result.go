@@ -139,3 +139,17 @@ func (s *coherentState) visibleAttr(a *fabric.Attr) fabric.Attr {
 	}
 	return *a
 }
+
+// cacheCreatedLocked caches an inode that was just created, if W came with it.
+func (s *coherentState) cacheCreatedLocked(ss *session, m *namespace.Make, r *namespace.OpResult) {
+	st := namespace.Inode{Attr: r.Attr, Target: m.Spec.Target, Verifier: m.Spec.Verifier, Content: m.Content, Xattrs: m.Xattrs}
+	s.meta.store(ss, &st)
+	if st.Type == fabric.TypeDir { // a new directory is usually filled next
+		n := s.meta.inode(st.Ino)
+		n.createdHere, n.creates.activeUntil = true, s.deps.Boot().Add(s.cfg.Idle)
+	}
+	if m.Name == "" {
+		n := s.meta.inode(r.Attr.Ino)
+		n.orphanPinned, n.tmpfile = true, true
+	}
+}

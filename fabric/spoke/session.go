@@ -103,9 +103,6 @@ func (sm *sessionManager) runLeaseClock(ss *session) {
 	}
 }
 
-// listen begins to answer recalls.
-func (rc *recaller) listen(ss *session) { rc.workers.Go(func() { rc.runEvents(ss) }) }
-
 // runRenewals renews the lease, and starts a new session when this one is lost.
 func (sm *sessionManager) runRenewals(ss *session) {
 	pause := time.Duration(0)
@@ -186,58 +183,6 @@ func (sm *sessionManager) confirmTerm(ss *session, term fabric.Term) {
 	sm.recheck(ss, term)
 }
 
-// step passes an event to the session's rights cache and carries out the effects, except for Give.
-func (s *coherentState) step(ss *session, e rights.CacheEvent) []rights.CacheEffect {
-	s.mu.Lock()
-	out := s.stepLocked(ss, e)
-	s.mu.Unlock()
-	return out
-}
-
-func (s *coherentState) stepLocked(ss *session, e rights.CacheEvent) []rights.CacheEffect {
-	out := ss.rights.Step(s.deps.Boot(), e, nil)
-	switch e.(type) {
-	case rights.Leased, rights.Recalled, rights.Answered:
-		s.broadcastLocked()
-	}
-	for _, f := range out {
-		switch f := f.(type) {
-		case rights.NewTerm:
-			s.deps.Slog.Info("hub leader changed; checking cached metadata", "term", f.Term)
-			s.meta.setAside(ss, &s.inflight)
-			s.meta.forgetShared(ss)
-			s.broadcastLocked()
-			s.workers.Go(func() {
-				s.observers.invalidateAll(ss.ctx)
-				s.mu.Lock()
-				s.stepLocked(ss, rights.Cleared(f))
-				ss.clearedTerm = max(ss.clearedTerm, f.Term)
-				s.mu.Unlock()
-				s.afterNewTerm(ss, f.Term)
-			})
-		case rights.Suspend:
-			if d := s.meta.dirs[f.Invalidation.Ino]; d != nil {
-				d.invalidated = true
-			}
-			s.handleInvalidationLocked(ss, f.Invalidation)
-		case rights.Resume:
-			s.meta.applyPush(ss, &f.Push)
-		case rights.Gap:
-			delete(s.meta.dirs, f.Ino)
-			s.meta.inode(f.Ino).stateValid = false
-		case rights.Changed:
-			s.deps.Slog.Info("lease", "state", f.To.String())
-			if f.To != rights.Live { // again at the lapse, for what was served during jeopardy
-				s.workers.Go(func() { s.observers.invalidateAll(ss.ctx) })
-			}
-			s.broadcastLocked()
-			close(ss.leaseChanged)
-			ss.leaseChanged = make(chan struct{})
-		}
-	}
-	return out
-}
-
 // refusedPause is the time between attempts of a node that cannot get a session, because its access grant was withdrawn
 // or its disk has no room for the ticket.
 const refusedPause = 5 * time.Second
@@ -274,19 +219,6 @@ func (sm *sessionManager) reestablishSession() {
 	}
 	sm.recalls.listen(sm.startSession(link, sent))
 	sm.recovery.recoverDirtyFiles(sm.ctx)
-}
-
-// session returns the current session. If that is lost, it waits for the next one.
-func (s *coherentState) session(ctx context.Context) (*session, error) {
-	if s.abandoned.Load() {
-		return nil, fabric.Stale
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if err := s.awaitLocked(ctx, func() bool { return !s.sess.lost }); err != nil {
-		return nil, err
-	}
-	return s.sess, nil
 }
 
 // readySession returns the session once the hub has all earlier deferred ops. Except for reads it also waits until
