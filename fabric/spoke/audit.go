@@ -43,7 +43,8 @@ func (v auditedView) record(a fabric.Access, err error) {
 	case err != nil:
 		return
 	}
-	a.Origin, a.Portal = v.who.Origin, v.p.name
+	a.Origin = v.who.Origin
+	a.Portal = v.p.name
 	v.s.deps.Audit(a)
 }
 
@@ -58,7 +59,8 @@ func (v auditedView) pathOf(ino fabric.Ino, name string) string {
 	if name != "" {
 		names = append(names, name)
 	}
-	size, start := len(name)+1, ""
+	size := len(name) + 1
+	start := ""
 	v.s.mu.Lock()
 	defer v.s.mu.Unlock()
 	for ino != fabric.RootIno {
@@ -74,7 +76,9 @@ func (v auditedView) pathOf(ino fabric.Ino, name string) string {
 			break
 		}
 		v.s.meta.touch(n) // NFS clients use handles without looking their directories up again
-		names, size, ino = append(names, n.name), size+len(n.name)+1, n.parent
+		names = append(names, n.name)
+		size = size + len(n.name) + 1
+		ino = n.parent
 	}
 	if len(names) == 0 && start == "" {
 		return "/"
@@ -176,7 +180,9 @@ func (v auditedView) Make(ctx context.Context, dir fabric.Ino, name string, spec
 func (v auditedView) Link(ctx context.Context, ino, dir fabric.Ino, name string) (fabric.Attr, fabric.Change, error) {
 	access := fabric.Access{Action: fabric.ActionLink, Path: v.pathOf(ino, ""), To: v.pathOf(dir, name), Ino: ino}
 	if access.Path == "" {
-		access.Action, access.Path, access.To = fabric.ActionCreate, access.To, ""
+		access.Action = fabric.ActionCreate
+		access.Path = access.To
+		access.To = ""
 	}
 	a, c, err := v.view.Link(ctx, ino, dir, name)
 	v.record(access, err)

@@ -43,12 +43,14 @@ func (u *blobUploader) upload(ss *session, w *rights.BlobRequest) error {
 		if raw == nil {
 			continue
 		}
-		blobs, size = append(blobs, u.hasher.Seal(kind, raw, nil)), size+len(raw)
+		blobs = append(blobs, u.hasher.Seal(kind, raw, nil))
+		size = size + len(raw)
 		if size >= blobUploadBytes {
 			if err := ss.link.Blobs.Put(ss.ctx, storage.Scrub, blobs); err != nil {
 				return err
 			}
-			blobs, size = nil, 0
+			blobs = nil
+			size = 0
 		}
 	}
 	return ss.link.Blobs.Put(ss.ctx, storage.Scrub, blobs)

@@ -140,12 +140,14 @@ func (s *Spoke) tryClone(ctx context.Context, n *inode, f *file, op *namespace.C
 		r   namespace.OpResult
 		err error
 	}
-	done, abandoned := make(chan outcome), make(chan struct{})
+	done := make(chan outcome)
+	abandoned := make(chan struct{})
 	s.workers.Go(func() {
 		var o outcome
 		var res []namespace.OpResult
 		if res, o.err = s.commands.sendOps(s.ctx, op); o.err == nil {
-			o.r, o.err = res[0], s.commands.finishOp(s.ctx, op, &res[0], v.who.From)
+			o.r = res[0]
+			o.err = s.commands.finishOp(s.ctx, op, &res[0], v.who.From)
 		}
 		if o.err == nil {
 			s.mu.Lock()

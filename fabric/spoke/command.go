@@ -99,7 +99,8 @@ func (cs *commandSender) submit(
 		res []namespace.OpResult
 		err error
 	}
-	done, abandoned := make(chan outcome), make(chan struct{})
+	done := make(chan outcome)
+	abandoned := make(chan struct{})
 	cs.workers.Go(func() {
 		res, err := cs.send(ss, slot, ops)
 		ss.slots.free <- slot

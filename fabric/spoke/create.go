@@ -17,7 +17,8 @@ import (
 //
 // Other sites need this node's cooperation to look into such a directory, so W is given back when the run ends.
 
-// Make implements fabric.FS.
+// Make creates an inode. A regular file without a name is a temporary one, for Replace or Discard. If the op is deferred,
+// the hub may not have it on return; v.who.Commit says how durable it is by then.
 func (v *view) Make(ctx context.Context, dir fabric.Ino, name string, spec fabric.NodeSpec) (fabric.Attr, fabric.Change, error) {
 	if err := cmp.Or(v.checkWritable(dir), v.checkNewName(dir, name)); err != nil {
 		return fabric.Attr{}, fabric.Change{}, err
@@ -52,14 +53,16 @@ func (v *view) Make(ctx context.Context, dir fabric.Ino, name string, spec fabri
 func (df *deferrer) listForCreates(dir fabric.Ino) {
 	df.mu.Lock()
 	defer df.mu.Unlock()
-	run, now := &df.meta.inode(dir).creates, df.deps.Boot()
+	run := &df.meta.inode(dir).creates
+	now := df.deps.Boot()
 	if d := df.meta.dir(dir); d == nil || d.complete {
 		return
 	}
 	if now >= run.lastAtHub.Add(df.cfg.Idle) {
 		run.atHub = 0
 	}
-	run.atHub, run.lastAtHub = run.atHub+1, now
+	run.atHub = run.atHub + 1
+	run.lastAtHub = now
 	// A listing fails if the next create overtakes it, so it is tried again, ever more rarely.
 	if run.atHub >= 2 && run.atHub&(run.atHub-1) == 0 && !run.tooLarge {
 		df.workers.Go(func() {
@@ -147,7 +150,8 @@ func (v *view) prepareDirLocked(ctx context.Context, op *namespace.Make) error {
 // callers, one acquires it for all. It releases s.mu while it waits.
 func (v *view) noteCreateLocked(ctx context.Context, op *namespace.Make) error {
 	s := v.s
-	d, now := &s.meta.inode(op.Dir).creates, s.deps.Boot()
+	d := &s.meta.inode(op.Dir).creates
+	now := s.deps.Boot()
 	run := now < d.activeUntil && now >= d.contendedUntil
 	if d.activeUntil = now.Add(s.cfg.Idle); !run {
 		d.creates, d.pagesTried = 0, 0
@@ -217,7 +221,8 @@ func (v *view) acquireDir(ctx context.Context, dir fabric.Ino, pages int) error 
 	s.deferred.wake() // so that W is released when it is idle
 	if len(res) > 0 && res[0].Code == fabric.OK && s.exclusiveLocked(dir) {
 		// This is harmless if D was lost meanwhile: d is then no longer used.
-		d.nextCookie, d.nextCookieValid = max(d.nextCookie, res[0].Cookie), true
+		d.nextCookie = max(d.nextCookie, res[0].Cookie)
+		d.nextCookieValid = true
 	}
 	return err
 }

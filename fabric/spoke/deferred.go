@@ -53,7 +53,8 @@ func (v *view) mayDefer() bool {
 // tryDeferLocked waits for what op needs and defers it. ok is false if the op must go to the hub instead. It releases
 // s.mu while it waits.
 func (v *view) tryDeferLocked(ctx context.Context, op namespace.Op) (r namespace.OpResult, ok bool, err error) {
-	s, b := v.s, &v.s.deferred
+	s := v.s
+	b := &v.s.deferred
 	if s.deferrer.mayBeRetransmissionLocked(op) {
 		return r, false, nil
 	}
@@ -65,7 +66,8 @@ func (v *view) tryDeferLocked(ctx context.Context, op namespace.Op) (r namespace
 	if !s.deferrer.deferrableLocked(op) {
 		return r, false, nil
 	}
-	ss, credit := s.sess, s.deferrer.inodeQuotaForLocked(op)
+	ss := s.sess
+	credit := s.deferrer.inodeQuotaForLocked(op)
 	s.deferrer.refillInoRangeLocked()
 	if b.bytes >= s.cfg.Backlog {
 		b.expedite(b.tail)
@@ -125,7 +127,8 @@ func (df *deferrer) deferrableLocked(op namespace.Op) bool {
 		d := df.meta.dirs[o.Expect.Ino]
 		return df.ownsLocked(o.Expect.Ino) && (d == nil || d.count() == 0)
 	case *namespace.Rename:
-		o.Src, o.Dst = found[0], found[1]
+		o.Src = found[0]
+		o.Dst = found[1]
 		return o.Mode != fabric.RenameExchange && o.Src != o.Dst && (o.Dst.Ino == 0 || df.ownsLocked(o.Dst.Ino)) &&
 			df.ownsLocked(o.Src.Ino) && df.meta.inodes[o.Src.Ino].state.Type != fabric.TypeDir
 	}
@@ -148,7 +151,9 @@ func (df *deferrer) ownsLocked(ino fabric.Ino) bool {
 
 // deferOpLocked journals a deferrable op, applies it to the cache and queues it, all in one critical section.
 func (v *view) deferOpLocked(op namespace.Op) (r namespace.OpResult, ok bool) {
-	s, ss, now := v.s, v.s.sess, v.s.deps.Boot()
+	s := v.s
+	ss := v.s.sess
+	now := v.s.deps.Boot()
 	subjects := namespace.Subjects(op)
 	credit := s.deferrer.inodeQuotaForLocked(op)
 	if credit != nil && credit.left <= 0 || !s.meta.sameQuotaTree(subjects) {
@@ -158,7 +163,8 @@ func (v *view) deferOpLocked(op namespace.Op) (r namespace.OpResult, ok bool) {
 		!slices.ContainsFunc(subjects, func(ino fabric.Ino) bool { return !s.markers.hasLocked(ino) })
 	step := namespace.DeferredOp{Number: ss.inoRange.next, At: s.clock.next(), Op: op, Marked: covered}
 	if n := s.meta.inodes[step.Target()]; n != nil {
-		step.Base, step.Open = n.state.Iver, n.opens > 0
+		step.Base = n.state.Iver
+		step.Open = n.opens > 0
 	}
 	scene, dirs := s.meta.localView(op)
 	if r = scene.Predict(&step); r.Code != fabric.OK {
@@ -201,7 +207,8 @@ func (m *metaCache) sameQuotaTree(inos []fabric.Ino) bool {
 
 // localView returns the state that a deferrable op touches, and the directories whose entries it changes.
 func (m *metaCache) localView(op namespace.Op) (*namespace.LocalView, map[fabric.Ino]*directory) {
-	scene, dirs := &namespace.LocalView{}, map[fabric.Ino]*directory{}
+	scene := &namespace.LocalView{}
+	dirs := map[fabric.Ino]*directory{}
 	for _, t := range entryNames(op) {
 		d := m.dirs[t.dir]
 		if dirs[t.dir] = d; d.entries[t.name].ino != 0 {
@@ -218,7 +225,7 @@ func (m *metaCache) localView(op namespace.Op) (*namespace.LocalView, map[fabric
 	return scene, dirs
 }
 
-// inheritFromDirLocked returns an inode that a deferred op created the W and the dirty marker of its directory.
+// inheritFromDirLocked gives an inode that a deferred op has created the W and the dirty marker of its directory.
 func (df *deferrer) inheritFromDirLocked(a *fabric.Attr, marked bool) {
 	df.stepLocked(df.sess, rights.Made{Ino: a.Ino})
 	df.meta.inode(a.Ino).private = true

@@ -117,7 +117,8 @@ func (m *metaCache) dir(ino fabric.Ino) *directory {
 		return nil
 	}
 	m.tick++
-	d.lastUsed, d.idleDeltas = m.tick, 0
+	d.lastUsed = m.tick
+	d.idleDeltas = 0
 	return d
 }
 
@@ -146,7 +147,8 @@ func (m *metaCache) trimEntries(n int) {
 	var dirs []fabric.Ino
 	for ino, d := range m.dirs {
 		if d.size() > 0 {
-			over, dirs = over+d.size(), append(dirs, ino)
+			over = over + d.size()
+			dirs = append(dirs, ino)
 		}
 	}
 	if over <= 0 {

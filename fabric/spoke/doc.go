@@ -6,8 +6,9 @@
 // recall.go. command.go sends changes to the hub, deferred.go and opqueue.go make them without waiting for it, and
 // recovery.go replays the journal after a restart.
 //
-// Spoke.mu guards the session, the metadata cache, the commands in flight and the deferred ops. Methods of those types
-// assume that it is held. Methods of Spoke and view that need it end in Locked.
+// spoke.go lists the parts of a Spoke, and state.go has what they share. Spoke.mu guards the session, the metadata cache,
+// the commands in flight and the queue of deferred ops. Methods of those types assume that it is held. Other methods that
+// need it end in Locked.
 //
 // The package declares the [Hub] it needs. A hub session implements it in the same process, and wire's client across a
 // network.

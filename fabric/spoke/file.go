@@ -67,8 +67,11 @@ type record struct {
 // newFileLocked creates the write state of an inode.
 func (s *Spoke) newFileLocked(n *inode) *file {
 	f := &file{s: s, ino: n.ino}
-	f.base, f.iver, f.hubIver = n.state.Content, n.state.Iver, n.state.Iver
-	f.size, f.mtime = n.state.Size, n.state.Mtime
+	f.base = n.state.Content
+	f.iver = n.state.Iver
+	f.hubIver = n.state.Iver
+	f.size = n.state.Size
+	f.mtime = n.state.Mtime
 	n.file = f
 	return f
 }
@@ -151,7 +154,8 @@ func (f *file) overlayAttrLocked(a *fabric.Attr) {
 	if !f.dirty {
 		return
 	}
-	a.Size, a.Mtime = f.size, f.mtime
+	a.Size = f.size
+	a.Mtime = f.mtime
 	a.Ctime = max(a.Ctime, f.ctime)
 	if f.atime != 0 {
 		a.Atime = f.atime
@@ -201,7 +205,8 @@ func (f *file) applyLocked(r journal.Record, place journal.Place, seq uint64) {
 	switch r.Type {
 	case journal.Write:
 		f.overlay.Put(content.Piece{Off: r.Off, Len: r.Len, Place: place, Seq: seq})
-		f.size, f.unflushed = max(f.size, r.Off+r.Len), f.unflushed+r.Len
+		f.size = max(f.size, r.Off+r.Len)
+		f.unflushed = f.unflushed + r.Len
 	case journal.Punch:
 		f.overlay.Put(content.Piece{Off: r.Off, Len: r.Len, Hole: true, Seq: seq})
 	case journal.Truncate:
@@ -254,7 +259,9 @@ func (f *file) discard() {
 	for _, r := range f.records {
 		f.s.journal.Done(r.place)
 	}
-	f.records, f.overlay, f.dirty = nil, nil, false
+	f.records = nil
+	f.overlay = nil
+	f.dirty = false
 	f.lockLost = false
 }
 

@@ -41,7 +41,8 @@ func (s *Spoke) FileRuns(ctx context.Context, files []fabric.Ino) ([][]storage.R
 	if err := s.content.FetchManifests(ctx, storage.Prefetch, ranges); err != nil {
 		return nil, nil, err
 	}
-	blobs, runs := make([][]storage.Ref, len(files)), make([][]cache.Run, len(files))
+	blobs := make([][]storage.Ref, len(files))
+	runs := make([][]cache.Run, len(files))
 	for i := range contents {
 		if blobs[i], err = s.content.AllBlobs(ctx, &contents[i]); err != nil {
 			return nil, nil, err

@@ -72,7 +72,9 @@ func (s *coherentState) cachedPaths(inos []fabric.Ino, maxEntries int) []string 
 	dirs := map[fabric.Ino]bool{}
 	for i, ino := range inos {
 		for ; ino != fabric.RootIno && ino != 0 && len(chains[i]) < maxDepth; ino = s.meta.parentOf(ino) {
-			chains[i], names[ino], dirs[s.meta.parentOf(ino)] = append(chains[i], ino), fmt.Sprintf("#%d", ino), true
+			chains[i] = append(chains[i], ino)
+			names[ino] = fmt.Sprintf("#%d", ino)
+			dirs[s.meta.parentOf(ino)] = true
 			if n := s.meta.inodes[ino]; n != nil && n.name != "" && ino.Snapshot() != 0 { // a catalogue's entries are not cached
 				names[ino] = n.name
 			}

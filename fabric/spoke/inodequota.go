@@ -76,7 +76,10 @@ func (q inodeQuotas) requests(cfg *Config, now fabric.Instant) (ops []namespace.
 func (q inodeQuotas) applyReply(ss *session, op *namespace.ReserveInodes, credit int64) {
 	switch a := q[op.Tree]; {
 	case op.Inodes != 0:
-		a.session, a.granted, a.left, a.wanted = ss, credit, credit-a.unsent, false
+		a.session = ss
+		a.granted = credit
+		a.left = credit - a.unsent
+		a.wanted = false
 	case !a.wanted:
 		delete(q, op.Tree)
 	}

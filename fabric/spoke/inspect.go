@@ -47,7 +47,8 @@ func (s *Spoke) Explain(ctx context.Context, ino fabric.Ino) (prefetch.Explanati
 			x.Pinned += int64(ref.Len)
 		}
 	}
-	x.Cached, x.Pinned = min(x.Cached, x.Size), min(x.Pinned, x.Size)
+	x.Cached = min(x.Cached, x.Size)
+	x.Pinned = min(x.Pinned, x.Size)
 	if len(st.Content.Inline) > 0 {
 		x.Reasons = append(x.Reasons, "It is so small that it travels with its attributes and is kept in memory.")
 		if known {
@@ -100,7 +101,8 @@ func (f *pathFinder) find(ino fabric.Ino) string {
 				}
 			}
 		}
-		found, ino = path.Join(f.names[ino], found), parent
+		found = path.Join(f.names[ino], found)
+		ino = parent
 	}
 	return "/" + found
 }

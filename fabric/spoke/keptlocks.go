@@ -55,7 +55,8 @@ const keptReports = 64
 // reportKept asks the hub to reserve the kept locks for the next process, by waiting for locks that the session has.
 func (lm *lockManager) reportKept(ctx context.Context) {
 	lm.mu.Lock()
-	ss, kept := lm.sess, lm.current.Kept()
+	ss := lm.sess
+	kept := lm.current.Kept()
 	lm.mu.Unlock()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fabric.Stuck) // also if publishing has used up ctx
 	defer cancel()

@@ -11,7 +11,8 @@ import (
 	"github.com/spokefs/spokefs/prefetch"
 )
 
-// ReadDir implements fabric.FS.
+// ReadDir lists a directory from the cache if all of it is there under D, and otherwise in pages from the hub. It ends with
+// an error as soon as the caller's access is withdrawn.
 func (v *view) ReadDir(ctx context.Context, dir fabric.Ino, from fabric.Pos) iter.Seq2[fabric.Entry, error] {
 	return func(yield func(fabric.Entry, error) bool) {
 		if err := v.checkPermitted(); err != nil {
@@ -116,10 +117,12 @@ func (r resolver) list(ctx context.Context, dir fabric.Ino, from fabric.Pos) (*l
 	defer s.mu.Unlock()
 	if d := s.meta.dir(dir); d != nil && !from.ByName {
 		if p := d.partial; p != nil && p.ownChanges == d.ownChanges && from.After <= p.upTo {
-			l.cachedDir, l.partial = d, p
+			l.cachedDir = d
+			l.partial = p
 		} else if from.After < fabric.FirstCookie {
 			d.partial = &partialListing{seen: map[string]entry{}, ownChanges: d.ownChanges}
-			l.cachedDir, l.partial = d, d.partial
+			l.cachedDir = d
+			l.partial = d.partial
 		}
 	}
 	return l, nil
@@ -133,7 +136,8 @@ func (l *listing) useCachedLocked() bool {
 	if d == nil || !d.complete || s.inflight.dirs[l.dir] != 0 || s.sess.rights.Suspended(l.dir) {
 		return false
 	}
-	l.whole, l.eof = d.copyOfEntries(l.pos.ByName), true
+	l.whole = d.copyOfEntries(l.pos.ByName)
+	l.eof = true
 	return true
 }
 
@@ -161,13 +165,15 @@ func (l *listing) next(ctx context.Context) ([]fabric.Entry, error) {
 		l.r.s.mu.Unlock()
 	}
 	if l.whole != nil {
-		l.cached, l.whole = l.whole.after(l.pos), nil
+		l.cached = l.whole.after(l.pos)
+		l.whole = nil
 	}
 	var page []fabric.Entry
 	var err error
 	switch n := min(len(l.cached), l.r.s.cfg.Page); {
 	case n > 0: // convert only one page, because the caller may stop early
-		page, l.cached = l.r.s.visibleEntries(l.dir, l.cached[:n]), l.cached[n:]
+		page = l.r.s.visibleEntries(l.dir, l.cached[:n])
+		l.cached = l.cached[n:]
 	case l.eof:
 		return nil, nil
 	default:
@@ -196,7 +202,8 @@ func (l *listing) fillAttrs(ctx context.Context, page []fabric.Entry) ([]fabric.
 				page[where[i]].Attr = st.Attr
 			}
 		}
-		wants, where = wants[:0], where[:0]
+		wants = wants[:0]
+		where = where[:0]
 		return nil
 	}
 	for i := range page {
@@ -256,7 +263,8 @@ func (l *listing) fetch(ctx context.Context) ([]fabric.Entry, error) {
 // directory is complete, provided that no page is missing, D was held without a break and no change of our own came
 // in between.
 func (l *listing) collectLocked(after fabric.Cookie, page []namespace.Dirent) {
-	d, p := l.r.s.meta.dir(l.dir), l.partial
+	d := l.r.s.meta.dir(l.dir)
+	p := l.partial
 	if d == nil || d != l.cachedDir || d.partial != p {
 		return
 	}
@@ -271,7 +279,9 @@ func (l *listing) collectLocked(after fabric.Cookie, page []namespace.Dirent) {
 	}
 	if l.eof {
 		maps.Copy(p.seen, d.entries) // what was pushed meanwhile may be newer than its page
-		d.entries, d.complete, d.partial = p.seen, true, nil
+		d.entries = p.seen
+		d.complete = true
+		d.partial = nil
 		d.byCookie, d.byName = nil, nil
 	}
 	l.r.s.meta.trimEntries(len(page))

@@ -25,7 +25,8 @@ type lockManager struct {
 	fences  writerFences
 }
 
-// TryLock implements fabric.FS.
+// TryLock takes a lock at the hub, or returns Locked. Writes that have outlived an earlier lock are parked first, so the new
+// holder never reads them.
 func (v *view) TryLock(ctx context.Context, ino fabric.Ino, l fabric.Lock) error {
 	if err := v.checkLockable(l.Kind == fabric.LockNFS && !l.Exclusive); err != nil {
 		return err

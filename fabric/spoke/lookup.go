@@ -8,7 +8,8 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 )
 
-// Lookup implements fabric.FS.
+// Lookup resolves one name, without the hub if the name is cached under D and its inode under R. ".." never leaves the
+// portal.
 func (v *view) Lookup(ctx context.Context, dir fabric.Ino, name string) (fabric.Attr, error) {
 	if err := v.checkPermitted(); err != nil {
 		return fabric.Attr{}, err

@@ -97,7 +97,8 @@ func (dm *dirtyMarkers) clearLocked(ss *session, ino fabric.Ino) bool {
 		return false
 	}
 	if state := m.stateIn(ss); state != markerRequested && state != markerClearing {
-		m.session, m.state = ss, markerClearing
+		m.session = ss
+		m.state = markerClearing
 		ss.toClear = append(ss.toClear, ino)
 		dm.deferred.wake()
 	}
@@ -107,7 +108,8 @@ func (dm *dirtyMarkers) clearLocked(ss *session, ino fabric.Ino) bool {
 // clearIdleLocked calls clearLocked for idle markers, and for those of earlier sessions, whose inodes the
 // hub is holding.
 func (dm *dirtyMarkers) clearIdleLocked(ss *session, idle time.Duration) (waits bool) {
-	now, before := dm.deps.Boot(), len(ss.toClear)
+	now := dm.deps.Boot()
+	before := len(ss.toClear)
 	for ino, m := range dm.byIno {
 		if m.stateIn(ss) == markerUnknown || now.Sub(m.lastUsed) >= idle {
 			waits = dm.clearLocked(ss, ino) || waits

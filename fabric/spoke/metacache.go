@@ -138,7 +138,9 @@ func (m *metaCache) store(ss *session, state *namespace.Inode) fabric.Attr {
 		}
 		return a
 	default:
-		n.stateValid, n.readableUntilAck, n.state = true, false, *state
+		n.stateValid = true
+		n.readableUntilAck = false
+		n.state = *state
 		if n.file != nil {
 			n.file.rebase(&n.state)
 		}
@@ -224,7 +226,9 @@ func (m *metaCache) forgetAll() {
 	m.forgetUnchecked()
 	clear(m.dirs)
 	for _, n := range m.inodes {
-		n.stateValid, n.readableUntilAck, n.private = false, false, false
+		n.stateValid = false
+		n.readableUntilAck = false
+		n.private = false
 	}
 }
 

@@ -47,7 +47,8 @@ func (s *coherentState) beginMinHoldLocked(g rights.Grant) {
 	if g.Right&rights.W != 0 {
 		now := s.deps.Boot()
 		length, idle := rights.MinHold(now.Sub(n.minHold.asked), s.cfg.Quantum)
-		n.minHold.until, n.minHold.idle = now.Add(length), idle
+		n.minHold.until = now.Add(length)
+		n.minHold.idle = idle
 	}
 }
 

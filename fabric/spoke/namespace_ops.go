@@ -20,7 +20,8 @@ func (v *view) Link(ctx context.Context, ino, dir fabric.Ino, name string) (fabr
 	return v.s.resultAttr(&r), r.Dir, err
 }
 
-// Replace implements fabric.FS.
+// Replace publishes a file's writes and then gives it a name, so no site sees the name without the content. It is never
+// deferred.
 func (v *view) Replace(ctx context.Context, ino, dir fabric.Ino, name string, cond fabric.Cond) (fabric.Attr, fabric.Change, error) {
 	if err := cmp.Or(v.checkWritable(ino, dir), v.checkNewName(dir, name)); err != nil {
 		return fabric.Attr{}, fabric.Change{}, err

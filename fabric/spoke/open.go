@@ -31,7 +31,8 @@ type handle struct {
 	prealloc preallocation
 }
 
-// Open implements fabric.FS.
+// Open checks the caller's permissions, and keeps the inode alive until Close even if it is unlinked. It does not take W,
+// which is left to the first write.
 func (v *view) Open(ctx context.Context, ino fabric.Ino, m fabric.OpenMode) (fabric.File, error) {
 	if err := v.checkPermitted(); err != nil {
 		return nil, err
@@ -54,7 +55,8 @@ func (v *view) Open(ctx context.Context, ino fabric.Ino, m fabric.OpenMode) (fab
 	cached := s.countOpen(ino, 1) // before requesting the right, because an unlink elsewhere asks who has the file open
 	var st namespace.Inode
 	if m == fabric.OpenRead|fabric.OpenLazy && v.who.UID == 0 && !v.p.snapshot.catalogued() {
-		st.Size, cached = s.lastKnownSize(ino), true
+		st.Size = s.lastKnownSize(ino)
+		cached = true
 	} else if err := v.loadForOpen(ctx, r, ino, m, &st); err != nil {
 		s.countOpen(ino, -1)
 		return nil, err
@@ -194,7 +196,8 @@ func (h *handle) Close(context.Context) error {
 	if told {
 		s.commands.reportClosedLocked(ss, h.ino)
 	}
-	f, named := n.file, s.deferred.lastOf[h.ino] == 0
+	f := n.file
+	named := s.deferred.lastOf[h.ino] == 0
 	s.mu.Unlock()
 	if f != nil {
 		f.mu.Lock()

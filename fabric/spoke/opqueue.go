@@ -54,7 +54,9 @@ func (p *queuedOp) inodes() []fabric.Ino {
 }
 
 func (b *opQueue) push(p queuedOp) {
-	b.ops, b.bytes, b.tail = append(b.ops, p), b.bytes+p.bytes, p.seq
+	b.ops = append(b.ops, p)
+	b.bytes = b.bytes + p.bytes
+	b.tail = p.seq
 	for _, ino := range p.inodes() {
 		b.lastOf[ino] = p.seq
 	}
@@ -149,7 +151,8 @@ func (df *deferrer) nextBatchLocked(ss *session) (ops []namespace.Op, rest time.
 		if rest = min(rest, left); left <= 0 || b.awaited > b.done {
 			op := &namespace.Reintegrate{}
 			for i, bytes := 0, 0; i < min(len(b.ops), namespace.MaxSteps) && bytes < batchBytes; i++ {
-				op.Steps, bytes = append(op.Steps, b.ops[i].inSession(ss)), bytes+b.ops[i].bytes
+				op.Steps = append(op.Steps, b.ops[i].inSession(ss))
+				bytes = bytes + b.ops[i].bytes
 			}
 			ops = append(ops, op)
 		}
@@ -194,7 +197,8 @@ func (df *deferrer) sendBatch(ss *session, ops []namespace.Op) error {
 		case *namespace.Allot:
 			ss.inoRange.wanted = false
 			if r.Code == fabric.OK {
-				ss.inoRange.next, ss.inoRange.left = r.Number, namespace.Allotment
+				ss.inoRange.next = r.Number
+				ss.inoRange.left = namespace.Allotment
 			}
 		}
 	}

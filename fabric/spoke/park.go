@@ -68,7 +68,8 @@ func (pk *parker) park(ctx context.Context, f *file) error {
 	pk.verifier++
 	delete(pk.dirty, f.ino)
 	if n := pk.meta.inodes[f.ino]; n != nil {
-		n.stateValid, n.file = false, nil
+		n.stateValid = false
+		n.file = nil
 		n.parks++
 	}
 	_, seq := ss.rights.Right(res.Attr.Ino)

@@ -82,13 +82,16 @@ func (m *metaCache) noteName(ino, dir fabric.Ino, name string) {
 		return
 	}
 	if n.namedAt = n.state.Iver; n.parent != dir || n.name != name {
-		n.parent, n.name, n.kind = dir, strings.Clone(name), prefetch.KindOf(name)
+		n.parent = dir
+		n.name = strings.Clone(name)
+		n.kind = prefetch.KindOf(name)
 	}
 }
 
 // describeLocked fills in the place of an access's file.
 func (pf *prefetcher) describeLocked(n *inode, a *prefetch.Access) {
-	a.Parent, a.Kind = n.parent, n.kind
+	a.Parent = n.parent
+	a.Kind = n.kind
 	for i, dir := 0, n.parent; i < len(a.Above) && dir != fabric.RootIno; i++ {
 		d := pf.meta.inodes[dir]
 		if d == nil {
@@ -142,14 +145,16 @@ type observedRead struct {
 func (r *observedRead) missed(bytes int64) {
 	if r.access.Hit == prefetch.Resident {
 		r.access.Missing = bytes
-		r.access.Hit, r.began = prefetch.Miss, r.s.deps.Boot()
+		r.access.Hit = prefetch.Miss
+		r.began = r.s.deps.Boot()
 		r.s.prefetch.Observe(&r.access)
 	}
 }
 
 func (r *observedRead) end() {
 	if r.access.Hit == prefetch.Miss {
-		r.access.Op, r.access.Waited = prefetch.Wait, r.s.deps.Boot().Sub(r.began)
+		r.access.Op = prefetch.Wait
+		r.access.Waited = r.s.deps.Boot().Sub(r.began)
 		r.s.counters.waitedFor(r.access.Waited)
 	}
 	r.s.prefetch.Observe(&r.access)
@@ -159,7 +164,9 @@ func (r *observedRead) end() {
 func (pf *prefetcher) observeOpen(a prefetch.Access, cached bool, began fabric.Instant) {
 	pf.prefetch.Observe(&a)
 	if !cached {
-		a.Op, a.Hit, a.Waited = prefetch.Wait, prefetch.Miss, pf.deps.Boot().Sub(began)
+		a.Op = prefetch.Wait
+		a.Hit = prefetch.Miss
+		a.Waited = pf.deps.Boot().Sub(began)
 		pf.counters.waitedFor(a.Waited)
 		pf.prefetch.Observe(&a)
 	}
@@ -196,7 +203,8 @@ func (m metadata) Acquire(ctx context.Context, inos []fabric.Ino) ([]namespace.C
 	if err := s.mayPrefetch(); err != nil {
 		return nil, nil, err
 	}
-	contents, asked := make([]namespace.Content, len(inos)), make([]bool, len(inos))
+	contents := make([]namespace.Content, len(inos))
+	asked := make([]bool, len(inos))
 	var wants []rights.Want
 	place := map[fabric.Ino]int{}
 	catalogued := s.cataloguedContents(ctx, inos)
@@ -212,7 +220,8 @@ func (m metadata) Acquire(ctx context.Context, inos []fabric.Ino) ([]namespace.C
 		}
 		asked[i] = true
 		if _, ok := place[ino]; !ok {
-			place[ino], wants = len(wants), append(wants, rights.Want{Ino: ino, Right: rights.R})
+			place[ino] = len(wants)
+			wants = append(wants, rights.Want{Ino: ino, Right: rights.R})
 		}
 	}
 	s.mu.Unlock()

@@ -117,7 +117,8 @@ func (q *byteQuotas) request(ctx context.Context, a *byteReservation, op *namesp
 // deducted from the reservation for them.
 func (q *byteQuotas) settle(f *file, left, grown int64) {
 	f.mu.Lock()
-	tree, gone := f.tree, f.quotaPending-min(f.quotaPending, left)
+	tree := f.tree
+	gone := f.quotaPending - min(f.quotaPending, left)
 	f.quotaPending -= gone
 	f.mu.Unlock()
 	if gone == 0 && (tree == 0 || grown == 0) {

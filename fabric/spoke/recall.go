@@ -78,7 +78,8 @@ func (rc *recaller) startGivesLocked(ss *session, out []rights.CacheEffect) {
 			continue
 		}
 		if n := rc.meta.inodes[r.Ino]; n != nil {
-			n.private, n.creates.activeUntil = false, 0
+			n.private = false
+			n.creates.activeUntil = 0
 			if give.Had&rights.W != 0 {
 				n.creates.contendedUntil = rc.deps.Boot().Add(rc.cfg.Shared)
 			}

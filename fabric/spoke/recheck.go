@@ -118,14 +118,16 @@ func (m *metaCache) finishRecheck(ino fabric.Ino, reported uint64, flying *infli
 // used, so that idle nodes cost a new leader nothing.
 func (sm *sessionManager) recheck(ss *session, term fabric.Term) {
 	sm.mu.Lock()
-	order, tick := sm.meta.recheckOrder(), sm.meta.tick
+	order := sm.meta.recheckOrder()
+	tick := sm.meta.tick
 	sm.mu.Unlock()
 	for batch := range slices.Chunk(order, recheckBatch) {
 		if !sm.awaitCacheUse(ss, tick) {
 			break
 		}
 		sm.mu.Lock()
-		wants, current := sm.meta.recheckWants(batch), sm.inTermLocked(ss, term)
+		wants := sm.meta.recheckWants(batch)
+		current := sm.inTermLocked(ss, term)
 		sm.mu.Unlock()
 		if !current {
 			return

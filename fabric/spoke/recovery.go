@@ -107,7 +107,8 @@ func (rv *recoverer) readJournal() (todo []*recoveredFile, err error) {
 			todo = append(todo, u)
 		}
 		u.base = max(u.base, r.Base)
-		u.records, u.places = append(u.records, r), append(u.places, p)
+		u.records = append(u.records, r)
+		u.places = append(u.places, p)
 		return nil
 	})
 	return todo, err
@@ -162,7 +163,9 @@ func (rv *recoverer) loadRecovered(u *recoveredFile, f *file) {
 	for i, r := range u.records {
 		f.applyLocked(r, u.places[i], r.Seq)
 	}
-	f.urgent, f.replaying, f.syncedSeq = true, true, u.syncedSeq
+	f.urgent = true
+	f.replaying = true
+	f.syncedSeq = u.syncedSeq
 	f.mu.Unlock()
 	rv.mu.Lock()
 	defer rv.mu.Unlock()
@@ -293,12 +296,13 @@ func (rv *recoverer) recoverDirtyFiles(ctx context.Context) {
 // earlier: a writer may already hold W, and a recall of it waits for that writer and its flush.
 func (rv *recoverer) reacquireWrite(ctx context.Context, f *file) {
 	f.mu.Lock()
-	adrift, unsettled := f.needsReconcile, f.replaying
+	needsReconcile := f.needsReconcile
+	replaying := f.replaying
 	f.mu.Unlock()
-	if unsettled {
+	if replaying {
 		return // replay decides
 	}
-	if adrift {
+	if needsReconcile {
 		rv.reconcileAfterRestore(ctx, f)
 		return
 	}
@@ -342,8 +346,10 @@ func (rv *recoverer) replayMarkers(ctx context.Context, todo []*recoveredFile) e
 	for first, more := fabric.Ino(0), !rv.info.ReadOnly; more; {
 		op := &namespace.KeepMarks{First: first, Last: ^fabric.Ino(0), Keep: dirty}
 		if more = len(dirty) > markersPerOp; more {
-			op.Keep, dirty = dirty[:markersPerOp], dirty[markersPerOp:]
-			first, op.Last = dirty[0], dirty[0]-1
+			op.Keep = dirty[:markersPerOp]
+			dirty = dirty[markersPerOp:]
+			first = dirty[0]
+			op.Last = dirty[0] - 1
 		}
 		some, err := rv.commands.keepMarkers(ctx, op)
 		if err != nil {

@@ -49,7 +49,7 @@ func (p *preallocation) release(n int64) {
 	}
 }
 
-// Reserve implements fabric.Reserver.
+// Reserve sets quota aside for a range until it is written or the file is closed. It returns Quota if the tree is full.
 func (h *handle) Reserve(ctx context.Context, off, n int64) error {
 	if err := h.v.checkPermitted(); err != nil {
 		return err
@@ -74,7 +74,8 @@ func (h *handle) Reserve(ctx context.Context, off, n int64) error {
 		p.tree = h.s.quota.forTree(attr.Tree)
 	}
 	// No more is needed than what would fill all of the file's holes, however the ranges overlap.
-	a, need := p.tree, min(n, max(off+n, p.end, attr.Size)-attr.Used-p.bytes)
+	a := p.tree
+	need := min(n, max(off+n, p.end, attr.Size)-attr.Used-p.bytes)
 	p.mu.Unlock()
 	if need <= 0 {
 		return nil
@@ -84,6 +85,7 @@ func (h *handle) Reserve(ctx context.Context, off, n int64) error {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.bytes, p.end = p.bytes+need, max(p.end, off+n)
+	p.bytes = p.bytes + need
+	p.end = max(p.end, off+n)
 	return nil
 }

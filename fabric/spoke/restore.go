@@ -48,7 +48,8 @@ func (rv *recoverer) reconcileFile(ctx context.Context, f *file) error {
 	f.mu.Lock()
 	same := there.Ino != 0 && !createdAfter(&there.Attr, f.ctime) && there.Iver == f.iver && rv.sameContent(&there.Content, &f.base)
 	if same {
-		f.needsReconcile, f.urgent = false, true
+		f.needsReconcile = false
+		f.urgent = true
 	}
 	f.mu.Unlock()
 	if same {

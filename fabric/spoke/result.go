@@ -146,7 +146,8 @@ func (s *coherentState) cacheCreatedLocked(ss *session, m *namespace.Make, r *na
 	s.meta.store(ss, &st)
 	if st.Type == fabric.TypeDir { // a new directory is usually filled next
 		n := s.meta.inode(st.Ino)
-		n.createdHere, n.creates.activeUntil = true, s.deps.Boot().Add(s.cfg.Idle)
+		n.createdHere = true
+		n.creates.activeUntil = s.deps.Boot().Add(s.cfg.Idle)
 	}
 	if m.Name == "" {
 		n := s.meta.inode(r.Attr.Ino)

@@ -8,14 +8,15 @@ import (
 	"github.com/spokefs/spokefs/storage/chunk"
 )
 
-// Else what is written over a file that the hub drains meanwhile would be parked.
-func TestDrainedContentIsTheSame(t *testing.T) {
+// The hub may move inline data into a pack while a spoke has unpublished writes over it. That must not count as another
+// site's change, or the writes would be parked.
+func TestPackedContentIsTheSame(t *testing.T) {
 	s := &env{hasher: chunk.New([32]byte{1})}
 	_, root := manifest.Single(s.hasher, []byte("same"))
-	drained := &namespace.Content{Size: 4, Root: root.Ref}
+	packed := &namespace.Content{Size: 4, Root: root.Ref}
 	for text, want := range map[string]bool{"same": true, "sane": false} {
 		inline := &namespace.Content{Size: 4, Inline: []byte(text)}
-		if s.sameContent(inline, drained) != want || s.sameContent(drained, inline) != want {
+		if s.sameContent(inline, packed) != want || s.sameContent(packed, inline) != want {
 			t.Errorf("%q: want %v", text, want)
 		}
 	}

@@ -9,7 +9,8 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 )
 
-// SetAttr implements fabric.FS.
+// SetAttr changes attributes. A size is set locally before the rest goes to the hub, so after Unknown only the size may have
+// changed.
 func (v *view) SetAttr(ctx context.Context, ino fabric.Ino, set fabric.SetAttr) (ch fabric.Change, err error) {
 	if err := v.checkWritable(ino); err != nil {
 		return ch, err
@@ -161,7 +162,8 @@ func (s *Spoke) journalTimes(n *inode, f *file, set fabric.SetAttr) (ch fabric.C
 	defer f.writing.Unlock()
 	s.mu.Lock()
 	ok = n.file == f && n.stateValid && s.meta.valid(n.ino, rights.W) && !f.parking && !f.clean()
-	was, base := n.state.Attr, n.state.Iver
+	was := n.state.Attr
+	base := n.state.Iver
 	f.overlayAttr(&was)
 	s.mu.Unlock()
 	if !ok {

@@ -85,7 +85,8 @@ func (r resolver) stalePath(dir fabric.Ino, path []string) []namespace.Found {
 		if ok = known || d.complete; e.ino != 0 {
 			f.Inode, ok = s.meta.stateAtLapse(e.ino)
 		}
-		found, at = append(found, f), f.Inode
+		found = append(found, f)
+		at = f.Inode
 	}
 	if !ok {
 		return nil

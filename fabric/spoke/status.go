@@ -39,7 +39,10 @@ func (s *Spoke) Status() Status {
 	}
 	if s.sess != nil {
 		h := s.sess.rights
-		st.State, st.Epoch, st.Term, st.Rights = h.State(s.deps.Boot()).String(), h.Epoch(), h.Term(), h.Len()
+		st.State = h.State(s.deps.Boot()).String()
+		st.Epoch = h.Epoch()
+		st.Term = h.Term()
+		st.Rights = h.Len()
 		st.Lapsed = max(0, s.deps.Boot().Sub(h.Until()))
 	}
 	return st

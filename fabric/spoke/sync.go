@@ -10,7 +10,8 @@ import (
 	"github.com/spokefs/spokefs/internal/traffic/observe"
 )
 
-// Sync implements fabric.FS.
+// Sync returns once an inode's writes and all earlier deferred ops are durable: at the hub, or under durable=spoke in the
+// journal. For a directory in which a deferred op has met a conflict, it returns Fenced once.
 func (v *view) Sync(ctx context.Context, ino fabric.Ino) error {
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()

@@ -61,7 +61,7 @@ func (p *portal) Policy() fabric.Policy {
 	return policy
 }
 
-// Watch implements fabric.Portal.
+// Watch makes an observer drop what it has cached before a right is given back, and when the portal is withdrawn.
 func (p *portal) Watch(o fabric.Observer) (fabric.Watcher, func()) {
 	if p.snapshot != nil {
 		return p.watchSnapshot(o)
