@@ -346,7 +346,7 @@ func (h *furtherHub) publishAll(ctx context.Context) error {
 			}
 		}
 	}
-	if h.keeper != nil && slices.ContainsFunc(h.keeper.Copies(), func(k mirror.Kept) bool { return k.Orphaned }) {
+	if h.receiver != nil && slices.ContainsFunc(h.receiver.Copies(), func(k mirror.Kept) bool { return k.Orphaned }) {
 		return errors.New("the node has a lost node's journal to publish")
 	}
 	return nil

@@ -33,7 +33,7 @@ func (r *Remote) Drain(ctx context.Context) (d admin.Drained, err error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, copiesTime)
 	defer cancel()
-	for r.keeper != nil && len(r.keeper.Copies()) > 0 {
+	for r.receiver != nil && len(r.receiver.Copies()) > 0 {
 		select {
 		case <-time.After(100 * time.Millisecond):
 		case <-ctx.Done():

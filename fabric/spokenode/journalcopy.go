@@ -45,7 +45,7 @@ func (r *Remote) newSender(name string, a *attached) (*mirror.Sender, error) {
 		return nil, nil
 	}
 	return mirror.StartSender(mirror.SenderDeps{
-		Journal: a.journal, Dir: a.dir, Keepers: r.keepers, Replace: r.cfg.Peer.CopyJournal, Log: r.slog.With("namespace", name),
+		Journal: a.journal, Dir: a.dir, Receivers: r.receivers, Replace: r.cfg.Peer.CopyJournal, Log: r.slog.With("namespace", name),
 		Source: func() (mirror.Source, bool) {
 			sp := a.started.Load()
 			if sp == nil || !r.cfg.Peer.CopyJournal || !r.Site.DurableAt(sp) {
@@ -56,16 +56,18 @@ func (r *Remote) newSender(name string, a *attached) (*mirror.Sender, error) {
 		Dial: func(ctx context.Context, node string) (net.Conn, error) {
 			return r.peers.Open(ctx, node, sitecache.ServiceJournal)
 		},
-		Permit: func(ctx context.Context, keeper string) error {
-			err := r.client.JournalCopy(ctx, wire.JournalCopy{Action: wire.CopyPermit, Node: r.nodeName(), Namespace: name, Keeper: keeper})
+		Permit: func(ctx context.Context, receiver string) error {
+			err := r.client.JournalCopy(ctx, wire.JournalCopy{
+				Action: wire.CopyPermit, Node: r.nodeName(), Namespace: name, Keeper: receiver,
+			})
 			if fabric.CodeOf(err) == fabric.Invalid { // an older hub
 				return nil
 			}
 			return err
 		},
-		Record: func(ctx context.Context, serial uint64, keeper string) error {
+		Record: func(ctx context.Context, serial uint64, receiver string) error {
 			return r.client.JournalCopy(ctx, wire.JournalCopy{
-				Action: wire.CopyRecord, Node: r.nodeName(), Namespace: name, Serial: serial, Keeper: keeper,
+				Action: wire.CopyRecord, Node: r.nodeName(), Namespace: name, Serial: serial, Keeper: receiver,
 			})
 		},
 	})
@@ -74,7 +76,7 @@ func (r *Remote) newSender(name string, a *attached) (*mirror.Sender, error) {
 // reliesOnCopy reports whether another node has a copy of writes that are not published yet.
 func (r *Remote) reliesOnCopy() bool {
 	for name, sp := range r.ownNamespaces() {
-		if sp.Status().Dirty > 0 && r.keeperOf(name) != "" {
+		if sp.Status().Dirty > 0 && r.receiverOf(name) != "" {
 			return true
 		}
 	}
@@ -83,9 +85,9 @@ func (r *Remote) reliesOnCopy() bool {
 
 func (r *Remote) nodeName() string { return r.cert.id.Load().Peer().Node }
 
-// keepers returns the other nodes that hold a share of the cache, from the next one by name on. So each keeps about one
+// receivers returns the other nodes that hold a share of the cache, from the next one by name on. So each keeps about one
 // node's copies.
-func (r *Remote) keepers() (names []string) {
+func (r *Remote) receivers() (names []string) {
 	members := r.peers.Members()
 	self := slices.IndexFunc(members, func(m sitecache.Member) bool { return m.Name == r.nodeName() })
 	for _, m := range slices.Concat(members[self+1:], members[:self]) {
@@ -96,8 +98,8 @@ func (r *Remote) keepers() (names []string) {
 	return names
 }
 
-// startKeeper takes up the copies on disk, even if the node has left its site, and accepts new ones.
-func (r *Remote) startKeeper() error {
+// startReceiver takes up the copies on disk, even if the node has left its site, and accepts new ones.
+func (r *Remote) startReceiver() error {
 	if _, err := r.Dir().Stat(copiesDir); err != nil && r.peers == nil {
 		return nil
 	}
@@ -105,12 +107,12 @@ func (r *Remote) startKeeper() error {
 	if err != nil {
 		return err
 	}
-	r.keeper, err = mirror.StartKeeper(mirror.KeeperDeps{
+	r.receiver, err = mirror.StartReceiver(mirror.ReceiverDeps{
 		Dir: dir, Limit: 4 * r.journalConfig().Quota, Publish: r.publishCopy, Log: r.slog,
 		Accepts: func(s mirror.Source) bool { return r.grantedCache(s.ID) != nil },
 	})
 	if err == nil && r.peers != nil {
-		r.peers.Handle(sitecache.ServiceJournal, r.keeper.Serve)
+		r.peers.Handle(sitecache.ServiceJournal, r.receiver.Serve)
 	}
 	return err
 }

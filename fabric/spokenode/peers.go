@@ -137,7 +137,7 @@ func (r *Remote) describePeers() *admin.SiteCache {
 			out.Avoided = append(out.Avoided, admin.AvoidedPeer{Name: m.Name, Address: m.Addr, Reason: m.Trouble.Error()})
 		}
 	}
-	for _, k := range r.keeper.Copies() {
+	for _, k := range r.receiver.Copies() {
 		out.Journals = append(out.Journals, admin.KeptJournal{Node: k.Node, Namespace: k.Namespace, Orphaned: k.Orphaned})
 	}
 	for _, sp := range r.ownNamespaces() {

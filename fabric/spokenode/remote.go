@@ -114,8 +114,8 @@ type Remote struct {
 	seenMu sync.Mutex // guards seen
 	seen   []byte     // the log positions that were last saved
 
-	keeper     *mirror.Keeper // of other nodes' journals; may be nil
-	standingIn sync.Mutex     // held while one is published
+	receiver   *mirror.Receiver // of other nodes' journals; may be nil
+	standingIn sync.Mutex       // held while one is published
 
 	cert certificate
 	met  sync.Once       // of meetPeers
@@ -182,7 +182,7 @@ func OpenRemoteContext(ctx context.Context, cfg config.Spoke, deps Deps) (*Remot
 	}
 	r.ctx, r.stop = context.WithCancel(context.Background())
 	r.startSender = r.newSender
-	if err := r.startKeeper(); err != nil {
+	if err := r.startReceiver(); err != nil {
 		return nil, errors.Join(err, r.Close(context.Background()))
 	}
 	r.done.Go(func() { r.cert.renewLoop(r.ctx, r.client, log) })
@@ -319,8 +319,8 @@ func (r *Remote) Close(ctx context.Context) error {
 	r.saveSeen() // while the data directory is still locked
 	r.stop()
 	r.done.Wait()
-	if r.keeper != nil {
-		r.keeper.Close()
+	if r.receiver != nil {
+		r.receiver.Close()
 	}
 	var err error
 	if r.reliesOnCopy() { // which would be withdrawn if its stream ended first

@@ -155,8 +155,8 @@ type purgeInput struct {
 // purgeIfChanged spares a node that keeps unpublished writes from reading its journals at each refresh.
 func (r *Remote) purgeIfChanged(site *system.Site, o wire.PurgeOrder) (wire.PurgeReport, error) {
 	input := purgeInput{barred: o.Barred, discard: o.Discard}
-	if r.keeper != nil {
-		input.copies = len(r.keeper.Copies())
+	if r.receiver != nil {
+		input.copies = len(r.receiver.Copies())
 	}
 	r.mu.Lock()
 	last := r.purges[o.Namespace]
@@ -191,8 +191,8 @@ func (r *Remote) purge(site *system.Site, o wire.PurgeOrder) (wire.PurgeReport, 
 		report.Files, report.Bytes = report.Files+files, report.Bytes+bytes
 		return files > 0 || err != nil, err
 	}
-	if r.keeper != nil {
-		busy, err := r.keeper.Purge(o.Namespace, keep)
+	if r.receiver != nil {
+		busy, err := r.receiver.Purge(o.Namespace, keep)
 		if errs = append(errs, err); busy {
 			errs = append(errs, errNotYet)
 		}

@@ -169,12 +169,12 @@ func (s *Node) ownNamespaces() map[string]*spoke.Spoke {
 	return all
 }
 
-// keeperOf returns the node that has a copy of a namespace's journal, or "".
-func (s *Node) keeperOf(namespace string) string {
+// receiverOf returns the node that has a copy of a namespace's journal, or "".
+func (s *Node) receiverOf(namespace string) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if a := s.spokes[namespace]; a != nil && a.sender != nil {
-		return a.sender.Keeper()
+		return a.sender.Receiver()
 	}
 	return ""
 }
@@ -206,7 +206,7 @@ func (s *Node) describeNamespaces(status *admin.Status, prefix string) {
 			Dirty: st.Dirty, Bytes: st.Journal, Parked: st.Parked, Lapsed: st.Lapsed, Steps: st.Steps, SingleCopy: st.SingleCopy,
 			GrantWithdrawn: s.isWithdrawn(name),
 		}
-		if n.CopyAt = s.keeperOf(name); n.CopyAt != "" {
+		if n.CopyAt = s.receiverOf(name); n.CopyAt != "" {
 			n.Journal, n.SingleCopy = "two-copy", 0
 		} else if st.SingleCopy > 0 || s.Site.DurableAt(sp) {
 			n.Journal = "single-copy"

@@ -29,13 +29,13 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// world is a writer, a keeper, and a hub that is slow and loses answers.
+// world is a writer, a receiver, and a hub that is slow and loses answers.
 type world struct {
-	t       *testing.T
-	journal *journal.Journal
-	dir     disk.Dir // the writer's
-	kept    disk.Dir
-	keeper  *Keeper
+	t        *testing.T
+	journal  *journal.Journal
+	dir      disk.Dir // the writer's
+	kept     disk.Dir
+	receiver *Receiver
 
 	mu      sync.Mutex // guards the fields below
 	random  *rand.Rand
@@ -43,7 +43,7 @@ type world struct {
 	current bool
 	conn    net.Conn
 	// What the hub and the network do apart from chance:
-	tooOld, revoked, keeperAway bool
+	tooOld, revoked, receiverAway bool
 }
 
 func (w *world) set(flag *bool, on bool) {
@@ -71,7 +71,7 @@ func (w *world) roll(n int) int {
 	return w.random.IntN(n)
 }
 
-func (w *world) record(ctx context.Context, serial uint64, keeper string) error {
+func (w *world) record(ctx context.Context, serial uint64, receiver string) error {
 	if w.is(&w.tooOld) {
 		return fabric.Unsupported
 	}
@@ -80,7 +80,7 @@ func (w *world) record(ctx context.Context, serial uint64, keeper string) error 
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		if serial > w.serial {
-			w.serial, w.current = serial, keeper != ""
+			w.serial, w.current = serial, receiver != ""
 		}
 		close(applied)
 	})
@@ -102,14 +102,14 @@ func (w *world) source(serial uint64) Source {
 func (w *world) startSender() *Sender {
 	s, err := StartSender(SenderDeps{
 		Journal: w.journal, Dir: w.dir, Record: w.record, Permit: w.permit, Replace: true, Log: slog.New(slog.DiscardHandler),
-		Source:  func() (Source, bool) { return w.source(0), true },
-		Keepers: func() []string { return []string{"keeper"} },
+		Source:    func() (Source, bool) { return w.source(0), true },
+		Receivers: func() []string { return []string{"receiver"} },
 		Dial: func(ctx context.Context, _ string) (net.Conn, error) {
-			if w.is(&w.keeperAway) {
+			if w.is(&w.receiverAway) {
 				return nil, fabric.Unavailable
 			}
 			near, far := net.Pipe()
-			go func() { w.keeper.Serve(ctx, "writer", far); far.Close() }()
+			go func() { w.receiver.Serve(ctx, "writer", far); far.Close() }()
 			w.mu.Lock()
 			defer w.mu.Unlock()
 			w.conn = far
@@ -120,7 +120,7 @@ func (w *world) startSender() *Sender {
 	return s
 }
 
-// publish is the hub's answer to a keeper while the writer is alive.
+// publish is the hub's answer to a receiver while the writer is alive.
 func (w *world) publish(_ context.Context, s Source, _ disk.Dir) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -178,20 +178,20 @@ func TestSimCopy(t *testing.T) {
 	}
 }
 
-// newWorld starts the keeper, which the caller must close.
+// newWorld starts the receiver, which the caller must close.
 func newWorld(t *testing.T, seed uint64) *world {
 	w := &world{t: t, dir: disk.NewMem(), kept: disk.NewMem(), random: rand.New(rand.NewPCG(seed, 0))}
 	var err error
 	w.journal, err = journal.Open(journal.Config{Segment: 2000}, disk.NewMem(), "main")
 	must(t, err)
-	w.keeper, err = StartKeeper(KeeperDeps{Dir: w.kept, Limit: 1 << 30, Accepts: func(Source) bool { return true }, Publish: w.publish, Log: slog.New(slog.DiscardHandler)})
+	w.receiver, err = StartReceiver(ReceiverDeps{Dir: w.kept, Limit: 1 << 30, Accepts: func(Source) bool { return true }, Publish: w.publish, Log: slog.New(slog.DiscardHandler)})
 	must(t, err)
 	return w
 }
 
 func simulate(t *testing.T, seed uint64) (confirmed int) {
 	w := newWorld(t, seed)
-	defer w.keeper.Close()
+	defer w.receiver.Close()
 	sender := w.startSender()
 	defer func() {
 		sender.Close(t.Context())
@@ -227,7 +227,7 @@ func simulate(t *testing.T, seed uint64) (confirmed int) {
 			must(t, err)
 			if synced = live[len(live)-1].seq; copied {
 				if _, ok := w.copied(); !ok {
-					t.Fatalf("seed %d: Sync reports a copy that the hub or the keeper does not have", seed)
+					t.Fatalf("seed %d: Sync reports a copy that the hub or the receiver does not have", seed)
 				}
 				confirmed++
 			}
@@ -277,22 +277,22 @@ func TestACopyLastsAsLongAsItMay(t *testing.T) {
 	}
 	for name, then := range map[string]func(w *writer){
 		"the writer restarts": func(w *writer) {
-			w.set(&w.keeperAway, true)
+			w.set(&w.receiverAway, true)
 			restart(w)
 			expect(w, true)
-			w.set(&w.keeperAway, false)
+			w.set(&w.receiverAway, false)
 			if !sync(w) {
 				w.t.Error("Sync has not waited for the new copy")
 			}
 			expect(w, true)
 		},
-		"the writer restarts, and finds no keeper": func(w *writer) {
-			w.set(&w.keeperAway, true)
+		"the writer restarts, and finds no receiver": func(w *writer) {
+			w.set(&w.receiverAway, true)
 			restart(w)
 			sync(w)
 			expect(w, false)
 		},
-		"the keeper is revoked": func(w *writer) {
+		"the receiver is revoked": func(w *writer) {
 			w.set(&w.revoked, true)
 			time.Sleep(30 * time.Second)
 			sync(w)
@@ -313,7 +313,7 @@ func TestACopyLastsAsLongAsItMay(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := &writer{world: newWorld(t, 1)}
-				defer w.keeper.Close()
+				defer w.receiver.Close()
 				w.sender = w.startSender()
 				defer func() {
 					w.sender.Close(t.Context())
@@ -340,7 +340,7 @@ func TestGoldenSource(t *testing.T) {
 	kept, published := disk.NewMem(), make(chan Source, 1)
 	dir, err := kept.Dir(want.dirName())
 	must(t, errors.Join(err, disk.WriteFile(dir, sourceFile, text)))
-	k, err := StartKeeper(KeeperDeps{Dir: kept, Log: slog.New(slog.DiscardHandler), Publish: func(_ context.Context, s Source, _ disk.Dir) error {
+	k, err := StartReceiver(ReceiverDeps{Dir: kept, Log: slog.New(slog.DiscardHandler), Publish: func(_ context.Context, s Source, _ disk.Dir) error {
 		published <- s
 		return nil
 	}})

@@ -1,6 +1,6 @@
 // Package mirror keeps a copy of a node's journal at another node of its site, which publishes it if the first is lost.
 //
-// A [Sender] streams the journal's files to a [Keeper]. An old copy must never be published, since it would undo newer
+// A [Sender] streams the journal's files to a [Receiver]. An old copy must never be published, since it would undo newer
 // writes. So the hub records which copy is current, and a node lets the hub get ahead of its copy only after it has
 // withdrawn that record. Each stream makes a new copy, under a new serial number. See "Two copies of a journal" in
 // docs/internals/coherence.md.
@@ -29,7 +29,7 @@ type Source struct {
 
 const version = 1
 
-// The types of frames. The keeper answers frameSource and frameSync with the same byte.
+// The types of frames. The receiver answers frameSource and frameSync with the same byte.
 const (
 	frameSource = 'H'
 	framePiece  = 'D'

@@ -19,13 +19,13 @@ import (
 // serialFile, in a namespace's directory, has the last serial number. While it exists, the hub may know of a copy.
 const serialFile = "journal-copy"
 
-// retryEvery is the pause after a failure, and between looks for a keeper.
+// retryEvery is the pause after a failure, and between looks for a receiver.
 const retryEvery = time.Second
 
-// replaceTime is how long a Sync waits for a keeper before the copy of an earlier process is given up.
+// replaceTime is how long a Sync waits for a receiver before the copy of an earlier process is given up.
 const replaceTime = 20 * time.Second
 
-// permitEvery is how often the hub is asked whether the keeper may still have the copy.
+// permitEvery is how often the hub is asked whether the receiver may still have the copy.
 const permitEvery = 2 * time.Second
 
 // SenderDeps are the dependencies of a Sender.
@@ -34,16 +34,16 @@ type SenderDeps struct {
 	Dir     disk.Dir // of the namespace
 	// Source describes the journal, without Version and Serial. wanted is false while it needs no copy.
 	Source func() (s Source, wanted bool)
-	// Keepers returns the nodes that may keep the copy, the best first.
-	Keepers func() []string
-	Dial    func(ctx context.Context, node string) (net.Conn, error)
+	// Receivers returns the nodes that may keep the copy, the best first.
+	Receivers func() []string
+	Dial      func(ctx context.Context, node string) (net.Conn, error)
 	// Permit asks the hub whether a node may keep the copy. Precondition means that it no longer may.
-	Permit func(ctx context.Context, keeper string) error
+	Permit func(ctx context.Context, receiver string) error
 	// Replace means that a new copy is to be expected, so that the one of an earlier process is kept until then.
 	Replace bool
-	// Record has the hub record that keeper has the current copy, or with "" that none has. It returns Stale if the hub
+	// Record has the hub record that receiver has the current copy, or with "" that none has. It returns Stale if the hub
 	// takes a later copy for current.
-	Record func(ctx context.Context, serial uint64, keeper string) error
+	Record func(ctx context.Context, serial uint64, receiver string) error
 	Log    *slog.Logger
 }
 
@@ -61,9 +61,9 @@ type Sender struct {
 	// inherited is set while the current copy may be that of an earlier process. waiting is when a Sync first waited for it.
 	inherited bool
 	waiting   time.Time
-	keeper    string // the node whose copy the hub does take for current, while the stream lasts
+	receiver  string // the node whose copy the hub does take for current, while the stream lasts
 	wanted    journal.Position
-	durable   *journal.Position // at the keeper; nil without a stream
+	durable   *journal.Position // at the receiver; nil without a stream
 }
 
 // HasRecord reports whether a node has ever sent a copy of the journal in a namespace's directory. It then needs a Sender
@@ -107,7 +107,7 @@ func (s *Sender) Sync(ctx context.Context) (copied bool, err error) {
 			s.wanted = end
 		}
 		settled, changed := !s.recorded || s.durable != nil && !s.durable.Before(end), s.changed
-		copied = s.keeper != ""
+		copied = s.receiver != ""
 		if s.inherited && s.waiting.IsZero() {
 			s.waiting = time.Now()
 		}
@@ -127,22 +127,22 @@ func (s *Sender) Sync(ctx context.Context) (copied bool, err error) {
 	}
 }
 
-// Keeper returns the node that has the current copy, or "".
-func (s *Sender) Keeper() string {
+// Receiver returns the node that has the current copy, or "".
+func (s *Sender) Receiver() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.keeper
+	return s.receiver
 }
 
 // Close ends the stream. If the journal has nothing unpublished, it also withdraws the copy, for as long as ctx lasts.
-// Otherwise the keeper publishes it.
+// Otherwise the receiver publishes it.
 func (s *Sender) Close(ctx context.Context) {
 	s.stop()
 	s.done.Wait()
 	if live, _ := s.deps.Journal.Live(); live == 0 {
 		ctx, cancel := context.WithTimeout(ctx, retryEvery)
 		defer cancel()
-		s.withdraw(ctx) // if this fails, the keeper finds nothing to publish
+		s.withdraw(ctx) // if this fails, the receiver finds nothing to publish
 	}
 }
 
@@ -151,9 +151,9 @@ func (s *Sender) run(ctx context.Context) {
 	for failures := 0; ctx.Err() == nil; {
 		err := s.withdrawUnlessNeeded(ctx)
 		if source, wanted := s.deps.Source(); err == nil && wanted {
-			if keepers := s.deps.Keepers(); len(keepers) > 0 {
-				keeper := keepers[failures%len(keepers)]
-				err = fmt.Errorf("copy at %s: %w", keeper, s.send(ctx, source, keeper))
+			if receivers := s.deps.Receivers(); len(receivers) > 0 {
+				receiver := receivers[failures%len(receivers)]
+				err = fmt.Errorf("copy at %s: %w", receiver, s.send(ctx, source, receiver))
 				if failures++; s.recorded && !s.inherited && ctx.Err() == nil { // only this goroutine changes them
 					failures = 0
 					err = errors.Join(err, s.withdraw(ctx)) // at once, since Sync waits for it
@@ -208,17 +208,17 @@ func (s *Sender) withdraw(ctx context.Context) error {
 	return nil
 }
 
-func (s *Sender) record(ctx context.Context, serial uint64, keeper string) error {
+func (s *Sender) record(ctx context.Context, serial uint64, receiver string) error {
 	ctx, cancel := context.WithTimeout(ctx, silence)
 	defer cancel()
-	return s.deps.Record(ctx, serial, keeper)
+	return s.deps.Record(ctx, serial, receiver)
 }
 
-// recordUntilKnown repeats record until the hub has answered. Ending the stream instead could make the keeper remove a copy
+// recordUntilKnown repeats record until the hub has answered. Ending the stream instead could make the receiver remove a copy
 // that the hub then records in place of an older one.
-func (s *Sender) recordUntilKnown(ctx context.Context, serial uint64, keeper string) error {
+func (s *Sender) recordUntilKnown(ctx context.Context, serial uint64, receiver string) error {
 	for {
-		err := s.record(ctx, serial, keeper)
+		err := s.record(ctx, serial, receiver)
 		code := fabric.CodeOf(err)
 		if code != fabric.Unavailable && code != fabric.Unknown && code != fabric.Canceled {
 			return err
@@ -231,43 +231,43 @@ func (s *Sender) recordUntilKnown(ctx context.Context, serial uint64, keeper str
 	}
 }
 
-func (s *Sender) permit(ctx context.Context, keeper string) error {
+func (s *Sender) permit(ctx context.Context, receiver string) error {
 	ctx, cancel := context.WithTimeout(ctx, silence)
 	defer cancel()
-	return s.deps.Permit(ctx, keeper)
+	return s.deps.Permit(ctx, receiver)
 }
 
-// awaitRefusal returns the hub's reason once keeper may no longer have the copy, or the error of ctx. A hub that cannot be
+// awaitRefusal returns the hub's reason once receiver may no longer have the copy, or the error of ctx. A hub that cannot be
 // reached refuses nothing.
-func (s *Sender) awaitRefusal(ctx context.Context, keeper string) error {
+func (s *Sender) awaitRefusal(ctx context.Context, receiver string) error {
 	for {
 		select {
 		case <-time.After(permitEvery):
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		if err := s.permit(ctx, keeper); fabric.CodeOf(err) == fabric.Precondition {
+		if err := s.permit(ctx, receiver); fabric.CodeOf(err) == fabric.Precondition {
 			return err
 		}
 	}
 }
 
 // send makes a new copy, and keeps it up to date until that fails.
-func (s *Sender) send(ctx context.Context, source Source, keeper string) error {
-	if err := s.permit(ctx, keeper); err != nil {
+func (s *Sender) send(ctx context.Context, source Source, receiver string) error {
+	if err := s.permit(ctx, receiver); err != nil {
 		return err
 	}
-	conn, err := s.deps.Dial(ctx, keeper)
+	conn, err := s.deps.Dial(ctx, receiver)
 	if err != nil {
 		return err
 	}
 	var recording sync.WaitGroup
-	defer s.update(func() { s.keeper, s.durable = "", nil })
+	defer s.update(func() { s.receiver, s.durable = "", nil })
 	defer recording.Wait()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	context.AfterFunc(ctx, func() { conn.Close() })
-	recording.Go(func() { cancel(s.awaitRefusal(ctx, keeper)) })
+	recording.Go(func() { cancel(s.awaitRefusal(ctx, receiver)) })
 	hello := source
 	if hello.Serial, err = s.nextSerial(); err != nil {
 		return err
@@ -287,15 +287,15 @@ func (s *Sender) send(ctx context.Context, source Source, keeper string) error {
 	s.synced(t)
 	known := make(chan string, 1)
 	recording.Go(func() {
-		if err := s.recordUntilKnown(ctx, hello.Serial, keeper); err != nil {
+		if err := s.recordUntilKnown(ctx, hello.Serial, receiver); err != nil {
 			cancel(fmt.Errorf("record it at the hub: %w", err))
 		} else {
-			known <- keeper
+			known <- receiver
 		}
 	})
 	err = s.follow(ctx, t, known, func() bool {
 		now, wanted := s.deps.Source()
-		return wanted && now == source && slices.Contains(s.deps.Keepers(), keeper)
+		return wanted && now == source && slices.Contains(s.deps.Receivers(), receiver)
 	})
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -310,7 +310,7 @@ func (s *Sender) synced(t *tail) {
 	}
 }
 
-// follow sends what is appended, and syncs on demand, for as long as the copy fits. known has the keeper's name once the
+// follow sends what is appended, and syncs on demand, for as long as the copy fits. known has the receiver's name once the
 // hub has recorded it.
 func (s *Sender) follow(ctx context.Context, t *tail, known <-chan string, fits func() bool) error {
 	tick := time.NewTicker(heartbeat)
@@ -321,14 +321,14 @@ func (s *Sender) follow(ctx context.Context, t *tail, known <-chan string, fits 
 		select {
 		case <-s.deps.Journal.Grown():
 			err = t.catchUp()
-		case keeper := <-known:
-			// Had the stream ended before that, the keeper would have been told that the copy is old, and removed it.
+		case receiver := <-known:
+			// Had the stream ended before that, the receiver would have been told that the copy is old, and removed it.
 			if err = t.sync(); err == nil {
 				s.update(func() {
-					s.keeper, s.durable = keeper, new(t.sent)
+					s.receiver, s.durable = receiver, new(t.sent)
 					s.inherited = false
 				})
-				s.deps.Log.Info("the journal has a second copy", "node", keeper)
+				s.deps.Log.Info("the journal has a second copy", "node", receiver)
 			}
 		case <-s.kick:
 			s.mu.Lock()

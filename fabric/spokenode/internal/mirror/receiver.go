@@ -30,8 +30,8 @@ const (
 	journalDir = "journal"
 )
 
-// KeeperDeps are the dependencies of a Keeper.
-type KeeperDeps struct {
+// ReceiverDeps are the dependencies of a Receiver.
+type ReceiverDeps struct {
 	Dir   disk.Dir // has a directory for each copy
 	Limit int64    // of the bytes of the copies that are being written
 	// Accepts reports whether this node could publish to a namespace.
@@ -42,9 +42,9 @@ type KeeperDeps struct {
 	Log     *slog.Logger
 }
 
-// Keeper stores the copies of other nodes' journals.
-type Keeper struct {
-	deps  KeeperDeps
+// Receiver stores the copies of other nodes' journals.
+type Receiver struct {
+	deps  ReceiverDeps
 	bytes atomic.Int64
 	ctx   context.Context
 	stop  context.CancelFunc
@@ -56,17 +56,17 @@ type Keeper struct {
 
 type keptCopy struct {
 	stream net.Conn   // nil once it has ended
-	busy   sync.Mutex // held while the copy is published or removed, and taken before Keeper.mu
+	busy   sync.Mutex // held while the copy is published or removed, and taken before Receiver.mu
 	gone   bool       // busy guards it
 }
 
-// StartKeeper takes up the copies that an earlier process has left.
-func StartKeeper(deps KeeperDeps) (*Keeper, error) {
+// StartReceiver takes up the copies that an earlier process has left.
+func StartReceiver(deps ReceiverDeps) (*Receiver, error) {
 	entries, err := deps.Dir.List()
 	if err != nil {
 		return nil, err
 	}
-	k := &Keeper{deps: deps, copies: map[Source]*keptCopy{}}
+	k := &Receiver{deps: deps, copies: map[Source]*keptCopy{}}
 	k.ctx, k.stop = context.WithCancel(context.Background())
 	for _, e := range entries {
 		var source Source
@@ -93,7 +93,7 @@ func (s Source) dirName() string {
 }
 
 // Serve receives one copy from a node, until the stream ends.
-func (k *Keeper) Serve(_ context.Context, from string, conn net.Conn) error {
+func (k *Receiver) Serve(_ context.Context, from string, conn net.Conn) error {
 	s := newStream(conn)
 	var source Source
 	frame, hello, err := s.receive()
@@ -123,7 +123,7 @@ func (k *Keeper) Serve(_ context.Context, from string, conn net.Conn) error {
 	return err
 }
 
-func (k *Keeper) admit(source Source, conn net.Conn) bool {
+func (k *Receiver) admit(source Source, conn net.Conn) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if _, known := k.copies[source]; known || len(k.copies) >= maxCopies {
@@ -135,7 +135,7 @@ func (k *Keeper) admit(source Source, conn net.Conn) bool {
 
 var errFull = errors.New("the copies of other nodes' journals have reached their limit")
 
-func (k *Keeper) receive(s *stream, c *journal.Copy) error {
+func (k *Receiver) receive(s *stream, c *journal.Copy) error {
 	defer func() {
 		k.bytes.Add(-c.Size())
 		c.Close()
@@ -163,7 +163,7 @@ func (k *Keeper) receive(s *stream, c *journal.Copy) error {
 }
 
 // resolve publishes or removes a copy whose stream has ended, in the background.
-func (k *Keeper) resolve(source Source) {
+func (k *Receiver) resolve(source Source) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	c := &keptCopy{}
@@ -195,7 +195,7 @@ func (k *Keeper) resolve(source Source) {
 	})
 }
 
-func (k *Keeper) journalOf(source Source) (disk.Dir, error) {
+func (k *Receiver) journalOf(source Source) (disk.Dir, error) {
 	dir, err := k.deps.Dir.Dir(source.dirName())
 	if err != nil {
 		return nil, err
@@ -203,7 +203,7 @@ func (k *Keeper) journalOf(source Source) (disk.Dir, error) {
 	return dir.Dir(journalDir)
 }
 
-func (k *Keeper) publishOrRemove(source Source, c *keptCopy) error {
+func (k *Receiver) publishOrRemove(source Source, c *keptCopy) error {
 	c.busy.Lock()
 	defer c.busy.Unlock()
 	if c.gone {
@@ -222,7 +222,7 @@ func (k *Keeper) publishOrRemove(source Source, c *keptCopy) error {
 }
 
 // remove deletes a copy. The caller holds c.busy.
-func (k *Keeper) remove(source Source, c *keptCopy) error {
+func (k *Receiver) remove(source Source, c *keptCopy) error {
 	if err := errors.Join(k.deps.Dir.RemoveAll(source.dirName()), k.deps.Dir.Sync()); err != nil {
 		return err
 	}
@@ -235,7 +235,7 @@ func (k *Keeper) remove(source Source, c *keptCopy) error {
 
 // Purge ends the streams of a namespace, and removes its copies unless keep says otherwise. busy means that some are
 // still in use, so that it must be called again.
-func (k *Keeper) Purge(namespace string, keep func(journal disk.Dir) (bool, error)) (busy bool, err error) {
+func (k *Receiver) Purge(namespace string, keep func(journal disk.Dir) (bool, error)) (busy bool, err error) {
 	idle := map[Source]*keptCopy{}
 	k.mu.Lock()
 	for source, c := range k.copies {
@@ -263,7 +263,7 @@ func (k *Keeper) Purge(namespace string, keep func(journal disk.Dir) (bool, erro
 	return busy, err
 }
 
-func (k *Keeper) purgeCopy(source Source, c *keptCopy, keep func(journal disk.Dir) (bool, error)) error {
+func (k *Receiver) purgeCopy(source Source, c *keptCopy, keep func(journal disk.Dir) (bool, error)) error {
 	dir, err := k.journalOf(source)
 	if err != nil {
 		return err
@@ -281,7 +281,7 @@ type Kept struct {
 }
 
 // Copies lists the copies.
-func (k *Keeper) Copies() (all []Kept) {
+func (k *Receiver) Copies() (all []Kept) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for source, c := range k.copies {
@@ -292,7 +292,7 @@ func (k *Keeper) Copies() (all []Kept) {
 }
 
 // Close stops publishing. The copies stay for the next process.
-func (k *Keeper) Close() {
+func (k *Receiver) Close() {
 	k.mu.Lock()
 	k.stop()
 	k.mu.Unlock()
