@@ -35,6 +35,7 @@ var table = map[string]rule{
 	"internal/base/atomicfile": {},
 	"internal/base/golden":     {},
 	"internal/base/mountinfo":  {},
+	"internal/base/retry":      {},
 	"proto/...":                {},
 	"prefetch":                 {imports: []string{"fabric"}},
 
@@ -195,7 +196,8 @@ var table = map[string]rule{
 	// Benchmarks that ship in the binary
 	"internal/base/randperm":   {pure: true},
 	"internal/bench/nfsclient": {},
-	"internal/bench/testbed":   {imports: []string{"fabric/admin", "fabric/system"}},
+	"internal/bench/child":     {},
+	"internal/bench/testbed":   {imports: []string{"fabric/admin", "fabric/system", "internal/bench/child"}},
 	"internal/bench/demo": {imports: []string{
 		"fabric/admin", "internal/bench/nfsclient", "internal/bench/testbed", "protocols/fuse",
 	}},
@@ -239,7 +241,7 @@ var table = map[string]rule{
 }
 
 // hooks may be imported by any package that imports something of ours and is not a pure core.
-var hooks = []string{"internal/base/atomicfile", "internal/base/mountinfo",
+var hooks = []string{"internal/base/atomicfile", "internal/base/mountinfo", "internal/base/retry",
 	"internal/base/bufpool", "internal/traffic/observe", "internal/traffic/wanlimit", "internal/traffic/directread"}
 
 // testOnly may be imported by any test, and by nothing else outside e2e.

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/spokefs/spokefs/internal/bench/child"
 )
 
 // Guest is a kernel in user mode with NFS mounts, whose files are used from here.
@@ -62,7 +64,7 @@ func OpenGuest(t TB, options string, ports ...int) *Guest {
 		if g.conn != nil {
 			g.conn.Close() // its program ends, and the guest
 		}
-		slow := time.AfterFunc(stopTime, cancel)
+		slow := time.AfterFunc(child.StopTime, cancel)
 		<-g.done
 		slow.Stop()
 		cancel()

@@ -86,7 +86,7 @@ func (m *MinIO) Start(ctx context.Context) error {
 			}
 			select {
 			case <-time.After(50 * time.Millisecond):
-			case <-m.ended:
+			case <-m.last.Ended():
 				return
 			case <-ctx.Done():
 			}

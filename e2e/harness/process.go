@@ -1,7 +1,6 @@
 package harness
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +11,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/spokefs/spokefs/internal/bench/child"
 )
 
 // built has the folders of the binaries as its keys.
@@ -93,51 +94,25 @@ type Process struct {
 	host *Host  // where it runs
 	free func() // frees the killed program from what keeps it from ending; nil: nothing does
 
-	*run // the last start; nil before the first
-}
-
-// run is one start of a program.
-type run struct {
-	cmd   *exec.Cmd
-	ended chan struct{} // closed when it has ended and been waited for
-	err   error         // how it ended; read after ended
+	last *child.Process // the last start; nil before the first
 }
 
 // start starts the program. line is called with each line of its standard output, in order.
 func (p *Process) start(line func(string)) error {
-	log, err := os.OpenFile(p.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
+	started, err := child.Start(child.Spec{
+		Name: p.name, Args: p.args, Env: p.env, Log: p.log, Line: line, Within: p.host.Do, Unblock: p.free,
+	})
+	if err == nil {
+		p.last = started
 	}
-	defer log.Close()
-	cmd := exec.Command(p.args[0], p.args[1:]...)
-	cmd.Env = append(os.Environ(), p.env...)
-	cmd.Stderr = log
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // a Ctrl-C is ours to pass on, in order
-	out, err := cmd.StdoutPipe()
-	if err != nil {
-		return err
-	}
-	if err := p.host.Do(cmd.Start); err != nil {
-		return err
-	}
-	r := &run{cmd: cmd, ended: make(chan struct{})}
-	p.run = r
-	go func() {
-		for s := bufio.NewScanner(out); s.Scan(); {
-			line(s.Text())
-		}
-		r.err = cmd.Wait()
-		close(r.ended)
-	}()
-	return nil
+	return err
 }
 
 // PID is the program's process.
-func (p *Process) PID() int { return p.cmd.Process.Pid }
+func (p *Process) PID() int { return p.last.PID() }
 
 // Signal sends the program a signal and waits for nothing.
-func (p *Process) Signal(s syscall.Signal) error { return p.cmd.Process.Signal(s) }
+func (p *Process) Signal(s syscall.Signal) error { return p.last.Signal(s) }
 
 // await waits until ready is closed. It fails at once if the program ends before, and kills it if
 // ctx does.
@@ -145,89 +120,42 @@ func (p *Process) await(ctx context.Context, ready <-chan struct{}) error {
 	select {
 	case <-ready:
 		return nil
-	case <-p.ended:
-		return p.Explain(fmt.Errorf("%s ended before it was ready: %w", p.name, p.err))
+	case <-p.last.Ended():
+		return p.Explain(fmt.Errorf("%s ended before it was ready: %w", p.name, p.last.Wait()))
 	case <-ctx.Done():
 		p.Kill()
 		return p.Explain(fmt.Errorf("%s was not ready in time: %w", p.name, ctx.Err()))
 	}
 }
 
-// Running says whether the program runs.
-func (p *Process) Running() bool {
-	if p.cmd == nil {
-		return false
-	}
-	select {
-	case <-p.ended:
-		return false
-	default:
-		return true
-	}
-}
+// Running reports whether the program runs.
+func (p *Process) Running() bool { return p.last != nil && p.last.Running() }
 
 // Kill ends the program without a chance to tidy up (SIGKILL), and waits for its end.
 func (p *Process) Kill() {
-	if p.run == nil {
-		return
+	if p.last != nil {
+		p.last.Kill()
 	}
-	p.cmd.Process.Kill()
-	if p.free != nil {
-		p.free()
-	}
-	<-p.ended
 }
-
-// stopTime is how long Stop waits: more than a spokefs takes to give up publishing.
-const stopTime = 90 * time.Second
 
 // Stop asks the program to end (SIGTERM) and waits for it. The error says that it ended with a
 // failure, or had to be killed; nil if it does not run.
 func (p *Process) Stop() error {
-	if p.run == nil {
+	if !p.Running() {
 		return nil
 	}
-	select {
-	case <-p.ended: // killed, and not started again
-		return nil
-	default:
-	}
-	p.cmd.Process.Signal(syscall.SIGTERM)
-	select {
-	case <-p.ended:
-		if p.err != nil {
-			return fmt.Errorf("%s: %w", p.name, p.err)
-		}
-		return nil
-	case <-time.After(stopTime):
-		return fmt.Errorf("%s did not stop in %v and was killed; it was at\n%s", p.name, stopTime, p.stacks())
-	}
-}
-
-// stacks ends the program (SIGQUIT) and gives what its goroutines were at.
-func (p *Process) stacks() string {
-	p.cmd.Process.Signal(syscall.SIGQUIT)
-	select {
-	case <-p.ended:
-	case <-time.After(10 * time.Second):
-	}
-	p.Kill()
-	log, _ := os.ReadFile(p.log)
-	_, stacks, _ := strings.Cut(string(log), "SIGQUIT: quit")
-	return stacks[:min(len(stacks), 256<<10)]
+	return p.last.Stop()
 }
 
 // Explain adds the end of the program's log to an error.
 func (p *Process) Explain(err error) error {
-	log, e := os.ReadFile(p.log)
-	if e != nil || len(log) == 0 {
+	if p.last == nil {
 		return err
 	}
-	lines := strings.Split(strings.TrimSpace(string(log)), "\n")
-	return fmt.Errorf("%w\n%s: %s", err, p.name, strings.Join(lines[max(0, len(lines)-15):], "\n"+p.name+": "))
+	return p.last.Explain(err)
 }
 
-// Logged says whether the program's log has a text.
+// Logged reports whether the program's log has a text.
 func (p *Process) Logged(text string) bool { return p.TimesLogged(text) > 0 }
 
 // TimesLogged counts a text in the program's log, over all its starts.

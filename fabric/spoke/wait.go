@@ -8,6 +8,7 @@ import (
 
 	"github.com/spokefs/spokefs/cache/journal"
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/internal/traffic/wanlimit"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -55,18 +56,7 @@ const (
 
 // backoff waits before a retry. It reports false if ctx ends first.
 func backoff(ctx context.Context, pause *time.Duration) bool {
-	if *pause == 0 {
-		*pause = retryPause
-	}
-	t := time.NewTimer(*pause)
-	defer t.Stop()
-	*pause = min(2**pause, retryMax)
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
+	return retry.Backoff{First: retryPause, Max: retryMax}.Wait(ctx, pause)
 }
 
 func sleep(ctx context.Context, d time.Duration) error {
@@ -103,13 +93,13 @@ func (r *fetchRetry) again(ctx context.Context, s *Spoke, err error) error {
 
 // refetch repeats a call under a fetchRetry with the given limit.
 func (s *Spoke) refetch(ctx context.Context, limit time.Duration, call func() error) error {
-	retry := fetchRetry{limit: limit}
+	attempts := fetchRetry{limit: limit}
 	for {
 		err := call()
 		if err == nil {
 			return nil
 		}
-		if err := retry.again(ctx, s, err); err != nil {
+		if err := attempts.again(ctx, s, err); err != nil {
 			return err
 		}
 	}

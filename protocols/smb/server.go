@@ -19,6 +19,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/internal/access/login"
 	"github.com/spokefs/spokefs/internal/base/atomicfile"
+	"github.com/spokefs/spokefs/internal/base/retry"
 )
 
 // Config configures a Server.
@@ -197,7 +198,8 @@ func (s *Server) keepRunning(ctx context.Context) error {
 		return nil
 	}
 	if s.restartAt.IsZero() {
-		if s.pause = min(2*s.pause+updateEvery, maxRestartPause); time.Since(d.started) > 2*maxRestartPause {
+		s.pause = retry.Backoff{First: updateEvery, Max: maxRestartPause}.After(s.pause)
+		if time.Since(d.started) > 2*maxRestartPause {
 			s.pause = updateEvery
 		}
 		s.restartAt = time.Now().Add(s.pause)

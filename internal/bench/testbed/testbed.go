@@ -64,7 +64,7 @@ func StartHub(ctx context.Context, cfg HubConfig) (*Hub, error) {
 }
 
 // Signal sends a signal to the hub's process.
-func (h *Hub) Signal(s os.Signal) error { return h.node.cmd.Process.Signal(s) }
+func (h *Hub) Signal(s os.Signal) error { return h.node.process.Signal(s) }
 
 // Stop shuts the hub down and leaves its directory.
 func (h *Hub) Stop() error { return h.node.stop() }

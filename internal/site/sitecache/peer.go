@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -48,7 +49,7 @@ func (p *peer) trouble(now time.Time) error {
 func (p *peer) Avoid(why error) {
 	last, now, length := p.avoided.Load(), time.Now(), firstAvoid
 	if last != nil && now.Sub(last.until) < longestAvoid {
-		length = min(2*last.length, longestAvoid)
+		length = retry.Backoff{First: firstAvoid, Max: longestAvoid}.After(last.length)
 	}
 	if errors.Is(why, storage.ErrCorrupt) {
 		length = corruptAvoid
