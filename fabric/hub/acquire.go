@@ -9,7 +9,8 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 )
 
-// Acquire implements spoke.Hub.
+// Acquire grants rights, and reads the inodes only afterwards, so that each is current under its grant. An inode on which
+// another node has W or a dirty marker comes without a right. The marker fails the call if the want has Wait.
 func (s *Session) Acquire(ctx context.Context, wants []rights.Want) ([]rights.Grant, []namespace.Inode, error) {
 	end, err := s.begin(ctx)
 	if err != nil {

@@ -14,7 +14,8 @@ import (
 // without a right, so that a storm of creates cannot starve it.
 const listRounds = 3
 
-// List implements spoke.Hub.
+// List returns a page of a directory, with R on the entries for which it can be had within Config.ListWait. It reads the
+// page again after granting, so the attributes are current under their grants.
 func (s *Session) List(ctx context.Context, dir fabric.Ino, from fabric.Pos, n int) ([]rights.Grant, []namespace.Dirent, bool, error) {
 	end, err := s.begin(ctx)
 	if err != nil {

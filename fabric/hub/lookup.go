@@ -10,7 +10,9 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// Lookup implements spoke.Hub.
+// Lookup follows a path, and grants rights on what it meets, as spoke.Hub describes. It walks once to learn which rights to
+// ask for, and again once it has them, so the reply is no older than its grants. If the path has changed in between, it
+// starts over, and returns Unavailable after Config.Races attempts.
 func (s *Session) Lookup(ctx context.Context, dir fabric.Ino, path []string, want int) ([]rights.Grant, []namespace.Found, error) {
 	end, err := s.begin(ctx)
 	if err != nil {

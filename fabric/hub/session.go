@@ -84,7 +84,7 @@ func (s *Session) begin(ctx context.Context) (end func(), err error) {
 	}
 }
 
-// Renew implements spoke.Hub.
+// Renew extends the lease. It replies only after confirming that this node still leads, so a deposed leader extends none.
 func (s *Session) Renew(ctx context.Context, dropped fabric.Term, open []fabric.Ino) (rights.Lease, error) {
 	if len(open) > s.n.cfg.MaxOpen {
 		return rights.Lease{}, fabric.Invalid
