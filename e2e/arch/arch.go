@@ -40,11 +40,14 @@ var table = map[string]rule{
 	"prefetch":                 {imports: []string{"fabric"}},
 
 	// Cores
-	"storage/chunk":             {imports: []string{"storage"}},
-	"cache/evict":               {imports: []string{"storage"}, pure: true},
-	"fabric/manifest":           {imports: []string{"storage", "storage/chunk"}},
-	"fabric/rights":             {imports: []string{"fabric", "internal/base/invariant"}, pure: true},
-	"fabric/namespace":          {imports: []string{"fabric", "fabric/kv", "storage", "internal/base/invariant"}, pure: true},
+	"storage/chunk":            {imports: []string{"storage"}},
+	"cache/evict":              {imports: []string{"storage"}, pure: true},
+	"fabric/manifest":          {imports: []string{"storage", "storage/chunk"}},
+	"fabric/rights":            {imports: []string{"fabric", "internal/base/invariant"}, pure: true},
+	"fabric/internal/parkname": {pure: true},
+	"fabric/namespace": {imports: []string{
+		"fabric", "fabric/kv", "fabric/internal/parkname", "storage", "internal/base/invariant",
+	}, pure: true},
 	"fabric/collect":            {imports: []string{"fabric", "fabric/kv", "fabric/namespace", "storage"}, pure: true},
 	"fabric/system":             {imports: []string{"fabric", "fabric/kv", "fabric/namespace", "storage"}, pure: true},
 	"fabric/internal/catalogue": {imports: []string{"fabric", "fabric/namespace", "storage"}},
@@ -93,6 +96,7 @@ var table = map[string]rule{
 	"fabric/spoke": {imports: []string{
 		"fabric", "fabric/spoke/internal/...", "fabric/namespace", "fabric/rights", "fabric/manifest", "fabric/internal/catalogue", "cache",
 		"cache/journal", "prefetch", "prefetch/engine", "storage", "storage/chunk", "internal/base/invariant", "internal/base/caller",
+		"fabric/internal/parkname",
 	}},
 	"fabric/spoke/internal/...": {imports: []string{
 		"fabric", "fabric/spoke/internal/content", "fabric/namespace", "fabric/manifest",

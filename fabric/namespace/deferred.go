@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/internal/parkname"
 	"github.com/spokefs/spokefs/fabric/kv"
 )
 
@@ -248,17 +249,16 @@ func (m *machine) parkConflict(s *DeferredOp) {
 }
 
 // ParkName is the directory in the root that receives parked files and names.
-const ParkName = ".spokefs-parked"
+const ParkName = parkname.First
 
 // ParkDir finds the directory for parked names. If ino is 0, it must be created under the returned name.
 func ParkDir(v kv.View) (ino fabric.Ino, name string) {
-	name = ParkName
-	for i := 1; ; i++ {
+	for i := 0; ; i++ {
+		name = parkname.Candidate(i)
 		ino, _, ok := GetDentry(v, fabric.RootIno, name)
 		if a, _ := GetAttr(v, ino); !ok || a.Type == fabric.TypeDir {
 			return ino, name
 		}
-		name = fmt.Sprint(ParkName, i)
 	}
 }
 

@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/internal/parkname"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
@@ -89,15 +89,14 @@ func (pk *parker) setParking(f *file, parking bool) {
 	pk.broadcastLocked()
 }
 
-// parkDir finds or creates the park directory. Like namespace.ParkDir, it passes over names that are not directories.
+// parkDir finds or creates the park directory.
 func (pk *parker) parkDir(ctx context.Context) (_ fabric.Ino, name string, _ error) {
-	name = namespace.ParkName
-	for i := 1; ; i++ {
+	for i := 0; ; i++ {
+		name = parkname.Candidate(i)
 		a, err := pk.ensureInRoot(ctx, name)
 		if err != nil || a.Type == fabric.TypeDir {
 			return a.Ino, name, err
 		}
-		name = fmt.Sprint(namespace.ParkName, i)
 	}
 }
 
@@ -117,8 +116,7 @@ func (pk *parker) ensureInRoot(ctx context.Context, name string) (fabric.Attr, e
 
 // checkNewName keeps users from taking the name of a park directory, in which they could delete what is parked for others.
 func (v *view) checkNewName(dir fabric.Ino, name string) error {
-	number, ok := strings.CutPrefix(name, namespace.ParkName)
-	if ok && dir == fabric.RootIno && v.who.UID != 0 && strings.Trim(number, "0123456789") == "" {
+	if dir == fabric.RootIno && v.who.UID != 0 && parkname.Reserved(name) {
 		return fabric.Denied
 	}
 	return nil

@@ -1,0 +1,25 @@
+// Package parkname has the names of the park directory, on which the hub and the spokes must agree. The directory is
+// in the namespace's root, under the first of these names that is free or is a directory.
+package parkname
+
+import (
+	"strconv"
+	"strings"
+)
+
+// First is the usual name.
+const First = ".spokefs-parked"
+
+// Candidate returns the name to try after i others.
+func Candidate(i int) string {
+	if i == 0 {
+		return First
+	}
+	return First + strconv.Itoa(i)
+}
+
+// Reserved reports whether a name has the form of a candidate.
+func Reserved(name string) bool {
+	number, ok := strings.CutPrefix(name, First)
+	return ok && strings.Trim(number, "0123456789") == ""
+}
