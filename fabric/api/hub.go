@@ -4,18 +4,19 @@ import (
 	"context"
 	"encoding/json"
 	"time"
+
+	"github.com/spokefs/spokefs/internal/base/retry"
 )
 
 // Wait polls a job until it ends, and returns its error. It decodes the job's result into result, and reports to
 // progress; either may be nil. The job goes on if ctx ends first.
 func (c *Client) Wait(ctx context.Context, job Job, result any, progress func(Progress)) (err error) {
-	for pause := 20 * time.Millisecond; job.State == JobRunning; pause = min(2*pause, time.Second) {
+	polling := retry.Backoff{First: 20 * time.Millisecond, Max: time.Second}
+	for pause := polling.First; job.State == JobRunning; {
 		if progress != nil {
 			progress(job.Progress)
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !polling.Wait(ctx, &pause) {
 			return ctx.Err()
 		}
 		if job, err = c.Job(ctx, job.ID); err != nil {

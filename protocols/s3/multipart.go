@@ -202,7 +202,7 @@ func (s *store) UploadPart(ctx context.Context, in *s3.UploadPartInput) (*s3.Upl
 	}
 	_, c, err := v.asRoot().storePart(ctx, &u, aws.ToInt32(in.PartNumber), in.Body, want)
 	if err != nil {
-		drain(in.Body)
+		discardBody(in.Body)
 		return nil, err
 	}
 	sum := c.checksum()

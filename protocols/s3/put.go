@@ -30,7 +30,7 @@ func (s *store) PutObject(ctx context.Context, in s3response.PutObjectInput) (s3
 	var none s3response.PutObjectOutput
 	v, err := s.authorize(ctx, str(in.Bucket), need{action: policy.PutObject, key: str(in.Key)})
 	if err != nil {
-		drain(in.Body)
+		discardBody(in.Body)
 		return none, err
 	}
 	p, err := parseKey(str(in.Key))
@@ -47,7 +47,7 @@ func (s *store) PutObject(ctx context.Context, in s3response.PutObjectInput) (s3
 	}
 	to := target{path: p, ifMatch: in.IfMatch, ifNoneMatch: in.IfNoneMatch}
 	if to.acl, err = s.aclForNew(ctx, v.bucket, str(in.Key), requestedACL(ctx)); err != nil {
-		drain(in.Body)
+		discardBody(in.Body)
 		return none, err
 	}
 	if p.dir {
@@ -66,7 +66,7 @@ func (s *store) PutObject(ctx context.Context, in s3response.PutObjectInput) (s3
 		return c, err
 	})
 	if err != nil {
-		drain(in.Body)
+		discardBody(in.Body)
 		return none, err
 	}
 	sum := c.checksum()
@@ -106,14 +106,14 @@ func firstSum(said []sum, algorithm types.ChecksumAlgorithm) sum {
 	return sum{by: "crc64nvme"}
 }
 
-// maxDrain is how many bytes of a refused body are still read. Otherwise a client that is still sending would see a
+// maxDiscarded is how many bytes of a refused body are still read. Otherwise a client that is still sending would see a
 // broken connection instead of the error.
-const maxDrain = 64 << 20
+const maxDiscarded = 64 << 20
 
-// drain reads the rest of a body that is refused. If that fails, the client is gone.
-func drain(r io.Reader) {
+// discardBody reads the rest of a body that is refused. If that fails, the client is gone.
+func discardBody(r io.Reader) {
 	if r != nil {
-		io.CopyN(io.Discard, r, maxDrain)
+		io.CopyN(io.Discard, r, maxDiscarded)
 	}
 }
 

@@ -3,20 +3,17 @@ package usage
 import (
 	"bytes"
 	"context"
-	"flag"
 	"fmt"
 	"log/slog"
 	"math"
-	"os"
 	"reflect"
 	"testing"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/internal/base/golden"
 	"github.com/spokefs/spokefs/storage/disk"
 )
-
-var update = flag.Bool("update", false, "write the golden file")
 
 var noon = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 
@@ -146,14 +143,8 @@ func TestRestartsAndTheStoredFormat(t *testing.T) {
 	hub.after(t, r, 1000)
 	hub.after(t, r, 200)
 	must(t, r.store())
-	const golden = "testdata/usage-history-v1"
-	if *update {
-		must(t, os.WriteFile(golden, stored(), 0o644))
-	}
-	want, err := os.ReadFile(golden)
-	if must(t, err); !bytes.Equal(stored(), want) {
-		t.Errorf("got\n%swant\n%s", stored(), want)
-	}
+	want := stored()
+	golden.Format(t, "testdata/usage-history-v1", want)
 
 	hub.after(t, r, 30) // the node crashes before it stores this sample
 	if got := hub.after(t, hub.open(), 4); got != 234 {
@@ -164,7 +155,7 @@ func TestRestartsAndTheStoredFormat(t *testing.T) {
 	if got := hub.after(t, hub.open(), 4); got != 0 {
 		t.Errorf("a damaged file was used: the traffic is %d", got)
 	}
-	_, err = hub.dir.Stat(fileName + ".damaged")
+	_, err := hub.dir.Stat(fileName + ".damaged")
 	must(t, err)
 }
 
