@@ -45,11 +45,11 @@ func (h *Hub) admin() Admin {
 		colocated: h.colocated,
 	}
 	rules := residencyAdmin{
-		adminBase: base, commit: commit, residency: h.residency, namespaces: h.namespaces, nodeLinks: h.nodeLinks,
+		adminBase: base, commit: commit, residency: h.residency, namespaces: h.namespaces, nodeLinks: &h.nodeLinks,
 	}
 	return Admin{
 		accountAdmin: accountAdmin{
-			adminBase: base, commit: commit, authenticator: h.authenticator, directory: h.directory,
+			adminBase: base, commit: commit, authenticator: &h.authenticator, directory: &h.directory,
 			restores: h.restores,
 		},
 		admissionAdmin:   admissionAdmin{adminBase: base, commit: commit, ca: h.ca, cluster: h.cluster, restores: h.restores},
@@ -57,7 +57,7 @@ func (h *Hub) admin() Admin {
 		backupAdmin:      backupAdmin{adminBase: base, backups: h.backups, bucket: h.bucket, namespaces: h.namespaces},
 		clusterAdmin:     clusterAdmin{adminBase: base, commit: commit, cluster: h.cluster},
 		encryptionAdmin:  encryptionAdmin{adminBase: base, find: find, bucket: h.bucket},
-		maintenanceAdmin: maintenanceAdmin{adminBase: base, find: find, namespaces: h.namespaces, nodeLinks: h.nodeLinks},
+		maintenanceAdmin: maintenanceAdmin{adminBase: base, find: find, namespaces: h.namespaces, nodeLinks: &h.nodeLinks},
 		namespaceAdmin: namespaceAdmin{
 			adminBase: base, commit: commit, rules: rules, life: h.life, bucket: h.bucket, cluster: h.cluster,
 			namespaces: h.namespaces, opener: h.opener, restores: h.restores, colocated: h.colocated,

@@ -55,9 +55,9 @@ type Hub struct {
 	colocated  *colocated
 
 	// The exported methods of these parts are the Hub's.
-	*directory
-	*authenticator
-	*nodeLinks
+	directory
+	authenticator
+	nodeLinks
 }
 
 // Deps are the dependencies of a Hub.
@@ -115,9 +115,9 @@ func newHub(e *env, unlock func() error) *Hub {
 	h.backups = &backupScheduler{
 		env: e, life: h.life, bucket: h.bucket, system: h.system, namespaces: h.namespaces, opener: h.opener,
 	}
-	h.directory = &directory{system: h.system}
-	h.authenticator = &authenticator{env: e, system: h.system, signIns: login.NewLimits()}
-	h.nodeLinks = &nodeLinks{env: e, system: h.system, cluster: h.cluster, residency: h.residency, find: h.finder()}
+	h.directory = directory{system: h.system}
+	h.authenticator = authenticator{env: e, system: h.system, signIns: login.NewLimits()}
+	h.nodeLinks = nodeLinks{env: e, system: h.system, cluster: h.cluster, residency: h.residency, find: h.finder()}
 	return h
 }
 
