@@ -34,6 +34,8 @@ var sims = map[string]struct{ pkg, test, seeds string }{
 	"copy":      {"fabric/spokenode/internal/mirror", "^TestSimCopy$", "1000"},
 	"locks":     {"fabric/spoke", "^TestALockProtectsWhatWasWrittenUnderIt$", ""},
 	"recheck":   {"fabric/spoke", "^TestChangesUnderANewLeaderAreSeen$", ""},
+	"site":      {"internal/site/sitecache", "^TestSimSite$", "1000"},
+	"peers":     {"internal/site/sitecache", "^TestOneNodeFails$", ""},
 	"fronts":    {"e2e/cluster", "^TestFrontEndsAreLinearizable$", "10"},
 }
 
@@ -103,7 +105,7 @@ func TestApply(t *testing.T) {
 }
 
 // seedOf finds the seed a simulation was at: all of them name it in what they say last.
-var seedOf = regexp.MustCompile(`seed[ =](\d+)`)
+var seedOf = regexp.MustCompile(`(?:seed[ =]|FAIL: \S+/seed_)(\d+)`)
 
 // failure finds the start of what a test has logged.
 var failure = regexp.MustCompile(`(?m)(^ +\w+_test\.go:\d+: .*\n){1,8}`)
