@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -23,7 +24,10 @@ type snapshotWorld struct {
 	tb testing.TB
 }
 
-var snapshotV1 = admin.Snapshot{Namespace: "main", Name: "v1", Path: "/set"}
+var (
+	snapshotV1 = admin.Snapshot{Namespace: "main", Name: "v1", Path: "/set"}
+	setPortal  = system.Portal{Name: "set", Namespace: "main", Path: "/set", Snapshot: "v1"}
+)
 
 func (w snapshotWorld) must(err error) {
 	w.tb.Helper()
@@ -33,27 +37,33 @@ func (w snapshotWorld) must(err error) {
 }
 
 func (w snapshotWorld) fill(dir string, files, size int) {
-	content := make([]byte, size)
 	for i := range files {
 		if i%1000 == 0 {
 			w.must(os.MkdirAll(filepath.Dir(filepath.Join(dir, sampleName(i))), 0o755))
 		}
-		rand.NewChaCha8([32]byte{byte(i), byte(i >> 8), byte(i >> 16)}).Read(content)
-		w.must(os.WriteFile(filepath.Join(dir, sampleName(i)), content, 0o644))
+		w.must(os.WriteFile(filepath.Join(dir, sampleName(i)), sampleContent(i, size), 0o644))
 	}
+}
+
+func sampleContent(i, size int) []byte {
+	content := make([]byte, size)
+	rand.NewChaCha8([32]byte{byte(i), byte(i >> 8), byte(i >> 16)}).Read(content)
+	return content
 }
 
 func sampleName(i int) string { return fmt.Sprintf("n%08d/n%08d_%d.JPEG", i/1000, i/1000, i) }
 
-func openSnapshotWorld(tb testing.TB, files, size int) snapshotWorld {
+func openSnapshotWorld(tb testing.TB, hub harness.Spec, files, size int) snapshotWorld {
 	if err := fuse.Available(); err != nil {
 		harness.Lacking(tb, err)
 	}
-	w, ctx := snapshotWorld{harness.Open(tb, harness.Spec{}), tb}, tb.Context()
+	w, ctx := snapshotWorld{harness.Open(tb, hub), tb}, tb.Context()
 	w.fill(filepath.Join(w.mount(w.Hub, admin.Mount{Portal: "main"}), "set"), files, size)
+	w.must(w.Hub.Admin.Write(ctx, "main", "/set/private", strings.NewReader("private")))
+	w.must(w.Hub.Admin.SetAccess(ctx, admin.Access{Portal: "main", Path: "/set/private", Mode: 0o600}))
 	w.must(w.Hub.Admin.TakeSnapshot(ctx, snapshotV1))
 	w.must(w.Hub.Admin.SetPortal(ctx, system.Portal{Name: "live", Namespace: "main", Path: "/set", ReadOnly: true}))
-	w.must(w.Hub.Admin.SetPortal(ctx, system.Portal{Name: "set", Namespace: "main", Path: "/set", Snapshot: "v1"}))
+	w.must(w.Hub.Admin.SetPortal(ctx, setPortal))
 	harness.Eventually(tb, "the hub writes the catalogue", func() error {
 		log, err := os.ReadFile(w.Hub.Data() + ".log")
 		if err == nil && !strings.Contains(string(log), "catalogue written") {
@@ -70,42 +80,83 @@ func (w snapshotWorld) mount(n *harness.Node, m admin.Mount) (dir string) {
 	return m.Dir
 }
 
-// What the kernel has cached of a snapshot does not expire, so only an invalidation can end its use.
-func TestTheKernelLetsGoOfARemovedSnapshot(t *testing.T) {
+const sampleSize = 20_000
+
+// startSnapshotWorld is openSnapshotWorld for a test, with three samples.
+func startSnapshotWorld(t *testing.T, hub harness.Spec) snapshotWorld {
 	if testing.Short() {
 		t.Skip("starts processes")
 	}
-	w := openSnapshotWorld(t, 3, 20_000)
-	node, err := w.Join(t.Context(), "node", harness.Spec{})
-	must(t, err)
+	t.Parallel()
+	return openSnapshotWorld(t, hub, 3, sampleSize)
+}
+
+func (w snapshotWorld) join(name string, spec harness.Spec) *harness.Node {
+	node, err := w.Join(w.tb.Context(), name, spec)
+	w.must(err)
+	return node
+}
+
+func readSample(dir string, i int) error {
+	got, err := os.ReadFile(filepath.Join(dir, sampleName(i)))
+	if err == nil && !bytes.Equal(got, sampleContent(i, sampleSize)) {
+		err = fmt.Errorf("sample %d has wrong content", i)
+	}
+	return err
+}
+
+// reread reads the first sample often enough for a mount to turn to no-open, and reports whether it has.
+func (w snapshotWorld) reread(n *harness.Node, dir string) (turned bool) {
+	const message = "turns to no-open"
+	before := n.TimesLogged(message)
+	for range 1200 {
+		w.must(readSample(dir, 0))
+	}
+	return n.TimesLogged(message) > before
+}
+
+// hotMount returns a mount that has turned to no-open by itself.
+func (w snapshotWorld) hotMount(n *harness.Node, portal string) (dir string) {
+	dir = w.mount(n, admin.Mount{Portal: portal})
+	if !w.reread(n, dir) {
+		w.tb.Fatal("the mount has not turned to no-open")
+	}
+	return dir
+}
+
+// cachedUses returns uses of a portal, in each kind of mount, whose results the kernel has cached.
+func (w snapshotWorld) cachedUses(n *harness.Node, portal string) map[string]func() error {
 	uses := map[string]func() error{}
-	for _, noOpen := range []bool{false, true} {
-		dir := w.mount(node, admin.Mount{Portal: "set", NoOpen: noOpen})
+	for kind, dir := range map[string]string{
+		"new":     w.mount(n, admin.Mount{Portal: portal}),
+		"no-open": w.mount(n, admin.Mount{Portal: portal, NoOpen: true}),
+		"hot":     w.hotMount(n, portal),
+	} {
 		f, err := os.Open(filepath.Join(dir, sampleName(0)))
-		must(t, err)
-		defer f.Close()
+		w.must(err)
+		w.tb.Cleanup(func() { f.Close() })
 		for name, use := range map[string]func() error{
-			"read": func() error { _, err := f.ReadAt(make([]byte, 20_000), 0); return err },
-			"open": func() error { _, err := os.ReadFile(filepath.Join(dir, sampleName(1))); return err },
+			"read": func() error { _, err := f.ReadAt(make([]byte, sampleSize), 0); return err },
+			"open": func() error { return readSample(dir, 1) },
 			"stat": func() error { _, err := os.Stat(filepath.Join(dir, sampleName(2))); return err },
 			"list": func() error {
 				entries, err := os.ReadDir(filepath.Dir(f.Name()))
 				if err == nil && len(entries) != 3 {
-					t.Errorf("listed %v", entries)
+					w.tb.Errorf("listed %v", entries)
 				}
 				return err
 			},
 		} {
-			must(t, errors.Join(use(), use()))
-			uses[fmt.Sprint(name, " with no-open ", noOpen)] = use
-		}
-		if !noOpen {
-			must(t, os.WriteFile(filepath.Join(dir, ".spokefs/plans/job.json"), fmt.Appendf(nil, `{"job":"j","files":[%q]}`, sampleName(2)), 0o644))
+			w.must(errors.Join(use(), use()))
+			uses[fmt.Sprintf("%s in a %s mount", name, kind)] = use
 		}
 	}
-	must(t, w.Hub.Admin.DropSnapshot(t.Context(), snapshotV1))
+	return uses
+}
+
+func (w snapshotWorld) awaitEnd(uses map[string]func() error) {
 	for name, use := range uses {
-		harness.Eventually(t, name+" fails", func() error {
+		harness.Eventually(w.tb, name+" fails", func() error {
 			if use() == nil {
 				return errors.New("it still works")
 			}
@@ -114,11 +165,60 @@ func TestTheKernelLetsGoOfARemovedSnapshot(t *testing.T) {
 	}
 }
 
+// What the kernel has cached of a snapshot does not expire, so only an invalidation can end its use. The portal's leave
+// to serve without the hub must not delay that.
+func TestAccessToASnapshotEnds(t *testing.T) {
+	t.Parallel()
+	ctx := t.Context()
+	for name, withdraw := range map[string]func(*admin.Client) error{
+		"snapshot removed": func(hub *admin.Client) error { return hub.DropSnapshot(ctx, snapshotV1) },
+		"portal removed":   func(hub *admin.Client) error { return hub.RemovePortal(ctx, "set") },
+		"spoke revoked":    func(hub *admin.Client) error { return hub.Revoke(ctx, "node") },
+		"purged": func(hub *admin.Client) error {
+			_, err := hub.SetResidency(ctx, admin.ResidencySetting{Namespace: "main", Rule: system.ResidencyRule{HubOnly: true}})
+			return err
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w, patient := startSnapshotWorld(t, harness.Spec{}), setPortal
+			patient.StaleOK = time.Hour
+			must(t, w.Hub.Admin.SetPortal(ctx, patient))
+			uses := w.cachedUses(w.join("node", harness.Spec{}), "set")
+			must(t, withdraw(w.Hub.Admin))
+			w.awaitEnd(uses)
+		})
+	}
+}
+
+func TestASnapshotIsServedWithoutTheHubOnlyIfItsPortalAllows(t *testing.T) {
+	w, patient, strict := startSnapshotWorld(t, harness.Spec{Lease: 5 * time.Second}), setPortal, setPortal
+	patient.StaleOK = time.Hour
+	strict.Name, strict.FailAfter = "strict", time.Second
+	must(t, w.Hub.Admin.SetPortal(t.Context(), patient))
+	must(t, w.Hub.Admin.SetPortal(t.Context(), strict))
+	node := w.join("node", harness.Spec{})
+	lasting, ending := w.cachedUses(node, "set"), w.cachedUses(node, "strict")
+	unused := w.mount(node, admin.Mount{Portal: "set"})
+
+	w.Hub.Kill()
+	w.awaitEnd(ending)
+	for name, use := range lasting {
+		if err := use(); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+	must(t, readSample(unused, 1))
+	must(t, w.Hub.Start(t.Context()))
+	for name, use := range ending {
+		harness.Eventually(t, name+" works again", use)
+	}
+}
+
 // BenchmarkSnapshotPortal compares a mount of a snapshot with one of the live tree and with the local disk. Run it with
 // -benchtime 1x. Ratios to the disk are of speed, so more is better.
 func BenchmarkSnapshotPortal(b *testing.B) {
 	const files, size = 20_000, 1000
-	w := openSnapshotWorld(b, files, size)
+	w := openSnapshotWorld(b, harness.Spec{}, files, size)
 	disk := b.TempDir()
 	w.fill(disk, files, size)
 	list := func(dir string) {
@@ -146,8 +246,7 @@ func BenchmarkSnapshotPortal(b *testing.B) {
 		b.ReportMetric(seconds(1, list, dir), portal+"-cold-list-s")
 		b.ReportMetric(seconds(3, list, disk)/seconds(3, list, dir), portal+"-warm-list/disk")
 		if portal == "set" { // a shuffled first read of the live tree takes a round trip for each inline file
-			b.ReportMetric(seconds(3, read, disk)/seconds(3, read, dir), "set-hot-read/disk")
-			b.ReportMetric(seconds(3, read, disk)/seconds(3, read, w.mount(node, admin.Mount{Portal: portal, NoOpen: true})), "set-no-open-hot-read/disk")
+			b.ReportMetric(seconds(20, read, disk)/seconds(20, read, dir), "set-hot-read/disk")
 		}
 	}
 }

@@ -25,6 +25,9 @@ func (f *files) reportUnseenOpens(ctx context.Context) {
 	for {
 		select {
 		case <-t.C:
+			if !f.noOpen.Load() {
+				continue
+			}
 			fabric.RecordAccess(f.portal, fabric.Origin{Protocol: "fuse"},
 				fabric.ActionGap, "/", "a mount with no-open does not report reads")
 		case <-ctx.Done():

@@ -51,6 +51,10 @@ func (f *files) openInode(
 	if err != nil {
 		return err
 	}
+	if f.noOpen.Load() { // no release would follow, so the kernel gets no handle
+		out.OpenFlags = cacheFlags(flags, a, f.directMaps)
+		return file.Close(ctx)
+	}
 	o.file = file
 	out.OpenFlags = cacheFlags(flags, a, f.directMaps)
 	o.direct = out.OpenFlags&fuse.FOPEN_DIRECT_IO != 0
@@ -128,11 +132,12 @@ const openToExecute = 0x20
 
 // Open implements fuse.RawFileSystem.
 func (f *files) Open(cancel <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.Status {
-	if f.noOpen {
+	if f.noOpen.Load() {
 		return fuse.ENOSYS // the kernel does not ask again
 	}
 	ctx := f.begin(cancel, in.Pid)
 	defer ctx.end()
+	f.adopt(in.NodeId)
 	fs := f.as(ctx, &in.InHeader)
 	a, err := fs.Stat(ctx, f.ino(in.NodeId))
 	if err == nil && in.Flags&openToExecute != 0 { // running a program needs no permission to read it
@@ -143,6 +148,7 @@ func (f *files) Open(cancel <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut)
 	if err == nil {
 		err = f.openInode(ctx, fs, &in.Caller, &a, in.Flags, 0, out)
 	}
+	f.scoreOpen(&a, in.Flags)
 	f.retries.end(in.Pid)
 	return f.status(f.retries.expect(in.Pid, err))
 }
@@ -151,7 +157,9 @@ func (f *files) Open(cancel <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut)
 func (f *files) Read(cancel <-chan struct{}, in *fuse.ReadIn, buf []byte) (fuse.ReadResult, fuse.Status) {
 	ctx := f.begin(cancel, in.Pid)
 	defer ctx.end()
-	o, done, err := f.reader(ctx, in.NodeId, in.Fh)
+	f.adopt(in.NodeId)
+	f.scoreRead(in.NodeId)
+	o, done, err := f.reader(ctx, &in.InHeader, in.Fh)
 	if o == nil {
 		return nil, cmp.Or(f.status(err), fuse.EBADF)
 	}
@@ -171,6 +179,12 @@ func (f *files) Read(cancel <-chan struct{}, in *fuse.ReadIn, buf []byte) (fuse.
 func (f *files) Write(cancel <-chan struct{}, in *fuse.WriteIn, data []byte) (uint32, fuse.Status) {
 	ctx := f.beginChange(cancel, in.Pid)
 	defer ctx.end()
+	if f.noOpen.Load() {
+		if err := f.writeUnopened(ctx, in, data); err != nil {
+			return 0, f.status(err)
+		}
+		return uint32(len(data)), fuse.OK
+	}
 	o := f.file(in.Fh)
 	if o == nil {
 		return 0, fuse.EBADF
@@ -202,8 +216,8 @@ func (f *files) Fsync(cancel <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
 	defer ctx.end()
 	o := f.file(in.Fh)
 	switch {
-	case f.noOpen:
-		return fuse.OK
+	case f.noOpen.Load():
+		return f.status(f.syncUnopened(ctx, &in.InHeader))
 	case o == nil:
 		return fuse.EBADF
 	}
@@ -233,7 +247,7 @@ func (f *files) Release(cancel <-chan struct{}, in *fuse.ReleaseIn) {
 func (f *files) Lseek(cancel <-chan struct{}, in *fuse.LseekIn, out *fuse.LseekOut) fuse.Status {
 	ctx := f.begin(cancel, in.Pid)
 	defer ctx.end()
-	o, done, err := f.reader(ctx, in.NodeId, in.Fh)
+	o, done, err := f.reader(ctx, &in.InHeader, in.Fh)
 	if o == nil {
 		return cmp.Or(f.status(err), fuse.EBADF)
 	}

@@ -21,7 +21,7 @@ type files struct {
 	portal             fabric.Portal
 	root               fabric.Ino
 	readOnly           bool
-	noOpen             bool
+	noOpen             atomic.Bool  // from Config.NoOpen or scoreOpen; it is never cleared
 	reading            readingFiles // only with noOpen
 	passthrough        *passthrough // nil if it is off
 	handover           *handover    // nil unless the mount is kept
@@ -38,6 +38,8 @@ type files struct {
 
 	mu         sync.Mutex // guards what follows
 	next       uint64
+	hotOpens   int  // see scoreOpen
+	needsOpens bool // see scoreOpen
 	open       map[uint64]*openFile
 	dirs       map[uint64]*openDir
 	locking    map[uint64][]*openFile // by node: the open files through which locks were asked for
@@ -52,15 +54,17 @@ type files struct {
 }
 
 func newFiles(cfg Config, p fabric.Portal, log *slog.Logger) *files {
-	return &files{
+	f := &files{
 		RawFileSystem: fuse.NewDefaultRawFileSystem(), portal: mountedPortal{p},
 		root: p.As(fabric.Root()).Root(), readOnly: p.Policy().ReadOnly,
 		grace: cfg.Grace, log: log, retries: retries{by: map[uint32]*retry{}}, names: map[uint64]keptName{},
 		open: map[uint64]*openFile{}, dirs: map[uint64]*openDir{}, known: map[uint64]uint64{}, groups: map[fuse.Caller]groups{},
-		noOpen: cfg.NoOpen, reading: readingFiles{byNode: map[uint64]*readingFile{}},
-		dying: threadIsDying, locking: map[uint64][]*openFile{},
+		reading: readingFiles{byNode: map[uint64]*readingFile{}},
+		dying:   threadIsDying, locking: map[uint64][]*openFile{},
 		unnamed: map[uint64]tmpfile{}, pageWrites: map[uint64]int{}, lastAttrs: map[uint64]fuse.Attr{},
 	}
+	f.noOpen.Store(cfg.NoOpen)
+	return f
 }
 
 // String implements fuse.RawFileSystem.

@@ -22,6 +22,10 @@ const KeptExpiry = keptFresh + dirNameSlack
 
 const keptFresh = time.Second
 
+// keptFrozenFresh replaces keptFresh for a snapshot's files, which never change. Paths to them still end with their
+// directories' attributes. It bounds how long the next process cannot end the use of a file that was opened with no-open.
+const keptFrozenFresh = 10 * time.Minute
+
 // Kept is what another process needs to take a mount over. The mount lasts as long as some process has these files open.
 type Kept struct {
 	ID          string // unique, and the same in every process
@@ -150,7 +154,7 @@ func Resume(ctx context.Context, cfg Config, portals fabric.Portals, k Kept, log
 	m.files.handover.notifications.mute()
 	m.watch()
 	_, restored := portal.Resolve(d.RootHandle)
-	m.files.reopen(ctx, entries, restored != nil)
+	m.files.reopen(ctx, m.files.resumeNoOpen(entries), restored != nil)
 	return m, func() {
 		m.files.handover.notifications.unmute()
 		go m.server.Serve()
@@ -174,8 +178,22 @@ func (d *description) findPortal(portals fabric.Portals) (fabric.Portal, error) 
 
 // fresh returns how long the kernel may cache attributes.
 func (f *files) fresh(a *fabric.Attr) time.Duration {
-	if f.handover != nil {
-		return min(a.Fresh, keptFresh)
+	switch {
+	case f.handover == nil:
+		return a.Fresh
+	case a.Type == fabric.TypeFile && f.frozen(a.Ino):
+		return min(a.Fresh, keptFrozenFresh)
 	}
-	return a.Fresh
+	return min(a.Fresh, keptFresh)
+}
+
+// adopt makes invalidations reach a snapshot's node that an earlier process has looked up. The kernel keeps its name, and
+// so does not look it up again.
+func (f *files) adopt(node uint64) {
+	if f.handover == nil || !f.frozen(f.ino(node)) {
+		return
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.known[node] = max(f.known[node], 1)
 }

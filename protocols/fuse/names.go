@@ -41,6 +41,7 @@ func (f *files) Lookup(cancel <-chan struct{}, h *fuse.InHeader, name string, ou
 func (f *files) GetAttr(cancel <-chan struct{}, in *fuse.GetAttrIn, out *fuse.AttrOut) fuse.Status {
 	ctx := f.begin(cancel, in.Pid)
 	defer ctx.end()
+	f.adopt(in.NodeId)
 	a, err := f.as(ctx, &in.InHeader).Stat(ctx, f.ino(in.NodeId))
 	if fabric.CodeOf(err) == fabric.Denied && in.NodeId == fuse.FUSE_ROOT_ID {
 		out.Attr = f.closedRoot()

@@ -1,14 +1,17 @@
 package fuse
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
 
+	"github.com/hanwen/go-fuse/v2/fuse"
+
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// With Config.NoOpen the kernel opens and closes files by itself, and a READ names only the node. We then open the file
+// With no-open the kernel opens and closes files by itself, and a READ names only the node. We then open the file
 // for as long as it is being read, so that the prefetch cache sees one visit.
 
 const (
@@ -32,25 +35,37 @@ type readingFile struct {
 
 // reader returns the file for a request that reads, or nil. done must be called afterwards, and is told whether the end
 // of the file was reached.
-func (f *files) reader(ctx context.Context, node, fh uint64) (o *openFile, done func(atEnd bool), err error) {
-	if !f.noOpen {
+func (f *files) reader(ctx context.Context, h *fuse.InHeader, fh uint64) (o *openFile, done func(atEnd bool), err error) {
+	if fh != 0 {
 		return f.file(fh), func(bool) {}, nil
 	}
-	set := &f.reading
-	set.mu.Lock()
-	defer set.mu.Unlock()
-	r := set.byNode[node]
+	set, node := &f.reading, h.NodeId
+	r := set.join(node, nil)
 	if r == nil {
 		// The kernel has checked the mode bits. An ordinary open could wait for a recall that waits for this read.
-		file, err := f.asRoot().Open(ctx, f.ino(node), fabric.OpenRead|fabric.OpenLazy)
+		file, err := f.asRootFor(h.Uid).Open(ctx, f.ino(node), fabric.OpenRead|fabric.OpenLazy)
 		if err != nil {
 			return nil, nil, err
 		}
-		r = &readingFile{openFile: openFile{file: file}}
-		set.byNode[node] = r
+		opened := &readingFile{openFile: openFile{file: file}}
+		if r = set.join(node, opened); r != opened {
+			file.Close(ctx)
+		}
 	}
-	r.users++
 	return &r.openFile, func(atEnd bool) { set.leave(node, r, atEnd) }, nil
+}
+
+// join adds a user to a node's file. If there is none, it takes opened, which may be nil. Files are opened outside the
+// mutex, because that may wait for a catalogue's pages.
+func (set *readingFiles) join(node uint64, opened *readingFile) *readingFile {
+	set.mu.Lock()
+	defer set.mu.Unlock()
+	r := cmp.Or(set.byNode[node], opened)
+	if r != nil {
+		set.byNode[node] = r
+		r.users++
+	}
+	return r
 }
 
 func (set *readingFiles) leave(node uint64, r *readingFile, atEnd bool) {
@@ -79,4 +94,44 @@ func (set *readingFiles) closeIfUnused(node uint64, r *readingFile) {
 	if unused {
 		r.file.Close(context.Background())
 	}
+}
+
+// writeUnopened writes to a plan, the only kind of file that takes writes here. The kernel reports no close, so the write
+// that completes the plan submits it, as over NFS.
+func (f *files) writeUnopened(ctx context.Context, in *fuse.WriteIn, data []byte) error {
+	who := f.cred(ctx, &in.InHeader)
+	who.Commit = fabric.CommitReply
+	file, err := f.portal.As(who).Open(ctx, f.ino(in.NodeId), fabric.OpenWrite)
+	if err != nil {
+		f.undoPageWrite(in.NodeId)
+		return err
+	}
+	defer file.Close(ctx)
+	if _, _, err := file.WriteAt(ctx, data, int64(in.Offset)); err != nil {
+		return err
+	}
+	return file.Sync(ctx)
+}
+
+// undoPageWrite drops the pages that the kernel has changed before it asked, and would keep after a refusal. If it has
+// locked one for the write, the invalidation ends only after the reply.
+func (f *files) undoPageWrite(node uint64) {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		f.dropInode(node, 0, 0)
+	}()
+	select {
+	case <-done:
+	case <-time.After(pageWriteWait):
+	}
+}
+
+// syncUnopened returns the outcome of a plan. Other files have nothing to sync.
+func (f *files) syncUnopened(ctx context.Context, h *fuse.InHeader) error {
+	ino := f.ino(h.NodeId)
+	if !f.frozen(f.root) || f.frozen(ino) {
+		return nil
+	}
+	return f.as(ctx, h).Sync(ctx, ino)
 }

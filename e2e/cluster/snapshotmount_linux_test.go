@@ -1,0 +1,129 @@
+package cluster
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/spokefs/spokefs/e2e/harness"
+	"github.com/spokefs/spokefs/fabric/admin"
+)
+
+// expectPlans submits plans through the mount that the program is in, as shells and libraries do.
+func (p *program) expectPlans() {
+	p.t.Helper()
+	p.expect(`import json
+def submit(text, sync=False):
+  with open(".spokefs/plans/p", "w") as f:
+    f.write(text)
+    f.flush()
+    if sync: os.fsync(f.fileno())
+  return json.load(open(".spokefs/results/p"))`, "ok")
+	for _, files := range []int{1, 50_000, 2} { // the long one takes several writes
+		p.expect(fmt.Sprintf(`r = submit(json.dumps({"job": "j%d", "files": [%q] * %[1]d}))["job"].split("@")[0]`, files, sampleName(1)),
+			fmt.Sprint("j", files))
+	}
+	p.expect(`submit('{"unknown": 1}')`, "EINVAL")
+	p.expect(`submit('{"files": [', sync=True)`, "EINVAL")
+	p.expect(`os.unlink(".spokefs/plans/p")`, "ok")
+}
+
+func (p *program) await(code, want string) {
+	p.t.Helper()
+	harness.Eventually(p.t, code+" gives "+want, func() error {
+		p.send(code)
+		if got := p.result(); got != want {
+			return fmt.Errorf("got %s", got)
+		}
+		return nil
+	})
+}
+
+func TestASnapshotsMountKeepsItsRulesWithNoOpen(t *testing.T) {
+	harness.Root(t)
+	w := startSnapshotWorld(t, harness.Spec{})
+	node := w.join("node", harness.Spec{Config: "encrypt = true"})
+	dir := w.mount(node, admin.Mount{Portal: "set"})
+	root, user := startProgram(t, dir), startProgram(t, dir)
+	root.expect(fmt.Sprintf("name = %q; early = open(%q, 'rb')", sampleName(1), sampleName(2)), "ok")
+	user.expect("import json; os.setgid(1001); os.setuid(1001)", "ok")
+	check := func() {
+		t.Helper()
+		root.expect(`r = open("private").read()`, "private")
+		user.expect(`open("private")`, "EACCES")
+		user.expectPlans()
+	}
+	check()
+	if !w.reread(node, dir) {
+		t.Fatal("the mount has not turned to no-open")
+	}
+	check()
+	root.expect("r = len(early.read())", fmt.Sprint(sampleSize))
+
+	for _, change := range []string{
+		`os.write(os.open(name, os.O_RDWR), b"wrong")`, `open(name, "w")`, `open("new", "w")`, `os.unlink(name)`,
+		`with mmap.mmap(os.open(name, os.O_RDWR), 0) as m: m[:5] = b"wrong"; m.flush()`,
+	} {
+		root.send(change)
+		if got := root.result(); got != "EROFS" && got != "EIO" { // kernels differ in what they report for a map
+			t.Errorf("%s: %s", change, got)
+		}
+		harness.Eventually(t, "nothing is left of "+change, func() error { return readSample(dir, 1) })
+	}
+
+	probed := w.mount(node, admin.Mount{Portal: "set"})
+	root.expect(fmt.Sprintf("os.open(%q + name, os.O_RDWR)", probed+"/"), "EROFS")
+	if w.reread(node, probed) {
+		t.Error("a mount whose programs open files for writing has turned to no-open")
+	}
+}
+
+func TestAuditOfASnapshotsMounts(t *testing.T) {
+	w, audited := startSnapshotWorld(t, harness.Spec{}), setPortal
+	node := w.join("node", harness.Spec{})
+	hot, plain := w.hotMount(node, "set"), w.mount(node, admin.Mount{Portal: "set"})
+	must(t, readSample(plain, 0))
+	audited.Audit = true
+	must(t, w.Hub.Admin.SetPortal(t.Context(), audited))
+	await := func(action, path string) {
+		harness.Eventually(t, "the audit has "+action+" "+path, func() error {
+			page, err := w.Hub.Admin.SearchAccesses(t.Context(), admin.AccessQuery{})
+			if err == nil && !slices.ContainsFunc(page.Entries, func(e admin.AccessEntry) bool { return e.Action == action && e.Path == path }) {
+				err = fmt.Errorf("it has %+v", page.Entries)
+			}
+			return err
+		})
+	}
+	await("gap", "/set")
+	if w.reread(node, plain) {
+		t.Error("an audited mount has turned to no-open")
+	}
+	must(t, readSample(hot, 1))
+	await("read", "/set/"+sampleName(0))
+	await("read", "/set/"+sampleName(1))
+}
+
+func TestKeptMountOfASnapshotWithNoOpen(t *testing.T) {
+	harness.Root(t)
+	w := startSnapshotWorld(t, harness.Spec{})
+	keeper := w.NewKeeper("keeper")
+	must(t, keeper.Start(t.Context()))
+	t.Cleanup(keeper.Kill)
+	node := w.join("node", harness.Spec{Config: keeper.Config()})
+	dir := w.hotMount(node, "set")
+	p := startProgram(t, dir)
+	t.Cleanup(func() { unix.Unmount(dir, unix.MNT_FORCE|unix.MNT_DETACH) })
+	for i, end := range []func(){func() { must(t, node.Stop()) }, node.Kill} {
+		p.expect(fmt.Sprintf("fd = os.open(%q, os.O_RDONLY)", sampleName(i+1)), "ok")
+		end()
+		must(t, node.Start(t.Context()))
+		p.expect("r = len(os.read(fd, 1 << 20))", fmt.Sprint(sampleSize))
+		must(t, readSample(dir, i+1))
+		p.expectPlans()
+	}
+	must(t, w.Hub.Admin.RemovePortal(t.Context(), "set"))
+	p.await("os.pread(fd, 1, 0)", "EACCES")
+	p.await(fmt.Sprintf("open(%q)", sampleName(0)), "EACCES")
+}
