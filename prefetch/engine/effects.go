@@ -76,11 +76,9 @@ func (e effects) List(dir fabric.Ino) {
 
 func (e effects) Survey(c detect.Candidate) {
 	e.start(surveyTimeout, func(ctx context.Context) func() {
-		var catalog *planner.Catalog
-		if files, err := survey(ctx, e.deps.Source, c); err != nil {
+		catalog, err := survey(ctx, e.deps.Source, c)
+		if err != nil {
 			e.deps.Slog.Debug("listing a data set failed", "dir", c.Root, "err", err)
-		} else {
-			catalog = planner.NewCatalog(files)
 		}
 		return func() { e.planner.Surveyed(e.deps.Now(), c, catalog) }
 	})

@@ -104,6 +104,7 @@ func Start(cfg Config, deps Deps) *Engine {
 	}
 	e.ctx, e.cancel = context.WithCancel(context.Background())
 	e.planner = planner.New(cfg, effects{e})
+	e.planner.SetFileLimit(fileLimit())
 	e.accesses = make([]prefetch.Access, 0, 256)
 	e.load()
 	e.done.Go(e.loop)

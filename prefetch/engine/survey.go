@@ -3,12 +3,11 @@ package engine
 import (
 	"context"
 	"fmt"
-	"path"
+	"runtime/debug"
 	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/prefetch/internal/detect"
 	"github.com/spokefs/spokefs/prefetch/internal/planner"
@@ -17,54 +16,52 @@ import (
 const (
 	surveyListings = 32 // at once
 	surveyDepth    = 6
+
+	maxFiles = 16 << 20
+	// memoryPerFile is a little over twice what the planner keeps of a file.
+	memoryPerFile = 256
 )
 
-// surveyed is one directory of a survey.
-type surveyed struct {
-	ino     fabric.Ino
-	path    string
-	files   []planner.CatalogFile
-	subdirs []*surveyed
+// fileLimit returns how many files the planner may know, within the memory that the process aims for.
+func fileLimit() int {
+	return int(min(max(debug.SetMemoryLimit(-1)/memoryPerFile, planner.MaxFiles), maxFiles))
 }
 
 // survey lists the files of a suspected data set, one level of directories at a time.
-func survey(ctx context.Context, source Source, c detect.Candidate) ([]planner.CatalogFile, error) {
-	root := &surveyed{ino: c.Root}
-	var entries atomic.Int64
-	for depth, level := 0, []*surveyed{root}; len(level) > 0 && depth < surveyDepth; depth++ {
+func survey(ctx context.Context, source Source, c detect.Candidate) (*planner.Catalog, error) {
+	limit := int64(planner.MaxFiles) // each file of a live tree costs the hub a right
+	if c.Root.Snapshot() != 0 {
+		limit = int64(fileLimit())
+	}
+	root := &planner.Folder{Ino: c.Root}
+	var seen atomic.Int64
+	for depth, level := 0, []*planner.Folder{root}; len(level) > 0 && depth < surveyDepth; depth++ {
 		g, ctx := errgroup.WithContext(ctx)
 		g.SetLimit(surveyListings)
-		for _, d := range level {
+		for _, folder := range level {
 			g.Go(func() error {
-				return source.List(ctx, d.ino, func(e Entry) bool {
-					if e.Dir && c.Recursive {
-						d.subdirs = append(d.subdirs, &surveyed{ino: e.Ino, path: path.Join(d.path, e.Name)})
-					} else if !e.Dir && prefetch.KindOf(e.Name) == c.Kind {
-						d.files = append(d.files, planner.CatalogFile{Dir: d.path, Name: e.Name, Ino: e.Ino, Size: e.Size})
+				var entries []Entry
+				err := source.List(ctx, folder.Ino, func(e Entry) bool {
+					if e.Dir && c.Recursive || !e.Dir && prefetch.KindOf(e.Name) == c.Kind {
+						entries = append(entries, e)
 					}
-					return entries.Add(1) <= planner.MaxFiles
+					return seen.Add(1) <= limit
 				})
+				if seen.Load() > limit {
+					return fmt.Errorf("more than %d entries", limit)
+				}
+				folder.Fill(entries)
+				return err
 			})
 		}
 		if err := g.Wait(); err != nil {
 			return nil, err
 		}
-		if entries.Load() > planner.MaxFiles {
-			return nil, fmt.Errorf("more than %d entries", planner.MaxFiles)
-		}
-		var next []*surveyed
-		for _, d := range level {
-			next = append(next, d.subdirs...)
+		var next []*planner.Folder
+		for _, folder := range level {
+			next = append(next, folder.Subfolders...)
 		}
 		level = next
 	}
-	return root.collect(nil), nil
-}
-
-func (d *surveyed) collect(files []planner.CatalogFile) []planner.CatalogFile {
-	files = append(files, d.files...)
-	for _, sub := range d.subdirs {
-		files = sub.collect(files)
-	}
-	return files
+	return planner.NewCatalog(root), nil
 }

@@ -1,7 +1,6 @@
 package replay
 
 import (
-	"path"
 	"slices"
 	"time"
 
@@ -162,19 +161,24 @@ func (d *learnedDriver) List(ino fabric.Ino) {
 }
 
 func (d *learnedDriver) Survey(c detect.Candidate) {
-	var files []planner.CatalogFile
-	var list func(ino fabric.Ino, at string)
-	list = func(ino fabric.Ino, at string) {
-		for _, e := range d.tree.dirOf[ino].entries {
-			if e.Dir && c.Recursive {
-				list(e.Ino, path.Join(at, e.Name))
-			} else if !e.Dir && prefetch.KindOf(e.Name) == c.Kind {
-				files = append(files, planner.CatalogFile{Dir: at, Name: e.Name, Ino: e.Ino, Size: e.Size})
+	files := 0
+	var list func(*planner.Folder)
+	list = func(folder *planner.Folder) {
+		var entries []walk.Entry
+		for _, e := range d.tree.dirOf[folder.Ino].entries {
+			if e.Dir && c.Recursive || !e.Dir && prefetch.KindOf(e.Name) == c.Kind {
+				entries = append(entries, e)
 			}
 		}
+		folder.Fill(entries)
+		files += len(entries) - len(folder.Subfolders)
+		for _, sub := range folder.Subfolders {
+			list(sub)
+		}
 	}
-	list(c.Root, "")
-	d.later(time.Duration(len(files))*2*time.Microsecond, func() { d.planner.Surveyed(d.instant(), c, planner.NewCatalog(files)) })
+	root := &planner.Folder{Ino: c.Root}
+	list(root)
+	d.later(time.Duration(files)*2*time.Microsecond, func() { d.planner.Surveyed(d.instant(), c, planner.NewCatalog(root)) })
 }
 
 // Search charges what a scan costs on one core: see BenchmarkSearch in package order. A drawn seed is not sought,

@@ -3,21 +3,12 @@ package planner
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/prefetch/internal/detect"
 	"github.com/spokefs/spokefs/prefetch/internal/order"
 )
-
-// CatalogFile is a file found by a survey.
-type CatalogFile struct {
-	Dir  string // path below the data set's root, without slashes at its ends
-	Name string
-	Ino  fabric.Ino
-	Size int64
-}
 
 // Catalog is the files of a data set, without their names.
 type Catalog struct {
@@ -27,35 +18,23 @@ type Catalog struct {
 	indexes [][]int32
 }
 
-// NewCatalog takes the files of a data set in the order in which a depth-first listing finds them. It sorts, so
-// the caller should not hold up the planner meanwhile.
-func NewCatalog(files []CatalogFile) *Catalog {
-	c := &Catalog{inos: make([]fabric.Ino, len(files)), sizes: make([]int64, len(files))}
-	listed := make([]int32, len(files))
-	for i, f := range files {
-		c.inos[i], c.sizes[i], listed[i] = f.Ino, f.Size, int32(i)
+// NewCatalog numbers the files of a survey in the order of a depth-first listing, and uses the folders up. The caller
+// should not hold up the planner meanwhile.
+func NewCatalog(root *Folder) *Catalog {
+	folders, files := root.appendTree(nil), 0
+	for _, f := range folders {
+		f.first = int32(files)
+		files += len(f.inos)
 	}
-	// torchvision's ImageFolder sorts the class folders, the directories in each, and then the names.
-	byFolder := slices.Clone(listed)
-	slices.SortFunc(byFolder, func(a, b int32) int {
-		x, y := &files[a], &files[b]
-		if x.Dir == y.Dir {
-			return cmp.Compare(x.Name, y.Name)
-		}
-		classX, _, _ := strings.Cut(x.Dir, "/")
-		classY, _, _ := strings.Cut(y.Dir, "/")
-		return cmp.Or(cmp.Compare(classX, classY), cmp.Compare(x.Dir, y.Dir))
-	})
-	// sorted(glob(...)) compares whole paths.
-	byPath := slices.Clone(byFolder)
-	slices.SortStableFunc(byPath, func(a, b int32) int {
-		x, y := &files[a], &files[b]
-		if x.Dir == y.Dir {
-			return cmp.Compare(x.Name, y.Name)
-		}
-		return cmp.Compare(strings.TrimPrefix(x.Dir+"/"+x.Name, "/"), strings.TrimPrefix(y.Dir+"/"+y.Name, "/"))
-	})
-	for _, index := range [][]int32{byFolder, byPath, listed} {
+	c := &Catalog{inos: make([]fabric.Ino, 0, files), sizes: make([]int64, 0, files)}
+	for _, f := range folders {
+		c.inos = append(c.inos, f.inos...)
+		c.sizes = append(c.sizes, f.sizes...)
+		f.inos, f.sizes = nil, nil
+	}
+	byClass := root.appendByClass(make([]int32, 0, files))
+	byPath := root.appendByPath(make([]int32, 0, files))
+	for _, index := range [][]int32{byClass, byPath, positions(files)} {
 		if !slices.ContainsFunc(c.indexes, func(other []int32) bool { return slices.Equal(other, index) }) {
 			c.indexes = append(c.indexes, index)
 		}

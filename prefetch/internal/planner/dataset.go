@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// MaxFiles is the most files of all data sets together. Beyond it the least recently read set is forgotten.
+	// MaxFiles is the most files of a plan, and of all data sets together unless SetFileLimit allows more.
 	MaxFiles = 4 << 20
 	// maxUnits bounds the units of one data set; a larger one gets larger blocks.
 	maxUnits = 2 << 20
@@ -165,6 +165,9 @@ func (p *Planner) resizeFile(s *dataSet, n int32, size int64) {
 	s.resize(n, size, max(s.leastShift, minShift))
 }
 
+// SetFileLimit sets the most files of all data sets together. Beyond it the least read set is forgotten.
+func (p *Planner) SetFileLimit(files int) { p.fileLimit = files }
+
 // newSet makes room for a data set of the given number of files and returns it empty.
 func (p *Planner) newSet(c detect.Candidate, files int) *dataSet {
 	for {
@@ -175,7 +178,7 @@ func (p *Planner) newSet(c detect.Candidate, files int) *dataSet {
 				oldest = s
 			}
 		}
-		if oldest == nil || len(p.sets) < maxSets && total <= MaxFiles {
+		if oldest == nil || len(p.sets) < maxSets && total <= p.fileLimit {
 			break
 		}
 		p.drop(oldest)

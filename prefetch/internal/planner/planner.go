@@ -86,9 +86,10 @@ const (
 
 // Planner is the state of all models.
 type Planner struct {
-	cfg     Config
-	effects Effects
-	now     fabric.Instant
+	cfg       Config
+	fileLimit int
+	effects   Effects
+	now       fabric.Instant
 
 	loose   *dataSet   // files that are in no data set
 	sets    []*dataSet // the most recently used first
@@ -126,7 +127,7 @@ type Planner struct {
 
 // New returns a planner that knows nothing yet.
 func New(cfg Config, effects Effects) *Planner {
-	p := &Planner{cfg: cfg, effects: effects, link: link.New(cfg.InFlight), random: 1,
+	p := &Planner{cfg: cfg, fileLimit: MaxFiles, effects: effects, link: link.New(cfg.InFlight), random: 1,
 		surveys: map[detect.Candidate]bool{}, layouts: map[fabric.Ino]*layout{}, scatters: map[fabric.Ino]*scatter{}}
 	p.loose = &dataSet{account: gate.Account{Credit: looseCredit}}
 	return p

@@ -16,6 +16,7 @@ import (
 	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/prefetch/internal/detect"
 	"github.com/spokefs/spokefs/prefetch/internal/format"
+	"github.com/spokefs/spokefs/prefetch/internal/walk"
 )
 
 const (
@@ -69,11 +70,11 @@ func (w *world) List(dir fabric.Ino) {
 }
 
 func (w *world) Survey(c detect.Candidate) {
-	files := make([]CatalogFile, w.files)
+	files := make([]walk.Entry, w.files)
 	for i := range files {
-		files[i] = CatalogFile{Name: fmt.Sprintf("%07d.jpg", i), Ino: firstIno + fabric.Ino(i), Size: fileSize}
+		files[i] = walk.Entry{Name: fmt.Sprintf("%07d.jpg", i), Ino: firstIno + fabric.Ino(i), Size: fileSize}
 	}
-	w.pending = append(w.pending, func() { w.Surveyed(w.now, c, NewCatalog(files)) })
+	w.pending = append(w.pending, func() { w.Surveyed(w.now, c, flatCatalog(files)) })
 }
 
 func (w *world) Search(s *Search) {

@@ -53,13 +53,13 @@ func (u *unruly) List(dir fabric.Ino) {
 }
 
 func (u *unruly) Survey(c detect.Candidate) {
-	var files []CatalogFile
+	var files []walk.Entry
 	for i, size := range u.sizes {
 		if (c.Recursive || fabric.Ino(1+i%dirs) == c.Root) && u.rand.IntN(20) > 0 {
-			files = append(files, CatalogFile{Ino: firstIno + fabric.Ino(i), Size: size})
+			files = append(files, walk.Entry{Ino: firstIno + fabric.Ino(i), Size: size})
 		}
 	}
-	u.later(func() { u.Surveyed(u.now, c, NewCatalog(files)) })
+	u.later(func() { u.Surveyed(u.now, c, flatCatalog(files)) })
 }
 
 func (u *unruly) Search(s *Search) {

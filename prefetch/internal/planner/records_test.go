@@ -12,6 +12,7 @@ import (
 	"github.com/spokefs/spokefs/internal/base/randperm"
 	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/prefetch/internal/detect"
+	"github.com/spokefs/spokefs/prefetch/internal/walk"
 )
 
 // archive is samples of equal length in a few large files, read through a kernel.
@@ -60,11 +61,11 @@ func (a *archive) Retain(r Range, how Retention) {
 }
 
 func (a *archive) Survey(c detect.Candidate) {
-	var files []CatalogFile
+	var files []walk.Entry
 	for i := range a.shards {
-		files = append(files, CatalogFile{Name: fmt.Sprint(i), Ino: firstIno + fabric.Ino(i), Size: a.size()})
+		files = append(files, walk.Entry{Name: fmt.Sprint(i), Ino: firstIno + fabric.Ino(i), Size: a.size()})
 	}
-	a.pending = append(a.pending, func() { a.Surveyed(a.now, c, NewCatalog(files)) })
+	a.pending = append(a.pending, func() { a.Surveyed(a.now, c, flatCatalog(files)) })
 }
 
 func (a *archive) plan(job string, samples []int32) prefetch.Plan {

@@ -1,0 +1,55 @@
+package planner
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/prefetch/internal/walk"
+)
+
+// flatCatalog returns the catalog of one directory.
+func flatCatalog(files []walk.Entry) *Catalog {
+	var root Folder
+	root.Fill(files)
+	return NewCatalog(&root)
+}
+
+// A hyphen and a dot sort before a slash, and a digit after it.
+func TestACatalogHasTheOrdersOfLoaders(t *testing.T) {
+	tree := map[string]string{"": "z a0 a/ a.x a-b/", "a/": "y m/ b m-n/", "a-b/": "2 1", "a/m/": "k", "a/m-n/": "k"}
+	var paths []string // by inode
+	var fill func(f *Folder, dir string)
+	fill = func(f *Folder, dir string) {
+		var entries []walk.Entry
+		for _, name := range strings.Fields(tree[dir]) {
+			e := walk.Entry{Ino: fabric.Ino(len(paths))}
+			e.Name, e.Dir = strings.CutSuffix(name, "/")
+			entries, paths = append(entries, e), append(paths, dir+name)
+		}
+		f.Fill(entries)
+		for _, sub := range f.Subfolders {
+			fill(sub, paths[sub.Ino])
+		}
+	}
+	var root Folder
+	fill(&root, "")
+	catalog := NewCatalog(&root)
+	var got []string
+	for _, index := range catalog.indexes {
+		var order []string
+		for _, i := range index {
+			order = append(order, paths[catalog.inos[i]])
+		}
+		got = append(got, strings.Join(order, " "))
+	}
+	want := []string{
+		"a.x a0 z a/b a/y a/m/k a/m-n/k a-b/1 a-b/2",
+		"a-b/1 a-b/2 a.x a/b a/m-n/k a/m/k a/y a0 z",
+		"z a0 a.x a/y a/b a/m/k a/m-n/k a-b/2 a-b/1",
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q", got)
+	}
+}
