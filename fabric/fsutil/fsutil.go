@@ -57,7 +57,7 @@ func ReadFile(ctx context.Context, fs fabric.FS, path string, w io.Writer) error
 		return err
 	}
 	defer f.Close(ctx)
-	buf := make([]byte, 1<<20)
+	buf := make([]byte, min(max(a.Size, 4<<10), 1<<20))
 	for off := int64(0); ; {
 		n, err := f.ReadAt(ctx, buf, off)
 		if err != nil || n == 0 {
