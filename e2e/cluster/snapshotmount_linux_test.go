@@ -3,6 +3,7 @@ package cluster
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -126,4 +127,18 @@ func TestKeptMountOfASnapshotWithNoOpen(t *testing.T) {
 	must(t, w.Hub.Admin.RemovePortal(t.Context(), "set"))
 	p.await("os.pread(fd, 1, 0)", "EACCES")
 	p.await(fmt.Sprintf("open(%q)", sampleName(0)), "EACCES")
+}
+
+func TestASnapshotsMountCanBeCoveredAfterItsRemoval(t *testing.T) {
+	w := startSnapshotWorld(t, harness.Spec{})
+	dir := w.mount(w.Hub, admin.Mount{Portal: "set"})
+	const refusal = "use a portal of the live tree"
+	if out, _ := w.Spokefs("history", "set:/private", "--socket", w.Hub.Socket()); !strings.Contains(string(out), refusal) {
+		t.Errorf("history: %s", out)
+	}
+	must(t, w.Hub.Admin.DropSnapshot(t.Context(), snapshotV1))
+	w.awaitEnd(map[string]func() error{"read": func() error { return readSample(dir, 0) }})
+	must(t, unix.Statx(unix.AT_FDCWD, dir, unix.AT_STATX_FORCE_SYNC, unix.STATX_TYPE, new(unix.Statx_t)))
+	must(t, w.Hub.Admin.Mount(t.Context(), admin.Mount{Portal: "live", Dir: dir}))
+	must(t, readSample(dir, 0))
 }

@@ -3,6 +3,7 @@ package fsutil
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -16,6 +17,11 @@ type Version struct {
 
 // snapshotsOf lists the snapshots that are visible in a directory.
 func snapshotsOf(ctx context.Context, fs fabric.FS, dir fabric.Ino) (out []fabric.Entry, err error) {
+	if fs.Root().Snapshot() != 0 {
+		return nil, &fabric.Error{
+			Op: "list snapshots", Code: fabric.NotExist, Err: errors.New("this portal shows one snapshot: use a portal of the live tree"),
+		}
+	}
 	list, err := fs.Lookup(ctx, dir, fabric.SnapshotDir)
 	if err != nil {
 		return nil, err

@@ -13,6 +13,7 @@ import (
 	"github.com/spokefs/spokefs/e2e/local"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/spoke"
+	"github.com/spokefs/spokefs/internal/base/randperm"
 	"github.com/spokefs/spokefs/prefetch"
 )
 
@@ -303,6 +304,33 @@ func TestPlansAndWarmUpsUseTheCatalogue(t *testing.T) {
 		})
 		if n != 0 {
 			t.Errorf("asked for %d inodes", n)
+		}
+	})
+}
+
+func TestAnOrderIsInferredFromTheCatalogue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const files = 400
+		h := local.NewHub(t)
+		policy := dataSet(t, h, files)
+		writeCatalogue(t, h, policy)
+		node, _ := h.Far("node", spoke.Config{}, rtt)
+		set := showSet(t, node, policy)
+		sorted := make([]int, files)
+		for i := range sorted {
+			sorted[i] = i
+		}
+		slices.SortFunc(sorted, func(a, b int) int { return strings.Compare(samplePath(a), samplePath(b)) })
+		n := asked(h, func() {
+			for _, at := range randperm.Perm(42, files)[:files/2] {
+				set.holds(samplePath(sorted[at]), sample(sorted[at]))
+				time.Sleep(10 * time.Millisecond)
+			}
+		})
+		report, err := node.PrefetchReport(t.Context())
+		inferred := func(j prefetch.Job) bool { return j.Files == files && j.Pattern == "shuffled with seed 42" }
+		if err != nil || n != 0 || !slices.ContainsFunc(report.Jobs, inferred) {
+			t.Errorf("asked for %d inodes, and found %+v: %v", n, report.Jobs, err)
 		}
 	})
 }

@@ -43,7 +43,8 @@ func (f *files) GetAttr(cancel <-chan struct{}, in *fuse.GetAttrIn, out *fuse.At
 	defer ctx.end()
 	f.adopt(in.NodeId)
 	a, err := f.as(ctx, &in.InHeader).Stat(ctx, f.ino(in.NodeId))
-	if fabric.CodeOf(err) == fabric.Denied && in.NodeId == fuse.FUSE_ROOT_ID {
+	ended := fabric.CodeOf(err) == fabric.Denied || fabric.CodeOf(err) == fabric.Stale && f.frozen(f.root)
+	if ended && in.NodeId == fuse.FUSE_ROOT_ID {
 		out.Attr = f.closedRoot()
 		return fuse.OK
 	}
