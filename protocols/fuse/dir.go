@@ -150,6 +150,7 @@ func (f *files) fillPage(ctx context.Context, d *openDir, dir fabric.Ino, at uin
 			return nil
 		}
 		d.at = uint64(e.Cookie)
+		f.listed.Add(1)
 	}
 }
 

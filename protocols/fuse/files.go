@@ -34,6 +34,7 @@ type files struct {
 	retries            retries
 	window             window
 	drops              atomic.Uint64 // invalidations begun
+	listed             atomic.Int64  // entries given to the kernel
 	spans              *sync.Map     // of traced requests, by their interrupt channel; nil if traces are off
 
 	mu         sync.Mutex // guards what follows

@@ -50,7 +50,8 @@ func (f *files) scoreOpen(a *fabric.Attr, flags uint32) {
 		return
 	}
 	f.hotOpens++
-	if f.hotOpens >= max(minHotOpens, len(f.known)/4) && !f.noOpen.Load() { // a few hot files say nothing about a large set
+	seen := max(len(f.known), int(f.listed.Load()))
+	if f.hotOpens >= max(minHotOpens, seen/4) && !f.noOpen.Load() { // a few hot files say nothing about a large set
 		f.hotOpens = 0
 		f.stopOpensLocked()
 	}

@@ -210,6 +210,9 @@ func (m *Mount) newServer(cfg Config, target string, o fuse.MountOptions) (err e
 	o.MaxWrite, o.MaxReadAhead, o.MaxBackground = maxRequest, maxRequest, cfg.MaxBackground
 	o.DisableSplice, o.Debug, o.Logger = true, cfg.Debug, slog.NewLogLogger(slog.DiscardHandler, slog.LevelDebug)
 	o.ExtraCapabilities, o.EnableLocks = fuse.CAP_DIRECT_IO_ALLOW_MMAP, !fs.readOnly
+	if fs.frozen(fs.root) { // a job lists all of a data set and reads a part, so the kernel should not keep an inode for each name
+		o.ExtraCapabilities |= fuse.CAP_READDIRPLUS_AUTO
+	}
 	if m.server, err = fuse.NewServer(measure(fs, cfg.Meter), target, &o); err != nil {
 		return err
 	}
