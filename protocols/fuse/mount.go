@@ -35,7 +35,8 @@ type Config struct {
 	// Meter, if set, counts, times and traces requests.
 	Meter *observe.Meter
 	// NoOpen lets the kernel open and close files without asking, which makes small files as fast as local ones. A file
-	// that is removed or replaced then stops being readable at once. It needs a read-only portal.
+	// that is removed or replaced then stops being readable at once. It needs a read-only portal. A snapshot's mount
+	// turns to it by itself when that pays.
 	NoOpen bool
 	// Passthrough is how many bytes of large files are copied into CopiesDir, from where the kernel reads them itself.
 	// Those reads are not verified, and see other sites' changes only after the file's next open. It needs a read-only
@@ -209,6 +210,9 @@ func (m *Mount) newServer(cfg Config, target string, o fuse.MountOptions) (err e
 	o.MaxWrite, o.MaxReadAhead, o.MaxBackground = maxRequest, maxRequest, cfg.MaxBackground
 	o.DisableSplice, o.Debug, o.Logger = true, cfg.Debug, slog.NewLogLogger(slog.DiscardHandler, slog.LevelDebug)
 	o.ExtraCapabilities, o.EnableLocks = fuse.CAP_DIRECT_IO_ALLOW_MMAP, !fs.readOnly
+	if fs.frozen(fs.root) { // a job lists all of a data set and reads a part, so the kernel should not keep an inode for each name
+		o.ExtraCapabilities |= fuse.CAP_READDIRPLUS_AUTO
+	}
 	if m.server, err = fuse.NewServer(measure(fs, cfg.Meter), target, &o); err != nil {
 		return err
 	}
@@ -220,12 +224,13 @@ func (m *Mount) newServer(cfg Config, target string, o fuse.MountOptions) (err e
 func (m *Mount) watch() {
 	from, unwatch := m.files.portal.Watch(m.files)
 	ctx, cancel := context.WithCancel(context.Background())
-	if m.files.noOpen {
+	if m.files.readOnly {
 		go m.files.reportUnseenOpens(ctx)
 	}
 	m.files.from, m.stop = from, func() {
 		cancel()
 		unwatch()
+		m.files.closeUnreleased()
 		m.files.stopPassthrough()
 	}
 }
