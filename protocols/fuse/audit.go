@@ -11,24 +11,24 @@ import (
 const gapEvery = 2 * time.Second
 
 // origin describes a caller for the access audit, or returns nil if the portal has none.
-func (f *files) origin(uid uint32) *fabric.Origin {
-	if !f.portal.Policy().Audit {
+func (c *connection) origin(uid uint32) *fabric.Origin {
+	if !c.portal.Policy().Audit {
 		return nil
 	}
 	return &fabric.Origin{Protocol: "fuse", UID: uid}
 }
 
 // reportUnseenOpens states in the access audit that a mount with NoOpen hides who reads. It returns when ctx ends.
-func (f *files) reportUnseenOpens(ctx context.Context) {
+func (c *connection) reportUnseenOpens(ctx context.Context) {
 	t := time.NewTicker(gapEvery)
 	defer t.Stop()
 	for {
 		select {
 		case <-t.C:
-			if !f.noOpen.Load() {
+			if !c.noOpen.Load() {
 				continue
 			}
-			fabric.RecordAccess(f.portal, fabric.Origin{Protocol: "fuse"},
+			fabric.RecordAccess(c.portal, fabric.Origin{Protocol: "fuse"},
 				fabric.ActionGap, "/", "a mount with no-open does not report reads")
 		case <-ctx.Done():
 			return

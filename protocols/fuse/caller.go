@@ -6,6 +6,7 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"sync"
 	"syscall"
 	"time"
 
@@ -16,35 +17,43 @@ import (
 
 // This file finds out what requests do not say about their caller: its groups and its pending signals.
 
+// callers turns the caller of a request into credentials. The groups that it uses are at most groupTime old.
+type callers struct {
+	*connection
+
+	mu     sync.Mutex // guards groups; not held while /proc is read
+	groups map[fuse.Caller]groups
+}
+
 // as returns the caller's view for a request on h.NodeId and on other inodes.
-func (f *files) as(ctx context.Context, h *fuse.InHeader, others ...fabric.Ino) fabric.FS {
-	return f.portal.As(f.cred(ctx, h, others...))
+func (cs *callers) as(ctx context.Context, h *fuse.InHeader, others ...fabric.Ino) fabric.FS {
+	return cs.portal.As(cs.cred(ctx, h, others...))
 }
 
 // asRoot returns the view for what the kernel has already permitted.
-func (f *files) asRoot() fabric.FS {
-	return f.portal.As(fabric.Cred{From: f.from, Commit: fabric.CommitSync})
+func (c *connection) asRoot() fabric.FS {
+	return c.portal.As(fabric.Cred{From: c.from, Commit: fabric.CommitSync})
 }
 
 // asRootFor is asRoot for what a user is recorded to have done.
-func (f *files) asRootFor(uid uint32) fabric.FS {
-	return f.portal.As(fabric.Cred{From: f.from, Commit: fabric.CommitSync, Origin: f.origin(uid)})
+func (c *connection) asRootFor(uid uint32) fabric.FS {
+	return c.portal.As(fabric.Cred{From: c.from, Commit: fabric.CommitSync, Origin: c.origin(uid)})
 }
 
 // cred returns the caller's credentials. Of a caller with more groups than a Cred can hold, it keeps
 // those that own the inodes of the request.
-func (f *files) cred(ctx context.Context, h *fuse.InHeader, others ...fabric.Ino) fabric.Cred {
-	who := fabric.Cred{UID: h.Uid, GID: h.Gid, From: f.from, Commit: fabric.CommitSync, Origin: f.origin(h.Uid)}
+func (cs *callers) cred(ctx context.Context, h *fuse.InHeader, others ...fabric.Ino) fabric.Cred {
+	who := fabric.Cred{UID: h.Uid, GID: h.Gid, From: cs.from, Commit: fabric.CommitSync, Origin: cs.origin(h.Uid)}
 	if h.Uid == 0 {
 		return who
 	}
-	all := f.groupsOf(h.Caller)
+	all := cs.groupsOf(h.Caller)
 	if len(all) <= fabric.MaxGroups {
 		who.Groups = all
 		return who
 	}
-	fs := f.portal.As(who)
-	for _, ino := range append([]fabric.Ino{f.ino(h.NodeId)}, others...) {
+	fs := cs.portal.As(who)
+	for _, ino := range append([]fabric.Ino{cs.ino(h.NodeId)}, others...) {
 		if a, err := fs.Stat(ctx, ino); err == nil && slices.Contains(all, a.GID) {
 			who.Groups = append(who.Groups, a.GID)
 		}
@@ -53,8 +62,8 @@ func (f *files) cred(ctx context.Context, h *fuse.InHeader, others ...fabric.Ino
 }
 
 // manyGroups reports whether cred has to choose among the caller's groups.
-func (f *files) manyGroups(h *fuse.InHeader) bool {
-	return h.Uid != 0 && len(f.groupsOf(h.Caller)) > fabric.MaxGroups
+func (cs *callers) manyGroups(h *fuse.InHeader) bool {
+	return h.Uid != 0 && len(cs.groupsOf(h.Caller)) > fabric.MaxGroups
 }
 
 // groups are the supplementary groups of a process, for a moment.
@@ -67,11 +76,11 @@ type groups struct {
 const groupTime = time.Second
 
 // groupsOf returns a caller's supplementary groups.
-func (f *files) groupsOf(c fuse.Caller) []uint32 {
+func (cs *callers) groupsOf(c fuse.Caller) []uint32 {
 	now := time.Now()
-	f.mu.Lock()
-	g, ok := f.groups[c]
-	f.mu.Unlock()
+	cs.mu.Lock()
+	g, ok := cs.groups[c]
+	cs.mu.Unlock()
 	if ok && now.Sub(g.at) < groupTime {
 		return g.list
 	}
@@ -81,12 +90,12 @@ func (f *files) groupsOf(c fuse.Caller) []uint32 {
 			g.list = append(g.list, uint32(n))
 		}
 	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if len(f.groups) > 4096 {
-		clear(f.groups)
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	if len(cs.groups) > 4096 {
+		clear(cs.groups)
 	}
-	f.groups[c] = g
+	cs.groups[c] = g
 	return g.list
 }
 

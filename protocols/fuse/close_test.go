@@ -23,7 +23,7 @@ func TestSyncOnClose(t *testing.T) {
 		want          fuse.Status
 	}{{true, true, fuse.Status(syscall.ENOSPC)}, {true, false, fuse.OK}, {false, true, fuse.OK}} {
 		f := newFiles(Config{}.WithDefaults(), memfs.New(0o777, nil).Show("main", fabric.RootIno, fabric.Policy{SyncOnClose: c.option}), slog.Default())
-		f.open[1] = &openFile{file: unsyncable{}, write: c.write}
+		f.handles.open[1] = &openFile{file: unsyncable{}, write: c.write}
 		if got := f.Flush(nil, &fuse.FlushIn{InHeader: inRoot, Fh: 1}); got != c.want {
 			t.Errorf("%+v: %v", c, got)
 		}

@@ -28,12 +28,6 @@ type openFile struct {
 	filling *copies.Copy // gets what is read; may be nil
 }
 
-func (f *files) file(fh uint64) *openFile {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.open[fh]
-}
-
 // openInode opens an inode with the flags of open(2) in addition to m, and fills the reply.
 func (f *files) openInode(
 	ctx context.Context, fs fabric.FS, who *fuse.Caller, a *fabric.Attr, flags uint32, m fabric.OpenMode, out *fuse.OpenOut,
@@ -70,17 +64,12 @@ func (f *files) openInode(
 			return err
 		}
 	}
-	f.mu.Lock()
-	f.next++
-	out.Fh = f.next
-	f.mu.Unlock()
-	if err := f.recordOpen(o, who, m, out); err != nil {
+	out.Fh = f.handles.newNumber()
+	if err := f.kept.recordOpen(o, who, m, out); err != nil {
 		file.Close(ctx)
 		return err
 	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.open[out.Fh] = o
+	f.handles.addFile(out.Fh, o)
 	return nil
 }
 
@@ -123,7 +112,7 @@ func (f *files) create(ctx context.Context, in *fuse.CreateIn, name string, out 
 		}
 		a = cut.After
 	}
-	f.entry(&a, &out.EntryOut)
+	f.cache.entry(&a, &out.EntryOut)
 	return nil
 }
 
@@ -137,7 +126,7 @@ func (f *files) Open(cancel <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut)
 	}
 	ctx := f.begin(cancel, in.Pid)
 	defer ctx.end()
-	f.adopt(in.NodeId)
+	f.cache.adopt(in.NodeId)
 	fs := f.as(ctx, &in.InHeader)
 	a, err := fs.Stat(ctx, f.ino(in.NodeId))
 	if err == nil && in.Flags&openToExecute != 0 { // running a program needs no permission to read it
@@ -148,7 +137,9 @@ func (f *files) Open(cancel <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut)
 	if err == nil {
 		err = f.openInode(ctx, fs, &in.Caller, &a, in.Flags, 0, out)
 	}
-	f.scoreOpen(&a, in.Flags)
+	if f.passthrough == nil {
+		f.hot.scoreOpen(&a, in.Flags)
+	}
 	f.retries.end(in.Pid)
 	return f.status(f.retries.expect(in.Pid, err))
 }
@@ -157,8 +148,8 @@ func (f *files) Open(cancel <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut)
 func (f *files) Read(cancel <-chan struct{}, in *fuse.ReadIn, buf []byte) (fuse.ReadResult, fuse.Status) {
 	ctx := f.begin(cancel, in.Pid)
 	defer ctx.end()
-	f.adopt(in.NodeId)
-	f.scoreRead(in.NodeId)
+	f.cache.adopt(in.NodeId)
+	f.hot.scoreRead(in.NodeId)
 	o, done, err := f.reader(ctx, &in.InHeader, in.Fh)
 	if o == nil {
 		return nil, cmp.Or(f.status(err), fuse.EBADF)
@@ -185,14 +176,14 @@ func (f *files) Write(cancel <-chan struct{}, in *fuse.WriteIn, data []byte) (ui
 		}
 		return uint32(len(data)), fuse.OK
 	}
-	o := f.file(in.Fh)
+	o := f.handles.file(in.Fh)
 	if o == nil {
 		return 0, fuse.EBADF
 	}
 	mapped := in.WriteFlags&fuse.WRITE_CACHE != 0
 	if mapped || !o.direct {
-		f.countPageWrite(in.NodeId, 1)
-		defer f.countPageWrite(in.NodeId, -1)
+		f.cache.countPageWrite(in.NodeId, 1)
+		defer f.cache.countPageWrite(in.NodeId, -1)
 	}
 	var err error
 	if in.Flags&syscall.O_APPEND != 0 && !mapped {
@@ -214,7 +205,7 @@ func (f *files) Write(cancel <-chan struct{}, in *fuse.WriteIn, data []byte) (ui
 func (f *files) Fsync(cancel <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
 	ctx := f.begin(cancel, in.Pid)
 	defer ctx.end()
-	o := f.file(in.Fh)
+	o := f.handles.file(in.Fh)
 	switch {
 	case f.noOpen.Load():
 		return f.status(f.syncUnopened(ctx, &in.InHeader))
@@ -228,19 +219,16 @@ func (f *files) Fsync(cancel <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
 func (f *files) Release(cancel <-chan struct{}, in *fuse.ReleaseIn) {
 	ctx := f.beginChange(cancel, in.Pid)
 	defer ctx.end()
-	f.mu.Lock()
-	o := f.open[in.Fh]
-	delete(f.open, in.Fh)
-	f.mu.Unlock()
-	f.releaseLocks(cancel, in, o)
+	o := f.handles.removeFile(in.Fh)
+	f.locks.release(cancel, in, o)
 	if o != nil && o.node != nil {
 		f.releasePassthrough(o)
 	}
 	if o != nil {
-		f.recordRelease(o)
+		f.kept.recordRelease(o)
 		o.file.Close(ctx)
 	}
-	f.discardTmpfile(ctx, in)
+	f.tmpfiles.discard(ctx, in)
 }
 
 // Lseek implements fuse.RawFileSystem: SEEK_DATA and SEEK_HOLE.
@@ -284,7 +272,7 @@ func (f *files) Lseek(cancel <-chan struct{}, in *fuse.LseekIn, out *fuse.LseekO
 func (f *files) Fallocate(cancel <-chan struct{}, in *fuse.FallocateIn) fuse.Status {
 	ctx := f.beginChange(cancel, in.Pid)
 	defer ctx.end()
-	o := f.file(in.Fh)
+	o := f.handles.file(in.Fh)
 	if o == nil {
 		return fuse.EBADF
 	}

@@ -18,7 +18,7 @@ type openDir struct {
 	abort  func()        // ends a call of next that waits
 	at     uint64        // the offset from which next continues
 	held   *fabric.Entry // did not fit into the last reply
-	asked  uint64        // files.drops when next began, since it keeps a page between requests
+	asked  uint64        // kernelCache.drops when next began, since it keeps a page between requests
 }
 
 // OpenDir implements fuse.RawFileSystem.
@@ -34,20 +34,14 @@ func (f *files) OpenDir(cancel <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenO
 		return f.status(err)
 	}
 	out.OpenFlags = f.dirFlags(f.ino(in.NodeId))
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.next++
-	out.Fh = f.next
-	f.dirs[out.Fh] = &openDir{opener: fs}
+	out.Fh = f.handles.newNumber()
+	f.handles.addDir(out.Fh, &openDir{opener: fs})
 	return fuse.OK
 }
 
 // ReleaseDir implements fuse.RawFileSystem.
 func (f *files) ReleaseDir(in *fuse.ReleaseIn) {
-	f.mu.Lock()
-	d := f.dirs[in.Fh]
-	delete(f.dirs, in.Fh)
-	f.mu.Unlock()
+	d := f.handles.removeDir(in.Fh)
 	if d != nil && d.stop != nil {
 		d.stop()
 	}
@@ -76,8 +70,8 @@ func (f *files) ReadDirPlus(cancel <-chan struct{}, in *fuse.ReadIn, out *fuse.D
 		if o == nil {
 			return false
 		}
-		if e != nil && e.Attr.Type != fabric.TypeNone && e.Attr.Fresh > 0 && f.drops.Load() == asked {
-			f.found(in.NodeId, e.Name, e.Attr, asked, o)
+		if e != nil && e.Attr.Type != fabric.TypeNone && e.Attr.Fresh > 0 && f.cache.drops.Load() == asked {
+			f.cache.found(in.NodeId, e.Name, e.Attr, asked, o)
 		}
 		return true
 	})
@@ -86,13 +80,10 @@ func (f *files) ReadDirPlus(cancel <-chan struct{}, in *fuse.ReadIn, out *fuse.D
 func (f *files) readDir(cancel <-chan struct{}, in *fuse.ReadIn, add addEntry) fuse.Status {
 	ctx := f.begin(cancel, in.Pid)
 	defer ctx.end()
-	f.mu.Lock()
-	d := f.dirs[in.Fh]
+	d := f.handles.dir(in.Fh)
 	if d == nil && f.handover != nil { // an earlier process has opened it, and checked the mode bits
-		d = &openDir{opener: f.asRoot()}
-		f.dirs[in.Fh] = d
+		d = f.handles.addDir(in.Fh, &openDir{opener: f.asRoot()})
 	}
-	f.mu.Unlock()
 	if d == nil {
 		return fuse.EBADF
 	}
@@ -150,7 +141,7 @@ func (f *files) fillPage(ctx context.Context, d *openDir, dir fabric.Ino, at uin
 			return nil
 		}
 		d.at = uint64(e.Cookie)
-		f.listed.Add(1)
+		f.hot.listed.Add(1)
 	}
 }
 
@@ -166,5 +157,5 @@ func (f *files) startListing(ctx context.Context, d *openDir, dir fabric.Ino, at
 	listing, abort := context.WithCancel(context.Background()) // it outlives this request
 	next, stop := iter.Pull2(fs.ReadDir(listing, dir, fabric.Pos{After: fabric.Cookie(at)}))
 	d.next, d.stop, d.abort = next, func() { stop(); abort() }, abort
-	d.at, d.held, d.asked = at, nil, f.drops.Load()
+	d.at, d.held, d.asked = at, nil, f.cache.drops.Load()
 }

@@ -27,54 +27,54 @@ type keptName struct {
 	parent uint64
 	name   string
 	dir    bool
-	asked  uint64 // files.drops when it was given
+	asked  uint64 // kernelCache.drops when it was given
 }
 
-// found fills the reply for a name that was looked up or listed. asked is files.drops from before the lookup. If an
+// found fills the reply for a name that was looked up or listed. asked is kernelCache.drops from before the lookup. If an
 // invalidation has begun since, the reply must not be cached, because the kernel ignores those of nodes it does not know yet.
-func (f *files) found(parent uint64, name string, a fabric.Attr, asked uint64, out *fuse.EntryOut) {
-	f.entry(&a, out)
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.drops.Load() != asked {
+func (kc *kernelCache) found(parent uint64, name string, a fabric.Attr, asked uint64, out *fuse.EntryOut) {
+	kc.entry(&a, out)
+	kc.mu.Lock()
+	defer kc.mu.Unlock()
+	if kc.drops.Load() != asked {
 		out.SetAttrTimeout(0)
 		return
 	}
-	if f.frozen(a.Ino) {
+	if kc.frozen(a.Ino) {
 		out.SetEntryTimeout(frozenNameTime)
 		return
 	}
-	if old, ok := f.names[out.NodeId]; !f.readOnly || a.Fresh <= 0 || ok && (old.parent != parent || old.name != name) {
+	if old, ok := kc.names[out.NodeId]; !kc.readOnly || a.Fresh <= 0 || ok && (old.parent != parent || old.name != name) {
 		return
 	}
 	dir := a.Type == fabric.TypeDir
 	if dir {
 		a.Fresh = min(a.Fresh, dirNameTime)
 	}
-	out.SetEntryTimeout(f.fresh(&a))
-	f.names[out.NodeId] = keptName{parent, strings.Clone(name), dir, asked}
+	out.SetEntryTimeout(kc.fresh(&a))
+	kc.names[out.NodeId] = keptName{parent, strings.Clone(name), dir, asked}
 }
 
 // dropNames returns when the kernel no longer uses its cached names of nodes, or ctx has ended. It may have
 // to wait for requests in their directories. drops is the number of the invalidation.
-func (f *files) dropNames(ctx context.Context, nodes []uint64, drops uint64) {
+func (kc *kernelCache) dropNames(ctx context.Context, nodes []uint64, drops uint64) {
 	waitForExpiry := sync.OnceFunc(func() { time.Sleep(dirNameTime + dirNameSlack) })
 	for _, node := range nodes {
-		f.mu.Lock()
-		kept, ok := f.names[node]
-		f.mu.Unlock()
+		kc.mu.Lock()
+		kept, ok := kc.names[node]
+		kc.mu.Unlock()
 		switch {
 		case !ok || ctx.Err() != nil:
 			continue
 		case kept.dir:
 			waitForExpiry()
 		default:
-			f.dropName(kept.parent, kept.name)
+			kc.dropName(kept.parent, kept.name)
 		}
-		f.mu.Lock()
-		if f.names[node].asked < drops { // otherwise it was looked up again meanwhile
-			delete(f.names, node)
+		kc.mu.Lock()
+		if kc.names[node].asked < drops { // otherwise it was looked up again meanwhile
+			delete(kc.names, node)
 		}
-		f.mu.Unlock()
+		kc.mu.Unlock()
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"syscall"
-	"time"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
@@ -15,72 +14,75 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// files implements fuse.RawFileSystem over one portal.
+// files implements fuse.RawFileSystem over one portal. It translates requests, and its parts own the state, each under its
+// own mutex. Only three of those nest, in the order hot, cache, handles.
 type files struct {
 	fuse.RawFileSystem // answers ENOSYS to all other operations
-	portal             fabric.Portal
-	root               fabric.Ino
-	readOnly           bool
-	noOpen             atomic.Bool  // from Config.NoOpen or scoreOpen; it is never cleared
-	reading            readingFiles // only with noOpen
-	passthrough        *passthrough // nil if it is off
-	handover           *handover    // nil unless the mount is kept
-	directMaps         bool         // the kernel allows shared maps of files that bypass its page cache
-	server             *fuse.Server
-	from               fabric.Watcher
-	grace              time.Duration
-	dying              func(thread uint32) (dying, known bool)
-	log                *slog.Logger
-	retries            retries
-	window             window
-	drops              atomic.Uint64 // invalidations begun
-	listed             atomic.Int64  // entries given to the kernel
-	spans              *sync.Map     // of traced requests, by their interrupt channel; nil if traces are off
+	*connection
+	*callers
+	*requests
 
-	mu         sync.Mutex // guards what follows
-	next       uint64
-	hotOpens   int  // see scoreOpen
-	needsOpens bool // see scoreOpen
-	open       map[uint64]*openFile
-	dirs       map[uint64]*openDir
-	locking    map[uint64][]*openFile // by node: the open files through which locks were asked for
-	known      map[uint64]uint64      // lookups of nodes that the kernel has
-	names      map[uint64]keptName    // of those nodes, on a read-only portal
-	unnamed    map[uint64]tmpfile     // by node
-	pageWrites map[uint64]int         // by node; see countPageWrite
-	lastAttrs  map[uint64]fuse.Attr   // of known nodes that can be in use without keeping their inode alive
-	ownPages   map[uint64]bool        // known nodes whose pages were read from this process; nil unless the mount was taken over
-	groups     map[fuse.Caller]groups
-	lastEIOLog time.Time // when an EIO was last logged
+	handles     *handleTable
+	cache       *kernelCache
+	locks       *lockTracker
+	kept        *keptFiles
+	hot         *hotFiles
+	tmpfiles    *tmpfiles
+	reading     readingFiles // only with noOpen
+	passthrough *passthrough // nil if it is off
+	retries     retries
+	window      window
 }
 
 func newFiles(cfg Config, p fabric.Portal, log *slog.Logger) *files {
+	c := &connection{portal: mountedPortal{p}, root: p.As(fabric.Root()).Root(), readOnly: p.Policy().ReadOnly, log: log}
+	c.noOpen.Store(cfg.NoOpen)
 	f := &files{
-		RawFileSystem: fuse.NewDefaultRawFileSystem(), portal: mountedPortal{p},
-		root: p.As(fabric.Root()).Root(), readOnly: p.Policy().ReadOnly,
-		grace: cfg.Grace, log: log, retries: retries{by: map[uint32]*retry{}}, names: map[uint64]keptName{},
-		open: map[uint64]*openFile{}, dirs: map[uint64]*openDir{}, known: map[uint64]uint64{}, groups: map[fuse.Caller]groups{},
-		reading: readingFiles{byNode: map[uint64]*readingFile{}},
-		dying:   threadIsDying, locking: map[uint64][]*openFile{},
-		unnamed: map[uint64]tmpfile{}, pageWrites: map[uint64]int{}, lastAttrs: map[uint64]fuse.Attr{},
+		RawFileSystem: fuse.NewDefaultRawFileSystem(),
+		connection:    c,
+		callers:       &callers{connection: c, groups: map[fuse.Caller]groups{}},
+		requests:      &requests{connection: c, grace: cfg.Grace, dying: threadIsDying},
+		handles:       &handleTable{open: map[uint64]*openFile{}, dirs: map[uint64]*openDir{}},
+		tmpfiles:      &tmpfiles{connection: c, unnamed: map[uint64]tmpfile{}},
+		reading:       readingFiles{byNode: map[uint64]*readingFile{}},
+		retries:       retries{by: map[uint32]*retry{}},
 	}
-	f.noOpen.Store(cfg.NoOpen)
+	f.cache = &kernelCache{
+		connection: c, handles: f.handles,
+		known: map[uint64]uint64{}, names: map[uint64]keptName{}, lastAttrs: map[uint64]fuse.Attr{}, pageWrites: map[uint64]int{},
+	}
+	f.locks = &lockTracker{requests: f.requests, handles: f.handles, locking: map[uint64][]*openFile{}}
+	f.kept = &keptFiles{connection: c, handles: f.handles, cache: f.cache, locks: f.locks}
+	f.hot = &hotFiles{connection: c, handles: f.handles, cache: f.cache}
 	return f
 }
 
 // String implements fuse.RawFileSystem.
 func (f *files) String() string { return "spokefs:" + f.portal.Name() }
 
+// connection joins one portal to one kernel. Its fields are set while the mount starts, and only noOpen changes later.
+type connection struct {
+	portal     fabric.Portal
+	root       fabric.Ino
+	readOnly   bool
+	noOpen     atomic.Bool // from Config.NoOpen or scoreOpen; it is never cleared
+	handover   *handover   // nil unless the mount is kept
+	directMaps bool        // the kernel allows shared maps of files that bypass its page cache
+	server     *fuse.Server
+	from       fabric.Watcher
+	log        *slog.Logger
+}
+
 // ino returns the inode of a node ID. The kernel's ID of the root is always 1.
-func (f *files) ino(node uint64) fabric.Ino {
+func (c *connection) ino(node uint64) fabric.Ino {
 	if node == fuse.FUSE_ROOT_ID {
-		return f.root
+		return c.root
 	}
 	return fabric.Ino(node)
 }
 
-func (f *files) node(ino fabric.Ino) uint64 {
-	if ino == f.root {
+func (c *connection) node(ino fabric.Ino) uint64 {
+	if ino == c.root {
 		return fuse.FUSE_ROOT_ID
 	}
 	return uint64(ino)
@@ -101,7 +103,7 @@ func setTime(t fabric.Time, sec *uint64, nsec *uint32) {
 }
 
 // attr fills the kernel's attributes.
-func (f *files) attr(a *fabric.Attr, out *fuse.Attr) {
+func (c *connection) attr(a *fabric.Attr, out *fuse.Attr) {
 	out.Ino = uint64(a.Ino)
 	out.Size = uint64(a.Size)
 	out.Blocks = uint64(a.Used+511) / 512
@@ -115,59 +117,105 @@ func (f *files) attr(a *fabric.Attr, out *fuse.Attr) {
 	setTime(a.Ctime, &out.Ctime, &out.Ctimensec)
 }
 
+// kernelCache tracks what the kernel may have cached, and makes it drop that. A node is known from before the reply that
+// names it until the kernel forgets it, so an invalidation of everything misses none.
+type kernelCache struct {
+	*connection
+	handles *handleTable
+	drops   atomic.Uint64 // invalidations begun
+
+	mu         sync.Mutex           // guards the maps, whose keys are nodes; never held while the kernel is notified
+	known      map[uint64]uint64    // lookups that the kernel has not forgotten
+	names      map[uint64]keptName  // of known nodes, on a read-only portal
+	lastAttrs  map[uint64]fuse.Attr // of known nodes that can be in use without keeping their inode alive
+	ownPages   map[uint64]bool      // known nodes whose pages were read from this process; nil unless the mount was taken over
+	pageWrites map[uint64]int       // see countPageWrite
+}
+
 // entry fills the reply to a lookup, and counts the kernel's reference.
-func (f *files) entry(a *fabric.Attr, out *fuse.EntryOut) {
-	out.NodeId, out.Generation = f.node(a.Ino), 1
-	f.attr(a, &out.Attr)
-	out.SetAttrTimeout(f.fresh(a))
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.known[out.NodeId]++
+func (kc *kernelCache) entry(a *fabric.Attr, out *fuse.EntryOut) {
+	out.NodeId, out.Generation = kc.node(a.Ino), 1
+	kc.attr(a, &out.Attr)
+	out.SetAttrTimeout(kc.fresh(a))
+	kc.mu.Lock()
+	defer kc.mu.Unlock()
+	kc.known[out.NodeId]++
 	if a.Type != fabric.TypeFile && a.Type != fabric.TypeSymlink {
-		f.lastAttrs[out.NodeId] = out.Attr
+		kc.lastAttrs[out.NodeId] = out.Attr
 	}
 }
 
 // removedAttr returns the attributes of a directory, FIFO, socket or device that was removed while it is in use.
-func (f *files) removedAttr(node uint64) (a fuse.Attr, ok bool) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	a, ok = f.lastAttrs[node]
+func (kc *kernelCache) removedAttr(node uint64) (a fuse.Attr, ok bool) {
+	kc.mu.Lock()
+	defer kc.mu.Unlock()
+	a, ok = kc.lastAttrs[node]
 	a.Nlink = 0
 	return a, ok
 }
 
 // Forget implements fuse.RawFileSystem.
-func (f *files) Forget(node, n uint64) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.known[node] <= n {
-		delete(f.known, node)
-		delete(f.names, node)
-		delete(f.lastAttrs, node)
-		delete(f.ownPages, node)
+func (f *files) Forget(node, n uint64) { f.cache.forget(node, n) }
+
+// forget takes back n of the kernel's references to a node.
+func (kc *kernelCache) forget(node, n uint64) {
+	kc.mu.Lock()
+	defer kc.mu.Unlock()
+	if kc.known[node] <= n {
+		delete(kc.known, node)
+		delete(kc.names, node)
+		delete(kc.lastAttrs, node)
+		delete(kc.ownPages, node)
 	} else {
-		f.known[node] -= n
+		kc.known[node] -= n
 	}
 }
 
-// Invalidate implements fabric.Observer. The kernel may make us wait for requests in flight, so
-// each notification is sent from a goroutine that ctx does not hold up.
+// nodes returns how many nodes the kernel has.
+func (kc *kernelCache) nodes() int {
+	kc.mu.Lock()
+	defer kc.mu.Unlock()
+	return len(kc.known)
+}
+
+// hasForeignPages reports whether the kernel may have pages of a node from an earlier process.
+func (kc *kernelCache) hasForeignPages(node uint64) bool {
+	kc.mu.Lock()
+	defer kc.mu.Unlock()
+	return kc.ownPages != nil && !kc.ownPages[node]
+}
+
+// noteOwnPages records that the kernel has dropped those pages.
+func (kc *kernelCache) noteOwnPages(node uint64) {
+	kc.mu.Lock()
+	defer kc.mu.Unlock()
+	if kc.ownPages != nil && kc.known[node] > 0 {
+		kc.ownPages[node] = true
+	}
+}
+
+// Invalidate implements fabric.Observer.
 func (f *files) Invalidate(ctx context.Context, keys []fabric.Key) error {
-	drops, done := f.drops.Add(1), make(chan struct{})
+	return f.cache.invalidate(ctx, keys)
+}
+
+// invalidate returns when the kernel has dropped keys, or ctx has ended. The kernel may make us wait for requests in flight,
+// so the notifications are sent from another goroutine.
+func (kc *kernelCache) invalidate(ctx context.Context, keys []fabric.Key) error {
+	drops, done := kc.drops.Add(1), make(chan struct{})
 	go func() {
 		defer close(done)
-		defer f.awaitExpiryIfMuted()
+		defer kc.awaitExpiryIfMuted()
 		for _, k := range keys {
-			f.drop(k)
+			kc.drop(k)
 		}
 		// If there are entry keys, they list exactly the names that have changed.
-		if f.readOnly && !slices.ContainsFunc(keys, func(k fabric.Key) bool { return k.Kind == fabric.KeyEntry }) {
+		if kc.readOnly && !slices.ContainsFunc(keys, func(k fabric.Key) bool { return k.Kind == fabric.KeyEntry }) {
 			nodes := make([]uint64, len(keys))
 			for i, k := range keys {
-				nodes[i] = f.node(k.Ino)
+				nodes[i] = kc.node(k.Ino)
 			}
-			f.dropNames(ctx, nodes, drops)
+			kc.dropNames(ctx, nodes, drops)
 		}
 	}()
 	select {
@@ -179,15 +227,15 @@ func (f *files) Invalidate(ctx context.Context, keys []fabric.Key) error {
 }
 
 // drop invalidates one key in the kernel. An error only means that the kernel did not have it.
-func (f *files) drop(k fabric.Key) {
+func (kc *kernelCache) drop(k fabric.Key) {
 	switch k.Kind {
 	case fabric.KeyAttr:
-		f.dropInode(f.node(k.Ino), -1, 0)
+		kc.dropInode(kc.node(k.Ino), -1, 0)
 	case fabric.KeyPages:
-		f.dropPages(f.node(k.Ino), k.Off, k.Len)
+		kc.dropPages(kc.node(k.Ino), k.Off, k.Len)
 	case fabric.KeyEntry:
-		if f.readOnly { // other mounts cache no names
-			f.dropName(f.node(k.Ino), k.Name)
+		if kc.readOnly { // other mounts cache no names
+			kc.dropName(kc.node(k.Ino), k.Name)
 		}
 	}
 }
@@ -201,24 +249,29 @@ func (f *files) InvalidateAll(ctx context.Context) error {
 	if f.passthrough != nil && f.refuses() {
 		f.erasePassthrough()
 	}
-	drops := f.drops.Add(1)
-	f.mu.Lock()
-	nodes := make([]uint64, 0, len(f.known)+1)
+	return f.cache.invalidateAll(ctx)
+}
+
+// invalidateAll returns when the kernel has dropped all that it has of known or open nodes, or ctx has ended.
+func (kc *kernelCache) invalidateAll(ctx context.Context) error {
+	drops := kc.drops.Add(1)
+	kc.mu.Lock()
+	nodes := make([]uint64, 0, len(kc.known)+1)
 	nodes = append(nodes, fuse.FUSE_ROOT_ID)
-	for n := range f.known {
+	for n := range kc.known {
 		nodes = append(nodes, n)
 	}
-	for _, o := range f.open {
-		if n := f.node(o.file.Ino()); f.known[n] == 0 { // it was looked up by an earlier process
+	for _, o := range kc.handles.allFiles() {
+		if n := kc.node(o.file.Ino()); kc.known[n] == 0 { // it was looked up by an earlier process
 			nodes = append(nodes, n)
 		}
 	}
-	f.mu.Unlock()
+	kc.mu.Unlock()
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		defer f.awaitExpiryIfMuted()
-		defer f.dropNames(ctx, nodes, drops) // last, because a lookup that waits for the hub can block it
+		defer kc.awaitExpiryIfMuted()
+		defer kc.dropNames(ctx, nodes, drops) // last, because a lookup that waits for the hub can block it
 		var wg sync.WaitGroup
 		defer wg.Wait()
 		slots := make(chan struct{}, maxNotifications)
@@ -230,7 +283,7 @@ func (f *files) InvalidateAll(ctx context.Context) error {
 			}
 			wg.Go(func() {
 				defer func() { <-slots }()
-				f.dropPages(n, 0, 0)
+				kc.dropPages(n, 0, 0)
 			})
 		}
 	}()

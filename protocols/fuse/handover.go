@@ -32,7 +32,7 @@ func (m *Mount) HandOver(ctx context.Context) {
 	m.once.Do(func() {
 		m.drain()
 		expired := time.After(KeptExpiry)
-		m.files.settleOpenFiles(ctx)
+		m.files.kept.settle(ctx)
 		<-expired
 		m.stop()
 		m.kept.close()
@@ -86,11 +86,11 @@ func (h *handover) canceled() syscall.Errno {
 }
 
 // overdue returns a channel that is closed when requests must end for a handover, or nil.
-func (f *files) overdue() <-chan struct{} {
-	if f.handover == nil {
+func (c *connection) overdue() <-chan struct{} {
+	if c.handover == nil {
 		return nil
 	}
-	return f.handover.overdue
+	return c.handover.overdue
 }
 
 // gate lets notifications to the kernel pass unless it is muted.
@@ -141,25 +141,25 @@ func (g *gate) pass(send func()) {
 }
 
 // notify sends a notification to the kernel, unless the mount is changing hands.
-func (f *files) notify(send func()) {
-	if f.handover == nil {
+func (kc *kernelCache) notify(send func()) {
+	if kc.handover == nil {
 		send()
 		return
 	}
-	f.handover.notifications.pass(send)
+	kc.handover.notifications.pass(send)
 }
 
-func (f *files) dropInode(node uint64, off, n int64) {
-	f.notify(func() { f.server.InodeNotify(node, off, n) })
+func (kc *kernelCache) dropInode(node uint64, off, n int64) {
+	kc.notify(func() { kc.server.InodeNotify(node, off, n) })
 }
 
-func (f *files) dropName(parent uint64, name string) {
-	f.notify(func() { f.server.EntryNotify(parent, name) })
+func (kc *kernelCache) dropName(parent uint64, name string) {
+	kc.notify(func() { kc.server.EntryNotify(parent, name) })
 }
 
 // awaitExpiryIfMuted takes the place of the notifications that are not sent while the mount changes hands.
-func (f *files) awaitExpiryIfMuted() {
-	if f.handover != nil && f.handover.notifications.isMuted() {
+func (kc *kernelCache) awaitExpiryIfMuted() {
+	if kc.handover != nil && kc.handover.notifications.isMuted() {
 		time.Sleep(KeptExpiry)
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"math"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"syscall"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -24,69 +26,72 @@ const (
 	noOpenHandle = math.MaxUint64
 )
 
+// hotFiles keeps the score that decides when a mount turns to no-open.
+type hotFiles struct {
+	*connection
+	handles *handleTable
+	cache   *kernelCache
+	listed  atomic.Int64 // entries given to the kernel
+
+	mu         sync.Mutex // guards the fields below
+	hotOpens   int        // the score
+	needsOpens bool       // the mount must never turn
+}
+
 // scoreRead counts a read that has missed the page cache.
-func (f *files) scoreRead(node uint64) {
-	if !f.frozen(f.ino(node)) {
+func (h *hotFiles) scoreRead(node uint64) {
+	if !h.frozen(h.ino(node)) {
 		return
 	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.hotOpens = max(0, f.hotOpens-coldPenalty)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.hotOpens = max(0, h.hotOpens-coldPenalty)
 }
 
 // scoreOpen counts an open, and turns the mount to no-open if that has come to pay.
-func (f *files) scoreOpen(a *fabric.Attr, flags uint32) {
-	if !f.frozen(a.Ino) || f.passthrough != nil || f.portal.Policy().Audit {
+func (h *hotFiles) scoreOpen(a *fabric.Attr, flags uint32) {
+	if !h.frozen(a.Ino) || h.portal.Policy().Audit {
 		return
 	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
+	h.mu.Lock()
+	defer h.mu.Unlock()
 	// With no-open only the mode bits refuse an open for writing, and a refused write shows in the page cache for a moment.
 	if flags&syscall.O_ACCMODE != syscall.O_RDONLY || a.Mode&syscall.S_IWOTH != 0 {
-		f.needsOpens = true
+		h.needsOpens = true
 	}
-	if f.needsOpens || a.Size > hotFileSize {
-		f.hotOpens = max(0, f.hotOpens-coldPenalty)
+	if h.needsOpens || a.Size > hotFileSize {
+		h.hotOpens = max(0, h.hotOpens-coldPenalty)
 		return
 	}
-	f.hotOpens++
-	seen := max(len(f.known), int(f.listed.Load()))
-	if f.hotOpens >= max(minHotOpens, seen/4) && !f.noOpen.Load() { // a few hot files say nothing about a large set
-		f.hotOpens = 0
-		f.stopOpensLocked()
+	h.hotOpens++
+	seen := max(h.cache.nodes(), int(h.listed.Load()))
+	if h.hotOpens >= max(minHotOpens, seen/4) && !h.noOpen.Load() { // a few hot files say nothing about a large set
+		h.hotOpens = 0
+		h.handles.unlessWriting(h.stopOpens) // a writer has a plan open, which counts on its close
 	}
 }
 
-func (f *files) stopOpensLocked() {
-	for _, o := range f.open {
-		if o.write { // a plan, which counts on its close
-			return
-		}
-	}
-	if f.handover != nil && f.handover.table.Add(&opentable.Entry{Handle: noOpenHandle, Flags: opentable.Lost}) != nil {
+func (h *hotFiles) stopOpens() {
+	if h.handover != nil && h.handover.table.Add(&opentable.Entry{Handle: noOpenHandle, Flags: opentable.Lost}) != nil {
 		return
 	}
-	f.noOpen.Store(true)
-	f.log.Info("a snapshot's mount turns to no-open, because its small files are read from the page cache", "portal", f.portal.Name())
+	h.noOpen.Store(true)
+	h.log.Info("a snapshot's mount turns to no-open, because its small files are read from the page cache", "portal", h.portal.Name())
 }
 
 // resumeNoOpen takes over an earlier process's choice, and returns the other entries of its table.
-func (f *files) resumeNoOpen(entries []*opentable.Entry) []*opentable.Entry {
+func (h *hotFiles) resumeNoOpen(entries []*opentable.Entry) []*opentable.Entry {
 	open := slices.DeleteFunc(entries, func(e *opentable.Entry) bool { return e.Handle == noOpenHandle })
-	f.noOpen.Store(len(open) < len(entries))
+	h.noOpen.Store(len(open) < len(entries))
 	return open
 }
 
 // closeUnreleased closes the files that were open when the mount turned to no-open, since the kernel does not release them.
-func (f *files) closeUnreleased() {
-	if !f.noOpen.Load() {
+func (h *hotFiles) closeUnreleased() {
+	if !h.noOpen.Load() {
 		return
 	}
-	f.mu.Lock()
-	open := f.open
-	f.open = map[uint64]*openFile{}
-	f.mu.Unlock()
-	for _, o := range open {
+	for _, o := range h.handles.removeAllFiles() {
 		o.file.Close(context.Background())
 	}
 }

@@ -95,7 +95,7 @@ func (m *Mount) serveKept(cfg Config, k *keptState, first []byte) (err error) {
 	if k.clone, err = cloneDevice(k.device); err != nil {
 		return err
 	}
-	m.kept, m.files.handover, m.files.next = k, newHandover(k.table), k.takeovers*handlesPerProcess
+	m.kept, m.files.handover, m.files.handles.next = k, newHandover(k.table), k.takeovers*handlesPerProcess
 	return m.serveDevice(cfg, k.clone, first)
 }
 
@@ -140,7 +140,7 @@ func Resume(ctx context.Context, cfg Config, portals fabric.Portals, k Kept, log
 	}
 	cfg = cfg.WithDefaults()
 	m = &Mount{dir: d.Dir, place: d.Place, files: newFiles(cfg, portal, log)}
-	m.files.ownPages = map[uint64]bool{}
+	m.files.cache.ownPages = map[uint64]bool{}
 	table, entries, err := opentable.Load(k.Files[1])
 	state := &keptState{device: k.Files[0], table: table, id: d.ID, takeovers: d.Takeovers + 1}
 	if err == nil {
@@ -154,7 +154,7 @@ func Resume(ctx context.Context, cfg Config, portals fabric.Portals, k Kept, log
 	m.files.handover.notifications.mute()
 	m.watch()
 	_, restored := portal.Resolve(d.RootHandle)
-	m.files.reopen(ctx, m.files.resumeNoOpen(entries), restored != nil)
+	m.files.kept.reopen(ctx, m.files.hot.resumeNoOpen(entries), restored != nil)
 	return m, func() {
 		m.files.handover.notifications.unmute()
 		go m.server.Serve()
@@ -177,11 +177,11 @@ func (d *description) findPortal(portals fabric.Portals) (fabric.Portal, error) 
 }
 
 // fresh returns how long the kernel may cache attributes.
-func (f *files) fresh(a *fabric.Attr) time.Duration {
+func (c *connection) fresh(a *fabric.Attr) time.Duration {
 	switch {
-	case f.handover == nil:
+	case c.handover == nil:
 		return a.Fresh
-	case a.Type == fabric.TypeFile && f.frozen(a.Ino):
+	case a.Type == fabric.TypeFile && c.frozen(a.Ino):
 		return min(a.Fresh, keptFrozenFresh)
 	}
 	return min(a.Fresh, keptFresh)
@@ -189,11 +189,11 @@ func (f *files) fresh(a *fabric.Attr) time.Duration {
 
 // adopt makes invalidations reach a snapshot's node that an earlier process has looked up. The kernel keeps its name, and
 // so does not look it up again.
-func (f *files) adopt(node uint64) {
-	if f.handover == nil || !f.frozen(f.ino(node)) {
+func (kc *kernelCache) adopt(node uint64) {
+	if kc.handover == nil || !kc.frozen(kc.ino(node)) {
 		return
 	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.known[node] = max(f.known[node], 1)
+	kc.mu.Lock()
+	defer kc.mu.Unlock()
+	kc.known[node] = max(kc.known[node], 1)
 }

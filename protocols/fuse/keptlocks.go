@@ -24,19 +24,19 @@ type lockKeeper interface {
 }
 
 // recordLock passes on the result of taking a lock through an open file.
-func (f *files) recordLock(in *fuse.LkIn, l fabric.Lock, err error) error {
-	o := f.file(in.Fh)
+func (k *keptFiles) recordLock(in *fuse.LkIn, l fabric.Lock, err error) error {
+	o := k.handles.file(in.Fh)
 	if err != nil || o == nil || o.record == nil {
 		return err
 	}
 	o.locks.recording.Lock()
 	defer o.locks.recording.Unlock()
-	return f.handover.table.Mark(o.record, opentable.Locked|flagIf(l.Exclusive, opentable.Exclusive), true)
+	return k.handover.table.Mark(o.record, opentable.Locked|flagIf(l.Exclusive, opentable.Exclusive), true)
 }
 
 // recordUnlock records which kinds of locks a file no longer holds. o may be nil.
-func (f *files) recordUnlock(o *openFile) {
-	if o == nil || o.record == nil || !f.handover.table.Has(o.record, opentable.Locked) {
+func (k *keptFiles) recordUnlock(o *openFile) {
+	if o == nil || o.record == nil || !k.handover.table.Has(o.record, opentable.Locked) {
 		return
 	}
 	keeper, ok := o.file.(lockKeeper)
@@ -47,20 +47,20 @@ func (f *files) recordUnlock(o *openFile) {
 	defer o.locks.recording.Unlock()
 	locks, fenced := keeper.Locks()
 	if fenced {
-		f.handover.table.Mark(o.record, opentable.Lost, true)
+		k.handover.table.Mark(o.record, opentable.Lost, true)
 	}
 	exclusive := slices.ContainsFunc(locks, func(l fabric.Lock) bool { return l.Exclusive })
-	f.handover.table.Mark(o.record, flagIf(len(locks) == 0, opentable.Locked)|flagIf(!exclusive, opentable.Exclusive), false)
+	k.handover.table.Mark(o.record, flagIf(len(locks) == 0, opentable.Locked)|flagIf(!exclusive, opentable.Exclusive), false)
 }
 
 // passLocksOn leaves a file's locks to the next process. If that fails, the next process gives the file up.
-func (f *files) passLocksOn(o *openFile) {
+func (k *keptFiles) passLocksOn(o *openFile) {
 	keeper, ok := o.file.(lockKeeper)
 	if !ok {
 		return
 	}
-	table := f.handover.table
-	f.recordUnlock(o)
+	table := k.handover.table
+	k.recordUnlock(o)
 	locks, fenced := keeper.Locks()
 	switch {
 	case fenced:
@@ -76,18 +76,18 @@ func (f *files) passLocksOn(o *openFile) {
 var errLocksEnded = errors.New("its locks ended with the previous process")
 
 // reclaimLocks takes over the locks of a file that has been opened again.
-func (f *files) reclaimLocks(ctx context.Context, o *openFile) error {
+func (k *keptFiles) reclaimLocks(ctx context.Context, o *openFile) error {
 	if o.record.Flags&opentable.Locked == 0 {
 		return nil
 	}
-	locks := f.handover.table.Locks(o.record)
+	locks := k.handover.table.Locks(o.record)
 	keeper, ok := o.file.(lockKeeper)
 	if !ok || len(locks) == 0 {
 		return errLocksEnded
 	}
 	for _, stored := range locks {
 		l := fromTable(stored)
-		f.trackLock(f.node(o.file.Ino()), o, l.Kind, l.Owner)
+		k.locks.track(k.node(o.file.Ino()), o, l.Kind, l.Owner)
 		if err := keeper.ReclaimLock(ctx, l); err != nil {
 			return errors.Join(errLocksEnded, err)
 		}

@@ -11,39 +11,43 @@ import (
 )
 
 // locker returns the view that locks are taken with: the kernel has checked how the file is open.
-func (f *files) locker() fabric.FS { return f.portal.As(fabric.Cred{From: f.from}) }
+func (c *connection) locker() fabric.FS { return c.portal.As(fabric.Cred{From: c.from}) }
 
 // lock converts the kernel's description of a lock.
 func (f *files) lock(in *fuse.LkIn) fabric.Lock {
-	l := fabric.Lock{Kind: fabric.LockPosix, Exclusive: in.Lk.Typ == syscall.F_WRLCK,
+	l := fabric.Lock{Kind: lockKind(in), Exclusive: in.Lk.Typ == syscall.F_WRLCK,
 		Start: in.Lk.Start, End: in.Lk.End, Owner: in.Owner, PID: in.Lk.Pid}
-	if in.LkFlags&fuse.FUSE_LK_FLOCK != 0 {
-		l.Kind = fabric.LockFlock
-	}
-	if o := f.file(in.Fh); o != nil {
+	if o := f.handles.file(in.Fh); o != nil {
 		l.File = o.file
 	}
 	return l
 }
 
+func lockKind(in *fuse.LkIn) fabric.LockKind {
+	if in.LkFlags&fuse.FUSE_LK_FLOCK != 0 {
+		return fabric.LockFlock
+	}
+	return fabric.LockPosix
+}
+
 // lockStatus differs from status where fcntl has errors of its own.
-func (f *files) lockStatus(err error) fuse.Status {
+func (rs *requests) lockStatus(err error) fuse.Status {
 	switch fabric.CodeOf(err) {
 	case fabric.NoSpace:
 		return fuse.Status(syscall.ENOLCK)
 	case fabric.Loop:
 		return fuse.Status(syscall.EDEADLK)
 	}
-	return f.status(err)
+	return rs.status(err)
 }
 
 // setLockStatus is lockStatus for taking a lock. On a portal that has become read-only, readers get their shared locks as
 // they do on a read-only mount: without binding other sites.
-func (f *files) setLockStatus(in *fuse.LkIn, err error) fuse.Status {
+func (rs *requests) setLockStatus(in *fuse.LkIn, err error) fuse.Status {
 	if in.Lk.Typ == syscall.F_RDLCK && fabric.CodeOf(err) == fabric.ReadOnly {
 		return fuse.OK
 	}
-	return f.lockStatus(err)
+	return rs.lockStatus(err)
 }
 
 // GetLk implements fuse.RawFileSystem.
@@ -72,16 +76,16 @@ func (f *files) SetLk(cancel <-chan struct{}, in *fuse.LkIn) fuse.Status {
 	defer ctx.end()
 	if in.Lk.Typ == syscall.F_UNLCK {
 		err := f.locker().Unlock(ctx, f.ino(in.NodeId), f.lock(in))
-		f.recordUnlock(f.file(in.Fh))
+		f.kept.recordUnlock(f.handles.file(in.Fh))
 		return f.lockStatus(err)
 	}
-	f.noteLock(in)
-	closed := f.closedLockers(in) // before the attempt: a release may finish right after it
+	f.locks.noteLock(in)
+	closed := f.locks.closedLockers(in) // before the attempt: a release may finish right after it
 	err := f.locker().TryLock(ctx, f.ino(in.NodeId), f.lock(in))
-	if fabric.CodeOf(err) == fabric.Locked && f.awaitReleases(ctx, closed) {
+	if fabric.CodeOf(err) == fabric.Locked && f.locks.awaitReleases(ctx, closed) {
 		err = f.locker().TryLock(ctx, f.ino(in.NodeId), f.lock(in))
 	}
-	return f.setLockStatus(in, f.recordLock(in, f.lock(in), err))
+	return f.setLockStatus(in, f.kept.recordLock(in, f.lock(in), err))
 }
 
 // SetLkw implements fuse.RawFileSystem: it waits until the kernel interrupts it.
@@ -89,24 +93,24 @@ func (f *files) SetLkw(cancel <-chan struct{}, in *fuse.LkIn) fuse.Status {
 	if in.Lk.Typ == syscall.F_UNLCK {
 		return f.SetLk(cancel, in)
 	}
-	f.noteLock(in)
+	f.locks.noteLock(in)
 	ctx := &request{interrupt: cancel, thread: in.Pid} // no grace: a signal is how this wait is meant to be ended
 	if f.handover != nil {
 		ctx.abandoned = f.handover.draining
 	}
 	defer ctx.end()
 	l := f.lock(in)
-	return f.setLockStatus(in, f.recordLock(in, l, f.locker().Lock(ctx, f.ino(in.NodeId), l)))
+	return f.setLockStatus(in, f.kept.recordLock(in, l, f.locker().Lock(ctx, f.ino(in.NodeId), l)))
 }
 
 // unlock frees all of an owner's locks of one kind on a file.
-func (f *files) unlock(cancel <-chan struct{}, h *fuse.InHeader, kind fabric.LockKind, owner uint64) fuse.Status {
-	ctx := f.beginChange(cancel, h.Pid)
+func (lt *lockTracker) unlock(cancel <-chan struct{}, h *fuse.InHeader, kind fabric.LockKind, owner uint64) fuse.Status {
+	ctx := lt.beginChange(cancel, h.Pid)
 	defer ctx.end()
-	if f.readOnly {
+	if lt.readOnly {
 		return fuse.OK // the kernel keeps the locks of such a mount
 	}
-	return f.lockStatus(f.locker().Unlock(ctx, f.ino(h.NodeId), fabric.Lock{Kind: kind, End: fabric.LockEnd, Owner: owner}))
+	return lt.lockStatus(lt.locker().Unlock(ctx, lt.ino(h.NodeId), fabric.Lock{Kind: kind, End: fabric.LockEnd, Owner: owner}))
 }
 
 // Flush implements fuse.RawFileSystem. A process that closes any descriptor of a file loses its fcntl
@@ -116,11 +120,11 @@ func (f *files) Flush(cancel <-chan struct{}, in *fuse.FlushIn) fuse.Status {
 		return fuse.ENOSYS // the kernel does not ask again
 	}
 	synced := fuse.OK
-	if o := f.file(in.Fh); o != nil && o.write && (f.portal.Policy().SyncOnClose || fabric.IsControlFile(o.file)) {
+	if o := f.handles.file(in.Fh); o != nil && o.write && (f.portal.Policy().SyncOnClose || fabric.IsControlFile(o.file)) {
 		synced = f.Fsync(cancel, &fuse.FsyncIn{InHeader: in.InHeader, Fh: in.Fh})
 	}
-	unlocked := f.unlock(cancel, &in.InHeader, fabric.LockPosix, in.LockOwner) // a failed close still closes the descriptor
-	f.noteClose(in, unlocked == fuse.OK)
-	f.recordUnlock(f.file(in.Fh))
+	unlocked := f.locks.unlock(cancel, &in.InHeader, fabric.LockPosix, in.LockOwner) // a failed close still closes the descriptor
+	f.locks.noteClose(in, unlocked == fuse.OK)
+	f.kept.recordUnlock(f.handles.file(in.Fh))
 	return cmp.Or(synced, unlocked)
 }

@@ -230,7 +230,7 @@ func (m *Mount) watch() {
 	m.files.from, m.stop = from, func() {
 		cancel()
 		unwatch()
-		m.files.closeUnreleased()
+		m.files.hot.closeUnreleased()
 		m.files.stopPassthrough()
 	}
 }

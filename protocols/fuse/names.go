@@ -19,7 +19,7 @@ func (f *files) Lookup(cancel <-chan struct{}, h *fuse.InHeader, name string, ou
 	defer ctx.end()
 	fs := f.as(ctx, h)
 	for range maxRaces {
-		asked := f.drops.Load()
+		asked := f.cache.drops.Load()
 		a, err := fs.Lookup(ctx, f.ino(h.NodeId), name)
 		if fabric.CodeOf(err) == fabric.NotExist && f.frozen(f.ino(h.NodeId)) {
 			*out = fuse.EntryOut{} // node 0 is an absence that the kernel may cache
@@ -30,7 +30,7 @@ func (f *files) Lookup(cancel <-chan struct{}, h *fuse.InHeader, name string, ou
 			return f.status(err)
 		}
 		if _, again := f.retries.of(h.Pid); !again || fabric.CodeOf(f.retries.pin(ctx, fs, h.Pid, &a)) != fabric.Stale {
-			f.found(h.NodeId, name, a, asked, out)
+			f.cache.found(h.NodeId, name, a, asked, out)
 			return fuse.OK
 		}
 	}
@@ -41,7 +41,7 @@ func (f *files) Lookup(cancel <-chan struct{}, h *fuse.InHeader, name string, ou
 func (f *files) GetAttr(cancel <-chan struct{}, in *fuse.GetAttrIn, out *fuse.AttrOut) fuse.Status {
 	ctx := f.begin(cancel, in.Pid)
 	defer ctx.end()
-	f.adopt(in.NodeId)
+	f.cache.adopt(in.NodeId)
 	a, err := f.as(ctx, &in.InHeader).Stat(ctx, f.ino(in.NodeId))
 	ended := fabric.CodeOf(err) == fabric.Denied || fabric.CodeOf(err) == fabric.Stale && f.frozen(f.root)
 	if ended && in.NodeId == fuse.FUSE_ROOT_ID {
@@ -49,7 +49,7 @@ func (f *files) GetAttr(cancel <-chan struct{}, in *fuse.GetAttrIn, out *fuse.At
 		return fuse.OK
 	}
 	if fabric.CodeOf(err) == fabric.Stale {
-		if last, ok := f.removedAttr(in.NodeId); ok {
+		if last, ok := f.cache.removedAttr(in.NodeId); ok {
 			out.Attr = last
 			return fuse.OK
 		}
@@ -109,7 +109,7 @@ func (f *files) SetAttr(cancel <-chan struct{}, in *fuse.SetAttrIn, out *fuse.At
 		who.Groups = append(who.Groups, s.GID)
 	}
 	fs := f.portal.As(who)
-	if h := f.file(in.Fh); in.Valid&fuse.FATTR_FH != 0 && h != nil && h.write && s.Set == fabric.SetSize {
+	if h := f.handles.file(in.Fh); in.Valid&fuse.FATTR_FH != 0 && h != nil && h.write && s.Set == fabric.SetSize {
 		// ftruncate is permitted by the open, whatever the mode bits are now.
 		if a, err := fs.Stat(ctx, f.ino(in.NodeId)); err == nil {
 			fs = f.portal.As(fabric.Cred{UID: a.UID, GID: a.GID, From: f.from, Origin: who.Origin})
@@ -148,7 +148,7 @@ func (f *files) make(cancel <-chan struct{}, h *fuse.InHeader, name string, spec
 	if err != nil {
 		return f.status(err)
 	}
-	f.entry(&a, out)
+	f.cache.entry(&a, out)
 	return fuse.OK
 }
 
@@ -190,11 +190,11 @@ func (f *files) Readlink(cancel <-chan struct{}, h *fuse.InHeader) ([]byte, fuse
 func (f *files) Link(cancel <-chan struct{}, in *fuse.LinkIn, name string, out *fuse.EntryOut) fuse.Status {
 	ctx := f.beginChange(cancel, in.Pid)
 	defer ctx.end()
-	a, err := f.link(ctx, f.as(ctx, &in.InHeader, f.ino(in.Oldnodeid)), in.Oldnodeid, f.ino(in.NodeId), name)
+	a, err := f.tmpfiles.link(ctx, f.as(ctx, &in.InHeader, f.ino(in.Oldnodeid)), in.Oldnodeid, f.ino(in.NodeId), name)
 	if err != nil {
 		return f.status(err)
 	}
-	f.entry(&a, out)
+	f.cache.entry(&a, out)
 	return fuse.OK
 }
 

@@ -37,7 +37,7 @@ type readingFile struct {
 // of the file was reached.
 func (f *files) reader(ctx context.Context, h *fuse.InHeader, fh uint64) (o *openFile, done func(atEnd bool), err error) {
 	if fh != 0 {
-		return f.file(fh), func(bool) {}, nil
+		return f.handles.file(fh), func(bool) {}, nil
 	}
 	set, node := &f.reading, h.NodeId
 	r := set.join(node, nil)
@@ -103,7 +103,7 @@ func (f *files) writeUnopened(ctx context.Context, in *fuse.WriteIn, data []byte
 	who.Commit = fabric.CommitReply
 	file, err := f.portal.As(who).Open(ctx, f.ino(in.NodeId), fabric.OpenWrite)
 	if err != nil {
-		f.undoPageWrite(in.NodeId)
+		f.cache.undoPageWrite(in.NodeId)
 		return err
 	}
 	defer file.Close(ctx)
@@ -115,11 +115,11 @@ func (f *files) writeUnopened(ctx context.Context, in *fuse.WriteIn, data []byte
 
 // undoPageWrite drops the pages that the kernel has changed before it asked, and would keep after a refusal. If it has
 // locked one for the write, the invalidation ends only after the reply.
-func (f *files) undoPageWrite(node uint64) {
+func (kc *kernelCache) undoPageWrite(node uint64) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		f.dropInode(node, 0, 0)
+		kc.dropInode(node, 0, 0)
 	}()
 	select {
 	case <-done:

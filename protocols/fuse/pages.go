@@ -29,18 +29,18 @@ func cacheFlags(flags uint32, a *fabric.Attr, directMaps bool) uint32 {
 }
 
 // countPageWrite counts a write in or out for which the kernel keeps pages of a node locked.
-func (f *files) countPageWrite(node uint64, d int) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.pageWrites[node] += d; f.pageWrites[node] == 0 {
-		delete(f.pageWrites, node)
+func (kc *kernelCache) countPageWrite(node uint64, d int) {
+	kc.mu.Lock()
+	defer kc.mu.Unlock()
+	if kc.pageWrites[node] += d; kc.pageWrites[node] == 0 {
+		delete(kc.pageWrites, node)
 	}
 }
 
-func (f *files) writesPages(node uint64) bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.pageWrites[node] > 0
+func (kc *kernelCache) writesPages(node uint64) bool {
+	kc.mu.Lock()
+	defer kc.mu.Unlock()
+	return kc.pageWrites[node] > 0
 }
 
 // pageWriteWait is how long an invalidation waits before it looks for a write that holds it up.
@@ -52,15 +52,15 @@ const pageWriteWait = 50 * time.Millisecond
 // needs the write right, which the hub grants only after this invalidation: waiting for it would deadlock. So then the
 // invalidation finishes in the background. Reads stay correct, because the kernel asks for the attributes before each
 // one and drops its pages if they have changed.
-func (f *files) dropPages(node uint64, off, n int64) {
-	if f.readOnly {
-		f.dropInode(node, off, n)
+func (kc *kernelCache) dropPages(node uint64, off, n int64) {
+	if kc.readOnly {
+		kc.dropInode(node, off, n)
 		return
 	}
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		f.dropInode(node, off, n)
+		kc.dropInode(node, off, n)
 	}()
 	for {
 		select {
@@ -68,8 +68,8 @@ func (f *files) dropPages(node uint64, off, n int64) {
 			return
 		case <-time.After(pageWriteWait):
 		}
-		if f.writesPages(node) {
-			f.dropInode(node, -1, 0)
+		if kc.writesPages(node) {
+			kc.dropInode(node, -1, 0)
 			return
 		}
 	}

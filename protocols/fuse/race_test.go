@@ -64,8 +64,8 @@ func TestGrowingAFileKeepsWhatAnotherSiteWrote(t *testing.T) {
 		_, src := create(t, f, "src")
 		_, dst := create(t, f, "dst")
 		f.Write(nil, &fuse.WriteIn{Fh: src}, make([]byte, cloneFrom))
-		file := f.open[dst].file
-		f.open[dst].file = &overtaken{file, c.skip, func() { file.WriteAt(t.Context(), []byte("synced"), far) }}
+		file := f.handles.open[dst].file
+		f.handles.open[dst].file = &overtaken{file, c.skip, func() { file.WriteAt(t.Context(), []byte("synced"), far) }}
 		got := make([]byte, 6)
 		st := c.call(f, src, dst)
 		if file.ReadAt(t.Context(), got, far); st != fuse.OK || string(got) != "synced" {
@@ -81,7 +81,7 @@ func TestAppendFollowsTheFlagsOfTheWrite(t *testing.T) {
 	f.Write(nil, &fuse.WriteIn{Fh: fh}, []byte("one"))
 	f.Write(nil, &fuse.WriteIn{Fh: fh, Flags: syscall.O_APPEND}, []byte("two"))
 	got := make([]byte, 6)
-	if f.open[fh].file.ReadAt(t.Context(), got, 0); !bytes.Equal(got, []byte("onetwo")) {
+	if f.handles.open[fh].file.ReadAt(t.Context(), got, 0); !bytes.Equal(got, []byte("onetwo")) {
 		t.Errorf("the file has %q", got)
 	}
 }
@@ -181,12 +181,12 @@ func TestAListingGivesTheKernelNoSizeThatMayBeOld(t *testing.T) {
 	} {
 		f := inMemory()
 		file, _ := create(t, f, "file")
-		before := f.known[file.NodeId]
-		f.portal = heldListing{Portal: f.portal, fresh: c.fresh, listed: func() { f.drops.Add(c.drops) }}
+		before := f.cache.known[file.NodeId]
+		f.portal = heldListing{Portal: f.portal, fresh: c.fresh, listed: func() { f.cache.drops.Add(c.drops) }}
 		var dir fuse.OpenOut
 		f.OpenDir(nil, &fuse.OpenIn{InHeader: inRoot}, &dir)
 		st := f.ReadDirPlus(nil, &fuse.ReadIn{InHeader: inRoot, Fh: dir.Fh}, fuse.NewDirEntryList(make([]byte, 4096), 0))
-		if given := uint64(f.known[file.NodeId] - before); st != fuse.OK || given != c.given {
+		if given := uint64(f.cache.known[file.NodeId] - before); st != fuse.OK || given != c.given {
 			t.Errorf("%s: %v, and the attributes were given %d times", name, st, given)
 		}
 		f.ReleaseDir(&fuse.ReleaseIn{Fh: dir.Fh})

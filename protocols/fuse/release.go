@@ -19,7 +19,7 @@ import (
 // another descriptor.
 const releaseDelay = 250 * time.Millisecond
 
-// fileLocks tracks the locks that were asked for through one open file. files.mu guards it.
+// fileLocks tracks the locks that were asked for through one open file. lockTracker.mu guards it.
 type fileLocks struct {
 	// owners are those of fcntl locks. A process is removed when it closes the file, so that at the release only
 	// the open file description is left.
@@ -28,23 +28,33 @@ type fileLocks struct {
 	releasing bool          // its RELEASE has come
 	released  chan struct{} // closed when its locks are free; nil if it never asked for one
 
-	recording sync.Mutex // orders the changes of its lock flags in a kept mount's table; taken without files.mu
+	recording sync.Mutex // orders the changes of its lock flags in a kept mount's table; taken without lockTracker.mu
+}
+
+// lockTracker frees an open file's locks when it is released. A file is tracked from before its first request for a lock
+// until its locks are free.
+type lockTracker struct {
+	*requests
+	handles *handleTable
+
+	mu      sync.Mutex             // guards locking and all fileLocks; never held during a call to the portal
+	locking map[uint64][]*openFile // by node: the open files through which locks were asked for
 }
 
 // noteLock records that a lock is asked for through an open file.
-func (f *files) noteLock(in *fuse.LkIn) {
-	if o := f.file(in.Fh); o != nil {
-		f.trackLock(in.NodeId, o, f.lock(in).Kind, in.Owner)
+func (lt *lockTracker) noteLock(in *fuse.LkIn) {
+	if o := lt.handles.file(in.Fh); o != nil {
+		lt.track(in.NodeId, o, lockKind(in), in.Owner)
 	}
 }
 
-// trackLock makes the release of an open file free an owner's locks.
-func (f *files) trackLock(node uint64, o *openFile, kind fabric.LockKind, owner uint64) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
+// track makes the release of an open file free an owner's locks.
+func (lt *lockTracker) track(node uint64, o *openFile, kind fabric.LockKind, owner uint64) {
+	lt.mu.Lock()
+	defer lt.mu.Unlock()
 	if o.locks.released == nil {
 		o.locks.owners, o.locks.released = map[uint64]bool{}, make(chan struct{})
-		f.locking[node] = append(f.locking[node], o)
+		lt.locking[node] = append(lt.locking[node], o)
 	}
 	if kind == fabric.LockPosix {
 		o.locks.owners[owner] = true
@@ -52,10 +62,11 @@ func (f *files) trackLock(node uint64, o *openFile, kind fabric.LockKind, owner 
 }
 
 // noteClose records that a process has closed a descriptor, and whether its fcntl locks were freed.
-func (f *files) noteClose(in *fuse.FlushIn, unlocked bool) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if o := f.open[in.Fh]; o != nil && o.locks.released != nil {
+func (lt *lockTracker) noteClose(in *fuse.FlushIn, unlocked bool) {
+	o := lt.handles.file(in.Fh)
+	lt.mu.Lock()
+	defer lt.mu.Unlock()
+	if o != nil && o.locks.released != nil {
 		o.locks.closed = time.Now()
 		if unlocked {
 			delete(o.locks.owners, in.LockOwner)
@@ -63,40 +74,41 @@ func (f *files) noteClose(in *fuse.FlushIn, unlocked bool) {
 	}
 }
 
-// releaseLocks frees the locks that belong to an open file, which may be nil.
-func (f *files) releaseLocks(cancel <-chan struct{}, in *fuse.ReleaseIn, o *openFile) {
+// release frees the locks that belong to an open file, which may be nil.
+func (lt *lockTracker) release(cancel <-chan struct{}, in *fuse.ReleaseIn, o *openFile) {
 	var owners []uint64
-	f.mu.Lock()
+	lt.mu.Lock()
 	tracked := o != nil && o.locks.released != nil
 	if tracked {
 		o.locks.releasing, owners = true, slices.Sorted(maps.Keys(o.locks.owners))
 	}
-	f.mu.Unlock()
+	lt.mu.Unlock()
 	if in.ReleaseFlags&fuse.FUSE_RELEASE_FLOCK_UNLOCK != 0 {
-		f.unlock(cancel, &in.InHeader, fabric.LockFlock, in.LockOwner)
+		lt.unlock(cancel, &in.InHeader, fabric.LockFlock, in.LockOwner)
 	}
 	for _, owner := range owners {
-		f.unlock(cancel, &in.InHeader, fabric.LockPosix, owner)
+		lt.unlock(cancel, &in.InHeader, fabric.LockPosix, owner)
 	}
 	if !tracked {
 		return
 	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
+	lt.mu.Lock()
+	defer lt.mu.Unlock()
 	close(o.locks.released)
-	f.locking[in.NodeId] = slices.DeleteFunc(f.locking[in.NodeId], func(x *openFile) bool { return x == o })
-	if len(f.locking[in.NodeId]) == 0 {
-		delete(f.locking, in.NodeId)
+	lt.locking[in.NodeId] = slices.DeleteFunc(lt.locking[in.NodeId], func(x *openFile) bool { return x == o })
+	if len(lt.locking[in.NodeId]) == 0 {
+		delete(lt.locking, in.NodeId)
 	}
 }
 
 // closedLockers returns the other open files of a lock's node that asked for locks and were closed since, so
 // that their release may be on its way.
-func (f *files) closedLockers(in *fuse.LkIn) (closed []*openFile) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for _, o := range f.locking[in.NodeId] {
-		if o != f.open[in.Fh] && (o.locks.releasing || time.Since(o.locks.closed) < releaseDelay) {
+func (lt *lockTracker) closedLockers(in *fuse.LkIn) (closed []*openFile) {
+	asking := lt.handles.file(in.Fh)
+	lt.mu.Lock()
+	defer lt.mu.Unlock()
+	for _, o := range lt.locking[in.NodeId] {
+		if o != asking && (o.locks.releasing || time.Since(o.locks.closed) < releaseDelay) {
 			closed = append(closed, o)
 		}
 	}
@@ -104,7 +116,7 @@ func (f *files) closedLockers(in *fuse.LkIn) (closed []*openFile) {
 }
 
 // awaitReleases waits for the release of files that were closed, and reports whether any was released.
-func (f *files) awaitReleases(ctx context.Context, closed []*openFile) (freed bool) {
+func (lt *lockTracker) awaitReleases(ctx context.Context, closed []*openFile) (freed bool) {
 	begun, cancel := context.WithTimeout(context.Background(), releaseDelay)
 	defer cancel()
 	for _, o := range closed {
@@ -112,9 +124,9 @@ func (f *files) awaitReleases(ctx context.Context, closed []*openFile) (freed bo
 		case <-o.locks.released:
 		case <-begun.Done():
 		}
-		f.mu.Lock()
+		lt.mu.Lock()
 		releasing := o.locks.releasing
-		f.mu.Unlock()
+		lt.mu.Unlock()
 		if !releasing {
 			continue
 		}

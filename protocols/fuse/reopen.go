@@ -3,8 +3,6 @@ package fuse
 import (
 	"context"
 	"errors"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
@@ -24,16 +22,22 @@ const (
 	reopenTime = time.Minute
 )
 
+// keptFiles keeps handover.table in step with the open files. An open or a lock is in the table before the kernel gets its
+// reply. On a mount that is not kept, it records nothing.
+type keptFiles struct {
+	*connection
+	handles *handleTable
+	cache   *kernelCache
+	locks   *lockTracker
+}
+
 // recordOpen enters a file into the table of a kept mount, and decides whether the kernel may keep its node's pages.
-func (f *files) recordOpen(o *openFile, who *fuse.Caller, m fabric.OpenMode, out *fuse.OpenOut) error {
-	h := f.handover
+func (k *keptFiles) recordOpen(o *openFile, who *fuse.Caller, m fabric.OpenMode, out *fuse.OpenOut) error {
+	h := k.handover
 	if h == nil {
 		return nil
 	}
-	f.mu.Lock()
-	foreign := f.ownPages != nil && !f.ownPages[f.node(o.file.Ino())]
-	f.mu.Unlock()
-	if foreign || h.notifications.isMuted() { // no recall has covered these pages
+	if k.cache.hasForeignPages(k.node(o.file.Ino())) || h.notifications.isMuted() { // no recall has covered these pages
 		out.OpenFlags &^= fuse.FOPEN_KEEP_CACHE
 		o.freshPages = !o.direct
 	}
@@ -51,27 +55,22 @@ func flagIf[T ~uint8 | ~uint32](set bool, flag T) T {
 }
 
 // recordRelease takes a file out of the table. Only now is it certain that the kernel has acted on the reply to its open.
-func (f *files) recordRelease(o *openFile) {
+func (k *keptFiles) recordRelease(o *openFile) {
 	if o.record == nil {
 		return
 	}
-	f.handover.table.Remove(o.record) // if that fails, the next process keeps the file open
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if node := f.node(o.file.Ino()); o.freshPages && f.ownPages != nil && f.known[node] > 0 {
-		f.ownPages[node] = true
+	k.handover.table.Remove(o.record) // if that fails, the next process keeps the file open
+	if o.freshPages {
+		k.cache.noteOwnPages(k.node(o.file.Ino()))
 	}
 }
 
-// settleOpenFiles records what only this process can find out: which files have lost writes, and which locks the others have.
-func (f *files) settleOpenFiles(ctx context.Context) {
-	f.mu.Lock()
-	all := slices.Collect(maps.Values(f.open))
-	f.mu.Unlock()
-	table := f.handover.table
+// settle records what only this process can find out: which files have lost writes, and which locks the others have.
+func (k *keptFiles) settle(ctx context.Context) {
+	table := k.handover.table
 	var g errgroup.Group
 	g.SetLimit(reopenWorkers)
-	for _, o := range all {
+	for _, o := range k.handles.allFiles() {
 		g.Go(func() error {
 			if table.Has(o.record, opentable.Lost) {
 				return nil
@@ -79,7 +78,7 @@ func (f *files) settleOpenFiles(ctx context.Context) {
 			if o.write && fabric.CodeOf(o.file.Sync(ctx)) == fabric.Fenced {
 				table.Mark(o.record, opentable.Lost, true)
 			}
-			f.passLocksOn(o)
+			k.passLocksOn(o)
 			return nil
 		})
 	}
@@ -87,7 +86,7 @@ func (f *files) settleOpenFiles(ctx context.Context) {
 }
 
 // reopen continues the files of an earlier process. If the hub was restored, none can be.
-func (f *files) reopen(ctx context.Context, entries []*opentable.Entry, restored bool) {
+func (k *keptFiles) reopen(ctx context.Context, entries []*opentable.Entry, restored bool) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), reopenTime)
 	defer cancel()
 	var g errgroup.Group
@@ -99,7 +98,7 @@ func (f *files) reopen(ctx context.Context, entries []*opentable.Entry, restored
 		errs[i] = fabric.Fenced
 		if !restored && e.Flags&opentable.Lost == 0 {
 			g.Go(func() error {
-				errs[i] = f.reopenFile(ctx, all[i])
+				errs[i] = k.reopenFile(ctx, all[i])
 				return nil
 			})
 		}
@@ -116,40 +115,38 @@ func (f *files) reopen(ctx context.Context, entries []*opentable.Entry, restored
 			errs[i] = errUserLostLock
 		}
 		if errs[i] != nil {
-			f.loseFile(ctx, o, errs[i])
+			k.loseFile(ctx, o, errs[i])
 		}
-		f.mu.Lock()
-		f.open[o.record.Handle] = o
-		f.mu.Unlock()
+		k.handles.addFile(o.record.Handle, o)
 	}
 }
 
 var errUserLostLock = errors.New("its user has lost an exclusive lock")
 
 // reopenFile opens one file again, with its locks.
-func (f *files) reopenFile(ctx context.Context, o *openFile) error {
+func (k *keptFiles) reopenFile(ctx context.Context, o *openFile) error {
 	e := o.record
 	mode := fabric.OpenResumed | flagIf(e.Flags&opentable.Read != 0, fabric.OpenRead) | flagIf(o.write, fabric.OpenWrite)
-	who := fabric.Cred{UID: e.UID, GID: e.GID, From: f.from, Commit: fabric.CommitSync}
-	file, err := f.portal.As(who).Open(ctx, fabric.Ino(e.Ino), mode)
+	who := fabric.Cred{UID: e.UID, GID: e.GID, From: k.from, Commit: fabric.CommitSync}
+	file, err := k.portal.As(who).Open(ctx, fabric.Ino(e.Ino), mode)
 	if err != nil {
 		return err
 	}
 	o.file = file
-	return f.reclaimLocks(ctx, o)
+	return k.reclaimLocks(ctx, o)
 }
 
 // loseFile makes a file of an earlier process fail from now on.
-func (f *files) loseFile(ctx context.Context, o *openFile, why error) {
+func (k *keptFiles) loseFile(ctx context.Context, o *openFile, why error) {
 	e := o.record
-	f.log.Warn("an open file did not survive the restart",
-		"portal", f.portal.Name(), "ino", e.Ino, "locked", e.Flags&opentable.Locked != 0, "err", why)
+	k.log.Warn("an open file did not survive the restart",
+		"portal", k.portal.Name(), "ino", e.Ino, "locked", e.Flags&opentable.Locked != 0, "err", why)
 	if o.file != nil {
 		o.file.Close(ctx)
 	}
 	o.file = lostFile(e.Ino)
-	f.handover.table.Mark(e, opentable.Lost, true)
-	f.handover.table.Mark(e, opentable.Locked|opentable.Exclusive, false)
+	k.handover.table.Mark(e, opentable.Lost, true)
+	k.handover.table.Mark(e, opentable.Locked|opentable.Exclusive, false)
 }
 
 // lostFile is an open file that could not be continued. It can only be closed.

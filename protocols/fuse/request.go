@@ -17,7 +17,7 @@ import (
 type request struct {
 	interrupt <-chan struct{}
 	abandoned <-chan struct{} // ends the request at once, because the mount is being handed over; may be nil
-	files     *files          // nil: the interrupt ends the request at once
+	set       *requests       // nil: the interrupt ends the request at once
 	thread    uint32          // of the caller
 	changes   bool            // it must not be answered with EINTR while its caller lives
 
@@ -26,14 +26,25 @@ type request struct {
 	answered chan struct{}
 }
 
+// requests gives each request its context, and turns its error into the kernel's status.
+type requests struct {
+	*connection
+	grace time.Duration
+	dying func(thread uint32) (dying, known bool)
+	spans *sync.Map // of traced requests, by their interrupt channel; nil if traces are off
+
+	mu         sync.Mutex // guards lastEIOLog
+	lastEIOLog time.Time
+}
+
 // begin returns the context of a request that is safe to repeat. It must be ended.
-func (f *files) begin(interrupt <-chan struct{}, thread uint32) *request {
-	return &request{interrupt: interrupt, abandoned: f.overdue(), files: f, thread: thread}
+func (rs *requests) begin(interrupt <-chan struct{}, thread uint32) *request {
+	return &request{interrupt: interrupt, abandoned: rs.overdue(), set: rs, thread: thread}
 }
 
 // beginChange returns the context of a request that changes something. It must be ended.
-func (f *files) beginChange(interrupt <-chan struct{}, thread uint32) *request {
-	return &request{interrupt: interrupt, abandoned: f.overdue(), files: f, thread: thread, changes: true}
+func (rs *requests) beginChange(interrupt <-chan struct{}, thread uint32) *request {
+	return &request{interrupt: interrupt, abandoned: rs.overdue(), set: rs, thread: thread, changes: true}
 }
 
 // checkEvery is how often an interrupted request looks at its caller. The kernel interrupts only once, so
@@ -42,14 +53,14 @@ const checkEvery = 100 * time.Millisecond
 
 // giveUp reports whether a request that was interrupted some time ago should end.
 func (r *request) giveUp(waited time.Duration) bool {
-	dying, known := r.files.dying(r.thread)
-	if dying || waited < r.files.grace {
+	dying, known := r.set.dying(r.thread)
+	if dying || waited < r.set.grace {
 		return dying
 	}
 	if !known { // it may have been killed
 		return true
 	}
-	_, lapsed := r.files.portal.Lapsed()
+	_, lapsed := r.set.portal.Lapsed()
 	return lapsed && !r.changes
 }
 
@@ -77,7 +88,7 @@ func (r *request) await() {
 	case <-r.interrupt:
 	case <-r.abandoned:
 	}
-	for began := time.Now(); r.files != nil && !closed(r.abandoned) && !r.giveUp(time.Since(began)); {
+	for began := time.Now(); r.set != nil && !closed(r.abandoned) && !r.giveUp(time.Since(began)); {
 		select {
 		case <-r.answered:
 			return
@@ -106,10 +117,10 @@ func (r *request) Value(key any) any {
 	if key == (caller.GroupKey{}) {
 		return groupOf(r.thread)
 	}
-	if r.files == nil || r.files.spans == nil || key != (observe.SpanKey{}) {
+	if r.set == nil || r.set.spans == nil || key != (observe.SpanKey{}) {
 		return nil
 	}
-	span, _ := r.files.spans.Load(r.interrupt)
+	span, _ := r.set.spans.Load(r.interrupt)
 	return span
 }
 

@@ -15,11 +15,13 @@ import (
 const frozenNameTime = 24 * time.Hour
 
 // frozen reports whether an inode belongs to the snapshot that the mount shows. The files for plans do not.
-func (f *files) frozen(ino fabric.Ino) bool { return f.root.Snapshot() != 0 && ino.Snapshot() != 0 }
+func (c *connection) frozen(ino fabric.Ino) bool {
+	return c.root.Snapshot() != 0 && ino.Snapshot() != 0
+}
 
 // dirFlags returns how the kernel is to cache the listing of a directory. The audit must see each listing.
-func (f *files) dirFlags(dir fabric.Ino) uint32 {
-	if !f.frozen(dir) || f.portal.Policy().Audit {
+func (c *connection) dirFlags(dir fabric.Ino) uint32 {
+	if !c.frozen(dir) || c.portal.Policy().Audit {
 		return 0
 	}
 	return fuse.FOPEN_CACHE_DIR | fuse.FOPEN_KEEP_CACHE

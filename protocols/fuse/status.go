@@ -47,26 +47,26 @@ var statuses = map[fabric.Code]syscall.Errno{
 const eioLogInterval = time.Second
 
 // status converts an error for the kernel. EIO stands for many causes, so the actual one is logged.
-func (f *files) status(err error) fuse.Status {
+func (rs *requests) status(err error) fuse.Status {
 	if err == nil {
 		return fuse.OK
 	}
 	errno := statuses[fabric.CodeOf(err)]
-	if errno == syscall.EINTR && f.handover != nil {
-		errno = f.handover.canceled()
+	if errno == syscall.EINTR && rs.handover != nil {
+		errno = rs.handover.canceled()
 	}
-	if errno == syscall.EIO && f.mayLogEIO() {
-		f.log.Warn("fuse: request failed with EIO", "portal", f.portal.Name(), "err", err)
+	if errno == syscall.EIO && rs.mayLogEIO() {
+		rs.log.Warn("fuse: request failed with EIO", "portal", rs.portal.Name(), "err", err)
 	}
 	return fuse.Status(errno)
 }
 
-func (f *files) mayLogEIO() bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if time.Since(f.lastEIOLog) < eioLogInterval {
+func (rs *requests) mayLogEIO() bool {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	if time.Since(rs.lastEIOLog) < eioLogInterval {
 		return false
 	}
-	f.lastEIOLog = time.Now()
+	rs.lastEIOLog = time.Now()
 	return true
 }

@@ -2,6 +2,7 @@ package fuse
 
 import (
 	"context"
+	"sync"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
 
@@ -22,10 +23,8 @@ func (f *files) Tmpfile(cancel <-chan struct{}, in *fuse.CreateIn, out *fuse.Cre
 		return f.status(err)
 	}
 	a.Nlink, a.Fresh = 1, 0 // the kernel takes one link off a new temporary file
-	f.entry(&a, &out.EntryOut)
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.unnamed[out.NodeId] = tmpfile{fs, out.Fh}
+	f.cache.entry(&a, &out.EntryOut)
+	f.tmpfiles.add(out.NodeId, tmpfile{fs, out.Fh})
 	return fuse.OK
 }
 
@@ -35,32 +34,46 @@ type tmpfile struct {
 	handle  uint64
 }
 
+// tmpfiles holds each tmpfile until it gets a name, or the handle that created it is released.
+type tmpfiles struct {
+	*connection
+
+	mu      sync.Mutex         // guards unnamed
+	unnamed map[uint64]tmpfile // by node
+}
+
+func (ts *tmpfiles) add(node uint64, t tmpfile) {
+	ts.mu.Lock()
+	defer ts.mu.Unlock()
+	ts.unnamed[node] = t
+}
+
 // link adds a name to a file. A temporary file gets its first name only once its content is at the hub.
-func (f *files) link(ctx context.Context, fs fabric.FS, node uint64, dir fabric.Ino, name string) (a fabric.Attr, err error) {
-	f.mu.Lock()
-	_, unnamed := f.unnamed[node]
-	f.mu.Unlock()
+func (ts *tmpfiles) link(ctx context.Context, fs fabric.FS, node uint64, dir fabric.Ino, name string) (a fabric.Attr, err error) {
+	ts.mu.Lock()
+	_, unnamed := ts.unnamed[node]
+	ts.mu.Unlock()
 	if !unnamed {
-		a, _, err = fs.Link(ctx, f.ino(node), dir, name)
+		a, _, err = fs.Link(ctx, ts.ino(node), dir, name)
 		return a, err
 	}
-	if a, _, err = fs.Replace(ctx, f.ino(node), dir, name, fabric.Cond{Absent: true}); err == nil {
-		f.mu.Lock()
-		defer f.mu.Unlock()
-		delete(f.unnamed, node)
+	if a, _, err = fs.Replace(ctx, ts.ino(node), dir, name, fabric.Cond{Absent: true}); err == nil {
+		ts.mu.Lock()
+		defer ts.mu.Unlock()
+		delete(ts.unnamed, node)
 	}
 	return a, err
 }
 
-// discardTmpfile removes a temporary file that is released without a name. If that fails, it goes with the session.
-func (f *files) discardTmpfile(ctx context.Context, in *fuse.ReleaseIn) {
-	f.mu.Lock()
-	t, ok := f.unnamed[in.NodeId]
+// discard removes a temporary file that is released without a name. If that fails, it goes with the session.
+func (ts *tmpfiles) discard(ctx context.Context, in *fuse.ReleaseIn) {
+	ts.mu.Lock()
+	t, ok := ts.unnamed[in.NodeId]
 	if ok = ok && t.handle == in.Fh; ok {
-		delete(f.unnamed, in.NodeId)
+		delete(ts.unnamed, in.NodeId)
 	}
-	f.mu.Unlock()
+	ts.mu.Unlock()
 	if ok {
-		t.creator.Discard(ctx, f.ino(in.NodeId))
+		t.creator.Discard(ctx, ts.ino(in.NodeId))
 	}
 }

@@ -33,12 +33,12 @@ func (p mountedPortal) RecordAccess(who fabric.Origin, action, path, why string)
 // Refuses reports whether the mount's portal is gone, shows another directory or is closed to FUSE.
 func (m *Mount) Refuses() bool { return m.files.refuses() }
 
-func (f *files) refuses() bool { return !f.portal.Policy().Allows("fuse") }
+func (c *connection) refuses() bool { return !c.portal.Policy().Allows("fuse") }
 
 // closedRoot describes the root of a mount that refuses, so that programs can still tell that it is a mount point.
 // It is readable, or the kernel would not pass on a user's question for fabric.PublishedXattr.
-func (f *files) closedRoot() fuse.Attr {
-	return fuse.Attr{Ino: uint64(f.root), Mode: syscall.S_IFDIR | 0o444, Nlink: 2}
+func (c *connection) closedRoot() fuse.Attr {
+	return fuse.Attr{Ino: uint64(c.root), Mode: syscall.S_IFDIR | 0o444, Nlink: 2}
 }
 
 // gonePortal stands in for the portal of a kept mount that a new process does not have. It keeps the mount's
