@@ -3,12 +3,17 @@ package fuse
 import (
 	"encoding/binary"
 	"fmt"
+	"log/slog"
 	"os"
 	"strconv"
+	"sync/atomic"
+	"syscall"
 	"unsafe"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
+
+	"github.com/spokefs/spokefs/fabric"
 )
 
 // This file does with a mount's connection to the kernel what go-fuse has no calls for.
@@ -105,4 +110,61 @@ func requeue(device *os.File) {
 	header := fuse.OutHeader{Length: uint32(unsafe.Sizeof(fuse.OutHeader{})), Status: -fuse.NOTIFY_RESEND}
 	p, _ := binary.Append(nil, binary.NativeEndian, header)
 	unix.Write(int(device.Fd()), p)
+}
+
+// connection joins one portal to one kernel. Its fields are set while the mount starts, and only noOpen changes later.
+type connection struct {
+	portal     fabric.Portal
+	root       fabric.Ino
+	readOnly   bool
+	noOpen     atomic.Bool // from Config.NoOpen or scoreOpen; it is never cleared
+	handover   *handover   // nil unless the mount is kept
+	directMaps bool        // the kernel allows shared maps of files that bypass its page cache
+	server     *fuse.Server
+	from       fabric.Watcher
+	log        *slog.Logger
+}
+
+// ino returns the inode of a node ID. The kernel's ID of the root is always 1.
+func (c *connection) ino(node uint64) fabric.Ino {
+	if node == fuse.FUSE_ROOT_ID {
+		return c.root
+	}
+	return fabric.Ino(node)
+}
+
+func (c *connection) node(ino fabric.Ino) uint64 {
+	if ino == c.root {
+		return fuse.FUSE_ROOT_ID
+	}
+	return uint64(ino)
+}
+
+var typeBits = [...]uint32{
+	fabric.TypeFile: syscall.S_IFREG, fabric.TypeDir: syscall.S_IFDIR, fabric.TypeSymlink: syscall.S_IFLNK,
+	fabric.TypeFifo: syscall.S_IFIFO, fabric.TypeSocket: syscall.S_IFSOCK,
+	fabric.TypeChar: syscall.S_IFCHR, fabric.TypeBlock: syscall.S_IFBLK,
+}
+
+func setTime(t fabric.Time, sec *uint64, nsec *uint32) {
+	s, n := int64(t)/1e9, int64(t)%1e9
+	if n < 0 {
+		s, n = s-1, n+1e9
+	}
+	*sec, *nsec = uint64(s), uint32(n)
+}
+
+// attr fills the kernel's attributes.
+func (c *connection) attr(a *fabric.Attr, out *fuse.Attr) {
+	out.Ino = uint64(a.Ino)
+	out.Size = uint64(a.Size)
+	out.Blocks = uint64(a.Used+511) / 512
+	out.Blksize = 1 << 17
+	out.Mode = typeBits[a.Type] | uint32(a.Mode)
+	out.Nlink = a.Nlink
+	out.Uid, out.Gid = a.UID, a.GID
+	out.Rdev = uint32(unix.Mkdev(uint32(a.Rdev>>32), uint32(a.Rdev)))
+	setTime(a.Atime, &out.Atime, &out.Atimensec)
+	setTime(a.Mtime, &out.Mtime, &out.Mtimensec)
+	setTime(a.Ctime, &out.Ctime, &out.Ctimensec)
 }

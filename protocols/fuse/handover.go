@@ -139,27 +139,3 @@ func (g *gate) pass(send func()) {
 		close(g.empty)
 	}
 }
-
-// notify sends a notification to the kernel, unless the mount is changing hands.
-func (kc *kernelCache) notify(send func()) {
-	if kc.handover == nil {
-		send()
-		return
-	}
-	kc.handover.notifications.pass(send)
-}
-
-func (kc *kernelCache) dropInode(node uint64, off, n int64) {
-	kc.notify(func() { kc.server.InodeNotify(node, off, n) })
-}
-
-func (kc *kernelCache) dropName(parent uint64, name string) {
-	kc.notify(func() { kc.server.EntryNotify(parent, name) })
-}
-
-// awaitExpiryIfMuted takes the place of the notifications that are not sent while the mount changes hands.
-func (kc *kernelCache) awaitExpiryIfMuted() {
-	if kc.handover != nil && kc.handover.notifications.isMuted() {
-		time.Sleep(KeptExpiry)
-	}
-}

@@ -186,14 +186,3 @@ func (c *connection) fresh(a *fabric.Attr) time.Duration {
 	}
 	return min(a.Fresh, keptFresh)
 }
-
-// adopt makes invalidations reach a snapshot's node that an earlier process has looked up. The kernel keeps its name, and
-// so does not look it up again.
-func (kc *kernelCache) adopt(node uint64) {
-	if kc.handover == nil || !kc.frozen(kc.ino(node)) {
-		return
-	}
-	kc.mu.Lock()
-	defer kc.mu.Unlock()
-	kc.known[node] = max(kc.known[node], 1)
-}

@@ -103,16 +103,6 @@ func (f *files) SetLkw(cancel <-chan struct{}, in *fuse.LkIn) fuse.Status {
 	return f.setLockStatus(in, f.kept.recordLock(in, l, f.locker().Lock(ctx, f.ino(in.NodeId), l)))
 }
 
-// unlock frees all of an owner's locks of one kind on a file.
-func (lt *lockTracker) unlock(cancel <-chan struct{}, h *fuse.InHeader, kind fabric.LockKind, owner uint64) fuse.Status {
-	ctx := lt.beginChange(cancel, h.Pid)
-	defer ctx.end()
-	if lt.readOnly {
-		return fuse.OK // the kernel keeps the locks of such a mount
-	}
-	return lt.lockStatus(lt.locker().Unlock(ctx, lt.ino(h.NodeId), fabric.Lock{Kind: kind, End: fabric.LockEnd, Owner: owner}))
-}
-
 // Flush implements fuse.RawFileSystem. A process that closes any descriptor of a file loses its fcntl
 // locks on it; its writes are published after the release, unless the portal has SyncOnClose.
 func (f *files) Flush(cancel <-chan struct{}, in *fuse.FlushIn) fuse.Status {

@@ -139,3 +139,13 @@ func (lt *lockTracker) awaitReleases(ctx context.Context, closed []*openFile) (f
 	}
 	return freed
 }
+
+// unlock frees all of an owner's locks of one kind on a file.
+func (lt *lockTracker) unlock(cancel <-chan struct{}, h *fuse.InHeader, kind fabric.LockKind, owner uint64) fuse.Status {
+	ctx := lt.beginChange(cancel, h.Pid)
+	defer ctx.end()
+	if lt.readOnly {
+		return fuse.OK // the kernel keeps the locks of such a mount
+	}
+	return lt.lockStatus(lt.locker().Unlock(ctx, lt.ino(h.NodeId), fabric.Lock{Kind: kind, End: fabric.LockEnd, Owner: owner}))
+}
