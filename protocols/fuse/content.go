@@ -119,7 +119,7 @@ func (f *files) create(ctx context.Context, in *fuse.CreateIn, name string, out 
 // openToExecute is the kernel's flag for the open that execve makes.
 const openToExecute = 0x20
 
-// Open implements fuse.RawFileSystem.
+// Open opens a file as the caller, and tells the kernel whether it may cache its pages.
 func (f *files) Open(cancel <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.Status {
 	if f.noOpen.Load() {
 		return fuse.ENOSYS // the kernel does not ask again
@@ -215,7 +215,7 @@ func (f *files) Fsync(cancel <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
 	return f.status(o.file.Sync(ctx))
 }
 
-// Release implements fuse.RawFileSystem.
+// Release frees an open file's locks and closes it. It does not wait for the file to be published.
 func (f *files) Release(cancel <-chan struct{}, in *fuse.ReleaseIn) {
 	ctx := f.beginChange(cancel, in.Pid)
 	defer ctx.end()

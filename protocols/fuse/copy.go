@@ -23,7 +23,8 @@ func (f *files) CopyFileRange(cancel <-chan struct{}, in *fuse.CopyFileRangeIn) 
 	if f.noOpen.Load() {
 		return 0, fuse.ENOSYS // the kernel reads and writes instead
 	}
-	from, to := f.handles.file(in.FhIn), f.handles.file(in.FhOut)
+	from := f.handles.file(in.FhIn)
+	to := f.handles.file(in.FhOut)
 	if from == nil || to == nil {
 		return 0, fuse.EBADF
 	}

@@ -156,6 +156,10 @@ func (f *files) startListing(ctx context.Context, d *openDir, dir fabric.Ino, at
 	}
 	listing, abort := context.WithCancel(context.Background()) // it outlives this request
 	next, stop := iter.Pull2(fs.ReadDir(listing, dir, fabric.Pos{After: fabric.Cookie(at)}))
-	d.next, d.stop, d.abort = next, func() { stop(); abort() }, abort
-	d.at, d.held, d.asked = at, nil, f.cache.drops.Load()
+	d.next = next
+	d.stop = func() { stop(); abort() }
+	d.abort = abort
+	d.at = at
+	d.held = nil
+	d.asked = f.cache.drops.Load()
 }

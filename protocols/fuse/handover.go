@@ -18,19 +18,19 @@ type handover struct {
 	table         *opentable.Table
 	notifications gate
 
-	draining chan struct{} // closed when no more requests are read; waits for locks end then
-	overdue  chan struct{} // closed when all other requests must end
+	leaving chan struct{} // closed when no more requests are read; waits for locks end then
+	overdue chan struct{} // closed when all other requests must end
 }
 
 func newHandover(table *opentable.Table) *handover {
-	return &handover{table: table, draining: make(chan struct{}), overdue: make(chan struct{})}
+	return &handover{table: table, leaving: make(chan struct{}), overdue: make(chan struct{})}
 }
 
 // HandOver stops serving a kept mount and leaves it mounted. Its requests wait for the next process. It returns once the
 // kernel's caches have expired, and writers' data is durable or ctx has ended.
 func (m *Mount) HandOver(ctx context.Context) {
 	m.once.Do(func() {
-		m.drain()
+		m.finishRequests()
 		expired := time.After(KeptExpiry)
 		m.files.kept.settle(ctx)
 		<-expired
@@ -39,8 +39,8 @@ func (m *Mount) HandOver(ctx context.Context) {
 	})
 }
 
-// drain answers the requests in flight, or leaves them to the next process.
-func (m *Mount) drain() {
+// finishRequests answers the requests in flight, or leaves them to the next process.
+func (m *Mount) finishRequests() {
 	h := m.files.handover
 	cancelRequests := sync.OnceFunc(func() { close(h.overdue) })
 	// await reports whether done was closed in time, and calls poke meanwhile.
@@ -61,7 +61,7 @@ func (m *Mount) drain() {
 		cancelRequests()
 		await(sent, func() {})
 	}
-	close(h.draining)
+	close(h.leaving)
 	answered := make(chan struct{})
 	go func() { m.server.Wait(); close(answered) }()
 	if stop := func() { stopReading(m.kept.clone) }; !await(answered, stop) {
@@ -73,11 +73,11 @@ func (m *Mount) drain() {
 	requeue(m.kept.clone)
 }
 
-// canceled returns the error for a request that was canceled, and so has had no effect. While the mount drains it does
+// canceled returns the error for a request that was canceled, and so has had no effect. Once leaving is closed it does
 // not return: the request stays unanswered, and the next process gets it.
 func (h *handover) canceled() syscall.Errno {
 	switch {
-	case closed(h.draining):
+	case closed(h.leaving):
 		runtime.Goexit()
 	case closed(h.overdue):
 		return syscall.EIO // the caller has had no signal, and does not expect EINTR
@@ -105,7 +105,8 @@ type gate struct {
 func (g *gate) mute() <-chan struct{} {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.muted, g.empty = true, make(chan struct{})
+	g.muted = true
+	g.empty = make(chan struct{})
 	if g.passing == 0 {
 		close(g.empty)
 	}

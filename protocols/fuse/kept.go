@@ -95,7 +95,9 @@ func (m *Mount) serveKept(cfg Config, k *keptState, first []byte) (err error) {
 	if k.clone, err = cloneDevice(k.device); err != nil {
 		return err
 	}
-	m.kept, m.files.handover, m.files.handles.next = k, newHandover(k.table), k.takeovers*handlesPerProcess
+	m.kept = k
+	m.files.handover = newHandover(k.table)
+	m.files.handles.next = k.takeovers * handlesPerProcess
 	return m.serveDevice(cfg, k.clone, first)
 }
 
@@ -133,7 +135,8 @@ func Resume(ctx context.Context, cfg Config, portals fabric.Portals, k Kept, log
 	portal, err := d.findPortal(portals)
 	if errors.Is(err, ErrGone) {
 		log.Warn("a mount has lost its portal", "dir", d.Dir, "err", err)
-		portal, err = gonePortal{&d}, nil
+		portal = gonePortal{&d}
+		err = nil
 	}
 	if err != nil {
 		return nil, nil, fmt.Errorf("fuse: take over %s: %w", d.Dir, err)

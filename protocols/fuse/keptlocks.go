@@ -13,8 +13,8 @@ import (
 
 // A kept mount records at all times which files may hold locks, in case of a crash. At a handover it passes the locks on.
 
-// lockKeeper is a fabric.File whose locks can pass to the next process.
-type lockKeeper interface {
+// lockPasser is a fabric.File whose locks can pass to the next process.
+type lockPasser interface {
 	// Locks returns the locks that were taken through the file. fenced means that it takes no more writes.
 	Locks() (locks []fabric.Lock, fenced bool)
 	// KeepLocks keeps them when this process ends.
@@ -39,13 +39,13 @@ func (k *keptFiles) recordUnlock(o *openFile) {
 	if o == nil || o.record == nil || !k.handover.table.Has(o.record, opentable.Locked) {
 		return
 	}
-	keeper, ok := o.file.(lockKeeper)
+	passer, ok := o.file.(lockPasser)
 	if !ok {
 		return
 	}
 	o.locks.recording.Lock()
 	defer o.locks.recording.Unlock()
-	locks, fenced := keeper.Locks()
+	locks, fenced := passer.Locks()
 	if fenced {
 		k.handover.table.Mark(o.record, opentable.Lost, true)
 	}
@@ -55,19 +55,19 @@ func (k *keptFiles) recordUnlock(o *openFile) {
 
 // passLocksOn leaves a file's locks to the next process. If that fails, the next process gives the file up.
 func (k *keptFiles) passLocksOn(o *openFile) {
-	keeper, ok := o.file.(lockKeeper)
+	passer, ok := o.file.(lockPasser)
 	if !ok {
 		return
 	}
 	table := k.handover.table
 	k.recordUnlock(o)
-	locks, fenced := keeper.Locks()
+	locks, fenced := passer.Locks()
 	switch {
 	case fenced:
 		table.Mark(o.record, opentable.Lost, true)
 	case len(locks) == 0 || table.Has(o.record, opentable.Lost):
 	case table.AddLocks(o.record, toTable(locks)) == nil:
-		keeper.KeepLocks()
+		passer.KeepLocks()
 	default:
 		table.Mark(o.record, opentable.Lost, true)
 	}
@@ -81,14 +81,14 @@ func (k *keptFiles) reclaimLocks(ctx context.Context, o *openFile) error {
 		return nil
 	}
 	locks := k.handover.table.Locks(o.record)
-	keeper, ok := o.file.(lockKeeper)
+	passer, ok := o.file.(lockPasser)
 	if !ok || len(locks) == 0 {
 		return errLocksEnded
 	}
 	for _, stored := range locks {
 		l := fromTable(stored)
 		k.locks.track(k.node(o.file.Ino()), o, l.Kind, l.Owner)
-		if err := keeper.ReclaimLock(ctx, l); err != nil {
+		if err := passer.ReclaimLock(ctx, l); err != nil {
 			return errors.Join(errLocksEnded, err)
 		}
 	}

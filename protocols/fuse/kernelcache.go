@@ -29,7 +29,8 @@ type kernelCache struct {
 
 // entry fills the reply to a lookup, and counts the kernel's reference.
 func (kc *kernelCache) entry(a *fabric.Attr, out *fuse.EntryOut) {
-	out.NodeId, out.Generation = kc.node(a.Ino), 1
+	out.NodeId = kc.node(a.Ino)
+	out.Generation = 1
 	kc.attr(a, &out.Attr)
 	out.SetAttrTimeout(kc.fresh(a))
 	kc.mu.Lock()
@@ -100,7 +101,8 @@ func (kc *kernelCache) noteOwnPages(node uint64) {
 // invalidate returns when the kernel has dropped keys, or ctx has ended. The kernel may make us wait for requests in flight,
 // so the notifications are sent from another goroutine.
 func (kc *kernelCache) invalidate(ctx context.Context, keys []fabric.Key) error {
-	drops, done := kc.drops.Add(1), make(chan struct{})
+	drops := kc.drops.Add(1)
+	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		defer kc.awaitExpiryIfMuted()

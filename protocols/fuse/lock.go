@@ -70,7 +70,8 @@ func (f *files) GetLk(cancel <-chan struct{}, in *fuse.LkIn, out *fuse.LkOut) fu
 	return fuse.OK
 }
 
-// SetLk implements fuse.RawFileSystem.
+// SetLk takes or frees a lock at the hub. Before it reports a conflict, it waits for the release of files that were just
+// closed.
 func (f *files) SetLk(cancel <-chan struct{}, in *fuse.LkIn) fuse.Status {
 	ctx := f.beginChange(cancel, in.Pid)
 	defer ctx.end()
@@ -96,7 +97,7 @@ func (f *files) SetLkw(cancel <-chan struct{}, in *fuse.LkIn) fuse.Status {
 	f.locks.noteLock(in)
 	ctx := &request{interrupt: cancel, thread: in.Pid} // no grace: a signal is how this wait is meant to be ended
 	if f.handover != nil {
-		ctx.abandoned = f.handover.draining
+		ctx.abandoned = f.handover.leaving
 	}
 	defer ctx.end()
 	l := f.lock(in)

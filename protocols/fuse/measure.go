@@ -107,7 +107,8 @@ func (m *measured) finish(c measuredCall, bytes int64, status fuse.Status) fuse.
 	}
 	r := observe.Result{Bytes: bytes, Waits: c.op == opSetLkw, Portal: m.portalName, Ino: m.ino(c.node), Name: c.name}
 	if status != fuse.OK {
-		r.Outcome, r.Err = observe.Refused, syscall.Errno(status)
+		r.Outcome = observe.Refused
+		r.Err = syscall.Errno(status)
 	}
 	if status == fuse.EIO {
 		r.Outcome = observe.Failed
@@ -127,7 +128,8 @@ func (m *measured) Open(cancel <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenO
 }
 
 func (m *measured) Read(cancel <-chan struct{}, in *fuse.ReadIn, buf []byte) (fuse.ReadResult, fuse.Status) {
-	c, n := m.start(opRead, cancel, in.NodeId, ""), 0
+	c := m.start(opRead, cancel, in.NodeId, "")
+	n := 0
 	result, status := m.files.Read(cancel, in, buf)
 	if result != nil {
 		n = result.Size()

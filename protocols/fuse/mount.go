@@ -207,16 +207,22 @@ func (m *Mount) mountPlain(cfg Config) error {
 // newServer answers the kernel's first request. target is a mount point, or a connection as "/dev/fd/N".
 func (m *Mount) newServer(cfg Config, target string, o fuse.MountOptions) (err error) {
 	fs := m.files
-	o.MaxWrite, o.MaxReadAhead, o.MaxBackground = maxRequest, maxRequest, cfg.MaxBackground
-	o.DisableSplice, o.Debug, o.Logger = true, cfg.Debug, slog.NewLogLogger(slog.DiscardHandler, slog.LevelDebug)
-	o.ExtraCapabilities, o.EnableLocks = fuse.CAP_DIRECT_IO_ALLOW_MMAP, !fs.readOnly
+	o.MaxWrite = maxRequest
+	o.MaxReadAhead = maxRequest
+	o.MaxBackground = cfg.MaxBackground
+	o.DisableSplice = true
+	o.Debug = cfg.Debug
+	o.Logger = slog.NewLogLogger(slog.DiscardHandler, slog.LevelDebug)
+	o.ExtraCapabilities = fuse.CAP_DIRECT_IO_ALLOW_MMAP
+	o.EnableLocks = !fs.readOnly
 	if fs.frozen(fs.root) { // a job lists all of a data set and reads a part, so the kernel should not keep an inode for each name
 		o.ExtraCapabilities |= fuse.CAP_READDIRPLUS_AUTO
 	}
 	if m.server, err = fuse.NewServer(measure(fs, cfg.Meter), target, &o); err != nil {
 		return err
 	}
-	fs.server, fs.directMaps = m.server, m.server.KernelSettings().Flags64()&fuse.CAP_DIRECT_IO_ALLOW_MMAP != 0
+	fs.server = m.server
+	fs.directMaps = m.server.KernelSettings().Flags64()&fuse.CAP_DIRECT_IO_ALLOW_MMAP != 0
 	return nil
 }
 

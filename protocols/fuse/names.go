@@ -13,7 +13,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// Lookup implements fuse.RawFileSystem.
+// Lookup resolves a name, and counts the kernel's reference to its node. The kernel may cache an absence only in a snapshot.
 func (f *files) Lookup(cancel <-chan struct{}, h *fuse.InHeader, name string, out *fuse.EntryOut) fuse.Status {
 	ctx := f.begin(cancel, h.Pid)
 	defer ctx.end()
@@ -37,7 +37,8 @@ func (f *files) Lookup(cancel <-chan struct{}, h *fuse.InHeader, name string, ou
 	return f.status(fabric.Stale)
 }
 
-// GetAttr implements fuse.RawFileSystem.
+// GetAttr returns attributes, which the kernel may cache for as long as they are fresh. It also answers for a removed
+// directory that is still in use, and for the root of a mount whose access has ended.
 func (f *files) GetAttr(cancel <-chan struct{}, in *fuse.GetAttrIn, out *fuse.AttrOut) fuse.Status {
 	ctx := f.begin(cancel, in.Pid)
 	defer ctx.end()
@@ -71,7 +72,8 @@ func clock(sec uint64, nsec uint32) fabric.Time {
 	return fabric.Time(int64(sec)*1e9 + int64(nsec))
 }
 
-// SetAttr implements fuse.RawFileSystem.
+// SetAttr changes attributes as the caller. A truncation through a file that is open for writing needs no further
+// permission.
 func (f *files) SetAttr(cancel <-chan struct{}, in *fuse.SetAttrIn, out *fuse.AttrOut) fuse.Status {
 	ctx := f.beginChange(cancel, in.Pid)
 	defer ctx.end()
@@ -86,7 +88,10 @@ func (f *files) SetAttr(cancel <-chan struct{}, in *fuse.SetAttrIn, out *fuse.At
 	has(fuse.FATTR_GID, fabric.SetGID)
 	has(fuse.FATTR_SIZE, fabric.SetSize)
 	has(fuse.FATTR_KILL_SUIDGID, fabric.SetKillPriv)
-	s.Mode, s.UID, s.GID, s.Size = uint16(in.Mode)&fabric.ModeAll, in.Uid, in.Gid, int64(in.Size)
+	s.Mode = uint16(in.Mode) & fabric.ModeAll
+	s.UID = in.Uid
+	s.GID = in.Gid
+	s.Size = int64(in.Size)
 	switch {
 	case in.Valid&fuse.FATTR_ATIME_NOW != 0:
 		s.Set |= fabric.SetAtimeNow
@@ -337,7 +342,9 @@ func (f *files) StatFs(cancel <-chan struct{}, h *fuse.InHeader, out *fuse.Statf
 		return f.status(err)
 	}
 	const block = 4096
-	out.Bsize, out.Frsize, out.NameLen = block, block, fabric.MaxName
+	out.Bsize = block
+	out.Frsize = block
+	out.NameLen = fabric.MaxName
 	out.Blocks, out.Bfree = uint64(u.Bytes)/block, uint64(u.FreeBytes)/block
 	out.Bavail = out.Bfree
 	out.Files, out.Ffree = uint64(u.Inodes), uint64(u.FreeInodes)

@@ -39,7 +39,8 @@ func (f *files) reader(ctx context.Context, h *fuse.InHeader, fh uint64) (o *ope
 	if fh != 0 {
 		return f.handles.file(fh), func(bool) {}, nil
 	}
-	set, node := &f.reading, h.NodeId
+	set := &f.reading
+	node := h.NodeId
 	r := set.join(node, nil)
 	if r == nil {
 		// The kernel has checked the mode bits. An ordinary open could wait for a recall that waits for this read.

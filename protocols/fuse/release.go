@@ -53,7 +53,8 @@ func (lt *lockTracker) track(node uint64, o *openFile, kind fabric.LockKind, own
 	lt.mu.Lock()
 	defer lt.mu.Unlock()
 	if o.locks.released == nil {
-		o.locks.owners, o.locks.released = map[uint64]bool{}, make(chan struct{})
+		o.locks.owners = map[uint64]bool{}
+		o.locks.released = make(chan struct{})
 		lt.locking[node] = append(lt.locking[node], o)
 	}
 	if kind == fabric.LockPosix {
@@ -80,7 +81,8 @@ func (lt *lockTracker) release(cancel <-chan struct{}, in *fuse.ReleaseIn, o *op
 	lt.mu.Lock()
 	tracked := o != nil && o.locks.released != nil
 	if tracked {
-		o.locks.releasing, owners = true, slices.Sorted(maps.Keys(o.locks.owners))
+		o.locks.releasing = true
+		owners = slices.Sorted(maps.Keys(o.locks.owners))
 	}
 	lt.mu.Unlock()
 	if in.ReleaseFlags&fuse.FUSE_RELEASE_FLOCK_UNLOCK != 0 {

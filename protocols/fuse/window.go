@@ -44,7 +44,9 @@ func (w *window) start(set func(kib int) error, wideKiB int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if set(wideKiB) == nil {
-		w.set, w.wideKiB, w.kib = set, wideKiB, wideKiB
+		w.set = set
+		w.wideKiB = wideKiB
+		w.kib = wideKiB
 	}
 }
 
