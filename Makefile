@@ -23,7 +23,7 @@ test e2e e2e-kube faults chaos race test-build sim soak site: export GOFLAGS += 
 build: export GOFLAGS := $(GOFLAGS)
 
 .PHONY: dist-all e2e-dist loaders generate console lint-console console-screenshots bench-audit bench-encryption bench-tenants slope first-copy
-.PHONY: s3-clients smb-judges bench-sftp busy scale clouds image e2e-kube e2e-regions terraform site test-build dist arm64 link docs release prefetch help build up demo test e2e faults chaos race sim index cachescale import soak explore mutants fuzz bench lint clean
+.PHONY: s3-clients smb-judges bench-sftp busy namespace scale clouds image e2e-kube e2e-regions terraform site test-build dist arm64 link docs release prefetch help build up demo test e2e faults chaos race sim index cachescale import soak explore mutants fuzz bench lint clean
 
 help: ## list these targets
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 14
@@ -171,6 +171,9 @@ BUSY_NODES ?= 10 100 1000
 busy: ## measure a hub under BUSY_NODES busy nodes in simulated time (SPOKEFS_SITES, _FILES, _FILE_KIB, _CHECKPOINT_KIB, _PREFETCH)
 	for n in $(BUSY_NODES); do SPOKEFS_NODES=$$n SPOKEFS_SITES=$${SPOKEFS_SITES:-5} SPOKEFS_FILES=$${SPOKEFS_FILES:-1000} \
 		$(GO) test -count=1 -v -timeout 0 ./e2e/scale/busy || exit 1; done
+
+namespace: ## measure a real hub with 20 million files, and a node that serves 14 million of them (SPOKEFS_FILES, _PACKED_EVERY)
+	SPOKEFS_TARGET=namespace $(GO) test -count=1 -v -timeout 0 -run TestLargeNamespace ./e2e/scale
 
 scale: busy ## also measure garbage collection at two sizes, and the hub and the membership with 1,000 idle nodes
 	for n in 1500 15000; do SPOKEFS_FILES=$$n $(GO) test -count=1 -v -timeout 1h -run TestMaintenance ./e2e/scale || exit 1; done

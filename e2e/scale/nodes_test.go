@@ -29,6 +29,8 @@ func TestMain(m *testing.M) { os.Exit(harness.Main(m)) }
 type idleNode struct {
 	client *wire.Client
 	conn   *wire.Conn
+	info   namespace.Info
+	ticket namespace.Ticket
 	lease  rights.Lease
 }
 
@@ -40,7 +42,7 @@ func connect(ctx context.Context, token identity.Token, name string) (n idleNode
 	if n.client, err = wire.Dial(wire.Config{}, identity.RenewingTLS(func() *identity.Identity { return id }), token.Hub); err != nil {
 		return n, err
 	}
-	if n.conn, _, _, n.lease, err = n.client.Connect(ctx, "main", namespace.Ticket{}); err == nil {
+	if n.conn, n.info, n.ticket, n.lease, err = n.client.Connect(ctx, "main", namespace.Ticket{}); err == nil {
 		n.conn.OpenLanes()
 		_, _, err = n.conn.Acquire(ctx, []rights.Want{{Ino: fabric.RootIno, Right: rights.R}})
 	}

@@ -191,6 +191,15 @@ func (w *world) startWorkers(s sizes) (all []*worker) {
 		}
 	}
 	must(w.t, starting.Wait())
+	w.t.Logf("the nodes have started after %v", time.Since(w.began))
+	addrs := make([][]string, s.sites)
+	for _, n := range all {
+		addrs[n.site] = append(addrs[n.site], n.Peers().Addr())
+	}
+	time.Sleep(time.Second)
+	for _, n := range all { // what gossip has missed would come a minute or two later, which takes long to simulate
+		must(w.t, n.Peers().Join(addrs[n.site]))
+	}
 	w.until("the nodes of each site know each other", func() bool {
 		return !slices.ContainsFunc(all, func(n *worker) bool { return len(n.Peers().Members()) != n.ranks })
 	})

@@ -73,6 +73,9 @@ func hubHeap(t *testing.T) (live int64) {
 	runtime.GC()
 	var text bytes.Buffer
 	must(t, pprof.WriteHeapProfile(&text))
+	if file := os.Getenv("SPOKEFS_HEAP_PROFILE"); file != "" {
+		must(t, os.WriteFile(file, text.Bytes(), 0o644))
+	}
 	parsed, err := profile.Parse(&text)
 	must(t, err)
 	inUse, err := parsed.SampleIndexByName("inuse_space")

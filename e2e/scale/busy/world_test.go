@@ -110,6 +110,7 @@ type hubNode struct {
 	*hubnode.Hub
 	admin hubnode.Admin
 	kill  func()
+	stop  func() error // as for an upgrade
 }
 
 func newWorld(t *testing.T) *world {
@@ -123,7 +124,7 @@ func newWorld(t *testing.T) *world {
 	})
 	pprof.Do(t.Context(), pprof.Labels(roleLabel, "hub"), func(ctx context.Context) { // goroutines inherit the label
 		for i := range 3 {
-			w.startHub(ctx, i)
+			w.hubs = append(w.hubs, w.startHub(ctx, i))
 		}
 	})
 	must(t, w.hubs[0].admin.CreateNamespace(t.Context(), "main"))
@@ -133,26 +134,33 @@ func newWorld(t *testing.T) *world {
 	return w
 }
 
-func (w *world) startHub(ctx context.Context, i int) {
+// startHub starts the ith hub node, for the first time or again.
+func (w *world) startHub(ctx context.Context, i int) *hubNode {
 	dir, err := disk.OS(filepath.Join(w.dir, fmt.Sprint(i))) // Raft's log needs real files
 	must(w.t, err)
 	machine, cut := w.machine(0, i, dir)
 	const text = "[hub]\nname = \"hub-%d\"\ndata = \"/data\"\nlisten = \"%[2]v:7070\"\ncluster = \"%[2]v:7071\"\n[hub.bucket]\npath = \"/bucket\"\n"
 	cfg, err := config.Parse("hub", fmt.Appendf(nil, text, i, machine.Addrs()[0]))
 	must(w.t, err)
-	if i > 0 {
+	if i > 0 && i == len(w.hubs) {
 		token, err := w.hubs[0].admin.HubToken(ctx, time.Minute)
 		must(w.t, err)
 		must(w.t, hubnode.Join(ctx, *cfg.Hub, token, machine))
 	}
 	h, err := hubnode.Open(ctx, *cfg.Hub, hubnode.Deps{Host: machine, Meter: w.meter})
 	must(w.t, err)
-	w.hubs = append(w.hubs, &hubNode{Hub: h, admin: h.Admin(func(context.Context) error { return nil }), kill: sync.OnceFunc(func() {
-		cut()
-		w.running.Go(func() { h.Close() })
-	})})
 	_, err = h.Listen()
 	must(w.t, err)
+	n := &hubNode{Hub: h, admin: h.Admin(func(context.Context) error { return nil })}
+	n.stop = sync.OnceValue(func() error {
+		defer cut()
+		return h.Close()
+	})
+	n.kill = sync.OnceFunc(func() {
+		cut()
+		w.running.Go(func() { n.stop() })
+	})
+	return n
 }
 
 // leader returns the hub node that leads the namespace, once all three vote.
