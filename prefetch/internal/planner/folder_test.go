@@ -1,11 +1,13 @@
 package planner
 
 import (
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/base/randperm"
 	"github.com/spokefs/spokefs/prefetch/internal/walk"
 )
 
@@ -51,5 +53,25 @@ func TestACatalogHasTheOrdersOfLoaders(t *testing.T) {
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q", got)
+	}
+}
+
+// BenchmarkLargestSet infers the order of as many files as ImageNet-21k has, and reports the heap that stays in use.
+func BenchmarkLargestSet(b *testing.B) {
+	const files = 14_200_000
+	order := slices.Clone(randperm.Perm(0, files)[:2000])
+	for b.Loop() {
+		w := newWorld(files, 10<<30)
+		w.SetFileLimit(files)
+		w.scan = true
+		w.readAll(order[:1000])
+		if hits := w.readAll(order[1000:]); hits < 0.9 {
+			b.Fatalf("the hit ratio is %.2f", hits)
+		}
+		var stats runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&stats)
+		b.ReportMetric(float64(stats.HeapAlloc>>20), "MiB")
+		runtime.KeepAlive(w)
 	}
 }

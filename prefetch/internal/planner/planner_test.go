@@ -72,7 +72,7 @@ func (w *world) List(dir fabric.Ino) {
 func (w *world) Survey(c detect.Candidate) {
 	files := make([]walk.Entry, w.files)
 	for i := range files {
-		files[i] = walk.Entry{Name: fmt.Sprintf("%07d.jpg", i), Ino: firstIno + fabric.Ino(i), Size: fileSize}
+		files[i] = walk.Entry{Name: fmt.Sprintf("%08d.jpg", i), Ino: firstIno + fabric.Ino(i), Size: fileSize}
 	}
 	w.pending = append(w.pending, func() { w.Surveyed(w.now, c, flatCatalog(files)) })
 }
