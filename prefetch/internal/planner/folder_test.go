@@ -5,9 +5,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/internal/base/randperm"
+	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/prefetch/internal/walk"
 )
 
@@ -64,7 +66,12 @@ func BenchmarkLargestSet(b *testing.B) {
 		w := newWorld(files, 10<<30)
 		w.SetFileLimit(files)
 		w.scan = true
-		w.readAll(order[:1000])
+		for _, file := range order[:1000] {
+			a := access(w.now.Add(5*time.Millisecond), file)
+			a.Hit = prefetch.Miss // no order is sought for a job that never waits
+			w.Observe(&a)
+			w.settleDown()
+		}
 		if hits := w.readAll(order[1000:]); hits < 0.9 {
 			b.Fatalf("the hit ratio is %.2f", hits)
 		}
