@@ -89,9 +89,10 @@ func TestAuditOfASnapshotsMounts(t *testing.T) {
 	audited.Audit = true
 	must(t, w.Hub.Admin.SetPortal(t.Context(), audited))
 	await := func(action, path string) {
+		wanted := func(e admin.AccessEntry) bool { return e.Action == action && e.Path == path }
 		harness.Eventually(t, "the audit has "+action+" "+path, func() error {
 			page, err := w.Hub.Admin.SearchAccesses(t.Context(), admin.AccessQuery{})
-			if err == nil && !slices.ContainsFunc(page.Entries, func(e admin.AccessEntry) bool { return e.Action == action && e.Path == path }) {
+			if err == nil && !slices.ContainsFunc(page.Entries, wanted) {
 				err = fmt.Errorf("it has %+v", page.Entries)
 			}
 			return err

@@ -13,7 +13,6 @@ import (
 	"github.com/spokefs/spokefs/e2e/local"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/spoke"
-	"github.com/spokefs/spokefs/internal/base/randperm"
 	"github.com/spokefs/spokefs/prefetch"
 )
 
@@ -308,6 +307,14 @@ func TestPlansAndWarmUpsUseTheCatalogue(t *testing.T) {
 	})
 }
 
+// shuffledWith42 is the start of PyTorch's order of 400 files with the seed 42.
+var shuffledWith42 = []int{
+	342, 318, 306, 314, 94, 145, 236, 177, 358, 251, 248, 322, 294, 76, 111, 367, 243, 182, 363, 278, 109, 293, 239, 37, 235, 113, 291,
+	105, 155, 262, 92, 133, 283, 11, 237, 214, 75, 240, 346, 267, 186, 19, 385, 265, 203, 268, 16, 274, 365, 132, 170, 175, 362, 227,
+	70, 344, 14, 370, 72, 296, 246, 61, 302, 189, 118, 181, 127, 230, 135, 374, 357, 52, 192, 110, 58, 209, 151, 1, 210, 372, 35, 353,
+	300, 141, 80, 150, 247, 185, 315, 379, 53, 147, 121, 208, 389, 215, 169, 104, 153, 154, 50, 202, 361, 288, 329,
+}
+
 func TestAnOrderIsInferredFromTheCatalogue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const files = 400
@@ -322,7 +329,7 @@ func TestAnOrderIsInferredFromTheCatalogue(t *testing.T) {
 		}
 		slices.SortFunc(sorted, func(a, b int) int { return strings.Compare(samplePath(a), samplePath(b)) })
 		n := asked(h, func() {
-			for _, at := range randperm.Perm(42, files)[:files/2] {
+			for _, at := range shuffledWith42 {
 				set.holds(samplePath(sorted[at]), sample(sorted[at]))
 				time.Sleep(10 * time.Millisecond)
 			}
