@@ -35,15 +35,19 @@ var table = map[string]rule{
 	"internal/base/atomicfile": {},
 	"internal/base/golden":     {},
 	"internal/base/mountinfo":  {},
+	"internal/base/retry":      {},
 	"proto/...":                {},
 	"prefetch":                 {imports: []string{"fabric"}},
 
 	// Cores
-	"storage/chunk":             {imports: []string{"storage"}},
-	"cache/evict":               {imports: []string{"storage"}, pure: true},
-	"fabric/manifest":           {imports: []string{"storage", "storage/chunk"}},
-	"fabric/rights":             {imports: []string{"fabric", "internal/base/invariant"}, pure: true},
-	"fabric/namespace":          {imports: []string{"fabric", "fabric/kv", "storage", "internal/base/invariant"}, pure: true},
+	"storage/chunk":            {imports: []string{"storage"}},
+	"cache/evict":              {imports: []string{"storage"}, pure: true},
+	"fabric/manifest":          {imports: []string{"storage", "storage/chunk"}},
+	"fabric/rights":            {imports: []string{"fabric", "internal/base/invariant"}, pure: true},
+	"fabric/internal/parkname": {pure: true},
+	"fabric/namespace": {imports: []string{
+		"fabric", "fabric/kv", "fabric/internal/parkname", "storage", "internal/base/invariant",
+	}, pure: true},
 	"fabric/collect":            {imports: []string{"fabric", "fabric/kv", "fabric/namespace", "storage"}, pure: true},
 	"fabric/system":             {imports: []string{"fabric", "fabric/kv", "fabric/namespace", "storage"}, pure: true},
 	"fabric/internal/catalogue": {imports: []string{"fabric", "fabric/namespace", "storage"}},
@@ -92,6 +96,7 @@ var table = map[string]rule{
 	"fabric/spoke": {imports: []string{
 		"fabric", "fabric/spoke/internal/...", "fabric/namespace", "fabric/rights", "fabric/manifest", "fabric/internal/catalogue", "cache",
 		"cache/journal", "prefetch", "prefetch/engine", "storage", "storage/chunk", "internal/base/invariant", "internal/base/caller",
+		"fabric/internal/parkname",
 	}},
 	"fabric/spoke/internal/...": {imports: []string{
 		"fabric", "fabric/spoke/internal/content", "fabric/namespace", "fabric/manifest",
@@ -195,7 +200,8 @@ var table = map[string]rule{
 	// Benchmarks that ship in the binary
 	"internal/base/randperm":   {pure: true},
 	"internal/bench/nfsclient": {},
-	"internal/bench/testbed":   {imports: []string{"fabric/admin", "fabric/system"}},
+	"internal/bench/child":     {},
+	"internal/bench/testbed":   {imports: []string{"fabric/admin", "fabric/system", "internal/bench/child"}},
 	"internal/bench/demo": {imports: []string{
 		"fabric/admin", "internal/bench/nfsclient", "internal/bench/testbed", "protocols/fuse",
 	}},
@@ -239,7 +245,7 @@ var table = map[string]rule{
 }
 
 // hooks may be imported by any package that imports something of ours and is not a pure core.
-var hooks = []string{"internal/base/atomicfile", "internal/base/mountinfo",
+var hooks = []string{"internal/base/atomicfile", "internal/base/mountinfo", "internal/base/retry",
 	"internal/base/bufpool", "internal/traffic/observe", "internal/traffic/wanlimit", "internal/traffic/directread"}
 
 // testOnly may be imported by any test, and by nothing else outside e2e.

@@ -5,72 +5,97 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"time"
+	"iter"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/fabric/admin"
-	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/kv"
-	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/system"
-	"github.com/spokefs/spokefs/storage/backup"
-	"github.com/spokefs/spokefs/storage/chunk"
 )
 
 // Admin implements the operations of admin.Node that only a hub has. The zero Admin stands for a spoke, and fails
 // each of them with Unsupported.
-type Admin struct{ hub *Hub }
+type Admin struct {
+	accountAdmin
+	admissionAdmin
+	auditAdmin
+	backupAdmin
+	clusterAdmin
+	encryptionAdmin
+	maintenanceAdmin
+	namespaceAdmin
+	portalAdmin
+	residencyAdmin
+	tenantAdmin
+	treeAdmin
+}
 
 // Admin returns the hub's admin operations. They call refresh after each change of namespaces, portals, grants or
 // keys, so that the colocated spoke shows it before they return.
 func (h *Hub) Admin(refresh func(context.Context) error) Admin {
-	h.refresh = refresh
-	return Admin{h}
+	h.colocated.refresh = refresh
+	return h.admin()
+}
+
+// admin gives each group of operations the parts that it uses.
+func (h *Hub) admin() Admin {
+	base := adminBase{env: h.env, system: h.system}
+	find := h.finder()
+	commit := committer{
+		adminBase: base, life: h.life, bucket: h.bucket, cluster: h.cluster, restores: h.restores, audit: h.audit,
+		colocated: h.colocated,
+	}
+	rules := residencyAdmin{
+		adminBase: base, commit: commit, residency: h.residency, namespaces: h.namespaces, nodeLinks: &h.nodeLinks,
+	}
+	return Admin{
+		accountAdmin: accountAdmin{
+			adminBase: base, commit: commit, authenticator: &h.authenticator, directory: &h.directory,
+			restores: h.restores,
+		},
+		admissionAdmin:   admissionAdmin{adminBase: base, commit: commit, ca: h.ca, cluster: h.cluster, restores: h.restores},
+		auditAdmin:       auditAdmin{adminBase: base, find: find, audit: h.audit, namespaces: h.namespaces},
+		backupAdmin:      backupAdmin{adminBase: base, backups: h.backups, bucket: h.bucket, namespaces: h.namespaces},
+		clusterAdmin:     clusterAdmin{adminBase: base, commit: commit, cluster: h.cluster},
+		encryptionAdmin:  encryptionAdmin{adminBase: base, find: find, bucket: h.bucket},
+		maintenanceAdmin: maintenanceAdmin{adminBase: base, find: find, namespaces: h.namespaces, nodeLinks: &h.nodeLinks},
+		namespaceAdmin: namespaceAdmin{
+			adminBase: base, commit: commit, rules: rules, life: h.life, bucket: h.bucket, cluster: h.cluster,
+			namespaces: h.namespaces, opener: h.opener, restores: h.restores, colocated: h.colocated,
+		},
+		portalAdmin:    portalAdmin{adminBase: base, commit: commit, find: find},
+		residencyAdmin: rules,
+		tenantAdmin: tenantAdmin{
+			adminBase: base, commit: commit, namespaces: h.namespaces, restores: h.restores, colocated: h.colocated,
+		},
+		treeAdmin: treeAdmin{adminBase: base, find: find, allotter: h.allotter, sources: h.sources},
+	}
+}
+
+func (h *Hub) finder() namespaceFinder {
+	base := adminBase{env: h.env, system: h.system}
+	return namespaceFinder{adminBase: base, cluster: h.cluster, namespaces: h.namespaces, opener: h.opener}
+}
+
+// adminBase is what all groups of admin operations have. It is zero at a spoke, as are the other fields of the groups, so an
+// operation must pass onlyHub before it uses any. view, list, namespaceFinder and the set methods of committer begin with
+// that check.
+type adminBase struct {
+	*env
+	system *systemGroup
 }
 
 // onlyHub refuses an operation at a spoke.
-func (a Admin) onlyHub(op string) error {
-	if a.hub == nil {
+func (a adminBase) onlyHub(op string) error {
+	if a.system == nil {
 		return &fabric.Error{Op: op, Code: fabric.Unsupported, Err: errors.New("this node is a spoke; run this command at the hub")}
 	}
 	return nil
 }
 
-// CreateNamespace implements ops.Node.
-func (a Admin) CreateNamespace(ctx context.Context, name string) error {
-	return a.CreateNamespaceWith(ctx, admin.NewNamespace{Name: name})
-}
-
-// CreateNamespaceWith implements ops.Node.
-func (a Admin) CreateNamespaceWith(ctx context.Context, n admin.NewNamespace) error {
-	const op = "create namespace"
-	if err := a.onlyHub(op); err != nil {
-		return err
-	}
-	chunking, err := chunk.OfMean(n.ChunkSize)
-	if err != nil {
-		return &fabric.Error{Op: op, Code: fabric.Invalid, Err: err}
-	}
-	record := system.Namespace{Info: namespace.Info{Name: n.Name}, Tenant: cmp.Or(n.Tenant, admin.TenantOf(ctx)), Bytes: n.Bytes}
-	if record.Tenant == "" && n.Bytes != 0 {
-		return &fabric.Error{
-			Op: op, Code: fabric.Invalid, Err: errors.New("only a tenant's namespace is created with a quota; set the quota afterwards"),
-		}
-	}
-	if err := a.hub.createNamespace(ctx, record, chunking); err != nil {
-		return err
-	}
-	return a.hub.refresh(ctx)
-}
-
 // set commits a change to the system group, refreshes the colocated spoke, and records the change for restores if it
 // affects access.
-func (a Admin) set(ctx context.Context, op string, c system.Command) error {
-	if err := a.onlyHub(op); err != nil {
-		return err
-	}
-	v, done, err := a.hub.view(ctx)
+func (a committer) set(ctx context.Context, op string, c system.Command) error {
+	v, done, err := a.view(ctx, op)
 	if err != nil {
 		return err
 	}
@@ -80,27 +105,24 @@ func (a Admin) set(ctx context.Context, op string, c system.Command) error {
 	if done(); err != nil {
 		return err
 	}
-	if err := a.hub.checkDirectReads(ctx, op, &c); err != nil {
+	if err := a.bucket.checkDirectReads(ctx, op, &c); err != nil {
 		return err
 	}
-	if err := a.hub.markAuditChange(ctx, portal, &c); err != nil {
+	if err := a.audit.markChange(ctx, portal, &c); err != nil {
 		return err
 	}
-	if _, err := a.hub.change(ctx, op, c); err != nil {
+	if _, err := a.system.change(ctx, op, c); err != nil {
 		return err
 	}
-	if err = a.hub.refresh(ctx); record {
-		err = errors.Join(err, a.hub.recordAccessChange(ctx, c))
+	if err = a.colocated.refresh(ctx); record {
+		err = errors.Join(err, a.restores.recordAccessChange(ctx, c))
 	}
 	return err
 }
 
 // list reads records of the system group.
-func list[T any](ctx context.Context, a Admin, op string, all func(v kv.View) func(func(T) bool)) ([]T, error) {
-	if err := a.onlyHub(op); err != nil {
-		return nil, err
-	}
-	v, done, err := a.hub.view(ctx)
+func list[T any](ctx context.Context, a adminBase, op string, all func(v kv.View) iter.Seq[T]) ([]T, error) {
+	v, done, err := a.view(ctx, op)
 	if err != nil {
 		return nil, err
 	}
@@ -112,119 +134,23 @@ func list[T any](ctx context.Context, a Admin, op string, all func(v kv.View) fu
 	return out, nil
 }
 
-// Portals implements ops.Node.
-func (a Admin) Portals(ctx context.Context) ([]system.Portal, error) {
-	return list(ctx, a, "list portals", func(v kv.View) func(func(system.Portal) bool) { return system.Portals(v) })
+// namespaceFinder finds the namespace that an admin operation names, with all changes that were committed before the call.
+type namespaceFinder struct {
+	adminBase
+	cluster    *membership
+	namespaces *servedSet
+	opener     *namespaceOpener
 }
 
-// SetPortal implements ops.Node.
-func (a Admin) SetPortal(ctx context.Context, x system.Portal) error {
-	if err := a.bindSnapshot(ctx, &x); err != nil {
-		return err
-	}
-	return a.set(ctx, "set portal", system.Command{SetPortal: &x})
-}
-
-// RemovePortal implements ops.Node.
-func (a Admin) RemovePortal(ctx context.Context, name string) error {
-	return a.set(ctx, "remove portal", system.Command{RemovePortal: name})
-}
-
-// Spokes implements ops.Node.
-func (a Admin) Spokes(ctx context.Context) ([]system.Spoke, error) {
-	return list(ctx, a, "list spokes", func(v kv.View) func(func(system.Spoke) bool) { return system.Spokes(v) })
-}
-
-// spokeNamed reads a spoke's record. For an unknown spoke it returns a record with only the name.
-func (a Admin) spokeNamed(ctx context.Context, name string) (s system.Spoke, known bool, err error) {
-	all, err := a.Spokes(ctx)
-	if i := slices.IndexFunc(all, func(s system.Spoke) bool { return s.Name == name }); i >= 0 {
-		return all[i], true, nil
-	}
-	return system.Spoke{Name: name}, false, err
-}
-
-// Revoke implements ops.Node.
-func (a Admin) Revoke(ctx context.Context, name string) error {
-	s, known, err := a.spokeNamed(ctx, name)
-	if err != nil {
-		return err
-	}
-	if !known {
-		return &fabric.Error{Op: "revoke spoke " + name, Code: fabric.NotExist}
-	}
-	s.Revoked = true
-	if err := a.set(ctx, "revoke spoke", system.Command{SetSpoke: &s}); err != nil {
-		return err
-	}
-	return cmp.Or(a.hub.recordRevocation(ctx, backup.Revocation{Spoke: name}), a.hub.recordRevokedKeys(ctx, name))
-}
-
-// maxSingleUseTTL bounds the life of a single-use token, so that a leaked one is soon worthless.
-const maxSingleUseTTL = time.Hour
-
-// Token implements ops.Node.
-func (a Admin) Token(ctx context.Context, j admin.Join) (string, error) {
-	if j.Uses < 1 || j.TTL <= 0 || j.Uses == 1 && j.TTL > maxSingleUseTTL {
-		return "", &fabric.Error{
-			Op: "token", Code: fabric.Invalid, Err: fmt.Errorf("uses and ttl must be positive, and ttl at most %v for a single use; "+
-				"got uses %d and ttl %v", maxSingleUseTTL, j.Uses, j.TTL),
-		}
-	}
-	s, known, err := a.spokeNamed(ctx, j.Spoke)
-	if err == nil {
-		_, err = advertise(&a.hub.cfg, a.hub.deps.Addrs()) // before any grant changes
-	}
-	switch {
-	case err != nil:
-	case len(j.Grants) > 0:
-		grants := keepLimits(j.Grants, s.Grants)
-		for _, old := range s.Grants { // a token withdraws nothing, but a revoked spoke gets only the named grants
-			if !s.Revoked && !slices.ContainsFunc(grants, func(g system.Grant) bool { return g.Namespace == old.Namespace }) {
-				grants = append(grants, old)
-			}
-		}
-		err = a.set(ctx, "set spoke", system.Command{SetSpoke: &system.Spoke{Name: j.Spoke, Grants: grants}, Was: &s})
-	case !known || s.Revoked:
-		err = &fabric.Error{
-			Op: "token", Code: fabric.NotExist, Err: fmt.Errorf("spoke %s is new or revoked, so --namespace is required", j.Spoke),
-		}
-	}
-	if err != nil {
-		return "", err
-	}
-	return a.token(ctx, j.Spoke, j.TTL, j.Uses)
-}
-
-// token creates a join token for a spoke, or for system.HubRole.
-func (a Admin) token(ctx context.Context, role string, ttl time.Duration, uses int) (string, error) {
-	t, err := a.hub.newToken(role)
-	if err != nil {
-		return "", err
-	}
-	c := system.Command{CreateToken: &system.Token{
-		Hash: identity.HashSecret(t.Secret), Spoke: role, Uses: uses, Expires: a.hub.now() + fabric.Time(ttl),
-	}}
-	return t.Text(), a.set(ctx, "create token", c)
-}
-
-func (h *Hub) newToken(role string) (identity.Token, error) {
-	addrs, err := advertise(&h.cfg, h.deps.Addrs())
-	if err != nil {
-		return identity.Token{}, err
-	}
-	return identity.NewToken(addrs.spokes, role, h.ca.Pin())
-}
-
-// syncedNamespace returns a namespace after this node has caught up with its log.
-func (a Admin) syncedNamespace(ctx context.Context, op, name string) (*served, error) {
+// synced returns a namespace after this node has caught up with its log.
+func (a namespaceFinder) synced(ctx context.Context, op, name string) (*served, error) {
 	if err := a.onlyHub(op); err != nil {
 		return nil, err
 	}
-	s, err := a.hub.namespace(name)
-	if err != nil && a.hub.peers != nil { // another node may have just created it
-		if err = cmp.Or(a.hub.system.sync(ctx), a.hub.serveAll(ctx)); err == nil {
-			s, err = a.hub.namespace(name)
+	s, err := a.namespaces.get(name)
+	if err != nil && a.cluster.peers != nil { // another node may have just created it
+		if err = cmp.Or(a.system.sync(ctx), a.opener.serveAll(ctx)); err == nil {
+			s, err = a.namespaces.get(name)
 		}
 	}
 	if err != nil {
@@ -233,9 +159,9 @@ func (a Admin) syncedNamespace(ctx context.Context, op, name string) (*served, e
 	return s, s.whileServed(ctx, s.group.sync)
 }
 
-// leadingNamespace is syncedNamespace for an operation that only the namespace's leader can perform.
-func (a Admin) leadingNamespace(ctx context.Context, op, name string) (*served, error) {
-	s, err := a.syncedNamespace(ctx, op, name)
+// leading is syncedNamespace for an operation that only the namespace's leader can perform.
+func (a namespaceFinder) leading(ctx context.Context, op, name string) (*served, error) {
+	s, err := a.synced(ctx, op, name)
 	if err != nil {
 		return nil, err
 	}
@@ -244,7 +170,7 @@ func (a Admin) leadingNamespace(ctx context.Context, op, name string) (*served, 
 	}
 	return nil, &fabric.Error{
 		Op: op, Code: fabric.Unavailable,
-		Err: fmt.Errorf("not the leader of namespace %s; run this command on node %s", name, a.hub.nameOf(s.group.log.Leader().ID)),
+		Err: fmt.Errorf("not the leader of namespace %s; run this command on node %s", name, a.cluster.nameOf(s.group.log.Leader().ID)),
 	}
 }
 
@@ -254,4 +180,51 @@ func withOp(what string, err error) error {
 		return nil
 	}
 	return &fabric.Error{Op: what, Code: fabric.CodeOf(err), Err: err}
+}
+
+// setAccount commits a change to users, groups or tokens, and records it for restores if it changes an existing one.
+// With mustExist it returns NotExist otherwise.
+func (a committer) setAccount(ctx context.Context, op string, c system.Command, mustExist bool) error {
+	v, done, err := a.view(ctx, op)
+	if err != nil {
+		return err
+	}
+	name, tenant := changedAccount(v, &c)
+	exists := name != "" && (visible(ctx, tenant) || c.RemoveAPIToken != "")
+	c, err = confined(ctx, v, op, c)
+	if done(); mustExist && !exists {
+		return &fabric.Error{Op: op, Code: fabric.NotExist}
+	} else if err != nil {
+		return err
+	}
+	if _, err := a.system.change(ctx, op, c); err != nil {
+		return err
+	}
+	if p := c.SetSMBPassword; p != nil { // an NT hash is a secret, so a restore removes the password instead
+		c.SetSMBPassword = &system.Password{User: p.User}
+	}
+	if exists {
+		err = a.restores.recordAccessChange(ctx, c)
+	}
+	if a.cluster.peers == nil { // otherwise the spoke polls, and a namespace without a leader must not delay this call
+		err = errors.Join(err, a.colocated.refresh(ctx))
+	}
+	return err
+}
+
+// changeResidency commits an operator's change, and records it for restores.
+func (a committer) changeResidency(ctx context.Context, op string, change system.ResidencyChange) error {
+	c := system.Command{Wall: a.now(), Residency: &change}
+	if _, err := a.system.change(ctx, op, c); err != nil {
+		return err
+	}
+	return a.restores.recordAccessChange(a.life.ctx, c) // it has taken effect, even if the caller has gone
+}
+
+// view is systemGroup.view for an operation that a spoke refuses.
+func (a adminBase) view(ctx context.Context, op string) (kv.View, func(), error) {
+	if err := a.onlyHub(op); err != nil {
+		return nil, nil, err
+	}
+	return a.system.view(ctx)
 }

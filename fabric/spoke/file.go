@@ -67,8 +67,11 @@ type record struct {
 // newFileLocked creates the write state of an inode.
 func (s *Spoke) newFileLocked(n *inode) *file {
 	f := &file{s: s, ino: n.ino}
-	f.base, f.iver, f.hubIver = n.state.Content, n.state.Iver, n.state.Iver
-	f.size, f.mtime = n.state.Size, n.state.Mtime
+	f.base = n.state.Content
+	f.iver = n.state.Iver
+	f.hubIver = n.state.Iver
+	f.size = n.state.Size
+	f.mtime = n.state.Mtime
 	n.file = f
 	return f
 }
@@ -151,7 +154,8 @@ func (f *file) overlayAttrLocked(a *fabric.Attr) {
 	if !f.dirty {
 		return
 	}
-	a.Size, a.Mtime = f.size, f.mtime
+	a.Size = f.size
+	a.Mtime = f.mtime
 	a.Ctime = max(a.Ctime, f.ctime)
 	if f.atime != 0 {
 		a.Atime = f.atime
@@ -201,7 +205,8 @@ func (f *file) applyLocked(r journal.Record, place journal.Place, seq uint64) {
 	switch r.Type {
 	case journal.Write:
 		f.overlay.Put(content.Piece{Off: r.Off, Len: r.Len, Place: place, Seq: seq})
-		f.size, f.unflushed = max(f.size, r.Off+r.Len), f.unflushed+r.Len
+		f.size = max(f.size, r.Off+r.Len)
+		f.unflushed = f.unflushed + r.Len
 	case journal.Punch:
 		f.overlay.Put(content.Piece{Off: r.Off, Len: r.Len, Hole: true, Seq: seq})
 	case journal.Truncate:
@@ -245,7 +250,7 @@ func (f *file) inline() bool {
 
 // discard drops the file's unpublished changes, because nobody can read them any more or they are stored elsewhere.
 func (f *file) discard() {
-	f.s.settleQuota(f, 0, 0)
+	f.s.quota.settle(f, 0, 0)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if len(f.records) > 0 { // otherwise a replay would find them while their segment exists
@@ -254,7 +259,9 @@ func (f *file) discard() {
 	for _, r := range f.records {
 		f.s.journal.Done(r.place)
 	}
-	f.records, f.overlay, f.dirty = nil, nil, false
+	f.records = nil
+	f.overlay = nil
+	f.dirty = false
 	f.lockLost = false
 }
 
@@ -273,7 +280,7 @@ func (f *file) endReplay() {
 
 // baseChangedLocked reports whether another node has changed the content under a file's unpublished writes, which can
 // happen after a lost session.
-func (s *Spoke) baseChangedLocked(f *file) bool {
+func (s *coherentState) baseChangedLocked(f *file) bool {
 	n := s.meta.inodes[f.ino]
 	if n == nil || n.file != f || !n.stateValid || n.state.Partial {
 		return false
@@ -284,12 +291,12 @@ func (s *Spoke) baseChangedLocked(f *file) bool {
 }
 
 // sameContent compares two contents. It recognizes inline data that the hub has since moved into a pack.
-func (s *Spoke) sameContent(a, b *namespace.Content) bool {
+func (e *env) sameContent(a, b *namespace.Content) bool {
 	if len(b.Inline) > 0 {
 		a, b = b, a
 	}
 	if len(a.Inline) > 0 && a.Size == b.Size && !b.Root.IsZero() {
-		_, root := manifest.Single(s.hasher, a.Inline)
+		_, root := manifest.Single(e.hasher, a.Inline)
 		return root.Ref == b.Root
 	}
 	return a.Size == b.Size && a.Root == b.Root && (a.Inline == nil) == (b.Inline == nil) && bytes.Equal(a.Inline, b.Inline)

@@ -31,7 +31,8 @@ type handle struct {
 	prealloc preallocation
 }
 
-// Open implements fabric.FS.
+// Open checks the caller's permissions, and keeps the inode alive until Close even if it is unlinked. It does not take W,
+// which is left to the first write.
 func (v *view) Open(ctx context.Context, ino fabric.Ino, m fabric.OpenMode) (fabric.File, error) {
 	if err := v.checkPermitted(); err != nil {
 		return nil, err
@@ -54,7 +55,8 @@ func (v *view) Open(ctx context.Context, ino fabric.Ino, m fabric.OpenMode) (fab
 	cached := s.countOpen(ino, 1) // before requesting the right, because an unlink elsewhere asks who has the file open
 	var st namespace.Inode
 	if m == fabric.OpenRead|fabric.OpenLazy && v.who.UID == 0 && !v.p.snapshot.catalogued() {
-		st.Size, cached = s.lastKnownSize(ino), true
+		st.Size = s.lastKnownSize(ino)
+		cached = true
 	} else if err := v.loadForOpen(ctx, r, ino, m, &st); err != nil {
 		s.countOpen(ino, -1)
 		return nil, err
@@ -101,7 +103,7 @@ func (v *view) loadForOpen(ctx context.Context, r resolver, ino fabric.Ino, m fa
 }
 
 // lastKnownSize returns a file's size as a hint for the prefetch cache.
-func (s *Spoke) lastKnownSize(ino fabric.Ino) int64 {
+func (s *coherentState) lastKnownSize(ino fabric.Ino) int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.meta.inode(ino).state.Size
@@ -134,7 +136,7 @@ func (v *view) mayOpen(a *fabric.Attr, m fabric.OpenMode) error {
 
 // noteOpened records a successful open. It reports false for an unlinked file that only other nodes have pinned, since
 // that may vanish with their last close.
-func (s *Spoke) noteOpened(a *fabric.Attr) bool {
+func (s *coherentState) noteOpened(a *fabric.Attr) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	n := s.meta.inode(a.Ino)
@@ -143,7 +145,7 @@ func (s *Spoke) noteOpened(a *fabric.Attr) bool {
 }
 
 // countOpen adds d to an inode's open count, and reports whether it can be read without the hub.
-func (s *Spoke) countOpen(ino fabric.Ino, d int) (cached bool) {
+func (s *coherentState) countOpen(ino fabric.Ino, d int) (cached bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	n := s.meta.inode(ino)
@@ -192,9 +194,10 @@ func (h *handle) Close(context.Context) error {
 	}
 	ss := s.sess
 	if told {
-		s.reportClosedLocked(ss, h.ino)
+		s.commands.reportClosedLocked(ss, h.ino)
 	}
-	f, named := n.file, s.deferred.lastOf[h.ino] == 0
+	f := n.file
+	named := s.deferred.lastOf[h.ino] == 0
 	s.mu.Unlock()
 	if f != nil {
 		f.mu.Lock()
@@ -206,7 +209,7 @@ func (h *handle) Close(context.Context) error {
 		}
 	}
 	if last {
-		s.releaseOrphan(h.ino)
+		s.commands.releaseOrphan(h.ino)
 	}
 	return nil
 }

@@ -3,6 +3,8 @@ package spoke
 import (
 	"context"
 	"strings"
+	"sync"
+	"sync/atomic"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
@@ -13,6 +15,18 @@ import (
 	"github.com/spokefs/spokefs/prefetch/engine"
 	"github.com/spokefs/spokefs/storage"
 )
+
+// prefetcher tells the prefetch engine what clients do, and reports what the engine has done. It only reads the metadata
+// cache, and never asks the hub.
+type prefetcher struct {
+	*coherentState
+
+	prefetch *engine.Engine
+	streams  atomic.Uint32 // the last number given to an open file
+
+	totalMu sync.Mutex // guards total
+	total   prefetch.ModelReport
+}
 
 func (s *Spoke) startPrefetch() {
 	s.prefetch = engine.Start(
@@ -25,25 +39,25 @@ func (s *Spoke) startPrefetch() {
 
 // SubmitPlan tells the prefetch cache in which order a job will read files. The caller has checked that the job
 // may read them.
-func (s *Spoke) SubmitPlan(plan prefetch.Plan) error {
-	if s.cfg.PrefetchMode == prefetch.Off {
+func (pf *prefetcher) SubmitPlan(plan prefetch.Plan) error {
+	if pf.cfg.PrefetchMode == prefetch.Off {
 		return nil
 	}
-	return s.prefetch.Submit(s.ctx, plan)
+	return pf.prefetch.Submit(pf.ctx, plan)
 }
 
-func (s *Spoke) mayPrefetch() error {
-	if s.deps.MayPrefetch == nil {
+func (e *env) mayPrefetch() error {
+	if e.deps.MayPrefetch == nil {
 		return nil
 	}
-	return s.deps.MayPrefetch()
+	return e.deps.MayPrefetch()
 }
 
 // prefetchMode returns the mode of a portal at this node. A node that has prefetch off overrides the portal.
-func (s *Spoke) prefetchMode(policy *fabric.Policy) prefetch.Mode {
+func (pf *prefetcher) prefetchMode(policy *fabric.Policy) prefetch.Mode {
 	mode, err := prefetch.ParseMode(policy.Prefetch)
-	if policy.Prefetch == "" || err != nil || s.cfg.PrefetchMode == prefetch.Off {
-		return s.cfg.PrefetchMode
+	if policy.Prefetch == "" || err != nil || pf.cfg.PrefetchMode == prefetch.Off {
+		return pf.cfg.PrefetchMode
 	}
 	return mode
 }
@@ -68,15 +82,18 @@ func (m *metaCache) noteName(ino, dir fabric.Ino, name string) {
 		return
 	}
 	if n.namedAt = n.state.Iver; n.parent != dir || n.name != name {
-		n.parent, n.name, n.kind = dir, strings.Clone(name), prefetch.KindOf(name)
+		n.parent = dir
+		n.name = strings.Clone(name)
+		n.kind = prefetch.KindOf(name)
 	}
 }
 
 // describeLocked fills in the place of an access's file.
-func (s *Spoke) describeLocked(n *inode, a *prefetch.Access) {
-	a.Parent, a.Kind = n.parent, n.kind
+func (pf *prefetcher) describeLocked(n *inode, a *prefetch.Access) {
+	a.Parent = n.parent
+	a.Kind = n.kind
 	for i, dir := 0, n.parent; i < len(a.Above) && dir != fabric.RootIno; i++ {
-		d := s.meta.inodes[dir]
+		d := pf.meta.inodes[dir]
 		if d == nil {
 			return
 		}
@@ -128,40 +145,44 @@ type observedRead struct {
 func (r *observedRead) missed(bytes int64) {
 	if r.access.Hit == prefetch.Resident {
 		r.access.Missing = bytes
-		r.access.Hit, r.began = prefetch.Miss, r.s.deps.Boot()
+		r.access.Hit = prefetch.Miss
+		r.began = r.s.deps.Boot()
 		r.s.prefetch.Observe(&r.access)
 	}
 }
 
 func (r *observedRead) end() {
 	if r.access.Hit == prefetch.Miss {
-		r.access.Op, r.access.Waited = prefetch.Wait, r.s.deps.Boot().Sub(r.began)
+		r.access.Op = prefetch.Wait
+		r.access.Waited = r.s.deps.Boot().Sub(r.began)
 		r.s.counters.waitedFor(r.access.Waited)
 	}
 	r.s.prefetch.Observe(&r.access)
 }
 
 // observeOpen reports an open. Unless the inode was cached, the open has waited for the hub since began.
-func (s *Spoke) observeOpen(a prefetch.Access, cached bool, began fabric.Instant) {
-	s.prefetch.Observe(&a)
+func (pf *prefetcher) observeOpen(a prefetch.Access, cached bool, began fabric.Instant) {
+	pf.prefetch.Observe(&a)
 	if !cached {
-		a.Op, a.Hit, a.Waited = prefetch.Wait, prefetch.Miss, s.deps.Boot().Sub(began)
-		s.counters.waitedFor(a.Waited)
-		s.prefetch.Observe(&a)
+		a.Op = prefetch.Wait
+		a.Hit = prefetch.Miss
+		a.Waited = pf.deps.Boot().Sub(began)
+		pf.counters.waitedFor(a.Waited)
+		pf.prefetch.Observe(&a)
 	}
 }
 
 // observeEntry reports a subdirectory in a client's listing, unless it can be listed without the hub.
-func (s *Spoke) observeEntry(dir fabric.Ino, e *fabric.Entry, mode prefetch.Mode) {
+func (pf *prefetcher) observeEntry(dir fabric.Ino, e *fabric.Entry, mode prefetch.Mode) {
 	if e.Attr.Type != fabric.TypeDir {
 		return
 	}
-	s.mu.Lock()
-	d := s.meta.dir(e.Attr.Ino)
+	pf.mu.Lock()
+	d := pf.meta.dir(e.Attr.Ino)
 	known := d != nil && d.complete
-	s.mu.Unlock()
+	pf.mu.Unlock()
 	if !known {
-		s.prefetch.Observe(&prefetch.Access{Op: prefetch.List, Ino: e.Attr.Ino, Parent: dir, Mode: mode})
+		pf.prefetch.Observe(&prefetch.Access{Op: prefetch.List, Ino: e.Attr.Ino, Parent: dir, Mode: mode})
 	}
 }
 
@@ -182,7 +203,8 @@ func (m metadata) Acquire(ctx context.Context, inos []fabric.Ino) ([]namespace.C
 	if err := s.mayPrefetch(); err != nil {
 		return nil, nil, err
 	}
-	contents, asked := make([]namespace.Content, len(inos)), make([]bool, len(inos))
+	contents := make([]namespace.Content, len(inos))
+	asked := make([]bool, len(inos))
 	var wants []rights.Want
 	place := map[fabric.Ino]int{}
 	catalogued := s.cataloguedContents(ctx, inos)
@@ -198,7 +220,8 @@ func (m metadata) Acquire(ctx context.Context, inos []fabric.Ino) ([]namespace.C
 		}
 		asked[i] = true
 		if _, ok := place[ino]; !ok {
-			place[ino], wants = len(wants), append(wants, rights.Want{Ino: ino, Right: rights.R})
+			place[ino] = len(wants)
+			wants = append(wants, rights.Want{Ino: ino, Right: rights.R})
 		}
 	}
 	s.mu.Unlock()

@@ -28,12 +28,6 @@ type openFile struct {
 	filling *copies.Copy // gets what is read; may be nil
 }
 
-func (f *files) file(fh uint64) *openFile {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.open[fh]
-}
-
 // openInode opens an inode with the flags of open(2) in addition to m, and fills the reply.
 func (f *files) openInode(
 	ctx context.Context, fs fabric.FS, who *fuse.Caller, a *fabric.Attr, flags uint32, m fabric.OpenMode, out *fuse.OpenOut,
@@ -51,6 +45,10 @@ func (f *files) openInode(
 	if err != nil {
 		return err
 	}
+	if f.noOpen.Load() { // no release would follow, so the kernel gets no handle
+		out.OpenFlags = cacheFlags(flags, a, f.directMaps)
+		return file.Close(ctx)
+	}
 	o.file = file
 	out.OpenFlags = cacheFlags(flags, a, f.directMaps)
 	o.direct = out.OpenFlags&fuse.FOPEN_DIRECT_IO != 0
@@ -66,17 +64,12 @@ func (f *files) openInode(
 			return err
 		}
 	}
-	f.mu.Lock()
-	f.next++
-	out.Fh = f.next
-	f.mu.Unlock()
-	if err := f.recordOpen(o, who, m, out); err != nil {
+	out.Fh = f.handles.newNumber()
+	if err := f.kept.recordOpen(o, who, m, out); err != nil {
 		file.Close(ctx)
 		return err
 	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.open[out.Fh] = o
+	f.handles.addFile(out.Fh, o)
 	return nil
 }
 
@@ -119,20 +112,21 @@ func (f *files) create(ctx context.Context, in *fuse.CreateIn, name string, out 
 		}
 		a = cut.After
 	}
-	f.entry(&a, &out.EntryOut)
+	f.cache.entry(&a, &out.EntryOut)
 	return nil
 }
 
 // openToExecute is the kernel's flag for the open that execve makes.
 const openToExecute = 0x20
 
-// Open implements fuse.RawFileSystem.
+// Open opens a file as the caller, and tells the kernel whether it may cache its pages.
 func (f *files) Open(cancel <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.Status {
-	if f.noOpen {
+	if f.noOpen.Load() {
 		return fuse.ENOSYS // the kernel does not ask again
 	}
 	ctx := f.begin(cancel, in.Pid)
 	defer ctx.end()
+	f.cache.adopt(in.NodeId)
 	fs := f.as(ctx, &in.InHeader)
 	a, err := fs.Stat(ctx, f.ino(in.NodeId))
 	if err == nil && in.Flags&openToExecute != 0 { // running a program needs no permission to read it
@@ -143,6 +137,9 @@ func (f *files) Open(cancel <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut)
 	if err == nil {
 		err = f.openInode(ctx, fs, &in.Caller, &a, in.Flags, 0, out)
 	}
+	if f.passthrough == nil {
+		f.hot.scoreOpen(&a, in.Flags)
+	}
 	f.retries.end(in.Pid)
 	return f.status(f.retries.expect(in.Pid, err))
 }
@@ -151,7 +148,9 @@ func (f *files) Open(cancel <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut)
 func (f *files) Read(cancel <-chan struct{}, in *fuse.ReadIn, buf []byte) (fuse.ReadResult, fuse.Status) {
 	ctx := f.begin(cancel, in.Pid)
 	defer ctx.end()
-	o, done, err := f.reader(ctx, in.NodeId, in.Fh)
+	f.cache.adopt(in.NodeId)
+	f.hot.scoreRead(in.NodeId)
+	o, done, err := f.reader(ctx, &in.InHeader, in.Fh)
 	if o == nil {
 		return nil, cmp.Or(f.status(err), fuse.EBADF)
 	}
@@ -171,14 +170,20 @@ func (f *files) Read(cancel <-chan struct{}, in *fuse.ReadIn, buf []byte) (fuse.
 func (f *files) Write(cancel <-chan struct{}, in *fuse.WriteIn, data []byte) (uint32, fuse.Status) {
 	ctx := f.beginChange(cancel, in.Pid)
 	defer ctx.end()
-	o := f.file(in.Fh)
+	if f.noOpen.Load() {
+		if err := f.writeUnopened(ctx, in, data); err != nil {
+			return 0, f.status(err)
+		}
+		return uint32(len(data)), fuse.OK
+	}
+	o := f.handles.file(in.Fh)
 	if o == nil {
 		return 0, fuse.EBADF
 	}
 	mapped := in.WriteFlags&fuse.WRITE_CACHE != 0
 	if mapped || !o.direct {
-		f.countPageWrite(in.NodeId, 1)
-		defer f.countPageWrite(in.NodeId, -1)
+		f.cache.countPageWrite(in.NodeId, 1)
+		defer f.cache.countPageWrite(in.NodeId, -1)
 	}
 	var err error
 	if in.Flags&syscall.O_APPEND != 0 && !mapped {
@@ -200,40 +205,37 @@ func (f *files) Write(cancel <-chan struct{}, in *fuse.WriteIn, data []byte) (ui
 func (f *files) Fsync(cancel <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
 	ctx := f.begin(cancel, in.Pid)
 	defer ctx.end()
-	o := f.file(in.Fh)
+	o := f.handles.file(in.Fh)
 	switch {
-	case f.noOpen:
-		return fuse.OK
+	case f.noOpen.Load():
+		return f.status(f.syncUnopened(ctx, &in.InHeader))
 	case o == nil:
 		return fuse.EBADF
 	}
 	return f.status(o.file.Sync(ctx))
 }
 
-// Release implements fuse.RawFileSystem.
+// Release frees an open file's locks and closes it. It does not wait for the file to be published.
 func (f *files) Release(cancel <-chan struct{}, in *fuse.ReleaseIn) {
 	ctx := f.beginChange(cancel, in.Pid)
 	defer ctx.end()
-	f.mu.Lock()
-	o := f.open[in.Fh]
-	delete(f.open, in.Fh)
-	f.mu.Unlock()
-	f.releaseLocks(cancel, in, o)
+	o := f.handles.removeFile(in.Fh)
+	f.locks.release(cancel, in, o)
 	if o != nil && o.node != nil {
 		f.releasePassthrough(o)
 	}
 	if o != nil {
-		f.recordRelease(o)
+		f.kept.recordRelease(o)
 		o.file.Close(ctx)
 	}
-	f.discardTmpfile(ctx, in)
+	f.tmpfiles.discard(ctx, in)
 }
 
 // Lseek implements fuse.RawFileSystem: SEEK_DATA and SEEK_HOLE.
 func (f *files) Lseek(cancel <-chan struct{}, in *fuse.LseekIn, out *fuse.LseekOut) fuse.Status {
 	ctx := f.begin(cancel, in.Pid)
 	defer ctx.end()
-	o, done, err := f.reader(ctx, in.NodeId, in.Fh)
+	o, done, err := f.reader(ctx, &in.InHeader, in.Fh)
 	if o == nil {
 		return cmp.Or(f.status(err), fuse.EBADF)
 	}
@@ -270,7 +272,7 @@ func (f *files) Lseek(cancel <-chan struct{}, in *fuse.LseekIn, out *fuse.LseekO
 func (f *files) Fallocate(cancel <-chan struct{}, in *fuse.FallocateIn) fuse.Status {
 	ctx := f.beginChange(cancel, in.Pid)
 	defer ctx.end()
-	o := f.file(in.Fh)
+	o := f.handles.file(in.Fh)
 	if o == nil {
 		return fuse.EBADF
 	}

@@ -22,6 +22,10 @@ const KeptExpiry = keptFresh + dirNameSlack
 
 const keptFresh = time.Second
 
+// keptFrozenFresh replaces keptFresh for a snapshot's files, which never change. Paths to them still end with their
+// directories' attributes. It bounds how long the next process cannot end the use of a file that was opened with no-open.
+const keptFrozenFresh = 10 * time.Minute
+
 // Kept is what another process needs to take a mount over. The mount lasts as long as some process has these files open.
 type Kept struct {
 	ID          string // unique, and the same in every process
@@ -91,7 +95,9 @@ func (m *Mount) serveKept(cfg Config, k *keptState, first []byte) (err error) {
 	if k.clone, err = cloneDevice(k.device); err != nil {
 		return err
 	}
-	m.kept, m.files.handover, m.files.next = k, newHandover(k.table), k.takeovers*handlesPerProcess
+	m.kept = k
+	m.files.handover = newHandover(k.table)
+	m.files.handles.next = k.takeovers * handlesPerProcess
 	return m.serveDevice(cfg, k.clone, first)
 }
 
@@ -129,14 +135,15 @@ func Resume(ctx context.Context, cfg Config, portals fabric.Portals, k Kept, log
 	portal, err := d.findPortal(portals)
 	if errors.Is(err, ErrGone) {
 		log.Warn("a mount has lost its portal", "dir", d.Dir, "err", err)
-		portal, err = gonePortal{&d}, nil
+		portal = gonePortal{&d}
+		err = nil
 	}
 	if err != nil {
 		return nil, nil, fmt.Errorf("fuse: take over %s: %w", d.Dir, err)
 	}
 	cfg = cfg.WithDefaults()
 	m = &Mount{dir: d.Dir, place: d.Place, files: newFiles(cfg, portal, log)}
-	m.files.ownPages = map[uint64]bool{}
+	m.files.cache.ownPages = map[uint64]bool{}
 	table, entries, err := opentable.Load(k.Files[1])
 	state := &keptState{device: k.Files[0], table: table, id: d.ID, takeovers: d.Takeovers + 1}
 	if err == nil {
@@ -150,7 +157,7 @@ func Resume(ctx context.Context, cfg Config, portals fabric.Portals, k Kept, log
 	m.files.handover.notifications.mute()
 	m.watch()
 	_, restored := portal.Resolve(d.RootHandle)
-	m.files.reopen(ctx, entries, restored != nil)
+	m.files.kept.reopen(ctx, m.files.hot.resumeNoOpen(entries), restored != nil)
 	return m, func() {
 		m.files.handover.notifications.unmute()
 		go m.server.Serve()
@@ -173,9 +180,12 @@ func (d *description) findPortal(portals fabric.Portals) (fabric.Portal, error) 
 }
 
 // fresh returns how long the kernel may cache attributes.
-func (f *files) fresh(a *fabric.Attr) time.Duration {
-	if f.handover != nil {
-		return min(a.Fresh, keptFresh)
+func (c *connection) fresh(a *fabric.Attr) time.Duration {
+	switch {
+	case c.handover == nil:
+		return a.Fresh
+	case a.Type == fabric.TypeFile && c.frozen(a.Ino):
+		return min(a.Fresh, keptFrozenFresh)
 	}
-	return a.Fresh
+	return min(a.Fresh, keptFresh)
 }

@@ -35,7 +35,8 @@ type Config struct {
 	// Meter, if set, counts, times and traces requests.
 	Meter *observe.Meter
 	// NoOpen lets the kernel open and close files without asking, which makes small files as fast as local ones. A file
-	// that is removed or replaced then stops being readable at once. It needs a read-only portal.
+	// that is removed or replaced then stops being readable at once. It needs a read-only portal. A snapshot's mount
+	// turns to it by itself when that pays.
 	NoOpen bool
 	// Passthrough is how many bytes of large files are copied into CopiesDir, from where the kernel reads them itself.
 	// Those reads are not verified, and see other sites' changes only after the file's next open. It needs a read-only
@@ -206,13 +207,22 @@ func (m *Mount) mountPlain(cfg Config) error {
 // newServer answers the kernel's first request. target is a mount point, or a connection as "/dev/fd/N".
 func (m *Mount) newServer(cfg Config, target string, o fuse.MountOptions) (err error) {
 	fs := m.files
-	o.MaxWrite, o.MaxReadAhead, o.MaxBackground = maxRequest, maxRequest, cfg.MaxBackground
-	o.DisableSplice, o.Debug, o.Logger = true, cfg.Debug, slog.NewLogLogger(slog.DiscardHandler, slog.LevelDebug)
-	o.ExtraCapabilities, o.EnableLocks = fuse.CAP_DIRECT_IO_ALLOW_MMAP, !fs.readOnly
+	o.MaxWrite = maxRequest
+	o.MaxReadAhead = maxRequest
+	o.MaxBackground = cfg.MaxBackground
+	o.DisableSplice = true
+	o.Debug = cfg.Debug
+	o.Logger = slog.NewLogLogger(slog.DiscardHandler, slog.LevelDebug)
+	o.ExtraCapabilities = fuse.CAP_DIRECT_IO_ALLOW_MMAP
+	o.EnableLocks = !fs.readOnly
+	if fs.frozen(fs.root) { // a job lists all of a data set and reads a part, so the kernel should not keep an inode for each name
+		o.ExtraCapabilities |= fuse.CAP_READDIRPLUS_AUTO
+	}
 	if m.server, err = fuse.NewServer(measure(fs, cfg.Meter), target, &o); err != nil {
 		return err
 	}
-	fs.server, fs.directMaps = m.server, m.server.KernelSettings().Flags64()&fuse.CAP_DIRECT_IO_ALLOW_MMAP != 0
+	fs.server = m.server
+	fs.directMaps = m.server.KernelSettings().Flags64()&fuse.CAP_DIRECT_IO_ALLOW_MMAP != 0
 	return nil
 }
 
@@ -220,12 +230,13 @@ func (m *Mount) newServer(cfg Config, target string, o fuse.MountOptions) (err e
 func (m *Mount) watch() {
 	from, unwatch := m.files.portal.Watch(m.files)
 	ctx, cancel := context.WithCancel(context.Background())
-	if m.files.noOpen {
+	if m.files.readOnly {
 		go m.files.reportUnseenOpens(ctx)
 	}
 	m.files.from, m.stop = from, func() {
 		cancel()
 		unwatch()
+		m.files.hot.closeUnreleased()
 		m.files.stopPassthrough()
 	}
 }

@@ -13,13 +13,13 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// Lookup implements fuse.RawFileSystem.
+// Lookup resolves a name, and counts the kernel's reference to its node. The kernel may cache an absence only in a snapshot.
 func (f *files) Lookup(cancel <-chan struct{}, h *fuse.InHeader, name string, out *fuse.EntryOut) fuse.Status {
 	ctx := f.begin(cancel, h.Pid)
 	defer ctx.end()
 	fs := f.as(ctx, h)
 	for range maxRaces {
-		asked := f.drops.Load()
+		asked := f.cache.drops.Load()
 		a, err := fs.Lookup(ctx, f.ino(h.NodeId), name)
 		if fabric.CodeOf(err) == fabric.NotExist && f.frozen(f.ino(h.NodeId)) {
 			*out = fuse.EntryOut{} // node 0 is an absence that the kernel may cache
@@ -30,24 +30,27 @@ func (f *files) Lookup(cancel <-chan struct{}, h *fuse.InHeader, name string, ou
 			return f.status(err)
 		}
 		if _, again := f.retries.of(h.Pid); !again || fabric.CodeOf(f.retries.pin(ctx, fs, h.Pid, &a)) != fabric.Stale {
-			f.found(h.NodeId, name, a, asked, out)
+			f.cache.found(h.NodeId, name, a, asked, out)
 			return fuse.OK
 		}
 	}
 	return f.status(fabric.Stale)
 }
 
-// GetAttr implements fuse.RawFileSystem.
+// GetAttr returns attributes, which the kernel may cache for as long as they are fresh. It also answers for a removed
+// directory that is still in use, and for the root of a mount whose access has ended.
 func (f *files) GetAttr(cancel <-chan struct{}, in *fuse.GetAttrIn, out *fuse.AttrOut) fuse.Status {
 	ctx := f.begin(cancel, in.Pid)
 	defer ctx.end()
+	f.cache.adopt(in.NodeId)
 	a, err := f.as(ctx, &in.InHeader).Stat(ctx, f.ino(in.NodeId))
-	if fabric.CodeOf(err) == fabric.Denied && in.NodeId == fuse.FUSE_ROOT_ID {
+	ended := fabric.CodeOf(err) == fabric.Denied || fabric.CodeOf(err) == fabric.Stale && f.frozen(f.root)
+	if ended && in.NodeId == fuse.FUSE_ROOT_ID {
 		out.Attr = f.closedRoot()
 		return fuse.OK
 	}
 	if fabric.CodeOf(err) == fabric.Stale {
-		if last, ok := f.removedAttr(in.NodeId); ok {
+		if last, ok := f.cache.removedAttr(in.NodeId); ok {
 			out.Attr = last
 			return fuse.OK
 		}
@@ -69,7 +72,8 @@ func clock(sec uint64, nsec uint32) fabric.Time {
 	return fabric.Time(int64(sec)*1e9 + int64(nsec))
 }
 
-// SetAttr implements fuse.RawFileSystem.
+// SetAttr changes attributes as the caller. A truncation through a file that is open for writing needs no further
+// permission.
 func (f *files) SetAttr(cancel <-chan struct{}, in *fuse.SetAttrIn, out *fuse.AttrOut) fuse.Status {
 	ctx := f.beginChange(cancel, in.Pid)
 	defer ctx.end()
@@ -84,7 +88,10 @@ func (f *files) SetAttr(cancel <-chan struct{}, in *fuse.SetAttrIn, out *fuse.At
 	has(fuse.FATTR_GID, fabric.SetGID)
 	has(fuse.FATTR_SIZE, fabric.SetSize)
 	has(fuse.FATTR_KILL_SUIDGID, fabric.SetKillPriv)
-	s.Mode, s.UID, s.GID, s.Size = uint16(in.Mode)&fabric.ModeAll, in.Uid, in.Gid, int64(in.Size)
+	s.Mode = uint16(in.Mode) & fabric.ModeAll
+	s.UID = in.Uid
+	s.GID = in.Gid
+	s.Size = int64(in.Size)
 	switch {
 	case in.Valid&fuse.FATTR_ATIME_NOW != 0:
 		s.Set |= fabric.SetAtimeNow
@@ -107,7 +114,7 @@ func (f *files) SetAttr(cancel <-chan struct{}, in *fuse.SetAttrIn, out *fuse.At
 		who.Groups = append(who.Groups, s.GID)
 	}
 	fs := f.portal.As(who)
-	if h := f.file(in.Fh); in.Valid&fuse.FATTR_FH != 0 && h != nil && h.write && s.Set == fabric.SetSize {
+	if h := f.handles.file(in.Fh); in.Valid&fuse.FATTR_FH != 0 && h != nil && h.write && s.Set == fabric.SetSize {
 		// ftruncate is permitted by the open, whatever the mode bits are now.
 		if a, err := fs.Stat(ctx, f.ino(in.NodeId)); err == nil {
 			fs = f.portal.As(fabric.Cred{UID: a.UID, GID: a.GID, From: f.from, Origin: who.Origin})
@@ -146,7 +153,7 @@ func (f *files) make(cancel <-chan struct{}, h *fuse.InHeader, name string, spec
 	if err != nil {
 		return f.status(err)
 	}
-	f.entry(&a, out)
+	f.cache.entry(&a, out)
 	return fuse.OK
 }
 
@@ -188,11 +195,11 @@ func (f *files) Readlink(cancel <-chan struct{}, h *fuse.InHeader) ([]byte, fuse
 func (f *files) Link(cancel <-chan struct{}, in *fuse.LinkIn, name string, out *fuse.EntryOut) fuse.Status {
 	ctx := f.beginChange(cancel, in.Pid)
 	defer ctx.end()
-	a, err := f.link(ctx, f.as(ctx, &in.InHeader, f.ino(in.Oldnodeid)), in.Oldnodeid, f.ino(in.NodeId), name)
+	a, err := f.tmpfiles.link(ctx, f.as(ctx, &in.InHeader, f.ino(in.Oldnodeid)), in.Oldnodeid, f.ino(in.NodeId), name)
 	if err != nil {
 		return f.status(err)
 	}
-	f.entry(&a, out)
+	f.cache.entry(&a, out)
 	return fuse.OK
 }
 
@@ -335,7 +342,9 @@ func (f *files) StatFs(cancel <-chan struct{}, h *fuse.InHeader, out *fuse.Statf
 		return f.status(err)
 	}
 	const block = 4096
-	out.Bsize, out.Frsize, out.NameLen = block, block, fabric.MaxName
+	out.Bsize = block
+	out.Frsize = block
+	out.NameLen = fabric.MaxName
 	out.Blocks, out.Bfree = uint64(u.Bytes)/block, uint64(u.FreeBytes)/block
 	out.Bavail = out.Bfree
 	out.Files, out.Ffree = uint64(u.Inodes), uint64(u.FreeInodes)

@@ -1,0 +1,200 @@
+package hubnode
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/kv"
+	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/internal/access/password"
+)
+
+func timeOf(t fabric.Time) time.Time {
+	if t == 0 {
+		return time.Time{}
+	}
+	return time.Unix(0, int64(t)).UTC()
+}
+
+func describeToken(t system.APIToken) admin.APIToken {
+	return admin.APIToken{User: t.User, Name: t.Name, Roles: t.Roles,
+		Session: t.Session, Created: timeOf(t.Created), Expires: timeOf(t.Expires)}
+}
+
+// committer commits an operator's change to the system group, with what must accompany it: the record for restores, the mark
+// in the access audit and the refresh of the colocated spoke.
+type committer struct {
+	adminBase
+	life      *lifetime
+	bucket    *hubBucket
+	cluster   *membership
+	restores  *restoreLog
+	audit     *accessAudit
+	colocated *colocated
+}
+
+// changedAccount names the existing user, group or token that a command changes, or returns "". It also returns the
+// tenant of a user or group.
+func changedAccount(v kv.View, c *system.Command) (name, tenant string) {
+	user, group := c.RemoveUser, c.RemoveGroup
+	switch {
+	case c.SetUser != nil:
+		user = c.SetUser.Name
+	case c.SetPassword != nil:
+		user = c.SetPassword.User
+	case c.SetSMBPassword != nil:
+		user = c.SetSMBPassword.User
+	case c.AddSSHKey != nil:
+		user = c.AddSSHKey.User
+	case c.RemoveSSHKey != nil:
+		user = c.RemoveSSHKey.User
+	case c.SetGroup != nil:
+		group = c.SetGroup.Name
+	}
+	if u, ok := system.GetUser(v, user); ok {
+		return "user " + user, u.Tenant
+	}
+	if g, ok := system.GetGroup(v, group); ok {
+		return "group " + group, g.Tenant
+	}
+	if t, ok := system.GetAPIToken(v, c.RemoveAPIToken); ok {
+		return fmt.Sprintf("token %s of %s", t.Name, t.User), ""
+	}
+	return "", ""
+}
+
+// accountAdmin administers users, groups and their credentials. To a tenant's admin, those of other tenants do not exist.
+type accountAdmin struct {
+	adminBase
+	commit        committer
+	authenticator *authenticator
+	directory     *directory
+	restores      *restoreLog
+}
+
+// Users implements ops.Node.
+func (a accountAdmin) Users(ctx context.Context) ([]admin.User, error) {
+	all, err := list(ctx, a.adminBase, "list users", system.Users)
+	all = slices.DeleteFunc(all, func(u system.User) bool { return !visible(ctx, u.Tenant) })
+	out := make([]admin.User, len(all))
+	for i, u := range all {
+		out[i] = admin.User{Name: u.Name, Roles: u.Roles, Groups: u.Groups, UID: u.UID, GIDs: u.GIDs, Disabled: u.Disabled,
+			Expires: timeOf(u.Expires), OIDC: u.OIDC, Portals: u.Portals, ReadOnly: u.ReadOnly, Home: u.Home, Tenant: u.Tenant,
+			HasPassword: u.Password != "", HasSMBPassword: u.NTHash != ""}
+	}
+	return out, err
+}
+
+// SetUser implements ops.Node.
+func (a accountAdmin) SetUser(ctx context.Context, u admin.User) error {
+	record := system.User{Name: u.Name, Roles: u.Roles, Groups: u.Groups, UID: u.UID,
+		GIDs: u.GIDs, Disabled: u.Disabled, OIDC: u.OIDC, Portals: u.Portals, ReadOnly: u.ReadOnly, Home: u.Home,
+		Tenant: cmp.Or(u.Tenant, admin.TenantOf(ctx))}
+	if !u.Expires.IsZero() {
+		if year := u.Expires.Year(); year < 2000 || year > 2200 {
+			return &fabric.Error{
+				Op: "set user", Code: fabric.Invalid, Err: fmt.Errorf("the expiry must be in the years 2000 to 2200, got %d", year),
+			}
+		}
+		record.Expires = fabric.Time(u.Expires.UnixNano())
+	}
+	return a.commit.setAccount(ctx, "set user", system.Command{SetUser: &record}, false)
+}
+
+// RemoveUser implements ops.Node.
+func (a accountAdmin) RemoveUser(ctx context.Context, name string) error {
+	return a.commit.setAccount(ctx, "remove user "+name, system.Command{RemoveUser: name}, true)
+}
+
+// SetPassword implements ops.Node. It does not check p.Current.
+func (a accountAdmin) SetPassword(ctx context.Context, p admin.PasswordChange) (err error) {
+	op := "set the password of user " + p.User
+	change := system.Password{User: p.User}
+	if p.Password != "" {
+		if change.Hash, err = password.Hash(ctx, p.Password); err != nil {
+			return &fabric.Error{Op: op, Code: fabric.Invalid, Err: err}
+		}
+	}
+	return a.commit.setAccount(ctx, op, system.Command{SetPassword: &change}, true)
+}
+
+// Groups implements ops.Node.
+func (a accountAdmin) Groups(ctx context.Context) ([]admin.UserGroup, error) {
+	all, err := list(ctx, a.adminBase, "list groups", system.Groups)
+	all = slices.DeleteFunc(all, func(g system.Group) bool { return !visible(ctx, g.Tenant) })
+	out := make([]admin.UserGroup, len(all))
+	for i, g := range all {
+		out[i] = admin.UserGroup(g)
+	}
+	return out, err
+}
+
+// SetGroup implements ops.Node.
+func (a accountAdmin) SetGroup(ctx context.Context, g admin.UserGroup) error {
+	g.Tenant = cmp.Or(g.Tenant, admin.TenantOf(ctx))
+	return a.commit.setAccount(ctx, "set group", system.Command{SetGroup: new(system.Group(g))}, false)
+}
+
+// RemoveGroup implements ops.Node.
+func (a accountAdmin) RemoveGroup(ctx context.Context, name string) error {
+	return a.commit.setAccount(ctx, "remove group "+name, system.Command{RemoveGroup: name}, true)
+}
+
+// liveTokens returns the unexpired tokens of a user, or of all users if user is "".
+func (a accountAdmin) liveTokens(ctx context.Context, user string) ([]system.APIToken, error) {
+	all, err := list(ctx, a.adminBase, "list tokens", system.APITokens)
+	return slices.DeleteFunc(all, func(t system.APIToken) bool {
+		return t.Expires <= a.now() || user != "" && t.User != user || admin.TenantOf(ctx) != "" && !visible(ctx, a.bearerTenant(t))
+	}), err
+}
+
+// bearerTenant returns the tenant of a token's user, or that of its groups if it is a session without a user.
+func (a accountAdmin) bearerTenant(t system.APIToken) string {
+	if !strings.HasPrefix(t.User, system.ExternalPrefix) {
+		return a.directory.UserTenant(t.User)
+	}
+	v, done := a.system.state.View()
+	defer done()
+	b, _ := system.Identify(v, t.Hash, a.now())
+	return b.Tenant
+}
+
+// APITokens implements ops.Node.
+func (a accountAdmin) APITokens(ctx context.Context, user string) ([]admin.APIToken, error) {
+	all, err := a.liveTokens(ctx, user)
+	out := make([]admin.APIToken, len(all))
+	for i, t := range all {
+		out[i] = describeToken(t)
+	}
+	slices.SortFunc(out, func(a, b admin.APIToken) int { return cmp.Or(cmp.Compare(a.User, b.User), cmp.Compare(a.Name, b.Name)) })
+	return out, err
+}
+
+// CreateAPIToken returns a new token with its secret, which cannot be read again.
+func (a accountAdmin) CreateAPIToken(ctx context.Context, r admin.TokenRequest) (admin.APIToken, error) {
+	if err := a.onlyHub("create token"); err != nil {
+		return admin.APIToken{}, err
+	}
+	return a.authenticator.issue(ctx, system.APIToken{User: r.User, Name: r.Name, Roles: r.Roles}, r.TTL)
+}
+
+// RemoveAPIToken implements ops.Node.
+func (a accountAdmin) RemoveAPIToken(ctx context.Context, name admin.TokenName) error {
+	op := fmt.Sprintf("remove token %s of %s", name.Name, name.User)
+	all, err := a.liveTokens(ctx, name.User)
+	for _, t := range all {
+		if t.User == name.User && t.Name == name.Name {
+			return a.commit.setAccount(ctx, op, system.Command{RemoveAPIToken: t.Hash}, true)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return &fabric.Error{Op: op, Code: fabric.NotExist}
+}

@@ -1,0 +1,87 @@
+package hubnode
+
+import (
+	"context"
+	"errors"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/collect"
+)
+
+// maintenanceAdmin collects garbage, scrubs and repairs on demand.
+type maintenanceAdmin struct {
+	adminBase
+	find       namespaceFinder
+	namespaces *servedSet
+	nodeLinks  *nodeLinks
+}
+
+// Garbage implements ops.Node.
+func (a maintenanceAdmin) Garbage(ctx context.Context, name string) (out admin.Garbage, err error) {
+	s, err := a.find.synced(ctx, "gc", name)
+	if err != nil {
+		return out, err
+	}
+	r, err := s.collector.Report(ctx)
+	if err != nil {
+		return out, &fabric.Error{Op: "gc", Code: fabric.Unavailable, Err: err}
+	}
+	for fate, t := range r.Packs {
+		out.Kinds = append(out.Kinds, admin.GarbageKind{
+			Kind: collect.Fate(fate).String(), Objects: t.Objects, Bytes: t.Bytes, Live: t.Live,
+		})
+	}
+	out.Kinds = append(out.Kinds, admin.GarbageKind{Kind: "unknown", Objects: r.Unknown.Objects, Bytes: r.Unknown.Bytes})
+	out.Unknown = r.Keys
+	out.Missing = r.Missing
+	out.MissingPacks = r.MissingPacks
+	return out, nil
+}
+
+// Collect implements ops.Node. That the last collection still waits is no error.
+func (a maintenanceAdmin) Collect(ctx context.Context, name string) error {
+	s, err := a.find.leading(ctx, "gc", name)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(ctx) // canceled at shutdown too, which must not wait for this call
+	defer cancel()
+	defer context.AfterFunc(s.ctx, cancel)()
+	if err := s.collector.Reap(ctx); err != nil {
+		return err
+	}
+	if err := s.collector.Collect(ctx); err != nil && !errors.Is(err, fabric.Precondition) {
+		return err
+	}
+	return nil
+}
+
+// Undelete implements ops.Node.
+func (a maintenanceAdmin) Undelete(ctx context.Context, u admin.Undelete) (int, error) {
+	s, err := a.find.leading(ctx, "undelete", u.Namespace)
+	if err != nil {
+		return 0, err
+	}
+	return s.collector.Undelete(ctx, u.Packs)
+}
+
+// Verify implements ops.Node.
+func (a maintenanceAdmin) Verify(ctx context.Context, step admin.ScrubStep) (admin.Verified, error) {
+	s, err := a.find.leading(ctx, "scrub", step.Namespace)
+	if err != nil {
+		return admin.Verified{}, err
+	}
+	v, err := s.collector.Verify(ctx, step.After, step.OnlyBad)
+	return admin.Verified(v), err
+}
+
+// Heal implements ops.Node.
+func (a maintenanceAdmin) Heal(ctx context.Context, name string) (admin.Damage, error) {
+	s, err := a.find.leading(ctx, "scrub", name)
+	if err != nil {
+		return admin.Damage{}, err
+	}
+	d, err := s.collector.Heal(ctx)
+	return admin.Damage(d), err
+}
