@@ -377,7 +377,7 @@ func TestBadValues(t *testing.T) {
 	// The schema reports all of its findings at once, each with its path.
 	refused := map[string]string{
 		"hub.replicas=2": "/hub/replicas", "hub.bucket.name=s3://packs": "/hub/bucket/name", "hub.bucket.endpoint=s3.test": "/hub/bucket/endpoint",
-		"hub.cache=10": "/hub/cache", "hub.tokenTTL=400d": "/hub/tokenTTL", "hub.nfsClients={everybody}": "/hub/nfsClients/0",
+		"hub.cache=10": "/hub/cache", "hub.tokenTTL=400d": "/hub/tokenTTL",
 		"hub.replcas=3": "replcas", "namespaces={Main}": "/namespaces/0", "imagePullPolicy=never": "/imagePullPolicy",
 		"spoke.kind=Deployment": "/spoke/kind", "spoke.name=hub": "/spoke/name", "spoke.hostPath=/": "/spoke/hostPath",
 		"spoke.cacheDirs={/mnt/../etc}": "/spoke/cacheDirs/0", "spoke.maxUnavailable=0": "/spoke/maxUnavailable",
@@ -396,12 +396,16 @@ func TestBadValues(t *testing.T) {
 	}
 
 	for values, want := range map[string]string{
-		"registry=":              "registry is required",
-		"spoke.ftp.enabled=true": "spoke.ftp needs a spoke of kind StatefulSet",
-		"spoke.kind=StatefulSet,spoke.smb.enabled=true":                   "an image that has Samba",
-		"spoke.kind=StatefulSet,spoke.replicas=2,spoke.sftp.enabled=true": "hostKeySecret is required",
-		"hub.bucket.name=":      "hub.bucket.name is required",
-		"hub.bucket.kind=azure": "hub.bucket.endpoint is required for Azure",
+		"registry=": "set images.spokefs.registry if",
+		"registry=,images.spokefs.registry=own.test":                         "has the CSI sidecars",
+		"registry=,spoke.kind=StatefulSet":                                   "--set registry=HOST[/PATH] for a registry that has spokefs",
+		"hub.nfsClients={everybody}":                                         `hub.nfsClients: "everybody" is not a network`,
+		"hub.external.sourceRanges={10.0.0.1}":                               `sourceRanges: "10.0.0.1" is not a network`,
+		"spoke.ftp.enabled=true":                                             "spoke.ftp needs a spoke of kind StatefulSet",
+		"spoke.kind=StatefulSet,spoke.smb.enabled=true":                      "an image that has Samba",
+		"spoke.kind=StatefulSet,spoke.replicas=2,spoke.sftp.enabled=true":    "hostKeySecret is required",
+		"hub.bucket.name=":                                                   "hub.bucket.name is required",
+		"hub.bucket.kind=azure":                                              "hub.bucket.endpoint is required for Azure",
 		"hub.bucket.kind=gcs,hub.bucket.credentialsSecret=key":               "are for S3",
 		"hub.external.hosts={a.test},hub.external.sourceRanges={10.0.0.0/8}": "one entry for each of the 3 replicas",
 		"hub.replicas=1,hub.external.hosts={a.test}":                         "hub.external.sourceRanges is required",
