@@ -47,7 +47,7 @@ type HubOptions struct {
 
 // InitHub prepares the first node of a new hub.
 func InitHub(ctx context.Context, o HubOptions, h host.Host) (*Result, error) {
-	return prepareHub(ctx, o, "hub init", h, func(cfg config.Hub) error { return checkUnused(ctx, cfg, h) })
+	return prepareHub(ctx, o, "hub init", h, func(cfg config.Hub) error { return adviseOnBucket(checkUnused(ctx, cfg, h)) })
 }
 
 // JoinHub prepares a further node, and adds it to the hub that issued the token.
@@ -55,7 +55,7 @@ func JoinHub(ctx context.Context, o HubOptions, token string, h host.Host) (*Res
 	return prepareHub(ctx, o, "hub join", h, func(cfg config.Hub) error {
 		// A node that joined without the master key would count towards the majority, and could never start.
 		if _, err := hubnode.Backups(ctx, cfg, h); err != nil {
-			return fmt.Errorf("%w\nGive this node the same --bucket, --endpoint and --master-key as the first", err)
+			return fmt.Errorf("%w\nGive this node the same --bucket, --endpoint and --master-key as the first", adviseOnBucket(err))
 		}
 		err := hubnode.Join(ctx, cfg, token, h)
 		if fabric.CodeOf(err) == fabric.Exist {
@@ -100,6 +100,9 @@ func prepareHub(ctx context.Context, o HubOptions, command string, h host.Host, 
 			file = cmp.Or(file, os.Getenv("GOOGLE_APPLICATION_CREDENTIALS"))
 		}
 		text := credentialsFromEnv(bucket.Kind, os.Getenv)
+		if bucket.Kind == "s3" && file == "" && text != "" && os.Getenv("AWS_SECRET_ACCESS_KEY") == "" {
+			return nil, errors.New("AWS_ACCESS_KEY_ID is set without AWS_SECRET_ACCESS_KEY: set both, or pass --credentials")
+		}
 		if text == "" && o.Service {
 			text = credentialsFromHome(ctx, bucket.Kind)
 		}

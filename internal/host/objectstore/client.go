@@ -53,6 +53,9 @@ var ErrNoBucket = errors.New("the bucket does not exist")
 // ErrNoCredentials means that a client could not find or renew its credentials.
 var ErrNoCredentials = errors.New("no valid credentials")
 
+// ErrNoneFound takes the place of a library's account of where it has looked for credentials.
+var ErrNoneFound = errors.New("no credentials found")
+
 // classify returns what an operator can do about an error, and its kind.
 func classify(err error) (advice string, kind error) {
 	const (
@@ -66,7 +69,9 @@ func classify(err error) (advice string, kind error) {
 	}
 	switch {
 	case r.Kind == ErrNoBucket:
-		return settings, storage.ErrUnavailable
+		return "the bucket does not exist: create it, or " + settings, storage.ErrUnavailable
+	case errors.Is(err, ErrNoneFound):
+		return "name a file with credentials, or give this machine or pod an identity with a role on the bucket", storage.ErrUnavailable
 	case r.Kind == storage.ErrArchived:
 		return "restore it from its archive tier", r.Kind
 	case r.Kind == storage.ErrUnavailable:

@@ -2,6 +2,7 @@ package azure
 
 import (
 	"cmp"
+	"context"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/container"
 
 	"github.com/spokefs/spokefs/internal/base/textfile"
+	"github.com/spokefs/spokefs/internal/host/objectstore"
 )
 
 // access says where an account is, and how to sign in. Without a key or a SAS token, the machine's identity is used.
@@ -134,5 +136,17 @@ func (a access) open(name string, web *http.Client) (*container.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return container.NewClient(target, identity, options)
+	return container.NewClient(target, machineIdentity{identity}, options)
+}
+
+// machineIdentity shortens the SDK's report that no source of credentials exists, which has several lines for each.
+type machineIdentity struct{ azcore.TokenCredential }
+
+// GetToken implements azcore.TokenCredential.
+func (m machineIdentity) GetToken(ctx context.Context, o policy.TokenRequestOptions) (azcore.AccessToken, error) {
+	token, err := m.TokenCredential.GetToken(ctx, o)
+	if _, refused := errors.AsType[*azidentity.AuthenticationFailedError](err); err != nil && !refused && ctx.Err() == nil {
+		return token, objectstore.ErrNoneFound
+	}
+	return token, err
 }

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/spokefs/spokefs/internal/host/objectstore"
 )
 
 func TestCredentialsAsPeopleSaveThem(t *testing.T) {
@@ -62,5 +64,18 @@ func TestManagedIdentity(t *testing.T) {
 	c.web = store.Client()
 	if size, err := c.Size(t.Context(), "k"); size != 7 || err != nil {
 		t.Errorf("size %d, %v", size, err)
+	}
+}
+
+func TestMissingCredentialsGetOneLine(t *testing.T) {
+	t.Setenv("AZURE_TOKEN_CREDENTIALS", "EnvironmentCredential") // so that the SDK asks no service
+	for _, name := range []string{"AZURE_TENANT_ID", "AZURE_STORAGE_CONNECTION_STRING", "AZURE_STORAGE_KEY", "AZURE_STORAGE_SAS_TOKEN"} {
+		t.Setenv(name, "")
+	}
+	store := httptest.NewTLSServer(http.NotFoundHandler())
+	defer store.Close()
+	_, err := objectstore.NewBucket(New(Config{Container: "packs", Endpoint: store.URL + "/acct"}), "").Size(t.Context(), "k")
+	if err == nil || !strings.HasSuffix(err.Error(), "a role on the bucket): no credentials found") {
+		t.Error(err)
 	}
 }

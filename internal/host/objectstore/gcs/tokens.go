@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"golang.org/x/oauth2/google"
 
 	"github.com/spokefs/spokefs/internal/base/textfile"
+	"github.com/spokefs/spokefs/internal/host/objectstore"
 )
 
 const (
@@ -47,7 +49,11 @@ func (t *tokens) find() (*google.Credentials, error) {
 	// The source keeps this context for every renewal.
 	ctx := context.WithValue(context.Background(), oauth2.HTTPClient, &http.Client{Timeout: tokenTime})
 	if t.file == "" {
-		return google.FindDefaultCredentials(ctx, scope)
+		found, err := google.FindDefaultCredentials(ctx, scope)
+		if err != nil && strings.Contains(err.Error(), "could not find default credentials") { // the error has no type
+			return nil, objectstore.ErrNoneFound
+		}
+		return found, err
 	}
 	text, err := textfile.Read(t.file)
 	if err != nil {
