@@ -120,7 +120,10 @@ func Identify(v kv.View, hash string, now fabric.Time) (b Bearer, ok bool) {
 		return Bearer{}, false
 	}
 	groups := claimedGroups(v, b.Token.Groups)
-	if strings.HasPrefix(b.Token.User, ExternalPrefix) {
+	if name, external := strings.CutPrefix(b.Token.User, ExternalPrefix); external {
+		if OIDCNameDisabled(v, name, now) {
+			return Bearer{}, false
+		}
 		b.Tenant = tenantOfGroups(groups)
 	} else {
 		u, ok := GetUser(v, b.Token.User)
@@ -145,6 +148,17 @@ func Identify(v kv.View, hash string, now fabric.Time) (b Bearer, ok bool) {
 		b.Roles, b.TenantRole = tenantRoles(v, b.Tenant, b.Roles)
 	}
 	return b, true
+}
+
+// OIDCNameDisabled reports whether a disabled or expired user has an OIDC name, so that no group may admit that person.
+// It ignores case, because a provider may spell an e-mail address differently from the admin.
+func OIDCNameDisabled(v kv.View, name string, now fabric.Time) bool {
+	for u := range Users(v) {
+		if !u.Active(now) && strings.EqualFold(u.OIDC, name) {
+			return true
+		}
+	}
+	return false
 }
 
 // claimedGroups returns the groups that have these names at the identity provider.

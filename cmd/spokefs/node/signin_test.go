@@ -118,6 +118,7 @@ func TestOIDC(t *testing.T) {
 		"unknown":         provider.IDToken(claims{"email": "alice", "groups": []string{"ops"}}),
 		"disabled":        provider.IDToken(claims{"email": "carol@example.org", "groups": "Storage Team"}),
 		"unverified":      provider.IDToken(claims{"email": "alice@example.org", "email_verified": false}),
+		"unverified text": provider.IDToken(claims{"email": "alice@example.org", "email_verified": "false"}),
 		"expired":         provider.IDToken(claims{"email": "alice@example.org", "exp": 1}),
 		"other audience":  provider.IDToken(claims{"email": "alice@example.org", "aud": "other"}),
 		"other signature": stranger.IDToken(claims{"email": "alice@example.org", "iss": provider.URL}),
@@ -127,6 +128,9 @@ func TestOIDC(t *testing.T) {
 	}
 	noError(t, hub.socket.RemoveGroup(ctx, "ops"))
 	equal(t, "after the group is gone", describe(bob), "oidc:bob@example.org []")
+	noError(t, hub.socket.SetUser(ctx, admin.User{Name: "bob", Disabled: true, OIDC: "Bob@example.org"}))
+	wantCode(t, "a session from before the user was disabled", got(bob.Identity(ctx)).err, fabric.Denied)
+	got(signIn(provider.IDToken(claims{"email": "alice@example.org", "email_verified": "true"}))).must(t)
 }
 
 func TestOwnCertificate(t *testing.T) {

@@ -79,10 +79,16 @@ func (o *oidcVerifier) verifyFor(ctx context.Context, text, clientID, nonce stri
 		return denied(err)
 	}
 	if name, _ = claims[o.cfg.NameClaim].(string); name == "" || len(name) > 255 {
-		return denied(fmt.Errorf("its claim %q is missing or too long", o.cfg.NameClaim))
+		return denied(fmt.Errorf("its claim %q is missing or too long: check scopes and name_claim in [hub.api.oidc]", o.cfg.NameClaim))
 	}
-	if o.cfg.NameClaim == "email" && claims["email_verified"] != true {
-		return denied(errors.New("the provider has not verified its e-mail address"))
+	if o.cfg.NameClaim == "email" {
+		switch claims["email_verified"] {
+		case true, "true": // some providers send a string
+		case nil:
+			return denied(errors.New("it has no claim email_verified: have the provider send it, or set name_claim in [hub.api.oidc]"))
+		default:
+			return denied(errors.New("the provider has not verified its e-mail address"))
+		}
 	}
 	listed, _ := claims[o.cfg.GroupsClaim].([]any)
 	for _, g := range append(listed, claims[o.cfg.GroupsClaim]) { // some providers send one group as a string
