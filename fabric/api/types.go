@@ -96,6 +96,8 @@ type Spoke struct {
 	Nodes   []string `json:"nodes"` // those that are connected to the hub node that answers
 	Labels  Labels   `json:"labels"`
 	Barred  []string `json:"barred,omitempty"` // the granted namespaces whose residency rules bar it
+	// Machines has the host names that the connected nodes report, by node.
+	Machines map[string]string `json:"machines,omitempty"`
 }
 
 // SpokeNode selects a node of a spoke. Node may be empty if the spoke has only one.

@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -33,6 +34,9 @@ func (p *Process) Mount(ctx context.Context, m admin.Mount) error {
 	if err := ctx.Err(); err != nil { // nobody would know of the mount
 		return err
 	}
+	if _, err := p.rootOf(ctx, m.Portal); errors.Is(err, errNoDirectory) {
+		return err
+	}
 	return p.frontEnds.mount(config.FUSEMount{
 		Portal: m.Portal, Dir: m.Dir, NoOpen: m.NoOpen, Passthrough: config.Size{Bytes: m.Passthrough},
 	})
@@ -55,9 +59,14 @@ func (p *Process) SetClaim(ctx context.Context, c admin.Claim) error {
 	return fs.TryLock(ctx, fs.Root(), l)
 }
 
+var errNoDirectory = errors.New("the directory or snapshot that it exports is missing")
+
 // rootOf returns root's view of a portal.
 func (p *Process) rootOf(ctx context.Context, portal string) (fabric.FS, error) {
 	x, err := p.spoke.Site.Portal(portal)
+	if errors.Is(err, fabric.NotExist) && p.spoke.Site.NamespaceOf(portal) != "" {
+		return nil, &fabric.Error{Op: "portal " + portal, Code: fabric.NotExist, Err: errNoDirectory}
+	}
 	if err != nil {
 		return nil, &fabric.Error{Op: "portal " + portal, Code: fabric.CodeOf(err)}
 	}
@@ -117,7 +126,7 @@ func (p *Process) SetAccess(ctx context.Context, to admin.Access) error {
 		})
 	}
 	if err != nil {
-		return err
+		return explainRefusal(to.Portal, to.Path, err)
 	}
 	return fs.Sync(ctx, a.Ino)
 }
@@ -131,13 +140,27 @@ func (p *Process) Read(ctx context.Context, portal, path string, w io.Writer) er
 	return fsutil.ReadFile(ctx, fs, path, w)
 }
 
+// refusals has words for the codes with which the file system refuses a change. Its own errors name at most an inode.
+var refusals = map[fabric.Code]string{
+	fabric.Quota:    "it would exceed the limit of a directory above it, or of the spoke's grant",
+	fabric.ReadOnly: "the portal, the snapshot or the spoke's grant allows no changes",
+}
+
+func explainRefusal(portal, path string, err error) error {
+	code := fabric.CodeOf(err)
+	if reason, ok := refusals[code]; ok {
+		return &fabric.Error{Op: "change " + portal + ":" + path, Code: code, Err: errors.New(reason)}
+	}
+	return err
+}
+
 // Write implements ops.Node.
 func (p *Process) Write(ctx context.Context, portal, path string, r io.Reader) error {
 	fs, err := p.rootOf(ctx, portal)
 	if err != nil {
 		return err
 	}
-	return fsutil.ReplaceFile(ctx, fs, path, r)
+	return explainRefusal(portal, path, fsutil.ReplaceFile(ctx, fs, path, r))
 }
 
 // MakeDir implements ops.Node.
@@ -146,7 +169,7 @@ func (p *Process) MakeDir(ctx context.Context, portal, path string) error {
 	if err != nil {
 		return err
 	}
-	return fsutil.MkdirAll(ctx, fs, path)
+	return explainRefusal(portal, path, fsutil.MkdirAll(ctx, fs, path))
 }
 
 // RemoveTree implements ops.Node.

@@ -29,7 +29,7 @@ func (p *Process) startGateway(cfg config.Config) error {
 	}
 	p.gateway = gateway.New(gateway.Deps{
 		Rules: ops.Rules(), Local: admin.Handler(p), Hub: p.hub, Audit: p.audit,
-		PortalNamespace: p.spoke.NamespaceOf, Refresh: p.refresh, Now: time.Now, Log: p.log,
+		PortalNamespace: p.spoke.NamespaceOf, Refresh: p.refresh, Machines: p.machinesByNode, Now: time.Now, Log: p.log,
 	})
 	p.frontEnds.run("audit log", p.keepAuditLog)
 	if p.hub != nil {

@@ -28,6 +28,11 @@ func (p *Process) Fabric(ctx context.Context) (admin.Fabric, error) {
 			Op: "fabric status", Code: fabric.Unsupported, Err: errors.New("only a hub node knows the other nodes"),
 		}
 	}
+	return p.askFabric(ctx), nil
+}
+
+// askFabric asks every node for its status.
+func (p *Process) askFabric(ctx context.Context) admin.Fabric {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	var asking errgroup.Group
@@ -45,7 +50,9 @@ func (p *Process) Fabric(ctx context.Context) (admin.Fabric, error) {
 	own := p.briefStatus(ctx)
 	peers, spokes := ask(p.hub.PeerLinks()), ask(p.hub.SpokeLinks())
 	asking.Wait()
-	return health.Combine(append([]health.Answer{{Name: own.Node, Status: own}}, peers...), spokes, p.hub.AdmittedSpokes()), nil
+	view := health.Combine(append([]health.Answer{{Name: own.Node, Status: own}}, peers...), spokes, p.hub.AdmittedSpokes())
+	p.machines.update(&view)
+	return view
 }
 
 func askStatus(ctx context.Context, link hubnode.Link) health.Answer {

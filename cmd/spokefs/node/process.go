@@ -50,6 +50,7 @@ type Process struct {
 
 	signInLinks *console.Links  // nil unless the node serves the admin API
 	usage       *usage.Recorder // nil at a spoke
+	machines    machineNames
 
 	startup startup
 	monitor *monitor
@@ -270,11 +271,8 @@ func (p *Process) Close(ctx context.Context) error {
 		p.admin.stop()
 	}
 	if p.frontEnds != nil {
-		brief, cancel := context.WithTimeout(ctx, stopPatience)
+		ctx, cancel = shortenIfKept(ctx, p.frontEnds.leaveToKeeper)
 		defer cancel()
-		if p.frontEnds.leaveToKeeper(brief) { // the mounts wait for a successor
-			ctx = brief
-		}
 		errs = append(errs, p.frontEnds.close(ctx))
 	}
 	defer p.keeper.close()

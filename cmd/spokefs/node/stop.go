@@ -26,6 +26,16 @@ func (p *Process) stopContext(ctx context.Context) (context.Context, context.Can
 	})
 }
 
+// shortenIfKept offers the mounts to the keeper, and returns the context for the rest of a stop. Kept mounts wait for a
+// successor, which publishes what is left, so the stop then ends after stopPatience.
+func shortenIfKept(ctx context.Context, leaveToKeeper func(context.Context) bool) (context.Context, context.CancelFunc) {
+	brief, cancel := context.WithTimeout(ctx, stopPatience)
+	if leaveToKeeper(brief) {
+		return brief, cancel
+	}
+	return ctx, cancel
+}
+
 // whileGrowing returns a context that ends once sent has grown by less than leastProgress in stopPatience.
 func whileGrowing(ctx context.Context, sent func() int64) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)

@@ -76,8 +76,11 @@ var VisibleStatus = filter(func(c *call, s admin.Status) admin.Status {
 			findings = append(findings, f)
 		}
 	}
+	if s.Link == nil { // clients connect to the machines of spokes, and not to the hub's
+		s.Machine = ""
+	}
 	return admin.Status{
-		Findings: findings, Time: s.Time,
+		Findings: findings, Time: s.Time, Machine: s.Machine,
 		Node: s.Node, Role: s.Role, Version: s.Version, Up: s.Up, Expires: s.Expires, Speaks: s.Speaks, Level: s.Level,
 		Endpoints:  clientEndpoints(s.Endpoints),
 		Namespaces: slices.DeleteFunc(s.Namespaces, func(n admin.Namespace) bool { return !c.sees(n.Name) }),

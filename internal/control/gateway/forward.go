@@ -79,7 +79,7 @@ func (c *call) link() (*hubnode.Link, error) {
 	case c.rule.Role == "":
 		return nil, invalid("it is available only on the admin socket of the node itself")
 	}
-	link, err := c.g.deps.Hub.LinkTo(c.target)
+	link, err := c.g.linkTo(c.request.Context(), c.target)
 	if link != nil && link.Spoke == "" && c.caller.Tenant != "" { // it has a spoke's name, and would not know the tenant
 		return nil, invalid("a tenant's user can name only spoke nodes")
 	}

@@ -34,8 +34,10 @@ type Deps struct {
 	PortalNamespace func(portal string) string
 	// Refresh makes this node serve the hub's current portals.
 	Refresh func(context.Context) error
-	Now     func() time.Time
-	Log     *slog.Logger
+	// Machines returns the host names of a hub's nodes and spoke nodes. The caller must not change the map.
+	Machines func(context.Context) map[string]string
+	Now      func() time.Time
+	Log      *slog.Logger
 }
 
 // Gateway is safe for concurrent use.

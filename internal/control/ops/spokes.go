@@ -128,6 +128,10 @@ func spokeOps() []Op {
 
 func spokes(r *request) ([]api.Spoke, error) {
 	all, err := r.Node.Spokes(r.Ctx)
+	if err != nil {
+		return nil, err
+	}
+	machines := r.Gateway.Machines(r.Ctx)
 	nodes := map[string][]string{}
 	for _, l := range r.Hub.SpokeLinks() {
 		nodes[l.Spoke] = append(nodes[l.Spoke], strings.TrimPrefix(l.Name, l.Spoke+"/"))
@@ -135,7 +139,12 @@ func spokes(r *request) ([]api.Spoke, error) {
 	return convert(all, func(s system.Spoke) api.Spoke {
 		out := api.Spoke{
 			Name: s.Name, Revoked: s.Revoked, Grants: convert(s.Grants, describeGrant),
-			Nodes: append([]string{}, nodes[s.Name]...), Labels: s.Labels,
+			Nodes: append([]string{}, nodes[s.Name]...), Labels: s.Labels, Machines: map[string]string{},
+		}
+		for _, node := range out.Nodes {
+			if machine := machines[s.Name+"/"+node]; machine != "" {
+				out.Machines[node] = machine
+			}
 		}
 		for _, g := range s.Grants {
 			if g.Barred {
@@ -143,7 +152,7 @@ func spokes(r *request) ([]api.Spoke, error) {
 			}
 		}
 		return out
-	}), err
+	}), nil
 }
 
 func spokeName(s api.Spoke) string { return s.Name }

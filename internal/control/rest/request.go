@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -97,6 +98,10 @@ func (r *Request) decode(v any) (err error) {
 	d := json.NewDecoder(strings.NewReader(string(r.body)))
 	d.DisallowUnknownFields()
 	if err := d.Decode(v); err != nil && err != io.EOF {
+		if rest, ok := strings.CutPrefix(err.Error(), "netip.ParsePrefix("); ok { // the error has no exported type
+			given, _ := strconv.QuotedPrefix(rest)
+			return Invalid("%.80s is not a network: use IP addresses and no host names, as in 10.0.0.0/8 or 10.1.2.3/32", given)
+		}
 		return Invalid("%v", err)
 	}
 	if _, err := d.Token(); err != io.EOF {

@@ -818,6 +818,7 @@ export interface Spoke {
   nodes: string[];
   labels: Labels;
   barred?: string[];
+  machines?: Record<string, string>;
 }
 
 export interface SpokeCounts {

@@ -1,0 +1,51 @@
+package node
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/hubnode"
+)
+
+// machineNames remembers the host names in the last view of the fabric. The zero value is ready.
+type machineNames struct {
+	byNode atomic.Pointer[map[string]string] // "" for a node that has never answered
+}
+
+// update records a view, and fills in the machines of its nodes that have stopped answering.
+func (m *machineNames) update(view *admin.Fabric) {
+	known := m.all()
+	byNode := map[string]string{}
+	for _, nodes := range [][]admin.FabricNode{view.Hubs, view.Spokes} {
+		for i := range nodes {
+			n := &nodes[i]
+			if n.Machine == "" {
+				n.Machine = known[n.Name]
+			}
+			byNode[n.Name] = n.Machine
+		}
+	}
+	m.byNode.Store(&byNode)
+}
+
+func (m *machineNames) all() map[string]string {
+	if byNode := m.byNode.Load(); byNode != nil {
+		return *byNode
+	}
+	return nil
+}
+
+// machinesByNode implements gateway.Deps.Machines. It asks the nodes only if one has connected since the last view.
+func (p *Process) machinesByNode(ctx context.Context) map[string]string {
+	known := p.machines.all()
+	isNew := func(l hubnode.Link) bool {
+		_, asked := known[l.Name]
+		return !asked
+	}
+	if slices.ContainsFunc(p.hub.SpokeLinks(), isNew) {
+		p.askFabric(context.WithoutCancel(ctx)) // otherwise a caller that leaves would make the nodes count as silent
+	}
+	return p.machines.all()
+}
