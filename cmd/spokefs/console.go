@@ -20,6 +20,7 @@ sign in at the address of the admin API.`
 
 // Run implements the command.
 func (c *consoleCmd) Run(ctx context.Context) error {
+	c.noteInactiveUser(ctx, c.User)
 	if c.User == "" {
 		who, err := c.identity(ctx)
 		if err != nil && err != errNotLoggedIn {

@@ -70,12 +70,30 @@ func (c *lsCmd) Run(ctx context.Context) error {
 		}
 		a := f.Attr
 		rows = append(rows, []string{
-			mode(a).String(), fmt.Sprint(a.Nlink), fmt.Sprint(a.UID), fmt.Sprint(a.GID), fmt.Sprint(a.Size),
+			modeText(a), fmt.Sprint(a.Nlink), fmt.Sprint(a.UID), fmt.Sprint(a.GID), fmt.Sprint(a.Size),
 			time.Unix(0, int64(a.Mtime)).Format("2006-01-02 15:04"), f.Name,
 		})
 	}
 	table(rows)
 	return nil
+}
+
+// modeText shows the setuid, setgid and sticky bits in place of an x, as ls does.
+func modeText(a fabric.Attr) string {
+	text := []byte(mode(a).String())
+	for i, special := range []struct {
+		bit             uint16
+		withX, withoutX byte
+	}{{0o1000, 't', 'T'}, {0o2000, 's', 'S'}, {0o4000, 's', 'S'}} {
+		switch x := &text[len(text)-1-3*i]; {
+		case a.Mode&special.bit == 0:
+		case *x == 'x':
+			*x = special.withX
+		default:
+			*x = special.withoutX
+		}
+	}
+	return string(text)
 }
 
 // mode converts an inode's type and permissions to an fs.FileMode.

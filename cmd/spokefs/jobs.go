@@ -19,7 +19,7 @@ type jobsCmd struct {
 
 // Run implements the command.
 func (c *jobsCmd) Run(ctx context.Context) error {
-	reports, err := c.spokeNode().Jobs(ctx)
+	reports, err := c.cacheNode(ctx).Jobs(ctx)
 	if err != nil {
 		return err
 	}
@@ -93,7 +93,7 @@ func (c *explainCmd) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	x, err := c.spokeNode().Explain(ctx, file.Portal, file.Path)
+	x, err := c.cacheNode(ctx).Explain(ctx, file.Portal, file.Path)
 	if err != nil {
 		return err
 	}
@@ -136,7 +136,7 @@ func (c *traceCmd) Run(ctx context.Context) (err error) {
 		defer f.Close()
 		out.w = f
 	}
-	err = c.spokeNode().Trace(ctx, strings.TrimRight(c.Portal, ":/"), c.For, out)
+	err = c.cacheNode(ctx).Trace(ctx, strings.TrimRight(c.Portal, ":/"), c.For, out)
 	if !out.wrote && c.Output != "-" {
 		os.Remove(c.Output)
 	}

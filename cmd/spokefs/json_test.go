@@ -58,6 +58,8 @@ func TestCommandsPrintJSON(t *testing.T) {
 		{"portal remove sub", ok},
 		{"cp -r in data:/dir", `{"bytes":6,"files":2}`},
 		{"cp data:/dir/a out", `{"bytes":5,"files":1}`},
+		{"mkdir data:/team", `{"ok":true}`},
+		{"set-access data:/team --owner 0:7 --mode 2770", `{"ok":true}`},
 		{"ls data:/dir", `"raw_name":"wpvigK7/"`},
 		{"cat data:/dir/a", `{"content":"aGVsbG8="}`},
 		{"key create --uid 7", `"secret_access_key":"`},

@@ -10,12 +10,14 @@ import (
 	"fmt"
 	"os"
 	"reflect"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/alecthomas/kong"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/system"
 )
 
@@ -63,6 +65,8 @@ func (c *keyCreate) Run(ctx context.Context, line *kong.Context) (err error) {
 	if err := c.node().SetKey(ctx, k); err != nil {
 		return err
 	}
+	noteUnknownPortals(ctx, c.node(), k.Buckets)
+	c.noteInactiveUser(ctx, k.Owner)
 	created := keyJSON(k)
 	created["secret_access_key"] = k.Secret
 	return c.show(created, func() {
@@ -119,7 +123,7 @@ func (c *keyList) Run(ctx context.Context) error {
 		return err
 	}
 	return c.show(each(ks, keyJSON), func() {
-		table(keyRows(ks))
+		table(keyRows(ks, c.visibleUsers(ctx)))
 		if status, err := n.Status(ctx); err == nil && len(ks) > 0 && status.Level < fabric.VersionHomes {
 			fmt.Fprintf(os.Stderr, "The last use of keys is recorded from cluster version %d on; see 'spokefs hub raise --help'.\n",
 				fabric.VersionHomes)
@@ -127,7 +131,19 @@ func (c *keyList) Run(ctx context.Context) error {
 	})
 }
 
-func keyRows(ks []system.Key) [][]string {
+// keyAccess says what a key allows now, given the limits of its owner if that is among users.
+func keyAccess(k system.Key, users []admin.User) string {
+	i := slices.IndexFunc(users, func(u admin.User) bool { return u.Name == k.Owner })
+	switch {
+	case i < 0:
+		return accessText(k.ReadOnly)
+	case !isActive(users[i]) || users[i].UID == nil:
+		return "none"
+	}
+	return accessText(k.ReadOnly || users[i].ReadOnly)
+}
+
+func keyRows(ks []system.Key, users []admin.User) [][]string {
 	rows := [][]string{{"KEY", "UID", "GID", "BUCKETS", "ACCESS", "PREFIX", "EXPIRES"}}
 	for _, k := range ks {
 		uid, gid := fmt.Sprint(k.UID), fmt.Sprint(k.GID)
@@ -136,7 +152,7 @@ func keyRows(ks []system.Key) [][]string {
 		}
 		buckets := cmp.Or(strings.Join(k.Buckets, ","), "all")
 		expires := localTime(timeOrZero(k.Expires))
-		rows = append(rows, []string{k.Access, uid, gid, buckets, accessText(k.ReadOnly), cmp.Or(k.Prefix, "-"), expires})
+		rows = append(rows, []string{k.Access, uid, gid, buckets, keyAccess(k, users), cmp.Or(k.Prefix, "-"), expires})
 	}
 	rows = withTenants(rows, ks, func(k system.Key) string { return k.Tenant })
 	rows = withColumn(rows, "OWNER", ks, func(k system.Key) string { return k.Owner })

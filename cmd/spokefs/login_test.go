@@ -71,6 +71,9 @@ func TestOperatingFromALaptop(t *testing.T) {
 		sh.run(fmt.Sprintf("snapshot create data local-%d --socket hub-%[1]d", i))
 	}
 	laptop.fails("pin data:/", "at which site? Pass --node with a spoke (west)")
+	for _, line := range []string{"evict data:/", "warm list", "jobs", "explain data:/a"} {
+		expect(laptop, "", line, true, "the hub's own cache; for a site's, pass --node with a spoke (west)")
+	}
 	laptop.prints("pin data:/ --node west", "1 files (5 B) are cached and pinned")
 	expect(sh, "", "warm list --socket spoke", true, "pin")
 	expect(laptop, "", "cat data:/a --node west", true, "hello")

@@ -51,6 +51,8 @@ type cli struct {
 	Ls        lsCmd        `cmd:"" help:"List a directory of a portal."`
 	Cat       catCmd       `cmd:"" help:"Print a file of a portal."`
 	Cp        cpCmd        `cmd:"" help:"Copy files and trees into or out of a portal."`
+	Mkdir     mkdirCmd     `cmd:"" help:"Create a directory of a portal, and its missing parents."`
+	SetAccess setAccessCmd `cmd:"" help:"Set the owner and the mode of a file or directory of a portal."`
 	Warm      warmCmd      `cmd:"" help:"Fetch a subtree into a spoke's cache, and manage such jobs."`
 	Pin       pinCmd       `cmd:"" help:"Fetch a subtree into a spoke's cache and keep it there."`
 	Unpin     unpinCmd     `cmd:"" help:"Remove the pins at and below a path."`

@@ -46,7 +46,7 @@ func (c *mountCmd) Run(ctx context.Context) error {
 	if _, err := os.Stat(socket); err == nil {
 		n := admin.Dial(socket)
 		if _, err := n.Status(ctx); err == nil {
-			return c.done(n.Mount(ctx, admin.Mount{Portal: c.Portal, Dir: c.Dir, NoOpen: c.NoOpen, Passthrough: c.Passthrough.Bytes}))
+			return c.done(mountAt(ctx, n, admin.Mount{Portal: c.Portal, Dir: c.Dir, NoOpen: c.NoOpen, Passthrough: c.Passthrough.Bytes}))
 		}
 	} else if !errors.Is(err, os.ErrNotExist) {
 		return err
@@ -54,4 +54,19 @@ func (c *mountCmd) Run(ctx context.Context) error {
 	m := config.FUSEMount{Portal: c.Portal, Dir: c.Dir, NoOpen: c.NoOpen, Passthrough: c.Passthrough}
 	s := &config.Spoke{Data: c.Data, Wan: c.Wan, FUSE: []config.FUSEMount{m}}
 	return serve(ctx, config.Config{Spoke: s.WithDefaults()}, "", c.logger(), c.announce)
+}
+
+// mountAt has a running node make a mount, and warns if that hides files. The node's own warning reaches only its log.
+func mountAt(ctx context.Context, n *admin.Client, m admin.Mount) error {
+	var hidden []os.DirEntry
+	if !isMounted(m.Dir) { // another mount there might not answer
+		hidden, _ = os.ReadDir(m.Dir)
+	}
+	if err := n.Mount(ctx, m); err != nil {
+		return err
+	}
+	if len(hidden) > 0 {
+		notef("the mount hides the files in %s, such as %q, until it is unmounted", m.Dir, hidden[0].Name())
+	}
+	return nil
 }

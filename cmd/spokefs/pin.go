@@ -32,7 +32,7 @@ func (c *unpinCmd) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	pins, err := c.spokeNode().Unpin(ctx, at)
+	pins, err := c.cacheNode(ctx).Unpin(ctx, at)
 	if err != nil && len(pins) == 0 {
 		return err
 	}
@@ -51,8 +51,9 @@ func (c *evictCmd) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	n := c.cacheNode(ctx)
 	bar := startBar("evicting")
-	e, err := c.spokeNode().Evict(ctx, at)
+	e, err := n.Evict(ctx, at)
 	if bar.Stop(); err != nil {
 		return err
 	}

@@ -4,11 +4,15 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/alecthomas/kong"
 
+	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/system"
 )
@@ -38,8 +42,12 @@ func (c *portalCreate) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := c.node().SetPortal(ctx, p); err != nil || old == nil {
-		return c.done(err)
+	if err := c.node().SetPortal(ctx, p); err != nil {
+		return err
+	}
+	noteUnusablePath(ctx, c.node(), &p)
+	if old == nil {
+		return c.done(nil)
 	}
 	was, err := json.Marshal(old)
 	notef("portal %s was replaced, and options not given have their defaults; 'portal update' keeps them. It was: %s", p.Name, string(was))
@@ -65,10 +73,45 @@ func (c *portalUpdate) Run(ctx context.Context, line *kong.Context) error {
 	if p == nil {
 		return cmp.Or(err, fmt.Errorf("no portal is called %q; 'spokefs portal create' makes one", c.Name))
 	}
+	oldPath := p.Path
 	if err := c.apply(p, line); err != nil {
 		return err
 	}
-	return c.done(c.node().SetPortal(ctx, *p))
+	if err := c.node().SetPortal(ctx, *p); err != nil {
+		return err
+	}
+	if p.Path != oldPath {
+		noteUnusablePath(ctx, c.node(), p)
+	}
+	return c.done(nil)
+}
+
+// pathCheckTime bounds noteUnusablePath, since the namespace may have no leader.
+const pathCheckTime = 10 * time.Second
+
+// noteUnusablePath warns if a portal's path is no directory. That is allowed, because the directory may come later.
+func noteUnusablePath(ctx context.Context, n *admin.Client, p *system.Portal) {
+	if p.Path == "/" || p.Snapshot != "" { // the hub checks a path in a snapshot
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, pathCheckTime)
+	defer cancel()
+	if _, err := n.ListPage(ctx, p.Name, "/", "", 1); errors.Is(err, fabric.NotExist) || errors.Is(err, fabric.NotDir) {
+		notef("portal %s cannot be used until %s has the directory %q; see 'spokefs mkdir --help'", p.Name, p.Namespace, p.Path)
+	}
+}
+
+// noteUnknownPortals warns of names that may be mistyped. They are allowed, because the portals may come later.
+func noteUnknownPortals(ctx context.Context, n *admin.Client, names []string) {
+	if len(names) == 0 {
+		return
+	}
+	all, err := n.Portals(ctx)
+	for _, name := range names {
+		if err == nil && !slices.ContainsFunc(all, func(p system.Portal) bool { return p.Name == name }) {
+			notef("no portal is called %q yet", name)
+		}
+	}
 }
 
 // portalNamed returns a portal, or nil if there is none of that name.

@@ -93,7 +93,11 @@ func findingsOfOlderNode(s *admin.Status) []admin.Finding {
 
 // print puts the problems last, where they stay on the screen.
 func (s fullStatus) print() {
-	printf("%s %s, version %s, pid %d, up %v\n", s.Role, s.Node, s.Version, s.PID, s.Up.Round(time.Second))
+	machine := ""
+	if s.Machine != "" {
+		machine = ", on " + s.Machine
+	}
+	printf("%s %s, version %s, pid %d, up %v%s\n", s.Role, s.Node, s.Version, s.PID, s.Up.Round(time.Second), machine)
 	for _, e := range s.Endpoints {
 		printf("  %-5s %s  %s\n", e.Protocol, e.Address, e.Note)
 	}

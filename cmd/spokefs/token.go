@@ -53,6 +53,7 @@ func (c *tokenCreate) Run(ctx context.Context) (err error) {
 	if r.User, err = c.owner(ctx); err != nil {
 		return err
 	}
+	c.noteInactiveUser(ctx, r.User)
 	n := c.node()
 	t, err := n.CreateAPIToken(ctx, r)
 	if err != nil {

@@ -105,7 +105,7 @@ func mountThroughNode(ctx context.Context, r mounts.Request) error {
 			return fmt.Errorf("%s is already mounted on %s", e.Note, dir)
 		}
 	}
-	return node.Mount(ctx, admin.Mount{Portal: r.Portal, Dir: dir, NoOpen: r.NoOpen, Passthrough: r.Passthrough.Bytes})
+	return mountAt(ctx, node, admin.Mount{Portal: r.Portal, Dir: dir, NoOpen: r.NoOpen, Passthrough: r.Passthrough.Bytes})
 }
 
 // isMounted asks the kernel, because the node learns of an unmount a moment later.

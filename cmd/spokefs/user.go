@@ -149,6 +149,7 @@ func (c *userCreate) Run(ctx context.Context) error {
 			return err
 		}
 	}
+	noteUnknownPortals(ctx, n, u.Portals)
 	if err := n.SetUser(ctx, u); err != nil || !c.Password {
 		return c.done(err)
 	}
@@ -188,6 +189,7 @@ func (c *userUpdate) Run(ctx context.Context) error {
 	if err := c.apply(u); err != nil {
 		return err
 	}
+	noteUnknownPortals(ctx, n, u.Portals)
 	return c.done(n.SetUser(ctx, *u))
 }
 
@@ -274,3 +276,29 @@ type userRemove struct {
 
 // Run implements the command.
 func (c *userRemove) Run(ctx context.Context) error { return c.done(c.node().RemoveUser(ctx, c.Name)) }
+
+func isActive(u admin.User) bool {
+	return !u.Disabled && (u.Expires.IsZero() || u.Expires.After(time.Now()))
+}
+
+// visibleUsers returns the users, for hints. It does not ask for a caller who may not, as the refusal would be audited.
+func (t target) visibleUsers(ctx context.Context) []admin.User {
+	who, err := t.identity(ctx)
+	if err != errNotLoggedIn && who.TenantRole != system.Admin && !slices.Contains(who.Roles, system.RoleBinding{Role: system.Admin}) {
+		return nil
+	}
+	all, _ := t.node().Users(ctx)
+	return all
+}
+
+// noteInactiveUser warns that a new credential does not work yet.
+func (t target) noteInactiveUser(ctx context.Context, name string) {
+	if name == "" {
+		return
+	}
+	for _, u := range t.visibleUsers(ctx) {
+		if u.Name == name && !isActive(u) {
+			notef("this does not work while the user %s is %s", name, userState(u))
+		}
+	}
+}

@@ -58,22 +58,27 @@ func physicalPath(name string) string {
 	return name
 }
 
-// checkSiteIsNamed keeps somebody who is logged in to a hub with spokes from filling the hub's own cache by mistake.
-func (a subtreeArg) checkSiteIsNamed(ctx context.Context) error {
-	if hub, _ := a.remote(); hub == nil || a.Node != "" {
-		return nil
+// possibleSites lists the spokes that somebody may have meant who is logged in and has named no node. Otherwise it returns "".
+func (t target) possibleSites(ctx context.Context) string {
+	if hub, _ := t.remote(); hub == nil || t.Node != "" {
+		return ""
 	}
-	spokes, _ := a.node().Spokes(ctx) // the command itself reports a hub that cannot be reached
+	spokes, _ := t.node().Spokes(ctx) // the command itself reports a hub that cannot be reached
 	var names []string
 	for _, s := range spokes {
 		if !s.Revoked {
 			names = append(names, s.Name)
 		}
 	}
-	if len(names) == 0 {
-		return nil
+	return strings.Join(names, ", ")
+}
+
+// cacheNode is spokeNode, and warns if it is the hub's although a site may be meant.
+func (t target) cacheNode(ctx context.Context) *admin.Client {
+	if sites := t.possibleSites(ctx); sites != "" {
+		notef("this is about the hub's own cache; for a site's, pass --node with a spoke (%s)", sites)
 	}
-	return fmt.Errorf("at which site? Pass --node with a spoke (%s), or with a hub node for the hub's own cache", strings.Join(names, ", "))
+	return t.spokeNode()
 }
 
 // start starts a job and, unless detach is set, follows it to its end.
@@ -81,8 +86,8 @@ func (a subtreeArg) start(ctx context.Context, r admin.WarmRequest, detach bool)
 	if r.Subtree, err = a.subtree(ctx); err != nil {
 		return err
 	}
-	if err := a.checkSiteIsNamed(ctx); err != nil {
-		return err
+	if sites := a.possibleSites(ctx); sites != "" {
+		return fmt.Errorf("at which site? Pass --node with a spoke (%s), or with a hub node for the hub's own cache", sites)
 	}
 	job, err := a.spokeNode().Warm(ctx, r)
 	if err != nil {
@@ -115,7 +120,7 @@ type warmList struct {
 
 // Run implements the command.
 func (c *warmList) Run(ctx context.Context) error {
-	jobs, err := c.spokeNode().WarmJobs(ctx)
+	jobs, err := c.cacheNode(ctx).WarmJobs(ctx)
 	if err != nil {
 		return err
 	}
@@ -153,12 +158,12 @@ type (
 
 // Run implements the command.
 func (c *warmWait) Run(ctx context.Context) error {
-	return c.followWarm(ctx, c.spokeNode(), c.ID, false)
+	return c.followWarm(ctx, c.cacheNode(ctx), c.ID, false)
 }
 
 // Run implements the command.
 func (c *warmCancel) Run(ctx context.Context) error {
-	job, err := c.spokeNode().CancelWarm(ctx, c.ID)
+	job, err := c.cacheNode(ctx).CancelWarm(ctx, c.ID)
 	if err != nil {
 		return err
 	}
@@ -173,7 +178,7 @@ func (c *warmCancel) Run(ctx context.Context) error {
 
 // Run implements the command.
 func (c *warmResume) Run(ctx context.Context) error {
-	job, err := c.spokeNode().ResumeWarm(ctx, c.ID)
+	job, err := c.cacheNode(ctx).ResumeWarm(ctx, c.ID)
 	if err != nil {
 		return err
 	}

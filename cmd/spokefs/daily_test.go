@@ -1,0 +1,104 @@
+package main
+
+import (
+	"io"
+	"log"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/spokefs/spokefs/e2e/harness"
+	"github.com/spokefs/spokefs/protocols/fuse"
+)
+
+// says checks that a command succeeds and prints a text on either stream, or nothing at all if text is "".
+func (s shell) says(line, text string) {
+	s.t.Helper()
+	if out, err := s.typing("", line); err != nil || !strings.Contains(out, text) || text == "" && out != "" {
+		s.t.Errorf("spokefs %s: got %q and %v, want %q", line, out, err, text)
+	}
+}
+
+// newShellAtHub starts a hub with the file data:/file. Commands talk to it.
+func newShellAtHub(t *testing.T) shell {
+	sh := newShell(t)
+	sh.startHub()
+	sh.env = append(sh.env, "SPOKEFS_SOCKET=hub")
+	sh.write("file", "content")
+	sh.run("cp file data:/file")
+	return sh
+}
+
+func TestATeamsFolderNeedsNoMount(t *testing.T) {
+	sh := newShellAtHub(t)
+	sh.says("portal create team --namespace data --path /team --umask 007", `until data has the directory "/team"`)
+	sh.fails("ls team:/", "that it exports is missing")
+	sh.fails("mount team mnt --data hub", "that it exports is missing")
+	sh.run("mkdir data:/team")
+	sh.fails("set-access data:/team --owner 0:2000 --mode rwx", "--mode must be octal")
+	sh.run("set-access data:/team --owner 0:2000 --mode 2770")
+	sh.says("ls -l data:/", "drwxrws---")
+	sh.run("cp file team:/plan")
+	sh.says("ls -l team:/", "-rw-rw----  1  0  2000")
+
+	sh.says("portal create view --namespace data --path /team --read-only", "")
+	sh.fails("cp file view:/plan", "view:/plan: read-only: the portal")
+	sh.says("portal update view --path /file", `until data has the directory "/file"`)
+}
+
+func TestCredentialsThatCannotWorkSaySo(t *testing.T) {
+	sh := newShellAtHub(t)
+	sh.says("user create bob --uid 7 --read-only --portals data,dtaa", `no portal is called "dtaa"`)
+	sh.says("user update bob --portals data", "")
+	sh.says("key create --owner bob --buckets dtaa", `no portal is called "dtaa"`)
+	sh.says("key list", " read-only ")
+	sh.run("user update bob --disabled")
+	sh.says("key list", " none ")
+	sh.says("key create --owner bob", "while the user bob is disabled")
+	sh.says("token create ci --user bob", "while the user bob is disabled")
+}
+
+func TestAMountOverFilesSaysSo(t *testing.T) {
+	if err := fuse.Available(); err != nil {
+		harness.Lacking(t, err)
+	}
+	sh := newShellAtHub(t)
+	must(t, os.Mkdir(sh.dir+"/used", 0o755))
+	sh.write("used/result", "content")
+	sh.says("mount data used --data hub", `such as "result"`)
+	sh.says("mount data unused --data hub", "")
+}
+
+func TestMistakesWithTheBucketGetOneLine(t *testing.T) {
+	refuse := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusForbidden) })
+	plain := httptest.NewServer(refuse)
+	defer plain.Close()
+	private := httptest.NewUnstartedServer(refuse)
+	private.Config.ErrorLog = log.New(io.Discard, "", 0)
+	private.StartTLS()
+	defer private.Close()
+	const key = "AWS_ACCESS_KEY_ID=a AWS_SECRET_ACCESS_KEY=b"
+	parent := newShell(t)
+	var all sync.WaitGroup // some wait between their attempts
+	for _, c := range []struct{ name, env, endpoint, want string }{
+		{"key", key, plain.URL, "refuses these credentials"},
+		{"half", "AWS_ACCESS_KEY_ID=a", plain.URL, "set both"},
+		{"profile", "AWS_PROFILE=none", plain.URL, "correct AWS_PROFILE"},
+		{"authority", key, private.URL, "unknown authority: name a file"},
+		{"scheme", key, "https://" + plain.Listener.Addr().String(), "begin it with http://"},
+		{"closed", key, "http://" + parent.addr(), "connection refused): check --endpoint"},
+	} {
+		sh := parent
+		sh.env = strings.Fields(c.env)
+		line := "hub init --no-start --bucket s3://packs --region us-east-1 --endpoint " + c.endpoint + sh.hubMachine(c.name)
+		all.Go(func() {
+			if _, err := sh.try(line); err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "\n") {
+				t.Errorf("%s: %v", c.name, err)
+			}
+		})
+	}
+	all.Wait()
+}
