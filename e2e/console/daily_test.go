@@ -40,6 +40,7 @@ func TestDailyWork(t *testing.T) {
 	t.Run("settings", f.settings)
 	t.Run("a tenant connects", f.tenantConnects)
 	t.Run("history", f.history)
+	t.Run("changes", f.changes)
 }
 
 // addTenant adds the tenant acme, with the namespace and portal vision and the admin tess.
@@ -184,7 +185,31 @@ func (f *testFabric) settings(t *testing.T) {
 	})
 }
 
+func (f *testFabric) changes(t *testing.T) {
+	f.write(t, "/plain", nil)
+	cookie, csrf := f.browserSession(t, "alice")
+	browse(t, f.url, "changes", actions{
+		"request": func(line string) string {
+			resp, body := f.request(t, strings.Replace(line, " ", " "+api.Prefix, 1), "Cookie", cookie, api.CSRFHeader, csrf)
+			if resp.StatusCode/100 != 2 {
+				t.Fatalf("%s: %s", line, body)
+			}
+			return body
+		},
+		"add a node": func(string) string {
+			second, err := f.JoinSpoke(t.Context(), "west", "west-2", harness.Spec{})
+			must(t, err)
+			status, err := second.Admin.Status(t.Context())
+			must(t, err)
+			return status.Machine
+		},
+	})
+}
+
 func (f *testFabric) tenantConnects(t *testing.T) {
+	must(t, f.Hub.Admin.SetUser(t.Context(), admin.User{ // the lines must also work from a home
+		Name: "tess", Tenant: "acme", UID: new(uint32(1500)), Roles: system.Roles{{Role: system.Admin}}, Home: "/vision/tess",
+	}))
 	status, err := f.spokes["west"].Admin.Status(t.Context())
 	must(t, err)
 	note := func(protocol string) string {

@@ -1,6 +1,6 @@
 import type { ComponentType } from "preact";
 import { useEffect, useErrorBoundary, useLayoutEffect, useRef, useState } from "preact/hooks";
-import { csrfToken, get, messageOf, remove, setCSRFToken } from "./lib/api";
+import { csrfToken, endSession, get, hasStatus, messageOf, remove, setCSRFToken } from "./lib/api";
 import { useQuery } from "./lib/query";
 import { href, route } from "./lib/router";
 import { Me, MeContext, useMe } from "./lib/session";
@@ -89,12 +89,17 @@ function Boundary({ children }: Children) {
   return error ? <Notice tone="bad">This page has failed: {messageOf(error)}</Notice> : <>{children}</>;
 }
 
+const signOutMs = 15_000;
+
 function Account() {
   const { user, tenant, tenant_role, roles } = useMe().identity;
   const [theme, setTheme] = useState(document.documentElement.dataset.theme);
   useLayoutEffect(() => localStorage.setItem(themeKey, (document.documentElement.dataset.theme = theme ?? "system")), [theme]);
   const signOut = async () => {
-    await remove("/session");
+    // Without the page's half the session is useless, so this works while the hub is down.
+    await remove("/session", undefined, AbortSignal.timeout(signOutMs)).catch((error) => {
+      if (!hasStatus(error, 401)) endSession("You are signed out here. The hub did not confirm it, and lists the session until it ends.");
+    });
     setCSRFToken(null);
     return "";
   };

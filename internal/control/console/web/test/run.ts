@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { chromium } from "playwright-core";
 import { Console, hung } from "./browser";
 import * as access from "./flows/access";
+import * as changes from "./flows/changes";
 import * as daily from "./flows/daily";
 import * as data from "./flows/data";
 import * as monitor from "./flows/monitor";
@@ -13,7 +14,7 @@ import * as setup from "./flows/setup";
 import * as usability from "./flows/usability";
 
 const flows: Record<string, (c: Console) => Promise<void>> =
-  { ...access, ...daily, ...data, ...monitor, ...oidc, ...people, ...residency, ...setup, ...usability };
+  { ...access, ...changes, ...daily, ...data, ...monitor, ...oidc, ...people, ...residency, ...setup, ...usability };
 
 async function run(executablePath = "", url = "", name = "") {
   const browser = await chromium.launch({ executablePath, timeout: hung, args: ["--disable-gpu", "--disable-quic", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"] });

@@ -43,3 +43,13 @@ export function parseRange(text: string): IDRange {
 
 export const rangesText = (ranges: IDRange[] = []) =>
   ranges.map((r) => (r.first === r.last ? r.first : `${r.first}-${r.last}`)).join(", ");
+
+/** Accepts PORTAL:/DIR, as the commands do, and the API's /PORTAL/DIR. */
+export const homePath = (text: string) =>
+  text.trim() && "/" + text.trimStart().replace(/^([^/:]+):/, "$1/").split("/").filter(Boolean).join("/");
+
+/** Turns an address into a network. It leaves anything else as it was typed, for the hub's error. */
+export function asNetwork(text: string): string {
+  if (/^\d+(\.\d+){3}$/.test(text)) return `${text}/32`;
+  return /^[\da-f]*:[\da-f:.]+$/i.test(text) ? `${text}/128` : text;
+}

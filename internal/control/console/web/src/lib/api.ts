@@ -68,7 +68,8 @@ export function failureOf(path: string, token: string | null, status: number, bo
   } catch {
     // A proxy has answered.
   }
-  return new APIError(status, message ?? `The hub answered with status ${status}.`);
+  if (message === undefined && status >= 502 && status <= 504) return noAnswer();
+  return new APIError(status, message ?? `A proxy before the hub answered with status ${status}.`);
 }
 
 /** Returns the response of a request that has succeeded. */
@@ -97,7 +98,7 @@ export const getBlob = async (path: string, query?: Query) => (await send("GET",
 export const get = <T>(path: string, query?: Query) => request<T>("GET", path, query);
 export const put = <T>(path: string, body?: object, query?: Query) => request<T>("PUT", path, query, body);
 export const post = <T>(path: string, body?: object, query?: Query) => request<T>("POST", path, query, body);
-export const remove = (path: string, query?: Query) => request<void>("DELETE", path, query);
+export const remove = (path: string, query?: Query, signal?: AbortSignal) => send("DELETE", path, query, undefined, signal);
 
 /** Changes some fields of a resource. A PUT replaces all of them, so it starts from the present ones. */
 export const update = async <T extends object>(path: string, fields: Partial<T>) => put<T>(path, { ...(await get<T>(path)), ...fields });

@@ -65,8 +65,8 @@ export function connectionLines(endpoint: Endpoint, client: Client): Line[] {
       return smbLines(client, port);
     case "sftp":
       return [["SFTP", command("sftp", "-P", port, `${user}@${host}:/${portal.name}`)]];
-    case "ftp":
-      return [["FTP with TLS", curl("--ssl-reqd", `ftp://${host}:${port}/${portal.name}/`)]];
+    case "ftp": // without %2F, the path would begin in the user's home
+      return [["FTP with TLS", curl("--ssl-reqd", `ftp://${host}:${port}/%2F${portal.name}/`)]];
     case "http":
       return [["HTTP, the files API", curl(`${url}/api/v1/list/${portal.name}`)], ["WebDAV address", `${url}/dav/${portal.name}/`]];
   }

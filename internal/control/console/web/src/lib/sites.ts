@@ -1,11 +1,12 @@
 import { at, list, messageOf } from "./api";
+import { visible } from "./format";
 import type { Spoke } from "./types";
 
 /** A connected node of a spoke. */
 export interface SpokeNode {
   spoke: Spoke;
   node: string;
-  /** SPOKE, or SPOKE/NODE if the spoke has several. */
+  /** SPOKE, or SPOKE/NODE and its machine if the spoke has several. */
   label: string;
   /** The start of the paths of its routes, which also take query. */
   path: string;
@@ -14,6 +15,8 @@ export interface SpokeNode {
 
 const serves = (spoke: Spoke, namespace: string) => spoke.grants.some((g) => g.namespace === namespace) && !spoke.barred?.includes(namespace);
 
+const onMachine = (machine?: string) => (machine ? ` on ${visible(machine)}` : "");
+
 function nodesOf(spokes: Spoke[], namespace?: string): SpokeNode[] {
   return spokes
     .filter((spoke) => !spoke.revoked && (!namespace || serves(spoke, namespace)))
@@ -21,7 +24,7 @@ function nodesOf(spokes: Spoke[], namespace?: string): SpokeNode[] {
       spoke.nodes.map((node) => ({
         spoke,
         node,
-        label: spoke.nodes.length > 1 ? `${spoke.name}/${node}` : spoke.name,
+        label: spoke.nodes.length > 1 ? `${spoke.name}/${node}${onMachine(spoke.machines?.[node])}` : spoke.name,
         path: at`/spokes/${spoke.name}`,
         query: { node },
       })),

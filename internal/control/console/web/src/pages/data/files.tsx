@@ -12,6 +12,7 @@ import { Field, Form, Select, type Values } from "../../ui/form";
 import { Icon } from "../../ui/icon";
 import { Card, Empty, Load, Name, Notice, Stat, Stats } from "../../ui/layout";
 import { Table } from "../../ui/table";
+import { SetAccess } from "./access";
 import { SiteCaches } from "./cache";
 import { browseHref, child, type Place, placeName, placeQuery } from "./place";
 import { Versions } from "./snapshots";
@@ -125,18 +126,21 @@ function sizeOf(e: Entry, { snapshot }: Portal) {
   return e.type === "file" ? bytes(e.size) : e.type;
 }
 
-function EntryActions({ entry: { name = "", type }, place }: { entry: Entry; place: Place }) {
+function EntryActions({ entry, place }: { entry: Entry; place: Place }) {
+  const { name = "", type } = entry;
   const { portal, path } = child(place, name);
-  const opens = useMe().can("admin", portal.namespace) && type === "file";
+  const administers = useMe().can("admin", portal.namespace);
+  const changes = administers && !portal.read_only && (type === "file" || type === "directory");
   return (
     <>
-      {opens &&
+      {administers && type === "file" &&
         <button aria-label={`Download ${name}`} onClick={() => saveFile(at`/portals/${portal.name}/download`, { path })}>Download</button>}
       {!portal.snapshot && <Opens about={`of ${name}`} dialog={<Versions place={{ portal, path }} />}>Versions</Opens>}
-      {opens && !portal.read_only && (
-        <Confirm verb="Remove" about={`file ${name}`}
+      {changes && <Opens about={`to ${name}`} dialog={<SetAccess place={place} entry={entry} />}>Access</Opens>}
+      {changes && (
+        <Confirm verb="Remove" about={`${type} ${name}`}
           run={() => remove(at`/portals/${portal.name}/tree`, { path }).then(() => `Removed ${name}.`)}>
-          It disappears at every site, and is lost for good unless a snapshot has it.
+          It disappears at every site{type === "directory" && " with all that is in it"}, and is lost for good unless a snapshot has it.
         </Confirm>
       )}
     </>

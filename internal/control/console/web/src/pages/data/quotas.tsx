@@ -1,5 +1,6 @@
 import { at, list, put, remove } from "../../lib/api";
-import { bytes, count, GiB } from "../../lib/format";
+import { edits } from "../../lib/edits";
+import { bytes, count, GiB, joinPath } from "../../lib/format";
 import { useQuery } from "../../lib/query";
 import { useMe } from "../../lib/session";
 import type { Quota } from "../../lib/types";
@@ -44,9 +45,13 @@ export function Quotas({ namespace, place }: { namespace: string; place?: Place 
   );
 }
 
+const limitsOf = (q?: Quota) => ({ bytes: q?.bytes ?? 0, inodes: q?.inodes ?? 0 });
+
 function SetQuota({ namespace, quota }: { namespace: string; quota: Quota }) {
   const save = async (v: Values) => {
-    const limits = { bytes: Math.ceil((v.number("size") ?? 0) * GiB), inodes: v.number("entries") ?? 0 };
+    const present = (await list<Quota>(at`/namespaces/${namespace}/quotas`)).find((q) => q.path === joinPath(v.exact("path")));
+    const typed = { bytes: Math.ceil((v.number("size") ?? 0) * GiB), inodes: v.number("entries") ?? 0 };
+    const limits = { ...limitsOf(present), ...edits(limitsOf(quota), typed) };
     if (limits.bytes + limits.inodes === 0) throw new Error("Give a size, a number of entries, or both.");
     await put(at`/namespaces/${namespace}/quota`, limits, { path: v.exact("path") });
     return "The quota is set.";

@@ -50,7 +50,7 @@ function Hub({ fabric }: { fabric: Fabric }) {
       {fabric.bucket && (
         <div class="member">
           <Icon name="bucket" />
-          <p>Bucket<small>{fabric.last_backup ? `backup ${ago(fabric.last_backup)}` : "no backup yet"}</small></p>
+          <p>Bucket<small>{fabric.last_backup ? `backup ${ago(fabric.last_backup)}` : "last backup not known"}</small></p>
           <Badge tone={failing ? "bad" : "good"}>{failing ? "Failing" : "Healthy"}</Badge>
         </div>
       )}

@@ -13,7 +13,8 @@ export async function loadFabric(me: Me): Promise<Fabric> {
   const statuses = new Map((await askAll(nodes, (n) => get<Status>(`${n.path}/status`, n.query))).answers);
   const describe = (name: string, s?: Status): FabricNode =>
     s
-      ? { name, state: "up", version: s.version, up_ns: s.up_ns, round_trip_ns: Math.max(0, ...(s.namespaces ?? []).map((n) => n.spoke?.round_trip_ns ?? 0)) }
+      ? { name, state: "up", machine: s.machine, version: s.version, up_ns: s.up_ns,
+          round_trip_ns: Math.max(0, ...(s.namespaces ?? []).map((n) => n.spoke?.round_trip_ns ?? 0)) }
       : { name, state: "down", error: "it does not report its status" };
   return {
     bucket: hub.bucket,

@@ -1,10 +1,11 @@
 // Changes of rules and labels. Each first shows what it would do, because it may end sessions and purge caches.
-import { at, put } from "../../lib/api";
+import { at, get, put } from "../../lib/api";
+import { edits } from "../../lib/edits";
 import type { Spoke } from "../../lib/types";
 import { FormDialog } from "../../ui/dialog";
 import { Check, Field, type Values } from "../../ui/form";
 import { Name, Notice } from "../../ui/layout";
-import { type Effect, labelNames, type Rule } from "./types";
+import { type Effect, labelNames, type Residency, type Rule } from "./types";
 
 /** Asks the hub what a PUT would do, and returns the dialog that confirms it. */
 async function review(title: string, path: string, body: object, done: string) {
@@ -29,9 +30,15 @@ async function review(title: string, path: string, body: object, done: string) {
 const titles = { region: ["Region", "regions", "eu-west"], country: ["Country", "countries", "de"], provider: ["Provider", "providers", "acme"] } as const;
 
 export function SetRule({ namespace, rule }: { namespace: string; rule?: Rule }) {
-  const next = (v: Values) => {
+  const next = async (v: Values) => {
     const selector = (kind: string) => Object.fromEntries(labelNames.map((name) => [name, v.words(`${kind} ${name}`).map((word) => word.toLowerCase())]));
-    const body = { allow: selector("allow"), deny: selector("deny"), hub_only: v.checked("hub_only") };
+    const present = (await get<Residency>(at`/namespaces/${namespace}/residency`)).rule;
+    const body = {
+      ...present,
+      ...edits(rule ?? {}, { hub_only: v.checked("hub_only") }),
+      allow: { ...present?.allow, ...edits(rule?.allow ?? {}, selector("allow")) },
+      deny: { ...present?.deny, ...edits(rule?.deny ?? {}, selector("deny")) },
+    };
     return review(`Apply the rule to ${namespace}?`, at`/namespaces/${namespace}/residency`, body, "The rule is set.");
   };
   return (
@@ -49,8 +56,9 @@ export function SetRule({ namespace, rule }: { namespace: string; rule?: Rule })
 }
 
 export function SetLabels({ spoke }: { spoke: Spoke }) {
-  const next = (v: Values) => {
-    const labels = Object.fromEntries(labelNames.map((name) => [name, v.text(name).toLowerCase()]));
+  const next = async (v: Values) => {
+    const typed = Object.fromEntries(labelNames.map((name) => [name, v.text(name).toLowerCase()]));
+    const labels = { ...(await get<Spoke>(at`/spokes/${spoke.name}`)).labels, ...edits(spoke.labels ?? {}, typed) };
     return review(`Apply the labels to ${spoke.name}?`, at`/spokes/${spoke.name}/labels`, labels, "The labels are set.");
   };
   return (

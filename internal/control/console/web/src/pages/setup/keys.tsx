@@ -11,22 +11,30 @@ import { Check, Field, Select, type Values } from "../../ui/form";
 import { Badge, Card, Empty, Load, Name } from "../../ui/layout";
 import { Table } from "../../ui/table";
 import type { Inventory } from "./inventory";
+import { isActive } from "./user-forms";
 
 export function Keys({ portals, namespaces }: Inventory) {
-  const create = useMe().canInTenant("admin") && (
+  const administers = useMe().canInTenant("admin");
+  const create = administers && (
     <Opens primary dialog={<Create portals={portals} namespaces={namespaces} />}>
       Create an S3 key
     </Opens>
   );
-  const keys = useQuery([], () => list<Key>("/keys"));
+  const keys = useQuery([], () => Promise.all([list<Key>("/keys"), administers ? list<User>("/users") : []]));
   return (
     <Card title="S3 keys" note="Each portal is a bucket at the spokes that serve S3." actions={create}>
-      <Load query={keys}>{(all) => <KeyTable keys={all} />}</Load>
+      <Load query={keys}>{([all, users]) => <KeyTable keys={all} users={users} />}</Load>
     </Card>
   );
 }
 
-export function KeyTable({ keys }: { keys: Key[] }) {
+function limitOf(key: Key, users: User[]) {
+  const owner = users.find((u) => u.name === key.owner);
+  if (owner && (!isActive(owner) || owner.uid === undefined)) return <Badge tone="warn">Owner has no access</Badge>;
+  return (key.read_only || owner?.read_only) && <Badge>Read-only</Badge>;
+}
+
+export function KeyTable({ keys, users }: { keys: Key[]; users: User[] }) {
   const actions = ({ access_key_id: id }: Key) => (
     <Confirm verb="Remove" about={`key ${id}`} run={() => remove(at`/keys/${id}`).then(() => "Removed the key.")}>
       Programs that use it lose their access at every site.
@@ -45,7 +53,7 @@ export function KeyTable({ keys }: { keys: Key[] }) {
               <code>
                 <Name>{k.access_key_id}</Name>
               </code>{" "}
-              {k.read_only && <Badge>Read-only</Badge>}
+              {limitOf(k, users)}
             </>
           ),
         },
@@ -62,7 +70,7 @@ export function KeyTable({ keys }: { keys: Key[] }) {
 
 function Create({ portals, namespaces }: Pick<Inventory, "portals" | "namespaces">) {
   const users = useQuery([], () => list<User>("/users"));
-  const owners = (users.data ?? []).filter((u) => u.uid !== undefined);
+  const owners = (users.data ?? []).filter((u) => u.uid !== undefined && isActive(u));
   const [chosen, setChosen] = useState("");
   const owner = owners.find((u) => u.name === chosen);
   const tenantOf = (bucket: string) => namespaces.find((n) => n.name === portals.find((p) => p.name === bucket)?.namespace)?.tenant;
@@ -95,7 +103,7 @@ function Create({ portals, namespaces }: Pick<Inventory, "portals" | "namespaces
         label="Owner"
         options={[["", "None"], ...owners.map((u) => u.name)]}
         onChange={setChosen}
-        hint="A user who has a user ID. The key has that user's IDs and limits, and stops working with the user."
+        hint="An active user who has a user ID. The key has that user's IDs and limits, and stops working with the user."
       />
       {!owner && (
         <div class="columns">

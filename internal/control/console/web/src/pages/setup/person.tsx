@@ -20,6 +20,7 @@ export function Person({ user, choices }: { user: User; choices: Choices }) {
     ["Roles", roles.join(", ") || "none"],
     ["Groups", user.groups?.join(", ")],
     ["IDs", user.uid === undefined ? "none" : `user ${user.uid}, groups ${user.gids?.join(", ") ?? 65534}`],
+    ["Home", user.home],
     ["Signs in with", signsIn.filter(Boolean).join(", ")],
     ["Expires", user.expires && time(user.expires)],
   ].filter(([, value]) => value);
@@ -55,7 +56,7 @@ export function Person({ user, choices }: { user: User; choices: Choices }) {
         />
       </Card>
       <Card title="S3 keys">
-        <Load query={keys}>{(all) => <KeyTable keys={all.filter((k) => k.owner === user.name)} />}</Load>
+        <Load query={keys}>{(all) => <KeyTable keys={all.filter((k) => k.owner === user.name)} users={[user]} />}</Load>
       </Card>
       <Tokens user={user.name} tenant={user.tenant} />
       <FileCredentials user={user.name} />

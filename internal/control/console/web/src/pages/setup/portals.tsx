@@ -1,5 +1,6 @@
 import { useState } from "preact/hooks";
-import { at, checkUnused, exists, list, put, remove, update } from "../../lib/api";
+import { asNetwork } from "../../lib/access";
+import { at, checkUnused, exists, get, list, messageOf, put, remove, update } from "../../lib/api";
 import { edits } from "../../lib/edits";
 import { joinPath, relativeTo } from "../../lib/format";
 import { useQuery } from "../../lib/query";
@@ -10,6 +11,7 @@ import { Confirm, FormDialog, Opens } from "../../ui/dialog";
 import { Check, Field, NameField, Select, type Values } from "../../ui/form";
 import { Badge, Card, Empty, Load, Name } from "../../ui/layout";
 import { Table } from "../../ui/table";
+import { widestFirst } from "../data/place";
 import { type Inventory, openToAll } from "./inventory";
 import { Mount } from "./mount";
 
@@ -65,10 +67,8 @@ function Options({ portal, ofSnapshot }: { portal?: Portal; ofSnapshot?: boolean
   );
 }
 
-const network = (address: string) => (address.includes("/") ? address : address + (address.includes(":") ? "/128" : "/32"));
-
 const optionsOf = (v: Values) => ({
-  clients: v.words("clients").map(network),
+  clients: v.words("clients").map(asNetwork),
   protocols: protocolsIn(v),
   umask: v.text("umask"),
   read_only: v.checked("read_only"),
@@ -76,28 +76,41 @@ const optionsOf = (v: Values) => ({
   audit: v.checked("audit"),
 });
 
-/** Creates the directory of a new portal if it is missing and another portal can reach it. */
-async function ensureDirectory({ namespace, path }: Pick<Portal, "namespace" | "path">, others: Portal[]) {
-  const parent = others.find((p) => p.namespace === namespace && !p.read_only && relativeTo(p.path, path));
-  if (!parent) return;
-  const query = { path: relativeTo(parent.path, path) };
-  if (await exists(at`/portals/${parent.name}/entries`, { ...query, limit: 1 })) return;
+/** Creates the directory of a new portal if it is missing, for a team's group or else for all. It changes no other. */
+async function prepareDirectory({ name, namespace, path }: Portal, others: Portal[], team?: number) {
+  const forTeam = team === undefined ? undefined : { uid: 0, gid: team, mode: "2770" };
+  const parent = widestFirst(others).find((p) => p.namespace === namespace && !p.read_only && relativeTo(p.path, path));
+  const query = { path: parent && relativeTo(parent.path, path) };
+  if (!parent || (await exists(at`/portals/${parent.name}/entries`, { ...query, limit: 1 }))) {
+    await get(at`/portals/${name}/entries`, { limit: 1 }); // fails unless it is a directory
+    if (forTeam) throw new Error("It exists already: leave out the group, and set it with Access under Data.");
+    return;
+  }
   await put(at`/portals/${parent.name}/directory`, undefined, query);
-  await put(at`/portals/${parent.name}/access`, openToAll, query);
+  await put(at`/portals/${parent.name}/access`, forTeam ?? openToAll, query);
 }
 
 function Create({ namespaces, portals }: { namespaces: string[]; portals: Portal[] }) {
   const create = async (v: Values) => {
     const portal = { name: v.text("name"), namespace: v.text("namespace"), path: joinPath(v.exact("path")), ...optionsOf(v) };
     await checkUnused(at`/portals/${portal.name}`, `The portal ${portal.name}`);
-    await ensureDirectory(portal, portals);
-    return <Mount portal={await put<Portal>(at`/portals/${portal.name}`, portal)} />;
+    const team = v.number("team");
+    if (team !== undefined) portal.umask ||= "007";
+    // The portal comes first, because removing it again cannot lose files.
+    const created = await put<Portal>(at`/portals/${portal.name}`, portal);
+    await prepareDirectory(created, portals, team).catch(async (error) => {
+      await remove(at`/portals/${portal.name}`);
+      throw new Error(`The directory ${portal.path} cannot be used. ${messageOf(error)}`);
+    });
+    return <Mount portal={created} />;
   };
   return (
     <FormDialog title="Create a portal" submit="Create" onSubmit={create}>
       <NameField />
       <Select label="Namespace" name="namespace" options={namespaces} />
       <Field label="Directory" name="path" required defaultValue="/" hint="A missing one is created, and every user may create files in it." />
+      <Field label="Team's group ID" name="team" type="number" min="0" max="4294967294"
+        hint="Optional, for a new directory. Only this group can then use it, and its members can edit each other's files." />
       <Options />
     </FormDialog>
   );

@@ -1,5 +1,5 @@
 import { useState } from "preact/hooks";
-import { parseID } from "../../lib/access";
+import { homePath, parseID } from "../../lib/access";
 import { at, checkUnused, put, remove, update } from "../../lib/api";
 import { edits } from "../../lib/edits";
 import { time } from "../../lib/format";
@@ -65,7 +65,7 @@ export function UserActions({ user, choices }: Props) {
       )}
       {other && (
         <Confirm verb="Remove" about={`user ${name}`} run={() => remove(at`/users/${name}`).then(() => `Removed the user ${name}.`)}>
-          The user's sessions end, and the user's tokens and SSH keys are removed. Files stay.
+          The user's sessions end, and the user's tokens, SSH keys and S3 keys are removed. Files stay.
         </Confirm>
       )}
     </>
@@ -116,7 +116,7 @@ function UserFields({ user, choices }: Props) {
         label="Home directory"
         name="home"
         defaultValue={user.home}
-        hint="Optional, as /PORTAL/DIR. If it is missing, it is created for the user alone."
+        hint="Optional, as PORTAL:/DIR. If it is missing, it is created for the user alone."
       />
       <Check label="Read-only over SMB, SFTP, FTP, HTTP and S3" name="read_only" initial={user.read_only} />
       <div class="columns">
@@ -135,7 +135,7 @@ function fieldsOf(v: Values, old?: User): Partial<User> {
     uid: v.number("uid"),
     gids: v.words("gids").map(parseID),
     portals: v.words("portals"),
-    home: v.text("home"),
+    home: homePath(v.exact("home")),
     read_only: v.checked("read_only"),
     ...(expires !== localTime(old?.expires) && { expires: expires ? new Date(expires).toISOString() : undefined }),
     ...(v.has("oidc") && { oidc: v.text("oidc") }),
