@@ -102,3 +102,10 @@ func TestMistakesWithTheBucketGetOneLine(t *testing.T) {
 	}
 	all.Wait()
 }
+
+func TestAContainerCanNameItsMachine(t *testing.T) {
+	sh := newShell(t)
+	sh.env = []string{"SPOKEFS_MACHINE=gpu-7"}
+	sh.startHub()
+	sh.says("status --socket hub", ", on gpu-7\n")
+}

@@ -422,6 +422,15 @@ func TestBadValues(t *testing.T) {
 	}
 }
 
+func TestNodesReportTheirMachinesAndNotTheirPods(t *testing.T) {
+	for _, file := range []string{"templates/hub.yaml", "templates/spoke.yaml"} {
+		out, err := Run("template", Dir, "-f", "testdata/minimal.yaml", "--set=registry=localhost", "--show-only", file)
+		if err != nil || !strings.Contains(string(out), "SPOKEFS_MACHINE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}") {
+			t.Errorf("%s does not pass the machine's name: %v", file, err)
+		}
+	}
+}
+
 // deploy/image is a module of its own, which 'go test ./...' does not enter.
 func TestImage(t *testing.T) {
 	cmd := exec.Command("go", "-C", "../../deploy/image", "test", "-count=1", "-vet=off", ".")

@@ -1,13 +1,21 @@
 package node
 
 import (
+	"cmp"
 	"context"
+	"os"
 	"slices"
 	"sync/atomic"
 
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/hubnode"
 )
+
+// machineName returns the name of this node's machine, or "". In a container, the host name is not the machine's.
+func machineName() string {
+	host, _ := os.Hostname()
+	return cmp.Or(os.Getenv("SPOKEFS_MACHINE"), host)
+}
 
 // machineNames remembers the host names in the last view of the fabric. The zero value is ready.
 type machineNames struct {

@@ -44,7 +44,7 @@ func (p *Process) status(ctx context.Context, describeHub func(*hubnode.Hub, *ad
 		Role: "spoke", Version: p.version, PID: os.Getpid(), Up: time.Since(p.started), Time: time.Now(),
 		Endpoints: append(p.frontEnds.list(), p.monitor.endpoints...),
 	}
-	s.Machine, _ = os.Hostname() // without one, the node's name must do
+	s.Machine = machineName()
 	if p.remote != nil {
 		p.remote.Describe(&s)
 		s.Link = p.remote.Link()

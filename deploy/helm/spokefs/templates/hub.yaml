@@ -103,6 +103,7 @@ spec:
 resources: {{ toJson $hub.resources }}
 env:
   - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+  - {name: SPOKEFS_MACHINE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
   - {name: SPOKEFS_SOCKET, value: /var/lib/spokefs/hub}
   {{- with $hub.masterKeySecret }}
   - {name: SPOKEFS_MASTER_KEY, valueFrom: {secretKeyRef: {name: {{ quote . }}, key: key}}}

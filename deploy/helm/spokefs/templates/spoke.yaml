@@ -79,6 +79,7 @@ spec:
           resources: {{ toJson $spoke.resources }}
           env:
             - {name: SPOKEFS_SOCKET, value: /var/lib/spokefs/spoke}
+            - {name: SPOKEFS_MACHINE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
             {{- range $spoke.env }}
             - {{ toJson . }}
             {{- end }}
