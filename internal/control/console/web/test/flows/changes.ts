@@ -22,8 +22,8 @@ async function teamFolder(c: Console) {
   await c.submit("Create a portal", "Create", { Name: "crew", Directory: "/crew", "NFS clients": "10.1.2.3 gpu-1" });
   await shows(c.dialog.getByRole("alert"), '"gpu-1" is not a network: use IP addresses');
   assert.doesNotMatch(await other("GET /portals/main/entries"), /crew/);
-  for (const [Directory, problem] of [["/plain", "not a directory"], ["/", "It exists already"]] as const) {
-    await c.fill(c.dialog, { Directory, "NFS clients": "", "Team's group ID": "2000" });
+  for (const [Directory, team, problem] of [["/plain", "", "not a directory"], ["/", "2000", "needs a new directory"]] as const) {
+    await c.fill(c.dialog, { Directory, "NFS clients": "", "Team's group ID": team });
     await c.button("Create", c.dialog).click();
     await shows(c.dialog.getByRole("alert"), problem);
   }

@@ -11,7 +11,7 @@ import { Confirm, FormDialog, Opens } from "../../ui/dialog";
 import { Check, Field, NameField, Select, type Values } from "../../ui/form";
 import { Badge, Card, Empty, Load, Name } from "../../ui/layout";
 import { Table } from "../../ui/table";
-import { widestFirst } from "../data/place";
+import { type Place, widestFirst } from "../data/place";
 import { type Inventory, openToAll } from "./inventory";
 import { Mount } from "./mount";
 
@@ -76,18 +76,17 @@ const optionsOf = (v: Values) => ({
   audit: v.checked("audit"),
 });
 
-/** Creates the directory of a new portal if it is missing, for a team's group or else for all. It changes no other. */
-async function prepareDirectory({ name, namespace, path }: Portal, others: Portal[], team?: number) {
-  const forTeam = team === undefined ? undefined : { uid: 0, gid: team, mode: "2770" };
-  const parent = widestFirst(others).find((p) => p.namespace === namespace && !p.read_only && relativeTo(p.path, path));
-  const query = { path: parent && relativeTo(parent.path, path) };
-  if (!parent || (await exists(at`/portals/${parent.name}/entries`, { ...query, limit: 1 }))) {
-    await get(at`/portals/${name}/entries`, { limit: 1 }); // fails unless it is a directory
-    if (forTeam) throw new Error("It exists already: leave out the group, and set it with Access under Data.");
-    return;
-  }
-  await put(at`/portals/${parent.name}/directory`, undefined, query);
-  await put(at`/portals/${parent.name}/access`, forTeam ?? openToAll, query);
+/** Returns where to create a new portal's directory, if it is missing and another portal can reach it. */
+async function missingDirectory({ namespace, path }: Pick<Portal, "namespace" | "path">, others: Portal[]): Promise<Place | undefined> {
+  const portal = widestFirst(others).find((p) => p.namespace === namespace && !p.read_only && relativeTo(p.path, path));
+  if (!portal) return undefined;
+  const place = { portal, path: relativeTo(portal.path, path)! };
+  return (await exists(at`/portals/${portal.name}/entries`, { path: place.path, limit: 1 })) ? undefined : place;
+}
+
+async function makeDirectory({ portal, path }: Place, team?: number) {
+  await put(at`/portals/${portal.name}/directory`, undefined, { path });
+  await put(at`/portals/${portal.name}/access`, team === undefined ? openToAll : { uid: 0, gid: team, mode: "2770" }, { path });
 }
 
 function Create({ namespaces, portals }: { namespaces: string[]; portals: Portal[] }) {
@@ -95,10 +94,15 @@ function Create({ namespaces, portals }: { namespaces: string[]; portals: Portal
     const portal = { name: v.text("name"), namespace: v.text("namespace"), path: joinPath(v.exact("path")), ...optionsOf(v) };
     await checkUnused(at`/portals/${portal.name}`, `The portal ${portal.name}`);
     const team = v.number("team");
-    if (team !== undefined) portal.umask ||= "007";
+    const missing = await missingDirectory(portal, portals);
+    if (team !== undefined) {
+      if (!missing) throw new Error("A team's group needs a new directory. For one that exists, set the group with Access under Data.");
+      portal.umask ||= "007";
+    }
     // The portal comes first, because removing it again cannot lose files.
     const created = await put<Portal>(at`/portals/${portal.name}`, portal);
-    await prepareDirectory(created, portals, team).catch(async (error) => {
+    const usable = missing ? makeDirectory(missing, team) : get(at`/portals/${portal.name}/entries`, { limit: 1 });
+    await usable.catch(async (error) => {
       await remove(at`/portals/${portal.name}`);
       throw new Error(`The directory ${portal.path} cannot be used. ${messageOf(error)}`);
     });
