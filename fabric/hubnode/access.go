@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/state"
 	"github.com/spokefs/spokefs/fabric/system"
@@ -20,19 +21,28 @@ import (
 // This file keeps a restore from giving back access that was taken away after the backup. Revocations and changes
 // to existing grants, portals and accounts are written to the bucket when they take effect, and a restore repeats them.
 
+// restoreLog writes to the bucket the changes that a restore must repeat. It records a change only after it has taken
+// effect.
+type restoreLog struct {
+	*env
+	life   *lifetime
+	bucket *hubBucket
+	system *systemGroup
+}
+
 // recordRevocation writes a revocation that has taken effect to the bucket.
-func (h *Hub) recordRevocation(ctx context.Context, r backup.Revocation) error {
-	return notRecorded(backup.Revoke(ctx, h.bucket, h.deps.Now(), r))
+func (rl *restoreLog) recordRevocation(ctx context.Context, r backup.Revocation) error {
+	return notRecorded(backup.Revoke(ctx, rl.bucket.plain, rl.deps.Now(), r))
 }
 
 // recordAccessChange writes a command that has taken effect to the bucket. It must not hold a secret, other
 // than that of an S3 key, which is left out.
-func (h *Hub) recordAccessChange(ctx context.Context, c system.Command) error {
+func (rl *restoreLog) recordAccessChange(ctx context.Context, c system.Command) error {
 	if c.Was = nil; c.SetKey != nil {
 		c.SetKey = new(*c.SetKey)
 		c.SetKey.Secret = ""
 	}
-	return notRecorded(backup.RecordAccessChange(ctx, h.bucket, h.deps.Now(), c.Encode()))
+	return notRecorded(backup.RecordAccessChange(ctx, rl.bucket.plain, rl.deps.Now(), c.Encode()))
 }
 
 func notRecorded(err error) error {
@@ -109,7 +119,8 @@ func (a accessChanges) replay(m *state.Machine, log *slog.Logger) error {
 			if done(); !known {
 				continue
 			}
-			s.Revoked, c.SetSpoke = true, &s
+			s.Revoked = true
+			c.SetSpoke = &s
 		}
 		if err := applyOffline(m, c); err != nil {
 			return fmt.Errorf("repeat a revocation: %w", err)
@@ -240,4 +251,14 @@ func fitToBackup(v kv.View, recorded system.Command) (c system.Command, name str
 func applyOffline(m *state.Machine, c system.Command) error {
 	r, err := system.DecodeResult(m.Apply([]uint64{m.Applied() + 1}, [][]byte{c.Encode()})[0])
 	return cmp.Or(err, r.Err("restore"))
+}
+
+// recordRevokedKeys tells restores which nodes a spoke's revocation has hit: not those that join after its readmission.
+func (rl *restoreLog) recordRevokedKeys(ctx context.Context, spoke string) error {
+	if rl.system.clusterVersion() < fabric.VersionGovernance {
+		return nil
+	}
+	return rl.recordAccessChange(ctx, system.Command{
+		Wall: rl.now(), Residency: &system.ResidencyChange{RevokeNode: &system.NodeName{Spoke: spoke}},
+	})
 }

@@ -122,7 +122,8 @@ func (c *countingBucket) Delete(ctx context.Context, key string) error {
 // List implements storage.Bucket. A page's request lasts until its first object, because the rest is the caller's time.
 func (c *countingBucket) List(ctx context.Context, prefix, after string) iter.Seq2[storage.Object, error] {
 	return func(yield func(storage.Object, error) bool) {
-		n, call := 0, c.lists.op.BeginIn(ctx)
+		n := 0
+		call := c.lists.op.BeginIn(ctx)
 		endPage := func(err error) {
 			c.lists.Add(1)
 			call.End(resultOf(ctx, prefix, 0, err))
@@ -146,7 +147,7 @@ func (c *countingBucket) List(ctx context.Context, prefix, after string) iter.Se
 
 // Requests returns the number of requests that the hub has made to its bucket since it started.
 func (h *Hub) Requests() admin.Requests {
-	c := h.stored
+	c := h.bucket.stored
 	return admin.Requests{Puts: c.puts.Load(), Gets: c.gets.Load(), Heads: c.heads.Load(), Deletes: c.deletes.Load(), Lists: c.lists.Load(),
 		Fault: c.fault()}
 }

@@ -5,7 +5,6 @@ import (
 	"sync"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/fabric/namespace"
 )
 
 // StatFSAt implements fabric.DirStatFS.
@@ -50,7 +49,7 @@ func (p *preallocation) release(n int64) {
 	}
 }
 
-// Reserve implements fabric.Reserver.
+// Reserve sets quota aside for a range until it is written or the file is closed. It returns Quota if the tree is full.
 func (h *handle) Reserve(ctx context.Context, off, n int64) error {
 	if err := h.v.checkPermitted(); err != nil {
 		return err
@@ -75,40 +74,18 @@ func (h *handle) Reserve(ctx context.Context, off, n int64) error {
 		p.tree = h.s.quota.forTree(attr.Tree)
 	}
 	// No more is needed than what would fill all of the file's holes, however the ranges overlap.
-	a, need := p.tree, min(n, max(off+n, p.end, attr.Size)-attr.Used-p.bytes)
+	a := p.tree
+	need := min(n, max(off+n, p.end, attr.Size)-attr.Used-p.bytes)
 	p.mu.Unlock()
 	if need <= 0 {
 		return nil
 	}
-	if err := h.s.takeQuota(ctx, a, attr.Tree, need); err != nil {
+	if err := h.s.quota.take(ctx, a, attr.Tree, need); err != nil {
 		return err
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.bytes, p.end = p.bytes+need, max(p.end, off+n)
-	return nil
-}
-
-// takeQuota counts n bytes against a tree's reservation, and asks the hub for more if it is too small.
-func (s *Spoke) takeQuota(ctx context.Context, a *byteReservation, tree fabric.Ino, n int64) error {
-	if n == 0 || a.take(n, s.deps.Boot()) {
-		return nil
-	}
-	if err := a.request.Acquire(ctx); err != nil {
-		return err
-	}
-	defer a.request.Unlock()
-	if a.take(n, s.deps.Boot()) { // another caller has asked meanwhile
-		return nil
-	}
-	a.mu.Lock()
-	least := a.pending + n
-	a.mu.Unlock()
-	if err := s.requestQuota(ctx, a, &namespace.Reserve{Tree: tree, Bytes: least + quotaStep, Least: least}); err != nil {
-		return err
-	}
-	if !a.take(n, s.deps.Boot()) {
-		return fabric.Quota
-	}
+	p.bytes = p.bytes + need
+	p.end = max(p.end, off+n)
 	return nil
 }

@@ -11,9 +11,34 @@ import (
 	"github.com/spokefs/spokefs/fabric/system"
 )
 
+// portalAdmin administers portals.
+type portalAdmin struct {
+	adminBase
+	commit committer
+	find   namespaceFinder
+}
+
+// Portals implements ops.Node.
+func (a portalAdmin) Portals(ctx context.Context) ([]system.Portal, error) {
+	return list(ctx, a.adminBase, "list portals", system.Portals)
+}
+
+// SetPortal creates or replaces a portal. A portal of a snapshot becomes read-only.
+func (a portalAdmin) SetPortal(ctx context.Context, x system.Portal) error {
+	if err := a.bindSnapshot(ctx, &x); err != nil {
+		return err
+	}
+	return a.commit.set(ctx, "set portal", system.Command{SetPortal: &x})
+}
+
+// RemovePortal implements ops.Node.
+func (a portalAdmin) RemovePortal(ctx context.Context, name string) error {
+	return a.commit.set(ctx, "remove portal", system.Command{RemovePortal: name})
+}
+
 // bindSnapshot ties a portal to the snapshot that it names. A portal that comes with SnapshotTaken has been read back
 // for a change of other options, and stays with the snapshot that it had.
-func (a Admin) bindSnapshot(ctx context.Context, p *system.Portal) error {
+func (a portalAdmin) bindSnapshot(ctx context.Context, p *system.Portal) error {
 	if p.Snapshot == "" {
 		p.SnapshotRoot, p.SnapshotTaken = 0, 0
 		return nil
@@ -30,7 +55,7 @@ func (a Admin) bindSnapshot(ctx context.Context, p *system.Portal) error {
 			return nil
 		}
 	}
-	s, err := a.syncedNamespace(ctx, "set portal", p.Namespace)
+	s, err := a.find.synced(ctx, "set portal", p.Namespace)
 	if err != nil {
 		return err
 	}
@@ -63,6 +88,7 @@ func findSnapshotRoot(v kv.View, p *system.Portal) error {
 	if !found {
 		return fmt.Errorf("snapshot %q of %s has no directory %s: %w", p.Snapshot, snapshot.Path, p.Path, fabric.NotExist)
 	}
-	p.SnapshotRoot, p.SnapshotTaken = dir, snapshot.Taken
+	p.SnapshotRoot = dir
+	p.SnapshotTaken = snapshot.Taken
 	return nil
 }
