@@ -43,6 +43,9 @@ func (c *namespaceRemove) Run(ctx context.Context) error {
 		printf("removed namespace %s; its %d objects (%s) under %s %s the bucket\n", c.Name, r.Objects, size(r.Bytes), r.Prefix, fate)
 		if r.Purging > 0 {
 			printf("%d spokes are deleting their copies; 'spokefs residency show %s' says which have confirmed\n", r.Purging, c.Name)
+			if who, _ := c.identity(ctx); who.Tenant != "" {
+				notef("ask the hub's administrator to run that, because your roles in %s have ended with it", c.Name)
+			}
 		}
 	})
 }

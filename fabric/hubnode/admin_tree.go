@@ -81,7 +81,13 @@ func (a treeAdmin) SetSchedule(ctx context.Context, x admin.Schedule) error {
 	if err != nil {
 		return err
 	}
-	return withOp("schedule", s.engine.SetSchedule(ctx, x.Tiers))
+	err = s.engine.SetSchedule(ctx, x.Tiers)
+	if code := fabric.CodeOf(err); code == fabric.Invalid || code == fabric.TooBig {
+		return &fabric.Error{Op: "schedule", Code: code, Err: fmt.Errorf(
+			"it can have %d periods of at least a minute, which keep at least 1 snapshot each and at most %d together",
+			namespace.MaxTiers, namespace.MaxSnapshots/2)}
+	}
+	return withOp("schedule", err)
 }
 
 // Import starts or pauses an import. It refuses a prefix that overlaps the hub's own objects.

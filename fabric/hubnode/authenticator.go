@@ -110,7 +110,7 @@ func (au *authenticator) ResolveOIDC(ctx context.Context, name string, claimed [
 		}
 	}
 	user = system.ExternalPrefix + name
-	admitted := len(groups) > 0
+	admitted := len(groups) > 0 && !system.OIDCNameDisabled(v, name, au.now())
 	for u := range system.Users(v) {
 		if u.OIDC != "" && u.OIDC == name {
 			user = u.Name

@@ -114,9 +114,12 @@ func TestOIDC(t *testing.T) {
 	bob := got(signIn(provider.IDToken(claims{"email": "bob@example.org", "groups": []string{"other", "Storage Team"}}))).must(t)
 	equal(t, "a member of a group", describe(bob), "oidc:bob@example.org [operator]")
 	wantCode(t, "a token that would outlive the membership", got(bob.CreateToken(ctx, "oidc:bob@example.org", api.TokenRequest{Name: "x"})).err, fabric.NotExist)
+	got(signIn(provider.IDToken(claims{"email": "alice@example.org", "email_verified": "true"}))).must(t)
+	// The hub limits an address after ten failures, and this test has that many.
 	for what, idToken := range map[string]string{
 		"unknown":         provider.IDToken(claims{"email": "alice", "groups": []string{"ops"}}),
 		"disabled":        provider.IDToken(claims{"email": "carol@example.org", "groups": "Storage Team"}),
+		"in another case": provider.IDToken(claims{"email": "Carol@example.org", "groups": "Storage Team"}),
 		"unverified":      provider.IDToken(claims{"email": "alice@example.org", "email_verified": false}),
 		"unverified text": provider.IDToken(claims{"email": "alice@example.org", "email_verified": "false"}),
 		"expired":         provider.IDToken(claims{"email": "alice@example.org", "exp": 1}),
@@ -130,7 +133,6 @@ func TestOIDC(t *testing.T) {
 	equal(t, "after the group is gone", describe(bob), "oidc:bob@example.org []")
 	noError(t, hub.socket.SetUser(ctx, admin.User{Name: "bob", Disabled: true, OIDC: "Bob@example.org"}))
 	wantCode(t, "a session from before the user was disabled", got(bob.Identity(ctx)).err, fabric.Denied)
-	got(signIn(provider.IDToken(claims{"email": "alice@example.org", "email_verified": "true"}))).must(t)
 }
 
 func TestOwnCertificate(t *testing.T) {

@@ -1,5 +1,5 @@
 import { at, get, put } from "../../lib/api";
-import { plural, sum } from "../../lib/format";
+import { plural } from "../../lib/format";
 import { useQuery } from "../../lib/query";
 import { useMe } from "../../lib/session";
 import type { Schedule, Tier } from "../../lib/types";
@@ -48,20 +48,12 @@ export function SnapshotSchedule({ namespace }: { namespace: string }) {
   );
 }
 
-/** The hub has the same limits, but does not say which one is broken. */
-function check(tiers: Tier[]) {
-  if (tiers.length > 8) throw new Error("A schedule can have at most 8 periods.");
-  if (tiers.some((t) => t.every_ns < 60e9)) throw new Error("A period must be at least a minute.");
-  if (sum(tiers, (t) => t.keep) > 512) throw new Error("A schedule can keep at most 512 snapshots.");
-}
-
 function Change({ namespace, tiers }: { namespace: string; tiers: Tier[] }) {
   const save = async (v: Values) => {
     const nsOf = new Map(units);
     const chosen = v
       .all("every")
       .map((every, i) => ({ every_ns: Math.round(Number(every) * nsOf.get(v.all("unit")[i]!)!), keep: Number(v.all("keep")[i]) }));
-    check(chosen);
     await put(at`/namespaces/${namespace}/snapshot-schedule`, { tiers: chosen });
     return chosen.length > 0 ? "The schedule is set." : "The schedule is off. The snapshots that it took stay.";
   };
