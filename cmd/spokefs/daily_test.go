@@ -47,6 +47,8 @@ func TestATeamsFolderNeedsNoMount(t *testing.T) {
 	sh.says("portal create view --namespace data --path /team --read-only", "")
 	sh.fails("cp file view:/plan", "view:/plan: read-only: the portal")
 	sh.says("portal update view --path /file", `until data has the directory "/file"`)
+	sh.run("snapshot create data v1")
+	sh.says("portal update view --path / --snapshot v1 --read-only=false", "stays read-only")
 }
 
 func TestCredentialsThatCannotWorkSaySo(t *testing.T) {
@@ -108,4 +110,12 @@ func TestAContainerCanNameItsMachine(t *testing.T) {
 	sh.env = []string{"SPOKEFS_MACHINE=gpu-7"}
 	sh.startHub()
 	sh.says("status --socket hub", ", on gpu-7\n")
+}
+
+func TestAMountWithoutASpokeLeavesNoDirectory(t *testing.T) {
+	sh := newShell(t)
+	sh.fails("mount data mnt --data none", "pass a node's directory in --data")
+	if _, err := os.Stat(sh.dir + "/none"); err == nil {
+		t.Error("the data directory was created")
+	}
 }

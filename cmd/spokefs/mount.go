@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"os"
 
 	"github.com/spokefs/spokefs/fabric/admin"
@@ -42,6 +43,9 @@ func defaultSpokeData() string {
 // Run implements the command.
 func (c *mountCmd) Run(ctx context.Context) error {
 	c.Data = cmp.Or(c.Data, defaultSpokeData())
+	if _, err := os.Stat(c.Data); errors.Is(err, os.ErrNotExist) { // a start would create it, and it would then pass for a spoke's
+		return fmt.Errorf("%s has not joined a hub: run 'spokefs spoke join', or pass a node's directory in --data", c.Data)
+	}
 	socket := socketOf(c.Data)
 	if _, err := os.Stat(socket); err == nil {
 		n := admin.Dial(socket)

@@ -73,14 +73,17 @@ func (c *portalUpdate) Run(ctx context.Context, line *kong.Context) error {
 	if p == nil {
 		return cmp.Or(err, fmt.Errorf("no portal is called %q; 'spokefs portal create' makes one", c.Name))
 	}
-	oldPath := p.Path
+	old := *p
 	if err := c.apply(p, line); err != nil {
 		return err
 	}
 	if err := c.node().SetPortal(ctx, *p); err != nil {
 		return err
 	}
-	if p.Path != oldPath {
+	if p.Snapshot != "" && old.ReadOnly && !p.ReadOnly {
+		notef(`portal %s stays read-only while it shows a snapshot; add --snapshot "" for the live files`, p.Name)
+	}
+	if p.Path != old.Path {
 		noteUnusablePath(ctx, c.node(), p)
 	}
 	return c.done(nil)
