@@ -34,7 +34,7 @@ type largeNamespace struct {
 // A real hub stores many files, restarts, is restored from a backup, and shows them to a node as a snapshot.
 // SPOKEFS_FILES sets how many, and SPOKEFS_PACKED_EVERY that only one in so many is not inline.
 func TestLargeNamespace(t *testing.T) {
-	harness.OnlyByTarget(t, "namespace", "it measures, and takes half an hour")
+	harness.OnlyByTarget(t, "namespace", "it measures, and takes over an hour")
 	if err := fuse.Available(); err != nil {
 		harness.Lacking(t, err)
 	}
