@@ -247,6 +247,8 @@ func BenchmarkSnapshotPortal(b *testing.B) {
 		b.ReportMetric(seconds(3, list, disk)/seconds(3, list, dir), portal+"-warm-list/disk")
 		if portal == "set" { // a shuffled first read of the live tree takes a round trip for each inline file
 			b.ReportMetric(seconds(20, read, disk)/seconds(20, read, dir), "set-hot-read/disk")
+			asked := w.mount(node, admin.Mount{Portal: portal, NoOpen: true})
+			b.ReportMetric(seconds(20, read, disk)/seconds(20, read, asked), "set-no-open-hot-read/disk")
 		}
 	}
 }
