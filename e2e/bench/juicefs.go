@@ -43,8 +43,8 @@ func (b *bench) juiceFS(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := <-format.done; err != nil {
-		return errors.Join(err, format.tail())
+	if err := format.Wait(); err != nil {
+		return format.Explain(err)
 	}
 	if err := b.withJuiceFS(ctx, "juicefs-near", b.home, url, b.juiceNear); err != nil {
 		return err

@@ -18,7 +18,7 @@ const (
 
 // resident records a spoke's peak memory so far, for spoke-memory.
 func (b *bench) resident(n *process, what string) error {
-	p, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.cmd.Process.Pid))
+	p, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.PID()))
 	if err != nil {
 		return err
 	}

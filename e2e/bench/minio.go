@@ -43,7 +43,7 @@ func (b *bench) startMinIO(ctx context.Context, program, dir string) (*objectSto
 		if _, err := s.Client().CreateBucket(ctx, &s3.CreateBucketInput{Bucket: &buckets[0]}); err == nil {
 			buckets = buckets[1:]
 		} else if ctx.Err() != nil || time.Now().After(deadline) {
-			return nil, errors.Join(err, s.server.tail(), s.server.kill())
+			return nil, errors.Join(s.server.Explain(err), s.server.kill())
 		}
 		time.Sleep(100 * time.Millisecond)
 	}

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"github.com/spokefs/spokefs/internal/bench/child"
 )
 
 // peerCred is the key of the S3 servers that are compared with.
@@ -24,9 +26,8 @@ func reachable(ctx context.Context, n *process, addr string) error {
 			return c.Close()
 		}
 		select {
-		case e := <-n.done:
-			n.done <- e
-			return errors.Join(fmt.Errorf("%s ended: %w", n.name, e), n.tail())
+		case <-n.Ended():
+			return n.Explain(fmt.Errorf("%s ended: %w", n.name, n.Wait()))
 		case <-time.After(50 * time.Millisecond):
 		case <-ctx.Done():
 			return errors.Join(ctx.Err(), err)
@@ -36,16 +37,11 @@ func reachable(ctx context.Context, n *process, addr string) error {
 
 // start starts another program. What it says is not read.
 func (b *bench) start(name string, at *site, env []string, program string, args ...string) (*process, error) {
-	n, out, err := launch(b.dir, name, at, env, program, args...)
+	started, err := child.Start(specAt(b.dir, name, at, env, program, args...))
 	if err != nil {
 		return nil, err
 	}
-	go func() {
-		for out.Scan() {
-		}
-		n.done <- n.cmd.Wait()
-	}()
-	return n, nil
+	return &process{Process: started, name: name, endpoints: map[string]string{}, at: at}, nil
 }
 
 // peer starts another server and waits for its port.
@@ -57,7 +53,7 @@ func (b *bench) peer(ctx context.Context, name string, env []string, addr, progr
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	if err := reachable(ctx, n, addr); err != nil {
-		n.cmd.Process.Kill()
+		n.Kill()
 		return nil, err
 	}
 	return n, nil
@@ -82,8 +78,7 @@ func (w *near) s3Peers(ctx context.Context) (out []s3Server, stop func(), err er
 	var nodes []*process
 	stop = func() {
 		for _, n := range nodes {
-			n.cmd.Process.Kill()
-			<-n.done
+			n.Kill()
 		}
 	}
 	defer func() {

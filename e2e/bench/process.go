@@ -1,53 +1,34 @@
 package bench
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/internal/bench/child"
 )
 
 // process is a spokefs node, or a server it is compared with.
 type process struct {
+	*child.Process
 	name      string
-	cmd       *exec.Cmd
-	done      chan error
-	log       string            // file of its standard error
 	data      string            // folder
 	endpoints map[string]string // protocol to address
 	admin     *admin.Client
 	at        *site
 }
 
-// launch starts a program at a site; its standard error goes to a file in dir.
-func launch(dir, name string, at *site, env []string, program string, args ...string) (*process, *bufio.Scanner, error) {
-	n := &process{name: name, log: filepath.Join(dir, name+".log"), endpoints: map[string]string{}, at: at, done: make(chan error, 1)}
-	log, err := os.Create(n.log)
-	if err != nil {
-		return nil, nil, err
+// specAt describes a program that runs at a site, with its log in dir.
+func specAt(dir, name string, at *site, env []string, program string, args ...string) child.Spec {
+	return child.Spec{
+		Name: name, Args: append([]string{program}, args...), Env: env, Log: filepath.Join(dir, name+".log"), Within: at.do, Group: true,
 	}
-	defer log.Close()
-	n.cmd = exec.Command(program, args...)
-	n.cmd.Stderr = log
-	n.cmd.Env = append(os.Environ(), env...)
-	n.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // a Ctrl-C is ours to pass on, in order
-	out, err := n.cmd.StdoutPipe()
-	if err != nil {
-		return nil, nil, err
-	}
-	if err := at.do(n.cmd.Start); err != nil {
-		return nil, nil, err
-	}
-	return n, bufio.NewScanner(out), nil
 }
 
 // run starts spokefs with a configuration and waits until it says that it is ready.
@@ -56,72 +37,30 @@ func run(ctx context.Context, binary, dir, name string, at *site, config string,
 	if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
 		return nil, err
 	}
-	n, out, err := launch(dir, name, at, nil, binary, append(args, file)...)
+	started, endpoints, err := child.StartNode(ctx, specAt(dir, name, at, nil, binary, append(args, file)...))
 	if err != nil {
 		return nil, err
 	}
-	stop := context.AfterFunc(ctx, func() { n.cmd.Process.Kill() })
-	defer stop()
-	for out.Scan() {
-		f := strings.Fields(out.Text())
-		if len(f) == 1 && f[0] == "ready" {
-			go func() { n.done <- n.cmd.Wait() }()
-			n.data = filepath.Join(dir, name)
-			n.admin = admin.Dial(filepath.Join(n.data, "admin.sock"))
-			return n, nil
-		}
-		if len(f) >= 2 {
-			n.endpoints[f[0]] = strings.TrimPrefix(f[1], "http://")
-		}
+	for protocol, addr := range endpoints {
+		endpoints[protocol] = strings.TrimPrefix(addr, "http://")
 	}
-	return nil, errors.Join(fmt.Errorf("the %s ended before it was ready", name), n.cmd.Wait(), n.tail())
+	n := &process{Process: started, name: name, data: filepath.Join(dir, name), endpoints: endpoints, at: at}
+	n.admin = admin.Dial(filepath.Join(n.data, "admin.sock"))
+	return n, nil
 }
 
-// stop ends the process and those it has started in order, and kills it if it takes more than a
-// minute.
-func (n *process) stop() error {
-	syscall.Kill(-n.cmd.Process.Pid, syscall.SIGTERM)
-	t := time.NewTimer(time.Minute)
-	defer t.Stop()
-	select {
-	case err := <-n.done:
-		if err != nil {
-			return errors.Join(fmt.Errorf("%s: %w", n.name, err), n.tail())
-		}
-		return nil
-	case <-t.C:
-		n.cmd.Process.Signal(syscall.SIGQUIT) // it writes what its goroutines are at
-		t.Reset(10 * time.Second)
-		select {
-		case <-n.done:
-		case <-t.C:
-		}
-		syscall.Kill(-n.cmd.Process.Pid, syscall.SIGKILL)
-		log, _ := os.ReadFile(n.log)
-		_, stacks, _ := strings.Cut(string(log), "SIGQUIT")
-		return fmt.Errorf("%s did not stop in a minute and was killed%s", n.name, stacks)
-	}
-}
-
-// tail is the end of the log, as an error; nil if there is none.
-func (n *process) tail() error {
-	p, err := os.ReadFile(n.log)
-	if err != nil || len(p) == 0 {
-		return err
-	}
-	lines := strings.Split(strings.TrimSpace(string(p)), "\n")
-	return fmt.Errorf("%s said: %s", n.name, strings.Join(lines[max(0, len(lines)-10):], "\n"))
-}
+// stop ends the process and its children.
+func (n *process) stop() error { return n.Explain(n.Stop()) }
 
 // cpu is the processor time that the process has used, in seconds.
 func (n *process) cpu() (float64, error) {
-	p, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", n.cmd.Process.Pid))
+	p, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", n.PID()))
 	if err != nil {
 		return 0, err
 	}
 	f := strings.Fields(string(p[strings.LastIndexByte(string(p), ')')+1:]))
 	if len(f) < 13 {
-		return 0, fmt.Errorf("/proc/%d/stat: %q", n.cmd.Process.Pid, p)
+		return 0, fmt.Errorf("/proc/%d/stat: %q", n.PID(), p)
 	}
 	user, err := strconv.ParseInt(f[11], 10, 64)
 	system, err2 := strconv.ParseInt(f[12], 10, 64)

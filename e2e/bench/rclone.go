@@ -87,19 +87,17 @@ func (n *process) appears(ctx context.Context, name string) error {
 			return nil
 		}
 		select {
-		case e := <-n.done:
-			n.done <- e
-			return errors.Join(fmt.Errorf("%s ended: %w", n.name, e), n.tail())
+		case <-n.Ended():
+			return n.Explain(fmt.Errorf("%s ended: %w", n.name, n.Wait()))
 		case <-time.After(50 * time.Millisecond):
 		case <-ctx.Done():
-			return errors.Join(fmt.Errorf("%s: %w", n.name, ctx.Err()), n.tail())
+			return n.Explain(fmt.Errorf("%s: %w", n.name, ctx.Err()))
 		}
 	}
 }
 
 // kill ends a server that is compared with, and its children, whatever it thinks of it.
 func (n *process) kill() error {
-	unix.Kill(-n.cmd.Process.Pid, unix.SIGKILL)
-	<-n.done
+	n.Kill()
 	return nil
 }

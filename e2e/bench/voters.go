@@ -202,13 +202,13 @@ func (c *cluster) failover(ctx context.Context, fs fabric.FS, writers *fsyncs) e
 		if err != nil {
 			return err
 		}
-		c.nodes[at].cmd.Process.Kill()
+		c.nodes[at].Signal(os.Kill)
 		began := time.Now()
 		if _, _, err := fs.Make(ctx, fs.Root(), "after-"+strconv.Itoa(i), fabric.NodeSpec{Type: fabric.TypeFile, Mode: 0o644}); err != nil {
 			failed++
 		}
 		waits = append(waits, time.Since(began).Seconds())
-		c.nodes[at].done <- <-c.nodes[at].done // close reads it too, if the node does not start again
+		c.nodes[at].Wait()
 		if err := errors.Join(c.start(ctx, at), c.settled(ctx)); err != nil {
 			return err
 		}

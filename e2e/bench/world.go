@@ -218,14 +218,12 @@ func (b *bench) spoke(ctx context.Context, at *site, settings ...string) (*proce
 	if err != nil {
 		return nil, err
 	}
-	join, out, err := launch(b.dir, name+"-join", at, nil, b.cfg.Binary, "spoke", "join", token, "--data", data)
+	join, err := b.start(name+"-join", at, nil, b.cfg.Binary, "spoke", "join", token, "--data", data)
 	if err != nil {
 		return nil, err
 	}
-	for out.Scan() {
-	}
-	if err := join.cmd.Wait(); err != nil {
-		return nil, errors.Join(fmt.Errorf("join: %w", err), join.tail())
+	if err := join.Wait(); err != nil {
+		return nil, join.Explain(fmt.Errorf("join: %w", err))
 	}
 	n, err := run(ctx, b.cfg.Binary, b.dir, name, at,
 		fmt.Sprintf("[spoke]\ndata = %q\nmemory = \"%dMiB\"\n%s\n[spoke.nfs]\nlisten = \"127.0.0.1:0\"\n"+

@@ -6,12 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"regexp"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric/manifest"
+	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/internal/traffic/observe"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -302,20 +304,16 @@ func (s *Store) checkNode(ctx context.Context, n manifest.Node, children []stora
 
 // try retries f while it returns ErrUnavailable.
 func (s *Store) try(ctx context.Context, f func() error) error {
-	wait := s.cfg.Backoff
+	backoff := retry.Backoff{First: s.cfg.Backoff, Max: math.MaxInt64} // Attempts is the limit
+	var pause time.Duration
 	for n := 1; ; n++ {
 		err := f()
 		if !errors.Is(err, storage.ErrUnavailable) || n == s.cfg.Attempts {
 			return err
 		}
-		t := time.NewTimer(wait)
-		select {
-		case <-t.C:
-		case <-ctx.Done():
-			t.Stop()
+		if !backoff.Wait(ctx, &pause) {
 			return err
 		}
-		wait *= 2
 	}
 }
 
