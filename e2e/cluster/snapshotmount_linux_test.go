@@ -42,49 +42,28 @@ func (p *program) await(code, want string) {
 	})
 }
 
-func TestASnapshotsMountKeepsItsRulesWithNoOpen(t *testing.T) {
+func TestASnapshotsMountKeepsItsRules(t *testing.T) {
 	harness.Root(t)
 	w := startSnapshotWorld(t, harness.Spec{})
 	node := w.join("node", harness.Spec{Config: "encrypt = true"})
 	dir := w.mount(node, admin.Mount{Portal: "set"})
 	root, user := startProgram(t, dir), startProgram(t, dir)
-	root.expect(fmt.Sprintf("name = %q; early = open(%q, 'rb')", sampleName(1), sampleName(2)), "ok")
+	root.expect(fmt.Sprintf("name = %q", sampleName(1)), "ok")
 	user.expect("import json; os.setgid(1001); os.setuid(1001)", "ok")
-	check := func() {
-		t.Helper()
-		root.expect(`r = open("private").read()`, "private")
-		user.expect(`open("private")`, "EACCES")
-		user.expectPlans()
+	root.expect(`r = open("private").read()`, "private")
+	user.expect(`open("private")`, "EACCES")
+	user.expectPlans()
+	for _, change := range []string{`os.open(name, os.O_RDWR)`, `open(name, "w")`, `open("new", "w")`, `os.unlink(name)`} {
+		root.expect(change, "EROFS")
 	}
-	check()
-	if !w.reread(node, dir) {
-		t.Fatal("the mount has not turned to no-open")
-	}
-	check()
-	root.expect("r = len(early.read())", fmt.Sprint(sampleSize))
-
-	for _, change := range []string{
-		`os.write(os.open(name, os.O_RDWR), b"wrong")`, `open(name, "w")`, `open("new", "w")`, `os.unlink(name)`,
-		`with mmap.mmap(os.open(name, os.O_RDWR), 0) as m: m[:5] = b"wrong"; m.flush()`,
-	} {
-		root.send(change)
-		if got := root.result(); got != "EROFS" && got != "EIO" { // kernels differ in what they report for a map
-			t.Errorf("%s: %s", change, got)
-		}
-		harness.Eventually(t, "nothing is left of "+change, func() error { return readSample(dir, 1) })
-	}
-
-	probed := w.mount(node, admin.Mount{Portal: "set"})
-	root.expect(fmt.Sprintf("os.open(%q + name, os.O_RDWR)", probed+"/"), "EROFS")
-	if w.reread(node, probed) {
-		t.Error("a mount whose programs open files for writing has turned to no-open")
-	}
+	must(t, readSample(dir, 1))
 }
 
 func TestAuditOfASnapshotsMounts(t *testing.T) {
 	w, audited := startSnapshotWorld(t, harness.Spec{}), setPortal
 	node := w.join("node", harness.Spec{})
-	hot, plain := w.hotMount(node, "set"), w.mount(node, admin.Mount{Portal: "set"})
+	noOpen := w.mount(node, admin.Mount{Portal: "set", NoOpen: true})
+	plain := w.mount(node, admin.Mount{Portal: "set"})
 	must(t, readSample(plain, 0))
 	audited.Audit = true
 	must(t, w.Hub.Admin.SetPortal(t.Context(), audited))
@@ -99,22 +78,20 @@ func TestAuditOfASnapshotsMounts(t *testing.T) {
 		})
 	}
 	await("gap", "/set")
-	if w.reread(node, plain) {
-		t.Error("an audited mount has turned to no-open")
-	}
-	must(t, readSample(hot, 1))
+	must(t, readSample(plain, 0))
+	must(t, readSample(noOpen, 1))
 	await("read", "/set/"+sampleName(0))
 	await("read", "/set/"+sampleName(1))
 }
 
-func TestKeptMountOfASnapshotWithNoOpen(t *testing.T) {
+func TestKeptMountOfASnapshot(t *testing.T) {
 	harness.Root(t)
 	w := startSnapshotWorld(t, harness.Spec{})
 	keeper := w.NewKeeper("keeper")
 	must(t, keeper.Start(t.Context()))
 	t.Cleanup(keeper.Kill)
 	node := w.join("node", harness.Spec{Config: keeper.Config()})
-	dir := w.hotMount(node, "set")
+	dir := w.mount(node, admin.Mount{Portal: "set"})
 	p := startProgram(t, dir)
 	t.Cleanup(func() { unix.Unmount(dir, unix.MNT_FORCE|unix.MNT_DETACH) })
 	for i, end := range []func(){func() { must(t, node.Stop()) }, node.Kill} {

@@ -105,32 +105,12 @@ func readSample(dir string, i int) error {
 	return err
 }
 
-// reread reads the first sample often enough for a mount to turn to no-open, and reports whether it has.
-func (w snapshotWorld) reread(n *harness.Node, dir string) (turned bool) {
-	const message = "turns to no-open"
-	before := n.TimesLogged(message)
-	for range 1200 {
-		w.must(readSample(dir, 0))
-	}
-	return n.TimesLogged(message) > before
-}
-
-// hotMount returns a mount that has turned to no-open by itself.
-func (w snapshotWorld) hotMount(n *harness.Node, portal string) (dir string) {
-	dir = w.mount(n, admin.Mount{Portal: portal})
-	if !w.reread(n, dir) {
-		w.tb.Fatal("the mount has not turned to no-open")
-	}
-	return dir
-}
-
 // cachedUses returns uses of a portal, in each kind of mount, whose results the kernel has cached.
 func (w snapshotWorld) cachedUses(n *harness.Node, portal string) map[string]func() error {
 	uses := map[string]func() error{}
 	for kind, dir := range map[string]string{
 		"new":     w.mount(n, admin.Mount{Portal: portal}),
 		"no-open": w.mount(n, admin.Mount{Portal: portal, NoOpen: true}),
-		"hot":     w.hotMount(n, portal),
 	} {
 		f, err := os.Open(filepath.Join(dir, sampleName(0)))
 		w.must(err)

@@ -25,9 +25,6 @@ func (c *connection) reportUnseenOpens(ctx context.Context) {
 	for {
 		select {
 		case <-t.C:
-			if !c.noOpen.Load() {
-				continue
-			}
 			fabric.RecordAccess(c.portal, fabric.Origin{Protocol: "fuse"},
 				fabric.ActionGap, "/", "a mount with no-open does not report reads")
 		case <-ctx.Done():

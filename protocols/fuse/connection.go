@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"os"
 	"strconv"
-	"sync/atomic"
 	"syscall"
 	"unsafe"
 
@@ -112,14 +111,14 @@ func requeue(device *os.File) {
 	unix.Write(int(device.Fd()), p)
 }
 
-// connection joins one portal to one kernel. Its fields are set while the mount starts, and only noOpen changes later.
+// connection joins one portal to one kernel. Its fields are set while the mount starts, and never change.
 type connection struct {
 	portal     fabric.Portal
 	root       fabric.Ino
 	readOnly   bool
-	noOpen     atomic.Bool // from Config.NoOpen or scoreOpen; it is never cleared
-	handover   *handover   // nil unless the mount is kept
-	directMaps bool        // the kernel allows shared maps of files that bypass its page cache
+	noOpen     bool
+	handover   *handover // nil unless the mount is kept
+	directMaps bool      // the kernel allows shared maps of files that bypass its page cache
 	server     *fuse.Server
 	from       fabric.Watcher
 	log        *slog.Logger

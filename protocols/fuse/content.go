@@ -45,10 +45,6 @@ func (f *files) openInode(
 	if err != nil {
 		return err
 	}
-	if f.noOpen.Load() { // no release would follow, so the kernel gets no handle
-		out.OpenFlags = cacheFlags(flags, a, f.directMaps)
-		return file.Close(ctx)
-	}
 	o.file = file
 	out.OpenFlags = cacheFlags(flags, a, f.directMaps)
 	o.direct = out.OpenFlags&fuse.FOPEN_DIRECT_IO != 0
@@ -121,7 +117,7 @@ const openToExecute = 0x20
 
 // Open opens a file as the caller, and tells the kernel whether it may cache its pages.
 func (f *files) Open(cancel <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.Status {
-	if f.noOpen.Load() {
+	if f.noOpen {
 		return fuse.ENOSYS // the kernel does not ask again
 	}
 	ctx := f.begin(cancel, in.Pid)
@@ -137,9 +133,6 @@ func (f *files) Open(cancel <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut)
 	if err == nil {
 		err = f.openInode(ctx, fs, &in.Caller, &a, in.Flags, 0, out)
 	}
-	if f.passthrough == nil {
-		f.hot.scoreOpen(&a, in.Flags)
-	}
 	f.retries.end(in.Pid)
 	return f.status(f.retries.expect(in.Pid, err))
 }
@@ -148,8 +141,6 @@ func (f *files) Open(cancel <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut)
 func (f *files) Read(cancel <-chan struct{}, in *fuse.ReadIn, buf []byte) (fuse.ReadResult, fuse.Status) {
 	ctx := f.begin(cancel, in.Pid)
 	defer ctx.end()
-	f.cache.adopt(in.NodeId)
-	f.hot.scoreRead(in.NodeId)
 	o, done, err := f.reader(ctx, &in.InHeader, in.Fh)
 	if o == nil {
 		return nil, cmp.Or(f.status(err), fuse.EBADF)
@@ -170,12 +161,6 @@ func (f *files) Read(cancel <-chan struct{}, in *fuse.ReadIn, buf []byte) (fuse.
 func (f *files) Write(cancel <-chan struct{}, in *fuse.WriteIn, data []byte) (uint32, fuse.Status) {
 	ctx := f.beginChange(cancel, in.Pid)
 	defer ctx.end()
-	if f.noOpen.Load() {
-		if err := f.writeUnopened(ctx, in, data); err != nil {
-			return 0, f.status(err)
-		}
-		return uint32(len(data)), fuse.OK
-	}
 	o := f.handles.file(in.Fh)
 	if o == nil {
 		return 0, fuse.EBADF
@@ -207,8 +192,8 @@ func (f *files) Fsync(cancel <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
 	defer ctx.end()
 	o := f.handles.file(in.Fh)
 	switch {
-	case f.noOpen.Load():
-		return f.status(f.syncUnopened(ctx, &in.InHeader))
+	case f.noOpen:
+		return fuse.OK
 	case o == nil:
 		return fuse.EBADF
 	}

@@ -20,9 +20,6 @@ const (
 func (f *files) CopyFileRange(cancel <-chan struct{}, in *fuse.CopyFileRangeIn) (uint32, fuse.Status) {
 	ctx := f.beginChange(cancel, in.Pid)
 	defer ctx.end()
-	if f.noOpen.Load() {
-		return 0, fuse.ENOSYS // the kernel reads and writes instead
-	}
 	from := f.handles.file(in.FhIn)
 	to := f.handles.file(in.FhOut)
 	if from == nil || to == nil {

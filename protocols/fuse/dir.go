@@ -141,7 +141,6 @@ func (f *files) fillPage(ctx context.Context, d *openDir, dir fabric.Ino, at uin
 			return nil
 		}
 		d.at = uint64(e.Cookie)
-		f.hot.listed.Add(1)
 	}
 }
 

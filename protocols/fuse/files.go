@@ -10,7 +10,7 @@ import (
 )
 
 // files implements fuse.RawFileSystem over one portal. It translates requests, and its parts own the state, each under its
-// own mutex. Only three of those nest, in the order hot, cache, handles.
+// own mutex. Only two of those nest, in the order cache, handles.
 type files struct {
 	fuse.RawFileSystem // answers ENOSYS to all other operations
 	*connection
@@ -21,7 +21,6 @@ type files struct {
 	cache       *kernelCache
 	locks       *lockTracker
 	kept        *keptFiles
-	hot         *hotFiles
 	tmpfiles    *tmpfiles
 	reading     readingFiles // only with noOpen
 	passthrough *passthrough // nil if it is off
@@ -31,7 +30,7 @@ type files struct {
 
 func newFiles(cfg Config, p fabric.Portal, log *slog.Logger) *files {
 	c := &connection{portal: mountedPortal{p}, root: p.As(fabric.Root()).Root(), readOnly: p.Policy().ReadOnly, log: log}
-	c.noOpen.Store(cfg.NoOpen)
+	c.noOpen = cfg.NoOpen
 	f := &files{
 		RawFileSystem: fuse.NewDefaultRawFileSystem(),
 		connection:    c,
@@ -48,7 +47,6 @@ func newFiles(cfg Config, p fabric.Portal, log *slog.Logger) *files {
 	}
 	f.locks = &lockTracker{requests: f.requests, handles: f.handles, locking: map[uint64][]*openFile{}}
 	f.kept = &keptFiles{connection: c, handles: f.handles, cache: f.cache, locks: f.locks}
-	f.hot = &hotFiles{connection: c, handles: f.handles, cache: f.cache}
 	return f
 }
 

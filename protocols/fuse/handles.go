@@ -48,26 +48,6 @@ func (t *handleTable) allFiles() []*openFile {
 	return slices.Collect(maps.Values(t.open))
 }
 
-func (t *handleTable) removeAllFiles() []*openFile {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	all := slices.Collect(maps.Values(t.open))
-	clear(t.open)
-	return all
-}
-
-// unlessWriting calls do if no file is open for writing. No file is added meanwhile.
-func (t *handleTable) unlessWriting(do func()) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for _, o := range t.open {
-		if o.write {
-			return
-		}
-	}
-	do()
-}
-
 func (t *handleTable) dir(fh uint64) *openDir {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -22,10 +22,6 @@ const KeptExpiry = keptFresh + dirNameSlack
 
 const keptFresh = time.Second
 
-// keptFrozenFresh replaces keptFresh for a snapshot's files, which never change. Paths to them still end with their
-// directories' attributes. It bounds how long the next process cannot end the use of a file that was opened with no-open.
-const keptFrozenFresh = 10 * time.Minute
-
 // Kept is what another process needs to take a mount over. The mount lasts as long as some process has these files open.
 type Kept struct {
 	ID          string // unique, and the same in every process
@@ -157,7 +153,7 @@ func Resume(ctx context.Context, cfg Config, portals fabric.Portals, k Kept, log
 	m.files.handover.notifications.mute()
 	m.watch()
 	_, restored := portal.Resolve(d.RootHandle)
-	m.files.kept.reopen(ctx, m.files.hot.resumeNoOpen(entries), restored != nil)
+	m.files.kept.reopen(ctx, entries, restored != nil)
 	return m, func() {
 		m.files.handover.notifications.unmute()
 		go m.server.Serve()
@@ -181,11 +177,8 @@ func (d *description) findPortal(portals fabric.Portals) (fabric.Portal, error) 
 
 // fresh returns how long the kernel may cache attributes.
 func (c *connection) fresh(a *fabric.Attr) time.Duration {
-	switch {
-	case c.handover == nil:
+	if c.handover == nil {
 		return a.Fresh
-	case a.Type == fabric.TypeFile && c.frozen(a.Ino):
-		return min(a.Fresh, keptFrozenFresh)
 	}
 	return min(a.Fresh, keptFresh)
 }

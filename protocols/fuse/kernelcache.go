@@ -75,13 +75,6 @@ func (kc *kernelCache) forget(node, n uint64) {
 	}
 }
 
-// nodes returns how many nodes the kernel has.
-func (kc *kernelCache) nodes() int {
-	kc.mu.Lock()
-	defer kc.mu.Unlock()
-	return len(kc.known)
-}
-
 // hasForeignPages reports whether the kernel may have pages of a node from an earlier process.
 func (kc *kernelCache) hasForeignPages(node uint64) bool {
 	kc.mu.Lock()

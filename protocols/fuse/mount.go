@@ -35,8 +35,7 @@ type Config struct {
 	// Meter, if set, counts, times and traces requests.
 	Meter *observe.Meter
 	// NoOpen lets the kernel open and close files without asking, which makes small files as fast as local ones. A file
-	// that is removed or replaced then stops being readable at once. It needs a read-only portal. A snapshot's mount
-	// turns to it by itself when that pays.
+	// that is removed or replaced then stops being readable at once. It needs a read-only portal.
 	NoOpen bool
 	// Passthrough is how many bytes of large files are copied into CopiesDir, from where the kernel reads them itself.
 	// Those reads are not verified, and see other sites' changes only after the file's next open. It needs a read-only
@@ -230,13 +229,12 @@ func (m *Mount) newServer(cfg Config, target string, o fuse.MountOptions) (err e
 func (m *Mount) watch() {
 	from, unwatch := m.files.portal.Watch(m.files)
 	ctx, cancel := context.WithCancel(context.Background())
-	if m.files.readOnly {
+	if m.files.noOpen {
 		go m.files.reportUnseenOpens(ctx)
 	}
 	m.files.from, m.stop = from, func() {
 		cancel()
 		unwatch()
-		m.files.hot.closeUnreleased()
 		m.files.stopPassthrough()
 	}
 }
