@@ -58,12 +58,12 @@ export async function transfers(c: Console) {
   assert.equal(await host("digest", "/in box/new"), "missing");
 
   // A download that fails saves nothing, and the console stays open.
-  await c.page.route("**/entries?*", (route) => route.abort()); // so that the list goes on showing the file
-  await host("remove", "/in box/empty");
+  // The file goes only after the click, since any refresh of the list would take its button away.
+  await c.page.context().route("**/download?*", (route) => host("remove", "/in box/empty").then(() => route.continue()));
   const [tab] = await Promise.all([c.page.context().waitForEvent("page"), c.button("Download empty").click()]);
   await shows(tab.locator("body"), "not_exist");
   await tab.close();
-  await c.page.unrouteAll();
+  await c.page.context().unrouteAll();
 
   const offered = async () => {
     await c.button("Versions of big.bin").waitFor();
