@@ -94,9 +94,9 @@ func (c *Cutter) scan(p []byte, n int, limit uint32, below uint64) (int, bool) {
 		return n, false
 	}
 	part := p[n:min(len(p), n+int(limit-c.size))]
-	hash, gear := c.hash, c.gear
-	for i, b := range part {
-		if hash = hash<<1 + gear[b]; hash < below {
+	passed, hash := skip(part, c.gear, c.hash, below)
+	for i := passed; i < len(part); i++ {
+		if hash = hash<<1 + c.gear[part[i]]; hash < below {
 			c.Reset()
 			return n + i + 1, true
 		}
@@ -110,6 +110,33 @@ func (c *Cutter) scan(p []byte, n int, limit uint32, below uint64) (int, bool) {
 	}
 	return n, false
 }
+
+// skip passes over groups of eight bytes that hold no cut, and returns their length and the hash after them. It rolls two
+// bytes at a time, so that the processor need not wait for the hash in between.
+func skip(p []byte, gear *[256]uint64, hash, below uint64) (int, uint64) {
+	n := 0
+	for ; n < len(p)-7; n += 8 {
+		group := (*[8]byte)(p[n : n+8])
+		odd, even := roll(hash, gear[group[0]], gear[group[1]])
+		if odd < below || even < below {
+			break
+		}
+		if odd, even = roll(even, gear[group[2]], gear[group[3]]); odd < below || even < below {
+			break
+		}
+		if odd, even = roll(even, gear[group[4]], gear[group[5]]); odd < below || even < below {
+			break
+		}
+		if odd, even = roll(even, gear[group[6]], gear[group[7]]); odd < below || even < below {
+			break
+		}
+		hash = even
+	}
+	return n, hash
+}
+
+// roll returns the hash after each of two bytes, whose numbers are a and b.
+func roll(hash, a, b uint64) (first, second uint64) { return hash<<1 + a, hash<<2 + (a<<1 + b) }
 
 // Reset goes back to the start of a chunk.
 func (c *Cutter) Reset() { c.hash, c.size = 0, 0 }
