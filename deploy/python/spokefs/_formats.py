@@ -2,12 +2,12 @@
 
 import bisect
 import collections
-import ctypes
 import itertools
 import os
 import struct
 import sys
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 from ._maps import Maps
@@ -62,21 +62,38 @@ def _hdf5(data: Any) -> Ranges:
 
 
 def _lmdb(env: Any) -> Ranges:
-    """Sample i is the value of the i-th key. Asking for a value would read it, so the leaf pages are parsed instead."""
-    numpy, maps, page_size = sys.modules.get("numpy"), Maps(), env.stat()["psize"]
-    if numpy is None or sys.modules["lmdb"].version()[:2] != (0, 9):
-        raise TypeError("only LMDB 0.9 is supported, and only with NumPy imported")
-    node_header, page_header, on_own_pages = 8, 16, 1
+    """Sample i is the value of the i-th key. A cursor may touch every value, so the tree is parsed instead."""
+    path = os.path.realpath(os.path.join(env.path(), "data.mdb") if env.flags()["subdir"] else env.path())
+    if sys.modules["lmdb"].version()[:2] != (0, 9) or struct.calcsize("P") != 8:
+        raise TypeError("only LMDB 0.9 on 64 bits is supported")
+    page_size = env.stat()["psize"]
+    node_header, page_header, main_tree, on_own_pages = 8, 16, 88, 1
+
+    def read(number: int) -> bytes:
+        return os.pread(file.fileno(), page_size, number * page_size)
+
+    def nodes(page: bytes) -> Iterator[tuple[int, int, int]]:
+        """Yields each node's length and flags, which in a branch make up a page number, and where its key ends."""
+        (end,) = struct.unpack_from("=H", page, 12)
+        for (start,) in struct.iter_unpack("=H", page[page_header:end]):
+            length, flags, key_length = struct.unpack_from("=IHH", page, start)
+            yield length, flags, start + node_header + key_length
+
     values = []
-    with env.begin(buffers=True) as transaction:
-        for key in transaction.cursor().iternext(values=False):
-            address = numpy.frombuffer(key, "u1").ctypes.data
-            length, flags = struct.unpack("=IH", ctypes.string_at(address - node_header, 6))
-            value = maps.range_at(address + len(key), length)
-            if flags & on_own_pages:
-                (page,) = struct.unpack("=Q", ctypes.string_at(address + len(key), 8))
-                value = value._replace(offset=page * page_size + page_header)
-            values.append(value)
+    # The transaction keeps a writer from reusing the pages.
+    with env.begin(), open(path, "rb") as file, ThreadPoolExecutor(16) as pool:
+        os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_RANDOM)
+        headers = [struct.unpack_from("=6xH32xQ8xQ", read(number), main_tree) for number in (0, 1)]
+        depth, root, _ = max(headers, key=lambda header: header[2])  # that of the later transaction
+        level = [root] if depth else []
+        for _ in range(depth - 1):
+            level = [low | high << 32 for page in pool.map(read, level) for low, high, _ in nodes(page)]
+        for number, page in zip(level, pool.map(read, level), strict=True):
+            for length, flags, start in nodes(page):
+                offset = number * page_size + start
+                if flags & on_own_pages:
+                    offset = struct.unpack_from("=Q", page, start)[0] * page_size + page_header
+                values.append(Range(path, offset, length))
     return lambda index: [values[index]]
 
 

@@ -36,10 +36,12 @@ class LibrariesTest(unittest.TestCase):
 
     def test_lmdb(self) -> None:
         values = [row.tobytes()[: 7 + 1000 * i] for i, row in enumerate(self.rows)]  # in leaves, and on their own pages
+        values += [b"%d" % i for i in range(400)]  # with these long keys, the tree has three levels
         with lmdb.open(self.folder) as env, env.begin(write=True) as transaction:
             for i, value in enumerate(values):
-                transaction.put(b"%03d" % i, value)
+                transaction.put(b"%0300d" % i, value)
         with lmdb.open(self.folder, readonly=True, lock=False) as env:
+            self.assertGreater(env.stat()["depth"], 2)
             self.assertEqual([stored(env, i) for i in range(len(values))], values)
 
     def test_hugging_face(self) -> None:
