@@ -9,9 +9,11 @@ import (
 
 const addPlan = "start the job with 'spokefs run', or wrap its sampler in spokefs.PlannedSampler"
 
-// advice says what would help a job that waits for more than a tenth of its bytes. job is its report so far.
+// advice says what would help a job that waits for more than a tenth of its bytes or samples. job is its report so far.
 func (p *Planner) advice(s *dataSet, job *prefetch.Job) (lines []string) {
-	if s.isLoose() || job.Waited < time.Second || job.WaitedBytes*10 <= job.Read {
+	inside := s.scattered() || s.records != nil // of a mapped sample, only a page or two wait
+	waits := job.WaitedBytes*10 > job.Read || inside && job.Hits*10 < job.Opens*9
+	if s.isLoose() || job.Waited < time.Second || !waits {
 		return nil
 	}
 	say := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
@@ -31,7 +33,7 @@ func (p *Planner) advice(s *dataSet, job *prefetch.Job) (lines []string) {
 	case !known:
 		say("The order is not known: %s.", addPlan)
 	}
-	if (s.scattered() || s.records != nil) && !s.fills() && job.Fetched > 3*job.Read {
+	if inside && !s.fills() && job.Fetched > 3*job.Read {
 		say("Each sample brings the whole chunks that it lies in: read larger pieces, or shuffle blocks of samples.")
 	}
 	if job.CacheNeeded > s.share {

@@ -47,7 +47,8 @@ func (r record) size() int64 { return max(r.len, min(r.len+chunkSlack, 1<<wholeS
 type records struct {
 	where   []record // by entry
 	inFile  map[fabric.Ino]*fileRecords
-	learned bool // from reads, and not from a plan
+	learned bool           // from reads, and not from a plan
+	index   map[int32]bool // entries that are not samples
 }
 
 type fileRecords struct {
@@ -58,7 +59,7 @@ type fileRecords struct {
 
 func (p *Planner) newRecordSet(root fabric.Ino, n int) *dataSet {
 	s := p.newSet(detect.Candidate{Root: root}, n)
-	s.records = &records{inFile: map[fabric.Ino]*fileRecords{}}
+	s.records = &records{inFile: map[fabric.Ino]*fileRecords{}, index: map[int32]bool{}}
 	return s
 }
 
@@ -132,10 +133,23 @@ func (p *Planner) observeRecords(a *prefetch.Access, run int64, jumped bool) boo
 		touched = slices.DeleteFunc(touched, func(n int32) bool {
 			apart := max(a.Off-where[n].off, where[n].off-a.Off)
 			begins := jumped && apart <= page || (apart == 0 || streaming) && s.orders.distance(n) <= nearVisits
-			return !begins && (jumped || !s.beingRead(n, p.now))
+			return (!begins || s.takeForIndex(n)) && (jumped || !s.beingRead(n, p.now))
 		})
 	}
 	return p.readRecords(s, touched, a, streaming) && !streaming
+}
+
+// takeForIndex reports whether a learned record that is being read belongs to the file's index. Every worker reads that, which
+// must not count against the epochs. Up to a sixteenth of the records are marked so, if they come again early in an epoch.
+func (s *dataSet) takeForIndex(n int32) bool {
+	if s.orders.distance(n) <= nearVisits {
+		return false
+	}
+	index := s.records.index
+	if s.epochs.Read(n) && s.epochs.Visited < len(s.files)*3/4 && len(index) < len(s.files)/16 {
+		index[n] = true
+	}
+	return index[n]
 }
 
 // readRecords decides which of the records that a read touches it is for. The kernel reads whole pages, and more around

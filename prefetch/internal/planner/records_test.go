@@ -172,6 +172,20 @@ func TestRecordsAreLearnedFromTheFirstEpoch(t *testing.T) {
 	}
 }
 
+func TestIndexPagesDoNotEndTheEpochsOfRecords(t *testing.T) {
+	const n = 2000
+	a := newArchive(n, 1, 110_000, 0.3)
+	for epoch := range uint32(3) {
+		samples := randperm.Perm(1<<31+epoch, n)
+		for i := 0; i < n; i += 10 { // the first 20 stand for the index
+			samples = slices.Insert(samples, i, int32(i/10%20))
+		}
+		if ratio := a.read(loader{1, 4, 16}.openings(samples, 1+10*epoch)); epoch > 0 && ratio < 0.35 {
+			t.Errorf("epoch %d: hit ratio %.3f with %q", epoch+1, ratio, a.job().Pattern)
+		}
+	}
+}
+
 func TestFileThatFitsIsFilled(t *testing.T) {
 	const n = 2000
 	a := newArchive(n, 1, 110_000, 1.5)
