@@ -13,6 +13,8 @@ func TestRandomWorkloadsKeepUpWithSimpleCaches(t *testing.T) {
 		71:  "a data set without a pattern keeps its share of the cache",
 		111: "files that come again soon are not epochs",
 		27:  "files that come again late stay cached",
+		157: "recency is followed where it beats frequency",
+		124: "a moving window is not index order",
 	} {
 		trace, err := Generate(randomWorkload, seed, 1)
 		if err != nil {

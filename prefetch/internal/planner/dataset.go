@@ -81,6 +81,9 @@ func (s *dataSet) addCounters(other *dataSet) {
 
 func (s *dataSet) meanSize() int64 { return max(1, s.bytes/int64(max(1, len(s.files)))) }
 
+// largeFiles reports whether the data set's files have several units each.
+func (s *dataSet) largeFiles() bool { return len(s.units) > 2*len(s.files) }
+
 // group is the data set's group in the history.
 func (s *dataSet) group() uint8 {
 	if s.isLoose() {

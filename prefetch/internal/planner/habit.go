@@ -1,6 +1,10 @@
 package planner
 
-import "github.com/spokefs/spokefs/prefetch/internal/gate"
+import (
+	"math"
+
+	"github.com/spokefs/spokefs/prefetch/internal/gate"
+)
 
 // What is worth keeping of a data set depends on when its files come again. The planner measures that beside its
 // models, and falls back on a simple rule where the reads are not epochs.
@@ -13,7 +17,7 @@ const (
 	inEpochs habit = iota
 	// returnsLate means that a file comes again only after it would have left an LRU cache. What is cached stays.
 	returnsLate
-	// returnsSoon means that a file comes again shortly or not at all. Those read last are kept.
+	// returnsSoon means that the files read last are the most likely to come again. They are kept.
 	returnsSoon
 	// unpredictable leaves the files to the cache's own policy.
 	unpredictable
@@ -38,8 +42,11 @@ func (a *average) add(yes bool, window int) {
 type returns struct {
 	distinct int     // files read so far
 	soon     average // the share of repeated visits that an LRU cache of the data set's share would have served
+	often    average // the same for a cache of the files that were visited most often
 	expected average // the share of visits to files that the epoch model was waiting for
 	habit    habit
+
+	reached [256]int // by count of visits, the files that have reached it
 }
 
 const (
@@ -60,25 +67,37 @@ func (s *dataSet) noteReturn(n int32, gap uint32) {
 	if s.epochs.Number > 1 && s.epochs.Visited < len(s.files) {
 		r.expected.add(s.epochs.Residual(n) || s.epochs.Read(n), window)
 	}
-	if s.epochs.Last[n] == 0 || s.files[n].visits == 1 { // after a restart, the gap is not known
+	visits := s.files[n].visits
+	r.reached[visits]++
+	if visits == math.MaxUint8 { // the file's count starts again
+		for i := range r.reached {
+			r.reached[i] = max(0, r.reached[i]-1)
+		}
+	}
+	if s.epochs.Last[n] == 0 || visits == 1 { // after a restart, the gap is not known
 		r.distinct = min(r.distinct+1, len(s.files))
 		return
 	}
 	r.soon.add(float64(gap) < s.filesThatFit(), window)
+	ahead := r.reached[visits] - 1
+	tied := r.reached[visits-1] - ahead
+	rank := ahead + tied*int(n%16)/16 // the file's number breaks ties
+	r.often.add(float64(rank) < s.filesThatFit(), window)
 }
 
 // keepsToOrder reports whether the job's schedules tell when its files come again.
 func (s *dataSet) keepsToOrder() bool { return s.returns.habit == inEpochs || s.orders.trusted() }
 
 // mayGuess reports whether more of the files that the epoch model expects may be fetched. In the first epoch nothing
-// tells a job that reads all files from one that reads a part, and the first kind is worth the risk.
+// tells a job that reads all files from one that reads a part, and the first kind is worth the risk. A weak guess is not
+// worth it for large files, where it saves one round trip for many bytes.
 func (s *dataSet) mayGuess() bool {
 	r := &s.returns
 	asExpected := r.expected.value >= expectedToFetch
 	if r.expected.count < minReturns {
 		asExpected = s.epochs.Number == 1 || r.distinct*20 >= len(s.files)*19
 	}
-	return r.habit == inEpochs && (asExpected || s.fits() || s.account.Spare() > 0)
+	return r.habit == inEpochs && (asExpected || s.fits() || !s.largeFiles() && s.account.Spare() > 0)
 }
 
 // fits reports whether the data set's share of the cache holds all of it.
@@ -90,22 +109,27 @@ func (s *dataSet) filesThatFit() float64 {
 }
 
 // judgeHabit returns the habit that the latest visits show. A cache that never evicts serves a share of the repeated
-// visits that equals its share of the files, so that is what LRU has to beat.
+// visits that equals its share of the files, so that is what LRU has to beat. The cache's own policy favours the
+// files that are read most often.
 func (s *dataSet) judgeHabit() habit {
 	r := &s.returns
 	static := s.filesThatFit() / float64(max(r.distinct, 1))
 	known := r.soon.count >= minReturns
+	otherwise := unpredictable
+	if known && r.soon.value > r.often.value && !s.fits() && !s.proven {
+		otherwise = returnsSoon
+	}
 	switch {
 	case known && r.soon.value > mostlySoon && !s.fits():
 		return returnsSoon
 	case known && r.soon.value > static+clearLead:
-		return unpredictable
+		return otherwise
 	case s.epochs.Regular() && (r.expected.count < minReturns || r.expected.value > expectedToKeep):
 		return inEpochs
 	case known && r.soon.value < 0.9*min(static, 1):
 		return returnsLate
 	}
-	return unpredictable
+	return otherwise
 }
 
 // updateHabit hands the held units to the cache's own policy once that knows better.

@@ -36,11 +36,14 @@ func (p *Planner) limit(s *dataSet, urgent bool) int64 {
 	switch {
 	case urgent:
 		return p.space + p.space/32
-	case len(s.units) > 2*len(s.files):
+	case s.largeFiles():
 		return p.space - p.reserved - min(p.link.Window(true), p.space/16)
 	}
 	return p.space - p.reserved
 }
+
+// looseLimit returns the bytes that may be held of files outside data sets.
+func (p *Planner) looseLimit() int64 { return p.space / 4 }
 
 func (p *Planner) hold(s *dataSet, u int32) {
 	s.held = append(s.held, u)
@@ -262,7 +265,7 @@ func (p *Planner) takeFromOthers(s *dataSet) bool {
 // makeRoom frees n bytes for a candidate. What is needed soon may displace what is needed later, never the reverse.
 func (p *Planner) makeRoom(c candidate, n int64) bool {
 	s := c.set
-	if s.isLoose() && s.heldBytes+n > p.space/4 {
+	if s.isLoose() && s.heldBytes+n > p.looseLimit() {
 		return false
 	}
 	beyond := max(c.distance, s.orders.remaining())

@@ -77,6 +77,12 @@ func filesOf(visits []order.Visit) []int32 {
 	return files
 }
 
+// withReplacement reports whether more than a few visits of a sample repeat others.
+func withReplacement(sample []int32) bool {
+	distinct := slices.Compact(slices.Sorted(slices.Values(sample)))
+	return len(distinct)*32 < len(sample)*31
+}
+
 // search starts a search each time the unexplained visits have grown fourfold, and in between goes on with that for a
 // drawn seed.
 func (p *Planner) search(s *dataSet) {
@@ -177,6 +183,7 @@ func (p *Planner) Searched(job *Search) {
 		if o.drawn != nil && p.now.Sub(s.last) < staleAfter {
 			p.search(s)
 		}
+	case !found.Shuffled && s.records == nil && withReplacement(job.Sample): // a moving window, which skips many files
 	case job.samples != o.samples: // the job has moved on, but the seed tells the next one
 		o.learn(job, found)
 	case slices.ContainsFunc(o.list, func(old *schedule) bool { return old.follows(found) }): // these were stragglers
