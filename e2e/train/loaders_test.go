@@ -12,7 +12,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -24,7 +23,14 @@ import (
 	"github.com/spokefs/spokefs/internal/bench/testbed"
 )
 
-var fullPython = flag.String("loaders", "", "run all loaders with this Python; at full size unless -short is set")
+var (
+	fullPython = flag.String("loaders", "", "run all loaders with this Python; at full size unless -short is set")
+	samples    = flag.Int("samples", 2048, "samples in a data set of full size")
+	sampleSize = flag.Int("size", 110_000, "bytes in each of those samples")
+	demand     = flag.Float64("rate", 14e6, "bytes per second that a job of full size wants")
+	jobOptions = flag.String("job", "", "options for benchmarks/loaders.py, such as '--seed=7 --workers=8 --ranks=4 --batch=32'")
+	beside     = flag.String("beside", "local", "also run each job of full size on a 'local' disk, with prefetch 'off', or 'local,off'")
+)
 
 // loaderJob is a job of benchmarks/loaders.py, and what it must reach.
 type loaderJob struct {
@@ -45,6 +51,8 @@ var (
 		{"array-shuffle", false, 2, []float64{0.45}, 1.3},
 	}
 	furtherJobs = []loaderJob{
+		{"files-distributed", false, 0.3, []float64{0.8, 0.9}, 1.5},
+		{"files-shuffle", true, 0.3, []float64{0.8, 0.8}, 1.5},
 		{"files-split", false, 0.3, []float64{0, 0.78}, 1.5},
 		{"array-once", false, 0.3, []float64{0, 0.4}, 6},
 		{"files-lightning", true, 0.3, []float64{0.8, 0.8}, 1.5},
@@ -55,6 +63,10 @@ var (
 		{"lmdb-planned", false, 0.3, []float64{0.8, 0.8}, 2.5},
 		{"arrow-once", false, 0.3, []float64{0, 0.4}, 6},
 		{"arrow-once", true, 0.3, []float64{0.8, 0.8}, 3},
+		{"parquet-stream", false, 0.3, []float64{0}, 1.5},
+		{"safetensors-mmap", false, 0.3, []float64{0}, 1.5},
+		{"torch-read", false, 0.3, []float64{0}, 1.5},
+		{"torch-mmap", false, 0.3, []float64{0}, 1.5},
 	}
 )
 
@@ -73,6 +85,7 @@ type loaderBench struct {
 // epochResult is what a job and its spoke measured in one epoch.
 type epochResult struct {
 	busy                 float64 // percent of the time
+	seconds              float64
 	opens, hits, fetched int64
 }
 
@@ -80,7 +93,7 @@ func (r epochResult) hitRatio() float64 { return float64(r.hits) / float64(max(1
 
 func TestRealLoaders(t *testing.T) {
 	needFUSE(t)
-	b := &loaderBench{python: *fullPython, link: "60ms,256mbit", samples: 2048, size: 110_000, rate: 14e6, local: t.TempDir()}
+	b := &loaderBench{python: *fullPython, link: "60ms,256mbit", samples: *samples, size: *sampleSize, rate: *demand, local: t.TempDir()}
 	jobs := append(shortJobs, furtherJobs...)
 	if b.python == "" {
 		b.python, jobs = torchPython(t), shortJobs
@@ -113,8 +126,8 @@ func must(t *testing.T, err error) {
 const smallestCache, ballast = 64 << 20, 44 << 20
 
 // coldSpoke starts a spoke that has the given room in its cache.
-func (b *loaderBench) coldSpoke(t *testing.T, room int64) *testbed.Spoke {
-	cfg := testbed.SpokeConfig{Link: b.link, Cache: room, Protocol: "fuse"}
+func (b *loaderBench) coldSpoke(t *testing.T, room int64, mode string) *testbed.Spoke {
+	cfg := testbed.SpokeConfig{Link: b.link, Cache: room, Protocol: "fuse", Mode: mode}
 	if room < smallestCache {
 		cfg.Cache += ballast
 	}
@@ -134,19 +147,26 @@ func (b *loaderBench) check(t *testing.T, job loaderJob) {
 	kind, _, _ := strings.Cut(job.name, "-")
 	b.prepare(t, kind)
 	used := float64(b.samples * b.size)
-	spoke := b.coldSpoke(t, int64(job.cache*used))
+	spoke := b.coldSpoke(t, int64(job.cache*used), "")
 	for i, r := range b.run(t, job, filepath.Join(spoke.Address, kind), spoke) {
-		t.Logf("epoch %d: AU %.0f, hit ratio %.2f, %.2f times the bytes used", i+1, r.busy, r.hitRatio(), float64(r.fetched)/used)
+		t.Logf("epoch %d: %.1f s, AU %.0f, hit ratio %.2f, %.2f times the bytes used", i+1, r.seconds, r.busy, r.hitRatio(), float64(r.fetched)/used)
 		if r.hitRatio() < job.hits[i] || float64(r.fetched) > job.bytes*used {
 			t.Errorf("want a hit ratio of at least %.2f, and at most %.1f times the bytes", job.hits[i], job.bytes)
 		}
 	}
-	if t.Failed() {
+	if t.Failed() || b.rate > 0 {
 		report, _ := exec.Command(b.bin, "jobs", "--socket", spoke.Socket).CombinedOutput()
 		t.Logf("%s", report)
 	}
-	if b.rate > 0 {
-		job.wrapped, job.hits = false, job.hits[:1]
+	job.wrapped = false
+	if b.rate > 0 && strings.Contains(*beside, "off") {
+		off := b.coldSpoke(t, int64(job.cache*used), "off")
+		for i, r := range b.run(t, job, filepath.Join(off.Address, kind), off) {
+			t.Logf("prefetch off, epoch %d: %.1f s, AU %.0f", i+1, r.seconds, r.busy)
+		}
+	}
+	if b.rate > 0 && strings.Contains(*beside, "local") {
+		job.hits = job.hits[:1]
 		t.Logf("local disk: AU %.0f", b.run(t, job, filepath.Join(b.local, kind), nil)[0].busy)
 	}
 }
@@ -156,6 +176,9 @@ func (b *loaderBench) script(t *testing.T, wrapped bool, args ...string) *exec.C
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	t.Cleanup(cancel)
 	args = append(args, fmt.Sprint("--samples=", b.samples), fmt.Sprint("--size=", b.size))
+	if b.rate > 0 {
+		args = append(args, strings.Fields("--workers=4 "+*jobOptions)...)
+	}
 	args = append([]string{b.python, "-B", "benchmarks/loaders.py"}, args...)
 	if wrapped {
 		args = append([]string{b.bin, "run", "--"}, args...)
@@ -217,8 +240,10 @@ func (b *loaderBench) run(t *testing.T, job loaderJob, folder string, spoke *tes
 	for lines := bufio.NewScanner(out); lines.Scan(); {
 		if text, ended := strings.CutPrefix(lines.Text(), "epoch "); ended {
 			now := totals(t, spoke)
-			busy, _ := strconv.ParseFloat(text, 64)
-			epochs = append(epochs, epochResult{busy, now.opens - before.opens, now.hits - before.hits, now.fetched - before.fetched})
+			r := epochResult{opens: now.opens - before.opens, hits: now.hits - before.hits, fetched: now.fetched - before.fetched}
+			_, err := fmt.Sscan(text, &r.busy, &r.seconds)
+			must(t, err)
+			epochs = append(epochs, r)
 			before = now
 		} else if lines.Text() == "step" {
 			awaitPrefetch(t, spoke)

@@ -3,7 +3,7 @@
     loaders.py make KIND DIR --samples N --size BYTES
     loaders.py run JOB DIR --samples N --size BYTES --epochs N --rate BYTES_PER_SECOND
 
-A run prints "epoch AU" after each epoch, and then waits for a line on its input. The accelerator's step is a sleep.
+A run prints "epoch AU SECONDS" after each epoch, and then waits for a line on its input. The accelerator's step is a sleep.
 With --rate 0 it prints "step" and waits for a line instead. Samples leave the kernel's cache once they are read, as
 they would in a data set that is far larger than memory.
 """
@@ -25,7 +25,9 @@ from torch.utils.data import DataLoader, Dataset, DistributedSampler, RandomSamp
 
 import spokefs
 
-BATCH, WORKERS, RANKS = 16, 2, 2
+# The command line may change these. The ranks share the batch and the workers, but each has at least two workers.
+JOB = argparse.Namespace(batch=16, workers=2, ranks=2, seed=42)
+SHARDS = 8
 
 
 def sample(index: int, size: int) -> bytes:
@@ -70,6 +72,19 @@ def make(kind: str, folder: Path, count: int, size: int) -> None:
         import datasets
 
         datasets.Dataset.from_dict({"label": list(range(count)), "data": list(samples)}).save_to_disk(str(folder))
+    elif kind == "parquet":
+        import datasets
+
+        table = datasets.Dataset.from_dict({"data": list(samples)})
+        for i in range(SHARDS):
+            table.shard(SHARDS, i).to_parquet(folder / f"{i}.parquet", batch_size=100)
+    elif kind in ("safetensors", "torch"):
+        from safetensors.torch import save_file
+
+        rows = torch.frombuffer(bytearray().join(samples), dtype=torch.uint8).view(count, size)
+        layers = {f"layer{i}": layer.clone() for i, layer in enumerate(rows.chunk(64))}
+        save = save_file if kind == "safetensors" else torch.save
+        save(layers, folder / "weights")  # without a suffix, as in Hugging Face's cache
     else:
         raise ValueError(f"unknown kind of data set: {kind}")
 
@@ -102,7 +117,7 @@ class Rows(Dataset):
         return self.count
 
     def __getitem__(self, index: int) -> int:
-        if self.reads % BATCH == 0:
+        if self.reads % JOB.batch == 0:
             self.forget()
         self.reads += 1
         return self.read(self.store, index)
@@ -141,19 +156,26 @@ def open_data(kind: str, folder: Path, count: int, size: int) -> Dataset:
         return Rows(folder / "data.mdb", count, env, lmdb_value)
     import datasets
 
-    table = datasets.load_from_disk(str(folder)).shuffle(seed=42, keep_in_memory=True)
+    if kind == "parquet":
+        shards = datasets.load_dataset("parquet", data_files=str(folder / "*.parquet"), split="train", streaming=True)
+        return shards.map(lambda row: {"data": check(row["data"])})
+    table = datasets.load_from_disk(str(folder)).shuffle(seed=JOB.seed, keep_in_memory=True)
     return Rows(next(folder.glob("data-*.arrow")), count, table, lambda table, i: check(table[i]["data"]))
 
 
-def loader(data: Dataset, batch: int = BATCH, **options: Any) -> DataLoader:
-    return DataLoader(data, batch_size=batch, num_workers=WORKERS, collate_fn=sum, **options)
+def loader(data: Dataset, ranks: int = 1, collate_fn: Callable[[Any], int] = sum, **options: Any) -> DataLoader:
+    workers = max(2, JOB.workers // ranks)
+    return DataLoader(data, JOB.batch // ranks, num_workers=workers, collate_fn=collate_fn, **options)
 
 
 class Accelerator:
     """Measures the share of an epoch that is spent in steps."""
 
     def __init__(self, rate: float) -> None:
-        self.rate, self.busy, self.began = rate, 0.0, time.monotonic()
+        self.rate = rate
+
+    def begin_epoch(self) -> None:
+        self.busy, self.began = 0.0, time.monotonic()
 
     def step(self, size: int) -> None:
         if self.rate == 0:
@@ -163,8 +185,8 @@ class Accelerator:
             self.busy += size / self.rate
 
     def end_epoch(self) -> None:
-        self.say(f"epoch {100 * self.busy / (time.monotonic() - self.began):.1f}")
-        self.busy, self.began = 0.0, time.monotonic()
+        seconds = time.monotonic() - self.began
+        self.say(f"epoch {100 * self.busy / seconds:.1f} {seconds:.2f}")
 
     def say(self, line: str) -> None:
         print(line, flush=True)
@@ -175,6 +197,7 @@ class Accelerator:
 def train(gpu: Accelerator, epochs: int, *passes: Sequence[Iterable[int]]) -> None:
     """Each pass has one loader for each rank, and the ranks take their steps together."""
     for epoch in range(epochs):
+        gpu.begin_epoch()
         for loaders in passes:
             for each in loaders:
                 if hasattr(getattr(each, "sampler", None), "set_epoch"):
@@ -185,10 +208,10 @@ def train(gpu: Accelerator, epochs: int, *passes: Sequence[Iterable[int]]) -> No
 
 
 def ranks(data: Dataset, shuffle: bool = True, planned: bool = False) -> list[DataLoader]:
-    samplers: list[Any] = [DistributedSampler(data, RANKS, rank, shuffle=shuffle) for rank in range(RANKS)]
+    samplers: list[Any] = [DistributedSampler(data, JOB.ranks, rank, shuffle, JOB.seed) for rank in range(JOB.ranks)]
     if planned:
         samplers = [spokefs.PlannedSampler(sampler, data) for sampler in samplers]
-    return [loader(data, BATCH // RANKS, sampler=sampler) for sampler in samplers]
+    return [loader(data, JOB.ranks, sampler=sampler) for sampler in samplers]
 
 
 def fit_with_lightning(gpu: Accelerator, epochs: int, data: DataLoader) -> None:
@@ -205,16 +228,36 @@ def fit_with_lightning(gpu: Accelerator, epochs: int, data: DataLoader) -> None:
         def training_step(self, size: int) -> None:
             gpu.step(size)
 
+        def on_fit_start(self) -> None:
+            gpu.begin_epoch()
+
         def on_train_epoch_end(self) -> None:
             gpu.end_epoch()
+            gpu.begin_epoch()
 
     quiet = dict.fromkeys(["logger", "enable_checkpointing", "enable_progress_bar", "enable_model_summary"], False)
     lightning.Trainer(accelerator="cpu", max_epochs=epochs, **quiet).fit(Model(), data)
 
 
+def load_model(kind: str, mapped: bool, path: Path, gpu: Accelerator) -> None:
+    """Takes the tensors in the order of the layers, as load_state_dict does."""
+    from safetensors.torch import load_file
+
+    gpu.begin_epoch()
+    layers = load_file(path) if kind == "safetensors" else torch.load(path, mmap=mapped)
+    rows = (row for i in range(len(layers)) for row in layers[f"layer{i}"].numpy())
+    for index, row in enumerate(rows):
+        check(row.data, index)
+    gpu.end_epoch()
+
+
 def run(order: str, data: Dataset, epochs: int, gpu: Accelerator) -> None:
     if order == "shuffle":
         train(gpu, epochs, [loader(data, shuffle=True)])
+    elif order == "distributed":
+        train(gpu, epochs, ranks(data))
+    elif order == "stream":
+        train(gpu, epochs, [loader(data, collate_fn=lambda rows: sum(row["data"] for row in rows))])
     elif order == "planned":
         train(gpu, epochs, [loader(data, sampler=spokefs.PlannedSampler(RandomSampler(data), data))])
     elif order == "once":
@@ -242,12 +285,17 @@ def main() -> None:
     parser.add_argument("--size", type=int, required=True)
     parser.add_argument("--epochs", type=int, default=2)
     parser.add_argument("--rate", type=float, default=0)
-    args = parser.parse_args()
+    for name in vars(JOB):
+        parser.add_argument(f"--{name}", type=int)
+    args = parser.parse_args(namespace=JOB)
     if args.verb == "make":
         make(args.job, args.folder, args.samples, args.size)
         return
     kind, order = args.job.split("-")
-    torch.manual_seed(42)
+    if kind in ("safetensors", "torch"):
+        load_model(kind, order == "mmap", args.folder / "weights", Accelerator(args.rate))
+        return
+    torch.manual_seed(JOB.seed)
     torch.nn.Linear(100, 100)  # a model's weights come from the same generator as the loader's seeds
     run(order, open_data(kind, args.folder, args.samples, args.size), args.epochs, Accelerator(args.rate))
 
