@@ -104,11 +104,12 @@ func (p *Pool) move(seg *segment, s slot, raw []byte) bool {
 	if err != nil {
 		return false
 	}
-	err = p.writeRecord(r, rec.ref, rec.kind, raw)
+	err = p.writeRecords([]newRecord{{r, rawBlob(rec.ref, rec.kind, raw)}})
 
 	defer p.clean(&after)
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.noteLocked(r.seg.shelf.volume, storing, err, &after)
 	to, written := p.settleLocked(r, err, &after)
 	from, ok := slotFrom(seg.slots, s.off())
 	cached := ok && seg.slots[from].live()

@@ -15,26 +15,29 @@ import (
 
 var errFetchEnded = fmt.Errorf("cache: the fetch ended early: %w", storage.ErrUnavailable)
 
-// flight is one blob that is being fetched. It lasts until the blob arrives or the fetch fails,
+// flight is one blob that is being fetched. It lasts until the blob is stored or the fetch fails,
 // whether or not anybody still waits for it.
 type flight struct {
 	ref      storage.Ref
 	run      Run
-	done     chan struct{} // closed when raw and err are set
+	arrived  chan struct{} // closed when raw and err are set
+	done     chan struct{} // closed when the flight is over
 	raw      []byte
 	err      error
 	borrowed bool // it came from a peer
 
 	// Guarded by Pool.mu.
-	req      *request // responsible for the blob; nil once the flight is over
-	readers  int      // who need raw and have not copied it yet
-	buf      *[]byte  // if not nil, raw is in this pooled buffer, which the last reader returns
-	score    uint32
-	released bool
-	direct   bool // it must come from the hub
-	spare    bool // only FillSpare wants it
-	failures int  // of peers
-	late     Peer // the peer that a reader has stopped waiting for
+	req       *request // responsible for the blob; nil once the flight is over
+	readers   int      // who need raw and have not copied it yet
+	buf       *[]byte  // if not nil, raw is in this pooled buffer, which the last reader returns
+	delivered bool     // arrived is closed
+	used      int      // bytes that were read before the blob was stored
+	score     uint32
+	released  bool
+	direct    bool // it must come from the hub
+	spare     bool // only FillSpare wants it
+	failures  int  // of peers
+	late      Peer // the peer that a reader has stopped waiting for
 }
 
 // fetchedBuffers holds the bytes of fetched blobs.
@@ -48,20 +51,29 @@ func (f *flight) leaveLocked() {
 	}
 }
 
-// wait returns the blob's bytes, which only those counted in readers may use. They must not be changed.
-func (f *flight) wait(ctx context.Context) ([]byte, error) {
+// deliverLocked wakes the readers, who alone may use raw and must not change it. Only the first call has an effect.
+func (f *flight) deliverLocked(raw []byte, err error) {
+	if !f.delivered {
+		f.delivered = true
+		f.raw, f.err = raw, err
+		close(f.arrived)
+	}
+}
+
+// wait waits for one of the flight's two channels, and returns its error.
+func (f *flight) wait(ctx context.Context, until <-chan struct{}) error {
 	select {
-	case <-f.done:
-		return f.raw, f.err
+	case <-until:
+		return f.err
 	default:
 	}
 	_, step := observe.StartStep(ctx, "spoke.wait_for_chunk")
 	defer step.End(nil)
 	select {
-	case <-f.done:
-		return f.raw, f.err
+	case <-until:
+		return f.err
 	case <-ctx.Done():
-		return nil, ctx.Err()
+		return ctx.Err()
 	}
 }
 
@@ -73,17 +85,20 @@ func (s *Store) join(ctx context.Context, ref storage.Ref, run Run, force bool) 
 	f, created := s.claimLocked(&b, ref, run, force)
 	s.flushLocked(ctx, &b, 1)
 	if f != nil {
-		f.readers++
-		s.countMiss(created)
+		s.addReaderLocked(f, created)
 	}
 	return f
 }
 
-// countMiss counts a read that waits, for a fetch of its own or for one that was under way.
-func (s *Store) countMiss(own bool) {
-	if own {
+// addReaderLocked counts a read that gets its bytes from a flight, which is its own or was under way.
+func (s *Store) addReaderLocked(f *flight, own bool) {
+	f.readers++
+	switch {
+	case f.delivered:
+		s.hits.Add(1)
+	case own:
 		s.misses.Add(1)
-	} else {
+	default:
 		s.late.Add(1)
 	}
 }
@@ -123,6 +138,8 @@ func (s *Store) fetchOnce(
 		source = req.peer.Fetch
 	}
 	failure = errFetchEnded
+	landed := landing{req: req}
+	defer landed.flush()
 	for b, err := range source(ctx, class, refs) {
 		f := open[b.Ref]
 		if f == nil && err != nil {
@@ -131,61 +148,11 @@ func (s *Store) fetchOnce(
 			continue
 		}
 		delete(open, b.Ref)
-		if mismatch := s.land(req, f, b, err); mismatch != nil {
+		if mismatch := landed.add(f, b, err, len(open) > 0); mismatch != nil {
 			mismatched, failure = append(mismatched, b.Ref), mismatch
 		}
 	}
 	return mismatched, failure
-}
-
-// land verifies and stores a fetched blob and hands it to those who wait. If the hub has sent other bytes, it leaves the
-// flight open and returns the error.
-func (s *Store) land(req *request, f *flight, b storage.Blob, err error) (mismatch error) {
-	var raw []byte
-	var buf *[]byte
-	defer func() { fetchedBuffers.Put(buf) }()
-	arrived := err == nil
-	switch {
-	case err != nil:
-	case b.Form == storage.Raw:
-		raw, err = s.deps.Verify(b, nil)
-	default:
-		buf = fetchedBuffers.Get(int(min(f.ref.Len, storage.MaxRaw)))
-		raw, err = s.deps.Verify(b, (*buf)[:0])
-	}
-	switch {
-	case err == nil:
-		if !s.putIfSpare(f, b.Kind, raw) {
-			s.putFetched(b, raw, req.class, req.peer != nil)
-		}
-	case req.peer != nil:
-		s.refusePeerBlob(req, f, err)
-		return nil
-	case arrived:
-		return err
-	}
-	s.pool.mu.Lock()
-	defer s.pool.mu.Unlock()
-	switch {
-	case f.readers == 0 || err != nil:
-		raw = nil
-	case b.Form == storage.Raw: // b.Data is valid only until the next blob arrives
-		s.pool.mu.Unlock()
-		buf = fetchedBuffers.Get(len(raw))
-		raw = append((*buf)[:0], raw...)
-		s.pool.mu.Lock()
-	}
-	if f.req != req && (f.req == nil || err != nil) {
-		return nil
-	}
-	if f.late != nil && req.peer == nil && err == nil {
-		f.late.Avoid(ErrSlowPeer)
-	}
-	if f.borrowed = req.peer != nil; raw != nil {
-		f.buf, buf = buf, nil
-	}
-	s.finishLocked(f, raw, err)
-	return nil
 }
 
 // fail ends the flights that a request is still responsible for. Those of a peer go to another source.
@@ -207,7 +174,8 @@ func (s *Store) failLocked(req *request, err error) {
 }
 
 func (s *Store) finishLocked(f *flight, raw []byte, err error) {
-	f.raw, f.err, f.req = raw, err, nil
+	f.deliverLocked(raw, err)
+	f.req = nil
 	delete(s.flights, f.ref)
 	close(f.done)
 }
@@ -269,7 +237,7 @@ func (s *Store) fillBatch(
 	var errs []error
 	for i, f := range flights {
 		flights[i] = nil // lets the blob's bytes be collected
-		if _, err := f.wait(ctx); err != nil {
+		if err := f.wait(ctx, f.done); err != nil {
 			if errs = append(errs, err); ctx.Err() != nil {
 				break
 			}
@@ -302,8 +270,7 @@ func (s *Store) FillRange(ctx context.Context, class storage.Class, root storage
 	if created {
 		s.misses.Add(1)
 	}
-	_, err := f.wait(ctx)
-	return err
+	return f.wait(ctx, f.done)
 }
 
 // fetchRange sends a request for a range. It stores the root last, because whoever finds the root
@@ -328,9 +295,10 @@ func (s *Store) fetchRange(req *request, off, n int64) {
 			}
 		}
 	}
+	landed := landing{req: req}
 	if top.Data == nil {
 		s.fail(req, failure)
-	} else if mismatch := s.land(req, root, top, nil); mismatch != nil {
+	} else if mismatch := landed.add(root, top, nil, false); mismatch != nil {
 		s.fail(req, mismatch)
 	}
 }

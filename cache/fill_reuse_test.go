@@ -19,7 +19,7 @@ func TestFetchedBytesLastUntilTheLastReaderHasThem(t *testing.T) {
 			t.Fatal(err)
 		}
 		parts := []Part{{Ref: b.Ref}, {Ref: b.Ref}, {Ref: b.Ref}}
-		flights := r.store.joinAll(t.Context(), storage.Demand, parts)
+		flights, _ := r.store.joinAll(t.Context(), storage.Demand, parts)
 		for i, f := range flights {
 			got := make([]byte, len(raw))
 			if err := r.store.readFlight(t.Context(), f, got, 0); err != nil || !bytes.Equal(got, raw) {

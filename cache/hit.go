@@ -1,7 +1,10 @@
 package cache
 
 import (
+	"context"
+
 	"github.com/spokefs/spokefs/cache/evict"
+	"github.com/spokefs/spokefs/internal/base/caller"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/disk"
 )
@@ -60,7 +63,7 @@ func (s *Store) countHits(hits []hit) {
 }
 
 // readHits fills all parts, if all are cached and intact.
-func (s *Store) readHits(parts []Part) bool {
+func (s *Store) readHits(ctx context.Context, parts []Part) bool {
 	var few [fewHits]hit
 	hits := few[:0]
 	for i := range parts {
@@ -72,9 +75,10 @@ func (s *Store) readHits(parts []Part) bool {
 		s.useLocked(hits[i].id, int(hits[i].Len))
 	}
 	s.pool.mu.Unlock()
+	bypass := ok && inLargePieces(hits) && caller.Caches(ctx)
 	for i := 0; ok && i < len(hits); {
 		end := i + adjacent(hits[i:])
-		ok = s.pool.readAdjacent(hits[i:end], parts[i:end]) == nil
+		ok = s.pool.readAdjacent(hits[i:end], parts[i:end], bypass) == nil
 		i = end
 	}
 	if ok {
@@ -96,8 +100,38 @@ func adjacent(hits []hit) int {
 	return n
 }
 
-// readAdjacent is readBlob for hits that are adjacent.
-func (p *Pool) readAdjacent(hits []hit, parts []Part) error {
+// largePiece is the size from which a read of the disk is fast without the kernel's read-ahead.
+const largePiece = 256 << 10
+
+// inLargePieces reports whether the runs of adjacent hits have largePiece bytes on average. The bytes between the first
+// head and its span count against that, since readUncached reads them too.
+func inLargePieces(hits []hit) bool {
+	var surplus int64
+	for i := range hits {
+		surplus += hits[i].Len - hits[i].Off
+	}
+	for rest := hits; len(rest) > 0; rest = rest[adjacent(rest):] {
+		surplus -= largePiece
+	}
+	return surplus >= 0
+}
+
+// readUncached is readAround past the page cache, and reports whether it has filled the buffers.
+func readUncached(f disk.File, at, gap int64, buffers [][]byte) bool {
+	n := int(gap)
+	for _, p := range buffers {
+		n += len(p)
+	}
+	return disk.ReadUncached(f, at, n, func(data []byte) {
+		data = data[copy(buffers[0], data)+int(gap):]
+		for _, p := range buffers[1:] {
+			data = data[copy(p, data):]
+		}
+	})
+}
+
+// readAdjacent is readBlob for hits that are adjacent. With bypass, it tries to keep them out of the page cache.
+func (p *Pool) readAdjacent(hits []hit, parts []Part, bypass bool) error {
 	first, last := &hits[0], &hits[len(hits)-1]
 	f, err := p.files.acquire(first.seg, &first.seg.data, disk.ReadWrite)
 	if err != nil {
@@ -117,8 +151,11 @@ func (p *Pool) readAdjacent(hits []hit, parts []Part) error {
 		}
 		vector = append(vector, parts[i].Dst)
 	}
-	if err := readAround(f, first.at, first.Off-int64(len(lead)), append(vector, tail)); err != nil {
-		return err
+	vector = append(vector, tail)
+	if gap := first.Off - int64(len(lead)); !bypass || !readUncached(f, first.at, gap, vector) {
+		if err := readAround(f, first.at, gap, vector); err != nil {
+			return err
+		}
 	}
 
 	heads = buf.head[:]

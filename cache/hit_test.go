@@ -73,7 +73,7 @@ func TestAdjacentRecordsAreReadTogether(t *testing.T) {
 			off = len(f.raw) - 1 - random.IntN(2<<20)
 			n = 1 + random.IntN(len(f.raw)-off)
 		}
-		if !r.store.readHits(f.parts(buf[:n], off)) || !bytes.Equal(buf[:n], f.raw[off:off+n]) {
+		if !r.store.readHits(t.Context(), f.parts(buf[:n], off)) || !bytes.Equal(buf[:n], f.raw[off:off+n]) {
 			t.Fatalf("the short path did not read %d bytes at %d", n, off)
 		}
 	}

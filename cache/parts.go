@@ -27,11 +27,11 @@ func (s *Store) ReadParts(ctx context.Context, class storage.Class, parts []Part
 			return fmt.Errorf("cache: %d bytes at %d are outside blob %v: %w", len(p.Dst), p.Off, p.Ref, storage.ErrCorrupt)
 		}
 	}
-	if s.readHits(parts) {
+	if s.readHits(ctx, parts) {
 		return nil
 	}
-	flights := s.joinAll(ctx, class, parts)
-	if flights != nil {
+	flights, waits := s.joinAll(ctx, class, parts)
+	if waits {
 		missed()
 		defer s.limitWait(ctx, flights...)()
 	}
@@ -56,7 +56,8 @@ func (s *Store) ReadParts(ctx context.Context, class storage.Class, parts []Part
 }
 
 // joinAll returns the flight of each part, or nil in its place if its blob is cached. It returns nil if all are.
-func (s *Store) joinAll(ctx context.Context, class storage.Class, parts []Part) (flights []*flight) {
+// waits reports that a blob has yet to arrive.
+func (s *Store) joinAll(ctx context.Context, class storage.Class, parts []Part) (flights []*flight, waits bool) {
 	s.pool.mu.Lock()
 	defer s.pool.mu.Unlock()
 	b := batch{class: class}
@@ -69,29 +70,40 @@ func (s *Store) joinAll(ctx context.Context, class storage.Class, parts []Part) 
 			flights = make([]*flight, len(parts))
 		}
 		flights[i] = f
-		f.readers++
-		s.countMiss(created)
+		waits = waits || !f.delivered
+		s.addReaderLocked(f, created)
 		s.flushLocked(ctx, &b, s.cfg.Batch)
 	}
 	s.flushLocked(ctx, &b, 1)
-	return flights
+	return flights, waits
 }
 
 // readFlight waits for a blob and fills dst from offset off. It may be called once for each of the flight's readers.
 func (s *Store) readFlight(ctx context.Context, f *flight, dst []byte, off int64) error {
-	raw, err := f.wait(ctx)
-	if err != nil {
+	if err := f.wait(ctx, f.arrived); err != nil {
 		return err
 	}
-	copy(dst, raw[off:])
+	copy(dst, f.raw[off:])
 	s.pool.mu.Lock()
 	defer s.pool.mu.Unlock()
 	f.leaveLocked()
-	if id, ok := s.findLocked(f.ref); ok {
-		s.useLocked(id, len(dst))
-		if b := s.pool.index.Blob(id); f.borrowed && b.State.Queue() == evict.Probation { // it must not displace our own share
-			s.pool.index.Set(id, s.space.share.policy.Release(b))
-		}
-	}
+	f.used += len(dst)
+	s.countUseLocked(f)
 	return nil
+}
+
+// countUseLocked tells the policy what was read from a flight, if its blob has been stored.
+func (s *Store) countUseLocked(f *flight) {
+	if f.used == 0 {
+		return
+	}
+	id, ok := s.findLocked(f.ref)
+	if !ok {
+		return
+	}
+	s.useLocked(id, f.used)
+	f.used = 0
+	if b := s.pool.index.Blob(id); f.borrowed && b.State.Queue() == evict.Probation { // it must not displace our own share
+		s.pool.index.Set(id, s.space.share.policy.Release(b))
+	}
 }

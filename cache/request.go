@@ -63,7 +63,7 @@ func (s *Store) claimLocked(b *batch, ref storage.Ref, run Run, force bool) (f *
 	}
 	f = s.flights[ref]
 	if created = f == nil; created {
-		f = &flight{ref: ref, run: run, spare: true, done: make(chan struct{})}
+		f = &flight{ref: ref, run: run, spare: true, arrived: make(chan struct{}), done: make(chan struct{})}
 		s.flights[ref] = f
 	}
 	// A flight that another node waits for must not wait for a node itself: the two may disagree about the owner.

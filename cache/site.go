@@ -158,7 +158,7 @@ func (s *Store) Serve(
 			if f := flights[i]; cached != (f == nil) {
 				continue
 			} else if f != nil {
-				f.wait(ctx) // if it has failed, so does the read
+				f.wait(ctx, f.done) // if it has failed, so does the read
 			}
 			*buf = slices.Grow((*buf)[:0], reserved+int(ref.Len))[:reserved+int(ref.Len)]
 			kind, ok := s.read(ref, (*buf)[reserved:], 0, true)

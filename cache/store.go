@@ -251,7 +251,16 @@ func (s *Store) Peek(ref storage.Ref) ([]byte, storage.Kind) {
 }
 
 // Add stores a blob whose bytes are known to be right, such as one just uploaded.
-func (s *Store) Add(ref storage.Ref, kind storage.Kind, raw []byte) { s.put(ref, kind, raw, false) }
+func (s *Store) Add(ref storage.Ref, kind storage.Kind, raw []byte) {
+	s.put(false, rawBlob(ref, kind, raw))
+}
+
+// AddAll is Add for blobs in their Raw form. It is cheaper, and keeps them together on the disk.
+func (s *Store) AddAll(blobs []storage.Blob) { s.put(false, blobs...) }
+
+func rawBlob(ref storage.Ref, kind storage.Kind, raw []byte) storage.Blob {
+	return storage.Blob{Ref: ref, Kind: kind, Form: storage.Raw, Data: raw}
+}
 
 // Take verifies and stores a blob that came with something else, such as a lookup. If the blob is in
 // flight, those who wait for it get it now.
@@ -265,7 +274,8 @@ func (s *Store) take(b storage.Blob, class storage.Class) error {
 	if err != nil {
 		return err
 	}
-	s.putFetched(b, raw, class, false)
+	s.countFetched(b, class, false)
+	s.put(isAhead(class), rawBlob(b.Ref, b.Kind, raw))
 	s.pool.mu.Lock()
 	defer s.pool.mu.Unlock()
 	if f := s.flights[b.Ref]; f != nil {
@@ -274,27 +284,29 @@ func (s *Store) take(b storage.Blob, class storage.Class) error {
 	return nil
 }
 
-// putFetched counts and stores a verified blob.
-func (s *Store) putFetched(b storage.Blob, raw []byte, class storage.Class, fromPeer bool) {
-	s.sharing.forget(&b.Ref)
-	if fromPeer {
-		s.fromPeers.Add(int64(len(raw)))
-	} else {
-		s.fetchedRaw.Add(int64(len(raw)))
-		s.fetched.Add(int64(len(b.Data)))
-	}
-	ahead := class == storage.Prefetch || class == storage.ReadAhead
-	if ahead {
-		s.warmed.Add(1)
-	}
-	s.put(b.Ref, b.Kind, raw, ahead)
+func isAhead(class storage.Class) bool {
+	return class == storage.Prefetch || class == storage.ReadAhead
 }
 
-// put stores a blob and applies what Keep or Release asked for while it was in flight. A full or
-// failing disk loses the blob and nothing else.
-func (s *Store) put(ref storage.Ref, kind storage.Kind, raw []byte, ahead bool) {
+// countFetched counts a verified blob that is about to be stored.
+func (s *Store) countFetched(b storage.Blob, class storage.Class, fromPeer bool) {
+	s.sharing.forget(&b.Ref)
+	if fromPeer {
+		s.fromPeers.Add(int64(b.Ref.Len))
+	} else {
+		s.fetchedRaw.Add(int64(b.Ref.Len))
+		s.fetched.Add(int64(len(b.Data)))
+	}
+	if isAhead(class) {
+		s.warmed.Add(1)
+	}
+}
+
+// put stores blobs in their Raw form, and applies what Keep or Release asked for while they were in flight. A full or
+// failing disk loses the blobs and nothing else.
+func (s *Store) put(ahead bool, blobs ...storage.Blob) {
 	p := s.pool
-	err := p.put(s.space, ref, kind, raw, ahead, func(id evict.ID) {
+	failed := p.put(s.space, blobs, ahead, func(ref storage.Ref, id evict.ID) {
 		switch f := s.flights[ref]; {
 		case f == nil:
 		case f.released:
@@ -303,9 +315,7 @@ func (s *Store) put(ref storage.Ref, kind storage.Kind, raw []byte, ahead bool) 
 			p.index.Set(id, s.space.share.policy.Keep(p.index.Blob(id), f.score))
 		}
 	})
-	if err != nil {
-		s.unwritten.Add(1)
-	}
+	s.unwritten.Add(int64(failed))
 }
 
 // Yield is Pool.Yield.

@@ -18,38 +18,86 @@ type reservation struct {
 	needsHeader bool
 }
 
-// put stores a blob unless it is already cached, evicting others to make room. Once the blob is in the
-// index, admitted is called with the lock held. An error means only that the blob was not cached.
-func (p *Pool) put(sp *space, ref storage.Ref, kind storage.Kind, raw []byte, ahead bool, admitted func(evict.ID)) error {
-	if !cacheable(ref) || len(raw) != int(ref.Len) {
-		return storage.ErrInvalid
-	}
-	key := sp.key(&ref)
-	r, err := p.reserve(sp, key, recordLen(ref.Len))
-	if r.seg == nil {
-		return p.noteWrite(err)
-	}
-	err = p.writeRecord(r, ref, kind, raw)
+// newRecord is a blob in its Raw form, and the place for it.
+type newRecord struct {
+	reservation
+	blob storage.Blob
+}
 
+// follows reports whether a record and its table entry come directly after those of another.
+func (r *newRecord) follows(last *newRecord) bool {
+	return r.seg == last.seg && r.off == last.off+recordLen(last.blob.Ref.Len) && r.entry == last.entry+entryLen
+}
+
+// maxAdjacent is the most records that one system call writes.
+const maxAdjacent = 24
+
+// put stores the blobs that are not cached yet, evicting others to make room. They must be in their Raw form. Once a blob
+// is in the index, admitted is called with the lock held. put returns how many blobs it could not store.
+//
+// Records are written together where they are adjacent: the kernel needs half the time for a megabyte in one piece.
+func (p *Pool) put(sp *space, blobs []storage.Blob, ahead bool, admitted func(storage.Ref, evict.ID)) (failed int) {
+	var room [maxAdjacent]newRecord
+	reserved := 0
+	commit := func() {
+		if reserved > 0 && p.commit(sp, room[:reserved], ahead, admitted) != nil {
+			failed += reserved
+		}
+		reserved = 0
+	}
+	for _, b := range blobs {
+		if !cacheable(b.Ref) || len(b.Data) != int(b.Ref.Len) {
+			failed++
+			continue
+		}
+		if reserved == len(room) || reserved > 0 && !p.mayHoldBack(room[reserved-1].off-room[0].off+recordLen(b.Ref.Len)) {
+			commit()
+		}
+		place, err := p.reserve(sp, sp.key(&b.Ref), recordLen(b.Ref.Len))
+		if place.seg == nil {
+			if p.noteWrite(err) != nil {
+				failed++
+			}
+			continue
+		}
+		next := newRecord{place, b}
+		if reserved > 0 && !next.follows(&room[reserved-1]) {
+			commit()
+		}
+		room[reserved] = next
+		reserved++
+	}
+	commit()
+	return failed
+}
+
+// mayHoldBack reports whether one writer may have n bytes reserved. Those cannot be evicted, so in a small cache they would
+// displace what is worth more.
+func (p *Pool) mayHoldBack(n int64) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return n <= (p.limit-p.pinnedLocked())/256
+}
+
+// commit writes adjacent records and enters them into the index.
+func (p *Pool) commit(sp *space, records []newRecord, ahead bool, admitted func(storage.Ref, evict.ID)) error {
+	err := p.writeRecords(records)
 	var c cleanup
 	p.mu.Lock()
-	if i, ok := p.settleLocked(r, err, &c); ok {
-		if _, raced := p.index.Find(key); raced {
+	p.noteLocked(records[0].seg.shelf.volume, storing, err, &c)
+	for _, r := range records {
+		i, ok := p.settleLocked(r.reservation, err, &c)
+		if !ok {
+			continue
+		}
+		if _, raced := p.index.Find(r.seg.slots[i].key); raced {
 			p.freeLocked(r.seg, i, &c)
 		} else {
-			p.index.clock += int64(ref.Len)
-			limit, _ := p.limitsLocked(sp.share)
-			sp.share.policy.Age(sp.share, int64(ref.Len), limit)
-			id := r.seg.id(i)
-			p.index.insert(r.seg, i, sp.share.policy.Admit(key, int64(ref.Len), ahead))
-			if sp.pins[key] > 0 {
-				p.index.Set(id, sp.share.policy.Pin(p.index.Blob(id), true))
-			}
-			admitted(id)
+			admitted(r.blob.Ref, p.admitLocked(sp, r.seg, i, ahead))
 		}
 	}
 	measure := errors.Is(err, disk.ErrNoSpace) || p.index.clock-p.measuredAt > min(p.limit/32, 32<<20)
-	if r.off == 0 || measure {
+	if records[0].off == 0 || measure {
 		p.startCompactionLocked()
 	}
 	p.mu.Unlock()
@@ -58,6 +106,21 @@ func (p *Pool) put(sp *space, ref storage.Ref, kind storage.Kind, raw []byte, ah
 		p.measure()
 	}
 	return p.noteWrite(err)
+}
+
+// admitLocked makes a written slot live.
+func (p *Pool) admitLocked(sp *space, seg *segment, i int, ahead bool) evict.ID {
+	key := seg.slots[i].key
+	size := int64(seg.slots[i].size())
+	p.index.clock += size
+	limit, _ := p.limitsLocked(sp.share)
+	sp.share.policy.Age(sp.share, size, limit)
+	id := seg.id(i)
+	p.index.insert(seg, i, sp.share.policy.Admit(key, size, ahead))
+	if sp.pins[key] > 0 {
+		p.index.Set(id, sp.share.policy.Pin(p.index.Blob(id), true))
+	}
+	return id
 }
 
 // noteWrite logs the first of a series of failed writes.
@@ -156,43 +219,51 @@ func (p *Pool) sealLocked(seg *segment, c *cleanup) {
 	}
 }
 
-// writeRecord writes the data, then the head, then the table entry, so that a process that dies in
-// between leaves nothing that points at a partial record.
-func (p *Pool) writeRecord(r reservation, ref storage.Ref, kind storage.Kind, raw []byte) error {
+// writeRecords writes adjacent records and then their table entries, so that a process that dies in between leaves no
+// entry for a partial record.
+func (p *Pool) writeRecords(records []newRecord) error {
+	first := &records[0]
 	buf := bufferPool.Get().(*buffers)
 	defer bufferPool.Put(buf)
-	data, err := p.files.acquire(r.seg, &r.seg.data, disk.Create)
+	data, err := p.files.acquire(first.seg, &first.seg.data, disk.Create)
 	if err != nil {
 		return err
 	}
-	defer p.files.release(&r.seg.data)
-	head := appendHead(buf.block[:0], ref, kind, raw)
-	if len(head)+len(raw) <= len(buf.block) {
-		head = append(head, raw...) // a small record takes one system call
-	} else if _, err := data.WriteAt(raw, r.off+int64(len(head))); err != nil {
+	defer p.files.release(&first.seg.data)
+	var room [2 * maxAdjacent][]byte
+	vector := room[:0]
+	free := buf.block[:0]
+	entries := buf.head[:0]
+	for _, r := range records {
+		head := appendHead(free, r.blob.Ref, r.blob.Kind, r.blob.Data)
+		if len(records) == 1 && len(head)+len(r.blob.Data) <= cap(head) {
+			vector = append(vector, append(head, r.blob.Data...)) // an encrypted file takes a system call for each buffer
+		} else {
+			vector = append(vector, head, r.blob.Data)
+		}
+		free = head[len(head):]
+		entries = appendEntry(entries, hashOf(&r.blob.Ref), r.off, r.blob.Ref.Len)
+	}
+	if err := disk.WriteVectorAt(data, first.off, vector...); err != nil {
 		return err
 	}
-	if _, err := data.WriteAt(head, r.off); err != nil {
-		return err
-	}
-	table, err := p.files.acquire(r.seg, &r.seg.table, disk.Create)
+	table, err := p.files.acquire(first.seg, &first.seg.table, disk.Create)
 	if err != nil {
 		return err
 	}
-	defer p.files.release(&r.seg.table)
-	if r.needsHeader {
-		if _, err := table.WriteAt(append(buf.head[:0], tableHeader...), 0); err != nil {
+	defer p.files.release(&first.seg.table)
+	if first.needsHeader {
+		if _, err := table.WriteAt(append(buf.tail[:0], tableHeader...), 0); err != nil {
 			return err
 		}
 	}
-	_, err = table.WriteAt(appendEntry(buf.head[:0], hashOf(&ref), r.off, ref.Len), r.entry)
+	_, err = table.WriteAt(entries, first.entry)
 	return err
 }
 
 // settleLocked records the outcome of a write. If the record is usable, it returns the index of its
 // slot, which the caller must insert or free.
 func (p *Pool) settleLocked(r reservation, err error, c *cleanup) (int, bool) {
-	p.noteLocked(r.seg.shelf.volume, storing, err, c)
 	if r.seg.removed {
 		return 0, false
 	}

@@ -66,7 +66,7 @@ var table = map[string]rule{
 	"storage/crypt":            {imports: []string{"storage"}},
 	"storage/retry":            {imports: []string{"storage"}},
 	"storage/limit":            {imports: []string{"storage"}},
-	"cache":                    {imports: []string{"storage", "storage/disk", "storage/chunk", "cache/evict"}},
+	"cache":                    {imports: []string{"storage", "storage/disk", "storage/chunk", "cache/evict", "internal/base/caller"}},
 	"prefetch/engine":          {imports: []string{"fabric", "prefetch", "prefetch/internal/..."}},
 	"prefetch/replay":          {imports: []string{"fabric", "prefetch", "prefetch/internal/...", "internal/base/randperm"}},
 	"cache/journal":            {imports: []string{"fabric", "storage/disk"}},

@@ -145,6 +145,7 @@ func (f *files) Read(cancel <-chan struct{}, in *fuse.ReadIn, buf []byte) (fuse.
 	if o == nil {
 		return nil, cmp.Or(f.status(err), fuse.EBADF)
 	}
+	ctx.caches = !o.direct && in.Flags&syscall.O_DIRECT == 0
 	buf = buf[:min(int(in.Size), len(buf))]
 	n, err := o.file.ReadAt(ctx, buf, int64(in.Offset))
 	if done(n < len(buf)); err != nil {

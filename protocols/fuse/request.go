@@ -20,6 +20,7 @@ type request struct {
 	set       *requests       // nil: the interrupt ends the request at once
 	thread    uint32          // of the caller
 	changes   bool            // it must not be answered with EINTR while its caller lives
+	caches    bool            // it is a read into the page cache
 
 	watch    sync.Once     // creates the two channels below on first use, since most requests never wait
 	done     chan struct{} // the context has ended
@@ -116,6 +117,9 @@ func (*request) Deadline() (time.Time, bool) { return time.Time{}, false }
 func (r *request) Value(key any) any {
 	if key == (caller.GroupKey{}) {
 		return groupOf(r.thread)
+	}
+	if key == (caller.CachesKey{}) {
+		return r.caches
 	}
 	if r.set == nil || r.set.spans == nil || key != (observe.SpanKey{}) {
 		return nil

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"unsafe"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"golang.org/x/sys/unix"
@@ -294,44 +293,4 @@ func StartSync(f File) {
 	if raw, err := file.SyscallConn(); err == nil { // unlike Fd, it is safe beside a Close
 		raw.Control(func(fd uintptr) { unix.SyncFileRange(int(fd), 0, 0, unix.SYNC_FILE_RANGE_WRITE) })
 	}
-}
-
-// ReadVectorAt fills the buffers from consecutive bytes at off, with one system call where it can. The file must not be
-// closed meanwhile.
-func ReadVectorAt(f File, off int64, buffers ...[]byte) error {
-	if e, ok := f.(*encryptedFile); ok {
-		return e.readVectorAt(off, buffers)
-	}
-	done := 0
-	if file, ok := f.(osFile); ok {
-		done = preadv(file.File.Fd(), buffers, off) // what it leaves is read below, which reports errors
-	}
-	for _, p := range buffers {
-		if done < len(p) {
-			if _, err := f.ReadAt(p[done:], off+int64(done)); err != nil {
-				return err
-			}
-		}
-		done, off = max(done-len(p), 0), off+int64(len(p))
-	}
-	return nil
-}
-
-// preadv returns how many bytes one call has read. Unlike unix.Preadv, it does not allocate for many buffers.
-func preadv(fd uintptr, buffers [][]byte, off int64) int {
-	var vector [64]unix.Iovec
-	n := 0
-	for _, p := range buffers {
-		if len(p) > 0 && n < len(vector) {
-			vector[n].Base = &p[0]
-			vector[n].SetLen(len(p))
-			n++
-		}
-	}
-	// The kernel takes the offset in two words, and ignores the second where one holds it all.
-	done, _, errno := unix.Syscall6(unix.SYS_PREADV, fd, uintptr(unsafe.Pointer(&vector)), uintptr(n), uintptr(off), uintptr(off>>32), 0)
-	if errno != 0 {
-		return 0
-	}
-	return int(done)
 }

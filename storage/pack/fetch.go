@@ -130,7 +130,7 @@ func (s *Store) runs(c storage.Class, places []place) []run {
 			last := &out[n-1]
 			last.places = append(last.places, p)
 			last.end = max(last.end, next.end)
-			last.wanted = last.wanted + next.wanted
+			last.wanted += next.wanted
 		} else {
 			out = append(out, next)
 		}

@@ -1,4 +1,4 @@
-// Package caller lets a front end tell the spoke which program has made a call.
+// Package caller lets a front end tell the spoke about the maker of a call.
 package caller
 
 import "context"
@@ -11,3 +11,9 @@ func Group(ctx context.Context) uint32 {
 	group, _ := ctx.Value(GroupKey{}).(uint32)
 	return group
 }
+
+// CachesKey is the context key of a bool: this machine's kernel caches the bytes that the call reads.
+type CachesKey struct{}
+
+// Caches reports whether the page cache will have what a call reads, so that a second copy there would be wasted.
+func Caches(ctx context.Context) bool { return ctx.Value(CachesKey{}) == true }

@@ -2,6 +2,7 @@ package content
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/spokefs/spokefs/internal/base/bufpool"
 	"github.com/spokefs/spokefs/storage"
@@ -40,6 +41,7 @@ func (s *Store) seal(b *block) {
 	scratch := buffers.Get(2 * int(s.cfg.Chunking.Max))
 	defer buffers.Put(scratch)
 	b.blobs = make([]storage.Blob, len(b.chunks))
+	uncached := make([]storage.Blob, 0, len(b.chunks))
 	rawBytes := 0
 	newest, dense := s.cfg.DenseForm()
 	for i, raw := range b.chunks {
@@ -57,11 +59,13 @@ func (s *Store) seal(b *block) {
 		} else {
 			b.blobs[i].Data = bytes.Clone(b.blobs[i].Data)
 		}
-		if !s.cache.Has(b.blobs[i].Ref) {
-			b.uncached++
+		ref := b.blobs[i].Ref
+		if !s.cache.Has(ref) && !slices.ContainsFunc(uncached, func(other storage.Blob) bool { return other.Ref == ref }) {
+			uncached = append(uncached, storage.Blob{Ref: ref, Kind: storage.Chunk, Form: storage.Raw, Data: raw})
 		}
-		s.cache.Add(b.blobs[i].Ref, storage.Chunk, raw)
 	}
+	b.uncached = len(uncached)
+	s.cache.AddAll(uncached)
 	if 4*rawBytes >= 3*cap(*b.buf) {
 		return
 	}

@@ -1,0 +1,143 @@
+package cache
+
+import (
+	"github.com/spokefs/spokefs/storage"
+)
+
+// maxHeld is how many bytes are gathered for one write. It covers a megabyte of a file, with the chunks at its ends.
+const maxHeld = 3 << 19
+
+// landing verifies and stores the blobs of one request, and ends their flights. It holds back chunks, to store them in large
+// pieces. Readers get those from memory meanwhile.
+type landing struct {
+	req   *request
+	held  []arrival
+	blobs []storage.Blob // those of held that are to be stored
+	bytes int
+}
+
+// arrival is what has come for a flight.
+type arrival struct {
+	flight *flight
+	raw    []byte
+	buf    *[]byte // the pooled buffer that raw is in; if nil, raw is valid only until the next blob arrives
+	err    error
+	lent   bool // the flight has the buffer, and counts the landing as a reader
+}
+
+// own makes raw outlast the next blob.
+func (a *arrival) own() {
+	if a.buf == nil {
+		a.buf = fetchedBuffers.Get(len(a.raw))
+		a.raw = append((*a.buf)[:0], a.raw...)
+	}
+}
+
+// add takes a blob or its error. If more are expected, flush must follow. If the hub has sent other bytes, add leaves the
+// flight open and returns the error.
+func (l *landing) add(f *flight, b storage.Blob, err error, more bool) (mismatch error) {
+	s := l.req.store
+	a := arrival{flight: f, err: err}
+	switch {
+	case err != nil:
+	case b.Form == storage.Raw:
+		a.raw, a.err = s.deps.Verify(b, nil)
+	default:
+		a.buf = fetchedBuffers.Get(int(min(f.ref.Len, storage.MaxRaw)))
+		a.raw, a.err = s.deps.Verify(b, (*a.buf)[:0])
+	}
+	if a.err != nil {
+		l.flush()
+		return l.refuse(&a, err == nil)
+	}
+	l.bytes += len(a.raw)
+	hold := more && b.Kind == storage.Chunk && l.bytes < maxHeld && l.lend(&a)
+	l.held = append(l.held, a)
+	if !s.putIfSpare(f, b.Kind, a.raw) {
+		s.countFetched(b, l.req.class, l.req.peer != nil)
+		l.blobs = append(l.blobs, rawBlob(b.Ref, b.Kind, a.raw))
+	}
+	if !hold {
+		l.flush()
+	}
+	return nil
+}
+
+// refuse is add for a blob that is missing or does not match.
+func (l *landing) refuse(a *arrival, arrived bool) (mismatch error) {
+	defer fetchedBuffers.Put(a.buf)
+	switch {
+	case l.req.peer != nil:
+		l.req.store.refusePeerBlob(l.req, a.flight, a.err)
+	case arrived:
+		return a.err
+	default:
+		l.finish(a)
+	}
+	return nil
+}
+
+// lend hands a blob to its readers before it is stored, and reports whether storing it can wait.
+func (l *landing) lend(a *arrival) bool {
+	a.own()
+	p := l.req.store.pool
+	f := a.flight
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if f.req != l.req || f.delivered || f.direct { // peers are served from the disk
+		return false
+	}
+	a.lent = true
+	f.readers++
+	l.deliverLocked(a)
+	return true
+}
+
+// deliverLocked gives an arrival and its buffer to the flight, unless another source was faster.
+func (l *landing) deliverLocked(a *arrival) {
+	f := a.flight
+	if f.delivered {
+		return
+	}
+	if f.late != nil && l.req.peer == nil && a.err == nil {
+		f.late.Avoid(ErrSlowPeer)
+	}
+	f.borrowed = l.req.peer != nil
+	if a.raw != nil {
+		f.buf, a.buf = a.buf, nil
+	}
+	f.deliverLocked(a.raw, a.err)
+}
+
+// flush stores what is held, and ends its flights.
+func (l *landing) flush() {
+	l.req.store.put(isAhead(l.req.class), l.blobs...)
+	for i := range l.held {
+		l.finish(&l.held[i])
+		fetchedBuffers.Put(l.held[i].buf)
+	}
+	*l = landing{req: l.req, held: l.held[:0], blobs: l.blobs[:0]}
+}
+
+// finish ends an arrival's flight. An error ends it only if no other request has taken it over.
+func (l *landing) finish(a *arrival) {
+	s := l.req.store
+	f := a.flight
+	s.pool.mu.Lock()
+	defer s.pool.mu.Unlock()
+	switch {
+	case a.lent:
+		f.leaveLocked()
+		s.countUseLocked(f)
+	case f.readers == 0 || a.err != nil:
+		a.raw = nil
+	case a.buf == nil:
+		s.pool.mu.Unlock()
+		a.own()
+		s.pool.mu.Lock()
+	}
+	if f.req == l.req || f.req != nil && a.err == nil {
+		l.deliverLocked(a)
+		s.finishLocked(f, a.raw, a.err)
+	}
+}
