@@ -185,10 +185,17 @@ fuzz: ## run every fuzz target for FUZZTIME (10s)
 		echo "$$p $$f"; $(GO) test -run '^$$' -fuzz "^$$f$$" -fuzztime $${FUZZTIME:-10s} $$p || exit 1; done; done
 
 # A trial on a smaller data set does not touch the page.
-bench: build ## run the benchmarks and update docs/benchmarks.md (SCALE=0.05: a trial; BENCH="more flags")
+# The release whose CPU time the benchmarks compare with.
+BASELINE ?= e87e1e3
+
+bin/spokefs-$(BASELINE):
+	tree=$$(mktemp -d) && trap 'rm -rf "$$tree"' EXIT && git archive $(BASELINE) | tar -x -C "$$tree" && \
+		$(GO) -C "$$tree" build -o '$(CURDIR)/$@' ./cmd/spokefs
+
+bench: build bin/spokefs-$(BASELINE) ## run the benchmarks and update docs/benchmarks.md (SCALE=0.05: a trial; BENCH="more flags")
 	cd e2e/bench/gonfs && $(GO) build -trimpath -o ../../../bin/gonfs .
 	$(GO) build -trimpath -o bin/bench ./e2e/bench/run
-	tools=$$(e2e/tools.sh bench) && eval "$$tools" && ./bin/bench -scale $(SCALE) -gonfs bin/gonfs \
+	tools=$$(e2e/tools.sh bench) && eval "$$tools" && ./bin/bench -scale $(SCALE) -gonfs bin/gonfs -baseline bin/spokefs-$(BASELINE) \
 		$(if $(filter 1,$(SCALE)),-page docs/benchmarks.md) $(BENCH)
 
 generate: ## write the admin routes, both Go clients, the OpenAPI document and the console's types from internal/control/ops

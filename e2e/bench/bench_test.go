@@ -18,9 +18,9 @@ import (
 	"github.com/spokefs/spokefs/protocols/fuse"
 )
 
-// TestMain lets the test binary be the router of a link.
+// TestMain lets the test binary be the router of a link, or the plain FUSE server.
 func TestMain(m *testing.M) {
-	if os.Getenv(routerEnv) != "" {
+	if os.Getenv(routerEnv) != "" || os.Getenv(plainFUSEEnv) != "" {
 		os.Exit(Main())
 	}
 	os.Exit(m.Run())
@@ -44,7 +44,9 @@ func TestRun(t *testing.T) {
 	if out, err := exec.Command("go", "build", "-o", bin, "github.com/spokefs/spokefs/cmd/spokefs").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	r, err := Run(t.Context(), Config{Binary: bin, Scale: 0.002, Mbit: 500, Spokes: 1, Least: 20 * time.Millisecond, Log: t.Output()})
+	r, err := Run(t.Context(), Config{
+		Binary: bin, Baseline: bin, Scale: 0.002, Mbit: 500, Spokes: 1, Least: 20 * time.Millisecond, Log: t.Output(),
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

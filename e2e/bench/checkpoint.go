@@ -27,7 +27,8 @@ func (b *bench) writes(ctx context.Context) error {
 				return err
 			}
 			return t.withJuiceFSOnMinIO(ctx, func(juice string) error {
-				if err := t.checkpoints(ctx, spoke, juice); err != nil {
+				err := t.withBaseline(ctx, func(baseline roundTrip) error { return t.checkpoints(ctx, spoke, juice, baseline) })
+				if err != nil {
 					return err
 				}
 				return errors.Join(t.smallFiles(ctx, spoke, juice), t.resident(spoke, "checkpoints and small files written"))
@@ -35,16 +36,47 @@ func (b *bench) writes(ctx context.Context) error {
 		})
 }
 
+// roundTrip saves a checkpoint and reads it at a cold spoke.
+type roundTrip func() (written, read metered, err error)
+
+// withBaseline calls measure with a roundTrip through nodes of the earlier release, or with nil if there is none.
+func (t *transfers) withBaseline(ctx context.Context, measure func(roundTrip) error) error {
+	if t.cfg.Baseline == "" {
+		return measure(nil)
+	}
+	earlier := &bench{cfg: t.cfg, dir: filepath.Dir(t.dir), report: &Report{}}
+	earlier.cfg.Binary = t.cfg.Baseline
+	return earlier.withTransfers(ctx, "", nil, func(t *transfers, ctx context.Context) error {
+		spoke, err := t.spoke(ctx, nil)
+		if err != nil {
+			return err
+		}
+		return measure(func() (written, read metered, err error) {
+			var saved []*file
+			for range 2 { // this release reads two checkpoints too, one from each portal
+				files := t.payloads(image, checkpointWriters, checkpointShard)
+				if written, err = t.meter(ctx, spoke, func() (pass, error) { return save(ctx, t.mount(spoke), files) }); err != nil {
+					return written, read, err
+				}
+				saved = append(saved, filesOf(files)...)
+			}
+			read, err = t.readCold(ctx, saved, checkpointWriters)
+			return written, read, err
+		})
+	})
+}
+
 // checkpoints saves checkpoints to each system in turn, and reads ours back at a cold spoke. juice is JuiceFS's mount,
 // or "".
-func (t *transfers) checkpoints(ctx context.Context, spoke *process, juice string) error {
+func (t *transfers) checkpoints(ctx context.Context, spoke *process, juice string, baseline roundTrip) error {
 	local, writeBack := filepath.Join(t.dir, "local"), t.mount(spoke)+"-spoke"
 	if err := errors.Join(os.Mkdir(local, 0o755),
 		spoke.admin.Mount(ctx, admin.Mount{Portal: writeBackPortal, Dir: writeBack})); err != nil {
 		return err
 	}
-	const disk, juiceFS, ours, oursAtSpoke, cold = 0, 1, 2, 3, 4
-	names := []string{"local disk", "JuiceFS", "spokefs", "spokefs, durable=spoke", "spokefs, read back at a cold spoke"}
+	const disk, juiceFS, ours, oursAtSpoke, cold, baseWrite, baseCold = 0, 1, 2, 3, 4, 5, 6
+	names := []string{"local disk", "JuiceFS", "spokefs", "spokefs, durable=spoke", "spokefs, read back at a cold spoke",
+		"the baseline", "the baseline, read back at a cold spoke"}
 	runs := make([][]metered, len(names))
 	for range rounds {
 		var saved []*file
@@ -52,7 +84,7 @@ func (t *transfers) checkpoints(ctx context.Context, spoke *process, juice strin
 			if dir == "" {
 				continue
 			}
-			files := t.payloads(checkpointWriters, checkpointShard)
+			files := t.payloads(image, checkpointWriters, checkpointShard)
 			m, err := t.meter(ctx, spoke, func() (pass, error) { return save(ctx, dir, files) })
 			if err != nil {
 				return err
@@ -69,6 +101,14 @@ func (t *transfers) checkpoints(ctx context.Context, spoke *process, juice strin
 			return err
 		}
 		runs[cold] = append(runs[cold], m)
+		if baseline != nil {
+			written, read, err := baseline()
+			if err != nil {
+				return err
+			}
+			runs[baseWrite] = append(runs[baseWrite], written)
+			runs[baseCold] = append(runs[baseCold], read)
+		}
 	}
 	medians := make([]metered, len(names))
 	for i, r := range runs {
@@ -87,10 +127,16 @@ func (t *transfers) checkpoints(ctx context.Context, spoke *process, juice strin
 			value: medians[oursAtSpoke].mb() / medians[disk].mb(), unit: "ratio", target: 0.7},
 	}})
 	t.report.figure(figure{id: transferCPU, what: "CPU time of spoke and hub together", conditions: []condition{
-		{what: "written", value: medians[ours].cpu(), unit: "s/GB", target: 3, most: true},
-		{what: "read cold", value: medians[cold].cpu(), unit: "s/GB", target: 3, most: true},
+		cpuAgainst("written", medians[ours], medians[baseWrite]),
+		cpuAgainst("read cold", medians[cold], medians[baseCold]),
 	}})
 	return nil
+}
+
+func cpuAgainst(what string, ours, baseline metered) condition {
+	c := versus("the baseline, "+what, ours.cpu(), baseline.cpu(), 0.5)
+	c.most = true
+	return c
 }
 
 // readCold reads and verifies files at a new spoke, which has the given extra settings.

@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"github.com/zeebo/xxh3"
+
+	"github.com/spokefs/spokefs/e2e/local"
 )
 
 // file is one file of the data set.
@@ -29,6 +31,7 @@ const (
 	image kind = iota // as JPEG: nothing to compress
 	text              // as labels and logs: a quarter after compression
 	shard             // images one after the other, one in ten of which all shards share
+	bf16              // a model's weights
 )
 
 // data is an image folder beside a few shards. It is a function of scale and seed.
@@ -125,6 +128,8 @@ func (f *file) content() []byte {
 		words(p, f.seed)
 	case shard:
 		records(p, f.seed)
+	case bf16:
+		return local.Weights(f.seed, len(p), 2)
 	}
 	return p
 }

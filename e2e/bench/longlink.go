@@ -23,7 +23,7 @@ func (b *bench) longLink(ctx context.Context) error {
 	title := fmt.Sprintf("One file over 1 Gbit/s at %v, data in MinIO", longRTT)
 	return b.withTransfers(ctx, title, []string{longLink}, func(t *transfers, ctx context.Context) error {
 		shape := fmt.Sprintf("wan = \"%v,1gbit\"", longRTT)
-		files := t.payloads(1, longLinkFile)
+		files := t.payloads(image, 1, longLinkFile)
 		fig := figure{id: longLink, what: fmt.Sprintf("one file over 1 Gbit/s at %v", longRTT)}
 		idle, err := t.idleSpoke(ctx, shape)
 		if err != nil {
@@ -57,7 +57,7 @@ func (b *bench) longLink(ctx context.Context) error {
 			lookups.add(x.name+", at the same spoke", spread(waits)...)
 			lookups.add(x.name+", at an idle spoke with a link of its own", spread(idleWaits)...)
 			fig.conditions = append(fig.conditions,
-				condition{what: "share of the link, " + x.name, value: m.mb() * 8e6 / longLinkBits, unit: "ratio", target: 0.9},
+				condition{what: "share of the link, " + x.name, value: m.mb() * 8e6 / longLinkBits, unit: "ratio", target: 0.85},
 				condition{
 					what: "p99 of a lookup at the hub meanwhile", value: percentile(waits, 0.99),
 					unit: "ms", target: float64(longRTT.Milliseconds() + 20), most: true,

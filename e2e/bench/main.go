@@ -20,8 +20,16 @@ func Main() int {
 		}
 		return 0
 	}
+	if os.Getenv(plainFUSEEnv) != "" {
+		if err := servePlainFUSE(os.Args[1], os.Args[2]); err != nil {
+			fmt.Fprintln(os.Stderr, "plain FUSE:", err)
+			return 1
+		}
+		return 0
+	}
 	cfg := Config{Log: os.Stderr, Spokes: 5}
 	flag.StringVar(&cfg.Binary, "spokefs", "bin/spokefs", "the `binary` to measure")
+	flag.StringVar(&cfg.Baseline, "baseline", "", "the `binary` of an earlier release, to compare CPU time with")
 	flag.StringVar(&cfg.Dir, "dir", "", "`directory` on the file system to compare with (default: the temporary directory)")
 	flag.Float64Var(&cfg.Scale, "scale", 1, "size of the data set: 1 is 20,000 files and 2 GiB of shards")
 	flag.Int64Var(&cfg.Mbit, "mbit", 200, "link rate in Mbit/s")
@@ -31,7 +39,7 @@ func Main() int {
 	flag.BoolVar(&cfg.Keep, "keep", false, "keep the working directory")
 	page := flag.String("page", "", "Markdown `file` in which to replace the results between the bench markers")
 	steps := flag.String("steps", "", "comma-separated `steps` to run: "+
-		"in, juicefs, voters, near, far, write, tar, link, memory, creates, unpack, cost, train (default: all)")
+		"in, juicefs, voters, near, far, write, weights, overflow, tar, link, memory, creates, unpack, cost, train (default: all)")
 	flag.Parse()
 	if *steps != "" {
 		cfg.Steps = strings.Split(*steps, ",")

@@ -20,6 +20,8 @@ const (
 	bucketRequests   = "bucket-requests"
 	remoteSmallFiles = "remote-small-files"
 	checkpointWrite  = "checkpoint-write"
+	weightsWrite     = "weights-write"
+	journalOverflow  = "journal-overflow"
 	longLink         = "long-link"
 	transferCPU      = "transfer-cpu"
 	smallFileLoad    = "small-file-load"
@@ -30,7 +32,7 @@ const (
 var reportOrder = []string{
 	cachedRead, warmFUSERead, warmNFSRead, warmSmallFiles, hotSmallFiles, warmS3Read, readLatency,
 	firstCopy, editedCopy, coldFirstByte,
-	checkpointWrite, longLink, transferCPU, smallFileLoad,
+	checkpointWrite, weightsWrite, journalOverflow, longLink, transferCPU, smallFileLoad,
 	createRate, remoteUnpack, nfsUnpack, leaderFailover, lostFsyncs,
 	bucketRequests, remoteSmallFiles, spokeMemory,
 }

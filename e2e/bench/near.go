@@ -191,9 +191,16 @@ const rounds = 3
 func (w *near) compare(
 	ctx context.Context, r reader, files []*file, workers int, dropped bool, rate func(pass) float64,
 ) (local, ours float64, err error) {
+	return inTurns(ctx, w.local, r, files, workers, dropped, rate)
+}
+
+// inTurns returns the median rates of two readers.
+func inTurns(
+	ctx context.Context, a, b reader, files []*file, workers int, dropped bool, rate func(pass) float64,
+) (rateA, rateB float64, err error) {
 	var got [2][]float64
 	for round := range rounds {
-		for i, x := range []reader{w.local, r} {
+		for i, x := range []reader{a, b} {
 			if dropped {
 				if err := forget(x.(mounted), files); err != nil {
 					return 0, 0, err
@@ -286,6 +293,11 @@ func (w *near) streams(ctx context.Context) error {
 		return err
 	}
 	w.row("FUSE, shards in sequence, warm, pages dropped", l, f, "MB/s")
+	plain, ours, err := w.againstPlainFUSE(ctx, shards)
+	if err != nil {
+		return err
+	}
+	w.row("the same, against a FUSE server that only splices", plain, ours, "MB/s")
 	if _, err := readAll(ctx, w.passthrough, shards, 1); err != nil { // makes the copies
 		return err
 	}
@@ -297,6 +309,7 @@ func (w *near) streams(ctx context.Context) error {
 	w.report.figure(figure{id: warmFUSERead, what: "warm FUSE sequential read, page cache dropped for both", conditions: []condition{
 		{what: "against the local file system, with passthrough", value: direct / local, unit: "ratio", target: 0.9},
 		{what: "the same in the default mode", value: f / l, unit: "ratio", target: 0.9},
+		{what: "against a FUSE server that only splices, in the default mode", value: ours / plain, unit: "ratio", target: 0.85},
 		versus("rclone mount, in the default mode", f, w.rcloneMB, 2),
 	}})
 	for _, x := range []struct {

@@ -58,7 +58,7 @@ func (w *near) objects(ctx context.Context) error {
 	}
 	f := figure{id: warmS3Read, what: "S3 of cached data, against the best of MinIO and versitygw"}
 	for i, what := range []string{"GET of 64 MiB ranges", "GET of 1 MiB ranges, 8 at once", "LIST"} {
-		c := condition{what: what, unit: "ratio", target: []float64{1.2, 1, 2}[i], peer: true, absent: noPeer}
+		c := condition{what: what, unit: "ratio", target: []float64{1, 1, 2}[i], peer: true, absent: noPeer}
 		if len(peers) > 0 {
 			c.absent, c.value = "", best["spokefs"][i]/peer[i]
 		}

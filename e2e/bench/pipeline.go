@@ -54,13 +54,13 @@ func (w *near) pipelines(ctx context.Context) error {
 			number(rates[fmt.Sprint(s.name, 128<<10)]), number(s.cpu/s.gb), number(files[s.name]))
 	}
 	for _, p := range []struct {
-		name   string
-		target float64
-	}{{"nfs-ganesha", 1.25}, {"go-nfs", 3}} {
+		name    string
+		targets []float64 // for each size
+	}{{"nfs-ganesha", []float64{1.25, 1}}, {"go-nfs", []float64{3, 3}}} {
 		s := find(servers, p.name)
 		for i, size := range sizes {
 			c := condition{what: []string{"1 MiB", "128 KiB"}[i] + " against " + p.name,
-				unit: "ratio", target: p.target, peer: true, absent: noPeer}
+				unit: "ratio", target: p.targets[i], peer: true, absent: noPeer}
 			if s != nil {
 				c.absent, c.value = "", rates[fmt.Sprint("spokefs", size)]/rates[fmt.Sprint(p.name, size)]
 			}

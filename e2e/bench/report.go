@@ -58,18 +58,16 @@ func (c condition) sign() string {
 	return ">="
 }
 
-// verdict describes whether the target is met.
-func (c condition) verdict() string {
-	switch m := c.miss(); {
-	case c.absent != "":
+// cell formats the value for the table of figures, in bold if it misses the target.
+func (c condition) cell() string {
+	if c.absent != "" {
 		return "not measured: " + c.absent
-	case m <= 0:
-		return "reached"
-	case c.target == 0:
-		return "missed by " + number(m)
-	default:
-		return "missed by " + number(100*m) + " %"
 	}
+	value := strings.TrimSuffix(c.measured()+" "+c.unit, " ratio")
+	if c.miss() > 0 {
+		return "**" + value + "**"
+	}
+	return value
 }
 
 // number writes three digits, without an exponent.
@@ -167,15 +165,11 @@ func (r *Report) figure(f figure) {
 func (r *Report) summary() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s\n\n%s\n", r.machine, r.data)
-	fmt.Fprintf(&b, "\n| figure | condition | measured | target | |\n|---|---|---:|---:|---|\n")
+	fmt.Fprintf(&b, "\n| figure | condition | measured (target) |\n|---|---|---:|\n")
 	for _, f := range r.figures {
 		id := f.id + ": " + f.what
 		for _, c := range f.conditions {
-			value := "–"
-			if c.absent == "" {
-				value = c.measured() + " " + c.unit
-			}
-			fmt.Fprintf(&b, "| %s | %s | %s | %s %s | %s |\n", id, c.what, value, c.sign(), number(c.target), c.verdict())
+			fmt.Fprintf(&b, "| %s | %s | %s (%s%s) |\n", id, c.what, c.cell(), c.sign(), number(c.target))
 			id = ""
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/system"
 )
 
-// transfers is one run of the steps "write" and "link": a hub on MinIO, and spokes that move large amounts of data.
+// transfers is one run of a step such as "write" or "link": a hub on MinIO, and spokes that move large amounts of data.
 type transfers struct {
 	*bench // with a hub and spokes of its own
 	store  *objectStore
@@ -70,12 +70,12 @@ type payload struct {
 	bytes []byte
 }
 
-// payloads returns n incompressible files that the hub has never seen. size is at scale 1.
-func (t *transfers) payloads(n int, size int64) []payload {
+// payloads returns n files that the hub has never seen. size is at scale 1.
+func (t *transfers) payloads(k kind, n int, size int64) []payload {
 	out := make([]payload, n)
 	for i := range out {
 		t.seed++
-		f := &file{path: fmt.Sprint("large", t.seed), size: max(int64(float64(size)*t.cfg.Scale), 1<<20), seed: t.seed}
+		f := &file{path: fmt.Sprint("large", t.seed), size: max(int64(float64(size)*t.cfg.Scale), 1<<20), seed: t.seed, kind: k}
 		out[i] = f.inMemory()
 	}
 	return out

@@ -25,12 +25,14 @@ type Config struct {
 	Spokes int           // cold ones whose first bytes are timed, at most 5
 	Keep   bool          // leave the folder
 	Log    io.Writer     // what is under way
-	// Steps are of "in", "juicefs", "voters", "near", "far", "write", "tar", "link", "memory", "creates", "unpack", "cost", "train".
-	// Empty means all.
+	// Steps are of "in", "juicefs", "voters", "near", "far", "write", "weights", "overflow", "tar", "link", "memory", "creates",
+	// "unpack", "cost", "train". Empty means all.
 	Steps []string
 	Peers bool // compare with other servers where they are installed
 	// GoNFS is a program "gonfs ADDR DIR", a go-nfs server to compare with; empty: none.
 	GoNFS string
+	// Baseline is the spokefs of an earlier release; empty: none.
+	Baseline string
 }
 
 // portal is the name of the namespace, portal and bucket.
@@ -59,7 +61,7 @@ type bench struct {
 }
 
 // ownHub lists the steps that start their own hub.
-var ownHub = []string{"cost", "voters", "write", "link", "train"}
+var ownHub = []string{"cost", "voters", "write", "weights", "overflow", "link", "train"}
 
 // Run measures everything and leaves nothing behind.
 func Run(ctx context.Context, cfg Config) (r *Report, err error) {
@@ -84,7 +86,8 @@ func Run(ctx context.Context, cfg Config) (r *Report, err error) {
 		run  func(context.Context) error
 	}{
 		{"in", b.inProcess}, {"juicefs", b.juiceFS}, {"voters", b.voters}, {"near", b.nearby},
-		{"far", b.distant}, {"write", b.writes}, {"tar", b.tarCalls}, {"link", b.longLink},
+		{"far", b.distant}, {"write", b.writes}, {"weights", b.weights}, {"overflow", b.overflow},
+		{"tar", b.tarCalls}, {"link", b.longLink},
 		{"memory", b.memory}, {"creates", b.creates}, {"unpack", b.unpack}, {"cost", b.cost}, {"train", b.train},
 	} {
 		if len(cfg.Steps) > 0 && !slices.Contains(cfg.Steps, s.name) {
