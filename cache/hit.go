@@ -75,7 +75,7 @@ func (s *Store) readHits(ctx context.Context, parts []Part) bool {
 		s.useLocked(hits[i].id, int(hits[i].Len))
 	}
 	s.pool.mu.Unlock()
-	bypass := ok && inLargePieces(hits) && caller.Caches(ctx)
+	bypass := ok && needsNoReadAhead(hits) && caller.Caches(ctx)
 	for i := 0; ok && i < len(hits); {
 		end := i + adjacent(hits[i:])
 		ok = s.pool.readAdjacent(hits[i:end], parts[i:end], bypass) == nil
@@ -98,36 +98,6 @@ func adjacent(hits []hit) int {
 		}
 	}
 	return n
-}
-
-// largePiece is the size from which a read of the disk is fast without the kernel's read-ahead.
-const largePiece = 256 << 10
-
-// inLargePieces reports whether the runs of adjacent hits have largePiece bytes on average. The bytes between the first
-// head and its span count against that, since readUncached reads them too.
-func inLargePieces(hits []hit) bool {
-	var surplus int64
-	for i := range hits {
-		surplus += hits[i].Len - hits[i].Off
-	}
-	for rest := hits; len(rest) > 0; rest = rest[adjacent(rest):] {
-		surplus -= largePiece
-	}
-	return surplus >= 0
-}
-
-// readUncached is readAround past the page cache, and reports whether it has filled the buffers.
-func readUncached(f disk.File, at, gap int64, buffers [][]byte) bool {
-	n := int(gap)
-	for _, p := range buffers {
-		n += len(p)
-	}
-	return disk.ReadUncached(f, at, n, func(data []byte) {
-		data = data[copy(buffers[0], data)+int(gap):]
-		for _, p := range buffers[1:] {
-			data = data[copy(p, data):]
-		}
-	})
 }
 
 // readAdjacent is readBlob for hits that are adjacent. With bypass, it tries to keep them out of the page cache.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -53,4 +54,28 @@ func TestAStreamThatItsReaderCachesSkipsThePageCacheAndIsChecked(t *testing.T) {
 	r.flip(500_000)
 	drop()
 	read(0, 1)
+}
+
+func TestOnlyLargePiecesAndWholeFilesGoWithoutReadAhead(t *testing.T) {
+	for name, c := range map[string]struct {
+		chunk, off, n int
+		gap           int64 // between records
+		want          bool
+	}{
+		"a stream":                 {70_000, 100, 1 << 20, 0, true},
+		"a scattered stream":       {70_000, 100, 1 << 20, 1, false},
+		"small steps":              {70_000, 100, 128 << 10, 0, false},
+		"the end of a large chunk": {2 << 20, 3 << 19, 1 << 19, 0, false},
+		"an image":                 {70_000, 0, 140_000, 0, true},
+		"a source file":            {20_000, 0, 20_000, 0, false},
+	} {
+		f := cachedFile{refs: slices.Repeat([]storage.Ref{{Len: uint32(c.chunk)}}, 20)}
+		var hits []hit
+		for i, p := range f.parts(make([]byte, c.n), c.off) {
+			hits = append(hits, hit{Span: p.span(), at: int64(i) * (recordLen(p.Ref.Len) + c.gap)})
+		}
+		if needsNoReadAhead(hits) != c.want {
+			t.Errorf("%s: want %v", name, c.want)
+		}
+	}
 }
