@@ -101,12 +101,32 @@ func TestEachClassKeepsItsNewestSegments(t *testing.T) {
 }
 
 // peer lets one log copy from another.
-type peer struct{ *Log }
+type peer struct{ http.Handler }
 
 func (p peer) RoundTrip(r *http.Request) (*http.Response, error) {
 	w := httptest.NewRecorder()
 	p.ServeHTTP(w, r)
 	return w.Result(), nil
+}
+
+// During an upgrade, a node copies from releases that know only one of the paths, and answers them.
+func TestCopiesBetweenReleases(t *testing.T) {
+	for _, path := range []string{"/internal/audit", "/internal/access/audit"} {
+		now := clock(time.Second)
+		released := New(disk.NewMem(), "a", now)
+		must(t, released.Record(Change, &admin.AuditEntry{Action: "mount", Outcome: admin.AuditOK}))
+		routes := http.NewServeMux()
+		routes.Handle(path, released)
+
+		current := New(disk.NewMem(), "b", now)
+		must(t, current.Mirror(t.Context(), peer{routes}))
+		if copied := readAll(t, current, admin.AuditQuery{}); len(copied) != 1 {
+			t.Errorf("%s: copied %d entries, want 1", path, len(copied))
+		}
+		if !IsMirrorPath(path) {
+			t.Errorf("%s is not served", path)
+		}
+	}
 }
 
 // Entries that span many segments reach a third node through a second, and are paged in order.

@@ -14,8 +14,13 @@ import (
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
-// MirrorPath is where a hub node offers its segments to the others.
-const MirrorPath = "/internal/access/audit"
+// mirrorPaths are where a hub node offers its segments to the others. Each is the only one that some releases know.
+var mirrorPaths = []string{"/internal/access/audit", "/internal/audit"}
+
+// IsMirrorPath reports whether a request for this path is one for Log.ServeHTTP.
+func IsMirrorPath(path string) bool { return slices.Contains(mirrorPaths, path) }
+
+var errUnknownPath = errors.New("copy the audit log: the node does not offer it")
 
 // maxMirrorReply bounds a list of segments or a part of one, in bytes.
 const maxMirrorReply = 4 << 20
@@ -41,8 +46,18 @@ func (l *Log) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Write(text)
 }
 
+// fetch asks a peer at the first of mirrorPaths that it knows.
 func fetch(ctx context.Context, peer http.RoundTripper, query string) ([]byte, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://node"+MirrorPath+query, nil)
+	for _, path := range mirrorPaths {
+		if text, err := get(ctx, peer, path+query); !errors.Is(err, errUnknownPath) {
+			return text, err
+		}
+	}
+	return nil, errUnknownPath
+}
+
+func get(ctx context.Context, peer http.RoundTripper, target string) ([]byte, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://node"+target, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -51,6 +66,9 @@ func fetch(ctx context.Context, peer http.RoundTripper, query string) ([]byte, e
 		return nil, err
 	}
 	defer resp.Body.Close()
+	if resp.StatusCode == http.StatusNotFound {
+		return nil, errUnknownPath
+	}
 	if resp.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("copy the audit log: %s", resp.Status)
 	}

@@ -137,7 +137,7 @@ func (g *Gateway) Fabric() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		rule := g.rules[routeOf(r)]
 		switch atHub := g.deps.Hub != nil; {
-		case atHub && r.URL.Path == audit.MirrorPath:
+		case atHub && audit.IsMirrorPath(r.URL.Path):
 			g.deps.Audit.ServeHTTP(w, r)
 		case !atHub && (rule == nil || rule.Role == "" || rule.At != AnyNode):
 			// Above all, the hub must not mount anything on the spoke's machine.
