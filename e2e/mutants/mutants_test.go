@@ -181,6 +181,9 @@ func (m *mutant) run(t *testing.T) string {
 	if err == nil {
 		return "not caught"
 	}
+	if bytes.Contains(out, []byte("panic: test timed out")) { // the seed that was running has not failed
+		return "not caught in time"
+	}
 	t.Logf("%s fails with:\n%s", m.name, failure.Find(out[bytes.LastIndex(out, []byte("=== RUN"))+1:]))
 	if sims[m.sim].seeds == "" {
 		return m.control("0")
