@@ -116,14 +116,14 @@ func (p *pair) fill(n int64) []byte {
 	return out
 }
 
-// say adds a line to the trace.
-func (p *pair) say(format string, args ...any) {
+// tracef adds a line to the trace.
+func (p *pair) tracef(format string, args ...any) {
 	p.trail = append(p.trail, fmt.Sprintf(format, args...))
 }
 
-// errs compares errors, and reports whether there was none.
-func (p *pair) errs(got, want error) bool {
-	p.say("    %v", fabric.CodeOf(want))
+// compareErrors compares errors, and reports whether there was none.
+func (p *pair) compareErrors(got, want error) bool {
+	p.tracef("    %v", fabric.CodeOf(want))
 	if other := p.w.AnyError && got != nil && want != nil; !other && fabric.CodeOf(got) != fabric.CodeOf(want) {
 		p.t.Errorf("error %v, want %v", got, want)
 	}
@@ -175,25 +175,25 @@ func (p *pair) step() {
 	got, want := p.sites(who)
 	switch p.rng.IntN(12) {
 	case 0, 1, 2:
-		p.makeOne(who, got, want)
+		p.randomMake(who, got, want)
 	case 3:
-		p.linkOne(who, got, want)
+		p.randomLink(who, got, want)
 	case 4:
-		p.renameOne(who, got, want)
+		p.randomRename(who, got, want)
 	case 5:
-		p.removeOne(who, got, want)
+		p.randomRemove(who, got, want)
 	case 6:
-		p.setOne(who, got, want)
+		p.randomSetAttr(who, got, want)
 	case 7, 8, 9:
-		p.fileOne(who, got, want)
+		p.randomFileOp(who, got, want)
 	case 10:
-		p.xattrOne(who, got, want)
+		p.randomXattr(who, got, want)
 	case 11:
-		p.lookOne(who, got, want)
+		p.randomLookup(who, got, want)
 	}
 }
 
-func (p *pair) makeOne(who fabric.Cred, got, want fabric.FS) {
+func (p *pair) randomMake(who fabric.Cred, got, want fabric.FS) {
 	dir, name := p.any(fabric.TypeDir), p.name()
 	spec := fabric.NodeSpec{Type: fabric.TypeFile, Mode: uint16(p.rng.IntN(8)<<9&0o6000 | 0o600 | p.rng.IntN(0o100))}
 	switch p.rng.IntN(6) {
@@ -202,55 +202,55 @@ func (p *pair) makeOne(who fabric.Cred, got, want fabric.FS) {
 	case 2:
 		spec.Type, spec.Target = fabric.TypeSymlink, name+"/x"
 	}
-	p.say("make %d in %#x %q type %d mode %o", who.UID, dir.got, name, spec.Type, spec.Mode)
+	p.tracef("make %d in %#x %q type %d mode %o", who.UID, dir.got, name, spec.Type, spec.Mode)
 	a, _, err := got.Make(p.ctx, dir.got, name, spec)
 	b, _, errRef := want.Make(p.ctx, dir.want, name, spec)
-	if p.errs(err, errRef) {
+	if p.compareErrors(err, errRef) {
 		p.know(a.Ino, b.Ino, spec.Type)
 		p.attr(a, b)
 	}
 }
 
-func (p *pair) linkOne(who fabric.Cred, got, want fabric.FS) {
+func (p *pair) randomLink(who fabric.Cred, got, want fabric.FS) {
 	n, dir, name := p.any(fabric.TypeFile), p.any(fabric.TypeDir), p.name()
 	if a, err := want.Stat(p.ctx, n.want); err != nil || a.Nlink == 0 {
 		return // where an unlinked file stays alive depends on its site
 	}
 	if p.rng.IntN(2) == 0 {
-		p.say("replace %d %#x in %#x %q", who.UID, n.got, dir.got, name)
+		p.tracef("replace %d %#x in %#x %q", who.UID, n.got, dir.got, name)
 		a, _, err := got.Replace(p.ctx, n.got, dir.got, name, fabric.Cond{})
 		b, _, errRef := want.Replace(p.ctx, n.want, dir.want, name, fabric.Cond{})
-		if p.errs(err, errRef) {
+		if p.compareErrors(err, errRef) {
 			p.attr(a, b)
 		}
 		return
 	}
-	p.say("link %d %#x in %#x %q", who.UID, n.got, dir.got, name)
+	p.tracef("link %d %#x in %#x %q", who.UID, n.got, dir.got, name)
 	a, _, err := got.Link(p.ctx, n.got, dir.got, name)
 	b, _, errRef := want.Link(p.ctx, n.want, dir.want, name)
-	if p.errs(err, errRef) {
+	if p.compareErrors(err, errRef) {
 		p.attr(a, b)
 	}
 }
 
-func (p *pair) renameOne(who fabric.Cred, got, want fabric.FS) {
+func (p *pair) randomRename(who fabric.Cred, got, want fabric.FS) {
 	from, to, old, name := p.any(fabric.TypeDir), p.any(fabric.TypeDir), p.name(), p.name()
 	mode := fabric.RenameMode(max(0, p.rng.IntN(6)-3))
-	p.say("rename %d %#x %q to %#x %q mode %d", who.UID, from.got, old, to.got, name, mode)
+	p.tracef("rename %d %#x %q to %#x %q mode %d", who.UID, from.got, old, to.got, name, mode)
 	_, _, err := got.Rename(p.ctx, from.got, old, to.got, name, mode)
 	_, _, errRef := want.Rename(p.ctx, from.want, old, to.want, name, mode)
-	p.errs(err, errRef)
+	p.compareErrors(err, errRef)
 }
 
-func (p *pair) removeOne(who fabric.Cred, got, want fabric.FS) {
+func (p *pair) randomRemove(who fabric.Cred, got, want fabric.FS) {
 	dir, name, kind := p.any(fabric.TypeDir), p.name(), fabric.RemoveKind(p.rng.IntN(3))
-	p.say("remove %d in %#x %q kind %d", who.UID, dir.got, name, kind)
+	p.tracef("remove %d in %#x %q kind %d", who.UID, dir.got, name, kind)
 	_, err := got.Remove(p.ctx, dir.got, name, kind, fabric.Cond{})
 	_, errRef := want.Remove(p.ctx, dir.want, name, kind, fabric.Cond{})
-	p.errs(err, errRef)
+	p.compareErrors(err, errRef)
 }
 
-func (p *pair) setOne(who fabric.Cred, got, want fabric.FS) {
+func (p *pair) randomSetAttr(who fabric.Cred, got, want fabric.FS) {
 	n := p.live()
 	some, few := p.rng.IntN(1<<8), p.rng.IntN(1<<8) // both have a bit: one in four
 	set := fabric.SetAttr{Set: fabric.SetBits(some&few) &^ (fabric.SetUID | fabric.SetGID),
@@ -262,10 +262,10 @@ func (p *pair) setOne(who fabric.Cred, got, want fabric.FS) {
 	if set.Set&fabric.SetMtime != 0 {
 		set.Set &^= fabric.SetMtimeNow
 	}
-	p.say("setattr %d %#x set %x mode %o size %d times %d %d", who.UID, n.got, set.Set, set.Mode, set.Size, set.Atime, set.Mtime)
+	p.tracef("setattr %d %#x set %x mode %o size %d times %d %d", who.UID, n.got, set.Set, set.Mode, set.Size, set.Atime, set.Mtime)
 	_, err := got.SetAttr(p.ctx, n.got, set)
 	_, errRef := want.SetAttr(p.ctx, n.want, set)
-	p.errs(err, errRef)
+	p.compareErrors(err, errRef)
 }
 
 // live picks an inode that has a name.
@@ -279,25 +279,25 @@ func (p *pair) live() *twin {
 	return p.nodes[0]
 }
 
-func (p *pair) xattrOne(who fabric.Cred, got, want fabric.FS) {
+func (p *pair) randomXattr(who fabric.Cred, got, want fabric.FS) {
 	n, name, mode := p.live(), "user."+p.name(), fabric.XattrMode(p.rng.IntN(3))
 	if p.rng.IntN(3) == 0 {
-		p.say("removexattr %d %#x %s", who.UID, n.got, name)
-		p.errs(got.RemoveXattr(p.ctx, n.got, name), want.RemoveXattr(p.ctx, n.want, name))
+		p.tracef("removexattr %d %#x %s", who.UID, n.got, name)
+		p.compareErrors(got.RemoveXattr(p.ctx, n.got, name), want.RemoveXattr(p.ctx, n.want, name))
 		return
 	}
 	value := p.fill(p.rng.Int64N(200))
-	p.say("setxattr %d %#x %s mode %d", who.UID, n.got, name, mode)
-	p.errs(got.SetXattr(p.ctx, n.got, name, value, mode), want.SetXattr(p.ctx, n.want, name, value, mode))
+	p.tracef("setxattr %d %#x %s mode %d", who.UID, n.got, name, mode)
+	p.compareErrors(got.SetXattr(p.ctx, n.got, name, value, mode), want.SetXattr(p.ctx, n.want, name, value, mode))
 }
 
-func (p *pair) lookOne(who fabric.Cred, got, want fabric.FS) {
+func (p *pair) randomLookup(who fabric.Cred, got, want fabric.FS) {
 	dir := p.any(fabric.TypeDir)
 	path := []string{p.name(), p.name(), p.name()}[:1+p.rng.IntN(3)]
-	p.say("walk %d from %#x %q", who.UID, dir.got, path)
+	p.tracef("walk %d from %#x %q", who.UID, dir.got, path)
 	a, err := got.Walk(p.ctx, dir.got, path)
 	b, errRef := want.Walk(p.ctx, dir.want, path)
-	p.errs(err, errRef)
+	p.compareErrors(err, errRef)
 	if len(a) != len(b) {
 		p.t.Errorf("%d steps, want %d", len(a), len(b))
 		return
@@ -307,7 +307,7 @@ func (p *pair) lookOne(who fabric.Cred, got, want fabric.FS) {
 	}
 	up, err := got.Lookup(p.ctx, dir.got, "..")
 	upRef, errRef := want.Lookup(p.ctx, dir.want, "..")
-	if p.errs(err, errRef) && p.twinOf(upRef.Ino) != nil {
+	if p.compareErrors(err, errRef) && p.twinOf(upRef.Ino) != nil {
 		p.attr(up, upRef)
 	}
 }

@@ -8,38 +8,41 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// fileOne opens a file, or does something with an open one, or clones.
-func (p *pair) fileOne(who fabric.Cred, got, want fabric.FS) {
+// This file has the random operations on content, and the comparison of whole trees. Each operation runs on the file
+// system under test (got) and on the reference (want), and their results must agree.
+
+// randomFileOp opens, closes, clones, reads or changes a file.
+func (p *pair) randomFileOp(who fabric.Cred, got, want fabric.FS) {
 	switch k := p.rng.IntN(10); {
 	case k == 0:
-		p.cloneOne(who, got, want)
+		p.randomClone(who, got, want)
 	case k <= 3 || len(p.open) == 0:
-		p.openOne(who, got, want)
+		p.randomOpen(who, got, want)
 	case k == 4 || len(p.open) > 12:
 		i := p.rng.IntN(len(p.open))
 		p.close(p.open[i])
 		p.open = slices.Delete(p.open, i, i+1)
 	default:
-		p.useOne(p.open[p.rng.IntN(len(p.open))])
+		p.randomIO(p.open[p.rng.IntN(len(p.open))])
 	}
 }
 
-func (p *pair) openOne(who fabric.Cred, got, want fabric.FS) {
+func (p *pair) randomOpen(who fabric.Cred, got, want fabric.FS) {
 	n, mode := p.any(fabric.TypeFile), fabric.OpenMode(1+p.rng.IntN(3))
 	if a, err := want.Stat(p.ctx, n.want); err != nil || a.Nlink == 0 {
 		return // a file without names can be opened again only where it is open
 	}
-	p.say("open %d %#x mode %d", who.UID, n.got, mode)
+	p.tracef("open %d %#x mode %d", who.UID, n.got, mode)
 	f, err := got.Open(p.ctx, n.got, mode)
 	g, errRef := want.Open(p.ctx, n.want, mode)
-	if p.errs(err, errRef) {
+	if p.compareErrors(err, errRef) {
 		p.open = append(p.open, twoFiles{n, f, g})
 	}
 }
 
 func (p *pair) close(f twoFiles) {
-	p.say("close %#x", f.twin.got)
-	p.errs(f.got.Close(context.WithoutCancel(p.ctx)), f.want.Close(context.WithoutCancel(p.ctx)))
+	p.tracef("close %#x", f.twin.got)
+	p.compareErrors(f.got.Close(context.WithoutCancel(p.ctx)), f.want.Close(context.WithoutCancel(p.ctx)))
 }
 
 func (p *pair) closeAll() {
@@ -49,20 +52,20 @@ func (p *pair) closeAll() {
 	p.open = nil
 }
 
-// useOne reads or changes an open file.
-func (p *pair) useOne(f twoFiles) {
+// randomIO reads or changes an open file.
+func (p *pair) randomIO(f twoFiles) {
 	off, n := p.size()+p.rng.Int64N(3), p.size()
 	var err, errRef error
 	var ch, chRef fabric.Change
 	switch p.rng.IntN(7) {
 	case 0, 1:
 		data := p.fill(max(n, 1))
-		p.say("write %#x %d bytes at %d", f.twin.got, len(data), off)
+		p.tracef("write %#x %d bytes at %d", f.twin.got, len(data), off)
 		_, ch, err = f.got.WriteAt(p.ctx, data, off)
 		_, chRef, errRef = f.want.WriteAt(p.ctx, data, off)
 	case 2:
 		data := p.fill(max(n, 1))
-		p.say("append %#x %d bytes", f.twin.got, len(data))
+		p.tracef("append %#x %d bytes", f.twin.got, len(data))
 		var at, atRef int64
 		at, ch, err = f.got.Append(p.ctx, data)
 		atRef, chRef, errRef = f.want.Append(p.ctx, data)
@@ -70,33 +73,33 @@ func (p *pair) useOne(f twoFiles) {
 			p.t.Errorf("append at %d, want %d", at, atRef)
 		}
 	case 3:
-		p.say("punch %#x %d bytes at %d", f.twin.got, n, off)
+		p.tracef("punch %#x %d bytes at %d", f.twin.got, n, off)
 		ch, err = f.got.Punch(p.ctx, off, n)
 		chRef, errRef = f.want.Punch(p.ctx, off, n)
 	case 4:
-		p.say("sync %#x", f.twin.got)
-		p.errs(f.got.Sync(p.ctx), f.want.Sync(p.ctx))
+		p.tracef("sync %#x", f.twin.got)
+		p.compareErrors(f.got.Sync(p.ctx), f.want.Sync(p.ctx))
 		return
 	default:
-		p.readOne(f, off, n)
+		p.compareRead(f, off, n)
 		return
 	}
-	if p.errs(err, errRef) && ch.After.Size != chRef.After.Size {
+	if p.compareErrors(err, errRef) && ch.After.Size != chRef.After.Size {
 		p.t.Errorf("size %d, want %d", ch.After.Size, chRef.After.Size)
 	}
 }
 
-func (p *pair) readOne(f twoFiles, off, n int64) {
-	p.say("read %#x %d bytes at %d", f.twin.got, n, off)
+func (p *pair) compareRead(f twoFiles, off, n int64) {
+	p.tracef("read %#x %d bytes at %d", f.twin.got, n, off)
 	a, b := make([]byte, n), make([]byte, n)
 	got, err := f.got.ReadAt(p.ctx, a, off)
 	want, errRef := f.want.ReadAt(p.ctx, b, off)
-	if p.errs(err, errRef) && !bytes.Equal(a[:got], b[:want]) {
-		p.t.Errorf("%d bytes, want %d, or others", got, want)
+	if p.compareErrors(err, errRef) && !bytes.Equal(a[:got], b[:want]) {
+		p.t.Errorf("read %d bytes, which differ from the %d of the reference", got, want)
 	}
 }
 
-func (p *pair) cloneOne(who fabric.Cred, got, want fabric.FS) {
+func (p *pair) randomClone(who fabric.Cred, got, want fabric.FS) {
 	dst := p.any(fabric.TypeFile)
 	var parts, partsRef []fabric.Part
 	var size int64
@@ -116,10 +119,10 @@ func (p *pair) cloneOne(who fabric.Cred, got, want fabric.FS) {
 			return
 		}
 	}
-	p.say("clone %d %#x of %v", who.UID, dst.got, parts)
+	p.tracef("clone %d %#x of %v", who.UID, dst.got, parts)
 	_, err := got.Clone(p.ctx, dst.got, parts)
 	_, errRef := want.Clone(p.ctx, dst.want, partsRef)
-	p.errs(err, errRef)
+	p.compareErrors(err, errRef)
 }
 
 // compareAll compares all that has a name, and all that is open.
@@ -133,13 +136,13 @@ func (p *pair) compareAll() {
 	for _, f := range p.open {
 		a, err := f.got.Stat(p.ctx)
 		b, errRef := f.want.Stat(p.ctx)
-		if p.errs(err, errRef) {
+		if p.compareErrors(err, errRef) {
 			p.attr(a, b)
 		}
 	}
 }
 
-// compareDir compares a directory's listing and its inodes, and gives its subdirectories.
+// compareDir compares a directory's listing and its inodes, and returns its subdirectories.
 func (p *pair) compareDir(got, want fabric.FS, dir *twin) (subs []*twin) {
 	for _, byName := range []bool{false, true} {
 		pos := fabric.Pos{ByName: byName}
@@ -212,7 +215,7 @@ func (p *pair) compareInode(got, want fabric.FS, n *twin) {
 func (p *pair) compareContent(got, want fabric.FS, n *twin) {
 	f, err := got.Open(p.ctx, n.got, fabric.OpenRead)
 	g, errRef := want.Open(p.ctx, n.want, fabric.OpenRead)
-	if !p.errs(err, errRef) {
+	if !p.compareErrors(err, errRef) {
 		return
 	}
 	defer p.close(twoFiles{n, f, g})

@@ -2,8 +2,11 @@ package rights
 
 import "github.com/spokefs/spokefs/fabric"
 
-// This file handles the return of rights, and keeps the lists of holders.
+// This file handles the return of rights, and keeps the lists of holders. A holder is what one session has of one inode.
+// R and D end when the node says so. W is also in the Raft log, so it takes two more events: Logged or Undone after its
+// grant, and Dropped after its return. The handlers append the effects of an event to out.
 
+// acked handles a node's answer to an invalidation or a recall, or its report that it is still flushing.
 func (t *Table) acked(now fabric.Instant, e Acked, out []Effect) []Effect {
 	s := t.session(e.Session, e.Epoch)
 	if s == nil {
@@ -17,18 +20,18 @@ func (t *Table) acked(now fabric.Instant, e Acked, out []Effect) []Effect {
 		return out
 	}
 	h := t.find(e.Ack.Ino, s)
-	given := h != nil && h.publishing && e.Ack.Seq == h.round // answers a publish recall, and may give up W too
+	answersPublish := h != nil && h.publishing && e.Ack.Seq == h.round // such an ack may give up W too
 	if h != nil && t.publishedBy(h, e.Ack) {
 		return t.settle(now, h.i, out)
 	}
-	if h == nil || !h.recalled && !given || e.Ack.Seq < h.seq {
+	if h == nil || !h.recalled && !answersPublish || e.Ack.Seq < h.seq {
 		// This answers an older recall. If it says that the file is open, believe it anyway: too many holders are
 		// harmless.
 		if h != nil && e.Ack.Open {
 			h.open = true
 		}
-		if given {
-			return t.settle(now, h.i, out) // it did not answer the publish recall, so ask again
+		if answersPublish {
+			return t.settle(now, h.i, out) // the publish recall is not satisfied, so ask again
 		}
 		return out
 	}
@@ -36,6 +39,7 @@ func (t *Table) acked(now fabric.Instant, e Acked, out []Effect) []Effect {
 	return t.reduce(now, h, e.Ack.Kept, out)
 }
 
+// released takes back the rights that a node returns unasked. Without any, the node has closed the file.
 func (t *Table) released(now fabric.Instant, e Released, out []Effect) []Effect {
 	s := t.session(e.Session, e.Epoch)
 	if s == nil {
@@ -98,6 +102,7 @@ func (t *Table) endRecall(h *holder) {
 	}
 }
 
+// logged notes that a grant of W is committed, and starts to drop it if the node has returned it meanwhile.
 func (t *Table) logged(e Logged, out []Effect) []Effect {
 	s := t.sessions[e.Session]
 	if s == nil {
@@ -144,6 +149,7 @@ func (t *Table) undone(now fabric.Instant, e Undone, out []Effect) []Effect {
 	return t.afterReduce(now, h, out)
 }
 
+// created grants W on a new inode. The command that made the inode has already logged it.
 func (t *Table) created(_ fabric.Instant, e Created, out []Effect) []Effect {
 	s := t.session(e.Session, e.Epoch)
 	if s == nil {
@@ -208,6 +214,7 @@ func (t *Table) find(ino fabric.Ino, s *session) *holder {
 	return t.split(ino, s)
 }
 
+// holder is like find, but adds a holder if there is none.
 func (t *Table) holder(i *inode, s *session) *holder {
 	if h := i.holders.of(s); h != nil {
 		return h

@@ -35,7 +35,11 @@ type Tally struct {
 	Bytes, Live int64
 }
 
-func (s *Tally) add(bytes, live int64) { s.Objects++; s.Bytes += bytes; s.Live += live }
+func (s *Tally) add(bytes, live int64) {
+	s.Objects++
+	s.Bytes += bytes
+	s.Live += live
+}
 
 // Report shows what a collection would do now, without changing anything. It lists the bucket.
 func (c *Collector) Report(ctx context.Context) (*Report, error) {
@@ -60,9 +64,11 @@ func (c *Collector) Report(ctx context.Context) (*Report, error) {
 	}
 	r := &Report{}
 	c.view(func(v kv.View) {
-		uses, next, rules := c.uses(m, v), namespace.GetCollection(v), c.rules(v)
-		next.Gen++
-		there := map[uint64]bool{}
+		uses := c.uses(m, v)
+		rules := c.rules(v)
+		next := namespace.GetCollection(v)
+		next.Gen++ // packs are judged as the next collection would judge them
+		inBucket := map[uint64]bool{}
 		for _, o := range objects {
 			p, ok := namespace.FindPack(v, o.Key)
 			if !ok {
@@ -72,13 +78,15 @@ func (c *Collector) Report(ctx context.Context) (*Report, error) {
 				}
 				continue
 			}
-			there[p.Number] = true
+			inBucket[p.Number] = true
 			u := uses[p.Number]
 			r.Packs[collect.Judge(rules, next, c.now(), &p, u)].add(o.Size, u.LiveBytes)
 		}
 		for p := range namespace.Packs(v) {
-			if !there[p.Number] && p.State >= namespace.PackWhole && p.State < namespace.PackCondemned && uses[p.Number].Live > 0 {
-				if r.MissingPacks++; len(r.Missing) < maxNamed {
+			needed := p.State >= namespace.PackWhole && p.State < namespace.PackCondemned && uses[p.Number].Live > 0
+			if needed && !inBucket[p.Number] {
+				r.MissingPacks++
+				if len(r.Missing) < maxNamed {
 					r.Missing = append(r.Missing, p.Key)
 				}
 			}
@@ -96,7 +104,8 @@ func (c *Collector) Undelete(ctx context.Context, keys []string) (restored int, 
 		return 0, err
 	}
 	defer end()
-	all, missing := len(keys) == 0, false
+	all := len(keys) == 0
+	missing := false
 	var packs []uint64
 	c.view(func(v kv.View) {
 		for _, k := range keys {
