@@ -96,7 +96,7 @@ type API struct {
 	// KeyFile is the PEM file with the key of `cert_file`, readable only by its owner.
 	KeyFile string `toml:"key_file" type:"path"`
 	// Names are further host names and addresses for the default certificate, such as that of a load balancer.
-	Names []string `toml:"names"`
+	Names []string `toml:"names" type:"list of texts"`
 	// Session is how long a sign-in with a password or OIDC lasts: 1m to 30d. Default 12h.
 	Session Duration `toml:"session"`
 	// OIDC lets people sign in through an OpenID Connect provider.
@@ -121,7 +121,7 @@ type OIDC struct {
 	// GroupsClaim is the claim that lists a person's groups. Default "groups".
 	GroupsClaim string `toml:"groups_claim"`
 	// Scopes are those that `spokefs login` and the console ask for. Default ["openid", "email"].
-	Scopes []string `toml:"scopes"`
+	Scopes []string `toml:"scopes" type:"list of texts"`
 }
 
 // Bucket says where packs and backups are stored.

@@ -39,7 +39,7 @@ type FTP struct {
 	// CertFile is the server's certificate chain in PEM, which is read again when it changes. Default: a self-signed
 	// certificate that is made once, tls/files.crt in the data directory.
 	CertFile string `toml:"cert_file" type:"path"`
-	// KeyFile is the private key of CertFile.
+	// KeyFile is the private key of `cert_file`.
 	KeyFile string `toml:"key_file" type:"path"`
 	// MaxConnections limits the clients' control connections. Default: 1024.
 	MaxConnections int `toml:"max_connections"`
@@ -82,7 +82,7 @@ type HTTP struct {
 	// CertFile is the server's certificate chain in PEM, which is read again when it changes. Default: a self-signed
 	// certificate that is made once, tls/files.crt in the data directory.
 	CertFile string `toml:"cert_file" type:"path"`
-	// KeyFile is the private key of CertFile.
+	// KeyFile is the private key of `cert_file`.
 	KeyFile string `toml:"key_file" type:"path"`
 	// Plaintext turns TLS off, for a node behind a proxy that provides it. Passwords then arrive in clear. Default: false.
 	Plaintext bool `toml:"plaintext"`
