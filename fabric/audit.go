@@ -48,7 +48,7 @@ type AccessRecorder interface {
 	RecordAccess(who Origin, action, path, why string)
 }
 
-// RecordAccess calls p.RecordAccess if p is a AccessRecorder.
+// RecordAccess calls p.RecordAccess if p is an AccessRecorder.
 func RecordAccess(p Portal, who Origin, action, path, why string) {
 	if r, ok := p.(AccessRecorder); ok {
 		r.RecordAccess(who, action, path, why)

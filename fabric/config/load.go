@@ -123,7 +123,8 @@ func keyAt(text []byte, line int) (key, value string) {
 func firstFailingLine(text []byte, err error) int {
 	line, end := 0, 0
 	for s := range bytes.Lines(text) {
-		line, end = line+1, end+len(s)
+		line++
+		end += len(s)
 		if e := toml.Unmarshal(text[:end], &Config{}); e != nil && e.Error() == err.Error() {
 			break
 		}

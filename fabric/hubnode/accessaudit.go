@@ -117,10 +117,10 @@ func (au *accessAudit) mark(ctx context.Context, old system.Portal, now *system.
 	return au.storeOf(s).MarkOn(ctx, old.Name, au.deps.Wall())
 }
 
-// markTime bounds the wait for the bucket in markAuditChange.
+// markTime bounds the wait for the bucket in markChange.
 const markTime = 10 * time.Second
 
-// markChange is markAudit for a command that is about to be made. old is the portal that it changes, if any. An
+// markChange is mark for a command that is about to be made. old is the portal that it changes, if any. An
 // audit cannot be turned off without a mark, but nothing else fails for want of one.
 func (au *accessAudit) markChange(ctx context.Context, old system.Portal, c *system.Command) error {
 	if old.Name == "" {

@@ -159,7 +159,7 @@ func (a namespaceFinder) synced(ctx context.Context, op, name string) (*served, 
 	return s, s.whileServed(ctx, s.group.sync)
 }
 
-// leading is syncedNamespace for an operation that only the namespace's leader can perform.
+// leading is like synced, for an operation that only the namespace's leader can perform.
 func (a namespaceFinder) leading(ctx context.Context, op, name string) (*served, error) {
 	s, err := a.synced(ctx, op, name)
 	if err != nil {

@@ -80,8 +80,8 @@ func (b *hubBucket) sweep(ctx context.Context, r *admin.RemovedNamespace) error 
 		if err != nil {
 			return cmp.Or(deletes.Wait(), err)
 		}
-		r.Objects = r.Objects + 1
-		r.Bytes = r.Bytes + o.Size
+		r.Objects++
+		r.Bytes += o.Size
 		if r.Purged {
 			deletes.Go(func() error { return b.stored.Delete(ctx, o.Key) })
 		}

@@ -144,7 +144,8 @@ func (m *machine) migrate(o *Migrate) OpResult {
 		}
 		job.moved = true // so that the next pass tries again
 		if size, ok := m.reroot(f, o.Session); ok {
-			job.Migrated, job.MigratedBytes = job.Migrated+1, job.MigratedBytes+size
+			job.Migrated++
+			job.MigratedBytes += size
 		}
 	}
 	switch job.After, job.Error = o.After, ""; {

@@ -77,7 +77,7 @@ func (v auditedView) pathOf(ino fabric.Ino, name string) string {
 		}
 		v.s.meta.touch(n) // NFS clients use handles without looking their directories up again
 		names = append(names, n.name)
-		size = size + len(n.name) + 1
+		size += len(n.name) + 1
 		ino = n.parent
 	}
 	if len(names) == 0 && start == "" {

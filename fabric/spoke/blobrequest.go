@@ -44,7 +44,7 @@ func (u *blobUploader) upload(ss *session, w *rights.BlobRequest) error {
 			continue
 		}
 		blobs = append(blobs, u.hasher.Seal(kind, raw, nil))
-		size = size + len(raw)
+		size += len(raw)
 		if size >= blobUploadBytes {
 			if err := ss.link.Blobs.Put(ss.ctx, storage.Scrub, blobs); err != nil {
 				return err

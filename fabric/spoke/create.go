@@ -61,7 +61,7 @@ func (df *deferrer) listForCreates(dir fabric.Ino) {
 	if now >= run.lastAtHub.Add(df.cfg.Idle) {
 		run.atHub = 0
 	}
-	run.atHub = run.atHub + 1
+	run.atHub++
 	run.lastAtHub = now
 	// A listing fails if the next create overtakes it, so it is tried again, ever more rarely.
 	if run.atHub >= 2 && run.atHub&(run.atHub-1) == 0 && !run.tooLarge {

@@ -147,7 +147,7 @@ func (m *metaCache) trimEntries(n int) {
 	var dirs []fabric.Ino
 	for ino, d := range m.dirs {
 		if d.size() > 0 {
-			over = over + d.size()
+			over += d.size()
 			dirs = append(dirs, ino)
 		}
 	}

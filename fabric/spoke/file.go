@@ -206,7 +206,7 @@ func (f *file) applyLocked(r journal.Record, place journal.Place, seq uint64) {
 	case journal.Write:
 		f.overlay.Put(content.Piece{Off: r.Off, Len: r.Len, Place: place, Seq: seq})
 		f.size = max(f.size, r.Off+r.Len)
-		f.unflushed = f.unflushed + r.Len
+		f.unflushed += r.Len
 	case journal.Punch:
 		f.overlay.Put(content.Piece{Off: r.Off, Len: r.Len, Hole: true, Seq: seq})
 	case journal.Truncate:

@@ -55,7 +55,7 @@ func (p *queuedOp) inodes() []fabric.Ino {
 
 func (b *opQueue) push(p queuedOp) {
 	b.ops = append(b.ops, p)
-	b.bytes = b.bytes + p.bytes
+	b.bytes += p.bytes
 	b.tail = p.seq
 	for _, ino := range p.inodes() {
 		b.lastOf[ino] = p.seq
@@ -152,7 +152,7 @@ func (df *deferrer) nextBatchLocked(ss *session) (ops []namespace.Op, rest time.
 			op := &namespace.Reintegrate{}
 			for i, bytes := 0, 0; i < min(len(b.ops), namespace.MaxSteps) && bytes < batchBytes; i++ {
 				op.Steps = append(op.Steps, b.ops[i].inSession(ss))
-				bytes = bytes + b.ops[i].bytes
+				bytes += b.ops[i].bytes
 			}
 			ops = append(ops, op)
 		}

@@ -85,7 +85,7 @@ func (h *handle) Reserve(ctx context.Context, off, n int64) error {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.bytes = p.bytes + need
+	p.bytes += need
 	p.end = max(p.end, off+n)
 	return nil
 }

@@ -20,7 +20,7 @@ func (r *remoteConnector) StoreAccesses(ctx context.Context, batch []byte) error
 	return r.client.StoreAccesses(ctx, r.namespace, batch)
 }
 
-// startRecorder starts the access audit of a namespace. It stays off until showAudits finds an audited portal.
+// startRecorder starts the access audit of a namespace. It stays off until showAuditsLocked finds an audited portal.
 func (s *Node) startRecorder(name string, dir disk.Dir) (*accesslog.Recorder, error) {
 	return accesslog.Start(accesslog.Deps{
 		Dir: dir, Wall: s.deps.Wall, Log: s.slog.With("namespace", name),

@@ -132,7 +132,8 @@ func (r *Remote) describePeers() *admin.SiteCache {
 	}
 	out := &admin.SiteCache{Address: r.peers.Addr()}
 	for _, m := range r.peers.Members() {
-		out.Nodes, out.Bytes = out.Nodes+1, out.Bytes+m.Share
+		out.Nodes++
+		out.Bytes += m.Share
 		if m.Trouble != nil {
 			out.Avoided = append(out.Avoided, admin.AvoidedPeer{Name: m.Name, Address: m.Addr, Reason: m.Trouble.Error()})
 		}
@@ -142,7 +143,8 @@ func (r *Remote) describePeers() *admin.SiteCache {
 	}
 	for _, sp := range r.ownNamespaces() {
 		c := sp.Cache().Stats()
-		out.Received, out.Sent = out.Received+c.FromPeers, out.Sent+c.ToPeers
+		out.Received += c.FromPeers
+		out.Sent += c.ToPeers
 	}
 	return out
 }

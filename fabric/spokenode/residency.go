@@ -188,7 +188,8 @@ func (r *Remote) purge(site *system.Site, o wire.PurgeOrder) (wire.PurgeReport, 
 			r.discarded[o.Namespace] += files
 			return false, nil
 		}
-		report.Files, report.Bytes = report.Files+files, report.Bytes+bytes
+		report.Files += files
+		report.Bytes += bytes
 		return files > 0 || err != nil, err
 	}
 	if r.receiver != nil {

@@ -50,7 +50,7 @@ func openSpool(parent disk.Dir, limit int64) (*spool, error) {
 		if n, bad := strconv.ParseUint(f.Name, 16, 64); bad == nil { // an unfinished file is replaced by the next one
 			s.queue = append(s.queue, spooled{name: f.Name, size: f.Size})
 			s.next = n + 1
-			s.bytes = s.bytes + f.Size
+			s.bytes += f.Size
 		}
 	}
 	return s, err

@@ -242,8 +242,8 @@ func combine(own admin.WarmJob, others []report, view uint64) admin.WarmJob {
 			part.State, part.Error = admin.WarmFailed, errSiteChanged
 		}
 		parts++
-		sum.Bytes = sum.Bytes + part.Bytes
-		sum.DoneBytes = sum.DoneBytes + part.DoneBytes
+		sum.Bytes += part.Bytes
+		sum.DoneBytes += part.DoneBytes
 		sum.Error = cmp.Or(sum.Error, part.Error)
 		if slices.Index(rank, part.State) > slices.Index(rank, sum.State) {
 			sum.State = part.State

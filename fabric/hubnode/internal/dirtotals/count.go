@@ -70,7 +70,8 @@ func (c *Count) add(ctx context.Context, r Replica, dir fabric.Ino, depth int) T
 				sub := c.add(ctx, r, a.ino, depth+1)
 				d.Total = Total{d.Bytes + sub.Bytes, d.Files + sub.Files, d.Directories + sub.Directories + 1}
 			} else {
-				d.Bytes, d.Files = d.Bytes+a.size, d.Files+1
+				d.Bytes += a.size
+				d.Files++
 			}
 		}
 		if from = next; next == "" {
