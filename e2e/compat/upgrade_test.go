@@ -43,11 +43,16 @@ func TestUpgrade(t *testing.T) {
 			checkFsck(t, hub)
 		})
 		t.Run(filepath.Base(archive)+"/restore", func(t *testing.T) {
-			t.Parallel()
 			cfg := unpack(t, archive)
 			must(t, os.RemoveAll(cfg.Hub.Data))
-			_, err := hubnode.Restore(t.Context(), *cfg.Hub, "", node.Host(slog.New(slog.DiscardHandler)))
-			must(t, err)
+			// A restore mostly waits for a running hub to answer, so all begin before the subtests take turns.
+			restored := make(chan error, 1)
+			go func() {
+				_, err := hubnode.Restore(t.Context(), *cfg.Hub, "", node.Host(slog.New(slog.DiscardHandler)))
+				restored <- err
+			}()
+			t.Parallel()
+			must(t, <-restored)
 			checkHub(t, start(t, config.Config{Hub: cfg.Hub}))
 		})
 	}
