@@ -19,7 +19,8 @@ export CGO_ENABLED ?= 0
 # With the same flags everywhere, each library is compiled once, and clones share the compiler's cache.
 export GOFLAGS := $(GOFLAGS) -trimpath
 # Tests also run the costly assertions (internal/base/invariant). bin/spokefs is built without them.
-test e2e e2e-kube faults chaos race test-build sim soak site: export GOFLAGS += -tags=invariants
+# Without pebblegozstd, the race detector's build would compile a zstd in C that bin/spokefs does not have.
+test e2e e2e-kube faults chaos race test-build sim soak site: export GOFLAGS += -tags=invariants,pebblegozstd
 build: export GOFLAGS := $(GOFLAGS)
 
 .PHONY: dist-all e2e-dist loaders generate console lint-console console-screenshots bench-audit bench-encryption bench-tenants slope first-copy
