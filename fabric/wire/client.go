@@ -194,19 +194,21 @@ func (c *Client) connect(ctx context.Context, addr string) (net.Conn, error) {
 		return nil, err
 	}
 	c.count.dials.Add(1)
-	return &counted{Conn: conn, n: &c.count, limiter: c.cfg.Limiter}, nil
+	return &counted{Conn: conn, n: &c.count, gauge: &c.gauge, limiter: c.cfg.Limiter}, nil
 }
 
 // counted counts the bytes of a connection.
 type counted struct {
 	net.Conn
 	n       *counters
+	gauge   *linkGauge
 	limiter *wanlimit.Limiter // may be nil
 }
 
 func (c *counted) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	c.n.received.Add(int64(n))
+	c.gauge.noteBytes(time.Now(), 0, n)
 	if c.limiter != nil {
 		c.limiter.Received(n)
 	}
@@ -216,6 +218,7 @@ func (c *counted) Read(p []byte) (int, error) {
 func (c *counted) Write(p []byte) (int, error) {
 	n, err := c.Conn.Write(p)
 	c.n.sent.Add(int64(n))
+	c.gauge.noteBytes(time.Now(), n, 0)
 	if c.limiter != nil {
 		c.limiter.Sent(n)
 	}

@@ -25,20 +25,22 @@ func (g *linkGauge) noteCall(now time.Time, took time.Duration) {
 	g.rtt.note(now, -float64(took), rttMemory)
 }
 
-// estimate returns the round-trip time and the recent peak rates in bytes per second, given the bytes moved so far.
-func (g *linkGauge) estimate(now time.Time, sent, received int64) (rtt time.Duration, up, down float64) {
+// noteBytes records bytes that have just been sent and received.
+func (g *linkGauge) noteBytes(now time.Time, sent, received int) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	period := ratePeriod(time.Duration(-g.rtt.value))
+	g.up.add(now, sent, period)
+	g.down.add(now, received, period)
+}
+
+// estimate returns the round-trip time and the recent traffic in each direction.
+func (g *linkGauge) estimate(now time.Time) (rtt time.Duration, up, down flow) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	rtt = time.Duration(-g.rtt.value)
 	period := ratePeriod(rtt)
-	return rtt, g.up.rate(now, sent, period), g.down.rate(now, received, period)
-}
-
-// uploadsSpeedUp reports whether the rate of uploads has risen so recently that the link may have more room.
-func (g *linkGauge) uploadsSpeedUp(now time.Time) bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return now.Sub(g.up.rose) < 2*ratePeriod(time.Duration(-g.rtt.value))
+	return rtt, g.up.flow(now, period), g.down.flow(now, period)
 }
 
 // ratePeriod returns the time over which a rate is measured. A shorter one would measure bursts into the sockets' buffers.
@@ -61,24 +63,51 @@ func (e *extreme) note(now time.Time, v float64, memory time.Duration) {
 	}
 }
 
-// rateMeter turns a count of bytes into a peak rate.
-type rateMeter struct {
-	peak  extreme
-	bytes int64
-	at    time.Time
-	rose  time.Time // when the peak last grew by a quarter
+// flow is the recent traffic in one direction. Rates are peaks, in bytes per second.
+type flow struct {
+	rate float64 // over a ratePeriod
+	// burst is the rate over two slots. Connections that wait for their windows still send each at the link's speed, so
+	// it shows what more of them could reach. Buffers can make it too high.
+	burst  float64
+	rising bool // the rate has risen so recently that the link may have more room
 }
 
-func (m *rateMeter) rate(now time.Time, bytes int64, period time.Duration) float64 {
-	if elapsed := now.Sub(m.at); elapsed >= period {
-		rate := float64(bytes-m.bytes) / elapsed.Seconds()
-		if rate > 1.25*m.peak.value {
-			m.rose = now
-		}
-		m.peak.note(now, rate, rateMemory)
-		m.bytes, m.at = bytes, now
+// rateSlots is in how many steps a ratePeriod slides.
+const rateSlots = 32
+
+// rateMeter measures a flow. Its period slides, so that a rise shows at once.
+type rateMeter struct {
+	slots       [rateSlots]int // bytes, the newest first
+	sum         int            // of slots
+	began       time.Time      // of the newest slot
+	peak, burst extreme
+	rose        time.Time // when the peak had last grown by a quarter
+	roseTo      float64
+}
+
+func (m *rateMeter) add(now time.Time, bytes int, period time.Duration) {
+	slot := period / rateSlots
+	if now.Sub(m.began) >= period {
+		m.slots, m.sum, m.began = [rateSlots]int{}, 0, now
 	}
-	return m.peak.value
+	for now.Sub(m.began) >= slot {
+		m.sum -= m.slots[rateSlots-1]
+		copy(m.slots[1:], m.slots[:])
+		m.slots[0], m.began = 0, m.began.Add(slot)
+	}
+	m.slots[0] += bytes
+	m.sum += bytes
+	m.burst.note(now, float64(m.slots[0]+m.slots[1])/(2*slot).Seconds(), rateMemory)
+	m.peak.note(now, float64(m.sum)/period.Seconds(), rateMemory)
+	m.roseTo = min(m.roseTo, m.peak.value)
+	if m.peak.value > 1.25*m.roseTo {
+		m.rose, m.roseTo = now, m.peak.value
+	}
+}
+
+func (m *rateMeter) flow(now time.Time, period time.Duration) flow {
+	m.add(now, 0, period) // lets old peaks expire
+	return flow{rate: m.peak.value, burst: m.burst.value, rising: now.Sub(m.rose) < 2*period}
 }
 
 // connRate is the rate that one connection is expected to reach, in bytes per second. One core encrypts it.
@@ -92,34 +121,40 @@ func connsFor(rate float64, rtt time.Duration, window int32, most int) int {
 }
 
 // lanesFor is connsFor with room for the next step of growth. A connection takes round trips to open, so once one is
-// nearly full, they are opened for four times the rate.
-func lanesFor(rate float64, rtt time.Duration, window int32, most int) int {
+// nearly full, they are opened for three times the rate, or while that rises for twice its bursts.
+func lanesFor(f flow, rtt time.Duration, window int32, most int) int {
+	rate := f.rate
 	if oneConn := float64(window) / rtt.Seconds(); rate > 0.75*oneConn {
-		rate *= 2
+		rate *= 1.5
+		if f.rising {
+			rate = max(rate, f.burst)
+		}
 	}
 	return connsFor(rate, rtt, window, most)
 }
 
-// link returns the link's round-trip time and its recent peak rates in bytes per second.
-func (c *Client) link() (rtt time.Duration, up, down float64) {
-	return c.gauge.estimate(time.Now(), c.count.sent.Load(), c.count.received.Load())
-}
+// link returns the link's round-trip time and its recent traffic.
+func (c *Client) link() (rtt time.Duration, up, down flow) { return c.gauge.estimate(time.Now()) }
 
 // mostBulkConns leaves the first connection for demand reads.
 func (c *Client) mostBulkConns() int { return max(c.cfg.MaxContentConns-1, 1) }
 
-// uploadConns returns how many connections should carry large Puts now.
+// uploadConns returns how many connections should carry large Puts now. Bursts do not count: a spare connection costs
+// little, but a Put too many slows down the others.
 func (c *Client) uploadConns() int {
 	rtt, up, _ := c.link()
-	if c.gauge.uploadsSpeedUp(time.Now()) {
-		return lanesFor(up, rtt, c.cfg.SocketWindow, c.mostBulkConns())
+	if up.rising {
+		return lanesFor(flow{rate: up.rate}, rtt, c.cfg.SocketWindow, c.mostBulkConns())
 	}
-	return connsFor(up, rtt, c.cfg.SocketWindow, c.mostBulkConns())
+	return connsFor(up.rate, rtt, c.cfg.SocketWindow, c.mostBulkConns())
 }
 
 // linkConns returns how many connections should be open now, for uploads and for fetches.
 func (c *Client) linkConns() (up, down int) {
-	rtt, upRate, downRate := c.link()
+	rtt, sent, received := c.link()
 	window, most := c.cfg.SocketWindow, c.mostBulkConns()
-	return lanesFor(upRate, rtt, window, most), lanesFor(downRate, rtt, window, most)
+	if sent.rate*rtt.Seconds() > 1.5*float64(window) {
+		sent.burst = 0 // many connections fill their buffers at once, so only the burst of the first ones shows the link
+	}
+	return lanesFor(sent, rtt, window, most), lanesFor(received, rtt, window, most)
 }

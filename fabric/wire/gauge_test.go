@@ -21,20 +21,41 @@ func TestConnectionsFollowTheLink(t *testing.T) {
 		{25e9, 100 * time.Microsecond, 4 << 20, 7, 13},
 	} {
 		var g linkGauge
-		now, conns, sent := time.Unix(1e9, 0), 1, 0.0
+		now, conns := time.Unix(1e9, 0), 1
 		for range 20 {
 			g.noteCall(now, 3*c.rtt)
 			g.noteCall(now, c.rtt)
-			rtt, rate, _ := g.estimate(now, int64(sent), 0)
-			conns = connsFor(rate, rtt, c.window, 256)
-			sent += min(c.bits/8, float64(conns)*min(float64(c.window)/c.rtt.Seconds(), connRate)) / 2
-			now = now.Add(time.Second / 2)
+			rtt, up, _ := g.estimate(now)
+			conns = connsFor(up.rate, rtt, c.window, 256)
+			rate := min(c.bits/8, float64(conns)*min(float64(c.window)/c.rtt.Seconds(), connRate))
+			for range 500 {
+				g.noteBytes(now, int(rate/1000), 0)
+				now = now.Add(time.Millisecond)
+			}
 		}
 		if conns < c.least || conns > c.most {
 			t.Errorf("%+v: %d connections", c, conns)
 		}
-		if _, rate, _ := g.estimate(now.Add(time.Minute), int64(sent), 0); connsFor(rate, c.rtt, c.window, 256) != 1 {
-			t.Errorf("%+v: after a quiet minute the rate is %g", c, rate)
+		if _, up, _ := g.estimate(now.Add(time.Minute)); connsFor(up.rate, c.rtt, c.window, 256) != 1 {
+			t.Errorf("%+v: after a quiet minute the rate is %g", c, up.rate)
+		}
+	}
+}
+
+func TestOnlyARecentBurstThatFillsAConnectionOpensMany(t *testing.T) {
+	const rtt, window = 100 * time.Millisecond, 4 << 20
+	for _, c := range []struct {
+		burst int
+		after time.Duration
+		lanes int
+	}{{window, 0, 2}, {2 * window, 0, 33}, {2 * window, time.Second, 4}} {
+		var g linkGauge
+		now := time.Unix(1e9, 0)
+		g.noteCall(now, rtt)
+		g.noteBytes(now, 0, c.burst+1)
+		_, _, down := g.estimate(now.Add(c.after))
+		if got := lanesFor(down, rtt, window, 63); got != c.lanes {
+			t.Errorf("%+v: %d connections", c, got)
 		}
 	}
 }

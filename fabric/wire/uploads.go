@@ -102,7 +102,7 @@ func (g *uploadGate) update(change func()) {
 }
 
 // recheckEvery is a fraction of the shortest period over which a rate is measured.
-const recheckEvery = 50 * time.Millisecond
+const recheckEvery = 20 * time.Millisecond
 
 // placesFor returns how many Puts may be sent or wait for the hub, given the connections.
 func placesFor(conns int) int { return 2*conns + 2 }
