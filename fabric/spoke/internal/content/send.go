@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/spokefs/spokefs/storage"
 )
@@ -83,8 +84,14 @@ func (u *sender) launch() error {
 			u.fail(err)
 		}
 	})
-	return u.reap(func() bool { return u.s.uploading.Load() >= u.s.cfg.UploadWindow() })
+	return u.reap(func() bool {
+		held := int64(len(u.flying)) * int64(u.s.cfg.UploadBatch) // stored batches keep their buffers until they are the oldest
+		return max(held, u.s.uploading.Load()) >= u.s.cfg.UploadWindow()
+	})
 }
+
+// recheckWindow is how often a sender that waits looks whether the window has grown. A batch takes several round trips.
+const recheckWindow = 50 * time.Millisecond
 
 // reap forgets the oldest batches that are stored, and waits for more as long as mustWait says.
 func (u *sender) reap(mustWait func() bool) error {
@@ -96,7 +103,11 @@ func (u *sender) reap(mustWait func() bool) error {
 			if !mustWait() {
 				return context.Cause(u.ctx)
 			}
-			<-b.done
+			select {
+			case <-b.done:
+			case <-time.After(recheckWindow):
+				continue
+			}
 		}
 		if err := context.Cause(u.ctx); err != nil {
 			return err
