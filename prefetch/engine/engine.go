@@ -197,7 +197,7 @@ func (e *Engine) loop() {
 		e.unsaved = e.unsaved || len(accesses) > 0 && e.deps.Store != nil
 		e.saveIfDue(now)
 		switch {
-		case len(accesses) > 0:
+		case len(accesses) > 0 || e.planner.Paced():
 			timer.Reset(gatherFor)
 		case e.planner.Busy() || e.unsaved:
 			timer.Reset(5 * planner.Tick)

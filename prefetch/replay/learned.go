@@ -20,6 +20,7 @@ type learnedDriver struct {
 	plans   [][]string
 	ahead   int // files of submitted plans that have not been opened
 	changed bool
+	paced   bool // a step is due for fetches that were held back
 }
 
 func newLearned(s *sim, withPlans bool) *learnedDriver {
@@ -45,6 +46,10 @@ func (d *learnedDriver) step() {
 	if d.changed {
 		d.changed = false
 		d.planner.Step(d.instant())
+		if d.planner.Paced() && !d.paced {
+			d.paced = true
+			d.later(2*time.Millisecond, func() { d.paced = false })
+		}
 	}
 }
 

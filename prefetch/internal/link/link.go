@@ -19,6 +19,10 @@ const (
 	probeEvery = 30 * time.Second
 	// A delivery rate below the estimate lowers it by at most this factor.
 	decay = 0.97
+	// Fetches that start together share the link and end together. Their reader waits for all of them, and the link then
+	// idles for a round trip. So beyond a burst of maxBurst bytes they start at paceGain times the bandwidth.
+	maxBurst = 16 << 20
+	paceGain = 2
 )
 
 // Estimator tracks one link. The zero value is not usable; call New.
@@ -32,6 +36,8 @@ type Estimator struct {
 	urgent    int64 // the part of inFlight that is urgent
 	delivered int64
 	draining  bool
+	burst     float64 // bytes by which the last fetch was ahead of the pace
+	lastSent  fabric.Instant
 }
 
 // New returns an Estimator whose windows never exceed limit bytes.
@@ -51,6 +57,7 @@ type Flight struct {
 func (e *Estimator) Sent(now fabric.Instant, bytes int64, urgent bool) Flight {
 	f := Flight{at: now, urgent: urgent, bytes: bytes, delivered: e.delivered, probe: e.draining && e.inFlight == 0}
 	e.draining = e.draining && !f.probe
+	e.burst, e.lastSent = e.burstAt(now)+float64(bytes), now
 	e.inFlight += bytes
 	if urgent {
 		e.urgent += bytes
@@ -104,6 +111,15 @@ func (e *Estimator) Room(urgent bool) int64 {
 		return min(e.Window(true)-e.urgent, e.limit-e.inFlight)
 	}
 	return e.Window(false) - e.inFlight
+}
+
+// Paced reports whether the next fetch of a stream should wait a moment, even if there is room for it.
+func (e *Estimator) Paced(now fabric.Instant) bool { return e.burstAt(now) > maxBurst }
+
+// burstAt returns by how many bytes the fetches in flight are ahead of the pace.
+func (e *Estimator) burstAt(now fabric.Instant) float64 {
+	paced := paceGain * e.bandwidth * now.Sub(e.lastSent).Seconds()
+	return min(max(e.burst-paced, 0), float64(e.inFlight))
 }
 
 // RTT returns the round-trip time, or a guess before the first measurement.

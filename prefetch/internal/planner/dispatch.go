@@ -89,6 +89,9 @@ func (p *Planner) dispatch(urgent bool) {
 	p.send(b)
 }
 
+// Paced reports whether long streams are held back for a moment, so that the next Step should come soon.
+func (p *Planner) Paced() bool { return p.link.Paced(p.now) }
+
 func (p *Planner) send(b *Batch) {
 	if len(b.Ranges) > 0 {
 		b.flight = p.link.Sent(p.now, b.bytes, b.Urgent)

@@ -7,7 +7,6 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/prefetch/internal/detect"
-	"github.com/spokefs/spokefs/prefetch/internal/gate"
 	"github.com/spokefs/spokefs/prefetch/internal/history"
 	"github.com/spokefs/spokefs/prefetch/internal/order"
 	"github.com/spokefs/spokefs/prefetch/internal/readahead"
@@ -220,7 +219,7 @@ func (p *Planner) read(s *dataSet, n int32, a *prefetch.Access) {
 // readAhead shows a read of a large file to the stream model and reports whether it continued a stream.
 func (p *Planner) readAhead(s *dataSet, n int32, a *prefetch.Access) bool {
 	f, end := &s.files[n], a.Off+a.Len
-	limit := min(p.cfg.ReadAhead, 2*p.link.Window(true), max(p.space/8, 1<<20))
+	limit := min(p.cfg.ReadAhead, p.streamLead(), max(p.space/8, 1<<20))
 	if s.isLoose() && f.shift&waitedBit == 0 && s.units[f.unitAt(end-1)].slot == 0 {
 		limit = 0 // the file seems to be cached, and a warm read should cost nothing more
 	}
@@ -228,8 +227,16 @@ func (p *Planner) readAhead(s *dataSet, n int32, a *prefetch.Access) bool {
 	if next.From == end && a.Hit == prefetch.Miss && f.unitAt(end) == f.unitAt(end-1) {
 		p.wantRest(s, f.unitAt(end))
 	}
-	p.want(s, n, next.From, next.To, end, gate.Stream, next.Strength)
+	p.wantStream(s, n, next, end)
 	return next.Sequential
+}
+
+// streamLead returns how many bytes the link calls for ahead of a stream. What lies beyond one and a half windows is due
+// after the horizon, and goes in the background. Such a batch has one connection, so the reader would wait for a large one.
+func (p *Planner) streamLead() int64 {
+	const mostWithBackground = 32 << 20
+	window := p.link.Window(true)
+	return max(window*3/2, min(2*window, mostWithBackground))
 }
 
 // use takes a read of a unit.

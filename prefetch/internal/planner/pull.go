@@ -6,6 +6,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/prefetch/internal/gate"
+	"github.com/spokefs/spokefs/prefetch/internal/readahead"
 )
 
 // staleAfter is the pause in the reads of a file after which predictions within it are given up.
@@ -22,6 +23,9 @@ func (p *Planner) pullQueued(s *dataSet, b *Batch) bool {
 			continue
 		}
 		if b.Urgent && next.due.Sub(p.now) > p.horizon() {
+			return false
+		}
+		if next.model == gate.Stream && next.context == readahead.MaxStrength && p.Paced() {
 			return false
 		}
 		c := candidate{set: s, unit: next.unit, model: next.model, context: next.context, displaces: true, rest: un.visit == f.visits}

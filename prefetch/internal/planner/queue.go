@@ -5,6 +5,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/prefetch/internal/gate"
+	"github.com/spokefs/spokefs/prefetch/internal/readahead"
 )
 
 // maxQueued bounds the predictions within open files that one data set has waiting.
@@ -62,12 +63,33 @@ func (p *Planner) want(s *dataSet, n int32, from, to, at int64, model gate.Model
 	}
 }
 
+// wantStream is want for the next part of a stream, whose units are fetched in their order.
+func (p *Planner) wantStream(s *dataSet, n int32, next readahead.Prediction, at int64) {
+	if next.From >= next.To {
+		return
+	}
+	f := &s.files[n]
+	for u := f.unitAt(next.From); u <= f.unitAt(next.To-1); u++ {
+		due := p.dueAfter(max(0, s.rangeOf(u).Off-at))
+		s.predict(u, next.Order.Next(due), gate.Stream, next.Strength)
+	}
+}
+
 // wantUnit queues a unit that its reader will reach after lead more bytes.
 func (p *Planner) wantUnit(s *dataSet, u int32, lead int64, model gate.Model, context uint8) {
+	s.predict(u, p.dueAfter(lead), model, context)
+}
+
+// dueAfter returns when a reader is expected to have read lead more bytes.
+func (p *Planner) dueAfter(lead int64) fabric.Instant {
+	return p.now.Add(time.Duration(float64(p.link.Latency()) * float64(lead) / float64(p.link.Window(true)) * 4))
+}
+
+// predict queues a unit unless it is held or has been read.
+func (s *dataSet) predict(u int32, due fabric.Instant, model gate.Model, context uint8) {
 	f := &s.files[s.units[u].file]
 	if un := &s.units[u]; un.slot == 0 && un.visit != f.visits {
-		wait := time.Duration(float64(p.link.Latency()) * float64(lead) / float64(p.link.Window(true)) * 4)
-		s.queue.push(prediction{due: p.now.Add(wait), unit: u, model: model, context: context, visit: f.visits})
+		s.queue.push(prediction{due: due, unit: u, model: model, context: context, visit: f.visits})
 	}
 }
 

@@ -13,6 +13,8 @@ const (
 	buckets = 64
 	// PerFile is the number of streams that can be followed in one file.
 	PerFile = 16
+	// MaxStrength is the Strength of a stream that has read 16 MiB or more.
+	MaxStrength = 7
 
 	firstWindow  = 1 << 20
 	minWindow    = 4 << 20 // of an established stream
@@ -29,6 +31,17 @@ type stream struct {
 	began, last fabric.Instant
 	recent      int64 // bytes read after since, which moves along
 	since       fabric.Instant
+	order       Order
+}
+
+// Order keeps the due times of a series of predictions rising. They are estimates, so a later part of a file could be due
+// before an earlier one, and the reader would wait for the gap.
+type Order struct{ last fabric.Instant }
+
+// Next returns the due time of the next prediction, given its estimate.
+func (o *Order) Next(due fabric.Instant) fabric.Instant {
+	o.last = max(due, o.last+1)
+	return o.last
 }
 
 // Table holds the streams. The zero value is empty.
@@ -48,8 +61,10 @@ type Prediction struct {
 	From, To int64
 	// Sequential reports whether the read continued a stream.
 	Sequential bool
-	// Strength is 0 for the first read of a file and grows with the length of the run, up to 7.
+	// Strength is 0 for the first read of a file and grows with the length of the run, up to MaxStrength.
 	Strength uint8
+	// Order is that of the stream. It is valid until the next read.
+	Order *Order
 }
 
 // Observe takes a read. latency is how long a fetch takes, and limit is the largest window in bytes.
@@ -61,11 +76,11 @@ func (t *Table) Observe(r Read, latency time.Duration, limit int64) Prediction {
 	s.reads++
 	// A reader that skips more than a quarter of what it passes is striding, not streaming.
 	dense := s.run*4 >= (s.next-s.start)*3
-	p := Prediction{Sequential: s.reads > 1 && dense}
+	p := Prediction{Sequential: s.reads > 1 && dense, Order: &s.order}
 	var window int64
 	switch {
 	case p.Sequential:
-		p.Strength = uint8(min(7, 1+bits.Len64(uint64(s.run>>19))))
+		p.Strength = uint8(min(MaxStrength, 1+bits.Len64(uint64(s.run>>19))))
 		window = s.window(latency)
 	case s.reads == 1 && r.Off == 0:
 		window = max(firstWindow, min(4*r.Len, minWindow), r.Len)

@@ -148,13 +148,13 @@ func (s *Source) fill(ctx context.Context, class storage.Class, refs []storage.R
 	return g.Wait()
 }
 
-// split divides refs into at most maxRequests parts of equal count, with at least requestBytes each on average.
+// split divides refs into at most maxRequests parts of equal count, with about requestBytes each.
 func split(refs []storage.Ref) [][]storage.Ref {
 	var bytes int64
 	for _, ref := range refs {
 		bytes += int64(ref.Len)
 	}
-	parts := int(min(max(bytes/requestBytes, 1), maxRequests))
+	parts := int(min(max((bytes+requestBytes/2)/requestBytes, 1), maxRequests))
 	return slices.Collect(slices.Chunk(refs, max(1, (len(refs)+parts-1)/parts)))
 }
 
