@@ -291,8 +291,8 @@ type HubLink struct {
 	// many packs are written to the bucket at once. Default 16.
 	Uploads int `toml:"uploads"`
 	// UploadMemory limits the uploads that this node holds in memory for all spokes together; at least 64MiB. Further
-	// ones wait at their spokes. Each 128MiB of it lets a namespace write a pack at once, if that is more than `uploads` does.
-	// Default 1GiB, or 32MiB for each of `uploads` if that is more.
+	// ones wait at their spokes. If set, each 128MiB lets a namespace write a pack at once, if that is more than `uploads` does.
+	// Default: an eighth of the machine's memory, from 1GiB to 2GiB, or 32MiB for each of `uploads` if that is more.
 	UploadMemory Size `toml:"upload_memory"`
 }
 
