@@ -63,8 +63,25 @@ func TestConnectionsFollowTheLinkUnlessTheyAreLimited(t *testing.T) {
 	})
 }
 
+// The link carries this file in two round trips. All others go to growing windows and connections, and to the file's end.
+func TestWindowsGrowInFewRoundTrips(t *testing.T) {
+	if testing.Short() {
+		t.Skip("moves hundreds of megabytes")
+	}
+	synctest.Test(t, func(t *testing.T) {
+		h := local.NewHub(t)
+		h.Bucket.Latency, h.Wire.Window = 50*time.Millisecond, 4<<20
+		for _, write := range []bool{true, false} {
+			if x := transferFile(t, h, spoke.Config{}, "100ms,10gbit", 240<<20, write); x.idleTrips > 16 {
+				t.Error("want the link to idle for at most 16 round trips")
+			}
+		}
+	})
+}
+
 // TestSlopeOfLinks prints the figures of docs/operate/link.md (`make slope`). Each connection holds 4 MiB, like a socket
-// of an untuned Linux kernel, and the file is 24 times what the link holds, but at least 512 MiB.
+// of an untuned Linux kernel, and the file is 24 times what the link holds, but at least 512 MiB. The limits are the
+// defaults of machines with 16 GiB of memory.
 func TestSlopeOfLinks(t *testing.T) {
 	links := strings.Fields(os.Getenv("SPOKEFS_LINKS"))
 	if len(links) == 0 {
@@ -75,9 +92,10 @@ func TestSlopeOfLinks(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				h, shape := local.NewHub(t), local.ParseShape(t, link)
 				h.Bucket.Latency, h.Wire.Window = 50*time.Millisecond, 4<<20
+				h.Wire.UploadMemory = 2 << 30
 				holds := int64(float64(shape.BitsPerSecond) / 8 * shape.RTT.Seconds())
 				for _, write := range []bool{true, false} {
-					transferFile(t, h, spoke.Config{ReadAhead: 1 << 30, Prefetch: 1 << 30}, link, max(24*holds>>20, 512)<<20, write)
+					transferFile(t, h, spoke.Config{ReadAhead: 1 << 30, Prefetch: 1 << 30, UploadWindow: 2 << 30}, link, max(24*holds>>20, 512)<<20, write)
 				}
 			})
 		})
@@ -88,6 +106,7 @@ func TestSlopeOfLinks(t *testing.T) {
 type transfer struct {
 	share         float64 // of the link's rate, from the first byte to the last
 	peak          float64 // the same in the best eight round trips
+	idleTrips     float64 // the time beyond what the link needs for the bytes, in round trips
 	conns         int64   // opened for content
 	slowestLookup time.Duration
 }
@@ -120,10 +139,11 @@ func transferFile(t *testing.T, h *local.Hub, cfg spoke.Config, link string, siz
 		t.Fatal(err)
 	}
 	x.share = float64(size) / time.Since(began).Seconds() / rate
+	x.idleTrips = (1 - x.share) * time.Since(began).Seconds() / shape.RTT.Seconds()
 	x.peak, x.slowestLookup = float64(slices.Max(append(stopSamples(), 0)))/100, stopLookups()
 	x.conns = far.Traffic().Dials - 2
-	t.Logf("%d MiB %s over %v: %.3f of the link, at best %.2f, with %d connections; the slowest lookup meanwhile took %v",
-		size>>20, what, shape, x.share, x.peak, x.conns, x.slowestLookup)
+	t.Logf("%d MiB %s over %v: %.3f of the link, at best %.2f, %.1f idle round trips, %d connections; the slowest lookup took %v",
+		size>>20, what, shape, x.share, x.peak, x.idleTrips, x.conns, x.slowestLookup)
 	return x
 }
 
