@@ -219,7 +219,7 @@ func (p *Planner) read(s *dataSet, n int32, a *prefetch.Access) {
 // readAhead shows a read of a large file to the stream model and reports whether it continued a stream.
 func (p *Planner) readAhead(s *dataSet, n int32, a *prefetch.Access) bool {
 	f, end := &s.files[n], a.Off+a.Len
-	limit := min(p.cfg.ReadAhead, p.streamLead(), max(p.space/8, 1<<20))
+	limit := min(p.cfg.ReadAhead, p.streamLead(f), max(p.space/8, 1<<20))
 	if s.isLoose() && f.shift&waitedBit == 0 && s.units[f.unitAt(end-1)].slot == 0 {
 		limit = 0 // the file seems to be cached, and a warm read should cost nothing more
 	}
@@ -233,10 +233,13 @@ func (p *Planner) readAhead(s *dataSet, n int32, a *prefetch.Access) bool {
 
 // streamLead returns how many bytes the link calls for ahead of a stream. What lies beyond one and a half windows is due
 // after the horizon, and goes in the background. Such a batch has one connection, so the reader would wait for a large one.
-func (p *Planner) streamLead() int64 {
-	const mostWithBackground = 32 << 20
+func (p *Planner) streamLead(f *file) int64 {
+	const largeBatch = 2 << 20
 	window := p.link.Window(true)
-	return max(window*3/2, min(2*window, mostWithBackground))
+	if max(window/8, 1<<f.unitShift()) > largeBatch {
+		return window * 3 / 2
+	}
+	return 2 * window
 }
 
 // use takes a read of a unit.
