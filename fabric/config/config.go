@@ -96,7 +96,7 @@ type API struct {
 	// KeyFile is the PEM file with the key of `cert_file`, readable only by its owner.
 	KeyFile string `toml:"key_file" type:"path"`
 	// Names are further host names and addresses for the default certificate, such as that of a load balancer.
-	Names []string `toml:"names"`
+	Names []string `toml:"names" type:"list of texts"`
 	// Session is how long a sign-in with a password or OIDC lasts: 1m to 30d. Default 12h.
 	Session Duration `toml:"session"`
 	// OIDC lets people sign in through an OpenID Connect provider.
@@ -121,7 +121,7 @@ type OIDC struct {
 	// GroupsClaim is the claim that lists a person's groups. Default "groups".
 	GroupsClaim string `toml:"groups_claim"`
 	// Scopes are those that `spokefs login` and the console ask for. Default ["openid", "email"].
-	Scopes []string `toml:"scopes"`
+	Scopes []string `toml:"scopes" type:"list of texts"`
 }
 
 // Bucket says where packs and backups are stored.
@@ -291,8 +291,8 @@ type HubLink struct {
 	// many packs are written to the bucket at once. Default 16.
 	Uploads int `toml:"uploads"`
 	// UploadMemory limits the uploads that this node holds in memory for all spokes together; at least 64MiB. Further
-	// ones wait at their spokes. Each 128MiB of it lets a namespace write a pack at once, if that is more than `uploads` does.
-	// Default 1GiB, or 32MiB for each of `uploads` if that is more.
+	// ones wait at their spokes. If set, each 128MiB lets a namespace write a pack at once, if that is more than `uploads` does.
+	// Default: an eighth of the machine's memory, from 1GiB to 2GiB, or 32MiB for each of `uploads` if that is more.
 	UploadMemory Size `toml:"upload_memory"`
 }
 
