@@ -184,14 +184,21 @@ func (s *Search) tryDraws(st *stream, n int, hurried bool) {
 	draws := make([]uint32, min(32, len(s.Sample)))
 	for i, index := range s.Indexes {
 		files := uint32(len(index))
-		need := unlikelyHits(len(draws), float64(len(s.Sample))/float64(files))
+		chance := float64(len(s.Sample)) / float64(files)
+		need := unlikelyHits(len(draws), chance)
+		// With many workers, the sample has only the first few files of each batch.
+		few := 2
+		for few < len(draws) && unlikelyHits(few, chance) > few {
+			few++
+		}
 		for at, seed := range seeds {
 			if hurried && countHits(firsts[at:at+1], files, s.sampled[i]) == 0 {
 				continue
 			}
 			g := randperm.NewGenerator(seed)
 			g.Fill(draws)
-			if countHits(draws, files, s.sampled[i]) < need || !s.check(Found{Index: i, Shuffled: true, Seed: seed, Drawn: true}) {
+			likely := countHits(draws, files, s.sampled[i]) >= need || countHits(draws[:few], files, s.sampled[i]) == few
+			if !likely || !s.check(Found{Index: i, Shuffled: true, Seed: seed, Drawn: true}) {
 				continue
 			}
 			s.found.Origin = &Origin{after: before.generator}

@@ -79,3 +79,15 @@ func TestOwnNumberingIsLearnedFromTheFirstEpoch(t *testing.T) {
 		}
 	}
 }
+
+func TestShuffleIsFoundWithAnyWorkers(t *testing.T) {
+	const n = 3500
+	for _, l := range []loader{{1, 8, 32}, {1, 12, 64}, {1, 16, 16}} {
+		w := newWorld(n, n*fileSize*3/10)
+		w.drawn = 2 * drawnSlice
+		stream := randperm.NewGenerator(7)
+		if ratio := w.run(l.openings(randperm.Perm(stream.Advance(10_104), n), 100)); ratio < 0.85 {
+			t.Errorf("%+v: hit ratio %.3f", l, ratio)
+		}
+	}
+}
