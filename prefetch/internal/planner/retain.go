@@ -42,9 +42,6 @@ func (p *Planner) limit(s *dataSet, urgent bool) int64 {
 	return p.space - p.reserved
 }
 
-// looseLimit returns the bytes that may be held of files outside data sets.
-func (p *Planner) looseLimit() int64 { return p.space / 4 }
-
 func (p *Planner) hold(s *dataSet, u int32) {
 	s.held = append(s.held, u)
 	s.units[u].slot = int32(len(s.held))
@@ -265,7 +262,7 @@ func (p *Planner) takeFromOthers(s *dataSet) bool {
 // makeRoom frees n bytes for a candidate. What is needed soon may displace what is needed later, never the reverse.
 func (p *Planner) makeRoom(c candidate, n int64) bool {
 	s := c.set
-	if s.isLoose() && s.heldBytes+n > p.looseLimit() {
+	if s.isLoose() && s.heldBytes+n > p.space/4 {
 		return false
 	}
 	beyond := max(c.distance, s.orders.remaining())
