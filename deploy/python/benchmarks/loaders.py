@@ -3,7 +3,7 @@
     loaders.py make KIND DIR --samples N --size BYTES
     loaders.py run JOB DIR --samples N --size BYTES --epochs N --rate BYTES_PER_SECOND
 
-A run prints "epoch AU SECONDS" after each epoch, and then waits for a line on its input. The accelerator's step is a sleep.
+A run prints "epoch AU SECONDS" after each epoch, and then waits for a line on its input. A step is a sleep.
 With --rate 0 it prints "step" and waits for a line instead. Samples leave the kernel's cache once they are read, as
 they would in a data set that is far larger than memory.
 """
