@@ -36,7 +36,7 @@ func (p *Planner) limit(s *dataSet, urgent bool) int64 {
 	switch {
 	case urgent:
 		return p.space + p.space/32
-	case len(s.units) > 2*len(s.files):
+	case s.largeFiles():
 		return p.space - p.reserved - min(p.link.Window(true), p.space/16)
 	}
 	return p.space - p.reserved
