@@ -53,6 +53,8 @@ type Config struct {
 	// Voters is the initial configuration of a new group, and must be the same at each founding member. If it is empty,
 	// this node waits for the leader to add it.
 	Voters []Voter
+	// AfterTerm is a term that all of this log's must exceed, because an earlier log of the same state has used it.
+	AfterTerm fabric.Term
 	// Election is how long a follower waits for its leader. Failover takes about twice as long. Default 500 ms, so that
 	// three rounds fit into a 3 s failover.
 	Election time.Duration
@@ -232,6 +234,9 @@ func (l *Log) start(store durable, snaps *snapshots, logger hclogger) error {
 			return err
 		}
 	}
+	if err := store.raiseTerm(uint64(l.cfg.AfterTerm)); err != nil {
+		return err
+	}
 	recent, err := raft.NewLogCache(16*l.cfg.MaxInFlight, store) // otherwise each entry is read back from disk to be sent and applied
 	if err != nil {
 		return err
@@ -250,6 +255,18 @@ func (l *Log) start(store durable, snaps *snapshots, logger hclogger) error {
 type durable struct {
 	*wal.WAL
 	fatal func(error)
+}
+
+// termKey is where raft stores its current term.
+var termKey = []byte("CurrentTerm")
+
+// raiseTerm makes the stored term at least so high. A node may always skip terms.
+func (d durable) raiseTerm(term uint64) error {
+	stored, err := d.GetUint64(termKey)
+	if err != nil || stored >= term {
+		return err
+	}
+	return d.SetUint64(termKey, term)
 }
 
 // StoreLog implements raft.LogStore.

@@ -1,0 +1,73 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/spokefs/spokefs/storage"
+)
+
+// Step is a step of a promotion. Each is an object that is never encrypted.
+type Step string
+
+// The steps. The operator asks for one of the first two, and the standby takes the others.
+const (
+	Handover Step = "handover"  // the hub is asked to seal its groups
+	Takeover Step = "takeover"  // the standby is asked to go on without the hub
+	Claimed  Step = "promotion" // the hub is replaced, for good
+	Finished Step = "promoted"  // the standby's data directory is that of a hub
+)
+
+// ErrReplaced means that a standby has claimed the hub's place.
+var ErrReplaced = errors.New("a standby was promoted, and has replaced this hub")
+
+// Promotion is a hub's promotion of some number, from 1 on, as one bucket records it.
+type Promotion struct {
+	Bucket storage.Bucket
+	Number uint64
+}
+
+// Next returns the promotion that would replace the hub.
+func (r Replica) Next() Promotion { return Promotion{r.Stored, r.Promotions + 1} }
+
+// CountPromotions returns how many promotions a bucket records.
+func CountPromotions(ctx context.Context, b storage.Bucket) (n uint64, err error) {
+	for ; ; n++ {
+		if more, err := (Promotion{b, n + 1}).Has(ctx, Claimed); !more {
+			return n, err
+		}
+	}
+}
+
+func (p Promotion) key(s Step) string { return fmt.Sprintf("claims/%s-%d", s, p.Number) }
+
+// Has reports whether a step was taken.
+func (p Promotion) Has(ctx context.Context, s Step) (bool, error) {
+	return exists(ctx, p.Bucket, p.key(s))
+}
+
+// Record records a step, unless somebody has.
+func (p Promotion) Record(ctx context.Context, s Step) error {
+	if err := p.Bucket.Put(ctx, p.key(s), []byte(s+"\n")); !errors.Is(err, storage.ErrExist) {
+		return err
+	}
+	return nil
+}
+
+// Cancel takes back a request of the operator.
+func (p Promotion) Cancel(ctx context.Context, s Step) error { return p.Bucket.Delete(ctx, p.key(s)) }
+
+// Claim records Claimed for the standby with an ID. It can be repeated, and returns ErrExist if another was first.
+func (p Promotion) Claim(ctx context.Context, id string) error {
+	return p.Bucket.Put(ctx, p.key(Claimed), []byte(id+"\n"))
+}
+
+// Check returns ErrReplaced once the promotion is claimed.
+func (p Promotion) Check(ctx context.Context) error {
+	claimed, err := p.Has(ctx, Claimed)
+	if claimed {
+		return ErrReplaced
+	}
+	return err
+}

@@ -1,0 +1,180 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"sort"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/state"
+	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/backup"
+	"github.com/spokefs/spokefs/storage/disk"
+)
+
+// originFile names the Header.Origin of the state beside it. It is written after the state, and emptied before.
+const originFile = "origin"
+
+// errBehind means that only the newest base can bring a state up to date.
+var errBehind = errors.New("the stream does not continue the state")
+
+// Follower keeps a group's state on a standby's disk up to date with its stream. It is not safe for concurrent use.
+type Follower struct {
+	Stream Stream
+	Dir    disk.Dir // the group's, as a hub lays it out
+	Config state.Config
+	Speaks fabric.Versions
+
+	machine *state.Machine // nil while there is no state
+	at      Header
+}
+
+// State returns the group's state, or nil if the stream has none.
+func (f *Follower) State() *state.Machine { return f.machine }
+
+// At returns the header of the last segment that was applied.
+func (f *Follower) At() Header { return f.at }
+
+// Sealed reports whether the state has all changes that its group will ever make.
+func (f *Follower) Sealed() bool {
+	if f.machine == nil {
+		return false
+	}
+	v, done := f.machine.View()
+	defer done()
+	return IsSealed(v)
+}
+
+// CatchUp applies all segments that were written before the call. It starts from the newest base if it must. Only after it
+// has succeeded are all packs of the state sure to be in the replica.
+func (f *Follower) CatchUp(ctx context.Context) error {
+	first, last, err := f.Stream.span(ctx, f.at.Number)
+	if err == nil && last == 0 && f.at.Number > 0 { // the bucket was emptied
+		f.at = Header{}
+		first, last, err = f.Stream.span(ctx, 0)
+	}
+	if err != nil || last != 0 && last == f.at.Number {
+		return err
+	}
+	var head segment
+	if last > 0 {
+		if head, err = f.Stream.read(ctx, last); err != nil {
+			return err
+		}
+	}
+	switch {
+	case !head.Usable():
+		if err := f.discard(); err != nil {
+			return err
+		}
+		f.at = head.Header
+		return nil
+	case head.ClusterVersion > f.Speaks.Max:
+		return fmt.Errorf("the hub is at cluster version %d: upgrade the standby: %w", head.ClusterVersion, fabric.Unsupported)
+	}
+	if err := f.advance(ctx, first, &head.Header); !errors.Is(err, errBehind) {
+		return err
+	}
+	if err := f.restore(ctx, &head.Header); err != nil {
+		return err
+	}
+	return f.replay(ctx, head.Base.Next, &head.Header)
+}
+
+// advance brings the state that is on the disk to head. first is the oldest segment that may be of use.
+func (f *Follower) advance(ctx context.Context, first uint64, head *Header) error {
+	origin, err := disk.ReadFile(f.Dir, originFile)
+	switch {
+	case err != nil:
+		return err
+	case string(origin) != head.Origin.Name:
+		return errBehind
+	case f.machine != nil && f.at.Number > 0:
+		return f.replay(ctx, f.at.Number+1, head)
+	}
+	if err := f.open(); err != nil {
+		return err
+	}
+	// A state does not record segments, so search for the last one that it is ready for.
+	first = max(first, head.Origin.Next)
+	ready := sort.Search(int(head.Number-first), func(i int) bool {
+		seg, err := f.Stream.read(ctx, first+uint64(i)+1)
+		return err != nil || seg.Needs > f.machine.Applied()
+	})
+	return f.replay(ctx, first+uint64(ready), head)
+}
+
+// replay applies the segments from a number to head. The state skips the commands that it has.
+func (f *Follower) replay(ctx context.Context, from uint64, head *Header) error {
+	for number := from; number <= head.Number; number++ {
+		seg, err := f.Stream.read(ctx, number)
+		lost := errors.Is(err, storage.ErrNotExist) || errors.Is(err, storage.ErrCorrupt)
+		switch {
+		case lost && number < head.Base.Next:
+			return errBehind
+		case err != nil:
+			return err
+		case seg.Origin != head.Origin || seg.Needs > f.machine.Applied():
+			return errBehind
+		}
+		f.machine.Apply(seg.indexes, seg.commands)
+		f.at = seg.Header
+	}
+	return nil
+}
+
+// restore replaces the state with the newest base.
+func (f *Follower) restore(ctx context.Context, head *Header) error {
+	if err := f.discard(); err != nil {
+		return err
+	}
+	if err := f.Stream.Unpack(ctx, head.Base, StatePath, f.Dir); err != nil {
+		return err
+	}
+	if err := disk.WriteFile(f.Dir, originFile, []byte(head.Origin.Name)); err != nil {
+		return err
+	}
+	return f.open()
+}
+
+// Unpack writes one directory of a base below dir, which must not have its files yet.
+func (s Stream) Unpack(ctx context.Context, base Base, name string, dir disk.Dir) error {
+	m, err := backup.Read(ctx, s.bucket, base.Name)
+	if err != nil {
+		return err
+	}
+	m.Files = slices.DeleteFunc(m.Files, func(f backup.File) bool { return path.Dir(f.Path) != name })
+	return backup.Restore(ctx, s.bucket, m, dir)
+}
+
+func (f *Follower) open() error {
+	if f.machine != nil {
+		return nil
+	}
+	dir, err := f.Dir.Dir(path.Dir(StatePath))
+	if err == nil {
+		f.machine, err = state.Open(f.Config, dir)
+	}
+	return err
+}
+
+func (f *Follower) discard() error {
+	if err := errors.Join(f.Close(), disk.WriteFile(f.Dir, originFile, nil)); err != nil {
+		return err
+	}
+	return f.Dir.RemoveAll(path.Dir(StatePath))
+}
+
+// Close flushes and closes the state. CatchUp opens it again.
+func (f *Follower) Close() error {
+	m := f.machine
+	f.machine = nil
+	f.at = Header{}
+	if m == nil {
+		return nil
+	}
+	return m.Close()
+}
