@@ -23,7 +23,7 @@ export GOFLAGS := $(GOFLAGS) -trimpath
 test e2e e2e-kube faults chaos race test-build sim soak site: export GOFLAGS += -tags=invariants,pebblegozstd
 build: export GOFLAGS := $(GOFLAGS)
 
-.PHONY: dist-all e2e-dist loaders generate console lint-console console-screenshots bench-audit bench-encryption bench-tenants slope first-copy
+.PHONY: dist-all e2e-dist loaders generate console lint-console console-screenshots bench-audit bench-standby bench-encryption bench-tenants slope first-copy
 .PHONY: s3-clients smb-judges bench-sftp busy namespace scale clouds image e2e-kube e2e-regions terraform site test-build dist arm64 link docs release prefetch help build up demo test e2e faults chaos race sim index cachescale import soak explore mutants fuzz bench lint clean
 
 help: ## list these targets
@@ -131,6 +131,7 @@ sim: ## run the seeded simulations; SEED=n replays one seed, SEEDS=n runs that m
 	SPOKEFS_SEED=$(SEED) SPOKEFS_SEEDS=$(SEEDS) SPOKEFS_REPLAY=1 $(GO) test -count=1 -timeout 1h -v -run 'TestSim|TestReplay' ./e2e/sim
 	SPOKEFS_SEED=$(SEED) SPOKEFS_SEEDS=$(SEEDS) $(GO) test -count=1 -run 'TestRandom|TestRace|TestStepsAre' ./fabric/memfs ./fabric/spoke
 	SPOKEFS_SEED=$(SEED) SPOKEFS_SEEDS=$(SEEDS) $(GO) test -count=1 -timeout 1h -run 'TestSimCollect' ./fabric/hub
+	SPOKEFS_SEEDS=$(SEEDS) $(GO) test -count=1 -timeout 1h -run 'TestSimCut' ./fabric/hubnode/internal/replica
 	SPOKEFS_SEED=$(SEED) SPOKEFS_SEEDS=$(SEEDS) $(GO) test -count=1 -timeout 1h -run 'TestSimSite|TestSimCopy' ./internal/site/sitecache ./fabric/spokenode/internal/mirror
 
 index: ## measure bytes per chunk and lookup time in a hub index of ten million chunks
@@ -234,6 +235,9 @@ bench-encryption: ## measure what encrypting a spoke's cache and journal costs (
 
 bench-tenants: ## measure what a tenant keeps of its share of a spoke's cache and link beside a greedy one
 	$(GO) test -count=1 -timeout 30m ./e2e/tenants -run '^$$' -bench Shares -benchtime 1x
+
+bench-standby: ## measure what a standby costs writers, what a promotion loses and how long it takes (as root)
+	$(WITH_TOOLS) $(GO) test -count=1 -v -run 'TestStandbyFigures|TestPlannedSwitch' ./e2e/cluster
 
 bench-audit: ## measure what the access audit costs on cached small files (as root)
 	$(GO) test -count=1 ./e2e/monitoring -run '^$$' -bench AccessAudit -benchtime 200x

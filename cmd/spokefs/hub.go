@@ -50,6 +50,9 @@ type hubCmd struct {
 	Restore hubRestore `cmd:"" help:"Rebuild a hub from the metadata backups in its bucket."`
 	Confirm hubConfirm `cmd:"" help:"Confirm a restore and re-enable garbage collection."`
 
+	Standby hubStandby `cmd:"" help:"Run a standby that follows the hub from another region."`
+	Promote hubPromote `cmd:"" help:"Make the standby the hub. It first says what would be lost."`
+
 	Keys   hubKeys   `cmd:"" help:"List the keys that encrypt the bucket."`
 	Rotate hubRotate `cmd:"" help:"Rotate a data key or the master key."`
 }
@@ -100,6 +103,10 @@ func (c *hubRun) Run(ctx context.Context) error {
 			return err
 		}
 	}
+	return c.serve(ctx, cfg)
+}
+
+func (c *hubRun) serve(ctx context.Context, cfg config.Config) error {
 	if c.Provision != "" {
 		return c.serveProvisioned(ctx, cfg, c.loggerFor(cfg))
 	}

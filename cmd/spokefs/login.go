@@ -115,8 +115,8 @@ func (c *loginCmd) trust(ctx context.Context, h, old *hubContext) (err error) {
 		return errors.New(unknown + ", and pass it with --fingerprint")
 	}
 	notef("%s", unknown)
-	answer, err := prompt(ctx, "Is it the same? [y/N] ", readLine)
-	if answer = strings.ToLower(strings.TrimSpace(answer)); err == nil && answer != "y" && answer != "yes" {
+	yes, err := askYes(ctx, "Is it the same?")
+	if err == nil && !yes {
 		err = errors.New("the certificate was not accepted")
 	}
 	h.Fingerprint = fingerprint
@@ -191,6 +191,13 @@ func readLine() (string, error) {
 		err = nil
 	}
 	return strings.TrimRight(line, "\r\n"), err
+}
+
+// askYes asks a question whose default answer is no.
+func askYes(ctx context.Context, question string) (bool, error) {
+	answer, err := prompt(ctx, question+" [y/N] ", readLine)
+	answer = strings.ToLower(strings.TrimSpace(answer))
+	return answer == "y" || answer == "yes", err
 }
 
 // prompt asks a question on standard error, and gives up when ctx ends.

@@ -232,6 +232,9 @@ func printFabric(f *admin.Fabric, now time.Time) {
 		state = "failing"
 	}
 	printf("bucket %d PUT, %d GET, %d other requests; %s\n", r.Puts, r.Gets, r.All()-r.Puts-r.Gets, state)
+	if f.Standby != nil {
+		printStandby(f.Standby)
+	}
 	if f.LastBackup.IsZero() {
 		printLine("last backup not known yet; the hub checks a minute after it starts")
 	} else {

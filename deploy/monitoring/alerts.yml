@@ -235,6 +235,27 @@ groups:
         annotations:
           summary: "Metadata backups of {{ $labels.instance }} are failing or overdue."
           runbook: docs/operate/runbook.md#spokefsbackupold
+      - alert: SpokefsStandbyBehind
+        expr: spokefs_standby_lag_seconds > 60 or spokefs_standby_copy_failing == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Changes at {{ $labels.instance }} do not reach the standby's bucket in time."
+          runbook: docs/operate/runbook.md#spokefsstandbybehind
+      - alert: SpokefsStandbyDown
+        expr: spokefs_standby_silent_seconds > 120 or spokefs_standby_failing == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The standby of {{ $labels.instance }} is silent, or cannot follow."
+          runbook: docs/operate/runbook.md#spokefsstandbydown
+      - alert: SpokefsHubPaused
+        expr: spokefs_hub_paused == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} serves nobody, because it cannot reach the standby's bucket."
+          runbook: docs/operate/runbook.md#spokefshubpaused
       - alert: SpokefsRestoreUnconfirmed
         expr: spokefs_restore_unconfirmed == 1
         for: 30m

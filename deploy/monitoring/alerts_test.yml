@@ -294,6 +294,42 @@ tests:
               runbook: docs/operate/runbook.md#spokefsbackupold
   - interval: 1m
     input_series:
+      - {series: 'spokefs_standby_lag_seconds{instance="bad"}', values: 0+60x60}
+      - {series: 'spokefs_standby_lag_seconds{instance="good"}', values: 2x60}
+    alert_rule_test:
+      - alertname: SpokefsStandbyBehind
+        eval_time: 60m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad}
+            exp_annotations:
+              summary: "Changes at bad do not reach the standby's bucket in time."
+              runbook: docs/operate/runbook.md#spokefsstandbybehind
+  - interval: 1m
+    input_series:
+      - {series: 'spokefs_standby_silent_seconds{instance="bad"}', values: 0+60x60}
+      - {series: 'spokefs_standby_silent_seconds{instance="good"}', values: 5x60}
+    alert_rule_test:
+      - alertname: SpokefsStandbyDown
+        eval_time: 60m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad}
+            exp_annotations:
+              summary: "The standby of bad is silent, or cannot follow."
+              runbook: docs/operate/runbook.md#spokefsstandbydown
+  - interval: 1m
+    input_series:
+      - {series: 'spokefs_hub_paused{instance="bad"}', values: 1x60}
+      - {series: 'spokefs_hub_paused{instance="good"}', values: 0x60}
+    alert_rule_test:
+      - alertname: SpokefsHubPaused
+        eval_time: 60m
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: bad}
+            exp_annotations:
+              summary: "bad serves nobody, because it cannot reach the standby's bucket."
+              runbook: docs/operate/runbook.md#spokefshubpaused
+  - interval: 1m
+    input_series:
       - {series: 'spokefs_restore_unconfirmed{instance="bad",namespace="main"}', values: 1x60}
       - {series: 'spokefs_restore_unconfirmed{instance="good",namespace="main"}', values: 0x60}
     alert_rule_test:

@@ -70,7 +70,7 @@ var table = map[string]rule{
 	"prefetch/engine":          {imports: []string{"fabric", "prefetch", "prefetch/internal/..."}},
 	"prefetch/replay":          {imports: []string{"fabric", "prefetch", "prefetch/internal/...", "internal/base/randperm"}},
 	"cache/journal":            {imports: []string{"fabric", "storage/disk"}},
-	"fabric/config":            {imports: []string{"fabric", "prefetch", "storage", "internal/base/textfile"}},
+	"fabric/config":            {imports: []string{"fabric", "fabric/system", "prefetch", "storage", "internal/base/textfile"}},
 	"internal/base/textfile":   {},
 	"internal/access/password": {},
 	"fabric/identity":          {imports: []string{"fabric", "storage/disk"}},
@@ -136,6 +136,8 @@ var table = map[string]rule{
 		"fabric/hubnode/internal/dirtotals", "internal/site/diskcache", "internal/access/login", "internal/access/password",
 		"internal/access/keyuse", "storage", "storage/backup", "storage/chunk", "storage/crypt", "storage/disk", "storage/pack"},
 		testImports: []string{"internal/host/machine", "storage/folder"}},
+	"fabric/hubnode/internal/replica": {imports: []string{
+		"fabric", "fabric/consensus", "fabric/kv", "fabric/state", "storage", "storage/backup", "storage/disk"}},
 
 	// The admin API: roles, the audit log and REST
 	"internal/access/accesslog":         {imports: []string{"fabric", "fabric/admin", "storage", "storage/disk"}},

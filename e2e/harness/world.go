@@ -27,11 +27,12 @@ type World struct {
 	Key system.Key // of root, for S3 at every node
 	Hub *Node
 
-	name   string // of the namespace, the portal and the bucket
-	binary string
-	hubs   []*Node // but the first
-	spokes []*Node
-	disks  []func() error // unmount them
+	name    string // of the namespace, the portal and the bucket
+	binary  string
+	hubs    []*Node // but the first
+	spokes  []*Node
+	standby *Node          // or nil
+	disks   []func() error // unmount them
 }
 
 // Spec says what a node is. Ports are free ones of the loopback, and stay over restarts.
@@ -188,6 +189,9 @@ func (w *World) Explain(err error) error {
 	if w.Hub != nil {
 		err = w.Hub.Explain(err)
 	}
+	if w.standby != nil {
+		err = w.standby.Explain(err)
+	}
 	for _, n := range append(w.hubs, w.spokes...) {
 		err = n.Explain(err)
 	}
@@ -202,6 +206,9 @@ func (w *World) Close() error {
 	}
 	if w.Hub != nil {
 		errs = append(errs, w.Hub.Stop())
+	}
+	if w.standby != nil {
+		errs = append(errs, w.standby.Stop())
 	}
 	for _, unmount := range w.disks {
 		errs = append(errs, unmount())

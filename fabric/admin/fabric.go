@@ -11,8 +11,9 @@ type Fabric struct {
 	// Bucket adds up the requests of the hub nodes that answered.
 	Bucket Requests `json:"bucket"`
 	// LastBackup is zero if none of them has made or seen one.
-	LastBackup time.Time `json:"last_backup,omitzero"`
-	Findings   []Finding `json:"findings"`
+	LastBackup time.Time      `json:"last_backup,omitzero"`
+	Standby    *StandbyStatus `json:"standby,omitempty"`
+	Findings   []Finding      `json:"findings"`
 }
 
 // FabricNode is one node of a Fabric. If it did not answer, only Name, State and Error are set.

@@ -42,17 +42,18 @@ type Status struct {
 	Level   uint32          `json:"level"` // the cluster version
 
 	// Findings says what is wrong at this node and what to do. It includes all of Problems.
-	Findings       []Finding     `json:"findings"`
-	Time           time.Time     `json:"time,omitzero"`             // by the node's clock
-	RefreshError   string        `json:"refresh_error,omitempty"`   // why namespaces, portals and keys cannot be updated
-	ReloadError    string        `json:"reload_error,omitempty"`    // why the last reload of the config file failed
-	SMBProblems    []string      `json:"smb_problems,omitempty"`    // what keeps Samba from serving all users and portals
-	RefusingMounts []string      `json:"refusing_mounts,omitempty"` // describes each mount whose access has been withdrawn
-	PurgeProblems  []string      `json:"purge_problems,omitempty"`  // what keeps the node from purging barred namespaces
-	JournalLimit   int64         `json:"journal_limit,omitempty"`
-	Link           *Link         `json:"link,omitempty"`   // spoke
-	Groups         []Group       `json:"groups,omitempty"` // hub
-	Backup         *BackupStatus `json:"backup,omitempty"` // hub
+	Findings       []Finding      `json:"findings"`
+	Time           time.Time      `json:"time,omitzero"`             // by the node's clock
+	RefreshError   string         `json:"refresh_error,omitempty"`   // why namespaces, portals and keys cannot be updated
+	ReloadError    string         `json:"reload_error,omitempty"`    // why the last reload of the config file failed
+	SMBProblems    []string       `json:"smb_problems,omitempty"`    // what keeps Samba from serving all users and portals
+	RefusingMounts []string       `json:"refusing_mounts,omitempty"` // describes each mount whose access has been withdrawn
+	PurgeProblems  []string       `json:"purge_problems,omitempty"`  // what keeps the node from purging barred namespaces
+	JournalLimit   int64          `json:"journal_limit,omitempty"`
+	Link           *Link          `json:"link,omitempty"`    // spoke
+	Groups         []Group        `json:"groups,omitempty"`  // hub
+	Backup         *BackupStatus  `json:"backup,omitempty"`  // hub
+	Standby        *StandbyStatus `json:"standby,omitempty"` // hub, if it has one
 }
 
 // Namespace is one namespace as the node sees it. Fields marked "hub" are zero at a spoke.

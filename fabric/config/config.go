@@ -71,6 +71,9 @@ type Hub struct {
 	Link HubLink `toml:"link"`
 	// Backup schedules the metadata backups in the bucket.
 	Backup Backup `toml:"backup"`
+	// Standby copies the hub to a bucket in another region, from which `spokefs hub standby` can take over. All nodes of
+	// a hub need the same table.
+	Standby Standby `toml:"standby"`
 	// Encryption names the master keys that encrypt the bucket: 64 hexadecimal digits each, the current one first.
 	// Whether a bucket is encrypted is decided at the hub's first start.
 	Encryption Encryption `toml:"encryption"`

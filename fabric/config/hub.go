@@ -24,15 +24,21 @@ func (c *Hub) WithDefaults() *Hub {
 	c.Backup.Every.Duration = cmp.Or(c.Backup.Every.Duration, time.Hour)
 	c.Backup.Keep = cmp.Or(c.Backup.Keep, 48)
 	c.API.setDefaults()
-	b := &c.Bucket
-	if b.Kind = normalize(b.Kind); b.Endpoint+b.Bucket+b.Prefix+b.Credentials == "" { // otherwise validate asks for it
-		b.Kind = cmp.Or(b.Kind, "folder")
-	}
-	b.Path = cmp.Or(b.Path, filepath.Join(c.Data, "bucket"))
-	if b.SSE = normalize(b.SSE); b.SSE == "aes256" {
-		b.SSE = "AES256"
+	c.Bucket.setDefaults()
+	c.Bucket.Path = cmp.Or(c.Bucket.Path, filepath.Join(c.Data, "bucket"))
+	if c.Standby.Enabled() {
+		c.Standby.Bucket.setDefaults()
 	}
 	return c
+}
+
+func (c *Bucket) setDefaults() {
+	if c.Kind = normalize(c.Kind); c.Endpoint+c.Bucket+c.Prefix+c.Credentials == "" { // otherwise validate asks for it
+		c.Kind = cmp.Or(c.Kind, "folder")
+	}
+	if c.SSE = normalize(c.SSE); c.SSE == "aes256" {
+		c.SSE = "AES256"
+	}
 }
 
 // Versions returns the cluster versions that the node supports.
@@ -85,7 +91,8 @@ func (c *Hub) validate() error {
 		checkAddress("hub.cluster", c.Cluster, true),
 		checkAddress("hub.cluster_advertise", c.ClusterAdvertise, true),
 		c.API.validate(),
-		c.Bucket.validate(), c.Bucket.validateSSE(), c.Encryption.validate(), c.DiskCache().validate("hub"),
+		c.Bucket.validate("hub.bucket"), c.Bucket.validateSSE("hub.bucket"), c.Standby.validate(&c.Bucket),
+		c.Encryption.validate(), c.DiskCache().validate("hub"),
 		c.Link.validate(), atLeast("hub.state_cache", c.StateCache, 8<<20),
 	}
 	if c.ClusterAdvertise != "" {
@@ -106,17 +113,17 @@ func (c *Hub) validate() error {
 	return errors.Join(errs...)
 }
 
-func (c *Bucket) validate() error {
+func (c *Bucket) validate(table string) error {
 	switch c.Kind {
 	case "folder":
 		return nil
 	case "s3", "gcs", "azure":
-		return checkStore("hub.bucket", c.Bucket, c.Endpoint, c.Credentials)
+		return checkStore(table, c.Bucket, c.Endpoint, c.Credentials)
 	case "":
-		return errors.New(`hub.bucket.kind is required with endpoint, bucket, prefix or credentials: set "s3" to use that store, ` +
+		return errors.New(table + `.kind is required with endpoint, bucket, prefix or credentials: set "s3" to use that store, ` +
 			`or "folder" if this hub has run without the key, since its data is then in a local directory`)
 	}
-	return fmt.Errorf(`hub.bucket.kind must be "folder", "s3", "gcs" or "azure", got %q`, c.Kind)
+	return fmt.Errorf(`%s.kind must be "folder", "s3", "gcs" or "azure", got %q`, table, c.Kind)
 }
 
 func (s Source) validate() error {
@@ -145,15 +152,15 @@ func checkStore(table, bucket, endpoint, credentials string) error {
 	return errors.Join(errs...)
 }
 
-func (c *Bucket) validateSSE() error {
+func (c *Bucket) validateSSE(table string) error {
 	kms := c.SSE == "aws:kms" || c.SSE == "aws:kms:dsse"
 	switch {
 	case c.SSE != "" && c.Kind != "s3":
-		return errors.New(`hub.bucket.sse requires kind = "s3"; to encrypt a local directory, use [hub.encryption]`)
+		return errors.New(table + `.sse requires kind = "s3"; to encrypt a local directory, use [hub.encryption]`)
 	case c.SSE != "" && c.SSE != "AES256" && !kms:
-		return fmt.Errorf("hub.bucket.sse must be AES256, aws:kms or aws:kms:dsse, got %q", c.SSE)
+		return fmt.Errorf("%s.sse must be AES256, aws:kms or aws:kms:dsse, got %q", table, c.SSE)
 	case c.SSEKey != "" && !kms:
-		return errors.New(`hub.bucket.sse_key requires sse = "aws:kms"`)
+		return errors.New(table + `.sse_key requires sse = "aws:kms"`)
 	}
 	return nil
 }

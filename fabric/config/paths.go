@@ -53,6 +53,8 @@ func (c *Config) resolvePaths(dir string) error {
 		resolve("hub.data", &h.Data, "cluster")
 		resolve("hub.bucket.path", &h.Bucket.Path, "OWNER")
 		resolve("hub.bucket.credentials", &h.Bucket.Credentials, "")
+		resolve("hub.standby.bucket.path", &h.Standby.Bucket.Path, "OWNER")
+		resolve("hub.standby.bucket.credentials", &h.Standby.Bucket.Credentials, "")
 		resolve("hub.encryption.key_file", &h.Encryption.KeyFile, "")
 		resolve("hub.api.cert_file", &h.API.CertFile, "")
 		resolve("hub.api.key_file", &h.API.KeyFile, "")

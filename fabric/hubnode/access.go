@@ -21,18 +21,19 @@ import (
 // This file keeps a restore from giving back access that was taken away after the backup. Revocations and changes
 // to existing grants, portals and accounts are written to the bucket when they take effect, and a restore repeats them.
 
-// restoreLog writes to the bucket the changes that a restore must repeat. It records a change only after it has taken
-// effect.
+// restoreLog writes to the bucket the changes that a restore or a promotion must repeat. It records a change only after it
+// has taken effect.
 type restoreLog struct {
 	*env
-	life   *lifetime
-	bucket *hubBucket
-	system *systemGroup
+	life    *lifetime
+	bucket  *hubBucket
+	standby *standbyBucket
+	system  *systemGroup
 }
 
 // recordRevocation writes a revocation that has taken effect to the bucket.
 func (rl *restoreLog) recordRevocation(ctx context.Context, r backup.Revocation) error {
-	return notRecorded(backup.Revoke(ctx, rl.bucket.plain, rl.deps.Now(), r))
+	return notRecorded(backup.Revoke(ctx, rl.standby.records(), rl.deps.Now(), r))
 }
 
 // recordAccessChange writes a command that has taken effect to the bucket. It must not hold a secret, other
@@ -42,7 +43,7 @@ func (rl *restoreLog) recordAccessChange(ctx context.Context, c system.Command) 
 		c.SetKey = new(*c.SetKey)
 		c.SetKey.Secret = ""
 	}
-	return notRecorded(backup.RecordAccessChange(ctx, rl.bucket.plain, rl.deps.Now(), c.Encode()))
+	return notRecorded(backup.RecordAccessChange(ctx, rl.standby.records(), rl.deps.Now(), c.Encode()))
 }
 
 func notRecorded(err error) error {

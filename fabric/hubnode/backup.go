@@ -11,7 +11,9 @@ import (
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/fsutil"
 	"github.com/spokefs/spokefs/fabric/host"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/replica"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/internal/access/audit"
 	"github.com/spokefs/spokefs/storage/backup"
 	"github.com/spokefs/spokefs/storage/disk"
@@ -67,7 +69,8 @@ func (s *backupScheduler) run() {
 		}
 		names, err := backup.List(s.life.ctx, s.bucket.plain)
 		s.record.saw(names...)
-		if left := untilBackup(names, s.cfg.Backup.Every.Duration, s.deps.Now()); err == nil && left > 0 {
+		left := untilBackup(names, s.cfg.Backup.Every.Duration, s.deps.Now())
+		if err == nil && left > 0 && !s.newlyPromoted(s.life.ctx) {
 			wait = left
 		} else {
 			s.saveAndLog(s.life.ctx)
@@ -116,29 +119,17 @@ func (s *backupScheduler) save(ctx context.Context) (name string, err error) {
 	if err != nil {
 		return "", err
 	}
-	ca, err := s.dir.Dir("ca")
+	began := s.deps.Now()
+	from, err := s.ownFiles()
 	if err != nil {
 		return "", err
 	}
-	from := []backup.Source{{Path: "ca", Dir: ca}}
-	began := s.deps.Now()
-	if _, err := s.dir.Stat(audit.DirName); err == nil {
-		dir, err := s.dir.Dir(audit.DirName)
-		if err != nil {
-			return "", err
-		}
-		from = append(from, backup.Source{Path: audit.DirName, Dir: dir}) // its files only grow, so any prefix is valid
-	}
 	// The system group goes first, so that every namespace it lists has a state in the backup.
 	databases := map[string]any{}
-	checkpoint := func(g *group, at string) error {
-		database := g.database()
+	checkpoint := func(g *group, at string) (err error) {
 		as := path.Join(at, "state", "live")
-		if err := g.state.Checkpoint(checkpointName); err != nil {
+		if databases[as], err = g.checkpoint(checkpointName); err != nil {
 			return err
-		}
-		if database == g.database() { // else a snapshot from another node has replaced it meanwhile
-			databases[as] = database
 		}
 		dir, err := subdir(s.dir, path.Join(at, "state", checkpointName))
 		from = append(from, backup.Source{Path: as, Dir: dir})
@@ -176,7 +167,44 @@ func (s *backupScheduler) save(ctx context.Context) (name string, err error) {
 	if err != nil {
 		return "", err
 	}
+	if r, promoted := s.predecessor(); promoted {
+		if err := r.DeleteStreams(ctx); err != nil {
+			return "", err
+		}
+	}
 	return name, s.namespaces.proposeToAll(ctx, s.now(), &namespace.Saved{Oldest: fabric.Time(oldest.UnixNano())})
+}
+
+// ownFiles returns what a hub has beside its groups.
+func (e *env) ownFiles() ([]backup.Source, error) {
+	ca, err := e.dir.Dir("ca")
+	if err != nil {
+		return nil, err
+	}
+	from := []backup.Source{{Path: "ca", Dir: ca}}
+	if _, err := e.dir.Stat(audit.DirName); err != nil {
+		return from, nil
+	}
+	dir, err := e.dir.Dir(audit.DirName)
+	return append(from, backup.Source{Path: audit.DirName, Dir: dir}), err // its files only grow, so any prefix is valid
+}
+
+// predecessor returns the replica in the hub's own bucket from which it was promoted, if it was.
+func (s *backupScheduler) predecessor() (_ replica.Replica, promoted bool) {
+	v, done := s.system.state.View()
+	defer done()
+	n := system.Promotions(v)
+	return replica.Replica{Stored: s.bucket.stored, Plain: s.bucket.plain, Promotions: n - 1}, n > 0
+}
+
+// newlyPromoted reports whether the bucket's backups, if it has any, are all of an earlier hub.
+func (s *backupScheduler) newlyPromoted(ctx context.Context) bool {
+	r, promoted := s.predecessor()
+	if !promoted {
+		return false
+	}
+	streams, _ := r.Streams(ctx)
+	return len(streams) > 0
 }
 
 func subdir(dir disk.Dir, at string) (disk.Dir, error) {

@@ -34,7 +34,7 @@ func (b *hubBucket) open(ctx context.Context, joined bool) error {
 	if t.cluster, err = b.clusterID(); err != nil {
 		return err
 	}
-	if t.generation, err = readGeneration(b.dir); err != nil {
+	if t.generation, err = readNumber(b.dir, generationFile); err != nil {
 		return err
 	}
 	b.owned = t

@@ -60,10 +60,25 @@ type lifetime struct {
 func (l *lifetime) run(what string, part func(ctx context.Context) error) {
 	l.done.Go(func() {
 		if err := part(l.ctx); err != nil && l.ctx.Err() == nil {
-			select {
-			case l.failed <- fmt.Errorf("cannot %s: %w", what, err):
-			default:
-			}
+			l.fail(fmt.Errorf("cannot %s: %w", what, err))
 		}
 	})
+}
+
+// fail reports why the node must stop, unless an earlier reason is waiting.
+func (l *lifetime) fail(err error) {
+	select {
+	case l.failed <- err:
+	default:
+	}
+}
+
+// pause waits for some time, and reports false if ctx ends first.
+func pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return ctx.Err() == nil
+	case <-ctx.Done():
+		return false
+	}
 }

@@ -21,7 +21,7 @@ func TestPositionFilesGolden(t *testing.T) {
 	if starts, err := recordStart(dir, start{11, 60}); err != nil || len(starts) != 3 || !slices.Equal(starts[:2], []start{{7, 1}, {9, 40}}) {
 		t.Errorf("starts: %v, %v", starts, err)
 	}
-	if n, err := readGeneration(dir); err != nil || n != 2 {
+	if n, err := readNumber(dir, generationFile); err != nil || n != 2 {
 		t.Errorf("generation: %v, %v", n, err)
 	}
 	p, err := disk.ReadFile(dir, "seen")

@@ -9,6 +9,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/consensus"
 	"github.com/spokefs/spokefs/fabric/hub"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/replica"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/state"
 	"github.com/spokefs/spokefs/storage/disk"
@@ -56,17 +57,34 @@ func (g *group) database() any {
 	return nil
 }
 
+// checkpoint saves the state under a name. It returns the database that the files are of, or nil if that is not known.
+func (g *group) checkpoint(name string) (database any, _ error) {
+	database = g.database()
+	err := g.state.Checkpoint(name)
+	if database != g.database() { // a snapshot from another node has replaced it meanwhile
+		return nil, err
+	}
+	return database, err
+}
+
+// sealed reports whether this node has applied the seal of a planned switch.
+func (g *group) sealed() bool {
+	v, done := g.state.View()
+	defer done()
+	return replica.IsSealed(v)
+}
+
 // openGroup opens a group's state and then its log, which brings the state up to date. first lists the group's initial
 // voters, and is empty if this node must wait to be added.
 func (ms *membership) openGroup(
 	dir disk.Dir, name string, first []consensus.Voter, apply func(v kv.View, index uint64, cmd []byte) []byte,
 ) (*group, error) {
 	if ms.deps.OpenGroup != nil {
-		log, replica, err := ms.deps.OpenGroup(name)
+		log, machine, err := ms.deps.OpenGroup(name)
 		if err != nil {
 			return nil, err
 		}
-		return &group{log, replica}, nil
+		return &group{log, machine}, nil
 	}
 	stateDir, err := dir.Dir("state")
 	if err != nil {
@@ -76,7 +94,11 @@ func (ms *membership) openGroup(
 	if err != nil {
 		return nil, err
 	}
-	replica, err := state.Open(state.Config{Apply: apply, Cache: ms.cfg.StateCache.Bytes}, stateDir)
+	term, err := readNumber(ms.dir, termFile)
+	if err != nil {
+		return nil, err
+	}
+	machine, err := state.Open(state.Config{Apply: replica.Sealable(apply), Cache: ms.cfg.StateCache.Bytes}, stateDir)
 	if err != nil {
 		return nil, err
 	}
@@ -85,12 +107,12 @@ func (ms *membership) openGroup(
 		deps.Stream = ms.peers.mux.Layer(name)
 		deps.Relay = ms.peers.mux.Layer(name + "/relay")
 	}
-	log, err := consensus.New(consensus.Config{Group: name, Node: ms.self.ID, Voters: first}, replica, deps)
+	log, err := consensus.New(consensus.Config{Group: name, Node: ms.self.ID, Voters: first, AfterTerm: fabric.Term(term)}, machine, deps)
 	if err != nil {
-		replica.Close()
+		machine.Close()
 		return nil, err
 	}
-	return &group{raftLog{log}, replica}, nil
+	return &group{raftLog{log}, machine}, nil
 }
 
 // leaderTimeout is how long an admin call waits for a leader.

@@ -6,6 +6,8 @@
 //   - residency.go keeps namespaces from barred spokes and records where they went; diskkey.go hands out disk keys.
 //   - members.go and health.go keep the hub's nodes together.
 //   - ownership.go, backup.go, restore.go and rollback.go guard the bucket and recover from it.
+//   - shipping*.go copy the hub to a standby's bucket; fence.go and handover.go make way for that standby.
+//   - standby*.go are the standby itself, and promotion.go is the operator's side of promoting it.
 //   - admin*.go have the operator's commands, in the groups that [Admin] embeds.
 //   - colocated.go connects the spoke that runs in the hub's own process.
 //
@@ -46,6 +48,9 @@ type Hub struct {
 	system     *systemGroup
 	namespaces *servedSet
 	cluster    *membership
+	standby    *standbyBucket
+	fence      *fence
+	shipping   *shipping
 	restores   *restoreLog
 	residency  *residencyGuard
 	audit      *accessAudit
@@ -113,14 +118,17 @@ func newHub(e *env, unlock func() error) *Hub {
 	h.system = &systemGroup{env: e, sessionsSupport: h.sessionsSupport}
 	h.namespaces = &servedSet{byName: map[string]*served{}}
 	h.cluster = &membership{env: e, system: h.system, namespaces: h.namespaces}
-	h.restores = &restoreLog{env: e, life: h.life, bucket: h.bucket, system: h.system}
+	h.standby = &standbyBucket{env: e, own: h.bucket}
+	h.fence = &fence{env: e, life: h.life, bucket: h.bucket, standby: h.standby, system: h.system, cluster: h.cluster}
+	h.shipping = &shipping{env: e, standby: h.standby, system: h.system, fence: h.fence}
+	h.restores = &restoreLog{env: e, life: h.life, bucket: h.bucket, standby: h.standby, system: h.system}
 	h.residency = &residencyGuard{env: e, system: h.system, restores: h.restores}
 	h.audit = &accessAudit{env: e, bucket: h.bucket, namespaces: h.namespaces}
 	h.allotter = &allotter{env: e, system: h.system, namespaces: h.namespaces}
 	h.opener = &namespaceOpener{
 		env: e, life: h.life, bucket: h.bucket, cache: h.cache, sources: h.sources, system: h.system,
 		cluster: h.cluster, namespaces: h.namespaces, restores: h.restores, residency: h.residency,
-		audit: h.audit, allotter: h.allotter,
+		audit: h.audit, allotter: h.allotter, fence: h.fence, shipping: h.shipping,
 	}
 	h.backups = &backupScheduler{
 		env: e, life: h.life, bucket: h.bucket, system: h.system, namespaces: h.namespaces, opener: h.opener,
@@ -133,7 +141,10 @@ func newHub(e *env, unlock func() error) *Hub {
 
 // open opens the parts in the order in which they need each other. After an error, Close releases what was opened.
 func (h *Hub) open(ctx context.Context) error {
-	var err error
+	_, err := h.dir.Stat(standbyFile)
+	if err == nil {
+		return fmt.Errorf("%s is the data directory of a standby: run it with 'spokefs hub standby'", h.cfg.Data)
+	}
 	if err := h.cache.open(); err != nil { // first, because it makes room on a full disk
 		return err
 	}
@@ -141,6 +152,9 @@ func (h *Hub) open(ctx context.Context) error {
 		return err
 	}
 	if err := h.bucket.open(ctx, h.cluster.self.Joined); err != nil {
+		return err
+	}
+	if err := h.standby.open(ctx); err != nil {
 		return err
 	}
 	caDir, err := h.dir.Dir("ca")
@@ -168,11 +182,17 @@ func (h *Hub) open(ctx context.Context) error {
 	if h.system.group, err = h.cluster.openGroup(dir, "system", h.cluster.initialVoters(nil), system.Apply); err != nil {
 		return err
 	}
+	if err := h.fence.open(ctx, h.ca); err != nil {
+		return err
+	}
 	h.life.run("write catalogues", (&cataloguer{env: h.env, system: h.system, namespaces: h.namespaces}).run)
 	if h.cluster.peers != nil {
 		return nil // reconcileLoop does the rest
 	}
 	if err := h.system.sync(ctx); err != nil {
+		return err
+	}
+	if err := h.fence.checkSeal(); err != nil {
 		return err
 	}
 	if err := h.system.checkVersion(ctx, h.cfg.Name, h.cfg.Versions()); err != nil {
@@ -242,6 +262,7 @@ func (h *Hub) Listen() (addr string, err error) {
 		return "", errors.Join(err, l.Close())
 	}
 	h.life.run("serve spokes", func(ctx context.Context) error { return s.Serve(ctx, l) })
+	h.life.done.Go(func() { h.shipping.runSystem(h.life.ctx) })
 	if h.cluster.peers != nil {
 		h.Reconcile()
 		h.life.run("watch the other nodes", h.cluster.watchPeers)

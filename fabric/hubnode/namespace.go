@@ -47,6 +47,8 @@ type namespaceOpener struct {
 	residency  *residencyGuard
 	audit      *accessAudit
 	allotter   *allotter
+	fence      *fence
+	shipping   *shipping
 
 	mu           sync.Mutex    // held while a namespace starts or stops
 	removalsSeen atomic.Uint64 // the number of removed namespaces that dropRemoved has dealt with
@@ -148,15 +150,16 @@ func (o *namespaceOpener) serve(ctx context.Context, n system.Namespace) error {
 		}
 	}
 	hasher := chunk.New(info.DigestKey)
+	log, anywhere := fencedLog{s.group.log, o.fence, s.group}, fencedLog{s.group.log.Anywhere(), o.fence, s.group}
 	s.packs = pack.New(pack.Config{
 		Namespace: packPrefix(info), Incarnation: hex.EncodeToString(o.deps.RandomBytes("incarnation", 8)),
 		Writers: packWriters(o.cfg.Link),
 	}, pack.Deps{
-		Bucket: o.bucket.plain, Index: hub.NewIndex(s.group.log.Anywhere(), s.group.state, o.deps.Now),
+		Bucket: o.bucket.plain, Index: hub.NewIndex(anywhere, s.group.state, o.deps.Now),
 		Hasher: hasher, Wall: o.deps.Now, Rand: o.deps.Rand("packs"), Cache: o.cache.storeOf(info.Name), NewestForm: o.system.newestForm,
 	})
 	s.engine = hub.New(hub.Config{Rights: rights.Config{Lease: o.cfg.Lease.Duration}}, hub.Deps{
-		Log: s.group.log, Anywhere: s.group.log.Anywhere(), State: s.group.state, Packs: packStore{s.packs},
+		Log: log, Anywhere: anywhere, State: s.group.state, Packs: packStore{s.packs},
 		Source: o.sources.get, Hasher: hasher,
 		Applied: func(c *namespace.Command, r *namespace.Result) { o.restores.recordSettings(info, c, r) },
 		Applying: func(v kv.View, c *namespace.Command) func(*namespace.Result) {
@@ -165,7 +168,7 @@ func (o *namespaceOpener) serve(ctx context.Context, n system.Namespace) error {
 		Boot: o.deps.Boot, Wall: o.deps.Wall, Rand: o.deps.Rand("sessions"), Slog: o.slog.With("namespace", info.Name),
 	})
 	s.ctx, s.stop = context.WithCancelCause(o.life.ctx)
-	if err := o.startCollector(s, dir); err != nil {
+	if err := o.startCollector(s, log, dir); err != nil {
 		s.stop(err)
 		s.group.close()
 		return err
@@ -179,6 +182,7 @@ func (o *namespaceOpener) serve(ctx context.Context, n system.Namespace) error {
 	}
 	s.done.Go(func() { o.audit.expire(s) })
 	s.done.Go(func() { s.totals.Run(s.ctx, s.group.state) })
+	s.done.Go(func() { o.shipping.runNamespace(s) })
 	o.life.done.Go(s.done.Wait)
 	o.namespaces.add(s)
 	return nil
@@ -214,7 +218,7 @@ func (p packStore) Fetch(ctx context.Context, c storage.Class, refs []storage.Re
 }
 
 // startCollector starts a namespace's garbage collector, with its scratch space in dir.
-func (o *namespaceOpener) startCollector(s *served, dir disk.Dir) error {
+func (o *namespaceOpener) startCollector(s *served, log hub.Log, dir disk.Dir) error {
 	marks, err := o.openScratch(dir)
 	if err != nil {
 		return err
@@ -222,7 +226,7 @@ func (o *namespaceOpener) startCollector(s *served, dir disk.Dir) error {
 	cfg := maintenance.Config{Every: o.cfg.Collect.Duration, Orphan: o.cfg.Orphan.Duration, DrainAfter: o.cfg.Drain.Duration,
 		ScrubEvery: o.cfg.Scrub.Duration, ScrubBytes: o.cfg.ScrubBudget.Bytes}
 	s.collector = maintenance.New(cfg, maintenance.Deps{
-		Log: s.group.log, State: s.group.state, Packs: packStore{s.packs}, Bucket: o.bucket.plain, Prefix: packPrefix(s.info),
+		Log: log, State: s.group.state, Packs: packStore{s.packs}, Bucket: o.bucket.plain, Prefix: packPrefix(s.info),
 		Hasher: chunk.New(s.info.DigestKey), Marks: marks, Renewed: s.engine.Heard, Boot: o.deps.Boot, Wall: o.deps.Now,
 		Recover: s.engine.Recover, Slog: o.slog.With("namespace", s.info.Name),
 	})

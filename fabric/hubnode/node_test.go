@@ -32,6 +32,7 @@ type testNode struct {
 	refreshing sync.Mutex
 
 	wrapBucket func(storage.Bucket) storage.Bucket // optional
+	wrapFar    func(storage.Bucket) storage.Bucket // likewise, for the standby's
 }
 
 func (n *testNode) start(t *testing.T) {
@@ -67,17 +68,29 @@ func (n *testNode) open(ctx context.Context) (err error) {
 
 func (n *testNode) openHub(ctx context.Context) error {
 	deps := Deps{Host: thisMachine}
-	if n.wrapBucket != nil {
-		deps.OpenBucket = func(ctx context.Context, c config.Bucket) (storage.Bucket, error) {
-			b, err := thisMachine.OpenBucket(ctx, c)
-			return n.wrapBucket(b), err
+	deps.OpenBucket = func(ctx context.Context, c config.Bucket) (storage.Bucket, error) {
+		b, err := thisMachine.OpenBucket(ctx, c)
+		wrap := n.wrapBucket
+		if c == n.cfg.Hub.Standby.Bucket {
+			wrap = n.wrapFar
 		}
+		if wrap != nil {
+			b = wrap(b)
+		}
+		return b, err
 	}
 	h, err := Open(ctx, *n.cfg.Hub, deps)
 	if err != nil {
 		return err
 	}
-	n.stops = append(n.stops, func(ctx context.Context) error { h.BackupAtStop(ctx); return h.Close() })
+	n.stops = append(n.stops, func(ctx context.Context) error {
+		if h.HandingOver() {
+			h.HandOver(context.Background())
+		} else {
+			h.BackupAtStop(ctx)
+		}
+		return h.Close()
+	})
 	if _, err := h.Listen(); err != nil {
 		return err
 	}
@@ -108,6 +121,9 @@ func (n *testNode) stop() {
 		timeout := 5 * time.Second
 		if n.cfg.Hub != nil && n.cfg.Hub.Cluster == "" {
 			timeout = time.Hour
+		}
+		if n.hub != nil && n.hub.Replaced() {
+			timeout = time.Millisecond
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), timeout)
 		stop(ctx)

@@ -32,6 +32,9 @@ const (
 // A hub checks its bucket every watchEvery, and a restore waits answerTime for a running hub to answer.
 var watchEvery, answerTime = 5 * time.Second, 12 * time.Second
 
+// generationFile has the generation of a data directory.
+const generationFile = "generation"
+
 func generationKey(n uint64) string { return generationPrefix + strconv.FormatUint(n, 10) }
 
 // ownedBucket is a bucket that deletes only while it is still this hub's.
@@ -133,36 +136,40 @@ func (b *hubBucket) watch(ctx context.Context) error {
 		if superseded, _ := t.superseded(ctx); superseded {
 			return t.errSuperseded()
 		}
-		if asked, _ := exists(ctx, t.Bucket, askKey); asked {
-			t.Put(ctx, aliveKey, []byte("alive\n"))
-		}
-		select {
-		case <-time.After(watchEvery):
-		case <-ctx.Done():
+		answerIfAsked(ctx, t.Bucket)
+		if !pause(ctx, watchEvery) {
 			return nil
 		}
 	}
 }
 
-// checkAbandoned returns an error if a running hub answers through the bucket.
-func checkAbandoned(ctx context.Context, b storage.Bucket) error {
+func answerIfAsked(ctx context.Context, b storage.Bucket) {
+	if asked, _ := exists(ctx, b, askKey); asked {
+		b.Put(ctx, aliveKey, []byte("alive\n"))
+	}
+}
+
+// askForHub reports whether a running hub answers through a bucket.
+func askForHub(ctx context.Context, b storage.Bucket) (alive bool, _ error) {
 	if err := errors.Join(b.Delete(ctx, aliveKey), b.Put(ctx, askKey, []byte("ask\n"))); err != nil {
-		return err
+		return false, err
 	}
 	defer b.Delete(context.WithoutCancel(ctx), askKey)
-	for deadline := time.Now().Add(answerTime); time.Now().Before(deadline); {
-		select {
-		case <-time.After(watchEvery / 5):
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-		if alive, err := exists(ctx, b, aliveKey); err != nil {
-			return err
-		} else if alive {
-			return fmt.Errorf("a running hub uses this bucket: stop it first, or test the backup with --verify: %w", storage.ErrDenied)
+	for deadline := time.Now().Add(answerTime); time.Now().Before(deadline) && pause(ctx, watchEvery/5); {
+		if alive, err := exists(ctx, b, aliveKey); alive || err != nil {
+			return alive, err
 		}
 	}
-	return nil
+	return false, ctx.Err()
+}
+
+// checkAbandoned returns an error if a running hub answers through the bucket.
+func checkAbandoned(ctx context.Context, b storage.Bucket) error {
+	alive, err := askForHub(ctx, b)
+	if alive {
+		return fmt.Errorf("a running hub uses this bucket: stop it first, or test the backup with --verify: %w", storage.ErrDenied)
+	}
+	return err
 }
 
 // newestGeneration returns the number of restores that a bucket has seen.
@@ -183,15 +190,16 @@ func beginGeneration(ctx context.Context, b storage.Bucket, dir disk.Dir) error 
 	if err := b.Put(ctx, generationKey(n+1), []byte(rand.Text()+"\n")); err != nil {
 		return fmt.Errorf("take over the bucket: %w", err)
 	}
-	return writeGeneration(dir, n+1)
+	return writeNumber(dir, generationFile, n+1)
 }
 
-func writeGeneration(dir disk.Dir, n uint64) error {
-	return disk.WriteFile(dir, "generation", strconv.AppendUint(nil, n, 10))
+func writeNumber(dir disk.Dir, name string, n uint64) error {
+	return disk.WriteFile(dir, name, strconv.AppendUint(nil, n, 10))
 }
 
-func readGeneration(dir disk.Dir) (uint64, error) {
-	p, err := disk.ReadFile(dir, "generation")
+// readNumber returns 0 if there is no such file.
+func readNumber(dir disk.Dir, name string) (uint64, error) {
+	p, err := disk.ReadFile(dir, name)
 	if err != nil || len(p) == 0 {
 		return 0, err
 	}
@@ -214,7 +222,7 @@ func offerProbe(ctx context.Context, cfg config.Bucket, dir disk.Dir, h host.Hos
 	}
 	n, err := newestGeneration(ctx, b)
 	if err == nil {
-		err = writeGeneration(dir, n)
+		err = writeNumber(dir, generationFile, n)
 	}
 	if err != nil {
 		return "", nil, err

@@ -12,6 +12,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/host"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/replica"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/state"
 	"github.com/spokefs/spokefs/fabric/system"
@@ -30,14 +31,8 @@ func Restore(ctx context.Context, cfg config.Hub, name string, h host.Host) (m b
 	}
 	defer data.Unlock()
 	dir := data.Dir
-	list, err := dir.List()
-	if err != nil {
+	if err := checkEmpty(dir, cfg); err != nil {
 		return m, err
-	}
-	for _, e := range list {
-		if e.Name != "LOCK" && path.Join(cfg.Data, e.Name) != path.Clean(cfg.Bucket.Path) {
-			return m, fmt.Errorf("%s is not empty: it has %s", cfg.Data, e.Name)
-		}
 	}
 	stored, err := h.OpenBucket(ctx, cfg.Bucket)
 	if err != nil {
@@ -65,6 +60,17 @@ func Restore(ctx context.Context, cfg config.Hub, name string, h host.Host) (m b
 	}
 	// This comes last: without the cluster ID, a hub started on a partial restore cannot open the bucket.
 	return m, disk.WriteFile(dir, "cluster", []byte(m.Cluster))
+}
+
+// checkEmpty refuses a data directory that has more than its lock and the hub's bucket.
+func checkEmpty(dir disk.Dir, cfg config.Hub) error {
+	list, err := dir.List()
+	for _, e := range list {
+		if e.Name != "LOCK" && e.Name != "lost+found" && path.Join(cfg.Data, e.Name) != path.Clean(cfg.Bucket.Path) {
+			return fmt.Errorf("%s is not empty: it has %s", cfg.Data, e.Name)
+		}
+	}
+	return err
 }
 
 // VerifyBackup restores a backup into a temporary directory and checks it as fsck does. It only reads the bucket,
@@ -177,14 +183,17 @@ func applyOpOffline(m *state.Machine, now fabric.Time, from namespace.Origin, op
 	return res.Ops[0], nil
 }
 
+// editState changes a group's state that has no Raft log, after removing any seal.
 func editState(dir disk.Dir, name string, cfg state.Config, change func(m *state.Machine) error) error {
 	at, err := subdir(dir, path.Join(name, "state"))
 	if err != nil {
 		return err
 	}
+	cfg.Apply = replica.Sealable(cfg.Apply)
 	m, err := state.Open(cfg, at)
 	if err != nil {
 		return err
 	}
+	replica.Unseal(m)
 	return errors.Join(change(m), m.Close())
 }

@@ -64,6 +64,8 @@ func (g rpcHandler) Site(ctx context.Context, p identity.Peer) ([]byte, error) {
 	for m := range system.Members(v) {
 		doc.Hubs = append(doc.Hubs, m.Addr)
 	}
+	doc.Standby = g.h.cfg.Standby.Address
+	doc.Proof = g.Proof()
 	siteNamespaces(v, &doc)
 	return json.Marshal(doc)
 }

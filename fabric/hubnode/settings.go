@@ -101,6 +101,10 @@ func (rl *restoreLog) recordSettingChanges(info namespace.Info, at fabric.Time, 
 	}
 	ctx, cancel := context.WithTimeout(rl.life.ctx, recordTime)
 	defer cancel()
+	bucket := rl.standby.records()
+	if rl.system.barsStandby(info.Name) != "" {
+		bucket = rl.bucket.plain
+	}
 	var writers errgroup.Group
 	writers.SetLimit(recordWorkers)
 	for i, c := range changes {
@@ -109,7 +113,7 @@ func (rl *restoreLog) recordSettingChanges(info namespace.Info, at fabric.Time, 
 		}
 		c.At = at
 		c.Namespace = info.ID
-		writers.Go(func() error { return backup.RecordSettingChange(ctx, rl.bucket.plain, rl.deps.Now(), c.encode()) })
+		writers.Go(func() error { return backup.RecordSettingChange(ctx, bucket, rl.deps.Now(), c.encode()) })
 	}
 	if err := notRecorded(writers.Wait()); err != nil {
 		rl.slog.Error("cannot record a change of an S3 policy or ACL", "namespace", info.Name, "err", err)

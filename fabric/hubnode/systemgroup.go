@@ -39,6 +39,9 @@ func (sg *systemGroup) change(ctx context.Context, op string, c system.Command) 
 	if err != nil {
 		return system.Result{}, err
 	}
+	if len(p) == 0 { // it came after the seal
+		return system.Result{}, &fabric.Error{Op: op, Code: fabric.Unavailable, Err: ErrHandover}
+	}
 	r, err := system.DecodeResult(p)
 	if err == nil {
 		err = r.Err(op)

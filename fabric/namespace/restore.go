@@ -12,6 +12,17 @@ func (*Reborn) opcode() Opcode  { return opReborn }
 func (o *Reborn) put(w *writer) { w.uint(o.History) }
 func (o *Reborn) get(r *reader) { o.History = r.uint() }
 
+// PromotedHistory returns the history that follows another when a standby takes over with a loss. Histories are odd, and
+// otherwise random.
+func PromotedHistory(history uint64) uint64 { return history + 2 }
+
+// WasPromotedFrom reports whether only promotions lie between two histories. Outside snapshots, an inode number then means
+// the same file in both or is gone. After restores it may not, since two of them can start from one backup.
+func WasPromotedFrom(history, earlier uint64) bool {
+	const most = 1024
+	return history != earlier && history-earlier <= 2*most
+}
+
 // Confirm records that an operator has confirmed a restore.
 type Confirm struct{}
 

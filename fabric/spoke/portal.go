@@ -16,6 +16,7 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/prefetch"
 )
 
@@ -283,15 +284,42 @@ func (p *portal) mac(head []byte) []byte {
 	return mac.Sum(nil)[:16]
 }
 
-// Resolve implements fabric.Portal. It returns BadHandle for a handle that this portal did not issue, and Stale for one
+// Resolve implements fabric.Portal. It returns BadHandle for a handle that this portal did not issue, and Stale for most
 // from another history.
 func (p *portal) Resolve(h []byte) (fabric.Ino, error) {
 	if len(h) != fabric.HandleLen || h[0] != handleVersion || binary.BigEndian.Uint64(h[8:]) != p.id ||
 		!hmac.Equal(h[32:], p.mac(h[:32])) {
 		return 0, fabric.BadHandle
 	}
-	if binary.BigEndian.Uint64(h[24:]) != p.s.history.Load() {
-		return 0, fabric.Stale
+	ino, history := fabric.Ino(binary.BigEndian.Uint64(h[16:])), binary.BigEndian.Uint64(h[24:])
+	if history != p.s.history.Load() {
+		if err := p.checkSurvivor(ino, history); err != nil {
+			return 0, err
+		}
 	}
-	return fabric.Ino(binary.BigEndian.Uint64(h[16:])), nil
+	return ino, nil
+}
+
+// survivorTimeout bounds the question to the hub about a handle of an earlier history.
+const survivorTimeout = 5 * time.Second
+
+// checkSurvivor accepts a directory's handle from before a standby's promotion, so that mounts and working directories go
+// on. A file's is stale, because its content may have gone back under a program that has it open.
+func (p *portal) checkSurvivor(ino fabric.Ino, history uint64) error {
+	switch {
+	case !namespace.WasPromotedFrom(p.s.history.Load(), history):
+		return fabric.Stale
+	case ino.Snapshot() != 0 && ino.Snapshot() != p.policy.SnapshotRoot.Snapshot(): // numbers of snapshots are used again
+		return fabric.Stale
+	}
+	ctx, cancel := context.WithTimeout(p.s.ctx, survivorTimeout)
+	defer cancel()
+	attr, err := p.s.strict().stat(ctx, ino)
+	switch {
+	case ctx.Err() != nil:
+		return fabric.Unavailable
+	case err == nil && attr.Type != fabric.TypeDir:
+		return fabric.Stale
+	}
+	return err
 }

@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -103,13 +102,13 @@ type Remote struct {
 	limiter        *wanlimit.Limiter
 	direct         *directread.Reader
 	traffic        traffic
-	hubs           string        // the addresses that the hub last announced; "" if the config file sets them
 	clusterVersion atomic.Uint32 // as the hub last announced it
 
 	// refreshing is held during a refresh, so that an older list of portals cannot replace a newer one.
 	refreshing  chan struct{}
 	discarded   map[string]int        // files whose writes a purge has deleted, by namespace; refreshing guards it
 	purgeInputs map[string]purgeInput // likewise
+	hubs        hubAddresses          // likewise
 
 	seenMu sync.Mutex // guards seen
 	seen   []byte     // the log positions that were last saved
@@ -158,18 +157,15 @@ func OpenRemoteContext(ctx context.Context, cfg config.Spoke, deps Deps) (*Remot
 	wc := wireConfig(cfg, r.link.watchDials(dial))
 	r.direct = directread.NewReader(directread.Deps{Dial: dial, Limiter: r.limiter, Decrypt: crypt.NewReader, Log: log})
 	wc.Limiter, wc.Direct = r.limiter, r.direct
-	hubs := cfg.Hubs()
-	if len(hubs) == 0 {
-		p, err := disk.ReadFile(dir, "hub")
-		if err != nil {
-			return nil, err
-		}
-		hubs, r.hubs = strings.Split(string(p), ","), string(p)
+	if r.hubs, err = loadHubAddresses(dir, cfg.Hubs()); err != nil {
+		return nil, err
 	}
+	hubs := r.hubs.all()
 	r.link.setHubs(hubs)
 	if r.client, err = wire.Dial(wc, identity.RenewingTLS(r.cert.id.Load), hubs...); err != nil {
 		return nil, err
 	}
+	r.client.RememberProof(r.hubs.Proof)
 	if err := r.loadSeen(dir); err != nil {
 		log.Warn("cannot read the saved log positions; a rollback of the hub would go unnoticed", "err", err)
 	}
@@ -236,6 +232,7 @@ func (r *Remote) refresh(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	addressErr := r.setHubs(&doc)
 	r.clusterVersion.Store(doc.Level)
 	r.client.SetClusterVersion(doc.Level)
 	r.shareLink(&doc)
@@ -254,7 +251,7 @@ func (r *Remote) refresh(ctx context.Context) error {
 		return err
 	}
 	r.meetPeers()
-	return cmp.Or(r.setHubs(doc.Hubs), ruleErr)
+	return cmp.Or(addressErr, ruleErr)
 }
 
 // askSite asks the hub what this spoke should serve.
@@ -269,20 +266,6 @@ func (r *Remote) askSite(ctx context.Context) (system.Site, error) {
 	}
 	doc.Portals = append(doc.Portals, doc.SnapshotPortals...)
 	return doc, nil
-}
-
-// setHubs stores the addresses of the hub's nodes, so that the spoke can start with any of them.
-func (r *Remote) setHubs(hubs []string) error {
-	now := strings.Join(hubs, ",")
-	if now == "" || r.hubs == "" || now == r.hubs {
-		return nil
-	}
-	if err := r.client.SetHubs(hubs); err != nil {
-		return err
-	}
-	r.hubs = now
-	r.link.setHubs(hubs)
-	return disk.WriteFile(r.Dir(), "hub", []byte(now))
 }
 
 // Name returns the node's name, SPOKE/NODE.

@@ -151,6 +151,8 @@ func apply(v kv.View, c *Command) Result {
 		return raise(v, c.Raise)
 	case c.Reborn:
 		return reborn(v)
+	case c.Promote != nil:
+		return promote(v, c.Promote)
 	case c.RemoveNamespace != nil:
 		return removeNamespace(v, c.RemoveNamespace)
 	case c.SetUser != nil:

@@ -32,7 +32,8 @@ type Command struct {
 	RemoveMember    string     `json:",omitempty"` // its name
 	Raise           uint32     `json:",omitempty"` // raises the cluster version to at least this
 	// Reborn forgets the hub's nodes and which of them started which group, after the state was restored without them.
-	Reborn bool `json:",omitempty"`
+	Reborn  bool       `json:",omitempty"`
+	Promote *Promotion `json:",omitempty"`
 
 	RemoveNamespace *Removal  `json:",omitempty"`
 	SetUser         *User     `json:",omitempty"` // creates or replaces

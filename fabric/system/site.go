@@ -17,6 +17,9 @@ type Site struct {
 	SiteTenants
 	// Hubs are the addresses of the hub's nodes; empty if the hub has only the node that answers.
 	Hubs []string `json:"hubs,omitempty"`
+	// Standby is the address of the hub's standby. Proof is that of the hub's own promotion, if it was one.
+	Standby string `json:"standby,omitempty"`
+	Proof   string `json:"proof,omitempty"`
 	// Generations has the Namespace.Generation of each granted namespace, unless that is 0.
 	Generations map[string]uint64 `json:"generations,omitempty"`
 	// Removed has the IDs of the namespaces that were removed most recently.

@@ -42,6 +42,7 @@ type Client struct {
 	uploads uploadGate
 
 	positions positions
+	latest    latestProof
 	version   atomic.Uint32 // the cluster version, or 0 if it is not known
 
 	mu    sync.Mutex // guards the fields below
@@ -173,7 +174,7 @@ func (n *hubNode) close() error {
 
 func (c *Client) newConn(addr string, idle time.Duration) (*grpc.ClientConn, error) {
 	return grpc.NewClient("passthrough:///"+addr,
-		grpc.WithTransportCredentials(newBatchingTLS(c.tls, c.cfg.Buffer)),
+		grpc.WithTransportCredentials(newBatchingTLS(c.tls, c.cfg.Buffer)), grpc.WithPerRPCCredentials(&c.latest),
 		grpc.WithContextDialer(c.connect), grpc.WithChainUnaryInterceptor(c.limitUnary, compressRequest),
 		grpc.WithStreamInterceptor(c.limitStream), grpc.WithStatsHandler(clientMeter{&c.count}),
 		grpc.WithStaticStreamWindowSize(c.cfg.Window), grpc.WithStaticConnWindowSize(c.cfg.Window),

@@ -176,6 +176,9 @@ func (r route) Invoke(ctx context.Context, method string, args, reply any, opts 
 			}
 		}
 		done()
+		for _, proof := range trailer[proofKey] {
+			r.c.RememberProof(proof)
+		}
 		if p, ok := decodePosition(trailer[positionKey]); ok {
 			r.c.positions.note(r.ns, p)
 		}

@@ -241,6 +241,9 @@ func callerOf(ctx context.Context) caller {
 
 // admit authorizes a call.
 func (s *Server) admit(ctx context.Context, method string) (context.Context, error) {
+	if err := s.checkProof(ctx); err != nil {
+		return nil, err
+	}
 	role := methods[method]
 	if role == anyone {
 		return ctx, nil
@@ -434,6 +437,7 @@ func (s *Server) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo,
 		return nil, toStatus(err, blobs)
 	}
 	s.tellPosition(ctx)
+	s.tellProof(ctx, info.FullMethod)
 	compressReply(ctx, info.FullMethod, res)
 	return res, nil
 }

@@ -52,6 +52,9 @@ func toStatus(err error, blobs bool) error {
 	if err == nil {
 		return nil
 	}
+	if errors.Is(err, ErrNotServing) {
+		return status.Error(codes.Unavailable, err.Error())
+	}
 	p := &pb.Problem{Code: uint32(fabric.CodeOf(err))}
 	var code fabric.Code
 	if blobs && !errors.As(err, &code) {

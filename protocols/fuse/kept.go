@@ -152,8 +152,7 @@ func Resume(ctx context.Context, cfg Config, portals fabric.Portals, k Kept, log
 	m.files.window.start(setReadAhead(m.place), cfg.ReadAheadKiB)
 	m.files.handover.notifications.mute()
 	m.watch()
-	_, restored := portal.Resolve(d.RootHandle)
-	m.files.kept.reopen(ctx, entries, restored != nil)
+	m.files.kept.reopen(ctx, entries, !isCurrent(portal, d.RootHandle))
 	return m, func() {
 		m.files.handover.notifications.unmute()
 		go m.server.Serve()
@@ -181,4 +180,11 @@ func (c *connection) fresh(a *fabric.Attr) time.Duration {
 		return a.Fresh
 	}
 	return min(a.Fresh, keptFresh)
+}
+
+// isCurrent reports whether a handle is of the namespace's present history.
+func isCurrent(portal fabric.Portal, handle []byte) bool {
+	ino, err := portal.Resolve(handle)
+	now := portal.Handle(ino)
+	return err == nil && string(now[:]) == string(handle)
 }

@@ -84,12 +84,18 @@ func Host(log *slog.Logger) host.Host { return machine.Host(log) }
 // this is for a caller that must first open another directory of the same process.
 func Reclaim(path string, log *slog.Logger) error { return machine.Reclaim(path, log) }
 
+func newProcess(cfg config.Config, version string, log *slog.Logger) *Process {
+	p := &Process{version: version, monitor: &monitor{}, started: time.Now(), reloader: reload.New(cfg)}
+	p.monitor.logLevel.Store(cfg.Log.LowestLevel())
+	p.log = slog.New(leveled{log.Handler(), &p.monitor.logLevel})
+	p.startup.done = make(chan struct{})
+	return p
+}
+
 // Start opens the node that a configuration describes and starts serving. The caller must call Close.
 func Start(ctx context.Context, cfg config.Config, version string, log *slog.Logger) (p *Process, err error) {
-	p = &Process{version: version, monitor: &monitor{}, started: time.Now(), reloader: reload.New(cfg)}
-	p.monitor.logLevel.Store(cfg.Log.LowestLevel())
-	log = slog.New(leveled{log.Handler(), &p.monitor.logLevel})
-	p.log = log
+	p = newProcess(cfg, version, log)
+	log = p.log
 	defer func() {
 		if err != nil {
 			c, cancel := context.WithTimeout(context.Background(), 5*time.Second)
@@ -97,7 +103,6 @@ func Start(ctx context.Context, cfg config.Config, version string, log *slog.Log
 			err = errors.Join(err, p.Close(c))
 		}
 	}()
-	p.startup.done = make(chan struct{})
 	p.startup.enter("opening the data directory")
 	reporting, stopReports := context.WithCancel(ctx)
 	defer stopReports()
@@ -158,6 +163,9 @@ func (p *Process) openHub(ctx context.Context, cfg config.Config) (config.Spoke,
 	}
 	if p.hubAddr, err = p.hub.Listen(); err != nil {
 		return config.Spoke{}, err
+	}
+	if p.hub.HandingOver() {
+		return config.Spoke{}, hubnode.ErrHandover // Close finishes it
 	}
 	p.hubAdmin = hubAdmin{p.hub.Admin(p.refresh), p}
 	p.hub.ScheduleBackups()
@@ -242,7 +250,7 @@ func (p *Process) reportedElsewhere(err error) bool {
 	return errors.Is(err, fabric.Unavailable) || p.remote != nil && p.remote.Problem() != ""
 }
 
-// Wait returns nil when ctx ends, or the error of a part that has failed for good.
+// Wait returns nil when ctx ends or the hub is to hand over, or the error of a part that has failed for good.
 func (p *Process) Wait(ctx context.Context) error {
 	var hub <-chan error
 	if p.hub != nil {
@@ -250,6 +258,9 @@ func (p *Process) Wait(ctx context.Context) error {
 	}
 	select {
 	case err := <-hub:
+		if errors.Is(err, hubnode.ErrHandover) {
+			return nil // Close does it
+		}
 		return err
 	case err := <-p.admin.failed:
 		return err
@@ -286,10 +297,26 @@ func (p *Process) Close(ctx context.Context) error {
 		errs = append(errs, p.spoke.Close(ctx))
 	}
 	if p.hub != nil {
-		if p.running {
-			p.hub.BackupAtStop(ctx)
-		}
-		errs = append(errs, p.hub.Close())
+		errs = append(errs, p.closeHub(ctx))
 	}
 	return errors.Join(errs...)
+}
+
+// handoverTime is how long a hub node waits for its standby to take over.
+const handoverTime = 10 * time.Minute
+
+func (p *Process) closeHub(ctx context.Context) (err error) {
+	switch {
+	case p.hub.HandingOver():
+		ctx, cancel := context.WithTimeout(context.Background(), handoverTime)
+		defer cancel()
+		err = p.hub.HandOver(ctx)
+	case p.running && p.hub.Replaced(): // the backup keeps the changes that the standby lacks
+		ctx, cancel := context.WithTimeout(context.Background(), stopPatience)
+		defer cancel()
+		p.hub.BackupAtStop(ctx)
+	case p.running:
+		p.hub.BackupAtStop(ctx)
+	}
+	return errors.Join(err, p.hub.Close())
 }

@@ -14,6 +14,9 @@ const (
 
 // stopContext returns the context of Close, which ends once publishing makes no progress.
 func (p *Process) stopContext(ctx context.Context) (context.Context, context.CancelFunc) {
+	if p.hub != nil && p.hub.Replaced() { // nothing can be published any more
+		return context.WithTimeout(ctx, time.Second)
+	}
 	if p.remote == nil {
 		return context.WithTimeout(ctx, stopPatience)
 	}

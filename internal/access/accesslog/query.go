@@ -141,7 +141,7 @@ func beginReading(ctx context.Context, stores []*Store, q admin.AccessQuery, now
 func (r *reading) list(ctx context.Context, s *Store) error {
 	after := ""
 	if !r.Since.IsZero() {
-		after = s.keyAt(r.Since.Add(-silence))
+		after = s.KeyAt(r.Since.Add(-silence))
 	}
 	for listed, err := range s.Bucket.List(ctx, s.Prefix, after) {
 		if err != nil {

@@ -38,15 +38,15 @@ type object struct {
 
 const keyTime = "20060102/150405.000"
 
-// keyAt returns a string that sorts before the keys of the batches that begin at t or later, and after the others.
-func (s *Store) keyAt(t time.Time) string { return s.Prefix + t.UTC().Format(keyTime) }
+// KeyAt returns a string that sorts before the keys of the batches that begin at t or later, and after the others.
+func (s *Store) KeyAt(t time.Time) string { return s.Prefix + t.UTC().Format(keyTime) }
 
 func (s *Store) keyOf(h header, site, node string) string {
 	span, end := h.Until.Sub(h.From.Truncate(time.Millisecond)).Milliseconds()+1, "more"
 	if h.Last {
 		end = "last"
 	}
-	return fmt.Sprintf("%s_%d_%016x_%d_%s_%s_%s", s.keyAt(h.From), span, h.Run, h.Seq, end, site, node)
+	return fmt.Sprintf("%s_%d_%016x_%d_%s_%s_%s", s.KeyAt(h.From), span, h.Run, h.Seq, end, site, node)
 }
 
 func (s *Store) parseKey(key string) (o object, ok bool) {
@@ -127,7 +127,7 @@ func splitInode(p string) (ino fabric.Ino, rest string, ok bool) {
 // Expire deletes the batches that began before a time.
 func (s *Store) Expire(ctx context.Context, before time.Time) error {
 	for o, err := range s.Bucket.List(ctx, s.Prefix, "") {
-		if err != nil || o.Key >= s.keyAt(before) {
+		if err != nil || o.Key >= s.KeyAt(before) {
 			return err
 		}
 		if err := s.Bucket.Delete(ctx, o.Key); err != nil {

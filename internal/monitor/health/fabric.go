@@ -80,6 +80,7 @@ func (v *view) addHub(a *Answer, members []admin.Member) {
 	if s.Backup != nil && s.Backup.Last.After(v.out.LastBackup) {
 		v.out.LastBackup = s.Backup.Last
 	}
+	v.out.Standby = combineStandby(v.out.Standby, s.Standby)
 	earlier := v.out.Findings
 	for _, f := range Check(s) {
 		if !slices.ContainsFunc(earlier, func(g admin.Finding) bool { return same(f, g) }) {
@@ -107,6 +108,7 @@ func (v *view) addSpoke(a *Answer) {
 	}
 	s := a.Status
 	s.Node, s.Members, s.Groups, s.Bucket, s.Namespaces = a.Name, nil, nil, admin.Requests{}, slices.Clone(s.Namespaces)
+	s.Standby = nil
 	node := admin.FabricNode{Name: a.Name, State: admin.MemberUp, Version: s.Version, Up: s.Up}
 	node.Machine = strings.ToValidUTF8(s.Machine[:min(len(s.Machine), maxMachine)], "")
 	for i := range s.Namespaces {

@@ -82,6 +82,7 @@ var Kinds = []Kind{
 	cacheDiskFailed, smbIncomplete, prefetchStopped, readsStopped,
 	locksStalled, journalOrphaned, copyMissing, attachedHubUnreachable, reloadFailed, hubOfTwo,
 	mountRefuses, grantWithdrawn, purgeStuck,
+	standbyBehind, standbyDown, hubPaused,
 }
 
 // The thresholds, which the alert rules repeat.
@@ -168,6 +169,9 @@ func (f *findings) checkHub(s *admin.Status) {
 		} else if !b.Last.IsZero() && age > maxBackupPeriods*b.Every {
 			f.add(backupOld, "", "the last metadata backup is %v old, and one is due every %v", age.Round(time.Minute), b.Every)
 		}
+	}
+	if s.Standby != nil {
+		f.checkStandby(s.Standby)
 	}
 	if LeadsHub(s) && s.Expires.Sub(s.Time) < authorityNotice {
 		f.add(authorityExpiring, "", "the hub's certificate authority expires on %s", s.Expires.UTC().Format(time.DateOnly))

@@ -261,4 +261,25 @@ var bucketMetrics = section{"Bucket and backups", "Hub nodes only. Retries insid
 		ofHub(func(s *Snapshot) float64 { return s.Backup.Every.Seconds() })},
 	{"backup_failing", gauge, "", "1 if this node leads the system group and its last backup failed.",
 		ofHub(func(s *Snapshot) float64 { return bit(health.LeadsHub(&s.Status) && s.Backup.Error != "") })},
+	{"standby_lag_seconds", gauge, "", "The span of changes that a promotion would lose, in the groups that this node leads.",
+		ofStandby(func(s *admin.StandbyStatus) float64 { return s.Lag.Seconds() })},
+	{"standby_copied_bytes_total", counter, "", "Bytes of objects copied to the standby's bucket.",
+		ofStandby(func(s *admin.StandbyStatus) float64 { return float64(s.Copied) })},
+	{"standby_copy_failing", gauge, "", "1 if this node's last attempt to update the standby's bucket failed.",
+		ofStandby(func(s *admin.StandbyStatus) float64 { return bit(s.Error != "") })},
+	{"standby_silent_seconds", gauge, "", "Age of the standby's last report. It is 0 unless this node leads the system group.",
+		ofStandby(func(s *admin.StandbyStatus) float64 { return s.Silent.Seconds() })},
+	{"standby_failing", gauge, "", "1 if that report says that the standby cannot follow.",
+		ofStandby(func(s *admin.StandbyStatus) float64 { return bit(s.ReportError != "") })},
+	{"hub_paused", gauge, "", "1 if hub.standby.stop_after keeps this node from serving.",
+		ofStandby(func(s *admin.StandbyStatus) float64 { return bit(s.Paused) })},
 }}
+
+// ofStandby is for a figure that only a hub with a standby has.
+func ofStandby(figure func(*admin.StandbyStatus) float64) func(*Snapshot, samples) {
+	return func(s *Snapshot, out samples) {
+		if s.Standby != nil {
+			out.add(figure(s.Standby))
+		}
+	}
+}

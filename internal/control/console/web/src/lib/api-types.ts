@@ -206,6 +206,7 @@ export interface Fabric {
   spoke_nodes: FabricNode[];
   bucket: Requests;
   last_backup?: string;
+  standby?: StandbyStatus;
   findings: Finding[];
 }
 
@@ -854,6 +855,20 @@ export interface SpokeNode {
   revoked?: string;
 }
 
+export interface StandbyStatus {
+  address: string;
+  lag_ns: number;
+  incomplete?: boolean;
+  copying?: string[];
+  left_out?: string[];
+  copied_bytes: number;
+  error?: string;
+  paused?: boolean;
+  silent_ns?: number;
+  last_report?: string;
+  report_error?: string;
+}
+
 export interface Status {
   node: string;
   machine?: string;
@@ -889,6 +904,7 @@ export interface Status {
   link?: Link;
   groups?: RaftGroup[];
   backup?: BackupStatus;
+  standby?: StandbyStatus;
 }
 
 export interface Subtree {

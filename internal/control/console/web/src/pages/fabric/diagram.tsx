@@ -54,6 +54,20 @@ function Hub({ fabric }: { fabric: Fabric }) {
           <Badge tone={failing ? "bad" : "good"}>{failing ? "Failing" : "Healthy"}</Badge>
         </div>
       )}
+      <Standby fabric={fabric} />
+    </div>
+  );
+}
+
+function Standby({ fabric: { standby, findings } }: { fabric: Fabric }) {
+  if (!standby) return null;
+  const found = (code: string) => findings.some((f) => f.code === code);
+  const problem = (found("SpokefsStandbyBehind") && "Behind") || (found("SpokefsStandbyDown") && "Down");
+  return (
+    <div class="member">
+      <Icon name="server" />
+      <p>Standby<small>{standby.incomplete ? "no whole copy yet" : `lag ${duration(standby.lag_ns)}`}</small></p>
+      <Badge tone={problem ? "warn" : "good"}>{problem || "Healthy"}</Badge>
     </div>
   );
 }

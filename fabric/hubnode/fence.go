@@ -1,0 +1,271 @@
+package hubnode
+
+import (
+	"context"
+	"crypto/subtle"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/hub"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/replica"
+	"github.com/spokefs/spokefs/fabric/identity"
+	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/fabric/wire"
+	"github.com/spokefs/spokefs/storage"
+)
+
+// ErrHandover comes from Hub.Failed when the operator has asked for a planned switch. The caller closes the colocated
+// spoke, and calls Hub.HandOver.
+var ErrHandover = errors.New("the hub is handing over to its standby")
+
+var errReplaced = fmt.Errorf("%w; to make this machine the new standby, run 'spokefs hub standby' with an empty data directory",
+	replica.ErrReplaced)
+
+// fenceEvery is the time between two looks for a promotion.
+var fenceEvery = 2 * time.Second
+
+// fenceTimeout bounds one look at one bucket.
+const fenceTimeout = 5 * time.Second
+
+// fence keeps a hub from serving beside its successor. It learns of one from the standby's bucket, from a spoke, or from
+// its own bucket, where it leaves word for the other nodes and for its next start. Once closed, it never opens.
+type fence struct {
+	*env
+	life    *lifetime
+	bucket  *hubBucket
+	standby *standbyBucket
+	system  *systemGroup
+	cluster *membership
+	ca      *identity.CA
+
+	own       atomic.Pointer[promotionProof]
+	confirmed atomic.Pointer[fabric.Instant] // the standby's bucket had no promotion at some time after this
+	handover  atomic.Bool                    // one was asked for
+	closed    atomic.Bool                    // to spokes
+	replaced  atomic.Bool
+}
+
+// promotionProof has the number of promotions that led to a hub, and its proof if that is not 0.
+type promotionProof struct {
+	number uint64
+	proof  string
+}
+
+// promotions returns the hub's own, or nil at a node that has joined and has no state yet.
+func (f *fence) promotions() *promotionProof {
+	if own := f.own.Load(); own != nil || f.cluster.self.Joined && f.system.state.Applied() == 0 {
+		return own
+	}
+	v, done := f.system.state.View()
+	defer done()
+	own := &promotionProof{number: system.Promotions(v)}
+	if own.number > 0 {
+		own.proof, _ = f.ca.PromotionProof(own.number) // it fails only for a key that OpenCA refuses
+	}
+	f.own.Store(own)
+	return own
+}
+
+// open refuses to start a hub that was replaced, and begins to watch. A standby's bucket that cannot be reached is no error.
+func (f *fence) open(ctx context.Context, ca *identity.CA) error {
+	f.ca = ca
+	if err := f.checkOwnBucket(ctx); err != nil {
+		return err
+	}
+	if !f.cfg.Standby.Enabled() {
+		return nil
+	}
+	if err := f.look(ctx); err != nil {
+		return err
+	}
+	f.life.run("go on serving", func(ctx context.Context) error {
+		for pause(ctx, fenceEvery) {
+			if err := f.look(ctx); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	return nil
+}
+
+func (f *fence) checkOwnBucket(ctx context.Context) error {
+	own := f.promotions()
+	if own == nil {
+		return nil
+	}
+	err := replica.Promotion{Bucket: f.bucket.owned, Number: own.number + 1}.Check(ctx)
+	if errors.Is(err, replica.ErrReplaced) {
+		return errReplaced
+	}
+	return err
+}
+
+// look returns an error only if the hub was replaced. The shippers report a bucket that fails.
+func (f *fence) look(ctx context.Context) error {
+	for _, check := range []func(context.Context) error{f.checkStandbyBucket, f.checkOwnBucket} {
+		brief, cancel := context.WithTimeout(ctx, fenceTimeout)
+		err := check(brief)
+		cancel()
+		if errors.Is(err, replica.ErrReplaced) {
+			f.standDown()
+			return errReplaced
+		}
+	}
+	return f.checkSeal()
+}
+
+// checkSeal continues a planned switch that another node or an earlier process has begun.
+func (f *fence) checkSeal() error {
+	switch {
+	case !f.system.sealed():
+	case f.cfg.Standby.Enabled():
+		f.beginHandover()
+	default:
+		return fmt.Errorf("%w, and needs [hub.standby] to finish", ErrHandover)
+	}
+	return nil
+}
+
+// checkStandbyBucket also answers an operator who asks whether the hub runs, or wants it to hand over.
+func (f *fence) checkStandbyBucket(ctx context.Context) error {
+	own, asked := f.promotions(), f.deps.Boot()
+	if own == nil {
+		return nil
+	}
+	if err := f.standby.checkOwner(ctx); err != nil && !errors.Is(err, storage.ErrNotExist) {
+		return err
+	}
+	next := replica.Promotion{Bucket: f.standby.stored, Number: own.number + 1}
+	if err := next.Check(ctx); err != nil {
+		return err
+	}
+	f.confirmed.Store(&asked)
+	if f.system.log.Leader().ID == "" { // a minority cannot hand over
+		return nil
+	}
+	answerIfAsked(ctx, f.standby.stored)
+	wanted, err := next.Has(ctx, replica.Handover)
+	if wanted {
+		f.beginHandover()
+	}
+	return err
+}
+
+func (f *fence) beginHandover() {
+	if !f.handover.Swap(true) {
+		f.life.fail(ErrHandover)
+	}
+}
+
+// standDown stops serving at once, and ends the node.
+func (f *fence) standDown() {
+	f.closed.Store(true)
+	if f.replaced.Swap(true) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), fenceTimeout)
+	defer cancel()
+	next := replica.Promotion{Bucket: f.bucket.owned, Number: f.promotions().number + 1}
+	if err := next.Record(ctx, replica.Claimed); err != nil {
+		f.slog.Warn("cannot record in the hub's bucket that it was replaced", "err", err)
+	}
+	f.life.fail(errReplaced)
+}
+
+// paused reports whether hub.standby.stop_after has passed since the node last knew that it was not replaced.
+func (f *fence) paused() bool {
+	limit, confirmed := f.cfg.Standby.StopAfter.Duration, f.confirmed.Load()
+	return limit > 0 && (confirmed == nil || f.deps.Boot().Sub(*confirmed) >= limit)
+}
+
+// isLater reports whether a proof is that of a promotion after the hub's own.
+func (f *fence) isLater(presented string) bool {
+	own := f.promotions()
+	if own == nil || presented <= own.proof {
+		return false
+	}
+	digits, _, _ := strings.Cut(presented, "-")
+	number, _ := strconv.ParseUint(digits, 16, 64)
+	want, err := f.ca.PromotionProof(number)
+	return err == nil && number > own.number && subtle.ConstantTimeCompare([]byte(presented), []byte(want)) == 1
+}
+
+// Replaced reports whether the node has learned that a standby has taken its hub's place.
+func (h *Hub) Replaced() bool { return h.fence.replaced.Load() }
+
+// Proof implements wire.Fence.
+func (g rpcHandler) Proof() string {
+	if own := g.h.fence.promotions(); own != nil {
+		return own.proof
+	}
+	return ""
+}
+
+// CheckProof implements wire.Fence.
+func (g rpcHandler) CheckProof(presented string) error {
+	f := g.h.fence
+	if f.isLater(presented) {
+		f.standDown()
+	}
+	if f.closed.Load() || f.paused() {
+		return wire.ErrNotServing
+	}
+	return nil
+}
+
+// fencedLog is a namespace's log that commits no change and confirms no lease while the hub is paused, sealed or replaced.
+type fencedLog struct {
+	hub.Log
+	fence *fence
+	group *group
+}
+
+// refusedPause keeps callers that retry at once from spinning.
+const refusedPause = 100 * time.Millisecond
+
+// admit waits while the hub is paused, as if its disk were slow.
+func (l fencedLog) admit(ctx context.Context) error {
+	for l.fence.paused() && !l.fence.replaced.Load() {
+		if !pause(ctx, refusedPause) {
+			return fabric.Unavailable
+		}
+	}
+	if l.fence.replaced.Load() {
+		return refuse(ctx)
+	}
+	return nil
+}
+
+func refuse(ctx context.Context) error {
+	pause(ctx, refusedPause)
+	return fabric.Unavailable
+}
+
+// Propose implements hub.Log.
+func (l fencedLog) Propose(ctx context.Context, cmd []byte) ([]byte, error) {
+	if err := l.admit(ctx); err != nil {
+		return nil, err
+	}
+	result, err := l.Log.Propose(ctx, cmd)
+	if err == nil && len(result) == 0 { // it came after the seal
+		return nil, refuse(ctx)
+	}
+	return result, err
+}
+
+// Barrier implements hub.Log.
+func (l fencedLog) Barrier(ctx context.Context) error {
+	if err := l.admit(ctx); err != nil {
+		return err
+	}
+	if err := l.Log.Barrier(ctx); err != nil || !l.group.sealed() {
+		return err
+	}
+	return refuse(ctx)
+}

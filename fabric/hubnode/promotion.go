@@ -1,0 +1,170 @@
+package hubnode
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/fabric/host"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/replica"
+	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/internal/base/retry"
+)
+
+const (
+	// reportLife is how long after its last report a standby is taken to run.
+	reportLife = time.Minute
+	// maxHandoverLag bounds the lag at which a planned switch begins, because clients wait until it is made up.
+	maxHandoverLag = time.Minute
+)
+
+// Promotion is the operator's side of a standby's promotion. It needs only the standby's bucket.
+type Promotion struct {
+	// HubAnswers means that the hub runs and reaches that bucket, so that it can hand over.
+	HubAnswers bool `json:"hub_answers"`
+	// Groups has the hub's settings, and then its namespaces.
+	Groups []StandbyGroup `json:"groups"`
+
+	replica replica.Replica
+	now     func() time.Time
+}
+
+// StandbyGroup says how much a standby has of the hub's settings or of one namespace.
+type StandbyGroup struct {
+	Namespace string `json:"namespace,omitempty"`
+	// AsOf is a time before which it has every acknowledged change.
+	AsOf time.Time `json:"as_of,omitzero"`
+	// Complete means that the hub has handed it over, so that there are no later changes.
+	Complete bool `json:"complete,omitempty"`
+	// Missing says why it has nothing.
+	Missing string `json:"missing,omitempty"`
+}
+
+func describeGroups(reports []replica.GroupReport) (all []StandbyGroup) {
+	for _, r := range reports {
+		g := StandbyGroup{Namespace: r.Namespace, AsOf: r.AsOf, Complete: r.Sealed}
+		if r.LeftOut != "" {
+			g.Missing = "a residency rule bars the standby: " + r.LeftOut
+		} else if r.AsOf.IsZero() {
+			g.Missing = "its first copy is not complete"
+		}
+		all = append(all, g)
+	}
+	return all
+}
+
+// PlanPromotion finds out what promoting the standby with that config would lose. It disturbs neither it nor the hub.
+func PlanPromotion(ctx context.Context, cfg config.Hub, h host.Host) (*Promotion, error) {
+	r, err := openReplica(ctx, cfg, h)
+	if err != nil {
+		return nil, err
+	}
+	if streams, err := r.Streams(ctx); err != nil {
+		return nil, err
+	} else if len(streams) == 0 {
+		return nil, errors.New("no hub copies itself to this bucket: this is a hub's own config file, or the standby is promoted already")
+	}
+	p := &Promotion{replica: r, now: h.Now}
+	if err := p.readReport(ctx); err != nil {
+		return nil, err
+	}
+	if p.HubAnswers, err = askForHub(ctx, r.Stored); err != nil {
+		return nil, err
+	}
+	return p, p.readReport(ctx)
+}
+
+func (p *Promotion) readReport(ctx context.Context) error {
+	report, err := p.replica.ReadReport(ctx)
+	switch {
+	case err != nil:
+		return err
+	case p.now().Sub(report.At) > reportLife:
+		return errors.New("no standby has caught up in the last minute: start 'spokefs hub standby', and see 'spokefs status' there")
+	case report.Error != "":
+		return fmt.Errorf("the standby cannot follow the hub: %s", report.Error)
+	}
+	p.Groups = describeGroups(report.Groups)
+	return nil
+}
+
+// CheckHandover returns why a hub that answers should not hand over now, or nil.
+func (p *Promotion) CheckHandover() error {
+	for _, g := range p.Groups {
+		if g.Missing != "" {
+			return fmt.Errorf("namespace %s would be lost: %s", g.Namespace, g.Missing)
+		}
+		if lag := p.now().Sub(g.AsOf); lag > maxHandoverLag && !g.Complete {
+			return fmt.Errorf("the standby is %v behind, and clients would wait until it has caught up", lag.Round(time.Second))
+		}
+	}
+	return nil
+}
+
+// Run asks for the promotion, waits for it, and updates Groups. With handover the hub ships its last changes first. If ctx
+// ends, the request is taken back, but a hub or a standby that has seen it goes on.
+func (p *Promotion) Run(ctx context.Context, handover bool) error {
+	step, next := replica.Takeover, p.replica.Next()
+	if handover {
+		step = replica.Handover
+	}
+	defer func() {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fenceTimeout)
+		defer cancel()
+		next.Cancel(ctx, step)
+	}()
+	if err := next.Record(ctx, step); err != nil {
+		return err
+	}
+	for wait := time.Duration(0); (retry.Backoff{First: 50 * time.Millisecond, Max: time.Second / 2}).Wait(ctx, &wait); {
+		if finished, _ := next.Has(ctx, replica.Finished); finished { // a failed request is repeated
+			report, err := p.replica.ReadReport(ctx)
+			p.Groups = describeGroups(report.Groups)
+			return err
+		}
+	}
+	return fmt.Errorf("the promotion may still go on; see 'spokefs status' at the standby: %w", ctx.Err())
+}
+
+// VerifyStandby is a drill. It promotes a copy of the replica in a temporary directory, and checks it as fsck does. It only
+// reads the standby's bucket.
+func VerifyStandby(ctx context.Context, cfg config.Hub, h host.Host) (groups []StandbyGroup, found []admin.Problem, err error) {
+	if cfg.Data, err = os.MkdirTemp("", "spokefs-verify-"); err != nil {
+		return nil, nil, err
+	}
+	defer os.RemoveAll(cfg.Data)
+	c := hubCopy{cfg: cfg}
+	if c.replica, err = openReplica(ctx, cfg, h); err != nil {
+		return nil, nil, err
+	}
+	if c.dir, err = h.OpenDir(cfg.Data); err != nil {
+		return nil, nil, err
+	}
+	defer c.close()
+	if err := c.catchUp(ctx); err != nil {
+		return nil, nil, err
+	}
+	groups = describeGroups(c.report())
+	plan := c.plan()
+	var present []system.Namespace
+	for _, g := range c.groups[1:] {
+		if !slices.Contains(plan.Missing, g.namespace.Info.Name) {
+			present = append(present, g.namespace)
+		}
+	}
+	if err := errors.Join(c.keepOnly(present), c.close()); err != nil {
+		return nil, nil, err
+	}
+	h.Log = slog.New(slog.DiscardHandler)
+	if err := c.applyPlan(ctx, plan, h); err != nil {
+		return nil, nil, err
+	}
+	found, err = checkStopped(ctx, cfg, "", h)
+	return groups, found, err
+}

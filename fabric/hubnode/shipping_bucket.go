@@ -1,0 +1,144 @@
+package hubnode
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"sync/atomic"
+
+	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/replica"
+	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/pack"
+)
+
+// standbyBucket is the bucket of [hub.standby]. Nothing is copied there before attach has proved that it is a second bucket,
+// and no other hub's.
+type standbyBucket struct {
+	*env
+	own *hubBucket
+
+	stored storage.Bucket // nil if the hub has no standby
+	copier *replica.Copier
+
+	attaching chan struct{} // a lock that can be given up on
+	attached  atomic.Pointer[replica.Replica]
+	ours      atomic.Bool // its owner was found to be this hub
+}
+
+// open makes no request, since a hub must start without its standby.
+func (b *standbyBucket) open(ctx context.Context) (err error) {
+	if !b.cfg.Standby.Enabled() {
+		return nil
+	}
+	if b.stored, err = b.deps.OpenBucket(ctx, b.cfg.Standby.Bucket); err != nil {
+		return fmt.Errorf("hub.standby.bucket: %w", err)
+	}
+	b.copier = replica.NewCopier(b.own.stored, b.stored, b.cfg.Encryption != config.Encryption{})
+	b.attaching = make(chan struct{}, 1)
+	return nil
+}
+
+// checkOwner returns ErrNotExist for a bucket that no hub has claimed, and ErrDenied for another hub's.
+func (b *standbyBucket) checkOwner(ctx context.Context) error {
+	if b.ours.Load() {
+		return nil
+	}
+	owner, err := pack.OwnerOf(ctx, b.stored)
+	if err == nil && owner != b.own.owned.cluster {
+		err = fmt.Errorf("hub.standby.bucket belongs to another hub, cluster %q: %w", owner, storage.ErrDenied)
+	}
+	b.ours.Store(err == nil)
+	return err
+}
+
+// attach prepares the bucket for the streams of a hub after so many promotions. It does so again if the bucket was emptied.
+func (b *standbyBucket) attach(ctx context.Context, promotions uint64) (r replica.Replica, _ error) {
+	select {
+	case b.attaching <- struct{}{}:
+		defer func() { <-b.attaching }()
+	case <-ctx.Done():
+		return r, ctx.Err()
+	}
+	b.ours.Store(false)
+	err := b.checkOwner(ctx)
+	if known := b.attached.Load(); err == nil && known != nil {
+		return *known, nil
+	}
+	if err != nil && !errors.Is(err, storage.ErrNotExist) {
+		return r, err
+	}
+	r = replica.Replica{Stored: b.stored, Promotions: promotions}
+	if err := b.prepare(ctx, r); err != nil {
+		return r, err
+	}
+	if r.Plain, err = unlockBucket(ctx, b.cfg.Encryption, b.stored, b.deps.Host); err != nil {
+		return r, err
+	}
+	b.attached.Store(&r)
+	return r, nil
+}
+
+// prepare claims the bucket last, because a standby waits for that.
+func (b *standbyBucket) prepare(ctx context.Context, r replica.Replica) error {
+	if err := b.checkSeparate(ctx); err != nil {
+		return err
+	}
+	if err := checkConditionalWrites(ctx, b.stored); errors.Is(err, errOverwrites) {
+		return errors.New("the store of hub.standby.bucket ignores If-None-Match on PUT, which a standby needs")
+	} else if err != nil {
+		return err
+	}
+	for n := range r.Promotions { // this also stops an earlier hub whose bucket it is
+		if err := (replica.Promotion{Bucket: b.stored, Number: n + 1}).Record(ctx, replica.Claimed); err != nil {
+			return err
+		}
+	}
+	if err := b.copier.SyncKeys(ctx, r.Next()); err != nil {
+		return err
+	}
+	return pack.Own(ctx, b.stored, "", b.own.owned.cluster)
+}
+
+// checkSeparate refuses the hub's own bucket under another name, from which a residency rule would delete a namespace.
+func (b *standbyBucket) checkSeparate(ctx context.Context) error {
+	key := probePrefix + rand.Text()
+	if err := b.stored.Put(ctx, key, []byte("standby\n")); err != nil {
+		return err
+	}
+	defer b.stored.Delete(ctx, key) // a leftover probe is harmless
+	same, err := exists(ctx, b.own.stored, key)
+	if same {
+		return errors.New("hub.standby.bucket is the hub's own bucket")
+	}
+	return err
+}
+
+// records returns the hub's bucket for the records of a restoreLog. Each is also put into the standby's bucket, ahead of the
+// streams. A failure there is only logged, so that an outage of the standby keeps nobody from withdrawing access.
+func (b *standbyBucket) records() storage.Bucket {
+	if b.stored == nil {
+		return b.own.plain
+	}
+	return recordBucket{b.own.plain, b}
+}
+
+type recordBucket struct {
+	storage.Bucket
+	standby *standbyBucket
+}
+
+func (b recordBucket) Put(ctx context.Context, key string, body []byte) error {
+	ownErr := b.Bucket.Put(ctx, key, body)
+	ctx, cancel := context.WithTimeout(ctx, fenceTimeout)
+	defer cancel()
+	err := storage.ErrUnavailable
+	if r := b.standby.attached.Load(); r != nil {
+		err = r.Plain.Put(ctx, key, body)
+	}
+	if err != nil {
+		b.standby.slog.Error("a change of access has not reached the standby; a promotion before it catches up would undo it", "err", err)
+	}
+	return ownErr
+}

@@ -1,0 +1,139 @@
+package hubnode
+
+import (
+	"cmp"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/replica"
+)
+
+// shipment is what is known of one group's stream while this node leads the group.
+type shipment struct {
+	group  *shippedGroup
+	since  time.Time
+	barred string // why a residency rule keeps it from the standby
+
+	shipError, tidyError lastOutcome
+
+	latest  atomic.Pointer[replica.Shipper]
+	earlier atomic.Pointer[replica.Shipper] // the last one before that which had read the stream
+	running atomic.Pointer[replica.Shipper] // latest, between its Resume and its failure
+	report  atomic.Pointer[replica.Report]  // the standby's; only for the system group
+}
+
+func (s *shipment) use(next *replica.Shipper) {
+	if last := s.latest.Load(); last != nil {
+		if _, known := last.AsOf(); known {
+			s.earlier.Store(last)
+		}
+	}
+	s.latest.Store(next)
+}
+
+// asOf is replica.Shipper.AsOf across failures.
+func (s *shipment) asOf() (_ time.Time, known bool) {
+	for _, shipper := range []*replica.Shipper{s.latest.Load(), s.earlier.Load()} {
+		if shipper == nil {
+			continue
+		}
+		if at, known := shipper.AsOf(); known {
+			return at, true
+		}
+	}
+	return time.Time{}, false
+}
+
+// lastOutcome is that of a task's last attempt.
+type lastOutcome struct{ text atomic.Value }
+
+// note records an outcome, and logs when failures begin and end.
+func (e *lastOutcome) note(log *slog.Logger, stream string, err error) {
+	text := ""
+	if err != nil {
+		text = err.Error()
+	}
+	switch was, _ := e.text.Swap(text).(string); {
+	case was == "" && err != nil:
+		log.Warn("cannot update the standby's bucket; will retry", "stream", stream, "err", err)
+	case was != "" && err == nil:
+		log.Info("the standby's bucket is updated again", "stream", stream)
+	}
+}
+
+func (e *lastOutcome) String() string {
+	text, _ := e.text.Load().(string)
+	return text
+}
+
+// shipments are those of the groups that this node leads.
+type shipments struct {
+	mu       sync.Mutex
+	byStream map[string]*shipment
+}
+
+func (all *shipments) add(s *shipment) (remove func()) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if all.byStream == nil {
+		all.byStream = map[string]*shipment{}
+	}
+	all.byStream[s.group.stream] = s
+	return func() {
+		all.mu.Lock()
+		defer all.mu.Unlock()
+		delete(all.byStream, s.group.stream)
+	}
+}
+
+// list returns them by namespace, so the system group comes first.
+func (all *shipments) list() []*shipment {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	return slices.SortedFunc(maps.Values(all.byStream), func(a, b *shipment) int {
+		return cmp.Compare(a.group.namespace, b.group.namespace)
+	})
+}
+
+// status returns nil if the hub has no standby.
+func (sh *shipping) status() *admin.StandbyStatus {
+	if !sh.cfg.Standby.Enabled() {
+		return nil
+	}
+	now := sh.deps.Now()
+	out := &admin.StandbyStatus{Address: sh.cfg.Standby.Address, Copied: sh.standby.copier.Copied(), Paused: sh.fence.paused()}
+	for _, s := range sh.shipments.list() {
+		out.Error = cmp.Or(out.Error, s.shipError.String(), s.tidyError.String())
+		if s.barred != "" {
+			out.LeftOut = append(out.LeftOut, s.group.namespace)
+			continue
+		}
+		at, known := s.asOf()
+		if at.IsZero() && known && s.group.namespace != "" {
+			out.Copying = append(out.Copying, s.group.namespace)
+		}
+		if at.IsZero() {
+			at = s.since
+			out.Incomplete = true
+		}
+		out.Lag = max(out.Lag, now.Sub(at))
+		if s.group.namespace == "" {
+			s.describeReport(out, now)
+		}
+	}
+	return out
+}
+
+func (s *shipment) describeReport(out *admin.StandbyStatus, now time.Time) {
+	out.Silent = now.Sub(s.since)
+	if r := s.report.Load(); r != nil && !r.At.IsZero() {
+		out.LastReport = r.At
+		out.ReportError = r.Error
+		out.Silent = max(0, now.Sub(r.At))
+	}
+}

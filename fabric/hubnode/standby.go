@@ -1,0 +1,240 @@
+package hubnode
+
+import (
+	"context"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/fabric/host"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/replica"
+	"github.com/spokefs/spokefs/fabric/identity"
+	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/disk"
+)
+
+// followEvery is how often a standby catches up and reports. It does not affect what a promotion loses.
+var followEvery = 5 * time.Second
+
+// standbyFile makes a data directory that of a standby (docs/formats/replica.md).
+const standbyFile = "standby"
+
+// standbyRecord is the content of standbyFile. It lets a promotion continue after a crash.
+type standbyRecord struct {
+	Version int    `json:"version"`
+	ID      string `json:"id"`
+	// Promotion is set before the standby claims the promotion of that number.
+	Promotion uint64 `json:"promotion,omitempty"`
+	// Plan is set before the state is changed. From then on no segment is applied.
+	Plan *promotionPlan `json:"plan,omitempty"`
+}
+
+// Standby follows a hub through its own bucket, until it is promoted. Its config is that of the hub that it will become.
+type Standby struct {
+	host   host.Host
+	unlock func() error
+	record standbyRecord // zero if the directory is a hub's by now
+	copy   hubCopy
+
+	authorityChecked bool
+	failing          bool
+	state            atomic.Pointer[string]
+}
+
+// OpenStandby locks a data directory that is empty, a standby's, or that of a hub that was one.
+func OpenStandby(cfg config.Hub, h host.Host) (*Standby, error) {
+	data, err := h.Claim(cfg.Data)
+	if err != nil {
+		return nil, err
+	}
+	s := &Standby{host: h, unlock: data.Unlock, copy: hubCopy{cfg: cfg, dir: data.Dir}}
+	s.setState("reading the bucket")
+	if err := s.load(); err != nil {
+		return nil, errors.Join(err, data.Unlock())
+	}
+	return s, nil
+}
+
+func (s *Standby) load() error {
+	p, err := disk.ReadFile(s.copy.dir, standbyFile)
+	if err != nil {
+		return err
+	}
+	if len(p) > 0 {
+		if json.Unmarshal(p, &s.record) != nil || s.record.Version != 1 {
+			return fmt.Errorf("the file %s in %s is damaged, or of a later release", standbyFile, s.copy.cfg.Data)
+		}
+		return nil
+	}
+	if term, err := readNumber(s.copy.dir, termFile); err != nil || term > 0 {
+		return err
+	}
+	if err := checkEmpty(s.copy.dir, s.copy.cfg); err != nil {
+		return fmt.Errorf("a new standby needs an empty data directory: %w", err)
+	}
+	s.record = standbyRecord{Version: 1, ID: hex.EncodeToString(s.host.RandomBytes("standby", 16))}
+	return s.save()
+}
+
+func (s *Standby) save() error {
+	p, err := json.Marshal(s.record)
+	if err != nil {
+		return err
+	}
+	return disk.WriteFile(s.copy.dir, standbyFile, p)
+}
+
+// Promoted reports whether the directory is ready for Open. It must not be called while Run runs.
+func (s *Standby) Promoted() bool { return s.record.ID == "" }
+
+// State says what the standby is doing.
+func (s *Standby) State() string { return *s.state.Load() }
+
+func (s *Standby) setState(format string, args ...any) {
+	s.state.Store(new(fmt.Sprintf(format, args...)))
+}
+
+// Close unlocks the data directory.
+func (s *Standby) Close() error { return errors.Join(s.copy.close(), s.unlock()) }
+
+// Run follows the hub, and returns nil once the standby is promoted. It retries every failure but that of a wrong config.
+func (s *Standby) Run(ctx context.Context) error {
+	for !s.Promoted() {
+		err := s.step(ctx)
+		var fatal *fatalError
+		switch {
+		case s.Promoted():
+			return nil
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case errors.As(err, &fatal):
+			return fatal.error
+		}
+		s.report(ctx, err)
+		s.rest(ctx)
+	}
+	return nil
+}
+
+// fatalError ends Run.
+type fatalError struct{ error }
+
+// step catches up, and promotes the standby if the hub has handed over or the operator has given up on it.
+func (s *Standby) step(ctx context.Context) error {
+	if err := s.findHub(ctx); err != nil {
+		return err
+	}
+	if s.record.Promotion == 0 {
+		if err := s.copy.catchUp(ctx); err != nil {
+			return err
+		}
+		if err := s.checkAuthority(ctx); err != nil {
+			return err
+		}
+		wanted, err := s.copy.replica.Next().Has(ctx, replica.Takeover)
+		if err != nil || !wanted && !s.copy.sealed() {
+			return err
+		}
+		s.record.Promotion = s.copy.replica.Next().Number
+	}
+	return s.promote(ctx)
+}
+
+// findHub opens the replica, and moves on to the streams of a later hub if there is one.
+func (s *Standby) findHub(ctx context.Context) error {
+	if s.copy.replica.Plain != nil {
+		if s.record.Promotion != 0 {
+			return nil
+		}
+		if err := s.copy.replica.Next().Check(ctx); !errors.Is(err, replica.ErrReplaced) {
+			return err
+		}
+	}
+	r, err := openReplica(ctx, s.copy.cfg, s.host)
+	if errors.Is(err, storage.ErrDenied) || errors.Is(err, storage.ErrInvalid) {
+		return &fatalError{err}
+	}
+	if err != nil {
+		return err
+	}
+	if s.record.Promotion != 0 {
+		r.Promotions = s.record.Promotion - 1
+	}
+	s.copy.replica = r
+	return s.copy.close()
+}
+
+// checkAuthority finds a wrong hub.domain long before a promotion would.
+func (s *Standby) checkAuthority(ctx context.Context) error {
+	if s.authorityChecked {
+		return nil
+	}
+	if err := s.copy.unpack(ctx, "ca"); err != nil {
+		return err
+	}
+	dir, err := s.copy.dir.Dir("ca")
+	if err != nil {
+		return err
+	}
+	if _, err := identity.OpenCA(dir, s.copy.cfg.Domain); err != nil {
+		return &fatalError{fmt.Errorf("hub.domain must be that of the hub: %w", err)}
+	}
+	s.authorityChecked = true
+	s.host.Log.Info("following the hub")
+	return nil
+}
+
+// report tells the log, State and the bucket how a step has ended.
+func (s *Standby) report(ctx context.Context, err error) {
+	r := replica.Report{At: s.host.Now(), Groups: s.copy.report()}
+	if err != nil {
+		r.Error = err.Error()
+	}
+	if s.copy.replica.Plain != nil && !errors.Is(err, errNothingShipped) { // else it may be a hub's own bucket
+		err = errors.Join(err, s.copy.replica.WriteReport(ctx, r))
+	}
+	switch {
+	case err != nil && !s.failing:
+		s.host.Log.Warn("cannot follow the hub; will retry", "err", err)
+	case err == nil && s.failing:
+		s.host.Log.Info("caught up with the hub")
+	}
+	if s.failing = err != nil; s.failing {
+		s.setState("cannot follow the hub: %v", err)
+		return
+	}
+	s.setState("%s", describeProgress(r.Groups))
+}
+
+func describeProgress(groups []replica.GroupReport) string {
+	oldest := groups[0].AsOf
+	for _, g := range groups {
+		switch {
+		case g.LeftOut != "":
+		case g.AsOf.IsZero():
+			return "waiting for the first copy of namespace " + g.Namespace
+		case g.AsOf.Before(oldest):
+			oldest = g.AsOf
+		}
+	}
+	return "has all changes from before " + oldest.Format(time.RFC3339)
+}
+
+// rest waits for the next step, which comes early while the operator asks for a promotion.
+func (s *Standby) rest(ctx context.Context) {
+	const looks = 5
+	for range looks {
+		if !pause(ctx, followEvery/looks) || s.copy.replica.Plain == nil {
+			continue
+		}
+		for _, step := range []replica.Step{replica.Handover, replica.Takeover} {
+			if wanted, _ := s.copy.replica.Next().Has(ctx, step); wanted {
+				return
+			}
+		}
+	}
+}

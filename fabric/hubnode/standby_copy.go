@@ -1,0 +1,168 @@
+package hubnode
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/fabric/host"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/replica"
+	"github.com/spokefs/spokefs/fabric/state"
+	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/disk"
+	"github.com/spokefs/spokefs/storage/pack"
+)
+
+// followers is how many namespaces catch up at once.
+const followers = 8
+
+var errNothingShipped = errors.New("no hub has copied itself to this bucket yet: it must be the [hub.standby.bucket] of a running hub")
+
+// openReplica opens a standby's own bucket as the replica of the hub that copies to it now. It writes nothing.
+func openReplica(ctx context.Context, cfg config.Hub, h host.Host) (r replica.Replica, err error) {
+	if r.Stored, err = h.OpenBucket(ctx, cfg.Bucket); err != nil {
+		return r, err
+	}
+	if _, err := pack.OwnerOf(ctx, r.Stored); errors.Is(err, storage.ErrNotExist) {
+		return r, errNothingShipped
+	} else if err != nil {
+		return r, err
+	}
+	if r.Plain, err = unlockBucket(ctx, cfg.Encryption, r.Stored, h); err != nil {
+		return r, err
+	}
+	r.Promotions, err = replica.CountPromotions(ctx, r.Stored)
+	return r, err
+}
+
+// hubCopy is the state of all groups of a replica, laid out like a hub's data directory. It is not safe for concurrent use.
+type hubCopy struct {
+	cfg     config.Hub
+	dir     disk.Dir
+	replica replica.Replica
+
+	groups []*copiedGroup // the system group, and then the namespaces that it lists
+}
+
+type copiedGroup struct {
+	replica.Follower
+	stream    string
+	at        string           // its directory
+	namespace system.Namespace // zero for the system group
+}
+
+// group returns the group of a stream, which is new unless the copy has it.
+func (c *hubCopy) group(stream, at string, apply replica.ApplyFunc) (*copiedGroup, error) {
+	if i := slices.IndexFunc(c.groups, func(g *copiedGroup) bool { return g.stream == stream }); i >= 0 {
+		return c.groups[i], nil
+	}
+	dir, err := subdir(c.dir, at)
+	if err != nil {
+		return nil, err
+	}
+	g := &copiedGroup{stream: stream, at: at}
+	g.Follower = replica.Follower{
+		Stream: c.replica.Stream(stream), Dir: dir, Speaks: c.cfg.Versions(),
+		Config: state.Config{Apply: replica.Sealable(apply), Cache: c.cfg.StateCache.Bytes},
+	}
+	c.groups = append(c.groups, g)
+	return g, nil
+}
+
+// catchUp applies all that was shipped before the call.
+func (c *hubCopy) catchUp(ctx context.Context) error {
+	sys, err := c.group(replica.System, "system", system.Apply)
+	if err != nil {
+		return err
+	}
+	if err := sys.CatchUp(ctx); err != nil {
+		return err
+	}
+	if sys.State() == nil {
+		return errNothingShipped
+	}
+	v, done := sys.State().View()
+	listed := slices.Collect(system.Namespaces(v))
+	done()
+	if err := c.keepOnly(listed); err != nil {
+		return err
+	}
+	var work errgroup.Group
+	work.SetLimit(followers)
+	for _, n := range listed {
+		g, err := c.group(packPrefix(n.Info), path.Join("namespaces", n.LocalName()), applyNamespace)
+		if err != nil {
+			return errors.Join(err, work.Wait())
+		}
+		g.namespace = n
+		work.Go(func() error {
+			if err := g.CatchUp(ctx); err != nil {
+				return fmt.Errorf("namespace %s: %w", n.Info.Name, err)
+			}
+			return nil
+		})
+	}
+	return work.Wait()
+}
+
+// keepOnly deletes the state of all other namespaces.
+func (c *hubCopy) keepOnly(listed []system.Namespace) error {
+	var errs []error
+	c.groups = slices.DeleteFunc(c.groups, func(g *copiedGroup) bool {
+		same := func(n system.Namespace) bool { return n.Info.ID == g.namespace.Info.ID }
+		if g.stream == replica.System || slices.ContainsFunc(listed, same) {
+			return false
+		}
+		errs = append(errs, g.Close())
+		return true
+	})
+	all, err := c.dir.Dir("namespaces")
+	if err != nil {
+		return err
+	}
+	entries, err := all.List()
+	for _, e := range entries {
+		if !slices.ContainsFunc(listed, func(n system.Namespace) bool { return n.LocalName() == e.Name }) {
+			errs = append(errs, all.RemoveAll(e.Name))
+		}
+	}
+	return errors.Join(append(errs, err)...)
+}
+
+// sealed reports whether the hub has handed over all that the standby may have. It is for after a catchUp.
+func (c *hubCopy) sealed() bool {
+	return !slices.ContainsFunc(c.groups, func(g *copiedGroup) bool { return !g.Sealed() && g.At().LeftOut == "" })
+}
+
+func (c *hubCopy) report() (all []replica.GroupReport) {
+	for _, g := range c.groups {
+		all = append(all, replica.GroupReport{
+			Namespace: g.namespace.Info.Name, AsOf: g.At().AsOf, LeftOut: g.At().LeftOut, Sealed: g.Sealed(),
+		})
+	}
+	return all
+}
+
+// unpack replaces one of the hub's own directories with that of the system group's newest base.
+func (c *hubCopy) unpack(ctx context.Context, name string) error {
+	if err := c.dir.RemoveAll(name); err != nil {
+		return err
+	}
+	return c.groups[0].Stream.Unpack(ctx, c.groups[0].At().Base, name, c.dir)
+}
+
+// close flushes and closes all state. catchUp opens it again.
+func (c *hubCopy) close() error {
+	var errs []error
+	for _, g := range c.groups {
+		errs = append(errs, g.Close())
+	}
+	c.groups = nil
+	return errors.Join(errs...)
+}

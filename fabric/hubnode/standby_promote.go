@@ -1,0 +1,176 @@
+package hubnode
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/host"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/replica"
+	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/state"
+	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/internal/access/audit"
+	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/disk"
+	"github.com/spokefs/spokefs/storage/pack"
+)
+
+// termFile has the highest Raft term of the hub that a standby has replaced. Sessions that go on expect higher ones.
+const termFile = "term"
+
+// promotionPlan is how far each group had got when the standby stopped following.
+type promotionPlan struct {
+	Groups  []plannedGroup `json:"groups"` // the system group first
+	Missing []string       `json:"missing,omitempty"`
+	Term    fabric.Term    `json:"term"`
+}
+
+type plannedGroup struct {
+	Dir    string    `json:"dir"`
+	AsOf   time.Time `json:"as_of"`
+	Sealed bool      `json:"sealed,omitempty"`
+}
+
+// promote turns the data directory into a hub's. Each step can be repeated.
+func (s *Standby) promote(ctx context.Context) error {
+	s.setState("being promoted")
+	if s.record.Plan == nil {
+		if err := s.claim(ctx); err != nil {
+			return err
+		}
+	}
+	if err := s.save(); err != nil {
+		return err
+	}
+	if err := s.copy.applyPlan(ctx, s.record.Plan, s.host); err != nil {
+		return err
+	}
+	r, dir := s.copy.replica, s.copy.dir
+	cluster, err := pack.OwnerOf(ctx, r.Stored)
+	if err != nil {
+		return err
+	}
+	_, identityErr := loadIdentity(dir, s.copy.cfg.Name, s.host)
+	if err := errors.Join(identityErr, beginGeneration(ctx, r.Stored, dir), writeNumber(dir, termFile, uint64(s.record.Plan.Term)),
+		disk.WriteFile(dir, "cluster", []byte(cluster))); err != nil {
+		return err
+	}
+	if err := r.Next().Record(ctx, replica.Finished); err != nil {
+		return err
+	}
+	if err := errors.Join(dir.RemoveAll(standbyFile), dir.Sync()); err != nil {
+		return err
+	}
+	s.record = standbyRecord{}
+	s.host.Log.Info("promoted; starting as the hub")
+	return nil
+}
+
+// claim fences the old hub, takes the last of its changes, and makes the plan.
+func (s *Standby) claim(ctx context.Context) error {
+	if err := s.save(); err != nil {
+		return err
+	}
+	err := s.copy.replica.Next().Claim(ctx, s.record.ID)
+	if errors.Is(err, storage.ErrExist) {
+		return &fatalError{errors.New("another standby was promoted first")}
+	}
+	if err != nil {
+		return err
+	}
+	if err := s.copy.catchUp(ctx); err != nil {
+		return err
+	}
+	if wait := s.copy.stopsWithin(); wait > 0 {
+		s.setState("being promoted: waiting %v for the old hub to stop", wait)
+		s.host.Log.Info("waiting for the old hub to stop", "wait", wait)
+		if !pause(ctx, wait) {
+			return ctx.Err()
+		}
+		if err := s.copy.catchUp(ctx); err != nil {
+			return err
+		}
+	}
+	if err := errors.Join(s.copy.unpack(ctx, "ca"), s.copy.unpack(ctx, audit.DirName)); err != nil {
+		return err
+	}
+	s.report(ctx, nil)
+	plan := s.copy.plan()
+	if err := s.copy.close(); err != nil {
+		return err
+	}
+	s.record.Plan = plan
+	return nil
+}
+
+// stopsWithin returns how long after the claim the old hub can still serve, or 0 if waiting would prove nothing.
+func (c *hubCopy) stopsWithin() (longest time.Duration) {
+	for _, g := range c.groups {
+		if g.State() != nil && !g.Sealed() {
+			longest = max(longest, g.At().StopsWithin)
+		}
+	}
+	return longest
+}
+
+func (c *hubCopy) plan() *promotionPlan {
+	p := &promotionPlan{}
+	for _, g := range c.groups {
+		if g.State() == nil {
+			p.Missing = append(p.Missing, g.namespace.Info.Name)
+			continue
+		}
+		p.Groups = append(p.Groups, plannedGroup{Dir: g.at, AsOf: g.At().AsOf, Sealed: g.Sealed()})
+		p.Term = max(p.Term, g.At().Term)
+	}
+	return p
+}
+
+// applyPlan edits the closed state. A sealed group has lost nothing, so its sessions, locks and handles go on. Any other
+// is treated as after a restore.
+func (c *hubCopy) applyPlan(ctx context.Context, p *promotionPlan, h host.Host) error {
+	for i, g := range p.Groups {
+		var later accessChanges
+		var err error
+		if !g.Sealed {
+			if later, err = accessChangesSince(ctx, c.replica.Plain, g.AsOf); err != nil {
+				return err
+			}
+		}
+		if i == 0 {
+			err = editState(c.dir, g.Dir, state.Config{Apply: system.Apply}, func(m *state.Machine) error {
+				promotion := &system.Promotion{Number: c.replica.Next().Number, Missing: p.Missing}
+				return errors.Join(applyOffline(m, system.Command{Promote: promotion}), later.replay(m, h.Log))
+			})
+		} else {
+			err = editState(c.dir, g.Dir, state.Config{Apply: applyNamespace}, func(m *state.Machine) error {
+				if g.Sealed {
+					return nil
+				}
+				return continueHistory(m, later, h)
+			})
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", g.Dir, err)
+		}
+	}
+	return nil
+}
+
+// continueHistory begins the history that follows a promotion with a loss.
+func continueHistory(m *state.Machine, later accessChanges, h host.Host) error {
+	v, done := m.View()
+	info, hasRoot := namespace.GetInfo(v)
+	done()
+	if !hasRoot {
+		return nil
+	}
+	next := &namespace.Reborn{History: namespace.PromotedHistory(info.History)}
+	if _, err := applyOpOffline(m, fabric.Time(h.Now().UnixNano()), namespace.Origin{}, next); err != nil {
+		return err
+	}
+	return later.replaySettings(m, info.ID, h)
+}
