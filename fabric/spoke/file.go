@@ -114,6 +114,16 @@ func (f *file) rebase(state *namespace.Inode) {
 	f.localChanges = 0
 }
 
+// forgetVersion makes a clean file adopt whichever state the hub gives next. The caller holds Spoke.mu.
+func (f *file) forgetVersion() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !f.dirty {
+		f.iver = 0
+		f.hubIver = 0
+	}
+}
+
 // overlayAttr applies the unpublished changes to a.
 func (f *file) overlayAttr(a *fabric.Attr) {
 	f.mu.Lock()

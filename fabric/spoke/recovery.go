@@ -177,9 +177,9 @@ func (rv *recoverer) loadRecovered(u *recoveredFile, f *file) {
 // unchanged and they have not outlived a lock. They are dropped if the hub already has them, which means that the last
 // process died right after publishing. Otherwise they are parked.
 func (rv *recoverer) resolveRecovered(ctx context.Context, u *recoveredFile) error {
+	restored := rv.deps.History != 0 && rv.deps.History != rv.history.Load() // the restored hub may have lost the file
 	if u.file == nil {
 		_, f, err := rv.writes.openForWrite(ctx, u.ino)
-		restored := rv.deps.History != 0 && rv.deps.History != rv.history.Load() // the restored hub may have lost the file
 		if fabric.CodeOf(err) == fabric.Stale && u.syncedSeq == 0 && !restored { // removed meanwhile, and nobody had it open
 			for _, p := range u.places {
 				rv.journal.Done(p)
@@ -202,10 +202,13 @@ func (rv *recoverer) resolveRecovered(ctx context.Context, u *recoveredFile) err
 	state := rv.dirty[u.ino].state
 	outlived := u.file.outlivedLock(rv.sess)
 	rv.mu.Unlock()
-	if rv.deps.History != 0 && rv.deps.History != rv.history.Load() && createdAfter(&state.Attr, u.lastWritten()) {
+	if restored && createdAfter(&state.Attr, u.lastWritten()) {
 		return rv.parker.park(ctx, u.file)
 	}
 	ours := state.Iver == u.base && !outlived
+	if restored && state.Ctime > u.lastWritten() { // a later change has reached the same version
+		ours = false
+	}
 	if !ours {
 		var err error
 		if ours, err = rv.commands.hubHasMarker(ctx, u.ino); err != nil {

@@ -21,6 +21,19 @@ func (rv *recoverer) suspendFlushesAfterRestore() {
 	}
 }
 
+// forgetVersions drops the versions of cached inodes after the hub was restored. They would outrank the hub's, which have
+// gone back, and so bring back content that it has lost.
+func (rv *recoverer) forgetVersions() {
+	rv.mu.Lock()
+	defer rv.mu.Unlock()
+	for _, n := range rv.meta.inodes {
+		n.state.Iver = 0
+		if n.file != nil {
+			n.file.forgetVersion()
+		}
+	}
+}
+
 // reconcileAfterRestore publishes a dirty file if the hub still has the content that it was written over, and parks it
 // otherwise. It retries until ctx ends, because nobody else has this data.
 func (rv *recoverer) reconcileAfterRestore(ctx context.Context, f *file) {
@@ -49,6 +62,7 @@ func (rv *recoverer) reconcileFile(ctx context.Context, f *file) error {
 	same := there.Ino != 0 && !createdAfter(&there.Attr, f.ctime) && there.Iver == f.iver && rv.sameContent(&there.Content, &f.base)
 	if same {
 		f.needsReconcile = false
+		f.hubIver = there.Iver
 		f.urgent = true
 	}
 	f.mu.Unlock()

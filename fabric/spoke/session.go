@@ -215,6 +215,7 @@ func (sm *sessionManager) reestablishSession() {
 	}
 	if was := sm.history.Swap(link.Info.History); was != link.Info.History {
 		sm.deps.Slog.Warn("hub was restored; parking writes to content that it no longer has", "was", was, "is", link.Info.History)
+		sm.recovery.forgetVersions()
 		sm.recovery.suspendFlushesAfterRestore()
 	}
 	sm.recalls.listen(sm.startSession(link, sent))

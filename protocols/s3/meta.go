@@ -109,7 +109,8 @@ func (v *view) describe(ctx context.Context, a *fabric.Attr) (content, error) {
 	if a.Type == fabric.TypeDir {
 		return content{ETag: emptyETag}, nil
 	}
-	tag := opaqueETag(xxh3.Hash128(fmt.Appendf(nil, "%x %x %x", v.portal.ID(), uint64(a.Ino), a.Iver)).Bytes())
+	handle := v.portal.Handle(a.Ino) // it names the history too, since versions repeat after a restore
+	tag := opaqueETag(xxh3.Hash128(fmt.Appendf(handle[:], "%x", a.Iver)).Bytes())
 	c = content{ETag: tag, versionTag: tag}
 	id, ok, err := fabric.IdentifyContent(ctx, v.FS, a.Ino, time.Until(v.publishBy))
 	switch {
