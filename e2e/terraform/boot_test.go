@@ -5,9 +5,12 @@ import (
 	"compress/gzip"
 	"encoding/base64"
 	"io"
+	"maps"
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/spokefs/spokefs/fabric/config"
 )
@@ -88,6 +91,37 @@ func TestAHubOfOneNodeIsRestoredWhenItsInstanceIsReplaced(t *testing.T) {
 	spoke.awaitOutput(checksums, want)
 	spoke.awaitOutput(write("new")+" && spokefs status | grep -c PROBLEM || true", "0")
 	hub.awaitOutput("spokefs ls main:/ | grep -c new", "1")
+}
+
+func TestASecondDeploymentIsTheStandby(t *testing.T) {
+	c := openCloud(t, 4)
+	c.put("compute/spokes", "near\n")
+	c.apply("first", 1)
+	c.roles["hub"] = c.assumeRole("hub", c.store.Bucket, "standby", "west")
+	c.deployment["standby"] = map[string]any{
+		"bucket": "west", "region": "us-east-1", "settings": map[string]string{"address": "hub-1.west.spokefs.internal:7070"},
+	}
+	_, err := c.s3.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: new("west")})
+	must(t, err)
+	for _, key := range []string{"compute/spokefs.tar.gz", "compute/spokes"} {
+		_, err := c.s3.CopyObject(t.Context(), &s3.CopyObjectInput{Bucket: new("west"), Key: &key, CopySource: new("packs/" + key)})
+		must(t, err)
+	}
+	c.launch("hub", "hub-1")
+	spoke := c.launch("spoke", "near")
+
+	c.apply("west", 3)
+	c.roles["hub"] = c.assumeRole("hub", "west")
+	maps.Copy(c.deployment, map[string]any{"bucket": "west", "zone": "west.spokefs.internal", "standby": nil, "is_standby": true})
+	standby := c.launch("hub", "hub-1")
+	c.launch("hub", "hub-2")
+	spoke.awaitOutput(mounted, "1")
+	spoke.run(write("early"))
+	standby.awaitOutput("spokefs hub promote /etc/spokefs/hub.toml --dry-run | grep -c 'Nothing would be lost'", "1")
+	standby.run("spokefs hub promote /etc/spokefs/hub.toml --yes")
+	spoke.run(write("late"))
+	standby.awaitOutput("spokefs ls main:/ | grep -c 'early\\|late'", "2")
+	standby.awaitOutput(nodeStates, "hub-1 up hub-2 up")
 }
 
 // TestValuesStayText passes values that the variables' validation would refuse.

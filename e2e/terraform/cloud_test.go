@@ -32,6 +32,7 @@ type cloud struct {
 	s3       *s3.Client
 	free     []*harness.Region   // each instance gets an address that none has had
 	roles    map[string][]string // the variables with each role's credentials
+	storeAt  *harness.Region
 	files    string
 	hosts    map[string]string
 	// What deploy/terraform/compute/main.tf passes to the module that renders user data.
@@ -53,7 +54,8 @@ func openCloud(t *testing.T, instances int) *cloud {
 	region := wan.Regions[0]
 	c.store, c.free = region.OpenMinIO(t), wan.Regions[1:]
 	c.s3 = region.S3(t, c.store)
-	c.roles = map[string][]string{"hub": c.assumeRole(region, "hub"), "spoke": c.assumeRole(region, "spoke")}
+	c.storeAt = region
+	c.roles = map[string][]string{"hub": c.assumeRole("hub", c.store.Bucket), "spoke": c.assumeRole("spoke", c.store.Bucket)}
 	must(t, os.CopyFS(c.files, os.DirFS("testdata")))
 
 	tarball := c.buildPackage()
@@ -74,16 +76,25 @@ func (c *cloud) environment(credentials ...string) []string {
 	return append(credentials, "PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "AWS_ENDPOINT_URL="+c.store.Endpoint, "AWS_EC2_METADATA_DISABLED=true")
 }
 
-// assumeRole returns credentials that are limited to the policy of a role.
-func (c *cloud) assumeRole(in *harness.Region, role string) []string {
-	policy, err := os.ReadFile(filepath.Join(source, "persistent/policies", role+".json"))
+// assumeRole returns credentials that are limited to policies, each given as its name and its bucket.
+func (c *cloud) assumeRole(policies ...string) []string {
+	var statements []json.RawMessage
+	for pair := range slices.Chunk(policies, 2) {
+		text, err := os.ReadFile(filepath.Join(source, "persistent/policies", pair[0]+".json"))
+		must(c.T, err)
+		var one struct{ Statement []json.RawMessage }
+		must(c.T, json.Unmarshal([]byte(strings.ReplaceAll(string(text), "${bucket}", "arn:aws:s3:::"+pair[1])), &one))
+		statements = append(statements, one.Statement...)
+	}
+	policy, err := json.Marshal(map[string]any{"Version": "2012-10-17", "Statement": statements})
 	must(c.T, err)
+	role := policies[0]
 	cmd := exec.Command("testdata/aws", "sts", "assume-role", "--region", "us-east-1", "--role-arn", "arn:aws:iam::111122223333:role/"+role,
-		"--role-session-name", role, "--duration-seconds", "7200", "--policy", strings.ReplaceAll(string(policy), "${bucket}", "arn:aws:s3:::"+c.store.Bucket),
+		"--role-session-name", role, "--duration-seconds", "7200", "--policy", string(policy),
 		"--query", "Credentials.[AccessKeyId,SecretAccessKey,SessionToken]", "--output", "text")
 	cmd.Env = c.environment("HOME="+c.files, "AWS_ACCESS_KEY_ID="+c.store.Access, "AWS_SECRET_ACCESS_KEY="+c.store.Secret)
 	var out []byte
-	err = in.Do(func() error { out, err = cmd.CombinedOutput(); return err })
+	err = c.storeAt.Do(func() error { out, err = cmd.CombinedOutput(); return err })
 	keys := strings.Fields(string(out))
 	if err != nil || len(keys) != 3 {
 		c.Fatalf("assume-role: %v: %s", err, out)
@@ -127,10 +138,10 @@ type instance struct {
 // launch boots an instance with its real user data.
 func (c *cloud) launch(role, name string) *instance {
 	at := c.free[0]
-	c.free, c.hosts[name] = c.free[1:], at.Addr
+	c.free, c.hosts[fmt.Sprint(name, ".", c.deployment["zone"])] = c.free[1:], at.Addr
 	hosts := "127.0.0.1 localhost\n"
 	for _, name := range slices.Sorted(maps.Keys(c.hosts)) {
-		hosts += fmt.Sprintf("%s %s.%s\n", c.hosts[name], name, zone)
+		hosts += fmt.Sprintf("%s %s\n", c.hosts[name], name)
 	}
 	script := c.userData.render(c.deployment, map[string]any{"role": role, "name": name, "cache_gib": 1, "nfs": true})
 	must(c.T, errors.Join(os.WriteFile(c.files+"/hosts", []byte(hosts), 0o644), os.WriteFile(c.files+"/user-data", script, 0o600)))

@@ -62,6 +62,14 @@ hub:
     annotations: {}
     # The networks that may connect, in the load balancers and in the NetworkPolicy. Required with hosts.
     sourceRanges: []
+  # The hub's standby in another region. Without an address there is none.
+  standby:
+    # Where spokes will reach it, as HOST:7070.
+    address: ""
+    # Its own hub.bucket. credentialsSecret names a Secret whose key "credentials" has a credentials file.
+    bucket: {kind: s3, name: "", prefix: "", endpoint: "", region: "", credentialsSecret: ""}
+  # Makes this release the standby of a hub elsewhere. Turn it off after the promotion.
+  isStandby: false
   # Lets node 0 restore the hub from its bucket. Turn it off again afterwards.
   restore: false
   # Allows fewer replicas than before, once 'spokefs hub remove' has removed the others.

@@ -38,6 +38,12 @@ locals {
     namespace      = var.namespace
     generation     = terraform_data.generation.id
     package_sha256 = filesha256(var.package)
+    is_standby     = var.is_standby
+    standby = var.standby == null ? null : {
+      bucket   = "spokefs-${var.standby.deployment_id}-${data.aws_caller_identity.current.account_id}"
+      region   = var.standby.region
+      settings = merge({ address = "hub-1.${var.standby.deployment_id}.spokefs.internal:7070" }, var.standby.settings)
+    }
   }
 }
 

@@ -147,3 +147,26 @@ variable "spokes" {
     error_message = "nfs_clients in spokes must be IPv4 networks such as 10.0.0.0/16, and not 0.0.0.0/0, because NFS has no authentication."
   }
 }
+
+variable "standby" {
+  description = "The deployment of this account in another region that is this hub's standby. Both phases need its ID and region."
+  type = object({
+    deployment_id = string
+    region        = string
+    settings      = optional(map(string), {}) # more keys of [hub.standby], such as stop_after and country
+  })
+  default = null
+
+  validation {
+    condition = var.standby == null ? true : (var.standby.deployment_id != var.deployment_id &&
+    can(regex("^[a-z][a-z0-9-]{1,28}[a-z0-9]$", var.standby.deployment_id)) && can(regex("^[a-z]{2,4}(-[a-z]+)+-[0-9]+$", var.standby.region)))
+    error_message = "standby needs the ID of another deployment, and the name of its region."
+  }
+}
+
+variable "is_standby" {
+  description = "Makes hub-1 the standby of another deployment. Turn it off after the promotion."
+  type        = bool
+  default     = false
+  nullable    = false
+}

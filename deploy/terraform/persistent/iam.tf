@@ -102,3 +102,33 @@ resource "aws_iam_role_policy" "import_keys" {
     }]
   })
 }
+
+resource "aws_iam_role_policy" "standby" {
+  count = var.standby != null ? 1 : 0
+
+  name = "standby"
+  role = aws_iam_role.node["hub"].name
+  policy = templatefile("${path.module}/policies/standby.json", {
+    bucket = "${local.arn}:s3:::spokefs-${var.standby.deployment_id}-${data.aws_caller_identity.current.account_id}"
+  })
+}
+
+# The key is named by its alias, so that two deployments can name each other before both exist.
+resource "aws_iam_role_policy" "standby_key" {
+  count = var.standby != null ? 1 : 0
+
+  name = "standby-key"
+  role = aws_iam_role.node["hub"].name
+  policy = jsonencode({
+    Version = "2012-10-17"
+    Statement = [{
+      Effect   = "Allow"
+      Action   = local.key_actions.hub
+      Resource = "${local.arn}:kms:${var.standby.region}:${data.aws_caller_identity.current.account_id}:key/*"
+      Condition = {
+        StringEquals               = { "kms:ViaService" = "s3.${var.standby.region}.amazonaws.com" }
+        "ForAnyValue:StringEquals" = { "kms:ResourceAliases" = "alias/spokefs-${var.standby.deployment_id}" }
+      }
+    }]
+  })
+}

@@ -62,3 +62,18 @@ variable "old_version_days" {
     error_message = "old_version_days must be a whole number of at least 7."
   }
 }
+
+variable "standby" {
+  description = "The deployment of this account in another region that is this hub's standby. Both phases need its ID and region."
+  type = object({
+    deployment_id = string
+    region        = string
+  })
+  default = null
+
+  validation {
+    condition = var.standby == null ? true : (var.standby.deployment_id != var.deployment_id &&
+    can(regex("^[a-z][a-z0-9-]{1,28}[a-z0-9]$", var.standby.deployment_id)) && can(regex("^[a-z]{2,4}(-[a-z]+)+-[0-9]+$", var.standby.region)))
+    error_message = "standby needs the ID of another deployment, and the name of its region."
+  }
+}

@@ -40,6 +40,11 @@ reads the same way, so that no value can add a key. Helm's toToml would write ev
 {{- include "spokefs.toml" (list "" (mergeOverwrite (deepCopy (index . 1)) (last .))) }}
 {{- end }}
 
+{{/* (bucket values): a bucket's table, as JSON. */}}
+{{- define "spokefs.bucket" -}}
+{{- toJson (dict "kind" (.kind | default "s3") "bucket" .name "prefix" .prefix "endpoint" .endpoint "region" .region) }}
+{{- end }}
+
 {{/* (root, ordinal): the config file of a hub node. */}}
 {{- define "spokefs.hubConfig" -}}
 {{- $root := first . -}}
@@ -55,9 +60,14 @@ reads the same way, so that no value can add a key. Helm's toToml would write ev
   "cluster" ":7071"
   "cluster_advertise" (print $pod ":7071")
   "cache" $hub.cache
-  "bucket" (dict "kind" ($hub.bucket.kind | default "s3") "bucket" $hub.bucket.name "prefix" $hub.bucket.prefix "endpoint" $hub.bucket.endpoint "region" $hub.bucket.region)
+  "bucket" (include "spokefs.bucket" $hub.bucket | fromJson)
   "api" (dict "listen" ":7443" "names" (prepend $hub.external.hosts (include "spokefs.host" (list $root "hub"))))
   "metrics" (dict "listen" ":9470") -}}
+{{- with dig "standby" "address" "" $hub }}
+  {{- $bucket := include "spokefs.bucket" $hub.standby.bucket | fromJson }}
+  {{- if $hub.standby.bucket.credentialsSecret }}{{ $_ := set $bucket "credentials" "/run/standby/credentials" }}{{ end }}
+  {{- $_ := set $own "standby" (dict "address" . "bucket" $bucket) }}
+{{- end -}}
 {{- if $hub.masterKeySecret }}{{ $_ := set $own "encryption" (dict "key_env" "SPOKEFS_MASTER_KEY") }}{{ end -}}
 {{- include "spokefs.config" (list "hub.config" $hub.config (dict "hub" $own)) }}
 {{- end }}

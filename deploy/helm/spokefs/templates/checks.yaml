@@ -28,6 +28,12 @@
   {{- if and (eq $cloud "azure") (not $hub.bucket.endpoint) }}
     {{- fail "hub.bucket.endpoint is required for Azure: https://ACCOUNT.blob.core.windows.net" }}
   {{- end }}
+  {{- if ne (empty (dig "standby" "address" "" $hub)) (empty (dig "standby" "bucket" "name" "" $hub)) }}
+    {{- fail "hub.standby.address and hub.standby.bucket.name need each other" }}
+  {{- end }}
+  {{- if and $hub.isStandby (or $spoke.enabled $hub.restore (ne (int $hub.replicas) 1) (not $hub.external.hosts)) }}
+    {{- fail "hub.isStandby needs hub.replicas=1, hub.external.hosts and spoke.enabled=false, and excludes hub.restore" }}
+  {{- end }}
   {{- if or $spoke.joinSecret $csi.api.urls $csi.api.secret }}
     {{- fail "spoke.joinSecret and csi.api are for a hub elsewhere: set hub.enabled to false" }}
   {{- end }}

@@ -64,6 +64,9 @@ spec:
             - --token-file=/run/admin/token
             - --ca-file=/run/admin/ca.crt
             - --first=hub-0
+            {{- if $hub.isStandby }}
+            - --standby
+            {{- end }}
             {{- if $hub.restore }}
             - --restore
             {{- end }}
@@ -83,6 +86,9 @@ spec:
         - {name: config, configMap: {name: {{ $name }}}}
         - {name: admin, secret: {secretName: {{ $name }}-admin, defaultMode: 288}}
         - {name: tmp, emptyDir: {}}
+        {{- with dig "standby" "bucket" "credentialsSecret" "" $hub }}
+        - {name: standby, secret: {secretName: {{ quote . }}, defaultMode: 288}}
+        {{- end }}
 {{- if gt (int $hub.replicas) 1 }}
 ---
 apiVersion: policy/v1
@@ -119,4 +125,7 @@ volumeMounts:
   - {name: data, mountPath: /var/lib/spokefs}
   - {name: config, mountPath: /etc/spokefs, readOnly: true}
   - {name: tmp, mountPath: /tmp}
+  {{- if dig "standby" "bucket" "credentialsSecret" "" $hub }}
+  - {name: standby, mountPath: /run/standby, readOnly: true}
+  {{- end }}
 {{- end }}

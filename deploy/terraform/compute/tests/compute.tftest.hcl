@@ -129,3 +129,16 @@ run "refuses_nfs_for_everyone_and_a_package_of_another_architecture" {
 
   expect_failures = [var.package, var.spokes]
 }
+
+run "a_standby" {
+  command = plan
+
+  variables {
+    standby = { deployment_id = "west", region = "us-west-2", settings = { stop_after = "30s" } }
+  }
+
+  assert {
+    condition     = local.deployment.standby.bucket == "spokefs-west-111122223333" && local.deployment.standby.settings.address == "hub-1.west.spokefs.internal:7070"
+    error_message = "The standby's bucket and address are not those that its own deployment makes."
+  }
+}

@@ -10,6 +10,8 @@ variable "deployment" {
     namespace      = string
     generation     = string
     package_sha256 = string
+    is_standby     = optional(bool, false)
+    standby        = optional(object({ bucket = string, region = string, settings = map(string) }))
   })
 }
 
@@ -36,6 +38,7 @@ locals {
     namespace      = var.deployment.namespace
     generation     = var.deployment.generation
     package_sha256 = var.deployment.package_sha256
+    is_standby     = tostring(var.deployment.is_standby)
   }
 
   files = {

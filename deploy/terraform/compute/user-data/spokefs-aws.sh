@@ -86,8 +86,12 @@ set_up_hub() {
 	local founded
 	founded=$(list join/generation)
 	[ -z "$founded" ] || founded=$(get join/generation)
+	if [ "$name" = hub-1 ] && [ "$is_standby" = true ]; then
+		[ -e "$data/standby" ] || as_hub spokefs hub standby "$config" --no-start
+		start_node
+		put join/generation "$generation"
 	# A restore loses what came after the backup, so a node never decides on it while others may have the state.
-	if [ "$name" = hub-1 ] && { [ "$founded" != "$generation" ] || [ "$hub_nodes" = 1 ]; }; then
+	elif [ "$name" = hub-1 ] && { [ "$founded" != "$generation" ] || [ "$hub_nodes" = 1 ]; }; then
 		found_hub
 		put join/generation "$generation"
 	else
@@ -146,7 +150,7 @@ admit() {
 	local published=/run/spokefs-aws
 	mkdir -p $published
 	while sleep 15; do
-		if spokefs hub nodes | awk -v node="$name" '$1 == node && $NF ~ /(^|,)system(,|$)/ { leads = 1 } END { exit !leads }'; then
+		if [ ! -e "$data/standby" ] && spokefs hub nodes | awk -v node="$name" '$1 == node && $NF ~ /(^|,)system(,|$)/ { leads = 1 } END { exit !leads }'; then
 			admit_hub_nodes
 			admit_spokes
 		else
@@ -166,7 +170,7 @@ start)
 	;;
 stop)
 	# A hub of several nodes does not back up when it stops. EXIT_CODE is set if this service has merely failed.
-	[ "$role" = spoke ] || [ ! -e "$done" ] || [ -n "${EXIT_CODE:-}" ] || timeout 90 spokefs hub backup
+	[ "$role" = spoke ] || [ ! -e "$done" ] || [ -e "$data/standby" ] || [ -n "${EXIT_CODE:-}" ] || timeout 90 spokefs hub backup
 	;;
 *) fail "usage: $0 start|stop" ;;
 esac

@@ -87,3 +87,16 @@ run "refuses_an_alias_of_a_key" {
 
   expect_failures = [var.import_keys]
 }
+
+run "a_standby" {
+  command = plan
+
+  variables {
+    standby = { deployment_id = "west", region = "us-west-2" }
+  }
+
+  assert {
+    condition     = jsondecode(aws_iam_role_policy.standby[0].policy).Statement[1].Resource == ["arn:aws:s3:::spokefs-west-111122223333/hub/*"]
+    error_message = "The hub may not write to its standby's bucket, or to more of it than the copy."
+  }
+}
