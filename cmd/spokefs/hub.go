@@ -98,15 +98,20 @@ func (c *hubRun) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if hubnode.IsStandby(*cfg.Hub) {
+		err := c.follow(ctx, cfg)
+		if ctx.Err() != nil { // a stop that was asked for is no failure
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+	}
 	if c.Join != "" {
 		if err := hubnode.Join(ctx, *cfg.Hub, c.Join, node.Host(c.logger())); err != nil {
 			return err
 		}
 	}
-	return c.serve(ctx, cfg)
-}
-
-func (c *hubRun) serve(ctx context.Context, cfg config.Config) error {
 	if c.Provision != "" {
 		return c.serveProvisioned(ctx, cfg, c.loggerFor(cfg))
 	}

@@ -22,7 +22,8 @@ type hubPrepare struct {
 	TokenFile string `required:"" type:"path" placeholder:"FILE" help:"A file with the API token of an admin of the whole hub. It may appear later."`
 	CAFile    string `name:"ca-file" required:"" type:"path" placeholder:"FILE" help:"A file with the authority of the API's certificate. It may appear later."`
 	First     string `placeholder:"NAME" help:"The name of the node that founds a hub if the bucket has none. The others wait for it."`
-	Restore   bool   `help:"Let the first node restore the bucket's hub into an empty data directory, instead of joining it. Refused while the hub runs."`
+	Standby   bool   `xor:"source" help:"Make the first node's empty data directory that of a standby. The others join once it is promoted."`
+	Restore   bool   `xor:"source" help:"Let the first node restore the bucket's hub into an empty data directory, instead of joining it. Refused while the hub runs."`
 }
 
 // Help is shown by --help.
@@ -39,7 +40,9 @@ func (c *hubPrepare) Run(ctx context.Context) error {
 		return err
 	}
 	first := c.First == cfg.Hub.Name
-	entry := setup.HubEntry{First: first, Restore: first && c.Restore, API: c.API, TokenFile: c.TokenFile, CAFile: c.CAFile}
+	entry := setup.HubEntry{
+		First: first, Restore: first && c.Restore, Standby: first && c.Standby, API: c.API, TokenFile: c.TokenFile, CAFile: c.CAFile,
+	}
 	return c.done(setup.PrepareHub(ctx, *cfg.Hub, entry, node.Host(c.loggerFor(cfg))))
 }
 

@@ -24,10 +24,9 @@ import (
 type hubStandby struct {
 	logging
 	output
-	Config string `arg:"" type:"existingfile" help:"The config file of the hub that the standby will become."`
-	Verify bool   `help:"Only test the copy: promote it in a temporary directory and check it. Safe while the hub and the standby run."`
-
-	Provision string `type:"existingfile" placeholder:"FILE" help:"As for 'hub run', once the standby is promoted."`
+	Config  string `arg:"" type:"existingfile" help:"The config file of the hub that the standby will become."`
+	Verify  bool   `help:"Only test the copy: promote it in a temporary directory and check it. Safe while the hub and the standby run."`
+	NoStart bool   `help:"Only make the data directory a standby's. 'hub run' and the service spokefs-hub then run the standby."`
 }
 
 // Help is shown by --help.
@@ -55,22 +54,21 @@ func (c *hubStandby) Run(ctx context.Context) error {
 	if c.Verify {
 		return c.verify(ctx, *cfg.Hub)
 	}
+	if err := hubnode.MakeStandby(*cfg.Hub, node.Host(c.logger())); err != nil || c.NoStart {
+		return c.done(err)
+	}
+	return (&hubRun{logging: c.logging, output: c.output, Config: c.Config}).Run(ctx)
+}
+
+// follow runs a standby until it is promoted.
+func (c *hubRun) follow(ctx context.Context, cfg config.Config) error {
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP) // a reload must not end a standby
-	log := c.loggerFor(cfg)
-	err = node.Follow(ctx, cfg, version(), log, func() error {
+	return node.Follow(ctx, cfg, version(), c.loggerFor(cfg), func() error {
 		if _, err := systemd.SdNotify(true, systemd.SdNotifyReady); err != nil {
 			notef("cannot tell systemd that the standby runs: %v", err)
 		}
 		return c.show(object{"standby": true}, func() { printLine("standing by") })
 	})
-	if ctx.Err() != nil { // a stop that was asked for is no failure
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	hub := hubRun{logging: c.logging, output: c.output, Config: c.Config, Provision: c.Provision}
-	return hub.serve(ctx, cfg)
 }
 
 func (c *hubStandby) verify(ctx context.Context, cfg config.Hub) error {
@@ -193,21 +191,25 @@ func printLosses(heading string, groups []hubnode.StandbyGroup) {
 	table(rows)
 }
 
-// printStandby prints the standby's line of a status.
-func printStandby(s *admin.StandbyStatus) {
+// describeCopy says how far the copy for a standby has got.
+func describeCopy(s *admin.StandbyStatus) string {
 	state := fmt.Sprintf("lag %v", s.Lag.Round(100*time.Millisecond))
 	if len(s.Copying) > 0 {
-		state = fmt.Sprintf("first copy of %s, %s so far", strings.Join(s.Copying, ", "), size(s.Copied))
+		state = "waiting for the first copy of " + strings.Join(s.Copying, ", ")
 	} else if s.Incomplete {
 		state = "lag not known yet"
-	}
-	if s.LastReport.IsZero() {
-		state += "; it has not reported yet"
-	} else {
-		state += fmt.Sprintf("; it reported %v ago", s.Silent.Round(time.Second))
 	}
 	if len(s.LeftOut) > 0 {
 		state += "; residency rules leave out " + strings.Join(s.LeftOut, ", ")
 	}
-	printf("standby %s: %s\n", s.Address, state)
+	return state
+}
+
+// printStandby prints the standby's line in the status of a hub.
+func printStandby(s *admin.StandbyStatus) {
+	report := "it has not reported yet"
+	if !s.LastReport.IsZero() {
+		report = fmt.Sprintf("it reported %v ago", s.Silent.Round(time.Second))
+	}
+	printf("standby %s: %s; %s copied; %s\n", s.Address, describeCopy(s), size(s.Copied), report)
 }

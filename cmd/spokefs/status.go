@@ -104,11 +104,15 @@ func (s fullStatus) print() {
 	if len(s.Members) > 0 {
 		printLine("hub nodes:", strings.Join(each(s.Members, func(m admin.Member) string { return m.Name + " " + m.State }), ", "))
 	}
-	printVersions(&s.Status)
-	printCaches(&s.Status)
-	printLink(&s.Status)
-	printLine()
-	printNamespaces(s.Namespaces)
+	if s.Role == "standby" {
+		printLine("copy of the hub:", describeCopy(s.Standby))
+	} else {
+		printVersions(&s.Status)
+		printCaches(&s.Status)
+		printLink(&s.Status)
+		printLine()
+		printNamespaces(s.Namespaces)
+	}
 	if s.Fabric != nil {
 		printFabric(s.Fabric, s.Time)
 	}

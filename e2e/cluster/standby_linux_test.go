@@ -72,9 +72,15 @@ func startRegions(t *testing.T, link string, before func(*twoRegions)) *twoRegio
 	if before != nil {
 		before(r)
 	}
-	r.standby, err = r.AddStandby(t.Context(), far, distantEndpoint(t, far))
+	r.standby, err = r.AddStandby(t.Context(), nil, far, distantEndpoint(t, far))
 	must(t, err)
-	r.awaitOutput("has all changes from before", "status", "--socket", r.standby.Socket())
+	harness.Eventually(t, "the standby has a whole copy", func() error {
+		status, err := r.standby.Admin.Status(t.Context())
+		if err == nil && status.Standby.Incomplete {
+			err = fmt.Errorf("it has %+v", status.Standby)
+		}
+		return err
+	})
 	harness.Eventually(t, "the spoke knows the standby", func() error {
 		_, err := os.Stat(filepath.Join(r.spoke.Data(), "standby"))
 		return err
@@ -159,6 +165,7 @@ func TestPlannedSwitchUnderAWriter(t *testing.T) {
 	defer open.Close()
 	stop := r.keepWriting(50_000, 100*time.Millisecond)
 	r.awaitOutput("it reported", "status", "--socket", r.Hub.Socket())
+	r.run("copy of the hub: lag", "status", "--check", "--socket", r.standby.Socket())
 	r.run("the copy can be promoted", "hub", "standby", r.standby.ConfigFile(), "--verify")
 	if out, err := r.Spokefs("hub", "promote", r.standby.ConfigFile()); err == nil || !strings.Contains(string(out), "pass --yes") {
 		t.Fatalf("without --yes: %v: %s", err, out)
@@ -227,7 +234,7 @@ func TestTheHubsRegionIsLost(t *testing.T) {
 	if !r.Hub.Logged("has replaced this hub") {
 		t.Error("the old hub does not say why it has stopped")
 	}
-	fsck(t, r.World, r.standby)
+	r.awaitOutput("clean", "fsck", "--socket", r.standby.Socket())
 	r.run("", "hub", "confirm", "--socket", r.standby.Socket())
 }
 

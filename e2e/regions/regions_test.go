@@ -37,7 +37,11 @@ func tools(t *testing.T) (python, example string) {
 	return python, example
 }
 
-func TestRegions(t *testing.T) {
+func TestRegions(t *testing.T) { fmt.Printf("\n%s\n", story.Run(t, plan(t))) }
+
+func TestLossOfTheHub(t *testing.T) { story.LoseHub(t, plan(t)) }
+
+func plan(t *testing.T) story.Plan {
 	python, example := tools(t)
 	if err := fuse.Available(); err != nil {
 		harness.Lacking(t, err)
@@ -48,13 +52,12 @@ func TestRegions(t *testing.T) {
 	}
 	// Each of the two ranks reads one shard per step, so the ten checkpoints of the story are one epoch.
 	every := int(60 * scale)
-	report := story.Run(t, story.Plan{
+	return story.Plan{
 		Command: append(likeAContainer, python, "-m", "torch.distributed.run", "--nproc-per-node=2", "--master-addr=127.0.0.1", filepath.Join(example, "train.py")),
 		Env:     torchEnv,
 
 		Imported: 16 * every, Written: 4 * every, ShardBytes: 256 << 10,
 		FirstSteps: 7 * every, LastSteps: 2 * every, CheckpointEvery: every,
 		CutFor: 5 * time.Second,
-	})
-	fmt.Printf("\n%s\n", report)
+	}
 }

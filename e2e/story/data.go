@@ -56,11 +56,12 @@ func (s *story) putShards(first, end int) {
 	}))
 }
 
-func (s *story) importShards() {
+func (s *story) importShards(flags ...string) {
 	_, err := s.home.S3(s, s.store).CreateBucket(s.Context(), &s3.CreateBucketInput{Bucket: aws.String(sourceBucket)})
 	s.must(err)
 	s.putShards(0, s.Imported)
-	out, err := s.world.Spokefs("import", "s3://"+sourceBucket+"/"+dataDir, "main:/"+dataDir, "--socket", s.leader().Socket())
+	args := []string{"import", "s3://" + sourceBucket + "/" + dataDir, "main:/" + dataDir, "--socket", s.leader().Socket()}
+	out, err := s.world.Spokefs(append(args, flags...)...)
 	if err != nil {
 		s.Fatalf("import: %v: %s", err, out)
 	}

@@ -35,6 +35,9 @@ const (
 	linkMbit   = 256
 )
 
+// endless is the number of steps of a job that is killed.
+const endless = 1 << 30
+
 // site is a region in which the job can run.
 type site struct {
 	*harness.Region
@@ -134,7 +137,6 @@ func (s *story) trainWhileHubNodeDies() *Result {
 // trainUntilRegionIsLost cuts the job's link for a while. After the first checkpoint that follows, and as the next
 // one begins, the region loses its links, its spoke and the job.
 func (s *story) trainUntilRegionIsLost() *Result {
-	const endless = 1 << 30
 	var healed atomic.Bool
 	savedAgain := false
 	r := s.train(s.west, s.west.mount, endless, func(j *job, e event) {

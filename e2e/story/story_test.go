@@ -20,7 +20,8 @@ func TestMain(m *testing.M) {
 	}
 }
 
-func TestShortStory(t *testing.T) {
+func shortPlan(t *testing.T) Plan {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts processes")
 	}
@@ -31,12 +32,18 @@ func TestShortStory(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	plan := Plan{
+	return Plan{
 		Command: []string{self}, Env: []string{standInVariable + "=1"},
 		Imported: 12, Written: 4, ShardBytes: 64 << 10,
 		FirstSteps: 8, LastSteps: 8, CheckpointEvery: 4,
 		Lease: 5 * time.Second, CutFor: time.Second,
 	}
+}
+
+func TestShortLossOfTheHub(t *testing.T) { LoseHub(t, shortPlan(t)) }
+
+func TestShortStory(t *testing.T) {
+	plan := shortPlan(t)
 	report := Run(t, plan)
 	t.Logf("\n%s", report)
 

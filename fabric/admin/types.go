@@ -14,7 +14,7 @@ import (
 type Status struct {
 	Node       string        `json:"node"`
 	Machine    string        `json:"machine,omitempty"` // its host name
-	Role       string        `json:"role"`              // "hub", "spoke" or "hub+spoke"
+	Role       string        `json:"role"`              // "hub", "spoke", "hub+spoke" or "standby"
 	Version    string        `json:"version"`
 	PID        int           `json:"pid"`
 	Up         time.Duration `json:"up_ns"`
@@ -53,7 +53,7 @@ type Status struct {
 	Link           *Link          `json:"link,omitempty"`    // spoke
 	Groups         []Group        `json:"groups,omitempty"`  // hub
 	Backup         *BackupStatus  `json:"backup,omitempty"`  // hub
-	Standby        *StandbyStatus `json:"standby,omitempty"` // hub, if it has one
+	Standby        *StandbyStatus `json:"standby,omitempty"` // standby, and a hub that has one
 }
 
 // Namespace is one namespace as the node sees it. Fields marked "hub" are zero at a spoke.

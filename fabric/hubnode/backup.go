@@ -13,7 +13,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/host"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/replica"
 	"github.com/spokefs/spokefs/fabric/namespace"
-	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/internal/access/audit"
 	"github.com/spokefs/spokefs/storage/backup"
 	"github.com/spokefs/spokefs/storage/disk"
@@ -191,9 +190,7 @@ func (e *env) ownFiles() ([]backup.Source, error) {
 
 // predecessor returns the replica in the hub's own bucket from which it was promoted, if it was.
 func (s *backupScheduler) predecessor() (_ replica.Replica, promoted bool) {
-	v, done := s.system.state.View()
-	defer done()
-	n := system.Promotions(v)
+	n := s.system.promotions()
 	return replica.Replica{Stored: s.bucket.stored, Plain: s.bucket.plain, Promotions: n - 1}, n > 0
 }
 

@@ -14,7 +14,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/hub"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/replica"
 	"github.com/spokefs/spokefs/fabric/identity"
-	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/fabric/wire"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -61,9 +60,7 @@ func (f *fence) promotions() *promotionProof {
 	if own := f.own.Load(); own != nil || f.cluster.self.Joined && f.system.state.Applied() == 0 {
 		return own
 	}
-	v, done := f.system.state.View()
-	defer done()
-	own := &promotionProof{number: system.Promotions(v)}
+	own := &promotionProof{number: f.system.promotions()}
 	if own.number > 0 {
 		own.proof, _ = f.ca.PromotionProof(own.number) // it fails only for a key that OpenCA refuses
 	}
@@ -138,13 +135,16 @@ func (f *fence) checkStandbyBucket(ctx context.Context) error {
 	if own == nil {
 		return nil
 	}
-	if err := f.standby.checkOwner(ctx); err != nil && !errors.Is(err, storage.ErrNotExist) {
-		return err
-	}
 	next := replica.Promotion{Bucket: f.standby.stored, Number: own.number + 1}
-	if err := next.Check(ctx); err != nil {
+	err := f.standby.checkOwner(ctx)
+	if err == nil || errors.Is(err, storage.ErrNotExist) {
+		err = next.Check(ctx)
+	}
+	if err != nil {
+		f.standby.failures.Add(1)
 		return err
 	}
+	f.standby.failures.Store(0)
 	f.confirmed.Store(&asked)
 	if f.system.log.Leader().ID == "" { // a minority cannot hand over
 		return nil

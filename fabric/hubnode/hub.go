@@ -118,7 +118,7 @@ func newHub(e *env, unlock func() error) *Hub {
 	h.system = &systemGroup{env: e, sessionsSupport: h.sessionsSupport}
 	h.namespaces = &servedSet{byName: map[string]*served{}}
 	h.cluster = &membership{env: e, system: h.system, namespaces: h.namespaces}
-	h.standby = &standbyBucket{env: e, own: h.bucket}
+	h.standby = &standbyBucket{env: e, own: h.bucket, system: h.system}
 	h.fence = &fence{env: e, life: h.life, bucket: h.bucket, standby: h.standby, system: h.system, cluster: h.cluster}
 	h.shipping = &shipping{env: e, standby: h.standby, system: h.system, fence: h.fence}
 	h.restores = &restoreLog{env: e, life: h.life, bucket: h.bucket, standby: h.standby, system: h.system}
@@ -143,7 +143,7 @@ func newHub(e *env, unlock func() error) *Hub {
 func (h *Hub) open(ctx context.Context) error {
 	_, err := h.dir.Stat(standbyFile)
 	if err == nil {
-		return fmt.Errorf("%s is the data directory of a standby: run it with 'spokefs hub standby'", h.cfg.Data)
+		return fmt.Errorf("%s is the data directory of a standby, which has not been promoted", h.cfg.Data)
 	}
 	if err := h.cache.open(); err != nil { // first, because it makes room on a full disk
 		return err

@@ -118,7 +118,7 @@ func (sh *shipping) ship(ctx context.Context, s *shipment) error {
 	if sh.system.barsStandby(g.namespace) != s.barred { // this node's replica was behind
 		return errors.New("the residency rule has changed")
 	}
-	r, err := sh.standby.attach(ctx, sh.fence.promotions().number)
+	r, err := sh.standby.attach(ctx)
 	if err != nil {
 		return err
 	}

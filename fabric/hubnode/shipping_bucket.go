@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"sync/atomic"
+	"time"
 
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/replica"
@@ -17,14 +18,16 @@ import (
 // and no other hub's.
 type standbyBucket struct {
 	*env
-	own *hubBucket
+	own    *hubBucket
+	system *systemGroup
 
 	stored storage.Bucket // nil if the hub has no standby
 	copier *replica.Copier
 
 	attaching chan struct{} // a lock that can be given up on
 	attached  atomic.Pointer[replica.Replica]
-	ours      atomic.Bool // its owner was found to be this hub
+	ours      atomic.Bool  // its owner was found to be this hub
+	failures  atomic.Int64 // of the fence's looks at it, in a row
 }
 
 // open makes no request, since a hub must start without its standby.
@@ -53,23 +56,27 @@ func (b *standbyBucket) checkOwner(ctx context.Context) error {
 	return err
 }
 
-// attach prepares the bucket for the streams of a hub after so many promotions. It does so again if the bucket was emptied.
-func (b *standbyBucket) attach(ctx context.Context, promotions uint64) (r replica.Replica, _ error) {
+// attach prepares the bucket for the hub's streams, and does so again if it was emptied. The node must have the system state.
+func (b *standbyBucket) attach(ctx context.Context) (r replica.Replica, _ error) {
+	b.ours.Store(false)
+	known := b.attached.Load()
+	err := b.checkOwner(ctx)
+	if err == nil && known != nil {
+		return *known, nil
+	}
+	if err != nil && !errors.Is(err, storage.ErrNotExist) {
+		return r, err
+	}
 	select {
 	case b.attaching <- struct{}{}:
 		defer func() { <-b.attaching }()
 	case <-ctx.Done():
 		return r, ctx.Err()
 	}
-	b.ours.Store(false)
-	err := b.checkOwner(ctx)
-	if known := b.attached.Load(); err == nil && known != nil {
-		return *known, nil
+	if newer := b.attached.Load(); newer != known {
+		return *newer, nil
 	}
-	if err != nil && !errors.Is(err, storage.ErrNotExist) {
-		return r, err
-	}
-	r = replica.Replica{Stored: b.stored, Promotions: promotions}
+	r = replica.Replica{Stored: b.stored, Promotions: b.system.promotions()}
 	if err := b.prepare(ctx, r); err != nil {
 		return r, err
 	}
@@ -124,6 +131,9 @@ func (b *standbyBucket) records() storage.Bucket {
 	return recordBucket{b.own.plain, b}
 }
 
+// farRecordTime is how long a change of access waits for the standby's bucket.
+const farRecordTime = 10 * time.Second
+
 type recordBucket struct {
 	storage.Bucket
 	standby *standbyBucket
@@ -131,14 +141,21 @@ type recordBucket struct {
 
 func (b recordBucket) Put(ctx context.Context, key string, body []byte) error {
 	ownErr := b.Bucket.Put(ctx, key, body)
-	ctx, cancel := context.WithTimeout(ctx, fenceTimeout)
-	defer cancel()
-	err := storage.ErrUnavailable
-	if r := b.standby.attached.Load(); r != nil {
-		err = r.Plain.Put(ctx, key, body)
-	}
-	if err != nil {
+	if err := b.standby.putRecord(ctx, key, body); err != nil {
 		b.standby.slog.Error("a change of access has not reached the standby; a promotion before it catches up would undo it", "err", err)
 	}
 	return ownErr
+}
+
+func (b *standbyBucket) putRecord(ctx context.Context, key string, body []byte) error {
+	if b.failures.Load() > 1 { // clients that change ACLs must not each wait for a bucket that is down
+		return storage.ErrUnavailable
+	}
+	ctx, cancel := context.WithTimeout(ctx, farRecordTime)
+	defer cancel()
+	r, err := b.attach(ctx) // this node may lead no group
+	if err != nil {
+		return err
+	}
+	return r.Plain.Put(ctx, key, body)
 }

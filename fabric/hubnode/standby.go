@@ -1,14 +1,18 @@
 package hubnode
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"sync/atomic"
 	"time"
 
+	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/host"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/replica"
@@ -42,7 +46,8 @@ type Standby struct {
 
 	authorityChecked bool
 	failing          bool
-	state            atomic.Pointer[string]
+	opened           time.Time
+	last             atomic.Pointer[replica.Report] // nil until the first step has ended
 }
 
 // OpenStandby locks a data directory that is empty, a standby's, or that of a hub that was one.
@@ -51,8 +56,7 @@ func OpenStandby(cfg config.Hub, h host.Host) (*Standby, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Standby{host: h, unlock: data.Unlock, copy: hubCopy{cfg: cfg, dir: data.Dir}}
-	s.setState("reading the bucket")
+	s := &Standby{host: h, unlock: data.Unlock, opened: h.Now(), copy: hubCopy{cfg: cfg, dir: data.Dir}}
 	if err := s.load(); err != nil {
 		return nil, errors.Join(err, data.Unlock())
 	}
@@ -88,26 +92,33 @@ func (s *Standby) save() error {
 	return disk.WriteFile(s.copy.dir, standbyFile, p)
 }
 
-// Promoted reports whether the directory is ready for Open. It must not be called while Run runs.
-func (s *Standby) Promoted() bool { return s.record.ID == "" }
-
-// State says what the standby is doing.
-func (s *Standby) State() string { return *s.state.Load() }
-
-func (s *Standby) setState(format string, args ...any) {
-	s.state.Store(new(fmt.Sprintf(format, args...)))
+// MakeStandby makes an empty data directory that of a standby. It does nothing to one that is or was a standby's.
+func MakeStandby(cfg config.Hub, h host.Host) error {
+	s, err := OpenStandby(cfg, h)
+	if err != nil {
+		return err
+	}
+	return s.Close()
 }
+
+// IsStandby reports whether a data directory needs OpenStandby in place of Open.
+func IsStandby(cfg config.Hub) bool {
+	_, err := os.Stat(filepath.Join(cfg.Data, standbyFile))
+	return err == nil
+}
+
+func (s *Standby) promoted() bool { return s.record.ID == "" }
 
 // Close unlocks the data directory.
 func (s *Standby) Close() error { return errors.Join(s.copy.close(), s.unlock()) }
 
 // Run follows the hub, and returns nil once the standby is promoted. It retries every failure but that of a wrong config.
 func (s *Standby) Run(ctx context.Context) error {
-	for !s.Promoted() {
+	for !s.promoted() {
 		err := s.step(ctx)
 		var fatal *fatalError
 		switch {
-		case s.Promoted():
+		case s.promoted():
 			return nil
 		case ctx.Err() != nil:
 			return ctx.Err()
@@ -188,7 +199,7 @@ func (s *Standby) checkAuthority(ctx context.Context) error {
 	return nil
 }
 
-// report tells the log, State and the bucket how a step has ended.
+// report tells the log, the status and the bucket how a step has ended.
 func (s *Standby) report(ctx context.Context, err error) {
 	r := replica.Report{At: s.host.Now(), Groups: s.copy.report()}
 	if err != nil {
@@ -204,24 +215,36 @@ func (s *Standby) report(ctx context.Context, err error) {
 		s.host.Log.Info("caught up with the hub")
 	}
 	if s.failing = err != nil; s.failing {
-		s.setState("cannot follow the hub: %v", err)
-		return
+		r.Error = err.Error()
 	}
-	s.setState("%s", describeProgress(r.Groups))
+	s.last.Store(&r)
 }
 
-func describeProgress(groups []replica.GroupReport) string {
-	oldest := groups[0].AsOf
-	for _, g := range groups {
-		switch {
-		case g.LeftOut != "":
-		case g.AsOf.IsZero():
-			return "waiting for the first copy of namespace " + g.Namespace
-		case g.AsOf.Before(oldest):
-			oldest = g.AsOf
-		}
+// Describe fills in a status whose time is set. It may be called while Run runs.
+func (s *Standby) Describe(status *admin.Status) {
+	out := &admin.StandbyStatus{Incomplete: true}
+	status.Role = "standby"
+	status.Node = s.copy.cfg.Name
+	status.Speaks = s.copy.cfg.Versions()
+	status.Standby = out
+	r := s.last.Load()
+	if r == nil {
+		return
 	}
-	return "has all changes from before " + oldest.Format(time.RFC3339)
+	out.ReportError = r.Error
+	out.Incomplete = len(r.Groups) == 0
+	for _, g := range r.Groups {
+		if g.LeftOut != "" {
+			out.LeftOut = append(out.LeftOut, g.Namespace)
+			continue
+		}
+		if g.AsOf.IsZero() {
+			g.AsOf = s.opened
+			out.Incomplete = true
+			out.Copying = append(out.Copying, cmp.Or(g.Namespace, "the hub's settings"))
+		}
+		out.Lag = max(out.Lag, status.Time.Sub(g.AsOf))
+	}
 }
 
 // rest waits for the next step, which comes early while the operator asks for a promotion.

@@ -36,7 +36,6 @@ type plannedGroup struct {
 
 // promote turns the data directory into a hub's. Each step can be repeated.
 func (s *Standby) promote(ctx context.Context) error {
-	s.setState("being promoted")
 	if s.record.Plan == nil {
 		if err := s.claim(ctx); err != nil {
 			return err
@@ -85,7 +84,6 @@ func (s *Standby) claim(ctx context.Context) error {
 		return err
 	}
 	if wait := s.copy.stopsWithin(); wait > 0 {
-		s.setState("being promoted: waiting %v for the old hub to stop", wait)
 		s.host.Log.Info("waiting for the old hub to stop", "wait", wait)
 		if !pause(ctx, wait) {
 			return ctx.Err()

@@ -177,6 +177,14 @@ func (n *testNode) clean(t *testing.T) {
 	}
 }
 
+func overwrite(t *testing.T, fs fabric.FS, ino fabric.Ino, text string) {
+	t.Helper()
+	f, err := fs.Open(t.Context(), ino, fabric.OpenWrite)
+	must(t, err)
+	_, _, err = f.WriteAt(t.Context(), []byte(text), 0)
+	must(t, errors.Join(err, f.Sync(t.Context()), f.Close(t.Context())))
+}
+
 func lacks(t *testing.T, fs fabric.FS, name string) bool {
 	_, err := fs.Lookup(t.Context(), fs.Root(), name)
 	return errors.Is(err, fabric.NotExist)
@@ -268,6 +276,12 @@ func TestPlannedSwitchOfAHubOfThree(t *testing.T) {
 	spoke.start(t)
 	synced(t, spoke.root(t), "first", noise(1, 100_000))
 	awaitShipped(t, 2, nodes...)
+	for i, n := range nodes { // at least one leads nothing
+		must(t, n.SetKey(t.Context(), system.Key{Access: "LEAKEDKEY", Secret: "Zq7LmT2xWv9RbK4nYc8HdJ3sPf6G"}))
+		if must(t, n.RemoveKey(t.Context(), "LEAKEDKEY")); west.objects(t, "backup/revoked/") != i+1 {
+			t.Errorf("a revocation at node %d has not gone ahead of the stream", i+1)
+		}
+	}
 	east.stop()
 	synced(t, spoke.root(t), "second", noise(2, 100_000))
 
@@ -300,6 +314,7 @@ func TestTakeoverFromALostRegion(t *testing.T) {
 	fs := spoke.root(t)
 	portal, _ := spoke.spoke.Site.Portal("main")
 	synced(t, fs, "inline", []byte("a secret of acme"))
+	edited := synced(t, fs, "edited", []byte("shipped"))
 	synced(t, fs, "old key", noise(1, 100_000))
 	must(t, east.Rotate(ctx, admin.Rotation{Tenant: "acme"}))
 	dir := portal.Handle(makeDir(t, fs, fs.Root(), "dir"))
@@ -308,6 +323,7 @@ func TestTakeoverFromALostRegion(t *testing.T) {
 
 	east.link.block("/log/")
 	lostDir := portal.Handle(makeDir(t, fs, fs.Root(), "lost dir"))
+	overwrite(t, fs, edited, "not shipped, and lost")
 	synced(t, fs, "lost", noise(3, 100_000))
 	must(t, east.RemoveKey(ctx, "LEAKEDKEY"))
 	eventually(t, "the status has the failure", func() bool { return east.status().Standby.Error != "" })
@@ -318,6 +334,9 @@ func TestTakeoverFromALostRegion(t *testing.T) {
 
 	eventually(t, "the spoke forgets the lost history", func() bool { return lacks(t, fs, "lost") })
 	makeDir(t, fs, fs.Root(), "lost dir")
+	has(t, fs, "edited", []byte("shipped"))
+	overwrite(t, fs, edited, "S")
+	has(t, west.root(t), "edited", []byte("Shipped"))
 	synced(t, fs, "later", noise(4, 100_000))
 	has(t, west.root(t), "inline", []byte("a secret of acme"))
 	has(t, west.root(t), "old key", noise(1, 100_000))

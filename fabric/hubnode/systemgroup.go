@@ -66,6 +66,13 @@ func (sg *systemGroup) admitted(spoke string) bool {
 	return ok && !s.Revoked
 }
 
+// promotions returns how many promotions of a standby have led to this hub.
+func (sg *systemGroup) promotions() uint64 {
+	v, done := sg.state.View()
+	defer done()
+	return system.Promotions(v)
+}
+
 // namespaceRecord reads a namespace from the system group.
 func (sg *systemGroup) namespaceRecord(ctx context.Context, name string) (system.Namespace, error) {
 	v, done, err := sg.view(ctx)

@@ -60,6 +60,8 @@ type HubEntry struct {
 	First bool
 	// Restore lets the node rebuild the bucket's hub from its newest backup if that hub is not running.
 	Restore bool
+	// Standby makes the node the standby of the hub that copies itself to the bucket.
+	Standby bool
 	// API is the URL of the running nodes' admin API. TokenFile has a token of an admin of the whole hub, and CAFile the
 	// authority of the API's certificate.
 	API, TokenFile, CAFile string
@@ -67,6 +69,9 @@ type HubEntry struct {
 
 // PrepareHub returns once 'hub run' can start the node as part of the hub that owns its bucket.
 func PrepareHub(ctx context.Context, cfg config.Hub, e HubEntry, h host.Host) error {
+	if e.Standby || hubnode.IsStandby(cfg) {
+		return hubnode.MakeStandby(cfg, h)
+	}
 	// A join writes "node" last, and a restore "cluster".
 	if hasFile(cfg.Data, "node") || hasFile(cfg.Data, "cluster") && hasFile(cfg.Data, "system") {
 		return nil

@@ -37,6 +37,7 @@ type Process struct {
 	log       *slog.Logger
 	started   time.Time
 	hub       *hubnode.Hub      // nil at a spoke
+	standby   *hubnode.Standby  // set in place of all other parts by Follow
 	hubAddr   string            // on which it accepts spokes
 	spoke     *spokenode.Node   // the hub's colocated spoke, or remote's
 	remote    *spokenode.Remote // nil at a hub

@@ -23,9 +23,14 @@ type adminServer struct {
 	failed chan error // has room for one
 }
 
-// openAdmin serves the admin API on a socket that only this user can open. The process must have locked the data
-// directory, because a socket that is left there is replaced.
+// openAdmin serves the admin API, which says what the process waits for until it has started.
 func (p *Process) openAdmin(data string) error {
+	return p.serveAdmin(data, admin.WhileStarting(p.startup.done, p.startup.describe, func() http.Handler { return p.gateway.Socket() }))
+}
+
+// serveAdmin answers on a socket that only this user can open. The process must have locked the data
+// directory, because a socket that is left there is replaced.
+func (p *Process) serveAdmin(data string, handler http.Handler) error {
 	socket := filepath.Join(data, "admin.sock")
 	if len(socket) > maxSocketPath {
 		return fmt.Errorf("the path of the admin socket %s has %d bytes, and the limit is %d: choose a shorter data directory",
@@ -45,7 +50,6 @@ func (p *Process) openAdmin(data string) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	p.admin = &adminServer{cancel: cancel, failed: make(chan error, 1)}
 	p.admin.done.Go(func() {
-		handler := admin.WhileStarting(p.startup.done, p.startup.describe, func() http.Handler { return p.gateway.Socket() })
 		if err := admin.ServeHandler(ctx, peerListener{l}, handler); err != nil {
 			p.admin.failed <- err
 		}

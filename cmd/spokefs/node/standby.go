@@ -5,28 +5,28 @@ import (
 	"errors"
 	"log/slog"
 
+	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/hubnode"
 )
 
-// Follow runs a hub's standby, and returns nil once it is promoted and ready for Start. Unless it was promoted earlier, it
-// calls started. Its admin socket and health checks answer as those of a node that is starting: alive, but not ready.
+// Follow runs the standby in a hub's data directory, and returns nil once it is promoted and ready for Start. It calls
+// started once it answers for its status, which is all that it serves.
 func Follow(ctx context.Context, cfg config.Config, version string, log *slog.Logger, started func() error) (err error) {
 	p := newProcess(cfg, version, log)
-	standby, err := hubnode.OpenStandby(*cfg.Hub, Host(p.log))
-	if err != nil {
+	if p.standby, err = hubnode.OpenStandby(*cfg.Hub, Host(p.log)); err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, p.Close(ctx), standby.Close()) }()
-	if standby.Promoted() {
-		return nil
+	defer func() { err = errors.Join(err, p.Close(ctx), p.standby.Close()) }()
+	if err := p.startMonitor(ctx, cfg); err != nil {
+		return err
 	}
-	p.startup.enterFunc(func() string { return "it is a standby until 'spokefs hub promote': " + standby.State() })
-	if err := errors.Join(p.startMonitor(ctx, cfg), p.openAdmin(cfg.Hub.Data)); err != nil {
+	close(p.startup.done)
+	if err := p.serveAdmin(cfg.Hub.Data, admin.StandbyHandler(func() admin.Status { return p.briefStatus(ctx) })); err != nil {
 		return err
 	}
 	if err := started(); err != nil {
 		return err
 	}
-	return standby.Run(ctx)
+	return p.standby.Run(ctx)
 }

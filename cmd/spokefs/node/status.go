@@ -42,9 +42,15 @@ const prefetchTimeout = time.Second
 func (p *Process) status(ctx context.Context, describeHub func(*hubnode.Hub, *admin.Status)) admin.Status {
 	s := admin.Status{
 		Role: "spoke", Version: p.version, PID: os.Getpid(), Up: time.Since(p.started), Time: time.Now(),
-		Endpoints: append(p.frontEnds.list(), p.monitor.endpoints...),
+		Endpoints: p.monitor.endpoints,
 	}
 	s.Machine = machineName()
+	if p.standby != nil {
+		p.standby.Describe(&s)
+		s.Findings = health.Check(&s)
+		return s
+	}
+	s.Endpoints = append(p.frontEnds.list(), s.Endpoints...)
 	if p.remote != nil {
 		p.remote.Describe(&s)
 		s.Link = p.remote.Link()

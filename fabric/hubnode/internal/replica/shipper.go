@@ -96,7 +96,9 @@ func (s *Shipper) Resume(ctx context.Context) error {
 	if !errors.Is(err, consensus.ErrGap) {
 		return err
 	}
-	s.Log.Info("copying to the standby's bucket from a new base", "why", err)
+	if s.head.Load().Usable() {
+		s.Log.Info("the standby's copy begins again from the present state", "why", err)
+	}
 	return s.beginAgain(ctx)
 }
 
