@@ -64,6 +64,9 @@ type object struct {
 	Generation string    `json:"generation,omitzero"`
 	CRC32C     string    `json:"crc32c,omitzero"`
 	Updated    time.Time `json:"updated,omitzero"`
+
+	MD5      []byte            `json:"md5Hash,omitzero"`
+	Metadata map[string]string `json:"metadata,omitzero"`
 }
 
 // request returns a request for the bucket's objects, or for one of them. api is "", "/upload" or "/download".
@@ -139,17 +142,25 @@ func (c *Client) decode(r *http.Request, out any) error {
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Create implements objectstore.Client. The checksum goes in the metadata, which makes the upload multipart.
+// noGeneration is the generation of a key that is free.
+const noGeneration = "0"
+
+// Create implements objectstore.Client.
 func (c *Client) Create(ctx context.Context, key string, body []byte) error {
-	r, err := c.request(ctx, http.MethodPost, "/upload", "", url.Values{"uploadType": {"multipart"}, "ifGenerationMatch": {"0"}})
+	return c.upload(ctx, object{Name: key}, noGeneration, body)
+}
+
+// upload replaces a generation of an object. The checksum goes in the metadata, which makes the upload multipart.
+func (c *Client) upload(ctx context.Context, o object, generation string, body []byte) error {
+	r, err := c.request(ctx, http.MethodPost, "/upload", "", url.Values{"uploadType": {"multipart"}, "ifGenerationMatch": {generation}})
 	if err != nil {
 		return err
 	}
-	sum := base64.StdEncoding.EncodeToString(binary.BigEndian.AppendUint32(nil, crc32.Checksum(body, castagnoli)))
+	o.CRC32C = base64.StdEncoding.EncodeToString(binary.BigEndian.AppendUint32(nil, crc32.Checksum(body, castagnoli)))
 	var frame bytes.Buffer // what surrounds body, which is not copied
 	parts := multipart.NewWriter(&frame)
 	metadata, _ := parts.CreatePart(textproto.MIMEHeader{"Content-Type": {"application/json"}})
-	json.NewEncoder(metadata).Encode(object{Name: key, CRC32C: sum})
+	json.NewEncoder(metadata).Encode(o)
 	parts.CreatePart(textproto.MIMEHeader{"Content-Type": {"application/octet-stream"}})
 	cut := frame.Len()
 	parts.Close()
@@ -157,7 +168,7 @@ func (c *Client) Create(ctx context.Context, key string, body []byte) error {
 	r.ContentLength = int64(frame.Len() + len(body))
 	r.Body = io.NopCloser(io.MultiReader(bytes.NewReader(frame.Bytes()[:cut]), bytes.NewReader(body), bytes.NewReader(frame.Bytes()[cut:])))
 	var stored object
-	if err := c.decode(r, &stored); err != nil || stored.CRC32C == sum {
+	if err := c.decode(r, &stored); err != nil || stored.CRC32C == o.CRC32C {
 		return err
 	}
 	return errors.New("the store has not confirmed the checksum") // the next attempt compares the object
