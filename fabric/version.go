@@ -21,13 +21,15 @@ const (
 
 	VersionHomes       = 9 // users can have a home directory, and S3 keys have a time of last use
 	VersionDirectReads = 9 // access grants can let a spoke read the bucket with signed URLs
+
+	VersionExports = 10 // namespaces have exports, and imports can have a schedule and read metadata
 )
 
 // Versions is the range of cluster versions from Min to Max.
 type Versions struct{ Min, Max uint32 }
 
 // Spoken returns the cluster versions that this program supports: its own and all released ones.
-func Spoken() Versions { return Versions{VersionBase, VersionHomes} }
+func Spoken() Versions { return Versions{VersionBase, VersionExports} }
 
 // Has reports whether version is among them.
 func (v Versions) Has(version uint32) bool { return v.Min <= version && version <= v.Max }

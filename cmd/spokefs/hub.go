@@ -47,6 +47,7 @@ type hubCmd struct {
 	Prepare hubPrepare `cmd:"" help:"Make a node part of its hub without an operator, before 'hub run' starts it."`
 
 	Backup  hubBackup  `cmd:"" help:"Back up the metadata to the bucket now. A hub also does this every hour."`
+	Export  hubExport  `cmd:"" help:"Export files from a hub's bucket and its backup, with no hub running."`
 	Restore hubRestore `cmd:"" help:"Rebuild a hub from the metadata backups in its bucket."`
 	Confirm hubConfirm `cmd:"" help:"Confirm a restore and re-enable garbage collection."`
 

@@ -23,6 +23,9 @@ type importCmd struct {
 	Pause   bool   `help:"Pause this import until it is run again."`
 	UID     uint32 `help:"User ID of new files and directories."`
 	GID     uint32 `help:"Group ID of new files and directories."`
+
+	Every    *time.Duration `help:"Follow the source: run again at this interval, such as 5m. 0 ends the schedule." placeholder:"DURATION"`
+	Metadata *bool          `negatable:"" help:"Take owners, modes, times and links from metadata. Default: if 'spokefs export' wrote it."`
 }
 
 // Help is shown by --help.
@@ -33,8 +36,8 @@ when a client reads the file. The source is never written.
 The hub does the work, and resumes it after a restart. This command only shows the progress: Ctrl-C leaves the
 import running, and 'spokefs imports' shows it again.
 
-Run the import again to pick up new, changed and deleted objects. Until then, reading the uncached parts of a
-changed object fails with an I/O error. Files that were written through spokefs are left alone.
+Run the import again, or use --every, to pick up new, changed and deleted objects. Until then, reading the
+uncached parts of a changed object fails with an I/O error. Files that were written through spokefs are left alone.
 
 The hub uses the endpoint and credentials of its own bucket if that is in the same cloud, and otherwise the machine's
 identity. A [[hub.source]] in its config file can name others.`
@@ -55,7 +58,7 @@ func (c *importCmd) request() (admin.ImportRequest, error) {
 		}
 		return strings.TrimSuffix(p, "/") + "/"
 	}
-	return admin.ImportRequest{Namespace: into.portal, Pause: c.Pause, Spec: namespace.ImportSpec{
+	return admin.ImportRequest{Namespace: into.portal, Pause: c.Pause, Every: c.Every, Metadata: c.Metadata, Spec: namespace.ImportSpec{
 		Bucket: from.SourceName(), Prefix: folder(from.Prefix), Path: folder(into.path[1:]), UID: c.UID, GID: c.GID, Migrate: c.Migrate,
 	}}, nil
 }
@@ -78,6 +81,8 @@ func (c *importCmd) Run(ctx context.Context) error {
 	switch {
 	case job.Error != "":
 		return fmt.Errorf("%s; the hub will retry until the import is paused with --pause", job.Error)
+	case c.Every != nil && *c.Every != job.Every, c.Metadata != nil && *c.Metadata != job.Metadata:
+		return errors.New("the hub has ignored --every or --metadata: upgrade all its nodes")
 	case job.Paused:
 		return errors.New("the import was paused")
 	case job.Unreadable > 0:
@@ -128,7 +133,9 @@ func (c *importCmd) watch(ctx context.Context, node *admin.Client, r *admin.Impo
 // importProgress formats an import's progress. There is no total, because a bucket does not report its size.
 func importProgress(i *namespace.Import) string {
 	line := fmt.Sprintf("%s: %d objects, %s", i.Stage, i.Listed, size(i.Bytes))
-	if i.Paused {
+	if i.Paused && i.Stage == namespace.ImportDone {
+		line = "paused when " + line
+	} else if i.Paused {
 		line = "paused while " + line
 	}
 	for _, c := range []struct {
@@ -141,6 +148,9 @@ func importProgress(i *namespace.Import) string {
 		if c.n > 0 {
 			line += fmt.Sprintf(", %d %s", c.n, c.what)
 		}
+	}
+	if i.Every > 0 {
+		line += fmt.Sprintf("; runs every %v", i.Every)
 	}
 	return line
 }

@@ -60,6 +60,8 @@ type cli struct {
 	Slurm     slurmCmd     `cmd:"" help:"Pin what a Slurm job names while it runs, from the node's prolog and epilog."`
 	Import    importCmd    `cmd:"" help:"Import the objects of an S3 bucket as files, without copying them."`
 	Imports   importsCmd   `cmd:"" help:"List a namespace's imports and their progress."`
+	Export    exportCmd    `cmd:"" help:"Copy a directory to ordinary objects or files, once or on a schedule."`
+	Exports   exportsCmd   `cmd:"" help:"List a namespace's exports and their progress."`
 	Snapshot  snapshotCmd  `cmd:"" help:"Create, list, remove and schedule snapshots, and restore from them."`
 	History   historyCmd   `cmd:"" help:"List the versions of a file in snapshots."`
 	Quota     quotaCmd     `cmd:"" help:"Set, list and remove quotas on namespaces and directories."`

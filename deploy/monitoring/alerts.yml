@@ -205,6 +205,20 @@ groups:
         annotations:
           summary: "Locks in {{ $labels.namespace }} wait for a silent node, according to {{ $labels.instance }}."
           runbook: docs/operate/runbook.md#spokefslocksstalled
+      - alert: SpokefsExportFailing
+        expr: max by (namespace) (spokefs_hub_exports_failing) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "An export of {{ $labels.namespace }} is failing."
+          runbook: docs/operate/runbook.md#spokefsexportfailing
+      - alert: SpokefsImportFailing
+        expr: max by (namespace) (spokefs_hub_imports_failing) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "An import of {{ $labels.namespace }} is failing."
+          runbook: docs/operate/runbook.md#spokefsimportfailing
       - alert: SpokefsFilesHeld
         expr: spokefs_held_files > 0
         for: 5m

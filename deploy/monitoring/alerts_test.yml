@@ -412,3 +412,27 @@ tests:
             exp_annotations:
               summary: "Locks in main wait for a silent node, according to bad."
               runbook: docs/operate/runbook.md#spokefslocksstalled
+  - interval: 1m
+    input_series:
+      - {series: 'spokefs_hub_imports_failing{instance="hub",namespace="bad"}', values: 1x60}
+      - {series: 'spokefs_hub_imports_failing{instance="hub",namespace="good"}', values: 0x60}
+    alert_rule_test:
+      - alertname: SpokefsImportFailing
+        eval_time: 60m
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: bad}
+            exp_annotations:
+              summary: "An import of bad is failing."
+              runbook: docs/operate/runbook.md#spokefsimportfailing
+  - interval: 1m
+    input_series:
+      - {series: 'spokefs_hub_exports_failing{instance="hub",namespace="bad"}', values: 1x60}
+      - {series: 'spokefs_hub_exports_failing{instance="hub",namespace="good"}', values: 0x60}
+    alert_rule_test:
+      - alertname: SpokefsExportFailing
+        eval_time: 60m
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: bad}
+            exp_annotations:
+              summary: "An export of bad is failing."
+              runbook: docs/operate/runbook.md#spokefsexportfailing

@@ -60,7 +60,7 @@ var table = map[string]rule{
 	// Engines
 	"storage/mem":              {imports: []string{"storage", "storage/chunk", "fabric/manifest"}},
 	"storage/folder":           {imports: []string{"storage", "storage/disk"}},
-	"storage/s3":               {imports: []string{"storage", "internal/base/textfile"}},
+	"storage/s3":               {imports: []string{"storage", "internal/base/textfile", "internal/export/plain"}},
 	"storage/pack":             {imports: []string{"storage", "storage/chunk", "fabric/manifest"}},
 	"storage/backup":           {imports: []string{"storage", "storage/disk"}},
 	"storage/crypt":            {imports: []string{"storage"}},
@@ -92,6 +92,7 @@ var table = map[string]rule{
 	"fabric/hub": {imports: []string{
 		"fabric", "fabric/collect", "fabric/hub/internal/group", "fabric/hub/maintenance", "fabric/kv", "fabric/namespace",
 		"fabric/system", "fabric/rights", "fabric/manifest", "fabric/internal/catalogue", "storage", "storage/chunk", "storage/pack",
+		"internal/export/plain",
 	}},
 	"fabric/spoke": {imports: []string{
 		"fabric", "fabric/spoke/internal/...", "fabric/namespace", "fabric/rights", "fabric/manifest", "fabric/internal/catalogue", "cache",
@@ -111,28 +112,31 @@ var table = map[string]rule{
 
 	// Nodes: the control plane, without front ends
 	"fabric/fsutil": {imports: []string{"fabric"}, testImports: []string{"fabric/namespace", "fabric/spoke"}},
-	"fabric/host":   {imports: []string{"fabric", "fabric/config", "storage", "storage/crypt", "storage/disk"}},
+	"fabric/host":   {imports: []string{"fabric", "fabric/config", "storage", "storage/crypt", "storage/disk", "internal/export/plain"}},
 	"internal/site/diskcache": {imports: []string{
 		"cache", "fabric/admin", "fabric/config", "fabric/host", "storage/disk",
 	}},
 	"internal/site/sitecache": {
 		imports: []string{"cache", "fabric/manifest", "storage"}, testImports: []string{"fabric/identity"},
 	},
-	"fabric/spokenode/internal/mirror":         {imports: []string{"cache/journal", "fabric", "storage/disk"}},
-	"internal/host/machine/internal/awskms":    {imports: []string{"storage", "storage/crypt"}},
-	"internal/host/objectstore/...":            {imports: []string{"storage", "internal/host/objectstore", "internal/base/textfile"}},
+	"fabric/spokenode/internal/mirror":      {imports: []string{"cache/journal", "fabric", "storage/disk"}},
+	"internal/host/machine/internal/awskms": {imports: []string{"storage", "storage/crypt"}},
+	"internal/host/objectstore/...": {imports: []string{
+		"storage", "internal/host/objectstore", "internal/base/textfile", "internal/export/plain",
+	}},
 	"internal/host/machine/internal/proxydial": {},
 	"internal/host/machine/internal/bootclock": {},
 	"internal/host/machine": {imports: []string{
 		"internal/host/machine/internal/awskms", "internal/host/machine/internal/bootclock", "internal/host/objectstore/...",
 		"internal/host/machine/internal/proxydial", "fabric", "fabric/config", "fabric/host", "protocols/fuse", "storage/...",
+		"internal/export/plain",
 	}},
 	"fabric/spokenode": {imports: []string{"cache/...", "fabric", "fabric/admin", "fabric/config", "fabric/host", "fabric/identity",
 		"fabric/namespace", "fabric/rights", "fabric/spoke", "fabric/system", "fabric/wire", "internal/access/accesslog",
 		"internal/site/diskcache", "fabric/spokenode/internal/mirror", "internal/site/sitecache",
 		"storage", "storage/chunk", "storage/crypt", "storage/disk"},
 		testImports: []string{"internal/host/machine"}},
-	"fabric/hubnode": {imports: []string{"cache", "fabric/...", "internal/access/accesslog", "internal/access/audit",
+	"fabric/hubnode": {imports: []string{"cache", "fabric/...", "internal/access/accesslog", "internal/access/audit", "internal/export/...",
 		"fabric/hubnode/internal/dirtotals", "internal/site/diskcache", "internal/access/login", "internal/access/password",
 		"internal/access/keyuse", "storage", "storage/backup", "storage/chunk", "storage/crypt", "storage/disk", "storage/pack"},
 		testImports: []string{"internal/host/machine", "storage/folder"}},
@@ -187,6 +191,12 @@ var table = map[string]rule{
 	"internal/monitor/health":   {imports: []string{"fabric/admin"}},
 	"internal/monitor/metrics":  {imports: []string{"fabric/admin", "internal/monitor/health"}},
 	"internal/traffic/wanlimit": {imports: []string{"fabric", "storage"}},
+
+	// Exports
+	"internal/export/plain": {imports: []string{"fabric", "storage"}},
+	"internal/export": {imports: []string{
+		"fabric", "fabric/fsutil", "fabric/kv", "fabric/manifest", "fabric/namespace", "internal/export/plain", "storage", "storage/chunk",
+	}},
 
 	// Reads that skip the hub
 	"internal/traffic/directread": {imports: []string{"fabric", "storage"}},

@@ -140,6 +140,26 @@ func (c *Client) CreateSignInLink(ctx context.Context, r SignInLinkRequest) (Sig
 	return call[SignInLink](ctx, c, "POST /v1/sign-in-links", nil, r)
 }
 
+// Exports returns the progress of a namespace's exports.
+func (c *Client) Exports(ctx context.Context, namespace string) ([]Export, error) {
+	return call[[]Export](ctx, c, "GET /v1/exports", url.Values{"namespace": {namespace}}, nil)
+}
+
+// StartExport begins a run of an export, in place of any that is in progress. The hub does the work in the background.
+func (c *Client) StartExport(ctx context.Context, r ExportRequest) (Export, error) {
+	return call[Export](ctx, c, "POST /v1/exports", nil, r)
+}
+
+// PauseExport stops an export and its schedule until it is started again.
+func (c *Client) PauseExport(ctx context.Context, r ExportRequest) error {
+	return c.do(ctx, "POST /v1/exports/pause", nil, r, nil)
+}
+
+// RemoveExport stops and forgets an export. What it has written stays.
+func (c *Client) RemoveExport(ctx context.Context, r ExportRequest) error {
+	return c.do(ctx, "POST /v1/exports/remove", nil, r, nil)
+}
+
 // Read copies a file of a portal to w, as root.
 func (c *Client) Read(ctx context.Context, portal string, path string, w io.Writer) error {
 	return c.do(ctx, "GET /v1/file", url.Values{"portal": {portal}, "path": {path}}, nil, w)

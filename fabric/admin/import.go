@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"time"
 
 	"github.com/spokefs/spokefs/fabric/namespace"
 )
@@ -19,4 +20,8 @@ type ImportRequest struct {
 	Namespace string               `json:"namespace"`
 	Spec      namespace.ImportSpec `json:"spec"`
 	Pause     bool                 `json:"pause"`
+	// Every is the time from the start of one run to the next. 0 ends the schedule, and nil keeps it.
+	Every *time.Duration `json:"every_ns,omitempty"`
+	// Metadata takes owners, modes, times and links from the objects' metadata. Default: only if an export wrote them.
+	Metadata *bool `json:"metadata,omitempty"`
 }

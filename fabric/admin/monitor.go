@@ -57,6 +57,11 @@ type HubCounts struct {
 	// StalledLocks is how many callers wait for the locks of silent nodes, and SilentNode is one of those.
 	StalledLocks int    `json:"stalled_locks,omitempty"`
 	SilentNode   string `json:"silent_node,omitempty"`
+	// FailingExports and FailingImports count those that need an operator. Each problem describes one of them.
+	FailingExports int    `json:"failing_exports,omitempty"`
+	ExportProblem  string `json:"export_problem,omitempty"`
+	FailingImports int    `json:"failing_imports,omitempty"`
+	ImportProblem  string `json:"import_problem,omitempty"`
 }
 
 // Flow accounts for one direction of a spoke's link to its hub, in bytes since the node started:

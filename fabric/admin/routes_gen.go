@@ -195,6 +195,34 @@ func addRoutes(mux *http.ServeMux, node Node) {
 		})
 	}
 	if n, ok := implementer[interface {
+		Exports(ctx context.Context, namespace string) ([]Export, error)
+	}](node); ok {
+		answer(mux, "GET /v1/exports", func(r *http.Request) (any, error) {
+			return n.Exports(r.Context(), r.URL.Query().Get("namespace"))
+		})
+	}
+	if n, ok := implementer[interface {
+		StartExport(ctx context.Context, r ExportRequest) (Export, error)
+	}](node); ok {
+		post(mux, "POST /v1/exports", func(ctx context.Context, arg ExportRequest) (any, error) {
+			return n.StartExport(ctx, arg)
+		})
+	}
+	if n, ok := implementer[interface {
+		PauseExport(ctx context.Context, r ExportRequest) error
+	}](node); ok {
+		post(mux, "POST /v1/exports/pause", func(ctx context.Context, arg ExportRequest) (any, error) {
+			return nil, n.PauseExport(ctx, arg)
+		})
+	}
+	if n, ok := implementer[interface {
+		RemoveExport(ctx context.Context, r ExportRequest) error
+	}](node); ok {
+		post(mux, "POST /v1/exports/remove", func(ctx context.Context, arg ExportRequest) (any, error) {
+			return nil, n.RemoveExport(ctx, arg)
+		})
+	}
+	if n, ok := implementer[interface {
 		Read(ctx context.Context, portal string, path string, w io.Writer) error
 	}](node); ok {
 		stream(mux, "GET /v1/file", func(r *http.Request, w io.Writer) error {

@@ -179,6 +179,31 @@ func (c *Client) RemoveToken(ctx context.Context, user string, token string) err
 	return c.do(ctx, http.MethodDelete, at("/users/%s/tokens/%s", user, token), nil)
 }
 
+// Exports sends GET /namespaces/{namespace}/exports. List the exports and their progress.
+func (c *Client) Exports(ctx context.Context, namespace string) ([]admin.Export, error) {
+	return list[admin.Export](ctx, c, at("/namespaces/%s/exports", namespace))
+}
+
+// Export sends GET /namespaces/{namespace}/exports/{export}. Get an export and its progress.
+func (c *Client) Export(ctx context.Context, namespace string, id string) (admin.Export, error) {
+	return call[admin.Export](ctx, c, http.MethodGet, at("/namespaces/%s/exports/%s", namespace, id), nil)
+}
+
+// StartExport sends POST /namespaces/{namespace}/exports. Start or repeat the export of a path to a target.
+func (c *Client) StartExport(ctx context.Context, namespace string, spec admin.ExportSpec) (admin.Export, error) {
+	return call[admin.Export](ctx, c, http.MethodPost, at("/namespaces/%s/exports", namespace), spec)
+}
+
+// PauseExport sends POST /namespaces/{namespace}/exports/{export}/pause. Pause an export until it is started again.
+func (c *Client) PauseExport(ctx context.Context, namespace string, id string) error {
+	return c.do(ctx, http.MethodPost, at("/namespaces/%s/exports/%s/pause", namespace, id), nil)
+}
+
+// RemoveExport sends DELETE /namespaces/{namespace}/exports/{export}. Remove an export. What it has written stays.
+func (c *Client) RemoveExport(ctx context.Context, namespace string, id string) error {
+	return c.do(ctx, http.MethodDelete, at("/namespaces/%s/exports/%s", namespace, id), nil)
+}
+
 // Entries sends GET /portals/{portal}/entries. List a directory, by name.
 func (c *Client) Entries(ctx context.Context, portal string, path string) ([]Entry, error) {
 	return list[Entry](ctx, c, at("/portals/%s/entries", portal).with("path", path))

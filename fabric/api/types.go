@@ -203,6 +203,10 @@ type ImportRequest struct {
 	UID     uint32 `json:"uid,omitempty"`
 	GID     uint32 `json:"gid,omitempty"`
 	Migrate bool   `json:"migrate,omitempty"` // also copy the data into the hub's own bucket
+	// Every is the time from the start of one run to the next. 0 ends the schedule, and nil keeps it.
+	Every *time.Duration `json:"every_ns,omitempty"`
+	// Metadata takes owners, modes, times and links from the objects' metadata. Default: only if an export wrote them.
+	Metadata *bool `json:"metadata,omitempty"`
 }
 
 // Import is an import and its progress. The hub resumes it after a restart.

@@ -77,6 +77,9 @@ type Hub struct {
 	// Sources says how to reach one bucket that is imported. Without an entry, the settings of `[hub.bucket]`
 	// apply if it is in the same cloud. All nodes of a hub need the same entries.
 	Sources []Source `toml:"source"`
+	// Exports describes one place that exports write to. A directory needs an entry. A bucket without one is reached
+	// like one that is imported. All nodes of a hub need the same entries.
+	Exports []Export `toml:"export"`
 	// Metrics serves the metrics and health checks of the hub node, and of the spoke in its process.
 	Metrics Metrics `toml:"metrics"`
 	// API serves the admin API over TLS, for `spokefs login` and other clients.

@@ -94,6 +94,9 @@ func (c *Hub) validate() error {
 	for _, s := range c.Sources {
 		errs = append(errs, s.validate())
 	}
+	for _, e := range c.Exports {
+		errs = append(errs, e.validate())
+	}
 	if c.Lease.Duration < 5*time.Second || c.Lease.Duration > 60*time.Second {
 		errs = append(errs, fmt.Errorf("hub.lease must be between 5s and 60s, got %v", c.Lease))
 	}

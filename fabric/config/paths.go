@@ -60,6 +60,9 @@ func (c *Config) resolvePaths(dir string) error {
 		for i := range h.Sources {
 			resolve("hub.source.credentials", &h.Sources[i].Credentials, "")
 		}
+		for i := range h.Exports {
+			resolve("hub.export.credentials", &h.Exports[i].Credentials, "")
+		}
 		for i := range h.CacheDirs {
 			resolve("hub.cache_dirs", &h.CacheDirs[i], "LOCK")
 		}

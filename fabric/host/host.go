@@ -12,6 +12,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/internal/export/plain"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/crypt"
 	"github.com/spokefs/spokefs/storage/disk"
@@ -37,6 +38,8 @@ type Host struct {
 	// OpenBucket opens a hub's own bucket, and OpenSource one that is imported. Neither makes a request.
 	OpenBucket func(context.Context, config.Bucket) (storage.Bucket, error)
 	OpenSource func(context.Context, config.Source) (storage.Source, error)
+	// OpenTarget opens a bucket that is exported to. If it is nil, nothing can be exported.
+	OpenTarget func(context.Context, config.Bucket) (plain.Store, error)
 	// OpenKMS, if not nil, returns the service that has the master keys of config.Encryption.KMSKeys. older has the
 	// others, and may be nil.
 	OpenKMS func(ctx context.Context, keys []string, older crypt.KMS) (crypt.KMS, error)

@@ -18,13 +18,22 @@ import (
 // StartImport has the leader make files of a source's objects, or go on with that. It returns once that is
 // logged; Imports tells how it goes. Invalid: the source cannot be listed, and nothing was changed.
 func (n *Namespace) StartImport(ctx context.Context, spec namespace.ImportSpec) error {
+	return n.startImport(ctx, spec, &namespace.StartImport{Spec: spec})
+}
+
+// StartImportWith is StartImport, and also sets the options. The cluster version must be at least fabric.VersionExports.
+func (n *Namespace) StartImportWith(ctx context.Context, spec namespace.ImportSpec, options namespace.ImportOptions) error {
+	return n.startImport(ctx, spec, &namespace.StartImportWith{Spec: spec, Options: options, Began: fabric.Time(n.deps.Wall().UnixNano())})
+}
+
+func (n *Namespace) startImport(ctx context.Context, spec namespace.ImportSpec, op namespace.Op) error {
 	if n.deps.Source == nil {
 		return fabric.Unsupported
 	}
 	if _, _, err := n.listSource(ctx, &namespace.Import{ImportSpec: spec}); err != nil {
 		return &fabric.Error{Op: "import", Code: fabric.Invalid, Err: err}
 	}
-	err := n.administer(ctx, &namespace.StartImport{Spec: spec})
+	err := n.administer(ctx, op)
 	select {
 	case n.imports <- struct{}{}:
 	default:
@@ -49,11 +58,13 @@ func (n *Namespace) importer(reign context.Context) {
 	tick := time.NewTicker(n.cfg.Upkeep)
 	defer tick.Stop()
 	failed := map[namespace.ImportID]bool{}
+	worked := map[namespace.ImportID]fabric.Instant{}
 	for {
 		busy := make(chan struct{})
 		due := slices.DeleteFunc(n.Imports(), func(i namespace.Import) bool { return !i.Active() || failed[i.ID()] })
 		for i := range due {
 			failed[due[i].ID()] = !n.importStep(reign, &due[i])
+			worked[due[i].ID()] = n.deps.Boot()
 		}
 		if len(due) > 0 {
 			close(busy)
@@ -62,10 +73,29 @@ func (n *Namespace) importer(reign context.Context) {
 		case <-busy:
 		case <-tick.C:
 			clear(failed)
+			n.startDueImports(reign, worked)
 		case <-n.imports:
 			clear(failed)
 		case <-reign.Done():
 			return
+		}
+	}
+}
+
+// importRest is the least time between two runs of a schedule, in which a command that waits sees that its run is done.
+const importRest = 2 * time.Second
+
+// startDueImports starts the runs that schedules ask for. worked has the time of each import's last step.
+func (n *Namespace) startDueImports(ctx context.Context, worked map[namespace.ImportID]fabric.Instant) {
+	for _, job := range n.Imports() {
+		now := fabric.Time(n.deps.Wall().UnixNano())
+		// Half a tick early, so that a period of whole ticks does not take one more.
+		if !job.Due(now+fabric.Time(n.cfg.Upkeep/2)) || n.deps.Boot().Sub(worked[job.ID()]) < importRest {
+			continue
+		}
+		err := n.administer(ctx, &namespace.StartImportWith{Spec: job.ImportSpec, Options: job.ImportOptions, Began: now, Step: job.Step})
+		if err != nil && ctx.Err() == nil {
+			n.deps.Slog.Warn("cannot start a scheduled import; will retry", "bucket", job.Bucket, "prefix", job.Prefix, "err", err)
 		}
 	}
 }
@@ -133,6 +163,13 @@ func (s *Session) importPage(ctx context.Context, job namespace.Import) error {
 	if err != nil {
 		return err
 	}
+	if job.Metadata && job.After == "" {
+		top, err := s.n.topObject(ctx, &job)
+		if err != nil {
+			return err
+		}
+		objects = append(top, objects...)
+	}
 	for {
 		var op *namespace.ImportPage
 		s.n.view(func(v kv.View) { op = namespace.PlanPage(v, &job, objects, !more) })
@@ -140,7 +177,13 @@ func (s *Session) importPage(ctx context.Context, job namespace.Import) error {
 		for i, m := range op.Marked {
 			marks[i], victims[i] = rights.Intent{Ino: m.Ino}, unlinked{m.Ino, &op.Marked[i].Holders}
 		}
-		if err := s.commitExclusive(ctx, marks, op, victims...); err != nil {
+		var proposal namespace.Op = op
+		if job.Metadata {
+			if proposal, err = s.n.describePage(ctx, &job, op); err != nil {
+				return err
+			}
+		}
+		if err := s.commitExclusive(ctx, marks, proposal, victims...); err != nil {
 			return fmt.Errorf("keys after %q: %w", job.Prefix+job.After, err)
 		}
 		if objects = objects[op.Listed:]; op.Last || more && len(objects) == 0 {

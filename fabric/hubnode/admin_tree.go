@@ -15,7 +15,7 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// treeAdmin administers what a namespace's own group stores: snapshots, quotas, imports and held files. Any node answers
+// treeAdmin administers what a namespace's own group stores: snapshots, quotas, imports, exports and held files. Any node answers
 // questions, but a change returns Unavailable unless this node leads the namespace.
 type treeAdmin struct {
 	adminBase
@@ -103,7 +103,7 @@ func (a treeAdmin) Import(ctx context.Context, r admin.ImportRequest) error {
 	case overlaps(&a.cfg, &r.Spec):
 		return &fabric.Error{Op: what, Code: fabric.Invalid, Err: errors.New("the prefix contains the hub's own objects")}
 	}
-	return withOp(what, s.engine.StartImport(ctx, r.Spec))
+	return withOp(what, a.startImport(ctx, s, &r))
 }
 
 // Imports implements ops.Node.

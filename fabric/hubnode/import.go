@@ -2,11 +2,15 @@ package hubnode
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"sync"
 
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/internal/export/plain"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -84,4 +88,65 @@ func (s *countingSource) archived(prefix string) int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.listings[prefix].archived
+}
+
+// Describe implements plain.Describer.
+func (s *countingSource) Describe(ctx context.Context, key string) (plain.Object, error) {
+	if described, ok := s.Source.(plain.Describer); ok {
+		return described.Describe(ctx, key)
+	}
+	return plain.Object{}, fabric.Unsupported
+}
+
+// isExport reports whether an export has written the object of a prefix, or the first one below it. Errors are left to
+// the import, except those that might pass and make it import private files as public ones.
+func (is *importSources) isExport(ctx context.Context, spec *namespace.ImportSpec) (bool, error) {
+	src, err := is.get(spec.Bucket)
+	described, ok := src.(plain.Describer)
+	if !ok {
+		return false, err
+	}
+	page, _, err := src.List(ctx, spec.Prefix, spec.Prefix)
+	if len(page) == 0 {
+		return false, err
+	}
+	for _, key := range []string{spec.Prefix, page[0].Key} {
+		if key == "" {
+			continue
+		}
+		if o, err := described.Describe(ctx, key); o.Metadata[plain.StampName] != "" || errors.Is(err, storage.ErrUnavailable) {
+			return err == nil, err
+		}
+	}
+	return false, nil
+}
+
+// startImport starts an import with the options of a request. Those that it leaves out stay as they are.
+func (a treeAdmin) startImport(ctx context.Context, s *served, r *admin.ImportRequest) error {
+	v, done := s.group.state.View()
+	old, known := namespace.GetImport(v, r.Spec.ID())
+	done()
+	options := old.ImportOptions
+	if r.Every != nil {
+		options.Every = *r.Every
+	}
+	err := checkPeriod(r.Every)
+	if r.Metadata != nil {
+		options.Metadata = *r.Metadata
+	} else if !known && err == nil {
+		options.Metadata, err = a.sources.isExport(ctx, &r.Spec)
+	}
+	if known && options.Metadata != old.Metadata {
+		err = errors.New("the first run has decided whether this import reads metadata: import to another path")
+	}
+	if err != nil {
+		return &fabric.Error{Op: "import", Code: fabric.Invalid, Err: err}
+	}
+	if none := (namespace.ImportOptions{}); options == none && old.ImportOptions == none {
+		return s.engine.StartImport(ctx, r.Spec)
+	}
+	if err := a.system.raiseVersion(ctx, fabric.VersionExports); err != nil {
+		return err
+	}
+	return s.engine.StartImportWith(ctx, r.Spec, options)
 }

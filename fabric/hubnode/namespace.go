@@ -179,6 +179,7 @@ func (o *namespaceOpener) serve(ctx context.Context, n system.Namespace) error {
 	}
 	s.done.Go(func() { o.audit.expire(s) })
 	s.done.Go(func() { s.totals.Run(s.ctx, s.group.state) })
+	o.startExporter(s, dir)
 	o.life.done.Go(s.done.Wait)
 	o.namespaces.add(s)
 	return nil

@@ -24,6 +24,7 @@ type served struct {
 	packs      *pack.Store
 	engine     *hub.Namespace
 	collector  *maintenance.Collector
+	exporter   *exporter
 	totals     *dirtotals.Counter
 	starts     []start    // only in a hub of one node
 	newHistory sync.Mutex // serializes the responses to a rollback

@@ -69,6 +69,7 @@ func (h *Hub) describe(n *admin.Namespace, listHeld bool) {
 			n.Hub.SilentNode = s.Node
 		}
 	}
+	countFailingTransfers(v, n.Hub)
 	if listHeld {
 		n.Held = heldIn(v)
 	}

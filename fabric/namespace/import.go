@@ -61,6 +61,9 @@ func (s ImportStage) String() string { return [...]string{"", "listing", "migrat
 // Import is an import and the progress of its last run, with everything that a new leader needs to continue.
 type Import struct {
 	ImportSpec
+	ImportOptions
+	Began fabric.Time `json:",omitempty"` // the start of the last run, if there are options
+
 	Stage  ImportStage
 	Step   uint64 // counts the import's ops
 	After  string // the cursor: a key without the prefix while listing, a record's key while migrating
@@ -121,6 +124,9 @@ func (w *writer) importRecord(i *Import) {
 	for _, note := range i.Notes {
 		w.str(note)
 	}
+	if i.ImportOptions != (ImportOptions{}) {
+		w.importOptions(i.ImportOptions, i.Began)
+	}
 }
 
 func (r *reader) importRecord() Import {
@@ -131,6 +137,9 @@ func (r *reader) importRecord() Import {
 	}
 	for range r.count(1) {
 		i.Notes = append(i.Notes, r.str())
+	}
+	if len(r.p) > 0 {
+		i.ImportOptions, i.Began = r.importOptions()
 	}
 	return i
 }
@@ -174,7 +183,7 @@ func (m *machine) startImport(o *StartImport) OpResult {
 	}
 	s.Migrate = s.Migrate || i.Migrate
 	if i.Stage != ImportListing {
-		i = Import{Stage: ImportListing, Step: i.Step}
+		i = Import{Stage: ImportListing, Step: i.Step, ImportOptions: i.ImportOptions, Began: i.Began}
 	}
 	i.ImportSpec, i.Paused, i.Error = s, false, ""
 	m.advance(&i)
@@ -186,7 +195,7 @@ func (m *machine) haltImport(o *HaltImport) OpResult {
 	if !ok {
 		return OpResult{Code: fabric.NotExist}
 	}
-	if i.Active() {
+	if i.Active() || o.Pause && i.Every > 0 {
 		i.Error, i.Paused = o.Error, o.Pause
 		m.advance(&i)
 	}

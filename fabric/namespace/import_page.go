@@ -97,6 +97,21 @@ func getListed(v kv.View, id ImportID, key string) (listed, bool) {
 	return listed{storage.ObjectID(p[:16]), fabric.Ino(binary.BigEndian.Uint64(p[16:]))}, true
 }
 
+// listedValue returns the record of a key. With Metadata it has the object's time, because new metadata leaves an ETag of S3
+// as it is.
+func (i *Import) listedValue(id ImportID, c *ObjectChange, ino fabric.Ino) []byte {
+	object := id.Object(c.Key, c.ETag, c.Size)
+	p := binary.BigEndian.AppendUint64(object[:], uint64(ino))
+	if i.Metadata {
+		p = binary.BigEndian.AppendUint64(p, uint64(c.Mtime))
+	}
+	return p
+}
+
+func (p *importing) putListed(c *ObjectChange, ino fabric.Ino) {
+	p.v.Set(listedKey(p.op.ID, c.Key), p.job.listedValue(p.op.ID, c, ino))
+}
+
 // nameable reports whether each component of a path is a valid name. A trailing '/' means a directory.
 func nameable(p string) bool {
 	if p == "" {
@@ -116,10 +131,17 @@ func PlanPage(v kv.View, i *Import, objects []ObjectChange, last bool) *ImportPa
 	id := i.ID()
 	op := &ImportPage{ID: id, Step: i.Step, After: i.After}
 	base := importKey(keyListed, id)
-	next, stop := iter.Pull2(v.Scan(listedKey(id, i.After+"\x00"), after(base)))
+	from, limit := i.After+"\x00", maxObjectChanges
+	if i.Metadata {
+		limit = maxDescribedChanges
+	}
+	if len(objects) > 0 && objects[0].Key == "" { // the object of the prefix itself
+		from = ""
+	}
+	next, stop := iter.Pull2(v.Scan(listedKey(id, from), after(base)))
 	defer stop()
 	k, was, more := next()
-	for len(op.Changes) < maxObjectChanges && (len(objects) > 0 || last && more) {
+	for len(op.Changes) < limit && (len(objects) > 0 || last && more) {
 		if more && (len(objects) == 0 || string(k[len(base):]) < objects[0].Key) {
 			op.After = string(k[len(base):])
 			op.Changes = append(op.Changes, ObjectChange{Key: op.After, Gone: true})
@@ -128,7 +150,7 @@ func PlanPage(v kv.View, i *Import, objects []ObjectChange, last bool) *ImportPa
 		}
 		o, same := objects[0], false
 		if more && string(k[len(base):]) == o.Key {
-			same = storage.ObjectID(was[:16]) == id.Object(o.Key, o.ETag, o.Size)
+			same = slices.Equal(was, i.listedValue(id, &o, fabric.Ino(binary.BigEndian.Uint64(was[16:]))))
 			k, was, more = next()
 		}
 		if !same {
@@ -150,8 +172,13 @@ func affected(v kv.View, i *Import, changes []ObjectChange) (inos []fabric.Ino) 
 		if !nameable(c.Key) {
 			continue
 		}
-		if was, ok := getListed(v, id, c.Key); ok {
+		if was, ok := getListed(v, id, c.Key); ok && was.ino != 0 {
 			inos = append(inos, was.ino)
+		}
+		if i.Metadata { // a file may replace a link
+			if link, ok := getListed(v, id, c.Key+LinkSuffix); ok {
+				inos = append(inos, link.ino)
+			}
 		}
 		if folder, _ := path.Split(i.Path + c.Key); !walked[folder] {
 			walked[folder] = true
@@ -188,6 +215,11 @@ type importing struct {
 }
 
 func (m *machine) importPage(o *ImportPage) OpResult {
+	return m.applyPage(o, func(p *importing, i int) fabric.Code { return p.change(&o.Changes[i]) })
+}
+
+// applyPage checks a page, calls change for each index of its Changes, and moves the cursor.
+func (m *machine) applyPage(o *ImportPage, change func(p *importing, i int) fabric.Code) OpResult {
 	job, ok := GetImport(m.v, o.ID)
 	if !ok || job.Step != o.Step {
 		return OpResult{Code: fabric.Precondition}
@@ -203,7 +235,7 @@ func (m *machine) importPage(o *ImportPage) OpResult {
 	p := importing{machine: m, op: o, job: job, dirs: map[string]fabric.Ino{}}
 	defer m.advance(&p.job)
 	for i := range o.Changes {
-		if code := p.change(&o.Changes[i]); code == fabric.Quota {
+		if code := change(&p, i); code == fabric.Quota {
 			p.job.Skipped, p.job.Notes = job.Skipped, job.Notes // they are counted again on the retry
 			return OpResult{Code: code}
 		} else if code != fabric.OK {
@@ -353,7 +385,7 @@ func (p *importing) refer(n *node, c *ObjectChange) {
 	n.Mtime = c.Mtime
 	p.store(n, Content{Size: c.Size, Used: c.Size, Root: c.Root})
 	p.putObject(id, &Object{Import: p.op.ID, Key: c.Key, ETag: c.ETag, Size: c.Size})
-	p.v.Set(listedKey(p.op.ID, c.Key), binary.BigEndian.AppendUint64(id[:], uint64(n.Ino)))
+	p.putListed(c, n.Ino)
 }
 
 // forgetKey forgets a key. The record of a migrated object stays, because rights on snapshot files are never recalled
@@ -366,11 +398,11 @@ func (p *importing) forgetKey(key string, was listed) {
 }
 
 // gone handles a key that the source no longer has. A user who migrates may empty the source afterwards and must lose
-// nothing by that, not even empty files.
+// nothing by that, not even empty files or links.
 func (p *importing) gone(key string) {
 	was, _ := getListed(p.v, p.op.ID, key)
 	a, _ := GetAttr(p.v, was.ino)
-	if p.job.Migrate && a.Size == 0 || !p.withdraw(key) {
+	if p.job.Migrate && (a.Size == 0 || a.Type == fabric.TypeSymlink) || !p.withdraw(key) {
 		p.forgetKey(key, was)
 	}
 }
@@ -381,8 +413,15 @@ func (p *importing) withdraw(key string) bool {
 	folder, name := path.Split(p.job.Path + key)
 	in, _, rest := descend(p.v, folder)
 	dir, _ := getNode(p.v, in)
+	link := p.isLink(key)
+	if link {
+		name = strings.TrimSuffix(name, LinkSuffix)
+	}
 	n, cookie, ok := p.child(dir, name)
-	if rest != "" || !ok || n.Ino != was.ino || !p.unwritten(n, was) || n.Size > 0 && !n.Content.Root.External() {
+	if rest != "" || !ok || n.Ino != was.ino {
+		return false
+	}
+	if !link && (!p.unwritten(n, was) || n.Size > 0 && !n.Content.Root.External()) {
 		return false
 	}
 	var holders []fabric.SessionID

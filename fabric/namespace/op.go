@@ -108,6 +108,10 @@ const (
 	opMigrate        Opcode = 87
 	opAnnounce       Opcode = 254
 	opSetLimits      Opcode = 255
+
+	opStartImportWith Opcode = 88
+	opDescribedPage   Opcode = 89
+	opSetExport       Opcode = 90
 )
 
 // Expect is the inode that a name referred to (0 if none) when the hub recorded the op's intents. If the name has

@@ -99,11 +99,14 @@ func init() {
 	register("reserve", bySession|readOnlyOK, (*machine).reserve)
 	register("reserveinodes", bySession, (*machine).reserveInodes)
 
-	// Imports
+	// Imports and exports
 	register("startimport", byHub, (*machine).startImport)
 	register("haltimport", byHub, (*machine).haltImport)
 	register("importpage", byHub, (*machine).importPage)
 	register("migrate", byHub, (*machine).migrate)
+	register("startimportwith", byHub, (*machine).startImportWith)
+	register("describedpage", byHub, (*machine).describedPage)
+	register("setexport", byHub, (*machine).setExport)
 
 	// Backup, restore and repair
 	register("saved", byHub, (*machine).saved)

@@ -62,6 +62,7 @@ func imports(r *request) ([]api.Import, error) {
 			ID: fmt.Sprintf("%016x", uint64(i.ID())),
 			ImportRequest: api.ImportRequest{
 				Source: storage.SourceLocation(i.Bucket, i.Prefix).String(), Path: "/" + i.Path, UID: i.UID, GID: i.GID, Migrate: i.Migrate,
+				Every: &i.Every, Metadata: &i.Metadata,
 			},
 			Stage: i.Stage.String(), Active: i.Active(), Paused: i.Paused, Error: i.Error, Listed: i.Listed, Bytes: i.Bytes,
 			Added: i.Added, Updated: i.Updated, Removed: i.Removed, Skipped: i.Skipped, Notes: i.Notes, Archived: i.Archived,
@@ -100,7 +101,8 @@ func runImport(r *request, i api.ImportRequest, pause bool) (api.Import, error) 
 		Bucket: from.SourceName(), Prefix: asDirectory(from.Prefix),
 		Path: asDirectory(path.Join("/", i.Path)[1:]), UID: i.UID, GID: i.GID, Migrate: i.Migrate,
 	}
-	if err := r.Node.Import(r.Ctx, admin.ImportRequest{Namespace: r.Namespace(), Spec: spec, Pause: pause}); err != nil {
+	call := admin.ImportRequest{Namespace: r.Namespace(), Spec: spec, Pause: pause, Every: i.Every, Metadata: i.Metadata}
+	if err := r.Node.Import(r.Ctx, call); err != nil {
 		return api.Import{}, err
 	}
 	r.SetPathValue("import", fmt.Sprintf("%016x", uint64(spec.ID())))

@@ -67,6 +67,14 @@ type Node interface {
 	RemoveAPIToken(ctx context.Context, t admin.TokenName) error
 	// CreateSignInLink returns a link that signs one browser in to the console.
 	CreateSignInLink(ctx context.Context, r admin.SignInLinkRequest) (admin.SignInLink, error)
+	// Exports returns the progress of a namespace's exports.
+	Exports(ctx context.Context, namespace string) ([]admin.Export, error)
+	// StartExport begins a run of an export, in place of any that is in progress. The hub does the work in the background.
+	StartExport(ctx context.Context, r admin.ExportRequest) (admin.Export, error)
+	// PauseExport stops an export and its schedule until it is started again.
+	PauseExport(ctx context.Context, r admin.ExportRequest) error
+	// RemoveExport stops and forgets an export. What it has written stays.
+	RemoveExport(ctx context.Context, r admin.ExportRequest) error
 	// List lists a directory of a portal, as root.
 	List(ctx context.Context, portal string, path string) ([]admin.File, error)
 	// Read copies a file of a portal to w, as root.

@@ -43,7 +43,7 @@ type Op struct {
 // All returns every operation.
 func All() []Op {
 	return slices.Concat(
-		accountOps(), credentialOps(), monitorOps(), hubOps(), keyOps(), namespaceOps(), snapshotOps(), importOps(),
+		accountOps(), credentialOps(), monitorOps(), hubOps(), keyOps(), namespaceOps(), snapshotOps(), importOps(), exportOps(),
 		maintenanceOps(), portalOps(), fileOps(), totalOps(), spokeOps(), cacheOps(), tenantOps(), residencyOps(), localOps(),
 	)
 }

@@ -2,8 +2,10 @@ package machine
 
 import (
 	"context"
+	"time"
 
 	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/internal/export/plain"
 	"github.com/spokefs/spokefs/internal/host/objectstore"
 	"github.com/spokefs/spokefs/internal/host/objectstore/azure"
 	"github.com/spokefs/spokefs/internal/host/objectstore/gcs"
@@ -39,11 +41,11 @@ func openSource(ctx context.Context, c config.Source) (storage.Source, error) {
 	l := storage.SourceLocation(c.Bucket, "")
 	switch l.Kind {
 	case "gcs":
-		return objectstore.NewSource(gcs.New(gcs.Config{
+		return objectstore.NewPlain(gcs.New(gcs.Config{
 			Bucket: l.Bucket, Endpoint: c.Endpoint, CredentialsFile: c.Credentials, Anonymous: c.Anonymous,
 		})), nil
 	case "azure":
-		return objectstore.NewSource(azure.New(azure.Config{
+		return objectstore.NewPlain(azure.New(azure.Config{
 			Container: l.Bucket, Endpoint: c.Endpoint, CredentialsFile: c.Credentials, Anonymous: c.Anonymous,
 		})), nil
 	}
@@ -54,5 +56,26 @@ func openSource(ctx context.Context, c config.Source) (storage.Source, error) {
 	if err != nil {
 		return nil, err
 	}
-	return b.Source(), nil
+	return b.Plain(), nil
+}
+
+// partTimeout bounds one request of an export, whose parts may be large and share a slow link.
+const partTimeout = 15 * time.Minute
+
+// openTarget opens a bucket that is exported to.
+func openTarget(ctx context.Context, c config.Bucket) (plain.Store, error) {
+	switch c.Kind {
+	case "gcs":
+		return objectstore.NewPlain(gcs.New(gcs.Config{Bucket: c.Bucket, Endpoint: c.Endpoint, CredentialsFile: c.Credentials})), nil
+	case "azure":
+		return objectstore.NewPlain(azure.New(azure.Config{Container: c.Bucket, Endpoint: c.Endpoint, CredentialsFile: c.Credentials})), nil
+	}
+	b, err := s3.New(ctx, s3.Config{
+		Bucket: c.Bucket, Endpoint: c.Endpoint, Region: c.Region, CredentialsFile: c.Credentials,
+		SSE: c.SSE, SSEKey: c.SSEKey, Timeout: partTimeout,
+	})
+	if err != nil {
+		return nil, err
+	}
+	return b.Plain(), nil
 }

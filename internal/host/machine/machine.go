@@ -34,7 +34,7 @@ func Host(log *slog.Logger) host.Host {
 		Boot: boot, Wall: wallClock, Now: time.Now,
 		Rand:  func(string) io.Reader { return rand.Reader },
 		Claim: func(path string) (host.DataDir, error) { return claim(path, log) }, OpenDir: disk.OS,
-		OpenBucket: openBucket, OpenSource: openSource, OpenKMS: openKMS,
+		OpenBucket: openBucket, OpenSource: openSource, OpenTarget: openTarget, OpenKMS: openKMS,
 		Listen: func(addr string) (net.Listener, error) { return net.Listen("tcp", addr) },
 		Dial:   dial, DialOut: proxydial.New(httpproxy.FromEnvironment(), dial),
 		Addrs: machineAddrs, Memory: memory(),

@@ -90,7 +90,8 @@ func (v *view) addHub(a *Answer, members []admin.Member) {
 
 // same reports whether two hub nodes have found the same problem.
 func same(f, g admin.Finding) bool {
-	replicated := f.Code == noLeader.Code || f.Code == filesHeld.Code || f.Code == restoreUnconfirmed.Code || f.Code == hubOfTwo.Code
+	replicated := f.Code == noLeader.Code || f.Code == filesHeld.Code || f.Code == restoreUnconfirmed.Code || f.Code == hubOfTwo.Code ||
+		f.Code == exportFailing.Code || f.Code == importFailing.Code
 	return f.Code == g.Code && f.Namespace == g.Namespace && (replicated || f.Node == g.Node)
 }
 

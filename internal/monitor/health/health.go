@@ -55,6 +55,10 @@ var (
 		"Wait until 00:00 UTC, or raise spoke.limits.daily_egress and send the node SIGHUP."}
 	locksStalled = Kind{"SpokefsLocksStalled", admin.Warning,
 		"Check that node and its link. Its locks are freed when its lease expires."}
+	exportFailing = Kind{"SpokefsExportFailing", admin.Warning,
+		"Run 'spokefs exports NAMESPACE', and fix what it reports. The hub retries by itself."}
+	importFailing = Kind{"SpokefsImportFailing", admin.Warning,
+		"Run 'spokefs imports NAMESPACE', and fix what it reports. The hub retries by itself."}
 	journalOrphaned = Kind{"SpokefsJournalOrphaned", admin.Warning,
 		"Keep this node running and its data directory. It publishes the copy once the other node's lease has expired."}
 	copyMissing = Kind{"SpokefsJournalCopyMissing", admin.Warning,
@@ -78,7 +82,7 @@ var (
 // Kinds lists every kind of finding.
 var Kinds = []Kind{
 	nodeUnreachable, hubNodeDown, noLeader, hubUnreachable, leaseLapsed, portalsStale, unsyncedData, journalFull, filesHeld, bucketFailing,
-	dataLost, restoreUnconfirmed, backupOld, renewalFailing, authorityExpiring,
+	dataLost, restoreUnconfirmed, backupOld, renewalFailing, authorityExpiring, exportFailing, importFailing,
 	cacheDiskFailed, smbIncomplete, prefetchStopped, readsStopped,
 	locksStalled, journalOrphaned, copyMissing, attachedHubUnreachable, reloadFailed, hubOfTwo,
 	mountRefuses, grantWithdrawn, purgeStuck,
@@ -267,6 +271,12 @@ func (f *findings) checkNamespace(n *admin.Namespace) {
 	if n.Hub != nil && n.Hub.HeldFiles > 0 {
 		f.add(filesHeld, n.Name, "files of %s are held for a spoke that is away, and no other site can use them (%d in all)",
 			n.Name, n.Hub.HeldFiles)
+	}
+	if n.Hub != nil && n.Hub.FailingExports > 0 {
+		f.add(exportFailing, n.Name, "exports of %s are failing (%d in all): %s", n.Name, n.Hub.FailingExports, n.Hub.ExportProblem)
+	}
+	if n.Hub != nil && n.Hub.FailingImports > 0 {
+		f.add(importFailing, n.Name, "imports into %s are failing (%d in all): %s", n.Name, n.Hub.FailingImports, n.Hub.ImportProblem)
 	}
 	if n.Lost > 0 {
 		f.add(dataLost, n.Name, "%d blobs of %s are missing from the bucket", n.Lost, n.Name)

@@ -48,6 +48,8 @@ func TestEachProblemIsFound(t *testing.T) {
 		authorityExpiring:  func(s *admin.Status) { s.Expires = s.Expires.Add(-1) },
 		cacheDiskFailed:    func(s *admin.Status) { s.CacheDisks = []admin.CacheDisk{{Error: "I/O error"}} },
 		prefetchStopped:    func(s *admin.Status) { s.Link.PrefetchStopped = true },
+		exportFailing:      func(s *admin.Status) { s.Namespaces[0].Hub.FailingExports++ },
+		importFailing:      func(s *admin.Status) { s.Namespaces[0].Hub.FailingImports++ },
 		locksStalled:       func(s *admin.Status) { s.Namespaces[0].Hub.StalledLocks++ },
 		journalOrphaned: func(s *admin.Status) {
 			s.SiteCache = &admin.SiteCache{Journals: []admin.KeptJournal{{}, {Orphaned: true}}}

@@ -201,6 +201,36 @@ export interface Evicted {
   pinned_bytes: number;
 }
 
+export interface Export {
+  id: string;
+  path: string;
+  target: string;
+  snapshot?: string;
+  every_ns?: number;
+  verify?: boolean;
+  state: string;
+  taken?: string;
+  finished?: string;
+  error?: string;
+  files: number;
+  bytes: number;
+  done_bytes: number;
+  sent: number;
+  sent_bytes: number;
+  removed: number;
+  special: number;
+  skipped: number;
+  notes?: string[];
+}
+
+export interface ExportSpec {
+  path: string;
+  target: string;
+  snapshot?: string;
+  every_ns?: number;
+  verify?: boolean;
+}
+
 export interface Fabric {
   hub_nodes: FabricNode[];
   spoke_nodes: FabricNode[];
@@ -310,6 +340,10 @@ export interface HubCounts {
   held_files: number;
   stalled_locks?: number;
   silent_node?: string;
+  failing_exports?: number;
+  export_problem?: string;
+  failing_imports?: number;
+  import_problem?: string;
 }
 
 export interface HubJoinRequest {
@@ -349,6 +383,8 @@ export interface Import {
   uid?: number;
   gid?: number;
   migrate?: boolean;
+  every_ns?: number;
+  metadata?: boolean;
   stage: string;
   active: boolean;
   paused: boolean;
@@ -372,6 +408,8 @@ export interface ImportRequest {
   uid?: number;
   gid?: number;
   migrate?: boolean;
+  every_ns?: number;
+  metadata?: boolean;
 }
 
 export interface Job {

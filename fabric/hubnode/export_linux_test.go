@@ -1,0 +1,202 @@
+package hubnode
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/mem"
+)
+
+// exporting is a hub that may export "main" to a directory in Germany, beside its own.
+type exporting struct {
+	*testNode
+	t       *testing.T
+	request admin.ExportRequest
+}
+
+func startExporting(t *testing.T, speaks fabric.Versions) *exporting {
+	t.Parallel()
+	x := &exporting{testNode: startSingle(t), t: t}
+	x.stop()
+	base := filepath.Dir(x.cfg.Hub.Data)
+	x.cfg.Hub.Exports = []config.Export{{To: base, Labels: []string{"country=de"}}}
+	x.cfg.Hub.Speaks = speaks
+	x.request = admin.ExportRequest{Namespace: "main", ExportSpec: admin.ExportSpec{Target: base + "/out", Every: new(time.Hour)}}
+	x.start(t)
+	return x
+}
+
+// await returns the export once it is done, or has an error with these words.
+func (x *exporting) await(words string) (job admin.Export) {
+	x.t.Helper()
+	eventually(x.t, "the export ends", func() bool {
+		all, err := x.Exports(x.t.Context(), "main")
+		must(x.t, err)
+		job = all[0]
+		return job.State == admin.ExportDone && time.Since(job.Finished) < time.Hour || words != "" && job.Error != ""
+	})
+	if !strings.Contains(job.Error, words) {
+		x.t.Fatalf("%+v, want the error %q", job, words)
+	}
+	return job
+}
+
+func (x *exporting) run() admin.Export {
+	x.t.Helper()
+	must(x.t, second(x.StartExport(x.t.Context(), x.request)))
+	return x.await("")
+}
+
+func (x *exporting) refuses(words string) {
+	x.t.Helper()
+	if _, err := x.StartExport(x.t.Context(), x.request); err == nil || !strings.Contains(err.Error(), words) {
+		x.t.Fatalf("got %v, want %q", err, words)
+	}
+}
+
+// passPeriod moves the end of the last run back by one period.
+func (x *exporting) passPeriod() {
+	exporter := x.main(x.t).exporter
+	must(x.t, exporter.change(x.t.Context(), exporter.records()[0].ID(), func(e *namespace.Export) error {
+		e.Run++
+		e.Finished -= fabric.Time(e.Every)
+		return nil
+	}))
+}
+
+func (x *exporting) has(name string) bool {
+	_, err := os.Stat(filepath.Join(x.request.Target, name))
+	return err == nil
+}
+
+func (x *exporting) counts() *admin.HubCounts { return x.status().Namespaces[0].Hub }
+
+func TestAnExportsScheduleObeysResidency(t *testing.T) {
+	x := startExporting(t, fabric.Spoken())
+	x.run()
+	synced(t, x.root(t), "new", []byte("x"))
+	x.allowOnly(t, "fr")
+	x.refuses("country de is not allowed")
+	x.passPeriod()
+	x.await("residency rule")
+	if c := x.counts(); x.has("new") || c.FailingExports != 1 || !strings.Contains(c.ExportProblem, "residency") {
+		t.Fatalf("under the rule: %+v", c)
+	}
+	x.allowOnly(t, "de")
+	x.stop()
+	x.start(t)
+	if job := x.await(""); !x.has("new") || x.counts().FailingExports != 0 {
+		t.Fatalf("after the rule has changed: %+v", job)
+	}
+
+	must(t, x.RemoveExport(t.Context(), x.request))
+	eventually(t, "nothing is left at the hub", func() bool {
+		snapshots, err := x.Snapshots(t.Context(), "main")
+		must(t, err)
+		scratch, _ := filepath.Glob(x.cfg.Hub.Data + "/namespaces/*/export-*")
+		return len(snapshots)+len(scratch)+len(x.main(t).exporter.records()) == 0
+	})
+	for _, own := range []string{x.cfg.Hub.Data + "/ca", x.cfg.Hub.Bucket.Path, filepath.Dir(x.cfg.Hub.Data)} {
+		x.request.Target = own
+		x.refuses("the hub's own directory")
+	}
+}
+
+func TestARestoredHubLeavesNewerExportsUntilItIsConfirmed(t *testing.T) {
+	x := startExporting(t, fabric.Spoken())
+	x.run()
+	backup, err := x.Backup(t.Context())
+	must(t, err)
+	synced(t, x.root(t), "newer", []byte("x"))
+	x.run()
+	x.restore(t, backup)
+	x.passPeriod()
+	if x.await("hub confirm"); !x.has("newer") {
+		t.Fatal("the only copy was removed")
+	}
+	must(t, x.Confirm(t.Context()))
+	if x.await(""); x.has("newer") {
+		t.Error("the export no longer knows its file")
+	}
+}
+
+func TestExportsAndSchedulesWaitForTheUpgrade(t *testing.T) {
+	x := startExporting(t, fabric.Versions{Min: fabric.VersionBase, Max: fabric.VersionExports - 1})
+	x.refuses("upgrade it")
+	x.hub.sources.byBucket.Store("b", &mem.Source{})
+	r := admin.ImportRequest{Namespace: "main", Spec: namespace.ImportSpec{Bucket: "b"}}
+	must(t, x.Import(t.Context(), r))
+	r.Every = new(time.Hour)
+	if err := x.Import(t.Context(), r); fabric.CodeOf(err) != fabric.Unsupported {
+		t.Errorf("an import with a schedule: %v", err)
+	}
+}
+
+func (x *exporting) importFrom(src storage.Source) {
+	x.hub.sources.byBucket.Store("b", src)
+	must(x.t, x.Import(x.t.Context(), admin.ImportRequest{Namespace: "main", Spec: namespace.ImportSpec{Bucket: "b"}}))
+	eventually(x.t, "the import ends", func() bool { return !x.main(x.t).engine.Imports()[0].Active() })
+}
+
+func TestAnUnreadableFileKeepsOlderObjects(t *testing.T) {
+	x, src := startExporting(t, fabric.Spoken()), &mem.Source{}
+	src.Put("old", "x", time.Now())
+	x.importFrom(src)
+	x.run()
+	src.Delete("old")
+	src.Put("renamed", "x", time.Now())
+	x.importFrom(src)
+	src.Delete("renamed")
+	if job := x.run(); job.Skipped != 1 || !x.has("old") || x.has("renamed") || x.counts().FailingExports != 1 {
+		t.Errorf("%+v", job)
+	}
+	must(t, x.PauseExport(t.Context(), x.request))
+	if c := x.counts(); c.FailingExports != 0 {
+		t.Errorf("after a pause: %+v", c)
+	}
+}
+
+// slowSource answers no read until it is released.
+type slowSource struct {
+	mem.Source
+	asked, released chan struct{}
+}
+
+func (s *slowSource) Get(ctx context.Context, key, etag string, off int64, p []byte) error {
+	s.asked <- struct{}{}
+	select {
+	case <-s.released:
+		return s.Source.Get(ctx, key, etag, off, p)
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func TestAnExportThatIsDisturbedMidway(t *testing.T) {
+	x, ctx := startExporting(t, fabric.Spoken()), t.Context()
+	src := &slowSource{asked: make(chan struct{}, 100), released: make(chan struct{})}
+	src.Put("f", "x", time.Now())
+	x.importFrom(src)
+	job, err := x.StartExport(ctx, x.request)
+	must(t, err)
+	<-src.asked
+	x.allowOnly(t, "fr")
+	x.await("residency rule")
+	x.allowOnly(t, "de")
+	<-src.asked
+	must(t, x.DropSnapshot(ctx, admin.Snapshot{Namespace: "main", Name: exportPrefix + job.ID}))
+	close(src.released)
+	x.await("")
+	if left, err := os.ReadDir(x.request.Target); len(left) != 1 || !x.has("f") {
+		t.Errorf("the target has %v: %v", left, err)
+	}
+}
