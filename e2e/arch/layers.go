@@ -6,7 +6,7 @@ var layers = []layer{
 	{"base", []string{"internal/base/..."}},
 	{"types and interfaces", []string{"fabric", "fabric/kv", "prefetch", "proto/...", "storage", "storage/disk"}},
 	{"traffic", []string{"internal/traffic/..."}},
-	{"cores, engines and roles", []string{"cache/...", "fabric/...", "prefetch/...", "storage/..."}},
+	{"cores, engines and roles", []string{"cache/...", "fabric/...", "internal/export/...", "prefetch/...", "storage/..."}},
 	{"services of a node", []string{"internal/access/...", "internal/hints/...", "internal/monitor/...", "internal/site/..."}},
 	{"nodes and front ends", []string{"fabric/hubnode/...", "fabric/spokenode/...", "protocols/..."}},
 	{"around a node", []string{"internal/bench/...", "internal/control/...", "internal/host/...", "internal/setup/..."}},
