@@ -143,6 +143,10 @@ cachescale: ## measure startup time, memory and open files of a cache of ten mil
 import: ## measure the CPU time to import a generated listing of a million objects across a hub restart
 	SPOKEFS_OBJECTS=1000000 $(GO) test -count=1 -v -timeout 1h -run TestImportGoesOnAfterARestart ./fabric/hubnode
 
+.PHONY: exportscale
+exportscale: ## measure the CPU time to export a million empty files to a store in memory, and to find them unchanged
+	SPOKEFS_OBJECTS=1000000 $(GO) test -count=1 -v -timeout 1h -run TestExportOfManyFiles ./fabric/hubnode
+
 soak: ## simulate whole nodes for SEEDS=n seeds starting at FIRST=n, continuing after a failure
 	SPOKEFS_ALL=1 SPOKEFS_FIRST=$(FIRST) SPOKEFS_SEEDS=$(SEEDS) $(GO) test -count=1 -timeout 0 -v -run 'TestSim' ./e2e/sim
 

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -145,6 +146,28 @@ func (x *exporting) importFrom(src storage.Source) {
 	x.hub.sources.byBucket.Store("b", src)
 	must(x.t, x.Import(x.t.Context(), admin.ImportRequest{Namespace: "main", Spec: namespace.ImportSpec{Bucket: "b"}}))
 	eventually(x.t, "the import ends", func() bool { return !x.main(x.t).engine.Imports()[0].Active() })
+}
+
+// brokenSource refuses all but its first listings.
+type brokenSource struct {
+	mem.Source
+	listings atomic.Int64 // that still succeed
+}
+
+func (s *brokenSource) List(ctx context.Context, prefix, after string) ([]storage.SourceObject, bool, error) {
+	if s.listings.Add(-1) < 0 {
+		return nil, false, storage.ErrDenied
+	}
+	return s.Source.List(ctx, prefix, after)
+}
+
+func TestAFailingImportScheduleShowsInTheStatus(t *testing.T) {
+	t.Parallel()
+	h, src := startSingle(t), &brokenSource{}
+	src.listings.Store(1) // that of the command
+	h.hub.sources.byBucket.Store("b", src)
+	must(t, h.Import(t.Context(), admin.ImportRequest{Namespace: "main", Spec: namespace.ImportSpec{Bucket: "b"}, Every: new(time.Hour)}))
+	eventually(t, "the status has it", func() bool { return h.status().Namespaces[0].Hub.ImportProblem == "s3://b/ to /: refused" })
 }
 
 func TestAnUnreadableFileKeepsOlderObjects(t *testing.T) {

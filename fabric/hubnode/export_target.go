@@ -111,7 +111,10 @@ func (t exportTarget) open(ctx context.Context, c *config.Hub, on host.Host, own
 	if src := c.Source(t.at.SourceName()); t.entry.To == "" {
 		b.Endpoint, b.Region, b.Credentials = src.Endpoint, src.Region, src.Credentials
 	}
-	if own := c.Bucket; b.Kind == own.Kind && b.Bucket == own.Bucket { // at any endpoint, since a store can have several
+	for _, own := range []config.Bucket{c.Standby.Bucket, c.Bucket} {
+		if b.Kind != own.Kind || b.Bucket != own.Bucket { // endpoints are not compared, since a store can have several
+			continue
+		}
 		if nested(own.Prefix, t.at.Prefix) {
 			return nil, errors.New("the target overlaps the hub's own objects")
 		}
@@ -135,7 +138,7 @@ func (t exportTarget) openDirectory(c *config.Hub, owner export.Owner) (export.T
 	if err != nil {
 		return nil, err
 	}
-	for _, own := range append([]string{c.Data, c.Bucket.Path}, c.CacheDirs...) {
+	for _, own := range append([]string{c.Data, c.Bucket.Path, c.Standby.Bucket.Path}, c.CacheDirs...) {
 		if own != "" && nested(realPath(own), filepath.Join(realPath(t.entry.To), below)) {
 			return nil, fmt.Errorf("the target overlaps the hub's own directory %s", own)
 		}
