@@ -22,6 +22,7 @@ const (
 	VersionHomes       = 9 // users can have a home directory, and S3 keys have a time of last use
 	VersionDirectReads = 9 // access grants can let a spoke read the bucket with signed URLs
 
+	VersionExports = 10 // namespaces have exports, and imports can have a schedule and read metadata
 	VersionStandby = 10 // groups can be sealed, and nodes follow a standby's promotion
 )
 

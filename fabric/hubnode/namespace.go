@@ -182,6 +182,7 @@ func (o *namespaceOpener) serve(ctx context.Context, n system.Namespace) error {
 	}
 	s.done.Go(func() { o.audit.expire(s) })
 	s.done.Go(func() { s.totals.Run(s.ctx, s.group.state) })
+	o.startExporter(s, dir)
 	s.done.Go(func() { o.shipping.runNamespace(s) })
 	o.life.done.Go(s.done.Wait)
 	o.namespaces.add(s)
