@@ -189,6 +189,11 @@ func printLosses(heading string, groups []hubnode.StandbyGroup) {
 		rows = append(rows, []string{cmp.Or(g.Namespace, "(the hub's settings)"), loss})
 	}
 	table(rows)
+	for _, g := range groups {
+		if len(g.Sources) > 0 {
+			printf("Imported files of %s are not copied, and need %s.\n", g.Namespace, strings.Join(g.Sources, ", "))
+		}
+	}
 }
 
 // describeCopy says how far the copy for a standby has got.

@@ -90,8 +90,7 @@ func (t exportTarget) checkResidency(v kv.View, ns string) error {
 // checkImports refuses to export files over the objects that hold their only copy. v is of the namespace.
 func (t exportTarget) checkImports(v kv.View, dir string) error {
 	for i := range namespace.Imports(v) {
-		migrated := i.Migrate && i.Stage == namespace.ImportDone && i.Unreadable == 0 && i.Every == 0
-		if i.Bucket == t.at.SourceName() && nested(i.Prefix, t.at.Prefix) && nested(i.Path, dir) && !migrated {
+		if i.Bucket == t.at.SourceName() && nested(i.Prefix, t.at.Prefix) && nested(i.Path, dir) && !isMigrated(&i) {
 			return fmt.Errorf("/%s is imported from the target: first finish that import with --migrate --every 0", i.Path)
 		}
 	}

@@ -43,7 +43,7 @@ type fence struct {
 	ca      *identity.CA
 
 	own       atomic.Pointer[promotionProof]
-	confirmed atomic.Pointer[fabric.Instant] // the standby's bucket had no promotion at some time after this
+	confirmed atomic.Pointer[fabric.Instant] // no promotion had been claimed by then
 	handover  atomic.Bool                    // one was asked for
 	closed    atomic.Bool                    // to spokes
 	replaced  atomic.Bool
@@ -91,14 +91,24 @@ func (f *fence) open(ctx context.Context, ca *identity.CA) error {
 	return nil
 }
 
+// checkOwnBucket also confirms a hub that has never reached its standby's bucket, since nothing there can replace it. So
+// stop_after does not pause a promoted hub whose own standby is in the region that was lost.
 func (f *fence) checkOwnBucket(ctx context.Context) error {
-	own := f.promotions()
+	own, asked := f.promotions(), f.deps.Boot()
 	if own == nil {
 		return nil
 	}
-	err := replica.Promotion{Bucket: f.bucket.owned, Number: own.number + 1}.Check(ctx)
+	next := replica.Promotion{Bucket: f.bucket.owned, Number: own.number + 1}
+	err := next.Check(ctx)
 	if errors.Is(err, replica.ErrReplaced) {
 		return errReplaced
+	}
+	if err != nil || f.standby.failures.Load() == 0 {
+		return err
+	}
+	possible, err := next.Has(ctx, replica.Possible)
+	if err == nil && !possible {
+		f.confirmed.Store(&asked)
 	}
 	return err
 }

@@ -44,11 +44,13 @@ type StandbyGroup struct {
 	Complete bool `json:"complete,omitempty"`
 	// Missing says why it has nothing.
 	Missing string `json:"missing,omitempty"`
+	// Sources are the buckets of its imports that are not migrated. The standby has no copy of their content.
+	Sources []string `json:"sources,omitempty"`
 }
 
 func describeGroups(reports []replica.GroupReport) (all []StandbyGroup) {
 	for _, r := range reports {
-		g := StandbyGroup{Namespace: r.Namespace, AsOf: r.AsOf, Complete: r.Sealed}
+		g := StandbyGroup{Namespace: r.Namespace, AsOf: r.AsOf, Complete: r.Sealed, Sources: r.Sources}
 		if r.LeftOut != "" {
 			g.Missing = "a residency rule bars the standby: " + r.LeftOut
 		} else if r.AsOf.IsZero() {

@@ -97,6 +97,9 @@ func (b *standbyBucket) prepare(ctx context.Context, r replica.Replica) error {
 	} else if err != nil {
 		return err
 	}
+	if err := (replica.Promotion{Bucket: b.own.owned, Number: r.Next().Number}).Record(ctx, replica.Possible); err != nil {
+		return err
+	}
 	for n := range r.Promotions { // this also stops an earlier hub whose bucket it is
 		if err := (replica.Promotion{Bucket: b.stored, Number: n + 1}).Record(ctx, replica.Claimed); err != nil {
 			return err

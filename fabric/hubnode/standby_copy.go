@@ -12,6 +12,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/host"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/replica"
+	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/state"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/storage"
@@ -55,6 +56,21 @@ type copiedGroup struct {
 	stream    string
 	at        string           // its directory
 	namespace system.Namespace // zero for the system group
+}
+
+// sources returns the buckets of a namespace's imports that are not migrated.
+func (g *copiedGroup) sources() (all []string) {
+	if g.stream == replica.System || g.State() == nil {
+		return nil
+	}
+	v, done := g.State().View()
+	defer done()
+	for i := range namespace.Imports(v) {
+		if bucket := storage.SourceLocation(i.Bucket, "").String(); !isMigrated(&i) && !slices.Contains(all, bucket) {
+			all = append(all, bucket)
+		}
+	}
+	return all
 }
 
 // group returns the group of a stream, which is new unless the copy has it.
@@ -143,7 +159,7 @@ func (c *hubCopy) sealed() bool {
 func (c *hubCopy) report() (all []replica.GroupReport) {
 	for _, g := range c.groups {
 		all = append(all, replica.GroupReport{
-			Namespace: g.namespace.Info.Name, AsOf: g.At().AsOf, LeftOut: g.At().LeftOut, Sealed: g.Sealed(),
+			Namespace: g.namespace.Info.Name, AsOf: g.At().AsOf, LeftOut: g.At().LeftOut, Sealed: g.Sealed(), Sources: g.sources(),
 		})
 	}
 	return all

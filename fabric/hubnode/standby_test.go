@@ -18,8 +18,10 @@ import (
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/replica"
+	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/mem"
 )
 
 func init() {
@@ -384,7 +386,9 @@ func TestStopAfter(t *testing.T) {
 	t.Parallel()
 	east, west := twoRegions(t, "")
 	east.cfg.Hub.Standby.StopAfter.Duration = 2 * time.Second
+	west.cfg.Hub.Standby.StopAfter.Duration = 2 * time.Second // it must serve although it never reaches east
 	east.startWithMain(t)
+	awaitShipped(t, 2, east.testNode)
 	spoke := east.west(t)
 	spoke.start(t)
 	fs := spoke.root(t)
@@ -426,6 +430,8 @@ func TestBarredAndRemovedNamespacesLeaveTheStandby(t *testing.T) {
 	east, west := twoRegions(t, `country = "US"`)
 	east.startWithMain(t)
 	must(t, east.CreateNamespace(ctx, "scratch"))
+	east.hub.sources.byBucket.Store("b", &mem.Source{})
+	must(t, east.Import(ctx, admin.ImportRequest{Namespace: "main", Spec: namespace.ImportSpec{Bucket: "b"}}))
 	synced(t, east.root(t), "file", noise(1, 100_000))
 	promoted := west.follow(t)
 	west.plan(t, 3)
@@ -446,7 +452,8 @@ func TestBarredAndRemovedNamespacesLeaveTheStandby(t *testing.T) {
 
 	east.allowOnly(t, "de", "us")
 	eventually(t, "it is copied again", func() bool { return west.plan(t, 2).CheckHandover() == nil })
-	if groups, found, err := VerifyStandby(ctx, *west.cfg.Hub, thisMachine); err != nil || len(found) > 0 || groups[1].Missing != "" {
+	groups, found, err := VerifyStandby(ctx, *west.cfg.Hub, thisMachine)
+	if err != nil || len(found) > 0 || groups[1].Missing != "" || !slices.Equal(groups[1].Sources, []string{"s3://b/"}) {
 		t.Errorf("the drill: %v, %v, %v", groups, found, err)
 	}
 

@@ -11,10 +11,11 @@ import (
 // Step is a step of a promotion. Each is an object that is never encrypted.
 type Step string
 
-// The steps. The operator asks for one of the first two, and the standby takes the others.
+// The steps.
 const (
-	Handover Step = "handover"  // the hub is asked to seal its groups
-	Takeover Step = "takeover"  // the standby is asked to go on without the hub
+	Possible Step = "standby"   // the hub begins to copy itself; this one is in its own bucket
+	Handover Step = "handover"  // the operator asks the hub to seal its groups
+	Takeover Step = "takeover"  // the operator asks the standby to go on without the hub
 	Claimed  Step = "promotion" // the hub is replaced, for good
 	Finished Step = "promoted"  // the standby's data directory is that of a hub
 )

@@ -41,7 +41,7 @@ func TestSegmentFormat(t *testing.T) {
 
 func TestOnlyTheLastReportsStay(t *testing.T) {
 	r := Replica{Plain: &mem.Bucket{}}
-	report := Report{Version: 1, At: noon, Error: "why", Groups: []GroupReport{{AsOf: noon, Sealed: true}, {Namespace: "eu", LeftOut: "why"}}}
+	report := Report{Version: 1, At: noon, Error: "why", Groups: []GroupReport{{AsOf: noon, Sealed: true, Sources: []string{"b"}}, {Namespace: "eu", LeftOut: "why"}}}
 	for range 4 {
 		report.At = report.At.Add(time.Second)
 		must(t, r.WriteReport(t.Context(), report))

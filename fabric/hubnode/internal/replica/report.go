@@ -30,6 +30,7 @@ type GroupReport struct {
 	AsOf      time.Time `json:"as_of,omitzero"`      // zero if the standby has no state of it
 	LeftOut   string    `json:"left_out,omitempty"`
 	Sealed    bool      `json:"sealed,omitempty"`
+	Sources   []string  `json:"sources,omitempty"` // the buckets that still hold imported content
 }
 
 func (r Replica) reports() storage.Bucket { return prefixed{r.Plain, r.prefix() + "reports/"} }
