@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -23,8 +24,8 @@ type emptyObjects struct {
 	plain.Store
 	mu       sync.Mutex // guards the fields below
 	metadata map[string]map[string]string
-	sorted   []string // nil after a change
-	requests int      // other than listings
+	sorted   []string     // nil after a change
+	requests atomic.Int64 // other than listings
 }
 
 func emptyObject(key string) storage.SourceObject {
@@ -47,7 +48,7 @@ func (s *emptyObjects) List(_ context.Context, _, after string) (page []storage.
 func (s *emptyObjects) Describe(_ context.Context, key string) (plain.Object, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.requests++
+	s.requests.Add(1)
 	if m, ok := s.metadata[key]; ok {
 		return plain.Object{SourceObject: emptyObject(key), Metadata: m}, nil
 	}
@@ -57,7 +58,7 @@ func (s *emptyObjects) Describe(_ context.Context, key string) (plain.Object, er
 func (s *emptyObjects) Put(_ context.Context, h plain.Header, _ []byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.requests++
+	s.requests.Add(1)
 	s.metadata[h.Key] = h.Metadata
 	s.sorted = nil
 	return nil
@@ -84,7 +85,7 @@ func TestExportOfManyFiles(t *testing.T) {
 
 	for _, sent := range []int{files, 0} {
 		began := cpuTime()
-		to.requests = 0
+		to.requests.Store(0)
 		job, err := h.admin().StartExport(ctx, admin.ExportRequest{Namespace: "main", ExportSpec: admin.ExportSpec{Target: "s3://to"}})
 		must(t, err)
 		eventually(t, "the export ends", func() bool {
@@ -93,8 +94,8 @@ func TestExportOfManyFiles(t *testing.T) {
 			job = all[0]
 			return job.State == admin.ExportDone || job.Error != ""
 		})
-		if job.Files != int64(files) || job.Sent != int64(sent) || sent == 0 && to.requests > 0 {
-			t.Fatalf("%+v after %d requests", job, to.requests)
+		if job.Files != int64(files) || job.Sent != int64(sent) || sent == 0 && to.requests.Load() > 0 {
+			t.Fatalf("%+v after %d requests", job, to.requests.Load())
 		}
 		t.Logf("%d of %d files sent: %v of CPU", sent, files, cpuTime()-began)
 	}
