@@ -1,18 +1,13 @@
-"""Submits plans through the virtual .spokefs directory of a mount."""
+"""Makes plans of paths or ranges, and submits them."""
 
-import contextlib
-import json
 import os
-import uuid
 from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
-StrPath = str | os.PathLike[str]
+from ._channels import deliver
 
-_CONTROL_DIR = ".spokefs"
-# The inode number that tells the virtual directory from a real one of the same name.
-_CONTROL_INODE = 0xFFFF_0000_0000
+StrPath = str | os.PathLike[str]
 
 
 class Range(NamedTuple):
@@ -59,56 +54,13 @@ def submit(job: str, paths: Iterable[StrPath | Range]) -> PlanResult:
     if not names:
         raise PlanError("the plan has no files")
     prefix = os.path.dirname(os.path.commonprefix(names))
+    document["files"] = [name[len(prefix) :].lstrip("/") for name in names]
     try:
-        root = os.path.realpath(prefix)
-        mount = _mount_of(root)
-        files = [name[len(prefix) :].lstrip("/") for name in names]
-        result = _deliver(mount, {**document, "root": os.path.relpath(root, mount), "files": files})
+        result = deliver(os.path.realpath(prefix), document)
     except OSError as error:
         raise PlanError(str(error)) from error
+    if "job" not in result:
+        raise PlanError(result.get("error") or "the node gave no result")
     return PlanResult(
         result["job"], result["files"], result["bytes"], result["skipped"], tuple(result.get("examples", ()))
     )
-
-
-def _mount_of(directory: str) -> str:
-    mount = directory
-    while not os.path.ismount(mount):
-        mount = os.path.dirname(mount)
-    control = os.path.join(mount, _CONTROL_DIR)
-    try:
-        inode = os.stat(control).st_ino
-    except FileNotFoundError:
-        raise PlanError(f"{directory!r} is not on a mount of a whole spokefs portal") from None
-    if inode != _CONTROL_INODE:
-        raise PlanError(f"{control!r} is an ordinary file or directory, so this mount takes no plans")
-    return mount
-
-
-def _deliver(mount: str, document: dict[str, Any]) -> dict[str, Any]:
-    name = uuid.uuid4().hex
-    plan_path = os.path.join(mount, _CONTROL_DIR, "plans", name)
-    failure = None
-    try:
-        try:
-            with open(plan_path, "xb") as plan:
-                plan.write(json.dumps(document, separators=(",", ":")).encode())
-                plan.flush()
-                os.fsync(plan.fileno())
-        except OSError as error:
-            failure = error  # The result file explains it better than the errno does.
-        result = _read_result(os.path.join(mount, _CONTROL_DIR, "results", name))
-    finally:
-        with contextlib.suppress(OSError):
-            os.unlink(plan_path)
-    if "job" not in result:
-        raise PlanError(result.get("error") or failure or "the node gave no result") from failure
-    return result
-
-
-def _read_result(path: str) -> dict[str, Any]:
-    try:
-        with open(path, "rb") as file:
-            return dict(json.load(file))
-    except (OSError, ValueError):
-        return {}

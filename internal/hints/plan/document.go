@@ -34,10 +34,13 @@ type Document struct {
 	Version int      `json:"version,omitempty"` // 0 means 1
 	Job     string   `json:"job"`
 	Portal  string   `json:"portal,omitempty"`
-	Root    string   `json:"root"`            // relative to the portal's root
+	Root    string   `json:"root"`            // relative to Base
 	Files   Paths    `json:"files,omitempty"` // relative to Root, in the order of reading
 	Sampler *Sampler `json:"sampler,omitempty"`
 	Ranges  Ranges   `json:"ranges,omitempty"` // if set, these are the order of reading, and Files only names their files
+
+	// Base is the directory through which the plan came; 0 stands for the portal's root.
+	Base fabric.Ino `json:"-"`
 }
 
 // Sampler describes the order of one rank of PyTorch's DistributedSampler over the sorted files below

@@ -54,7 +54,7 @@ const (
 // Resolve returns the plan's files in order, as the user of fs sees them. Entries that this user could
 // not read are skipped and reported; it is an error if none remains.
 func (d *Document) Resolve(ctx context.Context, fs fabric.FS) ([]File, Result, error) {
-	root, err := treewalk.Lookup(ctx, fs, fs.Root(), d.Root)
+	root, err := treewalk.Lookup(ctx, fs, cmp.Or(d.Base, fs.Root()), d.Root)
 	if err == nil && root.Type != fabric.TypeDir {
 		err = fabric.NotDir
 	}

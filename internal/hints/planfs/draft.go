@@ -34,7 +34,8 @@ type draft struct {
 	ino      fabric.Ino
 	cookie   fabric.Cookie
 	owner    fabric.Cred
-	verifier uint64 // of an exclusive NFS create
+	base     fabric.Ino // see plan.Document.Base
+	verifier uint64     // of an exclusive NFS create
 	changed  fabric.Time
 	expiry   *time.Timer
 
@@ -82,7 +83,7 @@ func (s *Portals) createLocked(key draftKey, who fabric.Cred, verifier uint64) (
 	s.serial++
 	d := &draft{
 		draftKey: draftKey{key.portal, strings.Clone(key.name)}, ino: firstFileIno + fabric.Ino(s.serial%(1<<30))*2, verifier: verifier,
-		owner: fabric.Cred{UID: who.UID, GID: who.GID, Groups: slices.Clone(who.Groups)}, changed: s.tickLocked(),
+		owner: fabric.Cred{UID: who.UID, GID: who.GID, Groups: slices.Clone(who.Groups), Permit: who.Permit}, changed: s.tickLocked(),
 	}
 	d.cookie, s.dirTime = fabric.Cookie(d.changed), d.changed
 	d.expiry = time.AfterFunc(draftLifetime, func() {
@@ -211,6 +212,7 @@ func (s *Portals) run(d *draft, a *attempt, text []byte) {
 	case doc.Portal != "" && doc.Portal != d.portal:
 		err = fmt.Errorf("plan: %w: it names portal %.80q, but was written to portal %q", fabric.Invalid, doc.Portal, d.portal)
 	default:
+		doc.Base = d.base
 		result, err = s.submit(ctx, d.portal, d.owner, doc)
 	}
 	switch fabric.CodeOf(err) {
