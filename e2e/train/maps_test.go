@@ -95,4 +95,11 @@ func TestPageFaultsOfAColdFileAreCheap(t *testing.T) {
 		t.Errorf("the job reports %d bytes fetched, and the link %d", job.Fetched, s.fetched())
 	}
 	s.spokefs(true, "fetched ", "jobs")
+
+	table := data[:20<<20]
+	rand.NewChaCha8([32]byte{2}).Read(table)
+	s.must(s.hub.Admin.Write(s.Context(), testbed.Portal, "table.arrow", bytes.NewReader(table)))
+	if got := s.bytesPerFault("table.arrow", table); got > 64<<10 {
+		t.Errorf("the kernel read %d bytes for each fault in an Arrow file", got)
+	}
 }

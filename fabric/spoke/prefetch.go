@@ -134,6 +134,18 @@ func (h *handle) ReadsMayBeWasted() bool {
 	return !ok
 }
 
+// UsuallyMapped tells FUSE whether the file is of a kind that loaders map and read at random. Arrays and token files
+// are often streamed too, so they count only if the cache is unlikely to keep what is read in vain.
+func (h *handle) UsuallyMapped() bool {
+	switch h.access.Kind {
+	case prefetch.KindOf("x.arrow"), prefetch.KindOf("x.mdb"):
+		return true
+	case prefetch.KindOf("x.npy"), prefetch.KindOf("x.bin"):
+		return h.access.Size > h.s.cache.Stats().Limit/2
+	}
+	return false
+}
+
 // observedRead reports one read to the prefetch cache.
 type observedRead struct {
 	s      *Spoke

@@ -16,12 +16,17 @@ import (
 const (
 	// narrowKiB is the window with which the kernel starts a mount.
 	narrowKiB = 128
+	// mappedKiB is the window for a format that loaders map. A sample then brings about two windows beyond its own bytes.
+	mappedKiB = 16
 	// narrowFor is how long the window stays narrow. The kernel copies it only once the opener runs again.
 	narrowFor = time.Second
 )
 
 // sparseFile is an open file that knows whether needless reads of it would cross the link.
-type sparseFile interface{ ReadsMayBeWasted() bool }
+type sparseFile interface {
+	ReadsMayBeWasted() bool
+	UsuallyMapped() bool
+}
 
 // window is the read-ahead window of one mount. The zero value changes nothing.
 type window struct {
@@ -30,6 +35,7 @@ type window struct {
 	wideKiB  int
 	kib      int
 	narrowed time.Time
+	mapped   time.Time // when it was last narrowed for a format that loaders map
 }
 
 // setReadAhead returns the function that sets a mount's window, which needs root.
@@ -58,10 +64,16 @@ func (w *window) fit(file fabric.File, now time.Time) {
 	defer w.mu.Unlock()
 	if narrow {
 		w.narrowed = now
+		if sparse.UsuallyMapped() {
+			w.mapped = now
+		}
 	}
 	kib := w.wideKiB
 	if now.Sub(w.narrowed) < narrowFor {
 		kib = min(kib, narrowKiB)
+	}
+	if now.Sub(w.mapped) < narrowFor {
+		kib = min(kib, mappedKiB)
 	}
 	if kib != w.kib && w.set(kib) == nil {
 		w.kib = kib

@@ -11,10 +11,11 @@ import (
 
 type fileWithCost struct {
 	fabric.File
-	wasteful bool
+	wasteful, mapped bool
 }
 
 func (f fileWithCost) ReadsMayBeWasted() bool { return f.wasteful }
+func (f fileWithCost) UsuallyMapped() bool    { return f.mapped }
 
 func TestWindowIsNarrowWhileAnOpenerMayStillCopyIt(t *testing.T) {
 	var w window
@@ -32,6 +33,14 @@ func TestWindowIsNarrowWhileAnOpenerMayStillCopyIt(t *testing.T) {
 	}
 	w.fit(fileWithCost{}, now.Add(narrowFor))
 	if want := []int{1024, narrowKiB, 1024}; !slices.Equal(written, want) {
+		t.Errorf("wrote %v, want %v", written, want)
+	}
+	written = nil
+	w.fit(fileWithCost{mapped: true}, now.Add(narrowFor))
+	w.fit(fileWithCost{wasteful: true, mapped: true}, now.Add(2*narrowFor))
+	w.fit(fileWithCost{wasteful: true}, now.Add(5*narrowFor/2))
+	w.fit(fileWithCost{}, now.Add(3*narrowFor))
+	if want := []int{mappedKiB, narrowKiB}; !slices.Equal(written, want) {
 		t.Errorf("wrote %v, want %v", written, want)
 	}
 }
