@@ -10,7 +10,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
+	"strings"
 
 	"github.com/spokefs/spokefs/prefetch"
 )
@@ -28,6 +30,8 @@ type Member struct {
 	Off, Len int64
 	// Column is the column's number from 1 in a table, and 0 elsewhere.
 	Column int
+	// Tensor is the member's place from 1 in the order in which a model is likely to be loaded, and 0 outside models.
+	Tensor int
 }
 
 // Indexed reports whether Parse knows a kind of file.
@@ -100,12 +104,22 @@ func parseSafetensors(r io.ReaderAt, size int64) ([]Member, error) {
 		return nil, err
 	}
 	var members []Member
-	for _, t := range tensors { // sorted by the caller
-		if t.Offsets[0] >= 0 && t.Offsets[1] > t.Offsets[0] {
-			members = append(members, Member{Off: 8 + int64(len(header)) + t.Offsets[0], Len: t.Offsets[1] - t.Offsets[0]})
+	for _, name := range slices.SortedFunc(maps.Keys(tensors), compareLayers) {
+		if at := tensors[name].Offsets; at[0] >= 0 && at[1] > at[0] {
+			members = append(members, Member{Off: 8 + int64(len(header)) + at[0], Len: at[1] - at[0], Tensor: len(members) + 1})
 		}
 	}
 	return members, nil
+}
+
+// compareLayers compares names so that a number in one comes before a longer number at that place in the other.
+func compareLayers(a, b string) int {
+	same := 0
+	for same < min(len(a), len(b)) && a[same] == b[same] {
+		same++
+	}
+	digits := func(s string) int { return len(s) - len(strings.TrimLeft(s, "0123456789")) }
+	return cmp.Or(cmp.Compare(digits(a[same:]), digits(b[same:])), cmp.Compare(a, b))
 }
 
 // zipSource gives archive/zip the central directory, up to the limit. Once that is read, it only notes where
@@ -137,11 +151,15 @@ func parseZip(r io.ReaderAt, size int64) ([]Member, error) {
 	}
 	src.probing = true
 	var members []Member
-	for _, f := range archive.File {
+	checkpoint := len(archive.File) > 0 && strings.HasSuffix(archive.File[0].Name, "/data.pkl")
+	for i, f := range archive.File {
 		f.DataOffset() // fails, and leaves the header's offset in src
 		const header = 30
 		n := header + int64(len(f.Name)+len(f.Extra)) + int64(min(f.CompressedSize64, uint64(size)))
 		members = append(members, Member{Off: src.probed, Len: min(n, size-src.probed)})
+		if checkpoint && strings.Contains(f.Name, "/data/") {
+			members[i].Tensor = i
+		}
 	}
 	return members, nil
 }

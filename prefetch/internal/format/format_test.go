@@ -13,10 +13,10 @@ import (
 	"github.com/spokefs/spokefs/prefetch"
 )
 
-func zipFile() []byte {
+func zipFile(names ...string) []byte {
 	var b bytes.Buffer
 	w := zip.NewWriter(&b)
-	for _, name := range []string{"x.npy", "y.npy"} {
+	for _, name := range names {
 		f, _ := w.CreateRaw(&zip.FileHeader{Name: name, CompressedSize64: 1000, UncompressedSize64: 1000})
 		f.Write(make([]byte, 1000))
 	}
@@ -51,9 +51,10 @@ func TestParse(t *testing.T) {
 		file []byte
 		want []Member
 	}{
-		{prefetch.Zip, zipFile(), []Member{{0, 1035, 0}, {1035, 1035, 0}}},
-		{prefetch.Safetensors, safetensorsFile(), []Member{{data, 40, 0}, {data + 40, 60, 0}}},
-		{prefetch.Parquet, parquetFile(), []Member{{4, 30, 1}, {34, 20, 2}}},
+		{prefetch.Zip, zipFile("x.npy", "y.npy"), []Member{{0, 1035, 0, 0}, {1035, 1035, 0, 0}}},
+		{prefetch.Zip, zipFile("m/data.pkl", "m/data/0"), []Member{{0, 1040, 0, 0}, {1040, 1038, 0, 1}}},
+		{prefetch.Safetensors, safetensorsFile(), []Member{{data, 40, 0, 1}, {data + 40, 60, 0, 2}}},
+		{prefetch.Parquet, parquetFile(), []Member{{4, 30, 1, 0}, {34, 20, 2, 0}}},
 	} {
 		if got, err := Parse(c.kind, bytes.NewReader(c.file), int64(len(c.file))); err != nil || !slices.Equal(got, c.want) {
 			t.Errorf("kind %d: got %v, %v; want %v", c.kind, got, err, c.want)
@@ -65,7 +66,7 @@ func TestParse(t *testing.T) {
 }
 
 func FuzzParse(f *testing.F) {
-	f.Add(zipFile())
+	f.Add(zipFile("m/data.pkl", "m/data/0"))
 	f.Add(safetensorsFile())
 	f.Add(parquetFile())
 	f.Fuzz(func(t *testing.T, file []byte) {
@@ -109,5 +110,12 @@ func TestParseRealFiles(t *testing.T) {
 		if err != nil || !same {
 			t.Errorf("%s: got %v, %v; want %v", name, got, err, want)
 		}
+	}
+}
+
+func TestLayersAreOrderedByTheirNumbers(t *testing.T) {
+	want := []string{"embed", "layers.1.a", "layers.1.b", "layers.2.a", "layers.10.a", "layers.19.a", "layers.100.a", "norm"}
+	if got := slices.SortedFunc(slices.Values(slices.Sorted(slices.Values(want))), compareLayers); !slices.Equal(got, want) {
+		t.Errorf("got %v", got)
 	}
 }

@@ -70,6 +70,7 @@ type Search struct {
 
 	sampled [][]uint64 // for each index, a bitmap of the sample by place in the index
 	next    uint32
+	early   []stream // of the favoured seeds, whose first draws the scan tries too
 	found   *Found
 }
 
@@ -113,6 +114,12 @@ func (s *Search) scan() (done bool) {
 	slices.SortStableFunc(passed, func(a, b candidate) int { return cmp.Compare(b.hits, a.hits) })
 	for _, c := range passed[:min(len(passed), finalists)] {
 		if s.check(Found{Index: c.index, Shuffled: true, Seed: c.seed}) {
+			return true
+		}
+	}
+	// A scan takes seconds, and these draws add little to it. A job with shuffle=True would otherwise wait for its end.
+	for i := range s.early {
+		if s.tryDraws(&s.early[i], seedsPerStep, true); s.found != nil {
 			return true
 		}
 	}
@@ -163,6 +170,9 @@ func (s *Search) begin() {
 	}
 	if s.After != nil {
 		s.tryDraws(&stream{generator: s.After.after, continues: true}, nearDraws, false)
+	}
+	if s.Prefix > 0 {
+		s.early = NewDrawn(nil).streams[:favouredSeeds]
 	}
 	if s.Numbering != nil {
 		s.Numbering.begin()

@@ -29,7 +29,18 @@ type layout struct {
 	members []format.Member
 	queued  []bool  // by member
 	early   []int64 // offsets read before the index was parsed
-	weights bool    // the whole file is queued
+
+	tensors   []format.Member // in the order of loading; none unless the file is a model
+	loading   bool
+	probes    int // of different tensors in a row
+	lastProbe int // a member
+	probed    int // the starts of the members before this one have been fetched
+}
+
+// memberAt returns the member that has an offset.
+func (l *layout) memberAt(off int64) (i int, ok bool) {
+	i = sort.Search(len(l.members), func(i int) bool { return l.members[i].Off+l.members[i].Len > off })
+	return i, i < len(l.members) && l.members[i].Off <= off
 }
 
 // openContainer starts the fetches that a file's format calls for when it is opened.
@@ -74,24 +85,20 @@ func (p *Planner) readContainer(s *dataSet, n int32, a *prefetch.Access) {
 		p.effects.Parse(f.ino, f.kind, f.size)
 	}
 	if l.visit != f.visits {
-		l.visit, l.weights = f.visits, false
+		l.visit, l.loading, l.probed = f.visits, false, 0
 		clear(l.queued)
 	}
 	if !l.parsed && len(l.early) < 32 {
 		l.early = append(l.early, off)
 	}
 	p.wantMember(s, n, l, off)
-	// Whoever reads one tensor is loading the model, though each rank may take only a slice of each.
-	if l.kind == prefetch.Safetensors && off >= 1<<wholeShift && !l.weights {
-		l.weights = true
-		p.want(s, n, 0, f.size, -p.link.Window(true), gate.Format, formatWeights)
-	}
+	p.beginLoad(f, l, off)
 }
 
 // wantMember queues the rest of the member at an offset and, in a table, the same column of the later row groups.
 func (p *Planner) wantMember(s *dataSet, n int32, l *layout, off int64) {
-	i := sort.Search(len(l.members), func(i int) bool { return l.members[i].Off+l.members[i].Len > off })
-	if i == len(l.members) || l.members[i].Off > off || l.queued[i] {
+	i, ok := l.memberAt(off)
+	if !ok || l.queued[i] {
 		return
 	}
 	m := l.members[i]
@@ -114,8 +121,10 @@ func (p *Planner) Parsed(ino fabric.Ino, kind prefetch.Kind, members []format.Me
 	}
 	l.kind = kind
 	l.parsed, l.members, l.queued = true, members, make([]bool, len(members))
+	l.tensors, l.loading = tensorsOf(members), false
 	s, n := p.locate(ino, l.size, prefetch.NoSuffix)
 	for _, off := range l.early {
 		p.wantMember(s, n, l, off)
+		p.beginLoad(&s.files[n], l, off)
 	}
 }

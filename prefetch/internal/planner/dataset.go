@@ -47,6 +47,7 @@ type dataSet struct {
 
 	openedBy   []uint32 // by file, the process of its last visit; only for the loose files
 	queue      dueQueue
+	pieces     fifo[record]
 	template   template
 	epochs     *epoch.Tracker // nil for the loose files
 	proven     bool           // the job has completed a regular epoch

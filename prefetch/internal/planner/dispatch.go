@@ -107,7 +107,7 @@ func (p *Planner) pull(s *dataSet, b *Batch) bool {
 	if s.dropped {
 		return false
 	}
-	if p.pullQueued(s, b) || p.pullScheduled(s, b) {
+	if s.pullPiece(b) || p.pullQueued(s, b) || p.pullTensors(s, b) || p.pullScheduled(s, b) {
 		return true
 	}
 	if b.Urgent {
@@ -177,6 +177,14 @@ func (p *Planner) Done(now fabric.Instant, b *Batch, res Result) {
 	p.fetches--
 	var total int64
 	for i, bu := range b.units {
+		if bu.unit == noUnit {
+			if res.Bytes != nil {
+				bu.set.demanded += res.Bytes[i]
+				total += res.Bytes[i]
+			}
+			p.effects.Retain(b.Ranges[i], Unhold)
+			continue
+		}
 		s, un := bu.set, &bu.set.units[bu.unit]
 		var fetched int64
 		length := b.Ranges[i].Len

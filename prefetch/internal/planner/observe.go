@@ -32,7 +32,7 @@ func (p *Planner) Observe(a *prefetch.Access) {
 	if a.Op != prefetch.Open && a.Len > 0 && a.Size > 1<<wholeShift && !p.cfg.StreamsOnly {
 		r, begun = p.extendRun(a)
 	}
-	if a.Op != prefetch.Open && p.observeRecords(a, r.len, begun) {
+	if a.Op != prefetch.Open && p.observeRecords(a, r, begun) {
 		return
 	}
 	s, n := p.locate(a.Ino, a.Size, a.Kind)
@@ -50,7 +50,8 @@ func (p *Planner) observeFile(s *dataSet, n int32, a *prefetch.Access, run int64
 	f := &s.files[n]
 	starts := a.Op == prefetch.Open || a.Op == prefetch.Read && a.Off == 0
 	others := uint32(min(256, max(8, len(s.files)/4)))
-	if f.visits == 0 || starts && (f.idle(p.now) > revisitAfter || s.seq-f.lastSeq > others || s.readThrough(f)) || s.missedAgain(f, a) {
+	again := s.missedAgain(f, a) && !p.isLoading(f) // neighbouring tensors share a unit
+	if f.visits == 0 || starts && (f.idle(p.now) > revisitAfter || s.seq-f.lastSeq > others || s.readThrough(f)) || again {
 		p.visit(s, n, a)
 	} else if a.Op == prefetch.Read && f.units() > 1 && f.idle(p.now) < staleAfter {
 		s.thinking.add(f.idle(p.now), a.Len, f.size)
@@ -66,7 +67,7 @@ func (p *Planner) observeFile(s *dataSet, n int32, a *prefetch.Access, run int64
 		}
 		if s.scattered() && !s.scatter.streams(run) {
 			p.readJump(s, f, a)
-		} else {
+		} else if !p.readProbe(s, f, a, run) {
 			p.read(s, n, a)
 		}
 	}
@@ -222,6 +223,9 @@ func (p *Planner) readAhead(s *dataSet, n int32, a *prefetch.Access) bool {
 	limit := min(p.cfg.ReadAhead, p.streamLead(f), max(p.space/8, 1<<20))
 	if s.isLoose() && f.shift&waitedBit == 0 && s.units[f.unitAt(end-1)].slot == 0 {
 		limit = 0 // the file seems to be cached, and a warm read should cost nothing more
+	}
+	if p.loadsAhead(s, f, end) {
+		limit = 0
 	}
 	next := p.streams.Observe(readahead.Read{At: p.now, Ino: a.Ino, Off: a.Off, Len: a.Len, Size: f.size}, p.link.Latency(), limit)
 	if next.From == end && a.Hit == prefetch.Miss && f.unitAt(end) == f.unitAt(end-1) {

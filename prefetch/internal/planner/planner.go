@@ -104,6 +104,7 @@ type Planner struct {
 	walking  fileCursor
 	detector detect.Detector
 	layouts  map[fabric.Ino]*layout
+	loads    []*load // at most one for each layout
 	runs     [32]run
 	scatters map[fabric.Ino]*scatter // of loose files
 
@@ -165,6 +166,7 @@ func (p *Planner) tick() {
 		p.loose.account.Fade()
 	}
 	p.expire()
+	p.endLoads()
 	p.loose.pace.tick(elapsed)
 	for _, s := range p.sets {
 		s.pace.tick(elapsed)

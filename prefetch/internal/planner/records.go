@@ -48,6 +48,7 @@ type records struct {
 	where   []record // by entry
 	inFile  map[fabric.Ino]*fileRecords
 	learned bool           // from reads, and not from a plan
+	rows    bool           // they were learned, and lie at even distances
 	index   map[int32]bool // entries that are not samples
 }
 
@@ -106,8 +107,8 @@ func (s *dataSet) realRange(u int32) Range {
 }
 
 // observeRecords takes a read or a wait that may be of records. It reports false if the file's own models should see it.
-// run is how many bytes the reader has read in a row, and jumped is set if this read is the first of them.
-func (p *Planner) observeRecords(a *prefetch.Access, run int64, jumped bool) bool {
+// jumped is set if this read is the first of its run.
+func (p *Planner) observeRecords(a *prefetch.Access, r *run, jumped bool) bool {
 	i := slices.IndexFunc(p.sets, func(s *dataSet) bool { return s.hasRecordsOf(a.Ino) })
 	if i < 0 || a.Len <= 0 {
 		return false
@@ -125,7 +126,11 @@ func (p *Planner) observeRecords(a *prefetch.Access, run int64, jumped bool) boo
 			touched = append(touched, n)
 		}
 	}
-	streaming := run > max(2<<wholeShift, 2*in.longest)
+	streaming := r.len > max(2<<wholeShift, 2*in.longest)
+	if s.records.rows && !streaming && (r != &noRun || a.Op == prefetch.Wait) {
+		p.observeRows(s, touched, a, r)
+		return true
+	}
 	if a.Op == prefetch.Wait {
 		return !streaming && p.waitForRecord(s, touched, a)
 	}

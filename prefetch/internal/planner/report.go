@@ -65,7 +65,7 @@ func (s *dataSet) pattern() string {
 			if text = "index order"; sched.found.Shuffled {
 				text = fmt.Sprintf("shuffled with seed %d", sched.found.Seed)
 			}
-			if s.records != nil {
+			if s.records != nil && !sched.found.Shuffled && sched.found.Index == 0 {
 				text = "repeated order"
 			}
 			if sched.found.Drawn {

@@ -262,7 +262,7 @@ func (p *Planner) takeFromOthers(s *dataSet) bool {
 // makeRoom frees n bytes for a candidate. What is needed soon may displace what is needed later, never the reverse.
 func (p *Planner) makeRoom(c candidate, n int64) bool {
 	s := c.set
-	if s.isLoose() && s.heldBytes+n > p.space/4 {
+	if s.isLoose() && s.heldBytes+n > p.looseLimit(c) {
 		return false
 	}
 	beyond := max(c.distance, s.orders.remaining())

@@ -9,6 +9,7 @@ import (
 	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/prefetch/internal/detect"
 	"github.com/spokefs/spokefs/prefetch/internal/gate"
+	"github.com/spokefs/spokefs/prefetch/internal/order"
 )
 
 // A job that jumps about inside large files defeats the models of whole files, and those of streams would fetch far
@@ -27,6 +28,8 @@ const (
 	maxScatters          = 64 // of files outside data sets
 	// minStream is the shortest run for which a job with small samples gets read-ahead.
 	minStream = 512 << 10
+	// A kernel that asks for at most smallRequest at a time would wait for each chunk of a sample in turn.
+	smallRequest = 32 << 10
 )
 
 // run is bytes that one reader has read in a row.
@@ -81,6 +84,7 @@ type scatter struct {
 
 	random  bool
 	typical int64 // the median length of the latest jumps
+	least   int64 // the length that most samples reach, or 0
 
 	// starts has the pages at which jumps began. It is nil once no records are to be learned.
 	starts  map[start]bool
@@ -148,12 +152,15 @@ func (p *Planner) followJumps(s *dataSet, a *prefetch.Access, r *run, begun bool
 	}
 	if sc.random { // each jump counts as an open
 		s.countJump(begun, missed, p.now)
+		if rest := min(r.off+sc.least, a.Size) - r.end(); missed && a.Len <= smallRequest && rest > 0 && !s.fills() {
+			s.wantPiece(record{a.Ino, r.end(), rest})
+		}
 	}
 	if begun && (sc.dropped+len(sc.jumps))%judgeEvery == 0 {
 		p.judge(s, sc, a)
 	}
 	if begun && s.scattered() && sc.starts != nil && bits.OnesCount16(sc.repeats) >= 11 {
-		p.learnRecords(s)
+		p.learnRecords(s, a)
 	}
 }
 
@@ -202,6 +209,7 @@ func (p *Planner) judge(s *dataSet, sc *scatter, a *prefetch.Access) {
 	}
 	slices.Sort(lengths)
 	sc.typical = lengths[len(lengths)/2]
+	sc.least = leastSample(lengths)
 	random := lengths[len(lengths)*3/4] <= maxJump && len(files) >= min(len(sc.files)*3/4, judged*3/8) &&
 		(sc.back >= judgeEvery/4 || sc.random && sc.back > 0) && sc.missed >= judgeEvery && len(s.orders.jobs()) == 0
 	sc.back = 0
@@ -217,6 +225,16 @@ func (p *Planner) judge(s *dataSet, sc *scatter, a *prefetch.Access) {
 		s.orders.list = nil
 	}
 	sc.random = random
+}
+
+// leastSample returns the length that three quarters of the samples reach, given the sorted lengths of jumps. Short jumps
+// are taken for reads of an index, unless nearly all are short.
+func leastSample(lengths []int64) int64 {
+	short, _ := slices.BinarySearch(lengths, smallRequest+1)
+	if long := lengths[short:]; len(long) > len(lengths)/4 {
+		return min(long[len(long)/4], minStream)
+	}
+	return 0
 }
 
 // boundJumps gives up learning records if ranges repeat without epochs, or if there are too many.
@@ -257,9 +275,9 @@ func (p *Planner) pullFill(s *dataSet, b *Batch) bool {
 	return false
 }
 
-// learnRecords makes a data set of the ranges of a first pass, now that the second has begun. Its one index is the order
+// learnRecords makes a data set of the ranges of a first pass, now that the second has begun. Its first index is the order
 // of that pass, so a search finds out whether the job repeats it.
-func (p *Planner) learnRecords(s *dataSet) {
+func (p *Planner) learnRecords(s *dataSet, a *prefetch.Access) {
 	sc := s.scatter
 	pass := sc.jumps[:len(sc.jumps)-bits.Len16(sc.repeats)]
 	if len(pass) < minRecords {
@@ -269,16 +287,13 @@ func (p *Planner) learnRecords(s *dataSet) {
 		return
 	}
 	set := p.newRecordSet(s.Root, len(pass))
-	var index []int32
-	for _, jump := range pass {
-		if n := set.addRecord(jump); int(n) == len(index) {
-			index = append(index, n)
-			set.epochs.Visit(n)
-		}
+	var begun []int32
+	if rows := s.findRows(pass); rows != nil {
+		begun = set.addRows(rows, sc.jumps)
+	} else {
+		set.addJumps(pass)
 	}
-	set.sortRecords()
 	set.records.learned = true
-	set.orders.indexes = [][]int32{index}
 	set.mode = s.mode
 	set.pace = s.pace
 	set.account.Read(set.bytes)
@@ -287,6 +302,23 @@ func (p *Planner) learnRecords(s *dataSet) {
 	set.epochs.Turn()
 	s.pace.weight, sc.records = 0, set
 	p.divideSpace()
+	for _, n := range begun {
+		set.epochs.Visit(n)
+		set.orders.sample = append(set.orders.sample, order.Visit{Process: a.Process, File: n})
+	}
+}
+
+// addJumps fills a new data set with one record for each jump of a pass.
+func (s *dataSet) addJumps(pass []record) {
+	var index []int32
+	for _, jump := range pass {
+		if n := s.addRecord(jump); int(n) == len(index) {
+			index = append(index, n)
+			s.epochs.Visit(n)
+		}
+	}
+	s.sortRecords()
+	s.orders.indexes = [][]int32{index}
 }
 
 // superseded reports whether the data set's job is reported as one of records.

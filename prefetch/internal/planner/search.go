@@ -115,7 +115,7 @@ func (s *dataSet) newSearch(size int) *Search {
 	case o.searched == 0:
 		o.heads++
 		o.searched = size
-		worthwhile := o.heads&(o.heads-1) == 0 && s.records == nil
+		worthwhile := o.heads&(o.heads-1) == 0 && (s.records == nil || s.records.rows)
 		o.scans, o.wasDrawn = worthwhile && !o.wasDrawn, false
 		if o.scans {
 			job.Prefix = 32

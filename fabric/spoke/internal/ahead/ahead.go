@@ -243,9 +243,16 @@ func (s *Source) Retain(r engine.Range, how engine.Retention) {
 
 // ReadAt implements engine.Source.
 func (s *Source) ReadAt(ctx context.Context, ino fabric.Ino, p []byte, off int64) (int, error) {
+	if off < 0 {
+		return 0, fabric.Invalid
+	}
 	c, ok := s.Known(ino)
-	if !ok || off < 0 {
-		return 0, fabric.Stale
+	if !ok { // a file's index is parsed only once, so that must not fail because the spoke has just dropped its metadata
+		contents, _, err := s.Acquire(ctx, []fabric.Ino{ino})
+		if err != nil {
+			return 0, err
+		}
+		c = contents[0]
 	}
 	p = p[:max(0, min(int64(len(p)), c.Size-off))]
 	return len(p), s.content.Read(ctx, &content.Version{Base: c, Size: c.Size}, p, off, storage.ReadAhead, nil)

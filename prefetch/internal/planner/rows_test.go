@@ -1,0 +1,95 @@
+package planner
+
+import (
+	"math/rand/v2"
+	"strings"
+	"testing"
+
+	"github.com/spokefs/spokefs/internal/base/randperm"
+)
+
+func TestRowsAreCountedDespiteNoise(t *testing.T) {
+	for seed := range uint64(50) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		n, length := 300+random.IntN(1000), 40_000+random.Int64N(500_000)
+		var samples, jumps []record
+		off := random.Int64N(10_000)
+		for i := range n {
+			if i%60 == 30 { // a page of the index
+				jumps = append(jumps, record{1, off &^ (page - 1), page})
+				off += page
+			}
+			samples = append(samples, record{1, off, length})
+			from, to := off&^(page-1), (off+length+page-1)&^(page-1)
+			switch noise := random.IntN(40); {
+			case noise == 0 && i > 0: // it merges with its neighbour
+				jumps[len(jumps)-1].len = to - jumps[len(jumps)-1].off
+			case noise == 1 && i > 0 && i < n-1: // it comes from the kernel's cache
+			default:
+				jumps = append(jumps, record{1, from, to - from})
+			}
+			off += length
+		}
+		rows := rowsOf(jumps)
+		if len(rows) != n {
+			t.Fatalf("seed %d: %d rows for %d samples of %d bytes", seed, len(rows), n, length)
+		}
+		for i, row := range rows {
+			if !samples[i].covers(row) {
+				t.Fatalf("seed %d: row %d is %v, and the sample %v", seed, i, row, samples[i])
+			}
+		}
+	}
+}
+
+func TestSamplesOfManySizesAreNoRows(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	jumps := []record{{1, 0, 100_000}}
+	for i := range 500 {
+		jumps = append(jumps, record{1, jumps[i].end(), 50_000 + random.Int64N(100_000)})
+	}
+	for _, jumps := range [][]record{jumps[:1], {jumps[0], jumps[0]}, jumps} {
+		if rows := rowsOf(jumps); rows != nil {
+			t.Errorf("%d jumps give %d rows", len(jumps), len(rows))
+		}
+	}
+}
+
+func TestSeedOfRowsIsFound(t *testing.T) {
+	const n = 1500
+	for name, c := range map[string]struct {
+		shards          int
+		request, around int64
+	}{
+		"pread":              {1, 128 << 10, 0},
+		"shards":             {3, 128 << 10, 0},
+		"one page at a time": {1, page, 0},
+		"read around faults": {1, 16 << 10, 16 << 10},
+	} {
+		a := newArchive(n, c.shards, 110_000, 0.3)
+		a.request, a.around, a.scan = c.request, c.around, true
+		for epoch := range uint32(3) {
+			openings := loader{1, 4, 16}.openings(randperm.Perm(7+epoch, n), 1)
+			for i, o := range openings { // forked workers share one open file, and each shard has a range of the indexes
+				perShard := int32(n / c.shards)
+				openings[i] = opening{1, o.file%perShard*int32(c.shards) + o.file/perShard}
+			}
+			ratio := a.read(openings)
+			if job := a.job(); epoch > 0 && (ratio < 0.9 || !strings.Contains(job.Pattern, "shuffled with seed")) {
+				t.Errorf("%s, epoch %d: hit ratio %.3f with %q and %d records", name, epoch+1, ratio, job.Pattern, job.Records)
+			}
+		}
+	}
+}
+
+func TestRestOfASampleComesWithItsFirstPage(t *testing.T) {
+	const n, length = 2000, 110_000
+	a := newArchive(n, 1, length, 0.3)
+	a.request = page
+	openings := loader{1, 4, 16}.openings(randperm.Perm(1, n), 1)
+	a.read(openings[:100])
+	a.fetched = 0
+	if a.read(openings[100:200]); a.fetched < 90*length || a.fetched > 105*length {
+		t.Errorf("a hundred samples fetched %d bytes", a.fetched)
+	}
+}

@@ -1,0 +1,164 @@
+package planner
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/prefetch"
+	"github.com/spokefs/spokefs/prefetch/internal/format"
+	"github.com/spokefs/spokefs/prefetch/internal/gate"
+)
+
+// Whoever jumps to one tensor is loading the model, though each rank may take only a slice of each. So all tensors are
+// fetched, in the order of the layers. That is not the order of a safetensors file, which has layer 10 before layer 2.
+
+// maxProbe is the most that a reader and its kernel take to see the start of a tensor.
+const maxProbe = 2 << 20
+
+// load is the tensors of one file that are still to be fetched.
+type load struct {
+	ino     fabric.Ino
+	layout  *layout
+	tensors []format.Member
+	unit    int32 // the next to offer, counted from the start of tensors[0]
+}
+
+// tensorsOf returns the members that are tensors, in the order of loading.
+func tensorsOf(members []format.Member) []format.Member {
+	tensors := slices.DeleteFunc(slices.Clone(members), func(m format.Member) bool { return m.Tensor == 0 })
+	slices.SortFunc(tensors, func(a, b format.Member) int { return cmp.Compare(a.Tensor, b.Tensor) })
+	return tensors
+}
+
+// beginLoad takes a read of a container, and starts to fetch the model if the read is of one.
+func (p *Planner) beginLoad(f *file, l *layout, off int64) {
+	tensors := l.tensors
+	if len(tensors) == 0 && l.kind == prefetch.Safetensors { // its index is not known
+		tensors = []format.Member{{Len: f.size}}
+	}
+	if l.loading || len(tensors) == 0 || off < 1<<wholeShift {
+		return
+	}
+	p.loads = slices.DeleteFunc(p.loads, func(old *load) bool { return old.ino == f.ino || p.layouts[old.ino] != old.layout })
+	p.loads = append(p.loads, &load{ino: f.ino, layout: l, tensors: tensors})
+	l.loading = true
+}
+
+// readProbe takes a read that may be a probe: PyTorch and safetensors touch the start of every tensor, one by one, before
+// they read the first. A probe counts only for the units that it covers, since the others are still worth fetching. It
+// reports whether it has dealt with the read. run is how many bytes the reader has read in a row.
+func (p *Planner) readProbe(s *dataSet, f *file, a *prefetch.Access, run int64) bool {
+	if run == 0 || a.Mode == prefetch.Off {
+		return false
+	}
+	l := p.layouts[a.Ino]
+	if l == nil || len(l.tensors) == 0 || l.size != a.Size {
+		return false
+	}
+	end := a.Off + a.Len
+	i, ok := l.memberAt(end + page) // the first request around a fault ends before the fault's page
+	if run > maxProbe {
+		l.probes = 0
+		return false
+	}
+	if !ok || end-run > l.members[i].Off || a.Off > l.members[i].Off+page || end > l.members[i].Off+l.members[i].Len/2 {
+		return false
+	}
+	if i != l.lastProbe {
+		l.lastProbe = i
+		l.probes++
+	}
+	if l.probes > 1 && end > l.members[i].Off && (a.Hit == prefetch.Miss || l.probed > 0) {
+		ahead := int(min(maxPieces, p.space/8/(run+chunkSlack)))
+		for l.probed = max(l.probed, i+1); l.probed < min(len(l.members), i+1+min(ahead, 8*l.probes)); l.probed++ {
+			off := max(0, l.members[l.probed].Off+end-run-l.members[i].Off-page)
+			s.wantPiece(record{a.Ino, off, min(run+2*page, l.size-off)})
+		}
+	}
+	if l.members[i].Len < 1<<f.unitShift() || l.loading && l.probes < 2 {
+		return false
+	}
+	s.account.Read(a.Len)
+	for u := f.unitAt(a.Off); u < f.unitAt(end); u++ {
+		if s.rangeOf(u).Off < end-run {
+			continue
+		}
+		if p.use(s, u, a, true); a.Hit == prefetch.Resident {
+			p.settle(s, u, a)
+		}
+	}
+	return true
+}
+
+// isLoading reports whether the tensors of a file are known and being fetched.
+func (p *Planner) isLoading(f *file) bool {
+	return slices.ContainsFunc(p.loads, func(ld *load) bool { return ld.ino == f.ino && len(ld.layout.tensors) > 0 })
+}
+
+// loadsAhead reports whether a file is a model that is being fetched. It needs no read-ahead, since what follows a tensor
+// in the file may be needed much later. That changes if the room for tensors is full of others than the reader wants.
+func (p *Planner) loadsAhead(s *dataSet, f *file, end int64) bool {
+	if !s.isLoose() || !p.isLoading(f) {
+		return false
+	}
+	un := &s.units[f.unitAt(end-1)]
+	return un.model == gate.Format && un.context == formatWeights || s.heldBytes+1<<f.unitShift() <= p.space/2
+}
+
+// looseLimit returns the bytes that may be held of files outside data sets. A model's tensors may come in another order
+// than expected, so they get room of their own, and cannot take that of read-ahead.
+func (p *Planner) looseLimit(c candidate) int64 {
+	switch {
+	case len(p.loads) == 0:
+		return p.space / 4
+	case c.model == gate.Format && c.context == formatWeights:
+		return p.space / 2
+	}
+	return p.space * 3 / 4
+}
+
+// pullTensors takes the next unit of a model in a data set.
+func (p *Planner) pullTensors(s *dataSet, b *Batch) bool {
+	if p.Paced() {
+		return false
+	}
+	for _, ld := range p.loads {
+		owner, n := p.locate(ld.ino, ld.layout.size, ld.layout.kind)
+		if owner != s {
+			continue
+		}
+		if v := p.pullLoad(s, &s.files[n], ld, b); v != refused {
+			return v == issued
+		}
+	}
+	return false
+}
+
+// pullLoad offers the units of a load that have not been read. It returns refused once there are no more.
+func (p *Planner) pullLoad(s *dataSet, f *file, ld *load, b *Batch) verdict {
+	for ; len(ld.tensors) > 0; ld.tensors, ld.unit = ld.tensors[1:], 0 {
+		m := ld.tensors[0]
+		for first := f.unitAt(m.Off); first+ld.unit <= f.unitAt(m.Off+m.Len-1); ld.unit++ {
+			c := candidate{set: s, unit: first + ld.unit, model: gate.Format, context: formatWeights, displaces: true}
+			if s.units[c.unit].visit == f.visits {
+				continue
+			}
+			if v := p.offer(c, b); v != refused {
+				return v
+			}
+		}
+	}
+	return refused
+}
+
+// endLoads gives up the models whose readers have stopped. Another read starts them again.
+func (p *Planner) endLoads() {
+	p.loads = slices.DeleteFunc(p.loads, func(ld *load) bool {
+		s, n := p.locate(ld.ino, ld.layout.size, ld.layout.kind)
+		if f := &s.files[n]; f.visits == 0 || f.idle(p.now) > staleAfter {
+			ld.layout.loading = false
+		}
+		return !ld.layout.loading
+	})
+}
