@@ -14,6 +14,8 @@ func TestRandomWorkloadsKeepUpWithSimpleCaches(t *testing.T) {
 		111: "files that come again soon are not epochs",
 		27:  "files that come again late stay cached",
 		157: "recency is followed where it beats frequency",
+		86:  "the visits of other jobs do not count for an order",
+		9:   "an order is given up when the next phase matches it only by chance",
 		124: "a moving window is not index order",
 	} {
 		trace, err := Generate(randomWorkload, seed, 1)

@@ -3,6 +3,7 @@
 package order
 
 import (
+	"math"
 	"math/bits"
 	"slices"
 )
@@ -17,6 +18,7 @@ type Schedule struct {
 	at        float64 // the middle of the positions being read
 	front     float64 // the highest of them
 	tolerance int
+	span      int // over how many positions the visits were spread when the order was found; 0 for a plan
 	next      int // first position not yet offered by Peek
 	matched   int
 	misses    uint32 // one bit per recent visit that no schedule explained
@@ -63,15 +65,17 @@ func (s *Schedule) Renumber(numbers []int32, n int) {
 func (s *Schedule) Has(file int32) bool { return int(file) < len(s.first) && s.first[file] != absent }
 
 // Seek moves to a position at which the job was seen, with its visits spread over span positions. The order is
-// then beyond doubt, so far more disorder is tolerated.
+// then beyond doubt, so far more disorder is tolerated while it is trusted.
 func (s *Schedule) Seek(pos, span int) {
 	s.at, s.front, s.next = float64(pos), float64(pos), pos
+	s.span = max(span, 16)
 	s.tolerance = max(s.tolerance, 2*span, min(len(s.files)/3, 1<<15))
 }
 
 // Follow makes s the next epoch of the job that read prev: the same ranks read it, with the same disorder.
 func (s *Schedule) Follow(prev *Schedule) {
 	s.tolerance, s.ranks = prev.tolerance, prev.ranks.settled()
+	s.span = prev.span
 	s.front = prev.front - prev.at
 }
 
@@ -98,6 +102,10 @@ func (s *Schedule) upcoming(file int32) int32 {
 func (s *Schedule) Match(file int32) bool {
 	pos := s.upcoming(file)
 	if pos < 0 || int(pos) > int(s.at)+s.tolerance {
+		return false
+	}
+	// The tolerance is so wide that most visits of another job, or of the next phase, would match by chance.
+	if s.span > 0 && !s.Trusted() && math.Abs(float64(pos)-s.at) > float64(s.span) {
 		return false
 	}
 	s.first[file] = s.after(pos)

@@ -56,6 +56,8 @@ const (
 	mostlySoon = 0.85
 	// clearLead is by how much LRU must beat a cache that never evicts before epochs are ruled out.
 	clearLead = 0.15
+	// slightLead is by how much recency or frequency must beat such a cache to be followed.
+	slightLead = 0.05
 	// These shares of a job's visits must be expected for its files to be kept by epoch, and to be fetched freely.
 	expectedToKeep, expectedToFetch = 0.65, 0.9
 )
@@ -126,7 +128,7 @@ func (s *dataSet) judgeHabit() habit {
 		return otherwise
 	case s.epochs.Regular() && (r.expected.count < minReturns || r.expected.value > expectedToKeep):
 		return inEpochs
-	case known && r.soon.value < 0.9*min(static, 1):
+	case known && (r.soon.value < 0.9*min(static, 1) || max(r.soon.value, r.often.value) < static+slightLead && !s.fits()):
 		return returnsLate
 	}
 	return otherwise

@@ -229,11 +229,11 @@ func (s *dataSet) requeueRecent() {
 	}
 }
 
-// evictNewest releases the unit that was read last, so that those read before it stay until they come again.
+// evictNewest releases the unit that was read last and is not due soon, so that those read before it stay until they come again.
 func (p *Planner) evictNewest(s *dataSet) bool {
 	for s.spares.len() > 0 {
 		u := s.spares.popNewest()
-		if s.units[u].flags &^= spare; s.units[u].slot != 0 && p.need(s, u) == never {
+		if s.units[u].flags &^= spare; s.units[u].slot != 0 && p.need(s, u) > 4*p.soon(s) {
 			p.release(s, u)
 			return true
 		}
