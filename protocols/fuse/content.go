@@ -12,6 +12,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/protocols/fuse/internal/copies"
 	"github.com/spokefs/spokefs/protocols/fuse/internal/opentable"
+	"github.com/spokefs/spokefs/protocols/internal/fileops"
 )
 
 // openFile is a file that the kernel has open.
@@ -286,20 +287,5 @@ func allocate(ctx context.Context, file fabric.File, mode uint32, off, n int64) 
 	if err != nil || mode&unix.FALLOC_FL_KEEP_SIZE != 0 {
 		return err
 	}
-	return extend(ctx, file, off+n)
-}
-
-// extend makes a file at least size bytes long. Reading the size and then setting it would cut off what
-// another site writes in between.
-func extend(ctx context.Context, file fabric.File, size int64) error {
-	a, err := file.Stat(ctx)
-	if err != nil || a.Size >= size {
-		return err
-	}
-	e, ok := file.(fabric.Extender)
-	if !ok {
-		return fabric.Unsupported
-	}
-	_, err = e.Extend(ctx, size)
-	return err
+	return fileops.Extend(ctx, file, off+n)
 }

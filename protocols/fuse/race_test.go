@@ -12,6 +12,7 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/protocols/internal/fileops"
 )
 
 // overtaken is a file that another site writes to right after its size was read.
@@ -45,7 +46,7 @@ func TestGrowingAFileKeepsWhatAnotherSiteWrote(t *testing.T) {
 	const far = 8 << 20
 	copyTo := func(off uint64) func(*files, uint64, uint64) fuse.Status {
 		return func(f *files, src, dst uint64) fuse.Status {
-			_, st := f.CopyFileRange(nil, &fuse.CopyFileRangeIn{InHeader: inRoot, FhIn: src, FhOut: dst, OffOut: off, Len: cloneFrom})
+			_, st := f.CopyFileRange(nil, &fuse.CopyFileRangeIn{InHeader: inRoot, FhIn: src, FhOut: dst, OffOut: off, Len: fileops.CloneFrom})
 			return st
 		}
 	}
@@ -63,7 +64,7 @@ func TestGrowingAFileKeepsWhatAnotherSiteWrote(t *testing.T) {
 		f := inMemory()
 		_, src := create(t, f, "src")
 		_, dst := create(t, f, "dst")
-		f.Write(nil, &fuse.WriteIn{Fh: src}, make([]byte, cloneFrom))
+		f.Write(nil, &fuse.WriteIn{Fh: src}, make([]byte, fileops.CloneFrom))
 		file := f.handles.open[dst].file
 		f.handles.open[dst].file = &overtaken{file, c.skip, func() { file.WriteAt(t.Context(), []byte("synced"), far) }}
 		got := make([]byte, 6)
