@@ -156,6 +156,7 @@ var table = map[string]rule{
 	"internal/control/usage":        {imports: []string{"fabric/admin", "storage/disk"}},
 
 	// Front ends
+	"protocols/nfs/internal/state4": {imports: []string{"fabric"}, pure: true},
 	"protocols/nfs/...": {imports: []string{
 		"fabric", "internal/access/squash", "protocols/internal/...", "protocols/nfs/...",
 	}},
@@ -271,7 +272,7 @@ var importers = map[string][]string{
 	"github.com/fclairamb/":                   {"protocols/ftp"},
 	"github.com/prometheus/":                  {"internal/monitor/metrics", "e2e/..."},
 	"go.opentelemetry.io/":                    {"internal/traffic/observe", "internal/monitor/tracing", "e2e/..."},
-	"github.com/buildbarn/go-xdr":             {"protocols/nfs/..."},
+	"github.com/buildbarn/go-xdr":             {"protocols/nfs/...", "e2e/..."},
 	"google.golang.org/grpc":                  {"fabric/wire", "fabric/admin", "proto/...", "protocols/csi/...", "e2e/..."},
 	"github.com/container-storage-interface/": {"protocols/csi/...", "e2e/..."},
 }

@@ -1,0 +1,196 @@
+package state4
+
+import (
+	"net/netip"
+	"time"
+
+	v4 "github.com/buildbarn/go-xdr/pkg/protocols/nfsv4"
+
+	"github.com/spokefs/spokefs/fabric"
+)
+
+// Identity is what a client says of itself, and where it says it from.
+type Identity struct {
+	Addr     netip.Addr
+	Owner    string
+	Verifier uint64 // changes when the client restarts
+	UID      uint32
+}
+
+// clientName includes the address, so that a machine cannot end the state of another by using the same host name.
+type clientName struct {
+	addr  netip.Addr
+	owner string
+}
+
+func (id Identity) name() clientName { return clientName{id.Addr, id.Owner} }
+
+// Client is one incarnation of a client. Its exported fields never change.
+type Client struct {
+	Identity
+	ID uint64
+
+	gone      bool
+	reclaimed bool // it has sent RECLAIM_COMPLETE
+	renewed   time.Duration
+	running   int // requests
+
+	createSeq uint32   // of the last CREATE_SESSION that succeeded
+	created   *Session // its result
+	sessions  []*Session
+
+	states   map[uint64]*State
+	byHandle map[fabric.Handle]map[stateName]*State // opens and delegations
+	usage    usage
+	revoked  int // delegations that it has not freed yet
+}
+
+// Exchanged is the result of EXCHANGE_ID.
+type Exchanged struct {
+	ID        uint64
+	Sequence  uint32 // for the next CREATE_SESSION
+	Confirmed bool
+}
+
+// Exchange finds or makes the record of a client. An earlier incarnation stays until the new one has a session.
+func (t *Table) Exchange(id Identity, update bool) (Exchanged, error) {
+	old := t.confirmed[id.name()]
+	switch {
+	case old != nil && old.Identity == id:
+		return Exchanged{old.ID, old.createSeq + 1, true}, nil
+	case update && old == nil:
+		return Exchanged{}, Status(v4.NFS4ERR_NOENT)
+	case update && old.UID != id.UID:
+		return Exchanged{}, Status(v4.NFS4ERR_PERM)
+	case update:
+		return Exchanged{}, Status(v4.NFS4ERR_NOT_SAME)
+	case old != nil && old.UID != id.UID:
+		if old.busy() {
+			return Exchanged{}, Status(v4.NFS4ERR_CLID_INUSE)
+		}
+		t.removeClient(old)
+	}
+	if c := t.unconfirmed[id.name()]; c != nil {
+		t.removeClient(c)
+	}
+	if !t.makeRoomForClient(id.Addr) {
+		return Exchanged{}, Status(v4.NFS4ERR_DELAY)
+	}
+	c := &Client{
+		Identity: id, ID: t.newClientID(), renewed: t.now,
+		states: map[uint64]*State{}, byHandle: map[fabric.Handle]map[stateName]*State{},
+	}
+	t.clients[c.ID] = c
+	t.unconfirmed[id.name()] = c
+	t.perAddress[id.Addr]++
+	return Exchanged{ID: c.ID, Sequence: 1}, nil
+}
+
+func (t *Table) newClientID() uint64 {
+	for {
+		t.serial++
+		if id := uint64(t.boot)<<32 | uint64(uint32(t.serial)); t.clients[id] == nil {
+			return id
+		}
+	}
+}
+
+func (c *Client) busy() bool { return len(c.sessions) > 0 || len(c.states) > 0 }
+
+// makeRoomForClient evicts a client without state if a limit is reached. Such a client loses nothing, and machines that no
+// portal admits have no other kind, so they cannot fill the table.
+func (t *Table) makeRoomForClient(addr netip.Addr) bool {
+	addressFull := t.perAddress[addr] >= max(t.limits.Clients/16, 2)
+	if !addressFull && len(t.clients) < t.limits.Clients {
+		return true
+	}
+	var oldest *Client
+	for _, c := range t.clients {
+		if len(c.states) > 0 || c.running > 0 || addressFull && c.Addr != addr {
+			continue
+		}
+		if oldest == nil || c.renewed < oldest.renewed || c.renewed == oldest.renewed && c.ID < oldest.ID {
+			oldest = c
+		}
+	}
+	if oldest != nil {
+		t.removeClient(oldest)
+	}
+	return oldest != nil
+}
+
+// confirm lets a client replace its earlier incarnation.
+func (t *Table) confirm(c *Client) {
+	old := t.confirmed[c.name()]
+	if old == c {
+		return
+	}
+	if old != nil {
+		t.removeClient(old)
+	}
+	delete(t.unconfirmed, c.name())
+	t.confirmed[c.name()] = c
+}
+
+// clientAt finds a client by its ID. IDs can be guessed, so they count only from the client's address.
+func (t *Table) clientAt(addr netip.Addr, id uint64) (*Client, error) {
+	if c := t.clients[id]; c != nil && c.Addr == addr {
+		return c, nil
+	}
+	return nil, Status(v4.NFS4ERR_STALE_CLIENTID)
+}
+
+// DestroyClient forgets a client that has neither sessions nor state.
+func (t *Table) DestroyClient(addr netip.Addr, id uint64) error {
+	c, err := t.clientAt(addr, id)
+	if err != nil {
+		return err
+	}
+	if c.busy() {
+		return Status(v4.NFS4ERR_CLIENTID_BUSY)
+	}
+	t.removeClient(c)
+	return nil
+}
+
+func (t *Table) removeClient(c *Client) {
+	for len(c.sessions) > 0 {
+		t.DestroySession(c.sessions[0])
+	}
+	for _, s := range c.states {
+		t.Remove(s)
+	}
+	c.gone = true
+	delete(t.clients, c.ID)
+	if t.confirmed[c.name()] == c {
+		delete(t.confirmed, c.name())
+	} else {
+		delete(t.unconfirmed, c.name())
+	}
+	if t.perAddress[c.Addr]--; t.perAddress[c.Addr] == 0 {
+		delete(t.perAddress, c.Addr)
+	}
+}
+
+// CompleteReclaim ends the time in which a client may reclaim.
+func (c *Client) CompleteReclaim() error {
+	if c.reclaimed {
+		return Status(v4.NFS4ERR_COMPLETE_ALREADY)
+	}
+	c.reclaimed = true
+	return nil
+}
+
+// CheckReclaim allows only reclaims before CompleteReclaim, and none after it. No client waits for another's reclaims.
+func (c *Client) CheckReclaim(reclaim bool) error {
+	switch {
+	case reclaim && c.reclaimed:
+		return Status(v4.NFS4ERR_NO_GRACE)
+	case !reclaim && !c.reclaimed:
+		return Status(v4.NFS4ERR_GRACE)
+	}
+	return nil
+}
+
+// Sessions returns a client's sessions. The list is valid until the table changes.
+func (c *Client) Sessions() []*Session { return c.sessions }
