@@ -200,7 +200,7 @@ func (c *upCmd) printUsage(s admin.Status, key system.Key, user upUser, link adm
 			printf("  FUSE   mounted on %s\n", e.Address)
 		case "nfs":
 			_, port, _ := strings.Cut(e.Address, ":")
-			printf("  NFS    mount -t nfs -o vers=3,proto=tcp,nolock,port=%s,mountport=%s 127.0.0.1:/main DIR\n", port, port)
+			printf("  NFS    mount -t nfs -o port=%s 127.0.0.1:/main DIR\n", port)
 		case "s3":
 			printf("  S3     %s, bucket main\n         AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s\n", e.Address, key.Access, key.Secret)
 		default:

@@ -68,11 +68,16 @@ func openNFS(t *testing.T, dir string, portals ...system.Portal) *nfsSite {
 // serveNFS serves portals until stop.
 func serveNFS(t *testing.T, portals fabric.Portals) (addr string, srv *nfs.Server, stop func()) {
 	t.Helper()
+	return serveNFSWith(t, nfs.Config{}, portals)
+}
+
+func serveNFSWith(t *testing.T, cfg nfs.Config, portals fabric.Portals) (addr string, srv *nfs.Server, stop func()) {
+	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	srv = nfs.New(nfs.Config{}, portals, slog.New(slog.DiscardHandler))
+	srv = nfs.New(cfg, portals, slog.New(slog.DiscardHandler))
 	ctx, cancel := context.WithCancel(context.Background())
 	var done sync.WaitGroup
 	done.Go(func() {

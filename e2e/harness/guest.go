@@ -26,7 +26,7 @@ type Guest struct {
 
 // OpenGuest boots a kernel that mounts the portal "main" of the servers on these ports of
 // 127.0.0.1, each with the options given besides the needed ones. The test's TestMain must be
-// Main. It ends with the test.
+// Main. It ends with the test. The version is 3 unless the options name another.
 func OpenGuest(t TB, options string, ports ...int) *Guest {
 	t.Helper()
 	if err := Available(); err != nil {
@@ -45,8 +45,11 @@ func OpenGuest(t TB, options string, ports ...int) *Guest {
 	var script strings.Builder
 	script.WriteString("set -euo pipefail\n")
 	for i, port := range ports {
-		fmt.Fprintf(&script, "mkdir /tmp/m%d\nmount.nfs $SERVER:/main /tmp/m%d -o "+
-			"vers=3,proto=tcp,nolock,nosharecache,port=%d,mountport=%d,%s\n", i, i, port, port, options)
+		needed := fmt.Sprintf("nosharecache,port=%d", port)
+		if !strings.Contains(options, "vers=4") {
+			needed += fmt.Sprintf(",vers=3,proto=tcp,nolock,mountport=%d", port)
+		}
+		fmt.Fprintf(&script, "mkdir /tmp/m%d\nmount.nfs $SERVER:/main /tmp/m%d -o %s,%s\n", i, i, needed, options)
 	}
 	fmt.Fprintf(&script, "/host/program %s$SERVER:%d\n", guestArg, control)
 	for i := range ports {

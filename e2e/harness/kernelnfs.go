@@ -37,7 +37,7 @@ type KernelNFS struct {
 	Program string
 	// Memory of the guest, such as "512M" (the default). It is a file in /dev/shm.
 	Memory string
-	// Modules are kernel modules that are loaded beside nfsv3, such as "cifs".
+	// Modules are kernel modules that are loaded beside the NFS client's, such as "cifs".
 	Modules []string
 }
 
@@ -140,7 +140,7 @@ type link struct {
 func (k KernelNFS) runOn(ctx context.Context, dir string, l link, script string) (string, error) {
 	files := map[string]string{
 		"first": firstInit, "second": secondInit, "script": script,
-		"env": fmt.Sprintf("SERVER=%s PORT=%d OUR=%s MODULES='nfsv3 %s'\n", l.server, k.NFS, l.addr, strings.Join(k.Modules, " ")),
+		"env": fmt.Sprintf("SERVER=%s PORT=%d OUR=%s MODULES='nfsv3 nfsv4 %s'\n", l.server, k.NFS, l.addr, strings.Join(k.Modules, " ")),
 	}
 	for name, text := range files {
 		text = strings.ReplaceAll(text, "@DIR@", dir)

@@ -27,6 +27,7 @@ func must(t *testing.T, err error) {
 
 // sites are two machines that mount a spoke over NFS, and a FUSE mount at another site.
 type sites struct {
+	world  *harness.World
 	spoke  *harness.Node
 	a, b   *harness.Machine
 	fuse   string
@@ -37,27 +38,31 @@ func nfsConfig(grace string) string {
 	return fmt.Sprintf("[spoke.nfs]\nlisten = \":2049\"\nportmap = \":111\"\nlock_grace = %q\n", grace)
 }
 
-func openSites(t *testing.T) *sites {
+func openSites(t *testing.T, config string) *sites {
 	lan := harness.OpenNet(t)
 	w := harness.Open(t, harness.Spec{Net: lan, Lease: time.Minute}) // a restart must take less than the lease
-	s := &sites{a: lan.Machine(t), b: lan.Machine(t), fuse: filepath.Join(w.Dir, "mnt"), probes: map[string]*os.File{}}
+	s := &sites{world: w, a: lan.Machine(t), b: lan.Machine(t), fuse: filepath.Join(w.Dir, "mnt"), probes: map[string]*os.File{}}
 	var boots errgroup.Group
 	boots.Go(s.a.Boot)
 	boots.Go(s.b.Boot)
 	defer boots.Wait()
-	out, err := w.Spokefs("portal", "create", "main", "--namespace", "main", "--no-root-squash", "--clients", "10.81.0.0/24", "--socket", w.Hub.Socket())
-	if err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
-	s.spoke, err = w.Join(t.Context(), "east", harness.Spec{Net: lan, Config: nfsConfig("10m")})
+	s.admin(t, "portal create main --namespace main --no-root-squash --clients 10.81.0.0/24")
+	var err error
+	s.spoke, err = w.Join(t.Context(), "east", harness.Spec{Net: lan, Config: config})
 	must(t, err)
 	west, err := w.Join(t.Context(), "west", harness.Spec{Net: lan})
 	must(t, err)
 	must(t, west.Mount(t.Context(), s.fuse))
 	must(t, boots.Wait())
-	s.mount(s.a)
-	s.mount(s.b)
 	return s
+}
+
+// admin runs a command at the hub.
+func (s *sites) admin(t *testing.T, command string) {
+	t.Helper()
+	if out, err := s.world.Spokefs(append(strings.Fields(command), "--socket", s.world.Hub.Socket())...); err != nil {
+		t.Fatalf("%s: %v: %s", command, err, out)
+	}
 }
 
 // mount starts a machine's RPC services as its init system would, and mounts without options for ports or locks.
@@ -95,7 +100,9 @@ func (s *sites) awaitFree(t *testing.T, name string) {
 }
 
 func TestKernelLocks(t *testing.T) {
-	s := openSites(t)
+	s := openSites(t, nfsConfig("10m"))
+	s.mount(s.a)
+	s.mount(s.b)
 	s.flock(t)
 	s.ranges(t)
 	s.reboot(t)

@@ -33,7 +33,7 @@ func output(h *harness.Host, args ...string) (string, error) {
 func awaitTable(t *testing.T, h *harness.Host, port int) {
 	t.Helper()
 	var want []string
-	for _, entry := range []string{"100003 3 tcp", "100005 3 tcp", "100021 4 tcp", "100024 1 tcp", "100024 1 udp"} {
+	for _, entry := range []string{"100003 3 tcp", "100003 4 tcp", "100005 3 tcp", "100021 4 tcp", "100024 1 tcp", "100024 1 udp"} {
 		if port != 0 {
 			want = append(want, fmt.Sprint(entry, " ", port))
 		}

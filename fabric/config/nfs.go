@@ -11,7 +11,7 @@ import (
 type NFS struct {
 	// Listen is the address for NFS, MOUNT and locks. Default: NFS is off.
 	Listen string `toml:"listen" type:"address"`
-	// Portmap is the address of a port mapper of the spoke's own, TCP and UDP, for a machine without rpcbind. Clients
+	// Portmap is the address of a port mapper of the spoke's own, TCP and UDP, for a machine without rpcbind. NFS 3 clients
 	// need one of the two on port 111 to take locks, and to mount without port options. Default: off.
 	Portmap string `toml:"portmap" type:"address"`
 	// Rpcbind says whether to register with the system's rpcbind: "on", "off" or "auto". "auto" registers if listen has
@@ -22,6 +22,13 @@ type NFS struct {
 	Groups string `toml:"groups"`
 	// LockGrace is how long clients have to reclaim their locks after a restart. Default: 45s.
 	LockGrace Duration `toml:"lock_grace"`
+	// MaxVersion is 4 to serve NFS 3, 4.1 and 4.2, or 3 to serve only NFS 3. Default: 4.
+	MaxVersion int `toml:"max_version"`
+	// Lease is how long a silent NFS 4 client keeps its locks. Default: 45s.
+	Lease Duration `toml:"lease"`
+	// Delegations says which files NFS 4 clients may open from their caches without asking: "off", those in "snapshots",
+	// also those of "read-only" portals, or "all". Default: "snapshots".
+	Delegations string `toml:"delegations"`
 }
 
 func (c NFS) validate() error {
@@ -34,6 +41,15 @@ func (c NFS) validate() error {
 	}
 	if d := c.LockGrace.Duration; d != 0 && (d < time.Second || d > 10*time.Minute) {
 		errs = append(errs, fmt.Errorf("spoke.nfs.lock_grace must be between 1s and 10m, not %v", d))
+	}
+	if !slices.Contains([]int{0, 3, 4}, c.MaxVersion) {
+		errs = append(errs, fmt.Errorf("spoke.nfs.max_version must be 3 or 4, not %d", c.MaxVersion))
+	}
+	if d := c.Lease.Duration; d != 0 && (d < 10*time.Second || d > 10*time.Minute) {
+		errs = append(errs, fmt.Errorf("spoke.nfs.lease must be between 10s and 10m, not %v", d))
+	}
+	if !slices.Contains([]string{"", "off", "snapshots", "read-only", "all"}, c.Delegations) {
+		errs = append(errs, fmt.Errorf(`spoke.nfs.delegations must be "off", "snapshots", "read-only" or "all", not %q`, c.Delegations))
 	}
 	return errors.Join(errs...)
 }

@@ -23,7 +23,7 @@ func (e *enc) time(t fabric.Time) {
 func (d *dec) time() fabric.Time {
 	s, ns := d.u32(), d.u32()
 	if ns >= uint32(time.Second) {
-		d.bad, d.p = true, nil
+		d.fail()
 	}
 	return fabric.Time(int64(s)*int64(time.Second) + int64(ns))
 }
@@ -102,7 +102,7 @@ func (d *dec) setTime(set *fabric.SetBits, now, given fabric.SetBits) fabric.Tim
 		*set |= given
 		return d.time()
 	default:
-		d.bad, d.p = true, nil
+		d.fail()
 	}
 	return 0
 }

@@ -47,6 +47,15 @@ func (c rpcCall) exchange(ctx context.Context, conn net.Conn) (*dec, error) {
 	if err != nil {
 		return nil, err
 	}
+	reply, err := parseReply(record, xid)
+	if err != nil {
+		return nil, fmt.Errorf("procedure %d of program %d: %w", c.procedure, c.program, err)
+	}
+	return reply, nil
+}
+
+// parseReply returns the results in the reply to a call.
+func parseReply(record []byte, xid uint32) (*dec, error) {
 	reply := &dec{p: record}
 	if reply.u32() != xid || reply.u32() != 1 {
 		return nil, errBadReply
@@ -55,7 +64,7 @@ func (c rpcCall) exchange(ctx context.Context, conn net.Conn) (*dec, error) {
 	reply.u32()
 	reply.opaque(maxAuthBody)
 	if state := reply.u32(); denied || reply.bad || state != acceptSuccess {
-		return nil, fmt.Errorf("procedure %d of program %d was refused", c.procedure, c.program)
+		return nil, errors.New("the call was refused")
 	}
 	return reply, nil
 }

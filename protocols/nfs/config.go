@@ -1,6 +1,7 @@
 package nfs
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -59,6 +60,24 @@ type Config struct {
 
 	// Groups, if set, has the supplementary groups of users, which then replace those in calls.
 	Groups GroupSource
+
+	// MaxVersion is the highest version of NFS that is served: 3 or 4. 4. The fields below are for version 4.
+	MaxVersion int
+	// Lease is how long a silent client keeps its opens and locks. 45 s.
+	Lease time.Duration
+	// Delegations says which files clients may cache without asking: "off", "snapshots", also those of "read-only"
+	// portals, or "all". "snapshots".
+	Delegations string
+	// Clients is how many there may be: a sixteenth of them at one address. 16384.
+	Clients int
+	// Sessions is how many one client may have. 4: Linux uses one.
+	Sessions int
+	// Slots is how many requests of one session run at once. 64: what Linux asks for.
+	Slots int
+	// Operations is how many one request may have. 32: Linux sends up to 8.
+	Operations int
+	// States is how many opens and lock owners there may be, and how many delegations: a quarter of each for one client. 524288.
+	States int
 }
 
 // GroupSource looks up the groups of users.
@@ -83,7 +102,7 @@ type LockNode interface {
 }
 
 func (c Config) lockConfig(notify lockmgr.Notify) lockmgr.Config {
-	return lockmgr.Config{Node: c.LockNode, Notify: notify, Grace: c.LockGrace,
+	return lockmgr.Config{Node: c.LockNode, Notify: notify, Grace: c.LockGrace, Lease: c.Lease,
 		Clients: c.LockClients, Holders: c.LockHolders, Waits: c.LockWaits}
 }
 
@@ -112,6 +131,14 @@ func (c Config) WithDefaults() Config {
 	setInt(&c.LockHolders, 65536)
 	setInt(&c.LockWaits, 2048)
 	setInt(&c.ClientPortmap, 111)
+	setInt(&c.MaxVersion, 4)
+	setInt(&c.Clients, 16384)
+	setInt(&c.Sessions, 4)
+	setInt(&c.Slots, 64)
+	setInt(&c.Operations, 32)
+	setInt(&c.States, 1<<19)
+	c.Delegations = cmp.Or(c.Delegations, "snapshots")
+	setTime(&c.Lease, 45*time.Second)
 	setTime(&c.LockGrace, 45*time.Second)
 	setTime(&c.IdleFile, 3*time.Second)
 	setTime(&c.Stuck, fabric.Stuck)

@@ -1,13 +1,18 @@
-// Package nfs serves portals over NFSv3, with MOUNT v3 on the same port and a portmap v2 and rpcbind
-// server on another. It translates calls to fabric.FS. It keeps no file
+// Package nfs serves portals over NFS 3, 4.1 and 4.2, with MOUNT v3 on the same port and a portmap v2 and rpcbind
+// server on another. It translates calls to fabric.FS. For version 3 it keeps no file
 // state but locks and a bounded set of open fabric.Files, so that a stream of WRITEs is one open file.
 //
-// It has no NFSv4, no RPCSEC_GSS, and no UDP except for portmap and the status monitor.
+// It has no version 4.0, no pNFS, no RPCSEC_GSS, and no UDP except for portmap and the status monitor.
+//
+// # Version 4
+//
+// The files v4_*.go run the operations that v4_ops.go lists. Package state4 decides about clients, sessions, opens and
+// delegations, and clientState holds the files and connections behind them.
 //
 // # Locks
 //
 // nlm.go and nsm.go speak the protocols of the lock manager and the status monitor, on the NFS port. Package lockmgr
-// keeps their state, and takes the locks at the hub.
+// keeps their state and the locks of version 4, and takes the locks at the hub.
 //
 // # Requests
 //

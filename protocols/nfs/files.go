@@ -124,7 +124,20 @@ func (f *files) evictLocked() (out *openFile) {
 	return out
 }
 
-// put releases a file that get returned.
+// adopt counts the uses of a file that stays outside the set. The last put closes it.
+func (f *files) adopt(key fileKey, file fabric.File) *openFile {
+	return &openFile{key: key, file: file, refs: 1}
+}
+
+// retain adds a use to a file that is in use.
+func (f *files) retain(o *openFile) *openFile {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	o.refs++
+	return o
+}
+
+// put releases a file that get, adopt or retain returned.
 func (f *files) put(o *openFile) {
 	f.mu.Lock()
 	o.refs--

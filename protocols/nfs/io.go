@@ -8,8 +8,19 @@ import (
 	"github.com/spokefs/spokefs/protocols/internal/splice"
 )
 
+// openFile opens an object. Execute permission allows reading, because that is how a client runs a program.
+func (o *object) openFile(ctx context.Context, mode fabric.OpenMode) (fabric.File, error) {
+	f, err := o.fs.Open(ctx, o.ino, mode)
+	if mode&fabric.OpenWrite == 0 && fabric.CodeOf(err) == fabric.Denied {
+		if p, e := o.fs.Access(ctx, o.ino, fabric.PermExec); e == nil && p != 0 {
+			return o.portal.As(fabric.Cred{Origin: o.who.Origin}).Open(ctx, o.ino, fabric.OpenRead)
+		}
+	}
+	return f, err
+}
+
 // open returns an open file for a READ or WRITE. The owner is exempt from the mode bits, because the client checked
-// them when it opened or created the file. Execute permission allows reading, because that is how a client runs a program.
+// them when it opened or created the file.
 func (s *Server) open(ctx context.Context, o *object, mode fabric.OpenMode) (*openFile, error) {
 	want, key := fabric.PermRead, s.files.key(o.portal.Name(), o.ino, &o.who, mode)
 	if mode == fabric.OpenWrite {
@@ -21,13 +32,7 @@ func (s *Server) open(ctx context.Context, o *object, mode fabric.OpenMode) (*op
 		if _, err := o.linkedAttr(ctx); err != nil {
 			return nil, err
 		}
-		f, err := o.fs.Open(ctx, o.ino, mode|fabric.OpenOwner)
-		if mode == fabric.OpenRead && fabric.CodeOf(err) == fabric.Denied {
-			if p, e := o.fs.Access(ctx, o.ino, fabric.PermExec); e == nil && p != 0 {
-				return o.portal.As(fabric.Cred{Origin: o.who.Origin}).Open(ctx, o.ino, mode)
-			}
-		}
-		return f, err
+		return o.openFile(ctx, mode|fabric.OpenOwner)
 	})
 	if err != nil || fresh {
 		return f, err
@@ -133,27 +138,34 @@ func (s *Server) write(ctx context.Context, r *request) uint32 {
 	if err := s.locks.CheckWrite(ctx, r.from, o.portal, o.ino); err != nil { // after the open, which may outlast a session
 		return s.failWcc(ctx, r, &o, err)
 	}
-	var c fabric.Change
-	if len(data) > 0 {
-		_, c, err = f.file.WriteAt(ctx, data, int64(off))
-	} else {
-		c = o.unchanged(ctx)
-	}
-	committed := uint32(unstable)
-	if err == nil && how != unstable {
-		committed = fileSync
-		err = afterChange(f.file.Sync(r.withoutDeadline(ctx)))
-	}
+	c, committed, err := r.writeData(ctx, f.file, data, int64(off), how != unstable)
 	if err != nil {
 		return s.failWcc(ctx, r, &o, err)
 	}
-	r.written = len(data)
+	if len(data) == 0 {
+		c = o.unchanged(ctx)
+	}
 	r.out.u32(0)
 	r.out.wcc(&c, o.fsid)
 	r.out.u32(count)
 	r.out.u32(committed)
 	r.out.u64(verifier)
 	return acceptSuccess
+}
+
+// writeData carries out a WRITE, and returns the level of stability that it has reached.
+func (r *request) writeData(ctx context.Context, f fabric.File, p []byte, off int64, stable bool) (c fabric.Change, level uint32, err error) {
+	if len(p) > 0 {
+		_, c, err = f.WriteAt(ctx, p, off)
+	}
+	if err == nil && stable {
+		level = fileSync
+		err = afterChange(f.Sync(r.withoutDeadline(ctx)))
+	}
+	if err == nil {
+		r.written = len(p)
+	}
+	return c, level, err
 }
 
 func (s *Server) commit(ctx context.Context, r *request) uint32 {

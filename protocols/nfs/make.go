@@ -8,8 +8,24 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// defaultMode is used if a call gives no mode.
-const defaultMode = 0o644
+// modeOf returns the mode of a new inode.
+func modeOf(t fabric.Type, set *fabric.SetAttr) uint16 {
+	switch {
+	case t == fabric.TypeSymlink:
+		return 0o777
+	case set.Set&fabric.SetMode != 0:
+		return set.Mode
+	case t == fabric.TypeDir:
+		return 0o755
+	}
+	return 0o644
+}
+
+// exclusiveAttrs are those of an exclusive create that carries none. The real ones follow by SETATTR.
+var exclusiveAttrs = fabric.SetAttr{Set: fabric.SetMode, Mode: 0o600}
+
+// createVerifier never returns 0, which to Make means none.
+func (d *dec) createVerifier() uint64 { return max(d.u64(), 1) }
 
 // dirOp decodes a diropargs3.
 func (d *dec) dirOp() (dir []byte, name string) { return d.handle(), d.name() }
@@ -30,9 +46,8 @@ func (s *Server) create(ctx context.Context, r *request) uint32 {
 	case createUnchecked, createGuarded:
 		set = r.in.sattr()
 	case createExclusive:
-		// Attributes follow by SETATTR. To Make, a zero verifier means none.
-		spec.Verifier = max(r.in.u64(), 1)
-		set = fabric.SetAttr{Set: fabric.SetMode, Mode: 0o600}
+		spec.Verifier = r.in.createVerifier()
+		set = exclusiveAttrs
 	default:
 		return acceptGarbageArgs
 	}
@@ -48,9 +63,6 @@ func (s *Server) mkdir(ctx context.Context, r *request) uint32 {
 	if r.in.bad {
 		return acceptGarbageArgs
 	}
-	if set.Set&fabric.SetMode == 0 {
-		set.Set, set.Mode = set.Set|fabric.SetMode, 0o755
-	}
 	return s.make(ctx, r, h, name, fabric.NodeSpec{Type: fabric.TypeDir}, set, false)
 }
 
@@ -61,7 +73,6 @@ func (s *Server) symlink(ctx context.Context, r *request) uint32 {
 	if r.in.bad {
 		return acceptGarbageArgs
 	}
-	set.Set, set.Mode = set.Set|fabric.SetMode, 0o777
 	return s.make(ctx, r, h, name, spec, set, false)
 }
 
@@ -101,13 +112,39 @@ func (s *Server) mknod(ctx context.Context, r *request) uint32 {
 	return s.make(ctx, r, h, name, spec, set, false)
 }
 
-// make creates an inode and then sets the attributes that Make does not take. With reuse, an existing regular file of
-// that name is accepted, and truncated if set has a size.
-func (s *Server) make(ctx context.Context, r *request, h []byte, name string, spec fabric.NodeSpec, set fabric.SetAttr, reuse bool) uint32 {
-	spec.Mode = defaultMode
-	if set.Set&fabric.SetMode != 0 {
-		spec.Mode = set.Mode
+// makeInode creates an inode in the directory o, and then sets the attributes that Make does not take.
+func (o *object) makeInode(ctx context.Context, name string, spec fabric.NodeSpec, set fabric.SetAttr) (fabric.Attr, fabric.Change, error) {
+	spec.Mode = modeOf(spec.Type, &set)
+	a, c, err := o.fs.Make(ctx, o.ino, name, spec)
+	set.Set &^= fabric.SetMode
+	if o.who.UID != 0 {
+		set.Set &^= fabric.SetUID | fabric.SetGID // as on Linux, the caller owns the new inode
 	}
+	if spec.Type != fabric.TypeFile || set.Size == 0 {
+		set.Set &^= fabric.SetSize
+	}
+	if err != nil || set.Set == 0 {
+		return a, c, err
+	}
+	changed, err := o.fs.SetAttr(ctx, a.Ino, set)
+	return changed.After, c, afterChange(err)
+}
+
+// reuseFile returns a regular file of the directory o, after truncating it if set has a size.
+func (o *object) reuseFile(ctx context.Context, name string, set fabric.SetAttr) (fabric.Attr, error) {
+	a, err := o.fs.Lookup(ctx, o.ino, name)
+	if err == nil && a.Type != fabric.TypeFile {
+		err = fabric.Exist
+	}
+	if set.Set &= fabric.SetSize; err != nil || set.Set == 0 {
+		return a, err
+	}
+	changed, err := o.fs.SetAttr(ctx, a.Ino, set)
+	return changed.After, err
+}
+
+// make answers the procedures that create an inode. With reuse, an existing regular file of that name is accepted.
+func (s *Server) make(ctx context.Context, r *request, h []byte, name string, spec fabric.NodeSpec, set fabric.SetAttr, reuse bool) uint32 {
 	d, err := s.resolve(r, h)
 	if err != nil {
 		return s.failWcc(ctx, r, &d, err)
@@ -115,32 +152,10 @@ func (s *Server) make(ctx context.Context, r *request, h []byte, name string, sp
 	if c := fabric.CheckName(name); c != fabric.OK {
 		return s.failWcc(ctx, r, &d, c) // Make would take an empty name for a temporary file
 	}
-	a, c, err := d.fs.Make(ctx, d.ino, name, spec)
-	made := err == nil
-	switch {
-	case err == nil:
-		set.Set &^= fabric.SetMode
-		if d.who.UID != 0 {
-			set.Set &^= fabric.SetUID | fabric.SetGID // as on Linux, the caller owns the new inode
-		}
-		if spec.Type != fabric.TypeFile || set.Size == 0 {
-			set.Set &^= fabric.SetSize
-		}
-	case reuse && fabric.CodeOf(err) == fabric.Exist:
-		a, err = d.fs.Lookup(ctx, d.ino, name)
-		if err == nil && a.Type != fabric.TypeFile {
-			err = fabric.Exist
-		}
+	a, c, err := d.makeInode(ctx, name, spec, set)
+	if reuse && fabric.CodeOf(err) == fabric.Exist {
 		c = d.unchanged(ctx)
-		set.Set &= fabric.SetSize
-	}
-	if err == nil && set.Set != 0 {
-		var changed fabric.Change
-		if changed, err = d.fs.SetAttr(ctx, a.Ino, set); err == nil {
-			a = changed.After
-		} else if made {
-			err = afterChange(err)
-		}
+		a, err = d.reuseFile(ctx, name, set)
 	}
 	if err != nil {
 		return s.failWcc(ctx, r, &d, err)

@@ -26,12 +26,16 @@ func procedureOps(meter *observe.Meter) (ops [len(procedureNames)]*observe.Op) {
 func (s *Server) runMeasured(ctx context.Context, r *request) uint32 {
 	call, header := s.ops[r.proc].Begin(), len(r.out.p)
 	state := procedures[r.proc](s, call.Context(ctx), r)
-	result := observe.Result{Outcome: outcomeOf(state, r.out.p[header:]), Bytes: int64(r.dataLen() + r.written), Ino: r.ino, Err: r.err}
+	call.End(r.result(outcomeOf(state, r.out.p[header:])))
+	return state
+}
+
+func (r *request) result(outcome observe.Outcome) observe.Result {
+	result := observe.Result{Outcome: outcome, Bytes: int64(r.dataLen() + r.written), Ino: r.ino, Err: r.err}
 	if r.portal != nil {
 		result.Portal = r.portal.Name()
 	}
-	call.End(result)
-	return state
+	return result
 }
 
 // outcomeOf classifies a reply. The results of every procedure but NULL begin with a status.
@@ -42,7 +46,12 @@ func outcomeOf(state uint32, results []byte) observe.Outcome {
 	if len(results) < 4 {
 		return observe.OK
 	}
-	switch nfsv3.Nfsstat3(binary.BigEndian.Uint32(results)) {
+	return outcomeOfStatus(binary.BigEndian.Uint32(results))
+}
+
+// outcomeOfStatus classifies a status of either version.
+func outcomeOfStatus(st uint32) observe.Outcome {
+	switch nfsv3.Nfsstat3(st) {
 	case nfsv3.NFS3_OK:
 		return observe.OK
 	case nfsv3.NFS3ERR_IO, nfsv3.NFS3ERR_SERVERFAULT, nfsv3.NFS3ERR_JUKEBOX:

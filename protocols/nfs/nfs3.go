@@ -44,8 +44,11 @@ var procedures = [...]func(s *Server, ctx context.Context, r *request) uint32{
 	21: (*Server).commit,
 }
 
-// nfs answers NFS version 3.
+// nfs answers NFS version 3, and passes version 4 on.
 func (s *Server) nfs(ctx context.Context, r *request) uint32 {
+	if r.version == 4 {
+		return s.nfs4(ctx, r)
+	}
 	if r.proc >= uint32(len(procedures)) {
 		return acceptProcUnavail
 	}
@@ -70,7 +73,13 @@ func (s *Server) resolve(r *request, h []byte) (o object, err error) {
 	if r.portal, r.ino = o.portal, o.ino; err != nil {
 		return o, err
 	}
-	o.policy = o.portal.Policy()
+	return s.admit(r, o.portal, o.ino)
+}
+
+// admit checks that this client may use a portal, and returns the caller's view of an inode in it.
+func (s *Server) admit(r *request, p fabric.Portal, ino fabric.Ino) (o object, err error) {
+	r.portal, r.ino = p, ino
+	o = object{portal: p, ino: ino, policy: p.Policy()}
 	if !r.admitted(&o.policy) {
 		return o, r.refuse(o.portal, "/")
 	}

@@ -197,17 +197,26 @@ func (s *Server) runLock(ctx context.Context, r *request, proc uint32, a *lockAr
 	if err := o.mayLock(ctx); err != nil {
 		return other, err
 	}
-	switch {
-	case (o.policy.ReadOnly || o.ino.Snapshot() != 0) && a.exclusive && proc != nlmTest:
-		return other, fabric.ReadOnly
-	case o.ino.Snapshot() != 0: // nobody can write there, so shared locks need no record
-		return other, nil
-	}
-	other, err = s.askManager(ctx, req, proc, a)
-	if code := fabric.CodeOf(err); o.policy.ReadOnly && (code == fabric.ReadOnly || code == fabric.Unsupported) {
-		return other, nil // the hub takes no locks from this spoke, which must not keep its clients from reading
-	}
+	err = o.underLockRules(a.exclusive && proc != nlmTest, func() (err error) {
+		other, err = s.askManager(ctx, req, proc, a)
+		return err
+	})
 	return other, err
+}
+
+// underLockRules calls ask, unless the rules for what cannot be written decide about a lock.
+func (o *object) underLockRules(exclusive bool, ask func() error) error {
+	switch {
+	case (o.policy.ReadOnly || o.ino.Snapshot() != 0) && exclusive:
+		return fabric.ReadOnly
+	case o.ino.Snapshot() != 0: // nobody can write there, so shared locks need no record
+		return nil
+	}
+	err := ask()
+	if code := fabric.CodeOf(err); o.policy.ReadOnly && (code == fabric.ReadOnly || code == fabric.Unsupported) {
+		return nil // the hub takes no locks from this spoke, which must not keep its clients from reading
+	}
+	return err
 }
 
 // askManager passes a TEST or LOCK to the lock manager.

@@ -22,6 +22,8 @@ type Ports struct {
 	Mount uint16
 	// Status is the port of the status monitor, which is also served over UDP.
 	Status uint16
+	// NFS4 is the port of NFS version 4.
+	NFS4 uint16
 }
 
 // mapping says where one version of a program is served.
@@ -48,7 +50,7 @@ func newPortmapper(p Ports, tcp, udp uint16) (all portmapper) {
 		{programPortmap, 4, protocolTCP, uint32(tcp)}, {programPortmap, 3, protocolTCP, uint32(tcp)},
 		{programPortmap, 2, protocolTCP, uint32(tcp)}, {programPortmap, 2, protocolUDP, uint32(udp)},
 		{programNFS, 3, protocolTCP, uint32(p.NFS)}, {programMount, 3, protocolTCP, uint32(p.Mount)},
-		{programNLM, versionNLM, protocolTCP, uint32(p.NFS)},
+		{programNFS, 4, protocolTCP, uint32(p.NFS4)}, {programNLM, versionNLM, protocolTCP, uint32(p.NFS)},
 		{programNSM, versionNSM, protocolTCP, uint32(p.Status)}, {programNSM, versionNSM, protocolUDP, uint32(p.Status)},
 	} {
 		if m.port != 0 {

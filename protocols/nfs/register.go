@@ -32,7 +32,7 @@ type registration struct {
 // withdraws them when ctx ends. listen is the address of the NFS listener. A program that another server has registered
 // is left to it.
 func (s *Server) Register(ctx context.Context, socket string, listen netip.AddrPort) {
-	want := registrations(listen)
+	want := s.registrations(listen)
 	for last := ""; ; {
 		problem := ""
 		if err := withRpcbind(ctx, socket, func(b rpcbind) error { return b.register(want) }); err != nil {
@@ -53,14 +53,14 @@ func (s *Server) Register(ctx context.Context, socket string, listen netip.AddrP
 }
 
 // registrations returns the universal address of each program that is served on a listener.
-func registrations(listen netip.AddrPort) map[registration]string {
+func (s *Server) registrations(listen netip.AddrPort) map[registration]string {
 	host := listen.Addr().Unmap()
 	hosts := []netip.Addr{host}
 	if host.IsUnspecified() && host.Is6() { // such a socket accepts IPv4 too
 		hosts = append(hosts, netip.IPv4Unspecified())
 	}
 	all := map[registration]string{}
-	for _, m := range newPortmapper(onePort(int(listen.Port())), 0, 0) {
+	for _, m := range newPortmapper(s.onePort(int(listen.Port())), 0, 0) {
 		for _, h := range hosts {
 			all[registration{m.program, m.version, m.network(h)}] = universalAddress(h, m.port)
 		}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/hmac"
 	"crypto/sha256"
-	"encoding/binary"
 
 	"github.com/buildbarn/go-xdr/pkg/protocols/nfsv3"
 
@@ -22,8 +21,11 @@ const (
 // withoutDeadline returns the context for work that must not end in JUKEBOX. To a client that status
 // means that nothing was done: it calls again with a new XID, and the change would happen twice.
 func (r *request) withoutDeadline(ctx context.Context) context.Context {
-	if r.conn == nil {
+	switch {
+	case r.conn == nil:
 		return ctx
+	case r.version == 4: // the reply waits in its slot for the client's next connection
+		return r.conn.serving
 	}
 	return r.conn.ctx
 }
@@ -38,17 +40,18 @@ func afterChange(err error) error {
 
 // key identifies a request to the file system, so that a retransmission gets the first reply, from any node and after
 // any restart. It leaves out the client's port, which may change when the client reconnects.
-func (r *request) key(p fabric.Portal) (key [16]byte) {
+func (r *request) key(p fabric.Portal) [16]byte {
+	from := r.from.As16()
+	return requestKey(p, from[:], appendWords(nil, r.xid, r.proc, r.who.UID, r.who.GID), r.args)
+}
+
+// requestKey makes a fabric.Cred.Op of what identifies a request.
+func requestKey(p fabric.Portal, parts ...[]byte) (key [16]byte) {
 	secret := p.Handle(0) // equal on all nodes, and never shown to a client
 	mac := hmac.New(sha256.New, secret[:])
-	from := r.from.As16()
-	mac.Write(from[:])
-	var head [16]byte
-	for i, v := range [...]uint32{r.xid, r.proc, r.who.UID, r.who.GID} {
-		binary.BigEndian.PutUint32(head[4*i:], v)
+	for _, part := range parts {
+		mac.Write(part)
 	}
-	mac.Write(head[:])
-	mac.Write(r.args)
 	copy(key[:], mac.Sum(nil))
 	return key
 }

@@ -24,7 +24,9 @@ type request struct {
 	conn          *conn // nil over UDP
 	from          netip.Addr
 	xid           uint32
+	version       uint32
 	proc          uint32
+	size          int // of the record
 	args          []byte
 	who           fabric.Cred // what the client claims
 	groups        []uint32    // of the objects that it names, for a caller with too many
@@ -39,9 +41,10 @@ type request struct {
 	written int           // bytes, by a WRITE
 	err     error         // why the call failed
 
-	data    *block       // holds payload
-	payload []byte       // goes after out, padded
-	spliced *splice.Data // takes the place of payload
+	data     *block       // holds payload
+	payload  []byte       // goes after out, padded
+	spliced  *splice.Data // takes the place of payload
+	statusAt [2]int       // version 4: where out has the status of the compound, and that of its last operation
 }
 
 // markSize is the size of a record mark, bytes.
@@ -65,6 +68,8 @@ func (r *request) run(ctx context.Context, record []byte, all programs) (ok bool
 		return true
 	}
 	r.xid, r.proc, r.args, r.who, r.in.p = c.xid, c.procedure, c.args, c.cred, c.args
+	r.version = c.version
+	r.size = len(record)
 	r.out.p = appendAccepted(buf, c.xid, acceptSuccess)
 	if state := p.call(ctx, r); state != acceptSuccess {
 		r.dropData()

@@ -20,7 +20,7 @@ func (s *Server) ServePortmap(ctx context.Context, tcp net.Listener, udp net.Pac
 	if udp != nil {
 		udpPort = portOf(udp.LocalAddr())
 	}
-	p := newPortmapper(onePort(nfsPort), tcpPort, udpPort)
+	p := newPortmapper(s.onePort(nfsPort), tcpPort, udpPort)
 	var errTCP, errUDP error
 	var done sync.WaitGroup
 	if tcp != nil {
@@ -46,8 +46,12 @@ func (s *Server) ServePortmap(ctx context.Context, tcp net.Listener, udp net.Pac
 	return errUDP
 }
 
-func onePort(port int) Ports {
-	return Ports{NFS: uint16(port), Mount: uint16(port), Status: uint16(port)}
+func (s *Server) onePort(port int) Ports {
+	p := Ports{NFS: uint16(port), Mount: uint16(port), Status: uint16(port)}
+	if s.cfg.MaxVersion >= 4 {
+		p.NFS4 = p.NFS
+	}
+	return p
 }
 
 func portOf(a net.Addr) uint16 {

@@ -33,13 +33,25 @@ func (c *conn) lockWriter(r *request) {
 		case <-time.After(frozenAfter / 5):
 		}
 		if c.hoarding() {
-			r.dropData()
-			r.out.p = appendAccepted(r.out.p[:markSize], r.xid, acceptSuccess)
-			r.out.u32(uint32(nfsv3.NFS3ERR_JUKEBOX))
-			r.out.post(nil, 0)
+			r.postponeRead()
 		}
 	}
 	c.writer <- struct{}{}
+}
+
+// postponeRead replaces the reply to a READ by one that tells the client to try again.
+func (r *request) postponeRead() {
+	const later = uint32(nfsv3.NFS3ERR_JUKEBOX)
+	r.dropData()
+	if r.version == 4 {
+		r.out.p = r.out.p[:r.statusAt[1]]
+		r.out.u32(later)
+		r.out.set(r.statusAt[0], later)
+		return
+	}
+	r.out.p = appendAccepted(r.out.p[:markSize], r.xid, acceptSuccess)
+	r.out.u32(later)
+	r.out.post(nil, 0)
 }
 
 // send writes r's reply.

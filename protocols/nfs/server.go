@@ -19,7 +19,7 @@ import (
 	"github.com/spokefs/spokefs/protocols/nfs/internal/lockmgr"
 )
 
-// Server serves portals over NFSv3. New starts nothing; Serve and ServePortmap own goroutines and
+// Server serves portals over NFS. New starts nothing; Serve and ServePortmap own goroutines and
 // end them before they return. Several Serve may run at once.
 type Server struct {
 	cfg     Config
@@ -32,6 +32,14 @@ type Server struct {
 	groups  *groupCache // nil if the groups in calls are believed
 	lockOps map[uint32]*observe.Op
 	ops     [len(procedureNames)]*observe.Op
+
+	// These are for version 4.
+	state    *clientState
+	lender   *lender
+	ops4     []*observe.Op
+	running4 chan struct{} // semaphore for runVersion4
+	serves   atomic.Int32  // how many calls of Serve are running
+
 	// requests keeps *request with its reply's memory, which MaxList bounds.
 	requests sync.Pool
 
@@ -52,6 +60,10 @@ func New(cfg Config, portals fabric.Portals, log *slog.Logger) *Server {
 		requests: sync.Pool{New: func() any { return &request{out: enc{make([]byte, 0, 320)}} }},
 	}
 	s.locks = lockmgr.New(cfg.lockConfig(s.notifyRestart), portals, log)
+	s.state = newClientState(cfg, s.files, s.locks)
+	s.lender = &lender{state: s.state, scope: cfg.Delegations, log: log}
+	s.ops4 = operationOps(cfg.Meter)
+	s.running4 = make(chan struct{}, 1)
 	return s
 }
 
@@ -63,9 +75,14 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	var done sync.WaitGroup
 	done.Go(func() { s.files.run(ctx) })
 	done.Go(func() { s.locks.Run(ctx) })
+	done.Go(func() { s.runVersion4(ctx) })
+	s.serves.Add(1)
 	err := s.listen(ctx, l, s.answerer())
 	cancel()
 	done.Wait()
+	if s.serves.Add(-1) == 0 {
+		s.state.closeFiles()
+	}
 	s.files.closeAll()
 	return err
 }
@@ -77,7 +94,7 @@ type answerer func(ctx context.Context, r *request, record []byte) bool
 // answerer returns the answerer of the NFS port.
 func (s *Server) answerer() answerer {
 	all := programs{
-		programNFS: {3, 3, s.nfs}, programMount: {3, 3, s.mount},
+		programNFS: {3, uint32(s.cfg.MaxVersion), s.nfs}, programMount: {3, 3, s.mount},
 		programNLM: {versionNLM, versionNLM, s.nlm}, programNSM: {versionNSM, versionNSM, s.nsm},
 	}
 	return func(ctx context.Context, r *request, record []byte) bool { return r.run(ctx, record, all) }
@@ -166,21 +183,26 @@ type conn struct {
 	answer     answerer
 	// ctx ends with the connection, and has no deadline.
 	ctx context.Context
+	// serving ends with the listener.
+	serving context.Context
 	// changing has the XIDs of the changes that are being carried out.
 	changing sync.Map
+	// callbacks has a channel for the reply to each call to the client, by XID.
+	callbacks    sync.Map
+	lastCallback atomic.Uint32
 
 	writer       chan struct{}             // a lock that is held while a reply is written
 	writingSince atomic.Pointer[time.Time] // nil between replies
 }
 
 // serve reads calls until the connection ends, and runs each on its own goroutine.
-func (s *Server) serve(ctx context.Context, nc net.Conn, from netip.Addr, answer answerer) {
-	ctx, cancel := context.WithCancel(ctx)
+func (s *Server) serve(serving context.Context, nc net.Conn, from netip.Addr, answer answerer) {
+	ctx, cancel := context.WithCancel(serving)
 	stop := context.AfterFunc(ctx, func() { nc.Close() })
 	defer stop()
 	c := &conn{
 		s: s, net: nc, socket: splice.Socket(nc), from: from, privileged: isPrivileged(nc.RemoteAddr()),
-		answer: answer, ctx: ctx, writer: make(chan struct{}, 1),
+		answer: answer, ctx: ctx, serving: serving, writer: make(chan struct{}, 1),
 	}
 	slots := make(chan struct{}, s.cfg.Outstanding)
 	var done sync.WaitGroup
@@ -240,6 +262,10 @@ func (s *Server) record(ctx context.Context, nc net.Conn, in *bufio.Reader, reco
 
 // call answers one record and frees its block. An error ends the connection.
 func (c *conn) call(ctx context.Context, b *block, record []byte) error {
+	if c.deliverReply(record) {
+		c.s.mem.free(b)
+		return nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, c.s.cfg.Stuck)
 	defer cancel()
 	r := c.s.requests.Get().(*request)

@@ -9,9 +9,11 @@ type dec struct {
 	bad bool
 }
 
+func (d *dec) fail() { *d = dec{bad: true} }
+
 func (d *dec) take(n int) []byte {
 	if d.bad || n > len(d.p) {
-		d.bad, d.p = true, nil
+		d.fail()
 		return nil
 	}
 	p := d.p[:n:n]
@@ -37,7 +39,7 @@ func (d *dec) u64() uint64 {
 func (d *dec) boolean() bool {
 	v := d.u32()
 	if v > 1 {
-		d.bad, d.p = true, nil
+		d.fail()
 	}
 	return v == 1
 }
@@ -46,12 +48,22 @@ func (d *dec) boolean() bool {
 func (d *dec) opaque(limit int) []byte {
 	n := d.u32()
 	if d.bad || uint64(n) > uint64(limit) || uint64(n) > uint64(len(d.p)) {
-		d.bad, d.p = true, nil
+		d.fail()
 		return nil
 	}
 	p := d.take(int(n))
 	d.take(pad(int(n)))
 	return p
+}
+
+// count decodes a number that is at most limit, such as the length of an array.
+func (d *dec) count(limit int) int {
+	n := d.u32()
+	if uint64(n) > uint64(limit) {
+		d.fail()
+		return 0
+	}
+	return int(n)
 }
 
 // name decodes a string. The record limits its length, and the FS checks the rest.
@@ -68,6 +80,16 @@ type enc struct{ p []byte }
 func (e *enc) u32(v uint32) { e.p = binary.BigEndian.AppendUint32(e.p, v) }
 func (e *enc) u64(v uint64) { e.p = binary.BigEndian.AppendUint64(e.p, v) }
 
+func (e *enc) words(vs ...uint32) { e.p = appendWords(e.p, vs...) }
+
+// reserve appends a word that set fills in later, and returns its position.
+func (e *enc) reserve() int {
+	e.u32(0)
+	return len(e.p) - 4
+}
+
+func (e *enc) set(at int, v uint32) { binary.BigEndian.PutUint32(e.p[at:], v) }
+
 func (e *enc) boolean(v bool) {
 	if v {
 		e.u32(1)
@@ -78,6 +100,11 @@ func (e *enc) boolean(v bool) {
 
 func (e *enc) opaque(p []byte) {
 	e.u32(uint32(len(p)))
+	e.fixed(p)
+}
+
+// fixed appends bytes and their padding, without a length.
+func (e *enc) fixed(p []byte) {
 	e.p = append(e.p, p...)
 	e.p = append(e.p, zeros[:pad(len(p))]...)
 }

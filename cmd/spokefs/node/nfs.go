@@ -25,14 +25,21 @@ func (p *Process) startNFS(spoke config.Spoke) error {
 	if err != nil {
 		return fmt.Errorf("nfs: %w", err)
 	}
-	server := nfs.Config{Meter: f.meter, LockNode: locks, LockGrace: cfg.LockGrace.Duration}
+	server := nfs.Config{
+		Meter: f.meter, LockNode: locks, LockGrace: cfg.LockGrace.Duration,
+		MaxVersion: cfg.MaxVersion, Lease: cfg.Lease.Duration, Delegations: cfg.Delegations,
+	}
 	if cfg.Groups == "server" {
 		server.Groups = systemGroups{}
 	}
 	s := nfs.New(server, f.mountable, f.log)
 	f.run("NFS", func(ctx context.Context) error { return s.Serve(ctx, l) })
 	f.run("NFS status monitor", func(ctx context.Context) error { return s.ServeStatus(ctx, status) })
-	f.addEndpoint(admin.Endpoint{Protocol: "nfs", Address: l.Addr().String(), Note: "NFS v3 and MOUNT"})
+	note := "NFS v3, v4.1, v4.2 and MOUNT"
+	if cfg.MaxVersion == 3 {
+		note = "NFS v3 and MOUNT"
+	}
+	f.addEndpoint(admin.Endpoint{Protocol: "nfs", Address: l.Addr().String(), Note: note})
 	addr := l.Addr().(*net.TCPAddr).AddrPort()
 	if usesRpcbind(cfg, addr) {
 		f.run("rpcbind", func(ctx context.Context) error { s.Register(ctx, nfs.RpcbindSocket, addr); return nil })

@@ -159,7 +159,7 @@ func checkReadAhead(m Machine) []Finding {
 				"%s reads only %d KiB ahead, which slows sequential reads", mount.Dir, mount.ReadAheadKiB)
 		}
 	}
-	return r.orOK("every NFSv3 mount reads at least %d KiB ahead", wantReadAheadKiB)
+	return r.orOK("every NFS mount reads at least %d KiB ahead", wantReadAheadKiB)
 }
 
 func checkNode(n Node) []Finding {

@@ -152,7 +152,7 @@ func TestReadAheadOfNFSMounts(t *testing.T) {
 		t.Fatal(err)
 	}
 	table := mounts.Parse("1 0 0:55 / /mnt/a rw - nfs 10.0.0.1:/main rw,vers=3\n2 0 0:55 / /mnt/b rw - nfs4 other:/ rw\n")
-	if got := nfsMounts(table, bdi); !slices.Equal(got, []NFSMount{{"/mnt/a", "0:55", 128}}) {
+	if got := nfsMounts(table, bdi); !slices.Equal(got, []NFSMount{{"/mnt/a", "0:55", 128}, {"/mnt/b", "0:55", 128}}) {
 		t.Errorf("%+v", got)
 	}
 }

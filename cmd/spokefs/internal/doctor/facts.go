@@ -25,7 +25,7 @@ type Machine struct {
 	NFSMounts           []NFSMount
 }
 
-// NFSMount is an NFSv3 mount of this machine.
+// NFSMount is an NFS mount of this machine.
 type NFSMount struct {
 	Dir, Device  string
 	ReadAheadKiB int64

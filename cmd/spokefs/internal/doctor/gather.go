@@ -75,10 +75,10 @@ func gatherMachine(h host.Host) Machine {
 	return m
 }
 
-// nfsMounts returns the mounts that could be of a spoke, which speaks only version 3.
+// nfsMounts returns the mounts that could be of a spoke.
 func nfsMounts(table mounts.Table, bdiDir string) (all []NFSMount) {
 	for _, e := range table {
-		if e.Type == "nfs" && readText(bdiDir, e.Device, "read_ahead_kb") != "" {
+		if (e.Type == "nfs" || e.Type == "nfs4") && readText(bdiDir, e.Device, "read_ahead_kb") != "" {
 			all = append(all, NFSMount{e.Dir, e.Device, lastNumber(bdiDir, e.Device, "read_ahead_kb")})
 		}
 	}

@@ -17,6 +17,7 @@ type fileKey struct {
 type holderKey struct {
 	fileKey
 	process uint32
+	owner   string
 }
 
 // holder is one process's locks on one file. Its requests take turns.
@@ -33,8 +34,8 @@ type holder struct {
 	dirty    atomic.Bool   // the hub may have more than held
 
 	// Manager.mu guards these.
-	users    int  // callers that have the turn or wait for it, and waits
-	rebooted bool // the locks are from before a restart of the client
+	users     int  // callers that have the turn or wait for it, and waits
+	abandoned bool // the client has restarted, or given the locks up in another way
 
 	// These belong to whoever has the turn.
 	held     ranges // what the client knows that it has
@@ -48,7 +49,7 @@ var errTooMany = &fabric.Error{Op: "lock", Code: fabric.NoSpace, Err: errors.New
 // enter finds or makes the holder of a request, and waits for its turn. The caller must call leave. Limits apply only
 // to a request that may add locks.
 func (m *Manager) enter(ctx context.Context, r Request, adding bool) (*holder, error) {
-	key := holderKey{fileKey{r.Portal.Name(), r.Ino}, r.Process}
+	key := holderKey{fileKey{r.Portal.Name(), r.Ino}, r.Process, r.Owner}
 	verifier := r.Portal.Verifier()
 	m.mu.Lock()
 	c := m.clients[r.Peer]
@@ -109,10 +110,10 @@ func (m *Manager) await(ctx context.Context, h *holder) error {
 		return fabric.Canceled
 	}
 	m.mu.Lock()
-	rebooted := h.rebooted
-	h.rebooted = false
+	abandoned := h.abandoned
+	h.abandoned = false
 	m.mu.Unlock()
-	if rebooted {
+	if abandoned {
 		h.drop()
 	}
 	return nil

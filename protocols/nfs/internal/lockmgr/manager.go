@@ -1,5 +1,5 @@
-// Package lockmgr holds locks at the hub on behalf of NFS clients. It has the state behind the NLM and NSM protocols,
-// and knows nothing of their encoding.
+// Package lockmgr holds locks at the hub on behalf of NFS clients. It has the state behind the NLM and NSM protocols
+// and the locks of version 4, and knows nothing of their encoding.
 //
 // The locks are of kind fabric.LockNFS, which the hub keeps while the node restarts. Their owner numbers are derived
 // from the client's identity, so a client that reclaims a lock takes over the one that the hub has kept for it.
@@ -24,7 +24,7 @@ import (
 type Config struct {
 	Node                    Node // nil: nothing survives a restart
 	Notify                  Notify
-	Grace                   time.Duration
+	Grace, Lease            time.Duration
 	Clients, Holders, Waits int
 }
 
@@ -46,6 +46,8 @@ type Peer struct {
 	Addr   netip.Addr `json:"address"`
 	Name   string     `json:"name"`
 	Server netip.Addr `json:"server"`
+	// Leased marks a client of version 4; see leased.go.
+	Leased bool `json:"leased,omitempty"`
 }
 
 // Request is what a process at a client asks for.
@@ -54,6 +56,7 @@ type Request struct {
 	// Boot is the client's state number, which changes when it restarts. 0 means unknown.
 	Boot       uint32
 	Process    uint32
+	Owner      string // takes the place of Process at a leased client
 	Portal     fabric.Portal
 	Ino        fabric.Ino
 	Exclusive  bool
@@ -62,7 +65,7 @@ type Request struct {
 
 // lock returns the request as the hub sees it.
 func (r *Request) lock() fabric.Lock {
-	sum := sha256.Sum256(fmt.Appendf(nil, "%s %s %d %s", r.Addr, r.Server, r.Process, r.Name))
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s %s %d %s%s", r.Addr, r.Server, r.Process, r.Name, r.Owner))
 	return fabric.Lock{
 		Kind: fabric.LockNFS, Exclusive: r.Exclusive, Start: r.Start, End: r.End,
 		Owner: binary.BigEndian.Uint64(sum[:]), PID: r.Process,
@@ -83,6 +86,7 @@ type Manager struct {
 	grace   atomic.Bool
 	count   atomic.Int64  // of holders; changed under mu
 	wake    chan struct{} // starts a sweep; capacity 1
+	allBack chan struct{} // ends the grace period early; capacity 1
 	saving  sync.Mutex    // held while the list of clients is written, and taken before mu
 	workers sync.WaitGroup
 	// ctx ends when the last Run returns.
@@ -106,13 +110,14 @@ type client struct {
 	monitored bool // it belongs in the stored list
 	stored    bool // it is in the stored list
 	inherited bool // it may have locks from before the restart
+	reclaimed bool // it has said that it needs no more of those
 	used      time.Time
 }
 
 // New returns a manager, which is in its grace period if clients had locks before. Run must be called.
 func New(cfg Config, portals fabric.Portals, log *slog.Logger) *Manager {
 	m := &Manager{
-		cfg: cfg, portals: portals, log: log, wake: make(chan struct{}, 1),
+		cfg: cfg, portals: portals, log: log, wake: make(chan struct{}, 1), allBack: make(chan struct{}, 1),
 		clients: map[Peer]*client{}, files: map[fileKey]map[*holder]bool{},
 	}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
@@ -220,6 +225,9 @@ func (m *Manager) take(ctx context.Context, r Request, reclaim bool, taken func(
 		return err
 	}
 	l := r.lock()
+	if r.Leased {
+		h.endOverlappingWaits(l)
+	}
 	if reclaim {
 		err = h.retake(ctx, l)
 	} else {
@@ -261,7 +269,7 @@ func (m *Manager) CheckWrite(ctx context.Context, from netip.Addr, p fabric.Port
 	var doubtful []*holder
 	m.mu.Lock()
 	for h := range m.files[fileKey{p.Name(), ino}] {
-		if h.client.Addr == from && !h.rebooted && (h.fenced.Load() || h.verifier.Load() != verifier) {
+		if h.client.Addr == from && !h.abandoned && (h.fenced.Load() || h.verifier.Load() != verifier) {
 			h.users++
 			doubtful = append(doubtful, h)
 		}

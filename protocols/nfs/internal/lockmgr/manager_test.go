@@ -288,7 +288,7 @@ func TestStoredList(t *testing.T) {
 		t.Fatal(err)
 	}
 	list, err := decodeList(golden)
-	want := Peer{netip.MustParseAddr("192.0.2.7"), "node7", netip.MustParseAddr("192.0.2.1")}
+	want := Peer{Addr: netip.MustParseAddr("192.0.2.7"), Name: "node7", Server: netip.MustParseAddr("192.0.2.1")}
 	if err != nil || list.State != 41 || !slices.Equal(list.Clients, []Peer{want}) || string(list.encode()) != string(golden) {
 		t.Errorf("%+v, %v", list, err)
 	}

@@ -39,7 +39,7 @@ func (m *Manager) runGrace() {
 	m.kept = kept
 	m.goLocked(m.notifyAll)
 	m.mu.Unlock()
-	if !sleep(m.ctx, m.cfg.Grace) {
+	if !m.awaitReclaims() {
 		return
 	}
 	m.grace.Store(false)
@@ -64,7 +64,7 @@ func (m *Manager) notifyAll() {
 	pending := map[Peer]*error{}
 	m.mu.Lock()
 	for _, c := range m.clients {
-		if c.inherited {
+		if c.inherited && !c.Leased {
 			pending[c.Peer] = new(error)
 		}
 	}
@@ -129,8 +129,13 @@ func (m *Manager) dropClientLocked(c *client) {
 		m.log.Info("nfs: a client has restarted; freeing its locks", "client", c.Addr, "name", c.Name)
 	}
 	for _, h := range c.holders {
-		h.rebooted = true
+		m.abandonLocked(h)
 	}
+}
+
+// abandonLocked has a holder's locks freed by a sweep, or before its next request.
+func (m *Manager) abandonLocked(h *holder) {
+	h.abandoned = true
 	select {
 	case m.wake <- struct{}{}:
 	default:
@@ -161,11 +166,11 @@ func (m *Manager) sweep() {
 	for _, name := range m.portals.Names() {
 		served[name] = true
 	}
-	rebooted := map[*holder]bool{}
+	abandoned := map[*holder]bool{}
 	m.mu.Lock()
 	for _, holders := range m.files {
 		for h := range holders {
-			rebooted[h] = h.rebooted
+			abandoned[h] = h.abandoned
 		}
 	}
 	m.mu.Unlock()
@@ -173,7 +178,7 @@ func (m *Manager) sweep() {
 	defer cancel()
 	var all errgroup.Group
 	all.SetLimit(parallel)
-	for h, due := range rebooted {
+	for h, due := range abandoned {
 		if due || !served[h.portal] || h.dirty.Load() || h.verifier.Load() != h.source.Verifier() {
 			all.Go(func() error { return m.sweepHolder(ctx, h, served[h.portal]) })
 		}

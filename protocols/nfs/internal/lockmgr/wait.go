@@ -7,7 +7,8 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// Grant offers a lock to the client that waits for it, and reports whether it accepts.
+// Grant offers a lock to the client that waits for it, and reports whether it accepts. A leased client is only told to
+// ask again.
 type Grant func(ctx context.Context) (accepted bool, err error)
 
 const (
@@ -40,6 +41,9 @@ func (m *Manager) startWait(h *holder, l fabric.Lock, grant Grant) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.waits >= m.cfg.Waits {
+		if h.client.Leased { // it asks again by itself
+			return fabric.Locked
+		}
 		return errTooMany
 	}
 	w := &wait{lock: l, grant: grant}
@@ -83,9 +87,11 @@ func (m *Manager) runWait(h *holder, w *wait, releases int) {
 	taken, err := h.acquire(w, releases)
 	switch {
 	case w.ctx.Err() != nil:
+	case h.client.Leased:
+		h.invite(w, err)
 	case err == nil:
 		taken = !m.offer(h, w)
-	case fabric.CodeOf(err) == fabric.Loop || fabric.CodeOf(err) == fabric.NoSpace:
+	case isFinal(err):
 		w.failed = err
 		h.pause(w.ctx, offerTime)
 	}
@@ -97,6 +103,11 @@ func (m *Manager) runWait(h *holder, w *wait, releases int) {
 	m.waits--
 	m.mu.Unlock()
 	m.leave(h)
+}
+
+// isFinal reports whether a wait has ended for a reason that the client must learn.
+func isFinal(err error) bool {
+	return fabric.CodeOf(err) == fabric.Loop || fabric.CodeOf(err) == fabric.NoSpace
 }
 
 // acquire waits for the lock at the hub, and returns with the turn. taken is whether the hub may have given it.

@@ -1,0 +1,102 @@
+package nfs
+
+import (
+	"bytes"
+	"encoding/binary"
+	"log/slog"
+	"net/netip"
+	"slices"
+	"testing"
+	"time"
+
+	v4 "github.com/buildbarn/go-xdr/pkg/protocols/nfsv4"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/memfs"
+	"github.com/spokefs/spokefs/protocols/nfs/internal/state4"
+)
+
+// runAfterOpen sends operations to a new server, in a compound that has just created a file with some content, and has
+// its handle as both the current and the saved one.
+func runAfterOpen(t *testing.T, count uint8, ops []byte) *request {
+	store := memfs.New(0o777, nil)
+	store.Show("p", fabric.RootIno, fabric.Policy{})
+	s := New(Config{}, store, slog.New(slog.DiscardHandler))
+	from := netip.MustParseAddr("127.0.0.1")
+	client, _ := s.state.table.Exchange(state4.Identity{Addr: from}, false)
+	channel := state4.Channel{Request: 1 << 20, Reply: 1 << 20, CachedReply: 1 << 10, Operations: 32, Slots: 1}
+	terms := state4.Terms{Fore: channel, Back: channel}
+	session, err := s.state.table.CreateSession(state4.SessionRequest{Addr: from, Client: client.ID, Sequence: 1, Terms: terms}, [16]byte{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.state.backs[session] = newBackChannel(session, 2, nil)
+
+	const name = 'p' << 24
+	var call enc
+	call.words(1, 0, 2, programNFS, 4, 1, authNone, 0, authNone, 0)
+	call.words(0, 2, 7+uint32(count%16))
+	call.words(uint32(v4.OP_SEQUENCE), 0, 0, 0, 0, 1, 0, 0, 0)
+	call.words(uint32(v4.OP_RECLAIM_COMPLETE), 0)
+	call.words(uint32(v4.OP_PUTROOTFH), uint32(v4.OP_LOOKUP), 1, name)
+	call.words(uint32(v4.OP_OPEN), 0, 3, 0, 0, 0, 0, 1, 0, 0, 0, 0, 1, name)
+	call.words(uint32(v4.OP_WRITE), 1, 0, 0, 0, 0, 0, 0, 4, name)
+	call.words(uint32(v4.OP_SAVEFH))
+	r := &request{s: s, from: from, conn: &conn{s: s, ctx: t.Context(), serving: t.Context()}}
+	if !s.answerer()(t.Context(), r, append(call.p, ops...)) {
+		t.Fatal("no answer to a whole call")
+	}
+	return r
+}
+
+// resultsAt is where the results begin in a reply.
+const resultsAt = markSize + 24
+
+// decodeReply decodes a reply with go-xdr's codec.
+func decodeReply(t *testing.T, r *request) (res v4.Compound4res) {
+	reply := bytes.NewReader(slices.Concat(r.out.p[resultsAt:], r.payload, zeros[:pad(len(r.payload))]))
+	if _, err := res.ReadFrom(reply); err != nil || reply.Len() > 0 || len(res.Resarray) < 7 {
+		t.Fatalf("%d results, %d bytes left, %v: % x", len(res.Resarray), reply.Len(), err, r.out.p)
+	}
+	return res
+}
+
+// FuzzCompound gives the operations any bytes. The reply must be well-formed, and the end of the lease must free everything.
+func FuzzCompound(f *testing.F) {
+	for op := range uint32(len(operations) + 1) {
+		f.Add(uint8(1), be(op))
+		f.Add(uint8(1), append(be(op), make([]byte, 120)...))
+		f.Add(uint8(2), append(be(op, 1, 0, 0, 0, 0, 0, 0, 2), make([]byte, 60)...))
+		f.Add(uint8(2), append(be(uint32(v4.OP_PUTROOTFH), op, 1, 'p'<<24), make([]byte, 100)...))
+	}
+	f.Add(uint8(1), be(uint32(v4.OP_LOCK), 2, 0, 0, 0, 0, 9, 1, 0, 1, 0, 0, 0, 0, 0, 0, 0))
+	f.Add(uint8(1), be(uint32(v4.OP_GETATTR), 3, 0xffffffff, 0xffbeffff, 0xffffffff))
+	f.Fuzz(func(t *testing.T, count uint8, ops []byte) {
+		r := runAfterOpen(t, count, ops)
+		if v4.Nfsstat4(binary.BigEndian.Uint32(r.out.p[resultsAt:])) == v4.NFS4ERR_SERVERFAULT {
+			t.Errorf("an internal error: %v", r.err)
+		}
+		mayHave := func(op v4.NfsOpnum4) bool { return bytes.Contains(ops, be(uint32(op))) }
+		if !slices.ContainsFunc([]v4.NfsOpnum4{opGetXattr, opSetXattr, opListXattrs, opRemoveXattr}, mayHave) { // unknown to go-xdr
+			decodeReply(t, r)
+		}
+		cs := r.s.state
+		cs.lock().Advance(time.Hour)
+		cs.unlock()
+		if n := len(cs.opens) + len(cs.backs) + len(cs.loans); n > 0 {
+			t.Errorf("%d things outlive their client", n)
+		}
+	})
+}
+
+func TestPostponedReadOfVersion4(t *testing.T) {
+	r := runAfterOpen(t, 1, be(uint32(v4.OP_READ), 1, 0, 0, 0, 0, 0, 100))
+	if res := decodeReply(t, r); res.Status != v4.NFS4_OK {
+		t.Fatal(status(res.Status))
+	}
+	r.postponeRead()
+	res := decodeReply(t, r)
+	if read := res.Resarray[7].(*v4.NfsResop4_OP_READ).Opread; res.Status != v4.NFS4ERR_DELAY || read.GetStatus() != res.Status {
+		t.Errorf("the compound has %v, and its READ %v", status(res.Status), status(read.GetStatus()))
+	}
+}
