@@ -19,6 +19,9 @@ func admits(p *fabric.Policy, from netip.Addr) bool {
 	return slices.ContainsFunc(p.Clients, func(n netip.Prefix) bool { return n.Contains(from) })
 }
 
+// outdated reports whether a portal that was kept from an earlier call no longer serves NFS. Its name may show another tree.
+func outdated(p fabric.Portal) bool { return !p.Policy().Allows("nfs") }
+
 // admitted reports whether a portal accepts calls from this request's address and port.
 func (r *request) admitted(p *fabric.Policy) bool {
 	return admits(p, r.from) && (!p.PrivilegedPorts || r.conn != nil && r.conn.privileged)

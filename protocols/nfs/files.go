@@ -24,6 +24,7 @@ type fileKey struct {
 type openFile struct {
 	key   fileKey
 	file  fabric.File
+	via   fabric.Portal // of an adopted file
 	ready chan struct{} // closed when file or err is set
 	err   error
 
@@ -125,8 +126,8 @@ func (f *files) evictLocked() (out *openFile) {
 }
 
 // adopt counts the uses of a file that stays outside the set. The last put closes it.
-func (f *files) adopt(key fileKey, file fabric.File) *openFile {
-	return &openFile{key: key, file: file, refs: 1}
+func (f *files) adopt(key fileKey, via fabric.Portal, file fabric.File) *openFile {
+	return &openFile{key: key, via: via, file: file, refs: 1}
 }
 
 // retain adds a use to a file that is in use.

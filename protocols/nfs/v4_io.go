@@ -14,7 +14,7 @@ func (c *compound) callerKey(at *cursor) fileKey {
 }
 
 // checkUse checks that a stateid allows reading or writing. It returns the open's file, which the caller must put, if there
-// is one and the same caller has opened it.
+// is one and the same caller has opened it through the same tree.
 func (c *compound) checkUse(at *cursor, id state4.StateID, use state4.Access) (f *openFile, err error) {
 	key := c.callerKey(at)
 	cs := c.s.state
@@ -30,7 +30,7 @@ func (c *compound) checkUse(at *cursor, id state4.StateID, use state4.Access) (f
 			f = cs.opens[openUse{cs.loans[s].open, use}]
 		}
 	}
-	if err := t.CheckUse(s, at.file().FileID, use); err != nil || f == nil || f.key != key {
+	if err := t.CheckUse(s, at.file().FileID, use); err != nil || f == nil || f.key != key || outdated(f.via) {
 		return nil, err
 	}
 	return cs.files.retain(f), nil

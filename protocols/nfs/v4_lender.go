@@ -52,7 +52,7 @@ func (l *lender) prepare(o *object) bool {
 		return l.watches != nil
 	}
 	if w := l.watches[o.portal.Name()]; w != nil {
-		return !w.outdated()
+		return !outdated(w.portal)
 	}
 	w := &portalWatch{lender: l, portal: o.portal}
 	_, w.stop = o.portal.Watch(w)
@@ -78,16 +78,16 @@ func (l *lender) run(ctx context.Context) {
 }
 
 func (l *lender) dropOutdatedWatches(ctx context.Context) {
-	var outdated []*portalWatch
+	var dropped []*portalWatch
 	l.mu.Lock()
 	for name, w := range l.watches {
-		if w.outdated() {
-			outdated = append(outdated, w)
+		if outdated(w.portal) {
+			dropped = append(dropped, w)
 			delete(l.watches, name)
 		}
 	}
 	l.mu.Unlock()
-	for _, w := range outdated {
+	for _, w := range dropped {
 		w.InvalidateAll(ctx)
 		w.stop()
 	}
@@ -220,9 +220,6 @@ type portalWatch struct {
 	portal fabric.Portal
 	stop   func()
 }
-
-// outdated reports whether the portal's name may now show another tree, whose changes this watch would miss.
-func (w *portalWatch) outdated() bool { return !w.portal.Policy().Allows("nfs") }
 
 // Invalidate implements fabric.Observer.
 func (w *portalWatch) Invalidate(ctx context.Context, keys []fabric.Key) error {

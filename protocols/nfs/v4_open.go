@@ -113,6 +113,12 @@ func (c *compound) open(ctx context.Context) error {
 		}
 	}
 	id, err := c.openCurrent(ctx, &o)
+	if o.byName() && fabric.CodeOf(err) == fabric.Stale { // it has just been removed, and STALE would be about the directory
+		if !o.created || o.mayExist {
+			return status(v4.NFS4ERR_DELAY)
+		}
+		return fabric.NotExist
+	}
 	if err != nil {
 		return err
 	}
@@ -188,7 +194,7 @@ func (c *compound) openCurrent(ctx context.Context, o *opening) (id state4.State
 	if err != nil {
 		return id, err
 	}
-	f := c.s.files.adopt(c.callerKey(at), file)
+	f := c.s.files.adopt(c.callerKey(at), at.portal, file)
 	defer c.s.files.put(f)
 	if err := c.clearWayFor(ctx, o); err != nil {
 		return id, err

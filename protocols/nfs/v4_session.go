@@ -46,6 +46,10 @@ func (c *compound) exchangeID(context.Context) error {
 	if err != nil {
 		return err
 	}
+	if got.Replaces {
+		c.s.log.Warn("nfs: a client with open files has restarted, or two clients share an address and a host name",
+			"client", id.Addr, "name", id.Owner)
+	}
 	flags = v4.EXCHGID4_FLAG_USE_NON_PNFS
 	if got.Confirmed {
 		flags |= v4.EXCHGID4_FLAG_CONFIRMED_R

@@ -50,6 +50,7 @@ type Exchanged struct {
 	ID        uint64
 	Sequence  uint32 // for the next CREATE_SESSION
 	Confirmed bool
+	Replaces  bool // an earlier incarnation has state
 }
 
 // Exchange finds or makes the record of a client. An earlier incarnation stays until the new one has a session.
@@ -57,7 +58,7 @@ func (t *Table) Exchange(id Identity, update bool) (Exchanged, error) {
 	old := t.confirmed[id.name()]
 	switch {
 	case old != nil && old.Identity == id:
-		return Exchanged{old.ID, old.createSeq + 1, true}, nil
+		return Exchanged{ID: old.ID, Sequence: old.createSeq + 1, Confirmed: true}, nil
 	case update && old == nil:
 		return Exchanged{}, Status(v4.NFS4ERR_NOENT)
 	case update && old.UID != id.UID:
@@ -83,7 +84,7 @@ func (t *Table) Exchange(id Identity, update bool) (Exchanged, error) {
 	t.clients[c.ID] = c
 	t.unconfirmed[id.name()] = c
 	t.perAddress[id.Addr]++
-	return Exchanged{ID: c.ID, Sequence: 1}, nil
+	return Exchanged{ID: c.ID, Sequence: 1, Replaces: old != nil && len(old.states) > 0}, nil
 }
 
 func (t *Table) newClientID() uint64 {
