@@ -328,5 +328,8 @@ func (k kernel) can(string) bool { return true }
 func TestTwoSpokesKernel(t *testing.T) {
 	s := openSites(t)
 	g := harness.OpenGuest(t, "hard,actimeo=0,lookupcache=none", port(t, s.spokes[0]), port(t, s.spokes[1]))
-	s.cross(t, number("SPOKEFS_KERNEL_CHECKS", 1200), map[string][2]protocol{"kernel": {kernel{g, 0}, kernel{g, 1}}})
+	g4 := harness.OpenGuest(t, "vers=4.2,hard,actimeo=0,lookupcache=none", port(t, s.spokes[0]), port(t, s.spokes[1]))
+	s.cross(t, number("SPOKEFS_KERNEL_CHECKS", 1200), map[string][2]protocol{
+		"kernel": {kernel{g, 0}, kernel{g, 1}}, "kernel4": {kernel{g4, 0}, kernel{g4, 1}},
+	})
 }

@@ -79,7 +79,7 @@ type frontClient struct {
 	protocol
 	dir   string
 	kinds []string
-	// losesFiles marks a no-open mount, where a read fails if its file is replaced between the open and the read.
+	// losesFiles marks a no-open or uncached NFS mount, where a read can fail if its file is replaced between the open and the read.
 	losesFiles bool
 
 	id      int
@@ -94,7 +94,10 @@ func (c *frontClient) step() error {
 	c.steps++
 	op := keyOp{kind: c.kinds[c.random.IntN(len(c.kinds))], key: c.random.IntN(2)}
 	_, op.blind = c.protocol.(objects)
-	_, op.viaKernel = c.protocol.(mounted)
+	switch c.protocol.(type) {
+	case mounted, kernel:
+		op.viaKernel = true
+	}
 	data := bytes.Repeat(fmt.Appendf(nil, "%02d-%08d;", c.id, c.steps), 1+c.random.IntN(40))
 	began := c.clock.Add(1)
 	value, r := c.perform(op, data)
@@ -265,7 +268,7 @@ func frontEnds(t *testing.T, seed uint64) {
 		dir := filepath.Join(w.Dir, site+"-mnt")
 		must(t, n.Mount(t.Context(), dir))
 		mounts = append(mounts, dir)
-		must(t, os.Mkdir(filepath.Join(dir, site), 0o755))
+		must(t, os.MkdirAll(filepath.Join(dir, site, "four"), 0o755))
 		workers = append(workers,
 			add(dialS3(t, w, n), "", put, put, copyKey, remove),
 			add(dialNFS(t, n), "", rename, rename, rename, remove),
@@ -273,6 +276,11 @@ func frontEnds(t *testing.T, seed uint64) {
 			add(dialS3(t, w, n), "comes/and/goes/", put, get, remove, remove),
 			add(dialS3(t, w, n), site+"-hot/", put),
 			renameToAndFro(t, dialNFS(t, n), site))
+		// A guest either reads or changes the keys, since its kernel takes two steps to replace a file that it still has open.
+		guest := harness.OpenGuest(t, "vers=4.2,hard,actimeo=0,lookupcache=none", port(t, n))
+		kinds := map[string][]string{"east": {get}, "west": {rename, rename, remove}}[site]
+		workers = append(workers, add(kernel{guest, 0}, "", kinds...), renameToAndFro(t, kernel{guest, 0}, site+"/four"))
+		clients[len(clients)-1].losesFiles = site == "east"
 		readers = append(readers, add(dialS3(t, w, n), "", get), add(dialS3(t, w, n), site+"-hot/", get))
 		for i, mode := range modes[site] { // the kernel caches names there
 			mode.Portal, mode.Dir = "fixed", fmt.Sprint(dir, "-fixed", i)

@@ -33,8 +33,12 @@ func TestKillUnderKernelMount(t *testing.T) {
 	if testing.Short() {
 		t.Skip("kills processes and takes a while")
 	}
-	for what, c := range map[string]struct{ spoke, wipe bool }{
+	for what, c := range map[string]struct {
+		spoke, wipe bool
+		options     string
+	}{
 		"hub": {}, "spoke": {spoke: true}, "spoke, its disk lost": {spoke: true, wipe: true},
+		"hub, version 4": {options: ",vers=4.2"}, "spoke, its disk lost, version 4": {spoke: true, wipe: true, options: ",vers=4.2"},
 	} {
 		t.Run(what, func(t *testing.T) {
 			t.Parallel() // most of its time is waiting
@@ -43,7 +47,7 @@ func TestKillUnderKernelMount(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			g := harness.OpenGuest(t, "hard,timeo=50,wsize=65536", port(t, spoke))
+			g := harness.OpenGuest(t, "hard,timeo=50,wsize=65536"+c.options, port(t, spoke))
 			n := w.Hub
 			if c.spoke {
 				n = spoke

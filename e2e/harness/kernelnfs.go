@@ -352,6 +352,7 @@ for name in $MODULES; do
 	for m in $($b sed -n "s,/$name\.ko:,/$name.ko,p" $modules/modules.dep); do order="$m $order"; done
 	for m in $order; do $b insmod $modules/$m; done
 done
+$b hostname $($b basename @DIR@) # NFS 4 tells the clients at one address apart by it
 $b ip link set lo up
 $b ip link set vec0 up
 $b ip addr add $OUR dev vec0

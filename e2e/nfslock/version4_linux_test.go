@@ -10,7 +10,7 @@ import (
 	"github.com/spokefs/spokefs/e2e/harness"
 )
 
-// config4 has no port mapper. Its lease is short, because an idle client notices a restart only when it renews.
+// config4 has no port mapper. Its grace period ends in time only if the clients end it.
 const config4 = "[spoke.nfs]\nlisten = \":2049\"\nlock_grace = \"10m\"\nlease = \"15s\"\n"
 
 // TestKernelVersion4 has machines without any RPC service. One mounts without options, and the other as csi-driver-nfs does.
@@ -20,23 +20,26 @@ func TestKernelVersion4(t *testing.T) {
 	s.mount4(s.a, "main", "")
 	s.mount4(s.b, "main", "-o nfsvers=4.1,nconnect=2")
 	s.a.Run("grep 'vers=4.2.*local_lock=none' /proc/mounts")
+	for _, m := range []*harness.Machine{s.a, s.b} { // so that a busy test machine ends no lease, and restarts are noticed at once
+		m.Run("until [ -e /tmp/quiet ]; do stat -f . >/dev/null 2>&1; sleep 1; done & active=$!")
+	}
 	s.flock(t)
 	s.ranges(t)
 	s.count(t)
-	s.snapshotDelegations(t)
 
 	s.b.Run("flock 7")
 	s.b.PowerOff()
+	s.snapshotDelegations(t) // while its lease runs out
 	s.awaitFree(t, "dropped")
 	if !s.lockedAtFUSE(t, "kept") {
-		t.Error("the idle client has lost the lock that it reclaimed")
+		t.Error("the live client has lost the lock that it reclaimed")
 	}
 	s.a.Run("echo still mine >&7 && exec 7>&-")
 
 	s.restart(t, config4+"delegations = \"all\"\n")
 	s.liveDelegations(t)
 
-	s.a.Run("cd / && umount /tmp/main")
+	s.a.Run("touch /tmp/quiet; wait $active; cd / && umount /tmp/main")
 	s.restart(t, config4+"portmap = \":111\"\nmax_version = 3\n")
 	s.mount4(s.a, "main", "-o nolock")
 	s.a.Run("grep vers=3 /proc/mounts")
