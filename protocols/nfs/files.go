@@ -24,6 +24,7 @@ type fileKey struct {
 type openFile struct {
 	key   fileKey
 	file  fabric.File
+	via   fabric.Portal // of an adopted file
 	ready chan struct{} // closed when file or err is set
 	err   error
 
@@ -124,7 +125,20 @@ func (f *files) evictLocked() (out *openFile) {
 	return out
 }
 
-// put releases a file that get returned.
+// adopt counts the uses of a file that stays outside the set. The last put closes it.
+func (f *files) adopt(key fileKey, via fabric.Portal, file fabric.File) *openFile {
+	return &openFile{key: key, via: via, file: file, refs: 1}
+}
+
+// retain adds a use to a file that is in use.
+func (f *files) retain(o *openFile) *openFile {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	o.refs++
+	return o
+}
+
+// put releases a file that get, adopt or retain returned.
 func (f *files) put(o *openFile) {
 	f.mu.Lock()
 	o.refs--
