@@ -195,7 +195,9 @@ func TestTheHubsRegionIsLost(t *testing.T) {
 	t.Parallel()
 	data := randomBytes(4 << 20)
 	r := startRegions(t, wan, func(r *twoRegions) { must(t, r.save("d/data", data)) })
-	guest := harness.OpenGuest(t, "hard", int(netip.MustParseAddrPort(r.spoke.Endpoint("nfs")).Port()))
+	port := int(netip.MustParseAddrPort(r.spoke.Endpoint("nfs")).Port())
+	nfs3 := harness.OpenGuest(t, "hard", port)
+	nfs4 := harness.OpenGuest(t, "hard,vers=4.2", port)
 	client := harness.S3(r.spoke.Endpoint("s3"), r.Key.Access, r.Key.Secret)
 	readAll := func() {
 		t.Helper()
@@ -204,7 +206,9 @@ func TestTheHubsRegionIsLost(t *testing.T) {
 		defer object.Body.Close()
 		viaS3, _ := io.ReadAll(object.Body)
 		read := harness.FileOp{Kind: harness.ReadFile, Path: "d/data"}
-		for protocol, got := range map[string]harness.FileResult{"FUSE": read.Do(r.mount), "NFS": guest.Do(0, read), "S3": {Data: viaS3}} {
+		for protocol, got := range map[string]harness.FileResult{
+			"FUSE": read.Do(r.mount), "NFS 3": nfs3.Do(0, read), "NFS 4": nfs4.Do(0, read), "S3": {Data: viaS3},
+		} {
 			if !bytes.Equal(got.Data, data) {
 				t.Errorf("%s reads %d bytes: %v", protocol, len(got.Data), got.Err())
 			}
@@ -220,7 +224,9 @@ func TestTheHubsRegionIsLost(t *testing.T) {
 	r.loseRegion()
 	r.run("The hub does not answer", "hub", "promote", r.standby.ConfigFile(), "--yes")
 	harness.Eventually(t, "FUSE writes again", func() error { return r.save("d/by-fuse", []byte("fuse")) })
-	must(t, guest.Do(0, harness.FileOp{Kind: harness.Create, Path: "d/by-nfs", Data: []byte("nfs"), Sync: true}).Err())
+	for path, guest := range map[string]*harness.Guest{"d/by-nfs3": nfs3, "d/by-nfs4": nfs4} {
+		must(t, guest.Do(0, harness.FileOp{Kind: harness.Create, Path: path, Data: []byte("nfs"), Sync: true}).Err())
+	}
 	readAll()
 	if _, err := open.WriteString("x"); err == nil {
 		t.Error("a file that was open in the lost history takes writes")
