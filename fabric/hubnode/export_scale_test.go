@@ -99,6 +99,8 @@ func TestExportOfManyFiles(t *testing.T) {
 		}
 		t.Logf("%d of %d files sent: %v of CPU", sent, files, cpuTime()-began)
 	}
+	to.mu.Lock()
+	defer to.mu.Unlock()
 	for key := range from.metadata {
 		if mode := to.metadata[key]["mode"]; mode != "0100700" {
 			t.Fatalf("%s has mode %q", key, mode)
