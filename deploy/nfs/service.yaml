@@ -1,5 +1,6 @@
 # NFS and portmap of the spokes that the Helm chart runs as a StatefulSet. Apply it in their namespace.
-# A client that mounts without port options asks port 111 first, and is then sent to the port on which the spoke listens,
+# NFS 4 needs only port 2049.
+# An NFS 3 client that mounts without port options asks port 111 first, and is then sent to the port on which the spoke listens,
 # so both ports must keep their numbers.
 apiVersion: v1
 kind: Service
@@ -10,7 +11,7 @@ spec:
   selector:
     app.kubernetes.io/name: spokefs
     app.kubernetes.io/component: spoke
-  sessionAffinity: ClientIP # a client that reconnects finds its data in the same cache
+  sessionAffinity: ClientIP # a client that reconnects finds its session and its locks, and its data in the same cache
   ports:
     - {name: nfs, port: 2049, protocol: TCP}
     - {name: portmap, port: 111, protocol: TCP}

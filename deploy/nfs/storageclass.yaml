@@ -11,5 +11,5 @@ parameters:
   server: spokefs-nfs.spokefs.svc.cluster.local
   share: /volumes
   mountPermissions: "0777" # so that pods that do not run as root can write
-mountOptions: [vers=3, proto=tcp, nolock]
+mountOptions: [nfsvers=4.1]
 reclaimPolicy: Delete

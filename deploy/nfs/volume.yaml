@@ -10,7 +10,7 @@ spec:
   accessModes: [ReadWriteMany]
   persistentVolumeReclaimPolicy: Retain
   storageClassName: ""
-  mountOptions: [vers=3, proto=tcp, nolock]
+  mountOptions: [nfsvers=4.1]
   csi:
     driver: nfs.csi.k8s.io
     volumeHandle: spokefs-nfs.spokefs.svc.cluster.local#data## # any text that no other volume has

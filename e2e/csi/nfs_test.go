@@ -55,7 +55,7 @@ func TestNFSManifests(t *testing.T) {
 		t.Errorf("the volume has %v and the class %v, want a share at %s", a, class.Parameters, server)
 	}
 	for _, options := range [][]string{volume.Spec.MountOptions, class.MountOptions} {
-		if !slices.Equal(options, []string{"vers=3", "proto=tcp", "nolock"}) {
+		if !slices.Equal(options, []string{"nfsvers=4.1"}) {
 			t.Errorf("the mount options are %q", options)
 		}
 	}

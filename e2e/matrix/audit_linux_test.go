@@ -116,6 +116,7 @@ func useEveryProtocol(t *testing.T, f *fabric, clients map[string]client) (want 
 	callers := map[string]string{
 		"FUSE": "fuse #1001@", "NFS": "nfs #1001@127.0.0.1", "S3": "s3 " + f.key.Access + "#1001@127.0.0.1", "SMB": "smb #1001@",
 		"SFTP": "sftp " + byName, "FTP": "ftp " + byName, "files API": "http " + byName, "WebDAV": "http " + byName,
+		"NFS4": "nfs #1001@127.0.0.1",
 	}
 	for _, protocol := range protocols {
 		c, dir := clients[protocol], strings.ReplaceAll(protocol, " ", "-")

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/spokefs/spokefs/e2e/harness"
+	"github.com/spokefs/spokefs/e2e/internal/nfs4client"
 	"github.com/spokefs/spokefs/e2e/nfsclient"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/system"
@@ -155,6 +156,16 @@ var holds = []hold{
 	{name: "writing over NFS", protocol: "nfs", writes: true, begin: func(t *testing.T, g *guest) func() error {
 		c := g.nfs(t)
 		return func() error { return c.Write(newName(), strings.NewReader("text")) }
+	}},
+	{name: "a file that is open over NFS 4", protocol: "nfs", begin: func(t *testing.T, g *guest) func() error {
+		f, err := dialNFS4(t, g.site, g.name, *g.user.UID).Open("small", nfs4client.Read, 0)
+		must(t, err)
+		return reading(f)
+	}},
+	{name: "a file that is open for writing over NFS 4", protocol: "nfs", writes: true, begin: func(t *testing.T, g *guest) func() error {
+		f, err := dialNFS4(t, g.site, g.name, *g.user.UID).Create(newName())
+		must(t, err)
+		return func() error { return f.Overwrite([]byte("text")) }
 	}},
 	{name: "reading over SMB", protocol: "smb", begin: func(t *testing.T, g *guest) func() error {
 		s := g.smb(t, g.name)

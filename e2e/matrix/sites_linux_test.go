@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/spokefs/spokefs/e2e/harness"
+	"github.com/spokefs/spokefs/e2e/internal/nfs4client"
 	"github.com/spokefs/spokefs/e2e/nfsclient"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/system"
@@ -27,7 +28,7 @@ const (
 	uid, gid       = 1001, 100
 )
 
-var protocols = []string{"FUSE", "NFS", "S3", "SMB", "SFTP", "FTP", "files API", "WebDAV"}
+var protocols = []string{"FUSE", "NFS", "NFS4", "S3", "SMB", "SFTP", "FTP", "files API", "WebDAV"}
 
 // fabric is a hub with the portals "main" and "frozen", which show the same files. The second is read-only.
 type fabric struct {
@@ -65,9 +66,19 @@ func (f *fabric) siteWith(t *testing.T, name, config string) *harness.Node {
 		must(t, err)
 		config += fmt.Sprintf("[spoke.%s]\nlisten = %q\n", table, addr)
 	}
-	n, err := f.Join(t.Context(), name, harness.Spec{NFS: true, S3: true, Config: config})
+	addr, err := harness.FreeAddr()
+	must(t, err)
+	config += fmt.Sprintf("[spoke.nfs]\nlisten = %q\nlease = '10m'\n", addr) // the NFS 4 client does not renew its lease
+	n, err := f.Join(t.Context(), name, harness.Spec{S3: true, Config: config})
 	must(t, err)
 	return n
+}
+
+func dialNFS4(t *testing.T, n *harness.Node, portal string, uid uint32) *nfs4client.Client {
+	c, err := nfs4client.Dial(n.Endpoint("nfs"), "/"+portal, uid, gid)
+	must(t, err)
+	t.Cleanup(c.Close)
+	return c
 }
 
 // clients connects to a portal at a site with each protocol.
@@ -84,6 +95,7 @@ func (f *fabric) clients(t *testing.T, n *harness.Node, portal string) map[strin
 	return map[string]client{
 		"FUSE":      fuseClient{root},
 		"NFS":       nfsClient{nfs},
+		"NFS4":      dialNFS4(t, n, portal, uid),
 		"S3":        s3Client{harness.S3(n.Endpoint("s3"), f.key.Access, f.key.Secret), t.Context(), &portal},
 		"SMB":       smbClient{smb, t.Context(), portal},
 		"SFTP":      inPortal{harness.DialSFTP(t, n.Endpoint("sftp"), user, password), portal},

@@ -96,7 +96,7 @@ func TestAHomeIsPrivateInEveryProtocol(t *testing.T) {
 		must(t, err)
 		clients[protocol] = inPortal{session, "/main"}
 	}
-	for _, protocol := range append([]string{"NFS"}, signingIn...) {
+	for _, protocol := range append([]string{"NFS", "NFS4"}, signingIn...) {
 		must(t, clients[protocol].Put("homes/alice/"+protocol, random(10)))
 		if clients[protocol].Put("homes/bob/"+protocol, random(10)) == nil {
 			t.Errorf("%s: alice writes into the home of bob", protocol)

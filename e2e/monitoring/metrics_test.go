@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/e2e/harness"
+	"github.com/spokefs/spokefs/e2e/internal/nfs4client"
 	"github.com/spokefs/spokefs/fabric/admin"
 )
 
@@ -175,6 +176,30 @@ func TestStatusShowsTheWholeFabric(t *testing.T) {
 	for _, want := range []string{"SPOKE NODE", "PROBLEM: no node of spoke west is connected", "to do: Start the node."} {
 		if !strings.Contains(string(out), want) {
 			t.Errorf("status lacks %q", want)
+		}
+	}
+}
+
+func TestNFS4IsCountedUnderTheNamesOfVersion3(t *testing.T) {
+	spoke := join(t, open(t, harness.Spec{}), harness.Spec{NFS: true})
+	c, err := nfs4client.Dial(spoke.Endpoint("nfs"), "/main", 0, 0)
+	must(t, err)
+	defer c.Close()
+	must(t, c.Put("file", noise(1, 100_000)))
+	_, err = c.Get("file")
+	must(t, err)
+	if _, err := c.Stat("missing"); err == nil {
+		t.Fatal("found a missing file")
+	}
+	awaitAtLeast(t, spoke, `request_errors_total{operation="lookup",outcome="refused",protocol="nfs"}`, 1)
+	m := scrape(t, spoke)
+	for name, want := range map[string]float64{
+		`request_bytes_total{operation="read",protocol="nfs"}`:  100_000,
+		`request_bytes_total{operation="write",protocol="nfs"}`: 100_000,
+		`requests_total{operation="open",protocol="nfs"}`:       2,
+	} {
+		if got := m.value(t, "%s", name); got != want {
+			t.Errorf("%s is %v, want %v", name, got, want)
 		}
 	}
 }

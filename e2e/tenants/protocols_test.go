@@ -18,6 +18,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/spokefs/spokefs/e2e/harness"
+	"github.com/spokefs/spokefs/e2e/internal/nfs4client"
 	"github.com/spokefs/spokefs/e2e/nfsclient"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/api"
@@ -102,6 +103,7 @@ func TestEveryProtocolAcrossTheTenantBoundary(t *testing.T) {
 	t.Run("S3", s.tryS3)
 	t.Run("SMB", s.trySMB)
 	t.Run("NFS", s.tryNFS)
+	t.Run("NFS4", s.tryNFS4)
 	t.Run("commands", s.tryCommands)
 	t.Run("FUSE", s.tryFUSE) // last, because it puts zeta's name into acme's audit log
 	for _, p := range s.parties {
@@ -237,6 +239,22 @@ func (s *shared) tryNFS(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+func (s *shared) tryNFS4(t *testing.T) {
+	c, err := nfs4client.Dial(s.spoke.Endpoint("nfs"), "/", 0, 0)
+	must(t, err)
+	defer c.Close()
+	_, err = c.Get("acme-data/file")
+	must(t, err)
+	for _, path := range []string{"zeta-data/file", "acme-data/../zeta-data/file"} {
+		if _, err := c.Get(path); err == nil {
+			t.Errorf("a client that is not listed reads %s", path)
+		}
+	}
+	if names, err := c.List("/"); err != nil || !slices.Contains(names, "acme-data") || slices.Contains(names, "zeta-data") {
+		t.Errorf("the server's root has %q: %v", names, err)
+	}
 }
 
 // showMount returns the reply to the EXPORT call of the MOUNT protocol.

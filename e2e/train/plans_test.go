@@ -178,7 +178,9 @@ func plansByKernelNFS(s *site) {
 	s.must(os.WriteFile(doc, []byte(longPlan), 0o644))
 	out, err := harness.KernelNFS{NFS: port, Program: doc}.Run(s.Context(), `set -eu
 mkdir /tmp/m
-mount.nfs $SERVER:/readonly /tmp/m -o vers=3,proto=tcp,nolock,port=$PORT,mountport=$PORT
+for version in 3,proto=tcp,nolock,mountport=$PORT 4.2; do
+echo "== mount"
+mount.nfs $SERVER:/readonly /tmp/m -o port=$PORT,vers=$version
 cd /tmp/m/.spokefs
 echo "inode $(stat -c %i .)"
 cp /host/program plans/kernel
@@ -189,11 +191,14 @@ cat results/kernel
 rm plans/kernel
 cd /
 umount /tmp/m # or the harness waits minutes for the connection to time out
+done
 `)
 	if err != nil {
 		s.Fatal(err, out)
 	}
-	s.wantText(out, "inode 281470681743360", longPlanResult, "Invalid argument", "refused", "cannot unmarshal number")
+	for _, part := range strings.Split(out, "== mount")[1:] {
+		s.wantText(part, "inode 281470681743360", longPlanResult, "Invalid argument", "refused", "cannot unmarshal number")
+	}
 }
 
 // torchPython returns a Python that has PyTorch.

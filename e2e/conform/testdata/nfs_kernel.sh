@@ -118,4 +118,35 @@ umount.nfs /tmp/c
 step umount
 umount.nfs /tmp/a
 umount.nfs /tmp/b
+
+step version 4.2, which a client gets if it names none
+mount.nfs $SERVER:/main /tmp/c -o port=$PORT
+grep '/tmp/c .*vers=4.2' /proc/mounts
+mkdir -m 777 /tmp/c/sub
+mount.nfs $SERVER:/main/sub /tmp/a -o port=$PORT,nosharecache
+mount.nfs $SERVER:/main/sub /tmp/b -o port=$PORT,vers=4.1
+rm -r /tmp/src
+setpriv --reuid 1000 --regid 1000 --clear-groups bash /tmp/user.sh
+[ "$(stat -c %u:%g /tmp/b/x /tmp/c/sub | xargs)" = '1000:1000 65534:65534' ]
+
+step clones, copies and holes
+cd /tmp/a
+cp /tmp/big big
+cp --reflink=always big cloned
+cmp /tmp/big /tmp/b/cloned
+/usr/bin/python3 -S - <<'END'
+import os
+src, dst = os.open("big", os.O_RDONLY), os.open("copy", os.O_RDWR | os.O_CREAT)
+assert os.copy_file_range(src, dst, 2000000, 7, 5) == 2000000
+assert os.pread(dst, 3000000, 0) == bytes(5) + os.pread(src, 2000000, 7)
+os.posix_fallocate(dst, 0, 9000000)
+assert os.fstat(dst).st_size == 9000000
+END
+grep -E '^\s+ALLOCATE: 1 ' /proc/self/mountstats
+cd /
+umount /tmp/a /tmp/b /tmp/c
+
+step what is refused
+if mount.nfs $SERVER:/main /tmp/a -o port=$PORT,vers=4.0,retry=0; then exit 1; fi
+if mount.nfs $SERVER:/missing /tmp/a -o port=$PORT,vers=4.2,retry=0; then exit 1; fi
 echo all is well

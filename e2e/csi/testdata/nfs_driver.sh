@@ -6,7 +6,7 @@ trap 'echo "failed: $BASH_COMMAND"' ERR
 # publish SOURCE TARGET OPTIONS
 publish() {
 	mkdir -p "$2"
-	mount -t nfs -o "$3" "$SERVER:$1" "$2"
+	mount -t nfs -o "$3,port=$PORT" "$SERVER:$1" "$2"
 }
 as_user() { setpriv --reuid 1000 --regid 1000 --groups 2000 "$@"; }
 fails() { if "$@" 2>/dev/null; then return 1; fi; }
@@ -18,7 +18,11 @@ as_user sh -c 'echo from a pod >/tmp/static/written'
 publish "$STATIC_SHARE" /tmp/reader "$STATIC_OPTIONS,ro"
 [ "$(cat /tmp/reader/written)" = "from a pod" ]
 fails as_user touch /tmp/reader/refused
-umount /tmp/reader /tmp/static
+
+# A second pod, which shares no cache with the first, meets its lock at the server.
+publish "$STATIC_SHARE" /tmp/second "$STATIC_OPTIONS,nosharecache"
+as_user sh -ec 'exec 7<>/tmp/static/written 8<>/tmp/second/written; flock 7; flock -n 8 && exit 1; flock -u 7; flock -n 8'
+umount /tmp/reader /tmp/static /tmp/second
 
 # CreateVolume mounts the share and makes a directory.
 for volume in pvc-1 team/pvc-2; do
