@@ -209,9 +209,9 @@ func TestNFSBadInput(t *testing.T) {
 	if p, err := r.recv(); err != nil || !bytes.Equal(p, x(7, 1, 1, 0, 2, 2)) {
 		t.Errorf("RPC version 3: % x, %v", p, err)
 	}
-	r.send(x(8, 0, 2, 100003, 4, 0, 0, 0, 0, 0))
-	if p, err := r.recv(); err != nil || !bytes.Equal(p, x(8, 1, 0, 0, 0, 2, 3, 3)) {
-		t.Errorf("NFS version 4: % x, %v", p, err)
+	r.send(x(8, 0, 2, 100003, 2, 0, 0, 0, 0, 0))
+	if p, err := r.recv(); err != nil || !bytes.Equal(p, x(8, 1, 0, 0, 0, 2, 3, 4)) {
+		t.Errorf("NFS version 2: % x, %v", p, err)
 	}
 	for _, c := range []struct{ prog, proc, want int }{{100227, 0, 1}, {100003, 22, 3}, {100005, 6, 3}, {100003, 0, 0}} {
 		if st, _ := r.call(c.prog, c.proc, make([]byte, 100)); st != uint32(c.want) {

@@ -154,7 +154,9 @@ func (s *Server) write(ctx context.Context, r *request) uint32 {
 }
 
 // writeData carries out a WRITE, and returns the level of stability that it has reached.
-func (r *request) writeData(ctx context.Context, f fabric.File, p []byte, off int64, stable bool) (c fabric.Change, level uint32, err error) {
+func (r *request) writeData(
+	ctx context.Context, f fabric.File, p []byte, off int64, stable bool,
+) (c fabric.Change, level uint32, err error) {
 	if len(p) > 0 {
 		_, c, err = f.WriteAt(ctx, p, off)
 	}

@@ -122,7 +122,8 @@ func (c *compound) createSession(context.Context) error {
 func (c *compound) bindConnection(context.Context) error {
 	id, asked, _ := c.in.sessionID(), v4.ChannelDirFromClient4(c.in.u32()), c.in.boolean()
 	granted, known := map[v4.ChannelDirFromClient4]v4.ChannelDirFromServer4{
-		v4.CDFC4_FORE: v4.CDFS4_FORE, v4.CDFC4_BACK: v4.CDFS4_BACK, v4.CDFC4_FORE_OR_BOTH: v4.CDFS4_BOTH, v4.CDFC4_BACK_OR_BOTH: v4.CDFS4_BOTH,
+		v4.CDFC4_FORE: v4.CDFS4_FORE, v4.CDFC4_BACK: v4.CDFS4_BACK,
+		v4.CDFC4_FORE_OR_BOTH: v4.CDFS4_BOTH, v4.CDFC4_BACK_OR_BOTH: v4.CDFS4_BOTH,
 	}[asked]
 	if c.in.bad || !known {
 		return errBadXDR

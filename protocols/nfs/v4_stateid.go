@@ -11,7 +11,7 @@ import (
 var (
 	anonymousState = state4.StateID{}
 	bypassState    = state4.StateID{Version: math.MaxUint32, Boot: math.MaxUint32, Number: math.MaxUint64} // treated as anonymous
-	currentState   = state4.StateID{Version: 1}                                                            // the last one that this compound got
+	currentState   = state4.StateID{Version: 1}                                                            // the compound's latest
 	invalidState   = state4.StateID{Version: math.MaxUint32}
 )
 

@@ -77,7 +77,8 @@ func (c *Client) Close() {
 // NewSession introduces the client. It may then reclaim, until CompleteReclaim.
 func (c *Client) NewSession() error {
 	res, err := c.Send(&v4.NfsArgop4_OP_EXCHANGE_ID{OpexchangeId: v4.ExchangeId4args{
-		EiaClientowner: v4.ClientOwner4{CoVerifier: [8]byte{c.Boot}, CoOwnerid: []byte(c.Name)}, EiaStateProtect: &v4.StateProtect4A_SP4_NONE{},
+		EiaClientowner:  v4.ClientOwner4{CoVerifier: [8]byte{c.Boot}, CoOwnerid: []byte(c.Name)},
+		EiaStateProtect: &v4.StateProtect4A_SP4_NONE{},
 	}})
 	if err != nil {
 		return err

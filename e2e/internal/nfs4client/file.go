@@ -38,7 +38,8 @@ func (c *Client) Open(p string, access, deny uint32) (*File, error) {
 // Create makes or truncates a file, and opens it for writing.
 func (c *Client) Create(p string) (*File, error) {
 	empty := v4.Fattr4{Attrmask: []uint32{1 << v4.FATTR4_SIZE}, AttrVals: make([]byte, 8)}
-	return c.open(p, v4.Open4args{ShareAccess: Write, Openhow: &v4.Openflag4_OPEN4_CREATE{How: &v4.Createhow4_UNCHECKED4{Createattrs: empty}}})
+	how := &v4.Openflag4_OPEN4_CREATE{How: &v4.Createhow4_UNCHECKED4{Createattrs: empty}}
+	return c.open(p, v4.Open4args{ShareAccess: Write, Openhow: how})
 }
 
 func (c *Client) open(p string, args v4.Open4args) (*File, error) {
@@ -105,7 +106,8 @@ func (f *File) Overwrite(p []byte) error {
 // Lock asks once for an exclusive lock on the whole file.
 func (f *File) Lock(reclaim bool) error {
 	locker := &v4.Locker4_TRUE{OpenOwner: v4.OpenToLockOwner4{OpenStateid: f.state, LockOwner: f.args.Owner}}
-	return f.Do(&v4.NfsArgop4_OP_LOCK{Oplock: v4.Lock4args{Locktype: v4.WRITE_LT, Reclaim: reclaim, Length: math.MaxUint64, Locker: locker}})
+	args := v4.Lock4args{Locktype: v4.WRITE_LT, Reclaim: reclaim, Length: math.MaxUint64, Locker: locker}
+	return f.Do(&v4.NfsArgop4_OP_LOCK{Oplock: args})
 }
 
 // Close ends the open and its locks.

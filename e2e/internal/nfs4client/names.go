@@ -61,7 +61,9 @@ func (c *Client) Stat(p string) (info harness.TransferInfo, err error) {
 	_, err = at.ReadFrom(values)
 	uid, errUID := strconv.Atoi(owner)
 	gid, errGID := strconv.Atoi(group)
-	info = harness.TransferInfo{Size: int64(size), ModTime: time.Unix(at.Seconds, int64(at.Nseconds)), IsDir: kind == v4.NF4DIR, UID: uid, GID: gid}
+	info = harness.TransferInfo{
+		Size: int64(size), ModTime: time.Unix(at.Seconds, int64(at.Nseconds)), IsDir: kind == v4.NF4DIR, UID: uid, GID: gid,
+	}
 	return info, errors.Join(err, errUID, errGID)
 }
 

@@ -106,7 +106,7 @@ func (t *Table) makeRoomForClient(addr netip.Addr) bool {
 		return true
 	}
 	var oldest *Client
-	for _, c := range t.clients {
+	for _, c := range t.clients { // the order does not matter: the ID breaks ties
 		if len(c.states) > 0 || c.running > 0 || addressFull && c.Addr != addr {
 			continue
 		}
@@ -158,7 +158,7 @@ func (t *Table) removeClient(c *Client) {
 	for len(c.sessions) > 0 {
 		t.DestroySession(c.sessions[0])
 	}
-	for _, s := range c.states {
+	for _, s := range c.states { // the order does not matter: all are removed
 		t.Remove(s)
 	}
 	c.gone = true

@@ -23,7 +23,7 @@ func (c *Client) DelegationOn(f File) *State {
 // Delegations returns those of a file, other than the ones of except, which may be nil.
 func (t *Table) Delegations(id FileID, except *Client) (all []*State) {
 	if f := t.files[id]; f != nil {
-		for s := range f.delegations {
+		for s := range f.delegations { // the order does not matter: the result is a set
 			if s.Client != except {
 				all = append(all, s)
 			}
@@ -45,7 +45,7 @@ func (s *State) Recalled() bool { return s.recalled }
 // Revoke ends all delegations of a client that has failed to return one, so that it delays writers only once. Their
 // stateids stay until the client frees them.
 func (t *Table) Revoke(c *Client) {
-	for _, s := range c.states {
+	for _, s := range c.states { // the order does not matter: all are revoked
 		if s.Kind == Delegation && !s.revoked {
 			t.end(s)
 			s.revoked = true

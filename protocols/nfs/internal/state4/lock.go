@@ -31,7 +31,7 @@ func (t *Table) Locked(open *State, owner string, reclaim bool) (*State, error) 
 	s.holding = true
 	s.lost = false
 	s.nextVersion()
-	for _, other := range open.lockOwners {
+	for _, other := range open.lockOwners { // the order does not matter: each is judged alone
 		if other.lost && !reclaim {
 			t.Remove(other)
 		}

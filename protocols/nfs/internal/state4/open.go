@@ -34,7 +34,7 @@ func (t *Table) conflicts(id FileID, share Share, own *State) bool {
 	if f == nil || f.denying == 0 && share.Deny == 0 {
 		return false
 	}
-	for other := range f.opens {
+	for other := range f.opens { // the order does not matter: any conflict will do
 		if other != own && (other.share.Deny&share.Access != 0 || other.share.Access&share.Deny != 0) {
 			return true
 		}

@@ -125,7 +125,7 @@ func (t *Table) Remove(s *State) {
 	if c.states[s.id.Number] != s {
 		return
 	}
-	for _, owner := range s.lockOwners {
+	for _, owner := range s.lockOwners { // the order does not matter: all are removed
 		t.Remove(owner)
 	}
 	delete(c.states, s.id.Number)
@@ -160,7 +160,7 @@ func (t *Table) end(s *State) {
 
 // RemoveAllOn forgets what a client has on a handle.
 func (t *Table) RemoveAllOn(c *Client, h fabric.Handle) {
-	for _, s := range c.byHandle[h] {
+	for _, s := range c.byHandle[h] { // the order does not matter: all are removed
 		t.Remove(s)
 	}
 }

@@ -53,7 +53,7 @@ type Table struct {
 	ended       Ended
 }
 
-// Ended is what a Table has forgotten.
+// Ended is what a Table has forgotten, in no certain order.
 type Ended struct {
 	Sessions []*Session
 	States   []*State
@@ -79,7 +79,7 @@ func (t *Table) TakeEnded() Ended {
 // A client that waits for a reply is not silent.
 func (t *Table) Advance(d time.Duration) (lost []*Client) {
 	t.now += d
-	for _, c := range t.clients {
+	for _, c := range t.clients { // the order does not matter: each is judged alone
 		if c.running > 0 || t.now-c.renewed <= t.limits.Lease {
 			continue
 		}
