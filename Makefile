@@ -24,7 +24,7 @@ test e2e e2e-kube faults chaos race test-build sim soak site: export GOFLAGS += 
 build: export GOFLAGS := $(GOFLAGS)
 
 .PHONY: dist-all e2e-dist loaders generate console lint-console console-screenshots bench-audit bench-encryption bench-tenants slope first-copy
-.PHONY: s3-clients smb-judges bench-sftp busy namespace scale clouds image e2e-kube e2e-regions terraform site test-build dist arm64 link docs release prefetch help build up demo test e2e faults chaos race sim index cachescale import soak explore mutants fuzz bench lint clean
+.PHONY: s3-clients smb-judges bench-sftp bench-nfs busy namespace scale clouds image e2e-kube e2e-regions terraform site test-build dist arm64 link docs release prefetch help build up demo test e2e faults chaos race sim index cachescale import soak explore mutants fuzz bench lint clean
 
 help: ## list these targets
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 14
@@ -105,6 +105,9 @@ smb-judges: ## test SMB with the kernel's cifs client and smbtorture (as root)
 
 bench-sftp: ## compare a warm SFTP read with OpenSSH's server on the local disk (as root)
 	$(GO) test -count=1 ./e2e/transfer -run '^$$' -bench SFTPRead -benchtime 5x
+
+bench-nfs: ## compare NFS 4.1 with NFS 3 and nfs-ganesha, through the kernel's client (as root)
+	tools=$$(e2e/tools.sh bench) && eval "$$tools" && $(GO) test -count=1 ./e2e/conform -run '^$$' -bench NFS -benchtime 15x
 
 chaos: ## run the long fault tests: random kills for 20 minutes, two sites in one directory for 10
 	$(WITH_TOOLS) SPOKEFS_KILLS=20m SPOKEFS_STORM=10m $(GO) test -count=1 -v -timeout 1h -run 'TestRandomKills|TestStorm' ./e2e/cluster
