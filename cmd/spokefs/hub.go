@@ -47,8 +47,12 @@ type hubCmd struct {
 	Prepare hubPrepare `cmd:"" help:"Make a node part of its hub without an operator, before 'hub run' starts it."`
 
 	Backup  hubBackup  `cmd:"" help:"Back up the metadata to the bucket now. A hub also does this every hour."`
+	Export  hubExport  `cmd:"" help:"Export files from a hub's bucket and its backup, with no hub running."`
 	Restore hubRestore `cmd:"" help:"Rebuild a hub from the metadata backups in its bucket."`
 	Confirm hubConfirm `cmd:"" help:"Confirm a restore and re-enable garbage collection."`
+
+	Standby hubStandby `cmd:"" help:"Run a standby that follows the hub from another region."`
+	Promote hubPromote `cmd:"" help:"Make the standby the hub. It first says what would be lost."`
 
 	Keys   hubKeys   `cmd:"" help:"List the keys that encrypt the bucket."`
 	Rotate hubRotate `cmd:"" help:"Rotate a data key or the master key."`
@@ -94,6 +98,15 @@ func (c *hubRun) Run(ctx context.Context) error {
 	cfg, err := loadHub(c.Config)
 	if err != nil {
 		return err
+	}
+	if hubnode.IsStandby(*cfg.Hub) {
+		err := c.follow(ctx, cfg)
+		if ctx.Err() != nil { // a stop that was asked for is no failure
+			return nil
+		}
+		if err != nil {
+			return err
+		}
 	}
 	if c.Join != "" {
 		if err := hubnode.Join(ctx, *cfg.Hub, c.Join, node.Host(c.logger())); err != nil {

@@ -104,11 +104,15 @@ func (s fullStatus) print() {
 	if len(s.Members) > 0 {
 		printLine("hub nodes:", strings.Join(each(s.Members, func(m admin.Member) string { return m.Name + " " + m.State }), ", "))
 	}
-	printVersions(&s.Status)
-	printCaches(&s.Status)
-	printLink(&s.Status)
-	printLine()
-	printNamespaces(s.Namespaces)
+	if s.Role == "standby" {
+		printLine("copy of the hub:", describeCopy(s.Standby))
+	} else {
+		printVersions(&s.Status)
+		printCaches(&s.Status)
+		printLink(&s.Status)
+		printLine()
+		printNamespaces(s.Namespaces)
+	}
 	if s.Fabric != nil {
 		printFabric(s.Fabric, s.Time)
 	}
@@ -232,6 +236,9 @@ func printFabric(f *admin.Fabric, now time.Time) {
 		state = "failing"
 	}
 	printf("bucket %d PUT, %d GET, %d other requests; %s\n", r.Puts, r.Gets, r.All()-r.Puts-r.Gets, state)
+	if f.Standby != nil {
+		printStandby(f.Standby)
+	}
 	if f.LastBackup.IsZero() {
 		printLine("last backup not known yet; the hub checks a minute after it starts")
 	} else {

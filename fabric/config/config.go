@@ -71,12 +71,18 @@ type Hub struct {
 	Link HubLink `toml:"link"`
 	// Backup schedules the metadata backups in the bucket.
 	Backup Backup `toml:"backup"`
+	// Standby copies the hub to a bucket in another region, from which `spokefs hub standby` can take over. All nodes of
+	// a hub need the same table.
+	Standby Standby `toml:"standby"`
 	// Encryption names the master keys that encrypt the bucket: 64 hexadecimal digits each, the current one first.
 	// Whether a bucket is encrypted is decided at the hub's first start.
 	Encryption Encryption `toml:"encryption"`
 	// Sources says how to reach one bucket that is imported. Without an entry, the settings of `[hub.bucket]`
 	// apply if it is in the same cloud. All nodes of a hub need the same entries.
 	Sources []Source `toml:"source"`
+	// Exports describes one place that exports write to. A directory needs an entry. A bucket without one is reached
+	// like one that is imported. All nodes of a hub need the same entries.
+	Exports []Export `toml:"export"`
 	// Metrics serves the metrics and health checks of the hub node, and of the spoke in its process.
 	Metrics Metrics `toml:"metrics"`
 	// API serves the admin API over TLS, for `spokefs login` and other clients.

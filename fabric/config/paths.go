@@ -53,12 +53,17 @@ func (c *Config) resolvePaths(dir string) error {
 		resolve("hub.data", &h.Data, "cluster")
 		resolve("hub.bucket.path", &h.Bucket.Path, "OWNER")
 		resolve("hub.bucket.credentials", &h.Bucket.Credentials, "")
+		resolve("hub.standby.bucket.path", &h.Standby.Bucket.Path, "OWNER")
+		resolve("hub.standby.bucket.credentials", &h.Standby.Bucket.Credentials, "")
 		resolve("hub.encryption.key_file", &h.Encryption.KeyFile, "")
 		resolve("hub.api.cert_file", &h.API.CertFile, "")
 		resolve("hub.api.key_file", &h.API.KeyFile, "")
 		resolve("hub.api.oidc.console_secret_file", &h.API.OIDC.ConsoleSecretFile, "")
 		for i := range h.Sources {
 			resolve("hub.source.credentials", &h.Sources[i].Credentials, "")
+		}
+		for i := range h.Exports {
+			resolve("hub.export.credentials", &h.Exports[i].Credentials, "")
 		}
 		for i := range h.CacheDirs {
 			resolve("hub.cache_dirs", &h.CacheDirs[i], "LOCK")

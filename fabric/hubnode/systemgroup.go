@@ -39,6 +39,9 @@ func (sg *systemGroup) change(ctx context.Context, op string, c system.Command) 
 	if err != nil {
 		return system.Result{}, err
 	}
+	if len(p) == 0 { // it came after the seal
+		return system.Result{}, &fabric.Error{Op: op, Code: fabric.Unavailable, Err: ErrHandover}
+	}
 	r, err := system.DecodeResult(p)
 	if err == nil {
 		err = r.Err(op)
@@ -61,6 +64,13 @@ func (sg *systemGroup) admitted(spoke string) bool {
 	defer done()
 	s, ok := system.GetSpoke(v, spoke)
 	return ok && !s.Revoked
+}
+
+// promotions returns how many promotions of a standby have led to this hub.
+func (sg *systemGroup) promotions() uint64 {
+	v, done := sg.state.View()
+	defer done()
+	return system.Promotions(v)
 }
 
 // namespaceRecord reads a namespace from the system group.

@@ -43,11 +43,16 @@ func TestEachProblemIsFound(t *testing.T) {
 		bucketFailing:      func(s *admin.Status) { s.Bucket.Fault = "denied" },
 		dataLost:           func(s *admin.Status) { s.Namespaces[0].Lost++ },
 		restoreUnconfirmed: func(s *admin.Status) { s.Namespaces[0].Unconfirmed = true },
+		standbyBehind:      func(s *admin.Status) { s.Standby = &admin.StandbyStatus{Lag: time.Hour} },
+		standbyDown:        func(s *admin.Status) { s.Standby = &admin.StandbyStatus{Silent: time.Hour} },
+		hubPaused:          func(s *admin.Status) { s.Standby = &admin.StandbyStatus{Paused: true} },
 		backupOld:          func(s *admin.Status) { s.Backup.Every-- },
 		renewalFailing:     func(s *admin.Status) { s.Renewal = "denied" },
 		authorityExpiring:  func(s *admin.Status) { s.Expires = s.Expires.Add(-1) },
 		cacheDiskFailed:    func(s *admin.Status) { s.CacheDisks = []admin.CacheDisk{{Error: "I/O error"}} },
 		prefetchStopped:    func(s *admin.Status) { s.Link.PrefetchStopped = true },
+		exportFailing:      func(s *admin.Status) { s.Namespaces[0].Hub.FailingExports++ },
+		importFailing:      func(s *admin.Status) { s.Namespaces[0].Hub.FailingImports++ },
 		locksStalled:       func(s *admin.Status) { s.Namespaces[0].Hub.StalledLocks++ },
 		journalOrphaned: func(s *admin.Status) {
 			s.SiteCache = &admin.SiteCache{Journals: []admin.KeptJournal{{}, {Orphaned: true}}}

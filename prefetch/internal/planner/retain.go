@@ -229,11 +229,11 @@ func (s *dataSet) requeueRecent() {
 	}
 }
 
-// evictNewest releases the unit that was read last, so that those read before it stay until they come again.
+// evictNewest releases the unit that was read last and is not due soon, so that those read before it stay until they come again.
 func (p *Planner) evictNewest(s *dataSet) bool {
 	for s.spares.len() > 0 {
 		u := s.spares.popNewest()
-		if s.units[u].flags &^= spare; s.units[u].slot != 0 && p.need(s, u) == never {
+		if s.units[u].flags &^= spare; s.units[u].slot != 0 && p.need(s, u) > 4*p.soon(s) {
 			p.release(s, u)
 			return true
 		}
@@ -262,7 +262,7 @@ func (p *Planner) takeFromOthers(s *dataSet) bool {
 // makeRoom frees n bytes for a candidate. What is needed soon may displace what is needed later, never the reverse.
 func (p *Planner) makeRoom(c candidate, n int64) bool {
 	s := c.set
-	if s.isLoose() && s.heldBytes+n > p.space/4 {
+	if s.isLoose() && s.heldBytes+n > p.looseLimit(c) {
 		return false
 	}
 	beyond := max(c.distance, s.orders.remaining())

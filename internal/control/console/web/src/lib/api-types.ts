@@ -201,11 +201,42 @@ export interface Evicted {
   pinned_bytes: number;
 }
 
+export interface Export {
+  id: string;
+  path: string;
+  target: string;
+  snapshot?: string;
+  every_ns?: number;
+  verify?: boolean;
+  state: string;
+  taken?: string;
+  finished?: string;
+  error?: string;
+  files: number;
+  bytes: number;
+  done_bytes: number;
+  sent: number;
+  sent_bytes: number;
+  removed: number;
+  special: number;
+  skipped: number;
+  notes?: string[];
+}
+
+export interface ExportSpec {
+  path: string;
+  target: string;
+  snapshot?: string;
+  every_ns?: number;
+  verify?: boolean;
+}
+
 export interface Fabric {
   hub_nodes: FabricNode[];
   spoke_nodes: FabricNode[];
   bucket: Requests;
   last_backup?: string;
+  standby?: StandbyStatus;
   findings: Finding[];
 }
 
@@ -310,6 +341,10 @@ export interface HubCounts {
   held_files: number;
   stalled_locks?: number;
   silent_node?: string;
+  failing_exports?: number;
+  export_problem?: string;
+  failing_imports?: number;
+  import_problem?: string;
 }
 
 export interface HubJoinRequest {
@@ -349,6 +384,8 @@ export interface Import {
   uid?: number;
   gid?: number;
   migrate?: boolean;
+  every_ns?: number;
+  metadata?: boolean;
   stage: string;
   active: boolean;
   paused: boolean;
@@ -372,6 +409,8 @@ export interface ImportRequest {
   uid?: number;
   gid?: number;
   migrate?: boolean;
+  every_ns?: number;
+  metadata?: boolean;
 }
 
 export interface Job {
@@ -854,6 +893,20 @@ export interface SpokeNode {
   revoked?: string;
 }
 
+export interface StandbyStatus {
+  address: string;
+  lag_ns: number;
+  incomplete?: boolean;
+  copying?: string[];
+  left_out?: string[];
+  copied_bytes: number;
+  error?: string;
+  paused?: boolean;
+  silent_ns?: number;
+  last_report?: string;
+  report_error?: string;
+}
+
 export interface Status {
   node: string;
   machine?: string;
@@ -889,6 +942,7 @@ export interface Status {
   link?: Link;
   groups?: RaftGroup[];
   backup?: BackupStatus;
+  standby?: StandbyStatus;
 }
 
 export interface Subtree {
