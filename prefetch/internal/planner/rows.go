@@ -124,8 +124,8 @@ func (s *dataSet) findRows(pass []record) (all []record) {
 }
 
 // addRows fills a new data set with rows, and gives it two indexes: the order of the first pass, and that of the offsets.
-// It returns the visits with which the second pass has begun, since a search for a seed needs the very first.
-func (s *dataSet) addRows(rows, jumps []record) (begun []int32) {
+// It returns the visits of the second pass, which began at about jumps[second], since a search for a seed needs the very first.
+func (s *dataSet) addRows(rows, jumps []record, second int) (begun []int32) {
 	for _, row := range rows {
 		s.addRecord(row)
 	}
@@ -137,7 +137,7 @@ func (s *dataSet) addRows(rows, jumps []record) (begun []int32) {
 			if !s.epochs.Read(n) {
 				s.epochs.Visit(n)
 				firstPass = append(firstPass, n)
-			} else if i >= len(jumps)-2*judgeEvery {
+			} else if i >= second-judgeEvery {
 				begun = append(begun, n)
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/spokefs/spokefs/internal/base/randperm"
+	"github.com/spokefs/spokefs/prefetch"
 )
 
 func TestRowsAreCountedDespiteNoise(t *testing.T) {
@@ -91,5 +92,26 @@ func TestRestOfASampleComesWithItsFirstPage(t *testing.T) {
 	a.fetched = 0
 	if a.read(openings[100:200]); a.fetched < 90*length || a.fetched > 105*length {
 		t.Errorf("a hundred samples fetched %d bytes", a.fetched)
+	}
+}
+
+// In a large HDF5 file, each worker begins by reading a node of the index for nearly every sample.
+func TestALargeIndexIsNotTakenForRepeatedSamples(t *testing.T) {
+	const n, nodes = 2000, 50
+	a := newArchive(n, 1, 110_000, 0.3)
+	a.scan = true
+	var hits float64
+	for epoch := range uint32(2) {
+		hits = 0
+		for i, sample := range randperm.Perm(7+epoch, n) {
+			if i < n/2 {
+				node := a.record(sample % nodes * (n / nodes))
+				a.Observe(&prefetch.Access{At: a.now, Op: prefetch.Read, Process: 2, Ino: node.ino, Off: node.off, Len: page, Size: a.size()})
+			}
+			hits += a.read([]opening{{1, sample}})
+		}
+	}
+	if hits < 0.9*n {
+		t.Errorf("%.0f hits of %d in the second epoch, with %q", hits, n, a.job().Pattern)
 	}
 }

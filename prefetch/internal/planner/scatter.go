@@ -38,6 +38,7 @@ type run struct {
 	process uint32
 	last    fabric.Instant
 	missed  bool
+	sample  bool     // it has been counted as one
 	scatter *scatter // that has it as jumps[jump], or nil
 	jump    int
 }
@@ -82,13 +83,15 @@ type scatter struct {
 	bytes   int64        // of those files
 	back    int          // jumps since the last judgement that went backwards in their file
 
-	random  bool
-	typical int64 // the median length of the latest jumps
-	least   int64 // the length that most samples reach, or 0
+	random    bool
+	typical   int64 // the median length of the latest jumps
+	least     int64 // the length that most samples reach, or 0
+	indexRead int64 // jumps up to this length are taken for reads of an index
 
-	// starts has the pages at which jumps began. It is nil once no records are to be learned.
+	// starts has the pages at which samples began. It is nil once no records are to be learned.
 	starts  map[start]bool
-	repeats uint16 // one bit per recent jump that was made before
+	repeats uint16  // one bit per recent sample that was read before
+	latest  [16]int // the jumps of those samples, the newest first
 	strays  int
 	records *dataSet // that was learned
 
@@ -145,6 +148,11 @@ func (p *Planner) followJumps(s *dataSet, a *prefetch.Access, r *run, begun bool
 	} else if r.scatter == sc && r.jump >= sc.dropped {
 		sc.jumps[r.jump-sc.dropped] = r.record
 	}
+	sample := r.scatter == sc && !r.sample && r.len > sc.indexRead
+	if sample {
+		r.sample = true
+		sc.addSample(r)
+	}
 	missed := a.Hit != prefetch.Resident && !r.missed
 	if missed {
 		r.missed = true
@@ -159,7 +167,7 @@ func (p *Planner) followJumps(s *dataSet, a *prefetch.Access, r *run, begun bool
 	if begun && (sc.dropped+len(sc.jumps))%judgeEvery == 0 {
 		p.judge(s, sc, a)
 	}
-	if begun && s.scattered() && sc.starts != nil && bits.OnesCount16(sc.repeats) >= 11 {
+	if sample && s.scattered() && sc.starts != nil && bits.OnesCount16(sc.repeats) >= 11 {
 		p.learnRecords(s, a)
 	}
 }
@@ -187,9 +195,15 @@ func (sc *scatter) add(jump record, fileSize int64) {
 	}
 	sc.lastOff[jump.ino] = jump.off
 	sc.jumps = append(sc.jumps, jump)
+}
+
+// addSample notes whether a jump repeats another. The reads of an index are left out, since they repeat within an epoch.
+func (sc *scatter) addSample(jump *run) {
 	if sc.starts == nil {
 		return
 	}
+	copy(sc.latest[1:], sc.latest[:])
+	sc.latest[0] = jump.jump
 	sc.strays += int(sc.repeats >> 15)
 	sc.repeats <<= 1
 	at := jump.off / page
@@ -210,6 +224,7 @@ func (p *Planner) judge(s *dataSet, sc *scatter, a *prefetch.Access) {
 	slices.Sort(lengths)
 	sc.typical = lengths[len(lengths)/2]
 	sc.least = leastSample(lengths)
+	sc.indexRead = min(sampleLength(latest)/2, 2*smallRequest)
 	random := lengths[len(lengths)*3/4] <= maxJump && len(files) >= min(len(sc.files)*3/4, judged*3/8) &&
 		(sc.back >= judgeEvery/4 || sc.random && sc.back > 0) && sc.missed >= judgeEvery && len(s.orders.jobs()) == 0
 	sc.back = 0
@@ -279,7 +294,7 @@ func (p *Planner) pullFill(s *dataSet, b *Batch) bool {
 // of that pass, so a search finds out whether the job repeats it.
 func (p *Planner) learnRecords(s *dataSet, a *prefetch.Access) {
 	sc := s.scatter
-	pass := sc.jumps[:len(sc.jumps)-bits.Len16(sc.repeats)]
+	pass := sc.jumps[:slices.Min(sc.latest[:bits.Len16(sc.repeats)])]
 	if len(pass) < minRecords {
 		return
 	}
@@ -289,7 +304,7 @@ func (p *Planner) learnRecords(s *dataSet, a *prefetch.Access) {
 	set := p.newRecordSet(s.Root, len(pass))
 	var begun []int32
 	if rows := s.findRows(pass); rows != nil {
-		begun = set.addRows(rows, sc.jumps)
+		begun = set.addRows(rows, sc.jumps, len(pass))
 	} else {
 		set.addJumps(pass)
 	}
