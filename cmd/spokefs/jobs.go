@@ -60,8 +60,8 @@ func printJob(j *prefetch.Job) {
 	}
 	printf("  read %s in %d opens, hit ratio %.2f, waited %v in all; last read %v ago\n", size(j.Read), j.Opens,
 		float64(max(0, j.Hits))/float64(max(1, j.Opens)), j.Waited.Round(time.Millisecond), j.Idle.Round(time.Second))
-	if j.Fetched > 0 {
-		read := float64(max(1, j.Read))
+	if j.Fetched > 0 && j.Read > 0 {
+		read := float64(j.Read)
 		printf("  fetched %s, %.1f times what was read; %.0f %% of the bytes read needed no wait\n",
 			size(j.Fetched), float64(j.Fetched)/read, 100-100*float64(j.WaitedBytes)/read)
 	}

@@ -28,7 +28,8 @@ func (p *Planner) advice(s *dataSet, job *prefetch.Job) (lines []string) {
 		say("The files fit into the cache and are being fetched whole. 'spokefs warm' does that before a job starts.")
 	case s.scattered():
 		say("The next reads are not known: %s. A cache of %s would hold the files.", addPlan, mebibytes(s.scatter.bytes*16/15))
-	case !known && s.records == nil && s.meanSize() > minScattered:
+	case !known && s.records == nil && (s.meanSize() > minScattered || s.Kind == prefetch.Tar || s.Kind == prefetch.Parquet):
+		// A loader that streams shards has no sampler.
 		say("The next files are not known: submit their order with spokefs.submit.")
 	case !known:
 		say("The order is not known: %s.", addPlan)

@@ -1,0 +1,22 @@
+package planner
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/spokefs/spokefs/prefetch"
+	"github.com/spokefs/spokefs/prefetch/internal/detect"
+)
+
+func TestShardsAreNotAdvisedToWrapASampler(t *testing.T) {
+	for kind, want := range map[prefetch.Kind]string{prefetch.Tar: "spokefs.submit", prefetch.Image: "PlannedSampler"} {
+		w := newWorld(0, 1<<30)
+		s := w.newSet(detect.Candidate{Root: setDir, Kind: kind}, 1)
+		s.addFile(firstIno, 7<<20, kind)
+		if got := fmt.Sprint(w.advice(s, &prefetch.Job{Read: 100, WaitedBytes: 50, Waited: time.Minute})); !strings.Contains(got, want) {
+			t.Errorf("kind %d: the advice %s lacks %q", kind, got, want)
+		}
+	}
+}
