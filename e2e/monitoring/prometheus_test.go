@@ -136,8 +136,10 @@ func dashboardQueries(t *testing.T) (queries []string) {
 }
 
 func TestDashboardsAndAlertsAgainstPrometheus(t *testing.T) {
-	w := open(t, harness.Spec{Cluster: true})
-	const withPeers = "[spoke.peer]\nlisten = '127.0.0.1:0'\n" // some metrics exist only then
+	// Some metrics exist only with a standby, or with peers.
+	withStandby := fmt.Sprintf("[hub.standby]\naddress = '127.0.0.1:1'\nbucket.path = %q\n", t.TempDir())
+	const withPeers = "[spoke.peer]\nlisten = '127.0.0.1:0'\n"
+	w := open(t, harness.Spec{Cluster: true, Config: withStandby})
 	spoke := join(t, w, harness.Spec{NFS: true, S3: true, Config: withPeers})
 	prometheus := startPrometheus(t, w.Hub, spoke)
 	_, err := w.Hub.Admin.Backup(t.Context())
