@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -80,6 +81,9 @@ func (c *namespaceList) Run(ctx context.Context) error {
 	s, err := c.node().Status(ctx)
 	if err != nil {
 		return err
+	}
+	if s.Role == "standby" {
+		return errors.New("this node is a standby: run the command at the hub")
 	}
 	addUsage(ctx, c.node(), &s)
 	rows := [][]string{{"NAMESPACE", "ID", "BYTES", "FILES"}}

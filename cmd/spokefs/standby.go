@@ -87,7 +87,7 @@ func (c *hubStandby) verify(ctx context.Context, cfg config.Hub) error {
 		}
 	})
 	if len(found) > 0 {
-		return fmt.Errorf("the copy has %d problems", len(found))
+		return fmt.Errorf("the copy has %d problems; the hub copies missing packs again once per hub.collect", len(found))
 	}
 	return err
 }
@@ -140,13 +140,15 @@ func (c *hubPromote) Run(ctx context.Context) error {
 	if err := withBar("promoting", func() error { return p.Run(ctx, handover) }); err != nil {
 		return err
 	}
-	return c.show(p, func() {
+	err = c.show(p, func() {
 		printLine("The standby is promoted, and starts as the hub. Spokes move to it by themselves.")
 		if slices.ContainsFunc(p.Groups, func(g hubnode.StandbyGroup) bool { return !g.Complete }) {
 			printLosses("HAS LOST", p.Groups)
+			printLine("If you have withdrawn any access since then, check that it is still withdrawn.")
 			printLine("Run 'spokefs fsck', check the files, and run 'spokefs hub confirm'.")
 		}
 	})
+	return errors.Join(err, withBar("waiting for the new hub", func() error { return p.AwaitHub(ctx) }))
 }
 
 func (c *hubPromote) confirm(ctx context.Context) error {
@@ -164,6 +166,9 @@ func (c *hubPromote) confirm(ctx context.Context) error {
 }
 
 func printPromotion(p *hubnode.Promotion, handover bool) {
+	for _, w := range p.Warnings {
+		printf("warning: %s\n", w)
+	}
 	switch {
 	case handover:
 		printLine("The hub answers, and would hand over. Nothing would be lost.")

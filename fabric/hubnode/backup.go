@@ -86,8 +86,13 @@ func (s *backupScheduler) saveAndLog(ctx context.Context) {
 }
 
 // BackupAtStop makes a last backup of a hub with one node. In a larger hub the remaining nodes keep making backups. An
-// unconfirmed restore is not saved, because it may have used the wrong backup.
+// unconfirmed restore is not saved, because it may have used the wrong backup. A hub that was replaced is always saved,
+// even if ctx has ended.
 func (h *Hub) BackupAtStop(ctx context.Context) {
+	if h.Replaced() {
+		h.saveLostChanges(h.life.ctx)
+		return
+	}
 	if len(h.cluster.knownNodes()) > 1 || h.life.ctx.Err() != nil {
 		return
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 
 	"golang.org/x/sync/errgroup"
 
@@ -46,7 +47,11 @@ func (b *hubBucket) open(ctx context.Context, joined bool) error {
 		return err
 	}
 	if claimed || !isNew {
-		if err := t.verifyOwner(ctx); err != nil {
+		err := t.verifyOwner(ctx)
+		if isNew && errors.Is(err, storage.ErrDenied) {
+			return fmt.Errorf("%w; a new node of that hub needs 'spokefs hub join', 'hub restore' or 'hub standby'", err)
+		}
+		if err != nil {
 			return err
 		}
 	}

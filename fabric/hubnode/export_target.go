@@ -33,7 +33,7 @@ func parseExport(spec admin.ExportSpec) (namespace.Export, error) {
 		job.Target = at.String()
 		return job, export.CheckKey(at.Kind, at.Prefix)
 	case !filepath.IsAbs(spec.Target):
-		return job, fmt.Errorf("invalid target %q: want an absolute path, or %s", spec.Target, storage.LocationForms)
+		return job, fmt.Errorf("target %q: want an absolute path, or %s", spec.Target, storage.LocationForms)
 	}
 	job.Target = filepath.Clean(spec.Target)
 	return job, nil

@@ -22,7 +22,7 @@ import (
 // spoke, and calls Hub.HandOver.
 var ErrHandover = errors.New("the hub is handing over to its standby")
 
-var errReplaced = fmt.Errorf("%w; to make this machine the new standby, run 'spokefs hub standby' with an empty data directory",
+var errReplaced = fmt.Errorf("%w; to make this machine the new standby, move the data directory away and run 'spokefs hub standby'",
 	replica.ErrReplaced)
 
 // fenceEvery is the time between two looks for a promotion.
@@ -68,10 +68,19 @@ func (f *fence) promotions() *promotionProof {
 	return own
 }
 
+// inOwnBucket returns the promotion that would replace the hub. The node must have its state.
+func (f *fence) inOwnBucket() replica.Promotion {
+	return replica.Promotion{Bucket: f.bucket.owned, Number: f.promotions().number + 1}
+}
+
 // open refuses to start a hub that was replaced, and begins to watch. A standby's bucket that cannot be reached is no error.
 func (f *fence) open(ctx context.Context, ca *identity.CA) error {
 	f.ca = ca
-	if err := f.checkOwnBucket(ctx); err != nil {
+	err := f.checkOwnBucket(ctx)
+	if errors.Is(err, replica.ErrReplaced) {
+		f.standDown()
+	}
+	if err != nil {
 		return err
 	}
 	if !f.cfg.Standby.Enabled() {
@@ -98,7 +107,7 @@ func (f *fence) checkOwnBucket(ctx context.Context) error {
 	if own == nil {
 		return nil
 	}
-	next := replica.Promotion{Bucket: f.bucket.owned, Number: own.number + 1}
+	next := f.inOwnBucket()
 	err := next.Check(ctx)
 	if errors.Is(err, replica.ErrReplaced) {
 		return errReplaced
@@ -181,8 +190,7 @@ func (f *fence) standDown() {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), fenceTimeout)
 	defer cancel()
-	next := replica.Promotion{Bucket: f.bucket.owned, Number: f.promotions().number + 1}
-	if err := next.Record(ctx, replica.Claimed); err != nil {
+	if err := f.inOwnBucket().Record(ctx, replica.Claimed); err != nil {
 		f.slog.Warn("cannot record in the hub's bucket that it was replaced", "err", err)
 	}
 	f.life.fail(errReplaced)

@@ -16,6 +16,9 @@ import (
 // colocatedTime is how long the spokes of the other hub nodes get to publish and close.
 const colocatedTime = time.Minute
 
+// repairTime bounds the last comparison of the two buckets, which may be too large to list.
+const repairTime = 2 * time.Minute
+
 // HandingOver reports whether the node must call HandOver in place of serving.
 func (h *Hub) HandingOver() bool { return h.fence.handover.Load() }
 
@@ -24,7 +27,8 @@ func (h *Hub) HandingOver() bool { return h.fence.handover.Load() }
 func (h *Hub) HandOver(ctx context.Context) error {
 	h.slog.Info("handing over to the standby", "standby", h.cfg.Standby.Address)
 	var err error
-	for sealed := false; !h.Replaced(); {
+	sealed := false
+	for !h.Replaced() {
 		if h.system.sealed() {
 			h.fence.closed.Store(true)
 		}
@@ -37,6 +41,9 @@ func (h *Hub) HandOver(ctx context.Context) error {
 		}
 	}
 	h.slog.Info("the standby has taken over")
+	if sealed {
+		return h.fence.inOwnBucket().Record(ctx, replica.Saved)
+	}
 	return nil
 }
 
@@ -81,7 +88,20 @@ func (h *Hub) prepareHandover(ctx context.Context) error {
 	return errors.Join(
 		shipper.SaveBase(ctx), // it has the audit log of admin calls
 		shipper.Copier.SyncKeys(ctx, shipper.Replica.Next()),
-		h.copyAccessAudits(ctx, time.Time{}))
+		h.copyAccessAudits(ctx, time.Time{}),
+		h.repairCopy(ctx))
+}
+
+// repairCopy copies the packs that the standby's bucket has lost since the last sweep.
+func (h *Hub) repairCopy(ctx context.Context) error {
+	brief, cancel := context.WithTimeout(ctx, repairTime)
+	defer cancel()
+	err := h.eachStream(func(stream string) error { return h.standby.copier.Mirror(brief, stream+"/", "", nil) })
+	if brief.Err() != nil {
+		h.slog.Warn("the buckets were compared only in part; keep the old one until fsck has passed at the new hub")
+		return ctx.Err()
+	}
+	return err
 }
 
 // hasColocatedSession reports whether the spoke of a hub node may still publish to a namespace.
@@ -100,11 +120,16 @@ func (h *Hub) hasColocatedSession(s *served) bool {
 }
 
 func (h *Hub) copyAccessAudits(ctx context.Context, from time.Time) error {
+	return h.eachStream(func(stream string) error { return h.shipping.copyAccessAudit(ctx, stream, from) })
+}
+
+// eachStream calls do for the namespaces that the standby may have, until it fails.
+func (h *Hub) eachStream(do func(stream string) error) error {
 	for _, s := range h.namespaces.all() {
 		if h.system.barsStandby(s.info.Name) != "" {
 			continue
 		}
-		if err := h.shipping.copyAccessAudit(ctx, packPrefix(s.info), from); err != nil {
+		if err := do(packPrefix(s.info)); err != nil {
 			return err
 		}
 	}

@@ -91,6 +91,9 @@ func Open(ctx context.Context, cfg config.Hub, deps Deps) (*Hub, error) {
 	}
 	h := newHub(&env{cfg: cfg, deps: deps, dir: dir.Dir, slog: deps.Log}, dir.Unlock)
 	if err := h.open(ctx); err != nil {
+		if h.Replaced() {
+			h.saveLostChanges(ctx)
+		}
 		h.Close()
 		return nil, fmt.Errorf("hub: %w", err)
 	}

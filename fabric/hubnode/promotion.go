@@ -1,6 +1,7 @@
 package hubnode
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,9 +31,12 @@ type Promotion struct {
 	HubAnswers bool `json:"hub_answers"`
 	// Groups has the hub's settings, and then its namespaces.
 	Groups []StandbyGroup `json:"groups"`
+	// Warnings say where the standby's config differs from what the hub expects.
+	Warnings []string `json:"warnings,omitempty"`
 
-	replica replica.Replica
-	now     func() time.Time
+	replica  replica.Replica
+	now      func() time.Time
+	reported time.Time // by the standby's clock
 }
 
 // StandbyGroup says how much a standby has of the hub's settings or of one namespace.
@@ -76,10 +80,14 @@ func PlanPromotion(ctx context.Context, cfg config.Hub, h host.Host) (*Promotion
 	if err := p.readReport(ctx); err != nil {
 		return nil, err
 	}
+	first := p.reported
 	if p.HubAnswers, err = askForHub(ctx, r.Stored); err != nil {
 		return nil, err
 	}
-	return p, p.readReport(ctx)
+	for err == nil && p.reported.Equal(first) && pause(ctx, followEvery/10) { // only a new report shows that it still runs
+		err = p.readReport(ctx)
+	}
+	return p, cmp.Or(err, ctx.Err())
 }
 
 func (p *Promotion) readReport(ctx context.Context) error {
@@ -93,6 +101,8 @@ func (p *Promotion) readReport(ctx context.Context) error {
 		return fmt.Errorf("the standby cannot follow the hub: %s", report.Error)
 	}
 	p.Groups = describeGroups(report.Groups)
+	p.Warnings = report.Warnings
+	p.reported = report.At
 	return nil
 }
 
@@ -124,14 +134,37 @@ func (p *Promotion) Run(ctx context.Context, handover bool) error {
 	if err := next.Record(ctx, step); err != nil {
 		return err
 	}
+	healthy := p.now()
 	for wait := time.Duration(0); (retry.Backoff{First: 50 * time.Millisecond, Max: time.Second / 2}).Wait(ctx, &wait); {
 		if finished, _ := next.Has(ctx, replica.Finished); finished { // a failed request is repeated
 			report, err := p.replica.ReadReport(ctx)
 			p.Groups = describeGroups(report.Groups)
 			return err
 		}
+		if report, _ := p.replica.ReadReport(ctx); report.Error == "" {
+			healthy = p.now()
+		} else if p.now().Sub(healthy) > reportLife {
+			return fmt.Errorf("the standby cannot go on; correct this, and see 'spokefs status' there: %s", report.Error)
+		}
 	}
 	return fmt.Errorf("the promotion may still go on; see 'spokefs status' at the standby: %w", ctx.Err())
+}
+
+// AwaitHub returns nil once the promoted standby runs as the hub, and gives up after about a minute.
+func (p *Promotion) AwaitHub(ctx context.Context) error {
+	began := p.now()
+	for answers := 0; answers < 2; { // a hub that fails to start may still answer once
+		answered, err := askForHub(ctx, p.replica.Stored)
+		switch {
+		case err != nil:
+			return fmt.Errorf("the standby is promoted, but cannot be asked whether it runs: %w", err)
+		case answered:
+			answers++
+		case p.now().Sub(began) > reportLife:
+			return errors.New("the standby is promoted, but does not run as the hub: see its log, and start it again")
+		}
+	}
+	return nil
 }
 
 // VerifyStandby is a drill. It promotes a copy of the replica in a temporary directory, and checks it as fsck does. It only
@@ -150,6 +183,9 @@ func VerifyStandby(ctx context.Context, cfg config.Hub, h host.Host) (groups []S
 	}
 	defer c.close()
 	if err := c.catchUp(ctx); err != nil {
+		return nil, nil, err
+	}
+	if err := c.checkAuthority(ctx); err != nil {
 		return nil, nil, err
 	}
 	groups = describeGroups(c.report())

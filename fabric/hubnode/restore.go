@@ -25,6 +25,10 @@ import (
 // Restore fills an empty data directory from a backup in the bucket, the newest if name is "". It refuses if a hub
 // still uses the bucket, and locks out the hub that made the backup. Spokes then establish new sessions.
 func Restore(ctx context.Context, cfg config.Hub, name string, h host.Host) (m backup.Manifest, err error) {
+	if name == "" && cfg.Standby.Enabled() {
+		return m, errors.New("the standby probably has later changes than any backup, and a restore would discard them: " +
+			"promote it; or, to restore anyway, name the backup with --backup or remove [hub.standby]")
+	}
 	data, err := h.Claim(cfg.Data)
 	if err != nil {
 		return m, err

@@ -52,7 +52,7 @@ func (sh *shipping) run(ctx context.Context, g *shippedGroup) {
 	g.env = sh.env
 	g.system = sh.system
 	g.logReader, _ = g.log.(logReader)
-	for sh.cfg.Standby.Enabled() && g.logReader != nil && ctx.Err() == nil {
+	for sh.cfg.Standby.Enabled() && g.logReader != nil && !sh.fence.replaced.Load() && ctx.Err() == nil {
 		_, ours, changed := g.log.Leading()
 		if ours {
 			sh.runTerm(ctx, g, changed)

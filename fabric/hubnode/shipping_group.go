@@ -35,7 +35,7 @@ func (g *shippedGroup) Applied() uint64 { return g.state.Applied() }
 
 // Leader implements replica.Group.
 func (g *shippedGroup) Leader() replica.Leader {
-	l := replica.Leader{ClusterVersion: g.system.clusterVersion()}
+	l := replica.Leader{ClusterVersion: g.system.clusterVersion(), Standby: g.cfg.Standby.Address, Lease: g.cfg.Lease.Duration}
 	l.Term, _, _ = g.log.Leading()
 	if limit := g.cfg.Standby.StopAfter.Duration; limit > 0 {
 		l.StopsWithin = limit + g.cfg.Lease.Duration + time.Second // the second is for the drift of clocks

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -16,8 +17,8 @@ import (
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/host"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/replica"
-	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/crypt"
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
@@ -44,10 +45,11 @@ type Standby struct {
 	record standbyRecord // zero if the directory is a hub's by now
 	copy   hubCopy
 
-	authorityChecked bool
-	failing          bool
-	opened           time.Time
-	last             atomic.Pointer[replica.Report] // nil until the first step has ended
+	unlocked      []crypt.Key // the bucket's keys when the replica was opened
+	configChecked bool
+	failing       bool
+	opened        time.Time
+	last          atomic.Pointer[replica.Report] // nil until the first step has ended
 }
 
 // OpenStandby locks a data directory that is empty, a standby's, or that of a hub that was one.
@@ -77,11 +79,29 @@ func (s *Standby) load() error {
 	if term, err := readNumber(s.copy.dir, termFile); err != nil || term > 0 {
 		return err
 	}
+	if err := undoRefusedStart(s.copy.dir); err != nil {
+		return err
+	}
 	if err := checkEmpty(s.copy.dir, s.copy.cfg); err != nil {
 		return fmt.Errorf("a new standby needs an empty data directory: %w", err)
 	}
 	s.record = standbyRecord{Version: 1, ID: hex.EncodeToString(s.host.RandomBytes("standby", 16))}
 	return s.save()
+}
+
+// undoRefusedStart empties a data directory that has only what a new hub writes before it finds that its bucket is taken.
+func undoRefusedStart(dir disk.Dir) error {
+	early := []string{hubCacheDir, "node", "cluster"}
+	entries, err := dir.List()
+	for _, e := range entries {
+		if e.Name != "LOCK" && e.Name != "lost+found" && !slices.Contains(early, e.Name) {
+			return nil
+		}
+	}
+	for i := 0; err == nil && i < len(early); i++ {
+		err = dir.RemoveAll(early[i])
+	}
+	return err
 }
 
 func (s *Standby) save() error {
@@ -143,7 +163,7 @@ func (s *Standby) step(ctx context.Context) error {
 		if err := s.copy.catchUp(ctx); err != nil {
 			return err
 		}
-		if err := s.checkAuthority(ctx); err != nil {
+		if err := s.checkConfig(ctx); err != nil {
 			return err
 		}
 		wanted, err := s.copy.replica.Next().Has(ctx, replica.Takeover)
@@ -155,18 +175,25 @@ func (s *Standby) step(ctx context.Context) error {
 	return s.promote(ctx)
 }
 
-// findHub opens the replica, and moves on to the streams of a later hub if there is one.
-func (s *Standby) findHub(ctx context.Context) error {
-	if s.copy.replica.Plain != nil {
+// findHub opens the replica. It does so again for the streams of a later hub, and after a rotation, which may call for
+// a master key without which the standby could not start as the hub.
+func (s *Standby) findHub(ctx context.Context) (err error) {
+	following := s.copy.replica.Plain != nil
+	var keys []crypt.Key
+	if following {
 		if s.record.Promotion != 0 {
 			return nil
 		}
-		if err := s.copy.replica.Next().Check(ctx); !errors.Is(err, replica.ErrReplaced) {
+		if keys, err = crypt.Keys(ctx, s.copy.replica.Stored); err != nil {
+			return err
+		}
+		later, err := s.copy.replica.Next().Has(ctx, replica.Claimed)
+		if err != nil || !later && slices.EqualFunc(keys, s.unlocked, sameKey) {
 			return err
 		}
 	}
 	r, err := openReplica(ctx, s.copy.cfg, s.host)
-	if errors.Is(err, storage.ErrDenied) || errors.Is(err, storage.ErrInvalid) {
+	if !following && (errors.Is(err, storage.ErrDenied) || errors.Is(err, storage.ErrInvalid)) {
 		return &fatalError{err}
 	}
 	if err != nil {
@@ -176,32 +203,33 @@ func (s *Standby) findHub(ctx context.Context) error {
 		r.Promotions = s.record.Promotion - 1
 	}
 	s.copy.replica = r
+	s.unlocked = keys
 	return s.copy.close()
 }
 
-// checkAuthority finds a wrong hub.domain long before a promotion would.
-func (s *Standby) checkAuthority(ctx context.Context) error {
-	if s.authorityChecked {
+func sameKey(a, b crypt.Key) bool {
+	return a.Scope == b.Scope && a.Version == b.Version && a.Master == b.Master
+}
+
+// checkConfig finds a wrong config long before a promotion would.
+func (s *Standby) checkConfig(ctx context.Context) error {
+	if s.configChecked {
 		return nil
 	}
-	if err := s.copy.unpack(ctx, "ca"); err != nil {
+	if err := s.copy.checkAuthority(ctx); err != nil {
 		return err
 	}
-	dir, err := s.copy.dir.Dir("ca")
-	if err != nil {
-		return err
+	for _, warning := range s.copy.warnings() {
+		s.host.Log.Warn("the config differs from the hub's", "what", warning)
 	}
-	if _, err := identity.OpenCA(dir, s.copy.cfg.Domain); err != nil {
-		return &fatalError{fmt.Errorf("hub.domain must be that of the hub: %w", err)}
-	}
-	s.authorityChecked = true
+	s.configChecked = true
 	s.host.Log.Info("following the hub")
 	return nil
 }
 
 // report tells the log, the status and the bucket how a step has ended.
 func (s *Standby) report(ctx context.Context, err error) {
-	r := replica.Report{At: s.host.Now(), Groups: s.copy.report()}
+	r := replica.Report{At: s.host.Now(), Groups: s.copy.report(), Warnings: s.copy.warnings()}
 	if err != nil {
 		r.Error = err.Error()
 	}

@@ -100,6 +100,20 @@ func (n *testNode) startWithMain(t *testing.T) {
 	must(t, n.SetPortal(t.Context(), system.Portal{Name: "main", Namespace: "main", Path: "/"}))
 }
 
+func (r *region) addNode(t *testing.T, name string) *testNode {
+	cfg := *r.cfg.Hub
+	cfg.Name = name
+	cfg.Data += "-" + name
+	cfg.Listen = freePort(t)
+	cfg.Cluster = freePort(t)
+	token, err := r.HubToken(t.Context(), time.Minute)
+	must(t, errors.Join(err, Join(t.Context(), cfg, token, thisMachine)))
+	n := &testNode{cfg: config.Config{Hub: &cfg}, wrapFar: r.wrapFar}
+	n.start(t)
+	t.Cleanup(n.stop)
+	return n
+}
+
 // follow runs a standby. The function that it returns waits for its end.
 func (r *region) follow(t *testing.T) (promoted func() error) {
 	s, err := OpenStandby(*r.cfg.Hub, thisMachine)
@@ -222,9 +236,15 @@ func TestPlannedSwitchAndBack(t *testing.T) {
 		}
 	})
 	home := east.root(t)
+	synced(t, home, "repaired", noise(1000, 100_000))
+	awaitShipped(t, 2, east.testNode)
+	packs, _ := filepath.Glob(west.cfg.Hub.Bucket.Path + "/main-*/??/0*")
+	must(t, os.Remove(packs[0]))
 	write(t, home, home.Root(), "from east", noise(1, 100_000))
 
 	west.switchFrom(t, east.testNode)
+	_, err = os.Stat(packs[0])
+	must(t, err)
 	synced(t, fs, "to west", noise(2, 100_000))
 	east.refused(t, "has replaced this hub")
 	if _, err := OpenStandby(*east.cfg.Hub, thisMachine); err == nil {
@@ -258,21 +278,8 @@ func TestPlannedSwitchOfAHubOfThree(t *testing.T) {
 	east, west := twoRegions(t, "")
 	east.cfg.Hub.Cluster = freePort(t)
 	west.cfg.Hub.Cluster = freePort(t)
-	join := func(first *region, name string) *testNode {
-		cfg := *first.cfg.Hub
-		cfg.Name = name
-		cfg.Data += "-" + name
-		cfg.Listen = freePort(t)
-		cfg.Cluster = freePort(t)
-		token, err := first.HubToken(t.Context(), time.Minute)
-		must(t, errors.Join(err, Join(t.Context(), cfg, token, thisMachine)))
-		n := &testNode{cfg: config.Config{Hub: &cfg}}
-		n.start(t)
-		t.Cleanup(n.stop)
-		return n
-	}
 	east.startWithMain(t)
-	nodes := []*testNode{east.testNode, join(east, "hub-2"), join(east, "hub-3")}
+	nodes := []*testNode{east.testNode, east.addNode(t, "hub-2"), east.addNode(t, "hub-3")}
 	voteThree(t, nodes)
 	spoke := east.west(t)
 	spoke.start(t)
@@ -290,7 +297,7 @@ func TestPlannedSwitchOfAHubOfThree(t *testing.T) {
 	west.switchFrom(t, nodes[1:]...)
 	east.refused(t, "has replaced this hub")
 	synced(t, spoke.root(t), "third", noise(3, 100_000))
-	later := join(west, "hub-2")
+	later := west.addNode(t, "hub-2")
 	for i, name := range []string{"first", "second", "third"} {
 		has(t, later.root(t), name, noise(uint64(i+1), 100_000))
 	}
@@ -442,8 +449,12 @@ func TestBarredAndRemovedNamespacesLeaveTheStandby(t *testing.T) {
 			return west.objects(t, "main-") == 2 && err != nil
 		})
 	}
+	effect, err := east.SetResidency(ctx, admin.ResidencySetting{Namespace: "main", Rule: system.ResidencyRule{HubOnly: true}, DryRun: true})
+	if !strings.Contains(fmt.Sprint(effect.Warnings), "keeps main from the standby") {
+		t.Errorf("the rule's effect is %+v: %v", effect, err)
+	}
 	bar()
-	_, err := east.RemoveNamespace(ctx, admin.NamespaceRemoval{Name: "scratch"})
+	_, err = east.RemoveNamespace(ctx, admin.NamespaceRemoval{Name: "scratch"})
 	must(t, err)
 	eventually(t, "the removed namespace is gone", func() bool { return west.objects(t, "scratch-") == 0 })
 	if got := east.status().Standby.LeftOut; !slices.Equal(got, []string{"main"}) {

@@ -312,10 +312,6 @@ func (p *Process) closeHub(ctx context.Context) (err error) {
 		ctx, cancel := context.WithTimeout(context.Background(), handoverTime)
 		defer cancel()
 		err = p.hub.HandOver(ctx)
-	case p.running && p.hub.Replaced(): // the backup keeps the changes that the standby lacks
-		ctx, cancel := context.WithTimeout(context.Background(), stopPatience)
-		defer cancel()
-		p.hub.BackupAtStop(ctx)
 	case p.running:
 		p.hub.BackupAtStop(ctx)
 	}

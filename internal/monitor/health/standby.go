@@ -13,7 +13,7 @@ var (
 	standbyBehind = Kind{"SpokefsStandbyBehind", admin.Warning,
 		"Check the link to the standby's bucket and the settings in [hub.standby]. The hub catches up by itself."}
 	standbyDown = Kind{"SpokefsStandbyDown", admin.Warning,
-		"Check that 'spokefs hub standby' runs, and see its log. No data is at risk, but a promotion needs it."}
+		"Check that 'spokefs hub standby' runs, and see its log. The hub copies without it, but a promotion needs it."}
 	hubPaused = Kind{"SpokefsHubPaused", admin.Critical,
 		"Restore the link to the standby's bucket, or promote the standby. If its region is lost, remove stop_after and restart."}
 )

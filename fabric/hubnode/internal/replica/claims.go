@@ -18,6 +18,7 @@ const (
 	Takeover Step = "takeover"  // the operator asks the standby to go on without the hub
 	Claimed  Step = "promotion" // the hub is replaced, for good
 	Finished Step = "promoted"  // the standby's data directory is that of a hub
+	Saved    Step = "saved"     // the old hub has no changes left to save; this one is in its own bucket
 )
 
 // ErrReplaced means that a standby has claimed the hub's place.

@@ -21,7 +21,7 @@ func TestSegmentFormat(t *testing.T) {
 	seg := segment{indexes: []uint64{300, 301}, commands: [][]byte{[]byte("first\n"), []byte(SealCommand)}}
 	seg.Header = Header{
 		Number: 9, AsOf: noon, Origin: Base{"a", 1}, Base: Base{"b", 7}, LeftOut: "why", Needs: 298, Reaches: 301,
-		Last: consensus.EntryID{Index: 302, Appended: noon.UnixNano()}, Swept: noon, Leader: Leader{4, 10, time.Minute},
+		Last: consensus.EntryID{Index: 302, Appended: noon.UnixNano()}, Swept: noon, Leader: Leader{4, 10, time.Minute, "w:1", time.Second},
 	}
 	p := seg.encode()
 	golden.Format(t, "testdata/segment-v1.golden", p)
@@ -42,6 +42,7 @@ func TestSegmentFormat(t *testing.T) {
 func TestOnlyTheLastReportsStay(t *testing.T) {
 	r := Replica{Plain: &mem.Bucket{}}
 	report := Report{Version: 1, At: noon, Error: "why", Groups: []GroupReport{{AsOf: noon, Sealed: true, Sources: []string{"b"}}, {Namespace: "eu", LeftOut: "why"}}}
+	report.Warnings = []string{"what"}
 	for range 4 {
 		report.At = report.At.Add(time.Second)
 		must(t, r.WriteReport(t.Context(), report))

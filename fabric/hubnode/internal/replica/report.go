@@ -22,6 +22,8 @@ type Report struct {
 	Error   string    `json:"error,omitempty"` // why it could not catch up
 	// Groups has the system group and then its namespaces, as far as they are applied.
 	Groups []GroupReport `json:"groups"`
+	// Warnings say where its config differs from what the hub expects.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // GroupReport is one group of a Report.

@@ -44,6 +44,9 @@ type Leader struct {
 	ClusterVersion uint32      `json:"cluster_version"`
 	// StopsWithin is how long after a claim it and its spokes can still serve. 0 means that there is no bound.
 	StopsWithin time.Duration `json:"stops_within_ns,omitempty"`
+	// Standby is the address at which its spokes expect the standby, and Lease is theirs.
+	Standby string        `json:"standby,omitempty"`
+	Lease   time.Duration `json:"lease_ns,omitempty"`
 }
 
 // Base is a backup of a group's state.

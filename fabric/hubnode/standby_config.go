@@ -1,0 +1,48 @@
+package hubnode
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"strings"
+
+	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/replica"
+	"github.com/spokefs/spokefs/fabric/identity"
+)
+
+// checkAuthority refuses a hub.domain with which the copy could not start. It is for after a catchUp.
+func (c *hubCopy) checkAuthority(ctx context.Context) error {
+	if err := c.unpack(ctx, "ca"); err != nil {
+		return err
+	}
+	dir, err := c.dir.Dir("ca")
+	if err != nil {
+		return err
+	}
+	if _, err := identity.OpenCA(dir, c.cfg.Domain); err != nil {
+		return &fatalError{fmt.Errorf("hub.domain must be that of the hub: %w", err)}
+	}
+	return nil
+}
+
+func (c *hubCopy) warnings() []string {
+	if len(c.groups) == 0 || c.groups[0].At().Number == 0 {
+		return nil
+	}
+	return configWarnings(&c.cfg, c.groups[0].At().Leader)
+}
+
+// configWarnings compares a standby's config with what its hub expects. A difference may be meant, as behind a load balancer.
+func configWarnings(own *config.Hub, hub replica.Leader) (all []string) {
+	addr := cmp.Or(own.Advertise, own.Listen)
+	_, port, _ := net.SplitHostPort(addr)
+	if !strings.EqualFold(addr, hub.Standby) && !(isWildcard(addr) && strings.HasSuffix(hub.Standby, ":"+port)) {
+		all = append(all, fmt.Sprintf("spokes will dial %s, the hub's hub.standby.address, but the standby's address is %s", hub.Standby, addr))
+	}
+	if own.Lease.Duration != hub.Lease {
+		all = append(all, fmt.Sprintf("hub.lease is %v at the hub, but %v at the standby", hub.Lease, own.Lease.Duration))
+	}
+	return all
+}
