@@ -92,11 +92,11 @@ clouds: ## run a hub and imports on emulators of Google Cloud Storage and Azure 
 s3-clients: ## test S3 with boto3, rclone and s5cmd, and also with pyarrow, s3fs and dask (needs micromamba)
 	SPOKEFS_REQUIRE_TOOLS=1 $(GO) test -count=1 -v -timeout 30m ./e2e/s3clients
 
-LOADERS = $(HOME)/.cache/spokefs-tools/loaders
+LOADERS = $(HOME)/.cache/spokefs-tools/loaders@2
 
 loaders: ## run real PyTorch loaders at cold spokes (as root; needs micromamba)
 	[ -x $(LOADERS)/bin/python ] || micromamba create -q -y -p $(LOADERS) -c conda-forge --override-channels \
-		python=3.12 pytorch-cpu numpy datasets h5py python-lmdb lightning accelerate
+		python=3.12 pytorch-cpu numpy datasets h5py python-lmdb lightning accelerate transformers webdataset boto3
 	cd deploy/python && $(LOADERS)/bin/python -B -m unittest tests/test_libraries.py
 	$(GO) test -count=1 -v -timeout 2h -run TestRealLoaders ./e2e/train -loaders $(LOADERS)/bin/python
 

@@ -29,8 +29,11 @@ var (
 	sampleSize = flag.Int("size", 110_000, "bytes in each of those samples")
 	demand     = flag.Float64("rate", 14e6, "bytes per second that a job of full size wants")
 	jobOptions = flag.String("job", "", "options for benchmarks/loaders.py, such as '--seed=7 --workers=8 --ranks=4 --batch=32'")
-	beside     = flag.String("beside", "local", "also run each job of full size on a 'local' disk, with prefetch 'off', or 'local,off'")
+	beside     = flag.String("beside", "local", "further runs of each job of full size: any of 'local,off,rclone'")
 )
+
+// objects is the kind of data set that is read through S3.
+const objects = "objects"
 
 // loaderJob is a job of benchmarks/loaders.py, and what it must reach.
 type loaderJob struct {
@@ -54,17 +57,21 @@ var (
 		{"files-distributed", false, 0.3, []float64{0.8, 0.9}, 1.5},
 		{"files-shuffle", true, 0.3, []float64{0.8, 0.8}, 1.5},
 		{"files-split", false, 0.3, []float64{0, 0.78}, 1.5},
-		{"array-once", false, 0.3, []float64{0, 0.4}, 6},
+		{"array-once", false, 0.3, []float64{0, 0.75}, 2.2},
 		{"files-lightning", true, 0.3, []float64{0.8, 0.8}, 1.5},
 		{"files-accelerate", true, 0.3, []float64{0.8, 0.8}, 1.5},
-		{"hdf5-shuffle", false, 0.3, []float64{0, 0.3}, 2.5},
+		{"files-trainer", true, 0.3, []float64{0.8, 0.8}, 1.5},
+		{"objects-distributed", false, 0.3, []float64{0.8, 0.9}, 1.5},
+		{"webdataset-stream", false, 0.3, []float64{0}, 1.5},
+		{"hdf5-shuffle", false, 0.3, []float64{0, 0.8}, 2},
 		{"hdf5-shuffle", true, 0.3, []float64{0.8, 0.8}, 2.5},
-		{"lmdb-shuffle", false, 0.3, []float64{0, 0.3}, 2.5},
+		{"lmdb-shuffle", false, 0.3, []float64{0, 0.8}, 2},
 		{"lmdb-planned", false, 0.3, []float64{0.8, 0.8}, 2.5},
-		{"arrow-once", false, 0.3, []float64{0, 0.4}, 6},
+		{"arrow-once", false, 0.3, []float64{0, 0.75}, 2.2},
 		{"arrow-once", true, 0.3, []float64{0.8, 0.8}, 3},
 		{"parquet-stream", false, 0.3, []float64{0}, 1.5},
 		{"safetensors-mmap", false, 0.3, []float64{0}, 1.5},
+		{"named-mmap", false, 0.3, []float64{0}, 1.5},
 		{"torch-read", false, 0.3, []float64{0}, 1.5},
 		{"torch-mmap", false, 0.3, []float64{0}, 1.5},
 	}
@@ -126,8 +133,8 @@ func must(t *testing.T, err error) {
 const smallestCache, ballast = 64 << 20, 44 << 20
 
 // coldSpoke starts a spoke that has the given room in its cache.
-func (b *loaderBench) coldSpoke(t *testing.T, room int64, mode string) *testbed.Spoke {
-	cfg := testbed.SpokeConfig{Link: b.link, Cache: room, Protocol: "fuse", Mode: mode}
+func (b *loaderBench) coldSpoke(t *testing.T, room int64, protocol, mode string) *testbed.Spoke {
+	cfg := testbed.SpokeConfig{Link: b.link, Cache: room, Protocol: protocol, Mode: mode}
 	if room < smallestCache {
 		cfg.Cache += ballast
 	}
@@ -147,7 +154,11 @@ func (b *loaderBench) check(t *testing.T, job loaderJob) {
 	kind, _, _ := strings.Cut(job.name, "-")
 	b.prepare(t, kind)
 	used := float64(b.samples * b.size)
-	spoke := b.coldSpoke(t, int64(job.cache*used), "")
+	protocol := "fuse"
+	if kind == objects {
+		protocol = "s3"
+	}
+	spoke := b.coldSpoke(t, int64(job.cache*used), protocol, "")
 	for i, r := range b.run(t, job, filepath.Join(spoke.Address, kind), spoke) {
 		t.Logf("epoch %d: %.1f s, AU %.0f, hit ratio %.2f, %.2f times the bytes used", i+1, r.seconds, r.busy, r.hitRatio(), float64(r.fetched)/used)
 		if r.hitRatio() < job.hits[i] || float64(r.fetched) > job.bytes*used {
@@ -160,9 +171,17 @@ func (b *loaderBench) check(t *testing.T, job loaderJob) {
 	}
 	job.wrapped = false
 	if b.rate > 0 && strings.Contains(*beside, "off") {
-		off := b.coldSpoke(t, int64(job.cache*used), "off")
+		off := b.coldSpoke(t, int64(job.cache*used), protocol, "off")
 		for i, r := range b.run(t, job, filepath.Join(off.Address, kind), off) {
 			t.Logf("prefetch off, epoch %d: %.1f s, AU %.0f", i+1, r.seconds, r.busy)
+		}
+	}
+	if kind == objects { // the other columns have no S3
+		return
+	}
+	if b.rate > 0 && strings.Contains(*beside, "rclone") {
+		for i, r := range b.run(t, job, b.rcloneMount(t, kind, int64(job.cache*used)), nil) {
+			t.Logf("rclone mount, epoch %d: %.1f s, AU %.0f", i+1, r.seconds, r.busy)
 		}
 	}
 	if b.rate > 0 && strings.Contains(*beside, "local") {
@@ -225,6 +244,10 @@ func (b *loaderBench) prepare(t *testing.T, kind string) {
 // run runs a job on a folder, which is on the spoke's mount unless spoke is nil.
 func (b *loaderBench) run(t *testing.T, job loaderJob, folder string, spoke *testbed.Spoke) (epochs []epochResult) {
 	cmd := b.script(t, job.wrapped, "run", job.name, folder, fmt.Sprint("--epochs=", len(job.hits)), fmt.Sprint("--rate=", b.rate))
+	if strings.HasPrefix(job.name, objects) {
+		cmd.Env = append(cmd.Env, "S3_URL="+spoke.Address, "S3_BUCKET="+testbed.Portal,
+			"S3_ACCESS="+b.hub.Key.Access, "S3_SECRET="+b.hub.Key.Secret)
+	}
 	in, err := cmd.StdinPipe()
 	must(t, err)
 	out, err := cmd.StdoutPipe()

@@ -10,9 +10,12 @@ they would in a data set that is far larger than memory.
 
 import argparse
 import ctypes
+import io
 import mmap
 import os
 import sys
+import tarfile
+import tempfile
 import time
 import zlib
 from collections.abc import Callable, Iterable, Sequence
@@ -27,7 +30,9 @@ import spokefs
 
 # The command line may change these. The ranks share the batch and the workers, but each has at least two workers.
 JOB = argparse.Namespace(batch=16, workers=2, ranks=2, seed=42)
-SHARDS = 8
+SHARDS, TARS = 8, 32
+# The file of each kind of model. Those in Hugging Face's cache have no suffix.
+MODELS = {"safetensors": "weights", "named": "model.safetensors", "torch": "weights"}
 
 
 def sample(index: int, size: int) -> bytes:
@@ -47,7 +52,7 @@ def check(data: Any, index: int | None = None) -> int:
 def make(kind: str, folder: Path, count: int, size: int) -> None:
     samples = (sample(i, size) for i in range(count))
     folder.mkdir(parents=True)
-    if kind == "files":
+    if kind in ("files", "objects"):
         for i, data in enumerate(samples):
             path = folder / f"class{i * 8 // count}" / f"{i:07}.jpg"
             path.parent.mkdir(exist_ok=True)
@@ -78,13 +83,20 @@ def make(kind: str, folder: Path, count: int, size: int) -> None:
         table = datasets.Dataset.from_dict({"data": list(samples)})
         for i in range(SHARDS):
             table.shard(SHARDS, i).to_parquet(folder / f"{i}.parquet", batch_size=100)
-    elif kind in ("safetensors", "torch"):
+    elif kind == "webdataset":
+        for shard in range(TARS):
+            with tarfile.open(folder / f"{shard:02}.tar", "w") as archive:
+                for i in range(shard * count // TARS, (shard + 1) * count // TARS):
+                    member = tarfile.TarInfo(f"{i:07}.bin")
+                    member.size = size
+                    archive.addfile(member, io.BytesIO(next(samples)))
+    elif kind in MODELS:
         from safetensors.torch import save_file
 
         rows = torch.frombuffer(bytearray().join(samples), dtype=torch.uint8).view(count, size)
         layers = {f"layer{i}": layer.clone() for i, layer in enumerate(rows.chunk(64))}
-        save = save_file if kind == "safetensors" else torch.save
-        save(layers, folder / "weights")  # without a suffix, as in Hugging Face's cache
+        save = torch.save if kind == "torch" else save_file
+        save(layers, folder / MODELS[kind])
     else:
         raise ValueError(f"unknown kind of data set: {kind}")
 
@@ -103,6 +115,26 @@ class Files(Dataset):
             data = file.read()
             os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
         return check(data, index)
+
+
+class Objects(Dataset):
+    """The same files through boto3. The environment names the endpoint, the bucket and the key."""
+
+    def __init__(self, prefix: str) -> None:
+        import boto3
+
+        session = boto3.Session(os.environ["S3_ACCESS"], os.environ["S3_SECRET"], region_name="us-east-1")
+        self.client = session.client("s3", endpoint_url=os.environ["S3_URL"])
+        self.bucket = os.environ["S3_BUCKET"]
+        pages = self.client.get_paginator("list_objects_v2").paginate(Bucket=self.bucket, Prefix=prefix)
+        self.keys = [entry["Key"] for page in pages for entry in page["Contents"] if entry["Key"].endswith(".jpg")]
+        self.client.close()  # each worker must open a connection of its own
+
+    def __len__(self) -> int:
+        return len(self.keys)
+
+    def __getitem__(self, index: int) -> int:
+        return check(self.client.get_object(Bucket=self.bucket, Key=self.keys[index])["Body"].read(), index)
 
 
 class Rows(Dataset):
@@ -138,6 +170,8 @@ def lmdb_value(env: Any, index: int) -> int:
 def open_data(kind: str, folder: Path, count: int, size: int) -> Dataset:
     if kind == "files":
         return Files(folder)
+    if kind == "objects":
+        return Objects(folder.name + "/")
     if kind == "array":
         rows = np.memmap(folder / "rows.bin", np.uint8, "r", shape=(count, size))
         return Rows(folder / "rows.bin", count, rows, lambda rows, i: check(rows[i].data, i))
@@ -154,6 +188,11 @@ def open_data(kind: str, folder: Path, count: int, size: int) -> Dataset:
 
         env = lmdb.open(str(folder), readonly=True, lock=False, readahead=False)
         return Rows(folder / "data.mdb", count, env, lmdb_value)
+    if kind == "webdataset":
+        import webdataset
+
+        tars = webdataset.WebDataset(sorted(map(str, folder.glob("*.tar"))), shardshuffle=TARS)
+        return tars.map(lambda row: {"data": check(row["bin"], int(row["__key__"]))})
     import datasets
 
     if kind == "parquet":
@@ -239,12 +278,45 @@ def fit_with_lightning(gpu: Accelerator, epochs: int, data: DataLoader) -> None:
     lightning.Trainer(accelerator="cpu", max_epochs=epochs, **quiet).fit(Model(), data)
 
 
+def fit_with_trainer(gpu: Accelerator, epochs: int, data: Dataset) -> None:
+    import transformers
+
+    class Model(torch.nn.Linear):
+        def forward(self, size: torch.Tensor) -> dict[str, torch.Tensor]:
+            gpu.step(int(size))
+            return {"loss": self.weight.sum()}
+
+    class Epochs(transformers.TrainerCallback):
+        def on_epoch_begin(self, *_: Any, **__: Any) -> None:
+            gpu.begin_epoch()
+
+        def on_epoch_end(self, *_: Any, **__: Any) -> None:
+            gpu.end_epoch()
+
+    def collate(sizes: list[int]) -> dict[str, torch.Tensor]:
+        return {"size": torch.tensor(sum(sizes))}
+
+    with tempfile.TemporaryDirectory() as output:
+        options = transformers.TrainingArguments(
+            output,
+            num_train_epochs=epochs,
+            per_device_train_batch_size=JOB.batch,
+            dataloader_num_workers=JOB.workers,
+            seed=JOB.seed,
+            use_cpu=True,
+            save_strategy="no",
+            report_to="none",
+            disable_tqdm=True,
+        )
+        transformers.Trainer(Model(1, 1), options, collate, data, callbacks=[Epochs()]).train()
+
+
 def load_model(kind: str, mapped: bool, path: Path, gpu: Accelerator) -> None:
     """Takes the tensors in the order of the layers, as load_state_dict does."""
     from safetensors.torch import load_file
 
     gpu.begin_epoch()
-    layers = load_file(path) if kind == "safetensors" else torch.load(path, mmap=mapped)
+    layers = torch.load(path, mmap=mapped) if kind == "torch" else load_file(path)
     rows = (row for i in range(len(layers)) for row in layers[f"layer{i}"].numpy())
     for index, row in enumerate(rows):
         check(row.data, index)
@@ -268,6 +340,8 @@ def run(order: str, data: Dataset, epochs: int, gpu: Accelerator) -> None:
         train(gpu, epochs, ranks(training, planned=order == "plannedsplit"), ranks(validation, shuffle=False))
     elif order == "lightning":
         fit_with_lightning(gpu, epochs, loader(data, shuffle=True))
+    elif order == "trainer":
+        fit_with_trainer(gpu, epochs, data)
     elif order == "accelerate":
         import accelerate
 
@@ -292,8 +366,8 @@ def main() -> None:
         make(args.job, args.folder, args.samples, args.size)
         return
     kind, order = args.job.split("-")
-    if kind in ("safetensors", "torch"):
-        load_model(kind, order == "mmap", args.folder / "weights", Accelerator(args.rate))
+    if kind in MODELS:
+        load_model(kind, order == "mmap", args.folder / MODELS[kind], Accelerator(args.rate))
         return
     torch.manual_seed(JOB.seed)
     torch.nn.Linear(100, 100)  # a model's weights come from the same generator as the loader's seeds

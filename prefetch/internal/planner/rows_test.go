@@ -106,7 +106,8 @@ func TestALargeIndexIsNotTakenForRepeatedSamples(t *testing.T) {
 		for i, sample := range randperm.Perm(7+epoch, n) {
 			if i < n/2 {
 				node := a.record(sample % nodes * (n / nodes))
-				a.Observe(&prefetch.Access{At: a.now, Op: prefetch.Read, Process: 2, Ino: node.ino, Off: node.off, Len: page, Size: a.size()})
+				a.Observe(&prefetch.Access{At: a.now, Op: prefetch.Read, Process: 2,
+					Ino: node.ino, Off: node.off, Len: page, Size: a.size()})
 			}
 			hits += a.read([]opening{{1, sample}})
 		}
