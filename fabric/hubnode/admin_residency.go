@@ -57,8 +57,8 @@ func (a residencyAdmin) SetResidency(ctx context.Context, r admin.ResidencySetti
 	if done(); !exists {
 		return admin.ResidencyEffect{}, &fabric.Error{Op: fmt.Sprintf("namespace %.80q", r.Namespace), Code: fabric.NotExist}
 	}
-	if labels := a.cfg.Standby.Labels(); a.cfg.Standby.Enabled() && r.Rule.Bars(labels) != "" {
-		e.Warnings = []string{fmt.Sprintf("the rule keeps %s from the standby, so a promotion loses it: %s", r.Namespace, r.Rule.Bars(labels))}
+	if why := r.Rule.Bars(a.cfg.Standby.Labels()); a.cfg.Standby.Enabled() && why != "" {
+		e.Warnings = []string{fmt.Sprintf("the rule keeps %s from the standby, so a promotion loses it: %s", r.Namespace, why)}
 	}
 	if r.DryRun || !had && r.Rule.IsZero() { // removing nothing is no reason to raise the cluster version
 		e.Applied = !r.DryRun

@@ -39,7 +39,7 @@ func configWarnings(own *config.Hub, hub replica.Leader) (all []string) {
 	addr := cmp.Or(own.Advertise, own.Listen)
 	_, port, _ := net.SplitHostPort(addr)
 	if !strings.EqualFold(addr, hub.Standby) && !(isWildcard(addr) && strings.HasSuffix(hub.Standby, ":"+port)) {
-		all = append(all, fmt.Sprintf("spokes will dial %s, the hub's hub.standby.address, but the standby's address is %s", hub.Standby, addr))
+		all = append(all, fmt.Sprintf("spokes will dial %s, the hub's hub.standby.address, but the standby has %s", hub.Standby, addr))
 	}
 	if own.Lease.Duration != hub.Lease {
 		all = append(all, fmt.Sprintf("hub.lease is %v at the hub, but %v at the standby", hub.Lease, own.Lease.Duration))
