@@ -123,7 +123,7 @@ func (h *lateHub) List(_ context.Context, dir fabric.Ino, from fabric.Pos, n int
 	return nil, page, eof, nil
 }
 
-func (h *lateHub) Apply(_ context.Context, c namespace.Command) ([]rights.Grant, namespace.Result, error) {
+func (h *lateHub) Apply(ctx context.Context, c namespace.Command) ([]rights.Grant, namespace.Result, error) {
 	c.Wall = 2
 	for _, o := range c.Ops {
 		if o, ok := o.(*namespace.Remove); ok {
@@ -136,7 +136,11 @@ func (h *lateHub) Apply(_ context.Context, c namespace.Command) ([]rights.Grant,
 	h.mu.Unlock()
 	if hold != nil {
 		h.held <- struct{}{}
-		<-hold
+		select {
+		case <-hold:
+		case <-ctx.Done():
+			return nil, namespace.Result{}, fabric.Unknown
+		}
 	}
 	return nil, res, nil
 }

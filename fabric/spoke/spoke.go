@@ -1,6 +1,7 @@
 package spoke
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -113,9 +114,13 @@ func New(ctx context.Context, cfg Config, deps Deps) (*Spoke, error) {
 	s.locks.table().SetContinued(old.Epoch != 0 && link.Ticket.Session == old.Session)
 	s.workers.Go(s.runFlusher)
 	s.workers.Go(s.deferrer.runReintegration)
-	if err := s.recovery.replay(ctx, ss, old.Epoch != 0 && link.Ticket.Session == old.Session); err != nil {
+	stop := context.AfterFunc(ctx, s.cancel) // a command that was sent waits for the hub as long as the spoke lives
+	err = s.recovery.replay(ctx, ss, old.Epoch != 0 && link.Ticket.Session == old.Session)
+	if stopped := !stop(); stopped || err != nil {
 		s.Close(ctx)
-		if code := fabric.CodeOf(err); code == fabric.Unknown || code == fabric.Fenced || errors.Is(err, storage.ErrUnavailable) {
+		err = cmp.Or(err, ctx.Err())
+		code := fabric.CodeOf(err)
+		if ctx.Err() != nil || code == fabric.Unknown || code == fabric.Fenced || errors.Is(err, storage.ErrUnavailable) {
 			err = &fabric.Error{Op: "start", Code: fabric.Unavailable, Err: err}
 		}
 		return nil, err
