@@ -23,6 +23,7 @@ func TestSegmentFormat(t *testing.T) {
 		Number: 9, AsOf: noon, Origin: Base{"a", 1}, Base: Base{"b", 7}, LeftOut: "why", Needs: 298, Reaches: 301,
 		Last: consensus.EntryID{Index: 302, Appended: noon.UnixNano()}, Swept: noon, Leader: Leader{4, 10, time.Minute, "w:1", time.Second},
 	}
+	seg.Ahead = consensus.EntryID{Index: 303, Appended: noon.UnixNano()}
 	p := seg.encode()
 	golden.Format(t, "testdata/segment-v1.golden", p)
 	if back, err := decodeSegment(p); err != nil || !reflect.DeepEqual(back, seg) {

@@ -33,6 +33,8 @@ type Header struct {
 	Reaches uint64 `json:"reaches"`
 	// Last is the last entry that was read from the log, with or without commands.
 	Last consensus.EntryID `json:"last"`
+	// Ahead is the newest entry that the origin may have, since the log goes on while a checkpoint is taken.
+	Ahead consensus.EntryID `json:"ahead"`
 
 	Swept time.Time `json:"swept,omitzero"` // when the two buckets were last compared
 	Leader

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -89,7 +90,7 @@ func (s *Shipper) Resume(ctx context.Context) error {
 	if err := s.readHead(ctx); err != nil {
 		return err
 	}
-	err := s.CheckBase(ctx)
+	err := cmp.Or(s.CheckBase(ctx), s.checkAhead())
 	if err == nil {
 		err = s.Ship(ctx)
 	}
@@ -125,6 +126,16 @@ func (s *Shipper) CheckBase(ctx context.Context) error {
 	return err
 }
 
+// checkAhead returns consensus.ErrGap if the log was rolled back over entries that only the origin has.
+func (s *Shipper) checkAhead() error {
+	if head := s.head.Load(); head.Ahead.Index > head.Last.Index {
+		for _, err := range s.Group.Since(head.Ahead) {
+			return err
+		}
+	}
+	return nil
+}
+
 // beginAgain copies nearly all packs before it takes the checkpoint, because the log must reach back to that when it ends.
 func (s *Shipper) beginAgain(ctx context.Context) error {
 	began := s.Now()
@@ -144,6 +155,9 @@ func (s *Shipper) beginAgain(ctx context.Context) error {
 	seg.Reaches = seg.Needs
 	name, err := s.upload(ctx)
 	if err != nil {
+		return err
+	}
+	if seg.Ahead, err = s.Group.Newest(); err != nil {
 		return err
 	}
 	if err := s.copyPacks(ctx, newPacks()); err != nil {

@@ -330,3 +330,17 @@ func TestSimCutAtEveryStep(t *testing.T) {
 		})
 	}
 }
+
+func TestRollbackOverAnEntryThatOnlyTheOriginHas(t *testing.T) {
+	s := newSim(t, 0)
+	s.far.reliable = true
+	s.during = s.write
+	before := len(s.log)
+	must(t, s.newShipper().Resume(t.Context()))
+	s.startFrom(before)
+	s.write()
+	s.attempt((*Shipper).Ship)
+	if s.check(s.standby); s.standby.State().Hash() != s.machine.Hash() {
+		t.Error("the standby has another state than the hub")
+	}
+}
