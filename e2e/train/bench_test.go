@@ -14,7 +14,7 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(harness.Main(m)) }
 
-func needFUSE(t *testing.T) {
+func needFUSE(t testing.TB) {
 	t.Helper()
 	if err := fuse.Available(); err != nil {
 		harness.Lacking(t, err)

@@ -19,8 +19,8 @@ import (
 )
 
 // withPrefetch replaces the spoke by a cold one that prefetches.
-func (s *smallCache) withPrefetch(cache int64) {
-	spoke, err := s.hub.StartSpoke(s.Context(), testbed.SpokeConfig{Link: "10ms", Cache: cache, Protocol: "fuse"})
+func (s *smallCache) withPrefetch(link string, cache int64) {
+	spoke, err := s.hub.StartSpoke(s.Context(), testbed.SpokeConfig{Link: link, Cache: cache, Protocol: "fuse"})
 	s.must(err)
 	first := s.spoke
 	s.spoke = spoke
@@ -71,7 +71,7 @@ func (s *smallCache) bytesPerFault(name string, want []byte) int64 {
 func TestPageFaultsOfAColdFileAreCheap(t *testing.T) {
 	harness.Root(t) // only root can set the kernel's window
 	s := newSmallCache(t)
-	s.withPrefetch(256 << 20)
+	s.withPrefetch("10ms", 256 << 20)
 	data := make([]byte, 48<<20)
 	rand.NewChaCha8([32]byte{1}).Read(data)
 	s.must(errors.Join(

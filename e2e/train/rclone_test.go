@@ -12,10 +12,10 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/spokefs/spokefs/e2e/harness"
 	"github.com/spokefs/spokefs/fabric/wire"
 )
 
@@ -51,11 +51,9 @@ func (b *loaderBench) rcloneMount(t *testing.T, kind string, cache int64) string
 		must(t, unix.Unmount(dir, unix.MNT_DETACH))
 	})
 	folder := filepath.Join(dir, kind)
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {
-		if _, err := os.Stat(folder); err == nil {
-			return folder
-		} else if time.Now().After(deadline) {
-			t.Fatalf("rclone has not mounted: %v", err)
-		}
-	}
+	harness.Eventually(t, "rclone has mounted", func() error {
+		_, err := os.Stat(folder)
+		return err
+	})
+	return folder
 }

@@ -17,15 +17,15 @@ import (
 
 // smallCache is a spoke with a cache of 64 MiB and no prefetching, and its hub.
 type smallCache struct {
-	*testing.T
+	testing.TB
 	bin   string
 	hub   *testbed.Hub
 	spoke *testbed.Spoke
 }
 
-func newSmallCache(t *testing.T) *smallCache {
+func newSmallCache(t testing.TB) *smallCache {
 	needFUSE(t)
-	s := &smallCache{T: t}
+	s := &smallCache{TB: t}
 	dir, err := os.MkdirTemp("", "warm") // short, because sockets are created below it
 	s.must(err)
 	t.Cleanup(func() { s.must(os.RemoveAll(dir)) })

@@ -22,6 +22,9 @@ type openFile struct {
 	direct bool // it bypasses the page cache
 	locks  fileLocks
 
+	windowKiB int         // 0 unless it was narrowed for this file
+	narrow    *narrowFile // nil unless the mount reads ahead of its scans
+
 	record     *opentable.Entry // nil unless the mount is kept
 	freshPages bool             // the kernel dropped the node's pages when it was opened
 
@@ -50,7 +53,7 @@ func (f *files) openInode(
 	out.OpenFlags = cacheFlags(flags, a, f.directMaps)
 	o.direct = out.OpenFlags&fuse.FOPEN_DIRECT_IO != 0
 	if m&fabric.OpenRead != 0 {
-		f.window.fit(file, time.Now())
+		o.windowKiB = f.window.fit(file, time.Now())
 	}
 	if f.readOnly && !o.write {
 		out.OpenFlags |= fuse.FOPEN_NOFLUSH // a close has no errors to report and no locks to free
@@ -66,7 +69,13 @@ func (f *files) openInode(
 		file.Close(ctx)
 		return err
 	}
+	if o.windowKiB > 0 && !o.write && !o.direct && o.node == nil {
+		o.narrow = f.cache.watchScans(ctx, file)
+	}
 	f.handles.addFile(out.Fh, o)
+	if o.write {
+		f.cache.narrow.stopStores(f.node(a.Ino))
+	}
 	return nil
 }
 
@@ -103,6 +112,7 @@ func (f *files) create(ctx context.Context, in *fuse.CreateIn, name string, out 
 	}
 	if taken && in.Flags&syscall.O_TRUNC != 0 { // the kernel believes that the file is new, and will not truncate it
 		cut, err := fs.SetAttr(ctx, a.Ino, fabric.SetAttr{Set: fabric.SetSize})
+		f.cache.narrow.stopStores(f.node(a.Ino))
 		if err != nil {
 			f.Release(nil, &fuse.ReleaseIn{Fh: out.Fh})
 			return err
@@ -154,6 +164,9 @@ func (f *files) Read(cancel <-chan struct{}, in *fuse.ReadIn, buf []byte) (fuse.
 	}
 	if o.filling != nil {
 		o.filling.Fill(buf[:n], int64(in.Offset))
+	}
+	if o.narrow != nil && ctx.caches && n == len(buf) {
+		f.cache.storeAhead(ctx, o, int64(in.Offset), int64(n))
 	}
 	return fuse.ReadResultData(buf[:n]), fuse.OK
 }
@@ -210,6 +223,9 @@ func (f *files) Release(cancel <-chan struct{}, in *fuse.ReleaseIn) {
 	f.locks.release(cancel, in, o)
 	if o != nil && o.node != nil {
 		f.releasePassthrough(o)
+	}
+	if o != nil && o.narrow != nil {
+		f.cache.narrow.leave(o.narrow)
 	}
 	if o != nil {
 		f.kept.recordRelease(o)

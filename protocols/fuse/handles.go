@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"sync"
+
+	"github.com/spokefs/spokefs/fabric"
 )
 
 // handleTable holds the files and directories that the kernel has open. A handle's number is never 0 and never used twice.
@@ -46,6 +48,17 @@ func (t *handleTable) allFiles() []*openFile {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return slices.Collect(maps.Values(t.open))
+}
+
+func (t *handleTable) hasWriter(ino fabric.Ino) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, o := range t.open {
+		if o.write && o.file.Ino() == ino {
+			return true
+		}
+	}
+	return false
 }
 
 func (t *handleTable) dir(fh uint64) *openDir {

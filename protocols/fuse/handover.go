@@ -125,6 +125,13 @@ func (g *gate) isMuted() bool {
 	return g.muted
 }
 
+// isDrained reports whether it is muted, and the last notification has passed.
+func (g *gate) isDrained() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.muted && g.passing == 0
+}
+
 func (g *gate) pass(send func()) {
 	g.mu.Lock()
 	if g.muted {

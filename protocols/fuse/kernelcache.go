@@ -18,6 +18,7 @@ type kernelCache struct {
 	*connection
 	handles *handleTable
 	drops   atomic.Uint64 // invalidations begun
+	narrow  narrowFiles
 
 	mu         sync.Mutex           // guards the maps, whose keys are nodes; never held while the kernel is notified
 	known      map[uint64]uint64    // lookups that the kernel has not forgotten
@@ -190,6 +191,7 @@ func (kc *kernelCache) notify(send func()) {
 }
 
 func (kc *kernelCache) dropInode(node uint64, off, n int64) {
+	kc.narrow.stopStores(node)
 	kc.notify(func() { kc.server.InodeNotify(node, off, n) })
 }
 

@@ -108,6 +108,7 @@ func (f *files) SetAttr(cancel <-chan struct{}, in *fuse.SetAttrIn, out *fuse.At
 	}
 	if s.Set&fabric.SetSize != 0 {
 		s.Set &^= fabric.SetMtimeNow // older kernels ask for it, and a change of size implies it
+		defer f.cache.narrow.stopStores(in.NodeId)
 	}
 	who := f.cred(ctx, &in.InHeader)
 	if s.Set&fabric.SetGID != 0 && f.manyGroups(&in.InHeader) && slices.Contains(f.groupsOf(in.Caller), s.GID) {

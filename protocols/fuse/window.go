@@ -56,8 +56,9 @@ func (w *window) start(set func(kib int) error, wideKiB int) {
 	}
 }
 
-// fit sets the window for a file whose open is about to be answered.
-func (w *window) fit(file fabric.File, now time.Time) {
+// fit sets the window for a file whose open is about to be answered. It returns the window if that is narrow for this
+// file's sake, and otherwise 0.
+func (w *window) fit(file fabric.File, now time.Time) int {
 	sparse, ok := file.(sparseFile)
 	narrow := ok && sparse.ReadsMayBeWasted()
 	w.mu.Lock()
@@ -78,4 +79,8 @@ func (w *window) fit(file fabric.File, now time.Time) {
 	if kib != w.kib && w.set(kib) == nil {
 		w.kib = kib
 	}
+	if !narrow || w.kib == w.wideKiB {
+		return 0
+	}
+	return w.kib
 }

@@ -1,0 +1,53 @@
+package fuse
+
+import "os"
+
+const (
+	// minScan is how much must have been read in a row before the mount reads ahead.
+	minScan = 1 << 20
+	// maxAhead is the most that it reads ahead. It never takes more than a quarter of what the scan has read.
+	maxAhead = 4 << 20
+)
+
+// scan is bytes that the kernel has asked for in a row, or was given ahead.
+type scan struct {
+	start, end int64
+	asked      int64 // where the last request that extended it began
+}
+
+// scans follows the requests for one file. The scan that was continued last comes first.
+type scans [16]scan
+
+// next takes a request of a reader with the given window, and returns the range to read ahead, which is mostly empty.
+func (all *scans) next(off, length, window int64) (from, to int64) {
+	// Beyond a request that it waits for, the kernel may have sent two more. They arrive in any order.
+	pending := 2 * max(length, window)
+	s := all.find(off, pending)
+	if off+length <= s.end {
+		return 0, 0
+	}
+	s.asked = off
+	s.end = off + length
+	if s.end-s.start < minScan {
+		return 0, 0
+	}
+	from = s.end + pending
+	s.end = from + wholePages(min((s.end-s.start)/4, maxAhead))
+	return from, s.end
+}
+
+// find returns the scan that a request belongs to, or else starts one in place of the oldest.
+func (all *scans) find(off, tolerance int64) *scan {
+	place, found := len(all)-1, scan{off, off, off}
+	for i, s := range all {
+		if s.asked-tolerance <= off && off <= s.end+tolerance {
+			place, found = i, s
+			break
+		}
+	}
+	copy(all[1:], all[:place])
+	all[0] = found
+	return &all[0]
+}
+
+func wholePages(bytes int64) int64 { return bytes - bytes%int64(os.Getpagesize()) }
