@@ -23,7 +23,7 @@ type narrowFile struct {
 	users int // guarded by narrowFiles.mu
 
 	stores gate
-	stop   func() // returns once no store is in flight, and none will follow
+	mute   func() <-chan struct{} // calls stores.mute once
 
 	mu    sync.Mutex // guards scans
 	scans scans
@@ -44,7 +44,7 @@ func (set *narrowFiles) join(node uint64) *narrowFile {
 	n := set.byNode[node]
 	if n == nil || n.stores.isDrained() {
 		n = &narrowFile{node: node}
-		n.stop = sync.OnceFunc(func() { <-n.stores.mute() })
+		n.mute = sync.OnceValue(n.stores.mute)
 		set.byNode[node] = n
 	}
 	n.users++
@@ -65,7 +65,7 @@ func (set *narrowFiles) stopStores(node uint64) {
 	n := set.byNode[node]
 	set.mu.Unlock()
 	if n != nil {
-		n.stop()
+		<-n.mute()
 	}
 }
 
@@ -74,7 +74,7 @@ func (set *narrowFiles) stopStores(node uint64) {
 func (kc *kernelCache) watchScans(ctx context.Context, file fabric.File) *narrowFile {
 	n := kc.narrow.join(kc.node(file.Ino()))
 	if a, err := file.Stat(ctx); err != nil || a.Fresh <= 0 || kc.handles.hasWriter(file.Ino()) {
-		n.stop()
+		n.mute()
 	}
 	return n
 }
