@@ -61,6 +61,11 @@ func (e effects) Prepare(ranges []Range) {
 
 func (e effects) Retain(r Range, how Retention) { e.deps.Source.Retain(r, how) }
 
+func (e effects) Cached(r Range) bool {
+	source, ok := e.deps.Source.(interface{ Cached(Range) bool })
+	return ok && source.Cached(r)
+}
+
 func (e effects) Space(held int64) int64 { return e.deps.Source.Space(held) }
 
 func (e effects) List(dir fabric.Ino) {

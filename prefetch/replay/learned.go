@@ -76,7 +76,7 @@ func (d *learnedDriver) submit() {
 func (d *learnedDriver) access(st *stream, r *row, op prefetch.Op) *prefetch.Access {
 	f := r.file
 	a := &prefetch.Access{At: d.instant(), Op: op, Stream: uint32(st.id), Ino: f.ino, Parent: f.dir.ino, Size: f.size,
-		Kind: prefetch.KindOf(f.name), Mode: d.setting.Mode}
+		Process: uint32(st.id) + 1, Kind: prefetch.KindOf(f.name), Mode: d.setting.Mode}
 	for i, up := 0, f.dir.parent; i < len(a.Above) && up != nil; i, up = i+1, up.parent {
 		a.Above[i] = up.ino
 	}
@@ -156,6 +156,11 @@ func (d *learnedDriver) Retain(r planner.Range, how planner.Retention) {
 	}
 }
 
+func (d *learnedDriver) Cached(r planner.Range) bool {
+	f := d.tree.byIno[r.Ino]
+	return !slices.ContainsFunc(d.tree.blocks[f.blockAt(r.Off):f.blockAt(r.Off+r.Len-1)+1], func(b block) bool { return !b.cached })
+}
+
 func (d *learnedDriver) Space(int64) int64 {
 	return d.cache.capacity - d.cache.capacity/16 - min(d.cache.bytes[main], d.cache.capacity/3)
 }
@@ -186,13 +191,14 @@ func (d *learnedDriver) Survey(c detect.Candidate) {
 	d.later(time.Duration(files)*2*time.Microsecond, func() { d.planner.Surveyed(d.instant(), c, planner.NewCatalog(root)) })
 }
 
-// Search charges what a scan costs on one core: see BenchmarkSearch in package order. A drawn seed is not sought,
-// since that would take minutes of real time for each run.
+// Search charges what a scan costs on one core: see BenchmarkSearch in package order. A drawn seed and a
+// job's own numbering are not sought, since that would take minutes of real time for each run.
 func (d *learnedDriver) Search(s *planner.Search) {
 	if s.Drawn != nil {
 		d.later(planner.Tick, func() { d.planner.Searched(s) })
 		return
 	}
+	s.Numbering = nil
 	for !s.Step() && (d.setting.MaxSeed == 0 || s.Tried() < d.setting.MaxSeed) {
 	}
 	tried := s.Tried()

@@ -16,6 +16,12 @@ func TestRandomWorkloadsKeepUpWithSimpleCaches(t *testing.T) {
 		157: "recency is followed where it beats frequency",
 		86:  "the visits of other jobs do not count for an order",
 		9:   "an order is given up when the next phase matches it only by chance",
+		50:  "a repeated order is found beside another job",
+		83:  "visits before a data set was known teach its template",
+		104: "an order does not live on matches by chance",
+		118: "read-ahead gets room however many files are due",
+		196: "class folders that are read in order are one data set",
+		43:  "a job that reads a small part of the files is not bet on",
 		124: "a moving window is not index order",
 	} {
 		trace, err := Generate(randomWorkload, seed, 1)

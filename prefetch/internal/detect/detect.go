@@ -2,6 +2,8 @@
 package detect
 
 import (
+	"time"
+
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/prefetch"
 )
@@ -12,6 +14,9 @@ const (
 
 	window  = 16
 	maxDirs = 8192
+	// Directories that are read one after another are class folders from minClasses on. Fewer may be splits.
+	minClasses = 4
+	classPause = 30 * time.Second
 )
 
 // Candidate is a directory whose files of one kind may be a data set.
@@ -32,6 +37,9 @@ type counts struct {
 	files, large int
 	through      [window]fabric.Ino // the subdirectories that recent opens went through
 	below        int
+	pair         pair
+	classes      int // subdirectories that have become candidates in short succession
+	lastClass    fabric.Instant
 }
 
 // Detector counts opens by directory. The zero value is ready.
@@ -74,10 +82,26 @@ func (d *Detector) Visit(a *prefetch.Access) (found Candidate, ok bool) {
 	}
 	c := d.at(a.Parent, a.Kind)
 	c.files++
+	if above := a.Above[0]; above != 0 {
+		parent := d.at(above, a.Kind)
+		if parent.pair.visit(a.Parent, a.Process) || c.files == window && c.large == 0 && parent.addClass(a.At) {
+			return Candidate{Root: above, Kind: a.Kind, Recursive: true}, true
+		}
+	}
 	if a.Size >= Large {
 		c.large++
 	}
 	return Candidate{Root: a.Parent, Kind: a.Kind}, doubled(c.files, window) || a.Size >= Large && doubled(c.large, 2)
+}
+
+// addClass takes a subdirectory that has become a candidate, and reports whether this directory is one instead.
+func (c *counts) addClass(now fabric.Instant) bool {
+	if now.Sub(c.lastClass) > classPause {
+		c.classes = 0
+	}
+	c.lastClass = now
+	c.classes++
+	return doubled(c.classes, minClasses)
 }
 
 func doubled(n, first int) bool { return n >= first && n&(n-1) == 0 }

@@ -21,9 +21,18 @@ type Tracker struct {
 
 	recent  [window]int32
 	repeats uint16 // one bit per recent visit, the newest lowest
-	visits  int    // in this epoch
-	strays  int    // repeats that were not the start of an epoch
-	erratic bool   // the epoch before had too many strays
+	tally
+	erratic bool // the epoch before had too many strays
+
+	// Workers change epochs one by one, so the repeats just before a turn and the first reads just after it are no strays.
+	checked, settled tally // at the last two checks, which are a sixteenth of the visits apart
+	overlap          int   // visits of this epoch among which may be the last of the one before
+}
+
+// tally counts the visits of an epoch.
+type tally struct {
+	visits int
+	strays int // repeats that were not the start of an epoch
 }
 
 // New returns a Tracker in its first epoch.
@@ -42,6 +51,13 @@ func (t *Tracker) Visit(file int32) (begun []int32) {
 	t.repeats <<= 1
 	copy(t.recent[:], t.recent[1:])
 	t.recent[window-1] = file
+	if t.visits > t.checked.visits+t.visits/16 {
+		t.checked, t.settled = t.tally, t.checked
+	}
+	if t.visits <= t.overlap && !t.Read(file) && !t.Residual(file) {
+		t.Last[file] = mark(t.Number - 1)
+		return nil
+	}
 	if t.Last[file] != mark(t.Number) {
 		t.Last[file] = mark(t.Number)
 		t.Visited++
@@ -53,9 +69,9 @@ func (t *Tracker) Visit(file int32) (begun []int32) {
 		return nil
 	}
 	begun = t.recent[window-bits.Len16(t.repeats):]
-	erratic := t.straying()
+	erratic, overlap := t.settled.straying(), t.Visited/8
 	t.Turn()
-	t.erratic = erratic
+	t.erratic, t.overlap = erratic, overlap
 	for _, f := range begun {
 		if t.Last[f] != mark(t.Number) {
 			t.Last[f] = mark(t.Number)
@@ -67,13 +83,12 @@ func (t *Tracker) Visit(file int32) (begun []int32) {
 
 // Turn begins a new epoch.
 func (t *Tracker) Turn() {
-	t.Number++
-	t.Visited, t.visits, t.strays, t.repeats, t.erratic = 0, 0, 0, 0, false
+	*t = Tracker{Number: t.Number + 1, Last: t.Last, recent: t.recent}
 }
 
 // straying reports whether files repeat too often for epochs. Sampling with replacement gets there after about
 // a twentieth of the set.
-func (t *Tracker) straying() bool { return t.strays > 2+t.visits/50 }
+func (t tally) straying() bool { return t.strays > 2+t.visits/50 }
 
 // Regular reports whether the reads so far look like epochs.
 func (t *Tracker) Regular() bool { return !t.erratic && !t.straying() }

@@ -20,6 +20,7 @@ type Schedule struct {
 	tolerance int
 	span      int // over how many positions the visits were spread when the order was found; 0 for a plan
 	next      int // first position not yet offered by Peek
+	start     int // where the job was first seen
 	matched   int
 	misses    uint32 // one bit per recent visit that no schedule explained
 	dormant   bool
@@ -29,9 +30,12 @@ type Schedule struct {
 // absent marks a file that the order does not have.
 const absent = -2
 
+// disorder returns by how many positions the workers of a job are taken to differ, in an order of the given length.
+func disorder(length int) int { return min(max(length/8, 32), 8192) }
+
 // NewSchedule returns a Schedule at the start of an order. Files are numbered below n.
 func NewSchedule(files []int32, n int) *Schedule {
-	s := &Schedule{files: files, first: make([]int32, n), tolerance: min(max(len(files)/8, 32), 8192)}
+	s := &Schedule{files: files, first: make([]int32, n), tolerance: disorder(len(files))}
 	for i := range s.first {
 		s.first[i] = absent
 	}
@@ -68,7 +72,8 @@ func (s *Schedule) Has(file int32) bool { return int(file) < len(s.first) && s.f
 // then beyond doubt, so far more disorder is tolerated while it is trusted.
 func (s *Schedule) Seek(pos, span int) {
 	s.at, s.front, s.next = float64(pos), float64(pos), pos
-	s.span = max(span, 16)
+	s.start = pos
+	s.span = max(span, min(disorder(len(s.files)), len(s.files)/6))
 	s.tolerance = max(s.tolerance, 2*span, min(len(s.files)/3, 1<<15))
 }
 
@@ -98,19 +103,35 @@ func (s *Schedule) upcoming(file int32) int32 {
 	return pos
 }
 
-// Match reports whether a visit is one that the order expects about now, and if so marks it as read.
-func (s *Schedule) Match(file int32) bool {
-	pos := s.upcoming(file)
-	if pos < 0 || int(pos) > int(s.at)+s.tolerance {
-		return false
+// Expects returns the position at which the order expects a visit about now. after is the last position of the same
+// worker, which may be far from the others, or -1.
+func (s *Schedule) Expects(file int32, after int) (position int, ok bool) {
+	pos := int(s.upcoming(file))
+	if pos < 0 || pos > int(s.at)+s.tolerance {
+		return 0, false
 	}
 	// The tolerance is so wide that most visits of another job, or of the next phase, would match by chance.
-	if s.span > 0 && !s.Trusted() && math.Abs(float64(pos)-s.at) > float64(s.span) {
-		return false
+	flawless := s.span == 0 || s.matched >= 16 && bits.OnesCount32(s.misses) <= 1
+	return pos, flawless || math.Abs(float64(pos)-s.at) <= float64(s.span) || after >= 0 && pos > after && pos <= after+s.span
+}
+
+// Near reports whether a position lies among those that the job is reading.
+func (s *Schedule) Near(pos int) bool {
+	return s.span == 0 || math.Abs(float64(pos)-s.at) <= float64(s.span)
+}
+
+// Match marks a visit as read if the order expects it.
+func (s *Schedule) Match(file int32) {
+	if pos, ok := s.Expects(file, -1); ok {
+		s.Read(pos)
 	}
-	s.first[file] = s.after(pos)
+}
+
+// Read takes a visit at a position that Expects has returned.
+func (s *Schedule) Read(pos int) {
+	s.first[s.files[pos]] = s.after(int32(pos))
 	s.matched++
-	if s.ranks.observe(int(pos)) {
+	if s.ranks.observe(pos) {
 		s.next = min(s.next, max(0, int(2*s.at-s.front))) // entries that were skipped are wanted after all
 	}
 	// The lead rises quickly and falls slowly, so it follows the foremost worker but not a single stray visit.
@@ -123,7 +144,6 @@ func (s *Schedule) Match(file int32) bool {
 	s.at += s.ranks.step() + (float64(pos)-s.at)/16
 	s.front = s.at + lead
 	s.record(0)
-	return true
 }
 
 // Miss records a visit to the data set that no schedule explained.
@@ -145,6 +165,11 @@ func (s *Schedule) Dormant() bool { return s.dormant }
 // Trusted reports whether the order explains nearly all recent visits.
 func (s *Schedule) Trusted() bool { return bits.OnesCount32(s.misses) <= 4 }
 
+// Sparse reports whether the job has left out many of the files that it has passed.
+func (s *Schedule) Sparse() bool {
+	return float64(s.matched)*s.ranks.step() < 0.7*(s.at-float64(s.start+s.span/2))
+}
+
 // Matched returns the number of visits that matched.
 func (s *Schedule) Matched() int { return s.matched }
 
@@ -157,10 +182,15 @@ func (s *Schedule) Remaining() int { return s.visits(len(s.files)) }
 // visits converts a position to the visits on this node until the foremost worker gets there.
 func (s *Schedule) visits(pos int) int { return int(max(0, float64(pos)-s.front) / s.ranks.step()) }
 
+// skipped reports whether a position of an inferred order is too far behind to be worth any of the cache.
+func (s *Schedule) skipped(pos int) bool {
+	return s.span > 0 && (pos < s.start || pos < int(s.at)-2*s.span)
+}
+
 // Distance returns the visits until a file is read next; ok is false if this node will not read it again.
 func (s *Schedule) Distance(file int32) (visits int, ok bool) {
 	pos := s.upcoming(file)
-	if pos < 0 || !s.ranks.local(int(pos)) {
+	if pos < 0 || !s.ranks.local(int(pos)) || s.skipped(int(pos)) {
 		return 0, false
 	}
 	return s.visits(int(pos)), true
@@ -170,7 +200,7 @@ func (s *Schedule) Distance(file int32) (visits int, ok bool) {
 func (s *Schedule) Peek() (file int32, visits int, ok bool) {
 	for ; s.next < len(s.files); s.next++ {
 		file := s.files[s.next]
-		if pos := s.upcoming(file); pos >= 0 && int(pos) <= s.next && s.ranks.local(s.next) {
+		if pos := s.upcoming(file); pos >= 0 && int(pos) <= s.next && s.ranks.local(s.next) && !s.skipped(s.next) {
 			return file, s.visits(s.next), true
 		}
 	}

@@ -67,6 +67,8 @@ type Search struct {
 	Numbering *Numbering
 	// Drawn, if set, makes this a search for a drawn seed and for nothing else.
 	Drawn *Drawn
+	// OneWorker is set if the sample is RisingSample visits of one worker, in their sequence.
+	OneWorker bool
 
 	sampled [][]uint64 // for each index, a bitmap of the sample by place in the index
 	next    uint32
@@ -78,6 +80,8 @@ type Search struct {
 func (s *Search) Step() (done bool) {
 	switch {
 	case s.found != nil:
+	case s.OneWorker:
+		s.searchRising()
 	case s.sampled == nil:
 		s.begin()
 	case s.Drawn != nil:

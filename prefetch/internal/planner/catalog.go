@@ -102,10 +102,11 @@ func (p *Planner) Surveyed(now fabric.Instant, c detect.Candidate, cat *Catalog)
 	}
 	for _, n := range visited {
 		s.pace.weight++
-		s.template.visit(s.files[n].size)
+		s.teachTemplate(n)
 		p.follow(s, n, p.loose.openedBy[p.loose.find(s.files[n].ino)])
 	}
 	p.divideSpace()
+	p.inherit(s, visited)
 }
 
 // setFor returns the data set that a catalog extends, or a new one. Other data sets that overlap the catalog are

@@ -45,25 +45,26 @@ type dataSet struct {
 	waited      time.Duration
 	byEpoch     epochLog
 
-	openedBy   []uint32 // by file, the process of its last visit; only for the loose files
-	queue      dueQueue
-	pieces     fifo[record]
-	template   template
-	epochs     *epoch.Tracker // nil for the loose files
-	proven     bool           // the job has completed a regular epoch
-	returns    returns
-	unretained int // visits since the planner last knew what to keep
-	cursor     epochCursor
-	successor  fileCursor
-	orders     orders
-	thinking   thinking
-	bestLink   int64 // the highest bandwidth measured while it was read
-	heads      int64 // how much of the start of each file is kept, in headSteps; 0 if files are kept whole
+	openedBy  []uint32 // by file, the process of its last visit; only for the loose files
+	queue     dueQueue
+	pieces    fifo[record]
+	template  template
+	epochs    *epoch.Tracker // nil for the loose files
+	returns   returns
+	cursor    epochCursor
+	successor fileCursor
+	orders    orders
+	readers   map[uint32]*reader // by process
+	trails    trails
+	thinking  thinking
+	bestLink  int64 // the highest bandwidth measured while it was read
+	heads     int64 // how much of the start of each file is kept, in headSteps; 0 if files are kept whole
 
 	held      []int32 // units
 	heldBytes int64
 	share     int64
 	spares    fifo[int32]
+	leftovers fifo[int32]
 }
 
 func (s *dataSet) isLoose() bool { return s.id == 0 }
@@ -105,7 +106,7 @@ func (s *dataSet) addFile(ino fabric.Ino, size int64, kind prefetch.Kind) int32 
 // pace measures how fast a job reads.
 type pace struct {
 	interval time.Duration // moving average of the time between visits
-	weight   float64       // recent visits, with a half-life of 30 s
+	weight   float64       // recent visits, with a half-life of 10 s
 	peak     float64       // the highest bytes per second over a period
 	bytes    int64         // read in this period
 	period   time.Duration
@@ -117,7 +118,7 @@ func (p *pace) visit(gap time.Duration) {
 }
 
 func (p *pace) tick(elapsed time.Duration) {
-	p.weight *= math.Exp2(-elapsed.Seconds() / 30)
+	p.weight *= math.Exp2(-elapsed.Seconds() / 10)
 	if p.period += elapsed; p.period >= 2*time.Second {
 		p.peak = max(p.peak, float64(p.bytes)/p.period.Seconds())
 		p.bytes, p.period = 0, 0
@@ -132,6 +133,11 @@ func (p *Planner) find(ino fabric.Ino) (*dataSet, int32) {
 		}
 	}
 	return nil, -1
+}
+
+func (p *Planner) inSet(ino fabric.Ino) bool {
+	s, _ := p.find(ino)
+	return s != nil
 }
 
 // locate is find, but adds an unknown file to the loose ones.

@@ -111,7 +111,7 @@ func (p *Planner) pull(s *dataSet, b *Batch) bool {
 		return true
 	}
 	if b.Urgent {
-		return p.pullSuccessor(s, b) || s.isLoose() && p.pullWalk(b)
+		return p.pullTrailed(s, b) || p.pullSuccessor(s, b) || s.isLoose() && p.pullWalk(b)
 	}
 	if s.scattered() {
 		return p.pullFill(s, b)
@@ -206,7 +206,7 @@ func (p *Planner) Done(now fabric.Instant, b *Batch, res Result) {
 		un.flags &^= inFlight | late | unaccounted
 		f := &s.files[un.file]
 		switch read := un.cost == 0 && un.visit == f.visits && f.visits != 0 && un.model < gate.Listing; {
-		case res.Bytes == nil || s.dropped || read && !s.retains():
+		case res.Bytes == nil || s.dropped || read && !s.retains() || s.isLoose() && p.inSet(f.ino):
 			p.letGo(s, bu.unit, Unhold)
 		case un.flags&finished != 0:
 			un.flags &^= finished

@@ -1,10 +1,6 @@
 package planner
 
-import (
-	"math"
-
-	"github.com/spokefs/spokefs/prefetch/internal/gate"
-)
+import "math"
 
 // What is worth keeping of a data set depends on when its files come again. The planner measures that beside its
 // models, and falls back on a simple rule where the reads are not epochs.
@@ -19,8 +15,8 @@ const (
 	returnsLate
 	// returnsSoon means that the files read last are the most likely to come again. They are kept.
 	returnsSoon
-	// unpredictable leaves the files to the cache's own policy.
-	unpredictable
+	// returnsOften means that nothing better is known than to keep the files that were read most often.
+	returnsOften
 )
 
 // average is a moving average. Its first values count equally.
@@ -45,6 +41,7 @@ type returns struct {
 	often    average // the same for a cache of the files that were visited most often
 	expected average // the share of visits to files that the epoch model was waiting for
 	habit    habit
+	stay     float64 // the visits for which that LRU cache would keep a file
 
 	reached [256]int // by count of visits, the files that have reached it
 }
@@ -58,6 +55,9 @@ const (
 	clearLead = 0.15
 	// slightLead is by how much recency or frequency must beat such a cache to be followed.
 	slightLead = 0.05
+	// betFrom is the share of the files still unread in the first epoch that must fit before any of them is fetched. It is the
+	// hit ratio that the bet can win, whereas it can lose a whole cache of bytes at any share.
+	betFrom = 0.33
 	// These shares of a job's visits must be expected for its files to be kept by epoch, and to be fetched freely.
 	expectedToKeep, expectedToFetch = 0.65, 0.9
 )
@@ -78,14 +78,25 @@ func (s *dataSet) noteReturn(n int32, gap uint32) {
 	}
 	if s.epochs.Last[n] == 0 || visits == 1 { // after a restart, the gap is not known
 		r.distinct = min(r.distinct+1, len(s.files))
+		r.adjustStay(math.Inf(1), s.filesThatFit(), window)
 		return
 	}
-	r.soon.add(float64(gap) < s.filesThatFit(), window)
+	r.adjustStay(float64(gap), s.filesThatFit(), window)
+	r.soon.add(float64(gap) < r.stay, window)
 	ahead := r.reached[visits] - 1
 	tied := r.reached[visits-1] - ahead
 	rank := ahead + tied*int(n%16)/16 // the file's number breaks ties
 	r.often.add(float64(rank) < s.filesThatFit(), window)
 }
+
+// adjustStay takes the gap before a visit. The distinct files among T visits are the mean of all gaps, each cut off at T,
+// and an LRU cache keeps a file for the T at which they fill it.
+func (r *returns) adjustStay(gap, fit float64, window int) {
+	r.stay = min(max(r.stay+2*(fit-min(gap, r.stay))/float64(window), fit), 4*fit)
+}
+
+// byMerit reports whether the latest or the most visited files are kept.
+func (h habit) byMerit() bool { return h == returnsSoon || h == returnsOften }
 
 // keepsToOrder reports whether the job's schedules tell when its files come again.
 func (s *dataSet) keepsToOrder() bool { return s.returns.habit == inEpochs || s.orders.trusted() }
@@ -95,6 +106,9 @@ func (s *dataSet) keepsToOrder() bool { return s.returns.habit == inEpochs || s.
 // worth it for large files, where it saves one round trip for many bytes.
 func (s *dataSet) mayGuess() bool {
 	r := &s.returns
+	if s.epochs.Number == 1 && s.filesThatFit()/s.template.coverage() < betFrom*float64(len(s.files)-s.epochs.Visited) {
+		return false
+	}
 	asExpected := r.expected.value >= expectedToFetch
 	if r.expected.count < minReturns {
 		asExpected = s.epochs.Number == 1 || r.distinct*20 >= len(s.files)*19
@@ -111,14 +125,13 @@ func (s *dataSet) filesThatFit() float64 {
 }
 
 // judgeHabit returns the habit that the latest visits show. A cache that never evicts serves a share of the repeated
-// visits that equals its share of the files, so that is what LRU has to beat. The cache's own policy favours the
-// files that are read most often.
+// visits that equals its share of the files, so that is what LRU has to beat.
 func (s *dataSet) judgeHabit() habit {
 	r := &s.returns
 	static := s.filesThatFit() / float64(max(r.distinct, 1))
 	known := r.soon.count >= minReturns
-	otherwise := unpredictable
-	if known && r.soon.value > r.often.value && !s.fits() && !s.proven {
+	otherwise := returnsOften
+	if known && r.soon.value > r.often.value && !s.fits() {
 		otherwise = returnsSoon
 	}
 	switch {
@@ -132,28 +145,4 @@ func (s *dataSet) judgeHabit() habit {
 		return returnsLate
 	}
 	return otherwise
-}
-
-// updateHabit hands the held units to the cache's own policy once that knows better.
-func (p *Planner) updateHabit(s *dataSet) {
-	s.returns.habit = s.judgeHabit()
-	if s.retains() || s.scattered() || s.onePass() {
-		s.unretained = 0
-		return
-	}
-	// A few odd visits, such as those of a validation pass, must not cost a job that had epochs its cache.
-	grace := 1
-	if s.proven {
-		grace = max(16, len(s.files)/8)
-	}
-	if s.unretained++; s.unretained != grace {
-		return
-	}
-	s.proven = false
-	for i := len(s.held) - 1; i >= 0; i-- {
-		un := &s.units[s.held[i]]
-		if un.flags&inFlight == 0 && (un.flags&spare != 0 || un.model == gate.Listing || un.model == gate.Epoch) {
-			p.letGo(s, s.held[i], Unhold)
-		}
-	}
 }

@@ -16,6 +16,9 @@ import (
 // twice in a row, and an S3 client sends one request per range.
 const revisitAfter = 2 * time.Second
 
+// minSample is the size from which a file that a walk opens again is taken for a sample, and not for a program's module.
+const minSample = 64 << 10
+
 // Observe takes one access. The planner acts on it at the next Step.
 func (p *Planner) Observe(a *prefetch.Access) {
 	p.now = max(p.now, a.At)
@@ -161,7 +164,8 @@ func (p *Planner) visit(s *dataSet, n int32, a *prefetch.Access) {
 		s.openedBy[n] = a.Process
 		// A walk that comes round again after the cache has turned over is a job with epochs.
 		again := f.visits > 1 && int64(s.seq-f.lastSeq)*a.Size > p.space/2
-		if walked := p.walker.Visit(a); !walked || again || a.Size >= detect.Large {
+		sample := f.visits > 1 && a.Size >= minSample
+		if walked := p.walker.Visit(a); !walked || again || sample || a.Size >= detect.Large {
 			if c, ok := p.detector.Visit(a); ok {
 				p.survey(c)
 			}
@@ -185,13 +189,19 @@ func (p *Planner) follow(s *dataSet, n int32, process uint32) {
 	v := order.Visit{Process: process, File: n}
 	s.note(v)
 	s.noteReturn(n, s.seq-s.files[n].lastSeq)
+	onePass := s.onePass()
 	begun := s.epochs.Visit(n)
-	s.proven = s.proven || begun != nil && s.returns.habit == inEpochs
+	if onePass && !s.onePass() {
+		p.inherit(s, s.orders.indexes[0])
+	}
 	if begun != nil {
 		s.cursor.restart(p.rand(1 << 30))
 	}
+	if begun != nil && s.epochs.Number == 2 {
+		s.noteLeftovers()
+	}
 	p.followOrders(s, v, begun)
-	p.updateHabit(s)
+	s.returns.habit = s.judgeHabit()
 }
 
 func (p *Planner) read(s *dataSet, n int32, a *prefetch.Access) {

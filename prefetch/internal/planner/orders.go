@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"math/bits"
 	"slices"
 
 	"github.com/spokefs/spokefs/prefetch/internal/gate"
@@ -52,13 +53,14 @@ type orders struct {
 
 	numbering []int32 // the job's own, if it was learned; the last of indexes
 
+	strays     uint32 // one bit per recent visit that went against the schedules
 	validation validation
 	inquiry
 }
 
 // trusted reports whether a schedule explains the job, so that the epoch model is not needed.
 func (o *orders) trusted() bool {
-	return !o.validation.unexplained() &&
+	return !o.validation.unexplained() && bits.OnesCount32(o.strays) <= 4 &&
 		slices.ContainsFunc(o.list, func(s *schedule) bool { return s.Trusted() && s.offset() == 0 && s.Remaining() > 0 })
 }
 
@@ -102,17 +104,31 @@ func (o *orders) remove(gone *schedule) {
 	}
 }
 
-// match returns the schedule that expects a visit, or nil. One rank's next epoch must not take the last visits of
-// another's present one, so the schedules that are due come first.
-func (o *orders) match(file int32) *schedule {
-	for _, due := range [...]bool{true, false} {
-		for _, sched := range o.list {
-			if offset := sched.offset(); (offset == 0) == due && offset <= max(32, sched.Len()/8) && sched.Match(file) {
-				return sched
-			}
+// expecting returns the schedule that expects a reader's visit, or nil. One rank's next epoch must not take the last
+// visits of another's present one, so the schedules that are due come first, and of those the reader's own.
+func (o *orders) expecting(r *reader, file int32) (best *schedule, position int) {
+	bestRank := 0
+	for _, sched := range o.list {
+		pos, ok := r.expectedBy(sched, file)
+		if !ok {
+			continue
+		}
+		offset, rank := sched.offset(), 1
+		own := r.order != nil && (sched == r.order || sched.prev == r.order)
+		if offset > max(32, sched.Len()/8) || r.doubt > 0 && r.process != 0 && !sched.Near(pos) {
+			continue
+		}
+		if offset == 0 {
+			rank++
+		}
+		if own && r.process != 0 && sched.found != nil {
+			rank += 2
+		}
+		if rank > bestRank {
+			best, position, bestRank = sched, pos, rank
 		}
 	}
-	return nil
+	return best, position
 }
 
 // advance takes a visit that a schedule expected.
@@ -129,7 +145,14 @@ func (p *Planner) advance(s *dataSet, sched *schedule, n int32) {
 	for sched.prev != nil && sched.Matched() >= 8 && s.seq-sched.prev.lastMatch >= 8 {
 		o.remove(sched.prev)
 	}
-	if sched.Trusted() && len(o.sample) > 0 {
+	if sched.found != nil && s.seq%maxAbsence == 0 {
+		s.removeDeserted()
+	}
+	if sched.found != nil && !sched.found.Shuffled && s.records == nil && sched.Sparse() { // a moving window
+		o.remove(sched)
+		return
+	}
+	if sched.Trusted() && bits.OnesCount32(o.strays) <= 4 && len(o.sample) > 0 {
 		o.restartSample(nil)
 	}
 	if sched.prev == nil && sched.Matched() >= min(1024, sched.Remaining()) {
@@ -143,18 +166,23 @@ func (p *Planner) advance(s *dataSet, sched *schedule, n int32) {
 
 // followOrders matches a visit against the schedules. begun is set if the visit began a new epoch.
 func (p *Planner) followOrders(s *dataSet, v order.Visit, begun []int32) {
-	o, n := &s.orders, v.File
-	if sched := o.match(n); sched != nil {
+	o, n, r := &s.orders, v.File, s.readerOf(v)
+	o.strays <<= 1
+	sched, pos := o.expecting(r, n)
+	if sched != nil {
+		r.judge(true)
+	}
+	if sched != nil && (sched.found == nil || !r.stranger()) {
+		r.order, r.position, r.strayed = sched, pos, 0
+		sched.Read(pos)
 		p.advance(s, sched, n)
 		return
 	}
-	if !p.excuses(s, n) {
-		for _, sched := range o.list {
-			if sched.offset() == 0 {
-				sched.Miss()
-			}
-		}
+	if sched == nil && !p.excuses(s, n) {
+		s.missOrders(r)
 	}
+	r.strayed++
+	p.followTrail(s, r)
 	switch {
 	case begun != nil:
 		o.restartSample(begun)
@@ -162,6 +190,33 @@ func (p *Planner) followOrders(s *dataSet, v order.Visit, begun []int32) {
 		o.sample = append(o.sample, v)
 	}
 	p.search(s)
+	p.searchReader(s, r)
+}
+
+// maxAbsence is for how many visits of other jobs an order's own readers may pause.
+const maxAbsence = 128
+
+// removeDeserted gives up an inferred order that was begun and is no longer read, although another is.
+func (s *dataSet) removeDeserted() {
+	deserted := func(o *schedule) bool {
+		return o.found != nil && o.prev == nil && o.Matched() > 0 && s.seq-o.lastMatch > 2*maxAbsence
+	}
+	if i := slices.IndexFunc(s.orders.list, deserted); i >= 0 {
+		s.orders.remove(s.orders.list[i])
+	}
+}
+
+// missOrders takes a visit that no schedule expected. That of a stranger speaks only against those that nobody follows.
+func (s *dataSet) missOrders(r *reader) {
+	o := &s.orders
+	o.strays |= 1
+	for _, sched := range o.list {
+		deserted := int(s.seq-sched.lastMatch) > min(maxAbsence, len(s.files)/16)
+		if sched.offset() == 0 && (!r.stranger() || deserted) {
+			sched.Miss()
+		}
+	}
+	r.judge(false)
 }
 
 // predictNextEpoch queues the order that a sampler will use next: that of the following seed, or of the seed that
@@ -174,7 +229,7 @@ func (p *Planner) predictNextEpoch(s *dataSet, sched *schedule) {
 	if !sched.found.Shuffled && s.epochs.Number == 1 {
 		return // one pass in index order may well be a backup
 	}
-	if sched.found.Drawn && !sched.Trusted() {
+	if !sched.Trusted() && (s.records == nil || sched.found.Drawn) {
 		return
 	}
 	sched.followed = true
@@ -187,6 +242,9 @@ func (p *Planner) predictNextEpoch(s *dataSet, sched *schedule) {
 		}
 	} else if !o.repeats {
 		found.Seed++
+	}
+	if slices.ContainsFunc(o.list, func(other *schedule) bool { return other != sched && other.is(found) && other.Near(0) }) {
+		return // some workers have begun it
 	}
 	next := &schedule{Schedule: order.NewSchedule(found.Files(o.indexes), len(s.files)), found: &found, prev: sched}
 	next.Follow(sched.Schedule)

@@ -60,6 +60,8 @@ type Effects interface {
 	// Prepare fetches the manifests of ranges that a later batch is expected to have. It has no result.
 	Prepare([]Range)
 	Retain(Range, Retention)
+	// Cached reports whether a range is known to be in the cache.
+	Cached(Range) bool
 	// List lists up to walk.MaxEntries entries of a directory; the result goes to Listed.
 	List(dir fabric.Ino)
 	// Survey lists the files of a suspected data set; the result goes to Surveyed.
@@ -118,7 +120,6 @@ type Planner struct {
 	emptyBatches int // in a row, that have fetched nothing
 
 	space, held int64
-	reserved    int64 // the part of space that only urgent fetches may hold
 	expiries    [2]fifo[expiry]
 	ticked      fabric.Instant
 	faded       fabric.Instant
@@ -182,11 +183,10 @@ func (p *Planner) tick() {
 	}
 	p.space = p.effects.Space(p.held)
 	p.divideSpace()
-	p.reserveSpace()
 	for _, s := range p.sets {
 		p.sizeHeads(s)
 	}
-	for p.held > p.limit(nil, true)-p.reserved && p.takeFromOthers(nil) {
+	for p.held > p.limit(nil, true) && p.takeFromOthers(nil) {
 	}
 }
 

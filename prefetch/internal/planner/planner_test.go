@@ -88,6 +88,7 @@ func (w *world) Search(s *Search) {
 	w.pending = append(w.pending, func() { w.Searched(s) })
 }
 
+func (w *world) Cached(Range) bool                      { return false }
 func (w *world) Prepare([]Range)                        {}
 func (w *world) Parse(fabric.Ino, prefetch.Kind, int64) {}
 func (w *world) Space(int64) int64                      { return w.room }
@@ -261,7 +262,7 @@ func largeWorld() (*world, []int32) {
 	w := newWorld(n, n*fileSize*3/10)
 	w.holding, w.scan = nil, true
 	order := randperm.Perm(1, n)
-	w.readAll(order[:2000])
+	w.run(loader{1, 1, 1}.openings(order[:2000], 0))
 	return w, order[2000:]
 }
 

@@ -81,6 +81,7 @@ func (p *Planner) queuePlan(s *dataSet, job string, files []int32) {
 		sched.prev = queued[len(queued)-1]
 	}
 	o.list = append(o.list, sched)
+	o.strays = 0
 	if len(queued) >= MaxQueuedPlans {
 		o.remove(queued[0])
 	}

@@ -107,7 +107,7 @@ func (p *Planner) pullSuccessor(s *dataSet, b *Batch) bool {
 	}
 	for ; ; p.history.Advance(s.group()) {
 		e, ahead, ok := p.history.Peek(s.group())
-		if !ok || ahead > 1 && int64(ahead)*s.successorSize(e.Size) > 4*p.link.Window(true) {
+		if !ok || ahead > 1 && int64(ahead)*s.successorSize(e.Size) > min(4*p.link.Window(true), p.space/4) {
 			return false
 		}
 		owner, n := p.locate(e.Ino, e.Size, prefetch.NoSuffix)

@@ -37,6 +37,8 @@ func (u *unruly) Fetch(b *Batch) {
 	u.later(func() { u.Done(u.now, b, res) })
 }
 
+func (u *unruly) Cached(Range) bool { return u.rand.IntN(2) == 0 }
+
 func (u *unruly) Prepare([]Range) {}
 
 func (u *unruly) Retain(r Range, how Retention) {
@@ -119,7 +121,8 @@ func TestHoldsBalanceUnderRandomEvents(t *testing.T) {
 				reload(t, u.State())
 			}
 			a := prefetch.Access{At: u.now.Add(time.Millisecond), Ino: firstIno + fabric.Ino(file), Parent: fabric.Ino(1 + file%dirs),
-				Above: [3]fabric.Ino{dirs + 1}, Size: u.sizes[file], Kind: kind, Mode: mode, Hit: prefetch.Hit(r.IntN(3))}
+				Above: [3]fabric.Ino{dirs + 1}, Size: u.sizes[file], Kind: kind, Mode: mode, Hit: prefetch.Hit(r.IntN(3)),
+				Process: uint32(seed % 2 * uint64(1+file%2))}
 			for _, a.Op = range []prefetch.Op{prefetch.Open, prefetch.Read, prefetch.Wait, prefetch.Read} {
 				a.Off, a.Len = int64(r.IntN(2))*r.Int64N(a.Size+10), r.Int64N(1<<20)
 				u.Observe(&a)

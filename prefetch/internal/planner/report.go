@@ -155,8 +155,8 @@ func (p *Planner) outlook(s *dataSet, n int32, held bool) string {
 		return "The job comes back to files shortly or not at all, so those that it read last are kept."
 	case s.returns.habit == returnsLate:
 		return "The job comes back to a file only after most others, so what is cached stays and the rest passes through."
-	case s.returns.habit == unpredictable:
-		return "The job repeats files too often to predict, so the cache's own policy decides."
+	case s.returns.habit == returnsOften:
+		return "The job repeats files too often to predict, so those that it reads most are kept."
 	case s.epochs.Residual(n):
 		when = "The job has yet to read it in this epoch"
 	default:

@@ -21,13 +21,13 @@ const victimSample = 24
 
 // retains reports whether the planner knows better than the cache's own policy what to keep of a data set.
 func (s *dataSet) retains() bool {
-	return !s.isLoose() && !s.scattered() && !s.onePass() && (s.returns.habit != unpredictable || s.orders.trusted())
+	return !s.isLoose() && !s.scattered() && !s.onePass()
 }
 
 // onePass reports whether a data set is being read for the first time and in index order, as a backup would.
 func (s *dataSet) onePass() bool {
 	list := s.orders.list
-	return s.epochs.Number == 1 && len(list) == 1 && list[0].found != nil && !list[0].found.Shuffled
+	return s.epochs.Number == 1 && len(list) == 1 && list[0].found != nil && !list[0].found.Shuffled && s.epochs.Regular()
 }
 
 // limit returns the bytes that may be held after a fetch for a data set. Urgent fetches may reach into the margin
@@ -37,9 +37,9 @@ func (p *Planner) limit(s *dataSet, urgent bool) int64 {
 	case urgent:
 		return p.space + p.space/32
 	case s.largeFiles():
-		return p.space - p.reserved - min(p.link.Window(true), p.space/16)
+		return p.space - min(p.link.Window(true), p.space/16)
 	}
-	return p.space - p.reserved
+	return p.space
 }
 
 func (p *Planner) hold(s *dataSet, u int32) {
@@ -120,7 +120,7 @@ func (p *Planner) finish(s *dataSet, u int32) {
 	}
 }
 
-// adoptable makes room for a unit that a client fetched itself. Only a head, or a file that will come again soon, may take it
+// adoptable makes room for a unit that a client fetched itself. Only a head, or a file of more merit, may take it
 // from its own data set.
 func (p *Planner) adoptable(s *dataSet, u int32) bool {
 	n := s.rangeOf(u).Len
@@ -128,10 +128,10 @@ func (p *Planner) adoptable(s *dataSet, u int32) bool {
 		return p.makeRoom(candidate{set: s, distance: residual}, n)
 	}
 	for p.held+n > p.limit(s, false) {
-		if s.heldBytes+n <= s.share && p.takeFromOthers(s) {
+		if s.heldBytes+n <= s.share && p.takeFromOthers(s) || p.evictLeftover(s) {
 			continue
 		}
-		if s.returns.habit != returnsSoon || !p.evict(s, residual) {
+		if !p.evictLesser(s, s.merit(u)) {
 			return false
 		}
 	}
@@ -157,8 +157,8 @@ func (p *Planner) need(s *dataSet, u int32) int {
 	}
 	d := s.orders.distance(un.file)
 	switch {
-	case d != never:
-		return d
+	case d != never && (s.keepsToOrder() || d <= 4*p.soon(s)):
+		return max(d, 1)
 	case s.heads > 0 && s.inHead(u):
 		return residual
 	case s.heads > 0:
@@ -172,11 +172,8 @@ func (p *Planner) need(s *dataSet, u int32) int {
 
 // evict releases one unit of a data set that is needed after more than beyond visits.
 func (p *Planner) evict(s *dataSet, beyond int) bool {
-	if s.returns.habit == returnsLate && !s.orders.trusted() && beyond != never && p.evictNewest(s) {
+	if beyond != never && p.evictByHabit(s) {
 		return true
-	}
-	if s.returns.habit == returnsSoon {
-		s.requeueRecent()
 	}
 	// The queue of spares is enough for most calls. One that is needed again in this epoch is not spare any more.
 	for thisEpoch := max(min(beyond, residual), s.orders.remaining()); s.spares.len() > 0; {
@@ -207,7 +204,13 @@ func (p *Planner) evict(s *dataSet, beyond int) bool {
 	if best < 0 {
 		return false
 	}
-	// A file with a gap costs its reader the same round trip as one that is missing, so neighbours go together.
+	p.releaseAround(s, best, farthest)
+	return true
+}
+
+// releaseAround releases a unit, and those of its neighbours that are needed no sooner than after farthest visits. A file
+// with a gap costs its reader the same round trip as one that is missing.
+func (p *Planner) releaseAround(s *dataSet, best int32, farthest int) {
 	f := &s.files[s.units[best].file]
 	for u := max(f.first, best-15); u < min(f.first+f.units(), best+16); u++ {
 		if u != best && s.units[u].slot != 0 && p.need(s, u) >= farthest {
@@ -215,17 +218,25 @@ func (p *Planner) evict(s *dataSet, beyond int) bool {
 		}
 	}
 	p.release(s, best)
-	return true
 }
 
-// requeueRecent gives the oldest spares another round if their files were read again lately.
-func (s *dataSet) requeueRecent() {
-	for range min(s.spares.len(), victimSample) {
-		f := &s.files[s.units[s.spares.peek()].file]
-		if float64(s.seq-f.lastSeq) >= s.filesThatFit() {
-			return
+// evictLeftover releases a unit that was fetched for the first epoch and that the job has never read.
+func (p *Planner) evictLeftover(s *dataSet) bool {
+	for s.leftovers.len() > 0 {
+		if u := s.leftovers.pop(); s.units[u].slot != 0 && s.units[u].cost > 0 && p.need(s, u) == never {
+			p.release(s, u)
+			return true
 		}
-		s.spares.push(s.spares.pop())
+	}
+	return false
+}
+
+// noteLeftovers finds those units once the first epoch is over.
+func (s *dataSet) noteLeftovers() {
+	for _, u := range s.held {
+		if un := &s.units[u]; un.cost > 0 && un.model == gate.Listing {
+			s.leftovers.push(u)
+		}
 	}
 }
 
@@ -239,6 +250,41 @@ func (p *Planner) evictNewest(s *dataSet) bool {
 		}
 	}
 	return false
+}
+
+// evictByHabit releases the unit that a simple cache would, where neither epochs nor orders tell what is needed.
+func (p *Planner) evictByHabit(s *dataSet) bool {
+	return p.evictLeftover(s) || p.evictLesser(s, math.MaxInt64) || s.returns.habit == returnsLate && !s.orders.trusted() && p.evictNewest(s)
+}
+
+// merit returns how lately or how often a unit's file was read, whichever the habit goes by.
+func (s *dataSet) merit(u int32) int64 {
+	f := &s.files[s.units[u].file]
+	if s.returns.habit == returnsOften {
+		return int64(f.visits)
+	}
+	return -int64(s.seq - f.lastSeq)
+}
+
+// evictLesser releases the unit of the least merit in a sample, if that is below the given one.
+func (p *Planner) evictLesser(s *dataSet, merit int64) bool {
+	if s.keepsToOrder() {
+		return false
+	}
+	if s.returns.habit == returnsLate { // only a file that the job seems to have dropped
+		merit = -2 * int64(s.returns.distinct)
+	}
+	best := int32(-1)
+	for range min(victimSample, 2*len(s.held)) {
+		u := s.held[p.rand(len(s.held))]
+		if m := s.merit(u); m < merit && p.need(s, u) == never {
+			best, merit = u, m
+		}
+	}
+	if best >= 0 {
+		p.releaseAround(s, best, never)
+	}
+	return best >= 0
 }
 
 func (p *Planner) release(s *dataSet, u int32) {
@@ -273,26 +319,42 @@ func (p *Planner) makeRoom(c candidate, n int64) bool {
 		if s.heldBytes+n <= s.share && p.takeFromOthers(s) || p.evict(s, beyond) {
 			continue
 		}
-		if !c.displaces ||
-			!p.takeFromOthers(s) && !slices.ContainsFunc(p.sets, func(o *dataSet) bool { return o != s && p.evict(o, p.soon(o)) }) {
+		if !c.displaces || !p.takeFromOthers(s) && !p.displace(c) {
 			return false
 		}
 	}
 	return true
 }
 
-// reserveSpace keeps the shares of the data sets that are left to the cache's own policy free of held units.
-func (p *Planner) reserveSpace() {
-	p.reserved = 0
-	for _, s := range p.sets {
-		if s.returns.habit == unpredictable && !s.retains() && p.now.Sub(s.last) < staleAfter {
-			p.reserved += s.share * 2 / 3 // Space leaves the cache up to a third anyway
+// displace releases a unit for an urgent candidate, whatever the shares are. A file that is open comes before any other.
+func (p *Planner) displace(c candidate) bool {
+	return slices.ContainsFunc(p.sets, func(o *dataSet) bool { return o != c.set && p.evict(o, p.soon(o)) }) ||
+		c.model <= gate.Format && !c.set.isLoose() && p.evict(c.set, 0)
+}
+
+// maxInherited bounds the units that inherit looks for in the cache.
+const maxInherited = 1 << 16
+
+// inherit holds what is still cached of files that were read before the planner kept any, beginning with the last.
+func (p *Planner) inherit(s *dataSet, files []int32) {
+	asked := 0
+	for _, n := range slices.Backward(files) {
+		f := &s.files[n]
+		for u := f.first; u < f.first+f.units(); u++ {
+			r := s.realRange(u)
+			if asked++; asked > maxInherited || p.held+r.Len > p.limit(s, false) || !s.retains() {
+				return
+			}
+			if s.units[u].slot == 0 && s.units[u].visit != 0 && p.effects.Cached(r) {
+				p.hold(s, u)
+				p.effects.Retain(r, Hold)
+				p.finish(s, u)
+			}
 		}
 	}
 }
 
-// divideSpace gives each data set a share of the space in proportion to the files it opens per second, but no more
-// than its size. Each open that misses costs a round trip, whereas read-ahead serves the rest of a large file.
+// divideSpace gives each data set a share of the space in proportion to its worth, but no more than its size.
 func (p *Planner) divideSpace() {
 	var few [maxSets]*dataSet
 	open := append(few[:0], p.sets...)
@@ -300,10 +362,10 @@ func (p *Planner) divideSpace() {
 	for len(open) > 0 {
 		total := 0.0
 		for _, s := range open {
-			total += s.pace.weight + 1
+			total += p.worth(s)
 		}
 		for _, s := range open {
-			s.share = int64(float64(left) * (s.pace.weight + 1) / total)
+			s.share = int64(float64(left) * p.worth(s) / total)
 		}
 		i := slices.IndexFunc(open, func(s *dataSet) bool { return s.bytes <= s.share })
 		if i < 0 {
@@ -313,6 +375,11 @@ func (p *Planner) divideSpace() {
 		left -= open[i].bytes
 		open = slices.Delete(open, i, i+1)
 	}
+}
+
+// worth returns what it would cost a data set's job if its recent visits had all missed, in round trips.
+func (p *Planner) worth(s *dataSet) float64 {
+	return (s.pace.weight + 1) * (1 + float64(s.meanSize())/float64(p.link.Window(false)))
 }
 
 // expiry is the time at which a fetched unit is given up if nobody has read it.

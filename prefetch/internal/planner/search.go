@@ -9,9 +9,10 @@ import (
 )
 
 const (
-	maxInferred = 8
-	maxSample   = 8192
-	maxSeeds    = 4
+	maxInferred    = 8
+	maxSample      = 8192
+	maxSeeds       = 4
+	readerSearches = 16
 	// drawnSlice is how many seeds a search for a drawn seed tries before the planner decides whether it goes on.
 	drawnSlice = 1 << 20
 )
@@ -20,6 +21,7 @@ const (
 type Search struct {
 	order.Search
 	set     *dataSet
+	reader  *reader // whose visits the sample is; nil if they are everybody's
 	samples int
 	from    int // where its sample begins in the data set's
 }
@@ -32,6 +34,8 @@ type inquiry struct {
 	heads    int  // samples that were searched from their start
 	scans    bool // all small seeds are tried for this sample
 	fetched  bool // a visit of the sample has needed the hub
+
+	readerSearched uint32 // the data set's count of visits at the last search for one reader
 
 	searching bool
 	drawn     *Search       // the search of this sample for a drawn seed, if it is worth one
@@ -134,17 +138,37 @@ func (s *dataSet) newSearch(size int) *Search {
 		job.from = len(o.sample) - size
 	}
 	job.Indexes, job.Sample = o.indexes, filesOf(o.sample[job.from:][:size])
-	for _, seed := range slices.Backward(o.seeds) {
-		for _, near := range []uint32{seed, seed + 1, seed + 2} {
-			if !slices.Contains(job.Known, near) {
-				job.Known = append(job.Known, near)
-			}
-		}
-	}
+	job.Known = o.nearSeeds()
 	if s.epochs.Number == 2 && len(o.firstPass) > 0 && len(o.sample) <= min(maxSample/4, len(o.firstPass)/4) {
 		job.Numbering = &order.Numbering{First: o.firstPass, Second: filesOf(o.sample), Files: len(s.files)}
 	}
 	return job
+}
+
+// nearSeeds returns the seeds that were found lately, and those of their next epochs.
+func (o *orders) nearSeeds() (seeds []uint32) {
+	for _, seed := range slices.Backward(o.seeds) {
+		for _, near := range []uint32{seed, seed + 1, seed + 2} {
+			if !slices.Contains(seeds, near) {
+				seeds = append(seeds, near)
+			}
+		}
+	}
+	return seeds
+}
+
+// searchReader seeks the order of one thread, which other jobs or an earlier phase may hide in the sample. That takes a few
+// dozen shuffles, so it is done at most readerSearches times in as many visits as there are files.
+func (p *Planner) searchReader(s *dataSet, r *reader) {
+	o := &s.orders
+	due := int(s.seq-o.readerSearched) >= max(len(s.files)/readerSearches, len(r.latest))
+	if !due || o.searching || !o.fetched || r.process == 0 || r.strayed < len(r.latest) || len(s.files) < order.MinFiles {
+		return
+	}
+	job := &Search{set: s, reader: r}
+	job.Indexes, job.Sample, job.Known, job.OneWorker = o.indexes, slices.Clone(r.latest[:]), o.nearSeeds(), true
+	o.searching, o.readerSearched = true, s.seq
+	p.effects.Search(job)
 }
 
 // resumeDrawn returns the search for a drawn seed if it may go on. It gets no more CPU time than the job's readers have
@@ -183,6 +207,9 @@ func (p *Planner) Searched(job *Search) {
 		if o.drawn != nil && p.now.Sub(s.last) < staleAfter {
 			p.search(s)
 		}
+	case job.reader != nil:
+		o.remember(found)
+		s.adoptForReader(job, found)
 	case !found.Shuffled && s.records == nil && withReplacement(job.Sample): // a moving window, which skips many files
 	case job.samples != o.samples: // the job has moved on, but the seed tells the next one
 		o.learn(job, found)
@@ -199,8 +226,12 @@ func (p *Planner) Searched(job *Search) {
 
 // follows reports whether a schedule is the given order, and has most of it before it.
 func (o *schedule) follows(f order.Found) bool {
-	return o.found != nil && o.prev == nil && o.found.Shuffled == f.Shuffled && o.found.Seed == f.Seed &&
-		!o.Dormant() && o.Remaining() > o.Len()/2
+	return o.is(f) && o.prev == nil && o.Remaining() > o.Len()/2
+}
+
+// is reports whether a schedule is the given order, and in progress.
+func (o *schedule) is(f order.Found) bool {
+	return o.found != nil && o.Matched() > 0 && o.found.Shuffled == f.Shuffled && o.found.Seed == f.Seed && !o.Dormant()
 }
 
 // learn keeps what an order tells about later epochs.
@@ -220,8 +251,8 @@ func (o *orders) remember(f order.Found) {
 	}
 }
 
-// adopt makes a schedule of an order that was found, and brings it to where the job is by now.
-func (s *dataSet) adopt(job *Search, found order.Found) {
+// addSchedule makes a schedule of an order that was found, in place of those that are over.
+func (s *dataSet) addSchedule(files []int32, found order.Found) *schedule {
 	o := &s.orders
 	inferred := 0
 	for _, old := range slices.Backward(slices.Clone(o.list)) {
@@ -230,15 +261,43 @@ func (s *dataSet) adopt(job *Search, found order.Found) {
 		}
 		inferred++
 		mispredicted := old.found.Drawn && found.Drawn && !old.Trusted()
-		if old.Dormant() || mispredicted || old.offset() == 0 && old.Remaining() == 0 || inferred >= maxInferred {
+		replaced := old.is(found) && old.Near(found.Start)
+		if replaced {
+			o.list = slices.DeleteFunc(o.list, func(next *schedule) bool { return next.prev == old })
+		}
+		if old.Dormant() || mispredicted || replaced || old.offset() == 0 && old.Remaining() == 0 || inferred >= maxInferred {
 			o.remove(old)
 		}
 	}
-	files := found.Files(job.Indexes)
 	sched := &schedule{Schedule: order.NewSchedule(files, len(s.files)), found: &found, lastMatch: s.seq}
 	sched.Seek(found.Start, found.Span)
+	o.list = append(o.list, sched)
+	return sched
+}
+
+// adoptForReader adds the order of one thread, unless the other threads of its job are following it or may have finished it.
+func (s *dataSet) adoptForReader(job *Search, found order.Found) {
+	r := job.reader
+	followed := func(old *schedule) bool { return old.is(found) && old.Near(found.Start) && old.Trusted() }
+	straggles := found.Start > len(job.Indexes[found.Index])*7/8
+	if straggles || slices.ContainsFunc(s.orders.list, followed) {
+		return
+	}
+	files := found.Files(job.Indexes)
+	found.Start += max(0, slices.Index(files[found.Start:], r.latest[len(r.latest)-1])) // it has gone on meanwhile
+	r.order, r.position, r.doubt = s.addSchedule(files, found), found.Start, 0
+}
+
+// adopt adds the order of the sample, and brings it to where the job is by now.
+func (s *dataSet) adopt(job *Search, found order.Found) {
+	o, files := &s.orders, found.Files(job.Indexes)
+	sched := s.addSchedule(files, found)
+	o.strays = 0
 	for _, v := range o.sample[job.from:] {
 		sched.Match(v.File)
+		if r := s.readers[v.Process]; r != nil {
+			r.doubt = 0
+		}
 	}
 	if found.Drawn { // a long search may have outlasted the sample
 		for _, n := range files[:min(len(files), s.epochs.Visited+found.Span)] {
@@ -250,7 +309,6 @@ func (s *dataSet) adopt(job *Search, found order.Found) {
 	if found.Learned { // the rest of the first pass was validation
 		o.validation.visits = slices.DeleteFunc(filesOf(job.Numbering.First), sched.Has)
 	}
-	o.list = append(o.list, sched)
 	o.restartSample(nil)
 	o.heads = 0
 }

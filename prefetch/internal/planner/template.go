@@ -106,3 +106,14 @@ func (p *Planner) applyTemplate(s *dataSet, n int32) {
 	}
 	t.visit(f.size)
 }
+
+// teachTemplate shows the template a visit that was made before the file was in the data set.
+func (s *dataSet) teachTemplate(n int32) {
+	f := &s.files[n]
+	s.template.visit(f.size)
+	for u := f.first; u < f.first+f.units(); u++ {
+		if s.units[u].visit == f.visits {
+			s.template.touch(s.rangeOf(u), f.size, true)
+		}
+	}
+}

@@ -18,7 +18,7 @@ const (
 	// Files of leastSample bytes that are read out of order are samples, and not a program's modules.
 	leastSample = 256 << 10
 
-	smallDir    = 64 // files; such a directory is fetched whatever the order of the reads
+	smallDir    = 64 // files; such a directory is fetched whatever the order of the reads, unless it is full of samples
 	fewVisits   = 3  // so many do not show an order yet
 	maxKnown    = 1 << 18
 	maxListings = 64 // in progress
@@ -53,6 +53,7 @@ type dir struct {
 	requested bool
 	listed    bool
 	tooLarge  bool
+	samples   int             // files of leastSample bytes or more
 	files     [2][]File       // in both orders
 	subdirs   [2][]fabric.Ino // in both orders
 	place     map[fabric.Ino][2]int16
@@ -263,6 +264,9 @@ func (w *Walker) Listed(ino fabric.Ino, entries []Entry, complete bool) {
 				d.subdirs[o] = append(d.subdirs[o], e.Ino)
 				continue
 			}
+			if o == asListed && e.Size >= leastSample {
+				d.samples++
+			}
 			place := d.place[e.Ino]
 			place[o] = int16(len(d.files[o]))
 			d.place[e.Ino] = place
@@ -330,7 +334,7 @@ func (w *Walker) current() *dir {
 func (w *Walker) hasFiles(d *dir) bool {
 	if d.listed && !d.walked && !d.tooLarge {
 		small := len(d.place) <= smallDir
-		if d.walked = small || d.inOrder() || w.reading.deep && d.visits <= fewVisits; d.walked && !small && d.visits > 0 {
+		if d.walked = small && d.samples < smallDir/2 || d.inOrder() || w.reading.deep && d.visits <= fewVisits; d.walked && !small && d.visits > 0 {
 			d.next = int(d.last[w.order()])
 		}
 	}

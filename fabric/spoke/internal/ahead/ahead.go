@@ -241,6 +241,17 @@ func (s *Source) Retain(r engine.Range, how engine.Retention) {
 	}
 }
 
+// Cached tells the engine whether all chunks of a range are in the cache.
+func (s *Source) Cached(r engine.Range) bool {
+	c, known := s.Known(r.Ino)
+	if !known {
+		return false
+	}
+	var few [24]storage.Ref
+	refs, ok := s.content.LocalRefs(&c, r.Off, r.Len, few[:0])
+	return ok && !slices.ContainsFunc(refs, func(ref storage.Ref) bool { return !s.cache.Has(ref) })
+}
+
 // ReadAt implements engine.Source.
 func (s *Source) ReadAt(ctx context.Context, ino fabric.Ino, p []byte, off int64) (int, error) {
 	if off < 0 {
