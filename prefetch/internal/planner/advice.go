@@ -13,7 +13,9 @@ const addPlan = "start the job with 'spokefs run', or wrap its sampler in spokef
 func (p *Planner) advice(s *dataSet, job *prefetch.Job) (lines []string) {
 	inside := s.scattered() || s.records != nil // of a mapped sample, only a page or two wait
 	waits := job.WaitedBytes*10 > job.Read || inside && job.Hits*10 < job.Opens*9
-	if s.isLoose() || job.Waited < time.Second || !waits {
+	// Workers that stream shards have time to spare if they pause for longer than they wait: their queues hide the waits.
+	keepsUp := !inside && s.largeFiles() && s.thinking.over(float64(job.Read)) > job.Waited
+	if s.isLoose() || job.Waited < time.Second || !waits || keepsUp {
 		return nil
 	}
 	say := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }

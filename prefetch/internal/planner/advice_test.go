@@ -20,3 +20,15 @@ func TestShardsAreNotAdvisedToWrapASampler(t *testing.T) {
 		}
 	}
 }
+
+func TestShardsThatKeepUpGetNoAdvice(t *testing.T) {
+	for pause, advised := range map[time.Duration]bool{200 * time.Millisecond: false, 10 * time.Millisecond: true} {
+		w := newWorld(0, 1<<30)
+		s := w.newSet(detect.Candidate{Root: setDir, Kind: prefetch.Tar}, 1)
+		s.addFile(firstIno, 7<<20, prefetch.Tar)
+		s.thinking.add(pause, 1<<20, 7<<20)
+		if got := w.advice(s, &prefetch.Job{Read: 200 << 20, WaitedBytes: 70 << 20, Waited: 16 * time.Second}); len(got) > 0 != advised {
+			t.Errorf("with a pause of %v for each MiB, the advice is %q", pause, got)
+		}
+	}
+}
