@@ -75,11 +75,11 @@ func TestPageFaultsOfAColdFileAreCheap(t *testing.T) {
 	data := make([]byte, 48<<20)
 	rand.NewChaCha8([32]byte{1}).Read(data)
 	s.must(errors.Join(
-		s.hub.Admin.Write(s.Context(), testbed.Portal, "model.safetensors", bytes.NewReader(data[:20<<20])),
+		s.hub.Admin.Write(s.Context(), testbed.Portal, "model.pt", bytes.NewReader(data[:20<<20])),
 		s.hub.Admin.Write(s.Context(), testbed.Portal, "tokens.bin", bytes.NewReader(data))))
 
 	// Opening a file whose format is read in large pieces leaves the window wide.
-	f, err := os.Open(filepath.Join(s.spoke.Address, "model.safetensors"))
+	f, err := os.Open(filepath.Join(s.spoke.Address, "model.pt"))
 	s.must(err)
 	var st syscall.Stat_t
 	s.must(errors.Join(syscall.Fstat(int(f.Fd()), &st), f.Close()))

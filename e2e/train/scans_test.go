@@ -150,10 +150,10 @@ func TestScansLeaveNoOldPages(t *testing.T) {
 
 // BenchmarkColdScan scans files whose suffixes give them windows of 1 MiB, 128 KiB and 16 KiB, on a link without a limit.
 func BenchmarkColdScan(b *testing.B) {
-	for _, step := range []int{0, 8 << 10, 128 << 10, 1 << 20} {
+	for _, step := range []int{0, 8 << 10, 1 << 20} {
 		for _, suffix := range []string{"zip", "h5", "arrow"} {
 			b.Run(fmt.Sprintf("step=%d/%s", step, suffix), func(b *testing.B) {
-				const size = 256 << 20
+				const size = 128 << 20
 				s := newSmallCache(b)
 				s.withPrefetch("", 1<<30)
 				b.SetBytes(size)

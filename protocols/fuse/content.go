@@ -158,6 +158,10 @@ func (f *files) Read(cancel <-chan struct{}, in *fuse.ReadIn, buf []byte) (fuse.
 	}
 	ctx.caches = !o.direct && in.Flags&syscall.O_DIRECT == 0
 	buf = buf[:min(int(in.Size), len(buf))]
+	var from, to int64
+	if o.narrow != nil && ctx.caches {
+		from, to = o.ahead(int64(in.Offset), int64(len(buf)))
+	}
 	n, err := o.file.ReadAt(ctx, buf, int64(in.Offset))
 	if done(n < len(buf)); err != nil {
 		return nil, f.status(err)
@@ -165,8 +169,8 @@ func (f *files) Read(cancel <-chan struct{}, in *fuse.ReadIn, buf []byte) (fuse.
 	if o.filling != nil {
 		o.filling.Fill(buf[:n], int64(in.Offset))
 	}
-	if o.narrow != nil && ctx.caches && n == len(buf) {
-		f.cache.storeAhead(ctx, o, int64(in.Offset), int64(n))
+	if from < to && n == len(buf) {
+		f.cache.store(ctx, o, from, to)
 	}
 	return fuse.ReadResultData(buf[:n]), fuse.OK
 }

@@ -42,7 +42,7 @@ func newFiles(cfg Config, p fabric.Portal, log *slog.Logger) *files {
 		retries:       retries{by: map[uint32]*retry{}},
 	}
 	f.cache = &kernelCache{
-		connection: c, handles: f.handles,
+		connection: c, handles: f.handles, storing: make(chan struct{}, max(0, cfg.MaxBackground/16)),
 		known: map[uint64]uint64{}, names: map[uint64]keptName{}, lastAttrs: map[uint64]fuse.Attr{}, pageWrites: map[uint64]int{},
 	}
 	f.locks = &lockTracker{requests: f.requests, handles: f.handles, locking: map[uint64][]*openFile{}}

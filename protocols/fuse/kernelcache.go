@@ -19,6 +19,7 @@ type kernelCache struct {
 	handles *handleTable
 	drops   atomic.Uint64 // invalidations begun
 	narrow  narrowFiles
+	storing chan struct{} // bounds the requests that store pages
 
 	mu         sync.Mutex           // guards the maps, whose keys are nodes; never held while the kernel is notified
 	known      map[uint64]uint64    // lookups that the kernel has not forgotten

@@ -3,8 +3,8 @@ package fuse
 import "os"
 
 const (
-	// minScan is how much must have been read in a row before the mount reads ahead.
-	minScan = 1 << 20
+	// minScan is how many windows must have been read in a row before the mount reads ahead.
+	minScan = 64
 	// maxAhead is the most that it reads ahead. It never takes more than a quarter of what the scan has read.
 	maxAhead = 4 << 20
 )
@@ -28,12 +28,23 @@ func (all *scans) next(off, length, window int64) (from, to int64) {
 	}
 	s.asked = off
 	s.end = off + length
-	if s.end-s.start < minScan {
+	if s.end-s.start < minScan*window {
 		return 0, 0
 	}
 	from = s.end + pending
-	s.end = from + wholePages(min((s.end-s.start)/4, maxAhead))
-	return from, s.end
+	to = from + wholePages(min((s.end-s.start)/4, maxAhead))
+	for _, other := range all[1:] { // the kernel has their pages, or has locked them
+		if other.start >= off {
+			to = min(to, other.start)
+		} else if other.asked >= off {
+			to = min(to, other.asked)
+		}
+	}
+	if to <= from {
+		return 0, 0
+	}
+	s.end = to
+	return from, to
 }
 
 // find returns the scan that a request belongs to, or else starts one in place of the oldest.

@@ -68,3 +68,16 @@ func TestEveryChangeWaitsForAStoreInFlight(t *testing.T) {
 		}
 	})
 }
+
+func TestAScanStopsShortOfAnotherReader(t *testing.T) {
+	const other = minScan*smallWindow + 128<<10
+	var all scans
+	all.next(other, smallWindow, smallWindow)
+	var to int64
+	for i := range int64(minScan) {
+		_, to = all.next(i*smallWindow, smallWindow, smallWindow)
+	}
+	if to != other {
+		t.Errorf("it is read ahead up to %d, and the other reader is at %d", to, other)
+	}
+}

@@ -81,16 +81,23 @@ func (kc *kernelCache) watchScans(ctx context.Context, file fabric.File) *narrow
 
 var storeBuffers = sync.Pool{New: func() any { return new([maxRequest]byte) }}
 
-// storeAhead takes a request that is about to be answered. If it continues a scan, the following pages are stored first.
-// The reader waits meanwhile, and so does not lock those pages with requests of its own.
-func (kc *kernelCache) storeAhead(ctx context.Context, o *openFile, off, length int64) {
-	n := o.narrow
-	n.mu.Lock()
-	from, to := n.scans.next(off, length, int64(o.windowKiB)<<10)
-	n.mu.Unlock()
-	if from == to {
+// ahead takes a request as it arrives, and returns the range to store before it is answered.
+func (o *openFile) ahead(off, length int64) (from, to int64) {
+	o.narrow.mu.Lock()
+	defer o.narrow.mu.Unlock()
+	return o.narrow.scans.next(off, length, int64(o.windowKiB)<<10)
+}
+
+// store puts a range into the kernel's cache. Its reader waits meanwhile, and so does not lock those pages with requests of
+// its own. Those of other readers must not queue behind requests that wait for their pages, so only a few may store at once.
+func (kc *kernelCache) store(ctx context.Context, o *openFile, from, to int64) {
+	select {
+	case kc.storing <- struct{}{}:
+		defer func() { <-kc.storing }()
+	default:
 		return
 	}
+	n := o.narrow
 	ctx, cancel := context.WithTimeout(ctx, storeTime)
 	defer cancel()
 	buf := storeBuffers.Get().(*[maxRequest]byte)
