@@ -106,7 +106,7 @@ func (s *dataSet) keepsToOrder() bool { return s.returns.habit == inEpochs || s.
 // worth it for large files, where it saves one round trip for many bytes.
 func (s *dataSet) mayGuess() bool {
 	r := &s.returns
-	if s.epochs.Number == 1 && s.filesThatFit()/s.template.coverage() < betFrom*float64(len(s.files)-s.epochs.Visited) {
+	if s.epochs.Number == 1 && !s.worthBet() {
 		return false
 	}
 	asExpected := r.expected.value >= expectedToFetch
@@ -114,6 +114,12 @@ func (s *dataSet) mayGuess() bool {
 		asExpected = s.epochs.Number == 1 || r.distinct*20 >= len(s.files)*19
 	}
 	return r.habit == inEpochs && (asExpected || s.fits() || !s.largeFiles() && s.account.Spare() > 0)
+}
+
+// worthBet reports whether a first epoch has had hardly any repeats, and the cache holds enough of what it has not read.
+func (s *dataSet) worthBet() bool {
+	r, unread := &s.returns, float64(len(s.files)-s.epochs.Visited)
+	return r.soon.count <= 1+r.distinct/10 && s.filesThatFit()/s.template.coverage() >= betFrom*unread
 }
 
 // fits reports whether the data set's share of the cache holds all of it.

@@ -7,6 +7,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/prefetch/internal/detect"
+	"github.com/spokefs/spokefs/prefetch/internal/gate"
 	"github.com/spokefs/spokefs/prefetch/internal/history"
 	"github.com/spokefs/spokefs/prefetch/internal/order"
 	"github.com/spokefs/spokefs/prefetch/internal/readahead"
@@ -198,7 +199,7 @@ func (p *Planner) follow(s *dataSet, n int32, process uint32) {
 		s.cursor.restart(p.rand(1 << 30))
 	}
 	if begun != nil && s.epochs.Number == 2 {
-		s.noteLeftovers()
+		s.noteLeftovers(gate.Listing)
 	}
 	p.followOrders(s, v, begun)
 	s.returns.habit = s.judgeHabit()

@@ -17,6 +17,7 @@ type schedule struct {
 	followed   bool         // the epoch after is known
 	halfOver   bool
 	validation bool // it is a pass between two epochs
+	missed     int  // visits by its own readers that it did not expect
 	lastMatch  uint32
 	unit       int32 // the next unit to consider in the file that Peek returns
 }
@@ -28,6 +29,11 @@ func (o *schedule) over() bool { return o.Dormant() || o.Matched() > 0 && o.Rema
 
 // waiting reports whether the job has yet to get to the order, and so may never do.
 func (o *schedule) waiting() bool { return o.prev != nil || o.validation && o.Matched() == 0 }
+
+// movingWindow reports whether what was taken for index order draws from a window: it skips files and repeats others.
+func (o *schedule) movingWindow() bool {
+	return o.found != nil && !o.found.Shuffled && (o.Sparse() || o.missed > 8+o.Matched()/6)
+}
 
 func (o *schedule) model() gate.Model {
 	if o.planned() {
@@ -53,8 +59,9 @@ type orders struct {
 
 	numbering []int32 // the job's own, if it was learned; the last of indexes
 
-	strays     uint32 // one bit per recent visit that went against the schedules
-	validation validation
+	windowVisits int    // for so many more, index order is taken for the moving window that it last was
+	strays       uint32 // one bit per recent visit that went against the schedules
+	validation   validation
 	inquiry
 }
 
@@ -148,7 +155,9 @@ func (p *Planner) advance(s *dataSet, sched *schedule, n int32) {
 	if sched.found != nil && s.seq%maxAbsence == 0 {
 		s.removeDeserted()
 	}
-	if sched.found != nil && !sched.found.Shuffled && s.records == nil && sched.Sparse() { // a moving window
+	if s.records == nil && sched.movingWindow() {
+		o.windowVisits = len(s.files) / 2
+		s.noteLeftovers(gate.Order)
 		o.remove(sched)
 		return
 	}
@@ -168,6 +177,7 @@ func (p *Planner) advance(s *dataSet, sched *schedule, n int32) {
 func (p *Planner) followOrders(s *dataSet, v order.Visit, begun []int32) {
 	o, n, r := &s.orders, v.File, s.readerOf(v)
 	o.strays <<= 1
+	o.windowVisits = max(0, o.windowVisits-1)
 	sched, pos := o.expecting(r, n)
 	if sched != nil {
 		r.judge(true)
@@ -215,6 +225,9 @@ func (s *dataSet) missOrders(r *reader) {
 		if sched.offset() == 0 && (!r.stranger() || deserted) {
 			sched.Miss()
 		}
+	}
+	if r.order != nil && r.process != 0 && !r.stranger() {
+		r.order.missed++
 	}
 	r.judge(false)
 }

@@ -220,10 +220,10 @@ func (p *Planner) releaseAround(s *dataSet, best int32, farthest int) {
 	p.release(s, best)
 }
 
-// evictLeftover releases a unit that was fetched for the first epoch and that the job has never read.
+// evictLeftover releases a unit that was fetched on a guess, and that the job has not read.
 func (p *Planner) evictLeftover(s *dataSet) bool {
 	for s.leftovers.len() > 0 {
-		if u := s.leftovers.pop(); s.units[u].slot != 0 && s.units[u].cost > 0 && p.need(s, u) == never {
+		if u := s.leftovers.pop(); s.units[u].slot != 0 && s.units[u].cost > 0 && p.need(s, u) >= residual {
 			p.release(s, u)
 			return true
 		}
@@ -231,10 +231,10 @@ func (p *Planner) evictLeftover(s *dataSet) bool {
 	return false
 }
 
-// noteLeftovers finds those units once the first epoch is over.
-func (s *dataSet) noteLeftovers() {
+// noteLeftovers finds those units of a model whose guess has ended.
+func (s *dataSet) noteLeftovers(model gate.Model) {
 	for _, u := range s.held {
-		if un := &s.units[u]; un.cost > 0 && un.model == gate.Listing {
+		if un := &s.units[u]; un.cost > 0 && un.model == model {
 			s.leftovers.push(u)
 		}
 	}
@@ -377,9 +377,10 @@ func (p *Planner) divideSpace() {
 	}
 }
 
-// worth returns what it would cost a data set's job if its recent visits had all missed, in round trips.
+// worth returns what it would cost a data set's job if its recent visits had all missed, in round trips. Under load, a third of
+// the link's window takes about as long as one.
 func (p *Planner) worth(s *dataSet) float64 {
-	return (s.pace.weight + 1) * (1 + float64(s.meanSize())/float64(p.link.Window(false)))
+	return (s.pace.weight + 1) * (1 + 3*float64(s.meanSize())/float64(p.link.Window(false)))
 }
 
 // expiry is the time at which a fetched unit is given up if nobody has read it.

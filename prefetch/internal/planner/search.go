@@ -207,6 +207,7 @@ func (p *Planner) Searched(job *Search) {
 		if o.drawn != nil && p.now.Sub(s.last) < staleAfter {
 			p.search(s)
 		}
+	case !found.Shuffled && o.windowVisits > 0 && job.reader == nil:
 	case job.reader != nil:
 		o.remember(found)
 		s.adoptForReader(job, found)
@@ -291,9 +292,15 @@ func (s *dataSet) adoptForReader(job *Search, found order.Found) {
 // adopt adds the order of the sample, and brings it to where the job is by now.
 func (s *dataSet) adopt(job *Search, found order.Found) {
 	o, files := &s.orders, found.Files(job.Indexes)
+	visits := o.sample[job.from:]
+	if !found.Shuffled && s.records == nil { // the sample may have gaps from before the data set was known
+		visits = visits[max(0, len(visits)-len(job.Sample)/2):]
+		latest := filesOf(visits)
+		found.Start += max(0, slices.IndexFunc(files[found.Start:], func(n int32) bool { return slices.Contains(latest, n) }))
+	}
 	sched := s.addSchedule(files, found)
 	o.strays = 0
-	for _, v := range o.sample[job.from:] {
+	for _, v := range visits {
 		sched.Match(v.File)
 		if r := s.readers[v.Process]; r != nil {
 			r.doubt = 0
