@@ -216,13 +216,14 @@ func (s *dataSet) removeDeserted() {
 	}
 }
 
-// missOrders takes a visit that no schedule expected. That of a stranger speaks only against those that nobody follows.
+// missOrders takes a visit that no schedule expected. That of a stranger speaks only against those that nobody follows,
+// and against plans, which take its matches too.
 func (s *dataSet) missOrders(r *reader) {
 	o := &s.orders
 	o.strays |= 1
 	for _, sched := range o.list {
 		deserted := int(s.seq-sched.lastMatch) > min(maxAbsence, len(s.files)/16)
-		if sched.offset() == 0 && (!r.stranger() || deserted) {
+		if sched.offset() == 0 && (!r.stranger() || deserted || sched.planned()) {
 			sched.Miss()
 		}
 	}
