@@ -31,18 +31,21 @@ func (p *Pool) endCompaction() {
 // die in random order, a factor of 3 rewrites about 6 % of the bytes.
 const maxSpread = 3
 
-// nextToCompactLocked returns a segment whose blobs should move, or nil: the oldest on a disk that is
+// nextToCompactLocked returns a segment whose blobs should move, or nil: one in a closed copy, the oldest on a disk that is
 // retired or over its budget while another has room, or the sparsest if there are too many files.
 func (p *Pool) nextToCompactLocked() *segment {
 	if p.closed {
 		return nil
+	}
+	if i := slices.IndexFunc(p.index.segments, func(seg *segment) bool { return seg.copy != nil && !seg.copy.open }); i >= 0 {
+		return p.index.segments[i]
 	}
 	for _, v := range p.volumes {
 		if v.bytes == 0 || v.writable() && v.bytes <= v.budget {
 			continue
 		}
 		for _, seg := range p.index.segments {
-			if seg.shelf.volume == v && slices.ContainsFunc(seg.shelf.space.shelves, func(sh *shelf) bool {
+			if seg.shelf.volume == v && !seg.inOpenCopy() && slices.ContainsFunc(seg.shelf.space.shelves, func(sh *shelf) bool {
 				return sh.volume.writable() && sh.volume.budget-sh.volume.bytes > seg.bytes()
 			}) {
 				return seg
@@ -54,7 +57,7 @@ func (p *Pool) nextToCompactLocked() *segment {
 	}
 	var sparsest *segment
 	for _, seg := range p.index.segments {
-		if seg.shelf.head != seg && len(seg.slots) < maxRecords/maxSpread && seg.used < p.segmentSize/maxSpread &&
+		if seg.shelf.head != seg && !seg.inOpenCopy() && len(seg.slots) < maxRecords/maxSpread && seg.used < p.segmentSize/maxSpread &&
 			(sparsest == nil || seg.used < sparsest.used) {
 			sparsest = seg
 		}
@@ -120,7 +123,7 @@ func (p *Pool) move(seg *segment, s slot, raw []byte) bool {
 		seg.shelf.space.rewritten += int64(len(raw))
 	case written:
 		p.freeLocked(r.seg, to, &after)
-	case cached && seg.garbage > 0 && !seg.slots[from].state().Pinned():
+	case cached && (seg.garbage > 0 || seg.copy != nil) && !seg.slots[from].state().Pinned():
 		// The disk is full and cannot punch holes, so only the loss of this blob frees the segment.
 		seg.shelf.space.evicted++
 		p.dropLocked(seg.id(from), &after)

@@ -12,7 +12,7 @@ func (s *Store) Splices() bool { return s.cfg.Splice }
 
 // Extents calls use with the range of a file that holds each span, so that the kernel can send the bytes without
 // copying them. A descriptor is valid during the call, and its bytes never change afterwards. They are not checked,
-// except once if an earlier process wrote them.
+// except once if an earlier process wrote them, and by the scrub.
 //
 // It reports false if Config.Splice is off, a span is not cached in a plain file, or use returns false. The caller
 // must then discard what it has got, and use ReadParts.

@@ -44,14 +44,10 @@ func (o *openFiles) acquire(seg *segment, f *file, mode disk.Mode) (disk.File, e
 	if open, err := o.use(f, nil); open != nil || err != nil {
 		return open, err
 	}
-	name := segmentName(seg.number)
-	if f == &seg.table {
-		name = tableName(seg.number)
-	}
-	opened, err := seg.shelf.dir.Open(name, mode)
+	opened, err := seg.open(f, mode)
 	if outOfResources(err) {
 		o.trim(0)
-		opened, err = seg.shelf.dir.Open(name, mode)
+		opened, err = seg.open(f, mode)
 	}
 	if err != nil {
 		return nil, err

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"path"
 	"slices"
 
 	"github.com/spokefs/spokefs/storage"
@@ -58,7 +59,8 @@ func (p *Pool) load(shelves []*shelf) error {
 	}
 	p.mu.Unlock()
 	p.clean(&c)
-	p.Check()
+	p.measure()
+	p.shrink()
 	return nil
 }
 
@@ -67,7 +69,7 @@ func (p *Pool) probePunching(segments []*segment) {
 	probed := map[*volume]bool{}
 	for _, seg := range segments {
 		v := seg.shelf.volume
-		if probed[v] || v.noPunch {
+		if probed[v] || v.noPunch || seg.copy != nil {
 			continue
 		}
 		if f, err := p.files.acquire(seg, &seg.data, disk.ReadWrite); err == nil {
@@ -101,52 +103,74 @@ func (p *Pool) adoptLocked(seg *segment, c *cleanup) {
 	p.chargeLocked(seg, used, garbage, table)
 }
 
+// loadShelf returns the segments of a directory, and removes the cache's files that none of them needs.
 func (l *loader) loadShelf(sh *shelf) ([]*segment, error) {
 	entries, err := sh.dir.List()
 	if err != nil {
 		return nil, err
 	}
-	tables := map[uint64]int64{}
+	sizes := map[string]int64{}
+	copies := map[uint64]*Copy{}
 	for _, e := range entries {
-		if n, ok := fileNumber(e.Name, tableSuffix); ok {
-			tables[n] = e.Size
+		sizes[e.Name] = e.Size
+		if n, ok := fileNumber(e.Name, copySuffix); ok && e.Plain {
+			copies[n] = &Copy{shelf: sh, number: n}
 		}
 	}
 	var segments []*segment
-	var useless []string
+	var ours []string
+	needed := map[string]bool{}
 	for _, e := range entries {
-		n, ok := fileNumber(e.Name, suffix)
-		if !ok {
+		kind := path.Ext(e.Name)
+		n, ok := fileNumber(e.Name, kind)
+		if !ok || !slices.Contains([]string{suffix, tableSuffix, headsSuffix, copySuffix}, kind) {
 			continue
 		}
+		ours = append(ours, e.Name)
 		l.pool.nextNumber = max(l.pool.nextNumber, n+1)
-		seg := &segment{shelf: sh, number: n, size: e.Size, tableLen: tables[n], inherited: true}
-		if e.Plain {
-			// An error here says nothing about the content, so the file stays.
-			if err := l.loadSegment(seg); err != nil {
-				return nil, err
-			}
+		seg := &segment{shelf: sh, number: n, size: e.Size, tableLen: sizes[tableName(n)], inherited: true}
+		_, hasRecords := sizes[segmentName(n)] // a release that knows no heads may have used their number
+		if e.Plain && kind == suffix {
+			err = l.loadSegment(seg)
+		} else if e.Plain && kind == headsSuffix && !hasRecords {
+			err = l.loadHeads(seg, copies)
+		}
+		if err != nil { // it says nothing about the content, so the file stays
+			return nil, err
 		}
 		if len(seg.slots) == 0 {
-			useless = append(useless, e.Name)
 			continue
 		}
-		delete(tables, n)
 		segments = append(segments, seg)
-	}
-	for _, e := range entries {
-		if n, ok := fileNumber(e.Name, tableSuffix); ok {
-			if _, orphan := tables[n]; orphan {
-				useless = append(useless, e.Name)
-			}
+		needed[e.Name] = true
+		needed[tableName(n)] = true
+		if seg.copy != nil {
+			needed[copyName(seg.copy.number)] = true
 		}
 	}
-	for _, name := range useless {
+	for _, name := range slices.DeleteFunc(ours, func(name string) bool { return needed[name] }) {
 		if err := sh.dir.RemoveAll(name); err != nil {
 			return nil, err
 		}
 	}
 	return segments, nil
+}
+
+// loadHeads is loadSegment for a segment in a copy. Without that copy or a valid table, it gets no slots.
+func (l *loader) loadHeads(seg *segment, copies map[uint64]*Copy) error {
+	if err := readHeadsHeader(seg, copies); err != nil || seg.copy == nil {
+		return err
+	}
+	err := l.readTable(seg)
+	if outOfResources(err) {
+		return err
+	}
+	if err == nil {
+		seg.hasHeader = true
+		seg.tableLen = int64(len(l.table))
+		seg.slots = parseTable(nil, l.table[entryLen:], seg.shelf.space.salt, seg.size)
+	}
+	return nil
 }
 
 // loadSegment sets a segment's slots from its table. If there is no valid table, it builds one.

@@ -20,6 +20,7 @@ type Pool struct {
 	slog       *slog.Logger
 	files      *openFiles
 	background sync.WaitGroup
+	copyTurn   chan struct{} // held while chunks move into a Copy
 
 	mu         sync.Mutex // guards what follows, and the segments, volumes, spaces and flights
 	index      index
@@ -30,6 +31,7 @@ type Pool struct {
 	spaces     []*space
 	nextNumber uint64
 	nextSeq    uint64
+	scrubbed   position
 
 	limit       int64 // the configured capacity, or less if the disks have less room
 	segmentSize int64
@@ -82,6 +84,7 @@ func newPool(cfg Config, disks []Disk, log *slog.Logger) *Pool {
 	}
 	p := &Pool{cfg: cfg, slog: log, files: newOpenFiles(cfg.WithDefaults().OpenFiles), index: newIndex(), nextNumber: 1}
 	p.shares, p.tenants = []*share{{index: &p.index}}, map[string][]Tenant{}
+	p.copyTurn = make(chan struct{}, 1)
 	for _, d := range disks {
 		p.volumes = append(p.volumes, &volume{Disk: d, budget: unlimited, noPunch: cfg.Splice})
 	}
@@ -216,6 +219,7 @@ func (p *Pool) makeShelves(sp *space) {
 
 // Check measures the free space of the disks and evicts if one has too little. Writes to the cache do
 // this too, but other programs can fill a disk while the cache is idle, so call it every few seconds.
+// With Config.Splice it also looks for damage in some records.
 func (p *Pool) Check() {
 	p.measure()
 	p.shrink()
@@ -224,6 +228,9 @@ func (p *Pool) Check() {
 	p.mu.Unlock()
 	for _, sp := range spaces {
 		p.makeShelves(sp)
+	}
+	if p.cfg.Splice {
+		p.scrub()
 	}
 }
 

@@ -85,7 +85,7 @@ func (p *Pool) readFailed(seg *segment, at int64, err error) (moved bool) {
 	p.mu.Unlock()
 	if corrupt {
 		p.slog.Warn("cache: dropped an unreadable blob", "dir", seg.shelf.dir.Path(),
-			"segment", segmentName(seg.number), "offset", at, "err", err)
+			"segment", seg.dataName(), "offset", at, "err", err)
 	}
 	p.clean(&c)
 	return false

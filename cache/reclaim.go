@@ -134,7 +134,9 @@ func (p *Pool) freeLocked(seg *segment, i int, c *cleanup) {
 	}
 	freed := h.to - h.from
 	var garbage, table int64
-	if seg.shelf.volume.noPunch {
+	if seg.copy != nil {
+		h.to = h.from // the space is freed with the copy
+	} else if seg.shelf.volume.noPunch {
 		garbage, h.to = freed, h.from
 	} else if seg.shelf.head == seg {
 		h.to = max(h.from, min(h.to, seg.size)) // the next record may be written before the punch
@@ -162,6 +164,9 @@ func (p *Pool) forgetSegmentLocked(seg *segment) {
 	at := p.index.segmentFrom(seg.seq)
 	p.index.segments = slices.Delete(p.index.segments, at, at+1)
 	seg.slots, seg.dead, seg.removed = nil, 0, true
+	if seg.copy != nil {
+		seg.copy.segments--
+	}
 	if seg.shelf.head == seg {
 		seg.shelf.head = nil
 	}
@@ -177,10 +182,10 @@ func (p *Pool) clean(c *cleanup) {
 		p.files.retire(&seg.table)
 	}
 	for _, seg := range c.removed {
-		for _, name := range []string{segmentName(seg.number), tableName(seg.number)} {
-			if err := seg.shelf.dir.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
-				p.slog.Warn("cache: cannot remove a file", "dir", seg.shelf.dir.Path(), "file", name, "err", err)
-			}
+		p.removeFile(seg.shelf.dir, seg.dataName())
+		p.removeFile(seg.shelf.dir, tableName(seg.number))
+		if seg.copy != nil {
+			p.removeIfUnused(seg.copy)
 		}
 	}
 	slices.SortStableFunc(c.holes, func(a, b hole) int { return cmp.Compare(a.seg.seq, b.seg.seq) })
@@ -191,6 +196,12 @@ func (p *Pool) clean(c *cleanup) {
 		}
 		p.punch(rest[0].seg, rest[:n])
 		rest = rest[n:]
+	}
+}
+
+func (p *Pool) removeFile(dir disk.Dir, name string) {
+	if err := dir.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		p.slog.Warn("cache: cannot remove a file", "dir", dir.Path(), "file", name, "err", err)
 	}
 }
 

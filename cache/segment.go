@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/spokefs/spokefs/cache/evict"
+	"github.com/spokefs/spokefs/storage/disk"
 )
 
 const (
@@ -31,6 +32,7 @@ type segment struct {
 	born   int64  // index.clock when it was created
 	data   file
 	table  file
+	copy   *Copy // if not nil, it has the blobs' data
 
 	slots  []slot // by offset
 	pages  []uint32
@@ -52,6 +54,8 @@ type segment struct {
 func (seg *segment) share() *share { return seg.shelf.space.share }
 
 func (seg *segment) empty() bool { return seg.dead == len(seg.slots) }
+
+func (seg *segment) inOpenCopy() bool { return seg.copy != nil && seg.copy.open }
 
 // bytes is the disk space that the segment takes.
 func (seg *segment) bytes() int64 { return seg.used + seg.garbage + roundUp(seg.tableLen) }
@@ -87,8 +91,29 @@ func appendEntry(dst []byte, hash uint64, off int64, n uint32) []byte {
 // evictionMark is the hash of an eviction entry. It tells the entry from one that was never written.
 const evictionMark = 1<<64 - 1
 
-func segmentName(n uint64) string { return fmt.Sprintf("%016x%s", n, suffix) }
-func tableName(n uint64) string   { return fmt.Sprintf("%016x%s", n, tableSuffix) }
+func fileName(n uint64, suffix string) string { return fmt.Sprintf("%016x%s", n, suffix) }
+
+func segmentName(n uint64) string { return fileName(n, suffix) }
+func tableName(n uint64) string   { return fileName(n, tableSuffix) }
+
+// dataName names the segment's file beside its table.
+func (seg *segment) dataName() string {
+	if seg.copy != nil {
+		return fileName(seg.number, headsSuffix)
+	}
+	return segmentName(seg.number)
+}
+
+// open opens the segment's data or its table.
+func (seg *segment) open(f *file, mode disk.Mode) (disk.File, error) {
+	switch {
+	case f == &seg.table:
+		return seg.shelf.dir.Open(tableName(seg.number), mode)
+	case seg.copy != nil:
+		return openJoined(seg)
+	}
+	return seg.shelf.dir.Open(segmentName(seg.number), mode)
+}
 
 func fileNumber(name, suffix string) (uint64, bool) {
 	hex, ok := strings.CutSuffix(name, suffix)

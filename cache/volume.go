@@ -15,6 +15,7 @@ type volume struct {
 	Disk
 	bytes   int64
 	budget  int64  // the most that the cache may take, given the disk's free space
+	copies  int64  // the sizes of its open copies
 	faults  [2]int // consecutive failures, by direction
 	noPunch bool   // the file system cannot punch holes, or Config.Splice forbids it
 	err     error  // why it was taken out of use

@@ -183,8 +183,7 @@ func (p *Pool) reserveLocked(sp *space, key uint64, n int64, c *cleanup) (reserv
 		p.sealLocked(seg, c)
 	}
 	if sh.head == nil {
-		sh.head = &segment{shelf: sh, number: p.nextNumber}
-		p.nextNumber++
+		sh.head = &segment{shelf: sh, number: p.newNumberLocked()}
 		p.addSegmentLocked(sh.head)
 		p.chargeLocked(sh.head, 0, 0, entryLen)
 	}
@@ -200,7 +199,16 @@ func (p *Pool) reserveLocked(sp *space, key uint64, n int64, c *cleanup) (reserv
 	return r, nil
 }
 
+// newNumberLocked returns a number that no file of the pool has.
+func (p *Pool) newNumberLocked() uint64 {
+	p.nextNumber++
+	return p.nextNumber - 1
+}
+
 func (p *Pool) addSegmentLocked(seg *segment) {
+	if seg.copy != nil {
+		seg.copy.segments++
+	}
 	p.nextSeq++
 	seg.seq, seg.born = p.nextSeq, p.index.clock
 	p.index.segments = append(p.index.segments, seg)

@@ -35,6 +35,7 @@ var table = map[string]rule{
 	"internal/base/atomicfile": {},
 	"internal/base/golden":     {},
 	"internal/base/mountinfo":  {},
+	"internal/base/plaincopy":  {},
 	"internal/base/retry":      {},
 	"proto/...":                {},
 	"prefetch":                 {imports: []string{"fabric"}},
@@ -258,7 +259,7 @@ var table = map[string]rule{
 }
 
 // hooks may be imported by any package that imports something of ours and is not a pure core.
-var hooks = []string{"internal/base/atomicfile", "internal/base/mountinfo", "internal/base/retry",
+var hooks = []string{"internal/base/atomicfile", "internal/base/mountinfo", "internal/base/plaincopy", "internal/base/retry",
 	"internal/base/bufpool", "internal/traffic/observe", "internal/traffic/wanlimit", "internal/traffic/directread"}
 
 // testOnly may be imported by any test, and by nothing else outside e2e.

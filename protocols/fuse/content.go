@@ -152,8 +152,8 @@ func (f *files) Read(cancel <-chan struct{}, in *fuse.ReadIn, buf []byte) (fuse.
 	if done(n < len(buf)); err != nil {
 		return nil, f.status(err)
 	}
-	if o.filling != nil {
-		o.filling.Fill(buf[:n], int64(in.Offset))
+	if o.filling != nil && o.filling.Fill(buf[:n], int64(in.Offset)) {
+		o.filling.Share(sourceOf(o.file))
 	}
 	return fuse.ReadResultData(buf[:n]), fuse.OK
 }

@@ -37,7 +37,8 @@ type Config struct {
 	// NoOpen lets the kernel open and close files without asking, which makes small files as fast as local ones. A file
 	// that is removed or replaced then stops being readable at once. It needs a read-only portal.
 	NoOpen bool
-	// Passthrough is how many bytes of large files are copied into CopiesDir, from where the kernel reads them itself.
+	// Passthrough is how many bytes of large files are kept as plain files, which the kernel reads itself. They lie in
+	// the portal's cache where it has room, and otherwise in CopiesDir.
 	// Those reads are not verified, and see other sites' changes only after the file's next open. It needs a read-only
 	// portal, and excludes NoOpen. On a kernel without passthrough it has no effect.
 	Passthrough int64

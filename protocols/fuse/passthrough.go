@@ -10,6 +10,7 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/base/plaincopy"
 	"github.com/spokefs/spokefs/protocols/fuse/internal/copies"
 )
 
@@ -20,6 +21,9 @@ import (
 type passthrough struct {
 	copies  *copies.Set
 	refused atomic.Bool // the kernel does not accept our copies
+
+	scrub     sync.WaitGroup
+	stopScrub context.CancelFunc
 
 	mu     sync.Mutex // guards byNode and the counts in it
 	byNode map[uint64]*openNode
@@ -48,13 +52,17 @@ func (f *files) startPassthrough(cfg Config) {
 		f.log.Warn("passthrough is off", "portal", f.portal.Name(), "err", err)
 		return
 	}
-	f.passthrough = &passthrough{copies: set, byNode: map[uint64]*openNode{}}
+	ctx, cancel := context.WithCancel(context.Background())
+	f.passthrough = &passthrough{copies: set, stopScrub: cancel, byNode: map[uint64]*openNode{}}
+	f.passthrough.scrub.Go(func() { set.Scrub(ctx, func(node uint64) { f.repairCopy(ctx, node) }) })
 }
 
 func (f *files) stopPassthrough() {
 	if f.passthrough == nil {
 		return
 	}
+	f.passthrough.stopScrub()
+	f.passthrough.scrub.Wait()
 	if err := f.passthrough.copies.Close(); err != nil {
 		f.log.Warn("cannot remove the copies for passthrough", "err", err)
 	}
@@ -69,6 +77,12 @@ func (f *files) erasePassthrough() {
 
 func versionOf(a *fabric.Attr) copies.Version {
 	return copies.Version{Size: a.Size, Mtime: int64(a.Mtime), Ctime: int64(a.Ctime), Iver: a.Iver}
+}
+
+// sourceOf returns nil if the file has no cache that could share its copy.
+func sourceOf(file fabric.File) plaincopy.Source {
+	src, _ := file.(plaincopy.Source)
+	return src
 }
 
 // use counts a user of a node in or out.
@@ -128,7 +142,7 @@ func (f *files) startCopy(n *openNode, o *openFile, a *fabric.Attr) {
 	if p.refused.Load() {
 		return
 	}
-	c, err := p.copies.Use(f.node(a.Ino), versionOf(a))
+	c, err := p.copies.Use(f.node(a.Ino), versionOf(a), sourceOf(o.file))
 	if c == nil {
 		if err != nil {
 			f.log.Debug("no copy for passthrough", "ino", a.Ino, "err", err)
@@ -142,7 +156,7 @@ func (f *files) startCopy(n *openNode, o *openFile, a *fabric.Attr) {
 	id, errno := f.server.RegisterBackingFd(&fuse.BackingMap{Fd: int32(c.File().Fd())})
 	if errno != 0 {
 		if c.Release(); !p.refused.Swap(true) {
-			f.log.Warn("passthrough is off: it needs root, and a data directory that is not on overlayfs or FUSE", "err", errno)
+			f.log.Warn("passthrough is off: it needs root, and a cache that is not on overlayfs or FUSE", "err", errno)
 		}
 		return
 	}
@@ -160,7 +174,30 @@ func (f *files) refreshCopy(ctx context.Context, c *copies.Copy, ino fabric.Ino)
 	if err != nil {
 		return err
 	}
-	return c.Rewrite(versionOf(&a), func(p []byte, off int64) (int, error) { return file.ReadAt(ctx, p, off) })
+	if err := c.Rewrite(versionOf(&a), func(p []byte, off int64) (int, error) { return file.ReadAt(ctx, p, off) }); err != nil {
+		return err
+	}
+	c.Share(sourceOf(file))
+	return nil
+}
+
+// repairCopy rewrites a damaged copy that the kernel is reading. Any other is replaced at the next open.
+func (f *files) repairCopy(ctx context.Context, node uint64) {
+	f.log.Warn("a copy for passthrough is damaged, and may have been read; replacing it", "portal", f.portal.Name(), "ino", f.ino(node))
+	n := f.passthrough.use(node, 1)
+	defer f.passthrough.use(node, -1)
+	select {
+	case n.turn <- struct{}{}:
+		defer func() { <-n.turn }()
+	case <-ctx.Done():
+		return
+	}
+	if n.backing == 0 {
+		return
+	}
+	if err := f.refreshCopy(ctx, n.copy, f.ino(node)); err != nil {
+		f.log.Error("cannot replace a damaged copy before the next open", "portal", f.portal.Name(), "ino", f.ino(node), "err", err)
+	}
 }
 
 // releasePassthrough ends an open file's part in the mode of its node.

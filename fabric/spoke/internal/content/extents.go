@@ -1,8 +1,12 @@
 package content
 
 import (
+	"iter"
+
 	"github.com/spokefs/spokefs/cache"
 	"github.com/spokefs/spokefs/fabric/manifest"
+	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/storage"
 )
 
 // Extents is cache.Store.Extents for n bytes at off of a version. It reports false unless they all lie in cached
@@ -19,4 +23,17 @@ func (s *Store) Extents(v *Version, off, n int64, file uint64, use func(fd uintp
 		return !hole
 	})
 	return err == nil && !hole && s.cache.Extents(spans, use)
+}
+
+// WholeChunks yields the chunks of which a content has all bytes, with their offsets. It fetches nothing, and so ends at
+// a manifest node that is not cached.
+func (s *Store) WholeChunks(c namespace.Content) iter.Seq2[storage.Ref, int64] {
+	return func(yield func(storage.Ref, int64) bool) {
+		if c.Inline != nil || c.Root.IsZero() {
+			return
+		}
+		manifest.Walk(s.localNode, c.Root, c.Size, 0, c.Size, func(e manifest.Extent) bool {
+			return e.Ref.IsZero() || e.Len != int64(e.Ref.Len) || yield(e.Ref, e.Off)
+		})
+	}
 }

@@ -1,18 +1,22 @@
 // Package copies keeps whole copies of large files on a local disk, for a kernel to read without asking the mount.
 //
 // A copy is filled with the bytes that clients read anyway, and is used once it is complete. It stands for one version
-// of a file. Copies do not outlast the mount.
+// of a file. Where it can, it lies in the cache, which then keeps no second copy. Copies do not outlast the mount.
 package copies
 
 import (
 	"errors"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/spokefs/spokefs/internal/base/plaincopy"
 )
 
 const (
@@ -22,6 +26,7 @@ const (
 	// copied in every epoch and never read.
 	keepFor = time.Hour
 	page    = 4096
+	piece   = 1 << 20 // of a rewrite or a scrub
 )
 
 // ErrNoRoom means that the disk has no room for a copy.
@@ -45,22 +50,41 @@ type Set struct {
 	byNode map[uint64]*Copy
 	bytes  int64
 	next   uint64 // names the files
+	closed bool
 }
 
 // Copy is the local copy of one file.
 type Copy struct {
-	set  *Set
-	node uint64
-	path string
+	set   *Set
+	node  uint64
+	place plaincopy.File
 
-	version  Version
+	content
 	file     *os.File // nil while nobody uses it
 	users    int
 	lastUsed time.Time
 	filled   []uint64 // one bit per page
-	missing  int64    // pages
+	shared   bool     // with the cache
 	erasures int      // how often it was emptied
 }
+
+// content is what a copy holds.
+type content struct {
+	version Version
+	missing int64  // pages
+	sum     uint64 // of the other pages
+	void    bool   // it is erased, damaged or being rewritten
+}
+
+func (c content) whole() bool { return c.missing == 0 && !c.void }
+
+// ownFile is a place in the set's directory, which no cache shares.
+type ownFile string
+
+func (f ownFile) Path() string         { return string(f) }
+func (ownFile) Share(plaincopy.Source) {}
+func (ownFile) Unshare(bool)           {}
+func (f ownFile) Close()               { os.Remove(string(f)) } // Set.Close removes what is left
 
 // New makes a directory for copies of at most limit bytes in all, below parent.
 func New(parent string, limit int64, now func() time.Time) (*Set, error) {
@@ -72,7 +96,14 @@ func New(parent string, limit int64, now func() time.Time) (*Set, error) {
 }
 
 // Close removes the copies. The kernel can go on reading those that are open.
-func (s *Set) Close() error { return os.RemoveAll(s.dir) }
+func (s *Set) Close() error {
+	s.mu.Lock()
+	s.closed = true
+	all := slices.Collect(maps.Values(s.byNode))
+	s.mu.Unlock()
+	remove(all)
+	return os.RemoveAll(s.dir)
+}
 
 // Erase removes the copies that are not in use, and empties the others, also for a kernel that has them open.
 func (s *Set) Erase() error {
@@ -89,7 +120,8 @@ func (s *Set) Erase() error {
 			continue
 		}
 		s.bytes -= c.version.Size
-		c.version = Version{}
+		c.content = content{void: true}
+		c.place.Unshare(false)
 		c.erasures++
 		errs = append(errs, c.file.Truncate(0))
 	}
@@ -97,14 +129,17 @@ func (s *Set) Erase() error {
 }
 
 // Use returns the copy of a version, which may be new and empty, and must be released. It returns nil if the file is
-// too small, there is no room, or a copy of another version is in use.
-func (s *Set) Use(node uint64, v Version) (*Copy, error) {
+// too small, there is no room, or a copy of another version is in use. src may be nil.
+func (s *Set) Use(node uint64, v Version, src plaincopy.Source) (*Copy, error) {
 	var dead []*Copy
 	defer func() { remove(dead) }()
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.closed {
+		return nil, nil
+	}
 	c := s.byNode[node]
-	if c != nil && c.version != v {
+	if c != nil && (c.version != v || c.void) {
 		if c.users > 0 {
 			return nil, nil
 		}
@@ -115,16 +150,17 @@ func (s *Set) Use(node uint64, v Version) (*Copy, error) {
 		if v.Size < MinSize || !s.makeRoomLocked(v.Size, keepFor, &dead) {
 			return nil, nil
 		}
-		s.next++
 		pages := (v.Size + page - 1) / page
 		c = &Copy{
-			set: s, node: node, path: filepath.Join(s.dir, strconv.FormatUint(s.next, 10)),
-			version: v, filled: make([]uint64, (pages+63)/64), missing: pages,
+			set: s, node: node, place: s.newPlaceLocked(v.Size, src),
+			content: content{version: v, missing: pages}, filled: make([]uint64, (pages+63)/64),
 		}
-		s.byNode[node], s.bytes, flags = c, s.bytes+v.Size, flags|os.O_CREATE|os.O_EXCL
+		s.byNode[node] = c
+		s.bytes += v.Size
+		flags |= os.O_CREATE
 	}
 	if c.file == nil {
-		f, err := os.OpenFile(c.path, flags, 0o600)
+		f, err := os.OpenFile(c.place.Path(), flags, 0o600)
 		if err != nil {
 			dead = append(dead, s.forgetLocked(c))
 			if errors.Is(err, fs.ErrNotExist) { // somebody has cleaned the disk; the next open starts over
@@ -136,6 +172,16 @@ func (s *Set) Use(node uint64, v Version) (*Copy, error) {
 	}
 	c.users++
 	return c, nil
+}
+
+func (s *Set) newPlaceLocked(size int64, src plaincopy.Source) plaincopy.File {
+	if src != nil {
+		if place := src.NewCopy(size); place != nil {
+			return place
+		}
+	}
+	s.next++
+	return ownFile(filepath.Join(s.dir, strconv.FormatUint(s.next, 10)))
 }
 
 // makeRoomLocked forgets copies that have been unused for a time until n more bytes fit, and reports whether they do.
@@ -163,7 +209,7 @@ func (s *Set) forgetLocked(c *Copy) *Copy {
 
 func remove(dead []*Copy) {
 	for _, c := range dead {
-		os.Remove(c.path) // Close removes what is left
+		c.place.Close()
 	}
 }
 
@@ -190,12 +236,12 @@ func (c *Copy) File() *os.File { return c.file }
 func (c *Copy) Holds(v Version) bool {
 	c.set.mu.Lock()
 	defer c.set.mu.Unlock()
-	return c.missing == 0 && c.version == v
+	return c.whole() && c.version == v
 }
 
 // Fill stores bytes that were read from the file at off. They may be of a later version than the copy's. Then no open
-// will ask for the copy's version again, so they do no harm.
-func (c *Copy) Fill(p []byte, off int64) {
+// will ask for the copy's version again, so they do no harm. Fill reports whether it has completed the copy.
+func (c *Copy) Fill(p []byte, off int64) (completed bool) {
 	c.set.writing.RLock()
 	defer c.set.writing.RUnlock()
 	c.set.mu.Lock()
@@ -203,21 +249,39 @@ func (c *Copy) Fill(p []byte, off int64) {
 	c.set.mu.Unlock()
 	end := off + int64(len(p))
 	if complete || end > size {
-		return
+		return false
 	}
 	if _, err := c.file.WriteAt(p, off); err != nil {
-		return // the copy stays incomplete, and so unused
+		return false // the copy stays incomplete, and so unused
 	}
-	if end == size {
-		end += page - 1
+	first := (off + page - 1) / page
+	sums := make([]uint64, 0, piece/page)
+	for at := first * page; at < end && min(at+page, size) <= end; at += page {
+		sums = append(sums, sumOfPages(p[at-off:min(at+page, size)-off], at))
 	}
 	c.set.mu.Lock()
 	defer c.set.mu.Unlock()
-	for i := (off + page - 1) / page; i < end/page; i++ {
+	for n, sum := range sums {
+		i := first + int64(n)
 		if bit := uint64(1) << (i % 64); c.filled[i/64]&bit == 0 {
 			c.filled[i/64] |= bit
+			c.sum += sum
 			c.missing--
+			completed = c.missing == 0
 		}
+	}
+	return completed
+}
+
+// Share lets the cache use a copy that Fill or Rewrite has completed with the bytes of src.
+func (c *Copy) Share(src plaincopy.Source) {
+	c.set.writing.Lock() // a slower Fill may still be writing
+	defer c.set.writing.Unlock()
+	c.set.mu.Lock()
+	defer c.set.mu.Unlock()
+	if c.whole() && !c.shared {
+		c.shared = true
+		c.place.Share(src)
 	}
 }
 
@@ -230,16 +294,20 @@ func (c *Copy) Rewrite(v Version, read func(p []byte, off int64) (int, error)) e
 	s.mu.Lock()
 	s.makeRoomLocked(v.Size-c.version.Size, 0, &dead)
 	s.bytes += v.Size - c.version.Size
-	c.version = Version{Size: v.Size}
+	c.content = content{version: v, void: true}
+	c.shared = false
 	erasures := c.erasures
 	s.mu.Unlock()
 	remove(dead)
-	buf := make([]byte, 1<<20)
+	c.place.Unshare(true)
+	var sum uint64
+	buf := make([]byte, piece)
 	for off := int64(0); off < v.Size; off += int64(len(buf)) {
 		n, err := read(buf[:min(int64(len(buf)), v.Size-off)], off)
 		if err != nil {
 			return err
 		}
+		sum += sumOfPages(buf[:n], off)
 		err = c.unlessErased(erasures, func() error {
 			_, err := c.file.WriteAt(buf[:n], off)
 			return err
@@ -256,7 +324,7 @@ func (c *Copy) Rewrite(v Version, read func(p []byte, off int64) (int, error)) e
 		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		c.version = v
+		c.content = content{version: v, sum: sum}
 		return nil
 	})
 }

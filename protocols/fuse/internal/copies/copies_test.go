@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -15,7 +16,7 @@ func newSet(t *testing.T, limit int64, now *time.Time) func(node uint64, v Versi
 		t.Fatal(err)
 	}
 	return func(node uint64, v Version) *Copy {
-		c, err := s.Use(node, v)
+		c, err := s.Use(node, v, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -35,7 +36,7 @@ func TestACopyIsUsedOnlyWhenComplete(t *testing.T) {
 		}
 		c.Fill(data[part[0]:part[1]], int64(part[0]))
 	}
-	if got, err := os.ReadFile(c.path); err != nil || !bytes.Equal(got, data) || !c.Holds(v) || c.Holds(Version{Size: v.Size, Iver: 2}) {
+	if got, err := os.ReadFile(c.place.Path()); err != nil || !bytes.Equal(got, data) || !c.Holds(v) || c.Holds(Version{Size: v.Size, Iver: 2}) {
 		t.Errorf("%d bytes, complete %v: %v", len(got), c.Holds(v), err)
 	}
 	later, broken := Version{Size: v.Size, Iver: 2}, errors.New("broken")
@@ -93,8 +94,44 @@ func TestTheLimitHolds(t *testing.T) {
 	}
 	now = now.Add(keepFor)
 	third := use(3, v)
-	if _, err := os.Stat(idle.path); third == nil || err == nil || use(4, v) != nil {
+	if _, err := os.Stat(idle.place.Path()); third == nil || err == nil || use(4, v) != nil {
 		t.Fatalf("exactly the idle copy must make room: %v", err)
 	}
 	third.Release()
+}
+
+func TestTheScrubFindsDamage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		data := make([]byte, MinSize+100)
+		rand.NewChaCha8([32]byte{}).Read(data)
+		v := Version{Size: int64(len(data)), Iver: 1}
+		use := newSet(t, 1<<30, new(time.Time))
+		c, incomplete := use(1, v), use(2, v)
+		defer c.Release()
+		defer incomplete.Release()
+		c.Fill(data[page+1:], page+1)
+		c.Fill(data[:3*page], 0)
+		incomplete.Fill(data[:page+1], 0)
+		found := make(chan uint64, 10)
+		go c.set.Scrub(t.Context(), func(node uint64) { found <- node })
+		for name, damage := range map[string]func(){
+			"a changed byte": func() { c.File().WriteAt([]byte{^data[MinSize]}, MinSize) },
+			"a lost end":     func() { c.File().Truncate(MinSize) },
+			"swapped pages": func() {
+				c.File().WriteAt(data[:page], page)
+				c.File().WriteAt(data[page:2*page], 0)
+			},
+		} {
+			if time.Sleep(2 * scrubPause); len(found) > 0 || !c.Holds(v) {
+				t.Fatal("an intact copy counts as damaged")
+			}
+			damage()
+			if time.Sleep(2 * scrubPause); len(found) != 1 || <-found != 1 || c.Holds(v) {
+				t.Fatalf("%s was not found once", name)
+			}
+			if err := c.Rewrite(v, bytes.NewReader(data).ReadAt); err != nil {
+				t.Fatal(err)
+			}
+		}
+	})
 }
