@@ -5,7 +5,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/zeebo/xxh3"
 
+	"github.com/spokefs/spokefs/e2e/harness"
 	"github.com/spokefs/spokefs/protocols/fuse"
 )
 
@@ -23,7 +23,7 @@ func TestMain(m *testing.M) {
 	if os.Getenv(routerEnv) != "" || os.Getenv(plainFUSEEnv) != "" {
 		os.Exit(Main())
 	}
-	os.Exit(m.Run())
+	os.Exit(harness.Main(m))
 }
 
 var form = regexp.MustCompile(`^figure [a-z][a-z0-9-]+ (-|[0-9.]+) [A-Za-z/]+ target(<=|>=)[0-9.]+ (ok|short|unmeasured: .+)( [a-z]+=[0-9]+)*( peer absent)?$`)
@@ -40,9 +40,9 @@ func TestRun(t *testing.T) {
 		}
 		t.Skip(err)
 	}
-	bin := filepath.Join(t.TempDir(), "spokefs")
-	if out, err := exec.Command("go", "build", "-o", bin, "github.com/spokefs/spokefs/cmd/spokefs").CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
+	bin, err := harness.Binary()
+	if err != nil {
+		t.Fatal(err)
 	}
 	r, err := Run(t.Context(), Config{
 		Binary: bin, Baseline: bin, Scale: 0.002, Mbit: 500, Spokes: 1, Least: 20 * time.Millisecond, Log: t.Output(),

@@ -74,9 +74,9 @@ func (t *transfers) checkpoints(ctx context.Context, spoke *process, juice strin
 		spoke.admin.Mount(ctx, admin.Mount{Portal: writeBackPortal, Dir: writeBack})); err != nil {
 		return err
 	}
-	const disk, juiceFS, ours, oursAtSpoke, cold, baseWrite, baseCold = 0, 1, 2, 3, 4, 5, 6
+	const disk, juiceFS, ours, oursAtSpoke, cold, baseWrite, baseCold, floor = 0, 1, 2, 3, 4, 5, 6, 7
 	names := []string{"local disk", "JuiceFS", "spokefs", "spokefs, durable=spoke", "spokefs, read back at a cold spoke",
-		"the baseline", "the baseline, read back at a cold spoke"}
+		"the baseline", "the baseline, read back at a cold spoke", "the floor: only cutting, hashing, encrypting and MinIO"}
 	runs := make([][]metered, len(names))
 	for range rounds {
 		var saved []*file
@@ -101,6 +101,10 @@ func (t *transfers) checkpoints(ctx context.Context, spoke *process, juice strin
 			return err
 		}
 		runs[cold] = append(runs[cold], m)
+		if m, err = t.floor(ctx, t.payloads(image, checkpointWriters, checkpointShard)); err != nil {
+			return err
+		}
+		runs[floor] = append(runs[floor], m)
 		if baseline != nil {
 			written, read, err := baseline()
 			if err != nil {
@@ -123,6 +127,7 @@ func (t *transfers) checkpoints(ctx context.Context, spoke *process, juice strin
 	}
 	t.report.figure(figure{id: checkpointWrite, what: "a checkpoint of four writers with fsync", conditions: []condition{
 		versus("JuiceFS on the same MinIO", medians[ours].mb(), juiceRate, 1),
+		versus("JuiceFS, of the floor", medians[floor].mb(), juiceRate, 1),
 		{what: "with durable=spoke, against the local disk",
 			value: medians[oursAtSpoke].mb() / medians[disk].mb(), unit: "ratio", target: 0.7},
 	}})

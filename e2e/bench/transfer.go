@@ -128,7 +128,7 @@ func (t *transfers) meter(ctx context.Context, spoke *process, transfer func() (
 		m.spoke, m.hub = m.spoke+sign*s, m.hub+sign*h
 		return errors.Join(spokeErr, hubErr)
 	}
-	if err := errors.Join(touchMemory(int(touchedMemory*min(t.cfg.Scale, 1))), sample(-1)); err != nil {
+	if err := errors.Join(t.touchMemory(), sample(-1)); err != nil {
 		return m, err
 	}
 	if m.pass, err = transfer(); err != nil {
@@ -152,9 +152,10 @@ func (t *transfers) row(what string, m metered) {
 // touchedMemory is about what the copies of one checkpoint take in the page cache, at scale 1.
 const touchedMemory = 6 << 30
 
-// touchMemory uses n bytes of memory and frees them. A virtual machine pays far more for a page that its host has not
+// touchMemory uses that much memory and frees it. A virtual machine pays far more for a page that its host has not
 // mapped yet, so without this a transfer would be faster for running just after another one was deleted.
-func touchMemory(n int) error {
+func (t *transfers) touchMemory() error {
+	n := int(touchedMemory * min(t.cfg.Scale, 1))
 	pages, err := unix.Mmap(-1, 0, n, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANON)
 	if err != nil {
 		return fmt.Errorf("map %d bytes: %w", n, err)
