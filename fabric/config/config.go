@@ -311,7 +311,7 @@ type FUSEMount struct {
 	// NoOpen makes small files faster on a read-only portal. A file that is removed or replaced then stops being
 	// readable at once, also for those who have it open.
 	NoOpen bool `toml:"no_open"`
-	// Passthrough is the disk space, beside `spoke.cache`, for copies of large files that the kernel reads directly; at
+	// Passthrough is the disk space for copies of large files that the kernel reads directly; at
 	// least 8MiB. It needs a read-only portal and excludes `no_open`. Default: off.
 	Passthrough Size `toml:"passthrough"`
 }
