@@ -25,6 +25,7 @@ import (
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
 	"github.com/spokefs/spokefs/storage/disk"
+	"github.com/spokefs/spokefs/storage/folder"
 	"github.com/spokefs/spokefs/storage/mem"
 	"github.com/spokefs/spokefs/storage/pack"
 )
@@ -58,9 +59,10 @@ func (s *state) View() (kv.View, func()) {
 	return s.view, func() {}
 }
 
-// Bucket is a bucket in memory whose reads can be hindered.
+// Bucket is a bucket whose reads can be hindered.
 type Bucket struct {
-	mem.Bucket
+	storage.Bucket // in memory, unless KeepPacksOnDisk is called
+
 	Away atomic.Bool // they fail
 	Slow atomic.Bool // they take a minute: for a testing/synctest bubble
 	// SlowPuts makes every upload take a minute.
@@ -117,6 +119,7 @@ func NewHub(t testing.TB) *Hub {
 	h := &Hub{t: t, state: &state{}, started: time.Now()}
 	ctx, stop := context.WithCancel(context.Background())
 	h.ctx = ctx
+	h.Bucket.Bucket = &mem.Bucket{}
 	h.Version.Store(fabric.Spoken().Max)
 	log := model.New(model.Config{}, h.state.apply)
 	h.log = log
@@ -238,4 +241,12 @@ func (h *Hub) Engine() *hub.Namespace { return h.engine }
 func (h *Hub) State() kv.View {
 	v, _ := h.state.View()
 	return v
+}
+
+// KeepPacksOnDisk is for more data than memory holds. It must be called before the first write.
+func (h *Hub) KeepPacksOnDisk() {
+	dir, err := disk.OS(h.t.TempDir())
+	h.must(err)
+	h.Bucket.Bucket, err = folder.New(dir)
+	h.must(err)
 }

@@ -22,6 +22,7 @@ type flusher struct {
 	inlining chan struct{} // semaphore for files small enough to travel in their publish
 	batcher  *content.Batcher
 	stored   atomic.Int64 // batches of blobs that the hub has accepted; a measure of progress
+	followed atomic.Int64 // unpublished bytes that the hub has accepted from flushes while they followed a writer
 }
 
 func (f *flusher) wake() {
@@ -186,7 +187,8 @@ func (s *Spoke) flushVersion(ctx context.Context, f *file, store content.Putter,
 	doubtful := moved || f.outlivedLockLocked(ss)
 	f.mu.Unlock()
 	if follow {
-		snap.follow(ss)
+		store = snap.follow(ss, store)
+		defer snap.endFollowing()
 	}
 	if doubtful {
 		ours, err := s.commands.hubHasMarker(ctx, f.ino)

@@ -1,12 +1,15 @@
 package spoke
 
 import (
+	"context"
 	"slices"
+	"sync/atomic"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
+	"github.com/spokefs/spokefs/storage"
 )
 
 // flushSnapshot is the state of a file that one flush uploads and publishes.
@@ -15,6 +18,8 @@ type flushSnapshot struct {
 	version content.Version
 	op      namespace.Publish
 	seq     uint64 // of the newest journal record in it
+
+	followed atomic.Int64 // its part of flusher.followed
 }
 
 // takeLocked makes the snapshot the file's current state. The caller holds f.mu and f.flush.
@@ -32,8 +37,8 @@ func (p *flushSnapshot) takeLocked(holdsW bool) {
 const maxFollow = 30
 
 // follow lets the upload take in what is appended to the file meanwhile. Otherwise the link would be idle for several
-// round trips between one flush and the next.
-func (p *flushSnapshot) follow(ss *session) {
+// round trips between one flush and the next. The upload must use the returned Putter, and be followed by endFollowing.
+func (p *flushSnapshot) follow(ss *session, put content.Putter) content.Putter {
 	s, f := p.f.s, p.f
 	deadline, awaited := s.deps.Boot().Add(maxFollow*s.cfg.Linger), false
 	p.version.Grow = func(cut int64) bool {
@@ -52,7 +57,17 @@ func (p *flushSnapshot) follow(ss *session) {
 		}
 		return undisturbed && !awaited && !f.urgent
 	}
+	return func(ctx context.Context, blobs []storage.Blob, about content.About) error {
+		err := put(ctx, blobs, about)
+		if err == nil && s.deps.Boot() <= deadline {
+			p.followed.Add(int64(about.Bytes))
+			s.flusher.followed.Add(int64(about.Bytes))
+		}
+		return err
+	}
 }
+
+func (p *flushSnapshot) endFollowing() { p.f.s.flusher.followed.Add(-p.followed.Swap(0)) }
 
 // mayGrowLocked reports whether the file has newer writes, all of them at or after cut, and nothing else has happened to it.
 func (p *flushSnapshot) mayGrowLocked(cut int64) bool {

@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/spokefs/spokefs/cache/journal"
 	"github.com/spokefs/spokefs/e2e/local"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/spoke"
@@ -79,23 +80,41 @@ func TestWindowsGrowInFewRoundTrips(t *testing.T) {
 	})
 }
 
+// The link empties this journal in 13 round trips, and the default one in 34 at 10 Gbit/s.
+func TestAFileBeyondTheJournalKeepsTheLinkBusy(t *testing.T) {
+	if testing.Short() {
+		t.Skip("moves a hundred megabytes")
+	}
+	synctest.Test(t, func(t *testing.T) {
+		h := local.NewHub(t)
+		h.Bucket.Latency = 50 * time.Millisecond
+		h.Journal = journal.Config{Quota: 16 << 20, Segment: 4 << 20, KeepFree: 1}
+		if x := transferFile(t, h, spoke.Config{UploadBatch: 9 << 17, UploadWindow: 8 << 20}, "100ms,100mbit", 96<<20, true); x.idleTrips > 10 {
+			t.Error("want the link to idle only at the start and the end")
+		}
+	})
+}
+
 // TestSlopeOfLinks prints the figures of docs/operate/link.md (`make slope`). Each connection holds 4 MiB, like a socket
-// of an untuned Linux kernel, and the file is 24 times what the link holds, but at least 512 MiB. The limits are the
+// of an untuned Linux kernel, and the file is SPOKEFS_TRIPS times what the link holds, but at least 512 MiB. The limits are the
 // defaults of machines with 16 GiB of memory.
 func TestSlopeOfLinks(t *testing.T) {
 	links := strings.Fields(os.Getenv("SPOKEFS_LINKS"))
 	if len(links) == 0 {
 		t.Skip("a measurement: run make slope")
 	}
+	trips := must[int64](t)(strconv.ParseInt(cmp.Or(os.Getenv("SPOKEFS_TRIPS"), "24"), 10, 64))
 	for _, link := range links {
 		t.Run(link, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				h, shape := local.NewHub(t), local.ParseShape(t, link)
 				h.Bucket.Latency, h.Wire.Window = 50*time.Millisecond, 4<<20
 				h.Wire.UploadMemory = 2 << 30
+				h.Journal.KeepFree = 1 << 30
+				h.KeepPacksOnDisk()
 				holds := int64(float64(shape.BitsPerSecond) / 8 * shape.RTT.Seconds())
 				for _, write := range []bool{true, false} {
-					transferFile(t, h, spoke.Config{ReadAhead: 1 << 30, Prefetch: 1 << 30, UploadWindow: 2 << 30}, link, max(24*holds>>20, 512)<<20, write)
+					transferFile(t, h, spoke.Config{ReadAhead: 1 << 30, Prefetch: 1 << 30, UploadWindow: 2 << 30}, link, max(trips*holds>>20, 512)<<20, write)
 				}
 			})
 		})
@@ -114,7 +133,7 @@ type transfer struct {
 // transferFile writes the file "large" at a new spoke, or reads it there and checks its bytes.
 func transferFile(t *testing.T, h *local.Hub, cfg spoke.Config, link string, size int64, write bool) (x transfer) {
 	ctx, shape := t.Context(), local.ParseShape(t, link)
-	far := h.Shaped(fmt.Sprint("far", time.Now().UnixNano()), cfg, shape, 2*size+1<<30)
+	far := h.Shaped(fmt.Sprint("far", time.Now().UnixNano()), cfg, shape, min(2*size+1<<30, 10<<30))
 	fs, rate := far.Portal("main").As(fabric.Root()), float64(shape.BitsPerSecond)/8
 	var f fabric.File
 	what := "read"
@@ -140,10 +159,13 @@ func transferFile(t *testing.T, h *local.Hub, cfg spoke.Config, link string, siz
 	}
 	x.share = float64(size) / time.Since(began).Seconds() / rate
 	x.idleTrips = (1 - x.share) * time.Since(began).Seconds() / shape.RTT.Seconds()
-	x.peak, x.slowestLookup = float64(slices.Max(append(stopSamples(), 0)))/100, stopLookups()
+	busy := stopSamples()
+	x.peak = float64(slices.Max(append(busy, 0))) / 100
+	x.slowestLookup = stopLookups()
 	x.conns = far.Traffic().Dials - 2
 	t.Logf("%d MiB %s over %v: %.3f of the link, at best %.2f, %.1f idle round trips, %d connections; the slowest lookup took %v",
 		size>>20, what, shape, x.share, x.peak, x.idleTrips, x.conns, x.slowestLookup)
+	t.Log("percent of the link in each eight round trips:", busy)
 	return x
 }
 

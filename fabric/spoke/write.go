@@ -223,11 +223,7 @@ func (s *Spoke) journalWrite(n *inode, f *file, c *contentChange) (off int64, ch
 	}
 	r.Ino, r.Base, r.At = n.ino, base, max(s.now(), was.Ctime+1)
 	r.LockedIn = lockedIn
-	appendRecord := s.journal.Append
-	if c.through != nil && c.through.v.durableAtSpoke() { // its writer need never wait for the link
-		appendRecord = s.journal.AppendOrOverflow
-	}
-	place, seq, err := appendRecord(r, c.data)
+	place, seq, err := s.appendRecord(r, c)
 	if err != nil {
 		return 0, ch, false, err
 	}
@@ -247,6 +243,23 @@ func (s *Spoke) journalWrite(n *inode, f *file, c *contentChange) (off int64, ch
 	f.overlayAttrLocked(&ch.After)
 	s.dirty[n.ino] = n
 	return r.Off, ch, true, nil
+}
+
+// appendRecord journals a change, and decides whether it may exceed the journal's quota.
+func (s *Spoke) appendRecord(r journal.Record, c *contentChange) (journal.Place, uint64, error) {
+	if c.through != nil && c.through.v.durableAtSpoke() { // its writer need never wait for the link
+		return s.journal.AppendOrOverflow(r, c.data)
+	}
+	place, seq, err := s.journal.Append(r, c.data)
+	if errors.Is(err, journal.ErrFull) {
+		// Bytes that the hub has already stored leave room for as many more. If the writer had to wait for their publish,
+		// the upload would run dry first.
+		live, quota := s.journal.Live()
+		if stored := s.flusher.followed.Load(); stored > 0 && live+int64(len(c.data)) < quota+stored {
+			return s.journal.AppendOrOverflow(r, c.data)
+		}
+	}
+	return place, seq, err
 }
 
 // journalRecheck bounds one wait for journal space, because space on the disk can become free without our knowing.
