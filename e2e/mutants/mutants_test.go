@@ -34,6 +34,7 @@ var sims = map[string]struct{ pkg, test, seeds string }{
 	"copy":      {"fabric/spokenode/internal/mirror", "^TestSimCopy$", "1000"},
 	"locks":     {"fabric/spoke", "^TestALockProtectsWhatWasWrittenUnderIt$", ""},
 	"recheck":   {"fabric/spoke", "^TestChangesUnderANewLeaderAreSeen$", ""},
+	"parks":     {"fabric/spoke", "^TestAcceptedLossIsParked$", ""},
 	"site":      {"internal/site/sitecache", "^TestSimSite$", "1000"},
 	"peers":     {"internal/site/sitecache", "^TestOneNodeFails$", ""},
 	"fronts":    {"e2e/cluster", "^TestFrontEndsAreLinearizable$", "10"},
