@@ -58,13 +58,16 @@ WITH_TOOLS = tools=$$(e2e/tools.sh) && eval "$$tools" &&
 GO_TEST = $(GO) test -vet=off -count=1
 # These stop nodes and wait for leases to end, so they run while the machine has little else to do.
 FAULTS = ./e2e/cluster ./e2e/conform
+# Most tests wait much of the time, so more run at once than there are cores.
+AT_ONCE ?= $(shell echo $$(($$(nproc) + 2)))
+test faults: export SPOKEFS_BUILT = $(CURDIR)/bin/spokefs
 
 test: build faults ## install what the tests need, and run them
-	$(WITH_TOOLS) $(GO_TEST) -timeout 20m $$($(GO) list ./... | grep -vxF "$$($(GO) list $(FAULTS))")
+	$(WITH_TOOLS) $(GO_TEST) -p $(AT_ONCE) -timeout 20m $$($(GO) list ./... | grep -vxF "$$($(GO) list $(FAULTS))")
 	$(MAKE) race
 
-faults: ## run only the tests of nodes under faults, and of FUSE, NFS and S3 with real clients
-	$(WITH_TOOLS) $(GO_TEST) -timeout 30m $(FAULTS)
+faults: build ## run only the tests of nodes under faults, and of FUSE, NFS and S3 with real clients
+	$(WITH_TOOLS) $(GO_TEST) -timeout 30m -p 1 -exec "'$(CURDIR)/e2e/apart.sh' $(AT_ONCE)" $(FAULTS)
 
 e2e: ## run only the end-to-end suites: real processes, mounts and clients
 	$(WITH_TOOLS) $(GO_TEST) -timeout 1h ./e2e/...
@@ -165,8 +168,8 @@ prefetch: build ## simulate the prefetch cache against simple caches and an orac
 link: ## write and read one file over a simulated link, in simulated time (LINK=150ms,1gbit MIB=2048)
 	SPOKEFS_LINK=$(LINK) SPOKEFS_MIB=$(MIB) $(GO) test -count=1 -v -timeout 1h -run TestOneFileFillsALongLink ./fabric/spoke
 
-slope: ## show the share of faster and faster links that the default settings reach, in simulated time (SLOPE="100ms,1gbit")
-	SPOKEFS_LINKS="$(SLOPE)" $(GO) test -count=1 -v -timeout 1h -run TestSlopeOfLinks ./fabric/spoke
+slope: ## show the share of faster and faster links that the default settings reach, in simulated time (SLOPE="100ms,1gbit" TRIPS=24)
+	SPOKEFS_LINKS="$(SLOPE)" SPOKEFS_TRIPS=$(TRIPS) $(GO) test -count=1 -v -timeout 1h -run TestSlopeOfLinks ./fabric/spoke
 
 first-copy: ## copy a tree over a simulated link and show when the link idles, in simulated time (SCALE=1)
 	SPOKEFS_SCALE=$(SCALE) SPOKEFS_LINK="40ms,200mbit 150ms,200mbit" $(GO) test -count=1 -v -timeout 1h -run TestFirstCopyKeepsALinkBusy ./fabric/spoke

@@ -32,26 +32,39 @@ func build(tags string) (string, error) {
 	}
 	built.Store(dir, nil)
 	bin := filepath.Join(dir, "spokefs")
-	// Linking takes many seconds, and go build skips it if the output is current. So all test processes build to one place.
-	cache, err := os.UserCacheDir()
-	if err != nil {
-		cache = dir
-	}
-	shared := filepath.Join(cache, "spokefs-tools", "test-build", "spokefs-"+tags)
-	unlock, err := lockFile(shared + ".lock")
-	if err != nil {
-		return "", err
-	}
-	defer unlock()
-	if out, err := exec.Command("go", "build", "-tags="+tags, "-ldflags=-w", "-o", shared,
-		"github.com/spokefs/spokefs/cmd/spokefs").CombinedOutput(); err != nil {
-		return "", fmt.Errorf("go build: %w: %s", err, out)
+	from := os.Getenv(builtVar)
+	if from == "" || tags != "" {
+		var unlock func() error
+		if from, unlock, err = buildShared(tags, dir); err != nil {
+			return "", err
+		}
+		defer unlock()
 	}
 	// Another process copies it: a file that this one has open for writing could not be run while another test forks.
-	if out, err := exec.Command("install", "-m", "755", shared, bin).CombinedOutput(); err != nil {
+	if out, err := exec.Command("install", "-m", "755", from, bin).CombinedOutput(); err != nil {
 		return "", fmt.Errorf("install: %w: %s", err, out)
 	}
 	return bin, nil
+}
+
+// builtVar names the setting with which make passes the binary that it has just built.
+const builtVar = "SPOKEFS_BUILT"
+
+// buildShared builds to one place for all test processes, because linking takes many seconds and go build skips it if the
+// output is current. That place is in dir if the user has no cache.
+func buildShared(tags, dir string) (bin string, unlock func() error, err error) {
+	if cache, err := os.UserCacheDir(); err == nil {
+		dir = cache
+	}
+	bin = filepath.Join(dir, "spokefs-tools", "test-build", "spokefs-"+tags)
+	if unlock, err = lockFile(bin + ".lock"); err != nil {
+		return "", nil, err
+	}
+	out, err := exec.Command("go", "build", "-tags="+tags, "-ldflags=-w", "-o", bin, "github.com/spokefs/spokefs/cmd/spokefs").CombinedOutput()
+	if err != nil {
+		return "", nil, errors.Join(fmt.Errorf("go build: %w: %s", err, out), unlock())
+	}
+	return bin, unlock, nil
 }
 
 func lockFile(path string) (unlock func() error, err error) {
