@@ -52,6 +52,8 @@ type Policy struct {
 	// OrphanHold is how long NFS keeps a file open after a READ, so that readers can continue if it is unlinked. If it
 	// is 0, they get Stale.
 	OrphanHold time.Duration
+	// Delegations lets NFS 4 clients have read delegations of live files, unless the node gives none at all.
+	Delegations bool
 	// Prefetch is the prefetch mode: "off", "frugal", "balanced" or "eager". Empty leaves it to the node.
 	Prefetch string
 	// Tenant owns the portal's namespace. Only its users and S3 keys reach the portal; if it is empty, only those without one.

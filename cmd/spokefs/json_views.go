@@ -67,7 +67,7 @@ func portalJSON(p system.Portal) object {
 		"squash_uid": p.SquashUID, "squash_gid": p.SquashGID,
 		"durable": durable, "hold_max_ns": p.HoldMax, "stale_ok_ns": p.StaleOK, "fail_after_ns": p.FailAfter,
 		"sync_on_close": p.SyncOnClose, "orphan_hold_ns": p.OrphanHold, "prefetch": p.Prefetch, "audit": p.Audit, "umask": p.Umask,
-		"snapshot": p.Snapshot,
+		"snapshot": p.Snapshot, "delegations": p.Delegations,
 	}
 }
 

@@ -172,6 +172,9 @@ func (c *portalList) Run(ctx context.Context) error {
 		if p.PrivilegedPorts {
 			mode += ",privileged-ports"
 		}
+		if p.Delegations {
+			mode += ",delegations"
+		}
 		if p.SyncOnClose {
 			mode += ",sync-on-close"
 		}

@@ -31,6 +31,7 @@ type portalOptions struct {
 	FailAfter   time.Duration `help:"Fail requests (EIO, or 503 for S3) this long after the spoke's lease expires, such as 1m. By default FUSE and NFS block until the hub is back, and S3 fails after 5s."`
 	SyncOnClose bool          `help:"Make close on a FUSE mount wait and report errors as fsync does."`
 	OrphanHold  time.Duration `help:"Let NFS clients keep reading a removed or replaced file until they pause for this long, such as 60s. Default: they get ESTALE."`
+	Delegations bool          `help:"Let NFS 4 clients open live files from their caches without asking. Not for databases."`
 
 	Prefetch string `placeholder:"MODE" help:"How much spokes fetch ahead: off, frugal, balanced or eager. Default: each spoke's prefetch_mode."`
 	Audit    bool   `help:"Record who opens, changes, deletes or is refused which path, at every site. 'spokefs accesses' shows it."`

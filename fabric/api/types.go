@@ -64,6 +64,8 @@ type Portal struct {
 	Audit           bool           `json:"audit,omitempty"`    // record who uses which path
 	Umask           string         `json:"umask,omitempty"`    // in octal, such as "002"; default: each client's own
 	Snapshot        string         `json:"snapshot,omitempty"` // shown read-only in place of the live tree
+
+	Delegations bool `json:"delegations,omitempty"` // NFS 4 clients may open live files from their caches without asking
 }
 
 // Entry is a file or directory, or one version of it.

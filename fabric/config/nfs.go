@@ -27,7 +27,8 @@ type NFS struct {
 	// Lease is how long a silent NFS 4 client keeps its locks. Default: 45s.
 	Lease Duration `toml:"lease"`
 	// Delegations says which files NFS 4 clients may open from their caches without asking: "off", those in "snapshots",
-	// also those of "read-only" portals, or "all". Default: "snapshots".
+	// also those of "read-only" portals, or "all". Every value but "off" includes the portals that have --delegations.
+	// Default: "snapshots".
 	Delegations string `toml:"delegations"`
 }
 

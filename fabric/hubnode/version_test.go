@@ -81,3 +81,27 @@ func TestVersionsThatDoNotFit(t *testing.T) {
 	s.cfg.Spoke.Speaks = fabric.Versions{Min: 1, Max: 2}
 	s.refused(t, "upgrade the node")
 }
+
+func TestDelegationsWaitForTheLastOldNode(t *testing.T) {
+	t.Parallel()
+	h := hubWithMain(t, t.TempDir())
+	s := h.west(t)
+	spokeAt := func(version uint32) {
+		s.stop()
+		s.cfg.Spoke.Speaks = fabric.Versions{Min: fabric.VersionBase, Max: version}
+		s.start(t)
+		write(t, s.root(t), fabric.RootIno, s.cfg.Spoke.Speaks.String(), []byte("x"))
+	}
+	portal := system.Portal{Name: "env", Namespace: "main", Path: "/"}
+	spokeAt(fabric.VersionDelegations - 1)
+	must(t, h.SetPortal(t.Context(), portal))
+	portal.Delegations = true
+	if err := h.SetPortal(t.Context(), portal); !errors.Is(err, fabric.Unsupported) || !strings.Contains(err.Error(), "west/") {
+		t.Fatalf("while the spoke is old: %v", err)
+	}
+	spokeAt(fabric.VersionDelegations)
+	must(t, h.SetPortal(t.Context(), portal))
+	if got := h.hub.system.clusterVersion(); got != fabric.VersionDelegations {
+		t.Errorf("the cluster version is %d", got)
+	}
+}

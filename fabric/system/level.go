@@ -19,6 +19,9 @@ func Level(v kv.View) uint32 {
 
 // Needs returns the cluster version that c requires. Below it, some node would refuse a command that the others apply.
 func (c Command) Needs() uint32 {
+	if c.SetPortal != nil && c.SetPortal.Delegations {
+		return fabric.VersionDelegations
+	}
 	if c.UseKeys != nil || c.SetKey != nil && c.SetKey.LastUsed != 0 || c.SetUser != nil && c.SetUser.Home != "" {
 		return fabric.VersionHomes
 	}

@@ -28,3 +28,7 @@ func TestLevelOnlyRises(t *testing.T) {
 		}
 	}
 }
+
+func TestDelegationsGolden(t *testing.T) {
+	checkAccountsGolden(t, "testdata/delegations-v1.golden", fabric.VersionDelegations)
+}

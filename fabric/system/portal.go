@@ -32,6 +32,7 @@ type Portal struct {
 	FailAfter      time.Duration `json:",omitempty"`
 	Prefetch       string        `json:",omitempty"`
 	Audit          bool          `json:",omitempty"`
+	Delegations    bool          `json:",omitempty"`
 	// Umask is in octal, such as "002". Empty leaves it to the clients.
 	Umask string `json:",omitempty"`
 	// Snapshot names the snapshot that is shown in place of the live tree. The hub sets SnapshotRoot, which is Path in that
@@ -92,6 +93,6 @@ func (p *Portal) Policy() fabric.Policy {
 		NoRootSquash: p.NoRootSquash, PrivilegedPorts: p.PrivilegedPorts, SquashUID: p.SquashUID, SquashGID: p.SquashGID,
 		DurableAtSpoke: p.DurableAtSpoke, HoldMax: p.HoldMax, StaleOK: p.StaleOK, FailAfter: p.FailAfter,
 		SyncOnClose: p.SyncOnClose, OrphanHold: p.OrphanHold, Prefetch: p.Prefetch, Audit: p.Audit, Umask: p.umask(),
-		SnapshotRoot: p.SnapshotRoot, SnapshotTaken: p.SnapshotTaken,
+		SnapshotRoot: p.SnapshotRoot, SnapshotTaken: p.SnapshotTaken, Delegations: p.Delegations,
 	}
 }

@@ -66,7 +66,7 @@ type Config struct {
 	// Lease is how long a silent client keeps its opens and locks. 45 s.
 	Lease time.Duration
 	// Delegations says which files clients may cache without asking: "off", "snapshots", also those of "read-only"
-	// portals, or "all". "snapshots".
+	// portals, or "all". All but "off" include the portals with fabric.Policy.Delegations. "snapshots".
 	Delegations string
 	// Clients is how many there may be: a sixteenth of them at one address. 16384.
 	Clients int

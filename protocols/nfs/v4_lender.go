@@ -31,10 +31,17 @@ type lender struct {
 	watches map[string]*portalWatch // by name; nil unless run is running
 }
 
-// allows reports whether a file may be delegated. An audit must see every open.
+// delegable reports whether the node's setting and a portal's policy let a file be delegated.
+func delegable(scope string, policy *fabric.Policy, ino fabric.Ino) bool {
+	if scope == "off" || policy.Audit { // an audit must see every open
+		return false
+	}
+	return ino.Snapshot() != 0 || policy.Delegations || scope == "all" || scope == "read-only" && policy.ReadOnly
+}
+
+// allows reports whether a file may be delegated now.
 func (l *lender) allows(p fabric.Portal, policy *fabric.Policy, ino fabric.Ino) bool {
-	inScope := ino.Snapshot() != 0 && l.scope != "off" || l.scope == "all" || l.scope == "read-only" && policy.ReadOnly
-	if !inScope || policy.Audit {
+	if !delegable(l.scope, policy, ino) {
 		return false
 	}
 	_, lapsed := p.Lapsed()

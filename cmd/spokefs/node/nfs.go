@@ -35,7 +35,7 @@ func (p *Process) startNFS(spoke config.Spoke) error {
 	s := nfs.New(server, f.mountable, f.log)
 	f.run("NFS", func(ctx context.Context) error { return s.Serve(ctx, l) })
 	f.run("NFS status monitor", func(ctx context.Context) error { return s.ServeStatus(ctx, status) })
-	note := "NFS v3, v4.1, v4.2 and MOUNT"
+	note := "NFS v3, v4.1, v4.2 and MOUNT" // the console looks for "v4"
 	if cfg.MaxVersion == 3 {
 		note = "NFS v3 and MOUNT"
 	}

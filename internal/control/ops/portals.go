@@ -72,7 +72,7 @@ func portals(r *request) ([]api.Portal, error) {
 		}
 		return api.Portal{
 			Name: p.Name, Namespace: p.Namespace, Path: p.Path, ReadOnly: p.ReadOnly, Protocols: p.Protocols, Clients: p.Clients,
-			NoRootSquash: p.NoRootSquash, PrivilegedPorts: p.PrivilegedPorts,
+			NoRootSquash: p.NoRootSquash, PrivilegedPorts: p.PrivilegedPorts, Delegations: p.Delegations,
 			SquashUID: p.SquashUID, SquashGID: p.SquashGID, Durable: durable,
 			HoldMax: p.HoldMax, StaleOK: p.StaleOK, FailAfter: p.FailAfter, SyncOnClose: p.SyncOnClose,
 			OrphanHold: p.OrphanHold, Prefetch: p.Prefetch, Audit: p.Audit, Umask: p.Umask, Snapshot: p.Snapshot,
@@ -96,7 +96,7 @@ func putPortal(r *request, p api.Portal) (api.Portal, error) {
 		return r.Node.SetPortal(r.Ctx, system.Portal{
 			Name: p.Name, Namespace: p.Namespace, Path: path.Join("/", p.Path),
 			ReadOnly: p.ReadOnly, Protocols: p.Protocols, Clients: p.Clients,
-			NoRootSquash: p.NoRootSquash, PrivilegedPorts: p.PrivilegedPorts,
+			NoRootSquash: p.NoRootSquash, PrivilegedPorts: p.PrivilegedPorts, Delegations: p.Delegations,
 			SquashUID: p.SquashUID, SquashGID: p.SquashGID, DurableAtSpoke: p.Durable == "spoke",
 			HoldMax: p.HoldMax, StaleOK: p.StaleOK, FailAfter: p.FailAfter, SyncOnClose: p.SyncOnClose,
 			OrphanHold: p.OrphanHold, Prefetch: p.Prefetch, Audit: p.Audit, Umask: p.Umask, Snapshot: p.Snapshot,
