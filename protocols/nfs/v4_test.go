@@ -3,8 +3,10 @@ package nfs
 import (
 	"bytes"
 	"encoding/binary"
+	"encoding/hex"
 	"log/slog"
 	"net/netip"
+	"os"
 	"slices"
 	"testing"
 	"time"
@@ -98,5 +100,51 @@ func TestPostponedReadOfVersion4(t *testing.T) {
 	res := decodeReply(t, r)
 	if read := res.Resarray[7].(*v4.NfsResop4_OP_READ).Opread; res.Status != v4.NFS4ERR_DELAY || read.GetStatus() != res.Status {
 		t.Errorf("the compound has %v, and its READ %v", status(res.Status), status(read.GetStatus()))
+	}
+}
+
+// Mounted clients keep the root's handle over an upgrade.
+func TestRootHandleGolden(t *testing.T) {
+	text, err := os.ReadFile("testdata/root-handle-v1.golden")
+	if err != nil {
+		t.Fatal(err)
+	}
+	golden, err := hex.AppendDecode(nil, bytes.TrimSpace(text))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var ops enc
+	ops.words(uint32(v4.OP_PUTROOTFH), uint32(v4.OP_GETFH), uint32(v4.OP_PUTFH))
+	ops.opaque(golden)
+	ops.u32(uint32(v4.OP_LOOKUP))
+	ops.name("p")
+	res := decodeReply(t, runAfterOpen(t, 4, ops.p))
+	if res.Status != v4.NFS4_OK {
+		t.Fatalf("the golden handle leads to no portal: %v", status(res.Status))
+	}
+	if got := res.Resarray[8].(*v4.NfsResop4_OP_GETFH).Opgetfh.(*v4.Getfh4res_NFS4_OK).Resok4.Object; !bytes.Equal(got, golden) {
+		t.Errorf("the root's handle is now %x", got)
+	}
+}
+
+func TestWhichFilesAreDelegable(t *testing.T) {
+	live, past := fabric.Ino(10), fabric.Ino(10).In(1)
+	scopes := []string{"off", "snapshots", "read-only", "all"}
+	for _, c := range []struct {
+		policy fabric.Policy
+		ino    fabric.Ino
+		under  []string
+	}{
+		{fabric.Policy{}, past, scopes[1:]},
+		{fabric.Policy{Delegations: true}, live, scopes[1:]},
+		{fabric.Policy{ReadOnly: true}, live, scopes[2:]},
+		{fabric.Policy{}, live, scopes[3:]},
+		{fabric.Policy{Delegations: true, Audit: true}, past, nil},
+	} {
+		for _, scope := range scopes {
+			if got := delegable(scope, &c.policy, c.ino); got != slices.Contains(c.under, scope) {
+				t.Errorf("under %q, got %v for %+v", scope, got, c)
+			}
+		}
 	}
 }
