@@ -16,11 +16,12 @@ import (
 	"github.com/spokefs/spokefs/fabric/system"
 )
 
-// nfsBench is a machine that has mounted one spoke at /tmp/v3 and /tmp/v4. The spoke delegates all files.
+// nfsBench is a machine that has mounted one spoke at /tmp/v3 and /tmp/v4. The portal has delegations.
 type nfsBench struct {
 	*testing.B
 	*harness.Machine
 	lan   *harness.Net
+	spoke *harness.Host
 	files string // a FUSE mount of the same spoke
 }
 
@@ -35,12 +36,13 @@ func openNFSBench(b *testing.B, options string) *nfsBench {
 	lan := harness.OpenNet(b)
 	w := harness.Open(b, harness.Spec{Net: lan})
 	n := &nfsBench{B: b, Machine: lan.Machine(b), lan: lan, files: filepath.Join(w.Dir, "mnt")}
-	clients := []netip.Prefix{netip.MustParsePrefix(n.Addr + "/32")}
-	n.must(w.Hub.Admin.SetPortal(b.Context(), system.Portal{Name: "main", Namespace: "main", Path: "/", Clients: clients}))
-	spoke, err := w.Join(b.Context(), "east", harness.Spec{Net: lan, Config: "[spoke.nfs]\nlisten = ':2049'\ndelegations = 'all'\n"})
+	clients := []netip.Prefix{netip.MustParsePrefix(n.Addr + "/24").Masked()}
+	n.must(w.Hub.Admin.SetPortal(b.Context(), system.Portal{Name: "main", Namespace: "main", Path: "/", Clients: clients, Delegations: true}))
+	spoke, err := w.Join(b.Context(), "east", harness.Spec{Net: lan, Config: "[spoke.nfs]\nlisten = ':2049'\n"})
 	n.must(err)
 	n.must(spoke.Mount(b.Context(), n.files))
 	n.must(n.Boot())
+	n.spoke = spoke.Host()
 	n.mount("v3", spoke.Host(), options+",vers=3,proto=tcp,nolock,port=2049,mountport=2049")
 	n.mount("v4", spoke.Host(), options+",vers=4.1")
 	return n
@@ -83,10 +85,11 @@ func BenchmarkNFSWarmReads(b *testing.B) {
 	for _, dir := range []string{n.files, n.mountGanesha()} {
 		n.must(harness.FileOp{Kind: harness.Create, Path: "shard", Data: nfsNoise(1, 64<<20), Sync: true}.Do(dir).Err())
 	}
+	n.mountIdle(n.spoke)
 	rates := map[string][]float64{}
 	for b.Loop() {
 		for size, count := range map[int]int{1 << 20: 64, 4 << 10: 1000} {
-			for _, server := range []string{"v3", "v4", "ganesha"} {
+			for _, server := range []string{"v3", "v4", "ganesha", "idle"} {
 				began := time.Now()
 				n.Machine.Run(fmt.Sprintf("dd if=/tmp/%s/shard of=/dev/null iflag=direct bs=%d count=%d", server, size, count))
 				unit := fmt.Sprintf("%dKiB-%s-reads/s", size>>10, server)

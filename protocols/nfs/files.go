@@ -33,6 +33,21 @@ type openFile struct {
 	last time.Time // of the last call's end; guarded by files.mu
 }
 
+// await returns the result of opening the file.
+func (o *openFile) await(ctx context.Context) error {
+	select {
+	case <-o.ready: // without asking for ctx.Done, which a callContext takes for a wait
+		return o.err
+	default:
+	}
+	select {
+	case <-o.ready:
+		return o.err
+	case <-ctx.Done():
+		return fabric.Unavailable
+	}
+}
+
 // files keeps files open between calls, so that a stream of WRITEs is one open file. When it is full
 // and all files are in use, a file is opened for one call only.
 type files struct {
@@ -68,15 +83,9 @@ func (f *files) get(ctx context.Context, key fileKey, open func() (fabric.File, 
 	if o := f.set[key]; o != nil {
 		o.refs++
 		f.mu.Unlock()
-		select {
-		case <-o.ready:
-		case <-ctx.Done():
+		if err := o.await(ctx); err != nil {
 			f.put(o)
-			return nil, false, fabric.Unavailable
-		}
-		if o.err != nil {
-			f.put(o)
-			return nil, false, o.err
+			return nil, false, err
 		}
 		return o, false, nil
 	}

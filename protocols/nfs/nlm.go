@@ -117,6 +117,7 @@ func (s *Server) lockCall(ctx context.Context, r *request, proc uint32) uint32 {
 		return acceptGarbageArgs
 	}
 	if a.reclaim { // a client gives up a reclaim that is told to try again
+		r.call.mayWait()
 		ctx = r.conn.ctx
 	}
 	call := s.lockOps[proc].Begin()

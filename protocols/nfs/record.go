@@ -18,6 +18,9 @@ var (
 // costs little until the data arrives.
 const recordStep = 64 << 10
 
+// lastFragment is the bit of a record mark that ends the record. The other bits are the length.
+const lastFragment = 1 << 31
+
 // recordReader joins the fragments of RPC records (RFC 5531, section 11).
 type recordReader struct {
 	r            io.Reader
@@ -46,7 +49,7 @@ func (rr *recordReader) next(buf []byte) ([]byte, error) {
 			return nil, err
 		}
 		mark := binary.BigEndian.Uint32(rr.mark[:])
-		size := int(mark & 0x7fffffff)
+		size := int(mark &^ lastFragment)
 		if size > rr.maxRecord-len(buf) {
 			return nil, errRecordTooLong
 		}
@@ -54,7 +57,7 @@ func (rr *recordReader) next(buf []byte) ([]byte, error) {
 		if buf, err = rr.fragment(buf, size); err != nil {
 			return nil, err
 		}
-		if mark&0x80000000 != 0 {
+		if mark&lastFragment != 0 {
 			break
 		}
 	}

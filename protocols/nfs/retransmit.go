@@ -21,6 +21,7 @@ const (
 // withoutDeadline returns the context for work that must not end in JUKEBOX. To a client that status
 // means that nothing was done: it calls again with a new XID, and the change would happen twice.
 func (r *request) withoutDeadline(ctx context.Context) context.Context {
+	r.call.mayWait()
 	switch {
 	case r.conn == nil:
 		return ctx

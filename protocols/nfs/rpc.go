@@ -21,7 +21,8 @@ type programs map[uint32]program
 // request is one call and its reply.
 type request struct {
 	s             *Server
-	conn          *conn // nil over UDP
+	conn          *conn        // nil over UDP
+	call          *callContext // likewise
 	from          netip.Addr
 	xid           uint32
 	version       uint32
@@ -91,5 +92,5 @@ func (r *request) dataLen() int { return len(r.payload) + r.spliced.Len() }
 // mark fills in the record mark: the reply is one last fragment.
 func (r *request) mark() {
 	n := len(r.out.p) - markSize + r.dataLen() + pad(r.dataLen())
-	binary.BigEndian.PutUint32(r.out.p, uint32(n)|1<<31)
+	binary.BigEndian.PutUint32(r.out.p, uint32(n)|lastFragment)
 }

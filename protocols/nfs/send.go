@@ -26,6 +26,7 @@ func (c *conn) lockWriter(r *request) {
 		return
 	default:
 	}
+	r.call.mayWait()
 	for r.data != nil {
 		select {
 		case c.writer <- struct{}{}:
@@ -62,7 +63,10 @@ func (c *conn) send(r *request) error {
 	now := time.Now()
 	c.writingSince.Store(&now)
 	defer c.writingSince.Store(nil)
-	c.net.SetWriteDeadline(now.Add(c.s.cfg.RecordTime))
+	if limit := c.s.cfg.RecordTime; c.writeBy.Sub(now) < limit { // not for each reply, since moving a timer wakes a thread
+		c.writeBy = now.Add(limit + limit/64)
+		c.net.SetWriteDeadline(c.writeBy)
+	}
 	r.mark()
 	if r.spliced != nil {
 		return r.spliced.Send(c.socket, r.out.p, zeros[:pad(r.dataLen())])

@@ -1,21 +1,17 @@
 package nfs
 
 import (
-	"bufio"
 	"context"
-	"encoding/binary"
 	"errors"
 	"log/slog"
 	"net"
 	"net/netip"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/internal/traffic/observe"
-	"github.com/spokefs/spokefs/protocols/internal/splice"
 	"github.com/spokefs/spokefs/protocols/nfs/internal/lockmgr"
 )
 
@@ -170,115 +166,4 @@ func (s *Server) leave(from netip.Addr) {
 	if s.clients[from]--; s.clients[from] == 0 {
 		delete(s.clients, from)
 	}
-}
-
-// conn is one connection.
-type conn struct {
-	s      *Server
-	net    net.Conn
-	socket syscall.RawConn // nil unless data can be spliced to it
-	from   netip.Addr
-	// privileged is whether the client's port is one that only its root can bind.
-	privileged bool
-	answer     answerer
-	// ctx ends with the connection, and has no deadline.
-	ctx context.Context
-	// serving ends with the listener.
-	serving context.Context
-	// changing has the XIDs of the changes that are being carried out.
-	changing sync.Map
-	// callbacks has a channel for the reply to each call to the client, by XID.
-	callbacks    sync.Map
-	lastCallback atomic.Uint32
-
-	writer       chan struct{}             // a lock that is held while a reply is written
-	writingSince atomic.Pointer[time.Time] // nil between replies
-}
-
-// serve reads calls until the connection ends, and runs each on its own goroutine.
-func (s *Server) serve(serving context.Context, nc net.Conn, from netip.Addr, answer answerer) {
-	ctx, cancel := context.WithCancel(serving)
-	stop := context.AfterFunc(ctx, func() { nc.Close() })
-	defer stop()
-	c := &conn{
-		s: s, net: nc, socket: splice.Socket(nc), from: from, privileged: isPrivileged(nc.RemoteAddr()),
-		answer: answer, ctx: ctx, serving: serving, writer: make(chan struct{}, 1),
-	}
-	slots := make(chan struct{}, s.cfg.Outstanding)
-	var done sync.WaitGroup
-	defer nc.Close()
-	defer done.Wait()
-	defer cancel()
-	in := bufio.NewReaderSize(nc, 512) // larger reads bypass the buffer
-	records := newRecordReader(in, s.cfg)
-	for {
-		select {
-		case slots <- struct{}{}:
-		case <-ctx.Done():
-			return
-		}
-		b, record, err := s.record(ctx, nc, in, records)
-		if err != nil {
-			if errors.Is(err, errRecordTooLong) || errors.Is(err, errFragments) || errors.Is(err, errRecordEmpty) {
-				s.log.Warn("nfs: closing a connection after a malformed record", "client", from, "error", err)
-			}
-			return
-		}
-		done.Go(func() {
-			defer func() { <-slots }()
-			growStack(0)
-			if err := c.call(ctx, b, record); err != nil {
-				nc.Close() // the reader ends too
-			}
-		})
-	}
-}
-
-// growStack gives a new goroutine the stack that a call needs, while copying it is still cheap. Growing it step by
-// step, deep inside the call, took an eighth of the server's time.
-//
-//go:noinline
-func growStack(i int) byte {
-	var frame [10 << 10]byte
-	return frame[i]
-}
-
-// record waits for the next record and returns it with its block. A client may be idle between records for any time,
-// and holds no memory meanwhile.
-func (s *Server) record(ctx context.Context, nc net.Conn, in *bufio.Reader, records *recordReader) (*block, []byte, error) {
-	nc.SetReadDeadline(time.Time{})
-	mark, err := in.Peek(markSize)
-	if err != nil {
-		return nil, nil, err
-	}
-	nc.SetReadDeadline(time.Now().Add(s.cfg.RecordTime))
-	record, err := records.next(s.mem.spare(int(binary.BigEndian.Uint32(mark) & 0x7fffffff)))
-	if err != nil {
-		return nil, nil, err
-	}
-	b, err := s.mem.adopt(ctx, record)
-	return b, record, err
-}
-
-// call answers one record and frees its block. An error ends the connection.
-func (c *conn) call(ctx context.Context, b *block, record []byte) error {
-	if c.deliverReply(record) {
-		c.s.mem.free(b)
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, c.s.cfg.Stuck)
-	defer cancel()
-	r := c.s.requests.Get().(*request)
-	*r = request{s: c.s, conn: c, from: c.from, out: enc{r.out.p[:0]}}
-	defer c.s.requests.Put(r)
-	ok := c.answer(ctx, r, record)
-	c.s.mem.free(b) // now, because the client may be slow to take the reply
-	defer r.dropData()
-	if !ok {
-		return errNotCall
-	}
-	if r.silent || c.ctx.Err() != nil { // a call that was cut short is sent again, and answered then
-		return nil
-	}
-	return c.send(r)
 }

@@ -170,6 +170,7 @@ func (c *compound) runMeasured(ctx context.Context, number v4.NfsOpnum4) v4.Nfss
 // fetches the outcome from the slot, over any connection. It also forgets the attributes that the change may outdate.
 func (c *compound) beginChange() context.Context {
 	c.forgetAttrs()
+	c.call.mayWait()
 	return c.conn.serving
 }
 
