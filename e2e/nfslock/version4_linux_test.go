@@ -36,8 +36,9 @@ func TestKernelVersion4(t *testing.T) {
 	}
 	s.a.Run("echo still mine >&7 && exec 7>&-")
 
-	s.restart(t, config4+"delegations = \"all\"\n")
+	s.admin(t, "portal update main --delegations")
 	s.liveDelegations(t)
+	s.delegationsEnd(t)
 
 	s.a.Run("touch /tmp/quiet; wait $active; cd / && umount /tmp/main")
 	s.restart(t, config4+"portmap = \":111\"\nmax_version = 3\n")
@@ -55,12 +56,17 @@ func (s *sites) restart(t *testing.T, config string) {
 	must(t, s.spoke.Start(t.Context()))
 }
 
-// awaitDelegation waits until the first machine reads a file without opening it at the server.
+// delegated reports whether the first machine reads a file without opening it at the server.
+func (s *sites) delegated(name string) bool {
+	const opens = "awk '$1 ~ /^OPEN/ { n += $2 } END { print n }' /proc/self/mountstats"
+	before := s.a.Run(opens)
+	return s.a.Run("cat "+name+" >/dev/null && "+opens) == before
+}
+
 func (s *sites) awaitDelegation(t *testing.T, name string) {
 	t.Helper()
-	const opens = "awk '$1 ~ /^OPEN/ { n += $2 } END { print n }' /proc/self/mountstats"
 	harness.Eventually(t, name+" is delegated", func() error {
-		if before, after := s.a.Run(opens), s.a.Run("cat "+name+" >/dev/null && "+opens); before != after {
+		if !s.delegated(name) {
 			return errors.New("the client has sent OPEN")
 		}
 		return nil
@@ -103,4 +109,17 @@ func (s *sites) liveDelegations(t *testing.T) {
 	if s.spoke.Logged("has not returned a delegation") {
 		t.Error("a delegation was revoked")
 	}
+}
+
+// delegationsEnd takes the option away while the client has a delegation, and gives it back.
+func (s *sites) delegationsEnd(t *testing.T) {
+	s.awaitDelegation(t, "live")
+	s.admin(t, "portal update main --delegations=false")
+	harness.Eventually(t, "the delegation ends", func() error {
+		if s.delegated("live") {
+			return errors.New("the client has sent no OPEN")
+		}
+		return nil
+	})
+	s.admin(t, "portal update main --delegations")
 }
