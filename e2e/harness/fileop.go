@@ -21,6 +21,8 @@ const (
 	Truncate  = "truncate"
 	Rename    = "rename"
 	Remove    = "remove"
+	Mkdir     = "mkdir"
+	Stat      = "stat"
 )
 
 // FileOp is an operation on a file of a mount, from open to close.
@@ -36,8 +38,9 @@ type FileOp struct {
 type FileResult struct {
 	Errno syscall.Errno // 0: done
 	Error string
-	Data  []byte   // read
-	Names []string // listed
+	Data  []byte       // read
+	Names []string     // listed
+	Info  TransferInfo // of Stat
 }
 
 // Err is nil or the error, whose cause is an errno.
@@ -83,6 +86,15 @@ func (o FileOp) do(dir string, r *FileResult) (err error) {
 		return os.Rename(p, filepath.Join(dir, o.To))
 	case Remove:
 		return os.Remove(p)
+	case Mkdir:
+		return os.Mkdir(p, 0o755)
+	case Stat:
+		i, err := os.Stat(p)
+		if err == nil {
+			st := i.Sys().(*syscall.Stat_t)
+			r.Info = TransferInfo{Size: i.Size(), ModTime: i.ModTime(), IsDir: i.IsDir(), UID: int(st.Uid), GID: int(st.Gid)}
+		}
+		return err
 	}
 	return syscall.ENOSYS
 }

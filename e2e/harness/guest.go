@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/rpc"
 	"os"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -29,6 +30,22 @@ type Guest struct {
 // Main. It ends with the test. The version is 3 unless the options name another.
 func OpenGuest(t TB, options string, ports ...int) *Guest {
 	t.Helper()
+	var mounts []GuestMount
+	for _, port := range ports {
+		mounts = append(mounts, GuestMount{Port: port, Portal: "main", Options: options})
+	}
+	return OpenGuestAs(t, 0, 0, mounts...)
+}
+
+// GuestMount is a portal of the server on a port of 127.0.0.1.
+type GuestMount struct {
+	Port            int
+	Portal, Options string
+}
+
+// OpenGuestAs is OpenGuest for any portals, whose files are used with the given IDs.
+func OpenGuestAs(t TB, uid, gid int, mounts ...GuestMount) *Guest {
+	t.Helper()
 	if err := Available(); err != nil {
 		Lacking(t, err)
 	}
@@ -44,20 +61,25 @@ func OpenGuest(t TB, options string, ports ...int) *Guest {
 	control := l.Addr().(*net.TCPAddr).Port
 	var script strings.Builder
 	script.WriteString("set -euo pipefail\n")
-	for i, port := range ports {
-		needed := fmt.Sprintf("nosharecache,port=%d", port)
-		if !strings.Contains(options, "vers=4") {
-			needed += fmt.Sprintf(",vers=3,proto=tcp,nolock,mountport=%d", port)
+	ports := []int{control}
+	for i, m := range mounts {
+		if !slices.Contains(ports, m.Port) {
+			ports = append(ports, m.Port)
 		}
-		fmt.Fprintf(&script, "mkdir /tmp/m%d\nmount.nfs $SERVER:/main /tmp/m%d -o %s,%s\n", i, i, needed, options)
+		needed := fmt.Sprintf("nosharecache,port=%d", m.Port)
+		if !strings.Contains(m.Options, "vers=4") {
+			needed += fmt.Sprintf(",vers=3,proto=tcp,nolock,mountport=%d", m.Port)
+		}
+		fmt.Fprintf(&script, "mkdir /tmp/m%d\nmount.nfs $SERVER:/%s /tmp/m%d -o %s,%s\n", i, m.Portal, i, needed, m.Options)
 	}
-	fmt.Fprintf(&script, "/host/program %s$SERVER:%d\n", guestArg, control)
-	for i := range ports {
+	script.WriteString("chmod 711 /host\n")
+	fmt.Fprintf(&script, "/usr/bin/setpriv --reuid %d --regid %d --clear-groups /host/program %s$SERVER:%d\n", uid, gid, guestArg, control)
+	for i := range mounts {
 		fmt.Fprintf(&script, "umount.nfs /tmp/m%d\n", i)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	g := &Guest{done: make(chan struct{})}
-	k := KernelNFS{NFS: ports[0], Ports: append([]int{control}, ports[1:]...), Program: self}
+	k := KernelNFS{Ports: ports, Program: self}
 	go func() {
 		g.out, g.err = k.Run(ctx, script.String())
 		close(g.done)
@@ -84,7 +106,7 @@ func OpenGuest(t TB, options string, ports ...int) *Guest {
 	return g
 }
 
-// Do carries out an operation below a mount, by its place among the ports. Operations may overlap.
+// Do carries out an operation below a mount, by its index. Operations may overlap.
 func (g *Guest) Do(mount int, op FileOp) FileResult {
 	var r FileResult
 	if err := g.conn.Call("Files.Do", &GuestCall{Mount: mount, Op: op}, &r); err != nil {

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/spokefs/spokefs/e2e/harness"
 )
 
 // Nothing here waits for a change to arrive: once a call has returned, every protocol must show it at every site.
@@ -16,10 +18,14 @@ func TestMatrix(t *testing.T) {
 	f := openFabric(t)
 	east, west := f.site(t, "east"), f.site(t, "west")
 	m := &matrix{writers: f.clients(t, east, "main"), readers: f.clients(t, west, "main")}
-	for _, protocol := range protocols {
+	guest := harness.OpenGuestAs(t, uid, gid, kernelMount(east, "main"), kernelMount(west, "main"), kernelMount(west, "frozen"))
+	m.writers[kernelNFS4] = kernelClient{guest, 0}
+	m.readers[kernelNFS4] = kernelClient{guest, 1}
+	for _, protocol := range slices.Sorted(maps.Keys(m.writers)) {
 		t.Run("written by "+protocol, func(t *testing.T) { m.write(t, protocol) })
 	}
 	frozen := f.clients(t, west, "frozen")
+	frozen[kernelNFS4] = kernelClient{guest, 2}
 	t.Run("read-only portal", func(t *testing.T) { m.readOnly(t, frozen) })
 }
 
