@@ -157,12 +157,14 @@ run_control_plane() {
 		! read -rt 0 || return 0 # the input has ended
 		sleep 1
 	done
-	kubectl create -f "$SPOKEFS_CSI_SIDECARS/crds" >log/crds
+	if [ -n "$SPOKEFS_CSI_SIDECARS" ]; then
+		kubectl create -f "$SPOKEFS_CSI_SIDECARS/crds" >log/crds
+		start "$SPOKEFS_CSI_SIDECARS/snapshot-controller" --kubeconfig=admin.kubeconfig
+	fi
 	# On a busy machine a node may be late with its report.
 	start kube-controller-manager --kubeconfig=admin.kubeconfig --secure-port=0 --leader-elect=false --root-ca-file=cert.pem \
 		--service-account-private-key-file=key.pem --flex-volume-plugin-dir=/run/flex --node-monitor-grace-period=5m
 	start kube-scheduler --kubeconfig=admin.kubeconfig --secure-port=0 --leader-elect=false
-	start "$SPOKEFS_CSI_SIDECARS/snapshot-controller" --kubeconfig=admin.kubeconfig
 	start coredns -conf Corefile
 	touch ready
 	cat >/dev/null

@@ -57,14 +57,20 @@ func (c *cluster) write(name, text string) {
 	c.must(os.WriteFile(filepath.Join(c.dir, name), []byte(text), 0o700))
 }
 
-// startCluster starts a cluster that ends with the test.
-func startCluster(t *testing.T) *cluster {
+// startCluster starts a cluster that ends with the test. The CSI sidecars take long to compile, so they are optional.
+func startCluster(t *testing.T, withSidecars bool) *cluster {
 	harness.OnlyByTarget(t, "e2e-kube", "it compiles Kubernetes and needs cgroup v1")
 	harness.Root(t)
 	if _, err := os.Stat("/sys/fs/cgroup/memory"); err != nil {
 		harness.Lacking(t, errors.New("the test cluster needs cgroup v1"))
 	}
-	for _, name := range []string{"SPOKEFS_KUBERNETES", "SPOKEFS_CONTAINERD", "SPOKEFS_CSI_SIDECARS", "SPOKEFS_MINIO", "SPOKEFS_HELM"} {
+	needed := []string{"SPOKEFS_KUBERNETES", "SPOKEFS_CONTAINERD", "SPOKEFS_MINIO", "SPOKEFS_HELM"}
+	sidecars := ""
+	if withSidecars {
+		needed = append(needed, "SPOKEFS_CSI_SIDECARS")
+		sidecars = os.Getenv("SPOKEFS_CSI_SIDECARS")
+	}
+	for _, name := range needed {
 		if os.Getenv(name) == "" {
 			harness.Lacking(t, errors.New(name+" is not set; 'make e2e-kube' installs the tools"))
 		}
@@ -76,7 +82,7 @@ func startCluster(t *testing.T) *cluster {
 	c.env = []string{
 		os.ExpandEnv("PATH=$SPOKEFS_KUBERNETES:$SPOKEFS_CONTAINERD/usr/bin:") + filepath.Dir(os.Getenv("SPOKEFS_HELM")) + ":/usr/sbin:/usr/bin:/sbin:/bin",
 		"HOME=" + dir, "KUBECONFIG=" + dir + "/admin.kubeconfig", "CONTAINERD_NAMESPACE=k8s.io", "AWS_EC2_METADATA_DISABLED=true",
-		"SPOKEFS_CSI_SIDECARS=" + os.Getenv("SPOKEFS_CSI_SIDECARS"),
+		"SPOKEFS_CSI_SIDECARS=" + sidecars,
 		"SPOKEFS_MINIO=" + os.Getenv("SPOKEFS_MINIO"), "MINIO_ROOT_USER=" + accessKey, "MINIO_ROOT_PASSWORD=" + secretKey,
 	}
 	c.writeCredentials()
@@ -91,6 +97,9 @@ func startCluster(t *testing.T) *cluster {
 		c.await("containerd", c.on(node, "ctr", "version")...)
 	}
 	c.loadImages()
+	if withSidecars {
+		c.loadCSIImages(sidecars)
+	}
 	for _, node := range nodes {
 		c.await(node, "kubectl", "wait", "--for=condition=Ready", "node/"+node)
 	}
@@ -156,12 +165,18 @@ func (c *cluster) writeCredentials() {
 	c.write("tokens.csv", tokens)
 }
 
-// on returns a command that runs another on a node.
-func (c *cluster) on(node string, args ...string) []string {
+// nodePID returns a node's first process, as the control plane numbers it.
+func (c *cluster) nodePID(node string) string {
 	c.t.Helper()
 	pid, err := os.ReadFile(filepath.Join(c.dir, node, "pid"))
 	c.must(err)
-	return append([]string{"nsenter", "-t", strings.TrimSpace(string(pid)), "-m", "-n", "-u", "-p"}, args...)
+	return strings.TrimSpace(string(pid))
+}
+
+// on returns a command that runs another on a node.
+func (c *cluster) on(node string, args ...string) []string {
+	c.t.Helper()
+	return append([]string{"nsenter", "-t", c.nodePID(node), "-m", "-n", "-u", "-p"}, args...)
 }
 
 // try runs a command beside the control plane, and returns its standard output.

@@ -14,7 +14,7 @@ import (
 	"github.com/spokefs/spokefs/e2e/harness"
 )
 
-// loadImages gives the nodes all images. That of spokefs is built as 'make image' does, and has the tags first, second and third.
+// loadImages gives the nodes busybox and spokefs. The latter is built as 'make image' does, with the tags first, second and third.
 func (c *cluster) loadImages() {
 	binary, err := harness.Binary()
 	c.must(err)
@@ -29,11 +29,15 @@ func (c *cluster) loadImages() {
 
 	busybox := os.ExpandEnv("$SPOKEFS_CONTAINERD/bin/busybox")
 	c.loadProgram("tools", busybox, `"/bin/sleep", "1000000"`, strings.Fields("sh sleep cat mkdir dd sha256sum stat sync mv wget df")...)
+}
+
+// loadCSIImages gives the nodes the sidecars in a directory, and the reader of volumes.
+func (c *cluster) loadCSIImages(sidecars string) {
 	self, err := os.Executable()
 	c.must(err)
 	c.loadProgram("reader", self, `"/bin/program"`)
 	for _, name := range []string{"csi-provisioner", "csi-node-driver-registrar", "csi-resizer", "csi-snapshotter"} {
-		c.loadProgram("sig-storage/"+name, filepath.Join(os.Getenv("SPOKEFS_CSI_SIDECARS"), name), `"/bin/program"`)
+		c.loadProgram("sig-storage/"+name, filepath.Join(sidecars, name), `"/bin/program"`)
 	}
 }
 

@@ -21,7 +21,7 @@ var update = flag.Bool("update", false, "record the fields that the API server h
 const note = "root:x:0:\nspokefs:x:65532:"
 
 func TestChartOnKubernetes(t *testing.T) {
-	c := startCluster(t)
+	c := startCluster(t, true)
 	r := &reader{cluster: c}
 	c.step("the API server accepts every set of values", c.dryRun)
 	c.step("install", c.install)
@@ -111,10 +111,16 @@ func (c *cluster) addDisks() {
 	c.apply("---\n" + strings.Join(manifests, "\n---\n"))
 }
 
+// addSecrets adds those that testdata/values.yaml names.
+func (c *cluster) addSecrets(namespace string) {
+	create := "-n " + namespace + " create secret generic "
+	c.kubectl(create + "bucket --from-literal=AWS_ACCESS_KEY_ID=" + accessKey + " --from-literal=AWS_SECRET_ACCESS_KEY=" + secretKey)
+	c.kubectl(create + "master-key --from-literal=key=" + strings.Repeat("5a", 32))
+}
+
 func (c *cluster) install() {
 	c.addDisks()
-	c.kubectl("-n storage create secret generic bucket --from-literal=AWS_ACCESS_KEY_ID=" + accessKey + " --from-literal=AWS_SECRET_ACCESS_KEY=" + secretKey)
-	c.kubectl("-n storage create secret generic master-key --from-literal=key=" + strings.Repeat("5a", 32))
+	c.addSecrets("storage")
 	c.helm("install", "fs", "storage", "-f", "testdata/values.yaml")
 	c.awaitHub()
 	if users := c.spokefs("user list"); !slices.ContainsFunc(strings.Split(users, "\n"), func(line string) bool {
