@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { test } from "node:test";
-import { connectionLines, nfsMount, parseAddress, shellWord } from "../src/lib/commands";
+import { connectionLines, parseAddress, shellWord } from "../src/lib/commands";
 import { csv } from "../src/lib/csv";
 import { edits } from "../src/lib/edits";
 import { daysUpTo, totalsByDay } from "../src/lib/history";
@@ -20,8 +20,18 @@ void test("only a real address of a spoke gets into a command", () => {
   assert.deepEqual(parseAddress("https://[::]:9000"), { host: "", port: "9000" });
   assert.deepEqual(parseAddress("[fd00::1]:2049"), { host: "[fd00::1]", port: "2049" });
   for (const bad of ["", "host", "a b:1", "-oremount:1", "host:1,exec", "$(x):1", "host:1\n"]) assert.equal(parseAddress(bad), undefined, bad);
+});
+
+void test("an NFS mount names no version, unless the spoke has only version 3", () => {
   const portal = { name: "data", namespace: "data", path: "/", read_only: true, durable: "hub" };
-  assert.equal(nfsMount(portal, { host: "10.1.0.5", port: "2049" }, true, "/mnt/d"), "mkdir -p /mnt/d && mount -t nfs -o vers=3,proto=tcp,ro 10.1.0.5:/data /mnt/d");
+  const mounts = (address: string, note: string, portmapper: boolean, read_only = false) => {
+    const client = { portal: { ...portal, read_only }, host: "west", user: "a", dir: "/d", portmapper };
+    return connectionLines({ protocol: "nfs", address, note }, client).map(([, text]) => text.replace("mkdir -p /d && mount -t nfs ", ""));
+  };
+  const both = "NFS v3, v4.1, v4.2 and MOUNT";
+  assert.deepEqual(mounts(":2049", both, true), ["west:/data /d", "-o vers=3,proto=tcp west:/data /d"]);
+  assert.equal(mounts(":99", both, false, true)[0], "-o port=99,ro west:/data /d");
+  assert.deepEqual(mounts(":99", "NFS v3 and MOUNT", false), ["-o vers=3,proto=tcp,nolock,port=99,mountport=99 west:/data /d"]);
 });
 
 void test("no cell of a CSV file is a formula", () => {

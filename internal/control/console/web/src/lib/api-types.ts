@@ -607,6 +607,7 @@ export interface Portal {
   audit?: boolean;
   umask?: string;
   snapshot?: string;
+  delegations?: boolean;
 }
 
 export interface PrefetchEpochReport {

@@ -16,12 +16,6 @@ export function parseAddress(address: string): Address | undefined {
 
 export const isLoopback = (host: string) => /^(127\.|localhost$|\[::1\]$)/.test(host);
 
-/** Without a portmapper, the client must be told the ports, and cannot take locks at the server. */
-export function nfsMount(portal: Portal, { host, port }: Address, portmapper: boolean, dir: string): string {
-  const options = ["vers=3", "proto=tcp", ...(portmapper ? [] : ["nolock", `port=${port}`, `mountport=${port}`]), ...(portal.read_only ? ["ro"] : [])];
-  return `${command("mkdir", "-p", dir)} && ${command("mount", "-t", "nfs", "-o", options.join(","), `${host}:/${portal.name}`, dir)}`;
-}
-
 export const fuseMount = (portal: Portal, dir: string) => command("spokefs", "mount", portal.name, dir);
 
 export const s3List = (portal: Portal, url: string) => command("aws", "s3", "ls", "--endpoint-url", url, `s3://${portal.name}/`);
@@ -32,6 +26,18 @@ export const isUserName = (name: string) => /^[a-z0-9_][a-z0-9_.@+-]{0,62}$/.tes
 export interface Client { portal: Portal; host: string; user: string; dir: string; portmapper: boolean }
 
 type Line = [label: string, text: string];
+
+function nfsLines({ portal, host, dir, portmapper }: Client, port: string, hasVersion4: boolean): Line[] {
+  const mount = (needed: string[]) => {
+    const options = [...needed, ...(portal.read_only ? ["ro"] : [])].join(",");
+    const flags = options ? ["-o", options] : [];
+    return `${command("mkdir", "-p", dir)} && ${command("mount", "-t", "nfs", ...flags, `${host}:/${portal.name}`, dir)}`;
+  };
+  // Without a portmapper, a client of version 3 must be told the ports, and cannot take locks at the server.
+  const ports = portmapper ? [] : ["nolock", `port=${port}`, `mountport=${port}`];
+  const version3: Line = ["NFS 3, as root", mount(["vers=3", "proto=tcp", ...ports])];
+  return hasVersion4 ? [["NFS, as root", mount(port === "2049" ? [] : [`port=${port}`])], version3] : [version3];
+}
 
 function smbLines({ portal, host, user, dir }: Client, port: string): Line[] {
   const bare = host.replace(/^\[|\]$/g, "");
@@ -58,7 +64,7 @@ export function connectionLines(endpoint: Endpoint, client: Client): Line[] {
     command("curl", ...(endpoint.note?.startsWith("self-signed") ? ["--cacert", "files.crt"] : []), "-u", user, ...words);
   switch (endpoint.protocol) {
     case "nfs":
-      return [["NFS, as root", nfsMount(portal, { host, port }, client.portmapper, client.dir)]];
+      return nfsLines(client, port, endpoint.note?.includes("v4") ?? false);
     case "s3":
       return [["S3, with an S3 key", s3List(portal, url)]];
     case "smb":

@@ -54,9 +54,9 @@ interface Overlap {
 }
 
 const overlaps: Overlap[] = [
-  { place: "setup/exports", opener: "Change crew", typed: { Umask: "002" },
+  { place: "setup/exports", opener: "Change crew", typed: { Umask: "002", "Delegate files to NFS 4 caches (not for databases)": true },
     meanwhile: ["/portals/crew", { namespace: "main", path: "/crew", umask: "007", audit: true }],
-    result: ["/portals/crew", '"audit":true', '"umask":"002"'] },
+    result: ["/portals/crew", '"audit":true', '"umask":"002"', '"delegations":true'] },
   { place: "setup/groups", opener: "Change group crew", typed: { "OIDC group": "Crew" },
     meanwhile: ["/groups/crew", { roles: [{ role: "viewer" }] }],
     result: ["/groups/crew", '"viewer"', '"Crew"'] },

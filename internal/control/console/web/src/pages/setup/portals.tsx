@@ -59,6 +59,7 @@ function Options({ portal, ofSnapshot }: { portal?: Portal; ofSnapshot?: boolean
           <Field label="Umask" name="umask" pattern="0{0,2}[0-7]{1,2}" defaultValue={portal?.umask}
             hint="From 000 to 077. With 002 or 007, a file's group can edit it. Empty leaves it to the clients." />
           <Check label="Read-only" name="read_only" initial={portal?.read_only} />
+          <Check label="Delegate files to NFS 4 caches (not for databases)" name="delegations" initial={portal?.delegations} />
         </>
       )}
       <Check label="Let root on NFS clients act as root" name="no_root_squash" initial={portal?.no_root_squash} />
@@ -73,6 +74,7 @@ const optionsOf = (v: Values) => ({
   umask: v.text("umask"),
   read_only: v.checked("read_only"),
   no_root_squash: v.checked("no_root_squash"),
+  delegations: v.checked("delegations"),
   audit: v.checked("audit"),
 });
 
