@@ -102,7 +102,7 @@ func (pf *prefetcher) describeLocked(n *inode, a *prefetch.Access) {
 	}
 }
 
-// threadOf returns the thread that made a request, or 0. Only FUSE knows it. It tells a loader's workers apart.
+// threadOf returns the thread that made a request, or 0. It tells a loader's workers apart. NFS 4 names only the client.
 func threadOf(ctx context.Context) uint32 {
 	if request, ok := ctx.(interface{ Thread() uint32 }); ok {
 		return request.Thread()

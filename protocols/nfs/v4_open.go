@@ -190,7 +190,7 @@ func (c *compound) openCurrent(ctx context.Context, o *opening) (id state4.State
 	if o.created || o.reclaim() {
 		mode |= fabric.OpenOwner
 	}
-	file, err := at.openFile(ctx, mode)
+	file, err := at.openFile(opener{ctx, c.client}, mode)
 	if err != nil {
 		return id, err
 	}
@@ -214,6 +214,16 @@ func (c *compound) openCurrent(ctx context.Context, o *opening) (id state4.State
 	}
 	return c.recordOpen(o, f)
 }
+
+// opener tells the prefetch cache which client opens a file. Linux uses one open owner for all processes of a user, so a
+// whole client counts as one thread.
+type opener struct {
+	context.Context
+	client *state4.Client
+}
+
+// Thread returns a number that no thread of this machine has.
+func (o opener) Thread() uint32 { return 1<<31 | uint32(o.client.ID) }
 
 func openMode(access state4.Access) (mode fabric.OpenMode) {
 	if access&state4.Read != 0 {
