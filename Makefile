@@ -106,6 +106,10 @@ smb-judges: ## test SMB with the kernel's cifs client and smbtorture (as root)
 bench-sftp: ## compare a warm SFTP read with OpenSSH's server on the local disk (as root)
 	$(GO) test -count=1 ./e2e/transfer -run '^$$' -bench SFTPRead -benchtime 5x
 
+.PHONY: loaders-nfs
+loaders-nfs: ## compare the hit ratios of PyTorch loaders over the kernel's NFS 4 client and over FUSE (as root)
+	$(WITH_TOOLS) $(GO) test -count=1 -v -timeout 1h -run TestLoadersOverNFS4 ./e2e/train
+
 bench-nfs: ## compare NFS 4.1 with NFS 3 and nfs-ganesha, through the kernel's client (as root)
 	tools=$$(e2e/tools.sh bench) && eval "$$tools" && $(GO) test -count=1 ./e2e/conform -run '^$$' -bench NFS -benchtime 15x
 

@@ -1,0 +1,119 @@
+package train
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"net/netip"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/spokefs/spokefs/e2e/harness"
+	"github.com/spokefs/spokefs/internal/bench/testbed"
+)
+
+// nfs4Jobs must come near FUSE in the epochs whose entry in hits is 1. The others are only reported.
+var nfs4Jobs = []loaderJob{
+	{name: "files-shuffle", cache: 0.3, hits: []float64{1, 1}},
+	{name: "files-distributed", cache: 0.3, hits: []float64{1, 1}},
+	{name: "files-split", cache: 0.3, hits: []float64{1, 0}}, // inferring its order takes the process IDs of the workers
+	{name: "files-split", wrapped: true, cache: 0.3, hits: []float64{1, 1}},
+	{name: "pread-once", cache: 0.3, hits: []float64{0, 1}},
+	{name: "files-plannedsplit", cache: 0.3, hits: []float64{1, 1}},
+}
+
+// TestLoadersOverNFS4 runs each job over FUSE, and over the NFS client of a kernel in user mode. That kernel is too slow
+// for timing, so the jobs wait for prefetch before each step, and their hit ratios are compared.
+func TestLoadersOverNFS4(t *testing.T) {
+	harness.OnlyByTarget(t, "loaders-nfs", "PyTorch is slow in user-mode Linux")
+	needFUSE(t)
+	must(t, harness.Available())
+	b := &loaderBench{python: torchPython(t), link: "5ms", samples: 960, size: 80_000, local: t.TempDir()}
+	dir, err := os.MkdirTemp("", "load") // short, because sockets are created below it
+	must(t, err)
+	t.Cleanup(func() { must(t, os.RemoveAll(dir)) })
+	b.bin, err = harness.Binary()
+	must(t, err)
+	b.hub, err = testbed.StartHub(t.Context(), testbed.HubConfig{Binary: b.bin, Dir: dir})
+	must(t, err)
+	t.Cleanup(func() { must(t, b.hub.Stop()) })
+	must(t, b.hub.Admin.Write(t.Context(), testbed.Portal, "ballast", io.LimitReader(rand.NewChaCha8([32]byte{}), ballast)))
+	for _, job := range nfs4Jobs {
+		t.Run(fmt.Sprintf("%s,run=%v", job.name, job.wrapped), func(t *testing.T) { b.compareNFS4(t, job) })
+	}
+}
+
+func (b *loaderBench) compareNFS4(t *testing.T, job loaderJob) {
+	kind, _, _ := strings.Cut(job.name, "-")
+	b.prepare(t, kind)
+	used := float64(b.samples * b.size)
+	overNFS := b.runInGuest(t, job, kind, b.coldSpoke(t, int64(job.cache*used), "nfs", ""))
+	mounted := b.coldSpoke(t, int64(job.cache*used), "fuse", "")
+	for i, fuse := range b.run(t, job, filepath.Join(mounted.Address, kind), mounted) {
+		nfs := overNFS[i]
+		t.Logf("epoch %d: hit ratio %.2f of %d, at %.2f times the bytes used; over FUSE %.2f of %d, at %.2f", i+1,
+			nfs.hitRatio(), nfs.opens, float64(nfs.fetched)/used, fuse.hitRatio(), fuse.opens, float64(fuse.fetched)/used)
+		if job.hits[i] > 0 && nfs.hitRatio() < fuse.hitRatio()-0.1 {
+			t.Error("want a hit ratio within 0.1 of FUSE's")
+		}
+	}
+}
+
+// runInGuest is run for a spoke that serves NFS.
+func (b *loaderBench) runInGuest(t *testing.T, job loaderJob, kind string, spoke *testbed.Spoke) (epochs []epochResult) {
+	before := totals(t, spoke)
+	stdio := b.startInGuest(t, spoke, b.script(t, job.wrapped, "run", job.name, "/mnt/"+kind, fmt.Sprint("--epochs=", len(job.hits))))
+	defer stdio.Close()
+	for lines := bufio.NewScanner(stdio); lines.Scan(); {
+		switch word, _, _ := strings.Cut(lines.Text(), " "); word {
+		case "step":
+			awaitPrefetch(t, spoke)
+		case "epoch":
+			now := totals(t, spoke)
+			r := epochResult{opens: now.opens - before.opens, hits: now.hits - before.hits, fetched: now.fetched - before.fetched}
+			epochs = append(epochs, r)
+			before = now
+		default:
+			continue
+		}
+		io.WriteString(stdio, "\n")
+	}
+	if len(epochs) != len(job.hits) {
+		t.Fatalf("the job ended after %d epochs", len(epochs))
+	}
+	return epochs
+}
+
+// startInGuest starts a command in a guest that has mounted the spoke at /mnt, and returns its standard input and output.
+func (b *loaderBench) startInGuest(t *testing.T, spoke *testbed.Spoke, cmd *exec.Cmd) net.Conn {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	port := l.Addr().(*net.TCPAddr).Port
+	words := slices.Concat(cmd.Env[len(os.Environ()):], cmd.Args)
+	script := fmt.Sprintf(`set -e
+		mount -t nfs -o port=$PORT $SERVER:/%s /mnt
+		grep vers=4.2 /proc/mounts
+		for dir in %q %q; do mkdir -p "$dir"; busybox mount -t hostfs -o "ro,$dir" none "$dir"; done
+		cd "$dir"
+		env '%s' <>/dev/tcp/$SERVER/%d >&0
+		umount -l /mnt`, testbed.Portal, filepath.Dir(b.bin), cmd.Dir, strings.Join(words, "' '"), port)
+	guest := harness.KernelNFS{NFS: int(netip.MustParseAddrPort(spoke.Address).Port()), Ports: []int{port}, Memory: "1536M"}
+	down := make(chan struct{})
+	go func() {
+		defer close(down)
+		defer l.Close()
+		if out, err := guest.Run(t.Context(), script); err != nil && t.Context().Err() == nil {
+			t.Errorf("%s\n%v", out, err)
+		}
+	}()
+	t.Cleanup(func() { <-down })
+	stdio, err := l.Accept()
+	must(t, err)
+	return stdio
+}
