@@ -104,27 +104,24 @@ func (w *catalogueWriter) write(root namespace.Inode) error {
 
 // list implements catalogue.List. Each page has a view of its own, since the snapshot changes only by going away.
 func (w *catalogueWriter) list(dir fabric.Ino, from fabric.Pos) (page []namespace.Dirent, err error) {
-	w.n.view(func(v kv.View) {
-		if code := w.op.Refusal(v); code != fabric.OK {
-			err = code
-			return
-		}
-		if from.ByName {
-			page, _ = namespace.ListByName(v, dir, from.At, w.n.cfg.MaxPage)
-			return
-		}
-		page, _ = namespace.ListByCookie(v, dir, from.After, w.n.cfg.MaxPage)
-		for i := range page {
-			var ok bool
-			if page[i].Inode, ok = namespace.GetInode(v, page[i].Inode.Ino); !ok {
-				err = &fabric.Error{Op: "read entry " + page[i].Name, Ino: dir, Code: fabric.Corrupt}
-			}
-		}
-	})
-	if err == nil {
-		err = w.ctx.Err()
+	state, done := w.n.deps.State.View()
+	defer done()
+	v := namespace.WithPast(namespace.ReadingAhead(state))
+	if code := w.op.Refusal(v); code != fabric.OK {
+		return nil, code
 	}
-	return page, err
+	if from.ByName {
+		page, _ = namespace.ListByName(v, dir, from.At, w.n.cfg.MaxPage)
+		return page, w.ctx.Err()
+	}
+	page, _ = namespace.ListByCookie(v, dir, from.After, w.n.cfg.MaxPage)
+	for i := range page {
+		var ok bool
+		if page[i].Inode, ok = namespace.GetInode(v, page[i].Inode.Ino); !ok {
+			return nil, &fabric.Error{Op: "read entry " + page[i].Name, Ino: dir, Code: fabric.Corrupt}
+		}
+	}
+	return page, w.ctx.Err()
 }
 
 func (w *catalogueWriter) send(blobs ...storage.Blob) error {

@@ -1,0 +1,92 @@
+package namespace
+
+import (
+	"bytes"
+	"iter"
+	"slices"
+
+	"github.com/spokefs/spokefs/fabric/kv"
+)
+
+// ReadingAhead returns a view that is faster for a walk through many inodes. Files of one directory usually have
+// neighbouring numbers, and a scan costs far less than a search for each record. v must not change meanwhile. The result is
+// read-only and not safe for concurrent use.
+func ReadingAhead(v kv.View) kv.View { return &aheadView{View: v, runs: map[[2]byte]*recordRun{}} }
+
+// aheadView keeps one run of records for each kind of tree record, and one for the snapshots' copies of each kind.
+type aheadView struct {
+	kv.View
+	runs map[[2]byte]*recordRun
+}
+
+// recordRun is all records with from <= key < to.
+type recordRun struct {
+	from, to     []byte
+	keys, values [][]byte
+	uses         int
+}
+
+// maxRun limits the records of a run.
+const maxRun = 256
+
+// runAt returns a run that covers a key, or nil if records of its kind are not read ahead.
+func (v *aheadView) runAt(key []byte) *recordRun {
+	// A run stays within 256 inodes, so that it never has to pass many deleted records.
+	shared := 8
+	switch {
+	case len(key) <= shared:
+		return nil
+	case key[0] == keyKept:
+		shared++
+	case !ofTree(key[0]):
+		return nil
+	}
+	r := v.runs[[2]byte(key)]
+	switch {
+	case r == nil:
+		r = &recordRun{}
+		v.runs[[2]byte(key)] = r
+	case bytes.Compare(r.from, key) <= 0 && bytes.Compare(key, r.to) < 0:
+		r.uses++
+		return r
+	}
+	r.read(v.View, key, after(key[:shared]))
+	return r
+}
+
+// read replaces the run. Its length follows the use of the last one, so that a random order reads little in vain.
+func (r *recordRun) read(v kv.View, from, to []byte) {
+	length := min(2+4*r.uses, maxRun)
+	*r = recordRun{from: slices.Clone(from), to: to, keys: r.keys[:0], values: r.values[:0]}
+	for key, value := range v.Scan(from, to) {
+		if len(r.keys) == length {
+			r.to = slices.Clone(key)
+			return
+		}
+		both := slices.Concat(key, value)
+		r.keys = append(r.keys, both[:len(key):len(key)])
+		r.values = append(r.values, slices.Clip(both[len(key):]))
+	}
+}
+
+// Get implements kv.View.
+func (v *aheadView) Get(key []byte) ([]byte, bool) {
+	r := v.runAt(key)
+	if r == nil {
+		return v.View.Get(key)
+	}
+	if i, found := slices.BinarySearchFunc(r.keys, key, bytes.Compare); found {
+		return r.values[i], true
+	}
+	return nil, false
+}
+
+// Scan implements kv.View. It saves only the scans that would find nothing, as most searches for a snapshot's copy do.
+func (v *aheadView) Scan(from, to []byte) iter.Seq2[[]byte, []byte] {
+	if r := v.runAt(from); r != nil && to != nil && bytes.Compare(to, r.to) <= 0 {
+		if i, _ := slices.BinarySearchFunc(r.keys, from, bytes.Compare); i == len(r.keys) || bytes.Compare(r.keys[i], to) >= 0 {
+			return func(func([]byte, []byte) bool) {}
+		}
+	}
+	return v.View.Scan(from, to)
+}

@@ -1,0 +1,61 @@
+package namespace
+
+import (
+	"fmt"
+	"iter"
+	"math/rand/v2"
+	"testing"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/kv"
+)
+
+// searchCounter counts the calls that reach a view.
+type searchCounter struct {
+	kv.View
+	searches int
+}
+
+func (c *searchCounter) Get(key []byte) ([]byte, bool) {
+	c.searches++
+	return c.View.Get(key)
+}
+
+func (c *searchCounter) Scan(from, to []byte) iter.Seq2[[]byte, []byte] {
+	c.searches++
+	return c.View.Scan(from, to)
+}
+
+func TestReadingAheadGivesTheSameRecordsWithFewSearches(t *testing.T) {
+	const inodes = 3000
+	random := rand.New(rand.NewPCG(1, 2))
+	plain := &kv.Mem{}
+	for ino := range fabric.Ino(inodes) {
+		if random.IntN(10) > 0 {
+			plain.Set(inoKey(keyInode, ino), fmt.Append(nil, "live ", ino))
+		}
+		if random.IntN(50) == 0 {
+			plain.Set(keptKey(inoKey(keyInode, ino), random.Uint32N(4)), fmt.Append(nil, "kept ", ino))
+		}
+	}
+	counter := &searchCounter{View: plain}
+	snapshot := Snapshot{seq: 2, next: inodes}
+	direct := snapshotView{plain, snapshot}
+	ahead := snapshotView{ReadingAhead(counter), snapshot}
+	compare := func(ino int) {
+		key := inoKey(keyInode, fabric.Ino(ino))
+		want, exists := direct.Get(key)
+		if got, ok := ahead.Get(key); ok != exists || string(got) != string(want) {
+			t.Fatalf("inode %d is %q, want %q", ino, got, want)
+		}
+	}
+	for ino := range inodes {
+		compare(ino)
+	}
+	if counter.searches > inodes/20 {
+		t.Errorf("%d searches for %d inodes in order", counter.searches, inodes)
+	}
+	for _, ino := range random.Perm(inodes) {
+		compare(ino)
+	}
+}
