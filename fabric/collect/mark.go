@@ -20,7 +20,7 @@ const (
 	ForReport     Space = 'm'
 )
 
-// The other keys of the view.
+// The other keys of the view. Package maintenance uses 'i'.
 const (
 	keyParts byte = 'p' // sum of a manifest node -> its level and children
 	keyOwner byte = 'o' // -> the collection that ForCollection belongs to

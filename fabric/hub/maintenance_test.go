@@ -745,6 +745,34 @@ func TestHealingADamagedPackReadsNoOtherFile(t *testing.T) {
 	y.check()
 }
 
+func TestHealingAMissingPackReadsNoOtherFile(t *testing.T) {
+	y, c := newYard(t, 1, slog.DiscardHandler)
+	ctx := t.Context()
+	for i := range 20 {
+		y.publish(fmt.Sprint(i), byte(i))
+		if err := c.ListNewPacks(ctx); err != nil {
+			t.Fatal(err)
+		}
+	}
+	y.hurt = true
+	_ = y.bucket.Delete(ctx, "pack2")
+	if v, err := c.Verify(ctx, 0, false); err != nil || len(v.Bad) != 1 {
+		t.Fatalf("%+v: %v", v, err)
+	}
+	b := y.hasher.Seal(storage.Chunk, bytes.Repeat([]byte{1}, 20), nil)
+	tree, err := manifest.Build(y.hasher, 20, []manifest.Extent{{Len: 20, Ref: b.Ref}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	y.fetched = 0
+	y.answer = func() { y.put(fabric.SessionID{}, append([]storage.Blob{b}, tree.Nodes...)) }
+	if left, err := c.Heal(ctx); err != nil || left.Blobs != 0 || y.fetched > 2 {
+		t.Errorf("left %+v after reading %d blobs, of which the pack has 2: %v", left, y.fetched, err)
+	}
+	y.hurt = false
+	y.check()
+}
+
 // publish makes a file of chunks, each 20 times one byte, in one pack.
 func (y *yard) publish(name string, letters ...byte) {
 	w := y.clients[0]

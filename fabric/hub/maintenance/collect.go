@@ -51,7 +51,10 @@ func (c *Collector) Collect(ctx context.Context) (err error) {
 	if err := c.condemn(ctx, m, gen); err != nil {
 		return err
 	}
-	return c.forgetUnneeded(ctx, m)
+	if err := c.forgetUnneeded(ctx, m); err != nil {
+		return err
+	}
+	return c.forgetDeletedPacks(ctx)
 }
 
 // beginOrResume returns the number of the collection to work on.

@@ -112,7 +112,7 @@ type Collector struct {
 
 	// Tasks of different kinds run at the same time. Each holds the mutex of its kind.
 	collecting sync.Mutex // Collect, Reap and Undelete
-	repairing  sync.Mutex // Scrub, Verify, Heal and Drain; guards scrub and healing
+	repairing  sync.Mutex // Scrub, Verify, Heal, ListNewPacks and Drain; guards scrub, healing and listing
 	inspecting sync.Mutex // Report, CheckPacks and Rewrite
 	closed     atomic.Bool
 
@@ -122,6 +122,7 @@ type Collector struct {
 	beganGen    atomic.Uint64 // the last collection that this collector has worked on
 	scrub       scrubState
 	healing     healState
+	listing     listingState
 
 	nextDrain, nextHeal, nextReap fabric.Instant // used only by Run
 
@@ -163,7 +164,7 @@ func (c *Collector) Run(ctx context.Context) error {
 			continue
 		}
 		// A task that fails does not stop the others: a full bucket fails the drain, and needs the collection.
-		warn(errors.Join(c.scrubAndHeal(ctx), c.drainIfDue(ctx)))
+		warn(errors.Join(c.scrubAndHeal(ctx), c.ListNewPacks(ctx), c.drainIfDue(ctx)))
 		select {
 		case collecting <- struct{}{}:
 			go func() {

@@ -13,7 +13,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/manifest"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/storage"
-	"github.com/spokefs/spokefs/storage/pack"
 )
 
 // healState is what the collector remembers about bad packs, so that it reads the index once when a pack goes bad
@@ -69,7 +68,7 @@ func (c *Collector) Heal(ctx context.Context) (Damage, error) {
 // fewPacks is up to how many bad packs are healed by their own indexes. Beyond that, a survey is the smaller part of the work.
 const fewPacks = 256
 
-// healByOwnIndex heals packs whose index is intact, and reports whether all their blobs are now in other packs. It reads
+// healByOwnIndex heals packs whose index is intact or was copied, and reports whether all their blobs are now in other packs. It reads
 // nothing else of the namespace, and so copies garbage too.
 func (c *Collector) healByOwnIndex(ctx context.Context, bad []namespace.Pack) (healed bool, err error) {
 	if len(bad) > fewPacks {
@@ -77,13 +76,11 @@ func (c *Collector) healByOwnIndex(ctx context.Context, bad []namespace.Pack) (h
 	}
 	var all []storage.Ref
 	for _, p := range bad {
-		entries, err := pack.ReadIndex(ctx, c.deps.Bucket, p.Key, p.Size)
+		refs, err := c.contents(ctx, &p)
 		if err != nil {
 			return false, unlessDamaged(err)
 		}
-		for _, e := range entries {
-			all = append(all, e.Ref)
-		}
+		all = append(all, refs...)
 	}
 	if all = group.Unhealed(c.deps.State, all); len(all) == 0 {
 		return true, nil
@@ -95,15 +92,14 @@ func (c *Collector) healByOwnIndex(ctx context.Context, bad []namespace.Pack) (h
 	if err != nil {
 		return false, err
 	}
-	left := group.Unhealed(c.deps.State, all)
-	if len(left) > 0 && len(left) <= c.cfg.Batch {
-		c.deps.Recover(ctx, left)
-		left = group.Unhealed(c.deps.State, left)
+	for part := range slices.Chunk(group.Unhealed(c.deps.State, all), c.cfg.Batch) {
+		c.deps.Recover(ctx, part)
+		if len(group.Unhealed(c.deps.State, part)) > 0 { // only a survey can tell whether a file needs them
+			return false, ctx.Err()
+		}
 	}
-	if len(left) == 0 {
-		c.deps.Slog.Info("pack repair complete: all referenced blobs recovered", "blobs", len(all))
-	}
-	return len(left) == 0, ctx.Err()
+	c.deps.Slog.Info("pack repair complete: all referenced blobs recovered", "blobs", len(all))
+	return true, nil
 }
 
 // survey finds the files that need bad packs, and their blobs in those packs.
