@@ -182,8 +182,11 @@ func (t *snapshotTree) fetchTables(c *openCatalogue) {
 		}
 		requests, ctx := errgroup.WithContext(s.ctx)
 		requests.SetLimit(catalogueRequests)
-		for off := int64(0); off < c.TablesEnd() && ctx.Err() == nil; off += catalogueRequest {
-			part := content.Range{Content: &c.content, Off: off, Len: min(catalogueRequest, c.TablesEnd()-off)}
+		for _, p := range c.TableParts(catalogueRequest) {
+			if ctx.Err() != nil {
+				break
+			}
+			part := content.Range{Content: &c.content, Off: p.Off, Len: p.Len}
 			requests.Go(func() error {
 				refs, err := s.content.Refs(ctx, storage.Prefetch, part.Content, part.Off, part.Len, nil)
 				if err == nil {
