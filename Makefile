@@ -177,7 +177,7 @@ site: ## measure the WAN bytes of a site whose nodes share a cache, as processes
 
 BUSY_NODES ?= 10 100 1000
 
-busy: ## measure a hub under BUSY_NODES busy nodes in simulated time (SPOKEFS_SITES, _FILES, _FILE_KIB, _CHECKPOINT_KIB, _PREFETCH)
+busy: ## measure a hub under BUSY_NODES busy nodes in simulated time (SPOKEFS_SITES, _FILES, _FILE_KIB or _FILE_BYTES, _CHECKPOINT_KIB, _PREFETCH)
 	for n in $(BUSY_NODES); do SPOKEFS_NODES=$$n SPOKEFS_SITES=$${SPOKEFS_SITES:-$$((n > 250 ? n / 50 : 5))} SPOKEFS_FILES=$${SPOKEFS_FILES:-1000} \
 		SPOKEFS_CHECKPOINT_KIB=$${SPOKEFS_CHECKPOINT_KIB:-64} GOMEMLIMIT=$${GOMEMLIMIT:-12500MiB} \
 		$(GO) test -count=1 -v -timeout 0 -run TestBusyNodes ./e2e/scale/busy || exit 1; done

@@ -34,7 +34,7 @@ type largeNamespace struct {
 // A real hub stores many files, restarts, is restored from a backup, and shows them to a node as a snapshot.
 // SPOKEFS_FILES sets how many, and SPOKEFS_PACKED_EVERY that only one in so many is not inline.
 func TestLargeNamespace(t *testing.T) {
-	harness.OnlyByTarget(t, "namespace", "it measures, and takes over an hour")
+	harness.OnlyByTarget(t, "namespace", "it measures, and takes long")
 	if err := fuse.Available(); err != nil {
 		harness.Lacking(t, err)
 	}
@@ -82,7 +82,7 @@ func (w largeNamespace) step(what string, n *harness.Node, work func()) {
 
 // lookUp asks the hub for random paths, one at a time.
 func (w largeNamespace) lookUp() {
-	waits := make([]time.Duration, min(w.files/10, 10_000))
+	waits := make([]time.Duration, min(w.files/10, 2000))
 	w.step(fmt.Sprint(len(waits), " lookups"), w.Hub, func() {
 		w.withClient(func(c *client) error {
 			for i := range waits {
@@ -127,10 +127,7 @@ const maxListed = 1_300_000
 // serve lists and reads the snapshot at a distant node with default settings.
 func (w largeNamespace) serve() {
 	t, ctx := w.t, w.t.Context()
-	node, err := w.Join(ctx, "node", harness.Spec{Wan: "60ms,1gbit"})
-	must(t, err)
-	mount, disk := filepath.Join(w.Dir, "mnt"), t.TempDir()
-	must(t, node.Admin.Mount(ctx, admin.Mount{Portal: "set", Dir: mount}))
+	disk := t.TempDir()
 	listed := min(w.files, maxListed)
 	for i := range listed {
 		if i%filesPerClass == 0 {
@@ -138,18 +135,35 @@ func (w largeNamespace) serve() {
 		}
 		must(t, os.WriteFile(filepath.Join(disk, samplePath(i)), nil, 0o644))
 	}
+	slow, _ := w.listCold(25, listed)
+	must(t, slow.Stop())
+	node, mount := w.listCold(1000, listed)
 	list := func(what, dir string) {
 		cpu := cpuTime()
 		w.step(what, node, func() { must(t, listFiles(dir, listed)) })
 		t.Logf("the lister's own CPU time: %.2f s", (cpuTime() - cpu).Seconds())
 	}
-	list("cold listing", mount)
-	status, err := node.Admin.Status(ctx)
-	must(t, err)
-	t.Logf("%d files were listed, and %d MiB fetched", listed, status.Wan.Stored>>20)
 	list("warm listing", mount)
 	list("listing of the local disk", disk)
 	w.step("reading until the order is known", node, func() { w.readUntilKnown(ctx, node, mount) })
+	t.Log("the mount has no-open:", node.Logged("has turned to no-open"))
+}
+
+// listCold mounts the snapshot at a new node behind a link of so many Mbit/s, and lists some files.
+func (w largeNamespace) listCold(mbit, files int) (node *harness.Node, mount string) {
+	t, ctx := w.t, w.t.Context()
+	node, err := w.Join(ctx, fmt.Sprint("node", mbit), harness.Spec{Wan: fmt.Sprintf("60ms,%dmbit", mbit)})
+	must(t, err)
+	mount = filepath.Join(w.Dir, fmt.Sprint("mnt", mbit))
+	w.step(fmt.Sprintf("cold listing at %d Mbit/s", mbit), node, func() {
+		must(t, node.Admin.Mount(ctx, admin.Mount{Portal: "set", Dir: mount, ReadOnly: true}))
+		must(t, listFiles(mount, files))
+	})
+	status, err := node.Admin.Status(ctx)
+	must(t, err)
+	t.Logf("%d files were listed, and %d MiB fetched, for which the link needs %.2f s",
+		files, status.Wan.Stored>>20, float64(status.Wan.Stored)*8/1e6/float64(mbit))
+	return node, mount
 }
 
 // listFiles walks a tree in sorted order, as ImageFolder does, until it has seen some files.

@@ -30,10 +30,14 @@ const (
 	filesPerDir = 1000
 	batchSize   = 8
 	stepTime    = 100 * time.Millisecond
+	// longestEpoch shortens the steps for a large data set, because idle simulated time costs CPU time too.
+	longestEpoch = 10 * time.Second
 )
 
 // sizes are the parameters of a run.
-type sizes struct{ nodes, sites, files, fileBytes, checkpointBytes int }
+type sizes struct {
+	nodes, sites, files, fileBytes, checkpointBytes int
+}
 
 func sizesFromEnvironment(t *testing.T) sizes {
 	get := func(name, otherwise string) int {
@@ -47,6 +51,7 @@ func sizesFromEnvironment(t *testing.T) sizes {
 		nodes: get("SPOKEFS_NODES", "6"), sites: get("SPOKEFS_SITES", "2"), files: get("SPOKEFS_FILES", "300"),
 		fileBytes: get("SPOKEFS_FILE_KIB", "20") << 10, checkpointBytes: get("SPOKEFS_CHECKPOINT_KIB", "256") << 10,
 	}
+	s.fileBytes = get("SPOKEFS_FILE_BYTES", strconv.Itoa(s.fileBytes))
 	if s.sites > min(s.nodes, 255) || s.files < s.nodes {
 		t.Fatalf("%+v: want at most 255 sites, a node for each site and a file for each node", s)
 	}
@@ -115,7 +120,7 @@ func (w *worker) epoch(ctx context.Context, epoch int) error {
 			return err
 		}
 		w.firstBatch = cmp.Or(w.firstBatch, time.Since(began))
-		time.Sleep(stepTime)
+		time.Sleep(min(stepTime, longestEpoch*batchSize/time.Duration(len(mine))))
 	}
 	return nil
 }
@@ -161,7 +166,11 @@ func (w *world) publishDataSet(s sizes) (live fabric.FS) {
 	live, err = root(n, "main")
 	must(t, err)
 	must(t, fsutil.MkdirAll(ctx, live, "/checkpoints"))
-	for i := range s.files {
+	inline := s.fileBytes <= 1<<10
+	if inline {
+		w.createInline(s)
+	}
+	for i := 0; i < s.files && !inline; i++ {
 		if i%filesPerDir == 0 {
 			must(t, fsutil.MkdirAll(ctx, live, path.Dir("/set"+samplePath(i))))
 		}
