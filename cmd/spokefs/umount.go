@@ -105,7 +105,8 @@ func mountThroughNode(ctx context.Context, r mounts.Request) error {
 			return fmt.Errorf("%s is already mounted on %s", e.Note, dir)
 		}
 	}
-	return mountAt(ctx, node, admin.Mount{Portal: r.Portal, Dir: dir, NoOpen: r.NoOpen, Passthrough: r.Passthrough.Bytes})
+	m := admin.Mount{Portal: r.Portal, Dir: dir, ReadOnly: r.ReadOnly, NoOpen: r.NoOpen, Passthrough: r.Passthrough.Bytes}
+	return mountAt(ctx, node, m)
 }
 
 // isMounted asks the kernel, because the node learns of an unmount a moment later.

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io/fs"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -105,12 +104,33 @@ func readSample(dir string, i int) error {
 	return err
 }
 
+const turnedToNoOpen = "has turned to no-open"
+
+// turnedMount returns a read-only mount that has turned to no-open by itself.
+func (w snapshotWorld) turnedMount(n *harness.Node, portal string) (dir string) {
+	dir = w.mount(n, admin.Mount{Portal: portal, ReadOnly: true})
+	w.awaitTurn(n, dir, n.TimesLogged(turnedToNoOpen)+1)
+	return dir
+}
+
+// awaitTurn reads from a mount until so many of the node's mounts have turned.
+func (w snapshotWorld) awaitTurn(n *harness.Node, dir string, mounts int) {
+	harness.Eventually(w.tb, "the mount turns to no-open", func() error {
+		_, err := os.ReadFile(filepath.Join(dir, sampleName(0)))
+		if err == nil && n.TimesLogged(turnedToNoOpen) < mounts {
+			err = errors.New("the node has not logged that")
+		}
+		return err
+	})
+}
+
 // cachedUses returns uses of a portal, in each kind of mount, whose results the kernel has cached.
 func (w snapshotWorld) cachedUses(n *harness.Node, portal string) map[string]func() error {
 	uses := map[string]func() error{}
 	for kind, dir := range map[string]string{
 		"new":     w.mount(n, admin.Mount{Portal: portal}),
 		"no-open": w.mount(n, admin.Mount{Portal: portal, NoOpen: true}),
+		"turned":  w.turnedMount(n, portal),
 	} {
 		f, err := os.Open(filepath.Join(dir, sampleName(0)))
 		w.must(err)
@@ -191,44 +211,5 @@ func TestASnapshotIsServedWithoutTheHubOnlyIfItsPortalAllows(t *testing.T) {
 	must(t, w.Hub.Start(t.Context()))
 	for name, use := range ending {
 		harness.Eventually(t, name+" works again", use)
-	}
-}
-
-// BenchmarkSnapshotPortal compares a mount of a snapshot with one of the live tree and with the local disk. Run it with
-// -benchtime 1x. Ratios to the disk are of speed, so more is better.
-func BenchmarkSnapshotPortal(b *testing.B) {
-	const files, size = 20_000, 1000
-	w := openSnapshotWorld(b, harness.Spec{}, files, size)
-	disk := b.TempDir()
-	w.fill(disk, files, size)
-	list := func(dir string) {
-		w.must(filepath.WalkDir(dir, func(_ string, _ fs.DirEntry, err error) error { return err }))
-	}
-	read := func(dir string) {
-		for _, i := range rand.Perm(files) {
-			_, err := os.ReadFile(filepath.Join(dir, sampleName(i)))
-			w.must(err)
-		}
-	}
-	seconds := func(tries int, work func(string), dir string) float64 {
-		best := time.Hour
-		for range tries {
-			began := time.Now()
-			work(dir)
-			best = min(best, time.Since(began))
-		}
-		return best.Seconds()
-	}
-	for _, portal := range []string{"live", "set"} {
-		node, err := w.Join(b.Context(), "for-"+portal, harness.Spec{Wan: "60ms,1gbit"})
-		w.must(err)
-		dir := w.mount(node, admin.Mount{Portal: portal})
-		b.ReportMetric(seconds(1, list, dir), portal+"-cold-list-s")
-		b.ReportMetric(seconds(3, list, disk)/seconds(3, list, dir), portal+"-warm-list/disk")
-		if portal == "set" { // a shuffled first read of the live tree takes a round trip for each inline file
-			b.ReportMetric(seconds(20, read, disk)/seconds(20, read, dir), "set-hot-read/disk")
-			asked := w.mount(node, admin.Mount{Portal: portal, NoOpen: true})
-			b.ReportMetric(seconds(20, read, disk)/seconds(20, read, asked), "set-no-open-hot-read/disk")
-		}
 	}
 }

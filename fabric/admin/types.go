@@ -160,9 +160,10 @@ type Join struct {
 type Mount struct {
 	Portal string `json:"portal"`
 	Dir    string `json:"dir"`
-	// NoOpen and Passthrough, in bytes, are the keys of [[spoke.fuse]] with these names.
+	// NoOpen, ReadOnly and Passthrough, in bytes, are the keys of [[spoke.fuse]] with these names.
 	NoOpen      bool  `json:"no_open,omitempty"`
 	Passthrough int64 `json:"passthrough,omitempty"`
+	ReadOnly    bool  `json:"read_only,omitempty"`
 }
 
 // Fsck says what to check.

@@ -314,6 +314,8 @@ type FUSEMount struct {
 	// Passthrough is the disk space, beside `spoke.cache`, for copies of large files that the kernel reads directly; at
 	// least 8MiB. It needs a read-only portal and excludes `no_open`. Default: off.
 	Passthrough Size `toml:"passthrough"`
+	// ReadOnly makes the kernel refuse all changes, and plan files. A snapshot of small files then gets `no_open` by itself.
+	ReadOnly bool `toml:"read_only"`
 }
 
 // Metrics configures the endpoint for monitoring.

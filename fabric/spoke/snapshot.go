@@ -22,6 +22,7 @@ type snapshotTree struct {
 	path  string // of root, for display
 
 	catalogue atomic.Pointer[openCatalogue] // nil until a call has used it
+	sizes     atomic.Pointer[fileSizes]     // nil until a mount has asked
 	// damagedUntil keeps calls from a catalogue that was found damaged, since each attempt would wait for a repair.
 	damagedUntil atomic.Int64
 	removed      atomic.Bool // what the hub last said of the snapshot; a restore may bring it back

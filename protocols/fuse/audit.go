@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/hanwen/go-fuse/v2/fuse"
+
 	"github.com/spokefs/spokefs/fabric"
 )
 
@@ -18,14 +20,31 @@ func (c *connection) origin(uid uint32) *fabric.Origin {
 	return &fabric.Origin{Protocol: "fuse", UID: uid}
 }
 
-// reportUnseenOpens states in the access audit that a mount with NoOpen hides who reads. It returns when ctx ends.
-func (c *connection) reportUnseenOpens(ctx context.Context) {
+// auditsWithoutOpens reports whether a snapshot's mount has come under an audit after the kernel stopped sending opens.
+// The kernel then gets attributes that it may not keep, and so asks for them before each open.
+func (c *connection) auditsWithoutOpens() bool {
+	return c.noOpen.Load() && c.frozen(c.root) && c.portal.Policy().Audit
+}
+
+// exposeNextRead drops the pages of a file that may be about to be opened, so that the audit sees who reads it.
+func (f *files) exposeNextRead(in *fuse.GetAttrIn, a *fabric.Attr) {
+	if a.Type == fabric.TypeFile && in.Flags()&fuse.FUSE_GETATTR_FH == 0 && f.auditsWithoutOpens() {
+		f.cache.dropPages(in.NodeId, 0, 0)
+	}
+}
+
+// reportUnseenOpens states in the access audit that a mount with NoOpen may hide who reads. It returns when ctx ends.
+func (f *files) reportUnseenOpens(ctx context.Context) {
 	t := time.NewTicker(gapEvery)
 	defer t.Stop()
-	for {
+	for audited := false; ; {
 		select {
 		case <-t.C:
-			fabric.RecordAccess(c.portal, fabric.Origin{Protocol: "fuse"},
+			before := audited
+			if audited = f.auditsWithoutOpens(); audited && !before {
+				f.cache.invalidateAll(ctx)
+			}
+			fabric.RecordAccess(f.portal, fabric.Origin{Protocol: "fuse"},
 				fabric.ActionGap, "/", "a mount with no-open does not report reads")
 		case <-ctx.Done():
 			return

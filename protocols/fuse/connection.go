@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"os"
 	"strconv"
+	"sync/atomic"
 	"syscall"
 	"unsafe"
 
@@ -26,14 +27,15 @@ func openDevice() (*os.File, error) {
 }
 
 // mountDevice makes a mount, and returns its connection.
-func mountDevice(source, dir string) (*os.File, error) {
+func mountDevice(source, dir string, readOnly bool) (*os.File, error) {
 	device, err := openDevice()
 	if err != nil {
 		return nil, err
 	}
 	options := fmt.Sprintf("fd=%d,rootmode=%o,user_id=%d,group_id=%d,max_read=%d,allow_other,%s",
 		device.Fd(), unix.S_IFDIR, os.Geteuid(), os.Getegid(), maxRequest, checkModes)
-	if err := unix.Mount(source, dir, fsType, unix.MS_NOSUID|unix.MS_NODEV, options); err != nil {
+	flags := unix.MS_NOSUID | unix.MS_NODEV | flagIf[uint32](readOnly, unix.MS_RDONLY)
+	if err := unix.Mount(source, dir, fsType, uintptr(flags), options); err != nil {
 		device.Close()
 		return nil, err
 	}
@@ -111,12 +113,12 @@ func requeue(device *os.File) {
 	unix.Write(int(device.Fd()), p)
 }
 
-// connection joins one portal to one kernel. Its fields are set while the mount starts, and never change.
+// connection joins one portal to one kernel. Its fields are set while the mount starts, and only noOpen changes later.
 type connection struct {
 	portal     fabric.Portal
 	root       fabric.Ino
 	readOnly   bool
-	noOpen     bool
+	noOpen     atomic.Bool
 	handover   *handover // nil unless the mount is kept
 	directMaps bool      // the kernel allows shared maps of files that bypass its page cache
 	server     *fuse.Server

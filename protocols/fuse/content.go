@@ -118,7 +118,7 @@ const openToExecute = 0x20
 
 // Open opens a file as the caller, and tells the kernel whether it may cache its pages.
 func (f *files) Open(cancel <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.Status {
-	if f.noOpen {
+	if f.noOpen.Load() {
 		return fuse.ENOSYS // the kernel does not ask again
 	}
 	ctx := f.begin(cancel, in.Pid)
@@ -134,6 +134,7 @@ func (f *files) Open(cancel <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut)
 	if err == nil {
 		err = f.openInode(ctx, fs, &in.Caller, &a, in.Flags, 0, out)
 	}
+	f.noteOpen()
 	f.retries.end(in.Pid)
 	return f.status(f.retries.expect(in.Pid, err))
 }
@@ -194,7 +195,7 @@ func (f *files) Fsync(cancel <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
 	defer ctx.end()
 	o := f.handles.file(in.Fh)
 	switch {
-	case f.noOpen:
+	case f.noOpen.Load():
 		return fuse.OK
 	case o == nil:
 		return fuse.EBADF

@@ -22,15 +22,16 @@ type files struct {
 	locks       *lockTracker
 	kept        *keptFiles
 	tmpfiles    *tmpfiles
-	reading     readingFiles // only with noOpen
-	passthrough *passthrough // nil if it is off
+	reading     readingFiles  // only with noOpen
+	opened      chan struct{} // capacity 1; see noteOpen
+	passthrough *passthrough  // nil if it is off
 	retries     retries
 	window      window
 }
 
 func newFiles(cfg Config, p fabric.Portal, log *slog.Logger) *files {
 	c := &connection{portal: mountedPortal{p}, root: p.As(fabric.Root()).Root(), readOnly: p.Policy().ReadOnly, log: log}
-	c.noOpen = cfg.NoOpen
+	c.noOpen.Store(cfg.NoOpen)
 	f := &files{
 		RawFileSystem: fuse.NewDefaultRawFileSystem(),
 		connection:    c,
@@ -38,7 +39,8 @@ func newFiles(cfg Config, p fabric.Portal, log *slog.Logger) *files {
 		requests:      &requests{connection: c, grace: cfg.Grace, dying: threadIsDying},
 		handles:       &handleTable{open: map[uint64]*openFile{}, dirs: map[uint64]*openDir{}},
 		tmpfiles:      &tmpfiles{connection: c, unnamed: map[uint64]tmpfile{}},
-		reading:       readingFiles{byNode: map[uint64]*readingFile{}},
+		reading:       readingFiles{byKey: map[readingKey]*readingFile{}},
+		opened:        make(chan struct{}, 1),
 		retries:       retries{by: map[uint32]*retry{}},
 	}
 	f.cache = &kernelCache{

@@ -74,11 +74,14 @@ func (k *keptState) close() {
 // mountKept makes the mount itself, because go-fuse does not give out the connection.
 func (m *Mount) mountKept(cfg Config) (err error) {
 	k := &keptState{id: rand.Text()}
-	if k.device, err = mountDevice(m.files.String(), m.dir); err != nil {
+	if k.device, err = mountDevice(m.files.String(), m.dir, cfg.ReadOnly); err != nil {
 		return err
 	}
 	if k.table, err = opentable.New(); err == nil {
 		err = m.serveKept(cfg, k, nil)
+	}
+	if err == nil && cfg.NoOpen {
+		err = m.files.stopOpens()
 	}
 	if err != nil {
 		k.close()
@@ -150,12 +153,17 @@ func Resume(ctx context.Context, cfg Config, portals fabric.Portals, k Kept, log
 		return nil, nil, fmt.Errorf("fuse: take over %s: %w", d.Dir, err)
 	}
 	m.files.window.start(setReadAhead(m.place), cfg.ReadAheadKiB)
+	m.files.noOpen.Store(table.HadNoOpen())
 	m.files.handover.notifications.mute()
 	m.watch()
-	m.files.kept.reopen(ctx, entries, !isCurrent(portal, d.RootHandle))
+	restored := !isCurrent(portal, d.RootHandle)
+	m.files.kept.reopen(ctx, entries, restored)
 	return m, func() {
 		m.files.handover.notifications.unmute()
 		go m.server.Serve()
+		if table.HadNoOpen() && !restored && !m.Refuses() {
+			return // the snapshot is as it was
+		}
 		go m.files.InvalidateAll(context.Background()) // the pages of open files, which may have changed meanwhile
 	}, nil
 }
@@ -174,9 +182,15 @@ func (d *description) findPortal(portals fabric.Portals) (fabric.Portal, error) 
 	return p, nil
 }
 
-// fresh returns how long the kernel may cache attributes.
+// fresh returns how long the kernel may cache attributes that it is about to get. A kept mount records a snapshot's files,
+// so that the next process can end access to them. Directories expire soon, which stops opens while no process serves.
 func (c *connection) fresh(a *fabric.Attr) time.Duration {
-	if c.handover == nil {
+	isFile := a.Type == fabric.TypeFile
+	recorded := c.handover != nil && isFile && c.frozen(a.Ino) && c.handover.table.AddNode(c.node(a.Ino)) == nil
+	switch {
+	case isFile && c.auditsWithoutOpens():
+		return 0
+	case c.handover == nil, recorded && c.noOpen.Load():
 		return a.Fresh
 	}
 	return min(a.Fresh, keptFresh)

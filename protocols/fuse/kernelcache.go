@@ -10,6 +10,7 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/protocols/fuse/internal/opentable"
 )
 
 // kernelCache tracks what the kernel may have cached, and makes it drop that. A node is known from before the reply that
@@ -151,6 +152,7 @@ func (kc *kernelCache) invalidateAll(ctx context.Context) error {
 			nodes = append(nodes, n)
 		}
 	}
+	nodes = kc.appendInheritedLocked(nodes)
 	kc.mu.Unlock()
 	done := make(chan struct{})
 	go func() {
@@ -178,6 +180,21 @@ func (kc *kernelCache) invalidateAll(ctx context.Context) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+}
+
+// appendInheritedLocked adds the nodes that the kernel may have from earlier processes, and can use without an open.
+func (kc *kernelCache) appendInheritedLocked(nodes []uint64) []uint64 {
+	if kc.ownPages == nil || !kc.noOpen.Load() {
+		return nodes
+	}
+	for _, first := range kc.handover.table.Groups() {
+		for n := first; n < first+opentable.GroupSize; n++ {
+			if kc.known[n] == 0 {
+				nodes = append(nodes, n)
+			}
+		}
+	}
+	return nodes
 }
 
 // notify sends a notification to the kernel, unless the mount is changing hands.

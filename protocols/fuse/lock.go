@@ -107,7 +107,7 @@ func (f *files) SetLkw(cancel <-chan struct{}, in *fuse.LkIn) fuse.Status {
 // Flush implements fuse.RawFileSystem. A process that closes any descriptor of a file loses its fcntl
 // locks on it; its writes are published after the release, unless the portal has SyncOnClose.
 func (f *files) Flush(cancel <-chan struct{}, in *fuse.FlushIn) fuse.Status {
-	if f.noOpen {
+	if f.noOpen.Load() {
 		return fuse.ENOSYS // the kernel does not ask again
 	}
 	synced := fuse.OK

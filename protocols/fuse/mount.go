@@ -34,6 +34,8 @@ type Config struct {
 	Grace time.Duration
 	// Meter, if set, counts, times and traces requests.
 	Meter *observe.Meter
+	// ReadOnly makes the kernel refuse all changes, and so plan files too. Such a mount of a snapshot may turn to NoOpen by itself.
+	ReadOnly bool
 	// NoOpen lets the kernel open and close files without asking, which makes small files as fast as local ones. A file
 	// that is removed or replaced then stops being readable at once. It needs a read-only portal.
 	NoOpen bool
@@ -42,8 +44,8 @@ type Config struct {
 	// portal, and excludes NoOpen. On a kernel without passthrough it has no effect.
 	Passthrough int64
 	CopiesDir   string
-	// Kept makes a mount that can outlive this process: see Mount.Kept. It needs root, and excludes NoOpen and
-	// Passthrough.
+	// Kept makes a mount that can outlive this process: see Mount.Kept. It needs root, and excludes Passthrough.
+	// With NoOpen it needs the portal of a snapshot.
 	Kept bool
 	// Debug prints every request to standard error.
 	Debug bool
@@ -73,8 +75,8 @@ func (c Config) check(portal fabric.Portal) error {
 		problem = errors.New("no-open and passthrough need a portal that was created with --read-only")
 	case c.NoOpen && portal.Policy().Audit:
 		problem = errors.New("no-open would hide reads from the portal's access audit")
-	case c.Kept && (c.NoOpen || c.Passthrough > 0):
-		problem = errors.New("a mount with no-open or passthrough cannot be kept over a restart")
+	case c.Kept && (c.NoOpen && portal.Policy().SnapshotRoot == 0 || c.Passthrough > 0):
+		problem = errors.New("a mount with passthrough, or with no-open on a live tree, cannot be kept over a restart")
 	case c.Kept && os.Geteuid() != 0:
 		problem = errors.New("only root can keep a mount over a restart")
 	case c.Passthrough < 0 || c.Passthrough > 0 && c.Passthrough < copies.MinSize:
@@ -124,6 +126,7 @@ func New(cfg Config, portal fabric.Portal, dir string, log *slog.Logger) (*Mount
 		return nil, err
 	}
 	cfg = cfg.WithDefaults()
+	cfg.ReadOnly = cfg.ReadOnly || cfg.NoOpen // nothing else could refuse an open for writing
 	dir, real, err := mountPoint(dir)
 	if err != nil {
 		return nil, err
@@ -140,6 +143,7 @@ func New(cfg Config, portal fabric.Portal, dir string, log *slog.Logger) (*Mount
 	if err != nil {
 		return nil, fmt.Errorf("fuse: mount on %s: %w", dir, err)
 	}
+	m.place = newest(real)
 	m.files.startPassthrough(cfg)
 	m.watch()
 	go m.server.Serve()
@@ -147,7 +151,6 @@ func New(cfg Config, portal fabric.Portal, dir string, log *slog.Logger) (*Mount
 		m.Unmount()
 		return nil, fmt.Errorf("fuse: mount on %s: %w", dir, err)
 	}
-	m.place = newest(real)
 	m.files.window.start(setReadAhead(m.place), cfg.ReadAheadKiB)
 	return m, nil
 }
@@ -197,8 +200,8 @@ func (m *Mount) mountPlain(cfg Config) error {
 		AllowOther: root, DirectMountStrict: root, DirectMount: root, Options: []string{checkModes},
 		FsName: m.files.String(), Name: "spokefs",
 	}
-	if cfg.NoOpen {
-		options.Options = append(options.Options, "ro") // nothing else could refuse an open for writing
+	if cfg.ReadOnly {
+		options.Options = append(options.Options, "ro")
 	}
 	return m.newServer(cfg, m.dir, options)
 }
@@ -229,13 +232,16 @@ func (m *Mount) newServer(cfg Config, target string, o fuse.MountOptions) (err e
 func (m *Mount) watch() {
 	from, unwatch := m.files.portal.Watch(m.files)
 	ctx, cancel := context.WithCancel(context.Background())
-	if m.files.noOpen {
-		go m.files.reportUnseenOpens(ctx)
-	}
 	m.files.from, m.stop = from, func() {
 		cancel()
 		unwatch()
 		m.files.stopPassthrough()
+	}
+	if f := m.files; f.noOpen.Load() || f.frozen(f.root) && f.passthrough == nil {
+		go func() {
+			f.chooseNoOpen(ctx, m.place)
+			f.reportUnseenOpens(ctx)
+		}()
 	}
 }
 

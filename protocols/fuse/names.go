@@ -58,6 +58,7 @@ func (f *files) GetAttr(cancel <-chan struct{}, in *fuse.GetAttrIn, out *fuse.At
 	if err != nil {
 		return f.status(f.retries.expect(in.Pid, err))
 	}
+	f.exposeNextRead(in, &a)
 	f.attr(&a, &out.Attr)
 	out.SetTimeout(f.fresh(&a))
 	return fuse.OK

@@ -23,8 +23,14 @@ const (
 
 // readingFiles are the files that are open for such reads.
 type readingFiles struct {
-	mu     sync.Mutex // guards byNode, and what is in it
-	byNode map[uint64]*readingFile
+	mu    sync.Mutex // guards byKey, and what is in it
+	byKey map[readingKey]*readingFile
+}
+
+// readingKey gives each user a file of their own, since the access audit names who has opened it.
+type readingKey struct {
+	node uint64
+	uid  uint32
 }
 
 type readingFile struct {
@@ -40,56 +46,56 @@ func (f *files) reader(ctx context.Context, h *fuse.InHeader, fh uint64) (o *ope
 		return f.handles.file(fh), func(bool) {}, nil
 	}
 	set := &f.reading
-	node := h.NodeId
-	r := set.join(node, nil)
+	key := readingKey{h.NodeId, h.Uid}
+	r := set.join(key, nil)
 	if r == nil {
 		// The kernel has checked the mode bits. An ordinary open could wait for a recall that waits for this read.
-		file, err := f.asRootFor(h.Uid).Open(ctx, f.ino(node), fabric.OpenRead|fabric.OpenLazy)
+		file, err := f.asRootFor(h.Uid).Open(ctx, f.ino(h.NodeId), fabric.OpenRead|fabric.OpenLazy)
 		if err != nil {
 			return nil, nil, err
 		}
 		opened := &readingFile{openFile: openFile{file: file}}
-		if r = set.join(node, opened); r != opened {
+		if r = set.join(key, opened); r != opened {
 			file.Close(ctx)
 		}
 	}
-	return &r.openFile, func(atEnd bool) { set.leave(node, r, atEnd) }, nil
+	return &r.openFile, func(atEnd bool) { set.leave(key, r, atEnd) }, nil
 }
 
-// join adds a user to a node's file. If there is none, it takes opened, which may be nil. Files are opened outside the
+// join adds a user to a file. If there is none, it takes opened, which may be nil. Files are opened outside the
 // mutex, because that may wait for a catalogue's pages.
-func (set *readingFiles) join(node uint64, opened *readingFile) *readingFile {
+func (set *readingFiles) join(key readingKey, opened *readingFile) *readingFile {
 	set.mu.Lock()
 	defer set.mu.Unlock()
-	r := cmp.Or(set.byNode[node], opened)
+	r := cmp.Or(set.byKey[key], opened)
 	if r != nil {
-		set.byNode[node] = r
+		set.byKey[key] = r
 		r.users++
 	}
 	return r
 }
 
-func (set *readingFiles) leave(node uint64, r *readingFile, atEnd bool) {
+func (set *readingFiles) leave(key readingKey, r *readingFile, atEnd bool) {
 	set.mu.Lock()
 	r.users--
-	switch atEnd = atEnd || len(set.byNode) > maxReading; {
+	switch atEnd = atEnd || len(set.byKey) > maxReading; {
 	case atEnd:
 	case r.idle == nil:
-		r.idle = time.AfterFunc(readIdle, func() { set.closeIfUnused(node, r) })
+		r.idle = time.AfterFunc(readIdle, func() { set.closeIfUnused(key, r) })
 	default:
 		r.idle.Reset(readIdle)
 	}
 	set.mu.Unlock()
 	if atEnd {
-		set.closeIfUnused(node, r)
+		set.closeIfUnused(key, r)
 	}
 }
 
-func (set *readingFiles) closeIfUnused(node uint64, r *readingFile) {
+func (set *readingFiles) closeIfUnused(key readingKey, r *readingFile) {
 	set.mu.Lock()
-	unused := r.users == 0 && set.byNode[node] == r
+	unused := r.users == 0 && set.byKey[key] == r
 	if unused {
-		delete(set.byNode, node)
+		delete(set.byKey, key)
 	}
 	set.mu.Unlock()
 	if unused {

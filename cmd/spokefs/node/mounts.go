@@ -34,8 +34,8 @@ func (f *frontEnds) mount(c config.FUSEMount) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil && !errors.Is(err, os.ErrExist) {
 		f.log.Debug("mount point", "dir", dir, "err", err) // it may be a dead mount of an earlier process, which New clears
 	}
-	cfg := fuse.Config{Meter: f.meter, NoOpen: c.NoOpen, Passthrough: c.Passthrough.Bytes, CopiesDir: f.copiesDir}
-	cfg.Kept = f.keeper != nil && !cfg.NoOpen && cfg.Passthrough == 0
+	cfg := fuse.Config{Meter: f.meter, ReadOnly: c.ReadOnly, NoOpen: c.NoOpen, Passthrough: c.Passthrough.Bytes, CopiesDir: f.copiesDir}
+	cfg.Kept = f.keeper != nil && (!cfg.NoOpen || p.Policy().SnapshotRoot != 0) && cfg.Passthrough == 0
 	m, err := fuse.New(cfg, p, dir, f.log)
 	if err != nil {
 		return err

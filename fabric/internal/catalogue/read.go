@@ -91,6 +91,15 @@ func (r *Reader) List(ctx context.Context, dir *Entry, from fabric.Pos, yield fu
 	})
 }
 
+// All is like List, for the entries of all directories.
+func (r *Reader) All(ctx context.Context, yield func(*Entry) bool) error {
+	var e Entry
+	return r.scan(ctx, Entries, nil, func(key, value []byte) (more bool, err error) {
+		err = decodeEntry(key, value, r.head.root.Snapshot(), &e)
+		return err == nil && yield(&e), err
+	})
+}
+
 // Load returns an entry's complete inode.
 func (r *Reader) Load(ctx context.Context, e *Entry) (namespace.Inode, error) {
 	n := e.Inode

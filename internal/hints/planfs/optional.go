@@ -22,3 +22,9 @@ func (v *view) ContentID(ctx context.Context, ino fabric.Ino, wait time.Duration
 	}
 	return fabric.IdentifyContent(ctx, v.FS, ino, wait)
 }
+
+// NeedsOpens passes on the question of a mount that could turn to no-open.
+func (v *view) NeedsOpens(ctx context.Context) bool {
+	judge, ok := v.FS.(interface{ NeedsOpens(context.Context) bool })
+	return !ok || judge.NeedsOpens(ctx)
+}

@@ -20,7 +20,8 @@ type Request struct {
 	Data string
 	// Wait is how long to wait for a node that is still starting.
 	Wait time.Duration
-	// NoOpen and Passthrough are the keys of [[spoke.fuse]] with these names.
+	// ReadOnly, NoOpen and Passthrough are the keys of [[spoke.fuse]] with these names.
+	ReadOnly    bool
 	NoOpen      bool
 	Passthrough config.Size
 	// Fake asks for everything but the mount itself.
@@ -65,10 +66,10 @@ func ParseHelperArgs(args []string) (Request, error) {
 			r.NoOpen = true
 		case key == "passthrough":
 			err = r.Passthrough.UnmarshalText([]byte(value))
-		case key == "ro":
-			err = errors.New("mount a portal that was created with --read-only instead")
+		case option == "ro":
+			r.ReadOnly = true
 		case !sloppy && !slices.Contains(harmless, key) && key != "comment" && !strings.HasPrefix(strings.ToLower(key), "x-"):
-			err = errors.New("not supported; the options of spokefs are data, wait, no_open and passthrough")
+			err = errors.New("not supported; the options of spokefs are data, wait, ro, no_open and passthrough")
 		}
 		if err != nil {
 			return r, fmt.Errorf("mount option %q: %w", option, err)

@@ -24,7 +24,7 @@ func TestParseHelperArgs(t *testing.T) {
 		"main /mnt -o no_open,passthrough=2GiB": "1m0s true 2",
 		"main /mnt -o passthrough=2":            "passthrough=2",
 		"main /mnt -o sync":                     `"sync": not supported`,
-		"main /mnt -s -o ro":                    "--read-only",
+		"main /mnt -o ro=1":                     "not supported",
 		"main /mnt -o wait=5":                   "needs one of the units",
 		"main /mnt -N /other/ns":                "-N is not supported",
 		"main":                                  "usage:",
@@ -32,5 +32,11 @@ func TestParseHelperArgs(t *testing.T) {
 		if got := fmt.Sprint(ParseHelperArgs(strings.Fields(args))); !strings.Contains(got, want) {
 			t.Errorf("%s: %s", args, got)
 		}
+	}
+}
+
+func TestTheHelperTakesRo(t *testing.T) {
+	if r, err := ParseHelperArgs([]string{"main", "/mnt", "-o", "ro"}); err != nil || !r.ReadOnly {
+		t.Errorf("%+v: %v", r, err)
 	}
 }

@@ -40,12 +40,14 @@ const slotSize = 32
 
 // Table is safe for concurrent use.
 type Table struct {
-	file  *os.File
-	locks map[uint64][]Lock // by handle; see Locks
+	file      *os.File
+	locks     map[uint64][]Lock // by handle; see Locks
+	hadNoOpen bool
 
-	mu    sync.Mutex // guards the fields below, and the Flags of entries
-	slots int64
-	free  []int64
+	mu     sync.Mutex // guards the fields below, and the Flags of entries
+	slots  int64
+	free   []int64
+	groups map[uint64]bool // by first node
 }
 
 // New returns an empty table.
@@ -54,7 +56,7 @@ func New() (*Table, error) {
 	if err != nil {
 		return nil, os.NewSyscallError("memfd_create", err)
 	}
-	return &Table{file: os.NewFile(uintptr(fd), "open files")}, nil
+	return &Table{file: os.NewFile(uintptr(fd), "open files"), groups: map[uint64]bool{}}, nil
 }
 
 // Load continues the table of an earlier process, and returns its entries.
@@ -63,7 +65,7 @@ func Load(file *os.File) (*Table, []*Entry, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	t := &Table{file: file}
+	t := &Table{file: file, groups: map[uint64]bool{}}
 	if err := t.takeLocks(p); err != nil {
 		return nil, nil, err
 	}
@@ -73,7 +75,7 @@ func Load(file *os.File) (*Table, []*Entry, error) {
 			entries = append(entries,
 				&Entry{handle, le.Uint64(p[8:]), le.Uint32(p[16:]), le.Uint32(p[20:]), Flags(le.Uint32(p[24:])), t.slots})
 		} else {
-			t.free = append(t.free, t.slots)
+			t.loadUnnumbered(p)
 		}
 	}
 	return t, entries, nil

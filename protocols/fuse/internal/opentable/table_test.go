@@ -64,3 +64,26 @@ func TestLocksPassToOneProcess(t *testing.T) {
 		}
 	}
 }
+
+func TestNodesAndNoOpenPassToAllLaterProcesses(t *testing.T) {
+	table, err := New()
+	must(t, err)
+	defer table.File().Close()
+	must(t, table.AddNode(1<<48|65))
+	must(t, table.AddNode(1<<48|127))
+	must(t, table.SetNoOpen())
+
+	const want = "0000000000000000" + "4000000000000100" + "0000000000000000" + "00010000" + "00000000" +
+		"0000000000000000" + "0000000000000000" + "0000000000000000" + "00020000" + "00000000"
+	if p, _ := io.ReadAll(table.File()); hex.EncodeToString(p) != want {
+		t.Errorf("the table is %x", p)
+	}
+	for files := range 3 {
+		next, entries, err := Load(table.File())
+		must(t, err)
+		if len(entries) != files || !next.HadNoOpen() || !slices.Equal(next.Groups(), []uint64{1<<48 | 64}) {
+			t.Errorf("loaded %v, no-open %v, and the groups %x", entries, next.HadNoOpen(), next.Groups())
+		}
+		must(t, next.Add(&Entry{Handle: 1}))
+	}
+}
