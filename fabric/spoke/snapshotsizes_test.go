@@ -29,7 +29,8 @@ func TestOnlySmallFilesThatFitTheCacheNeedNoOpens(t *testing.T) {
 			for i, mib := range c.mib {
 				path := fmt.Sprint("set/", i)
 				live.put(path, "x")
-				if _, err := live.SetAttr(t.Context(), live.must(path).Ino, fabric.SetAttr{Set: fabric.SetSize, Size: mib << 20}); err != nil {
+				resize := fabric.SetAttr{Set: fabric.SetSize, Size: mib << 20}
+				if _, err := live.SetAttr(t.Context(), live.must(path).Ino, resize); err != nil {
 					t.Fatal(err)
 				}
 			}

@@ -19,7 +19,7 @@ func TestParse(t *testing.T) {
 
 func TestParseHelperArgs(t *testing.T) {
 	for args, want := range map[string]string{
-		"spokefs:main /mnt -o rw,_netdev,x-systemd.automount,data=/d,wait=5s -t fuse.spokefs": "{main /mnt /d 5s false false 0B false} <nil>",
+		"spokefs:main /mnt -o rw,_netdev,x-gvfs-show,data=/d,wait=5s -t fuse.spokefs": "{main /mnt /d 5s false false 0B false} <nil>",
 		"main /mnt -sf -o sync":                 "{main /mnt  1m0s false false 0B true} <nil>",
 		"main /mnt -o no_open,passthrough=2GiB": "{main /mnt  1m0s false true 2GiB false} <nil>",
 		"main /mnt -o passthrough=2":            "passthrough=2",
