@@ -22,7 +22,7 @@ const (
 	// Each judgeEvery jumps, the last judged ones decide whether the job reads at random.
 	judgeEvery, judged = 32, 256
 	// Files are filled after fillAfter jumps have missed, with up to fillRatio unread bytes for each that was read.
-	fillAfter, fillRatio = 64, 8
+	fillAfter, fillRatio = 128, 8
 	// minRecords and maxJumps bound the first pass from which records are learned; the latter for all data sets together.
 	minRecords, maxJumps = 256, 1 << 20
 	maxScatters          = 64 // of files outside data sets
