@@ -104,9 +104,9 @@ func BenchmarkNFSWarmReads(b *testing.B) {
 }
 
 // BenchmarkNFSImports counts the calls that Python needs to import much of its library again, while the client still
-// trusts the attributes of directories.
+// trusts the attributes of directories. Without noatime it would ask once for the access time of each file that it has read.
 func BenchmarkNFSImports(b *testing.B) {
-	n := openNFSBench(b, "ro,actimeo=600")
+	n := openNFSBench(b, "ro,noatime,actimeo=600")
 	library, err := exec.Command("/usr/bin/python3", "-c", "import os; print(os.path.dirname(os.__file__))").Output()
 	n.must(err)
 	n.must(os.Mkdir(n.files+"/lib", 0o755))
@@ -119,10 +119,13 @@ func BenchmarkNFSImports(b *testing.B) {
 		return n.number(fmt.Sprintf("PYTHONHOME=/tmp/%s /usr/bin/python3 -B -S -c 'import %s' && %s", version, imports, count)) - before
 	}
 	first3, first4 := calls("v3"), calls("v4")
+	second3, second4 := calls("v3"), calls("v4")
 	for b.Loop() {
-		b.ReportMetric(calls("v3"), "again-v3-calls")
-		b.ReportMetric(calls("v4"), "again-v4-calls")
+		b.ReportMetric(calls("v3"), "later-v3-calls")
+		b.ReportMetric(calls("v4"), "later-v4-calls")
 	}
 	b.ReportMetric(first3, "first-v3-calls")
 	b.ReportMetric(first4, "first-v4-calls")
+	b.ReportMetric(second3, "second-v3-calls")
+	b.ReportMetric(second4, "second-v4-calls")
 }
