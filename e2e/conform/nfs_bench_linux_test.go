@@ -104,9 +104,9 @@ func BenchmarkNFSWarmReads(b *testing.B) {
 }
 
 // BenchmarkNFSImports counts the calls that Python needs to import much of its library again, while the client still
-// trusts the attributes of directories. Without noatime it would ask once for the access time of each file that it has read.
+// trusts the attributes of directories.
 func BenchmarkNFSImports(b *testing.B) {
-	n := openNFSBench(b, "ro,noatime,actimeo=600")
+	n := openNFSBench(b, "ro,actimeo=600")
 	library, err := exec.Command("/usr/bin/python3", "-c", "import os; print(os.path.dirname(os.__file__))").Output()
 	n.must(err)
 	n.must(os.Mkdir(n.files+"/lib", 0o755))
