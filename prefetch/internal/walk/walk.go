@@ -334,7 +334,8 @@ func (w *Walker) current() *dir {
 func (w *Walker) hasFiles(d *dir) bool {
 	if d.listed && !d.walked && !d.tooLarge {
 		small := len(d.place) <= smallDir
-		if d.walked = small && d.samples < smallDir/2 || d.inOrder() || w.reading.deep && d.visits <= fewVisits; d.walked && !small && d.visits > 0 {
+		d.walked = small && d.samples < smallDir/2 || d.inOrder() || w.reading.deep && d.visits <= fewVisits
+		if d.walked && !small && d.visits > 0 {
 			d.next = int(d.last[w.order()])
 		}
 	}
