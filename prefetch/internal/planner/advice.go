@@ -2,8 +2,10 @@ package planner
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
+	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/prefetch"
 )
 
@@ -15,7 +17,7 @@ func (p *Planner) advice(s *dataSet, job *prefetch.Job) (lines []string) {
 	waits := job.WaitedBytes*10 > job.Read || inside && job.Hits*10 < job.Opens*9
 	// Workers that stream shards have time to spare if they pause for longer than they wait: their queues hide the waits.
 	keepsUp := !inside && s.largeFiles() && s.thinking.over(float64(job.Read)) > job.Waited
-	if s.isLoose() || job.Waited < time.Second || !waits || keepsUp {
+	if s.isLoose() || job.Waited < time.Second || !waits || keepsUp || p.besidePlan(s) {
 		return nil
 	}
 	say := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
@@ -44,6 +46,14 @@ func (p *Planner) advice(s *dataSet, job *prefetch.Job) (lines []string) {
 			mebibytes(job.CacheNeeded), s.pace.peak*(1-float64(s.share)/float64(s.bytes))*8/1e6)
 	}
 	return lines
+}
+
+// besidePlan reports whether a data set is only what a plan leaves out of its files, such as a table's small columns.
+func (p *Planner) besidePlan(s *dataSet) bool {
+	planned := func(ino fabric.Ino) bool {
+		return slices.ContainsFunc(p.sets, func(other *dataSet) bool { return other.hasRecordsOf(ino) && !other.learned() })
+	}
+	return s.learned() && planned(s.records.where[0].ino) || s.scattered() && planned(s.scatter.files[0])
 }
 
 func mebibytes(n int64) string {

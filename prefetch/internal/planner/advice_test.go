@@ -32,3 +32,22 @@ func TestShardsThatKeepUpGetNoAdvice(t *testing.T) {
 		}
 	}
 }
+
+func TestWhatAPlanLeavesOutGetsNoAdvice(t *testing.T) {
+	a := newArchive(100, 1, 110_000, 0.3)
+	if err := a.Submit(a.now, a.plan("job", positions(100))); err != nil {
+		t.Fatal(err)
+	}
+	for _, planned := range []bool{true, false} {
+		column := record{firstIno, 0, page}
+		if !planned {
+			column.ino++
+		}
+		s := a.newRecordSet(setDir, 1)
+		s.addRecord(column)
+		s.records.learned = true
+		if got := a.advice(s, &prefetch.Job{Read: 100, WaitedBytes: 50, Waited: time.Minute}); len(got) == 0 != planned {
+			t.Errorf("the file has a plan: %v; the advice is %q", planned, got)
+		}
+	}
+}

@@ -254,7 +254,8 @@ func (p *Planner) evictNewest(s *dataSet) bool {
 
 // evictByHabit releases the unit that a simple cache would, where neither epochs nor orders tell what is needed.
 func (p *Planner) evictByHabit(s *dataSet) bool {
-	return p.evictLeftover(s) || p.evictLesser(s, math.MaxInt64) || s.returns.habit == returnsLate && !s.orders.trusted() && p.evictNewest(s)
+	return p.evictLeftover(s) || p.evictLesser(s, math.MaxInt64) ||
+		s.returns.habit == returnsLate && !s.orders.trusted() && p.evictNewest(s)
 }
 
 // merit returns how lately or how often a unit's file was read, whichever the habit goes by.
