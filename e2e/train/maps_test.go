@@ -71,7 +71,7 @@ func (s *smallCache) bytesPerFault(name string, want []byte) int64 {
 func TestPageFaultsOfAColdFileAreCheap(t *testing.T) {
 	harness.Root(t) // only root can set the kernel's window
 	s := newSmallCache(t)
-	s.withPrefetch("10ms", 256 << 20)
+	s.withPrefetch("10ms", 256<<20)
 	data := make([]byte, 48<<20)
 	rand.NewChaCha8([32]byte{1}).Read(data)
 	s.must(errors.Join(
